@@ -177,7 +177,7 @@ key_drop(void *arg)
 	uint32_t idx = (uint32_t)((key_find(cont, at) + HEAP_PAGE - 1) / HEAP_PAGE);
 
 	heap->conf.resident_max = 1;
-	for (uint32_t i = 0; (heap->state[idx] & PAGE_RESIDENT) != 0; i++) {
+	for (uint32_t i = 0; (heap->region.state[idx] & PAGE_RESIDENT) != 0; i++) {
 		SC_CHECK(i < 10000);
 		heap_evict_excess(heap);
 		co_sleep_ns(SC_MS);

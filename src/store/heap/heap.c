@@ -311,7 +311,7 @@ heap_open(const struct heap_conf *conf, struct dev *pages, struct dev *log, stru
 	}
 	heap->page_nr = heap->super.page_nr;
 	heap->dirty_max = dirty_max(conf->resident_max);
-	heap->size = (uint64_t)heap->page_nr * HEAP_PAGE;
+	heap->region.size = (uint64_t)heap->page_nr * HEAP_PAGE;
 	rc = heap_map(heap);
 	if (rc == 0)
 		rc = heap_super_compare(heap);
@@ -397,8 +397,8 @@ verify_shadow(const struct heap *heap)
 	for (idx = 0; heap->shadow != NULL && idx < heap->page_nr; idx++) {
 		uint64_t at = (uint64_t)idx * HEAP_PAGE;
 
-		if (!(heap->state[idx] & PAGE_RESIDENT) ||
-		    memcmp(heap->base + at, heap->shadow + at, HEAP_PAGE) == 0)
+		if (!(heap->region.state[idx] & PAGE_RESIDENT) ||
+		    memcmp(heap->region.base + at, heap->shadow + at, HEAP_PAGE) == 0)
 			continue;
 		log_err("page %u was changed without being declared", idx);
 		return -DER_CSUM;

@@ -119,15 +119,51 @@ struct xs *heap_xs(const struct heap *heap);
 
 /* --- access ---------------------------------------------------------------------------------- */
 
+/* A byte for each page, looked at on every access. */
+enum heap_page_bits {
+	PAGE_RESIDENT = 1 << 0,
+	PAGE_USED = 1 << 1,    /* for the choice of what to drop */
+	PAGE_LOADING = 1 << 2, /* a read is under way */
+};
+
+/* What a heap begins with. Only for the functions below: an operation calls them dozens of times.
+ */
+struct heap_region {
+	uint8_t *base;
+	uint64_t size;  /* bytes, whole pages */
+	uint8_t *state; /* heap_page_bits */
+};
+
 /* Address of a byte known to be resident (seen since the last yield, or pinned). */
 void *heap_ptr(const struct heap *heap, uint64_t off);
 
-/* Where off is or would be, resident or not; for prefetching only. */
-const void *heap_addr(const struct heap *heap, uint64_t off);
+/* Have the processor fetch [off, off+len), resident or not; off may come from a damaged page. */
+static inline void
+heap_prefetch(const struct heap *heap, uint64_t off, uint32_t len)
+{
+	uintptr_t at = (uintptr_t)((const struct heap_region *)heap)->base + off;
+
+	for (uint32_t i = 0; i < len; i += 64)
+		__builtin_prefetch((const void *)(at + i));
+}
+
+/* heap_try() for what is not within one page that is in use. */
+void *heap_try_pages(struct heap *heap, uint64_t off, uint32_t len);
 
 /* Address of [off, off+len) or NULL when part of it is not resident (return HEAP_MISS) or when the
  * range is not inside the region (damaged pointer: heap_retry() then gives -DER_CSUM). len > 0. */
-void *heap_try(struct heap *heap, uint64_t off, uint32_t len);
+static inline void *
+heap_try(struct heap *heap, uint64_t off, uint32_t len)
+{
+	const struct heap_region *r = (const struct heap_region *)heap;
+
+	if (__builtin_expect(off != 0 && off < r->size && len - 1 < HEAP_PAGE - off % HEAP_PAGE &&
+				 r->state[off / HEAP_PAGE] == (PAGE_RESIDENT | PAGE_USED),
+			     1))
+		return r->base + off;
+	return heap_try_pages(heap, off, len);
+}
+
 /* The same for a structure, which no offset but a multiple of 8 can hold: others are damage. */
 static inline void *
 heap_try_df(struct heap *heap, uint64_t off, uint32_t len)

@@ -297,7 +297,7 @@ index_slabs(struct heap *heap)
 	for (i = a->slab_nr; i-- > 0;) {
 		struct slab_df d;
 
-		memcpy(&d, heap->base + desc_at(a, i), sizeof(d));
+		memcpy(&d, heap->region.base + desc_at(a, i), sizeof(d));
 		if (!desc_ok(a, i, &d)) {
 			log_err("%s: descriptor of slab %u is damaged", heap->pages->name, i);
 			return -DER_CSUM;
@@ -319,10 +319,10 @@ heap_alloc_load(struct heap *heap)
 	rc = heap_fault(heap, 0, HEAP_PAGE);
 	if (rc != 0)
 		return rc;
-	memcpy(&df, heap->base, sizeof(df));
+	memcpy(&df, heap->region.base, sizeof(df));
 	if (df.magic != HEAP_DF_MAGIC || df.version != HEAP_VERSION ||
 	    df.slab_bytes != SLAB_BYTES || df.slab_nr == 0 || df.slab_nr > SLAB_NONE / 2 ||
-	    df.slab_off + df.slab_nr * SLAB_BYTES > heap->size || df.desc_off != HEAP_PAGE ||
+	    df.slab_off + df.slab_nr * SLAB_BYTES > heap->region.size || df.desc_off != HEAP_PAGE ||
 	    df.map_off < df.desc_off + df.slab_nr * sizeof(struct slab_df) ||
 	    df.slab_off < df.map_off + df.slab_nr * SLAB_MAP_BYTES)
 		return -DER_DF_INVAL;
@@ -557,7 +557,7 @@ alloc_small(struct heap_tx *tx, uint32_t class_idx, uint64_t *ret_off, uint32_t 
 	at = slab_at(a, idx) + (uint64_t)bit * class_size[class_idx];
 	if (heap_try(heap, at, class_size[class_idx]) == NULL)
 		return HEAP_MISS;
-	memcpy(&d, heap->base + desc_at(a, idx), sizeof(d));
+	memcpy(&d, heap->region.base + desc_at(a, idx), sizeof(d));
 	d.free_nr--;
 	rc = heap_tx_note_slab(tx, idx);
 	if (rc == 0)
@@ -610,7 +610,7 @@ heap_alloc(struct heap_tx *tx, uint32_t size, uint32_t flags, uint64_t *ret_off)
 		rc = heap_tx_add_fresh(tx, off, size);
 		if (rc != 0)
 			return rc;
-		memset(heap->base + off, 0, size);
+		memset(heap->region.base + off, 0, size);
 	}
 	tx->net_bytes += taken;
 	*ret_off = off;
@@ -652,7 +652,7 @@ settle_ranges(struct heap *heap, uint32_t idx, uint32_t *ret_bytes)
 		*ret_bytes = 1 + sizeof(struct slab_df);
 		return 2;
 	}
-	memcpy(&d, heap->base + desc_at(&heap->alloc, idx), sizeof(d));
+	memcpy(&d, heap->region.base + desc_at(&heap->alloc, idx), sizeof(d));
 	*ret_bytes = d.span * sizeof(struct slab_df);
 	return 1;
 }
@@ -715,7 +715,7 @@ static void
 settle_write(struct heap_tx *tx, uint64_t off, const void *src, uint32_t len)
 {
 	heap_tx_add_claimed(tx, off, len);
-	memcpy(tx->heap->base + off, src, len);
+	memcpy(tx->heap->region.base + off, src, len);
 }
 
 static void
@@ -726,12 +726,12 @@ settle_large(struct heap_tx *tx, uint32_t idx)
 	struct slab_df d;
 	uint32_t i;
 
-	memcpy(&d, tx->heap->base + desc_at(a, idx), sizeof(d));
+	memcpy(&d, tx->heap->region.base + desc_at(a, idx), sizeof(d));
 	if (d.kind != SLAB_LARGE)
 		return;
 	heap_tx_add_claimed(tx, desc_at(a, idx), d.span * sizeof(d));
 	for (i = 0; i < d.span; i++) {
-		memcpy(tx->heap->base + desc_at(a, idx + i), &none, sizeof(none));
+		memcpy(tx->heap->region.base + desc_at(a, idx + i), &none, sizeof(none));
 		slab_follow(a, idx + i, &none);
 	}
 }
@@ -741,7 +741,7 @@ settle_small(struct heap_tx *tx, uint32_t idx, uint32_t bit)
 {
 	struct heap_alloc *a = &tx->heap->alloc;
 	uint64_t byte_at = map_at(a, idx) + bit / 8;
-	uint8_t byte = tx->heap->base[byte_at];
+	uint8_t byte = tx->heap->region.base[byte_at];
 	struct slab_df d;
 
 	if (!(byte >> (bit % 8) & 1)) {
@@ -751,7 +751,7 @@ settle_small(struct heap_tx *tx, uint32_t idx, uint32_t bit)
 	}
 	byte &= ~(1u << (bit % 8));
 	settle_write(tx, byte_at, &byte, 1);
-	memcpy(&d, tx->heap->base + desc_at(a, idx), sizeof(d));
+	memcpy(&d, tx->heap->region.base + desc_at(a, idx), sizeof(d));
 	d.free_nr++;
 	if (d.free_nr == class_objs(d.class_idx)) {
 		memset(&d, 0, sizeof(d));
@@ -790,7 +790,7 @@ heap_alloc_rollback(struct heap_tx *tx)
 	for (i = tx->slab_nr; i-- > 0;) {
 		struct slab_df d;
 
-		memcpy(&d, tx->heap->base + desc_at(a, tx->slabs[i]), sizeof(d));
+		memcpy(&d, tx->heap->region.base + desc_at(a, tx->slabs[i]), sizeof(d));
 		slab_follow(a, tx->slabs[i], &d);
 	}
 }
@@ -824,7 +824,7 @@ static void
 verify_objs(struct verify *v, uint32_t idx, const struct slab_df *d)
 {
 	const struct heap_alloc *a = &v->heap->alloc;
-	const uint8_t *map = v->heap->base + map_at(a, idx);
+	const uint8_t *map = v->heap->region.base + map_at(a, idx);
 	uint32_t nr = class_objs(d->class_idx), used = 0, bit;
 
 	for (bit = 0; bit < SLAB_MAP_BYTES * 8; bit++) {
@@ -849,11 +849,11 @@ verify_slab(struct verify *v, uint32_t idx)
 {
 	const struct heap_alloc *a = &v->heap->alloc;
 	const struct slab *s = &a->slabs[idx];
-	const uint8_t *map = v->heap->base + map_at(a, idx);
+	const uint8_t *map = v->heap->region.base + map_at(a, idx);
 	struct slab_df d, next;
 	uint32_t i;
 
-	memcpy(&d, v->heap->base + desc_at(a, idx), sizeof(d));
+	memcpy(&d, v->heap->region.base + desc_at(a, idx), sizeof(d));
 	if (!desc_ok(a, idx, &d)) {
 		bad(v, "slab %u: bad descriptor", idx);
 		return;
@@ -879,7 +879,7 @@ verify_slab(struct verify *v, uint32_t idx)
 	if (d.kind == SLAB_LARGE) {
 		verify_owner(v, slab_at(a, idx), d.span * SLAB_BYTES);
 		for (i = 1; i < d.span; i++) {
-			memcpy(&next, v->heap->base + desc_at(a, idx + i), sizeof(next));
+			memcpy(&next, v->heap->region.base + desc_at(a, idx + i), sizeof(next));
 			if (next.kind != SLAB_CONT)
 				bad(v, "slab %u: large object without its slab %u", idx, i);
 		}

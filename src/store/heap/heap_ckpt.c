@@ -101,7 +101,8 @@ check_shadow_page(const struct heap *heap, uint32_t idx)
 {
 	uint64_t at = (uint64_t)idx * HEAP_PAGE;
 
-	if (heap->shadow == NULL || memcmp(heap->base + at, heap->shadow + at, HEAP_PAGE) == 0)
+	if (heap->shadow == NULL ||
+	    memcmp(heap->region.base + at, heap->shadow + at, HEAP_PAGE) == 0)
 		return;
 	log_crit("heap page %u was changed without being declared", idx);
 	abort();
@@ -114,9 +115,9 @@ copy_page(struct ckpt *c, uint32_t idx, struct heap_sum_df *sum)
 	struct page *page = heap_page(heap, idx);
 	uint8_t *image = next_image(c, heap->super.page_blk + idx);
 
-	assert(!heap->tx.open && (heap->state[idx] & PAGE_RESIDENT));
+	assert(!heap->tx.open && (heap->region.state[idx] & PAGE_RESIDENT));
 	check_shadow_page(heap, idx);
-	memcpy(image, heap->base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE);
+	memcpy(image, heap->region.base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE);
 	sum->page_crc[idx % HEAP_SUM_PER_BLK] = heap_page_crc(image);
 	if (page->last_lsn > c->lsn)
 		c->lsn = page->last_lsn;

@@ -151,7 +151,11 @@ adopt_image(struct heap *heap, uint32_t blk, const uint8_t *image)
 	}
 	/* as if the log began with it */
 	idx = blk - heap->super.page_blk;
-	return heap_pending_add(heap, (uint64_t)idx * HEAP_PAGE, HEAP_PAGE, image, 0);
+	return heap_pending_add(heap,
+				&(struct heap_rec_range){.off = (uint64_t)idx * HEAP_PAGE,
+							 .len = HEAP_PAGE,
+							 .bytes = image},
+				1, 0);
 }
 
 /* Put one image in its place if it is not there yet. *torn counts. */

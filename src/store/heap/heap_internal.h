@@ -4,12 +4,15 @@
 
 #include "store/heap/heap.h"
 #include "store/heap/heap_format.h"
+#include "store/heap/heap_inspect.h"
 #include "runtime/xs.h"
 #include "store/wal/wal.h"
 
 enum {
 	PAGE_NONE = UINT32_MAX,
-	PAGE_GROUP = 1024, /* pages whose states are allocated together */
+	PAGE_GROUP = 1024,                  /* pages whose states are allocated together */
+	GROUP_DENSE = PAGE_GROUP * 15 / 16, /* so many of them in memory: it gets huge pages */
+	HUGE_PAGE = 2 << 20,
 	SLAB_NONE = UINT32_MAX,
 	CLASS_MAX = 48,
 	LOAD_RUN_MAX = 64,  /* pages per read */
@@ -25,13 +28,6 @@ enum {
 	TRIM_SHARE = 128,
 	TRIM_SLABS_MIN = 8,
 	TRIM_SLABS_MAX = 48,
-};
-
-/* Byte per page, looked at on every access. */
-enum page_bits {
-	PAGE_RESIDENT = 1 << 0,
-	PAGE_USED = 1 << 1,    /* for the choice of what to drop */
-	PAGE_LOADING = 1 << 2, /* a read is under way */
 };
 
 /* State of a page that is or was in memory. */
@@ -113,16 +109,14 @@ struct heap_pending {
 };
 
 struct heap {
+	struct heap_region region; /* first: see heap.h */
 	struct heap_conf conf;
 	struct dev *pages;
 	struct heap_super_df super;
 	struct wal *wal;
 	int rc; /* sticky error */
 
-	uint8_t *base;   /* the region */
-	uint64_t size;   /* its bytes */
 	uint8_t *shadow; /* second image, or NULL */
-	uint8_t *state;  /* page_bits */
 	struct page **groups;
 	uint16_t *group_resident;  /* pages in memory of each group */
 	struct heap_sum_df **sums; /* loaded blocks of the checksum table */
@@ -134,6 +128,7 @@ struct heap {
 	uint32_t dirty_max;
 	struct co_waitq dirty_wq;
 	uint32_t evict_hand;
+	bool small_pages; /* the bound of memory was reached: no more huge pages */
 	struct co_waitq load_wq;
 	struct heap_pending pending;
 
@@ -190,12 +185,10 @@ void co_fn heap_evict_excess(struct heap *heap);
 uint32_t heap_unwritten(const struct heap *heap);
 
 /* heap_pending.c */
-/* Recovery, before any page came in: [off, off+len) becomes bytes, which the batch at lsn says.
- * Later ones override. -DER_NOMEM. */
-int heap_pending_add(struct heap *heap, uint64_t off, uint32_t len, const uint8_t *bytes,
+/* Recovery, before any page came in: what the batch at lsn says. Later ranges override. -DER_NOMEM.
+ */
+int heap_pending_add(struct heap *heap, const struct heap_rec_range *ranges, uint32_t nr,
 		     uint64_t lsn);
-/* Something at off is added soon: what that needs comes from memory meanwhile. */
-void heap_pending_expect(const struct heap *heap, uint64_t off);
 /* Whether there are changes for the page, and whether they leave nothing of what it was. */
 bool heap_pending_has(const struct heap *heap, uint32_t idx);
 bool heap_pending_whole(const struct heap *heap, uint32_t idx);

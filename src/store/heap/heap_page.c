@@ -7,6 +7,11 @@
  * table and needs no read: anonymous memory is zero. What the log changes in a page is done when it
  * comes in (heap_pending.c). Dropping a page returns its memory to the system.
  *
+ * A lookup is a chain of dependent reads all over the region, and in small pages each of them
+ * misses the TLB. So a group of pages that is nearly all in memory gets huge pages, and so does the
+ * one that a growing heap fills next. That ends when the bound of memory is first reached: from
+ * then on pages leave one by one, and the kernel must not fill the gaps.
+ *
  * The functions that look (heap_try) never wait; they leave behind what is missing, and
  * heap_retry() brings exactly that in. Several coroutines may want the same page: one reads, the
  * others wait.
@@ -39,19 +44,43 @@ heap_mem_map(uint64_t bytes)
 	return p;
 }
 
+/* The same, at a multiple of the size of huge pages. */
+static void *
+map_aligned(uint64_t bytes)
+{
+	uint8_t *p = heap_mem_map(bytes + HUGE_PAGE);
+	uint64_t skip = -(uintptr_t)p % HUGE_PAGE;
+
+	if (p == NULL)
+		return NULL;
+	if (skip != 0)
+		munmap(p, skip);
+	munmap(p + skip + bytes, HUGE_PAGE - skip);
+	return p + skip;
+}
+
+static void
+advise_huge(struct heap *heap, uint32_t group)
+{
+	const uint64_t bytes = (uint64_t)PAGE_GROUP * HEAP_PAGE;
+
+	if (!heap->small_pages && (group + 1) * bytes <= heap->region.size)
+		madvise(heap->region.base + group * bytes, bytes, MADV_HUGEPAGE);
+}
+
 int
 heap_map(struct heap *heap)
 {
 	uint64_t group_nr = (heap->page_nr + PAGE_GROUP - 1) / PAGE_GROUP;
 
-	heap->base = heap_mem_map(heap->size);
-	heap->state = heap_mem_map(heap->page_nr);
+	heap->region.base = map_aligned(heap->region.size);
+	heap->region.state = heap_mem_map(heap->page_nr);
 	if (heap->conf.shadow)
-		heap->shadow = heap_mem_map(heap->size);
+		heap->shadow = heap_mem_map(heap->region.size);
 	heap->groups = mem_calloc(group_nr, sizeof(*heap->groups));
 	heap->group_resident = mem_calloc(group_nr, sizeof(*heap->group_resident));
 	heap->sums = mem_calloc(heap->super.sum_nr, sizeof(*heap->sums));
-	if (heap->base == NULL || heap->state == NULL || heap->groups == NULL ||
+	if (heap->region.base == NULL || heap->region.state == NULL || heap->groups == NULL ||
 	    heap->group_resident == NULL || heap->sums == NULL ||
 	    (heap->conf.shadow && heap->shadow == NULL))
 		return -DER_NOMEM;
@@ -63,12 +92,12 @@ heap_unmap(struct heap *heap)
 {
 	uint64_t i;
 
-	if (heap->base != NULL)
-		munmap(heap->base, heap->size);
+	if (heap->region.base != NULL)
+		munmap(heap->region.base, heap->region.size);
 	if (heap->shadow != NULL)
-		munmap(heap->shadow, heap->size);
-	if (heap->state != NULL)
-		munmap(heap->state, heap->page_nr);
+		munmap(heap->shadow, heap->region.size);
+	if (heap->region.state != NULL)
+		munmap(heap->region.state, heap->page_nr);
 	for (i = 0; heap->groups != NULL && i * PAGE_GROUP < heap->page_nr; i++)
 		free(heap->groups[i]);
 	free(heap->groups);
@@ -101,13 +130,14 @@ heap_page_ready(struct heap *heap, uint32_t idx)
 static void
 page_arrived(struct heap *heap, uint32_t idx)
 {
-	heap->state[idx] = PAGE_RESIDENT | PAGE_USED;
+	heap->region.state[idx] = PAGE_RESIDENT | PAGE_USED;
 	heap->resident_nr++;
-	heap->group_resident[idx / PAGE_GROUP]++;
+	if (++heap->group_resident[idx / PAGE_GROUP] == GROUP_DENSE)
+		advise_huge(heap, idx / PAGE_GROUP);
 	heap_pending_apply(heap, idx);
 	if (heap->shadow != NULL)
 		memcpy(heap->shadow + (uint64_t)idx * HEAP_PAGE,
-		       heap->base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE);
+		       heap->region.base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE);
 }
 
 int
@@ -115,14 +145,17 @@ heap_page_fresh(struct heap *heap, uint32_t idx)
 {
 	int rc;
 
-	if (heap->state[idx] & PAGE_RESIDENT)
+	if (heap->region.state[idx] & PAGE_RESIDENT)
 		return 0;
-	if (heap->state[idx] & PAGE_LOADING)
+	if (heap->region.state[idx] & PAGE_LOADING)
 		return HEAP_MISS; /* the reader would overwrite what we put there */
 	rc = heap_page_ready(heap, idx);
-	if (rc == 0)
-		page_arrived(heap, idx);
-	return rc;
+	if (rc != 0)
+		return rc;
+	page_arrived(heap, idx);
+	if (heap->group_resident[idx / PAGE_GROUP] == GROUP_DENSE)
+		advise_huge(heap, idx / PAGE_GROUP + 1);
+	return 0;
 }
 
 /* --- looking --- */
@@ -130,32 +163,26 @@ heap_page_fresh(struct heap *heap, uint32_t idx)
 void *
 heap_ptr(const struct heap *heap, uint64_t off)
 {
-	assert(off < heap->size && (heap->state[off / HEAP_PAGE] & PAGE_RESIDENT));
-	return heap->base + off;
-}
-
-const void *
-heap_addr(const struct heap *heap, uint64_t off)
-{
-	/* Not pointer arithmetic: off may come from a damaged page. */
-	return (const void *)((uintptr_t)heap->base + off);
+	assert(off < heap->region.size && (heap->region.state[off / HEAP_PAGE] & PAGE_RESIDENT));
+	return heap->region.base + off;
 }
 
 uint64_t
 heap_off(const struct heap *heap, const void *ptr)
 {
-	uint64_t off = (const uint8_t *)ptr - heap->base;
+	uint64_t off = (const uint8_t *)ptr - heap->region.base;
 
-	assert(off < heap->size);
+	assert(off < heap->region.size);
 	return off;
 }
 
 void *
-heap_try(struct heap *heap, uint64_t off, uint32_t len)
+heap_try_pages(struct heap *heap, uint64_t off, uint32_t len)
 {
 	uint64_t i, last;
 
-	if (__builtin_expect(off == 0 || len == 0 || off >= heap->size || len > heap->size - off,
+	if (__builtin_expect(off == 0 || len == 0 || off >= heap->region.size ||
+				 len > heap->region.size - off,
 			     0)) {
 		heap->miss_off = off;
 		heap->miss_len = 0;
@@ -164,7 +191,7 @@ heap_try(struct heap *heap, uint64_t off, uint32_t len)
 	}
 	last = (off + len - 1) / HEAP_PAGE;
 	for (i = off / HEAP_PAGE; i <= last; i++) {
-		uint8_t state = heap->state[i];
+		uint8_t state = heap->region.state[i];
 
 		if (__builtin_expect(!(state & PAGE_RESIDENT), 0)) {
 			heap->miss_off = off;
@@ -173,9 +200,9 @@ heap_try(struct heap *heap, uint64_t off, uint32_t len)
 			return NULL;
 		}
 		if (!(state & PAGE_USED))
-			heap->state[i] = state | PAGE_USED;
+			heap->region.state[i] = state | PAGE_USED;
 	}
-	return heap->base + off;
+	return heap->region.base + off;
 }
 
 bool co_fn
@@ -212,7 +239,7 @@ heap_pin(struct heap *heap, uint64_t off, uint64_t len)
 	uint64_t i;
 
 	for (i = off / HEAP_PAGE; i <= (off + len - 1) / HEAP_PAGE; i++) {
-		assert(heap->state[i] & PAGE_RESIDENT);
+		assert(heap->region.state[i] & PAGE_RESIDENT);
 		heap_page(heap, i)->pin_nr++;
 	}
 }
@@ -300,14 +327,14 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 static bool
 is_missing(const struct heap *heap, uint32_t idx)
 {
-	return (heap->state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0;
+	return (heap->region.state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0;
 }
 
 /* The page was read into place: check and admit it, or drop it. */
 static int
 page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
 {
-	uint8_t *page = heap->base + (uint64_t)idx * HEAP_PAGE;
+	uint8_t *page = heap->region.base + (uint64_t)idx * HEAP_PAGE;
 
 	if (heap_page_crc(page) == crc) {
 		page_arrived(heap, idx);
@@ -326,7 +353,7 @@ static int co_fn
 read_run(struct heap *heap, uint32_t idx, uint32_t nr, const uint32_t *crc)
 {
 	uint64_t off = (heap->super.page_blk + idx) * (uint64_t)DEV_BLOCK;
-	uint8_t *dst = heap->base + (uint64_t)idx * HEAP_PAGE;
+	uint8_t *dst = heap->region.base + (uint64_t)idx * HEAP_PAGE;
 	uint32_t i;
 	int read_rc = 0, rc;
 
@@ -337,7 +364,7 @@ read_run(struct heap *heap, uint32_t idx, uint32_t nr, const uint32_t *crc)
 	for (i = 0, rc = 0; i < nr; i++) {
 		int page_rc = read_rc; /* a bad page does not keep its neighbours out */
 
-		heap->state[idx + i] &= ~PAGE_LOADING;
+		heap->region.state[idx + i] &= ~PAGE_LOADING;
 		if (page_rc == 0 && crc[i] != 0)
 			page_rc = page_admit(heap, idx + i, crc[i]);
 		else if (page_rc == 0)
@@ -377,7 +404,7 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 		rc = heap_page_ready(heap, idx + nr);
 		if (rc != 0)
 			break;
-		heap->state[idx + nr] |= PAGE_LOADING;
+		heap->region.state[idx + nr] |= PAGE_LOADING;
 		nr++;
 	}
 	*ret_nr = nr;
@@ -387,10 +414,10 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 static void
 page_drop(struct heap *heap, uint32_t idx)
 {
-	heap->state[idx] = 0;
+	heap->region.state[idx] = 0;
 	heap->resident_nr--;
 	heap->group_resident[idx / PAGE_GROUP]--;
-	madvise(heap->base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE, MADV_DONTNEED);
+	madvise(heap->region.base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE, MADV_DONTNEED);
 }
 
 /* The next resident page at or after the hand, which it moves there; PAGE_NONE: none within this
@@ -407,14 +434,14 @@ hand_step(struct heap *heap)
 		return PAGE_NONE;
 	}
 	if (idx % 8 == 0 && idx + 8 <= heap->page_nr) {
-		memcpy(&eight, &heap->state[idx], sizeof(eight));
+		memcpy(&eight, &heap->region.state[idx], sizeof(eight));
 		if (eight == 0) {
 			heap->evict_hand = idx + 8 < heap->page_nr ? idx + 8 : 0;
 			return PAGE_NONE;
 		}
 	}
 	heap->evict_hand = idx + 1 < heap->page_nr ? idx + 1 : 0;
-	return heap->state[idx] & PAGE_RESIDENT ? idx : PAGE_NONE;
+	return heap->region.state[idx] & PAGE_RESIDENT ? idx : PAGE_NONE;
 }
 
 /* Drop up to nr pages that were not used since the hand last passed (a clock). Makes room softly:
@@ -424,14 +451,17 @@ evict(struct heap *heap, uint32_t nr)
 {
 	uint64_t scan;
 
+	if (!heap->small_pages)
+		madvise(heap->region.base, heap->region.size, MADV_NOHUGEPAGE);
+	heap->small_pages = true;
 	for (scan = (uint64_t)nr * EVICT_SCAN; scan > 0 && nr > 0; scan--) {
 		uint32_t idx = hand_step(heap);
 		const struct page *page;
 
 		if (idx == PAGE_NONE)
 			continue;
-		if (heap->state[idx] & PAGE_USED) {
-			heap->state[idx] &= ~PAGE_USED;
+		if (heap->region.state[idx] & PAGE_USED) {
+			heap->region.state[idx] &= ~PAGE_USED;
 			continue;
 		}
 		page = heap_page(heap, idx);
@@ -493,7 +523,7 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 	uint32_t idx, last, nr;
 	int rc;
 
-	if (len == 0 || off >= heap->size || len > heap->size - off)
+	if (len == 0 || off >= heap->region.size || len > heap->region.size - off)
 		return -DER_INVAL;
 	assert(!heap->tx.open);
 	idx = off / HEAP_PAGE;
@@ -501,10 +531,10 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 	if (over_limit(heap))
 		evict(heap, 2 * (last - idx + 1));
 	while (idx <= last) {
-		if (heap->state[idx] & PAGE_RESIDENT) {
-			heap->state[idx] |= PAGE_USED;
+		if (heap->region.state[idx] & PAGE_RESIDENT) {
+			heap->region.state[idx] |= PAGE_USED;
 			idx++;
-		} else if (heap->state[idx] & PAGE_LOADING) {
+		} else if (heap->region.state[idx] & PAGE_LOADING) {
 			co_waitq_wait(&heap->load_wq, 0);
 		} else {
 			nr = 0;

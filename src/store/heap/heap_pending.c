@@ -6,9 +6,10 @@
  * replay costs depends on the log, not on the pages that it changes.
  *
  * The changes of a page are a chain, newest first, in one piece of memory that is only filled from
- * its start: adding one writes to where the last one ended. From CHAIN_MAX bytes on the page has an
- * image instead, with a mask that says which of its bytes are known. That bounds what a page takes,
- * however often it was changed, and when all are known the page needs no read.
+ * its start: adding one writes to where the last one ended. When the chain is as large as the page,
+ * further changes go into an image, with a mask that says which of its bytes are known. That bounds
+ * what a page takes, however often it was changed. Collecting never walks a chain: each step would
+ * wait for memory. When chain and image leave nothing of the page it needs no read.
  *
  * The queue has these pages in the order of their first change, which is the order in which the log
  * comes free. The checkpoint works it off before anything else: it takes the next ones together
@@ -31,7 +32,7 @@
 
 enum {
 	MEM_UNIT = 8,
-	CHAIN_MAX = 1024,
+	CHAIN_MAX = HEAP_PAGE,
 	/* pending_page.ref of a page that came in (or is lost) and was not written since */
 	REF_NONE = 0,
 	REF_CAME_IN = 1,
@@ -60,6 +61,7 @@ struct change {
 static_assert(sizeof(struct change) == MEM_UNIT, "bytes follow at once");
 
 struct image {
+	struct pending_page older;      /* the chain of what came before */
 	uint64_t known[HEAP_PAGE / 64]; /* a bit for each byte */
 	uint8_t bytes[HEAP_PAGE];
 };
@@ -77,7 +79,7 @@ pending_init(struct heap *heap)
 	struct heap_pending *p = &heap->pending;
 
 	/* A page takes at most a chain and an image. */
-	p->mem_bytes = (2 * heap->size + FREE_SLICE - 1) / FREE_SLICE * FREE_SLICE;
+	p->mem_bytes = (3 * heap->region.size + FREE_SLICE - 1) / FREE_SLICE * FREE_SLICE;
 	if (p->mem_bytes > mem_max)
 		p->mem_bytes = mem_max;
 	p->mem = heap_mem_map(p->mem_bytes);
@@ -131,13 +133,12 @@ mem_take(struct heap_pending *p, uint32_t len, uint32_t *ret_ref)
 /* --- images ---------------------------------------------------------------------------------- */
 
 static void
-image_put(struct image *image, uint32_t off, uint32_t len, const uint8_t *bytes)
+mask_set(uint64_t *known, uint32_t off, uint32_t len)
 {
-	memcpy(image->bytes + off, bytes, len);
 	while (len > 0) {
 		uint32_t bit = off % 64, nr = 64 - bit < len ? 64 - bit : len;
 
-		image->known[off / 64] |= UINT64_MAX >> (64 - nr) << bit;
+		known[off / 64] |= UINT64_MAX >> (64 - nr) << bit;
 		off += nr;
 		len -= nr;
 	}
@@ -165,39 +166,36 @@ image_apply(const struct image *image, uint8_t *page)
 
 /* --- chains ---------------------------------------------------------------------------------- */
 
-/* The changes of a chain, oldest first; returns how many. */
-static uint32_t
-chain_list(const struct heap_pending *p, uint32_t ref,
-	   const struct change *ret[CHAIN_MAX / sizeof(struct change)])
+static void
+chain_apply(const struct heap_pending *p, uint32_t ref, uint8_t *page)
 {
-	uint32_t nr = 0, i;
+	const struct change *list[CHAIN_MAX / sizeof(struct change)];
+	uint32_t nr = 0;
 
-	for (; ref != REF_NONE; ref = ret[nr++]->next)
-		ret[nr] = at_ref(p, ref);
-	for (i = 0; i < nr / 2; i++) {
-		const struct change *c = ret[i];
+	for (; ref != REF_NONE; ref = list[nr++]->next)
+		list[nr] = at_ref(p, ref);
+	while (nr-- > 0)
+		memcpy(page + list[nr]->off, list[nr] + 1, list[nr]->len);
+}
 
-		ret[i] = ret[nr - 1 - i];
-		ret[nr - 1 - i] = c;
-	}
-	return nr;
+/* NULL: it has none. */
+static struct image *
+image_of(const struct heap_pending *p, const struct pending_page *page)
+{
+	return page->chain_bytes == CHAIN_IMAGE ? at_ref(p, page->ref) : NULL;
 }
 
 /* The page's chain has become long, or its next change is: from now on it has an image. */
 static struct image *
 make_image(struct heap_pending *p, struct pending_page *page)
 {
-	const struct change *list[CHAIN_MAX / sizeof(struct change)];
 	struct image *image;
-	uint32_t nr, i, ref;
+	uint32_t ref;
 
 	image = mem_take(p, sizeof(*image), &ref); /* zeroed: it was never used */
 	if (image == NULL)
 		return NULL;
-	nr = chain_list(p, page->ref, list);
-	for (i = 0; i < nr; i++)
-		image_put(image, list[i]->off, list[i]->len, (const uint8_t *)(list[i] + 1));
-	p->live_bytes -= page->chain_bytes;
+	image->older = *page;
 	*page = (struct pending_page){.ref = ref, .chain_bytes = CHAIN_IMAGE};
 	return image;
 }
@@ -221,7 +219,8 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 		    page->chain_bytes == CHAIN_IMAGE ? at_ref(p, page->ref) : make_image(p, page);
 		if (image == NULL)
 			return -DER_NOMEM;
-		image_put(image, off, len, bytes);
+		memcpy(image->bytes + off, bytes, len);
+		mask_set(image->known, off, len);
 		return 0;
 	}
 	change = mem_take(p, size, &ref);
@@ -234,29 +233,48 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 	return 0;
 }
 
-void
-heap_pending_expect(const struct heap *heap, uint64_t off)
-{
-	if (heap->pending.pages != NULL)
-		__builtin_prefetch(&heap->pending.pages[off / HEAP_PAGE], 1);
-}
-
-int
-heap_pending_add(struct heap *heap, uint64_t off, uint32_t len, const uint8_t *bytes, uint64_t lsn)
+static int
+change_range(struct heap *heap, struct heap_rec_range r, uint64_t lsn)
 {
 	int rc = 0;
 
-	assert(heap->resident_nr == 0);
-	if (heap->pending.mem == NULL)
-		rc = pending_init(heap);
-	while (rc == 0 && len > 0) {
-		uint32_t at = off % HEAP_PAGE, n = HEAP_PAGE - at < len ? HEAP_PAGE - at : len;
+	while (rc == 0 && r.len > 0) {
+		uint32_t at = r.off % HEAP_PAGE,
+			 n = HEAP_PAGE - at < r.len ? HEAP_PAGE - at : r.len;
 
-		rc = change_page(heap, off / HEAP_PAGE, at, n, bytes, lsn);
-		off += n;
-		bytes += n;
-		len -= n;
+		rc = change_page(heap, r.off / HEAP_PAGE, at, n, r.bytes, lsn);
+		r.off += n;
+		r.bytes += n;
+		r.len -= n;
 	}
+	return rc;
+}
+
+/* Ranges lie anywhere. What all of them need is asked of memory first, so the waits overlap. */
+int
+heap_pending_add(struct heap *heap, const struct heap_rec_range *ranges, uint32_t nr, uint64_t lsn)
+{
+	struct heap_pending *p = &heap->pending;
+	uint32_t i;
+	int rc = 0;
+
+	assert(heap->resident_nr == 0);
+	if (nr > 0 && p->mem == NULL)
+		rc = pending_init(heap);
+	if (rc != 0)
+		return rc;
+	for (i = 0; i < nr; i++)
+		__builtin_prefetch(&p->pages[ranges[i].off / HEAP_PAGE], 1);
+	for (i = 0; i < nr; i++) {
+		const struct image *image = image_of(p, &p->pages[ranges[i].off / HEAP_PAGE]);
+
+		if (image == NULL)
+			continue;
+		__builtin_prefetch(&image->known[ranges[i].off % HEAP_PAGE / 64], 1);
+		__builtin_prefetch(&image->bytes[ranges[i].off % HEAP_PAGE], 1);
+	}
+	for (i = 0; rc == 0 && i < nr; i++)
+		rc = change_range(heap, ranges[i], lsn);
 	return rc;
 }
 
@@ -272,13 +290,20 @@ bool
 heap_pending_whole(const struct heap *heap, uint32_t idx)
 {
 	const struct heap_pending *p = &heap->pending;
-	const struct image *image;
-	uint32_t i;
+	const struct image *image =
+	    heap_pending_has(heap, idx) ? image_of(p, &p->pages[idx]) : NULL;
+	uint64_t known[HEAP_PAGE / 64];
+	const struct change *change;
+	uint32_t i, ref;
 
-	if (!heap_pending_has(heap, idx) || p->pages[idx].chain_bytes != CHAIN_IMAGE)
+	if (image == NULL) /* a chain alone has fewer bytes than the page */
 		return false;
-	image = at_ref(p, p->pages[idx].ref);
-	for (i = 0; i < HEAP_PAGE / 64 && image->known[i] == UINT64_MAX; i++)
+	memcpy(known, image->known, sizeof(known));
+	for (ref = image->older.ref; ref != REF_NONE; ref = change->next) {
+		change = at_ref(p, ref);
+		mask_set(known, change->off, change->len);
+	}
+	for (i = 0; i < HEAP_PAGE / 64 && known[i] == UINT64_MAX; i++)
 		;
 	return i == HEAP_PAGE / 64;
 }
@@ -286,28 +311,26 @@ heap_pending_whole(const struct heap *heap, uint32_t idx)
 static void
 came_in(struct heap_pending *p, struct pending_page *page)
 {
+	const struct image *image = image_of(p, page);
+
 	p->live_bytes -=
-	    page->chain_bytes == CHAIN_IMAGE ? sizeof(struct image) : page->chain_bytes;
+	    image != NULL ? sizeof(*image) + image->older.chain_bytes : page->chain_bytes;
 	*page = (struct pending_page){.ref = REF_CAME_IN};
 }
 
 void
 heap_pending_apply(struct heap *heap, uint32_t idx)
 {
-	const struct change *list[CHAIN_MAX / sizeof(struct change)];
-	uint8_t *bytes = heap->base + (uint64_t)idx * HEAP_PAGE;
+	uint8_t *bytes = heap->region.base + (uint64_t)idx * HEAP_PAGE;
 	struct heap_pending *p = &heap->pending;
-	uint32_t nr, i;
+	const struct image *image;
 
 	if (!heap_pending_has(heap, idx))
 		return;
-	if (p->pages[idx].chain_bytes == CHAIN_IMAGE) {
-		image_apply(at_ref(p, p->pages[idx].ref), bytes);
-	} else {
-		nr = chain_list(p, p->pages[idx].ref, list);
-		for (i = 0; i < nr; i++)
-			memcpy(bytes + list[i]->off, list[i] + 1, list[i]->len);
-	}
+	image = image_of(p, &p->pages[idx]);
+	chain_apply(p, image != NULL ? image->older.ref : p->pages[idx].ref, bytes);
+	if (image != NULL)
+		image_apply(image, bytes);
 	came_in(p, &p->pages[idx]);
 	/* Its changes are durable. Until it is written the queue keeps the tail before them. */
 	heap_page_dirty(heap, idx, p->queue[0].lsn, 0);
@@ -413,7 +436,7 @@ give_up(struct heap *heap, uint32_t idx)
 	rc = heap_sum_load(heap, idx, &sum);
 	if (rc != 0)
 		return rc;
-	assert((heap->state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0);
+	assert((heap->region.state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0);
 	log_err("%s: page %u is lost, and with it what the log changes there", heap->pages->name,
 		idx);
 	crc = &sum->page_crc[idx % HEAP_SUM_PER_BLK];

@@ -12,7 +12,11 @@
 #include "store/heap/heap_inspect.h"
 #include "store/heap/heap_internal.h"
 
-enum { REPLAY_SLICE = 128 << 10 }; /* bytes of log before others get a turn */
+enum {
+	REPLAY_SLICE = 128 << 10, /* bytes of log before others get a turn */
+	REPLAY_RANGES = 64,       /* collected at a time */
+	REPLAY_AHEAD = 2048,      /* bytes of log that are asked of memory before they are needed */
+};
 
 /* Read the range at p of a record that was checked; returns what follows it. */
 static const uint8_t *
@@ -61,7 +65,7 @@ rec_check(uint64_t region, const uint8_t *rec, uint32_t max, uint32_t *ret_len)
 int
 heap_rec_check(const struct heap *heap, const uint8_t *rec, uint32_t max, uint32_t *ret_len)
 {
-	return rec_check(heap->size, rec, max, ret_len);
+	return rec_check(heap->region.size, rec, max, ret_len);
 }
 
 /* The ranges of a record that was checked. */
@@ -107,43 +111,26 @@ heap_rec_apply(uint8_t *image, const uint8_t *rec)
 /* --- recovery --- */
 
 static int
-keep_rec(struct heap *heap, const uint8_t *rec, uint64_t lsn)
-{
-	struct heap_rec_iter it = ranges_of(rec);
-	struct heap_rec_range r;
-	int rc = 0;
-
-	while (rc == 0 && heap_rec_next(&it, &r) && r.off != HEAP_DEP_OFF)
-		rc = heap_pending_add(heap, r.off, r.len, r.bytes, lsn);
-	return rc;
-}
-
-/* The record is kept soon: what that needs comes from memory meanwhile. */
-static void
-expect_rec(const struct heap *heap, const uint8_t *rec)
-{
-	struct heap_rec_iter it = ranges_of(rec);
-	struct heap_rec_range r;
-
-	while (heap_rec_next(&it, &r) && r.off != HEAP_DEP_OFF)
-		heap_pending_expect(heap, r.off);
-}
-
-/* Each record is kept when the next one was checked. */
-static int
 keep_batch(struct heap *heap, const struct wal_replay_batch *batch)
 {
-	const uint8_t *last = NULL, *rec = batch->recs, *end = rec + batch->len_bytes;
-	uint32_t len, i;
+	const uint8_t *rec = batch->recs, *end = rec + batch->len_bytes;
+	struct heap_rec_range ranges[REPLAY_RANGES];
+	uint32_t len, i, nr = 0;
 	int rc = 0;
 
 	for (i = 0; rc == 0 && i < batch->rec_nr; i++) {
+		struct heap_rec_iter it;
+
 		if (heap_rec_check(heap, rec, end - rec, &len) != 0)
 			break;
-		expect_rec(heap, rec);
-		if (last != NULL)
-			rc = keep_rec(heap, last, batch->lsn);
-		last = rec;
+		it = ranges_of(rec);
+		while (rc == 0 && heap_rec_next(&it, &ranges[nr]) &&
+		       ranges[nr].off != HEAP_DEP_OFF) {
+			__builtin_prefetch((const void *)((uintptr_t)it.next + REPLAY_AHEAD));
+			nr = (nr + 1) % REPLAY_RANGES;
+			if (nr == 0)
+				rc = heap_pending_add(heap, ranges, REPLAY_RANGES, batch->lsn);
+		}
 		rec += len;
 	}
 	if (rc == 0 && (i < batch->rec_nr || rec != end)) {
@@ -151,7 +138,7 @@ keep_batch(struct heap *heap, const struct wal_replay_batch *batch)
 			heap->pages->name, i, (unsigned long long)batch->lsn);
 		return -DER_CSUM;
 	}
-	return rc == 0 && last != NULL ? keep_rec(heap, last, batch->lsn) : rc;
+	return rc != 0 ? rc : heap_pending_add(heap, ranges, nr, batch->lsn);
 }
 
 int co_fn

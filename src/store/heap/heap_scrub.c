@@ -58,7 +58,7 @@ compare(struct scrub *s, uint32_t idx, uint32_t i)
 	if (crc_of(s, idx) != s->crc[i] || !is_settled(heap, idx) ||
 	    heap_page_crc(s->buf + (size_t)i * HEAP_PAGE) == s->crc[i])
 		return;
-	if (heap->state[idx] & PAGE_RESIDENT) {
+	if (heap->region.state[idx] & PAGE_RESIDENT) {
 		log_warn("%s: page %u is rotten on the device, and written again from memory",
 			 heap->pages->name, idx);
 		write_anew(heap, idx);

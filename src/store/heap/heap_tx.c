@@ -264,7 +264,7 @@ heap_tx_write(struct heap_tx *tx, uint64_t off, const void *src, uint32_t len)
 
 	rc = heap_tx_add(tx, off, len);
 	if (rc == 0)
-		memcpy(tx->heap->base + off, src, len);
+		memcpy(tx->heap->region.base + off, src, len);
 	return rc;
 }
 
@@ -330,7 +330,7 @@ heap_tx_abort(struct heap_tx *tx)
 		const struct tx_range *r = &tx->ranges[i];
 
 		if (r->undo != UNDO_NONE)
-			memcpy(heap->base + r->off, tx->undo + r->undo, r->len);
+			memcpy(heap->region.base + r->off, tx->undo + r->undo, r->len);
 	}
 	heap_alloc_rollback(tx);
 	heap->change_seq++;
@@ -397,7 +397,7 @@ fill_record(const struct heap_tx *tx, uint8_t *rec)
 		uint64_t word = r[i].off << HEAP_RANGE_LEN_BITS | r[i].len;
 
 		memcpy(p, &word, sizeof(word));
-		memcpy(p + sizeof(word), heap->base + r[i].off, r[i].len);
+		memcpy(p + sizeof(word), heap->region.base + r[i].off, r[i].len);
 		p += sizeof(word) + r[i].len;
 	}
 	for (i = 0; i < tx->dep_nr; i++) {
@@ -440,9 +440,9 @@ check_shadow(struct heap *heap, const struct tx_range *r, uint32_t nr, const uin
 		for (idx = r[i].off / HEAP_PAGE; idx <= last; idx++) {
 			uint64_t at = (uint64_t)idx * HEAP_PAGE;
 
-			if (memcmp(heap->shadow + at, heap->base + at, HEAP_PAGE) == 0)
+			if (memcmp(heap->shadow + at, heap->region.base + at, HEAP_PAGE) == 0)
 				continue;
-			while (heap->shadow[at] == heap->base[at])
+			while (heap->shadow[at] == heap->region.base[at])
 				at++;
 			log_crit("heap offset %#llx was changed without being declared",
 				 (unsigned long long)at);

@@ -166,6 +166,7 @@ struct btree_cursor {
 		uint64_t node;
 		uint32_t pos;
 	} path[BTREE_DEPTH_MAX];
+	uint64_t val_off; /* where the path leads */
 	uint64_t num;
 	uint64_t hash[2];
 	uint32_t key_len;

@@ -64,11 +64,12 @@ static int
 sit(struct btree_cursor *cur, struct bt_op *op)
 {
 	const struct bt_step *leaf = &op->path[op->depth - 1];
+	const uint8_t *entry = bt_entry(leaf->node, leaf->pos);
 	struct kview view;
 	uint32_t i;
 	int rc;
 
-	rc = bt_view(op, bt_entry(leaf->node, leaf->pos), &view);
+	rc = bt_view(op, entry, &view);
 	if (rc == 0)
 		rc = keep_key(cur, op, &view);
 	if (rc != 0)
@@ -78,10 +79,17 @@ sit(struct btree_cursor *cur, struct bt_op *op)
 		cur->path[i].pos = op->path[i].pos;
 	}
 	cur->depth = op->depth;
+	cur->val_off = leaf->off + (entry - (const uint8_t *)leaf->node) + op->leaf_cell;
 	cur->seq = heap_change_seq(op->heap);
 	cur->valid = true;
 	cur->placed = true;
 	return 0;
+}
+
+static bool
+path_holds(const struct btree_cursor *cur)
+{
+	return cur->placed && cur->seq == heap_change_seq(cur->bt.heap);
 }
 
 /* The cursor's path as that of an operation. False when it may no longer be right. */
@@ -91,7 +99,7 @@ path_restore(const struct btree_cursor *cur, struct bt_op *op, bool *ret_ok)
 	uint32_t i;
 	int rc = 0;
 
-	*ret_ok = cur->placed && cur->seq == heap_change_seq(op->heap) && cur->depth == op->depth;
+	*ret_ok = path_holds(cur) && cur->depth == op->depth;
 	for (i = 0; rc == 0 && *ret_ok && i < cur->depth; i++) {
 		op->path[i].off = cur->path[i].node;
 		op->path[i].pos = cur->path[i].pos;
@@ -256,28 +264,20 @@ btree_prev(struct btree_cursor *cur)
 int
 btree_cursor_get(struct btree_cursor *cur, struct btree_key *ret_key, uint64_t *ret_val_off)
 {
-	struct btree_key key = held_key(cur);
-	struct bt_op op;
-	bool ok;
-	int rc;
-
 	if (!cur->valid)
 		return -DER_NONEXIST;
-	rc = bt_op_init(&op, cur->bt, NULL);
-	if (rc == 0)
-		rc = path_restore(cur, &op, &ok);
-	if (rc == 0 && !ok) {
-		rc = btree_seek(cur, BTREE_EQ, &key);
-		if (rc == 0)
-			rc = path_restore(cur, &op, &ok);
-	}
-	if (rc != 0)
-		return rc;
-	if (ret_val_off != NULL) {
-		const struct bt_step *leaf = &op.path[op.depth - 1];
+	if (!path_holds(cur)) {
+		struct btree_key key = held_key(cur);
+		int rc = btree_seek(cur, BTREE_EQ, &key);
 
-		*ret_val_off = heap_off(op.heap, bt_entry(leaf->node, leaf->pos)) + op.leaf_cell;
+		if (rc != 0)
+			return rc;
 	}
+	/* a node lies within one page */
+	if (heap_try(cur->bt.heap, cur->path[cur->depth - 1].node, 1) == NULL)
+		return HEAP_MISS;
+	if (ret_val_off != NULL)
+		*ret_val_off = cur->val_off;
 	if (ret_key != NULL)
 		*ret_key = held_key(cur);
 	return 0;

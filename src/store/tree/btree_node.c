@@ -355,12 +355,14 @@ lower_bound_uint(const struct btree_node_df *node, uint32_t from, uint64_t num, 
 	const uint8_t *order = node->order + from;
 	uint32_t nr = node->nr - from, bytes = node->entry_words * 8;
 
+	/* A mask, as compilers make a branch of a conditional expression. */
 	while (nr > 0) {
 		uint32_t half = nr / 2;
-		bool below = load_u64(base + slot_of(node, order[half]) * bytes) < num;
+		uint32_t below =
+		    -(uint32_t)(load_u64(base + slot_of(node, order[half]) * bytes) < num);
 
-		order = below ? order + half + 1 : order;
-		nr = below ? nr - half - 1 : half;
+		order += (nr - half) & below;
+		nr = half;
 	}
 	*ret_pos = order - node->order;
 	*ret_equal = *ret_pos < node->nr && load_u64(bt_entry(node, *ret_pos)) == num;
@@ -395,17 +397,6 @@ bt_lower_bound(struct bt_op *op, const struct btree_node_df *node, uint32_t from
 	return 0;
 }
 
-/* All lines of a node at once: a binary search would meet them one after the other. */
-static inline void
-prefetch_node(const struct heap *heap, uint64_t off)
-{
-	const uint8_t *p = heap_addr(heap, off);
-	uint32_t i;
-
-	for (i = 0; i < BTREE_NODE_MAX; i += 64)
-		__builtin_prefetch(p + i);
-}
-
 /* Enter the node of path[step] and check it. */
 static int
 path_enter(struct bt_op *op, uint32_t step, uint64_t off)
@@ -414,7 +405,8 @@ path_enter(struct bt_op *op, uint32_t step, uint64_t off)
 	int rc;
 
 	s->off = off;
-	prefetch_node(op->heap, off);
+	/* all its lines at once: a binary search would meet them one after the other */
+	heap_prefetch(op->heap, off, BTREE_NODE_MAX);
 	rc = bt_node_get(op, off, op->depth - 1 - step, &s->node);
 	if (rc == 0 && s->node->nr == 0)
 		rc = damaged(op, off, "empty node");
