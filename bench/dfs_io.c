@@ -1,12 +1,15 @@
 /*
- * Reads and writes of one file through libdfs, one after the other:
+ * Operations through libdfs, one after the other:
  *
- *	dfs_io [-t SECONDS] [-i] POOL CONTAINER PHASE...
+ *	dfs_io POOL CONTAINER
  *
- * A phase is write-BYTES or read-BYTES: transfers of that size at random multiples of it, for the
- * given time. The file is written once, whole, if it is not there; it stays. Every byte of it
- * depends on its place alone, so reads can look whether they got the right ones. Speaks the
- * protocol of phase.h.
+ * Each line of standard input is "PHASE SECONDS", and is answered by a line of JSON (phase.h).
+ *
+ *	write-BYTES, read-BYTES		transfers of that size at random multiples of it
+ *	create, unlink			of empty files; unlink ends early when none is left
+ *
+ * The file that is read and written is made at the start if it is not there; it stays. Every byte
+ * of it depends on its place alone, so reads can look whether they got the right ones.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,13 +24,14 @@
 
 #include "phase.h"
 
-enum { FILE_BYTES = 64 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
+/* Two such files fit the block cache of one pool. */
+enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
 
 struct dfs_io {
-	double seconds;
-	bool interactive;
 	dfs_t *dfs;
 	dfs_obj_t *file;
+	dfs_obj_t *dir;
+	uint64_t name_nr; /* files in it */
 	uint64_t rng;
 	unsigned char pattern[TRANSFER_MAX + PERIOD];
 	unsigned char got[TRANSFER_MAX];
@@ -75,21 +79,45 @@ next_off(struct dfs_io *d, uint64_t len)
 }
 
 static void
-run_phase(struct dfs_io *d, const char *name)
+change_name(struct dfs_io *d, bool create)
 {
-	const char *dash = strchr(name, '-');
-	uint64_t len = dash == NULL ? 0 : strtoull(dash + 1, NULL, 10), ops;
-	bool change = strncmp(name, "write-", 6) == 0;
+	dfs_obj_t *obj;
+	char name[48];
+
+	snprintf(name, sizeof(name), "file.%d.%lu", getpid(), create ? d->name_nr++ : --d->name_nr);
+	if (!create) {
+		check(dfs_remove(d->dfs, d->dir, name, false, NULL), "dfs_remove");
+		return;
+	}
+	check(dfs_open(d->dfs, d->dir, name, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
+		       &obj),
+	      "dfs_open");
+	check(dfs_release(obj), "dfs_release");
+}
+
+static void
+run_phase(struct dfs_io *d, const char *name, double seconds)
+{
+	uint64_t len = 0, ops;
+	bool writes = sscanf(name, "write-%lu", &len) == 1,
+	     reads = sscanf(name, "read-%lu", &len) == 1;
+	bool creates = strcmp(name, "create") == 0;
 	struct phase p;
 
-	if (len == 0 || len > TRANSFER_MAX || (!change && strncmp(name, "read-", 5) != 0))
+	if (writes || reads ? len == 0 || len > TRANSFER_MAX
+			    : !creates && strcmp(name, "unlink") != 0)
 		check(EINVAL, name);
-	phase_begin(&p, name, d->interactive);
-	for (ops = 0; clock_s(CLOCK_MONOTONIC) < p.wall_s + d->seconds; ops++)
-		if (change)
+	phase_begin(&p, name, false);
+	for (ops = 0; clock_s(CLOCK_MONOTONIC) < p.wall_s + seconds; ops++) {
+		if (writes)
 			write_at(d, next_off(d, len), len);
-		else
+		else if (reads)
 			read_at(d, next_off(d, len), len);
+		else if (creates || d->name_nr > 0)
+			change_name(d, creates);
+		else
+			break;
+	}
 	phase_end(&p, ops);
 }
 
@@ -102,6 +130,9 @@ file_open(struct dfs_io *d)
 	check(dfs_open(d->dfs, NULL, "dfs_io", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
 		       &d->file),
 	      "dfs_open");
+	check(
+	    dfs_open(d->dfs, NULL, "names", S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &d->dir),
+	    "dfs_open");
 	check(dfs_get_size(d->dfs, d->file, &size), "dfs_get_size");
 	for (off = size == FILE_BYTES ? FILE_BYTES : 0; off < FILE_BYTES; off += TRANSFER_MAX)
 		write_at(d, off, TRANSFER_MAX);
@@ -110,34 +141,23 @@ file_open(struct dfs_io *d)
 int
 main(int argc, char **argv)
 {
-	static struct dfs_io d = {.seconds = 2, .rng = 88172645463325252ull};
-	struct phase end;
-	int opt, i;
+	static struct dfs_io d = {.rng = 88172645463325252ull};
+	char phase[32];
+	double seconds;
 
-	while ((opt = getopt(argc, argv, "t:ih")) != -1) {
-		if (opt == 't')
-			d.seconds = atof(optarg);
-		else if (opt == 'i')
-			d.interactive = true;
-		else
-			optind = argc;
-	}
-	if (argc - optind < 3) {
-		fprintf(
-		    stderr,
-		    "usage: dfs_io [-t SECONDS] [-i] POOL CONTAINER write-BYTES|read-BYTES...\n");
+	if (argc != 3) {
+		fprintf(stderr, "usage: echo write-BYTES|read-BYTES|create|unlink SECONDS | dfs_io "
+				"POOL CONTAINER\n");
 		return 2;
 	}
-	for (i = 0; i < TRANSFER_MAX + PERIOD; i++)
+	for (int i = 0; i < TRANSFER_MAX + PERIOD; i++)
 		d.pattern[i] = (unsigned char)(i % PERIOD);
 	check(dfs_init(), "dfs_init");
-	check(dfs_connect(argv[optind], NULL, argv[optind + 1], O_RDWR, NULL, &d.dfs),
-	      "dfs_connect");
+	check(dfs_connect(argv[1], NULL, argv[2], O_RDWR, NULL, &d.dfs), "dfs_connect");
 	file_open(&d);
-	for (i = optind + 2; i < argc; i++)
-		run_phase(&d, argv[i]);
-	/* connections last until somebody had a look at what the last phase sent */
-	phase_begin(&end, "end", d.interactive);
+	while (scanf("%31s %lf", phase, &seconds) == 2)
+		run_phase(&d, phase, seconds);
+	check(dfs_release(d.dir), "dfs_release");
 	check(dfs_release(d.file), "dfs_release");
 	check(dfs_disconnect(d.dfs), "dfs_disconnect");
 	check(dfs_fini(), "dfs_fini");

@@ -8,6 +8,7 @@ executable('dfs_md', 'dfs_md.c', 'md.c', include_directories: inc, dependencies:
 executable('dfs_start', 'dfs_start.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_io', 'dfs_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+shared_module('count_sends', 'count_sends.c')
 
 # They work: not how fast.
 test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c'],

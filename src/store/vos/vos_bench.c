@@ -8,7 +8,6 @@
  * whole process, and how many transactions one log write carried.
  */
 #include <errno.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,7 +91,7 @@ next_rand(struct bench *b)
 	return b->rng;
 }
 
-static double
+double
 cpu_seconds(void)
 {
 	struct rusage ru;
@@ -306,41 +305,80 @@ warm_up(struct bench *b)
 	return workers(b, b->c->depth);
 }
 
+struct amplification
+amplification_begin(struct vos_pool *pool)
+{
+	struct heap_stats h;
+	struct data_stats d;
+
+	heap_stats(pool->heap, &h);
+	data_stats(pool->data, &d);
+	return (struct amplification){
+	    .data = d.written_bytes,
+	    .log = h.log_written_bytes,
+	    .checkpoint = 2.0 * HEAP_PAGE * h.ckpt_page_nr, /* double-write area, then in place */
+	};
+}
+
+struct amplification
+amplification_end(struct vos_pool *pool, struct amplification begin, double bytes)
+{
+	struct amplification now = amplification_begin(pool);
+
+	return (struct amplification){
+	    .data = (now.data - begin.data) / bytes,
+	    .log = (now.log - begin.log) / bytes,
+	    .checkpoint = (now.checkpoint - begin.checkpoint) / bytes,
+	};
+}
+
+void
+amplification_print(const struct amplification *amp)
+{
+	printf(", amplification %.2f (data %.2f, log %.2f, checkpoint %.2f)",
+	       amp->data + amp->log + amp->checkpoint, amp->data, amp->log, amp->checkpoint);
+}
+
+void
+amplification_json(const struct amplification *amp, FILE *json)
+{
+	fprintf(json, ", \"amplification\": {\"data\": %.3f, \"log\": %.3f, \"checkpoint\": %.3f}",
+		amp->data, amp->log, amp->checkpoint);
+}
+
 static void
-report(struct bench *b, double wall, double cpu, const struct heap_stats *h0,
-       const struct heap_stats *h1, const struct data_stats *d0, const struct data_stats *d1)
+report(struct bench *b, double wall, double cpu, struct amplification amp,
+       const struct heap_stats *h0, const struct heap_stats *h1, const struct data_stats *d0,
+       const struct data_stats *d1)
 {
 	const struct bench_case *c = b->c;
 	double rate = b->ops / wall, us = cpu * 1e6 / b->ops;
 	uint64_t logs = h1->log_write_nr - h0->log_write_nr;
 	uint64_t writes = d1->write_nr - d0->write_nr;
-	double bytes = c->update ? (double)b->ops * c->size : INFINITY;
-	double amp_log = (double)(h1->log_written_bytes - h0->log_written_bytes) / bytes;
-	double amp_ckpt = (double)(h1->ckpt_page_nr - h0->ckpt_page_nr) * 8192 / bytes;
-	double amp_data = (double)(d1->written_bytes - d0->written_bytes) / bytes;
-	double amp = amp_log + amp_ckpt + amp_data;
 
 	printf("%-9s %-40s %10.0f /s %7.2f us cpu", c->name, c->help, rate, us);
 	if (c->size >= 1 << 20)
 		printf("  %6.0f MiB/s", rate * c->size / (1 << 20));
-	if (c->update)
-		printf("  %5.1f tx/log write, %5.1f updates/data write, amplification %.2f (data "
-		       "%.2f, log %.2f, checkpoint %.2f)",
+	if (c->update) {
+		printf("  %5.1f tx/log write, %5.1f updates/data write",
 		       logs == 0 ? 0.0 : (double)(h1->tx_nr - h0->tx_nr) / logs,
-		       writes == 0 ? 0.0 : (double)b->ops / writes, amp, amp_data, amp_log,
-		       amp_ckpt);
+		       writes == 0 ? 0.0 : (double)b->ops / writes);
+		amplification_print(&amp);
+	}
 	if (c->fresh)
 		printf(", %.0f B of heap each beside the data",
 		       (double)(h1->used_bytes - h0->used_bytes) / b->ops - c->size);
 	printf("\n");
 	fflush(stdout);
-	if (b->json != NULL)
-		fprintf(b->json,
-			"%s{\"group\": \"vos\", \"name\": \"%s\", \"value\": %.0f, \"unit\": "
-			"\"op/s\", \"cpu_us_per_op\": %.3f, \"amplification\": %.3f, "
-			"\"amplification_data\": %.3f, \"amplification_log\": %.3f, "
-			"\"amplification_checkpoint\": %.3f}",
-			b->any ? ",\n" : "", c->name, rate, us, amp, amp_data, amp_log, amp_ckpt);
+	if (b->json == NULL)
+		return;
+	fprintf(b->json,
+		"%s{\"group\": \"vos\", \"name\": \"%s\", \"value\": %.0f, \"unit\": \"op/s\", "
+		"\"cpu_us_per_op\": %.3f",
+		b->any ? ",\n" : "", c->name, rate, us);
+	if (c->update)
+		amplification_json(&amp, b->json);
+	fputc('}', b->json);
 	b->any = true;
 }
 
@@ -349,6 +387,7 @@ run_case(struct bench *b, const struct bench_case *c)
 {
 	struct heap_stats h0, h1;
 	struct data_stats d0, d1;
+	struct amplification amp;
 	uint64_t start;
 	double cpu;
 	int rc = 0;
@@ -368,6 +407,7 @@ run_case(struct bench *b, const struct bench_case *c)
 	b->ops = 0;
 	heap_stats(b->pool->heap, &h0);
 	data_stats(b->pool->data, &d0);
+	amp = amplification_begin(b->pool);
 	cpu = cpu_seconds();
 	start = xs_now_fresh_ns(b->xs);
 	b->end_ns = start + b->seconds * 1e9;
@@ -375,8 +415,9 @@ run_case(struct bench *b, const struct bench_case *c)
 	cpu = cpu_seconds() - cpu;
 	heap_stats(b->pool->heap, &h1);
 	data_stats(b->pool->data, &d1);
+	amp = amplification_end(b->pool, amp, (double)b->ops * c->size);
 	if (rc == 0)
-		report(b, (xs_now_fresh_ns(b->xs) - start) / 1e9, cpu, &h0, &h1, &d0, &d1);
+		report(b, (xs_now_fresh_ns(b->xs) - start) / 1e9, cpu, amp, &h0, &h1, &d0, &d1);
 	return rc;
 }
 

@@ -18,6 +18,23 @@ struct scale_conf {
 int scale_files(const struct scale_conf *conf);
 int scale_restart(const struct scale_conf *conf);
 
+/* Bytes written to devices for each byte stored. */
+struct amplification {
+	double data, log, checkpoint;
+};
+
+/* What a pool has written since it was opened, in bytes. */
+struct amplification amplification_begin(struct vos_pool *pool);
+/* What it has written since `begin`, for so many bytes stored. */
+struct amplification amplification_end(struct vos_pool *pool, struct amplification begin,
+				       double bytes);
+/* As part of a line of text; as members of a JSON object. */
+void amplification_print(const struct amplification *amp);
+void amplification_json(const struct amplification *amp, FILE *json);
+
+/* Of the whole process. */
+double cpu_seconds(void);
+
 /* One update of bytes that are all the same. */
 static inline int co_fn
 bench_put(struct vos_cont *cont, const struct vos_io *io, int fill)

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -60,16 +59,6 @@ pool_conf(uint64_t scm_bytes)
 	    .nvme_bytes = 64 << 20,
 	    .wal_bytes = 256 << 20,
 	};
-}
-
-static double
-cpu_seconds(void)
-{
-	struct rusage ru;
-
-	getrusage(RUSAGE_SELF, &ru);
-	return ru.ru_utime.tv_sec + ru.ru_stime.tv_sec +
-	       (ru.ru_utime.tv_usec + ru.ru_stime.tv_usec) / 1e6;
 }
 
 /* --- operations --- */
@@ -250,6 +239,7 @@ files_main(void *arg)
 	double wall[PARTS], cpu[PARTS], total = 0, each;
 	uint64_t nr = s->conf->nr, start;
 	struct heap_stats h0, h1;
+	struct amplification amp;
 	int i, rc;
 
 	s->one = make_file;
@@ -257,6 +247,7 @@ files_main(void *arg)
 	if (rc != 0)
 		return rc;
 	heap_stats(s->pool->heap, &h0);
+	amp = amplification_begin(s->pool);
 	for (i = 0; rc == 0 && i < PARTS; i++) {
 		cpu[i] = cpu_seconds();
 		start = xs_now_fresh_ns(s->xs);
@@ -271,18 +262,25 @@ files_main(void *arg)
 	}
 	heap_stats(s->pool->heap, &h1);
 	each = (double)(h1.used_bytes - h0.used_bytes - s->content) / (nr / PARTS * PARTS);
-	if (rc == 0)
+	amp = amplification_end(s->pool, amp, s->content);
+	if (rc == 0) {
 		printf("files: %llu made, %.0f /s, CPU of the last tenth %.2f times the first's, "
 		       "%.1f B "
-		       "of heap each beyond name, inode and content\n",
+		       "of heap each beyond name, inode and content",
 		       (unsigned long long)nr, nr / total, cpu[PARTS - 1] / cpu[0], each);
-	if (rc == 0 && s->conf->json != NULL)
+		amplification_print(&amp);
+		printf("\n");
+	}
+	if (rc == 0 && s->conf->json != NULL) {
 		fprintf(
 		    s->conf->json,
 		    "{\"group\": \"vos\", \"name\": \"files\", \"value\": %.0f, \"unit\": "
 		    "\"op/s\", "
-		    "\"last_to_first\": %.4f, \"last_to_first_cpu\": %.4f, \"heap_bytes\": %.2f}",
+		    "\"last_to_first\": %.4f, \"last_to_first_cpu\": %.4f, \"heap_bytes\": %.2f",
 		    nr / total, wall[0] / wall[PARTS - 1], cpu[0] / cpu[PARTS - 1], each);
+		amplification_json(&amp, s->conf->json);
+		fputc('}', s->conf->json);
+	}
 	close_pool(s, true);
 	return rc;
 }

@@ -1,0 +1,75 @@
+"""Samples, their limits, and the rows that are printed of them."""
+
+GROUPS = {
+    "calibrate": "what disk, loopback network, memory and an empty FUSE server give",
+    "store": "VOS alone on one core, durable on a real file",
+    "start": "from nothing to a mounted container, and a client's start",
+    "idle": "CPU and memory of a system nobody uses",
+    "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
+    "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other",
+}
+
+
+class Sample:
+    """One measurement: operations per second, CPU seconds an operation, and how much others disturbed it."""
+
+    def __init__(self, rate, cpu=None, others=None, extra=None):
+        self.rate, self.cpu, self.others, self.extra = rate, cpu, others, extra or {}
+
+
+def median(samples):
+    return sorted(samples, key=lambda s: s.rate)[len(samples) // 2]
+
+
+class Limit:
+    """A name and a value in the row's unit. Where less is better, the ratio is limit/value."""
+
+    def __init__(self, name, value, less=False):
+        self.name, self.value, self.less = name, value, less
+
+
+def number(v):
+    if v is None:
+        return "-"
+    if v >= 1000:
+        return f"{v:,.0f}"
+    return f"{v:.1f}" if v >= 100 else f"{v:.2f}" if v >= 0.1 else f"{v:.4f}"
+
+
+class Table:
+    def __init__(self):
+        self.rows = []
+        self.failures = 0
+        self.group = None
+
+    def head(self, group):
+        if group == self.group:
+            return
+        self.group = group
+        print(f"\n{group}: {GROUPS[group]}")
+        print(f"  {'':46} {'value':>11} {'unit':<8} {'ratio':>6}  {'of its limit':<44} {'CPU us/op':>9} {'client':>9} {'others':>6}  goal",
+              flush=True)
+
+    def add(self, group, name, value, unit, limit, sample=None, goal=None):
+        cpu_us = sample.cpu * 1e6 if sample and sample.cpu is not None else None
+        client_us = sample.extra.get("client_cpu", 0) * 1e6 or None if sample else None
+        others = sample.others if sample else None
+        ratio = None
+        if limit.value and value:
+            ratio = limit.value / value if limit.less else value / limit.value
+        met = None if goal is None else value <= goal if limit.less else value >= goal
+        self.rows.append({"group": group, "name": name, "value": value, "unit": unit, "limit": limit.value,
+                          "limit_name": limit.name, "ratio": ratio, "cpu_us_per_op": cpu_us,
+                          "client_cpu_us_per_op": client_us, "others": others, "goal": goal, "goal_met": met})
+        self.head(group)
+        said = ""
+        if goal is not None:
+            said = f"{'<=' if limit.less else '>='} {number(goal)} {'met' if met else 'MISSED'}"
+        print(f"  {name:46} {number(value):>11} {unit:<8} {'-' if ratio is None else f'{ratio:.2f}':>6}  "
+              f"{limit.name + ' (' + number(limit.value) + ')':<44} {number(cpu_us):>9} "
+              f"{number(client_us):>9} {'-' if others is None else f'{others:.0%}':>6}  {said}", flush=True)
+
+    def fail(self, group, name, why):
+        self.head(group)
+        self.failures += 1
+        print(f"  {name:46} FAILED: {why}", flush=True)
