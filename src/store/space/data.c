@@ -34,6 +34,7 @@
 enum {
 	CACHE_DEFAULT = 64 << 20,
 	CACHE_MIN = 4 << 20,
+	BUCKET_RUN = 16,
 	IDLE_MS = 10000,
 	MERGE_DEFAULT = 1 << 20,
 	WRITES_INFLIGHT = 16,
@@ -100,10 +101,12 @@ frame_mem(const struct data *d, uint32_t f)
 
 /* --- hash table --- */
 
+/* Neighbouring blocks come and go together: their buckets share a line of the processor's cache. */
 static uint32_t *
 bucket(const struct data *d, uint64_t blk)
 {
-	return &d->buckets[hash_u64(blk) & d->bucket_mask];
+	return &d->buckets[(hash_u64(blk / BUCKET_RUN) * BUCKET_RUN + blk % BUCKET_RUN) &
+			   d->bucket_mask];
 }
 
 static uint32_t
@@ -581,8 +584,14 @@ write_out(struct write_job *job)
 			return dev_writev(d->dev, job->blk * SPACE_BLOCK, view->iov, view->iov_nr,
 					  DEV_WRITE_SYNC);
 		}
-		memcpy(&iov[nr], view->iov, view->iov_nr * sizeof(*iov));
-		nr += view->iov_nr;
+		/* The kernel looks up the pages of each segment by itself: join neighbours. */
+		for (uint32_t i = 0; i < view->iov_nr; i++) {
+			if (nr > 0 && (uint8_t *)iov[nr - 1].iov_base + iov[nr - 1].iov_len ==
+					  view->iov[i].iov_base)
+				iov[nr - 1].iov_len += view->iov[i].iov_len;
+			else
+				iov[nr++] = view->iov[i];
+		}
 	}
 	return dev_writev(d->dev, job->blk * SPACE_BLOCK, iov, nr, DEV_WRITE_SYNC);
 }

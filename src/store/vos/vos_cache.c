@@ -5,24 +5,39 @@
  * one too many does no harm. Lookups within a transaction may see what an abort takes back, so the
  * entries made since it began go with an abort. Container ids are never used again, so a destroyed
  * container's entries can stay.
+ *
+ * A slot is looked at only when it is asked for the same twice in a row. Keys that come once, as in
+ * a scan or in random access to many, so cost no miss of the processor's cache and displace
+ * nothing.
  */
 #include "store/vos/vos_internal.h"
 
 #include "base/hash.h"
 
+static uint64_t
+place_hash(uint64_t cont_id, const struct vos_oid *oid, const struct vos_key *dkey)
+{
+	uint64_t h =
+	    hash_u64(oid->id.lo + cont_id) + hash_u64(oid->id.hi ^ (uint64_t)oid->shard << 32) * 3;
+
+	return dkey == NULL ? h : h ^ hash_bytes(dkey->buf, dkey->len, 0);
+}
+
 struct vos_cache_ent *
 vos_cache_slot(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
 	       const struct vos_key *dkey)
 {
+	uint8_t *asked;
 	uint64_t h;
 
 	if (dkey != NULL && dkey->len > VOS_CACHE_KEY)
 		return NULL;
-	h = hash_combine(cont_id, oid->id.lo);
-	h = hash_combine(h, oid->id.hi ^ ((uint64_t)oid->shard << 32));
-	if (dkey != NULL)
-		h ^= hash_bytes(dkey->buf, dkey->len, h);
-	return &pool->cache[h % VOS_CACHE_SLOTS];
+	h = place_hash(cont_id, oid, dkey);
+	asked = &pool->cache_asked[h % VOS_CACHE_SLOTS];
+	if (*asked == h >> 56)
+		return &pool->cache[h % VOS_CACHE_SLOTS];
+	*asked = h >> 56;
+	return NULL;
 }
 
 bool
@@ -65,7 +80,7 @@ void
 vos_cache_del(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
 	      const struct vos_key *dkey)
 {
-	struct vos_cache_ent *ent = vos_cache_slot(pool, cont_id, oid, dkey);
+	struct vos_cache_ent *ent = &pool->cache[place_hash(cont_id, oid, dkey) % VOS_CACHE_SLOTS];
 
 	if (vos_cache_match(ent, cont_id, oid, dkey))
 		ent->cont_id = 0;

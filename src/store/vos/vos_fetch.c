@@ -97,11 +97,11 @@ vos_fetch_end(struct vos_fetch *f)
 	free_if_own(f->pieces, f->piece_inl);
 	free_if_own(f->checks, f->check_inl);
 	free_if_own(f->sums, f->sums_inl);
-	free(f->reuse);
-	free(f->out);
+	free_if_own(f->reuse, NULL);
+	free_if_own(f->out, NULL);
 	free_if_own(f->iovs, f->iov_inl);
 	free_if_own(f->buf, f->buf_inl);
-	free(f->recxs);
+	free_if_own(f->recxs, NULL);
 	vos_cont_close(f->cont);
 	if (pool->fetch_free_nr < FETCH_FREE_MAX) {
 		pool->fetch_free_nr++;
@@ -487,8 +487,9 @@ fetch_array(struct vos_fetch *f, uint32_t iod_idx, const struct vos_krec *akey,
 	return 0;
 }
 
+/* dkey NULL: it is not there. */
 static int
-fetch_iod(struct vos_fetch *f, uint32_t i, uint64_t dkey, struct vos_ord hidden)
+fetch_iod(struct vos_fetch *f, uint32_t i, const struct vos_krec *dkey, struct vos_ord hidden)
 {
 	struct heap *heap = f->cont->pool->heap;
 	const daos_iod_t *iod = &f->io.iods[i];
@@ -504,10 +505,12 @@ fetch_iod(struct vos_fetch *f, uint32_t i, uint64_t dkey, struct vos_ord hidden)
 	fi->recx_first = f->recx_nr;
 	fi->recx_nr = 0;
 	f->iod_border = true;
-	if (dkey != 0)
-		rc = vos_child_find(heap, dkey, VOS_KEY_DKEY, kind, &fi->akey, &akey);
-	if (rc != 0)
-		return rc;
+	if (dkey != NULL) {
+		rc = vos_child_get(heap, dkey, VOS_KEY_AKEY, kind, &fi->akey, &k);
+		if (rc != 0)
+			return rc;
+		akey = k.off;
+	}
 	cond = f->io.cond_flags & DAOS_COND_PER_AKEY ? iod->iod_flags : f->io.cond_flags;
 	if (cond & DAOS_COND_AKEY_FETCH) {
 		seen = akey == 0 ? 0 : vos_akey_visible(heap, akey, f->io.epoch, hidden);
@@ -515,9 +518,6 @@ fetch_iod(struct vos_fetch *f, uint32_t i, uint64_t dkey, struct vos_ord hidden)
 			return seen < 0 ? seen : -DER_NONEXIST;
 	}
 	if (akey != 0) {
-		rc = vos_krec_get(heap, akey, VOS_KEY_AKEY, &k);
-		if (rc != 0)
-			return rc;
 		saw_key(f, &k);
 		rc = vos_hidden(heap, &k, f->io.epoch, hidden, &hidden);
 		if (rc != 0)
@@ -616,7 +616,7 @@ fetch_lookup(struct vos_fetch *f)
 		rc = vos_hidden(heap, &k, f->io.epoch, hidden, &hidden);
 	}
 	for (i = 0; rc == 0 && i < f->io.iod_nr; i++)
-		rc = fetch_iod(f, i, dkey, hidden);
+		rc = fetch_iod(f, i, dkey == 0 ? NULL : &k, hidden);
 	return rc;
 }
 

@@ -54,13 +54,6 @@ top_of(uint8_t kind)
 	return (enum vos_key_kind)(kind & ~VOS_FOLDED);
 }
 
-bool
-vos_fold_is(uint8_t kind)
-{
-	return kind == (VOS_KEY_OBJ | VOS_FOLDED) || kind == (VOS_KEY_DKEY | VOS_FOLDED) ||
-	       kind == (VOS_KEY_AKEY | VOS_FOLDED);
-}
-
 /* Bytes from the start of the record to the keys and to the value. */
 static uint32_t
 keys_at(uint8_t flags)

@@ -119,6 +119,7 @@ struct vos_pool {
 	struct co_waitq cont_loaded;
 	struct co_mutex big; /* held while an operation gathers more than one view */
 	struct vos_cache_ent *cache;
+	uint8_t cache_asked[VOS_CACHE_SLOTS]; /* a hash of what each slot was last asked for */
 	struct vos_cache_ent *cache_tx[VOS_CACHE_TX]; /* filled by the transaction under way */
 	uint32_t cache_tx_nr;                         /* may be more than there is room for */
 	struct list update_free;                      /* contexts for reuse */
@@ -381,6 +382,9 @@ struct btree vos_key_tree(struct heap *heap, uint64_t root);
 /* *ret_off = 0 when there is no such child. */
 int vos_child_find(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
 		   enum btree_kind kind, const struct vos_key *key, uint64_t *ret_off);
+/* The same from record to record: ret_k->off = 0 when there is none. */
+int vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kind child_kind,
+		  enum btree_kind kind, const struct vos_key *key, struct vos_krec *ret_k);
 /* Must not exist. */
 int vos_child_add(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_kind,
 		  enum btree_kind kind, const struct vos_key *key, uint64_t *ret_off);
@@ -450,6 +454,7 @@ int vos_fold_akey(struct vos_tx *t, const struct vos_path *path, const struct vo
 
 /* --- cache (vos_cache.c) ----------------------------------------------------------------- */
 
+/* Where the place is if it is cached, and is to be put if not. NULL: it is not worth caching. */
 struct vos_cache_ent *vos_cache_slot(struct vos_pool *pool, uint64_t cont_id,
 				     const struct vos_oid *oid, const struct vos_key *dkey);
 /* The entry if the slot holds it. */

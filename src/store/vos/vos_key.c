@@ -16,6 +16,8 @@
 
 #include "base/log.h"
 
+enum { RECORD_USUAL = 192 }; /* bytes of the lines that a folded record with a small value takes */
+
 static const struct btree_conf key_tree_conf[] = {
     [BTREE_UINT] = {.kind = BTREE_UINT, .val_bytes = 8},
     [BTREE_LEX] = {.kind = BTREE_LEX, .val_bytes = 8},
@@ -204,8 +206,31 @@ tree_find(struct heap *heap, uint64_t root, const struct btree_key *bk, uint64_t
 		*ret_off = 0;
 		return 0;
 	}
-	if (rc == 0)
-		*ret_off = *(const uint64_t *)heap_ptr(heap, val);
+	if (rc != 0)
+		return rc;
+	*ret_off = *(const uint64_t *)heap_ptr(heap, val);
+	heap_prefetch(heap, *ret_off, RECORD_USUAL);
+	return 0;
+}
+
+int
+vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kind child_kind,
+	      enum btree_kind kind, const struct vos_key *key, struct vos_krec *ret_k)
+{
+	uint64_t off = parent->tag == 0 ? 0 : parent->child;
+	struct btree_key bk;
+	int rc = parent->tag > VOS_CHILD_TREE ? -DER_CSUM : 0;
+
+	ret_k->off = 0;
+	if (parent->tag == VOS_CHILD_TREE) {
+		bk = tree_key(kind, key);
+		rc = tree_find(heap, parent->child, &bk, &off);
+	}
+	if (rc != 0 || off == 0)
+		return rc;
+	rc = vos_krec_get(heap, off, child_kind, ret_k);
+	if (rc == 0 && parent->tag == VOS_CHILD_ONE && !key_equal(&ret_k->key, key))
+		ret_k->off = 0;
 	return rc;
 }
 
@@ -215,30 +240,20 @@ vos_child_find(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind
 {
 	struct vos_krec k, one;
 	struct btree_key bk;
-	uint64_t off;
 	int rc;
 
 	rc = vos_krec_get(heap, parent, parent_kind, &k);
 	if (rc != 0)
 		return rc;
 	*ret_off = 0;
-	off = k.child;
-	switch (k.tag) {
-	case 0:
-		return 0;
-	case VOS_CHILD_ONE:
-		rc = vos_krec_get(heap, off, child_kind_of(parent_kind), &one);
-		if (rc != 0)
-			return rc;
-		if (key_equal(&one.key, key))
-			*ret_off = off;
-		return 0;
-	case VOS_CHILD_TREE:
+	if (k.tag == VOS_CHILD_TREE) { /* it knows, without a look at the child */
 		bk = tree_key(kind, key);
-		return tree_find(heap, off, &bk, ret_off);
-	default:
-		return -DER_CSUM;
+		return tree_find(heap, k.child, &bk, ret_off);
 	}
+	rc = vos_child_get(heap, &k, child_kind_of(parent_kind), kind, key, &one);
+	if (rc == 0)
+		*ret_off = one.off;
+	return rc;
 }
 
 /* --- add and delete ---------------------------------------------------------------------- */

@@ -45,7 +45,13 @@ struct vos_fold {
 	uint32_t sum_bytes; /* 0 = none */
 };
 
-bool vos_fold_is(uint8_t kind);
+static inline bool
+vos_fold_is(uint8_t kind)
+{
+	return kind == (VOS_KEY_OBJ | VOS_FOLDED) || kind == (VOS_KEY_DKEY | VOS_FOLDED) ||
+	       kind == (VOS_KEY_AKEY | VOS_FOLDED);
+}
+
 int vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f);
 int vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k);
 /* Free the record and the storage of its value. */
