@@ -396,6 +396,8 @@ client_open_net_locked(struct client *client)
 		return 0;
 	if (conf.interface == NULL)
 		conf.interface = getenv("OFI_INTERFACE");
+	if (client->info != NULL && client->info->n_ranks > 0)
+		conf.toward = client->info->ranks[0]->uri;
 	conf.provider = getenv("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
 		conf.provider = client->info->provider;

@@ -359,11 +359,12 @@ int
 net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 {
 	struct tcp_net *net = mem_new(struct tcp_net);
-	int rc;
+	int rc = 0;
 
 	if (net == NULL)
 		return -DER_NOMEM;
-	rc = ip_of_interface(conf->interface, &net->ip);
+	if (conf->interface != NULL || conf->toward == NULL || !ip_toward(conf->toward, &net->ip))
+		rc = ip_of_interface(conf->interface, &net->ip);
 	if (rc != 0) {
 		free(net);
 		return rc;

@@ -14,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/fabric/ip.h"
@@ -49,6 +50,23 @@ ip_of_interface(const char *name, struct in_addr *ret_ip)
 		return 0;
 	log_err("no IPv4 address on interface %s", name != NULL ? name : "(any)");
 	return -DER_NONEXIST;
+}
+
+bool
+ip_toward(const char *uri, struct in_addr *ret_ip)
+{
+	CLEANUP(close_fdp)
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	const char *addr = strstr(uri, "://");
+	struct sockaddr_in sin;
+	socklen_t len = sizeof(sin);
+
+	if (fd < 0 || addr == NULL || ip_parse(addr + 3, &sin) != 0 ||
+	    connect(fd, (struct sockaddr *)&sin, len) != 0 ||
+	    getsockname(fd, (struct sockaddr *)&sin, &len) != 0)
+		return false;
+	*ret_ip = sin.sin_addr;
+	return true;
 }
 
 int

@@ -10,6 +10,9 @@
  * loopback. -DER_NONEXIST if there is none. */
 int ip_of_interface(const char *name, struct in_addr *ret_ip);
 
+/* The address from which this host reaches that of a URI. False: it has no route. Sends nothing. */
+bool ip_toward(const char *uri, struct in_addr *ret_ip);
+
 /* -DER_INVAL unless addr is a dotted address, a colon and a port other than zero. */
 int ip_parse(const char *addr, struct sockaddr_in *ret_sin);
 /* "ofi+PROVIDER://IP:PORT". */

@@ -448,6 +448,26 @@ test_taken(void **state)
 	pair_close(&p, false);
 }
 
+/* Who talks to a system on loopback listens there, whatever other interfaces the host has. */
+static void
+test_toward(void **state)
+{
+	static const struct fab_events events;
+	struct fab_ep *ep;
+	struct net *net;
+	struct pair p;
+
+	pair_open(&p);
+	assert_int_equal(
+	    net_open_fabric(&(struct net_conf){.toward = "ofi+tcp://127.0.0.1:1"}, &net), 0);
+	assert_int_equal(
+	    fab_ep_open(net, &(struct fab_ep_conf){.xs = p.xs, .events = &events}, &ep), 0);
+	assert_non_null(strstr(ep->uri, "://127.0.0.1:"));
+	fab_ep_close(ep);
+	net_close(net);
+	pair_close(&p, false);
+}
+
 int
 main(void)
 {
@@ -456,6 +476,7 @@ main(void)
 	    cmocka_unit_test(test_revoke),      cmocka_unit_test(test_cancel),
 	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
 	    cmocka_unit_test(test_mixed),       cmocka_unit_test(test_taken),
+	    cmocka_unit_test(test_toward),
 	};
 
 	int rc;

@@ -40,9 +40,10 @@ struct net_conf {
 	/* NULL, "ofi+tcp", "ofi+tcp;ofi_rxm", "ofi+sockets": TCP sockets. Any other name, with or
 	 * without "ofi+", is libfabric's provider of that name ("ofi+net": its own TCP). */
 	const char *provider;
-	/* "lo", "eth0"; a comma list is refused. NULL: the first that is up, loopback if there is
-	 * no other. */
+	/* "lo", "eth0"; a comma list is refused. NULL: with TCP sockets the one by which `toward`
+	 * is reached; else the first that is up, loopback if there is no other. */
 	const char *interface;
+	const char *toward; /* URI of some peer, or NULL */
 	/* TCP sockets: also between endpoints on one host, which have a shorter way. */
 	bool no_local;
 };
