@@ -94,6 +94,8 @@ class Redundancy:
             self.start()
             for size in TRANSFERS:
                 attempt(f"{size} write", self.writes, size)
+                if size == "1 MiB":
+                    attempt(f"{size} read as written", self.reads_as_written)
             time.sleep(FOLD_S)
             for size in TRANSFERS:
                 attempt(f"{size} read", self.reads, size)
@@ -191,6 +193,11 @@ class Redundancy:
         for c in PROTECTIONS:
             self.class_rows(c, f"{size} read", got)
             self.traffic_rows(f"{c.name} {size} read", got[c, "plain"], nr, 2 * (c.data if nr == MIB else 1), disks=False)
+
+    def reads_as_written(self):
+        got = self.measure(f"read-{MIB}")
+        for c in PROTECTIONS:
+            self.class_rows(c, "1 MiB read as written", got)
 
     def names(self):
         for phase in ("create", "unlink"):

@@ -20,3 +20,13 @@ crc32c(uint32_t crc, const void *buf, size_t len)
 	}
 	return ~crc;
 }
+
+uint32_t
+crc32c_iov(const struct iovec *iov, uint32_t nr)
+{
+	uint32_t crc = 0;
+
+	for (uint32_t i = 0; i < nr; i++)
+		crc = crc32c(crc, iov[i].iov_base, iov[i].iov_len);
+	return crc;
+}

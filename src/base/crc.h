@@ -4,8 +4,11 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 /* Continue a checksum: crc is 0 for the first piece, then the result so far. */
 uint32_t crc32c(uint32_t crc, const void *buf, size_t len);
+/* Of the pieces, one after the other. */
+uint32_t crc32c_iov(const struct iovec *iov, uint32_t nr);
 
 #endif

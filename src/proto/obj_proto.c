@@ -8,8 +8,9 @@
  *	head	u8 bits | cap_id 16 | [cap blob] | oid lo, hi 8 + 8 | v shard | [epoch 8] |
  *		[v flags] | [client 8 + 8, v seq, v low_seq] | [seen: akey blob, v idx, blob]
  *	rw	head | u8 bits | v rw_flags | [proof 8] | [v members] | dkey blob | v iod_nr |
- *		iods | [v data_size each] | [bulk blob] | [sums] | [v sums_room] |
+ *		iods | [v data_size each] | [bulk blob] | [origin] | [sums] | [v sums_room] |
  *		[v inl_len, inline bytes to the end]
+ *	origin	uri blob | u8 compare | crc 4
  *	sums	u8 in bulk | v bytes each | [bytes]
  *	iod	u8 bits (2 type, flags, unused) | akey blob | v size | [v iod_flags] |
  *		array: v nr, (v idx, v nr) each
@@ -534,6 +535,11 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		wr_var(w, m->data_sizes[i]);
 	if (bits & RW_BULK)
 		wr_blob(w, m->bulk, m->bulk_len);
+	if (m->rw_flags & OBJ_RW_DIRECT) {
+		wr_blob(w, m->origin.uri, m->origin.uri_len);
+		codec_wr_u8(w, m->origin.compare);
+		codec_wr_u32(w, m->origin.crc);
+	}
 	if (bits & RW_SUMS)
 		wr_sums(w, m->iod_nr, &m->sums);
 	if (bits & RW_SUMS_ROOM)
@@ -570,6 +576,12 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 	m->bulk_len = 0;
 	if (bits & RW_BULK)
 		m->bulk = rd_blob(&rd, OBJ_BULK_DESC_MAX, &m->bulk_len);
+	m->origin = (struct obj_origin){0};
+	if (m->rw_flags & OBJ_RW_DIRECT) {
+		m->origin.uri = rd_blob(&rd, RPC_URI_MAX - 1, &m->origin.uri_len);
+		m->origin.compare = rd_bits(&rd, 1);
+		m->origin.crc = codec_rd_u32(&rd);
+	}
 	m->sums = (struct obj_sums){0};
 	if (bits & RW_SUMS)
 		rd_sums(&rd, s, m->iod_nr, &m->sums);

@@ -127,6 +127,15 @@ enum obj_rw_flags {
 	/* Fetch: of single values that are cut the part that is here. Without this only the size of
 	 * the whole is told, and there are no pieces of data. */
 	OBJ_RW_PART = 1 << 13,
+	/* Update, from the leader: the bulk is the client's; see origin */
+	OBJ_RW_DIRECT = 1 << 14,
+};
+/* Whose memory a member pulls from, if not its leader's. */
+struct obj_origin {
+	const uint8_t *uri;
+	uint32_t uri_len;
+	bool compare; /* others keep the same bytes: ... */
+	uint32_t crc; /* ... crc32c of those that the leader got */
 };
 /*
  * Checksums of the data, of the container's type and grid (base/csum.h): those of each iod, one
@@ -160,6 +169,7 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	uint32_t inl_len;
 	const uint8_t *bulk; /* rpc_bulk_desc bytes */
 	uint32_t bulk_len;
+	struct obj_origin origin; /* OBJ_RW_DIRECT */
 	/* OBJ_RW_PROOF: when the home group said that it has this group in its set. */
 	uint64_t proof;
 	/* Mask of members of the group. RECONSTRUCT: which cannot be asked; PARTS: which take part,

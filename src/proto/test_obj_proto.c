@@ -257,6 +257,13 @@ test_rw(void **state)
 			m.proof = rnd();
 		if (m.rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 			m.members = (uint32_t)rnd();
+		if (rnd() % 4 == 0) {
+			m.rw_flags |= OBJ_RW_DIRECT;
+			m.origin = (struct obj_origin){
+			    .uri = (const uint8_t *)"ofi+tcp://127.0.0.1:9", .uri_len = 21};
+			m.origin.crc = (uint32_t)rnd();
+			m.origin.compare = m.origin.crc % 2;
+		}
 		if (rnd_below(2))
 			m.sums = rnd_sums(m.iod_nr, sum_bytes);
 		m.sums_room = rnd_below(2) * rnd_below(OBJ_SUMS_MAX + 1);
@@ -270,6 +277,10 @@ test_rw(void **state)
 		assert_int_equal(m.rw_flags, got.rw_flags);
 		assert_int_equal(m.proof, got.proof);
 		assert_int_equal(m.members, got.members);
+		assert_int_equal(m.origin.uri_len, got.origin.uri_len);
+		assert_memory_equal(m.origin.uri, got.origin.uri, m.origin.uri_len);
+		assert_int_equal(m.origin.compare, got.origin.compare);
+		assert_int_equal(m.origin.crc, got.origin.crc);
 		check_sums(&m.sums, &got.sums, m.iod_nr);
 		assert_int_equal(m.sums_room, got.sums_room);
 		check_key(&m.dkey, &got.dkey);

@@ -36,6 +36,7 @@ SEEDS = {"SIM_RUNS": "20"}  # the first few are enough for nearly all
 TESTS = {
     "cluster": ("tests/sim/test_sim_cluster", []),
     "tx_api": ("tests/sim/test_sim_tx_api", []),
+    "direct": ("tests/sim/test_sim_direct", []),
     "gone": ("tests/sim/test_sim_gone", []),
     "refused": (MOMENTS, ["refused"], SEEDS),
     "order": (MOMENTS, ["order"], SEEDS),
@@ -70,6 +71,10 @@ TESTS = {
 }
 
 MUTANTS = [
+    ("a member keeps other bytes of the client than its leader got", "../server/object/obj_direct.c",
+     "rc = -DER_MISMATCH;", "rc = 0;", "direct"),
+    ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
+     "if (rc == -DER_AGAIN)", "if (rc == -DER_INVAL)", "direct"),
     # --- names of libdfs
     ("a directory is removed that somebody fills", FN,
      "rc = dir_is_empty(oh, th, &empty);", "rc = dir_is_empty(oh, DAOS_TX_NONE, &empty);", "dfs_move"),

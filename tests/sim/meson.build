@@ -21,6 +21,8 @@ test('sim_metadata', executable('test_sim_metadata', 'test_metadata.c', dependen
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'test_groups.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_direct', executable('test_sim_direct', 'test_direct.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'test_csum.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_dep),

@@ -65,6 +65,7 @@ struct sim_net {
 	void *on_message_arg;
 	bool (*lose_if)(const struct sim_net_msg *msg, void *arg);
 	void *lose_if_arg;
+	bool revoking_set, revoking; /* sim_net_revoking() */
 };
 
 struct sim_fab_net {
@@ -213,6 +214,13 @@ link_mend(struct hnode *n, void *arg)
 {
 	container_of(n, struct link_node, node)->link.cut = false;
 	return 0;
+}
+
+void
+sim_net_revoking(struct sim_net *sn, bool revokes)
+{
+	sn->revoking_set = true;
+	sn->revoking = revokes;
 }
 
 void
@@ -976,7 +984,7 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	htable_init(&ep->mrs);
 	/* Closing a registration always ends its transfers here; that it is not always said keeps
 	 * both ways of the RPC layer in use. */
-	ep->base.revokes = sim_rand_below(sn->sim, 2) == 0;
+	ep->base.revokes = sn->revoking_set ? sn->revoking : sim_rand_below(sn->sim, 2) == 0;
 	ep->src.fd = -1;
 	ep->src.poll = sim_poll;
 	ep->src.prepare_sleep = sim_prepare_sleep;

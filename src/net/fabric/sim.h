@@ -48,6 +48,10 @@ void sim_net_heal(struct sim_net *sn);
 void sim_net_node_down(struct sim_net *sn, uint32_t node, bool silent);
 void sim_net_node_up(struct sim_net *sn, uint32_t node);
 
+/* Whether endpoints opened from now on can revoke transfers (fab_ep.revokes); until this is called
+ * the seed decides for each. */
+void sim_net_revoking(struct sim_net *sn, bool revokes);
+
 /* Told of every message that is sent, arrives, or gets lost; buf is a packet (net/rpc/wire.h). */
 enum sim_net_event { SIM_NET_SENT, SIM_NET_ARRIVED, SIM_NET_LOST };
 struct sim_net_msg {

@@ -56,12 +56,13 @@ enum {
 	TCP_WANT = 8,
 	TCP_RMA_MAX = 64 << 20, /* bytes of one transfer */
 	TCP_RX_BLOCK = 64 * 1024,
-	TCP_RX_READ =
-	    32 * 1024,      /* of it per read: what of a payload lands there is copied once more */
-	TCP_TURN = 1 << 20, /* bytes moved on one connection before others have their turn */
+	/* Of it per read: the largest message. What of a payload lands there is copied once more.
+	 */
+	TCP_RX_READ = TCP_HEAD + FAB_MSG_MAX,
+	TCP_TURN = 1 << 20,    /* bytes moved on one connection before others have their turn */
 	TCP_ANSWER_MAX = 4096, /* of one connection, waiting to be sent */
 	TCP_RX_KEEP = 4,       /* free blocks kept */
-	TCP_TX_IOV = 64,       /* pieces in one send */
+	TCP_TX_IOV = 128,      /* pieces in one send */
 	TCP_TX_SMALL = 4096,
 	TCP_TX_KEEP_SMALL = 64,
 	TCP_TX_KEEP_LARGE = 16,

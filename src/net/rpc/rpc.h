@@ -97,6 +97,7 @@ int rpc_uri_of_tag(const char *uri, uint32_t tag, char *buf, size_t len);
 struct rpc_peer;
 int rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer);
 void rpc_peer_put(struct rpc_peer *peer);
+const char *rpc_peer_uri(const struct rpc_peer *peer);
 
 /* --- bulk ------------------------------------------------------------------------------------- */
 enum rpc_bulk_access {
@@ -120,6 +121,16 @@ void rpc_bulk_watch(struct rpc_bulk *bulk, void (*fn)(void *arg, const void *buf
 void rpc_bulk_destroy(struct rpc_bulk *bulk);
 struct rpc_bulk_desc rpc_bulk_describe(const struct rpc_bulk *bulk);
 uint64_t rpc_bulk_desc_size(const struct rpc_bulk_desc *desc); /* total bytes, 0 if malformed */
+/* May the server hand the description, or so many ranges of it, to a third party? Only if its owner
+ * ends all transfers by closing the registration: it has nobody but the server to wait for. */
+bool rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr);
+struct rpc_bulk_range {
+	uint64_t off, len;
+};
+/* Describe these ranges of a shareable bulk, which ascend, as one bulk. ret_desc->bytes is to be
+ * freed. -DER_INVAL: they do not lie in it. */
+int rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_range *ranges,
+			uint32_t range_nr, struct rpc_bulk_desc *ret_desc);
 
 /* --- calling ---------------------------------------------------------------------------------- */
 /* Zero what is not set. May be sent again, with or without rpc_call_fini() between. */
@@ -174,5 +185,9 @@ int co_fn rpc_bulk_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uin
 			const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns);
 int co_fn rpc_bulk_push(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 			const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns);
+/* Pull from the start of a bulk that the caller has handed on: it belongs to the endpoint at uri.
+ */
+int co_fn rpc_bulk_pull_from(struct rpc_in *in, const char *uri, const struct rpc_bulk_desc *desc,
+			     const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns);
 
 #endif

@@ -6,9 +6,9 @@
  *	then for each segment u64 key, u64 address, u64 bytes
  *
  * A transfer is cut into pieces of at most 1 MiB that stay inside one remote segment and a few
- * local ones; a few pieces are under way at a time. The function that started it returns only when
- * every piece has ended, so its operations may live on its stack. If the deadline passes first, or
- * the caller gives up, they are taken back, or the connection to the peer is broken.
+ * local ones; a window of them is under way at a time. The function that started it returns only
+ *when every piece has ended, so its operations may live on its stack. If the deadline passes first,
+ *or the caller gives up, they are taken back, or the connection to the peer is broken.
  */
 #define LOG_FACILITY "rpc"
 
@@ -29,44 +29,70 @@ enum {
 	BULK_HDR = 16,
 	BULK_SEG = 24,
 	BULK_PIECE = 1 << 20,
-	BULK_WINDOW = 4,
+	/* Under way at a time. Pieces of scattered memory are small, and each window is a round
+	   trip. */
+	BULK_WINDOW = 32,
+	BULK_WINDOW_BYTES = 4 << 20,
+	BULK_REVOKES =
+	    4, /* beside enum rpc_bulk_access: closing it ends transfers that have begun */
 };
 
 struct rpc_bulk {
 	struct list link;  /* ep->bulks */
 	struct rpc_ep *ep; /* NULL after the endpoint was closed */
 	uint64_t seq;      /* calls with a greater number may have been given it */
-	uint32_t desc_len;
-	uint8_t *desc;
+	struct rpc_bulk_desc desc;
 	uint32_t mr_nr;
 	struct fab_mr *mr[];
 };
 
 /* --- registration ----------------------------------------------------------------------------- */
 
-static int
-bulk_encode(struct rpc_bulk *bulk, const struct iovec *segs, uint32_t access, uint64_t total)
-{
-	struct codec_wr wr;
-	uint32_t i;
+struct remote_seg {
+	uint64_t key;
+	uint64_t addr;
+	uint64_t len;
+};
 
-	bulk->desc_len = BULK_HDR + bulk->mr_nr * BULK_SEG;
-	bulk->desc = mem_alloc(bulk->desc_len);
-	if (bulk->desc == NULL)
+static int
+desc_encode(const struct remote_seg *segs, uint32_t nr, uint32_t access,
+	    struct rpc_bulk_desc *ret_desc)
+{
+	uint32_t i, len = BULK_HDR + nr * BULK_SEG;
+	uint8_t *bytes = mem_alloc(len);
+	struct codec_wr wr;
+	uint64_t total = 0;
+
+	if (bytes == NULL)
 		return -DER_NOMEM;
-	codec_wr_init_fixed(&wr, bulk->desc, bulk->desc_len);
+	for (i = 0; i < nr; i++)
+		total += segs[i].len;
+	codec_wr_init_fixed(&wr, bytes, len);
 	codec_wr_u8(&wr, BULK_VERSION);
 	codec_wr_u8(&wr, (uint8_t)access);
-	codec_wr_u16(&wr, (uint16_t)bulk->mr_nr);
+	codec_wr_u16(&wr, (uint16_t)nr);
 	codec_wr_u32(&wr, 0);
 	codec_wr_u64(&wr, total);
-	for (i = 0; i < bulk->mr_nr; i++) {
-		codec_wr_u64(&wr, bulk->mr[i]->key);
-		codec_wr_u64(&wr, bulk->mr[i]->addr);
-		codec_wr_u64(&wr, segs[i].iov_len);
+	for (i = 0; i < nr; i++) {
+		codec_wr_u64(&wr, segs[i].key);
+		codec_wr_u64(&wr, segs[i].addr);
+		codec_wr_u64(&wr, segs[i].len);
 	}
-	assert(codec_wr_err(&wr) == 0 && wr.len == bulk->desc_len);
+	assert(codec_wr_err(&wr) == 0 && wr.len == len);
+	*ret_desc = (struct rpc_bulk_desc){.bytes = bytes, .len = len};
 	return 0;
+}
+
+static int
+bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
+{
+	struct remote_seg segs[RPC_BULK_SEG_MAX];
+
+	for (uint32_t i = 0; i < bulk->mr_nr; i++)
+		segs[i] = (struct remote_seg){
+		    .key = bulk->mr[i]->key, .addr = bulk->mr[i]->addr, .len = iov[i].iov_len};
+	return desc_encode(segs, bulk->mr_nr, access | (bulk->ep->fab->revokes ? BULK_REVOKES : 0),
+			   &bulk->desc);
 }
 
 /* Neighbours become one, empty ones vanish. */
@@ -118,7 +144,7 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 			bulk->mr_nr++;
 	}
 	if (rc == 0)
-		rc = bulk_encode(bulk, segs, access, iov_total(segs, (int)nr));
+		rc = bulk_encode(bulk, segs, access);
 	if (rc != 0) {
 		rpc_bulk_destroy(bulk);
 		return rc;
@@ -175,14 +201,14 @@ rpc_bulk_destroy(struct rpc_bulk *bulk)
 		while ((peer = bulk_suspect(bulk)) != NULL)
 			(void)rpc_peer_break(peer);
 	}
-	free(bulk->desc);
+	free((void *)bulk->desc.bytes);
 	free(bulk);
 }
 
 struct rpc_bulk_desc
 rpc_bulk_describe(const struct rpc_bulk *bulk)
 {
-	return (struct rpc_bulk_desc){.bytes = bulk->desc, .len = bulk->desc_len};
+	return bulk->desc;
 }
 
 void
@@ -197,12 +223,6 @@ rpc_bulks_fini(struct rpc_ep *ep)
 }
 
 /* --- a peer's description --------------------------------------------------------------------- */
-
-struct remote_seg {
-	uint64_t key;
-	uint64_t addr;
-	uint64_t len;
-};
 
 /* Reads segment by segment; everything was checked by remote_init(). */
 struct remote {
@@ -282,6 +302,45 @@ rpc_bulk_desc_size(const struct rpc_bulk_desc *desc)
 	return remote_init(&r, desc) == 0 ? r.total : 0;
 }
 
+bool
+rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr)
+{
+	struct remote r;
+
+	/* each range but the first may cut a segment in two */
+	return remote_init(&r, desc) == 0 && (r.access & BULK_REVOKES) != 0 &&
+	       (uint64_t)r.seg_nr + range_nr <= RPC_BULK_SEG_MAX + 1;
+}
+
+int
+rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_range *ranges,
+		    uint32_t range_nr, struct rpc_bulk_desc *ret_desc)
+{
+	struct remote_seg segs[RPC_BULK_SEG_MAX];
+	uint64_t pos = 0;
+	uint32_t nr = 0;
+	struct remote r;
+
+	if (!rpc_bulk_desc_shareable(desc, range_nr) || remote_init(&r, desc) != 0)
+		return -DER_INVAL;
+	for (uint32_t i = 0; i < range_nr; i++) {
+		uint64_t off = ranges[i].off, left = ranges[i].len;
+
+		if (off < pos || off > r.total || left > r.total - off)
+			return -DER_INVAL;
+		remote_skip(&r, off - pos);
+		pos = off + left;
+		for (; left > 0; left -= segs[nr++].len) {
+			if (r.seg.len == 0)
+				remote_next(&r);
+			segs[nr] = r.seg;
+			segs[nr].len = r.seg.len < left ? r.seg.len : left;
+			remote_skip(&r, segs[nr].len);
+		}
+	}
+	return desc_encode(segs, nr, r.access, ret_desc);
+}
+
 /* --- moving ----------------------------------------------------------------------------------- */
 
 struct xfer {
@@ -291,7 +350,8 @@ struct xfer {
 	struct rpc_peer *peer;
 	struct remote remote;
 	struct iov_iter local;
-	uint64_t left; /* bytes not yet given to the fabric */
+	uint64_t left;       /* bytes not yet given to the fabric */
+	uint64_t busy_bytes; /* with the fabric */
 	bool put;
 	int rc;           /* the first error: nothing new is started */
 	uint32_t busy;    /* bit i: the fabric has ops[i] */
@@ -309,6 +369,7 @@ op_done(struct fab_rma *op, int rc)
 
 	x->busy &= ~(1u << (op - x->ops));
 	x->free[x->free_nr++] = (uint8_t)(op - x->ops);
+	x->busy_bytes -= iov_total(op->iov, (int)op->iov_nr);
 	x->is->rma_nr--;
 	if (rc != 0 && x->rc == 0)
 		x->rc = rc;
@@ -349,7 +410,8 @@ xfer_start(struct xfer *x)
 	struct fab_rma *op;
 	int rc;
 
-	while (x->rc == 0 && x->free_nr > 0 && (x->left > 0 || x->ready)) {
+	while (x->rc == 0 && x->free_nr > 0 && x->busy_bytes < BULK_WINDOW_BYTES &&
+	       (x->left > 0 || x->ready)) {
 		op = &x->ops[x->free[x->free_nr - 1]];
 		if (!x->ready)
 			op_fill(x, op);
@@ -358,6 +420,7 @@ xfer_start(struct xfer *x)
 		rc = fab_rma(x->ep->fab, x->peer->fab, op);
 		if (rc == 0) {
 			x->busy |= 1u << (op - x->ops);
+			x->busy_bytes += iov_total(op->iov, (int)op->iov_nr);
 			x->is->rma_nr++;
 			continue;
 		}
@@ -454,8 +517,9 @@ rpc_bulk_wake(struct rpc_in_state *is, int rc)
 }
 
 static int co_fn
-bulk_move(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
-	  const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns, bool put)
+bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc *desc,
+	  uint64_t remote_off, const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns,
+	  bool put)
 {
 	struct rpc_in_state *is = container_of(in, struct rpc_in_state, in);
 	struct xfer x;
@@ -479,11 +543,12 @@ bulk_move(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_o
 	iov_iter_init(&x.local, local, (int)local_nr);
 	x.is = is;
 	x.ep = in->ep;
-	x.peer = in->peer;
+	x.peer = owner;
 	x.put = put;
 	x.rc = 0;
 	x.ready = false;
 	x.busy = 0;
+	x.busy_bytes = 0;
 	x.free_nr = BULK_WINDOW;
 	for (i = 0; i < BULK_WINDOW; i++)
 		x.free[i] = (uint8_t)i;
@@ -501,12 +566,26 @@ int co_fn
 rpc_bulk_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 	      const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
 {
-	return bulk_move(in, desc, remote_off, local, local_nr, deadline_ns, false);
+	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, false);
 }
 
 int co_fn
 rpc_bulk_push(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 	      const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
 {
-	return bulk_move(in, desc, remote_off, local, local_nr, deadline_ns, true);
+	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, true);
+}
+
+int co_fn
+rpc_bulk_pull_from(struct rpc_in *in, const char *uri, const struct rpc_bulk_desc *desc,
+		   const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
+{
+	struct rpc_peer *owner;
+	int rc = rpc_peer_get(in->ep, uri, &owner);
+
+	if (rc != 0)
+		return rc;
+	rc = bulk_move(in, owner, desc, 0, local, local_nr, deadline_ns, false);
+	rpc_peer_put(owner);
+	return rc;
 }

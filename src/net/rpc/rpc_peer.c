@@ -155,6 +155,12 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	return 0;
 }
 
+const char *
+rpc_peer_uri(const struct rpc_peer *peer)
+{
+	return peer->uri;
+}
+
 void
 rpc_peer_hold(struct rpc_peer *peer)
 {

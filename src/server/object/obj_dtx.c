@@ -3,10 +3,10 @@
  *
  * The leader receives the data into reserved buffers as for any update and hands the change on
  * while nothing is entered yet: small data goes along in the message, of larger data the members
- * pull their copy out of the leader's buffers. A member keeps data and change as an intent. The
- * bytes that members hold are bounded apart from those of clients' requests: a leader that waits
- * for its members holds some of the latter, and two targets that lead and follow each other must
- * not wait in a circle.
+ * pull their copy from the client (obj_direct.c), or else out of the leader's buffers. A member
+ * keeps data and change as an intent. The bytes that members hold are bounded apart from those of
+ * clients' requests: a leader that waits for its members holds some of the latter, and two targets
+ * that lead and follow each other must not wait in a circle.
  */
 #define LOG_FACILITY "object"
 
@@ -16,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/csum.h"
 #include "base/err.h"
 #include "base/iov.h"
 #include "base/log.h"
@@ -36,6 +37,7 @@ struct update {
 	const struct iovec *iov;
 	struct iovec *own_iov;
 	uint32_t iov_nr;
+	struct obj_origin origin; /* with a URI: members pull from there */
 	struct rpc_bulk *bulk;
 };
 
@@ -52,7 +54,11 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	m.bulk = NULL;
 	m.inl = NULL;
 	m.inl_len = 0;
-	if (u->bulk != NULL) {
+	if (u->origin.uri != NULL) {
+		m.rw_flags |= OBJ_RW_BULK | OBJ_RW_DIRECT;
+		m.bulk = u->m->bulk;
+		m.origin = u->origin;
+	} else if (u->bulk != NULL) {
 		struct rpc_bulk_desc desc = rpc_bulk_describe(u->bulk);
 
 		m.rw_flags |= OBJ_RW_BULK;
@@ -139,8 +145,10 @@ update_expose_bulk(struct update *u)
 
 /* The data as members will get it. */
 static int
-update_expose(struct update *u)
+update_expose(struct update *u, const struct vos_cont *vos)
 {
+	struct vos_cont_conf conf;
+	bool verified;
 	int rc = update_iovs(u->up, u->m->iod_nr, &u->iov, &u->iov_nr, &u->own_iov);
 
 	if (rc != 0 || u->bytes == 0)
@@ -148,7 +156,13 @@ update_expose(struct update *u)
 	if (u->iov_nr <= TAIL_MAX && !u->m->sums.in_bulk &&
 	    obj_rw_fits(u->bytes, &u->m->dkey, u->m->iods, u->m->iod_nr, u->sums.bytes))
 		return 0;
-	return update_expose_bulk(u);
+	if (!obj_direct_possible(u->svc, u->c.in, u->m, 1))
+		return update_expose_bulk(u);
+	/* what everybody compares with the client's checksums is the same anyway */
+	vos_cont_conf_get(vos, &conf);
+	verified = conf.csum_verify && csum_len(conf.csum_type) != 0 && u->sums.bytes > 0;
+	u->origin = obj_direct_origin(u->c.in, u->iov, verified ? 0 : u->iov_nr);
+	return 0;
 }
 
 int co_fn
@@ -206,9 +220,11 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (rc == 0 && u.sums.iods != NULL)
 		rc = vos_update_check(u.up);
 	if (rc == 0)
-		rc = update_expose(&u);
+		rc = update_expose(&u, vos);
 	if (rc == 0)
 		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
+	if (u.origin.uri != NULL)
+		obj_direct_ended(svc, &m->head, rc);
 	rpc_bulk_destroy(u.bulk);
 	free(u.own_iov);
 	if (u.up != NULL)
@@ -348,7 +364,8 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		obj_sums_end(&sums);
 		return rc;
 	}
-	rc = update_fill(in, m, op.up, bytes);
+	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up, bytes)
+				   : update_fill(in, m, op.up, bytes);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)
@@ -388,7 +405,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	if (rc != 0)
 		m.rw_flags = 0;
 	hold = obj_hold_of(m.rw_flags);
-	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES);
+	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT);
 	if (rc == 0)
 		rc = update_check(&m, &bytes);
 	if (rc == 0) {

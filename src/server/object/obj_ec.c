@@ -1,14 +1,14 @@
 /*
  * Updates of erasure-coded objects, on the leader.
  *
- * The leader of a dkey holds parity, unless all who do are absent: then it holds data. It brings
- * the whole update into memory, data and the parity that the client computed, and gives each
- * member its part (obj_ec_parts.c). Members that nothing of it concerns take no part, unless they
- * lead; parity members always do. dtx_lead() carries all parts through as one change at one epoch.
+ * The leader of a dkey holds parity, unless all who do are absent: then it holds data. It cuts the
+ * update, data and the parity that the client computed, into each member's part (obj_ec_parts.c).
+ * Members that nothing of it concerns take no part, unless they lead; parity members always do.
+ * dtx_lead() carries all parts through as one change at one epoch.
  *
- * The data pass through the leader's memory: what a member would pull from the client itself is
- * scattered over it in a way that only the leader knows, and members have no business with the
- * client.
+ * Of whole stripes every byte is for one member, who pulls it from the client (obj_direct.c): the
+ * leader cuts memory that it never fills, and hands on the offsets. Parts of stripes it has to keep
+ * itself, and small parts cost less inside a message: such updates pass through its memory.
  */
 #define LOG_FACILITY "object"
 
@@ -100,6 +100,31 @@ obj_ec_update_check(const struct obj_rw *m, const struct cont_shard *cont, uint6
 	return m->inl_len != *ret_bytes ? -DER_INVAL : 0;
 }
 
+/* Of an update that has parity for all its data: in how many ranges each member's part lies at
+ * most. Else 0. */
+static uint64_t
+ranges_if_whole(const struct ec_layout *l, const struct obj_rw *m)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; (m->rw_flags & OBJ_RW_PARITY) && i < m->iod_nr; i++) {
+		const daos_iod_t *iod = &m->iods[i];
+		bool single = iod->iod_type == DAOS_IOD_SINGLE;
+
+		if (iod->iod_size == 0 || (single && !ec_single_cut(l, iod->iod_size)))
+			return 0;
+		sum += single;
+		for (uint32_t r = 0; !single && r < iod->iod_nr; r++) {
+			uint64_t first, nr = ec_whole_stripes(l, &iod->iod_recxs[r], &first);
+
+			if (nr * ec_stripe_rec(l) != iod->iod_recxs[r].rx_nr)
+				return 0;
+			sum += nr;
+		}
+	}
+	return sum;
+}
+
 struct update {
 	struct dtx_change c;
 	struct obj_svc *svc;
@@ -107,8 +132,10 @@ struct update {
 	struct obj_ec_parts cut;
 	bool *was_cut;
 	uint32_t leader; /* ourselves */
-	uint8_t *buf;    /* all data, all parity */
+	uint8_t *buf;    /* all data, all parity; in the request, if they came with it */
 	struct obj_sums_in sums;
+	bool direct;                                   /* buf is not filled */
+	struct rpc_bulk_desc slice[OBJ_EC_MEMBER_MAX]; /* direct: of the client's bulk */
 	struct rpc_bulk *bulk[OBJ_EC_MEMBER_MAX];
 	struct vos_update *up; /* our own part; NULL: nothing of it concerns us */
 	struct vos_io io;      /* of it */
@@ -143,7 +170,12 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 		    .sum = p->sums,
 		};
 	}
-	if (u->bulk[member] != NULL) {
+	if (u->direct) {
+		m.rw_flags |= OBJ_RW_BULK | OBJ_RW_DIRECT;
+		m.bulk = u->slice[member].bytes;
+		m.bulk_len = u->slice[member].len;
+		m.origin = obj_direct_origin(c->in, NULL, 0);
+	} else if (u->bulk[member] != NULL) {
 		struct rpc_bulk_desc desc = rpc_bulk_describe(u->bulk[member]);
 
 		m.rw_flags |= OBJ_RW_BULK;
@@ -208,6 +240,34 @@ part_expose(struct update *u, uint32_t member)
 	return rpc_bulk_create(u->c.in->ep, iov, p->iov_nr + sums, RPC_BULK_READ, &u->bulk[member]);
 }
 
+/* Where a member's part is in the client's memory. */
+static int
+part_slice(struct update *u, uint32_t member)
+{
+	const struct obj_ec_part *p = &u->cut.part[member];
+	struct rpc_bulk_desc all = {.bytes = u->m->bulk, .len = u->m->bulk_len};
+	struct rpc_bulk_range ranges[OBJ_EC_PIECE_MAX];
+
+	for (uint32_t i = 0; i < p->iov_nr; i++)
+		ranges[i] = (struct rpc_bulk_range){.off = (uint8_t *)p->iov[i].iov_base - u->buf,
+						    .len = p->iov[i].iov_len};
+	return rpc_bulk_desc_slice(&all, ranges, p->iov_nr, &u->slice[member]);
+}
+
+static int co_fn
+own_pull(struct update *u)
+{
+	const struct obj_ec_part *own = &u->cut.part[u->leader];
+	struct obj_rw m = {.rw_flags = OBJ_RW_BULK, .iod_nr = own->iod_nr};
+	int rc = part_slice(u, u->leader);
+
+	m.bulk = u->slice[u->leader].bytes;
+	m.bulk_len = u->slice[u->leader].len;
+	if (rc == 0)
+		rc = update_fill(u->c.in, &m, u->up, own->bytes);
+	return rc != 0 ? rc : vos_update_check(u->up);
+}
+
 /* The checksums of our own part, for VOS. */
 static int
 own_sums(struct update *u)
@@ -252,7 +312,9 @@ own_ready(struct update *u, struct vos_cont *vos)
 	rc = own_sums(u);
 	if (rc == 0)
 		rc = vos_update_begin(vos, &u->io, &u->up);
-	return rc != 0 ? rc : obj_ec_part_fill(own, u->up);
+	if (rc != 0)
+		return rc;
+	return u->direct ? own_pull(u) : obj_ec_part_fill(own, u->up);
 }
 
 /* ... and the others' where they can be fetched. */
@@ -263,11 +325,21 @@ parts_ready(struct update *u, struct vos_cont *vos)
 
 	for (uint32_t n = 0; rc == 0 && n < u->cut.ec.k + u->cut.ec.p; n++)
 		if (n != u->leader)
-			rc = part_expose(u, n);
+			rc = u->direct ? part_slice(u, n) : part_expose(u, n);
 	return rc;
 }
 
-/* Bring data, parity and checksums into memory. */
+static bool
+goes_direct(struct update *u, uint64_t bytes)
+{
+	uint64_t range_nr = ranges_if_whole(&u->cut.ec, u->m);
+
+	return range_nr > 0 && range_nr <= OBJ_EC_PIECE_MAX &&
+	       bytes / (u->cut.ec.k + u->cut.ec.p) > OBJ_INLINE_MAX &&
+	       obj_direct_possible(u->svc, u->c.in, u->m, range_nr);
+}
+
+/* Bring checksums into memory, and data and parity unless each member gets its own. */
 static int co_fn
 update_take(struct update *u, uint64_t bytes, uint64_t data_bytes, const struct vos_cont *vos)
 {
@@ -277,11 +349,11 @@ update_take(struct update *u, uint64_t bytes, uint64_t data_bytes, const struct 
 	struct vos_cont_conf conf;
 	int rc = 0;
 
-	if (bytes > 0 && (m->rw_flags & OBJ_RW_BULK))
+	u->direct = goes_direct(u, bytes);
+	if (bytes > 0 && (m->rw_flags & OBJ_RW_BULK) && !u->direct)
 		rc = rpc_bulk_pull(u->c.in, &desc, 0, &all, 1, u->c.in->deadline_ns);
-	else if (bytes > 0)
-		memcpy(u->buf, m->inl, bytes);
 	vos_cont_conf_get(vos, &conf);
+	conf.csum_verify &= !u->direct; /* else they are only counted here */
 	if (rc != 0 || m->sums.bytes == NULL || csum_len(conf.csum_type) == 0)
 		return rc;
 	rc = obj_sums_begin(&u->sums, m, bytes);
@@ -369,13 +441,16 @@ update_fini(struct update *u)
 {
 	if (u->up != NULL)
 		vos_update_cancel(u->up);
-	for (uint32_t n = 0; n < OBJ_EC_MEMBER_MAX; n++)
+	for (uint32_t n = 0; n < OBJ_EC_MEMBER_MAX; n++) {
 		rpc_bulk_destroy(u->bulk[n]);
+		free((void *)u->slice[n].bytes);
+	}
 	obj_ec_parts_fini(&u->cut);
 	obj_sums_end(&u->sums);
 	free(u->io_sums);
 	free(u->was_cut);
-	free(u->buf);
+	if (u->m->rw_flags & OBJ_RW_BULK)
+		free(u->buf);
 	free(u);
 }
 
@@ -406,12 +481,14 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (rc == 0)
 		u->leader = m->head.shard % (u->cut.ec.k + u->cut.ec.p);
 	if (rc == 0 && bytes > 0) {
-		u->buf = mem_alloc(bytes);
+		u->buf = m->rw_flags & OBJ_RW_BULK ? mem_alloc(bytes) : (uint8_t *)m->inl;
 		if (u->buf == NULL)
 			rc = -DER_NOMEM;
 	}
 	if (rc == 0)
 		rc = update_run(u, bytes, ret_epoch);
+	if (u->direct)
+		obj_direct_ended(svc, &m->head, rc);
 	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader))
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey);
 	update_fini(u);

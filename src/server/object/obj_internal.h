@@ -101,6 +101,20 @@ int update_iovs(struct vos_update *up, uint32_t iod_nr, const struct iovec **ret
 int co_fn update_fill(struct rpc_in *in, const struct obj_rw *m, struct vos_update *up,
 		      uint64_t bytes);
 
+/* --- obj_direct.c: members pull from the client --- */
+
+/* Leader: can they, each so many ranges of the bulk at most? */
+bool obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
+			 uint32_t range_nr);
+/* What they are told. same: the bytes that they must find, if that has to be made sure. */
+struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct iovec *same,
+				    uint32_t same_nr);
+/* How such a change ended. */
+void obj_direct_ended(struct obj_svc *svc, const struct obj_head *head, int rc);
+/* Member: update_fill() of an update with an origin. -DER_AGAIN: the data have to be relayed. */
+int co_fn obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+			  struct vos_update *up, uint64_t bytes);
+
 /* --- obj_csum.c: checksums that travel with values --- */
 enum { OBJ_SUMS_IN_FIXED = 4 };
 /* Of an update: `iods` is for struct vos_io. */

@@ -48,9 +48,11 @@ struct obj_svc_ops {
 struct obj_svc_stats {
 	uint64_t update_nr, fetch_nr, punch_nr, list_nr, query_nr;
 	uint64_t update_bytes, fetch_bytes;
+	uint64_t direct_nr;  /* updates whose members pulled from the client */
 	uint64_t joint_nr;   /* listings of several data members, conditions among them */
 	uint64_t refused_nr; /* malformed, not permitted, stale, no lease */
 };
+enum { OBJ_RELAY_SLOTS = 256 };
 struct obj_svc {
 	struct xs *xs;
 	struct cont_tab *conts;
@@ -61,8 +63,9 @@ struct obj_svc {
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
 	struct obj_group_tab groups;
-	struct byte_sem member_bufs; /* of changes handed over by leaders */
-	struct dtx_svc *dtx;         /* redundant objects */
+	struct byte_sem member_bufs;              /* of changes handed over by leaders */
+	struct dtx_svc *dtx;                      /* redundant objects */
+	uint64_t relay_until_ns[OBJ_RELAY_SLOTS]; /* by hash of the client (obj_direct.c) */
 	struct obj_repair repair;
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;

@@ -79,16 +79,6 @@ vos_update_overlaps(const struct vos_update *up)
 	       up->nvme_bytes <= OVERLAP_MAX;
 }
 
-static uint32_t
-view_crc(const struct data_view *view)
-{
-	uint32_t i, crc = 0;
-
-	for (i = 0; i < view->iov_nr; i++)
-		crc = crc32c(crc, view->iov[i].iov_base, view->iov[i].iov_len);
-	return crc;
-}
-
 void
 vos_update_settle(struct vos_update *up)
 {
@@ -171,7 +161,7 @@ vos_update_write_start(struct vos_update *up)
 	for (i = 0; i < up->view_nr; i++) {
 		struct update_view *v = &up->views[i];
 
-		v->crc = view_crc(&v->view);
+		v->crc = crc32c_iov(v->view.iov, v->view.iov_nr);
 		v->write.done = view_written;
 		data_view_write_start(&v->view, &v->write);
 	}

@@ -1,0 +1,102 @@
+/*
+ * Members that pull the data of an update from the client's memory, not from their leader's.
+ *
+ * The leader pulls what it keeps itself, before the change has an epoch: so a client that stalls
+ * holds up nobody. It then hands on where the client is, and the description of what each member
+ * needs. Copies must be equal even if a program writes into its buffer meanwhile, and a new leader
+ * commits what all hold without looking at it: so a member compares what it pulled with a checksum
+ * of what the leader pulled, before it keeps it.
+ *
+ * A member that cannot reach the client, does not get the data soon, or gets others, keeps nothing
+ * and says -DER_AGAIN. The client repeats its request as after any attempt that came to nothing,
+ * and for a while the leader relays that client's data through its own memory.
+ */
+#define LOG_FACILITY "object"
+
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/crc.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "server/object/obj_internal.h"
+
+enum {
+	PULL_MS = 1000, /* others hold an intent meanwhile */
+	PULL_NS_PER_BYTE = 20,
+	RELAY_MS = 60000,
+};
+
+static uint64_t *
+relay_until(struct obj_svc *svc, const struct obj_head *head)
+{
+	return &svc->relay_until_ns[hash_combine(head->client[0], head->client[1]) %
+				    OBJ_RELAY_SLOTS];
+}
+
+bool
+obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
+		    uint32_t range_nr)
+{
+	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
+
+	/* origin and ranges make the message longer */
+	return (m->rw_flags & OBJ_RW_BULK) && !m->sums.in_bulk &&
+	       in->body_len <= RPC_INLINE_MAX / 2 &&
+	       xs_now_ns(svc->xs) >= *relay_until(svc, &m->head) &&
+	       rpc_bulk_desc_shareable(&desc, range_nr);
+}
+
+struct obj_origin
+obj_direct_origin(const struct rpc_in *in, const struct iovec *same, uint32_t same_nr)
+{
+	const char *uri = rpc_peer_uri(in->peer);
+
+	return (struct obj_origin){
+	    .uri = (const uint8_t *)uri,
+	    .uri_len = strlen(uri),
+	    .compare = same_nr > 0,
+	    .crc = crc32c_iov(same, same_nr),
+	};
+}
+
+void
+obj_direct_ended(struct obj_svc *svc, const struct obj_head *head, int rc)
+{
+	svc->stats.direct_nr += rc == 0;
+	if (rc == -DER_AGAIN)
+		*relay_until(svc, head) = xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
+}
+
+int co_fn
+obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+		struct vos_update *up, uint64_t bytes)
+{
+	uint64_t until_ns = xs_now_ns(svc->xs) + PULL_MS * 1000000ull + bytes * PULL_NS_PER_BYTE;
+	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
+	CLEANUP(freep)
+	struct iovec *own = NULL;
+	char uri[RPC_URI_MAX] = "";
+	const struct iovec *iov;
+	uint32_t nr;
+	int rc;
+
+	if (!(m->rw_flags & OBJ_RW_BULK) || m->sums.in_bulk)
+		return -DER_INVAL;
+	memcpy(uri, m->origin.uri, m->origin.uri_len);
+	rc = update_iovs(up, m->iod_nr, &iov, &nr, &own);
+	if (rc == 0)
+		rc = rpc_bulk_pull_from(in, uri, &desc, iov, nr, until_ns);
+	if (rc == 0)
+		rc = vos_update_check(up);
+	if (rc == 0 && m->origin.compare && crc32c_iov(iov, nr) != m->origin.crc)
+		rc = -DER_MISMATCH;
+	if (rc == 0)
+		return 0;
+	log_every(60000, LOG_LVL_NOTE, "data of the client at %s are relayed for a while: " ERR_F,
+		  uri, ERR_P(rc));
+	return -DER_AGAIN;
+}
