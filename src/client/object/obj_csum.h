@@ -48,7 +48,7 @@ void rw_sums_follow(struct rw_sums *s, const struct obj_io *io, struct rpc_bulk 
 /*
  * Does the data of a reply agree with its checksums? The data: inline in the reply (iov NULL), or
  * each iod's in iov behind the rooms of those before it. A reply without checksums says that the
- * server has none.
+ * server has none, or none that would tell more than that of the packet.
  */
 bool rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
 		   const struct iovec *iov, uint32_t iov_nr);

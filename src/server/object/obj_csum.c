@@ -71,6 +71,16 @@ obj_sums_end(struct obj_sums_in *in)
 	*in = (struct obj_sums_in){0};
 }
 
+bool
+obj_sums_redundant(const struct obj_rw *m, const struct vos_cont *vos, const struct vos_fetch *f)
+{
+	struct vos_cont_conf conf;
+
+	vos_cont_conf_get(vos, &conf);
+	return !(m->rw_flags & OBJ_RW_BULK) && conf.csum_type == DAOS_PROP_CO_CSUM_CRC32 &&
+	       !vos_fetch_sums_stored(f);
+}
+
 int
 obj_sums_out(struct obj_sums_out *out, const struct obj_rw *m, struct vos_fetch *f,
 	     struct obj_sums *ret_sums)

@@ -674,7 +674,7 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	    !(m->rw_flags & OBJ_RW_SIZE_ONLY))
 		rc = flags & VOS_FETCH_NEED_SUMS ? fetch_push_summed(in, m, f)
 						 : fetch_push(in, m, f);
-	if (rc == 0 && f != NULL && (flags & VOS_FETCH_NEED_SUMS))
+	if (rc == 0 && f != NULL && (flags & VOS_FETCH_NEED_SUMS) && !obj_sums_redundant(m, vos, f))
 		rc = obj_sums_out(&sums, m, f, &out.rep.sums);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK))
 		rc = obj_sums_push(in, m, &out.rep.sums);

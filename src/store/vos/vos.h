@@ -339,6 +339,8 @@ const daos_recx_t *vos_fetch_recxs(const struct vos_fetch *f, uint32_t iod_idx, 
  * has the whole of what they cover; the others are computed from data that were checked, at the
  * first call. Those of the iods lie one behind the other. */
 const uint8_t *vos_fetch_sums(struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_bytes);
+/* Is any of them the writer's? */
+bool vos_fetch_sums_stored(const struct vos_fetch *f);
 /* Compute them before that; yield: letting others run in between, who may send the data meanwhile.
  */
 void co_fn vos_fetch_sums_make(struct vos_fetch *f, bool yield);

@@ -550,6 +550,12 @@ vos_fetch_sums_out(struct vos_fetch *f)
 	return f->out == NULL ? -DER_NOMEM : 0;
 }
 
+bool
+vos_fetch_sums_stored(const struct vos_fetch *f)
+{
+	return f->reuse_nr > 0;
+}
+
 void co_fn
 vos_fetch_sums_make(struct vos_fetch *f, bool yield)
 {
