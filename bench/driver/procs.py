@@ -70,6 +70,13 @@ def busy_cpu():
     return (sum(v) - v[3] - v[4]) / TICKS
 
 
+def disk_core():
+    """The core that completes most disk I/O: what is pinned there really has one core, for its interrupts too."""
+    with open("/proc/softirqs") as f:
+        counts = next(line.split()[1:] for line in f if line.split()[0] == "BLOCK:")
+    return str(max(os.sched_getaffinity(0), key=lambda core: int(counts[core])))
+
+
 def rss_bytes(pid):
     try:
         with open(f"/proc/{pid}/status") as f:

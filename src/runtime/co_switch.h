@@ -40,6 +40,17 @@ struct co_ctx {
 #endif
 };
 
+/* It runs soon. With hundreds of coroutines the stack around its top has left the processor's
+ * cache. */
+static inline void
+co_ctx_prefetch(const struct co_ctx *ctx)
+{
+#ifdef CO_ASM
+	for (int off = -1024; off < 1024; off += 64)
+		__builtin_prefetch((const char *)ctx->sp + off, 1);
+#endif
+}
+
 /* A mapping with a guard page at its low end. */
 struct co_stack {
 	uint8_t *map;

@@ -316,6 +316,8 @@ run_ready(struct xs *xs)
 						: list_entry(xs->runq.next, struct co, link);
 
 		list_del(&co->link);
+		if (!list_empty(&xs->runq))
+			co_ctx_prefetch(&list_entry(xs->runq.next, struct co, link)->ctx);
 		co_resume(xs, co);
 	}
 	list_splice_back(&xs->runq, &xs->yielded);

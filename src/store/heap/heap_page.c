@@ -143,6 +143,7 @@ page_arrived(struct heap *heap, uint32_t idx)
 int
 heap_page_fresh(struct heap *heap, uint32_t idx)
 {
+	uint32_t group = idx / PAGE_GROUP;
 	int rc;
 
 	if (heap->region.state[idx] & PAGE_RESIDENT)
@@ -152,9 +153,10 @@ heap_page_fresh(struct heap *heap, uint32_t idx)
 	rc = heap_page_ready(heap, idx);
 	if (rc != 0)
 		return rc;
+	if (group > 0 && heap->group_resident[group] == 0 &&
+	    heap->group_resident[group - 1] >= PAGE_GROUP / 2)
+		advise_huge(heap, group);
 	page_arrived(heap, idx);
-	if (heap->group_resident[idx / PAGE_GROUP] == GROUP_DENSE)
-		advise_huge(heap, idx / PAGE_GROUP + 1);
 	return 0;
 }
 

@@ -237,6 +237,7 @@ heap_tx_add(struct heap_tx *tx, uint64_t off, uint32_t len)
 			  UNDO_FIRST);
 	if (rc != 0)
 		return rc;
+	__builtin_prefetch(heap_page(heap, off / HEAP_PAGE), 1); /* for the commit */
 	memcpy(tx->undo + tx->undo_len, now, len);
 	range_push(tx, off, len, tx->undo_len);
 	tx->undo_len += len;

@@ -35,6 +35,7 @@ enum {
 	CACHE_DEFAULT = 64 << 20,
 	CACHE_MIN = 4 << 20,
 	BUCKET_RUN = 16,
+	UNWANTED_MAX = 32,
 	IDLE_MS = 10000,
 	MERGE_DEFAULT = 1 << 20,
 	WRITES_INFLIGHT = 16,
@@ -77,7 +78,9 @@ struct data {
 	uint32_t frame_max; /* with the overdraft */
 	uint32_t hand;
 	uint32_t claimed_nr;
-	uint32_t live_nr; /* frames with memory: linked or pinned */
+	uint32_t live_nr;                /* frames with memory: linked or pinned */
+	uint64_t unwanted[UNWANTED_MAX]; /* blocks whose frames are not marked so yet */
+	uint32_t unwanted_nr;
 	struct list claim_waiters;
 	struct co_waitq load_wq;
 
@@ -350,6 +353,7 @@ data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view 
 		return rc;
 	for (i = 0; i < blk_nr; i++)
 		view->frame[i] = take_frame(d);
+	__builtin_prefetch(bucket(d, blk + blk_nr)); /* small writes follow each other */
 	rc = view_describe(view);
 	if (rc != 0)
 		data_view_put(view);
@@ -875,16 +879,32 @@ data_forget(struct data *d, uint64_t blk, uint64_t blk_nr)
 	}
 }
 
+/* Blocks that small overwrites free lie anywhere: looked up together, their waits for memory
+ * overlap. */
+static void
+unwanted_flush(struct data *d)
+{
+	uint32_t i, f;
+
+	for (i = 0; i < d->unwanted_nr; i++) {
+		f = *bucket(d, d->unwanted[i]);
+		__builtin_prefetch(&d->frames[f != FRAME_NONE ? f : 0], 1);
+	}
+	for (i = 0; i < d->unwanted_nr; i++) {
+		f = lookup(d, d->unwanted[i]);
+		if (f != FRAME_NONE)
+			d->frames[f].used = false;
+	}
+	d->unwanted_nr = 0;
+}
+
 void
 data_unwanted(struct data *d, uint64_t blk, uint64_t blk_nr)
 {
-	uint64_t i;
-
-	for (i = 0; i < blk_nr; i++) {
-		uint32_t f = lookup(d, blk + i);
-
-		if (f != FRAME_NONE)
-			d->frames[f].used = false;
+	for (uint64_t i = 0; i < blk_nr; i++) {
+		d->unwanted[d->unwanted_nr++] = blk + i;
+		if (d->unwanted_nr == UNWANTED_MAX)
+			unwanted_flush(d);
 	}
 }
 

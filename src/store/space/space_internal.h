@@ -35,6 +35,8 @@ struct free_batch {
  * takes it, but in no counter. */
 struct window {
 	uint64_t at, end; /* blocks, counted from first_blk; at == end: none */
+	uint32_t
+	    enough; /* free space is scattered: a run so long is worth being the next; else 0 */
 };
 
 enum window_kind {

@@ -6,7 +6,8 @@
  * blocks count as free, and go back when there is no other space. What aggregation moves has a
  * window of its own: it lives longer than what users write, and would keep the others' space from
  * becoming whole again. The next window is the smallest free run of at least WINDOW_MIN blocks, so
- * that long ones stay whole; if all are shorter, the longest.
+ * that long ones stay whole; if all are shorter, the longest, and after it those in the
+ * rest of its group that are nearly as long: finding the longest takes a walk over the whole group.
  *
  * Large requests follow the last large one where that is possible (a stream lies in one piece),
  * else they take the smallest run that holds them.
@@ -204,17 +205,37 @@ space_windows_drop(struct space *space)
 	return any;
 }
 
+/* The next run behind a window, in its group, that is long enough. */
+static bool
+run_behind(const struct space *space, const struct window *win, uint32_t want, uint32_t *ret_g,
+	   struct run *ret)
+{
+	uint32_t g = win->end / SPACE_GROUP_BLKS, from = win->end % SPACE_GROUP_BLKS;
+
+	if (win->enough < want || from == 0 ||
+	    !first_run(space->groups[g].busy, from, SPACE_GROUP_BLKS, win->enough, &ret->pos))
+		return false;
+	ret->nr = space_next_bit(space->groups[g].busy, ret->pos, true) - ret->pos;
+	*ret_g = g;
+	return true;
+}
+
 /* A new window of at least want blocks. */
 static int
 window_move(struct space *space, struct window *win, uint32_t want)
 {
 	struct run run;
-	uint32_t g;
+	uint32_t g, enough = 0;
 	int rc;
 
 	rc = search(space, want > WINDOW_MIN ? want : WINDOW_MIN, &g, &run);
-	if (rc == -DER_NOSPACE)
+	if (rc == -DER_NOSPACE && run_behind(space, win, want, &g, &run)) {
+		enough = win->enough;
+		rc = 0;
+	} else if (rc == -DER_NOSPACE) {
 		rc = search_longest(space, &g, &run);
+		enough = rc == 0 ? run.nr - run.nr / 3 : 0;
+	}
 	if (rc != 0)
 		return rc;
 	if (run.nr < want)
@@ -226,6 +247,7 @@ window_move(struct space *space, struct window *win, uint32_t want)
 	mark_busy(space, g, run.pos, run.nr);
 	win->at = (uint64_t)g * SPACE_GROUP_BLKS + run.pos;
 	win->end = win->at + run.nr;
+	win->enough = enough;
 	return 0;
 }
 

@@ -85,8 +85,9 @@ damaged(uint64_t off)
 	return -DER_CSUM;
 }
 
-int
-vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
+/* Inline: those below need little of it, and a fetch asks for each level of a record. */
+__attribute__((always_inline)) static inline int
+fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 {
 	const struct vos_fold_df *df = heap_try_df(heap, off, sizeof(*df));
 	const uint8_t *sum;
@@ -138,12 +139,18 @@ vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 }
 
 int
+vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
+{
+	return fold_get(heap, off, ret_f);
+}
+
+int
 vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
 {
 	struct vos_fold f;
 	int rc;
 
-	rc = vos_fold_get(heap, off, &f);
+	rc = fold_get(heap, off, &f);
 	if (rc != 0)
 		return rc;
 	if (kind < f.top)
@@ -195,7 +202,7 @@ vos_fold_sv(struct heap *heap, uint64_t off, struct vos_sv *ret_sv)
 	struct vos_fold f;
 	int rc;
 
-	rc = vos_fold_get(heap, off, &f);
+	rc = fold_get(heap, off, &f);
 	if (rc != 0)
 		return rc;
 	if (f.array)
