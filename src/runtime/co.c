@@ -262,6 +262,7 @@ co_hurry(struct co *co)
 		return;
 	list_del(&co->link);
 	list_push_front(&co->xs->runq, &co->link);
+	co->hurried = true;
 }
 
 struct sleeper {

@@ -48,7 +48,8 @@ void co_fn co_sleep_ns(uint64_t ns);
  */
 void co_fn co_park(void);
 void co_wake(struct co *co);
-/* If it is ready to run, it runs before all others that are. */
+/* If it is ready to run, it runs before all others that are, and the turn ends with it: I/O that it
+ * starts does not wait for them. */
 void co_hurry(struct co *co);
 
 /*

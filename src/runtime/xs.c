@@ -318,6 +318,9 @@ run_ready(struct xs *xs)
 		list_del(&co->link);
 		if (!list_empty(&xs->runq))
 			co_ctx_prefetch(&list_entry(xs->runq.next, struct co, link)->ctx);
+		if (co->hurried)
+			max = 0;
+		co->hurried = false;
 		co_resume(xs, co);
 	}
 	list_splice_back(&xs->runq, &xs->yielded);

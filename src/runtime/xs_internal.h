@@ -32,6 +32,7 @@ struct co {
 	struct list link; /* run queue or cache */
 	enum co_state state;
 	bool token;   /* a wake came before the park */
+	bool hurried; /* the turn ends when it has run */
 	bool started; /* the entry function has been called */
 	co_entry_t entry;
 	void *arg;

@@ -12,7 +12,7 @@ enum {
 	WAL_BUF_BYTES = 256 << 10, /* ordinary batch; a larger record gets a larger one */
 	WAL_BUF_CACHE = 5,         /* ordinary buffers kept for reuse */
 	/* Beside another write, one starts with so much, or when the latest has taken so long. */
-	WAL_EAGER_BYTES = 32 << 10,
+	WAL_EAGER_BYTES = 16 << 10,
 	WAL_EAGER_NS = 150000,
 	WAL_LINGER_NS = 20000000,   /* what nobody waits for is written after this at the latest */
 	WAL_WINDOW_BYTES = 8 << 20, /* read at a time during replay; at least WAL_BATCH_MAX */
