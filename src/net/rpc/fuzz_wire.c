@@ -64,6 +64,27 @@ fuzz_packet(const uint8_t *data, size_t size)
 	must(rc == 0);
 }
 
+/* Every other of 2 * range_nr equal parts is a bulk of its own, if it may be shared. */
+static void
+fuzz_bulk(const struct rpc_bulk_desc *desc, uint8_t range_nr)
+{
+	uint64_t total = rpc_bulk_desc_size(desc), part = total / 2 / range_nr;
+	struct rpc_bulk_range ranges[UINT8_MAX];
+	struct rpc_bulk_desc slice;
+	int rc;
+
+	must(rpc_bulk_desc_slice(desc, &(struct rpc_bulk_range){.off = total, .len = 1}, 1,
+				 &slice) != 0);
+	for (uint32_t i = 0; i < range_nr; i++)
+		ranges[i] = (struct rpc_bulk_range){.off = (2 * i + 1) * part, .len = part};
+	rc = rpc_bulk_desc_slice(desc, ranges, range_nr, &slice);
+	must((rc == 0) == rpc_bulk_desc_shareable(desc, range_nr));
+	if (rc != 0)
+		return;
+	must(rpc_bulk_desc_size(&slice) == part * range_nr);
+	free((void *)slice.bytes);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -75,7 +96,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_packet(data + 1, size - 1);
 	} else {
 		desc = (struct rpc_bulk_desc){.bytes = data + 1, .len = (uint32_t)size - 1};
-		(void)rpc_bulk_desc_size(&desc);
+		fuzz_bulk(&desc, data[0]);
 	}
 	return 0;
 }
