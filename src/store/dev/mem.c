@@ -23,7 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include <daos_errno.h>
 
@@ -32,13 +31,14 @@
 #include "base/mem.h"
 #include "runtime/sim.h"
 #include "store/dev/dev_internal.h"
+#include "store/dev/image.h"
 
 struct mem_file {
 	struct list link; /* mem_disk.files, by name */
 	char name[64];
 	uint64_t size_bytes;
-	uint8_t *now;
-	uint8_t *safe;
+	struct image *now;
+	struct image *safe;
 	uint64_t *touched; /* a bit for each block that was ever written: the others are zeros */
 	uint64_t *young;   /* written since the last mem_disk_rest() */
 	uint32_t open_nr;
@@ -53,7 +53,7 @@ struct unsynced_write {
 	uint32_t len_bytes;
 	/* number of its completion, 0 = under way; syncs cover what was complete */
 	uint64_t done_seq;
-	uint8_t *data;
+	struct image *data;
 	uint8_t *live; /* one byte per sector */
 };
 
@@ -166,25 +166,6 @@ touch(struct mem_file *file, uint64_t off, uint64_t len)
 	}
 }
 
-/* What was never written is not looked at: most of a disk would only cost page faults. */
-static void
-image_read(const struct mem_file *file, uint64_t off, uint8_t *buf, uint64_t len)
-{
-	while (len > 0) {
-		uint64_t n = DEV_BLOCK - off % DEV_BLOCK;
-
-		if (n > len)
-			n = len;
-		if (is_touched(file, off))
-			memcpy(buf, file->now + off, n);
-		else
-			memset(buf, 0, n);
-		off += n;
-		buf += n;
-		len -= n;
-	}
-}
-
 /* --- unsynced writes ------------------------------------------------------------------------- */
 
 static void
@@ -193,7 +174,7 @@ unsynced_free(struct unsynced_write *w)
 	if (w == NULL)
 		return;
 	list_del(&w->link);
-	free(w->data);
+	image_destroy(w->data);
 	free(w->live);
 	free(w);
 }
@@ -212,14 +193,14 @@ unsynced_new(struct mem_file *file, uint64_t off, const struct iovec *iov, int i
 	w->file = file;
 	w->off = off;
 	w->len_bytes = len;
-	w->data = malloc(len);
+	w->data = image_create(len);
 	w->live = malloc(len / DEV_SECTOR);
-	if (w->data == NULL || w->live == NULL) {
+	if (w->live == NULL) {
 		unsynced_free(w);
 		return NULL;
 	}
 	for (i = 0; i < iov_nr; i++) {
-		memcpy(w->data + pos, iov[i].iov_base, iov[i].iov_len);
+		image_write(w->data, pos, iov[i].iov_base, iov[i].iov_len);
 		pos += iov[i].iov_len;
 	}
 	memset(w->live, 1, len / DEV_SECTOR);
@@ -257,12 +238,13 @@ unsynced_cut(struct mem_file *file, uint64_t off, uint64_t len, const struct lis
 static void
 unsynced_keep(struct unsynced_write *w, uint64_t (*rnd)(void *arg), void *arg)
 {
-	uint32_t s;
+	uint32_t nr = w->len_bytes / DEV_SECTOR;
 
-	for (s = 0; s < w->len_bytes / DEV_SECTOR; s++) {
-		if (w->live[s] && (rnd == NULL || (rnd(arg) & 1)))
-			memcpy(w->file->safe + w->off + s * DEV_SECTOR, w->data + s * DEV_SECTOR,
-			       DEV_SECTOR);
+	for (uint32_t first = 0, end; first < nr; first = end + 1) {
+		for (end = first; end < nr && w->live[end] && (rnd == NULL || (rnd(arg) & 1));)
+			end++;
+		image_copy(w->file->safe, w->off + first * DEV_SECTOR, w->data, first * DEV_SECTOR,
+			   (end - first) * DEV_SECTOR);
 	}
 }
 
@@ -278,7 +260,7 @@ write_half(struct mem_file *file, uint64_t off, const struct iovec *iov, int iov
 	memset(w->live + half, 0, nr - half);
 	unsynced_cut(file, off, half * DEV_SECTOR, &w->link);
 	unsynced_keep(w, NULL, NULL);
-	memcpy(file->now + off, w->data, half * DEV_SECTOR);
+	image_copy(file->now, off, w->data, 0, half * DEV_SECTOR);
 	unsynced_free(w);
 }
 
@@ -307,7 +289,7 @@ mem_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 	if (disk->stopped)
 		rc = -DER_SHUTDOWN;
 	for (i = 0; rc == 0 && i < iov_nr; i++) {
-		image_read(md->file, off, iov[i].iov_base, iov[i].iov_len);
+		image_read(md->file->now, off, iov[i].iov_base, iov[i].iov_len);
 		off += iov[i].iov_len;
 	}
 	pthread_mutex_unlock(&disk->lock);
@@ -347,7 +329,7 @@ mem_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, u
 	if (disk->stopped) {
 		rc = -DER_SHUTDOWN;
 	} else {
-		memcpy(file->now + off, w->data, len);
+		image_copy(file->now, off, w->data, 0, len);
 		w->done_seq = ++disk->done_seq;
 		if (flags & DEV_WRITE_SYNC) {
 			unsynced_cut(file, off, len, &w->link);
@@ -395,12 +377,8 @@ punch(struct mem_file *file, uint64_t off, uint64_t len)
 {
 	struct list *pos, *tmp;
 
-	for (uint64_t at = off; at < off + len; at += DEV_SECTOR) {
-		if (is_touched(file, at)) {
-			memset(file->now + at, 0, DEV_SECTOR);
-			memset(file->safe + at, 0, DEV_SECTOR);
-		}
-	}
+	image_copy(file->now, off, NULL, 0, len);
+	image_copy(file->safe, off, NULL, 0, len);
 	list_for_each_safe (pos, tmp, &file->unsynced) {
 		struct unsynced_write *w = list_entry(pos, struct unsynced_write, link);
 
@@ -472,26 +450,11 @@ file_free(struct mem_file *file)
 	list_for_each_safe (pos, tmp, &file->unsynced)
 		unsynced_free(list_entry(pos, struct unsynced_write, link));
 	list_del(&file->link);
-	if (file->now != NULL)
-		munmap(file->now, file->size_bytes);
-	if (file->safe != NULL)
-		munmap(file->safe, file->size_bytes);
+	image_destroy(file->now);
+	image_destroy(file->safe);
 	free(file->touched);
 	free(file->young);
 	free(file);
-}
-
-static uint8_t *
-image_new(uint64_t size)
-{
-	void *p = mmap(NULL, size, PROT_READ | PROT_WRITE,
-		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-
-	if (p == MAP_FAILED)
-		return NULL;
-	/* Page faults would take a third of the tests' time. */
-	madvise(p, size, MADV_HUGEPAGE);
-	return p;
 }
 
 static struct mem_file *
@@ -505,11 +468,11 @@ file_new(const char *name, uint64_t size)
 	list_init(&file->unsynced);
 	strcpy(file->name, name);
 	file->size_bytes = size;
-	file->now = image_new(size);
-	file->safe = image_new(size);
+	file->now = image_create(size);
+	file->safe = image_create(size);
 	file->touched = calloc(words_of(file), sizeof(*file->touched));
 	file->young = calloc(words_of(file), sizeof(*file->young));
-	if (file->now == NULL || file->safe == NULL || file->touched == NULL ||
+	if (file->touched == NULL ||
 	    file->young == NULL) {
 		file_free(file);
 		return NULL;
@@ -878,15 +841,10 @@ mem_disk_restart(struct mem_disk *disk, uint64_t (*rnd)(void *arg), void *arg)
 	assert(!disk->dir_open);
 	list_for_each (pos, &disk->files) {
 		struct mem_file *file = list_entry(pos, struct mem_file, link);
-		uint64_t off;
 
 		assert(file->open_nr == 0);
 		file_power_on(file, rnd, arg);
-		for (off = 0; off < file->size_bytes; off += DEV_BLOCK) {
-			if (is_touched(file, off) &&
-			    memcmp(file->now + off, file->safe + off, DEV_BLOCK) != 0)
-				memcpy(file->now + off, file->safe + off, DEV_BLOCK);
-		}
+		image_copy(file->now, 0, file->safe, 0, file->size_bytes);
 	}
 	disk->stopped = false;
 	disk->stop_at = 0;
@@ -934,8 +892,8 @@ mem_disk_flip_bit(struct mem_disk *disk, const char *name, uint64_t bit)
 	if (bit / 8 >= file->size_bytes)
 		return -DER_INVAL;
 	touch(file, bit / 8, 1);
-	file->now[bit / 8] ^= 1u << (bit % 8);
-	file->safe[bit / 8] ^= 1u << (bit % 8);
+	image_flip_bit(file->now, bit);
+	image_flip_bit(file->safe, bit);
 	return 0;
 }
 
@@ -965,8 +923,8 @@ mem_disk_rot(struct mem_disk *disk, const char *name, uint32_t one_in, uint64_t 
 
 			if (rnd(arg) % one_in != 0)
 				continue;
-			file->now[bit / 8] ^= 1u << (bit % 8);
-			file->safe[bit / 8] ^= 1u << (bit % 8);
+			image_flip_bit(file->now, bit);
+			image_flip_bit(file->safe, bit);
 			nr++;
 		}
 	}
