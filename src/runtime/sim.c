@@ -399,19 +399,13 @@ mail_next_ns(const struct xs *xs)
 	return at;
 }
 
-bool
-sim_mail_due(const struct sim *sim, const struct xs *xs)
-{
-	return mail_next_ns(xs) <= sim->now_ns;
-}
-
 /* Deliver what has arrived, in order of arrival. */
 uint32_t
 sim_mail_take(struct sim *sim, struct xs *xs)
 {
 	uint32_t nr;
 
-	for (nr = 0; sim_mail_due(sim, xs); nr++) {
+	for (nr = 0; mail_next_ns(xs) <= sim->now_ns; nr++) {
 		uint64_t at = mail_next_ns(xs);
 		struct xs_msg **pp = &xs->sim_mail;
 		struct xs_msg *msg;
@@ -467,17 +461,12 @@ xs_is_scheduled(const struct xs *xs)
 static uint64_t
 xs_ready_ns(struct xs *xs, uint64_t now)
 {
-	uint64_t at;
+	uint64_t at = xs_next_timer_ns(xs), mail = mail_next_ns(xs);
 
-	if (xs_has_work(xs)) {
+	if (mail < at)
+		at = mail;
+	if (at <= now || xs_has_work(xs))
 		at = now;
-	} else {
-		uint64_t mail = mail_next_ns(xs);
-
-		at = xs_next_timer_ns(xs);
-		if (mail < at)
-			at = mail;
-	}
 	return at < xs->sim_busy_until_ns ? xs->sim_busy_until_ns : at;
 }
 

@@ -375,10 +375,6 @@ xs_has_work(struct xs *xs)
 
 	if (!list_empty(&xs->runq))
 		return true;
-	if (xs->sim != NULL && sim_mail_due(xs->sim, xs))
-		return true;
-	if (xs_next_timer_ns(xs) <= env_mono_ns(xs->env))
-		return true;
 	list_for_each (l, &xs->sources) {
 		struct xs_source *src = list_entry(l, struct xs_source, link);
 
@@ -436,7 +432,7 @@ xs_sleep(struct xs *xs, uint64_t deadline_ns, bool spun)
 
 	if (deadline_ns != 0 && deadline_ns < until)
 		until = deadline_ns;
-	if (xs_has_work(xs))
+	if (xs_next_timer_ns(xs) <= env_mono_ns(xs->env) || xs_has_work(xs))
 		return;
 	MODEL_POINT();
 	if (!atomic_compare_exchange_strong(&xs->mail, &old, MAIL_ASLEEP))

@@ -143,6 +143,7 @@ void co_drop_unstarted(struct xs *xs);
 
 /* xs.c */
 bool xs_turn(struct xs *xs);
+/* A coroutine can run, or a source has something. Timers and mail are the caller's to look at. */
 bool xs_has_work(struct xs *xs);
 
 /* uring.c */
@@ -153,7 +154,6 @@ void sim_xs_attach(struct sim *sim, struct xs *xs);
 void sim_xs_detach(struct sim *sim, struct xs *xs);
 void sim_post(struct sim *sim, struct xs *to, struct xs_msg *msg);
 uint32_t sim_mail_take(struct sim *sim, struct xs *xs);
-bool sim_mail_due(const struct sim *sim, const struct xs *xs);
 struct co *sim_pick_co(struct sim *sim, struct xs *xs);
 uint32_t sim_run_budget(struct sim *sim);
 bool sim_may_yield(struct sim *sim);
