@@ -315,10 +315,11 @@ walk_log(struct wal *wal, struct walk *walk, uint8_t *bufs[2])
 		const struct walk before = *walk;
 		uint64_t len = ra.len;
 		bool end = walk_window(wal, walk, bufs[cur], len);
+		struct wal_batch_df hdr;
 
 		/* A batch longer than a short first window. */
 		if (end && walk->batch_nr == 0 && len < WAL_WINDOW_BYTES && walk->lsn + len < limit)
-			end = false;
+			end = !batch_header(wal, walk->lsn, bufs[cur], &hdr);
 		if (end || walk->lsn >= limit) {
 			rc = check_unproven(wal, walk, &before);
 			return rc != 0 ? rc : replay_window(wal, walk);
