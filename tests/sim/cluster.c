@@ -647,6 +647,34 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 	}
 }
 
+static void
+run_scene(const char *program, uint64_t nr, const struct sc_scene *scene)
+{
+	char command[160];
+
+	snprintf(command, sizeof(command), "%s %s", program, scene->name);
+	sc_run_seeds(command, nr, scene->run);
+	printf("sim: scene %s\n", scene->name);
+}
+
+void
+sc_run_scenes(int argc, char **argv, uint64_t nr, const struct sc_scene *scenes)
+{
+	const struct sc_scene *scene;
+
+	for (scene = scenes; argc == 1 && scene->name != NULL; scene++)
+		run_scene(argv[0], nr, scene);
+	for (int i = 1; i < argc; i++) {
+		for (scene = scenes; scene->name != NULL && strcmp(scene->name, argv[i]) != 0;)
+			scene++;
+		if (scene->name == NULL) {
+			fprintf(stderr, "%s: no scene \"%s\"\n", argv[0], argv[i]);
+			exit(2);
+		}
+		run_scene(argv[0], nr, scene);
+	}
+}
+
 uint64_t
 sc_folded_nr(const struct sc *sc)
 {

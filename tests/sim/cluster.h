@@ -176,6 +176,13 @@ void sc_fail_hint(const char *text);
 /* The seeds 1 to nr, one after the other, or what SIM_SEED, SIM_FIRST and SIM_RUNS say. Half of
  * them with DAOS_TEST_BRIEF: a sanitizer wants the paths, not every schedule. */
 void sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed));
+/* The same for each of the scenes (the last has no name) that the command line names, or for all.
+ */
+struct sc_scene {
+	const char *name;
+	void (*run)(uint64_t seed);
+};
+void sc_run_scenes(int argc, char **argv, uint64_t nr, const struct sc_scene *scenes);
 void sc_fail(const char *file, int line, const char *what) __attribute__((noreturn));
 void sc_fail_rc(const char *file, int line, const char *what, int rc) __attribute__((noreturn));
 

@@ -6,7 +6,6 @@
  *
  * In the end of each scene all stores are verified, and copies are compared.
  */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -376,42 +375,14 @@ scene_late(uint64_t seed)
 
 /* --- */
 
-static const struct scene {
-	const char *name;
-	void (*run)(uint64_t seed);
-} scenes[] = {
+static const struct sc_scene scenes[] = {
     {"member", scene_member}, {"back", scene_back}, {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late},
+    {"marks", scene_marks},   {"late", scene_late}, {NULL, NULL},
 };
-
-static int names_nr;
-static char **names;
-
-static bool
-chosen(const struct scene *scene)
-{
-	for (int i = 0; i < names_nr; i++)
-		if (strcmp(names[i], scene->name) == 0)
-			return true;
-	return names_nr == 0;
-}
-
-static void
-run_seed(uint64_t seed)
-{
-	for (uint32_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++) {
-		if (!chosen(&scenes[i]))
-			continue;
-		scenes[i].run(seed);
-		printf("sim: seed %#" PRIx64 ": %s\n", seed, scenes[i].name);
-	}
-}
 
 int
 main(int argc, char **argv)
 {
-	names = argv + 1;
-	names_nr = argc - 1;
-	sc_run_seeds(argv[0], 1, run_seed);
+	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;
 }

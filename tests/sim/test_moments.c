@@ -8,7 +8,6 @@
  * the code that keeps it is needed. Objects differ in who leads them and who has copies; so whoever
  * the fault meets, some of them depend on it.
  */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -130,13 +129,15 @@ connect(struct stage *s, uint64_t losses)
 	daos_prop_free(prop);
 }
 
-static void
-stage_open(struct stage *s, uint64_t seed, uint32_t engine_nr, uint64_t losses,
-	   const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr)
+static struct stage *
+stage_open(uint64_t seed, uint32_t engine_nr, uint64_t losses, const daos_oclass_id_t *classes,
+	   uint32_t class_nr, uint32_t obj_nr)
 {
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = engine_nr, .target_nr = 1, .client_nr = CLIENT_NR};
+	struct stage *s = calloc(1, sizeof(*s));
 
+	SC_CHECK(s != NULL);
 	sc_open_tank(&s->sc, &conf, SCM_BYTES, NVME_BYTES);
 	connect(s, losses);
 	s->obj_nr = obj_nr;
@@ -154,6 +155,7 @@ stage_open(struct stage *s, uint64_t seed, uint32_t engine_nr, uint64_t losses,
 					    &s->objs[i].oh[c], NULL));
 		}
 	}
+	return s;
 }
 
 static void
@@ -167,6 +169,7 @@ stage_close(struct stage *s)
 	}
 	sc_disconnect(&s->sc);
 	sc_close(&s->sc);
+	free(s);
 }
 
 /* The first client's requests do not arrive any more, or the answers to them. */
@@ -213,12 +216,12 @@ spawn_writers(struct stage *s, uint32_t value, bool tx)
 
 /* What was refused stays refused: a second copy of the request comes when its condition holds. */
 static void
-scene_refused(struct stage *s, uint64_t seed)
+scene_refused(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_S1, OC_RP_2G1, OC_EC_2P1G1};
 	struct sim_link twice = sim_link_default;
+	struct stage *s = stage_open(seed, 3, 0, classes, 3, 12);
 
-	stage_open(s, seed, 3, 0, classes, 3, 12);
 	put_all(s, 1, 1);
 	twice.dup = 1;
 	twice.reorder = 1;
@@ -267,12 +270,12 @@ inserter(void *arg)
  * finds the key, and is refused. So the large value is there in the end.
  */
 static void
-scene_order(struct stage *s, uint64_t seed)
+scene_order(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_S1, OC_S1, OC_RP_2G1};
 	uint32_t refused_nr = 0;
+	struct stage *s = stage_open(seed, 3, 0, classes, 3, OBJ_MAX);
 
-	stage_open(s, seed, 3, 0, classes, 3, OBJ_MAX);
 	for (uint32_t i = 0; i < s->obj_nr; i++) {
 		sc_spawn(&s->sc, 0, big_writer, &s->objs[i]);
 		sc_spawn(&s->sc, 1, inserter, &s->objs[i]);
@@ -302,14 +305,14 @@ scene_order(struct stage *s, uint64_t seed)
  * It also has what a snapshot shows that was taken without it.
  */
 static void
-scene_back(struct stage *s, uint64_t seed)
+scene_back(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_RP_3G1};
 	enum { AWAY = 3 };
 	daos_epoch_t epoch;
 	daos_handle_t th;
+	struct stage *s = stage_open(seed, 4, 1, classes, 2, 32);
 
-	stage_open(s, seed, 4, 1, classes, 2, 32);
 	put_all(s, 0, 1);
 	sc_crash(&s->sc, AWAY);
 	sim_run_for(s->sc.sim, 8 * SC_SEC);
@@ -360,14 +363,14 @@ not_to_deaf(const struct sim_net_msg *msg, void *arg)
  * had not been begun; then both are gone. The third one, who had it, must not bring it back.
  */
 static void
-scene_given_up(struct stage *s, uint64_t seed)
+scene_given_up(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	enum { CLIENT_QUIET_US = 2000, GIVEN_UP_MS = 350 };
 	uint32_t seen[OBJ_MAX], leader;
 	daos_handle_t th;
+	struct stage *s = stage_open(seed, 5, 2, classes, 1, OBJ_MAX);
 
-	stage_open(s, seed, 5, 2, classes, 1, OBJ_MAX);
 	put_all(s, 0, 1);
 	expect_all(s, DAOS_TX_NONE, 1, "at first");
 	leader = node_of(s, 3);
@@ -442,12 +445,12 @@ to_deaf(const struct sim_net_msg *msg, void *arg)
  * they must not commit them below that.
  */
 static void
-scene_deaf(struct stage *s, uint64_t seed)
+scene_deaf(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	enum { DEAF = 2, BEGUN_MS = 3, GIVEN_UP_MS = 5000, READ_MS = 9000 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
 
-	stage_open(s, seed, 3, 1, classes, 1, 32);
 	put_all(s, 0, 1);
 	expect_all(s, DAOS_TX_NONE, 1, "at first");
 	s->deaf = DEAF;
@@ -506,12 +509,12 @@ half_puncher(void *arg)
  * wrote is overwritten. When it is back, it has what they punched punched as well.
  */
 static void
-scene_untold(struct stage *s, uint64_t seed)
+scene_untold(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	enum { DEAF = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
 
-	stage_open(s, seed, 3, 1, classes, 1, 32);
 	put_all(s, 0, 1);
 	sim_run_for(s->sc.sim, SC_SEC);
 	s->deaf = DEAF;
@@ -571,12 +574,12 @@ cells_reader(void *arg)
  * it lacks, nobody waits for its cells.
  */
 static void
-scene_cells(struct stage *s, uint64_t seed)
+scene_cells(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
 	enum { AWAY = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 24);
 
-	stage_open(s, seed, 3, 1, classes, 1, 24);
 	for (uint32_t i = 0; i < s->obj_nr; i++)
 		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, 2 * CELL_REC, any_cells));
 	sc_crash(&s->sc, AWAY);
@@ -661,14 +664,14 @@ retry_nr(const struct stage *s)
  * Messages between engines take long, so each of these lasts long enough to meet the other.
  */
 static void
-scene_fold(struct stage *s, uint64_t seed)
+scene_fold(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1, OC_RP_2G1};
 	struct sim_link slow = {.delay_min_ns = LONG_WAY_MS * SC_MS,
 				.delay_max_ns = LONG_WAY_MS * SC_MS + SC_MS};
 	uint64_t before;
+	struct stage *s = stage_open(seed, 4, 1, classes, 2, 32);
 
-	stage_open(s, seed, 4, 1, classes, 2, 32);
 	memset(any_cells, 1, sizeof(any_cells));
 	for (uint32_t i = 0; i < s->obj_nr; i += 2)
 		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, 2 * CELL_REC, any_cells));
@@ -734,13 +737,13 @@ untold_or_mended(const struct sim_net_msg *msg, void *arg)
  * and of nobody else.
  */
 static void
-scene_damaged(struct stage *s, uint64_t seed)
+scene_damaged(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	enum { LEADER = 2, DAMAGED = 1 };
 	daos_key_t key = long_key();
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 64);
 
-	stage_open(s, seed, 3, 1, classes, 1, 64);
 	put_all(s, 0, 1);
 	put_long(s, 1);
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
@@ -782,12 +785,12 @@ long_writer(void *arg)
  * the other needs for its repair. Neither waits for the other's.
  */
 static void
-scene_mutual(struct stage *s, uint64_t seed)
+scene_mutual(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	daos_key_t key = long_key();
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 64);
 
-	stage_open(s, seed, 3, 1, classes, 1, 64);
 	put_long(s, 1);
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
 	sim_net_lose_if(s->sc.sn, nobody_told, NULL);
@@ -848,15 +851,15 @@ long_cells_writer(void *arg)
  * needs the second for its repair, and the second becomes whole without the first.
  */
 static void
-scene_needed(struct stage *s, uint64_t seed)
+scene_needed(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
 	enum { PARITY = 0, DAMAGED = 1, AWAY = 2 };
 	struct obj *chosen[OBJ_MAX];
 	daos_key_t key = long_key();
 	uint32_t nr = 0;
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 48);
 
-	stage_open(s, seed, 3, 1, classes, 1, 48);
 	for (uint32_t i = 0; i < s->obj_nr; i++)
 		if (parity_node(s, &s->objs[i]) == PARITY)
 			chosen[nr++] = &s->objs[i];
@@ -907,11 +910,11 @@ looker(void *arg)
  * and the next leader does not know yet that they were done. Nobody may read what was there before.
  */
 static void
-scene_seen(struct stage *s, uint64_t seed)
+scene_seen(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 4, 1, classes, 1, OBJ_MAX);
 
-	stage_open(s, seed, 4, 1, classes, 1, OBJ_MAX);
 	put_all(s, 0, 1);
 	sim_net_lose_if(s->sc.sn, undecided, s);
 	cut_client(s, false, true);
@@ -943,12 +946,12 @@ starves(void *arg)
 
 /* What an engine has no memory for it does later, and once. Clients do not notice. */
 static void
-scene_starved(struct stage *s, uint64_t seed)
+scene_starved(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_RP_3G1, OC_EC_2P1G1};
 	enum { ROUNDS = 4 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 3, OBJ_MAX);
 
-	stage_open(s, seed, 3, 0, classes, 3, OBJ_MAX);
 	s->deaf = 2;
 	s->starved_rnd = roll(s, UINT32_MAX);
 	mem_fail_if(starves, s);
@@ -962,50 +965,19 @@ scene_starved(struct stage *s, uint64_t seed)
 
 /* --- */
 
-static const struct scene {
-	const char *name;
-	void (*run)(struct stage *s, uint64_t seed);
-} scenes[] = {
-    {"refused", scene_refused},   {"order", scene_order},     {"back", scene_back},
-    {"given-up", scene_given_up}, {"deaf", scene_deaf},       {"cells", scene_cells},
-    {"untold", scene_untold},     {"damaged", scene_damaged}, {"mutual", scene_mutual},
-    {"needed", scene_needed},     {"starved", scene_starved}, {"seen", scene_seen},
-    {"fold", scene_fold},
+static const struct sc_scene scenes[] = {
+    {"refused", scene_refused}, {"order", scene_order},
+    {"back", scene_back},       {"given-up", scene_given_up},
+    {"deaf", scene_deaf},       {"cells", scene_cells},
+    {"untold", scene_untold},   {"damaged", scene_damaged},
+    {"mutual", scene_mutual},   {"needed", scene_needed},
+    {"starved", scene_starved}, {"seen", scene_seen},
+    {"fold", scene_fold},       {NULL, NULL},
 };
-
-static int names_nr;
-static char **names;
-
-static bool
-chosen(const struct scene *scene)
-{
-	for (int i = 0; i < names_nr; i++)
-		if (strcmp(names[i], scene->name) == 0)
-			return true;
-	return names_nr == 0;
-}
-
-static void
-run_seed(uint64_t seed)
-{
-	for (uint32_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++) {
-		struct stage *s;
-
-		if (!chosen(&scenes[i]))
-			continue;
-		s = calloc(1, sizeof(*s));
-		SC_CHECK(s != NULL);
-		scenes[i].run(s, seed);
-		free(s);
-		printf("sim: seed %#" PRIx64 ": %s\n", seed, scenes[i].name);
-	}
-}
 
 int
 main(int argc, char **argv)
 {
-	names = argv + 1;
-	names_nr = argc - 1;
-	sc_run_seeds(argv[0], 2, run_seed);
+	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
 }
