@@ -483,19 +483,14 @@ run_xs(struct sim *sim, struct xs *xs)
 	xs->sim_busy_until_ns = sim->now_ns + TURN_MIN_NS + sim_rand_below(sim, TURN_SPREAD_NS);
 }
 
-/* One event, one turn or one jump in time (never past limit). False: nothing can happen any more.
- */
-static bool
-sim_step(struct sim *sim, uint64_t limit_ns)
+/* The xstreams that are ready first become the candidates. Returns when; UINT64_MAX: never. */
+static uint64_t
+find_candidates(struct sim *sim, uint32_t *ret_nr)
 {
-	uint64_t next = UINT64_MAX;
+	uint64_t first = UINT64_MAX;
 	uint32_t nr = 0;
 	struct list *l;
 
-	if (fire_event(sim))
-		return true;
-	if (sim->event_nr > 0)
-		next = sim->heap[1]->at_ns;
 	list_for_each (l, &sim->xss) {
 		struct xs *xs = list_entry(l, struct xs, sim_link);
 		uint64_t at;
@@ -503,18 +498,36 @@ sim_step(struct sim *sim, uint64_t limit_ns)
 		if (!xs_is_scheduled(xs))
 			continue;
 		at = xs_ready_ns(xs, sim->now_ns);
-		if (at <= sim->now_ns)
+		if (at < first) {
+			first = at;
+			nr = 0;
+		}
+		if (at == first)
 			sim->candidates[nr++] = xs;
-		else if (at < next)
-			next = at;
 	}
-	if (nr > 0) {
-		run_xs(sim, sim->candidates[nr == 1 ? 0 : sim_rand_below(sim, nr)]);
+	*ret_nr = nr;
+	return first;
+}
+
+/* One event, the next turn, or a jump in time to an event or the limit. False: nothing can happen
+ * any more. */
+static bool
+sim_step(struct sim *sim, uint64_t limit_ns)
+{
+	uint64_t next, turn;
+	uint32_t nr;
+
+	if (fire_event(sim))
 		return true;
-	}
-	if (next == UINT64_MAX)
+	next = sim->event_nr > 0 ? sim->heap[1]->at_ns : UINT64_MAX;
+	turn = find_candidates(sim, &nr);
+	if (next == UINT64_MAX && turn == UINT64_MAX)
 		return false;
-	sim->now_ns = limit_ns != 0 && limit_ns < next ? limit_ns : next;
+	if (limit_ns != 0 && limit_ns < next)
+		next = limit_ns;
+	sim->now_ns = turn < next ? turn : next;
+	if (turn < next)
+		run_xs(sim, sim->candidates[nr == 1 ? 0 : sim_rand_below(sim, nr)]);
 	return true;
 }
 
