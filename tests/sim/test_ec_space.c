@@ -14,7 +14,6 @@
 
 #include <daos_prop.h>
 
-#include "base/log.h"
 #include "cluster.h"
 
 enum {
@@ -40,9 +39,10 @@ struct world {
 };
 
 static void
-world_open(struct world *w)
+world_open(struct world *w, uint64_t seed)
 {
-	struct sc_conf conf = {.seed = 1, .target_nr = 1, .client_nr = 1, .engine_nr = ENGINE_NR};
+	struct sc_conf conf = {
+	    .seed = seed, .target_nr = 1, .client_nr = 1, .engine_nr = ENGINE_NR};
 	daos_prop_t *prop = daos_prop_alloc(2);
 	daos_obj_id_t oid = {.lo = 1};
 
@@ -133,7 +133,7 @@ verify(struct world *w)
 }
 
 static void
-full(void)
+full(uint64_t seed)
 {
 	struct world *w = calloc(1, sizeof(*w));
 	uint64_t halves = 0, before, after;
@@ -141,7 +141,7 @@ full(void)
 
 	SC_CHECK(w != NULL);
 	sc_fail_hint("full() in test_ec_space.c");
-	world_open(w);
+	world_open(w, seed);
 	while ((rc = append(w, (uint32_t)(halves / 2), CELL)) == 0)
 		halves++;
 	SC_CHECK(rc == -DER_NOSPACE);
@@ -197,7 +197,7 @@ over_check(struct world *w, const uint8_t *want)
 }
 
 static void
-over(void)
+over(uint64_t seed)
 {
 	struct world *w = calloc(1, sizeof(*w));
 	static uint8_t want[OVER_LEN];
@@ -206,7 +206,7 @@ over(void)
 
 	SC_CHECK(w != NULL);
 	sc_fail_hint("over() in test_ec_space.c");
-	world_open(w);
+	world_open(w, seed);
 	/* with parity, which goes on referring to what it was */
 	memset(w->buf, 'p', 2 * CELL);
 	SC_RC(io(w, true, 7, 0, 2 * CELL));
@@ -242,13 +242,8 @@ over(void)
 int
 main(int argc, char **argv)
 {
-	setvbuf(stdout, NULL, _IOLBF, 0);
-	log_set_level(LOG_LVL_NONE);
-	if (getenv("D_LOG_MASK") != NULL)
-		log_set_mask(getenv("D_LOG_MASK"));
-	if (argc < 2 || strcmp(argv[1], "full") == 0)
-		full();
-	if (argc < 2 || strcmp(argv[1], "over") == 0)
-		over();
+	static const struct sc_scene scenes[] = {{"full", full}, {"over", over}, {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;
 }

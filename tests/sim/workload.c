@@ -14,6 +14,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 
+enum { HOLE = 0xee }; /* in the buffer before a read, and where nothing is after it */
+
 static uint64_t
 rnd(struct wl *wl, uint64_t below)
 {
@@ -101,7 +103,7 @@ start_check(struct wl_slot *s)
 {
 	uint32_t len = s->kind == WL_ARRAY ? WL_ARRAY_BYTES : WL_VALUE_BYTES;
 
-	memset(s->buf, 0xee, len);
+	memset(s->buf, HOLE, len);
 	describe(s, 0, len);
 	if (s->kind == WL_SINGLE)
 		s->iod.iod_size = DAOS_REC_ANY;
@@ -120,7 +122,7 @@ mismatch(const struct wl_slot *s, const char *what, uint32_t at)
 	sc_fail(__FILE__, __LINE__, text);
 }
 
-/* buf was filled with 0xee before the read; size is what iod_size said. */
+/* buf was filled with HOLE before the read; size is what iod_size said. */
 static void
 compare(const struct wl_slot *s, const uint8_t *buf, uint64_t size)
 {
@@ -132,11 +134,13 @@ compare(const struct wl_slot *s, const uint8_t *buf, uint64_t size)
 			mismatch(s, "wrong value", 0);
 		return;
 	}
-	for (uint32_t i = 0; i < WL_ARRAY_BYTES; i++) {
-		if (buf[i] != (s->written[i] ? s->model[i] : 0xee))
-			mismatch(s, s->written[i] ? "acknowledged byte lost" : "byte from nowhere",
-				 i);
-	}
+	if (memcmp(buf, s->model, WL_ARRAY_BYTES) == 0)
+		return;
+	for (uint32_t i = 0; i < WL_ARRAY_BYTES; i++)
+		if (buf[i] != s->model[i])
+			mismatch(
+			    s, s->model[i] != HOLE ? "acknowledged byte lost" : "byte from nowhere",
+			    i);
 }
 
 static void
@@ -151,15 +155,13 @@ finish(struct wl_slot *s)
 		if (refused || s->expect != 0)
 			break;
 		memcpy(s->model + s->off, s->buf, s->op_len);
-		if (s->kind == WL_ARRAY)
-			memset(s->written + s->off, 1, s->op_len);
-		else
+		if (s->kind == WL_SINGLE)
 			s->len = s->op_len;
 		break;
 	case WL_PUNCH:
 		s->len = 0;
 		if (s->kind == WL_ARRAY)
-			memset(s->written, 0, WL_ARRAY_BYTES);
+			memset(s->model, HOLE, WL_ARRAY_BYTES);
 		break;
 	case WL_CHECK:
 		compare(s, s->buf, s->iod.iod_size);
@@ -249,7 +251,7 @@ wl_verify(struct wl *wl)
 
 			sc_use(wl->sc, c);
 			s->buf = buf;
-			memset(buf, 0xee, WL_ARRAY_BYTES);
+			memset(buf, HOLE, WL_ARRAY_BYTES);
 			describe(s, 0, s->kind == WL_ARRAY ? WL_ARRAY_BYTES : WL_VALUE_BYTES);
 			if (s->kind == WL_SINGLE)
 				s->iod.iod_size = DAOS_REC_ANY;
@@ -287,9 +289,9 @@ slot_open(struct wl *wl, uint32_t number, const daos_obj_id_t *oids)
 	s->int_key = number;
 	snprintf(s->key, sizeof(s->key), "key.%u", number);
 	s->model = calloc(1, WL_ARRAY_BYTES);
-	s->written = calloc(1, WL_ARRAY_BYTES);
 	s->buf = calloc(1, WL_ARRAY_BYTES);
-	SC_CHECK(s->model != NULL && s->written != NULL && s->buf != NULL);
+	SC_CHECK(s->model != NULL && s->buf != NULL);
+	memset(s->model, HOLE, WL_ARRAY_BYTES);
 	for (uint32_t c = 0; c < wl->sc->conf.client_nr; c++) {
 		sc_use(wl->sc, c);
 		SC_RC(daos_obj_open(wl->sc->clients[c].coh,
@@ -341,7 +343,6 @@ wl_close(struct wl *wl)
 	sc_disconnect(wl->sc);
 	for (uint32_t i = 0; i < wl->slot_nr; i++) {
 		free(wl->slots[i].model);
-		free(wl->slots[i].written);
 		free(wl->slots[i].buf);
 	}
 	free(wl->slots);

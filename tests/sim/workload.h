@@ -28,9 +28,8 @@ struct wl_slot {
 	char key[24];
 	uint64_t int_key;
 	/* what must be there */
-	uint8_t *model;
-	uint32_t len;     /* single: of the value, 0 = none */
-	uint8_t *written; /* array: which bytes are there */
+	uint8_t *model; /* array: what a read gives, holes included */
+	uint32_t len;   /* single: of the value, 0 = none */
 	/* the operation under way */
 	bool busy;
 	enum wl_op { WL_PUT, WL_PUNCH, WL_CHECK } op;
