@@ -110,7 +110,7 @@ return_run(void *arg)
 	tab->return_ops->let_go(shard, tab->return_arg);
 	pool_shard_vos_close(shard);
 	while (may_pass(rc) && shard_pause(shard))
-		rc = shard_try(shard);
+		shard->open_rc = rc = shard_try(shard);
 	shard->returning = false;
 	if (shard->state == POOL_SHARD_LOST)
 		shard_back(shard, lost_ns, rc);
@@ -132,6 +132,7 @@ pool_shard_lost(struct pool_shard *shard, int rc)
 		"; it is opened again when that works",
 		text, tab->target_idx, ERR_P(rc));
 	shard->state = POOL_SHARD_LOST;
+	shard->open_rc = rc;
 	shard->returning = true;
 	pool_shard_ref(shard);
 	if (shard->pause_ms == 0 || now - shard->back_ns > STEADY_MS * 1000000ull)

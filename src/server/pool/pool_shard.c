@@ -335,7 +335,7 @@ pool_shard_reenter(struct pool_shard *shard)
 			return -DER_IO;
 		return shard->open_rc == -DER_SHUTDOWN ? -DER_AGAIN : shard->open_rc;
 	case POOL_SHARD_LOST:
-		return -DER_IO;
+		return shard->open_rc == -DER_NOMEM ? -DER_NOMEM : -DER_IO;
 	case POOL_SHARD_CLOSING:
 	default:
 		return -DER_NO_HDL;

@@ -18,8 +18,8 @@
 enum pool_shard_state {
 	POOL_SHARD_OPENING,
 	POOL_SHARD_OPEN,
-	POOL_SHARD_FAILED,  /* cannot be opened: open_rc */
-	POOL_SHARD_LOST,    /* a device failed; it comes back by itself (pool_return.c): -DER_IO */
+	POOL_SHARD_FAILED, /* cannot be opened: open_rc */
+	POOL_SHARD_LOST,   /* a device failed, or memory; it comes back by itself (pool_return.c) */
 	POOL_SHARD_CLOSING, /* no new users */
 };
 
@@ -93,7 +93,7 @@ struct pool_shard {
 	struct pool_tab *tab;
 	uuid_t uuid;
 	enum pool_shard_state state;
-	int open_rc;
+	int open_rc;      /* why it is FAILED or LOST */
 	uint32_t refs;    /* memory: the table has one */
 	uint32_t user_nr; /* operations under way; the pool is closed only without any */
 	struct co_waitq idle;
