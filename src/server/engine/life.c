@@ -284,6 +284,26 @@ struct open_pools {
 	uint32_t nr;
 };
 
+/* A shard that does not open is reported and answers with its error; the others serve. But without
+ * memory even for its entry in the table the target would deny that the pool exists. */
+static int co_fn
+open_shard(struct target *t, const uuid_t uuid, const struct pool_shard_conf *conf)
+{
+	enum { PAUSE_MS = 100, TRY_NR = 100 };
+
+	for (uint32_t i = 0; i < TRY_NR; i++) {
+		int rc = pool_shard_open(&t->pools, uuid, conf);
+		const struct pool_shard *shard = pool_shard_find(&t->pools, uuid);
+
+		if (rc == 0)
+			obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
+		if (shard != NULL)
+			return 0;
+		co_sleep_ns(PAUSE_MS * 1000000ull);
+	}
+	return -DER_NOMEM;
+}
+
 static int co_fn
 open_pools_there(struct target *t, void *arg)
 {
@@ -298,14 +318,10 @@ open_pools_there(struct target *t, void *arg)
 		    .discard = t->engine->conf.nvme_discard,
 		    .read_floor = atomic_load(&t->engine->epoch_ceiling),
 		};
-		struct pool_shard *shard;
+		int rc = open_shard(t, op->pools[i].uuid, &conf);
 
-		/* A shard that does not open is reported and answers with its error; the others
-		 * serve. */
-		if (pool_shard_open(&t->pools, op->pools[i].uuid, &conf) != 0)
-			continue;
-		shard = pool_shard_find(&t->pools, op->pools[i].uuid);
-		obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
+		if (rc != 0)
+			return rc;
 	}
 	return 0;
 }
