@@ -29,6 +29,7 @@ enum {
 	CKPT_IDLE_MS = 5000,
 	CKPT_FILL_PCT = 50,
 	CKPT_RETRY_NS = 100000000,
+	CKPT_RETRY_MAX = 20,
 };
 
 /* A group of copies on their way. */
@@ -264,6 +265,7 @@ static int co_fn
 ckpt_main(void *arg)
 {
 	struct heap *heap = arg;
+	uint32_t retry_nr = 0;
 	int rc;
 
 	for (;;) {
@@ -276,14 +278,16 @@ ckpt_main(void *arg)
 		heap->ckpt_want = false;
 		heap->ckpt_started++;
 		rc = checkpoint(heap);
-		/* Without memory it can be tried again later; the log only grows meanwhile. */
-		if (rc == -DER_NOMEM) {
+		/* Without memory it can be tried again later; the log only grows meanwhile. Not for
+		 * ever: closing waits for it, and so do writers when the log is full. */
+		if (rc == -DER_NOMEM && retry_nr++ < CKPT_RETRY_MAX) {
 			co_sleep_ns(CKPT_RETRY_NS);
 			heap->ckpt_want = true;
 			continue;
 		}
 		if (rc != 0)
 			heap_failed(heap, rc);
+		retry_nr = 0;
 		heap->stats.ckpt_nr++;
 		heap->ckpt_done = heap->ckpt_started;
 		co_waitq_wake_all(&heap->ckpt_done_wq);
