@@ -1,8 +1,8 @@
 /*
- * When waiting is no use: -DER_DATA_LOSS, or -DER_NO_SERVICE.
+ * When waiting is no use.
  *
  * A rank that does not answer is waited for, unless it is gone (pool/gone.c). A request needs no
- * more patience when
+ * more patience, and ends with -DER_DATA_LOSS, when
  *
  *	- so many members of its group are gone that the others cannot read everything. Those
  *	  that are back, but lack changes, count as gone: they would get these from the ones
@@ -16,7 +16,12 @@
  *	  member of its group lacks changes: it waits for that one, which may have much to fetch.
  *
  * Without a majority of the management service no engine has a lease, so none answers, and nobody
- *can say who is gone. When the service has been silent for that long: -DER_NO_SERVICE.
+ * can say who is gone. When the service has been silent for that long: -DER_NO_SERVICE.
+ *
+ * A rank may be in touch with the service and of no use all the same. If it still has no memory for
+ * a request that has been repeated for that long: -DER_NOMEM. For any other reason (no memory even
+ * for an answer, a device that cannot be written, a broken link) the request ends with
+ * -DER_TIMEDOUT after twice that time, so that the more telling errors above come first.
  *
  * Only time counts in which somebody tried. A context that no thread drives stands still: a program
  * may begin something and compute for an hour before it asks for the event, or be stopped.
@@ -31,6 +36,7 @@
 
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
+#include "base/err.h"
 #include "base/log.h"
 
 #define ASK_AFTER_NS 500000000ull
@@ -143,6 +149,23 @@ waits_for_behind(struct obj_rpc *r)
 	return any;
 }
 
+/* Nobody is gone who is needed. */
+static int
+request_stuck(const struct obj_rpc *r, uint64_t tried_ns)
+{
+	uint64_t patience_ns = client_patience_ns(r->op->ctx->client);
+	bool no_memory = r->last_rc == -DER_NOMEM;
+
+	if ((no_memory ? tried_ns : tried_ns / 2) < patience_ns)
+		return 0;
+	if (r->last_rc != 0)
+		log_err("object %016lx.%016lx: after %.0f s given up: rank %u %s: " ERR_F,
+			r->obj->oid.hi, r->obj->oid.lo, (double)tried_ns / 1e9, r->last_rank,
+			no_memory ? "has no memory" : "or another one that it needs does not serve",
+			ERR_P(r->last_rc));
+	return no_memory ? -DER_NOMEM : -DER_TIMEDOUT;
+}
+
 /* since_ns, later by the time in which nobody tried. */
 static uint64_t
 tried_since(struct obj_rpc *r, uint64_t since_ns, uint64_t now_ns)
@@ -181,6 +204,8 @@ obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off)
 	else if (rc == 0 && xs_now_ns(ctx->xs) - since_ns >= client_patience_ns(ctx->client) &&
 		 waits_for_behind(r))
 		rc = -DER_DATA_LOSS;
+	else if (rc == 0)
+		rc = request_stuck(r, xs_now_ns(ctx->xs) - since_ns);
 	free(gone);
 	return rc;
 }

@@ -40,6 +40,9 @@ struct obj_rpc {
 	/* obj_gone.c: when it was last asked about this, and time since the beginning that does not
 	 * count. */
 	uint64_t asked_ns, idle_ns;
+	/* The last attempt that had to be repeated: where it went, how it ended; 0 = none. */
+	uint32_t last_rank;
+	int last_rc;
 	/* What needs more than its group, or NULL: is one of the others lost (obj_group_lost())? */
 	bool (*lost_too)(struct obj_rpc *r, const struct pool_gone *gone);
 	/* NULL: one of its own. A change that is sent again in another form keeps its identity. */
@@ -68,9 +71,10 @@ int obj_seen_make(const struct obj *obj, const daos_iod_t *iod, const void *byte
 		  struct obj_seen *ret_seen);
 
 /* Between attempts at r, the first of which began at since_ns: -DER_DATA_LOSS, logged, when only
- * ranks that are gone could answer it, -DER_NO_SERVICE when the management service is gone
- * (obj_gone.c). put_off: somebody is there, but cannot do it yet. Of r only op, obj and what says
- * where it goes need be set. */
+ * ranks that are gone could answer it, -DER_NO_SERVICE when the management service is gone,
+ * -DER_NOMEM or -DER_TIMEDOUT when those who are there do not get it done (obj_gone.c). put_off:
+ * somebody is there, but cannot do it yet. Of r only op, obj and what says where it goes need be
+ * set. */
 int co_fn obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off);
 /* Is the group lost with those that are gone? If so it is logged. all: every member is needed that
  * the map counts on; among: of these (mask, 0 = all). */

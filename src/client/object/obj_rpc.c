@@ -4,8 +4,8 @@
  * Each attempt starts from the current map, so that it goes where the shard is now, and carries the
  * same identity, so that an attempt whose answer was lost is not executed twice. A pause of 5 ms,
  * doubled up to a second, lies between attempts. A server that is restarted is worth waiting for,
- * and so is one without memory, so there is no last attempt, unless the user set a deadline or
- * those who could answer are gone (obj_gone.c). After two seconds, and every minute from then on,
+ * and so is one without memory, until the user's deadline or until waiting is no use
+ * (obj_gone.c). After two seconds, and every minute from then on,
  * one line says who is being waited for.
  */
 #define LOG_FACILITY "object"
@@ -453,6 +453,8 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	if (r->no_wait && verdict == V_REFRESH &&
 	    (rc == -DER_UNREACH || (r->from == OBJ_FROM_ONE && rc != -DER_STALE)))
 		return rc;
+	r->last_rank = at->rank;
+	r->last_rc = rc;
 	rc2 = obj_rpc_hopeless(r, at->begin_ns, at->put_off);
 	at->put_off = false;
 	if (rc2 != 0)
