@@ -115,13 +115,6 @@ same_run() { # same_run BUILD BUILD: one seed gives one run, whatever compiled i
 	[ -n "${digests[$1]}" ] && [ "${digests[$1]}" = "${digests[$2]}" ]
 }
 
-storms() { # the seeds after those of the ordinary tests
-	local -x GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-	{ [ -f $quick/build.ninja ] || CC=gcc meson setup $quick "${as_installed[@]}"; } &&
-		ninja -C $quick -j "$jobs" tests/sim/test_sim_storm &&
-		$quick/tests/sim/test_sim_storm --first 301 --runs 20000 --jobs $((jobs < 16 ? jobs : 16))
-}
-
 run_part() {
 	case $1 in
 	style)
@@ -174,7 +167,7 @@ run_part() {
 	storms)
 		say "storms: 20,000 seeds of the simulator"
 		mkdir -p build
-		if storms | tee build/storms.log; then count ok storms; else count fail storms; fi
+		if tests/sim/run --first 301 --runs 20000 | tee build/storms.log; then count ok storms; else count fail storms; fi
 		;;
 	*) echo "check.sh: no part is called '$1'" >&2; exit 2 ;;
 	esac
