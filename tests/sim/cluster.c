@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "client/core/client_internal.h"
 #include "client/pool/pool.h"
 #include "cluster/map/map.h"
@@ -133,6 +134,26 @@ sc_crash(struct sc *sc, uint32_t node)
 	sc_stop(sc, node);
 	mem_disk_restart(n->disk, disk_rnd, sc->sim);
 	sim_net_node_up(sc->sn, node);
+}
+
+static bool
+starves(void *arg)
+{
+	struct sc *sc = arg;
+	const struct engine *e = sc->nodes[sc->starved].engine;
+
+	for (uint32_t i = 0; e != NULL && sc->running != NULL && i < e->target_nr; i++)
+		if (e->targets[i].xs == sc->running)
+			return sim_rand_below(sc->sim, sc->starved_one_in) == 0;
+	return false;
+}
+
+void
+sc_starve(struct sc *sc, uint32_t node, uint32_t one_in)
+{
+	sc->starved = node;
+	sc->starved_one_in = one_in;
+	mem_fail_if(one_in != 0 ? starves : NULL, sc);
 }
 
 static bool
@@ -393,6 +414,8 @@ void
 sc_disconnect(struct sc *sc)
 {
 	for (uint32_t c = 0; c < sc->conf.client_nr; c++) {
+		if (sc->clients[c].dead)
+			continue;
 		sc_use(sc, c);
 		SC_RC(daos_cont_close(sc->clients[c].coh, NULL));
 		SC_RC(daos_pool_disconnect(sc->clients[c].poh, NULL));
@@ -506,6 +529,18 @@ sc_spawn(struct sc *sc, uint32_t client, void co_fn (*fn)(void *arg), void *arg)
 	SC_RC(co_spawn(c->ctx->xs, program_run, p));
 }
 
+void
+sc_kill(struct sc *sc, uint32_t client)
+{
+	struct sc_client *c = &sc->clients[client];
+	struct list *pos;
+
+	c->dead = true;
+	sim_net_node_down(sc->sn, SC_CLIENT_NODE + client, sim_rand_below(sc->sim, 2) == 0);
+	list_for_each (pos, &c->ctx->ops)
+		op_abort(list_entry(pos, struct op, link));
+}
+
 static bool
 no_programs(void *arg)
 {
@@ -526,6 +561,7 @@ around_turn(struct xs *xs, void *arg)
 {
 	struct sc *sc = arg;
 
+	sc->running = xs;
 	if (xs == NULL) {
 		client_set_default(sc->in_use);
 		return;

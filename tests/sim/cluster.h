@@ -20,7 +20,7 @@
 
 enum {
 	SC_ENGINES_MAX = 8,
-	SC_CLIENTS_MAX = 4,
+	SC_CLIENTS_MAX = 8,
 	SC_CLIENT_NODE = 100, /* of the first client */
 	SC_ADMIN_NODE = 200,
 	SC_PORT = 1000,
@@ -52,6 +52,7 @@ struct sc_client {
 	daos_handle_t poh;
 	daos_handle_t coh;
 	struct ctx *ctx; /* of its programs; NULL before the first */
+	bool dead;
 };
 
 struct sc_conf {
@@ -75,8 +76,10 @@ struct sc {
 	struct ms_conn *admin_ms;
 	int co_fn (*admin_fn)(struct sc *sc, void *arg);
 	void *admin_arg;
-	uint32_t program_nr;   /* that have not ended */
-	struct client *in_use; /* by the test, between turns of programs */
+	uint32_t program_nr;              /* that have not ended */
+	struct client *in_use;            /* by the test, between turns of programs */
+	struct xs *running;               /* whose turn it is; NULL: the test's */
+	uint32_t starved, starved_one_in; /* sc_starve() */
 };
 
 /* Fails by printing and aborting: a broken harness is no test result. */
@@ -91,6 +94,9 @@ void sc_stop(struct sc *sc, uint32_t node);
 /* Power failure: the disk stops where it is (unless it has already), the network is gone, then what
  * is left is cleared away, and unsynced writes are kept, lost or torn as the seed says. */
 void sc_crash(struct sc *sc, uint32_t node);
+/* From now on the targets of that engine do not get one in so many pieces of memory. One engine at
+ * a time; 0: all have enough. */
+void sc_starve(struct sc *sc, uint32_t node, uint32_t one_in);
 /* Run until every engine that is up has joined and holds a lease. False after limit_ns. */
 bool sc_wait_joined(struct sc *sc, uint64_t limit_ns);
 /* Until the management service has that many replicas. */
@@ -134,6 +140,9 @@ void sc_use(struct sc *sc, uint32_t client);
  * (Not from one: connecting, opening containers, mounting. See sc_connect().)
  */
 void sc_spawn(struct sc *sc, uint32_t client, void co_fn (*fn)(void *arg), void *arg);
+/* A client with programs dies, as a process or with its machine: no engine hears of it again or
+ * reaches its memory. Calls under way fail; its programs must see `dead` and end. */
+void sc_kill(struct sc *sc, uint32_t client);
 /* Until all have ended; false after limit_ns. */
 bool sc_join(struct sc *sc, uint64_t limit_ns);
 /* Connect every client to the pool; the first makes the container, all open it. prop may be NULL.

@@ -5,7 +5,6 @@
 #include "storm.h"
 
 #include "base/hash.h"
-#include "base/mem.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 #include "store/dev/dev.h"
@@ -18,7 +17,7 @@ enum {
 	/* What was written so long ago is in place everywhere, and no log depends on it. */
 	REST_SEC = 8,
 	ROT_ONE_IN = 8,   /* blocks */
-	FAIL_ONE_IN = 50, /* allocations */
+	FAIL_ONE_IN = 64, /* allocations, at least */
 };
 
 static struct sc_node *
@@ -130,11 +129,14 @@ cut_one_way(struct storm *st)
 	if (st->mend_ns != 0)
 		return;
 	other = other_end(st, idx);
+	if (storm_roll(st, 2) == 0) {
+		uint32_t from = other;
+
+		other = idx;
+		idx = from;
+	}
 	trace_note(st, "nothing passes from %u to %u", idx, other);
-	if (storm_roll(st, 2) == 0)
-		SC_RC(sim_net_cut(st->sc.sn, idx, other, true));
-	else
-		SC_RC(sim_net_cut(st->sc.sn, other, idx, true));
+	SC_RC(sim_net_cut(st->sc.sn, idx, other, true));
 	cut_for_a_while(st);
 }
 
@@ -307,32 +309,17 @@ all_whole(const struct storm *st)
 	return true;
 }
 
-/* What its targets do gets no memory now and then. */
-static bool
-starves(void *arg)
-{
-	struct storm *st = arg;
-	const struct engine *e = st->sc.nodes[st->starved].engine;
-	bool its = false;
-
-	for (uint32_t i = 0; e != NULL && co_self() != NULL && i < e->target_nr; i++)
-		its = its || e->targets[i].xs == co_xs();
-	if (!its)
-		return false;
-	st->starved_rnd = hash_u64(st->starved_rnd + 1);
-	return st->starved_rnd % FAIL_ONE_IN == 0;
-}
-
 static void
 no_memory(struct storm *st)
 {
+	uint32_t idx, one_in = FAIL_ONE_IN >> storm_roll(st, __builtin_ctz(FAIL_ONE_IN) + 1);
+
 	if (st->memory_ns != 0)
 		return;
-	pick(st, &st->starved);
-	trace_note(st, "engine %u has no memory", st->starved);
-	st->starved_rnd = storm_roll(st, UINT32_MAX);
+	pick(st, &idx);
+	trace_note(st, "one in %u allocations of engine %u fails", one_in, idx);
 	st->memory_ns = sim_now_ns(st->sc.sim) + storm_roll(st, 3 * SC_SEC);
-	mem_fail_if(starves, st);
+	sc_starve(&st->sc, idx, one_in);
 }
 
 static uint64_t
@@ -411,19 +398,19 @@ const struct fault fault_atlas[] = {
      "groups have them and nobody is away; written at least 8 s before",
      flip, FAULT_COPIES | FAULT_SUMS},
     {"clock", "wall clocks of engines jump within 200 ms of the true time", clock_jump, 0},
-    {"no-memory", "the targets of an engine do not get one in 50 pieces of memory for up to 3 s",
-     no_memory, FAULT_COPIES | FAULT_NAME},
+    {"no-memory",
+     "on the targets of an engine from one in 64 allocations to all of them fail, for up to 3 s",
+     no_memory, 0},
     {"index",
      "a wrong bit in up to 3 records of keys of coded objects on each target of the engine that "
      "rots, once, when nobody is away; it is stopped for that, and back within 2 s; not beside "
      "faults that take others away before that is made good",
      rot_index, FAULT_COPIES | FAULT_SUMS | FAULT_NAME},
-    {"bad-disk", "pools of an engine cannot be written for up to 5 s", bad_disk,
-     FAULT_COPIES | FAULT_NAME},
+    {"bad-disk", "pools of an engine cannot be written for up to 5 s", bad_disk, FAULT_COPIES},
     {"full-pool",
      "somebody fills the pool, a small one, of one tier or two, for up to 8 s, three times: "
      "clients may be told; who removes something is not refused",
-     full_pool, FAULT_REFUSALS | FAULT_SMALL | FAULT_NAME},
+     full_pool, FAULT_REFUSALS | FAULT_SMALL},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -451,8 +438,6 @@ faults_choose(struct storm *st, uint64_t named)
 	if (named != 0)
 		return named & can;
 	can &= ~with_need(can, FAULT_NAME);
-	if (!st->load->full)
-		can &= ~with_need(can, FAULT_REFUSALS);
 	switch (storm_roll(st, 4)) {
 	case 0:
 		while ((mask & can) == 0)
@@ -517,7 +502,7 @@ faults_look_after(struct storm *st)
 		rot(st);
 	}
 	if (over(st, &st->memory_ns))
-		mem_fail_if(NULL, NULL);
+		sc_starve(&st->sc, 0, 0);
 	if (over(st, &st->mend_ns)) {
 		trace_note(st, "links are mended");
 		sim_net_heal(st->sc.sn);
@@ -529,7 +514,7 @@ faults_end(struct storm *st)
 {
 	trace_note(st, "faults end");
 	set_links(st, sim_link_default);
-	mem_fail_if(NULL, NULL);
+	sc_starve(&st->sc, 0, 0);
 	sim_net_heal(st->sc.sn);
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
 		struct sc_node *n = &st->sc.nodes[i];

@@ -458,7 +458,6 @@ const struct load load_ec = {
     .verify = ec_verify,
     .again = ec_again,
     .spare = ec_spare,
-    .full = true,
     .close = ec_close,
     .report = ec_report,
 };

@@ -350,7 +350,6 @@ const struct load load_registers = {
     .drain = registers_drain,
     .verify = registers_verify,
     .spare = registers_spare,
-    .full = true,
     .close = registers_close,
     .report = registers_report,
 };

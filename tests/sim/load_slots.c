@@ -92,7 +92,6 @@ const struct load load_slots = {
     .drain = slots_drain,
     .verify = slots_verify,
     .spare = slots_spare,
-    .full = true,
     .close = slots_close,
     .report = slots_report,
 };

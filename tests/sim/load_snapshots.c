@@ -407,7 +407,6 @@ const struct load load_snapshots = {
     .verify = snapshots_verify,
     .again = snapshots_again,
     .spare = snapshots_spare,
-    .full = true,
     .old = true,
     .close = snapshots_close,
     .report = snapshots_report,

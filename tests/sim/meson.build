@@ -60,8 +60,8 @@ test('sim_clocks',
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 test_sim_storm = executable('test_sim_storm',
-  'churn.c', 'faults.c', 'hoard.c', 'linear.c', 'load_bank.c', 'load_dfs.c', 'load_ec.c', 'load_names.c', 'load_registers.c', 'load_slots.c',
-  'load_snapshots.c', 'sim_storm.c', 'storm.c',
+  'churn.c', 'faults.c', 'hoard.c', 'leaks.c', 'linear.c', 'load_bank.c', 'load_deaths.c', 'load_dfs.c', 'load_ec.c', 'load_names.c',
+  'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'sim_storm.c', 'storm.c',
   'trace.c', 'workload.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])

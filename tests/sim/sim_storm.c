@@ -41,8 +41,10 @@ extern const struct load load_snapshots;
 extern const struct load load_ec;
 extern const struct load load_dfs;
 extern const struct load load_names;
-const struct load *const loads[] = {&load_slots, &load_registers, &load_bank,  &load_snapshots,
-				    &load_ec,    &load_dfs,       &load_names, NULL};
+extern const struct load load_deaths;
+const struct load *const loads[] = {&load_slots,     &load_registers, &load_bank,
+				    &load_snapshots, &load_ec,        &load_dfs,
+				    &load_names,     &load_deaths,    NULL};
 
 struct options {
 	struct storm_conf one;
@@ -72,6 +74,17 @@ real_ns(void)
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
 	return (uint64_t)ts.tv_sec * SC_SEC + (uint64_t)ts.tv_nsec;
+}
+
+/* Of the seeds that have ended. */
+static double
+cpu_sec(void)
+{
+	struct rusage use;
+
+	getrusage(RUSAGE_CHILDREN, &use);
+	return (double)(use.ru_utime.tv_sec + use.ru_stime.tv_sec) +
+	       (double)(use.ru_utime.tv_usec + use.ru_stime.tv_usec) / 1e6;
 }
 
 static uint32_t
@@ -115,6 +128,7 @@ run_one(const char *program, const struct storm_conf *conf, struct storm_result 
 		storm_run(conf, &again);
 		if (again.digest != ret_result->digest)
 			sc_fail(__FILE__, __LINE__, "the same seed gave another run");
+		ret_result->sim_ns += again.sim_ns;
 	}
 }
 
@@ -238,9 +252,9 @@ run_many(const char *program, const struct options *o)
 		}
 	}
 	printf("sim: %" PRIu64 " seeds, %" PRIu64 " violations, %" PRIu64
-	       " s simulated in %.1f s, %.0f times as fast\n",
+	       " s simulated in %.1f s, %.0f times as fast; per second of CPU %.0f s (goal 100)\n",
 	       done_nr, bad_nr, (uint64_t)(sim_ns / SC_SEC), (double)(real_ns() - begin) / 1e9,
-	       (double)sim_ns / (double)(real_ns() - begin));
+	       (double)sim_ns / (double)(real_ns() - begin), (double)sim_ns / 1e9 / cpu_sec());
 	munmap(sh, sizeof(*sh));
 	return bad_nr == 0 ? 0 : 1;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "churn.h"
+#include "leaks.h"
 #include "stores.h"
 
 enum {
@@ -143,6 +144,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	};
 	struct storm *st = calloc(1, sizeof(*st));
 	struct churn churn;
+	uint64_t baseline;
 	uint32_t full_nr;
 	char words[200];
 
@@ -155,6 +157,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	faults_begin(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
 	make_pool(st);
+	baseline = leaks_baseline(&st->sc, !st->one_tier);
 	st->ld = load->open(st, st->copies);
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, st->copies,
@@ -171,6 +174,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	churn_end(&churn);
 	full_nr = st->hoard.fill_nr;
 	hoard_end(&st->hoard);
+	leaks_check_idle(&st->sc);
 	if (st->copies)
 		make_good(st);
 	load->verify(st->ld);
@@ -189,6 +193,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	    words, st->strike_nr, full_nr, churn.removed_nr, churn.cont_nr, churn.failed_nr,
 	    (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
 	load->close(st->ld);
+	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);
 	ret_result->sim_ns = sim_now_ns(st->sc.sim);
 	trace_end();
 	ret_result->digest = sc_close(&st->sc);

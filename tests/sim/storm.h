@@ -3,12 +3,13 @@
  *
  *	1. the cluster starts, the workload opens
  *	2. for STORM_SEC of virtual time it works while faults strike
- *	3. faults end: every operation must end, every engine be back
+ *	3. faults end: every operation must end, every engine be back, no space stay reserved
  *	4. with copies: what has rotted must be made good, parity must equal data
  *	5. the workload checks everything; with copies, once more without each of the engines, of
  *	   which some work is done as well, if it can go on
  *	6. the cluster is stopped in order: each store must be as it should, all copies alike; it is
  *	   started and checked again. The same by force, without a look at copies
+ *	7. the container is destroyed: all space must be free again
  *
  * Everything follows from the seed, the workload and the set of faults.
  */
@@ -42,8 +43,7 @@ struct load {
 	void (*again)(void *ld);
 	/* All of it can be read while any one engine is away. */
 	bool (*spare)(const void *ld);
-	bool full; /* disks are full beside it, unasked */
-	bool old;  /* reads old versions, which are not repaired */
+	bool old; /* reads old versions, which are not repaired */
 	void (*close)(void *ld);
 	/* A few words of numbers. */
 	void (*report)(const void *ld, char *buf, size_t size);
@@ -64,8 +64,6 @@ struct storm {
 	uint64_t mend_ns;                  /* cut links */
 	struct sim_link link;              /* all that are not cut */
 	uint64_t memory_ns;                /* an engine without memory has some again */
-	uint32_t starved;                  /* that engine ... */
-	uint64_t starved_rnd;              /* ... and what it does not get */
 	uint32_t rotten;                   /* 1 + the engine whose data rot; 0 = none yet */
 	uint64_t rot_ns;                   /* when they do so next */
 	bool spoilt;                       /* its index was damaged, once */

@@ -12,7 +12,8 @@
  * An engine that is away for less than that is waited for, and so is a whole system. Without a
  * majority of the management service everything ends with -DER_NO_SERVICE after that minute, with
  * a line that names the replicas that are away. What was changed by a transaction of which only
- * those know what became that are gone is an error too.
+ * those know what became that are gone is an error too. So is what needs an engine that runs,
+ * but has no memory.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -65,8 +66,9 @@ struct run {
 	uint32_t named_nr;
 	uint32_t missing[3]; /* replicas of the management service that are away */
 	bool missing_named;
-	uint64_t value; /* what transactions write */
-	bool tried;     /* to change what cannot be changed */
+	bool stuck_named; /* the second engine, as one that is of no use */
+	uint64_t value;   /* what transactions write */
+	bool tried;       /* to change what cannot be changed */
 };
 
 /* --- objects that are where they should be --- */
@@ -344,7 +346,10 @@ static void
 on_log(void *arg, const struct log_rec *rec)
 {
 	struct run *r = arg;
+	char stuck[32];
 
+	snprintf(stuck, sizeof(stuck), "given up: rank %u ", r->sc.nodes[r->second].rank);
+	r->stuck_named |= strstr(rec->text, stuck) != NULL;
 	if (getenv("SIM_VERBOSE") != NULL)
 		printf("%7.1f s: %s\n", (double)sim_now_ns(r->sc.sim) / SC_SEC, rec->text);
 	r->named_nr += strstr(rec->text, r->named) != NULL || strstr(rec->text, r->named2) != NULL;
@@ -610,6 +615,49 @@ no_service(struct run *r)
 	without_service(r, nodes, ENGINE_NR, true);
 }
 
+/* Operations that need the second engine, which is not gone but of no use, end after so long. */
+static void
+expect_stuck(struct run *r, uint64_t after_sec, int rc)
+{
+	struct waiter *w[] = {waiter_start(r, ONE, false), waiter_start(r, ONE, true),
+			      waiter_start(r, RP_SECOND, true), waiter_start(r, EC, true)};
+	uint64_t begin = sim_now_ns(r->sc.sim);
+
+	r->stuck_named = false;
+	SC_CHECK(sc_join(&r->sc, 140 * SC_SEC));
+	SC_CHECK(r->stuck_named);
+	SC_CHECK(w[0]->rc == rc && w[0]->end_ns < begin + (after_sec + 20) * SC_SEC);
+	for (uint32_t i = 0; i < sizeof(w) / sizeof(w[0]); i++) {
+		/* a leader does not pass on what its members said */
+		SC_CHECK(w[i]->rc == rc || w[i]->rc == -DER_TIMEDOUT);
+		SC_CHECK(w[i]->end_ns >= begin + after_sec * SC_SEC);
+		free(w[i]);
+	}
+}
+
+/* It stops without memory for a checkpoint, and starts with too little to open the pool; later it
+ * has none even for answers. */
+static void
+no_memory(struct run *r)
+{
+	SC_RC(op_write(r, ONE));
+	sc_starve(&r->sc, r->second, 1);
+	sc_stop(&r->sc, r->second);
+	sc_start(&r->sc, r->second);
+	sim_run_for(r->sc.sim, SC_SEC);
+	sc_starve(&r->sc, r->second, 4);
+	expect_stuck(r, 60, -DER_NOMEM);
+	sc_starve(&r->sc, r->second, 1);
+	expect_stuck(r, 120, -DER_TIMEDOUT);
+	sc_starve(&r->sc, r->second, 0);
+	sim_run_for(r->sc.sim, 30 * SC_SEC); /* the longest pause between attempts to open it */
+	all_back(r);
+	for (uint32_t k = 0; k < OBJ_NR; k++) {
+		SC_RC(op_read(r, k));
+		SC_RC(op_write(r, k));
+	}
+}
+
 static void
 run_seed(uint64_t seed)
 {
@@ -649,6 +697,7 @@ run_seed(uint64_t seed)
 	undecided(r);
 	all_killed(r);
 	no_service(r);
+	no_memory(r);
 	for (uint32_t i = 0; i < 2; i++) {
 		sc_use(&r->sc, i);
 		for (uint32_t k = 0; k < OBJ_NR; k++)

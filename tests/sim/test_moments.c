@@ -14,8 +14,6 @@
 
 #include <daos_prop.h>
 
-#include "base/hash.h"
-#include "base/mem.h"
 #include "cluster.h"
 #include "proto/dtx_proto.h"
 #include "proto/opcodes.h"
@@ -51,7 +49,6 @@ struct stage {
 	uint32_t deaf; /* an engine that does not get everything */
 	bool silent;   /* nor do others hear it */
 	bool healed;
-	uint64_t starved_rnd;
 };
 
 static uint64_t
@@ -931,19 +928,6 @@ scene_seen(uint64_t seed)
 	stage_close(s);
 }
 
-/* Now and then it gets no memory for what it is asked to do. */
-static bool
-starves(void *arg)
-{
-	struct stage *s = arg;
-	const struct engine *e = s->sc.nodes[s->deaf].engine;
-
-	if (co_self() == NULL || co_xs() != e->targets[0].xs)
-		return false;
-	s->starved_rnd = hash_u64(s->starved_rnd + 1);
-	return s->starved_rnd % STARVED_ONE_IN == 0;
-}
-
 /* What an engine has no memory for it does later, and once. Clients do not notice. */
 static void
 scene_starved(uint64_t seed)
@@ -952,14 +936,12 @@ scene_starved(uint64_t seed)
 	enum { ROUNDS = 4 };
 	struct stage *s = stage_open(seed, 3, 0, classes, 3, OBJ_MAX);
 
-	s->deaf = 2;
-	s->starved_rnd = roll(s, UINT32_MAX);
-	mem_fail_if(starves, s);
+	sc_starve(&s->sc, 2, STARVED_ONE_IN);
 	for (uint32_t value = 1; value <= ROUNDS; value++) {
 		put_all(s, 0, value);
 		expect_all(s, DAOS_TX_NONE, value, "beside an engine without memory");
 	}
-	mem_fail_if(NULL, NULL);
+	sc_starve(&s->sc, 2, 0);
 	stage_close(s);
 }
 

@@ -472,8 +472,7 @@ file_new(const char *name, uint64_t size)
 	file->safe = image_create(size);
 	file->touched = calloc(words_of(file), sizeof(*file->touched));
 	file->young = calloc(words_of(file), sizeof(*file->young));
-	if (file->touched == NULL ||
-	    file->young == NULL) {
+	if (file->touched == NULL || file->young == NULL) {
 		file_free(file);
 		return NULL;
 	}
