@@ -309,16 +309,24 @@ all_whole(const struct storm *st)
 	return true;
 }
 
+/* An event, so that the limit holds even while the storm waits for an engine to stop. */
+static void
+memory_back(struct sim_event *ev)
+{
+	sc_starve(ev->arg, 0, 0);
+}
+
 static void
 no_memory(struct storm *st)
 {
 	uint32_t idx, one_in = FAIL_ONE_IN >> storm_roll(st, __builtin_ctz(FAIL_ONE_IN) + 1);
 
-	if (st->memory_ns != 0)
+	if (st->sc.starved_one_in != 0)
 		return;
 	pick(st, &idx);
 	trace_note(st, "one in %u allocations of engine %u fails", one_in, idx);
-	st->memory_ns = sim_now_ns(st->sc.sim) + storm_roll(st, 3 * SC_SEC);
+	st->fed = (struct sim_event){.fn = memory_back, .arg = &st->sc};
+	sim_event_at(st->sc.sim, &st->fed, sim_now_ns(st->sc.sim) + storm_roll(st, 3 * SC_SEC));
 	sc_starve(&st->sc, idx, one_in);
 }
 
@@ -501,8 +509,6 @@ faults_look_after(struct storm *st)
 		st->rot_ns = 0;
 		rot(st);
 	}
-	if (over(st, &st->memory_ns))
-		sc_starve(&st->sc, 0, 0);
 	if (over(st, &st->mend_ns)) {
 		trace_note(st, "links are mended");
 		sim_net_heal(st->sc.sn);
@@ -514,6 +520,7 @@ faults_end(struct storm *st)
 {
 	trace_note(st, "faults end");
 	set_links(st, sim_link_default);
+	sim_event_cancel(st->sc.sim, &st->fed);
 	sc_starve(&st->sc, 0, 0);
 	sim_net_heal(st->sc.sn);
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {

@@ -63,7 +63,7 @@ struct storm {
 	uint64_t write_ns[SC_ENGINES_MAX]; /* a disk can be written again */
 	uint64_t mend_ns;                  /* cut links */
 	struct sim_link link;              /* all that are not cut */
-	uint64_t memory_ns;                /* an engine without memory has some again */
+	struct sim_event fed;              /* an engine without memory has some again */
 	uint32_t rotten;                   /* 1 + the engine whose data rot; 0 = none yet */
 	uint64_t rot_ns;                   /* when they do so next */
 	bool spoilt;                       /* its index was damaged, once */
