@@ -945,16 +945,75 @@ scene_starved(uint64_t seed)
 	stage_close(s);
 }
 
+/* An engine with a full disk starts without memory. When it has some, what it keeps is read. */
+static void
+scene_starved_full(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	enum { STARVED = 2 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 16);
+
+	put_all(s, 0, 1);
+	sc_stop(&s->sc, STARVED);
+	mem_disk_thin(s->sc.nodes[STARVED].disk);
+	mem_disk_break(s->sc.nodes[STARVED].disk, ".data", -DER_NOSPACE);
+	sc_start(&s->sc, STARVED);
+	sc_starve(&s->sc, STARVED, 4);
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	expect_all(s, DAOS_TX_NONE, 1, "on a full disk");
+	stage_close(s);
+}
+
+static uint64_t
+nvme_used(struct stage *s, uint32_t node)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[node].engine->targets[0].pools);
+	struct vos_space space;
+
+	vos_pool_space(container_of(n, struct pool_shard, node)->vos, &space);
+	return space.nvme_used;
+}
+
+/* Aggregation that had no memory is made up for, though nobody writes any more. */
+static void
+scene_starved_space(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { STARVED = 2, WRITES = 32 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 1);
+
+	for (uint32_t i = 0; i < WRITES; i++)
+		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, i, 2 * CELL_REC, any_cells));
+	sim_run_for(s->sc.sim, 6 * SC_SEC); /* a checkpoint */
+	sc_starve(&s->sc, STARVED, 1);
+	sim_run_for(s->sc.sim, 90 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	SC_CHECK(nvme_used(s, STARVED) > nvme_used(s, 0));
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	SC_CHECK(nvme_used(s, STARVED) == nvme_used(s, 0));
+	stage_close(s);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"refused", scene_refused}, {"order", scene_order},
-    {"back", scene_back},       {"given-up", scene_given_up},
-    {"deaf", scene_deaf},       {"cells", scene_cells},
-    {"untold", scene_untold},   {"damaged", scene_damaged},
-    {"mutual", scene_mutual},   {"needed", scene_needed},
-    {"starved", scene_starved}, {"seen", scene_seen},
-    {"fold", scene_fold},       {NULL, NULL},
+    {"refused", scene_refused},
+    {"order", scene_order},
+    {"back", scene_back},
+    {"given-up", scene_given_up},
+    {"deaf", scene_deaf},
+    {"cells", scene_cells},
+    {"untold", scene_untold},
+    {"damaged", scene_damaged},
+    {"mutual", scene_mutual},
+    {"needed", scene_needed},
+    {"starved", scene_starved},
+    {"seen", scene_seen},
+    {"fold", scene_fold},
+    {"starved-full", scene_starved_full},
+    {"starved-space", scene_starved_space},
+    {NULL, NULL},
 };
 
 int

@@ -328,7 +328,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 
 	*ret_later = false;
 	rc = cont_vos(cont, false, &vos);
-	if (rc != 0 || vos == NULL)
+	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
 		return true;
 	while (rc == 0 && more && !t->stopping && !cont->dead &&
 	       cont->pool->state == POOL_SHARD_OPEN) {
@@ -340,11 +340,12 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	}
 	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_SHUTDOWN)
 		log_every(60000, LOG_LVL_WARN, "aggregation: " ERR_F, ERR_P(rc));
-	return true;
+	*ret_later = rc == -DER_NOMEM;
+	return !*ret_later;
 }
 
-/* Pools that were opened since: what was left to do in them. Returns whether some are not open yet.
- */
+/* Pools that were opened since: what was left to do in them. Returns whether some are not open yet,
+ * or there was no memory to look. */
 struct survey {
 	struct pool_shard *next;
 	bool opening;
@@ -375,7 +376,11 @@ agg_survey(struct target *t)
 			break;
 		s.next->surveyed = true;
 		rc = cont_tab_survey(&t->conts, s.next);
+		if (rc == -DER_NOMEM)
+			s.next->surveyed = false;
 		pool_shard_leave(s.next);
+		if (rc == -DER_NOMEM)
+			return true;
 		if (rc != 0 && rc != -DER_SHUTDOWN)
 			log_every(60000, LOG_LVL_WARN, "aggregation: survey: " ERR_F, ERR_P(rc));
 	}

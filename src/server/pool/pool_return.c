@@ -57,8 +57,11 @@ shard_try(struct pool_shard *shard)
 {
 	int rc = shard_open(shard);
 
-	if (rc == 0)
+	/* After want of memory the devices need not prove anything: a full one can be read. */
+	if (rc == 0 && shard->open_rc != -DER_NOMEM)
 		rc = vos_pool_probe(shard->vos);
+	if (rc != 0 && rc != -DER_NOMEM)
+		shard->open_rc = rc;
 	if (rc != 0)
 		pool_shard_vos_close(shard);
 	return rc;
@@ -110,7 +113,7 @@ return_run(void *arg)
 	tab->return_ops->let_go(shard, tab->return_arg);
 	pool_shard_vos_close(shard);
 	while (may_pass(rc) && shard_pause(shard))
-		shard->open_rc = rc = shard_try(shard);
+		rc = shard_try(shard);
 	shard->returning = false;
 	if (shard->state == POOL_SHARD_LOST)
 		shard_back(shard, lost_ns, rc);
