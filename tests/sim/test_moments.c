@@ -965,17 +965,33 @@ scene_starved_full(uint64_t seed)
 	stage_close(s);
 }
 
+static struct vos_pool *
+store_of(struct stage *s, uint32_t node)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[node].engine->targets[0].pools);
+
+	return container_of(n, struct pool_shard, node)->vos;
+}
+
 static uint64_t
 nvme_used(struct stage *s, uint32_t node)
 {
-	struct hnode *n = pool_tab_first(&s->sc.nodes[node].engine->targets[0].pools);
 	struct vos_space space;
 
-	vos_pool_space(container_of(n, struct pool_shard, node)->vos, &space);
+	vos_pool_space(store_of(s, node), &space);
 	return space.nvme_used;
 }
 
-/* Aggregation that had no memory is made up for, though nobody writes any more. */
+static void co_fn
+destroyer(void *arg)
+{
+	struct stage *s = arg;
+
+	SC_RC(daos_cont_destroy(s->sc.clients[0].poh, "moments", 1, NULL));
+}
+
+/* Aggregation that had no memory is made up for, though nobody writes any more; so is the freeing
+ * of a destroyed container. */
 static void
 scene_starved_space(uint64_t seed)
 {
@@ -992,6 +1008,13 @@ scene_starved_space(uint64_t seed)
 	SC_CHECK(nvme_used(s, STARVED) > nvme_used(s, 0));
 	sim_run_for(s->sc.sim, 30 * SC_SEC);
 	SC_CHECK(nvme_used(s, STARVED) == nvme_used(s, 0));
+
+	sc_spawn(&s->sc, 0, destroyer, s);
+	sc_starve(&s->sc, STARVED, 2);
+	sim_run_for(s->sc.sim, 4 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	SC_CHECK(nvme_used(s, STARVED) == 0);
 	stage_close(s);
 }
 

@@ -19,6 +19,9 @@ enum { JOB_MAX = 4096 };
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
 
+/* Reclamation that has no memory waits this long, and often. */
+enum { MEMORY_WAIT_NS = 50000000, MEMORY_TRIES = 2400 };
+
 struct vos_reclaim_job {
 	struct list link;
 	struct vos_trim *trim;
@@ -194,6 +197,7 @@ reclaim_main(void *arg)
 {
 	struct vos_pool *pool = arg;
 	struct vos_left *left = &pool->left;
+	uint32_t memory_nr = 0;
 	uint64_t off;
 	int rc;
 
@@ -217,7 +221,10 @@ reclaim_main(void *arg)
 		}
 		if (rc == -DER_SHUTDOWN || rc == -DER_IO)
 			break;
-		if (rc != 0 && rc != -DER_NO_HDL) {
+		/* Nothing else would free a destroyed container before the next punch or start. */
+		if (rc == -DER_NOMEM && memory_nr++ < MEMORY_TRIES) {
+			co_sleep_ns(MEMORY_WAIT_NS);
+		} else if (rc != 0 && rc != -DER_NO_HDL) {
 			log_warn("pool %s: reclamation stopped: " ERR_F, pool->name, ERR_P(rc));
 			break;
 		}
