@@ -76,7 +76,7 @@ real_ns(void)
 	return (uint64_t)ts.tv_sec * SC_SEC + (uint64_t)ts.tv_nsec;
 }
 
-/* Of the seeds that have ended. */
+/* Of the children that have ended, also those from before exec(). */
 static double
 cpu_sec(void)
 {
@@ -210,6 +210,7 @@ run_many(const char *program, const struct options *o)
 	struct job jobs[JOBS_MAX] = {0};
 	uint64_t begin = real_ns(), next = o->first, sim_ns = 0;
 	uint64_t done_nr = 0, bad_nr = 0, told = begin;
+	double cpu_before = cpu_sec();
 	uint32_t running = 0;
 
 	SC_CHECK(sh != MAP_FAILED);
@@ -254,7 +255,8 @@ run_many(const char *program, const struct options *o)
 	printf("sim: %" PRIu64 " seeds, %" PRIu64 " violations, %" PRIu64
 	       " s simulated in %.1f s, %.0f times as fast; per second of CPU %.0f s (goal 100)\n",
 	       done_nr, bad_nr, (uint64_t)(sim_ns / SC_SEC), (double)(real_ns() - begin) / 1e9,
-	       (double)sim_ns / (double)(real_ns() - begin), (double)sim_ns / 1e9 / cpu_sec());
+	       (double)sim_ns / (double)(real_ns() - begin),
+	       (double)sim_ns / 1e9 / (cpu_sec() - cpu_before));
 	munmap(sh, sizeof(*sh));
 	return bad_nr == 0 ? 0 : 1;
 }
