@@ -4,7 +4,7 @@
  * condition that held when the change was made holds when the transaction commits.
  *
  * Going back through the changes, the first one that settles it counts; if none does the servers
- * are asked. An array of which extents were punched here counts as what it was before.
+ * are asked. An array of which extents were punched here exists if any are left.
  */
 #define LOG_FACILITY "tx"
 
@@ -14,7 +14,7 @@
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
 
-enum settled { NO, YES, OPEN };
+enum settled { NO, YES, OPEN, HOLED };
 
 static enum settled
 akey_settled(const struct tx_rw *rw, const struct obj *obj, const daos_key_t *dkey,
@@ -32,8 +32,7 @@ akey_settled(const struct tx_rw *rw, const struct obj *obj, const daos_key_t *dk
 				continue;
 			if (c->iods[j].iod_size != 0)
 				return YES;
-			if (c->iods[j].iod_type == DAOS_IOD_SINGLE)
-				return NO;
+			return c->iods[j].iod_type == DAOS_IOD_SINGLE ? NO : HOLED;
 		}
 	}
 	return OPEN;
@@ -60,10 +59,22 @@ ask(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_key_t *ak
 		iod.iod_name = *akey;
 	rc = tx_fetch_base(op, obj, &io);
 	/* an array: it is looked for first, then found to be of the wrong kind */
-	if (rc == -DER_INVAL && akey != NULL)
+	if (rc == -DER_INVAL)
 		rc = 0;
 	*ret = rc == 0;
 	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int co_fn
+any_extent(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey,
+	   bool *ret)
+{
+	daos_anchor_t anchor = {0};
+	uint32_t nr = 1;
+	int rc = tx_list_recxs(op, obj, dkey, akey, NULL, &nr, NULL, NULL, &anchor, false);
+
+	*ret = nr > 0;
+	return tx_result(tx_rw_of(op), rc);
 }
 
 int co_fn
@@ -72,6 +83,8 @@ tx_akey_exists(struct op *op, struct obj *obj, const daos_key_t *dkey, const dao
 {
 	enum settled s = akey_settled(tx_rw_of(op), obj, dkey, akey);
 
+	if (s == HOLED)
+		return any_extent(op, obj, dkey, akey, ret);
 	*ret = s == YES;
 	return s == OPEN ? ask(op, obj, dkey, akey, ret) : 0;
 }
