@@ -560,7 +560,8 @@ daos_obj_anchor_split(daos_handle_t oh, uint32_t *nr, daos_anchor_t *anchors)
 		return -DER_NO_HDL;
 	groups = obj->shape.group_nr;
 	obj_hdl_put(client, oh);
-	parts = *nr == 0 || *nr > groups ? groups : *nr;
+	/* Without anchors the parts are those of daos_obj_anchor_set(): one for each group. */
+	parts = anchors == NULL || *nr == 0 || *nr > groups ? groups : *nr;
 	for (i = 0; anchors != NULL && i < parts; i++) {
 		memset(&anchors[i], 0, sizeof(anchors[i]));
 		anchors[i].da_shard = (uint16_t)((uint64_t)groups * i / parts);
