@@ -382,7 +382,7 @@ int daos_obj_list_recx(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, dao
 
 /**
  * Find the smallest or largest integer dkey, integer akey in it, and extent in that. Keys that the
- * flags do not ask for are given; those asked for have room for 8 bytes.
+ * flags do not ask for are given, and may be of any type; those asked for have room for 8 bytes.
  */
 int daos_obj_query_key(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_key_t *dkey,
 		       daos_key_t *akey, daos_recx_t *recx, daos_event_t *ev);

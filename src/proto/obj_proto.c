@@ -971,7 +971,7 @@ obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 {
 	wr_head(w, &m->head);
 	wr_var(w, m->query_flags);
-	codec_wr_u64(w, m->dkey);
+	wr_key(w, &m->dkey);
 	wr_key(w, &m->akey);
 	codec_wr_bool(w, m->want_set);
 }
@@ -986,7 +986,7 @@ obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 	codec_rd_init(&rd, buf, len);
 	rd_head(&rd, &m->head);
 	m->query_flags = rd_var(&rd);
-	m->dkey = codec_rd_u64(&rd);
+	rd_key(&rd, &m->dkey);
 	rd_key(&rd, &m->akey);
 	m->want_set = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);

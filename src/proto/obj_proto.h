@@ -267,9 +267,9 @@ struct obj_list_rep {
 struct obj_query { /* OPC_OBJ_QUERY_KEY */
 	struct obj_head head;
 	uint64_t query_flags; /* DAOS_GET_* */
-	uint64_t dkey;
-	daos_key_t akey;
-	bool want_set; /* home group */
+	daos_key_t dkey;      /* empty unless named */
+	daos_key_t akey;      /* the same */
+	bool want_set;        /* home group */
 };
 struct obj_query_rep {
 	uint64_t dkey;

@@ -615,7 +615,7 @@ test_query(void **state)
 
 		rnd_head(&m.head);
 		m.query_flags = rnd_any();
-		m.dkey = rnd();
+		rnd_key(&m.dkey);
 		rnd_key(&m.akey);
 		m.want_set = rnd_below(2);
 		codec_wr_init(&w, 0);
@@ -623,7 +623,7 @@ test_query(void **state)
 		assert_int_equal(obj_query_decode(w.base, w.len, &s, &got), 0);
 		check_head(&m.head, &got.head);
 		assert_int_equal(m.query_flags, got.query_flags);
-		assert_int_equal(m.dkey, got.dkey);
+		check_key(&m.dkey, &got.dkey);
 		check_key(&m.akey, &got.akey);
 		assert_int_equal(m.want_set, got.want_set);
 		disturb(&w, decode_query);

@@ -33,7 +33,7 @@ array_size(struct op *op, struct array *array, uint64_t *ret_cells, uint64_t *re
 	int rc;
 
 	array_akey(&akey);
-	rc = obj_query(op, array->obj, DAOS_GET_MAX | DAOS_GET_DKEY | DAOS_GET_RECX, 0, &akey,
+	rc = obj_query(op, array->obj, DAOS_GET_MAX | DAOS_GET_DKEY | DAOS_GET_RECX, NULL, &akey,
 		       &found);
 	if (rc != 0)
 		return rc;

@@ -920,7 +920,7 @@ query(struct target *t, const uuid_t cont, const struct obj_query *m, struct obj
 		uint64_t v = 0;
 
 		memcpy(&v, d->name, sizeof(v));
-		if (!(m->query_flags & DAOS_GET_DKEY) && v != m->dkey)
+		if (!(m->query_flags & DAOS_GET_DKEY) && d != dkey_find(o, &m->dkey, false))
 			continue;
 		if (dkey_is_empty(d))
 			continue;

@@ -101,7 +101,7 @@ int co_fn obj_punch_dkeys(struct op *op, struct obj *obj, uint64_t flags, uint32
 int co_fn obj_list_keys(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
 			daos_key_desc_t *kds, d_sg_list_t *sgl, daos_anchor_t *anchor);
 
-/* As daos_obj_query_key() with integer keys; what the flags do not ask for is given. The newest
+/* As daos_obj_query_key(); dkey and akey are NULL unless the flags need them named. The newest
  * epoch of the whole object comes with any query that asks for the dkey (flags 0: only that). */
 struct obj_found {
 	uint64_t dkey;
@@ -110,7 +110,7 @@ struct obj_found {
 	uint64_t max_epoch;
 	bool found;
 };
-int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, uint64_t dkey,
+int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 		    const daos_key_t *akey, struct obj_found *ret_found);
 
 /* --- for libdfs, exported by libdaos; not for erasure-coded objects (-DER_NOSYS) --- */

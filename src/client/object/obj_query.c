@@ -22,7 +22,7 @@ enum { PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 1000 };
 struct query {
 	struct obj_rpc rpc;
 	uint64_t flags;
-	uint64_t dkey;
+	daos_key_t dkey;
 	daos_key_t akey;
 	bool want_set;
 	struct obj_query_rep rep;
@@ -59,11 +59,10 @@ struct query_all {
 	struct op *op;
 	struct obj *obj;
 	uint64_t flags;
-	uint64_t dkey;
+	const daos_key_t *dkey; /* NULL unless named */
 	daos_key_t akey;
 	struct obj_groups asked; /* by the first round */
 	struct obj_groups set;
-	const daos_key_t *key; /* the dkey's, NULL when the dkey is asked for */
 	struct obj_found best;
 };
 
@@ -157,13 +156,13 @@ query_group(struct query_all *all, uint32_t group, bool home)
 		    .op = all->op,
 		    .obj = all->obj,
 		    .group = group,
-		    .dkey = all->key,
+		    .dkey = all->dkey,
 		    .opc = OPC_OBJ_QUERY_KEY,
 		    .build = query_build,
 		    .reply = query_reply,
 		},
 	    .flags = all->flags,
-	    .dkey = all->dkey,
+	    .dkey = all->dkey != NULL ? *all->dkey : (daos_key_t){0},
 	    .akey = all->akey,
 	    .want_set = home,
 	};
@@ -198,29 +197,23 @@ query_second(void *arg, uint32_t i)
 }
 
 int co_fn
-obj_query(struct op *op, struct obj *obj, uint64_t flags, uint64_t dkey, const daos_key_t *akey,
-	  struct obj_found *ret_found)
+obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
+	  const daos_key_t *akey, struct obj_found *ret_found)
 {
 	struct query_all all = {.op = op, .obj = obj, .flags = flags, .dkey = dkey};
 	uint32_t nr;
-	daos_key_t key;
 	int rc = 0;
 
-	d_iov_set(&key, &dkey, sizeof(dkey));
-	if (tx_rw_of(op) != NULL && flags != 0 &&
-	    tx_changed(tx_rw_of(op), obj, flags & DAOS_GET_DKEY ? NULL : &key))
+	if (tx_rw_of(op) != NULL && flags != 0 && tx_changed(tx_rw_of(op), obj, dkey))
 		return tx_result(tx_rw_of(op),
 				 tx_query_merged(op, obj, flags, dkey, akey, ret_found));
 	if (akey != NULL)
 		all.akey = *akey;
-	if (obj->shape.group_nr == 1 || (flags != 0 && !(flags & DAOS_GET_DKEY))) {
-		d_iov_set(&key, &dkey, sizeof(dkey));
-		if (flags != 0 && !(flags & DAOS_GET_DKEY))
-			all.key = &key;
+	if (obj->shape.group_nr == 1 || dkey != NULL) {
 		if (tx_rw_of(op) != NULL && flags != 0)
-			rc = tx_query(op, obj, all.key, NULL);
+			rc = tx_query(op, obj, dkey, NULL);
 		if (rc == 0)
-			rc = query_group(&all, obj_group_of(obj, &key), false);
+			rc = query_group(&all, obj_group_of(obj, dkey), false);
 	} else {
 		all.asked = obj_groups_guess(obj);
 		if (tx_rw_of(op) != NULL) { /* what is in no group yet is read, too */
@@ -251,6 +244,18 @@ struct query_args {
 	daos_recx_t *recx;
 };
 
+static bool
+key_has_room(const daos_key_t *key)
+{
+	return key != NULL && key->iov_buf != NULL && key->iov_buf_len >= sizeof(uint64_t);
+}
+
+static bool
+names_akey(uint64_t flags)
+{
+	return (flags & DAOS_GET_RECX) && !(flags & DAOS_GET_AKEY);
+}
+
 static int
 query_check(struct op *op, const struct obj *obj, const struct query_args *args)
 {
@@ -262,18 +267,15 @@ query_check(struct op *op, const struct obj *obj, const struct query_args *args)
 		return rc;
 	if (max == min || !(f & (DAOS_GET_DKEY | DAOS_GET_AKEY | DAOS_GET_RECX)))
 		return -DER_INVAL;
-	if (args->dkey == NULL || !daos_is_dkey_uint64(obj->oid) ||
-	    args->dkey->iov_buf_len < sizeof(uint64_t) || args->dkey->iov_buf == NULL)
+	if (((f & DAOS_GET_DKEY) && !(daos_is_dkey_uint64(obj->oid) && key_has_room(args->dkey))) ||
+	    ((f & DAOS_GET_AKEY) && !(daos_is_akey_uint64(obj->oid) && key_has_room(args->akey))) ||
+	    ((f & DAOS_GET_RECX) && args->recx == NULL))
 		return -DER_INVAL;
-	if ((f & DAOS_GET_AKEY) &&
-	    (args->akey == NULL || !daos_is_akey_uint64(obj->oid) || args->akey->iov_buf == NULL ||
-	     args->akey->iov_buf_len < sizeof(uint64_t)))
-		return -DER_INVAL;
-	if ((f & DAOS_GET_RECX) && args->recx == NULL)
-		return -DER_INVAL;
-	if ((f & DAOS_GET_RECX) && !(f & DAOS_GET_AKEY))
-		return obj_check_akey(obj, args->akey);
-	return 0;
+	if (!(f & DAOS_GET_DKEY))
+		rc = obj_check_dkey(obj, args->dkey);
+	if (rc == 0 && names_akey(f))
+		rc = obj_check_akey(obj, args->akey);
+	return rc;
 }
 
 static void
@@ -287,13 +289,10 @@ static int co_fn
 query_run(struct op *op, struct obj *obj, const struct query_args *args)
 {
 	struct obj_found found;
-	uint64_t dkey = 0;
 	int rc;
 
-	if (!(args->flags & DAOS_GET_DKEY))
-		memcpy(&dkey, args->dkey->iov_buf, sizeof(dkey));
-	rc = obj_query(op, obj, args->flags, dkey, args->flags & DAOS_GET_AKEY ? NULL : args->akey,
-		       &found);
+	rc = obj_query(op, obj, args->flags, args->flags & DAOS_GET_DKEY ? NULL : args->dkey,
+		       names_akey(args->flags) ? args->akey : NULL, &found);
 	if (rc != 0)
 		return rc;
 	if (!found.found)
@@ -351,7 +350,7 @@ max_epoch_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	rc = tx_join(op, obj->cont, args->th, false);
 	if (rc == 0)
-		rc = obj_query(op, obj, 0, 0, NULL, &found);
+		rc = obj_query(op, obj, 0, NULL, NULL, &found);
 	if (rc == 0)
 		*args->epoch = found.max_epoch;
 	obj_hdl_put(op->ctx->client, args->oh);

@@ -417,7 +417,7 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then)
 	if (!then) {
 		rc = obj_punch(r->op, obj, 0, NULL, 0, NULL);
 	} else {
-		rc = obj_query(r->op, obj, 0, 0, NULL, &found);
+		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
 		if (rc == 0 && found.max_epoch > r->then) {
 			rc = keys_each(r, obj, NOW, NULL, dkey_drop);
 			if (rc == 0)

@@ -231,16 +231,13 @@ query_level(struct query *q, const daos_key_t *dkey, const daos_key_t *akey)
 }
 
 int co_fn
-tx_query_merged(struct op *op, struct obj *obj, uint64_t flags, uint64_t dkey,
+tx_query_merged(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 		const daos_key_t *akey, struct obj_found *ret_found)
 {
 	struct query q = {.op = op, .obj = obj, .flags = flags, .found = ret_found};
-	daos_key_t key;
 
-	*ret_found = (struct obj_found){.dkey = dkey};
-	d_iov_set(&key, &dkey, sizeof(dkey));
-	return query_level(&q, flags & DAOS_GET_DKEY ? NULL : &key,
-			   flags & DAOS_GET_AKEY ? NULL : akey);
+	*ret_found = (struct obj_found){0};
+	return query_level(&q, dkey, akey);
 }
 
 /* --- listings of extents --- */

@@ -135,7 +135,7 @@ void tx_cursor_destroy(struct tx_cursor *cur);
 int co_fn tx_query(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey);
 
 /* --- tx_query.c: of what is changed here; as obj_query() and daos_obj_list_recx() --- */
-int co_fn tx_query_merged(struct op *op, struct obj *obj, uint64_t flags, uint64_t dkey,
+int co_fn tx_query_merged(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 			  const daos_key_t *akey, struct obj_found *ret_found);
 int co_fn tx_list_recxs(struct op *op, struct obj *obj, const daos_key_t *dkey,
 			const daos_key_t *akey, daos_size_t *size, uint32_t *nr, daos_recx_t *recxs,

@@ -5,6 +5,9 @@
  * what has no parity the parity members have copies. So the extents are those at the records' own
  * index, and between them the stripes that have parity less the holes in them that are newer.
  *
+ * A stripe that was punched part by part keeps its parity until it is unfolded. VOS then shows the
+ * keys above it, though they may have nothing: obj_ec_exists() tells.
+ *
  * This takes several looks at the index. If the object changes between them the answer is found
  * again, a few times; then it is one that was right in parts, as under constant writing any answer
  * is old when it arrives.
@@ -16,6 +19,7 @@
 
 #include <daos_errno.h>
 
+#include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/obj_internal.h"
 
@@ -38,21 +42,27 @@ look_cb(const struct vos_entry *entry, void *arg)
 	return 1;
 }
 
-/* The first visible extent from idx on (down: the last one below idx) at the index itself. */
-static int co_fn
-look(const struct obj_ec_view *v, uint64_t idx, bool down, struct look *ret)
+static struct vos_list
+list_of(const struct obj_ec_view *v, enum vos_list_kind kind)
 {
-	struct vos_list list = {
-	    .kind = VOS_LIST_RECX,
+	return (struct vos_list){
+	    .kind = kind,
 	    .oid = v->oid,
 	    .epoch = v->epoch,
 	    .dkey = v->dkey,
 	    .akey = v->akey,
-	    .descending = down,
 	    .order = v->order,
 	};
+}
+
+/* The first visible extent from idx on (down: the last one below idx) at the index itself. */
+static int co_fn
+look(const struct obj_ec_view *v, uint64_t idx, bool down, struct look *ret)
+{
+	struct vos_list list = list_of(v, VOS_LIST_RECX);
 	struct vos_anchor anchor;
 
+	list.descending = down;
 	vos_anchor_set_u64(&anchor, idx);
 	ret->found = false;
 	return vos_list(v->vos, &list, &anchor, look_cb, ret);
@@ -242,10 +252,60 @@ obj_ec_prev(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret
 	return -DER_NONEXIST;
 }
 
+/* --- keys --- */
+
+static int co_fn
+akey_exists(const struct obj_ec_view *v)
+{
+	struct vos_list list = list_of(v, VOS_LIST_SINGLE);
+	struct vos_anchor anchor = {0};
+	struct obj_ec_extent first;
+	struct look single = {0};
+	int rc = vos_list(v->vos, &list, &anchor, look_cb, &single);
+
+	return rc != 0 || single.found ? rc : obj_ec_next(v, 0, &first);
+}
+
+/* Takes a copy of one key. */
+static int
+one_key_cb(const struct vos_entry *entry, void *arg)
+{
+	daos_key_t *key = arg;
+
+	if (key->iov_buf != NULL)
+		return 1;
+	d_iov_set(key, mem_dup(entry->key, entry->key_len), entry->key_len);
+	return key->iov_buf == NULL ? -DER_NOMEM : 0;
+}
+
+int co_fn
+obj_ec_exists(const struct obj_ec_view *v)
+{
+	struct vos_list list = list_of(v, VOS_LIST_AKEY);
+	struct vos_anchor anchor = {0};
+	bool more;
+	int rc;
+
+	if (v->akey != NULL)
+		return akey_exists(v);
+	do {
+		struct obj_ec_view below = *v;
+		daos_key_t akey = {0};
+
+		below.akey = &akey;
+		rc = vos_list(v->vos, &list, &anchor, one_key_cb, &akey);
+		more = akey.iov_buf != NULL;
+		if (rc == 0)
+			rc = more ? akey_exists(&below) : -DER_NONEXIST;
+		free(akey.iov_buf);
+	} while (rc == -DER_NONEXIST && more);
+	return rc;
+}
+
 /* --- queries --- */
 
-/* Another dkey with the akey asked for, next to q->dkey on the far side of the end asked for:
- * because everything there turned out to be punched. */
+/* The integer key next to one, on the far side of the end asked for: because everything there
+ * turned out to be punched. */
 struct neighbour {
 	uint64_t from;
 	bool max, found;
@@ -270,47 +330,72 @@ neighbour_cb(const struct vos_entry *entry, void *arg)
 }
 
 static int co_fn
-neighbour_find(const struct obj_ec_view *v, struct neighbour *n)
+key_step(const struct obj_ec_view *v, enum vos_list_kind kind, uint64_t flags, uint64_t *key)
 {
-	struct vos_list list = {
-	    .kind = VOS_LIST_DKEY, .oid = v->oid, .epoch = v->epoch, .order = v->order};
+	struct neighbour n = {.from = *key, .max = (flags & DAOS_GET_MAX) != 0};
+	struct vos_list list = list_of(v, kind);
 	struct vos_anchor anchor = {0};
+	int rc = vos_list(v->vos, &list, &anchor, neighbour_cb, &n);
 
-	n->found = false;
-	return vos_list(v->vos, &list, &anchor, neighbour_cb, n);
+	*key = n.best;
+	return rc == 0 && !n.found ? -DER_NONEXIST : rc;
+}
+
+/* Have the keys of the view what is asked for? */
+static int co_fn
+query_keys(const struct obj_ec_view *v, struct vos_query *q)
+{
+	struct obj_ec_extent found = {0};
+	int rc;
+
+	if (!(q->flags & DAOS_GET_RECX))
+		return obj_ec_exists(v);
+	rc = q->flags & DAOS_GET_MAX ? obj_ec_prev(v, EC_PARITY_BIT, &found)
+				     : obj_ec_next(v, 0, &found);
+	q->recx = found.recx;
+	return rc;
+}
+
+/* The same of its dkey. */
+static int co_fn
+query_dkey(struct obj_ec_view v, struct vos_query *q)
+{
+	struct vos_query below = *q;
+	daos_key_t akey;
+	int rc;
+
+	if (!(q->flags & DAOS_GET_AKEY))
+		return query_keys(&v, q);
+	below.flags &= ~(uint64_t)DAOS_GET_DKEY;
+	below.dkey = v.dkey;
+	rc = vos_query_key(v.vos, &below);
+	q->found_akey = below.found_akey;
+	d_iov_set(&akey, &q->found_akey, sizeof(q->found_akey));
+	v.akey = &akey;
+	while (rc == 0 && (rc = query_keys(&v, q)) == -DER_NONEXIST)
+		rc = key_step(&v, VOS_LIST_AKEY, q->flags, &q->found_akey);
+	return rc;
 }
 
 static int co_fn
 query_look(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q)
 {
-	bool max = (q->flags & DAOS_GET_MAX) != 0;
-	struct neighbour n = {.max = max};
-	struct obj_ec_extent found = {0};
+	bool want_dkey = (q->flags & DAOS_GET_DKEY) != 0;
 	daos_key_t dkey;
 	struct obj_ec_view v = {
 	    .vos = vos,
 	    .ec = ec,
 	    .oid = q->oid,
 	    .epoch = q->epoch,
-	    .dkey = &dkey,
-	    .akey = q->akey,
+	    .dkey = want_dkey ? &dkey : q->dkey,
+	    .akey = q->flags & DAOS_GET_RECX ? q->akey : NULL,
 	    .order = q->order,
 	};
 	int rc = vos_query_key(vos, q);
 
-	d_iov_set(&dkey, &q->dkey, sizeof(q->dkey));
-	while (rc == 0) {
-		rc = max ? obj_ec_prev(&v, EC_PARITY_BIT, &found) : obj_ec_next(&v, 0, &found);
-		if (rc != -DER_NONEXIST || !(q->flags & DAOS_GET_DKEY) ||
-		    (q->flags & DAOS_GET_AKEY))
-			break;
-		n.from = q->dkey;
-		rc = neighbour_find(&v, &n);
-		if (rc == 0 && !n.found)
-			rc = -DER_NONEXIST;
-		q->dkey = n.best;
-	}
-	q->recx = found.recx;
+	d_iov_set(&dkey, &q->found_dkey, sizeof(q->found_dkey));
+	while (rc == 0 && (rc = query_dkey(v, q)) == -DER_NONEXIST && want_dkey)
+		rc = key_step(&v, VOS_LIST_DKEY, q->flags, &q->found_dkey);
 	return rc;
 }
 

@@ -209,7 +209,10 @@ struct obj_ec_extent {
  * -DER_NONEXIST: there is none. */
 int co_fn obj_ec_next(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
 int co_fn obj_ec_prev(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
-/* vos_query_key() that asks for an extent. */
+/* -DER_NONEXIST unless the akey (NULL: any of the dkey) has a value or records; parity is neither.
+ */
+int co_fn obj_ec_exists(const struct obj_ec_view *v);
+/* As vos_query_key(). */
 int co_fn obj_ec_query(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q);
 
 /* --- obj_joint.c: what all data members of an erasure-coded object know together --- */

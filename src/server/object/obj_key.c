@@ -119,36 +119,32 @@ static int co_fn
 query_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	  const struct obj_query *m, struct obj_query_rep *rep)
 {
-	uint64_t akey_num = 0;
-	daos_key_t akey = m->akey;
 	struct vos_query q = {
 	    .oid = obj_oid(&m->head),
 	    .epoch = m->head.epoch != 0 ? m->head.epoch : UINT64_MAX,
 	    .flags = m->query_flags,
-	    .dkey = m->dkey,
-	    .akey = &akey,
+	    .dkey = &m->dkey,
+	    .akey = &m->akey,
 	};
-	bool ec_extent = (m->query_flags & DAOS_GET_RECX) && obj_is_ec(m->head.oid);
+	bool coded = obj_is_ec(m->head.oid);
 	struct obj_read_order ro;
 	struct vos_cont *vos;
 	struct ec_layout ec;
 	int rc;
 
 	rc = cont_vos(cont, obj_read_fixed(&m->head), &vos);
-	if (rc == 0 && ec_extent)
+	if (rc == 0 && coded)
 		rc = obj_ec_layout(cont, m->head.oid, &ec);
 	rep->seen = svc->hlc.last; /* before the look */
 	if (rc == 0 && vos != NULL && m->want_set)
 		rc = obj_groups_read(vos, &m->head, &rep->set);
 	if (rc != 0 || vos == NULL)
 		return rc;
-	if (m->query_flags & DAOS_GET_AKEY)
-		d_iov_set(&akey, &akey_num, sizeof(akey_num));
 	q.order = obj_read_order(&ro, in, &m->head);
 	do {
 		if (m->query_flags == 0) /* only the newest change is asked for */
 			rc = vos_obj_max_epoch(vos, &q.oid, &q.max_epoch);
-		else if (ec_extent)
+		else if (coded)
 			rc = obj_ec_query(vos, &ec, &q);
 		else
 			rc = vos_query_key(vos, &q);
@@ -165,8 +161,8 @@ query_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		return 0;
 	if (rc != 0)
 		return rc;
-	rep->dkey = q.dkey;
-	rep->akey = le64toh(akey_num);
+	rep->dkey = q.found_dkey;
+	rep->akey = q.found_akey;
 	rep->recx = q.recx;
 	rep->found = true;
 	return 0;

@@ -166,12 +166,10 @@ list_out_add(const struct vos_entry *e, void *arg)
 	return 0;
 }
 
-/* Extents of an erasure-coded array. */
-static int co_fn
-list_ec(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
-	struct vos_anchor *anchor, struct list_out *out)
+static struct obj_ec_view
+view_of(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec)
 {
-	struct obj_ec_view v = {
+	return (struct obj_ec_view){
 	    .vos = vos,
 	    .ec = ec,
 	    .oid = list->oid,
@@ -180,6 +178,41 @@ list_ec(const struct vos_list *list, struct vos_cont *vos, const struct ec_layou
 	    .akey = list->akey,
 	    .order = list->order,
 	};
+}
+
+/* Keys of an erasure-coded object, without those that have nothing but parity. So a reply may be
+ * empty before the end. */
+static int co_fn
+list_ec_keys(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
+	     struct vos_anchor *anchor, struct list_out *out)
+{
+	struct obj_ec_view v = view_of(list, vos, ec);
+	uint32_t nr = 0;
+	daos_key_t key;
+	int rc = vos_list(vos, list, anchor, list_out_add, out);
+
+	v.dkey = list->kind == VOS_LIST_DKEY ? &key : list->dkey;
+	v.akey = list->kind == VOS_LIST_DKEY ? NULL : &key;
+	for (uint32_t i = 0; rc == 0 && i < out->rep.nr; i++) {
+		const daos_key_t *kept = &out->rep.keys[i];
+
+		d_iov_set(&key, out->keys + kept->iov_buf_len, kept->iov_len);
+		rc = obj_ec_exists(&v);
+		if (rc == 0)
+			out->rep.keys[nr++] = *kept;
+		else if (rc == -DER_NONEXIST)
+			rc = 0;
+	}
+	out->rep.nr = nr;
+	return rc;
+}
+
+/* Extents of an erasure-coded array. */
+static int co_fn
+list_ec_extents(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
+		struct vos_anchor *anchor, struct list_out *out)
+{
+	struct obj_ec_view v = view_of(list, vos, ec);
 	uint64_t pos = list->descending ? EC_PARITY_BIT : 0;
 	struct vos_entry entry = {.oid = list->oid};
 	struct obj_ec_extent e;
@@ -321,8 +354,8 @@ int co_fn
 obj_list_here(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	      const struct obj_list *m, const daos_key_t *after, struct list_out *out)
 {
-	bool ec_extents =
-	    m->kind == OBJ_LIST_RECX && obj_is_ec(m->head.oid) && !obj_joint_needed(cont, &m->head);
+	bool on_parity =
+	    m->kind != OBJ_LIST_OBJ && obj_is_ec(m->head.oid) && !obj_joint_needed(cont, &m->head);
 	struct vos_list list = obj_list_of(m);
 	struct vos_anchor from, anchor = {.state = 2};
 	struct obj_read_order ro;
@@ -331,7 +364,7 @@ obj_list_here(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *c
 	int rc;
 
 	rc = cont_vos(cont, obj_read_fixed(&m->head), &vos);
-	if (rc == 0 && ec_extents)
+	if (rc == 0 && on_parity)
 		rc = obj_ec_layout(cont, m->head.oid, &ec);
 	if (rc != 0 || vos == NULL) {
 		list_out_end(out, &anchor);
@@ -348,8 +381,12 @@ obj_list_here(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *c
 	do {
 		anchor = from;
 		list_out_clear(out);
-		rc = ec_extents ? list_ec(&list, vos, &ec, &anchor, out)
-				: vos_list(vos, &list, &anchor, list_out_add, out);
+		if (!on_parity || m->kind == OBJ_LIST_SINGLE)
+			rc = vos_list(vos, &list, &anchor, list_out_add, out);
+		else if (m->kind == OBJ_LIST_RECX)
+			rc = list_ec_extents(&list, vos, &ec, &anchor, out);
+		else
+			rc = list_ec_keys(&list, vos, &ec, &anchor, out);
 	} while (obj_read_again(svc, cont, &ro, &rc));
 	if (rc == 0 && m->want_set)
 		rc = obj_groups_read(vos, &m->head, &out->rep.set);

@@ -1058,7 +1058,7 @@ last_chunk(struct with_pool *w, struct beside *b, uint64_t want)
 	b->over = true;
 	check_rc(co_group_join(&group), 0);
 	check_rc(b->rc, 0);
-	check(q.dkey == want && q.recx.rx_idx == 3 && q.recx.rx_nr == 4);
+	check(q.found_dkey == want && q.recx.rx_idx == 3 && q.recx.rx_nr == 4);
 	return 0;
 }
 
@@ -1163,7 +1163,7 @@ query_discard(struct with_pool *w)
 		check_rc(co_group_spawn(&group, discard_late, &l), 0);
 		check_rc(vos_query_key(w->cont, &q), 0);
 		check_rc(co_group_join(&group), 0);
-		check(q.dkey == passed || q.dkey == ahead);
+		check(q.found_dkey == passed || q.found_dkey == ahead);
 	}
 	return 0;
 }

@@ -419,16 +419,18 @@ int vos_anchor_long_key(const struct vos_cont *cont, const struct vos_list *list
 			const struct vos_anchor *anchor, daos_key_t *ret_key);
 
 /* Min/max queries as daos_obj_query_key: flags DAOS_GET_MAX/MIN | DAOS_GET_DKEY | AKEY | RECX.
- * dkey/akey are in/out. Integer keys only. -DER_NONEXIST when there is none. */
+ * Keys that are asked for must be integers, those that are named may be of any type.
+ * -DER_NONEXIST when there is none. */
 struct vos_query {
 	struct vos_oid oid;
 	uint64_t epoch;
 	uint64_t flags;
-	uint64_t dkey;                 /* in when not asked, out when asked */
-	daos_key_t *akey;              /* in/out; with AKEY asked the buffer must hold 8 bytes */
-	daos_recx_t recx;              /* out */
-	uint64_t max_epoch;            /* out: newest update of the object shard */
-	const struct vos_order *order; /* NULL = plain */
+	const daos_key_t *dkey;          /* unless DKEY is asked for */
+	const daos_key_t *akey;          /* for RECX, unless AKEY is asked for */
+	uint64_t found_dkey, found_akey; /* out, if asked for */
+	daos_recx_t recx;                /* out */
+	uint64_t max_epoch;              /* out: newest update of the object shard */
+	const struct vos_order *order;   /* NULL = plain */
 };
 int co_fn vos_query_key(struct vos_cont *cont, struct vos_query *q);
 /* Newest epoch that changed the object shard (file mtime). -DER_NONEXIST. */

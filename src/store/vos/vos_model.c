@@ -1233,48 +1233,119 @@ name_num(const struct name *n)
 	return num;
 }
 
-/* Largest or smallest dkey that has an array in akey, and the extent there. Names of integer keys
- * ascend with their index. */
+/* Keys by their index, with which names of integer keys ascend. */
+struct answer {
+	bool found;
+	uint32_t dkey, akey;
+	uint64_t edge; /* of the array, at the end that is asked for */
+};
+
+static struct answer
+akey_answer(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey, uint64_t flags)
+{
+	struct answer a = {.dkey = dkey, .akey = akey};
+	struct parts p;
+
+	if (!(flags & DAOS_GET_RECX)) {
+		a.found = akey_there(c->m, obj, dkey, akey, c->epoch);
+	} else if (rec_sizes[akey] != 0) {
+		p = array_at(c->m, obj, dkey, akey, c->epoch);
+		a.found = p.nr != 0;
+		if (a.found)
+			a.edge = flags & DAOS_GET_MAX ? p.v[p.nr - 1].hi : p.v[0].lo;
+		free(p.v);
+	}
+	return a;
+}
+
+static struct answer
+query_answer(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey, uint64_t flags)
+{
+	bool any_akey = (flags & DAOS_GET_AKEY) || !(flags & DAOS_GET_RECX);
+	struct answer a = {0};
+
+	for (uint32_t i = 0; !a.found && i < VM_DKEYS * VM_AKEYS; i++) {
+		uint32_t at = flags & DAOS_GET_MAX ? VM_DKEYS * VM_AKEYS - 1 - i : i;
+
+		if (((flags & DAOS_GET_DKEY) || at / VM_AKEYS == dkey) &&
+		    (any_akey || at % VM_AKEYS == akey))
+			a = akey_answer(c, obj, at / VM_AKEYS, at % VM_AKEYS, flags);
+	}
+	return a;
+}
+
+/* dkey and akey are named unless the flags ask for them. */
 static int co_fn
-compare_query(const struct cmp *c, uint32_t obj, uint32_t akey, bool max)
+compare_query(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey, uint64_t flags)
 {
 	struct name an, dn;
 	struct vos_query q = {
 	    .oid = vm_oid(obj),
 	    .epoch = c->epoch,
-	    .flags = (max ? DAOS_GET_MAX : DAOS_GET_MIN) | DAOS_GET_DKEY | DAOS_GET_RECX,
+	    .flags = flags,
+	    .dkey = &dn.key,
 	    .akey = &an.key,
 	    .order = &blind,
 	};
-	int i, found = -1, rc;
-	uint64_t edge = 0;
+	struct answer want;
+	uint64_t edge;
+	int rc;
 
-	if (!daos_is_dkey_uint64(q.oid.id))
-		return 0;
+	dkey_name(obj, dkey, &dn);
 	akey_name(obj, akey, &an);
-	for (i = 0; i < VM_DKEYS; i++) {
-		struct parts p = array_at(c->m, obj, i, akey, c->epoch);
-
-		if (p.nr != 0 && (max || found < 0)) {
-			found = i;
-			edge = max ? p.v[p.nr - 1].hi : p.v[0].lo;
-		}
-		free(p.v);
-	}
 	rc = vos_query_key(c->cont, &q);
+	if (((flags & DAOS_GET_DKEY) && !daos_is_dkey_uint64(q.oid.id)) ||
+	    ((flags & DAOS_GET_AKEY) && !daos_is_akey_uint64(q.oid.id)))
+		return rc == -DER_INVAL
+			   ? 0
+			   : differ(c, "obj %u: query for a key that is no integer", obj);
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
-	if ((rc == 0) != (found >= 0))
-		return differ(c, "obj %u akey %u: query gives %d", obj, akey, rc);
-	if (rc != 0)
+	want = query_answer(c, obj, dkey, akey, flags);
+	if (rc != 0 && !want.found)
 		return 0;
-	dkey_name(obj, found, &dn);
-	if (q.dkey != name_num(&dn) || (max ? q.recx.rx_idx + q.recx.rx_nr : q.recx.rx_idx) != edge)
+	dkey_name(obj, want.dkey, &dn);
+	akey_name(obj, want.akey, &an);
+	edge = q.recx.rx_idx + (flags & DAOS_GET_MAX ? q.recx.rx_nr : 0);
+	if (rc != 0 || !want.found || edge != want.edge ||
+	    ((flags & DAOS_GET_DKEY) && q.found_dkey != name_num(&dn)) ||
+	    ((flags & DAOS_GET_AKEY) && q.found_akey != name_num(&an)))
 		return differ(c,
-			      "obj %u akey %u: query gives dkey %" PRIu64 " [%" PRIu64 ",+%" PRIu64
-			      "), expected dkey %d edge %" PRIu64,
-			      obj, akey, q.dkey, q.recx.rx_idx, q.recx.rx_nr, found, edge);
+			      "obj %u dkey %u akey %u: query %#" PRIx64 " gives %d, edge %" PRIu64
+			      "; expected: found %d, dkey %u, akey %u, edge %" PRIu64,
+			      obj, dkey, akey, flags, rc, edge, want.found, want.dkey, want.akey,
+			      want.edge);
 	return 0;
+}
+
+/* The ends of all arrays over the dkeys; every other kind of query once, with keys and a direction
+ * that vary with the object's history. */
+static int co_fn
+compare_queries(const struct cmp *c, uint32_t obj)
+{
+	static const uint64_t kinds[] = {
+	    DAOS_GET_RECX,
+	    DAOS_GET_AKEY,
+	    DAOS_GET_AKEY | DAOS_GET_RECX,
+	    DAOS_GET_DKEY,
+	    DAOS_GET_DKEY | DAOS_GET_AKEY,
+	    DAOS_GET_DKEY | DAOS_GET_AKEY | DAOS_GET_RECX,
+	};
+	struct vm_rng rng = {.state = c->m->obj[obj].nr};
+	uint32_t dkey = vm_below(&rng, VM_DKEYS);
+	uint32_t akey = vm_below(&rng, VM_AKEYS);
+	int rc = 0;
+
+	for (uint32_t a = 2; rc == 0 && a < VM_AKEYS; a++) {
+		rc = compare_query(c, obj, 0, a, DAOS_GET_MAX | DAOS_GET_DKEY | DAOS_GET_RECX);
+		if (rc == 0)
+			rc = compare_query(c, obj, 0, a,
+					   DAOS_GET_MIN | DAOS_GET_DKEY | DAOS_GET_RECX);
+	}
+	for (size_t i = 0; rc == 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		rc = compare_query(c, obj, dkey, akey,
+				   kinds[i] | (vm_below(&rng, 2) ? DAOS_GET_MAX : DAOS_GET_MIN));
+	return rc;
 }
 
 static int co_fn
@@ -1289,12 +1360,7 @@ compare_obj(const struct cmp *c, uint32_t obj)
 		for (a = 0; rc == 0 && a < VM_AKEYS; a++)
 			rc = a < 2 ? compare_single(c, obj, d, a) : compare_array(c, obj, d, a);
 	}
-	for (a = 2; rc == 0 && a < VM_AKEYS; a++) {
-		rc = compare_query(c, obj, a, true);
-		if (rc == 0)
-			rc = compare_query(c, obj, a, false);
-	}
-	return rc;
+	return rc != 0 ? rc : compare_queries(c, obj);
 }
 
 int co_fn

@@ -223,6 +223,7 @@ query_check(struct query *s)
 {
 	struct vos_query *q = s->q;
 	bool max = q->flags & DAOS_GET_MAX, min = q->flags & DAOS_GET_MIN;
+	int rc = 0;
 
 	s->max = max;
 	s->want_dkey = q->flags & DAOS_GET_DKEY;
@@ -234,16 +235,13 @@ query_check(struct query *s)
 		return -DER_INVAL;
 	if (!s->want_dkey && !s->want_akey && !s->want_recx)
 		return -DER_INVAL;
-	if (s->dkind != BTREE_UINT || (s->want_akey && s->akind != BTREE_UINT))
+	if ((s->want_dkey && s->dkind != BTREE_UINT) || (s->want_akey && s->akind != BTREE_UINT))
 		return -DER_INVAL;
-	s->dkey = q->dkey;
-	s->dkey_name = (struct vos_key){.buf = &s->dkey, .len = sizeof(s->dkey)};
-	if (s->want_akey)
-		return q->akey == NULL || q->akey->iov_buf == NULL ||
-			       q->akey->iov_buf_len < sizeof(uint64_t)
-			   ? -DER_INVAL
-			   : 0;
-	return s->want_recx ? vos_key_check(s->akind, q->akey, &s->akey_name) : 0;
+	if (!s->want_dkey)
+		rc = vos_key_check(s->dkind, q->dkey, &s->dkey_name);
+	if (rc == 0 && s->want_recx && !s->want_akey)
+		rc = vos_key_check(s->akind, q->akey, &s->akey_name);
+	return rc;
 }
 
 void
@@ -289,14 +287,9 @@ vos_query_key(struct vos_cont *cont, struct vos_query *q)
 	rc = vos_call_end(cont, rc);
 	if (rc != 0)
 		return rc;
-	if (s.want_dkey)
-		q->dkey = s.dkey;
-	if (s.want_akey) {
-		memcpy(q->akey->iov_buf, &s.akey, sizeof(s.akey));
-		q->akey->iov_len = sizeof(s.akey);
-	}
-	if (s.want_recx)
-		q->recx = s.recx;
+	q->found_dkey = s.dkey;
+	q->found_akey = s.akey;
+	q->recx = s.recx;
 	return 0;
 }
 
