@@ -31,6 +31,7 @@ enum {
 	PAUSE_MIN_NS = 100000,
 	PAUSE_MAX_NS = 100000000,
 	WAIT_LOG_MS = 10000,
+	OTHER_SIZE = 1, /* not an error: records are smaller than the caller said */
 };
 
 /* A run of bytes of the caller's memory that got data. */
@@ -137,6 +138,8 @@ part_iod(struct part *p, uint32_t orig)
 static int
 part_recx(struct part *p, const daos_recx_t *recx, uint64_t off)
 {
+	if (p->recx_nr == OBJ_RECX_MAX)
+		return -DER_OVERFLOW;
 	if (p->recx_nr == p->recx_max) {
 		uint32_t max = p->recx_max == 0 ? 8 : p->recx_max * 2;
 		void *a = mem_realloc(p->recxs, max, sizeof(*p->recxs));
@@ -515,6 +518,27 @@ on_computed(void *arg, const daos_recx_t *cell, uint64_t off, uint64_t len)
 	return rc;
 }
 
+static void
+wipe(const struct obj_io *io, uint32_t iod, uint64_t off, uint64_t len)
+{
+	struct iov_iter it;
+
+	for (uint32_t i = 0; i < iod; i++)
+		off += io->sizes[i];
+	iov_iter_init(&it, io->iov, (int)io->iov_nr);
+	iov_iter_skip(&it, off);
+	iov_iter_zero(&it, len);
+}
+
+static bool
+in_one_cell(const struct obj *obj, const daos_iod_t *iod)
+{
+	const daos_recx_t *recx = iod->iod_recxs;
+
+	return iod->iod_nr == 1 && recx->rx_idx / obj->ec.cell_rec ==
+				       (recx->rx_idx + recx->rx_nr - 1) / obj->ec.cell_rec;
+}
+
 /* Bring single values together whose parts are on several members. */
 static int co_fn
 cut_read(struct gather *g)
@@ -535,11 +559,32 @@ cut_read(struct gather *g)
 
 		for (uint32_t i = 0; i < cut->iod; i++)
 			s.off += io->sizes[i];
-		rc = ec_single_read(&s);
+		rc = run_add(&g->runs, &g->run_nr, &g->run_max, cut->iod, 0, cut->len);
 		if (rc == 0)
-			rc = run_add(&g->runs, &g->run_nr, &g->run_max, cut->iod, 0, cut->len);
+			rc = ec_single_read(&s);
 	}
 	return rc;
+}
+
+/* Records of another size than was asked for have arrived in the wrong places. Wipes them, and
+ * marks their size as unknown. */
+static bool
+misplaced_drop(struct gather *g)
+{
+	struct obj_io *io = g->io;
+	bool any = false;
+
+	for (uint32_t i = 0; i < io->iod_nr && !io->size_only; i++) {
+		daos_iod_t *iod = &io->iods[i];
+
+		if (iod->iod_type != DAOS_IOD_ARRAY || iod->iod_size == DAOS_REC_ANY ||
+		    g->found[i] == 0 || g->found[i] == iod->iod_size || in_one_cell(g->obj, iod))
+			continue;
+		wipe(io, i, 0, io->sizes[i]);
+		iod->iod_size = DAOS_REC_ANY;
+		any = true;
+	}
+	return any;
 }
 
 static int co_fn
@@ -556,7 +601,10 @@ gather_run(struct gather *g)
 			rc = parts_run(g);
 	}
 	if (rc == 0)
-		rc = cut_read(g);
+		rc = misplaced_drop(g) ? OTHER_SIZE : cut_read(g);
+	/* The next attempt may find holes there. */
+	for (uint32_t r = 0; (rc == OTHER_SIZE || rc == -DER_FETCH_AGAIN) && r < g->run_nr; r++)
+		wipe(g->io, g->runs[r].iod, g->runs[r].off, g->runs[r].len);
 	if (rc == 0)
 		rc = reply_show(g);
 	if (rc == -DER_REC2BIG)
@@ -644,12 +692,8 @@ check_conditions(struct op *op, struct obj *obj, const struct obj_io *io)
 static bool
 size_needed(const struct obj *obj, const daos_iod_t *iod)
 {
-	const daos_recx_t *recx = iod->iod_recxs;
-
-	if (iod->iod_type != DAOS_IOD_ARRAY || iod->iod_size != DAOS_REC_ANY)
-		return false;
-	return iod->iod_nr > 1 || recx->rx_idx / obj->ec.cell_rec !=
-				      (recx->rx_idx + recx->rx_nr - 1) / obj->ec.cell_rec;
+	return iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size == DAOS_REC_ANY &&
+	       !in_one_cell(obj, iod);
 }
 
 /* Find the record sizes of arrays; sizes[] becomes what their records take. */
@@ -751,5 +795,8 @@ obj_ec_fetch(struct op *op, struct obj *obj, struct obj_io *io)
 	}
 	for (uint32_t i = 0; i < io->iod_nr && !io->size_only; i++)
 		sized |= size_needed(obj, &io->iods[i]);
-	return sized ? fetch_sized(op, obj, io) : gather_io(op, obj, io);
+	rc = sized ? fetch_sized(op, obj, io) : gather_io(op, obj, io);
+	while (rc == OTHER_SIZE)
+		rc = fetch_sized(op, obj, io);
+	return rc;
 }

@@ -112,7 +112,8 @@ void ec_data_fini(struct ec_data *d);
  * Records as they were at epoch, computed where no replica of them is here. lost: members that are
  * not to be asked. Appends to d. -DER_DATA_LOSS: more is lost than the class bears (logged with
  * object and stripe); -DER_FETCH_AGAIN: not for good, a member that catches up will have it.
- * -DER_TX_RESTART: the epoch cannot be read any more. -DER_AGAIN.
+ * -DER_TX_RESTART: the epoch cannot be read any more. -DER_OVERFLOW: too many records; the bytes
+ * of those that are accepted can be added up. -DER_AGAIN.
  */
 int co_fn ec_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recxs,
 		  uint32_t recx_nr, uint64_t epoch, uint32_t lost, struct ec_data *d);

@@ -11,7 +11,10 @@
 enum {
 	AGAIN_MAX = 8,
 	PAR_MAX = 8, /* cells under way for one read; each takes k times its size while computed */
+	CELL_MAX = 1 << 16, /* whole cells of one read */
 };
+/* Records of one read: with the largest that VOS stores (128 MiB) their bytes stay below 2^63. */
+#define REC_MAX (1ull << 35)
 
 /* --- the answer ----------------------------------------------------------------------------- */
 
@@ -255,12 +258,17 @@ ec_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *r
 {
 	struct cells c = {.g = g, .key = key, .epoch = epoch, .lost = lost};
 	struct co_group grp;
+	uint64_t rec_nr = 0;
 
 	if (epoch == 0 || epoch == UINT64_MAX)
 		return -DER_INVAL;
-	for (uint32_t i = 0; i < recx_nr; i++)
+	for (uint32_t i = 0; i < recx_nr; i++) {
 		if (!ec_recx_ok(&recxs[i]))
 			return -DER_INVAL;
+		rec_nr += recxs[i].rx_nr;
+		if (rec_nr > REC_MAX || rec_nr / g->l.cell_rec > CELL_MAX)
+			return -DER_OVERFLOW;
+	}
 	c.nr = cells_cut(&g->l, recxs, recx_nr, NULL);
 	c.cell = mem_calloc(c.nr, sizeof(*c.cell));
 	if (c.cell == NULL)

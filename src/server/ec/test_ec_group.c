@@ -853,6 +853,9 @@ lost(void *arg)
 
 	check_rc(group_open(g), 0);
 	check_rc(stripe_write(g), 0);
+	/* more bytes, and more cells, than can be counted */
+	check_rc(read_without(g, reader, &(daos_recx_t){0, 1ull << 62}, 1), -DER_OVERFLOW);
+	check_rc(read_without(g, reader, &(daos_recx_t){0, g->l.cell_rec << 17}, 1), -DER_OVERFLOW);
 	g->damaged = one - 1;
 	check_rc(compare_read(g, reader, g->now, &recx, 0), 0);
 	check_rc(read_without(g, reader, &recx, one), -DER_DATA_LOSS);
