@@ -257,14 +257,13 @@ live_next(struct rw_sums *s)
 	csum_begin(&s->csum);
 }
 
-static void
-live_wrote(void *arg, const void *buf, size_t len)
+void
+rw_sums_arrived(struct rw_sums *s, const void *buf, size_t len)
 {
-	struct rw_sums *s = arg;
 	struct rw_live *l = &s->live;
 	const uint8_t *p = buf;
 
-	while (len > 0) {
+	while (l->rec_size != 0 && len > 0) {
 		void *at = NULL;
 		size_t n;
 
@@ -285,8 +284,7 @@ live_wrote(void *arg, const void *buf, size_t len)
 }
 
 void
-rw_sums_follow(struct rw_sums *s, const struct obj_io *io, struct rpc_bulk *bulk,
-	       const struct iovec *iov, uint32_t iov_nr)
+rw_sums_follow(struct rw_sums *s, const struct obj_io *io, const struct iovec *iov, uint32_t iov_nr)
 {
 	const daos_iod_t *iod = io->iods;
 	uint64_t total;
@@ -309,7 +307,6 @@ rw_sums_follow(struct rw_sums *s, const struct obj_io *io, struct rpc_bulk *bulk
 	s->live.next = iod->iod_recxs[0].rx_idx;
 	iov_iter_init(&s->live.at, iov, (int)iov_nr);
 	live_next(s);
-	rpc_bulk_watch(bulk, live_wrote, s);
 }
 
 /* The data of an iod in the order of its records, as pieces of data and holes. */

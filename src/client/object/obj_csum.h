@@ -18,7 +18,7 @@ struct rw_live {
 	uint32_t nr;
 	const daos_recx_t *recx; /* extents of the current and the next chunks */
 	uint32_t recx_nr;
-	uint64_t rec_size;
+	uint64_t rec_size;  /* 0: this attempt is not followed */
 	uint64_t next;      /* record behind the current chunk */
 	uint64_t left;      /* bytes of it that are still to come; 0: no more is followed */
 	struct iov_iter at; /* where they will be */
@@ -43,8 +43,9 @@ int rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *
 int rw_sums_expect(struct rw_sums *s, const struct cont *cont, const struct obj_io *io);
 /* Fetch: an attempt's data will come to iov, which is registered as bulk; take their checksums
  * while they arrive. */
-void rw_sums_follow(struct rw_sums *s, const struct obj_io *io, struct rpc_bulk *bulk,
-		    const struct iovec *iov, uint32_t iov_nr);
+void rw_sums_follow(struct rw_sums *s, const struct obj_io *io, const struct iovec *iov,
+		    uint32_t iov_nr);
+void rw_sums_arrived(struct rw_sums *s, const void *buf, size_t len);
 /*
  * Does the data of a reply agree with its checksums? The data: inline in the reply (iov NULL), or
  * each iod's in iov behind the rooms of those before it. A reply without checksums says that the

@@ -43,6 +43,10 @@ struct rw {
 	uint8_t *bounce;       /* stands in for io->iov when that has too many pieces */
 	struct iovec bounce_iov;
 	struct rw_sums sums;
+	/* Fetch, while there is a bulk: what the engine wrote. */
+	struct sgl_vec arrived;
+	bool arrived_more; /* than there was memory to note */
+	bool answered;
 };
 
 static const struct iovec *
@@ -65,6 +69,15 @@ rw_make_bounce(struct rw *rw)
 	return 0;
 }
 
+static void
+rw_arrived(void *arg, const void *buf, size_t len)
+{
+	struct rw *rw = arg;
+
+	rw->arrived_more |= sgl_vec_add(&rw->arrived, (void *)buf, len) != 0;
+	rw_sums_arrived(&rw->sums, buf, len);
+}
+
 /* The memory that the engine moves data from or to, checksums behind it when they are many. */
 static int
 rw_bulk_create(struct rw *rw)
@@ -84,8 +97,12 @@ rw_bulk_create(struct rw *rw)
 		iov = more;
 	}
 	rc = rpc_bulk_create(rw->rpc.op->ctx->ep, iov, nr, access, &rw->bulk);
-	if (rc == 0 && !rw->rpc.change)
-		rw_sums_follow(&rw->sums, rw->io, rw->bulk, iov, nr);
+	sgl_vec_init(&rw->arrived);
+	rw->arrived_more = false;
+	if (rc == 0 && !rw->rpc.change) {
+		rw_sums_follow(&rw->sums, rw->io, iov, nr);
+		rpc_bulk_watch(rw->bulk, rw_arrived, rw);
+	}
 	return rc;
 }
 
@@ -161,14 +178,29 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	return 0;
 }
 
+/* Data that came without a good reply go: the next attempt may find a hole there. */
+static void
+rw_wipe(const struct rw *rw)
+{
+	uint32_t nr = rw->arrived.nr;
+	const struct iovec *iov = rw->arrived_more ? rw_iov(rw, &nr) : rw->arrived.iov;
+
+	for (uint32_t i = 0; i < nr; i++)
+		memset(iov[i].iov_base, 0, iov[i].iov_len);
+}
+
 static void
 rw_end(struct obj_rpc *r)
 {
 	struct rw *rw = container_of(r, struct rw, rpc);
 
-	if (rw->bulk != NULL)
-		rpc_bulk_destroy(rw->bulk);
+	if (rw->bulk == NULL)
+		return;
+	rpc_bulk_destroy(rw->bulk);
 	rw->bulk = NULL;
+	if (!rw->answered)
+		rw_wipe(rw);
+	sgl_vec_fini(&rw->arrived);
 }
 
 /* Does the reply describe what was asked for? Sums that the copying relies on. */
@@ -223,8 +255,7 @@ reply_copy(struct rw *rw, const struct obj_rw_rep *rep)
 	}
 }
 
-/* Wrong data that were brought to the caller's memory go: the next attempt may find a hole there.
- */
+/* As rw_wipe(), by what a reply with wrong data says: some networks do not tell what arrives. */
 static void
 reply_wipe(const struct rw *rw, const struct obj_rw_rep *rep)
 {
@@ -294,6 +325,7 @@ fetch_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 		io->iods[i].iod_size = rep.sizes[i];
 	rc = status;
 	if (rc == 0) {
+		rw->answered = true;
 		if (rep.piece_nr != NULL && !io->size_only && (!rw->use_bulk || rw->bounce != NULL))
 			reply_copy(rw, &rep);
 		if (io->on_reply != NULL)
