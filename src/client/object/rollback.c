@@ -403,9 +403,10 @@ dkey_restore(struct roll *r, struct obj *obj, const daos_key_t *none, const daos
 	return keys_each(r, obj, r->then, dkey, akey_restore);
 }
 
-/* then: it was there at the snapshot. */
+/* then, now: it was there at the snapshot, it is now. Of one that is not, the newest change says
+ * nothing: a punch drops the set of its groups. */
 static int co_fn
-object_restore(struct roll *r, daos_obj_id_t oid, bool then)
+object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
 {
 	struct obj_found found;
 	struct obj *obj;
@@ -418,7 +419,7 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then)
 		rc = obj_punch(r->op, obj, 0, NULL, 0, NULL);
 	} else {
 		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
-		if (rc == 0 && found.max_epoch > r->then) {
+		if (rc == 0 && (!now || found.max_epoch > r->then)) {
 			rc = keys_each(r, obj, NOW, NULL, dkey_drop);
 			if (rc == 0)
 				rc = keys_each(r, obj, r->then, NULL, dkey_restore);
@@ -453,7 +454,8 @@ walk_fill(struct roll *r, struct walk *w)
 
 /* The lower of both next ids, or one that both have. False: there is none. */
 static bool
-walks_step(struct walk *then, struct walk *now, daos_obj_id_t *ret_oid, bool *ret_then)
+walks_step(struct walk *then, struct walk *now, daos_obj_id_t *ret_oid, bool *ret_then,
+	   bool *ret_now)
 {
 	bool a = then->at < then->nr, b = now->at < now->nr;
 	int cmp = a && b ? oid_cmp(then->oids[then->at], now->oids[now->at]) : a ? -1 : 1;
@@ -461,6 +463,7 @@ walks_step(struct walk *then, struct walk *now, daos_obj_id_t *ret_oid, bool *re
 	if (!a && !b)
 		return false;
 	*ret_then = cmp <= 0;
+	*ret_now = cmp >= 0;
 	*ret_oid = cmp <= 0 ? then->oids[then->at] : now->oids[now->at];
 	then->at += cmp <= 0;
 	now->at += cmp >= 0;
@@ -471,16 +474,16 @@ static int co_fn
 walk_both(struct roll *r, struct walk *then, struct walk *now)
 {
 	daos_obj_id_t oid;
-	bool was;
+	bool was, is;
 	int rc = 0;
 
 	while (rc == 0) {
 		rc = walk_fill(r, then);
 		if (rc == 0)
 			rc = walk_fill(r, now);
-		if (rc != 0 || !walks_step(then, now, &oid, &was))
+		if (rc != 0 || !walks_step(then, now, &oid, &was, &is))
 			break;
-		rc = object_restore(r, oid, was);
+		rc = object_restore(r, oid, was, is);
 	}
 	return rc;
 }
