@@ -205,6 +205,16 @@ oclass_attr(daos_oclass_id_t cid, struct daos_oclass_attr *ret_attr)
 	return 0;
 }
 
+daos_oclass_id_t
+oclass_most_copies(uint32_t domain_nr, uint32_t rd_fac)
+{
+	const struct redun_row *row = redun_rows;
+
+	while (row[1].parity_nr == 0 && (row[1].data_nr <= domain_nr || row->data_nr <= rd_fac))
+		row++;
+	return cid_make(row, 1);
+}
+
 /* The widest erasure code for a factor: the first row that the domains suffice for. */
 static const struct ec_row {
 	uint32_t rd_fac;

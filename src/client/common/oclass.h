@@ -29,6 +29,10 @@ int oclass_attr(daos_oclass_id_t cid, struct daos_oclass_attr *ret_attr);
 /* Shards of one redundancy group; 0 for an id that is no class. */
 uint32_t oclass_group_size(daos_oclass_id_t cid);
 
+/* What RP_XSF stands for: one group with as many copies as a named class has and the fault domains
+ * allow, but enough for rd_fac. */
+daos_oclass_id_t oclass_most_copies(uint32_t domain_nr, uint32_t rd_fac);
+
 /* What the choice depends on. */
 struct oclass_env {
 	uint32_t rd_fac;    /* failures the container must survive */

@@ -375,14 +375,14 @@ cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
 	return rc;
 }
 
-/* A class that was asked for must survive what the container promises. */
+/* A class that was asked for must survive what the container promises; RP_XSF is made to. */
 static int
 class_check(daos_oclass_id_t cid, uint64_t rd_fac)
 {
 	uint32_t data, failures;
 
 	class_strength(cid, &data, &failures);
-	return cid != OC_UNKNOWN && failures < rd_fac ? EINVAL : 0;
+	return cid != OC_UNKNOWN && cid != OC_RP_XSF && failures < rd_fac ? EINVAL : 0;
 }
 
 int

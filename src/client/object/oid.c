@@ -42,6 +42,8 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 	uint32_t group_nr;
 	int rc;
 
+	if (*cid == OC_RP_XSF)
+		*cid = oclass_most_copies(env.domain_nr, env.rd_fac);
 	if (*cid == OC_UNKNOWN) {
 		rc = oclass_choose(&env, type, hints, cid);
 		if (rc != 0)
