@@ -410,7 +410,7 @@ int daos_oit_list(daos_handle_t oh, daos_obj_id_t *oids, uint32_t *oids_nr, daos
 
 #define DAOS_OIT_MARKER_MAX_LEN (32)
 
-/** Attach a marker to an object's entry; -DER_NONEXIST if it has none. */
+/** Attach a marker to an object's entry (NULL: take it off); -DER_NONEXIST if it has none. */
 int daos_oit_mark(daos_handle_t oh, daos_obj_id_t oid, d_iov_t *marker, daos_event_t *ev);
 int daos_oit_list_unmarked(daos_handle_t oh, daos_obj_id_t *oids, uint32_t *oids_nr,
 			   daos_anchor_t *anchor, daos_event_t *ev);

@@ -24,6 +24,7 @@ struct obj_rpc {
 	uint32_t group;
 	const daos_key_t *dkey;         /* NULL: concerns the whole group */
 	const struct obj_target *fixed; /* not NULL: asked here, wherever the group is */
+	uint32_t fixed_ver; /* of the map that chose it: -DER_STALE when there is a newer one */
 	uint32_t opc;
 	uint64_t flags;
 	struct obj_seen seen;

@@ -166,6 +166,12 @@ body_build(struct attempt *at, void *buf, struct iovec *iov, uint32_t *ret_nr)
 	return 0;
 }
 
+static bool
+reads_past(const struct obj_rpc *r)
+{
+	return !r->change && tx_read_epoch(r->op, r->obj->cont) < OBJ_EPOCH_NOW;
+}
+
 /* Send once. *ret_verdict says what the result means. */
 static int co_fn
 attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict *ret_verdict)
@@ -196,8 +202,8 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	/* A server that cannot compute what a member has: wait for the member. */
 	if (rc == -DER_NOSYS && r->lost != 0)
 		*ret_verdict = V_REFRESH;
-	if (rc == -DER_TX_RESTART && r->op->tx != NULL)
-		*ret_verdict = V_FINAL; /* somebody else's to repeat */
+	if (rc == -DER_TX_RESTART && (r->op->tx != NULL || reads_past(r)))
+		*ret_verdict = V_FINAL; /* somebody else's to repeat, at another epoch */
 	if (*ret_verdict == V_FINAL)
 		client_service_there(r->op->ctx->client);
 	if (r->change && *ret_verdict == V_FINAL)
@@ -338,6 +344,8 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 	/* May yield, so it comes before everything that is only borrowed. */
 	cont_get_cap(r->op, r->obj->cont, &at->cap);
 	rc = obj_layout_get(r->obj, &layout);
+	if (rc == 0 && r->fixed != NULL && pool_map_version(obj_layout_map(layout)) > r->fixed_ver)
+		return -DER_STALE;
 	if (rc == 0 && r->fixed != NULL)
 		target = *r->fixed;
 	else if (rc == 0)

@@ -10,7 +10,7 @@
  *	da_type    ZERO at the start, KEY on the way, EOF
  *	da_buf     0-7 hi, 8-15 lo of the last id, little-endian
  *
- * Targets that are gone from the map are left out when the container's redundancy covers them:
+ * Targets that are away or catch up are left out when the container's redundancy covers them:
  * others have what they had. Otherwise the listing waits for them, like any read.
  *
  * Markers are the values of an object of the container, one key per marked id, whose own id is made
@@ -259,12 +259,13 @@ struct scan {
 	struct oit *oit;
 	struct share *shares;
 	uint32_t share_nr;
+	uint32_t map_ver;
 };
 
 static bool
 target_lost(const struct map_target *t)
 {
-	return t->state == TGT_ST_DOWN || t->state == TGT_ST_DOWNOUT;
+	return t->state == TGT_ST_DOWN || t->state == TGT_ST_DOWNOUT || t->lacks_from != 0;
 }
 
 /* Are the targets that are lost within what the container survives? */
@@ -303,7 +304,7 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	bool covered = loss_covered(map, oit->cont);
 	int rc = 0;
 
-	*scan = (struct scan){.op = op, .oit = oit};
+	*scan = (struct scan){.op = op, .oit = oit, .map_ver = pool_map_version(map)};
 	share = (uint32_t)((uint64_t)want * 2 / (nr > 0 ? nr : 1)) + SHARE_EXTRA;
 	if (share > SHARE_MAX)
 		share = SHARE_MAX;
@@ -340,6 +341,7 @@ share_run(void *arg, uint32_t i)
 	    .op = scan->op,
 	    .obj = scan->oit->any,
 	    .fixed = &s->target,
+	    .fixed_ver = scan->map_ver,
 	    .opc = OPC_OBJ_LIST,
 	    .build = share_build,
 	    .reply = share_reply,
@@ -423,16 +425,19 @@ oit_next(struct op *op, struct oit *oit, daos_anchor_t *anchor, daos_obj_id_t *o
 	 uint32_t *ret_nr)
 {
 	daos_obj_id_t after = {0}, last;
-	struct scan scan;
+	struct scan scan = {0};
 	bool eof;
 	int rc;
 
 	if (anchor->da_type == DAOS_ANCHOR_TYPE_KEY)
 		after = anchor_oid(anchor);
 	op->epoch = oit->epoch;
-	rc = scan_init(&scan, op, oit, after, max);
-	if (rc == 0)
-		rc = op_for_each(scan.share_nr, OBJ_PAR_MAX, share_run, &scan);
+	do {
+		scan_fini(&scan);
+		rc = scan_init(&scan, op, oit, after, max);
+		if (rc == 0)
+			rc = op_for_each(scan.share_nr, OBJ_PAR_MAX, share_run, &scan);
+	} while (rc == -DER_STALE);
 	if (rc == 0)
 		rc = scan_merge(&scan, oids, max, ret_nr, &eof, &last);
 	if (rc == 0 && eof)
@@ -500,9 +505,11 @@ mark_put(struct op *op, struct oit *oit, daos_obj_id_t oid, const d_iov_t *marke
 	struct mark m;
 
 	mark_init(&m, oid);
+	op->epoch = 0;
+	if (marker == NULL)
+		return obj_punch_dkeys(op, oit->marks, 0, 1, &m.dkey);
 	memcpy(m.value, marker->iov_buf, marker->iov_len);
 	m.iov.iov_len = m.room = m.iod.iod_size = marker->iov_len;
-	op->epoch = 0;
 	return obj_update(op, oit->marks, &m.io);
 }
 
@@ -699,8 +706,8 @@ daos_oit_mark(daos_handle_t oh, daos_obj_id_t oid, d_iov_t *marker, daos_event_t
 {
 	struct oit_mark_args args = {.oh = oh, .oid = oid, .marker = marker};
 
-	if (marker == NULL || marker->iov_buf == NULL || marker->iov_len == 0 ||
-	    marker->iov_len > DAOS_OIT_MARKER_MAX_LEN)
+	if (marker != NULL && (marker->iov_buf == NULL || marker->iov_len == 0 ||
+			       marker->iov_len > DAOS_OIT_MARKER_MAX_LEN))
 		return -DER_INVAL;
 	return op_run(ev, oit_mark_op, &args, sizeof(args));
 }

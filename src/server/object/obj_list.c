@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "server/dtx/dtx.h"
 #include "server/object/obj_list.h"
 
 static_assert(sizeof(struct vos_anchor) == OBJ_ANCHOR_BYTES, "a position travels as its bytes");
@@ -440,6 +441,9 @@ obj_list_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
 		rc = list_check(&m);
+	/* Who catches up may have objects that were removed, and lack others. */
+	if (rc == 0 && m.kind == OBJ_LIST_OBJ && !dtx_may_answer(svc->dtx, cont->pool))
+		rc = -DER_AGAIN;
 	if (rc == 0)
 		rc = obj_read_now(svc, &m.head);
 	if (rc == 0) {

@@ -1,0 +1,428 @@
+/*
+ * Scenes at the edges of the object interface: unusual arguments, history that is gone, scans
+ * beside an engine that leaves or returns.
+ *
+ * usage: test_sim_edges [SCENE]
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_prop.h>
+
+#include "base/log.h"
+#include "client/cont/cont.h"
+#include "cluster.h"
+#include "proto/opcodes.h"
+
+enum {
+	ENGINE_NR = 4,
+	CELL = 4096,
+	BULK = 64 << 10, /* more than a message holds */
+	OBJ_NR = 16,
+	UNTOUCHED = 0xee,
+};
+
+struct world {
+	struct sc sc;
+	daos_handle_t coh;
+	uint64_t serial;
+	/* the object in use, and its key */
+	daos_obj_id_t oid;
+	daos_handle_t oh;
+	struct sc_value val;
+	daos_recx_t recx;
+	uint8_t buf[3 * BULK];
+};
+
+static void
+world_open(struct world *w)
+{
+	struct sc_conf conf = {.seed = 1, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
+	daos_prop_t *prop = daos_prop_alloc(2);
+
+	sc_open_tank(&w->sc, &conf, 48 << 20, 64 << 20);
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
+	prop->dpp_entries[0].dpe_val = CELL;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	prop->dpp_entries[1].dpe_val = DAOS_PROP_CO_REDUN_RF1;
+	sc_connect(&w->sc, "tank", "edges", prop);
+	daos_prop_free(prop);
+	sc_use(&w->sc, 0);
+	w->coh = w->sc.clients[0].coh;
+}
+
+static void
+world_close(struct world *w)
+{
+	SC_RC(daos_obj_close(w->oh, NULL));
+	sc_disconnect(&w->sc);
+	sc_close(&w->sc);
+}
+
+static void
+object_use(struct world *w, daos_handle_t coh, daos_obj_id_t oid)
+{
+	if (daos_handle_is_valid(w->oh))
+		SC_RC(daos_obj_close(w->oh, NULL));
+	w->oid = oid;
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &w->oh, NULL));
+}
+
+static daos_obj_id_t
+object_new(struct world *w, daos_oclass_id_t class)
+{
+	daos_obj_id_t oid = {.lo = ++w->serial};
+
+	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_MULTI_HASHED, class, 0, 0));
+	object_use(w, w->coh, oid);
+	return oid;
+}
+
+static void
+extent_set(struct world *w, uint64_t idx, uint64_t nr, uint64_t rec_size)
+{
+	sc_value_init(&w->val, w->buf, sizeof(w->buf));
+	w->recx = (daos_recx_t){.rx_idx = idx, .rx_nr = nr};
+	w->val.iod.iod_type = DAOS_IOD_ARRAY;
+	w->val.iod.iod_recxs = &w->recx;
+	w->val.iod.iod_size = rec_size;
+}
+
+static void
+put(struct world *w, uint64_t idx, uint64_t nr, uint8_t byte)
+{
+	extent_set(w, idx, nr, 1);
+	memset(w->buf, byte, nr);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod, &w->val.sgl,
+			      NULL));
+}
+
+static int
+get(struct world *w, uint64_t nr, uint64_t rec_size)
+{
+	extent_set(w, 0, nr, rec_size);
+	memset(w->buf, UNTOUCHED, sizeof(w->buf));
+	return daos_obj_fetch(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod, &w->val.sgl,
+			      NULL, NULL);
+}
+
+static bool
+got(const struct world *w, uint64_t off, uint64_t len, uint8_t byte)
+{
+	return w->buf[off] == byte && memcmp(w->buf + off, w->buf + off + 1, len - 1) == 0;
+}
+
+static daos_epoch_t
+snapshot(struct world *w)
+{
+	daos_epoch_t epoch;
+
+	SC_RC(daos_cont_create_snap(w->coh, &epoch, NULL, NULL));
+	return epoch;
+}
+
+/* How many objects without a marker there are at an epoch, or an error. */
+static int
+unmarked_nr(struct world *w, daos_epoch_t epoch)
+{
+	daos_anchor_t anchor = {0};
+	daos_handle_t oit;
+	int total = 0, rc = 0;
+
+	SC_RC(daos_oit_open(w->coh, epoch, &oit, NULL));
+	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
+		daos_obj_id_t oids[OBJ_NR / 2];
+		uint32_t nr = OBJ_NR / 2;
+
+		rc = daos_oit_list_unmarked(oit, oids, &nr, &anchor, NULL);
+		total += (int)nr;
+	}
+	SC_RC(daos_oit_close(oit, NULL));
+	return rc != 0 ? rc : total;
+}
+
+/* --- fetches --- */
+
+/* Extents of more cells than a request holds are refused at once, with and without a member. */
+static void
+huge_extent(struct world *w)
+{
+	uint32_t nodes[SC_ENGINES_MAX];
+
+	object_new(w, OC_EC_2P1G1);
+	put(w, 0, 2 * CELL, 'a');
+	sc_members(&w->sc, w->oid, &w->val.dkey, nodes);
+	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_OVERFLOW);
+	sc_stop(&w->sc, nodes[1]);
+	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_OVERFLOW);
+	SC_CHECK(get(w, 1 << 20, DAOS_REC_ANY) == -DER_REC2BIG && w->val.iod.iod_size == 1);
+}
+
+/* Records that are smaller than the caller thought lie side by side, whatever the class. */
+static void
+smaller_records(struct world *w)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1};
+
+	for (uint32_t i = 0; i < 2; i++) {
+		object_new(w, classes[i]);
+		put(w, 0, CELL, 'a');
+		put(w, CELL, CELL, 'b');
+		put(w, 2 * CELL, CELL, 'c');
+		SC_RC(get(w, 4 * CELL, 3));
+		SC_CHECK(w->val.iod.iod_size == 1 && w->val.iov.iov_len == 3 * CELL);
+		SC_CHECK(got(w, 0, CELL, 'a') && got(w, CELL, CELL, 'b') &&
+			 got(w, 2 * CELL, CELL, 'c'));
+		SC_CHECK(got(w, 3 * CELL, CELL, UNTOUCHED) || got(w, 3 * CELL, CELL, 0));
+	}
+}
+
+static void co_fn
+read_all(void *arg)
+{
+	SC_RC(get(arg, 3 * BULK, 1));
+}
+
+static bool
+reader_has_data(const struct sim_net_msg *msg, void *arg)
+{
+	const struct world *w = arg;
+
+	return w->buf[0] == 'a' &&
+	       (msg->to_node == SC_CLIENT_NODE || msg->from_node == SC_CLIENT_NODE);
+}
+
+/* While the first client reads, and messages are lost as lose() says, the second one punches. */
+static void
+punch_beside(struct world *w, void co_fn (*read)(void *arg),
+	     bool (*lose)(const struct sim_net_msg *msg, void *arg))
+{
+	daos_handle_t oh;
+
+	memset(w->buf, 0, sizeof(w->buf));
+	sim_net_lose_if(w->sc.sn, lose, w);
+	sc_spawn(&w->sc, 0, read, w);
+	sim_run_for(w->sc.sim, 50 * SC_MS);
+	SC_CHECK(w->buf[0] == 'a');
+	sc_use(&w->sc, 1);
+	SC_RC(daos_obj_open(w->sc.clients[1].coh, w->oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+	sc_use(&w->sc, 0);
+	sim_run_for(w->sc.sim, 10 * SC_SEC);
+	sim_net_lose_if(w->sc.sn, NULL, NULL);
+	SC_CHECK(sc_join(&w->sc, 120 * SC_SEC));
+	SC_CHECK(w->val.iod.iod_size == 0 && memchr(w->buf, 'a', sizeof(w->buf)) == NULL);
+}
+
+/* The data arrive, the answer does not, and the next attempt finds a hole. */
+static void
+lost_answer(struct world *w)
+{
+	object_new(w, OC_RP_2G1);
+	put(w, 0, BULK, 'a');
+	put(w, 2 * BULK, BULK, 'a');
+	punch_beside(w, read_all, reader_has_data);
+	SC_CHECK(got(w, BULK, BULK, UNTOUCHED));
+}
+
+static void co_fn
+read_single(void *arg)
+{
+	struct world *w = arg;
+
+	SC_RC(daos_obj_fetch(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod, &w->val.sgl,
+			     NULL, NULL));
+}
+
+static bool
+to_second_part(const struct sim_net_msg *msg, void *arg)
+{
+	return msg->from_node == SC_CLIENT_NODE && msg->to_node == 2 &&
+	       sc_msg_has(msg, OPC_OBJ_FETCH, 0);
+}
+
+/* One part of a coded single value arrives; when the others are asked for, it is gone. */
+static void
+lost_part(struct world *w)
+{
+	static const uint32_t nodes[] = {0, 1, 2};
+
+	sc_value_init(&w->val, w->buf, BULK);
+	object_use(w, w->coh,
+		   sc_place(&w->sc, DAOS_OT_MULTI_HASHED, OC_EC_2P1G1, &w->val.dkey, nodes, 3,
+			    &w->serial));
+	memset(w->buf, 'a', BULK);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod, &w->val.sgl,
+			      NULL));
+	punch_beside(w, read_single, to_second_part);
+}
+
+/* --- snapshots --- */
+
+/* Whoever still reads a snapshot that was destroyed gets an error, and does not try for ever. */
+static void
+snapshot_gone(struct world *w)
+{
+	daos_handle_t view;
+	daos_epoch_t epoch;
+
+	object_new(w, OC_RP_2G1);
+	put(w, 0, 10, 'a');
+	epoch = snapshot(w);
+	put(w, 0, 10, 'b');
+	SC_RC(dc_cont_open_view(w->coh, epoch, &view));
+	object_use(w, view, w->oid);
+	SC_RC(get(w, 10, 1));
+	SC_CHECK(got(w, 0, 10, 'a'));
+	SC_RC(daos_cont_destroy_snap(w->coh, (daos_epoch_range_t){epoch, epoch}, NULL));
+	sim_run_for(w->sc.sim, 100 * SC_SEC);
+	SC_CHECK(get(w, 10, 1) == -DER_TX_RESTART);
+	SC_CHECK(unmarked_nr(w, epoch) == -DER_TX_RESTART);
+	object_use(w, w->coh, w->oid);
+	SC_RC(daos_cont_close(view, NULL));
+}
+
+/* Objects come back whichever of their groups had their only key. */
+static void
+rollback_punched(struct world *w)
+{
+	daos_obj_id_t oids[OBJ_NR];
+	daos_epoch_t epoch;
+
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		oids[i] = object_new(w, i % 2 ? OC_S4 : OC_RP_2G2);
+		put(w, 0, 10, 'a');
+	}
+	epoch = snapshot(w);
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		object_use(w, w->coh, oids[i]);
+		SC_RC(daos_obj_punch(w->oh, DAOS_TX_NONE, 0, NULL));
+	}
+	sim_run_for(w->sc.sim, 100 * SC_SEC); /* aggregated */
+	SC_RC(daos_cont_rollback(w->coh, epoch, NULL));
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		object_use(w, w->coh, oids[i]);
+		SC_RC(get(w, 10, 1));
+		SC_CHECK(got(w, 0, 10, 'a'));
+	}
+}
+
+/* --- tables of objects --- */
+
+static void
+objects_make(struct world *w, daos_obj_id_t oids[OBJ_NR])
+{
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		oids[i] = object_new(w, OC_RP_2G1);
+		put(w, 0, 10, 'a');
+	}
+}
+
+/* The client does not know yet that an engine is gone. */
+static void
+table_engine_leaves(struct world *w)
+{
+	daos_obj_id_t oids[OBJ_NR];
+	daos_epoch_t epoch;
+
+	objects_make(w, oids);
+	epoch = snapshot(w);
+	sc_crash(&w->sc, 3);
+	SC_CHECK(unmarked_nr(w, epoch) == OBJ_NR);
+}
+
+static bool
+catching_up(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, 0);
+}
+
+/* An engine that is back still has objects that were removed meanwhile. */
+static void
+table_engine_returns(struct world *w)
+{
+	daos_obj_id_t oids[OBJ_NR];
+	daos_epoch_t epoch;
+
+	objects_make(w, oids);
+	sc_crash(&w->sc, 3);
+	for (uint32_t i = 1; i < OBJ_NR; i++) {
+		object_use(w, w->coh, oids[i]);
+		SC_RC(daos_obj_punch(w->oh, DAOS_TX_NONE, 0, NULL));
+	}
+	epoch = snapshot(w);
+	sim_net_lose_if(w->sc.sn, catching_up, NULL);
+	sc_start(&w->sc, 3);
+	sim_run_for(w->sc.sim, 10 * SC_SEC);
+	SC_RC(get(w, 10, 1)); /* brings the new map */
+	SC_CHECK(unmarked_nr(w, epoch) == 1);
+	sim_net_lose_if(w->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 180 * SC_SEC));
+	SC_CHECK(unmarked_nr(w, epoch) == 1);
+}
+
+static void
+table_unmark(struct world *w)
+{
+	daos_obj_id_t oids[OBJ_NR];
+	daos_epoch_t epoch;
+	daos_handle_t oit;
+	d_iov_t marker;
+
+	objects_make(w, oids);
+	epoch = snapshot(w);
+	d_iov_set(&marker, "seen", 4);
+	SC_RC(daos_oit_open(w->coh, epoch, &oit, NULL));
+	SC_RC(daos_oit_mark(oit, oids[1], &marker, NULL));
+	SC_CHECK(unmarked_nr(w, epoch) == OBJ_NR - 1);
+	SC_RC(daos_oit_mark(oit, oids[1], NULL, NULL));
+	SC_CHECK(unmarked_nr(w, epoch) == OBJ_NR);
+	SC_RC(daos_oit_close(oit, NULL));
+}
+
+/* --- classes --- */
+
+static void
+most_copies(struct world *w)
+{
+	SC_CHECK(daos_obj_id2class(object_new(w, OC_RP_XSF)) == OC_RP_4G1);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct {
+		const char *name;
+		void (*run)(struct world *w);
+	} scenes[] = {
+	    {"huge_extent", huge_extent},
+	    {"smaller_records", smaller_records},
+	    {"lost_answer", lost_answer},
+	    {"lost_part", lost_part},
+	    {"snapshot_gone", snapshot_gone},
+	    {"rollback_punched", rollback_punched},
+	    {"table_engine_leaves", table_engine_leaves},
+	    {"table_engine_returns", table_engine_returns},
+	    {"table_unmark", table_unmark},
+	    {"most_copies", most_copies},
+	};
+	static struct world w;
+	uint32_t run_nr = 0;
+
+	log_set_level(LOG_LVL_NONE);
+	if (getenv("D_LOG_MASK") != NULL)
+		log_set_mask(getenv("D_LOG_MASK"));
+	for (size_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++) {
+		if (argc > 1 && strcmp(argv[1], scenes[i].name) != 0)
+			continue;
+		sc_fail_hint(scenes[i].name);
+		memset(&w, 0, sizeof(w));
+		world_open(&w);
+		scenes[i].run(&w);
+		world_close(&w);
+		run_nr++;
+	}
+	return run_nr == 0;
+}
