@@ -394,11 +394,17 @@ int daos_obj_query_max_epoch(daos_handle_t oh, daos_handle_t th, daos_epoch_t *e
 /** Compare the replicas of an object at an epoch; -DER_MISMATCH. */
 int daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch);
 
-/** Divide a dkey listing into parts that can be walked in parallel, and position on part index. */
+/**
+ * Divide a dkey listing into at most *nr parts (0: any number) that can be walked in parallel.
+ * Without anchors *nr becomes the number of parts that daos_obj_anchor_set() positions on.
+ */
 int daos_obj_anchor_split(daos_handle_t oh, uint32_t *nr, daos_anchor_t *anchors);
 int daos_obj_anchor_set(daos_handle_t oh, uint32_t index, daos_anchor_t *anchor);
 
-/** The anchor at which listing continues behind a key. */
+/**
+ * The anchor from which a listing of dkeys (akey NULL), or of a dkey's akeys, goes on with that
+ * key; if there is no such key, with what would follow it.
+ */
 int daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
 			daos_anchor_t *anchor, daos_event_t *ev);
 

@@ -8,6 +8,8 @@
 
 /* XXH3, 64 bits. */
 uint64_t hash_bytes(const void *buf, size_t len, uint64_t seed);
+/* Two strings in the order of their XXH3 of 128 bits without a seed, as memcmp() tells it. */
+int hash_order(const void *a, size_t a_len, const void *b, size_t b_len);
 
 /* A bijection that spreads every input bit over the whole word (the finisher of splitmix64). */
 static inline uint64_t

@@ -80,6 +80,7 @@ enum proto_opc {
 	OPC_OBJ_LIST,
 	OPC_OBJ_QUERY_KEY,
 	OPC_OBJ_GROUPS, /* enter groups of an object at its home group */
+	OPC_OBJ_ANCHOR, /* struct obj_query: the position of its last key; reply OBJ_ANCHOR_BYTES */
 
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

@@ -36,12 +36,18 @@ static const enum daos_otype_t types[TYPE_NR] = {DAOS_OT_MULTI_HASHED, DAOS_OT_M
 						 DAOS_OT_AKEY_UINT64};
 static const daos_oclass_id_t classes[CLASS_NR] = {OC_S4, OC_RP_2G2, OC_EC_2P1G2, OC_EC_2P2G1};
 
+struct listed {
+	uint32_t nr, mask;
+	uint32_t idx[KEY_NR];
+};
+
 /* An object as one reader must see it. */
 struct view {
 	daos_obj_id_t oid;
 	daos_handle_t oh, th;
 	bool past;                      /* th is of a snapshot */
 	uint32_t units[KEY_NR][KEY_NR]; /* a bit for each that has data; of a single value: 1 */
+	struct listed dkey_order, akey_order;
 };
 
 static uint64_t rand_state;
@@ -225,11 +231,6 @@ check_queries(const struct view *v)
 
 /* --- listings --- */
 
-struct listed {
-	uint32_t nr, mask;
-	uint32_t idx[KEY_NR];
-};
-
 /* Add the dkeys, or the akeys of one, from the anchor on. */
 static void
 list_keys(const struct view *v, daos_key_t *dkey, daos_anchor_t anchor, struct listed *l)
@@ -257,13 +258,45 @@ list_keys(const struct view *v, daos_key_t *dkey, daos_anchor_t anchor, struct l
 	}
 }
 
+/* All keys, and those from one on, which need not exist: always in the same order. */
 static void
 check_keys(const struct view *v, daos_key_t *dkey, uint32_t want)
 {
-	struct listed all = {0};
+	const struct listed *order = dkey == NULL ? &v->dkey_order : &v->akey_order;
+	uint32_t from = rand_below(KEY_NR), nr = 0, before = 0;
+	struct listed all = {0}, rest = {0};
+	daos_anchor_t anchor;
+	struct key key;
 
 	list_keys(v, dkey, (daos_anchor_t){0}, &all);
 	SC_CHECK(all.mask == want);
+	for (uint32_t i = 0; i < KEY_NR; i++) {
+		if (want >> order->idx[i] & 1)
+			SC_CHECK(all.idx[nr++] == order->idx[i]);
+		if (i < from)
+			before |= 1u << order->idx[i];
+	}
+	if (dkey == NULL)
+		SC_RC(daos_obj_key2anchor(v->oh, v->th, dkey_init(&key, v, order->idx[from]), NULL,
+					  &anchor, NULL));
+	else
+		SC_RC(daos_obj_key2anchor(v->oh, v->th, dkey, akey_init(&key, v, order->idx[from]),
+					  &anchor, NULL));
+	list_keys(v, dkey, anchor, &rest);
+	SC_CHECK(rest.mask == (want & ~before));
+}
+
+static void
+order_learn(struct view *v)
+{
+	struct key dkey;
+
+	for (uint32_t i = 0; i < KEY_NR; i++) {
+		put(v, i, 0, 0, 1, true);
+		put(v, 0, i, 0, 1, true);
+	}
+	list_keys(v, NULL, (daos_anchor_t){0}, &v->dkey_order);
+	list_keys(v, dkey_init(&dkey, v, 0), (daos_anchor_t){0}, &v->akey_order);
 }
 
 /* The parts of a listing have every dkey once, whichever call makes their anchors. */
@@ -422,6 +455,7 @@ run(uint64_t seed)
 		SC_RC(daos_obj_generate_oid(coh, &now[i].oid, types[i % TYPE_NR],
 					    classes[i / TYPE_NR], 0, 0));
 		SC_RC(daos_obj_open(coh, now[i].oid, DAOS_OO_RW, &now[i].oh, NULL));
+		order_learn(&now[i]);
 		rounds(coh, &now[i]);
 	}
 	SC_RC(daos_cont_create_snap(coh, &epoch, NULL, NULL));

@@ -51,6 +51,7 @@ opc_name(uint32_t opc)
 	    {OPC_OBJ_LIST, "OBJ_LIST"},
 	    {OPC_OBJ_QUERY_KEY, "OBJ_QUERY_KEY"},
 	    {OPC_OBJ_GROUPS, "OBJ_GROUPS"},
+	    {OPC_OBJ_ANCHOR, "OBJ_ANCHOR"},
 	    {OPC_DTX_UPDATE, "DTX_UPDATE"},
 	    {OPC_DTX_PUNCH, "DTX_PUNCH"},
 	    {OPC_DTX_RESOLVE, "DTX_RESOLVE"},
@@ -98,6 +99,7 @@ head_of(const struct wire_frame *f, struct obj_scratch *s, struct obj_head *ret_
 		*ret_head = m.list.head;
 		return ok;
 	case OPC_OBJ_QUERY_KEY:
+	case OPC_OBJ_ANCHOR:
 		ok = obj_query_decode(f->body, f->body_len, s, &m.query) == 0;
 		*ret_head = m.query.head;
 		return ok;

@@ -1639,7 +1639,7 @@ int
 daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
 		    daos_anchor_t *anchor, daos_event_t *ev)
 {
-	struct position pos = {.last = hash_of(akey != NULL ? akey : dkey)};
+	struct position pos = {.last = hash_of(akey != NULL ? akey : dkey) - 1};
 
 	memset(anchor, 0, sizeof(*anchor));
 	memcpy(anchor->da_buf, &pos, sizeof(pos));

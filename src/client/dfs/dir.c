@@ -363,5 +363,5 @@ dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 		return rc;
 	d_iov_set(&dkey, (void *)name, strlen(name));
 	rc = daos_obj_key2anchor(obj->oh, DAOS_TX_NONE, &dkey, NULL, anchor, NULL);
-	return rc == -DER_NOSYS ? ENOTSUP : daos_der2errno(rc);
+	return daos_der2errno(rc);
 }

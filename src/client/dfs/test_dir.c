@@ -359,8 +359,8 @@ test_continue_behind(void **state)
 	ok(dfs_dir_anchor_set(dir, ents[10].d_name, &anchor));
 	nr = 32;
 	ok(dfs_readdir(t_dfs, dir, &anchor, &nr, again));
-	assert_int_equal(nr, 21);
-	assert_string_equal(again[0].d_name, ents[11].d_name);
+	assert_int_equal(nr, 22);
+	assert_string_equal(again[0].d_name, ents[10].d_name);
 }
 
 static int

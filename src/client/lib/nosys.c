@@ -35,13 +35,6 @@ daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch)
 	return -DER_NOSYS;
 }
 
-int
-daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
-		    daos_anchor_t *anchor, daos_event_t *ev)
-{
-	return op_done(ev, -DER_NOSYS);
-}
-
 /* --- pipelines --- */
 
 void

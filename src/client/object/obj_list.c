@@ -542,6 +542,102 @@ dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_li
 	return len == 0 || len > OBJ_VALUE_MAX ? -DER_INVAL : keys_run(&args, NULL);
 }
 
+/* --- the position of a key --- */
+
+struct seek_args {
+	daos_handle_t oh;
+	daos_handle_t th;
+	const daos_key_t *dkey;
+	const daos_key_t *akey; /* NULL: of the dkey among the others */
+	daos_anchor_t *anchor;
+};
+
+struct seek_rpc {
+	struct obj_rpc rpc;
+	const struct seek_args *args;
+};
+
+static int
+seek_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
+{
+	const struct seek_args *args = container_of(r, struct seek_rpc, rpc)->args;
+	struct obj_query m = {.head = *head, .dkey = *args->dkey};
+
+	if (args->akey != NULL)
+		m.akey = *args->akey;
+	obj_query_encode(w, &m);
+	return 0;
+}
+
+static int
+seek_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
+{
+	daos_anchor_t *anchor = container_of(r, struct seek_rpc, rpc)->args->anchor;
+
+	if (status != 0 || len != OBJ_ANCHOR_BYTES)
+		return status != 0 ? status : -DER_PROTO;
+	*anchor = (daos_anchor_t){
+	    .da_type = DAOS_ANCHOR_TYPE_KEY,
+	    .da_shard = (uint16_t)obj_group_number(r->obj, r->group),
+	};
+	memcpy(anchor->da_buf, buf, len);
+	return 0;
+}
+
+static int co_fn
+seek_run(struct op *op, struct obj *obj, const struct seek_args *args)
+{
+	const daos_key_t *above = args->akey != NULL ? args->dkey : NULL;
+	const daos_key_t *key = args->akey != NULL ? args->akey : args->dkey;
+	struct tx_rw *rw = tx_rw_of(op);
+	struct seek_rpc s = {
+	    .rpc =
+		{
+		    .op = op,
+		    .obj = obj,
+		    .group = obj_group_of(obj, args->dkey),
+		    .dkey = above, /* the member that will be asked for the listing */
+		    .opc = OPC_OBJ_ANCHOR,
+		    .build = seek_build,
+		    .reply = seek_reply,
+		},
+	    .args = args,
+	};
+
+	if (rw != NULL && tx_changed(rw, obj, above))
+		return tx_result(rw, tx_list_seek(op, obj, above, key, args->anchor));
+	return obj_rpc_run(&s.rpc);
+}
+
+static int co_fn
+seek_op(struct op *op, void *arg)
+{
+	struct seek_args *args = arg;
+	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	int rc;
+
+	if (obj == NULL)
+		return -DER_NO_HDL;
+	rc = tx_join(op, obj->cont, args->th, false);
+	if (rc == 0)
+		rc = obj_check_dkey(obj, args->dkey);
+	if (rc == 0 && args->akey != NULL)
+		rc = obj_check_akey(obj, args->akey);
+	if (rc == 0)
+		rc = seek_run(op, obj, args);
+	obj_hdl_put(op->ctx->client, args->oh);
+	return rc;
+}
+
+int
+daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
+		    daos_anchor_t *anchor, daos_event_t *ev)
+{
+	struct seek_args args = {.oh = oh, .th = th, .dkey = dkey, .akey = akey, .anchor = anchor};
+
+	return anchor == NULL ? -DER_INVAL : op_run(ev, seek_op, &args, sizeof(args));
+}
+
 /* --- parts of a listing --- */
 
 int

@@ -3,8 +3,8 @@
  *
  * What is not changed here is listed by the servers as always. Otherwise the first call gathers the
  * whole listing: the servers' keys but for those that the transaction touched, and those of the
- * touched ones that exist now; in the order in which the servers list keys of this kind, new ones
- * of hashed keys at the end. The public anchor then holds the number of that list and a position:
+ * touched ones that exist now; in the order in which the servers list them. The public anchor then
+ *holds the number of that list and a position:
  *
  *	da_type		KEY on the way, EOF
  *	da_sub_anchors	number of the list, > 0
@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/iov.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
@@ -237,19 +238,31 @@ cmp_int(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-static void
-gather_sort(struct gather *g)
-{
-	daos_obj_id_t oid = g->obj->oid;
-	bool integer = g->dkey == NULL ? daos_is_dkey_uint64(oid) : daos_is_akey_uint64(oid);
-	bool lexical = g->dkey == NULL ? daos_is_dkey_lexical(oid) : daos_is_akey_lexical(oid);
+struct order {
+	const struct obj *obj;
+	bool dkeys;
+};
 
-	if (g->cur->nr < 2)
-		return;
-	if (integer)
-		qsort(g->cur->keys, g->cur->nr, sizeof(daos_key_t), cmp_int);
-	else if (lexical)
-		qsort(g->cur->keys, g->cur->nr, sizeof(daos_key_t), cmp_lexical);
+/* As a listing by the servers has them: group after group, and in each as VOS keeps them. */
+static int
+cmp_listed(const void *a, const void *b, void *arg)
+{
+	const struct order *o = arg;
+	const daos_key_t *x = a, *y = b;
+	daos_obj_id_t oid = o->obj->oid;
+
+	if (o->dkeys) {
+		uint32_t x_group = obj_group_number(o->obj, obj_group_of(o->obj, x));
+		uint32_t y_group = obj_group_number(o->obj, obj_group_of(o->obj, y));
+
+		if (x_group != y_group)
+			return x_group < y_group ? -1 : 1;
+	}
+	if (o->dkeys ? daos_is_dkey_uint64(oid) : daos_is_akey_uint64(oid))
+		return cmp_int(x, y);
+	if (o->dkeys ? daos_is_dkey_lexical(oid) : daos_is_akey_lexical(oid))
+		return cmp_lexical(x, y);
+	return hash_order(x->iov_buf, x->iov_len, y->iov_buf, y->iov_len);
 }
 
 /* What is listed is read, whatever it is found to be. */
@@ -280,8 +293,6 @@ gather_run(struct gather *g, daos_anchor_t *anchor)
 		own.at = l;
 		rc = change_keys(g, list_entry(l, struct tx_change, link), own_key, &own);
 	}
-	if (rc == 0)
-		gather_sort(g);
 	return rc;
 }
 
@@ -361,10 +372,31 @@ cursor_give(const struct tx_cursor *cur, uint32_t *nr, daos_key_desc_t *kds, d_s
 	return 0;
 }
 
+/* Sort it, and keep it for later calls; the anchor is its start. */
+static void
+cursor_keep(struct tx_rw *rw, struct tx_cursor *cur, struct order *order, daos_anchor_t *anchor)
+{
+	if (cur->nr > 1)
+		qsort_r(cur->keys, cur->nr, sizeof(*cur->keys), cmp_listed, order);
+	cur->id = ++rw->cursor_nr;
+	list_push_back(&rw->cursors, &cur->link);
+	if (cur->id > CURSORS_MAX) {
+		struct tx_cursor *old = list_first(&rw->cursors, struct tx_cursor, link);
+
+		if (old->id + CURSORS_MAX <= cur->id) {
+			list_del(&old->link);
+			cursor_free(old);
+		}
+	}
+	memset(anchor, 0, sizeof(*anchor));
+	anchor->da_sub_anchors = cur->id;
+}
+
 int co_fn
 tx_list_keys(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
 	     daos_key_desc_t *kds, d_sg_list_t *sgl, daos_anchor_t *anchor, bool *ret_done)
 {
+	struct order order = {.obj = obj, .dkeys = dkey == NULL};
 	struct tx_rw *rw = tx_rw_of(op);
 	struct tx_cursor *cur;
 	int rc;
@@ -382,27 +414,40 @@ tx_list_keys(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *n
 	rc = cursor_create(op, obj, dkey, anchor, &cur);
 	if (rc != 0)
 		return rc;
-	cur->id = ++rw->cursor_nr;
-	list_push_back(&rw->cursors, &cur->link);
-	if (cur->id > CURSORS_MAX) {
-		struct tx_cursor *old = list_first(&rw->cursors, struct tx_cursor, link);
-
-		if (old->id + CURSORS_MAX <= cur->id) {
-			list_del(&old->link);
-			cursor_free(old);
-		}
-	}
-	memset(anchor, 0, sizeof(*anchor));
-	anchor->da_sub_anchors = cur->id;
+	cursor_keep(rw, cur, &order, anchor);
 	return cursor_give(cur, nr, kds, sgl, anchor);
+}
+
+int co_fn
+tx_list_seek(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_key_t *key,
+	     daos_anchor_t *anchor)
+{
+	struct order order = {.obj = obj, .dkeys = dkey == NULL};
+	daos_anchor_t start = {0};
+	struct tx_cursor *cur;
+	uint32_t pos = 0;
+	int rc = cursor_create(op, obj, dkey, &start, &cur);
+
+	if (rc != 0)
+		return rc;
+	cursor_keep(tx_rw_of(op), cur, &order, anchor);
+	while (pos < cur->nr && cmp_listed(&cur->keys[pos], key, &order) < 0)
+		pos++;
+	pos = htole32(pos);
+	memcpy(anchor->da_buf, &pos, sizeof(pos));
+	anchor->da_type = DAOS_ANCHOR_TYPE_KEY;
+	return 0;
 }
 
 int co_fn
 tx_cursor_make(struct op *op, struct obj *obj, const daos_key_t *dkey, struct tx_cursor **ret_cur)
 {
 	daos_anchor_t anchor = {0};
+	int rc = cursor_create(op, obj, dkey, &anchor, ret_cur);
 
-	return cursor_create(op, obj, dkey, &anchor, ret_cur);
+	if (rc == 0 && (*ret_cur)->nr > 1)
+		qsort((*ret_cur)->keys, (*ret_cur)->nr, sizeof(daos_key_t), cmp_int);
+	return rc;
 }
 
 uint32_t

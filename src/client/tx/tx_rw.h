@@ -120,10 +120,13 @@ int co_fn tx_check_fetch(struct op *op, struct obj *obj, const struct obj_io *io
 int co_fn tx_list_keys(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
 		       daos_key_desc_t *kds, d_sg_list_t *sgl, daos_anchor_t *anchor,
 		       bool *ret_done);
+/* Of what is changed here: the anchor of a dkey (dkey NULL), or of an akey of one. */
+int co_fn tx_list_seek(struct op *op, struct obj *obj, const daos_key_t *dkey,
+		       const daos_key_t *key, daos_anchor_t *anchor);
 /* Is there any key at all? */
 int co_fn tx_any_key(struct op *op, struct obj *obj, const daos_key_t *dkey, bool *ret);
 void tx_cursors_fini(struct tx_rw *rw);
-/* The whole listing. */
+/* The whole listing of integer keys, ascending. */
 struct tx_cursor;
 int co_fn tx_cursor_make(struct op *op, struct obj *obj, const daos_key_t *dkey,
 			 struct tx_cursor **ret_cur);

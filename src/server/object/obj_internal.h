@@ -281,6 +281,7 @@ void obj_update_handle(struct rpc_in *in, void *arg);
 void obj_fetch_handle(struct rpc_in *in, void *arg);
 void obj_punch_handle(struct rpc_in *in, void *arg);
 void obj_list_handle(struct rpc_in *in, void *arg);
+void obj_anchor_handle(struct rpc_in *in, void *arg);
 void obj_query_handle(struct rpc_in *in, void *arg);
 
 #endif

@@ -486,3 +486,35 @@ obj_list_copy_handle(struct rpc_in *in, void *arg)
 	}
 	list_reply(svc, in, cont, &m, rc, &out);
 }
+
+static int co_fn
+anchor_find(struct cont_shard *cont, const struct obj_query *m, struct vos_anchor *ret_anchor)
+{
+	bool akeys = m->akey.iov_len > 0;
+	struct vos_list list = {.kind = akeys ? VOS_LIST_AKEY : VOS_LIST_DKEY,
+				.oid = obj_oid(&m->head)};
+	struct vos_cont *vos;
+	int rc = cont_vos(cont, true, &vos);
+
+	return rc != 0 ? rc : vos_anchor_at(vos, &list, akeys ? &m->akey : &m->dkey, ret_anchor);
+}
+
+void
+obj_anchor_handle(struct rpc_in *in, void *arg)
+{
+	struct obj_svc *svc = arg;
+	struct cont_shard *cont = NULL;
+	struct vos_anchor anchor;
+	struct iovec body = {.iov_base = &anchor, .iov_len = sizeof(anchor)};
+	struct obj_query m;
+	int rc;
+
+	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	if (rc == 0)
+		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
+	if (rc == 0)
+		rc = anchor_find(cont, &m, &anchor);
+	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
+	if (cont != NULL)
+		cont_leave(cont);
+}

@@ -219,6 +219,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_DTX_UPDATE, obj_keep_update_handle}, {OPC_DTX_PUNCH, obj_keep_punch_handle},
 	    {OPC_TX_COMMIT, obj_tx_commit_handle},    {OPC_TX_PREPARE, obj_tx_prepare_handle},
 	    {OPC_OBJ_COPY, obj_copy_handle},          {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
+	    {OPC_OBJ_ANCHOR, obj_anchor_handle},
 	};
 	int rc = 0;
 

@@ -417,6 +417,10 @@ int vos_anchor_behind(struct vos_cont *cont, const struct vos_list *list, const 
 		      struct vos_anchor *ret_anchor);
 int vos_anchor_long_key(const struct vos_cont *cont, const struct vos_list *list,
 			const struct vos_anchor *anchor, daos_key_t *ret_key);
+/* The position from which a key comes next, or what follows it if it is not there. A shard that
+ * neither has nor remembers a long lexical key goes on at the first one with the same beginning. */
+int vos_anchor_at(struct vos_cont *cont, const struct vos_list *list, const daos_key_t *key,
+		  struct vos_anchor *ret_anchor);
 
 /* Min/max queries as daos_obj_query_key: flags DAOS_GET_MAX/MIN | DAOS_GET_DKEY | AKEY | RECX.
  * Keys that are asked for must be integers, those that are named may be of any type.

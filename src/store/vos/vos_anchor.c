@@ -9,6 +9,7 @@ enum {
 	/* lexical: a byte that tells the two forms apart */
 	LEX_WHOLE = 1,
 	LEX_LONG = 2,
+	LEX_AT = 4, /* added to either: the key itself is still to come */
 	LEX_KEY_MAX = sizeof(((struct vos_anchor *)0)->bytes) - 1,
 	/* long: hash, number, beginning of the key */
 	LEX_LONG_HEAD = 1 + HASH_BYTES + 4,
@@ -32,6 +33,12 @@ vos_anchor_u64(const struct vos_anchor *anchor)
 	return pos;
 }
 
+static uint8_t
+lex_form(const struct vos_anchor *anchor)
+{
+	return anchor->bytes[0] & ~LEX_AT;
+}
+
 static bool
 key_anchor_valid(const struct vos_anchor *anchor, enum btree_kind kind)
 {
@@ -41,8 +48,8 @@ key_anchor_valid(const struct vos_anchor *anchor, enum btree_kind kind)
 	case BTREE_HASH:
 		return anchor->len == HKEY_LEN;
 	case BTREE_LEX:
-		return (anchor->len >= 2 && anchor->bytes[0] == LEX_WHOLE) ||
-		       (anchor->len == LEX_LONG_HEAD + LEX_PREFIX && anchor->bytes[0] == LEX_LONG);
+		return (anchor->len >= 2 && lex_form(anchor) == LEX_WHOLE) ||
+		       (anchor->len == LEX_LONG_HEAD + LEX_PREFIX && lex_form(anchor) == LEX_LONG);
 	}
 	return false;
 }
@@ -154,6 +161,12 @@ vos_anchor_pool_fini(struct vos_pool *pool)
 		free(pool->long_keys[i].buf);
 }
 
+static int
+lex_seek_key(const struct vos_anchor *anchor, struct vos_iter *it, const struct vos_key *key)
+{
+	return vos_iter_seek(it, anchor->bytes[0] & LEX_AT ? BTREE_GE : BTREE_GT, key);
+}
+
 /*
  * A key that is remembered whole gives its place exactly. Otherwise look for it among the keys with
  * its beginning: found, the iterator goes behind it; gone, its number among them says where it was.
@@ -172,7 +185,7 @@ long_seek(const struct vos_pool *pool, const struct vos_anchor *anchor, struct v
 	lk = long_recall(pool, want);
 	if (lk != NULL) {
 		key = (struct vos_key){.buf = lk->buf, .len = lk->len};
-		return vos_iter_seek(it, BTREE_GT, &key);
+		return lex_seek_key(anchor, it, &key);
 	}
 	for (rc = vos_iter_seek(it, BTREE_GE, &from); rc == 0; rc = vos_iter_next(it)) {
 		rc = vos_iter_get(it, &key, NULL, NULL);
@@ -182,7 +195,7 @@ long_seek(const struct vos_pool *pool, const struct vos_anchor *anchor, struct v
 			break;
 		btree_hash(0, key.buf, key.len, hash);
 		if (memcmp(hash, want, sizeof(hash)) == 0)
-			return vos_iter_next(it);
+			return anchor->bytes[0] & LEX_AT ? 0 : vos_iter_next(it);
 	}
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
@@ -201,8 +214,8 @@ lex_seek(const struct vos_pool *pool, const struct vos_anchor *anchor, struct vo
 {
 	struct vos_key key = {.buf = anchor->bytes + 1, .len = anchor->len - 1};
 
-	return anchor->bytes[0] == LEX_LONG ? long_seek(pool, anchor, it)
-					    : vos_iter_seek(it, BTREE_GT, &key);
+	return lex_form(anchor) == LEX_LONG ? long_seek(pool, anchor, it)
+					    : lex_seek_key(anchor, it, &key);
 }
 
 /* How many keys with the same beginning come before this one. */
@@ -356,6 +369,25 @@ vos_anchor_behind(struct vos_cont *cont, const struct vos_list *list, const daos
 	}
 	ret_anchor->state = VOS_ANCHOR_INSIDE;
 	return rc;
+}
+
+int
+vos_anchor_at(struct vos_cont *cont, const struct vos_list *list, const daos_key_t *key,
+	      struct vos_anchor *ret_anchor)
+{
+	int rc = vos_anchor_behind(cont, list, key, ret_anchor);
+
+	if (rc != 0)
+		return rc;
+	if (list_kind(list) == BTREE_HASH)
+		memset(ret_anchor->bytes + HASH_BYTES, 0, HKEY_LEN - HASH_BYTES);
+	else if (list_kind(list) == BTREE_LEX)
+		ret_anchor->bytes[0] |= LEX_AT;
+	else if (vos_anchor_u64(ret_anchor) > 0)
+		vos_anchor_set_u64(ret_anchor, vos_anchor_u64(ret_anchor) - 1);
+	else
+		*ret_anchor = (struct vos_anchor){.state = VOS_ANCHOR_START};
+	return 0;
 }
 
 int
