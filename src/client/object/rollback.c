@@ -23,13 +23,11 @@
 #include "base/mem.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
+#include "client/object/obj_walk.h"
 #include "client/object/oit.h"
 
 enum {
 	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
-	KEY_PAGE = 64,
-	KEY_PAGE_BYTES = 8192,
-	RECX_PAGE = 128,
 	OID_PAGE = 128,
 	NOW = 0, /* as an epoch */
 };
@@ -40,97 +38,10 @@ struct roll {
 	uint64_t then; /* the snapshot */
 };
 
-/* One akey of one object. */
-struct place {
-	struct obj *obj;
-	const daos_key_t *dkey;
-	const daos_key_t *akey;
-};
-
-/* --- keys --- */
-
-/* dkey NULL: key is a dkey. */
-typedef int (*key_fn)(struct roll *r, struct obj *obj, const daos_key_t *dkey,
-		      const daos_key_t *key);
-
-/* The next keys that there were at an epoch; buf grows as needed. */
-static int co_fn
-keys_page(struct roll *r, struct obj *obj, uint64_t epoch, const daos_key_t *dkey,
-	  daos_anchor_t *anchor, daos_key_desc_t *kds, uint32_t *nr, d_iov_t *buf)
-{
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = buf};
-	uint32_t max = *nr;
-
-	for (;;) {
-		void *more;
-		int rc;
-
-		r->op->epoch = epoch;
-		rc = obj_list_keys_plain(r->op, obj, dkey, nr, kds, &sgl, anchor);
-		if (rc != -DER_KEY2BIG)
-			return rc;
-		more = mem_realloc(buf->iov_buf, 1, kds[0].kd_key_len);
-		if (more == NULL)
-			return -DER_NOMEM;
-		d_iov_set(buf, more, kds[0].kd_key_len);
-		*nr = max;
-	}
-}
-
-static int co_fn
-keys_each(struct roll *r, struct obj *obj, uint64_t epoch, const daos_key_t *dkey, key_fn fn)
-{
-	daos_key_desc_t kds[KEY_PAGE];
-	daos_anchor_t anchor = {0};
-	d_iov_t buf;
-	int rc = 0;
-
-	d_iov_set(&buf, mem_alloc(KEY_PAGE_BYTES), KEY_PAGE_BYTES);
-	if (buf.iov_buf == NULL)
-		return -DER_NOMEM;
-	while (rc == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF) {
-		uint32_t nr = KEY_PAGE;
-		size_t off = 0;
-
-		rc = keys_page(r, obj, epoch, dkey, &anchor, kds, &nr, &buf);
-		for (uint32_t i = 0; rc == 0 && i < nr; off += kds[i++].kd_key_len) {
-			daos_key_t key;
-
-			d_iov_set(&key, (char *)buf.iov_buf + off, kds[i].kd_key_len);
-			rc = fn(r, obj, dkey, &key);
-		}
-	}
-	free(buf.iov_buf);
-	return rc;
-}
-
 /* --- single values --- */
 
-/* *size: room in buf (0: only the size is asked for), then the size of the value, 0 for none. */
 static int co_fn
-single_read(struct roll *r, const struct place *at, uint64_t epoch, void *buf, uint64_t *size)
-{
-	daos_iod_t iod = {.iod_name = *at->akey, .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
-	struct iovec iov = {.iov_base = buf, .iov_len = *size};
-	struct obj_io io = {
-	    .dkey = at->dkey,
-	    .iod_nr = 1,
-	    .iods = &iod,
-	    .sizes = size,
-	    .iov = &iov,
-	    .iov_nr = *size > 0,
-	    .size_only = *size == 0,
-	};
-	int rc;
-
-	r->op->epoch = epoch;
-	rc = obj_fetch(r->op, at->obj, &io);
-	*size = rc == 0 ? iod.iod_size : 0;
-	return rc == -DER_NONEXIST ? 0 : rc;
-}
-
-static int co_fn
-single_write(struct roll *r, const struct place *at, void *buf, uint64_t size)
+single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t size)
 {
 	daos_iod_t iod = {
 	    .iod_name = *at->akey, .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1, .iod_size = size};
@@ -144,7 +55,7 @@ single_write(struct roll *r, const struct place *at, void *buf, uint64_t size)
 
 /* Both sizes are known; there was one. */
 static int co_fn
-single_restore(struct roll *r, const struct place *at, uint64_t size, uint64_t now_size)
+single_restore(struct roll *r, const struct obj_place *at, uint64_t size, uint64_t now_size)
 {
 	CLEANUP(freep)
 	void *then = mem_alloc(size);
@@ -154,9 +65,9 @@ single_restore(struct roll *r, const struct place *at, uint64_t size, uint64_t n
 
 	if (then == NULL || now == NULL)
 		return -DER_NOMEM;
-	rc = single_read(r, at, r->then, then, &size);
+	rc = obj_single_read(r->op, at, r->then, then, &size);
 	if (rc == 0 && now_size == size) {
-		rc = single_read(r, at, NOW, now, &now_size);
+		rc = obj_single_read(r->op, at, NOW, now, &now_size);
 		if (rc == 0 && now_size == size && memcmp(then, now, size) == 0)
 			return 0;
 	}
@@ -165,60 +76,9 @@ single_restore(struct roll *r, const struct place *at, uint64_t size, uint64_t n
 
 /* --- arrays --- */
 
-/* Extents that hold data, ascending, neighbours joined. */
-struct extents {
-	daos_recx_t *recx;
-	uint32_t nr, max;
-	uint64_t rec_size;
-};
-
-static int
-extents_add(struct extents *x, const daos_recx_t *recx)
-{
-	daos_recx_t *last = x->nr > 0 ? &x->recx[x->nr - 1] : NULL;
-
-	if (last != NULL && last->rx_idx + last->rx_nr == recx->rx_idx) {
-		last->rx_nr += recx->rx_nr;
-		return 0;
-	}
-	if (x->nr == x->max) {
-		uint32_t max = x->max == 0 ? RECX_PAGE : x->max * 2;
-		daos_recx_t *more = mem_realloc(x->recx, max, sizeof(*more));
-
-		if (more == NULL)
-			return -DER_NOMEM;
-		x->recx = more;
-		x->max = max;
-	}
-	x->recx[x->nr++] = *recx;
-	return 0;
-}
-
-static int co_fn
-extents_get(struct roll *r, const struct place *at, uint64_t epoch, struct extents *x)
-{
-	daos_recx_t recxs[RECX_PAGE];
-	daos_anchor_t anchor = {0};
-	int rc = 0;
-
-	while (rc == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF) {
-		uint32_t nr = RECX_PAGE;
-		daos_size_t size;
-
-		r->op->epoch = epoch;
-		rc = obj_list_recxs_plain(r->op, at->obj, at->dkey, at->akey, &size, &nr, recxs,
-					  &anchor);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			rc = extents_add(x, &recxs[i]);
-		if (rc == 0 && nr > 0)
-			x->rec_size = size;
-	}
-	return rc;
-}
-
 /* What part of recx lies before, in, and behind the first extent that it meets. */
 static daos_recx_t
-extents_next(const struct extents *x, const daos_recx_t *recx, bool *ret_in)
+extents_next(const struct obj_extents *x, const daos_recx_t *recx, bool *ret_in)
 {
 	uint64_t end = recx->rx_idx + recx->rx_nr, stop = end;
 	uint32_t lo = 0, hi = x->nr;
@@ -239,36 +99,9 @@ extents_next(const struct extents *x, const daos_recx_t *recx, bool *ret_in)
 	return (daos_recx_t){recx->rx_idx, (stop < end ? stop : end) - recx->rx_idx};
 }
 
-/* Records of one extent that are there; NULL as buf: punch them. */
-static int co_fn
-array_rw(struct roll *r, const struct place *at, uint64_t epoch, daos_recx_t recx,
-	 uint64_t rec_size, void *buf, bool change)
-{
-	daos_iod_t iod = {
-	    .iod_name = *at->akey,
-	    .iod_type = DAOS_IOD_ARRAY,
-	    .iod_size = buf == NULL ? 0 : rec_size,
-	    .iod_nr = 1,
-	    .iod_recxs = &recx,
-	};
-	uint64_t bytes = recx.rx_nr * iod.iod_size;
-	struct iovec iov = {.iov_base = buf, .iov_len = bytes};
-	struct obj_io io = {
-	    .dkey = at->dkey,
-	    .iod_nr = 1,
-	    .iods = &iod,
-	    .sizes = &bytes,
-	    .iov = &iov,
-	    .iov_nr = buf != NULL,
-	};
-
-	r->op->epoch = epoch;
-	return change ? obj_update(r->op, at->obj, &io) : obj_fetch(r->op, at->obj, &io);
-}
-
 /* Records that were there at the snapshot; there: they are now, too. */
 static int co_fn
-piece_restore(struct roll *r, const struct place *at, daos_recx_t recx, uint64_t rec_size,
+piece_restore(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
 	      bool there)
 {
 	uint64_t bytes = recx.rx_nr * rec_size;
@@ -280,18 +113,18 @@ piece_restore(struct roll *r, const struct place *at, daos_recx_t recx, uint64_t
 
 	if (then == NULL || now == NULL)
 		return -DER_NOMEM;
-	rc = array_rw(r, at, r->then, recx, rec_size, then, false);
+	rc = obj_array_rw(r->op, at, r->then, recx, rec_size, then, false);
 	if (rc == 0 && there) {
-		rc = array_rw(r, at, NOW, recx, rec_size, now, false);
+		rc = obj_array_rw(r->op, at, NOW, recx, rec_size, now, false);
 		if (rc == 0 && memcmp(then, now, bytes) == 0)
 			return 0;
 	}
-	return rc != 0 ? rc : array_rw(r, at, NOW, recx, rec_size, then, true);
+	return rc != 0 ? rc : obj_array_rw(r->op, at, NOW, recx, rec_size, then, true);
 }
 
 static int co_fn
-array_restore(struct roll *r, const struct place *at, const struct extents *then,
-	      const struct extents *now)
+array_restore(struct roll *r, const struct obj_place *at, const struct obj_extents *then,
+	      const struct obj_extents *now)
 {
 	uint64_t most = then->rec_size >= PIECE_BYTES ? 1 : PIECE_BYTES / (then->rec_size | 1);
 	daos_recx_t left, part;
@@ -311,42 +144,24 @@ array_restore(struct roll *r, const struct place *at, const struct extents *then
 		     left.rx_idx += part.rx_nr, left.rx_nr -= part.rx_nr) {
 			part = extents_next(then, &left, &in);
 			if (!in)
-				rc = array_rw(r, at, NOW, part, 0, NULL, true);
+				rc = obj_array_rw(r->op, at, NOW, part, 0, NULL, true);
 		}
 	return rc;
 }
 
 /* --- an akey --- */
 
-/* What an akey held at an epoch. */
-struct value {
-	uint64_t single; /* its size, 0 = none */
-	struct extents array;
-};
-
 static int co_fn
-value_get(struct roll *r, const struct place *at, uint64_t epoch, struct value *v)
+akey_restore(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
 {
-	int rc;
-
-	*v = (struct value){0};
-	rc = extents_get(r, at, epoch, &v->array);
-	if (rc != 0 || v->array.nr > 0)
-		return rc;
-	rc = single_read(r, at, epoch, NULL, &v->single);
-	return rc == -DER_INVAL ? 0 : rc; /* an array, which is empty */
-}
-
-static int co_fn
-akey_restore(struct roll *r, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
-{
-	struct place at = {obj, dkey, akey};
-	struct value then = {0}, now = {0};
+	struct roll *r = arg;
+	struct obj_place at = {obj, dkey, akey};
+	struct obj_value then = {0}, now = {0};
 	daos_key_t key = *akey;
-	int rc = value_get(r, &at, r->then, &then);
+	int rc = obj_value_get(r->op, &at, r->then, &then);
 
 	if (rc == 0)
-		rc = value_get(r, &at, NOW, &now);
+		rc = obj_value_get(r->op, &at, NOW, &now);
 	/* records of another size cannot stay beside them; a single value stays one */
 	if (rc == 0 && now.array.nr > 0 && now.array.rec_size != then.array.rec_size) {
 		r->op->epoch = NOW;
@@ -364,12 +179,13 @@ akey_restore(struct roll *r, struct obj *obj, const daos_key_t *dkey, const daos
 
 /* Of a dkey that both have: an akey that came since goes. */
 static int co_fn
-akey_drop(struct roll *r, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
+akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
 {
-	struct place at = {obj, dkey, akey};
+	struct roll *r = arg;
+	struct obj_place at = {obj, dkey, akey};
 	daos_key_t key = *akey;
-	struct value then;
-	int rc = value_get(r, &at, r->then, &then);
+	struct obj_value then;
+	int rc = obj_value_get(r->op, &at, r->then, &then);
 
 	free(then.array.recx);
 	if (rc != 0 || then.single > 0 || then.array.nr > 0)
@@ -380,27 +196,24 @@ akey_drop(struct roll *r, struct obj *obj, const daos_key_t *dkey, const daos_ke
 
 /* --- a dkey, an object --- */
 
-static int
-one_key(struct roll *r, struct obj *obj, const daos_key_t *dkey, const daos_key_t *key)
-{
-	return 1;
-}
-
 static int co_fn
-dkey_drop(struct roll *r, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+dkey_drop(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
 {
-	int rc = keys_each(r, obj, r->then, dkey, one_key);
+	struct roll *r = arg;
+	int rc = obj_dkey_exists(r->op, obj, r->then, dkey);
 
 	if (rc != 0)
-		return rc < 0 ? rc : keys_each(r, obj, NOW, dkey, akey_drop);
+		return rc < 0 ? rc : obj_keys_each(r->op, obj, NOW, dkey, akey_drop, r);
 	r->op->epoch = NOW;
 	return obj_punch_dkeys(r->op, obj, 0, 1, dkey);
 }
 
 static int co_fn
-dkey_restore(struct roll *r, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+dkey_restore(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
 {
-	return keys_each(r, obj, r->then, dkey, akey_restore);
+	struct roll *r = arg;
+
+	return obj_keys_each(r->op, obj, r->then, dkey, akey_restore, r);
 }
 
 /* then, now: it was there at the snapshot, it is now. Of one that is not, the newest change says
@@ -420,9 +233,9 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
 	} else {
 		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
 		if (rc == 0 && (!now || found.max_epoch > r->then)) {
-			rc = keys_each(r, obj, NOW, NULL, dkey_drop);
+			rc = obj_keys_each(r->op, obj, NOW, NULL, dkey_drop, r);
 			if (rc == 0)
-				rc = keys_each(r, obj, r->then, NULL, dkey_restore);
+				rc = obj_keys_each(r->op, obj, r->then, NULL, dkey_restore, r);
 		}
 	}
 	obj_unref(obj);
