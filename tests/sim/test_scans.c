@@ -1,7 +1,7 @@
 /*
  * Queries and listings against a model, for all types of keys and for plain, replicated and coded
  * objects: of the latest state, inside transactions, at a snapshot, beside an engine that is away,
- * and after a rollback.
+ * and after a rollback. When the engine is back all members must agree.
  *
  * Arrays are written and punched in units of half a cell, so that stripes are often whole, and
  * often emptied part by part.
@@ -479,6 +479,8 @@ run(uint64_t seed)
 	for (uint32_t i = 0; i < OBJ_NR; i++) {
 		check(&now[i]);
 		check(&then[i]);
+		SC_RC(daos_obj_verify(coh, now[i].oid, DAOS_EPOCH_MAX));
+		SC_RC(daos_obj_verify(coh, now[i].oid, epoch));
 	}
 
 	SC_RC(daos_tx_close(snap, NULL));

@@ -28,6 +28,7 @@ client_sources = files(
   '../object/obj_rpc.c',
   '../object/obj_csum.c',
   '../object/obj_rw.c',
+  '../object/obj_verify.c',
   '../object/obj_walk.c',
   '../object/oid.c',
   '../object/oit.c',

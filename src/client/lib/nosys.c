@@ -29,12 +29,6 @@ daos_obj_query(daos_handle_t oh, struct daos_obj_attr *oa, d_rank_list_t *ranks,
 	return op_done(ev, -DER_NOSYS);
 }
 
-int
-daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch)
-{
-	return -DER_NOSYS;
-}
-
 /* --- pipelines --- */
 
 void

@@ -23,6 +23,10 @@ struct obj {
 	uint32_t mode;             /* DAOS_OO_* */
 	struct oclass_shape shape; /* from the id, which says everything: never changes */
 	struct ec_layout ec;       /* p == 0: not erasure-coded */
+	/* For obj_verify.c: in every group this member answers all reads, and nobody stands in for
+	 * it. A data member of an erasure code means all of them, without parity. */
+	bool one_witness;
+	uint32_t witness;
 
 	pthread_mutex_t lock; /* of what follows */
 	struct obj_layout *layout;

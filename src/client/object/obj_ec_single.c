@@ -107,7 +107,7 @@ part_read(void *arg, uint32_t i)
 	rc = obj_rw_send(s->op, s->obj, &io, false);
 	if (rc == -DER_CSUM)
 		r->damaged |= 1u << member;
-	return others_help(rc) ? 0 : rc;
+	return others_help(rc) && !s->obj->one_witness ? 0 : rc;
 }
 
 /* Ask as many of these members as are still needed; *members loses them. */
@@ -188,6 +188,8 @@ too_few(const struct reader *r)
 	uint32_t away;
 	int rc;
 
+	if (r->s->obj->one_witness) /* all have answered, at one epoch */
+		return -DER_MISMATCH;
 	if (r->damaged == 0 || r->overtaken)
 		return -DER_FETCH_AGAIN;
 	rc = members_away(r->s, &away);
@@ -201,14 +203,19 @@ ec_single_read(const struct ec_single *s)
 {
 	const struct ec_layout *l = &s->obj->ec;
 	struct reader r = {.s = s, .max = ec_part_max(l, s->size)};
-	uint32_t left = (1u << (l->k + l->p)) - 1;
+	uint32_t left = (1u << (l->k + l->p)) - 1, data;
 	CLEANUP(freep)
 	uint8_t *parity = NULL;
 	int rc;
 
 	if (!ec_single_cut(l, s->size))
 		return -DER_PROTO;
-	rc = some_read(&r, &left); /* all with data */
+	/* A witness with parity has to stand in for the first part. */
+	if (s->obj->one_witness)
+		left = ((1u << l->k) - 2) | 1u << s->obj->witness;
+	data = left & ((1u << l->k) - 1);
+	left &= ~data;
+	rc = some_read(&r, &data);
 	while (rc == 0 && left != 0 && !r.overtaken && __builtin_popcount(r.have) < (int)l->k) {
 		if (parity == NULL)
 			r.parity = parity = mem_alloc(l->p * r.max);

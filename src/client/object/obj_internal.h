@@ -110,6 +110,9 @@ struct ec_single {
  * -DER_CSUM: too many parts are damaged; -DER_DATA_LOSS: with those of members that are away. */
 int co_fn ec_single_read(const struct ec_single *s);
 
+/* op->epoch becomes the present of an engine that has the dkey (obj_query.c). */
+int co_fn obj_epoch_now(struct op *op, struct obj *obj, const daos_key_t *dkey);
+
 /* What a transaction does beneath what is buffered in it (client/tx). */
 int co_fn obj_fetch_plain(struct op *op, struct obj *obj, struct obj_io *io);
 int co_fn obj_list_keys_plain(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,

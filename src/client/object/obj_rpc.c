@@ -23,6 +23,7 @@ enum {
 	BACKOFF_MAX_MS = 1000,
 	WAIT_LOG_FIRST_MS = 2000,
 	WAIT_LOG_NEXT_MS = 60000,
+	WITNESS_WAIT_MS = 10000,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
 	DAMAGE_MAX = 8, /* times that data may arrive damaged, at one and the same place */
 };
@@ -244,9 +245,9 @@ asked_at(const struct attempt *at, uint32_t leader, uint32_t i)
 	struct obj_rpc *r = at->r;
 	const struct ec_layout *ec = &r->obj->ec;
 
-	r->lost = 0;
 	if (r->from == OBJ_FROM_ONE)
 		return r->member;
+	r->lost = 0;
 	if (!obj_is_ec(r->obj))
 		return (leader + i) % r->obj->shape.group_size;
 	if (at->joint)
@@ -461,6 +462,9 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	if (r->no_wait && verdict == V_REFRESH &&
 	    (rc == -DER_UNREACH || (r->from == OBJ_FROM_ONE && rc != -DER_STALE)))
 		return rc;
+	if (r->obj->one_witness &&
+	    xs_now_ns(r->op->ctx->xs) - at->begin_ns > WITNESS_WAIT_MS * 1000000ull)
+		return -DER_UNREACH;
 	rc2 = obj_rpc_hopeless(r, at->begin_ns, at->put_off);
 	at->put_off = false;
 	if (rc2 != 0)
@@ -488,6 +492,22 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	}
 }
 
+static void
+to_witness(struct obj_rpc *r)
+{
+	const struct obj *obj = r->obj;
+	bool parity = obj_is_ec(obj) && ec_is_parity(&obj->ec, obj->witness);
+
+	r->no_wait = false; /* the map may be old; attempt_recover() sets the limit */
+	if (r->from == OBJ_FROM_ONE)
+		return;
+	if (parity && r->from == OBJ_FROM_DATA)
+		r->lost = 1u << r->member;
+	if (parity || r->from == OBJ_FROM_ANY)
+		r->member = obj->witness;
+	r->from = OBJ_FROM_ONE;
+}
+
 int co_fn
 obj_rpc_run(struct obj_rpc *r)
 {
@@ -497,6 +517,8 @@ obj_rpc_run(struct obj_rpc *r)
 	enum verdict verdict;
 	int rc, rc2;
 
+	if (r->obj->one_witness)
+		to_witness(r);
 	at.begin_ns = xs_now_ns(r->op->ctx->xs);
 	at.log_ns = at.begin_ns + WAIT_LOG_FIRST_MS * 1000000ull;
 	if (own_ident) {

@@ -21,31 +21,19 @@
 
 /* --- from the servers --- */
 
-/* Any read will do: this one is of the size of a value, which may turn out to be an array. */
 int co_fn
 tx_epoch_need(struct op *op, struct obj *obj)
 {
 	struct tx_rw *rw = tx_rw_of(op);
-	uint64_t zero = 0, size = 0;
-	daos_recx_t first = {.rx_nr = 1};
+	uint64_t zero = 0;
 	daos_key_t dkey;
-	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
-	struct obj_io io = {
-	    .dkey = &dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .size_only = true};
 	int rc = 0;
 
 	if (rw->tx.epoch == 0) {
 		d_iov_set(&dkey, &zero, sizeof(zero));
-		d_iov_set(&iod.iod_name, &zero, sizeof(zero));
 		co_mutex_lock(&rw->first);
 		if (rw->tx.epoch == 0) {
-			op->epoch = OBJ_EPOCH_NOW;
-			rc = obj_fetch_plain(op, obj, &io);
-			if (rc == -DER_INVAL) {
-				iod.iod_type = DAOS_IOD_ARRAY;
-				iod.iod_recxs = &first;
-				rc = obj_fetch_plain(op, obj, &io);
-			}
+			rc = obj_epoch_now(op, obj, &dkey);
 			if (rc == 0)
 				rw->tx.epoch = op->epoch;
 		}
