@@ -142,9 +142,7 @@ query_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		return rc;
 	q.order = obj_read_order(&ro, in, &m->head);
 	do {
-		if (m->query_flags == 0) /* only the newest change is asked for */
-			rc = vos_obj_max_epoch(vos, &q.oid, &q.max_epoch);
-		else if (coded)
+		if (coded && q.flags != 0)
 			rc = obj_ec_query(vos, &ec, &q);
 		else
 			rc = vos_query_key(vos, &q);

@@ -424,7 +424,7 @@ int vos_anchor_at(struct vos_cont *cont, const struct vos_list *list, const daos
 
 /* Min/max queries as daos_obj_query_key: flags DAOS_GET_MAX/MIN | DAOS_GET_DKEY | AKEY | RECX.
  * Keys that are asked for must be integers, those that are named may be of any type.
- * -DER_NONEXIST when there is none. */
+ * -DER_NONEXIST when there is none. Without flags: only max_epoch. */
 struct vos_query {
 	struct vos_oid oid;
 	uint64_t epoch;
@@ -437,7 +437,8 @@ struct vos_query {
 	const struct vos_order *order;   /* NULL = plain */
 };
 int co_fn vos_query_key(struct vos_cont *cont, struct vos_query *q);
-/* Newest epoch that changed the object shard (file mtime). -DER_NONEXIST. */
+/* Newest epoch that changed the object shard (file mtime); intents are not looked at.
+ * -DER_NONEXIST. */
 int co_fn vos_obj_max_epoch(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch);
 
 /*

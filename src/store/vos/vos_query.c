@@ -133,10 +133,11 @@ try_dkey(struct query *s, uint64_t dkey, struct vos_ord hidden)
 static int
 query_order(struct query *s)
 {
+	bool whole = s->want_dkey || s->q->flags == 0;
 	struct vos_scope scope = {
 	    .oid = &s->q->oid,
-	    .dkey = s->want_dkey ? NULL : &s->dkey_name,
-	    .akey = s->want_dkey || s->want_akey ? NULL : &s->akey_name,
+	    .dkey = whole ? NULL : &s->dkey_name,
+	    .akey = whole || s->want_akey ? NULL : &s->akey_name,
 	};
 
 	vos_order_begin(s->q->order);
@@ -177,7 +178,7 @@ query_once(struct query *s)
 		rc = query_order(s);
 	if (rc == 0)
 		rc = vos_obj_find(s->cont, &s->q->oid, &obj);
-	if (rc == 0)
+	if (rc == 0 && s->q->flags != 0)
 		rc = vos_readable(s->cont, s->q->epoch, obj, false, 0);
 	if (rc != 0)
 		return rc;
@@ -189,6 +190,8 @@ query_once(struct query *s)
 	if (rc != 0)
 		return rc;
 	s->q->max_epoch = k.chg_epoch;
+	if (s->q->flags == 0)
+		return 0;
 	if (!s->want_dkey) {
 		rc = vos_child_find(heap, obj, VOS_KEY_OBJ, s->dkind, &s->dkey_name, &dkey);
 		if (rc == 0 && dkey == 0)
@@ -231,6 +234,8 @@ query_check(struct query *s)
 	s->want_recx = q->flags & DAOS_GET_RECX;
 	s->dkind = vos_dkey_kind(q->oid.id);
 	s->akind = vos_akey_kind(q->oid.id);
+	if (q->flags == 0 && q->epoch != 0)
+		return 0;
 	if (max == min || q->epoch == 0)
 		return -DER_INVAL;
 	if (!s->want_dkey && !s->want_akey && !s->want_recx)
