@@ -97,7 +97,11 @@ int daos_cont_del_attr(daos_handle_t coh, int n, char const *const names[], daos
 /** Reserve num_oids values of oid.lo that nobody else will be given; *oid is the first. */
 int daos_cont_alloc_oids(daos_handle_t coh, daos_size_t num_oids, uint64_t *oid, daos_event_t *ev);
 
-/** Merge versions up to an epoch now. */
+/**
+ * Have versions up to an epoch (0: now) merged in the background, whatever the pool's reclaim says,
+ * once they are a minute old. Snapshots stay. An engine that is away or restarts does not know of
+ * the request.
+ */
 int daos_cont_aggregate(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev);
 
 /** Not available: -DER_NOSYS. */

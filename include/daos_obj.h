@@ -391,7 +391,12 @@ int daos_obj_query_key(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_
 int daos_obj_query_max_epoch(daos_handle_t oh, daos_handle_t th, daos_epoch_t *epoch,
 			     daos_event_t *ev);
 
-/** Compare the replicas of an object at an epoch; -DER_MISMATCH. */
+/**
+ * Compare the replicas of an object, or its parity with its data, at a snapshot or as it is
+ * (DAOS_EPOCH_MAX). -DER_MISMATCH: they differ; -DER_CSUM: a member's data are damaged;
+ * -DER_UNREACH: a member is away; -DER_TX_RESTART: that epoch is not kept, or a dkey is written
+ * without pause.
+ */
 int daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch);
 
 /**

@@ -81,6 +81,7 @@ enum proto_opc {
 	OPC_OBJ_QUERY_KEY,
 	OPC_OBJ_GROUPS, /* enter groups of an object at its home group */
 	OPC_OBJ_ANCHOR, /* struct obj_query: the position of its last key; reply OBJ_ANCHOR_BYTES */
+	OPC_OBJ_AGGREGATE, /* struct obj_query: aggregate the container up to the head's epoch */
 
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

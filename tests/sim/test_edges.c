@@ -14,6 +14,7 @@
 #include "client/cont/cont.h"
 #include "cluster.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 
 enum {
 	ENGINE_NR = 4,
@@ -309,6 +310,69 @@ rollback_punched(struct world *w)
 	}
 }
 
+/* The member that is asked for the newest change may not have entered it yet. A rollback relies on
+ * the answer. */
+static void
+newest_at_once(struct world *w)
+{
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		daos_epoch_t before = 0, after;
+
+		object_new(w, i % 2 ? OC_RP_3G1 : OC_EC_2P2G1);
+		for (uint32_t turn = 0; turn < 2; turn++, before = after) {
+			put(w, 0, 10, 'a');
+			SC_RC(daos_obj_query_max_epoch(w->oh, DAOS_TX_NONE, &after, NULL));
+			SC_CHECK(after > before);
+		}
+	}
+}
+
+static uint32_t
+extent_nr(struct world *w)
+{
+	daos_recx_t recxs[OBJ_NR];
+	daos_anchor_t anchor = {0};
+	uint32_t nr = OBJ_NR;
+
+	SC_RC(daos_obj_list_recx(w->oh, DAOS_TX_NONE, &w->val.dkey, &w->val.iod.iod_name, NULL, &nr,
+				 recxs, NULL, &anchor, true, NULL));
+	return nr;
+}
+
+/* In a pool that does not reclaim, extents are merged on request, and no younger ones. */
+static void
+aggregate(struct world *w)
+{
+	daos_epoch_t epoch = 0;
+	daos_handle_t read_only;
+
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		struct hnode *n = pool_tab_first(&w->sc.nodes[i].engine->targets[0].pools);
+
+		container_of(n, struct pool_shard, node)->settings.reclaim = DAOS_RECLAIM_DISABLED;
+	}
+	object_new(w, OC_RP_2G1);
+	for (uint32_t i = 0; i < 12; i++) {
+		if (i == 4)
+			SC_RC(daos_obj_query_max_epoch(w->oh, DAOS_TX_NONE, &epoch, NULL));
+		put(w, 10 * i, 10, 'a');
+	}
+	SC_RC(daos_cont_open(w->sc.clients[0].poh, "edges", DAOS_COO_RO, &read_only, NULL, NULL));
+	SC_CHECK(daos_cont_aggregate(read_only, 0, NULL) == -DER_NO_PERM);
+	SC_RC(daos_cont_close(read_only, NULL));
+	sim_run_for(w->sc.sim, 100 * SC_SEC);
+	SC_CHECK(extent_nr(w) == 12);
+	SC_RC(daos_cont_aggregate(w->coh, epoch, NULL));
+	sim_run_for(w->sc.sim, 100 * SC_SEC);
+	SC_CHECK(extent_nr(w) == 1 + 8);
+	put(w, 120, 120, 'a');
+	SC_RC(daos_cont_aggregate(w->coh, 0, NULL));
+	sim_run_for(w->sc.sim, 100 * SC_SEC);
+	SC_CHECK(extent_nr(w) == 1);
+	SC_RC(get(w, 240, 1));
+	SC_CHECK(got(w, 0, 240, 'a'));
+}
+
 /* --- tables of objects --- */
 
 static void
@@ -403,6 +467,8 @@ main(int argc, char **argv)
 	    {"lost_part", lost_part},
 	    {"snapshot_gone", snapshot_gone},
 	    {"rollback_punched", rollback_punched},
+	    {"newest_at_once", newest_at_once},
+	    {"aggregate", aggregate},
 	    {"table_engine_leaves", table_engine_leaves},
 	    {"table_engine_returns", table_engine_returns},
 	    {"table_unmark", table_unmark},

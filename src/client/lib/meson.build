@@ -14,6 +14,7 @@ client_sources = files(
   '../core/prop_msg.c',
   '../event/event.c',
   '../kv/kv.c',
+  '../object/aggregate.c',
   '../object/obj.c',
   '../object/obj_ec.c',
   '../object/obj_ec_fetch.c',

@@ -10,12 +10,6 @@
 /* --- snapshots and history --- */
 
 int
-daos_cont_aggregate(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev)
-{
-	return op_done(ev, -DER_NOSYS);
-}
-
-int
 daos_cont_subscribe(daos_handle_t coh, daos_epoch_t *epoch, daos_event_t *ev)
 {
 	return op_done(ev, -DER_NOSYS);

@@ -106,7 +106,7 @@ request_lost(struct obj_rpc *r, uint64_t since_ns, bool put_off, const struct po
 	if (r->fixed != NULL) {
 		if (!pool_gone_has(gone, r->fixed->rank))
 			return false;
-		say_gone(r->obj, gone, "cannot be listed everywhere", &r->fixed->rank, 1);
+		say_gone(r->obj, gone, "cannot be reached everywhere", &r->fixed->rank, 1);
 		return true;
 	}
 	if (obj_group_lost(r->obj, r->group, all, r->among, gone) ||

@@ -145,6 +145,8 @@ int co_fn obj_groups_enter(struct op *op, struct obj *obj, uint32_t first, uint3
 /* A group refused the proof. */
 void obj_groups_forget(struct obj *obj, uint64_t proof);
 
+/* An id of a class whose groups are counted (oid.c). */
+daos_obj_id_t oid_make(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo);
 /* Group of a dkey. */
 uint32_t obj_group_of(const struct obj *obj, const daos_key_t *dkey);
 /* The member of a group that orders the changes of a dkey (NULL: of the whole group). */

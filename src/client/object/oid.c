@@ -11,12 +11,23 @@
 
 #include "client/common/oclass.h"
 #include "client/event/event.h"
-#include "client/object/obj.h"
+#include "client/object/obj_internal.h"
 #include "base/err.h"
 #include "base/log.h"
 
 /* The part of a class id that counts groups. */
 #define CLASS_GROUPS ((daos_oclass_id_t)MAX_NUM_GROUPS)
+
+daos_obj_id_t
+oid_make(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo)
+{
+	return (daos_obj_id_t){
+	    .hi = (uint64_t)type << OID_FMT_TYPE_SHIFT |
+		  (uint64_t)(class >> OC_REDUN_SHIFT) << OID_FMT_CLASS_SHIFT |
+		  (uint64_t)(class & OID_FMT_META_MAX) << OID_FMT_META_SHIFT,
+	    .lo = lo,
+	};
+}
 
 /* Targets to leave out of the count, from the environment; 0 = by the rule. */
 static uint32_t
@@ -96,9 +107,7 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 	map = pool_cur_map(cont->pool);
 	rc = oid_class(cont, map, type, hints, &cid);
 	if (rc == 0)
-		oid->hi |= ((uint64_t)type << OID_FMT_TYPE_SHIFT) |
-			   ((uint64_t)(cid >> OC_REDUN_SHIFT) << OID_FMT_CLASS_SHIFT) |
-			   ((uint64_t)(cid & CLASS_GROUPS) << OID_FMT_META_SHIFT);
+		oid->hi |= oid_make(type, cid, 0).hi;
 	else
 		refused_log(cont, map, wanted, cid, rc);
 	pool_map_put(map);

@@ -100,17 +100,6 @@ oit_put(struct client *client, daos_handle_t oh)
 	handle_put(client_handles(client), oh);
 }
 
-static daos_obj_id_t
-made_oid(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo)
-{
-	return (daos_obj_id_t){
-	    .hi = (uint64_t)type << OID_FMT_TYPE_SHIFT |
-		  (uint64_t)(class >> OC_REDUN_SHIFT) << OID_FMT_CLASS_SHIFT |
-		  (uint64_t)(class & OID_FMT_META_MAX) << OID_FMT_META_SHIFT,
-	    .lo = lo,
-	};
-}
-
 /* As safe as the container's data. */
 static daos_oclass_id_t
 marks_class(const struct cont *cont)
@@ -134,9 +123,9 @@ oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 	oit->client = cont->client;
 	oit->cont = cont_ref(cont);
 	oit->epoch = epoch;
-	rc = obj_open(cont, made_oid(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
+	rc = obj_open(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
 	if (rc == 0)
-		rc = obj_open(cont, made_oid(DAOS_OT_OIT_V2, marks_class(cont), epoch), DAOS_OO_RW,
+		rc = obj_open(cont, oid_make(DAOS_OT_OIT_V2, marks_class(cont), epoch), DAOS_OO_RW,
 			      &oit->marks);
 	if (rc == 0)
 		*ret_oit = oit;

@@ -52,6 +52,7 @@ struct cont_shard {
 	bool intents;              /* there may be changes here whose fate is not known */
 	bool dirty;                /* written; aggregation has to look at it */
 	uint64_t written_ns;       /* monotonic, of the last write */
+	uint64_t agg_asked;        /* epoch up to which a client wants it aggregated; 0: none */
 	uint32_t agg_round;        /* in which it was looked at last */
 	uint32_t ask_round;        /* the same, for its intents */
 	struct vos_cont_conf conf; /* for when it is created */

@@ -7,7 +7,8 @@
  * time. A container is looked at again until it was left alone for longer than AGG_SETTLED_MS,
  * because younger history is not touched. After a start it asks once which containers have
  * something left to do. The pool's property `reclaim` says when it may work: lazy, while nobody
- * writes or when space becomes scarce; time, always; disabled, never.
+ * writes or when space becomes scarce; time, always; disabled, never. Up to an epoch that a client
+ * has asked for (daos_cont_aggregate) it works whatever the property says.
  */
 #define LOG_FACILITY "engine"
 
@@ -274,15 +275,20 @@ somebody_may_lack(const struct target *t, const struct pool_map *map)
 	return false;
 }
 
+/* Without a lease it is not known for certain what must be kept. */
+static bool
+agg_safe(const struct target *t, const struct pool_shard *pool)
+{
+	return svc_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool->map);
+}
+
 /* May aggregation work in this pool now? *ret_later: not now, but without being told again. */
 static bool
 agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
 {
 	struct vos_space space;
 
-	/* Without a lease it is not known for certain what must be kept. */
-	*ret_later =
-	    !svc_may_serve((void *)t) || pool->map == NULL || somebody_may_lack(t, pool->map);
+	*ret_later = !agg_safe(t, pool);
 	if (*ret_later)
 		return false;
 	switch (pool->settings.reclaim) {
@@ -322,17 +328,20 @@ static bool co_fn
 agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 {
 	uint64_t below = agg_below(t, cont->pool);
+	bool on_request = cont->agg_asked != 0 && !agg_allowed(t, cont->pool, ret_later);
 	struct vos_cont *vos;
 	bool more = true;
 	int rc;
 
-	*ret_later = false;
+	*ret_later = on_request;
+	if (on_request && below > cont->agg_asked)
+		below = cont->agg_asked;
 	rc = cont_vos(cont, false, &vos);
 	if (rc != 0 || vos == NULL)
 		return true;
 	while (rc == 0 && more && !t->stopping && !cont->dead &&
 	       cont->pool->state == POOL_SHARD_OPEN) {
-		if (!agg_allowed(t, cont->pool, ret_later))
+		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
 			return false;
 		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
 		if (rc == 0 && more)
@@ -340,7 +349,9 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	}
 	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_SHUTDOWN)
 		log_every(60000, LOG_LVL_WARN, "aggregation: " ERR_F, ERR_P(rc));
-	return true;
+	if (below >= cont->agg_asked)
+		cont->agg_asked = 0;
+	return !on_request;
 }
 
 /* Pools that were opened since: what was left to do in them. Returns whether some are not open yet.

@@ -205,6 +205,29 @@ obj_svc_floor(struct obj_svc *svc, uint64_t floor)
 		svc->groups.floor = floor;
 }
 
+static void
+aggregate_handle(struct rpc_in *in, void *arg)
+{
+	struct obj_svc *svc = arg;
+	struct cont_shard *cont = NULL;
+	struct obj_query m;
+	int rc;
+
+	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	if (rc == 0)
+		rc = m.head.epoch == UINT64_MAX ? -DER_INVAL
+						: obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+	if (rc == 0)
+		rc = obj_read_now(svc, &m.head);
+	if (rc == 0 && m.head.epoch > cont->agg_asked) {
+		cont->agg_asked = m.head.epoch;
+		svc->ops->wrote(svc->ops_arg, cont);
+	}
+	obj_reply(svc, in, cont, rc, NULL, 0);
+	if (cont != NULL)
+		cont_leave(cont);
+}
+
 int
 obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, struct dtx_svc *dtx,
 	     const struct obj_svc_ops *ops, void *ops_arg)
@@ -219,7 +242,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_DTX_UPDATE, obj_keep_update_handle}, {OPC_DTX_PUNCH, obj_keep_punch_handle},
 	    {OPC_TX_COMMIT, obj_tx_commit_handle},    {OPC_TX_PREPARE, obj_tx_prepare_handle},
 	    {OPC_OBJ_COPY, obj_copy_handle},          {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
-	    {OPC_OBJ_ANCHOR, obj_anchor_handle},
+	    {OPC_OBJ_ANCHOR, obj_anchor_handle},      {OPC_OBJ_AGGREGATE, aggregate_handle},
 	};
 	int rc = 0;
 
