@@ -196,7 +196,7 @@ kill_system() { # kill -9 of server and engines during a copy: the files are sou
 	grep -q 'an engine has these files open' <<<"$err"
 }
 snapshots() { # taken while files are written, mounted, kept over kill -9 and changes, destroyed
-	local e err
+	local e err oid
 	json() { python3 -c 'import json, sys; d = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }
 	fails() { # fails TEXT COMMAND...: status 1, and TEXT in what it says
 		local text=$1
@@ -246,6 +246,14 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 	done
 	[ "$(daos container list-objects tank home | sort -u | wc -l)" -eq "$(daos container list-obj tank home | wc -l)" ]
 	[ "$(daos container list-objects tank home | wc -l)" -ge 200 ]
+	daos container create tank copies --type=POSIX --dir-oclass=RP_3G1 --properties=rd_lvl:rank
+	oid=$(daos container list-objects tank copies)
+	[ "$(daos container check tank copies | grep -cx 'checked: 1\|inconsistent: 0')" = 2 ]
+	[ "$(daos object query tank copies "$oid" | grep -c '^replica [012] [0-9]*:[0-9]*$')" = 3 ]
+	[ "$(daos -j object query tank copies --oid "$oid" | json 'len({r["rank"] for r in d["response"]["shards"][0]["replicas"]})')" = 3 ]
+	fails 'expected HI.LO' daos object query tank copies 12
+	fails 'no layout' daos object query tank copies 1.2
+	daos container destroy tank copies
 	# engines die while snapshots are taken
 	(sleep 0.3; kill -9 $(engines)) &
 	for i in $(seq 10); do daos container create-snap tank home --snap="n$i" >/dev/null; done

@@ -595,14 +595,6 @@ run_del_attr(struct cli *cli)
 	return with_attrs(cli, del_fn, DAOS_COO_RW);
 }
 
-/* The old way of naming things, still in scripts. */
-#define TARGET_OPTS                                                                                \
-	{"path", 'p', "PATH", "path that names pool and container", false, 2},                     \
-	    {"pool", 0, "POOL", "pool label or UUID", false, 1},                                   \
-	{                                                                                          \
-		"cont", 0, "CONT", "container label or UUID", false, 1                             \
-	}
-
 static const struct cli_opt target_opts[] = {TARGET_OPTS, {0}};
 static const struct cli_opt create_opts[] = {
     {"path", 'p', "PATH", "path to make, which names the container from then on", false},
@@ -711,6 +703,8 @@ static const struct cli_opt list_obj_opts[] = {
 };
 #define CONT_ARGS "<pool> <container>"
 const struct cli_cmd daos_cont_cmds[] = {
+    {"check", NULL, "compare the copies, or parity and data, of all objects", CONT_ARGS,
+     list_obj_opts, NULL, run_check, 0, 2},
     {"create", NULL, "create a container", "<pool> [label]", create_opts, NULL, run_create, 0, 2},
     {"create-snap", "snap", "take a snapshot", CONT_ARGS, create_snap_opts, NULL, run_create_snap,
      0, 2},

@@ -1,5 +1,4 @@
-/* daos container: snapshots, and the list of a container's objects. */
-#include <errno.h>
+/* daos container: snapshots, and the list and the check of a container's objects. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -105,25 +104,12 @@ snap_by_name(struct cli *cli, const struct target *t, const char *name, uint64_t
 
 /* --- values of options --- */
 
-static bool
-epoch_parse(const char *text, char end, uint64_t *ret, const char **ret_end)
-{
-	char *stop;
-
-	if (text[0] < '0' || text[0] > '9')
-		return false;
-	errno = 0;
-	*ret = strtoull(text, &stop, 0);
-	*ret_end = stop;
-	return errno == 0 && stop != text && *stop == end;
-}
-
 static int
 epoch_value(struct cli *cli, const char *text, uint64_t *ret)
 {
 	const char *end;
 
-	if (!epoch_parse(text, '\0', ret, &end))
+	if (!number_parse(text, '\0', ret, &end))
 		return cli_fail(cli, 0, "failed to parse \"%s\" as uint64", text);
 	return 0;
 }
@@ -133,8 +119,8 @@ range_value(struct cli *cli, const char *text, daos_epoch_range_t *ret)
 {
 	const char *end;
 
-	if (!epoch_parse(text, '-', &ret->epr_lo, &end) ||
-	    !epoch_parse(end + 1, '\0', &ret->epr_hi, &end))
+	if (!number_parse(text, '-', &ret->epr_lo, &end) ||
+	    !number_parse(end + 1, '\0', &ret->epr_hi, &end))
 		return cli_fail(cli, 0, "failed to parse \"%s\" as epoch range (expected A-B)",
 				text);
 	if (ret->epr_lo >= ret->epr_hi)
@@ -296,55 +282,108 @@ run_rollback(struct cli *cli)
 
 /* --- objects --- */
 
+/* A pass over all objects of a snapshot. */
+struct pass {
+	struct cli *cli;
+	const struct target *t;
+	daos_epoch_t epoch;
+	json_t *list;
+	uint64_t checked_nr, inconsistent_nr;
+};
+
 static int
-list_oit(struct cli *cli, struct target *t, daos_handle_t oit, json_t *list)
+objects_each(struct pass *p, int (*fn)(struct pass *p, daos_obj_id_t oid))
 {
 	daos_anchor_t anchor = {0};
 	daos_obj_id_t oids[OID_PAGE];
+	daos_handle_t oit;
+	int rc = daos_oit_open(p->t->coh, p->epoch, &oit, NULL);
 
-	while (!daos_anchor_is_eof(&anchor)) {
+	if (rc != 0)
+		return cli_fail_der(p->cli, rc, "failed to open OIT for container %s", p->t->cont);
+	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = OID_PAGE;
-		int rc = daos_oit_list(oit, oids, &nr, &anchor, NULL);
 
+		rc = daos_oit_list(oit, oids, &nr, &anchor, NULL);
 		if (rc != 0)
-			return cli_fail_der(cli, rc, "failed to list objects for container %s",
-					    t->cont);
-		for (uint32_t i = 0; i < nr; i++) {
-			char text[64];
-
-			snprintf(text, sizeof(text), "%" PRIu64 ".%" PRIu64, oids[i].hi,
-				 oids[i].lo);
-			fprintf(cli_out(cli), "%s\n", text);
-			if (cli_json(cli))
-				json_array_append_new(list, json_string(text));
-		}
+			rc = cli_fail_der(p->cli, rc, "failed to list objects for container %s",
+					  p->t->cont);
+		for (uint32_t i = 0; rc == 0 && i < nr; i++)
+			rc = fn(p, oids[i]);
 	}
+	daos_oit_close(oit, NULL);
+	return rc;
+}
+
+static int
+list_one(struct pass *p, daos_obj_id_t oid)
+{
+	char text[OID_TEXT_LEN];
+
+	fprintf(cli_out(p->cli), "%s\n", oid_text(oid, text));
+	if (cli_json(p->cli))
+		json_array_append_new(p->list, json_string(text));
 	return 0;
 }
 
 static int
-list_at(struct cli *cli, struct target *t, daos_epoch_t epoch)
+list_all(struct pass *p)
 {
-	json_t *list = json_array();
-	daos_handle_t oit;
-	int rc = daos_oit_open(t->coh, epoch, &oit, NULL);
+	int rc;
 
-	if (rc != 0) {
-		rc = cli_fail_der(cli, rc, "failed to open OIT for container %s", t->cont);
-	} else {
-		rc = list_oit(cli, t, oit, list);
-		daos_oit_close(oit, NULL);
-	}
+	p->list = json_array();
+	rc = objects_each(p, list_one);
 	if (rc == 0)
-		cli_respond(cli, list);
+		cli_respond(p->cli, p->list);
 	else
-		json_decref(list);
+		json_decref(p->list);
 	return rc;
 }
 
+static int
+check_one(struct pass *p, daos_obj_id_t oid)
+{
+	char text[OID_TEXT_LEN];
+	int rc = daos_obj_verify(p->t->coh, oid, p->epoch);
+
+	oid_text(oid, text);
+	if (rc == -DER_MISMATCH || rc == -DER_CSUM) {
+		fprintf(stderr, "object %s is inconsistent: %s\n", text, d_errdesc(rc));
+		p->inconsistent_nr++;
+	} else if (rc != 0) {
+		return cli_fail_der(p->cli, rc, "failed to check object %s", text);
+	}
+	p->checked_nr++;
+	return 0;
+}
+
+static int
+check_all(struct pass *p)
+{
+	time_t begin = time(NULL), end;
+	FILE *out = cli_out(p->cli);
+	uint64_t seconds;
+	char date[32];
+	int rc;
+
+	fprintf(out, "check container %s started at: %s\n", p->t->cont, ctime_r(&begin, date));
+	rc = objects_each(p, check_one);
+	if (rc != 0)
+		return rc;
+	end = time(NULL);
+	seconds = end > begin ? (uint64_t)(end - begin) : 1;
+	fprintf(out, "check container %s completed at: %s\n", p->t->cont, ctime_r(&end, date));
+	/* No class is skipped here; scripts expect the line. */
+	fprintf(out, "checked: %" PRIu64 "\nskipped: 0\ninconsistent: %" PRIu64 "\n", p->checked_nr,
+		p->inconsistent_nr);
+	fprintf(out, "run_time: %" PRIu64 " seconds\nscan_speed: %" PRIu64 " objs/sec\n", seconds,
+		p->checked_nr / seconds);
+	return 0;
+}
+
 /* Of the snapshot at --epc; without, of one taken for this and destroyed again. */
-int
-run_list_objects(struct cli *cli)
+static int
+pass_run(struct cli *cli, int (*fn)(struct pass *p))
 {
 	const char *epc = cli_value(cli, "epc");
 	struct target t = {0};
@@ -363,7 +402,7 @@ run_list_objects(struct cli *cli)
 					  t.cont);
 	}
 	if (rc == 0) {
-		rc = list_at(cli, &t, epoch);
+		rc = fn(&(struct pass){.cli = cli, .t = &t, .epoch = epoch});
 		if (epc == NULL)
 			rc2 = daos_cont_destroy_snap(
 			    t.coh, (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
@@ -372,4 +411,16 @@ run_list_objects(struct cli *cli)
 	}
 	target_close(&t);
 	return rc;
+}
+
+int
+run_list_objects(struct cli *cli)
+{
+	return pass_run(cli, list_all);
+}
+
+int
+run_check(struct cli *cli)
+{
+	return pass_run(cli, check_all);
 }

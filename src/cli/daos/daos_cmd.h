@@ -31,8 +31,20 @@ int target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t i
 int target_open(struct cli *cli, struct target *t, unsigned flags);
 void target_close(struct target *t);
 
+/* The old way of naming things, still in scripts. */
+#define TARGET_OPTS                                                                                \
+	{"path", 'p', "PATH", "path that names pool and container", false, 2},                     \
+	    {"pool", 0, "POOL", "pool label or UUID", false, 1},                                   \
+	{                                                                                          \
+		"cont", 0, "CONT", "container label or UUID", false, 1                             \
+	}
+
 /* "2026-11-20 12:03:32.264894464 +0000 UTC" of a clock stamp. */
 char *hlc_text(uint64_t hlc, char *buf, size_t len);
+enum { OID_TEXT_LEN = 42 };
+char *oid_text(daos_obj_id_t oid, char text[OID_TEXT_LEN]); /* HI.LO */
+/* A number that the character `end` follows, which *ret_end then points at. */
+bool number_parse(const char *text, char end, uint64_t *ret, const char **ret_end);
 int size_value(struct cli *cli, const char *opt, uint64_t *ret); /* 0 when not given */
 int oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret);
 
@@ -72,16 +84,18 @@ int run_update_acl(struct cli *cli);
 int run_delete_acl(struct cli *cli);
 int run_set_owner(struct cli *cli);
 
-/* --- snapshots, list of objects (cont_snap.c) --- */
+/* --- snapshots, list and check of objects (cont_snap.c) --- */
 int run_create_snap(struct cli *cli);
 int run_list_snap(struct cli *cli);
 int run_destroy_snap(struct cli *cli);
 int run_rollback(struct cli *cli);
 int run_list_objects(struct cli *cli);
+int run_check(struct cli *cli);
 
 extern const struct cli_cmd daos_pool_cmds[];
 extern const struct cli_cmd daos_cont_cmds[];
 extern const struct cli_cmd daos_fs_cmds[];
+extern const struct cli_cmd daos_object_cmds[];
 int run_autotest(struct cli *cli);
 
 #endif

@@ -1,4 +1,4 @@
-/* daos: the user's command line, on the public client API only. */
+/* daos: the user's command line. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -133,6 +133,19 @@ hlc_text(uint64_t hlc, char *buf, size_t len)
 	return buf;
 }
 
+bool
+number_parse(const char *text, char end, uint64_t *ret, const char **ret_end)
+{
+	char *stop;
+
+	if (text[0] < '0' || text[0] > '9')
+		return false;
+	errno = 0;
+	*ret = strtoull(text, &stop, 0);
+	*ret_end = stop;
+	return errno == 0 && stop != text && *stop == end;
+}
+
 int
 size_value(struct cli *cli, const char *opt, uint64_t *ret)
 {
@@ -202,6 +215,7 @@ static const struct cli_opt global_opts[] = {
 static const struct cli_cmd cmds[] = {
     {"container", "cont", "containers of a pool", NULL, NULL, daos_cont_cmds, NULL, 0, 0},
     {"filesystem", "fs", "POSIX containers", NULL, NULL, daos_fs_cmds, NULL, 0, 0},
+    {"object", "obj", "objects of a container", NULL, NULL, daos_object_cmds, NULL, 0, 0},
     {"pool", NULL, "pools", NULL, NULL, daos_pool_cmds, NULL, 0, 0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},

@@ -14,6 +14,7 @@
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
+#include "client/object/obj_shards.h"
 #include "base/cleanup.h"
 #include "base/ec.h"
 #include "base/err.h"
@@ -252,6 +253,52 @@ obj_layout_target(const struct obj *obj, struct obj_layout *layout, uint32_t gro
 	ret_target->absent = (place & PLACE_ABSENT) != 0;
 	ret_target->behind = (place & PLACE_BEHIND) != 0;
 	return 0;
+}
+
+static int
+shards_make(const struct obj *obj, struct obj_layout *layout, struct obj_shards **ret_shards)
+{
+	uint32_t size = obj->shape.group_size, nr = obj->shape.group_nr * size;
+	struct obj_shards *s = mem_alloc(sizeof(*s) + nr * sizeof(s->shard[0]));
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	s->map_ver = pool_map_version(layout->map);
+	s->group_nr = obj->shape.group_nr;
+	s->group_size = size;
+	for (uint32_t i = 0; i < nr; i++) {
+		struct obj_target target;
+		int rc = obj_layout_target(obj, layout, i / size, i % size, &target);
+
+		if (rc != 0) {
+			free(s);
+			return rc;
+		}
+		s->shard[i] = (struct obj_shard){.rank = target.rank, .target = target.index};
+	}
+	*ret_shards = s;
+	return 0;
+}
+
+int
+dc_obj_shards(daos_handle_t oh, struct obj_shards **ret_shards)
+{
+	struct client *client = client_default();
+	struct obj_layout *layout = NULL;
+	struct obj *obj;
+	int rc;
+
+	if (client == NULL)
+		return -DER_UNINIT;
+	obj = obj_hdl_get(client, oh);
+	if (obj == NULL)
+		return -DER_NO_HDL;
+	rc = obj_layout_get(obj, &layout);
+	if (rc == 0)
+		rc = shards_make(obj, layout, ret_shards);
+	obj_layout_put(layout);
+	obj_hdl_put(client, oh);
+	return rc;
 }
 
 /* --- keys --- */
