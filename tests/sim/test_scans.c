@@ -1,7 +1,7 @@
 /*
- * Queries and listings against a model, for all types of keys and for plain, replicated and coded
- * objects: of the latest state, inside transactions, at a snapshot, beside an engine that is away,
- * and after a rollback. When the engine is back all members must agree.
+ * Queries, listings and fetches against a model, for all types of keys and for plain, replicated
+ * and coded objects: of the latest state, inside transactions, at a snapshot, beside an engine that
+ * is away, and after a rollback. When the engine is back all members must agree.
  *
  * Arrays are written and punched in units of half a cell, so that stripes are often whole, and
  * often emptied part by part.
@@ -47,6 +47,7 @@ struct view {
 	daos_handle_t oh, th;
 	bool past;                      /* th is of a snapshot */
 	uint32_t units[KEY_NR][KEY_NR]; /* a bit for each that has data; of a single value: 1 */
+	uint8_t bytes[KEY_NR][KEY_NR][UNIT_NR]; /* that fill them; 0 behind a single value */
 	struct listed dkey_order, akey_order;
 };
 
@@ -122,7 +123,10 @@ put(struct view *v, uint32_t d, uint32_t a, uint32_t first, uint32_t end, bool t
 	struct sc_value val;
 	struct key dkey, akey;
 
-	memset(buf, (int)rand_below(256), recx.rx_nr);
+	memset(buf, 1 + (int)rand_below(255), recx.rx_nr);
+	if (a == SINGLE_AKEY)
+		memset(v->bytes[d][a], 0, UNIT_NR);
+	memset(v->bytes[d][a] + (a == SINGLE_AKEY ? 0 : first), buf[0], end - first);
 	sc_value_init(&val, buf, recx.rx_nr);
 	val.iod.iod_name = *akey_init(&akey, v, a);
 	if (a != SINGLE_AKEY) {
@@ -345,6 +349,32 @@ check_extents(const struct view *v, uint32_t d, uint32_t a)
 	SC_CHECK(all == (a == SINGLE_AKEY ? 0 : v->units[d][a]));
 }
 
+static void
+check_bytes(const struct view *v, uint32_t d, uint32_t a)
+{
+	uint8_t buf[UNIT_NR][UNIT] = {0};
+	daos_recx_t recx = {.rx_nr = sizeof(buf)};
+	struct sc_value val;
+	struct key dkey, akey;
+
+	sc_value_init(&val, buf, sizeof(buf));
+	val.iod.iod_name = *akey_init(&akey, v, a);
+	if (a != SINGLE_AKEY) {
+		val.iod.iod_type = DAOS_IOD_ARRAY;
+		val.iod.iod_recxs = &recx;
+		val.iod.iod_size = rand_below(2) ? 1 : DAOS_REC_ANY;
+	}
+	SC_RC(daos_obj_fetch(v->oh, v->th, 0, dkey_init(&dkey, v, d), 1, &val.iod, &val.sgl, NULL,
+			     NULL));
+	SC_CHECK((val.iod.iod_size != 0) == (v->units[d][a] != 0));
+	for (uint32_t u = 0; u < UNIT_NR; u++) {
+		bool there = v->units[d][a] >> (a == SINGLE_AKEY ? 0 : u) & 1;
+
+		SC_CHECK(buf[u][0] == (there ? v->bytes[d][a][u] : 0));
+		SC_CHECK(memcmp(buf[u], buf[u] + 1, UNIT - 1) == 0);
+	}
+}
+
 /* A condition finds the dkeys that a listing does; of coded objects also those that have only
  * parity left (server/ec/README.md). */
 static void
@@ -380,6 +410,7 @@ check(const struct view *v)
 		dkeys |= (uint32_t)(akeys != 0) << d;
 		check_keys(v, dkey_init(&dkey, v, d), akeys);
 		check_condition(v, d, akeys != 0);
+		check_bytes(v, d, rand_below(KEY_NR));
 		check_extents(v, d, rand_below(KEY_NR));
 	}
 	check_keys(v, NULL, dkeys);
@@ -408,6 +439,7 @@ transact(daos_handle_t coh, struct view *v)
 	if (rc != -DER_TX_RESTART) { /* a stripe may have been folded meanwhile */
 		SC_RC(rc);
 		memcpy(v->units, inside.units, sizeof(v->units));
+		memcpy(v->bytes, inside.bytes, sizeof(v->bytes));
 	}
 	SC_RC(daos_tx_close(inside.th, NULL));
 	check(v);

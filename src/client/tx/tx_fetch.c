@@ -163,6 +163,15 @@ bit_get(const uint8_t *bits, uint64_t k)
 	return bits[k / 8] & (1 << k % 8);
 }
 
+static bool
+bits_any(const uint8_t *bits, uint64_t nr)
+{
+	for (uint64_t i = 0; i <= nr / 8; i++)
+		if (bits[i] != 0)
+			return true;
+	return false;
+}
+
 static void
 heard_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 {
@@ -424,6 +433,10 @@ akey_array(struct merge *m, uint32_t i, struct list *hidden)
 
 		if (iod_of(c, m, &want->iod_name, &j) && c->iods[j].iod_type == DAOS_IOD_ARRAY)
 			array_over(c, j, want, rec_size, buf, bits);
+	}
+	if (!bits_any(bits, recs)) {
+		m->sizes[i] = 0;
+		return rc;
 	}
 	return rc != 0 ? rc : akey_give(m, i, rec_size, buf, bits);
 }
