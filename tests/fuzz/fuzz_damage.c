@@ -1,6 +1,7 @@
 /*
  * Damage with right checksums: page and table of the heap, every batch of the log from the first
- * damaged one on (each names its predecessor's), the super blocks, an intent's body.
+ * damaged one on (each names its predecessor's), the super blocks, an intent's body. And raw
+ * damage, which the checksums must find.
  */
 #include "tests/fuzz/fuzz_store.h"
 
@@ -213,13 +214,34 @@ damage_batches(struct fuzz *f, const uint8_t *p, size_t size)
 	log_copy(f, log, true);
 }
 
+static void
+damage_raw(struct fuzz *f, const uint8_t *p, size_t size)
+{
+	uint8_t sector[512];
+	struct patch pt;
+
+	while (patch_next(&p, &size, &pt)) {
+		const struct fuzz_block *to = &f->block[pt.place % f->block_nr], *from;
+		uint32_t off = pt.off % (DEV_BLOCK - pt.len + 1);
+
+		if (pt.len < 8) {
+			crash_disk_poke(f->disk, to->file, to->at + off, pt.bytes, pt.len);
+			continue;
+		}
+		from = &f->block[(pt.bytes[0] | pt.bytes[1] << 8) % f->block_nr];
+		off -= off % sizeof(sector);
+		crash_disk_peek(f->disk, from->file, from->at + off, sector, sizeof(sector));
+		crash_disk_poke(f->disk, to->file, to->at + off, sector, sizeof(sector));
+	}
+}
+
 void
 fuzz_damage(struct fuzz *f, enum fuzz_kind kind, const uint8_t *p, size_t size)
 {
 	static void (*const damage[FUZZ_KINDS])(struct fuzz * f, const uint8_t *p, size_t size) = {
 	    [FUZZ_PAGES] = damage_pages,         [FUZZ_SUPER] = damage_super,
 	    [FUZZ_WAL_SUPER] = damage_wal_super, [FUZZ_OBJECTS] = damage_objects,
-	    [FUZZ_BATCHES] = damage_batches,
+	    [FUZZ_BATCHES] = damage_batches,     [FUZZ_RAW] = damage_raw,
 	};
 
 	damage[kind](f, p, size);

@@ -1,10 +1,9 @@
 /*
  * Fuzz target of what the store reads from its files. A pool with known content, as a power failure
- * left it, is damaged as the input says, and then opened, verified, listed, read, changed and
- * aggregated. The damage comes with right checksums: what the checksums would have caught is
- * test_flips' business; here it goes on to those who follow pointers, lengths and counts. Whatever
- * they make of it, they may answer with errors, but must neither end the program nor go on without
- * end.
+ * left it, is damaged as the input says (fuzz_damage.c) and then used (fuzz_use.c). Most kinds of
+ * damage come with right checksums, and so reach those who follow pointers, lengths and counts.
+ * These may answer with errors, but must neither end the program nor go on without end. After raw
+ * damage, besides, whatever is read without an error must be what was written.
  *
  * Input: the first byte chooses what is damaged, see enum fuzz_kind.
  *
@@ -37,9 +36,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { OPS = 50, OPS_LOGGED = 15, ENTRIES_MAX = 5000, FETCH_MAX = 24000, REGION = 64 << 10 };
-
-static const uuid_t cont_uuid = {0xf2};
+enum { OPS = 50, OPS_LOGGED = 15, REGION = 64 << 10 };
 
 /* --- the pool --- */
 
@@ -53,6 +50,7 @@ ops(struct fuzz *f, struct vm_rng *rng, uint32_t nr)
 		vm_op_random(rng, ++f->epoch, 6000, &op);
 		op.cond = 0;
 		rc = vm_run(f->cont, &op, NULL);
+		vm_apply(f->model, &op);
 	}
 	return rc;
 }
@@ -75,6 +73,7 @@ prepare(struct fuzz *f)
 		return rc;
 	rc = vos_dtx_prepare(f->cont, &f->intent, 1, "abc", 3, vm_built_op(b), 1, NULL);
 	vm_built_free(b);
+	vm_apply(f->model, &op);
 	if (rc == 0)
 		f->body_off = vos_intent_find(f->cont, &f->intent.id)->body_off;
 	return rc;
@@ -90,13 +89,14 @@ build(struct fuzz *f)
 	int rc;
 
 	f->epoch = 100;
+	f->model = vm_create();
 	rc = vos_pool_create(f->dir, f->xs, &f->conf);
 	if (rc == 0)
 		rc = vos_pool_open(f->dir, f->xs, &f->conf, &f->pool);
 	if (rc == 0)
-		rc = vos_cont_create_with(f->pool, cont_uuid, &conf);
+		rc = vos_cont_create_with(f->pool, FUZZ_CONT, &conf);
 	if (rc == 0)
-		rc = vos_cont_open(f->pool, cont_uuid, &f->cont);
+		rc = vos_cont_open(f->pool, FUZZ_CONT, &f->cont);
 	if (rc == 0)
 		rc = vos_cont_set_keep(f->cont, 1, NULL, 0);
 	if (rc == 0)
@@ -107,6 +107,8 @@ build(struct fuzz *f)
 		rc = heap_checkpoint(f->pool->heap);
 	if (rc == 0)
 		rc = ops(f, &rng, OPS_LOGGED);
+	if (rc == 0) /* a last write, which proves all others durable */
+		rc = vos_cont_set_keep(f->cont, 2, NULL, 0);
 	crash_disk_power(f->disk, false);
 	vos_cont_close(f->cont);
 	vos_pool_close(f->pool);
@@ -133,6 +135,18 @@ see_batch(const struct wal_inspect_batch *b, void *arg)
 		f->batch[f->batch_nr++] = (struct fuzz_batch){
 		    .at = WAL_SUPER_NR * DEV_BLOCK + b->ring_off, .len = b->len_bytes};
 	return 0;
+}
+
+static void
+see_block(const char *file, uint64_t blk, void *arg)
+{
+	struct fuzz *f = arg;
+
+	if (strcmp(file, FUZZ_WAL_FILE) == 0 && blk * DEV_BLOCK >= f->batch[f->batch_nr - 1].at)
+		return;
+	if (f->block_nr == FUZZ_BLOCKS_MAX)
+		abort();
+	f->block[f->block_nr++] = (struct fuzz_block){.file = file, .at = blk * DEV_BLOCK};
 }
 
 /* Where there is something to damage. */
@@ -208,169 +222,11 @@ fuzz_get(void)
 	crash_disk_peek(f->disk, FUZZ_HEAP_FILE, 0, &super, sizeof(super));
 	crash_disk_poke(f->disk, FUZZ_HEAP_FILE, super.dw_blk * DEV_BLOCK, zeros, DEV_BLOCK);
 	crash_disk_commit(f->disk);
+	crash_disk_blocks(f->disk, see_block, f);
 	return f;
 }
 
-/* --- use --- */
-
-struct lister {
-	struct fuzz *f;
-	uint32_t left;
-	struct key {
-		uint8_t buf[512];
-		uint32_t len;
-	} key[16];
-	uint32_t nr;
-};
-
-static int
-list_cb(const struct vos_entry *e, void *arg)
-{
-	struct lister *l = arg;
-
-	if (l->left == 0)
-		return -DER_CANCELED;
-	l->left--;
-	if (e->key != NULL && l->nr < 16) {
-		struct key *k = &l->key[l->nr++];
-
-		k->len = e->key_len < sizeof(k->buf) ? e->key_len : sizeof(k->buf);
-		memcpy(k->buf, e->key, k->len);
-	}
-	return 0;
-}
-
-static void co_fn
-list(struct fuzz *f, struct vos_list *list, struct lister *l)
-{
-	struct vos_anchor anchor = {0};
-
-	l->f = f;
-	l->left = ENTRIES_MAX;
-	l->nr = 0;
-	while (anchor.state != 2 && vos_list(f->cont, list, &anchor, list_cb, l) == 0)
-		;
-}
-
-static volatile uint8_t sink;
-
-static void co_fn
-fetch(struct fuzz *f, struct vos_oid oid, const daos_key_t *dkey, const daos_key_t *akey,
-      bool array)
-{
-	daos_recx_t recx = {.rx_idx = 0, .rx_nr = FETCH_MAX};
-	daos_iod_t iod = {
-	    .iod_name = *akey,
-	    .iod_type = array ? DAOS_IOD_ARRAY : DAOS_IOD_SINGLE,
-	    .iod_nr = 1,
-	    .iod_recxs = array ? &recx : NULL,
-	};
-	struct vos_io io = {
-	    .oid = oid,
-	    .epoch = UINT64_MAX,
-	    .dkey = dkey,
-	    .iods = &iod,
-	    .iod_nr = 1,
-	};
-	const struct iovec *iov;
-	struct vos_fetch *fe;
-	uint32_t nr, i;
-	size_t j;
-
-	if (vos_fetch_begin(f->cont, &io, VOS_FETCH_NEED_RECX, &fe) != 0)
-		return;
-	iov = vos_fetch_iov(fe, 0, &nr);
-	for (i = 0; i < nr; i++)
-		for (j = 0; iov[i].iov_base != NULL && j < iov[i].iov_len; j++)
-			sink ^= ((const uint8_t *)iov[i].iov_base)[j];
-	vos_fetch_end(fe);
-}
-
-static daos_key_t
-as_key(struct key *k)
-{
-	return (daos_key_t){.iov_buf = k->buf, .iov_buf_len = k->len, .iov_len = k->len};
-}
-
-static void co_fn
-read_dkey(struct fuzz *f, struct vos_oid oid, struct key *dk)
-{
-	daos_key_t dkey = as_key(dk), akey;
-	struct vos_list li = {
-	    .kind = VOS_LIST_AKEY, .oid = oid, .epoch = UINT64_MAX, .dkey = &dkey};
-	struct lister *l = calloc(1, sizeof(*l)), *l2 = calloc(1, sizeof(*l2));
-	uint32_t i;
-
-	if (l == NULL || l2 == NULL)
-		abort();
-	list(f, &li, l);
-	for (i = 0; i < l->nr; i++) {
-		akey = as_key(&l->key[i]);
-		fetch(f, oid, &dkey, &akey, false);
-		fetch(f, oid, &dkey, &akey, true);
-		li = (struct vos_list){.kind = VOS_LIST_RECX,
-				       .oid = oid,
-				       .epoch = UINT64_MAX,
-				       .dkey = &dkey,
-				       .akey = &akey};
-		list(f, &li, l2);
-	}
-	free(l);
-	free(l2);
-}
-
-static void co_fn
-use_cont(struct fuzz *f)
-{
-	struct lister *l = calloc(1, sizeof(*l));
-	struct vm_rng rng = {.state = 99};
-	struct vos_list li = {.kind = VOS_LIST_OBJ, .epoch = UINT64_MAX};
-	uint64_t epoch = f->epoch;
-	struct vm_op op;
-	uint32_t obj, i;
-	bool more = true;
-
-	if (l == NULL)
-		abort();
-	list(f, &li, l);
-	for (obj = 0; obj < VM_OBJS; obj++) {
-		li = (struct vos_list){
-		    .kind = VOS_LIST_DKEY, .oid = vm_oid(obj), .epoch = UINT64_MAX};
-		list(f, &li, l);
-		for (i = 0; i < l->nr; i++)
-			read_dkey(f, vm_oid(obj), &l->key[i]);
-	}
-	vos_dtx_commit(f->cont, &f->intent);
-	for (i = 0; i < 20; i++) {
-		vm_op_random(&rng, ++epoch, 6000, &op);
-		vm_run(f->cont, &op, NULL);
-	}
-	for (i = 0; more && i < 500; i++)
-		if (vos_aggregate(f->cont, epoch, NULL, 0, 1000000, &more) != 0)
-			break;
-	free(l);
-}
-
-static int
-use(void *arg)
-{
-	struct fuzz *f = arg;
-
-	f->pool = NULL;
-	f->cont = NULL;
-	if (vos_pool_open(f->dir, f->xs, &f->conf, &f->pool) != 0)
-		return 0;
-	vos_pool_verify(f->pool);
-	if (vos_cont_open(f->pool, cont_uuid, &f->cont) == 0)
-		use_cont(f);
-	vos_pool_settle(f->pool);
-	vos_pool_verify(f->pool);
-	vos_cont_close(f->cont);
-	crash_disk_power(f->disk, false);
-	vos_pool_close(f->pool);
-	crash_disk_power(f->disk, true);
-	return 0;
-}
+/* --- one input --- */
 
 /* A record that is found right may be applied: it stays inside. */
 static void
@@ -414,7 +270,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	}
 	fuzz_damage(f, data[0] % FUZZ_KINDS, data + 1, size - 1);
-	if (xs_call(f->xs, use, f) != 0)
+	f->raw = data[0] % FUZZ_KINDS == FUZZ_RAW;
+	if (xs_call(f->xs, fuzz_use, f) != 0)
 		abort();
 	crash_disk_rollback(f->disk, 0);
 	return 0;
@@ -473,8 +330,9 @@ static size_t
 make_input(uint64_t nr, uint8_t buf[INPUT_MAX])
 {
 	static const uint8_t kinds[] = {
-	    FUZZ_OBJECTS, FUZZ_OBJECTS, FUZZ_OBJECTS, FUZZ_OBJECTS, FUZZ_BATCHES,   FUZZ_BATCHES,
-	    FUZZ_BATCHES, FUZZ_PAGES,   FUZZ_PAGES,   FUZZ_SUPER,   FUZZ_WAL_SUPER, FUZZ_RECORD,
+	    FUZZ_OBJECTS,   FUZZ_OBJECTS, FUZZ_OBJECTS, FUZZ_OBJECTS, FUZZ_BATCHES,
+	    FUZZ_BATCHES,   FUZZ_BATCHES, FUZZ_PAGES,   FUZZ_PAGES,   FUZZ_SUPER,
+	    FUZZ_WAL_SUPER, FUZZ_RECORD,  FUZZ_RAW,     FUZZ_RAW,
 	};
 	struct vm_rng rng = {.state = hash_u64(nr)};
 	size_t len = 1;
@@ -485,6 +343,7 @@ make_input(uint64_t nr, uint8_t buf[INPUT_MAX])
 		return 1 + make_patches(&rng, buf + 1, vm_below(&rng, 2) ? 100 : 1024);
 	case FUZZ_OBJECTS:
 	case FUZZ_BATCHES:
+	case FUZZ_RAW:
 		return 1 + make_patches(&rng, buf + 1, 1 << 16);
 	case FUZZ_RECORD:
 		return 1 + make_record(&rng, buf + 1);
@@ -541,7 +400,7 @@ static const struct {
 	size_t len;
 } found[] = {
     /* the same intent again and again */
-    {"\x0a\x0a\x04\x93\x7c\xb9\x00\x07\x01\xe2\x03\x02\x23\x02\x1c\x03\x3d\xe2", 18},
+    {"\x04\x0a\x04\x93\x7c\xb9\x00\x07\x01\xe2\x03\x02\x23\x02\x1c\x03\x3d\xe2", 18},
 };
 
 int

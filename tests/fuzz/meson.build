@@ -1,5 +1,6 @@
 # Damaged files of the store; as an ordinary test, and with -Dfuzz=true as a libFuzzer program.
-fuzz_store_src = files('fuzz_store.c', 'fuzz_damage.c', '../crash/crash_disk.c', '../crash/crash_replay.c')
+fuzz_store_src = files('fuzz_store.c', 'fuzz_damage.c', 'fuzz_use.c',
+  '../crash/crash_disk.c', '../crash/crash_replay.c')
 test('fuzz_store', executable('fuzz_store_runs', fuzz_store_src, 'fuzz_runs.c',
   c_args: ['-DFUZZ_RUNS_MAIN', '-DFUZZ_RUNS=3000'],
   include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep),
