@@ -10,7 +10,8 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   c_args: ['-w'])
 
 mgmt_lib = static_library('mgmt',
-  'access.c', 'acl_change.c', 'apply.c', 'away.c', 'fanout.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
+  'access.c', 'acl_change.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
+  'fanout.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
   'snapshot.c', 'state.c', 'state_snap.c', 'svc_cont.c', 'svc_pool.c', 'svc_prop.c', 'svc_snap.c',
   'svc_sys.c', 'watch.c',
   ms_cmd_gen[1],

@@ -272,7 +272,7 @@ int state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uin
 /* It has all that it lacked in the pool. -DER_STALE: that was another time. */
 int state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 
-/* --- inside of state*.c and apply.c ---------------------------------------------------------- */
+/* --- inside of state*.c and apply*.c --------------------------------------------------------- */
 uint32_t uvec_pos(const struct uvec *v, const uuid_t uuid, bool *ret_found);
 int uvec_insert(struct uvec *v, void *item);
 void uvec_remove(struct uvec *v, const uuid_t uuid);
