@@ -11,9 +11,15 @@
 #include "server/control/session.h"
 
 enum {
+	MS_SHORT_MS = 1500, /* where there is another source of the answer */
 	MS_QUERY_MS = 5000,
 	MS_CHANGE_MS = 120000,
 	API_PROP_MAX = 64, /* in a request */
+};
+
+struct api {
+	struct api_conf c;
+	struct MHD_Daemon *daemon;
 };
 
 /* One request on its way through a method. */
@@ -25,7 +31,7 @@ struct call {
 	char missing[MS_MISSING_LEN]; /* who of the management service did not answer, or "" */
 };
 
-/* --- api.c --- */
+/* --- api_call.c --- */
 int fail(struct call *call, int rc, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* "what: DER_NAME(-number): text", and who of the service is missing */
 int fail_der(struct call *call, int rc, const char *what);
@@ -38,6 +44,21 @@ void call_session_end(struct call *call, struct session *s);
 const char *str_of(const struct call *call, const char *key);
 /* [{type, num|str}] is what dmg has made of names and values. */
 size_t props_of(const struct call *call, Mgmt__Prop *props, Mgmt__Prop **ptrs, size_t max);
+/* One question to the management service. */
+int ms_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
+	   const ProtobufCMessageDescriptor *desc, ProtobufCMessage **ret_rep, uint32_t timeout_ms);
+void uuid_text(const ProtobufCBinaryData *b, char text[37]);
+uint64_t u64_of(const struct call *call, const char *key);
+bool bool_of(const struct call *call, const char *key);
+/* Integer array of the request; malloced, NULL with *ret_nr 0 when absent. */
+uint32_t *ranks_of(const struct call *call, const char *key, size_t *ret_nr);
+
+/* --- api_pool.c --- */
+
+int do_pool_query(struct call *call);
+int do_pool_list(struct call *call);
+int do_pool_create(struct call *call);
+int do_pool_destroy(struct call *call);
 
 /* --- api_prop.c --- */
 /* An array of entries of the request; to be freed. */
@@ -49,5 +70,18 @@ int do_pool_set_prop(struct call *call);
 int do_pool_get_acl(struct call *call);
 int do_pool_change_acl(struct call *call);
 int do_cont_set_owner(struct call *call);
+
+/* --- api_system.c --- */
+int do_system_query(struct call *call);
+/* Wait until the engines of this server that were asked have ended (or run), at most so long. */
+void wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running);
+int do_system_stop(struct call *call);
+int do_system_start(struct call *call);
+
+/* --- api_storage.c --- */
+int do_storage_format(struct call *call);
+int do_storage_usage(struct call *call);
+/* Devices of the NVMe tier here, and the pools on them. */
+int do_storage_smd(struct call *call);
 
 #endif

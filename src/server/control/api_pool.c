@@ -1,0 +1,362 @@
+/* Methods of the management API on pools: create, destroy, list, query. */
+#define LOG_FACILITY "control"
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <jansson.h>
+#include <uuid/uuid.h>
+
+#include <daos_errno.h>
+#include <daos_pool.h>
+#include <daos_prop.h>
+
+#include "base/err.h"
+#include "proto/mgmt.pb-c.h"
+#include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
+#include "server/control/api_internal.h"
+#include "server/control/session.h"
+
+/* Per target: what store/vos takes. */
+enum { SCM_MIN_MIB = 4, NVME_MIN_MIB = 1 };
+
+static json_t *
+ranks_json(const uint32_t *ranks, size_t nr)
+{
+	json_t *a = json_array();
+	size_t i;
+
+	for (i = 0; i < nr; i++)
+		json_array_append_new(a, json_integer(ranks[i]));
+	return a;
+}
+
+/* --- pools --- */
+
+static const char *
+pool_state_name(uint32_t state)
+{
+	switch (state) {
+	case POOL_ST_CREATING:
+		return "Creating";
+	case POOL_ST_READY:
+		return "Ready";
+	case POOL_ST_DESTROYING:
+		return "Destroying";
+	case POOL_ST_TARGETS_EXCLUDED:
+		return "TargetsExcluded";
+	default:
+		return "Unknown";
+	}
+}
+
+static json_t *
+tier_stats(const Mgmt__TierSpace *t, const char *media)
+{
+	Mgmt__TierSpace none = MGMT__TIER_SPACE__INIT;
+
+	if (t == NULL)
+		t = &none;
+	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s}", "total", (json_int_t)t->total, "free",
+			 (json_int_t)t->free, "min", (json_int_t)t->min, "max", (json_int_t)t->max,
+			 "mean", (json_int_t)t->mean, "media_type", media);
+}
+
+/* Imbalance: how far the emptiest target is from the fullest, in percent of a target's size. */
+static json_t *
+tier_usage(const Mgmt__TierSpace *t, const char *name, uint32_t target_nr)
+{
+	uint64_t per_target = t == NULL || target_nr == 0 ? 0 : t->total / target_nr;
+
+	return json_pack("{s:s,s:I,s:I,s:I}", "tier_name", name, "size",
+			 (json_int_t)(t == NULL ? 0 : t->total), "free",
+			 (json_int_t)(t == NULL ? 0 : t->free), "imbalance",
+			 (json_int_t)(per_target == 0 ? 0 : (t->max - t->min) * 100 / per_target));
+}
+
+/* As a number; dmg has the words. */
+static json_t *
+self_heal_json(const Mgmt__PoolQueryRep *rep)
+{
+	size_t i;
+
+	for (i = 0; i < rep->n_props; i++)
+		if (rep->props[i]->type == DAOS_PROP_PO_SELF_HEAL)
+			return json_integer((json_int_t)rep->props[i]->num);
+	return json_string("");
+}
+
+static json_t *
+pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
+{
+	const char *word = rep->rebuild_state == DRS_IN_PROGRESS ? "busy" : "idle";
+	uint32_t state = rep->info->state == POOL_ST_READY && rep->disabled_nr > 0
+			     ? POOL_ST_TARGETS_EXCLUDED
+			     : rep->info->state;
+	char uuid[37];
+	json_t *o;
+
+	uuid_text(&rep->info->uuid, uuid);
+	o = json_pack("{s:s,s:s,s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:o}", "query_mask", mask, "state",
+		      pool_state_name(state), "uuid", uuid, "label", rep->info->label,
+		      "total_targets", (json_int_t)rep->target_nr, "active_targets",
+		      (json_int_t)rep->active_target_nr, "total_engines", (json_int_t)rep->rank_nr,
+		      "disabled_targets", (json_int_t)rep->disabled_nr, "version",
+		      (json_int_t)rep->info->map_version, "svc_ldr",
+		      (json_int_t)rep->info->svc_leader, "svc_reps",
+		      ranks_json(rep->info->svc_ranks, rep->info->n_svc_ranks));
+	json_object_set_new(
+	    o, "rebuild",
+	    json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b}", "status", (json_int_t)rep->rebuild_status,
+		      "state", word, "derived_state", word, "objects",
+		      (json_int_t)rep->rebuild_objs, "records", (json_int_t)rep->rebuild_recs,
+		      "total_objects", (json_int_t)0, "degraded",
+		      rep->active_target_nr < rep->target_nr || rep->n_dead_ranks > 0));
+	if (space)
+		json_object_set_new(
+		    o, "tier_stats",
+		    json_pack("[o,o]", tier_stats(rep->scm, "scm"), tier_stats(rep->nvme, "nvme")));
+	else
+		json_object_set_new(o, "tier_stats", json_null());
+	json_object_set_new(o, "enabled_ranks",
+			    ranks_json(rep->enabled_ranks, rep->n_enabled_ranks));
+	json_object_set_new(o, "disabled_ranks",
+			    ranks_json(rep->disabled_ranks, rep->n_disabled_ranks));
+	json_object_set_new(o, "dead_ranks", ranks_json(rep->dead_ranks, rep->n_dead_ranks));
+	json_object_set_new(o, "pool_layout_ver", json_integer(1));
+	json_object_set_new(o, "upgrade_layout_ver", json_integer(1));
+	json_object_set_new(o, "mem_file_bytes",
+			    json_integer(rep->scm == NULL ? 0 : rep->scm->total));
+	json_object_set_new(o, "md_on_ssd_active", json_false());
+	json_object_set_new(o, "self_heal_policy", self_heal_json(rep));
+	if (space)
+		json_object_set_new(o, "usage",
+				    json_pack("[o,o]", tier_usage(rep->scm, "SCM", rep->target_nr),
+					      tier_usage(rep->nvme, "NVME", rep->target_nr)));
+	return o;
+}
+
+static int
+pool_query(struct call *call, struct session *s, const char *pool, bool space, json_t **ret_json)
+{
+	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
+	Mgmt__PoolQueryRep *rep = NULL;
+	int rc;
+
+	req.pool = (char *)pool;
+	req.mask = space ? UINT64_MAX : ~1ull;
+	rc = session_call(s, OPC_MS_POOL_QUERY, &req.base, &mgmt__pool_query_rep__descriptor,
+			  (ProtobufCMessage **)&rep, MS_QUERY_MS);
+	if (rc != 0)
+		return rc;
+	*ret_json = pool_json(rep,
+			      space ? "disabled_engines,rebuild,self_heal_policy,space"
+				    : "dead_engines,disabled_engines,rebuild,self_heal_policy",
+			      space);
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
+int
+do_pool_query(struct call *call)
+{
+	struct session *s = NULL;
+	const char *pool = str_of(call, "pool");
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	rc = pool_query(call, s, pool, !bool_of(call, "health_only"), &call->response);
+	call_session_end(call, s);
+	return rc == 0 ? 0 : fail_pool(call, rc, "query", pool);
+}
+
+static json_t *
+pool_brief(const Mgmt__PoolInfo *info)
+{
+	char uuid[37];
+
+	uuid_text(&info->uuid, uuid);
+	return json_pack("{s:s,s:s,s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:n,s:n}", "query_mask", "",
+			 "state", pool_state_name(info->state), "uuid", uuid, "label", info->label,
+			 "total_targets", (json_int_t)0, "active_targets", (json_int_t)0,
+			 "total_engines", (json_int_t)0, "disabled_targets", (json_int_t)0,
+			 "version", (json_int_t)0, "svc_ldr", (json_int_t)info->svc_leader,
+			 "svc_reps", ranks_json(info->svc_ranks, info->n_svc_ranks), "rebuild",
+			 "tier_stats");
+}
+
+int
+do_pool_list(struct call *call)
+{
+	Mgmt__PoolListReq req = MGMT__POOL_LIST_REQ__INIT;
+	Mgmt__PoolListRep *rep = NULL;
+	struct session *s = NULL;
+	json_t *pools = json_array();
+	size_t i;
+	int rc = call_session(call, &s);
+
+	if (rc == 0)
+		rc = session_call(s, OPC_MS_POOL_LIST, &req.base, &mgmt__pool_list_rep__descriptor,
+				  (ProtobufCMessage **)&rep, MS_QUERY_MS);
+	for (i = 0; rc == 0 && i < rep->n_pools; i++) {
+		const Mgmt__PoolInfo *info = rep->pools[i];
+		json_t *one = NULL;
+		char uuid[37];
+
+		uuid_text(&info->uuid, uuid);
+		if (bool_of(call, "no_query") || info->state != POOL_ST_READY ||
+		    pool_query(call, s, uuid, true, &one) != 0)
+			one = pool_brief(info);
+		json_array_append_new(pools, one);
+	}
+	call_session_end(call, s);
+	if (rep != NULL)
+		mgmt__pool_list_rep__free_unpacked(rep, NULL);
+	if (rc != 0) {
+		json_decref(pools);
+		return call->error[0] != '\0' ? rc : fail_der(call, rc, "pool list failed");
+	}
+	call->response = json_pack("{s:I,s:o}", "status", (json_int_t)0, "pools", pools);
+	return 0;
+}
+
+/* The least size of the whole pool that gives every target what it needs; 0 = unknown. */
+static uint64_t
+least_size(struct call *call, double ratio)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep = NULL;
+	double scm = SCM_MIN_MIB / ratio, nvme = ratio < 1 ? NVME_MIN_MIB / (1 - ratio) : 0;
+	json_t *wanted = json_object_get(call->req, "ranks");
+	uint64_t mib = (uint64_t)(scm > nvme ? scm : nvme) + 1;
+	uint32_t target_nr = 0;
+	size_t i, j;
+
+	req.ranks = "";
+	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
+		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
+		return 0;
+	for (i = 0; i < rep->n_ranks; i++) {
+		const Mgmt__Rank *r = rep->ranks[i];
+		bool in = wanted == NULL && r->state == SYS_ST_JOINED;
+
+		for (j = 0; j < json_array_size(wanted); j++)
+			in = in || json_integer_value(json_array_get(wanted, j)) == r->rank;
+		target_nr += in ? r->target_nr : 0;
+	}
+	mgmt__system_query_rep__free_unpacked(rep, NULL);
+	return (mib * target_nr) << 20;
+}
+
+static int
+fail_create_inval(struct call *call)
+{
+	double ratio = json_number_value(json_object_get(call->req, "scm_ratio"));
+	uint64_t total = u64_of(call, "total_bytes");
+	uint64_t least = total == 0 || ratio <= 0 ? 0 : least_size(call, ratio);
+
+	if (total < least)
+		return fail(call, -DER_INVAL,
+			    "pool create failed: --size is too small: with this ratio of the tiers "
+			    "and so many targets, at least %llu MiB are needed",
+			    (unsigned long long)(least >> 20));
+	return fail(call, -DER_INVAL,
+		    "pool create failed: a tier is too small (at least %d MiB of SCM and, if there "
+		    "is any, %d MiB of NVMe per target), or a value is out of range",
+		    SCM_MIN_MIB, NVME_MIN_MIB);
+}
+
+int
+do_pool_create(struct call *call)
+{
+	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
+	Mgmt__PoolCreateRep *rep = NULL;
+	Mgmt__Prop props[API_PROP_MAX + 1];
+	Mgmt__Prop *prop_ptrs[API_PROP_MAX + 1];
+	struct daos_acl *acl = NULL;
+	struct session *s = NULL;
+	uuid_t uuid;
+	uint32_t *ranks;
+	size_t nr;
+	char text[37];
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	ranks = ranks_of(call, "ranks", &nr);
+	uuid_generate(uuid);
+	req.id = session_cmd_id(s);
+	req.uuid.data = uuid;
+	req.uuid.len = sizeof(uuid);
+	req.label = (char *)str_of(call, "label");
+	req.total_bytes = u64_of(call, "total_bytes");
+	req.scm_ratio = json_number_value(json_object_get(call->req, "scm_ratio"));
+	req.scm_bytes = u64_of(call, "scm_bytes");
+	req.nvme_bytes = u64_of(call, "nvme_bytes");
+	req.svc_nr = u64_of(call, "nsvc");
+	req.user = (char *)str_of(call, "user");
+	req.group = (char *)str_of(call, "group");
+	req.ranks = ranks;
+	req.n_ranks = nr;
+	req.props = prop_ptrs;
+	req.n_props = props_of(call, props, prop_ptrs, API_PROP_MAX);
+	if (json_object_get(call->req, "acl") != NULL) {
+		rc = acl_of(call, "acl", &acl);
+		if (rc != 0) {
+			call_session_end(call, s);
+			free(ranks);
+			return rc;
+		}
+		acl_prop(acl, DAOS_PROP_PO_ACL, &props[req.n_props]);
+		prop_ptrs[req.n_props] = &props[req.n_props];
+		req.n_props++;
+	}
+	rc = session_call(s, OPC_MS_POOL_CREATE, &req.base, &mgmt__pool_create_rep__descriptor,
+			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	call_session_end(call, s);
+	free(ranks);
+	daos_acl_free(acl);
+	if (rc == -DER_INVAL)
+		return fail_create_inval(call);
+	if (rc == -DER_NONEXIST && nr != 0)
+		return fail(call, rc,
+			    "pool create failed: a rank in the list is not a member of the system");
+	if (rc == -DER_EXIST)
+		return fail(call, rc,
+			    "pool create failed: a pool with label \"%s\" exists already: %s(%d)",
+			    req.label, err_name(rc), rc);
+	if (rc != 0)
+		return fail_pool(call, rc, "create", req.label);
+	uuid_text(&rep->uuid, text);
+	call->response = json_pack(
+	    "{s:s,s:I,s:o,s:o,s:[I,I],s:I,s:b}", "uuid", text, "svc_ldr",
+	    (json_int_t)rep->svc_leader, "svc_reps", ranks_json(rep->svc_ranks, rep->n_svc_ranks),
+	    "tgt_ranks", ranks_json(rep->tgt_ranks, rep->n_tgt_ranks), "tier_bytes",
+	    (json_int_t)rep->scm_bytes, (json_int_t)rep->nvme_bytes, "mem_file_bytes",
+	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
+	mgmt__pool_create_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
+int
+do_pool_destroy(struct call *call)
+{
+	Mgmt__PoolDestroyReq req = MGMT__POOL_DESTROY_REQ__INIT;
+	struct session *s = NULL;
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	req.id = session_cmd_id(s);
+	req.pool = (char *)str_of(call, "pool");
+	req.force = bool_of(call, "force");
+	req.recursive = bool_of(call, "recursive");
+	rc = session_call(s, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL, MS_CHANGE_MS);
+	call_session_end(call, s);
+	if (rc == -DER_BUSY)
+		return fail(call, rc,
+			    "pool destroy failed: it has open handles (--force) or containers "
+			    "(--recursive): %s(%d)",
+			    err_name(rc), rc);
+	return rc == 0 ? 0 : fail_pool(call, rc, "destroy", req.pool);
+}

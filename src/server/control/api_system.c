@@ -1,0 +1,234 @@
+/*
+ * Methods of the management API on ranks: query, stop, start. Without a management service a query
+ * is answered from what this server knows of its own engines.
+ */
+#define LOG_FACILITY "control"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+#include <jansson.h>
+#include <uuid/uuid.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "net/rpc/rpc.h"
+#include "proto/mgmt.pb-c.h"
+#include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
+#include "server/control/api_internal.h"
+
+static const char *
+state_name(uint32_t state)
+{
+	static const char *const names[] = {
+	    [SYS_ST_UNKNOWN] = "unknown",
+	    [SYS_ST_AWAIT_FORMAT] = "awaitformat",
+	    [SYS_ST_STARTING] = "starting",
+	    [SYS_ST_READY] = "ready",
+	    [SYS_ST_JOINED] = "joined",
+	    [SYS_ST_STOPPING] = "stopping",
+	    [SYS_ST_STOPPED] = "stopped",
+	    [SYS_ST_EXCLUDED] = "excluded",
+	    [SYS_ST_ERRORED] = "errored",
+	    [SYS_ST_UNRESPONSIVE] = "unresponsive",
+	    [SYS_ST_ADMIN_EXCLUDED] = "adminexcluded",
+	};
+
+	return state < sizeof(names) / sizeof(names[0]) && names[state] != NULL ? names[state]
+										: "unknown";
+}
+
+static json_t *
+member_json(uint32_t rank, const char *uuid, const char *addr, const char *domain,
+	    const char *state, const char *uri, uint32_t contexts, uint64_t incarnation,
+	    const char *info)
+{
+	struct timespec now;
+	struct tm tm;
+	char when[64], full[96];
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	gmtime_r(&now.tv_sec, &tm);
+	strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &tm);
+	snprintf(full, sizeof(full), "%s.%09ldZ", when, now.tv_nsec);
+	/* a random number of 64 bits; JSON has room for 63, which tell as much */
+	incarnation &= INT64_MAX;
+	return json_pack("{s:s,s:s,s:s,s:I,s:I,s:s,s:s,s:n,s:I,s:n,s:s,s:s}", "addr", addr, "state",
+			 state, "fault_domain", domain, "rank", (json_int_t)rank, "incarnation",
+			 (json_int_t)incarnation, "uuid", uuid, "fabric_uri", uri,
+			 "secondary_fabric_uris", "fabric_contexts", (json_int_t)contexts,
+			 "secondary_fabric_contexts", "info", info, "last_update", full);
+}
+
+/* What the supervisor knows, for when the whole system is down. */
+static json_t *
+members_local(struct call *call)
+{
+	struct api *api = call->api;
+	json_t *members = json_array();
+	uint32_t i;
+
+	for (i = 0; i < sup_engine_nr(api->c.sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(api->c.sup, i, &e);
+		if (e.rank == MGMT_RANK_NONE && e.state != SYS_ST_AWAIT_FORMAT &&
+		    e.state != SYS_ST_ERRORED)
+			continue;
+		json_array_append_new(
+		    members, member_json(e.rank == MGMT_RANK_NONE ? i : e.rank,
+					 "00000000-0000-0000-0000-000000000000",
+					 api->c.control_addr, api->c.conf->engines[i].domain,
+					 state_name(e.state), e.uri, 0, 0, e.error));
+	}
+	return members;
+}
+
+static json_t *
+members_ms(const Mgmt__SystemQueryRep *rep)
+{
+	json_t *members = json_array();
+	size_t i;
+
+	for (i = 0; i < rep->n_ranks; i++) {
+		const Mgmt__Rank *r = rep->ranks[i];
+		char uuid[37];
+
+		uuid_text(&r->uuid, uuid);
+		json_array_append_new(members,
+				      member_json(r->rank, uuid, r->control_addr, r->fault_domain,
+						  state_name(r->state), r->uri, r->target_nr + 1,
+						  r->incarnation, ""));
+	}
+	return members;
+}
+
+int
+do_system_query(struct call *call)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep = NULL;
+	json_t *members;
+	json_t *replicas = json_array();
+	char provider[32] = "";
+	uint32_t leader = MGMT_RANK_NONE;
+	size_t i;
+	int rc;
+
+	req.ranks = (char *)str_of(call, "ranks");
+	rc = ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
+		    (ProtobufCMessage **)&rep, MS_SHORT_MS);
+	if (rc == -DER_INVAL) {
+		json_decref(replicas);
+		return fail(call, rc, "'%s' is not a list of ranks", req.ranks);
+	}
+	if (rc == 0) {
+		members = members_ms(rep);
+		leader = rep->leader_rank;
+		for (i = 0; i < rep->n_replica_ranks; i++)
+			json_array_append_new(replicas, json_integer(rep->replica_ranks[i]));
+		mgmt__system_query_rep__free_unpacked(rep, NULL);
+	} else {
+		members = members_local(call);
+	}
+	if (call->api->c.net != NULL)
+		snprintf(provider, sizeof(provider), "ofi+%s", net_provider(call->api->c.net));
+	call->response = json_pack(
+	    "{s:o,s:[s],s:s,s:o,s:I,s:b}", "members", members, "providers", provider,
+	    "sys_self_heal_policy", "exclude;pool_exclude;pool_rebuild", "replicas", replicas,
+	    "leader", leader == MGMT_RANK_NONE ? (json_int_t)-1 : (json_int_t)leader, "service_up",
+	    rc == 0);
+	return 0;
+}
+
+static json_t *
+stop_results(struct call *call, const char *action, const uint32_t *ranks, size_t nr)
+{
+	json_t *results = json_array();
+	uint32_t i;
+	size_t j;
+
+	for (i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(call->api->c.sup, i, &e);
+		for (j = 0; j < nr && ranks[j] != e.rank; j++)
+			;
+		if (e.rank == MGMT_RANK_NONE || (nr != 0 && j == nr))
+			continue;
+		json_array_append_new(results,
+				      json_pack("{s:s,s:I,s:s,s:b,s:s,s:s}", "addr",
+						call->api->c.control_addr, "rank",
+						(json_int_t)e.rank, "action", action, "errored", 0,
+						"msg", "", "state", state_name(e.state)));
+	}
+	return results;
+}
+
+void
+wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running)
+{
+	uint32_t tries, i;
+	size_t j;
+
+	for (tries = 0; tries < 600; tries++) {
+		bool all = true;
+
+		for (i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
+			struct sup_engine e;
+
+			sup_snapshot(call->api->c.sup, i, &e);
+			for (j = 0; j < nr && ranks[j] != e.rank; j++)
+				;
+			if (nr != 0 && j == nr)
+				continue;
+			all = all && (running ? e.state == SYS_ST_JOINED : e.pid == 0);
+		}
+		if (all)
+			return;
+		usleep(50000);
+	}
+}
+
+int
+do_system_stop(struct call *call)
+{
+	Mgmt__SystemStopReq req = MGMT__SYSTEM_STOP_REQ__INIT;
+	uint32_t *ranks;
+	size_t nr;
+	int rc;
+
+	ranks = ranks_of(call, "ranks", &nr);
+	req.ranks = ranks;
+	req.n_ranks = nr;
+	req.force = bool_of(call, "force");
+	rc = ms_ask(call, OPC_MS_SYSTEM_STOP, &req.base, NULL, NULL, MS_CHANGE_MS);
+	if (rc == -DER_NONEXIST)
+		rc = fail(call, rc, "a rank in the list is not a member of the system");
+	else if (rc != 0 && call->error[0] == '\0')
+		rc = fail_der(call, rc, "system stop failed");
+	if (rc == 0) {
+		wait_states(call, ranks, nr, false);
+		call->response =
+		    json_pack("{s:o}", "results", stop_results(call, "stop", ranks, nr));
+	}
+	free(ranks);
+	return rc;
+}
+
+int
+do_system_start(struct call *call)
+{
+	uint32_t *ranks;
+	size_t nr;
+
+	ranks = ranks_of(call, "ranks", &nr);
+	if (sup_start_ranks(call->api->c.sup, ranks, nr) > 0)
+		wait_states(call, ranks, nr, true);
+	call->response = json_pack("{s:o}", "results", stop_results(call, "start", ranks, nr));
+	free(ranks);
+	return 0;
+}
