@@ -86,7 +86,7 @@ struct dfs_obj {
 	int flags;
 	daos_obj_id_t oid;
 	daos_handle_t oh; /* directories: object; files: array; links: none */
-	/* Its place, which changes: place_get(), or under the lock of obj.c. */
+	/* Its place, which changes: place_get(), or under the lock of place.c. */
 	daos_obj_id_t parent_oid;
 	char name[DFS_MAX_NAME + 1];
 	/* of directories: defaults for what is created inside; atomic for the mount's root, which
@@ -239,6 +239,19 @@ struct place {
 };
 int place_get(dfs_t *dfs, const dfs_obj_t *obj, struct place *ret_p);
 void place_put(dfs_t *dfs, const struct place *p);
+
+/* The place of an open object as it is now. */
+struct where {
+	daos_obj_id_t parent_oid;
+	struct dfs_node *up; /* counted */
+	char name[DFS_MAX_NAME + 1];
+};
+
+/* --- obj.c --- */
+int open_flags_check(dfs_t *dfs, int flags);
+
+/* --- place.c --- */
+void where_get(const dfs_obj_t *obj, struct where *ret_w);
 
 /*
  * --- for dfuse ---

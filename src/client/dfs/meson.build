@@ -1,4 +1,5 @@
-dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'ns.c', 'obj.c', 'sys.c',
+dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'ns.c', 'obj.c', 'place.c',
+  'lookup.c', 'open.c', 'sys.c',
   'tx.c', 'unsupported.c', 'xattr.c')
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
