@@ -1,4 +1,5 @@
-dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'ns.c', 'obj.c', 'place.c',
+dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'superblock.c', 'class.c',
+  'cont.c', 'ns.c', 'obj.c', 'place.c',
   'lookup.c', 'open.c', 'sys.c',
   'tx.c', 'unsupported.c', 'xattr.c')
 

@@ -1,0 +1,38 @@
+/* What creating and mounting a container share: its superblock, its default classes. */
+#ifndef CLIENT_DFS_MOUNT_H
+#define CLIENT_DFS_MOUNT_H
+
+#include "client/dfs/dfs_internal.h"
+
+#define SB_MAGIC  0xda05df50da05df50ull
+#define ROOT_NAME "/"
+enum { SB_VERSION = 2, LAYOUT_VERSION = 3, SB_NR = 9 };
+
+struct sb {
+	uint64_t magic;
+	uint16_t sb_version, layout_version;
+	uint64_t chunk_size;
+	uint32_t oclass, dir_oclass, file_oclass, mode;
+	char hints[DAOS_CONT_HINT_MAX_LEN];
+};
+
+/* --- superblock.c --- */
+
+int sb_read(daos_handle_t oh, struct sb *sb);
+/* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
+int sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
+
+/* --- class.c --- */
+
+/* Which class automatic choice gives in this container: by asking for an object id. */
+int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
+		  daos_oclass_id_t *ret);
+bool class_is_ec(daos_oclass_id_t cid);
+/* What the container's properties ask of classes. */
+int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
+/* A class that was asked for must survive what the container promises; RP_XSF is made to. */
+int class_check(daos_oclass_id_t cid, uint64_t rd_fac);
+/* Files of an erasure code: chunks of whole stripes, none smaller than 1 MiB. */
+uint64_t chunk_default(daos_oclass_id_t file_class, uint64_t cell);
+
+#endif
