@@ -121,7 +121,7 @@ int engine_helper(struct engine *e, void (*fn)(void *arg), void *arg);
 int engine_helper_begin(struct engine *e);
 void engine_helper_end(struct engine *e);
 
-/* --- life.c: boot, join, heartbeats --- */
+/* --- life.c, clock.c, heartbeat.c, ask.c --- */
 void co_fn engine_life(void *arg);
 /* Persist a higher ceiling; on the system xstream. */
 int co_fn engine_ceiling_raise(struct engine *e, uint64_t epoch);

@@ -3,21 +3,10 @@
  *
  *	superblock -> clock -> management service (if a replica) -> pools -> READY -> join ->
  *	JOINED -> heartbeats
- *
- * Join is repeated for ever: an engine without a management service waits for it. Heartbeats go
- * every HEARTBEAT_MS; each answer extends the lease, counted from the moment before its request was
- * sent, so the lease ends here before it ends for anybody else. An answer also brings what changed:
- * pool maps, destroyed containers, replicas. The lease is extended only by an answer that leaves
- * nothing to fetch: an engine that may serve knows everything that was decided before.
- *
- * Clock. No target gives out an epoch above the persisted ceiling, which is moved on in steps while
- * something is written. After a crash the ceiling bounds every epoch given out before: the new
- * clocks start above it. As it may lie a little ahead of the wall clock, and stamps from the future
- * are refused elsewhere, the start waits until it does not.
  */
 #define LOG_FACILITY "engine"
 
-#include "server/engine/engine_internal.h"
+#include "server/engine/life.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -28,25 +17,8 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/msg.h"
-#include "proto/opcodes.h"
 
-enum {
-	RETRY_MS = 1000,
-	HEARTBEAT_DEADLINE_MS = 1000, /* then again, with a later beginning of the lease */
-	/* Changes that a rank took no part in began at most this long before it was cut off. */
-	WHOLE_BEFORE_MS = 20000,
-	CLOCK_WAIT_MAX_MS = 2000,
-	CLOCK_WAIT_SLACK_MS = 100,
-};
-
-static uint64_t
-ms_to_hlc(uint64_t ms)
-{
-	return ms * 1000000 * HLC_UNITS_PER_NS;
-}
-
-static void co_fn
+void co_fn
 life_sleep(struct engine *e, uint64_t until_ns)
 {
 	while (!e->stopping && xs_now_ns(e->sys) < until_ns)
@@ -54,14 +26,14 @@ life_sleep(struct engine *e, uint64_t until_ns)
 }
 
 static void
-tell_state(struct engine *e, uint32_t state)
+life_tell_state(struct engine *e, uint32_t state)
 {
 	if (e->conf.on_state != NULL && !e->stopping)
 		e->conf.on_state(state, atomic_load(&e->rank), e->conf.cb_arg);
 }
 
-/* The end of this life; the process decides what to do. */
-static void __attribute__((format(printf, 2, 3))) fail(struct engine *e, const char *fmt, ...)
+void
+life_fail(struct engine *e, const char *fmt, ...)
 {
 	char text[256];
 	va_list ap;
@@ -72,12 +44,12 @@ static void __attribute__((format(printf, 2, 3))) fail(struct engine *e, const c
 	if (e->stopping)
 		return;
 	log_crit("%s", text);
-	tell_state(e, SYS_ST_ERRORED);
+	life_tell_state(e, SYS_ST_ERRORED);
 	if (e->conf.on_error != NULL)
 		e->conf.on_error(text, e->conf.cb_arg);
 }
 
-/* --- superblock and clock --- */
+/* --- superblock --- */
 
 static int co_fn
 open_superblock(struct engine *e)
@@ -88,7 +60,7 @@ open_superblock(struct engine *e)
 
 	rc = sb_open(e->dir, e->sys, &sb, &is_new);
 	if (rc != 0) {
-		fail(e, "superblock of the engine cannot be read: %s (%d)", err_text(rc), rc);
+		life_fail(e, "superblock of the engine cannot be read: %s (%d)", err_text(rc), rc);
 		return rc;
 	}
 	e->sb = sb;
@@ -100,18 +72,18 @@ open_superblock(struct engine *e)
 		sb->target_nr = e->conf.target_nr;
 		rc = sb_write(sb);
 		if (rc != 0)
-			fail(e, "superblock of the engine cannot be written: %s (%d)", err_text(rc),
-			     rc);
+			life_fail(e, "superblock of the engine cannot be written: %s (%d)",
+				  err_text(rc), rc);
 		return rc;
 	}
 	if (strcmp(sb->system_name, e->conf.system_name) != 0) {
-		fail(e, "storage belongs to system '%s', not to '%s'", sb->system_name,
-		     e->conf.system_name);
+		life_fail(e, "storage belongs to system '%s', not to '%s'", sb->system_name,
+			  e->conf.system_name);
 		return -DER_INVAL;
 	}
 	if (sb->target_nr != e->conf.target_nr) {
-		fail(e, "storage was formatted for %u targets, %u are configured", sb->target_nr,
-		     e->conf.target_nr);
+		life_fail(e, "storage was formatted for %u targets, %u are configured",
+			  sb->target_nr, e->conf.target_nr);
 		return -DER_INVAL;
 	}
 	if (e->conf.rank != MGMT_RANK_NONE && sb->rank != MGMT_RANK_NONE &&
@@ -121,89 +93,6 @@ open_superblock(struct engine *e)
 	if (sb->rank != MGMT_RANK_NONE)
 		atomic_store(&e->rank, sb->rank);
 	return 0;
-}
-
-static int co_fn
-floor_there(struct target *t, void *arg)
-{
-	uint64_t floor = *(const uint64_t *)arg;
-
-	obj_svc_floor(&t->objs, floor);
-	return 0;
-}
-
-static uint64_t
-epoch_before(uint64_t epoch, uint64_t ms)
-{
-	return epoch > ms_to_hlc(ms) ? epoch - ms_to_hlc(ms) : 1;
-}
-
-static int co_fn
-set_clock(struct engine *e)
-{
-	uint64_t ceiling = e->sb->epoch_ceiling;
-	uint64_t begin = xs_now_ns(e->sys);
-
-	while (!e->stopping && xs_now_ns(e->sys) - begin < CLOCK_WAIT_MAX_MS * 1000000ull) {
-		uint64_t clock = hlc_from_ns(env_real_ns(e->env));
-
-		if (ceiling <= clock + ms_to_hlc(CLOCK_WAIT_SLACK_MS))
-			break;
-		life_sleep(e, xs_now_ns(e->sys) + 10 * 1000000ull);
-	}
-	if (ceiling > hlc_from_ns(env_real_ns(e->env)) + ms_to_hlc(CLOCK_WAIT_SLACK_MS))
-		log_err("the clock is behind what it was before the restart; going on from there");
-	atomic_store(&e->epoch_ceiling, ceiling);
-	/* It was there when it moved the ceiling. */
-	e->whole_to = epoch_before(ceiling, CEILING_AHEAD_MS + WHOLE_BEFORE_MS);
-	return engine_each_target(e, floor_there, &ceiling);
-}
-
-int co_fn
-engine_ceiling_raise(struct engine *e, uint64_t epoch)
-{
-	uint64_t clock, want, was;
-	int rc = 0;
-
-	co_mutex_lock(&e->ceiling_ops);
-	was = atomic_load(&e->epoch_ceiling);
-	clock = hlc_from_ns(env_real_ns(e->env));
-	want = (epoch > clock ? epoch : clock) + ms_to_hlc(CEILING_AHEAD_MS);
-	if (e->sb == NULL) {
-		rc = -DER_SHUTDOWN;
-	} else if (epoch > was || want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2) {
-		uint64_t stored = e->sb->epoch_ceiling;
-
-		e->sb->epoch_ceiling = want;
-		rc = sb_write(e->sb);
-		if (rc == 0) {
-			atomic_store(&e->epoch_ceiling, want);
-			e->ceiling_ns = xs_now_ns(e->sys);
-		} else {
-			e->sb->epoch_ceiling = stored;
-		}
-	}
-	co_mutex_unlock(&e->ceiling_ops);
-	return rc;
-}
-
-static void co_fn
-ceiling_renew(void *arg)
-{
-	struct engine *e = arg;
-
-	engine_ceiling_raise(e, 0);
-	atomic_store(&e->ceiling_asked, false);
-	engine_helper_end(e);
-}
-
-void
-engine_ceiling_msg(struct xs_msg *msg)
-{
-	struct engine *e = container_of(msg, struct engine, ceiling_msg);
-
-	if (engine_helper(e, ceiling_renew, e) != 0)
-		atomic_store(&e->ceiling_asked, false);
 }
 
 /* --- pools --- */
@@ -404,9 +293,8 @@ start_mgmt(struct engine *e)
 	return mgmt_register_hints(e->ep, &e->hints);
 }
 
-/* End the replica, if there is one (that failed). */
-static void co_fn
-end_mgmt(struct engine *e, bool only_failed)
+void co_fn
+life_end_mgmt(struct engine *e, bool only_failed)
 {
 	struct mgmt *mgmt;
 
@@ -422,7 +310,7 @@ end_mgmt(struct engine *e, bool only_failed)
 void co_fn
 engine_end_mgmt(struct engine *e)
 {
-	end_mgmt(e, false);
+	life_end_mgmt(e, false);
 }
 
 int co_fn
@@ -478,481 +366,6 @@ connect_ms(struct engine *e)
 				     : 0;
 }
 
-static int co_fn
-key_there(struct target *t, void *arg)
-{
-	cont_tab_set_key(&t->conts, arg);
-	return 0;
-}
-
-static int co_fn
-take_key(struct engine *e, const ProtobufCBinaryData *key)
-{
-	if (key->len != CAP_KEY_BYTES ||
-	    (e->has_key && memcmp(e->cap_key, key->data, CAP_KEY_BYTES) == 0))
-		return 0;
-	memcpy(e->cap_key, key->data, CAP_KEY_BYTES);
-	e->has_key = true;
-	return engine_each_target(e, key_there, e->cap_key);
-}
-
-static int co_fn
-map_there(struct target *t, void *arg)
-{
-	pool_tab_set_map(&t->pools, arg);
-	dtx_map_changed(&t->dtx);
-	return 0;
-}
-
-struct new_settings {
-	uuid_t pool;
-	struct pool_settings settings;
-};
-
-static int co_fn
-settings_there(struct target *t, void *arg)
-{
-	const struct new_settings *n = arg;
-
-	pool_tab_set_settings(&t->pools, n->pool, &n->settings);
-	target_agg_wake(t);
-	scrub_look(t, n->pool);
-	return 0;
-}
-
-static int co_fn
-take_settings(struct engine *e, const Mgmt__PoolMap *msg)
-{
-	struct new_settings n;
-
-	if (msg->settings == NULL || msg->pool_uuid.len != sizeof(uuid_t))
-		return 0;
-	memcpy(n.pool, msg->pool_uuid.data, sizeof(uuid_t));
-	n.settings = (struct pool_settings){
-	    .version = msg->settings->version,
-	    .data_thresh = msg->settings->data_thresh,
-	    .reclaim = msg->settings->reclaim,
-	    .scrub = msg->settings->scrub,
-	    .scrub_freq = msg->settings->scrub_freq,
-	    .scrub_thresh = msg->settings->scrub_thresh,
-	    .checkpoint = msg->settings->checkpoint,
-	    .checkpoint_freq = msg->settings->checkpoint_freq,
-	    .checkpoint_thresh = msg->settings->checkpoint_thresh,
-	};
-	return engine_each_target(e, settings_there, &n);
-}
-
-static bool
-says_down(const struct engine *e, const Mgmt__PoolMap *map)
-{
-	for (size_t i = 0; i < map->n_targets; i++) {
-		if (map->targets[i]->rank == atomic_load(&e->rank) &&
-		    map->targets[i]->state == TGT_ST_DOWN)
-			return true;
-	}
-	return false;
-}
-
-/* Who has heard of one replica only, and loses that, asks others: they know where the service is.
- */
-static void
-learn_ranks(struct engine *e, const Mgmt__PoolMap *map)
-{
-	enum { ENOUGH = 4 };
-
-	if (e->ms == NULL)
-		return; /* not joined yet */
-	for (size_t i = 0; i < map->n_ranks && ms_conn_uri_nr(e->ms) < ENOUGH; i++)
-		ms_conn_set_uris(e->ms, (const char *const *)&map->ranks[i]->uri, 1);
-}
-
-int co_fn
-engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
-{
-	int rc = 0;
-
-	for (size_t i = 0; rc == 0 && i < nr; i++) {
-		struct pool_map *map;
-
-		rc = pool_map_from_msg(maps[i], &map);
-		if (rc == -DER_INVAL) {
-			log_err("a pool map of the management service is inconsistent");
-			rc = 0;
-			continue;
-		}
-		if (rc == 0) {
-			rc = engine_each_target(e, map_there, map);
-			pool_map_put(map);
-		}
-		if (rc == 0 && says_down(e, maps[i]))
-			e->down = true;
-		if (rc == 0)
-			learn_ranks(e, maps[i]);
-		if (rc == 0)
-			rc = take_settings(e, maps[i]);
-	}
-	return rc;
-}
-
-struct dead_one {
-	const uint8_t *ids; /* pool and container */
-	uint64_t now_ms;
-};
-
-static int co_fn
-dead_there(struct target *t, void *arg)
-{
-	const struct dead_one *d = arg;
-
-	return cont_tab_destroy(&t->conts, d->ids, d->ids + 16, d->now_ms);
-}
-
-int co_fn
-engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr)
-{
-	struct dead_one d = {.now_ms = env_real_ns(e->env) / 1000000};
-	int rc = 0;
-
-	for (size_t i = 0; i < nr; i++) {
-		int rc2;
-
-		if (dead[i].len != 32)
-			continue;
-		d.ids = dead[i].data;
-		rc2 = engine_each_target(e, dead_there, &d);
-		/* A shard that cannot be opened cannot be cleaned either; it does not serve. */
-		if (rc2 == -DER_NOMEM)
-			rc = rc2;
-	}
-	return rc;
-}
-
-static void
-take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
-{
-	if (nr == 0)
-		return;
-	if (sb_set_uris(e->sb, uris, nr))
-		*ret_changed = true;
-	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
-}
-
-/* --- join --- */
-
-static int co_fn
-take_join(struct engine *e, const Mgmt__JoinRep *rep)
-{
-	bool changed = false;
-	int rc;
-
-	if (rep->system_uuid.len == 16 && !uuid_is_null(e->sb->system_uuid) &&
-	    uuid_compare(e->sb->system_uuid, rep->system_uuid.data) != 0) {
-		fail(e, "storage belongs to another system of the same name");
-		return -DER_INVAL;
-	}
-	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
-		return -DER_PROTO;
-	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
-		uuid_copy(e->sb->system_uuid, rep->system_uuid.data);
-		changed = true;
-	}
-	if (e->sb->rank != rep->rank) {
-		e->sb->rank = rep->rank;
-		changed = true;
-	}
-	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
-	rc = changed ? sb_write(e->sb) : 0;
-	if (rc == 0)
-		rc = take_key(e, &rep->cap_key);
-	if (rc == 0)
-		rc = engine_take_dead(e, rep->dead_conts, rep->n_dead_conts);
-	if (rc == 0)
-		rc = engine_take_maps(e, rep->maps, rep->n_maps);
-	if (rc == 0)
-		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
-	if (rc == 0) {
-		atomic_store(&e->rank, rep->rank);
-		e->sys_version = rep->sys_version;
-	}
-	return rc;
-}
-
-static int co_fn
-join_once(struct engine *e)
-{
-	uint64_t scm_free, nvme_free;
-	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
-	ProtobufCMessage *rep = NULL;
-	int rc;
-
-	req.uuid = msg_uuid(e->sb->uuid);
-	req.rank = e->sb->rank != MGMT_RANK_NONE ? e->sb->rank : e->conf.rank;
-	req.uri = e->uri;
-	req.target_nr = e->target_nr;
-	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
-	req.incarnation = e->incarnation;
-	req.whole_to = e->whole_to;
-	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
-	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
-	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep, 0);
-	if (rc == 0)
-		rc = take_join(e, (const Mgmt__JoinRep *)rep);
-	if (rep != NULL)
-		protobuf_c_message_free_unpacked(rep, NULL);
-	return rc;
-}
-
-static bool co_fn
-join(struct engine *e)
-{
-	while (!e->stopping) {
-		int rc = join_once(e);
-
-		if (rc == 0) {
-			log_note("joined as rank %u", e->sb->rank);
-			e->down = false; /* its maps have the rank back */
-			return true;
-		}
-		if (!e->stopping)
-			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
-				  ERR_P(rc));
-		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
-	}
-	return false;
-}
-
-/* --- heartbeats --- */
-
-enum beat {
-	BEAT_OK,
-	BEAT_MORE,
-	BEAT_REJOIN,
-	BEAT_FAILED,
-};
-
-static enum beat co_fn
-take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
-{
-	uint64_t lease_ms = rep->lease_ms < LEASE_MS ? rep->lease_ms : LEASE_MS, silent_ns;
-	bool changed = false;
-	int rc;
-
-	if (rep->rejoin)
-		return BEAT_REJOIN;
-	rc = take_key(e, &rep->cap_key);
-	if (rc == 0)
-		rc = engine_take_dead(e, rep->dead_conts, rep->n_dead_conts);
-	if (rc == 0)
-		rc = engine_take_maps(e, rep->maps, rep->n_maps);
-	if (rc == 0)
-		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
-	if (rc != 0)
-		return BEAT_FAILED;
-	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
-	if (changed)
-		sb_write(e->sb); /* only a help for the next start */
-	e->sys_version = rep->sys_version;
-	if (rep->more)
-		return BEAT_MORE;
-	if (engine_snaps_current(e, sent_ns, rep->snap_busy) != 0)
-		return BEAT_FAILED;
-	silent_ns = rep->silent_s * 1000000000ull;
-	atomic_store(&e->all_heard_ns, silent_ns < sent_ns ? sent_ns - silent_ns : 0);
-	if (!e->stopping)
-		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
-	return BEAT_OK;
-}
-
-static enum beat co_fn
-beat_once(struct engine *e)
-{
-	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
-	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
-	ProtobufCMessage *rep = NULL;
-	uint64_t scm_total, nvme_total;
-	enum beat beat;
-	int rc;
-
-	req.rank = e->sb->rank;
-	req.incarnation = e->incarnation;
-	req.sys_version = e->sys_version;
-	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
-	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
-		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);
-	if (rc != 0) {
-		log_every(10000, LOG_LVL_WARN, "no answer to the heartbeat: " ERR_F, ERR_P(rc));
-		return BEAT_FAILED;
-	}
-	beat = take_beat(e, (const Mgmt__HeartbeatRep *)rep, sent_ns);
-	protobuf_c_message_free_unpacked(rep, NULL);
-	return beat;
-}
-
-/* A rank that did not stop was taken off: from when on may it lack changes? If it had no lease
- * since it joined, what it said then still holds. */
-static void
-cut_off(struct engine *e)
-{
-	uint64_t now = xs_now_ns(e->sys), until = atomic_exchange(&e->lease_until_ns, 0);
-	uint64_t ago_ms = until < now ? (now - until) / 1000000 : 0;
-
-	if (until != 0)
-		e->whole_to = epoch_before(hlc_from_ns(env_real_ns(e->env)),
-					   ago_ms + LEASE_MS + WHOLE_BEFORE_MS);
-}
-
-/* Until the service does not know this incarnation any more, or the end. */
-static void co_fn
-heartbeats(struct engine *e)
-{
-	while (!e->stopping) {
-		uint64_t begin = xs_now_ns(e->sys);
-
-		if (e->down) { /* it was silent for too long */
-			cut_off(e);
-			return;
-		}
-		if (begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
-		    begin < atomic_load(&e->lease_until_ns))
-			engine_ceiling_raise(e, 0);
-		switch (beat_once(e)) {
-		case BEAT_MORE:
-			continue;
-		case BEAT_REJOIN:
-			cut_off(e);
-			return;
-		case BEAT_OK:
-		case BEAT_FAILED:
-			end_mgmt(e, true);
-			life_sleep(e, begin + HEARTBEAT_MS * 1000000ull);
-			break;
-		}
-	}
-}
-
-void co_fn
-engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known)
-{
-	Mgmt__PoolMapGetReq req = MGMT__POOL_MAP_GET_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	int rc;
-
-	if (e->ms == NULL)
-		return;
-	req.pool = msg_uuid(pool);
-	req.known_version = known;
-	rc = ms_call(e->ms, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
-		     &msg, xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
-	if (rc != 0)
-		return; /* a heartbeat or the next request brings it */
-	if (((Mgmt__PoolMapGetRep *)msg)->map != NULL)
-		engine_take_maps(e, &((Mgmt__PoolMapGetRep *)msg)->map, 1);
-	protobuf_c_message_free_unpacked(msg, NULL);
-}
-
-/* For a target, whose engine may be stopping. */
-static int co_fn
-ask_service(struct engine *e, uint32_t opc, const ProtobufCMessage *req,
-	    const ProtobufCMessageDescriptor *rep_desc, ProtobufCMessage **ret_rep)
-{
-	int rc = engine_helper_begin(e);
-
-	if (rc != 0)
-		return rc;
-	rc = e->ms == NULL ? -DER_AGAIN
-			   : ms_call(e->ms, opc, req, rep_desc, ret_rep,
-				     xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
-	engine_helper_end(e);
-	return rc;
-}
-
-struct caught {
-	const uint8_t *pool;
-	uint32_t up_ver;
-};
-
-static int co_fn
-caught_there(struct target *t, void *arg)
-{
-	const struct caught *c = arg;
-	struct pool_shard *pool = pool_shard_find(&t->pools, c->pool);
-
-	if (pool == NULL || pool->map_ver < c->up_ver)
-		return -DER_AGAIN;
-	/* or it was never without anything */
-	return pool->caught_ver == c->up_ver || dtx_may_answer(&t->dtx, pool) ? 0 : -DER_AGAIN;
-}
-
-int co_fn
-engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
-{
-	struct caught c = {.pool = pool, .up_ver = up_ver};
-	Mgmt__CaughtUpReq req = MGMT__CAUGHT_UP_REQ__INIT;
-	int rc;
-
-	rc = engine_each_target(e, caught_there, &c);
-	if (rc != 0)
-		return rc;
-	req.rank = e->sb->rank;
-	req.incarnation = e->incarnation;
-	req.pool = msg_uuid(pool);
-	req.up_ver = up_ver;
-	return ask_service(e, OPC_MS_CAUGHT_UP, &req.base, NULL, NULL);
-}
-
-int co_fn
-engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, uint32_t *ret_version)
-{
-	Mgmt__TargetAnewReq req = MGMT__TARGET_ANEW_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	int rc = engine_helper_begin(e);
-
-	if (rc != 0)
-		return rc;
-	req.rank = e->sb->rank;
-	req.incarnation = e->incarnation;
-	req.pool = msg_uuid(pool);
-	req.index = index;
-	rc =
-	    ask_service(e, OPC_MS_TARGET_ANEW, &req.base, &mgmt__target_anew_rep__descriptor, &msg);
-	if (rc == 0) {
-		*ret_version = ((const Mgmt__TargetAnewRep *)msg)->map_version;
-		protobuf_c_message_free_unpacked(msg, NULL);
-		engine_refresh_map(e, pool, *ret_version - 1);
-	}
-	engine_helper_end(e);
-	return rc;
-}
-
-int co_fn
-engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont, struct cont_conf *ret_conf)
-{
-	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	const Mgmt__ContConfRep *rep;
-	int rc;
-
-	req.pool = msg_uuid(pool);
-	req.cont = msg_uuid(cont);
-	rc = ask_service(e, OPC_MS_CONT_CONF, &req.base, &mgmt__cont_conf_rep__descriptor, &msg);
-	if (rc != 0)
-		return rc == -DER_NONEXIST ? -DER_NO_HDL : -DER_AGAIN;
-	rep = (const Mgmt__ContConfRep *)msg;
-	*ret_conf = (struct cont_conf){
-	    .vos =
-		{
-		    .csum_type = rep->csum_type,
-		    .csum_chunk = rep->csum_chunk,
-		    .csum_verify = rep->csum_verify,
-		},
-	    .rank_level = rep->rank_level,
-	    .ec_cell = rep->ec_cell,
-	    .scrub_disabled = rep->scrub_disabled,
-	};
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return 0;
-}
-
 /* --- all of it --- */
 
 static int co_fn
@@ -960,11 +373,11 @@ boot(struct engine *e)
 {
 	int rc;
 
-	tell_state(e, SYS_ST_STARTING);
+	life_tell_state(e, SYS_ST_STARTING);
 	rc = open_superblock(e);
 	if (rc != 0)
 		return rc; /* told already */
-	rc = set_clock(e);
+	rc = life_set_clock(e);
 	if (rc == 0)
 		rc = start_mgmt(e);
 	if (rc == 0)
@@ -974,7 +387,7 @@ boot(struct engine *e)
 		rc = open_pools(e);
 	}
 	if (rc != 0)
-		fail(e, "the engine cannot start: %s (%d)", err_text(rc), rc);
+		life_fail(e, "the engine cannot start: %s (%d)", err_text(rc), rc);
 	return rc;
 }
 
@@ -984,10 +397,10 @@ engine_life(void *arg)
 	struct engine *e = arg;
 
 	if (boot(e) == 0 && !e->stopping) {
-		tell_state(e, SYS_ST_READY);
-		while (join(e)) {
-			tell_state(e, SYS_ST_JOINED);
-			heartbeats(e);
+		life_tell_state(e, SYS_ST_READY);
+		while (life_join(e)) {
+			life_tell_state(e, SYS_ST_JOINED);
+			life_heartbeats(e);
 		}
 	}
 	co_future_complete(&e->life_done, 0);

@@ -1,0 +1,136 @@
+/*
+ * What an engine asks and tells the management service on behalf of its targets: a newer pool map,
+ * the settings of a container, that targets have caught up or lost their part of a pool.
+ */
+#define LOG_FACILITY "engine"
+
+#include "server/engine/engine_internal.h"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+
+void co_fn
+engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known)
+{
+	Mgmt__PoolMapGetReq req = MGMT__POOL_MAP_GET_REQ__INIT;
+	ProtobufCMessage *msg = NULL;
+	int rc;
+
+	if (e->ms == NULL)
+		return;
+	req.pool = msg_uuid(pool);
+	req.known_version = known;
+	rc = ms_call(e->ms, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
+		     &msg, xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+	if (rc != 0)
+		return; /* a heartbeat or the next request brings it */
+	if (((Mgmt__PoolMapGetRep *)msg)->map != NULL)
+		engine_take_maps(e, &((Mgmt__PoolMapGetRep *)msg)->map, 1);
+	protobuf_c_message_free_unpacked(msg, NULL);
+}
+
+/* For a target, whose engine may be stopping. */
+static int co_fn
+ask_service(struct engine *e, uint32_t opc, const ProtobufCMessage *req,
+	    const ProtobufCMessageDescriptor *rep_desc, ProtobufCMessage **ret_rep)
+{
+	int rc = engine_helper_begin(e);
+
+	if (rc != 0)
+		return rc;
+	rc = e->ms == NULL ? -DER_AGAIN
+			   : ms_call(e->ms, opc, req, rep_desc, ret_rep,
+				     xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+	engine_helper_end(e);
+	return rc;
+}
+
+struct caught {
+	const uint8_t *pool;
+	uint32_t up_ver;
+};
+
+static int co_fn
+caught_there(struct target *t, void *arg)
+{
+	const struct caught *c = arg;
+	struct pool_shard *pool = pool_shard_find(&t->pools, c->pool);
+
+	if (pool == NULL || pool->map_ver < c->up_ver)
+		return -DER_AGAIN;
+	/* or it was never without anything */
+	return pool->caught_ver == c->up_ver || dtx_may_answer(&t->dtx, pool) ? 0 : -DER_AGAIN;
+}
+
+int co_fn
+engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
+{
+	struct caught c = {.pool = pool, .up_ver = up_ver};
+	Mgmt__CaughtUpReq req = MGMT__CAUGHT_UP_REQ__INIT;
+	int rc;
+
+	rc = engine_each_target(e, caught_there, &c);
+	if (rc != 0)
+		return rc;
+	req.rank = e->sb->rank;
+	req.incarnation = e->incarnation;
+	req.pool = msg_uuid(pool);
+	req.up_ver = up_ver;
+	return ask_service(e, OPC_MS_CAUGHT_UP, &req.base, NULL, NULL);
+}
+
+int co_fn
+engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, uint32_t *ret_version)
+{
+	Mgmt__TargetAnewReq req = MGMT__TARGET_ANEW_REQ__INIT;
+	ProtobufCMessage *msg = NULL;
+	int rc = engine_helper_begin(e);
+
+	if (rc != 0)
+		return rc;
+	req.rank = e->sb->rank;
+	req.incarnation = e->incarnation;
+	req.pool = msg_uuid(pool);
+	req.index = index;
+	rc =
+	    ask_service(e, OPC_MS_TARGET_ANEW, &req.base, &mgmt__target_anew_rep__descriptor, &msg);
+	if (rc == 0) {
+		*ret_version = ((const Mgmt__TargetAnewRep *)msg)->map_version;
+		protobuf_c_message_free_unpacked(msg, NULL);
+		engine_refresh_map(e, pool, *ret_version - 1);
+	}
+	engine_helper_end(e);
+	return rc;
+}
+
+int co_fn
+engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont, struct cont_conf *ret_conf)
+{
+	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
+	ProtobufCMessage *msg = NULL;
+	const Mgmt__ContConfRep *rep;
+	int rc;
+
+	req.pool = msg_uuid(pool);
+	req.cont = msg_uuid(cont);
+	rc = ask_service(e, OPC_MS_CONT_CONF, &req.base, &mgmt__cont_conf_rep__descriptor, &msg);
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? -DER_NO_HDL : -DER_AGAIN;
+	rep = (const Mgmt__ContConfRep *)msg;
+	*ret_conf = (struct cont_conf){
+	    .vos =
+		{
+		    .csum_type = rep->csum_type,
+		    .csum_chunk = rep->csum_chunk,
+		    .csum_verify = rep->csum_verify,
+		},
+	    .rank_level = rep->rank_level,
+	    .ec_cell = rep->ec_cell,
+	    .scrub_disabled = rep->scrub_disabled,
+	};
+	protobuf_c_message_free_unpacked(msg, NULL);
+	return 0;
+}

@@ -1,0 +1,378 @@
+/*
+ * The engine as a member of the system: join, heartbeats, and handing what their answers bring to
+ * the targets.
+ *
+ * Join is repeated for ever: an engine without a management service waits for it. Heartbeats go
+ * every HEARTBEAT_MS; each answer extends the lease, counted from the moment before its request was
+ * sent, so the lease ends here before it ends for anybody else. An answer also brings what changed:
+ * pool maps, destroyed containers, replicas. The lease is extended only by an answer that leaves
+ * nothing to fetch: an engine that may serve knows everything that was decided before.
+ */
+#define LOG_FACILITY "engine"
+
+#include "server/engine/life.h"
+
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+
+enum {
+	RETRY_MS = 1000,
+	HEARTBEAT_DEADLINE_MS = 1000, /* then again, with a later beginning of the lease */
+};
+
+static int co_fn
+key_there(struct target *t, void *arg)
+{
+	cont_tab_set_key(&t->conts, arg);
+	return 0;
+}
+
+static int co_fn
+take_key(struct engine *e, const ProtobufCBinaryData *key)
+{
+	if (key->len != CAP_KEY_BYTES ||
+	    (e->has_key && memcmp(e->cap_key, key->data, CAP_KEY_BYTES) == 0))
+		return 0;
+	memcpy(e->cap_key, key->data, CAP_KEY_BYTES);
+	e->has_key = true;
+	return engine_each_target(e, key_there, e->cap_key);
+}
+
+static int co_fn
+map_there(struct target *t, void *arg)
+{
+	pool_tab_set_map(&t->pools, arg);
+	dtx_map_changed(&t->dtx);
+	return 0;
+}
+
+struct new_settings {
+	uuid_t pool;
+	struct pool_settings settings;
+};
+
+static int co_fn
+settings_there(struct target *t, void *arg)
+{
+	const struct new_settings *n = arg;
+
+	pool_tab_set_settings(&t->pools, n->pool, &n->settings);
+	target_agg_wake(t);
+	scrub_look(t, n->pool);
+	return 0;
+}
+
+static int co_fn
+take_settings(struct engine *e, const Mgmt__PoolMap *msg)
+{
+	struct new_settings n;
+
+	if (msg->settings == NULL || msg->pool_uuid.len != sizeof(uuid_t))
+		return 0;
+	memcpy(n.pool, msg->pool_uuid.data, sizeof(uuid_t));
+	n.settings = (struct pool_settings){
+	    .version = msg->settings->version,
+	    .data_thresh = msg->settings->data_thresh,
+	    .reclaim = msg->settings->reclaim,
+	    .scrub = msg->settings->scrub,
+	    .scrub_freq = msg->settings->scrub_freq,
+	    .scrub_thresh = msg->settings->scrub_thresh,
+	    .checkpoint = msg->settings->checkpoint,
+	    .checkpoint_freq = msg->settings->checkpoint_freq,
+	    .checkpoint_thresh = msg->settings->checkpoint_thresh,
+	};
+	return engine_each_target(e, settings_there, &n);
+}
+
+static bool
+says_down(const struct engine *e, const Mgmt__PoolMap *map)
+{
+	for (size_t i = 0; i < map->n_targets; i++) {
+		if (map->targets[i]->rank == atomic_load(&e->rank) &&
+		    map->targets[i]->state == TGT_ST_DOWN)
+			return true;
+	}
+	return false;
+}
+
+/* Who has heard of one replica only, and loses that, asks others: they know where the service is.
+ */
+static void
+learn_ranks(struct engine *e, const Mgmt__PoolMap *map)
+{
+	enum { ENOUGH = 4 };
+
+	if (e->ms == NULL)
+		return; /* not joined yet */
+	for (size_t i = 0; i < map->n_ranks && ms_conn_uri_nr(e->ms) < ENOUGH; i++)
+		ms_conn_set_uris(e->ms, (const char *const *)&map->ranks[i]->uri, 1);
+}
+
+int co_fn
+engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < nr; i++) {
+		struct pool_map *map;
+
+		rc = pool_map_from_msg(maps[i], &map);
+		if (rc == -DER_INVAL) {
+			log_err("a pool map of the management service is inconsistent");
+			rc = 0;
+			continue;
+		}
+		if (rc == 0) {
+			rc = engine_each_target(e, map_there, map);
+			pool_map_put(map);
+		}
+		if (rc == 0 && says_down(e, maps[i]))
+			e->down = true;
+		if (rc == 0)
+			learn_ranks(e, maps[i]);
+		if (rc == 0)
+			rc = take_settings(e, maps[i]);
+	}
+	return rc;
+}
+
+struct dead_one {
+	const uint8_t *ids; /* pool and container */
+	uint64_t now_ms;
+};
+
+static int co_fn
+dead_there(struct target *t, void *arg)
+{
+	const struct dead_one *d = arg;
+
+	return cont_tab_destroy(&t->conts, d->ids, d->ids + 16, d->now_ms);
+}
+
+int co_fn
+engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr)
+{
+	struct dead_one d = {.now_ms = env_real_ns(e->env) / 1000000};
+	int rc = 0;
+
+	for (size_t i = 0; i < nr; i++) {
+		int rc2;
+
+		if (dead[i].len != 32)
+			continue;
+		d.ids = dead[i].data;
+		rc2 = engine_each_target(e, dead_there, &d);
+		/* A shard that cannot be opened cannot be cleaned either; it does not serve. */
+		if (rc2 == -DER_NOMEM)
+			rc = rc2;
+	}
+	return rc;
+}
+
+static void
+take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
+{
+	if (nr == 0)
+		return;
+	if (sb_set_uris(e->sb, uris, nr))
+		*ret_changed = true;
+	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
+}
+
+/* --- join --- */
+
+static int co_fn
+take_join(struct engine *e, const Mgmt__JoinRep *rep)
+{
+	bool changed = false;
+	int rc;
+
+	if (rep->system_uuid.len == 16 && !uuid_is_null(e->sb->system_uuid) &&
+	    uuid_compare(e->sb->system_uuid, rep->system_uuid.data) != 0) {
+		life_fail(e, "storage belongs to another system of the same name");
+		return -DER_INVAL;
+	}
+	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
+		return -DER_PROTO;
+	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
+		uuid_copy(e->sb->system_uuid, rep->system_uuid.data);
+		changed = true;
+	}
+	if (e->sb->rank != rep->rank) {
+		e->sb->rank = rep->rank;
+		changed = true;
+	}
+	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
+	rc = changed ? sb_write(e->sb) : 0;
+	if (rc == 0)
+		rc = take_key(e, &rep->cap_key);
+	if (rc == 0)
+		rc = engine_take_dead(e, rep->dead_conts, rep->n_dead_conts);
+	if (rc == 0)
+		rc = engine_take_maps(e, rep->maps, rep->n_maps);
+	if (rc == 0)
+		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
+	if (rc == 0) {
+		atomic_store(&e->rank, rep->rank);
+		e->sys_version = rep->sys_version;
+	}
+	return rc;
+}
+
+static int co_fn
+join_once(struct engine *e)
+{
+	uint64_t scm_free, nvme_free;
+	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
+	ProtobufCMessage *rep = NULL;
+	int rc;
+
+	req.uuid = msg_uuid(e->sb->uuid);
+	req.rank = e->sb->rank != MGMT_RANK_NONE ? e->sb->rank : e->conf.rank;
+	req.uri = e->uri;
+	req.target_nr = e->target_nr;
+	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
+	req.incarnation = e->incarnation;
+	req.whole_to = e->whole_to;
+	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
+	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
+	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep, 0);
+	if (rc == 0)
+		rc = take_join(e, (const Mgmt__JoinRep *)rep);
+	if (rep != NULL)
+		protobuf_c_message_free_unpacked(rep, NULL);
+	return rc;
+}
+
+bool co_fn
+life_join(struct engine *e)
+{
+	while (!e->stopping) {
+		int rc = join_once(e);
+
+		if (rc == 0) {
+			log_note("joined as rank %u", e->sb->rank);
+			e->down = false; /* its maps have the rank back */
+			return true;
+		}
+		if (!e->stopping)
+			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
+				  ERR_P(rc));
+		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
+	}
+	return false;
+}
+
+/* --- heartbeats --- */
+
+enum beat {
+	BEAT_OK,
+	BEAT_MORE,
+	BEAT_REJOIN,
+	BEAT_FAILED,
+};
+
+static enum beat co_fn
+take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
+{
+	uint64_t lease_ms = rep->lease_ms < LEASE_MS ? rep->lease_ms : LEASE_MS, silent_ns;
+	bool changed = false;
+	int rc;
+
+	if (rep->rejoin)
+		return BEAT_REJOIN;
+	rc = take_key(e, &rep->cap_key);
+	if (rc == 0)
+		rc = engine_take_dead(e, rep->dead_conts, rep->n_dead_conts);
+	if (rc == 0)
+		rc = engine_take_maps(e, rep->maps, rep->n_maps);
+	if (rc == 0)
+		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
+	if (rc != 0)
+		return BEAT_FAILED;
+	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
+	if (changed)
+		sb_write(e->sb); /* only a help for the next start */
+	e->sys_version = rep->sys_version;
+	if (rep->more)
+		return BEAT_MORE;
+	if (engine_snaps_current(e, sent_ns, rep->snap_busy) != 0)
+		return BEAT_FAILED;
+	silent_ns = rep->silent_s * 1000000000ull;
+	atomic_store(&e->all_heard_ns, silent_ns < sent_ns ? sent_ns - silent_ns : 0);
+	if (!e->stopping)
+		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
+	return BEAT_OK;
+}
+
+static enum beat co_fn
+beat_once(struct engine *e)
+{
+	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
+	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
+	ProtobufCMessage *rep = NULL;
+	uint64_t scm_total, nvme_total;
+	enum beat beat;
+	int rc;
+
+	req.rank = e->sb->rank;
+	req.incarnation = e->incarnation;
+	req.sys_version = e->sys_version;
+	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
+	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
+		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);
+	if (rc != 0) {
+		log_every(10000, LOG_LVL_WARN, "no answer to the heartbeat: " ERR_F, ERR_P(rc));
+		return BEAT_FAILED;
+	}
+	beat = take_beat(e, (const Mgmt__HeartbeatRep *)rep, sent_ns);
+	protobuf_c_message_free_unpacked(rep, NULL);
+	return beat;
+}
+
+/* A rank that did not stop was taken off: from when on may it lack changes? If it had no lease
+ * since it joined, what it said then still holds. */
+static void
+cut_off(struct engine *e)
+{
+	uint64_t now = xs_now_ns(e->sys), until = atomic_exchange(&e->lease_until_ns, 0);
+	uint64_t ago_ms = until < now ? (now - until) / 1000000 : 0;
+
+	if (until != 0)
+		e->whole_to = life_epoch_before(hlc_from_ns(env_real_ns(e->env)),
+						ago_ms + LEASE_MS + WHOLE_BEFORE_MS);
+}
+
+void co_fn
+life_heartbeats(struct engine *e)
+{
+	while (!e->stopping) {
+		uint64_t begin = xs_now_ns(e->sys);
+
+		if (e->down) { /* it was silent for too long */
+			cut_off(e);
+			return;
+		}
+		if (begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
+		    begin < atomic_load(&e->lease_until_ns))
+			engine_ceiling_raise(e, 0);
+		switch (beat_once(e)) {
+		case BEAT_MORE:
+			continue;
+		case BEAT_REJOIN:
+			cut_off(e);
+			return;
+		case BEAT_OK:
+		case BEAT_FAILED:
+			life_end_mgmt(e, true);
+			life_sleep(e, begin + HEARTBEAT_MS * 1000000ull);
+			break;
+		}
+	}
+}

@@ -1,0 +1,29 @@
+/* The stages of an engine's life (life.c) that have files of their own, and what they share. */
+#ifndef SERVER_ENGINE_LIFE_H
+#define SERVER_ENGINE_LIFE_H
+
+#include "server/engine/engine_internal.h"
+
+/* Changes that a rank took no part in began at most this long before it was cut off. */
+enum { WHOLE_BEFORE_MS = 20000 };
+
+/* --- life.c --- */
+
+void co_fn life_sleep(struct engine *e, uint64_t until_ns);
+/* The end of this life; the process decides what to do. */
+void life_fail(struct engine *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* End the replica, if there is one (that failed). */
+void co_fn life_end_mgmt(struct engine *e, bool only_failed);
+
+/* --- clock.c --- */
+
+uint64_t life_epoch_before(uint64_t epoch, uint64_t ms);
+int co_fn life_set_clock(struct engine *e);
+
+/* --- heartbeat.c --- */
+
+bool co_fn life_join(struct engine *e);
+/* Until the service does not know this incarnation any more, or the end. */
+void co_fn life_heartbeats(struct engine *e);
+
+#endif
