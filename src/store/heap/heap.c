@@ -63,35 +63,24 @@ super_ok(const struct heap_super_df *super, uint64_t dev_bytes)
 	       super->page_nr <= super->sum_nr * HEAP_SUM_PER_BLK && super->page_nr < PAGE_NONE;
 }
 
-static int co_fn
-super_read(struct dev *pages, struct heap_super_df *ret_super)
+/* The first of the two copies that is whole. */
+static int
+super_choose(const uint8_t *copies, uint64_t dev_bytes, struct heap_super_df *ret_super)
 {
-	uint8_t *buf;
-	int i, rc;
-
-	if (pages->size_bytes < HEAP_DEV_MIN)
-		return -DER_DF_INVAL;
-	buf = dev_buf_alloc(2 * DEV_BLOCK);
-	if (buf == NULL)
-		return -DER_NOMEM;
-	rc = dev_read(pages, 0, buf, 2 * DEV_BLOCK);
-	for (i = 0; rc == 0 && i < 2; i++) {
-		memcpy(ret_super, buf + i * DEV_BLOCK, sizeof(*ret_super));
-		if (ret_super->magic == HEAP_SUPER_MAGIC && ret_super->crc == super_crc(ret_super))
-			break;
+	for (int i = 0; i < 2; i++) {
+		memcpy(ret_super, copies + i * DEV_BLOCK, sizeof(*ret_super));
+		if (ret_super->magic != HEAP_SUPER_MAGIC || ret_super->crc != super_crc(ret_super))
+			continue;
+		if (ret_super->version != HEAP_VERSION)
+			return -DER_DF_INCOMPT;
+		return super_ok(ret_super, dev_bytes) ? 0 : -DER_DF_INVAL;
 	}
-	dev_buf_free(buf, 2 * DEV_BLOCK);
-	if (rc != 0)
-		return rc;
-	if (i == 2)
-		return -DER_DF_INVAL;
-	if (ret_super->version != HEAP_VERSION)
-		return -DER_DF_INCOMPT;
-	return super_ok(ret_super, pages->size_bytes) ? 0 : -DER_DF_INVAL;
+	return -DER_DF_INVAL;
 }
 
-int co_fn
-heap_super_compare(struct heap *heap)
+/* Read both copies and mend one that differs from the heap's; opening: choose that first. */
+static int co_fn
+super_read(struct heap *heap, bool opening)
 {
 	const struct heap_super_df *super = &heap->super;
 	uint8_t *buf = dev_buf_alloc(2 * DEV_BLOCK);
@@ -100,6 +89,8 @@ heap_super_compare(struct heap *heap)
 	if (buf == NULL)
 		return -DER_NOMEM;
 	rc = dev_read(heap->pages, 0, buf, 2 * DEV_BLOCK);
+	if (rc == 0 && opening)
+		rc = super_choose(buf, heap->pages->size_bytes, &heap->super);
 	for (i = 0; rc == 0 && i < 2; i++) {
 		uint8_t *copy = buf + i * DEV_BLOCK;
 		/* the power failed while the heap was made */
@@ -119,6 +110,12 @@ heap_super_compare(struct heap *heap)
 	}
 	dev_buf_free(buf, 2 * DEV_BLOCK);
 	return rc;
+}
+
+int co_fn
+heap_super_compare(struct heap *heap)
+{
+	return super_read(heap, false);
 }
 
 /* --- creation --- */
@@ -304,17 +301,15 @@ heap_open(const struct heap_conf *conf, struct dev *pages, struct dev *log, stru
 	co_waitq_init(&heap->ckpt_wq);
 	co_waitq_init(&heap->ckpt_done_wq);
 	co_group_init(&heap->ckpt_group);
-	rc = tell_unusable(pages, super_read(pages, &heap->super));
+	rc = pages->size_bytes < HEAP_DEV_MIN ? -DER_DF_INVAL : super_read(heap, true);
 	if (rc != 0) {
 		free(heap);
-		return rc;
+		return tell_unusable(pages, rc);
 	}
 	heap->page_nr = heap->super.page_nr;
 	heap->dirty_max = dirty_max(conf->resident_max);
 	heap->region.size = (uint64_t)heap->page_nr * HEAP_PAGE;
 	rc = heap_map(heap);
-	if (rc == 0)
-		rc = heap_super_compare(heap);
 	if (rc == 0)
 		rc = recover(heap, log);
 	if (rc == 0)
