@@ -58,31 +58,6 @@ load_log_fn(cyaml_log_t level, void *ctx, const char *fmt, va_list args)
 	}
 }
 
-/* libcyaml gives the line where the mapping starts; the key itself is on a later one: the first
- * that begins with it. */
-static long
-key_line(const char *path, const char *key, long from)
-{
-	FILE *f = fopen(path, "r");
-	char text[1024];
-	size_t len = strlen(key);
-	long line = 0;
-	long found = from;
-
-	while (f != NULL && fgets(text, sizeof(text), f) != NULL) {
-		const char *p = text + strspn(text, " \t-'\"");
-
-		if (++line >= from && strncmp(p, key, len) == 0 &&
-		    strchr(" \t:'\"", p[len]) != NULL) {
-			found = line;
-			break;
-		}
-	}
-	if (f != NULL)
-		fclose(f);
-	return found;
-}
-
 /* What libcyaml's message says after these words; NULL: it says something else. */
 static const char *
 says(const struct load_log *log, const char *words)
@@ -101,12 +76,12 @@ load_error(const char *path, cyaml_err_t ce, const struct load_log *log, char er
 
 	if ((rest = says(log, "Unexpected key: ")) != NULL) {
 		snprintf(err, CONF_ERR_LEN, "%s: line %ld: unknown key '%s'", path,
-			 key_line(path, rest, log->line), rest);
+			 conf_key_line(path, rest, log->line), rest);
 		return;
 	}
 	if ((rest = says(log, "Mapping field already seen: ")) != NULL) {
 		snprintf(err, CONF_ERR_LEN, "%s: line %ld: key '%s' is there for the second time",
-			 path, key_line(path, rest, log->line + 1), rest);
+			 path, conf_key_line(path, rest, log->line + 1), rest);
 		return;
 	}
 	if ((rest = says(log, "libyaml: ")) != NULL) {

@@ -37,6 +37,9 @@ int conf_bad(char err[CONF_ERR_LEN], const char *path, const char *fmt, ...)
 /* The line of such a place, or of as much of it as is there; that of the error in a file which is
  * not YAML; 0: unknown. */
 long conf_line(const char *path, const char *at);
+/* For a key that libcyaml refused, of which it tells only the name and a line before: the first
+ * line from there on that begins with the key; else `from`. */
+long conf_key_line(const char *path, const char *key, long from);
 
 /* Yes or no, strictly: libcyaml's own booleans take any word for true. A key that is absent is
  * CONF_UNSET. */

@@ -87,6 +87,30 @@ conf_line(const char *path, const char *at)
 	return line;
 }
 
+/* By text: the loader stopped at this key, so what follows need not be YAML. */
+long
+conf_key_line(const char *path, const char *key, long from)
+{
+	FILE *f = fopen(path, "r");
+	char text[1024];
+	size_t len = strlen(key);
+	long line = 0;
+	long found = from;
+
+	while (f != NULL && fgets(text, sizeof(text), f) != NULL) {
+		const char *p = text + strspn(text, " \t-'\"");
+
+		if (++line >= from && strncmp(p, key, len) == 0 &&
+		    strchr(" \t:'\"", p[len]) != NULL) {
+			found = line;
+			break;
+		}
+	}
+	if (f != NULL)
+		fclose(f);
+	return found;
+}
+
 int
 conf_bad(char err[CONF_ERR_LEN], const char *path, const char *fmt, ...)
 {

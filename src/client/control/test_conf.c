@@ -37,6 +37,7 @@ test_bad(void **state)
 		const char *words[3];
 	} cases[] = {
 	    {"name: a\nprot: 1\n", {"line 2", "prot"}},
+	    {"name: a\n\nprot: 1\nhostlist: [a\n", {"line 3", "prot"}},
 	    {"name: a\n\nport: many\n", {"line 3", "port", "many"}},
 	    {"hostlist: [a\n", {"line 2"}},
 	    {"name: a\nport: 1\n\thostlist: [a]\n", {"line 3", "tab"}},
