@@ -5,8 +5,8 @@
  *   integer keys   the number
  *   hashed keys    128-bit hash of the last key and how many keys of that very hash were consumed
  *   lexical keys   the last key itself, if it fits; else its beginning, its hash, and its number
- * among the keys with that beginning (see README.md) extents        the first index not yet
- * consumed (descending: the first one consumed)
+ *                  among the keys with that beginning (see README.md)
+ *   extents        the first index not yet consumed (descending: the first one consumed)
  */
 #ifndef STORE_VOS_ANCHOR_H
 #define STORE_VOS_ANCHOR_H

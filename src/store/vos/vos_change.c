@@ -3,52 +3,32 @@
  * with their versions. For those who bring another copy up to date: what is reported here, done
  * there as late updates and punches in any order, gives the same state.
  *
- * Level by level, like listings (vos_list.c), and with the same anchors. A key whose newest change
+ * Level by level, like listings (vos_scan.c), and with the same anchors. A key whose newest change
  * is at or below the lower bound is passed over without a look beneath. Versions of a value are
  * reported newest first; a position among them is the extent it is in and the order of the last one
  * consumed, so whatever is split, merged or added meanwhile, nothing that was there all the time is
  * left out (but it may be reported twice).
  */
 #define LOG_FACILITY "vos"
-#include "store/vos/vos_anchor.h"
-#include "store/vos/vos_order.h"
+#include "store/vos/vos_scan.h"
 
 typedef int (*change_fn)(const struct vos_change *change, void *arg);
 
 enum { VALUE_ANCHOR = 28, PUNCH_INL = 16 };
 
 struct changer {
-	struct vos_cont *cont;
+	struct vos_scan scan;
 	const struct vos_changes *q;
-	struct vos_anchor *anchor;
 	change_fn fn;
 	void *arg;
-	struct vos_key dkey_name, akey_name;
-	struct vos_keybuf long_key;
 	struct vos_punches punches; /* above the values */
-	uint32_t budget;
-	bool stopped;
-	int stop_rc;
 };
-
-static void
-at_end(struct changer *c)
-{
-	c->anchor->state = VOS_ANCHOR_END;
-	c->anchor->len = 0;
-}
 
 /* False: stop, without consuming it. */
 static bool
 show(struct changer *c, const struct vos_change *change)
 {
-	int rc = c->fn(change, c->arg);
-
-	if (rc == 0)
-		return true;
-	c->stopped = true;
-	c->stop_rc = rc < 0 ? rc : 0;
-	return false;
+	return vos_scan_shown(&c->scan, c->fn(change, c->arg));
 }
 
 static bool
@@ -61,7 +41,7 @@ within(const struct changer *c, uint64_t epoch)
 
 /* Show a key that changed since the lower bound, with its punches. */
 static int
-show_changed(struct changer *c, const struct vos_krec *k, struct vos_change *change, bool *ret_go)
+show_changed(struct changer *c, const struct vos_krec *k, struct vos_change *change)
 {
 	struct vos_epoch_op inl[PUNCH_INL], *punch = inl;
 	const struct vos_punches_df *list;
@@ -72,7 +52,7 @@ show_changed(struct changer *c, const struct vos_krec *k, struct vos_change *cha
 
 	if (k->chg_epoch <= c->q->lo)
 		return 0;
-	rc = vos_punches_get(c->cont->pool->heap, k, &list);
+	rc = vos_punches_get(c->scan.cont->pool->heap, k, &list);
 	if (rc != 0)
 		return rc;
 	if (list != NULL && list->nr > PUNCH_INL) {
@@ -86,99 +66,38 @@ show_changed(struct changer *c, const struct vos_krec *k, struct vos_change *cha
 			    .epoch = list->ord[i].epoch, .op = list->ord[i].op};
 	change->punch = punch;
 	change->chg_epoch = k->chg_epoch;
-	*ret_go = show(c, change);
+	show(c, change);
 	return 0;
 }
 
 static int
-change_objs(struct changer *c)
+change_obj(struct vos_scan *s, const struct vos_oid *oid, uint64_t off)
 {
-	struct heap *heap = c->cont->pool->heap;
-	struct btree bt = btree_at(heap, c->cont->df_off + offsetof(struct vos_cont_df, objs));
-	struct btree_key key = btree_key_buf(c->anchor->bytes, VOS_OID_KEY);
-	struct btree_cursor cur;
-	uint64_t val;
-	bool go = true;
+	struct changer *c = container_of(s, struct changer, scan);
+	struct vos_change change = {.oid = *oid};
+	struct vos_krec k;
 	int rc;
 
-	btree_cursor_init(&cur, bt);
-	rc = btree_seek(&cur, c->anchor->state == VOS_ANCHOR_START ? BTREE_FIRST : BTREE_GT, &key);
-	while (rc == 0 && c->budget-- > 0) {
-		struct vos_change change = {0};
-		struct vos_krec k;
-
-		rc = btree_cursor_get(&cur, &key, &val);
-		if (rc == 0 && key.len != VOS_OID_KEY)
-			rc = -DER_CSUM;
-		if (rc != 0)
-			break;
-		vos_oid_decode(key.buf, &change.oid);
-		if (vos_is_beside(&change.oid)) {
-			rc = btree_next(&cur);
-			continue;
-		}
-		rc = vos_krec_get(heap, *(uint64_t *)heap_ptr(heap, val), VOS_KEY_OBJ, &k);
-		if (rc == 0)
-			rc = vos_readable(c->cont, c->q->hi, k.off, false, 0);
-		if (rc == 0)
-			rc = show_changed(c, &k, &change, &go);
-		if (rc != 0 || !go)
-			break;
-		memcpy(c->anchor->bytes, key.buf, VOS_OID_KEY);
-		c->anchor->len = VOS_OID_KEY;
-		c->anchor->state = VOS_ANCHOR_INSIDE;
-		rc = btree_next(&cur);
-	}
-	btree_cursor_fini(&cur);
-	return rc;
+	rc = vos_krec_get(s->cont->pool->heap, off, VOS_KEY_OBJ, &k);
+	return rc != 0 ? rc : show_changed(c, &k, &change);
 }
 
 static int
-change_key(struct changer *c, struct vos_iter *it, bool *ret_go)
+change_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, uint64_t off)
 {
-	struct vos_change change = {.oid = c->q->oid};
+	struct changer *c = container_of(s, struct changer, scan);
+	struct vos_change change = {.oid = c->q->oid, .key = key->buf, .key_len = key->len};
 	struct vos_krec k;
-	struct vos_key key;
-	uint64_t off;
 	int rc;
 
-	rc = vos_iter_get(it, &key, NULL, &off);
-	if (rc == 0)
-		rc = vos_krec_get(c->cont->pool->heap, off, it->child_kind, &k);
+	rc = vos_krec_get(s->cont->pool->heap, off, kind, &k);
 	if (rc != 0)
 		return rc;
-	change.key = key.buf;
-	change.key_len = key.len;
-	if (it->child_kind == VOS_KEY_AKEY && k.tag != 0) {
+	if (kind == VOS_KEY_AKEY && k.tag != 0) {
 		change.single = k.tag == VOS_CHILD_SV;
 		change.array = !change.single;
 	}
-	rc = show_changed(c, &k, &change, ret_go);
-	if (rc != 0 || !*ret_go)
-		return rc;
-	return vos_anchor_set(c->anchor, it, &c->long_key);
-}
-
-static int
-change_keys(struct changer *c, uint64_t parent, enum vos_key_kind parent_kind, enum btree_kind kind)
-{
-	struct vos_iter it;
-	bool go = true;
-	int rc;
-
-	rc = vos_iter_init(&it, c->cont->pool->heap, parent, parent_kind, kind);
-	if (rc == 0)
-		rc = vos_anchor_seek(c->cont->pool, c->anchor, &it);
-	while (rc == 0 && c->budget-- > 0) {
-		rc = change_key(c, &it, &go);
-		if (rc != 0 || !go)
-			break;
-		rc = vos_iter_next(&it);
-	}
-	if (rc == 0)
-		rc = vos_anchor_settle(c->cont->pool, c->anchor, &it, &c->long_key);
-	vos_iter_fini(&it);
-	return rc;
+	return show_changed(c, &k, &change);
 }
 
 /* --- values --- */
@@ -227,8 +146,8 @@ wanted(const struct changer *c, struct vos_ord ord, struct vos_ord done)
 static int
 change_single(struct changer *c, const struct vos_krec *k)
 {
-	struct place at = place_get(c->anchor);
-	struct heap *heap = c->cont->pool->heap;
+	struct place at = place_get(c->scan.anchor);
+	struct heap *heap = c->scan.cont->pool->heap;
 	uint64_t off = k->child;
 	struct vos_sv sv;
 	int rc = 0;
@@ -247,7 +166,7 @@ change_single(struct changer *c, const struct vos_krec *k)
 			if (!show(c, &change))
 				return 0;
 			at.ord = vos_sv_ord(&sv);
-			place_set(c->anchor, at);
+			place_set(c->scan.anchor, at);
 		}
 		rc = vos_hist_first(heap, sv.older, &off);
 	}
@@ -258,7 +177,7 @@ change_single(struct changer *c, const struct vos_krec *k)
 static int
 change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, bool *ret_go)
 {
-	struct heap *heap = c->cont->pool->heap;
+	struct heap *heap = c->scan.cont->pool->heap;
 	struct vos_ver_df ver = seg->df.ver;
 	uint64_t off;
 	int rc;
@@ -281,7 +200,7 @@ change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, b
 			if (!*ret_go)
 				return 0;
 			at->ord = vos_ver_ord(&ver);
-			place_set(c->anchor, *at);
+			place_set(c->scan.anchor, *at);
 		}
 		rc = vos_hist_first(heap, ver.older, &off);
 		if (rc != 0 || off == 0)
@@ -295,18 +214,18 @@ change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, b
 static int
 change_extents(struct changer *c, const struct vos_krec *k)
 {
-	struct place at = place_get(c->anchor);
+	struct place at = place_get(c->scan.anchor);
 	struct vos_seg_iter it;
 	struct vos_seg seg;
 	bool go = true;
 	int rc;
 
-	rc = vos_seg_iter_init(&it, c->cont->pool->heap, k);
+	rc = vos_seg_iter_init(&it, c->scan.cont->pool->heap, k);
 	if (rc == 0)
 		rc = vos_seg_iter_seek(&it, BTREE_LE, at.lo);
 	if (rc == -DER_NONEXIST)
 		rc = vos_seg_iter_seek(&it, BTREE_GT, at.lo);
-	while (rc == 0 && c->budget-- > 0) {
+	while (rc == 0 && c->scan.budget-- > 0) {
 		uint64_t end;
 
 		rc = vos_seg_iter_get(&it, &seg);
@@ -331,7 +250,7 @@ change_extents(struct changer *c, const struct vos_krec *k)
 				at.lo = part.hi;
 				if (at.lo >= at.hi)
 					at = (struct place){.lo = at.lo};
-				place_set(c->anchor, at);
+				place_set(c->scan.anchor, at);
 			}
 		}
 		if (rc != 0 || !go)
@@ -343,138 +262,76 @@ change_extents(struct changer *c, const struct vos_krec *k)
 }
 
 static int
-change_values(struct changer *c, uint64_t obj, uint64_t dkey)
+change_values(struct vos_scan *s, const struct vos_krec *k)
 {
-	struct heap *heap = c->cont->pool->heap;
-	struct vos_krec k;
-	uint64_t akey;
+	struct changer *c = container_of(s, struct changer, scan);
 	int rc;
 
-	rc = vos_krec_get(heap, obj, VOS_KEY_OBJ, &k);
-	if (rc == 0)
-		rc = vos_punches_get(heap, &k, &c->punches.level[0]);
-	if (rc == 0)
-		rc = vos_krec_get(heap, dkey, VOS_KEY_DKEY, &k);
-	if (rc == 0)
-		rc = vos_punches_get(heap, &k, &c->punches.level[1]);
-	if (rc == 0)
-		rc = vos_child_find(heap, dkey, VOS_KEY_DKEY, vos_akey_kind(c->q->oid.id),
-				    &c->akey_name, &akey);
-	if (rc != 0 || akey == 0)
-		return rc != 0 ? rc : -DER_NONEXIST;
-	rc = vos_krec_get(heap, akey, VOS_KEY_AKEY, &k);
-	if (rc == 0)
-		rc = vos_punches_get(heap, &k, &c->punches.level[2]);
+	rc = vos_punches_get(s->cont->pool->heap, k, &c->punches.level[2]);
 	if (rc != 0)
 		return rc;
-	if (k.tag == 0 || k.chg_epoch <= c->q->lo ||
-	    (k.tag == VOS_CHILD_SV) != (c->q->kind == VOS_LIST_SINGLE))
+	if (k->tag == 0 || k->chg_epoch <= c->q->lo ||
+	    (k->tag == VOS_CHILD_SV) != (c->q->kind == VOS_LIST_SINGLE))
 		return -DER_NONEXIST;
-	return c->q->kind == VOS_LIST_SINGLE ? change_single(c, &k) : change_extents(c, &k);
+	return c->q->kind == VOS_LIST_SINGLE ? change_single(c, k) : change_extents(c, k);
 }
 
 /* --- turns --- */
 
 static int
-change_below_obj(struct changer *c)
+change_begin(struct vos_scan *s, uint64_t obj, uint64_t dkey)
 {
-	bool with_dkey = c->q->kind != VOS_LIST_DKEY;
-	uint64_t obj, dkey = 0;
+	struct changer *c = container_of(s, struct changer, scan);
+	struct heap *heap = s->cont->pool->heap;
+	struct vos_krec k;
 	int rc;
 
-	if (with_dkey)
-		rc = vos_path_find(c->cont, &c->q->oid, &c->dkey_name, &obj, &dkey);
-	else
-		rc = vos_obj_find(c->cont, &c->q->oid, &obj);
-	if (rc == 0)
-		rc = vos_readable(c->cont, c->q->hi, obj, with_dkey, dkey);
-	if (rc != 0)
-		return rc;
-	if (obj == 0 || (with_dkey && dkey == 0))
-		return -DER_NONEXIST;
-	if (!with_dkey)
-		return change_keys(c, obj, VOS_KEY_OBJ, vos_dkey_kind(c->q->oid.id));
-	if (c->q->kind == VOS_LIST_AKEY)
-		return change_keys(c, dkey, VOS_KEY_DKEY, vos_akey_kind(c->q->oid.id));
-	return change_values(c, obj, dkey);
-}
-
-static int
-change_order(const struct changer *c)
-{
-	const struct vos_changes *q = c->q;
-	struct vos_scope scope = {
-	    .oid = q->kind >= VOS_LIST_DKEY ? &q->oid : NULL,
-	    .dkey = q->kind >= VOS_LIST_AKEY ? &c->dkey_name : NULL,
-	    .akey = q->kind >= VOS_LIST_RECX ? &c->akey_name : NULL,
-	};
-
-	vos_order_begin(q->order);
-	return vos_order_read(c->cont, &scope, q->hi, q->order);
-}
-
-static int
-change_turn(struct changer *c)
-{
-	const struct vos_cont_df *df = c->cont->df;
-	int rc;
-
-	c->budget = VOS_LIST_TURN;
-	rc = vos_cont_check(c->cont);
-	if (rc == 0 && vos_order_needed(c->cont, c->q->order))
-		rc = change_order(c);
 	/* tombstones were dropped up to there */
-	if (rc == 0 && c->q->lo != 0 && c->q->lo < df->agg_epoch)
-		rc = -DER_TX_RESTART;
-	if (rc != 0)
-		return rc;
-	rc = c->q->kind == VOS_LIST_OBJ ? change_objs(c) : change_below_obj(c);
-	if (rc == -DER_NONEXIST) {
-		at_end(c);
-		rc = 0;
-	}
-	return rc;
+	if (c->q->lo != 0 && c->q->lo < s->cont->df->agg_epoch)
+		return -DER_TX_RESTART;
+	if (c->q->kind < VOS_LIST_RECX || dkey == 0)
+		return 0;
+	rc = vos_krec_get(heap, obj, VOS_KEY_OBJ, &k);
+	if (rc == 0)
+		rc = vos_punches_get(heap, &k, &c->punches.level[0]);
+	if (rc == 0)
+		rc = vos_krec_get(heap, dkey, VOS_KEY_DKEY, &k);
+	return rc != 0 ? rc : vos_punches_get(heap, &k, &c->punches.level[1]);
 }
 
 static int
-changes_check(struct changer *c)
+anchor_check(const struct vos_anchor *anchor, const struct vos_list *list)
 {
-	const struct vos_changes *q = c->q;
-	struct vos_list list = {.kind = q->kind, .oid = q->oid};
-	int rc = 0;
-
-	if (q->hi <= q->lo)
+	if (list->kind < VOS_LIST_RECX)
+		return vos_anchor_check(anchor, list);
+	if (anchor->state > VOS_ANCHOR_END ||
+	    (anchor->state == VOS_ANCHOR_INSIDE && anchor->len != VALUE_ANCHOR))
 		return -DER_INVAL;
-	if (q->kind < VOS_LIST_RECX)
-		rc = vos_anchor_check(c->anchor, &list);
-	else if (c->anchor->state > VOS_ANCHOR_END ||
-		 (c->anchor->state == VOS_ANCHOR_INSIDE && c->anchor->len != VALUE_ANCHOR))
-		rc = -DER_INVAL;
-	if (rc == 0 && q->kind >= VOS_LIST_AKEY)
-		rc = vos_key_check(vos_dkey_kind(q->oid.id), q->dkey, &c->dkey_name);
-	if (rc == 0 && q->kind >= VOS_LIST_RECX)
-		rc = vos_key_check(vos_akey_kind(q->oid.id), q->akey, &c->akey_name);
-	return rc;
+	return 0;
 }
 
 int co_fn
 vos_changes(struct vos_cont *cont, const struct vos_changes *q, struct vos_anchor *anchor,
 	    change_fn fn, void *arg)
 {
-	struct changer c = {.cont = cont, .q = q, .anchor = anchor, .fn = fn, .arg = arg};
-	struct heap *heap = cont->pool->heap;
+	static const struct vos_scan_ops ops = {
+	    .begin = change_begin, .obj = change_obj, .key = change_key, .values = change_values};
+	const struct vos_list list = {
+	    .kind = q->kind,
+	    .oid = q->oid,
+	    .epoch = q->hi,
+	    .dkey = q->dkey,
+	    .akey = q->akey,
+	    .order = q->order,
+	};
+	struct changer c = {
+	    .scan = {.ops = &ops, .cont = cont, .list = &list, .anchor = anchor},
+	    .q = q,
+	    .fn = fn,
+	    .arg = arg,
+	};
 	int rc;
 
-	rc = changes_check(&c);
-	cont->refs++;
-	while (rc == 0 && !c.stopped && anchor->state != VOS_ANCHOR_END) {
-		do
-			rc = change_turn(&c);
-		while (heap_retry(heap, &rc));
-		if (rc == 0 && !c.stopped && anchor->state != VOS_ANCHOR_END)
-			co_yield();
-	}
-	rc = vos_call_end(cont, rc);
-	free(c.long_key.buf);
-	return rc != 0 ? rc : c.stop_rc;
+	rc = q->hi <= q->lo ? -DER_INVAL : anchor_check(anchor, &list);
+	return rc != 0 ? rc : vos_scan_run(&c.scan);
 }
