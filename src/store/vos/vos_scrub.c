@@ -285,22 +285,12 @@ child_at(struct vos_scrub *s, int level, uint64_t parent, enum vos_key_kind pare
 	 enum btree_kind kind, uint64_t *ret_off)
 {
 	struct scrub_level *lv = &s->level[level];
-	struct vos_key key = {.buf = lv->key.buf, .len = lv->key.len};
-	struct vos_iter it;
+	enum btree_seek how = !lv->set ? BTREE_FIRST : lv->inside ? BTREE_GE : BTREE_GT;
+	struct vos_key key;
 	int rc;
 
-	rc = vos_iter_init(&it, s->cont->pool->heap, parent, parent_kind, kind);
-	if (rc == 0)
-		rc = vos_iter_seek(&it,
-				   !lv->set     ? BTREE_FIRST
-				   : lv->inside ? BTREE_GE
-						: BTREE_GT,
-				   &key);
-	if (rc == 0)
-		rc = vos_iter_get(&it, &key, NULL, ret_off);
-	if (rc == 0)
-		rc = vos_keybuf_set(&s->name, key.buf, key.len);
-	vos_iter_fini(&it);
+	rc = vos_child_from(s->cont->pool->heap, parent, parent_kind, kind, how, &lv->key, &s->name,
+			    ret_off);
 	if (rc != 0)
 		return rc;
 	key = (struct vos_key){.buf = s->name.buf, .len = s->name.len};

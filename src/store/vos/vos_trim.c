@@ -38,6 +38,32 @@ vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len)
 	return 0;
 }
 
+int
+vos_child_from(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
+	       enum btree_kind kind, enum btree_seek how, const struct vos_keybuf *from,
+	       struct vos_keybuf *ret_key, uint64_t *ret_off)
+{
+	struct vos_key last = {.buf = from->buf, .len = from->len}, key;
+	struct vos_iter it;
+	int rc;
+
+	rc = vos_iter_init(&it, heap, parent, parent_kind, kind);
+	if (rc == 0)
+		rc = vos_iter_seek(&it, how, &last);
+	if (rc == 0)
+		rc = vos_iter_get(&it, &key, NULL, ret_off);
+	/* the tree compares hashes and prefixes, with which a damaged key does not agree */
+	if (rc == 0 && how != BTREE_FIRST &&
+	    vos_key_cmp(kind, &key, &last) < (how == BTREE_GT ? 1 : 0)) {
+		log_err("key at %#llx: out of order", (unsigned long long)*ret_off);
+		rc = -DER_CSUM;
+	}
+	if (rc == 0)
+		rc = vos_keybuf_set(ret_key, key.buf, key.len);
+	vos_iter_fini(&it);
+	return rc;
+}
+
 static int
 pos_copy(struct vos_trim_pos *dst, const struct vos_trim_pos *src)
 {
@@ -64,12 +90,6 @@ pos_copy(struct vos_trim_pos *dst, const struct vos_trim_pos *src)
 	dst->objs_done = src->objs_done;
 	memcpy(dst->opid, src->opid, sizeof(dst->opid));
 	return rc;
-}
-
-static struct vos_key
-level_key(const struct vos_trim_level *lv)
-{
-	return (struct vos_key){.buf = lv->key.buf, .len = lv->key.len};
 }
 
 /* Begin work on a key, or go on with it if the walk stopped inside it. */
@@ -273,23 +293,10 @@ child_at(struct walk *w, int level, uint64_t parent, enum vos_key_kind parent_ki
 	 enum btree_kind kind, struct vos_keybuf *ret_key, uint64_t *ret_off)
 {
 	struct vos_trim_level *lv = &w->pos->level[level];
-	struct vos_key key = level_key(lv);
-	struct vos_iter it;
-	int rc;
+	enum btree_seek how = !lv->set ? BTREE_FIRST : lv->inside ? BTREE_GE : BTREE_GT;
 
-	rc = vos_iter_init(&it, w->t->heap, parent, parent_kind, kind);
-	if (rc == 0)
-		rc = vos_iter_seek(&it,
-				   !lv->set     ? BTREE_FIRST
-				   : lv->inside ? BTREE_GE
-						: BTREE_GT,
-				   &key);
-	if (rc == 0)
-		rc = vos_iter_get(&it, &key, NULL, ret_off);
-	if (rc == 0)
-		rc = vos_keybuf_set(ret_key, key.buf, key.len);
-	vos_iter_fini(&it);
-	return rc;
+	return vos_child_from(w->t->heap, parent, parent_kind, kind, how, &lv->key, ret_key,
+			      ret_off);
 }
 
 static void

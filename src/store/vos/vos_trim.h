@@ -94,6 +94,11 @@ int co_fn vos_merge_step(struct vos_trim *trim);
 void vos_merge_destroy(struct vos_merge *merge);
 
 int vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len);
+/* For walks that keep their place by key: the first child (BTREE_FIRST), or the first at or behind
+ * `from`; its key is copied. -DER_NONEXIST: none. -DER_CSUM also if it would lead the walk back. */
+int vos_child_from(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
+		   enum btree_kind kind, enum btree_seek how, const struct vos_keybuf *from,
+		   struct vos_keybuf *ret_key, uint64_t *ret_off);
 /* Forget clients that were silent for long; pos starts as zeros. */
 int vos_opid_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_OPID_KEY], bool *ret_more);
 
