@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "store/vos/vos_internal.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 #include "tests/crash/crash_disk.h"
 
 enum {

@@ -33,7 +33,7 @@
 #include "runtime/sim.h"
 #include "runtime/xs.h"
 #include "store/vos/vos_internal.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 
 enum {
 	WORKERS = 4,

@@ -30,7 +30,7 @@
 #include "base/sanitize.h"
 #include "runtime/sim.h"
 #include "store/heap/heap_internal.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 #include "store/wal/wal_inspect.h"
 #include "store/wal/wal_internal.h"
 

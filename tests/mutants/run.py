@@ -48,7 +48,7 @@ TESTS = {
     "vos_csum": ("src/store/vos/test_vos_csum", []),
     "vos_repair": ("src/store/vos/test_vos_repair", []),
     "vos_dtx": ("src/store/vos/test_vos_dtx", []),
-    "vos_model": ("src/store/vos/test_vos_model", []),
+    "vos_model": ("src/store/vos/model/test_vos_model", []),
     "vos_conc": ("src/store/vos/test_vos_conc", []),
     "faults": ("tests/crash/test_crash_points", ["--faults", "brief"]),
     "flips": ("tests/crash/test_flips", []),

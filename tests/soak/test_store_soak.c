@@ -22,7 +22,7 @@
 #include "base/log.h"
 #include "runtime/xs.h"
 #include "store/vos/vos_internal.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 
 enum {
 	WORKERS = 4,

@@ -13,10 +13,7 @@ vos_lib = static_library('vos', 'vos_inspect.c',
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
 
-# The reference model; also for the tests under tests/.
-vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
-  link_with: static_library('vos_model', 'vos_model.c', include_directories: inc,
-    dependencies: [vos_dep]))
+subdir('model')
 
 test('vos', executable('test_vos', 'test_vos.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
@@ -40,16 +37,6 @@ test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_director
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_merge', executable('test_vos_merge', 'test_vos_merge.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
-test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
-  'vos_model_txn.c', 'vos_model_copy.c', include_directories: inc,
-  dependencies: [vos_model_dep, dependency('cmocka')])
-test('vos_model', test_vos_model, suite: 'store', timeout: 300)
-# Many more steps, other seeds; in pieces, so that they run beside each other.
-foreach i : [1, 2, 3, 4]
-  test('vos_model_@0@'.format(i), test_vos_model, suite: 'crash', timeout: 900, priority: 20,
-    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000'])
-endforeach
-
 test('vos_inspect', executable('test_vos_inspect', 'test_vos_inspect.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "runtime/sim.h"
 #include "store/vos/vos_internal.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 
 enum {
 	KEYS = 300,

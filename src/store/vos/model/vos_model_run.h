@@ -7,7 +7,7 @@
 #define STORE_VOS_MODEL_RUN_H
 
 #include "store/vos/test_vos_util.h"
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 
 enum {
 	KEEP_MAX = 6,

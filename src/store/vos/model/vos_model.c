@@ -1,5 +1,5 @@
 /* Reference model of VOS; vos_model.h says what it is for. */
-#include "store/vos/vos_model.h"
+#include "store/vos/model/vos_model.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

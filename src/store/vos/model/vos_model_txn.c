@@ -5,7 +5,7 @@
  * Whoever is refused does what a client does: it takes the epoch that the answer names, or decides
  * an intent that stands in the way, and tries again.
  */
-#include "store/vos/vos_model_run.h"
+#include "store/vos/model/vos_model_run.h"
 
 enum { TRIES = 30 };
 

@@ -1,5 +1,5 @@
 /* What the steps of the model test do, but for transactions and copies; vos_model_run.h. */
-#include "store/vos/vos_model_run.h"
+#include "store/vos/model/vos_model_run.h"
 
 static const uuid_t cont_uuid = {0xc0};
 

@@ -2,7 +2,7 @@
  * Copies of the model test: what vos_changes() tells of a range of epochs, done in another
  * container as late updates and punches in any order, must give the same state.
  */
-#include "store/vos/vos_model_run.h"
+#include "store/vos/model/vos_model_run.h"
 
 static const uuid_t copy_uuid = {0xc4};
 

@@ -12,7 +12,7 @@
  *	VOS_MODEL_STEPS=n	seeds until so many steps were done in all
  *	VOS_REPLAY=file		run these steps (a file with the lines that a failure printed)
  */
-#include "store/vos/vos_model_run.h"
+#include "store/vos/model/vos_model_run.h"
 
 #include <inttypes.h>
 #include <malloc.h>

@@ -1,0 +1,14 @@
+# The reference model; also for the tests under tests/.
+vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
+  link_with: static_library('vos_model', 'vos_model.c', include_directories: inc,
+    dependencies: [vos_dep]))
+
+test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
+  'vos_model_txn.c', 'vos_model_copy.c', include_directories: inc,
+  dependencies: [vos_model_dep, dependency('cmocka')])
+test('vos_model', test_vos_model, suite: 'store', timeout: 300)
+# Many more steps, other seeds; in pieces, so that they run beside each other.
+foreach i : [1, 2, 3, 4]
+  test('vos_model_@0@'.format(i), test_vos_model, suite: 'crash', timeout: 900, priority: 20,
+    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000'])
+endforeach
