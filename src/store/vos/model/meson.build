@@ -1,6 +1,7 @@
 # The reference model; also for the tests under tests/.
 vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
-  link_with: static_library('vos_model', 'vos_model.c', include_directories: inc,
+  link_with: static_library('vos_model', 'vos_model.c', 'vos_model_op.c', 'vos_model_compare.c', 'vos_model_akey.c',
+  include_directories: inc,
     dependencies: [vos_dep]))
 
 test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
