@@ -26,5 +26,6 @@ executable('daos_engine', 'main.c',
 
 test('superblock', executable('test_superblock', 'test_superblock.c',
   dependencies: [superblock_dep, cmocka_dep]), suite: 'server')
-test('engine', executable('test_engine', 'test_engine.c', 'engine_testing.c',
+test('engine', executable('test_engine', 'test_engine.c', 'test_engine_io.c', 'test_engine_pools.c',
+  'test_engine_scrub.c', 'test_engine_start.c', 'test_engine_lost.c', 'engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
