@@ -26,5 +26,6 @@ mgmt_dep = declare_dependency(
 
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
-test('mgmt_state', executable('test_mgmt_state', 'test_state.c',
+test('mgmt_state', executable('test_mgmt_state', 'test_state.c', 'test_state_pools.c', 'test_state_ranks.c',
+  'test_state_log.c', 'test_state_access.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
