@@ -1,5 +1,5 @@
 /*
- * A whole system for tests of the client, in a few hundred lines and in memory: one rank with some
+ * A whole system for tests of the client, in memory: one rank with some
  * targets, one pool, containers, objects. It keeps no history and obeys injected faults. What it
  * answers follows proto/; how a real engine gets there is not its business.
  */

@@ -93,7 +93,7 @@ if cmocka_dep.found()
     dependencies: [client_dep, cmocka_dep]), suite: 'client')
   test('sgl', executable('test_sgl', '../object/test_sgl.c',
     dependencies: [client_dep, cmocka_dep]), suite: 'client')
-  fake_lib = static_library('client_fake', 'fake_system.c',
+  fake_lib = static_library('client_fake', 'fake_system.c', 'fake_obj.c', 'fake_mgmt.c',
     include_directories: inc,
     dependencies: [proto_dep, net_dep, runtime_dep])
   # The scenes are played again before real engines, in tests/api.
