@@ -14,8 +14,13 @@ libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
 
 if cmocka_dep.found()
   # The library's sources over the double of libdaos.
-  memdaos_inc = include_directories('../../../tests/support')
-  dfs_test_lib = static_library('dfs_test', dfs_sources, '../../../tests/support/memdaos.c',
+  memdaos_dir = '../../../tests/support/memdaos'
+  memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
+  memdaos_sources = []
+  foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c']
+    memdaos_sources += memdaos_dir / f
+  endforeach
+  dfs_test_lib = static_library('dfs_test', dfs_sources, memdaos_sources,
     include_directories: [inc, memdaos_inc],
     dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
   dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],

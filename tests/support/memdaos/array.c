@@ -1,0 +1,211 @@
+/* Arrays of the double. */
+#include "memdaos_internal.h"
+
+/* --- arrays: chunk c is dkey c + 1, akey "0" --- */
+
+static struct akey *
+chunk_locked(struct object *o, uint64_t chunk, bool make)
+{
+	uint64_t n = chunk + 1;
+	char zero[] = "0";
+	d_iov_t dk, ak;
+	struct akey *a;
+
+	d_iov_set(&dk, &n, sizeof(n));
+	d_iov_set(&ak, zero, 1);
+	a = akey_locked(dkey_locked(o, &dk, make), &ak, make);
+	if (a != NULL && make) {
+		a->type = DAOS_IOD_ARRAY;
+		a->size = 1;
+	}
+	return a;
+}
+
+uint64_t
+array_size_locked(struct object *o, uint64_t chunk)
+{
+	uint64_t end = 0;
+	struct dkey *d;
+
+	for (d = o == NULL ? NULL : o->dkeys; d != NULL; d = d->next) {
+		const struct ext *e;
+		uint64_t n;
+
+		memcpy(&n, d->name.iov_buf, sizeof(n));
+		for (e = d->akeys->exts; n > 0 && e != NULL; e = e->next)
+			if ((n - 1) * chunk + e->idx + e->nr > end)
+				end = (n - 1) * chunk + e->idx + e->nr;
+	}
+	return end;
+}
+
+static void
+array_bytes_locked(struct object *o, uint64_t chunk, uint64_t at, uint8_t *buf, uint64_t len,
+		   enum mem_op op)
+{
+	while (len > 0) {
+		uint64_t idx = at % chunk;
+		uint64_t n = chunk - idx < len ? chunk - idx : len;
+		struct akey *a = chunk_locked(o, at / chunk, op == MEM_OP_ARRAY_WRITE);
+		const struct ext *e;
+
+		if (op == MEM_OP_ARRAY_WRITE) {
+			exts_write(a, idx, n, buf);
+		} else if (op == MEM_OP_ARRAY_PUNCH) {
+			if (a != NULL)
+				exts_punch(a, idx, n);
+		} else {
+			memset(buf, 0, n);
+			for (e = a == NULL ? NULL : a->exts; e != NULL; e = e->next) {
+				uint64_t lo = e->idx > idx ? e->idx : idx;
+				uint64_t hi = e->idx + e->nr < idx + n ? e->idx + e->nr : idx + n;
+
+				if (lo < hi)
+					memcpy(buf + lo - idx, e->data + lo - e->idx, hi - lo);
+			}
+		}
+		at += n;
+		len -= n;
+		buf = buf == NULL ? NULL : buf + n;
+	}
+}
+
+int
+array_io_locked(struct handle *h, const struct call *c)
+{
+	bool read = c->op == MEM_OP_ARRAY_READ, punch = c->op == MEM_OP_ARRAY_PUNCH;
+	struct object *o = object_locked(h->cont, h->oid, !read);
+	uint64_t size = array_size_locked(o, h->chunk);
+	uint64_t total = 0, off = 0, past = 0, i;
+	daos_array_iod_t *iod = c->iod;
+	uint8_t zero = 0;
+
+	for (i = 0; i < iod->arr_nr; i++)
+		total += iod->arr_rgs[i].rg_len;
+	if (!punch && total != sgl_bytes(c->sgls, false))
+		return -DER_INVAL;
+	for (i = 0; i < iod->arr_nr; i++) {
+		daos_range_t *rg = &iod->arr_rgs[i];
+		uint64_t n = rg->rg_len;
+		uint8_t *buf = punch || n == 0 ? NULL : mem_must(malloc(n));
+
+		if (read) {
+			n = rg->rg_idx >= size               ? 0
+			    : size - rg->rg_idx < rg->rg_len ? size - rg->rg_idx
+							     : rg->rg_len;
+			past += rg->rg_len - n;
+		} else if (!punch && n > 0) {
+			sgl_copy(c->sgls, false, off, buf, n, true);
+		}
+		array_bytes_locked(o, h->chunk, rg->rg_idx, buf, n, c->op);
+		if (read && n > 0)
+			sgl_copy(c->sgls, false, off, buf, n, false);
+		off += rg->rg_len;
+		free(buf);
+	}
+	if (read) {
+		iod->arr_nr_short_read = past;
+		iod->arr_nr_read = total - past;
+		return 0;
+	}
+	if (punch && array_size_locked(o, h->chunk) < size)
+		array_bytes_locked(o, h->chunk, size - 1, &zero, 1, MEM_OP_ARRAY_WRITE);
+	if (total > 0)
+		changed_locked(o, false);
+	prune_locked(o);
+	return 0;
+}
+
+int
+array_set_size_locked(struct handle *h, uint64_t size)
+{
+	struct object *o = object_locked(h->cont, h->oid, true);
+	uint64_t cur = array_size_locked(o, h->chunk);
+	uint8_t zero = 0;
+	struct dkey *d;
+
+	if (size == cur)
+		return 0;
+	for (d = o->dkeys; d != NULL; d = d->next) {
+		uint64_t n, first;
+
+		memcpy(&n, d->name.iov_buf, sizeof(n));
+		first = (n - 1) * h->chunk;
+		if (first + h->chunk > size)
+			exts_punch(d->akeys, size > first ? size - first : 0,
+				   h->chunk - (size > first ? size - first : 0));
+	}
+	if (size > 0 && array_size_locked(o, h->chunk) < size)
+		array_bytes_locked(o, h->chunk, size - 1, &zero, 1, MEM_OP_ARRAY_WRITE);
+	changed_locked(o, false);
+	prune_locked(o);
+	return 0;
+}
+
+/* --- the interface: arrays --- */
+
+int
+daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th, unsigned int mode,
+			  daos_size_t cell_size, daos_size_t chunk_size, daos_handle_t *oh,
+			  daos_event_t *ev)
+{
+	if (cell_size != 1 || chunk_size == 0 || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
+		return -DER_INVAL;
+	return object_open(coh, DAOS_HTYPE_ARRAY, oid, mode, cell_size, chunk_size, oh);
+}
+
+int
+daos_array_close(daos_handle_t oh, daos_event_t *ev)
+{
+	return handle_close(oh, DAOS_HTYPE_ARRAY);
+}
+
+int
+daos_array_read(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
+		daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_READ, .oh = oh, .iod = iod, .sgls = sgl};
+
+	return mem_run(&c, ev);
+}
+
+int
+daos_array_write(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
+		 daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_WRITE, .oh = oh, .iod = iod, .sgls = sgl};
+
+	return mem_run(&c, ev);
+}
+
+int
+daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_PUNCH, .oh = oh, .iod = iod};
+
+	return mem_run(&c, ev);
+}
+
+int
+daos_array_get_size(daos_handle_t oh, daos_handle_t th, daos_size_t *size, daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_SIZE, .oh = oh, .size = size};
+
+	return mem_run(&c, ev);
+}
+
+int
+daos_array_stat(daos_handle_t oh, daos_handle_t th, daos_array_stbuf_t *stbuf, daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_SIZE, .oh = oh, .stbuf = stbuf};
+
+	return mem_run(&c, ev);
+}
+
+int
+daos_array_set_size(daos_handle_t oh, daos_handle_t th, daos_size_t size, daos_event_t *ev)
+{
+	struct call c = {MEM_OP_ARRAY_SET_SIZE, .oh = oh, .new_size = size};
+
+	return mem_run(&c, ev);
+}
