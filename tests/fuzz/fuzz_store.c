@@ -403,10 +403,27 @@ static const struct {
     {"\x04\x0a\x04\x93\x7c\xb9\x00\x07\x01\xe2\x03\x02\x23\x02\x1c\x03\x3d\xe2", 18},
 };
 
+/* Pseudo-random inputs beyond those that every run tries: each was a bug. */
+static const uint32_t found_nr[] = {
+    3130,  /* aggregation in a circle: a key that does not agree with its hash */
+    3837,  /* the same of a discard */
+    10702, /* a version that says both that it has checksums and that it has none */
+    12399, /* merging in a circle: segments out of order */
+};
+
+static void
+try_input(const struct fuzz_runs *runs, uint64_t nr)
+{
+	uint8_t buf[INPUT_MAX] = {0};
+
+	fuzz_runs_next(runs, nr);
+	LLVMFuzzerTestOneInput(buf, make_input(nr, buf));
+	check_memory();
+}
+
 int
 main(int argc, char **argv)
 {
-	static uint8_t buf[INPUT_MAX];
 	struct fuzz_runs runs;
 
 	fuzz_runs_begin(&runs, "fuzz_store_runs", FUZZ_RUNS, argc, argv);
@@ -416,12 +433,10 @@ main(int argc, char **argv)
 		LLVMFuzzerTestOneInput((const uint8_t *)found[i].bytes, found[i].len);
 		check_memory();
 	}
-	for (uint64_t i = runs.first; i < runs.first + runs.nr; i++) {
-		fuzz_runs_next(&runs, i);
-		memset(buf, 0, sizeof(buf));
-		LLVMFuzzerTestOneInput(buf, make_input(i, buf));
-		check_memory();
-	}
+	for (uint32_t i = 0; i < sizeof(found_nr) / sizeof(found_nr[0]); i++)
+		try_input(&runs, found_nr[i]);
+	for (uint64_t i = runs.first; i < runs.first + runs.nr; i++)
+		try_input(&runs, i);
 	printf("fuzz runs: %llu damaged pools\n", (unsigned long long)runs.nr);
 	return 0;
 }

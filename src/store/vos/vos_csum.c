@@ -53,7 +53,7 @@ vos_sums_get(struct heap *heap, const struct vos_cont *cont, const struct vos_ve
 	*ret_sums = (struct vos_sums){0};
 	switch (ver->csum_tag & SUM_MASK) {
 	case SUM_NONE:
-		return 0;
+		return vos_sums_has(ver) ? -DER_CSUM : 0;
 	case SUM_HERE:
 		break;
 	case SUM_OBJECT:

@@ -7,6 +7,7 @@
 #include "store/vos/vos_merge.h"
 
 #include "base/err.h"
+#include "base/log.h"
 
 /* --- what may merge ------------------------------------------------------------------------- */
 
@@ -464,6 +465,7 @@ vos_merge_plan(struct vos_merge *m)
 	struct vos_seg seg;
 	bool fit, stop = false;
 	struct vos_krec k;
+	uint64_t behind = 0; /* the segment before */
 	uint32_t scan;
 	int rc;
 
@@ -483,12 +485,17 @@ vos_merge_plan(struct vos_merge *m)
 		rc = vos_seg_iter_seek(&it, BTREE_GE, m->at);
 	for (scan = 0; rc == 0 && !stop && scan < MERGE_SCAN; scan++) {
 		rc = vos_seg_iter_get(&it, &seg);
+		if (rc == 0 && seg.start < behind) {
+			log_err("pool %s: segments out of order", trim->cont->pool->name);
+			rc = -DER_CSUM;
+		}
 		if (rc == 0 && m->force != 0 && seg.start >= m->force_end)
 			break;
 		if (rc == 0)
 			rc = vos_merge_window_add(trim, w, &seg, &fit);
 		if (rc != 0)
 			break;
+		behind = seg.start + seg.df.len;
 		stop = plan_seg(m, &p, &seg, fit);
 		if (!stop)
 			rc = vos_seg_iter_next(&it);
