@@ -75,8 +75,11 @@ int vm_expect(const struct vm_model *m, const struct vm_op *op);
 void vm_apply(struct vm_model *m, const struct vm_op *op);
 /* Have VOS do it. opid may be NULL. */
 int co_fn vm_run(struct vos_cont *cont, const struct vm_op *op, const struct vos_opid *opid);
+/* Ask VOS only whether its conditions hold. */
+int co_fn vm_would(struct vos_cont *cont, const struct vm_op *op);
 
-/* The same in the form transactions take; an update has its data. Free it when VOS has had it. */
+/* An operation in the form transactions take; an update has its data. Free it when VOS has had it.
+ */
 struct vm_built;
 int co_fn vm_build(struct vos_cont *cont, const struct vm_op *op, struct vm_built **ret_b);
 struct vos_op *vm_built_op(struct vm_built *b);

@@ -117,6 +117,40 @@ vm_fetch_order(struct vos_cont *cont, uint32_t obj, uint32_t dkey, uint32_t akey
 	return rc;
 }
 
+static int
+single_cb(const struct vos_entry *e, void *arg)
+{
+	*(struct vos_entry *)arg = *e;
+	return 0;
+}
+
+static int co_fn
+compare_listed_single(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey,
+		      const struct rec *want)
+{
+	struct name dn, an;
+	struct vos_list list = {
+	    .kind = VOS_LIST_SINGLE,
+	    .oid = vm_oid(obj),
+	    .epoch = c->epoch,
+	    .dkey = &dn.key,
+	    .akey = &an.key,
+	    .order = &blind,
+	};
+	struct vos_anchor anchor = {0};
+	struct vos_entry e = {0};
+	int rc;
+
+	vm_dkey_name(obj, dkey, &dn);
+	vm_akey_name(obj, akey, &an);
+	rc = vos_list(c->cont, &list, &anchor, single_cb, &e);
+	if (rc == 0 &&
+	    (want == NULL ? e.epoch != 0 : e.epoch != want->epoch || e.rec_size != want->size))
+		return vm_differ(c, "obj %u dkey %u akey %u: another value is listed", obj, dkey,
+				 akey);
+	return rc;
+}
+
 static int co_fn
 compare_single(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey)
 {
@@ -133,6 +167,9 @@ compare_single(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey)
 	if (size != (want == NULL ? 0 : want->size))
 		rc = vm_differ(c, "obj %u dkey %u akey %u: size %" PRIu64 ", expected %" PRIu64,
 			       obj, dkey, akey, size, want == NULL ? 0 : want->size);
+	else if (want != NULL && vos_fetch_epoch(f, 0) != want->epoch)
+		rc = vm_differ(c, "obj %u dkey %u akey %u: version of another epoch", obj, dkey,
+			       akey);
 	else if (flatten(f, &flat, size) != 0 || flat.len != size)
 		rc = vm_differ(c, "obj %u dkey %u akey %u: %" PRIu64 " bytes given, size %" PRIu64,
 			       obj, dkey, akey, flat.len, size);
@@ -153,7 +190,7 @@ compare_single(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey)
 	if ((rc == 0) != (want != NULL) || (rc != 0 && rc != -DER_NONEXIST))
 		return vm_differ(c, "obj %u dkey %u akey %u: conditional fetch gives %d", obj, dkey,
 				 akey, rc);
-	return 0;
+	return compare_listed_single(c, obj, dkey, akey, want);
 }
 
 int co_fn

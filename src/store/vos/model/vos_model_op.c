@@ -371,3 +371,22 @@ vm_run(struct vos_cont *cont, const struct vm_op *op, const struct vos_opid *opi
 	return vos_punch_ordered(cont, &oid, op->epoch, op->cond, b.op.dkey, b.op.akeys,
 				 b.op.akey_nr, opid, op->order);
 }
+
+int co_fn
+vm_would(struct vos_cont *cont, const struct vm_op *op)
+{
+	const struct vos_order order = {0};
+	struct vos_oid oid = vm_oid(op->obj);
+	struct vm_built b;
+	int rc;
+
+	rc = build(cont, op, NULL, &b);
+	if (rc != 0)
+		return rc;
+	if (op->kind != VM_UPDATE)
+		return vos_punch_would(cont, &oid, op->epoch, op->cond, b.op.dkey, b.op.akeys,
+				       b.op.akey_nr, &order);
+	rc = vos_update_would(b.op.up, &order);
+	vos_update_cancel(b.op.up);
+	return rc;
+}

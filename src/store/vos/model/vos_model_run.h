@@ -112,10 +112,10 @@ int co_fn run_begin(struct run *r);
 int co_fn run_step(struct run *r, const struct step *s);
 /* Everything must agree, also after a restart. */
 int co_fn run_end(struct run *r);
-/* Must a read at this epoch be answered? */
 /* The pool's own invariants; where its memory is bounded nothing: the walk needs all of the index
  * at once. */
 int co_fn run_verify(struct run *r);
+/* Must a read at this epoch be answered? */
 bool run_in_reach(const struct run *r, uint64_t epoch);
 /* A random operation that this container may get. */
 void run_op_random(struct run *r, uint64_t epoch, uint64_t max_bytes, struct vm_op *op);
@@ -145,5 +145,9 @@ int txn_check_order(const struct run *r);
 /* --- copies (vos_model_copy.c) --- */
 /* All changes, in one or two parts, done in any order in another container: it reads the same. */
 int co_fn copy_all(struct run *r);
+
+/* --- what is told of the whole (vos_model_survey.c) --- */
+int co_fn survey_all(const struct run *r);
+int co_fn survey_scrub(const struct run *r);
 
 #endif

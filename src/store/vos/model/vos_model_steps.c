@@ -225,6 +225,9 @@ do_keep(struct run *r)
 		r->exact = r->floor < r->now ? r->floor : r->now;
 	r->floor = floor;
 	r->history |= floor != UINT64_MAX;
+	/* what is stored stays readable, and merges, under another threshold */
+	if (r->now % 2 == 0)
+		vos_pool_set_data_thresh(r->t.pool, r->now % 4 == 0 ? 100 : VOS_THRESH_SCM);
 	return 0;
 }
 
@@ -298,6 +301,7 @@ do_restart(struct run *r)
 	r->bounded = t->conf.scm_cache_bytes != 0;
 	check_rc(vos_cont_open(t->pool, cont_uuid, &r->cont), 0);
 	check_rc(run_verify(r), 0);
+	check_rc(survey_all(r), 0);
 	return txn_check(r);
 }
 
@@ -400,6 +404,8 @@ run_end(struct run *r)
 	check_rc(compare_at(r, UINT64_MAX, VM_OBJS, VM_DKEYS), 0);
 	check_rc(compare_cells(r, VM_OBJS), 0);
 	check_rc(txn_check_order(r), 0);
+	check_rc(survey_all(r), 0);
+	check_rc(survey_scrub(r), 0);
 	r->t.conf.scm_cache_bytes = 0;
 	check_rc(do_restart(r), 0);
 	vos_cont_close(r->cont);

@@ -116,6 +116,11 @@ decide(struct run *r, uint32_t i)
 	r->pending[i] = r->pending[--r->pending_nr];
 	if (rnd(r, 3) == 0) {
 		check_rc(vos_dtx_abort(r->cont, &ref), 0);
+		check_rc(vos_dtx_commit(r->cont, &ref), -DER_MISMATCH);
+		if (ref.id.seq % 2 == 0) {
+			check_rc(vos_dtx_forget(r->cont, &ref.id, 1), 0);
+			check_rc(vos_dtx_commit(r->cont, &ref), -DER_NONEXIST);
+		}
 		return 0;
 	}
 	ref.epoch = 0;
@@ -180,13 +185,14 @@ txn_plain(struct run *r, struct vm_op *op)
 	struct vos_conflict c = {0};
 	struct vos_order order = {.flags = VOS_ORDER_LATE, .conflict = &c};
 	struct txn t = {.nr = 1};
-	int want, rc;
+	int want, would, rc;
 	uint32_t i;
 
 	for (i = 0; i < TRIES; i++) {
 		c = (struct vos_conflict){0};
 		op->order = &order;
 		want = vm_expect(r->model, op);
+		would = op->cond != 0 ? vm_would(r->cont, op) : 0;
 		rc = vm_run(r->cont, op, NULL);
 		op->order = NULL;
 		if (rc == -DER_INPROGRESS) {
@@ -195,6 +201,7 @@ txn_plain(struct run *r, struct vm_op *op)
 			check_rc(next_epoch(r, &c, op->epoch, &op->epoch), 0);
 		} else {
 			check_rc(rc, want);
+			check_rc(would, want);
 			t.ref.epoch = op->epoch;
 			t.op[0] = *op;
 			if (rc == 0)
