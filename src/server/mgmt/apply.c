@@ -18,6 +18,7 @@
 
 #include "proto/msg.h"
 #include "server/mgmt/apply.h"
+#include "server/mgmt/prop.h"
 
 void
 ap_reply_msg(struct ap *a, const ProtobufCMessage *msg)
@@ -37,6 +38,17 @@ ap_reply_rep(struct ap *a, uint64_t number, const uint8_t *uuid)
 		rep.uuid = msg_uuid(uuid);
 	}
 	ap_reply_msg(a, &rep.base);
+}
+
+int
+ap_props_set(struct blob *props, const Mgmt__PropSetReq *req)
+{
+	int rc = acl_changes_resolve(props, req->props, req->n_props);
+
+	if (rc == 0)
+		rc = prop_merge(props, req->props, req->n_props);
+	must0(rc);
+	return rc;
 }
 
 /* --- all of them ----------------------------------------------------------------------------- */

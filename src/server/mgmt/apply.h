@@ -84,6 +84,8 @@ cont_of(struct ap *a)
 
 void ap_reply_msg(struct ap *a, const ProtobufCMessage *msg);
 void ap_reply_rep(struct ap *a, uint64_t number, const uint8_t *uuid);
+/* Of a pool or a container; changes of an access control list are applied to the present one. */
+int ap_props_set(struct blob *props, const Mgmt__PropSetReq *req);
 
 /* --- apply_sys.c --- */
 

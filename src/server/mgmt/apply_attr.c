@@ -10,22 +10,12 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply.h"
+#include "server/mgmt/prop.h"
 
 static int
 attr_cmp(const void *x, const void *y)
 {
 	return strcmp((*(Mgmt__Attr *const *)x)->name, (*(Mgmt__Attr *const *)y)->name);
-}
-
-static const Mgmt__Attr *
-attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *name)
-{
-	size_t i;
-
-	for (i = 0; i < nr; i++)
-		if (strcmp(attrs[i]->name, name) == 0)
-			return attrs[i];
-	return NULL;
 }
 
 /* del: remove those named, which all must exist; else set them. */

@@ -231,12 +231,7 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 		if (other != NULL && other != cont)
 			return -DER_EXIST;
 	}
-	rc = acl_changes_resolve(&cont->props, req->props, req->n_props);
-	must0(rc == -DER_NOMEM ? rc : 0);
-	if (rc != 0)
-		return rc;
-	rc = prop_merge(&cont->props, req->props, req->n_props);
-	must0(rc);
+	rc = ap_props_set(&cont->props, req);
 	if (rc == 0 && label != NULL)
 		state_cont_set_label(cont, label->str);
 	if (rc == 0)

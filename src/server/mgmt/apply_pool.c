@@ -348,12 +348,7 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 		if (other != NULL && other != pool)
 			return -DER_EXIST;
 	}
-	rc = acl_changes_resolve(&pool->props, req->props, req->n_props);
-	must0(rc == -DER_NOMEM ? rc : 0);
-	if (rc != 0)
-		return rc;
-	rc = prop_merge(&pool->props, req->props, req->n_props);
-	must0(rc);
+	rc = ap_props_set(&pool->props, req);
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
 	/* what engines need to know goes to them like a new map */

@@ -266,6 +266,17 @@ prop_find(Mgmt__Prop *const *props, size_t nr, uint32_t type)
 	return NULL;
 }
 
+const Mgmt__Attr *
+attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *name)
+{
+	size_t i;
+
+	for (i = 0; i < nr; i++)
+		if (strcmp(attrs[i]->name, name) == 0)
+			return attrs[i];
+	return NULL;
+}
+
 static int
 cmp_type(const void *a, const void *b)
 {

@@ -36,6 +36,8 @@ int prop_merge(struct blob *list, Mgmt__Prop *const *props, size_t nr);
 /* The caller frees it: mgmt__prop_get_rep__free_unpacked(). NULL: no memory. */
 Mgmt__PropGetRep *prop_unpack(const struct blob *list);
 const Mgmt__Prop *prop_find(Mgmt__Prop *const *props, size_t nr, uint32_t type);
+/* The same among attributes, by name. */
+const Mgmt__Attr *attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *name);
 /* Is one of them a pool's that engines need to know (Mgmt.PoolSettings)? */
 bool prop_for_engines(Mgmt__Prop *const *props, size_t nr);
 uint64_t prop_num(const struct blob *list, uint32_t type, uint64_t otherwise);

@@ -36,8 +36,8 @@ pool_handle_of(struct mgmt *mgmt, const ProtobufCBinaryData *pool,
 	return h;
 }
 
-static struct st_handle *
-cont_handle_of(struct mgmt *mgmt, const ProtobufCBinaryData *handle)
+struct st_handle *
+ms_cont_handle(struct mgmt *mgmt, const ProtobufCBinaryData *handle)
 {
 	struct st_handle *h;
 
@@ -310,7 +310,7 @@ ms_props_hide(uint64_t rights, Mgmt__Prop **props, size_t *nr)
 static int
 open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *handle)
 {
-	const struct st_handle *h = cont_handle_of(mgmt, handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, handle);
 	Mgmt__ContOpenRep *rep = ms_new(req, Mgmt__ContOpenRep, mgmt__cont_open_rep__init);
 	struct arena *a = &req->arena;
 	int rc;
@@ -385,7 +385,7 @@ int co_fn
 svc_cont_renew(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContRenewReq *msg = req->msg;
-	const struct st_handle *h = cont_handle_of(mgmt, &msg->cont_handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	Mgmt__ContRenewRep *rep = ms_new(req, Mgmt__ContRenewRep, mgmt__cont_renew_rep__init);
 
 	if (rep == NULL)
@@ -431,7 +431,7 @@ int co_fn
 svc_cont_query(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContQueryReq *msg = req->msg;
-	const struct st_handle *h = cont_handle_of(mgmt, &msg->cont_handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	Mgmt__ContQueryRep *rep = ms_new(req, Mgmt__ContQueryRep, mgmt__cont_query_rep__init);
 	int rc;
 
@@ -496,7 +496,7 @@ int co_fn
 svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContAllocOidsReq *msg = req->msg;
-	const struct st_handle *h = cont_handle_of(mgmt, &msg->cont_handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	struct blob rep = {0};
 	uuid_t pool;
 	uuid_t cont;

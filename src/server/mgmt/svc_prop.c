@@ -194,17 +194,6 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 
 /* --- attributes ------------------------------------------------------------------------------ */
 
-static const Mgmt__Attr *
-attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *name)
-{
-	size_t i;
-
-	for (i = 0; i < nr; i++)
-		if (strcmp(attrs[i]->name, name) == 0)
-			return attrs[i];
-	return NULL;
-}
-
 static int
 attr_copy(struct arena *a, const Mgmt__Attr *src, bool names_only, Mgmt__Attr **ret)
 {

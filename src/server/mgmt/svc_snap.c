@@ -92,17 +92,6 @@ ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont)
 	return m;
 }
 
-static struct st_handle *
-handle_of(struct mgmt *mgmt, const ProtobufCBinaryData *handle)
-{
-	struct st_handle *h;
-
-	if (handle->len != sizeof(uuid_t))
-		return NULL;
-	h = state_handle(mgmt->st, handle->data);
-	return h != NULL && h->cont != NULL ? h : NULL;
-}
-
 /* --- steps ----------------------------------------------------------------------------------- */
 
 /* Can this rank still answer data requests? */
@@ -336,7 +325,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	if (strlen(msg->name) >= DAOS_SNAPSHOT_MAX_LEN)
 		return -DER_INVAL;
-	while ((h = handle_of(mgmt, &msg->cont_handle)) != NULL &&
+	while ((h = ms_cont_handle(mgmt, &msg->cont_handle)) != NULL &&
 	       being_taken(mgmt, h->cont->uuid) && !mgmt->stopping)
 		co_waitq_wait(&mgmt->snap_wq, 0);
 	if (h == NULL)
@@ -365,7 +354,7 @@ int co_fn
 svc_cont_snap_list(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContSnapListReq *msg = req->msg;
-	const struct st_handle *h = handle_of(mgmt, &msg->cont_handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	Mgmt__ContSnapListRep *rep =
 	    ms_new(req, Mgmt__ContSnapListRep, mgmt__cont_snap_list_rep__init);
 	size_t bytes = 0;
@@ -403,7 +392,7 @@ int co_fn
 svc_cont_snap_destroy(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContSnapDestroyReq *msg = req->msg;
-	const struct st_handle *h = handle_of(mgmt, &msg->cont_handle);
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	uuid_t pool;
 	uuid_t cont;
 	Ms__Cmd cmd;
