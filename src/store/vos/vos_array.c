@@ -166,6 +166,14 @@ vos_seg_iter_seek(struct vos_seg_iter *it, enum btree_seek how, uint64_t pos)
 }
 
 int
+vos_seg_iter_from(struct vos_seg_iter *it, uint64_t pos)
+{
+	int rc = vos_seg_iter_seek(it, BTREE_LE, pos);
+
+	return rc == -DER_NONEXIST ? vos_seg_iter_seek(it, BTREE_GT, pos) : rc;
+}
+
+int
 vos_seg_iter_next(struct vos_seg_iter *it)
 {
 	return it->none || it->one != 0 ? -DER_NONEXIST : btree_next(&it->cur);

@@ -222,9 +222,7 @@ change_extents(struct changer *c, const struct vos_krec *k)
 
 	rc = vos_seg_iter_init(&it, c->scan.cont->pool->heap, k);
 	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_LE, at.lo);
-	if (rc == -DER_NONEXIST)
-		rc = vos_seg_iter_seek(&it, BTREE_GT, at.lo);
+		rc = vos_seg_iter_from(&it, at.lo);
 	while (rc == 0 && c->scan.budget-- > 0) {
 		uint64_t end;
 

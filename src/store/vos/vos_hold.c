@@ -302,9 +302,7 @@ since_array(struct since *s, const struct vos_krec *k, struct vos_ord hidden)
 
 	rc = vos_seg_iter_init(&it, s->cont->pool->heap, k);
 	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_LE, pos);
-	if (rc == -DER_NONEXIST)
-		rc = vos_seg_iter_seek(&it, BTREE_GT, pos);
+		rc = vos_seg_iter_from(&it, pos);
 	while (rc == 0 && pos < end) {
 		uint64_t a, b;
 

@@ -642,6 +642,8 @@ struct vos_seg_iter {
 int vos_seg_iter_init(struct vos_seg_iter *it, struct heap *heap, const struct vos_krec *akey);
 void vos_seg_iter_fini(struct vos_seg_iter *it);
 int vos_seg_iter_seek(struct vos_seg_iter *it, enum btree_seek how, uint64_t pos);
+/* Where a walk upwards from pos begins; that segment may end before pos. */
+int vos_seg_iter_from(struct vos_seg_iter *it, uint64_t pos);
 int vos_seg_iter_next(struct vos_seg_iter *it);
 int vos_seg_iter_prev(struct vos_seg_iter *it);
 int vos_seg_iter_get(struct vos_seg_iter *it, struct vos_seg *ret_seg);

@@ -101,9 +101,7 @@ list_extents_up(struct lister *l, const struct vos_krec *akey)
 
 	rc = vos_seg_iter_init(&it, l->scan.cont->pool->heap, akey);
 	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_LE, pos);
-	if (rc == -DER_NONEXIST)
-		rc = vos_seg_iter_seek(&it, BTREE_GT, pos);
+		rc = vos_seg_iter_from(&it, pos);
 	while (rc == 0 && l->scan.budget-- > 0) {
 		rc = vos_seg_iter_get(&it, &seg);
 		if (rc == 0 && seg.start + seg.df.len > pos)

@@ -142,9 +142,7 @@ above_extent(struct check *c, struct heap *heap, const struct vos_krec *k, const
 
 	rc = vos_seg_iter_init(&it, heap, k);
 	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_LE, recx->rx_idx);
-	if (rc == -DER_NONEXIST)
-		rc = vos_seg_iter_seek(&it, BTREE_GT, recx->rx_idx);
+		rc = vos_seg_iter_from(&it, recx->rx_idx);
 	while (rc == 0) {
 		rc = vos_seg_iter_get(&it, &seg);
 		if (rc != 0 || seg.start >= end)

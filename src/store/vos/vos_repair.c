@@ -65,9 +65,7 @@ seen_parts(struct heap *heap, const struct vos_krec *akey, struct vos_ord hidden
 
 	rc = vos_seg_iter_init(&it, heap, akey);
 	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_LE, pos);
-	if (rc == -DER_NONEXIST)
-		rc = vos_seg_iter_seek(&it, BTREE_GT, pos);
+		rc = vos_seg_iter_from(&it, pos);
 	while (rc == 0) {
 		uint64_t lo, hi;
 
