@@ -409,6 +409,7 @@ static const uint32_t found_nr[] = {
     3837,  /* the same of a discard */
     10702, /* a version that says both that it has checksums and that it has none */
     12399, /* merging in a circle: segments out of order */
+    33852, /* a tree of keys where one of another kind belongs */
 };
 
 static void

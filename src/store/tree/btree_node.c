@@ -334,9 +334,9 @@ bt_op_init(struct bt_op *op, struct btree bt, struct heap_tx *tx)
 	    op->root.depth > BTREE_DEPTH_MAX || (op->root.depth == 0) != (op->root.node == 0))
 		return damaged(op, bt.root_off, "bad root");
 	op->apart = op->root.flags & BTREE_APART;
-	if (op->apart && (op->root.kind != BTREE_HASH || op->root.val_bytes != sizeof(uint64_t)))
+	if (op->apart && (op->root.kind != BTREE_HASH || op->root.val_bytes != sizeof(uint64_t) ||
+			  op->key_of == NULL))
 		return damaged(op, bt.root_off, "bad root");
-	assert(!op->apart || op->key_of != NULL);
 	op->cell = cell_bytes[op->root.kind];
 	op->leaf_cell = op->apart ? BTREE_CELL_APART : op->cell;
 	op->hash_len = op->root.kind == BTREE_HASH ? BTREE_HASH_BYTES : 0;
