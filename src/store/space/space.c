@@ -390,7 +390,7 @@ load_table(struct space *space)
 		return HEAP_MISS;
 	space->used_blk = 0;
 	for (g = 0; g < space->df.group_nr; g++) {
-		if (df[g].used_nr > space_group_blks(space, g) ||
+		if (df[g].used_nr > space_group_blks(space, g) || df[g].map % 8 != 0 ||
 		    (df[g].map == 0 && df[g].used_nr != 0)) {
 			log_err("group %u: bad entry", g);
 			return -DER_CSUM;

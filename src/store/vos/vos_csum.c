@@ -118,7 +118,8 @@ vos_sums_set(struct vos_tx *t, struct vos_ver_df *ver, const struct vos_sums *su
 	df = heap_ptr(t->heap, off);
 	df->pre = sums->pre;
 	df->post = sums->post;
-	memcpy(df->sum, sums->sum, bytes);
+	/* with a damaged length the source reaches beyond its object, perhaps into this one */
+	memmove(df->sum, sums->sum, bytes);
 	ver->csum_tag = SUM_OBJECT | (off >> (32 + SUM_UNIT_SHIFT)) << SUM_HIGH_SHIFT;
 	ver->csum = off >> SUM_UNIT_SHIFT;
 	return 0;
