@@ -69,7 +69,7 @@ dying_finish_tx(struct vos_tx *t, void *arg)
 	struct vos_cont_df *df = d->cont->df;
 	uint64_t off = d->cont->df_off, link;
 	struct btree opids = btree_at(t->heap, off + offsetof(struct vos_cont_df, opids));
-	bool empty;
+	bool empty = false;
 	int rc;
 
 	rc = vos_dtx_clear(t, d->cont, 4, &empty);
