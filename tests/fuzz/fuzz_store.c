@@ -233,7 +233,7 @@ static void
 record(const uint8_t *p, size_t size)
 {
 	static uint8_t *image;
-	struct heap heap = {.size = REGION};
+	struct heap heap = {.region.size = REGION};
 	uint32_t len = 0;
 	uint8_t *copy;
 
