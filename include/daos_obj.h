@@ -382,7 +382,7 @@ int daos_obj_list_recx(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, dao
 
 /**
  * Find the smallest or largest integer dkey, integer akey in it, and extent in that. Keys that the
- * flags do not ask for are given; those asked for have room for 8 bytes.
+ * flags do not ask for are given, and may be of any type; those asked for have room for 8 bytes.
  */
 int daos_obj_query_key(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_key_t *dkey,
 		       daos_key_t *akey, daos_recx_t *recx, daos_event_t *ev);
@@ -391,14 +391,25 @@ int daos_obj_query_key(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_
 int daos_obj_query_max_epoch(daos_handle_t oh, daos_handle_t th, daos_epoch_t *epoch,
 			     daos_event_t *ev);
 
-/** Compare the replicas of an object at an epoch; -DER_MISMATCH. */
+/**
+ * Compare the replicas of an object, or its parity with its data, at a snapshot or as it is
+ * (DAOS_EPOCH_MAX). -DER_MISMATCH: they differ; -DER_CSUM: a member's data are damaged;
+ * -DER_UNREACH: a member is away; -DER_TX_RESTART: that epoch is not kept, or a dkey is written
+ * without pause.
+ */
 int daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch);
 
-/** Divide a dkey listing into parts that can be walked in parallel, and position on part index. */
+/**
+ * Divide a dkey listing into at most *nr parts (0: any number) that can be walked in parallel.
+ * Without anchors *nr becomes the number of parts that daos_obj_anchor_set() positions on.
+ */
 int daos_obj_anchor_split(daos_handle_t oh, uint32_t *nr, daos_anchor_t *anchors);
 int daos_obj_anchor_set(daos_handle_t oh, uint32_t index, daos_anchor_t *anchor);
 
-/** The anchor at which listing continues behind a key. */
+/**
+ * The anchor from which a listing of dkeys (akey NULL), or of a dkey's akeys, goes on with that
+ * key; if there is no such key, with what would follow it.
+ */
 int daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
 			daos_anchor_t *anchor, daos_event_t *ev);
 
@@ -410,7 +421,7 @@ int daos_oit_list(daos_handle_t oh, daos_obj_id_t *oids, uint32_t *oids_nr, daos
 
 #define DAOS_OIT_MARKER_MAX_LEN (32)
 
-/** Attach a marker to an object's entry; -DER_NONEXIST if it has none. */
+/** Attach a marker to an object's entry (NULL: take it off); -DER_NONEXIST if it has none. */
 int daos_oit_mark(daos_handle_t oh, daos_obj_id_t oid, d_iov_t *marker, daos_event_t *ev);
 int daos_oit_list_unmarked(daos_handle_t oh, daos_obj_id_t *oids, uint32_t *oids_nr,
 			   daos_anchor_t *anchor, daos_event_t *ev);

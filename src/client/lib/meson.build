@@ -14,6 +14,7 @@ client_sources = files(
   '../core/prop_msg.c',
   '../event/event.c',
   '../kv/kv.c',
+  '../object/aggregate.c',
   '../object/obj.c',
   '../object/obj_ec.c',
   '../object/obj_ec_fetch.c',
@@ -28,6 +29,8 @@ client_sources = files(
   '../object/obj_rpc.c',
   '../object/obj_csum.c',
   '../object/obj_rw.c',
+  '../object/obj_verify.c',
+  '../object/obj_walk.c',
   '../object/oid.c',
   '../object/oit.c',
   '../object/rollback.c',
@@ -90,7 +93,7 @@ if cmocka_dep.found()
     dependencies: [client_dep, cmocka_dep]), suite: 'client')
   test('sgl', executable('test_sgl', '../object/test_sgl.c',
     dependencies: [client_dep, cmocka_dep]), suite: 'client')
-  fake_lib = static_library('client_fake', 'fake_system.c',
+  fake_lib = static_library('client_fake', 'fake_system.c', 'fake_obj.c', 'fake_mgmt.c',
     include_directories: inc,
     dependencies: [proto_dep, net_dep, runtime_dep])
   # The scenes are played again before real engines, in tests/api.

@@ -10,12 +10,6 @@
 /* --- snapshots and history --- */
 
 int
-daos_cont_aggregate(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev)
-{
-	return op_done(ev, -DER_NOSYS);
-}
-
-int
 daos_cont_subscribe(daos_handle_t coh, daos_epoch_t *epoch, daos_event_t *ev)
 {
 	return op_done(ev, -DER_NOSYS);
@@ -25,19 +19,6 @@ daos_cont_subscribe(daos_handle_t coh, daos_epoch_t *epoch, daos_event_t *ev)
 
 int
 daos_obj_query(daos_handle_t oh, struct daos_obj_attr *oa, d_rank_list_t *ranks, daos_event_t *ev)
-{
-	return op_done(ev, -DER_NOSYS);
-}
-
-int
-daos_obj_verify(daos_handle_t coh, daos_obj_id_t oid, daos_epoch_t epoch)
-{
-	return -DER_NOSYS;
-}
-
-int
-daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
-		    daos_anchor_t *anchor, daos_event_t *ev)
 {
 	return op_done(ev, -DER_NOSYS);
 }

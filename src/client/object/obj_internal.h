@@ -24,6 +24,7 @@ struct obj_rpc {
 	uint32_t group;
 	const daos_key_t *dkey;         /* NULL: concerns the whole group */
 	const struct obj_target *fixed; /* not NULL: asked here, wherever the group is */
+	uint32_t fixed_ver; /* of the map that chose it: -DER_STALE when there is a newer one */
 	uint32_t opc;
 	uint64_t flags;
 	struct obj_seen seen;
@@ -113,6 +114,9 @@ struct ec_single {
  * -DER_CSUM: too many parts are damaged; -DER_DATA_LOSS: with those of members that are away. */
 int co_fn ec_single_read(const struct ec_single *s);
 
+/* op->epoch becomes the present of an engine that has the dkey (obj_query.c). */
+int co_fn obj_epoch_now(struct op *op, struct obj *obj, const daos_key_t *dkey);
+
 /* What a transaction does beneath what is buffered in it (client/tx). */
 int co_fn obj_fetch_plain(struct op *op, struct obj *obj, struct obj_io *io);
 int co_fn obj_list_keys_plain(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
@@ -145,6 +149,8 @@ int co_fn obj_groups_enter(struct op *op, struct obj *obj, uint32_t first, uint3
 /* A group refused the proof. */
 void obj_groups_forget(struct obj *obj, uint64_t proof);
 
+/* An id of a class whose groups are counted (oid.c). */
+daos_obj_id_t oid_make(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo);
 /* Group of a dkey. */
 uint32_t obj_group_of(const struct obj *obj, const daos_key_t *dkey);
 /* The member of a group that orders the changes of a dkey (NULL: of the whole group). */

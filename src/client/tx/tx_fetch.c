@@ -21,25 +21,19 @@
 
 /* --- from the servers --- */
 
-/* Any read will do: this one is of a key that is hardly there. */
 int co_fn
 tx_epoch_need(struct op *op, struct obj *obj)
 {
 	struct tx_rw *rw = tx_rw_of(op);
-	uint64_t zero = 0, size = 0;
+	uint64_t zero = 0;
 	daos_key_t dkey;
-	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
-	struct obj_io io = {
-	    .dkey = &dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .size_only = true};
 	int rc = 0;
 
 	if (rw->tx.epoch == 0) {
 		d_iov_set(&dkey, &zero, sizeof(zero));
-		d_iov_set(&iod.iod_name, &zero, sizeof(zero));
 		co_mutex_lock(&rw->first);
 		if (rw->tx.epoch == 0) {
-			op->epoch = OBJ_EPOCH_NOW;
-			rc = obj_fetch_plain(op, obj, &io);
+			rc = obj_epoch_now(op, obj, &dkey);
 			if (rc == 0)
 				rw->tx.epoch = op->epoch;
 		}
@@ -167,6 +161,15 @@ static bool
 bit_get(const uint8_t *bits, uint64_t k)
 {
 	return bits[k / 8] & (1 << k % 8);
+}
+
+static bool
+bits_any(const uint8_t *bits, uint64_t nr)
+{
+	for (uint64_t i = 0; i <= nr / 8; i++)
+		if (bits[i] != 0)
+			return true;
+	return false;
 }
 
 static void
@@ -430,6 +433,10 @@ akey_array(struct merge *m, uint32_t i, struct list *hidden)
 
 		if (iod_of(c, m, &want->iod_name, &j) && c->iods[j].iod_type == DAOS_IOD_ARRAY)
 			array_over(c, j, want, rec_size, buf, bits);
+	}
+	if (!bits_any(bits, recs)) {
+		m->sizes[i] = 0;
+		return rc;
 	}
 	return rc != 0 ? rc : akey_give(m, i, rec_size, buf, bits);
 }

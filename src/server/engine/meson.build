@@ -9,7 +9,7 @@ superblock_dep = declare_dependency(link_with: superblock_lib, include_directori
   dependencies: [base_dep, runtime_dep, store_low_dep, dependency('uuid')])
 
 engine_lib = static_library('engine',
-  'engine.c', 'life.c', 'ctl.c', 'snap.c', 'target.c', 'scrub.c',
+  'engine.c', 'life.c', 'clock.c', 'heartbeat.c', 'ask.c', 'ctl.c', 'snap.c', 'target.c', 'scrub.c',
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,
     superblock_dep],
@@ -26,5 +26,6 @@ executable('daos_engine', 'main.c',
 
 test('superblock', executable('test_superblock', 'test_superblock.c',
   dependencies: [superblock_dep, cmocka_dep]), suite: 'server')
-test('engine', executable('test_engine', 'test_engine.c', 'engine_testing.c',
+test('engine', executable('test_engine', 'test_engine.c', 'test_engine_io.c', 'test_engine_pools.c',
+  'test_engine_scrub.c', 'test_engine_start.c', 'test_engine_lost.c', 'engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)

@@ -10,7 +10,8 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   c_args: ['-w'])
 
 mgmt_lib = static_library('mgmt',
-  'access.c', 'acl_change.c', 'apply.c', 'away.c', 'fanout.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
+  'access.c', 'acl_change.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
+  'fanout.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
   'snapshot.c', 'state.c', 'state_snap.c', 'svc_cont.c', 'svc_pool.c', 'svc_prop.c', 'svc_snap.c',
   'svc_sys.c', 'watch.c',
   ms_cmd_gen[1],
@@ -25,5 +26,6 @@ mgmt_dep = declare_dependency(
 
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
-test('mgmt_state', executable('test_mgmt_state', 'test_state.c',
+test('mgmt_state', executable('test_mgmt_state', 'test_state.c', 'test_state_pools.c', 'test_state_ranks.c',
+  'test_state_log.c', 'test_state_access.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')

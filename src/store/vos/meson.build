@@ -2,19 +2,18 @@ vos_lib = static_library('vos', 'vos_inspect.c',
   'vos_anchor.c', 'vos_anew.c', 'vos_apply.c', 'vos_array.c', 'vos_cache.c', 'vos_change.c', 'vos_cont.c',
   'vos_csum.c', 'vos_discard.c', 'vos_hold.c', 'vos_dtx.c', 'vos_dtx_list.c', 'vos_dtx_rec.c', 'vos_fetch.c',
   'vos_fetch_csum.c', 'vos_fold.c', 'vos_hist.c',
-  'vos_ids.c', 'vos_intent.c', 'vos_key.c', 'vos_list.c', 'vos_merge.c', 'vos_opid.c', 'vos_order.c',
-  'vos_pool.c', 'vos_punch.c', 'vos_query.c', 'vos_reclaim.c', 'vos_repair.c', 'vos_scrub.c', 'vos_trim.c', 'vos_trim_hist.c',
-  'vos_ts.c', 'vos_tx.c',
+  'vos_ids.c', 'vos_intent.c', 'vos_key.c', 'vos_list.c', 'vos_merge.c', 'vos_merge_plan.c', 'vos_merge_data.c',
+  'vos_opid.c', 'vos_order.c',
+  'vos_pool.c', 'vos_punch.c', 'vos_query.c', 'vos_reclaim.c', 'vos_repair.c', 'vos_scrub.c', 'vos_trim.c',
+  'vos_trim_value.c', 'vos_aggregate.c', 'vos_trim_hist.c',
+  'vos_scan.c', 'vos_ts.c', 'vos_tx.c',
   'vos_update.c', 'vos_update_csum.c', 'vos_update_write.c', 'vos_value.c', 'vos_ver.c', 'vos_verify.c',
   'vos_visible.c',
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
 
-# The reference model; also for the tests under tests/.
-vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
-  link_with: static_library('vos_model', 'vos_model.c', include_directories: inc,
-    dependencies: [vos_dep]))
+subdir('model')
 
 test('vos', executable('test_vos', 'test_vos.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
@@ -38,16 +37,6 @@ test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_director
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_merge', executable('test_vos_merge', 'test_vos_merge.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
-test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
-  'vos_model_txn.c', 'vos_model_copy.c', include_directories: inc,
-  dependencies: [vos_model_dep, dependency('cmocka')])
-test('vos_model', test_vos_model, suite: 'store', timeout: 300)
-# Many more steps, other seeds; in pieces, so that they run beside each other.
-foreach i : [1, 2, 3, 4]
-  test('vos_model_@0@'.format(i), test_vos_model, suite: 'crash', timeout: 900, priority: 20,
-    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000'])
-endforeach
-
 test('vos_inspect', executable('test_vos_inspect', 'test_vos_inspect.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 

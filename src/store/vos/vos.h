@@ -417,21 +417,28 @@ int vos_anchor_behind(struct vos_cont *cont, const struct vos_list *list, const 
 		      struct vos_anchor *ret_anchor);
 int vos_anchor_long_key(const struct vos_cont *cont, const struct vos_list *list,
 			const struct vos_anchor *anchor, daos_key_t *ret_key);
+/* The position from which a key comes next, or what follows it if it is not there. A shard that
+ * neither has nor remembers a long lexical key goes on at the first one with the same beginning. */
+int vos_anchor_at(struct vos_cont *cont, const struct vos_list *list, const daos_key_t *key,
+		  struct vos_anchor *ret_anchor);
 
 /* Min/max queries as daos_obj_query_key: flags DAOS_GET_MAX/MIN | DAOS_GET_DKEY | AKEY | RECX.
- * dkey/akey are in/out. Integer keys only. -DER_NONEXIST when there is none. */
+ * Keys that are asked for must be integers, those that are named may be of any type.
+ * -DER_NONEXIST when there is none. Without flags: only max_epoch. */
 struct vos_query {
 	struct vos_oid oid;
 	uint64_t epoch;
 	uint64_t flags;
-	uint64_t dkey;                 /* in when not asked, out when asked */
-	daos_key_t *akey;              /* in/out; with AKEY asked the buffer must hold 8 bytes */
-	daos_recx_t recx;              /* out */
-	uint64_t max_epoch;            /* out: newest update of the object shard */
-	const struct vos_order *order; /* NULL = plain */
+	const daos_key_t *dkey;          /* unless DKEY is asked for */
+	const daos_key_t *akey;          /* for RECX, unless AKEY is asked for */
+	uint64_t found_dkey, found_akey; /* out, if asked for */
+	daos_recx_t recx;                /* out */
+	uint64_t max_epoch;              /* out: newest update of the object shard */
+	const struct vos_order *order;   /* NULL = plain */
 };
 int co_fn vos_query_key(struct vos_cont *cont, struct vos_query *q);
-/* Newest epoch that changed the object shard (file mtime). -DER_NONEXIST. */
+/* Newest epoch that changed the object shard (file mtime); intents are not looked at.
+ * -DER_NONEXIST. */
 int co_fn vos_obj_max_epoch(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch);
 
 /*
