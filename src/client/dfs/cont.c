@@ -175,7 +175,7 @@ cont_create(daos_handle_t poh, const char *label, dfs_attr_t *attr, uuid_t *ret_
 	if (rc == 0)
 		rc = root_oids(coh, sb.dir_oclass, &super, &root);
 	if (rc == 0)
-		rc = sb_write(coh, &sb, super, root);
+		rc = dfs_sb_write(coh, &sb, super, root);
 	if (rc == 0)
 		rc = roots_set(coh, super, root);
 	if (rc == 0 && acl != NULL)

@@ -203,7 +203,7 @@ mount_roots(dfs_t *dfs, bool attr_known)
 	if (rc != 0)
 		return rc;
 	if (!attr_known) {
-		rc = sb_read(dfs->super_oh, &sb);
+		rc = dfs_sb_read(dfs->super_oh, &sb);
 		if (rc != 0)
 			return rc;
 		dfs->attr.da_chunk_size = sb.chunk_size;

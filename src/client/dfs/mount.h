@@ -18,9 +18,9 @@ struct sb {
 
 /* --- superblock.c --- */
 
-int sb_read(daos_handle_t oh, struct sb *sb);
+int dfs_sb_read(daos_handle_t oh, struct sb *sb);
 /* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
-int sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
+int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
 
 /* --- class.c --- */
 

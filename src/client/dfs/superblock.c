@@ -54,7 +54,7 @@ sb_io_init(struct sb_io *io, struct sb *sb)
 }
 
 int
-sb_read(daos_handle_t oh, struct sb *sb)
+dfs_sb_read(daos_handle_t oh, struct sb *sb)
 {
 	struct sb_io io;
 	int rc;
@@ -75,7 +75,7 @@ sb_read(daos_handle_t oh, struct sb *sb)
 }
 
 int
-sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root)
+dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root)
 {
 	struct dfs_entry e = {
 	    .mode = S_IFDIR | 0755, .oid = root, .uid = geteuid(), .gid = getegid()};
