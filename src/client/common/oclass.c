@@ -249,10 +249,12 @@ redun_choose(const struct oclass_env *env, enum daos_otype_t type, uint32_t rdd,
 		return -DER_INVAL;
 	if (env->rd_fac == 0) {
 		/* Hints may ask for more than the container needs, in its weakest form. */
-		if (rdd == DAOS_OCH_RDD_EC)
-			code = env->domain_nr >= 3 ? ec_choose(1, env->domain_nr) : OR_RS_2P1;
+		if (rdd == DAOS_OCH_RDD_EC && env->domain_nr >= 3)
+			code = ec_choose(1, env->domain_nr);
+		else if ((rdd == DAOS_OCH_RDD_EC || rdd == DAOS_OCH_RDD_RP) && env->domain_nr >= 2)
+			code = OR_RP_2;
 		else
-			code = rdd == DAOS_OCH_RDD_RP && env->domain_nr >= 2 ? OR_RP_2 : OR_RP_1;
+			code = OR_RP_1;
 		*ret_code = code;
 		return 0;
 	}

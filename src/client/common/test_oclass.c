@@ -119,7 +119,7 @@ test_choose(void **state)
 	    {0, 1, 8, DAOS_OT_MULTI_HASHED, DAOS_OCH_RDD_RP, OC_S1},
 	    {0, 18, 18, DAOS_OT_ARRAY, DAOS_OCH_RDD_EC, OC_EC_16P1GX},
 	    {0, 5, 8, DAOS_OT_ARRAY, DAOS_OCH_RDD_EC, OC_EC_2P1GX},
-	    {0, 2, 8, DAOS_OT_ARRAY, DAOS_OCH_RDD_EC, 0},
+	    {0, 2, 8, DAOS_OT_ARRAY, DAOS_OCH_RDD_EC, OC_RP_2GX},
 	    /* One failure: erasure code by domains, for arrays. */
 	    {1, 2, 16, DAOS_OT_ARRAY_BYTE, 0, OC_RP_2GX},
 	    {1, 3, 16, DAOS_OT_ARRAY_BYTE, 0, OC_EC_2P1GX},
