@@ -29,6 +29,7 @@
 #include "net/fabric/tcp_internal.h"
 #include "net/fabric/tcp_sock.h"
 #include "net/rpc/rpc.h"
+#include "runtime/fork_gen.h"
 
 struct tcp_net {
 	struct net net;
@@ -310,6 +311,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.events = conf->events;
 	ep->base.arg = conf->arg;
 	ep->base.revokes = true;
+	ep->fork_gen = fork_gen();
 	ep->listen_fd = -1;
 	ep->local_fd = -1;
 	ep->src.fd = -1;

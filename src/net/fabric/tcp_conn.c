@@ -22,6 +22,7 @@
 #include "net/fabric/ip.h"
 #include "net/fabric/tcp_internal.h"
 #include "net/fabric/tcp_sock.h"
+#include "runtime/fork_gen.h"
 
 /* --- closing --------------------------------------------------------------------------------- */
 
@@ -36,6 +37,12 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 	if (conn->closed)
 		return;
 	conn->closed = true;
+	/* A child may have a copy of the descriptor: closing ours would neither end the connection
+	 * nor keep epoll from naming it. The child itself must leave both alone. */
+	if (ep->fork_gen == fork_gen()) {
+		(void)epoll_ctl(ep->src.fd, EPOLL_CTL_DEL, conn->fd, NULL);
+		(void)shutdown(conn->fd, SHUT_RDWR);
+	}
 	close(conn->fd);
 	list_del(&conn->link);
 	list_push_back(&ep->dead, &conn->link);
@@ -163,7 +170,8 @@ tcp_conn_identify(struct tcp_conn *conn, const struct sockaddr_in *sin)
 	ep->stranger_nr--;
 	htable_insert(&ep->by_sin, &conn->node, tcp_sin_hash(sin));
 	conn->peer = peer_find(ep, sin);
-	if (conn->peer != NULL && conn->peer->tx == NULL)
+	/* Ours may never come about: a firewall can let a client call and not be called. */
+	if (conn->peer != NULL && (conn->peer->tx == NULL || conn->peer->tx->connecting))
 		conn->peer->tx = conn;
 }
 

@@ -211,6 +211,7 @@ struct tcp_ep {
 	int local_fd;         /* listens for those on this host; -1: TCP for them, too */
 	struct xs_source src; /* src.fd is the epoll set */
 	bool src_added;
+	uint32_t fork_gen; /* of its opening */
 	struct list conns; /* oldest first */
 	struct list dead;  /* closed, to be freed */
 	struct list flush; /* connections with something new to send */

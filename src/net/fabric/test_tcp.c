@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <arpa/inet.h>
 #include <cmocka.h>
@@ -383,6 +384,33 @@ test_lost(void **state)
 	pair_close(&p, true);
 }
 
+/* A connection is broken while a child, which does nothing, has copies of all descriptors. */
+static void
+test_child_holds(void **state)
+{
+	struct pair p;
+	int alive[2];
+	pid_t child;
+	char c;
+
+	pair_open(&p);
+	assert_int_equal(pipe(alive), 0);
+	child = fork();
+	assert_true(child >= 0);
+	if (child == 0) {
+		close(alive[1]);
+		_exit(read(alive[0], &c, 1) != 0);
+	}
+	assert_int_equal(fab_peer_reset(p.a.ep, p.a.peer), 0);
+	settle(&p);
+	assert_int_equal(p.b.lost_nr, 1);
+	message(&p, &p.b, &p.a, 5);
+	close(alive[0]);
+	close(alive[1]);
+	assert_int_equal(waitpid(child, NULL, 0), child);
+	pair_close(&p, true);
+}
+
 /* One end is older, or wants TCP: they meet all the same. */
 static void
 test_mixed(void **state)
@@ -476,7 +504,7 @@ main(void)
 	    cmocka_unit_test(test_revoke),      cmocka_unit_test(test_cancel),
 	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
 	    cmocka_unit_test(test_mixed),       cmocka_unit_test(test_taken),
-	    cmocka_unit_test(test_toward),
+	    cmocka_unit_test(test_toward),      cmocka_unit_test(test_child_holds),
 	};
 
 	int rc;
