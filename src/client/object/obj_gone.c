@@ -156,6 +156,9 @@ request_stuck(const struct obj_rpc *r, uint64_t tried_ns)
 	uint64_t patience_ns = client_patience_ns(r->op->ctx->client);
 	bool no_memory = r->last_rc == -DER_NOMEM;
 
+	/* what an engine says first when it is back */
+	if (r->last_rc == -DER_NO_HDL || r->last_rc == -DER_STALE)
+		return 0;
 	if ((no_memory ? tried_ns : tried_ns / 2) < patience_ns)
 		return 0;
 	if (r->last_rc != 0)

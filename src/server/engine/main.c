@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -417,6 +418,18 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	return bad || atomic_load(&p->failed) ? 1 : 0;
 }
 
+/* Each target has a socket for each client; the usual soft limit is 1024. */
+static void
+descriptors_allow(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return;
+	limit.rlim_cur = limit.rlim_max;
+	(void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -436,6 +449,7 @@ main(int argc, char **argv)
 	sigaddset(&signals, SIGINT);
 	pthread_sigmask(SIG_BLOCK, &signals, NULL);
 	signal(SIGPIPE, SIG_IGN);
+	descriptors_allow();
 	if (failed(&p, log_setup(&o), "cannot log to",
 		   o.log_file != NULL ? o.log_file : o.log_mask))
 		return 1;

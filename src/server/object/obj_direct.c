@@ -2,10 +2,11 @@
  * Members that pull the data of an update from the client's memory, not from their leader's.
  *
  * The leader pulls what it keeps itself, before the change has an epoch: so a client that stalls
- * holds up nobody. It then hands on where the client is, and the description of what each member
- * needs. Copies must be equal even if a program writes into its buffer meanwhile, and a new leader
- * commits what all hold without looking at it: so a member compares what it pulled with a checksum
- * of what the leader pulled, before it keeps it.
+ * holds up nobody, or for one second if it does so right after that. The leader then hands on where
+ * the client is, and the description of what each member needs. Copies must be equal even if a
+ * program writes into its buffer meanwhile, and a new leader commits what all hold without looking
+ * at it: so a member compares what it pulled with a checksum of what the leader pulled, before it
+ * keeps it.
  *
  * A member that cannot reach the client, does not get the data soon, or gets others, keeps nothing
  * and says -DER_AGAIN. The client repeats its request as after any attempt that came to nothing,
@@ -27,14 +28,14 @@
 enum {
 	PULL_MS = 1000, /* others hold an intent meanwhile */
 	PULL_NS_PER_BYTE = 20,
+	REFUSE_MS = 10000, /* its other updates are not to wait as long, one after the other */
 	RELAY_MS = 60000,
 };
 
-static uint64_t *
-relay_until(struct obj_svc *svc, const struct obj_head *head)
+static struct obj_direct_slot *
+slot_of(struct obj_svc *svc, const char *client_uri)
 {
-	return &svc->relay_until_ns[hash_combine(head->client[0], head->client[1]) %
-				    OBJ_RELAY_SLOTS];
+	return &svc->direct[hash_bytes(client_uri, strlen(client_uri), 0) % OBJ_DIRECT_SLOTS];
 }
 
 bool
@@ -46,7 +47,7 @@ obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct o
 	/* origin and ranges make the message longer */
 	return (m->rw_flags & OBJ_RW_BULK) && !m->sums.in_bulk &&
 	       in->body_len <= RPC_INLINE_MAX / 2 &&
-	       xs_now_ns(svc->xs) >= *relay_until(svc, &m->head) &&
+	       xs_now_ns(svc->xs) >= slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns &&
 	       rpc_bulk_desc_shareable(&desc, range_nr);
 }
 
@@ -64,11 +65,12 @@ obj_direct_origin(const struct rpc_in *in, const struct iovec *same, uint32_t sa
 }
 
 void
-obj_direct_ended(struct obj_svc *svc, const struct obj_head *head, int rc)
+obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc)
 {
 	svc->stats.direct_nr += rc == 0;
 	if (rc == -DER_AGAIN)
-		*relay_until(svc, head) = xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
+		slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns =
+		    xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
 }
 
 int co_fn
@@ -87,6 +89,8 @@ obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (!(m->rw_flags & OBJ_RW_BULK) || m->sums.in_bulk)
 		return -DER_INVAL;
 	memcpy(uri, m->origin.uri, m->origin.uri_len);
+	if (xs_now_ns(svc->xs) < slot_of(svc, uri)->refuse_until_ns)
+		return -DER_AGAIN;
 	rc = update_iovs(up, m->iod_nr, &iov, &nr, &own);
 	if (rc == 0)
 		rc = rpc_bulk_pull_from(in, uri, &desc, iov, nr, until_ns);
@@ -96,6 +100,7 @@ obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		rc = -DER_MISMATCH;
 	if (rc == 0)
 		return 0;
+	slot_of(svc, uri)->refuse_until_ns = xs_now_ns(svc->xs) + REFUSE_MS * 1000000ull;
 	log_every(60000, LOG_LVL_NOTE, "data of the client at %s are relayed for a while: " ERR_F,
 		  uri, ERR_P(rc));
 	return -DER_AGAIN;

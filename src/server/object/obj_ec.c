@@ -488,7 +488,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (rc == 0)
 		rc = update_run(u, bytes, ret_epoch);
 	if (u->direct)
-		obj_direct_ended(svc, &m->head, rc);
+		obj_direct_ended(svc, in, rc);
 	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader))
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey);
 	update_fini(u);

@@ -110,7 +110,7 @@ bool obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const str
 struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct iovec *same,
 				    uint32_t same_nr);
 /* How such a change ended. */
-void obj_direct_ended(struct obj_svc *svc, const struct obj_head *head, int rc);
+void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
 /* Member: update_fill() of an update with an origin. -DER_AGAIN: the data have to be relayed. */
 int co_fn obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 			  struct vos_update *up, uint64_t bytes);

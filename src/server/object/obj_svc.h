@@ -52,7 +52,12 @@ struct obj_svc_stats {
 	uint64_t joint_nr;   /* listings of several data members, conditions among them */
 	uint64_t refused_nr; /* malformed, not permitted, stale, no lease */
 };
-enum { OBJ_RELAY_SLOTS = 256 };
+/* Clients that members could not pull from, by hash (obj_direct.c). */
+enum { OBJ_DIRECT_SLOTS = 256 };
+struct obj_direct_slot {
+	uint64_t relay_until_ns;  /* as a leader */
+	uint64_t refuse_until_ns; /* as a member */
+};
 struct obj_svc {
 	struct xs *xs;
 	struct cont_tab *conts;
@@ -63,9 +68,9 @@ struct obj_svc {
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
 	struct obj_group_tab groups;
-	struct byte_sem member_bufs;              /* of changes handed over by leaders */
-	struct dtx_svc *dtx;                      /* redundant objects */
-	uint64_t relay_until_ns[OBJ_RELAY_SLOTS]; /* by hash of the client (obj_direct.c) */
+	struct byte_sem member_bufs; /* of changes handed over by leaders */
+	struct dtx_svc *dtx;         /* redundant objects */
+	struct obj_direct_slot direct[OBJ_DIRECT_SLOTS];
 	struct obj_repair repair;
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;
