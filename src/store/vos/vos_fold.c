@@ -465,7 +465,7 @@ int
 vos_fold_unfold(struct vos_tx *t, struct vos_path *path, uint64_t off, enum vos_key_kind last)
 {
 	static const struct vos_key none;
-	enum vos_child_tag tag;
+	enum vos_child_tag tag = 0;
 	enum vos_key_kind kind;
 	struct vos_fold f;
 	uint64_t child;

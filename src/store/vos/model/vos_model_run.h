@@ -103,6 +103,7 @@ struct run {
 	uint32_t read_nr;
 	struct cell cell[CELLS_MAX];
 	uint32_t cell_nr;
+	uint32_t too_big_nr; /* intents refused for their size in the log */
 };
 
 #define rnd(r, n) vm_below(&(r)->rng, n)

@@ -238,6 +238,13 @@ txn_try(struct run *r, struct txn *t, struct vos_op *ops, bool at_once, bool *re
 			check_rc(next_epoch(r, &c, t->ref.epoch, &epoch), 0);
 			t->ref.attempt++;
 			txn_epoch(t, epoch);
+		} else if (rc == -DER_REC2BIG && !at_once && want == 0) {
+			/* The limit of half a log record, which the model cannot foresee: it
+			 * depends on what the background has dropped. It must be rare, and change
+			 * nothing. */
+			check(++r->too_big_nr <= 2);
+			*ret_done = false;
+			return 0;
 		} else {
 			check_rc(rc, want);
 			*ret_done = rc == 0;
