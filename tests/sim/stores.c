@@ -579,6 +579,23 @@ intent_see(const struct vos_dtx_info *info, void *arg)
 	return 0;
 }
 
+/* Walk the container's tree of objects, without a look at these. */
+static int co_fn
+objects_reach(struct vos_cont *cont)
+{
+	struct heap *heap = cont->pool->heap;
+	struct btree_cursor cur;
+	int rc;
+
+	btree_cursor_init(&cur, btree_at(heap, cont->df_off + offsetof(struct vos_cont_df, objs)));
+	do {
+		for (rc = btree_seek(&cur, BTREE_FIRST, NULL); rc == 0;)
+			rc = btree_next(&cur);
+	} while (heap_retry(heap, &rc));
+	btree_cursor_fini(&cur);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
 /* Does nothing of the pool or the containers themselves lie on the same page? */
 static bool co_fn
 rot_bearable(struct sc *sc, struct dev_dir *dir, const char *name)
@@ -604,6 +621,8 @@ rot_bearable(struct sc *sc, struct dev_dir *dir, const char *name)
 		if (rc != 0)
 			break;
 		rc = vos_dtx_list(cont, 1u << VOS_DTX_PREPARED, &after, intent_see, NULL);
+		if (rc == 0)
+			rc = objects_reach(cont);
 		vos_cont_close(cont);
 	}
 	vos_pool_close(pool);
@@ -649,6 +668,8 @@ rot_run(struct sc *sc, void *arg)
 		else
 			SC_RC(mem_disk_flip_bit(disk, heap, bit));
 	}
+	if (r->key_nr > 0 && !r->any) /* or the next call would make it whole again */
+		SC_RC(mem_disk_flip_bit(disk, heap, (2 * DEV_BLOCK + 8) * 8));
 	dev_dir_close(dir);
 	return 0;
 }
