@@ -46,6 +46,10 @@ if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
+# For long searches. meson has malloc() fill all memory that it gives out and takes back, which is half to two thirds of their
+# time; the short runs of the same programs keep that.
+unperturbed = 'MALLOC_PERTURB_=0'
+
 inc = include_directories('src', 'include')
 
 subdir('include')

@@ -7,7 +7,7 @@ crash_points = executable('test_crash_points', 'crash.c', 'crash_disk.c', 'crash
   include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep)
 foreach s : ['mixed', 'scm', 'history', 'punches', 'aggregate', 'checkpoint', 'wrap', 'burst', 'full', 'full_scm',
   'destroy', 'txns']
-  test('crash_points_' + s, crash_points, args: s, suite: 'crash', timeout: 900, priority: 10)
+  test('crash_points_' + s, crash_points, args: s, env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
 endforeach
 # One allocation or disk operation fails; one bit is wrong.
 test('faults', crash_points, args: ['--faults', 'brief'], suite: 'crash', timeout: 900, priority: 10)

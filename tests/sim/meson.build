@@ -71,7 +71,7 @@ test_sim_storm = executable('test_sim_storm',
   'trace.c', 'workload.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_storm', test_sim_storm,
+test('sim_storm', test_sim_storm, env: unperturbed,
   args: ['--runs', sim_plain ? '300' : '14'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.

@@ -11,5 +11,5 @@ test('vos_model', test_vos_model, suite: 'store', timeout: 300)
 # Many more steps, other seeds; in pieces, so that they run beside each other.
 foreach i : [1, 2, 3, 4]
   test('vos_model_@0@'.format(i), test_vos_model, suite: 'crash', timeout: 900, priority: 20,
-    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000'])
+    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000', unperturbed])
 endforeach
