@@ -457,11 +457,87 @@ test_models(void **state)
 	assert_int_equal(xs_call(f->xs, do_models, f), 0);
 }
 
+/* --- numbers at equal distances, or nearly --- */
+
+struct numbers {
+	struct btree bt;
+	uint64_t first, step;
+	uint32_t nr;
+	uint32_t off_every; /* so many keys apart one is a little too high or too low; 0: none */
+	uint32_t at;
+};
+
+static uint64_t
+number(const struct numbers *n, uint32_t i)
+{
+	bool off = n->off_every != 0 && i % n->off_every == 0;
+
+	return n->first + i * n->step + (!off ? 0 : i % 2 == 0 ? 1 : -1);
+}
+
+static int
+numbers_insert(struct heap_tx *tx, void *arg)
+{
+	const struct numbers *n = arg;
+	struct btree_key key = {.num = number(n, n->at)};
+	int rc = 0;
+
+	if (n->at == 0)
+		rc = btree_create(tx, n->bt.root_off,
+				  &(struct btree_conf){.kind = BTREE_UINT, .val_bytes = 8});
+	return rc != 0 ? rc : btree_insert(tx, n->bt, &key, &key.num, NULL);
+}
+
+static void
+check_number(struct btree bt, uint64_t num)
+{
+	uint64_t sought = 0, computed = 0;
+
+	assert_int_equal(btree_lookup_num(bt, num, &computed),
+			 btree_lookup(bt, &(struct btree_key){.num = num}, &sought));
+	assert_int_equal(computed, sought);
+}
+
+static int
+do_numbers(void *arg)
+{
+	struct numbers sets[] = {
+	    {.first = 0, .step = 1, .nr = 4000},
+	    {.first = 1000, .step = 7, .nr = 1000},
+	    {.first = 1000, .step = 7, .nr = 1000, .off_every = 3},
+	    {.first = 5, .step = UINT64_MAX / 500, .nr = 500},
+	    {.first = 5, .step = 2, .nr = 3},
+	};
+	struct fixture *f = arg;
+
+	for (size_t s = 0; s < sizeof(sets) / sizeof(sets[0]); s++) {
+		struct numbers *n = &sets[s];
+
+		n->bt = btree_at(f->heap, heap_root(f->heap) + s * BTREE_ROOT_BYTES);
+		for (; n->at < n->nr; n->at++)
+			assert_int_equal(heap_tx_run(f->heap, 0, 4096, 0, numbers_insert, n, NULL),
+					 0);
+		for (uint32_t i = 0; i < n->nr + 100; i++)
+			for (int beside = -1; beside <= 1; beside++)
+				check_number(n->bt, number(n, i) + beside);
+	}
+	return 0;
+}
+
+static void
+test_numbers(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_numbers, f), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_models, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_numbers, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
