@@ -316,8 +316,10 @@ run_ready(struct xs *xs)
 						: list_entry(xs->runq.next, struct co, link);
 
 		list_del(&co->link);
-		if (!list_empty(&xs->runq))
+		if (!list_empty(&xs->runq)) {
 			co_ctx_prefetch(&list_entry(xs->runq.next, struct co, link)->ctx);
+			__builtin_prefetch(xs->runq.next->next, 1);
+		}
 		if (co->hurried)
 			max = 0;
 		co->hurried = false;

@@ -235,6 +235,16 @@ want(struct wal *wal, uint64_t lsn)
 		wal->called = co;
 }
 
+/* Is the open batch worth a write beside others? A write costs as much CPU time as dozens of small
+ * commits, so a crowd of them is cut in two and no further: one half works while the other waits.
+ */
+static bool
+worth_a_write(const struct wal *wal, const struct wal_batch *batch)
+{
+	return batch->len_bytes >=
+	       (2 * batch->rec_nr >= wal->sleeper_nr ? WAL_EAGER_BYTES : WAL_CROWD_BYTES);
+}
+
 static void
 linger_due(struct xs_timer *t)
 {
@@ -277,6 +287,12 @@ wal_ensure(struct wal *wal, uint32_t bytes)
 	return batch_open(wal, bytes);
 }
 
+uint32_t
+wal_room(const struct wal *wal)
+{
+	return wal->open != NULL ? wal->open->cap_bytes - wal->open->len_bytes : 0;
+}
+
 uint8_t *
 wal_rec_begin(struct wal *wal)
 {
@@ -292,7 +308,7 @@ wal_rec_end(struct wal *wal, uint32_t bytes)
 	batch->len_bytes += bytes;
 	batch->rec_nr++;
 	wal->stats.rec_nr++;
-	if (batch->len_bytes >= WAL_EAGER_BYTES) {
+	if (worth_a_write(wal, batch)) {
 		want(wal, batch->lsn + batch->len_bytes);
 		if (wal->called != NULL)
 			co_hurry(wal->called);
@@ -383,8 +399,10 @@ wal_wait(struct wal *wal, uint64_t lsn)
 	s.co = co_self();
 	want(wal, lsn);
 	wal_on_durable(wal, &s.cb, lsn);
+	wal->sleeper_nr++;
 	while (!s.done)
 		co_park();
+	wal->sleeper_nr--;
 	return s.rc;
 }
 
@@ -491,7 +509,7 @@ batch_take(struct wal *wal)
 		if (batch->state != WAL_BATCH_OPEN)
 			continue;
 		if (batch->rec_nr == 0 || (batch->lsn >= wal->wanted_lsn && !wal->stopping) ||
-		    (wal->writing_nr > 0 && batch->len_bytes < WAL_EAGER_BYTES &&
+		    (wal->writing_nr > 0 && !worth_a_write(wal, batch) &&
 		     xs_now_ns(co_xs()) - wal->write_start_ns < WAL_EAGER_NS))
 			return NULL;
 		batch_close(wal);
@@ -722,6 +740,8 @@ wal_close(struct wal *wal)
 		wal->rc = -DER_SHUTDOWN;
 	run_callbacks(wal);
 	serve_waiters(wal);
+	while (wal->sleeper_nr > 0)
+		co_yield();
 	wal_free(wal);
 }
 

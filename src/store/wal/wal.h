@@ -89,6 +89,8 @@ void wal_unreserve(struct wal *wal, uint64_t cost);
 /* Make sure that a record of up to bytes can be appended without allocation in this turn.
  * -DER_NOMEM. */
 int wal_ensure(struct wal *wal, uint32_t bytes);
+/* For how many bytes that is sure already. */
+uint32_t wal_room(const struct wal *wal);
 /* Start a record, after wal_ensure(); returns where its bytes go, in this very turn. */
 uint8_t *wal_rec_begin(struct wal *wal);
 /* bytes were filled in. Returns the lsn just behind the record: durable when durable_lsn reached

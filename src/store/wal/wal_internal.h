@@ -13,6 +13,7 @@ enum {
 	WAL_BUF_CACHE = 5,         /* ordinary buffers kept for reuse */
 	/* Beside another write, one starts with so much, or when the latest has taken so long. */
 	WAL_EAGER_BYTES = 16 << 10,
+	WAL_CROWD_BYTES = 64 << 10, /* instead, while it has less than half of those who wait */
 	WAL_EAGER_NS = 150000,
 	WAL_LINGER_NS = 20000000,   /* what nobody waits for is written after this at the latest */
 	WAL_WINDOW_BYTES = 8 << 20, /* read at a time during replay; at least WAL_BATCH_MAX */
@@ -61,6 +62,7 @@ struct wal {
 	uint64_t wanted_lsn;    /* up to here somebody waits for it */
 	struct xs_timer linger; /* armed: for the open batch, or an earlier one */
 	uint32_t writing_nr;
+	uint32_t sleeper_nr;     /* in wal_wait() */
 	uint64_t write_start_ns; /* of the latest write */
 	uint8_t *buf_cache[WAL_BUF_CACHE];
 	uint32_t buf_cache_nr;
