@@ -25,6 +25,7 @@ VR = "vos/vos_ver.c"
 VV = "vos/vos_visible.c"
 VT = "vos/vos_trim.c"
 VU = "vos/vos_update.c"
+VUC = "vos/vos_update_commit.c"
 VZ = "vos/vos_punch.c"
 VW = "vos/vos_update_write.c"
 VP = "vos/vos_pool.c"
@@ -221,6 +222,9 @@ MUTANTS = [
      "if (cmp > 0) { lo = mid + 1;", "if (cmp < 0) { lo = mid + 1;", "btree;vos"),
     ("long keys are compared by their prefix only", BN,
      "*ret_cmp = cmp_bytes(key->body, key->len, full->bytes, full->len);", "*ret_cmp = 0;", "btree;vos"),
+    ("the computed place of a number is believed", BN,
+     "if (pos >= node->nr || num_at(node, pos) != num)", "if (pos >= node->nr)", "btree;vos"),
+    ("... and that of its leaf", BN, "(pos == last || num < num_at(node, pos + 1))", "true", "btree;vos"),
     ("a cursor trusts its path after a change", BC,
      "&& cur->seq == heap_change_seq(cur->bt.heap)", "", "btree;vos"),
     ("a seek for what is at or before a key takes what is after it", BC,
@@ -267,12 +271,14 @@ MUTANTS = [
      "dst->seg_set = src->seg_set;", "dst->seg_set = false;", "vos_hold;points aggregate"),
     ("the index is changed before the data are durable", "vos/vos_update_write.c",
      "if (rc == 0 && !up->written) rc = write_data(up);", "if (rc == 0 && !up->written && up->view_nr > 1) rc = write_data(up);", "vos"),
-    ("an update at or below the aggregation epoch is accepted", VU,
+    ("an update at or below the aggregation epoch is accepted", VUC,
      "if (rc == 0 && vos_epoch_closed(t->cont, up->io.epoch, up->io.order))",
      "if (rc == 0 && vos_epoch_closed(t->cont, up->io.epoch + 1, up->io.order))", "vos"),
-    ("insert conditions look at nothing", VU,
+    ("an update trusts what it found at its beginning", VUC,
+     "up->found_seq != heap_change_seq(up->cont->pool->heap)", "up->found_seq == UINT64_MAX", "vos"),
+    ("insert conditions look at nothing", VUC,
      "if ((flags & insert) && visible)", "if (false)", "vos;vos_model"),
-    ("something comes into an object that was punched for good", VU,
+    ("something comes into an object that was punched for good", VUC,
      "if ((io->cond_flags & DAOS_COND_NOT_PUNCHED) && hidden.epoch != 0)", "if (false)", "vos"),
     ("the next container's number is not declared", VC,
      "rc = heap_tx_add(t->tx, pool->df_off + offsetof(struct vos_pool_df, next_cont_id), sizeof(uint64_t));",
@@ -445,7 +451,7 @@ MUTANTS = [
      "needed[nr++] = part[0].epoch;", "needed[nr] = part[0].epoch;", "ec_group"),
     ("a punch is refused for what is undecided", VZ,
      "rc = vos_order_punch(&t, &p, order); if (rc == 0) rc = punch_conditions(&t, &p);", "rc = punch_conditions(&t, &p);", "vos_dtx"),
-    ("an update is refused for what is undecided", VU,
+    ("an update is refused for what is undecided", VUC,
      "rc = vos_order_ops(&t, &ops, order); if (rc == 0) rc = conditions(&t, up);", "rc = conditions(&t, up);", "vos_dtx"),
     ("a listing goes on behind a long key that is not here, from its beginning", VN,
      "if (rc == 0 && k.len > LEX_KEY_MAX) long_remember(cont->pool, &k, hash);", "", "vos"),

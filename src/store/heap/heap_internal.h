@@ -66,6 +66,7 @@ struct heap_tx {
 	bool log_short;      /* the record would be larger than reserved */
 	uint32_t claimed_nr; /* ranges that frees will add at commit; their room is made */
 	uint64_t log_bytes;  /* bound of the record so far */
+	uint64_t log_room;   /* up to here it is known to fit reservation and buffer */
 	struct tx_range *ranges;
 	uint32_t range_nr, range_cap;
 	uint8_t *undo;
@@ -164,7 +165,14 @@ struct heap {
 void *heap_mem_map(uint64_t bytes);
 int heap_map(struct heap *heap);
 void heap_unmap(struct heap *heap);
-struct page *heap_page(const struct heap *heap, uint32_t idx);
+static inline struct page *
+heap_page(const struct heap *heap, uint32_t idx)
+{
+	struct page *group = heap->groups[idx / PAGE_GROUP];
+
+	return group == NULL ? NULL : &group[idx % PAGE_GROUP];
+}
+
 /* State struct of a page about to become resident. -DER_NOMEM. */
 int heap_page_ready(struct heap *heap, uint32_t idx);
 /* The page becomes resident as it is in memory (zeros, if it never was): for pages without content.

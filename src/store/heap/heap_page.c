@@ -109,14 +109,6 @@ heap_unmap(struct heap *heap)
 	free(heap->sums);
 }
 
-struct page *
-heap_page(const struct heap *heap, uint32_t idx)
-{
-	struct page *group = heap->groups[idx / PAGE_GROUP];
-
-	return group == NULL ? NULL : &group[idx % PAGE_GROUP];
-}
-
 int
 heap_page_ready(struct heap *heap, uint32_t idx)
 {

@@ -86,6 +86,9 @@ heap_tx_begin(struct heap *heap, struct heap_resv *resv)
 	tx->log_short = false;
 	tx->claimed_nr = 0;
 	tx->log_bytes = sizeof(struct heap_rec_df);
+	tx->log_room = wal_room(heap->wal);
+	if (tx->log_room > resv->log_bytes)
+		tx->log_room = resv->log_bytes;
 	tx->range_nr = 0;
 	tx->undo_len = 0;
 	tx->free_nr = 0;
@@ -94,7 +97,6 @@ heap_tx_begin(struct heap *heap, struct heap_resv *resv)
 	tx->net_bytes = 0;
 	tx->dep_nr = 0;
 	list_init(&tx->hooks);
-	heap->change_seq++;
 	return tx;
 }
 
@@ -136,23 +138,32 @@ heap_tx_hook_add(struct heap_tx *tx, struct heap_tx_hook *hook)
 
 /* --- declaring --- */
 
-/* Room for nr more ranges of bytes in all, without allocation. */
-static int
-heap_tx_room(struct heap_tx *tx, uint32_t nr, uint32_t bytes)
+__attribute__((noinline)) static int
+room_make(struct heap_tx *tx, uint64_t range_nr, uint64_t total)
 {
-	uint64_t total = tx->log_bytes + (uint64_t)nr * HEAP_RANGE_WORD + bytes;
 	int rc;
 
 	if (total > tx->resv->log_bytes) {
 		tx->log_short = true;
 		return -DER_NOSPACE;
 	}
+	tx->log_room = 0; /* it may be another buffer from here on, or none */
 	rc = wal_ensure(tx->heap->wal, total);
 	if (rc == 0)
-		rc = grow((void **)&tx->ranges, &tx->range_cap,
-			  (uint64_t)tx->range_nr + tx->claimed_nr + nr, sizeof(*tx->ranges),
+		rc = grow((void **)&tx->ranges, &tx->range_cap, range_nr, sizeof(*tx->ranges),
 			  RANGES_FIRST);
 	return rc;
+}
+
+/* Room for nr more ranges of bytes in all, without allocation. */
+static int
+heap_tx_room(struct heap_tx *tx, uint32_t nr, uint32_t bytes)
+{
+	uint64_t total = tx->log_bytes + (uint64_t)nr * HEAP_RANGE_WORD + bytes;
+	uint64_t range_nr = (uint64_t)tx->range_nr + tx->claimed_nr + nr;
+
+	return total <= tx->log_room && range_nr <= tx->range_cap ? 0
+								  : room_make(tx, range_nr, total);
 }
 
 int

@@ -7,7 +7,7 @@ vos_lib = static_library('vos', 'vos_inspect.c',
   'vos_pool.c', 'vos_punch.c', 'vos_query.c', 'vos_reclaim.c', 'vos_repair.c', 'vos_scrub.c', 'vos_trim.c',
   'vos_trim_value.c', 'vos_aggregate.c', 'vos_trim_hist.c',
   'vos_scan.c', 'vos_ts.c', 'vos_tx.c',
-  'vos_update.c', 'vos_update_csum.c', 'vos_update_write.c', 'vos_value.c', 'vos_ver.c', 'vos_verify.c',
+  'vos_update.c', 'vos_update_commit.c', 'vos_update_csum.c', 'vos_update_write.c', 'vos_value.c', 'vos_ver.c', 'vos_verify.c',
   'vos_visible.c',
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,

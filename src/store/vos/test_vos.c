@@ -569,6 +569,44 @@ test_arrays(void **state)
 
 /* --- conditions --- */
 
+/* They hold at the end of an update, whatever was there at its beginning. */
+static int
+overtaken(struct with_pool *w)
+{
+	daos_key_t dkey = skey("d");
+	daos_iod_t iod = {
+	    .iod_name = skey("a"), .iod_type = DAOS_IOD_SINGLE, .iod_size = 1, .iod_nr = 1};
+	struct vos_io io = {
+	    .oid = toid(DAOS_OT_MULTI_HASHED, 3),
+	    .epoch = 11,
+	    .cond_flags = DAOS_COND_DKEY_INSERT,
+	    .dkey = &dkey,
+	    .iods = &iod,
+	    .iod_nr = 1,
+	};
+	struct vos_update *up;
+	uint32_t nr;
+
+	check_rc(vos_update_begin(w->cont, &io, &up), 0);
+	memset(vos_update_iov(up, 0, &nr)->iov_base, 'y', 1);
+	check_rc(tput(w->cont, io.oid, 10, 0, dkey, "a", NULL, 1, "x", 1, NULL), 0);
+	check_rc(vos_update_end(up), -DER_EXIST);
+
+	io.oid.id.lo++;
+	io.cond_flags = DAOS_COND_DKEY_UPDATE;
+	check_rc(vos_update_begin(w->cont, &io, &up), 0);
+	memset(vos_update_iov(up, 0, &nr)->iov_base, 'y', 1);
+	check_rc(tput(w->cont, io.oid, 10, 0, dkey, "a", NULL, 1, "x", 1, NULL), 0);
+	check_rc(vos_update_end(up), 0);
+	return 0;
+}
+
+static void
+test_overtaken(void **state)
+{
+	run_with_pool(overtaken, 32 << 20, 16 << 20);
+}
+
 static int
 conditions(struct with_pool *w)
 {
@@ -1187,6 +1225,7 @@ main(void)
 	    cmocka_unit_test(test_cold),          cmocka_unit_test(test_query_pauses),
 	    cmocka_unit_test(test_parts),         cmocka_unit_test(test_older),
 	    cmocka_unit_test(test_query_discard), cmocka_unit_test(test_too_long),
+	    cmocka_unit_test(test_overtaken),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

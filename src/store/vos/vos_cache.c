@@ -18,7 +18,7 @@ static uint64_t
 place_hash(uint64_t cont_id, const struct vos_oid *oid, const struct vos_key *dkey)
 {
 	uint64_t h =
-	    hash_u64(oid->id.lo + cont_id) + hash_u64(oid->id.hi ^ (uint64_t)oid->shard << 32) * 3;
+	    hash_combine(oid->id.lo + (cont_id << 40), oid->id.hi * 0x9e3779b1 + oid->shard);
 
 	return dkey == NULL ? h : h ^ hash_bytes(dkey->buf, dkey->len, 0);
 }

@@ -85,20 +85,35 @@ damaged(uint64_t off)
 	return -DER_CSUM;
 }
 
-/* Inline: those below need little of it, and a fetch asks for each level of a record. */
-__attribute__((always_inline)) static inline int
-fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
+/* The head of the record at off. */
+static inline int
+head_get(struct heap *heap, uint64_t off, const struct vos_fold_df **ret_df)
 {
 	const struct vos_fold_df *df = heap_try_df(heap, off, sizeof(*df));
-	const uint8_t *sum;
-	uint32_t at, len;
 
+	*ret_df = df;
 	if (df == NULL)
 		return HEAP_MISS;
 	if (!vos_fold_is(df->kind) || df->dkey_len + df->akey_len > FOLD_KEYS_MAX ||
-	    (df->flags & ~VOS_FOLD_FLAGS) != 0 || df->bytes == 0 ||
-	    (!(df->flags & VOS_FOLD_NVME) && df->bytes > FOLD_BYTES_MAX) ||
-	    ((df->flags & VOS_FOLD_ARRAY) != 0) != (df->rec_size != 0) ||
+	    (df->flags & ~VOS_FOLD_FLAGS) != 0 ||
+	    ((df->flags & VOS_FOLD_ARRAY) != 0) != (df->rec_size != 0))
+		return damaged(off);
+	return 0;
+}
+
+/* Inline: those below need little of it. */
+__attribute__((always_inline)) static inline int
+fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
+{
+	const struct vos_fold_df *df;
+	const uint8_t *sum;
+	uint32_t at, len;
+	int rc;
+
+	rc = head_get(heap, off, &df);
+	if (rc != 0)
+		return rc;
+	if (df->bytes == 0 || (!(df->flags & VOS_FOLD_NVME) && df->bytes > FOLD_BYTES_MAX) ||
 	    (df->rec_size != 0 && df->bytes % df->rec_size != 0))
 		return damaged(off);
 	at = data_at(df->flags, df->dkey_len + df->akey_len);
@@ -144,30 +159,50 @@ vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 	return fold_get(heap, off, ret_f);
 }
 
+/* The record of a key, if it is folded; else ret_f->off is 0. */
+static int
+fold_of_key(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_fold *ret_f)
+{
+	const uint8_t *first = heap_try(heap, off, 1);
+
+	ret_f->off = 0;
+	if (first == NULL)
+		return HEAP_MISS;
+	if (!vos_fold_is(*first))
+		return 0;
+	return kind < top_of(*first) ? damaged(off) : fold_get(heap, off, ret_f);
+}
+
 int
 vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
 {
-	struct vos_fold f;
+	const struct vos_fold_df *df;
+	struct vos_key key = {0};
+	const uint8_t *keys;
 	int rc;
 
-	rc = fold_get(heap, off, &f);
+	rc = head_get(heap, off, &df);
 	if (rc != 0)
 		return rc;
-	if (kind < f.top)
+	if (kind < top_of(df->kind))
 		return damaged(off);
+	if (heap_try(heap, off, keys_at(df->flags) + df->dkey_len + df->akey_len) == NULL)
+		return HEAP_MISS;
+	keys = (const uint8_t *)df + keys_at(df->flags);
+	if (kind == VOS_KEY_DKEY)
+		key = (struct vos_key){.buf = keys, .len = df->dkey_len};
+	else if (kind == VOS_KEY_AKEY)
+		key = (struct vos_key){.buf = keys + df->dkey_len, .len = df->akey_len};
 	*ret_k = (struct vos_krec){
 	    .off = off,
-	    .fold_top = f.top,
-	    .upd_epoch = f.ord.epoch,
-	    .chg_epoch = f.ord.epoch,
+	    .fold_top = top_of(df->kind),
+	    .upd_epoch = df->epoch,
+	    .chg_epoch = df->epoch,
 	    .child = off,
-	    .tag = kind == VOS_KEY_AKEY && !f.array ? VOS_CHILD_SV : VOS_CHILD_ONE,
-	    .rec_size = f.rec_size,
+	    .tag = kind == VOS_KEY_AKEY && df->rec_size == 0 ? VOS_CHILD_SV : VOS_CHILD_ONE,
+	    .rec_size = df->rec_size,
+	    .key = key,
 	};
-	if (kind == VOS_KEY_DKEY)
-		ret_k->key = f.dkey;
-	else if (kind == VOS_KEY_AKEY)
-		ret_k->key = f.akey;
 	return 0;
 }
 
@@ -306,9 +341,9 @@ content_of(const struct vos_tx *t, enum vos_key_kind top, const struct vos_key *
 	    .sum_bytes = piece->sum_bytes,
 	};
 	if (dkey != NULL)
-		ret_c->dkey = *dkey;
+		ret_c->dkey = (struct vos_key){dkey->buf, dkey->len};
 	if (akey != NULL)
-		ret_c->akey = *akey;
+		ret_c->akey = (struct vos_key){akey->buf, akey->len};
 	if ((t->hold & ~VOS_HOLD_AS_IS) != 0 || t->ord.op > UINT16_MAX || piece->bytes == 0 ||
 	    piece->whole != 0 || piece->bytes > UINT32_MAX ||
 	    ret_c->dkey.len + ret_c->akey.len > FOLD_KEYS_MAX ||
@@ -531,40 +566,36 @@ rewrite(struct vos_tx *t, const struct vos_fold *f, const struct content *c,
 /* A newer version of all of the value, when nobody needs the old one. */
 static int
 overwrite(struct vos_tx *t, const struct vos_path *path, const struct vos_punches *p, bool array,
-	  struct vos_piece *piece, uint64_t off, bool *ret_done)
+	  struct vos_piece *piece, const struct vos_fold *f, bool *ret_done)
 {
 	struct vos_ord newer = t->ord, after;
-	struct vos_fold f;
 	struct content c;
 	uint64_t new_off;
 	int order, rc;
 
-	rc = vos_fold_get(t->heap, off, &f);
-	if (rc != 0)
-		return rc;
-	order = vos_ord_cmp(f.ord, t->ord);
-	if (order > 0 || f.array != array || vos_punch_after(p, t->ord, &after) ||
-	    !content_of(t, f.top, &f.dkey, &f.akey, array, piece, &c))
+	order = vos_ord_cmp(f->ord, t->ord);
+	if (order > 0 || f->array != array || vos_punch_after(p, t->ord, &after) ||
+	    !content_of(t, f->top, &f->dkey, &f->akey, array, piece, &c))
 		return 0;
-	if (array && (c.rec_size != f.rec_size || c.start > f.start ||
-		      c.start + c.bytes / c.rec_size < f.start + f.bytes / f.rec_size))
+	if (array && (c.rec_size != f->rec_size || c.start > f->start ||
+		      c.start + c.bytes / c.rec_size < f->start + f->bytes / f->rec_size))
 		return 0;
-	if (vos_punch_after(p, f.ord, &after) && vos_ord_cmp(after, newer) < 0)
+	if (vos_punch_after(p, f->ord, &after) && vos_ord_cmp(after, newer) < 0)
 		newer = after;
-	if (order != 0 && vos_needed(t, f.ord.epoch, newer.epoch))
+	if (order != 0 && vos_needed(t, f->ord.epoch, newer.epoch))
 		return 0;
 	*ret_done = true;
-	vos_dropped(t, f.ord.epoch, newer.epoch);
-	rc = run_free(t, &f);
+	vos_dropped(t, f->ord.epoch, newer.epoch);
+	rc = run_free(t, f);
 	if (rc != 0)
 		return rc;
-	if (c.bytes == f.bytes && c.start == f.start && (c.run.blk_nr != 0) == f.nvme &&
-	    c.sum_bytes == f.sum_bytes)
-		return rewrite(t, &f, &c, piece);
+	if (c.bytes == f->bytes && c.start == f->start && (c.run.blk_nr != 0) == f->nvme &&
+	    c.sum_bytes == f->sum_bytes)
+		return rewrite(t, f, &c, piece);
 	rc = content_make(t, &c, piece, &new_off);
 	if (rc == 0)
-		rc = place_set(t, path, &f, new_off);
-	return rc != 0 ? rc : heap_free(t->tx, off);
+		rc = place_set(t, path, f, new_off);
+	return rc != 0 ? rc : heap_free(t->tx, f->off);
 }
 
 int
@@ -573,7 +604,7 @@ vos_fold_akey(struct vos_tx *t, const struct vos_path *path, const struct vos_pu
 {
 	enum btree_kind kind = vos_akey_kind(path->oid->id);
 	struct vos_ord after;
-	struct vos_krec k;
+	struct vos_fold f;
 	struct content c;
 	uint64_t off;
 	bool own;
@@ -584,10 +615,10 @@ vos_fold_akey(struct vos_tx *t, const struct vos_path *path, const struct vos_pu
 	if (rc != 0)
 		return rc;
 	if (off != 0) {
-		rc = vos_krec_get(t->heap, off, VOS_KEY_AKEY, &k);
-		if (rc != 0 || k.fold_top == 0)
+		rc = fold_of_key(t->heap, off, VOS_KEY_AKEY, &f);
+		if (rc != 0 || f.off == 0)
 			return rc;
-		return overwrite(t, path, p, array, piece, off, ret_done);
+		return overwrite(t, path, p, array, piece, &f, ret_done);
 	}
 	rc = vos_child_carries_key(t->heap, path->dkey, VOS_KEY_DKEY, kind, &own);
 	if (rc != 0 || vos_punch_after(p, t->ord, &after) ||
@@ -652,16 +683,17 @@ write_dkey(struct vos_tx *t, struct vos_path *path, struct vos_punches *p, bool 
 	struct vos_krec k;
 	int rc;
 
-	rc = vos_krec_get(t->heap, path->dkey, VOS_KEY_DKEY, &k);
+	rc = fold_of_key(t->heap, path->dkey, VOS_KEY_DKEY, &f);
 	if (rc != 0)
 		return rc;
-	if (k.fold_top != 0) {
-		rc = vos_fold_get(t->heap, path->dkey, &f);
-		if (rc != 0 || !key_equal(&f.akey, path->akey_name))
-			return rc;
-		return overwrite(t, path, p, array, piece, path->dkey, ret_done);
+	if (f.off != 0) {
+		if (!key_equal(&f.akey, path->akey_name))
+			return 0;
+		return overwrite(t, path, p, array, piece, &f, ret_done);
 	}
-	rc = vos_punches_get(t->heap, &k, &p->level[1]);
+	rc = vos_krec_get(t->heap, path->dkey, VOS_KEY_DKEY, &k);
+	if (rc == 0)
+		rc = vos_punches_get(t->heap, &k, &p->level[1]);
 	if (rc == 0)
 		rc = vos_fold_akey(t, path, p, array, piece, ret_done);
 	if (rc == 0 && *ret_done)
@@ -669,7 +701,8 @@ write_dkey(struct vos_tx *t, struct vos_path *path, struct vos_punches *p, bool 
 	return rc;
 }
 
-int
+/* Every small update comes this way: in one piece, what is decoded stays in registers. */
+__attribute__((flatten)) int
 vos_fold_write(struct vos_tx *t, struct vos_path *path, bool array, struct vos_piece *piece,
 	       bool *ret_done)
 {
@@ -678,9 +711,6 @@ vos_fold_write(struct vos_tx *t, struct vos_path *path, bool array, struct vos_p
 	int rc;
 
 	*ret_done = false;
-	rc = vos_path_find(t->cont, path->oid, path->dkey_name, &path->obj, &path->dkey);
-	if (rc != 0)
-		return rc;
 	if (path->obj == 0)
 		return new_obj(t, path, array, piece, ret_done);
 	rc = vos_krec_get(t->heap, path->obj, VOS_KEY_OBJ, &k);

@@ -445,7 +445,8 @@ int vos_key_lower(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64
 
 /* --- folded records (vos_fold.c) ---------------------------------------------------------- */
 
-/* Write one value or extent as, or into, a folded record, if that is possible. */
+/* Write one value or extent as, or into, a folded record, if that is possible. path has the object
+ * and the dkey as vos_path_find() gives them. */
 int vos_fold_write(struct vos_tx *t, struct vos_path *path, bool array, struct vos_piece *piece,
 		   bool *ret_done);
 /* The same for an akey beneath a dkey with a record of its own. */

@@ -196,12 +196,15 @@ vos_key_tree(struct heap *heap, uint64_t root)
 
 /* The u64 value of a key in a tree of keys; 0 = not there. */
 static int
-tree_find(struct heap *heap, uint64_t root, const struct btree_key *bk, uint64_t *ret_off)
+tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
+	  uint64_t *ret_off)
 {
+	struct btree_key bk = tree_key(kind, key);
+	struct btree bt = vos_key_tree(heap, root);
 	uint64_t val;
 	int rc;
 
-	rc = btree_lookup(vos_key_tree(heap, root), bk, &val);
+	rc = kind == BTREE_UINT ? btree_lookup_num(bt, bk.num, &val) : btree_lookup(bt, &bk, &val);
 	if (rc == -DER_NONEXIST) {
 		*ret_off = 0;
 		return 0;
@@ -218,14 +221,11 @@ vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kin
 	      enum btree_kind kind, const struct vos_key *key, struct vos_krec *ret_k)
 {
 	uint64_t off = parent->tag == 0 ? 0 : parent->child;
-	struct btree_key bk;
 	int rc = parent->tag > VOS_CHILD_TREE ? -DER_CSUM : 0;
 
 	ret_k->off = 0;
-	if (parent->tag == VOS_CHILD_TREE) {
-		bk = tree_key(kind, key);
-		rc = tree_find(heap, parent->child, &bk, &off);
-	}
+	if (parent->tag == VOS_CHILD_TREE)
+		rc = tree_find(heap, parent->child, kind, key, &off);
 	if (rc != 0 || off == 0)
 		return rc;
 	rc = vos_krec_get(heap, off, child_kind, ret_k);
@@ -239,17 +239,14 @@ vos_child_find(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind
 	       enum btree_kind kind, const struct vos_key *key, uint64_t *ret_off)
 {
 	struct vos_krec k, one;
-	struct btree_key bk;
 	int rc;
 
 	rc = vos_krec_get(heap, parent, parent_kind, &k);
 	if (rc != 0)
 		return rc;
 	*ret_off = 0;
-	if (k.tag == VOS_CHILD_TREE) { /* it knows, without a look at the child */
-		bk = tree_key(kind, key);
-		return tree_find(heap, k.child, &bk, ret_off);
-	}
+	if (k.tag == VOS_CHILD_TREE) /* it knows, without a look at the child */
+		return tree_find(heap, k.child, kind, key, ret_off);
 	rc = vos_child_get(heap, &k, child_kind_of(parent_kind), kind, key, &one);
 	if (rc == 0)
 		*ret_off = one.off;
@@ -543,7 +540,6 @@ vos_obj_find(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_off
 {
 	struct vos_cache_ent *ent = vos_cache_slot(cont->pool, cont->id, oid, NULL);
 	uint8_t key[VOS_OID_KEY];
-	struct btree_key bk;
 	int rc;
 
 	if (vos_cache_match(ent, cont->id, oid, NULL)) {
@@ -551,8 +547,8 @@ vos_obj_find(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_off
 		return 0;
 	}
 	vos_oid_encode(oid, key);
-	bk = btree_key_buf(key, sizeof(key));
-	rc = tree_find(cont->pool->heap, objs_root(cont), &bk, ret_off);
+	rc = tree_find(cont->pool->heap, objs_root(cont), BTREE_LEX,
+		       &(struct vos_key){key, sizeof(key)}, ret_off);
 	if (rc == 0 && *ret_off != 0)
 		vos_cache_fill(cont->pool, ent, cont->id, oid, NULL, *ret_off, 0);
 	return rc;
@@ -592,14 +588,17 @@ vos_obj_del(struct vos_tx *t, const struct vos_oid *oid, uint64_t off)
 	return key_free(t, off, VOS_KEY_OBJ);
 }
 
-int
+__attribute__((flatten)) int
 vos_path_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey,
 	      uint64_t *ret_obj, uint64_t *ret_dkey)
 {
-	struct vos_cache_ent *ent = vos_cache_slot(cont->pool, cont->id, oid, dkey);
+	enum btree_kind kind = vos_dkey_kind(oid->id);
+	/* a number is found as fast in its tree */
+	struct vos_cache_ent *ent =
+	    kind == BTREE_UINT ? NULL : vos_cache_slot(cont->pool, cont->id, oid, dkey);
 	int rc;
 
-	if (vos_cache_match(ent, cont->id, oid, dkey)) {
+	if (ent != NULL && vos_cache_match(ent, cont->id, oid, dkey)) {
 		*ret_obj = ent->obj;
 		*ret_dkey = ent->dkey;
 		return 0;
@@ -608,9 +607,8 @@ vos_path_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos
 	rc = vos_obj_find(cont, oid, ret_obj);
 	if (rc != 0 || *ret_obj == 0)
 		return rc;
-	rc = vos_child_find(cont->pool->heap, *ret_obj, VOS_KEY_OBJ, vos_dkey_kind(oid->id), dkey,
-			    ret_dkey);
-	if (rc == 0 && *ret_dkey != 0)
+	rc = vos_child_find(cont->pool->heap, *ret_obj, VOS_KEY_OBJ, kind, dkey, ret_dkey);
+	if (rc == 0 && *ret_dkey != 0 && ent != NULL)
 		vos_cache_fill(cont->pool, ent, cont->id, oid, dkey, *ret_obj, *ret_dkey);
 	return rc;
 }

@@ -19,7 +19,8 @@ vos_cont_follow(struct vos_tx *t, uint64_t max_epoch)
 	static_assert(offsetof(struct vos_cont_df, nvme_used) ==
 			  offsetof(struct vos_cont_df, max_epoch) + 24,
 		      "adjacent");
-	rc = heap_tx_add(t->tx, t->cont->df_off + offsetof(struct vos_cont_df, max_epoch), 32);
+	rc = heap_tx_add(t->tx, t->cont->df_off + offsetof(struct vos_cont_df, max_epoch),
+			 scm == 0 && blk == 0 ? 16 : 32);
 	if (rc != 0)
 		return rc;
 	df->scm_used += scm;

@@ -3,16 +3,10 @@
  *
  * Begin cuts the data into pieces: small ones go into the heap with the commit and are gathered in
  * the context's own buffer; others get blocks of the NVMe tier and cache memory for them, into
- * which the caller receives. End writes those blocks (durable, adjacent ones of a loop turn
- * together), then runs one heap transaction that checks the conditions, enters everything into the
- * index and publishes the blocks, and waits for the log. Nothing is visible before, everything
- * after.
+ * which the caller receives. The second step is in vos_update_commit.c.
  */
-#define LOG_FACILITY "vos"
 #include "store/vos/vos_order.h"
 #include "store/vos/vos_update.h"
-
-#include "base/log.h"
 
 enum {
 	UPDATE_FREE_MAX = 256,
@@ -61,6 +55,7 @@ vos_update_alloc(struct vos_cont *cont)
 	up->nvme_bytes = 0;
 	up->overlapped = false;
 	up->resv = (struct heap_resv){0};
+	up->found_seq = UINT64_MAX;
 	return up;
 }
 
@@ -537,6 +532,17 @@ vos_update_log_bytes(const struct vos_update *up)
 }
 
 /*
+ * The record of a key is seldom in the processor's cache. Looked up first of all, it arrives while
+ * the update is prepared; and if nothing has changed by the commit, it is not sought again.
+ */
+static void
+path_find_early(struct vos_update *up)
+{
+	if (vos_path_find(up->cont, &up->io.oid, &up->dkey, &up->found_obj, &up->found_dkey) == 0)
+		up->found_seq = heap_change_seq(up->cont->pool->heap);
+}
+
+/*
  * Promises of heap space are in slabs of their own, for the worst case: three of them for the
  * smallest update. Held until the commit, those of many updates under way would refuse a pool that
  * has room for all of them. So what is small only has to fit at the beginning, and takes what it
@@ -555,6 +561,7 @@ update_prepare(struct vos_update *up)
 	rc = vos_key_check(vos_dkey_kind(up->io.oid.id), up->io.dkey, &up->dkey);
 	if (rc != 0)
 		return rc;
+	path_find_early(up);
 	if (up->io.iod_nr > IOD_INL) {
 		up->iods = mem_calloc(up->io.iod_nr, sizeof(*up->iods));
 		if (up->iods == NULL) {
@@ -643,329 +650,4 @@ vos_update_cancel(struct vos_update *up)
 {
 	if (up != NULL)
 		vos_update_release(up);
-}
-
-/* --- commit --- */
-
-enum {
-	COND_DKEY = DAOS_COND_DKEY_INSERT | DAOS_COND_DKEY_UPDATE | DAOS_COND_NOT_PUNCHED,
-	COND_AKEY = DAOS_COND_AKEY_INSERT | DAOS_COND_AKEY_UPDATE,
-};
-
-static int
-check_exists(uint64_t flags, uint64_t insert, uint64_t update, int visible)
-{
-	if (visible < 0)
-		return visible;
-	if ((flags & insert) && visible)
-		return -DER_EXIST;
-	if ((flags & update) && !visible)
-		return -DER_NONEXIST;
-	return 0;
-}
-
-uint64_t
-vos_update_akey_cond(const struct vos_io *io, uint32_t i)
-{
-	uint64_t flags =
-	    io->cond_flags & DAOS_COND_PER_AKEY ? io->iods[i].iod_flags : io->cond_flags;
-
-	return flags & COND_AKEY;
-}
-
-bool
-vos_update_has_conditions(const struct vos_io *io)
-{
-	uint32_t i;
-
-	if (io->cond_flags & (COND_DKEY | COND_AKEY))
-		return true;
-	if (io->cond_flags & DAOS_COND_PER_AKEY)
-		for (i = 0; i < io->iod_nr; i++)
-			if (io->iods[i].iod_flags & COND_AKEY)
-				return true;
-	return false;
-}
-
-static int
-conditions(struct vos_tx *t, struct vos_update *up)
-{
-	const struct vos_io *io = &up->io;
-	enum btree_kind akind = vos_akey_kind(io->oid.id);
-	struct vos_ord hidden = {0};
-	uint64_t obj, dkey, akey;
-	struct vos_krec k;
-	uint32_t i;
-	int rc, seen = 0;
-
-	if (!vos_update_has_conditions(io))
-		return 0;
-	rc = vos_path_find(t->cont, &io->oid, &up->dkey, &obj, &dkey);
-	if (rc == 0)
-		rc = vos_readable(t->cont, io->epoch, obj, true, dkey);
-	if (rc != 0)
-		return rc;
-	if (obj != 0) {
-		rc = vos_krec_get(t->heap, obj, VOS_KEY_OBJ, &k);
-		if (rc == 0)
-			rc = vos_hidden(t->heap, &k, io->epoch, hidden, &hidden);
-		if (rc != 0)
-			return rc;
-		if ((io->cond_flags & DAOS_COND_NOT_PUNCHED) && hidden.epoch != 0)
-			return -DER_NONEXIST;
-	}
-	if (dkey != 0)
-		seen = vos_dkey_visible(t->heap, dkey, akind, io->epoch, hidden);
-	rc = check_exists(io->cond_flags, DAOS_COND_DKEY_INSERT, DAOS_COND_DKEY_UPDATE, seen);
-	if (rc != 0)
-		return rc;
-	if (dkey != 0) {
-		rc = vos_krec_get(t->heap, dkey, VOS_KEY_DKEY, &k);
-		if (rc == 0)
-			rc = vos_hidden(t->heap, &k, io->epoch, hidden, &hidden);
-		if (rc != 0)
-			return rc;
-	}
-	for (i = 0; i < io->iod_nr; i++) {
-		uint64_t flags = vos_update_akey_cond(io, i);
-
-		if (flags == 0)
-			continue;
-		akey = 0;
-		if (dkey != 0)
-			rc = vos_child_find(t->heap, dkey, VOS_KEY_DKEY, akind, &up->iods[i].akey,
-					    &akey);
-		if (rc != 0)
-			return rc;
-		seen = akey == 0 ? 0 : vos_akey_visible(t->heap, akey, io->epoch, hidden);
-		rc = check_exists(flags, DAOS_COND_AKEY_INSERT, DAOS_COND_AKEY_UPDATE, seen);
-		if (rc != 0)
-			return rc;
-	}
-	return 0;
-}
-
-int co_fn
-vos_update_would(struct vos_update *up, const struct vos_order *order)
-{
-	struct vos_ops_one one = {.up = up};
-	struct vos_ops ops = {.cont = up->cont, .one = &one, .nr = 1};
-	struct vos_cont *cont = up->cont;
-	struct heap *heap = cont->pool->heap;
-	struct vos_tx t = {.heap = heap, .pool = cont->pool, .cont = cont};
-	int rc, rc2 = 0;
-
-	t.ord.epoch = up->io.epoch;
-	do {
-		rc = vos_cont_check(cont);
-		if (rc == 0)
-			rc = vos_order_ops(&t, &ops, order);
-		if (rc == 0)
-			rc = conditions(&t, up);
-	} while (heap_retry(heap, &rc));
-	/* a refusal tells of what was seen */
-	if (rc != 0)
-		rc2 = heap_wait_durable(heap, heap_seen_lsn(heap));
-	return rc2 != 0 ? rc2 : rc;
-}
-
-/* All records of an array have one size; it may change only when nothing older is seen any more. */
-static int
-check_rec_size(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, uint64_t rec_size)
-{
-	struct vos_krec k;
-	int rc, seen;
-
-	rc = vos_krec_get(t->heap, akey, VOS_KEY_AKEY, &k);
-	if (rc != 0 || rec_size == 0 || k.rec_size == rec_size)
-		return rc;
-	if (k.rec_size != 0) {
-		seen = vos_akey_visible(t->heap, akey, UINT64_MAX, vos_punch_at(p, UINT64_MAX));
-		if (seen != 0)
-			return seen < 0 ? seen : -DER_INVAL;
-	}
-	return vos_krec_set_rec_size(t, akey, rec_size);
-}
-
-static int
-apply_iod(struct vos_tx *t, struct vos_update *up, uint32_t i, struct vos_path *path,
-	  struct vos_punches *p)
-{
-	const daos_iod_t *iod = &up->io.iods[i];
-	struct update_iod *ui = &up->iods[i];
-	bool array = iod->iod_type == DAOS_IOD_ARRAY, done = false;
-	struct vos_krec k;
-	uint32_t j;
-	int rc = 0;
-
-	if (ui->piece_nr == 0)
-		return 0;
-	path->akey_name = &ui->akey;
-	p->level[2] = NULL;
-	if (ui->piece_nr == 1)
-		rc = vos_fold_akey(t, path, p, array, &up->pieces[ui->piece_first], &done);
-	if (rc != 0 || done)
-		return rc;
-	rc = vos_akey_get(t, path);
-	if (rc == 0)
-		rc = vos_krec_get(t->heap, path->akey, VOS_KEY_AKEY, &k);
-	if (rc == 0)
-		rc = vos_punches_get(t->heap, &k, &p->level[2]);
-	if (rc == 0 && array)
-		rc = check_rec_size(t, path->akey, p, iod->iod_size);
-	for (j = 0; rc == 0 && j < ui->piece_nr; j++) {
-		struct vos_piece *piece = &up->pieces[ui->piece_first + j];
-
-		rc = array ? vos_arr_write(t, path->akey, p, piece)
-			   : vos_sv_write(t, path->akey, p, piece);
-	}
-	return rc != 0 ? rc
-		       : vos_key_touch(t, path->akey, VOS_KEY_AKEY, up->io.epoch, up->io.epoch);
-}
-
-/* What iod i holds: enum vos_hold. */
-static uint8_t
-iod_hold(const struct vos_update *up, uint32_t i)
-{
-	uint8_t hold =
-	    up->io.hold | (up->io.repair ? VOS_HOLD_AS_IS : 0) | (up->io.lost ? VOS_HOLD_THERE : 0);
-
-	return up->io.iods[i].iod_flags & VOS_IOD_HOLDS_NOTHING ? hold & ~VOS_HOLD_HIDDEN : hold;
-}
-
-int
-vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
-{
-	struct vos_punches p = {0};
-	struct vos_path path = {.oid = &up->io.oid, .dkey_name = &up->dkey};
-	bool done = false;
-	struct vos_krec k;
-	uint32_t i;
-	int rc = 0;
-
-	vos_query_disturb(t->cont, &up->io.oid);
-	for (i = 0; i < up->piece_nr; i++)
-		up->pieces[i].published = false;
-	t->hold = iod_hold(up, 0);
-	if (check)
-		rc = conditions(t, up);
-	if (rc == 0 && up->io.iod_nr == 1) {
-		path.akey_name = &up->iods[0].akey;
-		if (up->piece_nr == 1)
-			rc = vos_fold_write(t, &path, up->io.iods[0].iod_type == DAOS_IOD_ARRAY,
-					    &up->pieces[0], &done);
-	}
-	if (rc == 0 && !done)
-		rc = vos_path_get(t, &path);
-	if (rc != 0 || done)
-		return rc;
-	rc = vos_krec_get(t->heap, path.obj, VOS_KEY_OBJ, &k);
-	if (rc == 0)
-		rc = vos_punches_get(t->heap, &k, &p.level[0]);
-	if (rc != 0)
-		return rc;
-	rc = vos_krec_get(t->heap, path.dkey, VOS_KEY_DKEY, &k);
-	if (rc == 0)
-		rc = vos_punches_get(t->heap, &k, &p.level[1]);
-	for (i = 0; rc == 0 && i < up->io.iod_nr; i++) {
-		t->hold = iod_hold(up, i);
-		rc = apply_iod(t, up, i, &path, &p);
-	}
-	if (rc == 0)
-		rc = vos_key_touch(t, path.dkey, VOS_KEY_DKEY, up->io.epoch, up->io.epoch);
-	if (rc == 0)
-		rc = vos_key_touch(t, path.obj, VOS_KEY_OBJ, up->io.epoch, up->io.epoch);
-	return rc;
-}
-
-static int
-update_apply(struct vos_tx *t, void *arg)
-{
-	struct vos_update *up = arg;
-	int rc;
-
-	if (up->io.opid != NULL) {
-		rc = vos_opid_record(t, up->io.opid);
-		if (rc != 0)
-			return rc;
-	}
-	if (up->io.repair) {
-		rc = vos_repair_check(t, up);
-	} else {
-		rc = vos_order_needed_at(t->cont, up->io.order, up->io.epoch)
-			 ? vos_order_update(t, up)
-			 : 0;
-		if (rc == 0 && vos_epoch_closed(t->cont, up->io.epoch, up->io.order))
-			rc = -DER_TX_RESTART;
-	}
-	if (rc != 0)
-		return rc;
-	rc = vos_update_apply(t, up, true);
-	return rc == 0 && up->overlapped ? vos_update_depend(t, up) : rc;
-}
-
-/* Whoever repairs damage is to hear of what was stored as lost: it is found by reading it. */
-static void co_fn
-lost_find(const struct vos_update *up)
-{
-	struct vos_io io = up->io;
-	struct vos_fetch *f;
-
-	if (vos_fetch_begin(up->cont, &io, VOS_FETCH_VERSION | VOS_FETCH_PART, &f) == 0)
-		vos_fetch_end(f);
-}
-
-static int co_fn
-update_commit(struct vos_update *up, struct vos_tx_args *args)
-{
-	int rc;
-
-	args->wait = true;
-	args->too_big = false;
-	up->overlapped = false;
-	if (vos_update_overlaps(up)) {
-		rc = vos_update_commit_overlapped(up, args);
-	} else {
-		rc = vos_update_write(up);
-		if (rc == 0)
-			rc = vos_tx_run(args);
-	}
-	/* an aborted attempt may have left marks */
-	for (uint32_t i = 0; !args->committed && i < up->piece_nr; i++)
-		up->pieces[i].published = false;
-	return rc;
-}
-
-int co_fn
-vos_update_end(struct vos_update *up)
-{
-	struct vos_tx_args args = {
-	    .pool = up->cont->pool,
-	    .cont = up->cont,
-	    .ord = {.epoch = up->io.epoch, .op = up->io.op_nr},
-	    .log_bytes = vos_update_log_bytes(up),
-	    .resv = &up->resv,
-	    .fn = update_apply,
-	    .arg = up,
-	    .wait = true,
-	};
-	struct vos_flight flight;
-	int rc;
-
-	if (args.log_bytes > HEAP_TX_LOG_MAX)
-		args.log_bytes = HEAP_TX_LOG_MAX;
-	vos_flight_begin(up->cont, &flight, up->io.epoch);
-	rc = update_commit(up, &args);
-	if (args.too_big) {
-		rc = vos_shorten(up->cont, &up->io.oid, &up->dkey);
-		if (rc == 0)
-			rc = update_commit(up, &args);
-		if (rc == -DER_NOSPACE && args.too_big)
-			rc = vos_too_big(up->cont);
-	}
-	vos_flight_end(&flight);
-	if (rc == 0 && up->io.lost)
-		lost_find(up);
-	vos_update_release(up);
-	return rc;
 }

@@ -1,6 +1,7 @@
 /*
  * The context of an update: its pieces, where its data are, and what was reserved for it. Private
- * to VOS: vos_update.c fills and commits it, transactions (vos_apply.c, vos_dtx*.c) take it over.
+ * to VOS: vos_update.c fills it, vos_update_commit.c commits it, transactions (vos_apply.c,
+ * vos_dtx*.c) take it over.
  */
 #ifndef STORE_VOS_UPDATE_H
 #define STORE_VOS_UPDATE_H
@@ -60,6 +61,9 @@ struct vos_update {
 	bool sums_filled; /* the checksums of the pieces are there */
 	uint64_t nvme_bytes;
 	struct heap_resv resv;
+	/* Where its object and dkey were when heap_change_seq() was found_seq; UINT64_MAX: not
+	 * known. */
+	uint64_t found_seq, found_obj, found_dkey;
 	/* written beside its transaction (vos_update_write.c): */
 	bool overlapped;
 	uint32_t writes_left;
