@@ -13,7 +13,8 @@
 #include "server/dtx/dtx.h"
 
 enum {
-	DTX_TELL_MS = 5,         /* decisions wait this long for company */
+	DTX_TELL_MS = 5,         /* decisions wait this long for company, */
+	DTX_TELL_ROUNDS = 5,     /* and up to so many times as long while it comes */
 	DTX_TELL_NR = 256,       /* decisions of one message */
 	DTX_ASK_AGE_MS = 1000,   /* intents older than this are asked about */
 	DTX_SETTLE_PAUSE_MS = 5, /* between questions about those that must be decided */

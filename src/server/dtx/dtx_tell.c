@@ -1,9 +1,9 @@
 /*
  * Telling members what was decided.
  *
- * Decisions for one target and container gather in a queue and leave together, some milliseconds
- * after the first or when a message is full. Nobody waits for them, and none is repeated: a member
- * that was not told asks.
+ * Decisions for one target and container gather in a queue and leave together, when no more have
+ * come for some milliseconds, a few times that after the first, or when a message is full. Nobody
+ * waits for them, and none is repeated: a member that was not told asks.
  */
 #define LOG_FACILITY "dtx"
 
@@ -188,19 +188,29 @@ some_full(const struct dtx_svc *svc)
 	return false;
 }
 
+/* Wait a moment for more decisions. */
+static bool co_fn
+company_came(struct dtx_svc *svc)
+{
+	uint64_t until = xs_now_ns(svc->xs) + DTX_TELL_MS * 1000000ull;
+	uint32_t before = svc->outq_nr;
+
+	while (!svc->stopping && !some_full(svc) && xs_now_ns(svc->xs) < until)
+		co_waitq_wait(&svc->work, until);
+	return svc->outq_nr > before;
+}
+
 void co_fn
 dtx_tell_run(struct dtx_svc *svc)
 {
 	while (!svc->stopping) {
-		uint64_t until;
-
 		if (svc->outq_nr == 0) {
 			co_waitq_wait(&svc->work, 0);
 			continue;
 		}
-		until = xs_now_ns(svc->xs) + DTX_TELL_MS * 1000000ull;
-		while (!svc->stopping && !some_full(svc) && xs_now_ns(svc->xs) < until)
-			co_waitq_wait(&svc->work, until);
+		for (int round = 0; round < DTX_TELL_ROUNDS; round++)
+			if (!company_came(svc))
+				break;
 		outqs_flush(svc);
 	}
 	while (svc->tell_nr > 0)
