@@ -185,6 +185,10 @@ class Redundancy:
                 extra = nr * (c.copies(False) - 1) / MIB
                 goal = bare_s / (1.5 * bare_s + extra / self.bench.rate("disk-seq-sync") + extra / self.bench.rate("tcp-stream"))
             self.class_rows(c, f"{size} write", got, goal)
+            if size == "47,008 B":  # all members share one disk
+                copies, plain = c.copies(False), got[c, "plain"]
+                self.rate_row(f"{c.name} {size} write, beside the disk", plain, f"disk: {copies} x 48 KiB at once, O_DSYNC",
+                              plain.sample().rate * copies / self.bench.rate(f"disk-48k-{copies}"))
             self.traffic_rows(f"{c.name} {size} write", got[c, "plain"], nr * c.copies(nr == MIB), c.messages(nr == MIB))
 
     def reads(self, size):
