@@ -464,5 +464,7 @@ MUTANTS = [
      "if (p->holes && p->resv_flags == 0 && heap_reserve_low(heap)) return rc;", "", "vos_full"),
     ("a full pool has no room for holes", VU, "if (up->buf_bytes == 0 && up->ext_nr == 0) up->io.gives_back = true;", "", "vos_full"),
     ("... nor for a container", VC, ".flags = HEAP_RESV_RECLAIM, .fn = cont_create_tx,", ".fn = cont_create_tx,", "vos_full"),
+    ("a write does not wait for the zeros that go ahead of it", "space/space_prime.c",
+     "p->len != 0 && off < p->off + p->len && p->off < off + len", "p->len != 0 && off < p->off + p->len && p->off <= off", "space_prime"),
     ("refusals are never forgotten", VD, "if (rc != 0 || a->ref->id.seq <= ABORTED_SEQS)", "if (true)", "vos_dtx"),
 ]

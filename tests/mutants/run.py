@@ -38,6 +38,7 @@ TESTS = {
     "heap_pending": ("src/store/test_heap_pending", []),
     "heap_damage": ("src/store/test_heap_damage", []),
     "btree": ("src/store/test_btree", []),
+    "space_prime": ("src/store/test_space_prime", []),
     "space": ("src/store/test_space", []),
     "data": ("src/store/test_data", []),
     "vos": ("src/store/vos/test_vos", []),

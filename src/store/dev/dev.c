@@ -112,6 +112,12 @@ dev_discard(struct dev *dev, uint64_t off, uint64_t len)
 	return rc != 0 || len == 0 ? rc : dev->ops->discard(dev, off, len);
 }
 
+bool
+dev_unwritten(struct dev *dev, uint64_t off)
+{
+	return dev->ops->unwritten != NULL && dev->ops->unwritten(dev, off);
+}
+
 void
 dev_close(struct dev *dev)
 {

@@ -42,6 +42,8 @@ struct dev_ops {
 	int co_fn (*sync)(struct dev *dev);
 	/* Give space back (hole punch); later reads return zeros or old bytes. Best effort. */
 	int co_fn (*discard)(struct dev *dev, uint64_t off, uint64_t len);
+	/* Will a write to this block cost more for being the first? A hint. May be NULL. */
+	bool (*unwritten)(struct dev *dev, uint64_t off);
 	void (*close)(struct dev *dev); /* no I/O may be under way */
 };
 
@@ -59,6 +61,7 @@ int co_fn dev_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int
 		     uint32_t flags);
 int co_fn dev_sync(struct dev *dev);
 int co_fn dev_discard(struct dev *dev, uint64_t off, uint64_t len);
+bool dev_unwritten(struct dev *dev, uint64_t off);
 void dev_close(struct dev *dev);   /* NULL is fine */
 void dev_closep(struct dev **dev); /* for CLEANUP() */
 

@@ -22,10 +22,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -170,6 +173,18 @@ file_discard(struct dev *dev, uint64_t off, uint64_t len)
 	return 0;
 }
 
+static bool
+file_unwritten(struct dev *dev, uint64_t off)
+{
+	union {
+		struct fiemap map;
+		uint8_t room[sizeof(struct fiemap) + sizeof(struct fiemap_extent)];
+	} u = {.map = {.fm_start = off, .fm_length = DEV_BLOCK, .fm_extent_count = 1}};
+
+	return ioctl(to_file(dev)->fd, FS_IOC_FIEMAP, &u) == 0 && u.map.fm_mapped_extents == 1 &&
+	       (u.map.fm_extents[0].fe_flags & FIEMAP_EXTENT_UNWRITTEN);
+}
+
 static void
 file_close(struct dev *dev)
 {
@@ -184,6 +199,7 @@ static const struct dev_ops file_dev_ops = {
     .writev = file_writev,
     .sync = file_sync,
     .discard = file_discard,
+    .unwritten = file_unwritten,
     .close = file_close,
 };
 

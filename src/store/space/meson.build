@@ -1,3 +1,5 @@
 store_low_src += files('data.c', 'space.c', 'space_discard.c', 'space_map.c', 'space_run.c',
   'space_verify.c')
-store_tests += {'data': files('test_data.c'), 'space': files('test_space.c')}
+store_low_src += files('space_prime.c')
+store_tests += {'data': files('test_data.c'), 'space': files('test_space.c'),
+  'space_prime': files('test_space_prime.c')}

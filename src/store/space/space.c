@@ -457,6 +457,7 @@ space_close(struct space *space)
 		heap_wait_durable(space->heap, space->prove_cb.lsn);
 	release_ready(space);
 	space_discard_stop(space);
+	space_prime_stop(space);
 	/* Callbacks of batches would come when the heap is closed: let them come now. */
 	while (!list_empty(&space->batches)) {
 		struct free_batch *batch = list_first(&space->batches, struct free_batch, link);

@@ -52,6 +52,9 @@ int co_fn space_create(struct heap *heap, uint64_t root_off, uint64_t first_byte
 /* dev: where freed blocks are to be discarded, in the background; NULL: the device keeps them. */
 int co_fn space_open(struct heap *heap, uint64_t root_off, struct dev *dev,
 		     struct space **ret_space);
+/* The data device as one that spares small writes the cost of being the first to a block. From now
+ * on all data must be written through it. It only reads and writes, and ends with the space. */
+struct dev *space_prime(struct space *space, struct dev *dev);
 /* Reservations left are forgotten. Before heap_close(). NULL is fine. */
 void co_fn space_close(struct space *space);
 

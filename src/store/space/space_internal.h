@@ -35,6 +35,7 @@ struct free_batch {
  * takes it, but in no counter. */
 struct window {
 	uint64_t at, end; /* blocks, counted from first_blk; at == end: none */
+	uint64_t primed;  /* up to here it needs no zeros any more */
 	uint32_t
 	    enough; /* free space is scattered: a run so long is worth being the next; else 0 */
 };
@@ -54,6 +55,15 @@ struct space_discard {
 	uint32_t delay_ms;
 	uint64_t bytes_per_s;
 	uint64_t blk_nr; /* so far */
+};
+
+/* Zeros ahead of small writes (space_prime.c). */
+struct space_prime {
+	struct dev dev;
+	struct dev *below;
+	uint64_t small_nr; /* writes since the last large one */
+	uint64_t off, len; /* bytes that are being written; len 0: none */
+	struct co_waitq done_wq;
 };
 
 struct space {
@@ -84,6 +94,7 @@ struct space {
 	struct free_batch *tx_batch; /* kept for the next one after an abort */
 
 	struct space_discard discard;
+	struct space_prime prime;
 };
 
 /* space.c */
@@ -130,6 +141,9 @@ int space_for_each_piece(struct space *space, const struct space_ext *ext,
 
 /* space_run.c: give up what windows hold. False: they hold nothing. */
 bool space_windows_drop(struct space *space);
+
+/* space_prime.c */
+void co_fn space_prime_stop(struct space *space);
 
 /* space_discard.c */
 

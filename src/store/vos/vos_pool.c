@@ -323,7 +323,10 @@ open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	pool->overlap = !conf->discard && !pool->dev_data->thin;
 	if (conf->discard_ms != 0)
 		space_discard_conf(pool->space, conf->discard_ms, VOS_DISCARD_RATE);
-	return data_open(&dc, pool->dev_data, &pool->data);
+	/* zeros would take what the file is not meant to hold */
+	return data_open(&dc,
+			 pool->overlap ? space_prime(pool->space, pool->dev_data) : pool->dev_data,
+			 &pool->data);
 }
 
 /* Does what a record depends on stand in its blocks? */
