@@ -466,6 +466,7 @@ crash_scenario_main(void *arg)
 {
 	struct crash_run *r = arg;
 
+	crash_disk_tell_unwritten(r->disk, r->sc->zeros);
 	if (crash_must(r, make_pool(r), "creating the pool") &&
 	    crash_must(r, make_cont(r), "creating the container") &&
 	    crash_must(r, keep_history(r), "keeping history"))

@@ -67,6 +67,7 @@ struct crash_scenario {
 	uint64_t lag;       /* epochs may be late by less than this */
 	bool history;       /* set_keep(1): everything stays readable */
 	bool txns;          /* every second operation is a step of a transaction */
+	bool zeros;         /* go ahead of small writes (space_prime.c) */
 	bool may_be_full;   /* -DER_NOSPACE is an ordinary answer */
 	/* The work. Runs in a coroutine with pool and container open; use the functions below, so
 	 * that the harness knows what was acknowledged. Under way when the power fails: anything.

@@ -481,6 +481,14 @@ cdev_discard(struct dev *dev, uint64_t off, uint64_t len)
 	return rc;
 }
 
+static bool
+cdev_unwritten(struct dev *dev, uint64_t off)
+{
+	const struct cdev *cd = to_cdev(dev);
+
+	return cd->disk->tells_unwritten && !cd->file->written[off / DEV_BLOCK];
+}
+
 static void
 cdev_close(struct dev *dev)
 {
@@ -495,6 +503,7 @@ static const struct dev_ops cdev_ops = {
     .writev = cdev_writev,
     .sync = cdev_sync,
     .discard = cdev_discard,
+    .unwritten = cdev_unwritten,
     .close = cdev_close,
 };
 
@@ -677,6 +686,12 @@ crash_disk_open(struct crash_disk *disk, struct sim *delays)
 	cd->disk = disk;
 	disk->sim = delays;
 	return &cd->dir;
+}
+
+void
+crash_disk_tell_unwritten(struct crash_disk *disk, bool on)
+{
+	disk->tells_unwritten = on;
 }
 
 void

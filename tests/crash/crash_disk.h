@@ -35,6 +35,8 @@ void crash_disk_destroy(struct crash_disk *disk);
 struct dev_dir *crash_disk_open(struct crash_disk *disk, struct sim *delays);
 /* From now on write to this journal; NULL: no longer. */
 void crash_disk_record(struct crash_disk *disk, struct crash_journal *journal);
+/* Whether it tells which blocks were never written, as a file system does; at first it does not. */
+void crash_disk_tell_unwritten(struct crash_disk *disk, bool on);
 /* Power off: every call returns -DER_SHUTDOWN; and on again. */
 void crash_disk_power(struct crash_disk *disk, bool on);
 

@@ -42,6 +42,7 @@ struct crash_disk {
 	uint32_t next_write;
 	uint32_t done_nr; /* writes completed */
 	bool off;
+	bool tells_unwritten;
 	uint64_t fail_in; /* operations until one fails; 0 = none asked for */
 	bool fail_fired;
 	bool (*fail_fn)(void *arg);

@@ -209,6 +209,21 @@ brief(struct crash_run *r)
 	crash_work(r, 2, NULL, 0);
 }
 
+/* Until zeros have been written, and then to the blocks that got them. */
+static void co_fn
+zeros(struct crash_run *r)
+{
+	struct space_stats stats = {0};
+
+	for (int round = 0; round < 20 && stats.primed_blk == 0; round++) {
+		crash_work(r, 4, NULL, 0);
+		space_stats(crash_pool(r)->space, &stats);
+	}
+	if (stats.primed_blk == 0 && crash_goes_on(r))
+		crash_must(r, -DER_NONEXIST, "waiting for zeros");
+	crash_work(r, 6, NULL, 0);
+}
+
 const struct crash_scenario crash_scenarios[] = {
     {
 	.name = "mixed",
@@ -324,6 +339,16 @@ const struct crash_scenario crash_scenarios[] = {
 	.history = true,
 	.txns = true,
 	.main = transactions,
+    },
+    {
+	.name = "zeros",
+	.what = "zeros go ahead of small writes to blocks that were never written",
+	.workers = 3,
+	.conf = {.nvme_bytes = 2 << 20, .data_thresh = 256},
+	.max_bytes = 2000,
+	.lag = 4,
+	.zeros = true,
+	.main = zeros,
     },
     {
 	.name = "brief",

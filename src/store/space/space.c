@@ -490,6 +490,7 @@ space_stats(const struct space *space, struct space_stats *ret_stats)
 	    .group_nr = space->df.group_nr,
 	    .scattered_nr = space->scattered_nr,
 	    .discarded_blk = space->discard.blk_nr,
+	    .primed_blk = space->prime.blk_nr,
 	};
 	for (g = 0; g < space->df.group_nr; g++)
 		ret_stats->group_full_nr += space->bound[g] == 0;

@@ -101,6 +101,7 @@ struct space_stats {
 	uint32_t group_full_nr;
 	uint64_t scattered_nr;  /* requests that no single free run could hold */
 	uint64_t discarded_blk; /* given back to the device since it was opened */
+	uint64_t primed_blk;    /* that zeros were sent to since then */
 };
 void space_stats(const struct space *space, struct space_stats *ret_stats);
 

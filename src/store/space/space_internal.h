@@ -63,6 +63,7 @@ struct space_prime {
 	struct dev *below;
 	uint64_t small_nr; /* writes since the last large one */
 	uint64_t off, len; /* bytes that are being written; len 0: none */
+	uint64_t blk_nr;   /* so far */
 	struct co_waitq done_wq;
 };
 

@@ -72,8 +72,10 @@ prime_ahead(struct space *space)
 		return;
 	win->primed = win->end - from < PRIME_BLKS ? win->end : from + PRIME_BLKS;
 	p->off = (space->df.first_blk + from) * SPACE_BLOCK;
-	if (dev_unwritten(p->below, p->off) && co_spawn(heap_xs(space->heap), prime_main, p) == 0)
-		p->len = (win->primed - from) * SPACE_BLOCK;
+	if (!dev_unwritten(p->below, p->off) || co_spawn(heap_xs(space->heap), prime_main, p) != 0)
+		return;
+	p->len = (win->primed - from) * SPACE_BLOCK;
+	p->blk_nr += win->primed - from;
 }
 
 static int co_fn

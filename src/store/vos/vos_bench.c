@@ -310,11 +310,13 @@ amplification_begin(struct vos_pool *pool)
 {
 	struct heap_stats h;
 	struct data_stats d;
+	struct space_stats s;
 
 	heap_stats(pool->heap, &h);
+	space_stats(pool->space, &s);
 	data_stats(pool->data, &d);
 	return (struct amplification){
-	    .data = d.written_bytes,
+	    .data = d.written_bytes + s.primed_blk * SPACE_BLOCK,
 	    .log = h.log_written_bytes,
 	    .checkpoint = 2.0 * HEAP_PAGE * h.ckpt_page_nr, /* double-write area, then in place */
 	};
