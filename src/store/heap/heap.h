@@ -36,6 +36,7 @@
 #ifndef STORE_HEAP_H
 #define STORE_HEAP_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -135,7 +136,14 @@ struct heap_region {
 };
 
 /* Address of a byte known to be resident (seen since the last yield, or pinned). */
-void *heap_ptr(const struct heap *heap, uint64_t off);
+static inline void *
+heap_ptr(const struct heap *heap, uint64_t off)
+{
+	const struct heap_region *r = (const struct heap_region *)heap;
+
+	assert(off < r->size && (r->state[off / HEAP_PAGE] & PAGE_RESIDENT));
+	return r->base + off;
+}
 
 /* Have the processor fetch [off, off+len), resident or not; off may come from a damaged page. */
 static inline void

@@ -97,6 +97,12 @@ struct heap_alloc {
 	uint32_t partial[CLASS_MAX];    /* slabs of the class with free objects */
 };
 
+/* What the log has for a page (heap_pending.c). */
+struct pending_page {
+	uint32_t ref; /* of the newest change, or of the image, in units of pending.mem */
+	uint32_t chain_bytes;
+};
+
 /* What the log changes in pages that are not in memory (heap_pending.c). All zero: nothing. */
 struct heap_pending {
 	uint8_t *mem;
@@ -163,6 +169,8 @@ struct heap {
 /* heap_page.c */
 /* Reserved memory, zeroed, in small pages; NULL: none. Released with munmap(). */
 void *heap_mem_map(uint64_t bytes);
+/* The same, at a multiple of the size of huge pages; bytes: whole pages. */
+void *heap_mem_map_aligned(uint64_t bytes);
 int heap_map(struct heap *heap);
 void heap_unmap(struct heap *heap);
 static inline struct page *
@@ -197,6 +205,15 @@ uint32_t heap_unwritten(const struct heap *heap);
  */
 int heap_pending_add(struct heap *heap, const struct heap_rec_range *ranges, uint32_t nr,
 		     uint64_t lsn);
+
+/* A range at off will be added soon. */
+static inline void
+heap_pending_prefetch(const struct heap *heap, uint64_t off)
+{
+	if (heap->pending.pages != NULL)
+		__builtin_prefetch(&heap->pending.pages[off / HEAP_PAGE], 1);
+}
+
 /* Whether there are changes for the page, and whether they leave nothing of what it was. */
 bool heap_pending_has(const struct heap *heap, uint32_t idx);
 bool heap_pending_whole(const struct heap *heap, uint32_t idx);

@@ -44,9 +44,8 @@ heap_mem_map(uint64_t bytes)
 	return p;
 }
 
-/* The same, at a multiple of the size of huge pages. */
-static void *
-map_aligned(uint64_t bytes)
+void *
+heap_mem_map_aligned(uint64_t bytes)
 {
 	uint8_t *p = heap_mem_map(bytes + HUGE_PAGE);
 	uint64_t skip = -(uintptr_t)p % HUGE_PAGE;
@@ -73,7 +72,7 @@ heap_map(struct heap *heap)
 {
 	uint64_t group_nr = (heap->page_nr + PAGE_GROUP - 1) / PAGE_GROUP;
 
-	heap->region.base = map_aligned(heap->region.size);
+	heap->region.base = heap_mem_map_aligned(heap->region.size);
 	heap->region.state = heap_mem_map(heap->page_nr);
 	if (heap->conf.shadow)
 		heap->shadow = heap_mem_map(heap->region.size);
@@ -153,13 +152,6 @@ heap_page_fresh(struct heap *heap, uint32_t idx)
 }
 
 /* --- looking --- */
-
-void *
-heap_ptr(const struct heap *heap, uint64_t off)
-{
-	assert(off < heap->region.size && (heap->region.state[off / HEAP_PAGE] & PAGE_RESIDENT));
-	return heap->region.base + off;
-}
 
 uint64_t
 heap_off(const struct heap *heap, const void *ptr)

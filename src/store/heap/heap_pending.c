@@ -46,12 +46,6 @@ enum {
 };
 static const uint64_t mem_max = MEM_UNIT * (1ull << 32); /* what a reference reaches */
 
-/* By page index. */
-struct pending_page {
-	uint32_t ref; /* of the newest change, or of the image, in units of pending.mem */
-	uint32_t chain_bytes;
-};
-
 /* The bytes follow, then padding to MEM_UNIT. */
 struct change {
 	uint32_t next; /* the one before it, REF_NONE: none */
@@ -73,6 +67,25 @@ struct pending_turn {
 
 /* --- memory ---------------------------------------------------------------------------------- */
 
+/* An array by pages of the heap. Replay touches it all over, so a large one is in huge pages. */
+static uint64_t
+table_bytes(const struct heap *heap, size_t each)
+{
+	uint64_t bytes = heap->page_nr * each, unit = bytes < HUGE_PAGE / 2 ? HEAP_PAGE : HUGE_PAGE;
+
+	return (bytes + unit - 1) / unit * unit;
+}
+
+static void *
+table_map(const struct heap *heap, size_t each)
+{
+	void *table = heap_mem_map_aligned(table_bytes(heap, each));
+
+	if (table != NULL)
+		madvise(table, table_bytes(heap, each), MADV_HUGEPAGE);
+	return table;
+}
+
 static int
 pending_init(struct heap *heap)
 {
@@ -82,9 +95,9 @@ pending_init(struct heap *heap)
 	p->mem_bytes = (3 * heap->region.size + FREE_SLICE - 1) / FREE_SLICE * FREE_SLICE;
 	if (p->mem_bytes > mem_max)
 		p->mem_bytes = mem_max;
-	p->mem = heap_mem_map(p->mem_bytes);
-	p->pages = heap_mem_map(heap->page_nr * sizeof(*p->pages));
-	p->queue = heap_mem_map(heap->page_nr * sizeof(*p->queue));
+	p->mem = heap_mem_map_aligned(p->mem_bytes);
+	p->pages = table_map(heap, sizeof(*p->pages));
+	p->queue = table_map(heap, sizeof(*p->queue));
 	if (p->mem == NULL || p->pages == NULL || p->queue == NULL) {
 		heap_pending_fini(heap);
 		return -DER_NOMEM;
@@ -103,9 +116,9 @@ heap_pending_fini(struct heap *heap)
 	if (p->mem != NULL)
 		munmap(p->mem, p->mem_bytes);
 	if (p->pages != NULL)
-		munmap(p->pages, heap->page_nr * sizeof(*p->pages));
+		munmap(p->pages, table_bytes(heap, sizeof(*p->pages)));
 	if (p->queue != NULL)
-		munmap(p->queue, heap->page_nr * sizeof(*p->queue));
+		munmap(p->queue, table_bytes(heap, sizeof(*p->queue)));
 	memset(p, 0, sizeof(*p));
 }
 
@@ -202,6 +215,18 @@ make_image(struct heap_pending *p, struct pending_page *page)
 
 /* --- collecting ------------------------------------------------------------------------------ */
 
+/* Most ranges are an offset, an epoch or two: a call would cost more than the copying. */
+static inline void
+copy(void *to, const uint8_t *from, uint32_t len)
+{
+	if (len < 8 || len > 16) {
+		memcpy(to, from, len);
+		return;
+	}
+	memcpy(to, from, 8);
+	memcpy((uint8_t *)to + len - 8, from + len - 8, 8);
+}
+
 static inline int
 change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const uint8_t *bytes,
 	    uint64_t lsn)
@@ -219,7 +244,7 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 		    page->chain_bytes == CHAIN_IMAGE ? at_ref(p, page->ref) : make_image(p, page);
 		if (image == NULL)
 			return -DER_NOMEM;
-		memcpy(image->bytes + off, bytes, len);
+		copy(image->bytes + off, bytes, len);
 		mask_set(image->known, off, len);
 		return 0;
 	}
@@ -227,7 +252,7 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 	if (change == NULL)
 		return -DER_NOMEM;
 	*change = (struct change){.next = page->ref, .off = off, .len = len};
-	memcpy(change + 1, bytes, len);
+	copy(change + 1, bytes, len);
 	page->ref = ref;
 	page->chain_bytes += size;
 	return 0;
@@ -263,8 +288,6 @@ heap_pending_add(struct heap *heap, const struct heap_rec_range *ranges, uint32_
 		rc = pending_init(heap);
 	if (rc != 0)
 		return rc;
-	for (i = 0; i < nr; i++)
-		__builtin_prefetch(&p->pages[ranges[i].off / HEAP_PAGE], 1);
 	for (i = 0; i < nr; i++) {
 		const struct image *image = image_of(p, &p->pages[ranges[i].off / HEAP_PAGE]);
 

@@ -127,6 +127,7 @@ keep_batch(struct heap *heap, const struct wal_replay_batch *batch)
 		while (rc == 0 && heap_rec_next(&it, &ranges[nr]) &&
 		       ranges[nr].off != HEAP_DEP_OFF) {
 			__builtin_prefetch((const void *)((uintptr_t)it.next + REPLAY_AHEAD));
+			heap_pending_prefetch(heap, ranges[nr].off);
 			nr = (nr + 1) % REPLAY_RANGES;
 			if (nr == 0)
 				rc = heap_pending_add(heap, ranges, REPLAY_RANGES, batch->lsn);
