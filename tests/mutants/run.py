@@ -65,6 +65,7 @@ TESTS = {
     "points burst": ("tests/crash/test_crash_points", ["burst", "--states", "1500"]),
     "points destroy": ("tests/crash/test_crash_points", ["destroy", "--states", "1500"]),
     "points txns": ("tests/crash/test_crash_points", ["txns", "--states", "1500"]),
+    "points zeros": ("tests/crash/test_crash_points", ["zeros", "--states", "1500"]),
     "points full": ("tests/crash/test_crash_points", ["full", "--states", "1500"]),
     "vos_crash": ("tests/crash/test_vos_crash", []),
 }

@@ -233,17 +233,24 @@ idle_due(struct xs_timer *t)
 
 /* --- claims --- */
 
+static bool
+claim_is_free(const struct data *d, uint32_t blk_nr)
+{
+	return list_empty(&d->claim_waiters) && d->claimed_nr + blk_nr <= d->frame_nr;
+}
+
 static int co_fn
 claim(struct data *d, uint32_t blk_nr)
 {
-	struct claim_waiter w = {.blk_nr = blk_nr};
+	struct claim_waiter w;
 	int rc;
 
 	idle_arm(d);
-	if (list_empty(&d->claim_waiters) && d->claimed_nr + blk_nr <= d->frame_nr) {
+	if (claim_is_free(d, blk_nr)) {
 		d->claimed_nr += blk_nr;
 		return 0;
 	}
+	w = (struct claim_waiter){.blk_nr = blk_nr};
 	co_future_init(&w.done);
 	list_push_back(&d->claim_waiters, &w.link);
 	rc = co_future_wait(&w.done, xs_now_ns(d->conf.xs) + CLAIM_PATIENCE_MS * (uint64_t)1000000);
@@ -527,6 +534,38 @@ data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 	if (rc != 0)
 		data_view_put(view);
 	return rc;
+}
+
+/* Where the block is, if it is in memory. Whoever asks is about to read it. */
+static uint32_t
+frame_ready(const struct data *d, uint64_t blk)
+{
+	uint32_t f = *bucket(d, blk);
+
+	if (f != FRAME_NONE)
+		__builtin_prefetch(frame_mem(d, f));
+	f = lookup(d, blk);
+	return f == FRAME_NONE || d->frames[f].loading ? FRAME_NONE : f;
+}
+
+__attribute__((flatten)) bool
+data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
+{
+	uint32_t i;
+
+	if (!claim_is_free(d, blk_nr) || view_init(d, blk, blk_nr, view) != 0)
+		return false;
+	for (i = 0; i < blk_nr && (view->frame[i] = frame_ready(d, blk + i)) != FRAME_NONE; i++)
+		;
+	if (i < blk_nr || view_describe(view) != 0) {
+		unclaim(d, blk_nr);
+		view_free(view);
+		return false;
+	}
+	for (i = 0; i < blk_nr; i++)
+		pin(d, view->frame[i]);
+	d->stats.hit_nr += blk_nr;
+	return true;
 }
 
 /* --- writing --- */

@@ -62,6 +62,8 @@ struct data_view {
 int co_fn data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr,
 			  struct data_view *ret_view);
 int co_fn data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
+/* The same without a yield, if all of the blocks are in memory and nobody waits for any. */
+bool data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
 /* Only for a view from data_view_alloc(). -DER_IO, -DER_NOSPACE: the blocks are then not cached. */
 int co_fn data_view_write(struct data_view *view);
 /* The same without waiting: done(w, rc) is called when the view is durable or that failed, and must

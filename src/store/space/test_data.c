@@ -139,7 +139,8 @@ worker(void *arg)
 			assert_int_equal(data_view_write(&view), 0);
 			memset(&f->val[blk], v, nr);
 		} else {
-			assert_int_equal(data_view_read(f->data, blk, nr, &view), 0);
+			if (!data_view_find(f->data, blk, nr, &view))
+				assert_int_equal(data_view_read(f->data, blk, nr, &view), 0);
 			memcpy(want, &f->val[blk], nr);
 			check_view(f, &view, want);
 			if (rnd(f) % 2) { /* pinned content stays while others go on */
@@ -345,12 +346,55 @@ test_faults(void **state)
 	assert_int_equal(xs_call(f->xs, do_faults, f), 0);
 }
 
+static int
+read_three(void *arg)
+{
+	struct fixture *f = arg;
+	struct data_view v;
+
+	assert_int_equal(data_view_read(f->data, 10, 3, &v), 0);
+	data_view_put(&v);
+	return 0;
+}
+
+static int
+do_find(void *arg)
+{
+	struct fixture *f = arg;
+	struct data_stats stats;
+	struct data_view v;
+	struct co_group g;
+
+	co_group_init(&g);
+	assert_int_equal(co_group_spawn(&g, read_three, f), 0);
+	co_sleep_ns(1000);
+	data_stats(f->data, &stats);
+	assert_int_equal(stats.pinned_bytes, 3 * SPACE_BLOCK); /* they are on their way */
+	assert_false(data_view_find(f->data, 10, 3, &v));
+	co_group_join(&g);
+	assert_false(data_view_find(f->data, 10, 4, &v));
+	assert_true(data_view_find(f->data, 10, 3, &v));
+	data_view_put(&v);
+	data_stats(f->data, &stats);
+	assert_int_equal(stats.pinned_bytes, 0);
+	return 0;
+}
+
+static void
+test_find(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_find, f), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_random, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_merge, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_find, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_faults, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -119,8 +119,9 @@ int btree_is_empty(struct btree bt, bool *ret_empty);
  */
 /* -DER_NONEXIST when there is none. */
 int btree_lookup(struct btree bt, const struct btree_key *key, uint64_t *ret_val_off);
-/* The same in a tree of numbers; much faster where they lie at equal distances. */
-int btree_lookup_num(struct btree bt, uint64_t num, uint64_t *ret_val_off);
+/* In a tree of numbers, and much faster where they lie at equal distances: num, or else the next
+ * lower key. That one only if it is in the leaf where num would be: a cursor finds it anywhere. */
+int btree_near_num(struct btree bt, uint64_t num, uint64_t *ret_key, uint64_t *ret_val_off);
 /* val NULL: zeros, to be filled in place. -DER_EXIST: there is one; *ret_val_off is then its value.
  * -DER_KEY2BIG. */
 int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,

@@ -492,7 +492,7 @@ child_of_num(const struct btree_node_df *node, uint64_t num, struct key_range *r
 	uint64_t span = last < 2 ? 0 : num_at(node, 2) - num_at(node, 1);
 	bool equal;
 
-	if (span != 0 && num_at(node, last) == num_at(node, 1) + (last - 1) * span) {
+	if (span != 0) {
 		uint64_t first = num_at(node, 1) - span, guess = (num - first) / span;
 
 		pos = guess < last ? guess : last;
@@ -518,7 +518,7 @@ leaf_guess(const struct bt_op *op, uint64_t off, uint64_t num, const struct key_
 }
 
 __attribute__((flatten)) int
-btree_lookup_num(struct btree bt, uint64_t num, uint64_t *ret_val_off)
+btree_near_num(struct btree bt, uint64_t num, uint64_t *ret_key, uint64_t *ret_val_off)
 {
 	struct key_range range = {0};
 	struct btree_node_df *node;
@@ -549,8 +549,9 @@ btree_lookup_num(struct btree bt, uint64_t num, uint64_t *ret_val_off)
 	}
 	if (pos >= node->nr || num_at(node, pos) != num)
 		lower_bound_uint(node, 0, num, &pos, &equal);
-	if (!equal)
+	if (!equal && pos-- == 0)
 		return -DER_NONEXIST;
+	*ret_key = num_at(node, pos);
 	*ret_val_off = off + (bt_entry(node, pos) - (uint8_t *)node) + BTREE_CELL_UINT;
 	return 0;
 }

@@ -491,10 +491,21 @@ numbers_insert(struct heap_tx *tx, void *arg)
 static void
 check_number(struct btree bt, uint64_t num)
 {
-	uint64_t sought = 0, computed = 0;
+	uint64_t near = 0, computed = 0, sought = 0;
+	int rc = btree_near_num(bt, num, &near, &computed);
+	struct btree_key key = {.num = num};
+	struct btree_cursor cur;
 
-	assert_int_equal(btree_lookup_num(bt, num, &computed),
-			 btree_lookup(bt, &(struct btree_key){.num = num}, &sought));
+	if (rc != 0) {
+		assert_int_equal(rc, -DER_NONEXIST);
+		assert_int_equal(btree_lookup(bt, &key, &sought), -DER_NONEXIST);
+		return;
+	}
+	btree_cursor_init(&cur, bt);
+	assert_int_equal(btree_seek(&cur, BTREE_LE, &key), 0);
+	assert_int_equal(btree_cursor_get(&cur, &key, &sought), 0);
+	btree_cursor_fini(&cur);
+	assert_int_equal(near, key.num);
 	assert_int_equal(computed, sought);
 }
 

@@ -74,17 +74,16 @@ seg_check(const struct vos_seg *seg)
 	return -DER_CSUM;
 }
 
-/* An exact match needs no cursor. */
-static int
-tree_find_eq(struct heap *heap, uint64_t root, uint64_t pos, struct vos_seg *ret_seg)
+int
+vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos, struct vos_seg *ret_seg)
 {
-	struct btree_key key = btree_key_num(pos);
-	int rc;
+	int rc = -DER_NONEXIST;
 
-	rc = btree_lookup(btree_at(heap, root), &key, &ret_seg->off);
+	if (akey->tag == VOS_CHILD_TREE)
+		rc = btree_near_num(btree_at(heap, akey->child), pos, &ret_seg->start,
+				    &ret_seg->off);
 	if (rc != 0)
 		return rc;
-	ret_seg->start = pos;
 	memcpy(&ret_seg->df, heap_ptr(heap, ret_seg->off), sizeof(ret_seg->df));
 	return seg_check(ret_seg);
 }
@@ -96,8 +95,10 @@ vos_seg_find(struct heap *heap, const struct vos_krec *akey, enum btree_seek how
 	struct vos_seg_iter it;
 	int rc;
 
-	if (how == BTREE_EQ && akey->tag == VOS_CHILD_TREE)
-		return tree_find_eq(heap, akey->child, pos, ret_seg);
+	if (how == BTREE_EQ && akey->tag == VOS_CHILD_TREE) {
+		rc = vos_seg_near(heap, akey, pos, ret_seg);
+		return rc == 0 && ret_seg->start != pos ? -DER_NONEXIST : rc;
+	}
 	rc = vos_seg_iter_init(&it, heap, akey);
 	if (rc == 0)
 		rc = vos_seg_iter_seek(&it, how, pos);

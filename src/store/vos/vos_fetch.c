@@ -76,7 +76,7 @@ views_put(struct vos_fetch *f)
 	uint32_t i;
 
 	for (i = 0; i < f->view_nr; i++) {
-		free(f->views[i].own);
+		free_if_own(f->views[i].own, NULL);
 		data_view_put(&f->views[i].view);
 	}
 	free_if_own(f->views, f->view_inl);
@@ -399,18 +399,16 @@ fetch_segment(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos
 	return buf_add(f, data, (hi - lo) * ver.rec_size);
 }
 
+/* Records [pos, end), segment after segment. */
 static int
-fetch_extent(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct vos_krec *akey,
-	     struct vos_ord hidden)
+fetch_segments(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct vos_krec *akey,
+	       uint64_t pos, uint64_t end, struct vos_ord hidden)
 {
-	const daos_recx_t *recx = &f->io.iods[iod].iod_recxs[recx_idx];
-	uint64_t pos = recx->rx_idx, end = pos + recx->rx_nr, lo, hi;
 	struct vos_seg_iter it;
 	struct vos_seg seg;
+	uint64_t lo, hi;
 	int rc;
 
-	if (end < pos)
-		return -DER_INVAL;
 	rc = vos_seg_iter_init(&it, f->cont->pool->heap, akey);
 	if (rc == 0)
 		rc = vos_seg_iter_seek(&it, BTREE_LE, pos);
@@ -437,6 +435,26 @@ fetch_extent(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct 
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
 	return piece_add(f, FETCH_HOLE, 0, end - pos);
+}
+
+static int
+fetch_extent(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct vos_krec *akey,
+	     struct vos_ord hidden)
+{
+	const daos_recx_t *recx = &f->io.iods[iod].iod_recxs[recx_idx];
+	uint64_t pos = recx->rx_idx, end = pos + recx->rx_nr;
+	struct vos_seg seg;
+	int rc;
+
+	if (end < pos)
+		return -DER_INVAL;
+	/* Mostly one segment has it all, and a cursor would cost more than everything else. */
+	rc = vos_seg_near(f->cont->pool->heap, akey, pos, &seg);
+	if (rc == 0 && seg.start <= pos && pos < end && end - seg.start <= seg.df.len)
+		return fetch_segment(f, iod, recx_idx, &seg, pos, end, hidden);
+	if (rc != 0 && rc != -DER_NONEXIST)
+		return rc;
+	return fetch_segments(f, iod, recx_idx, akey, pos, end, hidden);
 }
 
 /* Bytes of the answer must be countable: callers add up the lengths of its pieces. */
@@ -622,33 +640,42 @@ fetch_lookup(struct vos_fetch *f)
 
 /* --- bringing the data in --- */
 
+static uint32_t
+view_blocks(const struct fetch_view *v)
+{
+	return (v->off % SPACE_BLOCK + v->len + SPACE_BLOCK - 1) / SPACE_BLOCK;
+}
+
 static int co_fn
 view_read(void *arg)
 {
 	struct fetch_view *v = arg;
-	uint64_t blk = v->off / SPACE_BLOCK, end;
+	struct data *data = v->f->cont->pool->data;
 
 	if (v->own != NULL)
-		return data_read(v->f->cont->pool->data, v->off, v->own, v->len);
-	end = (v->off + v->len + SPACE_BLOCK - 1) / SPACE_BLOCK;
-	return data_view_read(v->f->cont->pool->data, blk, end - blk, &v->view);
+		return data_read(data, v->off, v->own, v->len);
+	return data_view_read(data, v->off / SPACE_BLOCK, view_blocks(v), &v->view);
 }
 
-/* Cut a piece into views; returns their number. v NULL: only count. */
+/* Into how many views a piece is cut. */
 static uint32_t
-views_cut(struct vos_fetch *f, const struct fetch_piece *piece, struct fetch_view *v)
+views_of(const struct fetch_piece *piece)
+{
+	return (piece->read_off % SPACE_BLOCK + piece->read_len + VOS_VIEWED_MAX - 1) /
+	       VOS_VIEWED_MAX;
+}
+
+static void
+views_add(struct vos_fetch *f, const struct fetch_piece *piece)
 {
 	uint64_t off = piece->read_off, end = off + piece->read_len, next;
-	uint32_t nr = 0;
 
-	for (; off < end; off = next, nr++) {
-		next = (off / SPACE_BLOCK + DATA_VIEW_BLOCKS_MAX) * SPACE_BLOCK;
+	for (; off < end; off = next) {
+		next = off / SPACE_BLOCK * SPACE_BLOCK + VOS_VIEWED_MAX;
 		if (next > end)
 			next = end;
-		if (v != NULL)
-			v[nr] = (struct fetch_view){.f = f, .off = off, .len = next - off};
+		f->views[f->view_nr++] = (struct fetch_view){.f = f, .off = off, .len = next - off};
 	}
-	return nr;
 }
 
 static int
@@ -659,7 +686,7 @@ views_make(struct vos_fetch *f)
 
 	for (i = 0; i < f->piece_nr; i++)
 		if (f->pieces[i].kind == FETCH_NVME)
-			nr += views_cut(f, &f->pieces[i], NULL);
+			nr += views_of(&f->pieces[i]);
 	if (nr > VIEW_INL) {
 		f->views = mem_calloc(nr, sizeof(*f->views));
 		if (f->views == NULL) {
@@ -669,13 +696,33 @@ views_make(struct vos_fetch *f)
 	}
 	for (i = 0; i < f->piece_nr; i++)
 		if (f->pieces[i].kind == FETCH_NVME)
-			f->view_nr += views_cut(f, &f->pieces[i], &f->views[f->view_nr]);
+			views_add(f, &f->pieces[i]);
 	for (i = 0; own && i < nr; i++) {
 		f->views[i].own = mem_alloc(f->views[i].len);
 		if (f->views[i].own == NULL)
 			return -DER_NOMEM;
 	}
 	return 0;
+}
+
+/* All of them from the cache, or none: who holds some must not wait for more (pool->big). */
+static bool
+views_find(struct vos_fetch *f)
+{
+	uint32_t i;
+
+	for (i = 0; i < f->view_nr; i++) {
+		struct fetch_view *v = &f->views[i];
+
+		if (v->own != NULL || !data_view_find(f->cont->pool->data, v->off / SPACE_BLOCK,
+						      view_blocks(v), &v->view))
+			break;
+	}
+	if (i == f->view_nr)
+		return true;
+	while (i-- > 0)
+		data_view_put(&f->views[i].view);
+	return false;
 }
 
 /* One of several readers: takes views until there are none left. */
@@ -762,7 +809,7 @@ iov_add_piece(struct vos_fetch *f, const struct fetch_piece *piece, const struct
 	uint32_t k;
 	int rc = 0;
 
-	for (k = views_cut(f, piece, NULL); rc == 0 && k > 0; k--, (*v)++) {
+	for (k = views_of(piece); rc == 0 && k > 0; k--, (*v)++) {
 		if (skip >= (*v)->len) {
 			skip -= (*v)->len;
 			continue;
@@ -846,13 +893,8 @@ views_forget(struct vos_fetch *f)
 
 	if (f->lsn > heap_durable_lsn(pool->heap))
 		return;
-	for (i = 0; i < f->view_nr; i++) {
-		const struct fetch_view *v = &f->views[i];
-		uint64_t blk = v->off / SPACE_BLOCK;
-		uint64_t end = (v->off + v->len + SPACE_BLOCK - 1) / SPACE_BLOCK;
-
-		data_forget(pool->data, blk, end - blk);
-	}
+	for (i = 0; i < f->view_nr; i++)
+		data_forget(pool->data, f->views[i].off / SPACE_BLOCK, view_blocks(&f->views[i]));
 }
 
 /* Find everything and have it in memory. FETCH_AGAIN: what was in memory is not good enough. */
@@ -877,9 +919,11 @@ fetch_load(struct vos_fetch *f)
 		return rc;
 	if (f->flags & VOS_FETCH_DISTRUST)
 		views_forget(f);
-	space_hold(pool->space, &hold);
-	rc = views_read(f);
-	space_release(pool->space, &hold);
+	if (!views_find(f)) {
+		space_hold(pool->space, &hold);
+		rc = views_read(f);
+		space_release(pool->space, &hold);
+	}
 	return rc == 0 && f->check_nr != 0 ? vos_fetch_check(f) : rc;
 }
 
@@ -900,7 +944,7 @@ fetch_run(struct vos_fetch *f)
 	return rc;
 }
 
-int co_fn
+__attribute__((flatten)) int co_fn
 vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 		struct vos_fetch **ret_f)
 {

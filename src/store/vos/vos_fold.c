@@ -23,7 +23,6 @@
 #include "base/log.h"
 
 enum {
-	FOLD_KEYS_MAX = 512,
 	FOLD_BYTES_MAX = 4096,
 	/* What the records of object, dkey, akey and segment take when they are on their own,
 	 * about: where rounding up to a size class costs more than that, folding saves nothing. */
@@ -54,17 +53,11 @@ top_of(uint8_t kind)
 	return (enum vos_key_kind)(kind & ~VOS_FOLDED);
 }
 
-/* Bytes from the start of the record to the keys and to the value. */
-static uint32_t
-keys_at(uint8_t flags)
-{
-	return sizeof(struct vos_fold_df) + (flags & VOS_FOLD_START ? sizeof(uint64_t) : 0);
-}
-
+/* Bytes from the start of the record to the value. */
 static uint32_t
 data_at(uint8_t flags, uint32_t keys_len)
 {
-	uint32_t at = keys_at(flags) + keys_len;
+	uint32_t at = vos_fold_keys_at(flags) + keys_len;
 
 	return flags & VOS_FOLD_NVME ? (at + 7) / 8 * 8 : at;
 }
@@ -81,24 +74,7 @@ sum_room(uint32_t sum_bytes)
 static int
 damaged(uint64_t off)
 {
-	log_err("heap offset %#llx: damaged folded record", (unsigned long long)off);
-	return -DER_CSUM;
-}
-
-/* The head of the record at off. */
-static inline int
-head_get(struct heap *heap, uint64_t off, const struct vos_fold_df **ret_df)
-{
-	const struct vos_fold_df *df = heap_try_df(heap, off, sizeof(*df));
-
-	*ret_df = df;
-	if (df == NULL)
-		return HEAP_MISS;
-	if (!vos_fold_is(df->kind) || df->dkey_len + df->akey_len > FOLD_KEYS_MAX ||
-	    (df->flags & ~VOS_FOLD_FLAGS) != 0 ||
-	    ((df->flags & VOS_FOLD_ARRAY) != 0) != (df->rec_size != 0))
-		return damaged(off);
-	return 0;
+	return vos_damaged(off, "damaged folded record");
 }
 
 /* Inline: those below need little of it. */
@@ -110,7 +86,7 @@ fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 	uint32_t at, len;
 	int rc;
 
-	rc = head_get(heap, off, &df);
+	rc = vos_fold_head(heap, off, &df);
 	if (rc != 0)
 		return rc;
 	if (df->bytes == 0 || (!(df->flags & VOS_FOLD_NVME) && df->bytes > FOLD_BYTES_MAX) ||
@@ -136,8 +112,8 @@ fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 	    .bytes = df->bytes,
 	    .data_at = at,
 	    .len = at + len,
-	    .dkey = {.buf = (const uint8_t *)df + keys_at(df->flags), .len = df->dkey_len},
-	    .akey = {.buf = (const uint8_t *)df + keys_at(df->flags) + df->dkey_len,
+	    .dkey = {.buf = (const uint8_t *)df + vos_fold_keys_at(df->flags), .len = df->dkey_len},
+	    .akey = {.buf = (const uint8_t *)df + vos_fold_keys_at(df->flags) + df->dkey_len,
 		     .len = df->akey_len},
 	    .data = (const uint8_t *)df + at,
 	};
@@ -171,39 +147,6 @@ fold_of_key(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_
 	if (!vos_fold_is(*first))
 		return 0;
 	return kind < top_of(*first) ? damaged(off) : fold_get(heap, off, ret_f);
-}
-
-int
-vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
-{
-	const struct vos_fold_df *df;
-	struct vos_key key = {0};
-	const uint8_t *keys;
-	int rc;
-
-	rc = head_get(heap, off, &df);
-	if (rc != 0)
-		return rc;
-	if (kind < top_of(df->kind))
-		return damaged(off);
-	if (heap_try(heap, off, keys_at(df->flags) + df->dkey_len + df->akey_len) == NULL)
-		return HEAP_MISS;
-	keys = (const uint8_t *)df + keys_at(df->flags);
-	if (kind == VOS_KEY_DKEY)
-		key = (struct vos_key){.buf = keys, .len = df->dkey_len};
-	else if (kind == VOS_KEY_AKEY)
-		key = (struct vos_key){.buf = keys + df->dkey_len, .len = df->akey_len};
-	*ret_k = (struct vos_krec){
-	    .off = off,
-	    .fold_top = top_of(df->kind),
-	    .upd_epoch = df->epoch,
-	    .chg_epoch = df->epoch,
-	    .child = off,
-	    .tag = kind == VOS_KEY_AKEY && df->rec_size == 0 ? VOS_CHILD_SV : VOS_CHILD_ONE,
-	    .rec_size = df->rec_size,
-	    .key = key,
-	};
-	return 0;
 }
 
 int
@@ -314,7 +257,7 @@ fold_make(struct vos_tx *t, const struct content *c, uint64_t *ret_off)
 	    .bytes = c->bytes,
 	    .rec_size = c->rec_size,
 	};
-	p = (uint8_t *)df + keys_at(flags);
+	p = (uint8_t *)df + vos_fold_keys_at(flags);
 	if (flags & VOS_FOLD_START)
 		memcpy(df + 1, &c->start, sizeof(c->start));
 	copy_key(&p, &c->dkey);
@@ -346,7 +289,7 @@ content_of(const struct vos_tx *t, enum vos_key_kind top, const struct vos_key *
 		ret_c->akey = (struct vos_key){akey->buf, akey->len};
 	if ((t->hold & ~VOS_HOLD_AS_IS) != 0 || t->ord.op > UINT16_MAX || piece->bytes == 0 ||
 	    piece->whole != 0 || piece->bytes > UINT32_MAX ||
-	    ret_c->dkey.len + ret_c->akey.len > FOLD_KEYS_MAX ||
+	    ret_c->dkey.len + ret_c->akey.len > VOS_FOLD_KEYS_MAX ||
 	    (array && piece->sum_bytes > VOS_SUMS_HERE_MAX))
 		return false;
 	if (piece->kind == VOS_VER_NVME) {

@@ -21,6 +21,7 @@
 #include "store/vos/vos.h"
 #include "store/vos/vos_csum.h"
 #include "store/vos/vos_format.h"
+#include "store/vos/vos_krec.h"
 
 enum {
 	VOS_DATA_THRESH = 4096,
@@ -44,12 +45,6 @@ enum {
 	VOS_HIST_LIST = 8,
 	/* Records looked at between two yields of a listing. */
 	VOS_LIST_TURN = 512,
-};
-
-/* A key given by the user or found in the index. */
-struct vos_key {
-	const void *buf;
-	uint32_t len;
 };
 
 /* Order of versions and punches. {0, 0} is before everything. */
@@ -353,25 +348,6 @@ vos_akey_kind(daos_obj_id_t id)
 					  : BTREE_HASH;
 }
 
-/* What the record of a key says, whatever form it has in the heap; nobody outside vos_key.c knows
- * the bytes. A copy, good until the next change or yield. */
-struct vos_krec {
-	uint64_t off;       /* of the record */
-	uint64_t upd_epoch; /* as in struct vos_key_df */
-	uint64_t chg_epoch;
-	uint64_t child; /* heap offset of what is beneath; 0 = nothing */
-	uint64_t punch; /* list of punches; 0 = none */
-	uint32_t tag;   /* what child is: enum vos_child_tag; 0 = nothing */
-	uint32_t rec_size;
-	uint32_t fold_top;  /* folded (vos_fold.c): kind of the topmost key in it; else 0 */
-	struct vos_key key; /* the key, if the record carries it; else len 0 */
-};
-
-/* The first bytes of a record change with everything that changes the epochs of its key. */
-enum { VOS_KREC_HEAD = 24 };
-
-/* The record at off, which must be of this kind. HEAP_MISS, -DER_CSUM. */
-int vos_krec_get(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k);
 int vos_krec_set_child(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t child,
 		       enum vos_child_tag tag);
 int vos_krec_set_punch(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t punch);
@@ -382,9 +358,6 @@ struct btree vos_key_tree(struct heap *heap, uint64_t root);
 /* *ret_off = 0 when there is no such child. */
 int vos_child_find(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
 		   enum btree_kind kind, const struct vos_key *key, uint64_t *ret_off);
-/* The same from record to record: ret_k->off = 0 when there is none. */
-int vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kind child_kind,
-		  enum btree_kind kind, const struct vos_key *key, struct vos_krec *ret_k);
 /* Must not exist. */
 int vos_child_add(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_kind,
 		  enum btree_kind kind, const struct vos_key *key, uint64_t *ret_off);
@@ -502,9 +475,17 @@ int vos_dkey_visible(struct heap *heap, uint64_t dkey, enum btree_kind akey_kind
 		     struct vos_ord hidden);
 int vos_obj_visible(struct heap *heap, uint64_t obj, enum btree_kind dkey_kind,
 		    enum btree_kind akey_kind, uint64_t epoch);
+int vos_hidden_by_punches(struct heap *heap, const struct vos_krec *k, uint64_t epoch,
+			  struct vos_ord *hidden);
+
 /* What the punches of this key and of those above (hidden) hide at epoch. */
-int vos_hidden(struct heap *heap, const struct vos_krec *k, uint64_t epoch, struct vos_ord hidden,
-	       struct vos_ord *ret_hidden);
+static inline int
+vos_hidden(struct heap *heap, const struct vos_krec *k, uint64_t epoch, struct vos_ord hidden,
+	   struct vos_ord *ret_hidden)
+{
+	*ret_hidden = hidden;
+	return k->punch == 0 ? 0 : vos_hidden_by_punches(heap, k, epoch, ret_hidden);
+}
 
 /* Can a read at epoch be answered exactly, as far as history kept goes? obj, dkey: 0 = does not
  * exist. with_dkey false: about the object as a whole. -DER_TX_RESTART if not. */
@@ -625,6 +606,9 @@ int vos_arr_write(struct vos_tx *t, uint64_t akey, const struct vos_punches *p,
 		  struct vos_piece *piece);
 /* The segment at this place: BTREE_EQ, LE, GE, GT, LT, FIRST, LAST. -DER_NONEXIST. */
 int vos_seg_find(struct heap *heap, const struct vos_krec *akey, enum btree_seek how, uint64_t pos,
+		 struct vos_seg *ret_seg);
+/* Without a cursor: the last segment that begins at or before pos, if btree_near_num() finds it. */
+int vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos,
 		 struct vos_seg *ret_seg);
 int vos_seg_put(struct vos_tx *t, uint64_t akey, const struct vos_seg *seg);
 int vos_seg_del(struct vos_tx *t, uint64_t akey, uint64_t start);

@@ -52,56 +52,6 @@ tree_key(enum btree_kind kind, const struct vos_key *key)
 	return bk;
 }
 
-static uint64_t
-child_off(uint64_t child)
-{
-	return child & ~(uint64_t)VOS_CHILD_MASK;
-}
-
-/* The bytes of the record at off. */
-static int
-key_at(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_key_df **ret_k)
-{
-	struct vos_key_df *k = heap_try_df(heap, off, sizeof(*k));
-
-	if (k == NULL)
-		return HEAP_MISS;
-	if (k->kind != kind) {
-		log_err("heap offset %#llx: key record of kind %#x where %#x was expected",
-			(unsigned long long)off, k->kind, kind);
-		return -DER_CSUM;
-	}
-	if (k->key_len != 0 && heap_try(heap, off, sizeof(*k) + k->key_len) == NULL)
-		return HEAP_MISS;
-	*ret_k = k;
-	return 0;
-}
-
-int
-vos_krec_get(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
-{
-	const uint8_t *first = heap_try(heap, off, 1);
-	struct vos_key_df *k;
-	int rc;
-
-	if (first != NULL && vos_fold_is(*first))
-		return vos_fold_krec(heap, off, kind, ret_k);
-	rc = key_at(heap, off, kind, &k);
-	if (rc != 0)
-		return rc;
-	*ret_k = (struct vos_krec){
-	    .off = off,
-	    .upd_epoch = k->upd_epoch,
-	    .chg_epoch = k->chg_epoch,
-	    .child = child_off(k->child),
-	    .punch = k->punch,
-	    .tag = k->child & VOS_CHILD_MASK,
-	    .rec_size = k->rec_size,
-	    .key = {.buf = k->key, .len = k->key_len},
-	};
-	return 0;
-}
-
 int
 vos_krec_set_child(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t child,
 		   enum vos_child_tag tag)
@@ -111,7 +61,7 @@ vos_krec_set_child(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint6
 	int rc;
 
 	assert((child & VOS_CHILD_MASK) == 0);
-	rc = key_at(t->heap, off, kind, &k);
+	rc = vos_key_at(t->heap, off, kind, &k);
 	if (rc != 0)
 		return rc;
 	return heap_tx_write(t->tx, off + offsetof(struct vos_key_df, child), &val, sizeof(val));
@@ -123,7 +73,7 @@ vos_krec_set_punch(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint6
 	struct vos_key_df *k;
 	int rc;
 
-	rc = key_at(t->heap, off, kind, &k);
+	rc = vos_key_at(t->heap, off, kind, &k);
 	if (rc != 0)
 		return rc;
 	return heap_tx_write(t->tx, off + offsetof(struct vos_key_df, punch), &punch,
@@ -136,7 +86,7 @@ vos_krec_set_rec_size(struct vos_tx *t, uint64_t akey, uint32_t rec_size)
 	struct vos_key_df *k;
 	int rc;
 
-	rc = key_at(t->heap, akey, VOS_KEY_AKEY, &k);
+	rc = vos_key_at(t->heap, akey, VOS_KEY_AKEY, &k);
 	if (rc != 0)
 		return rc;
 	return heap_tx_write(t->tx, akey + offsetof(struct vos_key_df, rec_size), &rec_size,
@@ -149,17 +99,10 @@ child_kind_of(enum vos_key_kind parent_kind)
 	return parent_kind == VOS_KEY_OBJ ? VOS_KEY_DKEY : VOS_KEY_AKEY;
 }
 
-static bool
-key_equal(const struct vos_key *a, const struct vos_key *b)
-{
-	return a->len == b->len && memcmp(a->buf, b->buf, a->len) == 0;
-}
-
-static int
-damaged(uint64_t off, const char *what)
+void
+vos_damage_log(uint64_t off, const char *what)
 {
 	log_err("heap offset %#llx: %s", (unsigned long long)off, what);
-	return -DER_CSUM;
 }
 
 /* Trees of children whose keys are in their records. */
@@ -175,12 +118,12 @@ key_of(struct heap *heap, uint64_t rec, struct btree_key *ret_key)
 		return HEAP_MISS;
 	kind = *first & ~VOS_FOLDED;
 	if (kind != VOS_KEY_DKEY && kind != VOS_KEY_AKEY)
-		return damaged(rec, "not a record of a dkey or akey");
+		return vos_damaged(rec, "not a record of a dkey or akey");
 	rc = vos_krec_get(heap, rec, kind, &k);
 	if (rc != 0)
 		return rc;
 	if (k.key.len == 0)
-		return damaged(rec, "record without its key");
+		return vos_damaged(rec, "record without its key");
 	ret_key->buf = k.key.buf;
 	ret_key->len = k.key.len;
 	return 0;
@@ -194,18 +137,18 @@ vos_key_tree(struct heap *heap, uint64_t root)
 
 /* --- find ------------------------------------------------------------------------------ */
 
-/* The u64 value of a key in a tree of keys; 0 = not there. */
-static int
-tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
-	  uint64_t *ret_off)
+int
+vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
+	      uint64_t *ret_off)
 {
 	struct btree_key bk = tree_key(kind, key);
 	struct btree bt = vos_key_tree(heap, root);
-	uint64_t val;
+	uint64_t val, near = bk.num;
 	int rc;
 
-	rc = kind == BTREE_UINT ? btree_lookup_num(bt, bk.num, &val) : btree_lookup(bt, &bk, &val);
-	if (rc == -DER_NONEXIST) {
+	rc = kind == BTREE_UINT ? btree_near_num(bt, bk.num, &near, &val)
+				: btree_lookup(bt, &bk, &val);
+	if (rc == -DER_NONEXIST || near != bk.num) {
 		*ret_off = 0;
 		return 0;
 	}
@@ -214,24 +157,6 @@ tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct v
 	*ret_off = *(const uint64_t *)heap_ptr(heap, val);
 	heap_prefetch(heap, *ret_off, RECORD_USUAL);
 	return 0;
-}
-
-int
-vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kind child_kind,
-	      enum btree_kind kind, const struct vos_key *key, struct vos_krec *ret_k)
-{
-	uint64_t off = parent->tag == 0 ? 0 : parent->child;
-	int rc = parent->tag > VOS_CHILD_TREE ? -DER_CSUM : 0;
-
-	ret_k->off = 0;
-	if (parent->tag == VOS_CHILD_TREE)
-		rc = tree_find(heap, parent->child, kind, key, &off);
-	if (rc != 0 || off == 0)
-		return rc;
-	rc = vos_krec_get(heap, off, child_kind, ret_k);
-	if (rc == 0 && parent->tag == VOS_CHILD_ONE && !key_equal(&ret_k->key, key))
-		ret_k->off = 0;
-	return rc;
 }
 
 int
@@ -246,7 +171,7 @@ vos_child_find(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind
 		return rc;
 	*ret_off = 0;
 	if (k.tag == VOS_CHILD_TREE) /* it knows, without a look at the child */
-		return tree_find(heap, k.child, kind, key, ret_off);
+		return vos_tree_find(heap, k.child, kind, key, ret_off);
 	rc = vos_child_get(heap, &k, child_kind_of(parent_kind), kind, key, &one);
 	if (rc == 0)
 		*ret_off = one.off;
@@ -396,7 +321,7 @@ key_free(struct vos_tx *t, uint64_t off, enum vos_key_kind kind)
 		return vos_fold_free(t, off);
 	/* another record than the caller's has its key: a damaged tree */
 	if (k.child != 0)
-		return damaged(off, "key without children has some");
+		return vos_damaged(off, "key without children has some");
 	rc = heap_free(t->tx, k.punch);
 	if (rc != 0)
 		return rc;
@@ -424,7 +349,7 @@ vos_child_del(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_kind,
 		return vos_krec_set_child(t, parent, parent_kind, 0, 0);
 	}
 	if (k.tag != VOS_CHILD_TREE)
-		return damaged(parent, "key whose child goes has none");
+		return vos_damaged(parent, "key whose child goes has none");
 	root = k.child;
 	bk = tree_key(kind, key);
 	rc = btree_delete(t->tx, vos_key_tree(t->heap, root), &bk, &off);
@@ -452,7 +377,7 @@ vos_key_touch(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t u
 	struct vos_key_df *k;
 	int rc;
 
-	rc = key_at(t->heap, off, kind, &k);
+	rc = vos_key_at(t->heap, off, kind, &k);
 	if (rc != 0)
 		return rc;
 	if (upd_epoch <= k->upd_epoch && chg_epoch <= k->chg_epoch)
@@ -476,7 +401,7 @@ vos_key_lower(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t e
 	struct vos_key_df *k;
 	int rc;
 
-	rc = key_at(t->heap, off, kind, &k);
+	rc = vos_key_at(t->heap, off, kind, &k);
 	if (rc != 0 || (k->upd_epoch <= epoch && k->chg_epoch <= epoch))
 		return rc;
 	rc = heap_tx_add(t->tx, off + offsetof(struct vos_key_df, upd_epoch), 16);
@@ -547,8 +472,8 @@ vos_obj_find(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_off
 		return 0;
 	}
 	vos_oid_encode(oid, key);
-	rc = tree_find(cont->pool->heap, objs_root(cont), BTREE_LEX,
-		       &(struct vos_key){key, sizeof(key)}, ret_off);
+	rc = vos_tree_find(cont->pool->heap, objs_root(cont), BTREE_LEX,
+			   &(struct vos_key){key, sizeof(key)}, ret_off);
 	if (rc == 0 && *ret_off != 0)
 		vos_cache_fill(cont->pool, ent, cont->id, oid, NULL, *ret_off, 0);
 	return rc;
@@ -659,7 +584,8 @@ unfold(struct vos_tx *t, struct vos_path *path, uint64_t off, enum vos_key_kind 
 	rc = vos_fold_get(t->heap, off, &f);
 	if (rc != 0)
 		return rc;
-	if (last == VOS_KEY_DKEY && path->akey_name != NULL && key_equal(&f.akey, path->akey_name))
+	if (last == VOS_KEY_DKEY && path->akey_name != NULL &&
+	    vos_key_equal(&f.akey, path->akey_name))
 		last = VOS_KEY_AKEY;
 	return vos_fold_unfold(t, path, off, last);
 }

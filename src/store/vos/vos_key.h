@@ -45,15 +45,7 @@ struct vos_fold {
 	uint32_t sum_bytes; /* 0 = none */
 };
 
-static inline bool
-vos_fold_is(uint8_t kind)
-{
-	return kind == (VOS_KEY_OBJ | VOS_FOLDED) || kind == (VOS_KEY_DKEY | VOS_FOLDED) ||
-	       kind == (VOS_KEY_AKEY | VOS_FOLDED);
-}
-
 int vos_fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f);
-int vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k);
 /* Free the record and the storage of its value. */
 int vos_fold_free(struct vos_tx *t, uint64_t off);
 /* Give the keys from the top of the folded record at off down to `last` records of their own, noted

@@ -91,18 +91,15 @@ vos_punch_after(const struct vos_punches *p, struct vos_ord ord, struct vos_ord 
 }
 
 int
-vos_hidden(struct heap *heap, const struct vos_krec *k, uint64_t epoch, struct vos_ord hidden,
-	   struct vos_ord *ret_hidden)
+vos_hidden_by_punches(struct heap *heap, const struct vos_krec *k, uint64_t epoch,
+		      struct vos_ord *hidden)
 {
 	const struct vos_punches_df *list;
 	int rc;
 
-	*ret_hidden = hidden;
-	if (k->punch == 0)
-		return 0;
 	rc = vos_punches_get(heap, k, &list);
 	if (rc == 0)
-		*ret_hidden = ord_max(hidden, list_at(list, epoch));
+		*hidden = ord_max(*hidden, list_at(list, epoch));
 	return rc;
 }
 
