@@ -50,6 +50,7 @@
 #include <stdbool.h>
 #include <daos_types.h>
 #include <daos_obj.h>
+#include <daos_prop.h>
 
 #include "base/codec.h"
 #include "proto/obj_groups.h"
@@ -153,6 +154,15 @@ struct obj_sums {
 	bool in_bulk;
 	const uint8_t *sum; /* total bytes, unless in_bulk */
 };
+
+/* Does the CRC-32C of its packet cover a fetch's data as well as checksums that the engine computed
+ * would? Then the reply has only those of the writer, and zeros for the others, or none at all. */
+static inline bool
+obj_sums_in_packet(uint32_t csum_type, bool bulk)
+{
+	return !bulk && csum_type == DAOS_PROP_CO_CSUM_CRC32;
+}
+
 struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	struct obj_head head;
 	uint32_t rw_flags;

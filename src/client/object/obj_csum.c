@@ -339,7 +339,7 @@ answer_sum(struct csum *csum, struct answer *a, uint64_t bytes, uint8_t *ret_sum
 		void *p;
 		size_t part;
 
-		if (csum == NULL || (hole && !a->inl))
+		if (hole ? !a->inl : csum == NULL)
 			iov_iter_skip(&a->it, n);
 		if (csum != NULL && !hole && !any)
 			csum_begin(csum);
@@ -366,8 +366,13 @@ answer_sum(struct csum *csum, struct answer *a, uint64_t bytes, uint8_t *ret_sum
 static bool
 chunk_agrees(struct rw_sums *s, struct answer *a, uint64_t n, uint64_t bytes, const uint8_t *sum)
 {
+	static const uint8_t left_out[CSUM_LEN_MAX];
 	uint8_t got[CSUM_LEN_MAX];
 
+	if (obj_sums_in_packet(s->csum.type, !a->inl) && memcmp(sum, left_out, s->csum.len) == 0) {
+		answer_sum(NULL, a, bytes, NULL);
+		return true;
+	}
 	if (n < s->live.nr && answer_whole(a, bytes)) {
 		answer_sum(NULL, a, bytes, NULL);
 		return memcmp(s->sum + n * s->csum.len, sum, s->csum.len) == 0;

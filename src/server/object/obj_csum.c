@@ -72,13 +72,12 @@ obj_sums_end(struct obj_sums_in *in)
 }
 
 bool
-obj_sums_redundant(const struct obj_rw *m, const struct vos_cont *vos, const struct vos_fetch *f)
+obj_sums_stored_suffice(const struct obj_rw *m, const struct vos_cont *vos)
 {
 	struct vos_cont_conf conf;
 
 	vos_cont_conf_get(vos, &conf);
-	return !(m->rw_flags & OBJ_RW_BULK) && conf.csum_type == DAOS_PROP_CO_CSUM_CRC32 &&
-	       !vos_fetch_sums_stored(f);
+	return obj_sums_in_packet(conf.csum_type, m->rw_flags & OBJ_RW_BULK);
 }
 
 int

@@ -262,7 +262,7 @@ add_sums(const struct obj_rw *m, const struct vos_cont *vos, struct answer *a)
 	int rc;
 
 	vos_cont_conf_get(vos, &conf);
-	if (csum_len(conf.csum_type) == 0)
+	if (csum_len(conf.csum_type) == 0 || obj_sums_stored_suffice(m, vos))
 		return 0;
 	rc = csum_init(&csum, conf.csum_type);
 	if (rc == 0)

@@ -135,10 +135,8 @@ struct obj_sums_out {
 	uint32_t *bytes;
 	uint32_t bytes_fixed[OBJ_SUMS_IN_FIXED];
 };
-/* Would they say nothing new? So it is with CRC-32C that has to be computed now, of data that
- * travel in the reply: its packet gets that of the same bytes, and the client compares it. */
-bool obj_sums_redundant(const struct obj_rw *m, const struct vos_cont *vos,
-			const struct vos_fetch *f);
+/* For the reply to this fetch: obj_sums_in_packet(). */
+bool obj_sums_stored_suffice(const struct obj_rw *m, const struct vos_cont *vos);
 int obj_sums_out(struct obj_sums_out *out, const struct obj_rw *m, struct vos_fetch *f,
 		 struct obj_sums *ret_sums);
 int co_fn obj_sums_push(struct rpc_in *in, const struct obj_rw *m, const struct obj_sums *sums);

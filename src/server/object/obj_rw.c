@@ -663,6 +663,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		io.cond_flags = 0;
 		rc = obj_joint_holds(svc, in, cont, m, io.epoch);
 	}
+	if (vos != NULL && (flags & VOS_FETCH_NEED_SUMS) && obj_sums_stored_suffice(m, vos))
+		flags |= VOS_FETCH_STORED_SUMS;
 	io.order = obj_read_order(&ro, in, &m->head);
 	do {
 		if (rc == 0 && vos != NULL)
@@ -674,7 +676,7 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	    !(m->rw_flags & OBJ_RW_SIZE_ONLY))
 		rc = flags & VOS_FETCH_NEED_SUMS ? fetch_push_summed(in, m, f)
 						 : fetch_push(in, m, f);
-	if (rc == 0 && f != NULL && (flags & VOS_FETCH_NEED_SUMS) && !obj_sums_redundant(m, vos, f))
+	if (rc == 0 && f != NULL && (flags & VOS_FETCH_NEED_SUMS))
 		rc = obj_sums_out(&sums, m, f, &out.rep.sums);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK))
 		rc = obj_sums_push(in, m, &out.rep.sums);

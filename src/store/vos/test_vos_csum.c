@@ -351,6 +351,53 @@ test_need_sums(void **state)
 	}
 }
 
+/* Bytes of checksums that a fetch of these records gives when it is to compute none. */
+static uint32_t co_fn
+stored_of(struct cs *c, uint64_t idx, uint64_t nr, void *sums)
+{
+	daos_key_t dkey = skey("dkey");
+	daos_iod_t iod = {.iod_name = skey("array"),
+			  .iod_type = DAOS_IOD_ARRAY,
+			  .iod_nr = 1,
+			  .iod_recxs = &(daos_recx_t){.rx_idx = idx, .rx_nr = nr}};
+	struct vos_io io = {
+	    .oid = oid, .epoch = UINT64_MAX, .dkey = &dkey, .iods = &iod, .iod_nr = 1};
+	const uint8_t *sum;
+	struct vos_fetch *f;
+	uint32_t bytes;
+
+	if (vos_fetch_begin(c->cont, &io, VOS_FETCH_NEED_SUMS | VOS_FETCH_STORED_SUMS, &f) != 0)
+		return UINT32_MAX;
+	sum = vos_fetch_sums(f, 0, &bytes);
+	if (bytes > 0)
+		memcpy(sums, sum, bytes);
+	vos_fetch_end(f);
+	return bytes;
+}
+
+static int
+stored_sums(void *arg)
+{
+	struct cs *c = arg;
+	uint32_t got[3], want;
+
+	check_rc(cs_open(c), 0);
+	check_rc(put(c, 0, 5000), 0);
+	check(stored_of(c, 500, 2000, got) == sizeof(got));
+	csum_buf(&c->cont->csum, c->want + 1000, 1000, (uint8_t *)&want);
+	check(got[0] == 0 && got[1] == want && got[2] == 0);
+	check(stored_of(c, 500, 1000, got) == 0);
+	return cs_close(c);
+}
+
+static void
+test_stored_sums(void **state)
+{
+	struct cs c = {.conf = {.csum_type = DAOS_PROP_CO_CSUM_CRC32, .csum_chunk = 1000}};
+
+	run(stored_sums, &c);
+}
+
 /* --- checksums that come with the data -------------------------------------------------------- */
 
 /* Write with the caller's checksums; spoil: which byte of them is wrong (-1: none). */
@@ -1008,11 +1055,12 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_need_sums), cmocka_unit_test(test_given),
-	    cmocka_unit_test(test_flips),     cmocka_unit_test(test_flips_other),
-	    cmocka_unit_test(test_trust),     cmocka_unit_test(test_large),
-	    cmocka_unit_test(test_merge),     cmocka_unit_test(test_scrub_all),
-	    cmocka_unit_test(test_evicted),   cmocka_unit_test(test_args),
+	    cmocka_unit_test(test_need_sums),   cmocka_unit_test(test_given),
+	    cmocka_unit_test(test_stored_sums), cmocka_unit_test(test_flips),
+	    cmocka_unit_test(test_flips_other), cmocka_unit_test(test_trust),
+	    cmocka_unit_test(test_large),       cmocka_unit_test(test_merge),
+	    cmocka_unit_test(test_scrub_all),   cmocka_unit_test(test_evicted),
+	    cmocka_unit_test(test_args),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

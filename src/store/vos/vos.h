@@ -322,6 +322,8 @@ enum {
 	    16,              /* what memory holds of the device is not believed: read it again */
 	VOS_FETCH_PART = 32, /* of single values of which a part is kept: that; else no data */
 	VOS_FETCH_HINT = 64, /* what is seen may still get lost: nothing is waited for */
+	/* With VOS_FETCH_NEED_SUMS: only the writer's, zeros for others; none if all would be. */
+	VOS_FETCH_STORED_SUMS = 128,
 };
 /* -DER_CSUM: a value is damaged, and reported (vos_pool_on_csum). -DER_OVERFLOW: the extents of an
  * iod have more bytes than 64 bits count; of VOS_FETCH_SIZE_ONLY they may. */
@@ -339,8 +341,6 @@ const daos_recx_t *vos_fetch_recxs(const struct vos_fetch *f, uint32_t iod_idx, 
  * has the whole of what they cover; the others are computed from data that were checked, at the
  * first call. Those of the iods lie one behind the other. */
 const uint8_t *vos_fetch_sums(struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_bytes);
-/* Is any of them the writer's? */
-bool vos_fetch_sums_stored(const struct vos_fetch *f);
 /* Compute them before that; yield: letting others run in between, who may send the data meanwhile.
  */
 void co_fn vos_fetch_sums_make(struct vos_fetch *f, bool yield);

@@ -45,7 +45,7 @@ fetch_alloc(struct vos_cont *cont)
 	f->buf = f->buf_inl;
 	f->checks = f->check_inl;
 	f->sums = f->sums_inl;
-	f->reuse = NULL;
+	f->reuse = f->reuse_inl;
 	f->out = NULL;
 	f->out_made = false;
 	f->recxs = NULL;
@@ -54,7 +54,7 @@ fetch_alloc(struct vos_cont *cont)
 	f->buf_cap = BUF_INL;
 	f->recx_cap = 0;
 	f->check_cap = CHECK_INL;
-	f->reuse_cap = 0;
+	f->reuse_cap = CHECK_INL;
 	f->sums_cap = SUMS_INL;
 	f->distrust = false;
 	f->reread = false;
@@ -97,8 +97,9 @@ vos_fetch_end(struct vos_fetch *f)
 	free_if_own(f->pieces, f->piece_inl);
 	free_if_own(f->checks, f->check_inl);
 	free_if_own(f->sums, f->sums_inl);
-	free_if_own(f->reuse, NULL);
-	free_if_own(f->out, NULL);
+	free_if_own(f->reuse, f->reuse_inl);
+	if (f->out != NULL)
+		free_if_own(f->out, f->out_inl);
 	free_if_own(f->iovs, f->iov_inl);
 	free_if_own(f->buf, f->buf_inl);
 	free_if_own(f->recxs, NULL);
@@ -122,14 +123,12 @@ vos_fetch_pool_fini(struct vos_pool *pool)
 	}
 }
 
-int
-vos_fetch_grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap, size_t size)
+__attribute__((noinline)) static int
+grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap, size_t size)
 {
 	uint64_t new_cap = *cap == 0 ? 8 : *cap;
 	void *p;
 
-	if (need <= *cap)
-		return 0;
 	while (new_cap < need)
 		new_cap *= 2;
 	if (inl != NULL && *arr == inl) {
@@ -147,11 +146,20 @@ vos_fetch_grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t
 }
 
 int
+vos_fetch_grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap, size_t size)
+{
+	return need <= *cap ? 0 : grow(arr, inl, nr, need, cap, size);
+}
+
+int
 vos_fetch_grow32(void **arr, const void *inl, uint32_t nr, uint32_t *cap, size_t size)
 {
 	uint64_t cap64 = *cap;
-	int rc = vos_fetch_grow(arr, inl, nr, (uint64_t)nr + 1, &cap64, size);
+	int rc;
 
+	if (nr < *cap)
+		return 0;
+	rc = grow(arr, inl, nr, (uint64_t)nr + 1, &cap64, size);
 	*cap = cap64;
 	return rc;
 }
@@ -400,7 +408,7 @@ fetch_segment(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos
 }
 
 /* Records [pos, end), segment after segment. */
-static int
+__attribute__((noinline)) static int
 fetch_segments(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct vos_krec *akey,
 	       uint64_t pos, uint64_t end, struct vos_ord hidden)
 {
@@ -550,7 +558,7 @@ fetch_iod(struct vos_fetch *f, uint32_t i, const struct vos_krec *dkey, struct v
 }
 
 /* Read timestamps and intents, all of those in the way at once. */
-static int
+__attribute__((noinline)) static int
 fetch_order(const struct vos_fetch *f)
 {
 	const struct vos_io *io = &f->io;
@@ -737,7 +745,7 @@ view_reader(void *arg)
 	return rc;
 }
 
-static int co_fn
+__attribute__((noinline)) static int co_fn
 views_read(struct vos_fetch *f)
 {
 	struct vos_pool *pool = f->cont->pool;
@@ -885,7 +893,7 @@ fetch_check(struct vos_fetch *f)
 
 /* What is about to be read is to come from the device. What has just been written, and is perhaps
  * not there yet, is left alone. */
-static void
+__attribute__((noinline)) static void
 views_forget(struct vos_fetch *f)
 {
 	struct vos_pool *pool = f->cont->pool;
@@ -944,6 +952,7 @@ fetch_run(struct vos_fetch *f)
 	return rc;
 }
 
+/* One function for the usual fetch; what is seldom needed, or long anyway, says noinline. */
 __attribute__((flatten)) int co_fn
 vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 		struct vos_fetch **ret_f)

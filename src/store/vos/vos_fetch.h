@@ -10,7 +10,7 @@ enum {
 	VIEW_INL = 2,
 	IOV_INL = 12,
 	BUF_INL = 4096,
-	CHECK_INL = 2,
+	CHECK_INL = 16,
 	SUMS_INL = 64,
 };
 
@@ -113,7 +113,9 @@ struct vos_fetch {
 	struct iovec iov_inl[IOV_INL];
 	uint8_t buf_inl[BUF_INL];
 	struct fetch_check check_inl[CHECK_INL];
+	struct fetch_reuse reuse_inl[CHECK_INL];
 	uint8_t sums_inl[SUMS_INL];
+	uint8_t out_inl[SUMS_INL];
 };
 
 /* Make room for `need` entries in an array that may begin inside the context; for one more. */

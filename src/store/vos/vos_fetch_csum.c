@@ -54,7 +54,7 @@ reuse_note(struct vos_fetch *f, uint32_t iod, uint32_t recx, uint64_t idx, uint6
 	struct fetch_reuse *r;
 	int rc;
 
-	rc = vos_fetch_grow32((void **)&f->reuse, NULL, f->reuse_nr, &f->reuse_cap,
+	rc = vos_fetch_grow32((void **)&f->reuse, f->reuse_inl, f->reuse_nr, &f->reuse_cap,
 			      sizeof(*f->reuse));
 	if (rc != 0)
 		return rc;
@@ -471,6 +471,7 @@ array_out(struct vos_fetch *f, uint32_t i, uint64_t rec_size, uint32_t *reuse, u
 	const daos_iod_t *iod = &f->io.iods[i];
 	uint64_t recs = csum_chunk_recs(f->cont->csum_chunk, rec_size);
 	struct answer a = {&f->iovs[f->iods[i].iov_first], f->iods[i].iov_nr, 0};
+	bool compute = !(f->flags & VOS_FETCH_STORED_SUMS);
 	uint32_t len = f->cont->csum.len, j;
 	uint64_t bytes = 0;
 
@@ -496,7 +497,7 @@ array_out(struct vos_fetch *f, uint32_t i, uint64_t rec_size, uint32_t *reuse, u
 				answer_take(f, &a, (next - pos) * rec_size, NULL);
 				continue;
 			}
-			answer_take(f, &a, (next - pos) * rec_size, out);
+			answer_take(f, &a, (next - pos) * rec_size, compute ? out : NULL);
 			bytes += (next - pos) * rec_size;
 			if (yield && bytes >= OUT_TURN_BYTES) {
 				co_yield();
@@ -533,11 +534,13 @@ out_bytes(const struct vos_fetch *f, uint32_t i)
 int
 vos_fetch_sums_out(struct vos_fetch *f)
 {
+	bool none =
+	    f->cont->csum.len == 0 || (f->flags & VOS_FETCH_STORED_SUMS && f->reuse_nr == 0);
 	uint64_t total = 0, bytes;
 	uint32_t i;
 
 	for (i = 0; i < f->io.iod_nr; i++) {
-		bytes = f->cont->csum.len == 0 ? 0 : out_bytes(f, i);
+		bytes = none ? 0 : out_bytes(f, i);
 		if (bytes > UINT32_MAX)
 			return -DER_REC2BIG;
 		f->iods[i].sums_first = total;
@@ -546,14 +549,8 @@ vos_fetch_sums_out(struct vos_fetch *f)
 	}
 	if (total == 0)
 		return 0;
-	f->out = mem_calloc(total, 1);
+	f->out = total <= SUMS_INL ? memset(f->out_inl, 0, SUMS_INL) : mem_calloc(total, 1);
 	return f->out == NULL ? -DER_NOMEM : 0;
-}
-
-bool
-vos_fetch_sums_stored(const struct vos_fetch *f)
-{
-	return f->reuse_nr > 0;
 }
 
 void co_fn
