@@ -1,6 +1,7 @@
 """Replicas and erasure code beside unprotected data.
 
 Each class has a pool of its own over as many ranks as a group has members, so that the loss of one rank concerns every byte.
+Reads without a rank have a system of their own, where each class has two such pools, and only one of them has that rank.
 
 The goals are ratios within a few percent, and a shared machine changes its speed by a third from one second to the next. So
 what is compared takes turns of a few milliseconds, and a ratio is the median of those of neighbouring turns.
@@ -8,6 +9,7 @@ what is compared takes turns of a few milliseconds, and a ratio is the median of
 import json
 import os
 import random
+import shutil
 import signal
 import statistics
 import struct
@@ -44,6 +46,9 @@ PROTECTIONS = [Protection("S", 1, 0, "S1"), Protection("RP_2", 1, 1, "RP_2G1"), 
                Protection("EC_8P2", 8, 2, "RP_3G1")]
 TRANSFERS = {"1 MiB": MIB, "47,008 B": 47008, "4 KiB": 4096}
 BARE = PROTECTIONS[0]
+# The containers of each class: name -> (the first rank of its pool, further properties)
+CHECKSUMS = {"plain": (0, ""), "sums": (0, ",cksum:crc32,srv_cksum:on")}
+AWAY = {"away": (0, ""), "there": (1, "")}
 
 
 class Client:
@@ -84,48 +89,48 @@ class Redundancy:
         self.bench = bench
         self.system = None
         self.clients = {}  # by (class, container)
-        self.healthy = {}  # size -> what measure() found of reads
         self.sends = os.path.join(bench.scratch, "sends")
 
-    def run(self):
-        def attempt(name, measure, *args):
-            self.bench.attempt("redundancy", name, lambda: measure(*args))
-        try:
-            self.start()
-            for size in TRANSFERS:
-                attempt(f"{size} write", self.writes, size)
-                if size == "1 MiB":
-                    attempt(f"{size} read as written", self.reads_as_written)
-            time.sleep(FOLD_S)
-            for size in TRANSFERS:
-                attempt(f"{size} read", self.reads, size)
-            attempt("create, unlink", self.names)
-            if self.healthy:
-                attempt(f"{', '.join(size + ' read' for size in self.healthy)}: one rank away", self.degraded)
-        except Failed as e:
-            self.bench.table.fail("redundancy", "local system", e)
-        finally:
-            for client in self.clients.values():
-                end_process(client.proc, 5)
-            if self.system:
-                self.system.stop()
+    def attempt(self, name, measure, *args):
+        self.bench.attempt("redundancy", name, lambda: measure(*args))
 
-    def start(self):
-        ranks = max(c.members for c in PROTECTIONS)
-        s = self.system = self.bench.new_system("r", ranks, least_gib=3)  # rank 0 has a part of every pool
+    def run(self):
+        for name, conts, rows in (("r", CHECKSUMS, self.healthy), ("d", AWAY, self.degraded)):
+            try:
+                self.start(name, conts)
+                rows()
+            except Failed as e:
+                self.bench.table.fail("redundancy", "local system", e)
+            finally:
+                self.stop()
+
+    def start(self, name, conts):
+        firsts = {first for first, _ in conts.values()}
+        ranks = max(firsts) + max(c.members for c in PROTECTIONS)
+        s = self.system = self.bench.new_system(name, ranks, least_gib=3)  # rank 1 has a part of nearly every pool
         with open(self.sends, "wb") as f:
             f.write(bytes(16))
         s.env.update(LD_PRELOAD=self.bench.tool("libcount_sends.so"), BENCH_SENDS=self.sends)
         s.start()
-        for c in PROTECTIONS:
-            members = "1" if c is BARE else f"0-{c.members - 1}"  # rank 0 is the one that will be away
-            s.call(s.mgmt + ["pool", "create", f"--ranks={members}", "--scm-size=128MiB", "--nvme-size=384MiB", c.name])
-            for cont, sums in (("plain", ""), ("sums", ",cksum:crc32,srv_cksum:on")):
+        for c in PROTECTIONS[1:] if conts is AWAY else PROTECTIONS:
+            for first in firsts:
+                s.call(s.mgmt + ["pool", "create", f"--ranks={first}-{first + c.members - 1}", f"--scm-size={128 // len(firsts)}MiB",
+                                 f"--nvme-size={384 // len(firsts)}MiB", f"{c.name}.{first}"])
+            for cont, (first, props) in conts.items():
+                pool = f"{c.name}.{first}"
                 s.call(["daos", "container", "create", "--type=POSIX", f"--chunk-size={MIB}",
-                        f"--properties=rd_lvl:1,rd_fac:{c.spare},ec_cell_sz:131072{sums}",
-                        f"--file-oclass={c.name}{'X' if c is BARE else 'GX'}", f"--dir-oclass={c.dirs}", c.name, cont])
-                self.clients[c, cont] = Client(self.bench.tool("dfs_io"), s, c.name, cont)
+                        f"--properties=rd_lvl:1,rd_fac:{c.spare},ec_cell_sz:131072{props}",
+                        f"--file-oclass={c.name}{'X' if c is BARE else 'GX'}", f"--dir-oclass={c.dirs}", pool, cont])
+                self.clients[c, cont] = Client(self.bench.tool("dfs_io"), s, pool, cont)
                 self.clients[c, cont].turn(f"read-{MIB}")  # answered when its file is written
+
+    def stop(self):
+        for client in self.clients.values():
+            end_process(client.proc, 5)
+        if self.system:
+            self.system.stop()
+            shutil.rmtree(self.system.path("storage"), ignore_errors=True)
+        self.system, self.clients = None, {}
 
     # -- measuring
 
@@ -135,14 +140,15 @@ class Redundancy:
         return {"messages": messages, "sent": sent, "disk": written_bytes(self.system.engines),
                 "engine_cpu_s": sum(cpu_of(p) for p in self.system.engines)}
 
-    def measure(self, phase, conts=("plain", "sums")):
+    def measure(self, phase, conts=tuple(CHECKSUMS)):
         """{(class, container): Turns}. The order is new in each round: a turn pays for what the one before it left to do."""
         args = self.bench.args
-        got = {(c, cont): Turns() for c in PROTECTIONS for cont in conts}
+        classes = [c for c in PROTECTIONS if (c, conts[0]) in self.clients]
+        got = {(c, cont): Turns() for c in classes for cont in conts}
         wait_quiet(args.quiet)
         meter = Meter(self.system.pids() + [client.proc.pid for client in self.clients.values()])
         for _ in range(max(3, round(args.time * args.repeat / TURN_S / 2))):
-            for c in random.sample(PROTECTIONS, len(PROTECTIONS)):
+            for c in random.sample(classes, len(classes)):
                 for cont in random.sample(conts, len(conts)):
                     before = self.counters()
                     turn = self.clients[c, cont].turn(phase)
@@ -191,17 +197,12 @@ class Redundancy:
                               plain.sample().rate * copies / self.bench.rate(f"disk-48k-{copies}"))
             self.traffic_rows(f"{c.name} {size} write", got[c, "plain"], nr * c.copies(nr == MIB), c.messages(nr == MIB))
 
-    def reads(self, size):
+    def reads(self, size, state):
         nr = TRANSFERS[size]
-        got = self.healthy[size] = self.measure(f"read-{nr}")
+        got = self.measure(f"read-{nr}")
         for c in PROTECTIONS:
-            self.class_rows(c, f"{size} read", got)
-            self.traffic_rows(f"{c.name} {size} read", got[c, "plain"], nr, 2 * (c.data if nr == MIB else 1), disks=False)
-
-    def reads_as_written(self):
-        got = self.measure(f"read-{MIB}")
-        for c in PROTECTIONS:
-            self.class_rows(c, "1 MiB read as written", got)
+            self.class_rows(c, f"{size} read {state}", got)
+            self.traffic_rows(f"{c.name} {size} read {state}", got[c, "plain"], nr, 2 * (c.data if nr == MIB else 1), disks=False)
 
     def names(self):
         for phase in ("create", "unlink"):
@@ -209,18 +210,33 @@ class Redundancy:
             for c in PROTECTIONS:
                 self.class_rows(c, f"{phase} ({c.dirs} directory)", got, 0.5 if phase == "create" and c.name == "RP_2" else None)
 
+    def healthy(self):
+        for size in TRANSFERS:
+            self.attempt(f"{size} read as written", self.reads, size, "as written")
+        for size in TRANSFERS:
+            self.attempt(f"{size} write", self.writes, size)
+        time.sleep(FOLD_S)
+        for size in TRANSFERS:
+            self.attempt(f"{size} read cut up", self.reads, size, "cut up")
+        self.attempt("create, unlink", self.names)
+
+    def degraded_reads(self, size):
+        nr = TRANSFERS[size]
+        got = self.measure(f"read-{nr}", list(AWAY))
+        for c in PROTECTIONS[1:]:
+            name, away, there = f"{c.name} {size} read, one rank away", got[c, "away"], got[c, "there"]
+            self.rate_row(name, away, "all ranks there", away.ratio(there), 0.5)
+            self.bench.table.add("redundancy", f"{name}: messages", away.each("messages"), "",
+                                 Limit("all ranks there", there.each("messages"), less=True))
+
     def degraded(self):
-        """A rank cannot be away in every other turn: unprotected reads, which do not need it, tell the machine's speed."""
         victim = self.system.engine_of(0)
         os.kill(victim, signal.SIGSTOP)
         try:
             for c in PROTECTIONS[1:]:
-                self.system.wait_disabled(c.name, 1)
-                self.clients[c, "plain"].turn(f"read-{MIB}")  # it learns of that
-            for size, healthy in self.healthy.items():
-                got = self.measure(f"read-{TRANSFERS[size]}", ["plain"])
-                for c in PROTECTIONS[1:]:
-                    away, there = (g[c, "plain"].ratio(g[BARE, "plain"]) for g in (got, healthy))
-                    self.rate_row(f"{c.name} {size} read, one rank away", got[c, "plain"], "all ranks there", away / there, 0.5)
+                self.system.wait_disabled(f"{c.name}.0", 1)
+                self.clients[c, "away"].turn(f"read-{MIB}")  # it learns of that
+            for size in TRANSFERS:
+                self.attempt(f"{size} read, one rank away", self.degraded_reads, size)
         finally:
             os.kill(victim, signal.SIGCONT)
