@@ -41,7 +41,7 @@
 
 #define MAIL_ASLEEP ((struct xs_msg *)1)
 
-enum { EPOLL_BATCH = 16 };
+enum { EPOLL_BATCH = 16, STALL_NS = 2000000000 };
 
 /* --- life ------------------------------------------------------------------------------------- */
 
@@ -171,6 +171,12 @@ xs_now_fresh_ns(struct xs *xs)
 {
 	xs->now_ns = env_mono_ns(xs->env);
 	return xs->now_ns;
+}
+
+uint32_t
+xs_stall_nr(const struct xs *xs)
+{
+	return xs->stall_nr;
 }
 
 /* --- sources and hooks ------------------------------------------------------------------------ */
@@ -342,6 +348,8 @@ xs_turn(struct xs *xs)
 	co_tls.xs = xs;
 	xs->in_turn = true;
 	xs->now_ns = env_mono_ns(xs->env);
+	if (xs_next_timer_ns(xs) < xs->now_ns && xs->now_ns - xs_next_timer_ns(xs) > STALL_NS)
+		xs->stall_nr++;
 	events = mail_take(xs);
 	for (l = xs->sources.next; l != &xs->sources; l = xs->source_next) {
 		struct xs_source *src = list_entry(l, struct xs_source, link);

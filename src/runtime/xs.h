@@ -72,6 +72,8 @@ struct xs *xs_self(void);
 /* Clock of the xstream: read once per loop turn (cheap); the fresh variant reads it again. */
 uint64_t xs_now_ns(struct xs *xs);
 uint64_t xs_now_fresh_ns(struct xs *xs);
+/* How often a timer was found overdue by seconds: nobody drove the loop, or it was stopped. */
+uint32_t xs_stall_nr(const struct xs *xs);
 
 /* Run the loop on the calling thread until xs_stop(); then nothing more runs and it returns. */
 void xs_run(struct xs *xs);

@@ -73,6 +73,7 @@ struct xs {
 	struct list yielded; /* struct co: ready, but only in the next turn */
 	uint64_t now_ns;     /* the clock as of this turn */
 	uint64_t last_progress_ns;
+	uint32_t stall_nr;
 	uint32_t turn_events; /* messages and sources' events of the last turn */
 	struct timer_heap timers;
 	struct list sources;

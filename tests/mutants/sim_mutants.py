@@ -274,6 +274,8 @@ MUTANTS = [
      "bool all = r->change || (put_off && gone->now_ns >= since_ns + PUT_OFF_NS);", "bool all = r->change;", "gone"),
     ("an engine without memory is waited for without end", OG,
      "if ((no_memory ? tried_ns : tried_ns / 2) < patience_ns)", "if (true)", "gone"),
+    ("an engine whose disk hangs is waited for without end", OG,
+     "r->unanswered_ns += now_ns - r->asked_ns;", "r->unanswered_ns = 0;", "gone"),
     ("who was away waits for what nobody has", "../server/ec/ec_catch.c",
      "return rc == -DER_DATA_LOSS && ++*lost_nr == LOST_MAX &&", "return rc == 0 && ++*lost_nr == LOST_MAX &&", "ec_values"),
     ("engines do not tell who catches up from who is away", "../server/ec/ec_svc.c",

@@ -13,7 +13,7 @@
  * majority of the management service everything ends with -DER_NO_SERVICE after that minute, with
  * a line that names the replicas that are away. What was changed by a transaction of which only
  * those know what became that are gone is an error too. So is what needs an engine that runs,
- * but has no memory.
+ * but has no memory, or a disk that hangs.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -658,6 +658,34 @@ no_memory(struct run *r)
 	}
 }
 
+/* Its engine answers pings, but never this read. Who stood still meanwhile has not waited. */
+static void
+disk_hangs(struct run *r)
+{
+	struct mem_disk *disk = r->sc.nodes[r->second].disk;
+	struct xs *client = r->sc.clients[1].ctx->xs;
+	struct waiter *w;
+	uint64_t begin;
+
+	sim_run_for(r->sc.sim, 60 * SC_SEC);                /* the cache lets go of what it has */
+	mem_disk_latency(disk, 600 * SC_SEC, SC_MS, SC_MS); /* half of that at least */
+	begin = sim_now_ns(r->sc.sim);
+	w = waiter_start(r, ONE, false);
+	sim_run_for(r->sc.sim, 70 * SC_SEC);
+	sim_freeze(client, true);
+	sim_run_for(r->sc.sim, 70 * SC_SEC);
+	sim_freeze(client, false);
+	r->stuck_named = false;
+	SC_CHECK(sc_join(&r->sc, 150 * SC_SEC));
+	SC_CHECK(w->rc == -DER_TIMEDOUT && r->stuck_named && w->end_ns > begin + 190 * SC_SEC);
+	free(w);
+	mem_disk_latency(disk, SC_MS, SC_MS, SC_MS);
+	sim_run_for(r->sc.sim, 900 * SC_SEC); /* what hangs ends */
+	all_back(r);
+	SC_RC(op_write(r, ONE));
+	SC_RC(op_read(r, ONE));
+}
+
 static void
 run_seed(uint64_t seed)
 {
@@ -698,6 +726,8 @@ run_seed(uint64_t seed)
 	all_killed(r);
 	no_service(r);
 	no_memory(r);
+	if (seed % 3 == 1)
+		disk_hangs(r);
 	for (uint32_t i = 0; i < 2; i++) {
 		sc_use(&r->sc, i);
 		for (uint32_t k = 0; k < OBJ_NR; k++)

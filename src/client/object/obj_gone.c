@@ -20,7 +20,7 @@
  *
  * A rank may be in touch with the service and of no use all the same. If it still has no memory for
  * a request that has been repeated for that long: -DER_NOMEM. For any other reason (no memory even
- * for an answer, a device that cannot be written, a broken link) the request ends with
+ * for an answer, a device that cannot be written or hangs, a broken link) the request ends with
  * -DER_TIMEDOUT after twice that time, so that the more telling errors above come first.
  *
  * Only time counts in which somebody tried. A context that no thread drives stands still: a program
@@ -42,7 +42,9 @@
 #define ASK_AFTER_NS 500000000ull
 #define PUT_OFF_NS   5000000000ull
 #define SAY_NS       1000000000ull
-#define ATTEMPT_NS   20000000000ull /* none takes longer, with the pause after it */
+#define ATTEMPT_NS                                                                                 \
+	20000000000ull /* none that is answered takes longer, with the pause after it              \
+			*/
 
 /* One line a second for each pool: who reads a tree hears of many objects. */
 static void
@@ -173,13 +175,19 @@ request_stuck(const struct obj_rpc *r, uint64_t tried_ns)
 static uint64_t
 tried_since(struct obj_rpc *r, uint64_t since_ns, uint64_t now_ns)
 {
+	uint32_t stall_nr = xs_stall_nr(r->op->ctx->xs);
+
 	if (r->asked_ns < since_ns) {
 		r->asked_ns = since_ns;
-		r->idle_ns = 0;
+		r->idle_ns = r->unanswered_ns = 0;
 	}
-	if (now_ns > r->asked_ns + ATTEMPT_NS)
+	if (now_ns > r->asked_ns + ATTEMPT_NS) {
 		r->idle_ns += now_ns - r->asked_ns;
+		if (r->last_rc == -DER_TIMEDOUT && stall_nr == r->stall_nr)
+			r->unanswered_ns += now_ns - r->asked_ns;
+	}
 	r->asked_ns = now_ns;
+	r->stall_nr = stall_nr;
 	return since_ns + r->idle_ns;
 }
 
@@ -193,7 +201,8 @@ obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off)
 
 	since_ns = tried_since(r, since_ns, xs_now_ns(ctx->xs));
 	/* Most waits are short: only after a while the service is asked because of one. */
-	if (!atomic_load_explicit(&pool->some_gone, memory_order_relaxed) &&
+	if (r->unanswered_ns == 0 &&
+	    !atomic_load_explicit(&pool->some_gone, memory_order_relaxed) &&
 	    !client_service_gone(ctx->client) && xs_now_ns(ctx->xs) < since_ns + ASK_AFTER_NS)
 		return 0;
 	/* What nobody waits for has time until somebody does. */
@@ -208,7 +217,7 @@ obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off)
 		 waits_for_behind(r))
 		rc = -DER_DATA_LOSS;
 	else if (rc == 0)
-		rc = request_stuck(r, xs_now_ns(ctx->xs) - since_ns);
+		rc = request_stuck(r, xs_now_ns(ctx->xs) - since_ns + r->unanswered_ns);
 	free(gone);
 	return rc;
 }

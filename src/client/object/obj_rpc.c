@@ -522,6 +522,7 @@ obj_rpc_run(struct obj_rpc *r)
 	if (r->obj->one_witness)
 		to_witness(r);
 	at.begin_ns = xs_now_ns(r->op->ctx->xs);
+	r->stall_nr = xs_stall_nr(r->op->ctx->xs);
 	at.log_ns = at.begin_ns + WAIT_LOG_FIRST_MS * 1000000ull;
 	if (own_ident) {
 		op_ident_begin(r->op, &ident);
