@@ -386,8 +386,9 @@ rpc_call_send(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
 	rpc_peer_hold(peer);
 	rc = call_run(st, (uint32_t)body_len);
 	st->waiter = NULL;
-	log_debug("request 0x%x to %s: " ERR_F " after %.1f ms", call->opc, peer->uri,
-		  ERR_P(rc != 0 ? rc : call->status), (double)(xs_now_ns(ep->xs) - now) / MSEC);
+	log_debug("request 0x%x #%lx to %s: %s " ERR_F " after %.1f ms", call->opc, st->id,
+		  peer->uri, rc != 0 ? "no reply," : "reply", ERR_P(rc != 0 ? rc : call->status),
+		  (double)(xs_now_ns(ep->xs) - now) / MSEC);
 	rpc_peer_put(peer);
 	ep->call_nr--;
 	if (rc != 0)
