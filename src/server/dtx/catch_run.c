@@ -438,6 +438,7 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
+	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);
 	if (rc == 0 && committed)
 		s->p->svc->ops->wrote(s->p->svc->ops_arg, s->cont);
 	/* told of in this moment */
@@ -532,6 +533,13 @@ fetch_obj(struct fetch *f)
 		f->p->bytes += rc == 0 ? a.len : 0;
 	} while (rc == 0 && a.more);
 	ask_fini(&a);
+	if (rc == 0 && !into.full)
+		log_debug(SHARD_F ": caught up since @%lx, from shard %u",
+			  SHARD_P(f->to.id, f->to.shard), f->p->lo, f->from.shard);
+	else
+		log_debug(SHARD_F ": not caught up from shard %u: %s",
+			  SHARD_P(f->to.id, f->to.shard), f->from.shard,
+			  err_name(rc != 0 ? rc : -DER_NOSPACE));
 	f->p->obj_nr += rc == 0;
 	f->p->full |= into.full;
 	f->computed = into.computed;

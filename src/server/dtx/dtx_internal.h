@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/obj_text.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx.h"
@@ -25,6 +26,12 @@ enum {
 	 * this before it was heard of last (server/mgmt: MS_LACKS_MS). */
 	DTX_AGE_MS = 10000,
 };
+
+/* For debugging: an attempt (struct vos_dtx_ref) is `what` here from now on, or why it is not. */
+#define dtx_log_state(ref, what, rc)                                                               \
+	log_debug(CHANGE_F ": %s%s%s%s", CHANGE_P(&(ref)->id, (ref)->attempt),                     \
+		  (rc) == 0 ? "" : "not ", what, (rc) == 0 ? "" : ": ",                            \
+		  (rc) == 0 ? "" : err_name(rc))
 
 /* --- dtx.c --- */
 /* Where the members of the group of a shard are; the caller's map stays referenced as long as it

@@ -317,7 +317,10 @@ own_abort(struct attempt *at)
 	if (at->held == 0)
 		return 0;
 	rc = cont_vos(at->c->cont, true, &vos);
-	return rc != 0 ? rc : vos_dtx_abort(vos, &vref);
+	if (rc == 0)
+		rc = vos_dtx_abort(vos, &vref);
+	dtx_log_state(&vref, "aborted by its leader", rc);
+	return rc;
 }
 
 /* A final refusal. The client may hear of it when nobody holds the intent any more; ours is the
@@ -390,6 +393,8 @@ decide(struct attempt *at)
 	rc = keeps_own(at) ? own_enter(at) : own_commit(at);
 	if (rc != 0)
 		return rc;
+	log_debug(CHANGE_F ": committed by its leader, " SHARD_F, CHANGE_P(&ref, ref.epoch),
+		  SHARD_P(at->c->head->oid, at->c->head->shard));
 	at->held = 0;
 	svc->stats.led_nr++;
 	svc->ops->wrote(svc->ops_arg, at->c->cont);
@@ -453,8 +458,8 @@ attempts_run(struct attempt *at)
 		dtx_ask_all(&at->votes, member_run);
 		rc = dtx_verdict(&at->votes, &answer);
 		if (rc != 0)
-			log_debug("change %lu of %016lx: attempt %d: " ERR_F, at->c->head->seq,
-				  at->c->head->client[0], n + 1, ERR_P(rc));
+			log_debug(CHANGE_F ": attempt %d failed: %s",
+				  CHANGE_P(at->c->head, at->c->epoch), n + 1, err_name(rc));
 		switch (answer) {
 		case ANS_YES:
 			return decide(at);

@@ -128,8 +128,11 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 		part_len = sizeof(part.none);
 	}
 	rc = keep_past(svc, cont, &ref, head->low_seq, &part, part_len, op, &conflict);
-	if (rc != 0)
-		log_debug("change %lu not kept: " ERR_F, head->seq, ERR_P(rc));
+	if (rc == 0)
+		log_debug(CHANGE_F ": intent kept, " SHARD_F, CHANGE_P(head, head->epoch),
+			  SHARD_P(head->oid, head->shard));
+	else
+		dtx_log_state(&ref, "kept", rc);
 	return kept(svc, cont, head, map_ver, rc, &conflict, ret_clock);
 }
 
@@ -148,6 +151,7 @@ dtx_keep_moved(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_he
 	rc = cont_vos(cont, true, &vos);
 	if (rc == 0)
 		rc = vos_dtx_move(vos, &from, &to, &conflict);
+	dtx_log_state(&to, "kept in the place of the attempt before", rc);
 	return kept(svc, cont, head, map_ver, rc == -DER_NONEXIST ? -DER_AGAIN : rc, &conflict,
 		    ret_clock);
 }
@@ -251,10 +255,12 @@ apply_state(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_ref *
 	switch (state) {
 	case DTX_ST_COMMITTED:
 		rc = vos_dtx_enter(vos, &vref);
+		dtx_log_state(&vref, "committed after asking", rc);
 		svc->ops->wrote(svc->ops_arg, cont);
 		break;
 	case DTX_ST_UNKNOWN:
 		rc = vos_dtx_abort(vos, &vref);
+		dtx_log_state(&vref, "aborted after asking", rc);
 		break;
 	default:
 		return 0;
@@ -295,9 +301,9 @@ dtx_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_confli
 			rc = apply_state(svc, cont, &f.refs[0], state);
 		if (rc == 0 && state == DTX_ST_ACTIVE)
 			ignore[(*ret_ignore_nr)++] = conflict->dtx[i].id;
+		if (rc != 0)
+			dtx_log_state(&conflict->dtx[i], "settled for one who met it", rc);
 	}
-	if (rc != 0)
-		log_debug("an intent stays undecided: " ERR_F, ERR_P(rc));
 	return rc == 0 || rc == -DER_CSUM ? rc : -DER_AGAIN;
 }
 
@@ -440,10 +446,14 @@ resolve_told(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_reso
 		struct vos_dtx_ref ref = dtx_vos_ref(&m->refs[i]);
 
 		/* One that is not here was decided before. */
-		if (m->verb == DTX_COMMIT)
-			(void)vos_dtx_enter(vos, &ref);
-		else
+		if (m->verb == DTX_COMMIT) {
+			int entered = vos_dtx_enter(vos, &ref);
+
+			dtx_log_state(&ref, "committed as told", entered);
+		} else {
 			rc = vos_dtx_abort(vos, &ref);
+			dtx_log_state(&ref, "aborted as told", rc);
+		}
 	}
 	if (m->verb == DTX_COMMIT && m->nr > 0)
 		svc->ops->wrote(svc->ops_arg, cont);

@@ -290,9 +290,16 @@ decide(struct orphan *o)
 	if (rc != 0 || vos == NULL)
 		return rc;
 	rc = fate == FATE_COMMIT ? vos_dtx_commit(vos, &vref) : vos_dtx_abort(vos, &vref);
-	log_debug("transaction %lu at %lx, %s: %s: " ERR_F, o->ref.seq, o->ref.epoch,
-		  o->begun_here ? "begun here" : "without its coordinator",
-		  fate == FATE_COMMIT ? "committed" : "aborted", ERR_P(rc));
+	if (o->begun_here)
+		dtx_log_state(&vref,
+			      fate == FATE_COMMIT ? "committed where it began"
+						  : "aborted where it began",
+			      rc);
+	else
+		dtx_log_state(&vref,
+			      fate == FATE_COMMIT ? "committed without its coordinator"
+						  : "aborted without its coordinator",
+			      rc);
 	if (rc == -DER_NONEXIST || rc == -DER_MISMATCH)
 		return 0; /* told of in this moment */
 	/* Damage here is no reason for the others to wait, as in dtx_adopt.c. */

@@ -11,6 +11,8 @@
  */
 #define LOG_FACILITY "dtx"
 
+#include <string.h>
+
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx.h"
 #include "server/dtx/tx_who.h"
@@ -112,6 +114,19 @@ too_late(struct vos_cont *vos, const struct vos_dtx_ref *ref)
 	return -DER_AGAIN;
 }
 
+/* A line for each object; changes of the same one mostly follow each other. */
+static void
+log_kept(const struct tx_keep *k)
+{
+	for (uint32_t i = 0; i < k->op_nr; i++) {
+		const struct vos_oid *oid = &k->ops[i].oid;
+
+		if (i == 0 || memcmp(&oid->id, &k->ops[i - 1].oid.id, sizeof(oid->id)) != 0)
+			log_debug(CHANGE_F ": intent kept, " SHARD_F,
+				  CHANGE_P(k->head, k->head->epoch), SHARD_P(oid->id, oid->shard));
+	}
+}
+
 int co_fn
 tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, uint64_t *ret_clock)
 {
@@ -139,6 +154,10 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		rc = vos_dtx_prepare(vos, &ref, head->low_seq, k->who, k->who_len, k->ops, k->op_nr,
 				     &conflict);
 	} while (rc == -DER_INPROGRESS && (rc = wait_for(&wait, &conflict)) == 0);
+	if (rc != 0)
+		dtx_log_state(&ref, "kept", rc);
+	else if (log_enabled(LOG_LVL_DEBUG))
+		log_kept(k);
 	if (rc == 0)
 		dtx_intents_there(svc, cont);
 	if (rc == -DER_ALREADY || rc == -DER_STALE)

@@ -232,7 +232,10 @@ record_refusal(struct attempt *at)
 	struct vos_cont *vos;
 	int rc = cont_vos(at->tx->c.cont, true, &vos);
 
-	return rc != 0 ? rc : vos_dtx_abort(vos, &ref);
+	if (rc == 0)
+		rc = vos_dtx_abort(vos, &ref);
+	dtx_log_state(&ref, "aborted for good by its coordinator", rc);
+	return rc;
 }
 
 /* Everybody else who keeps changes. */
@@ -283,6 +286,7 @@ decide(struct attempt *at)
 	rc = cont_vos(c->cont, true, &vos);
 	if (rc == 0)
 		rc = vos_dtx_commit(vos, &vref);
+	dtx_log_state(&vref, "committed by its coordinator", rc);
 	if (rc != 0)
 		return -DER_AGAIN;
 	svc->stats.led_nr++;
@@ -344,8 +348,7 @@ attempt_run(struct attempt *at, bool *ret_again)
 		rc = decide(at);
 	if (rc == 0)
 		return 0;
-	log_debug("transaction %lu of %016lx at %lx: " ERR_F, at->tx->c.head->seq,
-		  at->tx->c.head->client[0], at->tx->c.epoch, ERR_P(rc));
+	log_debug(CHANGE_F ": attempt failed: %s", CHANGE_P(&head, head.epoch), err_name(rc));
 	answer = answer_of(rc);
 	if (answer == ANS_NO)
 		return refuse(at, rc);

@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/ec_proto.h"
+#include "proto/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_svc.h"
@@ -368,6 +369,9 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	} else if (rc == 0) {
 		svc->stats.folded_nr += x->f.step == EC_STEP_FOLD;
 		svc->stats.unfolded_nr += x->f.step == EC_STEP_UNFOLD;
+		log_debug(CHANGE_F ": stripe %lu %s, " SHARD_F, CHANGE_P(&x->head, epoch), stripe,
+			  x->f.step == EC_STEP_UNFOLD ? "unfolded" : "folded",
+			  SHARD_P(b->oid, x->head.shard));
 		release_all(x->b, x->key, x->stripe, epoch);
 	}
 	fold_drop(x);

@@ -3,7 +3,9 @@
 #define SERVER_OBJ_INTERNAL_H
 
 #include "base/iov.h"
+#include "base/log.h"
 #include "proto/obj_proto.h"
+#include "proto/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/object/obj_svc.h"
 #include "store/vos/vos.h"

@@ -32,6 +32,9 @@ punch_vos(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	else if (rc == 0)
 		rc = vos_punch_ordered(vos, &oid, *ret_epoch, m->head.flags, flight.dkey, m->akeys,
 				       m->akey_nr, obj_opid(&m->head, &opid_buf), &order);
+	if (rc == 0)
+		log_debug(CHANGE_F ": punched, " SHARD_F, CHANGE_P(&m->head, *ret_epoch),
+			  SHARD_P(m->head.oid, m->head.shard));
 	obj_flight_end(svc, &flight, rc);
 	if (rc == -DER_TX_RESTART || rc == -DER_INPROGRESS)
 		rc = obj_change_again(svc, cont, &conflict);

@@ -188,6 +188,8 @@ obj_repair_found(struct obj_svc *svc, struct pool_shard *pool, const struct vos_
 		r->stats.dropped_nr++;
 		return;
 	}
+	log_debug(SHARD_F ": what was written @%lx is to be repaired",
+		  SHARD_P(it->d.oid.id, it->d.oid.shard), it->d.epoch);
 	it->due_ns = xs_now_ns(svc->xs);
 	enqueue(r, it);
 	if (r->running) {
@@ -604,6 +606,8 @@ settle(struct obj_svc *svc, struct item *it, int rc)
 	case -DER_NONEXIST:
 	case -DER_NO_HDL: /* the container, or the pool */
 		r->stats.gone_nr++;
+		log_debug(SHARD_F ": what was written @%lx needs no repair any more",
+			  SHARD_P(it->d.oid.id, it->d.oid.shard), it->d.epoch);
 		break;
 	case -DER_CSUM:
 	case -DER_DATA_LOSS:

@@ -176,6 +176,9 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	conflict.dtx_nr = 0;
 	conflict.min_epoch = 0;
 	rc = vos_update_end(up);
+	if (rc == 0)
+		log_debug(CHANGE_F ": written, " SHARD_F, CHANGE_P(&m->head, epoch),
+			  SHARD_P(m->head.oid, m->head.shard));
 	obj_flight_end(svc, &flight, rc);
 	obj_sums_end(&sums);
 	if (rc == -DER_TX_RESTART || rc == -DER_INPROGRESS)
