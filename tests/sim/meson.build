@@ -65,10 +65,15 @@ test('sim_clocks',
     dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
+# The names of opcodes for traces: rows made of the one list that there is.
+opc_names = custom_target('opc_names',
+  input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,
+  command: [find_program('sed'), '-n', '-f', files('opc_names.sed'), '@INPUT@'])
+
 test_sim_storm = executable('test_sim_storm',
   'churn.c', 'faults.c', 'hoard.c', 'leaks.c', 'linear.c', 'load_bank.c', 'load_deaths.c', 'load_dfs.c', 'load_ec.c', 'load_names.c',
   'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'sim_storm.c', 'storm.c',
-  'trace.c', 'workload.c',
+  'trace.c', 'trace_filter.c', 'trace_msg.c', 'workload.c', opc_names,
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,
@@ -78,3 +83,7 @@ test('sim_storm', test_sim_storm, env: unperturbed,
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '8'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+foreach load : ['deaths', 'ec']
+  test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
+    suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+endforeach
