@@ -15,6 +15,7 @@
 #include <daos.h>
 #include <gurt/common.h>
 
+#include "base/log.h"
 #include "client/core/client.h"
 #include "client/event/event.h"
 #include "client/lib/fake_system.h"
@@ -637,6 +638,44 @@ test_give_up(void **state)
 	assert_int_equal(daos_obj_close(oh, NULL), 0);
 }
 
+enum { SAID_MAX = 256 };
+
+static void
+said_keep(void *said, const struct log_rec *rec)
+{
+	snprintf(said, SAID_MAX, "%s", rec->text);
+}
+
+/* The log has the reason for which a class is refused. */
+static void
+test_class_refused(void **state)
+{
+	static const struct {
+		daos_oclass_id_t cid;
+		daos_oclass_hints_t hints;
+		const char *text;
+	} rows[] = {
+	    {OC_S32, 0, "class S32 needs 32 targets; the pool has 4:"},
+	    {OC_EC_16P2GX, 0, "class EC_16P2GX needs 18 fault domains"},
+	    {0x7f000001, 0, "no object class 0x7f000001"},
+	    {OC_UNKNOWN, DAOS_OCH_RDD_RP | DAOS_OCH_RDD_EC, "hints 0xc contradict"},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		daos_obj_id_t oid = {0};
+		char said[SAID_MAX] = "";
+		int rc;
+
+		log_set_sink(said_keep, said);
+		rc = daos_obj_generate_oid(w.coh, &oid, DAOS_OT_ARRAY, rows[i].cid, rows[i].hints,
+					   0);
+		log_set_sink(NULL, NULL);
+		assert_int_equal(rc, -DER_INVAL);
+		if (strstr(said, rows[i].text) == NULL)
+			fail_msg("row %zu: \"%s\"", i, said);
+	}
+}
+
 /* --- another process --- */
 
 static void *
@@ -706,7 +745,7 @@ main(void)
 	    T(test_retries) T(test_together) T(test_give_up) T(test_punch_later)
 		T(test_array_requests) T(test_group_refused) T(test_list_requests)
 		    T(test_cap_renewal) T(test_service_hints) T(test_cut_link) T(test_event_states)
-			T(test_event_abort) T(test_global)};
+			T(test_event_abort) T(test_class_refused) T(test_global)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,17 +38,25 @@ gx_reserved(void)
 	return env == NULL ? 0 : (uint32_t)strtoul(env, NULL, 10);
 }
 
+static struct oclass_env
+env_of(const struct cont *cont, const struct pool_map *map)
+{
+	bool rank_level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK;
+
+	return (struct oclass_env){
+	    .rd_fac = cont->redun_fac,
+	    .domain_nr = pool_map_member_domain_nr(map, rank_level),
+	    .target_nr = pool_map_member_nr(map),
+	};
+}
+
 /* A class that this pool can hold, with its groups counted. */
 static int
 oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t type,
 	  daos_oclass_hints_t hints, daos_oclass_id_t *cid)
 {
 	bool rank_level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK;
-	struct oclass_env env = {
-	    .rd_fac = cont->redun_fac,
-	    .domain_nr = pool_map_member_domain_nr(map, rank_level),
-	    .target_nr = pool_map_member_nr(map),
-	};
+	struct oclass_env env = env_of(cont, map);
 	struct oclass_shape shape;
 	uint32_t group_nr;
 	int rc;
@@ -70,21 +78,31 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 	return oclass_shape(map, *cid, rank_level, &shape);
 }
 
-/* Say what is missing. cid: as far as it was decided. */
+/* Say why oid_class() refused. cid: as far as it was decided. */
 static void
-refused_log(const struct cont *cont, const struct pool_map *map, daos_oclass_id_t wanted,
-	    daos_oclass_id_t cid, int rc)
+refused_log(const struct cont *cont, const struct pool_map *map, enum daos_otype_t type,
+	    daos_oclass_hints_t hints, daos_oclass_id_t cid, int rc)
 {
-	bool rank_level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK;
+	const char *level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK ? "ranks" : "nodes";
+	struct oclass_env env = env_of(cont, map);
+	uint32_t size = oclass_group_size(cid);
 	char name[MAX_OBJ_CLASS_NAME_LEN];
+	daos_oclass_id_t unhinted;
 
 	(void)oclass_to_name(cid, name);
-	log_err(
-	    "object class %s%s needs %u fault domains (%s) for a group; the pool has %u, with %u "
-	    "targets: " ERR_F,
-	    name, wanted == OC_UNKNOWN ? ", chosen by rd_fac and hints," : "",
-	    oclass_group_size(cid), rank_level ? "ranks" : "nodes",
-	    pool_map_member_domain_nr(map, rank_level), pool_map_member_nr(map), ERR_P(rc));
+	if (cid == OC_UNKNOWN && oclass_choose(&env, type, 0, &unhinted) == 0)
+		log_err("object class hints %#x contradict each other: " ERR_F, hints, ERR_P(rc));
+	else if (cid == OC_UNKNOWN)
+		log_err("rd_fac %u needs %u fault domains (%s); the pool has %u: " ERR_F,
+			env.rd_fac, env.rd_fac + 1, level, env.domain_nr, ERR_P(rc));
+	else if (size == 0)
+		log_err("there is no object class %#x: " ERR_F, cid, ERR_P(rc));
+	else if (size > env.domain_nr)
+		log_err("object class %s needs %u fault domains (%s); the pool has %u: " ERR_F,
+			name, size, level, env.domain_nr, ERR_P(rc));
+	else
+		log_err("object class %s needs %u targets; the pool has %u: " ERR_F, name,
+			size * (cid & CLASS_GROUPS), env.target_nr, ERR_P(rc));
 }
 
 int
@@ -92,7 +110,6 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 		       daos_oclass_id_t cid, daos_oclass_hints_t hints, uint32_t args)
 {
 	struct client *client = client_default();
-	daos_oclass_id_t wanted = cid;
 	struct pool_map *map;
 	struct cont *cont;
 	int rc;
@@ -109,7 +126,7 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 	if (rc == 0)
 		oid->hi |= oid_make(type, cid, 0).hi;
 	else
-		refused_log(cont, map, wanted, cid, rc);
+		refused_log(cont, map, type, hints, cid, rc);
 	pool_map_put(map);
 	cont_hdl_put(client, coh);
 	return rc;
