@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
 
@@ -49,6 +50,52 @@ test_names(void **state)
 	assert_string_equal(name, "UNKNOWN");
 	assert_int_equal(oclass_to_name(OBJ_CLASS_DEF(OR_RP_3, 0), name), -1);
 	assert_int_equal(oclass_to_name(0x7f000001, name), -1);
+}
+
+/* The class of that name, by its rule: code << 24 | groups, 65535 for X. parity_nr 0: copies. */
+static void
+check_class(uint32_t code, uint32_t data_nr, uint32_t parity_nr, uint32_t group_nr)
+{
+	char want[64], name[MAX_OBJ_CLASS_NAME_LEN], groups[16] = "X";
+	uint32_t cid = code << 24 | group_nr;
+	struct daos_oclass_attr attr;
+
+	if (group_nr != 65535)
+		snprintf(groups, sizeof(groups), "%u", group_nr);
+	if (parity_nr > 0)
+		snprintf(want, sizeof(want), "EC_%uP%uG%s", data_nr, parity_nr, groups);
+	else if (data_nr > 1)
+		snprintf(want, sizeof(want), "RP_%uG%s", data_nr, groups);
+	else
+		snprintf(want, sizeof(want), "S%s", groups);
+	assert_int_equal(oclass_from_name(want), parity_nr > 0 && group_nr == 6 ? OC_UNKNOWN : cid);
+	assert_int_equal(oclass_to_name(cid, name), 0);
+	assert_string_equal(name, want);
+	assert_int_equal(oclass_group_size(cid), data_nr + parity_nr);
+	assert_int_equal(oclass_attr(cid, &attr), 0);
+	assert_int_equal(attr.ca_grp_nr, group_nr);
+	assert_int_equal(attr.ca_resil, parity_nr > 0 ? DAOS_RES_EC : DAOS_RES_REPL);
+	assert_int_equal(attr.ca_resil_degree, parity_nr > 0 ? parity_nr : data_nr - 1);
+}
+
+/* All public classes but RP_XSF. In numbers, so that a change of the header is noticed too. */
+static void
+test_every_class(void **state)
+{
+	static const uint32_t groups[] = {1, 2, 4, 6, 8, 12, 16, 32, 65535};
+
+	for (size_t g = 0; g < sizeof(groups) / sizeof(groups[0]); g++) {
+		uint32_t code = 32;
+
+		check_class(1, 1, 0, groups[g]);
+		for (uint32_t copies = 2; copies <= 6; copies++)
+			check_class(6 + copies, copies, 0, groups[g]);
+		for (uint32_t k = 2; k <= 16; k *= 2)
+			for (uint32_t p = 1; p <= 2; p++)
+				check_class(code++, k, p, groups[g]);
+		for (uint32_t k = 4; k <= 16; k *= 2)
+			check_class(code++, k, 3, groups[g]);
+	}
 }
 
 static void
@@ -150,6 +197,12 @@ test_choose(void **state)
 	    /* Four: never erasure code. */
 	    {4, 32, 64, DAOS_OT_ARRAY_BYTE, DAOS_OCH_RDD_EC, OC_RP_5GX},
 	    {5, 32, 64, DAOS_OT_ARRAY_BYTE, 0, 0},
+	    /* "No redundancy" does not get less than the container needs. */
+	    {0, 18, 36, DAOS_OT_ARRAY_BYTE, DAOS_OCH_RDD_NO, OC_SX},
+	    {0, 18, 36, DAOS_OT_MULTI_HASHED, DAOS_OCH_RDD_NO, OC_S1},
+	    {1, 18, 36, DAOS_OT_ARRAY_BYTE, DAOS_OCH_RDD_NO, OC_RP_2GX},
+	    {2, 18, 36, DAOS_OT_MULTI_HASHED, DAOS_OCH_RDD_NO, OC_RP_3G1},
+	    {0, 18, 36, DAOS_OT_ARRAY_BYTE, DAOS_OCH_RDD_NO | DAOS_OCH_RDD_RP, 0},
 	    /* Spread. */
 	    {0, 8, 4096, DAOS_OT_ARRAY_BYTE, DAOS_OCH_SHD_TINY, OC_S1},
 	    {0, 8, 4096, DAOS_OT_MULTI_HASHED, DAOS_OCH_SHD_MAX, OC_SX},
@@ -183,9 +236,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_names),
-	    cmocka_unit_test(test_list),
-	    cmocka_unit_test(test_attr),
+	    cmocka_unit_test(test_names),  cmocka_unit_test(test_every_class),
+	    cmocka_unit_test(test_list),   cmocka_unit_test(test_attr),
 	    cmocka_unit_test(test_choose),
 	};
 
