@@ -9,11 +9,13 @@ nothing: a bug may have made it hang, or the machine is slow. The others go on; 
 (A hang that the test itself finds is a failure like any other.) Prints a line for each planted bug that no test noticed or
 that is not decided, and at the end "planted: CAUGHT/TOTAL" with the processor time of all tests and of all building. Exit
 status 1 unless all in the store were caught, 95 % of those above it (seeds find them, by schedules that any change may shift),
-and all rows fit the source.
+and all rows fit the source. Above the store only what the tests caught within 10 minutes of processor time counts (building does
+not), and there must be at least 30 rows.
 --check: only whether all rows fit. --sim: the rows of sim_mutants.py, above the store; each is tried by the simulator's tests
 that it names, and by no others. --all: both.
 """
 import argparse
+import math
 import os
 import re
 import shutil
@@ -167,6 +169,8 @@ class Suite:
     def __init__(self, name, rows, tests, named_only):
         self.name, self.rows, self.tests, self.named_only = name, rows, tests, named_only
         self.enough = 0.95 if named_only else 1
+        self.rows_min = 30 if named_only else 0
+        self.budget_s = 600 if named_only else math.inf  # processor time of all tests together
 
     def order(self, row):
         order = [t for t in row[4].split(";") if t in self.tests]
@@ -216,6 +220,7 @@ def next_row(todo, tree):
 def suite_run(suite, trees, a):
     """Whether enough were caught."""
     todo, lock, result, start = list(suite.rows), threading.Lock(), {}, time.monotonic()
+    late = []  # caught when the budget was used up
 
     def worker(tree):
         while True:
@@ -226,6 +231,8 @@ def suite_run(suite, trees, a):
             verdict, text = try_row(tree, suite, row, a.limit)
             with lock:
                 result[row[0]] = verdict
+                if verdict == CAUGHT and sum(t.test_s for t in trees) > suite.budget_s:
+                    late.append(row)
                 if verdict != CAUGHT:
                     print(f"{suite.name}: {verdict}: {row[0]} (src/store/{row[1]})\n{text}".rstrip(), flush=True)
                 elif a.verbose:
@@ -242,7 +249,9 @@ def suite_run(suite, trees, a):
           f"building {sum(t.build_s for t in trees):.0f} s")
     for t in trees:
         t.test_s = t.build_s = 0.0
-    return caught >= suite.enough * len(suite.rows)
+    if late:
+        print(f"{suite.name}: only {caught - len(late)}/{len(suite.rows)} within {suite.budget_s} s of processor time")
+    return caught - len(late) >= suite.enough * len(suite.rows)
 
 
 def main():
@@ -264,6 +273,9 @@ def main():
     rows = 0
     bad = 0
     for s in suites:
+        if len(s.rows) < s.rows_min and not a.list:
+            print(f"{s.name}: {len(s.rows)} rows, at least {s.rows_min} are needed")
+            return 1
         s.rows = [r for r in s.rows if not a.names or any(n in r[0] for n in a.names)]
         rows += len(s.rows)
         for r in s.rows:
