@@ -549,67 +549,112 @@ scrubbed() { # a byte that changes on the disk is found by the engines, without 
 	dmg pool set-prop rot scrub:off
 	dmg pool destroy --recursive rot
 }
-flip_under_load() { # POOL CLASS HOW: bytes change on one engine's disks under load; fio reads what it wrote, and all is made good
-	local pool=$1 class=$2 how=$3 log=$work/sys/log uuid lost_before i n
-	dmg pool create --size=2GiB "$pool"
-	daos container create --type=POSIX --properties=cksum:crc32,srv_cksum:on,rd_lvl:1,ec_cell_sz:65536 --file-oclass="$class" \
-		--dir-oclass=RP_2G1 "$pool" c
-	mkdir -p "$work/$pool"
-	dfuse -m "$work/$pool" --pool "$pool" --cont c --disable-caching
-	fio --name=v --directory="$work/$pool" --rw=randrw --direct=1 --bsrange=4k-128k --size=48m --time_based --runtime=12 --verify=crc32c \
-		--do_verify=1 --verify_fatal=1 --verify_backlog=64 --verify_state_save=0 >"$work/fio.out" &
-	uuid=$(dmg -j pool query "$pool" | grep -m 1 -o '"uuid": "[^"]*"' | cut -d '"' -f 4)
-	lost() { cat "$log"/engine*.log | grep -cE 'no other copy to repair|no undamaged copy|are lost, more than' || true; }
-	lost_before=$(lost) # by tests before this one, in pools without copies
-	python3 - "$uuid" "$work"/sys/storage/engine*/ <<-'PY' # other pools have no copies
-		import glob, os, random, sys, time
-		def flip(engine): # some bytes of one engine's data
-		    flips = 0
-		    for name in glob.glob(engine + "**/" + sys.argv[1] + "*.data", recursive=True):
-		        fd = os.open(name, os.O_RDWR)
-		        for i in range(400):
-		            at = random.randrange(os.fstat(fd).st_size)
-		            byte = os.pread(fd, 1, at)
-		            if byte != b"\0":
-		                os.pwrite(fd, bytes([byte[0] ^ 1 << random.randrange(8)]), at)
-		                flips += 1
-		        os.close(fd)
-		    return flips
-		engines, flips, until = sys.argv[2:], 0, time.time() + 12
-		while time.time() < until or (flips == 0 and time.time() < until + 60): # the job may begin late
-		    for engine in engines:
-		        n = flip(engine)
-		        if n and not flips:
-		            engines = [engine] # the first that holds some: a group of 3 leaves one of 4 engines out
-		        flips += n
-		        if flips:
-		            break
-		    time.sleep(0.5)
-		print(flips, "bytes changed")
-	PY
-	wait $!
-	grep -q 'err= 0' "$work/fio.out"
-	dmg pool set-prop "$pool" scrub:lazy,scrub_freq:1
-	bad() { cat "$log"/engine*.log | grep -c 'checksum mismatch when scrubbed' || true; }
-	for i in $(seq 100); do
-		grep -q "damaged, $how" "$log"/engine*.log && break
-		sleep 0.2
+dispensable() { # all engines, first those without which the management service has a majority: one with a replica, and all without
+	local i with=() others=()
+	for i in "$work"/sys/storage/engine*; do
+		if compgen -G "$i/scm/ms*" >/dev/null; then with+=("${i##*engine}"); else others+=("${i##*engine}"); fi
 	done
+	echo "${with[0]}" "${others[@]}" "${with[@]:1}"
+}
+ranks_of() { # ENGINE...: as a list for dmg; ranks are given in the order of joining
+	dmg -j system query | python3 -c 'import json, sys
+rank = {m["fault_domain"]: m["rank"] for m in json.load(sys.stdin)["response"]["members"]}
+print(*(rank["/local/rank" + engine] for engine in sys.argv[1:]), sep=",")' "$@"
+}
+without() { # without still|stopped 'ENGINE...' COMMAND...: while these stand still, or are stopped by dmg
+	local how=$1 ranks i pids=()
+	echo "$(date +%T) $how: engines $2"
+	for i in $2; do
+		pids+=("$(pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$i( |\$)")")
+	done
+	if [ "$how" = still ]; then
+		kill -STOP "${pids[@]}"
+		"${@:3}"
+		kill -CONT "${pids[@]}"
+	else
+		# shellcheck disable=SC2086
+		ranks=$(ranks_of $2)
+		dmg system stop --ranks="$ranks"
+		for i in "${pids[@]}"; do not test -e "/proc/$i/exe"; done
+		"${@:3}"
+		dmg system start --ranks="$ranks"
+	fi
+}
+flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P engines, of groups of K + P; all is read right and made good
+	local pool=$1 class=$2 k=$3 p=$4 m=$work/$1 log=$work/sys/log seconds=4 uuid lost_before group victims rounds flips load line sum i n
+	[ "${DAOS_TEST_LONG:-0}" = 0 ] || seconds=30
+	lost() { cat "$log"/engine*.log | grep -cE 'no other copy to repair|no undamaged copy|are lost, more than' || true; }
+	bad() { cat "$log"/engine*.log | grep -c 'checksum mismatch when scrubbed' || true; }
+	forget() { for i in "${victims[@]}"; do without stopped "$i" true; whole "$pool"; done; } # or reads would come from their caches
+	stripes() { fio --name=k --rw=write --bs=$((k * 65536)) --size=$(($1 * k * 65536)) --verify=crc32c --verify_state_save=0 "${@:2}"; }
+	# shellcheck disable=SC2317
+	same() {
+		cmp "$work/known" "$m/known"
+		[ "$(cksum <"$m/v.0.0")" = "$sum" ]
+	}
+	# A pool of one group, so that every engine has a part of everything. Its first engine, which has no replica of the management
+	# service, is never damaged: it can be stopped together with any other one.
+	read -r -a group <<<"$(dispensable)"
+	group=("${group[1]}" "${group[0]}" "${group[@]:2:k+p-2}")
+	victims=("${group[@]:1:p}")
+	dmg pool create --size=$((256 * (k + p)))MiB --ranks="$(ranks_of "${group[@]}")" "$pool"
+	uuid=$(dmg -j pool query "$pool" | grep -m 1 -o '"uuid": "[^"]*"' | cut -d '"' -f 4)
+	daos container create --type=POSIX --properties="rd_fac:$p,cksum:crc32,srv_cksum:on,ec_cell_sz:65536" --file-oclass="$class" \
+		--dir-oclass="RP_$((p + 1))G1" "$pool" c
+	mkdir -p "$m"
+	dfuse -m "$m" --pool "$pool" --cont c --disable-caching
+	lost_before=$(lost) # by tests before this one, in pools without copies
+
+	# a stripe is a chunk, and is written at once: nothing is merged or folded, so it stays where it is
+	rm -f "$work/known"
+	stripes 64 --filename="$work/known" --do_verify=0 >/dev/null
+	daos filesystem set-attr --path="$m/known" --oclass="$class" --chunk-size=$((k * 65536))
+	dd if="$work/known" of="$m/known" bs=$((k * 65536)) conv=notrunc,fsync status=none
+	forget
+	exec {flips}< <(python3 "$root/tests/cluster/flips.py" flip "$work/sys" "$uuid" "$work/flips" $((64 * 65536)) $seconds "${victims[@]}")
+	read -r -u "$flips" line
+	fio --name=v --directory="$m" --rw=randrw --direct=1 --bsrange=4k-128k --size=16m --time_based --runtime=$seconds --verify=crc32c \
+		--do_verify=1 --verify_fatal=1 --verify_backlog=64 --verify_state_save=0 >"$work/fio.out" &
+	load=$!
+	read -r -u "$flips" line
+	echo "$(date +%T) $line"
+	stripes 32 --filename="$m/known" --verify_only | grep 'err= 0' # the other half is left to scrubbing
+	wait "$load"
+	grep -q 'err= 0' "$work/fio.out"
+	read -r -u "$flips" line
+	echo "$(date +%T) $line"
+	sum=$(cksum <"$m/v.0.0")
+
+	dmg pool set-prop "$pool" scrub:lazy,scrub_freq:1
+	python3 "$root/tests/cluster/flips.py" check "$work/sys" "$uuid" "$work/flips"
 	for i in $(seq 30); do # until passes find nothing more
 		n=$(bad)
 		sleep 4
 		[ "$(bad)" -ne "$n" ] || break
 	done
-	grep -h 'checksum mismatch\|damaged, ' "$log"/engine*.log | tail -n 4
 	grep -ho 'checksum mismatch when [a-z]*\|damaged, [a-z ]*' "$log"/engine*.log | sort | uniq -c
 	[ "$(bad)" -eq "$n" ]
-	grep -q "damaged, $how" "$log"/engine*.log
+	dmg pool set-prop "$pool" scrub:off
+
+	forget
+	# with K engines left everything is needed that they have; each repaired one is among them once
+	case $k+$p in
+	?+1) rounds=("${group[0]}") ;;
+	1+2) rounds=("${group[0]} ${victims[0]}" "${group[0]} ${victims[1]}") ;;
+	2+2) rounds=("${group[0]} ${group[3]}") ;;
+	esac
+	for i in "${rounds[@]}"; do
+		without stopped "$i" same
+		whole "$pool"
+	done
 	[ "$(lost)" -eq "$lost_before" ]
-	unmount "$work/$pool"
+	unmount "$m"
 	dmg pool destroy --recursive "$pool"
 }
-flipped() { flip_under_load rot2 RP_2GX 'repaired from another copy'; }
-flipped_coded() { flip_under_load rot3 EC_2P1GX 'repaired from the other members'; }
+flipped() { flip_under_load rot2 RP_2GX 1 1; }
+flipped_coded() { flip_under_load rot3 EC_2P1GX 2 1; }
+flipped_twice() { flip_under_load rot4 RP_3G1 1 2; }
+flipped_coded_twice() { flip_under_load rot5 EC_2P2GX 2 2; }
 whole() { # whole POOL: wait until every engine is there and has what it missed
 	local i
 	for i in $(seq 240); do
@@ -704,11 +749,13 @@ jobs_init() { # the programs of the next functions, a pool, and nothing written 
 }
 fio_job() { # fio_job OPTIONS...: unaligned writes in random order, each compared
 	timeout 60 "$(cat "$work/fio.path")" --name=j --thread --rw=randwrite --bs=47008 --size=$((178 * 47008)) --verify=crc32c --do_verify=1 \
-		--verify_fatal=1 --verify_state_save=0 --minimal "$@"
+		--verify_fatal=1 --verify_state_save=0 --minimal "$@" | cut -d ';' -f 1-8
 }
-jobs_write() { # in a container of the pool: fio and processes that share a file, through libdfs and through dfuse
+jobs_write() { # CLASS RD_FAC: in a container of that name fio and processes that share a file, through libdfs and through dfuse
 	local c=$1 m=$work/jobs.$1
 	echo "$(date +%T) writing in $c"
+	daos container create --type=POSIX --chunk-size=2097152 --properties="rd_fac:$2,ec_cell_sz:131072,cksum:crc32,srv_cksum:on" \
+		--file-oclass="$c" --dir-oclass="RP_$(($2 + 1))G1" jobs "$c"
 	mkdir -p "$m"
 	dfuse -m "$m" --pool jobs --cont "$c" --disable-caching
 	"$work/shared_file" by_libdfs jobs "$c"
@@ -722,26 +769,25 @@ jobs_read() { # all of it, each file on the way on which it was not written
 	timeout 60 "$work/shared_file" -r "$m/by_libdfs"
 	timeout 60 "$work/shared_file" -r by_dfuse jobs "$c"
 	fio_job --filename="$m/fio.dfs" --verify_only
+	fio_job --ioengine=dfs --pool=jobs --cont="$c" --filename=fio.dfuse --iodepth=8 --bsrange=512-256k --verify_only
 }
-jobs_without() { # jobs_without N CONTAINER...: read and write while N engines stand still, one replica of the management service among them
-	local n=$1 i c some=() other=() pids=()
-	shift
-	for i in "$work"/sys/storage/engine*; do
-		if compgen -G "$i/scm/ms*" >/dev/null; then some+=("${i##*engine}"); else other+=("${i##*engine}"); fi
-	done
-	for i in "${some[0]}" "${other[@]:0:n-1}"; do
-		pids+=("$(pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$i( |\$)")")
-	done
-	[ ${#pids[@]} -eq "$n" ]
-	echo "$(date +%T) engines ${some[0]} ${other[*]:0:n-1} stand still"
-	kill -STOP "${pids[@]}"
-	for c in "$@"; do
-		jobs_read "$c"
-		timeout 60 "$work/shared_file" -s 1000000 "without$n" jobs "$c"
-	done
-	kill -CONT "${pids[@]}"
+jobs_without() { # jobs_without still|stopped N CONTAINER...: read and write without N engines, one replica of the management service among them
+	local how=$1 n=$2 name=$1$2 c
+	shift 2
+	# shellcheck disable=SC2317
+	meanwhile() {
+		for c in "$@"; do
+			jobs_read "$c"
+			timeout 60 "$work/shared_file" -s 1000000 "$name.libdfs" jobs "$c"
+			timeout 60 "$work/shared_file" -s 1000000 "$work/jobs.$c/$name.dfuse"
+		done
+	}
+	without "$how" "$(dispensable | cut -d ' ' -f "1-$n")" meanwhile "$@"
 	whole jobs
-	for c in "$@"; do "$work/shared_file" -r -s 1000000 "$work/jobs.$c/without$n"; done
+	for c in "$@"; do
+		"$work/shared_file" -r -s 1000000 "$work/jobs.$c/$name.libdfs"
+		"$work/shared_file" -r -s 1000000 "$name.dfuse" jobs "$c"
+	done
 }
 jobs_end() {
 	local c
@@ -752,28 +798,29 @@ jobs_end() {
 	dmg pool destroy --recursive jobs
 }
 classes() { # real jobs on replicas and erasure code, also without as many engines as each class bears
-	local p=rd_lvl:1,ec_cell_sz:65536,cksum:crc32,srv_cksum:on
+	local how
 	jobs_init 4GiB
-	daos container create --type=POSIX --properties=$p,rd_fac:1 --file-oclass=RP_2GX --dir-oclass=RP_2G1 jobs rp2
-	daos container create --type=POSIX --properties=$p,rd_fac:2 --file-oclass=RP_3G1 --dir-oclass=RP_3G1 jobs rp3
-	daos container create --type=POSIX --properties=$p,rd_fac:1 --file-oclass=EC_2P1GX --dir-oclass=RP_2G1 jobs ec2
-	for c in rp2 rp3 ec2; do jobs_write $c; done
-	jobs_without 1 rp2 rp3 ec2
-	jobs_without 2 rp3
-	jobs_end rp2 rp3 ec2
+	jobs_write RP_2GX 1
+	jobs_write RP_3G1 2
+	jobs_write EC_2P1GX 1
+	for how in still stopped; do
+		jobs_without $how 1 RP_2GX EC_2P1GX
+		jobs_without $how 2 RP_3G1
+	done
+	jobs_end RP_2GX RP_3G1 EC_2P1GX
 }
 wide_classes() { # the same on twenty ranks, with wide stripes
-	local p=ec_cell_sz:131072,cksum:crc32,srv_cksum:on
+	local how
 	[ -e "$work/sys/storage/engine19" ] || { qs --clean; qs --ranks 20 --no-copy; }
 	jobs_init 12GiB
-	daos container create --type=POSIX --properties=$p,rd_fac:2 --file-oclass=EC_4P2GX --dir-oclass=RP_3G1 jobs ec4
-	daos container create --type=POSIX --properties=$p,rd_fac:2 --file-oclass=EC_8P2G2 --dir-oclass=RP_3G1 jobs ec8
-	daos container create --type=POSIX --chunk-size=2097152 --properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on \
-		--file-oclass=EC_16P3GX --dir-oclass=RP_4G1 jobs ec16
-	for c in ec4 ec8 ec16; do jobs_write $c; done
-	jobs_without 2 ec4 ec8 ec16
-	jobs_without 3 ec16
-	jobs_end ec4 ec8 ec16
+	jobs_write EC_4P2GX 2
+	jobs_write EC_8P2G2 2
+	jobs_write EC_16P3GX 3
+	for how in still stopped; do
+		jobs_without $how 2 EC_4P2GX EC_8P2G2
+		jobs_without $how 3 EC_16P3GX
+	done
+	jobs_end EC_4P2GX EC_8P2G2 EC_16P3GX
 }
 acls() { # access control lists and owners, and that they decide who gets in
 	local f=$work/acl err
@@ -1064,7 +1111,7 @@ all=(first_run copy_compare posix_calls in_background caching defaults created_b
 all+=(twenty_ranks)
 [ "${DAOS_TEST_LONG:-0}" = 1 ] && all+=(wide_classes)
 # on another system beside the first, once that is built: they wait most of the time
-beside=(checkpoints thresholds scrubbed flipped flipped_coded engine_away stood_still coded classes)
+beside=(checkpoints thresholds scrubbed flipped flipped_coded flipped_twice flipped_coded_twice engine_away stood_still coded classes)
 [ $# -gt 0 ] && all=("$@") beside=()
 printf 'name: x\nprot: 1\n' >"$work/bad.yml"
 [ -e /dev/fuse ] || { for t in "${all[@]}" "${beside[@]}"; do echo "skip $t (no /dev/fuse)"; done; exit 0; }
@@ -1076,7 +1123,7 @@ mkdir -p "$root/build"
 for t in "${all[@]}"; do
 	log=$root/build/system-$t.log
 	# a subshell of its own, so that set -e works inside
-	timeout 600 bash -c "$(declare -f qs dmg engines not says unmount whole verify_targets jobs_{init,write,read,without,end} fio_job flip_under_load "$t"); $(declare -p root work mnt port); set -euo pipefail; $t" \
+	timeout 600 bash -c "$(declare -f qs dmg engines not says unmount whole dispensable ranks_of without verify_targets jobs_{init,write,read,without,end} fio_job flip_under_load "$t"); $(declare -p root work mnt port); set -euo pipefail; $t" \
 		>"$log" 2>&1 &
 	test=$!
 	if wait "$test"; then
@@ -1086,6 +1133,7 @@ for t in "${all[@]}"; do
 		keep=1
 		# shellcheck disable=SC2046
 		kill -CONT $(engines) # those that the test let stand still
+		dmg system start >/dev/null 2>&1 # or stopped
 		{ echo "--- $t failed; its log is $log; what the daemons logged will be in $work/log; the end:"; tail -n 15 "$log" | sed 's/^/| /'; } >&2
 	fi
 	if [ "$t" = first_run ] && [ ${#beside[@]} -gt 0 ]; then
