@@ -2,7 +2,7 @@
 # Tests on a real local system: processes, ports, a mount. Run by check.sh; prints one line per test: "ok NAME", "fail NAME",
 # "skip NAME"; what a failing test said is in the log named on stderr.
 #
-#   tests/cluster/run.sh            all of them (--long in DAOS_TEST_LONG=1: also building the project inside the mount)
+#   tests/cluster/run.sh            all of them (--long in DAOS_TEST_LONG=1: also a build inside the mount, wide classes, more flips)
 #   tests/cluster/run.sh NAME...    some of them
 set -uo pipefail
 case ${1:-} in -h | --help) sed -n '2,6s/^# \{0,1\}//p' "$0"; exit 0 ;; esac
@@ -1111,7 +1111,8 @@ all=(first_run copy_compare posix_calls in_background caching defaults created_b
 all+=(twenty_ranks)
 [ "${DAOS_TEST_LONG:-0}" = 1 ] && all+=(wide_classes)
 # on another system beside the first, once that is built: they wait most of the time
-beside=(checkpoints thresholds scrubbed flipped flipped_coded flipped_twice flipped_coded_twice engine_away stood_still coded classes)
+beside=(checkpoints thresholds scrubbed flipped flipped_coded flipped_coded_twice engine_away stood_still coded classes)
+[ "${DAOS_TEST_LONG:-0}" = 1 ] && beside+=(flipped_twice)
 [ $# -gt 0 ] && all=("$@") beside=()
 printf 'name: x\nprot: 1\n' >"$work/bad.yml"
 [ -e /dev/fuse ] || { for t in "${all[@]}" "${beside[@]}"; do echo "skip $t (no /dev/fuse)"; done; exit 0; }
