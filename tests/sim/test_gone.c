@@ -646,6 +646,7 @@ no_memory(struct run *r)
 	sc_start(&r->sc, r->second);
 	sim_run_for(r->sc.sim, SC_SEC);
 	sc_starve(&r->sc, r->second, 4);
+	sim_run_for(r->sc.sim, 3 * SC_SEC); /* until it has joined, groups may go on without it */
 	expect_stuck(r, 60, -DER_NOMEM);
 	sc_starve(&r->sc, r->second, 1);
 	expect_stuck(r, 120, -DER_TIMEDOUT);
@@ -658,32 +659,39 @@ no_memory(struct run *r)
 	}
 }
 
-/* Its engine answers pings, but never this read. Who stood still meanwhile has not waited. */
+/* Its engine answers pings, but never these reads, of which one has nobody else to ask. Who stood
+ * still meanwhile has not waited. */
 static void
 disk_hangs(struct run *r)
 {
 	struct mem_disk *disk = r->sc.nodes[r->second].disk;
 	struct xs *client = r->sc.clients[1].ctx->xs;
-	struct waiter *w;
+	struct waiter *w[2];
 	uint64_t begin;
 
+	sc_stop(&r->sc, r->first);
 	sim_run_for(r->sc.sim, 60 * SC_SEC);                /* the cache lets go of what it has */
 	mem_disk_latency(disk, 600 * SC_SEC, SC_MS, SC_MS); /* half of that at least */
 	begin = sim_now_ns(r->sc.sim);
-	w = waiter_start(r, ONE, false);
+	w[0] = waiter_start(r, ONE, false);
+	w[1] = waiter_start(r, RP, false);
 	sim_run_for(r->sc.sim, 70 * SC_SEC);
 	sim_freeze(client, true);
 	sim_run_for(r->sc.sim, 70 * SC_SEC);
 	sim_freeze(client, false);
 	r->stuck_named = false;
 	SC_CHECK(sc_join(&r->sc, 150 * SC_SEC));
-	SC_CHECK(w->rc == -DER_TIMEDOUT && r->stuck_named && w->end_ns > begin + 190 * SC_SEC);
-	free(w);
+	SC_CHECK(r->stuck_named);
+	for (int i = 0; i < 2; i++) {
+		SC_CHECK(w[i]->rc == -DER_TIMEDOUT && w[i]->end_ns > begin + 190 * SC_SEC);
+		free(w[i]);
+	}
 	mem_disk_latency(disk, SC_MS, SC_MS, SC_MS);
 	sim_run_for(r->sc.sim, 900 * SC_SEC); /* what hangs ends */
+	sc_start(&r->sc, r->first);
 	all_back(r);
-	SC_RC(op_write(r, ONE));
 	SC_RC(op_read(r, ONE));
+	SC_RC(op_read(r, RP));
 }
 
 static void
@@ -726,8 +734,7 @@ run_seed(uint64_t seed)
 	all_killed(r);
 	no_service(r);
 	no_memory(r);
-	if (seed % 3 == 1)
-		disk_hangs(r);
+	disk_hangs(r);
 	for (uint32_t i = 0; i < 2; i++) {
 		sc_use(&r->sc, i);
 		for (uint32_t k = 0; k < OBJ_NR; k++)

@@ -43,6 +43,7 @@ struct obj_rpc {
 	uint64_t asked_ns, idle_ns;
 	uint64_t unanswered_ns; /* of idle_ns: attempts that were awaited to their deadline */
 	uint32_t stall_nr;      /* of the xstream, then */
+	bool timed_out;         /* an attempt since then, at any member */
 	/* The last attempt that had to be repeated: where it went, how it ended; 0 = none. */
 	uint32_t last_rank;
 	int last_rc;
