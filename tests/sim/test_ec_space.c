@@ -27,7 +27,7 @@ enum {
 	OVER_LEN = 2000,
 	OVER_NR = 1500,
 	OVER_LONG_NR = 9000, /* more versions than can be divided at once */
-	OVER_BYTES = 1 << 20,
+	OVER_BYTES = 256 << 10,
 };
 
 struct world {
@@ -196,6 +196,14 @@ over_check(struct world *w, const uint8_t *want)
 	SC_CHECK(memcmp(w->buf, want, OVER_LEN) == 0);
 }
 
+/* Until members are told of a decision, its intent holds room for the commit. */
+static uint64_t
+scm_free_decided(struct world *w)
+{
+	sim_run_for(w->sc.sim, 50 * SC_MS);
+	return free_min(w, DAOS_MEDIA_SCM);
+}
+
 static void
 over(uint64_t seed)
 {
@@ -215,10 +223,10 @@ over(uint64_t seed)
 
 		sc_crash(&w->sc, i);
 		over_once(w, ++serial, want);
-		before = free_min(w, DAOS_MEDIA_SCM);
+		before = scm_free_decided(w);
 		while (nr-- > 0)
 			over_once(w, ++serial, want);
-		after = free_min(w, DAOS_MEDIA_SCM);
+		after = scm_free_decided(w);
 		printf("sim: written over beside engine %u, which is away: %" PRIu64
 		       " KiB free, then %" PRIu64 "\n",
 		       i, before >> 10, after >> 10);
