@@ -135,7 +135,7 @@ run_part() {
 		# takes minutes under this one.
 		local suite threads=()
 		for suite in base runtime net client gurt common dfs api; do threads+=(--suite "$suite"); done
-		CFLAGS=-g1 build_and_test tsan build/tsan clang "${threads[@]}" -- -Dbuildtype=debugoptimized -Db_sanitize=thread -Db_lundef=false
+		CFLAGS=-g1 build_and_test tsan build/tsan clang "${threads[@]}" -- -Dbuildtype=debugoptimized -Doptimization=1 -Db_sanitize=thread -Db_lundef=false
 		;;
 	fuzz)
 		say "fuzz: building"
