@@ -19,7 +19,7 @@
 #include "server/engine/engine.h"
 
 enum {
-	SC_ENGINES_MAX = 8,
+	SC_ENGINES_MAX = 19,
 	SC_CLIENTS_MAX = 8,
 	SC_CLIENT_NODE = 100, /* of the first client */
 	SC_ADMIN_NODE = 200,
@@ -159,6 +159,13 @@ uint32_t sc_members(struct sc *sc, daos_obj_id_t oid, const daos_key_t *dkey,
 daos_obj_id_t sc_place(struct sc *sc, enum daos_otype_t type, daos_oclass_id_t class,
 		       const daos_key_t *dkey, const uint32_t *nodes, uint32_t nr,
 		       uint64_t *serial);
+
+/* The class with as many groups and another redundancy (enum daos_obj_redun). */
+static inline daos_oclass_id_t
+sc_class_with(daos_oclass_id_t class, uint32_t redun)
+{
+	return redun << OC_REDUN_SHIFT | (class & ((1u << OC_REDUN_SHIFT) - 1));
+}
 
 /* A single value of one key, for daos_obj_update() and daos_obj_fetch(). */
 struct sc_value {

@@ -58,16 +58,51 @@ power(struct storm *st)
 		lose(st, idx);
 }
 
-/* For longer than a lease lasts: where there are copies, the others go on. */
+static void
+stay_away(struct storm *st, uint32_t idx)
+{
+	lose(st, idx);
+	st->restart_ns[idx] += 4 * SC_SEC + storm_roll(st, 8 * SC_SEC);
+}
+
+/* Engines that will not be back as soon as after a loss of power. */
+static uint32_t
+absent_nr(const struct storm *st)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++)
+		nr += st->sc.nodes[i].engine == NULL &&
+		      st->restart_ns[i] > sim_now_ns(st->sc.sim) + 3 * SC_SEC;
+	return nr;
+}
+
+/*
+ * For longer than a lease lasts: where there are copies, the others go on. A pool that bears
+ * several loses up to so many, at once or one after the other; with more, or without a majority of
+ * the management service, it would only wait.
+ */
 static void
 absence(struct storm *st)
 {
 	uint32_t idx;
 
-	if (pick(st, &idx)->engine == NULL)
+	if (st->shape.rd_fac == 0) {
+		if (pick(st, &idx)->engine != NULL)
+			stay_away(st, idx);
 		return;
-	lose(st, idx);
-	st->restart_ns[idx] += 4 * SC_SEC + storm_roll(st, 8 * SC_SEC);
+	}
+	for (uint32_t nr = absent_nr(st); nr < st->shape.rd_fac; nr++) {
+		uint32_t tries = 0;
+
+		while (pick(st, &idx)->engine == NULL || !storm_service_bears(st, idx))
+			if (++tries == st->sc.conf.engine_nr)
+				return;
+		stay_away(st, idx);
+		st->restart_ns[idx] += 4 * SC_SEC;
+		if (storm_roll(st, 3) == 0)
+			break;
+	}
 }
 
 static void
@@ -309,6 +344,29 @@ all_whole(const struct storm *st)
 	return true;
 }
 
+uint32_t
+faults_down_nr(const struct storm *st)
+{
+	uint32_t most = 0;
+	uuid_t uuid;
+
+	SC_CHECK(uuid_parse(st->pool, uuid) == 0);
+	for (uint32_t n = 0; n < st->sc.conf.engine_nr; n++) {
+		struct engine *e = st->sc.nodes[n].engine;
+		const struct pool_shard *shard =
+		    e != NULL ? pool_shard_find(&e->targets[0].pools, uuid) : NULL;
+		uint32_t nr = 0;
+
+		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
+			continue;
+		for (uint32_t i = 0; i < pool_map_target_nr(shard->map); i++)
+			nr += pool_map_target(shard->map, i)->state == TGT_ST_DOWN;
+		if (nr > most)
+			most = nr;
+	}
+	return most / st->sc.conf.target_nr;
+}
+
 /* An event, so that the limit holds even while the storm waits for an engine to stop. */
 static void
 memory_back(struct sim_event *ev)
@@ -386,7 +444,11 @@ clock_jump(struct storm *st)
 const struct fault fault_atlas[] = {
     {"power", "any engines, at any moment; back within 3 s; unsynced writes kept, lost or torn",
      power, 0},
-    {"absence", "any engine, for 4 to 15 s", absence, 0},
+    {"absence",
+     "any engine, for 4 to 15 s. Shapes with rd_fac always have it: for 8 to 19 s, up to rd_fac at "
+     "a time, a majority of the management service stays; the pool goes on without them, and waits "
+     "for any more that other faults take",
+     absence, FAULT_SHAPES},
     {"power-at-write", "one engine, at a write to its disk", power_at_write, 0},
     {"power-all", "several engines or all at once", power_all, 0},
     {"stop", "an engine ends in order, back within 2 s", stop_in_order, 0},
@@ -436,16 +498,11 @@ with_need(uint64_t mask, uint32_t need)
 }
 
 /* Some seeds get one kind of fault, some get all of them, most a few. */
-uint64_t
-faults_choose(struct storm *st, uint64_t named)
+static uint64_t
+some_of(struct storm *st, uint64_t can)
 {
-	uint64_t can = (1ull << fault_nr) - 1, mask = 0;
+	uint64_t mask = 0;
 
-	if (!st->copies)
-		can &= ~with_need(can, FAULT_COPIES);
-	if (named != 0)
-		return named & can;
-	can &= ~with_need(can, FAULT_NAME);
 	switch (storm_roll(st, 4)) {
 	case 0:
 		while ((mask & can) == 0)
@@ -457,6 +514,19 @@ faults_choose(struct storm *st, uint64_t named)
 	while (mask == 0)
 		mask = sim_rand_u64(st->sc.sim) & can;
 	return mask;
+}
+
+uint64_t
+faults_choose(struct storm *st, uint64_t named)
+{
+	uint64_t can = (1ull << fault_nr) - 1;
+
+	if (!st->copies)
+		can &= ~with_need(can, FAULT_COPIES);
+	if (named != 0)
+		return named & can;
+	can &= ~with_need(can, FAULT_NAME);
+	return some_of(st, can) | (st->shape.rd_fac != 0 ? with_need(can, FAULT_SHAPES) : 0);
 }
 
 void

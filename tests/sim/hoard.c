@@ -60,7 +60,7 @@ run(void *arg)
 }
 
 void
-hoard_begin(struct hoard *h, struct sc *sc, bool copies, uint32_t least)
+hoard_begin(struct hoard *h, struct sc *sc, daos_oclass_id_t class, uint32_t least)
 {
 	uint32_t client = sc->conf.client_nr - 1;
 	daos_handle_t poh = sc->clients[client].poh;
@@ -73,8 +73,7 @@ hoard_begin(struct hoard *h, struct sc *sc, bool copies, uint32_t least)
 	sc_use(sc, client);
 	SC_RC(daos_cont_create_with_label(poh, "hoard", NULL, NULL, NULL));
 	SC_RC(daos_cont_open(poh, "hoard", DAOS_COO_RW, &h->coh, NULL, NULL));
-	SC_RC(daos_obj_generate_oid(h->coh, &oid, DAOS_OT_DKEY_UINT64, copies ? OC_RP_2GX : OC_SX,
-				    0, 0));
+	SC_RC(daos_obj_generate_oid(h->coh, &oid, DAOS_OT_DKEY_UINT64, class, 0, 0));
 	SC_RC(daos_obj_open(h->coh, oid, DAOS_OO_RW, &h->oh, NULL));
 	sc_spawn(sc, client, run, h);
 }

@@ -19,9 +19,9 @@ struct hoard {
 	uint8_t *buf;
 };
 
-/* The clients are connected to the pool. copies: of what it writes. least: the smallest values,
+/* The clients are connected to the pool. class: of what it writes. least: the smallest values,
  * which should go where the largest do. */
-void hoard_begin(struct hoard *h, struct sc *sc, bool copies, uint32_t least);
+void hoard_begin(struct hoard *h, struct sc *sc, daos_oclass_id_t class, uint32_t least);
 /* Fill the pool, and keep it full for about so long; nothing while it is at it. */
 void hoard_fill(struct hoard *h, uint64_t ns);
 /* The program comes to an end: see sc_join(). */

@@ -252,8 +252,9 @@ deaths_open(struct storm *st, bool copies)
 		for (uint32_t i = 0; i < OBJECTS; i++) {
 			daos_obj_id_t oid = {.lo = i + 1};
 
-			SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_DKEY_UINT64,
-						    copies ? redundant[i] : plain[i], 0, 0));
+			SC_RC(daos_obj_generate_oid(
+			    coh, &oid, DAOS_OT_DKEY_UINT64,
+			    copies ? storm_class(st, redundant[i]) : plain[i], 0, 0));
 			SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &d->oh[c][i], NULL));
 		}
 	}

@@ -22,6 +22,7 @@ enum {
 	NAMES = 6,
 	FILE_MAX = 48 * 1024,
 	CHUNK = 16 * 1024,
+	CELL_REC = 4096,
 };
 /* The first is common to all, the others are each program's. */
 enum { DIR_SHARED, DIR_OWN, DIR_DEEP, DIR_NR };
@@ -472,14 +473,20 @@ static void
 connect_all(struct dfs_load *ld)
 {
 	struct sc *sc = &ld->st->sc;
+	bool coded = ld->st->shape.data_nr > 2; /* files, in the wide shapes */
 	dfs_attr_t attr = {
 	    .da_chunk_size = CHUNK,
-	    .da_file_oclass_id = ld->copies ? OC_RP_2GX : OC_SX,
-	    .da_dir_oclass_id = ld->copies ? OC_RP_3G1 : OC_S1,
+	    .da_file_oclass_id =
+		ld->copies ? storm_class(ld->st, coded ? OC_EC_2P1GX : OC_RP_2GX) : OC_SX,
+	    .da_dir_oclass_id = ld->copies ? storm_class(ld->st, OC_RP_3G1) : OC_S1,
 	    .da_mode = ld->balanced ? DFS_BALANCED : DFS_RELAXED,
-	    .da_props = storm_props(ld->st, 0),
+	    .da_props = storm_props(ld->st, coded ? 1 : 0),
 	};
 
+	if (coded) {
+		attr.da_props->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
+		attr.da_props->dpp_entries[0].dpe_val = CELL_REC;
+	}
 	for (uint32_t c = 0; c < sc->conf.client_nr; c++) {
 		struct sc_client *cl = &sc->clients[c];
 

@@ -21,7 +21,7 @@ enum {
 	PROGRAMS = 4, /* per object, with a dkey of their own */
 	RACERS = 2,   /* per object */
 	CELL_REC = 4096,
-	BYTES = 28 * 1024,
+	VALUE_MAX = 28 * 1024,
 	RACE_DKEY = 1000,
 	HOLE = 0xee,
 };
@@ -46,6 +46,7 @@ struct prog {
 struct ec {
 	struct storm *st;
 	bool copies, stop;
+	uint32_t stripe, bytes; /* of an array: some stripes and a part of one */
 	daos_obj_id_t oids[OBJECTS];
 	daos_handle_t oh[CLIENTS][OBJECTS];
 	struct prog progs[OBJECTS * (PROGRAMS + RACERS)];
@@ -108,7 +109,7 @@ end_compare(struct prog *p, uint32_t client)
 	uint64_t want = 0;
 	int rc;
 
-	for (uint64_t i = 0; i < BYTES; i++)
+	for (uint64_t i = 0; i < p->ec->bytes; i++)
 		if (p->there[i])
 			want = i + 1;
 	aim(p, 0, 1, 1);
@@ -142,7 +143,7 @@ value_compare(struct prog *p, uint32_t client)
 	int rc;
 
 	do {
-		aim_value(p, BYTES);
+		aim_value(p, VALUE_MAX);
 		p->iod.iod_size = DAOS_REC_ANY;
 		rc = daos_obj_fetch(p->ec->oh[client][p->object], DAOS_TX_NONE, 0, &p->dkey, 1,
 				    &p->iod, &p->sgl, NULL, NULL);
@@ -198,7 +199,8 @@ value_operate(struct prog *p, uint32_t serial)
 {
 	struct storm *st = p->ec->st;
 	daos_handle_t oh = p->ec->oh[p->client][p->object];
-	uint64_t dice = storm_roll(st, 8), len = storm_roll(st, storm_roll(st, 2) ? BYTES : 6000);
+	uint64_t dice = storm_roll(st, 8),
+		 len = storm_roll(st, storm_roll(st, 2) ? VALUE_MAX : 6000);
 
 	if (dice < 3) {
 		value_compare(p, p->client);
@@ -223,7 +225,8 @@ operate(struct prog *p)
 {
 	struct storm *st = p->ec->st;
 	daos_handle_t oh = p->ec->oh[p->client][p->object];
-	uint64_t idx = storm_roll(st, BYTES - 1), nr = 1 + storm_roll(st, BYTES - idx);
+	uint64_t idx = storm_roll(st, p->ec->bytes - 1),
+		 nr = 1 + storm_roll(st, p->ec->bytes - idx);
 	uint64_t dice = storm_roll(st, 12);
 	uint32_t serial = ++p->ec->serial;
 
@@ -238,7 +241,7 @@ operate(struct prog *p)
 		idx = idx / CELL_REC * CELL_REC;
 	if (p->race) { /* few extents, so that they meet */
 		idx = storm_roll(st, 2) * CELL_REC;
-		nr = storm_roll(st, 2) == 0 ? 4 * CELL_REC : CELL_REC + CELL_REC / 2;
+		nr = storm_roll(st, 2) == 0 ? 2 * p->ec->stripe : CELL_REC + CELL_REC / 2;
 		dice = 0;
 	}
 	p->ec->op_nr++;
@@ -254,7 +257,7 @@ operate(struct prog *p)
 		memset(p->there + idx, 1, nr);
 	} else if (dice < 8) {
 		if (dice == 7)
-			nr = BYTES - idx; /* as if truncated */
+			nr = p->ec->bytes - idx; /* as if truncated */
 		aim(p, idx, nr, 0);
 		/* what a hole gives back comes when the stripe is folded */
 		if (done(p, daos_obj_update(oh, DAOS_TX_NONE, 0, &p->dkey, 1, &p->iod, NULL, NULL)))
@@ -297,10 +300,10 @@ prog_init(struct ec *ec, uint32_t object, uint32_t n)
 			   .object = object,
 			   .race = n >= PROGRAMS,
 			   .dkey_val = n >= PROGRAMS ? RACE_DKEY : n};
-	p->model = calloc(1, BYTES);
-	p->buf = calloc(1, BYTES);
-	p->there = calloc(BYTES, sizeof(bool));
-	p->value = calloc(1, BYTES);
+	p->model = calloc(1, p->ec->bytes);
+	p->buf = calloc(1, p->ec->bytes);
+	p->there = calloc(p->ec->bytes, sizeof(bool));
+	p->value = calloc(1, VALUE_MAX);
 	SC_CHECK(p->model != NULL && p->buf != NULL && p->there != NULL && p->value != NULL);
 }
 
@@ -315,6 +318,8 @@ ec_open(struct storm *st, bool copies)
 	SC_CHECK(ec != NULL);
 	ec->st = st;
 	ec->copies = copies;
+	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
+	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
 	prop->dpp_entries[0].dpe_val = CELL_REC;
 	sc_connect(&st->sc, "tank", "home", prop);
@@ -323,8 +328,8 @@ ec_open(struct storm *st, bool copies)
 		ec->oids[i].lo = i + 1;
 		sc_use(&st->sc, 0);
 		SC_RC(daos_obj_generate_oid(st->sc.clients[0].coh, &ec->oids[i],
-					    DAOS_OT_DKEY_UINT64, copies ? coded[i] : plain[i], 0,
-					    0));
+					    DAOS_OT_DKEY_UINT64,
+					    copies ? storm_class(st, coded[i]) : plain[i], 0, 0));
 		for (uint32_t c = 0; c < CLIENTS; c++) {
 			sc_use(&st->sc, c);
 			SC_RC(daos_obj_open(st->sc.clients[c].coh, ec->oids[i], DAOS_OO_RW,
@@ -366,16 +371,16 @@ ec_verify_without(void *ld, uint32_t away_nr)
 			continue;
 		for (uint32_t c = 0; c < CLIENTS; c++) {
 			sc_use(&ec->st->sc, c);
-			read_compare(p, c, 0, BYTES);
+			read_compare(p, c, 0, p->ec->bytes);
 			if (!p->race) {
 				end_compare(p, c);
 				continue;
 			}
-			for (uint64_t at = 0; at < BYTES && c > 0; at++)
+			for (uint64_t at = 0; at < p->ec->bytes && c > 0; at++)
 				if (p->buf[at] != p->model[at])
 					wrong(p, c, "byte that the first client read otherwise", at,
 					      p->buf[at], p->model[at]);
-			memcpy(p->model, p->buf, BYTES);
+			memcpy(p->model, p->buf, p->ec->bytes);
 		}
 		for (uint32_t c = 0; c < CLIENTS; c++) {
 			sc_use(&ec->st->sc, c);

@@ -269,7 +269,7 @@ names_load_open(struct storm *st, bool copies)
 {
 	struct names_load *ld = calloc(1, sizeof(*ld));
 	struct sc *sc = &st->sc;
-	dfs_attr_t attr = {.da_dir_oclass_id = copies ? OC_RP_3G1 : OC_S1,
+	dfs_attr_t attr = {.da_dir_oclass_id = copies ? storm_class(st, OC_RP_3G1) : OC_S1,
 			   .da_props = storm_props(st, 0)};
 
 	SC_CHECK(ld != NULL);

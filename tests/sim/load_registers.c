@@ -229,7 +229,7 @@ registers_open(struct storm *st, bool copies)
 
 		sc_use(&st->sc, 0);
 		SC_RC(daos_obj_generate_oid(st->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
-					    copies ? copied[i] : plain[i], 0, 0));
+					    copies ? storm_class(st, copied[i]) : plain[i], 0, 0));
 		for (uint32_t c = 0; c < st->sc.conf.client_nr; c++) {
 			sc_use(&st->sc, c);
 			SC_RC(daos_obj_open(st->sc.clients[c].coh, oid, DAOS_OO_RW, &r->oh[c][i],

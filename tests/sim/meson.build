@@ -33,10 +33,10 @@ test('sim_ec_values',
 test('sim_ec_space', executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
-  executable('test_sim_ec_away', 'load_ec.c', 'test_ec_away.c', dependencies: sim_cluster_dep),
+  executable('test_sim_ec_away', 'load_ec.c', 'shapes.c', 'test_ec_away.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_index',
-  executable('test_sim_ec_index', 'load_ec.c', 'test_ec_index.c', dependencies: sim_cluster_dep),
+  executable('test_sim_ec_index', 'load_ec.c', 'shapes.c', 'test_ec_index.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_full', executable('test_sim_full', 'test_full.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
@@ -72,7 +72,7 @@ opc_names = custom_target('opc_names',
 
 test_sim_storm = executable('test_sim_storm',
   'churn.c', 'faults.c', 'hoard.c', 'leaks.c', 'linear.c', 'load_bank.c', 'load_deaths.c', 'load_dfs.c', 'load_ec.c', 'load_names.c',
-  'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'sim_storm.c', 'storm.c',
+  'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'shapes.c', 'sim_storm.c', 'storm.c',
   'trace.c', 'trace_filter.c', 'trace_msg.c', 'workload.c', opc_names,
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
@@ -87,3 +87,7 @@ foreach load : ['deaths', 'ec']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
+# What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
+test('sim_storm_shape', test_sim_storm,
+  args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],
+  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)

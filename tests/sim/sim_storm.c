@@ -4,7 +4,7 @@
  *	test_sim_storm				the seeds of the ordinary tests
  *	test_sim_storm --seed N --load NAME	one, exactly as it was; --faults as printed with it
  *	test_sim_storm --long			until it is stopped (or for --seconds)
- *	test_sim_storm --list			the workloads and the fault atlas
+ *	test_sim_storm --list			the workloads, the shapes and the fault atlas
  *
  * Each seed runs in a process of its own, --jobs at a time, so one that fails does not end the
  * others. A failure prints what did not hold and the command that replays it; --trace FILE then
@@ -103,6 +103,8 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 	int n = snprintf(buf, size, "%s --seed %#" PRIx64 " --load %s", program, c->seed,
 			 c->load->name);
 
+	if (c->shape != NULL)
+		n += snprintf(buf + n, size - (size_t)n, " --shape %s", c->shape->name);
 	if (c->faults == 0)
 		return;
 	n += snprintf(buf + n, size - (size_t)n, " --faults ");
@@ -267,6 +269,9 @@ show_list(void)
 	printf("Workloads:\n");
 	for (uint32_t i = 0; loads[i] != NULL; i++)
 		printf("  %-16s %s\n", loads[i]->name, loads[i]->what);
+	printf("Shapes:\n");
+	for (const struct shape *s = storm_shapes; s->name != NULL; s++)
+		printf("  %-16s %s\n", s->name, s->what);
 	printf("Faults, and the limit of each:\n");
 	for (uint32_t i = 0; i < fault_nr; i++)
 		printf("  %-16s %s\n", fault_atlas[i].name, fault_atlas[i].limit);
@@ -280,6 +285,17 @@ load_find(const char *name)
 			return loads[i];
 	}
 	fprintf(stderr, "no workload \"%s\": see --list\n", name);
+	exit(2);
+}
+
+static const struct shape *
+shape_find(const char *name)
+{
+	for (const struct shape *s = storm_shapes; s->name != NULL; s++) {
+		if (strcmp(s->name, name) == 0)
+			return s;
+	}
+	fprintf(stderr, "no shape \"%s\": see --list\n", name);
 	exit(2);
 }
 
@@ -329,19 +345,13 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},
-	    {"load", required_argument, NULL, 'l'},
-	    {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'},
-	    {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},
-	    {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},
-	    {"trace", required_argument, NULL, 'T'},
-	    {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},
-	    {"list", no_argument, NULL, 'i'},
-	    {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},   {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'},  {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'},  {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},   {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},         {"trace", required_argument, NULL, 'T'},
+	    {"object", required_argument, NULL, 'o'}, {"verbose", no_argument, NULL, 'v'},
+	    {"list", no_argument, NULL, 'i'},         {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -353,6 +363,9 @@ options_parse(int argc, char **argv, struct options *o)
 			break;
 		case 'l':
 			o->one.load = load_find(optarg);
+			break;
+		case 'S':
+			o->one.shape = shape_find(optarg);
 			break;
 		case 'f':
 			o->one.faults = faults_parse(optarg);
@@ -388,7 +401,7 @@ options_parse(int argc, char **argv, struct options *o)
 		default:
 			fprintf(stderr,
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
-				"[--load NAME] [--faults A,B]\n"
+				"[--load NAME] [--shape NAME] [--faults A,B]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
 				"[--seconds N] [--long] [--verbose] [--list]\n",
 				argv[0]);

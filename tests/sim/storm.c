@@ -27,6 +27,7 @@ enum {
 	SCRUB_NR = 30, /* until nothing is found any more */
 	TURN_NS = 10 * SC_MS,
 	STRIKE_ONE_IN = 60, /* turns */
+	PICK_MAX = 1000,
 };
 
 static void
@@ -51,8 +52,12 @@ storm_rages(struct storm *st)
 	uint64_t until = sim_now_ns(st->sc.sim) + STORM_SEC * SC_SEC;
 
 	while (sim_now_ns(st->sc.sim) < until) {
+		uint64_t begin = sim_now_ns(st->sc.sim);
+
 		st->load->turn(st->ld, TURN_NS);
 		faults_look_after(st);
+		if (st->shape.rd_fac != 0 && faults_down_nr(st) > 1)
+			st->several_ns += sim_now_ns(st->sc.sim) - begin;
 		if (storm_roll(st, STRIKE_ONE_IN) == 0)
 			strike(st);
 	}
@@ -83,17 +88,42 @@ make_good(struct storm *st)
 	SC_CHECK(bad == 0);
 }
 
+/* Beside one that is stopped: as many more as the shape bears. Returns them as a mask. */
+static uint32_t
+stop_others(struct storm *st)
+{
+	uint32_t mask = 0;
+
+	for (uint32_t nr = 1, tries = 0; nr < st->shape.rd_fac; tries++) {
+		uint32_t idx = (uint32_t)storm_roll(st, st->sc.conf.engine_nr);
+
+		SC_CHECK(tries < PICK_MAX);
+		if (st->sc.nodes[idx].engine == NULL || !storm_service_bears(st, idx))
+			continue;
+		trace_note(st, "and without engine %u", idx);
+		sc_stop(&st->sc, idx);
+		mask |= 1u << idx;
+		nr++;
+	}
+	return mask;
+}
+
 static void
 without_each(struct storm *st)
 {
+	uint32_t done = 0; /* were away beside another one */
+
 	/* what a leader decided and could not tell, members ask about within seconds */
 	sim_run_for(st->sc.sim, 5 * SC_SEC);
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
+		if (done >> i & 1)
+			continue;
 		/* old versions on the one that has rotted may be damaged: the others are needed */
 		if (st->load->old && st->rotten != 0 && i + 1 != st->rotten)
 			continue;
 		trace_note(st, "reading without engine %u", i);
 		sc_stop(&st->sc, i);
+		done |= stop_others(st);
 		st->load->verify(st->ld);
 		if (st->load->again != NULL) {
 			st->load->again(st->ld);
@@ -101,7 +131,9 @@ without_each(struct storm *st)
 			SC_CHECK(st->load->drain(st->ld, 60 * SC_SEC));
 			st->load->verify(st->ld);
 		}
-		sc_start(&st->sc, i);
+		for (uint32_t k = 0; k < st->sc.conf.engine_nr; k++)
+			if (st->sc.nodes[k].engine == NULL)
+				sc_start(&st->sc, k);
 		SC_CHECK(sc_wait_whole(&st->sc, "tank", 120 * SC_SEC));
 		if (st->load->again != NULL)
 			sim_run_for(st->sc.sim, FOLD_SEC * SC_SEC);
@@ -135,10 +167,11 @@ void
 storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 {
 	const struct load *load = conf->load;
+	const struct shape *shape = conf->shape != NULL ? conf->shape : shape_of_seed(conf->seed);
 	struct sc_conf sc_conf = {
 	    .seed = conf->seed,
-	    .engine_nr = load->engine_nr,
-	    .target_nr = load->target_nr,
+	    .engine_nr = shape->engine_nr != 0 ? shape->engine_nr : load->engine_nr,
+	    .target_nr = shape->engine_nr != 0 ? 1 : load->target_nr,
 	    .client_nr = load->client_nr,
 	    .skew_ns = 200 * SC_MS,
 	};
@@ -150,17 +183,18 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 
 	SC_CHECK(st != NULL);
 	st->load = load;
+	st->shape = *shape;
 	sc_open(&st->sc, &sc_conf);
 	trace_begin(st, conf);
-	st->copies = conf->seed % 2 == 0;
+	st->copies = conf->seed % 2 == 0 || shape->rd_fac != 0;
 	st->faults = faults_choose(st, conf->faults);
 	faults_begin(st);
-	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
 	make_pool(st);
 	baseline = leaks_baseline(&st->sc, !st->one_tier);
 	st->ld = load->open(st, st->copies);
 	if (st->small)
-		hoard_begin(&st->hoard, &st->sc, st->copies,
+		hoard_begin(&st->hoard, &st->sc, st->copies ? storm_class(st, OC_RP_2GX) : OC_SX,
 			    st->one_tier ? SMALL_VALUE / 2 : SMALL_VALUE);
 	churn_begin(&churn, &st->sc);
 
@@ -186,12 +220,13 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	load->verify(st->ld);
 
 	load->report(st->ld, words, sizeof(words));
-	snprintf(
-	    ret_result->text, sizeof(ret_result->text),
-	    "%s, %u faults, %u times full, %u pools and %u containers made and removed, %u not "
-	    "made, %" PRIu64 " s",
-	    words, st->strike_nr, full_nr, churn.removed_nr, churn.cont_nr, churn.failed_nr,
-	    (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
+	snprintf(ret_result->text, sizeof(ret_result->text),
+		 "%s, %s, %u faults, %.1f s without several, %u times full, %u pools and %u "
+		 "containers made and removed, %u not "
+		 "made, %" PRIu64 " s",
+		 shape->name, words, st->strike_nr, (double)st->several_ns / SC_SEC, full_nr,
+		 churn.removed_nr, churn.cont_nr, churn.failed_nr,
+		 (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
 	load->close(st->ld);
 	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);
 	ret_result->sim_ns = sim_now_ns(st->sc.sim);

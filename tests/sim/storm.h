@@ -5,13 +5,13 @@
  *	2. for STORM_SEC of virtual time it works while faults strike
  *	3. faults end: every operation must end, every engine be back, no space stay reserved
  *	4. with copies: what has rotted must be made good, parity must equal data
- *	5. the workload checks everything; with copies, once more without each of the engines, of
- *	   which some work is done as well, if it can go on
+ *	5. the workload checks everything; with copies, once more without each of the engines (and
+ *	   others beside it, as many as the shape bears); some work is done then, if it can go on
  *	6. the cluster is stopped in order: each store must be as it should, all copies alike; it is
  *	   started and checked again. The same by force, without a look at copies
  *	7. the container is destroyed: all space must be free again
  *
- * Everything follows from the seed, the workload and the set of faults.
+ * Everything follows from the seed, the workload, the shape and the set of faults.
  */
 #ifndef SIM_STORM_H
 #define SIM_STORM_H
@@ -50,11 +50,25 @@ struct load {
 };
 extern const struct load *const loads[]; /* ends with NULL */
 
+/* The cluster and what its pool bears. All zero: as the workload has it. */
+struct shape {
+	const char *name;
+	const char *what;
+	uint32_t engine_nr;     /* with one target each */
+	uint32_t rd_fac;        /* of the workload's container */
+	uint32_t coded;         /* enum daos_obj_redun of all coded objects */
+	uint32_t data_nr;       /* their k */
+	uint32_t one_in, round; /* of so many rounds of seeds, this one has it; 0: by name only */
+};
+extern const struct shape storm_shapes[]; /* the plain one first; the last has no name */
+const struct shape *shape_of_seed(uint64_t seed);
+
 struct churn;
 struct storm {
 	struct sc sc;
 	const struct load *load;
 	void *ld;
+	struct shape shape;
 	uint64_t faults; /* mask of the atlas */
 	/* per engine: when what ails it ends; 0 = nothing */
 	uint64_t restart_ns[SC_ENGINES_MAX];
@@ -74,11 +88,13 @@ struct storm {
 	struct hoard hoard;
 	char pool[37]; /* the workload's */
 	uint32_t strike_nr;
+	uint64_t several_ns; /* for so long several engines were DOWN while faults struck */
 };
 
 struct storm_conf {
 	uint64_t seed;
 	const struct load *load;
+	const struct shape *shape;           /* NULL: that of the seed */
 	uint64_t faults;                     /* 0: the seed takes some of the atlas */
 	const char *trace;                   /* file; NULL = none */
 	uint64_t trace_oid_lo, trace_oid_hi; /* not zero: only what concerns it, and faults */
@@ -96,12 +112,20 @@ storm_roll(struct storm *st, uint64_t below)
 	return sim_rand_below(st->sc.sim, below);
 }
 
+/* Of the management service. */
+uint32_t storm_replica_nr(const struct storm *st);
+/* Has it a majority without that engine and those that do not run? */
+bool storm_service_bears(const struct storm *st, uint32_t idx);
+
+/* For workloads: what takes the place of a redundant class in the shape of this storm. */
+daos_oclass_id_t storm_class(const struct storm *st, daos_oclass_id_t class);
+
 /* For workloads: properties of the container, `more` of which are still to be set, the first ones;
  * to be freed. */
 static inline daos_prop_t *
 storm_props(const struct storm *st, uint32_t more)
 {
-	daos_prop_t *prop = daos_prop_alloc(more + 2);
+	daos_prop_t *prop = daos_prop_alloc(more + 3);
 
 	SC_CHECK(prop != NULL);
 	prop->dpp_entries[more].dpe_type = DAOS_PROP_CO_CSUM;
@@ -110,6 +134,8 @@ storm_props(const struct storm *st, uint32_t more)
 	prop->dpp_entries[more + 1].dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY;
 	prop->dpp_entries[more + 1].dpe_val =
 	    st->sums ? DAOS_PROP_CO_CSUM_SV_ON : DAOS_PROP_CO_CSUM_SV_OFF;
+	prop->dpp_entries[more + 2].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	prop->dpp_entries[more + 2].dpe_val = st->shape.rd_fac;
 	return prop;
 }
 
@@ -140,6 +166,7 @@ enum fault_needs {
 	FAULT_REFUSALS = 1 << 2, /* clients may be told that there is no room */
 	FAULT_SMALL = 1 << 3,    /* the pool is a small one */
 	FAULT_NAME = 1 << 4,     /* to be asked for by name */
+	FAULT_SHAPES = 1 << 5,   /* shapes that bear several absent engines always have it */
 };
 /* One way things go wrong, with the bound within which everything must still hold. */
 struct fault {
@@ -156,6 +183,8 @@ uint64_t faults_choose(struct storm *st, uint64_t named);
 void faults_begin(struct storm *st);
 /* What ends by itself: to be called again and again while faults strike. */
 void faults_look_after(struct storm *st);
+/* The most engines that a map of the workload's pool, on one that runs, has as DOWN. */
+uint32_t faults_down_nr(const struct storm *st);
 /* All of it ends now. */
 void faults_end(struct storm *st);
 

@@ -312,6 +312,8 @@ wl_open(struct wl *wl, struct sc *sc, const char *pool, daos_prop_t *prop, bool 
 	    {DAOS_OT_MULTI_HASHED, OC_S1, OC_RP_2G1},
 	};
 	daos_obj_id_t oids[3] = {{.lo = 1}, {.lo = 2}, {.lo = 3}};
+	const struct daos_prop_entry *fac =
+	    prop != NULL ? daos_prop_entry_get(prop, DAOS_PROP_CO_REDUN_FAC) : NULL;
 
 	memset(wl, 0, sizeof(*wl));
 	wl->sc = sc;
@@ -321,9 +323,14 @@ wl_open(struct wl *wl, struct sc *sc, const char *pool, daos_prop_t *prop, bool 
 		SC_RC(daos_eq_create(&wl->eq[c]));
 	}
 	sc_use(sc, 0);
-	for (int i = 0; i < 3; i++)
-		SC_RC(daos_obj_generate_oid(sc->clients[0].coh, &oids[i], objs[i].type,
-					    replicated ? objs[i].replicated : objs[i].plain, 0, 0));
+	for (int i = 0; i < 3; i++) {
+		daos_oclass_id_t class = replicated ? objs[i].replicated : objs[i].plain;
+
+		if (fac != NULL && fac->dpe_val != 0)
+			class = sc_class_with(class, OR_RP_2 + (uint32_t)fac->dpe_val - 1);
+		SC_RC(
+		    daos_obj_generate_oid(sc->clients[0].coh, &oids[i], objs[i].type, class, 0, 0));
+	}
 	wl->slot_nr = WL_SLOTS * sc->conf.client_nr;
 	wl->slots = calloc(wl->slot_nr, sizeof(*wl->slots));
 	SC_CHECK(wl->slots != NULL);

@@ -56,7 +56,8 @@ struct wl {
 };
 
 /* Connects every client to the pool, makes and opens the container, opens the objects; replicated:
- * of classes with two and three copies. prop: of the container, or NULL. */
+ * of classes with two and three copies, or one more than its rd_fac. prop: of the container, or
+ * NULL. */
 void wl_open(struct wl *wl, struct sc *sc, const char *pool, daos_prop_t *prop, bool replicated);
 /* Closes everything; nothing may be under way. */
 void wl_close(struct wl *wl);

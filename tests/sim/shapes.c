@@ -1,0 +1,61 @@
+/*
+ * The shapes of storms: how many engines there are, without how many of them the pool goes on, and
+ * the classes that bear this. Workloads name classes for the plain shape and get them widened.
+ */
+#include "storm.h"
+
+#include "cluster/map/map.h"
+#include "server/engine/engine_internal.h"
+
+enum {
+	ROUND_SEEDS = 16,       /* each workload with copies and without */
+	FIVE_REPLICAS_FROM = 8, /* engines; else the management service has three */
+};
+
+/* With fewer than eight engines the management service has three replicas: when two of those are
+ * away, the second one is not taken off the map and everything waits. */
+const struct shape storm_shapes[] = {
+    {.name = "plain", .what = "the workload's 3 or 4 engines; goes on without one"},
+    {"two", "5 engines, rd_fac 2: RP_3, EC_2P2", 5, 2, OR_RS_2P2, 2, 4, 3},
+    {"wide", "6 engines, rd_fac 2: RP_3, EC_4P2", 6, 2, OR_RS_4P2, 4, 8, 5},
+    {"wider", "10 engines, rd_fac 2: RP_3, EC_8P2", 10, 2, OR_RS_8P2, 8, 16, 9},
+    {"widest", "19 engines, rd_fac 3: RP_4, EC_16P3", 19, 3, OR_RS_16P3, 16, 0, 0},
+    {0},
+};
+
+const struct shape *
+shape_of_seed(uint64_t seed)
+{
+	for (const struct shape *s = storm_shapes; seed % 2 == 0 && s->name != NULL; s++)
+		if (s->one_in != 0 && seed / ROUND_SEEDS % s->one_in == s->round)
+			return s;
+	return &storm_shapes[0];
+}
+
+uint32_t
+storm_replica_nr(const struct storm *st)
+{
+	return st->sc.conf.engine_nr < FIVE_REPLICAS_FROM ? 3 : 5;
+}
+
+bool
+storm_service_bears(const struct storm *st, uint32_t idx)
+{
+	uint32_t left = 0;
+
+	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
+		const struct engine *e = st->sc.nodes[i].engine;
+
+		left += i != idx && e != NULL && e->mgmt != NULL;
+	}
+	return left > storm_replica_nr(st) / 2;
+}
+
+daos_oclass_id_t
+storm_class(const struct storm *st, daos_oclass_id_t class)
+{
+	if (st->shape.rd_fac == 0)
+		return class;
+	return sc_class_with(class, oclass_is_ec(class) ? st->shape.coded
+							: OR_RP_2 + st->shape.rd_fac - 1);
+}
