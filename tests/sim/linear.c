@@ -43,6 +43,14 @@ apply(const struct linear_op *op, uint32_t value, uint32_t *ret_value)
 		return value == 0;
 	case LIN_INSERT_FAIL:
 		return value != 0;
+	case LIN_UPDATE:
+		*ret_value = op->value;
+		return value != 0;
+	case LIN_REMOVE:
+		*ret_value = 0;
+		return value != 0;
+	case LIN_MISSED:
+		return value == 0;
 	case LIN_REFUSED:
 		return true;
 	}

@@ -13,6 +13,9 @@ enum linear_kind {
 	LIN_PUNCH,       /* nothing is there from now on */
 	LIN_INSERT,      /* as write, if nothing was there */
 	LIN_INSERT_FAIL, /* something was there */
+	LIN_UPDATE,      /* as write, if something was there */
+	LIN_REMOVE,      /* as punch, if something was there */
+	LIN_MISSED,      /* one of these two: nothing was there */
 	LIN_REFUSED,     /* nothing happened */
 };
 struct linear_op {

@@ -1,9 +1,13 @@
 /*
- * Load "registers": several clients write, insert, punch and read the same keys at the same time,
- * single values and extents of arrays. The history of every key must be linearizable: as if each
- * operation had happened at one moment between its call and its return. A key whose history is full
- * is left alone until the end, when every client reads it once more as the last operation of its
- * history.
+ * Load "registers": several clients write, punch and read the same keys at the same time, with
+ * conditions and without, single values and extents of arrays. The history of every key must be
+ * linearizable: as if each operation had happened at one moment between its call and its return. A
+ * key whose history is full is left alone until the end, when every client reads it once more as
+ * the last operation of its history.
+ *
+ * One object is erasure-coded. Its extents lie in a cell, across two, or over whole stripes; as
+ * reads over several cells may be torn beside a writer, each of these looks at one cell, any of
+ * them.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,16 +19,20 @@
 
 enum {
 	PROGRAMS = 3, /* per client */
-	OBJECTS = 3,
-	LIVE = 6, /* keys in use at a time */
+	OBJECTS = 4,
+	CODED = OBJECTS - 1, /* that object, where there are copies */
+	CELL_REC = 4096,
+	LIVE = 8, /* keys in use at a time */
 	KEYS = 200,
 	HISTORY = 40,
 	BYTES_MAX = 3000,   /* of a single value */
+	CUT_MAX = 20000,    /* of a coded one: large ones are cut into parts */
 	EXTENT_MAX = 50000, /* more than a message carries */
 };
 
 struct reg {
 	uint32_t number;
+	bool coded;
 	uint32_t begun_nr; /* operations begun: entries of ops in use */
 	uint32_t busy_nr;
 	struct linear_op ops[LINEAR_MAX];
@@ -65,6 +73,8 @@ value_len(const struct reg *reg, uint32_t value)
 
 	if (extent_len(reg) != 0)
 		return extent_len(reg);
+	if (reg->coded && v % 3 == 0)
+		return 8 + v % CUT_MAX;
 	return v % 5 == 0 ? 8 + v % BYTES_MAX : 8 + v % 120;
 }
 
@@ -94,7 +104,7 @@ access_new(const struct reg *reg)
 	d_iov_set(&a->dkey, a->key, strlen(a->key));
 	a->iod = (daos_iod_t){.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
 	if (extent_len(reg) != 0) {
-		a->recx = (daos_recx_t){.rx_idx = reg->number * 37, .rx_nr = extent_len(reg)};
+		a->recx = (daos_recx_t){.rx_idx = reg->number * 36, .rx_nr = extent_len(reg)};
 		a->iod.iod_type = DAOS_IOD_ARRAY;
 		a->iod.iod_recxs = &a->recx;
 	}
@@ -103,23 +113,43 @@ access_new(const struct reg *reg)
 	return a;
 }
 
+/* What of the extent is in one of its cells. All bounds are multiples of the size of a number. */
+static void
+narrow(struct storm *st, daos_recx_t *recx)
+{
+	uint64_t cell = (recx->rx_idx + storm_roll(st, recx->rx_nr)) / CELL_REC * CELL_REC;
+	uint64_t end = recx->rx_idx + recx->rx_nr;
+
+	if (recx->rx_idx < cell)
+		recx->rx_idx = cell;
+	recx->rx_nr = (end < cell + CELL_REC ? end : cell + CELL_REC) - recx->rx_idx;
+}
+
 /* Holes of arrays are as the memory was: nothing is 0. */
 static uint32_t
-read_value(daos_handle_t oh, const struct reg *reg)
+read_value(struct registers *r, daos_handle_t oh, const struct reg *reg, bool at_rest)
 {
 	struct access *a = access_new(reg);
-	uint32_t len = extent_len(reg), value;
+	uint32_t len, value;
+	int rc;
 
-	a->iod.iod_size = len != 0 ? 1 : DAOS_REC_ANY;
-	d_iov_set(&a->iov, a->buf, len != 0 ? len : sizeof(a->buf));
-	SC_RC(daos_obj_fetch(oh, DAOS_TX_NONE, 0, &a->dkey, 1, &a->iod, &a->sgl, NULL, NULL));
+	if (reg->coded && extent_len(reg) != 0 && !at_rest)
+		narrow(r->st, &a->recx);
+	len = (uint32_t)a->recx.rx_nr;
+	do {
+		memset(a->buf, 0, len != 0 ? len : sizeof(value));
+		a->iod.iod_size = len != 0 ? 1 : DAOS_REC_ANY;
+		d_iov_set(&a->iov, a->buf, len != 0 ? len : sizeof(a->buf));
+		rc = daos_obj_fetch(oh, DAOS_TX_NONE, 0, &a->dkey, 1, &a->iod, &a->sgl, NULL, NULL);
+	} while (reg->coded && storm_again(r->st, rc));
+	SC_RC(rc);
 	value = (uint32_t)a->buf[0] | (uint32_t)a->buf[1] << 8 | (uint32_t)a->buf[2] << 16 |
 		(uint32_t)a->buf[3] << 24;
 	if (len == 0 && a->iod.iod_size == 0)
 		value = 0; /* an attempt whose answer was lost may have found one */
 	if (len == 0 && a->iod.iod_size != (value != 0 ? value_len(reg, value) : 0))
 		sc_fail(__FILE__, __LINE__, "a value of the wrong size");
-	for (uint32_t i = 0; i < value_len(reg, value) && (len != 0 || value != 0); i++)
+	for (uint32_t i = 0; i < (len != 0 ? len : a->iod.iod_size); i++)
 		if (a->buf[i] != value_byte(value, i))
 			sc_fail(__FILE__, __LINE__, "a torn or damaged value");
 	free(a);
@@ -128,7 +158,7 @@ read_value(daos_handle_t oh, const struct reg *reg)
 
 static enum linear_kind co_fn
 write_value(struct registers *r, daos_handle_t oh, const struct reg *reg, uint32_t value,
-	    bool insert)
+	    uint64_t cond)
 {
 	struct access *a = access_new(reg);
 	uint32_t len = value_len(reg, value);
@@ -138,38 +168,52 @@ write_value(struct registers *r, daos_handle_t oh, const struct reg *reg, uint32
 		a->buf[i] = value_byte(value, i);
 	a->iod.iod_size = extent_len(reg) != 0 ? 1 : len;
 	d_iov_set(&a->iov, a->buf, len);
-	rc = daos_obj_update(oh, DAOS_TX_NONE, insert ? DAOS_COND_DKEY_INSERT : 0, &a->dkey, 1,
-			     &a->iod, &a->sgl, NULL);
+	rc = daos_obj_update(oh, DAOS_TX_NONE, cond, &a->dkey, 1, &a->iod, &a->sgl, NULL);
 	free(a);
-	if (rc == -DER_EXIST && insert)
+	if (rc == -DER_EXIST && cond == DAOS_COND_DKEY_INSERT)
 		return LIN_INSERT_FAIL;
+	if (rc == -DER_NONEXIST && cond == DAOS_COND_DKEY_UPDATE)
+		return LIN_MISSED;
 	if (storm_refused(r->st, rc))
 		return LIN_REFUSED;
 	SC_RC(rc);
-	return insert ? LIN_INSERT : LIN_WRITE;
+	if (cond == 0)
+		return LIN_WRITE;
+	return cond == DAOS_COND_DKEY_INSERT ? LIN_INSERT : LIN_UPDATE;
+}
+
+static enum linear_kind co_fn
+punch(daos_handle_t oh, const struct reg *reg, uint64_t cond)
+{
+	struct access *a = access_new(reg);
+	int rc = daos_obj_punch_dkeys(oh, DAOS_TX_NONE, cond, 1, &a->dkey, NULL);
+
+	free(a);
+	if (rc == -DER_NONEXIST && cond != 0)
+		return LIN_MISSED;
+	SC_RC(rc);
+	return cond != 0 ? LIN_REMOVE : LIN_PUNCH;
 }
 
 static void co_fn
 operate(struct registers *r, uint32_t client, struct reg *reg)
 {
+	static const uint64_t conds[] = {
+	    0, 0, 0, DAOS_COND_DKEY_INSERT, DAOS_COND_DKEY_INSERT, DAOS_COND_DKEY_UPDATE};
 	struct linear_op *op = &reg->ops[reg->begun_nr++];
 	daos_handle_t oh = r->oh[client][reg->number % OBJECTS];
-	uint64_t dice = storm_roll(r->st, 10);
+	uint64_t dice = storm_roll(r->st, 13);
 
 	reg->busy_nr++;
 	op->begin = sim_now_ns(r->st->sc.sim);
-	if (dice < 4) {
+	if (dice < 5) {
 		op->kind = LIN_READ;
-		op->value = read_value(oh, reg);
-	} else if (dice < 5) {
-		struct access *a = access_new(reg);
-
-		op->kind = LIN_PUNCH;
-		SC_RC(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &a->dkey, NULL));
-		free(a);
+		op->value = read_value(r, oh, reg, false);
+	} else if (dice < 7) {
+		op->kind = punch(oh, reg, dice == 6 ? DAOS_COND_PUNCH : 0);
 	} else {
 		op->value = ++r->serial;
-		op->kind = write_value(r, oh, reg, op->value, dice < 7);
+		op->kind = write_value(r, oh, reg, op->value, conds[dice - 7]);
 	}
 	op->end = sim_now_ns(r->st->sc.sim);
 	reg->busy_nr--;
@@ -208,20 +252,25 @@ work(void *arg)
 static void *
 registers_open(struct storm *st, bool copies)
 {
-	static const daos_oclass_id_t plain[OBJECTS] = {OC_S1, OC_S2, OC_SX};
-	static const daos_oclass_id_t copied[OBJECTS] = {OC_RP_2G1, OC_RP_3G1, OC_RP_2GX};
+	static const daos_oclass_id_t plain[OBJECTS] = {OC_S1, OC_S2, OC_SX, OC_S1};
+	static const daos_oclass_id_t copied[OBJECTS] = {OC_RP_2G1, OC_RP_3G1, OC_RP_2GX,
+							 OC_EC_2P1GX};
 	struct registers *r = calloc(1, sizeof(*r));
-	daos_prop_t *prop = storm_props(st, 0);
+	daos_prop_t *prop = storm_props(st, 1);
 
 	SC_CHECK(r != NULL);
 	r->st = st;
 	r->copies = copies;
 	r->regs = calloc(KEYS, sizeof(*r->regs));
 	SC_CHECK(r->regs != NULL);
-	for (uint32_t i = 0; i < KEYS; i++)
+	for (uint32_t i = 0; i < KEYS; i++) {
 		r->regs[i].number = i;
+		r->regs[i].coded = copies && i % OBJECTS == CODED;
+	}
 	for (; r->used_nr < LIVE; r->used_nr++)
 		r->live[r->used_nr] = r->used_nr;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
+	prop->dpp_entries[0].dpe_val = CELL_REC;
 	sc_connect(&st->sc, "tank", "home", prop);
 	daos_prop_free(prop);
 	for (uint32_t i = 0; i < OBJECTS; i++) {
@@ -266,8 +315,8 @@ registers_drain(void *ld, uint64_t limit_ns)
 static void
 show_history(const struct reg *reg)
 {
-	static const char *const kinds[] = {"write",  "read",          "punch",
-					    "insert", "insert failed", "refused"};
+	static const char *const kinds[] = {"write",  "read",   "punch",  "insert", "insert failed",
+					    "update", "remove", "missed", "refused"};
 
 	for (uint32_t i = 0; i < reg->begun_nr; i++)
 		fprintf(stderr, "%10.6f to %10.6f %s %u\n", (double)reg->ops[i].begin / 1e9,
@@ -288,7 +337,7 @@ registers_verify(void *ld)
 			uint32_t value;
 
 			sc_use(&r->st->sc, c);
-			value = read_value(r->oh[c][reg->number % OBJECTS], reg);
+			value = read_value(r, r->oh[c][reg->number % OBJECTS], reg, true);
 			if (!reg->verified) {
 				reg->verified = true;
 				reg->last = value;
@@ -341,7 +390,7 @@ registers_report(const void *ld, char *buf, size_t size)
 
 const struct load load_registers = {
     .name = "registers",
-    .what = "keys that several clients write, insert, punch and read; linearizable",
+    .what = "keys that several clients write, punch and read, also on conditions; linearizable",
     .engine_nr = 3,
     .target_nr = 2,
     .client_nr = 2,
