@@ -87,6 +87,11 @@ foreach load : ['deaths', 'ec']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
+# The index of coded objects is damaged; the other faults take nobody away meanwhile.
+test('sim_storm_index', test_sim_storm,
+  args: ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain',
+    '--runs', sim_plain ? '12' : '2'],
+  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
 test('sim_storm_shape', test_sim_storm,
   args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],
