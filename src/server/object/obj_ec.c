@@ -334,7 +334,7 @@ goes_direct(struct update *u, uint64_t bytes)
 {
 	uint64_t range_nr = ranges_if_whole(&u->cut.ec, u->m);
 
-	return range_nr > 0 && range_nr <= OBJ_EC_PIECE_MAX &&
+	return !u->cut.as_replicas && range_nr > 0 && range_nr <= OBJ_EC_PIECE_MAX &&
 	       bytes / (u->cut.ec.k + u->cut.ec.p) > OBJ_INLINE_MAX &&
 	       obj_direct_possible(u->svc, u->c.in, u->m, range_nr);
 }
@@ -480,6 +480,10 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	rc = obj_ec_layout(cont, m->head.oid, &u->cut.ec);
 	if (rc == 0)
 		u->leader = m->head.shard % (u->cut.ec.k + u->cut.ec.p);
+	/* Nobody with parity is live. One that is away will get copies from those with data, so one
+	 * that is back already must not have parity instead: it could not be used without the
+	 * other's. */
+	u->cut.as_replicas = u->cut.ec.p > 1 && !ec_is_parity(&u->cut.ec, u->leader);
 	if (rc == 0 && bytes > 0) {
 		u->buf = m->rw_flags & OBJ_RW_BULK ? mem_alloc(bytes) : (uint8_t *)m->inl;
 		if (u->buf == NULL)

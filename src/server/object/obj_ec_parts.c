@@ -4,7 +4,7 @@
  *	data members	the records that they keep, at their own index
  *	parity members	of whole stripes that come with parity: the parity cell, and a hole over the
  *			stripe's own records, which drops what was kept there of it before; all
- *			other records, at their own index, as a copy
+ *			other records (as_replicas: all), at their own index, as a copy
  *	single values	parity members and one data member have the whole value; of a large one
  *			that comes with parity every data member has a part, the others the parity
  *	punched extents	data members that keep some of it: the extent; parity members: the extent,
@@ -347,7 +347,7 @@ split_copy(struct obj_ec_parts *all, uint32_t n, const daos_iod_t *iod, const da
 	daos_recx_t head, whole, tail;
 	int rc;
 
-	if (parity.data == NULL)
+	if (parity.data == NULL || all->as_replicas)
 		return split_replica(all, n, iod, recx, &at);
 	ec_split(&all->ec, recx, &head, &whole, &tail);
 	rc = split_replica(all, n, iod, &head, &at);
@@ -408,7 +408,8 @@ split_array(struct obj_ec_parts *all, const daos_iod_t *iod, struct place *at,
 			cell_skip(all, iod, &cell, &parity);
 		}
 	}
-	for (uint32_t n = l->k; rc == 0 && parity.data != NULL && n < l->k + l->p; n++)
+	for (uint32_t n = l->k;
+	     rc == 0 && parity.data != NULL && !all->as_replicas && n < l->k + l->p; n++)
 		rc = split_drop(all, n, iod);
 	if (rc == 0 && parity.data != NULL)
 		rc = split_cells(all, iod, begin, true, true);

@@ -32,6 +32,7 @@ struct obj_ec_parts {
 	struct ec_layout ec;
 	uint32_t sum_len;   /* bytes of a checksum; 0: there are none */
 	uint32_t sum_chunk; /* bytes under one */
+	bool as_replicas;   /* members with parity get whole stripes as they are, too */
 
 	/* Of each iod: a single value may have been cut before, so that all data members keep
 	 * something of it. NULL: nobody knows. */
