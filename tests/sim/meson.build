@@ -96,3 +96,7 @@ test('sim_storm_index', test_sim_storm,
 test('sim_storm_shape', test_sim_storm,
   args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+# This seed found a member that never caught up: it wanted parity of cells that were written over.
+test('sim_storm_parity', test_sim_storm,
+  args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
+  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)

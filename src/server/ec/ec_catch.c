@@ -45,22 +45,35 @@ struct cell {
 	struct vos_range at; /* what this member keeps of the stripe */
 };
 
-/* Is all of it newer here? */
 static int co_fn
-overwritten(const struct cell *c, bool *ret_yes)
+all_newer(const struct cell *c, const struct vos_range *at, bool *ret_yes)
 {
 	struct vos_part *parts;
 	uint64_t nr_recs = 0;
 	uint32_t nr;
-	int rc = vos_since(c->b->g.vos, &c->at, c->io->epoch, UINT64_MAX, 0, &blind, &parts, &nr);
+	int rc = vos_since(c->b->g.vos, at, c->io->epoch, UINT64_MAX, 0, &blind, &parts, &nr);
 
 	if (rc != 0)
 		return rc;
 	for (uint32_t i = 0; i < nr; i++)
 		nr_recs += parts[i].recx.rx_nr;
 	free(parts);
-	*ret_yes = nr_recs == c->at.recx.rx_nr;
+	*ret_yes = nr_recs == at->recx.rx_nr;
 	return 0;
+}
+
+/* Is all of it newer here? A whole stripe that was written while nobody with parity was live has
+ * come as replicas: the cells beneath it are gone, and their parity means nothing. */
+static int co_fn
+overwritten(const struct cell *c, bool *ret_yes)
+{
+	struct vos_range stripe = c->at;
+	int rc = all_newer(c, &c->at, ret_yes);
+
+	if (rc != 0 || *ret_yes || !ec_is_parity(&c->b->g.l, c->b->g.me))
+		return rc;
+	stripe.recx = ec_stripe_recx(&c->b->g.l, c->stripe);
+	return all_newer(c, &stripe, ret_yes);
 }
 
 /* By another map others may be asked: this attempt is over. */
