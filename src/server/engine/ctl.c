@@ -133,6 +133,17 @@ check_room(struct engine *e, const struct sb_pool *pool)
 	return 0;
 }
 
+/* The service forgets a pool when all have destroyed it. A request to create it that was overtaken
+ * on its way would then take space which nobody ever gives back. */
+static bool
+destroyed_lately(const struct engine *e, const uuid_t uuid)
+{
+	for (uint64_t i = 0; i < ENGINE_DESTROYED_NR && i < e->destroyed_nr; i++)
+		if (uuid_compare(e->destroyed[i], uuid) == 0)
+			return true;
+	return false;
+}
+
 static int co_fn
 pool_create_locked(struct engine *e, const struct sb_pool *pool)
 {
@@ -147,6 +158,8 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 	};
 	int rc;
 
+	if (destroyed_lately(e, pool->uuid))
+		return -DER_NONEXIST;
 	if (have != NULL)
 		return have->scm_bytes == pool->scm_bytes && have->nvme_bytes == pool->nvme_bytes
 			   ? 0
@@ -201,6 +214,8 @@ pool_destroy_locked(struct engine *e, const uuid_t uuid)
 	struct pool_work w = {0};
 	int rc;
 
+	if (!destroyed_lately(e, uuid))
+		uuid_copy(e->destroyed[e->destroyed_nr++ % ENGINE_DESTROYED_NR], uuid);
 	if (have != NULL) {
 		struct sb_pool was = *have;
 

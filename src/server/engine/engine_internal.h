@@ -56,6 +56,8 @@ struct target {
 	struct co_future agg_done;
 };
 
+enum { ENGINE_DESTROYED_NR = 64 };
+
 struct engine {
 	struct engine_conf conf; /* its strings are copies */
 	char **uris;             /* conf.ms_uris */
@@ -90,7 +92,9 @@ struct engine {
 	uint64_t hold_ns;    /* monotonic: last step of taking a snapshot; 0 = no hold is left */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
-	struct co_mutex pool_ops;    /* one creation or destruction of a pool at a time */
+	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */
+	uuid_t destroyed[ENGINE_DESTROYED_NR]; /* a ring of the last pools that were */
+	uint64_t destroyed_nr;
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
 	struct co_waitq wake; /* woken when stopping */

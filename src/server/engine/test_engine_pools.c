@@ -44,6 +44,8 @@ body_pools(struct world *w)
 	assert_int_equal(pool_destroy(w, w->pool), 0);
 	assert_int_equal(pool_destroy(w, w->pool), 0);
 	assert_int_equal(raw_put(&w->raw[0], oid(1), "k", "x", 1, 0), -DER_NO_HDL);
+	/* a request to create it that was long on its way */
+	assert_int_equal(pool_create(w, w->pool, SCM_BYTES, NVME_BYTES), -DER_NONEXIST);
 	more = 0;
 	assert_int_equal(w->dir->ops->list(w->dir, count_name, &more), 0);
 	assert_int_equal(more, 0);
