@@ -100,3 +100,7 @@ test('sim_storm_shape', test_sim_storm,
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+# This one a conditional change that failed for good, for the devices of a member that was only asked.
+test('sim_storm_joint', test_sim_storm,
+  args: ['--load', 'registers', '--shape', 'two', '--seed', '0x139c3'],
+  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)

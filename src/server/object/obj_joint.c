@@ -115,6 +115,9 @@ source_run(void *arg)
 		return rc;
 	rc = source_send(s, peer);
 	rpc_peer_put(peer);
+	/* The devices of that member have failed: nothing final for our client. */
+	if (rc == -DER_IO)
+		return -DER_AGAIN;
 	if (rc == 0)
 		rc = obj_list_rep_decode(s->call.reply, s->call.reply_len, j->m->kind, &s->scratch,
 					 &s->rep);
