@@ -146,6 +146,8 @@ MUTANTS = [
      ": r.off >= region || r.len > region - r.off)", ": false)", "faults;fuzz"),
     ("the checksum of a page that comes in is not checked", PG,
      "if (heap_page_crc(page) == crc) {", "if (true) {", "heap;flips"),
+    ("a miss drops the pages that its operation has just used", PG,
+     "(last - idx + 1), 1);", "(last - idx + 1), 2);", "heap"),
     ("the checksum of the table is not checked", PG,
      "|| sum->crc != heap_sum_crc(sum))", ")", "heap;flips"),
     ("dirty pages may be dropped from memory", PG,

@@ -431,19 +431,21 @@ hand_step(struct heap *heap)
 }
 
 /* Drop up to nr pages that were not used since the hand last passed (a clock). Makes room softly:
- * gives up after a while. */
+ * gives up after a while, and when the hand has gone round `laps` times. */
 static void
-evict(struct heap *heap, uint32_t nr)
+evict(struct heap *heap, uint32_t nr, uint32_t laps)
 {
+	int64_t way = (int64_t)laps * heap->page_nr;
 	uint64_t scan;
 
 	if (!heap->small_pages)
 		madvise(heap->region.base, heap->region.size, MADV_NOHUGEPAGE);
 	heap->small_pages = true;
-	for (scan = (uint64_t)nr * EVICT_SCAN; scan > 0 && nr > 0; scan--) {
-		uint32_t idx = hand_step(heap);
+	for (scan = (uint64_t)nr * EVICT_SCAN; scan > 0 && nr > 0 && way > 0; scan--) {
+		uint32_t from = heap->evict_hand, idx = hand_step(heap);
 		const struct page *page;
 
+		way -= (heap->evict_hand > from ? heap->evict_hand : heap->page_nr) - from;
 		if (idx == PAGE_NONE)
 			continue;
 		if (heap->region.state[idx] & PAGE_USED) {
@@ -479,7 +481,7 @@ heap_evict_excess(struct heap *heap)
 
 	while (over_limit(heap)) {
 		before = heap->resident_nr;
-		evict(heap, EVICT_SLICE);
+		evict(heap, EVICT_SLICE, 2);
 		if (heap->resident_nr == before)
 			break; /* dirty, pinned, or all used lately */
 		co_yield();
@@ -499,7 +501,7 @@ heap_make_room(struct heap *heap, bool nowait)
 		co_waitq_wait(&heap->dirty_wq, 0);
 	}
 	if (over_limit(heap))
-		evict(heap, EVICT_SLICE);
+		evict(heap, EVICT_SLICE, 2);
 	return heap->rc;
 }
 
@@ -514,8 +516,10 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 	assert(!heap->tx.open);
 	idx = off / HEAP_PAGE;
 	last = (off + len - 1) / HEAP_PAGE;
+	/* One lap leaves what the caller has just used and will need again when it starts over: it
+	 * gets on also while all other pages are dirty. */
 	if (over_limit(heap))
-		evict(heap, 2 * (last - idx + 1));
+		evict(heap, 2 * (last - idx + 1), 1);
 	while (idx <= last) {
 		if (heap->region.state[idx] & PAGE_RESIDENT) {
 			heap->region.state[idx] |= PAGE_USED;

@@ -642,7 +642,7 @@ test_hooks(void **state)
 
 /* --- replay of more than may be in memory --- */
 
-enum { MANY = 3000 };
+enum { MANY = 3000, PLACES = 10 };
 
 struct many {
 	struct fixture *f;
@@ -701,12 +701,43 @@ test_replay_many(void **state)
 	assert_int_equal(xs_call(m.f->xs, do_many, &m), 0);
 }
 
+static int
+do_need_all(void *arg)
+{
+	struct many *m = arg;
+	uint32_t tries = 0;
+	int rc;
+
+	heap_close(m->f->heap, true);
+	m->f->conf.resident_max = 4 * HEAP_PAGE;
+	assert_int_equal(heap_open(&m->f->conf, m->f->pages, m->f->log, &m->f->heap), 0);
+	do {
+		assert_in_range(tries++, 0, PLACES);
+		rc = 0;
+		for (m->i = 0; rc == 0 && m->i < MANY; m->i += MANY / PLACES)
+			if (heap_try(m->f->heap, m->off[m->i], 16 * HEAP_PAGE) == NULL)
+				rc = HEAP_MISS;
+	} while (heap_retry(m->f->heap, &rc));
+	return rc;
+}
+
+/* An operation that needs more pages than may be in memory misses each place once at most. */
+static void
+test_need_all(void **state)
+{
+	struct many m = {.f = *state};
+
+	assert_int_equal(xs_call(m.f->xs, do_many, &m), 0);
+	assert_int_equal(xs_call(m.f->xs, do_need_all, &m), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_basic, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_replay_many, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_need_all, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_model, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_damage, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_full, setup, teardown),
