@@ -295,9 +295,10 @@ body_scrub_ends(struct world *w)
 		assert_true(shard0(w)->scrub.prev_bytes >= SCRUB_MIB << 20);
 		pass_wait(w, 210);
 		assert_int_equal(shard0(w)->scrub.prev_bytes, SCRUB_MIB << 20);
-	} else if (w->stage == 1) { /* the pool; the next one of that name begins anew */
+	} else if (w->stage == 1) { /* the pool; the next one begins anew */
 		assert_int_equal(pool_destroy(w, w->pool), 0);
 		assert_null(pool_shard_find(&w->engine->targets[0].pools, w->pool));
+		w->map->pool_uuid.data[15] = ++w->pool[15];
 		make_pool(w);
 		assert_int_equal(shard0(w)->scrub.total_bytes, 0);
 		assert_true(shard0(w)->scrubbing);
