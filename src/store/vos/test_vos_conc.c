@@ -530,6 +530,9 @@ replaced_on_the_way(struct conc *c)
 		uint64_t lsn = heap_last_lsn(heap);
 		struct co_group g;
 
+		/* the neighbour comes from the device: a read of what is all in memory never yields
+		 */
+		data_forget(c->pool->data, 0, c->conf.nvme_bytes / SPACE_BLOCK);
 		co_group_init(&g);
 		check_rc(co_group_spawn(&g, half_write, &first), 0);
 		while (heap_last_lsn(heap) == lsn)
