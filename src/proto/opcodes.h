@@ -98,6 +98,8 @@ enum proto_opc {
 	OPC_OBJ_COPY = 0x0581, /* struct obj_rw; reply struct obj_rw_rep */
 	OPC_OBJ_COPY_LIST,     /* a key to begin behind (length, 4 bytes; 0: none), struct obj_list;
 				  reply struct obj_list_rep */
+	OPC_OBJ_FENCE, /* struct obj_query: nothing is undecided at the head's epoch, or comes there
+			*/
 
 	/* between the members of a group of an erasure-coded object (proto/ec_proto.h): tags of
 	   targets */

@@ -12,7 +12,7 @@
 #include "proto/tx_proto.h"
 
 enum { MSG_BULK = 1, MSG_ALL = 1 };
-enum { READ_DKEY = 1, READ_AKEY = 2, READ_ALL = 3 };
+enum { READ_DKEY = 1, READ_AKEY = 2, READ_FENCE = 4, READ_ALL = 7 };
 
 void
 tx_msg_encode(struct codec_wr *w, const struct tx_msg *m)
@@ -90,7 +90,8 @@ void
 tx_read_encode(struct codec_wr *w, const struct tx_read *read)
 {
 	codec_wr_u8(w,
-		    (uint8_t)((read->has_dkey ? READ_DKEY : 0) | (read->has_akey ? READ_AKEY : 0)));
+		    (uint8_t)((read->has_dkey ? READ_DKEY : 0) | (read->has_akey ? READ_AKEY : 0) |
+			      (read->fence ? READ_FENCE : 0)));
 	codec_wr_u64(w, read->oid.lo);
 	codec_wr_u64(w, read->oid.hi);
 	codec_wr_varint(w, read->shard);
@@ -130,6 +131,7 @@ rd_read(struct codec_rd *rd, struct tx_read *read)
 	*read = (struct tx_read){
 	    .has_dkey = (bits & READ_DKEY) != 0,
 	    .has_akey = (bits & READ_AKEY) != 0,
+	    .fence = (bits & READ_FENCE) != 0,
 	};
 	if ((bits & ~READ_ALL) != 0 || (read->has_akey && !read->has_dkey))
 		codec_rd_fail(rd);

@@ -23,6 +23,7 @@ OF = "../server/object/obj_flight.c"
 LC = "../client/object/obj_ec_lost.c"
 PL = "../cluster/map/place.c"
 OJ = "../server/object/obj_joint.c"
+FC = "../server/object/obj_fence.c"
 OS = "../server/object/obj_svc.c"
 PG = "../client/pool/gone.c"
 OG = "../client/object/obj_gone.c"
@@ -36,6 +37,7 @@ SEEDS = {"SIM_RUNS": "20"}  # the first few are enough for nearly all
 TESTS = {
     "cluster": ("tests/sim/test_sim_cluster", []),
     "tx_api": ("tests/sim/test_sim_tx_api", []),
+    "fences": ("tests/sim/test_sim_fences", []),
     "direct": ("tests/sim/test_sim_direct", []),
     "gone": ("tests/sim/test_sim_gone", []),
     "refused": (MOMENTS, ["refused"], SEEDS),
@@ -121,6 +123,19 @@ MUTANTS = [
      "return heard && absent_nr <= bears ? fate : later(fate, FATE_WAIT);", "return FATE_ABORT;", "midway"),
     ("a leader commits what it gave up, though one who answered a read is gone", DA,
      "if (fate == FATE_COMMIT && unheard && o->led_here) fate = FATE_ABORT;", "", "deaf;midway"),
+    # --- fences
+    ("a read at an epoch has no fence", FC,
+     "return obj_fence(svc, in, cont, head, dkey);", "return 0;", "fences"),
+    ("a fence of a member with parity leaves out those with data", FC,
+     "head->shard - group.first < data_nr ? data_nr : 0", "data_nr", "fences"),
+    ("a fence that could not be put up counts", FC,
+     "return rc == -DER_MISMATCH ? -DER_AGAIN : rc;", "return rc == -DER_MISMATCH ? 0 : rc;", "fences"),
+    ("members keep a conditional change without a fence", OD,
+     "return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey) : 0;", "return 0;", "fences"),
+    ("a conditional change of coded data has no fence", "../server/object/obj_ec.c",
+     "return rc != 0 ? rc : obj_fence(u->svc, c->in, c->cont, &head, c->dkey);", "return rc;", "fences"),
+    ("reads of a transaction have no fence", TP,
+     "seen |= parity_nr == 0 || i < parity_nr;", "if (parity_nr == 0 || i < parity_nr) break;", "fences"),
     # --- transactions on coded data
     ("a fold does not mind transactions that come beside it", "../server/ec/ec_bg.c",
      "x->b->g.fixed = true;", "", "fold"),

@@ -54,6 +54,8 @@ test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: 
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments', executable('test_sim_moments', 'test_moments.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 # libdfs on the client in this process
 sim_dfs_lib = static_library('sim_dfs', dfs_sources,

@@ -331,7 +331,7 @@ decode(const struct wire_frame *f, struct body *b, struct call *c)
 	int rc;
 
 	codec_rd_init(&rd, f->body, f->body_len);
-	if (c->opc == OPC_OBJ_COPY || c->opc == OPC_OBJ_COPY_LIST)
+	if (c->opc == OPC_OBJ_COPY || c->opc == OPC_OBJ_COPY_LIST || c->opc == OPC_OBJ_FENCE)
 		codec_rd_ref(&rd, POOL_CONT_BYTES);
 	if (c->opc == OPC_OBJ_COPY_LIST)
 		codec_rd_ref(&rd, codec_rd_u32(&rd));
@@ -356,6 +356,7 @@ decode(const struct wire_frame *f, struct body *b, struct call *c)
 	case OPC_OBJ_QUERY_KEY:
 	case OPC_OBJ_ANCHOR:
 	case OPC_OBJ_AGGREGATE:
+	case OPC_OBJ_FENCE:
 		rc = obj_query_decode(rd.p, codec_rd_left(&rd), &b->scratch, &b->query);
 		head = &b->query.head;
 		break;

@@ -90,6 +90,14 @@ snaps_free(struct cont_tab *tab, struct snaps *s)
 	free(s);
 }
 
+uint64_t
+cont_snaps_newest(const struct cont_shard *cont)
+{
+	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+
+	return s != NULL && s->keep_nr > 0 ? s->keep[s->keep_nr - 1] : 0;
+}
+
 static bool
 has_epoch(const uint64_t *v, uint32_t nr, uint64_t epoch)
 {

@@ -14,6 +14,9 @@ int co_fn cont_snaps_set(struct cont_tab *tab, const uuid_t pool, const uuid_t c
 /* Every list has come: from now on containers that are opened are set to what is known. */
 int co_fn cont_snaps_complete(struct cont_tab *tab);
 
+/* The epoch of the container's newest snapshot; 0: it has none. */
+uint64_t cont_snaps_newest(const struct cont_shard *cont);
+
 /* Keep all history from `from` on, durably, for the snapshot that attempt `id` is about. */
 int co_fn cont_snaps_hold(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t id,
 			  uint64_t from);

@@ -22,6 +22,7 @@ struct tx_item {
 struct tx_take {
 	uint32_t item;
 	uint32_t shard; /* of the object, here */
+	bool fence;     /* a read that another member looks at: it only has to stay as it is here */
 };
 struct tx_part {
 	uint32_t target_id;
@@ -31,14 +32,15 @@ struct tx_part {
 };
 struct tx_plan {
 	uint32_t map_ver;
-	uint32_t nr;
-	struct tx_part part[TX_PARTS_MAX]; /* the coordinator's own is the first */
-	uint32_t *who;                     /* as in tx_who.h */
+	uint32_t nr, cap;
+	struct tx_part *part; /* the coordinator's own is the first */
+	uint32_t *who;        /* as in tx_who.h */
 	uint32_t who_nr;
 };
 /* Changes go to all members that they concern and that are not away, reads to one that sees all
- * that is committed there, or to several that see it together. Item lead is a change, whose leader
- * coordinates. -DER_STALE: that is another target. -DER_AGAIN: nobody is left of a group. */
+ * that is committed there, or to several that see it together, and as fences to the other live
+ * ones. Item lead is a change, whose leader coordinates. -DER_STALE: that is another target.
+ * -DER_AGAIN: nobody is left of a group. */
 int tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct tx_item *items,
 		   uint32_t nr, uint32_t lead, struct tx_plan **ret_plan);
 void tx_plan_destroy(struct tx_plan *plan);

@@ -6,7 +6,8 @@
  * group is known to each of its members, as an intent at least, before it is committed, and each of
  * them refuses one that comes too late. The leader of the key is taken, because it has the fewest
  * intents that somebody must be asked about. Of coded data only those with parity know every
- * change; if none of them is there, all with data look at the read, each at what it keeps.
+ * change; if none of them is there, all with data look at the read, each at what it keeps. The
+ * other live members put up a fence (README.md), for the case that those who looked go away.
  */
 #define LOG_FACILITY "dtx"
 
@@ -16,9 +17,26 @@
 #include "server/dtx/tx.h"
 #include "server/dtx/tx_who.h"
 
+/* Room for one more element. NULL: no memory, and the array is as it was. */
+static void *
+grown(void *array, uint32_t nr, uint32_t *cap, size_t size)
+{
+	uint32_t more = *cap == 0 ? 8 : *cap * 2;
+
+	if (nr < *cap)
+		return array;
+	array = mem_realloc(array, more, size);
+	if (array != NULL)
+		*cap = more;
+	return array;
+}
+
+/* *ret_part is good until the next call. */
 static int
 part_get(struct tx_plan *plan, uint32_t target_id, struct tx_part **ret_part)
 {
+	struct tx_part *parts;
+
 	for (uint32_t i = 0; i < plan->nr; i++) {
 		if (plan->part[i].target_id == target_id) {
 			*ret_part = &plan->part[i];
@@ -27,29 +45,29 @@ part_get(struct tx_plan *plan, uint32_t target_id, struct tx_part **ret_part)
 	}
 	if (plan->nr == TX_PARTS_MAX)
 		return -DER_OVERFLOW;
+	parts = grown(plan->part, plan->nr, &plan->cap, sizeof(*parts));
+	if (parts == NULL)
+		return -DER_NOMEM;
+	plan->part = parts;
 	plan->part[plan->nr] = (struct tx_part){.target_id = target_id};
 	*ret_part = &plan->part[plan->nr++];
 	return 0;
 }
 
 static int
-take_add(struct tx_plan *plan, uint32_t target_id, uint32_t item, uint32_t shard, bool read)
+take_add(struct tx_plan *plan, uint32_t target_id, struct tx_take take, bool read)
 {
+	struct tx_take *takes;
 	struct tx_part *part;
 	int rc = part_get(plan, target_id, &part);
 
 	if (rc != 0)
 		return rc;
-	if (part->nr == part->cap) {
-		uint32_t cap = part->cap == 0 ? 8 : part->cap * 2;
-		void *p = mem_realloc(part->take, cap, sizeof(*part->take));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		part->take = p;
-		part->cap = cap;
-	}
-	part->take[part->nr++] = (struct tx_take){.item = item, .shard = shard};
+	takes = grown(part->take, part->nr, &part->cap, sizeof(*takes));
+	if (takes == NULL)
+		return -DER_NOMEM;
+	part->take = takes;
+	part->take[part->nr++] = take;
 	part->change_nr += !read;
 	part->read_nr += read;
 	return 0;
@@ -130,20 +148,23 @@ static int
 read_add(struct tx_plan *plan, const struct place *p, uint32_t idx)
 {
 	uint32_t parity_nr = p->group.shape.parity_nr;
+	bool seen = false; /* by one that knows of every change */
 	int rc = -DER_AGAIN;
 
 	for (uint32_t i = 0; i < p->group.shape.group_size; i++) {
 		const struct place_shard *m = turn_of(p, i);
+		struct tx_take take = {.item = idx, .shard = m->shard, .fence = seen};
 
 		if (m->absent)
 			continue;
 		/* of several that know it together none may be missing */
-		if (parity_nr > 0 && i >= parity_nr &&
+		if (!seen && parity_nr > 0 && i >= parity_nr &&
 		    !place_goes_on(&p->group.shape, p->group.members))
 			return -DER_AGAIN;
-		rc = take_add(plan, m->target_id, idx, m->shard, true);
-		if (rc != 0 || parity_nr == 0 || i < parity_nr)
+		rc = take_add(plan, m->target_id, take, true);
+		if (rc != 0)
 			break;
+		seen |= parity_nr == 0 || i < parity_nr;
 	}
 	return rc;
 }
@@ -184,7 +205,8 @@ change_add(struct tx_plan *plan, const struct place *p, uint32_t idx)
 		const struct place_shard *m = turn_of(p, i);
 
 		if (keeps_part(p, m))
-			rc = take_add(plan, m->target_id, idx, m->shard, false);
+			rc = take_add(plan, m->target_id,
+				      (struct tx_take){.item = idx, .shard = m->shard}, false);
 	}
 	return rc != 0 ? rc : group_name(plan, p, ids, 0);
 }
@@ -249,6 +271,7 @@ tx_plan_destroy(struct tx_plan *plan)
 		return;
 	for (uint32_t i = 0; i < plan->nr; i++)
 		free(plan->part[i].take);
+	free(plan->part);
 	free(plan->who);
 	free(plan);
 }

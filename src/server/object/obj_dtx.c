@@ -49,7 +49,6 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	struct obj_rw m = *u->m;
 
 	m.head = *head;
-	m.head.flags = 0; /* conditions are the leader's business */
 	m.rw_flags &= OBJ_RW_SUMS;
 	m.bulk = NULL;
 	m.inl = NULL;
@@ -248,7 +247,6 @@ punch_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr *
 	struct obj_punch m = *container_of(c, struct punch, c)->m;
 
 	m.head = *head;
-	m.head.flags = 0;
 	*ret_tail_nr = 0;
 	obj_punch_encode(w, &m);
 	return 0;
@@ -380,9 +378,15 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 static int
 keep_check(const struct obj_head *head)
 {
-	return head->epoch == 0 || head->epoch == UINT64_MAX || head->flags != 0 || head->seq == 0
-		   ? -DER_INVAL
-		   : 0;
+	return head->epoch == 0 || head->epoch == UINT64_MAX || head->seq == 0 ? -DER_INVAL : 0;
+}
+
+/* Conditions are the leader's business. That they stay true without it is ours. */
+static int co_fn
+keep_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+	   const daos_key_t *dkey)
+{
+	return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey) : 0;
 }
 
 void
@@ -408,6 +412,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT);
 	if (rc == 0)
 		rc = update_check(&m, &bytes);
+	if (rc == 0)
+		rc = keep_fence(svc, cont, &m.head, &m.dkey);
 	if (rc == 0) {
 		taken = byte_sem_get(&svc->member_bufs, bytes);
 		rc = keep_update(svc, in, &m, cont, bytes, hold, &clock);
@@ -433,6 +439,8 @@ obj_keep_punch_handle(struct rpc_in *in, void *arg)
 		rc = keep_check(&m.head);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+	if (rc == 0)
+		rc = keep_fence(svc, cont, &m.head, m.has_dkey ? &m.dkey : NULL);
 	if (rc == 0) {
 		struct vos_op op = {
 		    .kind = VOS_OP_PUNCH,

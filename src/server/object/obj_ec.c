@@ -196,10 +196,15 @@ static int co_fn
 update_would(struct dtx_change *c, uint64_t epoch)
 {
 	struct update *u = container_of(c, struct update, c);
+	struct obj_head head = *c->head;
+	int rc;
 
 	if (!ec_is_parity(&u->cut.ec, u->leader))
 		return obj_joint_holds(u->svc, c->in, c->cont, u->m, epoch - 1);
-	return obj_update_would(u->svc, c, u->up, epoch);
+	rc = obj_update_would(u->svc, c, u->up, epoch);
+	head.epoch = epoch;
+	/* also with those whom this change does not concern: an earlier one may */
+	return rc != 0 ? rc : obj_fence(u->svc, c->in, c->cont, &head, c->dkey);
 }
 
 static int co_fn

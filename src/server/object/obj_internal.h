@@ -66,6 +66,20 @@ int co_fn obj_flight_begin(struct obj_svc *svc, struct obj_flight *f, uint64_t *
 int co_fn obj_flight_wait(struct obj_svc *svc, const struct obj_flight *f);
 void obj_flight_end(struct obj_svc *svc, struct obj_flight *f, int rc);
 
+/* --- what is found at an epoch stays so without this member (obj_fence.c) --- */
+
+/* Before a client's read: obj_read_now(), and obj_fence() if it needs one. */
+int co_fn obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			 struct obj_head *head, const daos_key_t *dkey);
+/* Have the other members put up a fence at the head's epoch, for a dkey or (NULL) the object; the
+ * head's identity may pass. -DER_AGAIN. */
+int co_fn obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		    const struct obj_head *head, const daos_key_t *dkey);
+/* The same here. */
+int co_fn obj_fence_here(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+			 const daos_key_t *dkey);
+void obj_fence_handle(struct rpc_in *in, void *arg);
+
 /* --- conditions on a value (obj_seen.c) --- */
 
 /* Does what the client saw hold for a change at this epoch, and stay so? Asked after

@@ -405,6 +405,12 @@ list_check(const struct obj_list *m)
 		   : 0;
 }
 
+static bool
+list_of_dkey(const struct obj_list *m)
+{
+	return m->kind == OBJ_LIST_AKEY || m->kind == OBJ_LIST_RECX || m->kind == OBJ_LIST_SINGLE;
+}
+
 static void
 list_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	   const struct obj_list *m, int rc, struct list_out *out)
@@ -444,8 +450,10 @@ obj_list_handle(struct rpc_in *in, void *arg)
 	/* Who catches up may have objects that were removed, and lack others. */
 	if (rc == 0 && m.kind == OBJ_LIST_OBJ && !dtx_may_answer(svc->dtx, cont->pool))
 		rc = -DER_AGAIN;
-	if (rc == 0)
+	if (rc == 0 && m.kind == OBJ_LIST_OBJ)
 		rc = obj_read_now(svc, &m.head);
+	else if (rc == 0)
+		rc = obj_read_begin(svc, in, cont, &m.head, list_of_dkey(&m) ? &m.dkey : NULL);
 	if (rc == 0) {
 		list_out_init(&out, &m);
 		rc = m.kind != OBJ_LIST_OBJ && obj_joint_needed(cont, &m.head)

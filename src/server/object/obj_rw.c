@@ -732,7 +732,7 @@ obj_fetch_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
-		rc = obj_read_now(svc, &m.head);
+		rc = obj_read_begin(svc, in, cont, &m.head, &m.dkey);
 	if (rc == 0)
 		obj_fetch_entered(svc, in, &m, cont);
 	else

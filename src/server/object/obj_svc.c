@@ -243,6 +243,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_TX_COMMIT, obj_tx_commit_handle},    {OPC_TX_PREPARE, obj_tx_prepare_handle},
 	    {OPC_OBJ_COPY, obj_copy_handle},          {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},      {OPC_OBJ_AGGREGATE, aggregate_handle},
+	    {OPC_OBJ_FENCE, obj_fence_handle},
 	};
 	int rc = 0;
 

@@ -268,7 +268,7 @@ work_change(struct work *w, struct tx_list *l, struct rpc_in *in, struct vos_con
 }
 
 static void
-work_read(struct work *w, const struct tx_read *read, uint32_t shard)
+work_read(struct work *w, const struct tx_read *read, uint32_t shard, bool fence)
 {
 	struct vos_read *r = &w->reads[w->read_nr++];
 
@@ -276,6 +276,7 @@ work_read(struct work *w, const struct tx_read *read, uint32_t shard)
 	r->dkey = read->has_dkey ? &read->dkey : NULL;
 	r->akeys = read->has_akey ? &read->akey : NULL;
 	r->akey_nr = read->has_akey;
+	r->fence = fence;
 }
 
 /* May these updates go into their groups? Asked when the epoch is chosen and the clock here is
@@ -388,6 +389,7 @@ commit_build(struct dtx_tx *tx, const struct tx_part *part, bool reads, struct c
 			struct tx_read read = l->reads[i - op_nr];
 
 			read.shard = part->take[k].shard;
+			read.fence = part->take[k].fence;
 			tx_read_encode(w, &read);
 		} else {
 			rc = build_change(l, i, part->take[k].shard, w);
@@ -412,7 +414,7 @@ commit_work(struct commit *cm, bool reads, struct work *w)
 		const struct tx_take *take = &own->take[k];
 
 		if (take->item >= op_nr && reads)
-			work_read(w, &cm->list.reads[take->item - op_nr], take->shard);
+			work_read(w, &cm->list.reads[take->item - op_nr], take->shard, take->fence);
 		else if (take->item < op_nr && !reads)
 			rc = work_change(w, &cm->list, cm->tx.c.in, vos, take->item, take->shard);
 	}
@@ -595,7 +597,7 @@ prepare_work(struct work *w, struct tx_list *l, struct rpc_in *in, struct cont_s
 	for (uint32_t i = 0; rc == 0 && i < l->m->op_nr; i++)
 		rc = work_change(w, l, in, vos, i, change_head(l, i)->shard);
 	for (uint32_t i = 0; rc == 0 && i < l->m->read_nr; i++)
-		work_read(w, &l->reads[i], l->reads[i].shard);
+		work_read(w, &l->reads[i], l->reads[i].shard, l->reads[i].fence);
 	return rc;
 }
 

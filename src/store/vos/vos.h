@@ -600,6 +600,7 @@ struct vos_read {
 	const daos_key_t *dkey;
 	const daos_key_t *akeys;
 	uint32_t akey_nr;
+	bool fence; /* another replica looks for changes: here only timestamps and intents count */
 };
 /*
  * Would reads that were done at `since` see the same at `at`, and is it certain to stay so? Raises

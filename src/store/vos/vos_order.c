@@ -496,7 +496,7 @@ vos_order_punch(struct vos_tx *t, struct vos_punch *p, const struct vos_order *o
 
 /* One read: the timestamps are raised before anything is looked at. */
 static int
-unchanged_one(struct check *c, const struct vos_punch *p, uint64_t since)
+unchanged_one(struct check *c, const struct vos_punch *p, uint64_t since, bool fence)
 {
 	struct vos_tx t = {
 	    .heap = c->cont->pool->heap,
@@ -511,6 +511,8 @@ unchanged_one(struct check *c, const struct vos_punch *p, uint64_t since)
 
 		read_scope(c, &scope);
 	} while (++i < p->akey_nr);
+	if (fence)
+		return 0;
 	/* What was removed altogether leaves no trace but this. */
 	if (since < c->cont->df->agg_epoch)
 		return -DER_TX_RESTART;
@@ -547,7 +549,7 @@ vos_unchanged(struct vos_cont *cont, const struct vos_read *reads, uint32_t nr, 
 		rc = vos_punch_check(&p, reads[i].dkey, reads[i].akeys, reads[i].akey_nr);
 		if (rc == 0) {
 			do
-				rc = unchanged_one(&c, &p, since);
+				rc = unchanged_one(&c, &p, since, reads[i].fence);
 			while (heap_retry(cont->pool->heap, &rc));
 		}
 		free(p.akeys);

@@ -1,0 +1,201 @@
+/*
+ * Fences: what one member finds at an epoch must stay true when that member is gone.
+ *
+ * Who decides an attempt in the place of its leader commits it if all that can be asked hold it
+ * (server/dtx/README.md). So it is not enough that the member that is read has not got the attempt
+ * and would refuse it: when that member is away, nobody knows. Before it answers, the others put
+ * up a fence: they keep nothing new at or below the epoch, and have decided what they hold there.
+ * Then one of them that says "unknown" is left, whoever goes away.
+ *
+ * Invariant: of the members that a change concerns, more have the fence than the class may lose.
+ * With copies these are all live ones. Coded changes always concern all with parity, so a member
+ * with data, which answers for its own records, needs only them.
+ */
+#define LOG_FACILITY "object"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "server/cont/cont_snaps.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/dtx/tx.h"
+#include "server/object/obj_internal.h"
+
+enum { FENCE_MS = 1000 }; /* then the client asks again, perhaps by a map without the silent one */
+
+/* --- the member that puts it up --- */
+
+int co_fn
+obj_fence_here(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+	       const daos_key_t *dkey)
+{
+	struct vos_read read = {.oid = obj_oid(head), .dkey = dkey, .fence = true};
+	int rc;
+
+	/* who is behind is no witness when somebody decides */
+	if (!dtx_may_answer(svc->dtx, cont->pool))
+		return 0;
+	rc = tx_reads_hold(svc->dtx, cont, head, &read, 1, head->epoch, head->epoch);
+	/* Nor is who cannot enter what was decided; that is in nobody's way but its own. */
+	if (rc == -DER_CSUM)
+		return 0;
+	return rc == -DER_MISMATCH ? -DER_AGAIN : rc;
+}
+
+void
+obj_fence_handle(struct rpc_in *in, void *arg)
+{
+	struct obj_svc *svc = arg;
+	struct cont_shard *cont = NULL;
+	struct codec_rd rd;
+	uuid_t pool, uuid;
+	struct obj_query m;
+	int rc;
+
+	codec_rd_init(&rd, in->body, in->body_len);
+	codec_rd_uuid(&rd, pool);
+	codec_rd_uuid(&rd, uuid);
+	rc = rd.err != 0 ? -DER_PROTO : obj_query_decode(rd.p, codec_rd_left(&rd), NULL, &m);
+	if (rc == 0 && (m.head.epoch == 0 || m.head.epoch >= OBJ_EPOCH_NOW))
+		rc = -DER_INVAL;
+	if (rc == 0)
+		rc = obj_member_begin(svc, in, pool, uuid, &m.head, &cont);
+	if (rc == 0)
+		rc = obj_fence_here(svc, cont, &m.head, m.dkey.iov_len > 0 ? &m.dkey : NULL);
+	/* By a newer map an attempt may have been committed without the one who asks. */
+	if (rc == 0 && cont->pool->map_ver != in->map_ver)
+		rc = -DER_AGAIN;
+	obj_reply(svc, in, cont, rc, NULL, 0);
+	if (cont != NULL)
+		cont_leave(cont);
+}
+
+/* --- the member that needs it --- */
+
+struct fence {
+	struct obj_svc *svc;
+	struct cont_shard *cont;
+	struct obj_query m;
+	uint32_t map_ver;
+	uint64_t deadline_ns;
+};
+
+struct post {
+	const struct fence *f;
+	const struct place_shard *member;
+};
+
+static int co_fn
+post_send(const struct post *p, struct rpc_peer *peer)
+{
+	const struct fence *f = p->f;
+	struct obj_query m = f->m;
+	struct iovec body;
+	struct rpc_call call = {
+	    .opc = OPC_OBJ_FENCE,
+	    .map_ver = f->map_ver,
+	    .hlc = f->svc->hlc.last,
+	    .body = &body,
+	    .body_nr = 1,
+	    .deadline_ns = f->deadline_ns,
+	};
+	struct codec_wr w;
+	int rc;
+
+	m.head.shard = p->member->shard;
+	codec_wr_init(&w, RPC_INLINE_MAX);
+	codec_wr_uuid(&w, f->cont->pool->uuid);
+	codec_wr_uuid(&w, f->cont->uuid);
+	obj_query_encode(&w, &m);
+	body = (struct iovec){.iov_base = w.base, .iov_len = w.len};
+	rc = codec_wr_err(&w);
+	if (rc == 0)
+		rc = rpc_call_send(f->svc->dtx->ep, peer, &call);
+	codec_wr_fini(&w);
+	if (rc != 0)
+		return rc;
+	rc = call.status;
+	rpc_call_fini(&call);
+	return rc;
+}
+
+static int co_fn
+post_run(void *arg)
+{
+	const struct post *p = arg;
+	struct rpc_peer *peer;
+	int rc = dtx_peer(p->f->svc->dtx, p->f->cont, p->member->target_id, &peer);
+
+	if (rc != 0)
+		return rc;
+	rc = post_send(p, peer);
+	rpc_peer_put(peer);
+	/* Its part of the pool cannot be opened: it decides nothing, and commits nothing. */
+	return rc == -DER_CSUM ? 0 : rc;
+}
+
+/* At all live members from `first` on, but for ourselves. */
+static int co_fn
+fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
+{
+	struct post *posts = mem_calloc(group->shape.group_size, sizeof(*posts));
+	struct co_group g;
+	int rc = 0;
+
+	if (posts == NULL)
+		return -DER_NOMEM;
+	co_group_init(&g);
+	for (uint32_t i = first; rc == 0 && i < group->shape.group_size; i++) {
+		posts[i] = (struct post){.f = f, .member = &group->members[i]};
+		if (!posts[i].member->absent && posts[i].member->shard != f->m.head.shard)
+			rc = co_group_spawn(&g, post_run, &posts[i]);
+	}
+	if (co_group_join(&g) != 0 || f->cont->pool->map_ver != f->map_ver)
+		rc = -DER_AGAIN;
+	free(posts);
+	return rc;
+}
+
+int co_fn
+obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	  const struct obj_head *head, const daos_key_t *dkey)
+{
+	struct fence f = {
+	    .svc = svc,
+	    .cont = cont,
+	    .m.head = {.oid = head->oid,
+		       .shard = head->shard,
+		       .epoch = head->epoch,
+		       .client = {head->client[0], head->client[1]},
+		       .seq = head->seq},
+	    .map_ver = cont->pool->map_ver,
+	    .deadline_ns = xs_now_ns(svc->xs) + FENCE_MS * 1000000ull,
+	};
+	struct dtx_group group;
+	uint32_t data_nr;
+	int rc = dtx_group_of(cont, head->oid, head->shard, &group);
+
+	if (rc != 0)
+		return rc;
+	if (dkey != NULL)
+		f.m.dkey = *dkey;
+	if (in->deadline_ns != 0 && in->deadline_ns < f.deadline_ns)
+		f.deadline_ns = in->deadline_ns;
+	data_nr = group.shape.parity_nr > 0 ? group.shape.data_nr : 0;
+	return fence_put(&f, &group, head->shard - group.first < data_nr ? data_nr : 0);
+}
+
+int co_fn
+obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	       struct obj_head *head, const daos_key_t *dkey)
+{
+	int rc = obj_read_now(svc, head);
+
+	/* Up to a snapshot everything is decided, everywhere. */
+	if (rc != 0 || !obj_read_fixed(head) || !dtx_redundant(head->oid) ||
+	    head->epoch <= cont_snaps_newest(cont))
+		return rc;
+	return obj_fence(svc, in, cont, head, dkey);
+}

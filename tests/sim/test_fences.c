@@ -1,0 +1,271 @@
+/*
+ * What a member answered stays true when it is gone (server/dtx/README.md, "Fences").
+ *
+ *	test_sim_fences		SIM_SEED, SIM_FIRST, SIM_RUNS as elsewhere
+ *
+ * A transaction inserts a key. All members keep it but one, the deaf one, which never gets it.
+ * Meanwhile a second client looks at that key; then the coordinator and the deaf member lose their
+ * power, and those that are left, who all hold the transaction, commit it. The deaf member has
+ * every place in a group, of copies and of coded data, for each way of looking.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <daos_prop.h>
+
+#include "cluster.h"
+#include "net/rpc/wire.h"
+#include "proto/opcodes.h"
+#include "proto/tx_proto.h"
+
+enum {
+	ENGINE_NR = 8, /* five replicas of the management service bear the loss of two */
+	COORDINATOR = 6,
+	DEAF = 7,
+	GROUP_SIZE = 3,
+	CELL_REC = 4096,
+	SCM_BYTES = 32 << 20,
+	NVME_BYTES = 64 << 20,
+	GIVE_WAY_MS = 500, /* longer than a member waits for what is undecided */
+	APART_MS = 5, /* so that no packet is lost that has a message of another one */
+};
+
+enum look { READ, LIST, INSERT, TX_INSERT, LOOK_NR };
+static const char *const look_names[LOOK_NR] = {"read", "listing", "insert", "transaction"};
+static const daos_oclass_id_t classes[] = {OC_RP_3G1, OC_EC_2P1G1};
+enum { CASE_NR = LOOK_NR * GROUP_SIZE * sizeof(classes) / sizeof(classes[0]) };
+
+struct stage;
+struct kase {
+	struct stage *s;
+	enum look look;
+	daos_handle_t lead_oh; /* first client: what the coordinator leads */
+	daos_handle_t oh[2];
+	daos_handle_t th; /* of the second client */
+	int rc[2];        /* of each one's insert */
+	bool seen;        /* by the first look */
+};
+
+struct stage {
+	struct sc sc;
+	struct kase cases[CASE_NR];
+	uint32_t lost_nr;
+};
+
+static bool
+changes_for_the_deaf(const struct sim_net_msg *msg, void *arg)
+{
+	struct stage *s = arg;
+	struct wire_frame f;
+	struct wire_pkt pkt;
+	struct tx_msg m;
+	bool known;
+
+	if (msg->to_node != DEAF || wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
+		return false;
+	while (wire_frame_next(&pkt, &f, &known) == 1) {
+		if (f.type == WIRE_REQUEST && f.opc_status == OPC_TX_PREPARE &&
+		    tx_msg_decode(f.body, f.body_len, &m) == 0 && m.op_nr > 0) {
+			s->lost_nr++;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* --- one record --- */
+
+struct record {
+	struct sc_value v;
+	daos_recx_t recx;
+	uint8_t byte;
+};
+
+static void
+record_init(struct record *r, uint64_t idx, uint8_t byte)
+{
+	r->byte = byte;
+	r->recx = (daos_recx_t){.rx_idx = idx, .rx_nr = 1};
+	sc_value_init(&r->v, &r->byte, 1);
+	r->v.iod.iod_type = DAOS_IOD_ARRAY;
+	r->v.iod.iod_recxs = &r->recx;
+}
+
+/* Each client into another cell. */
+static int co_fn
+insert(struct kase *k, uint32_t client, daos_handle_t oh, daos_handle_t th)
+{
+	struct record r;
+
+	record_init(&r, client * CELL_REC, 1);
+	sc_use(&k->s->sc, client);
+	return daos_obj_update(oh, th, DAOS_COND_DKEY_INSERT, &r.v.dkey, 1, &r.v.iod, &r.v.sgl,
+			       NULL);
+}
+
+/* Is the first client's record there, at the epoch of the second one's transaction? */
+static bool co_fn
+sees(struct kase *k)
+{
+	daos_anchor_t anchor = {0};
+	daos_key_desc_t kd;
+	struct record r;
+	char keys[16];
+	uint32_t nr = 1;
+
+	record_init(&r, 0, 0);
+	sc_use(&k->s->sc, 1);
+	if (k->look == READ) {
+		SC_RC(daos_obj_fetch(k->oh[1], k->th, 0, &r.v.dkey, 1, &r.v.iod, &r.v.sgl, NULL,
+				     NULL));
+		return r.byte != 0;
+	}
+	d_iov_set(&r.v.iov, keys, sizeof(keys));
+	SC_RC(daos_obj_list_dkey(k->oh[1], k->th, &nr, &kd, &r.v.sgl, &anchor, NULL));
+	return nr > 0;
+}
+
+/* --- the two programs --- */
+
+static void co_fn
+first_run(void *arg)
+{
+	struct kase *k = arg;
+	daos_handle_t th;
+
+	SC_RC(daos_tx_open(k->s->sc.clients[0].coh, &th, 0, NULL));
+	SC_RC(insert(k, 0, k->lead_oh, th));
+	SC_RC(insert(k, 0, k->oh[0], th));
+	sc_use(&k->s->sc, 0);
+	k->rc[0] = daos_tx_commit(th, NULL);
+	sc_use(&k->s->sc, 0);
+	SC_RC(daos_tx_close(th, NULL));
+}
+
+static void co_fn
+second_run(void *arg)
+{
+	struct kase *k = arg;
+
+	if (k->look == INSERT)
+		k->rc[1] = insert(k, 1, k->oh[1], DAOS_TX_NONE);
+	else if (k->look == TX_INSERT)
+		k->rc[1] = daos_tx_commit(k->th, NULL);
+	else
+		k->seen = sees(k);
+}
+
+/* --- the stage --- */
+
+static void
+case_open(struct stage *s, uint32_t i, uint64_t *serial)
+{
+	static const uint32_t leading[] = {COORDINATOR, 0, 1};
+	uint32_t members[GROUP_SIZE] = {2, 3, 4};
+	struct kase *k = &s->cases[i];
+	struct sc *sc = &s->sc;
+	daos_obj_id_t oid;
+	struct record r;
+
+	*k = (struct kase){.s = s, .look = i % LOOK_NR};
+	members[i / LOOK_NR % GROUP_SIZE] = DEAF;
+	record_init(&r, 0, 0);
+	sc_use(sc, 0);
+	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, OC_RP_3G1, &r.v.dkey, leading, GROUP_SIZE, serial);
+	SC_RC(daos_obj_open(sc->clients[0].coh, oid, DAOS_OO_RW, &k->lead_oh, NULL));
+	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, classes[i / LOOK_NR / GROUP_SIZE], &r.v.dkey,
+		       members, GROUP_SIZE, serial);
+	for (uint32_t c = 0; c < 2; c++) {
+		sc_use(sc, c);
+		SC_RC(daos_obj_open(sc->clients[c].coh, oid, DAOS_OO_RW, &k->oh[c], NULL));
+	}
+	SC_RC(daos_tx_open(sc->clients[1].coh, &k->th, 0, NULL));
+	if (k->look == TX_INSERT)
+		SC_RC(insert(k, 1, k->oh[1], k->th));
+}
+
+static void
+case_check(struct kase *k, uint32_t i)
+{
+	bool inserts = k->look == INSERT || k->look == TX_INSERT;
+	char text[120];
+
+	for (uint32_t c = 0; c < 2; c++)
+		SC_CHECK(k->rc[c] == 0 || k->rc[c] == -DER_EXIST || k->rc[c] == -DER_TX_RESTART);
+	if (inserts ? k->rc[0] != 0 || k->rc[1] != 0 : sees(k) == k->seen)
+		return;
+	snprintf(text, sizeof(text), "case %u, %s: %s", i, look_names[k->look],
+		 inserts ? "both inserted the key" : "not the same the second time");
+	sc_fail(__FILE__, __LINE__, text);
+}
+
+static void
+case_close(struct kase *k)
+{
+	sc_use(&k->s->sc, 0);
+	SC_RC(daos_obj_close(k->lead_oh, NULL));
+	SC_RC(daos_obj_close(k->oh[0], NULL));
+	sc_use(&k->s->sc, 1);
+	SC_RC(daos_tx_close(k->th, NULL));
+	SC_RC(daos_obj_close(k->oh[1], NULL));
+}
+
+static void
+stage_open(struct stage *s, uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
+	daos_prop_t *prop = daos_prop_alloc(2);
+	uint64_t serial = 0;
+
+	SC_CHECK(prop != NULL);
+	prop->dpp_entries[0] = (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC,
+							.dpe_val = DAOS_PROP_CO_REDUN_RF2};
+	prop->dpp_entries[1] =
+	    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_REC};
+	sc_open_tank(&s->sc, &conf, SCM_BYTES, NVME_BYTES);
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	sc_connect(&s->sc, "tank", "fences", prop);
+	daos_prop_free(prop);
+	for (uint32_t i = 0; i < CASE_NR; i++)
+		case_open(s, i, &serial);
+}
+
+static void
+run(uint64_t seed)
+{
+	struct stage *s = calloc(1, sizeof(*s));
+	struct sc *sc = &s->sc;
+
+	SC_CHECK(s != NULL);
+	stage_open(s, seed);
+	sim_net_lose_if(sc->sn, changes_for_the_deaf, s);
+	for (uint32_t i = 0; i < CASE_NR; i++) {
+		sc_spawn(sc, 0, first_run, &s->cases[i]);
+		sim_run_for(sc->sim, APART_MS * SC_MS);
+		sc_spawn(sc, 1, second_run, &s->cases[i]);
+		sim_run_for(sc->sim, APART_MS * SC_MS);
+	}
+	sim_run_for(sc->sim, GIVE_WAY_MS * SC_MS);
+	SC_CHECK(s->lost_nr >= CASE_NR / 2);
+	sc_crash(sc, COORDINATOR);
+	sc_crash(sc, DEAF);
+	sim_net_lose_if(sc->sn, NULL, NULL);
+	SC_CHECK(sc_join(sc, 60 * SC_SEC));
+	for (uint32_t i = 0; i < CASE_NR; i++)
+		case_check(&s->cases[i], i);
+	sc_start(sc, COORDINATOR);
+	sc_start(sc, DEAF);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	for (uint32_t i = 0; i < CASE_NR; i++)
+		case_close(&s->cases[i]);
+	sc_disconnect(sc);
+	sc_close(sc);
+	free(s);
+}
+
+int
+main(void)
+{
+	sc_run_seeds("test_sim_fences", 2, run);
+	return 0;
+}
