@@ -15,6 +15,7 @@
 
 #include "cluster.h"
 #include "net/rpc/wire.h"
+#include "proto/dtx_proto.h"
 #include "proto/opcodes.h"
 #include "proto/tx_proto.h"
 
@@ -52,8 +53,9 @@ struct stage {
 	uint32_t lost_nr;
 };
 
+/* Changes for the deaf member; and the coordinator cannot take back what the others hold. */
 static bool
-changes_for_the_deaf(const struct sim_net_msg *msg, void *arg)
+gets_lost(const struct sim_net_msg *msg, void *arg)
 {
 	struct stage *s = arg;
 	struct wire_frame f;
@@ -61,6 +63,8 @@ changes_for_the_deaf(const struct sim_net_msg *msg, void *arg)
 	struct tx_msg m;
 	bool known;
 
+	if (msg->from_node == COORDINATOR && sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ABORT))
+		return true;
 	if (msg->to_node != DEAF || wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
 		return false;
 	while (wire_frame_next(&pkt, &f, &known) == 1) {
@@ -238,7 +242,7 @@ run(uint64_t seed)
 
 	SC_CHECK(s != NULL);
 	stage_open(s, seed);
-	sim_net_lose_if(sc->sn, changes_for_the_deaf, s);
+	sim_net_lose_if(sc->sn, gets_lost, s);
 	for (uint32_t i = 0; i < CASE_NR; i++) {
 		sc_spawn(sc, 0, first_run, &s->cases[i]);
 		sim_run_for(sc->sim, APART_MS * SC_MS);
