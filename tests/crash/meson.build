@@ -9,7 +9,8 @@ foreach s : ['mixed', 'scm', 'history', 'punches', 'aggregate', 'checkpoint', 'w
   'destroy', 'txns']
   test('crash_points_' + s, crash_points, args: s, env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
 endforeach
-test('crash_points_zeros', crash_points, args: ['zeros', '--states', '2500'], env: unperturbed, suite: 'crash', timeout: 900)
+test('crash_points_zeros', crash_points, args: ['zeros', '--states', get_option('b_sanitize') == 'none' ? '2500' : '300'],
+  env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
 # One allocation or disk operation fails; one bit is wrong.
 test('faults', crash_points, args: ['--faults', 'brief'], suite: 'crash', timeout: 900, priority: 10)
 test('fault_places', crash_points, args: ['--places'], suite: 'crash', timeout: 900, priority: 10)

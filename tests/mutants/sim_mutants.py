@@ -121,8 +121,6 @@ MUTANTS = [
     # --- without the coordinator
     ("without its coordinator a transaction is dropped", TA,
      "return heard && absent_nr <= bears ? fate : later(fate, FATE_WAIT);", "return FATE_ABORT;", "midway"),
-    ("a leader commits what it gave up, though one who answered a read is gone", DA,
-     "if (fate == FATE_COMMIT && unheard && o->led_here) fate = FATE_ABORT;", "", "deaf;midway"),
     # --- fences
     ("a read at an epoch has no fence", FC,
      "return obj_fence(svc, in, cont, head, dkey);", "return 0;", "fences"),

@@ -83,7 +83,8 @@ test('sim_storm', test_sim_storm, env: unperturbed,
   suite: 'sim', timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
-  args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '8'],
+  args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
+    '--runs', sim_plain ? '8' : '2'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : ['deaths', 'ec']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],

@@ -28,7 +28,7 @@ enum {
 	SCM_BYTES = 32 << 20,
 	NVME_BYTES = 64 << 20,
 	GIVE_WAY_MS = 500, /* longer than a member waits for what is undecided */
-	APART_MS = 5, /* so that no packet is lost that has a message of another one */
+	APART_MS = 5,      /* so that no packet is lost that has a message of another one */
 };
 
 enum look { READ, LIST, INSERT, TX_INSERT, LOOK_NR };
@@ -161,6 +161,20 @@ second_run(void *arg)
 
 /* --- the stage --- */
 
+/* All members hear of the client's capability; else they would refuse its first change. */
+static daos_handle_t
+open_known(struct sc *sc, uint32_t client, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "none", 4);
+	sc_use(sc, client);
+	SC_RC(daos_obj_open(sc->clients[client].coh, oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL));
+	return oh;
+}
+
 static void
 case_open(struct stage *s, uint32_t i, uint64_t *serial)
 {
@@ -176,13 +190,11 @@ case_open(struct stage *s, uint32_t i, uint64_t *serial)
 	record_init(&r, 0, 0);
 	sc_use(sc, 0);
 	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, OC_RP_3G1, &r.v.dkey, leading, GROUP_SIZE, serial);
-	SC_RC(daos_obj_open(sc->clients[0].coh, oid, DAOS_OO_RW, &k->lead_oh, NULL));
+	k->lead_oh = open_known(sc, 0, oid);
 	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, classes[i / LOOK_NR / GROUP_SIZE], &r.v.dkey,
 		       members, GROUP_SIZE, serial);
-	for (uint32_t c = 0; c < 2; c++) {
-		sc_use(sc, c);
-		SC_RC(daos_obj_open(sc->clients[c].coh, oid, DAOS_OO_RW, &k->oh[c], NULL));
-	}
+	for (uint32_t c = 0; c < 2; c++)
+		k->oh[c] = open_known(sc, c, oid);
 	SC_RC(daos_tx_open(sc->clients[1].coh, &k->th, 0, NULL));
 	if (k->look == TX_INSERT)
 		SC_RC(insert(k, 1, k->oh[1], k->th));
@@ -217,7 +229,8 @@ case_close(struct kase *k)
 static void
 stage_open(struct stage *s, uint64_t seed)
 {
-	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
 	daos_prop_t *prop = daos_prop_alloc(2);
 	uint64_t serial = 0;
 

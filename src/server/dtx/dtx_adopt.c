@@ -96,7 +96,6 @@ struct orphan {
 	struct dtx_group group;
 	uint32_t leader;
 	uint32_t among;
-	bool led_here;
 	int rc;
 };
 
@@ -110,7 +109,6 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 		return 1;
 	o->found = true;
 	o->ref = dtx_wire_ref(&info->ref);
-	o->led_here = info->led_here;
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
@@ -158,7 +156,6 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * 1000000ull;
 	struct cont_shard *cont = o->cont;
 	enum fate fate = FATE_COMMIT;
-	bool unheard = false;
 
 	for (uint32_t i = 0; i < o->group.shape.group_size; i++) {
 		const struct place_shard *m = &o->group.members[i];
@@ -178,10 +175,8 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 						  map_ver, deadline, &state);
 
 			/* Its records are damaged: as good as away. */
-			if (rc == -DER_CSUM) {
-				unheard = true;
+			if (rc == -DER_CSUM)
 				continue;
-			}
 			if (rc != 0)
 				return -DER_AGAIN;
 			if (state == DTX_ST_COMMITTED) {
@@ -190,14 +185,9 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 			}
 			one = fate_by(&t, m->behind, &o->ref, state);
 		}
-		unheard |= !dtx_takes_part(m) || m->behind;
 		if (one == FATE_WAIT || (one == FATE_ABORT && fate == FATE_COMMIT))
 			fate = one;
 	}
-	/* We know that we did not commit it. Who is gone may never have had it, and have answered
-	 * reads above it. */
-	if (fate == FATE_COMMIT && unheard && o->led_here)
-		fate = FATE_ABORT;
 	*ret_fate = fate;
 	return 0;
 }

@@ -676,7 +676,6 @@ struct vos_dtx_info {
 	uint32_t part_len;
 	uint32_t key_nr;
 	const struct vos_dtx_key *keys;
-	bool led_here; /* kept by the one who decides, since the pool was opened */
 };
 /* UNKNOWN is an answer, not an error. */
 int co_fn vos_dtx_status(struct vos_cont *cont, const struct vos_dtx_id *id,

@@ -453,7 +453,7 @@ vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t l
 	if (rc == 0)
 		rc = intent_new(&p, ref, low_seq, part, part_len);
 	if (rc == 0) {
-		p.in->led = p.in->led_here = ops[0].led;
+		p.in->led = ops[0].led;
 		/* punches alone may empty a full pool */
 		p.resv_flags = vos_ops_unreserve(&p.ops) ? 0 : HEAP_RESV_RECLAIM;
 		rc = prepare_run(&p);
@@ -501,7 +501,6 @@ vos_dtx_move(struct vos_cont *cont, const struct vos_dtx_ref *from, const struct
 	if (rc == 0) {
 		p.in->low_seq = old->low_seq;
 		p.in->led = old->led;
-		p.in->led_here = old->led_here;
 		rc = vos_intents_ready(cont);
 	}
 	if (rc == 0)

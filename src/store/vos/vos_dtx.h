@@ -75,8 +75,7 @@ struct vos_intent {
 	struct vos_dtx_ref ref;
 	uint32_t refs; /* being in the table is one */
 	bool gone;
-	bool led;      /* being decided by who kept it: has not happened yet */
-	bool led_here; /* it was, if it is not now */
+	bool led; /* being decided by who kept it: has not happened yet */
 	uint64_t low_seq;
 	uint64_t body_off; /* in the heap */
 	uint8_t *body;     /* the same bytes; keys below point there */

@@ -106,7 +106,6 @@ show_keys(const struct vos_intent *in, struct vos_dtx_info *info, struct vos_dtx
 	info->part_len = in->part_len;
 	info->keys = keys;
 	info->key_nr = in->touch_nr;
-	info->led_here = in->led_here;
 	*ret_keys = keys;
 	return 0;
 }

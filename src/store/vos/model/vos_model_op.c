@@ -2,9 +2,11 @@
  * Operations of the model: the names of keys and the data that follow from a seed, random
  * operations, and having VOS do them.
  */
+#include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/hash.h"
 #include "store/vos/model/vos_model_internal.h"
@@ -224,9 +226,11 @@ vm_op_print(const struct vm_op *op)
 void
 vm_fill(struct filler *f, uint64_t seed, uint64_t pos, uint64_t len)
 {
-	uint64_t word = hash_u64(seed + (pos >> 3));
+	while (len > 0) {
+		uint64_t word = htole64(hash_u64(seed + (pos >> 3)) >> (8 * (pos & 7)));
+		uint64_t nr = sizeof(word) - (pos & 7);
+		uint8_t *to;
 
-	while (len-- > 0) {
 		while (f->nr > 0 && f->used == f->iov->iov_len) {
 			f->iov++;
 			f->nr--;
@@ -234,9 +238,18 @@ vm_fill(struct filler *f, uint64_t seed, uint64_t pos, uint64_t len)
 		}
 		if (f->nr == 0)
 			abort(); /* fewer buffers than promised */
-		((uint8_t *)f->iov->iov_base)[f->used++] = word >> (8 * (pos & 7));
-		if ((++pos & 7) == 0)
-			word = hash_u64(seed + (pos >> 3));
+		to = (uint8_t *)f->iov->iov_base + f->used;
+		if (nr > len)
+			nr = len;
+		if (nr > f->iov->iov_len - f->used)
+			nr = f->iov->iov_len - f->used;
+		if (nr == sizeof(word)) /* one store, not a call */
+			memcpy(to, &word, sizeof(word));
+		else
+			memcpy(to, &word, nr);
+		f->used += nr;
+		pos += nr;
+		len -= nr;
 	}
 }
 
