@@ -4,13 +4,13 @@
 #   ./check.sh              everything
 #   ./check.sh --quick      one build (gcc), its tests and the style checks
 #   ./check.sh --long       everything with long soaks and 20,000 storms of the simulator (hours)
-#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, both (of these), storms
+#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (these three at once), storms
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
 
 usage() { sed -n '2,7s/^# \{0,1\}//p' "${0##*/}"; }
-parts=(style gcc asan tsan fuzz both)
+parts=(style gcc asan tsan beside)
 long=0
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -107,7 +107,7 @@ ended() { # ended STATUS LOG: what a command said that has ended
 
 build_fuzzers() {
 	{ [ -f build/fuzz/build.ninja ] || CC=clang meson setup build/fuzz -Dfuzz=true -Db_lundef=false -Dbuildtype=plain -Doptimization=1; } &&
-		ninja -C build/fuzz -j "$jobs" fuzzers
+		nice -n 19 ninja -C build/fuzz -j "$jobs" fuzzers
 }
 
 same_run() { # same_run BUILD BUILD: one seed gives one run, whatever compiled it
@@ -124,10 +124,10 @@ run_part() {
 		;;
 	gcc) build_and_test gcc $quick gcc -- "${as_installed[@]}" ;;
 	clang) DAOS_TEST_BRIEF=1 build_and_test clang build/clang clang -- -Dbuildtype=debugoptimized ;;
-	asan) # -g1: lines for backtraces are enough, and a quarter faster to compile
+	asan) # -g1, -O1: lines for backtraces are enough, and it compiles in half the time
 		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 		# the long searches of gcc's build need no repetition
-		CFLAGS=-g1 DAOS_TEST_BRIEF=1 build_and_test asan build/asan gcc -- -Dbuildtype=debugoptimized -Db_sanitize=address,undefined -Db_lundef=false
+		CFLAGS=-g1 DAOS_TEST_BRIEF=1 build_and_test asan build/asan gcc -- -Dbuildtype=debugoptimized -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false
 		;;
 	tsan)
 		export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
@@ -141,7 +141,7 @@ run_part() {
 		say "fuzz: building"
 		step "fuzz: build" build_fuzzers
 		say "fuzz: a short run of each target"
-		results fuzz tests/fuzz/run.sh build/fuzz
+		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 		;;
 	mutants)
 		say "mutants: planted bugs"
@@ -152,7 +152,7 @@ run_part() {
 		say "system: a real local cluster"
 		results system tests/cluster/run.sh
 		;;
-	both) # a real system waits most of the time
+	beside) # a real system waits most of the time
 		local system
 		say "system: a real local cluster, meanwhile:"
 		mkdir -p build
@@ -160,6 +160,7 @@ run_part() {
 		system=$!
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
 		run_part mutants
+		run_part fuzz
 		wait "$system"
 		results system ended $? build/system.log
 		trap - EXIT

@@ -36,7 +36,7 @@ executable('rpc_bench', 'rpc/rpc_bench.c', dependencies: net_dep)
 cmocka_dep = dependency('cmocka')
 test('rpc_sim',
   executable('test_rpc_sim', 'rpc/test_rpc_sim.c', dependencies: [net_dep, cmocka_dep]),
-  suite: 'net')
+  suite: 'sim')
 test('fabric_tcp',
   executable('test_tcp', 'fabric/test_tcp.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')

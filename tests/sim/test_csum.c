@@ -485,23 +485,14 @@ away(struct world *w, const char *label, uint32_t first, uint32_t obj_nr)
 	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, label, 0, NULL));
 }
 
-/* All engines have damaged disks: the right data, or an error. Only what is at the same place of
- * too many members is lost. */
-static void
-lost(struct world *w, uint32_t which)
-{
-	enum { PART = 10000, FOUND_MAX = 2000 };
-	struct sc_client *cl = &w->sc.clients[0];
-	uint32_t bad_nr = 0;
-	uint64_t found;
+enum { PART = 10000 };
 
-	cont_make(w, "lost", DAOS_PROP_CO_CSUM_CRC64, 4096, which, 1);
-	for (uint32_t i = 0; i < 40; i++)
-		write_some(w, &w->objs[0], roll(w, DKEY_NR));
-	for (uint32_t n = 0; n < ENGINE_NR; n++) {
-		flip_disk(w, n, 6000);
-		restart(w, n);
-	}
+/* All of the first object, in parts: the right data, or an error. Returns how many are refused. */
+static uint32_t
+read_parts(struct world *w, uint32_t which)
+{
+	uint32_t bad_nr = 0;
+
 	for (uint32_t d = 0; d < DKEY_NR; d++) {
 		for (uint32_t at = 0; at < ARRAY_BYTES; at += PART) {
 			struct tobj *o = &w->objs[0];
@@ -521,6 +512,33 @@ lost(struct world *w, uint32_t which)
 			free(io.buf);
 		}
 	}
+	return bad_nr;
+}
+
+/* All engines have damaged disks. Only what is at the same place of
+ * too many members is lost. */
+static void
+lost(struct world *w, uint32_t which)
+{
+	enum { FOUND_MAX = 2000 };
+	struct sc_client *cl = &w->sc.clients[0];
+	uint32_t bad_nr;
+	uint64_t found, lost_nr;
+
+	cont_make(w, "lost", DAOS_PROP_CO_CSUM_CRC64, 4096, which, 1);
+	for (uint32_t i = 0; i < 40; i++)
+		write_some(w, &w->objs[0], roll(w, DKEY_NR));
+	for (uint32_t n = 0; n < ENGINE_NR; n++) {
+		flip_disk(w, n, 6000);
+		restart(w, n);
+	}
+	bad_nr = read_parts(w, which);
+	/* What cannot be repaired is not tried again each time somebody meets it. */
+	sim_run_for(w->sc.sim, SC_SEC);
+	lost_nr = stores_repairs(&w->sc).lost_nr;
+	(void)read_parts(w, which);
+	sim_run_for(w->sc.sim, SC_SEC);
+	SC_CHECK(which == CODED || stores_repairs(&w->sc).lost_nr == lost_nr);
 	sim_run_for(w->sc.sim, 5 * SC_SEC);
 	found = stores_repairs(&w->sc).found_nr;
 	sim_run_for(w->sc.sim, 5 * SC_SEC);

@@ -26,7 +26,6 @@
 #include "cluster.h"
 #include "cluster/map/map.h"
 #include "proto/dtx_proto.h"
-#include "proto/opcodes.h"
 #include "proto/obj_proto.h"
 #include "proto/opcodes.h"
 
@@ -406,6 +405,22 @@ stopped_client(struct run *r)
 	all_back(r);
 }
 
+/* A read in a transaction needs the fences of all members that the map counts on. */
+static int
+read_in_tx(struct run *r, enum which k)
+{
+	uint64_t begin = sim_now_ns(r->sc.sim), value;
+	daos_handle_t th;
+	int rc;
+
+	sc_use(&r->sc, 0);
+	SC_RC(daos_tx_open(r->sc.clients[0].coh, &th, 0, NULL));
+	rc = value_rw(r->oh[0][k], th, &value, false);
+	SC_RC(daos_tx_close(th, NULL));
+	SC_CHECK(sim_now_ns(r->sc.sim) < begin + PUT_OFF_MS * SC_MS);
+	return rc;
+}
+
 static void
 long_absence(struct run *r)
 {
@@ -430,6 +445,8 @@ long_absence(struct run *r)
 	sim_run_for(r->sc.sim, 2 * SC_SEC); /* one line a second */
 	SC_CHECK(op_read(r, RP) == -DER_DATA_LOSS);
 	SC_CHECK(r->named_nr > 0);
+	SC_RC(read_in_tx(r, RP_FIRST));
+	SC_CHECK(read_in_tx(r, RP_SECOND) == -DER_DATA_LOSS);
 	try_all(r, true);
 	sim_run_for(r->sc.sim, 600 * SC_SEC);
 	try_all(r, true);

@@ -534,6 +534,32 @@ scene_untold(uint64_t seed)
 	stage_close(s);
 }
 
+/* The same, and nothing is written later: what it was not told is older than all that it fetches.
+ */
+static void
+scene_unheard(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { DEAF = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	s->deaf = DEAF;
+	sim_net_lose_if(s->sc.sn, untold, s);
+	put_all(s, 0, 2);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	sc_crash(&s->sc, DEAF);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sc_start(&s->sc, DEAF);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, 0); /* some are read from who was not told */
+	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	expect_all(s, DAOS_TX_NONE, 2, "after the return");
+	stage_close(s);
+}
+
 static int
 cells_io(const struct obj *o, uint32_t client, daos_handle_t th, bool write, uint32_t rec,
 	 uint32_t nr, uint8_t *buf)
@@ -1137,6 +1163,7 @@ static const struct sc_scene scenes[] = {
     {"deaf", scene_deaf},
     {"cells", scene_cells},
     {"untold", scene_untold},
+    {"unheard", scene_unheard},
     {"damaged", scene_damaged},
     {"mutual", scene_mutual},
     {"needed", scene_needed},

@@ -502,7 +502,6 @@ let_go_one(struct hnode *n, void *arg)
 	if (cont->vos != NULL)
 		vos_cont_close(cont->vos);
 	cont->vos = NULL;
-	cont->settled_ver = 0;
 	return 0;
 }
 

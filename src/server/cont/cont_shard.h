@@ -58,9 +58,7 @@ struct cont_shard {
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
 	struct co_mutex opening;
-	/* server/dtx: the map version up to which what former leaders left undecided was decided */
-	uint32_t settled_ver;
-	struct co_mutex settling;
+	struct co_mutex settling; /* server/dtx: held while what a former leader left is decided */
 };
 
 void cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools);

@@ -108,10 +108,8 @@ int co_fn dtx_keep_moved(struct dtx_svc *svc, struct cont_shard *cont, const str
 /* --- dtx_adopt.c --- */
 struct vos_dtx_info;
 struct vos_dtx_ref;
-/* Before this target leads anything in the container: what former leaders left undecided. */
-int co_fn dtx_adopt_all(struct dtx_svc *svc, struct cont_shard *cont);
-/* One of those, found here as an intent; 0: it is decided. -DER_AGAIN. -DER_CSUM: it is, but what
- * is here of the index is damaged, and the intent stays. */
+/* Decide what a former leader left, found here as an intent; 0: it is decided. -DER_AGAIN.
+ * -DER_CSUM: it is, but what is here of the index is damaged, and the intent stays. */
 int co_fn dtx_adopt(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_id *id);
 /* The same, of a single change, when its leader cannot say what came of it: by what the others
  * have, as if the leader was away. Several may do this at a time, and come to the same end. */

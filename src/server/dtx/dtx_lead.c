@@ -608,8 +608,6 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	active_enter(svc, c);
 	rc = members_find(at);
 	if (rc == 0)
-		rc = dtx_adopt_all(svc, c->cont);
-	if (rc == 0)
 		rc = look_back(svc, c, &done);
 	if (rc == 0 && !done && at->outsider)
 		rc = look_around(at, &done);

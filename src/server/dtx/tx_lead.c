@@ -445,9 +445,7 @@ tx_lead(struct dtx_svc *svc, struct dtx_tx *tx, uint64_t *ret_epoch)
 		at->members[i] = (struct member){.at = at, .part = &plan->part[i]};
 	c->map_ver = plan->map_ver;
 	dtx_active_enter(svc, c);
-	rc = dtx_redundant(c->head->oid) ? dtx_adopt_all(svc, c->cont) : 0;
-	if (rc == 0)
-		rc = look_back(svc, c, &done);
+	rc = look_back(svc, c, &done);
 	if (rc != 0 && rc != -DER_TX_ID_REUSED && rc != -DER_TX_RESTART && rc != -DER_NO_HDL &&
 	    rc != -DER_CSUM)
 		rc = -DER_AGAIN;

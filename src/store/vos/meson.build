@@ -15,7 +15,7 @@ vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
 
 subdir('model')
 
-test('vos', executable('test_vos', 'test_vos.c', include_directories: inc,
+test('vos', executable('test_vos', 'test_vos.c', 'test_vos_values.c', 'test_vos_listing.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_dtx', executable('test_vos_dtx', 'test_vos_dtx.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
