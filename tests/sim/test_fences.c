@@ -1,7 +1,7 @@
 /*
  * What a member answered stays true when it is gone (server/dtx/README.md, "Fences").
  *
- *	test_sim_fences		SIM_SEED, SIM_FIRST, SIM_RUNS as elsewhere
+ *	test_sim_fences [SCENE...]	SIM_SEED, SIM_FIRST, SIM_RUNS as elsewhere
  *
  * A transaction inserts a key. All members keep it but one, the deaf one, which never gets it.
  * Meanwhile a second client looks at that key; then the coordinator and the deaf member lose their
@@ -23,6 +23,7 @@ enum {
 	ENGINE_NR = 8, /* five replicas of the management service bear the loss of two */
 	COORDINATOR = 6,
 	DEAF = 7,
+	BEHIND = 5,
 	GROUP_SIZE = 3,
 	CELL_REC = 4096,
 	SCM_BYTES = 32 << 20,
@@ -33,8 +34,7 @@ enum {
 
 enum look { READ, LIST, INSERT, TX_INSERT, LOOK_NR };
 static const char *const look_names[LOOK_NR] = {"read", "listing", "insert", "transaction"};
-static const daos_oclass_id_t classes[] = {OC_RP_3G1, OC_EC_2P1G1};
-enum { CASE_NR = LOOK_NR * GROUP_SIZE * sizeof(classes) / sizeof(classes[0]) };
+enum { CASE_NR = LOOK_NR * GROUP_SIZE * 2 };
 
 struct stage;
 struct kase {
@@ -50,7 +50,10 @@ struct kase {
 struct stage {
 	struct sc sc;
 	struct kase cases[CASE_NR];
+	uint32_t case_nr;
+	uint64_t serial; /* of objects */
 	uint32_t lost_nr;
+	bool stays_behind;
 };
 
 /* Changes for the deaf member; and the coordinator cannot take back what the others hold. */
@@ -64,6 +67,8 @@ gets_lost(const struct sim_net_msg *msg, void *arg)
 	bool known;
 
 	if (msg->from_node == COORDINATOR && sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ABORT))
+		return true;
+	if (s->stays_behind && sc_msg_has(msg, OPC_CATCH, 0))
 		return true;
 	if (msg->to_node != DEAF || wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
 		return false;
@@ -162,42 +167,52 @@ second_run(void *arg)
 /* --- the stage --- */
 
 /* All members hear of the client's capability; else they would refuse its first change. */
-static daos_handle_t
-open_known(struct sc *sc, uint32_t client, daos_obj_id_t oid)
+static void
+make_known(struct sc *sc, uint32_t client, daos_handle_t oh)
 {
-	daos_handle_t oh;
 	daos_key_t dkey;
 
 	d_iov_set(&dkey, "none", 4);
 	sc_use(sc, client);
-	SC_RC(daos_obj_open(sc->clients[client].coh, oid, DAOS_OO_RW, &oh, NULL));
 	SC_RC(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL));
+}
+
+static daos_handle_t
+open_known(struct sc *sc, uint32_t client, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+
+	sc_use(sc, client);
+	SC_RC(daos_obj_open(sc->clients[client].coh, oid, DAOS_OO_RW, &oh, NULL));
+	make_known(sc, client, oh);
 	return oh;
 }
 
+/* A case for each way of looking, on objects with those members. */
 static void
-case_open(struct stage *s, uint32_t i, uint64_t *serial)
+cases_add(struct stage *s, daos_oclass_id_t class, const uint32_t *members, uint32_t nr)
 {
 	static const uint32_t leading[] = {COORDINATOR, 0, 1};
-	uint32_t members[GROUP_SIZE] = {2, 3, 4};
-	struct kase *k = &s->cases[i];
 	struct sc *sc = &s->sc;
-	daos_obj_id_t oid;
 	struct record r;
 
-	*k = (struct kase){.s = s, .look = i % LOOK_NR};
-	members[i / LOOK_NR % GROUP_SIZE] = DEAF;
 	record_init(&r, 0, 0);
-	sc_use(sc, 0);
-	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, OC_RP_3G1, &r.v.dkey, leading, GROUP_SIZE, serial);
-	k->lead_oh = open_known(sc, 0, oid);
-	oid = sc_place(sc, DAOS_OT_MULTI_HASHED, classes[i / LOOK_NR / GROUP_SIZE], &r.v.dkey,
-		       members, GROUP_SIZE, serial);
-	for (uint32_t c = 0; c < 2; c++)
-		k->oh[c] = open_known(sc, c, oid);
-	SC_RC(daos_tx_open(sc->clients[1].coh, &k->th, 0, NULL));
-	if (k->look == TX_INSERT)
-		SC_RC(insert(k, 1, k->oh[1], k->th));
+	for (enum look look = 0; look < LOOK_NR; look++) {
+		struct kase *k = &s->cases[s->case_nr++];
+		daos_obj_id_t oid;
+
+		*k = (struct kase){.s = s, .look = look};
+		sc_use(sc, 0);
+		oid = sc_place(sc, DAOS_OT_MULTI_HASHED, OC_RP_3G1, &r.v.dkey, leading, GROUP_SIZE,
+			       &s->serial);
+		k->lead_oh = open_known(sc, 0, oid);
+		oid = sc_place(sc, DAOS_OT_MULTI_HASHED, class, &r.v.dkey, members, nr, &s->serial);
+		for (uint32_t c = 0; c < 2; c++)
+			k->oh[c] = open_known(sc, c, oid);
+		SC_RC(daos_tx_open(sc->clients[1].coh, &k->th, 0, NULL));
+		if (look == TX_INSERT)
+			SC_RC(insert(k, 1, k->oh[1], k->th));
+	}
 }
 
 static void
@@ -226,15 +241,15 @@ case_close(struct kase *k)
 	SC_RC(daos_obj_close(k->oh[1], NULL));
 }
 
-static void
-stage_open(struct stage *s, uint64_t seed)
+static struct stage *
+stage_open(uint64_t seed)
 {
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
+	struct stage *s = calloc(1, sizeof(*s));
 	daos_prop_t *prop = daos_prop_alloc(2);
-	uint64_t serial = 0;
 
-	SC_CHECK(prop != NULL);
+	SC_CHECK(s != NULL && prop != NULL);
 	prop->dpp_entries[0] = (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC,
 							.dpe_val = DAOS_PROP_CO_REDUN_RF2};
 	prop->dpp_entries[1] =
@@ -243,46 +258,124 @@ stage_open(struct stage *s, uint64_t seed)
 	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
 	sc_connect(&s->sc, "tank", "fences", prop);
 	daos_prop_free(prop);
-	for (uint32_t i = 0; i < CASE_NR; i++)
-		case_open(s, i, &serial);
+	return s;
 }
 
 static void
-run(uint64_t seed)
+stage_close(struct stage *s)
 {
-	struct stage *s = calloc(1, sizeof(*s));
+	for (uint32_t i = 0; i < s->case_nr; i++)
+		case_close(&s->cases[i]);
+	sc_disconnect(&s->sc);
+	sc_close(&s->sc);
+	free(s);
+}
+
+/* The transactions stay undecided, and the second client looks. */
+static void
+begin_all(struct stage *s)
+{
+	for (uint32_t i = 0; i < s->case_nr; i++) {
+		sc_spawn(&s->sc, 0, first_run, &s->cases[i]);
+		sim_run_for(s->sc.sim, APART_MS * SC_MS);
+		sc_spawn(&s->sc, 1, second_run, &s->cases[i]);
+		sim_run_for(s->sc.sim, APART_MS * SC_MS);
+	}
+	sim_run_for(s->sc.sim, GIVE_WAY_MS * SC_MS);
+	SC_CHECK(s->lost_nr >= s->case_nr / 2);
+}
+
+/* Those who are left decide. */
+static void
+end_all(struct stage *s)
+{
 	struct sc *sc = &s->sc;
 
-	SC_CHECK(s != NULL);
-	stage_open(s, seed);
-	sim_net_lose_if(sc->sn, gets_lost, s);
-	for (uint32_t i = 0; i < CASE_NR; i++) {
-		sc_spawn(sc, 0, first_run, &s->cases[i]);
-		sim_run_for(sc->sim, APART_MS * SC_MS);
-		sc_spawn(sc, 1, second_run, &s->cases[i]);
-		sim_run_for(sc->sim, APART_MS * SC_MS);
-	}
-	sim_run_for(sc->sim, GIVE_WAY_MS * SC_MS);
-	SC_CHECK(s->lost_nr >= CASE_NR / 2);
 	sc_crash(sc, COORDINATOR);
 	sc_crash(sc, DEAF);
 	sim_net_lose_if(sc->sn, NULL, NULL);
 	SC_CHECK(sc_join(sc, 60 * SC_SEC));
-	for (uint32_t i = 0; i < CASE_NR; i++)
+	for (uint32_t i = 0; i < s->case_nr; i++)
 		case_check(&s->cases[i], i);
 	sc_start(sc, COORDINATOR);
 	sc_start(sc, DEAF);
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
-	for (uint32_t i = 0; i < CASE_NR; i++)
-		case_close(&s->cases[i]);
-	sc_disconnect(sc);
-	sc_close(sc);
-	free(s);
+}
+
+/* --- scenes --- */
+
+static void
+scene_places(uint64_t seed)
+{
+	struct stage *s = stage_open(seed);
+
+	for (uint32_t place = 0; place < GROUP_SIZE; place++) {
+		uint32_t members[GROUP_SIZE] = {2, 3, 4};
+
+		members[place] = DEAF;
+		cases_add(s, OC_RP_3G1, members, GROUP_SIZE);
+		cases_add(s, OC_EC_2P1G1, members, GROUP_SIZE);
+	}
+	sim_net_lose_if(s->sc.sn, gets_lost, s);
+	begin_all(s);
+	end_all(s);
+	stage_close(s);
+}
+
+/* The only other member is behind while the second client looks, and live when it decides. */
+static void
+scene_behind(uint64_t seed)
+{
+	static const uint32_t members[] = {DEAF, BEHIND};
+	struct stage *s = stage_open(seed);
+	struct sc *sc = &s->sc;
+
+	cases_add(s, OC_RP_2G1, members, 2);
+	sc_crash(sc, BEHIND);
+	SC_CHECK(sc_wait_one_lacks(sc, "tank", 60 * SC_SEC));
+	s->stays_behind = true;
+	sim_net_lose_if(sc->sn, gets_lost, s);
+	sc_start(sc, BEHIND);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	for (uint32_t c = 0; c < 2; c++)
+		make_known(sc, c, s->cases[0].oh[c]);
+	begin_all(s);
+	s->stays_behind = false;
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	end_all(s);
+	stage_close(s);
+}
+
+/* A fence is the first that members hear of a container: they must learn how to keep it. */
+static void
+scene_first(uint64_t seed)
+{
+	struct stage *s = stage_open(seed);
+	struct kase k = {.s = s, .look = READ};
+	daos_handle_t coh = s->sc.clients[1].coh;
+	daos_obj_id_t oid = {.lo = 1};
+
+	sc_use(&s->sc, 1);
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0, 0));
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &k.oh[1], NULL));
+	SC_RC(daos_tx_open(coh, &k.th, 0, NULL));
+	sc_spawn(&s->sc, 1, second_run, &k);
+	SC_CHECK(sc_join(&s->sc, 5 * SC_MS)); /* not by trying the members in turn */
+	SC_RC(daos_tx_close(k.th, NULL));
+	SC_RC(daos_obj_close(k.oh[1], NULL));
+	stage_close(s);
 }
 
 int
-main(void)
+main(int argc, char **argv)
 {
-	sc_run_seeds("test_sim_fences", 2, run);
+	static const struct sc_scene scenes[] = {
+	    {"places", scene_places},
+	    {"behind", scene_behind},
+	    {"first", scene_first},
+	    {NULL, NULL},
+	};
+
+	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
 }

@@ -191,7 +191,9 @@ cont_vos(struct cont_shard *cont, bool create, struct vos_cont **ret_vos)
 		rc = -DER_NO_HDL;
 	} else if (cont->vos == NULL) {
 		rc = vos_cont_open(cont->pool->vos, cont->uuid, &vos);
-		if (rc == -DER_NONEXIST && create) {
+		if (rc == -DER_NONEXIST && create && !cont->known) {
+			rc = -DER_AGAIN; /* it would be without its checksums for good */
+		} else if (rc == -DER_NONEXIST && create) {
 			rc = vos_cont_create_with(cont->pool->vos, cont->uuid, &cont->conf);
 			if (rc == 0 || rc == -DER_EXIST)
 				rc = vos_cont_open(cont->pool->vos, cont->uuid, &vos);

@@ -84,7 +84,7 @@ void cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, bool 
 		uint32_t ec_cell);
 
 /* The VOS container. create: make it if nothing was ever written here; else *ret_vos is NULL then.
- * -DER_NO_HDL: destroyed. */
+ * -DER_NO_HDL: destroyed. -DER_AGAIN: it is to be made, and not `known`. */
 int co_fn cont_vos(struct cont_shard *cont, bool create, struct vos_cont **ret_vos);
 
 /* The container was destroyed: refuse its capabilities from now on, remove what is stored here.

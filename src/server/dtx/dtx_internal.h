@@ -101,13 +101,16 @@ int co_fn dtx_resolve_call(struct dtx_svc *svc, const struct cont_shard *cont, u
 /* --- dtx_settle.c --- */
 /* There may be intents to ask about. */
 void dtx_intents_there(struct dtx_svc *svc, struct cont_shard *cont);
+/* Is this intent from before we were away, and ours to drop or commit before we are live? */
+struct vos_dtx_ref;
+bool co_fn dtx_is_stale(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont *vos,
+			const struct vos_dtx_ref *ref);
 /* As dtx_keep(), of what was kept at another epoch before. */
 int co_fn dtx_keep_moved(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			 uint32_t map_ver, uint64_t before, uint64_t *ret_clock);
 
 /* --- dtx_adopt.c --- */
 struct vos_dtx_info;
-struct vos_dtx_ref;
 /* Decide what a former leader left, found here as an intent; 0: it is decided. -DER_AGAIN.
  * -DER_CSUM: it is, but what is here of the index is damaged, and the intent stays. */
 int co_fn dtx_adopt(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_id *id);

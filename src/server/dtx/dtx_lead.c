@@ -110,9 +110,11 @@ dtx_state_of(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_ref 
 	/* A former leader may have committed it, and somebody have seen that. */
 	if (c != NULL && !c->settled)
 		return -DER_AGAIN;
-	/* Else an older attempt than the one under way will never be committed. */
+	/* Else an older attempt than the one under way, or to come, will never be committed. */
 	if (c != NULL) {
-		*ret_state = ref->epoch < c->epoch ? DTX_ST_UNKNOWN : DTX_ST_ACTIVE;
+		uint64_t newest = c->epoch != 0 ? c->epoch : UINT64_MAX;
+
+		*ret_state = ref->epoch < newest ? DTX_ST_UNKNOWN : DTX_ST_ACTIVE;
 		return 0;
 	}
 	rc = cont_vos(cont, false, &vos);

@@ -269,6 +269,39 @@ apply_state(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_ref *
 	return rc == -DER_NONEXIST || rc == -DER_MISMATCH ? 0 : rc;
 }
 
+/* The intent of an identity, first in *ret_f; none is there if it was settled meanwhile. */
+static int co_fn
+find_one(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont *vos,
+	 const struct vos_dtx_id *id, struct found *ret_f)
+{
+	struct vos_dtx_id after = *id;
+	struct found *f = ret_f;
+	int rc;
+
+	*f = (struct found){.cont = cont,
+			    .map_ver = cont->pool->map_ver,
+			    .before = UINT64_MAX,
+			    .stale_ver = stale_ver(svc, cont),
+			    .all = true};
+	after.seq--; /* its record is the first one behind its predecessor */
+	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, found_add, f);
+	if (f->nr > 0 && (f->refs[0].seq != id->seq || f->refs[0].client[0] != id->client[0] ||
+			  f->refs[0].client[1] != id->client[1]))
+		f->nr = 0;
+	return rc;
+}
+
+bool co_fn
+dtx_is_stale(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont *vos,
+	     const struct vos_dtx_ref *ref)
+{
+	struct found f;
+
+	return dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
+	       ref->map_ver < stale_ver(svc, cont) && find_one(svc, cont, vos, &ref->id, &f) == 0 &&
+	       f.nr > 0 && f.leaders[0] == PLACE_NONE;
+}
+
 int co_fn
 dtx_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_conflict *conflict,
 	   struct vos_dtx_id *ignore, uint32_t *ret_ignore_nr)
@@ -280,21 +313,12 @@ dtx_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_confli
 	if (rc == 0)
 		rc = cont_vos(cont, false, &vos);
 	for (uint32_t i = 0; rc == 0 && vos != NULL && i < conflict->dtx_nr; i++) {
-		struct vos_dtx_id after = conflict->dtx[i].id;
-		struct found f = {.cont = cont,
-				  .map_ver = cont->pool->map_ver,
-				  .before = UINT64_MAX,
-				  .stale_ver = stale_ver(svc, cont),
-				  .all = true};
 		uint8_t state = DTX_ST_UNKNOWN;
+		struct found f;
 
-		/* its record is the first one behind its predecessor */
-		after.seq--;
-		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, found_add, &f);
-		if (rc == 0 && (f.nr == 0 || f.refs[0].seq != conflict->dtx[i].id.seq ||
-				f.refs[0].client[0] != conflict->dtx[i].id.client[0] ||
-				f.refs[0].client[1] != conflict->dtx[i].id.client[1]))
-			continue; /* settled meanwhile */
+		rc = find_one(svc, cont, vos, &conflict->dtx[i].id, &f);
+		if (rc == 0 && f.nr == 0)
+			continue;
 		if (rc == 0)
 			rc = ask_leader(svc, cont, &f, 0, &state);
 		if (rc == 0)

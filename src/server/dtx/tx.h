@@ -29,6 +29,7 @@ struct tx_part {
 	uint32_t nr, cap;
 	struct tx_take *take; /* in the order of items */
 	uint32_t change_nr, read_nr;
+	uint32_t fence_nr; /* of the reads */
 };
 struct tx_plan {
 	uint32_t map_ver;

@@ -22,6 +22,7 @@ enum {
 	WAIT_MS = 300, /* for what is undecided */
 	LOOK_MIN_MS = 1,
 	LOOK_MAX_MS = 16,
+	STALE_MAX = 64, /* intents from before we were away that a fence passes over */
 };
 
 /* Somebody's intents are in the way. 0: look again. */
@@ -64,13 +65,29 @@ wait_for(struct wait *w, const struct vos_conflict *conflict)
 	return 0;
 }
 
+/* Who is behind only puts up fences. What it held before it was away it does not decide by itself
+ * (README.md, rule 10). Returns whether there were more of these. */
+static bool co_fn
+pass_stale(const struct wait *w, struct vos_cont *vos, struct vos_order *order,
+	   struct vos_dtx_id stale[STALE_MAX])
+{
+	const struct vos_conflict *c = order->conflict;
+	uint32_t before = order->ignore_nr;
+
+	for (uint32_t i = 0; i < c->dtx_nr && order->ignore_nr < STALE_MAX; i++)
+		if (dtx_is_stale(w->svc, w->cont, vos, &c->dtx[i]))
+			stale[order->ignore_nr++] = c->dtx[i].id;
+	return order->ignore_nr > before;
+}
+
 int co_fn
 tx_reads_hold(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	      const struct vos_read *reads, uint32_t nr, uint64_t since, uint64_t epoch)
 {
 	struct vos_dtx_id self = {.client = {head->client[0], head->client[1]}, .seq = head->seq};
 	struct vos_conflict conflict = {0};
-	struct vos_order order = {.self = &self, .conflict = &conflict};
+	struct vos_dtx_id stale[STALE_MAX];
+	struct vos_order order = {.self = &self, .ignore = stale, .conflict = &conflict};
 	struct vos_cont *vos;
 	struct wait wait;
 	int rc;
@@ -87,6 +104,8 @@ tx_reads_hold(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_hea
 			return -DER_MISMATCH;
 		if (rc != -DER_INPROGRESS)
 			return rc;
+		if (pass_stale(&wait, vos, &order, stale))
+			continue;
 		rc = wait_for(&wait, &conflict);
 		if (rc == -DER_TIMEDOUT)
 			return -DER_MISMATCH; /* one of the two must give way */

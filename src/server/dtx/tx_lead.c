@@ -2,10 +2,11 @@
  * The coordinator of a transaction: admission, attempts, decision. The steps of README.md,
  * "Transactions".
  *
- * Each attempt has three rounds: what was read is looked at again by one member each; the
- * coordinator keeps its own part as an intent; all others keep theirs. So whoever finds that
- * everybody holds the attempt (tx_adopt.c) knows that nothing spoke against it, even if some of
- * them cannot be asked any more. Committing the coordinator's own intent is the decision.
+ * Each attempt has three rounds: what was read is looked at again by one member each, while the
+ * others put up fences; the coordinator keeps its own part as an intent; all others keep theirs. So
+ * whoever finds that everybody holds the attempt (tx_adopt.c) knows that nothing spoke against it,
+ * even if some of them cannot be asked any more. Committing the coordinator's own intent is the
+ * decision.
  *
  * The coordinator's intent is the first to be there and the last to go. In between it answers no
  * read as if nothing had been begun, not even after a restart; so those reads stay true if it is
@@ -177,6 +178,9 @@ member_run(void *arg)
 	struct obj_head head = head_of(m->at);
 
 	m->vote.rc = is_own(m) ? m->at->tx->check(m->at->tx, &head) : member_prepare(m);
+	/* damage where only fences are needed is in nobody's way, as in obj_fence.c */
+	if (m->vote.rc == -DER_CSUM && m->at->reads && m->part->fence_nr == m->part->read_nr)
+		m->vote.rc = 0;
 	m->vote.answer = answer_of(m->vote.rc);
 	return 0;
 }

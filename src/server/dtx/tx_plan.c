@@ -7,7 +7,7 @@
  * them refuses one that comes too late. The leader of the key is taken, because it has the fewest
  * intents that somebody must be asked about. Of coded data only those with parity know every
  * change; if none of them is there, all with data look at the read, each at what it keeps. The
- * other live members put up a fence (README.md), for the case that those who looked go away.
+ * others that are not away put up a fence (README.md), for the case that those who looked go away.
  */
 #define LOG_FACILITY "dtx"
 
@@ -70,6 +70,7 @@ take_add(struct tx_plan *plan, uint32_t target_id, struct tx_take take, bool rea
 	part->take[part->nr++] = take;
 	part->change_nr += !read;
 	part->read_nr += read;
+	part->fence_nr += take.fence;
 	return 0;
 }
 
@@ -149,23 +150,24 @@ read_add(struct tx_plan *plan, const struct place *p, uint32_t idx)
 {
 	uint32_t parity_nr = p->group.shape.parity_nr;
 	bool seen = false; /* by one that knows of every change */
-	int rc = -DER_AGAIN;
+	bool any = false;
+	int rc = 0;
 
-	for (uint32_t i = 0; i < p->group.shape.group_size; i++) {
+	for (uint32_t i = 0; rc == 0 && i < p->group.shape.group_size; i++) {
 		const struct place_shard *m = turn_of(p, i);
-		struct tx_take take = {.item = idx, .shard = m->shard, .fence = seen};
+		struct tx_take take = {.item = idx, .shard = m->shard, .fence = seen || m->behind};
 
-		if (m->absent)
+		if (!dtx_takes_part(m))
 			continue;
-		/* of several that know it together none may be missing */
-		if (!seen && parity_nr > 0 && i >= parity_nr &&
-		    !place_goes_on(&p->group.shape, p->group.members))
-			return -DER_AGAIN;
 		rc = take_add(plan, m->target_id, take, true);
-		if (rc != 0)
-			break;
-		seen |= parity_nr == 0 || i < parity_nr;
+		if (take.fence)
+			continue;
+		any = true;
+		seen = parity_nr == 0 || i < parity_nr;
 	}
+	/* of several that know it together none may be missing */
+	if (rc == 0 && !seen && !(any && place_goes_on(&p->group.shape, p->group.members)))
+		rc = -DER_AGAIN;
 	return rc;
 }
 

@@ -434,7 +434,8 @@ keep_fill(struct rpc_in *in, const struct ec_msg *m, struct vos_update *up)
 }
 
 /* Changes of the stripe that are undecided here were given up by the leader, or are decided: it
- * folds alone. They must be gone, else another leader could bring them to life beneath the parity.
+ * folds alone. They must be gone, and no more come, else another leader could bring them to life
+ * beneath the parity.
  */
 static int co_fn
 keep_settle(struct ec_svc *svc, const struct ec_msg *m, struct cont_shard *cont,
@@ -446,13 +447,13 @@ keep_settle(struct ec_svc *svc, const struct ec_msg *m, struct cont_shard *cont,
 				  .recx = m->recx};
 	struct vos_dtx_id undecided[VOS_CONFLICT_MAX];
 	struct vos_conflict conflict = {0};
-	struct vos_order order = {.conflict = &conflict};
+	struct vos_order order = {.flags = VOS_ORDER_READ, .conflict = &conflict};
 	struct vos_part *parts;
 	uint32_t nr = 0, round;
 	int rc = -DER_INPROGRESS;
 
 	for (round = 0; rc == -DER_INPROGRESS && round < SETTLE_MAX; round++) {
-		rc = vos_since(vos, &range, 0, m->epoch, 1, &order, &parts, &nr);
+		rc = vos_since(vos, &range, 0, m->epoch - 1, 1, &order, &parts, &nr);
 		if (rc == 0)
 			free(parts);
 		if (rc != -DER_INPROGRESS)
@@ -490,7 +491,9 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 	int rc;
 
 	io.iod_nr = fold_iods(&m->akey, m->rec_size, recxs, m->data_nr, m->recx_nr, iods);
-	rc = dtx_group_of(cont, m->oid, m->shard, &group);
+	rc = ec_fence_begin(svc, cont, m->epoch);
+	if (rc == 0)
+		rc = dtx_group_of(cont, m->oid, m->shard, &group);
 	if (rc == 0) /* those with parity */
 		parts = ((1u << group.shape.parity_nr) - 1) << group.shape.data_nr;
 	if (rc == 0)

@@ -122,7 +122,7 @@ ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 {
 	struct vos_range range = {.oid = *oid, .dkey = key->dkey, .akey = key->akey, .recx = *cell};
 	struct vos_conflict conflict = {0};
-	struct vos_order order = {.conflict = &conflict};
+	struct vos_order order = {.flags = VOS_ORDER_READ, .conflict = &conflict}; /* a fence */
 	struct vos_part *parts;
 	uint32_t nr, rounds = 0;
 	int rc;

@@ -359,6 +359,20 @@ ec_admit(struct ec_svc *svc, const struct rpc_in *in, const struct ec_msg *m,
 	return rc;
 }
 
+int co_fn
+ec_fence_begin(struct ec_svc *svc, struct cont_shard *cont, uint64_t epoch)
+{
+	struct dtx_svc *dtx = svc->dtx;
+	uint64_t above;
+
+	if (epoch <= 1 || epoch == UINT64_MAX)
+		return -DER_INVAL;
+	if (dtx_know(dtx, cont) != 0 || dtx->ops->clock(dtx->ops_arg, epoch) != 0 ||
+	    dtx->ops->epoch(dtx->ops_arg, &above) != 0)
+		return -DER_AGAIN;
+	return 0;
+}
+
 /* A value is looked after by whoever found it; if it is the index, that is made anew. */
 static void
 damaged(struct ec_svc *svc, const struct cont_shard *cont, const struct ec_msg *m)
@@ -560,7 +574,9 @@ hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 
 	if (rc != 0)
 		return rc;
-	rc = cont_vos(b.cont, false, &vos);
+	rc = ec_fence_begin(svc, b.cont, m->epoch);
+	if (rc == 0)
+		rc = cont_vos(b.cont, false, &vos);
 	if (rc == 0)
 		rc = vos == NULL ? -DER_AGAIN
 				 : ec_local_hold(vos, &oid, &key, &m->recx, m->epoch, &ec_ops, &b);

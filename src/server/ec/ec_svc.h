@@ -115,6 +115,8 @@ struct ec_msg ec_msg_of(const struct ec_bound *b, uint32_t member, const struct 
 			const daos_recx_t *recx, uint64_t epoch);
 int ec_admit(struct ec_svc *svc, const struct rpc_in *in, const struct ec_msg *m,
 	     struct cont_shard **ret_cont);
+/* Before a fence for a fold at this epoch: it is to hold after a restart too. -DER_AGAIN. */
+int co_fn ec_fence_begin(struct ec_svc *svc, struct cont_shard *cont, uint64_t epoch);
 int ec_bg_init(struct ec_svc *svc);
 void ec_bg_fini(struct ec_svc *svc);
 

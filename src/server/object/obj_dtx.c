@@ -386,7 +386,7 @@ static int co_fn
 keep_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	   const daos_key_t *dkey)
 {
-	return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey) : 0;
+	return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey, NULL) : 0;
 }
 
 void

@@ -204,7 +204,7 @@ update_would(struct dtx_change *c, uint64_t epoch)
 	rc = obj_update_would(u->svc, c, u->up, epoch);
 	head.epoch = epoch;
 	/* also with those whom this change does not concern: an earlier one may */
-	return rc != 0 ? rc : obj_fence(u->svc, c->in, c->cont, &head, c->dkey);
+	return rc != 0 ? rc : obj_fence(u->svc, c->in, c->cont, &head, c->dkey, NULL);
 }
 
 static int co_fn

@@ -8,8 +8,9 @@
  * Then one of them that says "unknown" is left, whoever goes away.
  *
  * Invariant: of the members that a change concerns, more have the fence than the class may lose.
- * With copies these are all live ones. Coded changes always concern all with parity, so a member
- * with data, which answers for its own records, needs only them.
+ * With copies these are all that are not away; who is behind may be the one that is left. Coded
+ * changes always concern all with parity, so a member with data, which answers for its own records,
+ * needs only them.
  */
 #define LOG_FACILITY "object"
 
@@ -29,19 +30,25 @@ enum { FENCE_MS = 1000 }; /* then the client asks again, perhaps by a map withou
 
 int co_fn
 obj_fence_here(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
-	       const daos_key_t *dkey)
+	       const daos_key_t *dkey, const daos_key_t *akey)
 {
-	struct vos_read read = {.oid = obj_oid(head), .dkey = dkey, .fence = true};
-	int rc;
+	struct vos_read read = {.oid = obj_oid(head),
+				.dkey = dkey,
+				.akeys = akey,
+				.akey_nr = akey != NULL,
+				.fence = true};
+	int rc = tx_reads_hold(svc->dtx, cont, head, &read, 1, head->epoch, head->epoch);
 
-	/* who is behind is no witness when somebody decides */
-	if (!dtx_may_answer(svc->dtx, cont->pool))
-		return 0;
-	rc = tx_reads_hold(svc->dtx, cont, head, &read, 1, head->epoch, head->epoch);
-	/* Nor is who cannot enter what was decided; that is in nobody's way but its own. */
+	/* It is decided, and cannot be entered here: that is in nobody's way but ours. */
 	if (rc == -DER_CSUM)
 		return 0;
 	return rc == -DER_MISMATCH ? -DER_AGAIN : rc;
+}
+
+static const daos_key_t *
+named(const daos_key_t *key)
+{
+	return key->iov_len > 0 ? key : NULL;
 }
 
 void
@@ -63,7 +70,7 @@ obj_fence_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_member_begin(svc, in, pool, uuid, &m.head, &cont);
 	if (rc == 0)
-		rc = obj_fence_here(svc, cont, &m.head, m.dkey.iov_len > 0 ? &m.dkey : NULL);
+		rc = obj_fence_here(svc, cont, &m.head, named(&m.dkey), named(&m.akey));
 	/* By a newer map an attempt may have been committed without the one who asks. */
 	if (rc == 0 && cont->pool->map_ver != in->map_ver)
 		rc = -DER_AGAIN;
@@ -136,7 +143,7 @@ post_run(void *arg)
 	return rc == -DER_CSUM ? 0 : rc;
 }
 
-/* At all live members from `first` on, but for ourselves. */
+/* At all members from `first` on that are not away, but for ourselves. */
 static int co_fn
 fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 {
@@ -149,7 +156,7 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 	co_group_init(&g);
 	for (uint32_t i = first; rc == 0 && i < group->shape.group_size; i++) {
 		posts[i] = (struct post){.f = f, .member = &group->members[i]};
-		if (!posts[i].member->absent && posts[i].member->shard != f->m.head.shard)
+		if (dtx_takes_part(posts[i].member) && posts[i].member->shard != f->m.head.shard)
 			rc = co_group_spawn(&g, post_run, &posts[i]);
 	}
 	if (co_group_join(&g) != 0 || f->cont->pool->map_ver != f->map_ver)
@@ -160,7 +167,7 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 
 int co_fn
 obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-	  const struct obj_head *head, const daos_key_t *dkey)
+	  const struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey)
 {
 	struct fence f = {
 	    .svc = svc,
@@ -181,6 +188,8 @@ obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		return rc;
 	if (dkey != NULL)
 		f.m.dkey = *dkey;
+	if (akey != NULL)
+		f.m.akey = *akey;
 	if (in->deadline_ns != 0 && in->deadline_ns < f.deadline_ns)
 		f.deadline_ns = in->deadline_ns;
 	data_nr = group.shape.parity_nr > 0 ? group.shape.data_nr : 0;
@@ -189,7 +198,7 @@ obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 
 int co_fn
 obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-	       struct obj_head *head, const daos_key_t *dkey)
+	       struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey)
 {
 	int rc = obj_read_now(svc, head);
 
@@ -197,5 +206,5 @@ obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 	if (rc != 0 || !obj_read_fixed(head) || !dtx_redundant(head->oid) ||
 	    head->epoch <= cont_snaps_newest(cont))
 		return rc;
-	return obj_fence(svc, in, cont, head, dkey);
+	return obj_fence(svc, in, cont, head, dkey, akey);
 }

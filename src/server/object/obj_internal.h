@@ -70,14 +70,14 @@ void obj_flight_end(struct obj_svc *svc, struct obj_flight *f, int rc);
 
 /* Before a client's read: obj_read_now(), and obj_fence() if it needs one. */
 int co_fn obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-			 struct obj_head *head, const daos_key_t *dkey);
-/* Have the other members put up a fence at the head's epoch, for a dkey or (NULL) the object; the
- * head's identity may pass. -DER_AGAIN. */
+			 struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey);
+/* Have the other members put up a fence at the head's epoch, for an akey, a dkey (akey NULL) or the
+ * object (both NULL); the head's identity may pass. -DER_AGAIN. */
 int co_fn obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-		    const struct obj_head *head, const daos_key_t *dkey);
+		    const struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey);
 /* The same here. */
 int co_fn obj_fence_here(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
-			 const daos_key_t *dkey);
+			 const daos_key_t *dkey, const daos_key_t *akey);
 void obj_fence_handle(struct rpc_in *in, void *arg);
 
 /* --- conditions on a value (obj_seen.c) --- */

@@ -185,7 +185,8 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
-		rc = obj_read_begin(svc, in, cont, &m.head, m.dkey.iov_len > 0 ? &m.dkey : NULL);
+		rc = obj_read_begin(svc, in, cont, &m.head, m.dkey.iov_len > 0 ? &m.dkey : NULL,
+				    NULL);
 	if (rc == 0)
 		rc = obj_read_damaged(svc, cont, &m.head, query_run(svc, in, cont, &m, &rep));
 	if (rc == 0)

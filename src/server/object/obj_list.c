@@ -453,7 +453,8 @@ obj_list_handle(struct rpc_in *in, void *arg)
 	if (rc == 0 && m.kind == OBJ_LIST_OBJ)
 		rc = obj_read_now(svc, &m.head);
 	else if (rc == 0)
-		rc = obj_read_begin(svc, in, cont, &m.head, list_of_dkey(&m) ? &m.dkey : NULL);
+		rc =
+		    obj_read_begin(svc, in, cont, &m.head, list_of_dkey(&m) ? &m.dkey : NULL, NULL);
 	if (rc == 0) {
 		list_out_init(&out, &m);
 		rc = m.kind != OBJ_LIST_OBJ && obj_joint_needed(cont, &m.head)

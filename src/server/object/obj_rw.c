@@ -718,6 +718,13 @@ obj_fetch_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m
 	byte_sem_put(&svc->bufs, taken);
 }
 
+/* The one akey that the answer depends on; NULL: it depends on more. */
+static const daos_key_t *
+only_akey(const struct obj_rw *m)
+{
+	return m->iod_nr == 1 && m->head.flags == 0 ? &m->iods[0].iod_name : NULL;
+}
+
 void
 obj_fetch_handle(struct rpc_in *in, void *arg)
 {
@@ -732,7 +739,7 @@ obj_fetch_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
-		rc = obj_read_begin(svc, in, cont, &m.head, &m.dkey);
+		rc = obj_read_begin(svc, in, cont, &m.head, &m.dkey, only_akey(&m));
 	if (rc == 0)
 		obj_fetch_entered(svc, in, &m, cont);
 	else

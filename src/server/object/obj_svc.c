@@ -117,9 +117,10 @@ obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool, cons
 		rc = cont_enter_known(svc->conts, pool, uuid, &cont);
 	if (rc != 0)
 		return rc;
-	/* Two that see different maps may not mean the same shard. */
-	if (cont->pool->map_ver == 0 || cont->pool->map_ver != in->map_ver ||
-	    !dtx_may_answer(svc->dtx, cont->pool))
+	/* Two that see different maps may not mean the same shard. Who is behind cannot be read. */
+	if (dtx_know(svc->dtx, cont) != 0 || cont->pool->map_ver == 0 ||
+	    cont->pool->map_ver != in->map_ver ||
+	    (in->opc != OPC_OBJ_FENCE && !dtx_may_answer(svc->dtx, cont->pool)))
 		rc = -DER_AGAIN;
 	return entered(svc, head, now_ns, rc, cont, ret_cont);
 }

@@ -620,6 +620,9 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	if (rc == 0)
 		rc = tx_reads_hold(svc->dtx, cont, &m->head, work.reads, work.read_nr, m->since,
 				   m->head.epoch);
+	/* By a newer map an attempt may have been committed without the member that looked. */
+	if (rc == 0 && cont->pool->map_ver != in->map_ver)
+		rc = -DER_STALE;
 	if (rc == 0 && work.op_nr > 0) {
 		struct tx_keep k = {
 		    .head = &m->head,

@@ -470,14 +470,10 @@ int
 values_tests(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_singles),
-	    cmocka_unit_test(test_parts),
-	    cmocka_unit_test(test_bad_args),
-	    cmocka_unit_test(test_too_long),
-	    cmocka_unit_test(test_arrays),
-	    cmocka_unit_test(test_overtaken),
-	    cmocka_unit_test(test_conditions),
-	    cmocka_unit_test(test_history),
+	    cmocka_unit_test(test_singles),    cmocka_unit_test(test_parts),
+	    cmocka_unit_test(test_bad_args),   cmocka_unit_test(test_too_long),
+	    cmocka_unit_test(test_arrays),     cmocka_unit_test(test_overtaken),
+	    cmocka_unit_test(test_conditions), cmocka_unit_test(test_history),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -757,6 +757,12 @@ vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 	    .arg = &a,
 	    .wait = true,
 	};
+	int rc;
 
-	return vos_tx_call(&args);
+	cont->refs++;
+	cont->aborting_nr++;
+	rc = vos_tx_call(&args);
+	cont->aborting_nr--;
+	vos_cont_close(cont);
+	return rc;
 }

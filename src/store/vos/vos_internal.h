@@ -176,6 +176,7 @@ struct vos_cont {
 	uint32_t keep_nr;
 	struct vos_intents *intents; /* NULL = none (vos_intent.c) */
 	struct vos_intents *intents_spare;
+	uint32_t aborting_nr;     /* aborts of intents that may not be durable yet */
 	struct vos_trim *discard; /* under way: nothing above discard_above comes */
 	uint64_t discard_above;
 	bool discard_running;

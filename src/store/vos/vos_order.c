@@ -554,6 +554,9 @@ vos_unchanged(struct vos_cont *cont, const struct vos_read *reads, uint32_t nr, 
 		}
 		free(p.akeys);
 	}
+	/* an intent that a crash would bring back is not gone */
+	if (rc == 0 && !c.blocked && cont->aborting_nr > 0)
+		rc = vos_dtx_sync(cont);
 	vos_cont_close(cont);
 	return rc == 0 && c.blocked ? -DER_INPROGRESS : rc;
 }
