@@ -62,6 +62,7 @@ TESTS = {
     "metadata": ("tests/sim/test_sim_metadata", [], SEEDS),
     "anew": ("src/store/vos/test_vos_anew", []),
     "ec": ("tests/sim/test_sim_ec", []),
+    "ec_group": ("src/server/ec/test_ec_group", []),
     "ec_values": ("tests/sim/test_sim_ec_values", []),
     "ec_away": ("tests/sim/test_sim_ec_away", []),
     "ec_index": ("tests/sim/test_sim_ec_index", []),
@@ -139,6 +140,8 @@ MUTANTS = [
      "dtx_takes_part(posts[i].member) &&", "!posts[i].member->absent &&", "fences"),
     ("a fence does not have its container learnt", OS,
      "dtx_know(svc->dtx, cont) != 0 ||", "", "fences"),
+    ("a member with data keeps changes beneath a fold", "../server/ec/ec_local.c",
+     "order = {.flags = VOS_ORDER_READ, .conflict", "order = {.conflict", "ec_group"),
     # --- transactions on coded data
     ("a fold does not mind transactions that come beside it", "../server/ec/ec_bg.c",
      "x->b->g.fixed = true;", "", "fold"),

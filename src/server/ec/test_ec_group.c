@@ -174,9 +174,14 @@ hold_member(void *arg, uint32_t member, const struct ec_key *k, const daos_recx_
 	    uint64_t epoch)
 {
 	struct shard *s = &((struct shard *)arg)->grp->shard[member];
+	const struct vos_order late = {.flags = VOS_ORDER_LATE};
 	struct vos_oid oid = oid_of(member);
 	int rc = ec_local_hold(s->cont, &oid, k, cell, epoch, &ops, s);
 
+	/* and nothing comes beneath the parity any more */
+	if (rc == 0)
+		check_rc(vos_punch_would(s->cont, &oid, epoch, 0, k->dkey, NULL, 0, &late),
+			 -DER_TX_RESTART);
 	s->grp->held |= rc == 0 ? 1u << member : 0;
 	return rc;
 }
