@@ -95,8 +95,8 @@ MUTANTS = [
     ("what was read is looked for in the wrong half", VQ,
      "return rc == 0 && c->min > since + 1 ? -DER_TX_RESTART : rc;", "return rc;", "tx_api"),
     ("an undecided intent does not hinder a read from being confirmed", TK,
-     "if (rc != -DER_INPROGRESS) return rc; if (pass_stale(",
-     "return rc == -DER_INPROGRESS ? 0 : rc; if (pass_stale(", "bank"),
+     "if (rc != -DER_INPROGRESS) break; rc = only_fences(",
+     "if (rc == -DER_INPROGRESS) rc = 0; break; rc = only_fences(", "bank"),
     ("a participant says yes and keeps nothing", OT,
      "if (rc == 0 && work.op_nr > 0) {", "if (rc == 0 && work.op_nr > 1) {", "tx_api"),
     # --- the coordinator
@@ -140,6 +140,8 @@ MUTANTS = [
      "dtx_takes_part(posts[i].member) &&", "!posts[i].member->absent &&", "fences"),
     ("a fence does not have its container learnt", OS,
      "dtx_know(svc->dtx, cont) != 0 ||", "", "fences"),
+    ("what a member held before it was away is in the way of its fences", TK,
+     "return dtx_is_stale(w->svc, w->cont, vos, ref) ||", "return", "fences"),
     ("a member with data keeps changes beneath a fold", "../server/ec/ec_local.c",
      "order = {.flags = VOS_ORDER_READ, .conflict", "order = {.conflict", "ec_group"),
     # --- transactions on coded data

@@ -322,6 +322,20 @@ scene_places(uint64_t seed)
 	stage_close(s);
 }
 
+/* Take the member away that is to be behind, and have it back; it does not catch up. */
+static void
+leave_behind(struct stage *s)
+{
+	struct sc *sc = &s->sc;
+
+	sc_crash(sc, BEHIND);
+	SC_CHECK(sc_wait_one_lacks(sc, "tank", 60 * SC_SEC));
+	s->stays_behind = true;
+	sim_net_lose_if(sc->sn, gets_lost, s);
+	sc_start(sc, BEHIND);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+}
+
 /* The only other member is behind while the second client looks, and live when it decides. */
 static void
 scene_behind(uint64_t seed)
@@ -331,12 +345,7 @@ scene_behind(uint64_t seed)
 	struct sc *sc = &s->sc;
 
 	cases_add(s, OC_RP_2G1, members, 2);
-	sc_crash(sc, BEHIND);
-	SC_CHECK(sc_wait_one_lacks(sc, "tank", 60 * SC_SEC));
-	s->stays_behind = true;
-	sim_net_lose_if(sc->sn, gets_lost, s);
-	sc_start(sc, BEHIND);
-	sim_run_for(sc->sim, 5 * SC_SEC);
+	leave_behind(s);
 	for (uint32_t c = 0; c < 2; c++)
 		make_known(sc, c, s->cases[0].oh[c]);
 	begin_all(s);
@@ -344,6 +353,44 @@ scene_behind(uint64_t seed)
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
 	end_all(s);
 	stage_close(s);
+}
+
+static bool
+untold(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+/* What a member held when it went away, however much, is not in the way while it is behind. */
+static void
+scene_stale(uint64_t seed)
+{
+	enum { STALE_NR = 200 };
+	static const uint32_t members[] = {DEAF, BEHIND};
+	struct stage *s = stage_open(seed);
+	struct kase *k = &s->cases[READ];
+
+	cases_add(s, OC_RP_2G1, members, 2);
+	sim_net_lose_if(s->sc.sn, untold, NULL);
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < STALE_NR; i++) {
+		struct record r;
+
+		record_init(&r, i, 1);
+		SC_RC(daos_obj_update(k->oh[0], DAOS_TX_NONE, 0, &r.v.dkey, 1, &r.v.iod, &r.v.sgl,
+				      NULL));
+	}
+	leave_behind(s);
+	sc_spawn(&s->sc, 1, second_run, k);
+	SC_CHECK(sc_join(&s->sc, SC_SEC) && k->seen);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	stage_close(s);
+}
+
+static void
+count_fetches(const struct sim_net_msg *msg, void *arg)
+{
+	*(uint32_t *)arg += msg->event == SIM_NET_SENT && sc_msg_has(msg, OPC_OBJ_FETCH, 0);
 }
 
 /* A fence is the first that members hear of a container: they must learn how to keep it. */
@@ -354,13 +401,16 @@ scene_first(uint64_t seed)
 	struct kase k = {.s = s, .look = READ};
 	daos_handle_t coh = s->sc.clients[1].coh;
 	daos_obj_id_t oid = {.lo = 1};
+	uint32_t fetch_nr = 0;
 
 	sc_use(&s->sc, 1);
 	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0, 0));
 	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &k.oh[1], NULL));
 	SC_RC(daos_tx_open(coh, &k.th, 0, NULL));
-	sc_spawn(&s->sc, 1, second_run, &k);
-	SC_CHECK(sc_join(&s->sc, 5 * SC_MS)); /* not by trying the members in turn */
+	sim_net_on_message(s->sc.sn, count_fetches, &fetch_nr);
+	(void)sees(&k);
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	SC_CHECK(fetch_nr <= 2); /* without its capability and with it; not each member in turn */
 	SC_RC(daos_tx_close(k.th, NULL));
 	SC_RC(daos_obj_close(k.oh[1], NULL));
 	stage_close(s);
@@ -372,6 +422,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"places", scene_places},
 	    {"behind", scene_behind},
+	    {"stale", scene_stale},
 	    {"first", scene_first},
 	    {NULL, NULL},
 	};

@@ -11,6 +11,7 @@
  */
 #define LOG_FACILITY "dtx"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "server/dtx/dtx_internal.h"
@@ -22,7 +23,6 @@ enum {
 	WAIT_MS = 300, /* for what is undecided */
 	LOOK_MIN_MS = 1,
 	LOOK_MAX_MS = 16,
-	STALE_MAX = 64, /* intents from before we were away that a fence passes over */
 };
 
 /* Somebody's intents are in the way. 0: look again. */
@@ -31,6 +31,7 @@ struct wait {
 	struct cont_shard *cont;
 	uint64_t until;
 	uint32_t look_ms;
+	bool damaged; /* one of them could not be entered */
 };
 
 static void
@@ -65,19 +66,60 @@ wait_for(struct wait *w, const struct vos_conflict *conflict)
 	return 0;
 }
 
-/* Who is behind only puts up fences. What it held before it was away it does not decide by itself
- * (README.md, rule 10). Returns whether there were more of these. */
-static bool co_fn
-pass_stale(const struct wait *w, struct vos_cont *vos, struct vos_order *order,
-	   struct vos_dtx_id stale[STALE_MAX])
-{
-	const struct vos_conflict *c = order->conflict;
-	uint32_t before = order->ignore_nr;
+/* Intents that fences leave out of sight. */
+struct passed {
+	struct vos_dtx_id *ids;
+	uint32_t nr;
+};
 
-	for (uint32_t i = 0; i < c->dtx_nr && order->ignore_nr < STALE_MAX; i++)
-		if (dtx_is_stale(w->svc, w->cont, vos, &c->dtx[i]))
-			stale[order->ignore_nr++] = c->dtx[i].id;
-	return order->ignore_nr > before;
+/* Is it ours to wait for? Not what we held before we were away (README.md, rule 10), and not what
+ * is decided and cannot be entered for damage. */
+static bool co_fn
+may_pass(const struct wait *w, struct vos_cont *vos, const struct vos_dtx_ref *ref)
+{
+	struct vos_conflict one = {.dtx_nr = 1, .dtx = {*ref}};
+	struct vos_dtx_id undecided[VOS_CONFLICT_MAX];
+	uint32_t nr = 0;
+
+	return dtx_is_stale(w->svc, w->cont, vos, ref) ||
+	       (w->damaged && dtx_settle(w->svc, w->cont, &one, undecided, &nr) == -DER_CSUM);
+}
+
+/* wait_for(), of fences alone. */
+static int co_fn
+fences_wait_for(struct wait *w, struct vos_cont *vos, const struct vos_conflict *conflict,
+		struct passed *passed)
+{
+	uint32_t before = passed->nr;
+	int rc;
+
+	for (uint32_t i = 0; i < conflict->dtx_nr; i++) {
+		struct vos_dtx_id *ids;
+
+		if (!may_pass(w, vos, &conflict->dtx[i]))
+			continue;
+		ids = mem_realloc(passed->ids, passed->nr + 1, sizeof(*ids));
+		if (ids == NULL)
+			return -DER_NOMEM;
+		ids[passed->nr++] = conflict->dtx[i].id;
+		passed->ids = ids;
+	}
+	if (passed->nr > before)
+		return 0;
+	rc = wait_for(w, conflict);
+	if (rc != -DER_CSUM || w->damaged)
+		return rc;
+	w->damaged = true;
+	return 0;
+}
+
+static bool
+only_fences(const struct vos_read *reads, uint32_t nr)
+{
+	for (uint32_t i = 0; i < nr; i++)
+		if (!reads[i].fence)
+			return false;
+	return true;
 }
 
 int co_fn
@@ -86,8 +128,8 @@ tx_reads_hold(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_hea
 {
 	struct vos_dtx_id self = {.client = {head->client[0], head->client[1]}, .seq = head->seq};
 	struct vos_conflict conflict = {0};
-	struct vos_dtx_id stale[STALE_MAX];
-	struct vos_order order = {.self = &self, .ignore = stale, .conflict = &conflict};
+	struct vos_order order = {.self = &self, .conflict = &conflict};
+	struct passed passed = {0};
 	struct vos_cont *vos;
 	struct wait wait;
 	int rc;
@@ -95,23 +137,21 @@ tx_reads_hold(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_hea
 	if (nr == 0)
 		return 0;
 	wait_begin(&wait, svc, cont);
-	for (;;) {
+	do {
+		order.ignore = passed.ids;
+		order.ignore_nr = passed.nr;
 		/* also where nothing was ever written: what was read must stay so */
 		rc = cont_vos(cont, true, &vos);
 		if (rc == 0)
 			rc = vos_unchanged(vos, reads, nr, since, epoch, &order);
-		if (rc == -DER_TX_RESTART)
-			return -DER_MISMATCH;
 		if (rc != -DER_INPROGRESS)
-			return rc;
-		if (pass_stale(&wait, vos, &order, stale))
-			continue;
-		rc = wait_for(&wait, &conflict);
-		if (rc == -DER_TIMEDOUT)
-			return -DER_MISMATCH; /* one of the two must give way */
-		if (rc != 0)
-			return rc;
-	}
+			break;
+		rc = only_fences(reads, nr) ? fences_wait_for(&wait, vos, &conflict, &passed)
+					    : wait_for(&wait, &conflict);
+	} while (rc == 0);
+	free(passed.ids);
+	/* when time is up, one of the two must give way */
+	return rc == -DER_TX_RESTART || rc == -DER_TIMEDOUT ? -DER_MISMATCH : rc;
 }
 
 /*

@@ -349,7 +349,9 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 				    .low_seq = 1};
 	x->opid = (struct vos_opid){
 	    .client = {svc->client[0], svc->client[1]}, .seq = x->head.seq, .low_seq = 1};
-	x->order = (struct vos_order){.flags = VOS_ORDER_LATE, .conflict = &x->conflict};
+	/* not beside a transaction of the same epoch, which it would hide */
+	x->order =
+	    (struct vos_order){.flags = VOS_ORDER_LATE | VOS_ORDER_WRITE, .conflict = &x->conflict};
 	x->c = (struct dtx_change){
 	    .in = &x->in,
 	    .cont = b->cont,

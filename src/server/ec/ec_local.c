@@ -128,7 +128,8 @@ ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 	int rc;
 
 	do {
-		rc = vos_since(vos, &range, 0, epoch, 1, &order, &parts, &nr);
+		/* up to the epoch of the parity: another coordinator may draw that very one */
+		rc = vos_since(vos, &range, 0, epoch + 1, 1, &order, &parts, &nr);
 		if (rc == 0)
 			free(parts);
 		if (rc != -DER_INPROGRESS)

@@ -365,7 +365,7 @@ ec_fence_begin(struct ec_svc *svc, struct cont_shard *cont, uint64_t epoch)
 	struct dtx_svc *dtx = svc->dtx;
 	uint64_t above;
 
-	if (epoch <= 1 || epoch == UINT64_MAX)
+	if (epoch <= 1 || epoch >= UINT64_MAX - 1)
 		return -DER_INVAL;
 	if (dtx_know(dtx, cont) != 0 || dtx->ops->clock(dtx->ops_arg, epoch) != 0 ||
 	    dtx->ops->epoch(dtx->ops_arg, &above) != 0)

@@ -180,7 +180,8 @@ hold_member(void *arg, uint32_t member, const struct ec_key *k, const daos_recx_
 
 	/* and nothing comes beneath the parity any more */
 	if (rc == 0)
-		check_rc(vos_punch_would(s->cont, &oid, epoch, 0, k->dkey, NULL, 0, &late),
+		check_rc(vos_punch_would(s->cont, &oid, epoch + 1, DAOS_COND_PUNCH, k->dkey, NULL,
+					 0, &late),
 			 -DER_TX_RESTART);
 	s->grp->held |= rc == 0 ? 1u << member : 0;
 	return rc;

@@ -39,7 +39,7 @@ obj_fence_here(struct obj_svc *svc, struct cont_shard *cont, const struct obj_he
 				.fence = true};
 	int rc = tx_reads_hold(svc->dtx, cont, head, &read, 1, head->epoch, head->epoch);
 
-	/* It is decided, and cannot be entered here: that is in nobody's way but ours. */
+	/* Records of attempts are damaged here: we count as away when somebody decides. */
 	if (rc == -DER_CSUM)
 		return 0;
 	return rc == -DER_MISMATCH ? -DER_AGAIN : rc;
