@@ -39,8 +39,8 @@ struct tx_plan {
 	uint32_t who_nr;
 };
 /* Changes go to all members that they concern and that are not away, reads to one that sees all
- * that is committed there, or to several that see it together, and as fences to the other live
- * ones. Item lead is a change, whose leader coordinates. -DER_STALE: that is another target.
+ * that is committed there, or to several that see it together, and as fences to the others.
+ * Item lead is a change, whose leader coordinates. -DER_STALE: that is another target.
  * -DER_AGAIN: nobody is left of a group. */
 int tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct tx_item *items,
 		   uint32_t nr, uint32_t lead, struct tx_plan **ret_plan);

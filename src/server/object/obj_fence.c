@@ -149,7 +149,7 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 {
 	struct post *posts = mem_calloc(group->shape.group_size, sizeof(*posts));
 	struct co_group g;
-	int rc = 0;
+	int rc = 0, theirs;
 
 	if (posts == NULL)
 		return -DER_NOMEM;
@@ -159,10 +159,11 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 		if (dtx_takes_part(posts[i].member) && posts[i].member->shard != f->m.head.shard)
 			rc = co_group_spawn(&g, post_run, &posts[i]);
 	}
-	if (co_group_join(&g) != 0 || f->cont->pool->map_ver != f->map_ver)
-		rc = -DER_AGAIN;
+	theirs = co_group_join(&g);
 	free(posts);
-	return rc;
+	if (theirs == -DER_INVAL || theirs == -DER_KEY2BIG) /* the object has no such keys */
+		return theirs;
+	return theirs != 0 || f->cont->pool->map_ver != f->map_ver ? -DER_AGAIN : rc;
 }
 
 int co_fn
