@@ -345,6 +345,32 @@ do_damage(void *arg)
 	return 0;
 }
 
+/* The last batch is a torn end, whichever bit of its length flips: also if it then goes on behind
+ * all that the ring holds. */
+static int
+do_length(void *arg)
+{
+	struct fixture *f = arg;
+
+	for (uint32_t i = 0; i < 29; i++)
+		assert_int_equal(wal_wait(f->wal, append(f)), 0);
+	for (uint32_t bit = 0; bit < 32; bit++) {
+		uint64_t at = WAL_SUPER_NR * DEV_BLOCK + wal_open_lsn(f->wal) +
+			      offsetof(struct wal_batch_df, len_bytes);
+
+		assert_int_equal(wal_wait(f->wal, append(f)), 0);
+		assert_int_equal(mem_disk_flip_bit(f->disk, "log", at * 8 + bit), 0);
+		reopen(f, 0, 29);
+	}
+	return 0;
+}
+
+static void
+test_length(void **state)
+{
+	assert_int_equal(xs_call(((struct fixture *)*state)->xs, do_length, *state), 0);
+}
+
 static void
 fill(struct fixture *f, uint32_t pct)
 {
@@ -812,6 +838,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_laps, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_damage, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_length, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_super, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_space, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_smallest, setup, teardown),

@@ -15,8 +15,11 @@ enum {
 	WAL_EAGER_BYTES = 16 << 10,
 	WAL_CROWD_BYTES = 64 << 10, /* instead, while it has less than half of those who wait */
 	WAL_EAGER_NS = 150000,
-	WAL_LINGER_NS = 20000000,   /* what nobody waits for is written after this at the latest */
-	WAL_WINDOW_BYTES = 8 << 20, /* read at a time during replay; at least WAL_BATCH_MAX */
+	WAL_LINGER_NS = 20000000, /* what nobody waits for is written after this at the latest */
+	/* Read at a time during replay: what stays in the processor's cache; where batches are too
+	 * large for that, at least WAL_BATCH_MAX. */
+	WAL_WINDOW_SMALL = 1 << 20,
+	WAL_WINDOW_BYTES = 8 << 20,
 	/* Written behind a batch that is not durable yet. With one more batch that is the most that
 	 * can be unproven; a window holds it and the batch that proves it. */
 	WAL_AHEAD_MAX = 3 << 20,

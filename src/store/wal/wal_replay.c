@@ -14,8 +14,8 @@
  * batch that a later one knew to be durable needs no question. The last ones are asked about: where
  * that something is missing, the log ends, as at a torn batch.
  *
- * The log is read in windows of several MiB; all batches of a window go to the user at once, which
- * can then load what they touch together.
+ * The log is read in windows of 1 MiB, or 8 once that is too few for its batches; all batches of a
+ * window go to the user at once, which can then load what they touch together.
  */
 #define LOG_FACILITY "wal"
 #include <assert.h>
@@ -156,9 +156,9 @@ struct walk {
 	uint32_t batch_nr;
 };
 
-/* Take the batches at the start of the window that continue the log. True when the end was found.
- */
-static bool
+/* Take the batches at the start of the window that continue the log. Returns what follows
+ * them: BATCH_BAD is the log's end. */
+static enum batch_verdict
 walk_window(const struct wal *wal, struct walk *walk, const uint8_t *buf, uint64_t len)
 {
 	uint64_t pos = 0;
@@ -169,11 +169,11 @@ walk_window(const struct wal *wal, struct walk *walk, const uint8_t *buf, uint64
 		enum batch_verdict verdict;
 
 		verdict = batch_check(wal, walk->lsn, buf + pos, len - pos, &hdr);
-		if (verdict == BATCH_CUT && walk->batch_nr > 0)
-			return false;
-		if (verdict != BATCH_OK || hdr.inc < walk->inc ||
+		if (verdict != BATCH_OK)
+			return verdict;
+		if (hdr.inc < walk->inc ||
 		    (walk->prev_crc != 0 && hdr.prev_crc != 0 && hdr.prev_crc != walk->prev_crc))
-			return true;
+			return BATCH_BAD;
 		walk->batches[walk->batch_nr++] = (struct wal_replay_batch){
 		    .lsn = walk->lsn,
 		    .recs = buf + pos + sizeof(hdr),
@@ -304,7 +304,7 @@ replay_window(struct wal *wal, const struct walk *walk)
 static int co_fn
 walk_log(struct wal *wal, struct walk *walk, uint8_t *bufs[2])
 {
-	uint64_t limit = wal->tail_lsn + wal->ring_bytes;
+	uint64_t limit = wal->tail_lsn + wal->ring_bytes, window = WAL_WINDOW_SMALL;
 	struct read_ahead ra = {
 	    .wal = wal, .lsn = walk->lsn, .len = WAL_FIRST_READ, .buf = bufs[0]};
 	struct co_group group;
@@ -313,27 +313,23 @@ walk_log(struct wal *wal, struct walk *walk, uint8_t *bufs[2])
 	rc = read_window(&ra);
 	while (rc == 0) {
 		const struct walk before = *walk;
-		uint64_t len = ra.len;
-		bool end = walk_window(wal, walk, bufs[cur], len);
-		struct wal_batch_df hdr;
+		enum batch_verdict next = walk_window(wal, walk, bufs[cur], ra.len);
 
-		/* A batch longer than a short first window. */
-		if (end && walk->batch_nr == 0 && len < WAL_WINDOW_BYTES && walk->lsn + len < limit)
-			end = !batch_header(wal, walk->lsn, bufs[cur], &hdr);
-		if (end || walk->lsn >= limit) {
+		if (next == BATCH_BAD || ra.lsn + ra.len == limit) {
 			rc = check_unproven(wal, walk, &before);
 			return rc != 0 ? rc : replay_window(wal, walk);
 		}
 		leave_unproven(walk, &before);
-		if (walk->batch_nr == 0 && len == WAL_WINDOW_BYTES) {
+		if (walk->batch_nr == 0 && ra.len == WAL_WINDOW_BYTES) {
 			log_err("%s: nothing in %u bytes from log position %#llx knew what was "
 				"durable",
 				wal->dev->name, WAL_WINDOW_BYTES, (unsigned long long)walk->lsn);
 			return -DER_CSUM;
 		}
+		if (ra.len == window && walk->lsn - ra.lsn < window / 2)
+			window = WAL_WINDOW_BYTES;
 		ra.lsn = walk->lsn;
-		ra.len =
-		    limit - walk->lsn < WAL_WINDOW_BYTES ? limit - walk->lsn : WAL_WINDOW_BYTES;
+		ra.len = limit - walk->lsn < window ? limit - walk->lsn : window;
 		ra.buf = bufs[1 - cur];
 		co_group_init(&group);
 		rc = co_group_spawn(&group, read_window, &ra);
