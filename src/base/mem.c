@@ -6,7 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <daos_errno.h>
+
 #include "base/mem.h"
+
+enum { GROW_FIRST = 8 }; /* elements */
 
 /* Allocations until the fault; 0 = none asked for; ASK = fail_fn knows. */
 #define ASK UINT64_MAX
@@ -83,6 +87,27 @@ mem_realloc(void *p, size_t nr, size_t size)
 	if (__builtin_mul_overflow(nr, size, &total) || fail_now())
 		return NULL;
 	return realloc(p, total);
+}
+
+int
+mem_grow_now(void *array, const void *fixed, uint32_t *cap, uint64_t need, size_t size)
+{
+	uint64_t more = *cap == 0 ? GROW_FIRST : *cap;
+	void *old, *p;
+
+	if (need > UINT32_MAX)
+		return -DER_NOMEM;
+	while (more < need)
+		more = more > UINT32_MAX / 2 ? UINT32_MAX : more * 2;
+	memcpy(&old, array, sizeof(old));
+	p = mem_realloc(old == fixed ? NULL : old, more, size);
+	if (p == NULL)
+		return -DER_NOMEM;
+	if (old == fixed && fixed != NULL)
+		memcpy(p, fixed, *cap * size);
+	memcpy(array, &p, sizeof(p));
+	*cap = more;
+	return 0;
 }
 
 void *

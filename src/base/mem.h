@@ -26,6 +26,18 @@ char *mem_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2), warn
 
 #define mem_new(type) ((type *)mem_calloc(1, sizeof(type)))
 
+/* mem_grow() when there is no room. */
+int mem_grow_now(void *array, const void *fixed, uint32_t *cap, uint64_t need, size_t size);
+
+/* Room for `need` elements in a list that has room for *cap. array: the address of its pointer,
+ * which is NULL, or `fixed` (room in the owner itself, never freed), or allocated. -DER_NOMEM
+ * leaves all as it was. */
+static inline int
+mem_grow(void *array, const void *fixed, uint32_t *cap, uint64_t need, size_t size)
+{
+	return need <= *cap ? 0 : mem_grow_now(array, fixed, cap, need, size);
+}
+
 /* The nth allocation from now (1 = the next) fails, once; 0 disarms. For tests; process-wide. */
 void mem_fail_at(uint64_t nth);
 /* Instead of counting: fn is asked before each allocation whether it fails. NULL: no more. */

@@ -240,6 +240,23 @@ test_crc(void **state)
 }
 
 static void
+test_crc_join(void **state)
+{
+	uint8_t buf[CRC_JOIN_MAX + 7];
+
+	for (uint32_t i = 0; i < sizeof(buf); i++)
+		buf[i] = hash_u64(i);
+	for (uint32_t len = 0; len <= CRC_JOIN_MAX; len++) {
+		uint32_t cut = sizeof(buf) - len, second = crc32c(0, buf + cut, len);
+
+		assert_int_equal(crc32c_join(crc32c(0, buf, cut), second, len),
+				 crc32c(0, buf, sizeof(buf)));
+		assert_int_equal(crc32c_join(UINT32_MAX, second, len),
+				 crc32c(UINT32_MAX, buf + cut, len));
+	}
+}
+
+static void
 test_hash(void **state)
 {
 	/* the reference value of XXH3 for no bytes: hashes are stored, so they must never change */
@@ -372,8 +389,9 @@ main(void)
 	    cmocka_unit_test(test_err),       cmocka_unit_test(test_bytes_parse),
 	    cmocka_unit_test(test_bytes_fmt), cmocka_unit_test(test_iov),
 	    cmocka_unit_test(test_htable),    cmocka_unit_test(test_crc),
-	    cmocka_unit_test(test_hash),      cmocka_unit_test(test_hlc),
-	    cmocka_unit_test(test_mem),       cmocka_unit_test(test_list),
+	    cmocka_unit_test(test_crc_join),  cmocka_unit_test(test_hash),
+	    cmocka_unit_test(test_hlc),       cmocka_unit_test(test_mem),
+	    cmocka_unit_test(test_list),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -217,6 +217,31 @@ co_yield(void)
 	co_ctx_switch(&self->ctx, &self->xs->loop_ctx, 0);
 }
 
+bool
+co_others_ready(void)
+{
+	return !list_empty(&co_xs()->runq);
+}
+
+/* So many cover the time that memory takes, and their stacks stay in the nearest cache. */
+enum { ASIDE_BEHIND = 3 };
+
+void co_fn
+co_step_aside(void)
+{
+	struct co *self = co_self();
+	struct xs *xs = self->xs;
+	struct list *behind = &xs->runq;
+
+	for (int i = 0; i < ASIDE_BEHIND && behind->next != &xs->runq; i++)
+		behind = behind->next;
+	self->state = CO_READY;
+	self->aside = true;
+	list_push_front(behind, &self->link);
+	co_ctx_switch(&self->ctx, &xs->loop_ctx, 0);
+	self->aside = false;
+}
+
 void co_fn
 co_may_yield(void)
 {

@@ -37,6 +37,11 @@ uint64_t co_self_id(void);
 /* Let the other runnable coroutines and the event sources have a turn. */
 void co_fn co_yield(void);
 
+/* For who has just asked the processor for memory: the next few that are ready run meanwhile, in
+ * this turn. It pays only if there are any. */
+bool co_others_ready(void);
+void co_fn co_step_aside(void);
+
 /* Sleep for ns on the monotonic clock of the xstream. */
 void co_fn co_sleep_ns(uint64_t ns);
 

@@ -253,6 +253,37 @@ test_hurry(void **state)
 	test_xs_close(&t);
 }
 
+static void
+plain(void *arg)
+{
+	note((int)(intptr_t)arg);
+}
+
+static int
+step_aside(void *arg)
+{
+	order.at = 0;
+	assert_false(co_others_ready());
+	co_step_aside();
+	for (intptr_t name = 1; name <= 4; name++)
+		assert_int_equal(co_spawn(co_xs(), plain, (void *)name), 0);
+	assert_true(co_others_ready());
+	co_step_aside();
+	assert_int_equal(order.at, 3);
+	co_step_aside();
+	return order.at;
+}
+
+static void
+test_step_aside(void **state)
+{
+	struct test_xs t;
+
+	test_xs_open(&t);
+	assert_int_equal(xs_call(t.xs, step_aside, NULL), 4);
+	test_xs_close(&t);
+}
+
 /* --- deadlines --- */
 
 static int
@@ -665,14 +696,23 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_yield_order),   cmocka_unit_test(test_never_started),
-	    cmocka_unit_test(test_deep),          cmocka_unit_test(test_guard_page),
-	    cmocka_unit_test(test_many),          cmocka_unit_test(test_token),
-	    cmocka_unit_test(test_hurry),         cmocka_unit_test(test_deadline),
-	    cmocka_unit_test(test_woken_in_time), cmocka_unit_test(test_wake_skips_expired),
-	    cmocka_unit_test(test_sleep),         cmocka_unit_test(test_locks),
-	    cmocka_unit_test(test_group),         cmocka_unit_test(test_cancel),
-	    cmocka_unit_test(test_registers),     cmocka_unit_test(test_run_until),
+	    cmocka_unit_test(test_yield_order),
+	    cmocka_unit_test(test_never_started),
+	    cmocka_unit_test(test_deep),
+	    cmocka_unit_test(test_guard_page),
+	    cmocka_unit_test(test_many),
+	    cmocka_unit_test(test_token),
+	    cmocka_unit_test(test_hurry),
+	    cmocka_unit_test(test_step_aside),
+	    cmocka_unit_test(test_deadline),
+	    cmocka_unit_test(test_woken_in_time),
+	    cmocka_unit_test(test_wake_skips_expired),
+	    cmocka_unit_test(test_sleep),
+	    cmocka_unit_test(test_locks),
+	    cmocka_unit_test(test_group),
+	    cmocka_unit_test(test_cancel),
+	    cmocka_unit_test(test_registers),
+	    cmocka_unit_test(test_run_until),
 	    cmocka_unit_test(test_call_nested),
 	};
 

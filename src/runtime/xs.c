@@ -320,11 +320,13 @@ run_ready(struct xs *xs)
 	for (nr = 0; nr < max && !list_empty(&xs->runq); nr++) {
 		struct co *co = xs->sim != NULL ? sim_pick_co(xs->sim, xs)
 						: list_entry(xs->runq.next, struct co, link);
+		struct co *next;
 
 		list_del(&co->link);
-		if (!list_empty(&xs->runq)) {
-			co_ctx_prefetch(&list_entry(xs->runq.next, struct co, link)->ctx);
-			__builtin_prefetch(xs->runq.next->next, 1);
+		next = list_first(&xs->runq, struct co, link);
+		if (next != NULL && !next->aside) {
+			co_ctx_prefetch(&next->ctx);
+			__builtin_prefetch(next->link.next, 1);
 		}
 		if (co->hurried)
 			max = 0;

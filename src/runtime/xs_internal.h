@@ -33,6 +33,7 @@ struct co {
 	enum co_state state;
 	bool token;   /* a wake came before the park */
 	bool hurried; /* the turn ends when it has run */
+	bool aside;   /* it ran a moment ago, and stepped aside */
 	bool started; /* the entry function has been called */
 	co_entry_t entry;
 	void *arg;

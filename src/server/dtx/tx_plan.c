@@ -17,26 +17,10 @@
 #include "server/dtx/tx.h"
 #include "server/dtx/tx_who.h"
 
-/* Room for one more element. NULL: no memory, and the array is as it was. */
-static void *
-grown(void *array, uint32_t nr, uint32_t *cap, size_t size)
-{
-	uint32_t more = *cap == 0 ? 8 : *cap * 2;
-
-	if (nr < *cap)
-		return array;
-	array = mem_realloc(array, more, size);
-	if (array != NULL)
-		*cap = more;
-	return array;
-}
-
 /* *ret_part is good until the next call. */
 static int
 part_get(struct tx_plan *plan, uint32_t target_id, struct tx_part **ret_part)
 {
-	struct tx_part *parts;
-
 	for (uint32_t i = 0; i < plan->nr; i++) {
 		if (plan->part[i].target_id == target_id) {
 			*ret_part = &plan->part[i];
@@ -45,10 +29,8 @@ part_get(struct tx_plan *plan, uint32_t target_id, struct tx_part **ret_part)
 	}
 	if (plan->nr == TX_PARTS_MAX)
 		return -DER_OVERFLOW;
-	parts = grown(plan->part, plan->nr, &plan->cap, sizeof(*parts));
-	if (parts == NULL)
+	if (mem_grow(&plan->part, NULL, &plan->cap, plan->nr + 1, sizeof(*plan->part)) != 0)
 		return -DER_NOMEM;
-	plan->part = parts;
 	plan->part[plan->nr] = (struct tx_part){.target_id = target_id};
 	*ret_part = &plan->part[plan->nr++];
 	return 0;
@@ -57,16 +39,13 @@ part_get(struct tx_plan *plan, uint32_t target_id, struct tx_part **ret_part)
 static int
 take_add(struct tx_plan *plan, uint32_t target_id, struct tx_take take, bool read)
 {
-	struct tx_take *takes;
 	struct tx_part *part;
 	int rc = part_get(plan, target_id, &part);
 
+	if (rc == 0)
+		rc = mem_grow(&part->take, NULL, &part->cap, part->nr + 1, sizeof(*part->take));
 	if (rc != 0)
 		return rc;
-	takes = grown(part->take, part->nr, &part->cap, sizeof(*takes));
-	if (takes == NULL)
-		return -DER_NOMEM;
-	part->take = takes;
 	part->take[part->nr++] = take;
 	part->change_nr += !read;
 	part->read_nr += read;

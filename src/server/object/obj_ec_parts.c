@@ -30,25 +30,9 @@
 #include "base/mem.h"
 
 static int
-grow(void **array, uint32_t nr, uint32_t *max, size_t size)
-{
-	uint32_t more = *max == 0 ? 4 : *max * 2;
-	void *p;
-
-	if (nr < *max)
-		return 0;
-	p = mem_realloc(*array, more, size);
-	if (p == NULL)
-		return -DER_NOMEM;
-	*array = p;
-	*max = more;
-	return 0;
-}
-
-static int
 part_iod(struct obj_ec_part *p, const daos_iod_t *iod, uint64_t size)
 {
-	int rc = grow((void **)&p->iods, p->iod_nr, &p->iod_max, sizeof(*p->iods));
+	int rc = mem_grow(&p->iods, NULL, &p->iod_max, p->iod_nr + 1, sizeof(*p->iods));
 
 	if (rc != 0)
 		return rc;
@@ -65,7 +49,7 @@ part_iod(struct obj_ec_part *p, const daos_iod_t *iod, uint64_t size)
 static int
 part_recx(struct obj_ec_part *p, const daos_recx_t *recx)
 {
-	int rc = grow((void **)&p->recxs, p->recx_nr, &p->recx_max, sizeof(*p->recxs));
+	int rc = mem_grow(&p->recxs, NULL, &p->recx_max, p->recx_nr + 1, sizeof(*p->recxs));
 
 	if (rc != 0)
 		return rc;
@@ -87,7 +71,7 @@ part_data(struct obj_ec_part *p, uint8_t *at, uint64_t bytes)
 		last->iov_len += bytes;
 		return 0;
 	}
-	rc = grow((void **)&p->iov, p->iov_nr, &p->iov_max, sizeof(*p->iov));
+	rc = mem_grow(&p->iov, NULL, &p->iov_max, p->iov_nr + 1, sizeof(*p->iov));
 	if (rc != 0)
 		return rc;
 	p->iov[p->iov_nr++] = (struct iovec){.iov_base = at, .iov_len = bytes};
@@ -115,12 +99,11 @@ sums_bytes(const struct obj_ec_parts *all, const daos_iod_t *iod, const daos_rec
 static int
 part_sums(struct obj_ec_part *p, const uint8_t *sum, uint64_t bytes)
 {
-	int rc = 0;
+	int rc;
 
 	if (bytes == 0)
 		return 0;
-	while (rc == 0 && p->sums_max - p->sums_nr < bytes)
-		rc = grow((void **)&p->sums, p->sums_max, &p->sums_max, 1);
+	rc = mem_grow(&p->sums, NULL, &p->sums_max, (uint64_t)p->sums_nr + bytes, 1);
 	if (rc != 0)
 		return rc;
 	memcpy(p->sums + p->sums_nr, sum, bytes);

@@ -319,25 +319,6 @@ out_fini(struct fetch_out *out)
 	free(out->rep.newest);
 }
 
-/* Room for one more element in an array that begins as a fixed one. */
-static int
-grow(void **array, const void *fixed, uint32_t nr, uint32_t *cap, size_t size)
-{
-	uint32_t more = *cap > 0 ? *cap * 2 : 16;
-	void *p;
-
-	if (nr < *cap)
-		return 0;
-	p = mem_realloc(*array == fixed ? NULL : *array, more, size);
-	if (p == NULL)
-		return -DER_NOMEM;
-	if (fixed != NULL && *array == fixed)
-		memcpy(p, fixed, nr * size);
-	*array = p;
-	*cap = more;
-	return 0;
-}
-
 /* Add a piece of iod i, merging it with a neighbour of the same kind. */
 static int
 out_piece(struct fetch_out *out, uint32_t i, uint64_t len, bool hole)
@@ -353,8 +334,8 @@ out_piece(struct fetch_out *out, uint32_t i, uint64_t len, bool hole)
 		out->piece[out->piece_all - 1] += len;
 		return 0;
 	}
-	rc = grow((void **)&out->piece, out->piece_fixed, out->piece_all, &out->piece_cap,
-		  sizeof(*out->piece));
+	rc = mem_grow(&out->piece, out->piece_fixed, &out->piece_cap, out->piece_all + 1,
+		      sizeof(*out->piece));
 	if (rc != 0)
 		return rc;
 	out->piece[out->piece_all++] = len | mark;
@@ -366,7 +347,7 @@ static int
 out_iov(struct fetch_out *out, const struct iovec *iov)
 {
 	int rc =
-	    grow((void **)&out->iov, out->iov_fixed, out->iov_nr, &out->iov_cap, sizeof(*out->iov));
+	    mem_grow(&out->iov, out->iov_fixed, &out->iov_cap, out->iov_nr + 1, sizeof(*out->iov));
 
 	if (rc == 0)
 		out->iov[out->iov_nr++] = *iov;
@@ -377,8 +358,8 @@ static int
 out_recxs(struct fetch_out *out, uint32_t i, const daos_recx_t *recxs, uint32_t nr)
 {
 	for (uint32_t r = 0; r < nr; r++) {
-		int rc = grow((void **)&out->rep.recxs, NULL, out->recx_all, &out->recx_cap,
-			      sizeof(*recxs));
+		int rc = mem_grow(&out->rep.recxs, NULL, &out->recx_cap, out->recx_all + 1,
+				  sizeof(*recxs));
 
 		if (rc != 0)
 			return rc;
@@ -645,7 +626,7 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	struct obj_sums_out sums = {.bytes = sums.bytes_fixed};
 	struct obj_read_order ro;
 	struct fetch_out out;
-	uint32_t flags = 0;
+	uint32_t flags = VOS_FETCH_ASIDE;
 	int rc;
 
 	if (m->rw_flags & OBJ_RW_SIZE_ONLY)

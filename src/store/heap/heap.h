@@ -179,6 +179,13 @@ heap_try_df(struct heap *heap, uint64_t off, uint32_t len)
 	return heap_try(heap, off % 8 == 0 ? off : 0, len);
 }
 
+/* More of an object whose first byte was just seen. */
+static inline bool
+heap_try_more(struct heap *heap, uint64_t off, uint32_t len)
+{
+	return len <= HEAP_PAGE - off % HEAP_PAGE || heap_try_pages(heap, off, len) != NULL;
+}
+
 /* The other way round: the offset of an address inside the region. */
 uint64_t heap_off(const struct heap *heap, const void *ptr);
 

@@ -2,6 +2,8 @@
 #ifndef STORE_HEAP_INTERNAL_H
 #define STORE_HEAP_INTERNAL_H
 
+#include <string.h>
+
 #include "store/heap/heap.h"
 #include "store/heap/heap_format.h"
 #include "store/heap/heap_inspect.h"
@@ -291,5 +293,25 @@ int co_fn heap_replay_check(void *arg, const struct wal_replay_batch *batch);
 /* Apply one record to an image. -DER_CSUM when it is malformed. */
 int heap_rec_check(const struct heap *heap, const uint8_t *rec, uint32_t max, uint32_t *ret_len);
 void heap_rec_apply(uint8_t *image, const uint8_t *rec);
+
+/* memcpy() of a range. Most are a count, an offset or some epochs: a call would cost more than the
+ * copying. */
+static inline void
+heap_copy(uint8_t *to, const uint8_t *from, uint32_t len)
+{
+	if (len - 16 <= 16) {
+		memcpy(to, from, 16);
+		memcpy(to + len - 16, from + len - 16, 16);
+	} else if (len - 8 < 8) {
+		memcpy(to, from, 8);
+		memcpy(to + len - 8, from + len - 8, 8);
+	} else if (len == 4) {
+		memcpy(to, from, 4);
+	} else if (len == 1) {
+		*to = *from;
+	} else {
+		memcpy(to, from, len);
+	}
+}
 
 #endif

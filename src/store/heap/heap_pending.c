@@ -215,18 +215,6 @@ make_image(struct heap_pending *p, struct pending_page *page)
 
 /* --- collecting ------------------------------------------------------------------------------ */
 
-/* Most ranges are an offset, an epoch or two: a call would cost more than the copying. */
-static inline void
-copy(void *to, const uint8_t *from, uint32_t len)
-{
-	if (len < 8 || len > 16) {
-		memcpy(to, from, len);
-		return;
-	}
-	memcpy(to, from, 8);
-	memcpy((uint8_t *)to + len - 8, from + len - 8, 8);
-}
-
 static inline int
 change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const uint8_t *bytes,
 	    uint64_t lsn)
@@ -244,7 +232,7 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 		    page->chain_bytes == CHAIN_IMAGE ? at_ref(p, page->ref) : make_image(p, page);
 		if (image == NULL)
 			return -DER_NOMEM;
-		copy(image->bytes + off, bytes, len);
+		heap_copy(image->bytes + off, bytes, len);
 		mask_set(image->known, off, len);
 		return 0;
 	}
@@ -252,7 +240,7 @@ change_page(struct heap *heap, uint32_t idx, uint32_t off, uint32_t len, const u
 	if (change == NULL)
 		return -DER_NOMEM;
 	*change = (struct change){.next = page->ref, .off = off, .len = len};
-	copy(change + 1, bytes, len);
+	heap_copy((uint8_t *)(change + 1), bytes, len);
 	page->ref = ref;
 	page->chain_bytes += size;
 	return 0;

@@ -14,8 +14,7 @@
 
 enum {
 	REPLAY_SLICE = 128 << 10, /* bytes of log before others get a turn */
-	REPLAY_RANGES = 64,       /* collected at a time */
-	REPLAY_AHEAD = 2048,      /* bytes of log that are asked of memory before they are needed */
+	REPLAY_RANGES = 256,      /* collected at a time */
 };
 
 /* Read the range at p of a record that was checked; returns what follows it. */
@@ -31,35 +30,43 @@ range_next(const uint8_t *p, struct heap_rec_range *ret)
 	return ret->bytes + ret->len;
 }
 
+/* The head of the record at rec, which has max bytes at most. False: it is malformed. */
+static inline bool
+head_read(const uint8_t *rec, uint32_t max, struct heap_rec_df *ret)
+{
+	if (max < sizeof(*ret))
+		return false;
+	memcpy(ret, rec, sizeof(*ret));
+	return ret->len_bytes >= sizeof(*ret) && ret->len_bytes <= max;
+}
+
+/* range_next() of one that was not checked and ends at end. NULL: it is malformed. */
+static inline const uint8_t *
+range_read(uint64_t region, const uint8_t *p, const uint8_t *end, struct heap_rec_range *ret)
+{
+	if (end - p < HEAP_RANGE_WORD)
+		return NULL;
+	p = range_next(p, ret);
+	if (p > end || ret->len == 0)
+		return NULL;
+	if (ret->off == HEAP_DEP_OFF)
+		return ret->len == sizeof(struct heap_dep_df) ? p : NULL;
+	return ret->off + ret->len <= region ? p : NULL;
+}
+
 static int
 rec_check(uint64_t region, const uint8_t *rec, uint32_t max, uint32_t *ret_len)
 {
-	const uint8_t *p = rec + sizeof(struct heap_rec_df), *end;
+	const uint8_t *p = rec + sizeof(struct heap_rec_df);
+	struct heap_rec_range r;
 	struct heap_rec_df hdr;
-	uint32_t i;
 
-	if (max < sizeof(hdr))
+	if (!head_read(rec, max, &hdr))
 		return -DER_CSUM;
-	memcpy(&hdr, rec, sizeof(hdr));
-	if (hdr.len_bytes < sizeof(hdr) || hdr.len_bytes > max)
-		return -DER_CSUM;
-	end = rec + hdr.len_bytes;
-	for (i = 0; i < hdr.range_nr; i++) {
-		struct heap_rec_range r;
-
-		if (end - p < HEAP_RANGE_WORD)
-			return -DER_CSUM;
-		p = range_next(p, &r);
-		if (p > end || r.len == 0)
-			return -DER_CSUM;
-		if (r.off == HEAP_DEP_OFF ? r.len != sizeof(struct heap_dep_df)
-					  : r.off >= region || r.len > region - r.off)
-			return -DER_CSUM;
-	}
-	if (p != end)
-		return -DER_CSUM;
+	for (uint32_t i = 0; p != NULL && i < hdr.range_nr; i++)
+		p = range_read(region, p, rec + hdr.len_bytes, &r);
 	*ret_len = hdr.len_bytes;
-	return 0;
+	return p == rec + hdr.len_bytes ? 0 : -DER_CSUM;
 }
 
 int
@@ -110,36 +117,60 @@ heap_rec_apply(uint8_t *image, const uint8_t *rec)
 
 /* --- recovery --- */
 
+/* Ranges on their way to heap_pending_add(). */
+struct gathered {
+	struct heap_rec_range range[REPLAY_RANGES];
+	uint32_t nr;
+};
+
+/* Checked on the way, as rec_check() does: with a malformed record the heap is not opened. */
+static inline int
+keep_rec(struct heap *heap, struct gathered *g, const uint8_t **rec, const uint8_t *end,
+	 uint64_t lsn)
+{
+	const uint8_t *p = *rec + sizeof(struct heap_rec_df);
+	struct heap_rec_df hdr;
+	int rc = 0;
+
+	if (!head_read(*rec, end - *rec, &hdr))
+		return -DER_CSUM;
+	*rec += hdr.len_bytes;
+	for (uint32_t i = 0; rc == 0 && i < hdr.range_nr; i++) {
+		struct heap_rec_range *r = &g->range[g->nr];
+
+		p = range_read(heap->region.size, p, *rec, r);
+		if (p == NULL)
+			return -DER_CSUM;
+		if (r->off == HEAP_DEP_OFF)
+			continue;
+		heap_pending_prefetch(heap, r->off);
+		g->nr = (g->nr + 1) % REPLAY_RANGES;
+		if (g->nr == 0)
+			rc = heap_pending_add(heap, g->range, REPLAY_RANGES, lsn);
+	}
+	return rc == 0 && p != *rec ? -DER_CSUM : rc;
+}
+
 static int
 keep_batch(struct heap *heap, const struct wal_replay_batch *batch)
 {
 	const uint8_t *rec = batch->recs, *end = rec + batch->len_bytes;
-	struct heap_rec_range ranges[REPLAY_RANGES];
-	uint32_t len, i, nr = 0;
+	struct gathered g;
+	uint32_t i;
 	int rc = 0;
 
-	for (i = 0; rc == 0 && i < batch->rec_nr; i++) {
-		struct heap_rec_iter it;
-
-		if (heap_rec_check(heap, rec, end - rec, &len) != 0)
+	g.nr = 0;
+	for (i = 0; i < batch->rec_nr; i++) {
+		rc = keep_rec(heap, &g, &rec, end, batch->lsn);
+		if (rc != 0)
 			break;
-		it = ranges_of(rec);
-		while (rc == 0 && heap_rec_next(&it, &ranges[nr]) &&
-		       ranges[nr].off != HEAP_DEP_OFF) {
-			__builtin_prefetch((const void *)((uintptr_t)it.next + REPLAY_AHEAD));
-			heap_pending_prefetch(heap, ranges[nr].off);
-			nr = (nr + 1) % REPLAY_RANGES;
-			if (nr == 0)
-				rc = heap_pending_add(heap, ranges, REPLAY_RANGES, batch->lsn);
-		}
-		rec += len;
 	}
-	if (rc == 0 && (i < batch->rec_nr || rec != end)) {
+	if (rc == -DER_CSUM || (rc == 0 && rec != end)) {
 		log_err("%s: record %u of the batch at log position %#llx is malformed",
 			heap->pages->name, i, (unsigned long long)batch->lsn);
 		return -DER_CSUM;
 	}
-	return rc != 0 ? rc : heap_pending_add(heap, ranges, nr, batch->lsn);
+	return rc != 0 ? rc : heap_pending_add(heap, g.range, g.nr, batch->lsn);
 }
 
 int co_fn

@@ -20,9 +20,6 @@
 #include "store/heap/heap_internal.h"
 
 enum {
-	RANGES_FIRST = 64,
-	UNDO_FIRST = 4096,
-	DEPS_FIRST = 16,
 	UNDO_NONE = UINT32_MAX,
 	LOOK_BACK = 4,      /* ranges compared to find that a byte is declared already */
 	KEEP_RANGES = 4096, /* lists larger than this are not kept for the next transaction */
@@ -31,25 +28,6 @@ enum {
 };
 
 /* --- lists ----------------------------------------------------------------------------------- */
-
-/* Make room for one more element of size bytes. */
-static int
-grow(void **list, uint32_t *cap, uint64_t need, size_t size, uint32_t first)
-{
-	uint64_t want = *cap == 0 ? first : *cap;
-	void *p;
-
-	if (need <= *cap)
-		return 0;
-	while (want < need)
-		want *= 2;
-	p = mem_realloc(*list, want, size);
-	if (p == NULL)
-		return -DER_NOMEM;
-	*list = p;
-	*cap = want;
-	return 0;
-}
 
 static void
 drop_large(void **list, uint32_t *cap, uint32_t keep)
@@ -150,8 +128,7 @@ room_make(struct heap_tx *tx, uint64_t range_nr, uint64_t total)
 	tx->log_room = 0; /* it may be another buffer from here on, or none */
 	rc = wal_ensure(tx->heap->wal, total);
 	if (rc == 0)
-		rc = grow((void **)&tx->ranges, &tx->range_cap, range_nr, sizeof(*tx->ranges),
-			  RANGES_FIRST);
+		rc = mem_grow(&tx->ranges, NULL, &tx->range_cap, range_nr, sizeof(*tx->ranges));
 	return rc;
 }
 
@@ -174,8 +151,7 @@ heap_tx_dep(struct heap_tx *tx, const struct heap_dep *dep)
 	assert(tx->open && dep->blk_nr > 0);
 	rc = heap_tx_room(tx, 1, sizeof(*tx->deps));
 	if (rc == 0)
-		rc = grow((void **)&tx->deps, &tx->dep_cap, tx->dep_nr + 1, sizeof(*tx->deps),
-			  DEPS_FIRST);
+		rc = mem_grow(&tx->deps, NULL, &tx->dep_cap, tx->dep_nr + 1, sizeof(*tx->deps));
 	if (rc != 0)
 		return rc;
 	tx->log_bytes += HEAP_RANGE_WORD + sizeof(*tx->deps);
@@ -244,12 +220,11 @@ heap_tx_add(struct heap_tx *tx, uint64_t off, uint32_t len)
 		return 0;
 	rc = heap_tx_room(tx, 1, len);
 	if (rc == 0)
-		rc = grow((void **)&tx->undo, &tx->undo_cap, (uint64_t)tx->undo_len + len, 1,
-			  UNDO_FIRST);
+		rc = mem_grow(&tx->undo, NULL, &tx->undo_cap, (uint64_t)tx->undo_len + len, 1);
 	if (rc != 0)
 		return rc;
 	__builtin_prefetch(heap_page(heap, off / HEAP_PAGE), 1); /* for the commit */
-	memcpy(tx->undo + tx->undo_len, now, len);
+	heap_copy(tx->undo + tx->undo_len, now, len);
 	range_push(tx, off, len, tx->undo_len);
 	tx->undo_len += len;
 	return 0;
@@ -276,7 +251,7 @@ heap_tx_write(struct heap_tx *tx, uint64_t off, const void *src, uint32_t len)
 
 	rc = heap_tx_add(tx, off, len);
 	if (rc == 0)
-		memcpy(tx->heap->region.base + off, src, len);
+		heap_copy(tx->heap->region.base + off, src, len);
 	return rc;
 }
 
@@ -287,8 +262,7 @@ heap_tx_note_slab(struct heap_tx *tx, uint32_t slab)
 
 	if (tx->slab_nr > 0 && tx->slabs[tx->slab_nr - 1] == slab)
 		return 0;
-	rc = grow((void **)&tx->slabs, &tx->slab_cap, tx->slab_nr + 1, sizeof(*tx->slabs),
-		  RANGES_FIRST);
+	rc = mem_grow(&tx->slabs, NULL, &tx->slab_cap, tx->slab_nr + 1, sizeof(*tx->slabs));
 	if (rc == 0)
 		tx->slabs[tx->slab_nr++] = slab;
 	return rc;
@@ -409,7 +383,7 @@ fill_record(const struct heap_tx *tx, uint8_t *rec)
 		uint64_t word = r[i].off << HEAP_RANGE_LEN_BITS | r[i].len;
 
 		memcpy(p, &word, sizeof(word));
-		memcpy(p + sizeof(word), heap->region.base + r[i].off, r[i].len);
+		heap_copy(p + sizeof(word), heap->region.base + r[i].off, r[i].len);
 		p += sizeof(word) + r[i].len;
 	}
 	for (i = 0; i < tx->dep_nr; i++) {

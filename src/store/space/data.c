@@ -25,17 +25,14 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "runtime/xs.h"
+#include "store/space/data_internal.h"
 
 enum {
 	CACHE_DEFAULT = 64 << 20,
 	CACHE_MIN = 4 << 20,
-	BUCKET_RUN = 16,
-	UNWANTED_MAX = 32,
 	IDLE_MS = 10000,
 	MERGE_DEFAULT = 1 << 20,
 	WRITES_INFLIGHT = 16,
@@ -45,18 +42,6 @@ enum {
 	RETRY_NS = 10000000, /* after a lack of memory */
 	RETRIES = 100,
 	HUGE_PAGE = 2 << 20,
-	FRAME_NONE = UINT32_MAX,
-};
-
-struct frame {
-	uint64_t blk;
-	uint32_t next; /* in the hash chain */
-	uint32_t pin_nr;
-	bool linked;  /* in the hash table */
-	bool used;    /* since the hand passed */
-	bool loading; /* its content is on the way */
-	bool bad;     /* it did not arrive */
-	bool trusted; /* compared with checksums since it came */
 };
 
 struct claim_waiter {
@@ -65,62 +50,7 @@ struct claim_waiter {
 	struct co_future done;
 };
 
-struct data {
-	struct data_conf conf;
-	struct dev *dev;
-	uint8_t *mem; /* of the frames, aligned to huge pages within: */
-	uint8_t *mem_base;
-	uint64_t mem_bytes;
-	struct frame *frames;
-	uint32_t *buckets;
-	uint32_t bucket_mask;
-	uint32_t frame_nr;  /* the budget */
-	uint32_t frame_max; /* with the overdraft */
-	uint32_t hand;
-	uint32_t claimed_nr;
-	uint32_t live_nr;                /* frames with memory: linked or pinned */
-	uint64_t unwanted[UNWANTED_MAX]; /* blocks whose frames are not marked so yet */
-	uint32_t unwanted_nr;
-	struct list claim_waiters;
-	struct co_waitq load_wq;
-
-	struct list queue; /* data_write */
-	uint32_t queue_nr;
-	uint32_t writing_nr;
-	struct xs_hook hook;
-	struct co_waitq quiet_wq; /* the last write ended */
-	struct xs_timer retry_timer;
-
-	struct xs_timer idle_timer;
-	bool used; /* since the idle timer looked */
-	struct data_stats stats;
-};
-
-static uint8_t *
-frame_mem(const struct data *d, uint32_t f)
-{
-	return d->mem + (uint64_t)f * SPACE_BLOCK;
-}
-
 /* --- hash table --- */
-
-/* Neighbouring blocks come and go together: their buckets share a line of the processor's cache. */
-static uint32_t *
-bucket(const struct data *d, uint64_t blk)
-{
-	return &d->buckets[(hash_u64(blk / BUCKET_RUN) * BUCKET_RUN + blk % BUCKET_RUN) &
-			   d->bucket_mask];
-}
-
-static uint32_t
-lookup(const struct data *d, uint64_t blk)
-{
-	uint32_t f = *bucket(d, blk);
-
-	while (f != FRAME_NONE && d->frames[f].blk != blk)
-		f = d->frames[f].next;
-	return f;
-}
 
 static void
 link_frame(struct data *d, uint32_t f, uint64_t blk)
@@ -197,7 +127,7 @@ take_frame(struct data *d)
 		d->live_nr++;
 		frame->loading = false;
 		frame->bad = false;
-		frame->trusted = false;
+		frame->known = (struct frame_known){0};
 		pin(d, f);
 		return f;
 	}
@@ -536,15 +466,23 @@ data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 	return rc;
 }
 
-/* Where the block is, if it is in memory. Whoever asks is about to read it. */
-static uint32_t
-frame_ready(const struct data *d, uint64_t blk)
+void
+data_prefetch(const struct data *d, uint64_t blk)
 {
 	uint32_t f = *bucket(d, blk);
 
-	if (f != FRAME_NONE)
-		__builtin_prefetch(frame_mem(d, f));
-	f = lookup(d, blk);
+	if (f == FRAME_NONE)
+		return;
+	__builtin_prefetch(&d->frames[f], 1);
+	__builtin_prefetch(frame_mem(d, f));
+}
+
+/* Where the block is, if it is in memory. */
+static uint32_t
+frame_ready(const struct data *d, uint64_t blk)
+{
+	uint32_t f = lookup(d, blk);
+
 	return f == FRAME_NONE || d->frames[f].loading ? FRAME_NONE : f;
 }
 
@@ -779,44 +717,6 @@ data_view_write(struct data_view *view)
 	co_future_init(&ww.done);
 	data_view_write_start(view, &ww.w);
 	return co_future_wait(&ww.done, 0);
-}
-
-/* --- trust --- */
-
-bool
-data_is_trusted(const struct data *d, uint64_t blk, uint64_t blk_nr)
-{
-	uint64_t i;
-
-	for (i = 0; i < blk_nr; i++) {
-		uint32_t f = lookup(d, blk + i);
-
-		if (f == FRAME_NONE || !d->frames[f].trusted)
-			return false;
-	}
-	return true;
-}
-
-bool
-data_view_is_trusted(const struct data_view *view, uint32_t first, uint32_t nr)
-{
-	uint32_t i;
-
-	assert(first + nr <= view->blk_nr);
-	for (i = first; i < first + nr; i++)
-		if (!view->d->frames[view->frame[i]].trusted)
-			return false;
-	return true;
-}
-
-void
-data_view_trust(struct data_view *view, uint32_t first, uint32_t nr)
-{
-	uint32_t i;
-
-	assert(first + nr <= view->blk_nr);
-	for (i = first; i < first + nr; i++)
-		view->d->frames[view->frame[i]].trusted = true;
 }
 
 /* --- convenience --- */

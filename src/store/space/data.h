@@ -29,6 +29,7 @@
 #include "store/dev/dev.h"
 #include "store/space/space.h"
 
+struct csum;
 struct data;
 struct xs;
 
@@ -64,6 +65,8 @@ int co_fn data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr,
 int co_fn data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
 /* The same without a yield, if all of the blocks are in memory and nobody waits for any. */
 bool data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
+/* That is to come: have the processor fetch what it needs of its first block meanwhile. */
+void data_prefetch(const struct data *d, uint64_t blk);
 /* Only for a view from data_view_alloc(). -DER_IO, -DER_NOSPACE: the blocks are then not cached. */
 int co_fn data_view_write(struct data_view *view);
 /* The same without waiting: done(w, rc) is called when the view is durable or that failed, and must
@@ -81,14 +84,19 @@ void data_view_show(struct data_view *view);
 void data_view_put(struct data_view *view);
 
 /*
- * Blocks in cache memory whose content was compared with checksums (those of the values in them, of
- * which this part knows nothing) may be marked as trusted; they stay so until they leave memory.
+ * Bytes in cache memory that were compared with checksums (those of the values in them, of which
+ * this part knows nothing) may be marked as trusted; they stay so until they leave memory. All by
+ * bytes of the device.
  */
-/* Are all of these blocks in memory and trusted? */
-bool data_is_trusted(const struct data *d, uint64_t blk, uint64_t blk_nr);
-/* The same of blocks [first, first + nr) of a view. */
-bool data_view_is_trusted(const struct data_view *view, uint32_t first, uint32_t nr);
-void data_view_trust(struct data_view *view, uint32_t first, uint32_t nr);
+/* Are all of these in memory and trusted? */
+bool data_is_trusted(const struct data *d, uint64_t off, uint64_t len);
+/* The same of bytes within a view. */
+bool data_view_is_trusted(const struct data_view *view, uint64_t off, uint64_t len);
+void data_view_trust(struct data_view *view, uint64_t off, uint64_t len);
+
+/* csum_update(). With CRC-32C, bytes of a view that was read are gone over once while they are
+ * cached; what happens to the memory afterwards shows as a mismatch. d may be NULL. */
+void data_csum_update(struct data *d, struct csum *c, const void *buf, size_t len);
 
 /* Convenience for callers with memory of their own (copies; short last block is padded with zeros).
  */

@@ -8,6 +8,9 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include <daos_prop.h>
+
+#include "base/csum.h"
 #include "base/log.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
@@ -388,6 +391,80 @@ test_find(void **state)
 	assert_int_equal(xs_call(f->xs, do_find, f), 0);
 }
 
+static int
+do_trust(void *arg)
+{
+	enum { AT = 10 * SPACE_BLOCK };
+	struct fixture *f = arg;
+	struct data_view v;
+
+	assert_int_equal(data_view_read(f->data, 10, 3, &v), 0);
+	assert_false(data_is_trusted(f->data, AT, 1));
+	data_view_trust(&v, AT + 1000, 5000);
+	assert_true(data_is_trusted(f->data, AT + 1000, 5000));
+	assert_false(data_is_trusted(f->data, AT + 999, 2));
+	assert_false(data_view_is_trusted(&v, AT + 5999, 2));
+	data_view_trust(&v, AT + 6001, 4000); /* one byte between */
+	data_view_trust(&v, AT, 999);
+	assert_true(data_view_is_trusted(&v, AT + 1000, 5000));
+	assert_false(data_view_is_trusted(&v, AT + 6000, 1));
+	assert_false(data_view_is_trusted(&v, AT + 999, 1));
+	data_view_trust(&v, AT + 6000, 4000);
+	data_view_trust(&v, AT, 1000);
+	assert_true(data_is_trusted(f->data, AT, 10001));
+	assert_false(data_is_trusted(f->data, AT, 10002));
+	data_view_put(&v);
+	return 0;
+}
+
+static void
+test_trust(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_trust, f), 0);
+}
+
+/* The same few ranges again and again, in frames that are used several times over. */
+static int
+do_sums(void *arg)
+{
+	static const uint32_t cuts[] = {0, 100, 1000, 3000, 4096, 4097, 6000, 8192, 9000, 12288};
+	struct fixture *f = arg;
+	uint8_t got[4], want[4];
+	struct data_view v;
+	struct csum c;
+
+	assert_int_equal(csum_init(&c, DAOS_PROP_CO_CSUM_CRC32), 0);
+	for (uint32_t blk = 0; blk + 3 <= BLKS; blk += 3) {
+		assert_int_equal(data_view_alloc(f->data, blk, 3, &v), 0);
+		for (uint32_t i = 0; i < v.iov[0].iov_len; i += 64)
+			((uint8_t *)v.iov[0].iov_base)[i] = rnd(f);
+		for (int i = 0; i < 20; i++) {
+			uint32_t lo = cuts[rnd(f) % 10], hi = cuts[rnd(f) % 10];
+
+			if (lo > hi || hi > v.iov[0].iov_len)
+				continue;
+			csum_begin(&c);
+			data_csum_update(f->data, &c, (uint8_t *)v.iov[0].iov_base + lo, hi - lo);
+			csum_end(&c, got);
+			csum_buf(&c, (uint8_t *)v.iov[0].iov_base + lo, hi - lo, want);
+			assert_memory_equal(got, want, sizeof(got));
+		}
+		data_view_put(&v);
+	}
+	csum_fini(&c);
+	return 0;
+}
+
+static void
+test_sums(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_sums, f), 0);
+}
+
 int
 main(void)
 {
@@ -395,6 +472,8 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_random, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_merge, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_find, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_trust, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_sums, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_faults, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

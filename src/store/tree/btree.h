@@ -121,7 +121,10 @@ int btree_is_empty(struct btree bt, bool *ret_empty);
 int btree_lookup(struct btree bt, const struct btree_key *key, uint64_t *ret_val_off);
 /* In a tree of numbers, and much faster where they lie at equal distances: num, or else the next
  * lower key. That one only if it is in the leaf where num would be: a cursor finds it anywhere. */
-int btree_near_num(struct btree bt, uint64_t num, uint64_t *ret_key, uint64_t *ret_val_off);
+int btree_near_num(struct heap *heap, uint64_t root_off, uint64_t num, uint64_t *ret_key,
+		   uint64_t *ret_val_off);
+/* That is to come: have the processor fetch the leaf meanwhile. */
+void btree_prefetch_num(struct heap *heap, uint64_t root_off, uint64_t num);
 /* val NULL: zeros, to be filled in place. -DER_EXIST: there is one; *ret_val_off is then its value.
  * -DER_KEY2BIG. */
 int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,

@@ -42,13 +42,38 @@ struct kview {
 	uint8_t hash_buf[BTREE_HASH_BYTES];
 };
 
+/* Entries that a node of this size holds. Padding the order costs none: all else is in words. */
+static inline uint32_t
+bt_cap(uint32_t size_log2, uint32_t entry_bytes)
+{
+	return ((1u << size_log2) - (uint32_t)sizeof(struct btree_node_df)) / (entry_bytes + 1);
+}
+
+/* Bytes from the start of a node to its entries. */
+static inline uint32_t
+bt_entries_at(uint32_t cap)
+{
+	return sizeof(struct btree_node_df) + (cap + 7) / 8 * 8;
+}
+
+/* A damaged order is found by btree_verify(); here it must only not lead out of the node. */
+static inline uint32_t
+bt_slot(const struct btree_node_df *node, uint8_t slot)
+{
+	return slot < node->cap ? slot : 0;
+}
+
+/* btree_num.c: bt_lower_bound() in a tree of numbers. */
+uint32_t bt_num_lower_bound(const struct btree_node_df *node, uint32_t from, uint64_t num,
+			    bool *ret_equal);
+
 /* btree_node.c */
+__attribute__((cold)) void bt_damage_log(uint64_t root_off, uint64_t off, const char *what);
 int bt_op_init(struct bt_op *op, struct btree bt, struct heap_tx *tx);
 /* -DER_KEY2BIG */
 int bt_skey_init(const struct bt_op *op, const struct btree_key *key, struct skey *ret);
 int bt_node_get(struct bt_op *op, uint64_t off, uint32_t level, struct btree_node_df **ret_node);
 uint32_t bt_entry_bytes(const struct bt_op *op, uint32_t level);
-uint32_t bt_cap(uint32_t size_log2, uint32_t entry_bytes);
 /* Cell of the entry at position pos; what follows the cell is the value or the child. */
 uint8_t *bt_entry(const struct btree_node_df *node, uint32_t pos);
 uint64_t bt_child(const struct bt_op *op, const struct btree_node_df *node, uint32_t pos);

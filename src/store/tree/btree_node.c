@@ -32,11 +32,17 @@ load_be64(const void *p)
 	return __builtin_bswap64(load_u64(p));
 }
 
+void
+bt_damage_log(uint64_t root_off, uint64_t off, const char *what)
+{
+	log_err("tree at %#llx: %s at %#llx", (unsigned long long)root_off, what,
+		(unsigned long long)off);
+}
+
 static int
 damaged(const struct bt_op *op, uint64_t off, const char *what)
 {
-	log_err("tree at %#llx: %s at %#llx", (unsigned long long)op->root_off, what,
-		(unsigned long long)off);
+	bt_damage_log(op->root_off, off, what);
 	return -DER_CSUM;
 }
 
@@ -262,35 +268,11 @@ bt_entry_bytes(const struct bt_op *op, uint32_t level)
 			 : op->leaf_cell + (op->root.val_bytes + 7) / 8 * 8;
 }
 
-static uint32_t
-entries_at(uint32_t cap)
-{
-	return sizeof(struct btree_node_df) + (cap + 7) / 8 * 8;
-}
-
-uint32_t
-bt_cap(uint32_t size_log2, uint32_t entry_bytes)
-{
-	uint32_t size = 1u << size_log2;
-	uint32_t cap = (size - sizeof(struct btree_node_df)) / (entry_bytes + 1);
-
-	while (entries_at(cap) + cap * entry_bytes > size)
-		cap--;
-	return cap;
-}
-
-/* A damaged order is found by btree_verify(); here it must only not lead out of the node. */
-static inline uint32_t
-slot_of(const struct btree_node_df *node, uint8_t slot)
-{
-	return slot < node->cap ? slot : 0;
-}
-
 uint8_t *
 bt_entry(const struct btree_node_df *node, uint32_t pos)
 {
-	return (uint8_t *)node + entries_at(node->cap) +
-	       slot_of(node, node->order[pos]) * node->entry_words * 8;
+	return (uint8_t *)node + bt_entries_at(node->cap) +
+	       bt_slot(node, node->order[pos]) * node->entry_words * 8;
 }
 
 uint64_t
@@ -311,7 +293,7 @@ bt_node_get(struct bt_op *op, uint64_t off, uint32_t level, struct btree_node_df
 	    node->entry_words * 8 != bt_entry_bytes(op, level) ||
 	    node->size_log2 < BTREE_SIZE_MIN_LOG2 || node->size_log2 > BTREE_SIZE_MAX_LOG2 ||
 	    off % (1u << node->size_log2) != 0 ||
-	    entries_at(node->cap) + node->cap * node->entry_words * 8u > 1u << node->size_log2)
+	    bt_entries_at(node->cap) + node->cap * node->entry_words * 8u > 1u << node->size_log2)
 		return damaged(op, off, "bad node");
 	*ret_node = node;
 	return 0;
@@ -346,28 +328,6 @@ bt_op_init(struct bt_op *op, struct btree bt, struct heap_tx *tx)
 
 /* --- search --- */
 
-/* Without branches that depend on the keys: they would be mispredicted every second time. */
-static inline void
-lower_bound_uint(const struct btree_node_df *node, uint32_t from, uint64_t num, uint32_t *ret_pos,
-		 bool *ret_equal)
-{
-	const uint8_t *base = (const uint8_t *)node + entries_at(node->cap);
-	const uint8_t *order = node->order + from;
-	uint32_t nr = node->nr - from, bytes = node->entry_words * 8;
-
-	/* A mask, as compilers make a branch of a conditional expression. */
-	while (nr > 0) {
-		uint32_t half = nr / 2;
-		uint32_t below =
-		    -(uint32_t)(load_u64(base + slot_of(node, order[half]) * bytes) < num);
-
-		order += (nr - half) & below;
-		nr = half;
-	}
-	*ret_pos = order - node->order;
-	*ret_equal = *ret_pos < node->nr && load_u64(bt_entry(node, *ret_pos)) == num;
-}
-
 int
 bt_lower_bound(struct bt_op *op, const struct btree_node_df *node, uint32_t from,
 	       const struct skey *key, uint32_t *ret_pos, bool *ret_equal)
@@ -376,7 +336,7 @@ bt_lower_bound(struct bt_op *op, const struct btree_node_df *node, uint32_t from
 	int cmp, rc;
 
 	if (op->root.kind == BTREE_UINT) {
-		lower_bound_uint(node, from, key->num, ret_pos, ret_equal);
+		*ret_pos = bt_num_lower_bound(node, from, key->num, ret_equal);
 		return 0;
 	}
 	*ret_equal = false;
@@ -397,25 +357,18 @@ bt_lower_bound(struct bt_op *op, const struct btree_node_df *node, uint32_t from
 	return 0;
 }
 
-/* A node in which something is sought. */
-static int
-node_enter(struct bt_op *op, uint64_t off, uint32_t level, struct btree_node_df **ret_node)
-{
-	int rc = bt_node_get(op, off, level, ret_node);
-
-	return rc == 0 && (*ret_node)->nr == 0 ? damaged(op, off, "empty node") : rc;
-}
-
 /* Enter the node of path[step] and check it. */
 static int
 path_enter(struct bt_op *op, uint32_t step, uint64_t off)
 {
 	struct bt_step *s = &op->path[step];
+	int rc;
 
 	s->off = off;
 	/* all its lines at once: a binary search would meet them one after the other */
 	heap_prefetch(op->heap, off, BTREE_NODE_MAX);
-	return node_enter(op, off, op->depth - 1 - step, &s->node);
+	rc = bt_node_get(op, off, op->depth - 1 - step, &s->node);
+	return rc == 0 && s->node->nr == 0 ? damaged(op, off, "empty node") : rc;
 }
 
 int
@@ -462,96 +415,5 @@ bt_descend_edge(struct bt_op *op, uint32_t from, bool last)
 		if (step + 1 < op->depth)
 			off = bt_child(op, s->node, s->pos);
 	}
-	return 0;
-}
-
-/* --- numbers at equal distances --- */
-
-/*
- * The chunks of an array that one target has are such keys, and ascending inserts fill nodes
- * completely. Then where a key lies can be computed, and a lookup reads two or three lines of a
- * node instead of all sixteen. A guess is always compared with the keys; a wrong one is followed by
- * a search.
- */
-struct key_range {
-	uint64_t first;
-	uint64_t span; /* 0: keys are not at equal distances, as far as is known */
-};
-
-static inline uint64_t
-num_at(const struct btree_node_df *node, uint32_t pos)
-{
-	return load_u64(bt_entry(node, pos));
-}
-
-/* The position of the child that has num, and which keys that seems to have. */
-static inline uint32_t
-child_of_num(const struct btree_node_df *node, uint64_t num, struct key_range *ret_range)
-{
-	uint32_t last = node->nr - 1, pos;
-	uint64_t span = last < 2 ? 0 : num_at(node, 2) - num_at(node, 1);
-	bool equal;
-
-	if (span != 0) {
-		uint64_t first = num_at(node, 1) - span, guess = (num - first) / span;
-
-		pos = guess < last ? guess : last;
-		*ret_range = (struct key_range){.first = first + pos * span, .span = span};
-		if ((pos == 0 || num_at(node, pos) <= num) &&
-		    (pos == last || num < num_at(node, pos + 1)))
-			return pos;
-	}
-	ret_range->span = 0;
-	lower_bound_uint(node, 1, num, &pos, &equal);
-	return equal ? pos : pos - 1;
-}
-
-/* Where num is in the leaf at off if that is full and has these keys. Asks for its memory. */
-static inline uint32_t
-leaf_guess(const struct bt_op *op, uint64_t off, uint64_t num, const struct key_range *range)
-{
-	uint32_t bytes = bt_entry_bytes(op, 0), cap = bt_cap(BTREE_SIZE_MAX_LOG2, bytes);
-	uint32_t pos = (num - range->first) * cap / range->span;
-
-	heap_prefetch(op->heap, off + entries_at(cap) + pos * bytes, 1);
-	return pos;
-}
-
-__attribute__((flatten)) int
-btree_near_num(struct btree bt, uint64_t num, uint64_t *ret_key, uint64_t *ret_val_off)
-{
-	struct key_range range = {0};
-	struct btree_node_df *node;
-	uint32_t level, pos = UINT32_MAX;
-	bool equal = true;
-	struct bt_op op;
-	uint64_t off;
-	int rc;
-
-	rc = bt_op_init(&op, bt, NULL);
-	if (rc != 0)
-		return rc;
-	if (op.root.kind != BTREE_UINT)
-		return damaged(&op, bt.root_off, "bad root");
-	if (op.depth == 0)
-		return -DER_NONEXIST;
-	for (off = op.root.node, level = op.depth - 1;; level--) {
-		if (level == 0 && range.span != 0)
-			pos = leaf_guess(&op, off, num, &range);
-		else if (range.span == 0 && off != op.root.node)
-			heap_prefetch(op.heap, off, BTREE_NODE_MAX);
-		rc = node_enter(&op, off, level, &node);
-		if (rc != 0)
-			return rc;
-		if (level == 0)
-			break;
-		off = bt_child(&op, node, child_of_num(node, num, &range));
-	}
-	if (pos >= node->nr || num_at(node, pos) != num)
-		lower_bound_uint(node, 0, num, &pos, &equal);
-	if (!equal && pos-- == 0)
-		return -DER_NONEXIST;
-	*ret_key = num_at(node, pos);
-	*ret_val_off = off + (bt_entry(node, pos) - (uint8_t *)node) + BTREE_CELL_UINT;
 	return 0;
 }

@@ -492,7 +492,7 @@ static void
 check_number(struct btree bt, uint64_t num)
 {
 	uint64_t near = 0, computed = 0, sought = 0;
-	int rc = btree_near_num(bt, num, &near, &computed);
+	int rc = btree_near_num(bt.heap, bt.root_off, num, &near, &computed);
 	struct btree_key key = {.num = num};
 	struct btree_cursor cur;
 

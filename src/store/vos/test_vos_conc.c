@@ -144,7 +144,7 @@ read_key(struct conc *c, uint64_t key)
 	size_t j;
 
 	kv_init(&kv, key, UINT64_MAX);
-	check_rc(vos_fetch_begin(c->cont, &kv.io, 0, &f), 0);
+	check_rc(vos_fetch_begin(c->cont, &kv.io, VOS_FETCH_ASIDE, &f), 0);
 	/* what was given stays as it is, whatever happens meanwhile */
 	if (vm_below(&c->rng, 3) == 0)
 		co_sleep_ns(vm_below(&c->rng, 1000000));

@@ -826,7 +826,7 @@ evicted(void *arg)
 		check_rc(cs_reopen(c), 0);
 		check(tget(c->cont, oid, UINT64_MAX, 0, k, "array", &b, got, HALF, NULL) == HALF);
 		check(tget(c->cont, oid, UINT64_MAX, 0, k, "other", &a, got, HALF, NULL) == HALF);
-		check(data_is_trusted(c->t.pool->data, at / SPACE_BLOCK, 1));
+		check(data_is_trusted(c->t.pool->data, at, 1));
 		/* rots where it is not in memory; the second time it does not */
 		if (i == 0)
 			check_rc(mem_disk_flip_bit(c->t.disk, POOL_NAME ".data", at * 8), 0);

@@ -324,6 +324,8 @@ enum {
 	VOS_FETCH_HINT = 64, /* what is seen may still get lost: nothing is waited for */
 	/* With VOS_FETCH_NEED_SUMS: only the writer's, zeros for others; none if all would be. */
 	VOS_FETCH_STORED_SUMS = 128,
+	/* Before it looks, others may run while the processor fetches its part of the index. */
+	VOS_FETCH_ASIDE = 256,
 };
 /* -DER_CSUM: a value is damaged, and reported (vos_pool_on_csum). -DER_OVERFLOW: the extents of an
  * iod have more bytes than 64 bits count; of VOS_FETCH_SIZE_ONLY they may. */

@@ -80,8 +80,7 @@ vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos, struc
 	int rc = -DER_NONEXIST;
 
 	if (akey->tag == VOS_CHILD_TREE)
-		rc = btree_near_num(btree_at(heap, akey->child), pos, &ret_seg->start,
-				    &ret_seg->off);
+		rc = btree_near_num(heap, akey->child, pos, &ret_seg->start, &ret_seg->off);
 	if (rc != 0)
 		return rc;
 	memcpy(&ret_seg->df, heap_ptr(heap, ret_seg->off), sizeof(ret_seg->df));

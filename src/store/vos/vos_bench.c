@@ -37,6 +37,7 @@ static const struct bench_case cases[] = {
     {"u64-1", "64 B values, update, one at a time", true, false, false, false, false, 64, 1},
     {"u64-64", "64 B values, update", true, false, false, false, false, 64, 64},
     {"u64-256", "64 B values, update", true, false, false, false, false, 64, 256},
+    {"u64-512", "64 B values, update", true, false, false, false, false, 64, 512},
     {"f64-1", "64 B values, fetch", false, false, false, false, false, 64, 1},
     {"f64-64", "64 B values, fetch", false, false, false, false, false, 64, 64},
     {"u4k-1", "4 KiB extents, overwrite, one at a time", true, true, false, false, false, 4096, 1},
@@ -198,7 +199,7 @@ one_fetch(struct bench *b, uint64_t n)
 	int rc;
 
 	place(b->c, n, UINT64_MAX, &p);
-	rc = vos_fetch_begin(b->cont, &p.io, 0, &f);
+	rc = vos_fetch_begin(b->cont, &p.io, VOS_FETCH_ASIDE, &f);
 	if (rc != 0)
 		return rc;
 	iov = vos_fetch_iov(f, 0, &nr);

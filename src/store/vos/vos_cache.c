@@ -10,48 +10,7 @@
  * a scan or in random access to many, so cost no miss of the processor's cache and displace
  * nothing.
  */
-#include "store/vos/vos_internal.h"
-
-#include "base/hash.h"
-
-static uint64_t
-place_hash(uint64_t cont_id, const struct vos_oid *oid, const struct vos_key *dkey)
-{
-	uint64_t h =
-	    hash_combine(oid->id.lo + (cont_id << 40), oid->id.hi * 0x9e3779b1 + oid->shard);
-
-	return dkey == NULL ? h : h ^ hash_bytes(dkey->buf, dkey->len, 0);
-}
-
-struct vos_cache_ent *
-vos_cache_slot(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
-	       const struct vos_key *dkey)
-{
-	uint8_t *asked;
-	uint64_t h;
-
-	if (dkey != NULL && dkey->len > VOS_CACHE_KEY)
-		return NULL;
-	h = place_hash(cont_id, oid, dkey);
-	asked = &pool->cache_asked[h % VOS_CACHE_SLOTS];
-	if (*asked == h >> 56)
-		return &pool->cache[h % VOS_CACHE_SLOTS];
-	*asked = h >> 56;
-	return NULL;
-}
-
-bool
-vos_cache_match(const struct vos_cache_ent *ent, uint64_t cont_id, const struct vos_oid *oid,
-		const struct vos_key *dkey)
-{
-	if (ent == NULL || ent->cont_id != cont_id || ent->oid.id.lo != oid->id.lo ||
-	    ent->oid.id.hi != oid->id.hi || ent->oid.shard != oid->shard)
-		return false;
-	if (dkey == NULL)
-		return ent->dkey == 0;
-	return ent->dkey != 0 && ent->key_len == dkey->len &&
-	       memcmp(ent->key, dkey->buf, dkey->len) == 0;
-}
+#include "store/vos/vos_cache.h"
 
 void
 vos_cache_fill(struct vos_pool *pool, struct vos_cache_ent *ent, uint64_t cont_id,
@@ -80,7 +39,8 @@ void
 vos_cache_del(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
 	      const struct vos_key *dkey)
 {
-	struct vos_cache_ent *ent = &pool->cache[place_hash(cont_id, oid, dkey) % VOS_CACHE_SLOTS];
+	struct vos_cache_ent *ent =
+	    &pool->cache[vos_cache_hash(cont_id, oid, dkey) % VOS_CACHE_SLOTS];
 
 	if (vos_cache_match(ent, cont_id, oid, dkey))
 		ent->cont_id = 0;

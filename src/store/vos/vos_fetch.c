@@ -20,6 +20,33 @@ enum {
 
 /* --- contexts --- */
 
+/* All lists are those within the context. */
+static void
+lists_init(struct vos_fetch *f)
+{
+	f->grown = false;
+	f->iods = f->iod_inl;
+	f->pieces = f->piece_inl;
+	f->views = f->view_inl;
+	f->iovs = f->iov_inl;
+	f->buf = f->buf_inl;
+	f->checks = f->check_inl;
+	f->sums = f->sums_inl;
+	f->reuse = f->reuse_inl;
+	f->out = f->out_inl;
+	f->recxs = NULL;
+	f->iod_cap = IOD_INL;
+	f->piece_cap = PIECE_INL;
+	f->view_cap = VIEW_INL;
+	f->iov_cap = IOV_INL;
+	f->buf_cap = BUF_INL;
+	f->check_cap = CHECK_INL;
+	f->sums_cap = SUMS_INL;
+	f->reuse_cap = CHECK_INL;
+	f->out_cap = SUMS_INL;
+	f->recx_cap = 0;
+}
+
 static struct vos_fetch *
 fetch_alloc(struct vos_cont *cont)
 {
@@ -35,31 +62,13 @@ fetch_alloc(struct vos_cont *cont)
 		if (f == NULL)
 			return NULL;
 		list_init(&f->link);
+		lists_init(f);
 	}
 	f->cont = cont;
 	cont->refs++;
-	f->iods = f->iod_inl;
-	f->pieces = f->piece_inl;
-	f->views = f->view_inl;
-	f->iovs = f->iov_inl;
-	f->buf = f->buf_inl;
-	f->checks = f->check_inl;
-	f->sums = f->sums_inl;
-	f->reuse = f->reuse_inl;
-	f->out = NULL;
-	f->out_made = false;
-	f->recxs = NULL;
-	f->piece_cap = PIECE_INL;
-	f->iov_cap = IOV_INL;
-	f->buf_cap = BUF_INL;
-	f->recx_cap = 0;
-	f->check_cap = CHECK_INL;
-	f->reuse_cap = CHECK_INL;
-	f->sums_cap = SUMS_INL;
-	f->distrust = false;
+	f->out_due = false;
 	f->reread = false;
 	f->view_nr = 0;
-	f->iov_nr = 0;
 	return f;
 }
 
@@ -79,9 +88,23 @@ views_put(struct vos_fetch *f)
 		free_if_own(f->views[i].own, NULL);
 		data_view_put(&f->views[i].view);
 	}
-	free_if_own(f->views, f->view_inl);
-	f->views = f->view_inl;
 	f->view_nr = 0;
+}
+
+static void
+lists_reset(struct vos_fetch *f)
+{
+	free_if_own(f->iods, f->iod_inl);
+	free_if_own(f->pieces, f->piece_inl);
+	free_if_own(f->views, f->view_inl);
+	free_if_own(f->iovs, f->iov_inl);
+	free_if_own(f->buf, f->buf_inl);
+	free_if_own(f->checks, f->check_inl);
+	free_if_own(f->sums, f->sums_inl);
+	free_if_own(f->reuse, f->reuse_inl);
+	free_if_own(f->out, f->out_inl);
+	free(f->recxs);
+	lists_init(f);
 }
 
 void
@@ -93,16 +116,8 @@ vos_fetch_end(struct vos_fetch *f)
 		return;
 	pool = f->cont->pool;
 	views_put(f);
-	free_if_own(f->iods, f->iod_inl);
-	free_if_own(f->pieces, f->piece_inl);
-	free_if_own(f->checks, f->check_inl);
-	free_if_own(f->sums, f->sums_inl);
-	free_if_own(f->reuse, f->reuse_inl);
-	if (f->out != NULL)
-		free_if_own(f->out, f->out_inl);
-	free_if_own(f->iovs, f->iov_inl);
-	free_if_own(f->buf, f->buf_inl);
-	free_if_own(f->recxs, NULL);
+	if (f->grown)
+		lists_reset(f);
 	vos_cont_close(f->cont);
 	if (pool->fetch_free_nr < FETCH_FREE_MAX) {
 		pool->fetch_free_nr++;
@@ -123,47 +138,6 @@ vos_fetch_pool_fini(struct vos_pool *pool)
 	}
 }
 
-__attribute__((noinline)) static int
-grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap, size_t size)
-{
-	uint64_t new_cap = *cap == 0 ? 8 : *cap;
-	void *p;
-
-	while (new_cap < need)
-		new_cap *= 2;
-	if (inl != NULL && *arr == inl) {
-		p = mem_alloc(new_cap * size);
-		if (p != NULL)
-			memcpy(p, inl, nr * size);
-	} else {
-		p = mem_realloc(*arr, new_cap, size);
-	}
-	if (p == NULL)
-		return -DER_NOMEM;
-	*arr = p;
-	*cap = new_cap;
-	return 0;
-}
-
-int
-vos_fetch_grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap, size_t size)
-{
-	return need <= *cap ? 0 : grow(arr, inl, nr, need, cap, size);
-}
-
-int
-vos_fetch_grow32(void **arr, const void *inl, uint32_t nr, uint32_t *cap, size_t size)
-{
-	uint64_t cap64 = *cap;
-	int rc;
-
-	if (nr < *cap)
-		return 0;
-	rc = grow(arr, inl, nr, (uint64_t)nr + 1, &cap64, size);
-	*cap = cap64;
-	return rc;
-}
-
 /* --- lookup --- */
 
 static int
@@ -171,8 +145,8 @@ piece_new(struct vos_fetch *f, enum fetch_kind kind, uint64_t off, uint64_t len)
 {
 	int rc;
 
-	rc = vos_fetch_grow32((void **)&f->pieces, f->piece_inl, f->piece_nr, &f->piece_cap,
-			      sizeof(*f->pieces));
+	rc = vos_fetch_grow(f, &f->pieces, f->piece_inl, &f->piece_cap, f->piece_nr + 1,
+			    sizeof(*f->pieces));
 	if (rc != 0)
 		return rc;
 	f->iod_border = false;
@@ -225,6 +199,7 @@ vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_of
 		return -DER_CSUM;
 	}
 	f->nvme_bytes += read_len;
+	data_prefetch(f->cont->pool->data, read_off / SPACE_BLOCK);
 	/* one run, both of what is wanted and of what is read? */
 	if (last != NULL && last->off + last->len == off && read_off == off &&
 	    last->read_off + last->read_len == off) {
@@ -246,8 +221,7 @@ buf_add(struct vos_fetch *f, const void *src, uint64_t len)
 {
 	int rc;
 
-	rc = vos_fetch_grow((void **)&f->buf, f->buf_inl, f->buf_bytes, f->buf_bytes + len,
-			    &f->buf_cap, 1);
+	rc = vos_fetch_grow(f, &f->buf, f->buf_inl, &f->buf_cap, f->buf_bytes + len, 1);
 	if (rc != 0)
 		return rc;
 	memcpy(f->buf + f->buf_bytes, src, len);
@@ -360,8 +334,7 @@ recx_add(struct vos_fetch *f, struct fetch_iod *fi, uint64_t idx, uint64_t nr)
 			return 0;
 		}
 	}
-	rc =
-	    vos_fetch_grow32((void **)&f->recxs, NULL, f->recx_nr, &f->recx_cap, sizeof(*f->recxs));
+	rc = vos_fetch_grow(f, &f->recxs, NULL, &f->recx_cap, f->recx_nr + 1, sizeof(*f->recxs));
 	if (rc != 0)
 		return rc;
 	f->recxs[f->recx_nr++] = (daos_recx_t){.rx_idx = idx, .rx_nr = nr};
@@ -610,7 +583,7 @@ fetch_lookup(struct vos_fetch *f)
 	if (rc == 0 && vos_order_needed(f->cont, f->io.order))
 		rc = fetch_order(f);
 	if (rc == 0)
-		rc = vos_path_find(f->cont, &f->io.oid, &f->dkey, &obj, &dkey);
+		rc = vos_path_again(f->cont, &f->io.oid, &f->dkey, &f->found, &obj, &dkey);
 	if (rc == 0 && f->io.epoch != UINT64_MAX && (f->flags & VOS_FETCH_VERSION) == 0)
 		rc = vos_readable(f->cont, f->io.epoch, obj, true, dkey);
 	if (rc != 0)
@@ -695,13 +668,8 @@ views_make(struct vos_fetch *f)
 	for (i = 0; i < f->piece_nr; i++)
 		if (f->pieces[i].kind == FETCH_NVME)
 			nr += views_of(&f->pieces[i]);
-	if (nr > VIEW_INL) {
-		f->views = mem_calloc(nr, sizeof(*f->views));
-		if (f->views == NULL) {
-			f->views = f->view_inl;
-			return -DER_NOMEM;
-		}
-	}
+	if (vos_fetch_grow(f, &f->views, f->view_inl, &f->view_cap, nr, sizeof(*f->views)) != 0)
+		return -DER_NOMEM;
 	for (i = 0; i < f->piece_nr; i++)
 		if (f->pieces[i].kind == FETCH_NVME)
 			views_add(f, &f->pieces[i]);
@@ -773,8 +741,7 @@ iov_add(struct vos_fetch *f, void *base, size_t len)
 {
 	int rc;
 
-	rc = vos_fetch_grow32((void **)&f->iovs, f->iov_inl, f->iov_nr, &f->iov_cap,
-			      sizeof(*f->iovs));
+	rc = vos_fetch_grow(f, &f->iovs, f->iov_inl, &f->iov_cap, f->iov_nr + 1, sizeof(*f->iovs));
 	if (rc == 0)
 		f->iovs[f->iov_nr++] = (struct iovec){.iov_base = base, .iov_len = len};
 	return rc;
@@ -867,16 +834,9 @@ fetch_check(struct vos_fetch *f)
 	uint32_t i;
 	int rc;
 
-	rc = vos_key_check(vos_dkey_kind(io->oid.id), io->dkey, &f->dkey);
+	rc = vos_fetch_grow(f, &f->iods, f->iod_inl, &f->iod_cap, io->iod_nr, sizeof(*f->iods));
 	if (rc != 0)
 		return rc;
-	if (io->iod_nr > IOD_INL) {
-		f->iods = mem_calloc(io->iod_nr, sizeof(*f->iods));
-		if (f->iods == NULL) {
-			f->iods = f->iod_inl;
-			return -DER_NOMEM;
-		}
-	}
 	for (i = 0; i < io->iod_nr; i++) {
 		const daos_iod_t *iod = &io->iods[i];
 
@@ -957,6 +917,8 @@ __attribute__((flatten)) int co_fn
 vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 		struct vos_fetch **ret_f)
 {
+	struct vos_found found;
+	struct vos_key dkey;
 	struct vos_fetch *f;
 	int rc;
 
@@ -965,9 +927,18 @@ vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 		return rc;
 	if (io->epoch == 0 || (io->iods == NULL && io->iod_nr != 0))
 		return -DER_INVAL;
+	rc = vos_key_check(vos_dkey_kind(io->oid.id), io->dkey, &dkey);
+	if (rc != 0)
+		return rc;
+	if ((flags & VOS_FETCH_ASIDE) && co_others_ready())
+		vos_early_fetch(cont, io, &dkey, &found);
+	else
+		vos_early_path(cont, &io->oid, &dkey, &found);
 	f = fetch_alloc(cont);
 	if (f == NULL)
 		return -DER_NOMEM;
+	f->dkey = dkey;
+	f->found = found;
 	f->io = *io;
 	f->flags = flags;
 	f->distrust = (flags & VOS_FETCH_DISTRUST) != 0;

@@ -2,7 +2,7 @@
 #ifndef STORE_VOS_FETCH_H
 #define STORE_VOS_FETCH_H
 
-#include "store/vos/vos_internal.h"
+#include "store/vos/vos_early.h"
 
 enum {
 	IOD_INL = 2,
@@ -51,10 +51,8 @@ struct fetch_view {
  */
 struct fetch_check {
 	uint32_t iod;
-	bool single;  /* a single value */
-	bool whole;   /* all the checksums cover is read; else only what is wanted, to be trusted */
-	bool head_ok; /* nothing else lies in the block in front of what is covered ... */
-	bool tail_ok; /* ... and behind it */
+	bool single; /* a single value */
+	bool whole;  /* all the checksums cover is read; else only what is wanted, to be trusted */
 	uint32_t rec_size;
 	uint64_t at, len;  /* bytes wanted */
 	uint64_t cover_at; /* bytes covered; only if whole */
@@ -79,6 +77,7 @@ struct vos_fetch {
 	struct vos_io io;
 	uint32_t flags;
 	struct vos_key dkey;
+	struct vos_found found;
 	struct fetch_iod *iods;
 	struct fetch_piece *pieces;
 	struct fetch_view *views;
@@ -89,17 +88,19 @@ struct vos_fetch {
 	struct fetch_reuse *reuse;
 	uint8_t *sums; /* copies of stored checksums */
 	uint8_t *out;  /* what VOS_FETCH_NEED_SUMS asks for, when it is made */
-	bool out_made;
+	bool out_due;  /* it has room, and is not made yet */
+	bool grown;    /* a list may be outside the context */
+	uint32_t iod_cap, buf_cap, sums_cap, out_cap;
 	uint32_t piece_nr, piece_cap;
-	uint32_t view_nr, view_next;
+	uint32_t view_nr, view_cap, view_next;
 	uint32_t found_view; /* by the last search, and where it begins in the stream */
 	uint64_t found_pos;
 	uint32_t iov_nr, iov_cap;
 	uint32_t recx_nr, recx_cap;
-	uint64_t buf_bytes, buf_cap;
+	uint64_t buf_bytes;
 	uint32_t check_nr, check_cap;
 	uint32_t reuse_nr, reuse_cap;
-	uint64_t sums_bytes, sums_cap;
+	uint64_t sums_bytes;
 	uint64_t nvme_bytes; /* read */
 	uint32_t nvme_pieces;
 	bool distrust; /* check also what cache memory says has been checked */
@@ -118,10 +119,17 @@ struct vos_fetch {
 	uint8_t out_inl[SUMS_INL];
 };
 
-/* Make room for `need` entries in an array that may begin inside the context; for one more. */
-int vos_fetch_grow(void **arr, const void *inl, uint64_t nr, uint64_t need, uint64_t *cap,
-		   size_t size);
-int vos_fetch_grow32(void **arr, const void *inl, uint32_t nr, uint32_t *cap, size_t size);
+/* mem_grow() of one of its lists. */
+static inline int
+vos_fetch_grow(struct vos_fetch *f, void *list, const void *inl, uint32_t *cap, uint64_t need,
+	       size_t size)
+{
+	if (need <= *cap)
+		return 0;
+	f->grown = true;
+	return mem_grow_now(list, inl, cap, need, size);
+}
+
 /* Bytes [off, off + len) of the device, reading [read_off, read_off + read_len), at the end of the
  * stream. */
 int vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_off,

@@ -3,7 +3,7 @@
  *
  * Values in the heap are compared during the lookup, each time (they are short). For those in
  * blocks the lookup widens what is read to the chunks that the checksums cover, and notes what to
- * compare when all is in memory. Blocks that were compared are marked in the cache as trusted
+ * compare when all is in memory. Bytes that were compared are marked in the cache as trusted
  * (data.h): as long as they stay there they are neither compared again nor read with more around
  * them. Should they have left the cache between lookup and read, the fetch starts again and then
  * trusts nothing. So every byte that comes from the device is compared before it is returned.
@@ -37,8 +37,7 @@ sums_note(struct vos_fetch *f, const uint8_t *sum, uint64_t bytes, uint64_t *ret
 {
 	int rc;
 
-	rc = vos_fetch_grow((void **)&f->sums, f->sums_inl, f->sums_bytes, f->sums_bytes + bytes,
-			    &f->sums_cap, 1);
+	rc = vos_fetch_grow(f, &f->sums, f->sums_inl, &f->sums_cap, f->sums_bytes + bytes, 1);
 	if (rc != 0)
 		return rc;
 	memcpy(f->sums + f->sums_bytes, sum, bytes);
@@ -54,8 +53,8 @@ reuse_note(struct vos_fetch *f, uint32_t iod, uint32_t recx, uint64_t idx, uint6
 	struct fetch_reuse *r;
 	int rc;
 
-	rc = vos_fetch_grow32((void **)&f->reuse, f->reuse_inl, f->reuse_nr, &f->reuse_cap,
-			      sizeof(*f->reuse));
+	rc = vos_fetch_grow(f, &f->reuse, f->reuse_inl, &f->reuse_cap, f->reuse_nr + 1,
+			    sizeof(*f->reuse));
 	if (rc != 0)
 		return rc;
 	r = &f->reuse[f->reuse_nr];
@@ -72,8 +71,8 @@ check_note(struct vos_fetch *f, const struct fetch_check *check, const uint8_t *
 	struct fetch_check *c;
 	int rc;
 
-	rc = vos_fetch_grow32((void **)&f->checks, f->check_inl, f->check_nr, &f->check_cap,
-			      sizeof(*f->checks));
+	rc = vos_fetch_grow(f, &f->checks, f->check_inl, &f->check_cap, f->check_nr + 1,
+			    sizeof(*f->checks));
 	if (rc != 0)
 		return rc;
 	c = &f->checks[f->check_nr];
@@ -91,7 +90,6 @@ struct cover {
 	const uint8_t *sum; /* of the first chunk */
 	uint64_t sum_nr;
 	uint64_t addr; /* of the first record */
-	bool head_ok, tail_ok;
 };
 
 static struct cover
@@ -100,7 +98,6 @@ cover_of(uint64_t recs, uint32_t sum_len, const struct vos_ver_df *ver, const st
 {
 	uint64_t first = span->idx, last = span->idx + span->nr;
 	uint64_t grid = lo / recs * recs, end = csum_chunk_end(hi - 1, recs);
-	bool alone = ver->kind != VOS_VER_COUNTED;
 	struct cover c;
 
 	c.idx = grid > first ? grid : first;
@@ -110,9 +107,6 @@ cover_of(uint64_t recs, uint32_t sum_len, const struct vos_ver_df *ver, const st
 	c.sum = sums->sum + (c.idx / recs - first / recs) * sum_len;
 	c.sum_nr = csum_chunk_nr(c.idx, c.nr, recs);
 	c.addr = span->addr + (c.idx - first) * ver->rec_size;
-	/* the blocks of a counted extent hold others' bytes too */
-	c.head_ok = alone && c.idx == first;
-	c.tail_ok = alone && end == last;
 	return c;
 }
 
@@ -163,14 +157,6 @@ cover_inline(struct vos_fetch *f, uint32_t iod, const struct vos_ver_df *ver, co
 	return mismatch(f, iod, &ev);
 }
 
-static bool
-trusted(const struct vos_fetch *f, uint64_t off, uint64_t len)
-{
-	uint64_t blk = off / SPACE_BLOCK, end = (off + len + SPACE_BLOCK - 1) / SPACE_BLOCK;
-
-	return !f->distrust && data_is_trusted(f->cont->pool->data, blk, end - blk);
-}
-
 int
 vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos_seg *seg,
 		  const struct vos_ver_df *ver, uint64_t lo, uint64_t hi, const void **ret_data)
@@ -203,8 +189,6 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	*ret_data = NULL;
 	check = (struct fetch_check){
 	    .iod = iod,
-	    .head_ok = c.head_ok,
-	    .tail_ok = c.tail_ok,
 	    .rec_size = ver->rec_size,
 	    .len = (hi - lo) * ver->rec_size,
 	    .idx = c.idx,
@@ -212,7 +196,8 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	    .dev_off = c.addr,
 	    .epoch = ver->epoch,
 	};
-	check.whole = !trusted(f, c.addr + skip, check.len);
+	check.whole =
+	    f->distrust || !data_is_trusted(f->cont->pool->data, c.addr + skip, check.len);
 	check.at = f->nvme_bytes + (check.whole ? skip : 0);
 	check.cover_at = f->nvme_bytes;
 	check.cover_len = c.nr * ver->rec_size;
@@ -247,8 +232,6 @@ vos_fetch_checked_single(struct vos_fetch *f, uint32_t iod, const struct vos_sv 
 	    .iod = iod,
 	    .single = true,
 	    .whole = true,
-	    .head_ok = true,
-	    .tail_ok = true,
 	    .at = f->nvme_bytes,
 	    .len = sv->size,
 	    .cover_at = f->nvme_bytes,
@@ -283,7 +266,7 @@ struct span_part {
  * ascending order, so the search goes on where the last one ended. */
 static int
 for_views(struct vos_fetch *f, uint64_t at, uint64_t len,
-	  int (*fn)(struct vos_fetch *f, const struct span_part *part, void *arg), void *arg)
+	  int (*fn)(struct vos_fetch *f, const struct span_part *part))
 {
 	bool on = f->found_pos <= at;
 	uint64_t pos = on ? f->found_pos : 0, end = at + len;
@@ -300,7 +283,7 @@ for_views(struct vos_fetch *f, uint64_t at, uint64_t len,
 
 		if (part.skip < v->len) {
 			part.len = (end - pos < v->len ? end - pos : v->len) - part.skip;
-			rc = fn(f, &part, arg);
+			rc = fn(f, &part);
 		}
 		pos += v->len;
 	}
@@ -308,43 +291,32 @@ for_views(struct vos_fetch *f, uint64_t at, uint64_t len,
 }
 
 static int
-add_iov(struct vos_fetch *f, const struct span_part *part, void *arg)
+add_iov(struct vos_fetch *f, const struct span_part *part)
 {
 	return vos_fetch_iov_view(f, part->v, part->skip, part->len);
 }
 
 static int
-is_trusted(struct vos_fetch *f, const struct span_part *part, void *arg)
+is_trusted(struct vos_fetch *f, const struct span_part *part)
 {
-	uint64_t off = part->v->off + part->skip;
-	uint64_t first = off / SPACE_BLOCK, end = (off + part->len + SPACE_BLOCK - 1) / SPACE_BLOCK;
+	const struct fetch_view *v = part->v;
 
-	return part->v->own == NULL &&
-		       data_view_is_trusted(&part->v->view, first - part->v->view.blk, end - first)
-		   ? 0
-		   : 1;
+	return v->own == NULL && data_view_is_trusted(&v->view, v->off + part->skip, part->len) ? 0
+												: 1;
 }
 
-/* Trust the blocks of which everything that is in use was compared. */
 static int
-trust(struct vos_fetch *f, const struct span_part *part, void *arg)
+trust(struct vos_fetch *f, const struct span_part *part)
 {
-	const struct fetch_check *c = arg;
 	struct fetch_view *v = part->v;
-	uint64_t off = v->off + part->skip, end = off + part->len;
-	/* a view's end inside the range is at a block border, but for those of single values */
-	bool head = off == c->dev_off ? c->head_ok : true;
-	bool tail = end == c->dev_off + c->cover_len ? c->tail_ok : c->single;
-	uint64_t first = head ? off / SPACE_BLOCK : (off + SPACE_BLOCK - 1) / SPACE_BLOCK;
-	uint64_t last = tail ? (end + SPACE_BLOCK - 1) / SPACE_BLOCK : end / SPACE_BLOCK;
 
-	if (v->own == NULL && first < last)
-		data_view_trust(&v->view, first - v->view.blk, last - first);
+	if (v->own == NULL)
+		data_view_trust(&v->view, v->off + part->skip, part->len);
 	return 0;
 }
 
 static int
-forget(struct vos_fetch *f, const struct span_part *part, void *arg)
+forget(struct vos_fetch *f, const struct span_part *part)
 {
 	uint64_t off = part->v->off + part->skip;
 	uint64_t first = off / SPACE_BLOCK, end = (off + part->len + SPACE_BLOCK - 1) / SPACE_BLOCK;
@@ -379,7 +351,7 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 	uint64_t bad, bad_nr;
 	int rc;
 
-	if (!f->distrust && for_views(f, c->at, c->len, is_trusted, NULL) == 0) {
+	if (!f->distrust && for_views(f, c->at, c->len, is_trusted) == 0) {
 		f->cont->pool->csum_stats.trusted_bytes += c->len;
 		c->cover_len = 0;
 		return 0;
@@ -389,14 +361,14 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 		return FETCH_AGAIN;
 	}
 	f->iov_nr = 0;
-	rc = for_views(f, c->cover_at, c->cover_len, add_iov, NULL);
+	rc = for_views(f, c->cover_at, c->cover_len, add_iov);
 	if (rc != 0)
 		return rc;
 	if (compare(f, c, &bad, &bad_nr))
-		return for_views(f, c->cover_at, c->cover_len, trust, c);
+		return for_views(f, c->cover_at, c->cover_len, trust);
 	if (!f->reread) {
 		f->reread = true;
-		for_views(f, c->cover_at, c->cover_len, forget, NULL);
+		for_views(f, c->cover_at, c->cover_len, forget);
 		return FETCH_AGAIN;
 	}
 	ev.recx = (daos_recx_t){.rx_idx = bad, .rx_nr = bad_nr};
@@ -449,7 +421,8 @@ answer_take(struct vos_fetch *f, struct answer *a, uint64_t bytes, uint8_t *sum)
 		if (n > bytes)
 			n = bytes;
 		if (sum != NULL && a->iov->iov_base != NULL) {
-			csum_update(c, (const uint8_t *)a->iov->iov_base + a->off, n);
+			data_csum_update(f->cont->pool->data, c,
+					 (const uint8_t *)a->iov->iov_base + a->off, n);
 			any = true;
 		}
 		bytes -= n;
@@ -547,10 +520,11 @@ vos_fetch_sums_out(struct vos_fetch *f)
 		f->iods[i].sums_bytes = bytes;
 		total += bytes;
 	}
-	if (total == 0)
-		return 0;
-	f->out = total <= SUMS_INL ? memset(f->out_inl, 0, SUMS_INL) : mem_calloc(total, 1);
-	return f->out == NULL ? -DER_NOMEM : 0;
+	if (vos_fetch_grow(f, &f->out, f->out_inl, &f->out_cap, total, 1) != 0)
+		return -DER_NOMEM;
+	memset(f->out, 0, total);
+	f->out_due = total != 0;
+	return 0;
 }
 
 void co_fn
@@ -558,7 +532,7 @@ vos_fetch_sums_make(struct vos_fetch *f, bool yield)
 {
 	uint32_t i, reuse = 0;
 
-	if (f->out == NULL || f->out_made)
+	if (!f->out_due)
 		return;
 	for (i = 0; i < f->io.iod_nr; i++) {
 		uint8_t *out = f->out + f->iods[i].sums_first;
@@ -573,5 +547,5 @@ vos_fetch_sums_make(struct vos_fetch *f, bool yield)
 			reuse++;
 		memcpy(out, f->sums + f->reuse[reuse].sum, f->cont->csum.len);
 	}
-	f->out_made = true;
+	f->out_due = false;
 }

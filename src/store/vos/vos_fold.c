@@ -21,6 +21,7 @@
 #include "store/vos/vos_key.h"
 
 #include "base/log.h"
+#include "store/vos/vos_cache.h"
 
 enum {
 	FOLD_BYTES_MAX = 4096,
@@ -81,12 +82,12 @@ damaged(uint64_t off)
 __attribute__((always_inline)) static inline int
 fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 {
-	const struct vos_fold_df *df;
+	const struct vos_fold_df *df = heap_try_df(heap, off, 1);
 	const uint8_t *sum;
 	uint32_t at, len;
 	int rc;
 
-	rc = vos_fold_head(heap, off, &df);
+	rc = df == NULL ? HEAP_MISS : vos_fold_head(heap, off, df);
 	if (rc != 0)
 		return rc;
 	if (df->bytes == 0 || (!(df->flags & VOS_FOLD_NVME) && df->bytes > FOLD_BYTES_MAX) ||
@@ -94,13 +95,13 @@ fold_get(struct heap *heap, uint64_t off, struct vos_fold *ret_f)
 		return damaged(off);
 	at = data_at(df->flags, df->dkey_len + df->akey_len);
 	len = df->flags & VOS_FOLD_NVME ? sizeof(struct vos_run_df) : df->bytes;
-	sum = df->flags & VOS_FOLD_SUM ? heap_try(heap, off + at + len, 1) : NULL;
-	if (heap_try(heap, off, at + len) == NULL || (df->flags & VOS_FOLD_SUM && sum == NULL))
+	sum = df->flags & VOS_FOLD_SUM ? (const uint8_t *)df + at + len : NULL;
+	if (!heap_try_more(heap, off, at + len + (sum != NULL)))
 		return HEAP_MISS;
 	if (sum != NULL &&
 	    (*sum == 0 || *sum > (df->rec_size != 0 ? VOS_SUMS_HERE_MAX : CSUM_LEN_MAX)))
 		return damaged(off);
-	if (sum != NULL && heap_try(heap, off + at + len, 1 + *sum) == NULL)
+	if (sum != NULL && !heap_try_more(heap, off, at + len + sum_room(*sum)))
 		return HEAP_MISS;
 	*ret_f = (struct vos_fold){
 	    .off = off,

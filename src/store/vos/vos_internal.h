@@ -329,7 +329,20 @@ struct vos_sv;
 
 /* --- keys (vos_key.c) ------------------------------------------------------------------- */
 
-int vos_key_check(enum btree_kind kind, const daos_key_t *in, struct vos_key *ret_key);
+static inline int
+vos_key_check(enum btree_kind kind, const daos_key_t *in, struct vos_key *ret_key)
+{
+	if (in == NULL || in->iov_buf == NULL || in->iov_len == 0)
+		return -DER_INVAL;
+	if (in->iov_len > VOS_KEY_LEN_MAX)
+		return -DER_KEY2BIG;
+	if (kind == BTREE_UINT && in->iov_len != sizeof(uint64_t))
+		return -DER_INVAL;
+	ret_key->buf = in->iov_buf;
+	ret_key->len = in->iov_len;
+	return 0;
+}
+
 /* In the order of the tree. */
 int vos_key_cmp(enum btree_kind kind, const struct vos_key *a, const struct vos_key *b);
 
@@ -429,22 +442,10 @@ int vos_fold_akey(struct vos_tx *t, const struct vos_path *path, const struct vo
 
 /* --- cache (vos_cache.c) ----------------------------------------------------------------- */
 
-/* Where the place is if it is cached, and is to be put if not. NULL: it is not worth caching. */
-struct vos_cache_ent *vos_cache_slot(struct vos_pool *pool, uint64_t cont_id,
-				     const struct vos_oid *oid, const struct vos_key *dkey);
-/* The entry if the slot holds it. */
-bool vos_cache_match(const struct vos_cache_ent *ent, uint64_t cont_id, const struct vos_oid *oid,
-		     const struct vos_key *dkey);
-void vos_cache_fill(struct vos_pool *pool, struct vos_cache_ent *ent, uint64_t cont_id,
-		    const struct vos_oid *oid, const struct vos_key *dkey, uint64_t obj,
-		    uint64_t dkey_off);
 /* A transaction begins; it is aborted. */
 void vos_cache_begin(struct vos_pool *pool);
 void vos_cache_abort(struct vos_pool *pool);
 void vos_cache_clear(struct vos_pool *pool);
-/* dkey NULL: the object alone (those of its dkeys are gone before). */
-void vos_cache_del(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
-		   const struct vos_key *dkey);
 
 /* --- punches and visibility (vos_visible.c) ------------------------------------------------ */
 

@@ -15,6 +15,7 @@
 #include "store/vos/vos_key.h"
 
 #include "base/log.h"
+#include "store/vos/vos_cache.h"
 
 enum { RECORD_USUAL = 192 }; /* bytes of the lines that a folded record with a small value takes */
 
@@ -23,20 +24,6 @@ static const struct btree_conf key_tree_conf[] = {
     [BTREE_LEX] = {.kind = BTREE_LEX, .val_bytes = 8},
     [BTREE_HASH] = {.kind = BTREE_HASH, .val_bytes = 8, .keys_apart = true},
 };
-
-int
-vos_key_check(enum btree_kind kind, const daos_key_t *in, struct vos_key *ret_key)
-{
-	if (in == NULL || in->iov_buf == NULL || in->iov_len == 0)
-		return -DER_INVAL;
-	if (in->iov_len > VOS_KEY_LEN_MAX)
-		return -DER_KEY2BIG;
-	if (kind == BTREE_UINT && in->iov_len != sizeof(uint64_t))
-		return -DER_INVAL;
-	ret_key->buf = in->iov_buf;
-	ret_key->len = in->iov_len;
-	return 0;
-}
 
 static struct btree_key
 tree_key(enum btree_kind kind, const struct vos_key *key)
@@ -141,14 +128,18 @@ int
 vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
 	      uint64_t *ret_off)
 {
-	struct btree_key bk = tree_key(kind, key);
-	struct btree bt = vos_key_tree(heap, root);
-	uint64_t val, near = bk.num;
+	uint64_t val, num = 0, near = 0;
 	int rc;
 
-	rc = kind == BTREE_UINT ? btree_near_num(bt, bk.num, &near, &val)
-				: btree_lookup(bt, &bk, &val);
-	if (rc == -DER_NONEXIST || near != bk.num) {
+	if (kind == BTREE_UINT) {
+		memcpy(&num, key->buf, sizeof(num));
+		rc = btree_near_num(heap, root, num, &near, &val);
+	} else {
+		struct btree_key bk = tree_key(kind, key);
+
+		rc = btree_lookup(vos_key_tree(heap, root), &bk, &val);
+	}
+	if (rc == -DER_NONEXIST || (rc == 0 && near != num)) {
 		*ret_off = 0;
 		return 0;
 	}

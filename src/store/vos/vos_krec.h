@@ -59,19 +59,24 @@ vos_damaged(uint64_t off, const char *what)
 int vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
 		  uint64_t *ret_off);
 
+/* The rest of a record of its own, whose first byte was seen. */
+static inline int
+vos_key_rest(struct heap *heap, uint64_t off, enum vos_key_kind kind, const struct vos_key_df *k)
+{
+	if (k->kind != kind)
+		return vos_damaged(off, "key record of another kind than expected");
+	return heap_try_more(heap, off, sizeof(*k)) &&
+		       heap_try_more(heap, off, sizeof(*k) + k->key_len)
+		   ? 0
+		   : HEAP_MISS;
+}
+
 /* The bytes of a record of its own. */
 static inline int
 vos_key_at(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_key_df **ret_k)
 {
-	struct vos_key_df *k = heap_try_df(heap, off, sizeof(*k));
-
-	*ret_k = k;
-	if (k == NULL)
-		return HEAP_MISS;
-	if (k->kind != kind)
-		return vos_damaged(off, "key record of another kind than expected");
-	return k->key_len != 0 && heap_try(heap, off, sizeof(*k) + k->key_len) == NULL ? HEAP_MISS
-										       : 0;
+	*ret_k = heap_try_df(heap, off, 1);
+	return *ret_k == NULL ? HEAP_MISS : vos_key_rest(heap, off, kind, *ret_k);
 }
 
 static inline bool
@@ -88,14 +93,11 @@ vos_fold_keys_at(uint8_t flags)
 	return sizeof(struct vos_fold_df) + (flags & VOS_FOLD_START ? sizeof(uint64_t) : 0);
 }
 
-/* The head of a folded record. */
+/* The head of a folded record whose first byte was seen. */
 static inline int
-vos_fold_head(struct heap *heap, uint64_t off, const struct vos_fold_df **ret_df)
+vos_fold_head(struct heap *heap, uint64_t off, const struct vos_fold_df *df)
 {
-	const struct vos_fold_df *df = heap_try_df(heap, off, sizeof(*df));
-
-	*ret_df = df;
-	if (df == NULL)
+	if (!heap_try_more(heap, off, sizeof(*df)))
 		return HEAP_MISS;
 	if (!vos_fold_is(df->kind) || df->dkey_len + df->akey_len > VOS_FOLD_KEYS_MAX ||
 	    (df->flags & ~VOS_FOLD_FLAGS) != 0 ||
@@ -128,17 +130,17 @@ vos_fold_level(const struct vos_fold_df *df, uint64_t off, enum vos_key_kind kin
 }
 
 static inline int
-vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
+vos_fold_krec(struct heap *heap, uint64_t off, const struct vos_fold_df *df, enum vos_key_kind kind,
+	      struct vos_krec *ret_k)
 {
-	const struct vos_fold_df *df;
 	int rc;
 
-	rc = vos_fold_head(heap, off, &df);
+	rc = vos_fold_head(heap, off, df);
 	if (rc != 0)
 		return rc;
 	if (kind < (df->kind & ~VOS_FOLDED))
 		return vos_damaged(off, "damaged folded record");
-	if (heap_try(heap, off, vos_fold_keys_at(df->flags) + df->dkey_len + df->akey_len) == NULL)
+	if (!heap_try_more(heap, off, vos_fold_keys_at(df->flags) + df->dkey_len + df->akey_len))
 		return HEAP_MISS;
 	*ret_k = vos_fold_level(df, off, kind);
 	return 0;
@@ -148,13 +150,14 @@ vos_fold_krec(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vo
 static inline int
 vos_krec_get(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
 {
-	const uint8_t *first = heap_try(heap, off, 1);
-	struct vos_key_df *k;
+	const struct vos_key_df *k = heap_try_df(heap, off, 1);
 	int rc;
 
-	if (first != NULL && vos_fold_is(*first))
-		return vos_fold_krec(heap, off, kind, ret_k);
-	rc = vos_key_at(heap, off, kind, &k);
+	if (k == NULL)
+		return HEAP_MISS;
+	if (k->kind & VOS_FOLDED)
+		return vos_fold_krec(heap, off, (const struct vos_fold_df *)k, kind, ret_k);
+	rc = vos_key_rest(heap, off, kind, k);
 	if (rc != 0)
 		return rc;
 	*ret_k = (struct vos_krec){

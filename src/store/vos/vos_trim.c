@@ -18,6 +18,7 @@
 #include "store/vos/vos_trim_walk.h"
 
 #include "base/log.h"
+#include "store/vos/vos_cache.h"
 
 /* --- keys that live across yields --- */
 

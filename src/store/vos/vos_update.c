@@ -55,7 +55,7 @@ vos_update_alloc(struct vos_cont *cont)
 	up->nvme_bytes = 0;
 	up->overlapped = false;
 	up->resv = (struct heap_resv){0};
-	up->found_seq = UINT64_MAX;
+	up->found.seq = UINT64_MAX;
 	return up;
 }
 
@@ -111,29 +111,6 @@ vos_update_pool_fini(struct vos_pool *pool)
 	}
 }
 
-/* Make room for one more entry of an array that begins inside the context. */
-static int
-grow(void **arr, const void *inl, uint32_t nr, uint32_t *cap, size_t size)
-{
-	uint32_t new_cap = *cap * 2;
-	void *p;
-
-	if (nr < *cap)
-		return 0;
-	if (*arr == inl) {
-		p = mem_alloc(new_cap * size);
-		if (p != NULL)
-			memcpy(p, inl, nr * size);
-	} else {
-		p = mem_realloc(*arr, new_cap, size);
-	}
-	if (p == NULL)
-		return -DER_NOMEM;
-	*arr = p;
-	*cap = new_cap;
-	return 0;
-}
-
 /* --- cutting into pieces --- */
 
 static int
@@ -142,8 +119,8 @@ piece_add(struct vos_update *up, uint8_t kind, uint64_t idx, uint64_t nr, uint64
 	struct vos_piece *piece;
 	int rc;
 
-	rc = grow((void **)&up->pieces, up->piece_inl, up->piece_nr, &up->piece_cap,
-		  sizeof(*up->pieces));
+	rc = mem_grow(&up->pieces, up->piece_inl, &up->piece_cap, up->piece_nr + 1,
+		      sizeof(*up->pieces));
 	if (rc != 0)
 		return rc;
 	piece = &up->pieces[up->piece_nr++];
@@ -182,7 +159,7 @@ ext_add(struct vos_update *up, uint64_t blk_nr, uint32_t flags, bool last, uint3
 	uint32_t tries = 0;
 	int rc;
 
-	rc = grow((void **)&up->exts, up->ext_inl, up->ext_nr, &up->ext_cap, sizeof(*up->exts));
+	rc = mem_grow(&up->exts, up->ext_inl, &up->ext_cap, up->ext_nr + 1, sizeof(*up->exts));
 	if (rc != 0)
 		return rc;
 	do {
@@ -437,7 +414,7 @@ iov_add(struct vos_update *up, void *base, size_t len)
 {
 	int rc;
 
-	rc = grow((void **)&up->iovs, up->iov_inl, up->iov_nr, &up->iov_cap, sizeof(*up->iovs));
+	rc = mem_grow(&up->iovs, up->iov_inl, &up->iov_cap, up->iov_nr + 1, sizeof(*up->iovs));
 	if (rc == 0)
 		up->iovs[up->iov_nr++] = (struct iovec){.iov_base = base, .iov_len = len};
 	return rc;
@@ -532,17 +509,6 @@ vos_update_log_bytes(const struct vos_update *up)
 }
 
 /*
- * The record of a key is seldom in the processor's cache. Looked up first of all, it arrives while
- * the update is prepared; and if nothing has changed by the commit, it is not sought again.
- */
-static void
-path_find_early(struct vos_update *up)
-{
-	if (vos_path_find(up->cont, &up->io.oid, &up->dkey, &up->found_obj, &up->found_dkey) == 0)
-		up->found_seq = heap_change_seq(up->cont->pool->heap);
-}
-
-/*
  * Promises of heap space are in slabs of their own, for the worst case: three of them for the
  * smallest update. Held until the commit, those of many updates under way would refuse a pool that
  * has room for all of them. So what is small only has to fit at the beginning, and takes what it
@@ -561,7 +527,7 @@ update_prepare(struct vos_update *up)
 	rc = vos_key_check(vos_dkey_kind(up->io.oid.id), up->io.dkey, &up->dkey);
 	if (rc != 0)
 		return rc;
-	path_find_early(up);
+	vos_early_path(up->cont, &up->io.oid, &up->dkey, &up->found);
 	if (up->io.iod_nr > IOD_INL) {
 		up->iods = mem_calloc(up->io.iod_nr, sizeof(*up->iods));
 		if (up->iods == NULL) {
@@ -601,7 +567,11 @@ update_prepare(struct vos_update *up)
 		heap_reserve_less(pool->heap, &up->resv, 0);
 	if (rc == 0)
 		rc = views_get(up);
-	return rc != 0 ? rc : iovs_build(up);
+	if (rc != 0)
+		return rc;
+	if (up->view_nr > 0 && up->io.iods[0].iod_type == DAOS_IOD_ARRAY)
+		vos_early_segment(pool->heap, &up->found, up->pieces[0].idx);
+	return iovs_build(up);
 }
 
 int co_fn

@@ -6,7 +6,7 @@
 #ifndef STORE_VOS_UPDATE_H
 #define STORE_VOS_UPDATE_H
 
-#include "store/vos/vos_internal.h"
+#include "store/vos/vos_early.h"
 
 /* What a context holds without further allocations. */
 enum {
@@ -61,9 +61,7 @@ struct vos_update {
 	bool sums_filled; /* the checksums of the pieces are there */
 	uint64_t nvme_bytes;
 	struct heap_resv resv;
-	/* Where its object and dkey were when heap_change_seq() was found_seq; UINT64_MAX: not
-	 * known. */
-	uint64_t found_seq, found_obj, found_dkey;
+	struct vos_found found;
 	/* written beside its transaction (vos_update_write.c): */
 	bool overlapped;
 	uint32_t writes_left;

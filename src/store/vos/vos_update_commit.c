@@ -15,11 +15,7 @@ enum {
 static int
 path_find(const struct vos_update *up, uint64_t *ret_obj, uint64_t *ret_dkey)
 {
-	if (up->found_seq != heap_change_seq(up->cont->pool->heap))
-		return vos_path_find(up->cont, &up->io.oid, &up->dkey, ret_obj, ret_dkey);
-	*ret_obj = up->found_obj;
-	*ret_dkey = up->found_dkey;
-	return 0;
+	return vos_path_again(up->cont, &up->io.oid, &up->dkey, &up->found, ret_obj, ret_dkey);
 }
 
 static int

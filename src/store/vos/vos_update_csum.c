@@ -226,7 +226,8 @@ vos_update_sums_fill(struct vos_update *up)
 	}
 	for (i = 0; rc == 0 && known && i < up->view_nr; i++)
 		if (up->views[i].own == NULL)
-			data_view_trust(&up->views[i].view, 0, up->views[i].view.blk_nr);
+			data_view_trust(&up->views[i].view, up->views[i].ext.blk * SPACE_BLOCK,
+					(uint64_t)up->views[i].ext.blk_nr * SPACE_BLOCK);
 	up->sums_filled = rc == 0;
 	return rc;
 }

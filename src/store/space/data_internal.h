@@ -1,0 +1,91 @@
+/* Private parts of the block cache. */
+#ifndef STORE_DATA_INTERNAL_H
+#define STORE_DATA_INTERNAL_H
+
+#include <assert.h>
+
+#include "base/hash.h"
+#include "runtime/xs.h"
+#include "store/space/data.h"
+
+enum {
+	BUCKET_RUN = 16,
+	UNWANTED_MAX = 32,
+	FRAME_NONE = UINT32_MAX,
+};
+
+/* Of a frame's bytes, since they came (data_known.c). */
+struct frame_known {
+	uint16_t trusted_lo, trusted_hi; /* [lo, hi) were compared with checksums */
+	uint16_t crc_len[2];             /* its first and its last so many bytes ... */
+	uint32_t crc[2];                 /* ... have this CRC-32C */
+};
+
+struct frame {
+	uint64_t blk;
+	uint32_t next; /* in the hash chain */
+	uint32_t pin_nr : 28;
+	bool linked : 1;  /* in the hash table */
+	bool used : 1;    /* since the hand passed */
+	bool loading : 1; /* its content is on the way */
+	bool bad : 1;     /* it did not arrive */
+	struct frame_known known;
+};
+static_assert(sizeof(struct frame) == 32, "two to a line of the processor's cache");
+
+struct data {
+	struct data_conf conf;
+	struct dev *dev;
+	uint8_t *mem; /* of the frames, aligned to huge pages within: */
+	uint8_t *mem_base;
+	uint64_t mem_bytes;
+	struct frame *frames;
+	uint32_t *buckets;
+	uint32_t bucket_mask;
+	uint32_t frame_nr;  /* the budget */
+	uint32_t frame_max; /* with the overdraft */
+	uint32_t hand;
+	uint32_t claimed_nr;
+	uint32_t live_nr;                /* frames with memory: linked or pinned */
+	uint64_t unwanted[UNWANTED_MAX]; /* blocks whose frames are not marked so yet */
+	uint32_t unwanted_nr;
+	struct list claim_waiters;
+	struct co_waitq load_wq;
+
+	struct list queue; /* data_write */
+	uint32_t queue_nr;
+	uint32_t writing_nr;
+	struct xs_hook hook;
+	struct co_waitq quiet_wq; /* the last write ended */
+	struct xs_timer retry_timer;
+
+	struct xs_timer idle_timer;
+	bool used; /* since the idle timer looked */
+	struct data_stats stats;
+};
+
+static inline uint8_t *
+frame_mem(const struct data *d, uint32_t f)
+{
+	return d->mem + (uint64_t)f * SPACE_BLOCK;
+}
+
+/* Neighbouring blocks come and go together: their buckets share a line of the processor's cache. */
+static inline uint32_t *
+bucket(const struct data *d, uint64_t blk)
+{
+	return &d->buckets[(hash_u64(blk / BUCKET_RUN) * BUCKET_RUN + blk % BUCKET_RUN) &
+			   d->bucket_mask];
+}
+
+static inline uint32_t
+lookup(const struct data *d, uint64_t blk)
+{
+	uint32_t f = *bucket(d, blk);
+
+	while (f != FRAME_NONE && d->frames[f].blk != blk)
+		f = d->frames[f].next;
+	return f;
+}
+
+#endif

@@ -1,0 +1,75 @@
+/*
+ * Looking for keys before they are needed.
+ *
+ * Of a large index the processor's cache holds the inner nodes. A leaf and a key's record come from
+ * memory, one after the other, and each takes about as long as all instructions of a small fetch. So
+ * they are asked for early, and the time is filled: by an update with its own preparation and the
+ * arrival of its data, by a fetch with the other requests of its turn.
+ *
+ * Nothing here decides anything. A missing page or a damaged record ends the look; the operation
+ * meets it again and deals with it. What was found is used only if the heap has not changed since.
+ */
+#include "store/vos/vos_early.h"
+
+void
+vos_early_path(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey,
+	       struct vos_found *ret_found)
+{
+	int rc = vos_path_find(cont, oid, dkey, &ret_found->obj, &ret_found->dkey);
+
+	ret_found->seq = rc == 0 ? heap_change_seq(cont->pool->heap) : UINT64_MAX;
+}
+
+bool
+vos_early_segment(struct heap *heap, const struct vos_found *found, uint64_t idx)
+{
+	struct vos_krec k;
+
+	if (found->seq != heap_change_seq(heap) || found->dkey == 0)
+		return false;
+	if (vos_krec_get(heap, found->dkey, VOS_KEY_DKEY, &k) != 0 || k.tag != VOS_CHILD_ONE)
+		return false;
+	if (vos_krec_get(heap, k.child, VOS_KEY_AKEY, &k) != 0 || k.tag != VOS_CHILD_TREE)
+		return false;
+	btree_prefetch_num(heap, k.child, idx);
+	return true;
+}
+
+/* The leaf with a dkey that is a number. False: the object has no tree. */
+static bool
+early_leaf(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey)
+{
+	struct heap *heap = cont->pool->heap;
+	struct vos_krec k;
+	uint64_t obj, num;
+
+	if (vos_obj_find(cont, oid, &obj) != 0 || obj == 0)
+		return false;
+	if (vos_krec_get(heap, obj, VOS_KEY_OBJ, &k) != 0 || k.tag != VOS_CHILD_TREE)
+		return false;
+	memcpy(&num, dkey->buf, sizeof(num));
+	btree_prefetch_num(heap, k.child, num);
+	return true;
+}
+
+/* A step pays where memory is likely to be waited for: the dkeys of values are many, those of arrays
+ * few beside their segments. A key that is no number is compared with that in its record at once. */
+void co_fn
+vos_early_fetch(struct vos_cont *cont, const struct vos_io *io, const struct vos_key *dkey,
+		struct vos_found *ret_found)
+{
+	const daos_iod_t *iod = io->iods;
+	bool array = io->iod_nr > 0 && iod->iod_type == DAOS_IOD_ARRAY;
+	bool steps = !array && vos_dkey_kind(io->oid.id) == BTREE_UINT && early_leaf(cont, &io->oid, dkey);
+
+	ret_found->seq = UINT64_MAX;
+	if (steps)
+		co_step_aside();
+	if (vos_cont_check(cont) != 0)
+		return;
+	vos_early_path(cont, &io->oid, dkey, ret_found);
+	if (array && iod->iod_nr > 0 && iod->iod_recxs != NULL)
+		steps = vos_early_segment(cont->pool->heap, ret_found, iod->iod_recxs[0].rx_idx);
+	if (steps)
+		co_step_aside();
+}
