@@ -314,6 +314,8 @@ MUTANTS = [
      "frame->known = (struct frame_known){0};", "", "vos_csum"),
     ("the checksum of a block's part is taken for that of another", "space/data_known.c",
      "k->crc_len[side] != len", "k->crc_len[side] < len", "data"),
+    ("what is in memory is hoped to be trusted, and not looked at", "vos/vos_fetch.c",
+     "views_find(f) && vos_fetch_hope_holds(f) ?", "views_find(f) ?", "vos_csum"),
     ("what was trusted at lookup is not looked at again after the read", "vos/vos_fetch_csum.c",
      "f->distrust = true; return FETCH_AGAIN;", "c->cover_len = 0; return 0;", "vos_csum;vos_model"),
     ("what comes with wrong checksums is trusted in memory", "vos/vos_update_csum.c",

@@ -1,10 +1,10 @@
 /*
  * Block cache: what is known of the bytes in a frame, so that readers need not go over them again.
  *
- * The content of a frame does not change once readers find it, and what is known goes when the frame
- * is taken for another block. Values seldom begin and end at the borders of blocks, so all is by
- * bytes. A frame has one trusted range. It remembers the CRC of two ranges, one from its start and
- * one to its end: a border of an extent or of a chunk cuts it into just these.
+ * The content of a frame does not change once readers find it, and what is known goes when the
+ * frame is taken for another block. Values seldom begin and end at the borders of blocks, so all is
+ * by bytes. A frame has one trusted range. It remembers the CRC of two ranges, one from its start
+ * and one to its end: a border of an extent or of a chunk cuts it into just these.
  */
 #include <daos_prop.h>
 
@@ -52,7 +52,8 @@ data_is_trusted(const struct data *d, uint64_t off, uint64_t len)
 	for (uint64_t end = off + len; off < end; off = next_block(off)) {
 		uint32_t f = lookup(d, off / SPACE_BLOCK);
 
-		if (f == FRAME_NONE || !part_is_trusted(&d->frames[f].known, part_of(off, end - off)))
+		if (f == FRAME_NONE ||
+		    !part_is_trusted(&d->frames[f].known, part_of(off, end - off)))
 			return false;
 	}
 	return true;

@@ -2,10 +2,10 @@
  * B+tree: searching numbers. Every fetch and update of an array does that twice, for the chunk and
  * for the segment, so it goes without a path and without the comparisons that other keys need.
  *
- * The chunks of an array that one target has are keys at equal distances, and ascending inserts fill
- * nodes completely. Then where a key lies can be computed, and a lookup reads two or three lines of a
- * node instead of all sixteen. A guess is always compared with the keys; a wrong one is followed by
- * a search.
+ * The chunks of an array that one target has are keys at equal distances, and ascending inserts
+ * fill nodes completely. Then where a key lies can be computed, and a lookup reads two or three
+ * lines of a node instead of all sixteen. A guess is always compared with the keys; a wrong one is
+ * followed by a search.
  */
 #include "store/tree/btree_internal.h"
 
@@ -83,7 +83,8 @@ child_of(struct nums n, uint64_t num, struct key_range *ret_range)
 
 		pos = guess < last ? guess : last;
 		*ret_range = (struct key_range){.first = first + pos * span, .span = span};
-		if ((pos == 0 || num_at(n, pos) <= num) && (pos == last || num < num_at(n, pos + 1)))
+		if ((pos == 0 || num_at(n, pos) <= num) &&
+		    (pos == last || num < num_at(n, pos + 1)))
 			return pos;
 	}
 	ret_range->span = 0;

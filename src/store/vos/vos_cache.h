@@ -8,7 +8,8 @@
 static inline uint64_t
 vos_cache_hash(uint64_t cont_id, const struct vos_oid *oid, const struct vos_key *dkey)
 {
-	uint64_t h = hash_u64(oid->id.lo + (cont_id << 40) + (oid->id.hi + oid->shard * 0x9e37ull) * 0x9e3779b97f4a7c15);
+	uint64_t h = hash_u64(oid->id.lo + (cont_id << 40) +
+			      (oid->id.hi + oid->shard * 0x9e37ull) * 0x9e3779b97f4a7c15);
 
 	return dkey == NULL ? h : h ^ hash_bytes(dkey->buf, dkey->len, 0);
 }

@@ -2,9 +2,9 @@
  * Looking for keys before they are needed.
  *
  * Of a large index the processor's cache holds the inner nodes. A leaf and a key's record come from
- * memory, one after the other, and each takes about as long as all instructions of a small fetch. So
- * they are asked for early, and the time is filled: by an update with its own preparation and the
- * arrival of its data, by a fetch with the other requests of its turn.
+ * memory, one after the other, and each takes about as long as all instructions of a small fetch.
+ * So they are asked for early, and the time is filled: by an update with its own preparation and
+ * the arrival of its data, by a fetch with the other requests of its turn.
  *
  * Nothing here decides anything. A missing page or a damaged record ends the look; the operation
  * meets it again and deals with it. What was found is used only if the heap has not changed since.
@@ -52,15 +52,17 @@ early_leaf(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_ke
 	return true;
 }
 
-/* A step pays where memory is likely to be waited for: the dkeys of values are many, those of arrays
- * few beside their segments. A key that is no number is compared with that in its record at once. */
+/* A step pays where memory is likely to be waited for: the dkeys of values are many, those of
+ * arrays few beside their segments. A key that is no number is compared with that in its record at
+ * once. */
 void co_fn
 vos_early_fetch(struct vos_cont *cont, const struct vos_io *io, const struct vos_key *dkey,
 		struct vos_found *ret_found)
 {
 	const daos_iod_t *iod = io->iods;
 	bool array = io->iod_nr > 0 && iod->iod_type == DAOS_IOD_ARRAY;
-	bool steps = !array && vos_dkey_kind(io->oid.id) == BTREE_UINT && early_leaf(cont, &io->oid, dkey);
+	bool steps =
+	    !array && vos_dkey_kind(io->oid.id) == BTREE_UINT && early_leaf(cont, &io->oid, dkey);
 
 	ret_found->seq = UINT64_MAX;
 	if (steps)

@@ -15,8 +15,8 @@ void vos_early_path(struct vos_cont *cont, const struct vos_oid *oid, const stru
 /* Ask it for the segment of record idx, if the dkey has one array with many. False: it has not. */
 bool vos_early_segment(struct heap *heap, const struct vos_found *found, uint64_t idx);
 /* Both, for a fetch; others run while each step's memory is on its way. */
-void co_fn vos_early_fetch(struct vos_cont *cont, const struct vos_io *io, const struct vos_key *dkey,
-			   struct vos_found *ret_found);
+void co_fn vos_early_fetch(struct vos_cont *cont, const struct vos_io *io,
+			   const struct vos_key *dkey, struct vos_found *ret_found);
 
 /* vos_path_find(), unless nothing has changed since they were found. */
 static inline int

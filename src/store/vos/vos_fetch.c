@@ -575,6 +575,7 @@ fetch_lookup(struct vos_fetch *f)
 	f->nvme_bytes = 0;
 	f->nvme_pieces = 0;
 	f->check_nr = 0;
+	f->hoped = false;
 	f->reuse_nr = 0;
 	f->sums_bytes = 0;
 	f->lsn = 0;
@@ -887,6 +888,8 @@ fetch_load(struct vos_fetch *f)
 		return rc;
 	if (f->flags & VOS_FETCH_DISTRUST)
 		views_forget(f);
+	if (f->hoped)
+		return views_find(f) && vos_fetch_hope_holds(f) ? 0 : FETCH_AGAIN;
 	if (!views_find(f)) {
 		space_hold(pool->space, &hold);
 		rc = views_read(f);
@@ -901,8 +904,10 @@ fetch_run(struct vos_fetch *f)
 	struct vos_pool *pool = f->cont->pool;
 	int rc;
 
-	while ((rc = fetch_load(f)) == FETCH_AGAIN)
+	while ((rc = fetch_load(f)) == FETCH_AGAIN) {
+		f->hopeful = false;
 		views_put(f);
+	}
 	if (rc == 0)
 		rc = iovs_build(f);
 	if (rc == 0 && f->flags & VOS_FETCH_NEED_SUMS)
@@ -942,6 +947,7 @@ vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 	f->io = *io;
 	f->flags = flags;
 	f->distrust = (flags & VOS_FETCH_DISTRUST) != 0;
+	f->hopeful = !f->distrust;
 	rc = fetch_check(f);
 	if (rc == 0)
 		rc = fetch_run(f);

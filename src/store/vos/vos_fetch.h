@@ -103,6 +103,8 @@ struct vos_fetch {
 	uint64_t sums_bytes;
 	uint64_t nvme_bytes; /* read */
 	uint32_t nvme_pieces;
+	bool hopeful;  /* checksums of blocks may be left aside ... */
+	bool hoped;    /* ... and some were */
 	bool distrust; /* check also what cache memory says has been checked */
 	bool reread;   /* a mismatch was seen and the blocks are read from the device again */
 	uint64_t lsn;  /* of the newest change that was seen */
@@ -147,6 +149,8 @@ int vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const st
 		      const void **ret_data);
 /* A single value with a checksum: inline compared at once, others before their pieces are added. */
 int vos_fetch_checked_single(struct vos_fetch *f, uint32_t iod, const struct vos_sv *sv);
+/* All was found in the cache after a lookup that hoped: is it trusted? */
+bool vos_fetch_hope_holds(struct vos_fetch *f);
 /* All is in memory: compare. FETCH_AGAIN: from the lookup on. */
 enum { FETCH_AGAIN = 1 };
 int co_fn vos_fetch_check(struct vos_fetch *f);

@@ -8,6 +8,10 @@
  * them. Should they have left the cache between lookup and read, the fetch starts again and then
  * trusts nothing. So every byte that comes from the device is compared before it is returned.
  *
+ * Of what small writes have cut up, finding the checksums costs as much as the rest of the lookup.
+ * So the first attempt leaves out those that it cannot pass on anyway, in the hope that all is in
+ * memory and trusted; if it is not, there is a second one before anything is read.
+ *
  * A mismatch may have arisen in memory or on the way: the blocks are read from the device once more
  * before it is reported.
  */
@@ -157,6 +161,34 @@ cover_inline(struct vos_fetch *f, uint32_t iod, const struct vos_ver_df *ver, co
 	return mismatch(f, iod, &ev);
 }
 
+/* Do records [lo, hi) hold all that the extent asks for of some chunk? */
+static bool
+holds_a_chunk(const daos_recx_t *r, uint64_t recs, uint64_t lo, uint64_t hi)
+{
+	uint64_t first = lo == r->rx_idx ? lo : csum_chunk_end(lo - 1, recs);
+
+	return first < hi && (hi == r->rx_idx + r->rx_nr || csum_chunk_end(first, recs) <= hi);
+}
+
+/* Add them without a look at their checksums, if they are in blocks. */
+static int
+hope(struct vos_fetch *f, const struct vos_seg *seg, const struct vos_ver_df *ver, uint64_t lo,
+     uint64_t hi, bool *ret_added)
+{
+	uint64_t off, len = (hi - lo) * ver->rec_size;
+	struct vos_span span;
+	int rc;
+
+	rc = vos_span_get(f->cont->pool->heap, ver, seg->start, seg->df.len, &(struct vos_sums){0},
+			  &span);
+	*ret_added = rc == 0 && span.kind == VOS_VER_NVME;
+	if (!*ret_added)
+		return rc;
+	f->hoped = true;
+	off = span.addr + (lo - span.idx) * ver->rec_size;
+	return vos_fetch_nvme(f, off, len, off, len);
+}
+
 int
 vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos_seg *seg,
 		  const struct vos_ver_df *ver, uint64_t lo, uint64_t hi, const void **ret_data)
@@ -167,9 +199,16 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	const uint8_t *p = NULL;
 	struct vos_sums sums;
 	struct vos_span span;
+	bool added = false;
 	struct cover c;
-	int rc;
+	int rc = 0;
 
+	*ret_data = NULL;
+	if (f->hopeful && !((f->flags & VOS_FETCH_NEED_SUMS) &&
+			    holds_a_chunk(&f->io.iods[iod].iod_recxs[recx], recs, lo, hi)))
+		rc = hope(f, seg, ver, lo, hi, &added);
+	if (rc != 0 || added)
+		return rc;
 	rc = vos_sums_get(heap, f->cont, ver, seg->start, seg->df.len, &sums);
 	if (rc == 0)
 		rc = vos_span_get(heap, ver, seg->start, seg->df.len, &sums, &span);
@@ -186,7 +225,6 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 		*ret_data = p + skip;
 		return rc;
 	}
-	*ret_data = NULL;
 	check = (struct fetch_check){
 	    .iod = iod,
 	    .rec_size = ver->rec_size,
@@ -374,6 +412,16 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 	ev.recx = (daos_recx_t){.rx_idx = bad, .rx_nr = bad_nr};
 	ev.dev_off = c->dev_off + (bad - c->idx) * c->rec_size;
 	return mismatch(f, c->iod, &ev);
+}
+
+bool
+vos_fetch_hope_holds(struct vos_fetch *f)
+{
+	for (uint32_t i = 0; i < f->view_nr; i++)
+		if (!data_view_is_trusted(&f->views[i].view, f->views[i].off, f->views[i].len))
+			return false;
+	f->cont->pool->csum_stats.trusted_bytes += f->nvme_bytes;
+	return true;
 }
 
 int co_fn
