@@ -198,8 +198,9 @@ vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_of
 			(unsigned long long)read_off);
 		return -DER_CSUM;
 	}
+	if (f->nvme_bytes == 0) /* the waits for further ones overlap when they are gathered */
+		data_prefetch(f->cont->pool->data, read_off / SPACE_BLOCK);
 	f->nvme_bytes += read_len;
-	data_prefetch(f->cont->pool->data, read_off / SPACE_BLOCK);
 	/* one run, both of what is wanted and of what is read? */
 	if (last != NULL && last->off + last->len == off && read_off == off &&
 	    last->read_off + last->read_len == off) {
