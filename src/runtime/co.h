@@ -37,8 +37,8 @@ uint64_t co_self_id(void);
 /* Let the other runnable coroutines and the event sources have a turn. */
 void co_fn co_yield(void);
 
-/* For who has just asked the processor for memory: the next few that are ready run meanwhile, in
- * this turn. It pays only if there are any. */
+/* For who has just asked the processor for memory: the next few that are ready run meanwhile, and
+ * it goes on before all the rest. It pays only if there are any. */
 bool co_others_ready(void);
 void co_fn co_step_aside(void);
 

@@ -65,8 +65,10 @@ rec_check(uint64_t region, const uint8_t *rec, uint32_t max, uint32_t *ret_len)
 		return -DER_CSUM;
 	for (uint32_t i = 0; p != NULL && i < hdr.range_nr; i++)
 		p = range_read(region, p, rec + hdr.len_bytes, &r);
+	if (p != rec + hdr.len_bytes)
+		return -DER_CSUM;
 	*ret_len = hdr.len_bytes;
-	return p == rec + hdr.len_bytes ? 0 : -DER_CSUM;
+	return 0;
 }
 
 int
@@ -111,8 +113,9 @@ heap_rec_apply(uint8_t *image, const uint8_t *rec)
 	struct heap_rec_iter it = ranges_of(rec);
 	struct heap_rec_range r;
 
-	while (heap_rec_next(&it, &r) && r.off != HEAP_DEP_OFF)
-		memcpy(image + r.off, r.bytes, r.len);
+	while (heap_rec_next(&it, &r))
+		if (r.off != HEAP_DEP_OFF)
+			memcpy(image + r.off, r.bytes, r.len);
 }
 
 /* --- recovery --- */

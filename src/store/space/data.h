@@ -85,8 +85,9 @@ void data_view_put(struct data_view *view);
 
 /*
  * Bytes in cache memory that were compared with checksums (those of the values in them, of which
- * this part knows nothing) may be marked as trusted; they stay so until they leave memory. All by
- * bytes of the device.
+ * this part knows nothing) may be marked as trusted; they stay so until they leave memory. Of a
+ * block one range is kept: a further one counts only if it touches that. All by bytes of the
+ * device.
  */
 /* Are all of these in memory and trusted? */
 bool data_is_trusted(const struct data *d, uint64_t off, uint64_t len);

@@ -68,7 +68,6 @@ data_view_is_trusted(const struct data_view *view, uint64_t off, uint64_t len)
 	return true;
 }
 
-/* A range that does not touch the trusted one is not noted: a reader may count on that. */
 void
 data_view_trust(struct data_view *view, uint64_t off, uint64_t len)
 {

@@ -59,15 +59,15 @@ bt_num_lower_bound(const struct btree_node_df *node, uint32_t from, uint64_t num
 	return lower_bound(nums_of(node, node->entry_words * 8), from, num, ret_equal);
 }
 
-/* Is it such a node, not empty, and do its entries end where the largest node would? */
+/* Is it such a node, and not empty? As bt_node_get() checks. */
 static inline bool
 node_is(const struct btree_node_df *node, uint64_t off, uint32_t level, uint32_t entry_bytes)
 {
 	return node->magic == BTREE_NODE_MAGIC && node->kind == BTREE_UINT &&
 	       node->level == level && node->entry_words == entry_bytes / 8 &&
-	       node->nr - 1u < node->cap &&
-	       off % BTREE_NODE_MAX + bt_entries_at(node->cap) + node->cap * entry_bytes <=
-		   BTREE_NODE_MAX;
+	       node->nr - 1u < node->cap && node->size_log2 >= BTREE_SIZE_MIN_LOG2 &&
+	       node->size_log2 <= BTREE_SIZE_MAX_LOG2 && off % (1u << node->size_log2) == 0 &&
+	       bt_entries_at(node->cap) + node->cap * entry_bytes <= 1u << node->size_log2;
 }
 
 /* The position of the child that has num. */
@@ -117,8 +117,8 @@ leaf_find(struct heap *heap, uint64_t root_off, uint64_t num, struct leaf *ret)
 	if (root == NULL)
 		return HEAP_MISS;
 	if (root->version != BTREE_VERSION || root->kind != BTREE_UINT ||
-	    root->val_bytes > BTREE_VAL_MAX || root->depth > BTREE_DEPTH_MAX ||
-	    (root->depth == 0) != (root->node == 0))
+	    (root->flags & BTREE_APART) || root->val_bytes > BTREE_VAL_MAX ||
+	    root->depth > BTREE_DEPTH_MAX || (root->depth == 0) != (root->node == 0))
 		return damaged(root_off, root_off, "bad root");
 	if (root->depth == 0)
 		return -DER_NONEXIST;

@@ -324,7 +324,8 @@ enum {
 	VOS_FETCH_HINT = 64, /* what is seen may still get lost: nothing is waited for */
 	/* With VOS_FETCH_NEED_SUMS: only the writer's, zeros for others; none if all would be. */
 	VOS_FETCH_STORED_SUMS = 128,
-	/* Before it looks, others may run while the processor fetches its part of the index. */
+	/* Before it looks, others may run while the processor fetches its part of the index. The
+	 * caller's handle of the container must stay open meanwhile. */
 	VOS_FETCH_ASIDE = 256,
 };
 /* -DER_CSUM: a value is damaged, and reported (vos_pool_on_csum). -DER_OVERFLOW: the extents of an

@@ -35,43 +35,46 @@ vos_early_segment(struct heap *heap, const struct vos_found *found, uint64_t idx
 	return true;
 }
 
-/* The leaf with a dkey that is a number. False: the object has no tree. */
-static bool
-early_leaf(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey)
+/* A dkey that is a number: its leaf, then its record. Any other is compared with the key in its
+ * record as soon as the leaf is there. */
+static void co_fn
+early_number(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey,
+	     struct vos_found *found)
 {
 	struct heap *heap = cont->pool->heap;
+	uint64_t seq = heap_change_seq(heap), num;
 	struct vos_krec k;
-	uint64_t obj, num;
 
-	if (vos_obj_find(cont, oid, &obj) != 0 || obj == 0)
-		return false;
-	if (vos_krec_get(heap, obj, VOS_KEY_OBJ, &k) != 0 || k.tag != VOS_CHILD_TREE)
-		return false;
+	found->seq = UINT64_MAX;
+	if (vos_obj_find(cont, oid, &found->obj) != 0 || found->obj == 0)
+		return;
+	if (vos_krec_get(heap, found->obj, VOS_KEY_OBJ, &k) != 0 || k.tag != VOS_CHILD_TREE)
+		return;
 	memcpy(&num, dkey->buf, sizeof(num));
 	btree_prefetch_num(heap, k.child, num);
-	return true;
+	co_step_aside();
+	if (seq != heap_change_seq(heap) ||
+	    vos_tree_find(heap, k.child, BTREE_UINT, dkey, &found->dkey) != 0)
+		return;
+	found->seq = seq;
+	co_step_aside();
 }
 
 /* A step pays where memory is likely to be waited for: the dkeys of values are many, those of
- * arrays few beside their segments. A key that is no number is compared with that in its record at
- * once. */
+ * arrays few beside their segments. */
 void co_fn
 vos_early_fetch(struct vos_cont *cont, const struct vos_io *io, const struct vos_key *dkey,
 		struct vos_found *ret_found)
 {
 	const daos_iod_t *iod = io->iods;
 	bool array = io->iod_nr > 0 && iod->iod_type == DAOS_IOD_ARRAY;
-	bool steps =
-	    !array && vos_dkey_kind(io->oid.id) == BTREE_UINT && early_leaf(cont, &io->oid, dkey);
 
-	ret_found->seq = UINT64_MAX;
-	if (steps)
-		co_step_aside();
-	if (vos_cont_check(cont) != 0)
+	if (!array && vos_dkey_kind(io->oid.id) == BTREE_UINT) {
+		early_number(cont, &io->oid, dkey, ret_found);
 		return;
+	}
 	vos_early_path(cont, &io->oid, dkey, ret_found);
-	if (array && iod->iod_nr > 0 && iod->iod_recxs != NULL)
-		steps = vos_early_segment(cont->pool->heap, ret_found, iod->iod_recxs[0].rx_idx);
-	if (steps)
+	if (array && iod->iod_nr > 0 && iod->iod_recxs != NULL &&
+	    vos_early_segment(cont->pool->heap, ret_found, iod->iod_recxs[0].rx_idx))
 		co_step_aside();
 }

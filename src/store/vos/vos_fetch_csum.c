@@ -570,8 +570,7 @@ vos_fetch_sums_out(struct vos_fetch *f)
 	}
 	if (vos_fetch_grow(f, &f->out, f->out_inl, &f->out_cap, total, 1) != 0)
 		return -DER_NOMEM;
-	memset(f->out, 0, total);
-	f->out_due = total != 0;
+	f->out_due = total != 0; /* not touched yet: the caller may refuse an answer so long */
 	return 0;
 }
 
@@ -587,6 +586,7 @@ vos_fetch_sums_make(struct vos_fetch *f, bool yield)
 
 		if (f->iods[i].sums_bytes == 0)
 			continue;
+		memset(out, 0, f->iods[i].sums_bytes);
 		if (f->io.iods[i].iod_type != DAOS_IOD_SINGLE) {
 			array_out(f, i, rec_size_of(f, i), &reuse, out, yield);
 			continue;
