@@ -382,6 +382,31 @@ test_list(void **state)
 	assert_true(list_empty(&head));
 }
 
+static void
+test_mem_grow(void **state)
+{
+	uint32_t fixed[3] = {0}, *list = fixed, *none = NULL, cap = 3, none_cap = 0;
+
+	for (uint32_t i = 0; i < 100; i++) {
+		if (i == cap) {
+			mem_fail_at(1);
+			assert_int_equal(mem_grow(&list, fixed, &cap, i + 1, sizeof(*list)),
+					 -DER_NOMEM);
+			assert_int_equal(cap, i);
+		}
+		assert_int_equal(mem_grow(&list, fixed, &cap, i + 1, sizeof(*list)), 0);
+		assert_int_equal(list == fixed, i < 3);
+		list[i] = i;
+	}
+	for (uint32_t i = 0; i < 100; i++)
+		assert_int_equal(list[i], i);
+	assert_int_equal(mem_grow(&list, fixed, &cap, 1ull << 32, sizeof(*list)), -DER_NOMEM);
+	assert_int_equal(mem_grow(&none, NULL, &none_cap, 1000, sizeof(*none)), 0);
+	assert_true(none_cap >= 1000);
+	free(none);
+	free(list);
+}
+
 int
 main(void)
 {
@@ -389,9 +414,9 @@ main(void)
 	    cmocka_unit_test(test_err),       cmocka_unit_test(test_bytes_parse),
 	    cmocka_unit_test(test_bytes_fmt), cmocka_unit_test(test_iov),
 	    cmocka_unit_test(test_htable),    cmocka_unit_test(test_crc),
-	    cmocka_unit_test(test_crc_join),  cmocka_unit_test(test_hash),
-	    cmocka_unit_test(test_hlc),       cmocka_unit_test(test_mem),
-	    cmocka_unit_test(test_list),
+	    cmocka_unit_test(test_crc_join),  cmocka_unit_test(test_mem_grow),
+	    cmocka_unit_test(test_hash),      cmocka_unit_test(test_hlc),
+	    cmocka_unit_test(test_mem),       cmocka_unit_test(test_list),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

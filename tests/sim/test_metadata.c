@@ -17,6 +17,8 @@
  * In the same way another engine, that was stopped while things were written, becomes whole beside
  * damaged values: objects of three copies have them in one place more.
  *
+ * With damage on all engines some objects have no whole copy left. Their changes end as well.
+ *
  * Then descriptors are spoilt that opening a heap needs. The engine fetches all that this target
  * had from the others; after that every other engine can be stopped in turn, and all is read.
  */
@@ -467,6 +469,32 @@ other_away(struct run *r, uint32_t node)
 }
 
 static void
+everywhere(struct run *r, uint32_t first)
+{
+	struct place p[ENGINE_NR][TARGET_NR];
+
+	pool_open(r, 1, copies);
+	work(r, WORK_NR);
+	settle(r);
+	for (uint32_t n = 0; n < ENGINE_NR; n++)
+		for (uint32_t t = 0; t < TARGET_NR; t++)
+			p[n][t] = place_of(r, n, t);
+	for (uint32_t n = 0; n < ENGINE_NR; n++)
+		sc_stop(&r->sc, (first + n) % ENGINE_NR);
+	for (uint32_t n = 0; n < ENGINE_NR; n++) {
+		for (uint32_t t = 0; t < TARGET_NR; t++)
+			spoil_pages(r, n, &p[n][t], p[n][t].values);
+		sc_start(&r->sc, n);
+	}
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 120 * SC_SEC));
+	for (uint32_t o = 0; o < OBJ_NR; o++)
+		for (uint32_t d = 0; d < DKEY_NR; d++)
+			write_one(r, o, d);
+	SC_CHECK(r->refused_nr > 0);
+	pool_close(r);
+}
+
+static void
 whole_shard(struct run *r, uint32_t node)
 {
 	uint32_t target = (uint32_t)roll(r, TARGET_NR);
@@ -517,6 +545,7 @@ run_seed(uint64_t seed)
 	run_scene(seed, mended);
 	run_scene(seed, written_always);
 	run_scene(seed, other_away);
+	run_scene(seed, everywhere);
 	run_scene(seed, whole_shard);
 }
 
