@@ -44,6 +44,7 @@ TESTS = {
     "order": (MOMENTS, ["order"], SEEDS),
     "back": (MOMENTS, ["back"], SEEDS),
     "given-up": (MOMENTS, ["given-up"], SEEDS),
+    "lossy": (MOMENTS, ["lossy"], SEEDS),
     "deaf": (MOMENTS, ["deaf"], SEEDS),
     "untold": (MOMENTS, ["untold"], SEEDS),
     "unheard": (MOMENTS, ["unheard"]),
@@ -212,6 +213,7 @@ MUTANTS = [
     ("an abort is not told to the others", DA,
      "if (rc == 0 && fate == FATE_ABORT) rc = abort_all(svc, o, map_ver);", "", "given-up"),
     # --- coming back
+    ("a lost request ends a whole pass", CR, "++tries < CATCH_TRIES", "++tries < 1", "lossy"),
     ("identities are not fetched", CR,
      "if (rc == 0) rc = each_cont(p, ids_one);", "", "back"),
     ("objects are not fetched", CR,

@@ -1153,6 +1153,35 @@ scene_starved_space(uint64_t seed)
 	stage_close(s);
 }
 
+static bool
+each_fifth_of_catch(const struct sim_net_msg *msg, void *arg)
+{
+	uint32_t *nr = arg;
+
+	return sc_msg_has(msg, OPC_CATCH, 0) && ++*nr % 5 == 0;
+}
+
+/* Catching up takes more requests than get through in a row: one that is lost does not undo all. */
+static void
+scene_lossy(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { AWAY = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 8);
+	uint32_t nr = 0;
+
+	put_all(s, 0, 1);
+	sc_crash(&s->sc, AWAY);
+	put_all(s, 0, 2);
+	sim_net_lose_if(s->sc.sn, each_fifth_of_catch, &nr);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	SC_CHECK(nr > 10);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	expect_all(s, DAOS_TX_NONE, 2, "caught up");
+	stage_close(s);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
@@ -1175,6 +1204,7 @@ static const struct sc_scene scenes[] = {
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
+    {"lossy", scene_lossy},
     {NULL, NULL},
 };
 

@@ -12,6 +12,7 @@ enum {
 	CATCH_BUF_MAX = 80 * 1024 * 1024,    /* for a value that is larger than that */
 	CATCH_WIDTH = 8,                     /* objects of one container at once */
 	CATCH_CALL_MS = 10000,               /* deadline of a request */
+	CATCH_TRIES = 5,                     /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,                /* after one that failed */
 	CATCH_PUNCH_MAX = 64 * 1024,         /* of one key */
 	CATCH_CONT_NR = CATCH_BUF_BYTES / 16 /* containers of one answer */

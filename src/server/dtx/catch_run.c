@@ -1,8 +1,9 @@
 /*
  * Catching up: a target that was away fetches what it missed. README.md, "Coming back".
  *
- * For one pool, again from the beginning whenever something fails. What only finds no room is
- * passed over until then: what the others removed goes here too, and makes room.
+ * For one pool, again from the beginning whenever something fails; only a request that the network
+ *lost is sent again by itself. What only finds no room is passed over until then: what the others
+ *removed goes here too, and makes room.
  *
  *	1. every other target that lacks nothing is clean, in every container (catch_give.c)
  *	2. intents here from before: those that their groups decided without it are dropped, what
@@ -54,6 +55,7 @@ struct ask {
 	uint8_t *buf;
 	uint64_t size;
 	uint8_t pos[CATCH_POS_MAX];
+	bool garbled; /* the last answer was damaged on the way */
 	bool more;
 	uint64_t len;
 	bool found; /* as in struct catch_rep */
@@ -88,8 +90,9 @@ ask_taken(struct ask *a, const struct catch_rep *rep)
 {
 	if (rep->len > a->size || (rep->more && rep->pos_len == 0))
 		return -DER_PROTO;
-	if (rep->crc != crc32c(0, a->buf, rep->len))
-		return -DER_AGAIN; /* damaged on the way */
+	a->garbled = rep->crc != crc32c(0, a->buf, rep->len);
+	if (a->garbled)
+		return -DER_AGAIN;
 	memcpy(a->pos, rep->pos, rep->pos_len);
 	a->m.pos = a->pos;
 	a->m.pos_len = rep->pos_len;
@@ -143,6 +146,20 @@ ask_send(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
 	return rc;
 }
 
+/* A pass is thousands of requests: it would never end if each that the network loses ended it. */
+static int co_fn
+ask_repeat(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
+{
+	uint32_t tries = 0;
+	int rc;
+
+	do {
+		a->garbled = false;
+		rc = ask_send(a, peer, ret_need);
+	} while ((rc == -DER_UNREACH || a->garbled) && ++tries < CATCH_TRIES && !over(a->p));
+	return rc;
+}
+
 /* The next answer is in a->buf; a->more: there is another one. */
 static int co_fn
 ask_next(struct ask *a)
@@ -166,7 +183,7 @@ ask_next(struct ask *a)
 		rc = rpc_peer_get(svc->ep, uri, &peer);
 	if (rc != 0)
 		return rc;
-	rc = ask_send(a, peer, &need);
+	rc = ask_repeat(a, peer, &need);
 	rpc_peer_put(peer);
 	if (rc == 0 && over(a->p))
 		rc = -DER_AGAIN;
