@@ -45,6 +45,7 @@ TESTS = {
     "back": (MOMENTS, ["back"], SEEDS),
     "given-up": (MOMENTS, ["given-up"], SEEDS),
     "lossy": (MOMENTS, ["lossy"], SEEDS),
+    "knocking": (MOMENTS, ["knocking"], SEEDS),
     "deaf": (MOMENTS, ["deaf"], SEEDS),
     "untold": (MOMENTS, ["untold"], SEEDS),
     "unheard": (MOMENTS, ["unheard"]),
@@ -214,6 +215,8 @@ MUTANTS = [
      "if (rc == 0 && fate == FATE_ABORT) rc = abort_all(svc, o, map_ver);", "", "given-up"),
     # --- coming back
     ("a lost request ends a whole pass", CR, "++tries < CATCH_TRIES", "++tries < 1", "lossy"),
+    ("one snapshot after the other keeps engines out", "../server/mgmt/svc_snap.c",
+     "mgmt->snap_turned_away |= blocks;", "", "knocking"),
     ("identities are not fetched", CR,
      "if (rc == 0) rc = each_cont(p, ids_one);", "", "back"),
     ("objects are not fetched", CR,

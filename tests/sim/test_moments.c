@@ -1182,6 +1182,42 @@ scene_lossy(uint64_t seed)
 	stage_close(s);
 }
 
+static void co_fn
+snapshots_always(void *arg)
+{
+	struct stage *s = arg;
+
+	while (!s->healed) {
+		daos_handle_t coh = s->sc.clients[0].coh;
+		daos_epoch_t epoch;
+
+		if (daos_cont_create_snap(coh, &epoch, NULL, NULL) == 0)
+			SC_RC(
+			    daos_cont_destroy_snap(coh, (daos_epoch_range_t){epoch, epoch}, NULL));
+	}
+}
+
+/* Nobody joins while a snapshot is being taken; but one after the other must not keep it out. */
+static void
+scene_knocking(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { AWAY = 2, PROGRAMS = 6 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 8);
+
+	put_all(s, 0, 1);
+	sc_crash(&s->sc, AWAY);
+	put_all(s, 0, 2);
+	for (uint32_t i = 0; i < PROGRAMS; i++)
+		sc_spawn(&s->sc, 0, snapshots_always, s);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_joined(&s->sc, 5 * SC_SEC));
+	s->healed = true;
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 2, "after the snapshots");
+	stage_close(s);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
@@ -1205,6 +1241,7 @@ static const struct sc_scene scenes[] = {
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
     {"lossy", scene_lossy},
+    {"knocking", scene_knocking},
     {NULL, NULL},
 };
 

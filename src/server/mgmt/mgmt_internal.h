@@ -137,6 +137,8 @@ struct mgmt {
 	struct list ops;         /* pool_op */
 	struct list snap_ops;    /* snapshots being taken here (svc_snap.c) */
 	struct co_waitq snap_wq; /* woken when one ends */
+	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
+	uint64_t snap_let_in_ns; /* until then it is their turn */
 	struct co_mutex members_lock;
 };
 
@@ -211,7 +213,7 @@ void co_fn ms_members_look_after(struct mgmt *mgmt);
 
 /* --- svc_snap.c ------------------------------------------------------------------------------ */
 /* Must this rank not be given a lease now, because it would miss a snapshot that is being taken?
- * joining: a new life of it. */
+ * If not, it is taken to get one. joining: a new life of it. */
 bool ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining);
 Mgmt__ContSnaps *ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont);
 

@@ -19,6 +19,10 @@
  * being taken engines that were left out get none, and none may join (ms_snap_blocks). All that is
  * known only to this leader; if another one takes over, the record is either in its log before it
  * grants anything, or it will never be.
+ *
+ * That holds from the beginning of an attempt to its failure or its record. Attempts could follow
+ * each other for ever, the more so if they fail for want of the very engines that they keep out: so
+ * when one was turned away, no attempt begins until it has had time to come again.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -43,6 +47,7 @@ enum {
 	STEP_RELEASE = 3,
 	STEP_CALL_MS = 4000,
 	STEP_PAUSE_MS = 50,
+	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
 	LEASE_OVER_MS = LEASE_MS + LEASE_MS / 10, /* clocks drift */
 };
 
@@ -53,6 +58,7 @@ struct snap_op {
 	uuid_t cont;
 	uint64_t id;
 	uint64_t until_ns; /* not recorded later than this */
+	bool attempting;   /* an attempt is under way, or being recorded */
 	uint32_t *ranks;
 	bool *absent;
 	uint32_t rank_nr;
@@ -61,16 +67,23 @@ struct snap_op {
 bool
 ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining)
 {
+	bool blocks = false;
 	struct list *l;
 
 	list_for_each (l, &mgmt->snap_ops) {
-		const struct snap_op *op = list_entry(l, struct snap_op, link);
+		struct snap_op *op = list_entry(l, struct snap_op, link);
 
-		for (uint32_t i = 0; i < op->rank_nr; i++)
-			if (op->ranks[i] == rank && (joining || op->absent[i]))
-				return true;
+		for (uint32_t i = 0; i < op->rank_nr; i++) {
+			if (op->ranks[i] != rank)
+				continue;
+			if (op->attempting)
+				blocks |= joining || op->absent[i];
+			else
+				op->absent[i] = false; /* it may have a lease by the next attempt */
+		}
 	}
-	return false;
+	mgmt->snap_turned_away |= blocks;
+	return blocks;
 }
 
 Mgmt__ContSnaps *
@@ -186,6 +199,30 @@ attempt(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 	return rc;
 }
 
+static bool
+any_attempting(struct mgmt *mgmt)
+{
+	struct list *l;
+
+	list_for_each (l, &mgmt->snap_ops)
+		if (list_entry(l, struct snap_op, link)->attempting)
+			return true;
+	return false;
+}
+
+/* Is it the turn of engines that were turned away? */
+static bool
+letting_in(struct mgmt *mgmt)
+{
+	uint64_t now = xs_now_fresh_ns(mgmt->xs);
+
+	if (mgmt->snap_turned_away && !any_attempting(mgmt)) {
+		mgmt->snap_turned_away = false;
+		mgmt->snap_let_in_ns = now + LET_IN_MS * 1000000ull;
+	}
+	return mgmt->snap_turned_away || now < mgmt->snap_let_in_ns;
+}
+
 static int co_fn
 take(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 {
@@ -195,9 +232,11 @@ take(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 	for (;;) {
 		if (!mgmt->leading || mgmt->stopping)
 			return -DER_NOTLEADER;
-		rc = attempt(mgmt, op, ret_epoch);
+		op->attempting = !letting_in(mgmt);
+		rc = op->attempting ? attempt(mgmt, op, ret_epoch) : -DER_AGAIN;
 		if (rc == 0 && xs_now_fresh_ns(mgmt->xs) < op->until_ns)
 			return 0;
+		op->attempting = false;
 		if (rc != -DER_AGAIN || xs_now_fresh_ns(mgmt->xs) >= op->until_ns)
 			break;
 		co_sleep_ns(STEP_PAUSE_MS * 1000000ull);
