@@ -79,6 +79,11 @@ running() { # running PIDFILE PROGRAM: is the process of the pid file that progr
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
 		[ -e "/proc/$pid/exe" ]
 }
+launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
+	setsid "${@:3}" >"$2" 2>&1 </dev/null &
+	echo $! >"$1"
+	while [ -e "/proc/$!/exe" ] && ! running "$1" "$3"; do sleep 0.01; done
+}
 mounted() { grep -qsF " ${1// /\\040} fuse" /proc/mounts; }
 ours() { # is the dfuse there this system's? One that has ended is nobody's
 	local p
@@ -245,16 +250,14 @@ if mounted "$mnt" && [ ! -e "$dir/run/mountpoint" ]; then
 fi
 if ! running "$server_pid_file" daos_server; then
 	say "starting $n ranks"
-	setsid daos_server start -o "$dir/etc/daos_server.yml" --auto-format >"$log/daos_server.out" 2>&1 </dev/null &
-	echo $! >"$server_pid_file"
+	launch "$server_pid_file" "$log/daos_server.out" daos_server start -o "$dir/etc/daos_server.yml" --auto-format
 elif dmg -j system query 2>/dev/null | grep -q '"state": "stopped"'; then
 	say "starting the ranks that were stopped"
 	dmg system start >"$log/quickstart.log" 2>&1 || die "cannot start the ranks" "$log/quickstart.log"
 fi
 if ! running "$agent_pid_file" daos_agent; then
 	rm -f "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" # of one that was killed
-	setsid daos_agent -o "$dir/etc/daos_agent.yml" >"$log/daos_agent.out" 2>&1 </dev/null &
-	echo $! >"$agent_pid_file"
+	launch "$agent_pid_file" "$log/daos_agent.out" daos_agent -o "$dir/etc/daos_agent.yml"
 fi
 for ((i = 0; ; i++)); do
 	joined=$(dmg -j system query 2>/dev/null | grep -c '"state": "joined"')

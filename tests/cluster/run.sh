@@ -282,8 +282,11 @@ stop_start() { # everything is still there, and soon
 	"$root/quickstart.sh" --dir "$work/sys" --stop | grep 'stopped;'
 	qs --stop | grep 'nothing was running'
 	verify_targets
+	mkdir "$work/slow" # as on a busy machine: a daemon is itself only a while after its fork
+	printf '#!/bin/sh\nsleep 0.5\nexec %s "$@"\n' "$(command -v setsid)" >"$work/slow/setsid"
+	chmod +x "$work/slow/setsid"
 	begin=$(date +%s%N)
-	qs --no-copy >"$work/start.log"
+	PATH=$work/slow:$PATH qs --no-copy >"$work/start.log"
 	[ $((($(date +%s%N) - begin) / 1000000)) -lt 10000 ]
 	grep -F "./quickstart.sh --dir $work/sys --stop " "$work/start.log"
 	after=$(cd "$mnt" && find . | sort | md5sum)
