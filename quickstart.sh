@@ -5,7 +5,7 @@
 #   ./quickstart.sh --ranks N   with N ranks (1 to 20)
 #   ./quickstart.sh --dir DIR   keep the system's files in DIR (default: local/ in this clone)
 #   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos/tank/home)
-#   ./quickstart.sh --port N    management API on port N, engines from N + 21415 on (default: 10001)
+#   ./quickstart.sh --port N    management API on port N (default: 10001); each N has its own ports for engines
 #   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: half of what is free, at most 8.5 GiB per rank)
 #   ./quickstart.sh --no-copy   without the copying and comparing of the first run
 #   ./quickstart.sh --stop      unmount and stop; everything stored stays
@@ -53,8 +53,8 @@ if [ -n "$ranks" ]; then
 	[[ $ranks =~ ^[1-9][0-9]?$ ]] && [ "$ranks" -le 20 ] || die "--ranks takes 1 to 20, not '$ranks'"
 fi
 if [ -n "$port" ]; then
-	[[ $port =~ ^[1-9][0-9]{3,4}$ ]] && [ "$port" -ge 1024 ] && [ "$port" -le 44000 ] ||
-		die "--port takes 1024 to 44000, not '$port'"
+	[[ $port =~ ^[1-9][0-9]{3,4}$ ]] && [ "$port" -ge 1024 ] && [ "$port" -le 19999 ] ||
+		die "--port takes 1024 to 19999, not '$port'"
 fi
 [ "$(id -u)" -eq 0 ] || die "run it as root: mounting and installing packages need it"
 dir=$(realpath -m -- "$dir") && cd "$here" || exit 1
@@ -179,7 +179,8 @@ fi
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
 write_config() {
 	local n=${ranks:-4} control_port=${port:-10001} i
-	local base_port=$((control_port + 21415))
+	# One of 127 blocks below 32768, from where on the kernel gives ports to anybody's connections; 31416 by default.
+	local base_port=$((20016 + (control_port + 19) % 127 * 100))
 	{
 		cat <<YAML
 name: daos_server

@@ -42,7 +42,7 @@ class System:
 
     def configure(self, scm_gib, bdev_gib):
         self.size_gib = max(1, self.ranks * bdev_gib * 9 // 10)
-        for base in range(33000, 60000, 64):
+        for base in range(15000, 20000, 128):  # below the ports that the kernel gives to connections
             ports = [base] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in (0, 1)]
             if all(port_free(p) for p in ports):
                 break

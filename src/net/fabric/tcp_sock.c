@@ -18,6 +18,7 @@
 #include "net/fabric/tcp_sock.h"
 
 enum {
+	EPHEMERAL_FIRST = 32768, /* unless the kernel is told otherwise */
 	BACKLOG = 1024,
 	KEEPALIVE_S = 30,
 	LOCAL_BUF = 1 << 20, /* asked for; the system may allow less */
@@ -76,7 +77,11 @@ listen_err(const struct sockaddr_in *sin, const char *what)
 {
 	if (errno != EADDRINUSE)
 		return err_from_errno(errno);
-	log_err("%s %u is in use", what, ntohs(sin->sin_port));
+	log_err("%s %u is in use%s", what, ntohs(sin->sin_port),
+		ntohs(sin->sin_port) < EPHEMERAL_FIRST
+		    ? ""
+		    : "; any program's connection may be given a port from 32768 on "
+		      "(net.ipv4.ip_local_port_range): choose a lower one");
 	return -DER_BUSY;
 }
 
@@ -212,6 +217,8 @@ connect_tcp(const struct sockaddr_in *own, const struct sockaddr_in *to, int *re
 	if (fd < 0)
 		return err_from_errno(errno);
 	(void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof(one));
+	/* The kernel may pick the port of an engine that is not running; that can still start. */
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
 	tune(fd);
 	tcp_sock_known(fd, own, to);
 	*ret_connecting = false;

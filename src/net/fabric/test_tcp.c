@@ -1,5 +1,6 @@
 /* The TCP fabric by itself, over both kinds of sockets: transfers taken back or revoked in the
  * middle, broken connections. */
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -476,6 +477,41 @@ test_taken(void **state)
 	pair_close(&p, false);
 }
 
+/* Whether the port that the kernel gives to a connection can be listened on, during and after. */
+static bool
+borrowed_is_free(int server, const struct sockaddr_in *to)
+{
+	struct sockaddr_in from;
+	socklen_t len = sizeof(from);
+	bool connecting, during, after;
+	int out, in, late;
+
+	assert_int_equal(tcp_sock_connect(to, to, false, &out, &connecting), 0);
+	assert_int_equal(poll(&(struct pollfd){.fd = server, .events = POLLIN}, 1, -1), 1);
+	in = tcp_sock_accept(server);
+	assert_true(in >= 0);
+	assert_int_equal(getsockname(out, (struct sockaddr *)&from, &len), 0);
+	during = tcp_sock_listen(&from, &late) == 0 && close(late) == 0;
+	close(out);
+	close(in);
+	after = tcp_sock_listen(&from, &late) == 0 && close(late) == 0;
+	return during && after;
+}
+
+/* Several tries: other programs' connections may have the same port. */
+static void
+test_borrowed(void **state)
+{
+	struct sockaddr_in to = {.sin_family = AF_INET};
+	int server, tries = 0;
+
+	to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	assert_int_equal(tcp_sock_listen(&to, &server), 0);
+	while (!borrowed_is_free(server, &to))
+		assert_true(++tries < 50);
+	close(server);
+}
+
 /* Who talks to a system on loopback listens there, whatever other interfaces the host has. */
 static void
 test_toward(void **state)
@@ -505,6 +541,7 @@ main(void)
 	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
 	    cmocka_unit_test(test_mixed),       cmocka_unit_test(test_taken),
 	    cmocka_unit_test(test_toward),      cmocka_unit_test(test_child_holds),
+	    cmocka_unit_test(test_borrowed),
 	};
 
 	int rc;
