@@ -327,6 +327,12 @@ daos_obj_oid_cycle(daos_obj_id_t *oid)
 	oid->hi = (oid->hi + 999999937) & UINT_MAX;
 }
 
+/**
+ * Open an object; no server is asked. It exists from its first update on.
+ *
+ * \return	0; -DER_INVAL for a class that this pool is too small for, or that bears fewer
+ *failures than the container's rd_fac. Arrays and key-value stores are opened by the same rule.
+ */
 int daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handle_t *oh,
 		  daos_event_t *ev);
 int daos_obj_close(daos_handle_t oh, daos_event_t *ev);

@@ -411,6 +411,19 @@ sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *prop)
 }
 
 void
+sc_let_two_go(struct sc *sc)
+{
+	daos_prop_t *prop = daos_prop_alloc(1);
+
+	SC_CHECK(prop != NULL);
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	prop->dpp_entries[0].dpe_val = DAOS_PROP_CO_REDUN_RF2;
+	sc_use(sc, 0);
+	SC_RC(daos_cont_create_with_label(sc->clients[0].poh, "strict", prop, NULL, NULL));
+	daos_prop_free(prop);
+}
+
+void
 sc_disconnect(struct sc *sc)
 {
 	for (uint32_t c = 0; c < sc->conf.client_nr; c++) {

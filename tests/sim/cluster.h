@@ -149,6 +149,8 @@ bool sc_join(struct sc *sc, uint64_t limit_ns);
  */
 void sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *prop);
 void sc_disconnect(struct sc *sc);
+/* The pool goes on without any two engines: it gets an empty container with such an rd_fac. */
+void sc_let_two_go(struct sc *sc);
 
 /* The nodes that have the first group of an object, by the first client's map of its pool, in the
  * order in which they lead changes of the dkey. Returns how many. */

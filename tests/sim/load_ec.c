@@ -394,20 +394,6 @@ ec_verify_without(void *ld, uint32_t away_nr)
 	}
 }
 
-/* A container that must survive two losses: so the pool lets two engines go. */
-void
-ec_let_two_go(struct sc *sc)
-{
-	daos_prop_t *prop = daos_prop_alloc(1);
-
-	SC_CHECK(prop != NULL);
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
-	prop->dpp_entries[0].dpe_val = DAOS_PROP_CO_REDUN_RF2;
-	sc_use(sc, 0);
-	SC_RC(daos_cont_create_with_label(sc->clients[0].poh, "strict", prop, NULL, NULL));
-	daos_prop_free(prop);
-}
-
 static void
 ec_verify(void *ld)
 {

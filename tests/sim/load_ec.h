@@ -7,7 +7,5 @@
 extern const struct load load_ec;
 /* As load_ec.verify, but only what can be read while so many engines are away. */
 void ec_verify_without(void *ld, uint32_t away_nr);
-/* The pool goes on without any two engines. */
-void ec_let_two_go(struct sc *sc);
 
 #endif

@@ -138,7 +138,7 @@ run_seed(uint64_t seed)
 	SC_CHECK(sc_wait_replicas(&st->sc, 5, 120 * SC_SEC));
 	SC_RC(sc_pool_create(&st->sc, "tank", SCM_BYTES, NVME_BYTES));
 	st->ld = load_ec.open(st, true);
-	ec_let_two_go(&st->sc);
+	sc_let_two_go(&st->sc);
 	load_ec.turn(st->ld, 2 * SC_SEC);
 	for (int i = 0; i < ROUND_NR; i++)
 		one_round(st);

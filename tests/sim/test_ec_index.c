@@ -127,7 +127,7 @@ run_seed(uint64_t seed)
 	SC_RC(sc_pool_create(&st->sc, "tank", SCM_BYTES, NVME_BYTES));
 	stores_pool(&st->sc, 0, st->pool);
 	st->ld = load_ec.open(st, true);
-	ec_let_two_go(&st->sc);
+	sc_let_two_go(&st->sc);
 	load_ec.turn(st->ld, 5 * SC_SEC);
 	for (uint32_t n = 0; anew_nr == 0; n++) {
 		SC_CHECK(n < ENGINE_NR);

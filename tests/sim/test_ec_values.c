@@ -499,19 +499,6 @@ stripes(struct world *w, uint8_t *buf, bool write)
 	SC_RC(stripes_try(w, buf, write));
 }
 
-/* One that must survive two losses: so the pool lets two engines go. */
-static void
-second_container(struct world *w)
-{
-	daos_prop_t *prop = daos_prop_alloc(1);
-
-	SC_CHECK(prop != NULL);
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
-	prop->dpp_entries[0].dpe_val = DAOS_PROP_CO_REDUN_RF2;
-	SC_RC(daos_cont_create_with_label(w->sc.clients[0].poh, "strict", prop, NULL, NULL));
-	daos_prop_free(prop);
-}
-
 /* Engine n answers late, and asks late. */
 static void
 slow_links(struct world *w, uint32_t n, uint64_t delay_ns)
@@ -540,7 +527,7 @@ needed(void)
 
 	SC_CHECK(buf != NULL);
 	world_open(&w, 4, OC_EC_2P2G1, "needed() in test_ec_values.c");
-	second_container(&w);
+	sc_let_two_go(&w.sc);
 	put(&w, 0, 1, buf, 100, false);
 	data_name(&w, 3, name);
 	sc_stop(&w.sc, 1);

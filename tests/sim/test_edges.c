@@ -293,7 +293,7 @@ rollback_punched(struct world *w)
 	daos_epoch_t epoch;
 
 	for (uint32_t i = 0; i < OBJ_NR; i++) {
-		oids[i] = object_new(w, i % 2 ? OC_S4 : OC_RP_2G2);
+		oids[i] = object_new(w, i % 2 ? OC_EC_2P1G1 : OC_RP_2G2);
 		put(w, 0, 10, 'a');
 	}
 	epoch = snapshot(w);
@@ -454,6 +454,23 @@ most_copies(struct world *w)
 	SC_CHECK(daos_obj_id2class(object_new(w, OC_RP_XSF)) == OC_RP_4G1);
 }
 
+/* What would not survive as much as its container promises cannot come to be. */
+static void
+too_weak(struct world *w)
+{
+	daos_obj_id_t plain = {.lo = 1}, kv = {.lo = 2}, array = {.lo = 3};
+	daos_handle_t oh;
+
+	SC_RC(daos_obj_generate_oid(w->coh, &plain, DAOS_OT_MULTI_HASHED, OC_S1, 0, 0));
+	SC_RC(daos_obj_generate_oid(w->coh, &kv, DAOS_OT_KV_HASHED, OC_SX, 0, 0));
+	SC_RC(daos_obj_generate_oid(w->coh, &array, DAOS_OT_ARRAY, OC_S2, 0, 0));
+	SC_CHECK(daos_obj_open(w->coh, plain, DAOS_OO_RW, &oh, NULL) == -DER_INVAL);
+	SC_CHECK(daos_kv_open(w->coh, kv, DAOS_OO_RW, &oh, NULL) == -DER_INVAL);
+	SC_CHECK(daos_array_create(w->coh, array, DAOS_TX_NONE, 1, CELL, &oh, NULL) == -DER_INVAL);
+	object_new(w, OC_RP_2G1);
+	object_new(w, OC_EC_2P1G1);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -473,6 +490,7 @@ main(int argc, char **argv)
 	    {"table_engine_returns", table_engine_returns},
 	    {"table_unmark", table_unmark},
 	    {"most_copies", most_copies},
+	    {"too_weak", too_weak},
 	};
 	static struct world w;
 	uint32_t run_nr = 0;

@@ -247,16 +247,15 @@ stage_open(uint64_t seed)
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
 	struct stage *s = calloc(1, sizeof(*s));
-	daos_prop_t *prop = daos_prop_alloc(2);
+	daos_prop_t *prop = daos_prop_alloc(1);
 
 	SC_CHECK(s != NULL && prop != NULL);
-	prop->dpp_entries[0] = (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC,
-							.dpe_val = DAOS_PROP_CO_REDUN_RF2};
-	prop->dpp_entries[1] =
+	prop->dpp_entries[0] =
 	    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_REC};
 	sc_open_tank(&s->sc, &conf, SCM_BYTES, NVME_BYTES);
 	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
 	sc_connect(&s->sc, "tank", "fences", prop);
+	sc_let_two_go(&s->sc);
 	daos_prop_free(prop);
 	return s;
 }

@@ -189,7 +189,7 @@ static void
 pool_open(struct run *r, uint32_t rd_fac, const daos_oclass_id_t classes[3])
 {
 	struct sc_client *cl = &r->sc.clients[0];
-	daos_prop_t *prop = daos_prop_alloc(3);
+	daos_prop_t *prop = daos_prop_alloc(2);
 
 	SC_RC(sc_pool_create(&r->sc, "tank", (uint64_t)SCM_BYTES * TARGET_NR,
 			     (uint64_t)NVME_BYTES * TARGET_NR));
@@ -197,10 +197,8 @@ pool_open(struct run *r, uint32_t rd_fac, const daos_oclass_id_t classes[3])
 	SC_CHECK(prop != NULL);
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
 	prop->dpp_entries[0].dpe_val = rd_fac;
-	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
-	prop->dpp_entries[1].dpe_val = DAOS_PROP_CO_LAYOUT_POSIX;
-	prop->dpp_entries[2].dpe_type = DAOS_PROP_CO_CSUM; /* scrubbed are those that have some */
-	prop->dpp_entries[2].dpe_val = DAOS_PROP_CO_CSUM_CRC32;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_CSUM; /* scrubbed are those that have some */
+	prop->dpp_entries[1].dpe_val = DAOS_PROP_CO_CSUM_CRC32;
 	SC_RC(daos_cont_create_with_label(cl->poh, "cont", prop, NULL, NULL));
 	daos_prop_free(prop);
 	SC_RC(daos_cont_open(cl->poh, "cont", DAOS_COO_RW, &cl->coh, NULL, NULL));

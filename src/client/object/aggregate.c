@@ -63,7 +63,7 @@ aggregate_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	rc = obj_open(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &ask.any);
+	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &ask.any);
 	cont_hdl_put(op->ctx->client, args->coh);
 	if (rc != 0)
 		return rc;

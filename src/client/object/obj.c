@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/oclass.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
@@ -20,6 +21,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/obj_text.h"
 
 /* --- life --- */
 
@@ -61,7 +63,7 @@ obj_hdl_put(struct client *client, daos_handle_t oh)
 }
 
 int
-obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj)
+obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj)
 {
 	struct pool_map *map = pool_cur_map(cont->pool);
 	struct oclass_shape shape;
@@ -91,6 +93,29 @@ obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_o
 	}
 	*ret_obj = obj;
 	return 0;
+}
+
+int
+obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj)
+{
+	char name[MAX_OBJ_CLASS_NAME_LEN];
+	struct obj *obj;
+	uint32_t bears;
+	int rc = obj_open_any(cont, oid, mode, &obj);
+
+	if (rc != 0)
+		return rc;
+	bears = obj->shape.group_size - obj->shape.data_nr;
+	if (bears >= cont->redun_fac) {
+		*ret_obj = obj;
+		return 0;
+	}
+	obj_unref(obj);
+	(void)oclass_to_name(daos_obj_id2class(oid), name);
+	log_err("object " OID_F ": class %s bears %u failures, the container's rd_fac asks for %u; "
+		"choose another class, or none: " ERR_F,
+		OID_P(oid), name, bears, cont->redun_fac, ERR_P(-DER_INVAL));
+	return -DER_INVAL;
 }
 
 int

@@ -38,9 +38,11 @@ struct obj {
 	struct obj_groups guess; /* the set seen last: which groups to ask at once */
 };
 
-/* Open: no request is made. -DER_INVAL for a class this pool cannot hold, -DER_NOSYS for one whose
- * redundancy is not available yet. Counted: obj_unref(). */
+/* Open: no request is made. -DER_INVAL for a class that this pool cannot hold, or that bears fewer
+ * failures than the container's rd_fac. Counted: obj_unref(). */
 int obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj);
+/* The same whatever rd_fac is: for those who go through what is there. */
+int obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj);
 struct obj *obj_ref(struct obj *obj);
 void obj_unref(struct obj *obj);
 struct obj *obj_hdl_get(struct client *client, daos_handle_t oh);

@@ -151,7 +151,7 @@ dkey_compare_extra(void *arg, struct obj *obj, const daos_key_t *none, const dao
 static int
 witness_open(struct cont *cont, daos_obj_id_t oid, uint32_t member, struct obj **ret_obj)
 {
-	int rc = obj_open(cont, oid, DAOS_OO_RO, ret_obj);
+	int rc = obj_open_any(cont, oid, DAOS_OO_RO, ret_obj);
 
 	if (rc == 0) {
 		(*ret_obj)->one_witness = true;

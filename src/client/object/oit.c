@@ -123,7 +123,7 @@ oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 	oit->client = cont->client;
 	oit->cont = cont_ref(cont);
 	oit->epoch = epoch;
-	rc = obj_open(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
+	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
 	if (rc == 0)
 		rc = obj_open(cont, oid_make(DAOS_OT_OIT_V2, marks_class(cont), epoch), DAOS_OO_RW,
 			      &oit->marks);
@@ -515,7 +515,7 @@ oit_has(struct op *op, struct oit *oit, daos_obj_id_t oid)
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc;
 
-	rc = is_table(oid) ? -DER_NONEXIST : obj_open(oit->cont, oid, DAOS_OO_RO, &obj);
+	rc = is_table(oid) ? -DER_NONEXIST : obj_open_any(oit->cont, oid, DAOS_OO_RO, &obj);
 	if (rc != 0)
 		return rc == -DER_INVAL ? -DER_NONEXIST : rc;
 	op->epoch = oit->epoch;

@@ -223,7 +223,7 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
 {
 	struct obj_found found;
 	struct obj *obj;
-	int rc = obj_open(r->cont, oid, DAOS_OO_RW, &obj);
+	int rc = obj_open_any(r->cont, oid, DAOS_OO_RW, &obj);
 
 	if (rc != 0)
 		return rc;

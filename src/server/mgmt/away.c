@@ -227,8 +227,7 @@ state_rank_is_in(const struct state *st, uint32_t rank)
 	return false;
 }
 
-/* Could it have held something that nobody else has? In POSIX containers libdfs takes care of that;
- * in others users may. */
+/* Could it have held something that nobody else has? Clients keep to a container's rd_fac. */
 static bool
 may_be_alone(const struct st_pool *pool)
 {
@@ -237,9 +236,7 @@ may_be_alone(const struct st_pool *pool)
 	for (i = 0; i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
 
-		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0 ||
-		    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) !=
-			DAOS_PROP_CO_LAYOUT_POSIX)
+		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)
 			return true;
 	}
 	return false;
