@@ -380,6 +380,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		if (rc != -DER_NOTLEADER)
 			rc = record(mgmt, msg, &op, rc, epoch, &rep->epoch);
 		list_del(&op.link);
+		(void)letting_in(mgmt); /* their turn begins now, not with the next snapshot */
 		co_waitq_wake_all(&mgmt->snap_wq);
 	}
 	if (rc == 0)

@@ -1,0 +1,88 @@
+/* The scenes of test_moments.c, and their stage: a cluster, two clients, objects that both have open. */
+#ifndef TESTS_SIM_MOMENTS_H
+#define TESTS_SIM_MOMENTS_H
+
+#include "cluster.h"
+
+enum { CLIENT_NR = 2, OBJ_MAX = 96, CELL_REC = 4096 };
+
+struct stage;
+struct obj {
+	struct stage *s;
+	uint32_t nr;
+	daos_obj_id_t oid;
+	daos_handle_t oh[CLIENT_NR];
+	uint32_t value; /* to write */
+	int rc;
+};
+
+struct stage {
+	struct sc sc;
+	uint32_t obj_nr;
+	struct obj objs[OBJ_MAX];
+	uint32_t deaf; /* an engine that does not get everything */
+	bool silent;   /* nor do others hear it */
+	bool healed;
+};
+
+/* The container survives so many losses of engines; objects have the classes in turn. */
+struct stage *stage_open(uint64_t seed, uint32_t engine_nr, uint64_t losses,
+			 const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr);
+void stage_close(struct stage *s);
+/* The first three ranks have the replicas of the management service, which needs two of them. */
+uint32_t node_of(const struct stage *s, uint32_t rank);
+
+/* One key in each object. It is the second client that expects. */
+int co_fn put(const struct obj *o, uint32_t client, daos_handle_t th, uint64_t cond, uint32_t value);
+uint32_t co_fn get(const struct obj *o, uint32_t client, daos_handle_t th);
+void expect(const struct obj *o, daos_handle_t th, uint32_t want, const char *when);
+void put_all(struct stage *s, uint32_t client, uint32_t value);
+void expect_all(struct stage *s, daos_handle_t th, uint32_t want, const char *when);
+/* The first client begins to write to all objects; tx: every other time by a transaction. */
+void spawn_writers(struct stage *s, uint32_t value, bool tx);
+/* And an array of bytes under another key. */
+int cells_io(const struct obj *o, uint32_t client, daos_handle_t th, bool write, uint32_t rec,
+	     uint32_t nr, uint8_t *buf);
+
+/* The first client's requests do not arrive any more, or the answers to them. */
+void cut_client(struct stage *s, bool requests, bool answers);
+/* For sim_net_lose_if(): nobody tells the stage's deaf engine what became of changes, or hears it
+ * ask; nobody catches up or repairs. */
+bool untold(const struct sim_net_msg *msg, void *arg);
+bool catches_up(const struct sim_net_msg *msg, void *arg);
+
+/* moments_order.c */
+void scene_refused(uint64_t seed);
+void scene_order(uint64_t seed);
+void scene_given_up(uint64_t seed);
+void scene_deaf(uint64_t seed);
+void scene_seen(uint64_t seed);
+
+/* moments_return.c */
+void scene_back(uint64_t seed);
+void scene_untold(uint64_t seed);
+void scene_unheard(uint64_t seed);
+void scene_lossy(uint64_t seed);
+void scene_knocking(uint64_t seed);
+void scene_knocked(uint64_t seed);
+void scene_giver(uint64_t seed);
+void scene_garbled(uint64_t seed);
+
+/* moments_coded.c */
+void scene_cells(uint64_t seed);
+void scene_fold(uint64_t seed);
+void scene_parity_behind(uint64_t seed);
+void scene_parity_untold(uint64_t seed);
+void scene_fold_untold(uint64_t seed);
+
+/* moments_damage.c */
+void scene_damaged(uint64_t seed);
+void scene_mutual(uint64_t seed);
+void scene_needed(uint64_t seed);
+
+/* moments_memory.c */
+void scene_starved(uint64_t seed);
+void scene_starved_full(uint64_t seed);
+void scene_starved_space(uint64_t seed);
+
+#endif

@@ -1,0 +1,257 @@
+/* Scenes about stripes: folds beside transactions, members with parity that are away. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "moments.h"
+#include "server/engine/engine_internal.h"
+
+enum { LONG_WAY_MS = 20 };
+
+static uint8_t any_cells[2 * CELL_REC]; /* nobody looks at these */
+
+static void co_fn
+cells_reader(void *arg)
+{
+	SC_RC(cells_io(arg, 1, DAOS_TX_NONE, false, 0, 2 * CELL_REC, any_cells));
+}
+
+/*
+ * Without the member that has parity nobody alone knows of all changes of a stripe: a transaction
+ * that read it must hear of one in whatever cell. And while a member is back, but has not got what
+ * it lacks, nobody waits for its cells.
+ */
+void
+scene_cells(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	enum { AWAY = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 24);
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, 2 * CELL_REC, any_cells));
+	sc_crash(&s->sc, AWAY);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		const struct obj *o = &s->objs[i];
+		daos_handle_t th;
+
+		sc_use(&s->sc, 0);
+		SC_RC(daos_tx_open(s->sc.clients[0].coh, &th, 0, NULL));
+		SC_RC(cells_io(o, 0, th, false, 0, 2 * CELL_REC, any_cells));
+		SC_RC(cells_io(o, 1, DAOS_TX_NONE, true, i % 2 * CELL_REC + 7, 1, any_cells));
+		SC_RC(put(o, 0, th, 0, 1));
+		SC_CHECK(daos_tx_commit(th, NULL) == -DER_TX_RESTART);
+		SC_RC(daos_tx_close(th, NULL));
+	}
+	sim_net_lose_if(s->sc.sn, catches_up, NULL);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_joined(&s->sc, 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		sc_spawn(&s->sc, 1, cells_reader, &s->objs[i]);
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	stage_close(s);
+}
+
+/* The first cell of a stripe is written anew, and when the stripe is about to be folded, the second
+ * one in a transaction that somebody else leads. */
+static void co_fn
+folder(void *arg)
+{
+	enum { FOLD_MS = 3000, EARLIER_MS = LONG_WAY_MS / 2, PAUSE_MS = 8 * LONG_WAY_MS };
+	struct obj *o = arg;
+	uint8_t *cell = malloc(CELL_REC);
+	daos_handle_t th;
+	int rc;
+
+	SC_CHECK(cell != NULL);
+	memset(cell, 2, CELL_REC);
+	co_sleep_ns(o->nr * PAUSE_MS * SC_MS);
+	SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, 0, CELL_REC, cell));
+	co_sleep_ns((FOLD_MS - EARLIER_MS) * SC_MS); /* server/ec: FOLD_QUIET_MS */
+	SC_RC(daos_tx_open(o->s->sc.clients[0].coh, &th, 0, NULL));
+	do {
+		SC_RC(put(&o[1], 0, th, 0, 2));
+		SC_RC(cells_io(o, 0, th, true, CELL_REC, CELL_REC, cell));
+		rc = daos_tx_commit(th, NULL);
+	} while (rc == -DER_TX_RESTART && (rc = daos_tx_restart(th, NULL)) == 0);
+	SC_RC(rc);
+	SC_RC(daos_tx_close(th, NULL));
+	free(cell);
+}
+
+static void
+expect_cells(struct stage *s, uint8_t want)
+{
+	static uint8_t cells[2 * CELL_REC];
+
+	for (uint32_t i = 0; i < s->obj_nr; i += 2) {
+		memset(cells, 0, sizeof(cells));
+		SC_RC(cells_io(&s->objs[i], 1, DAOS_TX_NONE, false, 0, sizeof(cells), cells));
+		for (uint32_t k = 0; k < sizeof(cells); k++)
+			if (cells[k] != want)
+				sc_fail(__FILE__, __LINE__, "a cell that nobody wrote like this");
+	}
+}
+
+/* Transactions that began again. */
+static uint64_t
+retry_nr(const struct stage *s)
+{
+	uint64_t nr = 0;
+
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr; i++)
+		nr += s->sc.nodes[i].engine->targets[0].dtx.stats.retry_nr;
+	return nr;
+}
+
+/*
+ * While the first member with parity folds a stripe, the change of a transaction arrives that has a
+ * lower epoch than the fold. It is not in the new parity, so it must not come beneath that.
+ * Messages between engines take long, so each of these lasts long enough to meet the other.
+ */
+void
+scene_fold(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1, OC_RP_2G1};
+	struct sim_link slow = {.delay_min_ns = LONG_WAY_MS * SC_MS,
+				.delay_max_ns = LONG_WAY_MS * SC_MS + SC_MS};
+	uint64_t before;
+	struct stage *s = stage_open(seed, 4, 1, classes, 2, 32);
+
+	memset(any_cells, 1, sizeof(any_cells));
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, 2 * CELL_REC, any_cells));
+	sim_run_for(s->sc.sim, 10 * SC_SEC); /* nothing is left to fold */
+	expect_cells(s, 1);
+	for (uint32_t i = 0; i < 4; i++)
+		for (uint32_t k = 0; k < 4; k++)
+			SC_RC(i == k ? 0 : sim_net_set_link(s->sc.sn, i, k, &slow));
+	before = retry_nr(s);
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		sc_spawn(&s->sc, 0, folder, &s->objs[i]);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	/* one in four or so is led by the member that folds: those do not meet */
+	SC_CHECK(retry_nr(s) >= before + s->obj_nr / 8);
+	for (uint32_t i = 0; i < 4; i++)
+		for (uint32_t k = 0; k < 4; k++)
+			SC_RC(i == k ? 0 : sim_net_set_link(s->sc.sn, i, k, &sim_link_default));
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	for (uint32_t i = 0; i < 4; i++) {
+		sc_crash(&s->sc, i);
+		sim_run_for(s->sc.sim, 8 * SC_SEC);
+		expect_cells(s, 2);
+		sc_start(&s->sc, i);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	}
+	stage_close(s);
+}
+
+/* --- both members with parity are away --- */
+
+enum { PARITY_A, PARITY_B, DATA_A, DATA_B }; /* in the order of leading */
+
+/* One object, and so many engines that the management service bears the loss of any two. */
+static struct stage *
+stage_2p2(uint64_t seed, uint32_t nodes[SC_ENGINES_MAX])
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
+	struct stage *s = stage_open(seed, 8, 2, classes, 1, 1);
+	daos_key_t dkey;
+
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	return s;
+}
+
+static void
+write_cells(struct stage *s, uint32_t nr, uint8_t byte)
+{
+	memset(any_cells, byte, sizeof(any_cells));
+	SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, 0, nr, any_cells));
+}
+
+static void
+expect_from_parity(struct stage *s, const uint32_t *nodes, uint8_t byte)
+{
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 30 * SC_SEC); /* what is to be folded */
+	sc_stop(&s->sc, nodes[DATA_A]);
+	sc_stop(&s->sc, nodes[DATA_B]);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	memset(any_cells, 0, sizeof(any_cells));
+	SC_RC(cells_io(&s->objs[0], 1, DAOS_TX_NONE, false, 0, 2 * CELL_REC, any_cells));
+	for (uint32_t i = 0; i < sizeof(any_cells); i++)
+		SC_CHECK(any_cells[i] == byte);
+}
+
+/* A whole stripe is written while one is back and waits for the other, who went after it. In the
+ * end the two alone have it. */
+void
+scene_parity_behind(uint64_t seed)
+{
+	uint32_t nodes[SC_ENGINES_MAX];
+	struct stage *s = stage_2p2(seed, nodes);
+
+	for (uint32_t m = PARITY_A; m <= PARITY_B; m++) {
+		sc_crash(&s->sc, nodes[m]);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+	}
+	sc_start(&s->sc, nodes[PARITY_A]);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	write_cells(s, 2 * CELL_REC, 1);
+	sc_start(&s->sc, nodes[PARITY_B]);
+	expect_from_parity(s, nodes, 1);
+	stage_close(s);
+}
+
+static bool
+has_folded(void *arg)
+{
+	return sc_folded_nr(arg) > 0;
+}
+
+/* The leader has entered parity, of a whole stripe or of a fold, and the other one holds it,
+ * untold, when they go in this order. */
+static void
+parity_untold(uint64_t seed, bool fold)
+{
+	uint32_t nodes[SC_ENGINES_MAX];
+	struct stage *s = stage_2p2(seed, nodes);
+
+	if (fold) {
+		write_cells(s, CELL_REC, 1);
+		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, CELL_REC, CELL_REC, any_cells));
+		sim_run_for(s->sc.sim, SC_SEC);
+	}
+	s->deaf = nodes[PARITY_B];
+	sim_net_lose_if(s->sc.sn, untold, s);
+	if (fold)
+		SC_RC(sim_run_until(s->sc.sim, has_folded, &s->sc,
+				    sim_now_ns(s->sc.sim) + 20 * SC_SEC));
+	else
+		write_cells(s, 2 * CELL_REC, 1);
+	sim_run_for(s->sc.sim, 200 * SC_MS);
+	sc_crash(&s->sc, nodes[PARITY_A]);
+	sim_run_for(s->sc.sim, 1500 * SC_MS);
+	sc_crash(&s->sc, nodes[PARITY_B]);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sim_run_for(s->sc.sim, 15 * SC_SEC);
+	sc_start(&s->sc, nodes[PARITY_A]);
+	sc_start(&s->sc, nodes[PARITY_B]);
+	expect_from_parity(s, nodes, 1);
+	stage_close(s);
+}
+
+void
+scene_parity_untold(uint64_t seed)
+{
+	parity_untold(seed, false);
+}
+
+void
+scene_fold_untold(uint64_t seed)
+{
+	parity_untold(seed, true);
+}

@@ -1,0 +1,191 @@
+/* Scenes about changes that are undecided where the index is damaged. */
+#include "moments.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+#include "stores.h"
+
+/* A key whose record has pages of the heap for itself. */
+static daos_key_t
+long_key(void)
+{
+	static char bytes[STORES_LONG_KEY] = "long";
+	daos_key_t key;
+
+	d_iov_set(&key, bytes, sizeof(bytes));
+	return key;
+}
+
+static void
+put_long(struct stage *s, uint32_t value)
+{
+	for (uint32_t i = 0; i < s->obj_nr; i += 2) {
+		struct sc_value v;
+
+		sc_value_init(&v, &value, sizeof(value));
+		v.dkey = long_key();
+		sc_use(&s->sc, 0);
+		SC_RC(daos_obj_update(s->objs[i].oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				      NULL));
+	}
+}
+
+static bool
+untold_or_mended(const struct sim_net_msg *msg, void *arg)
+{
+	return untold(msg, arg) || catches_up(msg, NULL);
+}
+
+/*
+ * An engine holds changes of keys that are damaged there, and nobody can repair them now; then it
+ * is to lead in the place of another one. Those changes stay in the way of who needs these keys,
+ * and of nobody else.
+ */
+void
+scene_damaged(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { LEADER = 2, DAMAGED = 1 };
+	daos_key_t key = long_key();
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 64);
+
+	put_all(s, 0, 1);
+	put_long(s, 1);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	s->deaf = DAMAGED;
+	sim_net_lose_if(s->sc.sn, untold_or_mended, s);
+	put_long(s, 2);
+	sim_run_for(s->sc.sim, 8 * SC_SEC); /* a checkpoint: what is in memory can be dropped */
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		stores_spoil_key(&s->sc, DAMAGED, s->objs[i].oid, &key);
+	sc_crash(&s->sc, LEADER);
+	sim_net_lose_if(s->sc.sn, catches_up, NULL);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	SC_CHECK(stores_undecided(&s->sc, DAMAGED));
+	for (uint32_t i = 1; i < s->obj_nr; i += 2)
+		SC_RC(put(&s->objs[i], 1, DAOS_TX_NONE, 0, 2));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	stage_close(s);
+}
+
+static bool
+nobody_told(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0) || catches_up(msg, NULL);
+}
+
+static void co_fn
+long_writer(void *arg)
+{
+	struct obj *o = arg;
+	struct sc_value v;
+
+	sc_value_init(&v, &o->value, sizeof(o->value));
+	v.dkey = long_key();
+	SC_RC(daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+}
+
+/*
+ * Two engines hold changes of keys that are damaged there, each of other objects, and each has what
+ * the other needs for its repair. Neither waits for the other's.
+ */
+void
+scene_mutual(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	daos_key_t key = long_key();
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 64);
+
+	put_long(s, 1);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	sim_net_lose_if(s->sc.sn, nobody_told, NULL);
+	put_long(s, 2);
+	sim_run_for(s->sc.sim, 8 * SC_SEC); /* a checkpoint: what is in memory can be dropped */
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		stores_spoil_key(&s->sc, 1 + i / 2 % 2, s->objs[i].oid, &key);
+	sim_net_lose_if(s->sc.sn, catches_up, NULL); /* no repairs yet */
+	sim_run_for(s->sc.sim, 3 * SC_SEC);
+	SC_CHECK(stores_undecided(&s->sc, 1) && stores_undecided(&s->sc, 2));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	for (uint32_t i = 0; i < s->obj_nr; i += 2) {
+		s->objs[i].value = 3;
+		sc_spawn(&s->sc, 0, long_writer, &s->objs[i]);
+	}
+	SC_CHECK(sc_join(&s->sc, 30 * SC_SEC));
+	stage_close(s);
+}
+
+/* The engine that has the parity of a coded object. */
+static uint32_t
+parity_node(const struct stage *s, const struct obj *o)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[0].engine->targets[0].pools);
+	const struct pool_map *map = container_of(n, struct pool_shard, node)->map;
+	struct place_shard shards[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
+	SC_RC(place_group(map, o->oid, &shape, 0, shards));
+	return node_of(s, pool_map_target_find(map, shards[shape.data_nr].target_id)->rank);
+}
+
+/* A stripe, or not quite all of it: then every member keeps that as it is. */
+static int co_fn
+long_cells_put(struct obj *o, bool whole)
+{
+	static uint8_t buf[2 * CELL_REC];
+	daos_recx_t recx = {.rx_idx = 0, .rx_nr = sizeof(buf) - !whole};
+	struct sc_value v;
+
+	sc_value_init(&v, buf, recx.rx_nr);
+	v.dkey = long_key();
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_recxs = &recx;
+	return daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL);
+}
+
+static void co_fn
+long_cells_writer(void *arg)
+{
+	SC_RC(long_cells_put(arg, false));
+}
+
+/*
+ * A data member holds changes of keys that are damaged there, and another one was away: the first
+ * needs the second for its repair, and the second becomes whole without the first.
+ */
+void
+scene_needed(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	enum { PARITY = 0, DAMAGED = 1, AWAY = 2 };
+	struct obj *chosen[OBJ_MAX];
+	daos_key_t key = long_key();
+	uint32_t nr = 0;
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 48);
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		if (parity_node(s, &s->objs[i]) == PARITY)
+			chosen[nr++] = &s->objs[i];
+	SC_CHECK(nr > 0);
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(long_cells_put(chosen[i], true));
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	sim_net_lose_if(s->sc.sn, nobody_told, NULL);
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(long_cells_put(chosen[i], false));
+	sim_run_for(s->sc.sim, 8 * SC_SEC); /* a checkpoint: what is in memory can be dropped */
+	for (uint32_t i = 0; i < nr; i++)
+		stores_spoil_key(&s->sc, DAMAGED, chosen[i]->oid, &key);
+	sc_crash(&s->sc, AWAY);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	SC_CHECK(stores_undecided(&s->sc, DAMAGED));
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 30 * SC_SEC));
+	for (uint32_t i = 0; i < nr; i++)
+		sc_spawn(&s->sc, 0, long_cells_writer, chosen[i]);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	stage_close(s);
+}

@@ -1,0 +1,96 @@
+/* Scenes about an engine without memory. */
+#include "moments.h"
+#include "server/engine/engine_internal.h"
+
+enum { STARVED_ONE_IN = 50 };
+
+/* What an engine has no memory for it does later, and once. Clients do not notice. */
+void
+scene_starved(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_RP_3G1, OC_EC_2P1G1};
+	enum { ROUNDS = 4 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 3, OBJ_MAX);
+
+	sc_starve(&s->sc, 2, STARVED_ONE_IN);
+	for (uint32_t value = 1; value <= ROUNDS; value++) {
+		put_all(s, 0, value);
+		expect_all(s, DAOS_TX_NONE, value, "beside an engine without memory");
+	}
+	sc_starve(&s->sc, 2, 0);
+	stage_close(s);
+}
+
+/* An engine with a full disk starts without memory. When it has some, what it keeps is read. */
+void
+scene_starved_full(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	enum { STARVED = 2 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 16);
+
+	put_all(s, 0, 1);
+	sc_stop(&s->sc, STARVED);
+	mem_disk_thin(s->sc.nodes[STARVED].disk);
+	mem_disk_break(s->sc.nodes[STARVED].disk, ".data", -DER_NOSPACE);
+	sc_start(&s->sc, STARVED);
+	sc_starve(&s->sc, STARVED, 4);
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	expect_all(s, DAOS_TX_NONE, 1, "on a full disk");
+	stage_close(s);
+}
+
+static struct vos_pool *
+store_of(struct stage *s, uint32_t node)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[node].engine->targets[0].pools);
+
+	return container_of(n, struct pool_shard, node)->vos;
+}
+
+static uint64_t
+nvme_used(struct stage *s, uint32_t node)
+{
+	struct vos_space space;
+
+	vos_pool_space(store_of(s, node), &space);
+	return space.nvme_used;
+}
+
+static void co_fn
+destroyer(void *arg)
+{
+	struct stage *s = arg;
+
+	SC_RC(daos_cont_destroy(s->sc.clients[0].poh, "moments", 1, NULL));
+}
+
+/* Aggregation that had no memory is made up for, though nobody writes any more; so is the freeing
+ * of a destroyed container. */
+void
+scene_starved_space(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	static uint8_t any_cells[2 * CELL_REC];
+	enum { STARVED = 2, WRITES = 32 };
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 1);
+
+	for (uint32_t i = 0; i < WRITES; i++)
+		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, i, 2 * CELL_REC, any_cells));
+	sim_run_for(s->sc.sim, 6 * SC_SEC); /* a checkpoint */
+	sc_starve(&s->sc, STARVED, 1);
+	sim_run_for(s->sc.sim, 90 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	SC_CHECK(nvme_used(s, STARVED) > nvme_used(s, 0));
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	SC_CHECK(nvme_used(s, STARVED) == nvme_used(s, 0));
+
+	sc_spawn(&s->sc, 0, destroyer, s);
+	sc_starve(&s->sc, STARVED, 2);
+	sim_run_for(s->sc.sim, 4 * SC_SEC);
+	sc_starve(&s->sc, STARVED, 0);
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	SC_CHECK(nvme_used(s, STARVED) == 0);
+	stage_close(s);
+}

@@ -1,0 +1,321 @@
+/* Scenes about an engine that comes back: it gets in, and gets all that it lacks. */
+#include <string.h>
+
+#include "moments.h"
+#include "proto/opcodes.h"
+
+/*
+ * An engine is away while changes are made whose answers get lost, and others that overwrite them.
+ * When it is back and leads again it gets the first ones once more: it knows that they were done.
+ * It also has what a snapshot shows that was taken without it.
+ */
+void
+scene_back(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_RP_3G1};
+	enum { AWAY = 3 };
+	daos_epoch_t epoch;
+	daos_handle_t th;
+	struct stage *s = stage_open(seed, 4, 1, classes, 2, 32);
+
+	put_all(s, 0, 1);
+	sc_crash(&s->sc, AWAY);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	put_all(s, 0, 1); /* it knows the map */
+	cut_client(s, false, true);
+	spawn_writers(s, 2, true);
+	sim_run_for(s->sc.sim, 50 * SC_MS);
+	cut_client(s, true, true);
+	expect_all(s, DAOS_TX_NONE, 2, "written, not answered");
+	put_all(s, 1, 3);
+	sc_use(&s->sc, 1);
+	SC_RC(daos_cont_create_snap(s->sc.clients[1].coh, &epoch, NULL, NULL));
+	put_all(s, 1, 4);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	cut_client(s, false, false);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 4, "overwritten before the first answer");
+	sc_use(&s->sc, 1);
+	SC_RC(daos_tx_open_snap(s->sc.clients[1].coh, epoch, &th, NULL));
+	expect_all(s, th, 3, "in a snapshot");
+	sc_use(&s->sc, 1);
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}
+
+/* One object of two gets a value, the other one loses its key. */
+static void co_fn
+half_puncher(void *arg)
+{
+	struct obj *o = arg;
+	daos_handle_t th;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "dkey", 4);
+	SC_RC(daos_tx_open(o->s->sc.clients[0].coh, &th, 0, NULL));
+	SC_RC(put(o, 0, th, 0, 2));
+	SC_RC(daos_obj_punch_dkeys(o[1].oh[0], th, 0, 1, &dkey, NULL));
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+}
+
+/*
+ * An engine does not hear for long that transactions were committed, and is gone; then what they
+ * wrote is overwritten. When it is back, it has what they punched punched as well.
+ */
+void
+scene_untold(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { DEAF = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	s->deaf = DEAF;
+	sim_net_lose_if(s->sc.sn, untold, s);
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		sc_spawn(&s->sc, 0, half_puncher, &s->objs[i]);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	sc_crash(&s->sc, DEAF);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	for (uint32_t i = 0; i < s->obj_nr; i += 2)
+		SC_RC(put(&s->objs[i], 1, DAOS_TX_NONE, 0, 3));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_start(&s->sc, DEAF);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, 0); /* some are read from who was not told */
+	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		expect(&s->objs[i], DAOS_TX_NONE, i % 2 == 0 ? 3 : 0, "after the return");
+	stage_close(s);
+}
+
+/* The same, and nothing is written later: what it was not told is older than all that it fetches.
+ */
+void
+scene_unheard(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { DEAF = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	s->deaf = DEAF;
+	sim_net_lose_if(s->sc.sn, untold, s);
+	put_all(s, 0, 2);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	sc_crash(&s->sc, DEAF);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sc_start(&s->sc, DEAF);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, 0); /* some are read from who was not told */
+	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	expect_all(s, DAOS_TX_NONE, 2, "after the return");
+	stage_close(s);
+}
+
+static bool
+each_fifth_of_catch(const struct sim_net_msg *msg, void *arg)
+{
+	uint32_t *nr = arg;
+
+	return sc_msg_has(msg, OPC_CATCH, 0) && ++*nr % 5 == 0;
+}
+
+/* Catching up takes more requests than get through in a row: one that is lost does not undo all. */
+void
+scene_lossy(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { AWAY = 2 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 8);
+	uint32_t nr = 0;
+
+	put_all(s, 0, 1);
+	sc_crash(&s->sc, AWAY);
+	put_all(s, 0, 2);
+	sim_net_lose_if(s->sc.sn, each_fifth_of_catch, &nr);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	SC_CHECK(nr > 10);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	expect_all(s, DAOS_TX_NONE, 2, "caught up");
+	stage_close(s);
+}
+
+static void co_fn
+snapshots_always(void *arg)
+{
+	struct stage *s = arg;
+
+	while (!s->healed) {
+		daos_handle_t coh = s->sc.clients[0].coh;
+		daos_epoch_t epoch;
+
+		if (daos_cont_create_snap(coh, &epoch, NULL, NULL) == 0)
+			SC_RC(
+			    daos_cont_destroy_snap(coh, (daos_epoch_range_t){epoch, epoch}, NULL));
+	}
+}
+
+/* Nobody joins while a snapshot is being taken; but one after the other must not keep it out. */
+void
+scene_knocking(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { AWAY = 2, PROGRAMS = 6 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 8);
+
+	put_all(s, 0, 1);
+	sc_crash(&s->sc, AWAY);
+	put_all(s, 0, 2);
+	for (uint32_t i = 0; i < PROGRAMS; i++)
+		sc_spawn(&s->sc, 0, snapshots_always, s);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_joined(&s->sc, 5 * SC_SEC));
+	s->healed = true;
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 2, "after the snapshots");
+	stage_close(s);
+}
+
+static void
+healed_by_join(const struct sim_net_msg *msg, void *arg)
+{
+	struct stage *s = arg;
+
+	s->healed |= msg->event == SIM_NET_ARRIVED && sc_msg_has(msg, OPC_MS_JOIN, 0);
+}
+
+/* One snapshot turns it away. Those that come long after that wait for nobody. */
+void
+scene_knocked(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { AWAY = 2, QUICK_MS = 500 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	daos_epoch_t epoch;
+	uint64_t begin;
+
+	sc_crash(&s->sc, AWAY);
+	put_all(s, 0, 1);
+	sim_net_on_message(s->sc.sn, healed_by_join, s);
+	sc_spawn(&s->sc, 0, snapshots_always, s);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	begin = sim_now_ns(s->sc.sim);
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+	SC_CHECK(sim_now_ns(s->sc.sim) - begin < QUICK_MS * SC_MS);
+	stage_close(s);
+}
+
+/* --- it lacks more of each object than one answer holds --- */
+
+enum { TAKER = 2, PIECE_REC = 24 << 10, PIECE_NR = 24 };
+
+/* With gaps between them: they stay apart. */
+static void
+pieces_io(struct stage *s, bool write)
+{
+	static uint8_t want[PIECE_REC], got[PIECE_REC];
+
+	for (uint32_t n = 0; n < s->obj_nr * PIECE_NR; n++) {
+		memset(want, 1 + (int)(n % 255), sizeof(want));
+		memset(got, 0, sizeof(got));
+		SC_RC(cells_io(&s->objs[n / PIECE_NR], 0, DAOS_TX_NONE, write,
+			       n % PIECE_NR * 2 * PIECE_REC, PIECE_REC, write ? want : got));
+		SC_CHECK(write || memcmp(want, got, sizeof(want)) == 0);
+	}
+}
+
+static struct stage *
+stage_lacking(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 8);
+
+	sc_crash(&s->sc, TAKER);
+	pieces_io(s, true);
+	return s;
+}
+
+/* Without each of the others in turn, it has to answer for all that it keeps. */
+static void
+expect_taken(struct stage *s)
+{
+	for (uint32_t giver = 0; giver < TAKER; giver++) {
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+		sc_stop(&s->sc, giver);
+		pieces_io(s, false);
+		sc_start(&s->sc, giver);
+	}
+	stage_close(s);
+}
+
+struct asking {
+	uint32_t left; /* requests until the one that matters */
+	uint32_t giver;
+};
+
+static void
+count_down(const struct sim_net_msg *msg, void *arg)
+{
+	struct asking *a = arg;
+
+	if (a->left > 0 && msg->event == SIM_NET_SENT && catches_up(msg, NULL)) {
+		a->left--;
+		a->giver = msg->to_node;
+	}
+}
+
+static bool
+counted_down(void *arg)
+{
+	return ((struct asking *)arg)->left == 0;
+}
+
+/* Who gives loses its power between two answers, and is back at once. */
+void
+scene_giver(uint64_t seed)
+{
+	enum { FIRST_PULLS = 8, SPREAD = 12 };
+	struct asking a = {.left = FIRST_PULLS + seed * 5 % SPREAD};
+	struct stage *s = stage_lacking(seed);
+
+	sim_net_on_message(s->sc.sn, count_down, &a);
+	sc_start(&s->sc, TAKER);
+	SC_RC(sim_run_until(s->sc.sim, counted_down, &a, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	sc_crash(&s->sc, a.giver);
+	sc_start(&s->sc, a.giver);
+	expect_taken(s);
+}
+
+/* Answers arrive with a wrong bit, and the container has no checksums. */
+void
+scene_garbled(uint64_t seed)
+{
+	struct sim_link bad = sim_link_default;
+	struct stage *s = stage_lacking(seed);
+	struct sim_net_stats stats;
+
+	bad.flip = 0.2;
+	for (uint32_t giver = 0; giver < TAKER; giver++)
+		SC_RC(sim_net_set_link(s->sc.sn, giver, TAKER, &bad));
+	sc_start(&s->sc, TAKER);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	sim_net_stats(s->sc.sn, &stats);
+	SC_CHECK(stats.rma_flip_nr > 0);
+	for (uint32_t giver = 0; giver < TAKER; giver++)
+		SC_RC(sim_net_set_link(s->sc.sn, giver, TAKER, &sim_link_default));
+	expect_taken(s);
+}
