@@ -1,4 +1,5 @@
-/* The scenes of test_moments.c, and their stage: a cluster, two clients, objects that both have open. */
+/* The scenes of test_moments.c, and their stage: a cluster, two clients, objects that both have
+ * open. */
 #ifndef TESTS_SIM_MOMENTS_H
 #define TESTS_SIM_MOMENTS_H
 
@@ -33,7 +34,8 @@ void stage_close(struct stage *s);
 uint32_t node_of(const struct stage *s, uint32_t rank);
 
 /* One key in each object. It is the second client that expects. */
-int co_fn put(const struct obj *o, uint32_t client, daos_handle_t th, uint64_t cond, uint32_t value);
+int co_fn put(const struct obj *o, uint32_t client, daos_handle_t th, uint64_t cond,
+	      uint32_t value);
 uint32_t co_fn get(const struct obj *o, uint32_t client, daos_handle_t th);
 void expect(const struct obj *o, daos_handle_t th, uint32_t want, const char *when);
 void put_all(struct stage *s, uint32_t client, uint32_t value);

@@ -454,6 +454,53 @@ most_copies(struct world *w)
 	SC_CHECK(daos_obj_id2class(object_new(w, OC_RP_XSF)) == OC_RP_4G1);
 }
 
+/* The first stripe under an integer key; punched, it is so cell by cell, and keeps its parity. */
+static void
+stripe_set(struct world *w, uint64_t key, bool punched)
+{
+	for (uint32_t cell = 0; cell < (punched ? 2 : 1); cell++) {
+		extent_set(w, cell * CELL, punched ? CELL : 2 * CELL, !punched);
+		d_iov_set(&w->val.dkey, &key, sizeof(key));
+		SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod,
+				      punched ? NULL : &w->val.sgl, NULL));
+	}
+}
+
+/* 0: there is none. */
+static uint64_t
+key_at(struct world *w, uint64_t end)
+{
+	uint64_t key = 0;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, &key, sizeof(key));
+	rc = daos_obj_query_key(w->oh, DAOS_TX_NONE, end | DAOS_GET_DKEY | DAOS_GET_RECX, &dkey,
+				&w->val.iod.iod_name, &w->recx, NULL);
+	SC_CHECK(rc == 0 || rc == -DER_NONEXIST);
+	return rc == 0 ? key : 0;
+}
+
+/* Queries pass over any number of keys that have nothing left but parity. */
+static void
+parity_only(struct world *w)
+{
+	enum { KEY_NR = 20 };
+	daos_obj_id_t oid = {.lo = 1};
+
+	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_DKEY_UINT64, OC_EC_2P1G1, 0, 0));
+	object_use(w, w->coh, oid);
+	for (uint64_t n = 1; n <= KEY_NR; n++)
+		stripe_set(w, n * 100, false);
+	for (uint64_t lo = 1, hi = KEY_NR; lo < hi; lo++, hi--) {
+		SC_CHECK(key_at(w, DAOS_GET_MIN) == lo * 100 &&
+			 key_at(w, DAOS_GET_MAX) == hi * 100);
+		stripe_set(w, lo * 100, true);
+		stripe_set(w, hi * 100, true);
+	}
+	SC_CHECK(key_at(w, DAOS_GET_MIN) == 0 && key_at(w, DAOS_GET_MAX) == 0);
+}
+
 /* What would not survive as much as its container promises cannot come to be. */
 static void
 too_weak(struct world *w)
@@ -491,6 +538,7 @@ main(int argc, char **argv)
 	    {"table_unmark", table_unmark},
 	    {"most_copies", most_copies},
 	    {"too_weak", too_weak},
+	    {"parity_only", parity_only},
 	};
 	static struct world w;
 	uint32_t run_nr = 0;

@@ -304,41 +304,52 @@ obj_ec_exists(const struct obj_ec_view *v)
 
 /* --- queries --- */
 
-/* The integer key next to one, on the far side of the end asked for: because everything there
- * turned out to be punched. */
-struct neighbour {
+/* The integer keys beyond the one at the end asked for, where everything turned out to be punched.
+ * They are listed once, in ascending order: very many may be like that. */
+struct beyond {
+	bool max, listed;
 	uint64_t from;
-	bool max, found;
-	uint64_t best;
+	uint64_t *keys; /* to be freed */
+	uint32_t nr, cap, taken;
 };
 
 static int
-neighbour_cb(const struct vos_entry *entry, void *arg)
+beyond_cb(const struct vos_entry *entry, void *arg)
 {
-	struct neighbour *n = arg;
+	struct beyond *b = arg;
 	uint64_t key;
+	int rc;
 
 	if (entry->key_len != sizeof(key))
 		return -DER_INVAL;
 	memcpy(&key, entry->key, sizeof(key));
-	if (n->max ? key >= n->from : key <= n->from)
+	if (b->max ? key >= b->from : key <= b->from)
 		return 0;
-	if (!n->found || (n->max ? key > n->best : key < n->best))
-		n->best = key;
-	n->found = true;
-	return 0;
+	rc = mem_grow(&b->keys, NULL, &b->cap, b->nr + 1ull, sizeof(key));
+	if (rc == 0)
+		b->keys[b->nr++] = key;
+	return rc;
 }
 
 static int co_fn
-key_step(const struct obj_ec_view *v, enum vos_list_kind kind, uint64_t flags, uint64_t *key)
+key_step(const struct obj_ec_view *v, enum vos_list_kind kind, struct beyond *b, uint64_t *key)
 {
-	struct neighbour n = {.from = *key, .max = (flags & DAOS_GET_MAX) != 0};
-	struct vos_list list = list_of(v, kind);
-	struct vos_anchor anchor = {0};
-	int rc = vos_list(v->vos, &list, &anchor, neighbour_cb, &n);
+	if (!b->listed) {
+		struct vos_list list = list_of(v, kind);
+		struct vos_anchor anchor = {0};
+		int rc;
 
-	*key = n.best;
-	return rc == 0 && !n.found ? -DER_NONEXIST : rc;
+		b->listed = true;
+		b->from = *key;
+		rc = vos_list(v->vos, &list, &anchor, beyond_cb, b);
+		if (rc != 0)
+			return rc;
+	}
+	if (b->taken == b->nr)
+		return -DER_NONEXIST;
+	*key = b->keys[b->max ? b->nr - 1 - b->taken : b->taken];
+	b->taken++;
+	return 0;
 }
 
 /* Have the keys of the view what is asked for? */
@@ -360,6 +371,7 @@ query_keys(const struct obj_ec_view *v, struct vos_query *q)
 static int co_fn
 query_dkey(struct obj_ec_view v, struct vos_query *q)
 {
+	struct beyond rest = {.max = (q->flags & DAOS_GET_MAX) != 0};
 	struct vos_query below = *q;
 	daos_key_t akey;
 	int rc;
@@ -373,13 +385,15 @@ query_dkey(struct obj_ec_view v, struct vos_query *q)
 	d_iov_set(&akey, &q->found_akey, sizeof(q->found_akey));
 	v.akey = &akey;
 	while (rc == 0 && (rc = query_keys(&v, q)) == -DER_NONEXIST)
-		rc = key_step(&v, VOS_LIST_AKEY, q->flags, &q->found_akey);
+		rc = key_step(&v, VOS_LIST_AKEY, &rest, &q->found_akey);
+	free(rest.keys);
 	return rc;
 }
 
 static int co_fn
 query_look(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q)
 {
+	struct beyond rest = {.max = (q->flags & DAOS_GET_MAX) != 0};
 	bool want_dkey = (q->flags & DAOS_GET_DKEY) != 0;
 	daos_key_t dkey;
 	struct obj_ec_view v = {
@@ -395,7 +409,8 @@ query_look(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q
 
 	d_iov_set(&dkey, &q->found_dkey, sizeof(q->found_dkey));
 	while (rc == 0 && (rc = query_dkey(v, q)) == -DER_NONEXIST && want_dkey)
-		rc = key_step(&v, VOS_LIST_DKEY, q->flags, &q->found_dkey);
+		rc = key_step(&v, VOS_LIST_DKEY, &rest, &q->found_dkey);
+	free(rest.keys);
 	return rc;
 }
 
