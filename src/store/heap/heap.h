@@ -237,6 +237,9 @@ bool heap_reserve_low(const struct heap *heap);
  */
 int co_fn heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_t flags,
 		       struct heap_resv *ret_resv);
+/* As log_bytes: none yet, heap_reserve_log() follows. Any number of such reservations can be held;
+ * if each had some of the log, all might wait for more of it for ever. */
+enum { HEAP_LOG_LATER = 1 };
 /* Raise the log part of a reservation to log_bytes in all (heap space is promised early, log space
  * only shortly before the transaction). Waits and fails like heap_reserve(); the reservation then
  * stays as it was. */

@@ -484,6 +484,13 @@ heap_tx_commit(struct heap_tx *tx, uint64_t *ret_lsn)
 
 /* --- reservations --- */
 
+/* What a reservation holds of the log. */
+static uint64_t
+log_cost(uint64_t log_bytes)
+{
+	return log_bytes == HEAP_LOG_LATER ? 0 : wal_cost(log_bytes);
+}
+
 int co_fn
 heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_t flags,
 	     struct heap_resv *ret_resv)
@@ -497,7 +504,8 @@ heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_
 		return heap->rc;
 	if (log_bytes == 0)
 		log_bytes = HEAP_TX_LOG_DEFAULT;
-	log_bytes += sizeof(struct heap_rec_df);
+	if (log_bytes != HEAP_LOG_LATER)
+		log_bytes += sizeof(struct heap_rec_df);
 	if (heap->conf.read_only)
 		return -DER_NO_PERM;
 	if (log_bytes > HEAP_TX_LOG_MAX)
@@ -507,7 +515,7 @@ heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_
 		return -DER_NOSPACE;
 	alloc->reserved_slabs += slabs;
 	rc = heap_make_room(heap, flags & HEAP_RESV_NOWAIT);
-	if (rc == 0)
+	if (rc == 0 && log_bytes != HEAP_LOG_LATER)
 		rc = wal_reserve(heap->wal, wal_cost(log_bytes), reclaim, flags & HEAP_RESV_NOWAIT);
 	if (rc != 0) {
 		alloc->reserved_slabs -= slabs;
@@ -533,7 +541,7 @@ int co_fn
 heap_reserve_log(struct heap *heap, struct heap_resv *resv, uint64_t log_bytes)
 {
 	bool reclaim = resv->flags & HEAP_RESV_RECLAIM;
-	uint64_t old_cost = wal_cost(resv->log_bytes), cost;
+	uint64_t old_cost = log_cost(resv->log_bytes), cost;
 	int rc;
 
 	if (heap->rc != 0)
@@ -574,7 +582,7 @@ heap_unreserve(struct heap *heap, struct heap_resv *resv)
 	if (resv->log_bytes == 0)
 		return;
 	heap->alloc.reserved_slabs -= heap_alloc_resv_slabs(resv->heap_bytes);
-	wal_unreserve(heap->wal, wal_cost(resv->log_bytes));
+	wal_unreserve(heap->wal, log_cost(resv->log_bytes));
 	memset(resv, 0, sizeof(*resv));
 }
 

@@ -706,11 +706,69 @@ test_order(void **state)
 	run(test_order_main, 16 << 20, 0);
 }
 
+/* Transaction 1 has read many more keys than there are timestamps, and somebody else one of them.
+ */
+static int
+test_ts_own_main(void *arg)
+{
+	struct fix *f = arg;
+	struct vos_dtx_id self = REF(1, 1, 0)->id;
+	struct vos_order own = {.flags = VOS_ORDER_READ, .self = &self};
+	struct vos_order other = {.flags = VOS_ORDER_READ};
+	struct vos_conflict c;
+	char name[16];
+
+	for (uint64_t epoch = 1000; epoch <= 1001; epoch++) {
+		if (epoch == 1001)
+			check_rc(read_at(f, epoch, "k0", "a", &other), 0);
+		for (int i = 0; i < 400; i++) {
+			snprintf(name, sizeof(name), "k%d", i);
+			check_rc(read_at(f, epoch, name, "a", &own), 0);
+		}
+		check_rc(prep(f, dref(2, epoch, epoch), "k0", "a", SINGLE, 1, 0, 'y', &c),
+			 -DER_TX_RESTART);
+		check_rc(prep(f, dref(1, epoch, epoch), "k0", "a", SINGLE, 1, 0, 'x', &c),
+			 epoch == 1000 ? 0 : -DER_TX_RESTART);
+		check_rc(vos_dtx_abort(f->cont, REF(1, epoch, epoch)), 0);
+	}
+	return 0;
+}
+
+/* As many small changes as a transaction may have fit into a small pool. */
+static int
+test_many_main(void *arg)
+{
+	enum { NR = 4096 };
+	static struct one ones[NR];
+	static struct vos_op ops[NR];
+	static char names[NR][8];
+	struct fix *f = arg;
+	struct vos_conflict c;
+
+	for (int i = 0; i < NR; i++) {
+		snprintf(names[i], sizeof(names[i]), "k%d", i);
+		check_rc(begin(f, &ones[i], names[i], "a", SINGLE, 8, 0, 'x'), 0);
+		ops[i] = (struct vos_op){.kind = VOS_OP_UPDATE, .op_nr = i, .up = ones[i].up};
+	}
+	check_rc(vos_dtx_prepare(f->cont, REF(1, 1, 100), 1, "part", 4, ops, NR, &c), 0);
+	check_rc(reopen(f), 0);
+	check_rc(vos_dtx_commit(f->cont, REF(1, 1, 100)), 0);
+	check(get_at(f, UINT64_MAX, names[NR - 1], "a", SINGLE) == 'x');
+	return vos_pool_verify(f->t.pool);
+}
+
+static void
+test_many(void **state)
+{
+	run(test_many_main, 32 << 20, 0);
+}
+
 static void
 test_timestamps(void **state)
 {
 	run(test_ts_main, 16 << 20, 64);
 	run(test_ts_main, 16 << 20, 4);
+	run(test_ts_own_main, 16 << 20, 64);
 }
 
 /* --- reads looked at again --- */
@@ -990,7 +1048,7 @@ main(void)
 	    cmocka_unit_test(test_late),       cmocka_unit_test(test_discard),
 	    cmocka_unit_test(test_again),      cmocka_unit_test(test_resize),
 	    cmocka_unit_test(test_would),      cmocka_unit_test(test_led),
-	    cmocka_unit_test(test_refused),
+	    cmocka_unit_test(test_refused),    cmocka_unit_test(test_many),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

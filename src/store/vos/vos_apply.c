@@ -120,6 +120,14 @@ vos_ops_log_bytes(const struct vos_ops *ops)
 	return sum;
 }
 
+/* The worst cases of many operations do not add up: what one transaction allocates it also logs,
+ * of a new node half at least. */
+static uint64_t
+heap_bounded(uint64_t bytes)
+{
+	return bytes < 2ull * HEAP_TX_LOG_MAX ? bytes : 2ull * HEAP_TX_LOG_MAX;
+}
+
 uint64_t
 vos_ops_usual_bytes(const struct vos_ops *ops)
 {
@@ -128,7 +136,7 @@ vos_ops_usual_bytes(const struct vos_ops *ops)
 
 	for (i = 0; i < ops->nr; i++)
 		sum += ops->one[i].up != NULL ? vos_update_usual_bytes(ops->one[i].up) : PUNCH_HEAP;
-	return sum;
+	return heap_bounded(sum);
 }
 
 uint64_t
@@ -139,7 +147,7 @@ vos_ops_heap_bytes(const struct vos_ops *ops)
 
 	for (i = 0; i < ops->nr; i++)
 		sum += ops->one[i].up != NULL ? vos_update_heap_bytes(ops->one[i].up) : PUNCH_HEAP;
-	return sum;
+	return heap_bounded(sum);
 }
 
 uint64_t

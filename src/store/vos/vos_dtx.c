@@ -295,7 +295,7 @@ prepare_reserve(struct prepare *p, uint64_t log_bytes)
 	heap_unreserve(heap, held);
 	heap_unreserve(heap, &p->resv);
 	do
-		rc = heap_reserve(heap, 1, p->in->heap_bytes, p->resv_flags, held);
+		rc = heap_reserve(heap, HEAP_LOG_LATER, p->in->heap_bytes, p->resv_flags, held);
 	while (rc == -DER_NOSPACE && vos_space_comes(p->cont->pool, &tries));
 	/* There may be holes of the right sizes: the trial will say. If they are gone when it is
 	 * committed, the reserve has room. Half of that stays for what gives space back. */
@@ -303,7 +303,7 @@ prepare_reserve(struct prepare *p, uint64_t log_bytes)
 	if (p->holes && p->resv_flags == 0 && heap_reserve_low(heap))
 		return rc;
 	if (p->holes)
-		rc = heap_reserve(heap, 1, p->in->heap_bytes, HEAP_RESV_RECLAIM, held);
+		rc = heap_reserve(heap, HEAP_LOG_LATER, p->in->heap_bytes, HEAP_RESV_RECLAIM, held);
 	if (rc != 0)
 		return rc;
 	if (log_bytes > LOG_MAX)

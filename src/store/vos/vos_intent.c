@@ -198,7 +198,7 @@ vos_intent_hold(struct vos_cont *cont, struct vos_intent *in)
 {
 	struct heap *heap = cont->pool->heap;
 	struct heap_resv resv;
-	int rc = heap_reserve(heap, 1, in->usual_bytes, HEAP_RESV_RECLAIM, &resv);
+	int rc = heap_reserve(heap, HEAP_LOG_LATER, in->usual_bytes, HEAP_RESV_RECLAIM, &resv);
 
 	if (rc != 0)
 		log_warn("pool %s: no room held for the commit of an intent: " ERR_F,

@@ -31,7 +31,7 @@ struct entry {
 };
 
 struct bucket {
-	uint64_t floor[KINDS]; /* of what was evicted */
+	struct ts floor[KINDS]; /* of what was evicted */
 	struct entry entry[BUCKET_ENTRIES];
 };
 
@@ -101,6 +101,15 @@ entry_age(const struct entry *e)
 	return e->ts[SELF].epoch > e->ts[SUB].epoch ? e->ts[SELF].epoch : e->ts[SUB].epoch;
 }
 
+static void
+ts_raise(struct ts *ts, uint64_t epoch, uint64_t owner)
+{
+	if (epoch > ts->epoch)
+		*ts = (struct ts){.epoch = epoch, .owner = owner};
+	else if (epoch == ts->epoch && owner != ts->owner)
+		ts->owner = 0;
+}
+
 /* The entry of a hash, made by evicting the lowest one if need be. */
 static struct entry *
 entry_get(struct vos_ts_table *t, uint64_t hash)
@@ -117,22 +126,12 @@ entry_get(struct vos_ts_table *t, uint64_t hash)
 			lowest = e;
 	}
 	for (k = 0; k < KINDS; k++)
-		if (lowest->ts[k].epoch > b->floor[k])
-			b->floor[k] = lowest->ts[k].epoch;
+		ts_raise(&b->floor[k], lowest->ts[k].epoch, lowest->ts[k].owner);
 	*lowest = (struct entry){.hash = hash};
 	/* it may have been here before */
 	for (k = 0; k < KINDS; k++)
-		lowest->ts[k].epoch = b->floor[k];
+		lowest->ts[k] = b->floor[k];
 	return lowest;
-}
-
-static void
-ts_raise(struct ts *ts, uint64_t epoch, uint64_t owner)
-{
-	if (epoch > ts->epoch)
-		*ts = (struct ts){.epoch = epoch, .owner = owner};
-	else if (epoch == ts->epoch && owner != ts->owner)
-		ts->owner = 0;
 }
 
 void
@@ -187,8 +186,7 @@ vos_ts_write(const struct vos_cont *cont, const struct vos_scope *scope, uint64_
 				e = &b->entry[j];
 		/* what is beneath counts only for the last level */
 		for (k = SELF; k <= (i == nr - 1 ? SUB : SELF); k++)
-			above(&min, epoch, owner,
-			      e != NULL ? e->ts[k] : (struct ts){.epoch = b->floor[k]});
+			above(&min, epoch, owner, e != NULL ? e->ts[k] : b->floor[k]);
 	}
 	return min;
 }

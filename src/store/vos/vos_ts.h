@@ -6,7 +6,8 @@
  * lowest in a bucket gives way and is remembered in the bucket's floor. Whatever is not known
  * exactly is answered too high, never too low: hashes that collide share a timestamp, what was
  * evicted counts for its whole bucket, and what was read before the pool was opened is below the
- * floor given at open.
+ * floor given at open. A floor has an owner like an entry: else a transaction that reads more than
+ * a bucket holds would be in its own way, at whatever epoch.
  */
 #ifndef STORE_VOS_TS_H
 #define STORE_VOS_TS_H

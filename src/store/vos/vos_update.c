@@ -558,11 +558,11 @@ update_prepare(struct vos_update *up)
 	/* the heap space of the commit; log space is asked for then, so a slow client holds none */
 	heap_bytes = vos_update_heap_bytes(up);
 	do
-		rc = heap_reserve(pool->heap, 1, heap_bytes, flags, &up->resv);
+		rc = heap_reserve(pool->heap, HEAP_LOG_LATER, heap_bytes, flags, &up->resv);
 	while (rc == -DER_NOSPACE && vos_space_comes(pool, &tries));
 	/* No promise, but there may be holes of the right sizes: the commit will say. */
 	if (rc == -DER_NOSPACE)
-		rc = heap_reserve(pool->heap, 1, 0, flags, &up->resv);
+		rc = heap_reserve(pool->heap, HEAP_LOG_LATER, 0, flags, &up->resv);
 	if (rc == 0 && up->buf_bytes < PROMISE_MIN)
 		heap_reserve_less(pool->heap, &up->resv, 0);
 	if (rc == 0)
