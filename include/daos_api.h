@@ -4,6 +4,10 @@
  * A transaction is opened, its handle given to object, key-value and array calls, then committed or
  * aborted, and closed. -DER_TX_RESTART from any of them: call daos_tx_restart() and do all of its
  * operations again.
+ *
+ * A transaction takes at most 4096 changes and, unless it only reads, 16384 different reads
+ * (-DER_OVERFLOW), and 8 MiB of keys and data (-DER_REC2BIG). Of values below the pool's
+ * data_thresh about 1 MiB may go to one target; more is refused by the commit (-DER_REC2BIG).
  */
 #ifndef DAOS_API_H
 #define DAOS_API_H

@@ -8,8 +8,10 @@
 
 #include <daos_api.h>
 
+#include "base/err.h"
 #include "base/hash.h"
 #include "base/iov.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
@@ -99,6 +101,14 @@ take_data(struct arena *a, struct tx_change *c, const struct obj_io *io, uint64_
 /* --- changes --- */
 
 static int
+too_much(int rc, uint32_t limit, const char *what)
+{
+	log_err("a transaction takes at most %u %s; divide the work among several: " ERR_F, limit,
+		what, ERR_P(rc));
+	return rc;
+}
+
+static int
 change_enter(struct tx_rw *rw, struct tx_change *c, struct obj *obj, uint64_t bytes)
 {
 	c->obj = obj_ref(obj);
@@ -112,8 +122,10 @@ static int
 change_room(const struct tx_rw *rw, uint64_t bytes)
 {
 	if (rw->change_nr >= TX_OPS_MAX)
-		return -DER_OVERFLOW;
-	return bytes > TX_BYTES_MAX || rw->bytes + bytes > TX_BYTES_MAX ? -DER_REC2BIG : 0;
+		return too_much(-DER_OVERFLOW, TX_OPS_MAX, "changes");
+	if (bytes > TX_BYTES_MAX || rw->bytes + bytes > TX_BYTES_MAX)
+		return too_much(-DER_REC2BIG, TX_BYTES_MAX, "bytes");
+	return 0;
 }
 
 int
@@ -294,9 +306,10 @@ tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_
 			return 0;
 	dkey_len = dkey != NULL ? dkey->iov_len : 0;
 	akey_len = akey != NULL ? akey->iov_len : 0;
-	if (rw->read_nr >= TX_READS_MAX ||
-	    rw->bytes + dkey_len + akey_len + ENTRY_BYTES > TX_BYTES_MAX)
-		return -DER_OVERFLOW;
+	if (rw->read_nr >= TX_READS_MAX)
+		return too_much(-DER_OVERFLOW, TX_READS_MAX, "reads, unless it is DAOS_TF_RDONLY");
+	if (rw->bytes + dkey_len + akey_len + ENTRY_BYTES > TX_BYTES_MAX)
+		return too_much(-DER_OVERFLOW, TX_BYTES_MAX, "bytes");
 	rec = mem_alloc(sizeof(*rec) + dkey_len + akey_len);
 	if (rec == NULL)
 		return -DER_NOMEM;
