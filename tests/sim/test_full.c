@@ -373,11 +373,73 @@ scene_late(uint64_t seed)
 	world_close(w);
 }
 
+/* A second copy of a refused request comes when there is room: the client was told that nothing
+ * happened, so nothing does. */
+static void
+scene_twice(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1, OC_RP_2G1, OC_EC_2P1G1};
+	enum { NR = sizeof(classes) / sizeof(classes[0]), WRITES = 40, LATE_MS = 200 };
+	struct world *w = world_open(seed);
+	struct sim_link twice = sim_link_default;
+	daos_handle_t oh[NR], ballast = open_at(w, OC_S1, &w->nodes[1], 1);
+	bool refused[NR * WRITES];
+	uint32_t refused_nr = 0;
+
+	for (uint32_t i = 0; i < NR; i++)
+		oh[i] = open_at(w, classes[i], &w->nodes[1], 1);
+	(void)fill(w, ballast);
+	twice.dup = 1;
+	twice.reorder = 0.2;
+	twice.reorder_ns = LATE_MS * SC_MS;
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		SC_RC(sim_net_set_link(w->sc.sn, SC_CLIENT_NODE, i, &twice));
+	for (uint32_t n = 0; n < NR * WRITES; n++) {
+		int rc = put(w, oh[n % NR], n, 4 * BLOCK);
+
+		SC_CHECK(rc == 0 || rc == -DER_NOSPACE);
+		refused[n] = rc != 0;
+		refused_nr += refused[n];
+	}
+	drop(w, ballast);
+	SC_CHECK(refused_nr > NR * WRITES / 2);
+	for (uint32_t n = 0; n < NR * WRITES; n++)
+		SC_CHECK(get(w, oh[n % NR], n) == (refused[n] ? 0 : 4 * BLOCK));
+	for (uint32_t i = 0; i < NR; i++)
+		SC_RC(daos_obj_close(oh[i], NULL));
+	SC_RC(daos_obj_close(ballast, NULL));
+	world_close(w);
+}
+
+/* Both copies come at once, and there is room for one: the answer is that of this one. */
+static void
+scene_beside(uint64_t seed)
+{
+	struct world *w = world_open(seed);
+	struct sim_link twice = sim_link_default;
+	daos_handle_t oh = open_at(w, OC_S1, &w->nodes[1], 1);
+	uint64_t nr = 0;
+
+	twice.dup = 1;
+	twice.delay_max_ns = twice.delay_min_ns;
+	twice.bytes_per_us = 0;
+	SC_RC(sim_net_set_link(w->sc.sn, SC_CLIENT_NODE, w->nodes[1], &twice));
+	for (uint32_t len = LARGE; len >= BLOCK; len /= 2) {
+		while (put(w, oh, nr, len) == 0)
+			nr++;
+		sim_run_for(w->sc.sim, 100 * SC_MS);
+		SC_CHECK(get(w, oh, nr) == 0);
+	}
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
     {"member", scene_member}, {"back", scene_back}, {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late}, {NULL, NULL},
+    {"marks", scene_marks},   {"late", scene_late}, {"twice", scene_twice},
+    {"beside", scene_beside}, {NULL, NULL},
 };
 
 int

@@ -622,12 +622,11 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 		while (must_wait(svc, c) && !svc->stopping)
 			co_waitq_wait(&svc->left, 0);
 		rc = svc->stopping ? -DER_SHUTDOWN : 0;
-		if (rc == 0 && c->conditional)
-			rc = refused_find(svc->refused, c->head);
+		if (c->refusal == 0)
+			c->refusal = refused_find(svc->refused, c->head);
 		if (rc == 0)
 			rc = attempts_run(at);
-		if (c->conditional)
-			refused_note(svc->refused, c->head, rc);
+		refused_note(svc->refused, c->head, rc);
 		*ret_epoch = c->epoch;
 	}
 	leave_undecided(at);

@@ -1,7 +1,7 @@
 /*
- * Conditional changes that were refused, by identity: a late copy of one (doubled by the network,
- * or sent again by its client before the answer came) must not succeed when the condition has come
- * to hold meanwhile. What was done is remembered with the change itself (struct vos_opid).
+ * Changes that were refused, by identity: a late copy of one (doubled by the network, or sent again
+ * by its client before the answer came) must not succeed when its condition has come to hold
+ * meanwhile, or there is room. What was done is remembered with the change (struct vos_opid).
  *
  * Volatile: no message from before a restart reaches the engine after it. The latest refusal of
  * each slot is kept, so one is forgotten only after about REFUSED_SLOTS others.
@@ -25,7 +25,7 @@ struct refused {
 
 /* What it was told, 0 if it was not refused. */
 int refused_find(const struct refused *r, const struct obj_head *head);
-/* Remembers rc if it is the refusal of a condition. */
+/* Remembers rc if it is the refusal of a condition, or for want of space. */
 void refused_note(struct refused *r, const struct obj_head *head, int rc);
 
 #endif

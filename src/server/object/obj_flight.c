@@ -53,11 +53,24 @@ obj_flight_begin(struct obj_svc *svc, struct obj_flight *f, uint64_t *ret_epoch)
 int co_fn
 obj_flight_wait(struct obj_svc *svc, const struct obj_flight *f)
 {
-	if (f->head->flags == 0)
-		return 0;
-	while (must_wait(svc, f)) /* for another copy of itself too */
+	while (f->head->flags != 0 && must_wait(svc, f)) /* for another copy of itself too */
 		co_waitq_wait(&svc->landed, 0);
 	return refused_find(svc->dtx->refused, f->head);
+}
+
+bool
+obj_flight_of(const struct obj_svc *svc, const struct obj_head *head)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &svc->flights) {
+		const struct obj_head *other = list_entry(pos, const struct obj_flight, link)->head;
+
+		if (other->seq == head->seq && other->client[0] == head->client[0] &&
+		    other->client[1] == head->client[1])
+			return true;
+	}
+	return false;
 }
 
 void

@@ -46,7 +46,7 @@ obj_oid(const struct obj_head *head)
 
 /* A change is refused before anybody looked at its identity (for want of space): an earlier
  * attempt, whose answer was lost, may have been done. 0: it was; -DER_AGAIN: it is under way; else
- * `why`. */
+ * `why`, and no copy that comes later is done. */
 int co_fn obj_refuse(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 		     int why, uint64_t *ret_epoch);
 /* NULL when the operation is not to be recorded. */
@@ -65,6 +65,8 @@ struct obj_flight {
 int co_fn obj_flight_begin(struct obj_svc *svc, struct obj_flight *f, uint64_t *ret_epoch);
 int co_fn obj_flight_wait(struct obj_svc *svc, const struct obj_flight *f);
 void obj_flight_end(struct obj_svc *svc, struct obj_flight *f, int rc);
+/* Is one with that identity under way? */
+bool obj_flight_of(const struct obj_svc *svc, const struct obj_head *head);
 
 /* --- what is found at an epoch stays so without this member (obj_fence.c) --- */
 

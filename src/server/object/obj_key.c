@@ -38,6 +38,8 @@ punch_vos(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	obj_flight_end(svc, &flight, rc);
 	if (rc == -DER_TX_RESTART || rc == -DER_INPROGRESS)
 		rc = obj_change_again(svc, cont, &conflict);
+	if (rc == -DER_NOSPACE)
+		rc = obj_refuse(svc, cont, &m->head, rc, ret_epoch);
 	return rc == -DER_ALREADY ? 0 : rc;
 }
 

@@ -175,8 +175,15 @@ obj_refuse(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *
 	struct dtx_ref ref = {
 	    .client = {head->client[0], head->client[1]}, .seq = head->seq, .epoch = UINT64_MAX};
 	uint8_t state = DTX_ST_UNKNOWN;
-	int rc = head->seq == 0 ? 0 : dtx_state_of(svc->dtx, cont, &ref, &state);
+	int rc;
 
+	if (head->seq == 0)
+		return why;
+	/* First: so a copy that is not under way now cannot begin while we look. */
+	refused_note(svc->dtx->refused, head, why);
+	if (obj_flight_of(svc, head))
+		return -DER_AGAIN;
+	rc = dtx_state_of(svc->dtx, cont, &ref, &state);
 	if (rc != 0)
 		return rc;
 	if (state == DTX_ST_COMMITTED)
