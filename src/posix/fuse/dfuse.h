@@ -13,6 +13,7 @@
 
 #define FUSE_USE_VERSION 312
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -195,6 +196,14 @@ void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
 void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
 void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
+
+/* Answer with what libdfs returned. ERESTART is the end of a mounted snapshot, which somebody
+ * destroyed: no repetition helps. */
+static inline void
+reply_rc(fuse_req_t req, int rc)
+{
+	fuse_reply_err(req, rc == ERESTART ? ESTALE : rc);
+}
 
 /* Answer a lookup-like request with the node, whose reference goes to the kernel. */
 void entry_fill(struct dfuse *d, struct node *n, const struct stat *st, struct fuse_entry_param *e);

@@ -225,6 +225,8 @@ parse(int argc, char **argv, struct dfuse_conf *c)
 			c->read_only = true;
 			break;
 		case OPT_SNAP:
+			if (optarg[0] == '\0')
+				return 1 + fail("--snap: '%s' is not a name", optarg);
 			c->snap_name = optarg;
 			break;
 		case OPT_SNAP_EPOCH:

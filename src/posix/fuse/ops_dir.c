@@ -202,7 +202,7 @@ list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_in
 	}
 	pthread_mutex_unlock(&l->lock);
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		fuse_reply_buf(req, buf, used);
 	free(buf);

@@ -79,7 +79,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	node_changed(n); /* also who opens it in order to look asks anew */
 	if (rc != 0) {
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 		return;
 	}
 	fi->direct_io = !d->cache.pages;
@@ -116,7 +116,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	d_iov_set(&iov, buf, size);
 	rc = dfs_read(d->dfs, n->obj, &sgl, off, &got, NULL);
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		fuse_reply_buf(req, buf, got);
 }
@@ -167,7 +167,7 @@ op_write_buf(fuse_req_t req, fuse_ino_t ino, struct fuse_bufvec *in, off_t off,
 		node_changed(n);
 	}
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		fuse_reply_write(req, size);
 }
@@ -204,5 +204,5 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 		rc = ENOTSUP;
 	}
 	node_changed(n);
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 }

@@ -106,7 +106,7 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	else if (rc == ENOENT)
 		reply_none(req);
 	else
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 }
 
 void
@@ -185,7 +185,7 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!node_told(n, fuse_req_ctx(req)->pid, &st))
 		rc = node_stat(d, n, &st);
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		reply_attr(req, n, &st);
 }
@@ -247,7 +247,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	else
 		rc = dfs_osetattr(d->dfs, n->obj, &st, flags);
 	if (rc != 0) {
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 		return;
 	}
 	n->mode = st.st_mode;
@@ -303,7 +303,7 @@ make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	int rc = make(req, parent, name, mode, O_EXCL, value, &n, &st);
 
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		reply_entry(req, n, &st);
 }
@@ -348,7 +348,7 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 			node_forget(d, n, 1);
 	}
 	if (rc != 0) {
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 		return;
 	}
 	fi->direct_io = !d->cache.pages;
@@ -370,7 +370,7 @@ op_readlink(fuse_req_t req, fuse_ino_t ino)
 	int rc = dfs_get_symlink_value(node_of(d, ino)->obj, buf, &size);
 
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else
 		fuse_reply_readlink(req, buf);
 }
@@ -389,7 +389,7 @@ op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	rc = dfs_unlink_entry(d->dfs, node_of(d, parent)->obj, name, &oid, &mode);
 	punch = rc == 0 && !S_ISLNK(mode) && node_unlinked(d, oid);
 	node_changed(node_of(d, parent));
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 	if (punch)
 		dfs_punch_object(d->dfs, oid, mode);
 }
@@ -409,7 +409,7 @@ op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (rc == 0)
 		rc = dfs_remove(d->dfs, dir, name, false, &oid);
 	node_changed(node_of(d, parent));
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 }
 
 /* The key by which a node of this entry is known; links are known by their place. */
@@ -499,7 +499,7 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 		node_changed(p1);
 		node_changed(p2);
 	}
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 	if (old_mode != 0)
 		dfs_punch_object(d->dfs, old, old_mode);
 }
@@ -534,7 +534,7 @@ op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value,
 	else
 		rc = dfs_setxattr(d->dfs, n->obj, name, value, size, flags);
 	node_changed(n);
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 }
 
 void
@@ -562,7 +562,7 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 		p = buf;
 	}
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else if (size == 0)
 		fuse_reply_xattr(req, len);
 	else
@@ -580,7 +580,7 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 					  : dfs_listxattr(d->dfs, node_of(d, ino)->obj, buf, &len);
 
 	if (rc != 0)
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 	else if (size == 0)
 		fuse_reply_xattr(req, len);
 	else
@@ -602,7 +602,7 @@ op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 	else
 		rc = dfs_removexattr(d->dfs, n->obj, name);
 	node_changed(n);
-	fuse_reply_err(req, rc);
+	reply_rc(req, rc);
 }
 
 /* --- space --- */
@@ -639,7 +639,7 @@ op_statfs(fuse_req_t req, fuse_ino_t ino)
 	int m;
 
 	if (rc != 0) {
-		fuse_reply_err(req, rc);
+		reply_rc(req, rc);
 		return;
 	}
 	/* data goes to the bulk tier where there is one */
