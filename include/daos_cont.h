@@ -104,11 +104,16 @@ int daos_cont_alloc_oids(daos_handle_t coh, daos_size_t num_oids, uint64_t *oid,
  */
 int daos_cont_aggregate(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev);
 
-/** Not available: -DER_NOSYS. */
+/**
+ * Make the container what it was at a snapshot (-DER_NONEXIST: there is none at epoch). What
+ * differs is written as new changes, one by one: other snapshots stay, files that change get a new
+ * mtime, and a call that was interrupted is completed by the next.
+ */
 int daos_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev);
+/** Not available: -DER_NOSYS. */
 int daos_cont_subscribe(daos_handle_t coh, daos_epoch_t *epoch, daos_event_t *ev);
 
-/** Longest snapshot name. */
+/** Longest snapshot name, with its terminating zero. */
 #define DAOS_SNAPSHOT_MAX_LEN 128
 
 /** Take a snapshot; its epoch is stored in *epoch. name may be NULL; -DER_EXIST if it is taken. */

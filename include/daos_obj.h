@@ -419,7 +419,10 @@ int daos_obj_anchor_set(daos_handle_t oh, uint32_t index, daos_anchor_t *anchor)
 int daos_obj_key2anchor(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
 			daos_anchor_t *anchor, daos_event_t *ev);
 
-/** The object index table of a snapshot made with DAOS_SNAP_OPT_OIT: all object ids in it. */
+/**
+ * The object index table of a snapshot: all object ids in it. No server is asked; at an epoch that
+ * is no snapshot's, listing gives what there was then, or -DER_TX_RESTART when that is gone.
+ */
 int daos_oit_open(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *oh, daos_event_t *ev);
 int daos_oit_close(daos_handle_t oh, daos_event_t *ev);
 int daos_oit_list(daos_handle_t oh, daos_obj_id_t *oids, uint32_t *oids_nr, daos_anchor_t *anchor,

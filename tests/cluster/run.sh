@@ -246,6 +246,14 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 	done
 	[ "$(daos container list-objects tank home | sort -u | wc -l)" -eq "$(daos container list-obj tank home | wc -l)" ]
 	[ "$(daos container list-objects tank home | wc -l)" -ge 200 ]
+	fails 'no snapshot at 0x5' daos container check tank home --epc=5
+	fails 'at most 127' daos container create-snap tank home --snap="$(printf %0128d 0)"
+	fails 'rd_fac asks for 1' daos container create tank weak --type=POSIX --file-oclass=S1 --properties=rd_fac:1
+	fails 'single or max' daos container create tank weak --type=POSIX --oclass=S1 --hints=file:bogus
+	fails rd_lvl daos container create tank weak --properties=rd_lvl:3
+	# a pass that nobody reads to its end leaves no snapshot
+	{ sleep 0.1; daos container list-objects tank home; } | true || true
+	[ "$(daos -j container list-snap tank home | json 'len(d["response"])')" = 2 ]
 	daos container create tank copies --type=POSIX --dir-oclass=RP_3G1 --properties=rd_lvl:rank
 	oid=$(daos container list-objects tank copies)
 	[ "$(daos container check tank copies | grep -cx 'checked: 1\|inconsistent: 0')" = 2 ]
@@ -270,7 +278,11 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 	[ ! -e "$work/snap/snap/a" ]
 	[ "$(cat "$work/snap/snap/f200")" = 200 ]
 	unmount "$work/snap"
+	dfuse -m "$work/snap" --pool tank --cont home --snap=first --disable-caching
 	daos container destroy-snap tank home --snap=first
+	for ((i = 0; i < 300; i++)); do cat "$work/snap/snap/text" >/dev/null || break; sleep 0.1; done
+	fails 'Stale file handle' cat "$work/snap/snap/text"
+	unmount "$work/snap"
 	daos container destroy-snap tank home --epc="$e"
 	daos container destroy-snap tank home --epcrange=1-0xfffffffffffffffe
 	daos container list-snap tank home | grep -qx 'No snapshots.'

@@ -628,6 +628,26 @@ get_big(daos_handle_t oh, daos_handle_t th, const char *dkey, const char *data, 
 	free(buf);
 }
 
+/* As many keys as a transaction takes are read and changed, with nobody beside it. */
+static void
+scene_most(struct stage *s)
+{
+	enum { KEY_NR = 4096 }; /* daos_api.h */
+	daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0);
+	char dkey[16];
+
+	for (uint32_t i = 0; i < KEY_NR; i++) {
+		snprintf(dkey, sizeof(dkey), "key%u", i);
+		expect(oh, th, dkey, "a", "");
+		SC_RC(put(oh, th, 0, dkey, "a", dkey));
+	}
+	RC_IS(put(oh, th, 0, "one", "too", "many"), -DER_OVERFLOW);
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+	expect(oh, NONE, "key0", "a", "key0");
+	expect(oh, NONE, dkey, "a", dkey);
+}
+
 static void
 scene_large(struct stage *s)
 {
@@ -777,7 +797,7 @@ main(void)
 	    {"conflict", scene_conflict},     {"conditions", scene_conditions},
 	    {"lists", scene_lists},           {"arrays", scene_arrays},
 	    {"stripes", scene_stripes},       {"large", scene_large},
-	    {"array calls", scene_array_api},
+	    {"array calls", scene_array_api}, {"most", scene_most},
 	};
 	static const struct {
 		const char *name;

@@ -217,6 +217,10 @@ create_attr(struct cli *cli, bool posix, dfs_attr_t *attr)
 	    (rc = oclass_value(cli, "dir-oclass", &attr->da_dir_oclass_id)) != 0 ||
 	    (rc = oclass_value(cli, "file-oclass", &attr->da_file_oclass_id)) != 0)
 		return rc;
+	if (attr->da_dir_oclass_id != 0 && strncmp(cli_value(cli, "dir-oclass"), "EC_", 3) == 0)
+		fprintf(
+		    stderr,
+		    "WARNING: directories cannot be erasure-coded: they get the default class\n");
 	attr->da_chunk_size = chunk;
 	if (hints != NULL) {
 		if (strlen(hints) >= sizeof(attr->da_hints))

@@ -1,5 +1,6 @@
 /* daos container: snapshots, and the list and the check of a container's objects. */
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -102,6 +103,21 @@ snap_by_name(struct cli *cli, const struct target *t, const char *name, uint64_t
 	return rc;
 }
 
+static int
+snap_exists(struct cli *cli, const struct target *t, uint64_t epoch)
+{
+	struct snaps s = {0};
+	int rc = snaps_get(cli, t, &s), i = 0;
+
+	while (rc == 0 && i < s.nr && s.epochs[i] != epoch)
+		i++;
+	if (rc == 0 && i == s.nr)
+		rc = cli_fail_der(cli, -DER_NONEXIST, "container %s has no snapshot at 0x%" PRIx64,
+				  t->cont, epoch);
+	snaps_free(&s);
+	return rc;
+}
+
 /* --- values of options --- */
 
 static int
@@ -152,6 +168,9 @@ run_create_snap(struct cli *cli)
 	char text[64];
 	int rc;
 
+	if (name != NULL && strlen(name) >= DAOS_SNAPSHOT_MAX_LEN)
+		return cli_fail(cli, 0, "--snap: a name has at most %d characters",
+				DAOS_SNAPSHOT_MAX_LEN - 1);
 	rc = open_cont(cli, &t, true);
 	if (rc == 0) {
 		rc = daos_cont_create_snap(t.coh, &epoch, (char *)name, NULL);
@@ -282,6 +301,43 @@ run_rollback(struct cli *cli)
 
 /* --- objects --- */
 
+/* A snapshot that was taken for a pass must not outlive it: it would keep space for ever. So the
+ * signals that end a command wait until that is gone; a second one from the user does not. */
+static volatile sig_atomic_t ended_by;
+
+static void
+end_later(int sig)
+{
+	ended_by = sig;
+}
+
+static void
+ends_defer(void)
+{
+	static const int sigs[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
+
+	for (size_t i = 0; i < sizeof(sigs) / sizeof(sigs[0]); i++) {
+		struct sigaction act;
+
+		if (sigaction(sigs[i], NULL, &act) != 0 || act.sa_handler == SIG_IGN)
+			continue;
+		act = (struct sigaction){
+		    .sa_handler = end_later,
+		    .sa_flags = SA_RESTART | (sigs[i] == SIGPIPE ? 0 : SA_RESETHAND),
+		};
+		sigaction(sigs[i], &act, NULL);
+	}
+}
+
+static void
+end_if_deferred(void)
+{
+	if (ended_by == 0)
+		return;
+	signal(ended_by, SIG_DFL);
+	raise(ended_by);
+}
+
 /* A pass over all objects of a snapshot. */
 struct pass {
 	struct cli *cli;
@@ -309,7 +365,7 @@ objects_each(struct pass *p, int (*fn)(struct pass *p, daos_obj_id_t oid))
 			rc = cli_fail_der(p->cli, rc, "failed to list objects for container %s",
 					  p->t->cont);
 		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			rc = fn(p, oids[i]);
+			rc = ended_by != 0 ? -DER_CANCELED : fn(p, oids[i]);
 	}
 	daos_oit_close(oit, NULL);
 	return rc;
@@ -350,6 +406,11 @@ check_one(struct pass *p, daos_obj_id_t oid)
 	if (rc == -DER_MISMATCH || rc == -DER_CSUM) {
 		fprintf(stderr, "object %s is inconsistent: %s\n", text, d_errdesc(rc));
 		p->inconsistent_nr++;
+	} else if (rc == -DER_UNREACH) {
+		return cli_fail(p->cli, rc,
+				"failed to check object %s: one of its ranks is away; `daos object "
+				"query` names them, `dmg system query` shows which",
+				text);
 	} else if (rc != 0) {
 		return cli_fail_der(p->cli, rc, "failed to check object %s", text);
 	}
@@ -394,7 +455,10 @@ pass_run(struct cli *cli, int (*fn)(struct pass *p))
 		rc = epoch_value(cli, epc, &epoch);
 	if (rc == 0)
 		rc = open_cont(cli, &t, epc == NULL);
+	if (rc == 0 && epc != NULL)
+		rc = snap_exists(cli, &t, epoch);
 	if (rc == 0 && epc == NULL) {
+		ends_defer();
 		rc = daos_cont_create_snap_opt(t.coh, &epoch, NULL,
 					       DAOS_SNAP_OPT_CR | DAOS_SNAP_OPT_OIT, NULL);
 		if (rc != 0)
@@ -410,6 +474,7 @@ pass_run(struct cli *cli, int (*fn)(struct pass *p))
 			rc = cli_fail_der(cli, rc2, "failed to destroy snapshot in cleanup");
 	}
 	target_close(&t);
+	end_if_deferred();
 	return rc;
 }
 

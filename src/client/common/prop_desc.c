@@ -157,7 +157,7 @@ static const struct prop_desc cont_descs[] = {
     {.type = DAOS_PROP_CO_REDUN_FAC, .name = "rd_fac", .old_name = "rf", .flags = PROP_CREATE,
      .max = DAOS_RF_MAX},
     {.type = DAOS_PROP_CO_REDUN_LVL, .name = "rd_lvl", .old_name = "rf_lvl", .flags = PROP_CREATE,
-     .words = level_words, .min = DAOS_PROP_CO_REDUN_MIN, .max = DAOS_PROP_CO_REDUN_MAX,
+     .words = level_words, .min = DAOS_PROP_CO_REDUN_MIN, .max = DAOS_PROP_CO_REDUN_NODE,
      .dflt = DAOS_PROP_CO_REDUN_DEFAULT},
     {.type = DAOS_PROP_CO_SNAPSHOT_MAX, .name = "max_snapshot", .max = UINT64_MAX},
     {.type = DAOS_PROP_CO_ACL, .name = "acl", .kind = PROP_ACL},

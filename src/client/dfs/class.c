@@ -12,6 +12,15 @@
 
 enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
 
+/* Why something is refused: where libdaos says such things, in the log if there is one. */
+#define tell(...)                                                                                  \
+	do {                                                                                       \
+		if (d_log_xst.tag != NULL)                                                         \
+			D_ERROR(__VA_ARGS__);                                                      \
+		else                                                                               \
+			D_PRINT_ERR(__VA_ARGS__);                                                  \
+	} while (0)
+
 /* "file:single,dir:max" and the like: the hint for one kind. */
 static int
 hint_of(const char *hints, bool dir, daos_oclass_hints_t *ret)
@@ -50,16 +59,17 @@ class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hin
 	      daos_oclass_id_t *ret)
 {
 	daos_obj_id_t oid = {.lo = 1, .hi = 0};
-	daos_oclass_hints_t hint = 0;
-	int rc;
+	daos_oclass_hints_t hint;
+	int rc = hint_of(hints, dir, &hint);
 
-	if (cid == OC_UNKNOWN) {
-		rc = hint_of(hints, dir, &hint);
-		if (rc != 0)
-			return rc;
+	if (rc != 0) {
+		tell("hints \"%s\": expected are file: or dir: with single or max, separated by "
+		     "a comma\n",
+		     hints);
+		return rc;
 	}
 	rc = daos_obj_generate_oid(coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid,
-				   hint, 0);
+				   cid == OC_UNKNOWN ? hint : 0, 0);
 	if (rc != 0)
 		return daos_der2errno(rc);
 	*ret = cid != OC_UNKNOWN ? cid : daos_obj_id2class(oid);
@@ -137,7 +147,12 @@ class_check(daos_oclass_id_t cid, uint64_t rd_fac)
 	uint32_t data, failures;
 
 	class_strength(cid, &data, &failures);
-	return cid != OC_UNKNOWN && cid != OC_RP_XSF && failures < rd_fac ? EINVAL : 0;
+	if (cid == OC_UNKNOWN || cid == OC_RP_XSF || failures >= rd_fac)
+		return 0;
+	tell("the object class bears %u failures, the container's rd_fac asks for %u: choose "
+	     "another class, or none\n",
+	     failures, (unsigned)rd_fac);
+	return EINVAL;
 }
 
 int

@@ -148,7 +148,7 @@ daos_oclass_name2id(const char *name)
 int
 daos_oclass_id2name(daos_oclass_id_t oc_id, char *name)
 {
-	return oclass_to_name(oc_id, name);
+	return name == NULL ? -DER_INVAL : oclass_to_name(oc_id, name);
 }
 
 ssize_t
