@@ -411,26 +411,41 @@ scene_twice(uint64_t seed)
 	world_close(w);
 }
 
-/* Both copies come at once, and there is room for one: the answer is that of this one. */
+/* There is room for one copy of a request, and the second comes while that is being written. If the
+ * client hears of a refusal, nothing has happened. */
 static void
 scene_beside(uint64_t seed)
 {
+	enum { HUGE = 512 << 10, WRITES = 40, LATE_US = 1000 };
+	static uint8_t buf[HUGE];
 	struct world *w = world_open(seed);
 	struct sim_link twice = sim_link_default;
 	daos_handle_t oh = open_at(w, OC_S1, &w->nodes[1], 1);
-	uint64_t nr = 0;
+	daos_handle_t ballast = open_at(w, OC_S1, &w->nodes[1], 1);
 
+	for (uint64_t n = 0; n < HUGE / LARGE * 3 / 2; n++)
+		SC_RC(put(w, oh, n, LARGE));
+	(void)fill(w, ballast);
 	twice.dup = 1;
-	twice.delay_max_ns = twice.delay_min_ns;
-	twice.bytes_per_us = 0;
+	twice.reorder = 0.5;
+	twice.reorder_ns = LATE_US * 1000ull;
 	SC_RC(sim_net_set_link(w->sc.sn, SC_CLIENT_NODE, w->nodes[1], &twice));
-	for (uint32_t len = LARGE; len >= BLOCK; len /= 2) {
-		while (put(w, oh, nr, len) == 0)
-			nr++;
+	for (uint64_t n = 0; n < WRITES; n++) {
+		struct sc_value v;
+		int rc;
+
+		drop(w, oh);
+		sc_value_init(&v, buf, HUGE);
+		d_iov_set(&v.dkey, &n, sizeof(n));
+		rc = daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL);
+		SC_CHECK(rc == 0 || rc == -DER_NOSPACE);
 		sim_run_for(w->sc.sim, 100 * SC_MS);
-		SC_CHECK(get(w, oh, nr) == 0);
+		v.iod.iod_size = DAOS_REC_ANY;
+		SC_RC(daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, NULL, NULL, NULL));
+		SC_CHECK(v.iod.iod_size == (rc == 0 ? HUGE : 0));
 	}
 	SC_RC(daos_obj_close(oh, NULL));
+	SC_RC(daos_obj_close(ballast, NULL));
 	world_close(w);
 }
 
