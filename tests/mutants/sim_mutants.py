@@ -59,6 +59,7 @@ TESTS = {
     "parity": (MOMENTS, ["parity-behind", "parity-untold", "fold-untold"]),
     "seen": (MOMENTS, ["seen"], SEEDS),
     "starved": (MOMENTS, ["starved"]),
+    "members": ("src/cluster/rdb/test_rdb", ["test_members"]),
     "place": ("src/cluster/map/test_place", []),
     "midway": ("tests/sim/test_sim_midway", [], SEEDS),
     "away": ("tests/sim/test_sim_away", []),
@@ -207,6 +208,9 @@ MUTANTS = [
      "refused_note(svc->dtx->refused, head, why);", "", "twice"),
     ("a change is refused while a copy of it is under way", OS,
      "if (obj_flight_of(svc, head)) return -DER_AGAIN;", "", "twice"),
+    # --- members of the management service
+    ("a change of members that was cut off stays in force", "../cluster/raft/rnode_io.c",
+     "rnode_conf_cut(node_of(io), index);", "", "members"),
     # --- a new leader
     ("a new leader commits what a member does not have", DA,
      "return FATE_ABORT; default:", "return FATE_COMMIT; default:", "midway"),

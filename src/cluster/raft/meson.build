@@ -1,7 +1,7 @@
 raft_lib_dep = cc.find_library('raft', required: true)
 
 raft_lib = static_library('cluster_raft',
-  'rheap.c', 'rlog.c', 'rlog_replay.c', 'rlog_snap.c', 'rcodec.c', 'rnode.c', 'rnode_io.c', 'rnode_net.c',
+  'rheap.c', 'rlog.c', 'rlog_replay.c', 'rlog_snap.c', 'rcodec.c', 'rnode.c', 'rnode_conf.c', 'rnode_io.c', 'rnode_net.c',
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, net_dep, proto_dep, raft_lib_dep])
 

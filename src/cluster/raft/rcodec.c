@@ -103,37 +103,48 @@ entries_put(struct codec_wr *wr, const struct raft_entry *entries, unsigned n)
  * u64, then id u64, address with final zero, role u8 each. Its decoder does not check bounds, and a
  * replica whose libraft refuses an entry (a server is in it twice) is out of service.
  */
+int
+rcodec_change_get(const struct raft_buffer *buf, struct raft_configuration *conf)
+{
+	struct codec_rd rd;
+	uint64_t n;
+
+	codec_rd_init(&rd, buf->base, buf->len);
+	if (codec_rd_u8(&rd) != 1)
+		return -DER_PROTO;
+	n = codec_rd_u64(&rd);
+	if (n == 0 || n > RCODEC_SERVERS_MAX)
+		return -DER_PROTO;
+	for (uint64_t i = 0; i < n; i++) {
+		uint64_t id = codec_rd_u64(&rd);
+		const uint8_t *end = id == 0 ? NULL : memchr(rd.p, 0, codec_rd_left(&rd));
+		const char *addr;
+		uint8_t role;
+		int rv;
+
+		if (end == NULL || end - rd.p >= RCODEC_ADDR_MAX)
+			return -DER_PROTO;
+		addr = codec_rd_ref(&rd, (size_t)(end - rd.p) + 1);
+		role = codec_rd_u8(&rd);
+		if (rd.err != 0 || role > RAFT_SPARE)
+			return -DER_PROTO;
+		rv = raft_configuration_add(conf, id, addr, role);
+		if (rv != 0) /* or the same id or address twice */
+			return rv == RAFT_NOMEM ? -DER_NOMEM : -DER_PROTO;
+	}
+	return 0;
+}
+
 static bool
 change_ok(const void *data, size_t len)
 {
-	const char *addrs[RCODEC_SERVERS_MAX];
-	uint64_t ids[RCODEC_SERVERS_MAX];
-	struct codec_rd rd;
-	uint64_t n, i, j;
+	struct raft_configuration conf;
+	int rc;
 
-	codec_rd_init(&rd, data, len);
-	if (codec_rd_u8(&rd) != 1)
-		return false;
-	n = codec_rd_u64(&rd);
-	if (n == 0 || n > RCODEC_SERVERS_MAX)
-		return false;
-	for (i = 0; i < n; i++) {
-		const uint8_t *end;
-
-		ids[i] = codec_rd_u64(&rd);
-		if (ids[i] == 0)
-			return false;
-		end = memchr(rd.p, 0, codec_rd_left(&rd));
-		if (end == NULL || end - rd.p >= RCODEC_ADDR_MAX)
-			return false;
-		addrs[i] = codec_rd_ref(&rd, (size_t)(end - rd.p) + 1);
-		if (codec_rd_u8(&rd) > RAFT_SPARE)
-			return false;
-		for (j = 0; j < i; j++)
-			if (ids[j] == ids[i] || strcmp(addrs[j], addrs[i]) == 0)
-				return false;
-	}
-	return rd.err == 0;
+	raft_configuration_init(&conf);
+	rc = rcodec_change_get(&(struct raft_buffer){.base = (void *)data, .len = len}, &conf);
+	raft_configuration_close(&conf);
+	return rc == 0;
 }
 
 /* Two passes over the same bytes: first how much there is, then into one allocation ("batch"). */

@@ -50,6 +50,9 @@ struct rcodec_env {
 void rcodec_conf_put(struct codec_wr *wr, const struct raft_configuration *conf);
 /* conf must be initialised; filled on 0, else left empty. */
 int rcodec_conf_get(struct codec_rd *rd, struct raft_configuration *conf);
+/* That of a RAFT_CHANGE entry. conf must be initialised, and is to be closed whatever this returns:
+ * 0, -DER_PROTO, -DER_NOMEM. */
+int rcodec_change_get(const struct raft_buffer *buf, struct raft_configuration *conf);
 
 void rcodec_env_put(struct codec_wr *wr, const struct rcodec_env *env);
 int rcodec_env_get(struct codec_rd *rd, struct rcodec_env *ret_env);

@@ -326,6 +326,7 @@ look_after(struct rnode *node)
 
 	if (!node->raft_started)
 		return;
+	rnode_conf_set(node);
 	if (node->raft.state == RAFT_UNAVAILABLE && !node->closing && node->failed_rc == 0)
 		node->failed_rc = -DER_IO;
 	if (node->failed_rc != 0 && !node->closing) {
@@ -434,7 +435,7 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 	int rc;
 
 	/* libraft would put the newest configuration into the snapshot, committed or not. */
-	if (node->raft.configuration_uncommitted_index != 0)
+	if (rnode_conf_pending(node))
 		return RAFT_BUSY;
 	b = raft_calloc(1, sizeof(*b));
 	if (b == NULL)
@@ -772,6 +773,7 @@ node_free(struct rnode *node)
 		list_del(&peer->link);
 		free(peer);
 	}
+	rnode_conf_cut(node, 0);
 	unclaimed_drop(node);
 	rlog_close(node->log);
 	free(node);
@@ -826,6 +828,7 @@ rnode_start(const struct rnode_conf *conf, struct rnode **ret_node)
 	list_init(&node->events);
 	list_init(&node->writes);
 	list_init(&node->peers);
+	list_init(&node->confs);
 	list_init(&node->deferred);
 	co_waitq_init(&node->loop_wq);
 	co_waitq_init(&node->writer_wq);

@@ -143,6 +143,8 @@ struct rnode {
 	uint64_t term_stored; /* of the last entry whose append was reported to libraft */
 	void *unclaimed;      /* result of the last apply, until its proposer takes it */
 
+	struct list confs; /* rnode_conf.c */
+
 	/* The highest index up to which our log is known to equal that of the leader of match_term,
 	 * and what the message being handled would prove. See rnode_net.c. */
 	uint64_t match_term;
@@ -174,6 +176,18 @@ void rnode_ack(struct rnode *node, struct rnode_peer *peer, uint64_t sent_ns);
 void rnode_coroutine_end(struct rnode *node);
 /* Our log equals that of the leader of this term up to end, durably. */
 void rnode_match(struct rnode *node, uint64_t term, uint64_t end);
+
+/* rnode_conf.c: the log has got entries, has lost those from index on, or is now a snapshot. */
+int rnode_conf_appended(struct rnode *node, uint64_t first, const struct raft_entry *entries,
+			size_t nr);
+void rnode_conf_cut(struct rnode *node, uint64_t index);
+int rnode_conf_restored(struct rnode *node, const struct raft_snapshot *snap);
+/* Is the newest configuration not applied yet? */
+bool rnode_conf_pending(const struct rnode *node);
+/* Tell libraft which it is. */
+void rnode_conf_set(struct rnode *node);
+/* Hand libraft a message. */
+void rnode_conf_recv(struct rnode *node, struct raft_message *msg);
 
 /* rnode_io.c */
 void rnode_io_init(struct rnode *node);

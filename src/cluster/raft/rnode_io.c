@@ -47,6 +47,11 @@ io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, struct raft_sna
 		node->failed_rc = rc;
 		return rc == -DER_NOMEM ? RAFT_NOMEM : RAFT_CORRUPT;
 	}
+	rc = *snapshot != NULL ? rnode_conf_restored(node, *snapshot) : 0;
+	if (rc == 0)
+		rc = rnode_conf_appended(node, *start_index, *entries, *n_entries);
+	if (rc != 0) /* what was loaded is libraft's to free */
+		rnode_fail(node, rc);
 	*term = rlog_term(node->log);
 	*voted_for = rlog_vote(node->log);
 	node->index_next = *start_index + *n_entries;
@@ -177,7 +182,7 @@ io_append(struct raft_io *io, struct raft_io_append *req, const struct raft_entr
 	  unsigned n, raft_io_append_cb cb)
 {
 	struct rnode *node = node_of(io);
-	int rv;
+	int rv, rc;
 
 	rv = write_push(node, &(struct rnode_write){
 				  .kind = WRITE_APPEND,
@@ -188,15 +193,20 @@ io_append(struct raft_io *io, struct raft_io_append *req, const struct raft_entr
 				  .first = node->index_next,
 				  .term = entries[n - 1].term,
 			      });
-	if (rv == 0)
-		node->index_next += n;
-	return rv;
+	if (rv != 0)
+		return rv;
+	rc = rnode_conf_appended(node, node->index_next, entries, n);
+	if (rc != 0)
+		rnode_fail(node, rc);
+	node->index_next += n;
+	return 0;
 }
 
 static int
 io_truncate(struct raft_io *io, raft_index index)
 {
 	node_of(io)->index_next = index;
+	rnode_conf_cut(node_of(io), index);
 	return 0;
 }
 
@@ -205,7 +215,7 @@ io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_p
 		const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
 {
 	struct rnode *node = node_of(io);
-	int rv;
+	int rv, rc;
 
 	rv = write_push(node, &(struct rnode_write){
 				  .kind = WRITE_SNAP_PUT,
@@ -214,9 +224,13 @@ io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_p
 				  .snap = snapshot,
 				  .trailing = trailing,
 			      });
-	if (rv == 0 && trailing == 0)
-		node->index_next = snapshot->index + 1;
-	return rv;
+	if (rv != 0 || trailing != 0)
+		return rv;
+	node->index_next = snapshot->index + 1;
+	rc = rnode_conf_restored(node, snapshot);
+	if (rc != 0)
+		rnode_fail(node, rc);
+	return 0;
 }
 
 static int

@@ -122,7 +122,7 @@ deliver(struct rnode *node, uint64_t from, const char *addr, struct raft_message
 	}
 	node->cur_term = term;
 	node->cur_end = end;
-	node->recv_cb(&node->io, msg);
+	rnode_conf_recv(node, msg);
 	node->cur_term = 0;
 	node->cur_end = 0;
 }

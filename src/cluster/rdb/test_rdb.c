@@ -5,7 +5,7 @@
  * operations come behind earlier ones, reads after a barrier are not stale, replicas agree, and
  * once the faults stop the group serves again.
  *
- * RDB_SEED=N replays one run; RDB_RUNS=N explores N of them.
+ * RDB_SEED=N replays one run; RDB_RUNS=N explores N of them. An argument names one test.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -44,6 +44,7 @@ struct node {
 	struct mem_disk *disk;
 	struct dev_dir *dir;
 	struct rpc_ep *ep;
+	char uri[RPC_URI_MAX];
 	struct rdb *rdb;
 	bool up;
 	bool failed;
@@ -68,6 +69,7 @@ struct world {
 	uint64_t acked_value[LIST_MAX]; /* by index; 0 = not acknowledged */
 	uint32_t running;
 	uint64_t barriers;
+	bool calm; /* members come and go no more */
 	void (*body)(struct world *w);
 };
 
@@ -151,6 +153,7 @@ node_up(void *arg)
 
 	assert_int_equal(mem_disk_open(n->disk, &n->dir), 0);
 	assert_int_equal(rpc_ep_open(&ec, &n->ep), 0);
+	strcpy(n->uri, rpc_ep_uri(n->ep));
 	if (!n->formatted) {
 		assert_int_equal(rnode_format(n->xs, n->dir, "t", n->idx == 0 ? group : no_group,
 					      n->id, n->idx == 0 ? rpc_ep_uri(n->ep) : NULL),
@@ -588,6 +591,119 @@ body_elections(struct world *w)
 	check(w, true);
 }
 
+static int
+remove_on_node(void *arg)
+{
+	struct change *c = arg;
+	int rc;
+
+	if (!c->n->up)
+		return -DER_SHUTDOWN;
+	c->n->inside++;
+	rc = rnode_remove(rdb_node(c->n->rdb), c->id);
+	c->n->inside--;
+	return rc;
+}
+
+static void
+ops_done(struct world *w, uint32_t nr)
+{
+	for (uint32_t i = 0; i < nr; i++) {
+		while (leader(w) == NULL)
+			co_sleep_ns(MS);
+		op_start(w, leader(w), false);
+		while (w->running > 0)
+			co_sleep_ns(MS);
+	}
+}
+
+/*
+ * A leader that nobody hears removes a member, and the others go on without that. It must forget it
+ * too: whether it was restarted or not, whether entries or a snapshot replace it, and although the
+ * change of members before it has long left its log.
+ */
+static void
+body_members(struct world *w)
+{
+	enum { FEW = 3, MANY = 100 };
+
+	form_group(w);
+	for (uint32_t round = 0; round < 4; round++) {
+		struct rnode_server servers[RNODE_SERVERS_MAX];
+		struct change c;
+
+		ops_done(w, MANY);
+		c = (struct change){.n = leader(w)};
+		c.id = w->nodes[(c.n->idx + 1) % NODES].id;
+		for (uint32_t i = 0; i < NODES; i++) {
+			sim_net_cut(w->sn, c.n->idx, i, true);
+			sim_net_cut(w->sn, i, c.n->idx, true);
+		}
+		assert_int_equal(xs_call_remote(c.n->xs, remove_on_node, &c), -DER_NOTLEADER);
+		assert_int_equal(rnode_servers(rdb_node(c.n->rdb), servers), NODES - 1);
+		if (round % 2 == 0) {
+			down(c.n, true, false);
+			up(c.n);
+		}
+		ops_done(w, round < 2 ? FEW : MANY);
+		settle(w);
+		for (uint32_t i = 0; i < NODES; i++)
+			assert_int_equal(rnode_servers(rdb_node(w->nodes[i].rdb), servers), NODES);
+	}
+	check(w, true);
+}
+
+/* The last two leave and come back all the time, as far as the faults let them. */
+static void co_fn
+churn(void *arg)
+{
+	struct world *w = arg;
+
+	while (!w->calm) {
+		struct node *n = &w->nodes[NODES - 1 - sim_rand_below(w->sim, 2)];
+		struct change c = {.n = some_leader(w), .id = n->id, .uri = n->uri};
+		uint64_t dice = sim_rand_below(w->sim, 3);
+
+		c.promote = dice == 1;
+		if (c.n != NULL && c.n != n)
+			(void)xs_call_remote(c.n->xs, dice == 0 ? remove_on_node : change_on_node,
+					     &c);
+		co_sleep_ns(sim_rand_below(w->sim, 50 * MS));
+	}
+	w->running--;
+}
+
+static void
+body_churn(struct world *w)
+{
+	struct rnode_server servers[RNODE_SERVERS_MAX];
+
+	form_group(w);
+	w->running++;
+	assert_int_equal(co_spawn(w->xs, churn, w), 0);
+	for (uint32_t step = 0; step < 300; step++) {
+		if (sim_chance(w->sim, 0.2))
+			fault(w);
+		for (uint32_t i = 0; i < OPS_PER_STEP && some_leader(w) != NULL; i++)
+			op_start(w, some_leader(w), false);
+		co_sleep_ns(sim_rand_below(w->sim, 100) * MS);
+	}
+	w->calm = true;
+	sim_net_set_link(w->sn, SIM_NODE_ANY, SIM_NODE_ANY, &sim_link_default);
+	sim_net_heal(w->sn);
+	for (uint32_t i = 0; i < NODES; i++)
+		if (!w->nodes[i].up)
+			up(&w->nodes[i]);
+	while (w->running > 0)
+		co_sleep_ns(MS);
+	for (uint32_t i = NODES - 2; i < NODES; i++)
+		add_member(w, &w->nodes[i]);
+	settle(w);
+	check(w, true);
+	for (uint32_t i = 0; i < NODES; i++)
+		assert_int_equal(rnode_servers(rdb_node(w->nodes[i].rdb), servers), NODES);
+}
+
 /* --- world ----------------------------------------------------------------------------------- */
 
 static int
@@ -693,14 +809,30 @@ test_elections(void **state)
 	run_all(body_elections);
 }
 
+static void
+test_members(void **state)
+{
+	run_all(body_members);
+}
+
+static void
+test_churn(void **state)
+{
+	run_all(body_churn);
+}
+
 int
-main(void)
+main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_faults),
 	    cmocka_unit_test(test_elections),
+	    cmocka_unit_test(test_members),
+	    cmocka_unit_test(test_churn),
 	};
 
+	if (argc > 1)
+		cmocka_set_test_filter(argv[1]);
 	if (getenv("D_LOG_MASK") != NULL)
 		log_set_mask(getenv("D_LOG_MASK"));
 	else

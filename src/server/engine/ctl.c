@@ -405,7 +405,9 @@ ping(struct rpc_in *in, void *arg)
 
 	rep.rank = atomic_load(&e->rank);
 	rep.incarnation = e->incarnation;
-	rep.ms_replica = e->mgmt != NULL;
+	/* A no has the replica removed: not while it is still to be started, or was ended in order.
+	 */
+	rep.ms_replica = e->mgmt != NULL || !e->ms_tried || e->stopping;
 	engine_reply_msg(in, 0, &rep.base);
 }
 

@@ -97,6 +97,7 @@ struct engine {
 	uint64_t destroyed_nr;
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
+	bool ms_tried;        /* to start a replica that is stored here */
 	struct co_waitq wake; /* woken when stopping */
 	struct co_future life_done;
 	uint32_t helper_nr; /* short coroutines under way */

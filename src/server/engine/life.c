@@ -300,6 +300,7 @@ start_mgmt(struct engine *e)
 	rc = mgmt_start(&mc, &e->mgmt);
 	if (rc != 0)
 		e->mgmt = NULL;
+	e->ms_tried = true;
 	co_mutex_unlock(&e->ms_start);
 	if (rc == 0)
 		return 0;
