@@ -10,7 +10,37 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+
+/* One that may take minutes: an engine that is to stop does not wait for it. */
+struct long_call {
+	struct list link; /* mgmt->long_calls */
+	struct rpc_call *call;
+};
+
+static int co_fn
+long_call_send(struct mgmt *mgmt, struct rpc_peer *peer, struct rpc_call *call)
+{
+	struct long_call lc = {.call = call};
+	int rc;
+
+	if (mgmt->stopping)
+		return -DER_SHUTDOWN;
+	list_push_back(&mgmt->long_calls, &lc.link);
+	rc = rpc_call_send(mgmt->conf.ep, peer, call);
+	list_del(&lc.link);
+	return rc;
+}
+
+void
+ms_long_calls_cancel(struct mgmt *mgmt)
+{
+	struct list *pos;
+
+	list_for_each (pos, &mgmt->long_calls)
+		rpc_call_cancel(list_entry(pos, struct long_call, link)->call);
+}
 
 int co_fn
 ms_engine_call_uri(struct mgmt *mgmt, const char *uri, uint32_t opc, const ProtobufCMessage *msg,
@@ -38,7 +68,8 @@ ms_engine_call_uri(struct mgmt *mgmt, const char *uri, uint32_t opc, const Proto
 	call.body = &iov;
 	call.body_nr = iov.iov_len != 0 ? 1 : 0;
 	call.deadline_ns = xs_now_fresh_ns(mgmt->xs) + timeout_ms * 1000000ull;
-	rc = rpc_call_send(mgmt->conf.ep, peer, &call);
+	rc = opc == OPC_ENG_POOL_CREATE ? long_call_send(mgmt, peer, &call)
+					: rpc_call_send(mgmt->conf.ep, peer, &call);
 	if (rc == 0)
 		rc = call.status;
 	if (rc == 0 && rep_desc != NULL) {

@@ -537,6 +537,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_waitq_init(&mgmt->watch_wq);
 	co_mutex_init(&mgmt->members_lock);
 	list_init(&mgmt->ops);
+	list_init(&mgmt->long_calls);
 	list_init(&mgmt->snap_ops);
 	co_waitq_init(&mgmt->snap_wq);
 	mgmt->system_name =
@@ -649,6 +650,7 @@ mgmt_stop(struct mgmt *mgmt)
 	mgmt_register_hints(mgmt->conf.ep, mgmt->conf.hints);
 	ms_kick(mgmt);
 	rnode_stop_begin(rdb_node(mgmt->rdb)); /* ends commits and confirmations under way */
+	ms_long_calls_cancel(mgmt);
 	while (mgmt->busy_nr > 0)
 		co_waitq_wait(&mgmt->idle_wq, 0);
 	rdb_close(mgmt->rdb);

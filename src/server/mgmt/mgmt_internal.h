@@ -135,6 +135,7 @@ struct mgmt {
 	struct beat *beats;
 	uint32_t beat_nr;
 	struct list ops;         /* pool_op */
+	struct list long_calls;  /* fanout.c */
 	struct list snap_ops;    /* snapshots being taken here (svc_snap.c) */
 	struct co_waitq snap_wq; /* woken when one ends */
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
@@ -184,6 +185,7 @@ struct ms_answer {
 int co_fn ms_fanout(struct mgmt *mgmt, uint32_t opc, const ProtobufCMessage *msg,
 		    const ProtobufCMessageDescriptor *rep_desc, struct ms_answer *answers,
 		    uint32_t nr, uint32_t timeout_ms);
+void ms_long_calls_cancel(struct mgmt *mgmt);
 void ms_answers_free(struct ms_answer *answers, uint32_t nr);
 
 /* --- poolop.c -------------------------------------------------------------------------------- */

@@ -234,6 +234,8 @@ finish_create(struct mgmt *mgmt, const uuid_t uuid)
 	int rc;
 
 	made = parts_create(mgmt, uuid);
+	if (mgmt->stopping)
+		return -DER_NOTLEADER; /* the next one goes on with it */
 	pool = state_pool(mgmt->st, uuid);
 	if (pool == NULL)
 		return -DER_NONEXIST;

@@ -286,6 +286,7 @@ static void
 body_creation(struct tc *tc)
 {
 	struct create c = {.tc = tc, .label = "tank"};
+	uint64_t begin_ns;
 	uuid_t uuid;
 	uint32_t l;
 	uint32_t i;
@@ -330,6 +331,21 @@ body_creation(struct tc *tc)
 	co_sleep_ns(8000000000ull);
 	assert_int_equal(tc_pool_nr(tc), 0);
 	assert_int_equal(parts(tc), 0);
+
+	/* A leader that is to stop does not wait for an engine that hangs. */
+	c = (struct create){.tc = tc, .label = "tank"};
+	l = leader_node(tc);
+	tc->nodes[(l + 1) % 3].hang_create = true;
+	assert_int_equal(co_spawn(tc->xs, create_run, &c), 0);
+	co_sleep_ns(500000000ull);
+	begin_ns = xs_now_fresh_ns(tc->xs);
+	tc_stop(tc, l);
+	assert_true(xs_now_fresh_ns(tc->xs) - begin_ns < 2000000000ull);
+	tc_up(tc, l);
+	tc->nodes[(l + 1) % 3].hang_create = false;
+	while (!c.over)
+		co_sleep_ns(10000000);
+	assert_int_equal(c.rc, 0);
 }
 
 static void
