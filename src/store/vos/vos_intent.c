@@ -256,7 +256,7 @@ vos_intent_remove(struct vos_cont *cont, struct vos_intent *in)
 	struct vos_intents *all = cont->intents;
 	uint32_t i;
 
-	for (i = 0; i < in->touch_nr; i++) {
+	for (i = in->touch_nr; i-- > 0;) { /* the last one is the first in its chain */
 		htable_remove(&all->by_place, &in->touch[i].by_place);
 		htable_remove(&all->by_obj, &in->touch[i].by_obj);
 	}
