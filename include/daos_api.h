@@ -6,8 +6,13 @@
  * operations again.
  *
  * A transaction takes at most 4096 changes and, unless it only reads, 16384 different reads
- * (-DER_OVERFLOW), and 8 MiB of keys and data (-DER_REC2BIG). Of values below the pool's
- * data_thresh about 1 MiB may go to one target; more is refused by the commit (-DER_REC2BIG).
+ * (-DER_OVERFLOW), and 8 MiB of keys and data (-DER_REC2BIG). What goes into the metadata tier of
+ * one target, about 1 MiB at most, the commit finds out (-DER_REC2BIG): values below the pool's
+ * data_thresh, and for each change some hundred bytes, for one of an erasure-coded array 750.
+ *
+ * All reads of a transaction see one moment. When what they ask for was overwritten since, they get
+ * -DER_TX_RESTART; but for one with DAOS_TF_RDONLY each target keeps old versions from the first
+ * read there on: while it is read every 10 s, for up to 10 minutes, unless the pool is nearly full.
  */
 #ifndef DAOS_API_H
 #define DAOS_API_H

@@ -34,7 +34,8 @@ enum head_bits {
 	HEAD_FLAGS = 8,
 	HEAD_OPID = 16,
 	HEAD_SEEN = 32, /* with HEAD_FLAGS */
-	HEAD_ALL = 63,
+	HEAD_VIEW = 64,
+	HEAD_ALL = 127,
 };
 enum rw_bits {
 	RW_SIZES = 1,
@@ -351,6 +352,8 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		bits |= HEAD_OPID;
 	if (h->flags != 0 && h->seen.len != 0)
 		bits |= HEAD_SEEN;
+	if (h->view)
+		bits |= HEAD_VIEW;
 
 	codec_wr_u8(w, bits);
 	codec_wr_bytes(w, h->cap_id, OBJ_CAP_ID_BYTES);
@@ -386,7 +389,7 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 	if (((bits & HEAD_EPOCH) && (bits & HEAD_EPOCH_MAX)) ||
 	    ((bits & HEAD_SEEN) && !(bits & HEAD_FLAGS)))
 		codec_rd_fail(rd);
-	*h = (struct obj_head){0};
+	*h = (struct obj_head){.view = (bits & HEAD_VIEW) != 0};
 	id = codec_rd_ref(rd, OBJ_CAP_ID_BYTES);
 	if (id != NULL)
 		memcpy(h->cap_id, id, OBJ_CAP_ID_BYTES);

@@ -78,6 +78,7 @@ rnd_head(struct obj_head *h)
 	}
 	if (rnd_below(2))
 		h->flags = rnd_any();
+	h->view = rnd_below(2);
 	if (rnd_below(2)) {
 		h->client[0] = rnd();
 		h->client[1] = rnd();
@@ -156,6 +157,7 @@ check_head(const struct obj_head *a, const struct obj_head *b)
 	assert_int_equal(a->shard, b->shard);
 	assert_int_equal(a->epoch, b->epoch);
 	assert_int_equal(a->flags, b->flags);
+	assert_int_equal(a->view, b->view);
 	assert_int_equal(a->client[0], b->client[0]);
 	assert_int_equal(a->client[1], b->client[1]);
 	assert_int_equal(a->seq, b->seq);

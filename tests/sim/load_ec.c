@@ -4,6 +4,8 @@
  * one more dkey per object several programs write the same extents at the same time: in the end
  * everybody must read the same there, and no record that nobody wrote.
  *
+ * Now and then a transaction reads all of a program's array before and after its operations.
+ *
  * Beside the array each dkey has a single value, small or large, now and then written in a
  * transaction. Those that several programs write consist of one byte, which says how long they are:
  * nobody may ever read a mixture.
@@ -46,6 +48,7 @@ struct prog {
 struct ec {
 	struct storm *st;
 	bool copies, stop;
+	bool views;             /* in some storms only: they make engines keep history */
 	uint32_t stripe, bytes; /* of an array: some stripes and a part of one */
 	daos_obj_id_t oids[OBJECTS];
 	daos_handle_t oh[CLIENTS][OBJECTS];
@@ -269,13 +272,58 @@ operate(struct prog *p)
 	}
 }
 
+/* False: the transaction cannot read at its epoch any more. */
+static bool co_fn
+view_read(struct prog *p, daos_handle_t th)
+{
+	int rc;
+
+	do {
+		aim(p, 0, p->ec->bytes, 1);
+		memset(p->buf, HOLE, p->ec->bytes);
+		rc = daos_obj_fetch(p->ec->oh[p->client][p->object], th, 0, &p->dkey, 1, &p->iod,
+				    &p->sgl, NULL, NULL);
+	} while (storm_again(p->ec->st, rc));
+	if (rc != -DER_TX_RESTART)
+		SC_RC(rc);
+	p->ec->check_nr++;
+	return rc == 0;
+}
+
+/* A transaction that only reads sees the same before and after some operations, or nothing. */
+static void co_fn
+operate_viewed(struct prog *p)
+{
+	struct storm *st = p->ec->st;
+	uint8_t *first = malloc(p->ec->bytes);
+	daos_handle_t th;
+	bool seen;
+
+	SC_CHECK(first != NULL);
+	SC_RC(daos_tx_open(st->sc.clients[p->client].coh, &th, DAOS_TF_RDONLY, NULL));
+	seen = view_read(p, th);
+	memcpy(first, p->buf, p->ec->bytes);
+	for (uint64_t n = storm_roll(st, 4); n > 0; n--)
+		operate(p);
+	seen = seen && view_read(p, th);
+	for (uint64_t i = 0; seen && i < p->ec->bytes; i++)
+		if (p->buf[i] != first[i])
+			wrong(p, p->client, "byte read again in a transaction", i, p->buf[i],
+			      first[i]);
+	SC_RC(daos_tx_close(th, NULL));
+	free(first);
+}
+
 static void co_fn
 work(void *arg)
 {
 	struct prog *p = arg;
 
 	while (!p->ec->stop) {
-		operate(p);
+		if (p->ec->views && !p->race && storm_roll(p->ec->st, 8) == 0)
+			operate_viewed(p);
+		else
+			operate(p);
 		co_sleep_ns(storm_roll(p->ec->st, 160 * SC_MS));
 	}
 }
@@ -318,6 +366,7 @@ ec_open(struct storm *st, bool copies)
 	SC_CHECK(ec != NULL);
 	ec->st = st;
 	ec->copies = copies;
+	ec->views = st->sc.conf.seed % 3 == 1;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
 	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;

@@ -76,6 +76,7 @@ void scene_fold(uint64_t seed);
 void scene_parity_behind(uint64_t seed);
 void scene_parity_untold(uint64_t seed);
 void scene_fold_untold(uint64_t seed);
+void scene_view(uint64_t seed);
 
 /* moments_damage.c */
 void scene_damaged(uint64_t seed);

@@ -255,3 +255,39 @@ scene_fold_untold(uint64_t seed)
 {
 	parity_untold(seed, true);
 }
+
+/*
+ * Only the member with parity keeps history for a transaction. A stripe is written anew; the other
+ * data member has the cell of a snapshot left, and not the one of the transaction's time. Nothing
+ * is computed from that.
+ */
+void
+scene_view(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	enum { PARITY, LOST };
+	struct stage *s = stage_open(seed, 4, 1, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_epoch_t epoch;
+	daos_handle_t th;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	write_cells(s, 2 * CELL_REC, 1);
+	SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+	write_cells(s, 2 * CELL_REC, 2);
+	sc_crash(&s->sc, nodes[LOST]);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sc_use(&s->sc, 1);
+	SC_RC(daos_tx_open(s->sc.clients[1].coh, &th, DAOS_TF_RDONLY, NULL));
+	SC_RC(cells_io(&s->objs[0], 1, th, false, 0, 1, any_cells));
+	SC_CHECK(any_cells[0] == 2);
+	write_cells(s, 2 * CELL_REC, 4);
+	sim_run_for(s->sc.sim, SC_SEC);
+	rc = cells_io(&s->objs[0], 1, th, false, 0, 1, any_cells);
+	SC_CHECK(rc == -DER_TX_RESTART || (rc == 0 && any_cells[0] == 2));
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}

@@ -449,12 +449,46 @@ scene_beside(uint64_t seed)
 	world_close(w);
 }
 
+/* Thousands of small changes at once find room in a pool that is small, and empty. */
+static void
+scene_crowd(uint64_t seed)
+{
+	enum { NR = 3000 };
+	static struct {
+		struct sc_value v;
+		uint64_t number;
+		daos_event_t ev;
+	} ops[NR];
+	struct world *w = world_open(seed);
+	daos_handle_t oh = open_at(w, OC_RP_2G1, &w->nodes[1], 1), eq;
+
+	SC_RC(daos_eq_create(&eq));
+	for (uint32_t i = 0; i < NR; i++) {
+		ops[i].number = i;
+		sc_value_init(&ops[i].v, &ops[i].number, sizeof(ops[i].number));
+		d_iov_set(&ops[i].v.dkey, &ops[i].number, sizeof(ops[i].number));
+		SC_RC(daos_event_init(&ops[i].ev, eq, NULL));
+		SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &ops[i].v.dkey, 1, &ops[i].v.iod,
+				      &ops[i].v.sgl, &ops[i].ev));
+	}
+	for (uint32_t i = 0; i < NR; i++) {
+		daos_event_t *ev;
+
+		SC_CHECK(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &ev) == 1);
+		SC_RC(ev->ev_error);
+		SC_RC(daos_event_fini(ev));
+	}
+	SC_RC(daos_eq_destroy(eq, 0));
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member}, {"back", scene_back}, {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late}, {"twice", scene_twice},
-    {"beside", scene_beside}, {NULL, NULL},
+    {"member", scene_member}, {"back", scene_back},   {"cut", scene_cut},
+    {"marks", scene_marks},   {"late", scene_late},   {"twice", scene_twice},
+    {"beside", scene_beside}, {"crowd", scene_crowd}, {NULL, NULL},
 };
 
 int

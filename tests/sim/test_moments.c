@@ -35,6 +35,7 @@ static const struct sc_scene scenes[] = {
     {"knocked", scene_knocked},
     {"giver", scene_giver},
     {"garbled", scene_garbled},
+    {"view", scene_view},
     {NULL, NULL},
 };
 

@@ -628,6 +628,56 @@ get_big(daos_handle_t oh, daos_handle_t th, const char *dkey, const char *data, 
 	free(buf);
 }
 
+/* One that only reads keeps what it sees, for minutes, whatever is written. After it, nobody does.
+ */
+static void
+scene_view(struct stage *s)
+{
+	enum { TURNS = 20, PAUSE_SEC = 8 };
+	daos_handle_t th;
+	int rc;
+
+	SC_RC(put(s->oh[0][0], NONE, 0, "d", "a", "first"));
+	th = tx_open(s, 0, DAOS_TF_RDONLY);
+	for (uint32_t i = 0; i < TURNS; i++) {
+		use(s, 0);
+		expect(s->oh[0][0], th, "d", "a", "first");
+		use(s, 1);
+		SC_RC(put(s->oh[1][0], NONE, 0, "d", "a", "later"));
+		sim_run_for(s->sc.sim, PAUSE_SEC * SC_SEC);
+	}
+	sim_run_for(s->sc.sim, 2ull * TURNS * PAUSE_SEC * 2 * SC_SEC + 100 * SC_SEC);
+	use(s, 0);
+	(void)get_rc(s->oh[0][0], th, "d", "a", &rc);
+	RC_IS(rc, -DER_TX_RESTART);
+	SC_RC(daos_tx_close(th, NULL));
+}
+
+/* What one message cannot say is refused at once. */
+static void
+scene_too_wide(struct stage *s)
+{
+	enum { AKEY_NR = 1025 }; /* daos_obj.h */
+	static daos_iod_t iods[AKEY_NR];
+	static daos_key_t akeys[AKEY_NR];
+	static char names[AKEY_NR][8];
+	daos_handle_t th = tx_open(s, 0, 0);
+	daos_key_t dkey;
+
+	key_set(&dkey, "d");
+	for (uint32_t i = 0; i < AKEY_NR; i++) {
+		snprintf(names[i], sizeof(names[i]), "%u", i);
+		key_set(&akeys[i], names[i]);
+		iods[i] =
+		    (daos_iod_t){.iod_name = akeys[i], .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
+	}
+	RC_IS(daos_obj_update(s->oh[0][0], th, 0, &dkey, AKEY_NR, iods, NULL, NULL), -DER_OVERFLOW);
+	RC_IS(daos_obj_punch_akeys(s->oh[0][0], th, 0, &dkey, AKEY_NR, akeys, NULL), -DER_OVERFLOW);
+	SC_RC(daos_obj_update(s->oh[0][0], th, 0, &dkey, AKEY_NR - 1, iods, NULL, NULL));
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+}
+
 /* As many keys as a transaction takes are read and changed, with nobody beside it. */
 static void
 scene_most(struct stage *s)
@@ -793,11 +843,18 @@ main(void)
 		const char *name;
 		void (*fn)(struct stage *s);
 	} scenes[] = {
-	    {"states", scene_states},         {"commit", scene_commit},
-	    {"conflict", scene_conflict},     {"conditions", scene_conditions},
-	    {"lists", scene_lists},           {"arrays", scene_arrays},
-	    {"stripes", scene_stripes},       {"large", scene_large},
-	    {"array calls", scene_array_api}, {"most", scene_most},
+	    {"states", scene_states},
+	    {"commit", scene_commit},
+	    {"conflict", scene_conflict},
+	    {"conditions", scene_conditions},
+	    {"lists", scene_lists},
+	    {"arrays", scene_arrays},
+	    {"stripes", scene_stripes},
+	    {"large", scene_large},
+	    {"array calls", scene_array_api},
+	    {"most", scene_most},
+	    {"view", scene_view},
+	    {"too wide", scene_too_wide},
 	};
 	static const struct {
 		const char *name;

@@ -128,6 +128,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->shard = r->group * r->obj->shape.group_size + at->member;
 	if (!r->change)
 		head->epoch = tx_read_epoch(r->op, r->obj->cont);
+	head->view = r->op->tx != NULL && r->op->tx->view;
 	head->flags = r->flags;
 	head->seen = r->seen;
 	if (r->change) {
@@ -387,9 +388,11 @@ attempt_pause(struct attempt *at, int rc)
 	uint64_t ns = at->backoff_ms * 1000000ull;
 
 	if (now >= at->log_ns) {
-		log_err("object %016lx.%016lx waits for rank %u since %.0f s: " ERR_F,
-			r->obj->oid.hi, r->obj->oid.lo, at->rank,
-			(double)(now - at->begin_ns) / 1e9, ERR_P(rc));
+		/* thousands may wait for the same */
+		log_every(1000, LOG_LVL_ERR,
+			  "object %016lx.%016lx waits for rank %u since %.0f s: " ERR_F,
+			  r->obj->oid.hi, r->obj->oid.lo, at->rank,
+			  (double)(now - at->begin_ns) / 1e9, ERR_P(rc));
 		at->log_ns = now + WAIT_LOG_NEXT_MS * 1000000ull;
 	}
 	if (at->backoff_ms < BACKOFF_MAX_MS)

@@ -20,6 +20,7 @@ struct tx {
 	struct client *client;
 	struct cont *cont; /* counted */
 	uint64_t epoch;    /* reads are done at it; 0: not known yet */
+	bool view; /* it only reads: engines are asked to keep what was there at the epoch */
 };
 
 /* A handle for tx, which is freed by free_fn with its last use; on failure it stays the caller's.

@@ -134,11 +134,17 @@ tx_add_update(struct tx_rw *rw, struct obj *obj, const struct obj_io *io)
 	bool copy = !(rw->flags & DAOS_TF_ZERO_COPY);
 	struct tx_change *c = NULL;
 	struct arena a = {0};
-	uint64_t bytes = 0;
+	uint64_t bytes = 0, recx_nr = 0;
 	int rc;
 
-	for (uint32_t i = 0; i < io->iod_nr; i++)
+	for (uint32_t i = 0; i < io->iod_nr; i++) {
 		bytes += io->sizes[i];
+		recx_nr += io->iods[i].iod_type == DAOS_IOD_ARRAY ? io->iods[i].iod_nr : 1;
+	}
+	if (io->iod_nr > OBJ_IOD_MAX)
+		return too_much(-DER_OVERFLOW, OBJ_IOD_MAX, "akeys in one call");
+	if (recx_nr > OBJ_RECX_MAX)
+		return too_much(-DER_OVERFLOW, OBJ_RECX_MAX, "extents in one call");
 	rc = change_room(rw, bytes);
 	if (rc != 0)
 		return rc;
@@ -174,6 +180,8 @@ tx_add_punch(struct tx_rw *rw, struct obj *obj, const daos_key_t *dkey, uint32_t
 	struct arena a = {0};
 	int rc;
 
+	if (akey_nr > OBJ_IOD_MAX)
+		return too_much(-DER_OVERFLOW, OBJ_IOD_MAX, "akeys in one call");
 	for (int pass = 0; pass < 2; pass++) {
 		daos_key_t *copies, key = {0};
 

@@ -65,6 +65,7 @@ rw_open(struct cont *cont, uint64_t flags, daos_handle_t *th)
 	rw->tx.kind = TX_RW;
 	rw->tx.client = cont->client;
 	rw->tx.cont = cont_ref(cont);
+	rw->tx.view = (flags & DAOS_TF_RDONLY) != 0;
 	rw->flags = flags;
 	list_init(&rw->changes);
 	list_init(&rw->read_list);

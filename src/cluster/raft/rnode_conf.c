@@ -3,9 +3,9 @@
  *
  * libraft 0.15 gets that wrong when entries are taken back. It goes back to the configuration
  * before by reading that from the log, where it may be no more (an assertion); it takes the newest
- * one for committed after a restart, and keeps it when it is cut off; and it goes on waiting for the
- * commit of one that a snapshot has replaced. So the configurations are followed here, as the log is
- * loaded, appended to and cut, and libraft is set right after each message.
+ * one for committed after a restart, and keeps it when it is cut off; and it goes on waiting for
+ * the commit of one that a snapshot has replaced. So the configurations are followed here, as the
+ * log is loaded, appended to and cut, and libraft is set right after each message.
  *
  * Invariant: node->confs ascends by index; the first is applied here, or there is none that is.
  */
@@ -147,9 +147,9 @@ rnode_conf_set(struct rnode *node)
 		return;
 	forget_old(node);
 	raft->configuration_uncommitted_index = rnode_conf_pending(node) ? newest(node)->index : 0;
-	raft->configuration_index = oldest(node) != NULL && oldest(node)->index <= raft->last_applied
-					? oldest(node)->index
-					: 0;
+	raft->configuration_index =
+	    oldest(node) != NULL && oldest(node)->index <= raft->last_applied ? oldest(node)->index
+									      : 0;
 	/* Only a follower's log is cut; the others have arrays that go by their servers. */
 	if (raft->state != RAFT_FOLLOWER || newest(node) == NULL ||
 	    servers_same(&raft->configuration, &newest(node)->servers))

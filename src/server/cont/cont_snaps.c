@@ -2,14 +2,18 @@
  * What containers must keep for snapshots.
  *
  * A container in VOS keeps the epochs of its list, and everything from its floor on; its floor is
- * infinite but while a snapshot is being taken (a hold). Both are stored there and known here, per
- * container, whether or not the container is stored on this target yet: it is told when it is
- * opened. Until every list has come from the management service (no data request is answered and
- * nothing is aggregated before) what is stored is left as it is.
+ * infinite but while a snapshot is being taken (a hold), or for a view. Both are stored there and
+ * known here, per container, whether or not the container is stored on this target yet: it is told
+ * when it is opened. Until every list has come from the management service (no data request is
+ * answered and nothing is aggregated before) what is stored is left as it is.
  *
  * A hold ends with the list that has its snapshot, with word that there will be none, or, when
  * nobody says anything, by the engine's decision (cont_snaps_expire); a newer attempt takes over
  * the hold of an older one.
+ *
+ * A view is a hold for transactions that only read. Nobody says when these end, so it goes by what
+ * is seen here: once in a period the floor rises to the oldest epoch that was read in it, and after
+ * a period without such a read the view ends. It is a courtesy: without it they begin again.
  *
  * Whoever changes what a container keeps holds its mutex `opening`: aggregation too, which stores
  * the list that it is given.
@@ -24,14 +28,32 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/hlc.h"
 #include "base/mem.h"
 #include "runtime/xs.h"
+
+enum {
+	VIEW_PERIOD_SEC = 10, /* at least; twice the age of the oldest read if that is more */
+	VIEW_AGE_SEC = 600,   /* older transactions are not waited for */
+	VIEW_FREE_PCT = 20,   /* of both tiers; with less, writers come first */
+};
+#define SEC_UNITS (1000000000ull * HLC_UNITS_PER_NS)
+
+/* All in units of epochs. */
+struct view {
+	uint64_t floor;  /* 0 = there is none */
+	uint64_t oldest; /* read in this period; 0 = none was */
+	uint64_t since;  /* its beginning */
+	uint64_t period;
+	bool untold; /* VOS may keep more than this says */
+};
 
 struct snaps {
 	struct hnode node;
 	uuid_t pool;
 	uuid_t cont;
-	uint64_t gen; /* changes whenever something below does */
+	uint64_t gen;  /* changes whenever something below does */
+	uint64_t told; /* the one that VOS has */
 	uint64_t version;
 	uint64_t *keep; /* ascending */
 	uint32_t keep_nr;
@@ -40,6 +62,7 @@ struct snaps {
 	uint64_t hold_id;    /* of the attempt that asked last */
 	uint64_t hold_epoch; /* its snapshot, once that is known */
 	uint64_t hold_ns;    /* monotonic: when it asked last */
+	struct view view;
 };
 
 static uint64_t
@@ -107,6 +130,24 @@ has_epoch(const uint64_t *v, uint32_t nr, uint64_t epoch)
 	return false;
 }
 
+bool
+cont_snaps_has(const struct cont_shard *cont, uint64_t epoch)
+{
+	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+
+	return s != NULL && (s->hold_epoch == epoch || has_epoch(s->keep, s->keep_nr, epoch));
+}
+
+bool
+cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos)
+{
+	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+
+	/* a floor is a hold's, unless VOS is known to have the present one, and that is a view's */
+	return vos_cont_floor(vos) != UINT64_MAX &&
+	       (s == NULL || s->hold != 0 || s->told != s->gen);
+}
+
 static void
 hold_end(struct snaps *s)
 {
@@ -114,6 +155,15 @@ hold_end(struct snaps *s)
 	s->hold_id = 0;
 	s->hold_epoch = 0;
 	s->gen++;
+}
+
+/* History is kept from here on. */
+static uint64_t
+floor_of(const struct snaps *s)
+{
+	uint64_t floor = s != NULL && s->hold != 0 ? s->hold : UINT64_MAX;
+
+	return s != NULL && s->view.floor != 0 && s->view.floor < floor ? s->view.floor : floor;
 }
 
 /* --- telling VOS --- */
@@ -148,7 +198,7 @@ cont_snaps_apply(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, str
 
 		s = snaps_find(tab, pool, cont);
 		gen = s != NULL ? s->gen : 0;
-		floor = s != NULL && s->hold != 0 ? s->hold : UINT64_MAX;
+		floor = floor_of(s);
 		if (s != NULL && s->closed != 0)
 			vos_cont_read_floor(vos, s->closed);
 		rc = keep_copy(s, &keep, &nr);
@@ -158,6 +208,8 @@ cont_snaps_apply(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, str
 		free(keep);
 		s = snaps_find(tab, pool, cont); /* it may have come, or gone, meanwhile */
 	} while (rc == 0 && (s != NULL ? s->gen : 0) != gen);
+	if (rc == 0 && s != NULL)
+		s->told = gen;
 	return rc;
 }
 
@@ -367,6 +419,77 @@ cont_snaps_expire(struct cont_tab *tab, uint64_t before_ns)
 	return rc;
 }
 
+/* --- transactions that only read --- */
+
+static uint64_t
+epoch_now(const struct cont_tab *tab)
+{
+	return hlc_from_ns(env_real_ns(xs_env(tab->xs)));
+}
+
+static bool
+has_room(const struct cont_shard *cont)
+{
+	struct vos_space space;
+
+	vos_pool_space(cont->pool->vos, &space);
+	return space.scm_free >= space.scm_total / 100 * VIEW_FREE_PCT &&
+	       space.nvme_free >= space.nvme_total / 100 * VIEW_FREE_PCT;
+}
+
+bool co_fn
+cont_snaps_view(struct cont_shard *cont, uint64_t epoch)
+{
+	struct snaps *s = snaps_get(cont->tab, cont->pool->uuid, cont->uuid);
+	uint64_t now = epoch_now(cont->tab), age = now > epoch ? now - epoch : 0;
+	bool begins = s != NULL && s->view.floor == 0;
+
+	if (s == NULL || age > VIEW_AGE_SEC * SEC_UNITS || (begins && !has_room(cont)))
+		return false;
+	if (begins)
+		s->view = (struct view){.since = now, .period = VIEW_PERIOD_SEC * SEC_UNITS};
+	if (s->view.period < 2 * age)
+		s->view.period = 2 * age;
+	if (s->view.oldest == 0 || epoch < s->view.oldest)
+		s->view.oldest = epoch;
+	if (!begins)
+		return false;
+	s->view.floor = epoch;
+	s->gen++;
+	(void)snaps_tell(cont->tab, cont->pool->uuid, cont->uuid, false);
+	return true;
+}
+
+bool co_fn
+cont_snaps_view_age(struct cont_shard *cont)
+{
+	struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+	uint64_t now = epoch_now(cont->tab);
+	struct view *v = s != NULL ? &s->view : NULL;
+	bool room;
+
+	if (v == NULL || (v->floor == 0 && !v->untold))
+		return false;
+	room = cont->pool->state == POOL_SHARD_OPEN && has_room(cont);
+	if (v->floor != 0 && room && now < v->since + v->period)
+		return true;
+	if (v->oldest == 0 || !room) {
+		*v = (struct view){0};
+	} else {
+		/* also for those that began in this period, and have not come here yet */
+		uint64_t floor = v->oldest < v->since ? v->oldest : v->since;
+
+		*v = (struct view){.floor = floor > v->floor ? floor : v->floor,
+				   .since = now,
+				   .period = v->period};
+	}
+	s->gen++;
+	if (snaps_tell(cont->tab, cont->pool->uuid, cont->uuid, true) != 0 &&
+	    (s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid)) != NULL)
+		s->view.untold = true;
+	return true;
+}
+
 /* --- aggregation --- */
 
 int co_fn
@@ -380,8 +503,8 @@ cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t bel
 
 	co_mutex_lock(&cont->opening);
 	s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
-	if (s != NULL && s->hold != 0 && s->hold <= below)
-		below = s->hold - 1;
+	if (floor_of(s) <= below)
+		below = floor_of(s) - 1;
 	rc = keep_copy(s, &keep, &nr);
 	if (rc == 0)
 		rc = vos_aggregate(vos, below, keep, nr, budget_ns, ret_more);

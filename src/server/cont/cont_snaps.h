@@ -16,6 +16,10 @@ int co_fn cont_snaps_complete(struct cont_tab *tab);
 
 /* The epoch of the container's newest snapshot; 0: it has none. */
 uint64_t cont_snaps_newest(const struct cont_shard *cont);
+/* Is there one at this epoch, or about to be? */
+bool cont_snaps_has(const struct cont_shard *cont, uint64_t epoch);
+/* May there be one that its store does not know yet? */
+bool cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos);
 
 /* Keep all history from `from` on, durably, for the snapshot that attempt `id` is about. */
 int co_fn cont_snaps_hold(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t id,
@@ -29,6 +33,11 @@ int co_fn cont_snaps_release(struct cont_tab *tab, const uuid_t pool, const uuid
 			     uint64_t id);
 /* End all holds that were asked for last before this moment (monotonic). */
 int co_fn cont_snaps_expire(struct cont_tab *tab, uint64_t before_ns);
+
+/* A transaction that only reads does so at epoch: what is there stays for it, for a while. True:
+ * cont_snaps_view_age() is to be called every few seconds from now on, until that says false. */
+bool co_fn cont_snaps_view(struct cont_shard *cont, uint64_t epoch);
+bool co_fn cont_snaps_view_age(struct cont_shard *cont);
 
 /* One slice of aggregation up to `below`, or as far as holds allow. */
 int co_fn cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t below,

@@ -59,6 +59,9 @@ struct ec_group {
 	/* of ec_read: at an epoch that stays as it was read: nothing undecided at or below it is
 	 * passed by (-DER_AGAIN), nothing may come there any more */
 	bool fixed;
+	/* of ec_read: the epoch is no snapshot's, so the others keep cells for the newest parity
+	 * only */
+	bool fleeting;
 	/* of ec_read, masks of members that it is not to ask: those that are back and fetch what
 	 * they missed, so that nothing is lost with them; those that may be there after all */
 	uint32_t behind, silent;

@@ -27,6 +27,7 @@
 #include "proto/ec_proto.h"
 #include "proto/obj_text.h"
 #include "proto/opcodes.h"
+#include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_svc.h"
 
@@ -259,7 +260,7 @@ fold_would(struct dtx_change *c, uint64_t epoch)
 	int rc;
 
 	fold_drop(x);
-	if (vos_cont_floor(x->b->g.vos) != UINT64_MAX)
+	if (cont_snaps_unsure(x->b->cont, x->b->g.vos))
 		return -DER_AGAIN; /* a snapshot is being taken */
 	/* A transaction's changes do not come through us: from now on none is kept here below this
 	 * epoch, and none is committed that is not kept here. */
@@ -392,7 +393,7 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 
 	/* as for a fold: nobody is away, and no snapshot is being taken */
 	if (rc == 0 && b->away == 0 && ec_leads(b, key.dkey) &&
-	    vos_cont_floor(b->g.vos) == UINT64_MAX) {
+	    !cont_snaps_unsure(cont, b->g.vos)) {
 		stripe = ec_stripe_of(&b->g.l, m->recx.rx_idx);
 		rc = ec_parity_epoch(&b->g, &key, stripe, &epoch);
 		if (rc == 0)

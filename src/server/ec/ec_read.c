@@ -179,6 +179,22 @@ cell_take(const struct ec_group *g, const struct ec_key *key, const daos_recx_t 
 	return rc;
 }
 
+/* Old parity may be here, kept for a transaction, when the others have let go of its cells: what
+ * they gave may be older ones. */
+static int co_fn
+still_newest(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
+	     const struct ec_state *st)
+{
+	struct ec_state now;
+	int rc = ec_state_get(g, key, recx, UINT64_MAX, false, &now);
+
+	if (rc != 0)
+		return rc;
+	rc = now.parity == st->parity ? 0 : -DER_TX_RESTART;
+	ec_state_fini(&now);
+	return rc;
+}
+
 static int co_fn
 cell_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 	  uint64_t epoch, uint32_t lost, struct ec_data *ret_d)
@@ -194,6 +210,8 @@ cell_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t 
 			return rc;
 		rc = cell_take(g, key, recx, epoch, &st, lost, ret_d);
 		rc2 = ec_state_holds(g, key, recx, epoch, &st, &holds);
+		if (rc2 == 0 && holds && g->fleeting && st.parity != 0)
+			rc2 = still_newest(g, key, recx, &st);
 		ec_state_fini(&st);
 		if (rc2 != 0)
 			return rc2;

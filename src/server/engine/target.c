@@ -406,11 +406,12 @@ agg_round(struct target *t, uint32_t round)
 	bool again = agg_survey(t), later;
 
 	while (!t->stopping && (cont = cont_tab_next_dirty(&t->conts, round)) != NULL) {
+		bool viewed = cont_snaps_view_age(cont);
 		uint64_t written_ns = cont->written_ns;
 
 		if (!agg_container(t, cont, &later))
-			again = again || later;
-		else if (cont->written_ns == written_ns &&
+			again = again || later || viewed;
+		else if (!viewed && cont->written_ns == written_ns &&
 			 xs_now_ns(t->xs) - written_ns > AGG_SETTLED_MS * 1000000ull)
 			cont->dirty = false;
 		else

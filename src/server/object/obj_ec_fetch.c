@@ -12,6 +12,7 @@
 
 #include "base/csum.h"
 #include "base/mem.h"
+#include "server/cont/cont_snaps.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_internal.h"
 
@@ -87,6 +88,7 @@ find(struct obj_svc *svc, struct ec_bound *b, const struct obj_rw *m, uint32_t l
 	int rc = -DER_AGAIN;
 
 	b->g.fixed = obj_read_fixed(&m->head);
+	b->g.fleeting = !b->g.fixed || !cont_snaps_has(b->cont, epoch);
 	if (b->g.fixed) {
 		a->rep.epoch = epoch;
 		return find_at(b, m, epoch, lost, a->data);

@@ -203,6 +203,8 @@ obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 {
 	int rc = obj_read_now(svc, head);
 
+	if (rc == 0 && head->view && obj_read_fixed(head) && cont_snaps_view(cont, head->epoch))
+		svc->ops->wrote(svc->ops_arg, cont); /* so that aggregation looks after it */
 	/* Up to a snapshot everything is decided, everywhere. */
 	if (rc != 0 || !obj_read_fixed(head) || !dtx_redundant(head->oid) ||
 	    head->epoch <= cont_snaps_newest(cont))

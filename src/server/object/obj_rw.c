@@ -196,7 +196,7 @@ static int co_fn
 update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	     struct cont_shard **ret_cont, uint64_t *ret_epoch)
 {
-	uint64_t bytes, taken;
+	uint64_t bytes, taken, led;
 	int rc;
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
@@ -207,6 +207,7 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		rc = -DER_EP_OLD;
 	if (rc != 0)
 		return rc;
+	led = dtx_redundant(m->head.oid) ? byte_sem_get(&svc->led, 1) : 0;
 	taken = byte_sem_get(&svc->bufs, bytes);
 	if (obj_is_ec(m->head.oid))
 		rc = obj_ec_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
@@ -215,6 +216,7 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	else
 		rc = update_run(svc, in, m, *ret_cont, bytes, ret_epoch);
 	byte_sem_put(&svc->bufs, taken);
+	byte_sem_put(&svc->led, led);
 	if (rc == -DER_NOSPACE)
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
 	if (rc == 0) {

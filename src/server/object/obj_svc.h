@@ -19,7 +19,10 @@
 
 enum {
 	OBJ_BUF_BYTES = 32 * 1024 * 1024, /* data of requests under way at a time, per target */
-	OBJ_GROUP_SLOTS = 1024,           /* objects share them by hash */
+	/* Changes that a target leads at a time; more wait. Each holds heap space on all members,
+	 * and is too old after some seconds. */
+	OBJ_LED_MAX = 128,
+	OBJ_GROUP_SLOTS = 1024, /* objects share them by hash */
 };
 
 /* What is remembered about objects of several groups (obj_groups.c). */
@@ -65,6 +68,7 @@ struct obj_svc {
 	void *ops_arg;
 	struct hlc hlc; /* epochs of this target */
 	struct byte_sem bufs;
+	struct byte_sem led; /* counts changes of redundant objects that are led here */
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
 	struct obj_group_tab groups;
