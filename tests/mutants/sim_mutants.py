@@ -212,6 +212,8 @@ MUTANTS = [
      "if (obj_flight_of(svc, head)) return -DER_AGAIN;", "", "twice"),
     ("a leader takes any number of changes at once", OS,
      "byte_sem_init(&svc->led, OBJ_LED_MAX);", "byte_sem_init(&svc->led, UINT32_MAX);", "crowd"),
+    ("changes that wait for their leader take all its handlers", OS,
+     "if (svc->led_waiting_nr == OBJ_LED_WAITING_MAX) return -DER_AGAIN;", "", "crowd"),
     ("nothing is kept for a transaction that only reads", FC,
      "rc == 0 && head->view &&", "rc != 0 && head->view &&", "tx_api"),
     ("what was kept for a transaction stays for ever", "../server/cont/cont_snaps.c",

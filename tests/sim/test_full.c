@@ -449,11 +449,12 @@ scene_beside(uint64_t seed)
 	world_close(w);
 }
 
-/* Thousands of small changes at once find room in a pool that is small, and empty. */
+/* Thousands of small changes at once find room in a pool that is small, and empty. They are more
+ * than an engine has handlers, and still get on. */
 static void
 scene_crowd(uint64_t seed)
 {
-	enum { NR = 3000 };
+	enum { NR = 10000, SOON_SEC = 5 };
 	static struct {
 		struct sc_value v;
 		uint64_t number;
@@ -461,7 +462,10 @@ scene_crowd(uint64_t seed)
 	} ops[NR];
 	struct world *w = world_open(seed);
 	daos_handle_t oh = open_at(w, OC_RP_2G1, &w->nodes[1], 1), eq;
+	uint64_t begin;
 
+	SC_RC(put(w, oh, 0, 1));
+	begin = sim_now_ns(w->sc.sim);
 	SC_RC(daos_eq_create(&eq));
 	for (uint32_t i = 0; i < NR; i++) {
 		ops[i].number = i;
@@ -478,6 +482,7 @@ scene_crowd(uint64_t seed)
 		SC_RC(ev->ev_error);
 		SC_RC(daos_event_fini(ev));
 	}
+	SC_CHECK(sim_now_ns(w->sc.sim) - begin < SOON_SEC * SC_SEC);
 	SC_RC(daos_eq_destroy(eq, 0));
 	SC_RC(daos_obj_close(oh, NULL));
 	world_close(w);

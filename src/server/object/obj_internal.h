@@ -44,6 +44,9 @@ obj_oid(const struct obj_head *head)
 	return oid;
 }
 
+/* Wait for one's turn to lead a change of a redundant object. -DER_AGAIN: too many do. */
+int co_fn obj_lead_enter(struct obj_svc *svc);
+void obj_lead_leave(struct obj_svc *svc);
 /* A change is refused before anybody looked at its identity (for want of space): an earlier
  * attempt, whose answer was lost, may have been done. 0: it was; -DER_AGAIN: it is under way; else
  * `why`, and no copy that comes later is done. */

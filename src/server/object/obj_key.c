@@ -76,10 +76,11 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
 	if (rc == 0 && dtx_redundant(m->head.oid)) {
-		uint64_t led = byte_sem_get(&svc->led, 1);
-
+		rc = obj_lead_enter(svc);
+		if (rc != 0)
+			return rc;
 		rc = obj_punch_lead(svc, in, m, *ret_cont, &rep->epoch);
-		byte_sem_put(&svc->led, led);
+		obj_lead_leave(svc);
 		rep->done = true;
 		svc->stats.punch_nr += rc == 0;
 		return rc;

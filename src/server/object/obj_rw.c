@@ -196,7 +196,8 @@ static int co_fn
 update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	     struct cont_shard **ret_cont, uint64_t *ret_epoch)
 {
-	uint64_t bytes, taken, led;
+	bool redundant = dtx_redundant(m->head.oid);
+	uint64_t bytes, taken;
 	int rc;
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
@@ -205,18 +206,20 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 					    : update_check(m, &bytes);
 	if (rc == 0 && !obj_groups_proven(svc, m)) /* before any data is moved */
 		rc = -DER_EP_OLD;
+	if (rc == 0 && redundant)
+		rc = obj_lead_enter(svc);
 	if (rc != 0)
 		return rc;
-	led = dtx_redundant(m->head.oid) ? byte_sem_get(&svc->led, 1) : 0;
 	taken = byte_sem_get(&svc->bufs, bytes);
 	if (obj_is_ec(m->head.oid))
 		rc = obj_ec_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
-	else if (dtx_redundant(m->head.oid))
+	else if (redundant)
 		rc = obj_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
 	else
 		rc = update_run(svc, in, m, *ret_cont, bytes, ret_epoch);
 	byte_sem_put(&svc->bufs, taken);
-	byte_sem_put(&svc->led, led);
+	if (redundant)
+		obj_lead_leave(svc);
 	if (rc == -DER_NOSPACE)
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
 	if (rc == 0) {

@@ -169,6 +169,23 @@ obj_read_now(struct obj_svc *svc, struct obj_head *head)
 }
 
 int co_fn
+obj_lead_enter(struct obj_svc *svc)
+{
+	if (svc->led_waiting_nr == OBJ_LED_WAITING_MAX)
+		return -DER_AGAIN;
+	svc->led_waiting_nr++;
+	(void)byte_sem_get(&svc->led, 1);
+	svc->led_waiting_nr--;
+	return 0;
+}
+
+void
+obj_lead_leave(struct obj_svc *svc)
+{
+	byte_sem_put(&svc->led, 1);
+}
+
+int co_fn
 obj_refuse(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head, int why,
 	   uint64_t *ret_epoch)
 {

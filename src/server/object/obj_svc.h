@@ -22,6 +22,9 @@ enum {
 	/* Changes that a target leads at a time; more wait. Each holds heap space on all members,
 	 * and is too old after some seconds. */
 	OBJ_LED_MAX = 128,
+	/* More than these are told to come again: the endpoint's other handlers are for members'
+	 * parts, without which no leader gets on. */
+	OBJ_LED_WAITING_MAX = 2048,
 	OBJ_GROUP_SLOTS = 1024, /* objects share them by hash */
 };
 
@@ -69,6 +72,7 @@ struct obj_svc {
 	struct hlc hlc; /* epochs of this target */
 	struct byte_sem bufs;
 	struct byte_sem led; /* counts changes of redundant objects that are led here */
+	uint32_t led_waiting_nr;
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
 	struct obj_group_tab groups;
