@@ -4,7 +4,8 @@
  * one more dkey per object several programs write the same extents at the same time: in the end
  * everybody must read the same there, and no record that nobody wrote.
  *
- * Now and then a transaction reads all of a program's array before and after its operations.
+ * Now and then a transaction reads all of a program's array as it was some operations ago, or in a
+ * snapshot.
  *
  * Beside the array each dkey has a single value, small or large, now and then written in a
  * transaction. Those that several programs write consist of one byte, which says how long they are:
@@ -37,6 +38,8 @@ struct prog {
 	bool race;
 	uint8_t *model, *buf;
 	bool *there;
+	daos_epoch_t snap; /* 0: it has taken none */
+	uint8_t *snapped;  /* the array at that time */
 	uint8_t *value;
 	uint32_t value_len;
 	daos_key_t dkey;
@@ -49,6 +52,7 @@ struct ec {
 	struct storm *st;
 	bool copies, stop;
 	bool views;             /* in some storms only: they make engines keep history */
+	bool snaps;             /* where old versions cannot rot, and do not fill the pool */
 	uint32_t stripe, bytes; /* of an array: some stripes and a part of one */
 	daos_obj_id_t oids[OBJECTS];
 	daos_handle_t oh[CLIENTS][OBJECTS];
@@ -290,28 +294,91 @@ view_read(struct prog *p, daos_handle_t th)
 	return rc == 0;
 }
 
-/* A transaction that only reads sees the same before and after some operations, or nothing. */
+/* Only a member with parity is asked. */
+static bool co_fn
+view_query(struct prog *p, daos_handle_t th)
+{
+	daos_recx_t recx;
+	int rc;
+
+	aim(p, 0, 1, 1);
+	rc = daos_obj_query_key(p->ec->oh[p->client][p->object], th, DAOS_GET_MAX | DAOS_GET_RECX,
+				&p->dkey, &p->iod.iod_name, &recx, NULL);
+	if (rc != -DER_TX_RESTART && rc != -DER_NONEXIST)
+		SC_RC(rc);
+	return rc == 0;
+}
+
+/* What a read of all of the array must give at present; to be freed. */
+static uint8_t *
+model_copy(const struct prog *p)
+{
+	uint8_t *copy = malloc(p->ec->bytes);
+
+	SC_CHECK(copy != NULL);
+	for (uint64_t i = 0; i < p->ec->bytes; i++)
+		copy[i] = p->there[i] ? p->model[i] : HOLE;
+	return copy;
+}
+
+static void
+expect_read(const struct prog *p, const uint8_t *want, const char *what)
+{
+	for (uint64_t i = 0; i < p->ec->bytes; i++)
+		if (p->buf[i] != want[i])
+			wrong(p, p->client, what, i, p->buf[i], want[i]);
+}
+
+static void co_fn
+snap_compare(struct prog *p)
+{
+	daos_handle_t th;
+
+	SC_RC(daos_tx_open_snap(p->ec->st->sc.clients[p->client].coh, p->snap, &th, NULL));
+	SC_CHECK(view_read(p, th));
+	expect_read(p, p->snapped, "byte read in a snapshot");
+	SC_RC(daos_tx_close(th, NULL));
+}
+
+/* Its snapshot is looked at a last time, and makes way for another one. */
+static void co_fn
+snap_renew(struct prog *p)
+{
+	daos_handle_t coh = p->ec->st->sc.clients[p->client].coh;
+	daos_epoch_t epoch;
+	int rc = daos_cont_create_snap(coh, &epoch, NULL, NULL);
+
+	if (rc == -DER_TIMEDOUT) /* an engine that may still serve does not answer */
+		return;
+	SC_RC(rc);
+	if (p->snap != 0) {
+		snap_compare(p);
+		SC_RC(daos_cont_destroy_snap(coh, (daos_epoch_range_t){p->snap, p->snap}, NULL));
+	}
+	free(p->snapped);
+	p->snap = epoch;
+	p->snapped = model_copy(p);
+}
+
+/* After some operations a transaction that only reads sees what was before them, or nothing. */
 static void co_fn
 operate_viewed(struct prog *p)
 {
 	struct storm *st = p->ec->st;
-	uint8_t *first = malloc(p->ec->bytes);
+	uint8_t *then = model_copy(p);
 	daos_handle_t th;
 	bool seen;
 
-	SC_CHECK(first != NULL);
 	SC_RC(daos_tx_open(st->sc.clients[p->client].coh, &th, DAOS_TF_RDONLY, NULL));
-	seen = view_read(p, th);
-	memcpy(first, p->buf, p->ec->bytes);
-	for (uint64_t n = storm_roll(st, 4); n > 0; n--)
+	seen = storm_roll(st, 2) == 0 ? view_query(p, th) : view_read(p, th);
+	for (uint64_t n = storm_roll(st, 6); n > 0; n--) {
 		operate(p);
-	seen = seen && view_read(p, th);
-	for (uint64_t i = 0; seen && i < p->ec->bytes; i++)
-		if (p->buf[i] != first[i])
-			wrong(p, p->client, "byte read again in a transaction", i, p->buf[i],
-			      first[i]);
+		co_sleep_ns(storm_roll(st, 400 * SC_MS));
+	}
+	if (seen && view_read(p, th))
+		expect_read(p, then, "byte read in a transaction");
 	SC_RC(daos_tx_close(th, NULL));
-	free(first);
+	free(then);
 }
 
 static void co_fn
@@ -322,6 +389,8 @@ work(void *arg)
 	while (!p->ec->stop) {
 		if (p->ec->views && !p->race && storm_roll(p->ec->st, 8) == 0)
 			operate_viewed(p);
+		else if (p->ec->snaps && !p->race && storm_roll(p->ec->st, 200) == 0)
+			snap_renew(p);
 		else
 			operate(p);
 		co_sleep_ns(storm_roll(p->ec->st, 160 * SC_MS));
@@ -366,6 +435,7 @@ ec_open(struct storm *st, bool copies)
 	SC_CHECK(ec != NULL);
 	ec->st = st;
 	ec->copies = copies;
+	ec->snaps = !st->sums && !st->full;
 	ec->views = st->sc.conf.seed % 3 == 1;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
 	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
@@ -418,6 +488,9 @@ ec_verify_without(void *ld, uint32_t away_nr)
 
 		if (away_nr > 1 + p->object) /* parity members of its class */
 			continue;
+		sc_use(&ec->st->sc, p->client);
+		if (p->snap != 0)
+			snap_compare(p);
 		for (uint32_t c = 0; c < CLIENTS; c++) {
 			sc_use(&ec->st->sc, c);
 			read_compare(p, c, 0, p->ec->bytes);
@@ -472,6 +545,7 @@ ec_close(void *ld)
 		free(ec->progs[i].model);
 		free(ec->progs[i].buf);
 		free(ec->progs[i].there);
+		free(ec->progs[i].snapped);
 		free(ec->progs[i].value);
 	}
 	free(ec);

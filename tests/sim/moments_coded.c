@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "moments.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 enum { LONG_WAY_MS = 20 };
@@ -288,6 +289,89 @@ scene_view(uint64_t seed)
 	sim_run_for(s->sc.sim, SC_SEC);
 	rc = cells_io(&s->objs[0], 1, th, false, 0, 1, any_cells);
 	SC_CHECK(rc == -DER_TX_RESTART || (rc == 0 && any_cells[0] == 2));
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}
+
+/* Of the first cell, which only one member has. */
+static int
+first_byte(struct stage *s, daos_handle_t th, uint8_t *ret_byte)
+{
+	*ret_byte = 0;
+	return cells_io(&s->objs[0], 1, th, false, 0, 1, ret_byte);
+}
+
+/* The member with the first cell is away, and a stripe is written. */
+static struct stage *
+stage_missed(uint64_t seed, uint32_t *ret_away)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, 4, 1, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	*ret_away = nodes[1];
+	sc_crash(&s->sc, *ret_away);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	write_cells(s, 2 * CELL_REC, 1);
+	return s;
+}
+
+/* Who comes back cannot compute a cell that only the member with parity remembers. It does not
+ * answer as if there had been none. */
+void
+scene_view_missed(uint64_t seed)
+{
+	uint32_t away;
+	struct stage *s = stage_missed(seed, &away);
+	daos_handle_t th;
+	uint8_t byte;
+	int rc;
+
+	sc_use(&s->sc, 1);
+	SC_RC(daos_tx_open(s->sc.clients[1].coh, &th, DAOS_TF_RDONLY, NULL));
+	SC_RC(first_byte(s, th, &byte));
+	write_cells(s, 2 * CELL_REC, 2);
+	sc_start(&s->sc, away);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	SC_RC(put(&s->objs[0], 1, DAOS_TX_NONE, 0, 1)); /* it knows the map */
+	rc = first_byte(s, th, &byte);
+	SC_CHECK(rc == -DER_TX_RESTART || (rc == 0 && byte == 1));
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}
+
+static bool
+some_cells(const struct sim_net_msg *msg, void *arg)
+{
+	struct stage *s = arg;
+
+	return sc_msg_has(msg, OPC_EC_READ, 0) && sim_rand_below(s->sc.sim, 3) == 0;
+}
+
+/* A cell that a snapshot needs is computed however often the others do not answer, although there
+ * is a newer one. */
+void
+scene_snapshot_missed(uint64_t seed)
+{
+	uint32_t away;
+	struct stage *s = stage_missed(seed, &away);
+	daos_epoch_t epoch;
+	daos_handle_t th;
+	uint8_t byte;
+
+	SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+	write_cells(s, 2 * CELL_REC, 2);
+	sim_net_lose_if(s->sc.sn, some_cells, s);
+	sc_start(&s->sc, away);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_RC(put(&s->objs[0], 1, DAOS_TX_NONE, 0, 1)); /* it knows the map */
+	SC_RC(daos_tx_open_snap(s->sc.clients[1].coh, epoch, &th, NULL));
+	SC_RC(first_byte(s, th, &byte));
+	SC_CHECK(byte == 1);
 	SC_RC(daos_tx_close(th, NULL));
 	stage_close(s);
 }

@@ -488,12 +488,35 @@ scene_crowd(uint64_t seed)
 	world_close(w);
 }
 
+/* What is kept for a transaction that only reads does not take the room of who overwrites. */
+static void
+scene_viewed(uint64_t seed)
+{
+	struct world *w = world_open(seed);
+	daos_handle_t oh = open_at(w, OC_S1, &w->nodes[1], 1), th;
+	uint64_t number = 0;
+	struct sc_value v;
+
+	SC_RC(put(w, oh, number, LARGE));
+	SC_RC(daos_tx_open(w->sc.clients[0].coh, &th, DAOS_TF_RDONLY, NULL));
+	sc_value_init(&v, w->buf, LARGE);
+	d_iov_set(&v.dkey, &number, sizeof(number));
+	SC_RC(daos_obj_fetch(oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL));
+	for (uint32_t i = 0; i < 3 * NVME_BYTES / LARGE; i++)
+		SC_RC(put(w, oh, number, LARGE));
+	SC_RC(daos_tx_close(th, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member}, {"back", scene_back},   {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late},   {"twice", scene_twice},
-    {"beside", scene_beside}, {"crowd", scene_crowd}, {NULL, NULL},
+    {"member", scene_member}, {"back", scene_back},
+    {"cut", scene_cut},       {"marks", scene_marks},
+    {"late", scene_late},     {"twice", scene_twice},
+    {"beside", scene_beside}, {"crowd", scene_crowd},
+    {"viewed", scene_viewed}, {NULL, NULL},
 };
 
 int

@@ -36,6 +36,8 @@ static const struct sc_scene scenes[] = {
     {"giver", scene_giver},
     {"garbled", scene_garbled},
     {"view", scene_view},
+    {"view-missed", scene_view_missed},
+    {"snapshot-missed", scene_snapshot_missed},
     {NULL, NULL},
 };
 

@@ -50,6 +50,7 @@ struct cont_shard {
 	bool snaps_told;           /* looked at when the lists were complete */
 	uint32_t ec_cell;          /* the capability's */
 	bool intents;              /* there may be changes here whose fate is not known */
+	bool viewed;               /* history is kept for transactions (cont_snaps.c) */
 	bool dirty;                /* written; aggregation has to look at it */
 	uint64_t written_ns;       /* monotonic, of the last write */
 	uint64_t agg_asked;        /* epoch up to which a client wants it aggregated; 0: none */

@@ -45,7 +45,8 @@ struct view {
 	uint64_t oldest; /* read in this period; 0 = none was */
 	uint64_t since;  /* its beginning */
 	uint64_t period;
-	bool untold; /* VOS may keep more than this says */
+	uint64_t next_period; /* by the reads of this one alone */
+	bool untold;          /* VOS may keep more than this says */
 };
 
 struct snaps {
@@ -437,21 +438,38 @@ has_room(const struct cont_shard *cont)
 	       space.nvme_free >= space.nvme_total / 100 * VIEW_FREE_PCT;
 }
 
+static uint64_t
+period_for(uint64_t now, uint64_t epoch)
+{
+	uint64_t twice = now > epoch ? 2 * (now - epoch) : 0;
+
+	return twice > VIEW_PERIOD_SEC * SEC_UNITS ? twice : VIEW_PERIOD_SEC * SEC_UNITS;
+}
+
+bool
+cont_snaps_view_pressed(const struct cont_shard *cont)
+{
+	return cont->viewed && !has_room(cont);
+}
+
 bool co_fn
 cont_snaps_view(struct cont_shard *cont, uint64_t epoch)
 {
 	struct snaps *s = snaps_get(cont->tab, cont->pool->uuid, cont->uuid);
-	uint64_t now = epoch_now(cont->tab), age = now > epoch ? now - epoch : 0;
+	uint64_t now = epoch_now(cont->tab), period = period_for(now, epoch);
 	bool begins = s != NULL && s->view.floor == 0;
 
-	if (s == NULL || age > VIEW_AGE_SEC * SEC_UNITS || (begins && !has_room(cont)))
+	if (s == NULL || epoch + VIEW_AGE_SEC * SEC_UNITS < now || (begins && !has_room(cont)))
 		return false;
 	if (begins)
-		s->view = (struct view){.since = now, .period = VIEW_PERIOD_SEC * SEC_UNITS};
-	if (s->view.period < 2 * age)
-		s->view.period = 2 * age;
+		s->view = (struct view){.since = now};
+	if (s->view.period < period)
+		s->view.period = period;
+	if (s->view.next_period < period)
+		s->view.next_period = period;
 	if (s->view.oldest == 0 || epoch < s->view.oldest)
 		s->view.oldest = epoch;
+	cont->viewed = true;
 	if (!begins)
 		return false;
 	s->view.floor = epoch;
@@ -475,13 +493,14 @@ cont_snaps_view_age(struct cont_shard *cont)
 		return true;
 	if (v->oldest == 0 || !room) {
 		*v = (struct view){0};
+		cont->viewed = false;
 	} else {
 		/* also for those that began in this period, and have not come here yet */
 		uint64_t floor = v->oldest < v->since ? v->oldest : v->since;
 
 		*v = (struct view){.floor = floor > v->floor ? floor : v->floor,
 				   .since = now,
-				   .period = v->period};
+				   .period = v->next_period};
 	}
 	s->gen++;
 	if (snaps_tell(cont->tab, cont->pool->uuid, cont->uuid, true) != 0 &&

@@ -38,6 +38,8 @@ int co_fn cont_snaps_expire(struct cont_tab *tab, uint64_t before_ns);
  * cont_snaps_view_age() is to be called every few seconds from now on, until that says false. */
 bool co_fn cont_snaps_view(struct cont_shard *cont, uint64_t epoch);
 bool co_fn cont_snaps_view_age(struct cont_shard *cont);
+/* Space is running out: it is to be called at once. */
+bool cont_snaps_view_pressed(const struct cont_shard *cont);
 
 /* One slice of aggregation up to `below`, or as far as holds allow. */
 int co_fn cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t below,

@@ -65,9 +65,10 @@ struct catch_into {
 	struct vos_cont *vos;
 	struct vos_oid oid;
 	struct catch_coded coded;
-	bool was_there; /* this member lacks only what changed while it was away */
-	bool computed;  /* something came of it that is DTX_COMPUTED */
-	bool full;      /* there was no room for something */
+	bool was_there;   /* this member lacks only what changed while it was away */
+	bool computed;    /* something came of it that is DTX_COMPUTED */
+	bool full;        /* there was no room for something */
+	bool from_others; /* out: something was to be computed from what other members keep */
 };
 int co_fn catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len);
 /* Punches of an object itself. */

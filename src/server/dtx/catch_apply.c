@@ -152,6 +152,7 @@ apply_computed(struct apply *a, const struct vos_io *io)
 
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;
+	a->into->from_others = true;
 	rc = svc->compute(svc->compute_arg, a->into->cont, io);
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
 	return rc == DTX_COMPUTED ? 0 : rc;

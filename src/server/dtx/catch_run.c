@@ -594,6 +594,11 @@ fetch_obj(struct fetch *f)
 				(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
 					       f->to.shard);
 		}
+		/* What the giver remembers beside snapshots, the others may have let go of. */
+		if (rc == 0 && into.from_others &&
+		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
+			a.exact_from = vos_pool_max_epoch(f->cont->pool->vos);
+		into.from_others = false;
 		if (rc == 0) /* nobody reads here yet */
 			rc = vos_cont_set_exact_from(into.vos, a.exact_from);
 		f->p->bytes += rc == 0 ? a.len : 0;

@@ -8,6 +8,7 @@
  *
  * Somebody may write the stripe again while this is done, and the others let go of their cells.
  * That change was handed to this member too, so when it has arrived nothing is missing any more.
+ * But that a cell is hidden is no reason to do without it while a snapshot may need it.
  *
  * What this member has may be that cell already, when its object is made anew (below), but it
  * cannot know. When damage elsewhere keeps the cell from being computed that matters: then its own
@@ -26,6 +27,7 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
 
+#include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 
 enum {
@@ -74,6 +76,20 @@ overwritten(const struct cell *c, bool *ret_yes)
 		return rc;
 	stripe.recx = ec_stripe_recx(&c->b->g.l, c->stripe);
 	return all_newer(c, &stripe, ret_yes);
+}
+
+/* It could not be computed: can this member do without it? released: somebody has said that it does
+ * not have its own any more, so no snapshot needs them. */
+static bool co_fn
+is_needless(const struct cell *c, bool released)
+{
+	const struct ec_bound *b = c->b;
+	bool newer = false;
+
+	if (!released &&
+	    (cont_snaps_newest(b->cont) >= c->io->epoch || cont_snaps_unsure(b->cont, b->g.vos)))
+		return false;
+	return overwritten(c, &newer) == 0 && newer;
 }
 
 /* By another map others may be asked: this attempt is over. */
@@ -131,7 +147,7 @@ enter(const struct cell *c, const uint8_t *data, bool lost)
 }
 
 static int co_fn
-cell_get(const struct cell *c, uint8_t *buf)
+cell_get(const struct cell *c, uint8_t *buf, bool *ret_released)
 {
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
 	uint32_t me = c->b->g.me;
@@ -145,9 +161,12 @@ cell_get(const struct cell *c, uint8_t *buf)
 	    .lost = 1u << me | c->b->away,
 	    .own_perhaps = !ec_is_parity(&c->b->g.l, me),
 	};
+	int rc;
 
 	cells[me] = buf;
-	return ec_gather(&x, 1u << me, cells);
+	rc = ec_gather(&x, 1u << me, cells);
+	*ret_released = x.missing != 0;
+	return rc;
 }
 
 /* For a copy that stands beside the object: who makes it comes again. What is lost the object may
@@ -161,12 +180,13 @@ not_now(int rc)
 static int co_fn
 cell_beside(const struct cell *c, uint8_t *buf)
 {
+	bool released;
 	int rc;
 
 	c->b->deadline_ns = xs_now_ns(c->b->svc->xs) + CATCH_MS * 1000000ull;
-	rc = cell_get(c, buf);
+	rc = cell_get(c, buf, &released);
 	if (rc != 0)
-		return not_now(rc);
+		return released && is_needless(c, released) ? 0 : not_now(rc);
 	rc = enter(c, buf, false);
 	if (rc != 0)
 		return rc;
@@ -195,15 +215,15 @@ cell_catch(const struct cell *c)
 		return rc;
 	}
 	for (uint32_t n = 0;; n++) {
-		bool newer = false;
+		bool released;
 
 		c->b->deadline_ns = xs_now_ns(svc->xs) + CATCH_MS * 1000000ull;
-		rc = cell_get(c, buf);
+		rc = cell_get(c, buf, &released);
 		if (rc == 0) {
 			rc = enter(c, buf, false);
 			break;
 		}
-		if (overwritten(c, &newer) == 0 && newer) {
+		if (is_needless(c, released)) {
 			rc = 0;
 			break;
 		}

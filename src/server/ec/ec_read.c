@@ -102,6 +102,24 @@ data_join(struct ec_data *d, struct ec_data *from)
 
 /* --- records of one cell -------------------------------------------------------------------- */
 
+/* A damaged replica comes from its data member, which has it as long as nothing lies over it. */
+static int co_fn
+replica_fetch(const struct ec_group *g, const struct ec_key *key, const struct vos_part *part,
+	      uint64_t epoch, uint8_t *buf)
+{
+	struct vos_part *newer;
+	uint32_t nr;
+	int rc = ec_own_read(g, key, &part->recx, epoch, part->rec_size, buf);
+
+	if (rc != 0 || !g->fleeting)
+		return rc;
+	rc = ec_since(g, key, &part->recx, epoch, UINT64_MAX, 1, false, &newer, &nr);
+	if (rc != 0)
+		return rc;
+	free(newer);
+	return nr == 0 ? 0 : -DER_TX_RESTART;
+}
+
 /* A replica, which is here. */
 static int co_fn
 take_replica(const struct ec_group *g, const struct ec_key *key, const struct vos_part *part,
@@ -118,7 +136,7 @@ take_replica(const struct ec_group *g, const struct ec_key *key, const struct vo
 	rc = ec_local_read(g->vos, &g->oid, key, &part->recx, epoch, part->rec_size, buf, NULL,
 			   NULL);
 	if (rc == -DER_CSUM)
-		rc = ec_own_read(g, key, &part->recx, epoch, part->rec_size, buf);
+		rc = replica_fetch(g, key, part, epoch, buf);
 	/* overwritten meanwhile, and not kept: the second look finds the same */
 	if (rc == -DER_NONEXIST)
 		rc = -DER_AGAIN;

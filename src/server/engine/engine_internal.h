@@ -50,6 +50,7 @@ struct target {
 	/* aggregation (target.c) */
 	struct co_waitq agg_wake;
 	bool agg_wanted;
+	bool agg_urgent;   /* it is not to sleep */
 	uint64_t wrote_ns; /* monotonic: the last write */
 	uint64_t asked_ns; /* monotonic: the last request that came or was answered */
 	bool stopping;

@@ -137,6 +137,10 @@ svc_wrote(void *arg, struct cont_shard *cont)
 	cont->dirty = true;
 	cont->written_ns = xs_now_ns(t->xs);
 	t->wrote_ns = cont->written_ns;
+	if (!t->agg_urgent && cont_snaps_view_pressed(cont)) {
+		t->agg_urgent = true;
+		co_waitq_wake_all(&t->agg_wake);
+	}
 	target_agg_wake(t);
 }
 
@@ -252,8 +256,9 @@ agg_sleep(struct target *t, uint64_t ms)
 {
 	uint64_t until = xs_now_ns(t->xs) + ms * 1000000;
 
-	while (!t->stopping && xs_now_ns(t->xs) < until)
+	while (!t->stopping && !t->agg_urgent && xs_now_ns(t->xs) < until)
 		co_waitq_wait(&t->agg_wake, until);
+	t->agg_urgent = false;
 }
 
 static bool
@@ -349,7 +354,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	}
 	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_SHUTDOWN)
 		log_every(60000, LOG_LVL_WARN, "aggregation: " ERR_F, ERR_P(rc));
-	if (below >= cont->agg_asked && rc != -DER_NOMEM)
+	if (below >= cont->agg_asked && !cont->viewed && rc != -DER_NOMEM)
 		cont->agg_asked = 0;
 	*ret_later = on_request || rc == -DER_NOMEM;
 	return !*ret_later;
