@@ -77,6 +77,7 @@ void scene_parity_behind(uint64_t seed);
 void scene_parity_untold(uint64_t seed);
 void scene_fold_untold(uint64_t seed);
 void scene_view(uint64_t seed);
+void scene_old_parity(uint64_t seed);
 void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
 

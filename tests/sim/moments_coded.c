@@ -375,3 +375,45 @@ scene_snapshot_missed(uint64_t seed)
 	SC_RC(daos_tx_close(th, NULL));
 	stage_close(s);
 }
+
+/*
+ * The member with parity has an old one, for a transaction; a fold has replaced it, and one data
+ * member has let go of its cell, but for a snapshot's. The other comes back, and fetches from
+ * before all that. What it still uses of that time stays as it is.
+ */
+void
+scene_old_parity(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	enum { PARITY, AWAY };
+	struct stage *s = stage_open(seed, 4, 1, classes, 1, 1);
+	const struct obj *o = &s->objs[0];
+	uint32_t nodes[SC_ENGINES_MAX], nr = 1;
+	daos_anchor_t anchor = {0};
+	daos_epoch_t epoch;
+	daos_key_desc_t kd;
+	daos_handle_t th;
+	struct sc_value v;
+
+	sc_value_init(&v, any_cells, sizeof(any_cells));
+	d_iov_set(&v.dkey, "cells", 5);
+	sc_members(&s->sc, o->oid, &v.dkey, nodes);
+	write_cells(s, 2 * CELL_REC, 1);
+	SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+	write_cells(s, 2 * CELL_REC, 2);
+	SC_RC(daos_tx_open(s->sc.clients[0].coh, &th, DAOS_TF_RDONLY, NULL));
+	SC_RC(daos_obj_list_akey(o->oh[0], th, &v.dkey, &nr, &kd, &v.sgl, &anchor, NULL));
+	memset(any_cells, 4, sizeof(any_cells));
+	SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, 1, 2 * CELL_REC - 1, any_cells));
+	SC_RC(sim_run_until(s->sc.sim, has_folded, &s->sc, sim_now_ns(s->sc.sim) + 20 * SC_SEC));
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	sc_crash(&s->sc, nodes[AWAY]);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sc_start(&s->sc, nodes[AWAY]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	SC_RC(cells_io(o, 1, DAOS_TX_NONE, false, 0, 2, any_cells));
+	SC_CHECK(any_cells[0] == 2 && any_cells[1] == 4);
+	sc_use(&s->sc, 0);
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}

@@ -38,6 +38,7 @@ static const struct sc_scene scenes[] = {
     {"view", scene_view},
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},
+    {"old-parity", scene_old_parity},
     {NULL, NULL},
 };
 

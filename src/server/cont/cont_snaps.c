@@ -139,6 +139,20 @@ cont_snaps_has(const struct cont_shard *cont, uint64_t epoch)
 	return s != NULL && (s->hold_epoch == epoch || has_epoch(s->keep, s->keep_nr, epoch));
 }
 
+uint64_t
+cont_snaps_next(const struct cont_shard *cont, uint64_t epoch)
+{
+	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+	uint64_t next = UINT64_MAX;
+
+	if (s != NULL && s->hold != 0)
+		next = s->hold > epoch ? s->hold : epoch;
+	for (uint32_t i = 0; s != NULL && i < s->keep_nr; i++)
+		if (s->keep[i] >= epoch && s->keep[i] < next)
+			next = s->keep[i];
+	return next;
+}
+
 bool
 cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos)
 {

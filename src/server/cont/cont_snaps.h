@@ -18,6 +18,8 @@ int co_fn cont_snaps_complete(struct cont_tab *tab);
 uint64_t cont_snaps_newest(const struct cont_shard *cont);
 /* Is there one at this epoch, or about to be? */
 bool cont_snaps_has(const struct cont_shard *cont, uint64_t epoch);
+/* The first epoch from this one on where there is one, or may be; UINT64_MAX: none. */
+uint64_t cont_snaps_next(const struct cont_shard *cont, uint64_t epoch);
 /* May there be one that its store does not know yet? */
 bool cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos);
 

@@ -38,6 +38,7 @@ int catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_
 
 /* --- catch_walk.c: what changed of an object, as a stream --- */
 struct catch_walk {
+	const struct cont_shard *cont;
 	struct vos_cont *vos;
 	struct vos_oid oid;
 	struct catch_coded coded;
@@ -46,6 +47,7 @@ struct catch_walk {
 	uint64_t room; /* bytes of the stream */
 	struct catch_pos pos;
 	bool more;
+	bool left_out; /* parity that is not in force */
 	uint64_t need;
 };
 int co_fn catch_walk(struct catch_walk *walk);

@@ -240,6 +240,7 @@ static int co_fn
 give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 {
 	struct catch_walk k = {
+	    .cont = cont,
 	    .vos = vos,
 	    .oid = {.id = g->m->oid, .shard = g->m->shard},
 	    .lo = g->m->lo,
@@ -257,7 +258,8 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 	rc = catch_walk(&k);
 	if (rc == -DER_CSUM)
 		(void)dtx_mend(g->svc, cont->pool->uuid, cont->uuid, k.oid.id, k.oid.shard);
-	g->rep.exact_from = vos_cont_exact_from(vos);
+	g->rep.exact_from =
+	    k.left_out ? vos_pool_max_epoch(cont->pool->vos) : vos_cont_exact_from(vos);
 	g->rep.more = k.more;
 	g->rep.need = k.need;
 	memcpy(g->pos, &k.pos, sizeof(k.pos));

@@ -14,6 +14,7 @@
 #include <daos_prop.h>
 
 #include "base/csum.h"
+#include "server/cont/cont_snaps.h"
 #include "server/dtx/catch.h"
 
 /* The walk sees the index alone: intents are the business of those who hold them. */
@@ -264,6 +265,30 @@ mark_give(struct catch_walk *k, enum catch_rec rec, const struct vos_change *ch,
 	return codec_wr_err(k->w);
 }
 
+/* Only the newest parity, and that of snapshots. Older one may still be here when the others have
+ * let go of its cells: what they gave instead would come out as garbage, over records in use. */
+static int co_fn
+parity_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
+	    const daos_key_t *akey, bool *ret_full)
+{
+	struct vos_range range = {.oid = k->oid,
+				  .dkey = dkey,
+				  .akey = akey,
+				  .recx = {.rx_idx = ch->recx.rx_idx, .rx_nr = 1}};
+	uint64_t until = cont_snaps_next(k->cont, ch->at.epoch);
+	struct vos_part *newer = NULL;
+	uint32_t nr = 0;
+	int rc = until == ch->at.epoch
+		     ? 0
+		     : vos_since(k->vos, &range, ch->at.epoch, until, 1, &blind, &newer, &nr);
+
+	if (rc != 0)
+		return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+	free(newer);
+	k->left_out |= nr > 0;
+	return nr > 0 ? 0 : mark_give(k, CATCH_PARITY, ch, ret_full);
+}
+
 /* The records that a data member keeps, cell by cell. */
 static int co_fn
 cells_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
@@ -302,7 +327,7 @@ share_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 	case SHARE_HELD:
 		return mark_give(k, CATCH_HELD, ch, ret_full);
 	case SHARE_PARITY:
-		return mark_give(k, CATCH_PARITY, ch, ret_full);
+		return parity_give(k, ch, dkey, akey, ret_full);
 	case SHARE_PART:
 		return mark_give(k, CATCH_PART, ch, ret_full);
 	default:
