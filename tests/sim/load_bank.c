@@ -425,6 +425,7 @@ bank_open(struct storm *st, bool copies)
 	daos_prop_t *prop = storm_props(st, 0);
 
 	SC_CHECK(b != NULL);
+	st->old = true;
 	b->st = st;
 	b->copies = copies;
 	b->nodes = calloc(NODES, sizeof(*b->nodes));
@@ -705,7 +706,6 @@ const struct load load_bank = {
     .verify = bank_verify,
     .again = bank_again,
     .spare = bank_spare,
-    .old = true,
     .close = bank_close,
     .report = bank_report,
 };

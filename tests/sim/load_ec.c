@@ -436,7 +436,7 @@ ec_open(struct storm *st, bool copies)
 	ec->st = st;
 	ec->copies = copies;
 	ec->snaps = !st->sums && !st->full;
-	ec->views = st->sc.conf.seed % 3 == 1;
+	ec->views = st->old = st->sc.conf.seed % 3 == 1;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
 	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;

@@ -285,6 +285,7 @@ snapshots_open(struct storm *st, bool copies)
 	uint32_t clients = st->sc.conf.client_nr;
 
 	SC_CHECK(s != NULL);
+	st->old = true;
 	s->st = st;
 	s->copies = copies;
 	s->snaps = calloc(SNAPS, sizeof(*s->snaps));
@@ -407,7 +408,6 @@ const struct load load_snapshots = {
     .verify = snapshots_verify,
     .again = snapshots_again,
     .spare = snapshots_spare,
-    .old = true,
     .close = snapshots_close,
     .report = snapshots_report,
 };

@@ -333,7 +333,10 @@ scene_view_missed(uint64_t seed)
 	sc_use(&s->sc, 1);
 	SC_RC(daos_tx_open(s->sc.clients[1].coh, &th, DAOS_TF_RDONLY, NULL));
 	SC_RC(first_byte(s, th, &byte));
-	write_cells(s, 2 * CELL_REC, 2);
+	if (seed % 2 == 0)
+		write_cells(s, 2 * CELL_REC, 2);
+	else
+		SC_RC(daos_obj_punch(s->objs[0].oh[1], DAOS_TX_NONE, 0, NULL));
 	sc_start(&s->sc, away);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	SC_RC(put(&s->objs[0], 1, DAOS_TX_NONE, 0, 1)); /* it knows the map */

@@ -81,7 +81,7 @@ make_good(struct storm *st)
 		sim_run_for(st->sc.sim, (SCRUB_SEC + 1) * SC_SEC);
 		now = stores_repairs(&st->sc).found_nr;
 		SC_CHECK(++nr < SCRUB_NR);
-	} while (st->load->old ? st->rotten != 0 && nr < 4 : now != found);
+	} while (st->old ? st->rotten != 0 && nr < 4 : now != found);
 	stores_scrub(&st->sc, 0);
 	SC_CHECK(st->rotten != 0 || now == 0);
 	(void)stores_compared(&st->sc, &bad);
@@ -119,7 +119,7 @@ without_each(struct storm *st)
 		if (done >> i & 1)
 			continue;
 		/* old versions on the one that has rotted may be damaged: the others are needed */
-		if (st->load->old && st->rotten != 0 && i + 1 != st->rotten)
+		if (st->old && st->rotten != 0 && i + 1 != st->rotten)
 			continue;
 		trace_note(st, "reading without engine %u", i);
 		sc_stop(&st->sc, i);
@@ -143,7 +143,7 @@ without_each(struct storm *st)
 static void
 restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool alike)
 {
-	uint32_t without = st->load->old && st->rotten != 0 ? st->rotten - 1 : UINT32_MAX;
+	uint32_t without = st->old && st->rotten != 0 ? st->rotten - 1 : UINT32_MAX;
 
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++)
 		end(&st->sc, i);

@@ -43,7 +43,6 @@ struct load {
 	void (*again)(void *ld);
 	/* All of it can be read while any one engine is away. */
 	bool (*spare)(const void *ld);
-	bool old; /* reads old versions, which are not repaired */
 	void (*close)(void *ld);
 	/* A few words of numbers. */
 	void (*report)(const void *ld, char *buf, size_t size);
@@ -82,9 +81,10 @@ struct storm {
 	uint64_t rot_ns;                   /* when they do so next */
 	bool spoilt;                       /* its index was damaged, once */
 	bool copies;                       /* of everything */
-	bool sums;                         /* the workload's container has checksums */
-	bool full;                         /* disks may be, or the pool */
-	bool small, one_tier;              /* the pool */
+	bool old;  /* says the workload: it has old versions kept, which are not repaired */
+	bool sums; /* the workload's container has checksums */
+	bool full; /* disks may be, or the pool */
+	bool small, one_tier; /* the pool */
 	struct hoard hoard;
 	char pool[37]; /* the workload's */
 	uint32_t strike_nr;

@@ -454,7 +454,7 @@ scene_beside(uint64_t seed)
 static void
 scene_crowd(uint64_t seed)
 {
-	enum { NR = 10000, SOON_SEC = 5 };
+	enum { NR = 20000, SOON_SEC = 5 };
 	static struct {
 		struct sc_value v;
 		uint64_t number;
