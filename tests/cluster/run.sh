@@ -1150,7 +1150,9 @@ for t in "${all[@]}"; do
 		# shellcheck disable=SC2046
 		kill -CONT $(engines) # those that the test let stand still
 		dmg system start >/dev/null 2>&1 # or stopped
-		{ echo "--- $t failed; its log is $log; what the daemons logged will be in $work/log; the end:"; tail -n 15 "$log" | sed 's/^/| /'; } >&2
+		{ echo "--- $t failed; its log is $log; what the daemons logged will be in $work/log; the end:"; tail -n 15 "$log" | sed 's/^/| /'
+			echo "--- the last warnings of each daemon:"
+			for log in "$work"/sys/log/*.log; do grep -E ' (WARN|ERR|CRIT) ' "$log" | tail -n 3 | cut -c 1-400 | sed "s/^/| ${log##*/}: /"; done; } >&2
 	fi
 	if [ "$t" = first_run ] && [ ${#beside[@]} -gt 0 ]; then
 		DAOS_TEST_PORT=$((port + 1000)) "$0" "${beside[@]}" &

@@ -343,6 +343,8 @@ MUTANTS = [
      "if ((no_memory ? tried_ns : tried_ns / 2) < patience_ns)", "if (true)", "gone"),
     ("an engine whose disk hangs is waited for without end", OG,
      "r->unanswered_ns += now_ns - r->asked_ns;", "r->unanswered_ns = 0;", "gone"),
+    ("parity that was repaired in part is not understood", "../server/ec/ec_catch.c",
+     "|| last < recx->rx_idx))", "|| recx->rx_nr % b->g.l.cell_rec != 0))", "ec_values"),
     ("who was away waits for what nobody has", "../server/ec/ec_catch.c",
      "return rc == -DER_DATA_LOSS && ++*lost_nr == LOST_MAX &&", "return rc == 0 && ++*lost_nr == LOST_MAX &&", "ec_values"),
     ("engines do not tell who catches up from who is away", "../server/ec/ec_svc.c",

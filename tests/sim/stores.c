@@ -102,7 +102,7 @@ static int co_fn
 scrub_set_all(struct sc *sc, void *arg)
 {
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++) {
-		for (uint32_t t = 0; t < sc->conf.target_nr; t++) {
+		for (uint32_t t = 0; sc->nodes[n].engine != NULL && t < sc->conf.target_nr; t++) {
 			struct scrub s = {.t = &sc->nodes[n].engine->targets[t],
 					  .every_sec = *(uint32_t *)arg};
 

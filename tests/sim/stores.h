@@ -15,8 +15,8 @@ void stores_pool(const struct sc *sc, uint32_t node, char pool[37]);
 struct obj_repair_stats stores_repairs(const struct sc *sc);
 /* Stripes of which they compared the parity with the data, and those that they found wrong. */
 uint64_t stores_compared(const struct sc *sc, uint64_t *ret_bad);
-/* Have all targets compare the first pool with its checksums, and parity with data, every so many
- * seconds; 0: no more. */
+/* Have all targets that run compare the first pool with its checksums, and parity with data, every
+ * so many seconds; 0: no more. */
 void stores_scrub(struct sc *sc, uint32_t every_sec);
 
 /*

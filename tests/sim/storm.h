@@ -125,7 +125,9 @@ daos_oclass_id_t storm_class(const struct storm *st, daos_oclass_id_t class);
 static inline daos_prop_t *
 storm_props(const struct storm *st, uint32_t more)
 {
-	daos_prop_t *prop = daos_prop_alloc(more + 3);
+	/* more than a cell, a part of one, and no even part */
+	static const uint32_t chunks[] = {32768, 1024, 1536};
+	daos_prop_t *prop = daos_prop_alloc(more + 4);
 
 	SC_CHECK(prop != NULL);
 	prop->dpp_entries[more].dpe_type = DAOS_PROP_CO_CSUM;
@@ -136,6 +138,8 @@ storm_props(const struct storm *st, uint32_t more)
 	    st->sums ? DAOS_PROP_CO_CSUM_SV_ON : DAOS_PROP_CO_CSUM_SV_OFF;
 	prop->dpp_entries[more + 2].dpe_type = DAOS_PROP_CO_REDUN_FAC;
 	prop->dpp_entries[more + 2].dpe_val = st->shape.rd_fac;
+	prop->dpp_entries[more + 3].dpe_type = DAOS_PROP_CO_CSUM_CHUNK_SIZE;
+	prop->dpp_entries[more + 3].dpe_val = chunks[st->sc.conf.seed / 7 % 3];
 	return prop;
 }
 

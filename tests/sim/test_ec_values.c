@@ -18,6 +18,7 @@
 #include "cluster.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "stores.h"
 
 enum {
 	CLIENT_NR = 2,
@@ -556,6 +557,46 @@ needed(void)
 	free(buf);
 }
 
+/*
+ * Cells are damaged under one of their checksums, and repaired: so they consist of several
+ * versions. Who was away gets its own from them all the same.
+ */
+static void
+repaired(uint32_t gone)
+{
+	static struct world w;
+	uint8_t *buf = malloc(STRIPE_BYTES);
+	char name[64];
+
+	SC_CHECK(buf != NULL);
+	world_open(&w, 4, OC_EC_2P2G1, "repaired() in test_ec_values.c");
+	sc_let_two_go(&w.sc);
+	sc_stop(&w.sc, gone);
+	stripes(&w, buf, true);
+	for (uint32_t i = 1; i < 4; i++) {
+		uint32_t bad = (gone + i) % 4;
+		const struct obj_repair *repair = &w.sc.nodes[bad].engine->targets[0].objs.repair;
+
+		data_name(&w, bad, name);
+		for (uint64_t at = 4096; at < NVME_BYTES; at += 10 * EC_CELL_REC_DEFAULT)
+			SC_RC(mem_disk_flip_bit(w.sc.nodes[bad].disk, name, at * 8));
+		stores_scrub(&w.sc, 1);
+		sim_run_for(w.sc.sim, 3 * SC_SEC);
+		stores_scrub(&w.sc, 0);
+		SC_CHECK(repair->stats.repaired_nr >= STRIPE_NR / 20);
+	}
+	sc_start(&w.sc, gone);
+	SC_CHECK(sc_wait_whole(&w.sc, "ec", 30 * SC_SEC));
+	for (uint32_t i = 0; i < 4; i++) {
+		sc_stop(&w.sc, i);
+		stripes(&w, buf, false);
+		sc_start(&w.sc, i);
+		SC_CHECK(sc_wait_whole(&w.sc, "ec", 30 * SC_SEC));
+	}
+	world_close(&w);
+	free(buf);
+}
+
 /* Each stripe in two parts: the engines make parity of them. */
 static void
 stripes_in_parts(struct world *w, uint8_t *buf)
@@ -692,6 +733,8 @@ main(void)
 	missed();
 	lost();
 	needed();
+	for (uint32_t gone = 0; gone < 4; gone++)
+		repaired(gone);
 	folded();
 	waiting(false);
 	waiting(true);

@@ -2,8 +2,8 @@
  * Catching up: a target that was away fetches what it missed. README.md, "Coming back".
  *
  * For one pool, again from the beginning whenever something fails; only a request that the network
- *lost is sent again by itself. What only finds no room is passed over until then: what the others
- *removed goes here too, and makes room.
+ * lost is sent again by itself. What only finds no room is passed over until then: what the others
+ * removed goes here too, and makes room.
  *
  *	1. every other target that lacks nothing is clean, in every container (catch_give.c)
  *	2. intents here from before: those that their groups decided without it are dropped, what
@@ -19,6 +19,7 @@
  */
 #define LOG_FACILITY "dtx"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,6 +36,7 @@ struct pass {
 	uint64_t lo;
 	bool full; /* as in struct catch_into */
 	uint64_t obj_nr, bytes;
+	char at[80]; /* for the log: the step, or the object that failed */
 };
 
 /* Without a lease this target does not know which snapshots there are: newer versions would push
@@ -611,6 +613,8 @@ fetch_obj(struct fetch *f)
 		log_debug(SHARD_F ": not caught up from shard %u: %s",
 			  SHARD_P(f->to.id, f->to.shard), f->from.shard,
 			  err_name(rc != 0 ? rc : -DER_NOSPACE));
+	if (rc != 0)
+		snprintf(f->p->at, sizeof(f->p->at), SHARD_F, SHARD_P(f->to.id, f->to.shard));
 	f->p->obj_nr += rc == 0;
 	f->p->full |= into.full;
 	f->computed = into.computed;
@@ -928,24 +932,32 @@ pass_begin(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 	return true;
 }
 
+static struct pass *
+at(struct pass *p, const char *step)
+{
+	snprintf(p->at, sizeof(p->at), "%s", step);
+	return p;
+}
+
 static int co_fn
 pass_run(struct pass *p)
 {
 	uint64_t begin = xs_now_ns(p->svc->xs);
 	int rc;
 
-	if (over(p) || dtx_others_first(p->svc, p->pool))
+	if (over(at(p, "no lease")) ||
+	    dtx_others_first(p->svc, at(p, "ranks that went later come first")->pool))
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
-		rc = each_cont(p, clean_one);
+		rc = each_cont(at(p, "undecided changes of others"), clean_one);
 		if (rc == 0)
-			rc = drop_all_stale(p);
+			rc = drop_all_stale(at(p, "undecided changes here"));
 		if (rc == 0)
-			rc = each_cont(p, fetch_one);
+			rc = each_cont(at(p, "list of objects"), fetch_one);
 		if (rc == 0 && p->full)
 			rc = -DER_NOSPACE;
 		if (rc == 0)
-			rc = each_cont(p, ids_one);
+			rc = each_cont(at(p, "identities of operations"), ids_one);
 		if (rc == 0)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));
 		if (rc != 0)
@@ -954,7 +966,29 @@ pass_run(struct pass *p)
 			 (xs_now_ns(p->svc->xs) - begin) / 1000000);
 		p->pool->caught_ver = p->up_ver;
 	}
-	return p->svc->ops->caught_up(p->svc->ops_arg, p->pool, p->up_ver);
+	return p->svc->ops->caught_up(p->svc->ops_arg, at(p, "management service")->pool,
+				      p->up_ver);
+}
+
+/* Passes fail while maps change; an operator needs to know when they go on failing. */
+static void
+pass_failed(const struct pass *p, int rc, bool late)
+{
+	char pool[UUID_STR_LEN];
+
+	uuid_unparse_lower(p->pool->uuid, pool);
+	if (rc == -DER_TX_RESTART)
+		log_every(60000, LOG_LVL_ERR,
+			  "pool %s: cannot catch up: what is missed since %lx is not kept any more",
+			  pool, p->lo);
+	else if (rc == -DER_NOSPACE)
+		log_every(60000, LOG_LVL_WARN,
+			  "pool %s: cannot catch up: what is missed finds no room here", pool);
+	else if (late)
+		log_every(60000, LOG_LVL_WARN, "pool %s: still not caught up: %s: " ERR_F, pool,
+			  p->at, ERR_P(rc));
+	else
+		log_debug("pool %s: not caught up yet: %s: " ERR_F, pool, p->at, ERR_P(rc));
 }
 
 struct pick {
@@ -977,7 +1011,7 @@ pick_behind(struct pool_shard *pool, void *arg)
 
 /* One attempt at each pool that is behind. Returns whether there were any. */
 static bool co_fn
-catch_round(struct dtx_svc *svc)
+catch_round(struct dtx_svc *svc, bool late)
 {
 	bool any = false;
 
@@ -991,15 +1025,8 @@ catch_round(struct dtx_svc *svc)
 			break;
 		any = true;
 		rc = pass_begin(&p, svc, pick.pool) ? pass_run(&p) : 0;
-		if (rc == -DER_TX_RESTART)
-			log_every(60000, LOG_LVL_ERR,
-				  "cannot catch up: what is missed since %lx is not kept any more",
-				  p.lo);
-		else if (rc == -DER_NOSPACE)
-			log_every(60000, LOG_LVL_WARN,
-				  "cannot catch up: what is missed finds no room here");
-		else if (rc != 0)
-			log_every(10000, LOG_LVL_INFO, "not caught up yet: " ERR_F, ERR_P(rc));
+		if (rc != 0)
+			pass_failed(&p, rc, late);
 		pool_shard_leave(pick.pool);
 	}
 	return any;
@@ -1008,9 +1035,13 @@ catch_round(struct dtx_svc *svc)
 void co_fn
 dtx_catch_run(struct dtx_svc *svc)
 {
+	uint64_t since = xs_now_ns(svc->xs); /* the map is the same */
+
 	while (!svc->stopping) {
+		if (svc->map_changed)
+			since = xs_now_ns(svc->xs);
 		svc->map_changed = false;
-		if (catch_round(svc)) {
+		if (catch_round(svc, xs_now_ns(svc->xs) - since > CATCH_LATE_MS * 1000000ull)) {
 			uint64_t until = xs_now_ns(svc->xs) + CATCH_AGAIN_MS * 1000000ull;
 
 			while (!svc->stopping && !svc->map_changed && xs_now_ns(svc->xs) < until)

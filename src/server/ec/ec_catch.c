@@ -240,6 +240,8 @@ cell_catch(const struct cell *c)
 	return rc;
 }
 
+/* All stripes that the parity touches. A repair cuts a cell into pieces, which come one by one: the
+ * first brings the whole. */
 static int co_fn
 stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io)
 {
@@ -248,18 +250,21 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 	struct ec_bound *b = mem_new(struct ec_bound);
 	int rc = b == NULL ? -DER_NOMEM
 			   : ec_bind_any(svc, cont, io->oid.id, vos_anew_shard(&io->oid), 0, b);
-	uint64_t cell = rc == 0 ? b->g.l.cell_rec : 1;
+	uint64_t last = recx->rx_idx + recx->rx_nr - 1, end = 0, stripe = 0;
 	bool computed = false;
 
-	if (rc == 0 &&
-	    (iod->iod_size == 0 || recx->rx_idx < EC_PARITY_BIT || recx->rx_nr % cell != 0))
+	if (rc == 0 && (iod->iod_size == 0 || recx->rx_idx < EC_PARITY_BIT || last < recx->rx_idx))
 		rc = -DER_PROTO;
-	for (uint64_t done = 0; rc == 0 && done < recx->rx_nr; done += cell) {
+	if (rc == 0) {
+		stripe = ec_parity_stripe(&b->g.l, recx->rx_idx);
+		end = ec_parity_stripe(&b->g.l, last) + 1;
+	}
+	for (; rc == 0 && stripe < end; stripe++) {
 		struct cell c = {
 		    .b = b,
 		    .io = io,
 		    .key = {.dkey = io->dkey, .akey = &iod->iod_name},
-		    .stripe = ec_parity_stripe(&b->g.l, recx->rx_idx + done),
+		    .stripe = stripe,
 		    .at = {.oid = io->oid, .dkey = io->dkey, .akey = &iod->iod_name},
 		};
 
