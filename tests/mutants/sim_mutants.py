@@ -345,6 +345,8 @@ MUTANTS = [
      "r->unanswered_ns += now_ns - r->asked_ns;", "r->unanswered_ns = 0;", "gone"),
     ("parity that was repaired in part is not understood", "../server/ec/ec_catch.c",
      "|| last < recx->rx_idx))", "|| recx->rx_nr % b->g.l.cell_rec != 0))", "ec_values"),
+    ("a damaged part that nobody needs stays", "../server/object/obj_repair.c",
+     "return told ? -DER_AGAIN : part_drop(m, &io);", "return !told ? -DER_AGAIN : part_drop(m, &io);", "ec_values"),
     ("who was away waits for what nobody has", "../server/ec/ec_catch.c",
      "return rc == -DER_DATA_LOSS && ++*lost_nr == LOST_MAX &&", "return rc == 0 && ++*lost_nr == LOST_MAX &&", "ec_values"),
     ("engines do not tell who catches up from who is away", "../server/ec/ec_svc.c",

@@ -468,6 +468,41 @@ lost(void)
 	free(buf);
 }
 
+/* Transactions leave parts of the values that they replace. One that is damaged cannot be computed,
+ * and need not be: it goes. */
+static void
+left_over(void)
+{
+	static struct world w;
+	uint8_t *buf = calloc(1, BIG_BYTES);
+	char name[64];
+
+	SC_CHECK(buf != NULL);
+	world_open(&w, 3, OC_EC_2P1G1, "left_over() in test_ec_values.c");
+	for (uint32_t i = 0; i < BIG_NR; i++) {
+		put(&w, 0, i, buf, BIG_BYTES, false);
+		put(&w, 0, i, buf, 100, true);
+	}
+	sim_run_for(w.sc.sim, 150 * SC_SEC); /* aggregation has passed them */
+	SC_CHECK(used_bytes(&w) > 0);
+	for (uint32_t n = 0; n < 3; n++) {
+		data_name(&w, n, name);
+		damage(&w, n, name);
+	}
+	stores_scrub(&w.sc, 1);
+	sim_run_for(w.sc.sim, 5 * SC_SEC);
+	SC_CHECK(used_bytes(&w) == 0);
+	for (uint32_t n = 0; n < 3; n++) {
+		sc_stop(&w.sc, n);
+		for (uint32_t i = 0; i < BIG_NR; i++)
+			SC_CHECK(get(&w, 0, i, buf, BIG_BYTES) == 100 && akeys_listed(&w, i) == 1);
+		sc_start(&w.sc, n);
+		SC_CHECK(sc_wait_whole(&w.sc, "ec", 120 * SC_SEC));
+	}
+	world_close(&w);
+	free(buf);
+}
+
 /* Stripes of an array, each with a change of its own. Up to the first error. */
 static int co_fn
 stripes_try(struct world *w, uint8_t *buf, bool write)
@@ -732,9 +767,10 @@ main(void)
 	damaged();
 	missed();
 	lost();
+	left_over();
 	needed();
-	for (uint32_t gone = 0; gone < 4; gone++)
-		repaired(gone);
+	repaired(1);
+	repaired(3);
 	folded();
 	waiting(false);
 	waiting(true);

@@ -391,10 +391,24 @@ mend_from(struct mend *m, uint32_t target_id, uint32_t shard)
 	return rc == -DER_CSUM ? -DER_AGAIN : rc; /* damaged on the way here */
 }
 
-/* What a parity member keeps of an array, or any one of a large single value, with what the others
- * know. */
+/* The others have let go of their parts of this value. */
 static int co_fn
-mend_own(struct mend *m)
+part_drop(struct mend *m, struct vos_io *io)
+{
+	int rc;
+
+	m->iod.iod_size = 0;
+	m->iod.iod_flags = 0;
+	rc = vos_update_begin(m->vos, io, &m->up);
+	if (rc == 0)
+		rc = vos_update_end(m->up);
+	return rc != 0 ? rc : -DER_NONEXIST;
+}
+
+/* What a parity member keeps of an array, or any one of a large single value, with what the others
+ * know. told: this member takes part in every change of the value. */
+static int co_fn
+mend_own(struct mend *m, bool told)
 {
 	const struct vos_damage *d = &m->it->d;
 	struct ec_key key = {.dkey = &d->dkey, .akey = &d->akey};
@@ -425,8 +439,8 @@ mend_own(struct mend *m)
 			 xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull, b);
 	if (rc == 0 && d->single) {
 		rc = ec_part_compute(b, &key, d->epoch, m->seen.whole, buf);
-		if (rc == -DER_NONEXIST)
-			rc = -DER_AGAIN; /* a newer one is about to come here too */
+		if (rc == -DER_NONEXIST) /* to who is told a newer one is about to come */
+			return told ? -DER_AGAIN : part_drop(m, &io);
 	}
 	if (rc == 0 && !d->single && d->recx.rx_idx < EC_PARITY_BIT)
 		rc = obj_epoch_next(m->svc, &epoch);
@@ -473,7 +487,7 @@ mend_from_any(struct mend *m, const struct dtx_group *group)
 		if (rc != 0)
 			return rc;
 		if (m->it->d.single ? m->seen.whole != 0 : ec_is_parity(&ec, self))
-			return mend_own(m);
+			return mend_own(m, can_give(m, &ec, self));
 		m->lost = m->it->d.single ? 0 : 1u << self;
 		rc = -DER_CSUM;
 	}

@@ -269,7 +269,7 @@ struct vos_io {
 	/* updates: records of a damaged version, again, at its epoch and a higher op_nr
 	 * (vos_damage_look); one iod, checksums that are given are compared. What is held beneath
 	 * stays. -DER_NONEXIST: that version is not seen there any more; -DER_INPROGRESS: an intent
-	 * is about to change it. */
+	 * is about to change it. A part of a single value may be removed instead (iod_size 0). */
 	bool repair;
 	/* updates: may take what is kept for giving space back: when it is entered, more is free */
 	bool gives_back;

@@ -379,10 +379,12 @@ vos_repair_check(struct vos_tx *t, const struct vos_update *up)
 		rc = vos_sv_find(t->heap, &k, UINT64_MAX, hidden, &sv);
 		if (rc != 0)
 			return rc;
-		return sv.off != 0 && sv.epoch == io->epoch && sv.op < io->op_nr &&
-			       sv.size == iod->iod_size && sv.whole == vos_iod_whole(iod)
-			   ? 0
-			   : -DER_NONEXIST;
+		if (sv.off == 0 || sv.epoch != io->epoch || sv.op >= io->op_nr)
+			return -DER_NONEXIST;
+		if (iod->iod_size == 0)
+			return sv.whole != 0 ? 0 : -DER_NONEXIST;
+		return sv.size == iod->iod_size && sv.whole == vos_iod_whole(iod) ? 0
+										  : -DER_NONEXIST;
 	}
 	for (i = 0; rc == 0 && i < iod->iod_nr; i++) {
 		const daos_recx_t *r = &iod->iod_recxs[i];
