@@ -41,6 +41,7 @@ TESTS = {
     "direct": ("tests/sim/test_sim_direct", []),
     "gone": ("tests/sim/test_sim_gone", []),
     "refused": (MOMENTS, ["refused"], SEEDS),
+    "fetched-twice": (MOMENTS, ["fetched-twice"], SEEDS),
     "order": (MOMENTS, ["order"], SEEDS),
     "back": (MOMENTS, ["back"], SEEDS),
     "given-up": (MOMENTS, ["given-up"], SEEDS),
@@ -355,6 +356,9 @@ MUTANTS = [
      "any |= target.behind;", "any = false;", "ec_values"),
     ("two that are damaged alike try their repairs without a pause", "../server/object/obj_repair.c",
      "for (uint32_t i = 0; i < 2; i++)", "for (uint32_t i = 0; i < 1; i++)", "csum"),
+    # --- doubled requests
+    ("both copies of a fetch write into the caller's memory", "../net/rpc/rpc_serve.c",
+     "if (id <= peer->seen[slot])", "if (id < peer->seen[slot])", "fetched-twice"),
     # --- full pools
     ("a leader without room refuses what others hold", DL,
      "|| rc == -DER_NOSPACE) return refuse(at, rc);", ") return refuse(at, rc);", "full"),

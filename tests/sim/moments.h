@@ -55,6 +55,7 @@ bool catches_up(const struct sim_net_msg *msg, void *arg);
 
 /* moments_order.c */
 void scene_refused(uint64_t seed);
+void scene_fetched_twice(uint64_t seed);
 void scene_order(uint64_t seed);
 void scene_given_up(uint64_t seed);
 void scene_deaf(uint64_t seed);

@@ -44,6 +44,60 @@ scene_refused(uint64_t seed)
 	stage_close(s);
 }
 
+enum { SIZES = 8 };
+
+/* Values that differ in size, each made of the byte that its size is in KiB. */
+static void co_fn
+resizer(void *arg)
+{
+	static uint8_t buf[SIZES << 10];
+	struct obj *o = arg;
+
+	while (!o->s->healed) {
+		size_t kib = 1 + roll(o->s, SIZES);
+		struct sc_value v;
+
+		memset(buf, (int)kib, kib << 10);
+		sc_value_init(&v, buf, kib << 10);
+		SC_RC(daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	}
+}
+
+/* A fetch arrives twice while its value changes: the reader's memory has what the reply tells of,
+ * and nothing else. */
+void
+scene_fetched_twice(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	static uint8_t buf[64 << 10]; /* more than a reply takes */
+	enum { READS = 200 };
+	struct sim_link twice = sim_link_default;
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 1);
+
+	twice.dup = 1;
+	twice.delay_max_ns = SC_MS;
+	for (uint32_t i = 0; i < 3; i++) {
+		SC_RC(sim_net_set_link(s->sc.sn, SC_CLIENT_NODE + 1, i, &twice));
+		SC_RC(sim_net_set_link(s->sc.sn, i, SC_CLIENT_NODE + 1, &twice));
+	}
+	sc_spawn(&s->sc, 0, resizer, &s->objs[0]);
+	for (uint32_t n = 0; n < READS; n++) {
+		struct sc_value v;
+
+		memset(buf, 0, sizeof(buf));
+		sc_value_init(&v, buf, sizeof(buf));
+		v.iod.iod_size = DAOS_REC_ANY;
+		sc_use(&s->sc, 1);
+		SC_RC(daos_obj_fetch(s->objs[0].oh[1], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				     NULL, NULL));
+		for (size_t i = 0; i < sizeof(buf); i++)
+			SC_CHECK(buf[i] == (i < v.iod.iod_size ? v.iod.iod_size >> 10 : 0));
+	}
+	s->healed = true;
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	stage_close(s);
+}
+
 static void co_fn
 big_writer(void *arg)
 {

@@ -12,6 +12,7 @@
 
 static const struct sc_scene scenes[] = {
     {"refused", scene_refused},
+    {"fetched-twice", scene_fetched_twice},
     {"order", scene_order},
     {"back", scene_back},
     {"given-up", scene_given_up},

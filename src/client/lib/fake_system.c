@@ -154,8 +154,8 @@ static const struct {
 	{OPC_MS_CONT_RENEW, h_cont_renew},
 },
   obj_handlers[] = {
-      {OPC_OBJ_UPDATE, h_update}, {OPC_OBJ_FETCH, h_fetch},     {OPC_OBJ_PUNCH, h_punch},
-      {OPC_OBJ_LIST, h_list},     {OPC_OBJ_QUERY_KEY, h_query}, {OPC_OBJ_GROUPS, h_groups},
+      {OPC_OBJ_UPDATE, h_update},   {OPC_OBJ_PUNCH, h_punch},   {OPC_OBJ_LIST, h_list},
+      {OPC_OBJ_QUERY_KEY, h_query}, {OPC_OBJ_GROUPS, h_groups},
 };
 
 int co_fn
@@ -188,6 +188,8 @@ fake_open(struct xs *xs, struct net *net, uint16_t port, uint32_t target_nr, str
 		for (j = 0; rc == 0 && i > 0 && j < sizeof(obj_handlers) / sizeof(obj_handlers[0]);
 		     j++)
 			rc = rpc_register(t->ep, obj_handlers[j].opc, obj_handlers[j].fn, t);
+		if (rc == 0 && i > 0)
+			rc = rpc_register_once(t->ep, OPC_OBJ_FETCH, h_fetch, t);
 	}
 	*ret_fake = fake;
 	return rc;

@@ -174,6 +174,9 @@ struct rpc_in { /* a request being handled */
  */
 typedef void (*rpc_handler_t)(struct rpc_in *in, void *arg);
 int rpc_register(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg);
+/* For a handler that pushes, which no other may: of a request that the network doubles it gets one
+ * copy. Two would leave the caller with the reply of one and the bytes of the other. */
+int rpc_register_once(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg);
 /* body pieces are copied or sent before return. After it, in->body may no longer be used. */
 void rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr);
 void rpc_reply_set(struct rpc_in *in, uint32_t map_ver,

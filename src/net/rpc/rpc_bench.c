@@ -125,7 +125,7 @@ server(const struct net_conf *conf, int pipe_fd, int cpu)
 	if (rc == 0)
 		rc = rpc_register(srv.ep, T_BENCH_PULL, bench_pull, NULL);
 	if (rc == 0)
-		rc = rpc_register(srv.ep, T_BENCH_PUSH, bench_push, NULL);
+		rc = rpc_register_once(srv.ep, T_BENCH_PUSH, bench_push, NULL);
 	if (rc != 0) {
 		fprintf(stderr, "server: " ERR_F "\n", ERR_P(rc));
 		return 1;

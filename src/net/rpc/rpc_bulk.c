@@ -573,6 +573,7 @@ int co_fn
 rpc_bulk_push(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 	      const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
 {
+	assert(container_of(in, struct rpc_in_state, in)->once);
 	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, true);
 }
 

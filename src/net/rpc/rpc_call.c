@@ -2,8 +2,9 @@
  * Calls this side makes.
  *
  * A call under way occupies a slot; its id is (generation, slot), so a reply that is late, doubled
- * or made up finds nobody. The record of a call (rpc_call_state) lives from rpc_call_send() to
- * rpc_call_fini() because it carries the reply.
+ * or made up finds nobody. A generation starts in the lower half of its range, so it only grows,
+ * which the receiver relies on (rpc_serve.c). The record of a call (rpc_call_state) lives from
+ * rpc_call_send() to rpc_call_fini() because it carries the reply.
  *
  * Memory of the caller. When a call ends by its deadline or by cancellation, the peer may still be
  * moving data to or from memory that was registered before the call was sent. The peer is told
@@ -27,16 +28,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
 
-enum {
-	SLOT_BITS = 16,
-	SLOT_NR_FIRST = 64,
-};
-
-static uint32_t
-id_slot(uint64_t id)
-{
-	return (uint32_t)(id & ((1u << SLOT_BITS) - 1));
-}
+enum { SLOT_NR_FIRST = 64 };
 
 static int
 slots_grow(struct rpc_ep *ep)
@@ -52,7 +44,7 @@ slots_grow(struct rpc_ep *ep)
 		return -DER_NOMEM;
 	for (i = ep->slot_nr; i < nr; i++)
 		slots[i] = (struct rpc_slot){
-		    .gen = env_rand_u64(xs_env(ep->xs)) >> (SLOT_BITS + 1) | 1,
+		    .gen = env_rand_u64(xs_env(ep->xs)) >> (WIRE_SLOT_BITS + 1) | 1,
 		    .next_free = i + 1 < nr ? i + 1 : UINT32_MAX,
 		};
 	ep->slots = slots;
@@ -77,21 +69,21 @@ slot_take(struct rpc_ep *ep, struct rpc_call_state *st)
 	slot = &ep->slots[idx];
 	ep->slot_free = slot->next_free;
 	slot->call = st;
-	st->id = slot->gen << SLOT_BITS | idx;
+	st->id = slot->gen << WIRE_SLOT_BITS | idx;
 	return 0;
 }
 
 static void
 slot_give(struct rpc_ep *ep, uint64_t id)
 {
-	struct rpc_slot *slot = &ep->slots[id_slot(id)];
+	struct rpc_slot *slot = &ep->slots[wire_id_slot(id)];
 
 	slot->call = NULL;
-	slot->gen = (slot->gen + 1) & (UINT64_MAX >> SLOT_BITS);
+	slot->gen = (slot->gen + 1) & (UINT64_MAX >> WIRE_SLOT_BITS);
 	if (slot->gen == 0)
 		slot->gen = 1;
 	slot->next_free = ep->slot_free;
-	ep->slot_free = id_slot(id);
+	ep->slot_free = wire_id_slot(id);
 }
 
 /* The call that waits for this id from this peer, or NULL. */
@@ -101,9 +93,9 @@ call_find(struct rpc_peer *peer, uint64_t id)
 	struct rpc_ep *ep = peer->ep;
 	struct rpc_call_state *st;
 
-	if (id_slot(id) >= ep->slot_nr)
+	if (wire_id_slot(id) >= ep->slot_nr)
 		return NULL;
-	st = ep->slots[id_slot(id)].call;
+	st = ep->slots[wire_id_slot(id)].call;
 	return st != NULL && st->id == id && st->peer == peer ? st : NULL;
 }
 

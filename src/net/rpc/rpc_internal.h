@@ -26,9 +26,9 @@ enum {
 	RPC_RX_HELD_MAX = 6, /* receive buffers that may be kept; beyond it bodies are copied */
 	RPC_TX_SMALL = 4096, /* buffer that small frames are gathered in */
 	RPC_PEER_TX_MAX = 8, /* messages to one peer that the fabric works on at a time */
-	RPC_PEER_QUEUE_MAX = 8 << 20, /* bytes queued for one peer */
-	RPC_PEER_IDLE_MAX = 4096,     /* peers kept that nobody refers to */
-	RPC_CALL_NR_MAX = 1 << 16,    /* calls under way of one endpoint */
+	RPC_PEER_QUEUE_MAX = 8 << 20,          /* bytes queued for one peer */
+	RPC_PEER_IDLE_MAX = 4096,              /* peers kept that nobody refers to */
+	RPC_CALL_NR_MAX = 1 << WIRE_SLOT_BITS, /* calls under way of one endpoint */
 	RPC_STREAM_NR_DEFAULT = 4096,
 	RPC_PING_IDS = 256,
 	RPC_POOL_MAX = 256, /* idle call and request records kept */
@@ -52,6 +52,7 @@ enum {
 struct rpc_op {
 	rpc_handler_t handler;
 	void *arg;
+	bool once; /* rpc_register_once() */
 };
 
 struct rpc_slot {
@@ -131,6 +132,10 @@ struct rpc_peer {
 	struct list calls; /* rpc_call_state waiting for this peer, oldest first */
 	struct list ins;   /* requests of this peer being handled */
 	uint32_t unsettled_nr;
+	/* For each slot of this incarnation the greatest id that came for an operation that is
+	 * served once, 0 = none. At most RPC_CALL_NR_MAX. */
+	uint64_t *seen;
+	uint32_t seen_nr;
 
 	uint64_t heard_ns;       /* last time anything came from it */
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
@@ -168,6 +173,7 @@ struct rpc_in_state {
 	struct rpc_in in; /* first */
 	struct list link; /* peer->ins or ep->in_pool */
 	uint64_t id;
+	bool once; /* no other copy of it is served */
 	bool replied;
 	bool cancelled;    /* the caller gave up: no new transfers */
 	bool cancel_ack;   /* tell it when the last transfer is over */

@@ -73,6 +73,14 @@ peer_idle(const struct rpc_peer *peer)
 }
 
 static void
+peer_forget_seen(struct rpc_peer *peer)
+{
+	free(peer->seen);
+	peer->seen = NULL;
+	peer->seen_nr = 0;
+}
+
+static void
 peer_unhash(struct rpc_peer *peer)
 {
 	struct rpc_ep *ep = peer->ep;
@@ -86,6 +94,7 @@ peer_unhash(struct rpc_peer *peer)
 	list_del(&peer->blocked_link);
 	fab_peer_close(ep->fab, peer->fab);
 	peer->fab = NULL;
+	peer_forget_seen(peer);
 	ep->peer_nr--;
 }
 
@@ -211,6 +220,7 @@ rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 	if (peer->inc != 0) {
 		htable_remove(&peer->ep->by_inc, &peer->inc_node);
 		peer->old_inc = peer->inc;
+		peer_forget_seen(peer);
 		rpc_unsettled_clear(peer);
 		list_for_each_safe (pos, tmp, &peer->calls) {
 			st = list_entry(pos, struct rpc_call_state, peer_link);

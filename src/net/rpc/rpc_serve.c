@@ -2,6 +2,11 @@
  * Requests this side handles: each runs in a coroutine of its own, and its record (rpc_in_state)
  * lives until that coroutine ends. A request is "known" to its sender's pings until it has been
  * replied to; the reply then precedes any later pong, because both go through the same queue.
+ *
+ * Operations that write the caller's memory are served once. Ids grow within a slot of the caller
+ * (wire.h), so one number for each slot tells a new request from a copy, however late that comes.
+ * A copy is dropped without a word: even a refusal could overtake the reply that goes with the
+ * bytes.
  */
 #define LOG_FACILITY "rpc"
 
@@ -17,12 +22,12 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
 
-int
-rpc_register(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg)
+static int
+op_set(struct rpc_ep *ep, uint32_t opc, struct rpc_op op)
 {
 	struct rpc_op *page;
 
-	if (opc >= RPC_OPC_PAGES * RPC_OPC_PAGE || handler == NULL)
+	if (opc >= RPC_OPC_PAGES * RPC_OPC_PAGE || op.handler == NULL)
 		return -DER_INVAL;
 	page = ep->ops[opc / RPC_OPC_PAGE];
 	if (page == NULL) {
@@ -31,8 +36,20 @@ rpc_register(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg)
 			return -DER_NOMEM;
 		ep->ops[opc / RPC_OPC_PAGE] = page;
 	}
-	page[opc % RPC_OPC_PAGE] = (struct rpc_op){.handler = handler, .arg = arg};
+	page[opc % RPC_OPC_PAGE] = op;
 	return 0;
+}
+
+int
+rpc_register(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg)
+{
+	return op_set(ep, opc, (struct rpc_op){.handler = handler, .arg = arg});
+}
+
+int
+rpc_register_once(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg)
+{
+	return op_set(ep, opc, (struct rpc_op){.handler = handler, .arg = arg, .once = true});
 }
 
 static const struct rpc_op *
@@ -167,8 +184,28 @@ serve_entry(void *arg)
 		rpc_ep_idle_check(ep);
 }
 
+/* -DER_ALREADY: the request has come before, or its call has ended and another has the slot. */
 static int
-serve_start(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx)
+seen_note(struct rpc_peer *peer, uint64_t id)
+{
+	uint32_t slot = wire_id_slot(id), old_nr = peer->seen_nr;
+
+	if (slot >= old_nr) {
+		int rc = mem_grow(&peer->seen, NULL, &peer->seen_nr, slot + 1, sizeof(*peer->seen));
+
+		if (rc != 0)
+			return rc;
+		memset(peer->seen + old_nr, 0, (peer->seen_nr - old_nr) * sizeof(*peer->seen));
+	}
+	if (id <= peer->seen[slot])
+		return -DER_ALREADY;
+	peer->seen[slot] = id;
+	return 0;
+}
+
+static int
+serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_frame *frame,
+	    struct fab_rx *rx)
 {
 	struct rpc_ep *ep = peer->ep;
 	struct rpc_in_state *is;
@@ -180,7 +217,7 @@ serve_start(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx
 		return -DER_NO_PERM;
 	if (frame->body_len > RPC_INLINE_MAX)
 		return -DER_PROTO;
-	if (op_find(ep, frame->opc_status) == NULL)
+	if (op == NULL)
 		return -DER_UNREG;
 	if (ep->stream_nr >= ep->stream_nr_max)
 		return -DER_AGAIN;
@@ -188,6 +225,7 @@ serve_start(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx
 	if (is == NULL)
 		return -DER_NOMEM;
 	is->id = frame->id;
+	is->once = op->once;
 	is->in.ep = ep;
 	is->in.peer = peer;
 	is->in.opc = frame->opc_status;
@@ -211,9 +249,14 @@ serve_start(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx
 void
 rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx)
 {
-	int rc = serve_start(peer, frame, rx);
+	const struct rpc_op *op = op_find(peer->ep, frame->opc_status);
+	int rc = op != NULL && op->once ? seen_note(peer, frame->id) : 0;
 
-	if (rc != 0)
+	if (rc == 0)
+		rc = serve_start(peer, op, frame, rx);
+	if (rc == -DER_ALREADY)
+		peer->ep->stats.stale_nr++;
+	else if (rc != 0)
 		rpc_serve_refuse(peer, frame->id, rc);
 }
 

@@ -263,6 +263,68 @@ test_faults(void **state)
 		(void)run(seed, body_faults);
 }
 
+/* Every message arrives twice: the second time at once, beside the first, or after its reply. */
+enum { TWICE_WIDTH = 100, TWICE_ROUNDS = 5 };
+
+static int
+push_often(void *arg)
+{
+	struct world *w = arg;
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < TWICE_ROUNDS; i++)
+		rc = t_check_bulk(&w->c, 1000, 1, true, T_PUSH_SLEEP, i * T_MS, 0);
+	return rc;
+}
+
+static void
+body_twice(struct world *w)
+{
+	struct sim_link link = sim_link_default;
+	struct co_group g;
+
+	link.dup = 1;
+	link.reorder = 0.5;
+	link.reorder_ns = 10 * T_MS;
+	assert_int_equal(sim_net_set_link(w->sn, SIM_NODE_ANY, SIM_NODE_ANY, &link), 0);
+	co_group_init(&g);
+	for (uint32_t i = 0; i < TWICE_WIDTH; i++)
+		assert_int_equal(co_group_spawn(&g, push_often, w), 0);
+	assert_int_equal(co_group_join(&g), 0);
+	assert_int_equal(t_check_echo(&w->c, 10, 1), 0);
+	co_sleep_ns(T_SEC);
+	assert_int_equal(w->srv.move_nr, TWICE_WIDTH * TWICE_ROUNDS);
+	assert_int_equal(w->srv.echo_nr, 2);
+}
+
+static void
+test_twice(void **state)
+{
+	for (uint64_t seed = 1; seed <= 10; seed++)
+		(void)run(seed, body_twice);
+}
+
+/* The ids of a new caller at an old address have nothing to do with those that were seen. */
+static void
+body_new_caller(struct world *w)
+{
+	struct rpc_ep_conf conf = {.xs = w->client_xs, .net = w->client_net};
+
+	for (uint32_t i = 0; i < 10; i++) {
+		assert_int_equal(t_check_bulk(&w->c, 1000, 1, true, T_PUSH, 0, 0), 0);
+		rpc_peer_put(w->c.peer);
+		rpc_ep_close(w->c.ep);
+		assert_int_equal(rpc_ep_open(&conf, &w->c.ep), 0);
+		assert_int_equal(rpc_peer_get(w->c.ep, w->uri, &w->c.peer), 0);
+	}
+}
+
+static void
+test_new_caller(void **state)
+{
+	(void)run(12, body_new_caller);
+}
+
 /* A lost request or reply is noticed by a ping, long before the deadline. */
 static void
 body_lost(struct world *w)
@@ -571,6 +633,7 @@ main(void)
 	    cmocka_unit_test(test_restarted), cmocka_unit_test(test_silent),
 	    cmocka_unit_test(test_partition), cmocka_unit_test(test_bulk_cut),
 	    cmocka_unit_test(test_no_memory), cmocka_unit_test(test_close),
+	    cmocka_unit_test(test_twice),     cmocka_unit_test(test_new_caller),
 	};
 
 	log_set_level(LOG_LVL_CRIT);

@@ -207,11 +207,20 @@ t_server_open(struct t_server *srv, struct xs *xs, struct net *net, uint16_t por
 	static const struct {
 		uint32_t opc;
 		rpc_handler_t fn;
+		bool pushes;
 	} ops[] = {
-	    {T_ECHO, t_echo},         {T_SLEEP, t_sleep},           {T_PULL, t_pull},
-	    {T_PUSH, t_push},         {T_PULL_SLEEP, t_pull_sleep}, {T_PUSH_SLEEP, t_push_sleep},
-	    {T_NO_REPLY, t_no_reply}, {T_STATUS, t_status},         {T_STOP, t_stop},
-	    {T_COUNT, t_count},       {T_PUSH_LOOP, t_push_loop},   {T_PULL_LOOP, t_pull_loop},
+	    {T_ECHO, t_echo},
+	    {T_SLEEP, t_sleep},
+	    {T_PULL, t_pull},
+	    {T_PUSH, t_push, true},
+	    {T_PULL_SLEEP, t_pull_sleep},
+	    {T_PUSH_SLEEP, t_push_sleep, true},
+	    {T_NO_REPLY, t_no_reply},
+	    {T_STATUS, t_status},
+	    {T_STOP, t_stop},
+	    {T_COUNT, t_count},
+	    {T_PUSH_LOOP, t_push_loop, true},
+	    {T_PULL_LOOP, t_pull_loop},
 	    {T_GARBAGE, t_garbage},
 	};
 	struct rpc_ep_conf conf = {.xs = xs, .net = net, .port = port, .accept_calls = true};
@@ -223,7 +232,8 @@ t_server_open(struct t_server *srv, struct xs *xs, struct net *net, uint16_t por
 	co_waitq_init(&srv->stopping);
 	rc = rpc_ep_open(&conf, &srv->ep);
 	for (i = 0; rc == 0 && i < sizeof(ops) / sizeof(ops[0]); i++)
-		rc = rpc_register(srv->ep, ops[i].opc, ops[i].fn, srv);
+		rc = ops[i].pushes ? rpc_register_once(srv->ep, ops[i].opc, ops[i].fn, srv)
+				   : rpc_register(srv->ep, ops[i].opc, ops[i].fn, srv);
 	return rc;
 }
 

@@ -20,8 +20,9 @@
  *8
  *
  * An incarnation (src_inc, dst_inc) is a random number drawn when an endpoint opens; it tells a
- * restarted peer from the one a message was meant for. The id of a request is chosen by its sender
- * and means nothing to the receiver.
+ * restarted peer from the one a message was meant for. The id of a request is chosen by its sender:
+ * its low WIRE_SLOT_BITS name a slot, which has one call at a time, and each call in a slot has a
+ * greater id than the one before.
  */
 #ifndef NET_RPC_WIRE_H
 #define NET_RPC_WIRE_H
@@ -37,6 +38,7 @@ enum {
 	WIRE_FRAME_HDR = 40,
 	WIRE_ADDR_MAX = 95,
 	WIRE_IDS_MAX = 512, /* ids in one ping or pong */
+	WIRE_SLOT_BITS = 16,
 };
 
 enum wire_type {
@@ -70,6 +72,12 @@ struct wire_frame {
 	uint32_t left_ms;
 	const uint8_t *body;
 };
+
+static inline uint32_t
+wire_id_slot(uint64_t id)
+{
+	return (uint32_t)(id & ((1u << WIRE_SLOT_BITS) - 1));
+}
 
 /* Room a packet header and a frame take, padding included. */
 static inline uint32_t

@@ -173,7 +173,7 @@ dtx_svc_init(struct dtx_svc *svc, struct rpc_ep *ep, struct xs *xs, struct cont_
 	if (rc == 0)
 		rc = co_group_spawn(&svc->background, ask_entry, svc);
 	if (rc == 0)
-		rc = rpc_register(ep, OPC_CATCH, catch_handle, svc);
+		rc = rpc_register_once(ep, OPC_CATCH, catch_handle, svc);
 	if (rc == 0)
 		rc = co_group_spawn(&svc->background, catch_entry, svc);
 	if (rc == 0)

@@ -610,7 +610,7 @@ ec_svc_init(struct ec_svc *svc, struct rpc_ep *ep, struct dtx_svc *dtx)
 
 	*svc = (struct ec_svc){.xs = dtx->xs, .ep = ep, .dtx = dtx, .bytes_left = EC_BUF_BYTES};
 	co_waitq_init(&svc->bytes_back);
-	rc = rpc_register(ep, OPC_EC_READ, ec_read_handle, svc);
+	rc = rpc_register_once(ep, OPC_EC_READ, ec_read_handle, svc);
 	if (rc == 0)
 		rc = rpc_register(ep, OPC_EC_RELEASE, ec_release_handle, svc);
 	if (rc == 0)

@@ -261,16 +261,15 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 		uint32_t opc;
 		rpc_handler_t handler;
 	} rows[] = {
-	    {OPC_OBJ_UPDATE, obj_update_handle},      {OPC_OBJ_FETCH, obj_fetch_handle},
-	    {OPC_OBJ_PUNCH, obj_punch_handle},        {OPC_OBJ_LIST, obj_list_handle},
-	    {OPC_OBJ_QUERY_KEY, obj_query_handle},    {OPC_OBJ_GROUPS, obj_groups_handle},
-	    {OPC_DTX_UPDATE, obj_keep_update_handle}, {OPC_DTX_PUNCH, obj_keep_punch_handle},
-	    {OPC_TX_COMMIT, obj_tx_commit_handle},    {OPC_TX_PREPARE, obj_tx_prepare_handle},
-	    {OPC_OBJ_COPY, obj_copy_handle},          {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
-	    {OPC_OBJ_ANCHOR, obj_anchor_handle},      {OPC_OBJ_AGGREGATE, aggregate_handle},
+	    {OPC_OBJ_UPDATE, obj_update_handle},     {OPC_OBJ_PUNCH, obj_punch_handle},
+	    {OPC_OBJ_LIST, obj_list_handle},         {OPC_OBJ_QUERY_KEY, obj_query_handle},
+	    {OPC_OBJ_GROUPS, obj_groups_handle},     {OPC_DTX_UPDATE, obj_keep_update_handle},
+	    {OPC_DTX_PUNCH, obj_keep_punch_handle},  {OPC_TX_COMMIT, obj_tx_commit_handle},
+	    {OPC_TX_PREPARE, obj_tx_prepare_handle}, {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
+	    {OPC_OBJ_ANCHOR, obj_anchor_handle},     {OPC_OBJ_AGGREGATE, aggregate_handle},
 	    {OPC_OBJ_FENCE, obj_fence_handle},
 	};
-	int rc = 0;
+	int rc;
 
 	*svc = (struct obj_svc){
 	    .xs = conts->xs,
@@ -286,6 +285,9 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	obj_group_tab_init(&svc->groups);
 	obj_repair_init(&svc->repair);
 	byte_sem_init(&svc->member_bufs, OBJ_BUF_BYTES);
+	rc = rpc_register_once(ep, OPC_OBJ_FETCH, obj_fetch_handle, svc);
+	if (rc == 0)
+		rc = rpc_register_once(ep, OPC_OBJ_COPY, obj_copy_handle, svc);
 	for (size_t i = 0; rc == 0 && i < sizeof(rows) / sizeof(rows[0]); i++)
 		rc = rpc_register(ep, rows[i].opc, rows[i].handler, svc);
 	return rc;
