@@ -8,14 +8,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/engine/engine_internal.h"
+
 enum {
 	LARGEST = 64 << 10,
 	REFUSED_NR = 12, /* in a row, so that each group has refused some */
 	FILL_MAX = 3,    /* times, so that a storm takes no longer */
 	LOOK_MS = 50,
-	ROOM_MS = 100, /* between attempts to write again ... */
-	ROOM_NR = 600, /* ... and how many there are */
-	GONE_SEC = 5,  /* until every engine has removed the container */
+	ROOM_MS = 100, /* between attempts to write again */
+	/* An engine that had no memory at the punch, or lost power right after, leaves the freeing
+	 * to the first round of aggregation for which the punch is old enough. One more to spare.
+	 */
+	ROOM_NR = (AGG_SETTLED_MS + 2 * AGG_PERIOD_MS) / ROOM_MS,
+	GONE_SEC = 5, /* until every engine has removed the container */
 };
 
 static int co_fn

@@ -91,5 +91,6 @@ void scene_needed(uint64_t seed);
 void scene_starved(uint64_t seed);
 void scene_starved_full(uint64_t seed);
 void scene_starved_space(uint64_t seed);
+void scene_punch_forgotten(uint64_t seed);
 
 #endif

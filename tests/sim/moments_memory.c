@@ -1,4 +1,4 @@
-/* Scenes about an engine without memory. */
+/* Scenes about an engine without memory, or that loses what it had there. */
 #include "moments.h"
 #include "server/engine/engine_internal.h"
 
@@ -92,5 +92,45 @@ scene_starved_space(uint64_t seed)
 	sc_starve(&s->sc, STARVED, 0);
 	sim_run_for(s->sc.sim, 30 * SC_SEC);
 	SC_CHECK(nvme_used(s, STARVED) == 0);
+	stage_close(s);
+}
+
+/* Returns the engine that has them. */
+static uint32_t
+write_cells(struct stage *s)
+{
+	static uint8_t any_cells[2 * CELL_REC];
+	enum { WRITES = 32 };
+	uint32_t node = 0;
+
+	for (uint32_t i = 0; i < WRITES; i++)
+		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, i * 2 * CELL_REC, 2 * CELL_REC,
+			       any_cells));
+	while (nvme_used(s, node) == 0)
+		SC_CHECK(++node < s->sc.conf.engine_nr);
+	return node;
+}
+
+/* What a punch hid is freed at once, by a job that is only in memory. Without that it is left to
+ * aggregation, though nobody writes any more. */
+void
+scene_punch_forgotten(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 1);
+	uint32_t node = write_cells(s);
+
+	SC_RC(daos_obj_punch(s->objs[0].oh[0], DAOS_TX_NONE, 0, NULL));
+	sim_run_for(s->sc.sim, SC_SEC);
+	SC_CHECK(nvme_used(s, node) == 0);
+
+	node = write_cells(s);
+	SC_RC(daos_obj_punch(s->objs[0].oh[0], DAOS_TX_NONE, 0, NULL));
+	sc_crash(&s->sc, node);
+	sc_start(&s->sc, node);
+	sim_run_for(s->sc.sim, AGG_PERIOD_MS * SC_MS);
+	SC_CHECK(nvme_used(s, node) != 0);
+	sim_run_for(s->sc.sim, (AGG_SETTLED_MS + AGG_PERIOD_MS) * SC_MS);
+	SC_CHECK(nvme_used(s, node) == 0);
 	stage_close(s);
 }

@@ -31,6 +31,7 @@ static const struct sc_scene scenes[] = {
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
+    {"punch-forgotten", scene_punch_forgotten},
     {"lossy", scene_lossy},
     {"knocking", scene_knocking},
     {"knocked", scene_knocked},
