@@ -71,6 +71,11 @@ void scene_knocked(uint64_t seed);
 void scene_giver(uint64_t seed);
 void scene_garbled(uint64_t seed);
 
+/* moments_missed.c */
+void scene_resized(uint64_t seed);
+void scene_retyped(uint64_t seed);
+void scene_much(uint64_t seed);
+
 /* moments_coded.c */
 void scene_cells(uint64_t seed);
 void scene_fold(uint64_t seed);

@@ -11,6 +11,8 @@ enum {
 	CATCH_BUF_BYTES = 256 * 1024,        /* of one answer */
 	CATCH_BUF_MAX = 80 * 1024 * 1024,    /* for a value that is larger than that */
 	CATCH_WIDTH = 8,                     /* objects of one container at once */
+	CATCH_RUNS = 64,                     /* of one object at once (catch_apply.c) */
+	CATCH_CODED_RUNS = 4,                /* the same where each may need memory for a stripe */
 	CATCH_CALL_MS = 10000,               /* deadline of a request */
 	CATCH_TRIES = 5,                     /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,                /* after one that failed */

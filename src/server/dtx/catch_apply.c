@@ -1,6 +1,10 @@
 /*
  * A stream of changes (proto/catch_proto.h), entered into an object shard here: every version and
  * punch at its own epoch. What is here already stays as it is, so a stream may come twice.
+ *
+ * Each of them waits for the disk, so several coroutines enter it, each the next run of the stream:
+ * what must stay in order. That is a dkey with its punches and values; of copies without punches
+ * each value by itself.
  */
 #define LOG_FACILITY "dtx"
 
@@ -75,49 +79,140 @@ catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const daos_key_t *d
 	return rc;
 }
 
-struct apply {
-	struct catch_into *into;
-	struct vos_cont *vos;
-	const struct vos_oid *oid;
+/* --- reading --- */
+
+/* A place in a stream. */
+struct reader {
 	struct codec_rd rd;
 	daos_key_t dkey, akey;
+	bool punched; /* this dkey, or one of its akeys so far */
 };
 
-static int co_fn
-apply_key(struct apply *a, bool is_dkey)
+/* A key with its punches, or a version of a value. */
+struct change {
+	enum catch_rec rec;
+	struct vos_epoch_op *punch; /* to be freed */
+	uint32_t punch_nr;
+	uint64_t epoch;
+	uint16_t op_nr;
+	daos_recx_t recx;
+	uint64_t size, len;  /* of a record or value; of all */
+	const uint8_t *data; /* in the stream */
+};
+
+static bool
+is_key(enum catch_rec rec)
 {
-	struct vos_epoch_op *punch;
-	daos_key_t *key = is_dkey ? &a->dkey : &a->akey;
+	return rec == CATCH_DKEY || rec == CATCH_AKEY;
+}
+
+static bool
+is_single(enum catch_rec rec)
+{
+	return rec == CATCH_SINGLE || rec == CATCH_PART || rec == CATCH_LOST_SINGLE;
+}
+
+static bool
+is_lost(enum catch_rec rec)
+{
+	return rec == CATCH_LOST || rec == CATCH_LOST_SINGLE;
+}
+
+static bool
+is_computed(enum catch_rec rec)
+{
+	return rec == CATCH_PARITY || rec == CATCH_PART;
+}
+
+static int
+key_read(struct reader *r, struct change *c)
+{
 	size_t len = 0;
-	const void *p = codec_rd_blob(&a->rd, UINT16_MAX, &len);
-	uint32_t nr;
+	const void *p = codec_rd_blob(&r->rd, UINT16_MAX, &len);
 	int rc;
 
-	if (p == NULL || len == 0 || (!is_dkey && a->dkey.iov_len == 0))
+	if (p == NULL || len == 0 || (c->rec == CATCH_AKEY && r->dkey.iov_len == 0))
 		return -DER_PROTO;
-	d_iov_set(key, (void *)p, len);
-	if (is_dkey)
-		a->akey = (daos_key_t){0};
-	rc = catch_punches_get(&a->rd, &punch, &nr);
-	if (rc != 0)
-		return rc;
-	if (a->rd.err == 0)
-		rc = catch_punch(a->vos, a->oid, &a->dkey, is_dkey ? NULL : &a->akey, punch, nr);
-	free(punch);
+	if (c->rec == CATCH_DKEY)
+		*r = (struct reader){.rd = r->rd};
+	d_iov_set(c->rec == CATCH_DKEY ? &r->dkey : &r->akey, (void *)p, len);
+	rc = catch_punches_get(&r->rd, &c->punch, &c->punch_nr);
+	r->punched |= c->punch_nr > 0;
 	return rc;
 }
+
+static int
+value_read(struct reader *r, struct change *c)
+{
+	c->epoch = codec_rd_u64(&r->rd);
+	c->op_nr = (uint16_t)codec_rd_varint_max(&r->rd, UINT16_MAX);
+	if (!is_single(c->rec)) {
+		c->recx.rx_idx = codec_rd_u64(&r->rd);
+		c->recx.rx_nr = codec_rd_varint(&r->rd);
+	}
+	c->size = codec_rd_varint(&r->rd);
+	if (r->akey.iov_len == 0 || (c->rec == CATCH_HELD && c->size != 0))
+		return -DER_PROTO;
+	if (is_computed(c->rec))
+		return 0;
+	if (__builtin_mul_overflow(c->size, c->recx.rx_nr, &c->len))
+		return -DER_PROTO;
+	if (is_lost(c->rec))
+		return c->len == 0 || c->len > CATCH_BUF_MAX ? -DER_PROTO : 0;
+	c->data = codec_rd_ref(&r->rd, c->len);
+	return 0;
+}
+
+static int
+change_read(struct reader *r, struct change *c)
+{
+	int rc = -DER_PROTO;
+
+	*c = (struct change){.rec = codec_rd_u8(&r->rd), .recx.rx_nr = 1};
+	if (is_key(c->rec))
+		rc = key_read(r, c);
+	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) ||
+		 c->rec == CATCH_RECX || c->rec == CATCH_HELD)
+		rc = value_read(r, c);
+	return rc == 0 && r->rd.err != 0 ? -DER_PROTO : rc;
+}
+
+/* Cut the next run off a stream that is not at its end. */
+static int
+run_take(struct reader *stream, bool copies, struct reader *ret_run)
+{
+	struct change c;
+	int rc;
+
+	*ret_run = *stream;
+	do {
+		rc = change_read(stream, &c);
+		free(c.punch);
+	} while (rc == 0 && codec_rd_left(&stream->rd) > 0 && *stream->rd.p != CATCH_DKEY &&
+		 (is_key(c.rec) || stream->punched || !copies));
+	ret_run->rd.end = stream->rd.p;
+	return rc;
+}
+
+/* --- entering --- */
+
+/* One run. */
+struct apply {
+	struct catch_into *into;
+	struct reader r;
+};
 
 /* A member that holds parity has a copy of this, which came with its stripe, as parity already. */
 static bool co_fn
 in_parity(const struct apply *a, const daos_recx_t *recx, uint64_t epoch)
 {
 	const struct ec_layout *l = &a->into->coded.l;
-	struct vos_range range = {.oid = *a->oid, .dkey = &a->dkey, .akey = &a->akey};
+	struct vos_range range = {.oid = a->into->oid, .dkey = &a->r.dkey, .akey = &a->r.akey};
 
 	if (l->p == 0 || !ec_is_parity(l, a->into->coded.to) || recx->rx_idx >= EC_PARITY_BIT)
 		return false;
 	range.recx = ec_parity_recx(l, ec_stripe_of(l, recx->rx_idx));
-	return vos_written_at(a->vos, &range, epoch, &blind) == 0;
+	return vos_written_at(a->into->vos, &range, epoch, &blind) == 0;
 }
 
 /* As it was kept when it was new (server/object/obj_ec.c). */
@@ -126,7 +221,7 @@ hold_of(const struct apply *a, enum catch_rec rec)
 {
 	const struct ec_layout *l = &a->into->coded.l;
 
-	if (l->p == 0 || rec == CATCH_SINGLE || rec == CATCH_PART || rec == CATCH_LOST_SINGLE)
+	if (l->p == 0 || is_single(rec))
 		return 0;
 	if (!ec_is_parity(l, a->into->coded.to))
 		return VOS_HOLD_HIDDEN;
@@ -159,96 +254,123 @@ apply_computed(struct apply *a, const struct vos_io *io)
 }
 
 static int co_fn
-apply_value(struct apply *a, enum catch_rec rec)
+apply_value(struct apply *a, struct change *c)
 {
-	bool single = rec == CATCH_SINGLE || rec == CATCH_PART || rec == CATCH_LOST_SINGLE;
-	bool lost = rec == CATCH_LOST || rec == CATCH_LOST_SINGLE;
-	daos_recx_t recx = {.rx_nr = 1};
-	daos_iod_t iod = {.iod_name = a->akey,
+	bool single = is_single(c->rec), lost = is_lost(c->rec);
+	daos_iod_t iod = {.iod_name = a->r.akey,
 			  .iod_type = single ? DAOS_IOD_SINGLE : DAOS_IOD_ARRAY,
+			  .iod_size = c->size,
 			  .iod_nr = 1,
-			  .iod_recxs = single ? NULL : &recx};
+			  .iod_recxs = single ? NULL : &c->recx};
 	struct vos_io io = {
-	    .oid = *a->oid,
-	    .dkey = &a->dkey,
+	    .oid = a->into->oid,
+	    .epoch = c->epoch,
+	    .op_nr = c->op_nr,
+	    .dkey = &a->r.dkey,
 	    .iods = &iod,
 	    .iod_nr = 1,
+	    .hold = hold_of(a, c->rec),
 	    .lost = lost,
-	    .order = order_to(a->oid),
+	    .order = order_to(&a->into->oid),
 	};
 	const struct iovec *iov;
-	const uint8_t *data = NULL;
 	struct vos_update *up;
 	uint32_t iov_nr;
-	uint64_t len;
 	int rc;
 
-	io.epoch = codec_rd_u64(&a->rd);
-	io.op_nr = (uint16_t)codec_rd_varint_max(&a->rd, UINT16_MAX);
-	if (!single) {
-		recx.rx_idx = codec_rd_u64(&a->rd);
-		recx.rx_nr = codec_rd_varint(&a->rd);
-	}
-	iod.iod_size = codec_rd_varint(&a->rd);
-	io.hold = hold_of(a, rec);
-	if (a->akey.iov_len > 0 && a->rd.err == 0 && (rec == CATCH_PARITY || rec == CATCH_PART))
-		return rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
-	if (a->akey.iov_len == 0 || (rec == CATCH_HELD && iod.iod_size != 0) ||
-	    __builtin_mul_overflow(iod.iod_size, single ? 1 : recx.rx_nr, &len))
-		return -DER_PROTO;
-	if (lost && (len == 0 || len > CATCH_BUF_MAX))
-		return -DER_PROTO;
-	if (lost && vos_anew_is(a->oid))
+	if (is_computed(c->rec))
+		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
+	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
-	if (!lost)
-		data = codec_rd_ref(&a->rd, len);
-	if (a->rd.err != 0)
-		return -DER_PROTO;
-	if (!single && iod.iod_size > 0 && in_parity(a, &recx, io.epoch))
+	if (!single && c->size > 0 && in_parity(a, &c->recx, c->epoch))
 		return 0;
-	rc = vos_update_begin(a->vos, &io, &up);
+	rc = vos_update_begin(a->into->vos, &io, &up);
 	if (rc != 0)
 		return rc;
 	iov = vos_update_iov(up, 0, &iov_nr);
 	for (uint32_t i = 0; lost && i < iov_nr; i++)
 		memset(iov[i].iov_base, 0, iov[i].iov_len);
-	if (iod.iod_size > 0 && !lost)
-		iov_from_buf(iov, (int)iov_nr, 0, data, len);
+	if (c->size > 0 && !lost)
+		iov_from_buf(iov, (int)iov_nr, 0, c->data, c->len);
 	return vos_update_end(up);
+}
+
+/* alone: nobody else of this stream holds room. */
+static int co_fn
+run_apply(struct apply *a, bool alone)
+{
+	struct catch_into *into = a->into;
+	int rc = 0;
+
+	while (rc == 0 && codec_rd_left(&a->r.rd) > 0) {
+		struct change c;
+
+		rc = change_read(&a->r, &c);
+		if (rc == 0 && is_key(c.rec)) {
+			rc = catch_punch(into->vos, &into->oid, &a->r.dkey,
+					 c.rec == CATCH_DKEY ? NULL : &a->r.akey, c.punch,
+					 c.punch_nr);
+		} else if (rc == 0) {
+			rc = apply_value(a, &c);
+			/* What was removed makes room, and may be told of later. */
+			if (rc == -DER_NOSPACE && alone && !vos_anew_is(&into->oid)) {
+				into->full = true;
+				rc = 0;
+			}
+		}
+		free(c.punch);
+	}
+	return rc;
+}
+
+/* --- side by side --- */
+
+struct crew {
+	struct catch_into *into;
+	struct reader stream;
+	struct co_group group;
+	uint32_t nr, max; /* coroutines */
+	int rc;
+};
+
+/* Who takes a run and leaves another calls for help: so a short stream needs none. */
+static int co_fn
+crew_work(void *arg)
+{
+	struct crew *crew = arg;
+
+	while (crew->rc == 0 && codec_rd_left(&crew->stream.rd) > 0) {
+		struct apply a = {.into = crew->into};
+		int rc = run_take(&crew->stream, crew->into->coded.l.p == 0, &a.r);
+
+		if (rc == 0 && codec_rd_left(&crew->stream.rd) > 0 && crew->nr < crew->max)
+			crew->nr += co_group_spawn(&crew->group, crew_work, crew) == 0;
+		if (rc == 0)
+			rc = run_apply(&a, crew->max == 1);
+		if (crew->rc == 0)
+			crew->rc = rc;
+	}
+	return 0;
+}
+
+static int co_fn
+crew_apply(struct catch_into *into, const uint8_t *buf, uint64_t len, uint32_t max)
+{
+	struct crew crew = {.into = into, .nr = 1, .max = max};
+
+	codec_rd_init(&crew.stream.rd, buf, len);
+	co_group_init(&crew.group);
+	crew_work(&crew);
+	co_group_join(&crew.group);
+	return crew.rc;
 }
 
 int co_fn
 catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len)
 {
-	struct apply a = {.into = into, .vos = into->vos, .oid = &into->oid};
-	int rc = 0;
+	uint32_t max = into->coded.l.p == 0 ? CATCH_RUNS : CATCH_CODED_RUNS;
+	int rc = into->full ? -DER_NOSPACE : crew_apply(into, buf, len, max);
 
-	codec_rd_init(&a.rd, buf, len);
-	while (rc == 0 && codec_rd_left(&a.rd) > 0 && a.rd.err == 0) {
-		uint8_t rec = codec_rd_u8(&a.rd);
-
-		switch (rec) {
-		case CATCH_DKEY:
-		case CATCH_AKEY:
-			rc = apply_key(&a, rec == CATCH_DKEY);
-			break;
-		case CATCH_SINGLE:
-		case CATCH_RECX:
-		case CATCH_HELD:
-		case CATCH_PARITY:
-		case CATCH_PART:
-		case CATCH_LOST:
-		case CATCH_LOST_SINGLE:
-			rc = apply_value(&a, rec);
-			/* What was removed makes room, and may be told of later. */
-			if (rc == -DER_NOSPACE && !vos_anew_is(a.oid)) {
-				into->full = true;
-				rc = 0;
-			}
-			break;
-		default:
-			rc = -DER_PROTO;
-		}
-	}
-	return rc != 0 ? rc : codec_rd_end(&a.rd);
+	/* one after the other they need less */
+	return rc == -DER_NOSPACE ? crew_apply(into, buf, len, 1) : rc;
 }

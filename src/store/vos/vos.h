@@ -179,7 +179,8 @@ enum vos_order_flags {
 	/* Writes: refuse an epoch at or below a read timestamp only. Costs nothing as long as
 	 * nobody reads with VOS_ORDER_READ. */
 	VOS_ORDER_LATE = 1 << 3,
-	/* A copy of what was done elsewhere: it may come below the container's read floor. */
+	/* A copy of what was done elsewhere: it may come below the container's read floor, and
+	 * beside records of another size, which other copies will hide. */
 	VOS_ORDER_REPLAY = 1 << 4,
 	/* ... and below what was aggregated, to an object that stands beside another one. */
 	VOS_ORDER_ANEW = 1 << 5,

@@ -32,6 +32,7 @@ vos_update_alloc(struct vos_cont *cont)
 	}
 	up->cont = cont;
 	cont->refs++;
+	up->replay = false;
 	up->iods = up->iod_inl;
 	up->pieces = up->piece_inl;
 	up->exts = up->ext_inl;
@@ -590,6 +591,7 @@ vos_update_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_upda
 		return -DER_NOMEM;
 	up->io = *io;
 	up->owner = vos_order_owner(cont, io->order);
+	up->replay = io->order != NULL && (io->order->flags & VOS_ORDER_REPLAY);
 	rc = update_prepare(up);
 	if (rc != 0) {
 		vos_update_link(up);

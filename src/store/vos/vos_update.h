@@ -42,6 +42,7 @@ struct vos_update {
 	struct vos_cont *cont;
 	struct vos_io io;
 	struct vos_key dkey;
+	bool replay;    /* VOS_ORDER_REPLAY */
 	bool written;   /* the data are on the device */
 	uint64_t owner; /* of read timestamps, with io.order */
 	void *own_iods; /* iods and extents of an update that was decoded; else the caller's */

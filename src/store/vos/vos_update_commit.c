@@ -135,9 +135,36 @@ vos_update_would(struct vos_update *up, const struct vos_order *order)
 	return rc2 != 0 ? rc2 : rc;
 }
 
-/* All records of an array have one size; it may change only when nothing older is seen any more. */
+/* Has the array records of the size that its key says, newer than this update? 1, 0 or an error. */
 static int
-check_rec_size(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, uint64_t rec_size)
+newer_records(const struct vos_tx *t, const struct vos_krec *k)
+{
+	struct vos_seg_iter it;
+	struct vos_seg seg;
+	int rc = vos_seg_iter_init(&it, t->heap, k);
+
+	if (rc == 0)
+		rc = vos_seg_iter_from(&it, 0);
+	while (rc == 0 && (rc = vos_seg_iter_get(&it, &seg)) == 0) {
+		const struct vos_ver_df *ver = &seg.df.ver;
+
+		rc = ver->kind != VOS_VER_PUNCH && ver->rec_size == k->rec_size &&
+			     vos_ord_cmp(vos_ver_ord(ver), t->ord) > 0
+			 ? 1
+			 : vos_seg_iter_next(&it);
+	}
+	vos_seg_iter_fini(&it);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+/*
+ * All records of an array have one size; it may change only when nothing older is seen any more.
+ * Of a replay that was looked at elsewhere; what hides the older records may come after it, and so
+ * may these.
+ */
+static int
+check_rec_size(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, uint64_t rec_size,
+	       bool replay)
 {
 	struct vos_krec k;
 	int rc, seen;
@@ -145,7 +172,11 @@ check_rec_size(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, uin
 	rc = vos_krec_get(t->heap, akey, VOS_KEY_AKEY, &k);
 	if (rc != 0 || rec_size == 0 || k.rec_size == rec_size)
 		return rc;
-	if (k.rec_size != 0) {
+	if (k.rec_size != 0 && replay) {
+		seen = newer_records(t, &k);
+		if (seen != 0)
+			return seen < 0 ? seen : 0;
+	} else if (k.rec_size != 0) {
 		seen = vos_akey_visible(t->heap, akey, UINT64_MAX, vos_punch_at(p, UINT64_MAX));
 		if (seen != 0)
 			return seen < 0 ? seen : -DER_INVAL;
@@ -178,7 +209,7 @@ apply_iod(struct vos_tx *t, struct vos_update *up, uint32_t i, struct vos_path *
 	if (rc == 0)
 		rc = vos_punches_get(t->heap, &k, &p->level[2]);
 	if (rc == 0 && array)
-		rc = check_rec_size(t, path->akey, p, iod->iod_size);
+		rc = check_rec_size(t, path->akey, p, iod->iod_size, up->replay);
 	for (j = 0; rc == 0 && j < ui->piece_nr; j++) {
 		struct vos_piece *piece = &up->pieces[ui->piece_first + j];
 

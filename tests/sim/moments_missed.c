@@ -1,0 +1,191 @@
+/* Scenes about what an engine missed: however odd it is, or however much, it gets it. */
+#include <string.h>
+
+#include "moments.h"
+#include "server/engine/engine_internal.h"
+#include "store/vos/vos_internal.h"
+
+enum { AWAY = 2, ARRAY_REC = 2 * CELL_REC + 100, WIDE = 4 };
+
+static void
+leave(struct stage *s)
+{
+	sim_run_for(s->sc.sim, SC_SEC);
+	sc_crash(&s->sc, AWAY);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+}
+
+/* It comes back; then another one goes, so that it is needed. */
+static void
+take_over(struct stage *s)
+{
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, 0);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+}
+
+/* --- records of another size --- */
+
+enum clearing { BY_EXTENT, BY_AKEY, BY_DKEY, BY_OBJECT, CLEARING_NR };
+
+/* Records whose bytes are all their size; size 0: they are punched. */
+static int
+records_io(const struct obj *o, daos_handle_t th, bool write, uint64_t idx, uint64_t size)
+{
+	static uint8_t buf[ARRAY_REC * WIDE];
+	daos_recx_t recx = {.rx_idx = idx, .rx_nr = ARRAY_REC};
+	struct sc_value v;
+	int rc;
+
+	memset(buf, write ? (int)size : 0, sizeof(buf));
+	sc_value_init(&v, buf, (uint32_t)(ARRAY_REC * size));
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = size;
+	v.iod.iod_recxs = &recx;
+	sc_use(&o->s->sc, 0);
+	if (write)
+		return daos_obj_update(o->oh[0], th, 0, &v.dkey, 1, &v.iod,
+				       size != 0 ? &v.sgl : NULL, NULL);
+	rc = daos_obj_fetch(o->oh[0], th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+	for (uint64_t i = 0; rc == 0 && i < ARRAY_REC * size; i++)
+		SC_CHECK(buf[i] == size);
+	return rc;
+}
+
+static void
+clear(const struct obj *o, enum clearing how)
+{
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	sc_use(&o->s->sc, 0);
+	if (how == BY_EXTENT)
+		SC_RC(records_io(o, DAOS_TX_NONE, true, 2 * CELL_REC, 0));
+	else if (how == BY_AKEY)
+		SC_RC(daos_obj_punch_akeys(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod.iod_name,
+					   NULL));
+	else if (how == BY_DKEY)
+		SC_RC(daos_obj_punch_dkeys(o->oh[0], DAOS_TX_NONE, 0, 1, &v.dkey, NULL));
+	else
+		SC_RC(daos_obj_punch(o->oh[0], DAOS_TX_NONE, 0, NULL));
+}
+
+/* Before the old records, over them, or behind them. */
+static uint64_t
+new_idx(const struct obj *o)
+{
+	return o->nr / CLEARING_NR % 3 * 2 * CELL_REC;
+}
+
+static void
+resized(uint64_t seed, daos_oclass_id_t class, bool snapshot)
+{
+	struct stage *s = stage_open(seed, 3, 1, &class, 1, 9 * CLEARING_NR);
+	daos_handle_t th;
+	daos_epoch_t epoch;
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(records_io(&s->objs[i], DAOS_TX_NONE, true, 2 * CELL_REC, 1));
+	if (snapshot)
+		SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+	leave(s);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		clear(&s->objs[i], i % CLEARING_NR);
+		SC_RC(records_io(&s->objs[i], DAOS_TX_NONE, true, new_idx(&s->objs[i]), WIDE));
+	}
+	take_over(s);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		const struct obj *o = &s->objs[i];
+
+		SC_RC(records_io(o, DAOS_TX_NONE, false, new_idx(o), WIDE));
+		SC_CHECK(records_io(o, DAOS_TX_NONE, true, 0, 1) == -DER_INVAL);
+		SC_RC(records_io(o, DAOS_TX_NONE, true, 0, WIDE));
+	}
+	if (snapshot) {
+		SC_RC(daos_tx_open_snap(s->sc.clients[0].coh, epoch, &th, NULL));
+		for (uint32_t i = 0; i < s->obj_nr; i++)
+			SC_RC(records_io(&s->objs[i], th, false, 2 * CELL_REC, 1));
+		SC_RC(daos_tx_close(th, NULL));
+	}
+	stage_close(s);
+}
+
+/* While an engine is away arrays are cleared, and get records of another size. It is given old and
+ * new ones, in any order. */
+void
+scene_resized(uint64_t seed)
+{
+	resized(seed, OC_RP_2G1, false);
+	resized(seed, OC_RP_2G1, true);
+	resized(seed, OC_EC_2P1G1, false);
+	resized(seed, OC_EC_2P1G1, true);
+}
+
+/* --- another kind of value --- */
+
+/* The key of an array is removed, and comes back with a single value. */
+void
+scene_retyped(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_RP_3G1, OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 3, 27);
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(records_io(&s->objs[i], DAOS_TX_NONE, true, 0, 1));
+	leave(s);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		clear(&s->objs[i], BY_AKEY + i / 3 % 3);
+	sim_run_for(s->sc.sim, SC_SEC);
+	put_all(s, 0, 7);
+	take_over(s);
+	expect_all(s, DAOS_TX_NONE, 7, "after the return");
+	stage_close(s);
+}
+
+/* --- very much --- */
+
+enum { KEY_NR = 3000 };
+
+/* One of its own for each number; what is written, or expected, is that. */
+static void
+key_io(const struct obj *o, uint32_t nr, bool write, bool there)
+{
+	uint32_t value = write ? nr + 1 : 0;
+	struct sc_value v;
+
+	sc_value_init(&v, &value, sizeof(value));
+	d_iov_set(&v.dkey, &nr, sizeof(nr));
+	sc_use(&o->s->sc, 0);
+	if (!write)
+		SC_RC(daos_obj_fetch(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL,
+				     NULL));
+	else if (there)
+		SC_RC(daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	else
+		SC_RC(daos_obj_punch_dkeys(o->oh[0], DAOS_TX_NONE, 0, 1, &v.dkey, NULL));
+	SC_CHECK(write || value == (there ? nr + 1 : 0));
+}
+
+/* Thousands of keys of one object came and went: they do not wait for the disk one by one. */
+void
+scene_much(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	struct heap_stats stats;
+	struct hnode *pool;
+
+	for (uint32_t i = 0; i < KEY_NR; i += 3)
+		key_io(s->objs, i, true, true);
+	leave(s);
+	for (uint32_t i = 0; i < KEY_NR; i++)
+		key_io(s->objs, i, true, i % 3 != 0);
+	take_over(s);
+	pool = pool_tab_first(&s->sc.nodes[AWAY].engine->targets[0].pools);
+	heap_stats(container_of(pool, struct pool_shard, node)->vos->heap, &stats);
+	SC_CHECK(stats.tx_nr >= KEY_NR && stats.log_write_nr < KEY_NR / 10);
+	for (uint32_t i = 0; i < KEY_NR; i++)
+		key_io(s->objs, i, false, i % 3 != 0);
+	stage_close(s);
+}
