@@ -50,6 +50,7 @@ TESTS = {
     "knocked": (MOMENTS, ["knocked"], SEEDS),
     "garbled": (MOMENTS, ["garbled"]),
     "resized": (MOMENTS, ["resized"]),
+    "rollback": ("tests/sim/test_sim_edges", ["rollback_wide"]),
     "much": (MOMENTS, ["much"]),
     "view": (MOMENTS, ["view"]),
     "missed": (MOMENTS, ["view-missed", "old-parity", "snapshot-missed"], SEEDS),
@@ -93,6 +94,8 @@ MUTANTS = [
      "rc = -DER_MISMATCH;", "rc = 0;", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
      "if (rc == -DER_AGAIN)", "if (rc == -DER_INVAL)", "direct"),
+    ("parts of an operation do not hear of its abort", "../client/core/ctx.c",
+     "if (op->whole != NULL && atomic_load(&op->whole->aborted)) atomic_store(&op->aborted, true);", "", "rollback"),
     # --- names of libdfs
     ("a directory is removed that somebody fills", FN,
      "rc = dir_is_empty(oh, th, &empty);", "rc = dir_is_empty(oh, DAOS_TX_NONE, &empty);", "dfs_move"),

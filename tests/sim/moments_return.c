@@ -60,6 +60,22 @@ half_puncher(void *arg)
 	SC_RC(daos_tx_close(th, NULL));
 }
 
+enum { DEAF = 2 };
+
+/* All objects are written; from then on an engine does not hear what became of changes. */
+static struct stage *
+stage_deaf(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	s->deaf = DEAF;
+	sim_net_lose_if(s->sc.sn, untold, s);
+	return s;
+}
+
 /*
  * An engine does not hear for long that transactions were committed, and is gone; then what they
  * wrote is overwritten. When it is back, it has what they punched punched as well.
@@ -67,14 +83,8 @@ half_puncher(void *arg)
 void
 scene_untold(uint64_t seed)
 {
-	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
-	enum { DEAF = 2 };
-	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+	struct stage *s = stage_deaf(seed);
 
-	put_all(s, 0, 1);
-	sim_run_for(s->sc.sim, SC_SEC);
-	s->deaf = DEAF;
-	sim_net_lose_if(s->sc.sn, untold, s);
 	for (uint32_t i = 0; i < s->obj_nr; i += 2)
 		sc_spawn(&s->sc, 0, half_puncher, &s->objs[i]);
 	sim_run_for(s->sc.sim, 40 * SC_SEC);
@@ -98,14 +108,8 @@ scene_untold(uint64_t seed)
 void
 scene_unheard(uint64_t seed)
 {
-	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
-	enum { DEAF = 2 };
-	struct stage *s = stage_open(seed, 3, 1, classes, 1, 32);
+	struct stage *s = stage_deaf(seed);
 
-	put_all(s, 0, 1);
-	sim_run_for(s->sc.sim, SC_SEC);
-	s->deaf = DEAF;
-	sim_net_lose_if(s->sc.sn, untold, s);
 	put_all(s, 0, 2);
 	sim_run_for(s->sc.sim, 40 * SC_SEC);
 	sc_crash(&s->sc, DEAF);

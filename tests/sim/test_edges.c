@@ -310,6 +310,73 @@ rollback_punched(struct world *w)
 	}
 }
 
+enum { WIDE_OBJ_NR = 300, WIDE_KEY_NR = 300 };
+
+/* One key in each of many objects, and many keys in one more. Written, or expected. */
+static void
+wide_io(struct world *w, const daos_obj_id_t *oids, bool write, uint32_t base)
+{
+	for (uint32_t i = 0; i < WIDE_OBJ_NR + WIDE_KEY_NR; i++) {
+		uint32_t value = write ? base + i : 0;
+		struct sc_value v;
+
+		object_use(w, w->coh, oids[i < WIDE_OBJ_NR ? i : WIDE_OBJ_NR]);
+		sc_value_init(&v, &value, sizeof(value));
+		d_iov_set(&v.dkey, &i, sizeof(i));
+		if (write)
+			SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+					      NULL));
+		else
+			SC_RC(daos_obj_fetch(w->oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+					     NULL, NULL));
+		SC_CHECK(value == base + i);
+	}
+}
+
+static void
+cut_all(struct world *w, bool cut)
+{
+	for (uint32_t n = 0; n < ENGINE_NR; n++)
+		SC_RC(sim_net_cut(w->sc.sn, SC_CLIENT_NODE, n, cut));
+}
+
+/* A rollback takes less time than writing the same one after the other. All its parts end when it
+ * is aborted. */
+static void
+rollback_wide(struct world *w)
+{
+	daos_obj_id_t oids[WIDE_OBJ_NR + 1];
+	uint64_t begin_ns, write_ns;
+	daos_event_t ev, *done;
+	daos_epoch_t epoch;
+	daos_handle_t eq;
+
+	for (uint32_t i = 0; i <= WIDE_OBJ_NR; i++)
+		oids[i] = object_new(w, OC_RP_2G1);
+	wide_io(w, oids, true, 1000);
+	epoch = snapshot(w);
+	begin_ns = sim_now_ns(w->sc.sim);
+	wide_io(w, oids, true, 2000);
+	write_ns = sim_now_ns(w->sc.sim) - begin_ns;
+
+	SC_RC(daos_eq_create(&eq));
+	SC_RC(daos_event_init(&ev, eq, NULL));
+	SC_RC(daos_cont_rollback(w->coh, epoch, &ev));
+	SC_CHECK(daos_eq_poll(eq, 1, (int64_t)write_ns / 20000, 1, &done) == 0);
+	cut_all(w, true);
+	SC_CHECK(daos_eq_poll(eq, 1, 100000, 1, &done) == 0);
+	SC_RC(daos_event_abort(&ev));
+	SC_CHECK(daos_eq_poll(eq, 1, 1000000, 1, &done) == 1 && ev.ev_error != 0);
+	SC_RC(daos_event_fini(&ev));
+	SC_RC(daos_eq_destroy(eq, 0));
+	cut_all(w, false);
+
+	begin_ns = sim_now_ns(w->sc.sim);
+	SC_RC(daos_cont_rollback(w->coh, epoch, NULL));
+	SC_CHECK(sim_now_ns(w->sc.sim) - begin_ns < write_ns);
+	wide_io(w, oids, false, 1000);
+}
+
 /* The member that is asked for the newest change may not have entered it yet. A rollback relies on
  * the answer. */
 static void
@@ -531,6 +598,7 @@ main(int argc, char **argv)
 	    {"lost_part", lost_part},
 	    {"snapshot_gone", snapshot_gone},
 	    {"rollback_punched", rollback_punched},
+	    {"rollback_wide", rollback_wide},
 	    {"newest_at_once", newest_at_once},
 	    {"aggregate", aggregate},
 	    {"table_engine_leaves", table_engine_leaves},

@@ -186,6 +186,8 @@ struct op {
 	void (*complete)(struct op *op);
 	struct list link; /* ctx->ops, then ctx->done */
 	struct xs_msg msg;
+	struct op *whole; /* op_in_parts(): the caller's operation that it is a part of, or NULL */
+	uint32_t part_nr; /* of this one, under way */
 };
 
 /* Run fn on the calling thread's context and wait. From a coroutine of that context it is called
@@ -264,5 +266,13 @@ void op_ident_end(struct op *op, struct op_ident *id);
  * one; the first non-zero result ends the handing-out and is returned.
  */
 int co_fn op_for_each(uint32_t nr, uint32_t par, int (*fn)(void *arg, uint32_t i), void *arg);
+/*
+ * The same where each needs an operation, for an epoch of its own. These parts end with op, by its
+ * deadline or an abort. Calls may nest: one begins so many at a time that OP_PARTS are under way
+ * in all, at least one. Not in transactions.
+ */
+enum { OP_PARTS = 16 };
+typedef int (*op_part_fn_t)(struct op *part, uint32_t i, void *arg); /* co_fn */
+int co_fn op_in_parts(struct op *op, uint32_t nr, op_part_fn_t fn, void *arg);
 
 #endif

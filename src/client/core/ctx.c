@@ -507,6 +507,8 @@ ctx_sweep(struct xs_msg *msg)
 	list_for_each (pos, &ctx->ops) {
 		struct op *op = list_entry(pos, struct op, link);
 
+		if (op->whole != NULL && atomic_load(&op->whole->aborted))
+			atomic_store(&op->aborted, true);
 		if (!atomic_load(&op->aborted))
 			continue;
 		list_for_each (cpos, &op->calls)
@@ -790,4 +792,38 @@ op_for_each(uint32_t nr, uint32_t par, int (*fn)(void *arg, uint32_t i), void *a
 	each_worker(&each); /* without memory for more coroutines it does all the work */
 	co_group_join(&group);
 	return each.rc;
+}
+
+struct parts {
+	struct op *whole;
+	op_part_fn_t fn;
+	void *arg;
+};
+
+static int co_fn
+part_run(void *arg, uint32_t i)
+{
+	const struct parts *parts = arg;
+	struct op *whole = parts->whole;
+	struct op part = {.ctx = whole->ctx, .deadline_ns = whole->deadline_ns, .whole = whole};
+	int rc;
+
+	if (atomic_load(&whole->aborted))
+		return -DER_OP_CANCELED;
+	op_prepare(&part);
+	whole->part_nr++;
+	rc = parts->fn(&part, i, parts->arg);
+	whole->part_nr--;
+	op_end(&part);
+	return rc;
+}
+
+int co_fn
+op_in_parts(struct op *op, uint32_t nr, op_part_fn_t fn, void *arg)
+{
+	struct parts parts = {.whole = op->whole != NULL ? op->whole : op, .fn = fn, .arg = arg};
+	uint32_t busy = parts.whole->part_nr;
+
+	assert(op->tx == NULL);
+	return op_for_each(nr, busy < OP_PARTS ? OP_PARTS - busy : 1, part_run, &parts);
 }

@@ -117,35 +117,36 @@ dkey_compare_once(struct verify *v, const daos_key_t *dkey)
 	v->epoch = v->asked == 0 ? v->op->epoch : v->asked;
 	v->akey_nr = 0;
 	if (rc == 0)
-		rc = obj_keys_each(v->op, v->first, v->epoch, dkey, akey_compare, v);
-	return rc != 0 ? rc : obj_keys_each(v->op, v->other, v->epoch, dkey, akey_count_off, v);
+		rc = obj_akeys_each(v->op, v->first, v->epoch, dkey, akey_compare, v);
+	return rc != 0 ? rc : obj_akeys_each(v->op, v->other, v->epoch, dkey, akey_count_off, v);
 }
 
 static int co_fn
-dkey_compare(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+dkey_compare(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
 {
-	struct verify *v = arg;
+	struct verify v = *(const struct verify *)arg;
 	uint32_t tries = 0;
 	int rc;
 
+	v.op = op;
 	do
-		rc = dkey_compare_once(v, dkey);
-	while (rc == -DER_TX_RESTART && v->asked == 0 && ++tries < TRIES_MAX);
+		rc = dkey_compare_once(&v, dkey);
+	while (rc == -DER_TX_RESTART && v.asked == 0 && ++tries < TRIES_MAX);
 	if (rc == -DER_MISMATCH)
 		log_err("object %016lx.%016lx, group %u: member %u differs from %s", obj->oid.hi,
-			obj->oid.lo, obj_group_of(obj, dkey), v->other->witness,
+			obj->oid.lo, obj_group_of(obj, dkey), v.other->witness,
 			obj_is_ec(obj) ? "the data members" : "member 0");
 	return rc;
 }
 
 /* A dkey of the other witness: compared already, unless the first one lacks it. */
 static int co_fn
-dkey_compare_extra(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+dkey_compare_extra(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
 {
 	struct verify *v = arg;
-	int rc = obj_dkey_exists(v->op, v->first, v->asked, dkey);
+	int rc = obj_dkey_exists(op, v->first, v->asked, dkey);
 
-	return rc == 0 ? dkey_compare(v, obj, NULL, dkey) : rc < 0 ? rc : 0;
+	return rc == 0 ? dkey_compare(op, v, obj, dkey) : rc < 0 ? rc : 0;
 }
 
 static int
@@ -167,9 +168,9 @@ witness_compare(struct verify *v, uint32_t member)
 
 	if (rc != 0)
 		return rc;
-	rc = obj_keys_each(v->op, v->first, v->asked, NULL, dkey_compare, v);
+	rc = obj_dkeys_each(v->op, v->first, v->asked, dkey_compare, v);
 	if (rc == 0)
-		rc = obj_keys_each(v->op, v->other, v->asked, NULL, dkey_compare_extra, v);
+		rc = obj_dkeys_each(v->op, v->other, v->asked, dkey_compare_extra, v);
 	obj_unref(v->other);
 	return rc;
 }

@@ -36,9 +36,26 @@ keys_page(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey
 	}
 }
 
-int co_fn
-obj_keys_each(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey, obj_key_fn fn,
-	      void *arg)
+/* The dkeys of an object (dkey NULL) or the akeys of one, page by page. */
+struct keys {
+	struct obj *obj;
+	const daos_key_t *dkey;
+	obj_dkey_fn dkey_fn;
+	obj_akey_fn akey_fn;
+	void *arg;
+	daos_key_t page[KEY_PAGE];
+};
+
+static int co_fn
+dkey_visit(struct op *op, uint32_t i, void *arg)
+{
+	const struct keys *k = arg;
+
+	return k->dkey_fn(op, k->arg, k->obj, &k->page[i]);
+}
+
+static int co_fn
+keys_each(struct op *op, uint64_t epoch, struct keys *k)
 {
 	daos_key_desc_t kds[KEY_PAGE];
 	daos_anchor_t anchor = {0};
@@ -52,16 +69,34 @@ obj_keys_each(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *
 		uint32_t nr = KEY_PAGE;
 		size_t off = 0;
 
-		rc = keys_page(op, obj, epoch, dkey, &anchor, kds, &nr, &buf);
+		rc = keys_page(op, k->obj, epoch, k->dkey, &anchor, kds, &nr, &buf);
 		for (uint32_t i = 0; rc == 0 && i < nr; off += kds[i++].kd_key_len) {
-			daos_key_t key;
-
-			d_iov_set(&key, (char *)buf.iov_buf + off, kds[i].kd_key_len);
-			rc = fn(arg, obj, dkey, &key);
+			d_iov_set(&k->page[i], (char *)buf.iov_buf + off, kds[i].kd_key_len);
+			if (k->dkey != NULL)
+				rc = k->akey_fn(k->arg, k->obj, k->dkey, &k->page[i]);
 		}
+		if (rc == 0 && k->dkey == NULL)
+			rc = op_in_parts(op, nr, dkey_visit, k);
 	}
 	free(buf.iov_buf);
 	return rc;
+}
+
+int co_fn
+obj_dkeys_each(struct op *op, struct obj *obj, uint64_t epoch, obj_dkey_fn fn, void *arg)
+{
+	struct keys k = {.obj = obj, .dkey_fn = fn, .arg = arg};
+
+	return keys_each(op, epoch, &k);
+}
+
+int co_fn
+obj_akeys_each(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey,
+	       obj_akey_fn fn, void *arg)
+{
+	struct keys k = {.obj = obj, .dkey = dkey, .akey_fn = fn, .arg = arg};
+
+	return keys_each(op, epoch, &k);
 }
 
 static int
@@ -73,7 +108,7 @@ one_key(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *ke
 int co_fn
 obj_dkey_exists(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey)
 {
-	return obj_keys_each(op, obj, epoch, dkey, one_key, NULL);
+	return obj_akeys_each(op, obj, epoch, dkey, one_key, NULL);
 }
 
 int co_fn

@@ -25,11 +25,14 @@ struct obj_value {
 	struct obj_extents array;
 };
 
-/* fn for each dkey (dkey NULL), or each akey of one, until it returns something other than 0. */
-typedef int (*obj_key_fn)(void *arg, struct obj *obj, const daos_key_t *dkey,
-			  const daos_key_t *key);
-int co_fn obj_keys_each(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey,
-			obj_key_fn fn, void *arg);
+/* fn for each dkey, side by side (op_in_parts), until one returns something other than 0. */
+typedef int (*obj_dkey_fn)(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey);
+int co_fn obj_dkeys_each(struct op *op, struct obj *obj, uint64_t epoch, obj_dkey_fn fn, void *arg);
+/* The same for the akeys of one, in turn. */
+typedef int (*obj_akey_fn)(void *arg, struct obj *obj, const daos_key_t *dkey,
+			   const daos_key_t *akey);
+int co_fn obj_akeys_each(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey,
+			 obj_akey_fn fn, void *arg);
 /* 1, 0, or an error. */
 int co_fn obj_dkey_exists(struct op *op, struct obj *obj, uint64_t epoch, const daos_key_t *dkey);
 /* The caller frees v->array.recx, also after an error. */

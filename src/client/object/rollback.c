@@ -7,9 +7,9 @@
  * too, and a snapshot taken before it undoes it.
  *
  * Only what differs is written. Objects whose newest change is older than the snapshot are not
- * looked at; of others the values of both times are compared, in pieces. A call that was
- * interrupted is completed by the next one. It is not one atomic change: who uses the container
- * meanwhile sees a mixture, and what others write meanwhile may stay or not.
+ * looked at; of others the values of both times are compared, in pieces; objects and dkeys side by
+ * side. A call that was interrupted is completed by the next one. It is not one atomic change: who
+ * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
  */
 #define LOG_FACILITY "object"
 
@@ -196,24 +196,31 @@ akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *
 
 /* --- a dkey, an object --- */
 
-static int co_fn
-dkey_drop(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+/* The same for a part of the operation. */
+static struct roll
+roll_by(struct op *op, const struct roll *r)
 {
-	struct roll *r = arg;
-	int rc = obj_dkey_exists(r->op, obj, r->then, dkey);
-
-	if (rc != 0)
-		return rc < 0 ? rc : obj_keys_each(r->op, obj, NOW, dkey, akey_drop, r);
-	r->op->epoch = NOW;
-	return obj_punch_dkeys(r->op, obj, 0, 1, dkey);
+	return (struct roll){.op = op, .cont = r->cont, .then = r->then};
 }
 
 static int co_fn
-dkey_restore(void *arg, struct obj *obj, const daos_key_t *none, const daos_key_t *dkey)
+dkey_drop(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
 {
-	struct roll *r = arg;
+	struct roll r = roll_by(op, arg);
+	int rc = obj_dkey_exists(op, obj, r.then, dkey);
 
-	return obj_keys_each(r->op, obj, r->then, dkey, akey_restore, r);
+	if (rc != 0)
+		return rc < 0 ? rc : obj_akeys_each(op, obj, NOW, dkey, akey_drop, &r);
+	op->epoch = NOW;
+	return obj_punch_dkeys(op, obj, 0, 1, dkey);
+}
+
+static int co_fn
+dkey_restore(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
+{
+	struct roll r = roll_by(op, arg);
+
+	return obj_akeys_each(op, obj, r.then, dkey, akey_restore, &r);
 }
 
 /* then, now: it was there at the snapshot, it is now. Of one that is not, the newest change says
@@ -233,9 +240,9 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
 	} else {
 		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
 		if (rc == 0 && (!now || found.max_epoch > r->then)) {
-			rc = obj_keys_each(r->op, obj, NOW, NULL, dkey_drop, r);
+			rc = obj_dkeys_each(r->op, obj, NOW, dkey_drop, r);
 			if (rc == 0)
-				rc = obj_keys_each(r->op, obj, r->then, NULL, dkey_restore, r);
+				rc = obj_dkeys_each(r->op, obj, r->then, dkey_restore, r);
 		}
 	}
 	obj_unref(obj);
@@ -283,20 +290,42 @@ walks_step(struct walk *then, struct walk *now, daos_obj_id_t *ret_oid, bool *re
 	return true;
 }
 
+/* Objects that are restored side by side. */
+struct batch {
+	const struct roll *r;
+	struct {
+		daos_obj_id_t oid;
+		bool then, now;
+	} v[OID_PAGE];
+};
+
+static int co_fn
+batch_restore(struct op *op, uint32_t i, void *arg)
+{
+	const struct batch *b = arg;
+	struct roll r = roll_by(op, b->r);
+
+	return object_restore(&r, b->v[i].oid, b->v[i].then, b->v[i].now);
+}
+
 static int co_fn
 walk_both(struct roll *r, struct walk *then, struct walk *now)
 {
-	daos_obj_id_t oid;
-	bool was, is;
+	struct batch b = {.r = r};
+	uint32_t nr = OID_PAGE;
 	int rc = 0;
 
-	while (rc == 0) {
-		rc = walk_fill(r, then);
+	while (rc == 0 && nr == OID_PAGE) {
+		for (nr = 0; nr < OID_PAGE; nr++) {
+			rc = walk_fill(r, then);
+			if (rc == 0)
+				rc = walk_fill(r, now);
+			if (rc != 0 ||
+			    !walks_step(then, now, &b.v[nr].oid, &b.v[nr].then, &b.v[nr].now))
+				break;
+		}
 		if (rc == 0)
-			rc = walk_fill(r, now);
-		if (rc != 0 || !walks_step(then, now, &oid, &was, &is))
-			break;
-		rc = object_restore(r, oid, was, is);
+			rc = op_in_parts(r->op, nr, batch_restore, &b);
 	}
 	return rc;
 }
