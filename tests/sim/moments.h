@@ -75,6 +75,7 @@ void scene_garbled(uint64_t seed);
 void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);
 void scene_much(uint64_t seed);
+void scene_midst(uint64_t seed);
 
 /* moments_coded.c */
 void scene_cells(uint64_t seed);

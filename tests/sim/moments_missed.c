@@ -1,4 +1,5 @@
 /* Scenes about what an engine missed: however odd it is, or however much, it gets it. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "moments.h"
@@ -187,5 +188,82 @@ scene_much(uint64_t seed)
 	SC_CHECK(stats.tx_nr >= KEY_NR && stats.log_write_nr < KEY_NR / 10);
 	for (uint32_t i = 0; i < KEY_NR; i++)
 		key_io(s->objs, i, false, i % 3 != 0);
+	stage_close(s);
+}
+
+/* --- a value that goes while it is given --- */
+
+enum { LONG_REC = 2 << 20, TWIN_NR = 2, ASKED_NR = 16 };
+
+/* The same records of two arrays, or of one of them; no buffer: they are punched. */
+static int
+twins_io(const struct obj *o, bool write, uint32_t first, uint32_t nr, uint8_t *buf)
+{
+	static const char names[TWIN_NR] = {'a', 'b'};
+	daos_recx_t recx = {.rx_nr = LONG_REC};
+	daos_iod_t iods[TWIN_NR];
+	d_sg_list_t sgls[TWIN_NR];
+	struct sc_value v;
+
+	sc_value_init(&v, buf, LONG_REC);
+	for (uint32_t i = 0; i < nr; i++) {
+		iods[i] = (daos_iod_t){.iod_type = DAOS_IOD_ARRAY,
+				       .iod_size = buf != NULL,
+				       .iod_nr = 1,
+				       .iod_recxs = &recx};
+		d_iov_set(&iods[i].iod_name, (void *)&names[first + i], 1);
+		sgls[i] = v.sgl;
+	}
+	sc_use(&o->s->sc, 0);
+	return write
+		   ? daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, nr, iods,
+				     buf != NULL ? sgls : NULL, NULL)
+		   : daos_obj_fetch(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, nr, iods, sgls, NULL, NULL);
+}
+
+static bool
+count_asked(const struct sim_net_msg *msg, void *arg)
+{
+	*(uint32_t *)arg += catches_up(msg, NULL);
+	return false;
+}
+
+/* Two arrays were written at once, and each takes many answers. The first one to be given is
+ * punched in the middle of that: of the other one nothing is left out. */
+void
+scene_midst(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, TWIN_NR);
+	uint8_t *buf = malloc(LONG_REC);
+	uint32_t asked_nr = 0;
+
+	SC_CHECK(buf != NULL);
+	memset(buf, 7, LONG_REC);
+	leave(s);
+	for (uint32_t i = 0; i < TWIN_NR; i++)
+		SC_RC(twins_io(&s->objs[i], true, 0, TWIN_NR, buf));
+	sim_net_lose_if(s->sc.sn, count_asked, &asked_nr);
+	sc_start(&s->sc, AWAY);
+	for (uint32_t n = 0; asked_nr < ASKED_NR; n++) {
+		SC_CHECK(n < 1000000);
+		sim_run_for(s->sc.sim, SC_MS / 20);
+	}
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	for (uint32_t i = 0; i < TWIN_NR; i++)
+		SC_RC(twins_io(&s->objs[i], true, i, 1, NULL));
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	for (uint32_t node = 0; node < AWAY; node++) {
+		sc_crash(&s->sc, node);
+		sim_run_for(s->sc.sim, 8 * SC_SEC);
+		for (uint32_t i = 0; i < TWIN_NR; i++) {
+			memset(buf, 0, LONG_REC);
+			SC_RC(twins_io(&s->objs[i], false, 1 - i, 1, buf));
+			SC_CHECK(memchr(buf, 0, LONG_REC) == NULL);
+		}
+		sc_start(&s->sc, node);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	}
+	free(buf);
 	stage_close(s);
 }

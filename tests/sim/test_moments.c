@@ -40,6 +40,7 @@ static const struct sc_scene scenes[] = {
     {"resized", scene_resized},
     {"retyped", scene_retyped},
     {"much", scene_much},
+    {"midst", scene_midst},
     {"view", scene_view},
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},

@@ -391,6 +391,7 @@ akeys_walk(struct catch_walk *k, const daos_key_t *dkey, bool *ret_full)
 		if (k->pos.akey_hash != key_hash(&it)) {
 			k->pos.akey_hash = key_hash(&it);
 			k->pos.value = (struct vos_anchor){0};
+			k->pos.epoch = 0; /* one update may have written the same records of both */
 		}
 		d_iov_set(&akey, it.key, it.key_len);
 		if (!key_put(k, CATCH_AKEY, &it))
