@@ -363,7 +363,8 @@ int daos_obj_fetch(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_key_
 
 /**
  * Write akeys of one dkey, all or none. An array extent with iod_size 0 is punched. One call takes
- * 1024 akeys and 16384 extents (-DER_OVERFLOW); a value has at most 64 MiB (-DER_REC2BIG).
+ * 1024 akeys and 16384 extents (-DER_OVERFLOW); of an erasure-coded object an array's akey may
+ * count up to three times. A value has at most 64 MiB (-DER_REC2BIG).
  */
 int daos_obj_update(daos_handle_t oh, daos_handle_t th, uint64_t flags, daos_key_t *dkey,
 		    unsigned int nr, daos_iod_t *iods, d_sg_list_t *sgls, daos_event_t *ev);

@@ -53,8 +53,9 @@ test('sim_verify', executable('test_sim_verify', 'test_verify.c', dependencies: 
 test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments',
-  executable('test_sim_moments', 'test_moments.c', 'moments_coded.c', 'moments_damage.c', 'moments_memory.c',
-    'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_stage.c', dependencies: sim_cluster_dep),
+  executable('test_sim_moments', 'test_moments.c', 'moments_coded.c', 'moments_damage.c', 'moments_large.c',
+    'moments_memory.c', 'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_stage.c',
+    dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)

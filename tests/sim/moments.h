@@ -93,6 +93,9 @@ void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
 
+/* moments_large.c */
+void scene_too_wide(uint64_t seed);
+
 /* moments_memory.c */
 void scene_starved(uint64_t seed);
 void scene_starved_full(uint64_t seed);

@@ -45,6 +45,7 @@ static const struct sc_scene scenes[] = {
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},
     {"old-parity", scene_old_parity},
+    {"too-wide", scene_too_wide},
     {NULL, NULL},
 };
 

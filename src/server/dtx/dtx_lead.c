@@ -181,6 +181,7 @@ answer_of(int rc)
 	case -DER_INVAL:
 	case -DER_NO_PERM:
 	case -DER_KEY2BIG:
+	case -DER_OVERFLOW: /* the member's part does not fit into a message */
 	/* It came damaged, and its client sends it again; or the index is, in which case that does
 	 * not help, and the client is not to wait for ever. */
 	case -DER_CSUM:

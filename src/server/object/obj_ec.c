@@ -160,6 +160,8 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	    .members = c->parts,
 	};
 
+	if (p->iod_nr > OBJ_IOD_MAX) /* an akey may be in a part several times */
+		return -DER_OVERFLOW;
 	m.head.flags = 0; /* conditions are the leader's business */
 	if (p->iod_sums != NULL) {
 		m.rw_flags |= OBJ_RW_SUMS;
