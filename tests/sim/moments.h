@@ -29,6 +29,10 @@ struct stage {
 /* The container survives so many losses of engines; objects have the classes in turn. */
 struct stage *stage_open(uint64_t seed, uint32_t engine_nr, uint64_t losses,
 			 const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr);
+/* The same with another size of each target's NVMe tier. */
+struct stage *stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses,
+			      const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr,
+			      uint64_t nvme_bytes);
 void stage_close(struct stage *s);
 /* The first three ranks have the replicas of the management service, which needs two of them. */
 uint32_t node_of(const struct stage *s, uint32_t rank);
@@ -95,6 +99,7 @@ void scene_needed(uint64_t seed);
 
 /* moments_large.c */
 void scene_too_wide(uint64_t seed);
+void scene_large_cells(uint64_t seed);
 
 /* moments_memory.c */
 void scene_starved(uint64_t seed);

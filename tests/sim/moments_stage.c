@@ -97,12 +97,19 @@ struct stage *
 stage_open(uint64_t seed, uint32_t engine_nr, uint64_t losses, const daos_oclass_id_t *classes,
 	   uint32_t class_nr, uint32_t obj_nr)
 {
+	return stage_open_with(seed, engine_nr, losses, classes, class_nr, obj_nr, NVME_BYTES);
+}
+
+struct stage *
+stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses, const daos_oclass_id_t *classes,
+		uint32_t class_nr, uint32_t obj_nr, uint64_t nvme_bytes)
+{
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = engine_nr, .target_nr = 1, .client_nr = CLIENT_NR};
 	struct stage *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
-	sc_open_tank(&s->sc, &conf, SCM_BYTES, NVME_BYTES);
+	sc_open_tank(&s->sc, &conf, SCM_BYTES, nvme_bytes);
 	connect(s, losses);
 	s->obj_nr = obj_nr;
 	for (uint32_t i = 0; i < obj_nr; i++) {

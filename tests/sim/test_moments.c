@@ -46,6 +46,7 @@ static const struct sc_scene scenes[] = {
     {"snapshot-missed", scene_snapshot_missed},
     {"old-parity", scene_old_parity},
     {"too-wide", scene_too_wide},
+    {"large-cells", scene_large_cells},
     {NULL, NULL},
 };
 

@@ -130,15 +130,24 @@ read_msg(struct ec_bound *b, uint32_t member, struct ec_msg *m, uint8_t *buf)
 				    : call(b, member, OPC_EC_READ, m, buf, len);
 }
 
+/* A cell of large records may be more than one request carries. */
 static int co_fn
 read_member(void *arg, uint32_t member, const struct ec_key *key, const daos_recx_t *recx,
 	    uint64_t epoch, uint32_t rec_size, uint8_t *buf)
 {
 	struct ec_bound *b = arg;
-	struct ec_msg m = ec_msg_of(b, member, key, recx, epoch);
+	uint64_t max = rec_size > 0 && rec_size < EC_RECORDS_MAX ? EC_RECORDS_MAX / rec_size : 1;
+	int rc = 0;
 
-	m.rec_size = rec_size;
-	return read_msg(b, member, &m, buf);
+	for (uint64_t done = 0; rc == 0 && done < recx->rx_nr; done += max) {
+		daos_recx_t part = {.rx_idx = recx->rx_idx + done,
+				    .rx_nr = recx->rx_nr - done < max ? recx->rx_nr - done : max};
+		struct ec_msg m = ec_msg_of(b, member, key, &part, epoch);
+
+		m.rec_size = rec_size;
+		rc = read_msg(b, member, &m, buf + done * rec_size);
+	}
+	return rc;
 }
 
 int co_fn
