@@ -80,6 +80,7 @@ void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);
 void scene_much(uint64_t seed);
 void scene_midst(uint64_t seed);
+void scene_combed(uint64_t seed);
 
 /* moments_coded.c */
 void scene_cells(uint64_t seed);

@@ -5,6 +5,7 @@
 #include "moments.h"
 #include "server/engine/engine_internal.h"
 #include "store/vos/vos_internal.h"
+#include "stores.h"
 
 enum { AWAY = 2, ARRAY_REC = 2 * CELL_REC + 100, WIDE = 4 };
 
@@ -265,5 +266,60 @@ scene_midst(uint64_t seed)
 		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	}
 	free(buf);
+	stage_close(s);
+}
+
+/* --- decisions in another order --- */
+
+enum { COMB_NR = 1000, COMB_REC = 4 * COMB_NR };
+
+/* Every fourth record. */
+static void
+comb_write(const struct obj *o, uint32_t client)
+{
+	static daos_recx_t recxs[COMB_NR];
+	static uint8_t buf[COMB_NR];
+	struct sc_value v;
+
+	for (uint32_t i = 0; i < COMB_NR; i++)
+		recxs[i] = (daos_recx_t){.rx_idx = 4ull * i, .rx_nr = 1};
+	sc_value_init(&v, buf, sizeof(buf));
+	d_iov_set(&v.dkey, "cells", 5);
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_nr = COMB_NR;
+	v.iod.iod_recxs = recxs;
+	sc_use(&o->s->sc, client);
+	SC_RC(daos_obj_update(o->oh[client], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+}
+
+/* Many small extents, then one over them. A member hears late of both, and may enter the second
+ * first: then the first cuts it into many pieces, which no trial has seen. */
+void
+scene_combed(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 12);
+	uint8_t buf[COMB_REC];
+
+	memset(buf, 7, sizeof(buf));
+	s->deaf = AWAY;
+	sim_net_lose_if(s->sc.sn, untold, s);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		comb_write(&s->objs[i], i % 2); /* it asks client by client */
+		SC_RC(cells_io(&s->objs[i], 1 - i % 2, DAOS_TX_NONE, true, 0, COMB_REC, buf));
+	}
+	sim_run_for(s->sc.sim, 3 * SC_SEC);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	for (uint32_t node = 0; node < s->sc.conf.engine_nr; node++)
+		SC_CHECK(!stores_undecided(&s->sc, node));
+	sc_crash(&s->sc, 0);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		memset(buf, 0, sizeof(buf));
+		SC_RC(cells_io(&s->objs[i], 1, DAOS_TX_NONE, false, 0, COMB_REC, buf));
+		SC_CHECK(memchr(buf, 0, sizeof(buf)) == NULL);
+	}
 	stage_close(s);
 }

@@ -41,6 +41,7 @@ static const struct sc_scene scenes[] = {
     {"retyped", scene_retyped},
     {"much", scene_much},
     {"midst", scene_midst},
+    {"combed", scene_combed},
     {"view", scene_view},
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},

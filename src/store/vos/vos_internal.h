@@ -38,6 +38,9 @@ enum {
 	VOS_VIEWED_MAX = DATA_VIEW_BLOCKS_MAX * SPACE_BLOCK,
 	/* Inline data larger than this is shared when a segment is split, smaller is copied. */
 	VOS_COPY_MAX = 4096,
+	/* So is all once a transaction has logged this much: each of many cuts would copy the rest.
+	 */
+	VOS_COPY_LOG_MAX = HEAP_TX_LOG_MAX / 16,
 	VOS_PIECE_BYTES_MAX = DATA_VIEW_BLOCKS_MAX * SPACE_BLOCK,
 	/* Checksums of one piece, so that to cut it copies little. */
 	VOS_PIECE_SUMS_MAX = 8192,

@@ -220,7 +220,8 @@ vos_ver_cut(struct vos_tx *t, const struct vos_ver_df *ver, uint64_t start, uint
 		right->ext_off -= skip_blks * SPACE_BLOCK;
 		return blocks_free(t, ver->addr + left_blks, skip_blks - left_blks);
 	}
-	if (ver->kind == VOS_VER_INLINE && end - right_begin <= VOS_COPY_MAX)
+	if (ver->kind == VOS_VER_INLINE && end - right_begin <= VOS_COPY_MAX &&
+	    heap_tx_log_bytes(t->tx) < VOS_COPY_LOG_MAX)
 		return inline_copy(t, right, right_begin, end - right_begin);
 	if (ver->kind != VOS_VER_COUNTED) {
 		rc = ver_to_counted(t, left, end);
