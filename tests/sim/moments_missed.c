@@ -271,7 +271,7 @@ scene_midst(uint64_t seed)
 
 /* --- decisions in another order --- */
 
-enum { COMB_NR = 1000, COMB_REC = 4 * COMB_NR };
+enum { COMB_NR = 1000, COMB_REC = 4 * COMB_NR, COMB_ROUNDS = 10 };
 
 /* Every fourth record. */
 static void
@@ -293,33 +293,48 @@ comb_write(const struct obj *o, uint32_t client)
 	SC_RC(daos_obj_update(o->oh[client], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
 }
 
-/* Many small extents, then one over them. A member hears late of both, and may enter the second
- * first: then the first cuts it into many pieces, which no trial has seen. */
+static void co_fn
+comber(void *arg)
+{
+	for (uint32_t i = 0; i < COMB_ROUNDS; i++)
+		comb_write(arg, 0);
+}
+
+static void co_fn
+coverer(void *arg)
+{
+	uint8_t buf[COMB_REC];
+
+	memset(buf, 7, sizeof(buf));
+	for (uint32_t i = 0; i < COMB_ROUNDS; i++)
+		SC_RC(cells_io(arg, 1, DAOS_TX_NONE, true, 0, COMB_REC, buf));
+}
+
+/* Many small extents, and one over them, at the same time; a member hears late of them. They wait
+ * for each other, and all get through. */
 void
 scene_combed(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
-	struct stage *s = stage_open(seed, 3, 1, classes, 1, 12);
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 4);
 	uint8_t buf[COMB_REC];
 
-	memset(buf, 7, sizeof(buf));
 	s->deaf = AWAY;
 	sim_net_lose_if(s->sc.sn, untold, s);
 	for (uint32_t i = 0; i < s->obj_nr; i++) {
-		comb_write(&s->objs[i], i % 2); /* it asks client by client */
-		SC_RC(cells_io(&s->objs[i], 1 - i % 2, DAOS_TX_NONE, true, 0, COMB_REC, buf));
+		sc_spawn(&s->sc, 0, comber, &s->objs[i]);
+		sc_spawn(&s->sc, 1, coverer, &s->objs[i]);
 	}
 	sim_run_for(s->sc.sim, 3 * SC_SEC);
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
-	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	SC_CHECK(sc_join(&s->sc, 20 * SC_SEC));
+	sim_run_for(s->sc.sim, 3 * SC_SEC);
 	for (uint32_t node = 0; node < s->sc.conf.engine_nr; node++)
 		SC_CHECK(!stores_undecided(&s->sc, node));
-	sc_crash(&s->sc, 0);
-	sim_run_for(s->sc.sim, 8 * SC_SEC);
 	for (uint32_t i = 0; i < s->obj_nr; i++) {
-		memset(buf, 0, sizeof(buf));
 		SC_RC(cells_io(&s->objs[i], 1, DAOS_TX_NONE, false, 0, COMB_REC, buf));
-		SC_CHECK(memchr(buf, 0, sizeof(buf)) == NULL);
+		for (uint32_t k = 0; k < COMB_REC; k++)
+			SC_CHECK(buf[k] == (k % 4 == 0 ? buf[0] : 7));
 	}
 	stage_close(s);
 }

@@ -19,6 +19,8 @@ test('vos', executable('test_vos', 'test_vos.c', 'test_vos_values.c', 'test_vos_
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_dtx', executable('test_vos_dtx', 'test_vos_dtx.c', include_directories: inc,
   dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+test('vos_cuts', executable('test_vos_cuts', 'test_vos_cuts.c', include_directories: inc,
+  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
   dependencies: [vos_model_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
 test('vos_hist', executable('test_vos_hist', 'test_vos_hist.c', include_directories: inc,

@@ -248,6 +248,8 @@ prepare_once(struct prepare *p)
 	if (rc == 0)
 		rc = vos_order_ops(&t, &p->ops, &p->order);
 	if (rc == 0)
+		rc = vos_order_cuts(cont, p->in, &p->order);
+	if (rc == 0)
 		rc = trial(p);
 	/* records of another size may come when the punch of those there is decided */
 	if (rc == -DER_INVAL && vos_order_hidden(&t, &p->ops, &p->order) != 0)

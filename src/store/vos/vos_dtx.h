@@ -66,7 +66,8 @@ struct vos_touch {
 	uint32_t recx_nr; /* 0: all of it */
 	bool punch;       /* of a key */
 	uint8_t iod_type;
-	uint64_t rec_size; /* arrays; 0 = nothing is written, only punched */
+	uint64_t rec_size;  /* arrays; 0 = nothing is written, only punched */
+	uint32_t sum_bytes; /* arrays: of the piece that has most */
 };
 
 struct vos_intent {
@@ -87,8 +88,10 @@ struct vos_intent {
 	daos_recx_t *recx;
 	struct space_ext *ext; /* all its blocks */
 	uint32_t ext_nr;
-	uint64_t heap_bytes;   /* its commit may need */
-	uint64_t usual_bytes;  /* its commit mostly needs */
+	uint64_t heap_bytes;  /* its commit may need */
+	uint64_t usual_bytes; /* its commit mostly needs */
+	uint64_t
+	    cuts_bytes; /* of the log, that its commit may need for others that its trial missed */
 	struct heap_resv resv; /* of its commit */
 };
 

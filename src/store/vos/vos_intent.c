@@ -98,6 +98,12 @@ touch_update(struct vos_intent *in, const struct vos_update *up, uint32_t *recx_
 		t->recx_nr = iod->iod_nr;
 		memcpy(&in->recx[*recx_nr], iod->iod_recxs, iod->iod_nr * sizeof(*in->recx));
 		*recx_nr += iod->iod_nr;
+		for (uint32_t j = 0; j < up->iods[i].piece_nr; j++) {
+			const struct vos_piece *piece = &up->pieces[up->iods[i].piece_first + j];
+
+			if (piece->sum != NULL && piece->sum_bytes > t->sum_bytes)
+				t->sum_bytes = piece->sum_bytes;
+		}
 	}
 }
 

@@ -427,6 +427,56 @@ vos_order_hidden(const struct vos_tx *t, const struct vos_ops *ops, const struct
 	return c.blocked ? -DER_INPROGRESS : 0;
 }
 
+/* --- intents that cut each other --- */
+
+enum {
+	CUT_LOG = 512, /* beside the checksums, which each cut writes anew */
+	CUTS_LOG_MAX = HEAP_TX_LOG_MAX / 4,
+};
+
+struct cutting {
+	struct check c;
+	const struct vos_touch *own;
+};
+
+static bool
+cut_meets(const struct vos_touch *touch, void *arg)
+{
+	struct cutting *x = arg;
+	const struct vos_touch *own = x->own;
+	uint64_t sums = touch->sum_bytes > own->sum_bytes ? touch->sum_bytes : own->sum_bytes;
+	uint64_t bytes = 2 * ((uint64_t)touch->recx_nr + own->recx_nr - 1) * (CUT_LOG + sums);
+
+	if (touch->recx_nr == 0 || passed_over(x->c.order, &touch->intent->ref.id))
+		return true;
+	touch->intent->cuts_bytes += bytes;
+	own->intent->cuts_bytes += bytes;
+	if (touch->intent->cuts_bytes > CUTS_LOG_MAX || own->intent->cuts_bytes > CUTS_LOG_MAX)
+		blocked_by(&x->c, &touch->intent->ref);
+	return true;
+}
+
+int
+vos_order_cuts(const struct vos_cont *cont, struct vos_intent *in, const struct vos_order *order)
+{
+	struct cutting x = {.c = {.cont = cont, .order = order}};
+
+	in->cuts_bytes = 0;
+	for (uint32_t i = 0; i < in->touch_nr; i++) {
+		const struct vos_touch *t = &in->touch[i];
+		struct vos_scope scope = {.oid = &t->oid,
+					  .dkey = &t->dkey,
+					  .akey = &t->akey,
+					  .recx = t->recx,
+					  .recx_nr = t->recx_nr};
+
+		x.own = t;
+		if (t->recx_nr != 0)
+			vos_intents_overlap(cont, &scope, cut_meets, &x);
+	}
+	return x.c.blocked ? -DER_INPROGRESS : 0;
+}
+
 /* --- operations --- */
 
 int

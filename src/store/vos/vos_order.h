@@ -38,6 +38,13 @@ int vos_order_ops(struct vos_tx *t, const struct vos_ops *ops, const struct vos_
  * is decided. -DER_INPROGRESS: yes. */
 int vos_order_hidden(const struct vos_tx *t, const struct vos_ops *ops,
 		     const struct vos_order *order);
+/*
+ * An intent is about to be kept. Of two with the same records either may be committed first and cut
+ * the other, which no trial has seen. What that may cost is counted against both, also if nothing
+ * comes of this one. -DER_INPROGRESS: a commit might not fit a log record any more.
+ */
+int vos_order_cuts(const struct vos_cont *cont, struct vos_intent *in,
+		   const struct vos_order *order);
 /* The same as vos_order_ops() for a single one. */
 int vos_order_update(struct vos_tx *t, struct vos_update *up);
 int vos_order_punch(struct vos_tx *t, struct vos_punch *p, const struct vos_order *order);
