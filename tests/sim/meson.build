@@ -48,6 +48,8 @@ test('sim_scans', executable('test_sim_scans', 'test_scans.c', dependencies: sim
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_edges', executable('test_sim_edges', 'test_edges.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+test('sim_odd', executable('test_sim_odd', 'test_odd.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'test_verify.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: sim_cluster_dep),
