@@ -14,7 +14,6 @@
 
 #include <daos_prop.h>
 
-#include "base/log.h"
 #include "cluster.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -756,23 +755,149 @@ waiting(bool value)
 	free(buf);
 }
 
-int
-main(void)
+/* --- a stripe of very many pieces --- */
+
+enum { COMB_NR = 1000, COMB_STEP = 16 };
+
+/* One stripe, all of it. */
+static int co_fn
+stripe_io(struct world *w, uint8_t *buf, bool write)
 {
-	log_set_level(getenv("SIM_VERBOSE") != NULL ? LOG_LVL_INFO : LOG_LVL_NONE);
-	setvbuf(stdout, NULL, _IOLBF, 0);
+	daos_recx_t recx = {.rx_nr = STRIPE_BYTES};
+	struct io io;
+
+	io_init(&io, 0, buf, 1, STRIPE_BYTES);
+	io.iod.iod_type = DAOS_IOD_ARRAY;
+	io.iod.iod_recxs = &recx;
+	return write
+		   ? daos_obj_update(w->oh[0], DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, &io.sgl, NULL)
+		   : daos_obj_fetch(w->oh[0], DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, &io.sgl, NULL,
+				    NULL);
+}
+
+/* Every step-th byte of it is written over; also in `model`. */
+static void
+comb(struct world *w, uint8_t *model, uint32_t step)
+{
+	static daos_recx_t recxs[COMB_NR];
+	static uint8_t zeros[COMB_NR];
+
+	for (uint32_t at = 0; at < STRIPE_BYTES;) {
+		uint32_t nr = 0;
+		struct io io;
+
+		for (; nr < COMB_NR && at < STRIPE_BYTES; at += step) {
+			recxs[nr++] = (daos_recx_t){.rx_idx = at, .rx_nr = 1};
+			model[at] = 0;
+		}
+		io_init(&io, 0, zeros, 1, nr);
+		io.iod.iod_type = DAOS_IOD_ARRAY;
+		io.iod.iod_nr = nr;
+		io.iod.iod_recxs = recxs;
+		SC_RC(daos_obj_update(w->oh[0], DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, &io.sgl,
+				      NULL));
+	}
+}
+
+static void
+check_without_each(struct world *w, const uint8_t *model)
+{
+	static uint8_t buf[STRIPE_BYTES];
+
+	for (uint32_t n = 0; n < w->sc.conf.engine_nr; n++) {
+		sc_stop(&w->sc, n);
+		SC_RC(stripe_io(w, buf, false));
+		SC_CHECK(memcmp(buf, model, STRIPE_BYTES) == 0);
+		sc_start(&w->sc, n);
+		SC_CHECK(sc_wait_whole(&w->sc, "ec", 30 * SC_SEC));
+	}
+}
+
+/* An engine missed a stripe, and takes part in thousands of writes into it before it has its cell:
+ * they cut that more often than one transaction can. */
+static void
+combed_behind(uint32_t gone)
+{
+	static uint8_t model[STRIPE_BYTES];
+	static struct world w;
+
+	world_open(&w, 3, OC_EC_2P1G1, "combed_behind() in test_ec_values.c");
+	memset(model, 7, sizeof(model));
+	sc_stop(&w.sc, gone);
+	SC_RC(stripe_io(&w, model, true));
+	sim_net_lose_if(w.sc.sn, catches_up, NULL);
+	sc_start(&w.sc, gone);
+	SC_CHECK(sc_wait_joined(&w.sc, 60 * SC_SEC));
+	sim_run_for(w.sc.sim, 5 * SC_SEC);
+	comb(&w, model, COMB_STEP);
+	sim_net_lose_if(w.sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&w.sc, "ec", 30 * SC_SEC));
+	check_without_each(&w, model);
+	world_close(&w);
+}
+
+/* What is damaged under one checksum is seen in a hundred pieces: all of them are repaired. */
+static void
+combed_damaged(void)
+{
+	static uint8_t model[STRIPE_BYTES];
+	static struct world w;
+	char name[64];
+
+	world_open(&w, 3, OC_RP_2G1, "combed_damaged() in test_ec_values.c");
+	memset(model, 7, sizeof(model));
+	SC_RC(stripe_io(&w, model, true));
+	comb(&w, model, 16 * COMB_STEP);
+	for (uint32_t n = 0; n < 3; n++) {
+		data_name(&w, n, name);
+		damage(&w, n, name);
+		stores_scrub(&w.sc, 1);
+		sim_run_for(w.sc.sim, 5 * SC_SEC);
+		stores_scrub(&w.sc, 0);
+	}
+	SC_CHECK(stores_repairs(&w.sc).repaired_nr > 0);
+	check_without_each(&w, model);
+	world_close(&w);
+}
+
+static void
+scene_values(uint64_t seed)
+{
 	space();
 	beside();
 	removed();
 	damaged();
 	missed();
 	lost();
-	left_over();
 	needed();
-	repaired(1);
-	repaired(3);
 	folded();
 	waiting(false);
 	waiting(true);
+}
+
+static void
+scene_repairs(uint64_t seed)
+{
+	left_over();
+	repaired(1);
+	repaired(3);
+}
+
+static void
+scene_combs(uint64_t seed)
+{
+	combed_damaged();
+	combed_behind(1); /* has data */
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {{"values", scene_values},
+						 {"repairs", scene_repairs},
+						 {"combs", scene_combs},
+						 {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;
 }

@@ -56,7 +56,7 @@ struct odd {
 	uint8_t *buf, *keys;
 	daos_recx_t recxs[COMB_MAX];
 	uint32_t catch_nr; /* messages of who catches up */
-	bool may_catch;
+	uint64_t catch_ns; /* before then these are lost */
 };
 
 static uint64_t done_nr, refused_nr;
@@ -295,7 +295,7 @@ work(struct odd *o, uint32_t nr)
 		uint64_t what = roll(o, 24);
 		int rc;
 
-		if (what == 0 && o->snaps && o->may_catch)
+		if (what == 0 && o->snaps && sim_now_ns(o->sc.sim) >= o->catch_ns)
 			snapshot_or_not(o);
 		if (what == 1)
 			sim_run_for(o->sc.sim, 5 * SC_SEC); /* stripes are folded */
@@ -319,7 +319,7 @@ catch_lost(const struct sim_net_msg *msg, void *arg)
 	bool catches = sc_msg_has(msg, OPC_CATCH, 0);
 
 	o->catch_nr += catches;
-	return catches && !o->may_catch;
+	return catches && sim_now_ns(o->sc.sim) < o->catch_ns;
 }
 
 static void
@@ -359,14 +359,13 @@ absence(struct odd *o)
 		leave(o, second_node(o, node));
 	work(o, 20);
 	check_all(o);
-	o->may_catch = false;
+	o->catch_ns = sim_now_ns(o->sc.sim) + 25 * SC_SEC;
 	sc_start(&o->sc, node);
 	if (two)
 		sc_start(&o->sc, second_node(o, node));
 	sim_run_for(o->sc.sim, 5 * SC_SEC);
-	/* It takes part, and lacks what was before. Records of a new size would wait for that. */
-	work(o, o->resizes ? 0 : 15);
-	o->may_catch = true;
+	work(o, 15); /* it takes part, and lacks what was before; some changes wait for that */
+	o->catch_ns = 0;
 	limit = o->catch_nr + 2 * o->shape->engine_nr + (uint32_t)roll(o, 20);
 	for (uint32_t i = 0; o->catch_nr < limit && i < 100000; i++)
 		sim_run_for(o->sc.sim, SC_MS / 10);
@@ -451,8 +450,7 @@ odd_open(struct odd *o, uint64_t seed)
 	bool nvme = draw(&rnd) % 4 != 0;
 
 	*o = (struct odd){.shape = &shapes[seed % (sizeof(shapes) / sizeof(shapes[0]))],
-			  .resizes = draw(&rnd) % 2 == 0,
-			  .may_catch = true};
+			  .resizes = draw(&rnd) % 2 == 0};
 	do {
 		o->cell = ONE_OF(draw(&rnd), 4096, 4096, 8192, 65536);
 		o->rec_size = ONE_OF(draw(&rnd), 1, 1, 3, 7, 24);

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/iov.h"
 #include "server/dtx/catch.h"
 
 /* What comes was done elsewhere, perhaps before a snapshot that is there already. */
@@ -196,6 +195,49 @@ run_take(struct reader *stream, bool copies, struct reader *ret_run)
 
 /* --- entering --- */
 
+static int co_fn
+write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
+{
+	const struct iovec *iov;
+	struct vos_update *up;
+	uint32_t nr;
+	int rc = vos_update_begin(vos, io, &up);
+
+	if (rc != 0)
+		return rc;
+	iov = vos_update_iov(up, 0, &nr);
+	for (uint64_t i = 0, off = 0; io->iods->iod_size > 0 && i < nr; off += iov[i++].iov_len) {
+		if (io->lost)
+			memset(iov[i].iov_base, 0, iov[i].iov_len);
+		else
+			memcpy(iov[i].iov_base, data + off, iov[i].iov_len);
+	}
+	return vos_update_end(up);
+}
+
+int co_fn
+dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
+{
+	int rc = write_once(vos, io, data);
+	daos_iod_t iod = *io->iods;
+	struct vos_io part = *io;
+	daos_recx_t half;
+
+	if (rc != -DER_REC2BIG || iod.iod_type != DAOS_IOD_ARRAY || iod.iod_recxs->rx_nr < 2)
+		return rc;
+	half = (daos_recx_t){.rx_idx = iod.iod_recxs->rx_idx, .rx_nr = iod.iod_recxs->rx_nr / 2};
+	iod.iod_recxs = &half;
+	part.iods = &iod;
+	rc = dtx_catch_write(vos, &part, data);
+	if (rc != 0)
+		return rc;
+	if (data != NULL)
+		data += half.rx_nr * iod.iod_size;
+	half.rx_idx += half.rx_nr;
+	half.rx_nr = io->iods->iod_recxs->rx_nr - half.rx_nr;
+	return dtx_catch_write(vos, &part, data);
+}
+
 /* One run. */
 struct apply {
 	struct catch_into *into;
@@ -273,10 +315,6 @@ apply_value(struct apply *a, struct change *c)
 	    .lost = lost,
 	    .order = order_to(&a->into->oid),
 	};
-	const struct iovec *iov;
-	struct vos_update *up;
-	uint32_t iov_nr;
-	int rc;
 
 	if (is_computed(c->rec))
 		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
@@ -284,15 +322,7 @@ apply_value(struct apply *a, struct change *c)
 		return -DER_CSUM; /* the object that it would replace may still have that */
 	if (!single && c->size > 0 && in_parity(a, &c->recx, c->epoch))
 		return 0;
-	rc = vos_update_begin(a->into->vos, &io, &up);
-	if (rc != 0)
-		return rc;
-	iov = vos_update_iov(up, 0, &iov_nr);
-	for (uint32_t i = 0; lost && i < iov_nr; i++)
-		memset(iov[i].iov_base, 0, iov[i].iov_len);
-	if (c->size > 0 && !lost)
-		iov_from_buf(iov, (int)iov_nr, 0, c->data, c->len);
-	return vos_update_end(up);
+	return dtx_catch_write(a->into->vos, &io, c->data);
 }
 
 /* alone: nobody else of this stream holds room. */

@@ -44,6 +44,7 @@ struct dtx_stats {
 	uint64_t adopted_nr; /* intents of former leaders that were decided here */
 	uint64_t anew_nr;    /* objects with a damaged index that were made anew */
 };
+struct vos_cont;
 struct vos_io;
 enum { DTX_COMPUTED = 1 };
 struct dtx_svc {
@@ -89,6 +90,11 @@ void co_fn dtx_svc_fini(struct dtx_svc *svc);
 
 /* Some pool has another map. */
 void dtx_map_changed(struct dtx_svc *svc);
+
+/* Enter a version that was missed: an update of one iod with one extent, or of a single value. An
+ * extent that cuts too much of what is here for one transaction is entered in parts. io->lost: no
+ * data are read. */
+int co_fn dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data);
 
 /* The index of an object shard seems to be damaged here: have it made anew from another member.
  * True: that is under way, and may help. */

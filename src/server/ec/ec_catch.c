@@ -113,24 +113,6 @@ is_lost(const struct ec_bound *b, int rc, uint32_t *lost_nr)
 	       conf.csum_type != DAOS_PROP_CO_CSUM_OFF;
 }
 
-/* An update of one iod. */
-static int co_fn
-write_all(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
-{
-	const struct iovec *iov;
-	struct vos_update *up;
-	uint32_t nr;
-	int rc;
-
-	rc = vos_update_begin(vos, io, &up);
-	if (rc != 0)
-		return rc;
-	iov = vos_update_iov(up, 0, &nr);
-	for (uint32_t i = 0; i < nr; data += iov[i++].iov_len)
-		memcpy(iov[i].iov_base, data, iov[i].iov_len);
-	return vos_update_end(up);
-}
-
 static int co_fn
 enter(const struct cell *c, const uint8_t *data, bool lost)
 {
@@ -143,7 +125,7 @@ enter(const struct cell *c, const uint8_t *data, bool lost)
 	io.iods = &iod;
 	io.hold = 0;
 	io.lost = lost;
-	return write_all(c->b->g.vos, &io, data);
+	return dtx_catch_write(c->b->g.vos, &io, data);
 }
 
 static int co_fn
@@ -228,7 +210,6 @@ cell_catch(const struct cell *c)
 			break;
 		}
 		if (is_lost(c->b, rc, &lost_nr)) {
-			memset(buf, 0, len);
 			rc = enter(c, buf, true);
 			break;
 		}
@@ -290,7 +271,7 @@ part_enter(const struct ec_bound *b, const struct vos_io *from, const uint8_t *d
 	iod.iod_size = len;
 	io.iods = &iod;
 	io.lost = lost;
-	return write_all(b->g.vos, &io, data);
+	return dtx_catch_write(b->g.vos, &io, data);
 }
 
 /* Has it come with the change? Damaged or not: repairs are made elsewhere. */
@@ -330,7 +311,6 @@ part_get(struct ec_bound *b, const struct vos_io *io, uint8_t *buf, uint64_t len
 		if (vos_anew_is(&io->oid))
 			return not_now(rc);
 		if (is_lost(b, rc, &lost_nr)) {
-			memset(buf, 0, len);
 			return part_enter(b, io, buf, len, true);
 		}
 		if (n == TRIES_MAX || is_over(b))

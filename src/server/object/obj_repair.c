@@ -524,17 +524,13 @@ look_again(struct mend *m)
 				    xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull);
 }
 
+/* The first parts of it that are still seen. */
 static int co_fn
-mend_cont(struct mend *m)
+mend_parts(struct mend *m, const struct vos_damage *d)
 {
 	struct dtx_group *group;
-	int rc;
+	int rc = vos_damage_look(m->vos, d, &m->seen);
 
-	rc = cont_vos(m->cont, false, &m->vos);
-	if (rc == 0 && m->vos == NULL)
-		rc = -DER_NONEXIST;
-	if (rc == 0)
-		rc = vos_damage_look(m->vos, &m->it->d, &m->seen);
 	if (rc == 0 && m->seen.nr == 0) {
 		look_again(m);
 		rc = -DER_NONEXIST;
@@ -552,8 +548,33 @@ mend_cont(struct mend *m)
 	if (rc == 0)
 		rc = mend_from_any(m, group);
 	free(m->sum);
+	m->sum = NULL;
 	free(group);
-	return rc == 0 && m->seen.more ? -DER_AGAIN : rc;
+	return rc;
+}
+
+/* What was written over it may have left very many. Those that are repaired keep their epoch, so
+ * a look from the beginning would find them again. */
+static int co_fn
+mend_cont(struct mend *m)
+{
+	struct vos_damage left = m->it->d;
+	int rc = cont_vos(m->cont, false, &m->vos);
+
+	if (rc != 0 || m->vos == NULL)
+		return rc != 0 ? rc : -DER_NONEXIST;
+	for (;;) {
+		const daos_recx_t *last;
+
+		rc = mend_parts(m, &left);
+		if ((rc != 0 && rc != -DER_NONEXIST) || !m->seen.more)
+			return rc;
+		if (rc != 0 || m->svc->repair.stopping)
+			return -DER_AGAIN; /* one of these was overwritten just now */
+		last = &m->seen.recxs[m->seen.nr - 1];
+		left.recx.rx_nr -= last->rx_idx + last->rx_nr - left.recx.rx_idx;
+		left.recx.rx_idx = last->rx_idx + last->rx_nr;
+	}
 }
 
 static int co_fn
