@@ -79,13 +79,16 @@ overwritten(const struct cell *c, bool *ret_yes)
 }
 
 /* It could not be computed: can this member do without it? released: somebody has said that it does
- * not have its own any more, so no snapshot needs them. */
+ * not have its own any more, so no snapshot needs them. Until then parity refers to a cell of data,
+ * whatever was written over it, and others are computed from it. */
 static bool co_fn
 is_needless(const struct cell *c, bool released)
 {
 	const struct ec_bound *b = c->b;
 	bool newer = false;
 
+	if (!released && !ec_is_parity(&b->g.l, b->g.me))
+		return false;
 	if (!released &&
 	    (cont_snaps_newest(b->cont) >= c->io->epoch || cont_snaps_unsure(b->cont, b->g.vos)))
 		return false;
