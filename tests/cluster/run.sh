@@ -184,6 +184,7 @@ kill_system() { # kill -9 of server and engines during a copy: the files are sou
 	# shellcheck disable=SC2086
 	kill -9 "$server" $pids
 	for p in $server $pids; do while [ -e "/proc/$p/exe" ]; do sleep 0.05; done; done
+	for p in "$work"/sys/storage/engine*/*/; do flock -w 120 "$p" true; done # other threads than the first may wait for the disk
 	verify_targets
 	md5sum "$work"/sys/storage/engine*/scm/*.wal >"$work/wal.md5"
 	verify_targets

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <daos_errno.h>
 
@@ -178,32 +179,42 @@ find_nvme(struct dump *d)
 	return 0;
 }
 
+/* An engine that was killed keeps its lock until the last of its threads is back from the disk. */
 static int
-open_failed(struct dump *d, const char *path, int rc)
+open_dir(struct dump *d, const char *path, struct dev_dir **ret_dir)
 {
+	enum { TRIES_MAX = 150, PAUSE_US = 20000 };
+	bool force = cli_flag(d->cli, "force-read");
+	int rc;
+
+	for (int n = 0;; n++) {
+		rc = dev_dir_open_files_ro(path, force, ret_dir);
+		if (rc != -DER_BUSY || n == TRIES_MAX)
+			break;
+		usleep(PAUSE_US);
+	}
 	if (rc == -DER_BUSY)
 		return cli_fail(d->cli, rc,
 				"%s: an engine has these files open; stop it first (or use "
 				"--force-read to look at what may be changing)",
 				path);
-	return cli_fail_der(d->cli, rc, "%s", path);
+	return rc == 0 ? 0 : cli_fail_der(d->cli, rc, "%s", path);
 }
 
 static int
 open_dirs(struct dump *d)
 {
-	bool force = cli_flag(d->cli, "force-read");
 	struct dev_dir *lower;
 	int rc;
 
-	rc = dev_dir_open_files_ro(d->path, force, &d->scm);
+	rc = open_dir(d, d->path, &d->scm);
 	if (rc != 0)
-		return open_failed(d, d->path, rc);
+		return rc;
 	rc = find_nvme(d);
 	if (rc == 0 && d->nvme_path != NULL) {
-		rc = dev_dir_open_files_ro(d->nvme_path, force, &d->nvme);
+		rc = open_dir(d, d->nvme_path, &d->nvme);
 		if (rc != 0)
-			return open_failed(d, d->nvme_path, rc);
+			return rc;
 		rc = dev_dir_tiers(d->scm, d->nvme, &d->tiers);
 	}
 	lower = d->tiers != NULL ? d->tiers : d->scm;

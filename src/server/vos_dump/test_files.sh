@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What vos_dump says when files are missing, cut short, or named twice.
+# What vos_dump says when files are missing, cut short, named twice, or still locked.
 #
 #   test_files.sh VOS_DUMP SAMPLE     (the program; tests/formats/sample.tar.xz: one pool with one target)
 set -euo pipefail
@@ -22,6 +22,9 @@ finds() { # finds WHAT TEXT [ARGUMENT...]: after WHAT was done, verify fails and
 fresh
 "$vos_dump" list "$dir/scm" >"$dir/once"
 "$vos_dump" -n "$dir/scm/." list "$dir/scm" | diff -u "$dir/once" -
+flock "$dir/scm" sh -c 'touch "$1"; sleep 0.3' - "$dir/locked" & # as an engine that was killed, and still waits for its disk
+until [ -e "$dir/locked" ]; do sleep 0.01; done
+"$vos_dump" list "$dir/scm" | diff -u "$dir/once" -
 for file in "$pool.0.heap" "$pool.0.wal" "$pool.0.data"; do
 	size=$(stat -c %s "$dir/scm/$file")
 	for left in $((size / 2)) 4096 100 0; do
