@@ -57,7 +57,7 @@ TESTS = {
     "too-wide": (MOMENTS, ["too-wide"]),
     "large-cells": (MOMENTS, ["large-cells"]),
     "view": (MOMENTS, ["view"]),
-    "missed": (MOMENTS, ["view-missed", "old-parity", "snapshot-missed"], SEEDS),
+    "missed": (MOMENTS, ["view-missed", "old-parity", "snapshot-missed", "covered-missed"], SEEDS),
     "deaf": (MOMENTS, ["deaf"], SEEDS),
     "untold": (MOMENTS, ["untold"], SEEDS),
     "unheard": (MOMENTS, ["unheard"]),
@@ -241,6 +241,8 @@ MUTANTS = [
     ("who was not given old parity trusts its history", "../server/dtx/catch_walk.c", "k->left_out |= nr > 0;", "", "missed"),
     ("a hidden cell is given up although a snapshot needs it", "../server/ec/ec_catch.c",
      "if (is_needless(c, released)) {", "if (is_needless(c, true)) {", "missed"),
+    ("a cell is given up although parity refers to it", "../server/ec/ec_catch.c",
+     "if (!released && !ec_is_parity(&b->g.l, b->g.me)) return false;", "", "missed"),
     # --- members of the management service
     ("a change of members that was cut off stays in force", "../cluster/raft/rnode_io.c",
      "rnode_conf_cut(node_of(io), index);", "", "members"),

@@ -92,6 +92,7 @@ void scene_view(uint64_t seed);
 void scene_old_parity(uint64_t seed);
 void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
+void scene_covered_missed(uint64_t seed);
 
 /* moments_damage.c */
 void scene_damaged(uint64_t seed);

@@ -379,6 +379,45 @@ scene_snapshot_missed(uint64_t seed)
 	stage_close(s);
 }
 
+static bool
+some_cells_no_folds(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_EC_HOLD, 0) || some_cells(msg, arg);
+}
+
+/* So is one that parts have covered since: until they are folded the other cell is computed from
+ * it. */
+void
+scene_covered_missed(uint64_t seed)
+{
+	enum { STRIPE_NR = 8, STRIPE_REC = 2 * CELL_REC, OTHER = 2 };
+	uint32_t away, nodes[SC_ENGINES_MAX];
+	struct stage *s = stage_missed(seed, &away);
+	const struct obj *o = &s->objs[0];
+	daos_key_t dkey;
+
+	for (uint32_t i = 0; i < STRIPE_NR; i++) {
+		memset(any_cells, 1, STRIPE_REC);
+		SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, i * STRIPE_REC, STRIPE_REC, any_cells));
+		memset(any_cells, 2, CELL_REC);
+		SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, i * STRIPE_REC, CELL_REC, any_cells));
+	}
+	sim_net_lose_if(s->sc.sn, some_cells_no_folds, s);
+	sc_start(&s->sc, away);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, o->oid, &dkey, nodes);
+	sc_crash(&s->sc, nodes[OTHER]);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC) && sc_folded_nr(&s->sc) == 0);
+	for (uint32_t i = 0; i < STRIPE_NR; i++) {
+		SC_RC(cells_io(o, 1, DAOS_TX_NONE, false, i * STRIPE_REC, STRIPE_REC, any_cells));
+		for (uint32_t k = 0; k < STRIPE_REC; k++)
+			SC_CHECK(any_cells[k] == (k < CELL_REC ? 2 : 1));
+	}
+	stage_close(s);
+}
+
 /*
  * The member with parity has an old one, for a transaction; a fold has replaced it, and one data
  * member has let go of its cell, but for a snapshot's. The other comes back, and fetches from

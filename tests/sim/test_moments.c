@@ -45,6 +45,7 @@ static const struct sc_scene scenes[] = {
     {"view", scene_view},
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},
+    {"covered-missed", scene_covered_missed},
     {"old-parity", scene_old_parity},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},
