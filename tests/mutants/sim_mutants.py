@@ -57,7 +57,7 @@ TESTS = {
     "too-wide": (MOMENTS, ["too-wide"]),
     "large-cells": (MOMENTS, ["large-cells"]),
     "view": (MOMENTS, ["view"]),
-    "missed": (MOMENTS, ["view-missed", "old-parity", "snapshot-missed", "covered-missed"], SEEDS),
+    "missed": (MOMENTS, ["view-missed", "old-parity", "snapshot-missed", "covered-missed", "parity-void"], SEEDS),
     "deaf": (MOMENTS, ["deaf"], SEEDS),
     "untold": (MOMENTS, ["untold"], SEEDS),
     "unheard": (MOMENTS, ["unheard"]),
@@ -243,6 +243,7 @@ MUTANTS = [
      "if (is_needless(c, released)) {", "if (is_needless(c, true)) {", "missed"),
     ("a cell is given up although parity refers to it", "../server/ec/ec_catch.c",
      "if (!released && !ec_is_parity(&b->g.l, b->g.me)) return false;", "", "missed"),
+    ("parity is compared with cells that are gone", "../server/ec/ec_scrub.c", "|| is_void(g, &st)", "", "missed"),
     # --- members of the management service
     ("a change of members that was cut off stays in force", "../cluster/raft/rnode_io.c",
      "rnode_conf_cut(node_of(io), index);", "", "members"),

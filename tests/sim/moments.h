@@ -93,6 +93,7 @@ void scene_old_parity(uint64_t seed);
 void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
 void scene_covered_missed(uint64_t seed);
+void scene_parity_void(uint64_t seed);
 
 /* moments_damage.c */
 void scene_damaged(uint64_t seed);

@@ -5,6 +5,7 @@
 #include "moments.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "stores.h"
 
 enum { LONG_WAY_MS = 20 };
 
@@ -380,9 +381,15 @@ scene_snapshot_missed(uint64_t seed)
 }
 
 static bool
+no_folds(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_EC_HOLD, 0);
+}
+
+static bool
 some_cells_no_folds(const struct sim_net_msg *msg, void *arg)
 {
-	return sc_msg_has(msg, OPC_EC_HOLD, 0) || some_cells(msg, arg);
+	return no_folds(msg, arg) || some_cells(msg, arg);
 }
 
 /* So is one that parts have covered since: until they are folded the other cell is computed from
@@ -415,6 +422,37 @@ scene_covered_missed(uint64_t seed)
 		for (uint32_t k = 0; k < STRIPE_REC; k++)
 			SC_CHECK(any_cells[k] == (k < CELL_REC ? 2 : 1));
 	}
+	stage_close(s);
+}
+
+/* One of two stripes is written whole while the member with parity is away. Until it is folded the
+ * old parity is there, but not its cells: that is nothing for scrubbing to report. */
+void
+scene_parity_void(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	enum { PARITY };
+	struct stage *s = stage_open(seed, 4, 1, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_key_t dkey;
+	uint64_t bad;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	write_cells(s, 2 * CELL_REC, 1);
+	SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, 2 * CELL_REC, 2 * CELL_REC, any_cells));
+	sim_run_for(s->sc.sim, SC_SEC);
+	sc_crash(&s->sc, nodes[PARITY]);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	write_cells(s, 2 * CELL_REC, 2);
+	sim_net_lose_if(s->sc.sn, no_folds, NULL);
+	sc_start(&s->sc, nodes[PARITY]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	stores_scrub(&s->sc, 1);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	stores_scrub(&s->sc, 0);
+	SC_CHECK(stores_compared(&s->sc, &bad) > 0 && bad == 0 && sc_folded_nr(&s->sc) == 0);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	stage_close(s);
 }
 

@@ -46,6 +46,7 @@ static const struct sc_scene scenes[] = {
     {"view-missed", scene_view_missed},
     {"snapshot-missed", scene_snapshot_missed},
     {"covered-missed", scene_covered_missed},
+    {"parity-void", scene_parity_void},
     {"old-parity", scene_old_parity},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},

@@ -34,6 +34,18 @@ next_folded(const struct ec_group *g, const struct ec_key *key, uint64_t *stripe
 	return -DER_NONEXIST;
 }
 
+/* Is every record newer than the parity? A whole stripe that was written while nobody with parity
+ * was live has come as replicas, and the cells beneath it are gone. */
+static bool
+is_void(const struct ec_group *g, const struct ec_state *st)
+{
+	uint64_t nr = 0;
+
+	for (uint32_t i = 0; i < st->nr; i++)
+		nr += st->part[i].recx.rx_nr;
+	return nr == ec_stripe_rec(&g->l);
+}
+
 /* What is wrong, and with whom. */
 struct finding {
 	const char *what;
@@ -91,7 +103,7 @@ ec_scrub_next(const struct ec_group *g, const struct ec_key *key, uint64_t *stri
 		rc = ec_state_get(g, key, &recx, UINT64_MAX, false, &st);
 		if (rc != 0)
 			break;
-		if (st.parity == 0) { /* unfolded meanwhile */
+		if (st.parity == 0 || is_void(g, &st)) { /* 0: unfolded meanwhile */
 			ec_state_fini(&st);
 			break;
 		}
