@@ -165,6 +165,9 @@ MUTANTS = [
      "heap_page_crc(s->buf + (size_t)i * HEAP_PAGE) == s->crc[i])", "true)", "heap_damage"),
     ("scrubbing ends at damaged metadata", "vos/vos_scrub.c",
      "if (rc == -DER_CSUM) rc = pass_damage(s);", "", "vos_damage"),
+    ("damage to the tree of objects is not told from that of one", "vos/vos_common.c",
+     "i < sizeof(roots) / sizeof(roots[0])", "i < 2", "vos_damage"),
+    ("nobody hears of damage that scrubbing finds", "heap/heap_scrub.c", "if (s.bad_nr > 0)", "if (false)", "vos_damage"),
     ("allocation does not declare the map", AL,
      "rc = heap_tx_add(tx, map_at(a, idx) + bit / 8, 1); if (rc == 0) rc = heap_tx_write(tx, desc_at(a, idx) +"
      " offsetof(struct slab_df, free_nr), &d.free_nr",

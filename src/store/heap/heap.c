@@ -354,6 +354,13 @@ heap_xs(const struct heap *heap)
 }
 
 void
+heap_on_damage(struct heap *heap, void (*fn)(void *arg), void *arg)
+{
+	heap->damage_fn = fn;
+	heap->damage_arg = arg;
+}
+
+void
 heap_on_durable(struct heap *heap, struct durable_cb *cb, uint64_t lsn)
 {
 	wal_on_durable(heap->wal, cb, lsn);

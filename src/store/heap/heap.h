@@ -336,6 +336,8 @@ int co_fn heap_wait_durable(struct heap *heap, uint64_t lsn);
  * heap failed or is being closed (rc != 0). Runs at once when already durable. Callbacks fire in
  * lsn order and must be registered in lsn order (the hook of a commit is the place). */
 void heap_on_durable(struct heap *heap, struct durable_cb *cb, uint64_t lsn);
+/* fn is told each time that a page cannot be had for damage. Must not yield, nor use the heap. */
+void heap_on_damage(struct heap *heap, void (*fn)(void *arg), void *arg);
 
 /*
  * When checkpoints run, from now on: idle_ms after the first change since the last one (0 = 5000,

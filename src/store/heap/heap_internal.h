@@ -165,8 +165,17 @@ struct heap {
 	uint64_t ckpt_started, ckpt_done;
 	uint64_t dw_seq;
 
+	void (*damage_fn)(void *arg); /* NULL: nobody is told */
+	void *damage_arg;
 	struct heap_stats stats;
 };
+
+static inline void
+heap_damage_tell(const struct heap *heap)
+{
+	if (heap->damage_fn != NULL)
+		heap->damage_fn(heap->damage_arg);
+}
 
 /* heap_page.c */
 /* Reserved memory, zeroed, in small pages; NULL: none. Released with munmap(). */

@@ -294,6 +294,7 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 	if (rc == 0 &&
 	    (sum->magic != HEAP_SUM_MAGIC || sum->idx != idx || sum->crc != heap_sum_crc(sum))) {
 		log_err("%s: block %u of the checksum table is damaged", heap->pages->name, idx);
+		heap_damage_tell(heap);
 		rc = -DER_CSUM;
 	}
 	/* Somebody else may have been faster. */
@@ -330,6 +331,7 @@ page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
 	log_err("%s: page %u (device offset %#llx) does not match its checksum", heap->pages->name,
 		idx, (unsigned long long)(heap->super.page_blk + idx) * DEV_BLOCK);
 	heap->stats.damaged_nr++;
+	heap_damage_tell(heap);
 	return -DER_CSUM;
 }
 

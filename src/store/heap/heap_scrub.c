@@ -178,6 +178,8 @@ heap_scrub_step(struct heap *heap, uint64_t max_bytes, uint32_t *page, uint64_t 
 	if (*page >= heap->page_nr)
 		*page = 0;
 	*ret_bad_nr = s.bad_nr;
+	if (s.bad_nr > 0)
+		heap_damage_tell(heap);
 	if (s.table != NULL)
 		dev_buf_free(s.table, DEV_BLOCK);
 	if (s.buf != NULL)

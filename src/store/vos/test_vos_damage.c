@@ -2,11 +2,14 @@
  * One bit wrong in the metadata of one value: scrubbing and aggregation pass over it and do
  * everything else, and so does the reclamation of a container that is destroyed. Nor are changes of
  * other objects concerned, though there is room beside the damage.
+ *
+ * Damage to what objects have in common is told from that.
  */
 #include "store/vos/test_vos_util.h"
 
 #include "store/heap/heap_internal.h"
-#include "store/vos/vos_internal.h"
+#include "store/space/space_format.h"
+#include "store/vos/vos_dtx.h"
 
 enum {
 	OBJS = 200,
@@ -176,10 +179,145 @@ test_damaged(void **state)
 	tpool_fini(&d.t);
 }
 
+/* --- what objects have in common --- */
+
+enum common { ONE_OBJECT, OBJECTS, IDENTITIES, ATTEMPTS, INTENT, SPACE_MAP, COMMON_NR };
+
+static int
+last_node(void *arg, uint64_t off)
+{
+	*(uint64_t *)arg = off;
+	return 0;
+}
+
+static uint64_t
+common_off(const struct damage *d, enum common what)
+{
+	static const size_t roots[] = {[OBJECTS] = offsetof(struct vos_cont_df, objs),
+				       [IDENTITIES] = offsetof(struct vos_cont_df, opids),
+				       [ATTEMPTS] = offsetof(struct vos_cont_df, dtxs)};
+	struct heap *heap = d->t.pool->heap;
+	const struct space_df *space = (const void *)&d->t.pool->df->space;
+	uint64_t off = 0, nr;
+
+	if (what == ONE_OBJECT)
+		return (d->page - heap->super.page_blk) * HEAP_PAGE;
+	if (what == INTENT)
+		return list_first(&d->cont->intents->all, struct vos_intent, link)->body_off;
+	if (what == SPACE_MAP)
+		return ((const struct space_group_df *)heap_ptr(heap, space->table))->map;
+	btree_verify(btree_at(heap, d->cont->df_off + roots[what]), last_node, &off, &nr);
+	return off;
+}
+
+/* So many of each, one kind after the other, that the last ones have pages to themselves. */
+static int co_fn
+fill_common(struct damage *d)
+{
+	enum { NR = 1100, LONG = 3 * SPACE_BLOCK };
+	static uint8_t data[LONG];
+	struct vos_op op = {.kind = VOS_OP_PUNCH, .oid = oid_of(1)};
+	struct vos_dtx_ref ref = {.attempt = 1};
+
+	check_rc(fill(d), 0);
+	check_rc(
+	    tput(d->cont, oid_of(1), ++d->epoch, 0, skey("e"), "a", NULL, LONG, data, LONG, NULL),
+	    0);
+	for (uint64_t n = 1; n <= NR; n++)
+		check_rc(tput(d->cont, oid_of(OBJS + n), ++d->epoch, 0, skey("d"), "a", NULL, 1,
+			      data, 1, NULL),
+			 0);
+	for (uint64_t n = 1; n <= NR; n++)
+		check_rc(tput(d->cont, oid_of(2), ++d->epoch, 0, skey("d"), "a", NULL, 1, data, 1,
+			      &(struct vos_opid){.client = {n}, .seq = 1, .low_seq = 1}),
+			 0);
+	for (uint64_t n = 1; n <= NR; n++) {
+		ref.id = (struct vos_dtx_id){.client = {n, 1}, .seq = 1};
+		ref.epoch = ++d->epoch;
+		check_rc(vos_dtx_prepare(d->cont, &ref, 1, NULL, 0, &op, 1, NULL), 0);
+		if (n < NR)
+			check_rc(vos_dtx_abort(d->cont, &ref), 0);
+	}
+	return 0;
+}
+
+static void
+count(void *arg)
+{
+	++*(uint32_t *)arg;
+}
+
+static bool
+is_wanted(void *arg)
+{
+	return arg == NULL;
+}
+
+static int co_fn
+scrub_pages(struct vos_pool *pool)
+{
+	uint32_t pos = 0, bad_nr;
+	uint64_t bytes;
+
+	do
+		check_rc(vos_pool_scrub(pool, 1 << 20, &pos, &bytes, &bad_nr), 0);
+	while (pos != 0);
+	return 0;
+}
+
+static int
+common(void *arg)
+{
+	struct damage *d = arg;
+	struct tpool *t = &d->t;
+	uint64_t bits[COMMON_NR];
+
+	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
+	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+	check_rc(vos_cont_create(t->pool, uuid), 0);
+	check_rc(vos_cont_open(t->pool, uuid, &d->cont), 0);
+	check_rc(fill_common(d), 0);
+	check_rc(vos_common_check(t->pool, is_wanted, NULL), 0);
+	check_rc(vos_common_check(t->pool, is_wanted, d), -DER_CANCELED);
+	for (int what = 0; what < COMMON_NR; what++)
+		bits[what] = (t->pool->heap->super.page_blk * HEAP_PAGE + common_off(d, what)) * 8;
+	vos_cont_close(d->cont);
+	vos_pool_close(t->pool);
+	/* what the double-write area has would be put back */
+	mem_disk_flip_bit(t->disk, POOL_NAME ".heap", (2 * DEV_BLOCK + 8) * 8);
+	for (int what = 0; what < COMMON_NR; what++) {
+		uint32_t told = 0, scrubbed;
+
+		mem_disk_flip_bit(t->disk, POOL_NAME ".heap", bits[what]);
+		check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+		vos_pool_on_damage(t->pool, count, &told);
+		check_rc(scrub_pages(t->pool), 0);
+		scrubbed = told;
+		check_rc(vos_common_check(t->pool, is_wanted, NULL),
+			 what == ONE_OBJECT ? 0 : -DER_CSUM);
+		check(scrubbed > 0 && (told > scrubbed) == (what != ONE_OBJECT));
+		vos_pool_close(t->pool);
+		mem_disk_flip_bit(t->disk, POOL_NAME ".heap", bits[what]);
+	}
+	return 0;
+}
+
+static void
+test_common(void **state)
+{
+	struct damage d = {.epoch = 100};
+
+	(void)state;
+	tpool_init(&d.t, 64 << 20, 8 << 20);
+	tpool_run(&d.t, common, &d);
+	tpool_fini(&d.t);
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_damaged)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(test_damaged),
+					   cmocka_unit_test(test_common)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -507,6 +507,12 @@ vos_pool_on_failure(struct vos_pool *pool, void (*fn)(void *arg, int rc), void *
 		fn(arg, pool->failed_rc);
 }
 
+void
+vos_pool_on_damage(struct vos_pool *pool, void (*fn)(void *arg), void *arg)
+{
+	heap_on_damage(pool->heap, fn, arg);
+}
+
 int co_fn
 vos_pool_scrub(struct vos_pool *pool, uint64_t max_bytes, uint32_t *pos, uint64_t *ret_bytes,
 	       uint32_t *ret_bad_nr)

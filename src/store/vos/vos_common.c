@@ -1,0 +1,83 @@
+/*
+ * Can what objects have in common be read?
+ *
+ * An object with a damaged index can be replaced alone (vos_anew.c). All else in the heap serves
+ * many: the list of containers, and of each its record, its intents, its trees of objects, of
+ * attempts and of identities; the maps of the NVMe tier. This walks all of that, and no object.
+ */
+#define LOG_FACILITY "vos"
+#include "store/vos/vos_internal.h"
+
+enum { TURN_RECORDS = 1024 }; /* without a yield */
+
+struct walk {
+	struct vos_pool *pool;
+	bool (*wanted)(void *arg);
+	void *arg;
+};
+
+/* To the next record; and to it from the root, whose way has keys of its own. */
+static int
+step(struct btree_cursor *cur, bool *moved)
+{
+	struct btree_key key;
+	int rc = *moved ? 0 : cur->valid ? btree_next(cur) : btree_seek(cur, BTREE_FIRST, NULL);
+
+	if (rc != 0)
+		return rc;
+	*moved = true;
+	rc = btree_cursor_get(cur, &key, NULL);
+	if (rc == 0)
+		rc = btree_lookup(cur->bt, &key, NULL);
+	return rc == -DER_NONEXIST ? 0 : rc; /* deleted while a page came in */
+}
+
+static int co_fn
+walk_tree(const struct walk *w, struct vos_cont *cont, size_t root)
+{
+	struct btree_cursor cur;
+	int rc = 0;
+
+	btree_cursor_init(&cur, btree_at(w->pool->heap, cont->df_off + root));
+	for (uint64_t nr = 1; rc == 0; nr++) {
+		bool moved = false;
+
+		do
+			rc = cont->dead ? -DER_NONEXIST : step(&cur, &moved);
+		while (heap_retry(w->pool->heap, &rc));
+		if (rc == 0 && nr % TURN_RECORDS == 0) {
+			co_yield();
+			rc = w->wanted(w->arg) ? 0 : -DER_CANCELED;
+		}
+	}
+	btree_cursor_fini(&cur);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int co_fn
+walk_cont(const uuid_t uuid, void *arg)
+{
+	static const size_t roots[] = {offsetof(struct vos_cont_df, dtxs),
+				       offsetof(struct vos_cont_df, opids),
+				       offsetof(struct vos_cont_df, objs)};
+	const struct walk *w = arg;
+	struct vos_cont *cont;
+	int rc = vos_cont_open(w->pool, uuid, &cont); /* that reads its intents */
+
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	for (size_t i = 0; rc == 0 && i < sizeof(roots) / sizeof(roots[0]); i++)
+		rc = walk_tree(w, cont, roots[i]);
+	vos_cont_close(cont);
+	return rc;
+}
+
+int co_fn
+vos_common_check(struct vos_pool *pool, bool (*wanted)(void *arg), void *arg)
+{
+	struct walk w = {.pool = pool, .wanted = wanted, .arg = arg};
+	struct space_frag frag;
+	int rc = pool->space == NULL ? 0 : space_frag(pool->space, &frag);
+
+	return rc != 0 ? rc : vos_cont_list(pool, walk_cont, &w);
+}
