@@ -62,12 +62,15 @@ containers(void *arg)
 {
 	struct churn *ch = arg;
 	daos_handle_t poh = ch->sc->clients[0].poh;
+	struct daos_prop_entry fac = {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = ch->rd_fac};
+	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &fac};
 
 	while (!ch->calm) {
 		char label[32];
 
 		snprintf(label, sizeof(label), "cont%u", ++ch->cont_nr);
-		SC_RC(daos_cont_create_with_label(poh, label, NULL, NULL, NULL));
+		SC_RC(daos_cont_create_with_label(poh, label, ch->rd_fac != 0 ? &prop : NULL, NULL,
+						  NULL));
 		co_sleep_ns(1300 * SC_MS);
 		SC_RC(daos_cont_destroy(poh, label, 0, NULL));
 		co_sleep_ns(1700 * SC_MS);
@@ -106,9 +109,9 @@ only_tank_left(const struct sc *sc)
 }
 
 void
-churn_begin(struct churn *ch, struct sc *sc)
+churn_begin(struct churn *ch, struct sc *sc, uint32_t rd_fac)
 {
-	*ch = (struct churn){.sc = sc};
+	*ch = (struct churn){.sc = sc, .rd_fac = rd_fac};
 	SC_RC(sc_admin(sc, begin, ch));
 	sc_spawn(sc, 0, containers, ch);
 }

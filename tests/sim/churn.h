@@ -7,6 +7,7 @@
 
 struct churn {
 	struct sc *sc;
+	uint32_t rd_fac; /* of its containers */
 	bool stop;
 	bool calm; /* no more containers */
 	struct co_future ended;
@@ -15,7 +16,7 @@ struct churn {
 	uint32_t cont_nr;
 };
 /* The user is the first client, connected to the pool. */
-void churn_begin(struct churn *ch, struct sc *sc);
+void churn_begin(struct churn *ch, struct sc *sc, uint32_t rd_fac);
 /* The user comes to an end: a program, see sc_join(). */
 void churn_calm(struct churn *ch);
 /* Also checks that no engine has anything left of the pools but the workload's one. */

@@ -430,6 +430,27 @@ rot_index(struct storm *st)
 	st->restart_ns[idx] = sim_now_ns(st->sc.sim) + storm_roll(st, 2 * SC_SEC);
 }
 
+/* Half of the time another engine stays away meanwhile, and needs this one when it comes back. */
+static void
+rot_common(struct storm *st)
+{
+	uint32_t idx, other;
+
+	pick(st, &idx);
+	if (st->shape.rd_fac == 0 || st->spoilt || !all_whole(st))
+		return;
+	if (pick(st, &other) != &st->sc.nodes[idx] && storm_roll(st, 2) == 0 &&
+	    storm_service_bears(st, other))
+		stay_away(st, other);
+	sc_stop(&st->sc, idx);
+	st->spoilt = stores_rot_common(&st->sc, idx, 0, st->pool);
+	if (st->spoilt)
+		st->rotten = idx + 1;
+	trace_note(st, "engine %u is stopped%s", idx,
+		   st->spoilt ? ", and what its objects have in common spoilt" : "");
+	st->restart_ns[idx] = sim_now_ns(st->sc.sim) + storm_roll(st, 2 * SC_SEC);
+}
+
 static void
 clock_jump(struct storm *st)
 {
@@ -481,6 +502,11 @@ const struct fault fault_atlas[] = {
      "somebody fills the pool, a small one, of one tier or two, for up to 8 s, three times: "
      "clients may be told; who removes something is not refused",
      full_pool, FAULT_REFUSALS | FAULT_SMALL},
+    {"common",
+     "shapes with rd_fac: a wrong bit in a container's tree of objects, identities or attempts on "
+     "one engine, once, when nobody is away; it is stopped for that, and back within 2 s, perhaps "
+     "beside the absence of another; not beside other faults that take somebody away, or \"flip\"",
+     rot_common, FAULT_COPIES | FAULT_SUMS | FAULT_NAME | FAULT_ANEW},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -535,6 +561,7 @@ faults_begin(struct storm *st)
 	st->link = sim_link_default;
 	st->sums = with_need(st->faults, FAULT_SUMS) != 0;
 	st->full = with_need(st->faults, FAULT_REFUSALS) != 0;
+	st->anew = with_need(st->faults, FAULT_ANEW) != 0;
 	st->small = with_need(st->faults, FAULT_SMALL) != 0;
 	st->one_tier = st->small && hash_u64(sim_seed(st->sc.sim)) % 2 == 0;
 	for (uint32_t i = 0; st->full && i < st->sc.conf.engine_nr; i++)

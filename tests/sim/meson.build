@@ -100,6 +100,10 @@ test('sim_storm_index', test_sim_storm,
   args: ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain',
     '--runs', sim_plain ? '12' : '2'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+# What the objects of a container have in common is damaged, and the target fetched anew.
+test('sim_storm_common', test_sim_storm,
+  args: ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', sim_plain ? '8' : '2'],
+  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
 test('sim_storm_shape', test_sim_storm,
   args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],

@@ -549,6 +549,8 @@ struct rot {
 	const char *pool;
 	const daos_obj_id_t *oid;
 	uint32_t nr; /* flips */
+	bool common;
+	uint64_t root; /* ... of which tree */
 	bool any;
 	uint64_t keys[512]; /* where their records lie */
 	uint32_t key_nr;
@@ -630,6 +632,36 @@ rot_bearable(struct sc *sc, struct dev_dir *dir, const char *name)
 	return rc == 0;
 }
 
+/* Nodes of the trees that all objects of a container need. */
+static int
+rot_add_node(void *arg, uint64_t off)
+{
+	struct rot *r = arg;
+
+	if (r->key_nr < sizeof(r->keys) / sizeof(r->keys[0]))
+		r->keys[r->key_nr++] = off;
+	return 0;
+}
+
+static void co_fn
+rot_add_common(struct rot *r, struct vos_pool *pool, const uuid_t uuid)
+{
+	static const size_t roots[] = {offsetof(struct vos_cont_df, objs),
+				       offsetof(struct vos_cont_df, opids),
+				       offsetof(struct vos_cont_df, dtxs)};
+	struct vos_cont *cont;
+	uint64_t nr;
+	int rc;
+
+	SC_RC(vos_cont_open(pool, uuid, &cont));
+	do
+		rc = btree_verify(btree_at(pool->heap, cont->df_off + roots[r->root % 3]),
+				  rot_add_node, r, &nr);
+	while (heap_retry(pool->heap, &rc));
+	SC_RC(rc);
+	vos_cont_close(cont);
+}
+
 static int co_fn
 rot_run(struct sc *sc, void *arg)
 {
@@ -651,8 +683,13 @@ rot_run(struct sc *sc, void *arg)
 	SC_RC(dev_dir_overlay(dir, &overlay));
 	SC_RC(vos_pool_open(overlay, sc->admin_xs, &conf, &pool));
 	SC_RC(vos_cont_list(pool, conts_add, &conts));
-	for (uint32_t i = 0; i < conts.nr; i++)
-		SC_RC(vos_inspect_walk(pool, conts.uuid[i], &all, VOS_INSPECT_AKEY, &fns, r));
+	for (uint32_t i = 0; i < conts.nr; i++) {
+		if (r->common)
+			rot_add_common(r, pool, conts.uuid[i]);
+		else
+			SC_RC(
+			    vos_inspect_walk(pool, conts.uuid[i], &all, VOS_INSPECT_AKEY, &fns, r));
+	}
 	pages = pool->heap->super.page_blk * DEV_BLOCK;
 	vos_pool_close(pool);
 	dev_dir_close(overlay);
@@ -663,7 +700,7 @@ rot_run(struct sc *sc, void *arg)
 		uint64_t bit = off * 8 + sim_rand_below(sc->sim, 64);
 
 		SC_RC(mem_disk_flip_bit(disk, heap, bit));
-		if (rot_bearable(sc, dir, name))
+		if (r->common || rot_bearable(sc, dir, name))
 			r->any = true;
 		else
 			SC_RC(mem_disk_flip_bit(disk, heap, bit));
@@ -687,4 +724,18 @@ stores_rot_index(struct sc *sc, uint32_t node, uint32_t target, const char *pool
 	any = r->any;
 	free(r);
 	return any;
+}
+
+bool
+stores_rot_common(struct sc *sc, uint32_t node, uint32_t target, const char *pool)
+{
+	struct rot r = {.node = node,
+			.target = target,
+			.pool = pool,
+			.nr = 1,
+			.common = true,
+			.root = sim_rand_u64(sc->sim)};
+
+	SC_RC(sc_admin(sc, rot_run, &r));
+	return r.any;
 }

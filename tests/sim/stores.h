@@ -43,5 +43,7 @@ void stores_verify(struct sc *sc, const char *pool, uint32_t without_values, uin
  * object of the pool (NULL: coded ones) has on a target. False: there are none. */
 bool stores_rot_index(struct sc *sc, uint32_t node, uint32_t target, const char *pool,
 		      const daos_obj_id_t *oid, uint32_t nr);
+/* The same in a node of a container's tree of objects, of identities or of attempts. */
+bool stores_rot_common(struct sc *sc, uint32_t node, uint32_t target, const char *pool);
 
 #endif

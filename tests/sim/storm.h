@@ -79,6 +79,7 @@ struct storm {
 	struct sim_event fed;              /* an engine without memory has some again */
 	uint32_t rotten;                   /* 1 + the engine whose data rot; 0 = none yet */
 	uint64_t rot_ns;                   /* when they do so next */
+	bool anew;                         /* targets must be allowed to begin anew */
 	bool spoilt;                       /* its index was damaged, once */
 	bool copies;                       /* of everything */
 	bool old;  /* says the workload: it has old versions kept, which are not repaired */
@@ -171,6 +172,7 @@ enum fault_needs {
 	FAULT_SMALL = 1 << 3,    /* the pool is a small one */
 	FAULT_NAME = 1 << 4,     /* to be asked for by name */
 	FAULT_SHAPES = 1 << 5,   /* shapes that bear several absent engines always have it */
+	FAULT_ANEW = 1 << 6,     /* all containers have the rd_fac of the shape */
 };
 /* One way things go wrong, with the bound within which everything must still hold. */
 struct fault {

@@ -21,6 +21,10 @@
  *
  * Then descriptors are spoilt that opening a heap needs. The engine fetches all that this target
  * had from the others; after that every other engine can be stopped in turn, and all is read.
+ *
+ * So it does when what many objects need is spoilt: a node of a container's trees, its record, an
+ * intent. No change fails. But not while another engine is down, nor when something may have no
+ *other copy.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -33,10 +37,11 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "cluster.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 #include "store/heap/heap_internal.h"
-#include "store/vos/vos_internal.h"
+#include "store/vos/vos_dtx.h"
 
 enum {
 	ENGINE_NR = 3,
@@ -126,7 +131,7 @@ write_one(struct run *r, uint32_t o, uint32_t d)
 
 	io_init(&io, d, value_fill(serial, io.buf));
 	rc = daos_obj_update(r->objs[o], DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, &io.sgl, NULL);
-	SC_CHECK(rc == 0 || rc == -DER_CSUM);
+	SC_RC(rc == -DER_CSUM ? 0 : rc);
 	r->write_nr++;
 	r->refused_nr += rc != 0;
 	if (rc == 0)
@@ -235,13 +240,19 @@ struct place {
 	uint8_t values[SCM_BYTES / SLAB_BYTES]; /* only values are so large */
 };
 
+static struct pool_shard *
+shard_of(struct run *r, uint32_t node, uint32_t target)
+{
+	struct target *t = &r->sc.nodes[node].engine->targets[target];
+
+	return container_of(pool_tab_first(&t->pools), struct pool_shard, node);
+}
+
 /* The heap of a target. It was closed in order when its pages are spoilt: none is in the log. */
 static struct place
 place_of(struct run *r, uint32_t node, uint32_t target)
 {
-	struct target *t = &r->sc.nodes[node].engine->targets[target];
-	const struct pool_shard *shard =
-	    container_of(pool_tab_first(&t->pools), struct pool_shard, node);
+	const struct pool_shard *shard = shard_of(r, node, target);
 	const struct heap *heap = shard->vos->heap;
 	struct place p = {.page_blk = heap->super.page_blk,
 			  .slab_off = heap->alloc.slab_off,
@@ -514,6 +525,171 @@ whole_shard(struct run *r, uint32_t node)
 	pool_close(r);
 }
 
+/* --- what many objects need --- */
+
+enum common { COMMON_OBJS, COMMON_IDS, COMMON_CONT, COMMON_INTENT, COMMON_NR };
+
+static int
+last_node(void *arg, uint64_t off)
+{
+	*(uint64_t *)arg = off;
+	return 0;
+}
+
+static bool
+untold(const struct sim_net_msg *msg, void *arg)
+{
+	(void)arg;
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+/* Where it lies in the heap of the first target. */
+static uint64_t
+common_off(struct run *r, uint32_t node, enum common what)
+{
+	const struct vos_pool *pool = shard_of(r, node, 0)->vos;
+	struct vos_cont *cont = list_first(&pool->conts, struct vos_cont, link);
+	uint64_t off = cont->df_off, nr;
+
+	if (what == COMMON_INTENT) {
+		sim_net_lose_if(r->sc.sn, untold, NULL);
+		while (cont->intents == NULL || cont->intents->nr == 0)
+			write_one(r, (uint32_t)roll(r, OBJ_NR), (uint32_t)roll(r, DKEY_NR));
+		return list_first(&cont->intents->all, struct vos_intent, link)->body_off;
+	}
+	if (what != COMMON_CONT) {
+		off += what == COMMON_OBJS ? offsetof(struct vos_cont_df, objs)
+					   : offsetof(struct vos_cont_df, opids);
+		SC_RC(btree_verify(btree_at(pool->heap, off), last_node, &off, &nr));
+	}
+	return off;
+}
+
+/* The engine is stopped afterwards. */
+static void
+spoil_common(struct run *r, uint32_t node, uint32_t rd_fac, enum common what)
+{
+	struct place p;
+	uint64_t off;
+
+	pool_open(r, rd_fac, rd_fac == 2 ? three : mixed);
+	work(r, WORK_NR / 3);
+	settle(r);
+	off = common_off(r, node, what);
+	p = place_of(r, node, 0);
+	sc_stop(&r->sc, node);
+	sim_net_lose_if(r->sc.sn, NULL, NULL);
+	flip_double_writes(r, node, &p);
+	flip(r, node, &p, off);
+}
+
+static bool
+is_anew(struct run *r, uint32_t node)
+{
+	const struct pool_shard *shard = shard_of(r, node, 0);
+
+	return shard->back_ns != 0 && shard->state == POOL_SHARD_OPEN &&
+	       shard->vos->heap->stats.damaged_nr == 0;
+}
+
+static void
+expect_anew(struct run *r, uint32_t node)
+{
+	for (uint32_t i = 0; !is_anew(r, node); i++) {
+		SC_CHECK(i < 60);
+		work(r, 50);
+		sim_run_for(r->sc.sim, SC_SEC);
+	}
+	work(r, WORK_NR / 3);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 120 * SC_SEC));
+	each_other_away(r, node);
+	SC_CHECK(r->refused_nr == 0);
+	pool_close(r);
+}
+
+static void
+common(struct run *r, uint32_t node)
+{
+	spoil_common(r, node, 1, r->sc.conf.seed % COMMON_NR);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_joined(&r->sc, 60 * SC_SEC));
+	expect_anew(r, node);
+}
+
+/* It is not even closed for a moment. */
+static void
+expect_kept(struct run *r, uint32_t node)
+{
+	sim_run_for(r->sc.sim, 5 * SC_SEC);
+	SC_CHECK(shard_of(r, node, 0)->vos->heap->stats.damaged_nr > 0);
+	SC_CHECK(shard_of(r, node, 0)->back_ns == 0);
+}
+
+static void
+common_alone(struct run *r, uint32_t node)
+{
+	spoil_common(r, node, 0, COMMON_OBJS);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_joined(&r->sc, 60 * SC_SEC));
+	work(r, 100);
+	expect_kept(r, node);
+	read_all(r);
+	SC_CHECK(r->refused_nr > 0);
+	pool_close(r);
+}
+
+/* Once the shard is closed. */
+static bool
+asks_anew(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_MS_TARGET_ANEW, 0) &&
+	       shard_of(arg, msg->from_node, 0)->state == POOL_SHARD_LOST;
+}
+
+static bool
+is_closed(void *arg)
+{
+	const struct pool_shard *shard = arg;
+
+	return shard->vos == NULL;
+}
+
+static void co_fn
+write_some(void *arg)
+{
+	struct run *r = arg;
+
+	for (uint32_t o = 0; o < OBJ_NR; o++)
+		write_one(r, o, 0);
+}
+
+/* Another one goes when the shard is closed already: it is opened as it was, and waits, as
+ * do changes. When the other is back it cannot catch up beside this one. */
+static void
+common_away(struct run *r, uint32_t node)
+{
+	uint32_t other = (node + 1) % ENGINE_NR;
+	struct pool_shard *shard;
+
+	spoil_common(r, node, 2, COMMON_OBJS);
+	sim_net_lose_if(r->sc.sn, asks_anew, r);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_joined(&r->sc, 60 * SC_SEC));
+	shard = shard_of(r, node, 0);
+	sc_spawn(&r->sc, 0, write_some, r);
+	SC_RC(sim_run_until(r->sc.sim, is_closed, shard, sim_now_ns(r->sc.sim) + 20 * SC_SEC));
+	sc_stop(&r->sc, other);
+	sim_run_for(r->sc.sim, 8 * SC_SEC);
+	sim_net_lose_if(r->sc.sn, NULL, NULL);
+	sim_run_for(r->sc.sim, 10 * SC_SEC);
+	SC_CHECK(shard->back_ns != 0);
+	shard->back_ns = 0;
+	expect_kept(r, node);
+	sc_start(&r->sc, other);
+	SC_CHECK(sc_join(&r->sc, 60 * SC_SEC));
+	expect_anew(r, node);
+}
+
 static void
 run_scene(uint64_t seed, void (*scene)(struct run *r, uint32_t node))
 {
@@ -545,6 +721,8 @@ run_seed(uint64_t seed)
 	run_scene(seed, other_away);
 	run_scene(seed, everywhere);
 	run_scene(seed, whole_shard);
+	run_scene(seed, common);
+	run_scene(seed, seed % 2 == 0 ? common_alone : common_away);
 }
 
 int

@@ -83,7 +83,8 @@ engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
 }
 
 int co_fn
-engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, uint32_t *ret_version)
+engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, bool only_ask,
+		   uint32_t *ret_version)
 {
 	Mgmt__TargetAnewReq req = MGMT__TARGET_ANEW_REQ__INIT;
 	ProtobufCMessage *msg = NULL;
@@ -95,13 +96,15 @@ engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, uint32_t
 	req.incarnation = e->incarnation;
 	req.pool = msg_uuid(pool);
 	req.index = index;
+	req.only_ask = only_ask;
 	rc =
 	    ask_service(e, OPC_MS_TARGET_ANEW, &req.base, &mgmt__target_anew_rep__descriptor, &msg);
 	if (rc == 0) {
 		*ret_version = ((const Mgmt__TargetAnewRep *)msg)->map_version;
 		protobuf_c_message_free_unpacked(msg, NULL);
-		engine_refresh_map(e, pool, *ret_version - 1);
 	}
+	if (rc == 0 && !only_ask)
+		engine_refresh_map(e, pool, *ret_version - 1);
 	engine_helper_end(e);
 	return rc;
 }

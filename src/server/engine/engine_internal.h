@@ -142,8 +142,8 @@ void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t know
 /* A target has caught up in a pool: if all have, the management service is told. */
 int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
- * have been given one. -DER_NO_PERM: not all of it is elsewhere. */
-int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index,
+ * have been given one. -DER_NO_PERM: not all of it is elsewhere. only_ask: nothing changes. */
+int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, bool only_ask,
 			     uint32_t *ret_version);
 /* What the management service knows of a container. */
 struct cont_conf {

@@ -335,7 +335,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	uint64_t below = agg_below(t, cont->pool);
 	bool on_request = cont->agg_asked != 0 && !agg_allowed(t, cont->pool, ret_later);
 	struct vos_cont *vos;
-	bool more = true;
+	bool more;
 	int rc;
 
 	*ret_later = on_request;
@@ -344,6 +344,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	rc = cont_vos(cont, false, &vos);
 	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
 		return true;
+	more = below > 0; /* else somebody lacks everything */
 	while (rc == 0 && more && !t->stopping && !cont->dead &&
 	       cont->pool->state == POOL_SHARD_OPEN) {
 		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
@@ -537,6 +538,7 @@ shard_back(struct pool_shard *shard, void *arg)
 struct anew_ask {
 	struct target *t;
 	const uint8_t *pool;
+	bool only_ask;
 	uint32_t version;
 };
 
@@ -545,14 +547,15 @@ anew_ask_run(void *arg)
 {
 	struct anew_ask *ask = arg;
 
-	return engine_target_anew(ask->t->engine, ask->pool, ask->t->idx, &ask->version);
+	return engine_target_anew(ask->t->engine, ask->pool, ask->t->idx, ask->only_ask,
+				  &ask->version);
 }
 
 static int co_fn
-shard_anew(struct pool_shard *shard, void *arg)
+shard_anew(struct pool_shard *shard, bool only_ask, void *arg)
 {
 	struct target *t = arg;
-	struct anew_ask ask = {.t = t, .pool = shard->uuid};
+	struct anew_ask ask = {.t = t, .pool = shard->uuid, .only_ask = only_ask};
 	int rc = xs_call_remote(t->engine->sys, anew_ask_run, &ask);
 
 	/* by an older map it would answer reads */

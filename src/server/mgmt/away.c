@@ -12,7 +12,9 @@
  * so does everything in pools whose property self_heal does not say "exclude".
  *
  * A target that has lost its part of a pool goes from UPIN to UP at once, and lacks everything.
- * That is for pools in which everything has copies, and all of them are there.
+ * That is for pools in which everything has copies, while no other rank is DOWN. Others that are UP
+ * may be waiting for what its damage hides; so if every container bears all of them and this one,
+ * it goes too, as if it had gone first: they do not wait for it then, but it waits for them.
  */
 #include <string.h>
 
@@ -227,40 +229,67 @@ state_rank_is_in(const struct state *st, uint32_t rank)
 	return false;
 }
 
-/* Could it have held something that nobody else has? Clients keep to a container's rd_fac. */
-static bool
-may_be_alone(const struct st_pool *pool)
+/* How many ranks may be lost, whatever they hold. Clients keep to a container's rd_fac. */
+static uint64_t
+borne(const struct st_pool *pool)
 {
-	uint32_t i;
+	uint64_t least = pool->conts.nr == 0 ? 1 : UINT64_MAX;
 
-	for (i = 0; i < pool->conts.nr; i++) {
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
+		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 
-		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)
-			return true;
+		if (fac < least)
+			least = fac;
 	}
-	return false;
+	return least;
+}
+
+int
+state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
+		      uint32_t index)
+{
+	if (!excludes(pool) || borne(pool) == 0 || pool->rank_nr < 2)
+		return -DER_NO_PERM;
+	if (pool->state != POOL_ST_READY || units(st, pool, target_away, rank, false) > borne(pool))
+		return -DER_BUSY;
+	/* What is DOWN comes back with all it has, this one does not. */
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->rank != rank ? target_down(t) : t->index == index && !target_may_go(t))
+			return -DER_BUSY;
+	}
+	return 0;
+}
+
+/* Now, or before all other ranks that are away. */
+static uint32_t
+first_fseq(const struct st_pool *pool, uint32_t rank)
+{
+	uint32_t fseq = pool->map_version;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->rank != rank && target_away(t) && t->fseq > 0 && t->fseq <= fseq)
+			fseq = t->fseq - 1;
+	}
+	return fseq;
 }
 
 int
 state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t index)
 {
-	uint32_t i;
+	int rc = state_target_may_anew(st, pool, rank, index);
+	uint32_t fseq;
 
-	if (!excludes(pool) || may_be_alone(pool) || pool->rank_nr < 2)
-		return -DER_NO_PERM;
-	if (pool->state != POOL_ST_READY)
-		return -DER_BUSY;
-	/* Nobody may be away: what is DOWN comes back with all it has, this one does not. */
-	for (i = 0; i < pool->target_nr; i++) {
-		const struct st_target *t = &pool->targets[i];
-
-		if (t->rank != rank ? target_away(t) : t->index == index && !target_may_go(t))
-			return -DER_BUSY;
-	}
+	if (rc != 0)
+		return rc;
 	pool->map_version++;
 	pool->changed_at = ++st->sys_version;
-	for (i = 0; i < pool->target_nr; i++) {
+	fseq = first_fseq(pool, rank);
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank || (t->index != index && !target_away(t)))
@@ -270,7 +299,7 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 			t->lacks_unsure = false;
 		}
 		/* the rank tells of all of its targets at once */
-		t->fseq = pool->map_version;
+		t->fseq = fseq;
 		t->up_ver = pool->map_version;
 		t->state = TGT_ST_UP;
 	}

@@ -267,8 +267,12 @@ bool state_rank_is_down(const struct state *st, uint32_t rank);
 /* Does some map count on it? */
 bool state_rank_is_in(const struct state *st, uint32_t rank);
 /* What a target had of the pool is lost: from the next map version on it is UP and lacks
- * everything. -DER_NO_PERM: there may be no copy of that; -DER_BUSY: not while others are away. */
+ * everything. -DER_NO_PERM: there may be no copy of that; -DER_BUSY: not while others are down, or
+ * too many catch up. */
 int state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t index);
+/* What that would return. */
+int state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
+			  uint32_t index);
 /* It has all that it lacked in the pool. -DER_STALE: that was another time. */
 int state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 

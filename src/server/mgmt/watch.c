@@ -305,6 +305,14 @@ svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->pool.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	memcpy(pool, msg->pool.data, sizeof(uuid_t));
+	if (msg->only_ask) {
+		const struct st_pool *known = state_pool(mgmt->st, pool);
+
+		req->reply = &rep->base;
+		return known == NULL
+			   ? -DER_NONEXIST
+			   : state_target_may_anew(mgmt->st, known, msg->rank, msg->index);
+	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGET_ANEW);
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;

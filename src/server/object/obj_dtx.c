@@ -326,7 +326,7 @@ keep_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int 
 	if (cont != NULL && svc->ops->may_serve(svc->ops_arg)) {
 		rpc_reply_set(in, cont->pool->map_ver,
 			      rc == -DER_TX_RESTART ? clock : svc->hlc.last);
-		rpc_reply(in, rc, NULL, 0);
+		rpc_reply(in, obj_unless_anew(cont, rc), NULL, 0);
 	} else {
 		obj_reply(svc, in, cont, rc, NULL, 0);
 	}

@@ -24,6 +24,8 @@ int co_fn obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t 
 /* The end: the lease must still hold. Sends status and body. */
 void obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
 	       const struct iovec *body, uint32_t body_nr);
+/* What damage refuses is to come again, while the pool's shard may be made anew. */
+int obj_unless_anew(const struct cont_shard *cont, int rc);
 /*
  * The result of a read that may have met damage: a value is looked after by whoever found it, the
  * index is made anew. Meanwhile data members and copies say -DER_CSUM, and others are asked; those

@@ -125,6 +125,20 @@ obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool, cons
 	return entered(svc, head, now_ns, rc, cont, ret_cont);
 }
 
+int
+obj_unless_anew(const struct cont_shard *cont, int rc)
+{
+	return rc == -DER_CSUM && cont->pool->doubted ? -DER_AGAIN : rc;
+}
+
+/* Damage that it meets does not send it to another member. */
+static bool
+needs_this_member(uint32_t opc)
+{
+	return opc == OPC_OBJ_UPDATE || opc == OPC_OBJ_PUNCH || opc == OPC_OBJ_FENCE ||
+	       opc == OPC_TX_COMMIT || opc == OPC_TX_PREPARE;
+}
+
 void
 obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
 	  const struct iovec *body, uint32_t body_nr)
@@ -135,6 +149,8 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 		 * asks again, and hears how things stand. */
 		if (status == -DER_IO && cont->pool->state == POOL_SHARD_LOST)
 			status = -DER_AGAIN;
+		if (needs_this_member(in->opc))
+			status = obj_unless_anew(cont, status);
 		if (!svc->ops->may_serve(svc->ops_arg)) {
 			status = -DER_AGAIN;
 			body_nr = 0;

@@ -9,7 +9,7 @@
  */
 #define LOG_FACILITY "pool"
 
-#include "server/pool/pool_shard.h"
+#include "server/pool/pool_internal.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -222,6 +222,8 @@ void
 pool_shard_opened(struct pool_shard *shard)
 {
 	shard->state = POOL_SHARD_OPEN;
+	shard->doubted = false;
+	vos_pool_on_damage(shard->vos, pool_shard_damaged, shard);
 	vos_pool_on_failure(shard->vos, device_failed, shard);
 }
 
@@ -335,6 +337,8 @@ pool_shard_reenter(struct pool_shard *shard)
 			return -DER_IO;
 		return shard->open_rc == -DER_SHUTDOWN ? -DER_AGAIN : shard->open_rc;
 	case POOL_SHARD_LOST:
+		if (shard->open_rc == -DER_CSUM)
+			return -DER_AGAIN; /* it is being made anew */
 		return shard->open_rc == -DER_NOMEM ? -DER_NOMEM : -DER_IO;
 	case POOL_SHARD_CLOSING:
 	default:

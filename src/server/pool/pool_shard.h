@@ -18,8 +18,8 @@
 enum pool_shard_state {
 	POOL_SHARD_OPENING,
 	POOL_SHARD_OPEN,
-	POOL_SHARD_FAILED, /* cannot be opened: open_rc */
-	POOL_SHARD_LOST,   /* a device failed, or memory; it comes back by itself (pool_return.c) */
+	POOL_SHARD_FAILED,  /* cannot be opened: open_rc */
+	POOL_SHARD_LOST,    /* for a device, memory or damage; it comes back (pool_return.c) */
 	POOL_SHARD_CLOSING, /* no new users */
 };
 
@@ -43,9 +43,10 @@ struct pool_return_ops {
 	uint64_t (*read_floor)(void *arg);
 	/* It serves again. Must not yield. */
 	void (*back)(struct pool_shard *shard, void *arg);
-	/* It cannot be opened. 0: all of it is elsewhere, the shard's map says that it has nothing,
-	 * and it may begin anew. -DER_NO_PERM: it never may. */
-	int co_fn (*anew)(struct pool_shard *shard, void *arg);
+	/* It is damaged, and closed. 0: all of it is elsewhere, the shard's map says that it has
+	 * nothing, and it may begin anew. -DER_NO_PERM: it never may; -DER_BUSY: not now. only_ask:
+	 * what the answer would be. */
+	int co_fn (*anew)(struct pool_shard *shard, bool only_ask, void *arg);
 };
 
 struct pool_tab {
@@ -100,9 +101,15 @@ struct pool_shard {
 	struct pool_shard_conf conf;
 	struct vos_pool *vos; /* while OPEN; CLOSING, LOST: until it is being closed */
 	/* pool_return.c */
-	bool returning;       /* a coroutine is at it; FAILED: it may still come back */
-	uint32_t pause_ms;    /* before the next attempt */
-	uint64_t back_ns;     /* when it came back last; monotonic */
+	bool returning;    /* a coroutine is at it; FAILED: it may still come back */
+	uint32_t pause_ms; /* before the next attempt */
+	uint64_t back_ns;  /* when it came back last; monotonic */
+	/* pool_anew.c */
+	bool damage_met;      /* since it was examined */
+	bool examining;       /* a coroutine is at it */
+	bool doubted;         /* it may be made anew: what its damage refuses can be done then */
+	uint32_t examine_ms;  /* between two examinations */
+	uint64_t examined_ns; /* monotonic */
 	struct pool_map *map; /* NULL until the first one came */
 	uint32_t map_ver;     /* 0 without a map */
 	struct pool_settings settings;
@@ -164,21 +171,5 @@ struct hnode *pool_tab_first(struct pool_tab *tab);
 /* Calls fn for each shard; fn must not yield. */
 void pool_tab_walk(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg),
 		   void *arg);
-
-/* --- between pool_shard.c and pool_return.c --- */
-int co_fn pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf);
-/* Make the storage; whatever is there is removed. */
-int co_fn pool_shard_format(struct pool_tab *tab, const uuid_t uuid,
-			    const struct pool_shard_conf *conf);
-/* Harmless when it is not open. */
-void co_fn pool_shard_vos_close(struct pool_shard *shard);
-/* It serves from now on, until a device fails. */
-void pool_shard_opened(struct pool_shard *shard);
-/* A device failed, rc says how: have the shard closed, and opened again as soon as that works.
- * False: it is not of a kind that passes. */
-bool pool_shard_lost(struct pool_shard *shard, int rc);
-/* It cannot be opened: shard->open_rc. If that is damage, have it made anew when the others have
- * all of it. */
-void pool_shard_failed(struct pool_shard *shard, int rc);
 
 #endif

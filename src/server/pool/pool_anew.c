@@ -1,0 +1,183 @@
+/*
+ * Shards that are made anew.
+ *
+ * A shard that damage keeps from being opened has lost everything, as with a disk that was
+ * replaced. It is made anew, empty, once the pool's map says that this target lacks everything and
+ * the shard has that map: so nobody reads here, and what it had promised before does not count.
+ * Then it fetches all of it from the others (server/dtx/catch_run.c). A crash in between leaves one
+ * that cannot be opened, and it begins again.
+ *
+ * So it goes with one that can be opened, but is damaged in what its objects have in common: it
+ * would refuse changes for good. Whenever a damaged page is met, that is looked at. The shard goes
+ * on serving, as far as it can, until the management service says that it would let it begin anew;
+ * only then it is closed, and asks for that. Should the answer be another by then, it is opened
+ * again as it is. After a crash in between the damage is met again.
+ */
+#define LOG_FACILITY "pool"
+
+#include "server/pool/pool_internal.h"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "runtime/xs.h"
+
+#define DAMAGED "pool %s: shard of target %u has damaged metadata that many objects need; "
+
+static bool
+is_damage(int rc)
+{
+	return rc == -DER_CSUM || rc == -DER_DF_INVAL || rc == -DER_NONEXIST;
+}
+
+/* The map says that it has nothing. */
+static int co_fn
+begin_anew(struct pool_shard *shard)
+{
+	int rc;
+
+	do {
+		rc = pool_shard_format(shard->tab, shard->uuid, &shard->conf);
+		if (rc == 0)
+			rc = pool_shard_reopen(shard);
+		if (rc != 0)
+			log_every(60000, LOG_LVL_ERR, "a shard cannot be made anew: " ERR_F,
+				  ERR_P(rc));
+	} while (rc != 0 && pool_shard_pause(shard));
+	return rc;
+}
+
+/* --- it cannot be opened --- */
+
+static void co_fn
+anew_run(void *arg)
+{
+	struct pool_shard *shard = arg;
+	struct pool_tab *tab = shard->tab;
+	uint64_t lost_ns = xs_now_ns(tab->xs);
+	int rc;
+
+	do
+		rc = tab->return_ops->anew(shard, false, tab->return_arg);
+	while (rc != 0 && rc != -DER_NO_PERM && pool_shard_pause(shard));
+	if (rc == 0 && shard->state == POOL_SHARD_FAILED)
+		rc = begin_anew(shard);
+	shard->returning = false;
+	if (rc == 0 && shard->state == POOL_SHARD_FAILED)
+		pool_shard_back(shard, lost_ns);
+	co_waitq_wake_all(&shard->idle);
+	pool_shard_put(shard);
+}
+
+void
+pool_shard_failed(struct pool_shard *shard, int rc)
+{
+	const struct pool_tab *tab = shard->tab;
+	char text[37];
+
+	uuid_unparse_lower(shard->uuid, text);
+	log_err("pool %s: shard of target %u cannot be opened: " ERR_F, text, tab->target_idx,
+		ERR_P(rc));
+	shard->state = POOL_SHARD_FAILED;
+	shard->open_rc = rc;
+	if (!is_damage(rc) || tab->return_ops == NULL || co_spawn(tab->xs, anew_run, shard) != 0)
+		return;
+	shard->returning = true;
+	pool_shard_ref(shard);
+	shard->pause_ms = POOL_PAUSE_MIN_MS;
+}
+
+/* --- what its objects have in common is damaged --- */
+
+bool co_fn
+pool_shard_give_up(struct pool_shard *shard)
+{
+	const struct pool_tab *tab = shard->tab;
+	int rc;
+
+	do
+		rc = tab->return_ops->anew(shard, false, tab->return_arg);
+	while (rc != 0 && rc != -DER_NO_PERM && rc != -DER_BUSY && pool_shard_pause(shard));
+	return rc == 0 && shard->state == POOL_SHARD_LOST && begin_anew(shard) == 0;
+}
+
+static bool
+is_open(void *arg)
+{
+	const struct pool_shard *shard = arg;
+
+	return shard->state == POOL_SHARD_OPEN;
+}
+
+/* 0: nothing more can be done, until damage is met again. */
+static int co_fn
+examine(struct pool_shard *shard)
+{
+	const struct pool_tab *tab = shard->tab;
+	char text[37];
+	int rc;
+
+	shard->doubted = true;
+	rc = vos_common_check(shard->vos, is_open, shard);
+	shard->damage_met = false;
+	if (rc != -DER_CSUM) {
+		shard->doubted = false;
+		return rc;
+	}
+	rc = tab->return_ops->anew(shard, true, tab->return_arg);
+	shard->doubted = rc != -DER_NO_PERM;
+	if (!is_open(shard))
+		return 0;
+	uuid_unparse_lower(shard->uuid, text);
+	if (rc == 0 && pool_shard_take_out(shard, -DER_CSUM)) {
+		log_err(DAMAGED "it is fetched anew from the others", text, tab->target_idx);
+		return 0;
+	}
+	log_every(
+	    60000, LOG_LVL_ERR, DAMAGED "%s", text, tab->target_idx,
+	    rc == -DER_NO_PERM
+		? "it is not made anew, because a container has rd_fac 0 or the pool's "
+		  "self_heal lacks \"exclude\": copy what can be read to another pool"
+		: "it is made anew when the management service answers and other ranks are back");
+	return rc == -DER_NO_PERM ? 0 : -DER_AGAIN;
+}
+
+/* The pauses grow as long as damage is met, so that who waits for the outcome gets one. */
+static void co_fn
+examine_run(void *arg)
+{
+	struct pool_shard *shard = arg;
+	struct xs *xs = shard->tab->xs;
+	int rc = 0;
+
+	while (is_open(shard) && (rc != 0 || shard->damage_met)) {
+		uint64_t until;
+
+		rc = examine(shard);
+		shard->examined_ns = xs_now_ns(xs);
+		until = shard->examined_ns + shard->examine_ms * 1000000ull;
+		while (is_open(shard) && xs_now_ns(xs) < until)
+			co_waitq_wait(&shard->changed, until);
+		shard->examine_ms = pool_pause_after(shard->examine_ms);
+	}
+	shard->examining = false;
+	pool_shard_leave(shard);
+}
+
+void
+pool_shard_damaged(void *arg)
+{
+	struct pool_shard *shard = arg;
+
+	shard->damage_met = true;
+	if (shard->examining || shard->tab->return_ops == NULL || pool_shard_reenter(shard) != 0)
+		return;
+	shard->examining = co_spawn(shard->tab->xs, examine_run, shard) == 0;
+	shard->doubted = shard->examining;
+	if (!shard->examining)
+		pool_shard_leave(shard);
+	if (shard->examine_ms == 0 ||
+	    xs_now_ns(shard->tab->xs) - shard->examined_ns > POOL_STEADY_MS * 1000000ull)
+		shard->examine_ms = POOL_PAUSE_MIN_MS;
+}

@@ -1,0 +1,53 @@
+/* What the files of this folder share. */
+#ifndef SERVER_POOL_INTERNAL_H
+#define SERVER_POOL_INTERNAL_H
+
+#include "server/pool/pool_shard.h"
+
+enum {
+	POOL_PAUSE_MIN_MS = 100,
+	POOL_PAUSE_MAX_MS = 30000,
+	POOL_STEADY_MS = 2 * POOL_PAUSE_MAX_MS, /* after so long without trouble they begin anew */
+};
+
+static inline uint32_t
+pool_pause_after(uint32_t pause_ms)
+{
+	return pause_ms < POOL_PAUSE_MAX_MS / 2 ? 2 * pause_ms : POOL_PAUSE_MAX_MS;
+}
+
+/* --- pool_shard.c --- */
+
+int co_fn pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf);
+/* Make the storage; whatever is there is removed. */
+int co_fn pool_shard_format(struct pool_tab *tab, const uuid_t uuid,
+			    const struct pool_shard_conf *conf);
+/* Harmless when it is not open. */
+void co_fn pool_shard_vos_close(struct pool_shard *shard);
+/* It serves from now on, until a device fails. */
+void pool_shard_opened(struct pool_shard *shard);
+
+/* --- pool_return.c --- */
+
+/* Have the shard closed, and opened again as soon as that works; rc says why. False: it cannot. */
+bool pool_shard_take_out(struct pool_shard *shard, int rc);
+/* The same because a device failed, if that is of a kind that passes. */
+bool pool_shard_lost(struct pool_shard *shard, int rc);
+/* Open its VOS pool in a process that may have served it before. */
+int co_fn pool_shard_reopen(struct pool_shard *shard);
+/* Before another attempt. False: it is being closed. */
+bool co_fn pool_shard_pause(struct pool_shard *shard);
+/* It was opened again, and serves. lost_ns: since when it did not. */
+void pool_shard_back(struct pool_shard *shard, uint64_t lost_ns);
+
+/* --- pool_anew.c --- */
+
+/* It cannot be opened: shard->open_rc. If that is damage, have it made anew when the others have
+ * all of it. */
+void pool_shard_failed(struct pool_shard *shard, int rc);
+/* For vos_pool_on_damage(); arg is the shard. */
+void pool_shard_damaged(void *arg);
+/* It was taken out for -DER_CSUM, and is closed. True: it is open, and empty. */
+bool co_fn pool_shard_give_up(struct pool_shard *shard);
+
+#endif
