@@ -558,6 +558,33 @@ scene_arrays(struct stage *s)
 	text_is(buf, ".xy...........");
 }
 
+/* What a transaction punched may be written with records of another size at once, also where the
+ * commit is not known yet. */
+static void
+scene_other_size(struct stage *s)
+{
+	daos_recx_t recx = {.rx_nr = 1};
+	char buf[4] = "abcd";
+	struct sc_value v;
+
+	sc_value_init(&v, buf, sizeof(buf));
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_recxs = &recx;
+	for (uint32_t key = 0; key < 8; key++) {
+		daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0);
+
+		d_iov_set(&v.dkey, &key, sizeof(key));
+		v.iod.iod_size = 1;
+		SC_RC(daos_obj_update(oh, NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+		SC_RC(put(s->oh[0][1], th, 0, "leads", "a", "it"));
+		SC_RC(daos_obj_punch_dkeys(oh, th, 0, 1, &v.dkey, NULL));
+		SC_RC(daos_tx_commit(th, NULL));
+		SC_RC(daos_tx_close(th, NULL));
+		v.iod.iod_size = sizeof(buf);
+		SC_RC(daos_obj_update(oh, NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	}
+}
+
 /* Of coded data: whole stripes and parts, before and after they got parity. */
 static void
 scene_stripes(struct stage *s)
@@ -849,6 +876,7 @@ main(void)
 	    {"conditions", scene_conditions},
 	    {"lists", scene_lists},
 	    {"arrays", scene_arrays},
+	    {"other size", scene_other_size},
 	    {"stripes", scene_stripes},
 	    {"large", scene_large},
 	    {"array calls", scene_array_api},

@@ -276,6 +276,16 @@ vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
 	return rc;
 }
 
+/* Does an undecided punch stand over it? */
+static bool
+is_hidden(const struct vos_tx *t, struct vos_update *up)
+{
+	struct vos_ops_one one = {.up = up};
+	struct vos_ops ops = {.cont = t->cont, .one = &one, .nr = 1};
+
+	return vos_order_hidden(t, &ops, up->io.order) != 0;
+}
+
 static int
 update_apply(struct vos_tx *t, void *arg)
 {
@@ -299,6 +309,9 @@ update_apply(struct vos_tx *t, void *arg)
 	if (rc != 0)
 		return rc;
 	rc = vos_update_apply(t, up, true);
+	/* records of another size may come when the punch of those there is decided */
+	if (rc == -DER_INVAL && !up->io.repair && !up->replay && is_hidden(t, up))
+		return -DER_INPROGRESS;
 	return rc == 0 && up->overlapped ? vos_update_depend(t, up) : rc;
 }
 
