@@ -585,6 +585,48 @@ scene_other_size(struct stage *s)
 	}
 }
 
+/* An update may name an akey more than once: the later one counts. */
+static void
+scene_akey_twice(struct stage *s)
+{
+	daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0);
+	daos_recx_t recxs[2] = {{.rx_idx = 0, .rx_nr = 3}, {.rx_idx = 2, .rx_nr = 3}};
+	daos_iod_t iods[2];
+	d_iov_t iovs[2];
+	d_sg_list_t sgls[2];
+	daos_key_t d;
+	char buf[8];
+
+	for (uint32_t i = 0; i < 2; i++) {
+		iods[i] = (daos_iod_t){.iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_size = 1};
+		iods[i].iod_recxs = &recxs[i];
+		key_set(&iods[i].iod_name, "bytes");
+		key_set(&iovs[i], i == 0 ? "aaa" : "bbb");
+		sgls[i] = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &iovs[i]};
+	}
+	key_set(&d, "array");
+	SC_RC(daos_obj_update(oh, th, 0, &d, 2, iods, sgls, NULL));
+	iods[0].iod_type = iods[1].iod_type = DAOS_IOD_SINGLE;
+	iods[0].iod_size = iods[1].iod_size = 3;
+	key_set(&d, "single");
+	SC_RC(daos_obj_update(oh, th, 0, &d, 2, iods, sgls, NULL));
+	iods[1].iod_size = 0;
+	key_set(&d, "gone");
+	SC_RC(daos_obj_update(oh, th, 0, &d, 2, iods, sgls, NULL));
+	for (uint32_t round = 0; round < 2; round++) {
+		SC_RC(array_io(oh, th, false, 0, 6, 1, buf));
+		text_is(buf, "aabbb.");
+		expect(oh, th, "single", "bytes", "bbb");
+		expect(oh, th, "gone", "bytes", "");
+		text_is(names(oh, th, NULL, true, 8), "array single");
+		if (round > 0)
+			break;
+		SC_RC(daos_tx_commit(th, NULL));
+		SC_RC(daos_tx_close(th, NULL));
+		th = NONE;
+	}
+}
+
 /* Of coded data: whole stripes and parts, before and after they got parity. */
 static void
 scene_stripes(struct stage *s)
@@ -877,6 +919,7 @@ main(void)
 	    {"lists", scene_lists},
 	    {"arrays", scene_arrays},
 	    {"other size", scene_other_size},
+	    {"akey twice", scene_akey_twice},
 	    {"stripes", scene_stripes},
 	    {"large", scene_large},
 	    {"array calls", scene_array_api},

@@ -27,7 +27,7 @@ akey_settled(const struct tx_rw *rw, const struct obj *obj, const daos_key_t *dk
 			return NO;
 		if (c->punch || !tx_touches(c, obj, dkey))
 			continue;
-		for (uint32_t j = 0; j < c->iod_nr; j++) {
+		for (uint32_t j = c->iod_nr; j-- > 0;) {
 			if (!tx_key_eq(&c->iods[j].iod_name, akey))
 				continue;
 			if (c->iods[j].iod_size != 0)
@@ -102,14 +102,11 @@ tx_dkey_exists(struct op *op, struct obj *obj, const daos_key_t *dkey, bool *ret
 		if (!tx_touches(c, obj, dkey))
 			continue;
 		if (!c->punch) {
-			for (uint32_t j = 0; j < c->iod_nr; j++) {
-				if (c->iods[j].iod_size == 0)
-					continue;
-				if (!akeys) {
+			for (uint32_t j = 0; !akeys && j < c->iod_nr; j++) {
+				if (akey_settled(rw, obj, dkey, &c->iods[j].iod_name) == YES) {
 					*ret = true;
 					return 0;
 				}
-				break;
 			}
 			akeys = true;
 		} else if (c->akey_nr == 0) {

@@ -243,19 +243,15 @@ akey_plain(struct merge *m, uint32_t i)
 	return rc != 0 ? rc : h.rc;
 }
 
-/* The iod of an update that is of this akey. */
+/* The next iod of an update, from *j on, that is of this akey: there may be several. */
 static bool
-iod_of(const struct tx_change *c, const struct merge *m, const daos_key_t *akey, uint32_t *ret_j)
+iod_next(const struct tx_change *c, const struct merge *m, const daos_key_t *akey, uint32_t *j)
 {
 	if (c->punch || !tx_touches(c, m->obj, m->io->dkey))
 		return false;
-	for (uint32_t j = 0; j < c->iod_nr; j++) {
-		if (tx_key_eq(&c->iods[j].iod_name, akey)) {
-			*ret_j = j;
-			return true;
-		}
-	}
-	return false;
+	while (*j < c->iod_nr && !tx_key_eq(&c->iods[*j].iod_name, akey))
+		++*j;
+	return *j < c->iod_nr;
 }
 
 static uint64_t
@@ -410,8 +406,9 @@ akey_array(struct merge *m, uint32_t i, struct list *hidden)
 	for (at = l; at != &m->rw->changes; at = at->next) {
 		struct tx_change *c = list_entry(at, struct tx_change, link);
 
-		if (iod_of(c, m, &want->iod_name, &j) && c->iods[j].iod_size != 0)
-			rec_size = c->iods[j].iod_size;
+		for (j = 0; iod_next(c, m, &want->iod_name, &j); j++)
+			if (c->iods[j].iod_size != 0)
+				rec_size = c->iods[j].iod_size;
 	}
 	if (rc != 0 || rec_size == 0)
 		return rc;
@@ -431,8 +428,9 @@ akey_array(struct merge *m, uint32_t i, struct list *hidden)
 	for (at = l; rc == 0 && at != &m->rw->changes; at = at->next) {
 		struct tx_change *c = list_entry(at, struct tx_change, link);
 
-		if (iod_of(c, m, &want->iod_name, &j) && c->iods[j].iod_type == DAOS_IOD_ARRAY)
-			array_over(c, j, want, rec_size, buf, bits);
+		for (j = 0; iod_next(c, m, &want->iod_name, &j); j++)
+			if (c->iods[j].iod_type == DAOS_IOD_ARRAY)
+				array_over(c, j, want, rec_size, buf, bits);
 	}
 	if (!bits_any(bits, recs)) {
 		m->sizes[i] = 0;
@@ -455,7 +453,7 @@ akey_single(struct merge *m, uint32_t i, struct list *hidden)
 	for (; l != &m->rw->changes; l = l->next) {
 		const struct tx_change *c = list_entry(l, struct tx_change, link);
 
-		if (iod_of(c, m, &io->iods[i].iod_name, &j)) {
+		for (j = 0; iod_next(c, m, &io->iods[i].iod_name, &j); j++) {
 			last = c;
 			last_j = j;
 		}
@@ -483,14 +481,15 @@ akey_merge(struct merge *m, uint32_t i)
 {
 	const daos_iod_t *iod = &m->io->iods[i];
 	struct list *hidden = hidden_up_to(m, &iod->iod_name), *l;
-	uint32_t j;
 
 	if (iod->iod_type == DAOS_IOD_SINGLE)
 		return akey_single(m, i, hidden);
 	if (hidden != NULL)
 		return akey_array(m, i, hidden);
 	list_for_each (l, &m->rw->changes) {
-		if (iod_of(list_entry(l, struct tx_change, link), m, &iod->iod_name, &j))
+		uint32_t j = 0;
+
+		if (iod_next(list_entry(l, struct tx_change, link), m, &iod->iod_name, &j))
 			return akey_array(m, i, NULL);
 	}
 	return akey_plain(m, i);
