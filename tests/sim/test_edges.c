@@ -568,6 +568,35 @@ parity_only(struct world *w)
 	SC_CHECK(key_at(w, DAOS_GET_MIN) == 0 && key_at(w, DAOS_GET_MAX) == 0);
 }
 
+/* One update punches a stripe and writes into both cells, without the member with parity. Each of
+ * the others then has a hole over the other's cell, of the same epoch as the records there. */
+static void
+hole_and_data(struct world *w)
+{
+	daos_recx_t hole = {.rx_nr = 2 * CELL}, listed[2];
+	uint32_t nodes[SC_ENGINES_MAX], nr = 2;
+	daos_anchor_t anchor = {0};
+	d_sg_list_t sgls[2] = {0};
+	daos_iod_t iods[2];
+
+	object_new(w, OC_EC_2P1G1);
+	extent_set(w, CELL - 10, 20, 1);
+	memset(w->buf, 'a', 20);
+	iods[0] = iods[1] = w->val.iod;
+	iods[0].iod_size = 0;
+	iods[0].iod_recxs = &hole;
+	sgls[1] = w->val.sgl;
+	sc_members(&w->sc, w->oid, &w->val.dkey, nodes);
+	sc_stop(&w->sc, nodes[0]);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 2, iods, sgls, NULL));
+	sc_start(&w->sc, nodes[0]);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 60 * SC_SEC));
+	SC_RC(daos_obj_list_recx(w->oh, DAOS_TX_NONE, &w->val.dkey, &w->val.iod.iod_name, NULL, &nr,
+				 listed, NULL, &anchor, true, NULL));
+	SC_CHECK(nr > 0 && listed[0].rx_nr + (nr > 1 ? listed[1].rx_nr : 0) == 20);
+	SC_RC(daos_obj_verify(w->coh, w->oid, DAOS_EPOCH_MAX));
+}
+
 /* What would not survive as much as its container promises cannot come to be. */
 static void
 too_weak(struct world *w)
@@ -605,6 +634,7 @@ main(int argc, char **argv)
 	    {"table_engine_returns", table_engine_returns},
 	    {"table_unmark", table_unmark},
 	    {"most_copies", most_copies},
+	    {"hole_and_data", hole_and_data},
 	    {"too_weak", too_weak},
 	    {"parity_only", parity_only},
 	};

@@ -267,7 +267,11 @@ hold_of(const struct apply *a, enum catch_rec rec)
 		return 0;
 	if (!ec_is_parity(l, a->into->coded.to))
 		return VOS_HOLD_HIDDEN;
-	return rec == CATCH_HELD ? VOS_HOLD_PUNCHED : 0;
+	if (rec != CATCH_HELD)
+		return 0;
+	/* The holes of a data member reach over the cells of others, which the same update may have
+	 * written afterwards. */
+	return VOS_HOLD_PUNCHED | (ec_is_parity(l, a->into->coded.from) ? 0 : VOS_HOLD_THERE);
 }
 
 /* Is it parity of what this member has? Nothing is folded while somebody is away, and before a fold

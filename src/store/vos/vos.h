@@ -223,7 +223,7 @@ enum vos_hold {
 	VOS_HOLD_HIDDEN = 1 << 0,
 	VOS_HOLD_PUNCHED = 1 << 1, /* aggregation leaves the extents that this update punches */
 	VOS_HOLD_AS_IS = 1 << 2,   /* set by VOS for repairs: what was held is, and nothing else */
-	VOS_HOLD_THERE = 1 << 3,   /* ... for what is lost: that very version stays if it is here */
+	VOS_HOLD_THERE = 1 << 3,   /* that very version stays if it is here; set for what is lost */
 };
 /* In iod_flags of an update: VOS_HOLD_HIDDEN is not meant for this one. */
 #define VOS_IOD_HOLDS_NOTHING (1ull << 63)
