@@ -627,6 +627,34 @@ scene_akey_twice(struct stage *s)
 	}
 }
 
+/* A listing of extents goes on where it was when what it has told is punched meanwhile. */
+static void
+scene_list_punch(struct stage *s)
+{
+	daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0);
+	daos_key_t d, a;
+
+	key_set(&d, "array");
+	key_set(&a, "bytes");
+	for (uint32_t up = 0; up < 2; up++) {
+		daos_anchor_t anchor = {0};
+
+		for (uint64_t idx = 0; idx < 12; idx += 3)
+			SC_RC(array_io(oh, th, true, idx, 2, 1, (char[]){"ab"}));
+		while (!daos_anchor_is_eof(&anchor)) {
+			daos_recx_t recx;
+			uint32_t nr = 1;
+
+			SC_RC(daos_obj_list_recx(oh, th, &d, &a, NULL, &nr, &recx, NULL, &anchor,
+						 up, NULL));
+			if (nr > 0)
+				SC_RC(array_io(oh, th, true, recx.rx_idx, recx.rx_nr, 0, NULL));
+		}
+		extents_are(oh, th, true, 0, 0);
+	}
+	SC_RC(daos_tx_close(th, NULL));
+}
+
 /* Of coded data: whole stripes and parts, before and after they got parity. */
 static void
 scene_stripes(struct stage *s)
@@ -920,6 +948,7 @@ main(void)
 	    {"arrays", scene_arrays},
 	    {"other size", scene_other_size},
 	    {"akey twice", scene_akey_twice},
+	    {"list and punch", scene_list_punch},
 	    {"stripes", scene_stripes},
 	    {"large", scene_large},
 	    {"array calls", scene_array_api},

@@ -248,17 +248,22 @@ tx_list_recxs(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos
 	      daos_anchor_t *anchor, bool descending)
 {
 	struct extents x;
-	uint32_t pos = 0, out = 0;
+	uint64_t pos = 0; /* the record at which it goes on */
+	uint32_t at, out = 0;
 	int rc = extents_make(op, obj, dkey, akey, &x);
 
 	if (rc != 0)
 		return rc;
-	/* made anew by each call: nothing changes but by the transaction itself */
-	if (anchor->da_type == DAOS_ANCHOR_TYPE_KEY)
+	/* made anew by each call: the transaction may have changed them since the last one */
+	if (anchor->da_type == DAOS_ANCHOR_TYPE_KEY) {
 		memcpy(&pos, anchor->da_buf, sizeof(pos));
-	for (; out < *nr && pos < x.nr; pos++, out++) {
-		const struct extent *e = &x.e[descending ? x.nr - 1 - pos : pos];
+		/* at an end it splits nothing, so it cannot fail */
+		(void)extents_clear(&x, descending ? pos : 0, descending ? UINT64_MAX : pos, &at);
+	}
+	for (; out < *nr && out < x.nr; out++) {
+		const struct extent *e = &x.e[descending ? x.nr - 1 - out : out];
 
+		pos = descending ? e->lo : e->hi;
 		if (recxs != NULL)
 			recxs[out] = (daos_recx_t){e->lo, e->hi - e->lo};
 		if (eprs != NULL)
@@ -268,7 +273,7 @@ tx_list_recxs(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos
 		*size = x.nr > 0 ? x.rec_size : 0;
 	*nr = out;
 	memcpy(anchor->da_buf, &pos, sizeof(pos));
-	anchor->da_type = pos < x.nr ? DAOS_ANCHOR_TYPE_KEY : DAOS_ANCHOR_TYPE_EOF;
+	anchor->da_type = out < x.nr ? DAOS_ANCHOR_TYPE_KEY : DAOS_ANCHOR_TYPE_EOF;
 	anchor->da_sub_anchors = 1; /* ours, whatever is changed until the next call */
 	free(x.e);
 	return 0;
