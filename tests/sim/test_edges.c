@@ -310,6 +310,26 @@ rollback_punched(struct world *w)
 	}
 }
 
+/* Coded records of another size were punched part by part: only their parity is left. */
+static void
+rollback_other_size(struct world *w)
+{
+	daos_epoch_t epoch;
+
+	object_new(w, OC_EC_2P1G1);
+	put(w, 0, 10, 'a');
+	epoch = snapshot(w);
+	SC_RC(daos_obj_punch(w->oh, DAOS_TX_NONE, 0, NULL));
+	for (uint32_t i = 0; i < 3; i++) {
+		extent_set(w, i / 2 * CELL, i == 0 ? 2 * CELL : CELL, i == 0 ? 3 : 0);
+		SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod,
+				      &w->val.sgl, NULL));
+	}
+	SC_RC(daos_cont_rollback(w->coh, epoch, NULL));
+	SC_RC(get(w, 10, 1));
+	SC_CHECK(got(w, 0, 10, 'a'));
+}
+
 enum { WIDE_OBJ_NR = 300, WIDE_KEY_NR = 300 };
 
 /* One key in each of many objects, and many keys in one more. Written, or expected. */
@@ -627,6 +647,7 @@ main(int argc, char **argv)
 	    {"lost_part", lost_part},
 	    {"snapshot_gone", snapshot_gone},
 	    {"rollback_punched", rollback_punched},
+	    {"rollback_other_size", rollback_other_size},
 	    {"rollback_wide", rollback_wide},
 	    {"newest_at_once", newest_at_once},
 	    {"aggregate", aggregate},

@@ -162,8 +162,10 @@ akey_restore(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_
 
 	if (rc == 0)
 		rc = obj_value_get(r->op, &at, NOW, &now);
-	/* records of another size cannot stay beside them; a single value stays one */
-	if (rc == 0 && now.array.nr > 0 && now.array.rec_size != then.array.rec_size) {
+	/* Records of another size cannot stay beside them, nor their parity, which no listing
+	 * shows; a single value stays one. */
+	if (rc == 0 && now.array.rec_size != then.array.rec_size &&
+	    (now.array.nr > 0 || obj_is_ec(obj))) {
 		r->op->epoch = NOW;
 		rc = obj_punch(r->op, obj, 0, dkey, 1, &key);
 		now.array.nr = 0;
