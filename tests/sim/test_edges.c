@@ -160,6 +160,46 @@ huge_extent(struct world *w)
 	SC_CHECK(get(w, 1 << 20, DAOS_REC_ANY) == -DER_REC2BIG && w->val.iod.iod_size == 1);
 }
 
+/* Room for more than a request carries is no reason not to get small values. */
+static void
+much_room(struct world *w)
+{
+	enum { ROOM = 65 << 20 };
+	daos_obj_id_t oid = {.lo = 100};
+	uint8_t *room = malloc(ROOM);
+	daos_size_t size = ROOM;
+	d_sg_list_t sgls[2];
+	daos_iod_t iods[2];
+	d_iov_t iovs[2];
+	daos_handle_t kv;
+
+	SC_CHECK(room != NULL);
+	object_new(w, OC_EC_2P1G1);
+	put(w, 0, 10, 'a');
+	iods[0] = w->val.iod;
+	sc_value_init(&w->val, "value", 5);
+	d_iov_set(&w->val.iod.iod_name, "single", 6);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod, &w->val.sgl,
+			      NULL));
+	iods[1] = w->val.iod;
+	for (uint32_t i = 0; i < 2; i++) {
+		iods[i].iod_size = DAOS_REC_ANY;
+		d_iov_set(&iovs[i], room + i * (ROOM / 2), ROOM / 2);
+		sgls[i] = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &iovs[i]};
+	}
+	SC_RC(daos_obj_fetch(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 2, iods, sgls, NULL, NULL));
+	SC_CHECK(iods[0].iod_size == 1 && iovs[0].iov_len == 10 && room[9] == 'a');
+	SC_CHECK(iods[1].iod_size == 5 && memcmp(iovs[1].iov_buf, "value", 5) == 0);
+
+	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_KV_HASHED, OC_RP_2G1, 0, 0));
+	SC_RC(daos_kv_open(w->coh, oid, DAOS_OO_RW, &kv, NULL));
+	SC_RC(daos_kv_put(kv, DAOS_TX_NONE, 0, "key", 5, "value", NULL));
+	SC_RC(daos_kv_get(kv, DAOS_TX_NONE, 0, "key", &size, room, NULL));
+	SC_CHECK(size == 5 && memcmp(room, "value", 5) == 0);
+	SC_RC(daos_kv_close(kv, NULL));
+	free(room);
+}
+
 /* Records that are smaller than the caller thought lie side by side, whatever the class. */
 static void
 smaller_records(struct world *w)
@@ -642,6 +682,7 @@ main(int argc, char **argv)
 		void (*run)(struct world *w);
 	} scenes[] = {
 	    {"huge_extent", huge_extent},
+	    {"much_room", much_room},
 	    {"smaller_records", smaller_records},
 	    {"lost_answer", lost_answer},
 	    {"lost_part", lost_part},

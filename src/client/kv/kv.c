@@ -130,7 +130,8 @@ kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 static int co_fn
 kv_get_run(struct op *op, struct obj *obj, const struct kv_args *args)
 {
-	uint64_t room = args->buf == NULL ? 0 : *args->ret_size;
+	uint64_t given = args->buf == NULL ? 0 : *args->ret_size;
+	uint64_t room = given < OBJ_IO_BYTES_MAX ? given : OBJ_IO_BYTES_MAX; /* no value has more */
 	struct iovec iov = {.iov_base = args->buf, .iov_len = room};
 	daos_key_t dkey;
 	daos_iod_t iod;

@@ -603,6 +603,8 @@ iod_memory(const struct rw_args *args, uint32_t i, struct sgl_vec *vec, uint64_t
 			return -DER_REC2BIG;
 		if (have > need)
 			have = need;
+	} else if (have > OBJ_IO_BYTES_MAX) { /* it is one request, which brings no more */
+		have = OBJ_IO_BYTES_MAX;
 	}
 	*ret_bytes = have;
 	return have == 0 ? 0 : sgl_to_vec(sgl, true, have, vec);
@@ -698,12 +700,10 @@ large_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 		l->size = rep->sizes[0];
 }
 
-/* Some records of one extent. */
+/* One request, with the next bytes of the akey's memory. */
 static int co_fn
-large_part(struct large *l, daos_recx_t recx)
+large_send(struct large *l, daos_iod_t *iod, uint64_t bytes)
 {
-	daos_iod_t iod = *l->iod;
-	uint64_t bytes = recx.rx_nr * l->iod->iod_size;
 	CLEANUP(freep)
 	struct iovec *iov = mem_calloc(l->iov_nr + 1, sizeof(*iov));
 	struct obj_io io = l->io;
@@ -714,10 +714,8 @@ large_part(struct large *l, daos_recx_t recx)
 	nr = iov_slice(l->iov, (int)l->iov_nr, l->off + l->done, bytes, iov, (int)l->iov_nr + 1);
 	if (nr < 0)
 		return nr;
-	iod.iod_nr = 1;
-	iod.iod_recxs = &recx;
 	io.iod_nr = 1;
-	io.iods = &iod;
+	io.iods = iod;
 	io.sizes = &bytes;
 	io.iov = iov;
 	io.iov_nr = (uint32_t)nr;
@@ -728,6 +726,17 @@ large_part(struct large *l, daos_recx_t recx)
 	return rc;
 }
 
+/* Some records of one extent. */
+static int co_fn
+large_part(struct large *l, daos_recx_t recx)
+{
+	daos_iod_t iod = *l->iod;
+
+	iod.iod_nr = 1;
+	iod.iod_recxs = &recx;
+	return large_send(l, &iod, recx.rx_nr * iod.iod_size);
+}
+
 static int co_fn
 large_iod(struct large *l)
 {
@@ -735,6 +744,8 @@ large_iod(struct large *l)
 	uint32_t r;
 	int rc = 0;
 
+	if (!l->args->change && (l->iod->iod_type != DAOS_IOD_ARRAY || rec == DAOS_REC_ANY))
+		return large_send(l, l->iod, l->room); /* how much it is nobody knows yet */
 	if (l->iod->iod_type != DAOS_IOD_ARRAY || rec == 0 || rec > OBJ_IO_BYTES_MAX)
 		return -DER_REC2BIG;
 	most = PART_BYTES / rec == 0 ? 1 : PART_BYTES / rec;
