@@ -200,6 +200,32 @@ much_room(struct world *w)
 	free(room);
 }
 
+/* An update that is too large for one request, and cannot be divided, writes nothing. */
+static void
+large_refused(struct world *w)
+{
+	enum { LARGE = 64 << 20 };
+	uint8_t *large = malloc(LARGE);
+	d_sg_list_t sgls[2];
+	struct sc_value v;
+	daos_iod_t iods[2];
+
+	SC_CHECK(large != NULL);
+	object_new(w, OC_RP_2G1);
+	extent_set(w, 0, 10, 1);
+	sc_value_init(&v, large, LARGE);
+	d_iov_set(&v.iod.iod_name, "single", 6);
+	iods[0] = w->val.iod;
+	sgls[0] = w->val.sgl;
+	iods[1] = v.iod;
+	sgls[1] = v.sgl;
+	SC_CHECK(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &v.dkey, 2, iods, sgls, NULL) ==
+		 -DER_REC2BIG);
+	SC_RC(get(w, 10, 1));
+	SC_CHECK(w->val.iod.iod_size == 0);
+	free(large);
+}
+
 /* Records that are smaller than the caller thought lie side by side, whatever the class. */
 static void
 smaller_records(struct world *w)
@@ -683,6 +709,7 @@ main(int argc, char **argv)
 	} scenes[] = {
 	    {"huge_extent", huge_extent},
 	    {"much_room", much_room},
+	    {"large_refused", large_refused},
 	    {"smaller_records", smaller_records},
 	    {"lost_answer", lost_answer},
 	    {"lost_part", lost_part},

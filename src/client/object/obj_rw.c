@@ -737,6 +737,12 @@ large_part(struct large *l, daos_recx_t recx)
 	return large_send(l, &iod, recx.rx_nr * iod.iod_size);
 }
 
+static bool
+iod_divides(const daos_iod_t *iod)
+{
+	return iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size != 0;
+}
+
 static int co_fn
 large_iod(struct large *l)
 {
@@ -744,10 +750,9 @@ large_iod(struct large *l)
 	uint32_t r;
 	int rc = 0;
 
-	if (!l->args->change && (l->iod->iod_type != DAOS_IOD_ARRAY || rec == DAOS_REC_ANY))
-		return large_send(l, l->iod, l->room); /* how much it is nobody knows yet */
-	if (l->iod->iod_type != DAOS_IOD_ARRAY || rec == 0 || rec > OBJ_IO_BYTES_MAX)
-		return -DER_REC2BIG;
+	if (!iod_divides(l->iod))
+		return large_send(l, l->iod,
+				  l->room); /* a fetch: how much it is nobody knows yet */
 	most = PART_BYTES / rec == 0 ? 1 : PART_BYTES / rec;
 	for (r = 0; rc == 0 && r < l->iod->iod_nr; r++) {
 		daos_recx_t left = l->iod->iod_recxs[r];
@@ -777,6 +782,12 @@ rw_large(struct op *op, struct obj *obj, const struct rw_args *args, const struc
 
 	if (args->flags != 0 || args->ioms != NULL)
 		return -DER_REC2BIG;
+	for (i = 0; i < args->nr; i++) { /* before anything is written */
+		const daos_iod_t *iod = &args->iods[i];
+
+		if (iod_divides(iod) ? iod->iod_size > OBJ_IO_BYTES_MAX : args->change)
+			return -DER_REC2BIG;
+	}
 	for (i = 0; rc == 0 && i < args->nr; i++) {
 		l.iod = &args->iods[i];
 		l.room = io->sizes[i];
