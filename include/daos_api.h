@@ -38,7 +38,10 @@ d_rank_list_t *daos_rank_list_parse(const char *str, const char *sep);
 
 int daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_event_t *ev);
 
-/** Make everything visible at once. -DER_TX_RESTART: nothing was done. */
+/**
+ * Make everything visible at once. -DER_TX_RESTART: nothing was done. -DER_BUSY, as from abort and
+ * restart: an operation of the transaction has not ended; call again when it has.
+ */
 int daos_tx_commit(daos_handle_t th, daos_event_t *ev);
 
 /** A read-only view of the container at a snapshot's epoch. */

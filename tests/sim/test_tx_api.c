@@ -655,6 +655,34 @@ scene_list_punch(struct stage *s)
 	SC_RC(daos_tx_close(th, NULL));
 }
 
+/* Nothing ends a transaction, or begins it anew, while one of its operations is under way. */
+static void
+scene_under_way(struct stage *s)
+{
+	daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0), eq;
+	daos_event_t evs[2], *done;
+	struct sc_value v;
+
+	sc_value_init(&v, "new", 3);
+	key_set(&v.dkey, "d");
+	key_set(&v.iod.iod_name, "a");
+	SC_RC(daos_eq_create(&eq));
+	for (uint32_t i = 0; i < 2; i++)
+		SC_RC(daos_event_init(&evs[i], eq, NULL));
+	SC_RC(daos_obj_update(oh, th, DAOS_COND_DKEY_INSERT, &v.dkey, 1, &v.iod, &v.sgl, &evs[0]));
+	SC_RC(daos_tx_commit(th, &evs[1]));
+	for (uint32_t i = 0; i < 2; i++)
+		SC_CHECK(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done) == 1);
+	SC_RC(evs[0].ev_error);
+	RC_IS(evs[1].ev_error, -DER_BUSY);
+	SC_RC(daos_tx_commit(th, NULL));
+	expect(oh, NONE, "d", "a", "new");
+	for (uint32_t i = 0; i < 2; i++)
+		SC_RC(daos_event_fini(&evs[i]));
+	SC_RC(daos_eq_destroy(eq, 0));
+	SC_RC(daos_tx_close(th, NULL));
+}
+
 /* Of coded data: whole stripes and parts, before and after they got parity. */
 static void
 scene_stripes(struct stage *s)
@@ -949,6 +977,7 @@ main(void)
 	    {"other size", scene_other_size},
 	    {"akey twice", scene_akey_twice},
 	    {"list and punch", scene_list_punch},
+	    {"under way", scene_under_way},
 	    {"stripes", scene_stripes},
 	    {"large", scene_large},
 	    {"array calls", scene_array_api},

@@ -196,6 +196,12 @@ handle_put(struct handle_tbl *tbl, daos_handle_t hdl)
 		slot_release(tbl, slot, nr, WORD_GEN(w));
 }
 
+uint32_t
+handle_pins(struct handle_tbl *tbl, daos_handle_t hdl)
+{
+	return (uint32_t)WORD_PINS(atomic_load(&slot_of(tbl, cookie_slot(hdl))->word));
+}
+
 int
 handle_close(struct handle_tbl *tbl, daos_handle_t hdl, uint32_t type)
 {

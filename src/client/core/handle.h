@@ -27,6 +27,8 @@ int handle_add(struct handle_tbl *tbl, uint32_t type, void *obj, handle_free_t f
 /* The object, pinned; NULL when hdl is not an open handle of that type. */
 void *handle_get(struct handle_tbl *tbl, daos_handle_t hdl, uint32_t type);
 void handle_put(struct handle_tbl *tbl, daos_handle_t hdl);
+/* How often it is pinned, for somebody who has pinned it. */
+uint32_t handle_pins(struct handle_tbl *tbl, daos_handle_t hdl);
 /* From now on lookups fail. The object is freed with the last pin, perhaps here. -DER_NO_HDL. */
 int handle_close(struct handle_tbl *tbl, daos_handle_t hdl, uint32_t type);
 /* Handles open. */

@@ -104,7 +104,8 @@ struct tx_args {
 	int co_fn (*fn)(struct op *op, struct tx_rw *rw);
 };
 
-/* fn for a transaction; a handle of another kind has nothing to end (-DER_NO_PERM). */
+/* fn for a transaction; a handle of another kind has nothing to end (-DER_NO_PERM). Not beside an
+ * operation of it: that one walks the changes, and may have one more to add. */
 static int co_fn
 with_op(struct op *op, void *arg)
 {
@@ -114,8 +115,13 @@ with_op(struct op *op, void *arg)
 
 	if (tx == NULL)
 		return -DER_NO_HDL;
-	if (tx->kind == TX_RW)
-		rc = args->fn(op, container_of(tx, struct tx_rw, tx));
+	if (tx->kind == TX_RW) {
+		struct tx_rw *rw = container_of(tx, struct tx_rw, tx);
+		bool busy = rw->state != TX_COMMITTING &&
+			    handle_pins(client_handles(op->ctx->client), args->th) > 1;
+
+		rc = busy ? -DER_BUSY : args->fn(op, rw);
+	}
 	tx_hdl_put(op->ctx->client, args->th);
 	return rc;
 }
