@@ -683,6 +683,32 @@ hole_and_data(struct world *w)
 	SC_RC(daos_obj_verify(w->coh, w->oid, DAOS_EPOCH_MAX));
 }
 
+/* An array that reaches to the last index there is loses one cell, and no more. */
+static void
+shrink_at_end(struct world *w)
+{
+	object_new(w, OC_RP_2G1);
+	for (uint64_t chunk = 1; chunk <= CELL; chunk *= CELL) {
+		daos_range_t range = {.rg_len = 1};
+		daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
+		daos_obj_id_t oid = {.lo = ++w->serial};
+		daos_size_t size;
+		daos_handle_t oh;
+
+		SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_ARRAY, OC_RP_2G1, 0, 0));
+		SC_RC(daos_array_create(w->coh, oid, DAOS_TX_NONE, 1, chunk, &oh, NULL));
+		sc_value_init(&w->val, w->buf, 1);
+		w->buf[0] = 'a';
+		SC_RC(daos_array_write(oh, DAOS_TX_NONE, &iod, &w->val.sgl, NULL));
+		SC_RC(daos_array_set_size(oh, DAOS_TX_NONE, UINT64_MAX, NULL));
+		SC_RC(daos_array_set_size(oh, DAOS_TX_NONE, UINT64_MAX - 1, NULL));
+		SC_RC(daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL));
+		SC_RC(daos_array_read(oh, DAOS_TX_NONE, &iod, &w->val.sgl, NULL));
+		SC_CHECK(size == UINT64_MAX - 1 && w->buf[0] == 'a');
+		SC_RC(daos_array_close(oh, NULL));
+	}
+}
+
 /* What would not survive as much as its container promises cannot come to be. */
 static void
 too_weak(struct world *w)
@@ -724,6 +750,7 @@ main(int argc, char **argv)
 	    {"table_unmark", table_unmark},
 	    {"most_copies", most_copies},
 	    {"hole_and_data", hole_and_data},
+	    {"shrink_at_end", shrink_at_end},
 	    {"too_weak", too_weak},
 	    {"parity_only", parity_only},
 	};

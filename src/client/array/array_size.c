@@ -145,8 +145,8 @@ punch_range(struct op *op, struct array *array, uint64_t first, uint64_t last)
 	uint32_t nr = 0;
 	uint64_t n;
 
-	for (n = first; n <= last && nr < PUNCH_BY_NUMBER_MAX; n++)
-		numbers[nr++] = n;
+	for (n = first - 1; n < last && nr < PUNCH_BY_NUMBER_MAX; n++) /* last may be UINT64_MAX */
+		numbers[nr++] = n + 1;
 	return punch_numbers(op, array, numbers, nr);
 }
 
@@ -205,7 +205,8 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur)
 {
 	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
 	bool has_meta = daos_obj_id2type(array->obj->oid) == DAOS_OT_ARRAY;
-	uint64_t first = (size + chunk_cells - 1) / chunk_cells + 1; /* dkey that goes whole */
+	uint64_t kept = size / chunk_cells + (size % chunk_cells != 0);
+	uint64_t first = kept + 1; /* dkey that goes whole */
 	uint64_t last = (cur - 1) / chunk_cells + 1;
 	bool there = true;
 	int rc;
