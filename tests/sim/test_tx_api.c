@@ -683,6 +683,27 @@ scene_under_way(struct stage *s)
 	SC_RC(daos_tx_close(th, NULL));
 }
 
+/* Sizes and extents that exist are told of a range that no buffer could hold. */
+static void
+scene_wide_look(struct stage *s)
+{
+	daos_handle_t oh = s->oh[0][0], th = tx_open(s, 0, 0);
+	daos_recx_t all = {.rx_idx = 1, .rx_nr = 1 << 27};
+	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &all};
+	daos_iom_t iom = {0};
+	daos_key_t d;
+
+	key_set(&d, "array");
+	key_set(&iod.iod_name, "bytes");
+	SC_RC(array_io(oh, NONE, true, 0, 4, 1, (char[]){"aaaa"}));
+	SC_RC(array_io(oh, th, true, 1 << 27, 3, 1, (char[]){"bbb"}));
+	SC_RC(daos_obj_fetch(oh, th, 0, &d, 1, &iod, NULL, &iom, NULL));
+	SC_CHECK(iod.iod_size == 1 && iom.iom_nr_out == 2);
+	SC_CHECK(iom.iom_recx_lo.rx_idx == 1 && iom.iom_recx_lo.rx_nr == 3);
+	SC_CHECK(iom.iom_recx_hi.rx_idx == 1 << 27 && iom.iom_recx_hi.rx_nr == 1);
+	SC_RC(daos_tx_close(th, NULL));
+}
+
 /* Of coded data: whole stripes and parts, before and after they got parity. */
 static void
 scene_stripes(struct stage *s)
@@ -978,6 +999,7 @@ main(void)
 	    {"akey twice", scene_akey_twice},
 	    {"list and punch", scene_list_punch},
 	    {"under way", scene_under_way},
+	    {"wide look", scene_wide_look},
 	    {"stripes", scene_stripes},
 	    {"large", scene_large},
 	    {"array calls", scene_array_api},

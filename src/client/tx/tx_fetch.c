@@ -295,6 +295,17 @@ akey_give(struct merge *m, uint32_t i, uint64_t rec_size, const uint8_t *buf, co
 	return rc;
 }
 
+/* rx_nr 0: they have no record in common. */
+static daos_recx_t
+recx_common(const daos_recx_t *a, const daos_recx_t *b)
+{
+	uint64_t a_end = a->rx_idx + a->rx_nr, b_end = b->rx_idx + b->rx_nr;
+	uint64_t lo = a->rx_idx > b->rx_idx ? a->rx_idx : b->rx_idx;
+	uint64_t hi = a_end < b_end ? a_end : b_end;
+
+	return (daos_recx_t){.rx_idx = lo, .rx_nr = lo < hi ? hi - lo : 0};
+}
+
 /* An update of an array over what is in buf. */
 static void
 array_over(const struct tx_change *c, uint32_t j, const daos_iod_t *want, uint64_t rec_size,
@@ -309,9 +320,8 @@ array_over(const struct tx_change *c, uint32_t j, const daos_iod_t *want, uint64
 
 		for (uint32_t a = 0; a < want->iod_nr; a++) {
 			const daos_recx_t *wx = &want->iod_recxs[a];
-			uint64_t lo = hx->rx_idx > wx->rx_idx ? hx->rx_idx : wx->rx_idx;
-			uint64_t hend = hx->rx_idx + hx->rx_nr, wend = wx->rx_idx + wx->rx_nr;
-			uint64_t hi = hend < wend ? hend : wend;
+			daos_recx_t both = recx_common(hx, wx);
+			uint64_t lo = both.rx_idx, hi = lo + both.rx_nr;
 
 			if (lo < hi) {
 				uint64_t at = k + lo - wx->rx_idx;
@@ -383,6 +393,38 @@ base_size(struct merge *m, uint32_t i, uint64_t *ret_size)
 	return rc;
 }
 
+/* Size and extents alone, of more records than a buffer holds: from a listing. */
+static int co_fn
+array_look(struct merge *m, uint32_t i)
+{
+	enum { PAGE = 1024 };
+	const daos_iod_t *want = &m->io->iods[i];
+	CLEANUP(freep)
+	daos_recx_t *have = mem_calloc(PAGE, sizeof(*have));
+	daos_anchor_t anchor = {0};
+	int rc = have == NULL ? -DER_NOMEM : 0;
+
+	m->sizes[i] = 0;
+	while (rc == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF) {
+		uint32_t nr = PAGE;
+		daos_size_t size;
+
+		rc = tx_list_recxs(m->op, m->obj, m->io->dkey, &want->iod_name, &size, &nr, have,
+				   NULL, &anchor, false);
+		for (uint32_t b = 0; rc == 0 && b < nr; b++) {
+			for (uint32_t a = 0; rc == 0 && a < want->iod_nr; a++) {
+				daos_recx_t both = recx_common(&have[b], &want->iod_recxs[a]);
+
+				if (both.rx_nr == 0)
+					continue;
+				m->sizes[i] = size;
+				rc = m->io->want_recx ? recx_add(m, i, both) : 0;
+			}
+		}
+	}
+	return tx_result(m->rw, rc);
+}
+
 static int co_fn
 akey_array(struct merge *m, uint32_t i, struct list *hidden)
 {
@@ -414,7 +456,7 @@ akey_array(struct merge *m, uint32_t i, struct list *hidden)
 		return rc;
 	m->sizes[i] = rec_size;
 	if (recs > OBJ_IO_BYTES_MAX / rec_size)
-		return -DER_REC2BIG;
+		return m->io->size_only ? array_look(m, i) : -DER_REC2BIG;
 	if (!m->io->size_only && m->io->sizes[i] < recs * rec_size) {
 		m->too_big = true;
 		return 0;
