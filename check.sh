@@ -4,13 +4,13 @@
 #   ./check.sh              everything
 #   ./check.sh --quick      one build (gcc), its tests and the style checks
 #   ./check.sh --long       everything with long soaks and 20,000 storms of the simulator (hours)
-#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (these three at once), storms
+#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (the last four at once), storms
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
 
 usage() { sed -n '2,7s/^# \{0,1\}//p' "${0##*/}"; }
-parts=(style gcc asan tsan beside)
+parts=(style gcc asan beside)
 long=0
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -161,6 +161,7 @@ run_part() {
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
 		run_part mutants
 		run_part fuzz
+		run_part tsan
 		wait "$system"
 		results system ended $? build/system.log
 		trap - EXIT

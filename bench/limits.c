@@ -616,6 +616,7 @@ static const struct limit limits[] = {
      DISK_WRITE | DISK_SYNC},
     {"disk-48k-2", "... depth 2", disk_run, 48 << 10, 2, DISK_WRITE | DISK_SYNC},
     {"disk-48k-3", "... depth 3", disk_run, 48 << 10, 3, DISK_WRITE | DISK_SYNC},
+    {"disk-48k-4", "... depth 4", disk_run, 48 << 10, 4, DISK_WRITE | DISK_SYNC},
     {"disk-seq-read", "1 MiB sequential read, depth 8", disk_run, 1 << 20, 8, DISK_SEQ},
     {"disk-seq-write", "1 MiB sequential write, depth 8", disk_run, 1 << 20, 8,
      DISK_WRITE | DISK_SEQ},

@@ -21,6 +21,7 @@ from .system import end_process
 from .table import Limit, Sample
 
 TURN_S = 0.03
+CELL = 131072
 FOLD_S = 6  # parts of stripes are folded when they were left alone for 3 s
 
 
@@ -119,7 +120,7 @@ class Redundancy:
             for cont, (first, props) in conts.items():
                 pool = f"{c.name}.{first}"
                 s.call(["daos", "container", "create", "--type=POSIX", f"--chunk-size={MIB}",
-                        f"--properties=rd_lvl:1,rd_fac:{c.spare},ec_cell_sz:131072{props}",
+                        f"--properties=rd_lvl:1,rd_fac:{c.spare},ec_cell_sz:{CELL}{props}",
                         f"--file-oclass={c.name}{'X' if c is BARE else 'GX'}", f"--dir-oclass={c.dirs}", pool, cont])
                 self.clients[c, cont] = Client(self.bench.tool("dfs_io"), s, pool, cont)
                 self.clients[c, cont].turn(f"read-{MIB}")  # answered when its file is written
@@ -181,6 +182,15 @@ class Redundancy:
         add("redundancy", f"{name}: messages", turns.each("messages"), "",
             Limit("a request and an answer a member", least_messages, less=True))
 
+    def best_row(self, name, c, nr, bare_s):
+        """If further members took no processor time and no message, and each made a single write to the one disk."""
+        def disk_s(members):
+            return members / self.bench.rate(f"disk-48k-{members}")
+
+        copies, two_cells = c.copies(False), nr / CELL
+        best_s = bare_s + (1 - two_cells) * disk_s(copies) + two_cells * disk_s(copies + 1) - disk_s(1)
+        self.bench.table.add("redundancy", name, 1 / best_s, "op/s", Limit("unprotected", 1 / bare_s))
+
     def writes(self, size):
         nr = TRANSFERS[size]
         got = self.measure(f"write-{nr}")
@@ -191,6 +201,8 @@ class Redundancy:
                 extra = nr * (c.copies(False) - 1) / MIB
                 goal = bare_s / (1.5 * bare_s + extra / self.bench.rate("disk-seq-sync") + extra / self.bench.rate("tcp-stream"))
             self.class_rows(c, f"{size} write", got, goal)
+            if goal:
+                self.best_row(f"{c.name} {size} write, at best on this disk", c, nr, bare_s)
             if size == "47,008 B":  # all members share one disk
                 copies, plain = c.copies(False), got[c, "plain"]
                 self.rate_row(f"{c.name} {size} write, beside the disk", plain, f"disk: {copies} x 48 KiB at once, O_DSYNC",

@@ -143,6 +143,8 @@ class Tree:
             else:
                 shutil.copy2(src, dst)
         env = dict(os.environ, CFLAGS="-g0")  # nobody debugs these programs
+        if shutil.which("ld.gold"):
+            env["CC_LD"] = "gold"  # they are linked hundreds of times, in half the time
         rc, out, _ = run(["meson", "setup", self.build, "-Dbuildtype=plain", "-Doptimization=1", "-Ddebug=false",
                           "-Dwerror=false"], self.root, 300, env)
         if rc != 0:
