@@ -24,7 +24,7 @@
  *
  * So it does when what many objects need is spoilt: a node of a container's trees, its record, an
  * intent. No change fails. But not while another engine is down, nor when something may have no
- *other copy.
+ * other copy. It becomes whole also when its engine goes meanwhile.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -690,6 +690,44 @@ common_away(struct run *r, uint32_t node)
 	expect_anew(r, node);
 }
 
+static bool
+catches(const struct sim_net_msg *msg, void *arg)
+{
+	(void)arg;
+	return sc_msg_has(msg, OPC_CATCH, 0);
+}
+
+static void
+down_and_up(struct run *r, uint32_t node)
+{
+	sc_stop(&r->sc, node);
+	sim_run_for(r->sc.sim, 5 * SC_SEC);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_joined(&r->sc, 60 * SC_SEC));
+}
+
+/* The engine goes while one of its targets is fetched anew, so its other one went later. With even
+ * seeds another engine went between the two. */
+static void
+common_interrupted(struct run *r, uint32_t node)
+{
+	spoil_common(r, node, 1, COMMON_CONT);
+	sim_net_lose_if(r->sc.sn, catches, NULL);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_joined(&r->sc, 60 * SC_SEC));
+	while (!is_anew(r, node))
+		work(r, 10);
+	if (r->sc.conf.seed % 2 == 0) {
+		sc_let_two_go(&r->sc);
+		down_and_up(r, (node + 1) % ENGINE_NR);
+	}
+	down_and_up(r, node);
+	sim_net_lose_if(r->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 120 * SC_SEC));
+	each_other_away(r, node);
+	pool_close(r);
+}
+
 static void
 run_scene(uint64_t seed, void (*scene)(struct run *r, uint32_t node))
 {
@@ -723,6 +761,7 @@ run_seed(uint64_t seed)
 	run_scene(seed, whole_shard);
 	run_scene(seed, common);
 	run_scene(seed, seed % 2 == 0 ? common_alone : common_away);
+	run_scene(seed, common_interrupted);
 }
 
 int

@@ -53,6 +53,25 @@ struct caught {
 	uint32_t up_ver;
 };
 
+/* It waits for another target of the rank, which went later: it is told of after that one. */
+static bool
+comes_later(const struct target *t, const struct pool_map *map)
+{
+	uint32_t rank = atomic_load(&t->engine->rank), own_fseq = 0, last_fseq = 0;
+
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		const struct map_target *other = pool_map_target(map, i);
+
+		if (other->rank != rank || other->lacks_from == 0)
+			continue;
+		if (other->index == t->idx)
+			own_fseq = other->fseq;
+		if (other->fseq > last_fseq)
+			last_fseq = other->fseq;
+	}
+	return own_fseq < last_fseq;
+}
+
 static int co_fn
 caught_there(struct target *t, void *arg)
 {
@@ -61,6 +80,8 @@ caught_there(struct target *t, void *arg)
 
 	if (pool == NULL || pool->map_ver < c->up_ver)
 		return -DER_AGAIN;
+	if (comes_later(t, pool->map))
+		return 0;
 	/* or it was never without anything */
 	return pool->caught_ver == c->up_ver || dtx_may_answer(&t->dtx, pool) ? 0 : -DER_AGAIN;
 }

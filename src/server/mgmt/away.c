@@ -15,6 +15,8 @@
  * That is for pools in which everything has copies, while no other rank is DOWN. Others that are UP
  * may be waiting for what its damage hides; so if every container bears all of them and this one,
  * it goes too, as if it had gone first: they do not wait for it then, but it waits for them.
+ * Should its rank go DOWN meanwhile, the other targets there went later, and it waits for these
+ * too: so a rank that has caught up speaks for those of its targets that went last.
  */
 #include <string.h>
 
@@ -309,7 +311,7 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 int
 state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
-	uint32_t nr = 0;
+	uint32_t nr = 0, last_fseq = 0;
 	uint32_t i;
 
 	for (i = 0; i < pool->target_nr; i++) {
@@ -320,6 +322,8 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
 			return -DER_STALE;
 		nr += target_away(t);
+		if (target_away(t) && t->fseq > last_fseq)
+			last_fseq = t->fseq;
 	}
 	if (nr == 0)
 		return 0; /* a repetition */
@@ -330,6 +334,10 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 
 		if (t->rank != rank || !target_away(t))
 			continue;
+		if (t->fseq < last_fseq) {
+			t->up_ver = pool->map_version; /* a repetition does not speak for it */
+			continue;
+		}
 		t->state = TGT_ST_UPIN;
 		t->lacks_from = 0;
 	}

@@ -273,7 +273,8 @@ int state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uin
 /* What that would return. */
 int state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
 			  uint32_t index);
-/* It has all that it lacked in the pool. -DER_STALE: that was another time. */
+/* Those of its targets that went last have all that they lacked in the pool. -DER_STALE: that was
+ * another time. */
 int state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 
 /* --- inside of state*.c and apply*.c --------------------------------------------------------- */

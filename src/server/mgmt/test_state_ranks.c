@@ -201,6 +201,17 @@ test_anew(void **state)
 	assert_int_equal(target_anew(t, 0, 0, NULL), -DER_BUSY);
 	assert_int_equal(join(t, 2, 2, "uri2", NULL), 0);
 	assert_int_equal(caught_up(t, 2, target_of(t, 2)->up_ver), 0);
+	/* Its rank goes meanwhile: the other target went later, and comes first. */
+	assert_int_equal(target_anew(t, 1, 0, NULL), 0);
+	assert_int_equal(rank_down(t, 1, 2000, false), 1);
+	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
+	version = target_of(t, 1)->up_ver;
+	assert_int_equal(caught_up(t, 1, (uint32_t)version), 0);
+	assert_int_equal(target_of(t, 1)[1].state, TGT_ST_UPIN);
+	assert_int_equal(caught_up(t, 1, (uint32_t)version), -DER_STALE);
+	assert_int_equal(target_of(t, 1)->state, TGT_ST_UP);
+	assert_int_equal(caught_up(t, 1, target_of(t, 1)->up_ver), 0);
+	assert_int_equal(target_of(t, 1)->state, TGT_ST_UPIN);
 	/* Nor where there may be something without a copy. */
 	assert_int_equal(cont_create(t, P1, C1, "home"), 0);
 	assert_int_equal(target_anew(t, 0, 0, NULL), -DER_NO_PERM);
