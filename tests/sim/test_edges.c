@@ -654,6 +654,29 @@ parity_only(struct world *w)
 	SC_CHECK(key_at(w, DAOS_GET_MIN) == 0 && key_at(w, DAOS_GET_MAX) == 0);
 }
 
+/* Nor does a listing need room for such a key. */
+static void
+parity_only_long(struct world *w)
+{
+	daos_anchor_t anchor = {0};
+	daos_key_desc_t kds[2];
+	uint32_t total = 0;
+
+	object_new(w, OC_EC_2P1G1);
+	stripe_set(w, 1, false);
+	stripe_set(w, 1, true);
+	put(w, 0, 1, 'a');
+	while (!daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = 2;
+
+		sc_value_init(&w->val, w->buf, sizeof(uint64_t) - 1);
+		SC_RC(
+		    daos_obj_list_dkey(w->oh, DAOS_TX_NONE, &nr, kds, &w->val.sgl, &anchor, NULL));
+		total += nr;
+	}
+	SC_CHECK(total == 1);
+}
+
 /* One update punches a stripe and writes into both cells, without the member with parity. Each of
  * the others then has a hole over the other's cell, of the same epoch as the records there. */
 static void
@@ -753,6 +776,7 @@ main(int argc, char **argv)
 	    {"shrink_at_end", shrink_at_end},
 	    {"too_weak", too_weak},
 	    {"parity_only", parity_only},
+	    {"parity_only_long", parity_only_long},
 	};
 	static struct world w;
 	uint32_t run_nr = 0;

@@ -184,7 +184,7 @@ view_of(const struct vos_list *list, struct vos_cont *vos, const struct ec_layou
 /* Keys of an erasure-coded object, without those that have nothing but parity. So a reply may be
  * empty before the end. */
 static int co_fn
-list_ec_keys(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
+list_ec_some(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
 	     struct vos_anchor *anchor, struct list_out *out)
 {
 	struct obj_ec_view v = view_of(list, vos, ec);
@@ -205,6 +205,27 @@ list_ec_keys(const struct vos_list *list, struct vos_cont *vos, const struct ec_
 			rc = 0;
 	}
 	out->rep.nr = nr;
+	return rc;
+}
+
+/* The same; a key that finds no room is passed over, too, if it has nothing but parity. */
+static int co_fn
+list_ec_keys(const struct vos_list *list, struct vos_cont *vos, const struct ec_layout *ec,
+	     struct vos_anchor *anchor, struct list_out *out)
+{
+	struct list_out one = {.kind = out->kind, .max_nr = 1, .max_bytes = LIST_BYTES_MAX};
+	struct vos_anchor behind;
+	int rc = list_ec_some(list, vos, ec, anchor, out);
+
+	if (rc != 0 || out->rep.key2big == 0)
+		return rc;
+	behind = *anchor;
+	rc = list_ec_some(list, vos, ec, &behind, &one);
+	if (rc == 0 && one.rep.nr == 0) {
+		*anchor = behind;
+		out->rep.key2big = 0;
+	}
+	list_out_fini(&one);
 	return rc;
 }
 
