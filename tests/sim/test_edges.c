@@ -732,6 +732,28 @@ shrink_at_end(struct world *w)
 	}
 }
 
+/* What a transaction has changed has no epoch yet: the last change is the one before. */
+static void
+stat_in_tx(struct world *w)
+{
+	daos_obj_id_t oid = {.lo = ++w->serial};
+	daos_array_stbuf_t before, st;
+	daos_handle_t oh, th;
+
+	object_new(w, OC_RP_2G1);
+	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_ARRAY, OC_RP_2GX, 0, 0));
+	SC_RC(daos_array_create(w->coh, oid, DAOS_TX_NONE, 1, CELL, &oh, NULL));
+	SC_RC(daos_array_set_size(oh, DAOS_TX_NONE, 10, NULL));
+	SC_RC(daos_array_stat(oh, DAOS_TX_NONE, &before, NULL));
+	SC_RC(daos_tx_open(w->coh, &th, 0, NULL));
+	SC_RC(daos_array_set_size(oh, th, 20, NULL));
+	SC_RC(daos_array_stat(oh, th, &st, NULL));
+	SC_CHECK(st.st_size == 20 && st.st_max_epoch == before.st_max_epoch);
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+	SC_RC(daos_array_close(oh, NULL));
+}
+
 /* What would not survive as much as its container promises cannot come to be. */
 static void
 too_weak(struct world *w)
@@ -774,6 +796,7 @@ main(int argc, char **argv)
 	    {"most_copies", most_copies},
 	    {"hole_and_data", hole_and_data},
 	    {"shrink_at_end", shrink_at_end},
+	    {"stat_in_tx", stat_in_tx},
 	    {"too_weak", too_weak},
 	    {"parity_only", parity_only},
 	    {"parity_only_long", parity_only_long},

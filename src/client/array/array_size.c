@@ -15,6 +15,7 @@
 
 #include "client/array/array.h"
 #include "client/event/event.h"
+#include "client/tx/tx_rw.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -42,6 +43,17 @@ array_size(struct op *op, struct array *array, uint64_t *ret_cells, uint64_t *re
 		*ret_cells = (found.dkey - 1) * chunk_cells + found.recx.rx_idx + found.recx.rx_nr;
 	*ret_max_epoch = found.max_epoch;
 	return 0;
+}
+
+static int co_fn
+array_max_epoch(struct op *op, struct array *array, uint64_t *ret_epoch)
+{
+	struct obj_found found;
+	int rc = obj_query(op, array->obj, 0, NULL, NULL, &found);
+
+	if (rc == 0)
+		*ret_epoch = found.max_epoch;
+	return rc;
 }
 
 /* --- one cell --- */
@@ -249,6 +261,9 @@ array_get_size_op(struct op *op, void *arg)
 	rc = tx_join(op, array->obj->cont, args->th, false);
 	if (rc == 0)
 		rc = array_size(op, array, &cells, &epoch);
+	/* what a transaction puts together with its own changes comes without an epoch */
+	if (rc == 0 && args->stbuf != NULL && epoch == 0 && tx_rw_of(op) != NULL)
+		rc = array_max_epoch(op, array, &epoch);
 	if (rc == 0 && args->ret_size != NULL)
 		*args->ret_size = cells;
 	if (rc == 0 && args->stbuf != NULL) {
