@@ -677,6 +677,27 @@ parity_only_long(struct world *w)
 	SC_CHECK(total == 1);
 }
 
+/* An object that has nothing else is in the table of a snapshot, so it can be marked. */
+static void
+parity_only_marked(struct world *w)
+{
+	daos_obj_id_t none = object_new(w, OC_EC_2P1G1), oid = object_new(w, OC_EC_2P1G1);
+	daos_epoch_t epoch;
+	daos_handle_t oit;
+	d_iov_t marker;
+
+	stripe_set(w, 1, false);
+	stripe_set(w, 1, true);
+	epoch = snapshot(w);
+	SC_CHECK(unmarked_nr(w, epoch) == 1);
+	d_iov_set(&marker, w->buf, 1);
+	SC_RC(daos_oit_open(w->coh, epoch, &oit, NULL));
+	SC_RC(daos_oit_mark(oit, oid, &marker, NULL));
+	SC_CHECK(daos_oit_mark(oit, none, &marker, NULL) == -DER_NONEXIST);
+	SC_RC(daos_oit_close(oit, NULL));
+	SC_CHECK(unmarked_nr(w, epoch) == 0);
+}
+
 /* One update punches a stripe and writes into both cells, without the member with parity. Each of
  * the others then has a hole over the other's cell, of the same epoch as the records there. */
 static void
@@ -800,6 +821,7 @@ main(int argc, char **argv)
 	    {"too_weak", too_weak},
 	    {"parity_only", parity_only},
 	    {"parity_only_long", parity_only_long},
+	    {"parity_only_marked", parity_only_marked},
 	};
 	static struct world w;
 	uint32_t run_nr = 0;

@@ -502,6 +502,21 @@ mark_put(struct op *op, struct oit *oit, daos_obj_id_t oid, const d_iov_t *marke
 	return obj_update(op, oit->marks, &m.io);
 }
 
+/* Is it listed? So is a coded object that has no key to show, but parity. All targets are asked. */
+static int co_fn
+oit_lists(struct op *op, struct oit *oit, daos_obj_id_t oid)
+{
+	daos_obj_id_t before = {.hi = oid.hi - (oid.lo == 0), .lo = oid.lo - 1}, next;
+	daos_anchor_t anchor = {0};
+	uint32_t nr = 0;
+	int rc = 0;
+
+	anchor_set_oid(&anchor, before);
+	while (rc == 0 && nr == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF)
+		rc = oit_next(op, oit, &anchor, &next, 1, &nr);
+	return rc == 0 && (nr == 0 || oid_cmp(next, oid) != 0) ? -DER_NONEXIST : rc;
+}
+
 /* Is there such an object at the epoch? */
 static int co_fn
 oit_has(struct op *op, struct oit *oit, daos_obj_id_t oid)
@@ -524,10 +539,10 @@ oit_has(struct op *op, struct oit *oit, daos_obj_id_t oid)
 		d_iov_set(&iov, key, sizeof(key));
 		rc = obj_list_keys(op, obj, NULL, &nr, &kd, &sgl, &anchor);
 	} while (rc == 0 && nr == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF);
+	if (rc == 0 && nr == 0)
+		rc = obj_is_ec(obj) ? oit_lists(op, oit, oid) : -DER_NONEXIST;
 	obj_unref(obj);
-	if (rc == -DER_KEY2BIG)
-		return 0;
-	return rc == 0 && nr == 0 ? -DER_NONEXIST : rc;
+	return rc == -DER_KEY2BIG ? 0 : rc;
 }
 
 /* --- public calls --- */
