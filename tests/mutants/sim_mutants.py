@@ -336,7 +336,7 @@ MUTANTS = [
     # --- damaged metadata
     ("a shard is given up without leave", "../server/pool/pool_anew.c",
      "return rc == 0 && shard->state == POOL_SHARD_LOST &&", "return shard->state == POOL_SHARD_LOST &&", "metadata"),
-    ("who was made anew is waited for by those whom it needs", "../server/mgmt/away.c", "fseq = t->fseq - 1;", "fseq = t->fseq + 1;", "metadata"),
+    ("a damaged shard and who needs it wait for each other", "../server/mgmt/away.c", "> borne(pool))", "> 1)", "metadata"),
     ("changes fail while a shard waits to be made anew", "../server/pool/pool_anew.c",
      "shard->doubted = rc != -DER_NO_PERM;", "shard->doubted = false;", "metadata"),
     ("changes wait for ever for a member whose index is damaged", DL,

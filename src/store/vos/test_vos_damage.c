@@ -183,10 +183,18 @@ test_damaged(void **state)
 
 enum common { ONE_OBJECT, OBJECTS, IDENTITIES, ATTEMPTS, INTENT, SPACE_MAP, COMMON_NR };
 
+struct nodes {
+	uint64_t off[4096];
+	uint32_t nr;
+};
+
 static int
-last_node(void *arg, uint64_t off)
+node_add(void *arg, uint64_t off)
 {
-	*(uint64_t *)arg = off;
+	struct nodes *nodes = arg;
+
+	if (nodes->nr < sizeof(nodes->off) / sizeof(nodes->off[0]))
+		nodes->off[nodes->nr++] = off;
 	return 0;
 }
 
@@ -198,7 +206,8 @@ common_off(const struct damage *d, enum common what)
 				       [ATTEMPTS] = offsetof(struct vos_cont_df, dtxs)};
 	struct heap *heap = d->t.pool->heap;
 	const struct space_df *space = (const void *)&d->t.pool->df->space;
-	uint64_t off = 0, nr;
+	static struct nodes nodes;
+	uint64_t nr;
 
 	if (what == ONE_OBJECT)
 		return (d->page - heap->super.page_blk) * HEAP_PAGE;
@@ -206,11 +215,12 @@ common_off(const struct damage *d, enum common what)
 		return list_first(&d->cont->intents->all, struct vos_intent, link)->body_off;
 	if (what == SPACE_MAP)
 		return ((const struct space_group_df *)heap_ptr(heap, space->table))->map;
-	btree_verify(btree_at(heap, d->cont->df_off + roots[what]), last_node, &off, &nr);
-	return off;
+	nodes.nr = 0;
+	btree_verify(btree_at(heap, d->cont->df_off + roots[what]), node_add, &nodes, &nr);
+	return nodes.off[nodes.nr / 2];
 }
 
-/* So many of each, one kind after the other, that the last ones have pages to themselves. */
+/* So many of each, one kind after the other, that those in the middle have pages to themselves. */
 static int co_fn
 fill_common(struct damage *d)
 {
