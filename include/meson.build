@@ -56,12 +56,9 @@ if have_cpp
     include_directories: inc, build_by_default: true)
 endif
 
-cmocka_dep = dependency('cmocka', required: false)
-if cmocka_dep.found()
-  test('headers',
-    executable('test_headers', 'test_headers.c',
-      include_directories: inc,
-      dependencies: [cmocka_dep, dependency('uuid')]),
-    depends: header_checks,
-    suite: 'include')
-endif
+test('headers',
+  executable('test_headers', 'test_headers.c',
+    include_directories: inc,
+    dependencies: [cmocka_dep, dependency('uuid')]),
+  depends: header_checks,
+  suite: 'include')

@@ -27,6 +27,6 @@ base_dep = declare_dependency(
 foreach t : ['codec', 'csum', 'ec', 'log', 'util']
   test(t,
     executable('test_base_' + t, 'test_' + t + '.c',
-      dependencies: [base_dep, dependency('cmocka')]),
+      dependencies: [base_dep, cmocka_dep]),
     suite: 'base')
 endforeach

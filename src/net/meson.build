@@ -33,7 +33,6 @@ net_dep = declare_dependency(
 
 executable('rpc_bench', 'rpc/rpc_bench.c', dependencies: net_dep)
 
-cmocka_dep = dependency('cmocka')
 test('rpc_sim',
   executable('test_rpc_sim', 'rpc/test_rpc_sim.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'sim')

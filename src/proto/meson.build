@@ -32,8 +32,6 @@ proto_dep = declare_dependency(
   sources: proto_gen_headers,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep])
 
-cmocka_dep = dependency('cmocka')
-
 test('obj_proto', executable('test_obj_proto', 'test_obj_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('ec_proto', executable('test_ec_proto', 'test_ec_proto.c',

@@ -19,7 +19,6 @@ runtime_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, uring_dep, threads_dep])
 
-cmocka_dep = dependency('cmocka')
 foreach t : ['co', 'mail_model', 'sim', 'uring', 'xs']
   test(t,
     executable('test_' + t, 'test_' + t + '.c',

@@ -12,7 +12,7 @@ store_low_dep = declare_dependency(link_with: store_low_lib,
   include_directories: inc, dependencies: [runtime_dep])
 foreach name, srcs : store_tests
   test(name, executable('test_' + name, srcs, include_directories: inc,
-    dependencies: [store_low_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+    dependencies: [store_low_dep, cmocka_dep]), suite: 'store', timeout: 120)
 endforeach
 if fs.exists('vos/meson.build')
   subdir('vos')

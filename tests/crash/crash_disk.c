@@ -2,9 +2,11 @@
 #include "tests/crash/crash_disk.h"
 
 #include <assert.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 
 #include <daos_errno.h>
 
@@ -647,6 +649,14 @@ static const struct dev_dir_ops cdir_ops = {
     .space = cdir_space,
     .close = cdir_close,
 };
+
+void
+crash_keep_memory(void)
+{
+	mallopt(M_MMAP_MAX, 0);
+	mallopt(M_TRIM_THRESHOLD, 1 << 30);
+	prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+}
 
 struct crash_disk *
 crash_disk_create(void)

@@ -29,6 +29,10 @@ struct crash_disk;
 struct crash_journal;
 struct crash_replay;
 
+/* For a process that opens small pools by the thousand: it keeps what it frees, and has no huge
+ * pages cleared for caches that hold a few blocks. */
+void crash_keep_memory(void);
+
 struct crash_disk *crash_disk_create(void);
 void crash_disk_destroy(struct crash_disk *disk);
 /* delays: NULL = no I/O takes time. */

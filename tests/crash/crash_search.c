@@ -4,7 +4,6 @@
  */
 #include "tests/crash/crash_internal.h"
 
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -341,9 +340,7 @@ main(int argc, char **argv)
 	bool named = false, ok = true, faults = false;
 	int i;
 
-	/* memory is taken and given back for every state: keep it */
-	mallopt(M_MMAP_MAX, 0);
-	mallopt(M_TRIM_THRESHOLD, 1 << 30);
+	crash_keep_memory();
 	crash_log_quiet();
 	if (is_long != NULL && strcmp(is_long, "1") == 0)
 		want *= 10;

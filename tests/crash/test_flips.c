@@ -18,7 +18,6 @@
  *	test_flips [BITS]	bits flipped in each block that was ever written
  */
 #include <inttypes.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -414,8 +413,7 @@ main(int argc, char **argv)
 
 	if (argc > 1)
 		t.bits = strtoull(argv[1], NULL, 0);
-	mallopt(M_MMAP_MAX, 0);
-	mallopt(M_TRIM_THRESHOLD, 1 << 30);
+	crash_keep_memory();
 	log_set_level(LOG_LVL_WARN);
 	log_set_sink(count_line, &f);
 	if (sim_create(1, &sim) != 0)

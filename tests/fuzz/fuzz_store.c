@@ -13,7 +13,6 @@
 #include "tests/fuzz/fuzz_store.h"
 #include "tests/fuzz/fuzz_runs.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -195,7 +194,7 @@ fuzz_get(void)
 	f = calloc(1, sizeof(*f));
 	if (f == NULL)
 		abort();
-	mallopt(M_MMAP_MAX, 0);
+	crash_keep_memory();
 	log_set_level(LOG_LVL_NONE);
 	f->conf = (struct vos_pool_conf){
 	    .name = "fuzz",

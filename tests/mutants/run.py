@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Plant bugs, one at a time, and see whether the tests notice.
 
-usage: run.py [--sim | --all] [--list] [--check] [--jobs N] [--work DIR] [--limit SECONDS] [NAME-PART...]
+usage: run.py [--sim | --all] [--list] [--check] [--jobs N] [--build DIR] [--limit SECONDS] [--harmless] [NAME-PART...]
 
-A copy of the tree is built with little optimisation; for each row of mutants.py the change is made there, what it affects is
-built, and the tests are run, those that find it soonest first, until one fails. A test that does not end in time says
+For each row of mutants.py the change is made in a copy of its file, the tests are linked with that (planter.py),
+and run, those that find it soonest first, until one fails. A test that does not end in time says
 nothing: a bug may have made it hang, or the machine is slow. The others go on; if none of them fails the bug is "not decided".
 (A hang that the test itself finds is a failure like any other.) Prints a line for each planted bug that no test noticed or
 that is not decided, and at the end "planted: CAUGHT/TOTAL" with the processor time of all tests and of all building. Exit
@@ -12,13 +12,14 @@ status 1 unless all in the store were caught, 95 % of those above it (seeds find
 and all rows fit the source. Above the store only what the tests caught within 10 minutes of processor time counts (building does
 not), and there must be at least 30 rows.
 --check: only whether all rows fit. --sim: the rows of sim_mutants.py, above the store; each is tried by the simulator's tests
-that it names, and by no others. --all: both.
+that it names, and by no others. --all: both. --harmless: the same with nothing changed and the first test of each row;
+then no test may fail.
 """
 import argparse
+import concurrent.futures
 import math
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -31,6 +32,7 @@ top = os.path.dirname(os.path.dirname(here))
 sys.path.insert(0, here)
 import sim_mutants  # noqa: E402
 from mutants import MUTANTS  # noqa: E402
+from planter import Build, Planted  # noqa: E402
 
 # name: (target, arguments); in the order in which they are tried after those a row names
 TESTS = {
@@ -71,9 +73,9 @@ TESTS = {
     "points full": ("tests/crash/test_crash_points", ["full", "--states", "1500"]),
     "vos_crash": ("tests/crash/test_vos_crash", []),
 }
-CAUGHT, MISSED, UNDECIDED, BROKEN = "caught", "NOT CAUGHT", "NOT DECIDED", "DOES NOT COMPILE"
+CAUGHT, MISSED, UNDECIDED, BROKEN = "caught", "NOT CAUGHT", "NOT DECIDED", "DOES NOT COMPILE OR START"
+NOT_RUN = (2, 126, 127)  # exit status of a program that does not know its arguments, or cannot be loaded
 SLOW_MAX = 3  # after so many tests that did not end, the others are not tried
-COPIED = ["src", "include", "tests", "docs/man", "meson.build", "meson_options.txt"]
 
 
 def pattern(text):
@@ -121,51 +123,6 @@ def run(cmd, cwd, limit, env=None):
         return None if slow else p.returncode, out.read().decode(errors="replace"), used.ru_utime + used.ru_stime
 
 
-class Tree:
-    """A copy of the sources with a build beside it."""
-
-    def __init__(self, work):
-        self.root = work
-        self.build = os.path.join(work, "build")
-        self.test_s = self.build_s = 0.0  # processor time
-        self.planted = None  # the file that the last row named
-
-    def make(self, targets):
-        """Returns what went wrong."""
-        shutil.rmtree(self.root, ignore_errors=True)
-        for rel in COPIED:
-            src, dst = os.path.join(top, rel), os.path.join(self.root, rel)
-            if not os.path.exists(src):
-                continue
-            os.makedirs(os.path.dirname(dst), exist_ok=True)
-            if os.path.isdir(src):
-                shutil.copytree(src, dst, symlinks=True)
-            else:
-                shutil.copy2(src, dst)
-        env = dict(os.environ, CFLAGS="-g0")  # nobody debugs these programs
-        if shutil.which("ld.gold"):
-            env["CC_LD"] = "gold"  # they are linked hundreds of times, in half the time
-        rc, out, _ = run(["meson", "setup", self.build, "-Dbuildtype=plain", "-Doptimization=1", "-Ddebug=false",
-                          "-Dwerror=false"], self.root, 300, env)
-        if rc != 0:
-            return f"the copy cannot be configured:\n{out}"
-        full = subprocess.run(["ninja", "-C", self.build, "-t", "targets", "all"], capture_output=True, text=True).stdout
-        self.known = {line.split(":")[0] for line in full.splitlines()}
-        rc, out = self.compile([t for t in targets if t in self.known], os.cpu_count() or 1)
-        return None if rc == 0 else out
-
-    def take(self, made):
-        """Become a copy of one that is built."""
-        shutil.rmtree(self.root, ignore_errors=True)
-        shutil.copytree(made.root, self.root, symlinks=True)
-        self.known = made.known
-
-    def compile(self, targets, jobs):
-        rc, out, used = run(["ninja", "-C", self.build, "-j", str(jobs)] + targets, self.root, 900)
-        self.build_s += used
-        return rc, out
-
-
 class Suite:
     """Planted bugs with the tests that are to find them."""
 
@@ -180,81 +137,67 @@ class Suite:
         return order if self.named_only else order + [t for t in self.tests if t not in order]
 
 
-def try_row(tree, suite, row, limit):
-    """What became of it, and a text: the test that caught it, those that did not end, the compiler's words."""
-    path, old, new, _ = apply_row(row, tree.root)
-    # a failure ends the program at once, instead of leaving it with half a fixture
-    base = dict(os.environ, CMOCKA_TEST_ABORT="1", VOS_CRASH_STATES="400")
-    base.pop("DAOS_TEST_LONG", None)
-    slow = []
-    try:
-        with open(path, "w") as f:
-            f.write(new)
-        for test in suite.order(row):
+class Trial:
+    """What became of a row; a text: the test that caught it, those that did not end, the compiler's words; processor time."""
+
+    def __init__(self, build, suite, row, a):
+        self.test_s = self.build_s = 0.0
+        path, old, new, _ = apply_row(row, top)
+        with tempfile.TemporaryDirectory(prefix="planted-") as work:
+            planted = Planted(build, work, path, old if a.harmless else new)
+            self.verdict, self.text = self.attempt(planted, suite, suite.order(row)[:1 if a.harmless else None], a.limit)
+
+    def attempt(self, planted, suite, tests, limit):
+        # a failure ends the program at once, instead of leaving it with half a fixture
+        base = dict(os.environ, CMOCKA_TEST_ABORT="1", VOS_CRASH_STATES="400")
+        base.pop("DAOS_TEST_LONG", None)
+        slow = []
+        for test in tests:
             target, args, *env = suite.tests[test]
-            if target not in tree.known:
+            commands = planted.commands(target)
+            if commands is None:
                 continue
-            rc, out = tree.compile([target], 1)
-            if rc != 0:
-                return BROKEN, out
+            for command in commands:
+                rc, out, used = run(command, planted.build.path, 300)
+                self.build_s += used
+                if rc != 0:
+                    return BROKEN, out
             seconds = limit if args or suite.named_only else limit / 3
-            rc, _, used = run([os.path.join(tree.build, target)] + args, tree.root, seconds, {**base, **(env[0] if env else {})})
-            tree.test_s += used
+            rc, out, used = run([planted.place(target)] + args, planted.work, seconds, {**base, **(env[0] if env else {})})
+            self.test_s += used
             if rc is None:
                 slow.append(f"{test} did not end in {seconds:.0f} s")
                 if len(slow) == SLOW_MAX:
                     break
+            elif rc in NOT_RUN:
+                return BROKEN, out
             elif rc != 0:
                 return CAUGHT, test
         return (UNDECIDED, ", ".join(slow)) if slow else (MISSED, "")
-    finally:
-        with open(path, "w") as f:
-            f.write(old)
 
 
-def next_row(todo, tree):
-    """One in the file that must be built again anyway, if there is one."""
-    row = next((r for r in todo if r[1] == tree.planted), todo[0])
-    todo.remove(row)
-    tree.planted = row[1]
-    return row
-
-
-def suite_run(suite, trees, a):
+def suite_run(suite, build, a):
     """Whether enough were caught."""
-    todo, lock, result, start = list(suite.rows), threading.Lock(), {}, time.monotonic()
-    late = []  # caught when the budget was used up
-
-    def worker(tree):
-        while True:
-            with lock:
-                if not todo:
-                    return
-                row = next_row(todo, tree)
-            verdict, text = try_row(tree, suite, row, a.limit)
-            with lock:
-                result[row[0]] = verdict
-                if verdict == CAUGHT and sum(t.test_s for t in trees) > suite.budget_s:
-                    late.append(row)
-                if verdict != CAUGHT:
-                    print(f"{suite.name}: {verdict}: {row[0]} (src/store/{row[1]})\n{text}".rstrip(), flush=True)
-                elif a.verbose:
-                    print(f"  {time.monotonic() - start:5.0f} s  {text:20} {row[0]}", flush=True)
-
-    threads = [threading.Thread(target=worker, args=(t,)) for t in trees]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
-    verdicts = [result[r[0]] for r in suite.rows]
+    verdicts, test_s, build_s = [], 0.0, 0.0
+    late = 0  # caught when the budget was used up
+    with concurrent.futures.ThreadPoolExecutor(max(1, a.jobs)) as pool:
+        for row, trial in zip(suite.rows, pool.map(lambda row: Trial(build, suite, row, a), suite.rows)):
+            verdicts.append(trial.verdict)
+            test_s += trial.test_s
+            build_s += trial.build_s
+            late += trial.verdict == CAUGHT and test_s > suite.budget_s
+            if trial.verdict != (MISSED if a.harmless else CAUGHT):
+                print(f"{suite.name}: {trial.verdict}: {row[0]} (src/store/{row[1]})\n{trial.text}".rstrip(), flush=True)
+            elif a.verbose:
+                print(f"  {trial.test_s:5.1f} s  {trial.text:20} {row[0]}", flush=True)
     caught, undecided = verdicts.count(CAUGHT), verdicts.count(UNDECIDED)
-    print(f"{suite.name}: {caught}/{len(suite.rows)} caught{f', {undecided} not decided' if undecided else ''}; processor time: tests {sum(t.test_s for t in trees):.0f} s, "
-          f"building {sum(t.build_s for t in trees):.0f} s")
-    for t in trees:
-        t.test_s = t.build_s = 0.0
+    print(f"{suite.name}: {caught}/{len(suite.rows)} caught{f', {undecided} not decided' if undecided else ''}; "
+          f"processor time: tests {test_s:.0f} s, building {build_s:.0f} s")
+    if a.harmless:
+        return all(v == MISSED for v in verdicts)
     if late:
-        print(f"{suite.name}: only {caught - len(late)}/{len(suite.rows)} within {suite.budget_s} s of processor time")
-    return caught - len(late) >= suite.enough * len(suite.rows)
+        print(f"{suite.name}: only {caught - late}/{len(suite.rows)} within {suite.budget_s} s of processor time")
+    return caught - late >= suite.enough * len(suite.rows) and BROKEN not in verdicts
 
 
 def main():
@@ -264,7 +207,9 @@ def main():
     ap.add_argument("--list", action="store_true", help="print the rows")
     ap.add_argument("--check", action="store_true", help="only see whether all rows fit the source")
     ap.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
-    ap.add_argument("--work", type=os.path.abspath, help="where to build (default: a temporary folder)")
+    ap.add_argument("--build", type=os.path.abspath, default=os.path.join(top, "build/quick"),
+                    help="the build whose objects are used (default: build/quick)")
+    ap.add_argument("--harmless", action="store_true", help="plant nothing, and see that the tests pass")
     ap.add_argument("--limit", type=float, default=60, help="seconds of processor time for each test")
     ap.add_argument("-v", "--verbose", action="store_true", help="also say what caught each")
     ap.add_argument("names", nargs="*", help="only rows whose name contains one of these")
@@ -295,19 +240,12 @@ def main():
         print(f"planted: {rows - bad} of {rows} rows fit")
         return 1 if bad else 0
 
-    work = a.work or tempfile.mkdtemp(prefix="mutants-")
     try:
-        trees = [Tree(os.path.join(work, f"tree{i}")) for i in range(max(1, a.jobs))]
-        error = trees[0].make(sorted({test[0] for s in suites for test in s.tests.values()}))
-        if error:
-            print(f"{error}\nplanted: the copy does not build")
-            return 1
-        for t in trees[1:]:
-            t.take(trees[0])
-        return 0 if all([suite_run(s, trees, a) for s in suites]) else 1
-    finally:
-        if not a.work:
-            shutil.rmtree(work, ignore_errors=True)
+        build = Build(top, a.build, sorted({test[0] for s in suites for test in s.tests.values()}))
+    except subprocess.CalledProcessError as e:
+        print(f"{e.stdout[-3000:]}{e.stderr}planted: {a.build} cannot be built")
+        return 1
+    return 0 if all([suite_run(s, build, a) for s in suites]) else 1
 
 
 if __name__ == "__main__":

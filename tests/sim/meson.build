@@ -1,5 +1,5 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'cluster.c', 'stores.c',
+sim_cluster_lib = static_library('sim_cluster', 'cluster.c', 'stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -28,7 +28,7 @@ test('sim_csum', executable('test_sim_csum', 'test_csum.c', dependencies: sim_cl
 test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_values',
-  executable('test_sim_ec_values', 'test_ec_values.c', dependencies: sim_cluster_dep),
+  executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_space', executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -48,7 +48,7 @@ test('sim_scans', executable('test_sim_scans', 'test_scans.c', dependencies: sim
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_edges', executable('test_sim_edges', 'test_edges.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_odd', executable('test_sim_odd', 'test_odd.c', dependencies: sim_cluster_dep),
+test('sim_odd', executable('test_sim_odd', 'test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'test_verify.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
@@ -81,7 +81,7 @@ test_sim_storm = executable('test_sim_storm',
   'churn.c', 'faults.c', 'hoard.c', 'leaks.c', 'linear.c', 'load_bank.c', 'load_deaths.c', 'load_dfs.c', 'load_ec.c', 'load_names.c',
   'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'shapes.c', 'sim_storm.c', 'storm.c',
   'trace.c', 'trace_filter.c', 'trace_msg.c', 'workload.c', opc_names,
-  link_with: sim_dfs_lib,
+  c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,
   args: ['--runs', sim_plain ? '300' : '14'],

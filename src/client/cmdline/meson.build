@@ -3,5 +3,5 @@ client_cmdline_lib = static_library('client_cmdline', 'cli.c', 'table.c', 'ranks
   include_directories: inc, dependencies: [jansson_dep, base_dep])
 client_cmdline_dep = declare_dependency(link_with: client_cmdline_lib, include_directories: inc,
   dependencies: [jansson_dep, base_dep])
-test('cli', executable('test_cli', 'test_cli.c', dependencies: [client_cmdline_dep, dependency('cmocka')]),
+test('cli', executable('test_cli', 'test_cli.c', dependencies: [client_cmdline_dep, cmocka_dep]),
   suite: 'cli')

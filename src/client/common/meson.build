@@ -20,12 +20,10 @@ daos_common_dep = declare_dependency(
   include_directories: inc,
   dependencies: gurt_dep)
 
-if cmocka_dep.found()
-  foreach t : ['acl', 'oclass', 'prop', 'tse']
-    test('common_' + t,
-      executable('test_common_' + t, 'test_' + t + '.c',
-        dependencies: [daos_common_dep, cmocka_dep]),
-      suite: 'common')
-  endforeach
-endif
+foreach t : ['acl', 'oclass', 'prop', 'tse']
+  test('common_' + t,
+    executable('test_common_' + t, 'test_' + t + '.c',
+      dependencies: [daos_common_dep, cmocka_dep]),
+    suite: 'common')
+endforeach
 test('common_exports', test_exports, args: ['libdaos_common', libdaos_common], suite: 'common')

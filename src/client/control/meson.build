@@ -5,5 +5,5 @@ control_deps = [base_dep, cyaml_dep, curl_dep, jansson_dep]
 control_lib = static_library('client_control', 'conf.c', 'conf_line.c', 'http.c', 'host.c',
   include_directories: inc, dependencies: control_deps)
 client_control_dep = declare_dependency(link_with: control_lib, include_directories: inc, dependencies: control_deps)
-test('conf', executable('test_conf', 'test_conf.c', dependencies: [client_control_dep, dependency('cmocka')]),
+test('conf', executable('test_conf', 'test_conf.c', dependencies: [client_control_dep, cmocka_dep]),
   suite: 'client')

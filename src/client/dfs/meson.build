@@ -12,29 +12,27 @@ libdfs = shared_library('dfs', dfs_sources,
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 
-if cmocka_dep.found()
-  # The library's sources over the double of libdaos.
-  memdaos_dir = '../../../tests/support/memdaos'
-  memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
-  memdaos_sources = []
-  foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c']
-    memdaos_sources += memdaos_dir / f
-  endforeach
-  dfs_test_lib = static_library('dfs_test', dfs_sources, memdaos_sources,
-    include_directories: [inc, memdaos_inc],
-    dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
-  dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
-    dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
-  foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared']
-    if fs.exists('test_' + t + '.c')
-      exe = executable('test_dfs_' + t, 'test_' + t + '.c', dependencies: dfs_test_dep)
-      test('dfs_' + t, exe, suite: 'dfs')
-      test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
-    endif
-  endforeach
-  test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',
-    dependencies: dfs_test_dep), suite: 'dfs')
-endif
+# The library's sources over the double of libdaos.
+memdaos_dir = '../../../tests/support/memdaos'
+memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
+memdaos_sources = []
+foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c']
+  memdaos_sources += memdaos_dir / f
+endforeach
+dfs_test_lib = static_library('dfs_test', dfs_sources, memdaos_sources,
+  include_directories: [inc, memdaos_inc],
+  dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
+dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
+  dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
+foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared']
+  if fs.exists('test_' + t + '.c')
+    exe = executable('test_dfs_' + t, 'test_' + t + '.c', dependencies: dfs_test_dep)
+    test('dfs_' + t, exe, suite: 'dfs')
+    test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
+  endif
+endforeach
+test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',
+  dependencies: dfs_test_dep), suite: 'dfs')
 
 test('libdfs_exports', find_program('../lib/check_exports.sh'),
   args: [libdfs, files('libdfs.symbols')], suite: 'dfs')

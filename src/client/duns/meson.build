@@ -6,6 +6,4 @@ libduns_dep = declare_dependency(link_with: libduns, include_directories: inc, d
 
 test('libduns_exports', find_program('../lib/check_exports.sh'),
   args: [libduns, files('libduns.symbols')], suite: 'dfs')
-if cmocka_dep.found()
-  test('duns', executable('test_duns', 'test_duns.c', 'duns.c', dependencies: dfs_test_dep), suite: 'dfs')
-endif
+test('duns', executable('test_duns', 'test_duns.c', 'duns.c', dependencies: dfs_test_dep), suite: 'dfs')

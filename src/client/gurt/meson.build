@@ -32,13 +32,11 @@ gurt_dep = declare_dependency(
   include_directories: inc,
   dependencies: gurt_deps)
 
-if cmocka_dep.found()
-  foreach t : ['containers', 'fault', 'gurt', 'hash_table', 'log']
-    test('gurt_' + t,
-      executable('test_gurt_' + t, 'test_' + t + '.c', dependencies: [gurt_dep, cmocka_dep]),
-      suite: 'gurt')
-  endforeach
-endif
+foreach t : ['containers', 'fault', 'gurt', 'hash_table', 'log']
+  test('gurt_' + t,
+    executable('test_gurt_' + t, 'test_' + t + '.c', dependencies: [gurt_dep, cmocka_dep]),
+    suite: 'gurt')
+endforeach
 
 # test_exports LIBRARY FILE; other libraries use it for their own check.
 test_exports = executable('test_exports', 'test_exports.c',

@@ -6,6 +6,5 @@ rdb_dep = declare_dependency(
   include_directories: inc,
   dependencies: [raft_dep])
 
-cmocka_dep = dependency('cmocka')
 test('rdb', executable('test_rdb', 'test_rdb.c', dependencies: [rdb_dep, cmocka_dep]),
   suite: 'rdb', timeout: 120)

@@ -5,7 +5,7 @@ executable('daos_agent', 'main.c',
   dependencies: [base_dep, proto_dep, client_control_dep, client_cmdline_dep],
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
-  include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, dependency('cmocka')]),
+  include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep]),
   suite: 'server')
 fuzz_agent_deps = [proto_dep, client_control_dep, dependency('threads')]
 test('fuzz_agent_corpus', executable('fuzz_agent_corpus', 'fuzz_agent.c', c_args: '-DFUZZ_CORPUS_MAIN',
@@ -17,5 +17,5 @@ if get_option('fuzz')
 endif
 test('agent', executable('test_agent', 'test_agent.c',
   include_directories: inc, link_with: agent_lib,
-  dependencies: [proto_dep, client_control_dep, dependency('cmocka'), dependency('threads')]),
+  dependencies: [proto_dep, client_control_dep, cmocka_dep, dependency('threads')]),
   suite: 'server')

@@ -11,5 +11,5 @@ executable('daos_server', 'main.c',
 test('supervise', executable('test_supervise', 'test_supervise.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
 test('server_conf', executable('test_server_conf', 'test_server_conf.c',
-  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [dependency('cmocka')]),
+  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
   suite: 'server')

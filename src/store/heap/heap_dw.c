@@ -110,22 +110,26 @@ heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr
 
 /* --- recovery --- */
 
-/* Whether the area holds a whole group. */
+/* Whether a block is the header of a group. */
 static bool
-dw_whole(const struct heap *heap, const uint8_t *buf, struct heap_dw_df *ret_hdr)
+dw_header(const struct heap *heap, const uint8_t *buf, struct heap_dw_df *ret_hdr)
+{
+	memcpy(ret_hdr, buf, sizeof(*ret_hdr));
+	return ret_hdr->magic == HEAP_DW_MAGIC && ret_hdr->id == heap->super.id[0] &&
+	       ret_hdr->nr != 0 && ret_hdr->nr <= HEAP_DW_NR && ret_hdr->crc == dw_crc(buf);
+}
+
+/* Whether all of its images were written. */
+static bool
+dw_whole(const struct heap *heap, const struct heap_dw_df *hdr, const uint8_t *images)
 {
 	uint64_t end = heap->super.page_blk + heap->super.page_nr;
-	uint32_t i;
 
-	memcpy(ret_hdr, buf, sizeof(*ret_hdr));
-	if (ret_hdr->magic != HEAP_DW_MAGIC || ret_hdr->id != heap->super.id[0] ||
-	    ret_hdr->nr == 0 || ret_hdr->nr > HEAP_DW_NR || ret_hdr->crc != dw_crc(buf))
-		return false;
-	for (i = 0; i < ret_hdr->nr; i++) {
-		const uint8_t *image = buf + (uint64_t)(i + 1) * DEV_BLOCK;
+	for (uint32_t i = 0; i < hdr->nr; i++) {
+		const uint8_t *image = images + (uint64_t)i * DEV_BLOCK;
 
-		if (ret_hdr->ent[i].blk < heap->super.sum_blk || ret_hdr->ent[i].blk >= end ||
-		    ret_hdr->ent[i].crc != crc32c(0, image, DEV_BLOCK))
+		if (hdr->ent[i].blk < heap->super.sum_blk || hdr->ent[i].blk >= end ||
+		    hdr->ent[i].crc != crc32c(0, image, DEV_BLOCK))
 			return false;
 	}
 	return true;
@@ -174,17 +178,15 @@ restore_image(struct heap *heap, uint32_t blk, const uint8_t *image, uint8_t *no
 }
 
 static int co_fn
-dw_restore(struct heap *heap, const uint8_t *buf, uint8_t *now)
+dw_restore(struct heap *heap, const struct heap_dw_df *hdr, const uint8_t *images, uint8_t *now)
 {
-	struct heap_dw_df hdr;
-	uint32_t i;
 	int rc = 0;
 
-	if (!dw_whole(heap, buf, &hdr))
+	if (!dw_whole(heap, hdr, images))
 		return 0;
-	heap->dw_seq = hdr.seq;
-	for (i = 0; rc == 0 && i < hdr.nr; i++)
-		rc = restore_image(heap, hdr.ent[i].blk, buf + (uint64_t)(i + 1) * DEV_BLOCK, now);
+	heap->dw_seq = hdr->seq;
+	for (uint32_t i = 0; rc == 0 && i < hdr->nr; i++)
+		rc = restore_image(heap, hdr->ent[i].blk, images + (uint64_t)i * DEV_BLOCK, now);
 	if (rc == 0 && heap->stats.torn_page_nr > 0) {
 		log_note("%s: restored %llu pages", heap->pages->name,
 			 (unsigned long long)heap->stats.torn_page_nr);
@@ -193,20 +195,34 @@ dw_restore(struct heap *heap, const uint8_t *buf, uint8_t *now)
 	return rc == 0 && !heap->conf.read_only ? dev_sync(heap->pages) : rc;
 }
 
+static int co_fn
+dw_recover_group(struct heap *heap, const struct heap_dw_df *hdr, uint8_t *now)
+{
+	size_t len = (size_t)hdr->nr * DEV_BLOCK;
+	uint8_t *images = dev_buf_alloc(len);
+	int rc;
+
+	if (images == NULL)
+		return -DER_NOMEM;
+	rc = dev_read(heap->pages, (heap->super.dw_blk + 1) * DEV_BLOCK, images, len);
+	if (rc == 0)
+		rc = dw_restore(heap, hdr, images, now);
+	dev_buf_free(images, len);
+	return rc;
+}
+
 int co_fn
 heap_dw_recover(struct heap *heap)
 {
-	const size_t len = (size_t)(HEAP_DW_NR + 1) * DEV_BLOCK;
-	uint8_t *buf = dev_buf_alloc(len);
-	uint8_t *now = dev_buf_alloc(DEV_BLOCK);
-	int rc = -DER_NOMEM;
+	uint8_t *block = dev_buf_alloc(DEV_BLOCK);
+	struct heap_dw_df hdr;
+	int rc;
 
-	if (buf != NULL && now != NULL) {
-		rc = dev_read(heap->pages, heap->super.dw_blk * DEV_BLOCK, buf, len);
-		if (rc == 0)
-			rc = dw_restore(heap, buf, now);
-	}
-	dev_buf_free(buf, len);
-	dev_buf_free(now, DEV_BLOCK);
+	if (block == NULL)
+		return -DER_NOMEM;
+	rc = dev_read(heap->pages, heap->super.dw_blk * DEV_BLOCK, block, DEV_BLOCK);
+	if (rc == 0 && dw_header(heap, block, &hdr))
+		rc = dw_recover_group(heap, &hdr, block);
+	dev_buf_free(block, DEV_BLOCK);
 	return rc;
 }

@@ -16,30 +16,30 @@ vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
 subdir('model')
 
 test('vos', executable('test_vos', 'test_vos.c', 'test_vos_values.c', 'test_vos_listing.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_dtx', executable('test_vos_dtx', 'test_vos_dtx.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_cuts', executable('test_vos_cuts', 'test_vos_cuts.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
-  dependencies: [vos_model_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hist', executable('test_vos_hist', 'test_vos_hist.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hold', executable('test_vos_hold', 'test_vos_hold.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_csum', executable('test_vos_csum', 'test_vos_csum.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_repair', executable('test_vos_repair', 'test_vos_repair.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_damage', executable('test_vos_damage', 'test_vos_damage.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_anew', executable('test_vos_anew', 'test_vos_anew.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_merge', executable('test_vos_merge', 'test_vos_merge.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_inspect', executable('test_vos_inspect', 'test_vos_inspect.c', include_directories: inc,
-  dependencies: [vos_dep, dependency('cmocka')]), suite: 'store', timeout: 120)
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 
 executable('vos_bench', 'vos_bench.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])

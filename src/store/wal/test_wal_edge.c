@@ -18,7 +18,7 @@
 #include "runtime/xs.h"
 #include "store/wal/wal_internal.h"
 
-enum { LOG_BYTES = 512 << 10, BASE = WAL_SUPER_NR * DEV_BLOCK };
+enum { LOG_BYTES = 12 << 20, BASE = WAL_SUPER_NR * DEV_BLOCK };
 
 struct fixture {
 	struct sim *sim;
@@ -178,6 +178,54 @@ do_trim_fails(void *arg)
 	return 0;
 }
 
+/* Batches that no small window holds, behind and before small ones. */
+static int
+do_large_batches(void *arg)
+{
+	struct fixture *f = arg;
+
+	put(f, 100, 1);
+	put(f, WAL_WINDOW_SMALL + 1, 2);
+	put(f, 100, 3);
+	put(f, WAL_REC_MAX, 4);
+	put(f, 100, 5);
+	reopen(f, 5);
+	assert_int_equal(f->last_fill, 5);
+	return 0;
+}
+
+static void
+flip(struct fixture *f, uint64_t lsn)
+{
+	assert_int_equal(mem_disk_flip_bit(f->disk, f->dev->name, (BASE + lsn + 90) * 8), 0);
+}
+
+/* Who knew a damaged batch to be durable is found on both sides of a border between two reads, and
+ * does not count when it is torn. */
+static int
+do_witness(void *arg)
+{
+	struct fixture *f = arg;
+	uint32_t nr = 0;
+
+	for (uint32_t len = WAL_SEARCH_BYTES - DEV_BLOCK; len <= WAL_SEARCH_BYTES + 2 * DEV_BLOCK;
+	     len += DEV_BLOCK) {
+		uint64_t damaged = put(f, len - sizeof(struct wal_batch_df), 1);
+		uint64_t witness = put(f, 3 * DEV_BLOCK, 2);
+
+		assert_int_equal(witness - damaged, len);
+		wal_close(f->wal);
+		flip(f, damaged);
+		assert_int_equal(open_log(f), -DER_CSUM);
+		flip(f, witness + 2 * DEV_BLOCK);
+		assert_int_equal(open_log(f), 0);
+		assert_int_equal(f->seen, nr);
+		put(f, 100, 3);
+		reopen(f, ++nr);
+	}
+	return 0;
+}
+
 struct waiter {
 	struct fixture *f;
 	uint32_t len;
@@ -301,14 +349,25 @@ test_two_writes(void **state)
 	run(do_two_writes);
 }
 
+static void
+test_large_batches(void **state)
+{
+	run(do_large_batches);
+}
+
+static void
+test_witness(void **state)
+{
+	run(do_witness);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_forged),
-	    cmocka_unit_test(test_borders),
-	    cmocka_unit_test(test_trim_fails),
-	    cmocka_unit_test(test_two_writes),
+	    cmocka_unit_test(test_forged),        cmocka_unit_test(test_borders),
+	    cmocka_unit_test(test_trim_fails),    cmocka_unit_test(test_two_writes),
+	    cmocka_unit_test(test_large_batches), cmocka_unit_test(test_witness),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

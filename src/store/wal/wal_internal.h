@@ -20,6 +20,7 @@ enum {
 	 * large for that, at least WAL_BATCH_MAX. */
 	WAL_WINDOW_SMALL = 1 << 20,
 	WAL_WINDOW_BYTES = 8 << 20,
+	WAL_SEARCH_BYTES = 256 << 10, /* and behind the end, where only headers are looked for */
 	/* Written behind a batch that is not durable yet. With one more batch that is the most that
 	 * can be unproven; a window holds it and the batch that proves it. */
 	WAL_AHEAD_MAX = 3 << 20,

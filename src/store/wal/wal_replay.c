@@ -111,6 +111,25 @@ wal_ring_read(struct wal *wal, uint64_t lsn, uint8_t *buf, uint64_t len)
 	return rc;
 }
 
+/* Part of the log in memory. It is as large as it had to be: most logs are short. */
+struct window {
+	uint8_t *buf;
+	uint64_t size_bytes;
+};
+
+static int co_fn
+window_read(struct wal *wal, struct window *w, uint64_t lsn, uint64_t len)
+{
+	if (w->size_bytes < len) {
+		dev_buf_free(w->buf, w->size_bytes);
+		w->buf = dev_buf_alloc(len);
+		w->size_bytes = w->buf != NULL ? len : 0;
+		if (w->buf == NULL)
+			return -DER_NOMEM;
+	}
+	return wal_ring_read(wal, lsn, w->buf, len);
+}
+
 enum batch_verdict {
 	BATCH_OK,
 	BATCH_CUT, /* header plausible, but it goes on behind the window */
@@ -248,31 +267,48 @@ check_unproven(struct wal *wal, struct walk *walk, const struct walk *before)
 	return 0;
 }
 
+/* A later batch has its header at lsn: -DER_CSUM unless the rest of it is wrong. Of that, max bytes
+ * are within reach: the header alone would do, but let it be a whole one if that can be seen. */
+static int co_fn
+check_witness(struct wal *wal, uint64_t lsn, struct wal_batch_df hdr, uint64_t max,
+	      struct window *w)
+{
+	uint64_t len = (hdr.len_bytes + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
+	int rc;
+
+	if (len > max)
+		return -DER_CSUM;
+	rc = window_read(wal, w, lsn, len);
+	if (rc != 0)
+		return rc;
+	return batch_check(wal, lsn, w->buf, len, &hdr) == BATCH_BAD ? 0 : -DER_CSUM;
+}
+
 /* See the top: whether somebody behind the log's end knew that it was durable. Reads one block more
  * than the largest batch can take: if the one at the end is damaged, the next begins there. */
 static int co_fn
-check_behind(struct wal *wal, const struct walk *walk, uint8_t *buf)
+check_behind(struct wal *wal, const struct walk *walk, struct window win[2])
 {
-	uint64_t len = WAL_WINDOW_BYTES < wal->ring_bytes ? WAL_WINDOW_BYTES : wal->ring_bytes;
-	uint64_t pos;
-	int rc;
+	uint64_t len = WAL_BATCH_MAX + DEV_BLOCK;
+	int rc = 0;
 
-	if (len > WAL_BATCH_MAX + DEV_BLOCK)
-		len = WAL_BATCH_MAX + DEV_BLOCK;
-	rc = wal_ring_read(wal, walk->lsn, buf, len);
-	for (pos = DEV_BLOCK; rc == 0 && pos < len; pos += DEV_BLOCK) {
+	if (len > wal->ring_bytes)
+		len = wal->ring_bytes;
+	for (uint64_t pos = DEV_BLOCK; rc == 0 && pos < len; pos += DEV_BLOCK) {
+		uint64_t lsn = walk->lsn + pos, at = (pos - DEV_BLOCK) % WAL_SEARCH_BYTES;
+		uint64_t left = len - pos;
 		struct wal_batch_df hdr;
 
-		if (!batch_header(wal, walk->lsn + pos, buf + pos, &hdr) || hdr.inc < walk->inc ||
-		    hdr.durable_lsn <= walk->lsn)
+		if (at == 0)
+			rc = window_read(wal, &win[0], lsn,
+					 left < WAL_SEARCH_BYTES ? left : WAL_SEARCH_BYTES);
+		if (rc != 0 || !batch_header(wal, lsn, win[0].buf + at, &hdr) ||
+		    hdr.inc < walk->inc || hdr.durable_lsn <= walk->lsn)
 			continue;
-		/* The rest of the batch may lie outside the window: the header alone would do, but
-		 * let it be a whole one if that can be seen. */
-		if (batch_check(wal, walk->lsn + pos, buf + pos, len - pos, &hdr) == BATCH_BAD)
-			continue;
-		log_err("%s: damaged at log position %#llx: later records exist", wal->dev->name,
-			(unsigned long long)walk->lsn);
-		rc = -DER_CSUM;
+		rc = check_witness(wal, lsn, hdr, left, &win[1]);
+		if (rc == -DER_CSUM)
+			log_err("%s: damaged at log position %#llx: later records exist",
+				wal->dev->name, (unsigned long long)walk->lsn);
 	}
 	return rc;
 }
@@ -282,15 +318,15 @@ struct read_ahead {
 	struct wal *wal;
 	uint64_t lsn;
 	uint64_t len;
-	uint8_t *buf;
+	struct window *into;
 };
 
 static int co_fn
-read_window(void *arg)
+read_ahead_main(void *arg)
 {
 	struct read_ahead *ra = arg;
 
-	return ra->len == 0 ? 0 : wal_ring_read(ra->wal, ra->lsn, ra->buf, ra->len);
+	return ra->len == 0 ? 0 : window_read(ra->wal, ra->into, ra->lsn, ra->len);
 }
 
 static int co_fn
@@ -302,18 +338,18 @@ replay_window(struct wal *wal, const struct walk *walk)
 }
 
 static int co_fn
-walk_log(struct wal *wal, struct walk *walk, uint8_t *bufs[2])
+walk_log(struct wal *wal, struct walk *walk, struct window win[2])
 {
 	uint64_t limit = wal->tail_lsn + wal->ring_bytes, window = WAL_WINDOW_SMALL;
 	struct read_ahead ra = {
-	    .wal = wal, .lsn = walk->lsn, .len = WAL_FIRST_READ, .buf = bufs[0]};
+	    .wal = wal, .lsn = walk->lsn, .len = WAL_FIRST_READ, .into = &win[0]};
 	struct co_group group;
 	int cur = 0, rc, rc2;
 
-	rc = read_window(&ra);
+	rc = read_ahead_main(&ra);
 	while (rc == 0) {
 		const struct walk before = *walk;
-		enum batch_verdict next = walk_window(wal, walk, bufs[cur], ra.len);
+		enum batch_verdict next = walk_window(wal, walk, win[cur].buf, ra.len);
 
 		if (next == BATCH_BAD || ra.lsn + ra.len == limit) {
 			rc = check_unproven(wal, walk, &before);
@@ -330,11 +366,11 @@ walk_log(struct wal *wal, struct walk *walk, uint8_t *bufs[2])
 			window = WAL_WINDOW_BYTES;
 		ra.lsn = walk->lsn;
 		ra.len = limit - walk->lsn < window ? limit - walk->lsn : window;
-		ra.buf = bufs[1 - cur];
+		ra.into = &win[1 - cur];
 		co_group_init(&group);
-		rc = co_group_spawn(&group, read_window, &ra);
+		rc = co_group_spawn(&group, read_ahead_main, &ra);
 		if (rc != 0)
-			rc = read_window(&ra);
+			rc = read_ahead_main(&ra);
 		rc2 = replay_window(wal, walk);
 		if (rc == 0)
 			rc = rc2;
@@ -350,17 +386,17 @@ int co_fn
 wal_replay(struct wal *wal)
 {
 	struct walk walk = {.lsn = wal->tail_lsn, .inc = wal->tail_inc};
-	uint8_t *bufs[2] = {dev_buf_alloc(WAL_WINDOW_BYTES), dev_buf_alloc(WAL_WINDOW_BYTES)};
+	struct window win[2] = {0};
 	int rc = -DER_NOMEM;
 
 	walk.batches = mem_calloc(WAL_WINDOW_BYTES / DEV_BLOCK, sizeof(*walk.batches));
-	if (bufs[0] != NULL && bufs[1] != NULL && walk.batches != NULL)
-		rc = walk_log(wal, &walk, bufs);
+	if (walk.batches != NULL)
+		rc = walk_log(wal, &walk, win);
 	if (rc == 0)
-		rc = check_behind(wal, &walk, bufs[0]);
+		rc = check_behind(wal, &walk, win);
 	free(walk.batches);
-	dev_buf_free(bufs[0], WAL_WINDOW_BYTES);
-	dev_buf_free(bufs[1], WAL_WINDOW_BYTES);
+	dev_buf_free(win[0].buf, win[0].size_bytes);
+	dev_buf_free(win[1].buf, win[1].size_bytes);
 	if (rc != 0)
 		return rc;
 	wal->stats.replay_bytes = walk.lsn - wal->tail_lsn;

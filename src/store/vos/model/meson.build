@@ -6,7 +6,7 @@ vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_
 
 test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
   'vos_model_txn.c', 'vos_model_copy.c', 'vos_model_survey.c', include_directories: inc,
-  dependencies: [vos_model_dep, dependency('cmocka')])
+  c_args: searching_args, dependencies: [vos_model_dep, cmocka_dep])
 test('vos_model', test_vos_model, suite: 'store', timeout: 300)
 # Many more steps, other seeds; in pieces, so that they run beside each other.
 foreach i : [1, 2, 3, 4]

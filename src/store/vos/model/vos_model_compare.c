@@ -23,41 +23,71 @@ vm_differ(const struct cmp *c, const char *fmt, ...)
 	return 1;
 }
 
-/* The answer of a fetch as flat bytes, and which of them are data. */
-struct flat {
-	uint8_t *data, *is_data;
-	uint64_t len;
+/* The answer of a fetch, compared from its beginning to its end. */
+struct fetched {
+	const struct iovec *iov;
+	uint32_t nr;
+	uint64_t used;     /* of iov[0] */
+	uint64_t pos;      /* in the value */
+	const char *wrong; /* what was found there; the comparison has ended */
 };
 
-static int
-flatten(const struct vos_fetch *f, struct flat *out, uint64_t len)
+static struct fetched
+fetched_begin(const struct vos_fetch *f, uint64_t pos)
 {
-	const struct iovec *iov;
-	uint64_t pos = 0;
-	uint32_t i, nr;
+	struct fetched a = {.pos = pos};
 
-	iov = vos_fetch_iov(f, 0, &nr);
-	out->data = must(calloc(1, len + 1));
-	out->is_data = must(calloc(1, len + 1));
-	out->len = 0;
-	for (i = 0; i < nr; i++) {
-		if (pos + iov[i].iov_len > len)
-			return 1;
-		if (iov[i].iov_base != NULL) {
-			memcpy(out->data + pos, iov[i].iov_base, iov[i].iov_len);
-			memset(out->is_data + pos, 1, iov[i].iov_len);
-		}
-		pos += iov[i].iov_len;
-	}
-	out->len = pos;
-	return 0;
+	a.iov = vos_fetch_iov(f, 0, &a.nr);
+	return a;
 }
 
-static void
-flat_fini(struct flat *f)
+static bool
+fetched_more(struct fetched *a)
 {
-	free(f->data);
-	free(f->is_data);
+	for (; a->nr > 0 && a->used == a->iov->iov_len; a->used = 0) {
+		a->iov++;
+		a->nr--;
+	}
+	return a->nr > 0;
+}
+
+/* Up to end it has what this record wrote; NULL: a hole. */
+static void
+fetched_expect(struct fetched *a, uint64_t end, const struct rec *want)
+{
+	while (a->wrong == NULL && a->pos < end) {
+		const uint8_t *got;
+		uint64_t len;
+
+		if (!fetched_more(a)) {
+			a->wrong = "the answer ends";
+			return;
+		}
+		got = a->iov->iov_base;
+		len = a->iov->iov_len - a->used;
+		if (len > end - a->pos)
+			len = end - a->pos;
+		if ((got == NULL) != (want == NULL)) {
+			a->wrong =
+			    got == NULL ? "a hole instead of data" : "data instead of a hole";
+		} else if (got != NULL && !vm_data_equal(want->seed, a->pos, got + a->used, len)) {
+			for (got += a->used; *got == vm_data_byte(want->seed, a->pos); got++)
+				a->pos++;
+			a->wrong = "a wrong byte";
+		} else {
+			a->used += len;
+			a->pos += len;
+		}
+	}
+}
+
+static int
+fetched_end(const struct cmp *c, struct fetched *a, uint32_t obj, uint32_t dkey, uint32_t akey)
+{
+	if (a->wrong == NULL && !fetched_more(a))
+		return 0;
+	return vm_differ(c, "obj %u dkey %u akey %u: %s at byte %" PRIu64, obj, dkey, akey,
+			 a->wrong != NULL ? a->wrong : "the answer goes on", a->pos);
 }
 
 static int co_fn
@@ -156,31 +186,24 @@ compare_single(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey)
 {
 	const struct rec *want = vm_single_at(c->m, obj, dkey, akey, c->epoch);
 	struct vos_fetch *f;
-	struct flat flat = {0};
-	uint64_t size, i;
+	struct fetched got;
+	uint64_t size;
 	int rc;
 
 	rc = fetch_one(c, obj, dkey, akey, NULL, 0, 0, &f);
 	if (rc != 0)
 		return rc;
 	size = vos_fetch_size(f, 0);
+	got = fetched_begin(f, 0);
+	fetched_expect(&got, want == NULL ? 0 : want->size, want);
 	if (size != (want == NULL ? 0 : want->size))
 		rc = vm_differ(c, "obj %u dkey %u akey %u: size %" PRIu64 ", expected %" PRIu64,
 			       obj, dkey, akey, size, want == NULL ? 0 : want->size);
 	else if (want != NULL && vos_fetch_epoch(f, 0) != want->epoch)
 		rc = vm_differ(c, "obj %u dkey %u akey %u: version of another epoch", obj, dkey,
 			       akey);
-	else if (flatten(f, &flat, size) != 0 || flat.len != size)
-		rc = vm_differ(c, "obj %u dkey %u akey %u: %" PRIu64 " bytes given, size %" PRIu64,
-			       obj, dkey, akey, flat.len, size);
-	if (rc == 0 && size > 0 && memchr(flat.is_data, 0, size) == NULL &&
-	    vm_data_equal(want->seed, 0, flat.data, size))
-		size = 0;
-	for (i = 0; rc == 0 && i < size; i++)
-		if (!flat.is_data[i] || flat.data[i] != vm_data_byte(want->seed, i))
-			rc = vm_differ(c, "obj %u dkey %u akey %u: wrong byte at %" PRIu64, obj,
-				       dkey, akey, i);
-	flat_fini(&flat);
+	else
+		rc = fetched_end(c, &got, obj, dkey, akey);
 	vos_fetch_end(f);
 	if (rc != 0)
 		return rc;
@@ -197,11 +220,10 @@ int co_fn
 vm_compare_range(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey,
 		 const struct parts *p, uint64_t lo, uint64_t hi)
 {
-	uint64_t rs = vm_rec_sizes[akey], pos, base;
+	uint64_t rs = vm_rec_sizes[akey];
 	daos_recx_t recx = {.rx_idx = lo, .rx_nr = hi - lo};
 	struct vos_fetch *f;
-	struct flat flat = {0};
-	const uint8_t *extra;
+	struct fetched got;
 	uint32_t i, rx_nr;
 	bool any = false;
 	int rc;
@@ -209,40 +231,19 @@ vm_compare_range(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey
 	rc = fetch_one(c, obj, dkey, akey, &recx, 0, VOS_FETCH_NEED_RECX | c->flags, &f);
 	if (rc != 0)
 		return rc;
-	if (flatten(f, &flat, (hi - lo) * rs) != 0 || flat.len != (hi - lo) * rs)
-		rc = vm_differ(
-		    c, "obj %u dkey %u akey %u: [%" PRIu64 ",+%" PRIu64 ") gives %" PRIu64 " bytes",
-		    obj, dkey, akey, lo, hi - lo, flat.len);
-	/* mark what the model says: data where a part is */
-	for (i = 0; rc == 0 && i < p->nr; i++) {
+	got = fetched_begin(f, lo * rs);
+	for (i = 0; i < p->nr; i++) {
 		uint64_t a = p->v[i].lo > lo ? p->v[i].lo : lo;
 		uint64_t b = p->v[i].hi < hi ? p->v[i].hi : hi;
 
 		if (a >= b)
 			continue;
 		any = true;
-		base = lo * rs;
-		if (memchr(flat.is_data + a * rs - base, 0, (b - a) * rs) == NULL &&
-		    vm_data_equal(p->v[i].rec->seed, a * rs, flat.data + a * rs - base,
-				  (b - a) * rs)) {
-			memset(flat.is_data + a * rs - base, 0, (b - a) * rs);
-			continue;
-		}
-		/* find the first wrong byte */
-		for (pos = a * rs; rc == 0 && pos < b * rs; pos++) {
-			if (!flat.is_data[pos - base] ||
-			    flat.data[pos - base] != vm_data_byte(p->v[i].rec->seed, pos))
-				rc = vm_differ(
-				    c, "obj %u dkey %u akey %u: wrong byte at %" PRIu64 " (%s)",
-				    obj, dkey, akey, pos,
-				    flat.is_data[pos - base] ? "data" : "hole");
-			flat.is_data[pos - base] = 0;
-		}
+		fetched_expect(&got, a * rs, NULL);
+		fetched_expect(&got, b * rs, p->v[i].rec);
 	}
-	extra = rc == 0 ? memchr(flat.is_data, 1, flat.len) : NULL;
-	if (extra != NULL)
-		rc = vm_differ(c, "obj %u dkey %u akey %u: data at %" PRIu64 ", expected a hole",
-			       obj, dkey, akey, lo * rs + (uint64_t)(extra - flat.is_data));
+	fetched_expect(&got, hi * rs, NULL);
+	rc = fetched_end(c, &got, obj, dkey, akey);
 	if (rc == 0 && vos_fetch_size(f, 0) != (any ? rs : 0))
 		rc = vm_differ(c, "obj %u dkey %u akey %u: record size %" PRIu64, obj, dkey, akey,
 			       vos_fetch_size(f, 0));
@@ -250,7 +251,6 @@ vm_compare_range(const struct cmp *c, uint32_t obj, uint32_t dkey, uint32_t akey
 	if (rc == 0 && (rx_nr != 0) != any)
 		rc = vm_differ(c, "obj %u dkey %u akey %u: %u extents reported", obj, dkey, akey,
 			       rx_nr);
-	flat_fini(&flat);
 	vos_fetch_end(f);
 	return rc;
 }
