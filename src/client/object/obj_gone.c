@@ -42,7 +42,7 @@
 #define ASK_AFTER_NS 500000000ull
 #define PUT_OFF_NS   5000000000ull
 #define SAY_NS       1000000000ull
-/* No attempt that is answered takes longer, with the pause after it. */
+/* No attempt takes longer, with the pause after it, unless it is held up at an engine. */
 #define ATTEMPT_NS 20000000000ull
 
 /* One line a second for each pool: who reads a tree hears of many objects. */
@@ -182,12 +182,12 @@ tried_since(struct obj_rpc *r, uint64_t since_ns, uint64_t now_ns)
 	}
 	if (now_ns > r->asked_ns + ATTEMPT_NS) {
 		r->idle_ns += now_ns - r->asked_ns;
-		if (r->timed_out && stall_nr == r->stall_nr)
+		if (r->held_up && stall_nr == r->stall_nr)
 			r->unanswered_ns += now_ns - r->asked_ns;
 	}
 	r->asked_ns = now_ns;
 	r->stall_nr = stall_nr;
-	r->timed_out = false;
+	r->held_up = false;
 	return since_ns + r->idle_ns;
 }
 

@@ -41,9 +41,9 @@ struct obj_rpc {
 	/* obj_gone.c: when it was last asked about this, and time since the beginning that does not
 	 * count. */
 	uint64_t asked_ns, idle_ns;
-	uint64_t unanswered_ns; /* of idle_ns: attempts that were awaited to their deadline */
+	uint64_t unanswered_ns; /* of idle_ns: attempts that were held up */
 	uint32_t stall_nr;      /* of the xstream, then */
-	bool timed_out;         /* an attempt since then, at any member */
+	bool held_up; /* since then one timed out, or was put off after a wait for others */
 	/* The last attempt that had to be repeated: where it went, how it ended; 0 = none. */
 	uint32_t last_rank;
 	int last_rc;

@@ -460,7 +460,7 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	if (verdict == V_DAMAGE)
 		return attempt_damaged(at);
 	at->put_off |= verdict == V_AGAIN;
-	r->timed_out |= rc == -DER_TIMEDOUT;
+	r->held_up |= rc == -DER_TIMEDOUT || verdict == V_AGAIN;
 	if (attempt_elsewhere(at, verdict, rc))
 		return 0;
 	if (r->no_wait && verdict == V_REFRESH &&
