@@ -10,7 +10,7 @@ cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
 
 usage() { sed -n '2,7s/^# \{0,1\}//p' "${0##*/}"; }
-parts=(style gcc asan beside)
+parts=(style gcc beside asan)
 long=0
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -26,7 +26,8 @@ export DAOS_TEST_LONG=$long
 passed=0 failed=0 skipped=0
 declare -A digests # of the simulator's fixed scenarios, by build that ran them
 jobs=$(nproc)
-quick=build/quick as_installed=(--prefix="$PWD/out" --buildtype=release) # as quickstart.sh has it: built once
+# Page faults would take a third of the time: huge pages, and what is freed stays in the process.
+searching=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000
 start=$SECONDS
 
 say() { printf '[%4ds] %s\n' $((SECONDS - start)) "$*"; }
@@ -44,27 +45,41 @@ step() { # step NAME COMMAND...: one check that passes or fails as a whole
 	rm -f "$log"
 }
 
-# build_and_test NAME BUILDDIR COMPILER SUITE-ARGS -- MESON-OPTIONS
-build_and_test() {
-	local name=$1 dir=$2 compiler=$3 log before rc; shift 3
-	local -x GLIBC_TUNABLES=glibc.malloc.hugetlb=1 # page faults would take a third of the time
-	local -a select=()
-	while [ "$1" != -- ]; do select+=("$1"); shift; done
-	shift
-	mkdir -p build
-	log=build/$name.log before=$failed
+# The builds by name: folder, compiler, options. -g1: lines for backtraces are enough, and it compiles in half the time.
+declare -A builds=(
+	[gcc]="build/quick gcc --buildtype=release" # as quickstart.sh has it: built once
+	[clang]="build/clang clang -Dbuildtype=debugoptimized"
+	[asan]="build/asan gcc -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false"
+	[tsan]="build/tsan clang -Dbuildtype=debug -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
+	[fuzz]="build/fuzz clang -Dbuildtype=plain -Doptimization=1 -Dfuzz=true -Db_lundef=false"
+)
+declare -A built # the exit status of those that were tried
+
+build() { # build NAME [TARGET...]: once, and after everybody else who wants a processor
+	local name=$1 log=build/$1.log dir compiler options
+	[ ! -v "built[$name]" ] || return "${built[$name]}"
+	read -r dir compiler options <<<"${builds[$name]}"
 	say "$name: building"
-	if ! { { [ -f "$dir/build.ninja" ] || CC=$compiler meson setup "$dir" "$@"; } && ninja -C "$dir" -j "$jobs"; } \
-		>"$log" 2>&1; then
+	# shellcheck disable=SC2086
+	{ { [ -f "$dir/build.ninja" ] || CC=$compiler meson setup "$dir" --prefix="$PWD/out" $options; } &&
+		nice -n 19 ninja -C "$dir" -j "$jobs" "${@:2}"; } >"$log" 2>&1
+	built[$name]=$?
+	if [ "${built[$name]}" -eq 0 ]; then
+		count ok "$name: build"
+	else
 		grep -E 'error|FAILED|ERROR' "$log" | head -n 20
 		say "the whole log: $log"
 		count fail "$name: build"
-		return
 	fi
-	count ok "$name: build"
+	return "${built[$name]}"
+}
+
+run_tests() { # run_tests BUILD [OPTION-OF-MESON-TEST...]
+	local name=$1 dir=${builds[$1]%% *} log=build/$1.log before=$failed rc
 	say "$name: testing"
 	rm -f "$dir"/meson-logs/testlog.*
-	meson test -C "$dir" --no-rebuild --num-processes "$jobs" --timeout-multiplier 10 --print-errorlogs "${select[@]}" >"$log.tests" 2>&1
+	# one more than there are processors: some tests wait most of the time
+	GLIBC_TUNABLES=$searching meson test -C "$dir" --no-rebuild --num-processes $((jobs + 1)) --timeout-multiplier 10 --print-errorlogs "${@:2}" >"$log.tests" 2>&1
 	rc=$?
 	local json=$dir/meson-logs/testlog.json
 	[ -s "$json" ] || { tail -n 20 "$log.tests"; count fail "$name: no tests ran"; return; }
@@ -105,11 +120,6 @@ ended() { # ended STATUS LOG: what a command said that has ended
 	return "$1"
 }
 
-build_fuzzers() {
-	{ [ -f build/fuzz/build.ninja ] || CC=clang meson setup build/fuzz -Dfuzz=true -Db_lundef=false -Dbuildtype=plain -Doptimization=1; } &&
-		nice -n 19 ninja -C build/fuzz -j "$jobs" fuzzers
-}
-
 same_run() { # same_run BUILD BUILD: one seed gives one run, whatever compiled it
 	printf '%s\n' "$1:" "${digests[$1]}" "$2:" "${digests[$2]}"
 	[ -n "${digests[$1]}" ] && [ "${digests[$1]}" = "${digests[$2]}" ]
@@ -122,12 +132,13 @@ run_part() {
 		step "style: layers" python3 tools/check-layers.py
 		step "style: format" tools/check-format.sh
 		;;
-	gcc) build_and_test gcc $quick gcc -- "${as_installed[@]}" ;;
-	clang) DAOS_TEST_BRIEF=1 build_and_test clang build/clang clang -- -Dbuildtype=debugoptimized ;;
-	asan) # -g1, -O1: lines for backtraces are enough, and it compiles in half the time
-		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-		# the long searches of gcc's build need no repetition
-		CFLAGS=-g1 DAOS_TEST_BRIEF=1 build_and_test asan build/asan gcc -- -Dbuildtype=debugoptimized -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false
+	gcc) build gcc && run_tests gcc ;;
+	clang) build clang && DAOS_TEST_BRIEF=1 run_tests clang ;;
+	asan) # The long searches of gcc's build need no repetition. Freed memory that is held back costs page faults.
+		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
+		[ $long = 1 ] || ASAN_OPTIONS+=:quarantine_size_mb=32:malloc_context_size=12
+		export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
+		build asan meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan
 		;;
 	tsan)
 		export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
@@ -135,18 +146,16 @@ run_part() {
 		# takes minutes under this one.
 		local suite threads=()
 		for suite in base runtime net client gurt common dfs api; do threads+=(--suite "$suite"); done
-		CFLAGS=-g1 build_and_test tsan build/tsan clang "${threads[@]}" -- -Dbuildtype=debugoptimized -Doptimization=1 -Db_sanitize=thread -Db_lundef=false
+		build tsan && run_tests tsan "${threads[@]}"
 		;;
 	fuzz)
-		say "fuzz: building"
-		step "fuzz: build" build_fuzzers
+		build fuzz fuzzers || return
 		say "fuzz: a short run of each target"
 		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 		;;
 	mutants)
 		say "mutants: planted bugs"
-		mkdir -p build
-		if nice -n 19 tests/mutants/run.py --all --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
+		if GLIBC_TUNABLES=$searching nice -n 19 tests/mutants/run.py --all --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
 		;;
 	system)
 		say "system: a real local cluster"
@@ -155,26 +164,26 @@ run_part() {
 	beside) # a real system waits most of the time
 		local system
 		say "system: a real local cluster, meanwhile:"
-		mkdir -p build
 		tests/cluster/run.sh >build/system.log 2>&1 &
 		system=$!
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
 		run_part mutants
 		run_part fuzz
 		run_part tsan
+		build asan meson-test-prereq
 		wait "$system"
 		results system ended $? build/system.log
 		trap - EXIT
 		;;
 	storms)
 		say "storms: 20,000 seeds of the simulator"
-		mkdir -p build
 		if tests/sim/run --first 301 --runs 20000 | tee build/storms.log; then count ok storms; else count fail storms; fi
 		;;
 	*) echo "check.sh: no part is called '$1'" >&2; exit 2 ;;
 	esac
 }
 
+mkdir -p build
 say "installing"
 tools/install-packages.sh --test || { count fail installing; parts=(); }
 for p in "${parts[@]}"; do run_part "$p"; done

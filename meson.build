@@ -54,7 +54,7 @@ unperturbed = 'MALLOC_PERTURB_=0'
 # Tests spend their time in what they test. With little optimisation their own code compiles in a quarter of the time; those
 # that compute much themselves ask for searching_args.
 optimised = get_option('optimization') not in ['0', 'g', 'plain']
-searching_args = optimised and get_option('b_sanitize') == 'none' ? ['-O2'] : []
+searching_args = optimised ? ['-O' + {'none': '2'}.get(get_option('b_sanitize'), '1')] : []
 cmocka_dep = declare_dependency(dependencies: dependency('cmocka'),
   compile_args: optimised ? ['-Og', '-g1'] : [],
   link_args: cc.get_supported_link_arguments('-fuse-ld=gold'))

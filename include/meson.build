@@ -48,10 +48,10 @@ foreach name : all_headers
   alone_cpp += configure_file(input: 'alone.c.in', output: 'alone_' + unit + '.cc',
     configuration: {'HEADER': name, 'UNIT': unit})
 endforeach
-header_checks = [static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
-  include_directories: inc, build_by_default: true)]
+static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
+  include_directories: inc, build_by_default: true)
 if have_cpp
-  header_checks += static_library('headers_alone_cpp', alone_cpp,
+  static_library('headers_alone_cpp', alone_cpp,
     cpp_args: ['-Wno-unused-parameter', '-Wno-missing-field-initializers'],
     include_directories: inc, build_by_default: true)
 endif
@@ -60,5 +60,4 @@ test('headers',
   executable('test_headers', 'test_headers.c',
     include_directories: inc,
     dependencies: [cmocka_dep, dependency('uuid')]),
-  depends: header_checks,
   suite: 'include')

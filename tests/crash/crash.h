@@ -69,6 +69,7 @@ struct crash_scenario {
 	bool txns;          /* every second operation is a step of a transaction */
 	bool zeros;         /* go ahead of small writes (space_prime.c) */
 	bool may_be_full;   /* -DER_NOSPACE is an ordinary answer */
+	bool slow;          /* its states take long to recover: half as many */
 	/* The work. Runs in a coroutine with pool and container open; use the functions below, so
 	 * that the harness knows what was acknowledged. Under way when the power fails: anything.
 	 */

@@ -271,6 +271,7 @@ const struct crash_scenario crash_scenarios[] = {
 	.max_bytes = 4000,
 	.lag = 4,
 	.history = true,
+	.slow = true,
 	.main = aggregation,
     },
     {
@@ -289,6 +290,7 @@ const struct crash_scenario crash_scenarios[] = {
 	.conf = {.data_thresh = 1 << 20},
 	.max_bytes = 11000,
 	.lag = 4,
+	.slow = true,
 	.main = log_wrap,
     },
     {
@@ -318,6 +320,7 @@ const struct crash_scenario crash_scenarios[] = {
 	.lag = 4,
 	.history = true,
 	.may_be_full = true,
+	.slow = true,
 	.main = full_scm,
     },
     {

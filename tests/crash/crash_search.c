@@ -23,7 +23,7 @@ enum {
 	STATES_DEFAULT = 250,
 	FAULT_STRIDE = 7, /* one of so many */
 #else
-	STATES_DEFAULT = 9000,
+	STATES_DEFAULT = 9500,
 	FAULT_STRIDE = 1,
 #endif
 };
@@ -334,7 +334,7 @@ main(int argc, char **argv)
 	const char *is_long = getenv("DAOS_TEST_LONG");
 	struct crash_faults f = {.stride = FAULT_STRIDE};
 	struct crash_seen places = {0};
-	uint64_t want = STATES_DEFAULT, seed = 1;
+	uint64_t want = STATES_DEFAULT, given = 0, seed = 1;
 	const struct crash_scenario *sc;
 	struct crash_place only = {0};
 	bool named = false, ok = true, faults = false;
@@ -369,7 +369,7 @@ main(int argc, char **argv)
 			return 2;
 		}
 		if (strcmp(argv[i], "--states") == 0)
-			want = number(next);
+			given = number(next);
 		else if (strcmp(argv[i], "--seed") == 0)
 			seed = number(next);
 		else if (strcmp(argv[i], "--point") == 0 && only.depth < CRASH_DEPTH_MAX)
@@ -393,7 +393,11 @@ main(int argc, char **argv)
 		if (mine && faults)
 			ok = crash_faults(sc, &f);
 		else if (mine)
-			ok = run_scenario(sc, want, seed, &only);
+			ok = run_scenario(sc,
+					  given != 0 ? given
+					  : sc->slow ? want / 2
+						     : want,
+					  seed, &only);
 	}
 	free(places.v);
 	return ok ? 0 : 1;

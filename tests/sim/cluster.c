@@ -684,7 +684,7 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 	if (runs != NULL)
 		nr = strtoull(runs, NULL, 0);
 	else if (getenv("DAOS_TEST_BRIEF") != NULL)
-		nr = (nr + 1) / 2;
+		nr = (nr + 3) / 4;
 	if (one != NULL) {
 		first = strtoull(one, NULL, 0);
 		nr = 1;

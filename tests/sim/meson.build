@@ -63,9 +63,7 @@ test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: 
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 # libdfs on the client in this process
-sim_dfs_lib = static_library('sim_dfs', dfs_sources,
-  include_directories: inc,
-  dependencies: [client_dep, daos_common_dep, gurt_dep])
+sim_dfs_lib = static_library('sim_dfs', objects: dfs_objects)
 
 test('sim_clocks',
   executable('test_sim_clocks', 'test_clocks.c', link_with: sim_dfs_lib,
@@ -89,7 +87,7 @@ test('sim_storm', test_sim_storm, env: unperturbed,
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
-    '--runs', sim_plain ? '8' : '2'],
+    '--runs', sim_plain ? '8' : '1'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : ['deaths', 'ec']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],

@@ -249,8 +249,7 @@ reader(void *arg)
 		uint64_t size = get(w, me->client, 1, buf, VALUE_MAX);
 
 		SC_CHECK(size == size_of(buf[0]));
-		for (uint64_t i = 1; i < size; i++)
-			SC_CHECK(buf[i] == buf[0]);
+		SC_CHECK(memcmp(buf, buf + 1, size - 1) == 0); /* all alike */
 		w->read_nr++;
 		co_sleep_ns(sim_rand_below(w->sc.sim, SC_MS));
 	}

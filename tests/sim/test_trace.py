@@ -12,7 +12,8 @@ import sys
 import tempfile
 
 # With copies; engines that catch up, and allocations that draw random numbers.
-STORM = ["--seed", "2", "--faults", "absence,no-memory"]
+STORM = ["--faults", "absence,no-memory"]
+SEEDS = [2, 4, 6, 8]  # the first one in which all that is to be shown happens to one object
 OBJECT = re.compile(r"\b[0-9a-f]{16}\.[0-9a-f]{16}\b")
 CHANGE = re.compile(r" change ([0-9a-f]{16}/[1-9][0-9]*)")
 MESSAGE = re.compile(r" *\S+ [<>x] (\S+)->(\S+) #(\w+) (reply to )?(\w+)")
@@ -31,7 +32,7 @@ def check(holds, what):
 
 
 def digest(*args):
-    said = subprocess.run([program, "--load", load, *STORM, *args], check=True, text=True,
+    said = subprocess.run([program, "--load", load, "--seed", str(seed), *STORM, *args], check=True, text=True,
                           stdout=subprocess.PIPE).stdout
     return re.search(r"digest (\w+)", said)[1]
 
@@ -86,14 +87,15 @@ def steady(lines):
 
 
 program, load = sys.argv[1:]
-untraced = digest()
-whole = traced()
-check_names(whole)
-
-oids = sorted({OBJECT.search(line)[0] for line in whole if "intent kept" in line}, reverse=True)
-check(len(oids) > 1, "intents of fewer than two objects")
-# The one to which most has happened.
-oid = min(oids, key=lambda o: len(lacking(concerning(whole, o))))
+for seed in SEEDS:
+    untraced = digest()
+    whole = traced()
+    check_names(whole)
+    oids = sorted({OBJECT.search(line)[0] for line in whole if "intent kept" in line}, reverse=True)
+    check(len(oids) > 1, "intents of fewer than two objects")
+    oid = min(oids, key=lambda o: len(lacking(concerning(whole, o))))
+    if not lacking(concerning(whole, oid)):
+        break
 part = traced("--object", oid)
 
 check(not lacking(part), f"no line of {oid} has {lacking(part)}")

@@ -9,17 +9,18 @@ libdfs = shared_library('dfs', dfs_sources,
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
+dfs_objects = libdfs.extract_all_objects(recursive: false) # for tests that put something else below it
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 
-# The library's sources over the double of libdaos.
+# The library over the double of libdaos.
 memdaos_dir = '../../../tests/support/memdaos'
 memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
 memdaos_sources = []
 foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c']
   memdaos_sources += memdaos_dir / f
 endforeach
-dfs_test_lib = static_library('dfs_test', dfs_sources, memdaos_sources,
+dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],

@@ -194,6 +194,30 @@ do_large_batches(void *arg)
 	return 0;
 }
 
+/* A batch that goes over the end of the ring is durable in both of its parts. */
+static int
+do_ring_end(void *arg)
+{
+	struct fixture *f = arg;
+	uint64_t lsn;
+
+	do {
+		assert_int_equal(wal_trim(f->wal, wal_open_lsn(f->wal)), 0);
+		lsn = put(f, 1 << 20, 1);
+	} while (wal_open_lsn(f->wal) < f->wal->ring_bytes);
+	assert_true(lsn < f->wal->ring_bytes && wal_open_lsn(f->wal) > f->wal->ring_bytes);
+	mem_disk_stop(f->disk);
+	wal_close(f->wal);
+	dev_close(f->dev);
+	dev_dir_close(f->dir);
+	mem_disk_restart(f->disk, NULL, NULL);
+	assert_int_equal(mem_disk_open(f->disk, &f->dir), 0);
+	assert_int_equal(f->dir->ops->open(f->dir, f->xs, "log", false, &f->dev), 0);
+	assert_int_equal(open_log(f), 0);
+	assert_int_equal(f->seen, 1);
+	return 0;
+}
+
 static void
 flip(struct fixture *f, uint64_t lsn)
 {
@@ -356,6 +380,12 @@ test_large_batches(void **state)
 }
 
 static void
+test_ring_end(void **state)
+{
+	run(do_ring_end);
+}
+
+static void
 test_witness(void **state)
 {
 	run(do_witness);
@@ -367,7 +397,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_forged),        cmocka_unit_test(test_borders),
 	    cmocka_unit_test(test_trim_fails),    cmocka_unit_test(test_two_writes),
-	    cmocka_unit_test(test_large_batches), cmocka_unit_test(test_witness),
+	    cmocka_unit_test(test_large_batches), cmocka_unit_test(test_ring_end),
+	    cmocka_unit_test(test_witness),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,8 +8,9 @@ test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_ste
   'vos_model_txn.c', 'vos_model_copy.c', 'vos_model_survey.c', include_directories: inc,
   c_args: searching_args, dependencies: [vos_model_dep, cmocka_dep])
 test('vos_model', test_vos_model, suite: 'store', timeout: 300)
-# Many more steps, other seeds; in pieces, so that they run beside each other.
-foreach i : [1, 2, 3, 4]
-  test('vos_model_@0@'.format(i), test_vos_model, suite: 'crash', timeout: 900, priority: 20,
-    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_MODEL_STEPS=500000', unperturbed])
+# Many more steps, other seeds; in pieces, so that they run beside each other. A step costs more the longer its run has been:
+# most are in short runs, some in very long ones. Steps of one run, and in all:
+foreach i, steps : {'1': [200, 850000], '2': [200, 850000], '3': [400, 260000], '4': [1000, 40000]}
+  test('vos_model_' + i, test_vos_model, suite: 'crash', timeout: 900, priority: 20,
+    env: ['VOS_SEED=@0@000000'.format(i), 'VOS_STEPS=@0@'.format(steps[0]), 'VOS_MODEL_STEPS=@0@'.format(steps[1]), unperturbed])
 endforeach
