@@ -50,19 +50,19 @@ declare -A builds=(
 	[gcc]="build/quick gcc --buildtype=release" # as quickstart.sh has it: built once
 	[clang]="build/clang clang -Dbuildtype=debugoptimized"
 	[asan]="build/asan gcc -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false"
-	[tsan]="build/tsan clang -Dbuildtype=debug -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
-	[fuzz]="build/fuzz clang -Dbuildtype=plain -Doptimization=1 -Dfuzz=true -Db_lundef=false"
+	[tsan]="build/tsan clang -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
+	[fuzz]="build/fuzz clang -Dbuildtype=plain -Doptimization=$long -Dfuzz=true -Db_lundef=false" # short runs are mostly building
 )
 declare -A built # the exit status of those that were tried
 
-build() { # build NAME [TARGET...]: once, and after everybody else who wants a processor
+build() { # build NAME COMMAND...: ninja or meson, in its folder; once, and after everybody else who wants a processor
 	local name=$1 log=build/$1.log dir compiler options
 	[ ! -v "built[$name]" ] || return "${built[$name]}"
 	read -r dir compiler options <<<"${builds[$name]}"
 	say "$name: building"
 	# shellcheck disable=SC2086
 	{ { [ -f "$dir/build.ninja" ] || CC=$compiler meson setup "$dir" --prefix="$PWD/out" $options; } &&
-		nice -n 19 ninja -C "$dir" -j "$jobs" "${@:2}"; } >"$log" 2>&1
+		nice -n 19 "${@:2}" -C "$dir"; } >"$log" 2>&1
 	built[$name]=$?
 	if [ "${built[$name]}" -eq 0 ]; then
 		count ok "$name: build"
@@ -132,24 +132,24 @@ run_part() {
 		step "style: layers" python3 tools/check-layers.py
 		step "style: format" tools/check-format.sh
 		;;
-	gcc) build gcc && run_tests gcc ;;
-	clang) build clang && DAOS_TEST_BRIEF=1 run_tests clang ;;
+	gcc) build gcc ninja && run_tests gcc ;;
+	clang) build clang ninja && DAOS_TEST_BRIEF=1 run_tests clang ;;
 	asan) # The long searches of gcc's build need no repetition. Freed memory that is held back costs page faults.
 		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
 		[ $long = 1 ] || ASAN_OPTIONS+=:quarantine_size_mb=32:malloc_context_size=12
 		export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-		build asan meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan
+		build asan ninja meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan
 		;;
 	tsan)
 		export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
-		# Everything is built, by the second compiler. Tested is what has threads: the rest is one thread by construction, and
-		# takes minutes under this one.
+		# What has threads: the rest is one thread by construction, and takes minutes under this one.
 		local suite threads=()
 		for suite in base runtime net client gurt common dfs api; do threads+=(--suite "$suite"); done
-		build tsan && run_tests tsan "${threads[@]}"
+		build tsan meson test --wrapper true "${threads[@]}" && # builds what these need, and runs nothing
+			run_tests tsan "${threads[@]}"
 		;;
 	fuzz)
-		build fuzz fuzzers || return
+		build fuzz ninja fuzzers || return
 		say "fuzz: a short run of each target"
 		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 		;;
@@ -170,7 +170,7 @@ run_part() {
 		run_part mutants
 		run_part fuzz
 		run_part tsan
-		build asan meson-test-prereq
+		build asan ninja meson-test-prereq
 		wait "$system"
 		results system ended $? build/system.log
 		trap - EXIT

@@ -273,7 +273,7 @@ MUTANTS = [
     ("aggregation does not note what it made unreadable", "vos/vos_trim_hist.c",
      "vos_dropped(t, ord.epoch, next.epoch);", "(void)next;", "vos;vos_model"),
     ("an aggregation forgets between steps where it was in an array", VT,
-     "dst->seg_set = src->seg_set;", "dst->seg_set = false;", "vos_model"),
+     "dst->seg_set = src->seg_set;", "dst->seg_set = false;", "vos_cuts"),
     ("the index is changed before the data are durable", "vos/vos_update_write.c",
      "if (rc == 0 && !up->written) rc = write_data(up);", "if (rc == 0 && !up->written && up->view_nr > 1) rc = write_data(up);", "vos"),
     ("an update at or below the aggregation epoch is accepted", VUC,

@@ -89,7 +89,7 @@ test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
     '--runs', sim_plain ? '8' : '1'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
-foreach load : ['deaths', 'ec']
+foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach

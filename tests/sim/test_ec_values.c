@@ -870,6 +870,11 @@ scene_values(uint64_t seed)
 	lost();
 	needed();
 	folded();
+}
+
+static void
+scene_waiting(uint64_t seed)
+{
 	waiting(false);
 	waiting(true);
 }
@@ -893,6 +898,7 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"values", scene_values},
+						 {"waiting", scene_waiting},
 						 {"repairs", scene_repairs},
 						 {"combs", scene_combs},
 						 {NULL, NULL}};

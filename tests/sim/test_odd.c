@@ -509,7 +509,7 @@ main(int argc, char **argv)
 	const char *is_long = getenv("DAOS_TEST_LONG");
 	uint64_t nr = is_long != NULL && strcmp(is_long, "1") == 0 ? 300 : 12;
 
-	sc_run_seeds(argv[0], getenv("DAOS_TEST_BRIEF") != NULL ? 4 : nr, run);
+	sc_run_seeds(argv[0], getenv("DAOS_TEST_BRIEF") != NULL ? 8 : nr, run);
 	printf("%" PRIu64 " changes, %" PRIu64 " more refused\n", done_nr, refused_nr);
 	SC_CHECK(done_nr > refused_nr);
 	return 0;

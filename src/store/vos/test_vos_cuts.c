@@ -134,6 +134,21 @@ late(struct cuts *c)
 	return 0;
 }
 
+/* Aggregation gets through all these pieces although it pauses after each of its steps. */
+static int co_fn
+aggregated(struct cuts *c)
+{
+	uint32_t step_nr = 0;
+	bool more = true;
+
+	while (more) {
+		check(++step_nr < 10 * COMB_MAX);
+		check_rc(vos_aggregate(c->cont, c->epoch + 1, NULL, 0, 0, &more), 0);
+	}
+	check(step_nr > 1);
+	return 0;
+}
+
 static int
 cuts_main(void *arg)
 {
@@ -152,6 +167,7 @@ cuts_main(void *arg)
 	check_rc(overtaken(c), 0);
 	if (c->csum_type == DAOS_PROP_CO_CSUM_OFF)
 		check_rc(late(c), 0);
+	check_rc(aggregated(c), 0);
 	vos_pool_settle(c->t.pool);
 	check_rc(vos_pool_verify(c->t.pool), 0);
 	vos_cont_close(c->cont);
