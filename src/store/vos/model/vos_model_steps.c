@@ -235,8 +235,8 @@ static int co_fn
 do_aggregate(struct run *r, const struct step *s)
 {
 	uint64_t below = r->now - rnd(r, LAG + 60), oldest = vos_dtx_oldest(r->cont);
-	uint64_t actual = oldest <= below ? oldest - 1 : below, keep[KEEP_MAX];
-	uint32_t keep_nr, i;
+	uint64_t actual = oldest <= below ? oldest - 1 : below, keep[KEEP_MAX], budget_ns;
+	uint32_t keep_nr, op_nr = 0, i;
 	bool more;
 
 	if (actual <= r->below + 1 || below > r->now)
@@ -252,10 +252,16 @@ do_aggregate(struct run *r, const struct step *s)
 	/* an operation between two parts may not see others than these */
 	memcpy(keep, r->keep, sizeof(keep));
 	keep_nr = r->keep_nr;
+	/* All at once or step by step, so that a seed's run does not depend on the clock.
+	 * Operations between the steps get rarer: each makes the next pass longer, until the pool
+	 * is full. */
+	budget_ns = rnd(r, 4) == 0 ? UINT64_MAX / 2 : 0;
 	do {
-		check_rc(vos_aggregate(r->cont, below, keep, keep_nr, rnd(r, 2) * 20000, &more), 0);
-		if (more && rnd(r, 2))
+		check_rc(vos_aggregate(r->cont, below, keep, keep_nr, budget_ns, &more), 0);
+		if (more && rnd(r, 2 + op_nr / 2) == 0) {
+			op_nr++;
 			check_rc(do_op(r, s), 0);
+		}
 	} while (more);
 	return 0;
 }
