@@ -123,8 +123,17 @@ int btree_lookup(struct btree bt, const struct btree_key *key, uint64_t *ret_val
  * lower key. That one only if it is in the leaf where num would be: a cursor finds it anywhere. */
 int btree_near_num(struct heap *heap, uint64_t root_off, uint64_t num, uint64_t *ret_key,
 		   uint64_t *ret_val_off);
-/* That is to come: have the processor fetch the leaf meanwhile. */
-void btree_prefetch_num(struct heap *heap, uint64_t root_off, uint64_t num);
+/* The same in two steps, between which the processor fetches the leaf. The first one's result is
+ * good, also after a yield, until the tree changes. */
+struct btree_leaf {
+	uint64_t root_off, num; /* what was asked */
+	uint64_t off;
+	uint32_t entry_bytes;
+	uint32_t guess; /* the position of num if the leaf is full; UINT32_MAX: none */
+};
+int btree_leaf_of(struct heap *heap, uint64_t root_off, uint64_t num, struct btree_leaf *ret_leaf);
+int btree_leaf_near(struct heap *heap, const struct btree_leaf *leaf, uint64_t *ret_key,
+		    uint64_t *ret_val_off);
 /* val NULL: zeros, to be filled in place. -DER_EXIST: there is one; *ret_val_off is then its value.
  * -DER_KEY2BIG. */
 int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,

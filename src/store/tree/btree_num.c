@@ -70,6 +70,13 @@ node_is(const struct btree_node_df *node, uint64_t off, uint32_t level, uint32_t
 	       bt_entries_at(node->cap) + node->cap * entry_bytes <= 1u << node->size_log2;
 }
 
+/* Many processors take four times as long to divide 64 bits as 32, whatever the numbers are. */
+static inline uint64_t
+divide(uint64_t a, uint64_t b)
+{
+	return (a | b) > UINT32_MAX ? a / b : (uint32_t)a / (uint32_t)b;
+}
+
 /* The position of the child that has num. */
 static inline uint32_t
 child_of(struct nums n, uint64_t num, struct key_range *ret_range)
@@ -79,7 +86,7 @@ child_of(struct nums n, uint64_t num, struct key_range *ret_range)
 	bool equal;
 
 	if (span != 0) {
-		uint64_t first = num_at(n, 1) - span, guess = (num - first) / span;
+		uint64_t first = num_at(n, 1) - span, guess = divide(num - first, span);
 
 		pos = guess < last ? guess : last;
 		*ret_range = (struct key_range){.first = first + pos * span, .span = span};
@@ -92,13 +99,6 @@ child_of(struct nums n, uint64_t num, struct key_range *ret_range)
 	return equal ? pos : pos - 1;
 }
 
-/* The leaf where num would be, and its position there if that is full. Its memory was asked for. */
-struct leaf {
-	uint64_t off;
-	uint32_t entry_bytes;
-	uint32_t guess; /* UINT32_MAX: none */
-};
-
 static int
 damaged(uint64_t root_off, uint64_t off, const char *what)
 {
@@ -106,8 +106,8 @@ damaged(uint64_t root_off, uint64_t off, const char *what)
 	return -DER_CSUM;
 }
 
-__attribute__((always_inline)) static inline int
-leaf_find(struct heap *heap, uint64_t root_off, uint64_t num, struct leaf *ret)
+int
+btree_leaf_of(struct heap *heap, uint64_t root_off, uint64_t num, struct btree_leaf *ret)
 {
 	const struct btree_df *root = heap_try_df(heap, root_off, sizeof(*root));
 	struct key_range range = {0};
@@ -136,11 +136,17 @@ leaf_find(struct heap *heap, uint64_t root_off, uint64_t num, struct leaf *ret)
 		if (range.span == 0)
 			heap_prefetch(heap, off, BTREE_NODE_MAX);
 	}
-	*ret = (struct leaf){off, BTREE_CELL_UINT + (root->val_bytes + 7) / 8 * 8, UINT32_MAX};
+	*ret = (struct btree_leaf){
+	    .root_off = root_off,
+	    .num = num,
+	    .off = off,
+	    .entry_bytes = BTREE_CELL_UINT + (root->val_bytes + 7) / 8 * 8,
+	    .guess = UINT32_MAX,
+	};
 	if (range.span == 0)
 		return 0;
 	cap = bt_cap(BTREE_SIZE_MAX_LOG2, ret->entry_bytes);
-	ret->guess = (num - range.first) * cap / range.span;
+	ret->guess = divide((num - range.first) * cap, range.span);
 	off += bt_entries_at(cap) + (uint64_t)ret->guess * ret->entry_bytes;
 	heap_prefetch(heap, off, 1);
 	heap_prefetch(heap, off + ret->entry_bytes - 1, 1);
@@ -148,41 +154,36 @@ leaf_find(struct heap *heap, uint64_t root_off, uint64_t num, struct leaf *ret)
 }
 
 int
-btree_near_num(struct heap *heap, uint64_t root_off, uint64_t num, uint64_t *ret_key,
-	       uint64_t *ret_val_off)
+btree_leaf_near(struct heap *heap, const struct btree_leaf *leaf, uint64_t *ret_key,
+		uint64_t *ret_val_off)
 {
-	const struct btree_node_df *node;
+	const struct btree_node_df *node = heap_try_df(heap, leaf->off, sizeof(*node));
+	uint32_t pos = leaf->guess;
 	const uint64_t *entry;
 	bool equal = true;
-	struct leaf leaf;
 	struct nums n;
-	uint32_t pos;
-	int rc;
 
-	rc = leaf_find(heap, root_off, num, &leaf);
-	if (rc != 0)
-		return rc;
-	node = heap_try_df(heap, leaf.off, sizeof(*node));
 	if (node == NULL)
 		return HEAP_MISS;
-	if (!node_is(node, leaf.off, 0, leaf.entry_bytes))
-		return damaged(root_off, leaf.off, "bad node");
-	n = nums_of(node, leaf.entry_bytes);
-	pos = leaf.guess;
-	if (pos >= node->nr || num_at(n, pos) != num)
-		pos = lower_bound(n, 0, num, &equal);
+	if (!node_is(node, leaf->off, 0, leaf->entry_bytes))
+		return damaged(leaf->root_off, leaf->off, "bad node");
+	n = nums_of(node, leaf->entry_bytes);
+	if (pos >= node->nr || num_at(n, pos) != leaf->num)
+		pos = lower_bound(n, 0, leaf->num, &equal);
 	if (!equal && pos-- == 0)
 		return -DER_NONEXIST;
 	entry = entry_at(n, pos);
 	*ret_key = entry[0];
-	*ret_val_off = leaf.off + ((const uint8_t *)&entry[1] - (const uint8_t *)node);
+	*ret_val_off = leaf->off + ((const uint8_t *)&entry[1] - (const uint8_t *)node);
 	return 0;
 }
 
-void
-btree_prefetch_num(struct heap *heap, uint64_t root_off, uint64_t num)
+__attribute__((flatten)) int
+btree_near_num(struct heap *heap, uint64_t root_off, uint64_t num, uint64_t *ret_key,
+	       uint64_t *ret_val_off)
 {
-	struct leaf leaf;
+	struct btree_leaf leaf;
+	int rc = btree_leaf_of(heap, root_off, num, &leaf);
 
-	leaf_find(heap, root_off, num, &leaf);
+	return rc != 0 ? rc : btree_leaf_near(heap, &leaf, ret_key, ret_val_off);
 }

@@ -21,6 +21,8 @@ test('vos_dtx', executable('test_vos_dtx', 'test_vos_dtx.c', include_directories
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_cuts', executable('test_vos_cuts', 'test_vos_cuts.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_early', executable('test_vos_early', 'test_vos_early.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
   dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hist', executable('test_vos_hist', 'test_vos_hist.c', include_directories: inc,

@@ -75,11 +75,16 @@ seg_check(const struct vos_seg *seg)
 }
 
 int
-vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos, struct vos_seg *ret_seg)
+vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos,
+	     const struct btree_leaf *leaf, struct vos_seg *ret_seg)
 {
-	int rc = -DER_NONEXIST;
+	int rc;
 
-	if (akey->tag == VOS_CHILD_TREE)
+	if (akey->tag != VOS_CHILD_TREE)
+		return -DER_NONEXIST;
+	if (leaf != NULL)
+		rc = btree_leaf_near(heap, leaf, &ret_seg->start, &ret_seg->off);
+	else
 		rc = btree_near_num(heap, akey->child, pos, &ret_seg->start, &ret_seg->off);
 	if (rc != 0)
 		return rc;
@@ -95,7 +100,7 @@ vos_seg_find(struct heap *heap, const struct vos_krec *akey, enum btree_seek how
 	int rc;
 
 	if (how == BTREE_EQ && akey->tag == VOS_CHILD_TREE) {
-		rc = vos_seg_near(heap, akey, pos, ret_seg);
+		rc = vos_seg_near(heap, akey, pos, NULL, ret_seg);
 		return rc == 0 && ret_seg->start != pos ? -DER_NONEXIST : rc;
 	}
 	rc = vos_seg_iter_init(&it, heap, akey);

@@ -83,13 +83,14 @@ struct bench {
 	int rc;
 };
 
+/* One of the keys in use. A division would be a twentieth of a small fetch. */
 static uint64_t
-next_rand(struct bench *b)
+random_key(struct bench *b)
 {
 	b->rng ^= b->rng << 13;
 	b->rng ^= b->rng >> 7;
 	b->rng ^= b->rng << 17;
-	return b->rng;
+	return (unsigned __int128)b->rng * b->keys_now >> 64;
 }
 
 double
@@ -115,14 +116,14 @@ struct place {
 static void
 place(const struct bench_case *c, uint64_t n, uint64_t epoch, struct place *p)
 {
-	uint64_t per_dkey = c->size >= 1 << 20 ? 1 : 64;
+	uint32_t per_dkey_log2 = c->array && c->size < 1 << 20 ? 6 : 0;
 
 	memset(p, 0, sizeof(*p));
-	p->dkey_num = c->array ? n / per_dkey : n;
+	p->dkey_num = n >> per_dkey_log2;
 	p->oid.id.hi = (uint64_t)(c->array ? DAOS_OT_ARRAY_BYTE : DAOS_OT_MULTI_UINT64) << 56;
 	p->oid.id.lo = 1 + c->size + (uint64_t)c->fresh + p->dkey_num / 1024 * 16;
 	p->dkey = (daos_key_t){.iov_buf = &p->dkey_num, .iov_buf_len = 8, .iov_len = 8};
-	p->recx = (daos_recx_t){.rx_idx = n % per_dkey * c->size, .rx_nr = c->size};
+	p->recx = (daos_recx_t){.rx_idx = n % (1u << per_dkey_log2) * c->size, .rx_nr = c->size};
 	p->iod = (daos_iod_t){
 	    .iod_name = {.iov_buf = c->array ? "0" : "akey0000", .iov_len = c->array ? 1 : 8},
 	    .iod_type = c->array ? DAOS_IOD_ARRAY : DAOS_IOD_SINGLE,
@@ -254,7 +255,7 @@ worker(void *arg)
 			b->left--;
 		else if (xs_now_ns(b->xs) >= b->end_ns)
 			break;
-		n = b->sequential || b->c->fresh ? b->fresh++ : next_rand(b) % b->keys_now;
+		n = b->sequential || b->c->fresh ? b->fresh++ : random_key(b);
 		rc = one_op(b, n);
 		if (rc != 0 && b->rc == 0)
 			b->rc = rc;

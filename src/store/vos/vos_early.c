@@ -18,10 +18,11 @@ vos_early_path(struct vos_cont *cont, const struct vos_oid *oid, const struct vo
 	int rc = vos_path_find(cont, oid, dkey, &ret_found->obj, &ret_found->dkey);
 
 	ret_found->seq = rc == 0 ? heap_change_seq(cont->pool->heap) : UINT64_MAX;
+	ret_found->segments.root_off = 0;
 }
 
 bool
-vos_early_segment(struct heap *heap, const struct vos_found *found, uint64_t idx)
+vos_early_segment(struct heap *heap, struct vos_found *found, uint64_t idx)
 {
 	struct vos_krec k;
 
@@ -31,8 +32,7 @@ vos_early_segment(struct heap *heap, const struct vos_found *found, uint64_t idx
 		return false;
 	if (vos_krec_get(heap, k.child, VOS_KEY_AKEY, &k) != 0 || k.tag != VOS_CHILD_TREE)
 		return false;
-	btree_prefetch_num(heap, k.child, idx);
-	return true;
+	return btree_leaf_of(heap, k.child, idx, &found->segments) == 0;
 }
 
 /* A dkey that is a number: its leaf, then its record. Any other is compared with the key in its
@@ -43,18 +43,20 @@ early_number(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_
 {
 	struct heap *heap = cont->pool->heap;
 	uint64_t seq = heap_change_seq(heap), num;
+	struct btree_leaf leaf;
 	struct vos_krec k;
 
 	found->seq = UINT64_MAX;
+	found->segments.root_off = 0;
 	if (vos_obj_find(cont, oid, &found->obj) != 0 || found->obj == 0)
 		return;
 	if (vos_krec_get(heap, found->obj, VOS_KEY_OBJ, &k) != 0 || k.tag != VOS_CHILD_TREE)
 		return;
 	memcpy(&num, dkey->buf, sizeof(num));
-	btree_prefetch_num(heap, k.child, num);
+	if (btree_leaf_of(heap, k.child, num, &leaf) != 0)
+		return;
 	co_step_aside();
-	if (seq != heap_change_seq(heap) ||
-	    vos_tree_find(heap, k.child, BTREE_UINT, dkey, &found->dkey) != 0)
+	if (seq != heap_change_seq(heap) || vos_leaf_find(heap, &leaf, &found->dkey) != 0)
 		return;
 	found->seq = seq;
 	co_step_aside();

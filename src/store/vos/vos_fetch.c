@@ -425,13 +425,14 @@ fetch_extent(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct 
 {
 	const daos_recx_t *recx = &f->io.iods[iod].iod_recxs[recx_idx];
 	uint64_t pos = recx->rx_idx, end = pos + recx->rx_nr;
+	struct heap *heap = f->cont->pool->heap;
 	struct vos_seg seg;
 	int rc;
 
 	if (end < pos)
 		return -DER_INVAL;
 	/* Mostly one segment has it all, and a cursor would cost more than everything else. */
-	rc = vos_seg_near(f->cont->pool->heap, akey, pos, &seg);
+	rc = vos_seg_near(heap, akey, pos, vos_leaf_again(heap, &f->found, akey, pos), &seg);
 	if (rc == 0 && seg.start <= pos && pos < end && end - seg.start <= seg.df.len)
 		return fetch_segment(f, iod, recx_idx, &seg, pos, end, hidden);
 	if (rc != 0 && rc != -DER_NONEXIST)

@@ -612,9 +612,10 @@ int vos_arr_write(struct vos_tx *t, uint64_t akey, const struct vos_punches *p,
 /* The segment at this place: BTREE_EQ, LE, GE, GT, LT, FIRST, LAST. -DER_NONEXIST. */
 int vos_seg_find(struct heap *heap, const struct vos_krec *akey, enum btree_seek how, uint64_t pos,
 		 struct vos_seg *ret_seg);
-/* Without a cursor: the last segment that begins at or before pos, if btree_near_num() finds it. */
+/* Without a cursor: the last segment that begins at or before pos, if btree_near_num() finds it.
+ * leaf: that of pos, if it is known; else NULL. */
 int vos_seg_near(struct heap *heap, const struct vos_krec *akey, uint64_t pos,
-		 struct vos_seg *ret_seg);
+		 const struct btree_leaf *leaf, struct vos_seg *ret_seg);
 int vos_seg_put(struct vos_tx *t, uint64_t akey, const struct vos_seg *seg);
 int vos_seg_del(struct vos_tx *t, uint64_t akey, uint64_t start);
 /* When one segment is left in a tree, do without the tree. */

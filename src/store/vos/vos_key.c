@@ -124,30 +124,46 @@ vos_key_tree(struct heap *heap, uint64_t root)
 
 /* --- find ------------------------------------------------------------------------------ */
 
+/* From the result of a search in a tree of keys, and the value that it found, to the record. */
+static int
+record_of(struct heap *heap, int rc, uint64_t val, uint64_t *ret_off)
+{
+	*ret_off = 0;
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	*ret_off = *(const uint64_t *)heap_ptr(heap, val);
+	heap_prefetch(heap, *ret_off, RECORD_USUAL);
+	return 0;
+}
+
+int
+vos_leaf_find(struct heap *heap, const struct btree_leaf *leaf, uint64_t *ret_off)
+{
+	uint64_t near, val = 0;
+	int rc = btree_leaf_near(heap, leaf, &near, &val);
+
+	return record_of(heap, rc == 0 && near != leaf->num ? -DER_NONEXIST : rc, val, ret_off);
+}
+
 int
 vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
 	      uint64_t *ret_off)
 {
-	uint64_t val, num = 0, near = 0;
+	struct btree_leaf leaf;
+	uint64_t num, val = 0;
 	int rc;
 
 	if (kind == BTREE_UINT) {
 		memcpy(&num, key->buf, sizeof(num));
-		rc = btree_near_num(heap, root, num, &near, &val);
+		rc = btree_leaf_of(heap, root, num, &leaf);
+		if (rc == 0)
+			return vos_leaf_find(heap, &leaf, ret_off);
 	} else {
 		struct btree_key bk = tree_key(kind, key);
 
 		rc = btree_lookup(vos_key_tree(heap, root), &bk, &val);
 	}
-	if (rc == -DER_NONEXIST || (rc == 0 && near != num)) {
-		*ret_off = 0;
-		return 0;
-	}
-	if (rc != 0)
-		return rc;
-	*ret_off = *(const uint64_t *)heap_ptr(heap, val);
-	heap_prefetch(heap, *ret_off, RECORD_USUAL);
-	return 0;
+	return record_of(heap, rc, val, ret_off);
 }
 
 int

@@ -58,6 +58,8 @@ vos_damaged(uint64_t off, const char *what)
 /* The record of a key in a tree of keys; 0 = not there. */
 int vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
 		  uint64_t *ret_off);
+/* The same for a number whose leaf is known. */
+int vos_leaf_find(struct heap *heap, const struct btree_leaf *leaf, uint64_t *ret_off);
 
 /* The rest of a record of its own, whose first byte was seen. */
 static inline int
@@ -111,21 +113,18 @@ static inline struct vos_krec
 vos_fold_level(const struct vos_fold_df *df, uint64_t off, enum vos_key_kind kind)
 {
 	const uint8_t *keys = (const uint8_t *)df + vos_fold_keys_at(df->flags);
-	struct vos_key key = {0};
+	bool dkey = kind == VOS_KEY_DKEY, akey = kind == VOS_KEY_AKEY;
 
-	if (kind == VOS_KEY_DKEY)
-		key = (struct vos_key){.buf = keys, .len = df->dkey_len};
-	else if (kind == VOS_KEY_AKEY)
-		key = (struct vos_key){.buf = keys + df->dkey_len, .len = df->akey_len};
 	return (struct vos_krec){
 	    .off = off,
 	    .fold_top = df->kind & ~VOS_FOLDED,
 	    .upd_epoch = df->epoch,
 	    .chg_epoch = df->epoch,
 	    .child = off,
-	    .tag = kind == VOS_KEY_AKEY && df->rec_size == 0 ? VOS_CHILD_SV : VOS_CHILD_ONE,
+	    .tag = akey && df->rec_size == 0 ? VOS_CHILD_SV : VOS_CHILD_ONE,
 	    .rec_size = df->rec_size,
-	    .key = key,
+	    .key.buf = akey ? keys + df->dkey_len : keys,
+	    .key.len = dkey * df->dkey_len + akey * df->akey_len,
 	};
 }
 
