@@ -152,6 +152,7 @@ main(int argc, char **argv)
 	}
 	for (int i = 0; i < TRANSFER_MAX + PERIOD; i++)
 		d.pattern[i] = (unsigned char)(i % PERIOD);
+	d.rng += getpid(); /* several of them go their own ways */
 	check(dfs_init(), "dfs_init");
 	check(dfs_connect(argv[1], NULL, argv[2], O_RDWR, NULL, &d.dfs), "dfs_connect");
 	file_open(&d);
