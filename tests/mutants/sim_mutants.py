@@ -73,6 +73,7 @@ TESTS = {
     "place": ("src/cluster/map/test_place", []),
     "midway": ("tests/sim/test_sim_midway", [], SEEDS),
     "away": ("tests/sim/test_sim_away", []),
+    "crowd": ("tests/sim/test_sim_crowd", []),
     "disks": ("tests/sim/test_sim_disks", []),
     "metadata": ("tests/sim/test_sim_metadata", [], SEEDS),
     "anew": ("src/store/vos/test_vos_anew", []),
@@ -334,6 +335,10 @@ MUTANTS = [
      "*ret_eof = false; return NULL;", "*ret_eof = false;", "ec"),
     ("clients hear of a device that failed, though there are copies", OS,
      "if (status == -DER_IO && cont->pool->state == POOL_SHARD_LOST)", "if (false)", "disks"),
+    ("a read asks about every intent that comes meanwhile", "../server/object/obj_dtx.c",
+     "ro->order.ignore_from = ro->conflict.next_arrival;", "ro->order.ignore_from = UINT64_MAX;", "crowd"),
+    ("a read passes over intents that were there before it", "../server/object/obj_dtx.c",
+     "ro->order.ignore_from = ro->conflict.next_arrival;", "ro->order.ignore_from = 1;", "crowd"),
     # --- damaged metadata
     ("a shard is given up without leave", "../server/pool/pool_anew.c",
      "return rc == 0 && shard->state == POOL_SHARD_LOST &&", "return shard->state == POOL_SHARD_LOST &&", "metadata"),

@@ -481,7 +481,8 @@ obj_read_order(struct obj_read_order *ro, const struct rpc_in *in, const struct 
 
 	/* the rest is set up by the first conflict, which is rare */
 	ro->order = (struct vos_order){.flags = fixed ? VOS_ORDER_READ : 0};
-	ro->until = fixed ? in->deadline_ns : 0;
+	ro->past = !fixed;
+	ro->until = in->deadline_ns;
 	ro->rounds = 0;
 	return &ro->order;
 }
@@ -496,22 +497,7 @@ obj_would_order(struct obj_read_order *ro, const struct rpc_in *in, uint64_t epo
 	return &ro->order;
 }
 
-/* One of the latest state: those that were undecided are remembered for this read only. */
-static int co_fn
-read_past(struct obj_svc *svc, struct cont_shard *cont, struct obj_read_order *ro)
-{
-	enum { ROUNDS_MAX = 16 };
-	uint32_t nr = ro->order.ignore_nr;
-	int rc;
-
-	if (ro->rounds > ROUNDS_MAX || nr + ro->conflict.dtx_nr > OBJ_IGNORE_MAX)
-		return -DER_AGAIN;
-	rc = dtx_settle(svc->dtx, cont, &ro->conflict, ro->ignore, &nr);
-	ro->order.ignore_nr = nr;
-	return rc;
-}
-
-/* One at an epoch: until all of them are decided, or too late to be waited for any longer. */
+/* Until all of them are decided, or too late to be waited for any longer. */
 static int co_fn
 read_wait(struct obj_svc *svc, struct cont_shard *cont, struct obj_read_order *ro)
 {
@@ -523,9 +509,31 @@ read_wait(struct obj_svc *svc, struct cont_shard *cont, struct obj_read_order *r
 	if (xs_now_ns(svc->xs) + LAST_MS * 1000000ull > ro->until)
 		return -DER_AGAIN;
 	rc = dtx_settle(svc->dtx, cont, &ro->conflict, undecided, &nr);
-	if (rc == 0 && nr > 0)
+	if (rc == 0 && (nr > 0 || ro->past))
 		co_sleep_ns(LOOK_MS * 1000000ull);
 	return rc;
+}
+
+/*
+ * One of the latest state. What was acknowledged, or seen by anybody, before it began was here when
+ * it first looked; what comes later is passed over. Those that are undecided are remembered for
+ * this read only. If they are too many it waits until they are fewer, but not for a silent member:
+ * another one may know more.
+ */
+static int co_fn
+read_past(struct obj_svc *svc, struct cont_shard *cont, struct obj_read_order *ro)
+{
+	enum { ROUNDS_MAX = 16, WAIT_MS = 1000 };
+	uint64_t until = xs_now_ns(svc->xs) + WAIT_MS * 1000000ull;
+
+	if (ro->order.ignore_from == 0) {
+		ro->order.ignore_from = ro->conflict.next_arrival;
+		if (ro->until > until)
+			ro->until = until;
+	}
+	if (ro->rounds > ROUNDS_MAX || ro->order.ignore_nr + ro->conflict.dtx_nr > OBJ_IGNORE_MAX)
+		return read_wait(svc, cont, ro);
+	return dtx_settle(svc->dtx, cont, &ro->conflict, ro->ignore, &ro->order.ignore_nr);
 }
 
 bool co_fn
@@ -539,6 +547,6 @@ obj_read_again(struct obj_svc *svc, struct cont_shard *cont, struct obj_read_ord
 		ro->order.ignore = ro->ignore;
 		return true;
 	}
-	*rc = ro->until != 0 ? read_wait(svc, cont, ro) : read_past(svc, cont, ro);
+	*rc = ro->past ? read_past(svc, cont, ro) : read_wait(svc, cont, ro);
 	return *rc == 0;
 }

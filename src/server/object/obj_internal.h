@@ -266,14 +266,16 @@ void obj_tx_prepare_handle(struct rpc_in *in, void *arg);
 
 /*
  * A read that may meet intents: pass the order to VOS, and do it again as long as obj_read_again()
- * says so. One of the latest state reads past what is undecided. One at an epoch must be able to be
- * done again with the same result: nothing may be written at or below it any more, and what is
- * undecided there is waited for.
+ * says so. One of the latest state reads past what is undecided, and past what comes after its
+ * first look: so it ends beside any number of writers. One at an epoch must be able to be done
+ * again with the same result: nothing may be written at or below it any more, and what is undecided
+ * there is waited for.
  */
 enum { OBJ_IGNORE_MAX = 64 };
 struct obj_read_order {
 	struct vos_order order;
-	uint64_t until; /* 0: reads past what is undecided */
+	bool past;      /* reads past what is undecided */
+	uint64_t until; /* it waits no longer */
 	uint32_t rounds;
 	struct vos_conflict conflict;
 	struct vos_dtx_id ignore[OBJ_IGNORE_MAX + VOS_CONFLICT_MAX];

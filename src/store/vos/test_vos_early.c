@@ -1,4 +1,5 @@
-/* Fetches that step aside (vos_early.c) while an update moves or splits the leaf they have found. */
+/* Fetches that step aside (vos_early.c) while an update moves or splits the leaf they have found.
+ */
 #include "store/vos/test_vos_frame.h"
 
 enum {

@@ -167,6 +167,7 @@ struct vos_conflict {
 	uint32_t dtx_nr;    /* -DER_INPROGRESS: intents that must be decided first ... */
 	bool more;          /* ... and there are more than fit */
 	struct vos_dtx_ref dtx[VOS_CONFLICT_MAX];
+	uint64_t next_arrival; /* for vos_order.ignore_from: of the next intent to come */
 };
 
 enum vos_order_flags {
@@ -192,6 +193,7 @@ struct vos_order {
 	uint32_t ignore_nr;
 	const struct vos_dtx_id *self;   /* on behalf of: own intents and reads do not count */
 	const struct vos_dtx_id *ignore; /* further transactions whose intents are not seen */
+	uint64_t ignore_from;            /* reads: nor those of this arrival or later; 0: none */
 	struct vos_conflict *conflict;   /* out; may be NULL */
 };
 

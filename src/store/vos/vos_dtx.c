@@ -267,6 +267,7 @@ prepare_once(struct prepare *p)
 	heap_tx_commit(t.tx, &p->lsn);
 	if (p->in->ref.epoch > cont->pool->max_epoch)
 		cont->pool->max_epoch = p->in->ref.epoch;
+	p->in->arrival = old != NULL ? old->arrival : ++cont->pool->arrival_nr;
 	vos_intent_get(p->in);
 	vos_intent_insert(cont, p->in);
 	if (old != NULL)

@@ -77,6 +77,8 @@ struct vos_intent {
 	uint32_t refs; /* being in the table is one */
 	bool gone;
 	bool led; /* being decided by who kept it: has not happened yet */
+	uint64_t
+	    arrival; /* ascending, of the first attempt kept here; 0: before the pool was opened */
 	uint64_t low_seq;
 	uint64_t body_off; /* in the heap */
 	uint8_t *body;     /* the same bytes; keys below point there */

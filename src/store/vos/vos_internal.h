@@ -131,6 +131,7 @@ struct vos_pool {
 	uint64_t ts_floor;       /* all below was read, as far as is known */
 	uint32_t ts_entries;
 	uint64_t owner_seq;
+	uint64_t arrival_nr; /* intents kept since it was opened */
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
 	uint32_t reclaim_nr;

@@ -65,6 +65,8 @@ blocked_by(struct check *c, const struct vos_dtx_ref *ref)
 	uint32_t i;
 
 	c->blocked = true;
+	if (out != NULL)
+		out->next_arrival = c->cont->pool->arrival_nr + 1;
 	for (i = 0; out != NULL && i < out->dtx_nr; i++)
 		if (vos_dtx_id_cmp(&out->dtx[i].id, &ref->id) == 0)
 			return;
@@ -81,8 +83,11 @@ read_meets(const struct vos_touch *touch, void *arg)
 {
 	const struct vos_dtx_ref *ref = &touch->intent->ref;
 	struct check *c = arg;
+	uint64_t ignore_from = c->order == NULL ? 0 : c->order->ignore_from;
 
 	if (touch->intent->led && c->epoch == UINT64_MAX)
+		return true;
+	if (ignore_from != 0 && touch->intent->arrival >= ignore_from)
 		return true;
 	if (ref->epoch <= c->epoch && !passed_over(c->order, &ref->id))
 		blocked_by(c, ref);
