@@ -1,18 +1,20 @@
 /*
- * A crowd writes one array without a pause, as the ranks of a job write a shared file. Whoever reads
- * it, or asks for its size, meets changes under way all the time. It must get its answer soon all
- * the same, and everything in it that was acknowledged before.
+ * A crowd writes one array without a pause, as the ranks of a job write a shared file. Whoever
+ * reads it, or asks for its size, meets changes under way all the time. It must get its answer soon
+ * all the same, and everything in it that was acknowledged before.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster.h"
+#include "proto/dtx_proto.h"
+#include "proto/opcodes.h"
 
 enum {
 	ENGINE_NR = 3,
 	CLIENT_NR = 4, /* the first one reads */
 	WRITERS_MAX = 300,
-	CHUNK_RECS = 64,
+	CELL_RECS = 128 * 1024, /* by default */
 	READS = 4,
 };
 
@@ -98,16 +100,14 @@ reader_run(void *arg)
 	c->enough = true;
 }
 
-static void
-run(uint64_t seed, daos_oclass_id_t class, uint32_t writer_nr, uint64_t disk_ns, uint64_t limit_ns)
+static struct crowd *
+crowd_open(uint64_t seed, daos_oclass_id_t class, uint64_t chunk_recs)
 {
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = CLIENT_NR};
 	struct crowd *c = calloc(1, sizeof(*c));
-	struct writer writers[WRITERS_MAX];
 
 	SC_CHECK(c != NULL);
-	c->writer_nr = writer_nr;
 	sc_open_tank(&c->sc, &conf, 64 << 20, 64 << 20);
 	sc_connect(&c->sc, "tank", "shared", NULL);
 	for (uint32_t i = 0; i < CLIENT_NR; i++) {
@@ -116,9 +116,31 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t writer_nr, uint64_t disk_ns,
 
 		sc_use(&c->sc, i);
 		SC_RC(daos_array_generate_oid(coh, &oid, false, class, 0, 0));
-		SC_RC(daos_array_open_with_attr(coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 8, CHUNK_RECS,
+		SC_RC(daos_array_open_with_attr(coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 8, chunk_recs,
 						&c->oh[i], NULL));
 	}
+	return c;
+}
+
+static void
+crowd_close(struct crowd *c)
+{
+	for (uint32_t i = 0; i < CLIENT_NR; i++) {
+		sc_use(&c->sc, i);
+		SC_RC(daos_array_close(c->oh[i], NULL));
+	}
+	sc_disconnect(&c->sc);
+	sc_close(&c->sc);
+	free(c);
+}
+
+static void
+run(uint64_t seed, daos_oclass_id_t class, uint32_t writer_nr, uint64_t disk_ns, uint64_t limit_ns)
+{
+	struct crowd *c = crowd_open(seed, class, 64); /* several chunks: several leaders */
+	struct writer writers[WRITERS_MAX];
+
+	c->writer_nr = writer_nr;
 	for (uint32_t i = 0; i < ENGINE_NR; i++)
 		mem_disk_latency(c->sc.nodes[i].disk, disk_ns, disk_ns * (i + 1), disk_ns);
 	for (uint32_t n = 0; n < writer_nr; n++) {
@@ -127,13 +149,7 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t writer_nr, uint64_t disk_ns,
 	}
 	sc_spawn(&c->sc, 0, reader_run, c);
 	SC_CHECK(sc_join(&c->sc, limit_ns));
-	for (uint32_t i = 0; i < CLIENT_NR; i++) {
-		sc_use(&c->sc, i);
-		SC_RC(daos_array_close(c->oh[i], NULL));
-	}
-	sc_disconnect(&c->sc);
-	sc_close(&c->sc);
-	free(c);
+	crowd_close(c);
 }
 
 static void
@@ -155,11 +171,37 @@ slow_disks(uint64_t seed)
 	run(seed, OC_RP_3G1, WRITERS_MAX, 10 * SC_MS, 2 * SC_SEC);
 }
 
+static bool
+no_abort(const struct sim_net_msg *msg, void *arg)
+{
+	SC_CHECK(!sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ABORT));
+	return false;
+}
+
+/* A client whom the leader knows writes to a member that does not. Attempts that came to nothing
+ * are cleared away one by one: a job's ranks would queue for that. */
+static void
+newcomers(uint64_t seed)
+{
+	struct crowd *c = crowd_open(seed, OC_EC_2P1G1, 2 * CELL_RECS);
+
+	sim_net_lose_if(c->sc.sn, no_abort, NULL);
+	for (uint32_t i = 0; i < CLIENT_NR; i++) {
+		sc_use(&c->sc, i);
+		SC_RC(transfer(c->oh[i], true, i, 1, &seed));
+		SC_RC(transfer(c->oh[i], true, CELL_RECS + i, 1, &seed));
+	}
+	crowd_close(c);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"copies", copies}, {"coded", coded}, {"slow_disks", slow_disks}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"copies", copies},
+						 {"coded", coded},
+						 {"slow_disks", slow_disks},
+						 {"newcomers", newcomers},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
