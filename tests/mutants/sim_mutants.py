@@ -73,6 +73,7 @@ TESTS = {
     "place": ("src/cluster/map/test_place", []),
     "midway": ("tests/sim/test_sim_midway", [], SEEDS),
     "away": ("tests/sim/test_sim_away", []),
+    "hasty": ("tests/sim/test_sim_ec_space", ["hasty"]),
     "crowd": ("tests/sim/test_sim_crowd", []),
     "disks": ("tests/sim/test_sim_disks", []),
     "metadata": ("tests/sim/test_sim_metadata", [], SEEDS),
@@ -87,6 +88,7 @@ TESTS = {
     "ec_index": ("tests/sim/test_sim_ec_index", []),
     "csum": ("tests/sim/test_sim_csum", []),
     "full": ("tests/sim/test_sim_full", []),
+    "hasty": ("tests/sim/test_sim_ec_space", ["hasty"]),
     "crowd": ("tests/sim/test_sim_full", ["crowd"]),
     "viewed": ("tests/sim/test_sim_full", ["viewed"]),
     "twice": ("tests/sim/test_sim_full", ["twice", "beside"], SEEDS),
@@ -192,7 +194,7 @@ MUTANTS = [
     ("reads at an epoch leave no timestamps", OD,
      ".flags = fixed ? VOS_ORDER_READ : 0};", ".flags = 0};", "bank"),
     ("reads at an epoch read past what is undecided", OD,
-     "ro->until = fixed ? in->deadline_ns : 0;", "ro->until = 0;", "bank"),
+     "ro->past = !fixed;", "ro->past = true;", "bank"),
     # --- the client
     ("a transaction reads the latest state", CF,
      "rw->tx.epoch = op->epoch; op->epoch = rw->tx.epoch; co_mutex_unlock",
@@ -341,6 +343,7 @@ MUTANTS = [
      "ro->order.ignore_from = ro->conflict.next_arrival;", "ro->order.ignore_from = 1;", "crowd"),
     ("members of a coded change learn the capability by refusing it", "../client/object/obj_rpc.c",
      "at.send_cap = r->change && obj_is_ec(r->obj);", "", "crowd"),
+    ("a coded update is refused while replicas wait to be folded", DL, "c->room_comes != NULL &&", "false &&", "hasty"),
     # --- damaged metadata
     ("a shard is given up without leave", "../server/pool/pool_anew.c",
      "return rc == 0 && shard->state == POOL_SHARD_LOST &&", "return shard->state == POOL_SHARD_LOST &&", "metadata"),

@@ -1,9 +1,11 @@
 /*
  * Space that coded data take while they are parts of stripes.
  *
- *	full	a pool is filled with stripes that were written in two halves, so that members with
- *		parity have copies of them. They are folded all the same, space comes back, and
- *		everything is right, also without each of the engines
+ *	full	a pool is filled with stripes that lack one byte, so that members with parity have
+ *		copies of them. When they get it they are folded all the same, space comes back,
+ *		and everything is right, also without each of the engines
+ *	hasty	halves of stripes are written faster than they are folded: the first one that is
+ *		refused finds the pool full of parity, not of copies
  *	over	one extent is written over and over, and parts of it, beside an engine that is away:
  *		it takes no more space than once
  */
@@ -39,7 +41,7 @@ struct world {
 };
 
 static void
-world_open(struct world *w, uint64_t seed)
+world_open(struct world *w, uint64_t seed, uint64_t nvme_bytes)
 {
 	struct sc_conf conf = {
 	    .seed = seed, .target_nr = 1, .client_nr = 1, .engine_nr = ENGINE_NR};
@@ -49,7 +51,7 @@ world_open(struct world *w, uint64_t seed)
 	sc_open(&w->sc, &conf);
 	SC_CHECK(sc_wait_replicas(&w->sc, 3, 60 * SC_SEC));
 	SC_CHECK(sc_wait_joined(&w->sc, 60 * SC_SEC));
-	SC_RC(sc_pool_create(&w->sc, "ec", SCM_BYTES, NVME_BYTES));
+	SC_RC(sc_pool_create(&w->sc, "ec", SCM_BYTES, nvme_bytes));
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
 	prop->dpp_entries[0].dpe_val = CELL;
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_REDUN_FAC;
@@ -136,28 +138,31 @@ static void
 full(uint64_t seed)
 {
 	struct world *w = calloc(1, sizeof(*w));
-	uint64_t halves = 0, before, after;
+	uint64_t before, after;
+	uint32_t stripe_nr = 0;
 	int rc;
 
 	SC_CHECK(w != NULL);
 	sc_fail_hint("full() in test_ec_space.c");
-	world_open(w, seed);
-	while ((rc = append(w, (uint32_t)(halves / 2), CELL)) == 0)
-		halves++;
+	world_open(w, seed, NVME_BYTES);
+	while ((rc = append(w, stripe_nr, 2 * CELL - 1)) == 0)
+		stripe_nr++;
 	SC_CHECK(rc == -DER_NOSPACE);
 	/* the rest, in stripes that stay as they are */
-	w->dkey_nr = (uint32_t)(halves / 2 + 1);
+	w->dkey_nr = stripe_nr;
 	while (w->dkey_nr < DKEY_MAX && (rc = append(w, w->dkey_nr, SMALL)) == 0)
 		w->dkey_nr++;
 	SC_CHECK(rc == -DER_NOSPACE);
 	before = free_min(w, DAOS_MEDIA_NVME);
 	SC_CHECK(before < CELL);
+	for (uint32_t i = 0; i < stripe_nr; i++)
+		SC_RC(append(w, i, 1));
 	sim_run_for(w->sc.sim, 60 * SC_SEC);
 	after = free_min(w, DAOS_MEDIA_NVME);
-	printf("sim: full of %" PRIu64 " halves of stripes: %" PRIu64 " folded, %" PRIu64
-	       " KiB free, then %" PRIu64 "\n",
-	       halves, sc_folded_nr(&w->sc), before >> 10, after >> 10);
-	SC_CHECK(sc_folded_nr(&w->sc) == halves / 2);
+	printf("sim: full of %u stripes: %" PRIu64 " folded, %" PRIu64 " KiB free, then %" PRIu64
+	       "\n",
+	       stripe_nr, sc_folded_nr(&w->sc), before >> 10, after >> 10);
+	SC_CHECK(sc_folded_nr(&w->sc) == stripe_nr);
 	SC_CHECK(after > NVME_BYTES / 3);
 	for (uint32_t i = 0; i < AGAIN_NR; i++)
 		SC_RC(append(w, w->dkey_nr + i / 2, CELL));
@@ -169,6 +174,32 @@ full(uint64_t seed)
 		sc_start(&w->sc, i);
 		SC_CHECK(sc_wait_whole(&w->sc, "ec", 120 * SC_SEC));
 	}
+	world_close(w);
+}
+
+static void
+hasty(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+	uint64_t begin_ns;
+	uint32_t halves = 0;
+	int rc;
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES / 4);
+	while ((rc = append(w, halves / 2, CELL)) == 0)
+		halves++;
+	SC_CHECK(rc == -DER_NOSPACE);
+	sim_run_for(w->sc.sim, 60 * SC_SEC);
+	printf("sim: refused after %u halves of stripes; %" PRIu64 " KiB are free later\n", halves,
+	       free_min(w, DAOS_MEDIA_NVME) >> 10);
+	SC_CHECK(free_min(w, DAOS_MEDIA_NVME) < NVME_BYTES / 50);
+	/* what can never be folded is no reason to wait */
+	begin_ns = sim_now_ns(w->sc.sim);
+	for (w->dkey_nr = halves / 2 + 1; (rc = append(w, w->dkey_nr, CELL)) == 0; w->dkey_nr++)
+		;
+	SC_CHECK(rc == -DER_NOSPACE && sim_now_ns(w->sc.sim) - begin_ns < SC_SEC);
+	verify(w);
 	world_close(w);
 }
 
@@ -214,7 +245,7 @@ over(uint64_t seed)
 
 	SC_CHECK(w != NULL);
 	sc_fail_hint("over() in test_ec_space.c");
-	world_open(w, seed);
+	world_open(w, seed, NVME_BYTES);
 	/* with parity, which goes on referring to what it was */
 	memset(w->buf, 'p', 2 * CELL);
 	SC_RC(io(w, true, 7, 0, 2 * CELL));
@@ -250,7 +281,8 @@ over(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"full", full}, {"over", over}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"full", full}, {"hasty", hasty}, {"over", over}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;

@@ -1,12 +1,11 @@
 /*
  * Folding in the background, on the leader of a dkey.
  *
- * Whoever writes a part of a stripe notes its dkey. When it was left alone for FOLD_QUIET_MS, or
- * was noted FOLD_LONG_MS ago, its arrays are looked through for stripes to fold, one after the
- * other. A fold is led like any change that runs alone on its key (dtx_lead()): it is worked out
- * when its epoch is known and before members are asked, so a second attempt works it out anew.
- * Only parity members take part; before, data members are asked to hold what it refers to, and when
- * it is decided, to let go of the rest.
+ * When a dkey that was written is due (ec_note.c) its arrays are looked through for stripes to
+ * fold, one after the other. A fold is led like any change that runs alone on its key (dtx_lead()):
+ * it is worked out when its epoch is known and before members are asked, so a second attempt works
+ * it out anew. Only parity members take part; before, data members are asked to hold what it refers
+ * to, and when it is decided, to let go of the rest.
  *
  * What is not noted any more finds ec_scan.c. Asleep when nothing is noted. While a snapshot is
  * being taken (history is held from some epoch on) nothing is folded: its epoch is not known yet. A
@@ -21,7 +20,6 @@
 
 #include "base/crc.h"
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/ec_proto.h"
@@ -29,86 +27,13 @@
 #include "proto/opcodes.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/ec/ec_svc.h"
+#include "server/ec/ec_note.h"
 
 enum {
-	FOLD_QUIET_MS = 3000,
-	FOLD_LONG_MS = 15000,
 	FOLD_CALL_MS = 10000,
-	NOTED_MAX = 16384,          /* dkeys; those beyond it wait for the next write to them */
 	SETTLE_MAX = 16,            /* looks at a stripe with intents in the way */
 	FOLD_INLINE_MAX = 32 << 10, /* parity sent in a message, beside 15 KiB of keys */
 };
-
-struct noted {
-	struct list age;
-	struct hnode node;
-	uuid_t pool, cont;
-	daos_obj_id_t oid;
-	uint32_t shard;
-	uint64_t first_ns, last_ns;
-	uint32_t len;
-	uint8_t dkey[];
-};
-
-/* --- what is noted ---------------------------------------------------------------------------- */
-
-static uint64_t
-noted_hash(daos_obj_id_t oid, const void *dkey, size_t len)
-{
-	return hash_combine(hash_combine(oid.hi, oid.lo), hash_bytes(dkey, len, 0));
-}
-
-static struct noted *
-noted_find(struct ec_svc *svc, const uuid_t cont, daos_obj_id_t oid, const daos_key_t *dkey)
-{
-	struct hnode *n = htable_first(&svc->noted, noted_hash(oid, dkey->iov_buf, dkey->iov_len));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct noted *e = container_of(n, struct noted, node);
-
-		if (e->oid.hi == oid.hi && e->oid.lo == oid.lo && e->len == dkey->iov_len &&
-		    memcmp(e->dkey, dkey->iov_buf, e->len) == 0 && uuid_compare(e->cont, cont) == 0)
-			return e;
-	}
-	return NULL;
-}
-
-void
-ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
-	const daos_key_t *dkey)
-{
-	struct noted *e = noted_find(svc, cont->uuid, oid, dkey);
-	uint64_t now = xs_now_ns(svc->xs);
-
-	if (e != NULL) {
-		e->last_ns = now;
-		return;
-	}
-	if (htable_nr(&svc->noted) >= NOTED_MAX || svc->stopping)
-		return;
-	e = mem_calloc(1, sizeof(*e) + dkey->iov_len);
-	if (e == NULL)
-		return;
-	uuid_copy(e->pool, cont->pool->uuid);
-	uuid_copy(e->cont, cont->uuid);
-	e->oid = oid;
-	e->shard = shard;
-	e->first_ns = e->last_ns = now;
-	e->len = (uint32_t)dkey->iov_len;
-	memcpy(e->dkey, dkey->iov_buf, e->len);
-	htable_insert(&svc->noted, &e->node, noted_hash(oid, e->dkey, e->len));
-	list_push_back(&svc->by_age, &e->age);
-	co_waitq_wake_all(&svc->work);
-}
-
-static void
-noted_drop(struct ec_svc *svc, struct noted *e)
-{
-	htable_remove(&svc->noted, &e->node);
-	list_del(&e->age);
-	free(e);
-}
 
 /* --- one fold, leader --- */
 
@@ -588,7 +513,7 @@ ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written)
 
 /* 0: done, or not ours any more. Else: to be noted again. */
 static int co_fn
-fold_noted(struct ec_svc *svc, const struct noted *e)
+fold_noted(struct ec_svc *svc, const struct ec_noted *e)
 {
 	daos_key_t dkey = {.iov_buf = (void *)e->dkey, .iov_len = e->len, .iov_buf_len = e->len};
 	struct cont_shard *cont;
@@ -618,35 +543,18 @@ static void co_fn
 bg_run(void *arg)
 {
 	struct ec_svc *svc = arg;
+	struct ec_noted *e;
 
-	while (!svc->stopping) {
-		struct noted *e = list_first(&svc->by_age, struct noted, age);
-		uint64_t due, now = xs_now_ns(svc->xs);
+	while ((e = ec_noted_next(svc)) != NULL) {
+		daos_key_t dkey = {.iov_buf = e->dkey, .iov_len = e->len};
+		struct cont_shard *cont;
 
-		if (e == NULL) {
-			co_waitq_wait(&svc->work, 0);
-			continue;
+		if (fold_noted(svc, e) != 0 && !svc->stopping &&
+		    cont_enter_known(svc->dtx->conts, e->pool, e->cont, &cont) == 0) {
+			ec_note(svc, cont, e->oid, e->shard, &dkey, 0);
+			cont_leave(cont);
 		}
-		due = e->last_ns + FOLD_QUIET_MS * 1000000ull;
-		if (due > e->first_ns + FOLD_LONG_MS * 1000000ull)
-			due = e->first_ns + FOLD_LONG_MS * 1000000ull;
-		if (now < due) {
-			co_waitq_wait(&svc->work, due);
-			continue;
-		}
-		/* what is written from now on is noted anew */
-		htable_remove(&svc->noted, &e->node);
-		list_del(&e->age);
-		if (fold_noted(svc, e) != 0 && !svc->stopping) {
-			daos_key_t dkey = {.iov_buf = e->dkey, .iov_len = e->len};
-			struct cont_shard *cont;
-
-			if (cont_enter_known(svc->dtx->conts, e->pool, e->cont, &cont) == 0) {
-				ec_note(svc, cont, e->oid, e->shard, &dkey);
-				cont_leave(cont);
-			}
-		}
-		free(e);
+		ec_noted_done(svc);
 	}
 	co_future_complete(&svc->ended, 0);
 }
@@ -665,8 +573,7 @@ ec_bg_init(struct ec_svc *svc)
 {
 	int rc;
 
-	htable_init(&svc->noted);
-	list_init(&svc->by_age);
+	ec_notes_init(svc);
 	co_waitq_init(&svc->work);
 	co_future_init(&svc->ended);
 	co_future_init(&svc->scan_ended);
@@ -695,16 +602,12 @@ ec_svc_stop(struct ec_svc *svc)
 void
 ec_bg_fini(struct ec_svc *svc)
 {
-	struct noted *e;
-
 	if (!svc->started)
 		return;
 	co_future_wait(&svc->ended, 0);
 	co_future_wait(&svc->scan_ended, 0);
 	while (svc->catching_nr > 0)
 		co_waitq_wait(&svc->work, 0);
-	while ((e = list_first(&svc->by_age, struct noted, age)) != NULL)
-		noted_drop(svc, e);
-	htable_fini(&svc->noted);
+	ec_notes_fini(svc);
 	svc->started = false;
 }

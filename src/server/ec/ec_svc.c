@@ -545,7 +545,7 @@ release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 		return rc;
 	rc = dtx_group_of(cont, m->oid, m->shard, &group);
 	if (rc == 0 && m->shard - group.first >= group.shape.data_nr) {
-		ec_note(svc, cont, m->oid, m->shard, &m->dkey);
+		ec_note(svc, cont, m->oid, m->shard, &m->dkey, 0);
 		rc = ec_release_again(svc, cont, m, in->deadline_ns);
 		cont_leave(cont);
 		return rc;

@@ -18,9 +18,12 @@ struct ec_svc {
 	uint64_t bytes_left; /* of memory for records that others ask for */
 	struct co_waitq bytes_back;
 	struct ec_stats stats;
-	/* folding in the background (ec_bg.c) */
+	/* folding in the background (ec_note.c, ec_bg.c) */
 	struct htable noted;
 	struct list by_age;
+	struct ec_noted *folding; /* taken out of these */
+	uint64_t noted_bytes;     /* of all of them */
+	uint64_t hurry_until_ns;
 	struct co_waitq work;
 	struct co_future ended;
 	struct co_future scan_ended; /* ec_scan.c */
@@ -37,9 +40,11 @@ void co_fn ec_svc_stop(struct ec_svc *svc);
 void ec_svc_fini(struct ec_svc *svc);
 
 /* A part of a stripe was written under this dkey, which is led here: there will be something to
- * fold. */
+ * fold. bytes: of the replicas that it left here, if known. */
 void ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
-	     const daos_key_t *dkey);
+	     const daos_key_t *dkey, uint64_t bytes);
+/* There was no space for so much. True: folding may make some, and begins at once. */
+bool ec_room_comes(struct ec_svc *svc, const struct cont_shard *cont, uint64_t bytes);
 
 /* A group, with what its callbacks need. Not to be moved. */
 struct ec_bound {

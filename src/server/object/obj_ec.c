@@ -127,6 +127,7 @@ ranges_if_whole(const struct ec_layout *l, const struct obj_rw *m)
 
 struct update {
 	struct dtx_change c;
+	uint64_t data_bytes, parity_bytes; /* that came */
 	struct obj_svc *svc;
 	const struct obj_rw *m;
 	struct obj_ec_parts cut;
@@ -348,7 +349,7 @@ goes_direct(struct update *u, uint64_t bytes)
 
 /* Bring checksums into memory, and data and parity unless each member gets its own. */
 static int co_fn
-update_take(struct update *u, uint64_t bytes, uint64_t data_bytes, const struct vos_cont *vos)
+update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 {
 	const struct obj_rw *m = u->m;
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
@@ -367,7 +368,7 @@ update_take(struct update *u, uint64_t bytes, uint64_t data_bytes, const struct 
 	if (rc == 0)
 		rc = obj_sums_pull(&u->sums, u->c.in, m);
 	if (rc == 0)
-		rc = obj_ec_sums_check(&u->cut.ec, &conf, m, &u->sums, u->buf, data_bytes);
+		rc = obj_ec_sums_check(&u->cut.ec, &conf, m, &u->sums, u->buf, u->data_bytes);
 	u->cut.sum_len = csum_len(conf.csum_type);
 	u->cut.sum_chunk = conf.csum_chunk;
 	if (rc == -DER_CSUM)
@@ -415,24 +416,41 @@ sizes_look(struct update *u, struct vos_cont *vos)
 	return 0;
 }
 
+/* What it leaves with the leader until that is folded: data that came without parity. */
+static uint64_t
+replica_bytes(const struct update *u)
+{
+	uint64_t coded = u->parity_bytes / u->cut.ec.p * u->cut.ec.k;
+
+	return u->data_bytes > coded ? u->data_bytes - coded : 0;
+}
+
+static bool
+update_room_comes(struct dtx_change *c)
+{
+	const struct update *u = container_of(c, struct update, c);
+
+	return ec_room_comes(u->svc->ec, c->cont, replica_bytes(u) + u->parity_bytes / u->cut.ec.p);
+}
+
 static int co_fn
 update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 {
-	uint64_t data_bytes;
 	struct vos_cont *vos;
 	int rc;
 
 	rc = cont_vos(u->c.cont, true, &vos);
 	if (rc == 0)
-		rc = obj_rw_bytes(u->m, &data_bytes);
+		rc = obj_rw_bytes(u->m, &u->data_bytes);
+	u->parity_bytes = bytes - u->data_bytes;
 	if (rc == 0)
-		rc = update_take(u, bytes, data_bytes, vos);
+		rc = update_take(u, bytes, vos);
 	if (rc == 0)
 		rc = sizes_look(u, vos);
 	if (rc == 0)
-		rc = obj_ec_parts_make(&u->cut, u->m, u->buf,
-				       u->m->rw_flags & OBJ_RW_PARITY ? u->buf + data_bytes : NULL,
-				       &u->sums);
+		rc = obj_ec_parts_make(
+		    &u->cut, u->m, u->buf,
+		    u->m->rw_flags & OBJ_RW_PARITY ? u->buf + u->data_bytes : NULL, &u->sums);
 	u->c.parts = u->cut.among;
 	if (rc == 0)
 		rc = parts_ready(u, vos);
@@ -481,6 +499,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	    .would = m->head.flags != 0 ? update_would : NULL,
 	    .keep = update_keep,
 	    .commit = update_commit,
+	    .room_comes = update_room_comes,
 	};
 	u->svc = svc;
 	u->m = m;
@@ -501,7 +520,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (u->direct)
 		obj_direct_ended(svc, in, rc);
 	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader))
-		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey);
+		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, replica_bytes(u));
 	update_fini(u);
 	return rc;
 }

@@ -305,7 +305,8 @@ note_coded(struct obj_svc *svc, const struct tx_list *l)
 		lead = dtx_leader_of(&g, rw->head.oid, rw->dkey.iov_buf, rw->dkey.iov_len, 0);
 		if (lead != PLACE_NONE && lead >= g.shape.data_nr &&
 		    dtx_is_self(svc->dtx, l->cont, g.members[lead].target_id))
-			ec_note(svc->ec, l->cont, rw->head.oid, g.members[lead].shard, &rw->dkey);
+			ec_note(svc->ec, l->cont, rw->head.oid, g.members[lead].shard, &rw->dkey,
+				0);
 	}
 }
 

@@ -1,0 +1,195 @@
+/*
+ * Which dkeys are to be folded, and when.
+ *
+ * Whoever writes a part of a stripe notes its dkey. It is due when it was left alone for a while,
+ * or was noted long ago: more of a stripe may come, and a fold holds up the writers of its dkey.
+ *
+ * Replicas take several times the space of their parity, and a job can write them faster than they
+ * are folded. So when space runs short there is no such patience, and an update that finds no room
+ * is repeated instead of refused while replicas of its size wait here. Only those count that were
+ * not tried yet: in a pool that is really full the refusal comes as soon as all were.
+ */
+#include "server/ec/ec_note.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+enum {
+	NOTED_MAX = 16384, /* dkeys; those beyond it wait for the next write to them */
+	HURRY_MS = 3000,   /* after space was last seen to be short */
+};
+
+struct patience {
+	uint64_t quiet_ms, long_ms;
+};
+static const struct patience usual = {3000, 15000}, hurried = {20, 500};
+
+static uint64_t
+noted_hash(daos_obj_id_t oid, const void *dkey, size_t len)
+{
+	return hash_combine(hash_combine(oid.hi, oid.lo), hash_bytes(dkey, len, 0));
+}
+
+static struct ec_noted *
+noted_find(struct ec_svc *svc, const uuid_t cont, daos_obj_id_t oid, const daos_key_t *dkey)
+{
+	struct hnode *n = htable_first(&svc->noted, noted_hash(oid, dkey->iov_buf, dkey->iov_len));
+
+	for (; n != NULL; n = htable_next(n)) {
+		struct ec_noted *e = container_of(n, struct ec_noted, node);
+
+		if (e->oid.hi == oid.hi && e->oid.lo == oid.lo && e->len == dkey->iov_len &&
+		    memcmp(e->dkey, dkey->iov_buf, e->len) == 0 && uuid_compare(e->cont, cont) == 0)
+			return e;
+	}
+	return NULL;
+}
+
+static struct ec_noted *
+noted_add(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	  const daos_key_t *dkey)
+{
+	struct ec_noted *e;
+
+	if (htable_nr(&svc->noted) >= NOTED_MAX || svc->stopping)
+		return NULL;
+	e = mem_calloc(1, sizeof(*e) + dkey->iov_len);
+	if (e == NULL)
+		return NULL;
+	uuid_copy(e->pool, cont->pool->uuid);
+	uuid_copy(e->cont, cont->uuid);
+	e->oid = oid;
+	e->shard = shard;
+	e->first_ns = xs_now_ns(svc->xs);
+	e->len = (uint32_t)dkey->iov_len;
+	memcpy(e->dkey, dkey->iov_buf, e->len);
+	htable_insert(&svc->noted, &e->node, noted_hash(oid, e->dkey, e->len));
+	list_push_back(&svc->by_age, &e->age);
+	co_waitq_wake_all(&svc->work);
+	return e;
+}
+
+static void
+hurry(struct ec_svc *svc)
+{
+	svc->hurry_until_ns = xs_now_ns(svc->xs) + HURRY_MS * 1000000ull;
+	co_waitq_wake_all(&svc->work);
+}
+
+/* Those who lead other dkeys have replicas here too, and need not be refused before they hurry. */
+static bool
+space_is_short(const struct ec_svc *svc, const struct cont_shard *cont)
+{
+	struct vos_space space;
+
+	vos_pool_space(cont->pool->vos, &space);
+	return (space.nvme_total != 0 ? space.nvme_free : space.scm_free) < svc->noted_bytes;
+}
+
+void
+ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	const daos_key_t *dkey, uint64_t bytes)
+{
+	struct ec_noted *e = noted_find(svc, cont->uuid, oid, dkey);
+
+	if (e == NULL)
+		e = noted_add(svc, cont, oid, shard, dkey);
+	if (e == NULL)
+		return;
+	if (e->bytes == 0 && bytes > 0 && space_is_short(svc, cont))
+		hurry(svc);
+	e->last_ns = xs_now_ns(svc->xs);
+	e->bytes += bytes;
+	svc->noted_bytes += bytes;
+}
+
+static uint64_t
+bytes_in(const struct ec_noted *e, const struct cont_shard *cont)
+{
+	return e != NULL && uuid_compare(e->pool, cont->pool->uuid) == 0 ? e->bytes : 0;
+}
+
+bool
+ec_room_comes(struct ec_svc *svc, const struct cont_shard *cont, uint64_t bytes)
+{
+	uint64_t waiting = bytes_in(svc->folding, cont);
+
+	for (struct list *l = svc->by_age.next; l != &svc->by_age && waiting <= bytes; l = l->next)
+		waiting += bytes_in(list_entry(l, struct ec_noted, age), cont);
+	if (waiting <= bytes)
+		return false;
+	hurry(svc);
+	return true;
+}
+
+static uint64_t
+due_ns(const struct ec_svc *svc, const struct ec_noted *e)
+{
+	bool urgent = e->bytes > 0 && xs_now_ns(svc->xs) < svc->hurry_until_ns;
+	const struct patience *p = urgent ? &hurried : &usual;
+	uint64_t quiet = e->last_ns + p->quiet_ms * 1000000,
+		 old = e->first_ns + p->long_ms * 1000000;
+
+	return quiet < old ? quiet : old;
+}
+
+/* The oldest; in a hurry the oldest of those that were not tried. */
+static struct ec_noted *
+first_in_line(struct ec_svc *svc)
+{
+	struct list *l;
+
+	if (svc->noted_bytes > 0 && xs_now_ns(svc->xs) < svc->hurry_until_ns)
+		list_for_each (l, &svc->by_age)
+			if (list_entry(l, struct ec_noted, age)->bytes > 0)
+				return list_entry(l, struct ec_noted, age);
+	return list_first(&svc->by_age, struct ec_noted, age);
+}
+
+struct ec_noted *co_fn
+ec_noted_next(struct ec_svc *svc)
+{
+	while (!svc->stopping) {
+		struct ec_noted *e = first_in_line(svc);
+
+		if (e == NULL || xs_now_ns(svc->xs) < due_ns(svc, e)) {
+			co_waitq_wait(&svc->work, e == NULL ? 0 : due_ns(svc, e));
+			continue;
+		}
+		htable_remove(&svc->noted, &e->node);
+		list_del(&e->age);
+		return svc->folding = e;
+	}
+	return NULL;
+}
+
+void
+ec_noted_done(struct ec_svc *svc)
+{
+	svc->noted_bytes -= svc->folding->bytes;
+	free(svc->folding);
+	svc->folding = NULL;
+}
+
+void
+ec_notes_init(struct ec_svc *svc)
+{
+	htable_init(&svc->noted);
+	list_init(&svc->by_age);
+}
+
+void
+ec_notes_fini(struct ec_svc *svc)
+{
+	struct ec_noted *e;
+
+	while ((e = list_first(&svc->by_age, struct ec_noted, age)) != NULL) {
+		htable_remove(&svc->noted, &e->node);
+		list_del(&e->age);
+		free(e);
+	}
+	htable_fini(&svc->noted);
+}

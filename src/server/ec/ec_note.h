@@ -1,0 +1,26 @@
+/* Dkeys that wait to be folded (ec_note.c), as ec_bg.c takes them. */
+#ifndef SERVER_EC_NOTE_H
+#define SERVER_EC_NOTE_H
+
+#include "server/ec/ec_svc.h"
+
+struct ec_noted {
+	struct list age;
+	struct hnode node;
+	uuid_t pool, cont;
+	daos_obj_id_t oid;
+	uint32_t shard;
+	uint64_t first_ns, last_ns;
+	uint64_t bytes; /* of replicas, written since folding was last tried */
+	uint32_t len;
+	uint8_t dkey[];
+};
+
+void ec_notes_init(struct ec_svc *svc);
+void ec_notes_fini(struct ec_svc *svc);
+/* Waits until one is due; what is written to it from then on is noted anew. It lasts until
+ * ec_noted_done(). NULL: the service stops. */
+struct ec_noted *co_fn ec_noted_next(struct ec_svc *svc);
+void ec_noted_done(struct ec_svc *svc);
+
+#endif
