@@ -1,11 +1,12 @@
 /*
- * Operations through libdfs, one after the other:
+ * Operations through libdfs, one after the other unless it says so:
  *
  *	dfs_io POOL CONTAINER
  *
  * Each line of standard input is "PHASE SECONDS", and is answered by a line of JSON (phase.h).
  *
  *	write-BYTES, read-BYTES		transfers of that size at random multiples of it
+ *	writes-BYTES			the same, DEPTH at a time
  *	create, unlink			of empty files; unlink ends early when none is left
  *
  * The file that is read and written is made at the start if it is not there; it stays. Every byte
@@ -25,7 +26,7 @@
 #include "phase.h"
 
 /* Two such files fit the block cache of one pool. */
-enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
+enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251, DEPTH = 16 };
 
 struct dfs_io {
 	dfs_t *dfs;
@@ -78,6 +79,52 @@ next_off(struct dfs_io *d, uint64_t len)
 	return d->rng % (FILE_BYTES / len) * len;
 }
 
+struct slot {
+	daos_event_t ev;
+	d_iov_t iov;
+	d_sg_list_t sgl;
+};
+
+static void
+write_start(struct dfs_io *d, struct slot *s, uint64_t len)
+{
+	uint64_t off = next_off(d, len);
+
+	d_iov_set(&s->iov, d->pattern + off % PERIOD, len);
+	s->sgl = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &s->iov};
+	check(dfs_write(d->dfs, d->file, &s->sgl, off, &s->ev), "dfs_write");
+}
+
+static void
+run_writes(struct dfs_io *d, const char *name, uint64_t len, double seconds)
+{
+	struct slot slots[DEPTH];
+	daos_handle_t eq;
+	struct phase p;
+	uint64_t ops = 0;
+
+	check(daos_eq_create(&eq) == 0 ? 0 : EIO, "daos_eq_create");
+	phase_begin(&p, name, false);
+	for (int i = 0; i < DEPTH; i++) {
+		check(daos_event_init(&slots[i].ev, eq, NULL) == 0 ? 0 : EIO, "daos_event_init");
+		write_start(d, &slots[i], len);
+	}
+	for (int busy = DEPTH; busy > 0; ops++) {
+		daos_event_t *ev;
+
+		check(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &ev) == 1 ? ev->ev_error : EIO,
+		      "dfs_write");
+		if (clock_s(CLOCK_MONOTONIC) < p.wall_s + seconds) {
+			write_start(d, (struct slot *)ev, len);
+		} else {
+			daos_event_fini(ev);
+			busy--;
+		}
+	}
+	phase_end(&p, ops);
+	check(daos_eq_destroy(eq, 0) == 0 ? 0 : EIO, "daos_eq_destroy");
+}
+
 static void
 change_name(struct dfs_io *d, bool create)
 {
@@ -104,6 +151,10 @@ run_phase(struct dfs_io *d, const char *name, double seconds)
 	bool creates = strcmp(name, "create") == 0;
 	struct phase p;
 
+	if (sscanf(name, "writes-%lu", &len) == 1 && len != 0 && len <= TRANSFER_MAX) {
+		run_writes(d, name, len, seconds);
+		return;
+	}
 	if (writes || reads ? len == 0 || len > TRANSFER_MAX
 			    : !creates && strcmp(name, "unlink") != 0)
 		check(EINVAL, name);
@@ -146,8 +197,9 @@ main(int argc, char **argv)
 	double seconds;
 
 	if (argc != 3) {
-		fprintf(stderr, "usage: echo write-BYTES|read-BYTES|create|unlink SECONDS | dfs_io "
-				"POOL CONTAINER\n");
+		fprintf(stderr,
+			"usage: echo write[s]-BYTES|read-BYTES|create|unlink SECONDS | dfs_io "
+			"POOL CONTAINER\n");
 		return 2;
 	}
 	for (int i = 0; i < TRANSFER_MAX + PERIOD; i++)

@@ -21,6 +21,7 @@ from .system import end_process
 from .table import Limit, Sample
 
 TURN_S = 0.03
+DEEP_TURN_S = 0.2  # 16 at a time: long enough that the end, when fewer are left, is a small part
 CELL = 131072
 FOLD_S = 6  # parts of stripes are folded when they were left alone for 3 s
 
@@ -59,8 +60,8 @@ class Client:
         self.proc = subprocess.Popen([program, pool, cont], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                      text=True, env=system.env, preexec_fn=own_child)
 
-    def turn(self, phase):
-        print(phase, TURN_S, file=self.proc.stdin, flush=True)
+    def turn(self, phase, seconds=TURN_S):
+        print(phase, seconds, file=self.proc.stdin, flush=True)
         line = self.proc.stdout.readline()
         if not line:
             raise Failed(self.proc.stderr.read().strip() or "dfs_io ended")
@@ -141,18 +142,18 @@ class Redundancy:
         return {"messages": messages, "sent": sent, "disk": written_bytes(self.system.engines),
                 "engine_cpu_s": sum(cpu_of(p) for p in self.system.engines)}
 
-    def measure(self, phase, conts=tuple(CHECKSUMS)):
+    def measure(self, phase, conts=tuple(CHECKSUMS), turn_s=TURN_S):
         """{(class, container): Turns}. The order is new in each round: a turn pays for what the one before it left to do."""
         args = self.bench.args
         classes = [c for c in PROTECTIONS if (c, conts[0]) in self.clients]
         got = {(c, cont): Turns() for c in classes for cont in conts}
         wait_quiet(args.quiet)
         meter = Meter(self.system.pids() + [client.proc.pid for client in self.clients.values()])
-        for _ in range(max(3, round(args.time * args.repeat / TURN_S / 2))):
+        for _ in range(max(3, round(args.time * args.repeat / turn_s / 2))):
             for c in random.sample(classes, len(classes)):
                 for cont in random.sample(conts, len(conts)):
                     before = self.counters()
-                    turn = self.clients[c, cont].turn(phase)
+                    turn = self.clients[c, cont].turn(phase, turn_s)
                     if turn["ops"] > 0:
                         got[c, cont].turns.append(turn | {k: v - before[k] for k, v in self.counters().items()})
         meter.stop()
@@ -191,15 +192,24 @@ class Redundancy:
         best_s = bare_s + (1 - two_cells) * disk_s(copies) + two_cells * disk_s(copies + 1) - disk_s(1)
         self.bench.table.add("redundancy", name, 1 / best_s, "op/s", Limit("unprotected", 1 / bare_s))
 
+    def unaligned_goal(self, c, nr, bare_s):
+        """The part of the unprotected rate that is to be reached."""
+        extra = nr * (c.copies(False) - 1) / MIB
+        return bare_s / (1.5 * bare_s + extra / self.bench.rate("disk-seq-sync") + extra / self.bench.rate("tcp-stream"))
+
+    def deep_writes(self, size):
+        nr = TRANSFERS[size]
+        got = self.measure(f"writes-{nr}", turn_s=DEEP_TURN_S)
+        bare_s = got[BARE, "plain"].each("wall_s")
+        for c in PROTECTIONS:
+            self.class_rows(c, f"{size} write, 16 at a time", got, self.unaligned_goal(c, nr, bare_s) if c.coded else None)
+
     def writes(self, size):
         nr = TRANSFERS[size]
         got = self.measure(f"write-{nr}")
         bare_s = got[BARE, "plain"].each("wall_s")
         for c in PROTECTIONS:
-            goal = None
-            if c.coded and size == "47,008 B":
-                extra = nr * (c.copies(False) - 1) / MIB
-                goal = bare_s / (1.5 * bare_s + extra / self.bench.rate("disk-seq-sync") + extra / self.bench.rate("tcp-stream"))
+            goal = self.unaligned_goal(c, nr, bare_s) if c.coded and size == "47,008 B" else None
             self.class_rows(c, f"{size} write", got, goal)
             if goal:
                 self.best_row(f"{c.name} {size} write, at best on this disk", c, nr, bare_s)
@@ -227,6 +237,8 @@ class Redundancy:
             self.attempt(f"{size} read as written", self.reads, size, "as written")
         for size in TRANSFERS:
             self.attempt(f"{size} write", self.writes, size)
+            if size == "47,008 B":
+                self.attempt(f"{size} write, 16 at a time", self.deep_writes, size)
         time.sleep(FOLD_S)
         for size in TRANSFERS:
             self.attempt(f"{size} read cut up", self.reads, size, "cut up")

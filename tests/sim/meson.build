@@ -17,7 +17,7 @@ test('sim_away',
 test('sim_disks',
   executable('test_sim_disks', 'test_disks.c', 'workload.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_crowd', executable('test_sim_crowd', 'test_crowd.c', dependencies: sim_cluster_dep),
+test('sim_shared', executable('test_sim_shared', 'test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_metadata', executable('test_sim_metadata', 'test_metadata.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)

@@ -6,6 +6,7 @@
  *		and everything is right, also without each of the engines
  *	hasty	halves of stripes are written faster than they are folded: the first one that is
  *		refused finds the pool full of parity, not of copies
+ *	many	more dkeys are written at once than a leader notes: all are folded
  *	over	one extent is written over and over, and parts of it, beside an engine that is away:
  *		it takes no more space than once
  */
@@ -17,6 +18,7 @@
 #include <daos_prop.h>
 
 #include "cluster.h"
+#include "server/engine/engine_internal.h"
 
 enum {
 	ENGINE_NR = 4,
@@ -203,6 +205,26 @@ hasty(uint64_t seed)
 	world_close(w);
 }
 
+static void
+many(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES);
+	sim_run_for(w->sc.sim, 10 * SC_SEC); /* the scans that come with a new pool */
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		w->sc.nodes[i].engine->targets[0].ec.noted_max = 2;
+	for (; w->dkey_nr < 40; w->dkey_nr++) {
+		SC_RC(append(w, w->dkey_nr, CELL));
+		SC_RC(append(w, w->dkey_nr, CELL));
+	}
+	sim_run_for(w->sc.sim, 30 * SC_SEC);
+	SC_CHECK(sc_folded_nr(&w->sc) == w->dkey_nr);
+	verify(w);
+	world_close(w);
+}
+
 /* --- over --- */
 
 static void
@@ -282,7 +304,7 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"full", full}, {"hasty", hasty}, {"over", over}, {NULL, NULL}};
+	    {"full", full}, {"hasty", hasty}, {"many", many}, {"over", over}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;

@@ -18,7 +18,7 @@
 #include "base/mem.h"
 
 enum {
-	NOTED_MAX = 16384, /* dkeys; those beyond it wait for the next write to them */
+	NOTED_MAX = 16384, /* dkeys; those beyond it are left to a scan */
 	HURRY_MS = 3000,   /* after space was last seen to be short */
 };
 
@@ -54,7 +54,7 @@ noted_add(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, 
 {
 	struct ec_noted *e;
 
-	if (htable_nr(&svc->noted) >= NOTED_MAX || svc->stopping)
+	if (htable_nr(&svc->noted) >= svc->noted_max || svc->stopping)
 		return NULL;
 	e = mem_calloc(1, sizeof(*e) + dkey->iov_len);
 	if (e == NULL)
@@ -97,8 +97,10 @@ ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, ui
 
 	if (e == NULL)
 		e = noted_add(svc, cont, oid, shard, dkey);
-	if (e == NULL)
+	if (e == NULL) {
+		ec_scan_again(svc, cont->pool);
 		return;
+	}
 	if (e->bytes == 0 && bytes > 0 && space_is_short(svc, cont))
 		hurry(svc);
 	e->last_ns = xs_now_ns(svc->xs);
@@ -177,6 +179,7 @@ ec_noted_done(struct ec_svc *svc)
 void
 ec_notes_init(struct ec_svc *svc)
 {
+	svc->noted_max = NOTED_MAX;
 	htable_init(&svc->noted);
 	list_init(&svc->by_age);
 }

@@ -1,11 +1,12 @@
 /*
  * Stripes that were left as they were: looked for by whoever leads their dkey now.
  *
- * What a leader noted (ec_bg.c) is gone with it: after a restart, when somebody else leads, when a
- * member was away and folding rested. Each of these comes with another pool map. So whenever a pool
- * has one, and nothing in it is missing, every dkey that is led here is looked at once, and folded
- * if there is something to fold. A look at a dkey in which nothing is to be done reads the index
- * only; the scan takes a small part of the time.
+ * What a leader noted (ec_note.c) is gone with it: after a restart, when somebody else leads, when
+ * a member was away and folding rested. Each of these comes with another pool map. So whenever a
+ * pool has one, and nothing in it is missing, every dkey that is led here is looked at once, and
+ * folded if there is something to fold. So it is when more was written than could be noted. A look
+ * at a dkey in which nothing is to be done reads the index only; the scan takes a small part of the
+ * time.
  */
 #define LOG_FACILITY "ec"
 
@@ -73,6 +74,7 @@ scan_pool(struct scan *s)
 	int rc = vos_cont_list(s->pool->vos, catch_conts_add, &c), rc2 = 0;
 
 	s->begin_ns = xs_now_fresh_ns(s->svc->xs);
+	s->pool->unnoted = false;
 	for (uint32_t i = 0; rc == 0 && i < c.nr && !over(s); i++) {
 		struct cont_shard *cont;
 		int one = cont_enter_known(s->svc->dtx->conts, s->pool->uuid, c.v[i], &cont);
@@ -86,7 +88,7 @@ scan_pool(struct scan *s)
 	}
 	free(c.v);
 	rc = rc != 0 ? rc : rc2;
-	if (rc == 0 && !over(s))
+	if (rc == 0 && !over(s) && !s->pool->unnoted)
 		s->pool->folded_ver = s->map_ver;
 	return rc;
 }
@@ -135,6 +137,15 @@ scan_round(struct ec_svc *svc)
 		pool_shard_leave(pick.pool);
 	}
 	return left_nr > 0;
+}
+
+void
+ec_scan_again(struct ec_svc *svc, struct pool_shard *pool)
+{
+	if (pool->folded_ver != 0)
+		co_waitq_wake_all(&svc->dtx->catch_wake);
+	pool->folded_ver = 0;
+	pool->unnoted = true;
 }
 
 void co_fn

@@ -20,6 +20,7 @@ struct ec_svc {
 	struct ec_stats stats;
 	/* folding in the background (ec_note.c, ec_bg.c) */
 	struct htable noted;
+	uint32_t noted_max;
 	struct list by_age;
 	struct ec_noted *folding; /* taken out of these */
 	uint64_t noted_bytes;     /* of all of them */
@@ -105,6 +106,8 @@ int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io);
 
 /* --- between ec_svc.c, ec_bg.c and ec_scan.c --- */
 void co_fn ec_scan_run(struct ec_svc *svc);
+/* Something of the pool was written, and could not be noted. */
+void ec_scan_again(struct ec_svc *svc, struct pool_shard *pool);
 /* Are changes of the dkey led here, by the map of the moment? */
 bool ec_leads(const struct ec_bound *b, const daos_key_t *dkey);
 struct ec_msg;

@@ -123,6 +123,7 @@ struct pool_shard {
 	/* it has caught up with what it lacked when it came back by this one */
 	uint32_t caught_ver;
 	uint32_t folded_ver;   /* by this map all stripes led here were looked at (server/ec) */
+	bool unnoted;          /* since that scan began, something was written that nobody noted */
 	bool surveyed;         /* aggregation knows what was left to do when it was opened */
 	uint64_t frag_told_ns; /* monotonic: the log said how its free space is cut up; 0 = never */
 	uint64_t map_asked_ns; /* when a newer map was last asked for */
