@@ -643,7 +643,8 @@ expect_stuck(struct run *r, uint64_t after_sec, int rc)
 	r->stuck_named = false;
 	SC_CHECK(sc_join(&r->sc, 140 * SC_SEC));
 	SC_CHECK(r->stuck_named);
-	SC_CHECK(w[0]->rc == rc && w[0]->end_ns < begin + (after_sec + 20) * SC_SEC);
+	/* with the next answer: who lacks memory drops connections too, which costs seconds each */
+	SC_CHECK(w[0]->rc == rc && w[0]->end_ns < begin + (after_sec + 50) * SC_SEC);
 	for (uint32_t i = 0; i < sizeof(w) / sizeof(w[0]); i++) {
 		/* a leader does not pass on what its members said */
 		SC_CHECK(w[i]->rc == rc || w[i]->rc == -DER_TIMEDOUT);

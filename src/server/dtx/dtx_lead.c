@@ -627,7 +627,8 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 			c->refusal = refused_find(svc->refused, c->head);
 		if (rc == 0)
 			rc = attempts_run(at);
-		if (rc == -DER_NOSPACE && c->room_comes != NULL && c->room_comes(c))
+		if (rc == -DER_NOSPACE && c->room_comes != NULL &&
+		    refused_find(svc->refused, c->head) == 0 && c->room_comes(c))
 			rc = -DER_AGAIN;
 		refused_note(svc->refused, c->head, rc);
 		*ret_epoch = c->epoch;

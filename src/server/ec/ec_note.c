@@ -19,7 +19,9 @@
 
 enum {
 	NOTED_MAX = 16384, /* dkeys; those beyond it are left to a scan */
-	HURRY_MS = 3000,   /* after space was last seen to be short */
+	UNEVEN =
+	    4, /* members that replicas fill differ by up to so many times those of one leader */
+	HURRY_MS = 3000, /* after space was last seen to be short */
 };
 
 struct patience {
@@ -117,11 +119,17 @@ bytes_in(const struct ec_noted *e, const struct cont_shard *cont)
 bool
 ec_room_comes(struct ec_svc *svc, const struct cont_shard *cont, uint64_t bytes)
 {
-	uint64_t waiting = bytes_in(svc->folding, cont);
+	uint64_t waiting = bytes_in(svc->folding, cont), left;
+	struct vos_space space;
+	struct list *l;
 
-	for (struct list *l = svc->by_age.next; l != &svc->by_age && waiting <= bytes; l = l->next)
+	list_for_each (l, &svc->by_age)
 		waiting += bytes_in(list_entry(l, struct ec_noted, age), cont);
-	if (waiting <= bytes)
+	vos_pool_space(cont->pool->vos, &space);
+	left = space.nvme_total != 0 && space.nvme_free < space.scm_free ? space.nvme_free
+									 : space.scm_free;
+	/* With much left here another member is full, and of something else. */
+	if (waiting <= bytes || left > UNEVEN * waiting)
 		return false;
 	hurry(svc);
 	return true;
@@ -138,17 +146,22 @@ due_ns(const struct ec_svc *svc, const struct ec_noted *e)
 	return quiet < old ? quiet : old;
 }
 
-/* The oldest; in a hurry the oldest of those that were not tried. */
+/* The oldest, or in a hurry the oldest of those that were not tried: whichever is due first. */
 static struct ec_noted *
 first_in_line(struct ec_svc *svc)
 {
+	struct ec_noted *oldest = list_first(&svc->by_age, struct ec_noted, age);
 	struct list *l;
 
-	if (svc->noted_bytes > 0 && xs_now_ns(svc->xs) < svc->hurry_until_ns)
-		list_for_each (l, &svc->by_age)
-			if (list_entry(l, struct ec_noted, age)->bytes > 0)
-				return list_entry(l, struct ec_noted, age);
-	return list_first(&svc->by_age, struct ec_noted, age);
+	if (svc->noted_bytes == 0 || xs_now_ns(svc->xs) >= svc->hurry_until_ns)
+		return oldest;
+	list_for_each (l, &svc->by_age) {
+		struct ec_noted *e = list_entry(l, struct ec_noted, age);
+
+		if (e->bytes > 0)
+			return due_ns(svc, e) < due_ns(svc, oldest) ? e : oldest;
+	}
+	return oldest;
 }
 
 struct ec_noted *co_fn

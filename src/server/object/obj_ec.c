@@ -128,6 +128,7 @@ ranges_if_whole(const struct ec_layout *l, const struct obj_rw *m)
 struct update {
 	struct dtx_change c;
 	uint64_t data_bytes, parity_bytes; /* that came */
+	bool put_off;                      /* until folding has made room */
 	struct obj_svc *svc;
 	const struct obj_rw *m;
 	struct obj_ec_parts cut;
@@ -416,21 +417,40 @@ sizes_look(struct update *u, struct vos_cont *vos)
 	return 0;
 }
 
-/* What it leaves with the leader until that is folded: data that came without parity. */
-static uint64_t
-replica_bytes(const struct update *u)
+/* Does it leave anything to fold: parts of stripes, or holes? *ret_bytes: of those parts. */
+static bool
+leaves_parts(const struct update *u, uint64_t *ret_bytes)
 {
-	uint64_t coded = u->parity_bytes / u->cut.ec.p * u->cut.ec.k;
+	const struct obj_rw *m = u->m;
+	bool any = false;
 
-	return u->data_bytes > coded ? u->data_bytes - coded : 0;
+	*ret_bytes = 0;
+	for (uint32_t i = 0; i < m->iod_nr; i++) {
+		const daos_iod_t *iod = &m->iods[i];
+		bool coded = (m->rw_flags & OBJ_RW_PARITY) && iod->iod_size != 0;
+
+		for (uint32_t r = 0; iod->iod_type == DAOS_IOD_ARRAY && r < iod->iod_nr; r++) {
+			const daos_recx_t *recx = &iod->iod_recxs[r];
+			uint64_t first,
+			    whole = coded ? ec_whole_stripes(&u->cut.ec, recx, &first) : 0;
+			uint64_t nr = recx->rx_nr - whole * ec_stripe_rec(&u->cut.ec);
+
+			any |= nr > 0;
+			*ret_bytes += nr * iod->iod_size;
+		}
+	}
+	return any;
 }
 
 static bool
 update_room_comes(struct dtx_change *c)
 {
-	const struct update *u = container_of(c, struct update, c);
+	struct update *u = container_of(c, struct update, c);
+	uint64_t bytes;
 
-	return ec_room_comes(u->svc->ec, c->cont, replica_bytes(u) + u->parity_bytes / u->cut.ec.p);
+	leaves_parts(u, &bytes);
+	u->put_off = ec_room_comes(u->svc->ec, c->cont, bytes + u->parity_bytes / u->cut.ec.p);
+	return u->put_off;
 }
 
 static int co_fn
@@ -484,6 +504,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		   struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch)
 {
 	struct update *u = mem_new(struct update);
+	uint64_t part_bytes;
 	int rc;
 
 	if (u == NULL)
@@ -517,10 +538,10 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	}
 	if (rc == 0)
 		rc = update_run(u, bytes, ret_epoch);
-	if (u->direct)
+	if (u->direct && !u->put_off)
 		obj_direct_ended(svc, in, rc);
-	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader))
-		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, replica_bytes(u));
+	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes))
+		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, part_bytes);
 	update_fini(u);
 	return rc;
 }
