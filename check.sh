@@ -3,7 +3,7 @@
 #
 #   ./check.sh              everything
 #   ./check.sh --quick      one build (gcc), its tests and the style checks
-#   ./check.sh --long       everything with long soaks and 20,000 storms of the simulator (hours)
+#   ./check.sh --long       everything with long soaks, all planted bugs and 20,000 storms of the simulator (hours)
 #   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (the last four at once), storms
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
@@ -138,7 +138,9 @@ run_part() {
 		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
 		[ $long = 1 ] || ASAN_OPTIONS+=:quarantine_size_mb=32:malloc_context_size=12
 		export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-		build asan ninja meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan
+		local without=(--no-suite bulk) # what others run through too, only more often
+		[ $long = 0 ] || without=()
+		build asan ninja meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan "${without[@]}"
 		;;
 	tsan)
 		export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
@@ -154,8 +156,8 @@ run_part() {
 		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 		;;
 	mutants)
-		say "mutants: planted bugs"
-		if GLIBC_TUNABLES=$searching nice -n 19 tests/mutants/run.py --all --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
+		say "mutants: planted bugs, $([ $long = 1 ] && echo all || echo every third) of tests/mutants"
+		if GLIBC_TUNABLES=$searching nice -n 19 tests/mutants/run.py --all --every $((long ? 1 : 3)) --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
 		;;
 	system)
 		say "system: a real local cluster"

@@ -1,6 +1,6 @@
 # Power failure at every write of a scenario.
 test('vos_crash', executable('test_vos_crash', 'test_vos_crash.c', include_directories: inc,
-  dependencies: [vos_model_dep, cmocka_dep]), suite: 'crash', timeout: 600, priority: 10)
+  dependencies: [vos_model_dep, cmocka_dep]), suite: ['crash', 'bulk'], timeout: 600, priority: 10)
 
 crash_points = executable('test_crash_points', 'crash.c', 'crash_disk.c', 'crash_replay.c',
   'crash_faults.c', 'crash_scenarios.c', 'crash_search.c', 'crash_txn.c',

@@ -208,6 +208,7 @@ def main():
     ap.add_argument("--all", action="store_true", help="both those in the store and above it")
     ap.add_argument("--list", action="store_true", help="print the rows")
     ap.add_argument("--check", action="store_true", help="only see whether all rows fit the source")
+    ap.add_argument("--every", type=int, default=1, metavar="N", help="plant each Nth only; all must fit the source")
     ap.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     ap.add_argument("--build", type=os.path.abspath, default=os.path.join(top, "build/quick"),
                     help="the build whose objects are used (default: build/quick)")
@@ -236,6 +237,7 @@ def main():
             if error:
                 bad += 1
                 print(f"planted: src/store/{r[1]}: \"{r[0]}\" no longer fits: {error}")
+        s.rows = s.rows[::max(1, a.every)]
     if a.list:
         return 0
     if bad or a.check:

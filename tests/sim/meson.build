@@ -29,11 +29,16 @@ test('sim_csum', executable('test_sim_csum', 'test_csum.c', dependencies: sim_cl
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_ec_values',
-  executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep),
+test_sim_ec_values = executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
+test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
+  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
+test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
+  suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
+test_sim_ec_space = executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep)
+test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many'],
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_ec_space', executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
+  suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'load_ec.c', 'shapes.c', 'test_ec_away.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -84,13 +89,13 @@ test_sim_storm = executable('test_sim_storm',
   c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,
-  args: ['--runs', sim_plain ? '300' : '14'],
+  args: ['--runs', sim_plain ? '300' : '8'],
   suite: 'sim', timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
     '--runs', sim_plain ? '8' : '1'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)

@@ -10,7 +10,7 @@ map_dep = declare_dependency(
 
 test('map', executable('test_map', 'test_map.c', 'map_testing.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place', executable('test_place', 'test_place.c', 'map_testing.c',
-  c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+  c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'bulk'])
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place_random', executable('test_place_random', 'test_place_random.c', 'map_testing.c',
   dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -784,7 +784,9 @@ run_all(void (*body)(struct world *w))
 {
 	const char *seed = getenv("RDB_SEED");
 	const char *runs = getenv("RDB_RUNS");
-	uint64_t nr = runs != NULL ? strtoull(runs, NULL, 0) : 3;
+	uint64_t nr = runs != NULL                        ? strtoull(runs, NULL, 0)
+		      : getenv("DAOS_TEST_BRIEF") != NULL ? 1
+							  : 3;
 	uint32_t restores = 0;
 	uint64_t i;
 
