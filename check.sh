@@ -4,7 +4,7 @@
 #   ./check.sh              everything
 #   ./check.sh --quick      one build (gcc), its tests and the style checks
 #   ./check.sh --long       everything with long soaks, all planted bugs and 20,000 storms of the simulator (hours)
-#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (the last four at once), storms
+#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (the last four and gcc's crash searches at once), storms
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
@@ -76,10 +76,10 @@ build() { # build NAME COMMAND...: ninja or meson, in its folder; once, and afte
 
 run_tests() { # run_tests BUILD [OPTION-OF-MESON-TEST...]
 	local name=$1 dir=${builds[$1]%% *} log=build/$1.log before=$failed rc
-	say "$name: testing"
+	say "$name: testing ${*:2}"
 	rm -f "$dir"/meson-logs/testlog.*
 	# one more than there are processors: some tests wait most of the time
-	GLIBC_TUNABLES=$searching meson test -C "$dir" --no-rebuild --num-processes $((jobs + 1)) --timeout-multiplier 10 --print-errorlogs "${@:2}" >"$log.tests" 2>&1
+	GLIBC_TUNABLES=$searching nice -n "${niceness:-0}" meson test -C "$dir" --no-rebuild --num-processes $((jobs + 1)) --timeout-multiplier 10 --print-errorlogs "${@:2}" >"$log.tests" 2>&1
 	rc=$?
 	local json=$dir/meson-logs/testlog.json
 	[ -s "$json" ] || { tail -n 20 "$log.tests"; count fail "$name: no tests ran"; return; }
@@ -97,7 +97,7 @@ for line in open(sys.argv[1]):
 ' "$json")
 	[ $rc -eq 0 ] || [ "$failed" -gt "$before" ] || count fail "$name: meson test broke off"
 	grep -hE '^(crash states|verified states|fuzz runs|model steps|sim seed|sim:|planted)' "$dir/meson-logs/testlog.txt" 2>/dev/null | grep -v 'seeds done' | sort -u | head -n 60
-	digests[$name]=$(grep -h '^sim: fixed scenario.*digest' "$dir/meson-logs/testlog.txt" | sort -u)
+	digests[$name]+=$(grep -h '^sim: fixed scenario.*digest' "$dir/meson-logs/testlog.txt" | sort -u)
 	# the same counted together
 	awk '/^(crash states|verified states|fuzz runs|model steps): [0-9]/ { n[$1 " " $2] += $3 } END { for (k in n) print k, n[k], "in all" }' \
 		"$dir/meson-logs/testlog.txt" 2>/dev/null
@@ -132,7 +132,11 @@ run_part() {
 		step "style: layers" python3 tools/check-layers.py
 		step "style: format" tools/check-format.sh
 		;;
-	gcc) build gcc ninja && run_tests gcc ;;
+	gcc)
+		local later=()
+		[[ " ${parts[*]} " != *" beside "* ]] || later=(--no-suite crash)
+		build gcc ninja && run_tests gcc "${later[@]}"
+		;;
 	clang) build clang ninja && DAOS_TEST_BRIEF=1 run_tests clang ;;
 	asan) # The long searches of gcc's build need no repetition. Freed memory that is held back costs page faults.
 		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
@@ -169,6 +173,7 @@ run_part() {
 		tests/cluster/run.sh >build/system.log 2>&1 &
 		system=$!
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
+		build gcc ninja && niceness=19 run_tests gcc --suite crash
 		run_part mutants
 		run_part fuzz
 		run_part tsan
