@@ -54,8 +54,8 @@ encode_stripe(struct encoder *e, struct iov_iter *it, uint64_t cell_bytes, uint6
 
 	for (uint32_t c = 0; c < e->ec->k; c++) {
 		uint64_t part = bytes < cell_bytes ? bytes : cell_bytes;
-		uint8_t *own = e->scratch + c * cell_bytes;
 		struct iov_iter at = *it;
+		uint8_t *own;
 		void *buf;
 		size_t len;
 
@@ -65,6 +65,7 @@ encode_stripe(struct encoder *e, struct iov_iter *it, uint64_t cell_bytes, uint6
 			*it = at;
 			continue;
 		}
+		own = e->scratch + c * cell_bytes;
 		data[c] = own;
 		iov_iter_read(it, own, part);
 		memset(own + part, 0, cell_bytes - part);

@@ -312,11 +312,12 @@ part_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 			     rep->newest_nr == p->recx_nr ? rep->newest[r] : UINT64_MAX);
 	for (uint32_t n = 0; rc == 0 && n < io->iod_nr; n++) {
 		uint32_t nr = rep->piece_nr == NULL ? 0 : rep->piece_nr[n];
+		const uint64_t *lens = nr == 0 ? NULL : rep->piece_len + piece;
 
 		if (io->iods[n].iod_type == DAOS_IOD_SINGLE)
-			rc = take_single(p, n, rep, rep->piece_len + piece, nr);
+			rc = take_single(p, n, rep, lens, nr);
 		else if (rep->sizes[n] != 0) /* else all of it is a hole */
-			rc = take_array(p, n, recx, rep->piece_len + piece, nr);
+			rc = take_array(p, n, recx, lens, nr);
 		if (io->iods[n].iod_type == DAOS_IOD_ARRAY)
 			recx += io->iods[n].iod_nr;
 		piece += nr;

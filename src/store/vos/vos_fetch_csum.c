@@ -222,7 +222,8 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	skip = (lo - c.idx) * ver->rec_size;
 	if (span.kind == VOS_VER_INLINE) {
 		rc = cover_inline(f, iod, ver, &c, &p);
-		*ret_data = p + skip;
+		if (rc == 0)
+			*ret_data = p + skip;
 		return rc;
 	}
 	check = (struct fetch_check){
