@@ -19,7 +19,7 @@
 #include "net/fabric/tcp_sock.h"
 #include "net/rpc/rpc.h"
 
-enum { SIZE = 32 << 20 };
+enum { SIZE = 32 << 20, PERIOD = 2048 /* of the pattern in it */ };
 
 struct end {
 	struct fab_ep *ep;
@@ -145,8 +145,10 @@ pair_open(struct pair *p)
 	p->a_mem = malloc(SIZE);
 	p->b_mem = malloc(SIZE);
 	memset(p->a_mem, 0xaa, SIZE);
-	for (i = 0; i < SIZE; i++)
+	for (i = 0; i < PERIOD; i++)
 		p->b_mem[i] = (uint8_t)(i * 31 >> 3);
+	for (; i < SIZE; i += PERIOD)
+		memcpy(p->b_mem + i, p->b_mem, PERIOD);
 	assert_int_equal(
 	    fab_mr_open(p->b.ep, p->b_mem, SIZE, FAB_REMOTE_READ | FAB_REMOTE_WRITE, &p->mr), 0);
 	message(p, &p->a, &p->b, 1);

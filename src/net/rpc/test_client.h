@@ -164,7 +164,7 @@ t_check_bulk(struct t_client *c, uint64_t len, uint32_t pieces, bool put, uint32
 	uint8_t *mem = calloc(1, 2 * len + 64);
 	struct iovec iov[RPC_BULK_SEG_MAX], body[2];
 	struct rpc_call call = {.opc = opc, .body = body, .body_nr = 2};
-	uint64_t le = htole64(sleep_ns), sum = 0, got, off = 0, i;
+	uint64_t le = htole64(sleep_ns), sum, got, off = 0;
 	struct rpc_bulk_desc desc;
 	struct rpc_bulk *bulk;
 	uint32_t p;
@@ -178,11 +178,9 @@ t_check_bulk(struct t_client *c, uint64_t len, uint32_t pieces, bool put, uint32
 		off += iov[p].iov_len + (pieces > 1 ? len / pieces : 0);
 		if (off > 2 * len)
 			off = 2 * len;
-		for (i = 0; i < iov[p].iov_len; i++) {
-			((uint8_t *)iov[p].iov_base)[i] = (uint8_t)(i * 13 + p);
-			sum = sum * 31 + (uint8_t)(i * 13 + p);
-		}
+		t_pattern_fill(iov[p].iov_base, T_CLIENT_OFF + p, iov[p].iov_len);
 	}
+	sum = crc32c_iov(iov, pieces);
 	rc = rpc_bulk_create(c->ep, iov, pieces, put ? RPC_BULK_WRITE : RPC_BULK_READ, &bulk);
 	assert_int_equal(rc, 0);
 	desc = rpc_bulk_describe(bulk);
@@ -205,9 +203,8 @@ t_check_bulk(struct t_client *c, uint64_t len, uint32_t pieces, bool put, uint32
 		assert_true(le64toh(got) == sum);
 	}
 	if (rc == 0 && put) {
-		for (off = 0, p = 0; p < pieces; p++)
-			for (i = 0; i < iov[p].iov_len; i++, off++)
-				assert_int_equal(((uint8_t *)iov[p].iov_base)[i], t_pattern(off));
+		for (off = 0, p = 0; p < pieces; off += iov[p++].iov_len)
+			assert_true(t_pattern_is(iov[p].iov_base, off, iov[p].iov_len));
 	}
 	rpc_call_fini(&call);
 	/* Whatever is still under way must not reach this memory any more. */

@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/codec.h"
+#include "base/crc.h"
 #include "net/rpc/rpc.h"
 
 enum {
@@ -42,10 +43,43 @@ struct t_server {
 	_Atomic uint64_t bulk_timeout_ns; /* 0 = default */
 };
 
+enum {
+	T_PAGE = 4096,
+	T_CLIENT_OFF = 12345, /* where in the pattern the memory of t_check_bulk() begins */
+};
+
 static inline uint8_t
 t_pattern(uint64_t off)
 {
-	return (uint8_t)(off * 7 + (off >> 12));
+	return (uint8_t)(off * 7 + off / T_PAGE);
+}
+
+/* The pattern from off on. Copied by pages: sanitizers take seconds for large buffers otherwise. */
+static inline void
+t_pattern_fill(uint8_t *buf, uint64_t off, uint64_t len)
+{
+	enum { INVERSE = 183 }; /* of 7, modulo 256 */
+	uint8_t sevens[T_PAGE + 256];
+
+	for (uint32_t i = 0; i < sizeof(sevens); i++)
+		sevens[i] = (uint8_t)(i * 7);
+	for (uint64_t done = 0, nr; done < len; done += nr) {
+		nr = T_PAGE - (off + done) % T_PAGE;
+		nr = nr < len - done ? nr : len - done;
+		memcpy(buf + done, sevens + (uint8_t)(t_pattern(off + done) * INVERSE), nr);
+	}
+}
+
+static inline bool
+t_pattern_is(const uint8_t *buf, uint64_t off, uint64_t len)
+{
+	uint8_t *want = malloc(len + 1);
+	bool same;
+
+	t_pattern_fill(want, off, len);
+	same = memcmp(buf, want, len) == 0;
+	free(want);
+	return same;
 }
 
 static inline void
@@ -74,7 +108,7 @@ t_move(struct rpc_in *in, struct t_server *srv, bool sleep, bool put, bool loop)
 	struct rpc_bulk_desc desc;
 	struct codec_rd rd;
 	struct iovec iov;
-	uint64_t i, ns = 0, size, sum = 0, until;
+	uint64_t ns = 0, size, sum = 0, until;
 	uint8_t *buf;
 	uint8_t reply[8];
 	int rc;
@@ -86,8 +120,8 @@ t_move(struct rpc_in *in, struct t_server *srv, bool sleep, bool put, bool loop)
 	desc.len = (uint32_t)codec_rd_left(&rd);
 	size = rpc_bulk_desc_size(&desc);
 	buf = malloc(size + 1);
-	for (i = 0; put && i < size; i++)
-		buf[i] = t_pattern(i);
+	if (put)
+		t_pattern_fill(buf, 0, size);
 	if (sleep)
 		co_sleep_ns(ns);
 	iov.iov_base = buf;
@@ -102,18 +136,12 @@ t_move(struct rpc_in *in, struct t_server *srv, bool sleep, bool put, bool loop)
 			rc = rpc_bulk_push(in, &desc, 0, &iov, 1, deadline);
 		else
 			rc = rpc_bulk_pull(in, &desc, 0, &iov, 1, deadline);
-		/* What t_check_bulk() put into memory of one piece. */
-		for (i = 0; loop && rc == 0 && !put && i < size; i++) {
-			if (buf[i] == (uint8_t)(i * 13))
-				continue;
+		if (loop && rc == 0 && !put && !t_pattern_is(buf, T_CLIENT_OFF, size))
 			srv->garbage_nr++;
-			break;
-		}
 	} while (rc == 0 && xs_now_ns(srv->xs) < until);
 	srv->last_bulk_rc = rc;
-	for (i = 0; rc == 0 && !put && i < size; i++)
-		sum = sum * 31 + buf[i];
-	sum = htole64(sum);
+	if (rc == 0 && !put)
+		sum = htole64(crc32c(0, buf, size));
 	memcpy(reply, &sum, 8);
 	iov.iov_base = reply;
 	iov.iov_len = 8;
