@@ -55,14 +55,19 @@ declare -A builds=(
 )
 declare -A built # the exit status of those that were tried
 
-build() { # build NAME COMMAND...: ninja or meson, in its folder; once, and after everybody else who wants a processor
-	local name=$1 log=build/$1.log dir compiler options
-	[ ! -v "built[$name]" ] || return "${built[$name]}"
-	read -r dir compiler options <<<"${builds[$name]}"
-	say "$name: building"
+compile() { # compile NAME COMMAND...: ninja or meson, in the build's folder, after everybody else who wants a processor
+	local dir compiler options
+	read -r dir compiler options <<<"${builds[$1]}"
 	# shellcheck disable=SC2086
 	{ { [ -f "$dir/build.ninja" ] || CC=$compiler meson setup "$dir" --prefix="$PWD/out" $options; } &&
-		nice -n 19 "${@:2}" -C "$dir"; } >"$log" 2>&1
+		nice -n 19 "${@:2}" -C "$dir"; } >"build/$1.log" 2>&1
+}
+
+build() { # build NAME COMMAND...: the same once, and counted
+	local name=$1 log=build/$1.log
+	[ ! -v "built[$name]" ] || return "${built[$name]}"
+	say "$name: building"
+	compile "$@"
 	built[$name]=$?
 	if [ "${built[$name]}" -eq 0 ]; then
 		count ok "$name: build"
@@ -168,16 +173,18 @@ run_part() {
 		results system tests/cluster/run.sh
 		;;
 	beside) # a real system waits most of the time
-		local system
+		local system ahead
 		say "system: a real local cluster, meanwhile:"
 		tests/cluster/run.sh >build/system.log 2>&1 &
 		system=$!
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
 		build gcc ninja && niceness=19 run_tests gcc --suite crash
 		run_part mutants
+		compile asan ninja meson-test-prereq & # takes what the next two leave idle
+		ahead=$!
 		run_part fuzz
 		run_part tsan
-		build asan ninja meson-test-prereq
+		wait "$ahead"
 		wait "$system"
 		results system ended $? build/system.log
 		trap - EXIT

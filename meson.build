@@ -47,8 +47,8 @@ if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
-# For long searches. meson has malloc() fill all memory that it gives out and takes back, which is half to two thirds of their
-# time; the short runs of the same programs keep that.
+# For long runs. meson has malloc() fill all memory that it gives out and takes back, which is up to two thirds of their time;
+# short runs keep that, and ASan fills by itself.
 unperturbed = 'MALLOC_PERTURB_=0'
 
 # Tests spend their time in what they test. With little optimisation their own code compiles in a quarter of the time; those

@@ -16,11 +16,11 @@ test('sim_away',
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_disks',
   executable('test_sim_disks', 'test_disks.c', 'workload.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_shared', executable('test_sim_shared', 'test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_metadata', executable('test_sim_metadata', 'test_metadata.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'test_groups.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_direct', executable('test_sim_direct', 'test_direct.c', dependencies: sim_cluster_dep),
@@ -31,24 +31,24 @@ test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
-  suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_space = executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep)
 test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many'],
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
-  suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'load_ec.c', 'shapes.c', 'test_ec_away.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_index',
   executable('test_sim_ec_index', 'load_ec.c', 'shapes.c', 'test_ec_index.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_full', executable('test_sim_full', 'test_full.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_gone', executable('test_sim_gone', 'test_gone.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_tx_api', executable('test_sim_tx_api', 'test_tx_api.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_scans', executable('test_sim_scans', 'test_scans.c', dependencies: sim_cluster_dep),
@@ -56,16 +56,16 @@ test('sim_scans', executable('test_sim_scans', 'test_scans.c', dependencies: sim
 test('sim_edges', executable('test_sim_edges', 'test_edges.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_odd', executable('test_sim_odd', 'test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'test_verify.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments',
   executable('test_sim_moments', 'test_moments.c', 'moments_coded.c', 'moments_damage.c', 'moments_large.c',
     'moments_memory.c', 'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_stage.c',
     dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
@@ -95,7 +95,7 @@ test('sim_storm', test_sim_storm, env: unperturbed,
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
     '--runs', sim_plain ? '8' : '1'],
-  suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
@@ -104,15 +104,15 @@ endforeach
 test('sim_storm_index', test_sim_storm,
   args: ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain',
     '--runs', sim_plain ? '12' : '2'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the objects of a container have in common is damaged, and the target fetched anew.
 test('sim_storm_common', test_sim_storm,
   args: ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', sim_plain ? '8' : '2'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
 test('sim_storm_shape', test_sim_storm,
   args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # This seed found a member that never caught up: it wanted parity of cells that were written over.
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
