@@ -19,6 +19,7 @@ CR = "../server/dtx/catch_run.c"
 CA = "../server/dtx/catch_apply.c"
 CD = "../server/dtx/catch_coded.c"
 ES = "../server/ec/ec_scan.c"
+NOTES = "../server/ec/ec_note.c"
 OF = "../server/object/obj_flight.c"
 LC = "../client/object/obj_ec_lost.c"
 PL = "../cluster/map/place.c"
@@ -75,6 +76,8 @@ TESTS = {
     "away": ("tests/sim/test_sim_away", []),
     "hasty": ("tests/sim/test_sim_ec_space", ["hasty"]),
     "many": ("tests/sim/test_sim_ec_space", ["many"]),
+    "hurried": ("tests/sim/test_sim_ec_space", ["hurried"]),
+    "uneven": ("tests/sim/test_sim_ec_space", ["uneven"]),
     "shared": ("tests/sim/test_sim_shared", []),
     "disks": ("tests/sim/test_sim_disks", []),
     "metadata": ("tests/sim/test_sim_metadata", [], SEEDS),
@@ -345,6 +348,9 @@ MUTANTS = [
      "at.send_cap = r->change && obj_is_ec(r->obj);", "", "shared"),
     ("a coded update is refused while replicas wait to be folded", DL, "c->room_comes != NULL &&", "false &&", "hasty"),
     ("what could not be noted is never folded", ES, "pool->folded_ver = 0;", "", "many"),
+    ("in a hurry what is not urgent is never folded", NOTES,
+     "return due_ns(svc, e) < due_ns(svc, oldest) ? e : oldest;", "return e;", "hurried"),
+    ("an update waits for folding that makes no room for it", NOTES, " || left > UNEVEN * waiting)", " || left == 0)", "uneven"),
     # --- damaged metadata
     ("a shard is given up without leave", "../server/pool/pool_anew.c",
      "return rc == 0 && shard->state == POOL_SHARD_LOST &&", "return shard->state == POOL_SHARD_LOST &&", "metadata"),

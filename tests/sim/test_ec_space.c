@@ -7,6 +7,9 @@
  *	hasty	halves of stripes are written faster than they are folded: the first one that is
  *		refused finds the pool full of parity, not of copies
  *	many	more dkeys are written at once than a leader notes: all are folded
+ *	hurried	a stripe that a transaction wrote is folded, although others are urgent all the time
+ *	uneven	members with data are full of something else: an update is refused at once, although
+ *		parts of stripes wait all the time
  *	over	one extent is written over and over, and parts of it, beside an engine that is away:
  *		it takes no more space than once
  */
@@ -27,6 +30,7 @@ enum {
 	CELL = 64 << 10,
 	SMALL = 4096,
 	DKEY_MAX = 8192,
+	TINY = 2000,   /* goes to the metadata tier */
 	AGAIN_NR = 64, /* halves written when there is space again */
 	OVER_LEN = 2000,
 	OVER_NR = 1500,
@@ -36,7 +40,9 @@ enum {
 
 struct world {
 	struct sc sc;
-	daos_handle_t oh;
+	daos_obj_id_t oid;
+	daos_handle_t oh, th;
+	bool stop;
 	uint8_t buf[2 * CELL];
 	uint32_t len[DKEY_MAX]; /* what there is of a dkey, from its first record on */
 	uint32_t dkey_nr;
@@ -64,6 +70,7 @@ world_open(struct world *w, uint64_t seed, uint64_t nvme_bytes)
 	SC_RC(daos_obj_generate_oid(w->sc.clients[0].coh, &oid, DAOS_OT_DKEY_UINT64, OC_EC_2P2G1, 0,
 				    0));
 	SC_RC(daos_obj_open(w->sc.clients[0].coh, oid, DAOS_OO_RW, &w->oh, NULL));
+	w->oid = oid;
 }
 
 static void
@@ -98,8 +105,8 @@ io(struct world *w, bool write, uint64_t dkey_val, uint64_t idx, uint64_t nr)
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
 	d_iov_set(&iod.iod_name, (void *)"data", 4);
 	d_iov_set(&iov, w->buf, nr);
-	return write ? daos_obj_update(w->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL)
-		     : daos_obj_fetch(w->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+	return write ? daos_obj_update(w->oh, w->th, 0, &dkey, 1, &iod, &sgl, NULL)
+		     : daos_obj_fetch(w->oh, w->th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
 }
 
 /* --- full --- */
@@ -225,6 +232,108 @@ many(uint64_t seed)
 	world_close(w);
 }
 
+/* --- hurried, uneven --- */
+
+static void
+members_of(struct world *w, uint64_t dkey_val, uint32_t nodes[SC_ENGINES_MAX])
+{
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
+	sc_members(&w->sc, w->oid, &dkey, nodes);
+}
+
+/* Keeps parts of stripes waiting on the leader of dkey 0. */
+static void co_fn
+trickle(void *arg)
+{
+	struct world *w = arg;
+	uint32_t first[SC_ENGINES_MAX], nodes[SC_ENGINES_MAX];
+
+	members_of(w, 0, first);
+	for (uint64_t dkey = 1; !w->stop; dkey++) {
+		members_of(w, dkey, nodes);
+		if (nodes[0] != first[0])
+			continue;
+		SC_RC(io(w, true, dkey, 0, TINY));
+		co_sleep_ns(2 * SC_MS);
+	}
+}
+
+static void
+trickle_end(struct world *w)
+{
+	w->stop = true;
+	SC_CHECK(sc_join(&w->sc, 10 * SC_SEC));
+}
+
+static void
+hurried(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES);
+	sim_run_for(w->sc.sim, 10 * SC_SEC); /* the scans that come with a new pool */
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		w->sc.nodes[i].engine->targets[0].ec.hurry_until_ns = UINT64_MAX;
+	SC_RC(daos_tx_open(w->sc.clients[0].coh, &w->th, 0, NULL));
+	SC_RC(append(w, w->dkey_nr++, 2 * CELL));
+	SC_RC(daos_tx_commit(w->th, NULL));
+	SC_RC(daos_tx_close(w->th, NULL));
+	w->th = DAOS_TX_NONE;
+	sc_spawn(&w->sc, 0, trickle, w);
+	sim_run_for(w->sc.sim, SC_SEC);
+	SC_CHECK(sc_folded_nr(&w->sc) == 0); /* it is not urgent itself */
+	sim_run_for(w->sc.sim, 3 * SC_SEC);
+	SC_CHECK(sc_folded_nr(&w->sc) == 1);
+	trickle_end(w);
+	verify(w);
+	world_close(w);
+}
+
+/* With an object that has a copy on each of them. */
+static void
+fill_data_members(struct world *w)
+{
+	daos_handle_t coded = w->oh;
+	uint32_t nodes[SC_ENGINES_MAX];
+	uint64_t dkey_val = 0, serial = 0;
+	daos_obj_id_t oid;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
+	members_of(w, 0, nodes); /* those with parity come first */
+	oid = sc_place(&w->sc, DAOS_OT_DKEY_UINT64, OC_RP_2G1, &dkey, nodes + 2, 2, &serial);
+	SC_RC(daos_obj_open(w->sc.clients[0].coh, oid, DAOS_OO_RW, &w->oh, NULL));
+	for (uint64_t nr = CELL; nr >= 2 * SMALL; nr /= 2) {
+		while ((rc = io(w, true, dkey_val++, 0, nr)) == 0)
+			;
+		SC_CHECK(rc == -DER_NOSPACE);
+	}
+	SC_RC(daos_obj_close(w->oh, NULL));
+	w->oh = coded;
+}
+
+static void
+uneven(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+	uint64_t begin_ns;
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES / 4);
+	fill_data_members(w);
+	sc_spawn(&w->sc, 0, trickle, w);
+	sim_run_for(w->sc.sim, 100 * SC_MS);
+	begin_ns = sim_now_ns(w->sc.sim);
+	SC_CHECK(io(w, true, 0, 0, 2 * SMALL) == -DER_NOSPACE);
+	SC_CHECK(sim_now_ns(w->sc.sim) - begin_ns < 10 * SC_MS);
+	trickle_end(w);
+	world_close(w);
+}
+
 /* --- over --- */
 
 static void
@@ -304,7 +413,8 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"full", full}, {"hasty", hasty}, {"many", many}, {"over", over}, {NULL, NULL}};
+	    {"full", full},     {"hasty", hasty}, {"many", many}, {"hurried", hurried},
+	    {"uneven", uneven}, {"over", over},   {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;
