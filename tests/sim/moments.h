@@ -44,7 +44,8 @@ uint32_t co_fn get(const struct obj *o, uint32_t client, daos_handle_t th);
 void expect(const struct obj *o, daos_handle_t th, uint32_t want, const char *when);
 void put_all(struct stage *s, uint32_t client, uint32_t value);
 void expect_all(struct stage *s, daos_handle_t th, uint32_t want, const char *when);
-/* The first client begins to write to all objects; tx: every other time by a transaction. */
+/* The first client begins to write to one object; to all, with tx every other by a transaction. */
+void spawn_writer(struct obj *o, uint32_t value, bool tx);
 void spawn_writers(struct stage *s, uint32_t value, bool tx);
 /* And an array of bytes under another key. */
 int cells_io(const struct obj *o, uint32_t client, daos_handle_t th, bool write, uint32_t rec,
@@ -62,6 +63,7 @@ void scene_refused(uint64_t seed);
 void scene_fetched_twice(uint64_t seed);
 void scene_order(uint64_t seed);
 void scene_given_up(uint64_t seed);
+void scene_last_to_go(uint64_t seed);
 void scene_deaf(uint64_t seed);
 void scene_seen(uint64_t seed);
 

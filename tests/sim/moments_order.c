@@ -4,6 +4,7 @@
 #include "moments.h"
 #include "proto/dtx_proto.h"
 #include "proto/opcodes.h"
+#include "stores.h"
 
 enum {
 	BIG_BYTES = 256 << 10,
@@ -201,6 +202,60 @@ scene_given_up(uint64_t seed)
 	sc_use(&s->sc, 1);
 	SC_RC(daos_tx_close(th, NULL));
 	stage_close(s);
+}
+
+/* The deaf engine gets no changes, nobody can ask about one, and at first nobody hears of aborts.
+ */
+static bool
+abort_held_up(const struct sim_net_msg *msg, void *arg)
+{
+	const struct stage *s = arg;
+
+	return not_to_deaf(msg, arg) ||
+	       (msg->to_node == s->deaf && sc_msg_has(msg, OPC_TX_PREPARE, 0)) ||
+	       sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ASK) ||
+	       (!s->healed && sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ABORT));
+}
+
+static void
+last_to_go(uint64_t seed, bool tx)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { LEADER, HOLDER, DEAF, BEGUN_MS = 3 };
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX], value;
+	struct sc_value v;
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	sc_value_init(&v, &value, sizeof(value));
+	sc_members(&s->sc, s->objs[0].oid, &v.dkey, nodes);
+	s->deaf = nodes[DEAF];
+	sim_net_lose_if(s->sc.sn, abort_held_up, s);
+	spawn_writer(&s->objs[0], 2, tx);
+	sim_run_for(s->sc.sim, BEGUN_MS * SC_MS);
+	cut_client(s, true, false);
+	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	SC_CHECK(stores_undecided(&s->sc, nodes[HOLDER]));
+	SC_CHECK(stores_undecided(&s->sc, nodes[LEADER]));
+	s->healed = true;
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	SC_CHECK(!stores_undecided(&s->sc, nodes[HOLDER]));
+	SC_CHECK(!stores_undecided(&s->sc, nodes[LEADER]));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	expect_all(s, DAOS_TX_NONE, 1, "given up");
+	cut_client(s, false, false);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 2, "repeated");
+	stage_close(s);
+}
+
+/* Who gives an attempt up holds it until all others have dropped it, also those that cannot ask. */
+void
+scene_last_to_go(uint64_t seed)
+{
+	last_to_go(seed, false);
+	last_to_go(seed, true);
 }
 
 /* The second client reads at one epoch, and there again when all is over. */

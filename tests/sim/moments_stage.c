@@ -183,12 +183,17 @@ tx_writer(void *arg)
 }
 
 void
+spawn_writer(struct obj *o, uint32_t value, bool tx)
+{
+	o->value = value;
+	sc_spawn(&o->s->sc, 0, tx ? tx_writer : writer, o);
+}
+
+void
 spawn_writers(struct stage *s, uint32_t value, bool tx)
 {
-	for (uint32_t i = 0; i < s->obj_nr; i++) {
-		s->objs[i].value = value;
-		sc_spawn(&s->sc, 0, tx && i % 2 != 0 ? tx_writer : writer, &s->objs[i]);
-	}
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		spawn_writer(&s->objs[i], value, tx && i % 2 != 0);
 }
 
 bool

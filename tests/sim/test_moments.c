@@ -16,6 +16,7 @@ static const struct sc_scene scenes[] = {
     {"order", scene_order},
     {"back", scene_back},
     {"given-up", scene_given_up},
+    {"last-to-go", scene_last_to_go},
     {"deaf", scene_deaf},
     {"cells", scene_cells},
     {"untold", scene_untold},
