@@ -226,6 +226,8 @@ enum heap_resv_flags {
 	HEAP_RESV_TRIM = 1 << 2 | HEAP_RESV_RECLAIM,
 };
 
+/* Could so many bytes be promised without that reserve? */
+bool heap_has_room(const struct heap *heap, uint64_t heap_bytes);
 /* Less than half of that reserve is left. */
 bool heap_reserve_low(const struct heap *heap);
 

@@ -491,6 +491,18 @@ log_cost(uint64_t log_bytes)
 	return log_bytes == HEAP_LOG_LATER ? 0 : wal_cost(log_bytes);
 }
 
+static bool
+can_promise(const struct heap_alloc *alloc, uint64_t slabs, uint32_t flags)
+{
+	return alloc->free_slabs >= alloc->reserved_slabs + slabs + heap_alloc_kept(alloc, flags);
+}
+
+bool
+heap_has_room(const struct heap *heap, uint64_t heap_bytes)
+{
+	return can_promise(&heap->alloc, heap_alloc_resv_slabs(heap_bytes), 0);
+}
+
 int co_fn
 heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_t flags,
 	     struct heap_resv *ret_resv)
@@ -510,8 +522,7 @@ heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_
 		return -DER_NO_PERM;
 	if (log_bytes > HEAP_TX_LOG_MAX)
 		return -DER_INVAL;
-	if (slabs > 0 &&
-	    alloc->free_slabs < alloc->reserved_slabs + slabs + heap_alloc_kept(alloc, flags))
+	if (slabs > 0 && !can_promise(alloc, slabs, flags))
 		return -DER_NOSPACE;
 	alloc->reserved_slabs += slabs;
 	rc = heap_make_room(heap, flags & HEAP_RESV_NOWAIT);

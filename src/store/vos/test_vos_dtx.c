@@ -1,6 +1,7 @@
 /* Order and intents through the interface: what is refused, what waits, what a decision does. */
 #include "store/vos/test_vos_util.h"
 
+#include "base/hlc.h"
 #include "base/mem.h"
 
 static const uuid_t cont_uuid = {0xc1};
@@ -980,11 +981,89 @@ test_refused_main(void *arg)
 	return 0;
 }
 
+/* Nor do many clients in a full pool take what is kept for removing, and for deciding. */
+static int
+test_refused_full_main(void *arg)
+{
+	enum { CLIENTS = 40, EACH = 500 };
+	static char data[3000];
+	struct fix *f = arg;
+	struct vos_conflict c;
+	char name[32];
+	int rc = 0;
+
+	check_rc(prep(f, dref(1, 1, 1000), "held", "a", SINGLE, 100, 0, 'x', &c), 0);
+	for (int i = 0; rc == 0; i++) {
+		snprintf(name, sizeof(name), "fill%d", i);
+		rc = tput(f->cont, f->oid, 2000 + i, 0, skey(name), "a", NULL, sizeof(data), data,
+			  sizeof(data), NULL);
+	}
+	check_rc(rc, -DER_NOSPACE);
+	for (uint32_t i = 0; i < CLIENTS * EACH; i++) {
+		struct vos_dtx_ref ref = dref(1 + i / CLIENTS, 1, 0);
+
+		ref.id.client[0] = 1000 + i % CLIENTS;
+		check_rc(vos_dtx_abort(f->cont, &ref), 0);
+	}
+	check_rc(vos_dtx_abort(f->cont, REF(1, 1, 0)), 0);
+	/* they hold all the same, and a later attempt is another matter */
+	check_rc(vos_dtx_abort(f->cont, REF(2, 5, 0)), 0);
+	check_rc(vos_dtx_abort(f->cont, REF(2, 3, 0)), 0);
+	check(state_of(f, 2) == VOS_DTX_ABORTED && state_of(f, 3) == VOS_DTX_UNKNOWN);
+	check_rc(punch_dkey(f, dref(2, 5, 90000), "fill0", 0, &c), -DER_STALE);
+	check_rc(punch_dkey(f, dref(2, 6, 90000), "fill0", 0, &c), 0);
+	check_rc(vos_dtx_commit(f->cont, REF(2, 6, 0)), 0);
+	check(state_of(f, 2) == VOS_DTX_COMMITTED);
+	check_rc(vos_ids_note(f->cont, &(struct vos_opid){{77, 88}, 5000, 5000}, 90001), 0);
+	check(state_of(f, 2) == VOS_DTX_FORGOTTEN);
+	return vos_pool_verify(f->t.pool);
+}
+
+static int co_fn
+aggregate_at(struct fix *f, uint64_t hours)
+{
+	bool more = true;
+	int rc = 0;
+
+	while (rc == 0 && more)
+		rc = vos_aggregate(f->cont, hlc_from_ns(HLC_EPOCH_NS + hours * 3600000000000ull),
+				   NULL, 0, 1000000000, &more);
+	return rc;
+}
+
+/* What was refused to a client that never comes again goes after a day. */
+static int
+test_refused_silent_main(void *arg)
+{
+	enum { NR = 300 };
+	struct vos_space before, after;
+	struct fix *f = arg;
+	struct vos_conflict c;
+
+	check_rc(aggregate_at(f, 50), 0);
+	vos_pool_space(f->t.pool, &before);
+	for (uint64_t seq = 1; seq <= NR; seq++)
+		check_rc(vos_dtx_abort(f->cont, REF(seq, UINT64_MAX, 0)), 0);
+	check_rc(punch_dkey(f, dref(NR + 1, 1, UINT64_MAX - 1), "d", 0, &c), 0);
+	check_rc(aggregate_at(f, 100), 0);
+	check_rc(reopen(f), 0);
+	check_rc(aggregate_at(f, 123), 0);
+	check(state_of(f, 1) == VOS_DTX_ABORTED && state_of(f, NR) == VOS_DTX_ABORTED);
+	check_rc(aggregate_at(f, 125), 0);
+	check(state_of(f, 1) == VOS_DTX_UNKNOWN && state_of(f, NR) == VOS_DTX_UNKNOWN);
+	check(state_of(f, NR + 1) == VOS_DTX_PREPARED);
+	vos_pool_space(f->t.pool, &after);
+	check(after.scm_used < before.scm_used + 8192);
+	return vos_pool_verify(f->t.pool);
+}
+
 static void
 test_refused(void **state)
 {
 	(void)state;
 	run(test_refused_main, 16 << 20, 0);
+	run(test_refused_full_main, 8 << 20, 0);
+	run(test_refused_silent_main, 16 << 20, 0);
 }
 
 static void

@@ -667,7 +667,8 @@ int co_fn vos_dtx_sync(struct vos_cont *cont);
 /* Nobody is deciding it any more, if it is still there (struct vos_op, led). */
 void vos_dtx_unled(struct vos_cont *cont, const struct vos_dtx_id *id);
 /* Drop attempts up to this one and refuse them from now on, whether one is prepared here or not. 0
- * too when a newer attempt is prepared, which stays. -DER_MISMATCH: committed. */
+ * too when a newer attempt is prepared, which stays. -DER_MISMATCH: committed. Never fails for want
+ * of space: in a full heap what was not prepared is refused only while the pool is open. */
 int co_fn vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 
 /* What an intent touches. */

@@ -31,27 +31,26 @@ enum {
 	FORGET_LOG = 4096, /* ... with a later one */
 };
 
-static struct btree
-dtx_tree(const struct vos_cont *cont)
-{
-	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, dtxs));
-}
-
-/* The record of an id; state UNKNOWN = there is none. */
 static int
-record_get(const struct vos_cont *cont, const struct vos_dtx_id *id, struct vos_dtx_df *ret_df)
+record_find(const struct vos_cont *cont, const struct vos_dtx_id *id, uint64_t *ret_off)
 {
 	uint8_t buf[VOS_DTX_KEY];
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
-	uint64_t val;
-	int rc;
 
 	vos_dtx_key(id, buf);
+	return btree_lookup(vos_dtx_tree(cont), &key, ret_off);
+}
+
+int
+vos_dtx_record(const struct vos_cont *cont, const struct vos_dtx_id *id, struct vos_dtx_df *ret_df)
+{
+	uint64_t off;
+	int rc = record_find(cont, id, &off);
+
 	*ret_df = (struct vos_dtx_df){.state = VOS_DTX_UNKNOWN};
-	rc = btree_lookup(dtx_tree(cont), &key, &val);
 	if (rc == 0)
-		memcpy(ret_df, heap_ptr(cont->pool->heap, val), sizeof(*ret_df));
-	return rc == -DER_NONEXIST ? 0 : rc;
+		memcpy(ret_df, heap_ptr(cont->pool->heap, off), sizeof(*ret_df));
+	return rc == -DER_NONEXIST ? vos_refusal_find(cont, id, ret_df) : rc;
 }
 
 static int
@@ -61,7 +60,7 @@ record_del(struct vos_tx *t, const struct vos_dtx_id *id)
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 
 	vos_dtx_key(id, buf);
-	return btree_delete(t->tx, dtx_tree(t->cont), &key, NULL);
+	return btree_delete(t->tx, vos_dtx_tree(t->cont), &key, NULL);
 }
 
 static int
@@ -71,7 +70,7 @@ record_set(struct vos_tx *t, const struct vos_dtx_id *id, const struct vos_dtx_d
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 
 	vos_dtx_key(id, buf);
-	return btree_upsert(t->tx, dtx_tree(t->cont), &key, df, NULL);
+	return btree_upsert(t->tx, vos_dtx_tree(t->cont), &key, df, NULL);
 }
 
 /* Remember that it is committed, as if it were a plain operation. */
@@ -240,7 +239,7 @@ prepare_once(struct prepare *p)
 	if (rc == 0 && cont->discard != NULL && p->in->ref.epoch > cont->discard_above)
 		rc = -DER_BUSY;
 	if (rc == 0)
-		rc = record_get(cont, &p->in->ref.id, &df);
+		rc = vos_dtx_record(cont, &p->in->ref.id, &df);
 	if (rc == 0)
 		rc = record_allows(p, &df);
 	if (rc == 0)
@@ -565,7 +564,7 @@ commit_known(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 	rc = vos_opid_known(cont, ref->id.client, ref->id.seq);
 	if (rc != 0)
 		return rc == -DER_ALREADY ? 0 : rc;
-	rc = record_get(cont, &ref->id, &df);
+	rc = vos_dtx_record(cont, &ref->id, &df);
 	if (rc != 0)
 		return rc;
 	return df.state == VOS_DTX_UNKNOWN ? -DER_NONEXIST : -DER_MISMATCH;
@@ -708,10 +707,11 @@ abort_tx(struct vos_tx *t, void *arg)
 	struct abort *a = arg;
 	struct vos_intent *in = vos_intent_find(t->cont, &a->ref->id);
 	struct vos_dtx_df df;
+	uint64_t off;
 	bool below;
 	int c, rc;
 
-	rc = record_get(t->cont, &a->ref->id, &df);
+	rc = vos_dtx_record(t->cont, &a->ref->id, &df);
 	if (rc != 0)
 		return rc;
 	rc = vos_opid_known(t->cont, a->ref->id.client, a->ref->id.seq);
@@ -732,6 +732,11 @@ abort_tx(struct vos_tx *t, void *arg)
 	}
 	if (below)
 		return record_del(t, &a->ref->id);
+	if (!heap_has_room(t->heap, RECORD_HEAP)) {
+		rc = record_find(t->cont, &a->ref->id, &off);
+		if (rc != 0)
+			return rc == -DER_NONEXIST ? vos_refusal_note(t->cont, a->ref) : rc;
+	}
 	df = (struct vos_dtx_df){
 	    .epoch = df.epoch,
 	    .map_ver = a->ref->map_ver,
@@ -742,8 +747,8 @@ abort_tx(struct vos_tx *t, void *arg)
 	rc = record_set(t, &a->ref->id, &df);
 	if (rc != 0 || a->ref->id.seq <= ABORTED_SEQS)
 		return rc;
-	return vos_dtx_forget_below(t, a->ref->id.client, a->ref->id.seq - ABORTED_SEQS,
-				    FORGET_PER_ABORT);
+	return vos_refusal_forget_below(t, a->ref->id.client, a->ref->id.seq - ABORTED_SEQS,
+					FORGET_PER_ABORT);
 }
 
 int co_fn
@@ -754,7 +759,6 @@ vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 	    .pool = cont->pool,
 	    .cont = cont,
 	    .log_bytes = RECORD_LOG + 8192 + FORGET_PER_ABORT * FORGET_LOG,
-	    .heap_bytes = RECORD_HEAP,
 	    .flags = HEAP_RESV_TRIM,
 	    .fn = abort_tx,
 	    .arg = &a,

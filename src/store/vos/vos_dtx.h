@@ -159,10 +159,28 @@ void vos_dtx_id_of(const uint8_t key[VOS_DTX_KEY], struct vos_dtx_id *ret_id);
 
 /* --- a transaction's records ------------------------------------------------------------------ */
 
-/* Forget up to max aborted attempts of a client below seq. */
-int vos_dtx_forget_below(struct vos_tx *t, const uint64_t client[2], uint64_t seq, uint32_t max);
+static inline struct btree
+vos_dtx_tree(const struct vos_cont *cont)
+{
+	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, dtxs));
+}
+
+/* The record of an id, or what stands in for one in memory; state UNKNOWN = there is none. */
+int vos_dtx_record(const struct vos_cont *cont, const struct vos_dtx_id *id,
+		   struct vos_dtx_df *ret_df);
 /* Free up to max records with what they hold (containers that are gone); *ret_empty: none is left.
  */
 int vos_dtx_clear(struct vos_tx *t, struct vos_cont *cont, uint32_t max, bool *ret_empty);
+
+/* --- aborted attempts (vos_refusal.c) --------------------------------------------------------- */
+
+/* Refuse attempts up to this one without a record. */
+int vos_refusal_note(struct vos_cont *cont, const struct vos_dtx_ref *ref);
+/* *df becomes the record that such a note stands for, if there is one. */
+int vos_refusal_find(const struct vos_cont *cont, const struct vos_dtx_id *id,
+		     struct vos_dtx_df *df);
+/* Forget up to max aborted attempts of a client below seq. */
+int vos_refusal_forget_below(struct vos_tx *t, const uint64_t client[2], uint64_t seq,
+			     uint32_t max);
 
 #endif

@@ -4,12 +4,6 @@
 
 enum { LIST_TURN = 256, FORGET_TURN = 64 };
 
-static struct btree
-dtx_tree(const struct vos_cont *cont)
-{
-	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, dtxs));
-}
-
 static void
 info_fill(struct vos_dtx_info *info, const struct vos_dtx_id *id, const struct vos_dtx_df *df)
 {
@@ -24,24 +18,17 @@ info_fill(struct vos_dtx_info *info, const struct vos_dtx_id *id, const struct v
 static int
 status_once(struct vos_cont *cont, const struct vos_dtx_id *id, struct vos_dtx_info *info)
 {
-	uint8_t buf[VOS_DTX_KEY];
-	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 	struct vos_dtx_df df;
-	uint64_t val;
 	int rc;
 
 	rc = vos_cont_check(cont);
+	if (rc == 0)
+		rc = vos_dtx_record(cont, id, &df);
 	if (rc != 0)
 		return rc;
-	*info = (struct vos_dtx_info){.ref = {.id = *id}, .state = VOS_DTX_UNKNOWN};
-	vos_dtx_key(id, buf);
-	rc = btree_lookup(dtx_tree(cont), &key, &val);
-	if (rc == 0) {
-		memcpy(&df, heap_ptr(cont->pool->heap, val), sizeof(df));
-		info_fill(info, id, &df);
-	}
-	if ((rc != 0 && rc != -DER_NONEXIST) || info->state == VOS_DTX_PREPARED)
-		return rc;
+	info_fill(info, id, &df);
+	if (info->state == VOS_DTX_PREPARED)
+		return 0;
 	rc = vos_opid_known(cont, id->client, id->seq);
 	if (rc == -DER_ALREADY)
 		*info = (struct vos_dtx_info){.ref = {.id = *id}, .state = VOS_DTX_COMMITTED};
@@ -147,7 +134,7 @@ list_turn(struct lister *l)
 	if (rc != 0)
 		return rc;
 	vos_dtx_key(&l->after, buf);
-	btree_cursor_init(&cur, dtx_tree(l->cont));
+	btree_cursor_init(&cur, vos_dtx_tree(l->cont));
 	rc = btree_seek(&cur, l->started ? BTREE_GT : BTREE_GE, &key);
 	while (rc == 0 && budget-- > 0) {
 		rc = btree_cursor_get(&cur, &key, &val);
@@ -221,7 +208,7 @@ forget_tx(struct vos_tx *t, void *arg)
 		uint64_t val;
 
 		vos_dtx_key(&f->ids[i], buf);
-		rc = btree_lookup(dtx_tree(t->cont), &key, &val);
+		rc = btree_lookup(vos_dtx_tree(t->cont), &key, &val);
 		if (rc == -DER_NONEXIST) {
 			rc = 0;
 			continue;
@@ -232,7 +219,7 @@ forget_tx(struct vos_tx *t, void *arg)
 		if (df.state == VOS_DTX_PREPARED)
 			f->busy = true;
 		else
-			rc = btree_delete(t->tx, dtx_tree(t->cont), &key, NULL);
+			rc = btree_delete(t->tx, vos_dtx_tree(t->cont), &key, NULL);
 	}
 	return rc;
 }
@@ -263,44 +250,6 @@ vos_dtx_forget(struct vos_cont *cont, const struct vos_dtx_id *ids, uint32_t nr)
 	}
 	rc = vos_call_end(cont, rc);
 	return rc == 0 && busy ? -DER_BUSY : rc;
-}
-
-/* --- containers that are gone --- */
-
-int
-vos_dtx_forget_below(struct vos_tx *t, const uint64_t client[2], uint64_t seq, uint32_t max)
-{
-	struct vos_dtx_id at = {.client = {client[0], client[1]}};
-	struct btree_cursor cur;
-	int rc = 0;
-
-	for (; rc == 0 && max > 0; max--) {
-		uint8_t buf[VOS_DTX_KEY];
-		struct btree_key key = btree_key_buf(buf, sizeof(buf)), have;
-		struct vos_dtx_df df;
-		uint64_t val;
-
-		vos_dtx_key(&at, buf);
-		btree_cursor_init(&cur, dtx_tree(t->cont));
-		rc = btree_seek(&cur, BTREE_GT, &key);
-		if (rc == 0)
-			rc = btree_cursor_get(&cur, &have, &val);
-		if (rc == 0 && have.len != VOS_DTX_KEY)
-			rc = -DER_CSUM;
-		if (rc == 0) {
-			memcpy(buf, have.buf, sizeof(buf));
-			memcpy(&df, heap_ptr(t->heap, val), sizeof(df));
-		}
-		btree_cursor_fini(&cur);
-		if (rc != 0)
-			break;
-		vos_dtx_id_of(buf, &at);
-		if (memcmp(at.client, client, sizeof(at.client)) != 0 || at.seq >= seq)
-			break;
-		if (df.state != VOS_DTX_PREPARED)
-			rc = btree_delete(t->tx, dtx_tree(t->cont), &key, NULL);
-	}
-	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
 /* --- containers that are gone ------------------------------------------------------------ */
@@ -340,5 +289,5 @@ vos_dtx_clear(struct vos_tx *t, struct vos_cont *cont, uint32_t max, bool *ret_e
 {
 	struct clear c = {.t = t, .cont = cont};
 
-	return btree_clear(t->tx, dtx_tree(cont), max, clear_one, &c, ret_empty);
+	return btree_clear(t->tx, vos_dtx_tree(cont), max, clear_one, &c, ret_empty);
 }

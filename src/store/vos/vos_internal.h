@@ -131,7 +131,8 @@ struct vos_pool {
 	uint64_t ts_floor;       /* all below was read, as far as is known */
 	uint32_t ts_entries;
 	uint64_t owner_seq;
-	uint64_t arrival_nr; /* intents kept since it was opened */
+	uint64_t arrival_nr;          /* intents kept since it was opened */
+	struct vos_refusal *refusals; /* NULL until the heap was full (vos_refusal.c) */
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
 	uint32_t reclaim_nr;

@@ -16,8 +16,6 @@ enum { FORGET_PER_OP = 4 };
 #define CLIENT_WINDOW UINT64_MAX
 /* The client's record is touched this often, so that silence can be told. */
 #define TOUCH_UNITS (600ull * 1000000000 * HLC_UNITS_PER_NS)
-/* Clients silent for longer than this are forgotten by aggregation. */
-#define SILENT_UNITS (24ull * 3600 * 1000000000 * HLC_UNITS_PER_NS)
 
 static struct btree
 opids_of(const struct vos_cont *cont)
@@ -113,7 +111,7 @@ client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window)
 	if (!advance)
 		return 0;
 	df->client.low_window = low;
-	rc = vos_dtx_forget_below(t, id->client, low * VOS_OPID_WINDOW, FORGET_PER_OP);
+	rc = vos_refusal_forget_below(t, id->client, low * VOS_OPID_WINDOW, FORGET_PER_OP);
 	return rc != 0 ? rc : forget(t, id->client, low, FORGET_PER_OP);
 }
 
@@ -193,7 +191,7 @@ vos_opid_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_OPID_KEY], bool 
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? -DER_CSUM : rc;
 	df = *(union vos_opid_df *)heap_ptr(t->heap, val);
-	if (df.client.last_epoch + SILENT_UNITS >= now)
+	if (df.client.last_epoch + VOS_SILENT_UNITS >= now)
 		return forget(t, client, df.client.low_window, FORGET_PER_OP);
 	rc = forget(t, client, CLIENT_WINDOW, 64);
 	if (rc != 0)

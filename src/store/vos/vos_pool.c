@@ -432,6 +432,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	dev_close(pool->dev_heap);
 	vos_anchor_pool_fini(pool);
 	vos_ts_fini(pool);
+	free(pool->refusals);
 	free(pool->cache);
 	free(pool);
 }

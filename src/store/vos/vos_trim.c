@@ -90,6 +90,7 @@ pos_copy(struct vos_trim_pos *dst, const struct vos_trim_pos *src)
 	dst->hist_seg = src->hist_seg;
 	dst->objs_done = src->objs_done;
 	memcpy(dst->opid, src->opid, sizeof(dst->opid));
+	memcpy(dst->refusal, src->refusal, sizeof(dst->refusal));
 	return rc;
 }
 
@@ -540,9 +541,12 @@ step_tx(struct vos_tx *t, void *arg)
 			return 0;
 	}
 	s->more = false;
-	if (trim->mode == VOS_TRIM_BELOW)
-		return vos_opid_expire(t, trim->below, trim->next.opid, &s->more);
-	return 0;
+	if (trim->mode != VOS_TRIM_BELOW)
+		return 0;
+	rc = vos_opid_expire(t, trim->below, trim->next.opid, &s->more);
+	if (rc != 0 || s->more)
+		return rc;
+	return vos_refusal_expire(t, trim->below, trim->next.refusal, &s->more);
 }
 
 static void

@@ -5,6 +5,8 @@
 #ifndef STORE_VOS_TRIM_H
 #define STORE_VOS_TRIM_H
 
+#include "base/hlc.h"
+#include "store/vos/vos_dtx_format.h"
 #include "store/vos/vos_internal.h"
 
 enum vos_trim_mode {
@@ -42,6 +44,7 @@ struct vos_trim_pos {
 	struct vos_ord hist;
 	uint64_t hist_seg; /* the segment it belongs to */
 	uint8_t opid[VOS_OPID_KEY];
+	uint8_t refusal[VOS_DTX_KEY];
 	bool objs_done;
 };
 
@@ -99,7 +102,11 @@ int vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len);
 int vos_child_from(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
 		   enum btree_kind kind, enum btree_seek how, const struct vos_keybuf *from,
 		   struct vos_keybuf *ret_key, uint64_t *ret_off);
-/* Forget clients that were silent for long; pos starts as zeros. */
+
+/* Clients silent for longer than this are forgotten by aggregation, and so are refusals. */
+#define VOS_SILENT_UNITS (24ull * 3600 * 1000000000 * HLC_UNITS_PER_NS)
+/* A step of each; pos starts as zeros. */
 int vos_opid_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_OPID_KEY], bool *ret_more);
+int vos_refusal_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_DTX_KEY], bool *ret_more);
 
 #endif
