@@ -16,6 +16,7 @@ enum {
 	SYNC_NS = 120000,
 	/* What was written so long ago is in place everywhere, and no log depends on it. */
 	REST_SEC = 8,
+	STOP_SEC = 15,    /* an engine ends in order, whatever else is wrong */
 	ROT_ONE_IN = 8,   /* blocks */
 	FAIL_ONE_IN = 64, /* allocations, at least */
 };
@@ -127,6 +128,7 @@ power_all(struct storm *st)
 static void
 stop_in_order(struct storm *st)
 {
+	uint64_t begin_ns = sim_now_ns(st->sc.sim);
 	uint32_t idx;
 
 	if (pick(st, &idx)->engine == NULL || mem_disk_stopped(st->sc.nodes[idx].disk))
@@ -135,6 +137,7 @@ stop_in_order(struct storm *st)
 	trace_note(st, "engine %u is stopped", idx);
 	mem_disk_stop_at(st->sc.nodes[idx].disk, 0);
 	sc_stop(&st->sc, idx);
+	SC_CHECK(sim_now_ns(st->sc.sim) - begin_ns < STOP_SEC * SC_SEC);
 	st->restart_ns[idx] = sim_now_ns(st->sc.sim) + storm_roll(st, 2 * SC_SEC);
 }
 

@@ -71,6 +71,7 @@ void scene_seen(uint64_t seed);
 void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);
 void scene_unheard(uint64_t seed);
+void scene_asking(uint64_t seed);
 void scene_lossy(uint64_t seed);
 void scene_knocking(uint64_t seed);
 void scene_knocked(uint64_t seed);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "moments.h"
+#include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
 /*
@@ -119,6 +120,39 @@ scene_unheard(uint64_t seed)
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	sc_crash(&s->sc, 0); /* some are read from who was not told */
 	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	expect_all(s, DAOS_TX_NONE, 2, "after the return");
+	stage_close(s);
+}
+
+static void co_fn
+snapper(void *arg)
+{
+	struct stage *s = arg;
+	daos_epoch_t epoch;
+
+	(void)daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL);
+}
+
+/* It is stopped while it asks about these for a snapshot: that ends with the snapshot's time, not
+ * when each question has had its own. */
+void
+scene_asking(uint64_t seed)
+{
+	struct stage *s = stage_deaf(seed);
+	uint64_t begin_ns;
+
+	put_all(s, 0, 2);
+	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	sc_spawn(&s->sc, 0, snapper, s);
+	begin_ns = sim_now_ns(s->sc.sim);
+	sim_run_for(s->sc.sim, SC_SEC);
+	sc_stop(&s->sc, DEAF);
+	SC_CHECK(sim_now_ns(s->sc.sim) - begin_ns < SNAP_TAKE_MS * SC_MS);
+	sim_net_heal(s->sc.sn);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_start(&s->sc, DEAF);
+	SC_CHECK(sc_join(&s->sc, 120 * SC_SEC));
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	expect_all(s, DAOS_TX_NONE, 2, "after the return");
 	stage_close(s);
 }

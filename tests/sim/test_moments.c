@@ -21,6 +21,7 @@ static const struct sc_scene scenes[] = {
     {"cells", scene_cells},
     {"untold", scene_untold},
     {"unheard", scene_unheard},
+    {"asking", scene_asking},
     {"damaged", scene_damaged},
     {"mutual", scene_mutual},
     {"needed", scene_needed},

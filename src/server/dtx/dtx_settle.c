@@ -333,9 +333,17 @@ dtx_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_confli
 
 /* --- in the background --- */
 
-/* Ask about the intents of one container, or of an object, that are older than an epoch. */
+static bool
+is_over(const struct dtx_svc *svc, uint64_t until_ns)
+{
+	return svc->stopping || xs_now_ns(svc->xs) >= until_ns;
+}
+
+/* Ask about the intents of one container, or of an object, that are older than an epoch. No
+ * question begins after until_ns. */
 static int co_fn
-ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid, uint64_t before)
+ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid, uint64_t before,
+	  uint64_t until_ns)
 {
 	struct found *f = mem_new(struct found);
 	struct vos_dtx_id after = {{0}};
@@ -344,7 +352,7 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 
 	if (rc == 0 && vos != NULL && vos_dtx_oldest(vos) != UINT64_MAX)
 		rc = dtx_know(svc, cont);
-	while (rc == 0 && vos != NULL && !svc->stopping) {
+	while (rc == 0 && vos != NULL && !is_over(svc, until_ns)) {
 		f->cont = cont;
 		f->map_ver = cont->pool->map_ver;
 		f->stale_ver = stale_ver(svc, cont);
@@ -354,7 +362,7 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, found_add, f);
 		if (rc != 0 || f->nr == 0)
 			break;
-		for (uint32_t i = 0; i < f->nr && !svc->stopping; i++) {
+		for (uint32_t i = 0; i < f->nr && !is_over(svc, until_ns); i++) {
 			uint8_t state;
 
 			if (ask_leader(svc, cont, f, i, &state) == 0)
@@ -402,9 +410,9 @@ dtx_settle_below(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id
 	if (rc == 0 && vos != NULL)
 		rc = left_below(vos, &left);
 	while (rc == 0 && left.any) {
-		if (svc->stopping || xs_now_ns(svc->xs) >= until_ns)
+		if (is_over(svc, until_ns))
 			return -DER_AGAIN;
-		rc = ask_older(svc, cont, oid, epoch + 1);
+		rc = ask_older(svc, cont, oid, epoch + 1, until_ns);
 		if (rc == 0)
 			rc = left_below(vos, &left);
 		if (rc == 0 && left.any)
@@ -419,7 +427,8 @@ ask_container(struct dtx_svc *svc, struct cont_shard *cont)
 {
 	uint64_t now = hlc_from_ns(env_real_ns(xs_env(svc->xs)));
 	struct vos_cont *vos;
-	int rc = ask_older(svc, cont, NULL, now - DTX_ASK_AGE_MS * 1000000ull * HLC_UNITS_PER_NS);
+	int rc = ask_older(svc, cont, NULL, now - DTX_ASK_AGE_MS * 1000000ull * HLC_UNITS_PER_NS,
+			   UINT64_MAX);
 
 	if (rc == 0)
 		rc = cont_vos(cont, false, &vos);
