@@ -496,4 +496,8 @@ MUTANTS = [
     ("a block that is still being read is found in the cache", DA,
      "f == FRAME_NONE || d->frames[f].loading ? FRAME_NONE : f;", "f;", "data"),
     ("refusals are never forgotten", VD, "if (rc != 0 || a->ref->id.seq <= ABORTED_SEQS)", "if (true)", "vos_dtx"),
+    ("refusals take the reserve of a full heap", VD, "if (!heap_has_room(t->heap, RECORD_HEAP)) {", "if (t->heap == NULL) {", "vos_dtx"),
+    ("a refusal in memory outlives a later commit", "vos/vos_refusal.c",
+     "if (rc != 0) return rc == -DER_ALREADY || rc == -DER_STALE ? 0 : rc;", "if (rc == -DER_CSUM) return rc;", "vos_dtx"),
+    ("refusals of clients that are gone stay", "vos/vos_refusal.c", "df.epoch = now;", "df.epoch = 0;", "vos_dtx"),
 ]

@@ -61,6 +61,7 @@ TESTS = {
     "last-to-go": (MOMENTS, ["last-to-go"]),
     "untold": (MOMENTS, ["untold"], SEEDS),
     "unheard": (MOMENTS, ["unheard"]),
+    "asking": (MOMENTS, ["asking"]),
     "cells": (MOMENTS, ["cells"], SEEDS),
     "damaged": (MOMENTS, ["damaged"]),
     "mutual": (MOMENTS, ["mutual"]),
@@ -426,4 +427,10 @@ MUTANTS = [
      "m.flags = x->f.gives_back ? EC_GIVES_BACK : 0;", "", "ec_full"),
     ("parts of stripes are held however often they are written", VA,
      "((ver->op_kept & VOS_VER_PART) == 0 || (ver->op_kept & VOS_VER_KEPT) != 0)", "true", "ec_over"),
+    ("questions for a snapshot go on when its time is over", "../server/dtx/dtx_settle.c",
+     "i < f->nr && !is_over(svc, until_ns);", "i < f->nr && !svc->stopping;", "asking"),
+    ("a part that is gone counts as damaged if an older one is", "../server/ec/ec_local.c",
+     "== io->epoch ? -DER_CSUM : -DER_NONEXIST;", "<= io->epoch ? -DER_CSUM : -DER_NONEXIST;", "ec_group"),
+    ("two that missed a value wait for each other", "../server/ec/ec_part.c",
+     "__builtin_popcount(out | x.damaged) > (int)l->p", "__builtin_popcount(x.damaged) >= (int)l->p", "ec_repairs"),
 ]

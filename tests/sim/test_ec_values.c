@@ -590,6 +590,40 @@ needed(void)
 	free(buf);
 }
 
+/* Two engines missed a value, and a third is damaged: it is lost. They do not wait for each other,
+ * but come back with everything else. */
+static void
+missed_by_two(void)
+{
+	static struct world w;
+	uint8_t *buf = calloc(1, BIG_BYTES);
+	uint32_t nodes[4];
+	char name[64];
+	struct io io;
+
+	SC_CHECK(buf != NULL);
+	world_open(&w, 4, OC_EC_2P2G1, "missed_by_two() in test_ec_values.c");
+	sc_let_two_go(&w.sc);
+	for (uint32_t i = 0; i < 4; i++)
+		nodes[w.sc.nodes[i].rank] = i;
+	put(&w, 0, 2, buf, 100, false);
+	data_name(&w, nodes[1], name);
+	sc_stop(&w.sc, nodes[2]);
+	sc_stop(&w.sc, nodes[3]);
+	put(&w, 0, 1, buf, BIG_BYTES, false);
+	sc_stop(&w.sc, nodes[1]); /* what is read comes from the device */
+	damage(&w, nodes[1], name);
+	for (uint32_t i = 1; i < 4; i++)
+		sc_start(&w.sc, nodes[i]);
+	SC_CHECK(sc_wait_whole(&w.sc, "ec", 60 * SC_SEC));
+	io_init(&io, 1, buf, DAOS_REC_ANY, BIG_BYTES);
+	SC_CHECK(daos_obj_fetch(w.oh[0], DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, &io.sgl, NULL,
+				NULL) == -DER_DATA_LOSS);
+	SC_CHECK(get(&w, 0, 2, buf, BIG_BYTES) == 100);
+	world_close(&w);
+	free(buf);
+}
+
 /*
  * Cells are damaged under one of their checksums, and repaired: so they consist of several
  * versions. Who was away gets its own from them all the same.
@@ -883,6 +917,7 @@ static void
 scene_repairs(uint64_t seed)
 {
 	left_over();
+	missed_by_two();
 	repaired(1);
 	repaired(3);
 }

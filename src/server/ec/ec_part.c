@@ -68,7 +68,7 @@ ec_part_compute(struct ec_bound *b, const struct ec_key *key, uint64_t epoch, ui
 	struct gather x = {.b = b, .key = key, .epoch = epoch, .whole = whole};
 	const struct ec_layout *l = &b->g.l;
 	uint64_t max = ec_part_max(l, whole);
-	uint32_t left = ((1u << (l->k + l->p)) - 1) & ~(b->away | 1u << b->g.me);
+	uint32_t out = b->away | 1u << b->g.me, left = ((1u << (l->k + l->p)) - 1) & ~out;
 	uint8_t *all;
 	int rc;
 
@@ -85,7 +85,7 @@ ec_part_compute(struct ec_bound *b, const struct ec_key *key, uint64_t epoch, ui
 	else if (x.gone)
 		rc = -DER_NONEXIST;
 	else
-		rc = __builtin_popcount(x.damaged) >= (int)l->p ? -DER_DATA_LOSS : -DER_AGAIN;
+		rc = __builtin_popcount(out | x.damaged) > (int)l->p ? -DER_DATA_LOSS : -DER_AGAIN;
 	if (rc == 0) {
 		memcpy(buf, x.cells[b->g.me], ec_part_bytes(l, whole, b->g.me));
 		b->g.stats->rebuilt_nr++;

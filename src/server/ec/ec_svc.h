@@ -83,7 +83,7 @@ int co_fn ec_look_again(struct ec_svc *svc, struct cont_shard *cont, const struc
 /*
  * What this member keeps of a single value of `whole` bytes that was written at epoch, computed
  * from the parts of others. -DER_NONEXIST: others have let go of it, so a newer one has taken its
- * place; -DER_DATA_LOSS: more of them are damaged than the class bears; -DER_AGAIN.
+ * place; -DER_DATA_LOSS: more of them are damaged or absent than the class bears; -DER_AGAIN.
  */
 int co_fn ec_part_compute(struct ec_bound *b, const struct ec_key *key, uint64_t epoch,
 			  uint32_t whole, uint8_t *buf);

@@ -11,6 +11,8 @@
  */
 #include "store/vos/test_vos_util.h"
 
+#include <daos_prop.h>
+
 #include "base/hash.h"
 #include "base/mem.h"
 #include "server/ec/ec_internal.h"
@@ -965,6 +967,46 @@ proven(void *arg)
 	return 0;
 }
 
+/* A part that was let go of is not there, though an older one that is read in its place is damaged.
+ */
+static int
+let_go(void *arg)
+{
+	static const struct vos_cont_conf conf = {.csum_type = DAOS_PROP_CO_CSUM_CRC32,
+						  .csum_chunk = 32 << 10};
+	static const uuid_t other = {4};
+	uint8_t buf[100];
+	daos_iod_t iod = {.iod_name = akey,
+			  .iod_type = DAOS_IOD_SINGLE,
+			  .iod_size = sizeof(buf),
+			  .iod_flags = vos_iod_part_of(2 * sizeof(buf)),
+			  .iod_nr = 1};
+	struct vos_io io = {
+	    .oid = oid_of(0), .epoch = 10, .dkey = &dkey, .iods = &iod, .iod_nr = 1, .lost = true};
+	struct group *g = arg;
+	struct vos_update *up;
+	struct vos_cont *cont;
+
+	check_rc(group_open(g), 0);
+	check_rc(vos_cont_create_with(g->shard[0].pool, other, &conf), 0);
+	check_rc(vos_cont_open(g->shard[0].pool, other, &cont), 0);
+	check_rc(vos_update_begin(cont, &io, &up), 0);
+	check_rc(vos_update_end(up), 0);
+	for (uint64_t epoch = 10; epoch <= 11; epoch++)
+		check_rc(ec_local_part(cont, &io.oid, &key, epoch, 2 * sizeof(buf), sizeof(buf),
+				       buf, NULL, NULL),
+			 epoch == 10 ? -DER_CSUM : -DER_NONEXIST);
+	vos_cont_close(cont);
+	group_close(g);
+	return 0;
+}
+
+static void
+test_let_go(void **state)
+{
+	run(1, let_go);
+}
+
 static void
 test_lost(void **state)
 {
@@ -986,6 +1028,7 @@ main(void)
 	    cmocka_unit_test(test_walk),
 	    cmocka_unit_test(test_lost),
 	    cmocka_unit_test(test_proven),
+	    cmocka_unit_test(test_let_go),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

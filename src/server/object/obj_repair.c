@@ -441,6 +441,8 @@ mend_own(struct mend *m, bool told)
 		rc = ec_part_compute(b, &key, d->epoch, m->seen.whole, buf);
 		if (rc == -DER_NONEXIST) /* to who is told a newer one is about to come */
 			return told ? -DER_AGAIN : part_drop(m, &io);
+		if (rc == -DER_DATA_LOSS && b->away != 0)
+			return -DER_AGAIN;
 	}
 	if (rc == 0 && !d->single && d->recx.rx_idx < EC_PARITY_BIT)
 		rc = obj_epoch_next(m->svc, &epoch);
