@@ -499,5 +499,5 @@ MUTANTS = [
     ("refusals take the reserve of a full heap", VD, "if (!heap_has_room(t->heap, RECORD_HEAP)) {", "if (t->heap == NULL) {", "vos_dtx"),
     ("a refusal in memory outlives a later commit", "vos/vos_refusal.c",
      "if (rc != 0) return rc == -DER_ALREADY || rc == -DER_STALE ? 0 : rc;", "if (rc == -DER_CSUM) return rc;", "vos_dtx"),
-    ("refusals of clients that are gone stay", "vos/vos_refusal.c", "df.epoch = now;", "df.epoch = 0;", "vos_dtx"),
+    ("refusals of clients that are gone stay", "vos/vos_refusal.c", "now - df.epoch > VOS_SILENT_UNITS", "now - df.epoch > 2 * VOS_SILENT_UNITS", "vos_dtx"),
 ]

@@ -981,52 +981,85 @@ test_refused_main(void *arg)
 	return 0;
 }
 
+static uint64_t still_ns;
+
+static uint64_t
+still_clock(void *ctx)
+{
+	return still_ns;
+}
+
+static int co_fn
+fill_up(struct fix *f, const char *prefix)
+{
+	static char data[3000];
+	char name[32];
+	int rc = 0;
+
+	for (int i = 0; rc == 0; i++) {
+		snprintf(name, sizeof(name), "%s%d", prefix, i);
+		rc = tput(f->cont, f->oid, 2000 + i, 0, skey(name), "a", NULL, sizeof(data), data,
+			  sizeof(data), NULL);
+	}
+	return rc;
+}
+
 /* Nor do many clients in a full pool take what is kept for removing, and for deciding. */
 static int
 test_refused_full_main(void *arg)
 {
-	enum { CLIENTS = 40, EACH = 500 };
-	static char data[3000];
+	enum { CLIENTS = 40, REMOVALS = 6000, NOTES_MAX = 65536 };
+	static struct clock_ops still = {.mono_ns = still_clock};
 	struct fix *f = arg;
+	const struct clock_ops *clock = f->t.env.clock;
 	struct vos_conflict c;
-	char name[32];
-	int rc = 0;
 
 	check_rc(prep(f, dref(1, 1, 1000), "held", "a", SINGLE, 100, 0, 'x', &c), 0);
-	for (int i = 0; rc == 0; i++) {
-		snprintf(name, sizeof(name), "fill%d", i);
-		rc = tput(f->cont, f->oid, 2000 + i, 0, skey(name), "a", NULL, sizeof(data), data,
-			  sizeof(data), NULL);
-	}
-	check_rc(rc, -DER_NOSPACE);
-	for (uint32_t i = 0; i < CLIENTS * EACH; i++) {
-		struct vos_dtx_ref ref = dref(1 + i / CLIENTS, 1, 0);
-
-		ref.id.client[0] = 1000 + i % CLIENTS;
-		check_rc(vos_dtx_abort(f->cont, &ref), 0);
-	}
-	check_rc(vos_dtx_abort(f->cont, REF(1, 1, 0)), 0);
-	/* they hold all the same, and a later attempt is another matter */
+	check_rc(fill_up(f, "fill"), -DER_NOSPACE);
+	still.real_ns = clock->real_ns;
+	still_ns = env_mono_ns(&f->t.env);
+	f->t.env.clock = &still;
 	check_rc(vos_dtx_abort(f->cont, REF(2, 5, 0)), 0);
 	check_rc(vos_dtx_abort(f->cont, REF(2, 3, 0)), 0);
+	/* some had found room here; at last there are too many to remember */
+	for (uint32_t i = 1; i <= NOTES_MAX; i++) {
+		struct vos_dtx_ref ref = dref(1 + i / CLIENTS, 1, 80000);
+
+		ref.id.client[0] = 1000 + i % CLIENTS;
+		if (i < REMOVALS)
+			check_rc(punch_dkey(f, ref, "fill1", 0, &c), 0);
+		check_rc(vos_dtx_abort(f->cont, &ref), i < NOTES_MAX ? 0 : -DER_AGAIN);
+	}
+	check_rc(vos_dtx_abort(f->cont, REF(1, 1, 0)), 0);
+	check(state_of(f, 1) == VOS_DTX_ABORTED);
+	/* the first holds all the same */
 	check(state_of(f, 2) == VOS_DTX_ABORTED && state_of(f, 3) == VOS_DTX_UNKNOWN);
 	check_rc(punch_dkey(f, dref(2, 5, 90000), "fill0", 0, &c), -DER_STALE);
+	/* later there is place for others */
+	check_rc(fill_up(f, "more"), -DER_NOSPACE); /* what was held for the intent */
+	check_rc(vos_dtx_abort(f->cont, REF(6000, 1, 0)), -DER_AGAIN);
+	still_ns += 30000000000ull;
+	check_rc(vos_dtx_abort(f->cont, REF(6000, 1, 0)), 0);
+	/* a later attempt is another matter */
+	check_rc(vos_dtx_abort(f->cont, REF(2, 5, 0)), 0);
 	check_rc(punch_dkey(f, dref(2, 6, 90000), "fill0", 0, &c), 0);
 	check_rc(vos_dtx_commit(f->cont, REF(2, 6, 0)), 0);
 	check(state_of(f, 2) == VOS_DTX_COMMITTED);
 	check_rc(vos_ids_note(f->cont, &(struct vos_opid){{77, 88}, 5000, 5000}, 90001), 0);
 	check(state_of(f, 2) == VOS_DTX_FORGOTTEN);
+	f->t.env.clock = clock;
 	return vos_pool_verify(f->t.pool);
 }
 
 static int co_fn
-aggregate_at(struct fix *f, uint64_t hours)
+aggregate_in(struct fix *f, uint64_t hours)
 {
 	bool more = true;
 	int rc = 0;
 
 	while (rc == 0 && more)
-		rc = vos_aggregate(f->cont, hlc_from_ns(HLC_EPOCH_NS + hours * 3600000000000ull),
+		rc = vos_aggregate(f->cont,
+				   hlc_from_ns(env_real_ns(&f->t.env) + hours * 3600000000000ull),
 				   NULL, 0, 1000000000, &more);
 	return rc;
 }
@@ -1040,16 +1073,15 @@ test_refused_silent_main(void *arg)
 	struct fix *f = arg;
 	struct vos_conflict c;
 
-	check_rc(aggregate_at(f, 50), 0);
+	check_rc(aggregate_in(f, 0), 0);
 	vos_pool_space(f->t.pool, &before);
 	for (uint64_t seq = 1; seq <= NR; seq++)
 		check_rc(vos_dtx_abort(f->cont, REF(seq, UINT64_MAX, 0)), 0);
 	check_rc(punch_dkey(f, dref(NR + 1, 1, UINT64_MAX - 1), "d", 0, &c), 0);
-	check_rc(aggregate_at(f, 100), 0);
 	check_rc(reopen(f), 0);
-	check_rc(aggregate_at(f, 123), 0);
+	check_rc(aggregate_in(f, 23), 0);
 	check(state_of(f, 1) == VOS_DTX_ABORTED && state_of(f, NR) == VOS_DTX_ABORTED);
-	check_rc(aggregate_at(f, 125), 0);
+	check_rc(aggregate_in(f, 25), 0);
 	check(state_of(f, 1) == VOS_DTX_UNKNOWN && state_of(f, NR) == VOS_DTX_UNKNOWN);
 	check(state_of(f, NR + 1) == VOS_DTX_PREPARED);
 	vos_pool_space(f->t.pool, &after);

@@ -339,6 +339,9 @@ int co_fn vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32
 uint64_t vos_fetch_size(const struct vos_fetch *f, uint32_t iod_idx);
 /* Epoch of the version of a single value; 0 = nothing there. */
 uint64_t vos_fetch_epoch(const struct vos_fetch *f, uint32_t iod_idx);
+/* The same without a fetch, also if its data are damaged: of the first iod, as VOS_FETCH_VERSION.
+ */
+int co_fn vos_single_epoch(struct vos_cont *cont, const struct vos_io *io, uint64_t *ret_epoch);
 const struct iovec *vos_fetch_iov(const struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_nr);
 const daos_recx_t *vos_fetch_recxs(const struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_nr);
 /* With VOS_FETCH_NEED_SUMS: one checksum for each chunk that each extent asked for touches, over
@@ -668,7 +671,8 @@ int co_fn vos_dtx_sync(struct vos_cont *cont);
 void vos_dtx_unled(struct vos_cont *cont, const struct vos_dtx_id *id);
 /* Drop attempts up to this one and refuse them from now on, whether one is prepared here or not. 0
  * too when a newer attempt is prepared, which stays. -DER_MISMATCH: committed. Never fails for want
- * of space: in a full heap what was not prepared is refused only while the pool is open. */
+ * of space: in a full heap it is refused for 20 s at least, while the pool is open; -DER_AGAIN if
+ * there are too many of those, and nothing is prepared. */
 int co_fn vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 
 /* What an intent touches. */
@@ -681,7 +685,7 @@ struct vos_dtx_key {
 	bool punch;
 };
 struct vos_dtx_info {
-	struct vos_dtx_ref ref; /* epoch: of the intent, or of the commit */
+	struct vos_dtx_ref ref; /* epoch: of the intent, or the time of the abort */
 	enum vos_dtx_state state;
 	/* PREPARED; in callbacks only */
 	const void *part;

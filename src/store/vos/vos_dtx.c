@@ -17,6 +17,7 @@
 #include "store/vos/vos_update.h"
 
 #include "base/err.h"
+#include "base/hlc.h"
 #include "base/log.h"
 
 enum {
@@ -733,12 +734,17 @@ abort_tx(struct vos_tx *t, void *arg)
 	if (below)
 		return record_del(t, &a->ref->id);
 	if (!heap_has_room(t->heap, RECORD_HEAP)) {
+		int noted = vos_refusal_note(t->cont, a->ref);
+
+		/* a record that is there can be changed without room */
 		rc = record_find(t->cont, &a->ref->id, &off);
 		if (rc != 0)
-			return rc == -DER_NONEXIST ? vos_refusal_note(t->cont, a->ref) : rc;
+			return rc == -DER_NONEXIST ? noted : rc;
+		if (noted == 0)
+			return record_del(t, &a->ref->id);
 	}
 	df = (struct vos_dtx_df){
-	    .epoch = df.epoch,
+	    .epoch = hlc_from_ns(env_real_ns(xs_env(t->pool->xs))),
 	    .map_ver = a->ref->map_ver,
 	    .attempt = a->ref->attempt,
 	    .low_seq = df.low_seq,

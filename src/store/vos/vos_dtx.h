@@ -174,7 +174,7 @@ int vos_dtx_clear(struct vos_tx *t, struct vos_cont *cont, uint32_t max, bool *r
 
 /* --- aborted attempts (vos_refusal.c) --------------------------------------------------------- */
 
-/* Refuse attempts up to this one without a record. */
+/* Refuse attempts up to this one without a record. -DER_AGAIN: too many are, for now. */
 int vos_refusal_note(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 /* *df becomes the record that such a note stands for, if there is one. */
 int vos_refusal_find(const struct vos_cont *cont, const struct vos_dtx_id *id,

@@ -19,7 +19,7 @@ enum { VOS_INTENT_VERSION = 2 };
 /* Tree of a container: LEX, key client (16) | sequence big-endian (8). */
 enum { VOS_DTX_KEY = 24 };
 struct vos_dtx_df {
-	uint64_t epoch; /* of the intent; without one 0, then of the first aggregation since */
+	uint64_t epoch; /* of the intent; ABORTED: the time of that */
 	uint64_t attempt;
 	uint64_t low_seq; /* the client's mark */
 	uint64_t body;    /* PREPARED: first vos_body_df */

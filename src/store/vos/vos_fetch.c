@@ -975,6 +975,19 @@ vos_fetch_epoch(const struct vos_fetch *f, uint32_t iod_idx)
 	return f->iods[iod_idx].epoch;
 }
 
+int co_fn
+vos_single_epoch(struct vos_cont *cont, const struct vos_io *io, uint64_t *ret_epoch)
+{
+	struct vos_fetch *f;
+	int rc = vos_fetch_begin(cont, io, VOS_FETCH_VERSION | VOS_FETCH_SIZE_ONLY, &f);
+
+	if (rc != 0)
+		return rc;
+	*ret_epoch = vos_fetch_epoch(f, 0);
+	vos_fetch_end(f);
+	return 0;
+}
+
 const struct iovec *
 vos_fetch_iov(const struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_nr)
 {

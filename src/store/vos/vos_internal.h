@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/htable.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "runtime/co.h"
@@ -131,8 +132,10 @@ struct vos_pool {
 	uint64_t ts_floor;       /* all below was read, as far as is known */
 	uint32_t ts_entries;
 	uint64_t owner_seq;
-	uint64_t arrival_nr;          /* intents kept since it was opened */
-	struct vos_refusal *refusals; /* NULL until the heap was full (vos_refusal.c) */
+	uint64_t arrival_nr; /* intents kept since it was opened */
+	/* aborts that found no room for a record (vos_refusal.c) */
+	struct htable refusals;
+	struct list refusals_by_age;
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
 	uint32_t reclaim_nr;
@@ -675,6 +678,11 @@ vos_ver_ord(const struct vos_ver_df *ver)
 {
 	return (struct vos_ord){.epoch = ver->epoch, .op = ver->op_kept & ~(uint32_t)VOS_VER_BITS};
 }
+
+/* --- aborted attempts (vos_refusal.c) --------------------------------------------------------- */
+
+void vos_refusal_init(struct vos_pool *pool);
+void vos_refusal_fini(struct vos_pool *pool);
 
 /* --- identities of operations (vos_opid.c) --------------------------------------------------- */
 

@@ -432,7 +432,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	dev_close(pool->dev_heap);
 	vos_anchor_pool_fini(pool);
 	vos_ts_fini(pool);
-	free(pool->refusals);
+	vos_refusal_fini(pool);
 	free(pool->cache);
 	free(pool);
 }
@@ -470,6 +470,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	pool->ts_floor = conf->ts_floor;
 	pool->ts_entries = conf->ts_entries;
 	list_init(&pool->conts);
+	vos_refusal_init(pool);
 	list_init(&pool->update_free);
 	list_init(&pool->fetch_free);
 	list_init(&pool->reclaim);

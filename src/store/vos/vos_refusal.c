@@ -2,13 +2,13 @@
  * Attempts that were aborted: a late copy of their prepare is refused.
  *
  * An abort leaves a record in the container's tree. That goes when its client's mark passes, with a
- * later refusal of the same client, or, since the client may never come again, a day after
- * aggregation first saw it.
+ * later refusal of the same client, or, since the client may never come again, with an aggregation
+ * a day later.
  *
  * In a full heap everybody is refused all the time. Records of that would take the reserve, and
- * then nothing could be removed or decided any more. So where an abort finds no record to change
- * and no ordinary room, it is noted in memory: by identity, the latest of each slot. A restart
- * forgets these, and no message from before it arrives afterwards.
+ * then nothing could be removed or decided any more. So without ordinary room an abort is noted in
+ * memory instead, for longer than an attempt or a message lives. A restart forgets these notes, and
+ * no message from before it arrives afterwards.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_dtx.h"
@@ -16,43 +16,103 @@
 
 #include "base/hash.h"
 
-enum { REFUSAL_SLOTS = 4096, EXPIRE_TURN = 16 };
+enum { NOTES_MAX = 65536, NOTE_LIFE_MS = 20000, EXPIRE_TURN = 16 };
 
-struct vos_refusal {
+struct note {
+	struct hnode node;
+	struct list link; /* the oldest first */
 	uint64_t cont_id;
+	uint64_t until_ns;
 	struct vos_dtx_ref ref;
 };
 
 /* --- in memory --- */
 
-static struct vos_refusal *
-slot_of(const struct vos_pool *pool, const struct vos_dtx_id *id)
+static uint64_t
+id_hash(const struct vos_dtx_id *id)
 {
-	uint64_t hash = hash_combine(hash_combine(id->client[0], id->client[1]), id->seq);
+	return hash_combine(hash_combine(id->client[0], id->client[1]), id->seq);
+}
 
-	return &pool->refusals[hash % REFUSAL_SLOTS];
+static struct note *
+note_find(const struct vos_cont *cont, const struct vos_dtx_id *id)
+{
+	struct hnode *n = htable_first(&cont->pool->refusals, id_hash(id));
+
+	for (; n != NULL; n = htable_next(n)) {
+		struct note *note = container_of(n, struct note, node);
+
+		if (note->cont_id == cont->id && vos_dtx_id_cmp(&note->ref.id, id) == 0)
+			return note;
+	}
+	return NULL;
+}
+
+static void
+note_free(struct vos_pool *pool, struct note *note)
+{
+	htable_remove(&pool->refusals, &note->node);
+	list_del(&note->link);
+	free(note);
+}
+
+static void
+notes_end(struct vos_pool *pool, uint64_t now_ns)
+{
+	struct note *note;
+
+	while ((note = list_first(&pool->refusals_by_age, struct note, link)) != NULL &&
+	       note->until_ns <= now_ns)
+		note_free(pool, note);
+}
+
+void
+vos_refusal_init(struct vos_pool *pool)
+{
+	htable_init(&pool->refusals);
+	list_init(&pool->refusals_by_age);
+}
+
+void
+vos_refusal_fini(struct vos_pool *pool)
+{
+	notes_end(pool, UINT64_MAX);
+	htable_fini(&pool->refusals);
 }
 
 int
 vos_refusal_note(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 {
 	struct vos_pool *pool = cont->pool;
+	uint64_t now_ns = env_mono_ns(xs_env(pool->xs));
+	struct note *note;
 
-	if (pool->refusals == NULL)
-		pool->refusals = mem_calloc(REFUSAL_SLOTS, sizeof(*pool->refusals));
-	if (pool->refusals == NULL)
-		return -DER_NOMEM;
-	*slot_of(pool, &ref->id) = (struct vos_refusal){.cont_id = cont->id, .ref = *ref};
+	notes_end(pool, now_ns);
+	note = note_find(cont, &ref->id);
+	if (note != NULL) {
+		list_del(&note->link);
+	} else {
+		if (htable_nr(&pool->refusals) == NOTES_MAX)
+			return -DER_AGAIN;
+		note = mem_new(struct note);
+		if (note == NULL)
+			return -DER_NOMEM;
+		htable_insert(&pool->refusals, &note->node, id_hash(&ref->id));
+	}
+	note->cont_id = cont->id;
+	note->until_ns = now_ns + NOTE_LIFE_MS * 1000000ull;
+	note->ref = *ref;
+	list_push_back(&pool->refusals_by_age, &note->link);
 	return 0;
 }
 
 int
 vos_refusal_find(const struct vos_cont *cont, const struct vos_dtx_id *id, struct vos_dtx_df *df)
 {
-	const struct vos_refusal *r = cont->pool->refusals != NULL ? slot_of(cont->pool, id) : NULL;
+	const struct note *r = htable_nr(&cont->pool->refusals) > 0 ? note_find(cont, id) : NULL;
 	int rc;
 
-	if (r == NULL || r->cont_id != cont->id || vos_dtx_id_cmp(&r->ref.id, id) != 0)
+	if (r == NULL)
 		return 0;
 	/* a later attempt may have been committed */
 	rc = vos_opid_known(cont, id->client, id->seq);
@@ -121,18 +181,14 @@ vos_refusal_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_DTX_KEY], boo
 	struct btree_key key = btree_key_buf(pos, VOS_DTX_KEY);
 	int rc = 0;
 
+	notes_end(t->pool, env_mono_ns(xs_env(t->pool->xs)));
 	for (uint32_t n = 0; rc == 0 && n < EXPIRE_TURN; n++) {
 		struct vos_dtx_df df;
 
 		rc = record_next(t, pos, &df);
-		if (rc != 0 || df.state == VOS_DTX_PREPARED)
-			continue;
-		if (df.epoch == 0) {
-			df.epoch = now;
-			rc = btree_upsert(t->tx, vos_dtx_tree(t->cont), &key, &df, NULL);
-		} else if (df.epoch < now && now - df.epoch > VOS_SILENT_UNITS) {
+		if (rc == 0 && df.state != VOS_DTX_PREPARED && df.epoch < now &&
+		    now - df.epoch > VOS_SILENT_UNITS)
 			rc = btree_delete(t->tx, vos_dtx_tree(t->cont), &key, NULL);
-		}
 	}
 	*ret_more = rc == 0;
 	return rc == -DER_NONEXIST ? 0 : rc;
