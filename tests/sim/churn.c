@@ -11,24 +11,6 @@
 
 enum { CHURN_BYTES = 16 << 20, LEFT_SEC = 120 };
 
-static int co_fn
-destroy_pool(struct sc *sc, const char *label)
-{
-	Mgmt__PoolDestroyReq req = MGMT__POOL_DESTROY_REQ__INIT;
-	struct ms_cmd cmd;
-	int rc;
-
-	ms_cmd_begin(sc->admin_ms, &cmd);
-	req.id = &cmd.id;
-	req.pool = (char *)label;
-	req.force = true;
-	req.recursive = true;
-	rc = ms_call(sc->admin_ms, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL,
-		     xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
-	ms_cmd_end(&cmd);
-	return rc;
-}
-
 static void co_fn
 run(void *arg)
 {
@@ -48,7 +30,7 @@ run(void *arg)
 		}
 		co_sleep_ns(700 * SC_MS);
 		do {
-			rc = destroy_pool(ch->sc, label);
+			rc = sc_pool_destroy_co(ch->sc, label);
 		} while (rc == -DER_TIMEDOUT);
 		if (rc != 0 && rc != -DER_NONEXIST)
 			sc_fail_rc(__FILE__, __LINE__, "destroying a pool", rc);

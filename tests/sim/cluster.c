@@ -298,6 +298,24 @@ sc_pool_create(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nv
 	return sc_admin(sc, pool_create, &c);
 }
 
+int co_fn
+sc_pool_destroy_co(struct sc *sc, void *label)
+{
+	Mgmt__PoolDestroyReq req = MGMT__POOL_DESTROY_REQ__INIT;
+	struct ms_cmd cmd;
+	int rc;
+
+	ms_cmd_begin(sc->admin_ms, &cmd);
+	req.id = &cmd.id;
+	req.pool = label;
+	req.force = true;
+	req.recursive = true;
+	rc = ms_call(sc->admin_ms, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL,
+		     xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
+	ms_cmd_end(&cmd);
+	return rc;
+}
+
 struct whole_ask {
 	const char *pool;
 	struct sc_whole *whole;

@@ -34,6 +34,8 @@ struct stage *stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses
 			      const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr,
 			      uint64_t nvme_bytes);
 void stage_close(struct stage *s);
+/* Of that only what the clients do. */
+void stage_leave(struct stage *s);
 /* The first three ranks have the replicas of the management service, which needs two of them. */
 uint32_t node_of(const struct stage *s, uint32_t rank);
 
@@ -72,6 +74,7 @@ void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);
 void scene_unheard(uint64_t seed);
 void scene_asking(uint64_t seed);
+void scene_asking_destroyed(uint64_t seed);
 void scene_lossy(uint64_t seed);
 void scene_knocking(uint64_t seed);
 void scene_knocked(uint64_t seed);
@@ -81,6 +84,7 @@ void scene_garbled(uint64_t seed);
 /* moments_missed.c */
 void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);
+void scene_held_back(uint64_t seed);
 void scene_much(uint64_t seed);
 void scene_midst(uint64_t seed);
 void scene_combed(uint64_t seed);

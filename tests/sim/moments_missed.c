@@ -27,6 +27,39 @@ take_over(struct stage *s)
 	sim_run_for(s->sc.sim, 8 * SC_SEC);
 }
 
+/* --- what was kept for it --- */
+
+static uint64_t
+scm_used(struct stage *s)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[0].engine->targets[0].pools);
+	struct vos_space space;
+
+	vos_pool_space(container_of(n, struct pool_shard, node)->vos, &space);
+	return space.scm_used;
+}
+
+/* Marks of what was removed stay for it, for long; then they go, though nobody writes any more. */
+void
+scene_held_back(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, OBJ_MAX);
+	uint64_t held;
+
+	put_all(s, 0, 1);
+	leave(s);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(daos_obj_punch(s->objs[i].oh[0], DAOS_TX_NONE, 0, NULL));
+	sim_run_for(s->sc.sim, 100 * SC_SEC);
+	held = scm_used(s);
+	sc_start(&s->sc, AWAY);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	SC_CHECK(scm_used(s) + OBJ_MAX * 32 < held);
+	stage_close(s);
+}
+
 /* --- records of another size --- */
 
 enum clearing { BY_EXTENT, BY_AKEY, BY_DKEY, BY_OBJECT, CLEARING_NR };

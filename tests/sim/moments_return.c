@@ -1,9 +1,11 @@
 /* Scenes about an engine that comes back: it gets in, and gets all that it lacks. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "moments.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 
 /*
  * An engine is away while changes are made whose answers get lost, and others that overwrite them.
@@ -155,6 +157,26 @@ scene_asking(uint64_t seed)
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	expect_all(s, DAOS_TX_NONE, 2, "after the return");
 	stage_close(s);
+}
+
+/* Nor do the questions that it asks by itself hold up the end of the pool. */
+void
+scene_asking_destroyed(uint64_t seed)
+{
+	struct stage *s = stage_deaf(seed);
+	uint64_t begin_ns;
+
+	put_all(s, 0, 2);
+	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	stage_leave(s);
+	begin_ns = sim_now_ns(s->sc.sim);
+	SC_RC(sc_admin(&s->sc, sc_pool_destroy_co, "tank"));
+	while (pool_tab_first(&s->sc.nodes[DEAF].engine->targets[0].pools) != NULL)
+		sim_run_for(s->sc.sim, 100 * SC_MS);
+	SC_CHECK(sim_now_ns(s->sc.sim) - begin_ns < 6 * SC_SEC);
+	sc_close(&s->sc);
+	free(s);
 }
 
 static bool

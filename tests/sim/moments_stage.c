@@ -130,7 +130,7 @@ stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses, const daos_o
 }
 
 void
-stage_close(struct stage *s)
+stage_leave(struct stage *s)
 {
 	for (uint32_t i = 0; i < s->obj_nr; i++) {
 		for (uint32_t c = 0; c < CLIENT_NR; c++) {
@@ -139,6 +139,12 @@ stage_close(struct stage *s)
 		}
 	}
 	sc_disconnect(&s->sc);
+}
+
+void
+stage_close(struct stage *s)
+{
+	stage_leave(s);
 	sc_close(&s->sc);
 	free(s);
 }

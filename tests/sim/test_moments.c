@@ -22,6 +22,8 @@ static const struct sc_scene scenes[] = {
     {"untold", scene_untold},
     {"unheard", scene_unheard},
     {"asking", scene_asking},
+    {"asking-destroyed", scene_asking_destroyed},
+    {"held-back", scene_held_back},
     {"damaged", scene_damaged},
     {"mutual", scene_mutual},
     {"needed", scene_needed},

@@ -75,6 +75,12 @@ void cont_tab_set_key(struct cont_tab *tab, const uint8_t key[CAP_KEY_BYTES]);
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
 	       uint64_t rights, uint64_t now_ms, struct cont_shard **ret_cont);
 void cont_leave(struct cont_shard *cont);
+/* It, or its pool, is on the way out: long work in the background should leave. */
+static inline bool
+cont_closing(const struct cont_shard *cont)
+{
+	return cont->dead || cont->pool->state != POOL_SHARD_OPEN;
+}
 /* The same for messages between engines, which carry no capability. -DER_NO_HDL: destroyed, or the
  * pool is not here; -DER_AGAIN. */
 int cont_enter_known(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid,

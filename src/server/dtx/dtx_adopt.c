@@ -292,7 +292,10 @@ adopt_one(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_id 
 	if (rc != 0)
 		return rc;
 	co_mutex_lock(&cont->settling);
-	rc = adopt_locked(svc, cont, id, instead);
+	/* many may have waited, and each would wait for answers that it cannot use any more */
+	rc = cont_closing(cont) || !svc->ops->may_serve(svc->ops_arg)
+		 ? -DER_AGAIN
+		 : adopt_locked(svc, cont, id, instead);
 	co_mutex_unlock(&cont->settling);
 	return rc;
 }

@@ -334,9 +334,9 @@ dtx_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_confli
 /* --- in the background --- */
 
 static bool
-is_over(const struct dtx_svc *svc, uint64_t until_ns)
+is_over(const struct dtx_svc *svc, const struct cont_shard *cont, uint64_t until_ns)
 {
-	return svc->stopping || xs_now_ns(svc->xs) >= until_ns;
+	return svc->stopping || cont_closing(cont) || xs_now_ns(svc->xs) >= until_ns;
 }
 
 /* Ask about the intents of one container, or of an object, that are older than an epoch. No
@@ -352,7 +352,7 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 
 	if (rc == 0 && vos != NULL && vos_dtx_oldest(vos) != UINT64_MAX)
 		rc = dtx_know(svc, cont);
-	while (rc == 0 && vos != NULL && !is_over(svc, until_ns)) {
+	while (rc == 0 && vos != NULL && !is_over(svc, cont, until_ns)) {
 		f->cont = cont;
 		f->map_ver = cont->pool->map_ver;
 		f->stale_ver = stale_ver(svc, cont);
@@ -362,7 +362,7 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, found_add, f);
 		if (rc != 0 || f->nr == 0)
 			break;
-		for (uint32_t i = 0; i < f->nr && !is_over(svc, until_ns); i++) {
+		for (uint32_t i = 0; i < f->nr && !is_over(svc, cont, until_ns); i++) {
 			uint8_t state;
 
 			if (ask_leader(svc, cont, f, i, &state) == 0)
@@ -410,7 +410,7 @@ dtx_settle_below(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id
 	if (rc == 0 && vos != NULL)
 		rc = left_below(vos, &left);
 	while (rc == 0 && left.any) {
-		if (is_over(svc, until_ns))
+		if (is_over(svc, cont, until_ns))
 			return -DER_AGAIN;
 		rc = ask_older(svc, cont, oid, epoch + 1, until_ns);
 		if (rc == 0)

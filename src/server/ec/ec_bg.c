@@ -480,7 +480,7 @@ fold_akey(struct ec_bound *b, const struct ec_key *key, void *arg)
 	uint64_t stripe;
 	int rc = b->svc->stopping ? -DER_CANCELED : 0;
 
-	for (stripe = 0; rc == 0 && !b->svc->stopping; stripe++) {
+	for (stripe = 0; rc == 0 && !b->svc->stopping && !cont_closing(b->cont); stripe++) {
 		enum ec_step step = EC_STEP_NONE;
 
 		rc = ec_fold_next(&b->g, key, &stripe);

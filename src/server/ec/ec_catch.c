@@ -99,7 +99,7 @@ is_needless(const struct cell *c, bool released)
 static bool
 is_over(const struct ec_bound *b)
 {
-	return b->svc->stopping || b->cont->pool->map_ver != b->map_ver;
+	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
 }
 
 /* Is there no hope? Where there are no checksums what is damaged is no value but the index. Who

@@ -32,14 +32,10 @@ have_decided(const struct ec_ops *ops, void *arg, const struct vos_conflict *con
 static int co_fn
 damaged_or_gone(struct vos_cont *vos, const struct vos_io *io)
 {
-	struct vos_fetch *f;
-	int rc = vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_SIZE_ONLY, &f);
+	uint64_t epoch;
+	int rc = vos_single_epoch(vos, io, &epoch);
 
-	if (rc != 0)
-		return rc;
-	rc = vos_fetch_epoch(f, 0) == io->epoch ? -DER_CSUM : -DER_NONEXIST;
-	vos_fetch_end(f);
-	return rc;
+	return rc != 0 ? rc : epoch == io->epoch ? -DER_CSUM : -DER_NONEXIST;
 }
 
 /* size: of a record or single value; len: bytes in all. */

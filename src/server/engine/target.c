@@ -327,6 +327,15 @@ agg_below(const struct target *t, const struct pool_shard *pool)
 	return below;
 }
 
+static bool
+somebody_lacks(const struct pool_shard *pool)
+{
+	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++)
+		if (pool_map_target(pool->map, i)->lacks_from != 0)
+			return true;
+	return false;
+}
+
 /* Trim one container; it is entered. Returns whether it was looked at as a whole; if not,
  * *ret_later says whether to come back by itself. */
 static bool co_fn
@@ -345,8 +354,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
 		return true;
 	more = below > 0; /* else somebody lacks everything */
-	while (rc == 0 && more && !t->stopping && !cont->dead &&
-	       cont->pool->state == POOL_SHARD_OPEN) {
+	while (rc == 0 && more && !t->stopping && !cont_closing(cont)) {
 		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
 			return false;
 		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
@@ -413,13 +421,14 @@ agg_round(struct target *t, uint32_t round)
 
 	while (!t->stopping && (cont = cont_tab_next_dirty(&t->conts, round)) != NULL) {
 		bool viewed = cont_snaps_view_age(cont);
+		bool lacked = somebody_lacks(cont->pool);
 		uint64_t written_ns = cont->written_ns;
 
 		if (!agg_container(t, cont, &later))
 			again = again || later || viewed;
 		else if (!viewed && cont->written_ns == written_ns &&
 			 xs_now_ns(t->xs) - written_ns > AGG_SETTLED_MS * 1000000ull)
-			cont->dirty = false;
+			cont->dirty = lacked; /* then the next map wakes this */
 		else
 			again = true;
 		cont_leave(cont);
