@@ -3,6 +3,7 @@
 
 A file in src/<layer>/ may include its own folder's headers and those of lower layers; never upward, never sideways between
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.
+What the simulator runs takes time and randomness from runtime/env.c alone.
 Prints one line per violation; exit status 1 if there is any. `--self-test` proves that it can fail.
 """
 import os
@@ -19,6 +20,17 @@ FORBIDDEN = [
 ]
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
+OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
+# the edge itself, and what the simulator does not run
+UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log\.c|server/(agent|control)/|cli/|posix/|client/(gurt|common)/)"
+                         r"|/(test|fuzz)_|bench")
+
+
+def check_edge(user, line):
+    m = OUTSIDE.search(line)
+    if m and not UNSIMULATED.search(user):
+        return f"{user}: calls {m.group(1)}(), which the simulator cannot replace: use struct env"
+    return None
 
 
 def check_line(user, used):
@@ -44,6 +56,9 @@ def complaints(root):
                 rel = os.path.relpath(path, os.path.join(root, "src"))
                 with open(path, errors="replace") as fh:
                     for line in fh:
+                        c = check_edge(rel, line) if top == "src" else None
+                        if c:
+                            yield c
                         m = INCLUDE.match(line)
                         if not m:
                             continue
@@ -63,7 +78,8 @@ def self_test():
            ("net/a.c", "proto/o.h")]
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
             ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h")]
-    return all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
+    edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")
+    return edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
 
 
 if __name__ == "__main__":

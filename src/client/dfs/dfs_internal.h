@@ -223,6 +223,8 @@ int dc_later_wait(uint32_t ms);
 /* Likewise: whether whom we work for still waits (client/core/client.h). */
 void dc_give_up_when(bool (*asked)(void));
 bool dc_given_up(void);
+/* Likewise: ns since 1970, or monotonic ones. */
+uint64_t dc_clock_ns(bool wall);
 /* Likewise: a handle whose objects are read at epoch (client/cont/cont.h). */
 int dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */

@@ -61,7 +61,9 @@ dfs_is_init(void)
 void
 now(struct timespec *ts)
 {
-	clock_gettime(CLOCK_REALTIME, ts);
+	uint64_t ns = dc_clock_ns(true);
+
+	*ts = (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
 }
 
 int

@@ -119,10 +119,7 @@ dfs_release(dfs_obj_t *obj)
 uint64_t
 mono_ns(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
+	return dc_clock_ns(false);
 }
 
 int

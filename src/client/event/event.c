@@ -356,6 +356,19 @@ dc_given_up(void)
 	return client_given_up(client_default());
 }
 
+uint64_t
+dc_clock_ns(bool wall)
+{
+	const struct client *client = client_default();
+	struct env real, *env = &real;
+
+	if (client != NULL)
+		env = client_env(client);
+	else
+		env_init_real(&real);
+	return wall ? env_real_ns(env) : env_mono_ns(env);
+}
+
 int
 op_done(daos_event_t *event, int rc)
 {

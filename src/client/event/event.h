@@ -35,5 +35,8 @@ __attribute__((visibility("default"))) int dc_together(uint32_t nr,
 /* client_give_up_when() of the default client, and its answer for programs that poll. Likewise. */
 __attribute__((visibility("default"))) void dc_give_up_when(bool (*asked)(void));
 __attribute__((visibility("default"))) bool dc_given_up(void);
+/* The clocks of the default client, which the simulator replaces: ns since 1970, or monotonic ones.
+ * Likewise. */
+__attribute__((visibility("default"))) uint64_t dc_clock_ns(bool wall);
 
 #endif

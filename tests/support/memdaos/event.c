@@ -293,6 +293,16 @@ dc_given_up(void)
 	return false;
 }
 
+uint64_t dc_clock_ns(bool wall);
+uint64_t
+dc_clock_ns(bool wall)
+{
+	struct timespec ts;
+
+	clock_gettime(wall ? CLOCK_REALTIME : CLOCK_MONOTONIC, &ts);
+	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
+}
+
 int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
 int
 dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg)
