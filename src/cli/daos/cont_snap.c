@@ -4,8 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "client/cmdline/progress.h"
+#include "client/object/rollback.h"
 
 enum { OID_PAGE = 128 };
 
@@ -272,6 +275,53 @@ run_destroy_snap(struct cli *cli)
 	return rc;
 }
 
+static uint64_t
+now_ns(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
+}
+
+/* Another step of the work begins. */
+static void
+step_begin(struct progress *p, const char *what)
+{
+	progress_clear(p);
+	p->what = what;
+	p->begin_ns = now_ns();
+	p->told_ns = 0;
+}
+
+static const char counting[] = "counting";
+
+/* Work on all objects of a container begins with counting them. */
+static struct progress
+progress_of(const struct cli *cli)
+{
+	return (struct progress){
+	    .out = cli_json(cli) ? NULL : stderr,
+	    .terminal = isatty(STDERR_FILENO),
+	    .what = counting,
+	    .unit = "objects",
+	    .begin_ns = now_ns(),
+	};
+}
+
+static void
+rollback_tell(const struct rollback_count *c, void *arg)
+{
+	struct progress_count count = {.done = c->obj_nr};
+	struct progress *p = arg;
+
+	if (c->counted && p->what == counting)
+		step_begin(p, "rolling back");
+	if (c->counted)
+		count = (struct progress_count){c->done_nr, c->obj_nr, c->bytes};
+	progress_tell(p, count, now_ns());
+}
+
 int
 run_rollback(struct cli *cli)
 {
@@ -291,7 +341,10 @@ run_rollback(struct cli *cli)
 	if (rc == 0 && name != NULL)
 		rc = snap_by_name(cli, &t, name, &epoch);
 	if (rc == 0) {
-		rc = daos_cont_rollback(t.coh, epoch, NULL);
+		struct progress progress = progress_of(cli);
+
+		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &progress);
+		progress_clear(&progress);
 		if (rc != 0)
 			rc = cli_fail_der(cli, rc, "failed to roll back container %s", t.cont);
 	}
@@ -344,7 +397,8 @@ struct pass {
 	const struct target *t;
 	daos_epoch_t epoch;
 	json_t *list;
-	uint64_t checked_nr, inconsistent_nr;
+	uint64_t obj_nr, checked_nr, inconsistent_nr;
+	struct progress progress;
 };
 
 static int
@@ -361,12 +415,15 @@ objects_each(struct pass *p, int (*fn)(struct pass *p, daos_obj_id_t oid))
 		uint32_t nr = OID_PAGE;
 
 		rc = daos_oit_list(oit, oids, &nr, &anchor, NULL);
-		if (rc != 0)
+		if (rc != 0) {
+			progress_clear(&p->progress);
 			rc = cli_fail_der(p->cli, rc, "failed to list objects for container %s",
 					  p->t->cont);
+		}
 		for (uint32_t i = 0; rc == 0 && i < nr; i++)
 			rc = ended_by != 0 ? -DER_CANCELED : fn(p, oids[i]);
 	}
+	progress_clear(&p->progress);
 	daos_oit_close(oit, NULL);
 	return rc;
 }
@@ -397,12 +454,21 @@ list_all(struct pass *p)
 }
 
 static int
+count_one(struct pass *p, daos_obj_id_t oid)
+{
+	progress_tell(&p->progress, (struct progress_count){.done = ++p->obj_nr}, now_ns());
+	return 0;
+}
+
+static int
 check_one(struct pass *p, daos_obj_id_t oid)
 {
 	char text[OID_TEXT_LEN];
 	int rc = daos_obj_verify(p->t->coh, oid, p->epoch);
 
 	oid_text(oid, text);
+	if (rc != 0)
+		progress_clear(&p->progress);
 	if (rc == -DER_MISMATCH || rc == -DER_CSUM) {
 		fprintf(stderr, "object %s is inconsistent: %s\n", text, d_errdesc(rc));
 		p->inconsistent_nr++;
@@ -414,7 +480,7 @@ check_one(struct pass *p, daos_obj_id_t oid)
 	} else if (rc != 0) {
 		return cli_fail_der(p->cli, rc, "failed to check object %s", text);
 	}
-	p->checked_nr++;
+	progress_tell(&p->progress, (struct progress_count){++p->checked_nr, p->obj_nr}, now_ns());
 	return 0;
 }
 
@@ -428,7 +494,11 @@ check_all(struct pass *p)
 	int rc;
 
 	fprintf(out, "check container %s started at: %s\n", p->t->cont, ctime_r(&begin, date));
-	rc = objects_each(p, check_one);
+	p->progress = progress_of(p->cli);
+	rc = objects_each(p, count_one);
+	step_begin(&p->progress, "checking");
+	if (rc == 0)
+		rc = objects_each(p, check_one);
 	if (rc != 0)
 		return rc;
 	end = time(NULL);

@@ -1,4 +1,4 @@
-/* Parsing of command lines, tables and rank lists. */
+/* Parsing of command lines, tables, rank lists and progress. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "client/cmdline/cli.h"
+#include "client/cmdline/progress.h"
 
 static struct {
 	char size[32];
@@ -226,6 +227,46 @@ test_ranks(void **state)
 		assert_int_equal(cli_ranks_parse(bad[i], &v, &nr), -DER_INVAL);
 }
 
+/* What is printed when these counts are told at these times, and the work ends. */
+static void
+progress_is(bool terminal, const char *want)
+{
+	static const struct {
+		uint64_t ms;
+		struct progress_count count;
+	} steps[] = {
+	    {900, {1, 9000}},       {1000, {0, 9000}},     {1200, {2, 9000}},
+	    {10000, {1000, 9000}},  {20000, {1000, 9000}}, {40000, {20, 9000, 80 << 20}},
+	    {100000, {9100, 9000}},
+	};
+	struct progress p = {.terminal = terminal, .what = "w", .unit = "u", .begin_ns = 5};
+	char *text;
+	size_t len;
+
+	p.out = open_memstream(&text, &len);
+	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+		progress_tell(&p, steps[i].count, p.begin_ns + steps[i].ms * 1000000);
+	progress_clear(&p);
+	progress_clear(&p);
+	fclose(p.out);
+	assert_string_equal(text, want);
+	free(text);
+}
+
+static void
+test_progress(void **state)
+{
+	progress_is(false, "w: 1000 of 9000 u, 100/s, 80 s left\n"
+			   "w: 1000 of 9000 u, 50/s, 3 min left\n"
+			   "w: 20 of 9000 u, 0.5/s, 2.0 MiB/s, 5.0 h left\n"
+			   "w: 9100 u, 91/s\n");
+	progress_is(true, "\rw: 0 of 9000 u, 0.0/s\033[K"
+			  "\rw: 1000 of 9000 u, 100/s, 80 s left\033[K"
+			  "\rw: 1000 of 9000 u, 50/s, 3 min left\033[K"
+			  "\rw: 20 of 9000 u, 0.5/s, 2.0 MiB/s, 5.0 h left\033[K"
+			  "\rw: 9100 u, 91/s\033[K\r\033[K");
+}
+
 int
 main(void)
 {
@@ -233,6 +274,7 @@ main(void)
 	    cmocka_unit_test(test_forms),     cmocka_unit_test(test_errors),
 	    cmocka_unit_test(test_no_effect), cmocka_unit_test(test_advice),
 	    cmocka_unit_test(test_table),     cmocka_unit_test(test_ranks),
+	    cmocka_unit_test(test_progress),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
  * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
  */
 #define LOG_FACILITY "object"
+#include "client/object/rollback.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -32,11 +33,27 @@ enum {
 	NOW = 0, /* as an epoch */
 };
 
+struct tally {
+	struct rollback_count count;
+	rollback_tell_t tell; /* NULL: nobody asks */
+	void *arg;
+};
+
 struct roll {
 	struct op *op;
 	struct cont *cont;
 	uint64_t then; /* the snapshot */
+	struct tally *tally;
 };
+
+static void
+advance(struct tally *t, uint64_t done_nr, uint64_t bytes)
+{
+	t->count.done_nr += done_nr;
+	t->count.bytes += bytes;
+	if (t->tell != NULL)
+		t->tell(&t->count, t->arg);
+}
 
 /* --- single values --- */
 
@@ -66,6 +83,7 @@ single_restore(struct roll *r, const struct obj_place *at, uint64_t size, uint64
 	if (then == NULL || now == NULL)
 		return -DER_NOMEM;
 	rc = obj_single_read(r->op, at, r->then, then, &size);
+	advance(r->tally, 0, size);
 	if (rc == 0 && now_size == size) {
 		rc = obj_single_read(r->op, at, NOW, now, &now_size);
 		if (rc == 0 && now_size == size && memcmp(then, now, size) == 0)
@@ -114,6 +132,7 @@ piece_restore(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint
 	if (then == NULL || now == NULL)
 		return -DER_NOMEM;
 	rc = obj_array_rw(r->op, at, r->then, recx, rec_size, then, false);
+	advance(r->tally, 0, bytes);
 	if (rc == 0 && there) {
 		rc = obj_array_rw(r->op, at, NOW, recx, rec_size, now, false);
 		if (rc == 0 && memcmp(then, now, bytes) == 0)
@@ -202,7 +221,7 @@ akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *
 static struct roll
 roll_by(struct op *op, const struct roll *r)
 {
-	return (struct roll){.op = op, .cont = r->cont, .then = r->then};
+	return (struct roll){.op = op, .cont = r->cont, .then = r->then, .tally = r->tally};
 }
 
 static int co_fn
@@ -306,12 +325,24 @@ batch_restore(struct op *op, uint32_t i, void *arg)
 {
 	const struct batch *b = arg;
 	struct roll r = roll_by(op, b->r);
+	int rc = object_restore(&r, b->v[i].oid, b->v[i].then, b->v[i].now);
 
-	return object_restore(&r, b->v[i].oid, b->v[i].then, b->v[i].now);
+	advance(r.tally, rc == 0, 0);
+	return rc;
 }
 
 static int co_fn
-walk_both(struct roll *r, struct walk *then, struct walk *now)
+batch_count(struct op *op, uint32_t i, void *arg)
+{
+	const struct batch *b = arg;
+
+	b->r->tally->count.obj_nr++;
+	advance(b->r->tally, 0, 0);
+	return 0;
+}
+
+static int co_fn
+walk_both(struct roll *r, struct walk *then, struct walk *now, op_part_fn_t fn)
 {
 	struct batch b = {.r = r};
 	uint32_t nr = OID_PAGE;
@@ -327,13 +358,14 @@ walk_both(struct roll *r, struct walk *then, struct walk *now)
 				break;
 		}
 		if (rc == 0)
-			rc = op_in_parts(r->op, nr, batch_restore, &b);
+			rc = op_in_parts(r->op, nr, fn, &b);
 	}
 	return rc;
 }
 
+/* fn for each object of the snapshot or of now. */
 static int co_fn
-rollback(struct roll *r)
+objects_each(struct roll *r, op_part_fn_t fn)
 {
 	struct walk *w = mem_calloc(2, sizeof(*w));
 	int rc;
@@ -344,7 +376,7 @@ rollback(struct roll *r)
 	if (rc == 0)
 		rc = oit_create(r->cont, NOW, &w[1].oit);
 	if (rc == 0)
-		rc = walk_both(r, &w[0], &w[1]);
+		rc = walk_both(r, &w[0], &w[1], fn);
 	oit_destroy(w[0].oit);
 	oit_destroy(w[1].oit);
 	free(w);
@@ -354,13 +386,14 @@ rollback(struct roll *r)
 struct rollback_args {
 	daos_handle_t coh;
 	daos_epoch_t epoch;
+	struct tally tally;
 };
 
 static int co_fn
 rollback_op(struct op *op, void *arg)
 {
 	struct rollback_args *args = arg;
-	struct roll r = {.op = op, .then = args->epoch};
+	struct roll r = {.op = op, .then = args->epoch, .tally = &args->tally};
 	int rc;
 
 	r.cont = cont_hdl_get(op->ctx->client, args->coh);
@@ -369,8 +402,11 @@ rollback_op(struct op *op, void *arg)
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
+	if (rc == 0 && r.tally->tell != NULL)
+		rc = objects_each(&r, batch_count);
+	r.tally->count.counted = true;
 	if (rc == 0)
-		rc = rollback(&r);
+		rc = objects_each(&r, batch_restore);
 	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
 }
@@ -381,4 +417,13 @@ daos_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev)
 	struct rollback_args args = {.coh = coh, .epoch = epoch};
 
 	return op_run(ev, rollback_op, &args, sizeof(args));
+}
+
+int
+dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg)
+{
+	struct rollback_args args = {
+	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}};
+
+	return op_run(NULL, rollback_op, &args, sizeof(args));
 }
