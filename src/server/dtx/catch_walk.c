@@ -117,7 +117,7 @@ value_pieces(struct catch_walk *k, const struct vos_change *ch, uint64_t idx, st
 	const struct iovec *iov;
 	uint32_t nr;
 
-	if (size != ch->rec_size || (ch->single && vos_fetch_epoch(f, 0) != ch->at.epoch))
+	if (size != ch->rec_size)
 		return 0; /* another version is there by now */
 	iov = vos_fetch_iov(f, 0, &nr);
 	if (ch->single) {
@@ -203,13 +203,8 @@ value_fetch(struct catch_walk *k, const struct vos_change *ch, const daos_key_t 
 	    .order = &blind,
 	};
 	struct vos_fetch *f;
-	int rc = vos_fetch_begin(k->vos, &io, VOS_FETCH_VERSION, &f);
-	uint64_t epoch;
+	int rc = vos_fetch_begin(k->vos, &io, VOS_FETCH_VERSION | VOS_FETCH_EXACT, &f);
 
-	/* it may be gone by now, and an older one found in its place */
-	if (rc == -DER_CSUM && ch->single && vos_single_epoch(k->vos, &io, &epoch) == 0 &&
-	    epoch != io.epoch)
-		return 0;
 	if (rc == -DER_NONEXIST)
 		return 0;
 	if (rc == -DER_CSUM)

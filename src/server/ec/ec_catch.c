@@ -281,15 +281,16 @@ part_enter(const struct ec_bound *b, const struct vos_io *from, const uint8_t *d
 static int co_fn
 part_is_here(const struct ec_bound *b, const struct vos_io *from, bool *ret_yes)
 {
+	const uint32_t flags = VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY;
 	struct vos_io io = *from;
 	struct vos_fetch *f;
 	int rc;
 
 	io.order = &blind;
-	rc = vos_fetch_begin(b->g.vos, &io, VOS_FETCH_VERSION | VOS_FETCH_SIZE_ONLY, &f);
+	rc = vos_fetch_begin(b->g.vos, &io, flags, &f);
 	if (rc != 0)
 		return rc;
-	*ret_yes = vos_fetch_epoch(f, 0) == io.epoch && vos_fetch_size(f, 0) == io.iods[0].iod_size;
+	*ret_yes = vos_fetch_size(f, 0) == io.iods[0].iod_size;
 	vos_fetch_end(f);
 	return 0;
 }

@@ -27,32 +27,20 @@ have_decided(const struct ec_ops *ops, void *arg, const struct vos_conflict *con
 	return rc != 0 ? rc : nr > 0 ? -DER_AGAIN : 0;
 }
 
-/* A single value is damaged: is it the one of io->epoch, or an older one that was found in its
- * place? */
-static int co_fn
-damaged_or_gone(struct vos_cont *vos, const struct vos_io *io)
-{
-	uint64_t epoch;
-	int rc = vos_single_epoch(vos, io, &epoch);
-
-	return rc != 0 ? rc : epoch == io->epoch ? -DER_CSUM : -DER_NONEXIST;
-}
-
 /* size: of a record or single value; len: bytes in all. */
 static int co_fn
 read_once(struct vos_cont *vos, const struct vos_io *io, uint64_t size, uint64_t len, uint8_t *buf)
 {
-	bool single = io->iods[0].iod_type == DAOS_IOD_SINGLE;
 	const struct iovec *iov;
 	struct vos_fetch *f;
 	uint64_t done = 0;
 	uint32_t nr, i;
 	int rc;
 
-	rc = vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_PART, &f);
+	rc = vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_PART, &f);
 	if (rc != 0)
-		return rc == -DER_CSUM && single ? damaged_or_gone(vos, io) : rc;
-	if (vos_fetch_size(f, 0) != size || (single && vos_fetch_epoch(f, 0) != io->epoch))
+		return rc;
+	if (vos_fetch_size(f, 0) != size)
 		rc = -DER_NONEXIST;
 	iov = vos_fetch_iov(f, 0, &nr);
 	for (i = 0; rc == 0 && i < nr; i++) {

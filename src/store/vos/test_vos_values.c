@@ -112,6 +112,11 @@ check_part(struct with_pool *w, struct vos_oid oid, uint64_t epoch, uint64_t who
 		check(memcmp(iov[i].iov_base, data + at, iov[i].iov_len) == 0);
 	check(at == bytes);
 	vos_fetch_end(f);
+	for (io.epoch = epoch; io.epoch <= epoch + 1; io.epoch++) {
+		check_rc(vos_fetch_begin(w->cont, &io, VOS_FETCH_EXACT, &f), 0);
+		check(vos_fetch_size(f, 0) == (io.epoch == epoch ? whole : 0));
+		vos_fetch_end(f);
+	}
 	return 0;
 }
 

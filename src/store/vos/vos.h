@@ -330,6 +330,8 @@ enum {
 	/* Before it looks, others may run while the processor fetches its part of the index. The
 	 * caller's handle of the container must stay open meanwhile. */
 	VOS_FETCH_ASIDE = 256,
+	/* A single value counts only if it is of that very epoch. An older one is not read. */
+	VOS_FETCH_EXACT = 512,
 };
 /* -DER_CSUM: a value is damaged, and reported (vos_pool_on_csum). -DER_OVERFLOW: the extents of an
  * iod have more bytes than 64 bits count; of VOS_FETCH_SIZE_ONLY they may. */
@@ -339,9 +341,6 @@ int co_fn vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32
 uint64_t vos_fetch_size(const struct vos_fetch *f, uint32_t iod_idx);
 /* Epoch of the version of a single value; 0 = nothing there. */
 uint64_t vos_fetch_epoch(const struct vos_fetch *f, uint32_t iod_idx);
-/* The same without a fetch, also if its data are damaged: of the first iod, as VOS_FETCH_VERSION.
- */
-int co_fn vos_single_epoch(struct vos_cont *cont, const struct vos_io *io, uint64_t *ret_epoch);
 const struct iovec *vos_fetch_iov(const struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_nr);
 const daos_recx_t *vos_fetch_recxs(const struct vos_fetch *f, uint32_t iod_idx, uint32_t *ret_nr);
 /* With VOS_FETCH_NEED_SUMS: one checksum for each chunk that each extent asked for touches, over

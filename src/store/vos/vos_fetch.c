@@ -267,6 +267,8 @@ fetch_single(struct vos_fetch *f, uint32_t iod, const struct vos_krec *akey, str
 	if (rc != 0 || sv.off == 0)
 		return rc;
 	saw(f, sv.off, sizeof(struct vos_sv_df));
+	if ((f->flags & VOS_FETCH_EXACT) && sv.epoch != f->io.epoch)
+		return 0;
 	fi->size = sv.whole != 0 ? sv.whole : sv.size;
 	fi->epoch = sv.epoch;
 	if ((f->flags & VOS_FETCH_SIZE_ONLY) || (sv.whole != 0 && !(f->flags & VOS_FETCH_PART)))
@@ -973,19 +975,6 @@ vos_fetch_epoch(const struct vos_fetch *f, uint32_t iod_idx)
 {
 	assert(iod_idx < f->io.iod_nr);
 	return f->iods[iod_idx].epoch;
-}
-
-int co_fn
-vos_single_epoch(struct vos_cont *cont, const struct vos_io *io, uint64_t *ret_epoch)
-{
-	struct vos_fetch *f;
-	int rc = vos_fetch_begin(cont, io, VOS_FETCH_VERSION | VOS_FETCH_SIZE_ONLY, &f);
-
-	if (rc != 0)
-		return rc;
-	*ret_epoch = vos_fetch_epoch(f, 0);
-	vos_fetch_end(f);
-	return 0;
 }
 
 const struct iovec *
