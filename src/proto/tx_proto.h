@@ -50,7 +50,7 @@ struct tx_rep { /* OPC_TX_COMMIT */
 /* --- the list: op_nr changes, read_nr reads --- */
 
 enum tx_op_kind {
-	TX_OP_UPDATE = 1, /* body: struct obj_rw */
+	TX_OP_UPDATE = 1, /* body: struct obj_rw; data and checksums are in it, never in a bulk */
 	TX_OP_PUNCH,      /* body: struct obj_punch */
 	TX_OP_END,
 };

@@ -7,7 +7,8 @@
  * A client writes and reads objects with two and three copies, with parity and without either:
  * extents and single values, small ones that travel in messages and large ones that engines move,
  * in containers of every type of checksum, and compares with a model. Meanwhile one bit of many
- * messages and transfers flips. What is read is always right, and no operation fails.
+ * messages and transfers flips. What is read is always right, and no operation fails. Of
+ * transactions, too, engines store and compare the client's checksums and make none.
  *
  * Then bits flip on the disks of one engine after the other, as many as may. Reads of redundant
  * objects are right and never fail; what reads, writes and scrubbing find is repaired from the
@@ -66,6 +67,7 @@ struct world {
 	struct tobj objs[OBJ_NR];
 	uint32_t obj_nr; /* of them in use */
 	uint32_t serial;
+	bool in_tx;
 	uint64_t write_nr, read_nr;
 	uint64_t met_nr; /* damage that reads and writes met */
 };
@@ -187,6 +189,22 @@ io_begin(struct world *w, struct io *io, uint32_t d, uint64_t bytes, uint64_t va
 		io->sgls[i] = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &io->iovs[i]};
 }
 
+/* By itself, or as a transaction. */
+static void
+update(struct world *w, struct tobj *o, struct io *io, uint32_t iod_nr)
+{
+	daos_handle_t th = DAOS_TX_NONE;
+
+	if (w->in_tx)
+		SC_RC(
+		    daos_tx_open(w->sc.clients[0].coh, &th, roll(w, 2) * DAOS_TF_ZERO_COPY, NULL));
+	SC_RC(daos_obj_update(o->oh, th, 0, &io->dkey, iod_nr, io->iods, io->sgls, NULL));
+	if (!w->in_tx)
+		return;
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+}
+
 static void
 write_some(struct world *w, struct tobj *o, uint32_t d)
 {
@@ -199,8 +217,7 @@ write_some(struct world *w, struct tobj *o, uint32_t d)
 	w->serial++;
 	for (uint64_t i = 0; i < bytes + value; i++)
 		io.buf[i] = (uint8_t)hash_u64(((uint64_t)w->serial << 32) + i);
-	SC_RC(daos_obj_update(o->oh, DAOS_TX_NONE, 0, &io.dkey, value > 0 ? 2 : 1, io.iods, io.sgls,
-			      NULL));
+	update(w, o, &io, value > 0 ? 2 : 1);
 	for (uint32_t i = 0; i < io.recx_nr; i++) {
 		memcpy(c->array + io.recxs[i].rx_idx, io.buf + off, io.recxs[i].rx_nr);
 		memset(c->written + io.recxs[i].rx_idx, 1, io.recxs[i].rx_nr);
@@ -310,6 +327,9 @@ wire(struct world *w)
 		cont_make(w, label, type, chunks[type % 3], 0, OBJ_NR);
 		flip_links(w, 0.012);
 		work(w, 400);
+		w->in_tx = true;
+		work(w, 60);
+		w->in_tx = false;
 		read_all(w);
 		flip_links(w, 0);
 		cont_end(w);
@@ -320,6 +340,46 @@ wire(struct world *w)
 	       " messages and %" PRIu64 " transfers with a wrong bit\n",
 	       w->write_nr, w->read_nr, stats.flip_nr, stats.rma_flip_nr);
 	SC_CHECK(stats.flip_nr > 100 && stats.rma_flip_nr > 50);
+}
+
+/* --- whose checksums a transaction stores --- */
+
+static struct vos_csum_stats
+sums_of_engines(const struct world *w)
+{
+	struct vos_csum_stats all = {0}, one;
+
+	for (uint32_t i = 0; i < ENGINE_NR * TARGET_NR; i++) {
+		struct target *t = &w->sc.nodes[i / TARGET_NR].engine->targets[i % TARGET_NR];
+		struct hnode *n = pool_tab_first(&t->pools);
+
+		vos_pool_csum_stats(container_of(n, struct pool_shard, node)->vos, &one);
+		all.made_bytes += one.made_bytes;
+		all.checked_bytes += one.checked_bytes;
+	}
+	return all;
+}
+
+/* Folding and merging make checksums too: there is no time for them between two looks. So do
+ * objects of several groups, for their set of these. */
+static void
+transactions(struct world *w)
+{
+	cont_make(w, "tx", DAOS_PROP_CO_CSUM_SHA512, 256, CODED - 1, 2);
+	w->in_tx = true;
+	for (uint32_t i = 0; i < 16; i++) {
+		struct vos_csum_stats before = sums_of_engines(w), after;
+
+		write_some(w, &w->objs[i % 2], roll(w, DKEY_NR));
+		after = sums_of_engines(w);
+		SC_CHECK(after.made_bytes == before.made_bytes);
+		SC_CHECK(after.checked_bytes > before.checked_bytes);
+		sim_run_for(w->sc.sim, 100 * SC_SEC);
+	}
+	w->in_tx = false;
+	read_all(w);
+	cont_end(w);
+	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, "tx", 0, NULL));
 }
 
 /* --- bits that flip on disks --- */
@@ -611,6 +671,7 @@ main(void)
 	snprintf(hint, sizeof(hint), "replay: SIM_SEED=%#" PRIx64 " test_sim_csum", seed);
 	sc_fail_hint(hint);
 	world_open(&w, seed);
+	transactions(&w);
 	wire(&w);
 	disk(&w, "copies", COPIES, CODED - COPIES);
 	disk(&w, "coded", CODED, 1);

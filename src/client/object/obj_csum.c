@@ -17,15 +17,19 @@
 #include "base/iov.h"
 #include "base/mem.h"
 
+static bool
+sums_on(const struct cont *cont)
+{
+	return csum_len(cont->csum_type) != 0 && cont->csum_chunk >= CSUM_CHUNK_MIN;
+}
+
 static int
 sums_begin(struct rw_sums *s, const struct cont *cont)
 {
 	*s = (struct rw_sums){.chunk = cont->csum_chunk};
 	s->sum = s->sum_fixed;
 	s->bytes = s->bytes_fixed;
-	if (csum_len(cont->csum_type) == 0 || cont->csum_chunk < CSUM_CHUNK_MIN)
-		return 0; /* off */
-	return csum_init(&s->csum, cont->csum_type);
+	return sums_on(cont) ? csum_init(&s->csum, cont->csum_type) : 0;
 }
 
 void
@@ -156,6 +160,17 @@ make_iod(struct maker *m, const daos_iod_t *iod)
 		for (uint32_t i = 0; i < iod->iod_nr; i++)
 			make_extent(m, &iod->iod_recxs[i], iod->iod_size, &m->data_at);
 	}
+}
+
+uint64_t
+rw_sums_bytes(const struct obj *obj, const struct obj_io *io)
+{
+	struct rw_sums s = {.chunk = obj->cont->csum_chunk};
+	struct maker m = {.s = &s, .ec = &obj->ec, .parity = io->parity_bytes > 0};
+
+	for (uint32_t i = 0; sums_on(obj->cont) && i < io->iod_nr; i++)
+		make_iod(&m, &io->iods[i]);
+	return m.nr * csum_len(obj->cont->csum_type);
 }
 
 int

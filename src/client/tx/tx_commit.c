@@ -12,6 +12,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
 #include "proto/opcodes.h"
@@ -75,6 +76,36 @@ stores(const struct tx_change *c)
 	return false;
 }
 
+/* With the checksums of the data, however many: the list is in a bulk itself if it is long. */
+static int
+update_encode(const struct tx_change *c, struct obj_rw *m, struct codec_wr *body)
+{
+	struct obj_io io = {
+	    .iod_nr = c->iod_nr,
+	    .iods = c->iods,
+	    .sizes = c->sizes,
+	    .iov = c->iov,
+	    .iov_nr = c->iov_nr,
+	};
+	struct rw_sums sums;
+	uint8_t *data;
+	int rc = rw_sums_make(&sums, c->obj, &io);
+
+	if (rc == 0 && sums.total > 0) {
+		m->rw_flags |= OBJ_RW_SUMS;
+		m->sums = (struct obj_sums){.bytes = sums.bytes, .sum = sums.sum};
+	}
+	if (rc == 0) {
+		codec_wr_init(body, 2 * TX_BYTES_MAX);
+		obj_rw_encode(body, m);
+		data = c->bytes > 0 ? codec_wr_ref(body, c->bytes) : NULL;
+		if (data != NULL)
+			iov_to_buf(c->iov, (int)c->iov_nr, 0, data, c->bytes);
+	}
+	rw_sums_fini(&sums);
+	return rc;
+}
+
 static int co_fn
 put_update(struct commit *cm, const struct tx_change *c)
 {
@@ -88,7 +119,6 @@ put_update(struct commit *cm, const struct tx_change *c)
 	    .inl_len = (uint32_t)c->bytes,
 	};
 	struct codec_wr body;
-	uint8_t *data;
 	int rc = 0;
 
 	if (obj->shape.group_nr > 1 && stores(c))
@@ -97,12 +127,8 @@ put_update(struct commit *cm, const struct tx_change *c)
 		return rc;
 	if (m.proof != 0)
 		m.rw_flags |= OBJ_RW_PROOF;
-	codec_wr_init(&body, 2 * TX_BYTES_MAX);
-	obj_rw_encode(&body, &m);
-	data = c->bytes > 0 ? codec_wr_ref(&body, c->bytes) : NULL;
-	if (data != NULL)
-		iov_to_buf(c->iov, (int)c->iov_nr, 0, data, c->bytes);
-	return body_put(cm, c, &body);
+	rc = update_encode(c, &m, &body);
+	return rc != 0 ? rc : body_put(cm, c, &body);
 }
 
 static int

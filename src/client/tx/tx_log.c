@@ -13,6 +13,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
 
@@ -134,7 +135,7 @@ tx_add_update(struct tx_rw *rw, struct obj *obj, const struct obj_io *io)
 	bool copy = !(rw->flags & DAOS_TF_ZERO_COPY);
 	struct tx_change *c = NULL;
 	struct arena a = {0};
-	uint64_t bytes = 0, recx_nr = 0;
+	uint64_t bytes = 0, recx_nr = 0, beside;
 	int rc;
 
 	for (uint32_t i = 0; i < io->iod_nr; i++) {
@@ -148,6 +149,7 @@ tx_add_update(struct tx_rw *rw, struct obj *obj, const struct obj_io *io)
 	rc = change_room(rw, bytes);
 	if (rc != 0)
 		return rc;
+	beside = ENTRY_BYTES + rw_sums_bytes(obj, io) + (copy ? 0 : bytes);
 	for (int pass = 0; pass < 2; pass++) {
 		daos_key_t dkey;
 
@@ -160,7 +162,7 @@ tx_add_update(struct tx_rw *rw, struct obj *obj, const struct obj_io *io)
 		take_data(&a, c, io, bytes, copy);
 		if (pass == 0) {
 			/* keys and extents travel too */
-			rc = change_room(rw, a.used + ENTRY_BYTES + (copy ? 0 : bytes));
+			rc = change_room(rw, a.used + beside);
 			if (rc != 0)
 				return rc;
 			a.p = mem_calloc(1, a.used);
@@ -169,7 +171,7 @@ tx_add_update(struct tx_rw *rw, struct obj *obj, const struct obj_io *io)
 		}
 	}
 	c->has_dkey = true;
-	return change_enter(rw, c, obj, a.used + ENTRY_BYTES + (copy ? 0 : bytes));
+	return change_enter(rw, c, obj, a.used + beside);
 }
 
 int

@@ -141,7 +141,6 @@ struct update {
 	struct rpc_bulk *bulk[OBJ_EC_MEMBER_MAX];
 	struct vos_update *up; /* our own part; NULL: nothing of it concerns us */
 	struct vos_io io;      /* of it */
-	struct vos_iod_sums *io_sums;
 };
 
 /* --- the change --- */
@@ -277,33 +276,11 @@ own_pull(struct update *u)
 	return rc != 0 ? rc : vos_update_check(u->up);
 }
 
-/* The checksums of our own part, for VOS. */
-static int
-own_sums(struct update *u)
-{
-	const struct obj_ec_part *own = &u->cut.part[u->leader];
-	const uint8_t *sum = own->sums;
-
-	if (own->iod_sums == NULL)
-		return 0;
-	u->io_sums = mem_calloc(own->iod_nr, sizeof(*u->io_sums));
-	if (u->io_sums == NULL)
-		return -DER_NOMEM;
-	for (uint32_t i = 0; i < own->iod_nr; i++) {
-		if (own->iod_sums[i] == 0)
-			continue;
-		u->io_sums[i] = (struct vos_iod_sums){.sum = sum, .bytes = own->iod_sums[i]};
-		sum += own->iod_sums[i];
-	}
-	u->io.sums = u->io_sums;
-	return 0;
-}
-
 /* Our own part into VOS's buffers. */
 static int co_fn
 own_ready(struct update *u, struct vos_cont *vos)
 {
-	const struct obj_ec_part *own = &u->cut.part[u->leader];
+	struct obj_ec_part *own = &u->cut.part[u->leader];
 	bool parity = ec_is_parity(&u->cut.ec, u->leader);
 	int rc;
 
@@ -318,7 +295,7 @@ own_ready(struct update *u, struct vos_cont *vos)
 	    .iod_nr = own->iod_nr,
 	    .hold = obj_hold_of(obj_ec_hold(&u->cut, u->leader)),
 	};
-	rc = own_sums(u);
+	rc = obj_ec_part_sums(own, &u->io.sums);
 	if (rc == 0)
 		rc = vos_update_begin(vos, &u->io, &u->up);
 	if (rc != 0)
@@ -492,7 +469,6 @@ update_fini(struct update *u)
 	}
 	obj_ec_parts_fini(&u->cut);
 	obj_sums_end(&u->sums);
-	free(u->io_sums);
 	free(u->was_cut);
 	if (u->m->rw_flags & OBJ_RW_BULK)
 		free(u->buf);

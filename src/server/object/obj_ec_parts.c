@@ -497,8 +497,30 @@ obj_ec_parts_fini(struct obj_ec_parts *all)
 		free(p->flat);
 		free(p->sums);
 		free(p->iod_sums);
+		free(p->vos_sums);
 	}
 	free(all->part);
+}
+
+int
+obj_ec_part_sums(struct obj_ec_part *p, const struct vos_iod_sums **ret_sums)
+{
+	const uint8_t *sum = p->sums;
+
+	*ret_sums = p->vos_sums;
+	if (p->iod_sums == NULL || p->vos_sums != NULL)
+		return 0;
+	p->vos_sums = mem_calloc(p->iod_nr, sizeof(*p->vos_sums));
+	if (p->vos_sums == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < p->iod_nr; i++) {
+		if (p->iod_sums[i] == 0)
+			continue;
+		p->vos_sums[i] = (struct vos_iod_sums){.sum = sum, .bytes = p->iod_sums[i]};
+		sum += p->iod_sums[i];
+	}
+	*ret_sums = p->vos_sums;
+	return 0;
 }
 
 int

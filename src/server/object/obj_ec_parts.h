@@ -23,8 +23,9 @@ struct obj_ec_part {
 	uint8_t *flat; /* iov in one piece, when it had too many */
 	uint8_t *sums; /* checksums, in the order of the extents */
 	uint32_t sums_nr, sums_max;
-	uint32_t *iod_sums; /* bytes of them per iod; NULL: there are none */
-	bool hold;          /* as obj_ec_hold() says */
+	uint32_t *iod_sums;            /* bytes of them per iod; NULL: there are none */
+	struct vos_iod_sums *vos_sums; /* of obj_ec_part_sums() */
+	bool hold;                     /* as obj_ec_hold() says */
 };
 
 struct obj_ec_parts {
@@ -48,6 +49,8 @@ struct obj_ec_parts {
 int obj_ec_parts_make(struct obj_ec_parts *all, const struct obj_rw *m, uint8_t *data,
 		      uint8_t *parity, const struct obj_sums_in *sums);
 void obj_ec_parts_fini(struct obj_ec_parts *all);
+/* The checksums of a part as its update takes them; NULL: there are none. They stay the part's. */
+int obj_ec_part_sums(struct obj_ec_part *p, const struct vos_iod_sums **ret_sums);
 /* The data of a part into the buffers of its update. */
 int obj_ec_part_fill(const struct obj_ec_part *p, struct vos_update *up);
 

@@ -5,7 +5,8 @@
  * it; a participant receives its part in the same form, so both make the same of it: buffers of VOS
  * filled with the data, punches, and reads to be looked at again. Of updates of coded data the
  * coordinator makes each member's part (obj_ec_parts.c): whole stripes too are kept as copies, and
- * folded later. Lists are bounded and count against the bytes of requests under way, a
+ * folded later. The client's checksums go along with the data, and each VOS compares them where the
+ * container asks for that. Lists are bounded and count against the bytes of requests under way, a
  * participant's apart from a client's (obj_dtx.c says why).
  */
 #define LOG_FACILITY "object"
@@ -15,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "base/crc.h"
+#include "base/csum.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -31,6 +33,7 @@ struct change {
 	struct obj_punch punch; /* or a punch */
 	struct vos_io io;
 	uint64_t bytes;
+	struct obj_sums_in sums;
 	struct obj_ec_parts *parts; /* coordinator, coded data: NULL otherwise */
 	uint8_t hold;               /* participant: enum vos_hold */
 };
@@ -54,6 +57,7 @@ list_fini(struct tx_list *l)
 		if (l->changes[i].parts != NULL)
 			obj_ec_parts_fini(l->changes[i].parts);
 		free(l->changes[i].parts);
+		obj_sums_end(&l->changes[i].sums);
 	}
 	free(l->own);
 	free(l->ops);
@@ -80,8 +84,22 @@ change_dkey(const struct tx_list *l, uint32_t i)
 	return c->punch.has_dkey ? &c->punch.dkey : NULL;
 }
 
+/* Checksums of coded data are only counted here, so that they can be cut. */
+static int co_fn
+coded_sums(const struct tx_list *l, struct change *c)
+{
+	struct vos_cont_conf conf = l->cont->conf;
+
+	if (c->sums.iods == NULL || csum_len(conf.csum_type) == 0)
+		return 0;
+	conf.csum_verify = false;
+	c->parts->sum_len = csum_len(conf.csum_type);
+	c->parts->sum_chunk = conf.csum_chunk;
+	return obj_ec_sums_check(&c->parts->ec, &conf, &c->rw, &c->sums, c->rw.inl, c->bytes);
+}
+
 /* An update of coded data as it came from the client. */
-static int
+static int co_fn
 coded_cut(const struct tx_list *l, struct change *c)
 {
 	int rc = obj_ec_update_check(&c->rw, l->cont, &c->bytes);
@@ -92,16 +110,24 @@ coded_cut(const struct tx_list *l, struct change *c)
 	if (c->parts == NULL)
 		return -DER_NOMEM;
 	rc = obj_ec_layout(l->cont, c->rw.head.oid, &c->parts->ec);
-	return rc != 0 ? rc : obj_ec_parts_make(c->parts, &c->rw, (uint8_t *)c->rw.inl, NULL, NULL);
+	if (rc == 0)
+		rc = coded_sums(l, c);
+	if (rc != 0)
+		return rc;
+	return obj_ec_parts_make(c->parts, &c->rw, (uint8_t *)c->rw.inl, NULL, &c->sums);
 }
 
-static int
+static int co_fn
 update_decode(const struct tx_list *l, struct change *c)
 {
 	const uint32_t holds = l->whole ? 0 : OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES;
+	int rc;
 
-	if ((c->rw.rw_flags & ~(OBJ_RW_PROOF | holds)) != 0)
+	if ((c->rw.rw_flags & ~(OBJ_RW_PROOF | OBJ_RW_SUMS | holds)) != 0 || c->rw.sums.in_bulk)
 		return -DER_INVAL;
+	rc = obj_sums_begin(&c->sums, &c->rw, 0);
+	if (rc != 0)
+		return rc;
 	if (l->whole)
 		obj_rw_from_client(&c->rw);
 	if (l->whole && obj_is_ec(c->rw.head.oid))
@@ -111,7 +137,7 @@ update_decode(const struct tx_list *l, struct change *c)
 	return update_check(&c->rw, &c->bytes);
 }
 
-static int
+static int co_fn
 change_decode(struct tx_list *l, uint32_t i)
 {
 	const struct tx_op *op = &l->ops[i];
@@ -213,7 +239,7 @@ member_of(const struct change *c, uint32_t shard)
 	return shard % (c->parts->ec.k + c->parts->ec.p);
 }
 
-static const struct obj_ec_part *
+static struct obj_ec_part *
 part_of(const struct change *c, uint32_t shard)
 {
 	return &c->parts->part[member_of(c, shard)];
@@ -223,8 +249,8 @@ static int co_fn
 work_update(struct rpc_in *in, struct change *c, struct vos_cont *vos, const struct vos_oid *oid,
 	    struct vos_op *op)
 {
-	const struct obj_ec_part *part = c->parts != NULL ? part_of(c, oid->shard) : NULL;
-	int rc;
+	struct obj_ec_part *part = c->parts != NULL ? part_of(c, oid->shard) : NULL;
+	int rc = 0;
 
 	c->io = (struct vos_io){
 	    .oid = *oid,
@@ -233,14 +259,17 @@ work_update(struct rpc_in *in, struct change *c, struct vos_cont *vos, const str
 	    .dkey = &c->rw.dkey,
 	    .iods = c->rw.iods,
 	    .iod_nr = c->rw.iod_nr,
+	    .sums = c->sums.iods,
 	};
 	if (part != NULL) {
 		c->io.hold = obj_hold_of(obj_ec_hold(c->parts, member_of(c, oid->shard)));
 		c->io.iods = part->iods;
 		c->io.iod_nr = part->iod_nr;
+		rc = obj_ec_part_sums(part, &c->io.sums);
 	}
 	op->kind = VOS_OP_UPDATE;
-	rc = vos_update_begin(vos, &c->io, &op->up);
+	if (rc == 0)
+		rc = vos_update_begin(vos, &c->io, &op->up);
 	if (rc != 0)
 		return rc;
 	return part != NULL ? obj_ec_part_fill(part, op->up)
@@ -331,6 +360,7 @@ build_part(const struct change *c, uint32_t shard, struct codec_wr *w)
 	    .iod_nr = p->iod_nr,
 	    .rw_flags = c->rw.rw_flags | obj_ec_hold(c->parts, member_of(c, shard)),
 	    .inl_len = (uint32_t)p->bytes,
+	    .sums = {.bytes = p->iod_sums, .sum = p->sums},
 	};
 	uint8_t *data;
 
