@@ -60,7 +60,7 @@ int daos_cont_close(daos_handle_t coh, daos_event_t *ev);
 int daos_cont_destroy(daos_handle_t poh, const char *cont, int force, daos_event_t *ev);
 
 /**
- * Query. cont_prop (may be NULL) lists the properties wanted by type, or has zeroed entries for
+ * Query. cont_prop (may be NULL) lists the properties wanted by type, or is daos_prop_alloc(0) for
  * all; values are the caller's to free with the list.
  */
 int daos_cont_query(daos_handle_t coh, daos_cont_info_t *info, daos_prop_t *cont_prop,

@@ -141,7 +141,8 @@ int daos_pool_disconnect(daos_handle_t poh, daos_event_t *ev);
 int daos_pool_local2global(daos_handle_t poh, d_iov_t *glob);
 int daos_pool_global2local(d_iov_t glob, daos_handle_t *poh);
 
-/** Query; each result may be NULL. The caller frees *ranks and the values in pool_prop. */
+/** Query; each result may be NULL. pool_prop: as for daos_cont_query(). The caller frees *ranks
+ * and the values in pool_prop. */
 int daos_pool_query(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_t *info,
 		    daos_prop_t *pool_prop, daos_event_t *ev);
 int daos_pool_query_target(daos_handle_t poh, uint32_t tgt, d_rank_t rank, daos_target_info_t *info,

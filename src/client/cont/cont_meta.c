@@ -36,7 +36,7 @@ cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t
 	if (info != NULL && rep->info == NULL)
 		rc = -DER_PROTO;
 	if (rc == 0 && prop != NULL)
-		rc = prop_from_msgs(prop, rep->props, rep->n_props);
+		rc = prop_from_msgs(prop, rep->props, rep->n_props, 0);
 	if (rc == 0 && info != NULL)
 		cont_info_from_msg(rep->info, info);
 	mgmt__cont_query_rep__free_unpacked(rep, NULL);

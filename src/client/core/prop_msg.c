@@ -197,8 +197,8 @@ entry_set(struct daos_prop_entry *e, const Mgmt__Prop *msg)
 	}
 }
 
-int
-prop_from_msgs(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr)
+static int
+entries_fill(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr)
 {
 	bool any = prop->dpp_nr > 0 && prop->dpp_entries[0].dpe_type == 0;
 	uint32_t i;
@@ -224,6 +224,21 @@ prop_from_msgs(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr)
 		}
 	}
 	return 0;
+}
+
+int
+prop_from_msgs(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr, uint32_t own_type)
+{
+	if (prop->dpp_nr == 0) {
+		prop->dpp_entries = mem_calloc(nr + 1, sizeof(*prop->dpp_entries));
+		if (prop->dpp_entries == NULL)
+			return -DER_NOMEM;
+		for (; prop->dpp_nr < nr; prop->dpp_nr++)
+			prop->dpp_entries[prop->dpp_nr].dpe_type = msgs[prop->dpp_nr]->type;
+		if (own_type != 0)
+			prop->dpp_entries[prop->dpp_nr++].dpe_type = own_type;
+	}
+	return entries_fill(prop, msgs, nr);
 }
 
 uint64_t

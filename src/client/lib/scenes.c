@@ -210,7 +210,9 @@ scene_props(void **state)
 	prop->dpp_entries[0].dpe_str = strdup("renamed");
 	assert_int_equal(daos_cont_set_prop(coh, prop, NULL), 0);
 	daos_prop_free(prop);
-	prop = daos_prop_alloc(0);
+	prop = daos_prop_alloc(0); /* all of them */
+	assert_int_equal(daos_cont_query(coh, NULL, prop, NULL), 0);
+	assert_non_null(daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL));
 	daos_prop_free(prop);
 
 	assert_int_equal(daos_cont_alloc_oids(coh, 10, &a, NULL), 0);

@@ -132,7 +132,7 @@ pool_query(struct op *op, struct pool *pool, d_rank_list_t **ranks, daos_pool_in
 	if (rc != 0)
 		return rc;
 	if (prop != NULL)
-		rc = prop_from_msgs(prop, rep->props, rep->n_props);
+		rc = prop_from_msgs(prop, rep->props, rep->n_props, DAOS_PROP_PO_SVC_LIST);
 	if (rc == 0 && prop != NULL)
 		rc = svc_list_from_rep(rep, prop);
 	if (rc == 0 && ranks != NULL)
