@@ -268,7 +268,7 @@ take_array(struct part *p, uint32_t n, uint32_t recx, const uint64_t *piece, uin
 				recx++;
 			}
 		}
-		if (len > 0)
+		if (rc == 0 && len > 0)
 			return -DER_PROTO;
 	}
 	return rc;

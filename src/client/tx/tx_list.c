@@ -4,7 +4,7 @@
  * What is not changed here is listed by the servers as always. Otherwise the first call gathers the
  * whole listing: the servers' keys but for those that the transaction touched, and those of the
  * touched ones that exist now; in the order in which the servers list them. The public anchor then
- *holds the number of that list and a position:
+ * holds the number of that list and a position:
  *
  *	da_type		KEY on the way, EOF
  *	da_sub_anchors	number of the list, > 0
@@ -296,17 +296,19 @@ gather_run(struct gather *g, daos_anchor_t *anchor)
 	return rc;
 }
 
+/* The caller's anchor stays where it is: should this fail, the next call must find all again. */
 static int co_fn
-cursor_create(struct op *op, struct obj *obj, const daos_key_t *dkey, daos_anchor_t *anchor,
+cursor_create(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_anchor_t *from,
 	      struct tx_cursor **ret_cur)
 {
 	struct gather g = {.op = op, .rw = tx_rw_of(op), .obj = obj, .dkey = dkey};
+	daos_anchor_t anchor = *from;
 	int rc;
 
 	g.cur = mem_new(struct tx_cursor);
 	if (g.cur == NULL)
 		return -DER_NOMEM;
-	rc = gather_run(&g, anchor);
+	rc = gather_run(&g, &anchor);
 	if (rc != 0)
 		cursor_free(g.cur);
 	else
