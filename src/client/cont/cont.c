@@ -363,7 +363,20 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 }
 
 static int co_fn
-cont_open(struct op *op, struct pool *pool, const struct open_args *args, struct cont **ret_cont)
+cont_send_close(struct op *op, const struct pool *pool, const uuid_t handle)
+{
+	Mgmt__ContCloseReq req = MGMT__CONT_CLOSE_REQ__INIT;
+	int rc;
+
+	req.pool = msg_uuid(pool->uuid);
+	req.handle = msg_uuid(handle);
+	rc = op_ms_cmd(op, OPC_MS_CONT_CLOSE, &req.base, &req.id, NULL, NULL);
+	/* Evicted or destroyed meanwhile: there is nothing left to close. */
+	return rc == -DER_NO_HDL || rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int co_fn
+cont_open(struct op *op, struct pool *pool, const struct open_args *args)
 {
 	CLEANUP(cont_unrefp)
 	struct cont *cont = NULL;
@@ -397,7 +410,11 @@ cont_open(struct op *op, struct pool *pool, const struct open_args *args, struct
 	}
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);
 	if (rc == 0)
-		*ret_cont = steal_ptr(cont);
+		rc = cont_publish(cont, args->coh);
+	if (rc == 0)
+		cont = NULL; /* it is the handle's */
+	else                 /* or the container would stay busy */
+		cont_send_close(op, pool, handle);
 	return rc;
 }
 
@@ -407,17 +424,11 @@ cont_open_op(struct op *op, void *arg)
 	struct open_args *args = arg;
 	struct client *client = op->ctx->client;
 	struct pool *pool = pool_hdl_get(client, args->poh);
-	struct cont *cont;
 	int rc;
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
-	rc = cont_open(op, pool, args, &cont);
-	if (rc == 0) {
-		rc = cont_publish(cont, args->coh);
-		if (rc != 0)
-			cont_unref(cont);
-	}
+	rc = cont_open(op, pool, args);
 	pool_hdl_put(client, args->poh);
 	return rc;
 }
@@ -447,19 +458,6 @@ daos_cont_open(daos_handle_t poh, const char *name, unsigned int flags, daos_han
 /* --- close --- */
 
 static int co_fn
-cont_send_close(struct op *op, struct cont *cont)
-{
-	Mgmt__ContCloseReq req = MGMT__CONT_CLOSE_REQ__INIT;
-	int rc;
-
-	req.pool = msg_uuid(cont->pool->uuid);
-	req.handle = msg_uuid(cont->handle);
-	rc = op_ms_cmd(op, OPC_MS_CONT_CLOSE, &req.base, &req.id, NULL, NULL);
-	/* Evicted or destroyed meanwhile: there is nothing left to close. */
-	return rc == -DER_NO_HDL || rc == -DER_NONEXIST ? 0 : rc;
-}
-
-static int co_fn
 cont_close_op(struct op *op, void *arg)
 {
 	daos_handle_t coh = *(daos_handle_t *)arg;
@@ -470,7 +468,7 @@ cont_close_op(struct op *op, void *arg)
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	if (!cont->from_global)
-		rc = cont_send_close(op, cont);
+		rc = cont_send_close(op, cont->pool, cont->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), coh, DAOS_HTYPE_CO);
 	cont_hdl_put(client, coh);

@@ -207,29 +207,29 @@ client_make_uuid(struct client *client, uuid_t ret_uuid)
 }
 
 static int co_fn
-pool_connect_op(struct op *op, void *arg)
+pool_send_disconnect(struct op *op, const uuid_t pool, const uuid_t handle)
 {
-	struct connect_args *args = arg;
-	struct client *client = op->ctx->client;
-	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
-	Mgmt__PoolConnectRep *rep = NULL;
-	struct pool *pool;
-	uuid_t handle;
+	Mgmt__PoolDisconnectReq req = MGMT__POOL_DISCONNECT_REQ__INIT;
 	int rc;
 
-	client_make_uuid(client, handle);
-	req.pool = args->name;
+	req.pool = msg_uuid(pool);
 	req.handle = msg_uuid(handle);
-	req.flags = args->flags;
-	req.cred = args->cred;
-	rc = op_ms_cmd(op, OPC_MS_POOL_CONNECT, &req.base, &req.id,
-		       &mgmt__pool_connect_rep__descriptor, (ProtobufCMessage **)&rep);
+	rc = op_ms_cmd(op, OPC_MS_POOL_DISCONNECT, &req.base, &req.id, NULL, NULL);
+	/* Evicted meanwhile, or the pool is gone: there is nothing left to disconnect. */
+	return rc == -DER_NO_HDL || rc == -DER_NONEXIST ? 0 : rc;
+}
+
+/* The service has agreed: the handle for the caller. */
+static int co_fn
+pool_connected(struct op *op, const struct connect_args *args, const Mgmt__PoolConnectRep *rep,
+	       const uuid_t handle)
+{
+	struct client *client = op->ctx->client;
+	struct pool *pool;
+	int rc = pool_from_rep(client, rep, &pool);
+
 	if (rc != 0)
-		goto out;
-	rc = pool_from_rep(client, rep, &pool);
-	mgmt__pool_connect_rep__free_unpacked(rep, NULL);
-	if (rc != 0)
-		goto out;
+		return rc;
 	uuid_copy(pool->handle, handle);
 	pool->flags = args->flags;
 	if (args->info != NULL) {
@@ -241,8 +241,33 @@ pool_connect_op(struct op *op, void *arg)
 				args->poh);
 	if (rc != 0)
 		pool_unref(pool);
-out:
+	return rc;
+}
+
+static int co_fn
+pool_connect_op(struct op *op, void *arg)
+{
+	struct connect_args *args = arg;
+	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
+	Mgmt__PoolConnectRep *rep = NULL;
+	uuid_t handle;
+	int rc;
+
+	client_make_uuid(op->ctx->client, handle);
+	req.pool = args->name;
+	req.handle = msg_uuid(handle);
+	req.flags = args->flags;
+	req.cred = args->cred;
+	rc = op_ms_cmd(op, OPC_MS_POOL_CONNECT, &req.base, &req.id,
+		       &mgmt__pool_connect_rep__descriptor, (ProtobufCMessage **)&rep);
 	mgmt__credential__free_unpacked(args->cred, NULL);
+	if (rc != 0)
+		return rc;
+	rc = pool_connected(op, args, rep, handle);
+	/* or the pool would stay busy */
+	if (rc != 0 && rep->map != NULL && rep->map->pool_uuid.len == sizeof(uuid_t))
+		pool_send_disconnect(op, rep->map->pool_uuid.data, handle);
+	mgmt__pool_connect_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 
@@ -281,19 +306,6 @@ daos_pool_connect(const char *name, const char *sys, unsigned int flags, daos_ha
 /* --- disconnect --- */
 
 static int co_fn
-pool_send_disconnect(struct op *op, struct pool *pool)
-{
-	Mgmt__PoolDisconnectReq req = MGMT__POOL_DISCONNECT_REQ__INIT;
-	int rc;
-
-	req.pool = msg_uuid(pool->uuid);
-	req.handle = msg_uuid(pool->handle);
-	rc = op_ms_cmd(op, OPC_MS_POOL_DISCONNECT, &req.base, &req.id, NULL, NULL);
-	/* Evicted meanwhile, or the pool is gone: there is nothing left to disconnect. */
-	return rc == -DER_NO_HDL || rc == -DER_NONEXIST ? 0 : rc;
-}
-
-static int co_fn
 pool_disconnect_op(struct op *op, void *arg)
 {
 	daos_handle_t poh = *(daos_handle_t *)arg;
@@ -306,7 +318,7 @@ pool_disconnect_op(struct op *op, void *arg)
 	if (atomic_load(&pool->cont_nr) > 0)
 		rc = -DER_BUSY;
 	else if (!pool->from_global)
-		rc = pool_send_disconnect(op, pool);
+		rc = pool_send_disconnect(op, pool->uuid, pool->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), poh, DAOS_HTYPE_POOL);
 	pool_hdl_put(client, poh);

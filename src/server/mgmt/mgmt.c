@@ -198,8 +198,12 @@ static int
 sm_apply(void *arg, const void *cmd, size_t len, void **ret_reply, size_t *ret_len)
 {
 	struct mgmt *mgmt = arg;
+	int rc;
 
-	return state_apply(mgmt->st, cmd, len, ret_reply, ret_len);
+	mgmt->applying = true;
+	rc = state_apply(mgmt->st, cmd, len, ret_reply, ret_len);
+	mgmt->applying = false;
+	return rc;
 }
 
 static int
@@ -263,6 +267,9 @@ reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg)
 			iov.iov_len = protobuf_c_message_pack(msg, buf);
 		}
 	}
+	/* The handle may be there, and nobody would close it. */
+	if (status == -DER_NOMEM && (in->opc == OPC_MS_POOL_CONNECT || in->opc == OPC_MS_CONT_OPEN))
+		status = -DER_AGAIN;
 	rpc_reply(in, status, &iov, iov.iov_len != 0 ? 1 : 0);
 	free(buf);
 }

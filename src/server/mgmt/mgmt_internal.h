@@ -114,7 +114,8 @@ struct mgmt {
 	char *provider;
 	struct rdb *rdb;
 	struct state *st;
-	bool opened; /* rdb is valid */
+	bool opened;   /* rdb is valid */
+	bool applying; /* a command, which cannot do without memory: tests leave it that */
 	bool leading;
 	bool stopping;
 	int failed_rc;
