@@ -129,6 +129,8 @@ ms_fanout(struct mgmt *mgmt, uint32_t opc, const ProtobufCMessage *msg,
 	uint32_t i;
 	int rc;
 
+	for (i = 0; legs == NULL && i < nr; i++)
+		answers[i].rc = -DER_NOMEM;
 	if (legs == NULL)
 		return -DER_NOMEM;
 	co_group_init(&group);
