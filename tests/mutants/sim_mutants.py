@@ -256,6 +256,10 @@ MUTANTS = [
      "if (!released && !ec_is_parity(&b->g.l, b->g.me)) return false;", "", "missed"),
     ("parity is compared with cells that are gone", "../server/ec/ec_scrub.c", "|| is_void(g, &st)", "", "missed"),
     # --- members of the management service
+    ("replicas that failed are not started again", "../server/engine/heartbeat.c",
+     "life_revive_mgmt(e); return BEAT_FAILED;", "return BEAT_FAILED;", "disks"),
+    ("nor by an engine that has not joined", "../server/engine/heartbeat.c",
+     "life_revive_mgmt(e); life_sleep(", "life_sleep(", "disks"),
     ("a change of members that was cut off stays in force", "../cluster/raft/rnode_io.c",
      "rnode_conf_cut(node_of(io), index);", "", "members"),
     # --- a new leader

@@ -9,6 +9,8 @@
  * Every operation must end well: nobody is told of an error. Now and then the engine with the bad
  * disk loses power as well. In the end everything that was acknowledged is read with each engine
  * away in turn.
+ *
+ * The management service comes back by itself, too, after none of its replicas could write.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +18,7 @@
 
 #include <daos_errno.h>
 
+#include "server/engine/engine_internal.h"
 #include "workload.h"
 
 enum {
@@ -87,6 +90,44 @@ one_round(struct run *r)
 	SC_CHECK(r->wl.done_nr > before + 20);
 }
 
+static int co_fn
+pool_more(struct sc *sc, void *label)
+{
+	return sc_pool_create_co(sc, label, TARGET_NR * SCM_BYTES, 0);
+}
+
+/* joining: the engines start meanwhile, and have never been heard of. */
+static void
+service_round(struct run *r, bool joining)
+{
+	uint32_t failed_nr = 0;
+
+	for (uint32_t n = 0; n < ENGINE_NR; n++) {
+		mem_disk_break(r->sc.nodes[n].disk, "ms.", -DER_NOSPACE);
+		if (joining || n == 0)
+			sc_crash(&r->sc, n); /* the others have something to write */
+		if (joining)
+			sc_start(&r->sc, n);
+	}
+	for (uint32_t ms = 0; ms < 20000; ms += 100) {
+		sim_run_for(r->sc.sim, 100 * SC_MS);
+		for (uint32_t n = 1; n < ENGINE_NR; n++) {
+			const struct mgmt *mgmt = r->sc.nodes[n].engine->mgmt;
+
+			failed_nr += mgmt == NULL || mgmt_failed(mgmt);
+		}
+	}
+	SC_CHECK(failed_nr > 0);
+	for (uint32_t n = 0; n < ENGINE_NR; n++)
+		mem_disk_break(r->sc.nodes[n].disk, NULL, 0);
+	if (!joining)
+		sc_start(&r->sc, 0);
+	SC_CHECK(sc_wait_joined(&r->sc, 90 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(&r->sc, ENGINE_NR, 90 * SC_SEC));
+	SC_RC(sc_admin(&r->sc, pool_more, joining ? "joined" : "went-on"));
+	sim_run_for(r->sc.sim, 5 * SC_SEC); /* members ask what the crash left undecided */
+}
+
 static void
 run_seed(uint64_t seed)
 {
@@ -106,6 +147,7 @@ run_seed(uint64_t seed)
 	for (int i = 0; i < ROUND_NR; i++)
 		one_round(r);
 	SC_CHECK(wl_drain(&r->wl, 60 * SC_SEC));
+	service_round(r, seed % 2 == 0);
 	SC_CHECK(sc_wait_whole(&r->sc, "tank", 120 * SC_SEC));
 	wl_verify(&r->wl);
 	wl_verify_without(&r->wl, "tank");

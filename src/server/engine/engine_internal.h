@@ -83,6 +83,7 @@ struct engine {
 	struct superblock *sb;
 	struct ms_conn *ms;
 	struct mgmt *mgmt;       /* NULL: no replica here */
+	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */
 	struct mgmt_hints hints; /* where else to ask */
 	uint64_t incarnation;
 	uint64_t sys_version;

@@ -228,6 +228,7 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep)
 static int co_fn
 join_once(struct engine *e)
 {
+	enum { JOIN_MS = 30000 }; /* then it looks whether the service waits for its replica */
 	uint64_t scm_free, nvme_free;
 	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
 	ProtobufCMessage *rep = NULL;
@@ -242,7 +243,8 @@ join_once(struct engine *e)
 	req.whole_to = e->whole_to;
 	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
 	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
-	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep, 0);
+	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
+		     xs_now_ns(e->sys) + JOIN_MS * 1000000ull);
 	if (rc == 0)
 		rc = take_join(e, (const Mgmt__JoinRep *)rep);
 	if (rep != NULL)
@@ -264,6 +266,7 @@ life_join(struct engine *e)
 		if (!e->stopping)
 			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
 				  ERR_P(rc));
+		life_revive_mgmt(e);
 		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
 	}
 	return false;
@@ -329,6 +332,7 @@ beat_once(struct engine *e)
 		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);
 	if (rc != 0) {
 		log_every(10000, LOG_LVL_WARN, "no answer to the heartbeat: " ERR_F, ERR_P(rc));
+		life_revive_mgmt(e);
 		return BEAT_FAILED;
 	}
 	beat = take_beat(e, (const Mgmt__HeartbeatRep *)rep, sent_ns);

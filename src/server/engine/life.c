@@ -288,6 +288,14 @@ mgmt_conf_of(struct engine *e)
 	return mc;
 }
 
+static void
+revive_later(struct engine *e)
+{
+	enum { REVIVE_MS = 2000 };
+
+	e->ms_revive_ns = xs_now_ns(e->sys) + REVIVE_MS * 1000000ull;
+}
+
 static int co_fn
 start_mgmt(struct engine *e)
 {
@@ -304,9 +312,11 @@ start_mgmt(struct engine *e)
 	co_mutex_unlock(&e->ms_start);
 	if (rc == 0)
 		return 0;
-	if (rc != -DER_NONEXIST)
+	if (rc != -DER_NONEXIST) {
 		log_crit("the replica of the management service stored here does not start: " ERR_F,
 			 ERR_P(rc));
+		revive_later(e);
+	}
 	return mgmt_register_hints(e->ep, &e->hints);
 }
 
@@ -320,6 +330,28 @@ life_end_mgmt(struct engine *e, bool only_failed)
 	if (mgmt != NULL && (!only_failed || mgmt_failed(mgmt))) {
 		e->mgmt = NULL;
 		mgmt_stop(mgmt);
+		revive_later(e);
+	}
+	co_mutex_unlock(&e->ms_start);
+}
+
+/* To the others this is an engine that was restarted. */
+void co_fn
+life_revive_mgmt(struct engine *e)
+{
+	struct mgmt_conf mc = mgmt_conf_of(e);
+	int rc;
+
+	life_end_mgmt(e, true);
+	mc.bootstrap = false;
+	co_mutex_lock(&e->ms_start);
+	if (e->mgmt == NULL && !e->stopping && e->ms_revive_ns != 0 &&
+	    xs_now_ns(e->sys) >= e->ms_revive_ns) {
+		rc = mgmt_start(&mc, &e->mgmt);
+		log_every(10000, LOG_LVL_NOTE,
+			  "the replica of the management service is started again: " ERR_F,
+			  ERR_P(rc));
+		revive_later(e);
 	}
 	co_mutex_unlock(&e->ms_start);
 }

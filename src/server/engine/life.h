@@ -14,6 +14,9 @@ void co_fn life_sleep(struct engine *e, uint64_t until_ns);
 void life_fail(struct engine *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* End the replica, if there is one (that failed). */
 void co_fn life_end_mgmt(struct engine *e, bool only_failed);
+/* The service does not answer: start one that failed again, from what it has stored. A service that
+ * has its majority would replace it. */
+void co_fn life_revive_mgmt(struct engine *e);
 
 /* --- clock.c --- */
 
