@@ -66,6 +66,9 @@ test('sim_moments',
     'moments_memory.c', 'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_stage.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_starved',
+  executable('test_sim_starved', 'test_starved.c', 'starved_data.c', 'starved_mgmt.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
