@@ -252,6 +252,7 @@ int dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value
 		 int flags);
 int dfs_getxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, void *value, daos_size_t *size);
 int dfs_removexattr(dfs_t *dfs, dfs_obj_t *obj, const char *name);
+/** The names that fit; *size says how much room all of them need. */
 int dfs_listxattr(dfs_t *dfs, dfs_obj_t *obj, char *list, daos_size_t *size);
 
 /* ---- Repair ---- */

@@ -123,6 +123,7 @@ daos_der2errno(int err)
 	case DER_OVERFLOW:
 		return EOVERFLOW;
 	case DER_CANCELED:
+	case DER_OP_CANCELED:
 		return ECANCELED;
 	case DER_BADPATH:
 	case DER_NOTDIR:

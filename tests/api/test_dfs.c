@@ -236,7 +236,7 @@ test_snapshot(void **state)
 	assert_int_equal(dfs_lookup(snap, "/dir0", O_RDONLY, &obj, NULL, NULL), 0);
 	assert_int_equal(dfs_setxattr(snap, obj, "user.x", "x", 1, 0), EROFS);
 	assert_int_equal(dfs_release(obj), 0);
-	assert_int_equal(dfs_open(snap, NULL, "file0", S_IFREG, O_RDWR, 0, 0, NULL, &obj), EROFS);
+	assert_int_equal(dfs_open(snap, NULL, "file0", S_IFREG, O_TRUNC, 0, 0, NULL, &obj), EROFS);
 	assert_int_equal(dfs_access(snap, NULL, "dir0", W_OK), EROFS);
 	assert_int_equal(dfs_stat(snap, NULL, "dir2", &st), ENOENT); /* is of later */
 	/* passed on to another process */

@@ -340,8 +340,6 @@ dfs_osetattr(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf, int flags)
 	rc = writable(dfs);
 	if (rc != 0)
 		return rc;
-	if ((flags & DFS_SET_ATTR_MODE) != 0 && S_ISLNK(obj->mode))
-		return ENOTSUP; /* a link has no permissions of its own */
 	if ((flags & DFS_SET_ATTR_SIZE) != 0) {
 		if (!S_ISREG(obj->mode))
 			return S_ISDIR(obj->mode) ? EISDIR : EINVAL;
@@ -447,7 +445,7 @@ in_group(gid_t gid)
 	gid_t groups[1024];
 	int nr, i;
 
-	if (gid == getegid())
+	if (gid == getgid())
 		return true;
 	nr = getgroups(1024, groups);
 	for (i = 0; i < nr; i++)
@@ -481,9 +479,9 @@ dfs_access(dfs_t *dfs, dfs_obj_t *parent, const char *name, int mask)
 		dfs_release(own);
 	if (rc != 0 || mask == F_OK)
 		return rc;
-	if (geteuid() == 0) /* may everything but run what nobody may run */
+	if (getuid() == 0) /* may everything but run what nobody may run */
 		return (mask & X_OK) == 0 || S_ISDIR(e.mode) || (e.mode & 0111) != 0 ? 0 : EACCES;
-	if (e.uid == geteuid())
+	if (e.uid == getuid())
 		bits = e.mode >> 6;
 	else
 		bits = in_group(e.gid) ? e.mode >> 3 : e.mode;

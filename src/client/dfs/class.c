@@ -68,6 +68,8 @@ class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hin
 		     hints);
 		return rc;
 	}
+	/* small files have copies, as directories do, not parity */
+	dir |= cid == OC_UNKNOWN && hint == DAOS_OCH_SHD_TINY;
 	rc = daos_obj_generate_oid(coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid,
 				   cid == OC_UNKNOWN ? hint : 0, 0);
 	if (rc != 0)

@@ -187,13 +187,15 @@ dfs_destroy(const char *pool, const char *sys, const char *cont, int force, daos
 
 	if (!dfs_is_init())
 		return EACCES;
-	if (pool == NULL || cont == NULL ||
-	    ev != NULL) /* it is several calls, so it can only wait */
+	if (pool == NULL || cont == NULL)
 		return EINVAL;
 	rc = daos_pool_connect(pool, sys, DAOS_PC_RW, &poh, NULL, NULL);
 	if (rc != 0)
 		return daos_der2errno(rc);
 	rc = daos_cont_destroy(poh, cont, force, NULL);
+	/* It is several calls, and the event can be that of the last one only. */
+	if (rc == 0 && ev != NULL)
+		return daos_der2errno(daos_pool_disconnect(poh, ev));
 	daos_pool_disconnect(poh, NULL);
 	return daos_der2errno(rc);
 }

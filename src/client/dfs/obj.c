@@ -41,13 +41,16 @@ open_errno(int rc)
 	return rc == -DER_NOSYS ? ENOTSUP : daos_der2errno(rc);
 }
 
+static unsigned
+open_mode(const dfs_t *dfs, int flags)
+{
+	return (flags & O_ACCMODE) == O_RDONLY || dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW;
+}
+
 int
 dir_open_oid(dfs_t *dfs, daos_obj_id_t oid, int flags, daos_handle_t *ret_oh)
 {
-	unsigned mode =
-	    (flags & O_ACCMODE) == O_RDONLY || dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW;
-
-	return open_errno(daos_obj_open(dfs->coh, oid, mode, ret_oh, NULL));
+	return open_errno(daos_obj_open(dfs->coh, oid, open_mode(dfs, flags), ret_oh, NULL));
 }
 
 static void
@@ -64,7 +67,7 @@ obj_open_entry(dfs_t *dfs, const daos_obj_id_t *parent_oid, struct dfs_node *up,
 	       const struct dfs_entry *e, int flags, char *value, dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj = calloc(1, sizeof(*obj));
-	unsigned mode = (flags & O_ACCMODE) == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW;
+	unsigned mode = open_mode(dfs, flags);
 	int rc = 0;
 
 	if (obj == NULL) {
@@ -127,8 +130,8 @@ open_flags_check(dfs_t *dfs, int flags)
 {
 	if ((flags & O_APPEND) != 0)
 		return ENOTSUP; /* nobody could tell where the end is */
-	if (dfs->amode == O_RDONLY &&
-	    ((flags & O_ACCMODE) != O_RDONLY || (flags & (O_TRUNC | O_CREAT)) != 0))
+	/* Programs say O_RDWR for whatever they look at: what is refused is the write. */
+	if (dfs->amode == O_RDONLY && (flags & (O_TRUNC | O_CREAT)) != 0)
 		return writable(dfs);
 	return 0;
 }
@@ -216,7 +219,8 @@ dfs_get_symlink_value(dfs_obj_t *obj, char *buf, daos_size_t *size)
 	if (buf != NULL && *size > 0) {
 		daos_size_t n = *size < len ? *size : len;
 
-		memcpy(buf, obj->value, n);
+		memcpy(buf, obj->value, n - 1);
+		buf[n - 1] = '\0';
 	}
 	*size = len;
 	return 0;

@@ -27,7 +27,11 @@ entry_prepare(dfs_t *dfs, const dfs_obj_t *parent, mode_t mode, daos_oclass_id_t
 		if (value == NULL || value[0] == '\0')
 			return EINVAL;
 		e->value_len = strlen(value);
-		return e->value_len >= PATH_MAX ? ENAMETOOLONG : 0;
+		if (e->value_len >= PATH_MAX)
+			return ENAMETOOLONG;
+		e->mode |= 0777;
+		/* nothing is stored under it: it tells one link from another */
+		return oid_new(dfs, false, OC_UNKNOWN, &e->oid);
 	}
 	own = class_for_new(dfs, parent, cid, S_ISDIR(mode));
 	rc = cid != OC_UNKNOWN && own == cid ? class_allowed(dfs, cid) : 0;
@@ -157,9 +161,9 @@ insert(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *
 }
 
 /*
- * Create name, or open what is there unless O_EXCL. *ret_e is filled for what was created: mode 0
- * otherwise. The object is opened before the name is made, so that what cannot be opened (a class
- * that this system does not have) gets no name.
+ * Create name, or open what is there unless O_EXCL or a link is wanted. *ret_e is filled for what
+ * was created: mode 0 otherwise. The object is opened before the name is made, so that what cannot
+ * be opened (a class that this system does not have) gets no name.
  */
 static int
 create(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
@@ -189,7 +193,7 @@ create(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
 			return 0;
 		}
 		dfs_release(new_obj);
-		if (rc != EEXIST || (flags & O_EXCL) != 0)
+		if (rc != EEXIST || (flags & O_EXCL) != 0 || S_ISLNK(mode))
 			return rc;
 		rc = open_existing(dfs, parent, name, mode, flags, obj);
 		if (rc != ENOENT)

@@ -646,6 +646,7 @@ dfs_sys_remove(dfs_sys_t *s, const char *path, bool force, daos_obj_id_t *oid)
 int
 dfs_sys_listxattr(dfs_sys_t *s, const char *path, char *list, daos_size_t *size, int flags)
 {
+	daos_size_t room = size != NULL ? *size : 0;
 	dfs_obj_t *obj;
 	int rc = open_path(s, path, O_RDONLY | (flags & O_NOFOLLOW), &obj, NULL);
 
@@ -653,13 +654,14 @@ dfs_sys_listxattr(dfs_sys_t *s, const char *path, char *list, daos_size_t *size,
 		return rc;
 	rc = dfs_listxattr(s->dfs, obj, list, size);
 	dfs_release(obj);
-	return rc;
+	return rc == 0 && *size > room ? ERANGE : rc;
 }
 
 int
 dfs_sys_getxattr(dfs_sys_t *s, const char *path, const char *name, void *value, daos_size_t *size,
 		 int flags)
 {
+	daos_size_t room = size != NULL ? *size : 0;
 	dfs_obj_t *obj;
 	int rc = open_path(s, path, O_RDONLY | (flags & O_NOFOLLOW), &obj, NULL);
 
@@ -667,7 +669,7 @@ dfs_sys_getxattr(dfs_sys_t *s, const char *path, const char *name, void *value, 
 		return rc;
 	rc = dfs_getxattr(s->dfs, obj, name, value, size);
 	dfs_release(obj);
-	return rc;
+	return rc == 0 && *size > room ? ERANGE : rc;
 }
 
 int

@@ -197,8 +197,9 @@ test_chmod_chown(void **state)
 	rc_is(dfs_osetattr(t_dfs, d, &st, DFS_SET_ATTR_SIZE), EISDIR);
 	ok(dfs_release(f));
 	ok(dfs_lookup(t_dfs, "/d/l", O_RDWR | O_NOFOLLOW, &f, NULL, NULL));
-	rc_is(dfs_osetattr(t_dfs, f, &st, DFS_SET_ATTR_MODE), ENOTSUP);
-	ok(dfs_osetattr(t_dfs, f, &st, DFS_SET_ATTR_UID));
+	st.st_mode = 0640;
+	ok(dfs_osetattr(t_dfs, f, &st, DFS_SET_ATTR_MODE | DFS_SET_ATTR_UID));
+	assert_int_equal(st.st_mode, S_IFLNK | 0640);
 	ok(dfs_release(f));
 	ok(dfs_release(d));
 }
@@ -217,19 +218,18 @@ test_access(void **state)
 		ok(dfs_access(t_dfs, NULL, "f", R_OK | W_OK));
 		rc_is(dfs_access(t_dfs, NULL, "l", X_OK), EACCES);
 		/* as somebody else */
-		assert_int_equal(seteuid(12345), 0);
+		assert_int_equal(setresuid(12345, 0, 0), 0);
 		rc_is(dfs_access(t_dfs, NULL, "f", R_OK), EACCES);
-		assert_int_equal(seteuid(0), 0);
+		assert_int_equal(setresuid(0, 0, 0), 0);
 		ok(dfs_chmod(t_dfs, NULL, "f", 0604));
-		assert_int_equal(seteuid(12345), 0);
-		assert_int_equal(setegid(getegid()), 0);
+		assert_int_equal(setresuid(12345, 0, 0), 0);
 		rc_is(dfs_access(t_dfs, NULL, "f", W_OK), EACCES);
-		assert_int_equal(seteuid(0), 0);
+		assert_int_equal(setresuid(0, 0, 0), 0);
 		ok(dfs_chown(t_dfs, NULL, "f", 12345, -1, 0));
-		assert_int_equal(seteuid(12345), 0);
+		assert_int_equal(setresuid(12345, 0, 0), 0);
 		ok(dfs_access(t_dfs, NULL, "l", R_OK | W_OK));
 		rc_is(dfs_access(t_dfs, NULL, "f", X_OK), EACCES);
-		assert_int_equal(seteuid(0), 0);
+		assert_int_equal(setresuid(0, 0, 0), 0);
 	} else {
 		rc_is(dfs_access(t_dfs, NULL, "f", R_OK), EACCES);
 		ok(dfs_chmod(t_dfs, NULL, "f", 0400));

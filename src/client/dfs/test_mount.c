@@ -244,7 +244,7 @@ test_read_only(void **state)
 
 	t_file(NULL, "f", "hello");
 	ok(dfs_mount(t_poh, t_coh, O_RDONLY, &ro));
-	rc_is(dfs_open(ro, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj), EPERM);
+	rc_is(dfs_open(ro, NULL, "f", S_IFREG, O_RDWR | O_TRUNC, 0, 0, NULL, &obj), EPERM);
 	rc_is(dfs_open(ro, NULL, "g", S_IFREG | 0644, O_CREAT, 0, 0, NULL, &obj), EPERM);
 	rc_is(dfs_mkdir(ro, NULL, "d", 0755, 0), EPERM);
 	rc_is(dfs_remove(ro, NULL, "f", false, NULL), EPERM);
@@ -252,7 +252,7 @@ test_read_only(void **state)
 	rc_is(dfs_chmod(ro, NULL, "f", 0600), EPERM);
 	rc_is(dfs_sync(ro), EPERM);
 	rc_is(dfs_access(ro, NULL, "f", W_OK), EPERM);
-	ok(dfs_open(ro, NULL, "f", S_IFREG, O_RDONLY, 0, 0, NULL, &obj));
+	ok(dfs_open(ro, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj));
 	rc_is(dfs_punch(ro, obj, 0, DFS_MAX_FSIZE), EPERM);
 	rc_is(dfs_setxattr(ro, obj, "user.a", "b", 1, 0), EPERM);
 	rc_is(dfs_osetattr(ro, obj, &st, DFS_SET_ATTR_MODE), EPERM);

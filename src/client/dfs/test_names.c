@@ -119,7 +119,11 @@ test_links(void **state)
 	size = 3;
 	ok(dfs_get_symlink_value(obj, buf, &size));
 	assert_int_equal(size, 7);
-	assert_memory_equal(buf, "/a/", 3);
+	assert_string_equal(buf, "/a");
+	/* each has an id and all permissions, and no other takes its name */
+	assert_false(same_oid(obj->oid, t_oid(NULL, "chain")));
+	assert_int_equal(obj->mode, S_IFLNK | 0777);
+	rc_is(dfs_open(t_dfs, NULL, "abs", S_IFLNK, O_CREAT, 0, 0, "other", &from), EEXIST);
 	size = sizeof(buf);
 	ok(dfs_get_symlink_value(obj, buf, &size));
 	assert_string_equal(buf, "/a/b/f");

@@ -114,6 +114,9 @@ test_attributes(void **state)
 	assert_int_equal(size, 5);
 	size = 2;
 	rc_is(dfs_sys_listxattr(s, "/dir1/sym1", buf, &size, 0), ERANGE);
+	size = 0; /* asking for the size is answered so, too */
+	rc_is(dfs_sys_getxattr(s, "/dir1/sym1", "user.a", NULL, &size, 0), ERANGE);
+	assert_int_equal(size, 4);
 	ok(dfs_sys_removexattr(s, "/dir1/sym1", "user.a", 0));
 	size = sizeof(buf);
 	ok(dfs_sys_listxattr(s, "/dir1/file1", buf, &size, 0));

@@ -35,6 +35,27 @@ test_set_get(void **state)
 	assert_int_equal(buf[0], 's');
 }
 
+static uint64_t
+ctime_ns(void)
+{
+	struct stat st;
+
+	ok(dfs_ostat(t_dfs, obj, &st));
+	return st.st_ctim.tv_sec * 1000000000ull + st.st_ctim.tv_nsec;
+}
+
+static void
+test_ctime(void **state)
+{
+	uint64_t before = ctime_ns();
+
+	ok(dfs_setxattr(t_dfs, obj, "user.a", "b", 1, 0));
+	assert_true(ctime_ns() > before);
+	before = ctime_ns();
+	ok(dfs_removexattr(t_dfs, obj, "user.a"));
+	assert_true(ctime_ns() > before);
+}
+
 static void
 test_empty(void **state)
 {
@@ -113,7 +134,7 @@ test_list(void **state)
 		assert_non_null(memmem(list, size, name, 13));
 	}
 	size = 100;
-	rc_is(dfs_listxattr(t_dfs, obj, list, &size), ERANGE);
+	ok(dfs_listxattr(t_dfs, obj, list, &size));
 	assert_int_equal(size, 100 * 13);
 	size = 0;
 	ok(dfs_listxattr(t_dfs, obj, NULL, &size));
@@ -190,8 +211,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_set_get), T(test_empty), T(test_flags), T(test_limits),
-	    T(test_list),    T(test_gone),  T(test_kinds),
+	    T(test_set_get), T(test_ctime), T(test_empty), T(test_flags),
+	    T(test_limits),  T(test_list),  T(test_gone),  T(test_kinds),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

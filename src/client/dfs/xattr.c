@@ -43,6 +43,18 @@ xattr_begin(dfs_t *dfs, dfs_obj_t *obj, const char *name, struct xattr *x)
 	return 0;
 }
 
+/* Backups go by ctime. */
+static int
+xattr_changed(const dfs_obj_t *obj, const struct xattr *x)
+{
+	struct dfs_entry e = {.mode = obj->mode, .oid = obj->oid};
+	int rc;
+
+	now(&e.ctime);
+	rc = entry_update(x->at.dir, DAOS_TX_NONE, x->at.name, &e, ENTRY_CTIME);
+	return rc == ENOENT ? 0 : rc; /* it went afterwards */
+}
+
 int
 dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, daos_size_t size,
 	     int flags)
@@ -86,6 +98,8 @@ dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, da
 		else
 			rc = daos_der2errno(rc);
 	}
+	if (rc == 0)
+		rc = xattr_changed(obj, &x);
 	place_put(dfs, &x.at);
 	return rc;
 }
@@ -140,8 +154,11 @@ dfs_removexattr(dfs_t *dfs, dfs_obj_t *obj, const char *name)
 		return rc;
 	rc = daos_obj_punch_akeys(x.at.dir, DAOS_TX_NONE, DAOS_COND_PUNCH, &x.dkey, 1,
 				  &x.iod.iod_name, NULL);
+	rc = rc == -DER_NONEXIST ? ENODATA : daos_der2errno(rc);
+	if (rc == 0)
+		rc = xattr_changed(obj, &x);
 	place_put(dfs, &x.at);
-	return rc == -DER_NONEXIST ? ENODATA : daos_der2errno(rc);
+	return rc;
 }
 
 int
@@ -184,9 +201,7 @@ dfs_listxattr(dfs_t *dfs, dfs_obj_t *obj, char *list, daos_size_t *size)
 		}
 	}
 	place_put(dfs, &at);
-	if (rc == 0 && list != NULL && room > 0 && need > room)
-		rc = ERANGE;
-	if (rc == 0 || rc == ERANGE)
+	if (rc == 0)
 		*size = need;
 	return rc;
 }

@@ -579,6 +579,8 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	int rc = size != 0 && buf == NULL ? ENOMEM
 					  : dfs_listxattr(d->dfs, node_of(d, ino)->obj, buf, &len);
 
+	if (rc == 0 && size != 0 && len > size)
+		rc = ERANGE;
 	if (rc != 0)
 		reply_rc(req, rc);
 	else if (size == 0)
