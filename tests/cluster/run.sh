@@ -849,7 +849,8 @@ acls() { # access control lists and owners, and that they decide who gets in
 	}
 	chmod 755 "$work" # for others to reach the agent
 	printf '# who\n\nA::OWNER@:rw\nA:G:GROUP@:r\n' >"$f"
-	dmg pool create --size=1GiB --acl-file="$f" -u root -g daemon secret
+	dmg pool create --size=1GiB --acl-file="$f" -u root -g daemon -P reclaim:disabled -P scrub:lazy --nsvc=3 secret
+	[ "$(dmg pool get-prop secret reclaim,scrub | grep -cw 'disabled\|lazy')" = 2 ]
 	diff - <(dmg pool get-acl secret) <<-TXT
 		# Owner: root@
 		# Owner Group: daemon@
@@ -898,6 +899,10 @@ acls() { # access control lists and owners, and that they decide who gets in
 	fails DER_NO_PERM daos container get-acl secret his # may look at properties, but not at this one
 	not grep -q 'OWNER@' <(daos container get-prop secret his)
 	fails DER_NO_PERM daos container update-acl secret his -e A::root@:rw
+	as_nobody daos container update-acl secret his -e A::root@:tT >/dev/null # attributes and snapshots are data
+	fails DER_NO_PERM daos container list-attr secret his
+	fails DER_NO_PERM daos container set-attr secret his a:b
+	fails DER_NO_PERM daos container list-snap secret his
 	as_nobody daos container update-acl secret his -e A::root@:rwdtTaAo >/dev/null
 	daos -j container get-acl secret his | python3 -c 'import json, sys; assert json.load(sys.stdin)["response"] == {"entries": ["A::OWNER@:rwdtTaAo", "A::root@:rwdtTaAo", "A:G:GROUP@:rwtT"],
 	"owner_user": "nobody@", "owner_group": sys.argv[1] + "@"}' "$(id -gn nobody)"

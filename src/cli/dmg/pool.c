@@ -266,13 +266,19 @@ create_owner(struct cli *cli, json_t *req, const char *opt)
 static int
 create_props(struct cli *cli, json_t *req, const char *label)
 {
-	json_t *props = NULL, *p;
+	json_t *props = json_array(), *p;
+	const char *text;
 	size_t i;
-	int rc = pool_props_parse(cli, cli_value(cli, "properties"), &props);
 
-	if (rc != 0)
-		return rc;
 	json_object_set_new(req, "props", props);
+	for (uint32_t n = 0; (text = cli_value_nth(cli, "properties", n)) != NULL; n++) {
+		int rc = pool_props_parse(cli, text, &p);
+
+		if (rc != 0)
+			return rc;
+		json_array_extend(props, p);
+		json_decref(p);
+	}
 	json_array_foreach(props, i, p)
 	{
 		if (json_u64(p, "type") == DAOS_PROP_PO_LABEL &&
@@ -297,10 +303,6 @@ run_create(struct cli *cli)
 			 cli_arg_nr(cli) > 1 ? cli_arg(cli, 1) : "");
 		return cli_fail(cli, -DER_INVAL, "invalid label \"%s\"", joined);
 	}
-	if (cli_value(cli, "nsvc") != NULL)
-		return cli_fail(cli, -DER_NOSYS,
-				"--nsvc is not supported: pools are served by the replicas of the "
-				"management service, whose number follows from the ranks");
 	req = json_pack("{s:s}", "label", label);
 	rc = create_sizes(cli, req);
 	if (rc == 0)
@@ -430,8 +432,9 @@ static const struct cli_opt create_opts[] = {
     DMG_OPT_MEM_RATIO,
     {"nranks", 'k', "N", "on so many ranks", false},
     {"ranks", 'r', "RANKS", "on these ranks, as in 0-3,7", false},
-    {"nsvc", 'v', "N", "replicas of the pool's service", false},
-    {"properties", 'P', "NAME:VALUE,...", "properties of the pool", false},
+    {"nsvc", 'v', "N", "replicas of the pool's service",
+     .no_effect = "pools are served by the replicas of the management service"},
+    {"properties", 'P', "NAME:VALUE,...", "properties of the pool", true},
     {"user", 'u', "NAME@", "owner", false},
     {"group", 'g', "NAME@", "owner group", false},
     {"acl-file", 'a', "FILE", "access control list", false},

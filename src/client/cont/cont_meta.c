@@ -130,11 +130,17 @@ set_prop_run(daos_handle_t coh, daos_prop_t *prop, daos_event_t *ev)
 int
 daos_cont_set_prop(daos_handle_t coh, daos_prop_t *prop, daos_event_t *ev)
 {
+	static const uint32_t fixed[] = {DAOS_PROP_CO_ALLOCED_OID, DAOS_PROP_CO_EC_CELL_SZ,
+					 DAOS_PROP_CO_EC_PDA, DAOS_PROP_CO_RP_PDA,
+					 DAOS_PROP_CO_PERF_DOMAIN};
 	struct daos_prop_entry *entry;
 	struct daos_co_status status;
 
 	if (prop == NULL || prop->dpp_nr == 0)
 		return -DER_INVAL;
+	for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+		if (daos_prop_entry_get(prop, fixed[i]) != NULL)
+			return -DER_NO_PERM;
 	entry = daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL);
 	if (entry != NULL && !daos_label_is_valid(entry->dpe_str))
 		return -DER_INVAL;

@@ -164,12 +164,13 @@ attr_get_op(struct op *op, void *arg)
 		rc = attr_call(op, args, OPC_MS_POOL_ATTR_GET, OPC_MS_CONT_ATTR_GET, &rep);
 	if (rc != 0)
 		return rc;
-	for (i = 0; rc == 0 && i < args->nr; i++) {
+	rc = -DER_NONEXIST; /* unless one of them is there */
+	for (i = 0; i < args->nr; i++) {
 		const Mgmt__Attr *attr = attr_find(rep, args->names[i]);
 
 		if (attr == NULL) {
-			rc = -DER_NONEXIST;
-			break;
+			args->sizes[i] = 0;
+			continue;
 		}
 		if (args->buffers != NULL && args->buffers[i] != NULL) {
 			size_t len = attr->value.len;
@@ -180,6 +181,7 @@ attr_get_op(struct op *op, void *arg)
 				memcpy(args->buffers[i], attr->value.data, len);
 		}
 		args->sizes[i] = attr->value.len;
+		rc = 0;
 	}
 	mgmt__attr_rep__free_unpacked(rep, NULL);
 	return rc;

@@ -437,7 +437,7 @@ pool_list_op(struct op *op, void *arg)
 	rc = list_walk(op, pool, args, room, &nr);
 	if (rc == 0) {
 		*args->nr = nr;
-		if (has_buf && nr > room)
+		if (room > 0 && nr > room)
 			rc = -DER_TRUNC;
 	}
 	pool_hdl_put(op->ctx->client, args->poh);

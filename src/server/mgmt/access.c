@@ -162,6 +162,21 @@ pool_aliases(uint64_t p)
 	return p;
 }
 
+bool
+access_is_owner(const struct blob *cont_props, const char *user)
+{
+	Mgmt__PropGetRep *rep = prop_unpack(cont_props);
+	const Mgmt__Prop *owner;
+	bool owns;
+
+	if (rep == NULL)
+		return false;
+	owner = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_OWNER);
+	owns = owner != NULL && same(user, owner->str);
+	mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	return owns;
+}
+
 uint64_t
 access_perms(const struct blob *props, bool is_cont, const struct access_who *who)
 {

@@ -58,6 +58,7 @@ bool access_ace_at(const uint8_t *acl, size_t len, size_t off, struct daos_ace *
 		   const char **ret_name, size_t *ret_size);
 /* DAOS_ACL_PERM_* that a list of properties (owner, group, ACL) grants. */
 uint64_t access_perms(const struct blob *props, bool is_cont, const struct access_who *who);
+bool access_is_owner(const struct blob *cont_props, const char *user);
 
 /* --- lists from outside (acl_change.c) ------------------------------------------------------- */
 

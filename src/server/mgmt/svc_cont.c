@@ -5,11 +5,13 @@
  */
 #define LOG_FACILITY "mgmt"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <daos_cont.h>
 #include <daos_errno.h>
+#include <daos_obj.h>
 #include <daos_pool.h>
 #include <daos_prop.h>
 #include <daos_security.h>
@@ -140,6 +142,23 @@ owner_prop(struct arena *a, uint32_t type, const char *name)
 	return p;
 }
 
+/* Middleware finds its first object there: id 0, hashed keys, with the copies that rd_fac asks for.
+ */
+static int
+roots_default(struct blob *props)
+{
+	static const uint8_t redun[DAOS_RF_MAX + 1] = {OR_RP_1, OR_RP_2, OR_RP_3, OR_RP_4, OR_RP_5};
+	uint64_t copies = redun[prop_num(props, DAOS_PROP_CO_REDUN_FAC, 0)];
+	uint64_t words[8] = {0,
+			     htole64(copies << OID_FMT_CLASS_SHIFT | 1ull << OID_FMT_META_SHIFT)};
+	Mgmt__Prop p = MGMT__PROP__INIT, *one = &p;
+
+	p.type = DAOS_PROP_CO_ROOTS;
+	p.kind = PROP_KIND_BLOB;
+	p.blob = (ProtobufCBinaryData){.data = (uint8_t *)words, .len = sizeof(words)};
+	return prop_merge(props, &one, 1);
+}
+
 static int
 create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_handle *ph,
 	     const char **ret_label, struct blob *ret_props)
@@ -175,6 +194,8 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		if (props[i] == NULL)
 			return -DER_NOMEM;
 	rc = prop_complete(props, nr, true, &ph->pool->props, ret_props);
+	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
+		rc = roots_default(ret_props);
 	if (rc == 0)
 		rc = prop_set_num(
 		    ret_props, DAOS_PROP_CO_STATUS,
@@ -265,8 +286,7 @@ open_rights(const struct st_cont *cont, const struct st_handle *ph, uint64_t fla
 	static const uint64_t read_any =
 	    DAOS_ACL_PERM_READ | DAOS_ACL_PERM_GET_PROP | DAOS_ACL_PERM_GET_ACL;
 	static const uint64_t write_any = DAOS_ACL_PERM_WRITE | DAOS_ACL_PERM_SET_PROP |
-					  DAOS_ACL_PERM_SET_ACL | DAOS_ACL_PERM_SET_OWNER |
-					  DAOS_ACL_PERM_DEL_CONT;
+					  DAOS_ACL_PERM_SET_ACL | DAOS_ACL_PERM_SET_OWNER;
 	uint64_t mode = flags & DAOS_COO_IO_BASE_MASK;
 	uint64_t perms = perms_of(cont, ph);
 
@@ -274,15 +294,14 @@ open_rights(const struct st_cont *cont, const struct st_handle *ph, uint64_t fla
 		return -DER_INVAL;
 	if (mode != DAOS_COO_RO && mode != DAOS_COO_RW && mode != DAOS_COO_EX)
 		return -DER_INVAL;
-	if (mode == DAOS_COO_RO) {
-		if ((perms & read_any) == 0)
-			return -DER_NO_PERM;
-		perms &= read_any;
-	} else {
-		if ((perms & write_any) == 0 || (ph->flags & (DAOS_PC_RW | DAOS_PC_EX)) == 0)
-			return -DER_NO_PERM;
-	}
-	*ret_rights = perms;
+	/* Who wants to be alone may throw all others out; who does not, only himself. */
+	if ((flags & (mode == DAOS_COO_EX ? DAOS_COO_EVICT : DAOS_COO_EVICT_ALL)) != 0)
+		return -DER_INVAL;
+	if ((perms & read_any) == 0 || (mode != DAOS_COO_RO && (perms & write_any) == 0))
+		return -DER_NO_PERM;
+	if (mode == DAOS_COO_EX && ph->user != NULL && !access_is_owner(&cont->props, ph->user))
+		return -DER_NO_PERM;
+	*ret_rights = mode == DAOS_COO_RO ? perms & read_any : perms;
 	return 0;
 }
 

@@ -95,8 +95,10 @@ ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *
 		if (p->type == DAOS_PROP_PO_LABEL || p->type == DAOS_PROP_CO_LABEL)
 			continue;
 		if (cont != NULL)
-			p->num = p->type == DAOS_PROP_CO_ALLOCED_OID ? cont->oid_next - 1
-								     : prop_num_done(p);
+			p->num = prop_num_done(p);
+		/* the next one that is free */
+		if (cont != NULL && p->type == DAOS_PROP_CO_ALLOCED_OID && cont->oid_next > 1)
+			p->num = cont->oid_next;
 		props[nr] = prop_copy(a, p);
 		if (props[nr++] == NULL)
 			props = NULL;

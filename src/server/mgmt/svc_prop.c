@@ -79,7 +79,7 @@ may_write_attrs(const struct target *t)
 	if (t->handle == NULL)
 		return true;
 	if (t->cont != NULL)
-		return (t->handle->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0;
+		return may(t, DAOS_ACL_PERM_WRITE);
 	return (t->handle->flags & (DAOS_PC_RW | DAOS_PC_EX)) != 0;
 }
 
@@ -213,7 +213,8 @@ attr_copy(struct arena *a, const Mgmt__Attr *src, bool names_only, Mgmt__Attr **
 	return m->name != NULL ? 0 : -DER_NOMEM;
 }
 
-/* The attributes that the request names (names_only: all names) from a packed list. */
+/* The attributes that the request names and that are there (names_only: all names) from a packed
+ * list. */
 int
 svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only)
 {
@@ -235,9 +236,7 @@ svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only)
 	for (i = 0; rc == 0 && i < want; i++) {
 		const Mgmt__Attr *attr = attr_find(all->attrs, all->n_attrs, msg->attrs[i]->name);
 
-		if (attr == NULL)
-			rc = -DER_NONEXIST;
-		else
+		if (attr != NULL)
 			rc = attr_copy(&req->arena, attr, false, &rep->attrs[rep->n_attrs++]);
 	}
 	for (i = 0; rc == 0 && want == 0 && i < all->n_attrs; i++)
@@ -308,24 +307,27 @@ svc_attr_del(struct mgmt *mgmt, struct ms_req *req)
 	return attr_change(mgmt, req, true);
 }
 
-int co_fn
-svc_attr_get(struct mgmt *mgmt, struct ms_req *req)
+static int
+attr_read(struct mgmt *mgmt, struct ms_req *req, bool names_only)
 {
 	struct target t;
 	int rc = attr_target(mgmt, req->msg, &t);
 
 	if (rc != 0)
 		return rc;
-	return svc_attrs_reply(req, t.cont != NULL ? &t.cont->attrs : &t.pool->attrs, false);
+	if (t.cont != NULL && !may(&t, DAOS_ACL_PERM_READ))
+		return -DER_NO_PERM;
+	return svc_attrs_reply(req, t.cont != NULL ? &t.cont->attrs : &t.pool->attrs, names_only);
+}
+
+int co_fn
+svc_attr_get(struct mgmt *mgmt, struct ms_req *req)
+{
+	return attr_read(mgmt, req, false);
 }
 
 int co_fn
 svc_attr_list(struct mgmt *mgmt, struct ms_req *req)
 {
-	struct target t;
-	int rc = attr_target(mgmt, req->msg, &t);
-
-	if (rc != 0)
-		return rc;
-	return svc_attrs_reply(req, t.cont != NULL ? &t.cont->attrs : &t.pool->attrs, true);
+	return attr_read(mgmt, req, true);
 }

@@ -401,6 +401,8 @@ svc_cont_snap_list(struct mgmt *mgmt, struct ms_req *req)
 
 	if (h == NULL)
 		return -DER_NO_HDL;
+	if ((h->rights & DAOS_ACL_PERM_READ) == 0)
+		return -DER_NO_PERM;
 	if (rep == NULL)
 		return -DER_NOMEM;
 	rep->snaps = arena_alloc(&req->arena, (h->cont->snap_nr + 1) * sizeof(*rep->snaps));

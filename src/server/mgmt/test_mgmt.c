@@ -57,8 +57,12 @@ body_single(struct tc *tc)
 	assert_int_equal(tc_cont_create(tc, pool, ph, ch, "a/b"), -DER_INVAL);
 	assert_int_equal(tc_cont_open(tc, pool, ph, "nocont", ch, DAOS_COO_RW, NULL, NULL),
 			 -DER_NONEXIST);
-	assert_int_equal(tc_cont_open(tc, pool, ph2, "home", ch, DAOS_COO_RW, NULL, NULL),
-			 -DER_NO_PERM);
+	/* the mode of a connection is about the pool: making and destroying containers */
+	assert_int_equal(tc_cont_open(tc, pool, ph2, "home", ch2, DAOS_COO_RW, NULL, NULL), 0);
+	assert_int_equal(tc_cont_close(tc, pool, ch2), 0);
+	assert_int_equal(
+	    tc_cont_open(tc, pool, ph, "home", ch, DAOS_COO_RO | DAOS_COO_EVICT_ALL, NULL, NULL),
+	    -DER_INVAL);
 	assert_int_equal(tc_cont_open(tc, pool, ph, "home", ch, DAOS_COO_RW, NULL, raw), 0);
 	assert_int_equal(tc_cont_open(tc, pool, ph, "home", ch2, DAOS_COO_EX, NULL, NULL),
 			 -DER_BUSY);
@@ -509,7 +513,9 @@ check_attrs(struct tc *tc)
 	assert_string_equal(rep->attrs[0]->name, "a");
 	mgmt__attr_rep__free_unpacked(rep, NULL);
 	assert_int_equal(attr_call(tc, OPC_MS_CONT_ATTR_DEL, ch, "a", "", NULL), 0);
-	assert_int_equal(attr_call(tc, OPC_MS_CONT_ATTR_GET, ch, "a", "", &rep), -DER_NONEXIST);
+	assert_int_equal(attr_call(tc, OPC_MS_CONT_ATTR_GET, ch, "a", "", &rep), 0);
+	assert_int_equal(rep->n_attrs, 0);
+	mgmt__attr_rep__free_unpacked(rep, NULL);
 }
 
 /* More containers than fit into one answer. */
