@@ -48,7 +48,7 @@ daos_array_generate_oid(daos_handle_t coh, daos_obj_id_t *oid, bool add_attr, da
 				     hints, args);
 }
 
-/** Create and open; -DER_EXIST. Only for DAOS_OT_ARRAY ids. Sizes in bytes and in cells. */
+/** Create and open; -DER_EXIST. For ids of any array type. Sizes in bytes and in cells. */
 int daos_array_create(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th, daos_size_t cell_size,
 		      daos_size_t chunk_size, daos_handle_t *oh, daos_event_t *ev);
 

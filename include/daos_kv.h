@@ -25,6 +25,7 @@ int daos_kv_close(daos_handle_t oh, daos_event_t *ev);
 
 /** Punch the whole object; the handle stays open. */
 int daos_kv_destroy(daos_handle_t oh, daos_handle_t th, daos_event_t *ev);
+/** A value may be empty: its key is listed and exists for conditions. */
 int daos_kv_put(daos_handle_t oh, daos_handle_t th, uint64_t flags, const char *key,
 		daos_size_t size, const void *buf, daos_event_t *ev);
 

@@ -232,8 +232,8 @@ typedef struct {
 	uint32_t iom_flags;
 	daos_size_t iom_size;
 	daos_recx_t iom_recx_lo; /* first extent */
-	daos_recx_t iom_recx_hi; /* last extent */
-	daos_recx_t *iom_recxs;
+	daos_recx_t iom_recx_hi; /* last extent, which may be the first */
+	daos_recx_t *iom_recxs;  /* NULL: the library makes room, which the caller frees */
 } daos_iom_t;
 
 enum {
@@ -309,12 +309,12 @@ enum {
 /**
  * Fill the library's part of an object id.
  *
- * \param oid	in: the user's 96 bits, with zeros above; out: the whole id
+ * \param oid	in: the user's 96 bits, those above do not count; out: the whole id
  * \param cid	class; OC_UNKNOWN chooses by type, hints and the container's redundancy factor
  * \param hints	DAOS_OCH_*, for OC_UNKNOWN
  * \param args	reserved, 0
  *
- * \return	0; -DER_INVAL for bits already set, an unknown type or class, or one that this pool
+ * \return	0; -DER_INVAL for an unknown type or class, or one that this pool
  *		is too small for
  */
 int daos_obj_generate_oid(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t type,

@@ -17,6 +17,7 @@
 
 #include "client/lib/scenes.h"
 #include "client/object/obj.h"
+#include "idioms.h"
 #include "net/fabric/sim.h"
 #include "support/cluster.h"
 
@@ -282,6 +283,12 @@ main(int argc, char **argv)
 {
 #define SCENE(fn) cmocka_unit_test(fn),
 	const struct CMUnitTest scenes[] = {SCENES(SCENE)};
+	const struct CMUnitTest idioms[] = {
+	    cmocka_unit_test(idiom_all_props),    cmocka_unit_test(idiom_counts),
+	    cmocka_unit_test(idiom_key_too_big),  cmocka_unit_test(idiom_empty_value),
+	    cmocka_unit_test(idiom_size_guessed), cmocka_unit_test(idiom_array_create),
+	    cmocka_unit_test(idiom_alone),
+	};
 	const struct CMUnitTest faults[] = {
 	    cmocka_unit_test(test_kill_each),
 	    cmocka_unit_test(test_lossy),
@@ -294,6 +301,8 @@ main(int argc, char **argv)
 		seed = strtoull(argv[1], NULL, 0);
 	printf("seed %llu%s\n", (unsigned long long)seed, seed == 0 ? ": real threads" : "");
 	rc = cmocka_run_group_tests(scenes, start, stop);
+	if (rc == 0)
+		rc = cmocka_run_group_tests(idioms, start, stop);
 	if (rc == 0 && seed != 0)
 		rc = cmocka_run_group_tests(faults, start, stop);
 	return rc;

@@ -62,8 +62,9 @@ io_init(struct io *io, uint64_t dkey, uint64_t bytes, uint8_t *array, uint8_t *s
 {
 	*io = (struct io){
 	    .keys = {dkey, 1, 2},
-	    .iods = {{.iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 2, .iod_recxs = io->recxs},
-		     {.iod_type = DAOS_IOD_SINGLE, .iod_size = bytes, .iod_nr = 1}},
+	    .iods =
+		{{.iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 2, .iod_recxs = io->recxs},
+		 {.iod_type = DAOS_IOD_SINGLE, .iod_size = bytes, .iod_nr = 1}},
 	    .recxs = {{10, 20}, {60000, bytes - 20}},
 	};
 	d_iov_set(&io->dkey, &io->keys[0], 8);
@@ -75,7 +76,8 @@ io_init(struct io *io, uint64_t dkey, uint64_t bytes, uint8_t *array, uint8_t *s
 }
 
 static int
-put(daos_handle_t oh, daos_handle_t th, uint64_t flags, uint64_t dkey, uint8_t *data, uint64_t bytes)
+put(daos_handle_t oh, daos_handle_t th, uint64_t flags, uint64_t dkey, uint8_t *data,
+    uint64_t bytes)
 {
 	struct io io;
 

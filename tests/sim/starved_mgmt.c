@@ -20,7 +20,8 @@ pool_props(daos_handle_t poh)
 		return -DER_NOMEM;
 	rc = daos_pool_query(poh, NULL, &info, prop, NULL);
 	if (rc == 0) {
-		SC_CHECK(strcmp(daos_prop_entry_get(prop, DAOS_PROP_PO_LABEL)->dpe_str, "tank") == 0);
+		SC_CHECK(strcmp(daos_prop_entry_get(prop, DAOS_PROP_PO_LABEL)->dpe_str, "tank") ==
+			 0);
 		SC_CHECK(daos_prop_entry_get(prop, DAOS_PROP_PO_ACL)->dpe_val_ptr != NULL);
 		SC_CHECK(info.pi_ntargets > 0 && info.pi_ndisabled == 0);
 	}
@@ -71,7 +72,8 @@ cont_props(daos_handle_t coh, const char *label)
 		return -DER_NOMEM;
 	rc = daos_cont_query(coh, &info, prop, NULL);
 	if (rc == 0) {
-		SC_CHECK(strcmp(daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL)->dpe_str, label) == 0);
+		SC_CHECK(strcmp(daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL)->dpe_str, label) ==
+			 0);
 		SC_CHECK(daos_prop_entry_get(prop, DAOS_PROP_CO_ACL)->dpe_val_ptr != NULL);
 		SC_CHECK(info.ci_nsnapshots == 1);
 	}

@@ -97,8 +97,8 @@ sweep(struct starved *s, const struct script *script, enum who who, const char *
 	char hint[200];
 
 	for (; f.left == 0; nth += step) {
-		snprintf(hint, sizeof(hint), "%s, %s: allocation %" PRIu64 " of the %s", script->name,
-			 where, nth, who_names[who]);
+		snprintf(hint, sizeof(hint), "%s, %s: allocation %" PRIu64 " of the %s",
+			 script->name, where, nth, who_names[who]);
 		sc_fail_hint(hint);
 		s->serial++;
 		s->refused = false;

@@ -219,8 +219,7 @@ daos_array_create(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th, daos_s
 				       .chunk_cells = chunk_size,
 				       .oh = oh};
 
-	if (oh == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY ||
-	    !sizes_are_valid(cell_size, chunk_size))
+	if (oh == NULL || !daos_is_array(oid) || !sizes_are_valid(cell_size, chunk_size))
 		return -DER_INVAL;
 	return op_run(ev, array_open_op, &args, sizeof(args));
 }
@@ -257,8 +256,7 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (oh == NULL || !sizes_are_valid(cell_size, chunk_size) ||
-	    (type != DAOS_OT_ARRAY_ATTR && type != DAOS_OT_ARRAY_BYTE) ||
-	    (type == DAOS_OT_ARRAY_BYTE && cell_size != 1))
+	    (type != DAOS_OT_ARRAY_ATTR && type != DAOS_OT_ARRAY_BYTE))
 		return -DER_INVAL;
 	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)

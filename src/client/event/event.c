@@ -461,8 +461,8 @@ daos_event_fini(daos_event_t *event)
 	struct list *pos;
 	int rc;
 
-	if (!event_is_init(event))
-		return -DER_INVAL;
+	if (!event_is_init(event)) /* programs do end one twice */
+		return event == NULL ? -DER_INVAL : 0;
 	rc = ev_lock(ev, &guard);
 	if (rc != 0)
 		return rc;

@@ -102,6 +102,28 @@ kv_iod(daos_iod_t *iod, daos_size_t size)
 	iod->iod_nr = 1;
 }
 
+/* A key exists while something is stored beneath it: for an empty value, a byte under this akey. */
+static int co_fn
+kv_put_empty(struct op *op, struct obj *obj, uint64_t flags, daos_key_t *dkey)
+{
+	static char akey[] = "e", nothing[1];
+	struct iovec iov = {.iov_base = nothing, .iov_len = 1};
+	uint64_t sizes[2] = {0, 1};
+	daos_iod_t iods[2];
+	struct obj_io io = {.flags = flags,
+			    .dkey = dkey,
+			    .iod_nr = 2,
+			    .iods = iods,
+			    .sizes = sizes,
+			    .iov = &iov,
+			    .iov_nr = 1};
+
+	kv_iod(&iods[0], 0);
+	kv_iod(&iods[1], 1);
+	d_iov_set(&iods[1].iod_name, akey, 1);
+	return obj_update(op, obj, &io);
+}
+
 static int co_fn
 kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 {
@@ -123,6 +145,8 @@ kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 		rc = kv_key(obj, args, &dkey);
 	if (rc != 0)
 		return rc;
+	if (size == 0)
+		return kv_put_empty(op, obj, args->flags, &dkey);
 	kv_iod(&iod, size);
 	return obj_update(op, obj, &io);
 }
@@ -212,7 +236,7 @@ daos_kv_put(daos_handle_t oh, daos_handle_t th, uint64_t flags, const char *key,
 	struct kv_args args = {
 	    .oh = oh, .th = th, .flags = flags, .key = key, .size = size, .buf = (void *)buf};
 
-	if (key == NULL || buf == NULL || size == 0 || (flags & ~DAOS_COND_MASK))
+	if (key == NULL || (buf == NULL && size > 0) || (flags & ~DAOS_COND_MASK))
 		return -DER_INVAL;
 	return op_run(ev, kv_put_op, &args, sizeof(args));
 }

@@ -164,6 +164,10 @@ scene_attrs(void **state)
 	assert_memory_equal(list, "one\0two", 8);
 	assert_int_equal(daos_cont_del_attr(scene.coh, 1, names, NULL), 0);
 	assert_int_equal(daos_cont_get_attr(scene.coh, 1, names, NULL, sizes, NULL), -DER_NONEXIST);
+	assert_int_equal(daos_cont_get_attr(scene.coh, 2, names, NULL, sizes, NULL), 0);
+	assert_int_equal(sizes[0], 0);
+	assert_int_equal(sizes[1], 7);
+	sizes[0] = 2;
 	assert_int_equal(daos_pool_set_attr(scene.poh, 2, names, values, sizes, NULL), 0);
 	assert_int_equal(daos_pool_get_attr(scene.poh, 1, names, NULL, sizes, NULL), 0);
 	assert_int_equal(daos_pool_set_attr(scene.poh, 0, names, values, sizes, NULL), -DER_INVAL);
@@ -240,9 +244,11 @@ scene_oid(void **state)
 	assert_int_equal(daos_obj_id2type(oid), DAOS_OT_KV_HASHED);
 	assert_int_equal(daos_obj_id2grp_nr(oid), scene.target_nr);
 	assert_int_equal(oid.hi & UINT32_MAX, 9);
-	assert_int_equal(daos_obj_generate_oid(scene.coh, &oid, DAOS_OT_KV_HASHED, OC_SX, 0, 0),
-			 -DER_INVAL);
-	oid.hi = 0;
+	/* the same variable once more */
+	assert_int_equal(daos_obj_generate_oid(scene.coh, &oid, DAOS_OT_ARRAY, OC_S1, 0, 0), 0);
+	assert_int_equal(daos_obj_id2type(oid), DAOS_OT_ARRAY);
+	assert_int_equal(daos_obj_id2class(oid), OC_S1);
+	assert_int_equal(oid.hi & UINT32_MAX, 9);
 	assert_int_equal(daos_obj_generate_oid(scene.coh, &oid, 0, OC_S32, 0, 0), -DER_INVAL);
 	assert_int_equal(daos_obj_generate_oid(scene.coh, &oid, 0, OC_UNKNOWN, 0, 0), 0);
 	assert_int_equal(daos_obj_id2class(oid), OC_S1);

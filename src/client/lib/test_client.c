@@ -551,7 +551,7 @@ test_event_states(void **state)
 	assert_true(flag);
 	assert_int_equal(daos_event_fini(&ev2), 0);
 	assert_int_equal(daos_event_fini(&ev), 0);
-	assert_int_equal(daos_event_fini(&ev), -DER_INVAL);
+	assert_int_equal(daos_event_fini(&ev), 0);
 	assert_int_equal(daos_eq_destroy(eqh, 0), 0);
 }
 

@@ -293,10 +293,11 @@ keys_list(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
 		rc = keys_walk(op, obj, dkey, anchor, &sink);
 	}
 	sgl_vec_fini(&vec);
+	if (rc != 0)
+		return rc; /* the caller may try again with all as it is */
 	*nr = sink.nr;
-	if (rc == 0)
-		sgl_set_filled(sgl, sink.bytes);
-	return rc;
+	sgl_set_filled(sgl, sink.bytes);
+	return 0;
 }
 
 int co_fn

@@ -624,12 +624,16 @@ iom_fill(daos_iom_t *iom, const daos_iod_t *iod, const daos_recx_t *recxs, uint3
 	iom->iom_type = iod->iod_type;
 	iom->iom_size = iod->iod_size;
 	iom->iom_nr_out = iod->iod_type == DAOS_IOD_SINGLE ? iod->iod_size != 0 : nr;
+	if ((iom->iom_flags & DAOS_IOMF_DETAIL) && iom->iom_recxs == NULL && nr > 0) {
+		iom->iom_recxs = mem_calloc(nr, sizeof(*iom->iom_recxs));
+		iom->iom_nr = iom->iom_recxs != NULL ? nr : 0;
+	}
 	memset(&iom->iom_recx_lo, 0, sizeof(iom->iom_recx_lo));
 	memset(&iom->iom_recx_hi, 0, sizeof(iom->iom_recx_hi));
 	for (i = 0; i < nr; i++) {
 		if (i == 0 || recxs[i].rx_idx < iom->iom_recx_lo.rx_idx)
 			iom->iom_recx_lo = recxs[i];
-		if (nr > 1 && recxs[i].rx_idx >= iom->iom_recx_hi.rx_idx)
+		if (recxs[i].rx_idx >= iom->iom_recx_hi.rx_idx)
 			iom->iom_recx_hi = recxs[i];
 		if ((iom->iom_flags & DAOS_IOMF_DETAIL) && iom->iom_recxs != NULL &&
 		    i < iom->iom_nr)
@@ -851,6 +855,15 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	return args->change ? obj_update(op, obj, &io) : obj_fetch(op, obj, &io);
 }
 
+static bool
+has_arrays(const struct rw_args *args)
+{
+	for (uint32_t i = 0; i < args->nr; i++)
+		if (args->iods[i].iod_type == DAOS_IOD_ARRAY)
+			return true;
+	return false;
+}
+
 static int co_fn
 rw_op(struct op *op, void *arg)
 {
@@ -861,6 +874,11 @@ rw_op(struct op *op, void *arg)
 	if (obj == NULL)
 		return -DER_NO_HDL;
 	rc = rw_args_run(op, obj, args);
+	/* The size of records that a fetch names is a guess. Now it is known, and there may be
+	 * room.
+	 */
+	if (rc == -DER_REC2BIG && !args->change && has_arrays(args))
+		rc = rw_args_run(op, obj, args);
 	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }

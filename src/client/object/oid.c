@@ -116,7 +116,7 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	if (oid == NULL || !daos_otype_t_is_valid(type) || (oid->hi >> OID_FMT_INTR_BITS) != 0)
+	if (oid == NULL || !daos_otype_t_is_valid(type))
 		return -DER_INVAL;
 	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
@@ -124,7 +124,7 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 	map = pool_cur_map(cont->pool);
 	rc = oid_class(cont, map, type, hints, &cid);
 	if (rc == 0)
-		oid->hi |= oid_make(type, cid, 0).hi;
+		oid->hi = (uint32_t)oid->hi | oid_make(type, cid, 0).hi;
 	else
 		refused_log(cont, map, type, hints, cid, rc);
 	pool_map_put(map);

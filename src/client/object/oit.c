@@ -607,21 +607,25 @@ sift(struct oit_list_args *args, uint32_t nr, uint32_t *ret_nr)
 static int co_fn
 oit_list_run(struct oit_list_args *args)
 {
-	uint32_t nr = 0;
+	uint32_t nr = 0, least = args->what == LIST_ALL ? *args->nr : 1;
 	int rc = 0;
 
-	while (rc == 0 && nr == 0 && args->anchor->da_type != DAOS_ANCHOR_TYPE_EOF) {
+	while (rc == 0 && nr < least && args->anchor->da_type != DAOS_ANCHOR_TYPE_EOF) {
 		daos_anchor_t at = *args->anchor;
+		uint32_t got = 0;
 
-		rc = oit_next(args->op, args->oit, &at, args->oids, *args->nr, &nr);
+		rc = oit_next(args->op, args->oit, &at, args->oids + nr, *args->nr - nr, &got);
 		if (rc == 0 && args->what != LIST_ALL)
-			rc = sift(args, nr, &nr);
-		if (rc == 0)
+			rc = sift(args, got, &got);
+		if (rc == 0) {
 			*args->anchor = at;
+			nr += got;
+		}
 	}
-	if (rc == 0)
-		*args->nr = nr;
-	return rc;
+	if (rc != 0 && nr == 0)
+		return rc;
+	*args->nr = nr; /* an error after some is met again by the next call, if it lasts */
+	return 0;
 }
 
 static int co_fn

@@ -364,9 +364,9 @@ cursor_give(const struct tx_cursor *cur, uint32_t *nr, daos_key_desc_t *kds, d_s
 		pos++;
 	}
 	sgl_vec_fini(&vec);
-	*nr = out;
 	if (rc != 0)
 		return rc;
+	*nr = out;
 	sgl_set_filled(sgl, bytes);
 	anchor->da_type = pos < cur->nr ? DAOS_ANCHOR_TYPE_KEY : DAOS_ANCHOR_TYPE_EOF;
 	le = htole32(pos);
