@@ -29,7 +29,8 @@ extern "C" {
 int daos_init(void);
 int daos_fini(void);
 
-/** In a child after fork(): start afresh. Handles of the parent are gone. */
+/** In a child after fork(). The parent's handles stay usable, as if they had come by global2local:
+ * closing them ends nothing for the parent. Event queues must be made anew. */
 int daos_reinit(void);
 
 #pragma GCC visibility pop

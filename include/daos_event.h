@@ -23,7 +23,7 @@ int daos_eq_create(daos_handle_t *eqh);
 /** Destroy even if events are in flight: they are aborted. */
 #define DAOS_EQ_DESTROY_FORCE 1
 
-/** -DER_EQ_BUSY while events are in the queue, unless forced. */
+/** -DER_BUSY while events are in the queue, unless forced. */
 int daos_eq_destroy(daos_handle_t eqh, int flags);
 
 /**

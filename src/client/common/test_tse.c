@@ -251,11 +251,7 @@ test_again(void **state)
 	assert_int_equal(tse_task_reinit(task), -DER_NO_PERM);
 	tse_task_schedule(after, false);
 	tse_task_schedule(task, false);
-	/* One try in each call. */
-	tse_sched_progress(&sched);
-	assert_string_equal(trace, "t");
-	tse_sched_progress(&sched);
-	assert_string_equal(trace, "tt");
+	/* All tries in one call. */
 	tse_sched_progress(&sched);
 	assert_string_equal(trace, "tttend+");
 	assert_int_equal(task->dt_result, 0);

@@ -21,8 +21,8 @@
  *    of them is done, but not before its body has returned. So does a task without a body.
  * 5. Completion callbacks run last registered first. One that starts the task again, or gives it
  *    new dependencies, ends the completion; the callbacks left are for the next one.
- * 6. A task started again without delay waits for the next call of progress, so that a body which
- *    fails at once and tries again does not keep progress from returning.
+ * 6. A task started again without delay runs in the same call of progress, behind the others:
+ *    programs count on that. One that tries for ever must name a delay.
  *
  * The private parts live inside the fixed sizes of the public structs.
  */
@@ -698,14 +698,10 @@ tse_task_schedule(tse_task_t *task, bool instant)
 
 /* Sleepers whose time has come. Those started again without delay sleep until time 0. */
 static void
-wake_locked(struct sched *s)
+wake_until_locked(struct sched *s, uint64_t now)
 {
-	uint64_t now;
 	struct task *t;
 
-	if (d_list_empty(&s->sleep))
-		return;
-	now = now_us();
 	while (!d_list_empty(&s->sleep)) {
 		t = d_list_entry(s->sleep.next, struct task, link);
 		if (t->wakeup_us > now)
@@ -722,7 +718,7 @@ tse_sched_progress(tse_sched_t *sched)
 	struct task *t;
 
 	pthread_mutex_lock(&s->lock);
-	wake_locked(s);
+	wake_until_locked(s, d_list_empty(&s->sleep) ? 0 : now_us());
 	while (!s->cancelling && !d_list_empty(&s->ready)) {
 		t = d_list_entry(s->ready.next, struct task, link);
 		t->state = TASK_RUN;
@@ -732,6 +728,7 @@ tse_sched_progress(tse_sched_t *sched)
 		task_run(task_of(t));
 		tse_task_decref(task_of(t));
 		pthread_mutex_lock(&s->lock);
+		wake_until_locked(s, 0);
 	}
 	pthread_mutex_unlock(&s->lock);
 }

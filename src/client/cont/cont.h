@@ -20,6 +20,7 @@ struct cont {
 	uuid_t handle;
 	uint64_t flags; /* DAOS_COO_* */
 	uint64_t rights;
+	uint32_t life; /* client_life() at its making */
 	bool from_global;
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 

@@ -45,6 +45,7 @@ struct client {
 	bool (*give_up)(void);    /* NULL: never */
 	struct handle_tbl *handles;
 	_Atomic uint64_t hlc;
+	uint32_t life; /* client_life() */
 
 	pthread_mutex_t lock; /* all below */
 	_Atomic bool attached;
@@ -153,6 +154,18 @@ static void
 fork_watch(void)
 {
 	pthread_atfork(fork_prepare, fork_over, fork_over);
+}
+
+void
+client_disown(struct client *client)
+{
+	client->life++;
+}
+
+uint32_t
+client_life(const struct client *client)
+{
+	return client->life;
 }
 
 static pthread_once_t fork_once = PTHREAD_ONCE_INIT;

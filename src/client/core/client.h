@@ -104,6 +104,11 @@ enum {
 	CTX_LEFT_MAX = 16,
 };
 
+/* In a child after fork(): the connections to pools and containers that there are now stay the
+ * parent's to end. They are told by the number that client_life() gave when they were made. */
+void client_disown(struct client *client);
+uint32_t client_life(const struct client *client);
+
 struct ctx {
 	struct client *client;
 	struct xs *xs;
@@ -133,6 +138,9 @@ struct ctx {
 	struct list ops;         /* operations that have not ended */
 	struct xs_msg sweep_msg;
 	_Atomic bool sweeping; /* sweep_msg is posted */
+	struct xs_msg kick_msg;
+	_Atomic bool kicking; /* likewise */
+	bool kicked;          /* it came: the driver's */
 
 	uint32_t left_nr;        /* operations nobody waits for: op_leave() */
 	uint32_t left_waiter_nr; /* who waits for their end all the same */
@@ -219,7 +227,7 @@ void op_abort(struct op *op);
  */
 int ctx_drive(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline_ns,
 	      bool poll_once);
-/* Let waiting drivers look again at their conditions. */
+/* Let the driver, and who waits beside it, look again at their conditions. */
 void ctx_kick(struct ctx *ctx);
 
 /* A request with op's deadline and abort. As rpc_call_send(). */

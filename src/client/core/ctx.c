@@ -531,6 +531,20 @@ op_abort(struct op *op)
 
 /* --- driving --- */
 
+/* Those who wait beside a driver look again. Is there one? */
+static bool
+waiters_wake(struct ctx *ctx)
+{
+	bool driven;
+
+	pthread_mutex_lock(&ctx->lock);
+	driven = ctx->busy;
+	if (ctx->waiter_nr > 0)
+		pthread_cond_broadcast(&ctx->cond);
+	pthread_mutex_unlock(&ctx->lock);
+	return driven;
+}
+
 /* Deliver what has ended. */
 static void
 ctx_complete(struct ctx *ctx)
@@ -544,25 +558,35 @@ ctx_complete(struct ctx *ctx)
 		op->complete(op);
 		any = true;
 	}
+	ctx->kicked = false;
 	if (any)
-		ctx_kick(ctx);
+		waiters_wake(ctx);
+}
+
+static void
+ctx_kicked(struct xs_msg *msg)
+{
+	struct ctx *ctx = container_of(msg, struct ctx, kick_msg);
+
+	atomic_store(&ctx->kicking, false);
+	ctx->kicked = true;
 }
 
 void
 ctx_kick(struct ctx *ctx)
 {
-	pthread_mutex_lock(&ctx->lock);
-	if (ctx->waiter_nr > 0)
-		pthread_cond_broadcast(&ctx->cond);
-	pthread_mutex_unlock(&ctx->lock);
+	if (waiters_wake(ctx) && !atomic_exchange(&ctx->kicking, true)) {
+		ctx->kick_msg.fn = ctx_kicked;
+		xs_post(ctx->xs, &ctx->kick_msg);
+	}
 }
 
 static bool
-ctx_has_ended_ops(void *arg)
+ctx_has_news(void *arg)
 {
 	const struct ctx *ctx = arg;
 
-	return !list_empty(&ctx->done);
+	return !list_empty(&ctx->done) || ctx->kicked;
 }
 
 /* Become the driver. 0; 1: done() became true while waiting for another driver. */
@@ -614,7 +638,7 @@ ctx_drive(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline
 			rc = -DER_TIMEDOUT;
 			break;
 		}
-		rc = xs_run_until(ctx->xs, ctx_has_ended_ops, ctx, deadline_ns);
+		rc = xs_run_until(ctx->xs, ctx_has_news, ctx, deadline_ns);
 		ctx_complete(ctx);
 	}
 	if (rc != -DER_TIMEDOUT || done(arg))

@@ -233,6 +233,22 @@ ev_complete(struct ev *ev, int rc)
 	}
 }
 
+/* By anybody: who drives the context may be asleep. Once the event is complete it may be gone, and
+ * its queue destroyed. */
+static void
+ev_complete_now(struct ev *ev, int rc)
+{
+	daos_handle_t eqh = ev->eqh;
+	struct eq *eq = daos_handle_is_valid(eqh) ? eq_get(eqh) : NULL;
+	struct ctx *ctx = ev->ctx;
+
+	ev_complete(ev, rc);
+	if (eq != NULL || daos_handle_is_inval(eqh))
+		ctx_kick(ctx);
+	if (eq != NULL)
+		eq_put(eqh);
+}
+
 static void
 ev_op_complete(struct op *op)
 {
@@ -381,7 +397,7 @@ op_done(daos_event_t *event, int rc)
 	rc2 = ev_begin(ev_of(event), NULL);
 	if (rc2 != 0)
 		return rc2;
-	ev_complete(ev_of(event), rc);
+	ev_complete_now(ev_of(event), rc);
 	return 0;
 }
 
@@ -562,10 +578,8 @@ daos_event_parent_barrier(struct daos_event *event)
 	all_done =
 	    ev->child_done_nr == ev->child_nr && atomic_load(&ev->status) == DAOS_EVS_RUNNING;
 	ev_unlock(&guard);
-	if (all_done) {
-		ev_complete(ev, event->ev_error);
-		ctx_kick(ev->ctx);
-	}
+	if (all_done)
+		ev_complete_now(ev, event->ev_error);
 	return 0;
 }
 
@@ -838,7 +852,7 @@ daos_eq_destroy(daos_handle_t eqh, int flags)
 	if (eq->closing) {
 		rc = -DER_NONEXIST;
 	} else if (!force && (eq->running_nr > 0 || eq->completed_nr > 0)) {
-		rc = -DER_EQ_BUSY;
+		rc = -DER_BUSY;
 	} else {
 		eq->closing = true; /* nothing is started any more */
 		if (!stale)
@@ -846,8 +860,10 @@ daos_eq_destroy(daos_handle_t eqh, int flags)
 	}
 	pthread_mutex_unlock(&eq->lock);
 	if (rc == 0) {
-		if (!stale)
+		if (!stale) {
+			ctx_kick(eq->ctx);
 			ctx_drive(eq->ctx, eq_is_quiet, eq, 0, false);
+		}
 		pthread_mutex_lock(&eq->lock);
 		while (!list_empty(&eq->completed)) {
 			struct ev *ev = list_first(&eq->completed, struct ev, link);

@@ -3,7 +3,7 @@
  *
  * Init makes a client and asks nobody: the agent is asked at the first call that needs the system.
  * In a child after fork() everything that holds connections is made anew when it is next used, so
- * daos_reinit() has only to drop what was inherited.
+ * daos_reinit() has only to see that the child does not end the parent's connections.
  */
 #define LOG_FACILITY "client"
 
@@ -104,14 +104,12 @@ daos_fini(void)
 int
 daos_reinit(void)
 {
-	int rc;
-
 	/* The lock may have been held by another thread when the parent forked. */
 	pthread_mutex_init(&init_lock, NULL);
-	client_destroy(client_set_default(NULL));
-	rc = init_locked();
-	init_nr = rc == 0 ? 1 : 0;
-	return rc;
+	if (init_nr == 0)
+		return daos_init();
+	client_disown(client_default());
+	return 0;
 }
 
 /* --- the system --- */

@@ -524,7 +524,7 @@ test_event_states(void **state)
 	assert_int_equal(daos_obj_update(oh, DAOS_TX_NONE, 0, &o.dkey, 1, &o.iod, &o.sgl, &ev),
 			 -DER_NO_PERM);
 	assert_int_equal(daos_event_fini(&ev), -DER_BUSY);
-	assert_int_equal(daos_eq_destroy(eqh, 0), -DER_EQ_BUSY);
+	assert_int_equal(daos_eq_destroy(eqh, 0), -DER_BUSY);
 	assert_int_equal(daos_eq_poll(eqh, 0, 1000, 2, done), 0);
 	assert_int_equal(daos_event_test(&ev, 1000, &flag), 0);
 	assert_false(flag);

@@ -434,8 +434,10 @@ test_fork(void **state)
 			_exit(2);
 		if (daos_reinit() != 0)
 			_exit(3);
-		if (daos_obj_close(w.oh, NULL) != -DER_NO_HDL)
+		if (scene_put(w.oh, &o, 0) != 0 || daos_obj_close(w.oh, NULL) != 0)
 			_exit(4);
+		if (daos_cont_close(scene.coh, NULL) != 0)
+			_exit(6);
 		if (daos_fini() != 0)
 			_exit(5);
 		_exit(0);
@@ -445,6 +447,44 @@ test_fork(void **state)
 	assert_true(WIFEXITED(status));
 	assert_int_equal(WEXITSTATUS(status), 0);
 	put_and_get(100, 2);
+	assert_int_equal(daos_cont_query(scene.coh, NULL, NULL, NULL), 0);
+}
+
+/* --- a thread that waits for any event --- */
+
+static void *
+poller(void *arg)
+{
+	daos_event_t *ev;
+
+	return (void *)(intptr_t)daos_eq_poll(*(daos_handle_t *)arg, 0, DAOS_EQ_WAIT, 1, &ev);
+}
+
+/* It wakes also for a call that needs no request, and when the queue goes. */
+static void
+test_poller(void **state)
+{
+	daos_handle_t eqh;
+	daos_event_t ev;
+	pthread_t thread;
+	void *got;
+
+	assert_int_equal(daos_eq_create(&eqh), 0);
+	assert_int_equal(daos_event_init(&ev, eqh, NULL), 0);
+	for (int destroy = 0; destroy < 2; destroy++) {
+		struct timespec until = {.tv_sec = time(NULL) + 30};
+
+		assert_int_equal(pthread_create(&thread, NULL, poller, &eqh), 0);
+		usleep(50000);
+		if (destroy)
+			assert_int_equal(daos_eq_destroy(eqh, DAOS_EQ_DESTROY_FORCE), 0);
+		else
+			assert_int_equal(daos_obj_close(scene_open_obj(0, OC_S1), &ev), 0);
+		assert_int_equal(pthread_timedjoin_np(thread, &got, &until), 0);
+		assert_int_equal((intptr_t)got, destroy ? -DER_NONEXIST : 1);
+		if (!destroy)
+			assert_int_equal(daos_event_fini(&ev), 0);
+	}
 }
 
 int
@@ -458,6 +498,7 @@ main(void)
 	    T(test_no_queue),
 	    T(test_handles),
 	    T(test_fork),
+	    T(test_poller),
 	};
 
 	return cmocka_run_group_tests(tests, setup, teardown);

@@ -155,6 +155,7 @@ pool_new(struct client *client, const uint8_t *uuid, struct pool **ret_pool)
 	atomic_init(&pool->refs, 1);
 	pthread_mutex_init(&pool->lock, NULL);
 	pool->client = client;
+	pool->life = client_life(client);
 	memcpy(pool->uuid, uuid, sizeof(uuid_t));
 	uuid_unparse_lower(pool->uuid, pool->uuid_str);
 	*ret_pool = pool;
@@ -317,7 +318,7 @@ pool_disconnect_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	if (atomic_load(&pool->cont_nr) > 0)
 		rc = -DER_BUSY;
-	else if (!pool->from_global)
+	else if (!pool->from_global && pool->life == client_life(client))
 		rc = pool_send_disconnect(op, pool->uuid, pool->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), poh, DAOS_HTYPE_POOL);

@@ -21,6 +21,7 @@ struct pool {
 	uint64_t flags; /* DAOS_PC_* */
 	uint64_t rights;
 	uint32_t svc_leader;
+	uint32_t life;    /* client_life() at its making */
 	bool from_global; /* came by global2local: the connection is somebody else's to end */
 
 	pthread_mutex_t lock; /* map */

@@ -171,7 +171,7 @@ daos_eq_destroy(daos_handle_t eqh, int flags)
 	if (h == NULL)
 		return -DER_NONEXIST;
 	if (e != NULL && (flags & DAOS_EQ_DESTROY_FORCE) == 0)
-		return -DER_EQ_BUSY;
+		return -DER_BUSY;
 	for (; e != NULL; e = e->next) {
 		free(e->call);
 		if (e->call != NULL)
