@@ -50,6 +50,10 @@ two_mounts() { # the same container mounted twice without caching: coherent
 	dfuse -m "$work/m2" --pool tank --cont home --disable-caching
 	mkdir "$work/m1/shared"
 	python3 "$root/tests/cluster/mounts.py" "$work/m1/shared" "$work/m2/shared"
+	for _ in 1 2; do # a link is replaced by one that says the same
+		ln -sfn target "$work/m1/shared/link"
+		touch -h "$work/m2/shared/link"
+	done
 	unmount "$work/m1"
 	unmount "$work/m2"
 }
@@ -95,6 +99,7 @@ caching() { # as the container's attributes say: shared mappings need the page c
 	daos container create --type=POSIX tank cache
 	while read -r cache direct want; do
 		daos container set-attr tank cache "dfuse-data-cache:$cache,dfuse-direct-io-disable:$direct"
+		not daos container get-attr tank cache dfuse-data-cache,nosuch 2>/dev/null
 		dfuse -m "$work/cache" --pool tank --cont cache
 		echo "$cache" >"$work/cache/f"
 		[ "$(cat "$work/cache/f")" = "$cache" ]

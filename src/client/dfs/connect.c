@@ -194,8 +194,12 @@ dfs_destroy(const char *pool, const char *sys, const char *cont, int force, daos
 		return daos_der2errno(rc);
 	rc = daos_cont_destroy(poh, cont, force, NULL);
 	/* It is several calls, and the event can be that of the last one only. */
-	if (rc == 0 && ev != NULL)
-		return daos_der2errno(daos_pool_disconnect(poh, ev));
+	if (rc == 0 && ev != NULL) {
+		daos_event_errno_rc(ev);
+		rc = daos_pool_disconnect(poh, ev);
+		if (rc == 0)
+			return 0;
+	}
 	daos_pool_disconnect(poh, NULL);
 	return daos_der2errno(rc);
 }

@@ -72,6 +72,7 @@ struct dfs {
 	size_t prefix_len;
 	pthread_mutex_t lock;          /* next_oid, prefix, eqs, borrowed */
 	daos_obj_id_t next_oid;        /* lo 0: none reserved */
+	pid_t oid_pid;                 /* for whom: a child of fork() needs its own */
 	daos_handle_t eqs[DFS_EQ_MAX]; /* idle queues for readdirplus */
 	uint32_t eq_nr;
 	uint32_t borrowed;           /* pool and container handles not put back */

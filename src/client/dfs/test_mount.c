@@ -1,4 +1,7 @@
 /* Containers: create, mount, query, pass to other processes, connect. */
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include "client/dfs/test_dfs.h"
 
 static void
@@ -417,6 +420,24 @@ test_not_there(void **state)
 	rc_is(dfs_cont_check(t_poh, "home", DFS_CHECK_PRINT, NULL), ENOTSUP);
 }
 
+/* Parent and child would give the same id to their next files. */
+static void
+test_fork(void **state)
+{
+	int status;
+	pid_t pid;
+
+	t_file(NULL, "before", "");
+	pid = fork();
+	assert_true(pid >= 0);
+	if (pid == 0) {
+		t_file(NULL, "child", "");
+		_exit(t_oid(NULL, "child").lo == t_oid(NULL, "before").lo);
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(status, 0);
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
@@ -430,7 +451,7 @@ main(void)
 	    T(test_read_only),    T(test_mount_before_roots),
 	    T(test_global),       T(test_global_all),
 	    T(test_connect),      T(test_suggest_class),
-	    T(test_not_there),
+	    T(test_not_there),    T(test_fork),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

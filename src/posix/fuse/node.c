@@ -331,7 +331,9 @@ node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **r
 	pthread_mutex_lock(&d->lock);
 	n = find_locked(d, key);
 	/* a link that was replaced by another one at the same place */
-	if (n != NULL && S_ISLNK(obj->mode) && strcmp(n->obj->value, obj->value) != 0) {
+	if (n != NULL && S_ISLNK(obj->mode) &&
+	    (memcmp(&n->obj->oid, &obj->oid, sizeof(obj->oid)) != 0 ||
+	     strcmp(n->obj->value, obj->value) != 0)) {
 		remove_locked(d, n);
 		n->unlinked = true;
 		n = NULL;
