@@ -6,9 +6,10 @@
  * operations again.
  *
  * A transaction takes at most 4096 changes and, unless it only reads, 16384 different reads
- * (-DER_OVERFLOW), and 8 MiB of keys and data (-DER_REC2BIG). What goes into the metadata tier of
- * one target, about 1 MiB at most, the commit finds out (-DER_REC2BIG): values below the pool's
- * data_thresh, and for each change some hundred bytes, for one of an erasure-coded array 750.
+ * (-DER_OVERFLOW), and 8 MiB of keys, data and checksums (-DER_REC2BIG). What goes into the
+ * metadata tier of one target, about 1 MiB at most, the commit finds out (-DER_REC2BIG): values
+ * below the pool's data_thresh, and for each change some hundred bytes, for one of an erasure-coded
+ * array 750.
  *
  * All reads of a transaction see one moment. When what they ask for was overwritten since, they get
  * -DER_TX_RESTART; but for one with DAOS_TF_RDONLY each target keeps old versions from the first

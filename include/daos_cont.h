@@ -21,11 +21,11 @@ extern "C" {
 /** Flags of daos_cont_open(). */
 #define DAOS_COO_RO         (1U << 0)
 #define DAOS_COO_RW         (1U << 1)
-#define DAOS_COO_EX         (1U << 2) /* -DER_BUSY if anybody has it open */
+#define DAOS_COO_EX         (1U << 2) /* for its owner; -DER_BUSY if anybody has it open */
 #define DAOS_COO_FORCE      (1U << 3) /* even if the container is unclean */
 #define DAOS_COO_RO_MDSTATS (1U << 4) /* leave the open and close times alone */
-#define DAOS_COO_EVICT      (1U << 5) /* close this user's other handles first */
-#define DAOS_COO_EVICT_ALL  (1U << 6) /* with EX: close everybody's handles first */
+#define DAOS_COO_EVICT      (1U << 5) /* not with EX: close this user's other handles first */
+#define DAOS_COO_EVICT_ALL  (1U << 6) /* only with EX: close everybody's handles first */
 #define DAOS_COO_NEW_LAYOUT (1U << 7)
 #define DAOS_COO_NBITS      (8)
 #define DAOS_COO_MASK       ((1U << DAOS_COO_NBITS) - 1)
@@ -87,7 +87,8 @@ int daos_cont_set_owner_no_check(daos_handle_t coh, d_string_t user, d_string_t 
 /** Attribute names, each with its NUL; *size: in room in buffer, out size of the whole list. */
 int daos_cont_list_attr(daos_handle_t coh, char *buffer, size_t *size, daos_event_t *ev);
 
-/** Values of n attributes; sizes: in room, out length. NULL buffers ask for lengths. */
+/** Values of n attributes; sizes: in room, out length. NULL buffers ask for lengths. One that is
+ * not there has length 0; -DER_NONEXIST if none is. Attributes need the rights that data need. */
 int daos_cont_get_attr(daos_handle_t coh, int n, char const *const names[], void *const buffers[],
 		       size_t sizes[], daos_event_t *ev);
 int daos_cont_set_attr(daos_handle_t coh, int n, char const *const names[],

@@ -54,6 +54,7 @@ int dfs_sys_stat(dfs_sys_t *dfs_sys, const char *path, int flags, struct stat *s
 /** Create a file or directory by the type bits of mode. */
 int dfs_sys_mknod(dfs_sys_t *dfs_sys, const char *path, mode_t mode, daos_oclass_id_t cid,
 		  daos_size_t chunk_size);
+/** Of both: ERANGE if *size, also 0, is too little; it is then what is needed. */
 int dfs_sys_listxattr(dfs_sys_t *dfs_sys, const char *path, char *list, daos_size_t *size,
 		      int flags);
 int dfs_sys_getxattr(dfs_sys_t *dfs_sys, const char *path, const char *name, void *value,

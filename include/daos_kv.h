@@ -32,7 +32,7 @@ int daos_kv_put(daos_handle_t oh, daos_handle_t th, uint64_t flags, const char *
 /**
  * Read a value.
  *
- * \param size	in: room in buf; out: size of the value, 0 when the key is absent
+ * \param size	in: room in buf; out: size of the value, 0 when it is empty or the key is absent
  * \param buf	NULL asks for the size only
  *
  * \return	0; -DER_REC2BIG with *size set when the value does not fit

@@ -233,7 +233,7 @@ typedef struct {
 	daos_size_t iom_size;
 	daos_recx_t iom_recx_lo; /* first extent */
 	daos_recx_t iom_recx_hi; /* last extent, which may be the first */
-	daos_recx_t *iom_recxs;  /* NULL: the library makes room, which the caller frees */
+	daos_recx_t *iom_recxs;  /* NULL, with DETAIL: the library makes room; the caller frees */
 } daos_iom_t;
 
 enum {

@@ -157,8 +157,8 @@ int daos_pool_set_attr(daos_handle_t poh, int n, char const *const names[],
 int daos_pool_del_attr(daos_handle_t poh, int n, char const *const names[], daos_event_t *ev);
 
 /**
- * Containers of the pool. *ncont: in room in cbuf, out how many there are; cbuf NULL asks for the
- * number. -DER_TRUNC when they do not fit.
+ * Containers of the pool. *ncont: in room in cbuf, out how many there are; cbuf NULL, or no room,
+ * asks for the number. -DER_TRUNC when they do not fit.
  */
 int daos_pool_list_cont(daos_handle_t poh, daos_size_t *ncont, struct daos_pool_cont_info *cbuf,
 			daos_event_t *ev);

@@ -171,7 +171,7 @@ enum daos_cont_props {
 	DAOS_PROP_CO_DEDUP_THRESHOLD,    /* bytes from which values are deduplicated */
 	DAOS_PROP_CO_ROOTS,              /* pointer to struct daos_prop_co_roots */
 	DAOS_PROP_CO_STATUS,             /* DAOS_PROP_CO_STATUS_VAL() */
-	DAOS_PROP_CO_ALLOCED_OID,        /* highest id given by daos_cont_alloc_oids() */
+	DAOS_PROP_CO_ALLOCED_OID,        /* next id of daos_cont_alloc_oids(); 0: none given */
 	DAOS_PROP_CO_EC_CELL_SZ,         /* bytes */
 	DAOS_PROP_CO_EC_PDA,             /* as the pool's */
 	DAOS_PROP_CO_RP_PDA,             /* as the pool's */

@@ -78,7 +78,9 @@ daos_handle_is_valid(daos_handle_t hdl)
 	return hdl.cookie != 0;
 }
 
-/** Flags of daos_pool_connect(): read-only, read-write, read-write with nobody else connected. */
+/** Flags of daos_pool_connect(): read-only, read-write, read-write with nobody else connected. They
+ * are about the pool (making and destroying containers); what may be done in a container is said by
+ * its own access control list. */
 #define DAOS_PC_RO    (1U << 0)
 #define DAOS_PC_RW    (1U << 1)
 #define DAOS_PC_EX    (1U << 2)

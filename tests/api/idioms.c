@@ -146,7 +146,7 @@ idiom_empty_value(void **state)
 static void
 size_guessed(daos_oclass_id_t class)
 {
-	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, class);
+	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, class), th;
 	daos_iom_t map = {.iom_flags = DAOS_IOMF_DETAIL};
 	uint8_t data[40], back[40] = {0};
 	struct scene_io o;
@@ -168,6 +168,13 @@ size_guessed(daos_oclass_id_t class)
 	assert_memory_equal(map.iom_recxs, &o.recx, sizeof(o.recx));
 	assert_memory_equal(&map.iom_recx_hi, &o.recx, sizeof(o.recx));
 	free(map.iom_recxs);
+	ok(daos_tx_open(scene.coh, &th, 0, NULL));
+	o.iod.iod_size = 1;
+	d_iov_set(&o.iov, memset(back, 0, sizeof(back)), sizeof(back));
+	ok(daos_obj_fetch(oh, th, 0, &o.dkey, 1, &o.iod, &o.sgl, NULL, NULL));
+	assert_memory_equal(back, data, sizeof(data));
+	ok(daos_tx_commit(th, NULL));
+	ok(daos_tx_close(th, NULL));
 	ok(daos_obj_close(oh, NULL));
 }
 

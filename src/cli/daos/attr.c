@@ -72,6 +72,8 @@ values_fetch(struct cli *cli, const struct attr_target *t, const struct names *n
 	for (i = 0; i < n->nr; i++)
 		sizes[i] = 0;
 	rc = values == NULL ? -DER_NOMEM : t->get(t->h, n->nr, n->v, NULL, sizes, NULL);
+	for (i = 0; i < n->nr && rc == 0; i++) /* no value is empty */
+		rc = sizes[i] == 0 ? -DER_NONEXIST : 0;
 	if (rc != 0) {
 		free(values);
 		return cli_fail_der(

@@ -831,9 +831,7 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	int rc;
 
 	sgl_vec_init(&vec);
-	rc = args_check(op, obj, args);
-	if (rc == 0)
-		rc = obj_seen_make(obj, args->seen, args->seen_bytes, &io.seen);
+	rc = obj_seen_make(obj, args->seen, args->seen_bytes, &io.seen);
 	if (rc != 0)
 		return rc;
 	if (args->nr > SINGLE_NR) {
@@ -873,7 +871,9 @@ rw_op(struct op *op, void *arg)
 
 	if (obj == NULL)
 		return -DER_NO_HDL;
-	rc = rw_args_run(op, obj, args);
+	rc = args_check(op, obj, args);
+	if (rc == 0)
+		rc = rw_args_run(op, obj, args);
 	/* The size of records that a fetch names is a guess. Now it is known, and there may be
 	 * room.
 	 */

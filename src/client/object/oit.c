@@ -559,6 +559,7 @@ struct oit_list_args {
 	/* while it runs */
 	struct op *op;
 	struct oit *oit;
+	daos_obj_id_t *last; /* those that came last, in oids */
 	bool *keep;
 };
 
@@ -566,7 +567,7 @@ static int co_fn
 look_at_mark(void *arg, uint32_t i)
 {
 	struct oit_list_args *args = arg;
-	daos_obj_id_t oid = args->oids[i];
+	daos_obj_id_t oid = args->last[i];
 	uint64_t len = 0;
 	struct mark m;
 	d_iov_t marker;
@@ -598,33 +599,31 @@ sift(struct oit_list_args *args, uint32_t nr, uint32_t *ret_nr)
 	rc = op_for_each(nr, args->what == LIST_FILTER ? 1 : OBJ_PAR_MAX, look_at_mark, args);
 	for (uint32_t i = 0; i < nr; i++)
 		if (args->keep[i])
-			args->oids[out++] = args->oids[i];
+			args->last[out++] = args->last[i];
 	free(args->keep);
 	*ret_nr = out;
 	return rc;
 }
 
+/* The page is full, or the last one: programs ask once for all that they expect. */
 static int co_fn
 oit_list_run(struct oit_list_args *args)
 {
-	uint32_t nr = 0, least = args->what == LIST_ALL ? *args->nr : 1;
-	int rc = 0;
+	daos_anchor_t at = *args->anchor;
+	uint32_t nr = 0, got;
 
-	while (rc == 0 && nr < least && args->anchor->da_type != DAOS_ANCHOR_TYPE_EOF) {
-		daos_anchor_t at = *args->anchor;
-		uint32_t got = 0;
+	for (; nr < *args->nr && at.da_type != DAOS_ANCHOR_TYPE_EOF; nr += got) {
+		int rc;
 
-		rc = oit_next(args->op, args->oit, &at, args->oids + nr, *args->nr - nr, &got);
+		args->last = args->oids + nr;
+		rc = oit_next(args->op, args->oit, &at, args->last, *args->nr - nr, &got);
 		if (rc == 0 && args->what != LIST_ALL)
 			rc = sift(args, got, &got);
-		if (rc == 0) {
-			*args->anchor = at;
-			nr += got;
-		}
+		if (rc != 0)
+			return rc;
 	}
-	if (rc != 0 && nr == 0)
-		return rc;
-	*args->nr = nr; /* an error after some is met again by the next call, if it lasts */
+	*args->anchor = at;
+	*args->nr = nr;
 	return 0;
 }
 

@@ -31,8 +31,7 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	cont = must(state_cont_new(pool, uuid));
 	must0(blob_set(&cont->props, a->cmd->blob.data, a->cmd->blob.len));
 	/* A copy of another container goes on behind the ids given out there. */
-	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0);
-	cont->oid_next += cont->oid_next == 0; /* 0 is for its roots */
+	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
 	cont->generation = 1;
 	cont->modify_hlc = a->cmd->now_hlc;
 	must0(state_cont_link(cont));

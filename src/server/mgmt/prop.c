@@ -438,7 +438,7 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 				break;
 			case PROP_KIND_BLOB:
 				if (def->type == DAOS_PROP_CO_ROOTS)
-					continue; /* unset until somebody sets it */
+					continue; /* they depend on the others (svc_cont.c) */
 				made[all_nr].blob.data = acl;
 				made[all_nr].blob.len = default_acl(is_cont, acl);
 				break;

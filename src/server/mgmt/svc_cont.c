@@ -184,6 +184,8 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		}
 		if (p->type == DAOS_PROP_CO_STATUS)
 			continue; /* a new one is healthy */
+		if (p->type == DAOS_PROP_CO_ALLOCED_OID && p->num > 0)
+			p->num--; /* told is the next free id, stored the last one given */
 		props[nr++] = p;
 	}
 	if (prop_find(props, nr, DAOS_PROP_CO_OWNER) == NULL)
