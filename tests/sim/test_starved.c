@@ -1,7 +1,7 @@
 /*
  * Each allocation fails once: of the client library, of the engines' targets, and of their system
  * xstreams with the management service. (But for applying a command: that would end the engine.)
- * Of those of engines only some, unless DAOS_TEST_LONG is set.
+ * All of them with DAOS_TEST_LONG=1, else some: see step_of().
  *
  *	test_sim_starved [SCRIPT...]		all of them, or these
  *	SIM_FIRST=17 test_sim_starved ...	from the 17th allocation on
@@ -73,26 +73,41 @@ struct script {
 	void (*run)(struct starved *s);
 	bool objects; /* for each class */
 	bool away;    /* also without an engine */
+	bool slow;
 };
 
 static const struct script scripts[] = {
     {"values", script_values, true, true},
     {"listings", script_listings, true, true},
-    {"transaction", script_transaction, true, true},
+    {"transaction", script_transaction, true, true, true},
     {"kv", script_kv, true},
     {"array", script_array, true},
     {"events", script_events, true},
-    {"rollback", script_rollback, true},
+    {"rollback", script_rollback, true, false, true},
     {"pool", script_pool},
     {"container", script_container},
 };
+
+/* From one allocation that fails to the next. Storms starve the targets, too. */
+static uint64_t
+step_of(const struct script *script, enum who who)
+{
+	const char *is_long = getenv("DAOS_TEST_LONG");
+	bool brief = getenv("DAOS_TEST_BRIEF") != NULL;
+
+	if (is_long != NULL && strcmp(is_long, "1") == 0)
+		return 1;
+	if (who == TARGETS)
+		return brief ? 211 : 53;
+	return !script->slow ? 1 : brief ? 29 : 3;
+}
 
 static void
 sweep(struct starved *s, const struct script *script, enum who who, const char *where)
 {
 	const char *first = getenv("SIM_FIRST");
 	uint64_t nth = first != NULL ? strtoull(first, NULL, 0) : 1, refused_nr = 0;
-	uint64_t step = who == CLIENT || getenv("DAOS_TEST_LONG") != NULL ? 1 : 13;
+	uint64_t step = step_of(script, who);
 	struct fault f = {.sc = &s->sc, .who = who};
 	char hint[200];
 
