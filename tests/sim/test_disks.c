@@ -120,6 +120,7 @@ service_round(struct run *r, bool joining)
 	SC_CHECK(failed_nr > 0);
 	for (uint32_t n = 0; n < ENGINE_NR; n++)
 		mem_disk_break(r->sc.nodes[n].disk, NULL, 0);
+	SC_CHECK(sc_wait_joined(&r->sc, 90 * SC_SEC)); /* of two, both are needed */
 	if (!joining)
 		sc_start(&r->sc, 0);
 	SC_CHECK(sc_wait_joined(&r->sc, 90 * SC_SEC));
