@@ -24,7 +24,7 @@ while [ $# -gt 0 ]; do
 done
 export DAOS_TEST_LONG=$long
 passed=0 failed=0 skipped=0
-declare -A digests # of the simulator's fixed scenarios, by build that ran them
+declare -A digests # of the simulator's fixed scenarios and single storms, by build that ran them
 jobs=$(nproc)
 # Page faults would take a third of the time: huge pages, and what is freed stays in the process.
 searching=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000
@@ -102,7 +102,7 @@ for line in open(sys.argv[1]):
 ' "$json")
 	[ $rc -eq 0 ] || [ "$failed" -gt "$before" ] || count fail "$name: meson test broke off"
 	grep -hE '^(crash states|verified states|fuzz runs|model steps|sim seed|sim:|planted)' "$dir/meson-logs/testlog.txt" 2>/dev/null | grep -v 'seeds done' | sort -u | head -n 60
-	digests[$name]+=$(grep -h '^sim: fixed scenario.*digest' "$dir/meson-logs/testlog.txt" | sort -u)
+	digests[$name]+=$(grep -h '^sim: \(fixed scenario.*\)\?digest' "$dir/meson-logs/testlog.txt" | sort -u)
 	# the same counted together
 	awk '/^(crash states|verified states|fuzz runs|model steps): [0-9]/ { n[$1 " " $2] += $3 } END { for (k in n) print k, n[k], "in all" }' \
 		"$dir/meson-logs/testlog.txt" 2>/dev/null

@@ -26,7 +26,7 @@ uint64_t sim_now_ns(const struct sim *sim);
 uint64_t sim_rand_u64(struct sim *sim);
 uint64_t sim_rand_below(struct sim *sim, uint64_t bound);
 bool sim_chance(struct sim *sim, double p);
-/* Running digest of the schedule: equal for equal runs. */
+/* Running digest of the schedule and of all messages: equal for equal runs. */
 uint64_t sim_hash(const struct sim *sim);
 void sim_hash_add(struct sim *sim, uint64_t v);
 

@@ -408,6 +408,7 @@ rot(struct storm *st)
 		stores_data_name(st->pool, t, name);
 		nr += mem_disk_rot(st->sc.nodes[idx].disk, name, ROT_ONE_IN, rot_rnd, st->sc.sim);
 	}
+	st->flip_nr += nr;
 	trace_note(st, "a bit flips in %u blocks of engine %u", nr, idx);
 }
 
@@ -480,18 +481,18 @@ const struct fault fault_atlas[] = {
     {"cut", "both directions between two nodes, for up to 6 s", cut_both_ways, 0},
     {"isolate", "an engine from most others, for up to 6 s", isolate, 0},
     {"rough", "every link: up to 2 % lost, 2 % doubled, 10 % overtaken by up to 5 ms, 2 ms delay",
-     rough_links, 0},
+     rough_links, FAULT_MILD},
     {"garble", "every link: a wrong bit in up to 0.5 % of messages and transfers", garble,
-     FAULT_SUMS},
+     FAULT_SUMS | FAULT_MILD},
     {"silence", "an engine stands still for up to 8 s (as after SIGSTOP)", silence, 0},
-    {"slow-disk", "a disk 40 times slower for up to 5 s", slow_disk, 0},
+    {"slow-disk", "a disk 40 times slower for up to 5 s", slow_disk, FAULT_MILD},
     {"full-disk", "an engine has no room for large values for up to 5 s: clients may be told",
      full_disk, FAULT_REFUSALS},
     {"flip",
      "a wrong bit in one of 8 blocks of large values, on one engine, when all members of all "
      "groups have them and nobody is away; written at least 8 s before",
-     flip, FAULT_COPIES | FAULT_SUMS},
-    {"clock", "wall clocks of engines jump within 200 ms of the true time", clock_jump, 0},
+     flip, FAULT_COPIES | FAULT_SUMS | FAULT_MILD},
+    {"clock", "wall clocks of engines jump within 200 ms of the true time", clock_jump, FAULT_MILD},
     {"no-memory",
      "on the targets of an engine from one in 64 allocations to all of them fail, for up to 3 s",
      no_memory, 0},
@@ -564,6 +565,7 @@ faults_begin(struct storm *st)
 	st->link = sim_link_default;
 	st->sums = with_need(st->faults, FAULT_SUMS) != 0;
 	st->full = with_need(st->faults, FAULT_REFUSALS) != 0;
+	st->mild = with_need(st->faults, FAULT_MILD) == st->faults;
 	st->anew = with_need(st->faults, FAULT_ANEW) != 0;
 	st->small = with_need(st->faults, FAULT_SMALL) != 0;
 	st->one_tier = st->small && hash_u64(sim_seed(st->sc.sim)) % 2 == 0;

@@ -2,7 +2,8 @@
  * Load "ec": erasure-coded arrays. Each program has a dkey of its own and compares what it reads
  * with a flat array; small cells, so that extents begin and end anywhere in cells and stripes. In
  * one more dkey per object several programs write the same extents at the same time: in the end
- * everybody must read the same there, and no record that nobody wrote.
+ * each record is the last that one of them wrote there, of two writes the same one has won wherever
+ * they meet, and that stays so whoever reads, and whichever engines are away.
  *
  * Now and then a transaction reads all of a program's array as it was some operations ago, or in a
  * snapshot.
@@ -42,6 +43,9 @@ struct prog {
 	uint8_t *snapped;  /* the array at that time */
 	uint8_t *value;
 	uint32_t value_len;
+	/* Racers: what they wrote since the race was last decided, as serial numbers; 0: nothing.
+	 * The first of them has in model and value what was read then. */
+	uint32_t *wrote, value_wrote;
 	daos_key_t dkey;
 	daos_iod_t iod;
 	daos_recx_t recx;
@@ -72,6 +76,13 @@ wrong(const struct prog *p, uint32_t client, const char *what, uint64_t at, uint
 		 ", should be %" PRIu64,
 		 p->object, p->dkey_val, client, what, at, got, want);
 	sc_fail(__FILE__, __LINE__, text);
+}
+
+/* What a racer writes consists of this. */
+static uint8_t
+race_byte(uint32_t serial)
+{
+	return (uint8_t)(serial % 200 + 1);
 }
 
 static void
@@ -214,15 +225,19 @@ value_operate(struct prog *p, uint32_t serial)
 		return;
 	}
 	if (p->race)
-		len = RACE_MIN + RACE_STEP * (serial % 200 + 1);
+		len = RACE_MIN + RACE_STEP * race_byte(serial);
 	for (uint64_t i = 0; i < len; i++)
-		p->buf[i] = (uint8_t)(p->race ? serial % 200 + 1 : i * 3 + i / 255 + serial * 13);
+		p->buf[i] = (uint8_t)(p->race ? race_byte(serial) : i * 3 + i / 255 + serial * 13);
 	aim_value(p, len);
 	if (!done(p, dice == 7 && len > 0
 			 ? value_write_tx(p, oh)
 			 : daos_obj_update(oh, DAOS_TX_NONE, 0, &p->dkey, 1, &p->iod,
 					   len > 0 ? &p->sgl : NULL, NULL)))
 		return;
+	if (p->race) {
+		p->value_wrote = serial;
+		return;
+	}
 	memcpy(p->value, p->buf, len);
 	p->value_len = (uint32_t)len;
 }
@@ -256,9 +271,13 @@ operate(struct prog *p)
 		aim(p, idx, nr, 1);
 		for (uint32_t i = 0; i < nr; i++)
 			p->buf[i] =
-			    (uint8_t)(p->race ? serial % 200 + 1 : i * 5 + i / 253 + serial * 17);
+			    (uint8_t)(p->race ? race_byte(serial) : i * 5 + i / 253 + serial * 17);
 		if (!done(p, daos_obj_update(oh, DAOS_TX_NONE, 0, &p->dkey, 1, &p->iod, &p->sgl,
 					     NULL)))
+			return;
+		for (uint64_t i = 0; p->race && i < nr; i++)
+			p->wrote[idx + i] = serial;
+		if (p->race)
 			return;
 		memcpy(p->model + idx, p->buf, nr);
 		memset(p->there + idx, 1, nr);
@@ -422,6 +441,11 @@ prog_init(struct ec *ec, uint32_t object, uint32_t n)
 	p->there = calloc(p->ec->bytes, sizeof(bool));
 	p->value = calloc(1, VALUE_MAX);
 	SC_CHECK(p->model != NULL && p->buf != NULL && p->there != NULL && p->value != NULL);
+	if (!p->race)
+		return;
+	p->wrote = calloc(p->ec->bytes, sizeof(*p->wrote));
+	SC_CHECK(p->wrote != NULL);
+	memset(p->model, HOLE, p->ec->bytes);
 }
 
 static void *
@@ -435,6 +459,7 @@ ec_open(struct storm *st, bool copies)
 	SC_CHECK(ec != NULL);
 	ec->st = st;
 	ec->copies = copies;
+	st->stripes = copies && !st->full;
 	ec->snaps = !st->sums && !st->full;
 	ec->views = st->old = st->sc.conf.seed % 3 == 1;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
@@ -478,6 +503,46 @@ ec_drain(void *ld, uint64_t limit_ns)
 	return sc_join(&ec->st->sc, limit_ns);
 }
 
+/* May this have been read, where it was `before` until the racers wrote a and b? */
+static bool
+race_allows(uint8_t got, uint8_t before, uint32_t a, uint32_t b)
+{
+	if (a == 0 && b == 0)
+		return got == before;
+	return (a != 0 && got == race_byte(a)) || (b != 0 && got == race_byte(b));
+}
+
+/* The first racer of an object has read its array. That decides the race. */
+static void
+race_decide(struct prog *p, uint32_t client)
+{
+	uint32_t *a = p[0].wrote, *b = p[1].wrote;
+
+	for (uint64_t i = 0; i < p->ec->bytes; i++) {
+		if (!race_allows(p->buf[i], p->model[i], a[i], b[i]))
+			wrong(p, client, "byte that is no racer's last", i, p->buf[i],
+			      (a[i] | b[i]) == 0 ? p->model[i] : race_byte(a[i] ? a[i] : b[i]));
+		if (i > 0 && a[i] != 0 && b[i] != 0 && a[i] == a[i - 1] && b[i] == b[i - 1] &&
+		    p->buf[i] != p->buf[i - 1])
+			wrong(p, client, "another winner of the same race", i, p->buf[i],
+			      p->buf[i - 1]);
+	}
+	memcpy(p->model, p->buf, p->ec->bytes);
+	memset(a, 0, p->ec->bytes * sizeof(*a));
+	memset(b, 0, p->ec->bytes * sizeof(*b));
+}
+
+static void
+race_decide_value(struct prog *p, uint32_t client)
+{
+	uint8_t got = p->iod.iod_size > 0 ? p->buf[0] : 0;
+
+	if (!race_allows(got, p->value[0], p[0].value_wrote, p[1].value_wrote))
+		wrong(p, client, "value that is no racer's last", 0, got, p->value[0]);
+	p->value[0] = got;
+	p[0].value_wrote = p[1].value_wrote = 0;
+}
+
 void
 ec_verify_without(void *ld, uint32_t away_nr)
 {
@@ -488,30 +553,21 @@ ec_verify_without(void *ld, uint32_t away_nr)
 
 		if (away_nr > 1 + p->object) /* parity members of its class */
 			continue;
+		if (p->race && p[-1].race) /* the first reads for both */
+			continue;
 		sc_use(&ec->st->sc, p->client);
 		if (p->snap != 0)
 			snap_compare(p);
 		for (uint32_t c = 0; c < CLIENTS; c++) {
 			sc_use(&ec->st->sc, c);
 			read_compare(p, c, 0, p->ec->bytes);
-			if (!p->race) {
-				end_compare(p, c);
-				continue;
-			}
-			for (uint64_t at = 0; at < p->ec->bytes && c > 0; at++)
-				if (p->buf[at] != p->model[at])
-					wrong(p, c, "byte that the first client read otherwise", at,
-					      p->buf[at], p->model[at]);
-			memcpy(p->model, p->buf, p->ec->bytes);
-		}
-		for (uint32_t c = 0; c < CLIENTS; c++) {
-			sc_use(&ec->st->sc, c);
-			value_compare(p, c);
-			if (p->race && c > 0 && p->iod.iod_size > 0 && p->buf[0] != p->value[0])
-				wrong(p, c, "value that the first client read otherwise", 0,
-				      p->buf[0], p->value[0]);
 			if (p->race)
-				p->value[0] = p->buf[0];
+				race_decide(p, c);
+			else
+				end_compare(p, c);
+			value_compare(p, c);
+			if (p->race)
+				race_decide_value(p, c);
 		}
 	}
 }
@@ -547,6 +603,7 @@ ec_close(void *ld)
 		free(ec->progs[i].there);
 		free(ec->progs[i].snapped);
 		free(ec->progs[i].value);
+		free(ec->progs[i].wrote);
 	}
 	free(ec);
 }

@@ -29,6 +29,8 @@ test('sim_csum', executable('test_sim_csum', 'test_csum.c', dependencies: sim_cl
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_classes', executable('test_sim_classes', 'test_classes.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
@@ -114,8 +116,13 @@ test('sim_storm_common', test_sim_storm,
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
 test('sim_storm_shape', test_sim_storm,
-  args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--seed', '8'],
+  args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--first', '8', '--runs', '1'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+# Rot in wide stripes. Nobody is away, so no read may fail.
+test('sim_storm_rot', test_sim_storm,
+  args: ['--faults', 'flip,rough,garble', '--shape', 'wide', '--load', 'ec', '--runs', sim_plain ? '2' : '1'],
+  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# Single seeds print their digests, which all builds must share.
 # This seed found a member that never caught up: it wanted parity of cells that were written over.
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],

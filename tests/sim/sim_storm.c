@@ -7,13 +7,14 @@
  *	test_sim_storm --list			the workloads, the shapes and the fault atlas
  *
  * Each seed runs in a process of its own, --jobs at a time, so one that fails does not end the
- * others. A failure prints what did not hold and the command that replays it; --trace FILE then
- * shows the run.
+ * others. A failure prints what did not hold and the command that replays it; the first ones are
+ * run again to write their traces.
  */
 #include <errno.h>
 #include <getopt.h>
 #include <signal.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,8 +31,9 @@
 enum {
 	RUNS = 300,
 	JOBS_MAX = 16,
+	TRACES_MAX = 3,
 	CPU_SEC_MAX = 120,  /* a storm takes one or two; with sanitizers ten times that */
-	REPLAY_ONE_IN = 50, /* seeds that run twice: the digest must be the same */
+	REPLAY_ONE_IN = 47, /* run twice, to the same digest; a prime, so of all loads and shapes */
 };
 
 extern const struct load load_slots;
@@ -54,6 +56,7 @@ struct options {
 	uint64_t seconds; /* 0 = no limit */
 	uint32_t jobs;
 	bool verbose;
+	bool traces; /* of seeds that fail */
 };
 
 /* What the children tell. */
@@ -189,6 +192,30 @@ tell_failure(const struct job *job, int status, const char *program)
 	printf("  %s --trace sim.trace\n", command);
 }
 
+static void
+trace_failure(const struct job *failed, struct storm_result *result, const char *program)
+{
+	const char *dir = getenv("TMPDIR");
+	struct job job = {.conf = failed->conf};
+	char path[PATH_MAX];
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/sim-%#" PRIx64 "-XXXXXX.trace", dir != NULL ? dir : "/tmp",
+		 job.conf.seed);
+	fd = mkstemps(path, strlen(".trace"));
+	if (fd < 0) {
+		printf("  no trace: %s: %s\n", path, strerror(errno));
+		return;
+	}
+	close(fd);
+	job.conf.trace = path;
+	start(&job, result, program);
+	while (waitpid(job.pid, NULL, 0) < 0 && errno == EINTR)
+		;
+	fclose(job.said);
+	printf("  its trace: %s\n", path);
+}
+
 /* How far it is, and how long it takes at this pace. */
 static void
 tell_progress(const struct options *o, uint64_t done_nr, uint64_t bad_nr, double spent_s)
@@ -241,6 +268,8 @@ run_many(const char *program, const struct options *o)
 		if (status != 0) {
 			bad_nr++;
 			tell_failure(&jobs[i], status, program);
+			if (o->traces && bad_nr <= TRACES_MAX)
+				trace_failure(&jobs[i], &sh->results[i], program);
 		} else {
 			sim_ns += sh->results[i].sim_ns;
 			if (o->verbose)
@@ -345,13 +374,21 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},   {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'},  {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'},  {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},   {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},         {"trace", required_argument, NULL, 'T'},
-	    {"object", required_argument, NULL, 'o'}, {"verbose", no_argument, NULL, 'v'},
-	    {"list", no_argument, NULL, 'i'},         {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},
+	    {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'},
+	    {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'},
+	    {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},
+	    {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},
+	    {"trace", required_argument, NULL, 'T'},
+	    {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},
+	    {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},
+	    {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -395,6 +432,9 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'v':
 			o->verbose = true;
 			break;
+		case 'N':
+			o->traces = false;
+			break;
 		case 'i':
 			show_list();
 			exit(0);
@@ -403,7 +443,7 @@ options_parse(int argc, char **argv, struct options *o)
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
 				"[--load NAME] [--shape NAME] [--faults A,B]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
-				"[--seconds N] [--long] [--verbose] [--list]\n",
+				"[--seconds N] [--long] [--verbose] [--no-traces] [--list]\n",
 				argv[0]);
 			exit(2);
 		}
@@ -417,7 +457,7 @@ options_parse(int argc, char **argv, struct options *o)
 int
 main(int argc, char **argv)
 {
-	struct options o = {.first = 1, .run_nr = RUNS, .jobs = 2};
+	struct options o = {.first = 1, .run_nr = RUNS, .jobs = 2, .traces = true};
 	struct storm_result result;
 
 	/* Large buffers come and go all the time: they stay in the process. */

@@ -72,7 +72,7 @@ storm_rages(struct storm *st)
 static void
 make_good(struct storm *st)
 {
-	uint64_t found, now, bad;
+	uint64_t found, now, bad, compared = stores_compared(&st->sc, &bad);
 	uint32_t nr = 0;
 
 	stores_scrub(&st->sc, SCRUB_SEC);
@@ -83,9 +83,9 @@ make_good(struct storm *st)
 		SC_CHECK(++nr < SCRUB_NR);
 	} while (st->old ? st->rotten != 0 && nr < 4 : now != found);
 	stores_scrub(&st->sc, 0);
-	SC_CHECK(st->rotten != 0 || now == 0);
-	(void)stores_compared(&st->sc, &bad);
-	SC_CHECK(bad == 0);
+	SC_CHECK(st->flip_nr != 0 || st->spoilt || now == 0);
+	compared = stores_compared(&st->sc, &bad) - compared;
+	SC_CHECK(bad == 0 && (compared > 0 || !st->stripes));
 }
 
 /* Beside one that is stopped: as many more as the shape bears. Returns them as a mask. */
@@ -214,6 +214,8 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	load->verify(st->ld);
 	if (load->spare(st->ld))
 		without_each(st);
+	if (st->stripes) /* now also what was written without members, and given to them */
+		make_good(st);
 	restart_all(st, sc_stop, st->copies);
 	load->verify(st->ld);
 	restart_all(st, sc_crash, false);
@@ -221,11 +223,12 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 
 	load->report(st->ld, words, sizeof(words));
 	snprintf(ret_result->text, sizeof(ret_result->text),
-		 "%s, %s, %u faults, %.1f s without several, %u times full, %u pools and %u "
+		 "%s, %s, %u faults, %u bits rotted, %.1f s without several, %u times full, %u "
+		 "pools and %u "
 		 "containers made and removed, %u not "
 		 "made, %" PRIu64 " s",
-		 shape->name, words, st->strike_nr, (double)st->several_ns / SC_SEC, full_nr,
-		 churn.removed_nr, churn.cont_nr, churn.failed_nr,
+		 shape->name, words, st->strike_nr, st->flip_nr, (double)st->several_ns / SC_SEC,
+		 full_nr, churn.removed_nr, churn.cont_nr, churn.failed_nr,
 		 (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
 	load->close(st->ld);
 	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);

@@ -79,12 +79,15 @@ struct storm {
 	struct sim_event fed;              /* an engine without memory has some again */
 	uint32_t rotten;                   /* 1 + the engine whose data rot; 0 = none yet */
 	uint64_t rot_ns;                   /* when they do so next */
+	uint32_t flip_nr;                  /* bits of them that have flipped */
+	bool mild;                         /* no fault keeps an engine from answering */
 	bool anew;                         /* targets must be allowed to begin anew */
 	bool spoilt;                       /* its index was damaged, once */
 	bool copies;                       /* of everything */
-	bool old;  /* says the workload: it has old versions kept, which are not repaired */
-	bool sums; /* the workload's container has checksums */
-	bool full; /* disks may be, or the pool */
+	bool old;     /* says the workload: it has old versions kept, which are not repaired */
+	bool stripes; /* says the workload: it has some with parity */
+	bool sums;    /* the workload's container has checksums */
+	bool full;    /* disks may be, or the pool */
 	bool small, one_tier; /* the pool */
 	struct hoard hoard;
 	char pool[37]; /* the workload's */
@@ -157,7 +160,8 @@ storm_refused(const struct storm *st, int rc)
 static inline bool co_fn
 storm_again(const struct storm *st, int rc)
 {
-	if (rc != -DER_DATA_LOSS || st->rotten == 0 || co_self() == NULL)
+	if (rc != -DER_DATA_LOSS || (st->flip_nr == 0 && !st->spoilt) || st->mild ||
+	    co_self() == NULL)
 		return false;
 	co_sleep_ns(200 * SC_MS);
 	return true;
@@ -173,6 +177,7 @@ enum fault_needs {
 	FAULT_NAME = 1 << 4,     /* to be asked for by name */
 	FAULT_SHAPES = 1 << 5,   /* shapes that bear several absent engines always have it */
 	FAULT_ANEW = 1 << 6,     /* all containers have the rd_fac of the shape */
+	FAULT_MILD = 1 << 7,     /* all engines go on answering */
 };
 /* One way things go wrong, with the bound within which everything must still hold. */
 struct fault {

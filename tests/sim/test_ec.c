@@ -54,7 +54,7 @@ struct eobj {
 
 struct world {
 	struct sc sc;
-	struct eobj objs[4];
+	struct eobj objs[5];
 	uint32_t obj_nr;
 	uint8_t *buf;
 	uint32_t serial;
@@ -639,7 +639,7 @@ objects_open(struct world *w, uint32_t engine_nr)
 		SC_RC(daos_cont_open(cl->poh, "home", DAOS_COO_RW, &cl->coh, NULL, NULL));
 	}
 	daos_prop_free(prop);
-	for (uint32_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && w->obj_nr < 4; i++) {
+	for (uint32_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
 		struct eobj *o = &w->objs[w->obj_nr];
 
 		if (kinds[i].engines > engine_nr)

@@ -698,6 +698,7 @@ sim_send(struct fab_ep *fep, struct fab_peer *peer, struct fab_tx *tx)
 	if (rc != 0)
 		return rc;
 	ep->sn->stats.sent_nr++;
+	sim_hash_add(ep->sn->sim, hash_bytes(tx->buf, tx->len, 0));
 	msg.event = SIM_NET_SENT;
 	tell_message(ep->sn, &msg);
 	if ((ep->sn->lose_if != NULL && ep->sn->lose_if(&msg, ep->sn->lose_if_arg)) ||
