@@ -2,6 +2,7 @@
 
     flips.py flip SYSTEM POOL-UUID STATE BYTES SECONDS ENGINE...
     flips.py check SYSTEM POOL-UUID STATE
+    flips.py flip-marked SYSTEM POOL-UUID ENGINE PATTERN
 
 flip: the pool holds one file of random bytes that nobody changes, in extents of CELL bytes, BYTES of it on each of the engines.
 So whatever is not zero in their data files is live, be it data or parity. This is noted, and a line printed: the load may begin.
@@ -10,6 +11,8 @@ changed by chance (the last line); of those nothing can be asked, as they may li
 
 check: waits until each changed extent is named in its engine's log as damaged, then as repaired, and is on the disk again as
 it was; and until scrubbing, which must have something left to find, has been through everything once.
+
+flip-marked: changes a bit wherever the engine's metadata tier has the pattern, in which ? is any byte.
 """
 import collections
 import glob
@@ -26,8 +29,8 @@ PATIENCE_S = 120
 PLACE = r"(container \S+ object \S+ shard \d+ dkey \S+ akey \S+ records \d+\+(\d+))"
 
 
-def data_file(system, uuid, engine):
-    (name,) = glob.glob(f"{system}/storage/engine{engine}/**/{uuid}*.data", recursive=True)
+def data_file(system, uuid, engine, kind="data"):
+    (name,) = glob.glob(f"{system}/storage/engine{engine}/**/{uuid}*.{kind}", recursive=True)
     return os.open(name, os.O_RDWR)
 
 
@@ -112,4 +115,14 @@ def check(system, uuid, state):
     print(f"all {len(known)} detected and repaired")
 
 
-{"flip": flip, "check": check}[sys.argv[1]](*sys.argv[2:])
+def flip_marked(system, uuid, engine, pattern):
+    fd = data_file(system, uuid, engine, "heap")
+    places = [m.start() for m in re.finditer(pattern.replace("?", ".").encode(), os.pread(fd, os.fstat(fd).st_size, 0))]
+    assert places, f"engine {engine} has no '{pattern}'"
+    for at in places:
+        flip_bit(fd, at)
+    os.fdatasync(fd)
+    print(len(places), "bits of the metadata tier changed on engine", engine)
+
+
+{"flip": flip, "check": check, "flip-marked": flip_marked}[sys.argv[1]](*sys.argv[2:])

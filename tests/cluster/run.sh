@@ -676,6 +676,44 @@ flipped() { flip_under_load rot2 RP_2GX 1 1; }
 flipped_coded() { flip_under_load rot3 EC_2P1GX 2 1; }
 flipped_twice() { flip_under_load rot4 RP_3G1 1 2; }
 flipped_coded_twice() { flip_under_load rot5 EC_2P2GX 2 2; }
+flipped_metadata() { # under load bits change in small files on the metadata tier of one engine; all is read right and made good
+	local m=$work/rot6 log group uuid load i n
+	bad() { grep -cE "$uuid.*page .*(does not match|is rotten)" "$log" || true; }
+	read -r -a group <<<"$(dispensable)"
+	log=$work/sys/log/engine${group[0]}.log
+	dmg pool create --size=512MiB --ranks="$(ranks_of "${group[@]:0:2}")" rot6
+	uuid=$(dmg -j pool query rot6 | grep -m 1 -o '"uuid": "[^"]*"' | cut -d '"' -f 4)
+	daos container create --type=POSIX --properties=rd_fac:1,cksum:crc32 --file-oclass=RP_2G1 --dir-oclass=RP_2G1 rot6 c
+	mkdir -p "$m" "$work/small"
+	dfuse -m "$m" --pool rot6 --cont c --disable-caching
+	for i in $(seq 200); do printf 'marked %03d %01000d\n' "$i" 0 >"$work/small/$i"; done
+	cp -r "$work/small" "$m"
+	without stopped "${group[0]}" true # now they are in its file
+	whole rot6
+	fio --name=v --directory="$m" --rw=randrw --direct=1 --bsrange=512-8k --size=2m --time_based --runtime=3 --verify=crc32c \
+		--do_verify=1 --verify_fatal=1 --verify_backlog=64 --verify_state_save=0 >"$work/fio.out" &
+	load=$!
+	python3 "$root/tests/cluster/flips.py" flip-marked "$work/sys" "$uuid" "${group[0]}" 'marked ??0'
+	diff -r "$work/small" "$m/small"
+	wait "$load"
+	grep -q 'err= 0' "$work/fio.out"
+	dmg pool set-prop rot6 scrub:lazy,scrub_freq:1
+	for i in $(seq 20); do # until passes find nothing more
+		n=$(bad)
+		sleep 3
+		[ "$n" -eq 0 ] || [ "$(bad)" -ne "$n" ] || break
+	done
+	[ "$i" -lt 20 ]
+	echo "$n pages were found"
+	dmg pool set-prop rot6 scrub:off
+	whole rot6
+	without stopped "${group[0]}" true
+	whole rot6
+	without stopped "${group[1]}" diff -r "$work/small" "$m/small"
+	[ "$(bad)" -eq "$n" ]
+	unmount "$m"
+	dmg pool destroy --recursive rot6
+}
 whole() { # whole POOL: wait until every engine is there and has what it missed
 	local i
 	for i in $(seq 240); do
@@ -762,6 +800,7 @@ coded() { # files of an erasure-coded container are written while an engine stan
 	unmount "$m"
 	dmg pool destroy --recursive coded
 }
+whole_stripes=(-t $((2 << 20)) -s $((8 << 20))) # for shared_file: the widest stripe is a chunk
 jobs_init() { # the programs of the next functions, a pool, and nothing written yet
 	gcc -O2 -Wall -Wextra -Werror -o "$work/shared_file" "$root/tests/cluster/shared_file.c" -I"$root/out/include" \
 		-L"$root/out/lib64" -Wl,-rpath,"$root/out/lib64" -ldaos -ldfs
@@ -781,6 +820,8 @@ jobs_write() { # CLASS RD_FAC: in a container of that name fio and processes tha
 	dfuse -m "$m" --pool jobs --cont "$c" --disable-caching
 	"$work/shared_file" by_libdfs jobs "$c"
 	"$work/shared_file" "$m/by_dfuse"
+	"$work/shared_file" "${whole_stripes[@]}" stripes jobs "$c"
+	fio_job --filename="$m/fio.stripes" --bs=2m --size=8m
 	fio_job --ioengine=dfs --pool=jobs --cont="$c" --filename=fio.dfs --iodepth=8
 	fio_job --filename="$m/fio.dfuse" --bsrange=512-256k --verify_backlog=16
 }
@@ -789,6 +830,8 @@ jobs_read() { # all of it, each file on the way on which it was not written
 	echo "$(date +%T) reading in $c"
 	timeout 60 "$work/shared_file" -r "$m/by_libdfs"
 	timeout 60 "$work/shared_file" -r by_dfuse jobs "$c"
+	timeout 60 "$work/shared_file" -r "${whole_stripes[@]}" "$m/stripes"
+	fio_job --ioengine=dfs --pool=jobs --cont="$c" --filename=fio.stripes --bs=2m --size=8m --verify_only
 	fio_job --filename="$m/fio.dfs" --verify_only
 	fio_job --ioengine=dfs --pool=jobs --cont="$c" --filename=fio.dfuse --iodepth=8 --bsrange=512-256k --verify_only
 }
@@ -800,6 +843,7 @@ jobs_without() { # jobs_without still|stopped N CONTAINER...: read and write wit
 		for c in "$@"; do
 			jobs_read "$c"
 			timeout 60 "$work/shared_file" -s 1000000 "$name.libdfs" jobs "$c"
+			fio_job --ioengine=dfs --pool=jobs --cont="$c" --filename="$name.stripes" --bs=2m --size=4m
 			timeout 60 "$work/shared_file" -s 1000000 "$work/jobs.$c/$name.dfuse"
 		done
 	}
@@ -808,6 +852,7 @@ jobs_without() { # jobs_without still|stopped N CONTAINER...: read and write wit
 	for c in "$@"; do
 		"$work/shared_file" -r -s 1000000 "$work/jobs.$c/$name.libdfs"
 		"$work/shared_file" -r -s 1000000 "$name.dfuse" jobs "$c"
+		fio_job --filename="$work/jobs.$c/$name.stripes" --bs=2m --size=4m --verify_only
 	done
 }
 jobs_end() {
@@ -1137,7 +1182,7 @@ all=(first_run copy_compare posix_calls in_background caching defaults created_b
 all+=(twenty_ranks)
 [ "${DAOS_TEST_LONG:-0}" = 1 ] && all+=(wide_classes)
 # on another system beside the first, once that is built: they wait most of the time
-beside=(checkpoints thresholds scrubbed flipped flipped_coded flipped_coded_twice engine_away stood_still coded classes)
+beside=(checkpoints thresholds scrubbed flipped flipped_coded flipped_coded_twice flipped_metadata engine_away stood_still coded classes)
 [ "${DAOS_TEST_LONG:-0}" = 1 ] && beside+=(flipped_twice)
 [ $# -gt 0 ] && all=("$@") beside=()
 printf 'name: x\nprot: 1\n' >"$work/bad.yml"

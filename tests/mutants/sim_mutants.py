@@ -19,6 +19,10 @@ CR = "../server/dtx/catch_run.c"
 CA = "../server/dtx/catch_apply.c"
 CD = "../server/dtx/catch_coded.c"
 ES = "../server/ec/ec_scan.c"
+EF = "../server/ec/ec_fold.c"
+EG = "../server/ec/ec_gather.c"
+ER = "../server/ec/ec_read.c"
+EA = "../server/object/obj_ec_fetch.c"
 NOTES = "../server/ec/ec_note.c"
 OF = "../server/object/obj_flight.c"
 LC = "../client/object/obj_ec_lost.c"
@@ -32,6 +36,7 @@ FN = "../client/dfs/ns.c"
 FE = "../client/dfs/entry.c"
 
 MOMENTS = "tests/sim/test_sim_moments"
+STORM = ["--jobs", "1", "--no-traces"]
 SEEDS = {"SIM_RUNS": "20"}  # the first few are enough for nearly all
 
 # name: (target, arguments, environment)
@@ -98,9 +103,12 @@ TESTS = {
     "twice": ("tests/sim/test_sim_full", ["twice", "beside"], SEEDS),
     "ec_full": ("tests/sim/test_sim_ec_space", ["full"]),
     "ec_over": ("tests/sim/test_sim_ec_space", ["over"]),
-    "names": ("tests/sim/test_sim_storm", ["--load", "names", "--runs", "20", "--jobs", "1"]),
+    "names": ("tests/sim/test_sim_storm", ["--load", "names", "--runs", "20", *STORM]),
     "dfs_move": ("src/client/dfs/test_dfs_move", []),
-    "bank": ("tests/sim/test_sim_storm", ["--load", "bank", "--runs", "16", "--jobs", "1"]),
+    "bank": ("tests/sim/test_sim_storm", ["--load", "bank", "--runs", "16", *STORM]),
+    "stripes": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "two", "--runs", "2", *STORM]),
+    "rot": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "wide", "--faults", "flip", "--runs", "1", *STORM]),
+    "classes": ("tests/sim/test_sim_classes", []),
 }
 
 MUTANTS = [
@@ -445,4 +453,28 @@ MUTANTS = [
      "svc->stopping || cont_closing(cont) ||", "svc->stopping ||", "asking"),
     ("what was kept for who was away stays when it is back", "../server/engine/target.c",
      "cont->dirty = lacked;", "cont->dirty = lacked && viewed;", "held-back"),
+    ("a stripe with holes is folded", EF, "return holes ? EC_STEP_UNFOLD :", "return holes ? EC_STEP_FOLD :", "ec"),
+    ("a stripe that is not complete is folded", EF,
+     "covered == ec_stripe_rec(&g->l) ?", "covered >= g->l.cell_rec ?", "ec"),
+    ("a fold forgets the last cell that has no replica", EF,
+     "for (uint32_t i = 0; pos < end; i++) {\n\t\tuint64_t next = i < st->nr ? st->part[i].recx.rx_idx : end;\n\t\tdaos_recx_t left",
+     "for (uint32_t i = 0; i < st->nr; i++) {\n\t\tuint64_t next = i < st->nr ? st->part[i].recx.rx_idx : end;\n\t\tdaos_recx_t left",
+     "classes"),
+    ("a fold gives the third parity member the first one's cell", EF,
+     "f->data + i * f->data_bytes : f->data;", "f->data + i % 2 * f->data_bytes : f->data;", "classes"),
+    ("a fold has no cells held", EF, "rc = cells_hold(g, key, stripe, epoch);", "rc = 0 ? cells_hold(g, key, stripe, epoch) : 0;", "stripes"),
+    ("an unfolded stripe keeps its parity", EF,
+     "f->recxs[f->data_nr + f->punch_nr++] = ec_parity_recx(&g->l, f->stripe);", "", "ec_group"),
+    ("a fold encodes a cell that is damaged", EF, "if (rc == 0 && x.lost != 0)", "if (false)", "ec_group"),
+    ("cells are asked for as they are now, not as parity has them", EG,
+     "a->member, x->key, &recx, x->parity, x->rec_size,", "a->member, x->key, &recx, UINT64_MAX - 1, x->rec_size,", "stripes"),
+    ("what a member failed to give is taken for its cell", EG, "have |= ask & ~failed;", "have |= ask;", "rot"),
+    ("replicas older than parity lie over it", EG,
+     "rc = ec_since(g, key, recx, st.parity, epoch, 0,", "rc = ec_since(g, key, recx, 0, epoch, 0,", "ec"),
+    ("a degraded read does not look a second time", ER,
+     "rc2 = ec_state_holds(g, key, recx, epoch, &st, &holds);", "rc2 = 0, holds = true;", "ec_group"),
+    ("a degraded read stands whatever its second look finds", ER, "if (holds)\n", "if (true)\n", "ec_group"),
+    ("a degraded read computes from the beginning of the cell", ER, "x.off = idx % x.g->l.cell_rec;", "x.off = 0;", "classes"),
+    ("holes take no room in a degraded answer", EA,
+     "off += iov.iov_len;", "off += iov.iov_base != NULL ? iov.iov_len : 0;", "ec"),
 ]

@@ -23,10 +23,10 @@ enum {
 static const struct kind {
 	uint32_t redun, k, p; /* copies have a k of 1 */
 } kinds[] = {
-    {OR_RP_2, 1, 1},     {OR_RP_3, 1, 2},     {OR_RP_4, 1, 3},     {OR_RP_5, 1, 4},
-    {OR_RP_6, 1, 5},     {OR_RS_2P1, 2, 1},   {OR_RS_2P2, 2, 2},   {OR_RS_4P1, 4, 1},
-    {OR_RS_4P2, 4, 2},   {OR_RS_4P3, 4, 3},   {OR_RS_8P1, 8, 1},   {OR_RS_8P2, 8, 2},
-    {OR_RS_8P3, 8, 3},   {OR_RS_16P1, 16, 1}, {OR_RS_16P2, 16, 2}, {OR_RS_16P3, 16, 3},
+    {OR_RP_2, 1, 1},   {OR_RP_3, 1, 2},     {OR_RP_4, 1, 3},     {OR_RP_5, 1, 4},
+    {OR_RP_6, 1, 5},   {OR_RS_2P1, 2, 1},   {OR_RS_2P2, 2, 2},   {OR_RS_4P1, 4, 1},
+    {OR_RS_4P2, 4, 2}, {OR_RS_4P3, 4, 3},   {OR_RS_8P1, 8, 1},   {OR_RS_8P2, 8, 2},
+    {OR_RS_8P3, 8, 3}, {OR_RS_16P1, 16, 1}, {OR_RS_16P2, 16, 2}, {OR_RS_16P3, 16, 3},
 };
 enum { KIND_NR = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -150,7 +150,8 @@ object_open(struct world *w, struct object *o, const struct kind *kind)
 static void
 world_open(struct world *w, uint64_t seed)
 {
-	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
 	daos_prop_t *prop = daos_prop_alloc(2);
 	struct sc *sc = &w->sc;
 

@@ -65,6 +65,7 @@ struct group {
 	uint32_t ops;
 	uint32_t nest;
 	bool racing;                      /* a degraded read may be overtaken */
+	bool overtake;                    /* the next one is, by a new stripe */
 	uint32_t damaged, behind, silent; /* masks; the latter as in struct ec_group */
 	uint32_t held;                    /* those that hold their cells for a fold; a mask */
 
@@ -116,6 +117,7 @@ ref_of(uint32_t epoch)
 static int co_fn random_change(struct group *g);
 static int co_fn tell(struct group *g, uint32_t i);
 static int co_fn aggregate(struct group *g, uint32_t member);
+static int co_fn stripe_write_told(struct group *g);
 
 static int co_fn
 settle(void *arg, const struct vos_conflict *conflict, struct vos_dtx_id *ignore,
@@ -154,6 +156,11 @@ read_member(void *arg, uint32_t member, const struct ec_key *k, const daos_recx_
 
 	if (g->damaged & 1u << member)
 		return -DER_CSUM;
+	if (g->overtake) {
+		g->overtake = false;
+		co_yield(); /* who asks reads its parity */
+		check_rc(stripe_write_told(g), 0);
+	}
 	if (g->racing && g->nest < NEST_MAX && rnd(g, 3) == 0) {
 		int rc;
 
@@ -840,6 +847,15 @@ stripe_write(struct group *g)
 }
 
 static int co_fn
+stripe_write_told(struct group *g)
+{
+	check_rc(stripe_write(g), 0);
+	while (g->pending_nr > 0)
+		check_rc(tell(g, 0), 0);
+	return 0;
+}
+
+static int co_fn
 read_without(struct group *g, uint32_t reader, const daos_recx_t *recx, uint32_t lost)
 {
 	struct ec_group v = view(g, reader);
@@ -874,6 +890,47 @@ lost(void *arg)
 	check_rc(compare_read(g, reader, g->now, &recx, one), 0);
 	g->damaged |= one;
 	check_rc(read_without(g, reader, &recx, one), -DER_DATA_LOSS);
+	group_close(g);
+	return 0;
+}
+
+/* A cell that a fold needs is damaged: it is computed, and the new parity is right. */
+static int
+fold_damaged(void *arg)
+{
+	struct group *g = arg;
+	daos_recx_t first = {.rx_nr = 1}, all = ec_stripe_recx(&g->l, 0);
+	bool folded;
+
+	check_rc(group_open(g), 0);
+	check_rc(stripe_write(g), 0);
+	do
+		check_rc(change(g, &first, false), 0);
+	while (g->tx[g->now] != TX_COMMITTED);
+	g->damaged = 1u << 1;
+	check_rc(fold(g, 0, false, &folded), 0);
+	check(folded);
+	check_rc(compare_read(g, g->l.k, g->now, &all, g->damaged), 0);
+	group_close(g);
+	return 0;
+}
+
+/* While a cell is asked for it is written over, and an older one, which a snapshot keeps, is given
+ * in its place. Nothing is computed from that. */
+static int
+overtaken(void *arg)
+{
+	struct group *g = arg;
+	daos_recx_t recx = ec_cell_recx(&g->l, 0, 0);
+
+	check_rc(group_open(g), 0);
+	check_rc(stripe_write_told(g), 0);
+	check_rc(snapshot(g), 0);
+	check_rc(stripe_write_told(g), 0);
+	g->overtake = true;
+	check_rc(read_without(g, g->l.k, &recx, 1), -DER_TX_RESTART);
+	g->overtake = true; /* at the read's own epoch: it begins again */
+	check_rc(compare_read(g, g->l.k, g->now + 1, &recx, 1), 0);
 	group_close(g);
 	return 0;
 }
@@ -953,9 +1010,7 @@ proven(void *arg)
 	uint8_t buf[64];
 
 	check_rc(group_open(g), 0);
-	check_rc(stripe_write(g), 0);
-	while (g->pending_nr > 0)
-		check_rc(tell(g, 0), 0);
+	check_rc(stripe_write_told(g), 0);
 	g->damaged = ((1u << g->l.p) - 1) << 1;
 	check_rc(own_gather(g, false, buf), -DER_DATA_LOSS);
 	check_rc(own_gather(g, true, buf), 0);
@@ -1021,14 +1076,26 @@ test_proven(void **state)
 		run(i, proven);
 }
 
+static void
+test_fold_damaged(void **state)
+{
+	for (uint64_t i = 1; i <= 4; i++)
+		run(i, fold_damaged);
+}
+
+static void
+test_overtaken(void **state)
+{
+	run(4, overtaken);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_walk),
-	    cmocka_unit_test(test_lost),
-	    cmocka_unit_test(test_proven),
-	    cmocka_unit_test(test_let_go),
+	    cmocka_unit_test(test_walk),         cmocka_unit_test(test_lost),
+	    cmocka_unit_test(test_proven),       cmocka_unit_test(test_let_go),
+	    cmocka_unit_test(test_fold_damaged), cmocka_unit_test(test_overtaken),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
