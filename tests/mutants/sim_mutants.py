@@ -477,4 +477,10 @@ MUTANTS = [
     ("a degraded read computes from the beginning of the cell", ER, "x.off = idx % x.g->l.cell_rec;", "x.off = 0;", "classes"),
     ("holes take no room in a degraded answer", EA,
      "off += iov.iov_len;", "off += iov.iov_base != NULL ? iov.iov_len : 0;", "ec"),
+    ("what only snapshots see is not repaired", "../server/object/obj_repair.c",
+     "past = mend_seen(m, true);", "past = -DER_NONEXIST;", "csum"),
+    ("a snapshot's version is repaired with the present one", "../server/object/obj_repair.c",
+     "m->seen.at != 0 ? m->seen.at : UINT64_MAX", "UINT64_MAX", "csum"),
+    ("a snapshot's replica of a part of a stripe is repaired with the present one", "../server/object/obj_repair.c",
+     "epoch = m->seen.at;", "epoch = 0;", "csum"),
 ]

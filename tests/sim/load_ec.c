@@ -56,7 +56,7 @@ struct ec {
 	struct storm *st;
 	bool copies, stop;
 	bool views;             /* in some storms only: they make engines keep history */
-	bool snaps;             /* where old versions cannot rot, and do not fill the pool */
+	bool snaps;             /* where nobody needs old cells that rot, and they fill no pool */
 	uint32_t stripe, bytes; /* of an array: some stripes and a part of one */
 	daos_obj_id_t oids[OBJECTS];
 	daos_handle_t oh[CLIENTS][OBJECTS];
@@ -460,8 +460,9 @@ ec_open(struct storm *st, bool copies)
 	ec->st = st;
 	ec->copies = copies;
 	st->stripes = copies && !st->full;
-	ec->snaps = !st->sums && !st->full;
-	ec->views = st->old = st->sc.conf.seed % 3 == 1;
+	ec->snaps = (!st->sums || st->mild) && !st->full;
+	ec->views = st->sc.conf.seed % 3 == 1;
+	st->old = ec->views || ec->snaps;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
 	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;

@@ -84,10 +84,10 @@ struct storm {
 	bool anew;                         /* targets must be allowed to begin anew */
 	bool spoilt;                       /* its index was damaged, once */
 	bool copies;                       /* of everything */
-	bool old;     /* says the workload: it has old versions kept, which are not repaired */
-	bool stripes; /* says the workload: it has some with parity */
-	bool sums;    /* the workload's container has checksums */
-	bool full;    /* disks may be, or the pool */
+	bool old; /* says the workload: it has old versions kept, not all of which are repaired */
+	bool stripes;         /* says the workload: it has some with parity */
+	bool sums;            /* the workload's container has checksums */
+	bool full;            /* disks may be, or the pool */
 	bool small, one_tier; /* the pool */
 	struct hoard hoard;
 	char pool[37]; /* the workload's */

@@ -16,6 +16,8 @@
  * gives the right data or an error that says what is lost. Where there are no checksums, engines
  * still find parity that does not belong to its data.
  *
+ * What only snapshots have is repaired, too.
+ *
  * An engine that was away becomes whole though the one that gives to it has damaged copies: these
  * are repaired only afterwards, from it.
  */
@@ -54,6 +56,7 @@ struct cell {
 
 struct tobj {
 	daos_handle_t oh;
+	daos_obj_id_t oid;
 	daos_oclass_id_t oclass;
 	struct cell cells[DKEY_NR];
 };
@@ -68,6 +71,7 @@ struct world {
 	uint32_t obj_nr; /* of them in use */
 	uint32_t serial;
 	bool in_tx;
+	daos_handle_t reading; /* a snapshot; DAOS_TX_NONE */
 	uint64_t write_nr, read_nr;
 	uint64_t met_nr; /* damage that reads and writes met */
 };
@@ -106,6 +110,7 @@ cont_make(struct world *w, const char *label, uint32_t type, uint32_t chunk, uin
 
 		o->oclass = classes[first + i];
 		SC_RC(daos_obj_generate_oid(cl->coh, &oid, DAOS_OT_MULTI_HASHED, o->oclass, 0, 0));
+		o->oid = oid;
 		SC_RC(daos_obj_open(cl->coh, oid, DAOS_OO_RW, &o->oh, NULL));
 		for (uint32_t d = 0; d < DKEY_NR; d++) {
 			struct cell *c = &o->cells[d];
@@ -261,7 +266,7 @@ fetch_compare(struct world *w, struct tobj *o, uint32_t d, struct io *io, uint64
 	io_begin(w, io, d, bytes, VALUE_MAX);
 	if (any)
 		io->iods[0].iod_size = DAOS_REC_ANY;
-	SC_RC(daos_obj_fetch(o->oh, DAOS_TX_NONE, 0, &io->dkey, alone ? 1 : 2, io->iods, io->sgls,
+	SC_RC(daos_obj_fetch(o->oh, w->reading, 0, &io->dkey, alone ? 1 : 2, io->iods, io->sgls,
 			     NULL, NULL));
 	io_compare(o, &o->cells[d], io, alone);
 	free(io->buf);
@@ -479,6 +484,7 @@ disk_round(struct world *w, uint32_t node, bool cold)
 	read_all(w);
 	if (cold)
 		w->met_nr += stores_repairs(&w->sc).found_nr - before.found_nr;
+	sim_run_for(w->sc.sim, SC_SEC); /* intents are entered: scrubbing walks the index */
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
 	sim_run_for(w->sc.sim, 20 * SC_SEC); /* stripes are folded: older cells go */
 	after = stores_repairs(&w->sc);
@@ -543,6 +549,115 @@ away(struct world *w, const char *label, uint32_t first, uint32_t obj_nr)
 	SC_CHECK(stores_repairs(&w->sc).lost_nr == 0);
 	cont_end(w);
 	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, label, 0, NULL));
+}
+
+/* --- what only snapshots have --- */
+
+struct snap {
+	daos_epoch_t epoch;
+	struct tobj objs[OBJ_NR];
+};
+
+static void *
+copy_of(const void *p, size_t bytes)
+{
+	void *copy = malloc(bytes);
+
+	SC_CHECK(copy != NULL);
+	return memcpy(copy, p, bytes);
+}
+
+static void
+snap_take(struct world *w, struct snap *s)
+{
+	SC_RC(daos_cont_create_snap(w->sc.clients[0].coh, &s->epoch, NULL, NULL));
+	memcpy(s->objs, w->objs, sizeof(s->objs));
+	for (uint32_t i = 0; i < w->obj_nr * DKEY_NR; i++) {
+		struct cell *c = &s->objs[i / DKEY_NR].cells[i % DKEY_NR];
+
+		c->array = copy_of(c->array, ARRAY_BYTES);
+		c->written = copy_of(c->written, ARRAY_BYTES);
+		c->value = copy_of(c->value, VALUE_MAX);
+	}
+}
+
+static void
+snap_read(struct world *w, struct snap *s)
+{
+	SC_RC(daos_tx_open_snap(w->sc.clients[0].coh, s->epoch, &w->reading, NULL));
+	for (uint32_t i = 0; i < w->obj_nr * DKEY_NR; i++) {
+		struct io io = {.recx_nr = 1, .recxs = {{0, ARRAY_BYTES}}};
+
+		fetch_compare(w, &s->objs[i / DKEY_NR], i % DKEY_NR, &io, ARRAY_BYTES);
+	}
+	SC_RC(daos_tx_close(w->reading, NULL));
+	w->reading = DAOS_TX_NONE;
+}
+
+static void
+snap_free(struct world *w, struct snap *s)
+{
+	for (uint32_t i = 0; i < w->obj_nr * DKEY_NR; i++) {
+		struct cell *c = &s->objs[i / DKEY_NR].cells[i % DKEY_NR];
+
+		free(c->array);
+		free(c->written);
+		free(c->value);
+	}
+}
+
+/* Of the first object, a coded one. */
+static bool
+keeps_data(struct world *w, uint32_t node)
+{
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, (void *)"any", 3);
+	(void)sc_members(&w->sc, w->objs[0].oid, &dkey, nodes);
+	return nodes[0] != node;
+}
+
+/* Cells that only the parity of a snapshot refers to stay damaged: reads do not meet them. */
+static void
+snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
+{
+	enum { SNAP_NR = 2 };
+	struct snap snaps[SNAP_NR];
+	uint64_t found;
+
+	cont_make(w, "past", DAOS_PROP_CO_CSUM_CRC32, 4096, first, obj_nr);
+	for (uint32_t i = 0; i <= SNAP_NR; i++) {
+		work(w, 80);
+		if (i % 2 == 0) /* one has replicas of parts of stripes, one has parity */
+			sim_run_for(w->sc.sim, 20 * SC_SEC);
+		if (i < SNAP_NR)
+			snap_take(w, &snaps[i]);
+	}
+	flip_disk(w, node, 6000);
+	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	sim_run_for(w->sc.sim, 20 * SC_SEC);
+	restart(w, node);
+	sim_run_for(w->sc.sim, 40 * SC_SEC);
+	found = stores_repairs(&w->sc).found_nr;
+	if (first != CODED)
+		SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	for (uint32_t i = 0; i < SNAP_NR; i++)
+		snap_read(w, &snaps[i]);
+	read_all(w);
+	SC_CHECK(stores_repairs(&w->sc).found_nr == found);
+	for (uint32_t other = 0; other < ENGINE_NR; other++) { /* what was repaired is right */
+		sc_stop(&w->sc, other);
+		for (uint32_t i = 0;
+		     i < SNAP_NR && (first != CODED || !keeps_data(w, node) || other == node); i++)
+			snap_read(w, &snaps[i]);
+		sc_start(&w->sc, other);
+		SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	}
+	for (uint32_t i = 0; i < SNAP_NR; i++)
+		snap_free(w, &snaps[i]);
+	cont_end(w);
+	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, "past", 0, NULL));
 }
 
 enum { PART = 10000 };
@@ -677,6 +792,10 @@ main(void)
 	disk(&w, "coded", CODED, 1);
 	away(&w, "away", COPIES, CODED - COPIES);
 	away(&w, "away-coded", CODED, 1);
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		snapshots(&w, node, COPIES, CODED - COPIES);
+		snapshots(&w, node, CODED, 1);
+	}
 	lost(&w, CODED);
 	lost(&w, PLAIN);
 	parity(&w);

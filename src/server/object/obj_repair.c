@@ -11,7 +11,8 @@
  * The other member answers like to any read: it settles intents it meets, and if its own copy is
  * damaged says so. Both copies are looked at as they are at the newest epoch. What is decided at
  * one of the two and not yet at the other is an intent there, so either the answer or the check
- * sees it, and the repair is tried again later.
+ * sees it, and the repair is tried again later. Then the same is done at the epoch of the oldest
+ * snapshot that may see the version.
  *
  * Of an erasure-coded object small single values have copies too, parts of large ones are computed
  * from those of others. Cells of arrays are computed: those of a data member by a parity member (as
@@ -250,7 +251,9 @@ ask_send(struct mend *m, struct rpc_peer *peer, uint32_t shard, struct rpc_bulk 
 	const struct vos_damage *d = &m->it->d;
 	uint64_t room = m->bytes;
 	struct obj_rw rw = {
-	    .head = {.oid = d->oid.id, .shard = shard, .epoch = UINT64_MAX},
+	    .head = {.oid = d->oid.id,
+		     .shard = shard,
+		     .epoch = m->seen.at != 0 ? m->seen.at : UINT64_MAX},
 	    .rw_flags = OBJ_RW_BULK | OBJ_RW_SUMS | (m->lost != 0 ? OBJ_RW_RECONSTRUCT : 0),
 	    .members = m->lost,
 	    .dkey = d->dkey,
@@ -374,6 +377,7 @@ mend_from(struct mend *m, uint32_t target_id, uint32_t shard)
 	    .sums = &m->sums,
 	    .op_nr = m->seen.op_nr + 1,
 	    .repair = true,
+	    .repair_at = m->seen.at,
 	};
 	int rc;
 
@@ -420,6 +424,7 @@ mend_own(struct mend *m, bool told)
 	    .iod_nr = 1,
 	    .op_nr = m->seen.op_nr + 1,
 	    .repair = true,
+	    .repair_at = m->seen.at,
 	};
 	CLEANUP(freep)
 	uint8_t *buf = mem_alloc(m->bytes);
@@ -444,8 +449,10 @@ mend_own(struct mend *m, bool told)
 		if (rc == -DER_DATA_LOSS && b->away != 0)
 			return -DER_AGAIN;
 	}
-	if (rc == 0 && !d->single && d->recx.rx_idx < EC_PARITY_BIT)
-		rc = obj_epoch_next(m->svc, &epoch);
+	if (rc == 0 && !d->single && d->recx.rx_idx < EC_PARITY_BIT) {
+		epoch = m->seen.at;
+		rc = epoch == 0 ? obj_epoch_next(m->svc, &epoch) : 0;
+	}
 	for (uint32_t i = 0; rc == 0 && !d->single && i < m->seen.nr; i++) {
 		rc = ec_own_read(&b->g, &key, &m->seen.recxs[i], epoch, (uint32_t)m->seen.rec_size,
 				 at);
@@ -534,7 +541,8 @@ mend_parts(struct mend *m, const struct vos_damage *d)
 	int rc = vos_damage_look(m->vos, d, &m->seen);
 
 	if (rc == 0 && m->seen.nr == 0) {
-		look_again(m);
+		if (!d->past)
+			look_again(m);
 		rc = -DER_NONEXIST;
 	}
 	if (rc != 0)
@@ -558,17 +566,15 @@ mend_parts(struct mend *m, const struct vos_damage *d)
 /* What was written over it may have left very many. Those that are repaired keep their epoch, so
  * a look from the beginning would find them again. */
 static int co_fn
-mend_cont(struct mend *m)
+mend_seen(struct mend *m, bool past)
 {
 	struct vos_damage left = m->it->d;
-	int rc = cont_vos(m->cont, false, &m->vos);
 
-	if (rc != 0 || m->vos == NULL)
-		return rc != 0 ? rc : -DER_NONEXIST;
+	left.past = past;
 	for (;;) {
 		const daos_recx_t *last;
+		int rc = mend_parts(m, &left);
 
-		rc = mend_parts(m, &left);
 		if ((rc != 0 && rc != -DER_NONEXIST) || !m->seen.more)
 			return rc;
 		if (rc != 0 || m->svc->repair.stopping)
@@ -577,6 +583,21 @@ mend_cont(struct mend *m)
 		left.recx.rx_nr -= last->rx_idx + last->rx_nr - left.recx.rx_idx;
 		left.recx.rx_idx = last->rx_idx + last->rx_nr;
 	}
+}
+
+/* The present first: it can be had from the others also when the past cannot. */
+static int co_fn
+mend_cont(struct mend *m)
+{
+	int past, rc = cont_vos(m->cont, false, &m->vos);
+
+	if (rc != 0 || m->vos == NULL)
+		return rc != 0 ? rc : -DER_NONEXIST;
+	rc = mend_seen(m, false);
+	if (rc != 0 && rc != -DER_NONEXIST)
+		return rc;
+	past = mend_seen(m, true);
+	return past == -DER_NONEXIST ? rc : past;
 }
 
 static int co_fn

@@ -18,9 +18,9 @@ struct obj_repair_stats {
 	uint64_t wire_nr;     /* updates that arrived damaged */
 	uint64_t found_nr;    /* damaged values found here; one may be found again */
 	uint64_t repaired_nr; /* made good */
-	uint64_t gone_nr;    /* needed no repair any more: overwritten, or seen by snapshots only */
-	uint64_t lost_nr;    /* no undamaged copy to be had */
-	uint64_t dropped_nr; /* given up for now, or too many were waiting: found again later */
+	uint64_t gone_nr;     /* needed no repair any more: overwritten, and seen by no snapshot */
+	uint64_t lost_nr;     /* no undamaged copy to be had */
+	uint64_t dropped_nr;  /* given up for now, or too many were waiting: found again later */
 };
 
 struct obj_repair {

@@ -274,6 +274,7 @@ struct vos_io {
 	 * stays. -DER_NONEXIST: that version is not seen there any more; -DER_INPROGRESS: an intent
 	 * is about to change it. A part of a single value may be removed instead (iod_size 0). */
 	bool repair;
+	uint64_t repair_at; /* the kept epoch at which that version is seen; 0: the newest */
 	/* updates: may take what is kept for giving space back: when it is entered, more is free */
 	bool gives_back;
 	/* updates: nobody knows the bytes that belong here. Where that version is not here already,
@@ -500,14 +501,16 @@ struct vos_csum_stats {
 };
 void vos_pool_csum_stats(const struct vos_pool *pool, struct vos_csum_stats *ret_stats);
 
-/* What of a damaged value can be made good: records that a read at the newest epoch finds in that
- * very version. */
+/* What of a damaged value can be made good: records that a read finds in that very version. It
+ * reads at the newest epoch or, with `past`, at the first kept one from the version's on, which
+ * sees the most of it. */
 struct vos_damage { /* as in the event */
 	struct vos_oid oid;
 	daos_key_t dkey, akey;
 	bool single;
 	daos_recx_t recx;
 	uint64_t epoch;
+	bool past;
 };
 enum { VOS_DAMAGE_PARTS_MAX = 16 };
 struct vos_damage_seen {
@@ -517,6 +520,7 @@ struct vos_damage_seen {
 	uint64_t rec_size;                       /* or of the single value */
 	uint32_t whole;                          /* that is a part of one of so many bytes */
 	uint16_t op_nr;                          /* the highest of them */
+	uint64_t at;                             /* for vos_io.repair_at */
 };
 int co_fn vos_damage_look(struct vos_cont *cont, const struct vos_damage *d,
 			  struct vos_damage_seen *ret_seen);

@@ -10,7 +10,8 @@
  * here). Aggregation may have passed the epoch: that is no hindrance, since what can be read does
  * not change.
  *
- * What only reads of the past see (snapshots) is not made good.
+ * What only reads of the past see is made good in the same way, with a kept epoch in the place of
+ * the newest one.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_order.h"
@@ -114,6 +115,19 @@ seen_part(uint64_t lo, uint64_t hi, const struct vos_ver_df *ver, void *arg)
 	s->end = hi;
 }
 
+/* 0: none. */
+static uint64_t
+kept_from(const struct vos_cont *cont, uint64_t epoch)
+{
+	uint32_t nr;
+	const uint64_t *kept = vos_cont_kept(cont, &nr);
+
+	for (uint32_t i = 0; i < nr; i++)
+		if (kept[i] >= epoch)
+			return kept[i];
+	return 0;
+}
+
 static int
 damage_look(struct vos_cont *cont, const struct vos_damage *d, const struct vos_key *dkey,
 	    const struct vos_key *akey, struct vos_damage_seen *out)
@@ -123,17 +137,20 @@ damage_look(struct vos_cont *cont, const struct vos_damage *d, const struct vos_
 	struct vos_ord hidden;
 	struct vos_krec k;
 	struct vos_sv sv;
+	uint64_t at = d->past ? kept_from(cont, d->epoch) : UINT64_MAX;
 	bool found;
 	int rc;
 
-	*out = (struct vos_damage_seen){0};
-	rc = damage_find(cont, &d->oid, dkey, akey, UINT64_MAX, &k, &hidden, &found);
+	*out = (struct vos_damage_seen){.at = d->past ? at : 0};
+	if (at == 0)
+		return 0;
+	rc = damage_find(cont, &d->oid, dkey, akey, at, &k, &hidden, &found);
 	if (rc != 0 || !found || d->single != (k.tag == VOS_CHILD_SV))
 		return rc;
 	if (!d->single)
-		return seen_parts(heap, &k, hidden, UINT64_MAX, d->epoch, d->recx.rx_idx,
+		return seen_parts(heap, &k, hidden, at, d->epoch, d->recx.rx_idx,
 				  d->recx.rx_idx + d->recx.rx_nr, seen_part, &s);
-	rc = vos_sv_find(heap, &k, UINT64_MAX, hidden, &sv);
+	rc = vos_sv_find(heap, &k, at, hidden, &sv);
 	if (rc != 0 || sv.off == 0 || sv.epoch != d->epoch)
 		return rc;
 	out->nr = 1;
@@ -359,7 +376,7 @@ vos_repair_check(struct vos_tx *t, const struct vos_update *up)
 	struct tally c = {.below = t->ord};
 	struct vos_ord hidden;
 	struct vos_krec k;
-	uint64_t want = 0;
+	uint64_t want = 0, at = io->repair_at != 0 ? io->repair_at : UINT64_MAX;
 	struct vos_sv sv;
 	uint32_t i;
 	bool found;
@@ -367,16 +384,18 @@ vos_repair_check(struct vos_tx *t, const struct vos_update *up)
 
 	if (io->iod_nr != 1 || io->op_nr == 0)
 		return -DER_INVAL;
-	rc = vos_order_read(t->cont, &scope, UINT64_MAX, NULL);
+	if (io->repair_at != 0 && kept_from(t->cont, at) != at)
+		return -DER_NONEXIST;
+	rc = vos_order_read(t->cont, &scope, at, NULL);
 	if (rc == 0)
-		rc = damage_find(t->cont, &io->oid, &up->dkey, &up->iods[0].akey, UINT64_MAX, &k,
-				 &hidden, &found);
+		rc = damage_find(t->cont, &io->oid, &up->dkey, &up->iods[0].akey, at, &k, &hidden,
+				 &found);
 	if (rc != 0)
 		return rc;
 	if (!found || single != (k.tag == VOS_CHILD_SV))
 		return -DER_NONEXIST;
 	if (single) {
-		rc = vos_sv_find(t->heap, &k, UINT64_MAX, hidden, &sv);
+		rc = vos_sv_find(t->heap, &k, at, hidden, &sv);
 		if (rc != 0)
 			return rc;
 		if (sv.off == 0 || sv.epoch != io->epoch || sv.op >= io->op_nr)
@@ -390,8 +409,8 @@ vos_repair_check(struct vos_tx *t, const struct vos_update *up)
 		const daos_recx_t *r = &iod->iod_recxs[i];
 
 		want += r->rx_nr;
-		rc = seen_parts(t->heap, &k, hidden, UINT64_MAX, io->epoch, r->rx_idx,
-				r->rx_idx + r->rx_nr, count_part, &c);
+		rc = seen_parts(t->heap, &k, hidden, at, io->epoch, r->rx_idx, r->rx_idx + r->rx_nr,
+				count_part, &c);
 	}
 	if (rc != 0)
 		return rc;
