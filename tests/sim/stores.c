@@ -581,15 +581,21 @@ intent_see(const struct vos_dtx_info *info, void *arg)
 	return 0;
 }
 
-/* Walk the container's tree of objects, without a look at these. */
+/* Of the trees that all objects of a container need. */
+static const size_t roots[] = {offsetof(struct vos_cont_df, objs),
+			       offsetof(struct vos_cont_df, opids),
+			       offsetof(struct vos_cont_df, dtxs)};
+enum { ROOT_NR = sizeof(roots) / sizeof(roots[0]) };
+
+/* Walk one of them, without a look at what it leads to. */
 static int co_fn
-objects_reach(struct vos_cont *cont)
+tree_reach(struct vos_cont *cont, size_t root)
 {
 	struct heap *heap = cont->pool->heap;
 	struct btree_cursor cur;
 	int rc;
 
-	btree_cursor_init(&cur, btree_at(heap, cont->df_off + offsetof(struct vos_cont_df, objs)));
+	btree_cursor_init(&cur, btree_at(heap, cont->df_off + root));
 	do {
 		for (rc = btree_seek(&cur, BTREE_FIRST, NULL); rc == 0;)
 			rc = btree_next(&cur);
@@ -623,8 +629,8 @@ rot_bearable(struct sc *sc, struct dev_dir *dir, const char *name)
 		if (rc != 0)
 			break;
 		rc = vos_dtx_list(cont, 1u << VOS_DTX_PREPARED, &after, intent_see, NULL);
-		if (rc == 0)
-			rc = objects_reach(cont);
+		for (uint32_t t = 0; rc == 0 && t < ROOT_NR; t++)
+			rc = tree_reach(cont, roots[t]);
 		vos_cont_close(cont);
 	}
 	vos_pool_close(pool);
@@ -646,16 +652,13 @@ rot_add_node(void *arg, uint64_t off)
 static void co_fn
 rot_add_common(struct rot *r, struct vos_pool *pool, const uuid_t uuid)
 {
-	static const size_t roots[] = {offsetof(struct vos_cont_df, objs),
-				       offsetof(struct vos_cont_df, opids),
-				       offsetof(struct vos_cont_df, dtxs)};
 	struct vos_cont *cont;
 	uint64_t nr;
 	int rc;
 
 	SC_RC(vos_cont_open(pool, uuid, &cont));
 	do
-		rc = btree_verify(btree_at(pool->heap, cont->df_off + roots[r->root % 3]),
+		rc = btree_verify(btree_at(pool->heap, cont->df_off + roots[r->root % ROOT_NR]),
 				  rot_add_node, r, &nr);
 	while (heap_retry(pool->heap, &rc));
 	SC_RC(rc);
