@@ -72,7 +72,7 @@ struct dfs {
 	size_t prefix_len;
 	pthread_mutex_t lock;          /* next_oid, prefix, eqs, borrowed */
 	daos_obj_id_t next_oid;        /* lo 0: none reserved */
-	pid_t oid_pid;                 /* for whom: a child of fork() needs its own */
+	uint64_t oid_process;          /* for whom: a child of fork() needs its own */
 	daos_handle_t eqs[DFS_EQ_MAX]; /* idle queues for readdirplus */
 	uint32_t eq_nr;
 	uint32_t borrowed;           /* pool and container handles not put back */
@@ -249,6 +249,10 @@ struct where {
 	struct dfs_node *up; /* counted */
 	char name[DFS_MAX_NAME + 1];
 };
+
+/* --- fork.c --- */
+/* A number that none of the processes has from which this one was forked; never 0. */
+uint64_t this_process(void);
 
 /* --- obj.c --- */
 int open_flags_check(dfs_t *dfs, int flags);

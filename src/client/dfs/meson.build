@@ -1,5 +1,5 @@
 dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'superblock.c', 'class.c',
-  'cont.c', 'ns.c', 'obj.c', 'place.c',
+  'cont.c', 'fork.c', 'ns.c', 'obj.c', 'place.c',
   'lookup.c', 'open.c', 'sys.c',
   'tx.c', 'unsupported.c', 'xattr.c')
 

@@ -444,14 +444,14 @@ dfs_sync(dfs_t *dfs)
 int
 oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 {
-	pid_t pid = getpid();
+	uint64_t process = this_process();
 	daos_obj_id_t oid;
 	int rc = 0;
 
 	pthread_mutex_lock(&dfs->lock);
-	if (dfs->oid_pid != pid)
+	if (dfs->oid_process != process)
 		dfs->next_oid.lo = 0;
-	dfs->oid_pid = pid;
+	dfs->oid_process = process;
 	/* ids with lo 0 belong to the superblock and the root */
 	while (rc == 0 && dfs->next_oid.lo == 0) {
 		rc = daos_cont_alloc_oids(dfs->coh, 1, &dfs->next_oid.lo, NULL);

@@ -1,4 +1,5 @@
 /* Containers: create, mount, query, pass to other processes, connect. */
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -438,20 +439,38 @@ test_fork(void **state)
 	assert_int_equal(status, 0);
 }
 
+static pid_t same_pid; /* of every process; 0: each has its own */
+
+pid_t
+getpid(void)
+{
+	return same_pid != 0 ? same_pid : (pid_t)syscall(SYS_getpid);
+}
+
+/* As the first process of a pid namespace that the first one of another has made. */
+static void
+test_fork_same_pid(void **state)
+{
+	same_pid = getpid();
+	test_fork(state);
+	same_pid = 0;
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_create_query), T(test_create_attr),
-	    T(test_create_acl),   T(test_create_bad),
-	    T(test_create_ec),    T(test_modes),
-	    T(test_mount_bad),    T(test_umount_busy),
-	    T(test_read_only),    T(test_mount_before_roots),
-	    T(test_global),       T(test_global_all),
-	    T(test_connect),      T(test_suggest_class),
-	    T(test_not_there),    T(test_fork),
+	    T(test_create_query),  T(test_create_attr),
+	    T(test_create_acl),    T(test_create_bad),
+	    T(test_create_ec),     T(test_modes),
+	    T(test_mount_bad),     T(test_umount_busy),
+	    T(test_read_only),     T(test_mount_before_roots),
+	    T(test_global),        T(test_global_all),
+	    T(test_connect),       T(test_suggest_class),
+	    T(test_not_there),     T(test_fork),
+	    T(test_fork_same_pid),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
