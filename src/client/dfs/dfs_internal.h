@@ -59,6 +59,11 @@ struct dfs_node {
 	char name[DFS_MAX_NAME + 1];
 };
 
+struct idle_eq {
+	daos_handle_t eqh;
+	uint64_t process; /* the only one in which it works */
+};
+
 struct dfs {
 	daos_handle_t poh, coh;
 	int amode;          /* O_RDONLY or O_RDWR */
@@ -70,10 +75,10 @@ struct dfs {
 	struct dfs_obj *root;
 	char *prefix;
 	size_t prefix_len;
-	pthread_mutex_t lock;          /* next_oid, prefix, eqs, borrowed */
-	daos_obj_id_t next_oid;        /* lo 0: none reserved */
-	uint64_t oid_process;          /* for whom: a child of fork() needs its own */
-	daos_handle_t eqs[DFS_EQ_MAX]; /* idle queues for readdirplus */
+	pthread_mutex_t lock;           /* next_oid, prefix, eqs, borrowed */
+	daos_obj_id_t next_oid;         /* lo 0: none reserved */
+	uint64_t oid_process;           /* for whom: a child of fork() needs its own */
+	struct idle_eq eqs[DFS_EQ_MAX]; /* for readdirplus */
 	uint32_t eq_nr;
 	uint32_t borrowed;           /* pool and container handles not put back */
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */

@@ -155,7 +155,7 @@ dfs_free(dfs_t *dfs)
 	if (daos_handle_is_valid(dfs->super_oh))
 		daos_obj_close(dfs->super_oh, NULL);
 	while (dfs->eq_nr > 0)
-		daos_eq_destroy(dfs->eqs[--dfs->eq_nr], DAOS_EQ_DESTROY_FORCE);
+		daos_eq_destroy(dfs->eqs[--dfs->eq_nr].eqh, DAOS_EQ_DESTROY_FORCE);
 	if (dfs->epoch != 0)
 		daos_cont_close(dfs->coh, NULL);
 	pthread_mutex_destroy(&dfs->lock);
@@ -163,27 +163,43 @@ dfs_free(dfs_t *dfs)
 	free(dfs);
 }
 
-int
-eq_take(dfs_t *dfs, daos_handle_t *ret_eq)
+static bool
+eq_take_idle(dfs_t *dfs, struct idle_eq *ret_idle)
 {
 	bool found;
 
 	pthread_mutex_lock(&dfs->lock);
 	found = dfs->eq_nr > 0;
 	if (found)
-		*ret_eq = dfs->eqs[--dfs->eq_nr];
+		*ret_idle = dfs->eqs[--dfs->eq_nr];
 	pthread_mutex_unlock(&dfs->lock);
-	return found ? 0 : daos_der2errno(daos_eq_create(ret_eq));
+	return found;
+}
+
+int
+eq_take(dfs_t *dfs, daos_handle_t *ret_eq)
+{
+	struct idle_eq idle;
+
+	while (eq_take_idle(dfs, &idle)) {
+		if (idle.process == this_process()) {
+			*ret_eq = idle.eqh;
+			return 0;
+		}
+		daos_eq_destroy(idle.eqh, DAOS_EQ_DESTROY_FORCE);
+	}
+	return daos_der2errno(daos_eq_create(ret_eq));
 }
 
 void
 eq_give(dfs_t *dfs, daos_handle_t eq, bool clean)
 {
+	struct idle_eq idle = {.eqh = eq, .process = this_process()};
 	bool kept = false;
 
 	pthread_mutex_lock(&dfs->lock);
 	if (clean && dfs->eq_nr < DFS_EQ_MAX) {
-		dfs->eqs[dfs->eq_nr++] = eq;
+		dfs->eqs[dfs->eq_nr++] = idle;
 		kept = true;
 	}
 	pthread_mutex_unlock(&dfs->lock);
