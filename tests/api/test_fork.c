@@ -96,11 +96,56 @@ test_readdirplus(void **state)
 	ok(list_root());
 }
 
+static int parent_left[2], child_connected[2]; /* pipes */
+
+static int
+connect_and_outlive(void)
+{
+	struct stat st;
+	dfs_t *own;
+	char c = 0;
+
+	return daos_reinit() != 0 || dfs_connect("tank", NULL, "other", O_RDWR, NULL, &own) != 0 ||
+	       write(child_connected[1], &c, 1) != 1 || read(parent_left[0], &c, 1) != 1 ||
+	       dfs_mkdir(own, NULL, "dir", 0755, 0) != 0 || dfs_stat(own, NULL, "dir", &st) != 0 ||
+	       dfs_disconnect(own) != 0;
+}
+
+/* A child's connection does not end with that of the parent to the same container. */
+static void
+test_connect(void **state)
+{
+	dfs_t *other;
+	char c = 0;
+	int status;
+	pid_t pid;
+
+	ok(pipe(parent_left));
+	ok(pipe(child_connected));
+	ok(dfs_connect("tank", NULL, "other", O_RDWR | O_CREAT, NULL, &other));
+	pid = fork();
+	assert_true(pid >= 0);
+	if (pid == 0) {
+		alarm(CHILD_S);
+		_exit(connect_and_outlive());
+	}
+	close(child_connected[1]);
+	assert_int_equal(read(child_connected[0], &c, 1), 1);
+	ok(dfs_disconnect(other));
+	assert_int_equal(write(parent_left[1], &c, 1), 1);
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(status, 0);
+	close(child_connected[0]);
+	close(parent_left[0]);
+	close(parent_left[1]);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_readdirplus),
+	    cmocka_unit_test(test_connect),
 	};
 
 	return cmocka_run_group_tests(tests, start, stop);

@@ -1,6 +1,6 @@
 /*
  * dfs_connect(): pool, container and mount in one call. Connections to pools and containers are
- * kept by name and shared by the mounts that use them; the last one closes them.
+ * kept by name and shared by the mounts of one process; the last one closes them.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -16,6 +16,7 @@ struct dfs_connection {
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char sys[DAOS_SYS_NAME_MAX + 1];
 	int amode;
+	uint64_t process; /* that made it: it ends when that one is done with it */
 	daos_handle_t poh, coh;
 	uint32_t refs;
 };
@@ -29,7 +30,7 @@ static bool
 same(const struct dfs_connection *c, const char *pool, const char *sys, const char *cont, int amode)
 {
 	return c->amode == amode && strcmp(c->pool, pool) == 0 && strcmp(c->cont, cont) == 0 &&
-	       strcmp(c->sys, sys == NULL ? "" : sys) == 0;
+	       strcmp(c->sys, sys == NULL ? "" : sys) == 0 && c->process == this_process();
 }
 
 static int
@@ -85,6 +86,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	snprintf(c->cont, sizeof(c->cont), "%s", cont);
 	snprintf(c->sys, sizeof(c->sys), "%s", sys == NULL ? "" : sys);
 	c->amode = amode;
+	c->process = this_process();
 	c->refs = 1;
 	rc = connection_open(c, sys, flags, attr);
 	if (rc != 0) {
