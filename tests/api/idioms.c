@@ -178,6 +178,85 @@ size_guessed(daos_oclass_id_t class)
 	ok(daos_obj_close(oh, NULL));
 }
 
+enum { LARGE_NR = 18 << 20, LARGE_SIZE = 4, TAIL_NR = 1000 };
+
+/* All records, of which the last ones exist, into room bytes. The others' memory stays. */
+static void
+large_get(daos_handle_t oh, const uint8_t *tail, uint64_t guess, size_t room)
+{
+	const size_t bytes = (size_t)LARGE_NR * LARGE_SIZE, hole = bytes - TAIL_NR * LARGE_SIZE;
+	uint8_t *back = malloc(room);
+	struct scene_io o;
+
+	assert_non_null(back);
+	scene_one_array(&o, "d", "a", 0, memset(back, '-', room), room);
+	o.iod.iod_size = guess;
+	o.recx.rx_nr = LARGE_NR;
+	assert_int_equal(scene_get(oh, &o, 0), room < bytes ? -DER_REC2BIG : 0);
+	assert_int_equal(o.iod.iod_size, LARGE_SIZE);
+	if (room >= bytes) {
+		assert_int_equal(o.iov.iov_len, bytes);
+		assert_true(memcmp(back + hole, tail, bytes - hole) == 0);
+		memset(back + hole, '-', bytes - hole);
+		assert_true(back[0] == '-' && memcmp(back, back + 1, room - 1) == 0);
+	}
+	free(back);
+}
+
+/* Two akeys that are too large for one request even by the guess, which is too small. */
+static void
+large_get_two(daos_handle_t oh, const uint8_t *tail)
+{
+	const size_t bytes = (size_t)LARGE_NR * LARGE_SIZE, hole = bytes - TAIL_NR * LARGE_SIZE;
+	struct scene_io o[2];
+	daos_iod_t iods[2];
+	d_sg_list_t sgls[2];
+
+	for (int i = 0; i < 2; i++) {
+		scene_one_array(&o[i], "d", i == 0 ? "a" : "b", 0, malloc(bytes), bytes);
+		o[i].iod.iod_size = LARGE_SIZE / 2;
+		o[i].recx.rx_nr = LARGE_NR;
+		iods[i] = o[i].iod;
+		sgls[i] = o[i].sgl;
+	}
+	ok(daos_obj_fetch(oh, DAOS_TX_NONE, 0, &o[0].dkey, 2, iods, sgls, NULL, NULL));
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(iods[i].iod_size, LARGE_SIZE);
+		assert_true(memcmp((uint8_t *)o[i].iov.iov_buf + hole, tail, bytes - hole) == 0);
+		free(o[i].iov.iov_buf);
+	}
+}
+
+/* The same for a fetch that takes several requests. */
+static void
+size_guessed_large(daos_oclass_id_t class)
+{
+	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, class);
+	uint8_t tail[TAIL_NR * LARGE_SIZE];
+	struct scene_io o;
+
+	scene_fill(tail, sizeof(tail), 2);
+	for (int i = 0; i < 2; i++) {
+		scene_one_array(&o, "d", i == 0 ? "a" : "b", LARGE_NR - TAIL_NR, tail,
+				sizeof(tail));
+		o.iod.iod_size = LARGE_SIZE;
+		o.recx.rx_nr = TAIL_NR;
+		ok(scene_put(oh, &o, 0));
+	}
+	large_get(oh, tail, 8, (size_t)LARGE_NR * 8);
+	large_get(oh, tail, 1, (size_t)LARGE_NR * LARGE_SIZE);
+	large_get(oh, tail, 1, (size_t)LARGE_NR * LARGE_SIZE - 1);
+	large_get_two(oh, tail);
+	ok(daos_obj_close(oh, NULL));
+}
+
+void
+idiom_size_guessed_large(void **state)
+{
+	size_guessed_large(OC_S1);
+	size_guessed_large(OC_EC_2P1G1);
+}
+
 void
 idiom_size_guessed(void **state)
 {

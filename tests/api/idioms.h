@@ -8,6 +8,7 @@ void idiom_counts(void **state);
 void idiom_key_too_big(void **state);
 void idiom_empty_value(void **state);
 void idiom_size_guessed(void **state);
+void idiom_size_guessed_large(void **state);
 void idiom_array_create(void **state);
 
 #endif

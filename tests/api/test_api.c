@@ -287,7 +287,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(idiom_all_props),    cmocka_unit_test(idiom_counts),
 	    cmocka_unit_test(idiom_key_too_big),  cmocka_unit_test(idiom_empty_value),
 	    cmocka_unit_test(idiom_size_guessed), cmocka_unit_test(idiom_array_create),
-	    cmocka_unit_test(idiom_alone),
+	    cmocka_unit_test(idiom_alone),        cmocka_unit_test(idiom_size_guessed_large),
 	};
 	const struct CMUnitTest faults[] = {
 	    cmocka_unit_test(test_kill_each),

@@ -715,6 +715,8 @@ large_send(struct large *l, daos_iod_t *iod, uint64_t bytes)
 
 	if (iov == NULL)
 		return -DER_NOMEM;
+	if (io.size_only)
+		bytes = 0;
 	nr = iov_slice(l->iov, (int)l->iov_nr, l->off + l->done, bytes, iov, (int)l->iov_nr + 1);
 	if (nr < 0)
 		return nr;
@@ -747,6 +749,13 @@ iod_divides(const daos_iod_t *iod)
 	return iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size != 0;
 }
 
+/* Nothing but the record size was asked for, and it is known. */
+static bool
+large_knows(const struct large *l)
+{
+	return l->io.size_only && l->size != 0;
+}
+
 static int co_fn
 large_iod(struct large *l)
 {
@@ -755,13 +764,12 @@ large_iod(struct large *l)
 	int rc = 0;
 
 	if (!iod_divides(l->iod))
-		return large_send(l, l->iod,
-				  l->room); /* a fetch: how much it is nobody knows yet */
+		return large_send(l, l->iod, l->room); /* only in a fetch */
 	most = PART_BYTES / rec == 0 ? 1 : PART_BYTES / rec;
 	for (r = 0; rc == 0 && r < l->iod->iod_nr; r++) {
 		daos_recx_t left = l->iod->iod_recxs[r];
 
-		while (rc == 0 && left.rx_nr > 0) {
+		while (rc == 0 && left.rx_nr > 0 && !large_knows(l)) {
 			daos_recx_t part = {left.rx_idx, left.rx_nr < most ? left.rx_nr : most};
 
 			rc = large_part(l, part);
@@ -770,6 +778,33 @@ large_iod(struct large *l)
 		}
 	}
 	return rc;
+}
+
+/*
+ * The record sizes that a fetch names are guesses, and the place of each part in memory depends on
+ * them: ask for the true ones before any data come. -DER_REC2BIG, with all sizes set, when an akey
+ * has not room enough.
+ */
+static int co_fn
+large_find_sizes(const struct large *whole)
+{
+	struct large l = *whole;
+	bool too_big = false;
+
+	l.io.size_only = true;
+	for (uint32_t i = 0; i < l.args->nr; i++) {
+		uint64_t need;
+		int rc;
+
+		l.iod = &l.args->iods[i];
+		l.size = 0;
+		rc = large_iod(&l);
+		if (rc != 0)
+			return rc;
+		l.iod->iod_size = l.size;
+		too_big |= obj_iod_bytes(l.iod, &need) != 0 || need > whole->io.sizes[i];
+	}
+	return too_big ? -DER_REC2BIG : 0;
 }
 
 /*
@@ -792,11 +827,14 @@ rw_large(struct op *op, struct obj *obj, const struct rw_args *args, const struc
 		if (iod_divides(iod) ? iod->iod_size > OBJ_IO_BYTES_MAX : args->change)
 			return -DER_REC2BIG;
 	}
+	if (!args->change)
+		rc = large_find_sizes(&l);
 	for (i = 0; rc == 0 && i < args->nr; i++) {
 		l.iod = &args->iods[i];
 		l.room = io->sizes[i];
 		l.done = l.end = l.size = 0;
-		rc = large_iod(&l);
+		if (l.iod->iod_size != 0) /* else the fetch has found nothing */
+			rc = large_iod(&l);
 		l.off += l.room;
 		if (rc == 0 && !args->change) {
 			l.iod->iod_size = l.size;
