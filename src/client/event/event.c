@@ -262,38 +262,50 @@ ev_op_complete(struct op *op)
 
 /* --- launching --- */
 
-/* The event begins to wait. */
+/* Lock an event that is to begin. */
 static int
-ev_begin(struct ev *ev, struct ev_op *eo)
+ev_lock_own(struct ev *ev, struct ev_guard *guard)
 {
-	struct ev_guard guard;
-	int rc;
-
 	if (ev->ctx->fork_gen != fork_gen()) {
 		log_err("this event was made before fork()");
 		return -DER_NO_PERM;
 	}
-	rc = ev_lock(ev, &guard);
+	return ev_lock(ev, guard);
+}
+
+/* The event begins to wait: for eo, or as a barrier. eq: its queue or NULL. */
+static int
+ev_begin_locked(struct ev *ev, struct eq *eq, struct ev_op *eo, bool barrier)
+{
+	if (atomic_load(&ev->status) != DAOS_EVS_READY)
+		return -DER_NO_PERM;
+	if (ev->child_nr > ev->child_running_nr + ev->child_done_nr)
+		return -DER_NO_PERM; /* the children come first */
+	if (eq != NULL && eq->closing)
+		return -DER_NONEXIST;
+	atomic_store(&ev->status, DAOS_EVS_RUNNING);
+	ev->barrier |= barrier;
+	if (ev->parent == NULL && !ev->barrier)
+		event_of(ev)->ev_error = 0;
+	ev->op = eo;
+	if (ev->parent != NULL) {
+		ev->parent->child_running_nr++;
+	} else if (eq != NULL) {
+		list_push_back(&eq->running, &ev->link);
+		eq->running_nr++;
+	}
+	return 0;
+}
+
+static int
+ev_begin(struct ev *ev, struct ev_op *eo)
+{
+	struct ev_guard guard;
+	int rc = ev_lock_own(ev, &guard);
+
 	if (rc != 0)
 		return rc;
-	if (atomic_load(&ev->status) != DAOS_EVS_READY)
-		rc = -DER_NO_PERM;
-	else if (ev->child_nr > ev->child_running_nr + ev->child_done_nr)
-		rc = -DER_NO_PERM; /* the children come first */
-	else if (guard.eq != NULL && guard.eq->closing)
-		rc = -DER_NONEXIST;
-	if (rc == 0) {
-		atomic_store(&ev->status, DAOS_EVS_RUNNING);
-		if (ev->parent == NULL)
-			event_of(ev)->ev_error = ev->barrier ? event_of(ev)->ev_error : 0;
-		ev->op = eo;
-		if (ev->parent != NULL) {
-			ev->parent->child_running_nr++;
-		} else if (guard.eq != NULL) {
-			list_push_back(&guard.eq->running, &ev->link);
-			guard.eq->running_nr++;
-		}
-	}
+	rc = ev_begin_locked(ev, guard.eq, eo, false);
 	ev_unlock(&guard);
 	return rc;
 }
@@ -568,19 +580,16 @@ daos_event_parent_barrier(struct daos_event *event)
 
 	if (!event_is_init(event) || ev->child_nr == 0)
 		return -DER_INVAL;
-	ev->barrier = true;
-	rc = ev_begin(ev, NULL);
+	rc = ev_lock_own(ev, &guard);
 	if (rc != 0)
 		return rc;
-	rc = ev_lock(ev, &guard);
-	if (rc != 0)
-		return rc;
-	all_done =
-	    ev->child_done_nr == ev->child_nr && atomic_load(&ev->status) == DAOS_EVS_RUNNING;
+	rc = ev_begin_locked(ev, guard.eq, NULL, true);
+	/* Otherwise the last child completes it, and it may be gone as soon as the lock is free. */
+	all_done = rc == 0 && ev->child_done_nr == ev->child_nr;
 	ev_unlock(&guard);
 	if (all_done)
 		ev_complete_now(ev, event->ev_error);
-	return 0;
+	return rc;
 }
 
 int

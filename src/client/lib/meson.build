@@ -103,6 +103,7 @@ test('client', executable('test_client', 'test_client.c',
   link_with: [fake_lib, client_scenes_lib],
   dependencies: [client_dep, cmocka_dep]), suite: 'client')
 test('client_threads', executable('test_client_threads', 'test_threads.c',
+  link_args: '-Wl,--wrap=handle_put',
   link_with: [fake_lib, client_scenes_lib],
   dependencies: [client_dep, cmocka_dep]), suite: 'client', is_parallel: false)
 

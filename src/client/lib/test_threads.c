@@ -10,6 +10,7 @@
 
 #include <endian.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -487,6 +488,75 @@ test_poller(void **state)
 	}
 }
 
+/* --- a barrier whose last child completes on another thread --- */
+
+/* Called once, when this thread next lets go of a handle: as after each unlocking of a queue. */
+static __thread void (*after_put)(void);
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
+void __real_handle_put(struct handle_tbl *tbl, daos_handle_t hdl);
+void __wrap_handle_put(struct handle_tbl *tbl, daos_handle_t hdl);
+
+void
+__wrap_handle_put(struct handle_tbl *tbl, daos_handle_t hdl)
+{
+	void (*fn)(void) = after_put;
+
+	__real_handle_put(tbl, hdl);
+	after_put = NULL;
+	if (fn != NULL)
+		fn();
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+static struct {
+	daos_handle_t eqh;
+	pthread_t poller;
+	sem_t completing, go_on;
+} race;
+
+static int
+race_parent_done(void *arg, daos_event_t *ev, int rc)
+{
+	sem_post(&race.completing);
+	return sem_wait(&race.go_on);
+}
+
+static void
+race_poll(void)
+{
+	assert_int_equal(pthread_create(&race.poller, NULL, poller, &race.eqh), 0);
+	sem_wait(&race.completing);
+}
+
+static void
+test_barrier_once(void **state)
+{
+	daos_event_t parent, child;
+	struct scene_io o;
+	int completed_nr;
+	void *got;
+
+	sem_init(&race.completing, 0, 0);
+	sem_init(&race.go_on, 0, 0);
+	assert_int_equal(daos_eq_create(&race.eqh), 0);
+	assert_int_equal(daos_event_init(&parent, race.eqh, NULL), 0);
+	assert_int_equal(daos_event_init(&child, race.eqh, &parent), 0);
+	assert_int_equal(daos_event_register_comp_cb(&parent, race_parent_done, NULL), 0);
+	scene_one_single(&o, "d", "a", "x", 1);
+	assert_int_equal(daos_obj_update(w.oh, DAOS_TX_NONE, 0, &o.dkey, 1, &o.iod, &o.sgl, &child),
+			 0);
+	after_put = race_poll;
+	assert_int_equal(daos_event_parent_barrier(&parent), 0);
+	completed_nr = daos_eq_query(race.eqh, DAOS_EQR_COMPLETED, 0, NULL);
+	sem_post(&race.go_on);
+	pthread_join(race.poller, &got);
+	assert_int_equal(completed_nr, 0); /* its callback had not returned */
+	assert_int_equal((intptr_t)got, 1);
+	assert_int_equal(daos_event_fini(&parent), 0);
+	assert_int_equal(daos_eq_destroy(race.eqh, 0), 0);
+}
+
 int
 main(void)
 {
@@ -499,6 +569,7 @@ main(void)
 	    T(test_handles),
 	    T(test_fork),
 	    T(test_poller),
+	    T(test_barrier_once),
 	};
 
 	return cmocka_run_group_tests(tests, setup, teardown);
