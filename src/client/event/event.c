@@ -660,18 +660,25 @@ int
 daos_event_test(struct daos_event *event, int64_t timeout, bool *flag)
 {
 	struct ev_wait wait = {.ev = ev_of(event)};
+	daos_handle_t eqh;
 	struct ctx *ctx;
-	int rc;
+	int rc = -DER_NO_PERM;
 
 	if (!event_is_init(event) || flag == NULL)
 		return -DER_INVAL;
 	if (wait.ev->parent != NULL)
 		return -DER_NO_PERM;
+	/* The context is the queue's, which another thread may destroy meanwhile. */
+	eqh = wait.ev->eqh;
+	if (daos_handle_is_valid(eqh) && eq_get(eqh) == NULL)
+		return -DER_NONEXIST;
 	ctx = wait.ev->ctx;
-	if (ctx->fork_gen != fork_gen())
-		return -DER_NO_PERM;
-	rc = ctx_drive(ctx, ev_try_take, &wait, deadline_of(ctx, timeout), timeout == 0);
-	*flag = wait.done;
+	if (ctx->fork_gen == fork_gen()) {
+		rc = ctx_drive(ctx, ev_try_take, &wait, deadline_of(ctx, timeout), timeout == 0);
+		*flag = wait.done;
+	}
+	if (daos_handle_is_valid(eqh))
+		eq_put(eqh);
 	return rc == -DER_TIMEDOUT ? 0 : rc;
 }
 

@@ -488,6 +488,35 @@ test_poller(void **state)
 	}
 }
 
+static int
+count_pins(void *arg, daos_event_t *ev, int rc)
+{
+	*(uint32_t *)arg = handle_pins(client_handles(client_default()), shared_eqh);
+	return 0;
+}
+
+/* Who waits for one event drives the queue's context: another thread's daos_eq_destroy() must not
+ * free that meanwhile. */
+static void
+test_tested_queue_stays(void **state)
+{
+	uint32_t pin_nr = 0;
+	struct scene_io o;
+	daos_event_t ev;
+	bool flag;
+
+	assert_int_equal(daos_eq_create(&shared_eqh), 0);
+	assert_int_equal(daos_event_init(&ev, shared_eqh, NULL), 0);
+	assert_int_equal(daos_event_register_comp_cb(&ev, count_pins, &pin_nr), 0);
+	scene_one_single(&o, "d", "a", "x", 1);
+	assert_int_equal(daos_obj_update(w.oh, DAOS_TX_NONE, 0, &o.dkey, 1, &o.iod, &o.sgl, &ev),
+			 0);
+	assert_int_equal(daos_event_test(&ev, DAOS_EQ_WAIT, &flag), 0);
+	assert_int_equal(pin_nr, 1);
+	assert_int_equal(daos_eq_destroy(shared_eqh, DAOS_EQ_DESTROY_FORCE), 0);
+	assert_int_equal(daos_event_test(&ev, DAOS_EQ_WAIT, &flag), -DER_NONEXIST);
+}
+
 /* --- a barrier whose last child completes on another thread --- */
 
 /* Called once, when this thread next lets go of a handle: as after each unlocking of a queue. */
@@ -569,6 +598,7 @@ main(void)
 	    T(test_handles),
 	    T(test_fork),
 	    T(test_poller),
+	    T(test_tested_queue_stays),
 	    T(test_barrier_once),
 	};
 
