@@ -68,6 +68,9 @@ void tse_sched_decref(tse_sched_t *sched);
 void tse_sched_complete(tse_sched_t *sched, int ret, bool cancel);
 int tse_sched_register_comp_cb(tse_sched_t *sched, tse_sched_comp_cb_t comp_cb, void *arg);
 
+/** How often a task that is started again without delay runs again in one call of progress. */
+#define TSE_AGAIN_MAX 1000
+
 /** Run everything that is ready, and what becomes ready by that. */
 void tse_sched_progress(tse_sched_t *sched);
 

@@ -494,15 +494,47 @@ test_threads(void **state)
 	tse_sched_complete(&scheds[1], 0, true);
 }
 
+/* Tries without delay until another task has left its mark. Gives up in the end, for the test. */
+static int
+body_poll(tse_task_t *task)
+{
+	if (trace[0] == '\0' && ++tries < 10000000)
+		return tse_task_reinit(task);
+	tse_task_complete(task, trace[0] == '\0' ? -DER_TIMEDOUT : 0);
+	return 0;
+}
+
+/* Progress returns, so that what the task waits for can happen: a delay, or the caller's work. */
+static void
+test_again_for_ever(void **state)
+{
+	tse_sched_t sched;
+	int result = 0;
+
+	trace[0] = '\0';
+	tries = 0;
+	assert_int_equal(tse_sched_init(&sched, sched_done, &result), 0);
+	assert_int_equal(tse_task_schedule(task_new(&sched, body_poll, NULL), false), 0);
+	for (int call = 1; call <= 3; call++) {
+		tse_sched_progress(&sched);
+		assert_int_equal(tries, call * (1 + TSE_AGAIN_MAX));
+	}
+	assert_int_equal(
+	    tse_task_schedule_with_delay(task_new(&sched, body_mark, "d"), false, 2000), 0);
+	tse_sched_complete(&sched, 0, false);
+	assert_int_equal(result, 1);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_order),     cmocka_unit_test(test_errors),
-	    cmocka_unit_test(test_parent),    cmocka_unit_test(test_again),
-	    cmocka_unit_test(test_late_deps), cmocka_unit_test(test_delay),
-	    cmocka_unit_test(test_cancel),    cmocka_unit_test(test_task_lists),
-	    cmocka_unit_test(test_args),      cmocka_unit_test(test_threads),
+	    cmocka_unit_test(test_order),          cmocka_unit_test(test_errors),
+	    cmocka_unit_test(test_parent),         cmocka_unit_test(test_again),
+	    cmocka_unit_test(test_late_deps),      cmocka_unit_test(test_delay),
+	    cmocka_unit_test(test_cancel),         cmocka_unit_test(test_task_lists),
+	    cmocka_unit_test(test_args),           cmocka_unit_test(test_threads),
+	    cmocka_unit_test(test_again_for_ever),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

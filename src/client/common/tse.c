@@ -22,7 +22,8 @@
  * 5. Completion callbacks run last registered first. One that starts the task again, or gives it
  *    new dependencies, ends the completion; the callbacks left are for the next one.
  * 6. A task started again without delay runs in the same call of progress, behind the others:
- *    programs count on that. One that tries for ever must name a delay.
+ *    programs count on that. After TSE_AGAIN_MAX times it is left for the next call: it may be
+ *    waiting for a sleeper, or for something that the caller has to do.
  *
  * The private parts live inside the fixed sizes of the public structs.
  */
@@ -38,6 +39,9 @@ enum task_state {
 	TASK_RUN,
 	TASK_DONE,
 };
+
+/* Times until which a task sleeps that was started again without delay. */
+enum { WAKE_AT_ONCE, WAKE_NEXT_CALL };
 
 struct sched {
 	pthread_mutex_t lock;
@@ -69,6 +73,7 @@ struct task {
 	uint16_t arg_used;    /* bytes of the argument space given out */
 	uint16_t run_nr;      /* counts reinit: is this still the same run? */
 	uint16_t dep_add_nr;  /* counts register_deps: were there new ones? */
+	uint16_t again_nr;    /* runs without delay in this call of progress: rule 6 */
 	uint8_t state;        /* enum task_state */
 	bool in_body : 1;     /* prepare callbacks or body are being run */
 	bool in_complete : 1; /* completion callbacks are being run */
@@ -696,7 +701,7 @@ tse_task_schedule(tse_task_t *task, bool instant)
 	return tse_task_schedule_with_delay(task, instant, 0);
 }
 
-/* Sleepers whose time has come. Those started again without delay sleep until time 0. */
+/* Sleepers whose time has come. now is WAKE_AT_ONCE within a call of progress. */
 static void
 wake_until_locked(struct sched *s, uint64_t now)
 {
@@ -706,6 +711,7 @@ wake_until_locked(struct sched *s, uint64_t now)
 		t = d_list_entry(s->sleep.next, struct task, link);
 		if (t->wakeup_us > now)
 			return;
+		t->again_nr = now == WAKE_AT_ONCE ? t->again_nr + 1 : 0;
 		d_list_del_init(&t->link);
 		wait_or_ready_locked(t);
 	}
@@ -718,7 +724,7 @@ tse_sched_progress(tse_sched_t *sched)
 	struct task *t;
 
 	pthread_mutex_lock(&s->lock);
-	wake_until_locked(s, d_list_empty(&s->sleep) ? 0 : now_us());
+	wake_until_locked(s, d_list_empty(&s->sleep) ? WAKE_AT_ONCE : now_us());
 	while (!s->cancelling && !d_list_empty(&s->ready)) {
 		t = d_list_entry(s->ready.next, struct task, link);
 		t->state = TASK_RUN;
@@ -728,7 +734,7 @@ tse_sched_progress(tse_sched_t *sched)
 		task_run(task_of(t));
 		tse_task_decref(task_of(t));
 		pthread_mutex_lock(&s->lock);
-		wake_until_locked(s, 0);
+		wake_until_locked(s, WAKE_AT_ONCE);
 	}
 	pthread_mutex_unlock(&s->lock);
 }
@@ -860,7 +866,10 @@ reinit_locked(tse_task_t *task, uint64_t delay)
 	t->in_complete = false;
 	t->auto_due = false;
 	task->dt_result = 0;
-	sleep_locked(t, delay > 0 ? now_us() + delay : 0);
+	if (delay > 0)
+		sleep_locked(t, now_us() + delay);
+	else
+		sleep_locked(t, t->again_nr < TSE_AGAIN_MAX ? WAKE_AT_ONCE : WAKE_NEXT_CALL);
 	return 0;
 }
 
