@@ -116,30 +116,36 @@ xs_is_stale(const struct xs *xs)
 	return xs->fork_gen != fork_gen();
 }
 
+static void
+xs_drop_own(struct xs *xs)
+{
+	assert(!xs->in_turn);
+	uring_destroy(xs);
+	co_drop_unstarted(xs);
+	if (xs->live_nr != 0)
+		log_crit("%s: destroyed with %u coroutines waiting", xs->name, xs->live_nr);
+	assert(xs->live_nr == 0);
+	assert(list_empty(&xs->sources) && list_empty(&xs->hooks));
+	assert(xs->timers.nr == 0);
+	timer_heap_fini(&xs->timers);
+	/* a sender may have been preempted between its exchange and its kick */
+	while (atomic_load_explicit(&xs->kicks_done, memory_order_acquire) != xs->kicks_owed)
+		sched_yield();
+}
+
 void
 xs_destroy(struct xs *xs)
 {
 	if (xs == NULL)
 		return;
-	assert(!xs->in_turn);
-	uring_destroy(xs);
-	co_drop_unstarted(xs);
-	if (!xs_is_stale(xs)) {
-		if (xs->live_nr != 0)
-			log_crit("%s: destroyed with %u coroutines waiting", xs->name, xs->live_nr);
-		assert(xs->live_nr == 0);
-		assert(list_empty(&xs->sources) && list_empty(&xs->hooks));
-		assert(xs->timers.nr == 0);
-	}
+	/* Another thread of the parent may have been changing coroutines and timers, also between
+	 * turns: a child leaves their memory as it is. */
+	if (!xs_is_stale(xs))
+		xs_drop_own(xs);
+	else if (!xs->in_turn)
+		uring_destroy(xs);
 	if (xs->sim != NULL)
 		sim_xs_detach(xs->sim, xs);
-	timer_heap_fini(&xs->timers);
-	if (!xs_is_stale(xs)) {
-		/* a sender may have been preempted between its exchange and its kick */
-		while (atomic_load_explicit(&xs->kicks_done, memory_order_acquire) !=
-		       xs->kicks_owed)
-			sched_yield();
-	}
 	if (xs->epoll_fd >= 0)
 		close(xs->epoll_fd);
 	if (xs->event_fd >= 0)

@@ -60,8 +60,8 @@ struct xs_conf {
 int xs_create(const struct xs_conf *conf, struct xs **ret_xs);
 /*
  * All coroutines must have ended (or never started), sources, hooks and timers must be gone, and
- * nobody may post any more. NULL is fine. In a forked child it frees memory and touches nothing
- * that the parent uses.
+ * nobody may post any more. NULL is fine. In a forked child it touches nothing that the parent
+ * uses, whatever that was doing at the fork; stacks and timers are not freed there.
  */
 void xs_destroy(struct xs *xs);
 

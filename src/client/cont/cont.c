@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "client/cont/cont.h"
+#include "client/core/locks.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/prop_msg.h"
 #include "client/event/event.h"
@@ -44,7 +45,6 @@ cont_unref(struct cont *cont)
 	if (cont == NULL || atomic_fetch_sub_explicit(&cont->refs, 1, memory_order_acq_rel) != 1)
 		return;
 	pool_unref(cont->pool);
-	pthread_mutex_destroy(&cont->lock);
 	free(cont);
 }
 
@@ -84,7 +84,7 @@ cont_new(struct pool *pool, const uint8_t *uuid, struct cont **ret_cont)
 	if (cont == NULL)
 		return -DER_NOMEM;
 	atomic_init(&cont->refs, 1);
-	pthread_mutex_init(&cont->lock, NULL);
+	cont->lock = locks_share(LOCK_CONT);
 	cont->client = pool->client;
 	cont->life = client_life(cont->client);
 	cont->pool = pool_ref(pool);
@@ -115,13 +115,13 @@ cap_set(struct cont *cont, const uint8_t *cap, size_t len, uint64_t life_ms)
 
 	if (len == 0 || len > sizeof(cont->cap))
 		return -DER_PROTO;
-	pthread_mutex_lock(&cont->lock);
+	pthread_mutex_lock(cont->lock);
 	memcpy(cont->cap, cap, len);
 	cont->cap_len = (uint32_t)len;
 	cap_id(cont->cap, cont->cap_id);
 	cont->cap_renew_ns = now + life_ms * 1000000 / 2;
 	cont->cap_renewed_nr++;
-	pthread_mutex_unlock(&cont->lock);
+	pthread_mutex_unlock(cont->lock);
 	return 0;
 }
 
@@ -150,15 +150,15 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 	bool renew;
 	int rc;
 
-	pthread_mutex_lock(&cont->lock);
+	pthread_mutex_lock(cont->lock);
 	renew = now >= cont->cap_renew_ns && !cont->cap_renewing;
 	if (renew)
 		cont->cap_renewing = true;
-	pthread_mutex_unlock(&cont->lock);
+	pthread_mutex_unlock(cont->lock);
 	if (renew)
 		rc = cap_fetch(op, cont, now + RENEW_DEADLINE_MS * 1000000ull);
 
-	pthread_mutex_lock(&cont->lock);
+	pthread_mutex_lock(cont->lock);
 	if (renew) {
 		cont->cap_renewing = false;
 		if (rc != 0)
@@ -168,7 +168,7 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 	ret_cap->len = cont->cap_len;
 	memcpy(ret_cap->cap, cont->cap, cont->cap_len);
 	ret_cap->renewed_nr = cont->cap_renewed_nr;
-	pthread_mutex_unlock(&cont->lock);
+	pthread_mutex_unlock(cont->lock);
 }
 
 int co_fn
@@ -176,9 +176,9 @@ cont_renew_cap(struct op *op, struct cont *cont, uint64_t renewed_nr)
 {
 	bool changed;
 
-	pthread_mutex_lock(&cont->lock);
+	pthread_mutex_lock(cont->lock);
 	changed = cont->cap_renewed_nr != renewed_nr;
-	pthread_mutex_unlock(&cont->lock);
+	pthread_mutex_unlock(cont->lock);
 	return changed ? 0 : cap_fetch(op, cont, op->deadline_ns);
 }
 
@@ -503,12 +503,12 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_u32(w, cont->csum_chunk);
 	codec_wr_u64(w, cont->ec_cell_bytes);
 	codec_wr_u64(w, cont->read_epoch);
-	pthread_mutex_lock(&cont->lock);
+	pthread_mutex_lock(cont->lock);
 	/* Twice the time to its renewal is at most what is left of its life. */
 	life_ms = cont->cap_renew_ns > now ? (cont->cap_renew_ns - now) * 2 / 1000000 : 0;
 	codec_wr_u64(w, life_ms);
 	codec_wr_blob(w, cont->cap, cont->cap_len);
-	pthread_mutex_unlock(&cont->lock);
+	pthread_mutex_unlock(cont->lock);
 	return codec_wr_err(w);
 }
 

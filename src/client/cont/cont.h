@@ -31,7 +31,7 @@ struct cont {
 	uint32_t csum_chunk; /* bytes under one checksum */
 	uint64_t ec_cell_bytes;
 
-	pthread_mutex_t lock; /* the capability */
+	pthread_mutex_t *lock; /* shared (locks.h); the capability */
 	uint8_t cap[CAP_BYTES];
 	uint32_t cap_len;
 	uint8_t cap_id[16];

@@ -23,6 +23,7 @@
 #include "client/core/client.h"
 #include "client/core/client_internal.h"
 #include "client/core/agent.h"
+#include "client/core/locks.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -138,6 +139,7 @@ fork_prepare(void)
 	pthread_mutex_lock(&live_lock);
 	list_for_each (pos, &live_clients)
 		pthread_mutex_lock(&list_entry(pos, struct client, live_link)->lock);
+	locks_take_all();
 }
 
 static void
@@ -145,6 +147,7 @@ fork_over(void)
 {
 	struct list *pos;
 
+	locks_release_all();
 	list_for_each (pos, &live_clients)
 		pthread_mutex_unlock(&list_entry(pos, struct client, live_link)->lock);
 	pthread_mutex_unlock(&live_lock);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "client/core/handle.h"
+#include "client/core/locks.h"
 #include "base/mem.h"
 
 enum {
@@ -36,7 +37,7 @@ struct slot {
 };
 
 struct handle_tbl {
-	pthread_mutex_t lock; /* seg_nr, free_head, open_nr and growth of segs */
+	pthread_mutex_t *lock; /* shared (locks.h); seg_nr, free_head, open_nr and growth of segs */
 	_Atomic(struct slot *) segs[SEG_MAX];
 	uint32_t seg_nr;
 	uint32_t free_head;
@@ -51,7 +52,7 @@ handle_tbl_create(uint32_t gen, struct handle_tbl **ret_tbl)
 
 	if (tbl == NULL)
 		return -DER_NOMEM;
-	pthread_mutex_init(&tbl->lock, NULL);
+	tbl->lock = locks_share(LOCK_HANDLES);
 	tbl->gen = gen;
 	*ret_tbl = tbl;
 	return 0;
@@ -72,7 +73,6 @@ handle_tbl_destroy(struct handle_tbl *tbl)
 				seg[i].free_fn(seg[i].obj);
 		free(seg);
 	}
-	pthread_mutex_destroy(&tbl->lock);
 	free(tbl);
 }
 
@@ -123,17 +123,17 @@ handle_add(struct handle_tbl *tbl, uint32_t type, void *obj, handle_free_t free_
 	int rc = 0;
 
 	assert(type != 0 && type < (1u << TYPE_BITS));
-	pthread_mutex_lock(&tbl->lock);
+	pthread_mutex_lock(tbl->lock);
 	if (tbl->free_head == 0)
 		rc = tbl_grow_locked(tbl);
 	if (rc != 0) {
-		pthread_mutex_unlock(&tbl->lock);
+		pthread_mutex_unlock(tbl->lock);
 		return rc;
 	}
 	nr = tbl->free_head - 1;
 	slot = slot_of(tbl, nr);
 	tbl->free_head = slot->next_free;
-	pthread_mutex_unlock(&tbl->lock);
+	pthread_mutex_unlock(tbl->lock);
 
 	slot->obj = obj;
 	slot->free_fn = free_fn;
@@ -178,10 +178,10 @@ slot_release(struct handle_tbl *tbl, struct slot *slot, uint32_t nr, uint32_t ge
 	slot->obj = NULL;
 	atomic_store(&slot->word, WORD_OF(gen + 1, 0));
 	atomic_fetch_sub(&tbl->open_nr, 1);
-	pthread_mutex_lock(&tbl->lock);
+	pthread_mutex_lock(tbl->lock);
 	slot->next_free = tbl->free_head;
 	tbl->free_head = nr + 1;
-	pthread_mutex_unlock(&tbl->lock);
+	pthread_mutex_unlock(tbl->lock);
 }
 
 void

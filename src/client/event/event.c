@@ -113,6 +113,19 @@ eq_put(daos_handle_t eqh)
 	handle_put(client_handles(client_default()), eqh);
 }
 
+/*
+ * Take the lock of a queue or of events that belong to ctx. False: they are the parent's, and a
+ * thread that the child of fork() does not have was changing them.
+ */
+static bool
+lock_unless_lost(const struct ctx *ctx, pthread_mutex_t *mutex)
+{
+	if (ctx->fork_gen != fork_gen())
+		return pthread_mutex_trylock(mutex) == 0;
+	pthread_mutex_lock(mutex);
+	return true;
+}
+
 /* What guards an event, held from ev_lock() to ev_unlock(); eq is NULL for one without a queue. */
 struct ev_guard {
 	struct eq *eq;
@@ -133,8 +146,11 @@ ev_lock(struct ev *ev, struct ev_guard *guard)
 	} else {
 		guard->mutex = &ev->ctx->ev_lock;
 	}
-	pthread_mutex_lock(guard->mutex);
-	return 0;
+	if (lock_unless_lost(ev->ctx, guard->mutex))
+		return 0;
+	if (guard->eq != NULL)
+		eq_put(guard->eqh);
+	return -DER_NO_PERM;
 }
 
 static void
@@ -689,8 +705,9 @@ eq_free(void *obj)
 {
 	struct eq *eq = obj;
 
+	if (eq->ctx->fork_gen == fork_gen()) /* the parent's may be held */
+		pthread_mutex_destroy(&eq->lock);
 	ctx_destroy(eq->ctx);
-	pthread_mutex_destroy(&eq->lock);
 	free(eq);
 }
 
@@ -801,7 +818,10 @@ daos_eq_query(daos_handle_t eqh, daos_eq_query_t query, unsigned int nevents, da
 
 	if (eq == NULL)
 		return -DER_NONEXIST;
-	pthread_mutex_lock(&eq->lock);
+	if (!lock_unless_lost(eq->ctx, &eq->lock)) {
+		eq_put(eqh);
+		return -DER_NONEXIST;
+	}
 	if (nevents == 0 || events == NULL) {
 		nr += (query & DAOS_EQR_COMPLETED) ? eq->completed_nr : 0;
 		nr += (query & DAOS_EQR_WAITING) ? eq->running_nr : 0;
@@ -864,7 +884,10 @@ daos_eq_destroy(daos_handle_t eqh, int flags)
 	if (eq == NULL)
 		return -DER_NONEXIST;
 	stale = eq->ctx->fork_gen != fork_gen();
-	pthread_mutex_lock(&eq->lock);
+	if (!lock_unless_lost(eq->ctx, &eq->lock)) {
+		eq_put(eqh);
+		return handle_close(client_handles(client_default()), eqh, DAOS_HTYPE_EQ);
+	}
 	if (eq->closing) {
 		rc = -DER_NONEXIST;
 	} else if (!force && (eq->running_nr > 0 || eq->completed_nr > 0)) {

@@ -11,6 +11,7 @@ client_sources = files(
   '../core/client.c',
   '../core/ctx.c',
   '../core/handle.c',
+  '../core/locks.c',
   '../core/prop_msg.c',
   '../event/event.c',
   '../kv/kv.c',

@@ -21,13 +21,14 @@
 
 #include <daos.h>
 
+#include "base/sanitize.h"
 #include "client/core/client.h"
 #include "client/lib/fake_system.h"
 #include "client/lib/scenes.h"
 #include "proto/agent.pb-c.h"
 #include "proto/mgmt_defs.h"
 
-enum { PORT = 27116, TARGET_NR = 3, THREAD_NR = 6, OP_NR = 60 };
+enum { PORT = 27116, TARGET_NR = 3, THREAD_NR = 6, OP_NR = 60, FORK_NR = 200, CHILD_S = 20 };
 
 static struct {
 	struct env env;
@@ -451,6 +452,99 @@ test_fork(void **state)
 	assert_int_equal(daos_cont_query(scene.coh, NULL, NULL, NULL), 0);
 }
 
+static _Atomic bool forks_over;
+
+static void *
+busy_io(void *arg)
+{
+	struct scene_io o;
+	char back[8];
+
+	while (!atomic_load(&forks_over)) {
+		scene_one_single(&o, "child", "a", back, sizeof(back));
+		assert_int_equal(scene_get(w.oh, &o, 0), 0);
+	}
+	return NULL;
+}
+
+/* Calls that never wait, and so are under a lock for much of their time. */
+static void *
+busy_locking(void *arg)
+{
+	daos_obj_id_t oid = {.lo = 2000};
+	daos_handle_t oh;
+
+	while (!atomic_load(&forks_over)) {
+		assert_int_equal(daos_obj_generate_oid(scene.coh, &oid, 0, OC_S1, 0, 0), 0);
+		assert_int_equal(daos_obj_open(scene.coh, oid, DAOS_OO_RW, &oh, NULL), 0);
+		assert_int_equal(daos_obj_close(oh, NULL), 0);
+	}
+	return NULL;
+}
+
+/* On a thread of its own, which the locks that fork() takes do not stop. */
+static void *
+busy_queue(void *arg)
+{
+	while (!atomic_load(&forks_over))
+		assert_int_equal(daos_eq_query(shared_eqh, DAOS_EQR_ALL, 0, NULL), 0);
+	return NULL;
+}
+
+static int
+busy_child(daos_event_t *ev)
+{
+	daos_obj_id_t oid = {.lo = 2001};
+	struct scene_io o;
+	daos_handle_t oh;
+
+	alarm(CHILD_S);
+	scene_one_single(&o, "child", "a", "c", 1);
+	if (daos_reinit() != 0 || scene_put(w.oh, &o, 0) != 0)
+		return 1;
+	if (daos_obj_generate_oid(scene.coh, &oid, 0, OC_S1, 0, 0) != 0 ||
+	    daos_obj_open(scene.coh, oid, DAOS_OO_RW, &oh, NULL) != 0)
+		return 2;
+	(void)daos_event_fini(ev);
+	if (daos_eq_destroy(shared_eqh, DAOS_EQ_DESTROY_FORCE) != 0)
+		return 3;
+	return daos_fini() != 0 ? 4 : 0;
+}
+
+/* Whatever another thread is in the middle of, the child can work and end. */
+static void
+test_fork_busy(void **state)
+{
+	pthread_t io, locking, queue;
+	daos_event_t ev;
+	int status = 0;
+
+#if defined(WITH_ASAN) || defined(WITH_TSAN)
+	print_message("the sanitizer's own allocator may be left locked by fork()\n");
+	skip();
+#endif
+	assert_int_equal(daos_eq_create(&shared_eqh), 0);
+	assert_int_equal(daos_event_init(&ev, shared_eqh, NULL), 0);
+	assert_int_equal(pthread_create(&io, NULL, busy_io, NULL), 0);
+	assert_int_equal(pthread_create(&locking, NULL, busy_locking, NULL), 0);
+	assert_int_equal(pthread_create(&queue, NULL, busy_queue, NULL), 0);
+	for (int i = 0; i < FORK_NR && status == 0; i++) {
+		pid_t pid = fork();
+
+		if (pid == 0)
+			_exit(busy_child(&ev));
+		if (pid < 0 || waitpid(pid, &status, 0) != pid)
+			status = -1;
+	}
+	atomic_store(&forks_over, true);
+	pthread_join(io, NULL);
+	pthread_join(locking, NULL);
+	pthread_join(queue, NULL);
+	assert_int_equal(status, 0);
+	assert_int_equal(daos_event_fini(&ev), 0);
+	assert_int_equal(daos_eq_destroy(shared_eqh, 0), 0);
+}
+
 /* --- a thread that waits for any event --- */
 
 static void *
@@ -597,6 +691,7 @@ main(void)
 	    T(test_no_queue),
 	    T(test_handles),
 	    T(test_fork),
+	    T(test_fork_busy),
 	    T(test_poller),
 	    T(test_tested_queue_stays),
 	    T(test_barrier_once),

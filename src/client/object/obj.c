@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "client/common/oclass.h"
+#include "client/core/locks.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
@@ -40,7 +41,6 @@ obj_unref(struct obj *obj)
 	obj_layout_put(obj->layout);
 	ec_code_destroy(obj->code);
 	cont_unref(obj->cont);
-	pthread_mutex_destroy(&obj->lock);
 	free(obj);
 }
 
@@ -79,7 +79,7 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 	if (obj == NULL)
 		return -DER_NOMEM;
 	atomic_init(&obj->refs, 1);
-	pthread_mutex_init(&obj->lock, NULL);
+	obj->lock = locks_share(LOCK_OBJ);
 	obj->client = cont->client;
 	obj->cont = cont_ref(cont);
 	obj->oid = oid;
@@ -214,7 +214,7 @@ obj_layout_get(struct obj *obj, struct obj_layout **ret_layout)
 	struct obj_layout *layout, *made;
 	int rc = 0;
 
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	layout = obj->layout;
 	if (layout == NULL || pool_map_version(layout->map) < ver) {
 		rc = layout_create(obj, &made);
@@ -228,7 +228,7 @@ obj_layout_get(struct obj *obj, struct obj_layout **ret_layout)
 		atomic_fetch_add_explicit(&layout->refs, 1, memory_order_relaxed);
 		*ret_layout = layout;
 	}
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 	return rc;
 }
 

@@ -28,7 +28,7 @@ struct obj {
 	bool one_witness;
 	uint32_t witness;
 
-	pthread_mutex_t lock; /* of what follows */
+	pthread_mutex_t *lock; /* shared (locks.h); of what follows */
 	struct obj_layout *layout;
 	struct ec_code *code; /* made when first needed */
 	/* Groups that the home group was seen to have in its set, and when (obj_groups.c); prefix

@@ -28,11 +28,11 @@ obj_code(struct obj *obj, const struct ec_code **ret_code)
 {
 	int rc = 0;
 
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	if (obj->code == NULL)
 		rc = ec_code_create(obj->ec.k, obj->ec.p, &obj->code);
 	*ret_code = obj->code;
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 	return rc;
 }
 

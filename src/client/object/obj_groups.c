@@ -82,9 +82,9 @@ obj_groups_guess(struct obj *obj)
 {
 	struct obj_groups set;
 
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	set = obj->guess.prefix != 0 ? obj->guess : obj_groups_initial(obj);
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 	return set;
 }
 
@@ -93,41 +93,41 @@ known_have(struct obj *obj, uint32_t first, uint32_t last, uint64_t *ret_proof)
 {
 	bool have;
 
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	have = obj->known.prefix != 0 && obj_groups_have(&obj->known, first, last);
 	if (have)
 		*ret_proof = obj->proof;
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 	return have;
 }
 
 void
 obj_groups_note(struct obj *obj, const struct obj_groups *set)
 {
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	obj->guess = *set;
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 }
 
 /* A set belongs to its moment: the newest is kept whole, two are never joined. */
 static void
 known_set(struct obj *obj, const struct obj_groups *set, uint64_t proof)
 {
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	if (proof > obj->proof) {
 		obj->known = obj->guess = *set;
 		obj->proof = proof;
 	}
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 }
 
 void
 obj_groups_forget(struct obj *obj, uint64_t proof)
 {
-	pthread_mutex_lock(&obj->lock);
+	pthread_mutex_lock(obj->lock);
 	if (obj->proof <= proof)
 		obj->known.prefix = 0;
-	pthread_mutex_unlock(&obj->lock);
+	pthread_mutex_unlock(obj->lock);
 }
 
 /* --- requests --- */

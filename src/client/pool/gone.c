@@ -37,12 +37,12 @@ pool_note_silent(struct pool *pool, uint64_t now_ns, Mgmt__SilentRank *const *si
 			gone->ranks[gone->nr++] = silent[i]->rank;
 	if (gone != NULL)
 		gone->after_ns = after_ns;
-	pthread_mutex_lock(&pool->lock);
+	pthread_mutex_lock(pool->lock);
 	old = pool->gone;
 	pool->gone = gone;
 	pool->told_ns = now_ns;
 	atomic_store(&pool->some_gone, gone != NULL && gone->nr > 0);
-	pthread_mutex_unlock(&pool->lock);
+	pthread_mutex_unlock(pool->lock);
 	free(old);
 }
 
@@ -52,12 +52,12 @@ told(struct pool *pool, uint64_t now_ns, struct pool_gone **ret_gone)
 {
 	bool lately;
 
-	pthread_mutex_lock(&pool->lock);
+	pthread_mutex_lock(pool->lock);
 	lately = pool->told_ns != 0 && now_ns < pool->told_ns + TOLD_NS;
 	if (lately && pool->gone != NULL && pool->gone->nr > 0)
 		*ret_gone = mem_dup(pool->gone, sizeof(*pool->gone) +
 						    pool->gone->nr * sizeof(pool->gone->ranks[0]));
-	pthread_mutex_unlock(&pool->lock);
+	pthread_mutex_unlock(pool->lock);
 	if (*ret_gone != NULL)
 		(*ret_gone)->now_ns = now_ns;
 	return lately;
@@ -85,9 +85,9 @@ pool_rank_gone(struct op *op, struct pool *pool, uint32_t rank)
 
 	if (!atomic_load_explicit(&pool->some_gone, memory_order_relaxed))
 		return false;
-	pthread_mutex_lock(&pool->lock);
+	pthread_mutex_lock(pool->lock);
 	is = pool_gone_has(pool->gone, rank);
-	pthread_mutex_unlock(&pool->lock);
+	pthread_mutex_unlock(pool->lock);
 	if (!is)
 		return false;
 	is = pool_find_gone(op, pool, &gone) == 0 && pool_gone_has(gone, rank);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/core/locks.h"
 #include "client/event/event.h"
 #include "client/pool/pool.h"
 #include "client/pool/pool_internal.h"
@@ -39,7 +40,6 @@ pool_unref(struct pool *pool)
 		return;
 	pool_map_put(pool->map);
 	free(pool->gone);
-	pthread_mutex_destroy(&pool->lock);
 	free(pool);
 }
 
@@ -74,9 +74,9 @@ pool_cur_map(struct pool *pool)
 {
 	struct pool_map *map;
 
-	pthread_mutex_lock(&pool->lock);
+	pthread_mutex_lock(pool->lock);
 	map = pool_map_get(pool->map);
-	pthread_mutex_unlock(&pool->lock);
+	pthread_mutex_unlock(pool->lock);
 	return map;
 }
 
@@ -90,13 +90,13 @@ pool_set_map(struct pool *pool, struct pool_map *map)
 	for (i = 0; i < pool_map_rank_nr(map); i++)
 		client_learn_rank(pool->client, pool_map_rank(map, i)->uri,
 				  pool_map_rank(map, i)->rank);
-	pthread_mutex_lock(&pool->lock);
+	pthread_mutex_lock(pool->lock);
 	if (pool->map == NULL || pool_map_version(map) > pool_map_version(pool->map)) {
 		old = pool->map;
 		pool->map = map;
 		atomic_store(&pool->map_ver, pool_map_version(map));
 	}
-	pthread_mutex_unlock(&pool->lock);
+	pthread_mutex_unlock(pool->lock);
 	pool_map_put(old);
 }
 
@@ -153,7 +153,7 @@ pool_new(struct client *client, const uint8_t *uuid, struct pool **ret_pool)
 	if (pool == NULL)
 		return -DER_NOMEM;
 	atomic_init(&pool->refs, 1);
-	pthread_mutex_init(&pool->lock, NULL);
+	pool->lock = locks_share(LOCK_POOL);
 	pool->client = client;
 	pool->life = client_life(client);
 	memcpy(pool->uuid, uuid, sizeof(uuid_t));

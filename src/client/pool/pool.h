@@ -24,7 +24,7 @@ struct pool {
 	uint32_t life;    /* client_life() at its making */
 	bool from_global; /* came by global2local: the connection is somebody else's to end */
 
-	pthread_mutex_t lock; /* map */
+	pthread_mutex_t *lock; /* shared (locks.h); map */
 	struct pool_map *map;
 	_Atomic uint32_t map_ver;
 	_Atomic uint64_t refresh_ns; /* when somebody began to fetch a newer map; 0: nobody is */
