@@ -7,20 +7,23 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include <stdio.h>
+#include <errno.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <daos.h>
 #include <daos_fs.h>
+#include <daos_fs_sys.h>
 
+#include "base/sanitize.h"
 #include "support/cluster.h"
 
 #define MIB      (1ull << 20)
 #define ok(call) assert_int_equal(call, 0)
 
-enum { PORT = 27316, CHILD_S = 30 };
+enum { PORT = 27316, CHILD_S = 30, FORK_NR = 100 };
 
 static struct cluster cluster;
 static dfs_t *dfs;
@@ -53,8 +56,8 @@ stop(void **state)
 	return 0;
 }
 
-/* fn must return 0 in a child. */
-static void
+/* The status of a child that calls fn. */
+static int
 in_child(int (*fn)(void))
 {
 	pid_t pid = fork();
@@ -67,7 +70,7 @@ in_child(int (*fn)(void))
 		      dfs_fini() != 0);
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
-	assert_int_equal(status, 0);
+	return status;
 }
 
 static int
@@ -92,7 +95,7 @@ static void
 test_readdirplus(void **state)
 {
 	ok(list_root());
-	in_child(list_root);
+	ok(in_child(list_root));
 	ok(list_root());
 }
 
@@ -140,12 +143,88 @@ test_connect(void **state)
 	close(parent_left[1]);
 }
 
+static _Atomic bool forks_over;
+static dfs_sys_t *sys;
+
+/* Each mount reserves object ids with its first directory. */
+static int
+connect_and_make(void)
+{
+	dfs_t *own;
+	int rc = dfs_connect("tank", NULL, "other", O_RDWR | O_CREAT, NULL, &own);
+
+	if (rc != 0)
+		return rc;
+	rc = dfs_mkdir(own, NULL, "dir", 0755, 0);
+	return dfs_disconnect(own) != 0 || (rc != 0 && rc != EEXIST);
+}
+
+static void *
+busy_connecting(void *arg)
+{
+	while (!atomic_load(&forks_over))
+		ok(connect_and_make());
+	return NULL;
+}
+
+/* Calls that never wait, and so are under a lock for much of their time. */
+static void *
+busy_locking(void *arg)
+{
+	daos_handle_t poh;
+	dfs_obj_t *obj;
+
+	while (!atomic_load(&forks_over)) {
+		ok(dfs_pool_get(arg, &poh));
+		ok(dfs_pool_put(arg, poh));
+		ok(dfs_lookup(arg, "/", O_RDONLY, &obj, NULL, NULL));
+		ok(dfs_release(obj));
+	}
+	return NULL;
+}
+
+static int
+busy_child(void)
+{
+	struct stat st;
+	dfs_t *base;
+
+	return connect_and_make() != 0 || dfs_sys_stat(sys, "/dir", 0, &st) != 0 ||
+	       dfs_sys2base(sys, &base) != 0 || dfs_mkdir(base, NULL, "dir", 0755, 0) != EEXIST;
+}
+
+/* Whatever other threads are in the middle of, the child can work and end. */
+static void
+test_busy(void **state)
+{
+	pthread_t connecting, locking;
+	int status = 0;
+	dfs_t *base;
+
+#if defined(WITH_ASAN) || defined(WITH_TSAN)
+	print_message("the sanitizer's own allocator may be left locked by fork()\n");
+	skip();
+#endif
+	ok(dfs_sys_connect("tank", NULL, "home", O_RDWR, 0, NULL, &sys));
+	ok(dfs_sys2base(sys, &base));
+	ok(pthread_create(&connecting, NULL, busy_connecting, NULL));
+	ok(pthread_create(&locking, NULL, busy_locking, base));
+	for (int i = 0; i < FORK_NR && status == 0; i++)
+		status = in_child(busy_child);
+	atomic_store(&forks_over, true);
+	pthread_join(connecting, NULL);
+	pthread_join(locking, NULL);
+	ok(dfs_sys_disconnect(sys));
+	ok(status);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_readdirplus),
 	    cmocka_unit_test(test_connect),
+	    cmocka_unit_test(test_busy),
 	};
 
 	return cmocka_run_group_tests(tests, start, stop);

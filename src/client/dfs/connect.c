@@ -21,10 +21,29 @@ struct dfs_connection {
 	uint32_t refs;
 };
 
-static struct {
-	pthread_mutex_t lock;
-	struct dfs_connection *first;
-} connections = {PTHREAD_MUTEX_INITIALIZER, NULL};
+/* Under DFS_LOCK_CONNECTING; changed under DFS_LOCK_MOUNTS as well, which fork() waits for. */
+static struct dfs_connection *connections;
+
+static void
+connection_link_locked(struct dfs_connection *c)
+{
+	dfs_lock(DFS_LOCK_MOUNTS);
+	c->next = connections;
+	connections = c;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+}
+
+static void
+connection_unlink_locked(struct dfs_connection *c)
+{
+	struct dfs_connection **p = &connections;
+
+	while (*p != c)
+		p = &(*p)->next;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	*p = c->next;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+}
 
 static bool
 same(const struct dfs_connection *c, const char *pool, const char *sys, const char *cont, int amode)
@@ -72,7 +91,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	struct dfs_connection *c;
 	int rc;
 
-	for (c = connections.first; c != NULL; c = c->next) {
+	for (c = connections; c != NULL; c = c->next) {
 		if (same(c, pool, sys, cont, amode)) {
 			c->refs++;
 			*ret = c;
@@ -93,8 +112,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 		free(c);
 		return rc;
 	}
-	c->next = connections.first;
-	connections.first = c;
+	connection_link_locked(c);
 	*ret = c;
 	return 0;
 }
@@ -102,20 +120,17 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 static int
 connection_put(struct dfs_connection *c)
 {
-	struct dfs_connection **p;
 	int rc = 0, rc2;
 
-	pthread_mutex_lock(&connections.lock);
+	dfs_lock(DFS_LOCK_CONNECTING);
 	if (--c->refs == 0) {
-		for (p = &connections.first; *p != c; p = &(*p)->next)
-			;
-		*p = c->next;
+		connection_unlink_locked(c);
 		rc = daos_cont_close(c->coh, NULL);
 		rc2 = daos_pool_disconnect(c->poh, NULL);
 		rc = rc != 0 ? rc : rc2;
 		free(c);
 	}
-	pthread_mutex_unlock(&connections.lock);
+	dfs_unlock(DFS_LOCK_CONNECTING);
 	return daos_der2errno(rc);
 }
 
@@ -133,9 +148,9 @@ connect_any(const char *pool, const char *sys, const char *cont, int flags, dfs_
 	    strlen(pool) > DAOS_PROP_LABEL_MAX_LEN || strlen(cont) > DAOS_PROP_LABEL_MAX_LEN ||
 	    (sys != NULL && strlen(sys) > DAOS_SYS_NAME_MAX))
 		return EINVAL;
-	pthread_mutex_lock(&connections.lock);
+	dfs_lock(DFS_LOCK_CONNECTING);
 	rc = connection_get_locked(pool, sys, cont, flags, attr, &c);
-	pthread_mutex_unlock(&connections.lock);
+	dfs_unlock(DFS_LOCK_CONNECTING);
 	if (rc != 0)
 		return rc;
 	rc = snap ? dfs_mount_snap(c->poh, c->coh, O_RDONLY, epoch, name, dfs)
@@ -297,10 +312,9 @@ dfs_global2local_all(int flags, d_iov_t glob, dfs_t **dfs)
 		free(c);
 		return rc;
 	}
-	pthread_mutex_lock(&connections.lock);
-	c->next = connections.first;
-	connections.first = c;
-	pthread_mutex_unlock(&connections.lock);
+	dfs_lock(DFS_LOCK_CONNECTING);
+	connection_link_locked(c);
+	dfs_unlock(DFS_LOCK_CONNECTING);
 	(*dfs)->conn = c;
 	return 0;
 }

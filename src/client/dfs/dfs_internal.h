@@ -6,7 +6,7 @@
  * array object with cells of one byte.
  *
  * Concurrency: a mount (struct dfs) is shared by threads; what changes in it after mounting is
- * under its lock. An open object is used by one thread at a time for changes, by any number for
+ * under a lock. An open object is used by one thread at a time for changes, by any number for
  * I/O.
  */
 #ifndef DFS_INTERNAL_H
@@ -75,7 +75,7 @@ struct dfs {
 	struct dfs_obj *root;
 	char *prefix;
 	size_t prefix_len;
-	pthread_mutex_t lock;           /* next_oid, prefix, eqs, borrowed */
+	/* Under DFS_LOCK_MOUNTS: prefix, next_oid, eqs, borrowed. */
 	daos_obj_id_t next_oid;         /* lo 0: none reserved */
 	uint64_t oid_process;           /* for whom: a child of fork() needs its own */
 	struct idle_eq eqs[DFS_EQ_MAX]; /* for readdirplus */
@@ -258,6 +258,16 @@ struct where {
 /* --- fork.c --- */
 /* A number that none of the processes has from which this one was forked; never 0. */
 uint64_t this_process(void);
+/* The locks of the library, in the order of taking. Not before daos_init(). */
+enum dfs_lock {
+	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
+	DFS_LOCK_SYS,        /* the caches of the path layers */
+	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
+	DFS_LOCK_PLACES,     /* up and name of all nodes, the places of all open objects */
+	DFS_LOCK_NR,
+};
+void dfs_lock(enum dfs_lock lock);
+void dfs_unlock(enum dfs_lock lock);
 
 /* --- obj.c --- */
 int open_flags_check(dfs_t *dfs, int flags);

@@ -4,6 +4,11 @@
  * The pid alone does not tell processes apart: a child in a new pid namespace may have that of its
  * parent, and a grandchild that of an ancestor that has ended. So forks are counted. The pid is
  * looked at too, for children made without the handlers of fork().
+ *
+ * The locks are the library's, not a mount's, so that fork() can take them: the child finds them
+ * free and what they guard whole. It does not wait for DFS_LOCK_CONNECTING, which is held as long
+ * as servers take; the child gets a new one. Handlers are registered after those of libdaos and so
+ * run before them, as they must: handles are closed under DFS_LOCK_SYS.
  */
 #include <unistd.h>
 
@@ -11,17 +16,34 @@
 
 static pthread_once_t watch_once = PTHREAD_ONCE_INIT;
 static uint32_t fork_nr; /* changes only while the process has one thread */
+static pthread_mutex_t locks[DFS_LOCK_NR] = {[0 ... DFS_LOCK_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
+
+static void
+fork_prepare(void)
+{
+	for (int i = DFS_LOCK_CONNECTING + 1; i < DFS_LOCK_NR; i++)
+		pthread_mutex_lock(&locks[i]);
+}
+
+static void
+fork_over(void)
+{
+	for (int i = DFS_LOCK_CONNECTING + 1; i < DFS_LOCK_NR; i++)
+		pthread_mutex_unlock(&locks[i]);
+}
 
 static void
 fork_child(void)
 {
 	fork_nr++;
+	pthread_mutex_init(&locks[DFS_LOCK_CONNECTING], NULL);
+	fork_over();
 }
 
 static void
 watch(void)
 {
-	pthread_atfork(NULL, NULL, fork_child);
+	pthread_atfork(fork_prepare, fork_over, fork_child);
 }
 
 uint64_t
@@ -29,4 +51,17 @@ this_process(void)
 {
 	pthread_once(&watch_once, watch);
 	return (uint64_t)fork_nr << 32 | (uint32_t)getpid();
+}
+
+void
+dfs_lock(enum dfs_lock lock)
+{
+	pthread_once(&watch_once, watch);
+	pthread_mutex_lock(&locks[lock]);
+}
+
+void
+dfs_unlock(enum dfs_lock lock)
+{
+	pthread_mutex_unlock(&locks[lock]);
 }

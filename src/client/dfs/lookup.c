@@ -250,7 +250,7 @@ dfs_lookup(dfs_t *dfs, const char *path, int flags, dfs_obj_t **obj, mode_t *mod
 	rc = open_flags_check(dfs, flags);
 	if (rc != 0)
 		return rc;
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	if (dfs->prefix != NULL) {
 		if (strncmp(path, dfs->prefix, dfs->prefix_len) != 0 ||
 		    (path[dfs->prefix_len] != '/' && path[dfs->prefix_len] != '\0'))
@@ -258,7 +258,7 @@ dfs_lookup(dfs_t *dfs, const char *path, int flags, dfs_obj_t **obj, mode_t *mod
 		else
 			path += dfs->prefix_len;
 	}
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (rc != 0)
 		return rc;
 	return lookup(dfs, dfs->root, path, flags, obj, mode, stbuf);

@@ -14,48 +14,32 @@
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 
-static struct {
-	pthread_mutex_t lock;
-	int refs; /* of dfs_init() */
-} library = {PTHREAD_MUTEX_INITIALIZER, 0};
+static _Atomic int init_nr; /* calls of dfs_init() without their dfs_fini() */
 
 int
 dfs_init(void)
 {
 	int rc = daos_init();
 
-	if (rc != 0)
-		return daos_der2errno(rc);
-	pthread_mutex_lock(&library.lock);
-	library.refs++;
-	pthread_mutex_unlock(&library.lock);
-	return 0;
+	if (rc == 0)
+		atomic_fetch_add(&init_nr, 1);
+	return daos_der2errno(rc);
 }
 
 int
 dfs_fini(void)
 {
-	bool last;
+	int nr = atomic_load(&init_nr);
 
-	pthread_mutex_lock(&library.lock);
-	last = library.refs == 0;
-	if (!last)
-		library.refs--;
-	pthread_mutex_unlock(&library.lock);
-	if (last)
-		return EINVAL;
-	return daos_der2errno(daos_fini());
+	while (nr > 0 && !atomic_compare_exchange_weak(&init_nr, &nr, nr - 1))
+		;
+	return nr == 0 ? EINVAL : daos_der2errno(daos_fini());
 }
 
 bool
 dfs_is_init(void)
 {
-	bool yes;
-
-	pthread_mutex_lock(&library.lock);
-	yes = library.refs > 0;
-	pthread_mutex_unlock(&library.lock);
-	return yes;
+	return atomic_load(&init_nr) > 0;
 }
 
 void
@@ -142,7 +126,6 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 	dfs->poh = poh;
 	dfs->coh = coh;
 	dfs->amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
-	pthread_mutex_init(&dfs->lock, NULL);
 	return dfs;
 }
 
@@ -158,7 +141,6 @@ dfs_free(dfs_t *dfs)
 		daos_eq_destroy(dfs->eqs[--dfs->eq_nr].eqh, DAOS_EQ_DESTROY_FORCE);
 	if (dfs->epoch != 0)
 		daos_cont_close(dfs->coh, NULL);
-	pthread_mutex_destroy(&dfs->lock);
 	free(dfs->prefix);
 	free(dfs);
 }
@@ -168,11 +150,11 @@ eq_take_idle(dfs_t *dfs, struct idle_eq *ret_idle)
 {
 	bool found;
 
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	found = dfs->eq_nr > 0;
 	if (found)
 		*ret_idle = dfs->eqs[--dfs->eq_nr];
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	return found;
 }
 
@@ -197,12 +179,12 @@ eq_give(dfs_t *dfs, daos_handle_t eq, bool clean)
 	struct idle_eq idle = {.eqh = eq, .process = this_process()};
 	bool kept = false;
 
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	if (clean && dfs->eq_nr < DFS_EQ_MAX) {
 		dfs->eqs[dfs->eq_nr++] = idle;
 		kept = true;
 	}
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (!kept)
 		daos_eq_destroy(eq, DAOS_EQ_DESTROY_FORCE);
 }
@@ -342,9 +324,9 @@ umount_check(dfs_t *dfs)
 {
 	bool busy;
 
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	busy = dfs->borrowed > 0;
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	return busy ? EBUSY : 0;
 }
 
@@ -375,9 +357,9 @@ dfs_query(dfs_t *dfs, dfs_attr_t *attr)
 static int
 lend(dfs_t *dfs, daos_handle_t own, daos_handle_t *ret)
 {
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	dfs->borrowed++;
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	*ret = own;
 	return 0;
 }
@@ -387,12 +369,12 @@ put_back(dfs_t *dfs, daos_handle_t own, daos_handle_t lent)
 {
 	int rc = EINVAL;
 
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	if (own.cookie == lent.cookie && dfs->borrowed > 0) {
 		dfs->borrowed--;
 		rc = 0;
 	}
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	return rc;
 }
 
@@ -438,11 +420,11 @@ dfs_set_prefix(dfs_t *dfs, const char *prefix)
 		if (copy == NULL)
 			return ENOMEM;
 	}
-	pthread_mutex_lock(&dfs->lock);
+	dfs_lock(DFS_LOCK_MOUNTS);
 	free(dfs->prefix);
 	dfs->prefix = copy;
 	dfs->prefix_len = len;
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
 	return 0;
 }
 
@@ -457,29 +439,38 @@ dfs_sync(dfs_t *dfs)
 
 /* --- ids of new objects --- */
 
-int
-oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
+/* The next id of the mount's range, which becomes lo if it has none. False: lo is 0, too. */
+static bool
+oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
 {
 	uint64_t process = this_process();
-	daos_obj_id_t oid;
-	int rc = 0;
+	bool found;
 
-	pthread_mutex_lock(&dfs->lock);
-	if (dfs->oid_process != process)
-		dfs->next_oid.lo = 0;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	if (dfs->oid_process != process || dfs->next_oid.lo == 0)
+		dfs->next_oid = (daos_obj_id_t){.lo = lo};
 	dfs->oid_process = process;
-	/* ids with lo 0 belong to the superblock and the root */
-	while (rc == 0 && dfs->next_oid.lo == 0) {
-		rc = daos_cont_alloc_oids(dfs->coh, 1, &dfs->next_oid.lo, NULL);
-		dfs->next_oid.hi = 0;
-	}
-	oid = dfs->next_oid;
-	if (rc == 0) {
+	found = dfs->next_oid.lo != 0; /* ids with lo 0 belong to the superblock and the root */
+	if (found) {
+		*ret_oid = dfs->next_oid;
 		daos_obj_oid_cycle(&dfs->next_oid);
 		if (dfs->next_oid.hi == 0)
 			dfs->next_oid.lo = 0; /* once around: a new range next time */
 	}
-	pthread_mutex_unlock(&dfs->lock);
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return found;
+}
+
+int
+oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
+{
+	daos_obj_id_t oid = {0};
+	uint64_t lo = 0;
+	int rc = 0;
+
+	/* Without the lock. Of threads that reserve at the same time all but one do so in vain. */
+	while (rc == 0 && !oid_take(dfs, lo, &oid))
+		rc = daos_cont_alloc_oids(dfs->coh, 1, &lo, NULL);
 	if (rc == 0)
 		rc = daos_obj_generate_oid(
 		    dfs->coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid, 0, 0);

@@ -10,9 +10,6 @@
 
 #include "client/dfs/dfs_internal.h"
 
-/* Of up and name of all nodes, and of the places of all open objects. */
-static pthread_mutex_t places_lock = PTHREAD_MUTEX_INITIALIZER;
-
 bool
 same_oid(daos_obj_id_t a, daos_obj_id_t b)
 {
@@ -58,10 +55,10 @@ dfs_node_place(struct dfs_node *node, char name[DFS_MAX_NAME + 1])
 {
 	struct dfs_node *up;
 
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	up = dfs_node_get(node->up);
 	snprintf(name, DFS_MAX_NAME + 1, "%s", node->name);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 	return up;
 }
 
@@ -70,10 +67,10 @@ dfs_node_is_below(const struct dfs_node *node, daos_obj_id_t oid)
 {
 	bool found = false;
 
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	for (; node != NULL && !found; node = node->up)
 		found = same_oid(node->oid, oid);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 	return found;
 }
 
@@ -83,7 +80,7 @@ node_move(struct dfs_node *node, struct dfs_node *up, const char *name)
 {
 	struct dfs_node *old, *n, *stale = NULL;
 
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	/* What was above the new place may have been in this directory when last seen, and have
 	 * been moved out by another client: that is not known any more, and no circle comes about.
 	 */
@@ -97,7 +94,7 @@ node_move(struct dfs_node *node, struct dfs_node *up, const char *name)
 	node->up = dfs_node_get(up);
 	if (name != node->name)
 		snprintf(node->name, sizeof(node->name), "%s", name);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 	dfs_node_put(old);
 	dfs_node_put(stale);
 }
@@ -105,11 +102,11 @@ node_move(struct dfs_node *node, struct dfs_node *up, const char *name)
 void
 where_get(const dfs_obj_t *obj, struct where *ret_w)
 {
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	ret_w->parent_oid = obj->parent_oid;
 	ret_w->up = dfs_node_get(obj->up);
 	snprintf(ret_w->name, sizeof(ret_w->name), "%s", obj->name);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 }
 
 /* The object's entry is elsewhere now. */
@@ -120,12 +117,12 @@ obj_place(dfs_obj_t *obj, struct dfs_node *up, daos_obj_id_t parent_oid, const c
 
 	if (obj->node != NULL)
 		node_move(obj->node, up, name);
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	old = obj->up;
 	obj->up = dfs_node_get(up);
 	obj->parent_oid = parent_oid;
 	snprintf(obj->name, sizeof(obj->name), "%s", name);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 	dfs_node_put(old);
 }
 
@@ -154,10 +151,10 @@ place_get(dfs_t *dfs, const dfs_obj_t *obj, struct place *ret_p)
 {
 	daos_obj_id_t parent;
 
-	pthread_mutex_lock(&places_lock);
+	dfs_lock(DFS_LOCK_PLACES);
 	parent = obj->parent_oid;
 	snprintf(ret_p->name, sizeof(ret_p->name), "%s", obj->name);
-	pthread_mutex_unlock(&places_lock);
+	dfs_unlock(DFS_LOCK_PLACES);
 	if (daos_obj_id_is_nil(parent) || same_oid(obj->oid, dfs->root_oid)) {
 		ret_p->dir = dfs->super_oh;
 		return 0;

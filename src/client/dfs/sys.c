@@ -30,7 +30,6 @@ struct cached_dir {
 struct dfs_sys {
 	dfs_t *dfs;
 	bool cache, locked;
-	pthread_mutex_t lock;
 	struct cached_dir *buckets[BUCKETS];
 	uint32_t nr;
 	uint64_t gen;        /* of the mount when the table was last known to be right */
@@ -49,14 +48,14 @@ static void
 sys_lock(dfs_sys_t *s)
 {
 	if (s->locked)
-		pthread_mutex_lock(&s->lock);
+		dfs_lock(DFS_LOCK_SYS);
 }
 
 static void
 sys_unlock(dfs_sys_t *s)
 {
 	if (s->locked)
-		pthread_mutex_unlock(&s->lock);
+		dfs_unlock(DFS_LOCK_SYS);
 }
 
 static uint32_t
@@ -297,7 +296,6 @@ sys_create(dfs_t *dfs, int sflags, bool own_connection, dfs_sys_t **ret)
 	s->cache = (sflags & DFS_SYS_NO_CACHE) == 0;
 	s->locked = (sflags & DFS_SYS_NO_LOCK) == 0;
 	s->own_connection = own_connection;
-	pthread_mutex_init(&s->lock, NULL);
 	*ret = s;
 	return 0;
 }
@@ -306,7 +304,6 @@ static void
 sys_free(dfs_sys_t *s)
 {
 	cache_forget(s, NULL);
-	pthread_mutex_destroy(&s->lock);
 	free(s);
 }
 
