@@ -896,10 +896,28 @@ d_log_rank_setup(int rank)
 	pthread_mutex_unlock(&log_lock);
 }
 
+static void
+fork_prepare(void)
+{
+	pthread_mutex_lock(&log_lock);
+}
+
+static void
+fork_over(void)
+{
+	pthread_mutex_unlock(&log_lock);
+}
+
+/* At loading, so that fork() takes this lock after those of the libraries that log under theirs. */
+static void __attribute__((constructor)) fork_watch(void)
+{
+	pthread_atfork(fork_prepare, fork_over, fork_over);
+}
+
 void
 d_log_disable_logging(void)
 {
-	/* For a child after fork: the lock may be held by a thread that does not exist here. */
+	/* For a child after fork, which may have been made without the handlers: no lock. */
 	d_log_xst.tag = NULL;
 	atomic_store(&lg.fd, -1);
 }

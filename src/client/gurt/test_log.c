@@ -216,6 +216,41 @@ test_fork(void **state)
 	assert_non_null(strstr(slurp(path), "child after"));
 }
 
+static _Atomic bool forks_over;
+
+/* As libdaos does for each of its lines. */
+static void *
+facility_asker(void *arg)
+{
+	while (!forks_over)
+		d_log_allocfacility("busy", "busy");
+	return NULL;
+}
+
+/* A child that keeps the parent's log finds its lock free. */
+static void
+test_fork_busy(void **state)
+{
+	pthread_t thread;
+	int status = 0;
+
+	assert_int_equal(d_log_init(), 0);
+	assert_int_equal(pthread_create(&thread, NULL, facility_asker, NULL), 0);
+	for (int i = 0; i < 20 && status == 0; i++) {
+		pid_t pid = fork();
+
+		if (pid == 0) {
+			alarm(10);
+			_exit(d_log_allocfacility("busy", "busy") < 0);
+		}
+		if (pid < 0 || waitpid(pid, &status, 0) != pid)
+			status = -1;
+	}
+	forks_over = true;
+	pthread_join(thread, NULL);
+	assert_int_equal(status, 0);
+}
+
 static void
 test_bad_file(void **state)
 {
@@ -258,6 +293,7 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_rotate, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_init_count, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_fork, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_fork_busy, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_bad_file, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_assert, setup, teardown),
 	};
