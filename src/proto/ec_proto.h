@@ -13,7 +13,9 @@
  *
  * OPC_EC_RELEASE: the stripe has parity at an epoch, on all parity members: of the records named,
  * what was held for older parity can go but for the epochs in needed[]. The reply has no body. Sent
- * to the leader of the dkey, who has parity: there may be something to be let go of.
+ * to the leader of the dkey, who has parity: there may be something to be let go of. Its reply is
+ * the first epoch, from the one named on, of parity that a snapshot has of the stripe (8 bytes; 0:
+ * none).
  *
  * OPC_EC_FOLD: the leader hands a fold to a parity member, which keeps it like any change
  * (OPC_DTX_UPDATE): data to the first extents, the others punched. With EC_GIVES_BACK it may take

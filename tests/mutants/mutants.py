@@ -423,7 +423,7 @@ MUTANTS = [
     ("damage on both sides of a later write is taken for other data", "vos/vos_repair.c",
      "if (p->given[i - p->idx])", "if (i >= lo && i < hi)", "vos_repair"),
     ("a repair passes over what is undecided", "vos/vos_repair.c",
-     "rc = vos_order_read(t->cont, &scope, UINT64_MAX, NULL);", "rc = 0; (void)scope;", "vos_model"),
+     "rc = vos_order_read(t->cont, &scope, at, NULL);", "rc = 0; (void)scope;", "vos_model"),
     ("a repair lets go of what was held", VA,
      "(t->hold & (VOS_HOLD_HIDDEN | VOS_HOLD_AS_IS)) == 0", "(t->hold & VOS_HOLD_HIDDEN) == 0", "vos_hold"),
     ("what is newer: holes count as nothing", VH,

@@ -461,8 +461,7 @@ ec_open(struct storm *st, bool copies)
 	ec->copies = copies;
 	st->stripes = copies && !st->full;
 	ec->snaps = (!st->sums || st->mild) && !st->full;
-	ec->views = st->sc.conf.seed % 3 == 1;
-	st->old = ec->views || ec->snaps;
+	ec->views = st->old = st->sc.conf.seed % 3 == 1;
 	ec->stripe = (st->shape.data_nr != 0 ? st->shape.data_nr : 2) * CELL_REC;
 	ec->bytes = 2 * ec->stripe + 3 * CELL_REC;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;

@@ -57,11 +57,12 @@ struct access {
 	uint32_t value[1500];
 };
 
-/* Some values go to the NVMe tier; of coded objects some are cut. */
+/* Some values with copies go to the NVMe tier, where they can rot; of coded objects some are cut.
+ */
 static uint32_t
 bytes_of(uint32_t i)
 {
-	return i % 8 == 7 ? 6000 : i % 5 == 0 ? 160 : 4;
+	return i % 8 == 7 || i == 2 ? 6000 : i % 5 == 0 ? 160 : 4;
 }
 
 static void
@@ -285,7 +286,6 @@ snapshots_open(struct storm *st, bool copies)
 	uint32_t clients = st->sc.conf.client_nr;
 
 	SC_CHECK(s != NULL);
-	st->old = true;
 	s->st = st;
 	s->copies = copies;
 	s->snaps = calloc(SNAPS, sizeof(*s->snaps));

@@ -84,7 +84,7 @@ struct storm {
 	bool anew;                         /* targets must be allowed to begin anew */
 	bool spoilt;                       /* its index was damaged, once */
 	bool copies;                       /* of everything */
-	bool old; /* says the workload: it has old versions kept, not all of which are repaired */
+	bool old; /* says the workload: history is kept for its transactions, and not repaired */
 	bool stripes;         /* says the workload: it has some with parity */
 	bool sums;            /* the workload's container has checksums */
 	bool full;            /* disks may be, or the pool */

@@ -56,7 +56,6 @@ struct cell {
 
 struct tobj {
 	daos_handle_t oh;
-	daos_obj_id_t oid;
 	daos_oclass_id_t oclass;
 	struct cell cells[DKEY_NR];
 };
@@ -110,7 +109,6 @@ cont_make(struct world *w, const char *label, uint32_t type, uint32_t chunk, uin
 
 		o->oclass = classes[first + i];
 		SC_RC(daos_obj_generate_oid(cl->coh, &oid, DAOS_OT_MULTI_HASHED, o->oclass, 0, 0));
-		o->oid = oid;
 		SC_RC(daos_obj_open(cl->coh, oid, DAOS_OO_RW, &o->oh, NULL));
 		for (uint32_t d = 0; d < DKEY_NR; d++) {
 			struct cell *c = &o->cells[d];
@@ -606,19 +604,6 @@ snap_free(struct world *w, struct snap *s)
 	}
 }
 
-/* Of the first object, a coded one. */
-static bool
-keeps_data(struct world *w, uint32_t node)
-{
-	uint32_t nodes[SC_ENGINES_MAX];
-	daos_key_t dkey;
-
-	d_iov_set(&dkey, (void *)"any", 3);
-	(void)sc_members(&w->sc, w->objs[0].oid, &dkey, nodes);
-	return nodes[0] != node;
-}
-
-/* Cells that only the parity of a snapshot refers to stay damaged: reads do not meet them. */
 static void
 snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 {
@@ -640,16 +625,14 @@ snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 	restart(w, node);
 	sim_run_for(w->sc.sim, 40 * SC_SEC);
 	found = stores_repairs(&w->sc).found_nr;
-	if (first != CODED)
-		SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		snap_read(w, &snaps[i]);
 	read_all(w);
 	SC_CHECK(stores_repairs(&w->sc).found_nr == found);
 	for (uint32_t other = 0; other < ENGINE_NR; other++) { /* what was repaired is right */
 		sc_stop(&w->sc, other);
-		for (uint32_t i = 0;
-		     i < SNAP_NR && (first != CODED || !keeps_data(w, node) || other == node); i++)
+		for (uint32_t i = 0; i < SNAP_NR; i++)
 			snap_read(w, &snaps[i]);
 		sc_start(&w->sc, other);
 		SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));

@@ -130,6 +130,10 @@ int co_fn ec_read(const struct ec_group *g, const struct ec_key *key, const daos
  */
 int co_fn ec_own_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		      uint64_t epoch, uint32_t rec_size, uint8_t *buf);
+/* On a member with data: damaged records of one cell that it holds for parity of this epoch,
+ * computed from the others, and right by its own checksums. */
+int co_fn ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
+		       uint64_t parity, uint32_t rec_size, uint8_t *buf);
 
 /* --- folding: ec_fold.c --- */
 

@@ -307,9 +307,27 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	return rc;
 }
 
+static int co_fn
+first_needed(const struct ec_bound *b, const struct ec_key *key, const struct ec_msg *m,
+	     uint64_t *ret_parity)
+{
+	uint64_t *needed;
+	uint32_t nr;
+	int rc =
+	    ec_needed(&b->g, key, ec_stripe_of(&b->g.l, m->recx.rx_idx), UINT64_MAX, &needed, &nr);
+
+	if (rc != 0)
+		return rc;
+	*ret_parity = 0;
+	while (nr > 0 && needed[nr - 1] >= m->epoch)
+		*ret_parity = needed[--nr];
+	free(needed);
+	return 0;
+}
+
 int co_fn
 ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
-		 uint64_t deadline_ns)
+		 uint64_t deadline_ns, uint64_t *ret_parity)
 {
 	struct ec_key key = {.dkey = &m->dkey, .akey = &m->akey};
 	struct ec_bound *b = mem_new(struct ec_bound);
@@ -326,6 +344,8 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 		else if (rc == -DER_NONEXIST)
 			rc = fold_stripe(b, &key, stripe, true);
 	}
+	if (rc == 0)
+		rc = first_needed(b, &key, m, ret_parity);
 	free(b);
 	return rc;
 }

@@ -227,28 +227,33 @@ ec_release(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint32
 }
 
 int co_fn
-ec_look_again(struct ec_svc *svc, struct cont_shard *cont, const struct vos_oid *oid,
-	      const struct ec_key *key, const daos_recx_t *recx, uint64_t deadline_ns)
+ec_look_again(struct ec_svc *svc, struct cont_shard *cont, const struct vos_damage *d,
+	      uint64_t deadline_ns, uint64_t *ret_parity)
 {
+	struct ec_key key = {.dkey = &d->dkey, .akey = &d->akey};
 	struct ec_bound *b = mem_new(struct ec_bound);
-	int rc =
-	    b == NULL ? -DER_NOMEM : ec_bind_any(svc, cont, oid->id, oid->shard, deadline_ns, b);
+	int rc = b == NULL ? -DER_NOMEM
+			   : ec_bind_any(svc, cont, d->oid.id, d->oid.shard, deadline_ns, b);
+	uint8_t reply[sizeof(uint64_t)] = {0};
 	struct dtx_group group;
+	struct codec_rd rd;
 	uint32_t leader;
 
 	if (rc == 0)
-		rc = dtx_group_of(cont, oid->id, oid->shard, &group);
+		rc = dtx_group_of(cont, d->oid.id, d->oid.shard, &group);
 	if (rc == 0 && !ec_is_parity(&b->g.l, b->g.me)) {
 		struct ec_msg m;
 
-		leader = dtx_leader_of(&group, oid->id, key->dkey->iov_buf, key->dkey->iov_len, 0);
+		leader = dtx_leader_of(&group, d->oid.id, d->dkey.iov_buf, d->dkey.iov_len, 0);
 		rc = -DER_AGAIN;
 		if (leader != PLACE_NONE && ec_is_parity(&b->g.l, leader)) {
-			m = ec_msg_of(b, leader, key, recx, 1);
-			rc = call(b, leader, OPC_EC_RELEASE, &m, NULL, 0);
+			m = ec_msg_of(b, leader, &key, &d->recx, d->epoch);
+			rc = call(b, leader, OPC_EC_RELEASE, &m, reply, sizeof(reply));
 		}
 	}
 	free(b);
+	codec_rd_init(&rd, reply, sizeof(reply));
+	*ret_parity = codec_rd_u64(&rd);
 	return rc;
 }
 
@@ -528,7 +533,7 @@ ec_agree_handle(struct rpc_in *in, void *arg)
 }
 
 static int co_fn
-release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
+release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct codec_wr *reply)
 {
 	struct vos_oid oid = {.id = m->oid, .shard = m->shard};
 	struct ec_key key = {.dkey = &m->dkey, .akey = &m->akey};
@@ -545,8 +550,11 @@ release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 		return rc;
 	rc = dtx_group_of(cont, m->oid, m->shard, &group);
 	if (rc == 0 && m->shard - group.first >= group.shape.data_nr) {
+		uint64_t parity = 0;
+
 		ec_note(svc, cont, m->oid, m->shard, &m->dkey, 0);
-		rc = ec_release_again(svc, cont, m, in->deadline_ns);
+		rc = ec_release_again(svc, cont, m, in->deadline_ns, &parity);
+		codec_wr_u64(reply, parity);
 		cont_leave(cont);
 		return rc;
 	}
@@ -562,13 +570,17 @@ static void
 ec_release_handle(struct rpc_in *in, void *arg)
 {
 	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
+	uint8_t reply[sizeof(uint64_t)];
+	struct codec_wr w;
 	struct ec_msg m;
 	int rc;
 
+	codec_wr_init_fixed(&w, reply, sizeof(reply));
 	rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
 	if (rc == 0)
-		rc = release_serve(arg, in, &m);
-	rpc_reply(in, rc, NULL, 0);
+		rc = release_serve(arg, in, &m, &w);
+	rpc_reply(in, rc, &(struct iovec){.iov_base = reply, .iov_len = w.len},
+		  rc == 0 && w.len > 0);
 	free(needed);
 }
 

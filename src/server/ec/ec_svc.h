@@ -74,9 +74,10 @@ int co_fn ec_release(struct ec_bound *b, const struct ec_key *key, uint64_t stri
 		     uint64_t epoch, const uint64_t *needed, uint32_t needed_nr);
 
 /* A data member has found something damaged that nobody reads any more: have the leader of the dkey
- * look whether it can let go of it. */
-int co_fn ec_look_again(struct ec_svc *svc, struct cont_shard *cont, const struct vos_oid *oid,
-			const struct ec_key *key, const daos_recx_t *recx, uint64_t deadline_ns);
+ * look whether it can let go of it. *ret_parity: the oldest parity of a snapshot that may refer to
+ * that version; 0: none. */
+int co_fn ec_look_again(struct ec_svc *svc, struct cont_shard *cont, const struct vos_damage *d,
+			uint64_t deadline_ns, uint64_t *ret_parity);
 
 /* --- ec_part.c: single values that are cut --- */
 
@@ -112,9 +113,9 @@ void ec_scan_again(struct ec_svc *svc, struct pool_shard *pool);
 bool ec_leads(const struct ec_bound *b, const daos_key_t *dkey);
 struct ec_msg;
 /* A data member still holds cells of a stripe for older parity, and they are damaged: perhaps it
- * was not told to let go of them. */
+ * was not told to let go of them. *ret_parity as in ec_look_again(). */
 int co_fn ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
-			   uint64_t deadline_ns);
+			   uint64_t deadline_ns, uint64_t *ret_parity);
 /* Fold what is to be folded in it. written: lately, so that data members may hold older cells also
  * of stripes that stay as they are. */
 int co_fn ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written);

@@ -17,8 +17,9 @@
  * Of an erasure-coded object small single values have copies too, parts of large ones are computed
  * from those of others. Cells of arrays are computed: those of a data member by a parity member (as
  * for a client who could not read them), parity here, from what the others have of its epoch;
- * replicas are with the data members (server/ec). Older cells that are only held for parity are not
- * made good: whoever needs them has them computed, and the next fold of the stripe lets go of them.
+ * replicas are with the data members (server/ec). Older cells that are only held for parity go with
+ * the next fold of the stripe; those that the parity of a snapshot refers to are computed from
+ * that.
  *
  * Without another copy (class S*, or all are damaged) the damage stays: reads fail with -DER_CSUM,
  * and the log names object, keys and records. It rests for a while, however often it is found: two
@@ -221,6 +222,7 @@ struct mend {
 	uint8_t *sum;
 	struct vos_update *up;
 	uint32_t lost; /* members that the one asked is to do without; 0: it has a copy */
+	bool held;     /* seen.at is that of parity */
 };
 
 /* What a good answer looks like: all of it there, in records of the right size, with checksums. */
@@ -409,8 +411,8 @@ part_drop(struct mend *m, struct vos_io *io)
 	return rc != 0 ? rc : -DER_NONEXIST;
 }
 
-/* What a parity member keeps of an array, or any one of a large single value, with what the others
- * know. told: this member takes part in every change of the value. */
+/* What a parity member keeps of an array, one with data holds, or any one keeps of a large single
+ * value, with what the others know. told: this member takes part in every change of the value. */
 static int co_fn
 mend_own(struct mend *m, bool told)
 {
@@ -454,8 +456,8 @@ mend_own(struct mend *m, bool told)
 		rc = epoch == 0 ? obj_epoch_next(m->svc, &epoch) : 0;
 	}
 	for (uint32_t i = 0; rc == 0 && !d->single && i < m->seen.nr; i++) {
-		rc = ec_own_read(&b->g, &key, &m->seen.recxs[i], epoch, (uint32_t)m->seen.rec_size,
-				 at);
+		rc = (m->held ? ec_held_read : ec_own_read)(&b->g, &key, &m->seen.recxs[i], epoch,
+							    (uint32_t)m->seen.rec_size, at);
 		at += m->seen.recxs[i].rx_nr * m->seen.rec_size;
 	}
 	if (rc == 0)
@@ -495,7 +497,7 @@ mend_from_any(struct mend *m, const struct dtx_group *group)
 		rc = obj_ec_layout(m->cont, m->it->d.oid.id, &ec);
 		if (rc != 0)
 			return rc;
-		if (m->it->d.single ? m->seen.whole != 0 : ec_is_parity(&ec, self))
+		if (m->it->d.single ? m->seen.whole != 0 : m->held || ec_is_parity(&ec, self))
 			return mend_own(m, can_give(m, &ec, self));
 		m->lost = m->it->d.single ? 0 : 1u << self;
 		rc = -DER_CSUM;
@@ -521,18 +523,6 @@ mend_from_any(struct mend *m, const struct dtx_group *group)
 	return rc == -DER_DATA_LOSS && away ? -DER_AGAIN : rc;
 }
 
-/* No read finds it. A cell of an erasure-coded object may be held all the same. */
-static void co_fn
-look_again(struct mend *m)
-{
-	const struct vos_damage *d = &m->it->d;
-	struct ec_key key = {.dkey = &d->dkey, .akey = &d->akey};
-
-	if (obj_is_ec(d->oid.id) && !d->single)
-		(void)ec_look_again(m->svc->ec, m->cont, &d->oid, &key, &d->recx,
-				    xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull);
-}
-
 /* The first parts of it that are still seen. */
 static int co_fn
 mend_parts(struct mend *m, const struct vos_damage *d)
@@ -540,11 +530,8 @@ mend_parts(struct mend *m, const struct vos_damage *d)
 	struct dtx_group *group;
 	int rc = vos_damage_look(m->vos, d, &m->seen);
 
-	if (rc == 0 && m->seen.nr == 0) {
-		if (!d->past)
-			look_again(m);
+	if (rc == 0 && m->seen.nr == 0)
 		rc = -DER_NONEXIST;
-	}
 	if (rc != 0)
 		return rc;
 	if (!dtx_redundant(m->it->d.oid.id))
@@ -566,11 +553,11 @@ mend_parts(struct mend *m, const struct vos_damage *d)
 /* What was written over it may have left very many. Those that are repaired keep their epoch, so
  * a look from the beginning would find them again. */
 static int co_fn
-mend_seen(struct mend *m, bool past)
+mend_seen(struct mend *m, uint64_t at)
 {
 	struct vos_damage left = m->it->d;
 
-	left.past = past;
+	left.at = at;
 	for (;;) {
 		const daos_recx_t *last;
 		int rc = mend_parts(m, &left);
@@ -585,19 +572,47 @@ mend_seen(struct mend *m, bool past)
 	}
 }
 
+/* A cell of an erasure-coded object may be held where no read finds it. */
+static int co_fn
+mend_held(struct mend *m, bool snapshots)
+{
+	uint64_t parity;
+	int rc = ec_look_again(m->svc->ec, m->cont, &m->it->d,
+			       xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull, &parity);
+
+	if (!snapshots || (rc == 0 && parity == 0))
+		return -DER_NONEXIST;
+	if (rc != 0)
+		return rc;
+	m->held = true;
+	return mend_seen(m, parity);
+}
+
+static int
+either(int before, int rc)
+{
+	return rc == -DER_NONEXIST ? before : rc;
+}
+
 /* The present first: it can be had from the others also when the past cannot. */
 static int co_fn
 mend_cont(struct mend *m)
 {
-	int past, rc = cont_vos(m->cont, false, &m->vos);
+	const struct vos_damage *d = &m->it->d;
+	int rc = cont_vos(m->cont, false, &m->vos);
+	bool unseen, snapshots;
 
 	if (rc != 0 || m->vos == NULL)
 		return rc != 0 ? rc : -DER_NONEXIST;
-	rc = mend_seen(m, false);
-	if (rc != 0 && rc != -DER_NONEXIST)
-		return rc;
-	past = mend_seen(m, true);
-	return past == -DER_NONEXIST ? rc : past;
+	rc = mend_seen(m, 0);
+	unseen = m->seen.nr == 0;
+	if (rc == 0 || rc == -DER_NONEXIST)
+		rc = either(rc, mend_seen(m, VOS_DAMAGE_KEPT));
+	snapshots = m->seen.at != 0;
+	if ((rc == 0 || rc == -DER_NONEXIST) && (unseen || snapshots) && obj_is_ec(d->oid.id) &&
+	    !d->single)
+		rc = either(rc, mend_held(m, snapshots));
+	return rc;
 }
 
 static int co_fn

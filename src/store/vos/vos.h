@@ -274,7 +274,7 @@ struct vos_io {
 	 * stays. -DER_NONEXIST: that version is not seen there any more; -DER_INPROGRESS: an intent
 	 * is about to change it. A part of a single value may be removed instead (iod_size 0). */
 	bool repair;
-	uint64_t repair_at; /* the kept epoch at which that version is seen; 0: the newest */
+	uint64_t repair_at; /* the epoch at which that version is seen; 0: the newest */
 	/* updates: may take what is kept for giving space back: when it is entered, more is free */
 	bool gives_back;
 	/* updates: nobody knows the bytes that belong here. Where that version is not here already,
@@ -501,16 +501,17 @@ struct vos_csum_stats {
 };
 void vos_pool_csum_stats(const struct vos_pool *pool, struct vos_csum_stats *ret_stats);
 
-/* What of a damaged value can be made good: records that a read finds in that very version. It
- * reads at the newest epoch or, with `past`, at the first kept one from the version's on, which
- * sees the most of it. */
+/* What of a damaged value can be made good: records that a read finds in that very version. */
+#define VOS_DAMAGE_KEPT UINT64_MAX
 struct vos_damage { /* as in the event */
 	struct vos_oid oid;
 	daos_key_t dkey, akey;
 	bool single;
 	daos_recx_t recx;
 	uint64_t epoch;
-	bool past;
+	/* Of the read. 0: the newest epoch. VOS_DAMAGE_KEPT: the first kept one from the version's
+	 * on, which sees the most of it. At any other it finds what is held there. */
+	uint64_t at;
 };
 enum { VOS_DAMAGE_PARTS_MAX = 16 };
 struct vos_damage_seen {

@@ -29,9 +29,10 @@ static int
 unlink_obj(struct vos_tx *t, const struct vos_oid *oid)
 {
 	uint8_t buf[VOS_OID_KEY];
-	struct btree_key key = btree_key_buf(buf, sizeof(buf));
+	struct btree_key key;
 
 	vos_oid_encode(oid, buf);
+	key = btree_key_buf(buf, sizeof(buf));
 	return btree_delete(t->tx,
 			    btree_at(t->heap, t->cont->df_off + offsetof(struct vos_cont_df, objs)),
 			    &key, NULL);

@@ -500,7 +500,8 @@ stack_push(struct vos_tx *t, struct vos_seg *seg, const struct vos_punches *p,
 	}
 	if (!top && above->op_kept & VOS_VER_PART && is_held(ver)) {
 		ver->op_kept |= VOS_VER_KEPT; /* late: the one above came first */
-	} else if (hidden && !vos_needed(t, t->ord.epoch, newer.epoch)) {
+	} else if (hidden && (t->hold & VOS_HOLD_AS_IS) == 0 &&
+		   !vos_needed(t, t->ord.epoch, newer.epoch)) {
 		vos_dropped(t, t->ord.epoch, newer.epoch);
 		return vos_ver_free(t, ver, seg->df.len);
 	}

@@ -10,8 +10,8 @@
  * here). Aggregation may have passed the epoch: that is no hindrance, since what can be read does
  * not change.
  *
- * What only reads of the past see is made good in the same way, with a kept epoch in the place of
- * the newest one.
+ * What only reads of the past see, or is held, is made good in the same way, with another epoch in
+ * the place of the newest one.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_order.h"
@@ -137,13 +137,15 @@ damage_look(struct vos_cont *cont, const struct vos_damage *d, const struct vos_
 	struct vos_ord hidden;
 	struct vos_krec k;
 	struct vos_sv sv;
-	uint64_t at = d->past ? kept_from(cont, d->epoch) : UINT64_MAX;
+	uint64_t at = d->at == VOS_DAMAGE_KEPT ? kept_from(cont, d->epoch) : d->at;
 	bool found;
 	int rc;
 
-	*out = (struct vos_damage_seen){.at = d->past ? at : 0};
-	if (at == 0)
+	*out = (struct vos_damage_seen){.at = at};
+	if (at == 0 && d->at != 0)
 		return 0;
+	if (at == 0)
+		at = UINT64_MAX;
 	rc = damage_find(cont, &d->oid, dkey, akey, at, &k, &hidden, &found);
 	if (rc != 0 || !found || d->single != (k.tag == VOS_CHILD_SV))
 		return rc;
@@ -384,8 +386,6 @@ vos_repair_check(struct vos_tx *t, const struct vos_update *up)
 
 	if (io->iod_nr != 1 || io->op_nr == 0)
 		return -DER_INVAL;
-	if (io->repair_at != 0 && kept_from(t->cont, at) != at)
-		return -DER_NONEXIST;
 	rc = vos_order_read(t->cont, &scope, at, NULL);
 	if (rc == 0)
 		rc = damage_find(t->cont, &io->oid, &up->dkey, &up->iods[0].akey, at, &k, &hidden,
