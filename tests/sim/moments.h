@@ -79,6 +79,7 @@ void scene_lossy(uint64_t seed);
 void scene_knocking(uint64_t seed);
 void scene_knocked(uint64_t seed);
 void scene_giver(uint64_t seed);
+void scene_just_started(uint64_t seed);
 void scene_garbled(uint64_t seed);
 
 /* moments_missed.c */

@@ -40,6 +40,7 @@ static const struct sc_scene scenes[] = {
     {"knocking", scene_knocking},
     {"knocked", scene_knocked},
     {"giver", scene_giver},
+    {"just-started", scene_just_started},
     {"garbled", scene_garbled},
     {"resized", scene_resized},
     {"retyped", scene_retyped},

@@ -173,6 +173,9 @@ step_run(struct engine *e, struct rpc_in *in, const Eng__SnapHoldReq *req, uint6
 	if (req->pool.len != sizeof(uuid_t) || req->cont.len != sizeof(uuid_t) || req->id == 0 ||
 	    req->epoch == UINT64_MAX)
 		return -DER_PROTO;
+	/* Until it has joined, its clocks may be behind what it wrote, and its pools not open. */
+	if (!e->snaps_complete)
+		return -DER_AGAIN;
 	s.clocks = mem_calloc(e->target_nr, sizeof(*s.clocks));
 	if (s.clocks == NULL)
 		return -DER_NOMEM;
