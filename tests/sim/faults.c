@@ -59,6 +59,18 @@ power(struct storm *st)
 		lose(st, idx);
 }
 
+/* What was sent to the engine that was meets one that is starting. */
+static void
+blink(struct storm *st)
+{
+	uint32_t idx;
+
+	if (pick(st, &idx)->engine == NULL)
+		return;
+	lose(st, idx);
+	st->restart_ns[idx] = sim_now_ns(st->sc.sim);
+}
+
 static void
 stay_away(struct storm *st, uint32_t idx)
 {
@@ -511,6 +523,8 @@ const struct fault fault_atlas[] = {
      "one engine, once, when nobody is away; it is stopped for that, and back within 2 s, perhaps "
      "beside the absence of another; not beside other faults that take somebody away, or \"flip\"",
      rot_common, FAULT_COPIES | FAULT_SUMS | FAULT_NAME | FAULT_ANEW},
+    {"blink", "any engine loses power and starts again within 10 ms, before anybody has noticed",
+     blink, 0},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
