@@ -391,7 +391,7 @@ MUTANTS = [
      "keep = hold || vos_needed(t, x.epoch, newer.epoch);", "keep = vos_needed(t, x.epoch, newer.epoch);",
      "vos_hold;ec_group"),
     ("a late version beneath one that holds is dropped", VA,
-     "if (!top && above->op_kept & VOS_VER_PART && is_held(ver))", "if (false)", "ec_group"),
+     "if (!top && !as_is && above->op_kept & VOS_VER_PART && is_held(ver))", "if (false)", "ec_group"),
     ("parts are held before any parity refers to them", VA,
      "((ver->op_kept & VOS_VER_PART) == 0 || (ver->op_kept & VOS_VER_KEPT) != 0)", "true", "vos_hold"),
     ("what parity will refer to is not held", VH,

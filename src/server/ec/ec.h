@@ -131,7 +131,7 @@ int co_fn ec_read(const struct ec_group *g, const struct ec_key *key, const daos
 int co_fn ec_own_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		      uint64_t epoch, uint32_t rec_size, uint8_t *buf);
 /* On a member with data: damaged records of one cell that it holds for parity of this epoch,
- * computed from the others, and right by its own checksums. */
+ * computed from the others. The caller must see that this parity was in force meanwhile. */
 int co_fn ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		       uint64_t parity, uint32_t rec_size, uint8_t *buf);
 

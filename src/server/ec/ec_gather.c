@@ -412,8 +412,6 @@ int co_fn
 ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 	     uint64_t parity, uint32_t rec_size, uint8_t *buf)
 {
-	struct vos_range range = {
-	    .oid = g->oid, .dkey = key->dkey, .akey = key->akey, .recx = *recx};
 	struct ec_gather x = {.g = g,
 			      .key = key,
 			      .stripe = ec_stripe_of(&g->l, recx->rx_idx),
@@ -423,15 +421,9 @@ ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx
 			      .rec_size = rec_size,
 			      .lost = 1u << g->me};
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
-	int rc;
 
 	if (x.off + x.nr > g->l.cell_rec)
 		return -DER_INVAL;
 	cells[g->me] = buf;
-	rc = ec_gather(&x, 1u << g->me, cells);
-	if (rc != 0)
-		return rc;
-	/* in the place of a second look: the snapshot may be gone, and with it the others' cells */
-	rc = vos_damage_agrees(g->vos, &range, parity, rec_size, buf);
-	return rc == -DER_CSUM ? -DER_AGAIN : rc;
+	return ec_gather(&x, 1u << g->me, cells);
 }

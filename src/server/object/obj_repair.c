@@ -411,6 +411,18 @@ part_drop(struct mend *m, struct vos_io *io)
 	return rc != 0 ? rc : -DER_NONEXIST;
 }
 
+/* What is had of the past must agree with the checksums here: the snapshot may be gone meanwhile,
+ * and then others give older cells in the place of its own. */
+static int co_fn
+proven(const struct mend *m, const daos_recx_t *recx, const uint8_t *data)
+{
+	const struct vos_damage *d = &m->it->d;
+	struct vos_range range = {.oid = d->oid, .dkey = &d->dkey, .akey = &d->akey, .recx = *recx};
+	int rc = vos_damage_agrees(m->vos, &range, m->seen.at, (uint32_t)m->seen.rec_size, data);
+
+	return rc == -DER_CSUM ? -DER_AGAIN : rc;
+}
+
 /* What a parity member keeps of an array, one with data holds, or any one keeps of a large single
  * value, with what the others know. told: this member takes part in every change of the value. */
 static int co_fn
@@ -458,6 +470,8 @@ mend_own(struct mend *m, bool told)
 	for (uint32_t i = 0; rc == 0 && !d->single && i < m->seen.nr; i++) {
 		rc = (m->held ? ec_held_read : ec_own_read)(&b->g, &key, &m->seen.recxs[i], epoch,
 							    (uint32_t)m->seen.rec_size, at);
+		if (rc == 0 && m->seen.at != 0 && d->recx.rx_idx < EC_PARITY_BIT)
+			rc = proven(m, &m->seen.recxs[i], at);
 		at += m->seen.recxs[i].rx_nr * m->seen.rec_size;
 	}
 	if (rc == 0)

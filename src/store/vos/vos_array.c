@@ -473,6 +473,8 @@ stack_push(struct vos_tx *t, struct vos_seg *seg, const struct vos_punches *p,
 	struct vos_ver_df x = seg->df.ver, *above = &seg->df.ver;
 	uint64_t newer_off = 0, off = 0; /* off 0: x is the one in the segment */
 	bool hidden, top, keep = true, hold = t->hold & VOS_HOLD_HIDDEN;
+	bool as_is =
+	    t->hold & VOS_HOLD_AS_IS; /* it takes the place and the marks of a damaged one */
 	struct vos_ord newer, after;
 	int c = 1, rc;
 
@@ -498,10 +500,9 @@ stack_push(struct vos_tx *t, struct vos_seg *seg, const struct vos_punches *p,
 		newer = vos_ver_ord(above);
 		hidden = true;
 	}
-	if (!top && above->op_kept & VOS_VER_PART && is_held(ver)) {
+	if (!top && !as_is && above->op_kept & VOS_VER_PART && is_held(ver)) {
 		ver->op_kept |= VOS_VER_KEPT; /* late: the one above came first */
-	} else if (hidden && (t->hold & VOS_HOLD_AS_IS) == 0 &&
-		   !vos_needed(t, t->ord.epoch, newer.epoch)) {
+	} else if (hidden && !as_is && !vos_needed(t, t->ord.epoch, newer.epoch)) {
 		vos_dropped(t, t->ord.epoch, newer.epoch);
 		return vos_ver_free(t, ver, seg->df.len);
 	}

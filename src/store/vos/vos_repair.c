@@ -206,7 +206,7 @@ given_part(uint64_t lo, uint64_t hi, const struct vos_ver_df *ver, void *arg)
 {
 	struct proof *p = arg;
 
-	if (vos_ord_cmp(vos_ver_ord(ver), p->ver) == 0)
+	if (vos_ord_cmp(vos_ver_ord(ver), p->ver) >= 0) /* or what a repair has put in its place */
 		memset(p->given + lo - p->idx, 1, hi - lo);
 }
 
