@@ -79,8 +79,12 @@ void scene_lossy(uint64_t seed);
 void scene_knocking(uint64_t seed);
 void scene_knocked(uint64_t seed);
 void scene_giver(uint64_t seed);
-void scene_just_started(uint64_t seed);
 void scene_garbled(uint64_t seed);
+
+/* moments_snapshot.c */
+void scene_just_started(uint64_t seed);
+void scene_ahead(uint64_t seed);
+void scene_late_data(uint64_t seed);
 
 /* moments_missed.c */
 void scene_resized(uint64_t seed);

@@ -379,36 +379,3 @@ scene_garbled(uint64_t seed)
 		SC_RC(sim_net_set_link(s->sc.sn, giver, TAKER, &sim_link_default));
 	expect_taken(s);
 }
-
-/*
- * An engine whose clock is ahead has acknowledged changes, and is asked about a snapshot when it
- * has just started again: it knows neither its pools nor its epochs yet. The snapshot has these
- * changes.
- */
-void
-scene_just_started(uint64_t seed)
-{
-	static const daos_oclass_id_t classes[] = {OC_S1};
-	struct stage *s = stage_open(seed, 4, 0, classes, 1, OBJ_MAX);
-	uint32_t node = node_of(s, 3), nodes[SC_ENGINES_MAX];
-	struct obj *o = s->objs;
-	daos_epoch_t epoch;
-	daos_handle_t th;
-	struct sc_value v;
-
-	sc_value_init(&v, NULL, 0);
-	while (sc_members(&s->sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] != node)
-		SC_CHECK(++o < s->objs + s->obj_nr);
-	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 1));
-	sim_env_skew(s->sc.nodes[node].env, 200 * SC_MS);
-	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2)); /* no other engine hears of its epoch */
-	sc_crash(&s->sc, node);
-	sc_start(&s->sc, node);
-	sc_use(&s->sc, 1);
-	SC_RC(daos_cont_create_snap(s->sc.clients[1].coh, &epoch, NULL, NULL));
-	SC_RC(put(o, 1, DAOS_TX_NONE, 0, 3));
-	SC_RC(daos_tx_open_snap(s->sc.clients[1].coh, epoch, &th, NULL));
-	expect(o, th, 2, "acknowledged before the snapshot");
-	SC_RC(daos_tx_close(th, NULL));
-	stage_close(s);
-}

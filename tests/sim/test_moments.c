@@ -41,6 +41,8 @@ static const struct sc_scene scenes[] = {
     {"knocked", scene_knocked},
     {"giver", scene_giver},
     {"just-started", scene_just_started},
+    {"ahead", scene_ahead},
+    {"late-data", scene_late_data},
     {"garbled", scene_garbled},
     {"resized", scene_resized},
     {"retyped", scene_retyped},

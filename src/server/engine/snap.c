@@ -105,6 +105,14 @@ engine_snaps_current(struct engine *e, uint64_t sent_ns, bool busy)
 
 /* --- requests --- */
 
+/* Before it has joined its clocks may be behind what it wrote, and its pools not open. And a
+ * snapshot moves the epoch ceiling, which after a restart says until when it had a lease. */
+static bool
+takes_part(struct engine *e)
+{
+	return xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns);
+}
+
 struct step {
 	const Eng__SnapHoldReq *req;
 	uint64_t deadline_ns;
@@ -173,8 +181,7 @@ step_run(struct engine *e, struct rpc_in *in, const Eng__SnapHoldReq *req, uint6
 	if (req->pool.len != sizeof(uuid_t) || req->cont.len != sizeof(uuid_t) || req->id == 0 ||
 	    req->epoch == UINT64_MAX)
 		return -DER_PROTO;
-	/* Until it has joined, its clocks may be behind what it wrote, and its pools not open. */
-	if (!e->snaps_complete)
+	if (req->step != STEP_RELEASE && !takes_part(e))
 		return -DER_AGAIN;
 	s.clocks = mem_calloc(e->target_nr, sizeof(*s.clocks));
 	if (s.clocks == NULL)
@@ -217,7 +224,7 @@ snap_set(struct rpc_in *in, void *arg)
 	if (req != NULL)
 		list = mgmt__cont_snaps__unpack(NULL, req->snaps.len, req->snaps.data);
 	if (list != NULL)
-		rc = engine_take_snaps(e, &list, 1);
+		rc = takes_part(e) ? engine_take_snaps(e, &list, 1) : -DER_AGAIN;
 	engine_reply_msg(in, rc, NULL);
 	if (list != NULL)
 		mgmt__cont_snaps__free_unpacked(list, NULL);

@@ -48,7 +48,8 @@ enum {
 	STEP_CALL_MS = 4000,
 	STEP_PAUSE_MS = 50,
 	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
-	LEASE_OVER_MS = LEASE_MS + LEASE_MS / 10, /* clocks drift */
+	/* clocks drift; and its last epochs, which may be ahead, are to be below the snapshot's */
+	LEASE_OVER_MS = LEASE_MS + LEASE_MS / 10 + HLC_AHEAD_MAX_NS / 1000000,
 };
 
 /* One that is being taken. */

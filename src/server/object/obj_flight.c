@@ -40,6 +40,11 @@ obj_flight_begin(struct obj_svc *svc, struct obj_flight *f, uint64_t *ret_epoch)
 	uint64_t epoch = hlc_now(&svc->hlc, env_real_ns(xs_env(svc->xs)));
 	int rc;
 
+	/* Its data may have been long in coming. Without a lease a snapshot may have been taken of
+	 * which this target knows nothing: a later epoch would drop what that needs. */
+	(void)xs_now_fresh_ns(svc->xs);
+	if (!svc->ops->may_serve(svc->ops_arg))
+		return -DER_AGAIN;
 	/* in the list before anything may yield: it is in the order of the epochs */
 	list_push_back(&svc->flights, &f->link);
 	rc = svc->ops->epoch_reserve(svc->ops_arg, epoch);

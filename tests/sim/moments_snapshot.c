@@ -1,0 +1,132 @@
+/* Scenes: a snapshot has what was acknowledged by an engine that is not quite there when it is taken. */
+#include <string.h>
+
+#include "moments.h"
+#include "server/engine/engine_internal.h"
+
+/* An object without copies on the last rank, which has no replica of the management service. */
+static struct obj *
+lone_open(uint64_t seed, uint32_t *ret_node)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	struct stage *s = stage_open(seed, 4, 0, classes, 1, OBJ_MAX);
+	uint32_t nodes[SC_ENGINES_MAX];
+	struct obj *o = s->objs;
+	struct sc_value v;
+
+	*ret_node = node_of(s, 3);
+	sc_value_init(&v, NULL, 0);
+	while (sc_members(&s->sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] != *ret_node)
+		SC_CHECK(++o < s->objs + s->obj_nr);
+	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 1));
+	return o;
+}
+
+static void
+cut_engine(struct stage *s, uint32_t node, bool cut)
+{
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr; i++) {
+		if (i == node)
+			continue;
+		SC_RC(sim_net_cut(s->sc.sn, i, node, cut));
+		SC_RC(sim_net_cut(s->sc.sn, node, i, cut));
+	}
+}
+
+/* Of the second client. */
+static daos_handle_t
+snapshot_take(struct stage *s)
+{
+	daos_epoch_t epoch;
+	daos_handle_t th;
+
+	sc_use(&s->sc, 1);
+	SC_RC(daos_cont_create_snap(s->sc.clients[1].coh, &epoch, NULL, NULL));
+	SC_RC(daos_tx_open_snap(s->sc.clients[1].coh, epoch, &th, NULL));
+	return th;
+}
+
+static void
+lone_close(struct obj *o, daos_handle_t th)
+{
+	SC_RC(put(o, 1, DAOS_TX_NONE, 0, 3));
+	expect(o, th, 2, "acknowledged before the snapshot");
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(o->s);
+}
+
+/* Its clock is ahead, and it is asked when it has just started again: it knows neither its pools nor
+ * its epochs yet. */
+void
+scene_just_started(uint64_t seed)
+{
+	uint32_t node;
+	struct obj *o = lone_open(seed, &node);
+
+	sim_env_skew(o->s->sc.nodes[node].env, 200 * SC_MS);
+	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2)); /* no other engine hears of its epoch */
+	sc_crash(&o->s->sc, node);
+	sc_start(&o->s->sc, node);
+	lone_close(o, snapshot_take(o->s));
+}
+
+/* Its clock is far ahead, it takes a change at the end of its lease, and is left out. */
+void
+scene_ahead(uint64_t seed)
+{
+	uint32_t node;
+	struct obj *o = lone_open(seed, &node);
+	struct sc *sc = &o->s->sc;
+	daos_handle_t th;
+
+	cut_engine(o->s, node, true);
+	sim_env_skew(sc->nodes[node].env, 900 * SC_MS);
+	sim_run_for(sc->sim, atomic_load(&sc->nodes[node].engine->lease_until_ns) - sim_now_ns(sc->sim) - 50 * SC_MS);
+	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2));
+	sc_crash(sc, node);
+	cut_engine(o->s, node, false);
+	th = snapshot_take(o->s);
+	sc_start(sc, node);
+	lone_close(o, th);
+}
+
+enum { LATE_BYTES = 1 << 20 };
+
+static void co_fn
+write_late(void *arg)
+{
+	static uint8_t bytes[LATE_BYTES];
+
+	memset(bytes, 2, sizeof(bytes));
+	SC_RC(cells_io(arg, 0, DAOS_TX_NONE, true, 0, LATE_BYTES, bytes));
+}
+
+/* The data of a change that it admitted arrive when it has been left out. */
+void
+scene_late_data(uint64_t seed)
+{
+	static uint8_t bytes[LATE_BYTES];
+	uint32_t node;
+	struct obj *o = lone_open(seed, &node);
+	struct sc *sc = &o->s->sc;
+	struct xs *xs = sc->nodes[node].engine->targets[0].xs;
+	daos_handle_t th;
+
+	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2));
+	memset(bytes, 1, sizeof(bytes));
+	SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, 0, LATE_BYTES, bytes));
+	sc_spawn(sc, 0, write_late, o);
+	sim_run_for(sc->sim, 60000); /* they are on their way */
+	sim_freeze(xs, true);
+	cut_engine(o->s, node, true);
+	sim_run_for(sc->sim, 500 * SC_MS);
+	th = snapshot_take(o->s);
+	sim_freeze(xs, false);
+	sim_run_for(sc->sim, SC_SEC);
+	cut_engine(o->s, node, false);
+	SC_CHECK(sc_join(sc, 60 * SC_SEC));
+	memset(bytes, 0, sizeof(bytes));
+	SC_RC(cells_io(o, 1, th, false, 0, LATE_BYTES, bytes));
+	SC_CHECK(bytes[0] == 1 && bytes[LATE_BYTES - 1] == 1);
+	lone_close(o, th);
+}
