@@ -1,4 +1,5 @@
-/* Scenes: a snapshot has what was acknowledged by an engine that is not quite there when it is taken. */
+/* Scenes: a snapshot has what was acknowledged by an engine that is not quite there when it is
+ * taken. */
 #include <string.h>
 
 #include "moments.h"
@@ -55,8 +56,8 @@ lone_close(struct obj *o, daos_handle_t th)
 	stage_close(o->s);
 }
 
-/* Its clock is ahead, and it is asked when it has just started again: it knows neither its pools nor
- * its epochs yet. */
+/* Its clock is ahead, and it is asked when it has just started again: it knows neither its pools
+ * nor its epochs yet. */
 void
 scene_just_started(uint64_t seed)
 {
@@ -81,7 +82,8 @@ scene_ahead(uint64_t seed)
 
 	cut_engine(o->s, node, true);
 	sim_env_skew(sc->nodes[node].env, 900 * SC_MS);
-	sim_run_for(sc->sim, atomic_load(&sc->nodes[node].engine->lease_until_ns) - sim_now_ns(sc->sim) - 50 * SC_MS);
+	sim_run_for(sc->sim, atomic_load(&sc->nodes[node].engine->lease_until_ns) -
+				 sim_now_ns(sc->sim) - 50 * SC_MS);
 	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2));
 	sc_crash(sc, node);
 	cut_engine(o->s, node, false);
