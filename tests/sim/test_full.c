@@ -202,6 +202,41 @@ scene_back(uint64_t seed)
 	world_close(w);
 }
 
+/*
+ * Snapshots fill two engines, and are destroyed while one is away. Aggregation rests until it has
+ * caught up; but the other one has room again, and so has this one for what it missed.
+ */
+static void
+scene_kept(uint64_t seed)
+{
+	enum { VALUES = 40, SNAPS = NVME_BYTES / LARGE / VALUES + 1, SWEPT_SEC = 15 };
+	struct world *w = world_open(seed);
+	uint32_t away = w->nodes[3], snap_nr = 0;
+	daos_handle_t coh = w->sc.clients[0].coh;
+	daos_handle_t oh = open_at(w, OC_RP_2G1, (uint32_t[]){w->nodes[2], away}, 2);
+	daos_epoch_t snaps[SNAPS];
+	int rc = 0;
+
+	while (rc == 0) {
+		SC_CHECK(snap_nr < SNAPS);
+		for (uint64_t n = 0; rc == 0 && n < VALUES; n++)
+			rc = put(w, oh, n, LARGE);
+		SC_RC(daos_cont_create_snap(coh, &snaps[snap_nr++], NULL, NULL));
+	}
+	SC_CHECK(rc == -DER_NOSPACE);
+	sc_crash(&w->sc, away);
+	sim_run_for(w->sc.sim, 8 * SC_SEC);
+	for (uint32_t i = 1; i < snap_nr; i++)
+		SC_RC(daos_cont_destroy_snap(coh, (daos_epoch_range_t){snaps[i], snaps[i]}, NULL));
+	sim_run_for(w->sc.sim, SWEPT_SEC * SC_SEC);
+	for (uint64_t n = VALUES; n < 2 * VALUES; n++)
+		SC_RC(put(w, oh, n, LARGE));
+	sc_start(&w->sc, away);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* An array loses its last cell, or is cut off in a hole. Then the last cell must be written: there
  * is no room for that, so it stays as it is. */
 static void
@@ -512,11 +547,10 @@ scene_viewed(uint64_t seed)
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member}, {"back", scene_back},
-    {"cut", scene_cut},       {"marks", scene_marks},
-    {"late", scene_late},     {"twice", scene_twice},
-    {"beside", scene_beside}, {"crowd", scene_crowd},
-    {"viewed", scene_viewed}, {NULL, NULL},
+    {"member", scene_member}, {"back", scene_back},   {"cut", scene_cut},
+    {"marks", scene_marks},   {"late", scene_late},   {"twice", scene_twice},
+    {"beside", scene_beside}, {"crowd", scene_crowd}, {"viewed", scene_viewed},
+    {"kept", scene_kept},     {NULL, NULL},
 };
 
 int

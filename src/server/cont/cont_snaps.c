@@ -546,6 +546,22 @@ cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t bel
 	return rc;
 }
 
+int co_fn
+cont_snaps_sweep(struct cont_shard *cont, struct vos_cont *vos, uint64_t budget_ns, bool *ret_more)
+{
+	const struct snaps *s;
+	int rc = 0;
+
+	co_mutex_lock(&cont->opening);
+	s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+	if (s != NULL && s->told != s->gen)
+		rc = cont_snaps_apply(cont->tab, cont->pool->uuid, cont->uuid, vos);
+	if (rc == 0)
+		rc = vos_sweep(vos, budget_ns, ret_more);
+	co_mutex_unlock(&cont->opening);
+	return rc;
+}
+
 /* --- ends --- */
 
 struct forget {

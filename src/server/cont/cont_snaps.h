@@ -46,6 +46,9 @@ bool cont_snaps_view_pressed(const struct cont_shard *cont);
 /* One slice of aggregation up to `below`, or as far as holds allow. */
 int co_fn cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t below,
 			       uint64_t budget_ns, bool *ret_more);
+/* One slice of dropping what snapshots, holds and views have kept and need no longer. */
+int co_fn cont_snaps_sweep(struct cont_shard *cont, struct vos_cont *vos, uint64_t budget_ns,
+			   bool *ret_more);
 
 /* --- for cont_shard.c --- */
 

@@ -9,6 +9,9 @@
  * something left to do. The pool's property `reclaim` says when it may work: lazy, while nobody
  * writes or when space becomes scarce; time, always; disabled, never. Up to an epoch that a client
  * has asked for (daos_cont_aggregate) it works whatever the property says.
+ *
+ * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
+ * young it is and whoever is away: it would never have been kept without them.
  */
 #define LOG_FACILITY "engine"
 
@@ -262,9 +265,13 @@ agg_sleep(struct target *t, uint64_t ms)
 }
 
 static bool
-pressed(uint64_t free, uint64_t total)
+pressed(const struct pool_shard *pool)
 {
-	return free < total / 100 * AGG_PRESSURE_PCT;
+	struct vos_space space;
+
+	vos_pool_space(pool->vos, &space);
+	return space.scm_free < space.scm_total / 100 * AGG_PRESSURE_PCT ||
+	       space.nvme_free < space.nvme_total / 100 * AGG_PRESSURE_PCT;
 }
 
 /* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
@@ -291,8 +298,6 @@ agg_safe(const struct target *t, const struct pool_shard *pool)
 static bool
 agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
 {
-	struct vos_space space;
-
 	*ret_later = !agg_safe(t, pool);
 	if (*ret_later)
 		return false;
@@ -304,9 +309,7 @@ agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_lat
 	default:
 		if (t->wrote_ns == 0 || xs_now_ns(t->xs) - t->wrote_ns > AGG_BUSY_MS * 1000000ull)
 			return true;
-		vos_pool_space(pool->vos, &space);
-		*ret_later = !pressed(space.scm_free, space.scm_total) &&
-			     !pressed(space.nvme_free, space.nvme_total);
+		*ret_later = !pressed(pool);
 		return !*ret_later;
 	}
 }
@@ -334,6 +337,28 @@ somebody_lacks(const struct pool_shard *pool)
 		if (pool_map_target(pool->map, i)->lacks_from != 0)
 			return true;
 	return false;
+}
+
+/* If space is scarce, drop what is kept for nobody any more; the container is entered. Returns
+ * whether to come back for that. */
+static bool co_fn
+agg_sweep(struct target *t, struct cont_shard *cont)
+{
+	struct vos_cont *vos;
+	bool more = true;
+	int rc;
+
+	if (cont->pool->settings.reclaim == DAOS_RECLAIM_DISABLED || !pressed(cont->pool))
+		return false;
+	rc = cont_vos(cont, false, &vos);
+	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
+		if (!svc_may_serve(t))
+			return true;
+		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
+		if (rc == 0 && more)
+			agg_sleep(t, AGG_PAUSE_MS);
+	}
+	return rc == -DER_NOMEM; /* aggregation meets what else is wrong, and tells of it */
 }
 
 /* Trim one container; it is entered. Returns whether it was looked at as a whole; if not,
@@ -424,6 +449,7 @@ agg_round(struct target *t, uint32_t round)
 		bool lacked = somebody_lacks(cont->pool);
 		uint64_t written_ns = cont->written_ns;
 
+		again = agg_sweep(t, cont) || again;
 		if (!agg_container(t, cont, &later))
 			again = again || later || viewed;
 		else if (!viewed && cont->written_ns == written_ns &&

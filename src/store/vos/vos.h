@@ -468,6 +468,11 @@ int co_fn vos_cont_set_keep(struct vos_cont *cont, uint64_t floor, const uint64_
  * are not: it stays below them). keep[] replaces that of vos_cont_set_keep. */
 int co_fn vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep,
 			uint32_t keep_nr, uint64_t budget_ns, bool *ret_more);
+/* Drop the versions that were kept and that floor and keep[] of vos_cont_set_keep need no longer,
+ * whatever their age: as if they had never been kept. Unlike aggregation it closes no epoch,
+ * merges nothing and leaves tombstones. Incremental in the same way; costs nothing if these have
+ * not changed since the last one, and the container stayed open. */
+int co_fn vos_sweep(struct vos_cont *cont, uint64_t budget_ns, bool *ret_more);
 
 /* --- checksums of values --- */
 /* A value that does not agree with its checksum. Pointers are valid during the call. */

@@ -1,6 +1,7 @@
 /*
  * Aggregation as its caller sees it: fixes the epoch of a pass, below intents and changes under
- * way, and runs steps of trimming (vos_trim.c) for a budget of time.
+ * way, and runs steps of trimming (vos_trim.c) for a budget of time. A sweep is a pass without an
+ * epoch.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_trim.h"
@@ -66,13 +67,25 @@ agg_start(struct vos_cont *cont, uint64_t want, const uint64_t *keep, uint32_t k
 	return 0;
 }
 
+/* At least one step. */
+static int co_fn
+steps_until(struct vos_trim *trim, uint64_t end_ns, bool *ret_more)
+{
+	struct xs *xs = trim->cont->pool->xs;
+	int rc;
+
+	while ((rc = vos_trim_step(trim, ret_more)) == 0 && *ret_more &&
+	       xs_now_fresh_ns(xs) < end_ns)
+		co_yield();
+	return rc;
+}
+
 int co_fn
 vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep, uint32_t keep_nr,
 	      uint64_t budget_ns, bool *ret_more)
 {
-	struct xs *xs = cont->pool->xs;
-	uint64_t end_ns = xs_now_fresh_ns(xs) + budget_ns;
-	bool more = true;
+	uint64_t end_ns = xs_now_fresh_ns(cont->pool->xs) + budget_ns;
+	bool more = false;
 	int rc;
 
 	rc = vos_cont_check(cont);
@@ -86,14 +99,8 @@ vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep, uint3
 	cont->refs++;
 	if (cont->agg == NULL || cont->agg->want != below || !same_keep(cont, keep, keep_nr))
 		rc = agg_start(cont, below, keep, keep_nr);
-	more = cont->agg != NULL;
-	while (rc == 0 && more) {
-		rc = vos_trim_step(cont->agg, &more);
-		if (xs_now_fresh_ns(xs) >= end_ns)
-			break;
-		if (rc == 0 && more)
-			co_yield();
-	}
+	if (rc == 0 && cont->agg != NULL)
+		rc = steps_until(cont->agg, end_ns, &more);
 	if (rc == 0 && !more && cont->agg != NULL) {
 		if (!cont->agg->incomplete)
 			rc = vos_cont_set_agg_done(cont, cont->agg->below);
@@ -104,5 +111,36 @@ vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep, uint3
 	vos_cont_close(cont);
 	if (rc == 0)
 		*ret_more = more;
+	return rc;
+}
+
+int co_fn
+vos_sweep(struct vos_cont *cont, uint64_t budget_ns, bool *ret_more)
+{
+	uint64_t end_ns = xs_now_fresh_ns(cont->pool->xs) + budget_ns;
+	int rc = vos_cont_check(cont);
+
+	*ret_more = false;
+	if (rc != 0 || (cont->swept && cont->sweep == NULL))
+		return rc;
+	if (cont->agg_running)
+		return -DER_BUSY;
+	if (cont->sweep == NULL) {
+		rc = vos_trim_create(cont, VOS_TRIM_FLOOR, 0, &cont->sweep);
+		if (rc != 0)
+			return rc;
+		cont->sweep->clean = cont->df->agg_done;
+		cont->swept = true;
+	}
+	cont->agg_running = true;
+	cont->refs++;
+	rc = steps_until(cont->sweep, end_ns, ret_more);
+	if (rc == 0 && !*ret_more) {
+		vos_trim_destroy(cont->sweep);
+		cont->sweep = NULL;
+		*ret_more = !cont->swept;
+	}
+	cont->agg_running = false;
+	vos_cont_close(cont);
 	return rc;
 }

@@ -254,6 +254,7 @@ vos_cont_close(struct vos_cont *cont)
 	heap_unpin(cont->pool->heap, cont->df_off, sizeof(*cont->df));
 	list_del(&cont->link);
 	vos_trim_destroy(cont->agg);
+	vos_trim_destroy(cont->sweep);
 	csum_fini(&cont->csum);
 	vos_intents_fini(cont);
 	vos_trim_destroy(cont->discard);
@@ -526,7 +527,7 @@ set_keep(struct vos_cont *cont, struct keep_args *a)
 	    .fn = set_keep_tx,
 	    .arg = a,
 	};
-	uint64_t *copy;
+	uint64_t floor = cont->df->floor, *copy;
 	int rc;
 
 	if (a->keep_nr > (HEAP_ALLOC_MAX - 64) / sizeof(uint64_t))
@@ -548,6 +549,8 @@ set_keep(struct vos_cont *cont, struct keep_args *a)
 		return rc;
 	}
 	/* no yield since the commit */
+	if (cont->df->floor > floor || !same_epochs(cont, a))
+		cont->swept = false;
 	free(cont->keep);
 	cont->keep = copy;
 	cont->keep_nr = a->keep_nr;

@@ -191,7 +191,9 @@ struct vos_cont {
 	uint64_t closed;      /* changes at or below are refused (vos_cont_read_floor); volatile */
 	struct vos_trim *agg; /* aggregation under way */
 	bool agg_running;
-	struct csum csum; /* len 0: values have no checksums */
+	struct vos_trim *sweep; /* under way */
+	bool swept;             /* one has begun since the open, and since less is kept */
+	struct csum csum;       /* len 0: values have no checksums */
 	uint32_t csum_chunk;
 	bool csum_verify; /* what callers give is checked when it is stored */
 	struct vos_anew anew;

@@ -228,6 +228,8 @@ do_keep(struct run *r)
 	/* what is stored stays readable, and merges, under another threshold */
 	if (r->now % 2 == 0)
 		vos_pool_set_data_thresh(r->t.pool, r->now % 4 == 0 ? 100 : VOS_THRESH_SCM);
+	for (bool more = r->now % 3 == 0; more;)
+		check_rc(vos_sweep(r->cont, 0, &more), 0);
 	return 0;
 }
 
