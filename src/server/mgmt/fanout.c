@@ -13,11 +13,19 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 
-/* One that may take minutes: an engine that is to stop does not wait for it. */
+/* One that may take minutes, or of which many may follow each other: an engine that is to stop does
+ * not wait for it. The next leader goes on with it. */
 struct long_call {
 	struct list link; /* mgmt->long_calls */
 	struct rpc_call *call;
 };
+
+static bool
+is_long(uint32_t opc)
+{
+	return opc == OPC_ENG_POOL_CREATE || opc == OPC_ENG_POOL_DESTROY ||
+	       opc == OPC_ENG_CONT_DESTROY;
+}
 
 static int co_fn
 long_call_send(struct mgmt *mgmt, struct rpc_peer *peer, struct rpc_call *call)
@@ -68,8 +76,8 @@ ms_engine_call_uri(struct mgmt *mgmt, const char *uri, uint32_t opc, const Proto
 	call.body = &iov;
 	call.body_nr = iov.iov_len != 0 ? 1 : 0;
 	call.deadline_ns = xs_now_fresh_ns(mgmt->xs) + timeout_ms * 1000000ull;
-	rc = opc == OPC_ENG_POOL_CREATE ? long_call_send(mgmt, peer, &call)
-					: rpc_call_send(mgmt->conf.ep, peer, &call);
+	rc = is_long(opc) ? long_call_send(mgmt, peer, &call)
+			  : rpc_call_send(mgmt->conf.ep, peer, &call);
 	if (rc == 0)
 		rc = call.status;
 	if (rc == 0 && rep_desc != NULL) {

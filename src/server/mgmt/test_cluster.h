@@ -77,7 +77,7 @@ struct tc_node {
 	uint32_t dead_conts;
 	uint32_t stops;
 	int fail_create; /* answer to the next creation of a pool */
-	bool hang_create;
+	bool hang_create, hang_destroy;
 	bool no_bootstrap;
 };
 
@@ -185,8 +185,11 @@ tc_on_pool_destroy(struct rpc_in *in, void *arg)
 {
 	struct tc_node *n = arg;
 	Eng__PoolDestroyReq *req = eng__pool_destroy_req__unpack(NULL, in->body_len, in->body);
-	int idx = tc_pool_idx(n, req->pool.data);
+	int idx;
 
+	while (n->hang_destroy && !n->stopping)
+		co_sleep_ns(10000000);
+	idx = tc_pool_idx(n, req->pool.data);
 	if (idx >= 0)
 		memcpy(n->pools[idx], n->pools[--n->pool_nr], 16);
 	eng__pool_destroy_req__free_unpacked(req, NULL);

@@ -350,6 +350,20 @@ body_creation(struct tc *tc)
 	while (!c.over)
 		co_sleep_ns(10000000);
 	assert_int_equal(c.rc, 0);
+
+	/* Nor when it is to remove a pool: the next leader does that. */
+	l = leader_node(tc);
+	tc->nodes[(l + 1) % 3].hang_destroy = true;
+	assert_int_equal(tc_pool_destroy(tc, "tank", false, false), 0);
+	co_sleep_ns(3000000000ull);
+	begin_ns = xs_now_fresh_ns(tc->xs);
+	tc_stop(tc, l);
+	assert_true(xs_now_fresh_ns(tc->xs) - begin_ns < 2000000000ull);
+	tc_up(tc, l);
+	tc->nodes[(l + 1) % 3].hang_destroy = false;
+	co_sleep_ns(8000000000ull);
+	assert_int_equal(tc_pool_nr(tc), 0);
+	assert_int_equal(parts(tc), 0);
 }
 
 static void
