@@ -117,6 +117,8 @@ TESTS = {
 MUTANTS = [
     ("a member keeps other bytes of the client than its leader got", "../server/object/obj_direct.c",
      "rc = -DER_MISMATCH;", "rc = 0;", "direct"),
+    ("parts of stripes are not compared with what the leader got", "../server/object/obj_ec.c",
+     "u->copies ? p->iov : NULL", "NULL", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
      "if (rc == -DER_AGAIN)", "if (rc == -DER_INVAL)", "direct"),
     ("parts of an operation do not hear of its abort", "../client/core/ctx.c",

@@ -21,7 +21,7 @@ enum {
 	WRITERS = OBJECTS + 1,
 	CELL_REC = 4096,
 	EXTENT_OFF = 100,
-	EXTENT_BYTES = 60000,
+	EXTENT_BYTES = 90000, /* with two data members each pulls its part */
 	VALUE_BYTES = 20000,
 	BYTES = EXTENT_BYTES + VALUE_BYTES,
 	BIRTH_MS = 4500,  /* from one victim to the next */

@@ -25,6 +25,7 @@ static struct sc sc;
 static uint8_t buf[BYTES]; /* as a list: the end of it first */
 static daos_obj_id_t oid;
 static uint64_t serial;
+static uint64_t offset; /* of the extent */
 
 static uint64_t
 direct_nr(void)
@@ -35,7 +36,7 @@ direct_nr(void)
 static void co_fn
 transfer(uint32_t client, uint8_t *bytes, bool update)
 {
-	daos_recx_t recx = {.rx_nr = BYTES};
+	daos_recx_t recx = {.rx_idx = offset, .rx_nr = BYTES};
 	struct sc_value v;
 	daos_handle_t oh;
 	d_iov_t iov[2];
@@ -145,16 +146,32 @@ client_cut_off(void)
 	}
 }
 
+/* What is read is the same from every copy. */
 static void
-buffer_changes(void)
+buffer_changes(daos_oclass_id_t class)
+{
+	static uint8_t first[BYTES], second[BYTES];
+
+	object_new(class);
+	write_begin(0);
+	for (uint32_t i = 0; !sc_join(&sc, SC_MS / 100); i++)
+		memcpy(buf + BYTES - FIRST_PIECE, &i, sizeof(i));
+	sim_run_for(sc.sim, SC_SEC);
+	transfer(READER, first, false);
+	for (uint32_t node = 1; node < ENGINE_NR; node++) {
+		for (uint32_t client = WRITER; client <= READER; client++)
+			SC_RC(sim_net_cut(sc.sn, SC_CLIENT_NODE + client, node, true));
+		transfer(READER, second, false);
+		SC_CHECK(memcmp(first, second, BYTES) == 0);
+		heal();
+	}
+}
+
+static void
+copies_compare(void)
 {
 	char pool[37];
 
-	object_new(OC_RP_3G1);
-	write_begin(0);
-	for (uint32_t i = 0; !sc_join(&sc, SC_MS / 100); i++)
-		memcpy(buf, &i, sizeof(i));
-	sim_run_for(sc.sim, SC_SEC);
 	stores_pool(&sc, 0, pool);
 	sc_disconnect(&sc);
 	for (uint32_t node = 0; node < ENGINE_NR; node++)
@@ -165,7 +182,7 @@ buffer_changes(void)
 static void
 run_seed(uint64_t seed)
 {
-	static const daos_oclass_id_t classes[] = {OC_RP_3G1, OC_EC_2P1G1};
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1, OC_EC_2P1G1, OC_EC_2P1G1};
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
 	struct daos_prop_entry cell = {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES};
@@ -174,7 +191,8 @@ run_seed(uint64_t seed)
 	sc_open_tank(&sc, &conf, 32 << 20, 64 << 20);
 	sim_net_revoking(sc.sn, revokes);
 	sc_connect(&sc, "tank", "direct", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &cell});
-	for (uint32_t i = 0; i < 2; i++) {
+	for (uint32_t i = 0; i < 3; i++) {
+		offset = i < 2 ? 0 : CELL_BYTES / 2 + 1; /* a whole stripe between two parts */
 		object_new(classes[i]);
 		SC_CHECK(write_whole(1, SC_SEC) == revokes);
 		if (!revokes)
@@ -182,7 +200,9 @@ run_seed(uint64_t seed)
 		member_out_of_reach();
 		client_cut_off();
 	}
-	buffer_changes();
+	buffer_changes(OC_RP_3G1);
+	buffer_changes(OC_EC_2P1G1);
+	copies_compare();
 	sc_close(&sc);
 }
 

@@ -127,8 +127,8 @@ bool rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr
 struct rpc_bulk_range {
 	uint64_t off, len;
 };
-/* Describe these ranges of a shareable bulk, which ascend, as one bulk. ret_desc->bytes is to be
- * freed. -DER_INVAL: they do not lie in it. */
+/* Describe these ranges of a shareable bulk, which do not overlap, as one bulk. ret_desc->bytes is
+ * to be freed. -DER_INVAL: they do not lie in it. */
 int rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_range *ranges,
 			uint32_t range_nr, struct rpc_bulk_desc *ret_desc);
 

@@ -319,18 +319,25 @@ rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_rang
 	struct remote_seg segs[RPC_BULK_SEG_MAX];
 	uint64_t pos = 0;
 	uint32_t nr = 0;
-	struct remote r;
+	struct remote first, r;
 
-	if (!rpc_bulk_desc_shareable(desc, range_nr) || remote_init(&r, desc) != 0)
+	if (!rpc_bulk_desc_shareable(desc, range_nr) || remote_init(&first, desc) != 0)
 		return -DER_INVAL;
+	r = first;
 	for (uint32_t i = 0; i < range_nr; i++) {
 		uint64_t off = ranges[i].off, left = ranges[i].len;
 
-		if (off < pos || off > r.total || left > r.total - off)
+		if (off > r.total || left > r.total - off)
 			return -DER_INVAL;
+		if (off < pos) {
+			r = first;
+			pos = 0;
+		}
 		remote_skip(&r, off - pos);
 		pos = off + left;
 		for (; left > 0; left -= segs[nr++].len) {
+			if (nr == RPC_BULK_SEG_MAX) /* they overlap */
+				return -DER_INVAL;
 			if (r.seg.len == 0)
 				remote_next(&r);
 			segs[nr] = r.seg;

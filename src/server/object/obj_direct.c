@@ -6,7 +6,8 @@
  * the client is, and the description of what each member needs. Copies must be equal even if a
  * program writes into its buffer meanwhile, and a new leader commits what all hold without looking
  * at it: so a member compares what it pulled with a checksum of what the leader pulled, before it
- * keeps it.
+ * keeps it. Of coded data that concerns parts of stripes and whole single values: everything else
+ * is for one member alone, and the leader has not seen it.
  *
  * A member that cannot reach the client, does not get the data soon, or gets others, keeps nothing
  * and says -DER_AGAIN. The client repeats its request as after any attempt that came to nothing,
@@ -22,7 +23,9 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/iov.h"
 #include "base/log.h"
+#include "cluster/map/ec_layout.h"
 #include "server/object/obj_internal.h"
 
 enum {
@@ -51,16 +54,53 @@ obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct o
 	       rpc_bulk_desc_shareable(&desc, range_nr);
 }
 
+/* Do other members keep the same bytes? */
+static bool
+is_copy(const struct obj_rw *m, const daos_iod_t *iod, uint32_t extent)
+{
+	if (m->members == 0)
+		return true;
+	if (iod->iod_type == DAOS_IOD_SINGLE)
+		return vos_iod_whole(iod) == 0;
+	return !(iod->iod_flags & VOS_IOD_HOLDS_NOTHING) &&
+	       iod->iod_recxs[extent].rx_idx < EC_PARITY_BIT;
+}
+
+static uint32_t
+copies_crc(const struct obj_rw *m, const struct iovec *iov, uint32_t iov_nr)
+{
+	struct iov_iter it;
+	uint32_t crc = 0;
+
+	iov_iter_init(&it, iov, (int)iov_nr);
+	for (uint32_t i = 0; i < m->iod_nr; i++) {
+		const daos_iod_t *iod = &m->iods[i];
+		bool single = iod->iod_type == DAOS_IOD_SINGLE;
+
+		for (uint32_t r = 0; r < (single ? 1 : iod->iod_nr); r++) {
+			uint64_t left = iod->iod_size * (single ? 1 : iod->iod_recxs[r].rx_nr);
+			size_t len;
+			void *buf;
+
+			for (; left > 0 && iov_iter_next(&it, left, &buf, &len); left -= len)
+				if (is_copy(m, iod, r))
+					crc = crc32c(crc, buf, len);
+		}
+	}
+	return crc;
+}
+
 struct obj_origin
-obj_direct_origin(const struct rpc_in *in, const struct iovec *same, uint32_t same_nr)
+obj_direct_origin(const struct rpc_in *in, const struct obj_rw *m, const struct iovec *same,
+		  uint32_t same_nr)
 {
 	const char *uri = rpc_peer_uri(in->peer);
 
 	return (struct obj_origin){
 	    .uri = (const uint8_t *)uri,
 	    .uri_len = strlen(uri),
-	    .compare = same_nr > 0,
-	    .crc = crc32c_iov(same, same_nr),
+	    .compare = same != NULL,
+	    .crc = same != NULL ? copies_crc(m, same, same_nr) : 0,
 	};
 }
 
@@ -96,7 +136,7 @@ obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		rc = rpc_bulk_pull_from(in, uri, &desc, iov, nr, until_ns);
 	if (rc == 0)
 		rc = vos_update_check(up);
-	if (rc == 0 && m->origin.compare && crc32c_iov(iov, nr) != m->origin.crc)
+	if (rc == 0 && m->origin.compare && copies_crc(m, iov, nr) != m->origin.crc)
 		rc = -DER_MISMATCH;
 	if (rc == 0)
 		return 0;

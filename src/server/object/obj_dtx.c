@@ -160,7 +160,7 @@ update_expose(struct update *u, const struct vos_cont *vos)
 	/* what everybody compares with the client's checksums is the same anyway */
 	vos_cont_conf_get(vos, &conf);
 	verified = conf.csum_verify && csum_len(conf.csum_type) != 0 && u->sums.bytes > 0;
-	u->origin = obj_direct_origin(u->c.in, u->iov, verified ? 0 : u->iov_nr);
+	u->origin = obj_direct_origin(u->c.in, u->m, verified ? NULL : u->iov, u->iov_nr);
 	return 0;
 }
 

@@ -6,9 +6,9 @@
  * Members that nothing of it concerns take no part, unless they lead; parity members always do.
  * dtx_lead() carries all parts through as one change at one epoch.
  *
- * Of whole stripes every byte is for one member, who pulls it from the client (obj_direct.c): the
- * leader cuts memory that it never fills, and hands on the offsets. Parts of stripes it has to keep
- * itself, and small parts cost less inside a message: such updates pass through its memory.
+ * Each member pulls its part from the client (obj_direct.c): the leader cuts memory of which it
+ * fills at most its own part, and hands on the offsets. Small parts cost less inside a message:
+ * such updates pass through its memory.
  */
 #define LOG_FACILITY "object"
 
@@ -100,29 +100,46 @@ obj_ec_update_check(const struct obj_rw *m, const struct cont_shard *cont, uint6
 	return m->inl_len != *ret_bytes ? -DER_INVAL : 0;
 }
 
-/* Of an update that has parity for all its data: in how many ranges each member's part lies at
- * most. Else 0. */
-static uint64_t
-ranges_if_whole(const struct ec_layout *l, const struct obj_rw *m)
+/* How an update spreads over the members, as far as that is known before it is cut. */
+struct spread {
+	uint64_t range_nr;   /* that one member's part lies in, at most */
+	uint64_t cell_nr;    /* with data, at most */
+	uint64_t copy_bytes; /* that all with parity keep as they are */
+};
+
+static void
+spread_extent(const struct ec_layout *l, const daos_recx_t *recx, uint64_t rec_size, bool coded,
+	      struct spread *s)
 {
-	uint64_t sum = 0;
+	uint64_t first, whole = ec_whole_stripes(l, recx, &first);
+	uint64_t rest = recx->rx_nr - whole * ec_stripe_rec(l);
 
-	for (uint32_t i = 0; (m->rw_flags & OBJ_RW_PARITY) && i < m->iod_nr; i++) {
+	s->range_nr += whole + (rest > 0 ? 2 : 0);
+	s->cell_nr += (recx->rx_idx % l->cell_rec + recx->rx_nr + l->cell_rec - 1) / l->cell_rec;
+	s->copy_bytes += (coded ? rest : recx->rx_nr) * rec_size;
+}
+
+static struct spread
+spread_of(const struct ec_layout *l, const struct obj_rw *m)
+{
+	bool coded = m->rw_flags & OBJ_RW_PARITY;
+	struct spread s = {0};
+
+	for (uint32_t i = 0; i < m->iod_nr; i++) {
 		const daos_iod_t *iod = &m->iods[i];
-		bool single = iod->iod_type == DAOS_IOD_SINGLE;
 
-		if (iod->iod_size == 0 || (single && !ec_single_cut(l, iod->iod_size)))
-			return 0;
-		sum += single;
-		for (uint32_t r = 0; !single && r < iod->iod_nr; r++) {
-			uint64_t first, nr = ec_whole_stripes(l, &iod->iod_recxs[r], &first);
+		if (iod->iod_size != 0 && iod->iod_type == DAOS_IOD_SINGLE) {
+			bool cut = coded && ec_single_cut(l, iod->iod_size);
 
-			if (nr * ec_stripe_rec(l) != iod->iod_recxs[r].rx_nr)
-				return 0;
-			sum += nr;
+			s.range_nr++;
+			s.cell_nr += cut ? l->k : 1;
+			s.copy_bytes += cut ? 0 : iod->iod_size;
+		} else if (iod->iod_size != 0) {
+			for (uint32_t r = 0; r < iod->iod_nr; r++)
+				spread_extent(l, &iod->iod_recxs[r], iod->iod_size, coded, &s);
 		}
 	}
-	return sum;
+	return s;
 }
 
 struct update {
@@ -136,7 +153,8 @@ struct update {
 	uint32_t leader; /* ourselves */
 	uint8_t *buf;    /* all data, all parity; in the request, if they came with it */
 	struct obj_sums_in sums;
-	bool direct;                                   /* buf is not filled */
+	bool direct; /* buf is not filled */
+	bool copies; /* direct: but for our own part, of which others keep some too */
 	struct rpc_bulk_desc slice[OBJ_EC_MEMBER_MAX]; /* direct: of the client's bulk */
 	struct rpc_bulk *bulk[OBJ_EC_MEMBER_MAX];
 	struct vos_update *up; /* our own part; NULL: nothing of it concerns us */
@@ -173,11 +191,11 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 		    .sum = p->sums,
 		};
 	}
-	if (u->direct) {
+	if (u->direct && p->bytes > 0) {
 		m.rw_flags |= OBJ_RW_BULK | OBJ_RW_DIRECT;
 		m.bulk = u->slice[member].bytes;
 		m.bulk_len = u->slice[member].len;
-		m.origin = obj_direct_origin(c->in, NULL, 0);
+		m.origin = obj_direct_origin(c->in, &m, u->copies ? p->iov : NULL, p->iov_nr);
 	} else if (u->bulk[member] != NULL) {
 		struct rpc_bulk_desc desc = rpc_bulk_describe(u->bulk[member]);
 
@@ -271,8 +289,13 @@ own_pull(struct update *u)
 
 	m.bulk = u->slice[u->leader].bytes;
 	m.bulk_len = u->slice[u->leader].len;
-	if (rc == 0)
+	if (rc == 0 && !u->copies)
 		rc = update_fill(u->c.in, &m, u->up, own->bytes);
+	if (rc == 0 && u->copies)
+		rc = rpc_bulk_pull(u->c.in, &u->slice[u->leader], 0, own->iov, own->iov_nr,
+				   u->c.in->deadline_ns);
+	if (rc == 0 && u->copies)
+		rc = obj_ec_part_fill(own, u->up);
 	return rc != 0 ? rc : vos_update_check(u->up);
 }
 
@@ -311,18 +334,25 @@ parts_ready(struct update *u, struct vos_cont *vos)
 
 	for (uint32_t n = 0; rc == 0 && n < u->cut.ec.k + u->cut.ec.p; n++)
 		if (n != u->leader)
-			rc = u->direct ? part_slice(u, n) : part_expose(u, n);
+			rc = u->direct && u->cut.part[n].bytes > 0 ? part_slice(u, n)
+								   : part_expose(u, n);
 	return rc;
 }
 
-static bool
-goes_direct(struct update *u, uint64_t bytes)
+/* Only a leader with parity has all that several members keep, and can make sure that it is the
+ * same on them. */
+static void
+choose_way(struct update *u, uint64_t bytes)
 {
-	uint64_t range_nr = ranges_if_whole(&u->cut.ec, u->m);
+	const struct ec_layout *l = &u->cut.ec;
+	struct spread s = spread_of(l, u->m);
+	uint64_t member_nr = (s.cell_nr < l->k ? s.cell_nr : l->k) + l->p;
 
-	return !u->cut.as_replicas && range_nr > 0 && range_nr <= OBJ_EC_PIECE_MAX &&
-	       bytes / (u->cut.ec.k + u->cut.ec.p) > OBJ_INLINE_MAX &&
-	       obj_direct_possible(u->svc, u->c.in, u->m, range_nr);
+	u->copies = s.copy_bytes > 0;
+	u->direct = !u->cut.as_replicas && (!u->copies || ec_is_parity(l, u->leader)) &&
+		    s.range_nr <= OBJ_EC_PIECE_MAX &&
+		    (bytes + s.copy_bytes * l->p) / member_nr > OBJ_INLINE_MAX &&
+		    obj_direct_possible(u->svc, u->c.in, u->m, s.range_nr);
 }
 
 /* Bring checksums into memory, and data and parity unless each member gets its own. */
@@ -335,7 +365,7 @@ update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 	struct vos_cont_conf conf;
 	int rc = 0;
 
-	u->direct = goes_direct(u, bytes);
+	choose_way(u, bytes);
 	if (bytes > 0 && (m->rw_flags & OBJ_RW_BULK) && !u->direct)
 		rc = rpc_bulk_pull(u->c.in, &desc, 0, &all, 1, u->c.in->deadline_ns);
 	vos_cont_conf_get(vos, &conf);

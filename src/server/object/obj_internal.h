@@ -129,9 +129,10 @@ int co_fn update_fill(struct rpc_in *in, const struct obj_rw *m, struct vos_upda
 /* Leader: can they, each so many ranges of the bulk at most? */
 bool obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
 			 uint32_t range_nr);
-/* What they are told. same: the bytes that they must find, if that has to be made sure. */
-struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct iovec *same,
-				    uint32_t same_nr);
+/* What one is told who gets m. same: the data of m, with the bytes that it must find where others
+ * keep them too; NULL if that need not be made sure. */
+struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct obj_rw *m,
+				    const struct iovec *same, uint32_t same_nr);
 /* How such a change ended. */
 void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
 /* Member: update_fill() of an update with an origin. -DER_AGAIN: the data have to be relayed. */
