@@ -340,10 +340,12 @@ somebody_lacks(const struct pool_shard *pool)
 }
 
 /* If space is scarce, drop what is kept for nobody any more; the container is entered. Returns
- * whether to come back for that. */
+ * whether to come back for that: with every new snapshot it begins anew, and others need their
+ * turn. */
 static bool co_fn
 agg_sweep(struct target *t, struct cont_shard *cont)
 {
+	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
 	struct vos_cont *vos;
 	bool more = true;
 	int rc;
@@ -352,7 +354,7 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 		return false;
 	rc = cont_vos(cont, false, &vos);
 	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
-		if (!svc_may_serve(t))
+		if (!svc_may_serve(t) || xs_now_ns(t->xs) >= until_ns)
 			return true;
 		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
 		if (rc == 0 && more)

@@ -132,6 +132,7 @@ vos_anew_take(struct vos_cont *cont, uint64_t changes)
 	/* no yield since the commit */
 	vos_trim_destroy(cont->agg);
 	cont->agg = NULL;
+	cont->swept = false; /* passes leave out what stands beside */
 	return heap_wait_durable(cont->pool->heap, args.lsn);
 }
 
