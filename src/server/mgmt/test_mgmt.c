@@ -286,11 +286,20 @@ parts(const struct tc *tc)
 	return nr;
 }
 
+static void co_fn
+restart_promptly(struct tc *tc, uint32_t node)
+{
+	uint64_t begin_ns = xs_now_fresh_ns(tc->xs);
+
+	tc_stop(tc, node);
+	assert_true(xs_now_fresh_ns(tc->xs) - begin_ns < 2000000000ull);
+	tc_up(tc, node);
+}
+
 static void
 body_creation(struct tc *tc)
 {
 	struct create c = {.tc = tc, .label = "tank"};
-	uint64_t begin_ns;
 	uuid_t uuid;
 	uint32_t l;
 	uint32_t i;
@@ -342,10 +351,7 @@ body_creation(struct tc *tc)
 	tc->nodes[(l + 1) % 3].hang_create = true;
 	assert_int_equal(co_spawn(tc->xs, create_run, &c), 0);
 	co_sleep_ns(500000000ull);
-	begin_ns = xs_now_fresh_ns(tc->xs);
-	tc_stop(tc, l);
-	assert_true(xs_now_fresh_ns(tc->xs) - begin_ns < 2000000000ull);
-	tc_up(tc, l);
+	restart_promptly(tc, l);
 	tc->nodes[(l + 1) % 3].hang_create = false;
 	while (!c.over)
 		co_sleep_ns(10000000);
@@ -356,10 +362,7 @@ body_creation(struct tc *tc)
 	tc->nodes[(l + 1) % 3].hang_destroy = true;
 	assert_int_equal(tc_pool_destroy(tc, "tank", false, false), 0);
 	co_sleep_ns(3000000000ull);
-	begin_ns = xs_now_fresh_ns(tc->xs);
-	tc_stop(tc, l);
-	assert_true(xs_now_fresh_ns(tc->xs) - begin_ns < 2000000000ull);
-	tc_up(tc, l);
+	restart_promptly(tc, l);
 	tc->nodes[(l + 1) % 3].hang_destroy = false;
 	co_sleep_ns(8000000000ull);
 	assert_int_equal(tc_pool_nr(tc), 0);
