@@ -29,7 +29,7 @@
 enum {
 	FAB_MSG_MAX = 49 * 1024, /* bytes of one message */
 	FAB_URI_MAX = 96,        /* with the final zero */
-	FAB_RMA_IOV_MAX = 4,     /* local segments of one RMA operation */
+	FAB_RMA_IOV_MAX = 16,    /* local segments of one RMA operation, on any network */
 	FAB_PRIV_WORDS = 36,     /* room for the implementation inside an operation */
 };
 
@@ -138,7 +138,8 @@ struct fab_ep {
 	struct xs *xs;
 	const struct fab_events *events;
 	void *arg;
-	bool revokes; /* fab_mr_close() ends the transfers that have begun, too */
+	bool revokes;         /* fab_mr_close() ends the transfers that have begun, too */
+	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	char uri[FAB_URI_MAX];
 };
 

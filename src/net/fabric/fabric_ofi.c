@@ -977,6 +977,14 @@ ep_setup(struct ofi_ep *ep, uint16_t port)
 	return rc;
 }
 
+static uint32_t
+rma_iov_max(const struct fi_info *info)
+{
+	size_t max = info->tx_attr->iov_limit;
+
+	return max == 0 ? 1 : max < FAB_RMA_IOV_MAX ? (uint32_t)max : FAB_RMA_IOV_MAX;
+}
+
 static int
 ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep)
 {
@@ -990,6 +998,7 @@ ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	ep->base.events = conf->events;
 	ep->base.arg = conf->arg;
 	ep->net = container_of(net, struct ofi_net, net);
+	ep->base.rma_iov_max = rma_iov_max(ep->net->info);
 	ep->fork_gen = fork_gen();
 	list_init(&ep->tx_small);
 	list_init(&ep->tx_large);

@@ -26,6 +26,7 @@
 #include "runtime/sim.h"
 
 #define RMA_RETRY_NS 50000000ull /* a transfer that met a cut link or a loss tries again */
+#define RMA_IOV_MAX  4 /* few, as with libfabric: more transfers that faults can come between */
 
 const struct sim_link sim_link_default = {
     .delay_min_ns = 5000,
@@ -986,6 +987,7 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	/* Closing a registration always ends its transfers here; that it is not always said keeps
 	 * both ways of the RPC layer in use. */
 	ep->base.revokes = sn->revoking_set ? sn->revoking : sim_rand_below(sn->sim, 2) == 0;
+	ep->base.rma_iov_max = RMA_IOV_MAX;
 	ep->src.fd = -1;
 	ep->src.poll = sim_poll;
 	ep->src.prepare_sleep = sim_prepare_sleep;

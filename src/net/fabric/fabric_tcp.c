@@ -107,8 +107,7 @@ tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 		return rc;
 	tcp_item_init(item, ITEM_MSG);
 	tcp_head_put(item, BLOCK_MSG, tx->len);
-	item->iov[0] = (struct iovec){.iov_base = tx->buf, .iov_len = tx->len};
-	item->iov_nr = 1;
+	item->piece = (struct iovec){.iov_base = tx->buf, .iov_len = tx->len};
 	tcp_conn_push(conn, item);
 	/* The owner has gathered already: no reason to wait. */
 	tcp_conn_flush(conn);
@@ -311,6 +310,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.events = conf->events;
 	ep->base.arg = conf->arg;
 	ep->base.revokes = true;
+	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
 	ep->fork_gen = fork_gen();
 	ep->listen_fd = -1;
 	ep->local_fd = -1;

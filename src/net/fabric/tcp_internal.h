@@ -93,13 +93,13 @@ struct tcp_item {
 	enum item_kind kind;
 	uint8_t head_len;
 	uint8_t head_off;
-	uint8_t iov_idx;
-	uint8_t iov_nr;
+	uint8_t more_nr;
 	uint8_t trail_len;
 	uint8_t trail_off;
-	bool started;       /* some of it has left */
-	uint64_t zero_left; /* zeros in place of the payload that was taken back */
-	struct iovec iov[FAB_RMA_IOV_MAX];
+	bool started;             /* some of it has left */
+	uint64_t zero_left;       /* zeros in place of the payload that was taken back */
+	struct iovec piece;       /* of the payload: what has not left of the current one */
+	const struct iovec *more; /* those behind it, in the fab_rma */
 	uint8_t head[TCP_HEAD_LONG + TCP_HELLO];
 	uint8_t trail[TCP_TRAILER];
 };

@@ -50,8 +50,8 @@ tcp_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *op)
 	p->state = RMA_QUEUED;
 	if (op->put) {
 		tcp_head_put_long(&p->item, BLOCK_WRITE, (uint32_t)len, p->id, op->key, op->addr);
-		memcpy(p->item.iov, op->iov, op->iov_nr * sizeof(op->iov[0]));
-		p->item.iov_nr = (uint8_t)op->iov_nr;
+		p->item.more = op->iov;
+		p->item.more_nr = (uint8_t)op->iov_nr;
 		p->item.trail_len = TCP_TRAILER;
 	} else {
 		tcp_head_put_long(&p->item, BLOCK_READ, TCP_WANT, p->id, op->key, op->addr);
@@ -69,12 +69,9 @@ tcp_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *op)
 static void
 item_void(struct tcp_item *item)
 {
-	uint8_t i;
-
-	for (i = item->iov_idx; i < item->iov_nr; i++)
-		item->zero_left += item->iov[i].iov_len;
-	item->iov_nr = 0;
-	item->iov_idx = 0;
+	item->zero_left += item->piece.iov_len + iov_total(item->more, item->more_nr);
+	item->piece.iov_len = 0;
+	item->more_nr = 0;
 	if (item->trail_off == 0)
 		item->trail[0] = 1;
 }
@@ -190,8 +187,7 @@ tcp_read_serve(struct tcp_conn *conn, uint64_t id, uint64_t key, uint64_t addr, 
 		tcp_head_put_long(item, BLOCK_DATA, 0, id, (uint64_t)DER_CANCELED, 0);
 	} else {
 		tcp_head_put_long(item, BLOCK_DATA, want, id, 0, 0);
-		item->iov[0] = (struct iovec){.iov_base = mr->buf + addr, .iov_len = want};
-		item->iov_nr = 1;
+		item->piece = (struct iovec){.iov_base = mr->buf + addr, .iov_len = want};
 		item->trail_len = TCP_TRAILER;
 		list_push_back(&mr->items, &item->mr_link);
 	}

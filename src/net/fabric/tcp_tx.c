@@ -70,25 +70,26 @@ tcp_conn_pollout(struct tcp_conn *conn, bool on)
 	(void)epoll_ctl(conn->ep->src.fd, EPOLL_CTL_MOD, conn->fd, &ev);
 }
 
-/* The pieces of an item that have not left; returns how many. */
+/* The pieces of an item that have not left; returns how many. Its head and payload fit in max. */
 static uint32_t
 item_gather(struct tcp_item *item, struct iovec *iov, uint32_t max)
 {
 	uint64_t zero_left = item->zero_left;
 	uint32_t nr = 0;
-	uint32_t i;
 	size_t n;
 
 	if (item->head_off < item->head_len)
 		iov[nr++] = (struct iovec){.iov_base = item->head + item->head_off,
 					   .iov_len = item->head_len - item->head_off};
-	for (i = item->iov_idx; i < item->iov_nr && nr < max; i++)
-		iov[nr++] = item->iov[i];
+	if (item->piece.iov_len > 0)
+		iov[nr++] = item->piece;
+	for (uint32_t i = 0; i < item->more_nr; i++)
+		iov[nr++] = item->more[i];
 	for (; zero_left > 0 && nr < max; zero_left -= n) {
 		n = zero_left < sizeof(zeros) ? zero_left : sizeof(zeros);
 		iov[nr++] = (struct iovec){.iov_base = (void *)zeros, .iov_len = n};
 	}
-	if (i == item->iov_nr && zero_left == 0 && item->trail_off < item->trail_len && nr < max)
+	if (zero_left == 0 && item->trail_off < item->trail_len && nr < max)
 		iov[nr++] = (struct iovec){.iov_base = item->trail + item->trail_off,
 					   .iov_len = item->trail_len - item->trail_off};
 	return nr;
@@ -98,20 +99,21 @@ item_gather(struct tcp_item *item, struct iovec *iov, uint32_t max)
 static bool
 item_advance(struct tcp_item *item, size_t *n)
 {
-	struct iovec *v;
-	size_t m;
-
 	if (*n > 0)
 		item->started = true;
 	item->head_off += (uint8_t)tcp_take(n, item->head_len - item->head_off);
-	while (item->iov_idx < item->iov_nr) {
-		v = &item->iov[item->iov_idx];
-		m = tcp_take(n, v->iov_len);
-		v->iov_base = (uint8_t *)v->iov_base + m;
-		v->iov_len -= m;
-		if (v->iov_len > 0)
+	for (;;) {
+		size_t m = tcp_take(n, item->piece.iov_len);
+
+		item->piece.iov_len -= m;
+		if (item->piece.iov_len > 0) {
+			item->piece.iov_base = (uint8_t *)item->piece.iov_base + m;
 			return false;
-		item->iov_idx++;
+		}
+		if (item->more_nr == 0)
+			break;
+		item->piece = *item->more++;
+		item->more_nr--;
 	}
 	item->zero_left -= tcp_take(n, item->zero_left);
 	if (item->zero_left > 0)

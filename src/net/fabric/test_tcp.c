@@ -253,6 +253,36 @@ test_move(void **state)
 	pair_close(&p, false);
 }
 
+/* As many pieces as may be, not in the order of memory, each more than a socket takes at once. */
+static void
+test_pieces(void **state)
+{
+	enum { NR = FAB_RMA_IOV_MAX, PIECE = SIZE / NR - 1 };
+	struct pair p;
+
+	for (int put = 0; put < 2; put++) {
+		pair_open(&p);
+		assert_int_equal(p.a.ep->rma_iov_max, NR);
+		p.op = (struct fab_rma){.put = put,
+					.iov_nr = NR,
+					.key = p.mr->key,
+					.addr = p.mr->addr,
+					.done = on_moved,
+					.arg = &p};
+		for (size_t i = 0; i < SIZE; i++)
+			p.a_mem[i] = (uint8_t)(i % 251);
+		for (size_t i = 0; i < NR; i++)
+			p.op.iov[i] = (struct iovec){p.a_mem + (NR - 1 - i) * PIECE, PIECE};
+		p.op_ended = false;
+		assert_int_equal(fab_rma(p.a.ep, p.a.peer, &p.op), 0);
+		wait_op(&p, 0);
+		for (size_t i = 0; i < NR; i++)
+			assert_memory_equal(p.a_mem + (NR - 1 - i) * PIECE, p.b_mem + i * PIECE,
+					    PIECE);
+		pair_close(&p, false);
+	}
+}
+
 /* Registrations that allow only one way. */
 static void
 test_access(void **state)
@@ -538,12 +568,12 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_move),        cmocka_unit_test(test_access),
-	    cmocka_unit_test(test_revoke),      cmocka_unit_test(test_cancel),
-	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
-	    cmocka_unit_test(test_mixed),       cmocka_unit_test(test_taken),
-	    cmocka_unit_test(test_toward),      cmocka_unit_test(test_child_holds),
-	    cmocka_unit_test(test_borrowed),
+	    cmocka_unit_test(test_move),        cmocka_unit_test(test_pieces),
+	    cmocka_unit_test(test_access),      cmocka_unit_test(test_revoke),
+	    cmocka_unit_test(test_cancel),      cmocka_unit_test(test_cancel_late),
+	    cmocka_unit_test(test_lost),        cmocka_unit_test(test_mixed),
+	    cmocka_unit_test(test_taken),       cmocka_unit_test(test_toward),
+	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_borrowed),
 	};
 
 	int rc;

@@ -401,7 +401,7 @@ op_fill(struct xfer *x, struct fab_rma *op)
 	op->done = op_done;
 	op->arg = x;
 	op->iov_nr = 0;
-	for (len = 0; len < piece && op->iov_nr < FAB_RMA_IOV_MAX; len += n) {
+	for (len = 0; len < piece && op->iov_nr < x->ep->fab->rma_iov_max; len += n) {
 		if (!iov_iter_next(&x->local, piece - len, &op->iov[op->iov_nr].iov_base, &n))
 			break;
 		op->iov[op->iov_nr++].iov_len = n;
