@@ -46,7 +46,12 @@ struct limit {
 	uint32_t size, depth, flags;
 };
 
-enum { DISK_WRITE = 1, DISK_SYNC = 2, DISK_SEQ = 4 };
+enum {
+	DISK_WRITE = 1,
+	DISK_SYNC = 2,
+	DISK_SEQ = 4,
+	DISK_ROUNDS = 8, /* all begin together, when all before them have ended */
+};
 
 static double
 clock_s(clockid_t id)
@@ -173,14 +178,15 @@ disk_loop(struct disk_job *j, double seconds, uint64_t *ret_ops)
 {
 	struct watch w = begin();
 	struct io_uring_cqe *cqe;
-	uint32_t i, in_flight = j->x->depth;
+	uint32_t in_flight = 0;
 	uint64_t ops = 0;
 	bool more = true;
 	int rc;
 
-	for (i = 0; i < in_flight; i++)
-		disk_submit(j, i);
-	while (in_flight > 0) {
+	while (more || in_flight > 0) {
+		if (in_flight == 0)
+			while (in_flight < j->x->depth)
+				disk_submit(j, in_flight++);
 		rc = io_uring_submit_and_wait(&j->ring, 1);
 		if (rc < 0 && rc != -EINTR)
 			return rc;
@@ -192,7 +198,7 @@ disk_loop(struct disk_job *j, double seconds, uint64_t *ret_ops)
 				return cqe->res < 0 ? cqe->res : -EIO;
 			io_uring_cqe_seen(&j->ring, cqe);
 			ops++;
-			if (more)
+			if (more && !(j->x->flags & DISK_ROUNDS))
 				disk_submit(j, slot);
 			else
 				in_flight--;
@@ -614,9 +620,12 @@ static const struct limit limits[] = {
      DISK_WRITE | DISK_SYNC | DISK_SEQ},
     {"disk-48k-1", "48 KiB random write, O_DSYNC, depth 1", disk_run, 48 << 10, 1,
      DISK_WRITE | DISK_SYNC},
-    {"disk-48k-2", "... depth 2", disk_run, 48 << 10, 2, DISK_WRITE | DISK_SYNC},
-    {"disk-48k-3", "... depth 3", disk_run, 48 << 10, 3, DISK_WRITE | DISK_SYNC},
-    {"disk-48k-4", "... depth 4", disk_run, 48 << 10, 4, DISK_WRITE | DISK_SYNC},
+    {"disk-48k-2", "... in rounds of 2", disk_run, 48 << 10, 2,
+     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
+    {"disk-48k-3", "... in rounds of 3", disk_run, 48 << 10, 3,
+     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
+    {"disk-48k-4", "... in rounds of 4", disk_run, 48 << 10, 4,
+     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
     {"disk-seq-read", "1 MiB sequential read, depth 8", disk_run, 1 << 20, 8, DISK_SEQ},
     {"disk-seq-write", "1 MiB sequential write, depth 8", disk_run, 1 << 20, 8,
      DISK_WRITE | DISK_SEQ},

@@ -23,6 +23,7 @@ from .table import Limit, Sample
 TURN_S = 0.03
 DEEP_TURN_S = 0.2  # 16 at a time: long enough that the end, when fewer are left, is a small part
 CELL = 131072
+WARM_S = 0.3  # of writes, for each member of a group: until its cache is full and its blocks are used again
 FOLD_S = 6  # parts of stripes are folded when they were left alone for 3 s
 
 
@@ -183,14 +184,14 @@ class Redundancy:
         add("redundancy", f"{name}: messages", turns.each("messages"), "",
             Limit("a request and an answer a member", least_messages, less=True))
 
-    def best_row(self, name, c, nr, bare_s):
+    def best_row(self, name, c, nr, bare_s, goal_ratio):
         """If further members took no processor time and no message, and each made a single write to the one disk."""
         def disk_s(members):
             return members / self.bench.rate(f"disk-48k-{members}")
 
         copies, two_cells = c.copies(False), nr / CELL
         best_s = bare_s + (1 - two_cells) * disk_s(copies) + two_cells * disk_s(copies + 1) - disk_s(1)
-        self.bench.table.add("redundancy", name, 1 / best_s, "op/s", Limit("unprotected", 1 / bare_s))
+        self.bench.table.add("redundancy", name, 1 / best_s, "op/s", Limit("the goal", goal_ratio / bare_s))
 
     def unaligned_goal(self, c, nr, bare_s):
         """The part of the unprotected rate that is to be reached."""
@@ -212,7 +213,7 @@ class Redundancy:
             goal = self.unaligned_goal(c, nr, bare_s) if c.coded and size == "47,008 B" else None
             self.class_rows(c, f"{size} write", got, goal)
             if goal:
-                self.best_row(f"{c.name} {size} write, at best on this disk", c, nr, bare_s)
+                self.best_row(f"{c.name} {size} write, at best on this disk", c, nr, bare_s, goal)
             if size == "47,008 B":  # all members share one disk
                 copies, plain = c.copies(False), got[c, "plain"]
                 self.rate_row(f"{c.name} {size} write, beside the disk", plain, f"disk: {copies} x 48 KiB at once, O_DSYNC",
@@ -232,9 +233,17 @@ class Redundancy:
             for c in PROTECTIONS:
                 self.class_rows(c, f"{phase} ({c.dirs} directory)", got, 0.5 if phase == "create" and c.name == "RP_2" else None)
 
+    def warm_up(self):
+        """Memory and blocks that are written for the first time cost up to twice as much. One target has that behind it at once;
+        without this, only wide groups would be measured with it."""
+        for (c, _), client in self.clients.items():
+            client.turn("writes-47008", WARM_S * c.members)
+        time.sleep(FOLD_S)
+
     def healthy(self):
         for size in TRANSFERS:
             self.attempt(f"{size} read as written", self.reads, size, "as written")
+        self.warm_up()
         for size in TRANSFERS:
             self.attempt(f"{size} write", self.writes, size)
             if size == "47,008 B":
