@@ -99,6 +99,7 @@ void scene_cells(uint64_t seed);
 void scene_fold(uint64_t seed);
 void scene_parity_behind(uint64_t seed);
 void scene_parity_untold(uint64_t seed);
+void scene_parity_adopted(uint64_t seed);
 void scene_fold_untold(uint64_t seed);
 void scene_view(uint64_t seed);
 void scene_old_parity(uint64_t seed);

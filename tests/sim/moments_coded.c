@@ -258,6 +258,58 @@ scene_fold_untold(uint64_t seed)
 	parity_untold(seed, true);
 }
 
+static void co_fn
+stripe_writer(void *arg)
+{
+	write_cells(arg, 2 * CELL_REC, 1);
+}
+
+/* The deaf engine gets no change, and nothing is decided. */
+static bool
+stays_open(const struct sim_net_msg *msg, void *arg)
+{
+	const struct stage *s = arg;
+
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0) ||
+	       (msg->to_node == s->deaf && sc_msg_has(msg, OPC_DTX_UPDATE, 0));
+}
+
+/* Only one of the two has got a whole stripe when they go. Those with data commit it when both are
+ * back and behind. Whichever comes first, both have it in the same form. */
+void
+scene_parity_adopted(uint64_t seed)
+{
+	for (uint32_t first = PARITY_A; first <= PARITY_B; first++) {
+		uint32_t nodes[SC_ENGINES_MAX];
+		struct stage *s = stage_2p2(seed, nodes);
+		uint64_t bad;
+
+		write_cells(s, 2 * CELL_REC, 2);
+		sim_run_for(s->sc.sim, SC_SEC);
+		s->deaf = nodes[PARITY_B];
+		sim_net_lose_if(s->sc.sn, stays_open, s);
+		sc_spawn(&s->sc, 0, stripe_writer, s);
+		sim_run_for(s->sc.sim, 100 * SC_MS);
+		sc_crash(&s->sc, nodes[first]);
+		sim_run_for(s->sc.sim, 1500 * SC_MS);
+		sc_crash(&s->sc, nodes[PARITY_A + PARITY_B - first]);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+		sc_start(&s->sc, nodes[PARITY_A]);
+		sc_start(&s->sc, nodes[PARITY_B]);
+		sim_run_for(s->sc.sim, 5 * SC_SEC);
+		sim_net_lose_if(s->sc.sn, NULL, NULL);
+		SC_CHECK(sc_join(&s->sc, 60 * SC_SEC) &&
+			 sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+		sim_run_for(s->sc.sim, 30 * SC_SEC);
+		stores_scrub(&s->sc, 1);
+		sim_run_for(s->sc.sim, 5 * SC_SEC);
+		stores_scrub(&s->sc, 0);
+		SC_CHECK(stores_compared(&s->sc, &bad) > 0 && bad == 0);
+		expect_from_parity(s, nodes, 1);
+		stage_close(s);
+	}
+}
+
 /*
  * Only the member with parity keeps history for a transaction. A stripe is written anew; the other
  * data member has the cell of a snapshot left, and not the one of the transaction's time. Nothing

@@ -32,6 +32,7 @@ static const struct sc_scene scenes[] = {
     {"fold", scene_fold},
     {"parity-behind", scene_parity_behind},
     {"parity-untold", scene_parity_untold},
+    {"parity-adopted", scene_parity_adopted},
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
