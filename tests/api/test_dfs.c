@@ -1,6 +1,6 @@
 /*
  * libdfs before real engines in the simulator: random calls, compared with this machine's own file
- * system, while messages get lost and late, and engines lose their power.
+ * system, while messages get lost, late and doubled, and engines lose their power.
  *
  * usage: test_dfs [SEED]
  */
@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -86,17 +87,62 @@ test_lossy(void **state)
 	struct sim_link link = sim_link_default;
 
 	link.loss = 0.02;
-	/*
-	 * Not doubled as well: an engine remembers the identity of what it carried out, not of what
-	 * it refused, so the late double of a creation that found the name taken (EEXIST) can make
-	 * it when the name was removed meanwhile.
-	 */
+	link.dup = 0.05;
 	link.reorder = 0.05;
 	link.reorder_ns = 2000000;
 	assert_int_equal(sim_net_set_link(cluster.sn, SIM_NODE_ANY, SIM_NODE_ANY, &link), 0);
 	model(NULL);
 	assert_int_equal(
 	    sim_net_set_link(cluster.sn, SIM_NODE_ANY, SIM_NODE_ANY, &sim_link_default), 0);
+}
+
+/* --- containers --- */
+
+/* Files get parity, but small ones copies. */
+static void
+test_hints(void **state)
+{
+	dfs_attr_t attr = {.da_props = daos_prop_alloc(2)};
+	daos_oclass_id_t class;
+	daos_handle_t coh;
+	dfs_t *dfs;
+
+	attr.da_props->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	attr.da_props->dpp_entries[0].dpe_val = DAOS_PROP_CO_REDUN_RF1;
+	attr.da_props->dpp_entries[1].dpe_type = DAOS_PROP_CO_REDUN_LVL;
+	attr.da_props->dpp_entries[1].dpe_val = DAOS_PROP_CO_REDUN_RANK;
+	assert_int_equal(dfs_cont_create_with_label(poh, "safe", &attr, NULL, &coh, &dfs), 0);
+	daos_prop_free(attr.da_props);
+	assert_int_equal(dfs_suggest_oclass(dfs, "file:single", &class), 0);
+	assert_int_equal(class, OC_RP_2G1);
+	assert_int_equal(dfs_suggest_oclass(dfs, "file:max", &class), 0);
+	assert_int_equal(class >> OC_REDUN_SHIFT, OR_RS_2P1);
+	assert_int_equal(dfs_umount(dfs), 0);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
+}
+
+static void
+test_destroy_event(void **state)
+{
+	daos_event_t ev, *done;
+	struct client *real; /* it has no agent, and is not used */
+	daos_handle_t eq;
+
+	assert_int_equal(dfs_init(), 0);
+	real = client_default();
+	client_set_default(cluster.client);
+	assert_int_equal(dfs_cont_create_with_label(poh, "brief", NULL, NULL, NULL, NULL), 0);
+	assert_int_equal(daos_eq_create(&eq), 0);
+	assert_int_equal(daos_event_init(&ev, eq, NULL), 0);
+	assert_int_equal(dfs_destroy("tank", NULL, "brief", 0, &ev), 0);
+	assert_int_equal(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done), 1);
+	assert_int_equal(ev.ev_error, 0);
+	assert_int_equal(dfs_destroy("tank", NULL, "brief", 0, &ev), ENOENT);
+	assert_int_equal(daos_event_fini(&ev), 0);
+	assert_int_equal(daos_eq_destroy(eq, 0), 0);
+	client_set_default(real);
+	assert_int_equal(dfs_fini(), 0);
+	client_set_default(cluster.client);
 }
 
 /* --- snapshots --- */
@@ -258,9 +304,9 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_power),
-	    cmocka_unit_test(test_snapshot),
-	    cmocka_unit_test(test_lossy),
+	    cmocka_unit_test(test_power),         cmocka_unit_test(test_snapshot),
+	    cmocka_unit_test(test_lossy),         cmocka_unit_test(test_hints),
+	    cmocka_unit_test(test_destroy_event),
 	};
 
 	if (argc > 1)

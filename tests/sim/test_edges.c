@@ -245,6 +245,93 @@ smaller_records(struct world *w)
 	}
 }
 
+enum { COMB_TEETH = 32000, COMB_STEP = 6 };
+
+/* Single bytes with holes between them. */
+static void
+comb_write(struct world *w, daos_handle_t array)
+{
+	enum { AT_ONCE = 125 };
+	daos_range_t ranges[AT_ONCE];
+	daos_array_iod_t iod = {.arr_nr = AT_ONCE, .arr_rgs = ranges};
+
+	for (uint32_t done = 0; done < COMB_TEETH; done += AT_ONCE) {
+		for (uint32_t i = 0; i < AT_ONCE; i++) {
+			ranges[i] = (daos_range_t){.rg_idx = (done + i) * COMB_STEP, .rg_len = 1};
+			w->buf[i] = (uint8_t)(1 + (done + i) % 200);
+		}
+		sc_value_init(&w->val, w->buf, AT_ONCE);
+		SC_RC(daos_array_write(array, DAOS_TX_NONE, &iod, &w->val.sgl, NULL));
+	}
+}
+
+/* So many that a list of them fits a message, fits only without checksums, does not fit. */
+static void
+comb_expect(struct world *w, daos_handle_t array)
+{
+	static const uint32_t teeth[] = {4000, 22000, COMB_TEETH};
+
+	for (uint32_t n = 0; n < 3; n++) {
+		daos_range_t range = {.rg_len = (teeth[n] - 1) * COMB_STEP + 1};
+		daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
+
+		memset(w->buf, UNTOUCHED, sizeof(w->buf));
+		sc_value_init(&w->val, w->buf, range.rg_len);
+		SC_RC(daos_array_read(array, DAOS_TX_NONE, &iod, &w->val.sgl, NULL));
+		for (uint32_t i = 0; i < range.rg_len; i++)
+			SC_CHECK(w->buf[i] == (i % COMB_STEP == 0 ? 1 + i / COMB_STEP % 200 : 0));
+	}
+}
+
+static daos_handle_t
+cont_summed(struct world *w, const char *label)
+{
+	const struct daos_prop_entry entries[] = {
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = 4 * BULK},
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = DAOS_PROP_CO_REDUN_RF1},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_SHA256},
+	    {.dpe_type = DAOS_PROP_CO_CSUM_CHUNK_SIZE, .dpe_val = 1024},
+	};
+	daos_prop_t *prop = daos_prop_alloc(4);
+	daos_handle_t coh;
+
+	memcpy(prop->dpp_entries, entries, sizeof(entries));
+	SC_RC(daos_cont_create_with_label(w->sc.clients[0].poh, label, prop, NULL, NULL));
+	daos_prop_free(prop);
+	SC_RC(daos_cont_open(w->sc.clients[0].poh, label, DAOS_COO_RW, &coh, NULL, NULL));
+	return coh;
+}
+
+/* Very many holes, several under each checksum; coded ones also from who has parity. */
+static void
+summed_holes(struct world *w)
+{
+	object_new(w, OC_RP_2G1);
+	for (uint32_t n = 0; n < 2; n++) {
+		daos_handle_t array, coh = cont_summed(w, n == 0 ? "copies" : "coded");
+		uint32_t nodes[SC_ENGINES_MAX];
+		daos_obj_id_t oid = {.lo = ++w->serial};
+		uint64_t first_chunk = 1;
+		daos_key_t dkey;
+
+		SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_ARRAY_BYTE,
+					    n == 0 ? OC_RP_2G1 : OC_EC_2P1G1, 0, 0));
+		SC_RC(daos_array_open_with_attr(coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1, 8 * BULK,
+						&array, NULL));
+		comb_write(w, array);
+		comb_expect(w, array);
+		d_iov_set(&dkey, &first_chunk, sizeof(first_chunk));
+		sc_members(&w->sc, oid, &dkey, nodes);
+		if (n == 1) { /* who has the first cell */
+			sc_stop(&w->sc, nodes[1]);
+			comb_expect(w, array);
+			sc_start(&w->sc, nodes[1]);
+		}
+		SC_RC(daos_array_close(array, NULL));
+		SC_RC(daos_cont_close(coh, NULL));
+	}
+}
+
 static void co_fn
 read_all(void *arg)
 {
@@ -599,6 +686,46 @@ table_unmark(struct world *w)
 	SC_RC(daos_oit_close(oit, NULL));
 }
 
+/* Every page but the last is full, also where one target has far more than its share, and where
+ * most are passed over for their markers. */
+static void
+table_pages(struct world *w)
+{
+	enum { NR = 150, PAGE = 64, EVERY = 2 };
+	static const uint32_t nodes[] = {0, 1};
+	daos_obj_id_t oids[NR], page[PAGE];
+	daos_handle_t oit;
+	d_iov_t marker;
+
+	extent_set(w, 0, 1, 1);
+	for (uint32_t i = 0; i < NR; i++) {
+		oids[i] = sc_place(&w->sc, DAOS_OT_MULTI_HASHED, OC_RP_2G1, &w->val.dkey, nodes, 2,
+				   &w->serial);
+		object_use(w, w->coh, oids[i]);
+		put(w, 0, 1, 'a');
+	}
+	d_iov_set(&marker, "seen", 4);
+	SC_RC(daos_oit_open(w->coh, snapshot(w), &oit, NULL));
+	for (uint32_t i = 1; i < NR; i += EVERY)
+		SC_RC(daos_oit_mark(oit, oids[i], &marker, NULL));
+	for (uint32_t step = 1; step <= EVERY; step++) {
+		daos_anchor_t anchor = {0};
+		uint32_t at = 0;
+
+		while (!daos_anchor_is_eof(&anchor)) {
+			uint32_t nr = PAGE;
+
+			SC_RC(step == 1 ? daos_oit_list(oit, page, &nr, &anchor, NULL)
+					: daos_oit_list_unmarked(oit, page, &nr, &anchor, NULL));
+			SC_CHECK(nr == PAGE || daos_anchor_is_eof(&anchor));
+			for (uint32_t i = 0; i < nr; i++, at += step)
+				SC_CHECK(at < NR && page[i].lo == oids[at].lo);
+		}
+		SC_CHECK(at == NR);
+	}
+	SC_RC(daos_oit_close(oit, NULL));
+}
+
 /* --- classes --- */
 
 static void
@@ -803,6 +930,7 @@ main(int argc, char **argv)
 	    {"much_room", much_room},
 	    {"large_refused", large_refused},
 	    {"smaller_records", smaller_records},
+	    {"summed_holes", summed_holes},
 	    {"lost_answer", lost_answer},
 	    {"lost_part", lost_part},
 	    {"snapshot_gone", snapshot_gone},
@@ -814,6 +942,7 @@ main(int argc, char **argv)
 	    {"table_engine_leaves", table_engine_leaves},
 	    {"table_engine_returns", table_engine_returns},
 	    {"table_unmark", table_unmark},
+	    {"table_pages", table_pages},
 	    {"most_copies", most_copies},
 	    {"hole_and_data", hole_and_data},
 	    {"shrink_at_end", shrink_at_end},
