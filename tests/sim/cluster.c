@@ -17,6 +17,7 @@
 #include "client/pool/pool.h"
 #include "cluster/map/map.h"
 #include "net/rpc/wire.h"
+#include "proto/catch_proto.h"
 #include "proto/dtx_proto.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
@@ -388,6 +389,7 @@ sc_msg_has(const struct sim_net_msg *msg, uint32_t opc, uint8_t verb)
 {
 	static struct dtx_ref refs[DTX_REFS_MAX];
 	struct dtx_resolve m;
+	struct catch_req c;
 	struct wire_frame f;
 	struct wire_pkt pkt;
 	bool known;
@@ -397,8 +399,11 @@ sc_msg_has(const struct sim_net_msg *msg, uint32_t opc, uint8_t verb)
 	while (wire_frame_next(&pkt, &f, &known) == 1) {
 		if (f.type != WIRE_REQUEST || f.opc_status != opc)
 			continue;
-		if (verb == 0 ||
-		    (dtx_resolve_decode(f.body, f.body_len, refs, &m) == 0 && m.verb == verb))
+		if (verb == 0)
+			return true;
+		if (opc == OPC_CATCH
+			? catch_req_decode(f.body, f.body_len, &c) == 0 && c.verb == verb
+			: dtx_resolve_decode(f.body, f.body_len, refs, &m) == 0 && m.verb == verb)
 			return true;
 	}
 	return false;

@@ -116,8 +116,8 @@ bool sc_wait_one_lacks(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Stripes that got parity in the background since the engines started. */
 uint64_t sc_folded_nr(const struct sc *sc);
 
-/* Is there a request of this operation in a message (sim_net_lose_if())? Of OPC_DTX_RESOLVE: of
- * this verb; 0: any. */
+/* Is there a request of this operation in a message (sim_net_lose_if())? Of OPC_DTX_RESOLVE and
+ * OPC_CATCH: of this verb; 0: any. */
 bool sc_msg_has(const struct sim_net_msg *msg, uint32_t opc, uint8_t verb);
 
 /* Run fn as a coroutine of the administrator, who has a connection to the management service. */

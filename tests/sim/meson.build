@@ -66,7 +66,7 @@ test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: 
 test('sim_moments',
   executable('test_sim_moments', 'test_moments.c', 'moments_coded.c', 'moments_damage.c', 'moments_large.c',
     'moments_memory.c', 'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_snapshot.c',
-    'moments_stage.c',
+    'moments_parity.c', 'moments_stage.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',

@@ -97,16 +97,21 @@ void scene_combed(uint64_t seed);
 /* moments_coded.c */
 void scene_cells(uint64_t seed);
 void scene_fold(uint64_t seed);
-void scene_parity_behind(uint64_t seed);
-void scene_parity_untold(uint64_t seed);
-void scene_parity_adopted(uint64_t seed);
-void scene_fold_untold(uint64_t seed);
 void scene_view(uint64_t seed);
 void scene_old_parity(uint64_t seed);
 void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
 void scene_covered_missed(uint64_t seed);
 void scene_parity_void(uint64_t seed);
+
+/* moments_parity.c */
+void scene_parity_behind(uint64_t seed);
+void scene_parity_untold(uint64_t seed);
+void scene_parity_adopted(uint64_t seed);
+void scene_fold_untold(uint64_t seed);
+void scene_parity_passed(uint64_t seed);
+void scene_fold_alone(uint64_t seed);
+void scene_parity_punched(uint64_t seed);
 
 /* moments_damage.c */
 void scene_damaged(uint64_t seed);

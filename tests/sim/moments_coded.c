@@ -1,4 +1,4 @@
-/* Scenes about stripes: folds beside transactions, members with parity that are away. */
+/* Scenes about stripes: folds beside transactions, members that are away. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -149,24 +149,6 @@ scene_fold(uint64_t seed)
 	stage_close(s);
 }
 
-/* --- both members with parity are away --- */
-
-enum { PARITY_A, PARITY_B, DATA_A, DATA_B }; /* in the order of leading */
-
-/* One object, and so many engines that the management service bears the loss of any two. */
-static struct stage *
-stage_2p2(uint64_t seed, uint32_t nodes[SC_ENGINES_MAX])
-{
-	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
-	struct stage *s = stage_open(seed, 8, 2, classes, 1, 1);
-	daos_key_t dkey;
-
-	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
-	d_iov_set(&dkey, "cells", 5);
-	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
-	return s;
-}
-
 static void
 write_cells(struct stage *s, uint32_t nr, uint8_t byte)
 {
@@ -174,140 +156,10 @@ write_cells(struct stage *s, uint32_t nr, uint8_t byte)
 	SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, 0, nr, any_cells));
 }
 
-static void
-expect_from_parity(struct stage *s, const uint32_t *nodes, uint8_t byte)
-{
-	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
-	sim_run_for(s->sc.sim, 30 * SC_SEC); /* what is to be folded */
-	sc_stop(&s->sc, nodes[DATA_A]);
-	sc_stop(&s->sc, nodes[DATA_B]);
-	sim_run_for(s->sc.sim, 10 * SC_SEC);
-	memset(any_cells, 0, sizeof(any_cells));
-	SC_RC(cells_io(&s->objs[0], 1, DAOS_TX_NONE, false, 0, 2 * CELL_REC, any_cells));
-	for (uint32_t i = 0; i < sizeof(any_cells); i++)
-		SC_CHECK(any_cells[i] == byte);
-}
-
-/* A whole stripe is written while one is back and waits for the other, who went after it. In the
- * end the two alone have it. */
-void
-scene_parity_behind(uint64_t seed)
-{
-	uint32_t nodes[SC_ENGINES_MAX];
-	struct stage *s = stage_2p2(seed, nodes);
-
-	for (uint32_t m = PARITY_A; m <= PARITY_B; m++) {
-		sc_crash(&s->sc, nodes[m]);
-		sim_run_for(s->sc.sim, 10 * SC_SEC);
-	}
-	sc_start(&s->sc, nodes[PARITY_A]);
-	sim_run_for(s->sc.sim, 5 * SC_SEC);
-	write_cells(s, 2 * CELL_REC, 1);
-	sc_start(&s->sc, nodes[PARITY_B]);
-	expect_from_parity(s, nodes, 1);
-	stage_close(s);
-}
-
 static bool
 has_folded(void *arg)
 {
 	return sc_folded_nr(arg) > 0;
-}
-
-/* The leader has entered parity, of a whole stripe or of a fold, and the other one holds it,
- * untold, when they go in this order. */
-static void
-parity_untold(uint64_t seed, bool fold)
-{
-	uint32_t nodes[SC_ENGINES_MAX];
-	struct stage *s = stage_2p2(seed, nodes);
-
-	if (fold) {
-		write_cells(s, CELL_REC, 1);
-		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, CELL_REC, CELL_REC, any_cells));
-		sim_run_for(s->sc.sim, SC_SEC);
-	}
-	s->deaf = nodes[PARITY_B];
-	sim_net_lose_if(s->sc.sn, untold, s);
-	if (fold)
-		SC_RC(sim_run_until(s->sc.sim, has_folded, &s->sc,
-				    sim_now_ns(s->sc.sim) + 20 * SC_SEC));
-	else
-		write_cells(s, 2 * CELL_REC, 1);
-	sim_run_for(s->sc.sim, 200 * SC_MS);
-	sc_crash(&s->sc, nodes[PARITY_A]);
-	sim_run_for(s->sc.sim, 1500 * SC_MS);
-	sc_crash(&s->sc, nodes[PARITY_B]);
-	sim_net_lose_if(s->sc.sn, NULL, NULL);
-	sim_run_for(s->sc.sim, 15 * SC_SEC);
-	sc_start(&s->sc, nodes[PARITY_A]);
-	sc_start(&s->sc, nodes[PARITY_B]);
-	expect_from_parity(s, nodes, 1);
-	stage_close(s);
-}
-
-void
-scene_parity_untold(uint64_t seed)
-{
-	parity_untold(seed, false);
-}
-
-void
-scene_fold_untold(uint64_t seed)
-{
-	parity_untold(seed, true);
-}
-
-static void co_fn
-stripe_writer(void *arg)
-{
-	write_cells(arg, 2 * CELL_REC, 1);
-}
-
-/* The deaf engine gets no change, and nothing is decided. */
-static bool
-stays_open(const struct sim_net_msg *msg, void *arg)
-{
-	const struct stage *s = arg;
-
-	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0) ||
-	       (msg->to_node == s->deaf && sc_msg_has(msg, OPC_DTX_UPDATE, 0));
-}
-
-/* Only one of the two has got a whole stripe when they go. Those with data commit it when both are
- * back and behind. Whichever comes first, both have it in the same form. */
-void
-scene_parity_adopted(uint64_t seed)
-{
-	for (uint32_t first = PARITY_A; first <= PARITY_B; first++) {
-		uint32_t nodes[SC_ENGINES_MAX];
-		struct stage *s = stage_2p2(seed, nodes);
-		uint64_t bad;
-
-		write_cells(s, 2 * CELL_REC, 2);
-		sim_run_for(s->sc.sim, SC_SEC);
-		s->deaf = nodes[PARITY_B];
-		sim_net_lose_if(s->sc.sn, stays_open, s);
-		sc_spawn(&s->sc, 0, stripe_writer, s);
-		sim_run_for(s->sc.sim, 100 * SC_MS);
-		sc_crash(&s->sc, nodes[first]);
-		sim_run_for(s->sc.sim, 1500 * SC_MS);
-		sc_crash(&s->sc, nodes[PARITY_A + PARITY_B - first]);
-		sim_run_for(s->sc.sim, 10 * SC_SEC);
-		sc_start(&s->sc, nodes[PARITY_A]);
-		sc_start(&s->sc, nodes[PARITY_B]);
-		sim_run_for(s->sc.sim, 5 * SC_SEC);
-		sim_net_lose_if(s->sc.sn, NULL, NULL);
-		SC_CHECK(sc_join(&s->sc, 60 * SC_SEC) &&
-			 sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
-		sim_run_for(s->sc.sim, 30 * SC_SEC);
-		stores_scrub(&s->sc, 1);
-		sim_run_for(s->sc.sim, 5 * SC_SEC);
-		stores_scrub(&s->sc, 0);
-		SC_CHECK(stores_compared(&s->sc, &bad) > 0 && bad == 0);
-		expect_from_parity(s, nodes, 1);
-		stage_close(s);
-	}
 }
 
 /*

@@ -9,7 +9,7 @@
  *	2. intents here from before: those that their groups decided without it are dropped, what
  *	   came of them comes with the rest; of those that are older than the rest a live member
  *	   knows what came. Others stay: nobody decided them without this target. Parity
- *	   that would not come with the rest is committed
+ *	   that might not come with the rest is committed
  *	3. of each object that changed there and has a shard here, what changed since the epoch from
  *	   which this target lacks changes, from one of those targets; then identities of operations
  *	4. the clock goes above all that came
@@ -267,7 +267,7 @@ clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 
 enum { STALE_NR = 64 };
 
-enum stale_kind { STALE_ANY, STALE_PARITY, STALE_FOLD }; /* see stale_kind() */
+enum stale_kind { STALE_ANY, STALE_PARITY, STALE_FOLD, STALE_FOLD_KNOWN }; /* see stale_kind() */
 
 /* A value that an intent writes. The keys lie in one piece of memory. */
 struct stale_value {
@@ -283,7 +283,7 @@ struct stale {
 	struct {
 		struct vos_dtx_ref ref;
 		struct vos_oid oid;
-		struct stale_value *values; /* of old ones, and STALE_PARITY */
+		struct stale_value *values; /* of old ones, and those that are asked for */
 		uint32_t value_nr;
 		bool mute; /* there is more in it, for which nobody can be asked: punches */
 		enum stale_kind kind;
@@ -351,6 +351,9 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
  * This target is the first one of several with parity to come back, so it fetches from those with
  * data, which gives no parity. Another one may have entered the parity that it holds here; without
  * this one's that would be of no use.
+ *
+ * A fold is not left to fetching even if another one gives: should that one lose everything first,
+ * the parity before the fold would be all there is here, and its cells are gone.
  */
 static enum stale_kind
 stale_kind(const struct stale *s, const struct vos_dtx_info *info)
@@ -358,14 +361,18 @@ stale_kind(const struct stale *s, const struct vos_dtx_info *info)
 	const struct vos_oid *oid = &info->keys[0].oid;
 	struct dtx_group g;
 	uint32_t among, self;
+	bool first;
 
 	if (!dtx_of_group(info, &among) || among == 0 ||
 	    dtx_group_of(s->cont, oid->id, oid->shard, &g) != 0 || g.shape.parity_nr < 2)
 		return STALE_ANY;
 	self = oid->shard - g.first;
-	if (self < g.shape.data_nr || catch_giver_after(&g, self, self) != PLACE_NONE)
+	if (self < g.shape.data_nr)
 		return STALE_ANY;
-	return among % (1u << g.shape.data_nr) == 0 ? STALE_FOLD : STALE_PARITY;
+	first = catch_giver_after(&g, self, self) == PLACE_NONE;
+	if (among % (1u << g.shape.data_nr) == 0)
+		return first ? STALE_FOLD : STALE_FOLD_KNOWN;
+	return first ? STALE_PARITY : STALE_ANY;
 }
 
 static int
@@ -383,7 +390,7 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	s->v[s->nr].ref = info->ref;
 	s->v[s->nr].kind = stale_kind(s, info);
 	s->v[s->nr++].oid = info->keys[0].oid;
-	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind != STALE_PARITY)
+	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY)
 		return 0;
 	return stale_values(s, info);
 }
@@ -476,17 +483,24 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Has a member with data a value of exactly this attempt? They are clean, and aggregate nothing
+/* Has one of those who give a value of exactly this attempt? They are clean, and aggregate nothing
  * that this target lacks; what none of them has any more is hidden by what is fetched. */
 static int co_fn
-data_have(const struct stale *s, uint32_t i, bool *ret_yes)
+givers_have(const struct stale *s, uint32_t i, bool *ret_yes)
 {
 	struct dtx_group g;
+	uint32_t self, giver, first, end;
 	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
 
 	*ret_yes = false;
+	if (rc != 0)
+		return rc;
+	self = s->v[i].oid.shard - g.first;
+	giver = catch_giver_after(&g, self, self);
+	first = giver == PLACE_NONE ? 0 : giver;
+	end = giver == PLACE_NONE ? g.shape.data_nr : giver + 1;
 	for (uint32_t k = 0; rc == 0 && k < s->v[i].value_nr; k++)
-		for (uint32_t m = 0; rc == 0 && !*ret_yes && m < g.shape.data_nr; m++)
+		for (uint32_t m = first; rc == 0 && !*ret_yes && m < end; m++)
 			rc = has_value(s, s->v[i].ref.epoch, &s->v[i].values[k], &g, m, ret_yes);
 	return rc;
 }
@@ -502,8 +516,8 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 		committed = true; /* as it would have done as the next leader */
 	else if (ref->epoch <= s->p->lo)
 		rc = old_committed(s, i, &committed);
-	else if (s->v[i].kind == STALE_PARITY)
-		rc = data_have(s, i, &committed);
+	else if (s->v[i].kind != STALE_ANY)
+		rc = givers_have(s, i, &committed);
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
 	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);

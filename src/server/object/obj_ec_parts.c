@@ -232,7 +232,7 @@ split_punch(struct obj_ec_parts *all, const daos_iod_t *iod)
 			if (rc == 0)
 				rc = part_recx(p, recx);
 			parity.rx_nr *= nr;
-			if (rc == 0 && ec_is_parity(l, n) && nr > 0)
+			if (rc == 0 && ec_is_parity(l, n) && nr > 0 && !all->as_replicas)
 				rc = part_recx(p, &parity);
 			p->hold = true;
 		}
