@@ -85,6 +85,7 @@ void scene_garbled(uint64_t seed);
 void scene_just_started(uint64_t seed);
 void scene_ahead(uint64_t seed);
 void scene_late_data(uint64_t seed);
+void scene_stale_intent(uint64_t seed);
 
 /* moments_missed.c */
 void scene_resized(uint64_t seed);

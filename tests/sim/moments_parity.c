@@ -233,7 +233,8 @@ scene_fold_alone(uint64_t seed)
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
 	SC_CHECK(!stores_undecided(&s->sc, nodes[PARITY_B]));
 	sc_stop(&s->sc, nodes[PARITY_A]);
-	SC_CHECK(stores_rot_common(&s->sc, nodes[PARITY_A], 0, pool));
+	for (uint32_t i = 0; !stores_rot_common(&s->sc, nodes[PARITY_A], 0, pool); i++)
+		SC_CHECK(i < 50); /* it draws a tree, which may be empty */
 	sc_start(&s->sc, nodes[PARITY_A]);
 	sim_run_for(s->sc.sim, SC_SEC);
 	stores_scrub(&s->sc, 1); /* meets the damage */
@@ -246,7 +247,7 @@ scene_fold_alone(uint64_t seed)
 
 /* Punch the stripe, or look whether its key is there. */
 static int
-stripe_gone(struct stage *s, bool punch)
+stripe_gone(struct stage *s, daos_handle_t th, bool punch)
 {
 	daos_recx_t recx = {.rx_nr = 2 * CELL_REC};
 	daos_handle_t oh = s->objs[0].oh[0];
@@ -257,27 +258,41 @@ stripe_gone(struct stage *s, bool punch)
 	v.iod.iod_type = DAOS_IOD_ARRAY;
 	v.iod.iod_recxs = &recx;
 	sc_use(&s->sc, 0);
-	return punch ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, NULL, NULL)
-		     : daos_obj_fetch(oh, DAOS_TX_NONE, DAOS_COND_AKEY_FETCH, &v.dkey, 1, &v.iod,
-				      NULL, NULL, NULL);
+	return punch ? daos_obj_update(oh, th, 0, &v.dkey, 1, &v.iod, NULL, NULL)
+		     : daos_obj_fetch(oh, th, DAOS_COND_AKEY_FETCH, &v.dkey, 1, &v.iod, NULL, NULL,
+				      NULL);
 }
 
 /* The stripe is punched while one is back and waits for the other. Its parity goes on both. */
-void
-scene_parity_punched(uint64_t seed)
+static void
+parity_punched(uint64_t seed, bool tx)
 {
+	daos_handle_t th = DAOS_TX_NONE;
 	uint32_t nodes[SC_ENGINES_MAX];
 	struct stage *s = stage_2p2(seed, nodes);
 
 	write_part(s, 0, 2 * CELL_REC, 1);
 	sim_run_for(s->sc.sim, SC_SEC);
 	one_behind(s, nodes);
-	SC_RC(stripe_gone(s, true));
+	if (tx)
+		SC_RC(daos_tx_open(s->sc.clients[0].coh, &th, 0, NULL));
+	SC_RC(stripe_gone(s, th, true));
+	if (tx) {
+		SC_RC(daos_tx_commit(th, NULL));
+		SC_RC(daos_tx_close(th, NULL));
+	}
 	sc_start(&s->sc, nodes[PARITY_B]);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	sim_run_for(s->sc.sim, 30 * SC_SEC);
-	SC_CHECK(stripe_gone(s, false) == -DER_NONEXIST);
+	SC_CHECK(stripe_gone(s, DAOS_TX_NONE, false) == -DER_NONEXIST);
 	sc_stop(&s->sc, nodes[PARITY_A]);
-	SC_CHECK(stripe_gone(s, false) == -DER_NONEXIST);
+	SC_CHECK(stripe_gone(s, DAOS_TX_NONE, false) == -DER_NONEXIST);
 	stage_close(s);
+}
+
+void
+scene_parity_punched(uint64_t seed)
+{
+	parity_punched(seed, false);
+	parity_punched(seed, true);
 }

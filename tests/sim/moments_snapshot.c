@@ -132,3 +132,36 @@ scene_late_data(uint64_t seed)
 	SC_CHECK(bytes[0] == 1 && bytes[LATE_BYTES - 1] == 1);
 	lone_close(o, th);
 }
+
+/* An engine is back with an intent that it was never told of, and waits for another one that went
+ * after it. Snapshots do not wait with it, and it has them right in the end. */
+void
+scene_stale_intent(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_open(seed, 8, 2, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX];
+	struct sc_value v;
+	daos_handle_t th;
+
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	sc_value_init(&v, NULL, 0);
+	sc_members(&s->sc, s->objs[0].oid, &v.dkey, nodes);
+	s->deaf = nodes[1];
+	sim_net_lose_if(s->sc.sn, untold, s);
+	put_all(s, 0, 2);
+	for (uint32_t m = 1; m <= 2; m++) {
+		sc_crash(&s->sc, nodes[m]);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+	}
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_start(&s->sc, nodes[1]);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	th = snapshot_take(s);
+	put_all(s, 0, 3);
+	sc_start(&s->sc, nodes[2]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_stop(&s->sc, nodes[0]);
+	sc_stop(&s->sc, nodes[2]);
+	lone_close(s->objs, th);
+}

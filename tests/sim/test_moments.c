@@ -36,6 +36,7 @@ static const struct sc_scene scenes[] = {
     {"parity-passed", scene_parity_passed},
     {"parity-punched", scene_parity_punched},
     {"fold-alone", scene_fold_alone},
+    {"stale-intent", scene_stale_intent},
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},

@@ -244,17 +244,56 @@ struct apply {
 	struct reader r;
 };
 
-/* A member that holds parity has a copy of this, which came with its stripe, as parity already. */
-static bool co_fn
-in_parity(const struct apply *a, const daos_recx_t *recx, uint64_t epoch)
+/* Where this member keeps parity of the stripe that a copy of records belongs to. */
+static bool
+parity_of(const struct apply *a, const struct change *c, struct vos_range *ret_range)
 {
 	const struct ec_layout *l = &a->into->coded.l;
-	struct vos_range range = {.oid = a->into->oid, .dkey = &a->r.dkey, .akey = &a->r.akey};
 
-	if (l->p == 0 || !ec_is_parity(l, a->into->coded.to) || recx->rx_idx >= EC_PARITY_BIT)
+	if (l->p == 0 || !ec_is_parity(l, a->into->coded.to) || is_single(c->rec) || c->size == 0 ||
+	    c->recx.rx_idx >= EC_PARITY_BIT)
 		return false;
-	range.recx = ec_parity_recx(l, ec_stripe_of(l, recx->rx_idx));
-	return vos_written_at(a->into->vos, &range, epoch, &blind) == 0;
+	*ret_range = (struct vos_range){
+	    .oid = a->into->oid,
+	    .dkey = &a->r.dkey,
+	    .akey = &a->r.akey,
+	    .recx = ec_parity_recx(l, ec_stripe_of(l, c->recx.rx_idx)),
+	};
+	return true;
+}
+
+/*
+ * Another member with parity gives a copy. If it came with a whole stripe of which this one has
+ * entered parity, that member missed it, and got it from those with data. Parity that only one has
+ * is of no use, and the others would fold and unfold as if it were not there: so it goes, and the
+ * copies take its place, above the hole that came with it. Its own hole tells the next of them.
+ */
+static int co_fn
+parity_yield(const struct vos_range *range, struct vos_cont *vos, struct vos_io *copy)
+{
+	daos_recx_t recx = range->recx;
+	daos_iod_t iod = copy->iods[0];
+	struct vos_io punch = *copy;
+	struct vos_part *part;
+	uint32_t nr;
+	bool there;
+	int rc = vos_since(vos, range, copy->epoch - 1, copy->epoch, 1, &blind, &part, &nr);
+
+	if (rc != 0)
+		return rc;
+	there = nr > 0 && !part->hole;
+	free(part);
+	if (nr > 0 && copy->op_nr == 0)
+		copy->op_nr = 1;
+	if (!there)
+		return 0;
+	iod.iod_size = 0;
+	iod.iod_recxs = &recx;
+	punch.iods = &iod;
+	punch.op_nr = EC_OP_FOLD - 1; /* above repairs */
+	punch.hold = VOS_HOLD_PUNCHED;
+	punch.lost = false;
+	return dtx_catch_write(vos, &punch, NULL);
 }
 
 /* As it was kept when it was new (server/object/obj_ec.c). */
@@ -319,14 +358,20 @@ apply_value(struct apply *a, struct change *c)
 	    .lost = lost,
 	    .order = order_to(&a->into->oid),
 	};
+	struct vos_range parity;
+	int rc = 0;
 
 	if (is_computed(c->rec))
 		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
-	if (!single && c->size > 0 && in_parity(a, &c->recx, c->epoch))
-		return 0;
-	return dtx_catch_write(a->into->vos, &io, c->data);
+	if (parity_of(a, c, &parity)) {
+		if (ec_is_parity(&a->into->coded.l, a->into->coded.from))
+			rc = parity_yield(&parity, a->into->vos, &io);
+		else if (vos_written_at(a->into->vos, &parity, c->epoch, &blind) == 0)
+			return 0; /* it came with its stripe, and is here as parity */
+	}
+	return rc != 0 ? rc : dtx_catch_write(a->into->vos, &io, c->data);
 }
 
 /* alone: nobody else of this stream holds room. */

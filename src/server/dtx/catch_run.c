@@ -518,6 +518,8 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 		rc = old_committed(s, i, &committed);
 	else if (s->v[i].kind != STALE_ANY)
 		rc = givers_have(s, i, &committed);
+	if (rc == -DER_CSUM && s->v[i].kind == STALE_FOLD_KNOWN)
+		rc = 0; /* fetching has that giver mended, and finds another */
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
 	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);

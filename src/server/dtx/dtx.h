@@ -179,7 +179,8 @@ int co_fn dtx_settle(struct dtx_svc *svc, struct cont_shard *cont,
 
 /* Wait until nothing at or below epoch is undecided here about an object (NULL: any): every intent
  * that old is committed or gone. Leaders must have been kept from committing there before, else
- * there is no end. -DER_AGAIN: not by until_ns (monotonic). */
+ * there is no end. -DER_AGAIN: not by until_ns (monotonic). For any object, a target that is behind
+ * leaves out what it held before it was away: others decide that, and its turn may be far off. */
 int co_fn dtx_settle_below(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid,
 			   uint64_t epoch, uint64_t until_ns);
 

@@ -209,19 +209,6 @@ abort_all(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver)
 	return rc;
 }
 
-/* One of several with parity that was away since is not: another one may come first, lack the
- * attempt, and get copies in the place of its parity. It finds out in its turn (catch_run.c). */
-static bool
-is_told(const struct orphan *o, uint32_t member)
-{
-	const struct place_shard *m = &o->group.members[member];
-
-	if (!is_other(o, member) || !dtx_takes_part(m))
-		return false;
-	return !m->behind || o->group.shape.parity_nr < 2 || member < o->group.shape.data_nr ||
-	       o->ref.map_ver >= pool_map_target_find(o->cont->pool->map, m->target_id)->up_ver;
-}
-
 static int co_fn
 decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map_ver)
 {
@@ -249,7 +236,7 @@ decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map
 		return rc;
 	svc->ops->wrote(svc->ops_arg, o->cont);
 	for (uint32_t i = 0; i < o->group.shape.group_size; i++) {
-		if (is_told(o, i))
+		if (is_other(o, i) && dtx_takes_part(&o->group.members[i]))
 			dtx_tell(svc, o->cont, o->group.members[i].target_id, &o->ref);
 	}
 	return rc;

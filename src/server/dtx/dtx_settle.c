@@ -183,6 +183,12 @@ only_here(const struct vos_dtx_info *info)
 	return false;
 }
 
+static bool
+is_stale(const struct vos_dtx_info *info, uint32_t stale_ver)
+{
+	return info->ref.map_ver < stale_ver && !only_here(info);
+}
+
 /* "Forgotten" means "committed" only of intents by this map or a newer one. */
 static uint32_t
 stale_ver(struct dtx_svc *svc, const struct cont_shard *cont)
@@ -206,7 +212,7 @@ static int
 found_add(const struct vos_dtx_info *info, void *arg)
 {
 	struct found *f = arg;
-	bool stale = info->ref.map_ver < f->stale_ver && !only_here(info);
+	bool stale = is_stale(info, f->stale_ver);
 
 	if (f->nr == ASK_NR)
 		return 1;
@@ -376,6 +382,7 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 struct left {
 	const daos_obj_id_t *oid;
 	uint64_t epoch;
+	uint32_t stale_ver; /* as in struct found */
 	bool any;
 };
 
@@ -384,19 +391,23 @@ left_see(const struct vos_dtx_info *info, void *arg)
 {
 	struct left *left = arg;
 
-	left->any = info->ref.epoch <= left->epoch && is_about(info, left->oid);
+	left->any = info->ref.epoch <= left->epoch && is_about(info, left->oid) &&
+		    !is_stale(info, left->stale_ver);
 	return left->any ? 1 : 0;
 }
 
 static int co_fn
-left_below(struct vos_cont *vos, struct left *left)
+left_below(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont *vos,
+	   struct left *left)
 {
+	bool behind = dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_BEHIND;
 	struct vos_dtx_id after = {{0}};
 
+	left->stale_ver = left->oid == NULL && behind ? stale_ver(svc, cont) : 0;
 	left->any = vos_dtx_oldest(vos) <= left->epoch;
-	return !left->any || left->oid == NULL
-		   ? 0
-		   : vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, left_see, left);
+	if (!left->any || (left->oid == NULL && !behind))
+		return 0;
+	return vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, left_see, left);
 }
 
 int co_fn
@@ -408,13 +419,13 @@ dtx_settle_below(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id
 	int rc = cont_vos(cont, false, &vos);
 
 	if (rc == 0 && vos != NULL)
-		rc = left_below(vos, &left);
+		rc = left_below(svc, cont, vos, &left);
 	while (rc == 0 && left.any) {
 		if (is_over(svc, cont, until_ns))
 			return -DER_AGAIN;
 		rc = ask_older(svc, cont, oid, epoch + 1, until_ns);
 		if (rc == 0)
-			rc = left_below(vos, &left);
+			rc = left_below(svc, cont, vos, &left);
 		if (rc == 0 && left.any)
 			co_sleep_ns(DTX_SETTLE_PAUSE_MS * 1000000ull);
 	}

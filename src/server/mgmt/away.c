@@ -4,8 +4,7 @@
  * DOWN: the rank's storage is not given up, its shards are missing; groups that have other members
  * go on without it. The map keeps from when on it may lack changes. UP: it is back, takes part in
  * changes, and fetches what it missed; a rank that goes away again before it has everything is DOWN
- * as of the first time. When another one goes, it counts as having come back just then: what it
- * holds undecided it is to get from those who catch up before it, in the form that they have it.
+ * as of the first time.
  *
  * Never more of a pool than its containers are made to survive (at least one: classes with copies
  * may be used in any container), and never the last one. Counted are fault domains, or ranks where
@@ -167,8 +166,6 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 		for (k = 0; k < pool->target_nr; k++) {
 			struct st_target *t = &pool->targets[k];
 
-			if (t->rank != rank->rank && target_away(t) && !target_down(t))
-				t->up_ver = pool->map_version;
 			if (t->rank != rank->rank || !target_may_go(t))
 				continue;
 			if (t->state == TGT_ST_UPIN) {

@@ -98,6 +98,17 @@ coded_sums(const struct tx_list *l, struct change *c)
 	return obj_ec_sums_check(&c->parts->ec, &conf, &c->rw, &c->sums, c->rw.inl, c->bytes);
 }
 
+/* Is the key led by a member with data? Then nobody with parity is live (obj_ec.c). */
+static bool
+led_by_data(const struct tx_list *l, const struct obj_rw *rw)
+{
+	struct dtx_group g;
+
+	return dtx_group_of(l->cont, rw->head.oid, rw->head.shard, &g) == 0 &&
+	       dtx_leader_of(&g, rw->head.oid, rw->dkey.iov_buf, rw->dkey.iov_len, 0) <
+		   g.shape.data_nr;
+}
+
 /* An update of coded data as it came from the client. */
 static int co_fn
 coded_cut(const struct tx_list *l, struct change *c)
@@ -114,6 +125,7 @@ coded_cut(const struct tx_list *l, struct change *c)
 		rc = coded_sums(l, c);
 	if (rc != 0)
 		return rc;
+	c->parts->as_replicas = c->parts->ec.p > 1 && led_by_data(l, &c->rw);
 	return obj_ec_parts_make(c->parts, &c->rw, (uint8_t *)c->rw.inl, NULL, &c->sums);
 }
 
