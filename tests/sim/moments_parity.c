@@ -115,6 +115,7 @@ parity_untold(uint64_t seed, bool fold)
 	sc_start(&s->sc, nodes[PARITY_A]);
 	sc_start(&s->sc, nodes[PARITY_B]);
 	expect_from_parity(s, nodes, 1);
+	SC_CHECK(sc_folded_nr(&s->sc) == 0); /* both had the parity */
 	stage_close(s);
 }
 

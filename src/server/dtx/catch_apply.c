@@ -262,38 +262,46 @@ parity_of(const struct apply *a, const struct change *c, struct vos_range *ret_r
 	return true;
 }
 
-/*
- * Another member with parity gives a copy. If it came with a whole stripe of which this one has
- * entered parity, that member missed it, and got it from those with data. Parity that only one has
- * is of no use, and the others would fold and unfold as if it were not there: so it goes, and the
- * copies take its place, above the hole that came with it. Its own hole tells the next of them.
- */
 static int co_fn
-parity_yield(const struct vos_range *range, struct vos_cont *vos, struct vos_io *copy)
+parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct vos_io *copy)
 {
-	daos_recx_t recx = range->recx;
+	daos_recx_t recx = parity->recx;
 	daos_iod_t iod = copy->iods[0];
-	struct vos_io punch = *copy;
-	struct vos_part *part;
-	uint32_t nr;
-	bool there;
-	int rc = vos_since(vos, range, copy->epoch - 1, copy->epoch, 1, &blind, &part, &nr);
+	struct vos_io io = *copy;
 
-	if (rc != 0)
-		return rc;
-	there = nr > 0 && !part->hole;
-	free(part);
-	if (nr > 0 && copy->op_nr == 0)
-		copy->op_nr = 1;
-	if (!there)
-		return 0;
 	iod.iod_size = 0;
 	iod.iod_recxs = &recx;
-	punch.iods = &iod;
-	punch.op_nr = EC_OP_FOLD - 1; /* above repairs */
-	punch.hold = VOS_HOLD_PUNCHED;
-	punch.lost = false;
-	return dtx_catch_write(vos, &punch, NULL);
+	io.iods = &iod;
+	io.op_nr = EC_OP_FOLD - 1; /* above repairs */
+	io.hold = VOS_HOLD_PUNCHED;
+	io.lost = false;
+	return dtx_catch_write(vos, &io, NULL);
+}
+
+/*
+ * A copy of records, to a member with parity. They may have come with a whole stripe of which it
+ * has entered the parity. From a member with data the copy is not needed then. Another one with
+ * parity that has a copy has missed that stripe, and got it from those with data. Parity that only
+ * one has is of no use, and the others would fold and unfold as if it were not there: so it goes,
+ * and the copies replace the hole that came with it.
+ */
+static int co_fn
+apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io *io,
+	   const uint8_t *data)
+{
+	const struct catch_into *into = a->into;
+	struct vos_part part;
+	int rc = vos_first_at(into->vos, parity, io->epoch, &blind, &part);
+
+	if (rc == -DER_NONEXIST || rc == -DER_INVAL) /* or it is still a single value here */
+		return dtx_catch_write(into->vos, io, data);
+	if (rc == 0 && !part.hole && !ec_is_parity(&into->coded.l, into->coded.from))
+		return 0;
+	if (rc == 0 && !part.hole)
+		rc = parity_punch(into->vos, parity, io);
+	if (io->lost && io->op_nr == 0) /* else the hole would stay, as what is here already */
+		io->op_nr = 1;
+	return rc != 0 ? rc : dtx_catch_write(into->vos, io, data);
 }
 
 /* As it was kept when it was new (server/object/obj_ec.c). */
@@ -359,19 +367,14 @@ apply_value(struct apply *a, struct change *c)
 	    .order = order_to(&a->into->oid),
 	};
 	struct vos_range parity;
-	int rc = 0;
 
 	if (is_computed(c->rec))
 		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
-	if (parity_of(a, c, &parity)) {
-		if (ec_is_parity(&a->into->coded.l, a->into->coded.from))
-			rc = parity_yield(&parity, a->into->vos, &io);
-		else if (vos_written_at(a->into->vos, &parity, c->epoch, &blind) == 0)
-			return 0; /* it came with its stripe, and is here as parity */
-	}
-	return rc != 0 ? rc : dtx_catch_write(a->into->vos, &io, c->data);
+	if (parity_of(a, c, &parity))
+		return apply_copy(a, &parity, &io, c->data);
+	return dtx_catch_write(a->into->vos, &io, c->data);
 }
 
 /* alone: nobody else of this stream holds room. */

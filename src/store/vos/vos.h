@@ -820,6 +820,10 @@ struct vos_part {
 int co_fn vos_since(struct vos_cont *cont, const struct vos_range *range, uint64_t lo, uint64_t hi,
 		    uint32_t max_nr, const struct vos_order *order, struct vos_part **ret_parts,
 		    uint32_t *ret_nr);
+/* The first of these records that were written or punched at that very epoch, if that is still kept
+ * (whether or not the history around it is). -DER_NONEXIST. */
+int co_fn vos_first_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+		       const struct vos_order *order, struct vos_part *ret_part);
 /* Were all these records written by one update at epoch, and is that still kept (whether or not the
  * history around it is)? -DER_NONEXIST. */
 int co_fn vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,

@@ -411,8 +411,8 @@ vos_since(struct vos_cont *cont, const struct vos_range *range, uint64_t lo, uin
 }
 
 int co_fn
-vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
-	       const struct vos_order *order)
+vos_first_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+	     const struct vos_order *order, struct vos_part *ret_part)
 {
 	struct since s = {.cont = cont,
 			  .range = range,
@@ -423,10 +423,22 @@ vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t ep
 			  .order = order};
 	int rc = since_run(&s);
 
-	if (rc == 0 && (s.nr != 1 || s.part[0].hole || s.part[0].recx.rx_nr != range->recx.rx_nr))
+	if (rc == 0 && s.nr == 0)
 		rc = -DER_NONEXIST;
+	if (rc == 0)
+		*ret_part = s.part[0];
 	free(s.part);
 	return rc;
+}
+
+int co_fn
+vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+	       const struct vos_order *order)
+{
+	struct vos_part part;
+	int rc = vos_first_at(cont, range, epoch, order, &part);
+
+	return rc == 0 && (part.hole || part.recx.rx_nr != range->recx.rx_nr) ? -DER_NONEXIST : rc;
 }
 
 const uint64_t *
