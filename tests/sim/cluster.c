@@ -317,6 +317,43 @@ sc_pool_destroy_co(struct sc *sc, void *label)
 	return rc;
 }
 
+struct self_heal {
+	char *pool;
+	uint64_t policy;
+};
+
+static int co_fn
+self_heal_set(struct sc *sc, void *arg)
+{
+	const struct self_heal *h = arg;
+	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
+	Mgmt__Prop prop = MGMT__PROP__INIT, *ptr = &prop;
+	struct ms_cmd cmd;
+	int rc;
+
+	prop.type = DAOS_PROP_PO_SELF_HEAL;
+	prop.kind = PROP_KIND_NUM;
+	prop.num = h->policy;
+	ms_cmd_begin(sc->admin_ms, &cmd);
+	req.id = &cmd.id;
+	req.pool = h->pool;
+	req.props = &ptr;
+	req.n_props = 1;
+	rc = ms_call(sc->admin_ms, OPC_MS_POOL_SET_PROP, &req.base, NULL, NULL,
+		     xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
+	ms_cmd_end(&cmd);
+	return rc;
+}
+
+void
+sc_let_go(struct sc *sc, const char *pool, bool yes)
+{
+	struct self_heal h = {(char *)pool,
+			      yes ? DAOS_SELF_HEAL_AUTO_EXCLUDE : DAOS_SELF_HEAL_AUTO_REBUILD};
+
+	SC_RC(sc_admin(sc, self_heal_set, &h));
+}
+
 struct whole_ask {
 	const char *pool;
 	struct sc_whole *whole;

@@ -153,6 +153,8 @@ void sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *
 void sc_disconnect(struct sc *sc);
 /* The pool goes on without any two engines: it gets an empty container with such an rd_fac. */
 void sc_let_two_go(struct sc *sc);
+/* Whether it goes on without any at all (self_heal). */
+void sc_let_go(struct sc *sc, const char *pool, bool yes);
 
 /* The nodes that have the first group of an object, by the first client's map of its pool, in the
  * order in which they lead changes of the dkey. Returns how many. */

@@ -113,6 +113,7 @@ void scene_fold_untold(uint64_t seed);
 void scene_parity_passed(uint64_t seed);
 void scene_fold_alone(uint64_t seed);
 void scene_parity_punched(uint64_t seed);
+void scene_parity_overtaken(uint64_t seed);
 
 /* moments_damage.c */
 void scene_damaged(uint64_t seed);

@@ -175,6 +175,45 @@ scene_parity_adopted(uint64_t seed)
 	}
 }
 
+/* Its client is cut off, and may give up. */
+static void co_fn
+lone_writer(void *arg)
+{
+	struct stage *s = arg;
+
+	memset(cells, 1, sizeof(cells));
+	(void)cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, 0, sizeof(cells), cells);
+}
+
+/* Only the leader has got a whole stripe. The other one was silent long before it, but the pool
+ * waits for everybody. When it does no longer, the service takes them off in the order of ranks. */
+void
+scene_parity_overtaken(uint64_t seed)
+{
+	uint32_t nodes[SC_ENGINES_MAX];
+	struct stage *s = stage_2p2(seed, nodes);
+
+	write_part(s, 0, 2 * CELL_REC, 2);
+	sim_run_for(s->sc.sim, SC_SEC);
+	sc_let_go(&s->sc, "tank", false);
+	sc_crash(&s->sc, nodes[PARITY_B]);
+	sc_spawn(&s->sc, 0, lone_writer, s);
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	cut_client(s, true, true);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	sc_crash(&s->sc, nodes[PARITY_A]);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sc_let_go(&s->sc, "tank", true);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sc_start(&s->sc, nodes[PARITY_A]);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sc_start(&s->sc, nodes[PARITY_B]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	cut_client(s, false, false);
+	expect_from_parity(s, nodes, 1);
+	stage_close(s);
+}
+
 /* One is behind, and gets a whole stripe from the other, who is lost before it has it itself. */
 void
 scene_parity_passed(uint64_t seed)

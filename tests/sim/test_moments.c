@@ -35,6 +35,7 @@ static const struct sc_scene scenes[] = {
     {"parity-adopted", scene_parity_adopted},
     {"parity-passed", scene_parity_passed},
     {"parity-punched", scene_parity_punched},
+    {"parity-overtaken", scene_parity_overtaken},
     {"fold-alone", scene_fold_alone},
     {"stale-intent", scene_stale_intent},
     {"fold-untold", scene_fold_untold},

@@ -6,6 +6,9 @@
  * changes, and fetches what it missed; a rank that goes away again before it has everything is DOWN
  * as of the first time.
  *
+ * Who went first catches up last, and from those who went later. So it never lacks less than they
+ * do: what they take from a third in another form, it must fetch in that form too.
+ *
  * Never more of a pool than its containers are made to survive (at least one: classes with copies
  * may be used in any container), and never the last one. Counted are fault domains, or ranks where
  * there are hardly any domains (all on one machine). What is beyond that waits for its owner, and
@@ -30,9 +33,15 @@ enum { DOMAINS_MIN = 3 };
 
 /* UP and given its data anew is another machine's business. */
 static bool
+target_behind(const struct st_target *t)
+{
+	return t->state == TGT_ST_UP && t->lacks_from != 0;
+}
+
+static bool
 target_away(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN || (t->state == TGT_ST_UP && t->lacks_from != 0);
+	return t->state == TGT_ST_DOWN || target_behind(t);
 }
 
 static bool
@@ -61,7 +70,7 @@ target_in(const struct st_target *t)
 static bool
 target_may_go(const struct st_target *t)
 {
-	return t->state == TGT_ST_UPIN || (t->state == TGT_ST_UP && t->lacks_from != 0);
+	return t->state == TGT_ST_UPIN || target_behind(t);
 }
 
 static uint64_t
@@ -148,6 +157,23 @@ state_rank_may_go(const struct state *st, uint32_t rank)
 	return false;
 }
 
+/* All who went before that target lack what it lacks. Who is catching up begins again. */
+static void
+share_lack(struct st_pool *pool, const struct st_target *later)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
+			continue;
+		t->lacks_from = later->lacks_from;
+		/* a rank tells of all of its targets at once */
+		for (uint32_t k = 0; k < pool->target_nr; k++)
+			if (pool->targets[k].rank == t->rank && target_behind(&pool->targets[k]))
+				pool->targets[k].up_ver = pool->map_version;
+	}
+}
+
 uint32_t
 state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure)
 {
@@ -172,6 +198,7 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 				t->fseq = pool->map_version;
 				t->lacks_from = lacks_from != 0 ? lacks_from : 1;
 				t->lacks_unsure = unsure;
+				share_lack(pool, t);
 			}
 			t->state = TGT_ST_DOWN;
 		}
@@ -199,8 +226,10 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 
 			if (t->rank != rank->rank || t->state != TGT_ST_DOWN)
 				continue;
-			if (t->lacks_unsure && whole_to < t->lacks_from)
+			if (t->lacks_unsure && whole_to < t->lacks_from) {
 				t->lacks_from = whole_to != 0 ? whole_to : 1;
+				share_lack(pool, t);
+			}
 			t->lacks_unsure = false;
 			t->up_ver = pool->map_version;
 			t->state = TGT_ST_UP;

@@ -70,7 +70,7 @@ target_of(struct twin *t, uint32_t rank)
 }
 
 static int
-set_self_heal(struct twin *t, uint64_t policy)
+set_prop(struct twin *t, uint32_t type, uint64_t value)
 {
 	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
 	Mgmt__Prop prop = MGMT__PROP__INIT;
@@ -80,9 +80,9 @@ set_self_heal(struct twin *t, uint64_t policy)
 
 	start(&cmd, t, MS_CMD_POOL_PROP_SET);
 	bytes16(&cmd.pool, P1);
-	prop.type = DAOS_PROP_PO_SELF_HEAL;
+	prop.type = type;
 	prop.kind = PROP_KIND_NUM;
-	prop.num = policy;
+	prop.num = value;
 	req.props = &ptr;
 	req.n_props = 1;
 	PUT_REQ(&cmd, &req, buf);
@@ -104,10 +104,10 @@ test_away(void **state)
 	version = t->a->sys_version;
 	assert_true(state_rank_may_go(t->a, 1));
 	/* Only in pools that want it. */
-	assert_int_equal(set_self_heal(t, DAOS_SELF_HEAL_AUTO_REBUILD), 0);
+	assert_int_equal(set_prop(t, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_REBUILD), 0);
 	assert_false(state_rank_may_go(t->a, 1));
 	assert_int_equal(rank_down(t, 1, 1000, false), 0);
-	assert_int_equal(set_self_heal(t, DAOS_SELF_HEAL_AUTO_EXCLUDE), 0);
+	assert_int_equal(set_prop(t, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_EXCLUDE), 0);
 	assert_true(state_rank_may_go(t->a, 1));
 	/* That was another life of it. */
 	start(&cmd, t, MS_CMD_RANK_DOWN);
@@ -154,6 +154,36 @@ test_away(void **state)
 	assert_int_equal(target_of(t, 2)->lacks_from, 1);
 	assert_int_equal(caught_up(t, 2, target_of(t, 2)->up_ver), 0);
 	assert_int_equal(rank_down(t, 0, 2000, false), 1);
+}
+
+/* Who went first lacks no less than who went after it. */
+static void
+test_order(void **state)
+{
+	struct twin *t = *state;
+	uint32_t up;
+
+	joined(t);
+	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
+	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
+	assert_int_equal(set_prop(t, DAOS_PROP_PO_REDUN_FAC, 2), 0);
+	assert_int_equal(rank_down(t, 0, 3000, false), 1);
+	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
+	up = target_of(t, 0)->up_ver;
+	assert_int_equal(rank_down(t, 1, 2000, true), 1);
+	assert_int_equal(target_of(t, 0)->lacks_from, 2000);
+	assert_int_equal(caught_up(t, 0, up), -DER_STALE);
+	/* Also when the estimate is corrected. */
+	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
+	assert_int_equal(target_of(t, 0)->lacks_from, 1);
+	assert_int_equal(caught_up(t, 1, target_of(t, 1)->up_ver), 0);
+	assert_int_equal(caught_up(t, 0, target_of(t, 0)->up_ver), 0);
+	/* Not the other way round. */
+	assert_int_equal(rank_down(t, 0, 4000, true), 1);
+	assert_int_equal(rank_down(t, 1, 5000, false), 1);
+	assert_int_equal(target_of(t, 0)->lacks_from, 4000);
+	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
+	assert_int_equal(target_of(t, 1)->lacks_from, 5000);
 }
 
 static int
@@ -223,6 +253,7 @@ ranks_tests(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_join, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_away, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_order, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_anew, setup, teardown),
 	};
 
