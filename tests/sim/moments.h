@@ -73,6 +73,7 @@ void scene_seen(uint64_t seed);
 void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);
 void scene_unheard(uint64_t seed);
+void scene_stopped_alone(uint64_t seed);
 void scene_asking(uint64_t seed);
 void scene_asking_destroyed(uint64_t seed);
 void scene_lossy(uint64_t seed);

@@ -126,6 +126,35 @@ scene_unheard(uint64_t seed)
 	stage_close(s);
 }
 
+/* Long after the last write it is stopped without a lease, and the service has lost its leader:
+ * only the engine knows until when it had everything. That is not before what the others have kept.
+ */
+void
+scene_stopped_alone(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, 4, 1, classes, 2, 16);
+	uint32_t alone = node_of(s, 3);
+
+	put_all(s, 0, 1);
+	put_all(s, 0, 2);
+	sim_run_for(s->sc.sim, 200 * SC_SEC);
+	for (uint32_t rank = 0; rank < 3; rank++)
+		sc_stop(&s->sc, node_of(s, rank));
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sc_stop(&s->sc, alone);
+	for (uint32_t rank = 0; rank < 3; rank++)
+		sc_start(&s->sc, node_of(s, rank));
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 120 * SC_SEC));
+	put_all(s, 0, 3);
+	sc_start(&s->sc, alone);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, node_of(s, 0));
+	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	expect_all(s, DAOS_TX_NONE, 3, "after the return");
+	stage_close(s);
+}
+
 static void co_fn
 snapper(void *arg)
 {

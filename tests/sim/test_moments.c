@@ -21,6 +21,7 @@ static const struct sc_scene scenes[] = {
     {"cells", scene_cells},
     {"untold", scene_untold},
     {"unheard", scene_unheard},
+    {"stopped-alone", scene_stopped_alone},
     {"asking", scene_asking},
     {"asking-destroyed", scene_asking_destroyed},
     {"held-back", scene_held_back},

@@ -260,7 +260,7 @@ static void co_fn
 stop_sys(struct engine *e, bool life)
 {
 	bool whole = atomic_load(&e->lease_until_ns) > xs_now_fresh_ns(e->sys);
-	uint64_t highest = whole ? hlc_from_ns(env_real_ns(e->env)) : 0;
+	uint64_t highest = hlc_from_ns(env_real_ns(e->env));
 
 	e->stopping = true;
 	atomic_store(&e->lease_until_ns, 0);
@@ -284,8 +284,9 @@ stop_sys(struct engine *e, bool life)
 		if (e->targets[i].objs.hlc.last > highest)
 			highest = e->targets[i].objs.hlc.last;
 	}
-	/* the next start need not wait for the clock, and knows until when nothing was missed */
-	if (e->sb != NULL && e->sb->seq > 0 && highest < e->sb->epoch_ceiling) {
+	/* The next start need not wait for the clock. It takes the ceiling for the time until which
+	 * nothing was missed: without a lease that stays as it is. */
+	if (whole && e->sb != NULL && e->sb->seq > 0 && highest < e->sb->epoch_ceiling) {
 		e->sb->epoch_ceiling = highest;
 		sb_write(e->sb); /* if it fails the next start waits a little */
 	}

@@ -334,6 +334,9 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 		t->up_ver = pool->map_version;
 		t->state = TGT_ST_UP;
 	}
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].rank != rank && target_away(&pool->targets[i]))
+			share_lack(pool, &pool->targets[i]);
 	return 0;
 }
 

@@ -70,7 +70,7 @@ target_of(struct twin *t, uint32_t rank)
 }
 
 static int
-set_prop(struct twin *t, uint32_t type, uint64_t value)
+set_prop(struct twin *t, const uint8_t *cont, uint32_t type, uint64_t value)
 {
 	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
 	Mgmt__Prop prop = MGMT__PROP__INIT;
@@ -78,8 +78,10 @@ set_prop(struct twin *t, uint32_t type, uint64_t value)
 	uint8_t buf[256];
 	Ms__Cmd cmd;
 
-	start(&cmd, t, MS_CMD_POOL_PROP_SET);
+	start(&cmd, t, cont != NULL ? MS_CMD_CONT_PROP_SET : MS_CMD_POOL_PROP_SET);
 	bytes16(&cmd.pool, P1);
+	if (cont != NULL)
+		bytes16(&cmd.cont, cont);
 	prop.type = type;
 	prop.kind = PROP_KIND_NUM;
 	prop.num = value;
@@ -104,10 +106,10 @@ test_away(void **state)
 	version = t->a->sys_version;
 	assert_true(state_rank_may_go(t->a, 1));
 	/* Only in pools that want it. */
-	assert_int_equal(set_prop(t, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_REBUILD), 0);
+	assert_int_equal(set_prop(t, NULL, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_REBUILD), 0);
 	assert_false(state_rank_may_go(t->a, 1));
 	assert_int_equal(rank_down(t, 1, 1000, false), 0);
-	assert_int_equal(set_prop(t, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_EXCLUDE), 0);
+	assert_int_equal(set_prop(t, NULL, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_EXCLUDE), 0);
 	assert_true(state_rank_may_go(t->a, 1));
 	/* That was another life of it. */
 	start(&cmd, t, MS_CMD_RANK_DOWN);
@@ -166,7 +168,7 @@ test_order(void **state)
 	joined(t);
 	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
 	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
-	assert_int_equal(set_prop(t, DAOS_PROP_PO_REDUN_FAC, 2), 0);
+	assert_int_equal(set_prop(t, NULL, DAOS_PROP_PO_REDUN_FAC, 2), 0);
 	assert_int_equal(rank_down(t, 0, 3000, false), 1);
 	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
 	up = target_of(t, 0)->up_ver;
@@ -245,6 +247,14 @@ test_anew(void **state)
 	/* Nor where there may be something without a copy. */
 	assert_int_equal(cont_create(t, P1, C1, "home"), 0);
 	assert_int_equal(target_anew(t, 0, 0, NULL), -DER_NO_PERM);
+	/* Beside a rank that went before its own: all of its targets lack what that one lacks. */
+	assert_int_equal(set_prop(t, C1, DAOS_PROP_CO_REDUN_FAC, 2), 0);
+	assert_int_equal(rank_down(t, 0, 3000, false), 1);
+	assert_int_equal(rank_down(t, 1, 4000, false), 1);
+	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
+	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
+	assert_int_equal(target_anew(t, 1, 0, NULL), 0);
+	assert_int_equal(target_of(t, 1)[1].lacks_from, 3000);
 }
 
 int
