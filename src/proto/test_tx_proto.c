@@ -9,6 +9,7 @@
 
 #include <daos_errno.h>
 
+#include "base/iov.h"
 #include "proto/tx_proto.h"
 
 static uint8_t who[TX_WHO_MAX + 1];
@@ -71,6 +72,47 @@ test_message(void **state)
 	assert_int_equal(tx_msg_decode(w.base, w.len, &back), 0);
 	assert_true(back.list == NULL && back.list_len == TX_BYTES_MAX && back.bulk_len == 5);
 	codec_wr_fini(&w);
+}
+
+/* "the list" is what is left of "the[one] list[two]". */
+static void
+test_direct(void **state)
+{
+	static const struct tx_run bad[] = {{13, 6}, {19, 1}, {13, 0}, {7, 5}};
+	struct tx_msg m = sample(), back;
+	struct iovec iov[TX_RUNS_MAX + 1];
+	uint8_t list[18];
+	struct codec_wr w;
+
+	m.list_len = sizeof(list);
+	m.crc = 4711;
+	m.direct = (struct tx_direct){.nr = 2,
+				      .run = {{3, 5}, {13, 5}},
+				      .uri = (const uint8_t *)"there",
+				      .uri_len = 5,
+				      .bulk = (const uint8_t *)"key",
+				      .bulk_len = 3};
+	codec_wr_init(&w, 0);
+	tx_msg_encode(&w, &m);
+	assert_int_equal(tx_msg_decode(w.base, w.len, &back), 0);
+	assert_true(back.crc == 4711 && back.direct.uri_len == 5 && back.direct.bulk_len == 3);
+	assert_int_equal(tx_msg_rest(&back), 8);
+	iov_from_buf(iov, (int)tx_msg_places(&back, list, true, iov), 0, back.list, 8);
+	iov_from_buf(iov, (int)tx_msg_places(&back, list, false, iov), 0, "[one][two]", 10);
+	assert_memory_equal(list, "the[one] list[two]", sizeof(list));
+	for (size_t cut = 0; cut < w.len; cut++)
+		assert_int_equal(tx_msg_decode(w.base, cut, &back), -DER_PROTO);
+	codec_wr_fini(&w);
+
+	m.list = NULL;
+	m.bulk = m.direct.bulk;
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		m.direct.run[1] = bad[i];
+		codec_wr_init(&w, 0);
+		tx_msg_encode(&w, &m);
+		assert_int_equal(tx_msg_decode(w.base, w.len, &back), -DER_PROTO);
+		codec_wr_fini(&w);
+	}
 }
 
 static void
@@ -149,6 +191,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_message),
+	    cmocka_unit_test(test_direct),
 	    cmocka_unit_test(test_limits),
 	    cmocka_unit_test(test_list),
 	};

@@ -2,7 +2,8 @@
  * The codec of transactions:
  *
  *	message: head | since 8 | who blob | v op_nr | v read_nr | u8 bits | v list_len |
- *	         [bulk blob] or the list to the end
+ *	         [direct] | [bulk blob] | [crc 4] | without a bulk the list to the end
+ *	direct:  v nr | v bytes before it, v len of each run | uri blob | bulk blob
  *	reply:   epoch 8
  *	change:  u8 kind | u16 number | body blob
  *	read:    u8 bits | oid lo, hi 8 + 8 | v shard | [dkey blob] | [akey blob]
@@ -11,25 +12,100 @@
  */
 #include "proto/tx_proto.h"
 
-enum { MSG_BULK = 1, MSG_ALL = 1 };
+#include "net/rpc/rpc.h"
+
+enum { MSG_BULK = 1, MSG_DIRECT = 2, MSG_ALL = 3 };
 enum { READ_DKEY = 1, READ_AKEY = 2, READ_FENCE = 4, READ_ALL = 7 };
+
+uint32_t
+tx_msg_rest(const struct tx_msg *m)
+{
+	uint32_t rest = m->list_len;
+
+	for (uint32_t i = 0; i < m->direct.nr; i++)
+		rest -= m->direct.run[i].len;
+	return rest;
+}
+
+uint32_t
+tx_msg_places(const struct tx_msg *m, uint8_t *list, bool rest,
+	      struct iovec ret_iov[TX_RUNS_MAX + 1])
+{
+	uint32_t nr = 0, end = 0;
+
+	for (uint32_t i = 0; i < m->direct.nr; i++) {
+		const struct tx_run *run = &m->direct.run[i];
+
+		if (!rest)
+			ret_iov[nr++] = (struct iovec){list + run->at, run->len};
+		else if (run->at > end)
+			ret_iov[nr++] = (struct iovec){list + end, run->at - end};
+		end = run->at + run->len;
+	}
+	if (rest && m->list_len > end)
+		ret_iov[nr++] = (struct iovec){list + end, m->list_len - end};
+	return nr;
+}
+
+static void
+wr_direct(struct codec_wr *w, const struct tx_direct *d)
+{
+	uint32_t end = 0;
+
+	codec_wr_varint(w, d->nr);
+	for (uint32_t i = 0; i < d->nr; i++) {
+		codec_wr_varint(w, d->run[i].at - end);
+		codec_wr_varint(w, d->run[i].len);
+		end = d->run[i].at + d->run[i].len;
+	}
+	codec_wr_blob(w, d->uri, d->uri_len);
+	codec_wr_blob(w, d->bulk, d->bulk_len);
+}
+
+static void
+rd_direct(struct codec_rd *rd, uint32_t list_len, struct tx_direct *d)
+{
+	uint32_t end = 0;
+	size_t blob;
+
+	d->nr = (uint32_t)codec_rd_varint_max(rd, TX_RUNS_MAX);
+	if (d->nr == 0)
+		codec_rd_fail(rd);
+	for (uint32_t i = 0; i < d->nr; i++) {
+		struct tx_run *run = &d->run[i];
+
+		run->at = end + (uint32_t)codec_rd_varint_max(rd, list_len - end);
+		run->len = (uint32_t)codec_rd_varint_max(rd, list_len - run->at);
+		if (run->len == 0)
+			codec_rd_fail(rd);
+		end = run->at + run->len;
+	}
+	d->uri = codec_rd_blob(rd, RPC_URI_MAX - 1, &blob);
+	d->uri_len = (uint32_t)blob;
+	d->bulk = codec_rd_blob(rd, OBJ_BULK_DESC_MAX, &blob);
+	d->bulk_len = (uint32_t)blob;
+}
 
 void
 tx_msg_encode(struct codec_wr *w, const struct tx_msg *m)
 {
+	uint8_t bits = (m->bulk != NULL ? MSG_BULK : 0) | (m->direct.nr > 0 ? MSG_DIRECT : 0);
+
 	obj_head_encode(w, &m->head);
 	codec_wr_u64(w, m->since);
 	codec_wr_blob(w, m->who, m->who_len);
 	codec_wr_varint(w, m->op_nr);
 	codec_wr_varint(w, m->read_nr);
-	codec_wr_u8(w, m->bulk != NULL ? MSG_BULK : 0);
+	codec_wr_u8(w, bits);
 	codec_wr_varint(w, m->list_len);
-	if (m->bulk != NULL) {
+	if (bits & MSG_DIRECT)
+		wr_direct(w, &m->direct);
+	if (bits & MSG_BULK)
 		codec_wr_blob(w, m->bulk, m->bulk_len);
+	if (bits != 0)
 		codec_wr_u32(w, m->crc);
-	} else if (m->list != NULL) {
-		codec_wr_bytes(w, m->list, m->list_len);
-	}
+	if (m->bulk == NULL && m->list != NULL)
+		codec_wr_bytes(w, m->list, tx_msg_rest(m));
 }
 
 int
@@ -52,13 +128,16 @@ tx_msg_decode(const uint8_t *buf, size_t len, struct tx_msg *ret_m)
 	if ((bits & ~MSG_ALL) != 0)
 		codec_rd_fail(&rd);
 	m->list_len = (uint32_t)codec_rd_varint_max(&rd, TX_BYTES_MAX);
+	if (bits & MSG_DIRECT)
+		rd_direct(&rd, m->list_len, &m->direct);
 	if (bits & MSG_BULK) {
 		m->bulk = codec_rd_blob(&rd, OBJ_BULK_DESC_MAX, &blob);
 		m->bulk_len = (uint32_t)blob;
-		m->crc = codec_rd_u32(&rd);
-	} else {
-		m->list = codec_rd_ref(&rd, m->list_len);
 	}
+	if (bits != 0)
+		m->crc = codec_rd_u32(&rd);
+	if (!(bits & MSG_BULK))
+		m->list = codec_rd_ref(&rd, tx_msg_rest(m));
 	return codec_rd_end(&rd);
 }
 

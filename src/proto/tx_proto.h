@@ -14,6 +14,8 @@
 #ifndef PROTO_TX_PROTO_H
 #define PROTO_TX_PROTO_H
 
+#include <sys/uio.h>
+
 #include "proto/obj_proto.h"
 
 enum {
@@ -23,6 +25,19 @@ enum {
 	TX_WHO_MAX = 16 * 1024,         /* bytes that name those who keep changes */
 	TX_BYTES_MAX = 8 * 1024 * 1024, /* of the list, data included */
 	TX_LIST_INLINE_MAX = 32 * 1024, /* more is pulled by the receiver */
+	TX_RUNS_MAX = 128,
+};
+
+/* Runs of a participant's list that it pulls from the client, whose own list has the same bytes. */
+struct tx_direct {
+	uint32_t nr;
+	struct tx_run {
+		uint32_t at, len;
+	} run[TX_RUNS_MAX]; /* ascending, apart, none empty */
+	const uint8_t *uri; /* the client's */
+	uint32_t uri_len;
+	const uint8_t *bulk; /* rpc_bulk_desc bytes: one run after the other */
+	uint32_t bulk_len;
 };
 
 struct tx_msg { /* OPC_TX_COMMIT, OPC_TX_PREPARE */
@@ -35,13 +50,14 @@ struct tx_msg { /* OPC_TX_COMMIT, OPC_TX_PREPARE */
 	uint32_t who_len;
 	uint32_t op_nr;
 	uint32_t read_nr;
-	/* The list: the last bytes of the message, or (list NULL) list_len bytes in the bulk. To
-	 * encode inline: list NULL and no bulk writes only the length. */
+	/* The list, without its direct runs: the last bytes of the message, or (list NULL) in the
+	 * bulk. To encode inline: list NULL and no bulk writes only the length. */
 	const uint8_t *list;
-	uint32_t list_len;
+	uint32_t list_len;   /* with them */
 	const uint8_t *bulk; /* rpc_bulk_desc bytes */
 	uint32_t bulk_len;
-	uint32_t crc; /* CRC-32C of the list in the bulk */
+	uint32_t crc;            /* CRC-32C of the whole list, if any of it is pulled */
+	struct tx_direct direct; /* PREPARE */
 };
 struct tx_rep { /* OPC_TX_COMMIT */
 	uint64_t epoch;
@@ -71,6 +87,11 @@ struct tx_read {
 void tx_msg_encode(struct codec_wr *w, const struct tx_msg *m);
 /* -DER_PROTO. */
 int tx_msg_decode(const uint8_t *buf, size_t len, struct tx_msg *ret_m);
+/* Bytes of the list that are in no direct run. */
+uint32_t tx_msg_rest(const struct tx_msg *m);
+/* Where in a whole list the direct runs are, or (rest) the bytes between them. Returns how many. */
+uint32_t tx_msg_places(const struct tx_msg *m, uint8_t *list, bool rest,
+		       struct iovec ret_iov[TX_RUNS_MAX + 1]);
 void tx_rep_encode(struct codec_wr *w, const struct tx_rep *m);
 int tx_rep_decode(const uint8_t *buf, size_t len, struct tx_rep *ret_m);
 

@@ -122,6 +122,13 @@ TESTS = {
 MUTANTS = [
     ("a member keeps other bytes of the client than its leader got", "../server/object/obj_direct.c",
      "rc = -DER_MISMATCH;", "rc = 0;", "direct"),
+    ("a pull counts although the client had its memory back", "../net/rpc/rpc_bulk.c",
+     "le64toh(word) != guard->value", "le64toh(word) != guard->value && word == 1", "direct"),
+    ("the guard of a bulk outlives it", "../net/rpc/rpc_bulk.c", "atomic_store(&bulk->guard, 0);", "", "direct"),
+    ("a coordinator goes on sending participants to a client that they cannot reach", OT,
+     "if (cm->direct) obj_direct_ended(svc, in, rc);", "if (cm->direct && rc == 0) obj_direct_ended(svc, in, rc);", "direct"),
+    ("what a participant pulled from the client is not compared", OT,
+     "return rc == 0 && m->crc !=", "return rc == 0 && m->direct.nr == 0 && m->crc !=", "direct"),
     ("parts of stripes are not compared with what the leader got", "../server/object/obj_ec.c",
      "u->copies ? p->iov : NULL", "NULL", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",

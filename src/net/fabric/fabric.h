@@ -138,7 +138,8 @@ struct fab_ep {
 	struct xs *xs;
 	const struct fab_events *events;
 	void *arg;
-	bool revokes;         /* fab_mr_close() ends the transfers that have begun, too */
+	bool revokes; /* fab_mr_close() ends the transfers that have begun, too */
+	bool pins;    /* an adapter serves reads: late ones are harmless even of freed memory */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	char uri[FAB_URI_MAX];
 };
@@ -236,7 +237,8 @@ fab_mr_open(struct fab_ep *ep, void *buf, size_t len, uint32_t access, struct fa
 }
 
 /* After return no new transfer reaches the memory; one that had begun may still touch it, unless
- * ep->revokes. See fab_peer_reset(). */
+ * ep->revokes. See fab_peer_reset(). With ep->pins a cache of registrations may let new ones in,
+ * too. */
 static inline void
 fab_mr_close(struct fab_ep *ep, struct fab_mr *mr)
 {

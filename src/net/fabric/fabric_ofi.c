@@ -985,6 +985,14 @@ rma_iov_max(const struct fi_info *info)
 	return max == 0 ? 1 : max < FAB_RMA_IOV_MAX ? (uint32_t)max : FAB_RMA_IOV_MAX;
 }
 
+/* The others copy in software, from whatever is at that address. */
+static bool
+provider_pins(const char *name)
+{
+	return strcmp(name, "cxi") == 0 || strcmp(name, "verbs") == 0 ||
+	       strcmp(name, "verbs;ofi_rxm") == 0;
+}
+
 static int
 ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep)
 {
@@ -999,6 +1007,7 @@ ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	ep->base.arg = conf->arg;
 	ep->net = container_of(net, struct ofi_net, net);
 	ep->base.rma_iov_max = rma_iov_max(ep->net->info);
+	ep->base.pins = provider_pins(net->provider);
 	ep->fork_gen = fork_gen();
 	list_init(&ep->tx_small);
 	list_init(&ep->tx_large);

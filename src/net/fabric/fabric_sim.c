@@ -66,13 +66,22 @@ struct sim_net {
 	void *on_message_arg;
 	bool (*lose_if)(const struct sim_net_msg *msg, void *arg);
 	void *lose_if_arg;
-	bool revoking_set, revoking; /* sim_net_revoking() */
+	bool kind_set;
+	enum sim_net_kind kind;
 };
 
 struct sim_fab_net {
 	struct net net;
 	struct sim_net *sn;
 	uint32_t node;
+};
+
+/* A registration that was closed, in the cache of an adapter. Its memory has been written over,
+ * unless it is one word. */
+enum { CACHED_NR = 64 };
+struct cached_mr {
+	uint64_t key;
+	uint64_t word;
 };
 
 struct sim_ep {
@@ -91,6 +100,8 @@ struct sim_ep {
 	struct list peers;
 	struct list lost; /* peers whose connection broke, to be reported */
 	struct htable mrs;
+	struct cached_mr cached[CACHED_NR];
+	uint64_t closed_nr;
 };
 
 /* A received message. */
@@ -218,10 +229,10 @@ link_mend(struct hnode *n, void *arg)
 }
 
 void
-sim_net_revoking(struct sim_net *sn, bool revokes)
+sim_net_set_kind(struct sim_net *sn, enum sim_net_kind kind)
 {
-	sn->revoking_set = true;
-	sn->revoking = revokes;
+	sn->kind_set = true;
+	sn->kind = kind;
 }
 
 void
@@ -368,6 +379,23 @@ mr_find(const struct sim_ep *ep, uint64_t key)
 	return NULL;
 }
 
+static bool
+rma_late(const struct sim_ep *to, const struct fab_rma *op)
+{
+	for (uint32_t i = 0; !op->put && i < CACHED_NR && i < to->closed_nr; i++) {
+		if (to->cached[i].key != op->key)
+			continue;
+		for (uint32_t k = 0; k < op->iov_nr; k++)
+			memset(op->iov[k].iov_base, 0xa5, op->iov[k].iov_len);
+		if (iov_total(op->iov, (int)op->iov_nr) == sizeof(uint64_t))
+			iov_from_buf(op->iov, (int)op->iov_nr, 0, &to->cached[i].word,
+				     sizeof(uint64_t));
+		to->sn->stats.rma_late_nr++;
+		return true;
+	}
+	return false;
+}
+
 static int
 rma_copy(const struct sim_ep *to, const struct fab_rma *op)
 {
@@ -428,7 +456,9 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 		return;
 	}
 	from = ep_by_serial(sn, f->from);
-	if (from != NULL) {
+	if (from != NULL && to != NULL && rma_late(to, f->rma)) {
+		op_end(from, NULL, f->rma, 0);
+	} else if (from != NULL) {
 		rc = to != NULL ? rma_copy(to, f->rma) : -DER_UNREACH;
 		if (rc == 0)
 			sn->stats.rma_nr++;
@@ -761,6 +791,13 @@ sim_mr_close(struct fab_ep *fep, struct fab_mr *fmr)
 	struct sim_ep *ep = container_of(fep, struct sim_ep, base);
 	struct sim_mr *mr = container_of(fmr, struct sim_mr, mr);
 
+	if (fep->pins && (mr->access & FAB_REMOTE_READ)) {
+		struct cached_mr *c = &ep->cached[ep->closed_nr++ % CACHED_NR];
+
+		*c = (struct cached_mr){.key = fmr->key};
+		if (mr->len == sizeof(c->word))
+			memcpy(&c->word, mr->buf, sizeof(c->word));
+	}
 	htable_remove(&ep->mrs, &mr->node);
 	free(mr);
 }
@@ -957,6 +994,7 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 {
 	struct sim_fab_net *fn = container_of(net, struct sim_fab_net, net);
 	struct sim_net *sn = fn->sn;
+	enum sim_net_kind kind;
 	struct sim_ep *ep;
 	uint32_t port;
 	int rc;
@@ -984,9 +1022,10 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	list_init(&ep->peers);
 	list_init(&ep->lost);
 	htable_init(&ep->mrs);
-	/* Closing a registration always ends its transfers here; that it is not always said keeps
-	 * both ways of the RPC layer in use. */
-	ep->base.revokes = sn->revoking_set ? sn->revoking : sim_rand_below(sn->sim, 2) == 0;
+	kind =
+	    sn->kind_set ? sn->kind : (enum sim_net_kind)sim_rand_below(sn->sim, SIM_NET_KIND_NR);
+	ep->base.revokes = kind == SIM_NET_REVOKES;
+	ep->base.pins = kind == SIM_NET_PINS;
 	ep->base.rma_iov_max = RMA_IOV_MAX;
 	ep->src.fd = -1;
 	ep->src.poll = sim_poll;

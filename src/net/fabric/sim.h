@@ -6,7 +6,7 @@
  * delayed, and keep their order unless told otherwise; transfers are never lost but wait while a
  * link is down, as TCP does; a killed process breaks its connections and refuses new ones, a
  * vanished machine is silent. A transfer touches the target's memory at one moment, and only if the
- * registration is open then.
+ * registration is open then (but see SIM_NET_PINS).
  */
 #ifndef NET_FABRIC_SIM_H
 #define NET_FABRIC_SIM_H
@@ -48,9 +48,15 @@ void sim_net_heal(struct sim_net *sn);
 void sim_net_node_down(struct sim_net *sn, uint32_t node, bool silent);
 void sim_net_node_up(struct sim_net *sn, uint32_t node);
 
-/* Whether endpoints opened from now on can revoke transfers (fab_ep.revokes); until this is called
- * the seed decides for each. */
-void sim_net_revoking(struct sim_net *sn, bool revokes);
+/* What endpoints opened from now on do about closed registrations; until this is called the seed
+ * decides for each. */
+enum sim_net_kind {
+	SIM_NET_REVOKES, /* fab_ep.revokes */
+	SIM_NET_RESETS,  /* connections must be broken */
+	SIM_NET_PINS,    /* fab_ep.pins; the latest can still be read, and give other bytes */
+	SIM_NET_KIND_NR,
+};
+void sim_net_set_kind(struct sim_net *sn, enum sim_net_kind kind);
 
 /* Told of every message that is sent, arrives, or gets lost; buf is a packet (net/rpc/wire.h). */
 enum sim_net_event { SIM_NET_SENT, SIM_NET_ARRIVED, SIM_NET_LOST };
@@ -74,6 +80,7 @@ struct sim_net_stats {
 	uint64_t dup_nr;
 	uint64_t rma_nr;
 	uint64_t rma_refused_nr;       /* wrong key, bounds or access, or registration closed */
+	uint64_t rma_late_nr;          /* reads through a closed registration */
 	uint64_t flip_nr, rma_flip_nr; /* messages, transfers with a wrong bit */
 };
 void sim_net_stats(const struct sim_net *sn, struct sim_net_stats *ret_stats);

@@ -117,12 +117,13 @@ int rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr,
  * networks tell nothing. */
 void rpc_bulk_watch(struct rpc_bulk *bulk, void (*fn)(void *arg, const void *buf, size_t len),
 		    void *arg);
-/* Closes the registration: after return no peer touches the memory. */
+/* Closes the registration: after return no pull succeeds, and no peer touches the memory
+ * (README.md, invariant 4). */
 void rpc_bulk_destroy(struct rpc_bulk *bulk);
 struct rpc_bulk_desc rpc_bulk_describe(const struct rpc_bulk *bulk);
 uint64_t rpc_bulk_desc_size(const struct rpc_bulk_desc *desc); /* total bytes, 0 if malformed */
-/* May the server hand the description, or so many ranges of it, to a third party? Only if its owner
- * ends all transfers by closing the registration: it has nobody but the server to wait for. */
+/* May the server hand the description, or so many ranges of it, to a third party? Only if no late
+ * read can harm its owner: that has nobody but the server to wait for. */
 bool rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr);
 struct rpc_bulk_range {
 	uint64_t off, len;

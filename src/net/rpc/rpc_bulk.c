@@ -3,22 +3,30 @@
  *
  * Description of a bulk, as it travels inside a body (little-endian):
  *	u8 version, u8 access, u16 segment count, u32 zero, u64 total bytes,
- *	then for each segment u64 key, u64 address, u64 bytes
+ *	then for each segment u64 key, u64 address, u64 bytes,
+ *	then with BULK_GUARDED u64 key, u64 address, u64 value
+ *
+ * The guard is for networks on which a read may outlive its registration, and get what is in that
+ * memory by then. It is a word that has its value until the bulk is closed. Who has pulled reads it
+ * afterwards: if the value is there, the owner had not taken its memory back.
  *
  * A transfer is cut into pieces of at most 1 MiB that stay inside one remote segment and a few
  * local ones; a window of them is under way at a time. The function that started it returns only
- *when every piece has ended, so its operations may live on its stack. If the deadline passes first,
- *or the caller gives up, they are taken back, or the connection to the peer is broken.
+ * when every piece has ended, so its operations may live on its stack. If the deadline passes
+ * first, or the caller gives up, they are taken back, or the connection to the peer is broken.
  */
 #define LOG_FACILITY "rpc"
 
 #include <assert.h>
+#include <endian.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>
 
 #include "base/codec.h"
+#include "base/hash.h"
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -28,13 +36,15 @@ enum {
 	BULK_VERSION = 1,
 	BULK_HDR = 16,
 	BULK_SEG = 24,
+	BULK_GUARD = 24,
 	BULK_PIECE = 1 << 20,
 	/* Under way at a time. Pieces of scattered memory are small, and each window is a round
 	   trip. */
 	BULK_WINDOW = 32,
 	BULK_WINDOW_BYTES = 4 << 20,
-	BULK_REVOKES =
-	    4, /* beside enum rpc_bulk_access: closing it ends transfers that have begun */
+	/* beside enum rpc_bulk_access */
+	BULK_SHAREABLE = 4, /* its owner need not know who reads it */
+	BULK_GUARDED = 8,
 };
 
 struct rpc_bulk {
@@ -42,6 +52,8 @@ struct rpc_bulk {
 	struct rpc_ep *ep; /* NULL after the endpoint was closed */
 	uint64_t seq;      /* calls with a greater number may have been given it */
 	struct rpc_bulk_desc desc;
+	_Atomic uint64_t guard; /* little-endian; 0 when closed */
+	struct fab_mr *guard_mr;
 	uint32_t mr_nr;
 	struct fab_mr *mr[];
 };
@@ -54,11 +66,17 @@ struct remote_seg {
 	uint64_t len;
 };
 
+struct remote_guard {
+	uint64_t key;
+	uint64_t addr;
+	uint64_t value;
+};
+
 static int
 desc_encode(const struct remote_seg *segs, uint32_t nr, uint32_t access,
-	    struct rpc_bulk_desc *ret_desc)
+	    const struct remote_guard *guard, struct rpc_bulk_desc *ret_desc)
 {
-	uint32_t i, len = BULK_HDR + nr * BULK_SEG;
+	uint32_t i, len = BULK_HDR + nr * BULK_SEG + (access & BULK_GUARDED ? BULK_GUARD : 0);
 	uint8_t *bytes = mem_alloc(len);
 	struct codec_wr wr;
 	uint64_t total = 0;
@@ -78,21 +96,53 @@ desc_encode(const struct remote_seg *segs, uint32_t nr, uint32_t access,
 		codec_wr_u64(&wr, segs[i].addr);
 		codec_wr_u64(&wr, segs[i].len);
 	}
+	if (access & BULK_GUARDED) {
+		codec_wr_u64(&wr, guard->key);
+		codec_wr_u64(&wr, guard->addr);
+		codec_wr_u64(&wr, guard->value);
+	}
 	assert(codec_wr_err(&wr) == 0 && wr.len == len);
 	*ret_desc = (struct rpc_bulk_desc){.bytes = bytes, .len = len};
 	return 0;
 }
 
 static int
+guard_open(struct rpc_bulk *bulk, struct remote_guard *ret_guard)
+{
+	struct rpc_ep *ep = bulk->ep;
+	uint64_t value = hash_u64(ep->inc + ++ep->guard_nr) | 1;
+	int rc;
+
+	atomic_store(&bulk->guard, htole64(value));
+	rc = fab_mr_open(ep->fab, (void *)&bulk->guard, sizeof(bulk->guard), FAB_REMOTE_READ,
+			 &bulk->guard_mr);
+	if (rc != 0)
+		return rc;
+	*ret_guard = (struct remote_guard){
+	    .key = bulk->guard_mr->key, .addr = bulk->guard_mr->addr, .value = value};
+	return 0;
+}
+
+static int
 bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 {
+	const struct fab_ep *fab = bulk->ep->fab;
 	struct remote_seg segs[RPC_BULK_SEG_MAX];
+	struct remote_guard guard = {0};
 
+	if (fab->revokes || (fab->pins && access == RPC_BULK_READ))
+		access |= BULK_SHAREABLE;
+	if (!fab->revokes && (access & RPC_BULK_READ)) {
+		int rc = guard_open(bulk, &guard);
+
+		if (rc != 0)
+			return rc;
+		access |= BULK_GUARDED;
+	}
 	for (uint32_t i = 0; i < bulk->mr_nr; i++)
 		segs[i] = (struct remote_seg){
 		    .key = bulk->mr[i]->key, .addr = bulk->mr[i]->addr, .len = iov[i].iov_len};
-	return desc_encode(segs, bulk->mr_nr, access | (bulk->ep->fab->revokes ? BULK_REVOKES : 0),
-			   &bulk->desc);
+	return desc_encode(segs, bulk->mr_nr, access, &guard, &bulk->desc);
 }
 
 /* Neighbours become one, empty ones vanish. */
@@ -167,6 +217,11 @@ bulk_close(struct rpc_bulk *bulk)
 {
 	uint32_t i;
 
+	if (bulk->guard_mr != NULL) {
+		atomic_store(&bulk->guard, 0);
+		fab_mr_close(bulk->ep->fab, bulk->guard_mr);
+		bulk->guard_mr = NULL;
+	}
 	for (i = 0; i < bulk->mr_nr; i++)
 		fab_mr_close(bulk->ep->fab, bulk->mr[i]);
 	bulk->mr_nr = 0;
@@ -231,6 +286,7 @@ struct remote {
 	uint32_t access;
 	uint64_t total;
 	struct remote_seg seg; /* what is left of the current one */
+	struct remote_guard guard;
 };
 
 static void
@@ -268,6 +324,12 @@ remote_init(struct remote *r, const struct rpc_bulk_desc *desc)
 	if (sum != r->total)
 		return -DER_PROTO;
 	r->seg.len = 0;
+	r->guard = (struct remote_guard){0};
+	if (r->access & BULK_GUARDED) {
+		r->guard.key = codec_rd_u64(&rd);
+		r->guard.addr = codec_rd_u64(&rd);
+		r->guard.value = codec_rd_u64(&rd);
+	}
 	return codec_rd_end(&rd);
 }
 
@@ -308,7 +370,7 @@ rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr)
 	struct remote r;
 
 	/* each range but the first may cut a segment in two */
-	return remote_init(&r, desc) == 0 && (r.access & BULK_REVOKES) != 0 &&
+	return remote_init(&r, desc) == 0 && (r.access & BULK_SHAREABLE) != 0 &&
 	       (uint64_t)r.seg_nr + range_nr <= RPC_BULK_SEG_MAX + 1;
 }
 
@@ -345,7 +407,7 @@ rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_rang
 			remote_skip(&r, segs[nr].len);
 		}
 	}
-	return desc_encode(segs, nr, r.access, ret_desc);
+	return desc_encode(segs, nr, r.access, &r.guard, ret_desc);
 }
 
 /* --- moving ----------------------------------------------------------------------------------- */
@@ -508,6 +570,23 @@ xfer_run(struct xfer *x, uint64_t deadline_ns)
 	}
 }
 
+/* After all data have come. Too late is the same as a registration that the network refuses. */
+static void co_fn
+xfer_check_guard(struct xfer *x, uint64_t deadline_ns)
+{
+	const struct remote_guard *guard = &x->remote.guard;
+	uint64_t word = 0;
+	struct iovec iov = {.iov_base = &word, .iov_len = sizeof(word)};
+
+	x->remote.seg =
+	    (struct remote_seg){.key = guard->key, .addr = guard->addr, .len = sizeof(word)};
+	x->left = sizeof(word);
+	iov_iter_init(&x->local, &iov, 1);
+	xfer_run(x, deadline_ns);
+	if (x->rc == 0 && le64toh(word) != guard->value)
+		x->rc = -DER_UNREACH;
+}
+
 /* The caller has given up, or this endpoint closes: no reason to wait for its memory. */
 void
 rpc_bulk_wake(struct rpc_in_state *is, int rc)
@@ -564,6 +643,8 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 		deadline_ns = xs_now_ns(in->ep->xs) + RPC_DEADLINE_DEFAULT_MS * MSEC;
 	list_push_back(&is->xfers, &x.link);
 	xfer_run(&x, deadline_ns);
+	if (x.rc == 0 && !put && (x.remote.access & BULK_GUARDED))
+		xfer_check_guard(&x, deadline_ns);
 	list_del(&x.link);
 	rpc_serve_settle(is);
 	return x.rc;

@@ -98,6 +98,7 @@ struct rpc_ep {
 	struct list bulks;
 	struct list unsettled; /* calls that ended without an answer, see rpc_call.c */
 	uint64_t call_seq;
+	uint64_t guard_nr; /* bulks that got one */
 
 	struct co_waitq idle; /* closing: woken when stream_nr, call_nr or a queue shrinks */
 	struct xs_hook hook;

@@ -53,9 +53,11 @@ struct dtx_tx {
 	struct dtx_change c;
 	uint64_t since; /* the reads were done at it; 0: none */
 	const struct tx_plan *plan;
-	/* Append what a participant has to look at again (reads), or to keep. */
+	/* Append what a participant has to look at again (reads), or to keep. Sets their number
+	 * in msg, and what of it the participant pulls from the client (direct.bulk is to be
+	 * freed). */
 	int (*build)(struct dtx_tx *tx, const struct tx_part *part, bool reads, struct codec_wr *w,
-		     uint32_t *ret_nr);
+		     struct tx_msg *msg);
 	/* The same for the coordinator's own part: tx_reads_hold(), tx_keep(). */
 	int co_fn (*check)(struct dtx_tx *tx, const struct obj_head *head);
 	int co_fn (*keep)(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock);

@@ -75,6 +75,24 @@ head_of(const struct attempt *at)
 
 /* --- one message to one participant --- */
 
+/* What the participant gets from the client is taken out. */
+static void
+list_shorten(struct codec_wr *list, const struct tx_msg *msg)
+{
+	struct iovec rest[TX_RUNS_MAX + 1];
+	uint32_t nr = tx_msg_places(msg, list->base, true, rest);
+
+	list->len = 0;
+	for (uint32_t i = 0; i < nr; list->len += rest[i++].iov_len)
+		memmove(list->base + list->len, rest[i].iov_base, rest[i].iov_len);
+}
+
+static bool
+list_in_bulk(const struct tx_msg *msg)
+{
+	return tx_msg_rest(msg) + msg->who_len > TX_LIST_INLINE_MAX;
+}
+
 static int
 msg_fill(struct member *m, struct tx_msg *msg, struct codec_wr *list)
 {
@@ -88,11 +106,17 @@ msg_fill(struct member *m, struct tx_msg *msg, struct codec_wr *list)
 	    .who = (const uint8_t *)tx->plan->who,
 	    .who_len = tx->plan->who_nr * (uint32_t)sizeof(*tx->plan->who),
 	};
-	rc = tx->build(tx, m->part, at->reads, list, at->reads ? &msg->read_nr : &msg->op_nr);
+	rc = tx->build(tx, m->part, at->reads, list, msg);
 	if (rc == 0)
 		rc = codec_wr_err(list);
+	if (rc != 0)
+		return rc;
 	msg->list_len = (uint32_t)list->len;
-	return rc;
+	if (msg->direct.nr > 0 || list_in_bulk(msg))
+		msg->crc = crc32c(0, list->base, list->len);
+	if (msg->direct.nr > 0)
+		list_shorten(list, msg);
+	return 0;
 }
 
 static int co_fn
@@ -113,7 +137,7 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 	struct codec_wr w;
 	int rc = 0;
 
-	if (list->len + msg->who_len > TX_LIST_INLINE_MAX) {
+	if (list_in_bulk(msg)) {
 		struct rpc_bulk_desc desc;
 
 		rc = rpc_bulk_create(at->svc->ep, &data, 1, RPC_BULK_READ, &bulk);
@@ -122,7 +146,6 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 		desc = rpc_bulk_describe(bulk);
 		msg->bulk = desc.bytes;
 		msg->bulk_len = desc.len;
-		msg->crc = crc32c(0, list->base, list->len);
 	} else if (list->len > 0) {
 		body[call.body_nr++] = data;
 	}
@@ -161,6 +184,7 @@ member_prepare(struct member *m)
 		rc = msg_send(m, peer, &msg, &list);
 		rpc_peer_put(peer);
 	}
+	free((void *)msg.direct.bulk);
 	codec_wr_fini(&list);
 	return rc;
 }

@@ -9,6 +9,9 @@
  * keeps it. Of coded data that concerns parts of stripes and whole single values: everything else
  * is for one member alone, and the leader has not seen it.
  *
+ * Of a transaction the coordinator has pulled all. A participant gets its list from there without
+ * the long runs of data, pulls these, and compares the checksum of the whole (obj_tx.c).
+ *
  * A member that cannot reach the client, does not get the data soon, or gets others, keeps nothing
  * and says -DER_AGAIN. The client repeats its request as after any attempt that came to nothing,
  * and for a while the leader relays that client's data through its own memory.
@@ -42,6 +45,14 @@ slot_of(struct obj_svc *svc, const char *client_uri)
 }
 
 bool
+obj_direct_open(struct obj_svc *svc, const struct rpc_in *in, const struct rpc_bulk_desc *desc,
+		uint32_t range_nr)
+{
+	return xs_now_ns(svc->xs) >= slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns &&
+	       rpc_bulk_desc_shareable(desc, range_nr);
+}
+
+bool
 obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
 		    uint32_t range_nr)
 {
@@ -49,9 +60,7 @@ obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct o
 
 	/* origin and ranges make the message longer */
 	return (m->rw_flags & OBJ_RW_BULK) && !m->sums.in_bulk &&
-	       in->body_len <= RPC_INLINE_MAX / 2 &&
-	       xs_now_ns(svc->xs) >= slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns &&
-	       rpc_bulk_desc_shareable(&desc, range_nr);
+	       in->body_len <= RPC_INLINE_MAX / 2 && obj_direct_open(svc, in, &desc, range_nr);
 }
 
 /* Do other members keep the same bytes? */
@@ -113,11 +122,33 @@ obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc)
 		    xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
 }
 
+static int
+pull_failed(struct obj_svc *svc, const char *uri, int rc)
+{
+	slot_of(svc, uri)->refuse_until_ns = xs_now_ns(svc->xs) + REFUSE_MS * 1000000ull;
+	log_every(60000, LOG_LVL_NOTE, "data of the client at %s are relayed for a while: " ERR_F,
+		  uri, ERR_P(rc));
+	return -DER_AGAIN;
+}
+
+int co_fn
+obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
+		const struct rpc_bulk_desc *desc, const struct iovec *iov, uint32_t iov_nr)
+{
+	uint64_t now = xs_now_ns(svc->xs), bytes = iov_total(iov, (int)iov_nr);
+	int rc;
+
+	if (now < slot_of(svc, uri)->refuse_until_ns)
+		return -DER_AGAIN;
+	rc = rpc_bulk_pull_from(in, uri, desc, iov, iov_nr,
+				now + PULL_MS * 1000000ull + bytes * PULL_NS_PER_BYTE);
+	return rc != 0 ? pull_failed(svc, uri, rc) : 0;
+}
+
 int co_fn
 obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-		struct vos_update *up, uint64_t bytes)
+		struct vos_update *up)
 {
-	uint64_t until_ns = xs_now_ns(svc->xs) + PULL_MS * 1000000ull + bytes * PULL_NS_PER_BYTE;
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
 	CLEANUP(freep)
 	struct iovec *own = NULL;
@@ -129,19 +160,11 @@ obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (!(m->rw_flags & OBJ_RW_BULK) || m->sums.in_bulk)
 		return -DER_INVAL;
 	memcpy(uri, m->origin.uri, m->origin.uri_len);
-	if (xs_now_ns(svc->xs) < slot_of(svc, uri)->refuse_until_ns)
+	if (update_iovs(up, m->iod_nr, &iov, &nr, &own) != 0 ||
+	    obj_direct_pull(svc, in, uri, &desc, iov, nr) != 0)
 		return -DER_AGAIN;
-	rc = update_iovs(up, m->iod_nr, &iov, &nr, &own);
-	if (rc == 0)
-		rc = rpc_bulk_pull_from(in, uri, &desc, iov, nr, until_ns);
-	if (rc == 0)
-		rc = vos_update_check(up);
+	rc = vos_update_check(up);
 	if (rc == 0 && m->origin.compare && copies_crc(m, iov, nr) != m->origin.crc)
 		rc = -DER_MISMATCH;
-	if (rc == 0)
-		return 0;
-	slot_of(svc, uri)->refuse_until_ns = xs_now_ns(svc->xs) + REFUSE_MS * 1000000ull;
-	log_every(60000, LOG_LVL_NOTE, "data of the client at %s are relayed for a while: " ERR_F,
-		  uri, ERR_P(rc));
-	return -DER_AGAIN;
+	return rc != 0 ? pull_failed(svc, uri, rc) : 0;
 }

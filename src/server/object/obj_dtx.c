@@ -362,7 +362,7 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		obj_sums_end(&sums);
 		return rc;
 	}
-	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up, bytes)
+	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up)
 				   : update_fill(in, m, op.up, bytes);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);

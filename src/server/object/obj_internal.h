@@ -126,7 +126,10 @@ int co_fn update_fill(struct rpc_in *in, const struct obj_rw *m, struct vos_upda
 
 /* --- obj_direct.c: members pull from the client --- */
 
-/* Leader: can they, each so many ranges of the bulk at most? */
+/* Leader: can they, each so many ranges of the client's bulk at most? */
+bool obj_direct_open(struct obj_svc *svc, const struct rpc_in *in, const struct rpc_bulk_desc *desc,
+		     uint32_t range_nr);
+/* The same for an update. */
 bool obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
 			 uint32_t range_nr);
 /* What one is told who gets m. same: the data of m, with the bytes that it must find where others
@@ -135,9 +138,13 @@ struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct obj_rw
 				    const struct iovec *same, uint32_t same_nr);
 /* How such a change ended. */
 void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
-/* Member: update_fill() of an update with an origin. -DER_AGAIN: the data have to be relayed. */
+/* Member: from the client at uri. -DER_AGAIN: the data have to be relayed. */
+int co_fn obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
+			  const struct rpc_bulk_desc *desc, const struct iovec *iov,
+			  uint32_t iov_nr);
+/* The same as update_fill() of an update with an origin. */
 int co_fn obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-			  struct vos_update *up, uint64_t bytes);
+			  struct vos_update *up);
 
 /* --- obj_csum.c: checksums that travel with values --- */
 enum { OBJ_SUMS_IN_FIXED = 4 };

@@ -8,22 +8,29 @@
  * folded later. The client's checksums go along with the data, and each VOS compares them where the
  * container asks for that. Lists are bounded and count against the bytes of requests under way, a
  * participant's apart from a client's (obj_dtx.c says why).
+ *
+ * Long runs of data are the same bytes in the client's list and in a participant's. These it pulls
+ * from the client (obj_direct.c); the checksum is that of the list as the coordinator made it.
  */
 #define LOG_FACILITY "object"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include <daos_errno.h>
 
 #include "base/crc.h"
 #include "base/csum.h"
 #include "base/err.h"
+#include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_ec_parts.h"
+
+enum { DIRECT_RUN_MIN = 4096 }; /* bytes that are worth a transfer of their own */
 
 /* --- a list, decoded --- */
 
@@ -169,31 +176,58 @@ change_decode(struct tx_list *l, uint32_t i)
 	return rc == 0 && change_head(l, i)->flags != 0 ? -DER_INVAL : rc;
 }
 
+/* What the sender has of the list. */
 static int co_fn
-list_pull(struct tx_list *l, struct rpc_in *in, const uint8_t **ret_buf)
+rest_get(struct tx_list *l, struct rpc_in *in)
 {
 	const struct tx_msg *m = l->m;
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
-	struct iovec iov = {.iov_len = m->list_len};
-	int rc = 0;
+	struct iovec iov[TX_RUNS_MAX + 1];
+	uint32_t nr = tx_msg_places(m, l->own, true, iov);
 
-	if (rpc_bulk_desc_size(&desc) < m->list_len)
+	if (m->bulk == NULL) {
+		iov_from_buf(iov, (int)nr, 0, m->list, tx_msg_rest(m));
+		return 0;
+	}
+	if (rpc_bulk_desc_size(&desc) < tx_msg_rest(m))
 		return -DER_INVAL;
+	return nr > 0 ? rpc_bulk_pull(in, &desc, 0, iov, nr, in->deadline_ns) : 0;
+}
+
+static int co_fn
+runs_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in)
+{
+	const struct tx_direct *d = &l->m->direct;
+	struct rpc_bulk_desc desc = {.bytes = d->bulk, .len = d->bulk_len};
+	struct iovec iov[TX_RUNS_MAX + 1];
+	char uri[RPC_URI_MAX] = "";
+
+	memcpy(uri, d->uri, d->uri_len);
+	return obj_direct_pull(svc, in, uri, &desc, iov, tx_msg_places(l->m, l->own, false, iov));
+}
+
+static int co_fn
+list_pull(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const uint8_t **ret_buf)
+{
+	const struct tx_msg *m = l->m;
+	int rc;
+
 	l->own = mem_alloc(m->list_len > 0 ? m->list_len : 1);
 	if (l->own == NULL)
 		return -DER_NOMEM;
-	iov.iov_base = l->own;
 	*ret_buf = l->own;
-	if (m->list_len > 0)
-		rc = rpc_bulk_pull(in, &desc, 0, &iov, 1, in->deadline_ns);
+	rc = rest_get(l, in);
+	if (rc == 0 && m->direct.nr > 0)
+		rc = runs_get(svc, l, in);
 	return rc == 0 && m->crc != crc32c(0, l->own, m->list_len) ? -DER_AGAIN : rc;
 }
 
 /* Ends with list_fini() in any case. */
 static int co_fn
-list_get(struct tx_list *l, struct rpc_in *in, const struct tx_msg *m,
-	 const struct cont_shard *cont, bool whole, struct byte_sem *sem)
+list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct tx_msg *m,
+	 const struct cont_shard *cont, bool whole)
 {
+	struct byte_sem *sem = whole ? &svc->bufs : &svc->member_bufs;
 	const uint8_t *buf = m->list;
 	int rc = 0;
 
@@ -201,8 +235,8 @@ list_get(struct tx_list *l, struct rpc_in *in, const struct tx_msg *m,
 	obj_scratch_init(&l->scratch);
 	l->taken = byte_sem_get(sem, m->list_len * 2ull);
 	l->sem = sem;
-	if (m->bulk != NULL)
-		rc = list_pull(l, in, &buf);
+	if (m->bulk != NULL || m->direct.nr > 0)
+		rc = list_pull(svc, l, in, &buf);
 	if (rc != 0)
 		return rc;
 	l->ops = mem_calloc(m->op_nr > 0 ? m->op_nr : 1, sizeof(*l->ops));
@@ -357,6 +391,7 @@ struct commit {
 	struct dtx_tx tx;
 	struct obj_svc *svc;
 	struct tx_list list;
+	bool direct; /* somebody was sent to the client */
 };
 
 /* A member's part of coded data. */
@@ -413,16 +448,66 @@ build_change(const struct tx_list *l, uint32_t i, uint32_t shard, struct codec_w
 	return rc;
 }
 
+/* The data of a change that was just appended to a list of that length: note where their long
+ * pieces are in that list, and in the client's. */
+static void
+runs_note(const struct tx_list *l, const struct tx_take *take, size_t len, struct tx_direct *d,
+	  struct rpc_bulk_range *from)
+{
+	const struct change *c = &l->changes[take->item];
+	const struct obj_ec_part *p = c->parts != NULL ? part_of(c, take->shard) : NULL;
+	struct iovec all = {.iov_base = (void *)c->rw.inl, .iov_len = c->rw.inl_len};
+	const struct iovec *iov = p != NULL ? p->iov : &all;
+	uint32_t nr = p != NULL ? p->iov_nr : 1;
+	size_t at = len - iov_total(iov, (int)nr);
+
+	for (uint32_t i = 0; i < nr && d->nr < TX_RUNS_MAX; at += iov[i++].iov_len) {
+		uint64_t off = (uintptr_t)iov[i].iov_base - (uintptr_t)l->own;
+
+		/* a part of very many pieces is a copy */
+		if (iov[i].iov_len < DIRECT_RUN_MIN || off >= l->m->list_len)
+			continue;
+		from[d->nr] = (struct rpc_bulk_range){.off = off, .len = iov[i].iov_len};
+		d->run[d->nr++] = (struct tx_run){(uint32_t)at, (uint32_t)iov[i].iov_len};
+	}
+}
+
+/* Say where the client has them; or forget them, if the list goes better as a whole. */
+static int
+runs_offer(struct commit *cm, size_t list_len, const struct rpc_bulk_range *from,
+	   struct tx_direct *d)
+{
+	struct rpc_bulk_desc all = {.bytes = cm->list.m->bulk, .len = cm->list.m->bulk_len}, slice;
+	const char *uri = rpc_peer_uri(cm->tx.c.in->peer);
+	int rc;
+
+	if (d->nr == 0 || list_len <= TX_LIST_INLINE_MAX ||
+	    !obj_direct_open(cm->svc, cm->tx.c.in, &all, d->nr)) {
+		d->nr = 0;
+		return 0;
+	}
+	rc = rpc_bulk_desc_slice(&all, from, d->nr, &slice);
+	if (rc != 0)
+		return rc;
+	d->uri = (const uint8_t *)uri;
+	d->uri_len = (uint32_t)strlen(uri);
+	d->bulk = slice.bytes;
+	d->bulk_len = slice.len;
+	cm->direct = true;
+	return 0;
+}
+
 /* What a participant gets: the same list, but only what concerns it. */
 static int
 commit_build(struct dtx_tx *tx, const struct tx_part *part, bool reads, struct codec_wr *w,
-	     uint32_t *ret_nr)
+	     struct tx_msg *msg)
 {
-	const struct tx_list *l = &container_of(tx, struct commit, tx)->list;
+	struct commit *cm = container_of(tx, struct commit, tx);
+	const struct tx_list *l = &cm->list;
+	struct rpc_bulk_range from[TX_RUNS_MAX];
 	uint32_t op_nr = l->m->op_nr;
 	int rc = 0;
 
-	*ret_nr = 0;
 	for (uint32_t k = 0; rc == 0 && k < part->nr; k++) {
 		uint32_t i = part->take[k].item;
 
@@ -434,12 +519,15 @@ commit_build(struct dtx_tx *tx, const struct tx_part *part, bool reads, struct c
 			read.shard = part->take[k].shard;
 			read.fence = part->take[k].fence;
 			tx_read_encode(w, &read);
-		} else {
-			rc = build_change(l, i, part->take[k].shard, w);
+			msg->read_nr++;
+			continue;
 		}
-		++*ret_nr;
+		rc = build_change(l, i, part->take[k].shard, w);
+		if (rc == 0 && l->own != NULL && l->ops[i].kind == TX_OP_UPDATE)
+			runs_note(l, &part->take[k], w->len, &msg->direct, from);
+		msg->op_nr++;
 	}
-	return rc;
+	return rc != 0 ? rc : runs_offer(cm, w->len, from, &msg->direct);
 }
 
 /* The coordinator's own part, of reads or of changes. */
@@ -577,7 +665,7 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	int rc;
 
 	if (m->op_nr == 0 || m->who_len != 0 || m->head.seq == 0 || m->head.epoch != 0 ||
-	    (m->read_nr > 0) != (m->since != 0) || m->since == UINT64_MAX)
+	    m->direct.nr != 0 || (m->read_nr > 0) != (m->since != 0) || m->since == UINT64_MAX)
 		return -DER_INVAL;
 	cm = mem_new(struct commit);
 	if (cm == NULL)
@@ -590,11 +678,13 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	    .check = commit_check,
 	    .keep = commit_keep,
 	};
-	rc = early(list_get(&cm->list, in, m, cont, true, &svc->bufs));
+	rc = early(list_get(svc, &cm->list, in, m, cont, true));
 	if (rc == 0)
 		rc = early(commit_plan(cm, svc));
 	if (rc == 0)
 		rc = tx_lead(svc->dtx, &cm->tx, ret_epoch);
+	if (cm->direct)
+		obj_direct_ended(svc, in, rc);
 	tx_plan_destroy((struct tx_plan *)cm->tx.plan);
 	list_fini(&cm->list);
 	free(cm);
@@ -655,7 +745,7 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	if (m->head.seq == 0 || m->head.epoch == 0 || m->head.epoch == UINT64_MAX ||
 	    (m->read_nr > 0 && (m->since == 0 || m->since > m->head.epoch)))
 		return -DER_INVAL;
-	rc = list_get(&list, in, m, cont, false, &svc->member_bufs);
+	rc = list_get(svc, &list, in, m, cont, false);
 	if (rc == 0)
 		rc = prepare_work(&work, &list, in, cont);
 	if (rc == 0)
