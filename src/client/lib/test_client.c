@@ -137,6 +137,9 @@ test_retries(void **state)
 	scene_one_single(&o, "d2", "a", "2", 1);
 	fake_inject(w.fake, OPC_OBJ_UPDATE, -DER_INPROGRESS, 2, false);
 	assert_int_equal(scene_put(oh, &o, 0), 0);
+	/* the engine's network failed in a transfer */
+	fake_inject(w.fake, OPC_OBJ_UPDATE, -DER_HG, 1, false);
+	assert_int_equal(scene_put(oh, &o, 0), 0);
 	/* the engines have a newer map */
 	fake_new_map(w.fake);
 	before = fake_count(w.fake, OPC_MS_POOL_MAP_GET);

@@ -81,6 +81,7 @@ judge_status(int status)
 	case -DER_CHKPT_BUSY:
 	case -DER_DOS:
 	case -DER_UNREACH: /* the engine lost us while it moved the data */
+	case -DER_HG:
 	case -DER_TIMEDOUT:
 	case -DER_NOMEM: /* this says nothing about earlier attempts */
 		return V_AGAIN;
