@@ -423,7 +423,7 @@ add_tx(const struct tx_msg *m, struct obj_scratch *s)
 {
 	if (m->since != 0)
 		trace_line_add(" read @%" PRIx64, m->since);
-	if (m->list == NULL ||
+	if (m->list == NULL || m->direct.nr > 0 ||
 	    tx_list_decode(m->list, m->list_len, m->op_nr, msgs.ops, m->read_nr, msgs.reads) != 0) {
 		trace_line_add("; %u reads and %u changes in a bulk, led by object " OID_F,
 			       m->read_nr, m->op_nr, OID_P(m->head.oid));
