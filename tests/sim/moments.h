@@ -120,6 +120,7 @@ void scene_parity_overtaken(uint64_t seed);
 void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
+void scene_unreadable(uint64_t seed);
 
 /* moments_large.c */
 void scene_too_wide(uint64_t seed);

@@ -1,4 +1,6 @@
-/* Scenes about changes that are undecided where the index is damaged. */
+/* Scenes about changes that are undecided where the index is damaged, and about bad devices. */
+#include <string.h>
+
 #include "moments.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -187,5 +189,34 @@ scene_needed(uint64_t seed)
 	for (uint32_t i = 0; i < nr; i++)
 		sc_spawn(&s->sc, 0, long_cells_writer, chosen[i]);
 	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	stage_close(s);
+}
+
+/* A device cannot read what is asked for: the others have it. */
+void
+scene_unreadable(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1};
+	static uint8_t buf[4 * CELL_REC];
+	struct stage *s = stage_open(seed, 3, 1, classes, 2, 12);
+
+	memset(buf, 7, sizeof(buf));
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, sizeof(buf), buf));
+	sim_run_for(s->sc.sim, 100 * SC_SEC); /* nobody has anything left to read by himself */
+	for (uint32_t node = 0; node < 3; node++) {
+		struct mem_disk *disk = s->sc.nodes[node].disk;
+
+		sc_stop(&s->sc, node); /* nothing stays in memory */
+		sc_start(&s->sc, node);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+		for (uint32_t i = 0; i < s->obj_nr; i++) {
+			mem_disk_fail_at(disk, 1, 0);
+			memset(buf, 0, sizeof(buf));
+			SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, false, 0, sizeof(buf), buf));
+			SC_CHECK(buf[0] == 7 && memcmp(buf, buf + 1, sizeof(buf) - 1) == 0);
+		}
+		mem_disk_fail_at(disk, 0, 0);
+	}
 	stage_close(s);
 }

@@ -28,6 +28,7 @@ static const struct sc_scene scenes[] = {
     {"damaged", scene_damaged},
     {"mutual", scene_mutual},
     {"needed", scene_needed},
+    {"unreadable", scene_unreadable},
     {"starved", scene_starved},
     {"seen", scene_seen},
     {"fold", scene_fold},

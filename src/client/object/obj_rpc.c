@@ -201,6 +201,9 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	client_hlc_note(r->op->ctx->client, call.reply_hlc);
 	rc = call.status;
 	*ret_verdict = judge_status(rc);
+	/* What its device cannot read the others may have. */
+	if (rc == -DER_IO && !r->change && r->from != OBJ_FROM_ONE && r->obj->shape.group_size > 1)
+		*ret_verdict = V_DAMAGE;
 	r->met_damage |= rc == -DER_FETCH_AGAIN;
 	/* A server that cannot compute what a member has: wait for the member. */
 	if (rc == -DER_NOSYS && r->lost != 0)

@@ -318,6 +318,8 @@ load_run(struct data_view *view, uint32_t first, uint32_t nr)
 	d->stats.read_nr++;
 	d->stats.read_bytes += (uint64_t)nr * SPACE_BLOCK;
 	rc = dev_readv(d->dev, (view->blk + first) * SPACE_BLOCK, iov, iov_nr);
+	if (rc != 0)
+		d->load_rc = rc;
 	for (i = first; i < first + nr; i++) {
 		struct frame *frame = &d->frames[view->frame[i]];
 
@@ -417,18 +419,19 @@ await_others(struct data_view *view)
 		while (d->frames[view->frame[i]].loading)
 			co_waitq_wait(&d->load_wq, 0);
 		if (d->frames[view->frame[i]].bad)
-			return -DER_IO;
+			return d->load_rc;
 	}
 	return 0;
 }
 
-/* Nothing to load was left behind half way: whoever waits for these frames gets an error. */
+/* Nothing to load was left behind half way: whoever waits for these frames gets that error. */
 static void
-abandon(struct data_view *view, const bool *missing)
+abandon(struct data_view *view, const bool *missing, int rc)
 {
 	struct data *d = view->d;
 	uint32_t i;
 
+	d->load_rc = rc;
 	for (i = 0; i < view->blk_nr; i++) {
 		struct frame *frame = &d->frames[view->frame[i]];
 
@@ -455,7 +458,7 @@ data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 	if (nr > 0) {
 		rc = load_missing(view, missing);
 		if (rc != 0)
-			abandon(view, missing);
+			abandon(view, missing, rc);
 	}
 	if (rc == 0)
 		rc = await_others(view);

@@ -51,6 +51,7 @@ struct data {
 	uint32_t unwanted_nr;
 	struct list claim_waiters;
 	struct co_waitq load_wq;
+	int load_rc; /* why the latest bad frame did not arrive */
 
 	struct list queue; /* data_write */
 	uint32_t queue_nr;

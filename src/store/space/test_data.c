@@ -341,12 +341,38 @@ do_faults(void *arg)
 	return 0;
 }
 
+static int
+read_stopped(void *arg)
+{
+	struct fixture *f = arg;
+	struct data_view v;
+
+	assert_int_equal(data_view_read(f->data, 5, 3, &v), -DER_SHUTDOWN);
+	return 0;
+}
+
+/* Who waits for another one's read hears why that failed. */
+static int
+do_stopped(void *arg)
+{
+	struct fixture *f = arg;
+	struct co_group group;
+
+	data_forget(f->data, 0, BLKS);
+	mem_disk_stop(f->disk);
+	co_group_init(&group);
+	for (int i = 0; i < 3; i++)
+		assert_int_equal(co_group_spawn(&group, read_stopped, f), 0);
+	return co_group_join(&group);
+}
+
 static void
 test_faults(void **state)
 {
 	struct fixture *f = *state;
 
 	assert_int_equal(xs_call(f->xs, do_faults, f), 0);
+	assert_int_equal(xs_call(f->xs, do_stopped, f), 0);
 }
 
 static int
