@@ -412,16 +412,19 @@ rot_rnd(void *arg)
 static void
 rot(struct storm *st)
 {
+	enum mem_rot how = hash_u64(sim_seed(st->sc.sim)) & 2 ? MEM_ROT_UNREADABLE : MEM_ROT_BIT;
 	uint32_t idx = st->rotten - 1, nr = 0;
 
 	for (uint32_t t = 0; t < st->sc.conf.target_nr; t++) {
 		char name[STORES_NAME];
 
 		stores_data_name(st->pool, t, name);
-		nr += mem_disk_rot(st->sc.nodes[idx].disk, name, ROT_ONE_IN, rot_rnd, st->sc.sim);
+		nr += mem_disk_rot(st->sc.nodes[idx].disk, name, how, ROT_ONE_IN, rot_rnd,
+				   st->sc.sim);
 	}
 	st->flip_nr += nr;
-	trace_note(st, "a bit flips in %u blocks of engine %u", nr, idx);
+	trace_note(st, "%u blocks of engine %u %s", nr, idx,
+		   how == MEM_ROT_BIT ? "have a wrong bit" : "cannot be read");
 }
 
 /* The same engine, which is stopped for it: what is in memory would be written again. */
@@ -501,7 +504,8 @@ const struct fault fault_atlas[] = {
     {"full-disk", "an engine has no room for large values for up to 5 s: clients may be told",
      full_disk, FAULT_REFUSALS},
     {"flip",
-     "a wrong bit in one of 8 blocks of large values, on one engine, when all members of all "
+     "one of 8 blocks of large values has a wrong bit or, in half of the seeds, cannot be read; on "
+     "one engine, when all members of all "
      "groups have them and nobody is away; written at least 8 s before",
      flip, FAULT_COPIES | FAULT_SUMS | FAULT_MILD},
     {"clock", "wall clocks of engines jump within 200 ms of the true time", clock_jump, FAULT_MILD},

@@ -20,6 +20,8 @@
  *
  * An engine that was away becomes whole though the one that gives to it has damaged copies: these
  * are repaired only afterwards, from it.
+ *
+ * All that about disks once more with blocks that cannot be read; of these also without checksums.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -70,6 +72,7 @@ struct world {
 	uint32_t obj_nr; /* of them in use */
 	uint32_t serial;
 	bool in_tx;
+	enum mem_rot rot;
 	daos_handle_t reading; /* a snapshot; DAOS_TX_NONE */
 	uint64_t write_nr, read_nr;
 	uint64_t met_nr; /* damage that reads and writes met */
@@ -442,13 +445,28 @@ scrub_all(struct sc *sc, void *arg)
 	return 0;
 }
 
-/* Bits all over the data devices of a node; most of them mean nothing. */
+static uint64_t
+rot_rnd(void *sim)
+{
+	return sim_rand_u64(sim);
+}
+
+/* Bits, or blocks, all over the data devices of a node; most of them mean nothing. */
 static void
 flip_disk(struct world *w, uint32_t node, uint32_t nr)
 {
 	char pool[37], name[STORES_NAME];
 
 	stores_pool(&w->sc, node, pool);
+	if (w->rot == MEM_ROT_UNREADABLE) {
+		mem_disk_rest(w->sc.nodes[node].disk);
+		for (uint32_t t = 0; t < TARGET_NR; t++) {
+			stores_data_name(pool, t, name);
+			mem_disk_rot(w->sc.nodes[node].disk, name, w->rot,
+				     TARGET_NR * NVME_BYTES / DEV_BLOCK / nr, rot_rnd, w->sc.sim);
+		}
+		return;
+	}
 	for (uint32_t i = 0; i < nr; i++) {
 		stores_data_name(pool, (uint32_t)roll(w, TARGET_NR), name);
 		SC_RC(mem_disk_flip_bit(w->sc.nodes[node].disk, name,
@@ -608,8 +626,11 @@ static void
 snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 {
 	enum { SNAP_NR = 2 };
+	/* Cells of the past are taken only if the checksum here proves them. It cannot where it
+	 * also covers records that were overwritten, and that cannot be read. */
+	bool all = first != CODED || w->rot == MEM_ROT_BIT;
 	struct snap snaps[SNAP_NR];
-	uint64_t found;
+	uint64_t found, first_nr;
 
 	cont_make(w, "past", DAOS_PROP_CO_CSUM_CRC32, 4096, first, obj_nr);
 	for (uint32_t i = 0; i <= SNAP_NR; i++) {
@@ -620,17 +641,21 @@ snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 			snap_take(w, &snaps[i]);
 	}
 	flip_disk(w, node, 6000);
+	found = stores_repairs(&w->sc).found_nr;
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	first_nr = stores_repairs(&w->sc).found_nr - found;
 	sim_run_for(w->sc.sim, 20 * SC_SEC);
 	restart(w, node);
 	sim_run_for(w->sc.sim, 40 * SC_SEC);
 	found = stores_repairs(&w->sc).found_nr;
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	SC_CHECK(stores_repairs(&w->sc).found_nr - found <= first_nr / 2);
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		snap_read(w, &snaps[i]);
 	read_all(w);
-	SC_CHECK(stores_repairs(&w->sc).found_nr == found);
-	for (uint32_t other = 0; other < ENGINE_NR; other++) { /* what was repaired is right */
+	SC_CHECK(!all || stores_repairs(&w->sc).found_nr == found);
+	for (uint32_t other = 0; all && other < ENGINE_NR;
+	     other++) { /* what was repaired is right */
 		sc_stop(&w->sc, other);
 		for (uint32_t i = 0; i < SNAP_NR; i++)
 			snap_read(w, &snaps[i]);
@@ -733,6 +758,48 @@ parity(struct world *w)
 	cont_end(w);
 }
 
+/* --- blocks that cannot be read --- */
+
+/* They need no checksums to be noticed. Nobody scrubs: reads find them, one after the other.
+ * Returns how many were repaired. */
+static uint64_t
+unreadable_plain(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
+{
+	enum { PASS_MAX = 100 };
+	uint64_t found, repaired;
+
+	cont_make(w, "plain", DAOS_PROP_CO_CSUM_OFF, 4096, first, obj_nr);
+	work(w, 200);
+	sim_run_for(w->sc.sim, 20 * SC_SEC);
+	flip_disk(w, node, 6000);
+	restart(w, node);
+	repaired = stores_repairs(&w->sc).repaired_nr;
+	read_all(w);
+	sim_run_for(w->sc.sim, 40 * SC_SEC); /* its client asks that engine again */
+	for (uint32_t i = 0; i == 0 || stores_repairs(&w->sc).found_nr != found; i++) {
+		SC_CHECK(i < PASS_MAX);
+		found = stores_repairs(&w->sc).found_nr;
+		read_all(w);
+		sim_run_for(w->sc.sim, SC_SEC);
+	}
+	repaired = stores_repairs(&w->sc).repaired_nr - repaired;
+	cont_end(w);
+	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, "plain", 0, NULL));
+	return repaired;
+}
+
+static void
+unreadable(struct world *w)
+{
+	uint64_t copies = 0, coded = 0;
+
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		copies += unreadable_plain(w, node, COPIES, CODED - COPIES);
+		coded += unreadable_plain(w, node, CODED, 1);
+	}
+	SC_CHECK(copies > 0 && coded > 0);
+}
+
 /* --- a run --- */
 
 static void
@@ -758,6 +825,21 @@ world_close(struct world *w)
 	sc_close(&w->sc);
 }
 
+static void
+rotten_disks(struct world *w)
+{
+	disk(w, "copies", COPIES, CODED - COPIES);
+	disk(w, "coded", CODED, 1);
+	away(w, "away", COPIES, CODED - COPIES);
+	away(w, "away-coded", CODED, 1);
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		snapshots(w, node, COPIES, CODED - COPIES);
+		snapshots(w, node, CODED, 1);
+	}
+	lost(w, CODED);
+	lost(w, PLAIN);
+}
+
 int
 main(void)
 {
@@ -771,17 +853,14 @@ main(void)
 	world_open(&w, seed);
 	transactions(&w);
 	wire(&w);
-	disk(&w, "copies", COPIES, CODED - COPIES);
-	disk(&w, "coded", CODED, 1);
-	away(&w, "away", COPIES, CODED - COPIES);
-	away(&w, "away-coded", CODED, 1);
-	for (uint32_t node = 0; node < ENGINE_NR; node++) {
-		snapshots(&w, node, COPIES, CODED - COPIES);
-		snapshots(&w, node, CODED, 1);
-	}
-	lost(&w, CODED);
-	lost(&w, PLAIN);
+	rotten_disks(&w);
 	parity(&w);
+	world_close(&w);
+
+	world_open(&w, seed);
+	w.rot = MEM_ROT_UNREADABLE;
+	unreadable(&w);
+	rotten_disks(&w);
 	world_close(&w);
 	return 0;
 }

@@ -392,7 +392,7 @@ rot(struct odd *o)
 	sim_run_for(o->sc.sim, 8 * SC_SEC);
 	stores_pool(&o->sc, node, pool);
 	stores_data_name(pool, 0, name);
-	mem_disk_rot(o->sc.nodes[node].disk, name, 30, rot_rnd, o->sc.sim);
+	mem_disk_rot(o->sc.nodes[node].disk, name, MEM_ROT_BIT, 30, rot_rnd, o->sc.sim);
 	check_all(o);
 	stores_scrub(&o->sc, 5);
 	sim_run_for(o->sc.sim, 40 * SC_SEC);

@@ -1,12 +1,12 @@
 /*
  * Repair of damaged values from other copies.
  *
- * VOS reports every value whose checksum does not agree: met by a read, by aggregation or by
- * scrubbing. Each report is queued; one coroutine, which lives while there is something in the
- * queue, takes what of the value is still seen by reads (vos_damage_look), fetches that from
- * another member of the redundancy group with its checksums, and writes it again as the same
- * version (struct vos_io.repair), which compares the data with the checksums and looks once more
- * whether the version is still the one to be seen.
+ * VOS reports every value whose checksum does not agree, or whose blocks cannot be read: met by a
+ * read, by aggregation or by scrubbing. Each report is queued; one coroutine, which lives while
+ * there is something in the queue, takes what of the value is still seen by reads
+ * (vos_damage_look), fetches that from another member of the redundancy group with its checksums,
+ * and writes it again as the same version (struct vos_io.repair), which compares the data with the
+ * checksums and looks once more whether the version is still the one to be seen.
  *
  * The other member answers like to any read: it settles intents it meets, and if its own copy is
  * damaged says so. Both copies are looked at as they are at the newest epoch. What is decided at
@@ -235,12 +235,11 @@ answer_take(struct mend *m, const struct rpc_call *call)
 
 	obj_scratch_init(&scratch);
 	rc = obj_rw_rep_decode(call->reply, call->reply_len, &scratch, &rep);
-	if (rc == 0 &&
-	    (rep.iod_nr != 1 || rep.sizes[0] != m->iod.iod_size || rep.piece_nr == NULL ||
-	     rep.piece_nr[0] != 1 || rep.piece_len[0] != m->bytes || rep.sums.bytes == NULL ||
-	     rep.sums.total != m->sums.bytes))
+	if (rc == 0 && (rep.iod_nr != 1 || rep.sizes[0] != m->iod.iod_size ||
+			rep.piece_nr == NULL || rep.piece_nr[0] != 1 ||
+			rep.piece_len[0] != m->bytes || rep.sums.total != m->sums.bytes))
 		rc = -DER_AGAIN; /* it has something else, at this moment */
-	if (rc == 0 && !rep.sums.in_bulk)
+	if (rc == 0 && !rep.sums.in_bulk && rep.sums.total > 0)
 		memcpy(m->sum, rep.sums.sum, rep.sums.total);
 	obj_scratch_fini(&scratch);
 	return rc;
@@ -320,7 +319,7 @@ ask(struct mend *m, uint32_t target_id, uint32_t shard)
 	rc = dtx_peer(m->svc->dtx, m->cont, target_id, &peer);
 	if (rc != 0)
 		return rc;
-	rc = rpc_bulk_create(m->svc->dtx->ep, all, nr + 1, RPC_BULK_WRITE, &bulk);
+	rc = rpc_bulk_create(m->svc->dtx->ep, all, nr + (m->sums.bytes > 0), RPC_BULK_WRITE, &bulk);
 	if (rc == 0)
 		rc = ask_send(m, peer, shard, bulk);
 	rpc_bulk_destroy(bulk);
@@ -360,6 +359,8 @@ mend_prepare(struct mend *m)
 	if (rc != 0)
 		return rc;
 	m->sums.bytes = (uint32_t)nr * csum_len(conf.csum_type);
+	if (m->sums.bytes == 0)
+		return 0;
 	m->sum = mem_alloc(m->sums.bytes);
 	m->sums.sum = m->sum;
 	return m->sum == NULL ? -DER_NOMEM : 0;
@@ -376,7 +377,7 @@ mend_from(struct mend *m, uint32_t target_id, uint32_t shard)
 	    .dkey = &d->dkey,
 	    .iods = &m->iod,
 	    .iod_nr = 1,
-	    .sums = &m->sums,
+	    .sums = m->sums.bytes > 0 ? &m->sums : NULL,
 	    .op_nr = m->seen.op_nr + 1,
 	    .repair = true,
 	    .repair_at = m->seen.at,

@@ -142,10 +142,14 @@ void mem_disk_restart(struct mem_disk *disk, uint64_t (*rnd)(void *arg), void *a
  * place. */
 void mem_disk_fail_at(struct mem_disk *disk, uint64_t read_nr, uint64_t write_nr);
 int mem_disk_flip_bit(struct mem_disk *disk, const char *name, uint64_t bit);
-/* Data at rest rot: a bit flips in one of so many blocks of a device, of those that were written
- * before the last mem_disk_rest() and left alone since. Returns how many it hit. */
+/* Data at rest rot: one of so many blocks of a device, of those that were written before the last
+ * mem_disk_rest() and left alone since. Returns how many it hit. */
+enum mem_rot {
+	MEM_ROT_BIT,        /* one flips */
+	MEM_ROT_UNREADABLE, /* reads fail with -DER_IO until the block is written again */
+};
 void mem_disk_rest(struct mem_disk *disk);
-uint32_t mem_disk_rot(struct mem_disk *disk, const char *name, uint32_t one_in,
+uint32_t mem_disk_rot(struct mem_disk *disk, const char *name, enum mem_rot how, uint32_t one_in,
 		      uint64_t (*rnd)(void *arg), void *arg);
 /* Devices opened from now on are sparse (struct dev.thin): mem_disk_break() with -DER_NOSPACE is
  * then what a full file system does to them. */

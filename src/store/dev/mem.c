@@ -41,6 +41,7 @@ struct mem_file {
 	struct image *safe;
 	uint64_t *touched; /* a bit for each block that was ever written: the others are zeros */
 	uint64_t *young;   /* written since the last mem_disk_rest() */
+	uint64_t *spoilt;  /* cannot be read until they are written again */
 	uint32_t open_nr;
 	struct list unsynced; /* unsynced_write, oldest first */
 };
@@ -166,6 +167,23 @@ touch(struct mem_file *file, uint64_t off, uint64_t len)
 	}
 }
 
+static bool
+is_spoilt(const struct mem_file *file, uint64_t off, uint64_t len)
+{
+	for (uint64_t block = off / DEV_BLOCK; block * DEV_BLOCK < off + len; block++)
+		if (file->spoilt[block / 64] >> (block % 64) & 1)
+			return true;
+	return false;
+}
+
+static void
+unspoil(struct mem_file *file, uint64_t off, uint64_t len)
+{
+	for (uint64_t block = (off + DEV_BLOCK - 1) / DEV_BLOCK;
+	     (block + 1) * DEV_BLOCK <= off + len; block++)
+		file->spoilt[block / 64] &= ~(1ull << (block % 64));
+}
+
 /* --- unsynced writes ------------------------------------------------------------------------- */
 
 static void
@@ -205,6 +223,7 @@ unsynced_new(struct mem_file *file, uint64_t off, const struct iovec *iov, int i
 	}
 	memset(w->live, 1, len / DEV_SECTOR);
 	touch(file, off, len);
+	unspoil(file, off, len);
 	list_push_back(&file->unsynced, &w->link);
 	return w;
 }
@@ -289,7 +308,10 @@ mem_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 	if (disk->stopped)
 		rc = -DER_SHUTDOWN;
 	for (i = 0; rc == 0 && i < iov_nr; i++) {
-		image_read(md->file->now, off, iov[i].iov_base, iov[i].iov_len);
+		if (is_spoilt(md->file, off, iov[i].iov_len))
+			rc = -DER_IO;
+		else
+			image_read(md->file->now, off, iov[i].iov_base, iov[i].iov_len);
 		off += iov[i].iov_len;
 	}
 	pthread_mutex_unlock(&disk->lock);
@@ -379,6 +401,7 @@ punch(struct mem_file *file, uint64_t off, uint64_t len)
 
 	image_copy(file->now, off, NULL, 0, len);
 	image_copy(file->safe, off, NULL, 0, len);
+	unspoil(file, off, len);
 	list_for_each_safe (pos, tmp, &file->unsynced) {
 		struct unsynced_write *w = list_entry(pos, struct unsynced_write, link);
 
@@ -454,6 +477,7 @@ file_free(struct mem_file *file)
 	image_destroy(file->safe);
 	free(file->touched);
 	free(file->young);
+	free(file->spoilt);
 	free(file);
 }
 
@@ -472,7 +496,8 @@ file_new(const char *name, uint64_t size)
 	file->safe = image_create(size);
 	file->touched = calloc(words_of(file), sizeof(*file->touched));
 	file->young = calloc(words_of(file), sizeof(*file->young));
-	if (file->touched == NULL || file->young == NULL) {
+	file->spoilt = calloc(words_of(file), sizeof(*file->spoilt));
+	if (file->touched == NULL || file->young == NULL || file->spoilt == NULL) {
 		file_free(file);
 		return NULL;
 	}
@@ -909,8 +934,8 @@ mem_disk_rest(struct mem_disk *disk)
 }
 
 uint32_t
-mem_disk_rot(struct mem_disk *disk, const char *name, uint32_t one_in, uint64_t (*rnd)(void *arg),
-	     void *arg)
+mem_disk_rot(struct mem_disk *disk, const char *name, enum mem_rot how, uint32_t one_in,
+	     uint64_t (*rnd)(void *arg), void *arg)
 {
 	struct mem_file *file = file_find(disk, name);
 	uint32_t nr = 0;
@@ -922,9 +947,13 @@ mem_disk_rot(struct mem_disk *disk, const char *name, uint32_t one_in, uint64_t 
 
 			if (rnd(arg) % one_in != 0)
 				continue;
+			nr++;
+			if (how == MEM_ROT_UNREADABLE) {
+				file->spoilt[i] |= 1ull << (block % 64);
+				continue;
+			}
 			image_flip_bit(file->now, bit);
 			image_flip_bit(file->safe, bit);
-			nr++;
 		}
 	}
 	return nr;

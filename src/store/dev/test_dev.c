@@ -458,10 +458,15 @@ do_crash(void *arg)
 	mem_disk_rest(f->disk);
 	fill(buf, 7, 1);
 	assert_int_equal(dev_write(d, DEV_BLOCK, buf, DEV_BLOCK, DEV_WRITE_SYNC), 0);
-	assert_int_equal(mem_disk_rot(f->disk, "d", 1, first_bit, NULL),
+	assert_int_equal(mem_disk_rot(f->disk, "d", MEM_ROT_BIT, 1, first_bit, NULL),
 			 mem_disk_backed(f->disk, "d") / DEV_BLOCK - 1);
 	assert_int_equal(dev_read(d, 0, buf, DEV_BLOCK), 0);
 	assert_int_equal(buf[0], 1);
+	assert_true(mem_disk_rot(f->disk, "d", MEM_ROT_UNREADABLE, 1, first_bit, NULL) > 0);
+	assert_int_equal(dev_read(d, 0, buf, DEV_BLOCK), -DER_IO);
+	assert_int_equal(dev_read(d, DEV_BLOCK, buf, DEV_BLOCK), 0);
+	assert_int_equal(dev_write(d, 0, buf, DEV_BLOCK, 0), 0);
+	assert_int_equal(dev_read(d, 0, buf, DEV_BLOCK), 0);
 	dev_close(d);
 	dev_buf_free(buf, 0);
 	return 0;

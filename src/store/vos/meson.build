@@ -1,7 +1,7 @@
 vos_lib = static_library('vos', 'vos_inspect.c',
   'vos_anchor.c', 'vos_anew.c', 'vos_apply.c', 'vos_array.c', 'vos_cache.c', 'vos_change.c', 'vos_common.c', 'vos_cont.c',
   'vos_csum.c', 'vos_discard.c', 'vos_hold.c', 'vos_dtx.c', 'vos_dtx_list.c', 'vos_dtx_rec.c', 'vos_fetch.c',
-  'vos_fetch_csum.c', 'vos_fold.c', 'vos_hist.c',
+  'vos_fetch_csum.c', 'vos_fetch_unreadable.c', 'vos_fold.c', 'vos_hist.c',
   'vos_early.c', 'vos_ids.c', 'vos_intent.c', 'vos_key.c', 'vos_list.c', 'vos_merge.c', 'vos_merge_plan.c', 'vos_merge_data.c',
   'vos_opid.c', 'vos_order.c',
   'vos_pool.c', 'vos_punch.c', 'vos_query.c', 'vos_reclaim.c', 'vos_refusal.c', 'vos_repair.c', 'vos_scrub.c', 'vos_trim.c',

@@ -334,8 +334,9 @@ enum {
 	/* A single value counts only if it is of that very epoch. An older one is not read. */
 	VOS_FETCH_EXACT = 512,
 };
-/* -DER_CSUM: a value is damaged, and reported (vos_pool_on_csum). -DER_OVERFLOW: the extents of an
- * iod have more bytes than 64 bits count; of VOS_FETCH_SIZE_ONLY they may. */
+/* -DER_CSUM: a value is damaged or its blocks cannot be read; it is reported (vos_pool_on_csum).
+ * -DER_OVERFLOW: the extents of an iod have more bytes than 64 bits count; of VOS_FETCH_SIZE_ONLY
+ * they may. */
 int co_fn vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 			  struct vos_fetch **ret_f);
 /* Record size of iod i: 0 = nothing there. For SINGLE the value's size. */
@@ -488,6 +489,7 @@ struct vos_csum_event {
 	uuid_t cont;
 	struct vos_oid oid;
 	daos_key_t dkey, akey;
+	bool unreadable;  /* the device refuses a block of it; else its checksum does not agree */
 	bool single;      /* a single value; else recx */
 	daos_recx_t recx; /* records under the checksum */
 	uint64_t epoch;   /* of the version; UPDATE: 0 */

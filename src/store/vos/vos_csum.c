@@ -236,7 +236,10 @@ vos_csum_report(struct vos_cont *cont, const struct vos_csum_event *ev)
 	struct vos_pool *pool = cont->pool;
 	struct vos_csum_event full = *ev;
 	char dkey[100], akey[100], uuid[37], what[64] = "single value", where[64] = "";
+	char wrong[48] = "unreadable block";
 
+	if (!ev->unreadable)
+		snprintf(wrong, sizeof(wrong), "%s checksum mismatch", csum_name(cont->csum.type));
 	memcpy(full.cont, cont->uuid, sizeof(uuid_t));
 	uuid_unparse_lower(cont->uuid, uuid);
 	if (ev->found == VOS_CSUM_SCRUB)
@@ -249,13 +252,12 @@ vos_csum_report(struct vos_cont *cont, const struct vos_csum_event *ev)
 	if (ev->found != VOS_CSUM_UPDATE)
 		snprintf(where, sizeof(where), ", %s offset %#llx", ev->nvme ? "data" : "heap",
 			 (unsigned long long)ev->dev_off);
-	log_err(
-	    "pool %s: %s checksum mismatch when %s: container %s object %llu.%llu shard %u dkey %s "
-	    "akey %s %s epoch %#llx%s",
-	    pool->name, csum_name(cont->csum.type), found[ev->found], uuid,
-	    (unsigned long long)ev->oid.id.hi, (unsigned long long)ev->oid.id.lo, ev->oid.shard,
-	    key_text(&ev->dkey, dkey, sizeof(dkey)), key_text(&ev->akey, akey, sizeof(akey)), what,
-	    (unsigned long long)ev->epoch, where);
+	log_err("pool %s: %s when %s: container %s object %llu.%llu shard %u dkey %s "
+		"akey %s %s epoch %#llx%s",
+		pool->name, wrong, found[ev->found], uuid, (unsigned long long)ev->oid.id.hi,
+		(unsigned long long)ev->oid.id.lo, ev->oid.shard,
+		key_text(&ev->dkey, dkey, sizeof(dkey)), key_text(&ev->akey, akey, sizeof(akey)),
+		what, (unsigned long long)ev->epoch, where);
 	if (pool->csum_fn != NULL)
 		pool->csum_fn(&full, pool->csum_arg);
 }

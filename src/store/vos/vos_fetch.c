@@ -68,6 +68,7 @@ fetch_alloc(struct vos_cont *cont)
 	cont->refs++;
 	f->out_due = false;
 	f->reread = false;
+	f->noting = false;
 	f->view_nr = 0;
 	return f;
 }
@@ -277,6 +278,10 @@ fetch_single(struct vos_fetch *f, uint32_t iod, const struct vos_krec *akey, str
 		return -DER_CSUM;
 	if (sv.sum != NULL)
 		rc = vos_fetch_checked_single(f, iod, &sv);
+	else if (f->noting && sv.kind != VOS_VER_INLINE)
+		rc = vos_fetch_note_bare(
+		    f, (struct fetch_check){
+			   .iod = iod, .single = true, .cover_len = sv.size, .epoch = sv.epoch});
 	if (rc != 0)
 		return rc;
 	if (sv.kind == VOS_VER_INLINE)
@@ -294,11 +299,13 @@ fetch_single(struct vos_fetch *f, uint32_t iod, const struct vos_krec *akey, str
 	return rc != 0 ? rc : left != 0 ? -DER_CSUM : 0;
 }
 
-/* Bytes [off, off + len) of the storage of a version. */
+/* Records [lo, hi) of a version without checksums, of the segment that begins at start. */
 static int
-fetch_storage(struct vos_fetch *f, const struct vos_ver_df *ver, uint64_t off, uint64_t len)
+fetch_storage(struct vos_fetch *f, uint32_t iod, const struct vos_ver_df *ver, uint64_t start,
+	      uint64_t lo, uint64_t hi)
 {
 	struct heap *heap = f->cont->pool->heap;
+	uint64_t off = ver->ext_off + (lo - start) * ver->rec_size, len = (hi - lo) * ver->rec_size;
 	uint64_t addr = ver->addr;
 	uint8_t kind = ver->kind;
 	const void *src;
@@ -311,7 +318,17 @@ fetch_storage(struct vos_fetch *f, const struct vos_ver_df *ver, uint64_t off, u
 		kind = ext->kind;
 		addr = ext->addr;
 	}
-	off += ver->ext_off;
+	if (kind == VOS_VER_NVME && f->noting) {
+		int rc = vos_fetch_note_bare(f, (struct fetch_check){.iod = iod,
+								     .rec_size = ver->rec_size,
+								     .cover_len = len,
+								     .idx = lo,
+								     .nr = hi - lo,
+								     .epoch = ver->epoch});
+
+		if (rc != 0)
+			return rc;
+	}
 	if (kind == VOS_VER_NVME)
 		return vos_fetch_nvme(f, addr * SPACE_BLOCK + off, len, addr * SPACE_BLOCK + off,
 				      len);
@@ -374,8 +391,7 @@ fetch_segment(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos
 	if (f->flags & VOS_FETCH_SIZE_ONLY)
 		return 0;
 	if (!vos_sums_has(&ver))
-		return fetch_storage(f, &ver, (lo - seg->start) * ver.rec_size,
-				     (hi - lo) * ver.rec_size);
+		return fetch_storage(f, iod, &ver, seg->start, lo, hi);
 	rc = vos_fetch_checked(f, iod, recx, seg, &ver, lo, hi, &data);
 	if (rc != 0 || data == NULL)
 		return rc;
@@ -637,10 +653,12 @@ view_read(void *arg)
 {
 	struct fetch_view *v = arg;
 	struct data *data = v->f->cont->pool->data;
+	int rc = v->own != NULL
+		     ? data_read(data, v->off, v->own, v->len)
+		     : data_view_read(data, v->off / SPACE_BLOCK, view_blocks(v), &v->view);
 
-	if (v->own != NULL)
-		return data_read(data, v->off, v->own, v->len);
-	return data_view_read(data, v->off / SPACE_BLOCK, view_blocks(v), &v->view);
+	v->failed = rc == -DER_IO;
+	return rc;
 }
 
 /* Into how many views a piece is cut. */
@@ -897,7 +915,13 @@ fetch_load(struct vos_fetch *f)
 	if (!views_find(f)) {
 		space_hold(pool->space, &hold);
 		rc = views_read(f);
+		if (rc == -DER_IO && f->noting)
+			rc = vos_fetch_unreadable(f);
 		space_release(pool->space, &hold);
+	}
+	if (rc == -DER_IO && !f->noting) {
+		f->noting = f->distrust = true;
+		return FETCH_AGAIN;
 	}
 	return rc == 0 && f->check_nr != 0 ? vos_fetch_check(f) : rc;
 }

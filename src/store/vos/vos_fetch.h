@@ -1,4 +1,5 @@
-/* Private to fetches: vos_fetch.c finds and reads, vos_fetch_csum.c compares with checksums. */
+/* Private to fetches: vos_fetch.c finds and reads, vos_fetch_csum.c compares with checksums,
+ * vos_fetch_unreadable.c finds whose blocks cannot be read. */
 #ifndef STORE_VOS_FETCH_H
 #define STORE_VOS_FETCH_H
 
@@ -43,6 +44,7 @@ struct fetch_view {
 	uint64_t off;          /* first byte, on the device */
 	uint64_t len;
 	struct vos_fetch *f;
+	bool failed; /* -DER_IO */
 };
 
 /*
@@ -53,6 +55,7 @@ struct fetch_check {
 	uint32_t iod;
 	bool single; /* a single value */
 	bool whole;  /* all the checksums cover is read; else only what is wanted, to be trusted */
+	bool bare;   /* it has no checksums, and is only noted: what is covered is what is wanted */
 	uint32_t rec_size;
 	uint64_t at, len;  /* bytes wanted */
 	uint64_t cover_at; /* bytes covered; only if whole */
@@ -107,6 +110,7 @@ struct vos_fetch {
 	bool hoped;    /* ... and some were */
 	bool distrust; /* check also what cache memory says has been checked */
 	bool reread;   /* a mismatch was seen and the blocks are read from the device again */
+	bool noting;   /* a read has failed: all that is read gets a fetch_check */
 	uint64_t lsn;  /* of the newest change that was seen */
 	bool lsn_wanted;
 	bool iod_border; /* the next piece begins an iod's answer */
@@ -149,6 +153,10 @@ int vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const st
 		      const void **ret_data);
 /* A single value with a checksum: inline compared at once, others before their pieces are added. */
 int vos_fetch_checked_single(struct vos_fetch *f, uint32_t iod, const struct vos_sv *sv);
+/* What is about to be added to the stream has no checksums. */
+int vos_fetch_note_bare(struct vos_fetch *f, struct fetch_check check);
+/* Report a value of that iod. Returns -DER_CSUM. */
+int vos_fetch_damaged(struct vos_fetch *f, uint32_t iod, struct vos_csum_event *ev);
 /* All was found in the cache after a lookup that hoped: is it trusted? */
 bool vos_fetch_hope_holds(struct vos_fetch *f);
 /* All is in memory: compare. FETCH_AGAIN: from the lookup on. */
@@ -156,5 +164,9 @@ enum { FETCH_AGAIN = 1 };
 int co_fn vos_fetch_check(struct vos_fetch *f);
 /* VOS_FETCH_NEED_SUMS, when the segments of the answer are known: room for them. */
 int vos_fetch_sums_out(struct vos_fetch *f);
+
+/* --- vos_fetch_unreadable.c --- */
+/* Reads have failed after a lookup that noted everything. -DER_CSUM, or the device's error. */
+int co_fn vos_fetch_unreadable(struct vos_fetch *f);
 
 #endif

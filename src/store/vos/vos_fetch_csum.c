@@ -24,8 +24,8 @@
  */
 enum { CHECK_TURN_BYTES = 4 << 20, OUT_TURN_BYTES = 64 << 10 };
 
-static int
-mismatch(struct vos_fetch *f, uint32_t iod, struct vos_csum_event *ev)
+int
+vos_fetch_damaged(struct vos_fetch *f, uint32_t iod, struct vos_csum_event *ev)
 {
 	ev->found = VOS_CSUM_FETCH;
 	ev->oid = f->io.oid;
@@ -84,6 +84,14 @@ check_note(struct vos_fetch *f, const struct fetch_check *check, const uint8_t *
 	rc = c->whole ? sums_note(f, sum, sum_bytes, &c->sum) : 0;
 	f->check_nr += rc == 0;
 	return rc;
+}
+
+int
+vos_fetch_note_bare(struct vos_fetch *f, struct fetch_check check)
+{
+	check.bare = true;
+	check.cover_at = f->nvme_bytes;
+	return check_note(f, &check, NULL, 0);
 }
 
 /* --- lookup ----------------------------------------------------------------------------------- */
@@ -158,7 +166,7 @@ cover_inline(struct vos_fetch *f, uint32_t iod, const struct vos_ver_df *ver, co
 		return 0;
 	ev.recx = (daos_recx_t){.rx_idx = bad, .rx_nr = bad_nr};
 	ev.dev_off = c->addr + (bad - c->idx) * ver->rec_size;
-	return mismatch(f, iod, &ev);
+	return vos_fetch_damaged(f, iod, &ev);
 }
 
 /* Do records [lo, hi) hold all that the extent asks for of some chunk? */
@@ -260,7 +268,7 @@ single_inline(struct vos_fetch *f, uint32_t iod, const struct vos_sv *sv)
 
 	f->cont->pool->csum_stats.checked_bytes += sv->size;
 	csum_buf(&f->cont->csum, sv->data, sv->size, got);
-	return memcmp(got, sv->sum, sv->sum_len) == 0 ? 0 : mismatch(f, iod, &ev);
+	return memcmp(got, sv->sum, sv->sum_len) == 0 ? 0 : vos_fetch_damaged(f, iod, &ev);
 }
 
 int
@@ -390,6 +398,8 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 	uint64_t bad, bad_nr;
 	int rc;
 
+	if (c->bare)
+		return 0;
 	if (!f->distrust && for_views(f, c->at, c->len, is_trusted) == 0) {
 		f->cont->pool->csum_stats.trusted_bytes += c->len;
 		c->cover_len = 0;
@@ -412,7 +422,7 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 	}
 	ev.recx = (daos_recx_t){.rx_idx = bad, .rx_nr = bad_nr};
 	ev.dev_off = c->dev_off + (bad - c->idx) * c->rec_size;
-	return mismatch(f, c->iod, &ev);
+	return vos_fetch_damaged(f, c->iod, &ev);
 }
 
 bool

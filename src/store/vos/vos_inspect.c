@@ -66,10 +66,11 @@ read_near(struct walk *w, const struct vos_inspect_ver *ver, int64_t at, void *b
 
 static void
 sum_differs(struct walk *w, const struct vos_inspect_key *akey, const struct vos_inspect_ver *ver,
-	    uint64_t idx, uint64_t nr, int64_t at)
+	    uint64_t idx, uint64_t nr, int64_t at, bool unreadable)
 {
 	struct vos_csum_event ev = {
 	    .found = VOS_CSUM_SCRUB,
+	    .unreadable = unreadable,
 	    .oid = akey->oid,
 	    .dkey = akey->dkey,
 	    .akey = {.iov_buf = (void *)akey->key,
@@ -86,10 +87,10 @@ sum_differs(struct walk *w, const struct vos_inspect_key *akey, const struct vos
 	vos_csum_report(w->cont, &ev);
 }
 
-/* Compare len bytes at `at` of a version with one checksum. */
+/* Compare len bytes at `at` of a version, nr records from idx on, with one checksum. */
 static int co_fn
 check_sum(struct walk *w, const struct vos_inspect_key *akey, const struct vos_inspect_ver *ver,
-	  int64_t at, uint64_t len, const uint8_t *sum, bool *ret_same)
+	  uint64_t idx, uint64_t nr, int64_t at, uint64_t len, const uint8_t *sum)
 {
 	CLEANUP(freep)
 	uint8_t *buf = mem_alloc(len + 1);
@@ -99,10 +100,12 @@ check_sum(struct walk *w, const struct vos_inspect_key *akey, const struct vos_i
 	if (buf == NULL)
 		return -DER_NOMEM;
 	rc = read_near(w, ver, at, buf, len);
-	if (rc != 0)
+	if (rc == 0)
+		csum_buf(&w->cont->csum, buf, len, got);
+	else if (rc != -DER_IO || ver->place != VOS_PLACE_BLOCKS)
 		return rc;
-	csum_buf(&w->cont->csum, buf, len, got);
-	*ret_same = memcmp(got, sum, ver->sum_len) == 0;
+	if (rc != 0 || memcmp(got, sum, ver->sum_len) != 0)
+		sum_differs(w, akey, ver, idx, nr, at, rc != 0);
 	return 0;
 }
 
@@ -111,24 +114,17 @@ check_sums(struct walk *w, const struct vos_inspect_key *akey, const struct vos_
 {
 	uint64_t recs = csum_chunk_recs(w->cont->csum_chunk, ver->rec_size), pos, end, n;
 	const uint8_t *sum = ver->sums;
-	bool same = true;
 	int rc = 0;
 
-	if (akey->holds == VOS_HOLDS_SINGLE) {
-		rc = check_sum(w, akey, ver, 0, ver->bytes, sum, &same);
-		if (rc == 0 && !same)
-			sum_differs(w, akey, ver, 0, 1, 0);
-		return rc;
-	}
+	if (akey->holds == VOS_HOLDS_SINGLE)
+		return check_sum(w, akey, ver, 0, 1, 0, ver->bytes, sum);
 	end = ver->idx + ver->nr + ver->post;
 	for (pos = ver->idx - ver->pre; rc == 0 && pos < end; pos += n, sum += ver->sum_len) {
 		uint64_t next = csum_chunk_end(pos, recs);
 		int64_t at = (int64_t)(pos - ver->idx) * (int64_t)ver->rec_size;
 
 		n = (next < end ? next : end) - pos;
-		rc = check_sum(w, akey, ver, at, n * ver->rec_size, sum, &same);
-		if (rc == 0 && !same)
-			sum_differs(w, akey, ver, pos, n, at);
+		rc = check_sum(w, akey, ver, pos, n, at, n * ver->rec_size, sum);
 	}
 	return rc;
 }

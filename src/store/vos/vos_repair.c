@@ -194,6 +194,7 @@ struct proof {
 	uint64_t recs;     /* under one checksum */
 	uint64_t addr;     /* of record idx on the device; stored is still to be read */
 	bool nvme;
+	bool partial; /* stored has zeros for blocks that cannot be read */
 	uint8_t *stored, *sum;
 	/* Of each record from idx on: is it given, and of that version? What was written over may
 	 * have left several pieces of it under one checksum, any of them damaged. */
@@ -281,6 +282,28 @@ proof_find(struct proof *p)
 	return p->sum == NULL || p->stored == NULL ? -DER_NOMEM : 0;
 }
 
+static int co_fn
+proof_read(struct proof *p)
+{
+	uint64_t bytes = (p->end - p->idx) * p->rec_size, n;
+	int rc = data_read(p->cont->pool->data, p->addr, p->stored, bytes);
+
+	p->partial = rc == -DER_IO;
+	if (!p->partial)
+		return rc;
+	for (uint64_t at = 0; at < bytes; at += n) {
+		n = SPACE_BLOCK - (p->addr + at) % SPACE_BLOCK;
+		if (n > bytes - at)
+			n = bytes - at;
+		rc = data_read(p->cont->pool->data, p->addr + at, p->stored + at, n);
+		if (rc == -DER_IO)
+			memset(p->stored + at, 0, n);
+		else if (rc != 0)
+			return rc;
+	}
+	return 0;
+}
+
 /* data: of the range's first record. */
 static int
 proof_compare(struct proof *p, const uint8_t *data)
@@ -294,8 +317,8 @@ proof_compare(struct proof *p, const uint8_t *data)
 
 		b = csum_chunk_end(a, p->recs) < p->end ? csum_chunk_end(a, p->recs) : p->end;
 		hi = b < p->hi ? b : p->hi;
-		if (memcmp(p->stored + (lo - p->idx) * size, data + (lo - first) * size,
-			   (hi - lo) * size) == 0)
+		if (!p->partial && memcmp(p->stored + (lo - p->idx) * size,
+					  data + (lo - first) * size, (hi - lo) * size) == 0)
 			continue;
 		for (uint64_t i = a; i < b; i++)
 			if (p->given[i - p->idx])
@@ -333,9 +356,9 @@ vos_damage_agrees(struct vos_cont *cont, const struct vos_range *range, uint64_t
 		do
 			rc = proof_find(&p);
 		while (heap_retry(cont->pool->heap, &rc));
+		p.partial = false;
 		if (rc == 0 && p.nvme)
-			rc = data_read(cont->pool->data, p.addr, p.stored,
-				       (p.end - p.idx) * rec_size);
+			rc = proof_read(&p);
 		if (rc == 0)
 			rc = proof_compare(&p, data);
 		free(p.stored);

@@ -8,6 +8,7 @@
  * past the cache, in pieces. So a mismatch found is one of the device even if what was read was
  * overwritten meanwhile. Nothing waits for a step: it takes no locks and changes nothing.
  *
+ * What a block holds that the device refuses, also when it is asked for it alone, is damaged too.
  * Where metadata are damaged the walk goes on behind the innermost key that it was in.
  */
 #define LOG_FACILITY "vos"
@@ -423,7 +424,40 @@ struct reader {
 	uint64_t skip; /* bytes in front of the first wanted one */
 	uint8_t *p;    /* what was read and is not used yet */
 	uint64_t p_bytes;
+	uint64_t refused; /* a bit for each block of the buffer */
+	bool unreadable;  /* something under the latest checksum was */
 };
+_Static_assert(READ_BYTES / SPACE_BLOCK <= 64, "reader.refused");
+
+static int co_fn
+reader_read(struct reader *r, uint64_t blk, uint64_t nr)
+{
+	struct dev *dev = r->s->cont->pool->dev_data;
+	int rc = dev_read(dev, blk * SPACE_BLOCK, r->s->buf, nr * SPACE_BLOCK);
+
+	r->refused = 0;
+	if (rc != -DER_IO)
+		return rc;
+	for (uint64_t i = 0; i < nr; i++) {
+		rc = dev_read(dev, (blk + i) * SPACE_BLOCK, r->s->buf + i * SPACE_BLOCK,
+			      SPACE_BLOCK);
+		if (rc == -DER_IO)
+			r->refused |= 1ull << i;
+		else if (rc != 0)
+			return rc;
+	}
+	return 0;
+}
+
+/* Of the next bytes of the buffer. */
+static bool
+reader_refused(const struct reader *r, uint64_t bytes)
+{
+	uint64_t at = r->p - r->s->buf, first = at / SPACE_BLOCK;
+	uint64_t last = (at + bytes - 1) / SPACE_BLOCK;
+
+	return r->refused << (63 - last) >> (63 - last) >> first != 0;
+}
 
 static int co_fn
 reader_fill(struct reader *r)
@@ -441,8 +475,7 @@ reader_fill(struct reader *r)
 	n = it->run[r->run].blk_nr - r->blk;
 	if (n > READ_BYTES / SPACE_BLOCK)
 		n = READ_BYTES / SPACE_BLOCK;
-	rc = dev_read(r->s->cont->pool->dev_data, (it->run[r->run].blk + r->blk) * SPACE_BLOCK,
-		      r->s->buf, n * SPACE_BLOCK);
+	rc = reader_read(r, it->run[r->run].blk + r->blk, n);
 	if (rc != 0)
 		return rc;
 	r->blk += n;
@@ -459,6 +492,7 @@ reader_sum(struct reader *r, uint64_t bytes, uint8_t *ret_sum)
 	struct csum *sum = &r->s->csum;
 	int rc;
 
+	r->unreadable = false;
 	csum_begin(sum);
 	while (bytes > 0) {
 		uint64_t n;
@@ -469,6 +503,7 @@ reader_sum(struct reader *r, uint64_t bytes, uint8_t *ret_sum)
 				return rc;
 		}
 		n = bytes < r->p_bytes ? bytes : r->p_bytes;
+		r->unreadable |= reader_refused(r, n);
 		csum_update(sum, r->p, n);
 		r->p += n;
 		r->p_bytes -= n;
@@ -499,8 +534,9 @@ item_check(struct vos_scrub *s)
 		if (rc != 0)
 			return rc;
 		s->cont->pool->csum_stats.scrub_sum_nr++;
-		if (memcmp(got, sum, s->csum.len) == 0)
+		if (!r.unreadable && memcmp(got, sum, s->csum.len) == 0)
 			continue;
+		ev.unreadable = r.unreadable;
 		ev.single = it->single;
 		ev.nvme = true;
 		ev.recx = (daos_recx_t){.rx_idx = pos, .rx_nr = next - pos};
