@@ -50,7 +50,6 @@ enum {
 	DISK_WRITE = 1,
 	DISK_SYNC = 2,
 	DISK_SEQ = 4,
-	DISK_ROUNDS = 8, /* all begin together, when all before them have ended */
 };
 
 static double
@@ -183,10 +182,9 @@ disk_loop(struct disk_job *j, double seconds, uint64_t *ret_ops)
 	bool more = true;
 	int rc;
 
-	while (more || in_flight > 0) {
-		if (in_flight == 0)
-			while (in_flight < j->x->depth)
-				disk_submit(j, in_flight++);
+	while (in_flight < j->x->depth)
+		disk_submit(j, in_flight++);
+	while (in_flight > 0) {
 		rc = io_uring_submit_and_wait(&j->ring, 1);
 		if (rc < 0 && rc != -EINTR)
 			return rc;
@@ -198,7 +196,7 @@ disk_loop(struct disk_job *j, double seconds, uint64_t *ret_ops)
 				return cqe->res < 0 ? cqe->res : -EIO;
 			io_uring_cqe_seen(&j->ring, cqe);
 			ops++;
-			if (more && !(j->x->flags & DISK_ROUNDS))
+			if (more)
 				disk_submit(j, slot);
 			else
 				in_flight--;
@@ -618,14 +616,6 @@ static const struct limit limits[] = {
      DISK_WRITE | DISK_SYNC | DISK_SEQ},
     {"disk-append-64k", "64 KiB append, O_DSYNC", disk_run, 65536, 1,
      DISK_WRITE | DISK_SYNC | DISK_SEQ},
-    {"disk-48k-1", "48 KiB random write, O_DSYNC, depth 1", disk_run, 48 << 10, 1,
-     DISK_WRITE | DISK_SYNC},
-    {"disk-48k-2", "... in rounds of 2", disk_run, 48 << 10, 2,
-     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
-    {"disk-48k-3", "... in rounds of 3", disk_run, 48 << 10, 3,
-     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
-    {"disk-48k-4", "... in rounds of 4", disk_run, 48 << 10, 4,
-     DISK_WRITE | DISK_SYNC | DISK_ROUNDS},
     {"disk-seq-read", "1 MiB sequential read, depth 8", disk_run, 1 << 20, 8, DISK_SEQ},
     {"disk-seq-write", "1 MiB sequential write, depth 8", disk_run, 1 << 20, 8,
      DISK_WRITE | DISK_SEQ},

@@ -2,6 +2,7 @@
 bench_dfs = [libdfs_dep, libdaos_dep, dependency('threads')]
 limits = executable('limits', 'limits.c', include_directories: inc,
   dependencies: [base_dep, dependency('liburing'), dependency('threads')])
+executable('empty_group', 'empty_group.c', dependencies: [dependency('liburing')])
 executable('nullfs', 'nullfs.c', dependencies: [dependency('fuse3')])
 posix_md = executable('posix_md', 'posix_md.c', 'md.c')
 executable('dfs_md', 'dfs_md.c', 'md.c', include_directories: inc, dependencies: bench_dfs)

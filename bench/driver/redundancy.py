@@ -16,7 +16,7 @@ import struct
 import subprocess
 import time
 
-from .procs import MIB, Failed, Meter, cpu_of, own_child, wait_quiet, written_bytes
+from .procs import MIB, Failed, Meter, call, cpu_of, own_child, wait_quiet, written_bytes
 from .system import end_process
 from .table import Limit, Sample
 
@@ -184,14 +184,21 @@ class Redundancy:
         add("redundancy", f"{name}: messages", turns.each("messages"), "",
             Limit("a request and an answer a member", least_messages, less=True))
 
-    def best_row(self, name, c, nr, bare_s, goal_ratio):
-        """If further members took no processor time and no message, and each made a single write to the one disk."""
-        def disk_s(members):
-            return members / self.bench.rate(f"disk-48k-{members}")
+    def empty_group(self):
+        """Seconds for a write of 47,008 bytes to groups of 1, 2, ... members that do nothing else."""
+        args = self.bench.args
+        time.sleep(FOLD_S)  # the engines leave the disk alone
+        return json.loads(call([self.bench.tool("empty_group"), self.bench.scratch, str(2 * args.time * args.repeat)]))
 
-        copies, two_cells = c.copies(False), nr / CELL
-        best_s = bare_s + (1 - two_cells) * disk_s(copies) + two_cells * disk_s(copies + 1) - disk_s(1)
-        self.bench.table.add("redundancy", name, 1 / best_s, "op/s", Limit("the goal", goal_ratio / bare_s))
+    def empty_rows(self, c, name, turns, empty_s):
+        """Beside as many processes that only pass the bytes on and write them; and whether these would meet the goal."""
+        nr, copies = TRANSFERS["47,008 B"], c.copies(False)
+        two_cells = nr / CELL if c.coded else 0  # such a write concerns one member more
+        least_s = (1 - two_cells) * empty_s[copies - 1] + two_cells * empty_s[copies]
+        self.rate_row(f"{name}, beside an empty group", turns, "a group that does nothing else", turns.sample().rate * least_s)
+        if c.coded:
+            goal = Limit("the goal, from its own unprotected time", self.unaligned_goal(c, nr, empty_s[0]) / empty_s[0])
+            self.bench.table.add("redundancy", f"{name}: the empty group", 1 / least_s, "op/s", goal)
 
     def unaligned_goal(self, c, nr, bare_s):
         """The part of the unprotected rate that is to be reached."""
@@ -209,15 +216,12 @@ class Redundancy:
         nr = TRANSFERS[size]
         got = self.measure(f"write-{nr}")
         bare_s = got[BARE, "plain"].each("wall_s")
+        empty_s = self.empty_group() if size == "47,008 B" else None
         for c in PROTECTIONS:
             goal = self.unaligned_goal(c, nr, bare_s) if c.coded and size == "47,008 B" else None
             self.class_rows(c, f"{size} write", got, goal)
-            if goal:
-                self.best_row(f"{c.name} {size} write, at best on this disk", c, nr, bare_s, goal)
-            if size == "47,008 B":  # all members share one disk
-                copies, plain = c.copies(False), got[c, "plain"]
-                self.rate_row(f"{c.name} {size} write, beside the disk", plain, f"disk: {copies} x 48 KiB at once, O_DSYNC",
-                              plain.sample().rate * copies / self.bench.rate(f"disk-48k-{copies}"))
+            if empty_s:
+                self.empty_rows(c, f"{c.name} {size} write", got[c, "plain"], empty_s)
             self.traffic_rows(f"{c.name} {size} write", got[c, "plain"], nr * c.copies(nr == MIB), c.messages(nr == MIB))
 
     def reads(self, size, state):
