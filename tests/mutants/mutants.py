@@ -335,7 +335,7 @@ MUTANTS = [
      "if (true || vos_sums_check(cont, s->start - v->pre, nr, v->df.rec_size, &it, sum, &bad, &bad_nr)) return 0;",
      "vos_csum"),
     ("the scrubber reads no blocks", "vos/vos_scrub.c",
-     "if (memcmp(got, sum, s->csum.len) == 0) continue;", "continue;", "vos_csum"),
+     "if (!r.unreadable && memcmp(got, sum, s->csum.len) == 0) continue;", "continue;", "vos_csum"),
     ("the scrubber passes over old versions", "vos/vos_scrub.c",
      "if (rc == 0) rc = older_ver(s, NULL, ver.older, &off);",
      "if (rc == 0) rc = older_ver(s, NULL, 0, &off);", "vos_csum"),

@@ -192,7 +192,7 @@ scene_needed(uint64_t seed)
 	stage_close(s);
 }
 
-/* A device cannot read what is asked for: the others have it. */
+/* A device reads nothing: the others have it. */
 void
 scene_unreadable(uint64_t seed)
 {
@@ -210,13 +210,13 @@ scene_unreadable(uint64_t seed)
 		sc_stop(&s->sc, node); /* nothing stays in memory */
 		sc_start(&s->sc, node);
 		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+		mem_disk_mute(disk, ".data");
 		for (uint32_t i = 0; i < s->obj_nr; i++) {
-			mem_disk_fail_at(disk, 1, 0);
 			memset(buf, 0, sizeof(buf));
 			SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, false, 0, sizeof(buf), buf));
 			SC_CHECK(buf[0] == 7 && memcmp(buf, buf + 1, sizeof(buf) - 1) == 0);
 		}
-		mem_disk_fail_at(disk, 0, 0);
+		mem_disk_mute(disk, NULL);
 	}
 	stage_close(s);
 }

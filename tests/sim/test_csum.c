@@ -73,6 +73,7 @@ struct world {
 	uint32_t serial;
 	bool in_tx;
 	enum mem_rot rot;
+	uint32_t left_nr;      /* engines on which damage of the past stayed */
 	daos_handle_t reading; /* a snapshot; DAOS_TX_NONE */
 	uint64_t write_nr, read_nr;
 	uint64_t met_nr; /* damage that reads and writes met */
@@ -630,7 +631,7 @@ snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 	 * also covers records that were overwritten, and that cannot be read. */
 	bool all = first != CODED || w->rot == MEM_ROT_BIT;
 	struct snap snaps[SNAP_NR];
-	uint64_t found, first_nr;
+	uint64_t found;
 
 	cont_make(w, "past", DAOS_PROP_CO_CSUM_CRC32, 4096, first, obj_nr);
 	for (uint32_t i = 0; i <= SNAP_NR; i++) {
@@ -641,15 +642,13 @@ snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 			snap_take(w, &snaps[i]);
 	}
 	flip_disk(w, node, 6000);
-	found = stores_repairs(&w->sc).found_nr;
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
-	first_nr = stores_repairs(&w->sc).found_nr - found;
 	sim_run_for(w->sc.sim, 20 * SC_SEC);
 	restart(w, node);
 	sim_run_for(w->sc.sim, 40 * SC_SEC);
 	found = stores_repairs(&w->sc).found_nr;
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
-	SC_CHECK(stores_repairs(&w->sc).found_nr - found <= first_nr / 2);
+	w->left_nr += stores_repairs(&w->sc).found_nr != found;
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		snap_read(w, &snaps[i]);
 	read_all(w);
@@ -788,6 +787,32 @@ unreadable_plain(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr
 	return repaired;
 }
 
+/* For a while the devices of those who give to an engine that was away read nothing at all. That is
+ * no damage: it waits, and nothing is taken for lost. */
+static void
+outage(struct world *w, uint32_t first, uint32_t obj_nr)
+{
+	cont_make(w, "outage", DAOS_PROP_CO_CSUM_CRC32, 4096, first, obj_nr);
+	sc_crash(&w->sc, 0);
+	work(w, 100);
+	for (uint32_t node = 1; node < ENGINE_NR; node++) {
+		sc_stop(&w->sc, node); /* nothing stays in memory */
+		sc_start(&w->sc, node);
+		sim_run_for(w->sc.sim, 5 * SC_SEC);
+		mem_disk_mute(w->sc.nodes[node].disk, ".data");
+	}
+	sc_start(&w->sc, 0);
+	sim_run_for(w->sc.sim, 20 * SC_SEC);
+	for (uint32_t node = 1; node < ENGINE_NR; node++)
+		mem_disk_mute(w->sc.nodes[node].disk, NULL);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
+	SC_CHECK(stores_repairs(&w->sc).found_nr == 0);
+	read_all(w);
+	cont_end(w);
+	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, "outage", 0, NULL));
+}
+
 static void
 unreadable(struct world *w)
 {
@@ -798,6 +823,8 @@ unreadable(struct world *w)
 		coded += unreadable_plain(w, node, CODED, 1);
 	}
 	SC_CHECK(copies > 0 && coded > 0);
+	outage(w, COPIES, CODED - COPIES);
+	outage(w, CODED, 1);
 }
 
 /* --- a run --- */
@@ -836,6 +863,7 @@ rotten_disks(struct world *w)
 		snapshots(w, node, COPIES, CODED - COPIES);
 		snapshots(w, node, CODED, 1);
 	}
+	SC_CHECK(w->left_nr <= 1); /* the one with parity */
 	lost(w, CODED);
 	lost(w, PLAIN);
 }

@@ -455,6 +455,8 @@ mend_own(struct mend *m, bool told)
 		return -DER_NOMEM;
 	if (io.op_nr == 0)
 		return -DER_OVERFLOW;
+	if (m->sums.bytes == 0 && m->seen.at != 0 && !d->single && d->recx.rx_idx < EC_PARITY_BIT)
+		return -DER_CSUM; /* nothing could prove it */
 	rc = ec_bind_any(m->svc->ec, m->cont, d->oid.id, d->oid.shard,
 			 xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull, b);
 	if (rc == 0 && d->single) {

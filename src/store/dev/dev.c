@@ -89,6 +89,37 @@ dev_read(struct dev *dev, uint64_t off, void *buf, size_t len)
 	return dev_readv(dev, off, &iov, 1);
 }
 
+/* Zeros prove nothing: a file system gives them for holes without asking the device. */
+static bool co_fn
+gives_data(struct dev *dev, uint64_t off, uint8_t *buf)
+{
+	return dev_read(dev, off, buf, DEV_BLOCK) == 0 &&
+	       (buf[0] != 0 || memcmp(buf, buf + 1, DEV_BLOCK - 1) != 0);
+}
+
+/* Bad blocks come in runs, so it is asked farther and farther from off. */
+static bool co_fn
+works_around(struct dev *dev, uint64_t off, uint8_t *buf)
+{
+	for (uint64_t far = DEV_BLOCK; far < dev->size_bytes; far *= 2)
+		if ((far <= off && gives_data(dev, off - far, buf)) ||
+		    (off + far < dev->size_bytes && gives_data(dev, off + far, buf)))
+			return true;
+	return false;
+}
+
+int co_fn
+dev_read_block(struct dev *dev, uint64_t off, void *buf)
+{
+	for (int i = 0; i < 2; i++) {
+		int rc = dev_read(dev, off, buf, DEV_BLOCK);
+
+		if (rc != -DER_IO || !works_around(dev, off, buf))
+			return rc;
+	}
+	return -DER_CSUM;
+}
+
 int co_fn
 dev_write(struct dev *dev, uint64_t off, const void *buf, size_t len, uint32_t flags)
 {

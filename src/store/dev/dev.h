@@ -55,6 +55,9 @@ struct dev {
 };
 
 int co_fn dev_read(struct dev *dev, uint64_t off, void *buf, size_t len);
+/* One block, to tell a bad one from a device that is out of order. -DER_CSUM: it was refused
+ * between two reads of other blocks that gave data. -DER_IO: no such block was found. */
+int co_fn dev_read_block(struct dev *dev, uint64_t off, void *buf);
 int co_fn dev_write(struct dev *dev, uint64_t off, const void *buf, size_t len, uint32_t flags);
 int co_fn dev_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr);
 int co_fn dev_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr,
@@ -159,6 +162,8 @@ uint64_t mem_disk_backed(struct mem_disk *disk, const char *name);
 /* From now on, until part is NULL: writes to devices with part in their name fail with rc, after
  * half of the bytes have landed; so do their syncs and discards. */
 void mem_disk_break(struct mem_disk *disk, const char *part, int rc);
+/* The same for reads, which fail with -DER_IO. Nothing is lost by that. */
+void mem_disk_mute(struct mem_disk *disk, const char *part);
 /* Set latencies (ns) used under a simulator. */
 void mem_disk_latency(struct mem_disk *disk, uint64_t read_ns, uint64_t write_ns, uint64_t sync_ns);
 

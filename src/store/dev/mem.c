@@ -74,6 +74,7 @@ struct mem_disk {
 	uint64_t fail_write; /* the same */
 	char broken[32];     /* devices with this in their name cannot be written; empty: none */
 	int broken_rc;
+	char mute[32]; /* the same: cannot be read */
 	uint64_t read_ns, write_ns, sync_ns;
 };
 
@@ -123,13 +124,13 @@ count_dev_write(struct mem_disk *disk, const struct mem_file *file, bool room)
 }
 
 static int
-count_read(struct mem_disk *disk)
+count_read(struct mem_disk *disk, const struct mem_file *file)
 {
 	if (disk->stopped)
 		return -DER_SHUTDOWN;
 	if (disk->fail_read > 0 && --disk->fail_read == 0)
 		return -DER_IO;
-	return 0;
+	return disk->mute[0] != '\0' && strstr(file->name, disk->mute) != NULL ? -DER_IO : 0;
 }
 
 /* --- images ---------------------------------------------------------------------------------- */
@@ -299,7 +300,7 @@ mem_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 	int i, rc;
 
 	pthread_mutex_lock(&disk->lock);
-	rc = count_read(disk);
+	rc = count_read(disk, md->file);
 	pthread_mutex_unlock(&disk->lock);
 	sim_delay(disk->sim, disk->read_ns);
 	if (rc != 0)
@@ -903,6 +904,14 @@ mem_disk_break(struct mem_disk *disk, const char *part, int rc)
 	pthread_mutex_lock(&disk->lock);
 	snprintf(disk->broken, sizeof(disk->broken), "%s", part != NULL ? part : "");
 	disk->broken_rc = part != NULL ? rc : 0;
+	pthread_mutex_unlock(&disk->lock);
+}
+
+void
+mem_disk_mute(struct mem_disk *disk, const char *part)
+{
+	pthread_mutex_lock(&disk->lock);
+	snprintf(disk->mute, sizeof(disk->mute), "%s", part != NULL ? part : "");
 	pthread_mutex_unlock(&disk->lock);
 }
 

@@ -4,8 +4,9 @@
  * A lookup joins what follows one another on the device, and without checksums it does not note
  * which value lies where. So after a read has failed the fetch begins again and notes that of
  * everything (vos_fetch.noting). If a read fails once more its blocks are tried one by one, and the
- * values in the first one that fails by itself are damaged ones: reported, and repaired, like
- * those whose checksums do not agree. If none does, it is an error of the device and of no value.
+ * values in the first bad one (dev_read_block) are damaged ones: reported, and repaired, like
+ * those whose checksums do not agree. A device that reads nothing for a while has no bad blocks:
+ * its data are waited for, and not given up.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_fetch.h"
@@ -49,26 +50,34 @@ blame(struct vos_fetch *f, uint64_t at, uint64_t end, uint64_t dev_off)
 	return rc;
 }
 
-int co_fn
-vos_fetch_unreadable(struct vos_fetch *f)
+static int co_fn
+bad_block_find(struct vos_fetch *f, void *buf)
 {
+	struct dev *dev = f->cont->pool->dev_data;
 	uint64_t at = 0, next;
 
-	for (uint32_t i = 0; i < f->view_nr; i++) /* who holds some must not wait for more */
-		data_view_put(&f->views[i].view);
 	for (const struct fetch_view *v = f->views; v < f->views + f->view_nr; at += v++->len) {
 		for (uint64_t off = v->off; v->failed && off < v->off + v->len; off = next) {
-			uint8_t byte;
-			int rc = data_read(f->cont->pool->data, off, &byte, 1);
+			int rc = dev_read_block(dev, off / SPACE_BLOCK * SPACE_BLOCK, buf);
 
 			next = (off / SPACE_BLOCK + 1) * SPACE_BLOCK;
 			if (next > v->off + v->len)
 				next = v->off + v->len;
-			if (rc == -DER_IO)
+			if (rc == -DER_CSUM)
 				return blame(f, at + off - v->off, at + next - v->off, off);
 			if (rc != 0)
 				return rc;
 		}
 	}
 	return -DER_IO;
+}
+
+int co_fn
+vos_fetch_unreadable(struct vos_fetch *f)
+{
+	void *buf = dev_buf_alloc(SPACE_BLOCK);
+	int rc = buf != NULL ? bad_block_find(f, buf) : -DER_NOMEM;
+
+	dev_buf_free(buf, SPACE_BLOCK);
+	return rc;
 }

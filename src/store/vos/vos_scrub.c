@@ -8,7 +8,7 @@
  * past the cache, in pieces. So a mismatch found is one of the device even if what was read was
  * overwritten meanwhile. Nothing waits for a step: it takes no locks and changes nothing.
  *
- * What a block holds that the device refuses, also when it is asked for it alone, is damaged too.
+ * What a bad block holds (dev_read_block) is damaged too.
  * Where metadata are damaged the walk goes on behind the innermost key that it was in.
  */
 #define LOG_FACILITY "vos"
@@ -439,9 +439,8 @@ reader_read(struct reader *r, uint64_t blk, uint64_t nr)
 	if (rc != -DER_IO)
 		return rc;
 	for (uint64_t i = 0; i < nr; i++) {
-		rc = dev_read(dev, (blk + i) * SPACE_BLOCK, r->s->buf + i * SPACE_BLOCK,
-			      SPACE_BLOCK);
-		if (rc == -DER_IO)
+		rc = dev_read_block(dev, (blk + i) * SPACE_BLOCK, r->s->buf + i * SPACE_BLOCK);
+		if (rc == -DER_CSUM)
 			r->refused |= 1ull << i;
 		else if (rc != 0)
 			return rc;
