@@ -491,6 +491,8 @@ MUTANTS = [
      "rc == -DER_IO && !r->change", "rc == -DER_IO && r->change", "unreadable"),
     ("blocks that cannot be read belong to no value", "vos/vos_fetch_unreadable.c",
      "rc = vos_fetch_damaged(f, c->iod, &ev);", "(void)ev;", "csum"),
+    ("a read stays with the parity member that cannot compute it", "../client/object/obj_rpc.c",
+     "verdict == V_AGAIN && at->r->lost == 0", "verdict == V_AGAIN", "unreadable"),
     ("a device that reads nothing for a while has bad blocks", "dev/dev.c",
      "rc != -DER_IO || !works_around(dev, off, buf)", "rc != -DER_IO || (works_around(dev, off, buf) && false)", "csum"),
     ("without checksums nobody notes what is read", "vos/vos_fetch.c", "kind == VOS_VER_NVME && f->noting", "false", "csum"),

@@ -302,6 +302,25 @@ bad_disk(struct storm *st)
 	st->write_ns[idx] = sim_now_ns(st->sc.sim) + storm_roll(st, 5 * SC_SEC);
 }
 
+/* Always the same engine: what it cannot read, or has damaged, the others have. */
+static uint32_t
+frail(struct storm *st)
+{
+	if (st->frail == 0)
+		st->frail = 1 + (uint32_t)storm_roll(st, st->sc.conf.engine_nr);
+	return st->frail - 1;
+}
+
+static void
+mute_disk(struct storm *st)
+{
+	uint32_t idx = frail(st);
+
+	trace_note(st, "engine %u cannot read values", idx);
+	mem_disk_mute(st->sc.nodes[idx].disk, ".data");
+	st->read_ns = sim_now_ns(st->sc.sim) + storm_roll(st, 5 * SC_SEC);
+}
+
 static void
 full_disk(struct storm *st)
 {
@@ -324,12 +343,10 @@ full_pool(struct storm *st)
 static void
 flip(struct storm *st)
 {
-	uint32_t idx = st->rotten - 1;
+	uint32_t idx = st->rotten != 0 ? st->rotten - 1 : frail(st);
 
 	if (st->rot_ns != 0)
 		return;
-	if (st->rotten == 0)
-		pick(st, &idx);
 	st->rotten = idx + 1;
 	st->rot_ns = sim_now_ns(st->sc.sim) + REST_SEC * SC_SEC + storm_roll(st, 2 * SC_SEC);
 	mem_disk_rest(st->sc.nodes[idx].disk);
@@ -529,6 +546,8 @@ const struct fault fault_atlas[] = {
      rot_common, FAULT_COPIES | FAULT_SUMS | FAULT_NAME | FAULT_ANEW},
     {"blink", "any engine loses power and starts again within 10 ms, before anybody has noticed",
      blink, 0},
+    {"mute-disk", "one engine, the one that rots, cannot read large values for up to 5 s",
+     mute_disk, FAULT_COPIES},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -629,6 +648,8 @@ faults_look_after(struct storm *st)
 		st->rot_ns = 0;
 		rot(st);
 	}
+	if (over(st, &st->read_ns))
+		mem_disk_mute(st->sc.nodes[frail(st)].disk, NULL);
 	if (over(st, &st->mend_ns)) {
 		trace_note(st, "links are mended");
 		sim_net_heal(st->sc.sn);
@@ -652,6 +673,7 @@ faults_end(struct storm *st)
 		mem_disk_stop_at(n->disk, 0);
 		mem_disk_latency(n->disk, READ_NS, WRITE_NS, SYNC_NS);
 		mem_disk_break(n->disk, NULL, 0);
+		mem_disk_mute(n->disk, NULL);
 		if (n->engine == NULL)
 			sc_start(&st->sc, i);
 	}

@@ -77,13 +77,15 @@ struct storm {
 	uint64_t mend_ns;                  /* cut links */
 	struct sim_link link;              /* all that are not cut */
 	struct sim_event fed;              /* an engine without memory has some again */
-	uint32_t rotten;                   /* 1 + the engine whose data rot; 0 = none yet */
-	uint64_t rot_ns;                   /* when they do so next */
-	uint32_t flip_nr;                  /* bits of them that have flipped */
-	bool mild;                         /* no fault keeps an engine from answering */
-	bool anew;                         /* targets must be allowed to begin anew */
-	bool spoilt;                       /* its index was damaged, once */
-	bool copies;                       /* of everything */
+	uint32_t frail; /* 1 + the engine whose disk is mute, and has bits flipped; 0 = none yet */
+	uint64_t read_ns; /* when it can read again */
+	uint32_t rotten;  /* 1 + the engine whose data rot; 0 = none yet */
+	uint64_t rot_ns;  /* when they do so next */
+	uint32_t flip_nr; /* bits of them that have flipped */
+	bool mild;        /* no fault keeps an engine from answering */
+	bool anew;        /* targets must be allowed to begin anew */
+	bool spoilt;      /* its index was damaged, once */
+	bool copies;      /* of everything */
 	bool old; /* says the workload: history is kept for its transactions, and not repaired */
 	bool stripes;         /* says the workload: it has some with parity */
 	bool sums;            /* the workload's container has checksums */

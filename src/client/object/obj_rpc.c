@@ -413,7 +413,7 @@ attempt_elsewhere(struct attempt *at, enum verdict verdict, int rc)
 	if (at->r->change || size == 1 || verdict == V_CAP || rc == -DER_STALE)
 		return false;
 	/* What a data member only has no time for is not worth being computed by others. */
-	if (at->r->from == OBJ_FROM_DATA && verdict == V_AGAIN)
+	if (at->r->from == OBJ_FROM_DATA && verdict == V_AGAIN && at->r->lost == 0)
 		return false;
 	if (++at->skip < size)
 		return true;
