@@ -9,6 +9,9 @@ executable('dfs_md', 'dfs_md.c', 'md.c', include_directories: inc, dependencies:
 executable('dfs_start', 'dfs_start.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_io', 'dfs_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('vos_bench', 'vos_bench.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
+executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
+executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep])
 shared_module('count_sends', 'count_sends.c')
 
 # They work: not how fast.

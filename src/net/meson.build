@@ -31,7 +31,6 @@ net_dep = declare_dependency(
   include_directories: inc,
   dependencies: [runtime_dep, dl_dep])
 
-executable('rpc_bench', 'rpc/rpc_bench.c', dependencies: net_dep)
 
 test('rpc_sim',
   executable('test_rpc_sim', 'rpc/test_rpc_sim.c', dependencies: [net_dep, cmocka_dep]),

@@ -12,9 +12,6 @@ if is_variable('cluster_dep')
     test('api_snap_' + seed, test_snap, args: seed, suite: 'api', timeout: 120)
   endforeach
   test('api_threads', test_api, args: '0', suite: 'api', timeout: 120, is_parallel: false)
-  executable('bench_client', 'bench_client.c',
-    link_with: client_scenes_lib,
-    dependencies: [cluster_dep, cmocka_dep])
 endif
 
 if is_variable('cluster_dep') and is_variable('dfs_sources')

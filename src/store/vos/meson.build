@@ -43,5 +43,3 @@ test('vos_merge', executable('test_vos_merge', 'test_vos_merge.c', include_direc
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_inspect', executable('test_vos_inspect', 'test_vos_inspect.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-
-executable('vos_bench', 'vos_bench.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])

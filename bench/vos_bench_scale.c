@@ -19,7 +19,7 @@
 
 #include "base/err.h"
 #include "runtime/xs.h"
-#include "store/vos/vos_bench.h"
+#include "vos_bench.h"
 #include "store/vos/vos_internal.h"
 
 enum {
