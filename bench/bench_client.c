@@ -12,7 +12,7 @@
 
 #include <daos.h>
 
-#include "client/lib/scenes.h"
+#include "support/scenes.h"
 #include "support/cluster.h"
 
 #define MIB (1ull << 20)

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/scenes.h"
+#include "support/scenes.h"
 #include "idioms.h"
 
 #define ok(call) assert_int_equal(call, 0)

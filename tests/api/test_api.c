@@ -1,5 +1,5 @@
 /*
- * The public interface before real engines: the scenes of client/lib/scenes.h, and what only real
+ * The public interface before real engines: the scenes of support/scenes.h, and what only real
  * engines can show: that what they acknowledged outlives them, and that nothing happens twice.
  *
  * usage: test_api [SEED]; seed 0: with real threads over the loopback interface, without the
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/scenes.h"
+#include "support/scenes.h"
 #include "client/object/obj.h"
 #include "idioms.h"
 #include "net/fabric/sim.h"

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/scenes.h"
+#include "support/scenes.h"
 #include "support/cluster.h"
 
 #define MIB (1ull << 20)

@@ -8,3 +8,8 @@ if is_variable('engine_dep')
     include_directories: [inc, include_directories('..')],
     dependencies: [engine_dep, client_dep])
 endif
+
+# Scenarios of the public API. tests/client runs them against a fake system, tests/api against real engines.
+client_scenes_lib = static_library('client_scenes', 'scenes.c',
+  include_directories: [inc, include_directories('..')],
+  dependencies: [gurt_dep, daos_common_dep, cmocka_dep])

@@ -93,20 +93,6 @@ test('handle', executable('test_handle', '../core/test_handle.c',
   dependencies: [client_dep, cmocka_dep]), suite: 'client')
 test('sgl', executable('test_sgl', '../object/test_sgl.c',
   dependencies: [client_dep, cmocka_dep]), suite: 'client')
-fake_lib = static_library('client_fake', 'fake_system.c', 'fake_obj.c', 'fake_mgmt.c',
-  include_directories: inc,
-  dependencies: [proto_dep, net_dep, runtime_dep])
-# The scenes are played again before real engines, in tests/api.
-client_scenes_lib = static_library('client_scenes', 'scenes.c',
-  include_directories: inc,
-  dependencies: [gurt_dep, daos_common_dep, cmocka_dep])
-test('client', executable('test_client', 'test_client.c',
-  link_with: [fake_lib, client_scenes_lib],
-  dependencies: [client_dep, cmocka_dep]), suite: 'client')
-test('client_threads', executable('test_client_threads', 'test_threads.c',
-  link_args: '-Wl,--wrap=handle_put',
-  link_with: [fake_lib, client_scenes_lib],
-  dependencies: [client_dep, cmocka_dep]), suite: 'client', is_parallel: false)
 
 test('libdaos_exports', find_program('check_exports.sh'),
   args: [libdaos, files('libdaos.symbols')], suite: 'client')

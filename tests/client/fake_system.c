@@ -2,7 +2,7 @@
  * The fake system: its endpoints, injected faults, capabilities. Everything is a linked list; every
  * handler (fake_obj.c, fake_mgmt.c) decodes, does, encodes.
  */
-#include "client/lib/fake_internal.h"
+#include "fake_internal.h"
 
 /* --- control --- */
 

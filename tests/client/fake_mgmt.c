@@ -1,7 +1,7 @@
 /*
  * The management service of the fake system: the pool, containers, their properties and attributes.
  */
-#include "client/lib/fake_internal.h"
+#include "fake_internal.h"
 
 static void
 reply_msg(struct rpc_in *in, struct fake *fake, int status, const ProtobufCMessage *msg)

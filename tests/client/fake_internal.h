@@ -8,7 +8,7 @@
 
 #include <daos_prop.h>
 
-#include "client/lib/fake_system.h"
+#include "fake_system.h"
 #include "base/list.h"
 #include "proto/capability.h"
 #include "proto/mgmt.pb-c.h"

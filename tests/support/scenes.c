@@ -13,7 +13,7 @@
 #include <daos_task.h>
 #include <gurt/common.h>
 
-#include "client/lib/scenes.h"
+#include "support/scenes.h"
 
 struct scene scene;
 

@@ -23,8 +23,8 @@
 
 #include "base/sanitize.h"
 #include "client/core/client.h"
-#include "client/lib/fake_system.h"
-#include "client/lib/scenes.h"
+#include "fake_system.h"
+#include "support/scenes.h"
 #include "proto/agent.pb-c.h"
 #include "proto/mgmt_defs.h"
 

@@ -2,7 +2,7 @@
  * The targets of the fake system: objects, and the requests on them. Array values are bytes with a
  * map of which are there, up to 64 MiB; records are not told apart beyond their size.
  */
-#include "client/lib/fake_internal.h"
+#include "fake_internal.h"
 
 struct akey {
 	struct list link;
