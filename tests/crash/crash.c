@@ -19,7 +19,7 @@
 #include <daos_prop.h>
 
 #include "base/log.h"
-#include "store/vos/vos_inspect.h"
+#include "store/vos/integrity/vos_inspect.h"
 
 enum { OPS_AFTER = 2 /* of each worker, after a recovery */ };
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_FUZZ_STORE_H
 #define TESTS_FUZZ_STORE_H
 
-#include "store/vos/vos_dtx.h"
+#include "store/vos/dtx/vos_dtx.h"
 #include "tests/crash/crash_disk.h"
 
 #define FUZZ_HEAP_FILE "fuzz.heap"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/vos/vos_inspect.h"
+#include "store/vos/integrity/vos_inspect.h"
 #include "store/vos/model/vos_model.h"
 
 enum { ENTRIES_MAX = 5000, FETCH_MAX = 24000, CHANGES = 20, STEPS_MAX = 500 };

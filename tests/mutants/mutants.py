@@ -20,28 +20,28 @@ DA = "space/data.c"
 BT = "tree/btree.c"
 BN = "tree/btree_node.c"
 BC = "tree/btree_cursor.c"
-VA = "vos/vos_array.c"
-VR = "vos/vos_ver.c"
-VV = "vos/vos_visible.c"
-VT = "vos/vos_trim.c"
-VU = "vos/vos_update.c"
-VUC = "vos/vos_update_commit.c"
-VZ = "vos/vos_punch.c"
-VW = "vos/vos_update_write.c"
+VA = "vos/index/vos_array.c"
+VR = "vos/index/vos_ver.c"
+VV = "vos/index/vos_visible.c"
+VT = "vos/aggregate/vos_trim.c"
+VU = "vos/io/vos_update.c"
+VUC = "vos/io/vos_update_commit.c"
+VZ = "vos/io/vos_punch.c"
+VW = "vos/io/vos_update_write.c"
 VP = "vos/vos_pool.c"
 VC = "vos/vos_cont.c"
 VX = "vos/vos_tx.c"
-VO = "vos/vos_opid.c"
-VN = "vos/vos_anchor.c"
-VD = "vos/vos_dtx.c"
-VI = "vos/vos_intent.c"
-VQ = "vos/vos_order.c"
-VS = "vos/vos_ts.c"
-VY = "vos/vos_apply.c"
-VG = "vos/vos_change.c"
-VE = "vos/vos_query.c"
-VH = "vos/vos_hold.c"
-VM = "vos/vos_merge.c"
+VO = "vos/dtx/vos_opid.c"
+VN = "vos/io/vos_anchor.c"
+VD = "vos/dtx/vos_dtx.c"
+VI = "vos/dtx/vos_intent.c"
+VQ = "vos/dtx/vos_order.c"
+VS = "vos/dtx/vos_ts.c"
+VY = "vos/dtx/vos_apply.c"
+VG = "vos/io/vos_change.c"
+VE = "vos/io/vos_query.c"
+VH = "vos/aggregate/vos_hold.c"
+VM = "vos/aggregate/vos_merge.c"
 ER = "../server/ec/ec_read.c"
 EG = "../server/ec/ec_gather.c"
 EF = "../server/ec/ec_fold.c"
@@ -163,9 +163,9 @@ MUTANTS = [
      "heap->pages->name, idx); write_anew(heap, idx); }", "heap->pages->name, idx); }", "heap_damage"),
     ("scrubbing does not see rotten pages", "heap/heap_scrub.c",
      "heap_page_crc(s->buf + (size_t)i * HEAP_PAGE) == s->crc[i])", "true)", "heap_damage"),
-    ("scrubbing ends at damaged metadata", "vos/vos_scrub.c",
+    ("scrubbing ends at damaged metadata", "vos/integrity/vos_scrub.c",
      "if (rc == -DER_CSUM) rc = pass_damage(s);", "", "vos_damage"),
-    ("damage to the tree of objects is not told from that of one", "vos/vos_common.c",
+    ("damage to the tree of objects is not told from that of one", "vos/integrity/vos_common.c",
      "i < sizeof(roots) / sizeof(roots[0])", "i < 2", "vos_damage"),
     ("nobody hears of damage that scrubbing finds", "heap/heap_scrub.c", "if (s.bad_nr > 0)", "if (false)", "vos_damage"),
     ("allocation does not declare the map", AL,
@@ -267,19 +267,19 @@ MUTANTS = [
      "for (i = 1; i < 3; i++) if (p->level[i] != NULL) max = ord_max(", "vos;vos_model"),
     ("punches are looked up one epoch too low", VV,
      "if (list->ord[i].epoch <= epoch)", "if (list->ord[i].epoch < epoch)", "vos;vos_model"),
-    ("tombstones above the aggregation epoch are dropped", "vos/vos_trim_value.c",
+    ("tombstones above the aggregation epoch are dropped", "vos/aggregate/vos_trim_value.c",
      "if (it->kind != VOS_VER_PUNCH || it->stays || it->ord.epoch > w->trim->below)",
      "if (it->kind != VOS_VER_PUNCH || it->stays)", "vos_model"),
-    ("aggregation does not note what it made unreadable", "vos/vos_trim_hist.c",
+    ("aggregation does not note what it made unreadable", "vos/aggregate/vos_trim_hist.c",
      "vos_dropped(t, ord.epoch, next.epoch);", "(void)next;", "vos;vos_model"),
     ("an aggregation forgets between steps where it was in an array", VT,
      "dst->seg_set = src->seg_set;", "dst->seg_set = false;", "vos_cuts"),
-    ("the index is changed before the data are durable", "vos/vos_update_write.c",
+    ("the index is changed before the data are durable", "vos/io/vos_update_write.c",
      "if (rc == 0 && !up->written) rc = write_data(up);", "if (rc == 0 && !up->written && up->view_nr > 1) rc = write_data(up);", "vos"),
     ("an update at or below the aggregation epoch is accepted", VUC,
      "if (rc == 0 && vos_epoch_closed(t->cont, up->io.epoch, up->io.order))",
      "if (rc == 0 && vos_epoch_closed(t->cont, up->io.epoch + 1, up->io.order))", "vos"),
-    ("an update trusts what it found at its beginning", "vos/vos_early.h",
+    ("an update trusts what it found at its beginning", "vos/index/vos_early.h",
      "found->seq != heap_change_seq(cont->pool->heap)", "found->seq == UINT64_MAX", "vos"),
     ("insert conditions look at nothing", VUC,
      "if ((flags & insert) && visible)", "if (false)", "vos;vos_model"),
@@ -304,9 +304,9 @@ MUTANTS = [
     ("a listing's anchor counts no keys with the same beginning", VN,
      "if (!has_prefix(&have, key->buf)) break; nr++;", "if (!has_prefix(&have, key->buf)) break;", "vos"),
     # --- checksums of values
-    ("a fetch does not compare what it read from the device", "vos/vos_fetch_csum.c",
+    ("a fetch does not compare what it read from the device", "vos/io/vos_fetch_csum.c",
      "if (compare(f, c, &bad, &bad_nr))", "if (true || compare(f, c, &bad, &bad_nr))", "vos_csum"),
-    ("a fetch does not compare values in the heap", "vos/vos_fetch_csum.c",
+    ("a fetch does not compare values in the heap", "vos/io/vos_fetch_csum.c",
      "if (sv->kind == VOS_VER_INLINE) return single_inline(f, iod, sv);",
      "if (sv->kind == VOS_VER_INLINE) return sv->size == 0 ? single_inline(f, iod, sv) : 0;", "vos_csum"),
     ("blocks that were only partly compared are trusted", "space/data_known.c",
@@ -317,31 +317,31 @@ MUTANTS = [
      "frame->known = (struct frame_known){0};", "", "vos_csum"),
     ("the checksum of a block's part is taken for that of another", "space/data_known.c",
      "k->crc_len[side] != len", "k->crc_len[side] < len", "data"),
-    ("what is in memory is hoped to be trusted, and not looked at", "vos/vos_fetch.c",
+    ("what is in memory is hoped to be trusted, and not looked at", "vos/io/vos_fetch.c",
      "views_find(f) && vos_fetch_hope_holds(f) ?", "views_find(f) ?", "vos_csum"),
-    ("what was trusted at lookup is not looked at again after the read", "vos/vos_fetch_csum.c",
+    ("what was trusted at lookup is not looked at again after the read", "vos/io/vos_fetch_csum.c",
      "f->distrust = true; return FETCH_AGAIN;", "c->cover_len = 0; return 0;", "vos_csum;vos_model"),
-    ("what comes with wrong checksums is trusted in memory", "vos/vos_update_csum.c",
+    ("what comes with wrong checksums is trusted in memory", "vos/io/vos_update_csum.c",
      "rc == 0 && known && i < up->view_nr", "rc == 0 && i < up->view_nr", "vos_csum"),
-    ("checksums that come with an extent are not compared", "vos/vos_update_csum.c",
+    ("checksums that come with an extent are not compared", "vos/io/vos_update_csum.c",
      "if (given != NULL && verify) {", "if (false) {", "vos_csum"),
     ("the bytes of a chunk that was cut are given up", VR,
      "part.sums.post = (grid < last ? grid : last) - hi;", "part.sums.post = 0; (void)last;", "vos_csum;vos_model"),
     ("a version's checksums are not freed with it", VR,
      "if (rc == 0) rc = vos_sums_free(t, ver); if (rc != 0) return rc; switch (ver->kind)",
      "if (rc != 0) { return rc; } switch (ver->kind)", "vos_csum;vos_model"),
-    ("merging does not compare what it copies", "vos/vos_merge_data.c",
+    ("merging does not compare what it copies", "vos/aggregate/vos_merge_data.c",
      "if (vos_sums_check(cont, s->start - v->pre, nr, v->df.rec_size, &it, sum, &bad, &bad_nr)) return 0;",
      "if (true || vos_sums_check(cont, s->start - v->pre, nr, v->df.rec_size, &it, sum, &bad, &bad_nr)) return 0;",
      "vos_csum"),
-    ("the scrubber reads no blocks", "vos/vos_scrub.c",
+    ("the scrubber reads no blocks", "vos/integrity/vos_scrub.c",
      "if (!r.unreadable && memcmp(got, sum, s->csum.len) == 0) continue;", "continue;", "vos_csum"),
-    ("the scrubber passes over old versions", "vos/vos_scrub.c",
+    ("the scrubber passes over old versions", "vos/integrity/vos_scrub.c",
      "if (rc == 0) rc = older_ver(s, NULL, ver.older, &off);",
      "if (rc == 0) rc = older_ver(s, NULL, 0, &off);", "vos_csum"),
-    ("freed blocks leave the cache while they are on their way to the device", "vos/vos_value.c",
+    ("freed blocks leave the cache while they are on their way to the device", "vos/index/vos_value.c",
      "data_unwanted(t->pool->data,", "data_forget(t->pool->data,", "vos_conc"),
-    ("what was done in one step with damage stays undone", "vos/vos_trim.c",
+    ("what was done in one step with damage stays undone", "vos/aggregate/vos_trim.c",
      "if (trim->careful == 0 && !trim->pos.merge) {", "if (false) {", "vos_damage"),
     # --- order, intents, changes
     ("a prepare is not tried", VD,
@@ -370,11 +370,11 @@ MUTANTS = [
      "ts_raise(&b->floor[k], lowest->ts[k].epoch, lowest->ts[k].owner);", ";", "vos_dtx"),
     ("evicted read timestamps hinder their own transaction", VS,
      "lowest->ts[k].epoch, lowest->ts[k].owner);", "lowest->ts[k].epoch, 0);", "vos_dtx"),
-    ("the worst cases of many changes add up", "vos/vos_apply.c",
+    ("the worst cases of many changes add up", "vos/dtx/vos_apply.c",
      "return bytes < 2ull * HEAP_TX_LOG_MAX ? bytes : 2ull * HEAP_TX_LOG_MAX;", "return bytes;", "vos_dtx"),
     ("a write at the very epoch of a read passes", VS,
      "if (ts.epoch >= *epoch && !mine)", "if (ts.epoch > *epoch && !mine)", "vos_dtx"),
-    ("aggregation does not see intents", "vos/vos_aggregate.c", "if (oldest <= below) below = oldest - 1;", "if (oldest < below - below) below = oldest - 1;",
+    ("aggregation does not see intents", "vos/aggregate/vos_aggregate.c", "if (oldest <= below) below = oldest - 1;", "if (oldest < below - below) below = oldest - 1;",
      "vos_dtx"),
     ("changes right above the lower bound are left out", VG,
      "return epoch > c->q->lo && epoch <= c->q->hi;", "return epoch > c->q->lo + 1 && epoch <= c->q->hi;",
@@ -403,12 +403,12 @@ MUTANTS = [
      "part &= m->now.ver[m->now.seg[i].ver + l].df.op_kept;", "", "ec_group;vos_hold"),
     ("what is lost elsewhere takes the place of what is here", VA,
      "if (c == 0 && t->hold & VOS_HOLD_THERE) return vos_ver_free(t, ver, seg->df.len);", "", "vos_repair"),
-    ("an intent forgets what it is to hold", "vos/vos_dtx_rec.c",
+    ("an intent forgets what it is to hold", "vos/dtx/vos_dtx_rec.c",
      ".hold = hold};", ".hold = 0};", "vos_hold;ec_group"),
-    ("aggregation forgets holes newer than parity", "vos/vos_trim_value.c",
+    ("aggregation forgets holes newer than parity", "vos/aggregate/vos_trim_value.c",
      "if (it->kind != VOS_VER_PUNCH || it->stays || it->ord.epoch > w->trim->below)",
      "if (it->kind != VOS_VER_PUNCH || it->ord.epoch > w->trim->below)", "vos_hold;ec_group"),
-    ("parity of different epochs merges, and holes do", "vos/vos_merge_plan.c",
+    ("parity of different epochs merges, and holes do", "vos/aggregate/vos_merge_plan.c",
      "if ((a->start >= VOS_EXACT_IDX || x->df.kind == VOS_VER_PUNCH) &&", "if (false &&", "vos_hold;ec_group"),
     ("a release forgets what parity of snapshots needs", VH,
      "if (r->needed[i] >= ver && r->needed[i] < newer)", "if (false)", "vos_hold;ec_group"),
@@ -420,9 +420,9 @@ MUTANTS = [
      "t->low_epoch = *(const uint64_t *)arg;", "", "vos"),
     ("an update that holds nothing lets go of nothing", VA,
      "if (rc == 0 && top && (t->hold & (VOS_HOLD_HIDDEN | VOS_HOLD_AS_IS)) == 0)", "if (false)", "vos_model"),
-    ("damage on both sides of a later write is taken for other data", "vos/vos_repair.c",
+    ("damage on both sides of a later write is taken for other data", "vos/integrity/vos_repair.c",
      "if (p->given[i - p->idx])", "if (i >= lo && i < hi)", "vos_repair"),
-    ("a repair passes over what is undecided", "vos/vos_repair.c",
+    ("a repair passes over what is undecided", "vos/integrity/vos_repair.c",
      "rc = vos_order_read(t->cont, &scope, at, NULL);", "rc = 0; (void)scope;", "vos_model"),
     ("a repair lets go of what was held", VA,
      "(t->hold & (VOS_HOLD_HIDDEN | VOS_HOLD_AS_IS)) == 0", "(t->hold & VOS_HOLD_HIDDEN) == 0", "vos_hold"),
@@ -484,20 +484,20 @@ MUTANTS = [
      "p->len != 0 && off < p->off + p->len && p->off < off + len", "p->len != 0 && off < p->off + p->len && p->off <= off", "space_prime"),
     ("zeros go to blocks that were given out", "space/space_prime.c",
      "p->len = (win->primed - from) * SPACE_BLOCK;", "p->off -= 2 * SPACE_BLOCK; p->len = (win->primed - from) * SPACE_BLOCK;", "points zeros"),
-    ("a segment is taken for all of an extent that goes on behind it", "vos/vos_fetch.c",
+    ("a segment is taken for all of an extent that goes on behind it", "vos/io/vos_fetch.c",
      "end - seg.start <= seg.df.len", "end - seg.start <= seg.df.len + 1", "vos_model"),
-    ("the key before a number that is not there is taken for it", "vos/vos_key.c",
+    ("the key before a number that is not there is taken for it", "vos/index/vos_key.c",
      "rc == 0 && near != leaf->num ? -DER_NONEXIST : rc", "rc", "vos_model"),
-    ("a fetch trusts the leaf of keys that it found before it stepped aside", "vos/vos_early.c",
+    ("a fetch trusts the leaf of keys that it found before it stepped aside", "vos/index/vos_early.c",
      "seq != heap_change_seq(heap) || vos_leaf_find(heap, &leaf, &found->dkey) != 0) return; found->seq = seq;",
      "vos_leaf_find(heap, &leaf, &found->dkey) != 0) return; found->seq = heap_change_seq(heap) + 0 * seq;", "vos_early"),
-    ("... and the leaf of segments", "vos/vos_early.h",
+    ("... and the leaf of segments", "vos/index/vos_early.h",
      "leaf->root_off == 0 || found->seq != heap_change_seq(heap)", "leaf->root_off == 0", "vos_early"),
     ("a block that is still being read is found in the cache", DA,
      "f == FRAME_NONE || d->frames[f].loading ? FRAME_NONE : f;", "f;", "data"),
     ("refusals are never forgotten", VD, "if (rc != 0 || a->ref->id.seq <= ABORTED_SEQS)", "if (true)", "vos_dtx"),
     ("refusals take the reserve of a full heap", VD, "if (!heap_has_room(t->heap, RECORD_HEAP)) {", "if (t->heap == NULL) {", "vos_dtx"),
-    ("a refusal in memory outlives a later commit", "vos/vos_refusal.c",
+    ("a refusal in memory outlives a later commit", "vos/dtx/vos_refusal.c",
      "if (rc != 0) return rc == -DER_ALREADY || rc == -DER_STALE ? 0 : rc;", "if (rc == -DER_CSUM) return rc;", "vos_dtx"),
-    ("refusals of clients that are gone stay", "vos/vos_refusal.c", "now - df.epoch > VOS_SILENT_UNITS", "now - df.epoch > 2 * VOS_SILENT_UNITS", "vos_dtx"),
+    ("refusals of clients that are gone stay", "vos/dtx/vos_refusal.c", "now - df.epoch > VOS_SILENT_UNITS", "now - df.epoch > 2 * VOS_SILENT_UNITS", "vos_dtx"),
 ]

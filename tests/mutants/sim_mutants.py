@@ -6,8 +6,8 @@ TP = "../server/dtx/tx_plan.c"
 TA = "../server/dtx/tx_adopt.c"
 OT = "../server/object/obj_tx.c"
 OD = "../server/object/obj_dtx.c"
-VQ = "vos/vos_order.c"
-VA = "vos/vos_array.c"
+VQ = "vos/dtx/vos_order.c"
+VA = "vos/index/vos_array.c"
 CF = "../client/tx/tx_fetch.c"
 CX = "../client/tx/tx_exists.c"
 CC = "../client/tx/tx_commit.c"
@@ -221,7 +221,7 @@ MUTANTS = [
     ("who comes back drops what nobody else has", CR,
      "return dtx_redundant(key->oid.id) && dtx_group_of(", "return dtx_group_of(", "midway"),
     # --- changes that meet an undecided punch
-    ("records of another size do not wait for the punch before them", "vos/vos_dtx.c",
+    ("records of another size do not wait for the punch before them", "vos/dtx/vos_dtx.c",
      "if (rc == -DER_INVAL && vos_order_hidden(&t, &p->ops, &p->order) != 0) rc = -DER_INPROGRESS;", "", "cluster"),
     # --- reads at an epoch
     ("reads at an epoch leave no timestamps", OD,
@@ -313,17 +313,17 @@ MUTANTS = [
      "if (rc == 0) rc = each_cont(at(p, \"identities of operations\"), ids_one);", "", "back"),
     ("objects are not fetched", CR,
      "if (rc == 0) rc = each_cont(at(p, \"list of objects\"), fetch_one);", "", "back"),
-    ("records of another size are refused in a replay", "vos/vos_update_commit.c",
+    ("records of another size are refused in a replay", "vos/io/vos_update_commit.c",
      "if (k.rec_size != 0 && replay) {", "if (k.rec_size != 0 && replay && p == NULL) {", "resized"),
-    ("old records of a replay give their size to the array", "vos/vos_update_commit.c",
+    ("old records of a replay give their size to the array", "vos/io/vos_update_commit.c",
      "return seen < 0 ? seen : 0;", "(void)seen;", "resized"),
     ("what was missed waits for the disk one by one", CA, "crew->nr < crew->max)", "crew->nr > crew->max)", "much"),
     ("an array is given from where another one was left", "../server/dtx/catch_walk.c",
      "k->pos.epoch = 0; /* one update", "/* one update", "midst"),
-    ("each of many cuts copies the rest", "vos/vos_ver.c",
+    ("each of many cuts copies the rest", "vos/index/vos_ver.c",
      "heap_tx_log_bytes(t->tx) < VOS_COPY_LOG_MAX)", "true)", "cuts"),
-    ("intents do not allow for each other's checksums", "vos/vos_order.c", "(CUT_LOG + sums);", "(CUT_LOG + 0 * sums);", "cuts"),
-    ("an intent is overtaken without end", "vos/vos_order.c", "touch->intent->cuts_bytes += bytes;", "", "cuts"),
+    ("intents do not allow for each other's checksums", "vos/dtx/vos_order.c", "(CUT_LOG + sums);", "(CUT_LOG + 0 * sums);", "cuts"),
+    ("an intent is overtaken without end", "vos/dtx/vos_order.c", "touch->intent->cuts_bytes += bytes;", "", "cuts"),
     ("a part that fits no message is tried again and again", DL,
      "case -DER_OVERFLOW: /* the member's", "/* the member's", "too-wide"),
     ("a large cell is asked for at once", "../server/ec/ec_svc.c",
@@ -400,7 +400,7 @@ MUTANTS = [
      "&& !others_give(o->cont, info);", ";", "needed"),
     ("a repair waits for what is undecided about other objects", "../server/dtx/catch_give.c",
      "dtx_settle_below(svc, cont, &g->m->oid,", "dtx_settle_below(svc, cont, NULL,", "mutual"),
-    ("an object is replaced though it was changed meanwhile", "vos/vos_anew.c",
+    ("an object is replaced though it was changed meanwhile", "vos/integrity/vos_anew.c",
      "if (cont->anew.changes != *(const uint64_t *)arg || cont->agg_running)", "if (cont->agg_running)", "anew"),
     ("a copy is made before all is decided", CR,
      "int rc = catch_settle(svc, cont, g, from, id, settled);", "int rc = settled == 0;", "metadata"),
@@ -489,15 +489,15 @@ MUTANTS = [
      "if (whole && e->sb != NULL &&", "if ((highest = whole ? highest : e->targets[0].objs.hlc.last, true) && e->sb != NULL &&", "alone"),
     ("what one device cannot read is an error of the program", "../client/object/obj_rpc.c",
      "rc == -DER_IO && !r->change", "rc == -DER_IO && r->change", "unreadable"),
-    ("blocks that cannot be read belong to no value", "vos/vos_fetch_unreadable.c",
+    ("blocks that cannot be read belong to no value", "vos/io/vos_fetch_unreadable.c",
      "rc = vos_fetch_damaged(f, c->iod, &ev);", "(void)ev;", "csum"),
     ("a read stays with the parity member that cannot compute it", "../client/object/obj_rpc.c",
      "verdict == V_AGAIN && at->r->lost == 0", "verdict == V_AGAIN", "unreadable"),
     ("a device that reads nothing for a while has bad blocks", "dev/dev.c",
      "rc != -DER_IO || !works_around(dev, off, buf)", "rc != -DER_IO || (works_around(dev, off, buf) && false)", "csum"),
-    ("without checksums nobody notes what is read", "vos/vos_fetch.c", "kind == VOS_VER_NVME && f->noting", "false", "csum"),
-    ("scrubbing passes over blocks that cannot be read", "vos/vos_scrub.c", "r->refused |= 1ull << i;", "return rc;", "csum"),
-    ("cells of the past cannot be proven where a block cannot be read", "vos/vos_repair.c",
+    ("without checksums nobody notes what is read", "vos/io/vos_fetch.c", "kind == VOS_VER_NVME && f->noting", "false", "csum"),
+    ("scrubbing passes over blocks that cannot be read", "vos/integrity/vos_scrub.c", "r->refused |= 1ull << i;", "return rc;", "csum"),
+    ("cells of the past cannot be proven where a block cannot be read", "vos/integrity/vos_repair.c",
      "p->partial = rc == -DER_IO;", "", "csum"),
     ("who comes back leaves a fold to be fetched", CR, "STALE_FOLD : STALE_FOLD_KNOWN;", "STALE_FOLD : STALE_ANY;", "parity-late"),
     ("a stripe with holes is folded", EF, "return holes ? EC_STEP_UNFOLD :", "return holes ? EC_STEP_FOLD :", "ec"),

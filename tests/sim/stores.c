@@ -20,7 +20,7 @@
 #include "base/hash.h"
 #include "server/engine/engine_internal.h"
 #include "store/heap/heap_internal.h"
-#include "store/vos/vos_inspect.h"
+#include "store/vos/integrity/vos_inspect.h"
 #include "store/vos/vos_internal.h"
 
 /* --- engines that run --- */

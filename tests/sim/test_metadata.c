@@ -41,7 +41,7 @@
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 #include "store/heap/heap_internal.h"
-#include "store/vos/vos_dtx.h"
+#include "store/vos/dtx/vos_dtx.h"
 
 enum {
 	ENGINE_NR = 3,

@@ -1,45 +1,47 @@
-vos_lib = static_library('vos', 'vos_inspect.c',
-  'vos_anchor.c', 'vos_anew.c', 'vos_apply.c', 'vos_array.c', 'vos_cache.c', 'vos_change.c', 'vos_common.c', 'vos_cont.c',
-  'vos_csum.c', 'vos_discard.c', 'vos_hold.c', 'vos_dtx.c', 'vos_dtx_list.c', 'vos_dtx_rec.c', 'vos_fetch.c',
-  'vos_fetch_csum.c', 'vos_fetch_unreadable.c', 'vos_fold.c', 'vos_hist.c',
-  'vos_early.c', 'vos_ids.c', 'vos_intent.c', 'vos_key.c', 'vos_list.c', 'vos_merge.c', 'vos_merge_plan.c', 'vos_merge_data.c',
-  'vos_opid.c', 'vos_order.c',
-  'vos_pool.c', 'vos_punch.c', 'vos_query.c', 'vos_reclaim.c', 'vos_refusal.c', 'vos_repair.c', 'vos_scrub.c', 'vos_trim.c',
-  'vos_trim_value.c', 'vos_aggregate.c', 'vos_trim_hist.c',
-  'vos_scan.c', 'vos_ts.c', 'vos_tx.c',
-  'vos_update.c', 'vos_update_commit.c', 'vos_update_csum.c', 'vos_update_write.c', 'vos_value.c', 'vos_ver.c', 'vos_verify.c',
-  'vos_visible.c',
+vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
+  'index/vos_array.c', 'index/vos_cache.c', 'index/vos_early.c', 'index/vos_fold.c', 'index/vos_hist.c',
+  'index/vos_key.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
+  'io/vos_anchor.c', 'io/vos_change.c', 'io/vos_fetch.c', 'io/vos_fetch_csum.c', 'io/vos_fetch_unreadable.c',
+  'io/vos_list.c', 'io/vos_punch.c', 'io/vos_query.c', 'io/vos_scan.c', 'io/vos_update.c', 'io/vos_update_commit.c',
+  'io/vos_update_csum.c', 'io/vos_update_write.c',
+  'dtx/vos_apply.c', 'dtx/vos_dtx.c', 'dtx/vos_dtx_list.c', 'dtx/vos_dtx_rec.c', 'dtx/vos_ids.c', 'dtx/vos_intent.c',
+  'dtx/vos_opid.c', 'dtx/vos_order.c', 'dtx/vos_refusal.c', 'dtx/vos_ts.c',
+  'aggregate/vos_aggregate.c', 'aggregate/vos_discard.c', 'aggregate/vos_hold.c', 'aggregate/vos_merge.c',
+  'aggregate/vos_merge_data.c', 'aggregate/vos_merge_plan.c', 'aggregate/vos_reclaim.c', 'aggregate/vos_trim.c',
+  'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_value.c',
+  'integrity/vos_anew.c', 'integrity/vos_common.c', 'integrity/vos_csum.c', 'integrity/vos_inspect.c',
+  'integrity/vos_repair.c', 'integrity/vos_scrub.c', 'integrity/vos_verify.c',
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
 
 subdir('model')
 
-test('vos', executable('test_vos', 'test_vos.c', 'test_vos_values.c', 'test_vos_listing.c', include_directories: inc,
+test('vos', executable('test_vos', 'test_vos.c', 'io/test_vos_values.c', 'io/test_vos_listing.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_dtx', executable('test_vos_dtx', 'test_vos_dtx.c', include_directories: inc,
+test('vos_dtx', executable('test_vos_dtx', 'dtx/test_vos_dtx.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_cuts', executable('test_vos_cuts', 'test_vos_cuts.c', include_directories: inc,
+test('vos_cuts', executable('test_vos_cuts', 'dtx/test_vos_cuts.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_early', executable('test_vos_early', 'test_vos_early.c', include_directories: inc,
+test('vos_early', executable('test_vos_early', 'index/test_vos_early.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
+test('vos_conc', executable('test_vos_conc', 'io/test_vos_conc.c', include_directories: inc,
   dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_hist', executable('test_vos_hist', 'test_vos_hist.c', include_directories: inc,
+test('vos_hist', executable('test_vos_hist', 'index/test_vos_hist.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_hold', executable('test_vos_hold', 'test_vos_hold.c', include_directories: inc,
+test('vos_hold', executable('test_vos_hold', 'aggregate/test_vos_hold.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_csum', executable('test_vos_csum', 'test_vos_csum.c', include_directories: inc,
+test('vos_csum', executable('test_vos_csum', 'integrity/test_vos_csum.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_repair', executable('test_vos_repair', 'test_vos_repair.c', include_directories: inc,
+test('vos_repair', executable('test_vos_repair', 'integrity/test_vos_repair.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_damage', executable('test_vos_damage', 'test_vos_damage.c', include_directories: inc,
+test('vos_damage', executable('test_vos_damage', 'integrity/test_vos_damage.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_anew', executable('test_vos_anew', 'test_vos_anew.c', include_directories: inc,
+test('vos_anew', executable('test_vos_anew', 'integrity/test_vos_anew.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_merge', executable('test_vos_merge', 'test_vos_merge.c', include_directories: inc,
+test('vos_merge', executable('test_vos_merge', 'aggregate/test_vos_merge.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_inspect', executable('test_vos_inspect', 'test_vos_inspect.c', include_directories: inc,
+test('vos_inspect', executable('test_vos_inspect', 'integrity/test_vos_inspect.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

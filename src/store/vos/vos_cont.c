@@ -5,7 +5,7 @@
  * one transaction; the reclaimer (vos_reclaim.c) frees what it holds, also after a restart.
  */
 #define LOG_FACILITY "vos"
-#include "store/vos/vos_dtx.h"
+#include "store/vos/dtx/vos_dtx.h"
 
 #include "base/log.h"
 

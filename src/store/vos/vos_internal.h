@@ -20,9 +20,9 @@
 #include "store/space/space.h"
 #include "store/tree/btree.h"
 #include "store/vos/vos.h"
-#include "store/vos/vos_csum.h"
+#include "store/vos/integrity/vos_csum.h"
 #include "store/vos/vos_format.h"
-#include "store/vos/vos_krec.h"
+#include "store/vos/index/vos_krec.h"
 
 enum {
 	VOS_DATA_THRESH = 4096,

@@ -6,8 +6,8 @@
  * all, and leftovers are removed by the next create or destroy.
  */
 #define LOG_FACILITY "vos"
-#include "store/vos/vos_anchor.h"
-#include "store/vos/vos_ts.h"
+#include "store/vos/io/vos_anchor.h"
+#include "store/vos/dtx/vos_ts.h"
 
 #include "base/crc.h"
 #include "base/err.h"
