@@ -45,7 +45,7 @@ struct tx_msg { /* OPC_TX_COMMIT, OPC_TX_PREPARE */
 	 * transaction (PREPARE). */
 	struct obj_head head;
 	uint64_t since; /* the reads were done at it; 0: there are none */
-	/* PREPARE: who keeps changes, as it is stored with them (server/dtx/tx_who.h). */
+	/* PREPARE: who keeps changes, as it is stored with them (server/dtx/tx/tx_who.h). */
 	const uint8_t *who;
 	uint32_t who_len;
 	uint32_t op_nr;

@@ -1,4 +1,4 @@
-foreach m : ['mgmt', 'pool', 'cont', 'dtx', 'ec', 'object', 'rebuild', 'engine', 'control', 'agent',
+foreach m : ['mgmt', 'pool', 'cont', 'rebuild', 'dtx', 'ec', 'object', 'engine', 'control', 'agent',
     'vos_dump']
   if fs.exists(m / 'meson.build')
     subdir(m)

@@ -1,9 +1,9 @@
 """Planted bugs above the store, for the simulator to find: rows as in mutants.py. Paths are relative to src/store too."""
 
-TK = "../server/dtx/tx_keep.c"
-TL = "../server/dtx/tx_lead.c"
-TP = "../server/dtx/tx_plan.c"
-TA = "../server/dtx/tx_adopt.c"
+TK = "../server/dtx/tx/tx_keep.c"
+TL = "../server/dtx/tx/tx_lead.c"
+TP = "../server/dtx/tx/tx_plan.c"
+TA = "../server/dtx/tx/tx_adopt.c"
 OT = "../server/object/obj_tx.c"
 OD = "../server/object/obj_dtx.c"
 VQ = "vos/dtx/vos_order.c"
@@ -12,12 +12,12 @@ CF = "../client/tx/tx_fetch.c"
 CX = "../client/tx/tx_exists.c"
 CC = "../client/tx/tx_commit.c"
 CL = "../client/tx/tx_list.c"
-DA = "../server/dtx/dtx_adopt.c"
-DL = "../server/dtx/dtx_lead.c"
-DS = "../server/dtx/dtx_settle.c"
-CR = "../server/dtx/catch_run.c"
-CA = "../server/dtx/catch_apply.c"
-CD = "../server/dtx/catch_coded.c"
+DA = "../server/dtx/update/dtx_adopt.c"
+DL = "../server/dtx/update/dtx_lead.c"
+DS = "../server/dtx/update/dtx_settle.c"
+CR = "../server/rebuild/catch_run.c"
+CA = "../server/rebuild/catch_apply.c"
+CD = "../server/rebuild/catch_coded.c"
 ES = "../server/ec/ec_scan.c"
 EF = "../server/ec/ec_fold.c"
 EG = "../server/ec/ec_gather.c"
@@ -273,9 +273,9 @@ MUTANTS = [
      "rc = now.parity == st->parity ? 0 : -DER_TX_RESTART;", "", "view"),
     ("a view goes on until the pool is full", "../server/cont/cont_snaps.c",
      "return cont->viewed && !has_room(cont);", "return false;", "viewed"),
-    ("parity that is not in force is given to who catches up", "../server/dtx/catch_walk.c",
+    ("parity that is not in force is given to who catches up", "../server/rebuild/catch_walk.c",
      "return nr > 0 ? 0 : mark_give(k, CATCH_PARITY, ch, ret_full);", "return mark_give(k, CATCH_PARITY, ch, ret_full);", "missed"),
-    ("who was not given old parity trusts its history", "../server/dtx/catch_walk.c", "k->left_out |= nr > 0;", "", "missed"),
+    ("who was not given old parity trusts its history", "../server/rebuild/catch_walk.c", "k->left_out |= nr > 0;", "", "missed"),
     ("a hidden cell is given up although a snapshot needs it", "../server/ec/ec_catch.c",
      "if (is_needless(c, released)) {", "if (is_needless(c, true)) {", "missed"),
     ("a cell is given up although parity refers to it", "../server/ec/ec_catch.c",
@@ -318,7 +318,7 @@ MUTANTS = [
     ("old records of a replay give their size to the array", "vos/io/vos_update_commit.c",
      "return seen < 0 ? seen : 0;", "(void)seen;", "resized"),
     ("what was missed waits for the disk one by one", CA, "crew->nr < crew->max)", "crew->nr > crew->max)", "much"),
-    ("an array is given from where another one was left", "../server/dtx/catch_walk.c",
+    ("an array is given from where another one was left", "../server/rebuild/catch_walk.c",
      "k->pos.epoch = 0; /* one update", "/* one update", "midst"),
     ("each of many cuts copies the rest", "vos/index/vos_ver.c",
      "heap_tx_log_bytes(t->tx) < VOS_COPY_LOG_MAX)", "true)", "cuts"),
@@ -396,9 +396,9 @@ MUTANTS = [
     ("a target that lost everything looks for the latest changes only", "../server/mgmt/away.c",
      "t->lacks_from = 1; t->lacks_unsure = false; }", "t->lacks_from = UINT64_MAX / 2; t->lacks_unsure = false; }",
      "metadata"),
-    ("who comes back waits for a data member whose index is damaged", "../server/dtx/catch_give.c",
+    ("who comes back waits for a data member whose index is damaged", "../server/rebuild/catch_give.c",
      "&& !others_give(o->cont, info);", ";", "needed"),
-    ("a repair waits for what is undecided about other objects", "../server/dtx/catch_give.c",
+    ("a repair waits for what is undecided about other objects", "../server/rebuild/catch_give.c",
      "dtx_settle_below(svc, cont, &g->m->oid,", "dtx_settle_below(svc, cont, NULL,", "mutual"),
     ("an object is replaced though it was changed meanwhile", "vos/integrity/vos_anew.c",
      "if (cont->anew.changes != *(const uint64_t *)arg || cont->agg_running)", "if (cont->agg_running)", "anew"),
@@ -461,13 +461,13 @@ MUTANTS = [
      "m.flags = x->f.gives_back ? EC_GIVES_BACK : 0;", "", "ec_full"),
     ("parts of stripes are held however often they are written", VA,
      "((ver->op_kept & VOS_VER_PART) == 0 || (ver->op_kept & VOS_VER_KEPT) != 0)", "true", "ec_over"),
-    ("questions for a snapshot go on when its time is over", "../server/dtx/dtx_settle.c",
+    ("questions for a snapshot go on when its time is over", "../server/dtx/update/dtx_settle.c",
      "i < f->nr && !is_over(svc, cont, until_ns);", "i < f->nr && !svc->stopping;", "asking"),
     ("an older part is taken for one that is gone", "../server/ec/ec_local.c",
      "VOS_FETCH_EXACT | ", "", "ec_group"),
     ("two that missed a value wait for each other", "../server/ec/ec_part.c",
      "__builtin_popcount(out | x.damaged) > (int)l->p", "__builtin_popcount(x.damaged) >= (int)l->p", "ec_repairs"),
-    ("questions go on in a pool that is destroyed", "../server/dtx/dtx_settle.c",
+    ("questions go on in a pool that is destroyed", "../server/dtx/update/dtx_settle.c",
      "svc->stopping || cont_closing(cont) ||", "svc->stopping ||", "asking"),
     ("what was kept for who was away stays when it is back", "../server/engine/target.c",
      "cont->dirty = lacked;", "cont->dirty = lacked && viewed;", "held-back"),

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 bool
 dtx_redundant(daos_obj_id_t oid)

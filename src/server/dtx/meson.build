@@ -1,5 +1,7 @@
-dtx_svc_lib = static_library('dtx_svc', 'catch_apply.c', 'catch_coded.c', 'catch_give.c', 'catch_mend.c', 'catch_run.c', 'catch_walk.c', 'dtx.c', 'dtx_adopt.c', 'dtx_lead.c', 'dtx_vote.c', 'refused.c', 'dtx_settle.c',
-  'dtx_tell.c', 'tx_adopt.c', 'tx_keep.c', 'tx_lead.c', 'tx_plan.c',
+dtx_svc_lib = static_library('dtx_svc', 'dtx.c', 'dtx_vote.c', 'refused.c',
+  'update/dtx_adopt.c', 'update/dtx_lead.c', 'update/dtx_settle.c', 'update/dtx_tell.c',
+  'tx/tx_adopt.c', 'tx/tx_keep.c', 'tx/tx_lead.c', 'tx/tx_plan.c',
+  rebuild_sources,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, map_dep, cont_svc_dep],
   pic: true)

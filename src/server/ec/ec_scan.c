@@ -18,7 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 #include "server/ec/ec_svc.h"
 
 enum {

@@ -21,7 +21,7 @@
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/dtx/tx.h"
+#include "server/dtx/tx/tx.h"
 #include "server/object/obj_internal.h"
 
 enum { FENCE_MS = 1000 }; /* then the client asks again, perhaps by a map without the silent one */

@@ -26,7 +26,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/dtx/tx.h"
+#include "server/dtx/tx/tx.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_ec_parts.h"
 

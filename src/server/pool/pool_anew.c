@@ -4,8 +4,8 @@
  * A shard that damage keeps from being opened has lost everything, as with a disk that was
  * replaced. It is made anew, empty, once the pool's map says that this target lacks everything and
  * the shard has that map: so nobody reads here, and what it had promised before does not count.
- * Then it fetches all of it from the others (server/dtx/catch_run.c). A crash in between leaves one
- * that cannot be opened, and it begins again.
+ * Then it fetches all of it from the others (server/rebuild/catch_run.c). A crash in between leaves
+ * one that cannot be opened, and it begins again.
  *
  * So it goes with one that can be opened, but is damaged in what its objects have in common: it
  * would refuse changes for good. Whenever a damaged page is met, that is looked at. The shard goes

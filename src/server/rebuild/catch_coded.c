@@ -15,7 +15,7 @@
  */
 #define LOG_FACILITY "dtx"
 
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 int
 catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_id_t oid,

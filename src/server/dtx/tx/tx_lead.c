@@ -21,8 +21,8 @@
 #include "base/crc.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
-#include "server/dtx/tx.h"
-#include "server/dtx/tx_who.h"
+#include "server/dtx/tx/tx.h"
+#include "server/dtx/tx/tx_who.h"
 #include "store/vos/vos.h"
 
 struct member {

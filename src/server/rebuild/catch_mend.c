@@ -30,7 +30,7 @@
 #include <string.h>
 
 #include "base/hlc.h"
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 enum {
 	MEND_MAX = 64,        /* objects known at a time */

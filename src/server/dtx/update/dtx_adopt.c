@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "server/dtx/dtx_internal.h"
-#include "server/dtx/tx.h"
+#include "server/dtx/tx/tx.h"
 #include "store/vos/vos.h"
 
 struct vos_dtx_ref

@@ -14,8 +14,8 @@
 #include <stdlib.h>
 
 #include "server/dtx/dtx_internal.h"
-#include "server/dtx/tx.h"
-#include "server/dtx/tx_who.h"
+#include "server/dtx/tx/tx.h"
+#include "server/dtx/tx/tx_who.h"
 
 /* *ret_part is good until the next call. */
 static int

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 /* What comes was done elsewhere, perhaps before a snapshot that is there already. */
 static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY};

@@ -25,7 +25,7 @@
 
 #include "base/crc.h"
 #include "base/hlc.h"
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 /* One pass over one pool. */
 struct pass {

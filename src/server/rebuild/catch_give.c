@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "base/crc.h"
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 struct give {
 	struct dtx_svc *svc;

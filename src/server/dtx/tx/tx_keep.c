@@ -15,8 +15,8 @@
 #include <string.h>
 
 #include "server/dtx/dtx_internal.h"
-#include "server/dtx/tx.h"
-#include "server/dtx/tx_who.h"
+#include "server/dtx/tx/tx.h"
+#include "server/dtx/tx/tx_who.h"
 #include "store/vos/vos.h"
 
 enum {

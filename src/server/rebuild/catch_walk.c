@@ -15,7 +15,7 @@
 
 #include "base/csum.h"
 #include "server/cont/cont_snaps.h"
-#include "server/dtx/catch.h"
+#include "server/rebuild/catch.h"
 
 /* The walk sees the index alone: intents are the business of those who hold them. */
 static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
