@@ -29,7 +29,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "tests/fuzz/fuzz_msg.h"
 #include "tests/fuzz/fuzz_runs.h"
-#include "tests/sim/cluster.h"
+#include "tests/sim/harness/cluster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

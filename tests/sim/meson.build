@@ -1,97 +1,97 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'cluster.c', 'stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
   link_with: sim_cluster_lib,
-  include_directories: inc,
+  include_directories: [inc, include_directories('harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 
 sim_plain = get_option('b_sanitize') == 'none'
 test('sim_cluster',
-  executable('test_sim_cluster', 'test_cluster.c', 'workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_cluster', 'scenarios/test_cluster.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 600 : 1200, priority: 10)
 test('sim_away',
-  executable('test_sim_away', 'test_away.c', 'workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_away', 'scenarios/test_away.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_disks',
-  executable('test_sim_disks', 'test_disks.c', 'workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_disks', 'scenarios/test_disks.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_shared', executable('test_sim_shared', 'test_shared.c', dependencies: sim_cluster_dep),
+test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
-test('sim_metadata', executable('test_sim_metadata', 'test_metadata.c', dependencies: sim_cluster_dep),
+test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_groups', executable('test_sim_groups', 'test_groups.c', dependencies: sim_cluster_dep),
+test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_direct', executable('test_sim_direct', 'test_direct.c', dependencies: sim_cluster_dep),
+test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_csum', executable('test_sim_csum', 'test_csum.c', dependencies: sim_cluster_dep),
+test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_ec', executable('test_sim_ec', 'test_ec.c', dependencies: sim_cluster_dep),
+test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_classes', executable('test_sim_classes', 'test_classes.c', dependencies: sim_cluster_dep),
+test('sim_classes', executable('test_sim_classes', 'scenarios/test_classes.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test_sim_ec_values = executable('test_sim_ec_values', 'test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
+test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
   env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
-test_sim_ec_space = executable('test_sim_ec_space', 'test_ec_space.c', dependencies: sim_cluster_dep)
+test_sim_ec_space = executable('test_sim_ec_space', 'scenarios/test_ec_space.c', dependencies: sim_cluster_dep)
 test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'hurried', 'uneven'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
   env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
-  executable('test_sim_ec_away', 'load_ec.c', 'shapes.c', 'test_ec_away.c', dependencies: sim_cluster_dep),
+  executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_index',
-  executable('test_sim_ec_index', 'load_ec.c', 'shapes.c', 'test_ec_index.c', dependencies: sim_cluster_dep),
+  executable('test_sim_ec_index', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_index.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_full', executable('test_sim_full', 'test_full.c', dependencies: sim_cluster_dep),
+test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_gone', executable('test_sim_gone', 'test_gone.c', dependencies: sim_cluster_dep),
+test('sim_gone', executable('test_sim_gone', 'scenarios/test_gone.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_tx_api', executable('test_sim_tx_api', 'test_tx_api.c', dependencies: sim_cluster_dep),
+test('sim_tx_api', executable('test_sim_tx_api', 'scenarios/test_tx_api.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_scans', executable('test_sim_scans', 'test_scans.c', dependencies: sim_cluster_dep),
+test('sim_scans', executable('test_sim_scans', 'scenarios/test_scans.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_edges', executable('test_sim_edges', 'test_edges.c', dependencies: sim_cluster_dep),
+test('sim_edges', executable('test_sim_edges', 'scenarios/test_edges.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_odd', executable('test_sim_odd', 'test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
+test('sim_odd', executable('test_sim_odd', 'scenarios/test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_verify', executable('test_sim_verify', 'test_verify.c', dependencies: sim_cluster_dep),
+test('sim_verify', executable('test_sim_verify', 'scenarios/test_verify.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
-test('sim_midway', executable('test_sim_midway', 'test_midway.c', dependencies: sim_cluster_dep),
+test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments',
-  executable('test_sim_moments', 'test_moments.c', 'moments_coded.c', 'moments_damage.c', 'moments_large.c',
-    'moments_memory.c', 'moments_missed.c', 'moments_order.c', 'moments_return.c', 'moments_snapshot.c',
-    'moments_parity.c', 'moments_stage.c',
+  executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c',
+    'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
+    'scenarios/moments_parity.c', 'scenarios/moments_stage.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',
-  executable('test_sim_starved', 'test_starved.c', 'starved_data.c', 'starved_mgmt.c', dependencies: sim_cluster_dep),
+  executable('test_sim_starved', 'scenarios/test_starved.c', 'scenarios/starved_data.c', 'scenarios/starved_mgmt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_fences', executable('test_sim_fences', 'test_fences.c', dependencies: sim_cluster_dep),
+test('sim_fences', executable('test_sim_fences', 'scenarios/test_fences.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 # libdfs on the client in this process
 sim_dfs_lib = static_library('sim_dfs', objects: dfs_objects)
 
 test('sim_clocks',
-  executable('test_sim_clocks', 'test_clocks.c', link_with: sim_dfs_lib,
+  executable('test_sim_clocks', 'scenarios/test_clocks.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 # The names of opcodes for traces: rows made of the one list that there is.
 opc_names = custom_target('opc_names',
   input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,
-  command: [find_program('sed'), '-n', '-f', files('opc_names.sed'), '@INPUT@'])
+  command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 
 test_sim_storm = executable('test_sim_storm',
-  'churn.c', 'faults.c', 'hoard.c', 'leaks.c', 'linear.c', 'load_bank.c', 'load_deaths.c', 'load_dfs.c', 'load_ec.c', 'load_names.c',
-  'load_registers.c', 'load_slots.c', 'load_snapshots.c', 'shapes.c', 'sim_storm.c', 'storm.c',
-  'trace.c', 'trace_filter.c', 'trace_msg.c', 'workload.c', opc_names,
+  'workloads/churn.c', 'harness/faults.c', 'workloads/hoard.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
+  'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
+  'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', 'workloads/workload.c', opc_names,
   c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,
@@ -103,7 +103,7 @@ test('sim_storm_disks', test_sim_storm,
     '--runs', sim_plain ? '8' : '1'],
   env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
-  test('sim_trace_' + load, find_program('test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
+  test('sim_trace_' + load, find_program('harness/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
 # The index of coded objects is damaged; the other faults take nobody away meanwhile.
