@@ -31,7 +31,7 @@
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"
 
-enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60 };
+enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60, GONE_MIN_S = 5, GONE_MAX_S = 86400 };
 #define SAY_SILENT_NS 10000000000ull
 
 struct client {
@@ -200,6 +200,24 @@ client_set_static(struct client *client, const struct client_conf *conf)
 	return rc;
 }
 
+/* $DAOS_SILENCE_TIMEOUT, or its default. */
+static uint64_t
+silence_timeout_s(void)
+{
+	const char *text = getenv("DAOS_SILENCE_TIMEOUT");
+	unsigned long seconds;
+	char *end;
+
+	if (text == NULL)
+		return GONE_S;
+	seconds = strtoul(text, &end, 10);
+	if (*end == '\0' && seconds >= GONE_MIN_S && seconds <= GONE_MAX_S)
+		return seconds;
+	log_err("DAOS_SILENCE_TIMEOUT='%s' is not a number of seconds from %d to %d; using %d",
+		text, GONE_MIN_S, GONE_MAX_S, GONE_S);
+	return GONE_S;
+}
+
 int
 client_create(const struct client_conf *conf, struct client **ret_client)
 {
@@ -226,7 +244,7 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	timeout = getenv("DAOS_OP_TIMEOUT");
 	if (timeout != NULL)
 		client->op_timeout_ns = strtoull(timeout, NULL, 10) * 1000000000ull;
-	client->patience_ns = GONE_S * 1000000000ull;
+	client->patience_ns = silence_timeout_s() * 1000000000ull;
 	if (timeout != NULL && client->op_timeout_ns == 0)
 		client->patience_ns = UINT64_MAX;
 	else if (client->op_timeout_ns > client->patience_ns)

@@ -61,8 +61,9 @@ struct client *client_set_default(struct client *client);
 struct env *client_env(const struct client *client);
 /* How long operations may take, from $DAOS_OP_TIMEOUT; 0 = for ever. */
 uint64_t client_op_timeout_ns(const struct client *client);
-/* Who has been silent for so long is gone, and nobody waits for him any more: a minute, or
- * $DAOS_OP_TIMEOUT if that is longer; UINT64_MAX: never, with 0 there. */
+/* Who has been silent for so long is gone, and nobody waits for him any more:
+ * $DAOS_SILENCE_TIMEOUT (a minute by default), or $DAOS_OP_TIMEOUT if that is longer; UINT64_MAX:
+ * never, with 0 there. */
 uint64_t client_patience_ns(const struct client *client);
 /* Has the management service been silent for so long, whoever asked? */
 bool client_service_gone(const struct client *client);

@@ -181,6 +181,7 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 	uint64_t back = (uint64_t)MS_LACKS_MS * 1000000 * HLC_UNITS_PER_NS;
 	uint64_t since;
 	uint64_t changed = 0;
+	bool reaped = gone_at(b) < b->heard_ns + MS_GONE_MS * 1000000ull;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -203,7 +204,8 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 		b->going = false;
 	if (rc != 0)
 		return rc;
-	log_note("rank %u is away: DOWN in the maps of %lu pools", rank, (unsigned long)changed);
+	log_note("rank %u is away: DOWN in the maps of %lu pools; %s", rank, (unsigned long)changed,
+		 reaped ? "its process has ended" : "its lease has expired");
 	if (changed != 0)
 		ms_maps_spread(mgmt, rank);
 	return 0;
