@@ -170,12 +170,12 @@ run_part() {
 		;;
 	system)
 		say "system: a real local cluster"
-		results system tests/cluster/run.sh
+		results system tests/cluster/run.sh --full
 		;;
 	beside) # a real system waits most of the time
 		local system ahead
 		say "system: a real local cluster, meanwhile:"
-		tests/cluster/run.sh >build/system.log 2>&1 &
+		tests/cluster/run.sh --full >build/system.log 2>&1 &
 		system=$!
 		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
 		build gcc ninja && niceness=19 run_tests gcc --suite crash

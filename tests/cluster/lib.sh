@@ -1,0 +1,119 @@
+# shellcheck shell=bash disable=SC2034
+# What the files of tests share. tests/README.md describes it.
+#
+# run.sh sets these variables before it reads a file:
+root=${root:?}     # the checkout
+shared=${shared:?} # what all files of one run share; ordinary users can read it
+work=${work:?}     # this file's scratch directory; the system is in $work/sys
+port=${port:?}     # of the management API; $port + 1 is free for the test
+
+mnt=$work/mnt                                    # container "home" of pool "tank", mounted by root
+prefix=$shared/out                               # a copy of out/
+helpers=$shared/helpers                          # a copy of this directory
+tree=$shared/tree small_tree=$shared/small_tree # generated: 800 files with 6 MiB, and 40 files
+user1=user1 user2=user2 home1=$work/user1 home2=$work/user2
+export PATH=$prefix/bin:$PATH DAOS_AGENT_DRPC_DIR=$work/sys/run/agent
+
+# --- how a file declares its tests ---
+
+declared=() # "TIER NAME", in the order in which they run
+default_tests() { declared+=("${@/#/default }"); }
+full_tests() { declared+=("${@/#/full }"); }
+long_tests() { declared+=("${@/#/long }"); }
+
+# Runs before a file's first test, with the names of the selected tests. A file may define its own.
+setup() { start_system; }
+
+# --- assertions ---
+
+not() { ! "$@"; } # `! command` alone does not fail a test
+skip() {          # skip REASON: ends the test
+	echo "$*"
+	exit 77
+}
+eventually() { # eventually COMMAND...: repeats it until it succeeds, for at least two minutes
+	for _ in $(seq 1200); do
+		if "$@"; then return 0; fi
+		sleep 0.1
+	done
+	echo "never succeeded: $*" >&2
+	return 1
+}
+
+# --- ordinary users ---
+
+need_users() { [ -d "$home1" ] || skip "this machine does not allow a private mount namespace"; }
+run_as() { # run_as USER COMMAND...: in a clean environment
+	setpriv --reuid="$1" --regid="$1" --init-groups env -i HOME="$work/$1" USER="$1" LOGNAME="$1" LANG=C.UTF-8 \
+		PATH="$prefix/bin:/usr/local/bin:/usr/bin:/bin" DAOS_AGENT_DRPC_DIR="$DAOS_AGENT_DRPC_DIR" "${@:2}"
+}
+as_user() { run_as "$user1" "$@"; }
+as_other_user() { run_as "$user2" "$@"; }
+allow_users() { # allow_users POOL: both users may connect and create containers
+	dmg pool update-acl "$1" -e "A::$user1@:rw"
+	dmg pool update-acl "$1" -e "A::$user2@:rw"
+}
+
+# --- the system ---
+
+qs() { "$root/quickstart.sh" --dir "$work/sys" --mount "$mnt" --port "$port" "$@"; }
+start_system() { qs --ranks 4 --size 4GiB --no-copy; }
+dmg() { command dmg -o "$work/sys/etc/daos_control.yml" "$@"; }
+engines() { ps -o pid= --ppid "$(cat "$work/sys/run/daos_server.pid")"; }
+signal_engines() { # signal_engines SIGNAL: all that run; waits for one if the server is just restarting them
+	local pids
+	pids=$(eventually engines)
+	# shellcheck disable=SC2086
+	kill "-$1" $pids
+}
+unmount() { # unmount DIR, and wait until dfuse has ended: it still closes what it had open
+	local pid
+	pid=$(pgrep -f -- "^([^ ]*/)?dfuse (.* )?(-m |--mountpoint[= ])?$1( |\$)")
+	fusermount3 -u "$1"
+	while [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
+}
+verify_targets() { # every target's files, with the system stopped or dead, before anything recovers them
+	local s
+	for s in "$work"/sys/storage/engine*/scm; do vos_dump verify "$s"; done
+}
+whole() { # whole POOL: wait until every engine is there and has what it missed
+	local i
+	for i in $(seq 240); do
+		daos pool query "$1" >"$work/query"
+		! grep -q 'disabled=[1-9]' "$work/query" && grep -q 'Data redundancy: normal' "$work/query" && return
+		sleep 0.5
+	done
+	cat "$work/query"
+	return 1
+}
+dispensable() { # all engines, first those without which the management service has a majority: one with a replica, and all without
+	local i with=() others=()
+	for i in "$work"/sys/storage/engine*; do
+		if compgen -G "$i/scm/ms*" >/dev/null; then with+=("${i##*engine}"); else others+=("${i##*engine}"); fi
+	done
+	echo "${with[0]}" "${others[@]}" "${with[@]:1}"
+}
+ranks_of() { # ENGINE...: as a list for dmg; ranks are given in the order of joining
+	dmg -j system query | python3 -c 'import json, sys
+rank = {m["fault_domain"]: m["rank"] for m in json.load(sys.stdin)["response"]["members"]}
+print(*(rank["/local/rank" + engine] for engine in sys.argv[1:]), sep=",")' "$@"
+}
+without() { # without still|stopped 'ENGINE...' COMMAND...: while these stand still, or are stopped by dmg
+	local how=$1 ranks i pids=()
+	echo "$(date +%T) $how: engines $2"
+	for i in $2; do
+		pids+=("$(pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$i( |\$)")")
+	done
+	if [ "$how" = still ]; then
+		kill -STOP "${pids[@]}"
+		"${@:3}"
+		kill -CONT "${pids[@]}"
+	else
+		# shellcheck disable=SC2086
+		ranks=$(ranks_of $2)
+		dmg system stop --ranks="$ranks"
+		for i in "${pids[@]}"; do not test -e "/proc/$i/exe"; done
+		"${@:3}"
+		dmg system start --ranks="$ranks"
+	fi
+}

@@ -1,0 +1,102 @@
+#!/usr/bin/env bash
+# Run tests of one file on a system of its own. run.sh calls this in a new mount namespace, if the machine allows one.
+#
+#   run_file.sh SHARED PORT FILE TEST...
+set -uo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+root=${here%/tests/cluster} shared=$1 port=$2 file=$3 work=$1/$3.work
+shift 3
+mkdir "$work" && cd "$work" || exit 1
+. "$here/lib.sh"
+limit_s=$((${DAOS_TEST_LONG:-0} ? 3600 : 900)) # for one test; it only ends a test that hangs
+
+fuse_mounts() { awk '$3 ~ /^fuse(\.|$)/ { print $2 }' /proc/mounts; }
+
+# Gives this mount namespace a /dev/fuse that everyone may open, and two more users. The machine's own files stay as they are.
+add_users() {
+	local private=$shared/$file.private name id=60000 m
+	# The namespace began with copies of all mounts. A copy would keep another system's dfuse alive after its unmount.
+	for m in $(fuse_mounts); do [[ $root/ = "$m"/* ]] || umount --lazy --no-canonicalize "$m"; done
+	mkdir "$private" && mount -t tmpfs -o mode=755 tmpfs "$private" && cp /etc/passwd /etc/group "$private" &&
+		mknod -m 666 "$private/fuse" c 10 229 || return
+	for name in "$user1" "$user2"; do
+		while getent passwd $((++id)) || getent group $id; do :; done >/dev/null
+		sed -i "/^$name:/d" "$private/passwd" "$private/group"
+		echo "$name:x:$id:$id::$work/$name:/bin/bash" >>"$private/passwd"
+		echo "$name:x:$id:" >>"$private/group"
+	done
+	mount --bind "$private/fuse" /dev/fuse && mount --bind "$private/passwd" /etc/passwd && mount --bind "$private/group" /etc/group &&
+		umount "$private" && rmdir "$private" &&
+		install -d -o "$user1" -g "$user1" "$home1" && install -d -o "$user2" -g "$user2" "$home2"
+}
+
+failed=0 isolated=0
+group="" # the process group of the test that is running
+[ "$(readlink /proc/self/ns/mnt)" = "$(readlink "/proc/$PPID/ns/mnt")" ] || isolated=1
+cleanup() {
+	local m
+	end_group
+	for m in $(fuse_mounts); do # what a failed test left mounted
+		[[ $m = "$mnt" || $root/ = "$m"/* ]] || [[ $isolated = 0 && $m != "$work"/* ]] || fusermount3 -uz "$m"
+	done
+	resume_engines
+	[ "$failed" = 0 ] || cp -r "$work/sys/log" "$shared/$file.log"
+	qs --clean >/dev/null 2>&1 || { fusermount3 -uz "$mnt" && qs --clean; } >/dev/null 2>&1
+	rm -rf --one-file-system "$work"
+}
+end_group() { # what a test left in the background; daemons have sessions of their own
+	[ -z "$group" ] || kill -KILL -- "-$group" 2>/dev/null
+	group=""
+}
+resume_engines() { engines 2>/dev/null | xargs -r kill -CONT; }
+trap cleanup EXIT
+trap 'exit 1' INT TERM
+
+call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any failing command ends it
+	# shellcheck disable=SC2016
+	timeout "$limit_s" bash -c "$(declare -p root shared work port)"'
+		set -Eeuo pipefail
+		trap '\''[ $BASH_SUBSHELL -gt 0 ] || echo "failed at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND" >&2'\'' ERR
+		. "$1"
+		"${@:2}"' - "$here/test_$file.sh" "${@:2}" >"$1" 2>&1 </dev/null &
+	group=$!
+	wait "$group"
+	local status=$?
+	end_group
+	return $status
+}
+
+explain() { # explain NAME LOG
+	local log
+	echo "--- $1 failed. Its log is $2; the daemons' logs will be in $shared/$file.log. The end of its log:"
+	tail -n 15 "$2" | sed 's/^/| /'
+	echo "--- The last warnings of each daemon:"
+	for log in "$work"/sys/log/*.log; do
+		grep -sE ' (WARN|ERR|CRIT) ' "$log" | tail -n 3 | cut -c 1-400 | sed "s/^/| ${log##*/}: /"
+	done
+} >&2
+
+[ $isolated = 0 ] || add_users
+log=$root/build/system-$file.setup.log
+if ! call "$log" setup "$@"; then
+	failed=1
+	printf 'fail %s (setup)\n' "$@"
+	explain "the setup of test_$file.sh" "$log"
+	exit 1
+fi
+for name in "$@"; do
+	log=$root/build/system-$name.log begin=$SECONDS
+	call "$log" "$name"
+	case $? in
+	0) echo "ok $name ($((SECONDS - begin)) s)" ;;
+	77) echo "skip $name ($(tail -n 1 "$log"))" ;;
+	*)
+		failed=1
+		echo "fail $name ($((SECONDS - begin)) s)"
+		explain "$name" "$log"
+		resume_engines # the next test needs those that this one suspended or stopped
+		dmg system start >/dev/null 2>&1
+		;;
+	esac
+done
+exit $failed

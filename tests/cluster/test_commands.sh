@@ -1,0 +1,174 @@
+# shellcheck shell=bash
+# The daos and dmg commands and the job scripts: their output and their errors.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests bad_input outputs storage_query job_scripts
+
+says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
+	local r=$1; shift
+	"$@" | python3 -c "import json, sys; r = json.load(sys.stdin)['response']; assert $r, r"
+}
+
+bad_input() { # each fails with status 1 and one clear line on stderr
+	local line err
+	printf 'name: x\nprot: 1\n' >"$work/bad.yml"
+	while read -r line; do
+		err=$($line 2>&1 >/dev/null) && { echo "no failure: $line"; return 1; }
+		[ "$(grep -c . <<<"$err")" -eq 1 ] || { echo "not one line: $line: $err"; return 1; }
+		grep -q '^ERROR: ' <<<"$err" || { echo "no ERROR: $line: $err"; return 1; }
+	done <<TXT
+daos pool query nosuch
+daos pool query
+daos pool frobnicate
+daos pool query --frobnicate tank
+daos container create --type=POSIX tank home
+daos container create --type=NOSUCH tank x
+daos container create --type=POSIX --oclass=NOSUCH tank x
+daos container create --properties=nosuch:1 tank x
+daos container create tank bad/label
+daos container create --attrs=bad tank unmade
+daos container create --properties=encryption:aes-xts128 tank unmade
+daos container create --properties=compression:lz4 tank unmade
+daos container create --properties=dedup:hash tank unmade
+daos container create --properties=dedup_threshold:8KiB tank unmade
+daos container set-prop tank home compression:lz4
+daos container create --type=POSIX --mode=strict tank unmade
+daos container query tank unmade
+daos container query tank nosuch
+daos container destroy tank nosuch
+daos container destroy tank home
+daos container query --pool=tank --cont=$(printf 'x%.0s' {1..200})
+daos container query --pool=tank home more
+daos container destroy --path=$mnt tank nosuch
+daos container destroy --path=$mnt --pool=tank --cont=nosuch
+daos container set-prop tank home cksum:crc32
+daos fs set-attr tank home --dfs-path /nosuch/x --oclass S1
+dmg pool create tank --size=1G
+dmg pool create huge --size=1000TB
+dmg pool create small --size=1M
+dmg pool create bad/label --size=1G
+dmg pool create small --size=1G --properties=label:other
+dmg pool create small --size=1% --tier-ratio=50,50
+dmg pool create x
+dmg pool destroy nosuch
+dmg pool query nosuch
+dmg storage query list-devices --health
+dmg storage query list-pools --rank x
+dmg system query --ranks=x
+dmg system stop --rank-hosts=192.0.2.1
+dmg pool list --rebuild-only --no-query
+dmg -l localhost:$((port + 1)) system query
+command dmg -o /nonexistent.yml system query
+dfuse -m /nonexistent --pool tank --cont home
+dfuse --frobnicate -m $work --pool tank --cont home
+dfuse -x -m $work --pool tank --cont home
+dfuse -m $work --pool tank --cont
+dfuse -m $mnt --pool tank --cont home
+dfuse -m $work --pool nosuch --cont home
+dfuse -m $work --pool tank --cont nosuch
+daos_server start -o $work/bad.yml
+daos_server start -o $work/sys/etc/daos_server.yml --targets=0
+daos_server start -o $work/sys/etc/daos_server.yml --storage=$work
+daos_agent -o $work/bad.yml
+env DAOS_AGENT_DRPC_DIR=/nonexistent daos pool query tank
+env DAOS_AGENT_DRPC_DIR=/nonexistent dfuse -m $work --pool tank --cont home
+start-dfuse.sh -m $mnt --pool tank --cont home
+$root/quickstart.sh --frobnicate
+$root/quickstart.sh --ranks 21
+$root/quickstart.sh --port=x
+$root/quickstart.sh --dir= --clean
+$root/quickstart.sh --dir $root
+$root/quickstart.sh --dir $work/sys --ranks 3
+$root/quickstart.sh --dir $work/sys --port 1024
+$root/quickstart.sh --dir $work/second --port $port --mount $work/second.mnt
+TXT
+	not env DAOS_AGENT_DRPC_DIR=/nonexistent daos pool query tank 2>"$work/bad.err"
+	grep -q 'DER_AGENT_COMM.* is daos_agent running' "$work/bad.err"
+	printf 'access_points: [localhost]\nport: %d\ntransport_config:\n  allow_insecure: true\n' $((port + 1)) >"$work/alone.yml"
+	daos_agent -o "$work/alone.yml" -s "$work/alone" 2>"$work/alone.log" &
+	while [ ! -S "$work/alone/daos_agent.sock" ]; do sleep 0.05; done
+	not env DAOS_AGENT_DRPC_DIR="$work/alone" daos pool query tank 2>"$work/bad.err"
+	kill $!
+	[ "$(grep -c . "$work/bad.err")" -eq 1 ]
+	grep -q 'ERROR: .* is daos_server running' "$work/bad.err"
+	daos_server start -o "$work/bad.yml" 2>"$work/bad.err" || true
+	grep -q 'line 2.*prot' "$work/bad.err"
+	not dmg pool create --size=1M small 2>"$work/bad.err"
+	grep -q 'at least 268 MiB' "$work/bad.err" # 4 MiB for each of 4 targets are 6 %
+	not dmg pool create --size=1G --ranks=0-9 small 2>"$work/bad.err"
+	grep -q 'a rank .* is not a member' "$work/bad.err"
+	not dmg pool create --size=1G 01234567-89ab-cdef-0123-456789abcdef 2>"$work/bad.err"
+	grep -q 'invalid label' "$work/bad.err"
+	dmg --debug --log-file="$work/dmg.log" --allow-proxy system query 2>"$work/bad.err"
+	grep -q 'v1/system-query: .*HTTP 200' "$work/dmg.log"
+	grep -q 'NOTE: dmg: --allow-proxy has no effect' "$work/bad.err"
+	daos --debug pool query tank 2>&1 >/dev/null | grep 'request .* to ofi+tcp://' >/dev/null
+	daos --verbose pool query tank 2>&1 >/dev/null | grep 'attached to system' >/dev/null
+	not daos container create --properties=compression:lz4 tank plain 2>"$work/bad.err"
+	grep -q 'compression:lz4 is not supported' "$work/bad.err"
+	daos container create --properties=compression:off,encryption:off,dedup:off,dedup_threshold:4KiB tank plain
+	daos container destroy tank plain
+}
+
+outputs() { # what scripts read, as they know it
+	local about="r['svc_reps'] and r['uuid']" uuid
+	says "$about and r['label'] == 'tank'" daos -j pool query tank
+	says "$about and r['self_heal_policy'] == 'exclude;rebuild'" dmg -j pool query tank
+	says "r['dead_ranks'] == []" dmg -j pool query --health-only tank
+	says "r['providers'] == ['ofi+tcp'] and all(m['incarnation'] > 0 for m in r['members'])" dmg -j system query
+	says "len(r['members']) == 4" dmg -j system query --rank-hosts=localhost
+	says "r['replicas'] == [r['current_leader']]" dmg -j system leader-query
+	uuid=$(daos container create tank | sed -n 's/^  Container UUID : //p')
+	daos container destroy tank "$uuid"
+	daos container create --pool=tank outputs # as old scripts name things
+	daos container destroy --pool=tank outputs
+	daos container create --attrs=a:b,c:d tank outputs
+	says "r == {'a': 'Yg==', 'c': 'ZA=='}" daos -j container list-attr --verbose tank outputs
+	daos container destroy tank outputs
+	daos container create --type=POSIX --mode=balanced tank outputs
+	says "r['cons_mode'] == 4" daos -j container query tank outputs
+	daos container destroy tank outputs
+	says "'cons_mode' not in r" daos -j container query tank home
+	not daos container query tank nosuch 2>"$work/nosuch.err"
+	grep 'DER_NONEXIST(-1005): The specified entity does not exist' "$work/nosuch.err"
+}
+
+storage_query() { # what dmg says of the NVMe tier is what lies in it
+	local uuid
+	uuid=$(dmg -j pool list | grep -m 1 -o '"uuid": "[^"]*"' | cut -d '"' -f 4)
+	dmg storage query list-pools | grep -q "^    UUID:$uuid\$"
+	[ "$(dmg storage query list-pools -u "$uuid" | grep -c '^      Rank:[0-3] Targets:\[0\]$')" -eq 4 ]
+	[ "$(dmg storage query list-pools -v -r 2 | grep -c 'Rank:2 Targets:\[0\] Blobs:\[[0-9]*\]')" -eq 1 ]
+	dmg storage query list-pools -u 00000000-0000-0000-0000-000000000001 | grep -q 'No pools with NVMe found'
+	[ "$(dmg storage query list-devices | grep -c 'Roles:data Targets:\[0\] Rank:[0-3] State:NORMAL')" -eq 4 ]
+	dmg -j storage query list-devices -r 1 | grep -q '"rank": 1'
+	dmg storage query list-devices -e | grep -q 'No devices found'
+	# all tiers together are the one disk that they are on
+	dmg -j storage query usage | python3 -c 'import json, os, sys
+h = json.load(sys.stdin)["response"]["HostStorage"]["1"]["storage"]
+tiers = [n["mount"] for n in h["scm_namespaces"]] + h["nvme_devices"]
+disk = os.statvfs(sys.argv[1])
+assert len(tiers) == 8 and 0.99 < sum(t["total_bytes"] for t in tiers) / (disk.f_blocks * disk.f_frsize) <= 1, tiers' "$work"
+}
+
+job_scripts() { # mounting and unmounting on the nodes of a job, one of which does not answer
+	local c=scripts$$
+	daos container create --type=POSIX tank $c
+	launch-dfuse.sh tank:$c
+	touch /tmp/tank/$c/file
+	clean-dfuse.sh tank:$c
+	not test -e /tmp/tank/$c/file
+	mkdir "$work/bin"
+	# shellcheck disable=SC2016
+	printf '#!/bin/sh\n[ "$3" = here ] && exec sh -c "$4"\n' >"$work/bin/ssh"
+	chmod +x "$work/bin/ssh"
+	printf 'here\naway\n' >"$work/nodes"
+	not env PATH="$work/bin:$PATH" PBS_NODEFILE="$work/nodes" launch-dfuse.sh tank:$c
+	test -e /tmp/tank/$c/file
+	not env PATH="$work/bin:$PATH" PBS_NODEFILE="$work/nodes" clean-dfuse.sh tank:$c
+	not test -e /tmp/tank/$c/file
+	not clean-dfuse.sh tank:$c
+	job-nodes.sh --help | grep -q '^Usage: job-nodes.sh COMMAND'
+	rmdir /tmp/tank/$c
+	rmdir --ignore-fail-on-non-empty /tmp/tank
+}

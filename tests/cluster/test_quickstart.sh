@@ -1,0 +1,62 @@
+# shellcheck shell=bash
+# quickstart.sh: the first run, stopping and starting, and two systems on one machine.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests first_run stop_start two_systems
+full_tests twenty_ranks
+
+setup() { # first_run starts the system itself
+	[ "$1" != first_run ] || return 0
+	start_system
+	cp -a "$tree" "$mnt/tree"
+}
+
+first_run() { # a system from nothing, with several thousand files copied and compared
+	qs --ranks 4 --size 4GiB
+	[ "$(dmg -j system query | grep -c '"state": "joined"')" -eq 4 ]
+	daos pool query tank | grep -q 'ntarget=4, disabled=0'
+	cp -a "$tree" "$mnt/tree" # for the tests that follow
+}
+
+stop_start() { # everything is still there
+	local before after
+	before=$(cd "$mnt" && find . | sort | md5sum)
+	"$root/quickstart.sh" --dir "$work/sys" --stop | grep 'stopped;'
+	qs --stop | grep 'nothing was running'
+	verify_targets
+	mkdir "$work/slow" # as on a busy machine: a daemon is itself only a while after its fork
+	printf '#!/bin/sh\nsleep 0.5\nexec %s "$@"\n' "$(command -v setsid)" >"$work/slow/setsid"
+	chmod +x "$work/slow/setsid"
+	PATH=$work/slow:$PATH qs --no-copy >"$work/start.log"
+	grep -F "./quickstart.sh --dir $work/sys --stop " "$work/start.log"
+	after=$(cd "$mnt" && find . | sort | md5sum)
+	[ "$before" = "$after" ]
+	diff -r --no-dereference "$tree" "$mnt/tree"
+}
+
+two_systems() { # one leaves the mount of the other alone; the other comes back when its dfuse was killed
+	local other=$work/other
+	not "$root/quickstart.sh" --dir "$other" --mount "$mnt" --port $((port + 1)) 2>"$work/other.err"
+	grep "$mnt is mounted already" "$work/other.err"
+	echo "$mnt" >"$other/run/mountpoint" # it was there once, and nobody unmounted it
+	"$root/quickstart.sh" --dir "$other" --stop
+	"$root/quickstart.sh" --dir "$other" --clean --stop # in whatever order
+	not ls "$other"
+	mountpoint "$mnt"
+	kill -9 "$(pgrep -f -- "dfuse -m $mnt --pool")"
+	qs --no-copy
+	ls "$mnt/tree"
+	qs --no-copy --mount "$work/moved"
+	ls "$work/moved/tree"
+	not mountpoint "$mnt"
+	qs --no-copy
+}
+
+twenty_ranks() {
+	qs --clean
+	qs --ranks 20 --size=20GiB
+	[ "$(dmg -j system query | grep -c '"state": "joined"')" -eq 20 ]
+	daos -j pool query tank | python3 -c 'import json, sys
+size = sum(t["total"] for t in json.load(sys.stdin)["response"]["tier_stats"]) / 2**30
+assert 18 < size <= 20, size'
+}

@@ -1,0 +1,98 @@
+# shellcheck shell=bash
+# Snapshots and rollback through the daos command and dfuse.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests snapshots
+
+snapshots() { # taken while files are written, mounted, kept over kill -9 and changes, destroyed
+	local e err oid
+	json() { python3 -c 'import json, sys; d = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }
+	fails() { # fails TEXT COMMAND...: status 1, and TEXT in what it says
+		local text=$1
+		shift
+		err=$("$@" 2>&1 >/dev/null) && { echo "no failure: $*"; return 1; }
+		grep -q -- "$text" <<<"$err" || { echo "not as expected: $*: $err"; return 1; }
+	}
+	mkdir -p "$work/snap" "$mnt/snap"
+	daos container list-snap tank home | grep -qx 'No snapshots.'
+	[ "$(daos -j container list-snap tank home | json 'd["response"]')" = "[]" ]
+	cp -a "$small_tree" "$mnt/snap/a"
+	echo one >"$mnt/snap/text"
+	daos container create-snap tank home --snap=first |
+		grep -Eqx 'snapshot/epoch 0x[0-9a-f]+ has been created \(timestamp: 20[0-9-]+T[0-9:.]+[+-][0-9:]+\)'
+	(for i in $(seq 200); do echo "$i" >"$mnt/snap/f$i"; done) &
+	sleep 0.2
+	e=$(daos -j container create-snap tank home | json 'd["response"]["epoch"]')
+	wait
+	echo two >"$mnt/snap/text"
+	rm -r "$mnt/snap/a"
+	daos container list-snap tank home | grep -Eq '^20[^ ]+ +0x[0-9a-f]+ +first *$'
+	[ "$(daos -j container list-snap tank home | json '[len(d["response"]), d["response"][0]["name"], d["response"][1]["epoch"]]')" = \
+		"[2, 'first', $e]" ]
+	daos container query tank home | grep -Eq 'Number of snapshots +: 2'
+	fails DER_EXIST daos container create-snap tank home --snap=first
+	fails 'not found' daos container rollback tank home --snap=second
+	fails 'not found' daos container destroy-snap tank home --snap=second
+	fails DER_NONEXIST daos container destroy-snap tank home --epc=1
+	fails 'A-B' daos container destroy-snap tank home --epcrange=7
+	fails 'no such snapshot' dfuse -m "$work/snap" --pool tank --cont home --snap=second
+	# the second one: the files up to some number, and the same ones every time
+	dfuse -m "$work/snap" --pool tank --cont home --snap-epoch="$e"
+	(cd "$work/snap/snap" && ls && cat f*) >"$work/seen" 2>&1
+	unmount "$work/snap"
+	for turn in 1 2; do
+		dfuse -m "$work/snap" --pool tank --cont home --snap=first
+		diff -r --no-dereference "$small_tree" "$work/snap/snap/a"
+		[ "$(cat "$work/snap/snap/text")" = one ]
+		fails 'Read-only file system' touch "$work/snap/x"
+		fails 'Read-only file system' rm "$work/snap/snap/text"
+		unmount "$work/snap"
+		dfuse -m "$work/snap" --pool tank --cont home --snap-epoch="$e"
+		(cd "$work/snap/snap" && ls && cat f*) 2>&1 | cmp - "$work/seen"
+		unmount "$work/snap"
+		[ "$turn" = 2 ] || signal_engines KILL
+	done
+	[ "$(daos container list-objects tank home | sort -u | wc -l)" -eq "$(daos container list-obj tank home | wc -l)" ]
+	[ "$(daos container list-objects tank home | wc -l)" -ge 200 ]
+	fails 'no snapshot at 0x5' daos container check tank home --epc=5
+	fails 'at most 127' daos container create-snap tank home --snap="$(printf %0128d 0)"
+	fails 'rd_fac asks for 1' daos container create tank weak --type=POSIX --file-oclass=S1 --properties=rd_fac:1
+	fails 'single or max' daos container create tank weak --type=POSIX --oclass=S1 --hints=file:bogus
+	fails rd_lvl daos container create tank weak --properties=rd_lvl:3
+	# a pass that nobody reads to its end leaves no snapshot
+	{ sleep 0.1; daos container list-objects tank home; } | true || true
+	[ "$(daos -j container list-snap tank home | json 'len(d["response"])')" = 2 ]
+	daos container create tank copies --type=POSIX --dir-oclass=RP_3G1 --properties=rd_lvl:rank
+	oid=$(daos container list-objects tank copies)
+	[ "$(daos container check tank copies | grep -cx 'checked: 1\|inconsistent: 0')" = 2 ]
+	[ "$(daos object query tank copies "$oid" | grep -c '^replica [012] [0-9]*:[0-9]*$')" = 3 ]
+	[ "$(daos -j object query tank copies --oid "$oid" | json 'len({r["rank"] for r in d["response"]["shards"][0]["replicas"]})')" = 3 ]
+	fails 'expected HI.LO' daos object query tank copies 12
+	fails 'no layout' daos object query tank copies 1.2
+	daos container destroy tank copies
+	# engines die while snapshots are taken
+	(sleep 0.3; signal_engines KILL) &
+	for i in $(seq 10); do daos container create-snap tank home --snap="n$i" >/dev/null; done
+	wait
+	[ "$(daos -j container list-snap tank home | json 'len(d["response"])')" = 12 ]
+	# back to the first, and back again
+	daos container create-snap tank home --snap=before
+	daos container rollback tank home --snap=first
+	dfuse -m "$work/snap" --pool tank --cont home --disable-caching
+	diff -r --no-dereference "$small_tree" "$work/snap/snap/a"
+	[ "$(cat "$work/snap/snap/text")" = one ]
+	[ ! -e "$work/snap/snap/f1" ]
+	daos container rollback tank home --snap=before
+	[ ! -e "$work/snap/snap/a" ]
+	[ "$(cat "$work/snap/snap/f200")" = 200 ]
+	unmount "$work/snap"
+	dfuse -m "$work/snap" --pool tank --cont home --snap=first --disable-caching
+	daos container destroy-snap tank home --snap=first
+	for ((i = 0; i < 300; i++)); do cat "$work/snap/snap/text" >/dev/null || break; sleep 0.1; done
+	fails 'Stale file handle' cat "$work/snap/snap/text"
+	unmount "$work/snap"
+	daos container destroy-snap tank home --epc="$e"
+	daos container destroy-snap tank home --epcrange=1-0xfffffffffffffffe
+	daos container list-snap tank home | grep -qx 'No snapshots.'
+	[ "$(cat "$mnt/snap/text")" = two ]
+}
