@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""Lint the files that were added after the first release, or the files named on the command line.
+
+C goes to clang-tidy (.clang-tidy), shell to shellcheck (.shellcheckrc), Python to flake8 (.flake8) and, outside tests, to mypy.
+A file that was only moved since the release counts as old. C files need a configured build directory.
+The exit status is 1 if there is a finding, 2 if the tool cannot run, and 77 if a shallow clone hides which files are new.
+"""
+import argparse
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NoReturn
+
+RELEASE = "384feaa"
+ROOT = Path(__file__).resolve().parent.parent
+# A sixth of the analyzer's default budget for one function, so that a file takes about a second.
+TIDY_FLAGS = ["-xc", "-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
+MYPY = ["mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--ignore-missing-imports", "--follow-imports=silent",
+        "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
+
+
+def fail(text: str, status: int = 2) -> NoReturn:
+    print(f"lint: {text}", file=sys.stderr)
+    sys.exit(status)
+
+
+def git(*args: str) -> list[str]:
+    """The fields that a git command prints with -z."""
+    out = subprocess.run(["git", args[0], "-z", *args[1:]], check=True, stdout=subprocess.PIPE).stdout
+    return [field for field in os.fsdecode(out).split("\0") if field.strip()]
+
+
+def new_files() -> list[str]:
+    """Follows renames one commit at a time, so that a file stays old however much it changes after its move."""
+    if subprocess.run(["git", "cat-file", "-e", RELEASE], stderr=subprocess.DEVNULL).returncode != 0:
+        fail(f"this clone does not have commit {RELEASE}; run `git fetch --unshallow`, or name the files", 77)
+    old = set(git("ls-tree", "-r", "--name-only", RELEASE))
+    renames = ["-M", "--diff-filter=R", "--name-status"]
+    fields = git("log", "--reverse", "--topo-order", "--format=", *renames, f"{RELEASE}..HEAD") + git("diff", *renames, "HEAD")
+    for source, target in zip(fields[1::3], fields[2::3]):
+        if source in old:
+            old.remove(source)
+            old.add(target)
+    present = git("ls-files", "--cached", "--others", "--exclude-standard")
+    return sorted({name for name in present if name not in old and os.path.isfile(name) and not os.path.islink(name)})
+
+
+def language(name: str) -> str:
+    by_suffix = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell"}
+    if Path(name).suffix in by_suffix:
+        return by_suffix[Path(name).suffix]
+    with open(name, "rb") as file:
+        first = file.readline(200)
+    if re.match(rb"#!.*\bpython", first):
+        return "python"
+    return "shell" if re.match(rb"#!.*\b(ba|da)?sh\b", first) else ""
+
+
+class CFlags:
+    """The include paths and macros with which the build compiles each file."""
+
+    def __init__(self, build: Path) -> None:
+        if not (build / "build.ninja").exists():
+            fail(f"{build} is not configured; run ./check.sh --only lint")
+        # The generated headers must exist. Making them also brings compile_commands.json up to date.
+        ninja = ["ninja", "-C", str(build)]
+        self.run([*ninja, "build.ninja"])
+        generated = re.findall(r"^(\S+\.(?:h|inc)): CUSTOM_COMMAND", self.run([*ninja, "-t", "targets", "all"]), re.M)
+        self.run([*ninja, "build.ninja", *generated])
+        self.by_file: dict[Path, list[str]] = {}
+        for entry in json.loads((build / "compile_commands.json").read_text()):
+            words = [w for w in shlex.split(entry["command"]) if re.match(r"-(I|D|U|std=|isystem.|pthread)", w)]
+            flags = [f"-I{(build / w[2:]).resolve()}" if w.startswith("-I") else w for w in words]
+            self.by_file.setdefault((build / entry["file"]).resolve(), flags)
+        mpi = subprocess.run(["pkg-config", "--silence-errors", "--cflags-only-I", "mpich"], stdout=subprocess.PIPE, text=True)
+        self.common = ["-std=gnu11", "-D_GNU_SOURCE", "-Iinclude", f"-I{build}/include", "-Isrc", *mpi.stdout.split()]
+
+    @staticmethod
+    def run(command: list[str]) -> str:
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode != 0:
+            fail(f"{shlex.join(command[:4])} failed:\n{done.stdout[-2000:]}")
+        return done.stdout
+
+    def of(self, name: str) -> list[str]:
+        """A header, or a program that the build does not compile, gets the flags of a file in its folder."""
+        path = Path(name).resolve()
+        beside = (flags for file, flags in self.by_file.items() if file.parent == path.parent)
+        return self.by_file.get(path) or [*next(beside, []), *self.common]
+
+
+def commands(files: list[str], build: Path) -> list[list[str]]:
+    c, python, shell = ([name for name in files if language(name) == wanted] for wanted in ("c", "python", "shell"))
+    result = []
+    if c:
+        flags = CFlags(build)
+        for name in sorted(c, key=os.path.getsize, reverse=True):
+            result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", name, "--", *TIDY_FLAGS, *flags.of(name)])
+    if python:
+        result.append(["flake8", *python])
+    # One at a time, because mypy refuses two scripts with the same name.
+    result += [[*MYPY, name] for name in python if not name.startswith("tests/") and not Path(name).name.startswith("test_")]
+    result += [["shellcheck", "--format=gcc", name] for name in shell]
+    return result
+
+
+def findings(command: list[str]) -> str:
+    try:
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    except FileNotFoundError:
+        return f"{command[0]} is not installed; run tools/install-packages.sh --test\n"
+    if done.returncode == 0:
+        return ""
+    return re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.stdout) or f"{shlex.join(command)} failed\n"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=Path, default=ROOT / "build/quick", help="the build directory (default: build/quick)")
+    parser.add_argument("--list", action="store_true", help="print the files, and lint nothing")
+    parser.add_argument("files", nargs="*", type=Path, help="lint these, whether they are old or new")
+    args = parser.parse_args()
+    build = args.build.resolve()
+    for path in args.files:
+        if not path.is_file() or not language(str(path)):
+            fail(f"{path} is not a C, Python or shell file")
+    named = [os.path.relpath(path.resolve(), ROOT) for path in args.files]
+    os.chdir(ROOT)
+    files = named or [name for name in new_files() if language(name)]
+    if args.list:
+        print(*files, sep="\n")
+        return 0
+    failed = 0
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        for text in pool.map(findings, commands(files, build)):
+            print(text, end="", flush=True)
+            failed += bool(text)
+    print(f"lint: {len(files)} files, {'see the findings above' if failed else 'no findings'}")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
