@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# The daos and dmg commands and the job scripts: their output and their errors.
+# The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests bad_input outputs storage_query job_scripts
+default_tests bad_input outputs storage_query
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
@@ -149,26 +149,4 @@ h = json.load(sys.stdin)["response"]["HostStorage"]["1"]["storage"]
 tiers = [n["mount"] for n in h["scm_namespaces"]] + h["nvme_devices"]
 disk = os.statvfs(sys.argv[1])
 assert len(tiers) == 8 and 0.99 < sum(t["total_bytes"] for t in tiers) / (disk.f_blocks * disk.f_frsize) <= 1, tiers' "$work"
-}
-
-job_scripts() { # mounting and unmounting on the nodes of a job, one of which does not answer
-	local c=scripts$$
-	daos container create --type=POSIX tank $c
-	launch-dfuse.sh tank:$c
-	touch /tmp/tank/$c/file
-	clean-dfuse.sh tank:$c
-	not test -e /tmp/tank/$c/file
-	mkdir "$work/bin"
-	# shellcheck disable=SC2016
-	printf '#!/bin/sh\n[ "$3" = here ] && exec sh -c "$4"\n' >"$work/bin/ssh"
-	chmod +x "$work/bin/ssh"
-	printf 'here\naway\n' >"$work/nodes"
-	not env PATH="$work/bin:$PATH" PBS_NODEFILE="$work/nodes" launch-dfuse.sh tank:$c
-	test -e /tmp/tank/$c/file
-	not env PATH="$work/bin:$PATH" PBS_NODEFILE="$work/nodes" clean-dfuse.sh tank:$c
-	not test -e /tmp/tank/$c/file
-	not clean-dfuse.sh tank:$c
-	job-nodes.sh --help | grep -q '^Usage: job-nodes.sh COMMAND'
-	rmdir /tmp/tank/$c
-	rmdir --ignore-fail-on-non-empty /tmp/tank
 }

@@ -2,30 +2,54 @@
 # Unmount what launch-dfuse.sh or start-dfuse.sh mounted: clean-dfuse.sh POOL:CONT [POOL:CONT...]
 # Looks at /tmp/POOL/CONT and /tmp/daos/POOL/CONT, on every node of the job (see job-nodes.sh).
 set -uo pipefail
-die() { echo "ERROR: clean-dfuse.sh: $1" >&2; exit 1; }
+complain() { echo "ERROR: clean-dfuse.sh: $1" >&2; rc=1; }
 usage() { echo "Usage: clean-dfuse.sh POOL:CONT [POOL:CONT...]"; }
 case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
+# A copy of this script in another folder uses the installed programs.
+bin=$(dirname "$(realpath "$0")")
+[ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
+	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+
+rc=0
 if [ "$1" != --here ]; then
-	self=$(realpath "$0")
-	exec "$(dirname "$self")/job-nodes.sh" "$self" --here "$@"
+	for pc in "$@"; do
+		[[ $pc =~ ^[^:/]+:[^:/]+$ ]] || complain "'$pc' is not of the form POOL:CONT"
+	done
+	[ $rc = 0 ] || exit 1
+	exec "$bin/job-nodes.sh" "$bin/clean-dfuse.sh" --here "$@"
 fi
 shift
-is_mounted() { grep -qs " $1 fuse" /proc/mounts; }
-rc=0
-for pc in "$@"; do
-	[[ $pc =~ ^[^:/]+:[^:/]+$ ]] || die "'$pc' is not of the form POOL:CONT"
-	pool=${pc%%:*} cont=${pc#*:} found=0
-	for dir in "/tmp/$pool/$cont" "/tmp/daos/$pool/$cont"; do
-		is_mounted "$dir" || continue
-		found=1
-		if ! err=$(fusermount3 -u "$dir" 2>&1); then
-			echo "ERROR: clean-dfuse.sh: cannot unmount $dir: $err" >&2
-			rc=1
-		fi
+
+# Print the /proc directories of the caller's dfuse processes that serve the directory $1, in this mount namespace.
+servers() {
+	local comm proc
+	while read -r comm; do
+		proc=${comm%/comm}
+		[ -O "$proc" ] && [ "$proc/ns/mnt" -ef /proc/self/ns/mnt ] && grep -qszxF -- "$1" "$proc/cmdline" && echo "$proc"
+	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
+}
+# Unmount $1 and wait until dfuse has closed the container, so that the caller can destroy it at once.
+unmount() {
+	local procs proc err deadline=$((SECONDS + 30))
+	procs=$(servers "$1")
+	err=$(fusermount3 -u "$1" 2>&1) || { complain "cannot unmount $1: $err"; return; }
+	for proc in $procs; do
+		while [ -e "$proc/exe" ] && [ $SECONDS -lt $deadline ]; do sleep 0.02; done
+		[ ! -e "$proc/exe" ] || echo "clean-dfuse.sh: $1 is unmounted; dfuse (process ${proc#/proc/}) is still ending" >&2
 	done
-	if [ $found -eq 0 ]; then
-		echo "ERROR: clean-dfuse.sh: $pc is mounted neither at /tmp/$pool/$cont nor at /tmp/daos/$pool/$cont" >&2
-		rc=1
-	fi
+}
+
+for pc in "$@"; do
+	pool=${pc%%:*} cont=${pc#*:} found=0 reason=""
+	for dir in "/tmp/$pool/$cont" "/tmp/daos/$pool/$cont"; do
+		entry=$(grep -sF " $(realpath -m "${dir%/*}")/$cont fuse" /proc/mounts) || continue
+		if [[ $EUID != 0 && $entry =~ user_id=([0-9]+) && ${BASH_REMATCH[1]} != "$EUID" ]]; then
+			reason="$dir is a mount of user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); only that user can unmount it"
+			continue
+		fi
+		found=1
+		unmount "$dir"
+	done
+	[ $found = 1 ] || complain "${reason:-$pc is mounted neither at /tmp/$pool/$cont nor at /tmp/daos/$pool/$cont}"
 done
 exit $rc

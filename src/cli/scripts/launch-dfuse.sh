@@ -1,15 +1,43 @@
 #!/usr/bin/env bash
-# Mount containers under /tmp: launch-dfuse.sh POOL:CONT [POOL:CONT...] mounts each at /tmp/POOL/CONT, on every node of
-# the job (see job-nodes.sh).
+# Mount each POOL:CONT at /tmp/POOL/CONT, on every node of the job (see job-nodes.sh). Further options go to dfuse.
 set -uo pipefail
+
+# Options for every mount. In your own copy of this script, write for example (-o multi-user --enable-caching).
+dfuse_options=()
+
 die() { echo "ERROR: launch-dfuse.sh: $1" >&2; exit 1; }
-usage() { echo "Usage: launch-dfuse.sh POOL:CONT [POOL:CONT...]"; }
-case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
-self=$(dirname "$(realpath "$0")")
+usage() { echo "Usage: launch-dfuse.sh POOL:CONT [POOL:CONT...] [further dfuse options]"; }
+# A copy of this script in another folder uses the installed programs.
+bin=$(dirname "$(realpath "$0")")
+[ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
+	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+
+containers=() previous=""
+for arg in "$@"; do
+	case $arg in
+	-h | --help) usage; exit 0 ;;
+	--) ;;
+	-m* | --mountpoint* | --pool* | --cont* | --path* | -f | --foreground)
+		die "option $arg cannot be used here; start-dfuse.sh takes it" ;;
+	-*) dfuse_options+=("$arg") ;;
+	*)
+		if [[ $arg != *:* && $previous = -* && $previous != *=* ]]; then
+			dfuse_options+=("$arg") # the value of the previous option
+		elif [[ $arg =~ ^[^:/]+:[^:/]+$ && ! :$arg: =~ :\.\.?: ]]; then
+			containers+=("$arg")
+		else
+			die "'$arg' is not of the form POOL:CONT"
+		fi
+		;;
+	esac
+	previous=$arg
+done
+[ ${#containers[@]} -gt 0 ] || { usage >&2; exit 1; }
+
 rc=0
-for pc in "$@"; do
-	[[ $pc =~ ^[^:/]+:[^:/]+$ ]] || die "'$pc' is not of the form POOL:CONT"
+for pc in "${containers[@]}"; do
 	pool=${pc%%:*} cont=${pc#*:}
-	"$self/job-nodes.sh" "$self/start-dfuse.sh" -m "/tmp/$pool/$cont" --pool "$pool" --cont "$cont" || rc=1
+	"$bin/job-nodes.sh" "$bin/start-dfuse.sh" --shared-dir -m "/tmp/$pool/$cont" --pool "$pool" --cont "$cont" \
+		"${dfuse_options[@]}" || rc=1
 done
 exit $rc

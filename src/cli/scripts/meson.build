@@ -1,2 +1,20 @@
-install_data('start-dfuse.sh', 'launch-dfuse.sh', 'clean-dfuse.sh', 'job-nodes.sh',
-  install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
+# A copy of a script finds the installed programs by the path that is filled in here.
+paths = {'bindir': get_option('prefix') / get_option('bindir')}
+foreach script : [
+  'start-dfuse.sh', 'launch-dfuse.sh', 'launch-dfuse_perf.sh', 'clean-dfuse.sh',
+  'daos-agent-dir.sh', 'daos-prologue.sh', 'daos-epilogue.sh',
+]
+  configure_file(input: script, output: script, configuration: paths,
+    install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
+endforeach
+install_data('job-nodes.sh', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
+install_data('job-hooks.sh', install_dir: 'share/daos', install_mode: 'rw-r--r--')
+
+foreach module, other : {'daos': 'daos_perf', 'daos_perf': 'daos'}
+  install_data(
+    configure_file(input: 'modulefile.tcl', output: module + '.tcl', configuration: {
+      'module': module, 'other': other, 'prefix': get_option('prefix'),
+      'libdir': get_option('libdir'), 'version': meson.project_version(),
+    }),
+    rename: 'base', install_dir: 'share/modulefiles' / module, install_mode: 'rw-r--r--')
+endforeach

@@ -3,8 +3,13 @@
 # Creates DIR if missing. Exit 0 once the mount works.
 set -uo pipefail
 die() { echo "ERROR: start-dfuse.sh: $1" >&2; exit 1; }
-usage() { echo "Usage: start-dfuse.sh -m DIR --pool POOL --cont CONT [further dfuse options]"; }
-dir="" pool="" cont=""
+usage() { echo "Usage: start-dfuse.sh [--shared-dir] -m DIR --pool POOL --cont CONT [further dfuse options]"; }
+# A copy of this script in another folder uses the installed programs.
+bin=$(dirname "$(realpath "$0")")
+[ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
+	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+
+dir="" pool="" cont="" shared=0
 rest=()
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -16,13 +21,43 @@ while [ $# -gt 0 ]; do
 	--mountpoint=*) dir=${1#*=} ;;
 	--pool=*) pool=${1#*=} ;;
 	--cont=* | --container=*) cont=${1#*=} ;;
+	--shared-dir) shared=1 ;;
 	-h | --help) usage; exit 0 ;;
 	*) rest+=("$1") ;;
 	esac
 	shift
 done
-[ -n "$dir" ] && [ -n "$pool" ] && [ -n "$cont" ] || { usage >&2; exit 1; }
-grep -qs " $(realpath -m "$dir") fuse" /proc/mounts && die "$dir is mounted already"
-mkdir -p "$dir" || die "cannot create $dir"
-self=$(dirname "$(realpath "$0")")
-exec "$self/dfuse" -m "$dir" --pool "$pool" --cont "$cont" ${rest[@]+"${rest[@]}"}
+if [ -z "$dir" ] || [ -z "$pool" ] || [ -z "$cont" ]; then
+	usage >&2
+	exit 1
+fi
+
+elsewhere="mount elsewhere with start-dfuse.sh -m DIR"
+# share PATH MODE: create a directory that the node's other users can use too, or check one that another user created.
+# That user must not lead the mount to another place, and third users must not be able to replace what is in the parent.
+share() {
+	local owner name
+	mkdir -m "$2" -- "$1" 2>/dev/null && return
+	read -r owner name < <(stat -c '%u %U' -- "$1" 2>/dev/null) || die "cannot create $1; $elsewhere"
+	[ "$owner" = "$EUID" ] && return
+	[ ! -L "$1" ] || [ "$owner" = 0 ] || die "$1 is a symbolic link of user $name; $elsewhere"
+	[ -d "$1" ] || die "$1 is a file of user $name; $elsewhere"
+	[ "$owner" != 0 ] || [ ! -w "$1" ] || return 0
+	[ "$2" = 1777 ] && [ "$owner" = 0 ] && [ -e "$dir" ] && return # the administrator made the mount point too
+	[ $((0$(stat -Lc %a -- "$1") & 01777)) = $((0$2)) ] ||
+		die "$1 belongs to user $name, who has not shared it (chmod $2 $1); $elsewhere"
+}
+
+[ $shared = 0 ] || share "$(dirname -- "$dir")" 1777
+real=$(realpath -m -- "$dir")
+if entry=$(grep -sF " ${real// /\\040} fuse" /proc/mounts); then
+	[[ $entry =~ user_id=([0-9]+) ]] && [ "${BASH_REMATCH[1]}" != "$EUID" ] &&
+		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
+	die "$dir is mounted already; fusermount3 -u unmounts it"
+fi
+if [ $shared = 1 ]; then
+	share "$dir" 777 # fusermount3 lets a user mount on any writable directory without the sticky bit
+else
+	mkdir -p -- "$dir" || die "cannot create $dir"
+fi
+exec "$bin/dfuse" -m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}"
