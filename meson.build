@@ -65,6 +65,7 @@ subdir('include')
 subdir('src')
 subdir('tests')
 subdir('docs/man')
+subdir('examples')
 if fs.exists('bench/meson.build')
   subdir('bench')
 endif

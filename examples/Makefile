@@ -1,0 +1,20 @@
+# Build the examples in the current directory, after "module load daos":
+#   make -f $DAOS_PREFIX/share/daos/examples/Makefile
+VPATH := $(dir $(lastword $(MAKEFILE_LIST)))
+MPICC ?= mpicc.mpich
+CFLAGS ?= -O2 -Wall -Wextra
+PROGRAMS := posix_io dfs_io mpi_io hdf5_io
+
+all: $(PROGRAMS)
+
+# The module tells the compiler where the DAOS headers and libraries are.
+dfs_io: LIBS = -ldfs -ldaos
+hdf5_io: LIBS = $(shell pkg-config --cflags --libs hdf5-mpich)
+
+$(PROGRAMS): %: %.c
+	$(MPICC) $(CFLAGS) -o $@ $< $(LIBS)
+
+clean:
+	rm -f $(PROGRAMS)
+
+.PHONY: all clean

@@ -1,0 +1,342 @@
+# shellcheck shell=bash disable=SC2016
+# What a site puts around a job: modules, launch scripts, prologue and epilogue, and the examples.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests modules job_nodes launch_on_nodes launch_options launch_two_users job_hooks example_job example_programs
+full_tests job_hooks_busy
+
+pool=jobs-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
+examples=$prefix/share/daos/examples
+unset PBS_NODEFILE PBS_JOBID SLURM_JOB_NODELIST SLURM_JOB_ID SLURM_JOB_USER DAOS_REMOTE_SHELL
+
+setup() {
+	qs --ranks 4 --size 1GiB --no-copy
+	dmg pool create --size 1GiB "$pool"
+	allow_users "$pool"
+	daos container create --type=POSIX "$pool" root
+	[ -d "$home1" ] || return 0
+	as_user daos container create --type=POSIX "$pool" one
+	as_other_user daos container create --type=POSIX "$pool" two
+}
+
+mounts_below() { awk -v top="$1/" 'index($2, top) == 1 { print $2 }' /proc/mounts; }
+leave_tmp_clean() {
+	mounts_below "/tmp/$pool" | xargs -rn 1 umount --lazy --no-canonicalize
+	rm -rf --one-file-system "/tmp/$pool"
+}
+refuses() { # refuses TEXT COMMAND...: status 1 and one line that contains the text
+	local said status=0
+	said=$("${@:2}" 2>&1) || status=$?
+	[[ $status = 1 && $said = ERROR:*"$1"* && $said != *$'\n'* ]] || { echo "status $status: $said"; return 1; }
+}
+with_modules() { # with_modules SCRIPT: as the first user, with nothing of DAOS in the environment
+	as_user env -u DAOS_AGENT_DRPC_DIR PATH=/usr/bin:/bin UCX_NET_DEVICES=lo HYDRA_IFACE=lo bash -c \
+		'cd; . /usr/share/modules/init/bash; module use "$1"; set -ex; eval "$2"' - "$prefix/share/modulefiles" "$1"
+}
+
+# An ssh that never leaves this machine. It notes the node and runs the command as a login shell would, in the node's mount
+# namespace if it has one. The names end in .invalid, so they resolve to no host.
+fake_ssh() {
+	mkdir -p "$work/bin"
+	cat >"$work/bin/ssh" <<-SH
+		#!/bin/sh
+		while :; do case \$1 in -l | -o) shift 2 ;; -*) shift ;; *) break ;; esac; done
+		node=\$1 enter=
+		shift
+		echo "\$node" >>"$work/visited"
+		[ "\$node" != down.invalid ] || exit 255
+		[ ! -e "$work/\$node.pid" ] || enter="nsenter --mount --target \$(cat "$work/\$node.pid")"
+		exec \$enter env -i PATH=/usr/bin:/bin NODE="\$node" sh -c "\$*"
+	SH
+	chmod +x "$work/bin/ssh"
+	PATH=$work/bin:$PATH
+}
+
+modules() {
+	need_users
+	trap 'leave_tmp_clean; rm -f "$prefix/etc/daos/daos_agent_perf.yml"' EXIT
+	mkdir -p "$prefix/etc/daos"
+	ln -sfn "$work/sys/etc/daos_agent.yml" "$prefix/etc/daos/daos_agent.yml"
+	local module
+	for module in daos daos/base daos_perf; do # a site with one system
+		with_modules "module load $module
+			[ \$DAOS_AGENT_DRPC_DIR = $DAOS_AGENT_DRPC_DIR ]
+			[ \$DAOS_PREFIX = $prefix ]
+			daos pool query $pool
+			module unload $module
+			[ -z \"\$(env | grep DAOS_)\$(command -v daos)\" ]"
+	done
+
+	# A second system. Its directory is another name for the same agent's.
+	ln -s "$DAOS_AGENT_DRPC_DIR" "$work/perf agent"
+	printf '\xef\xbb\xbfruntime_dir: "%s" # comment\r\nname: perf\r\n' "$work/perf agent" >"$prefix/etc/daos/daos_agent_perf.yml"
+	with_modules "export DAOS_AGENT_DRPC_DIR=/earlier
+		module load daos
+		[ \$DAOS_AGENT_DRPC_DIR = /earlier ]
+		launch-dfuse_perf.sh $pool:one
+		clean-dfuse.sh $pool:one
+		module load daos_perf
+		[ \"\$DAOS_AGENT_DRPC_DIR\" = '$work/perf agent' ]
+		module load daos
+		[ \$DAOS_AGENT_DRPC_DIR = /earlier ]
+		module purge
+		[ \$DAOS_AGENT_DRPC_DIR = /earlier ]"
+
+	local line
+	for line in "runtime_dir: /a b" "runtime_dir:  /a b  # c" "runtime_dir: '/a b'"; do
+		printf '# runtime_dir: /no\n%s' "$line" >agent.yml
+		[ "$(daos-agent-dir.sh agent.yml)" = "/a b" ]
+	done
+	echo 'name: x' >agent.yml
+	[ "$(daos-agent-dir.sh agent.yml)" = /var/run/daos_agent ]
+	refuses "nosuch.yml" daos-agent-dir.sh nosuch.yml
+}
+
+job_nodes() { # with each remote shell: every node once, the arguments unchanged, and a failure noticed
+	local shell text=$'it\'s "%h" 100% $HOME `id` \\n * ;\n&'
+	fake_ssh
+	printf '\xef\xbb\xbfa.invalid\r\n\r\n# comment\r\nb.invalid slots=2\r\na.invalid' >nodes
+	printf 'a.invalid\ndown.invalid\n' >broken
+	for shell in clush pdsh ssh ""; do
+		export DAOS_REMOTE_SHELL=$shell
+		rm -f visited ./*.got
+		PBS_NODEFILE=nodes D_LOG_MASK=$text job-nodes.sh sh -c 'printf "%s|%s" "$2" "$D_LOG_MASK" >"$1/$NODE.got"' - "$work" "$text"
+		[ "$(sort visited | xargs)" = "a.invalid b.invalid" ]
+		[ "$(cat a.invalid.got b.invalid.got)" = "$text|$text$text|$text" ]
+		PBS_NODEFILE=broken not job-nodes.sh true 2>said
+		grep -q down said
+	done
+
+	export DAOS_REMOTE_SHELL=ssh
+	seq -f 'n%g.invalid' 70 >many # more than run at a time
+	[ "$(PBS_NODEFILE=many job-nodes.sh printenv NODE | sort -V)" = "$(cat many)" ]
+	[ "$(SLURM_JOB_NODELIST=a.invalid,b.invalid job-nodes.sh printenv NODE | sort | xargs)" = "a.invalid b.invalid" ]
+	printf '#!/bin/sh\n[ "$*" = "show hostnames n[1-2].invalid" ] && seq -f n%%g.invalid 2\n' >bin/scontrol
+	chmod +x bin/scontrol
+	[ "$(SLURM_JOB_NODELIST='n[1-2].invalid' job-nodes.sh printenv NODE | sort | xargs)" = "n1.invalid n2.invalid" ]
+	[ "$(job-nodes.sh echo here)" = here ]
+	refuses "cannot expand" env SLURM_JOB_NODELIST='n[1' job-nodes.sh true
+	refuses "cannot read PBS_NODEFILE" env PBS_NODEFILE=nosuch job-nodes.sh true
+	refuses "clush, pdsh or ssh" env PBS_NODEFILE=nodes DAOS_REMOTE_SHELL=rsh job-nodes.sh true
+	printf 'a.invalid\n-v\n' >broken
+	refuses "'-v' in PBS_NODEFILE" env PBS_NODEFILE=broken job-nodes.sh true
+}
+
+launch_on_nodes() { # two nodes, each a mount namespace
+	need_users
+	local node shell dir=/tmp/$pool/root
+	on() { nsenter --mount --target "$(cat "$work/$1.invalid.pid")" "${@:2}"; }
+	trap 'for node in a b; do on $node umount -lq "/tmp/$pool/root" || :; done; rm -f ./*.invalid.pid; leave_tmp_clean' EXIT
+	fake_ssh
+	for node in a b; do
+		unshare --mount sh -c 'umount -l "$1" && echo $$ >"$2" && exec sleep infinity' - "$mnt" "$node.invalid.pid" &
+		eventually test -s $node.invalid.pid
+	done
+	printf 'a.invalid\nb.invalid\n' >nodes
+	export PBS_NODEFILE=$work/nodes
+	for shell in clush pdsh ssh; do
+		export DAOS_REMOTE_SHELL=$shell
+		launch-dfuse.sh "$pool:root"
+		on a sh -c "echo $shell >$dir/$shell"
+		[ "$(on b cat "$dir/$shell")" = $shell ]
+		[ -z "$(mounts_below "/tmp/$pool")" ]
+		clean-dfuse.sh "$pool:root"
+		not on a mountpoint -q "$dir"
+		not on b mountpoint -q "$dir"
+	done
+	# The other nodes are served when one does not answer.
+	printf 'a.invalid\ndown.invalid\n' >nodes
+	not launch-dfuse.sh "$pool:root"
+	on a test -e "$dir/ssh"
+	not clean-dfuse.sh "$pool:root"
+	not on a mountpoint -q "$dir"
+}
+
+launch_options() {
+	trap leave_tmp_clean EXIT
+	local dir=/tmp/$pool/root script
+	daos container create --type=POSIX "$pool" brief
+	launch-dfuse.sh -t 2 "$pool:root" "$pool:brief" --read-only
+	[ "$(grep -c "^dfuse /tmp/$pool/[a-z]* fuse.daos ro," /proc/mounts)" = 2 ]
+	refuses "mounted already" launch-dfuse.sh "$pool:root"
+	clean-dfuse.sh "$pool:root" "$pool:brief"
+	daos container destroy "$pool" brief # dfuse has closed it
+	refuses "mounted neither" clean-dfuse.sh "$pool:root"
+
+	# Edited copies, with nothing of DAOS in PATH
+	mkdir copies
+	cp "$prefix"/bin/{launch,clean}-dfuse.sh copies
+	sed -i 's/^dfuse_options=()/dfuse_options=(-o multi-user --enable-caching)/' copies/launch-dfuse.sh
+	env PATH=/usr/bin:/bin copies/launch-dfuse.sh "$pool:root"
+	grep -q "^dfuse $dir .*allow_other" /proc/mounts
+	env PATH=/usr/bin:/bin copies/clean-dfuse.sh "$pool:root"
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+
+	refuses "POOL:CONT" launch-dfuse.sh "$pool:root" root
+	refuses "POOL:CONT" launch-dfuse.sh "$pool:.."
+	refuses "POOL:CONT" clean-dfuse.sh root
+	refuses "--pool=x" launch-dfuse.sh "$pool:root" --pool=x
+	refuses "--frobnicate" launch-dfuse.sh "$pool:root" --frobnicate
+	refuses "nosuch" launch-dfuse.sh "$pool:nosuch"
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+	for script in "$prefix"/bin/*.sh; do
+		"$script" --help | grep "^Usage: ${script##*/} "
+		test -s "$prefix/share/man/man1/${script##*/}.1" || test -s "$prefix/share/man/man8/${script##*/}.8"
+	done
+}
+
+launch_two_users() {
+	need_users
+	trap leave_tmp_clean EXIT
+	local top=/tmp/$pool
+	as_user sh -c 'umask 077; launch-dfuse.sh "$1"' - "$pool:one"
+	as_other_user launch-dfuse.sh "$pool:two"
+	as_other_user touch "$top/two/file"
+	not as_other_user ls "$top/one"
+	refuses "mounted already by user $user1" as_other_user launch-dfuse.sh "$pool:one"
+	refuses "mount of user $user1" as_other_user clean-dfuse.sh "$pool:one"
+	as_user clean-dfuse.sh "$pool:one"
+	not as_other_user rmdir "$top/one"
+
+	# The next user of the same container
+	as_user daos container update-acl "$pool" one -e "A::$user2@:rwt"
+	as_other_user launch-dfuse.sh "$pool:one"
+	as_other_user clean-dfuse.sh "$pool:one" "$pool:two"
+
+	# What another user left there is not followed, and not used if it is private or unprotected.
+	leave_tmp_clean
+	as_user ln -s "$home2" "$top"
+	refuses "symbolic link of user $user1" as_other_user launch-dfuse.sh "$pool:two"
+	rm "$top"
+	as_user mkdir -m 755 "$top"
+	refuses "chmod 1777 $top" as_other_user launch-dfuse.sh "$pool:two"
+	chmod 777 "$top"
+	refuses "chmod 1777 $top" as_other_user launch-dfuse.sh "$pool:two"
+	chmod 1777 "$top"
+	as_user ln -s "$home2" "$top/two"
+	refuses "symbolic link of user $user1" as_other_user launch-dfuse.sh "$pool:two"
+	[ -z "$(mounts_below "$top")$(mounts_below "$work" | grep -vxF "$mnt")" ]
+}
+
+# The prologue's agent is a second one for the same system.
+hooks_begin() {
+	need_users
+	trap hooks_end EXIT
+	sed "s|^runtime_dir:.*|runtime_dir: $work/job_agent|; s|^log_file:.*|log_file: $work/job_agent.log|" \
+		sys/etc/daos_agent.yml >job_agent.yml
+}
+hooks_end() { # of a test that failed in the middle of a job
+	local job
+	for job in state/users/*/running/*; do
+		[ ! -e "$job" ] || epilogue "${job##*/}" "$(id -nu "$(cut -d / -f 3 <<<"$job")")"
+	done
+	leave_tmp_clean
+}
+prologue() { env -i "$prefix/bin/daos-prologue.sh" --state-dir "$work/state" --system "$work/job_agent.yml" "$@"; }
+epilogue() { env -i "$prefix/bin/daos-epilogue.sh" --state-dir="$work/state" "$@"; }
+in_job() { run_as "$2" env PBS_JOBID="$1" DAOS_AGENT_DRPC_DIR="$work/job_agent" "${@:3}"; } # in_job ID USER COMMAND...
+is_running() { [ -e "/proc/$1" ] && [[ $(ps -o stat= -p "$1") != Z* ]]; }
+
+job_hooks() {
+	hooks_begin
+	local agent
+	as_user start-dfuse.sh -m "$home1/before" --pool "$pool" --cont one
+	prologue "1.$pool" "$user1" group name # PBS passes more arguments
+	prologue "2.$pool" "$user1"
+	SLURM_JOB_ID=3.$pool SLURM_JOB_USER=$user2 daos-prologue.sh --state-dir state --system job_agent.yml
+	agent=$(ls state/agents)
+	is_running "$agent"
+	in_job "1.$pool" "$user1" launch-dfuse.sh "$pool:one"
+	in_job "2.$pool" "$user1" start-dfuse.sh -m "$home1/a b" --pool "$pool" --cont one
+	in_job "3.$pool" "$user2" launch-dfuse.sh "$pool:two"
+	as_user sh -c 'echo kept >"$1"' - "/tmp/$pool/one/kept"
+
+	epilogue "1.$pool" "$user1" # the user's other job may use the mount
+	as_user test -e "/tmp/$pool/one/kept"
+	epilogue "2.$pool" "$user1"
+	[ "$(mounts_below "/tmp/$pool")" = "/tmp/$pool/two" ]
+	[ "$(mounts_below "$home1")" = "$home1/before" ]
+	[ "$(as_user cat "$home1/before/kept")" = kept ]
+	epilogue "2.$pool" "$user1" 2>&1 | grep 'nothing to do'
+	in_job "3.$pool" "$user2" daos pool query "$pool"
+	epilogue "3.$pool" "$user2"
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+	not is_running "$agent"
+	unmount "$home1/before"
+
+	# An agent that was running before the job stays.
+	daos-prologue.sh --state-dir state --system sys/etc/daos_agent.yml "4.$pool" "$user1"
+	[ -z "$(ls state/agents)" ]
+	epilogue "4.$pool" "$user1"
+	daos pool query "$pool"
+
+	# A recorded id that now belongs to another process is left alone.
+	sleep infinity &
+	prologue "5.$pool" "$user1"
+	echo 1 >"state/agents/$!"
+	epilogue "5.$pool" "$user1"
+	is_running $!
+
+	# A prologue that fails leaves nothing.
+	printf 'runtime_dir: %s\nprot: 1\n' "$work/bad_agent" >bad_agent.yml
+	refuses "bad_agent.yml did not start" prologue --system bad_agent.yml "6.$pool" "$user1"
+	[ -z "$(find state/agents state/users -mindepth 1)" ]
+	not test -e job_agent/daos_agent.sock
+	refuses "id and user" prologue
+	refuses "no user 'nosuch'" prologue 7 nosuch
+	refuses "not a job id" prologue ../7 "$user1"
+	refuses "only root" as_user daos-epilogue.sh 7 "$user2"
+	refuses "writable by nobody else" daos-prologue.sh --state-dir "$home1" 7 "$user1"
+}
+
+job_hooks_busy() { # the job leaves a mount in use and a mount whose dfuse was killed
+	hooks_begin
+	local busy
+	prologue "8.$pool" "$user1"
+	in_job "8.$pool" "$user1" start-dfuse.sh -m "$home1/busy" --pool "$pool" --cont one
+	in_job "8.$pool" "$user1" start-dfuse.sh -m "$home1/dead" --pool "$pool" --cont one
+	busy=$(pgrep -f -- "dfuse -m $home1/busy ")
+	kill -KILL "$(pgrep -f -- "dfuse -m $home1/dead ")"
+	as_user sh -c 'exec 3>"$1/busy/held" && : >"$1/holding" && exec sleep infinity' - "$home1" &
+	eventually test -e "$home1/holding"
+	epilogue "8.$pool" "$user1"
+	[ -z "$(mounts_below "$home1")" ]
+	not is_running "$busy"
+	is_running $!
+}
+
+example_job() { # the batch script, by an ordinary user
+	need_users
+	trap leave_tmp_clean EXIT
+	as_user env PATH=/usr/bin:/bin UCX_NET_DEVICES=lo HYDRA_IFACE=lo D_IL_REPORT=1 "$examples/job.sh" "$pool" >job.out 2>job.err ||
+		{ cat job.out job.err; false; }
+	cat job.out job.err
+	grep -q '^Verified 4 files' job.out
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+	as_user daos container get-prop "$pool" "job-$user1" | grep -E '\(rd_fac\) +1 *$'
+	as_user daos container destroy "$pool" "job-$user1" # nothing has it open any more
+}
+
+example_programs() {
+	need_users
+	trap leave_tmp_clean EXIT
+	local dir=/tmp/$pool/mpi
+	with_modules "export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR
+		module load daos
+		make -f $examples/Makefile CFLAGS='-O1 -Wall -Wextra -Werror' dfs_io mpi_io hdf5_io
+		daos container create --type=POSIX --properties=rd_fac:1 $pool mpi
+		launch-dfuse.sh $pool:mpi
+		mpiexec.mpich -np 3 ./dfs_io $pool mpi dfs.dat
+		export ROMIO_HINTS=$examples/romio_hints.txt
+		ROMIO_PRINT_HINTS=1 mpiexec.mpich -np 3 ./mpi_io $dir/mpi.dat >hints
+		mpiexec.mpich -np 3 ./hdf5_io $dir/values.h5"
+	grep -E 'romio_cb_write +value = enable' "$home1/hints"
+	grep -E 'striping_unit +value = 2097152' "$home1/hints"
+	# All three programs store the same numbers.
+	as_user python3 -c 'import array, pathlib, sys
+values = array.array("Q", range(3 * 262144)).tobytes()
+dfs, mpi, hdf5 = (pathlib.Path(sys.argv[1], name).read_bytes() for name in ("dfs.dat", "mpi.dat", "values.h5"))
+assert dfs == values and mpi == values and hdf5.startswith(b"\x89HDF") and values in hdf5' "$dir"
+	as_user clean-dfuse.sh "$pool:mpi"
+	as_user daos container destroy "$pool" mpi
+}
