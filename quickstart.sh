@@ -274,6 +274,11 @@ for ((i = 0; ; i++)); do
 	sleep 0.05
 done
 say "$n ranks have joined"
+# "module load daos" finds the agent through this link. Another system of this clone keeps it while it is running.
+link=$here/out/etc/daos/daos_agent.yml
+if [ ! -e "$link" ] || { [ -L "$link" ] && [ ! -S "$(daos-agent-dir.sh "$link")/daos_agent.sock" ]; }; then
+	mkdir -p "${link%/*}" && ln -sfn "$dir/etc/daos_agent.yml" "$link"
+fi
 
 step_log=$log/quickstart.log
 if ! daos pool query "$pool" >"$step_log" 2>&1; then
@@ -362,6 +367,8 @@ The system is up. What you can do next:
   cp -r SOMETHING $mnt/                          use it as any file system
   export PATH=$here/out/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR
+  module use $here/out/share/modulefiles; module load daos   the same, by a module
+  dmg -o $dir/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
   dmg -o $dir/etc/daos_control.yml system query   state of the ranks
