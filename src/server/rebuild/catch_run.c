@@ -1,5 +1,5 @@
 /*
- * Catching up: a target that was away fetches what it missed. README.md, "Coming back".
+ * Catching up: a target that was away fetches what it missed. README.md, "The steps of a resync".
  *
  * For one pool, again from the beginning whenever something fails; only a request that the network
  * lost is sent again by itself. What only finds no room is passed over until then: what the others

@@ -217,7 +217,7 @@ struct vos_opid {
 	uint64_t low_seq;   /* lowest sequence the client has not been answered for */
 };
 
-/* Members of erasure-coded objects (README.md, "What is held"). */
+/* Members of erasure-coded objects (README.md, "Pinned versions"). */
 enum vos_hold {
 	/* a part of a stripe: array versions that this update hides stay if parity refers to them:
 	 * those that were written without it, or are older than a vos_hold_at(), until
@@ -782,7 +782,7 @@ int co_fn vos_changes(struct vos_cont *cont, const struct vos_changes *q, struct
 int co_fn vos_discard(struct vos_cont *cont, const struct vos_oid *oid, uint64_t above,
 		      uint64_t budget_ns, bool *ret_more);
 
-/* --- data members of erasure-coded objects (README.md, "What is held") --- */
+/* --- data members of erasure-coded objects (README.md, "Pinned versions") --- */
 
 /* Records [idx, idx + nr) of an array. */
 struct vos_range {

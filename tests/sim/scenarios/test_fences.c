@@ -1,5 +1,5 @@
 /*
- * What a member answered stays true when it is gone (server/dtx/README.md, "Fences").
+ * What a member answered stays true when it is gone (server/dtx/README.md, "Read timestamps").
  *
  *	test_sim_fences [SCENE...]	SIM_SEED, SIM_FIRST, SIM_RUNS as elsewhere
  *

@@ -72,7 +72,7 @@ struct passed {
 	uint32_t nr;
 };
 
-/* Is it ours to wait for? Not what we held before we were away (README.md, rule 10), and not what
+/* Is it ours to wait for? Not what we held before we were away (server/rebuild), and not what
  * is decided and cannot be entered for damage. */
 static bool co_fn
 may_pass(const struct wait *w, struct vos_cont *vos, const struct vos_dtx_ref *ref)

@@ -1,6 +1,6 @@
 /*
  * The coordinator of a transaction: admission, attempts, decision. The steps of README.md,
- * "Transactions".
+ * "The path of a transaction".
  *
  * Each attempt has three rounds: what was read is looked at again by one member each, while the
  * others put up fences; the coordinator keeps its own part as an intent; all others keep theirs. So

@@ -7,7 +7,7 @@
  * them refuses one that comes too late. The leader of the key is taken, because it has the fewest
  * intents that somebody must be asked about. Of coded data only those with parity know every
  * change; if none of them is there, all with data look at the read, each at what it keeps. The
- * others that are not away put up a fence (README.md), for the case that those who looked go away.
+ * others that are not away put up a fence (../README.md), in case those who looked go away.
  */
 #define LOG_FACILITY "dtx"
 

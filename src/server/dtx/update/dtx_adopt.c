@@ -1,6 +1,6 @@
 /*
  * What a new leader finds undecided: intents of attempts that another leader, by an older map, may
- * have committed. README.md, "A new leader".
+ * have committed. README.md, "When the leader is down".
  *
  * Deciding one: every other member of the group that is there is asked what it has, with our map's
  * version, and answers only by that version: from then on it says yes to nobody who has an older
