@@ -440,6 +440,36 @@ run_destroy(struct cli *cli)
 	return rc;
 }
 
+/* The service evicts as part of an open with one of the two flags. */
+static int
+run_evict(struct cli *cli)
+{
+	bool all = cli_flag(cli, "all");
+	unsigned flags = all ? DAOS_COO_EX | DAOS_COO_EVICT_ALL : DAOS_COO_RO | DAOS_COO_EVICT;
+	struct target t = {0};
+	int rc;
+
+	rc = target_cont(cli, &t);
+	if (rc == 0)
+		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+	if (rc == 0) {
+		const char *why = "";
+
+		rc = daos_cont_open(t.poh, t.cont, flags | DAOS_COO_FORCE, &t.coh, NULL, NULL);
+		t.opened = rc == 0;
+		if (rc == -DER_NO_PERM && all)
+			why = " (--all is for its owner)";
+		else if (rc == -DER_BUSY)
+			why = " (another user has it open exclusively; its owner can use --all)";
+		if (rc != 0)
+			rc = cli_fail_der(cli, rc,
+					  "failed to evict the handles of container \"%s\"%s",
+					  t.cont, why);
+	}
+	target_close(&t);
+	return rc;
+}
+
 static int
 run_get_prop(struct cli *cli)
 {
@@ -694,6 +724,11 @@ static const struct cli_opt destroy_snap_opts[] = {
     {"snap", 's', "NAME", "name of the snapshot", false},
     {0},
 };
+static const struct cli_opt evict_opts[] = {
+    TARGET_OPTS,
+    {"all", 'a', NULL, "the handles of all users (only for the owner)", false},
+    {0},
+};
 static const struct cli_opt rollback_opts[] = {
     TARGET_OPTS,
     {"epc", 'e', "EPOCH", "epoch of the snapshot", false},
@@ -720,6 +755,8 @@ const struct cli_cmd daos_cont_cmds[] = {
      run_destroy, 0, 2},
     {"destroy-snap", NULL, "destroy snapshots", CONT_ARGS, destroy_snap_opts, NULL,
      run_destroy_snap, 0, 2},
+    {"evict", NULL, "close the caller's handles of a container, on all nodes", CONT_ARGS,
+     evict_opts, NULL, run_evict, 0, 2},
     {"get-acl", NULL, "the access control list", CONT_ARGS, get_acl_opts, NULL, run_get_acl, 0, 2},
     {"get-attr", "getattr", "values of attributes", CONT_ARGS " [key[,key...]]", attr_opts, NULL,
      run_get_attr, 0, 3},

@@ -1,7 +1,10 @@
-/* dmg pool: create, destroy, list, query; the table of its verbs. */
+/* dmg pool: create, destroy, evict, list, query; the table of its verbs. */
+#include <grp.h>
 #include <math.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <daos_errno.h>
 #include <daos_prop.h>
@@ -249,18 +252,34 @@ create_print(struct cli *cli, const json_t *rep)
 	free(tgt_text);
 }
 
+/* Without the option it is the caller's name, or the number if there is none, as the agent says. */
 static int
-create_owner(struct cli *cli, json_t *req, const char *opt)
+create_owner(struct cli *cli, json_t *req, const char *opt, const char *own_name, unsigned own_id)
 {
+	const char *text = cli_value(cli, opt);
 	char name[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+	char number[16];
 	int rc;
 
-	if (cli_value(cli, opt) == NULL)
-		return 0;
-	rc = acl_owner_value(cli, cli_value(cli, opt), name);
+	snprintf(number, sizeof(number), "%u", own_id);
+	if (text == NULL)
+		text = own_name != NULL ? own_name : number;
+	rc = acl_owner_value(cli, text, name);
 	if (rc == 0)
 		json_object_set_new(req, opt, json_string(name));
 	return rc;
+}
+
+static int
+create_owners(struct cli *cli, json_t *req)
+{
+	const struct passwd *pw = getpwuid(geteuid());
+	const struct group *gr = getgrgid(getegid());
+	int rc = create_owner(cli, req, "user", pw != NULL ? pw->pw_name : NULL, geteuid());
+
+	if (rc != 0)
+		return rc;
+	return create_owner(cli, req, "group", gr != NULL ? gr->gr_name : NULL, getegid());
 }
 
 static int
@@ -315,9 +334,7 @@ run_create(struct cli *cli)
 			json_object_set_new(req, "acl", acl);
 	}
 	if (rc == 0)
-		rc = create_owner(cli, req, "user");
-	if (rc == 0)
-		rc = create_owner(cli, req, "group");
+		rc = create_owners(cli, req);
 	if (rc != 0) {
 		json_decref(req);
 		return rc;
@@ -347,6 +364,21 @@ run_destroy(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	fprintf(cli_out(cli), "Pool-destroy command succeeded\n");
+	return 0;
+}
+
+static int
+run_evict(struct cli *cli)
+{
+	json_t *rep = NULL;
+	int rc;
+
+	rc = dmg_call(cli, "pool-evict", json_pack("{s:s}", "pool", cli_arg(cli, 0)), DMG_CHANGE_MS,
+		      NULL, &rep);
+	json_decref(rep);
+	if (rc != 0)
+		return rc;
+	fprintf(cli_out(cli), "Pool-evict command succeeded\n");
 	return 0;
 }
 
@@ -435,8 +467,8 @@ static const struct cli_opt create_opts[] = {
     {"nsvc", 'v', "N", "replicas of the pool's service",
      .no_effect = "pools are served by the replicas of the management service"},
     {"properties", 'P', "NAME:VALUE,...", "properties of the pool", true},
-    {"user", 'u', "NAME@", "owner", false},
-    {"group", 'g', "NAME@", "owner group", false},
+    {"user", 'u', "NAME@", "owner (default: the caller)", false},
+    {"group", 'g', "NAME@", "owner group (default: the caller's)", false},
     {"acl-file", 'a', "FILE", "access control list", false},
     {0},
 };
@@ -486,6 +518,8 @@ const struct cli_cmd dmg_pool_cmds[] = {
      NULL, run_pool_delete_acl, 1, 1},
     {"destroy", NULL, "destroy a pool and everything in it", "<pool label or UUID>", destroy_opts,
      NULL, run_destroy, 1, 1},
+    {"evict", NULL, "close all handles of a pool and of its containers", POOL_ARG, NULL, NULL,
+     run_evict, 1, 1},
     {"get-acl", NULL, "the access control list", POOL_ARG, get_acl_opts, NULL, run_pool_get_acl, 1,
      1},
     {"get-prop", NULL, "properties", POOL_ARG " [name[,name...]]", NULL, NULL, run_pool_get_prop, 1,

@@ -41,7 +41,7 @@ static const struct method {
     {"pool-list", do_pool_list},           {"pool-query", do_pool_query},
     {"pool-get-prop", do_pool_get_prop},   {"pool-set-prop", do_pool_set_prop},
     {"pool-get-acl", do_pool_get_acl},     {"pool-change-acl", do_pool_change_acl},
-    {"cont-set-owner", do_cont_set_owner},
+    {"cont-set-owner", do_cont_set_owner}, {"pool-evict", do_pool_evict},
 };
 
 static enum MHD_Result

@@ -59,6 +59,7 @@ int do_pool_query(struct call *call);
 int do_pool_list(struct call *call);
 int do_pool_create(struct call *call);
 int do_pool_destroy(struct call *call);
+int do_pool_evict(struct call *call);
 
 /* --- api_prop.c --- */
 /* An array of entries of the request; to be freed. */

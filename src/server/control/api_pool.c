@@ -1,4 +1,4 @@
-/* Methods of the management API on pools: create, destroy, list, query. */
+/* Methods of the management API on pools: create, destroy, evict, list, query. */
 #define LOG_FACILITY "control"
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -359,4 +359,27 @@ do_pool_destroy(struct call *call)
 			    "(--recursive): %s(%d)",
 			    err_name(rc), rc);
 	return rc == 0 ? 0 : fail_pool(call, rc, "destroy", req.pool);
+}
+
+int
+do_pool_evict(struct call *call)
+{
+	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
+	struct session *s = NULL;
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	req.id = session_cmd_id(s);
+	req.pool = (char *)str_of(call, "pool");
+	rc = session_call(s, OPC_MS_POOL_EVICT, &req.base, NULL, NULL, MS_CHANGE_MS);
+	call_session_end(call, s);
+	if (rc == -DER_NONEXIST) {
+		uuid_t uuid;
+
+		return fail(call, -DER_MISC,
+			    "pool evict failed: unable to find pool service with %s \"%s\"",
+			    uuid_parse(req.pool, uuid) == 0 ? "uuid" : "label", req.pool);
+	}
+	return rc == 0 ? 0 : fail_pool(call, rc, "evict", req.pool);
 }
