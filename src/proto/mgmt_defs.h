@@ -36,7 +36,16 @@ enum acl_how {
 	ACL_UPDATE,  /* its entries are added, or replace those of the same principals */
 	ACL_REMOVE,  /* the entries of its principals go */
 };
-enum agent_method { AGENT_ATTACH_INFO = 1, AGENT_CREDENTIAL = 2 };
+enum agent_method { AGENT_ATTACH_INFO = 1, AGENT_CREDENTIAL = 2, AGENT_HOLD = 3 };
+
+/* Leases of client nodes. */
+enum {
+	NODE_LEASE_DEFAULT_S = 300,
+	NODE_LEASE_MIN_S = 2,
+	NODE_LEASE_MAX_S = 7 * 86400,
+	NODE_RENEW_MAX_MS = 3000, /* agents renew at least this often */
+	NODE_HANDLES_PAGE = 2048, /* handles in one message */
+};
 
 #define MGMT_RANK_NONE UINT32_MAX
 #define LEASE_MS       3000

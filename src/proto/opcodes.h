@@ -22,6 +22,8 @@ enum proto_opc {
 	OPC_MS_CAUGHT_UP, /* a rank that was away has what it lacked */
 	OPC_MS_RANK_DIED,
 	OPC_MS_TARGET_ANEW, /* a target's part of a pool is lost, and to be fetched anew */
+	OPC_MS_NODE_RENEW,  /* the lease of a client node */
+	OPC_MS_NODE_HOLD,   /* which handles it holds */
 
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,

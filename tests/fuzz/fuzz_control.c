@@ -208,6 +208,8 @@ ask_rest(struct sc *sc)
 	Mgmt__PropGetReq get = MGMT__PROP_GET_REQ__INIT;
 	Mgmt__PropSetReq set = MGMT__PROP_SET_REQ__INIT;
 	Mgmt__Prop reclaim = MGMT__PROP__INIT, *props[] = {&reclaim};
+	Mgmt__NodeRenewReq renew = MGMT__NODE_RENEW_REQ__INIT;
+	Mgmt__NodeHoldReq hold = MGMT__NODE_HOLD_REQ__INIT;
 	Mgmt__PoolEvictReq evict = MGMT__POOL_EVICT_REQ__INIT;
 	Mgmt__ContConfReq conf = MGMT__CONT_CONF_REQ__INIT;
 	Eng__PoolDestroyReq eng_destroy = ENG__POOL_DESTROY_REQ__INIT;
@@ -256,6 +258,11 @@ ask_rest(struct sc *sc)
 	remember_msg(OPC_MS_CAUGHT_UP, &whole.base);
 	remember_msg(OPC_MS_RANK_DIED, &died.base);
 	remember_msg(OPC_MS_TARGET_ANEW, &anew.base);
+	renew.node = renew.after = hold.node = hold.hold = hold.release = msg_uuid(other);
+	renew.machine = "host1";
+	hold.id = &id;
+	remember_msg(OPC_MS_NODE_RENEW, &renew.base);
+	remember_msg(OPC_MS_NODE_HOLD, &hold.base);
 	destroy.id = &id;
 	destroy.pool = "tank";
 	destroy.force = destroy.recursive = true;

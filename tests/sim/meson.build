@@ -19,6 +19,9 @@ test('sim_disks',
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_leases',
+  executable('test_sim_leases', 'scenarios/test_leases.c', 'harness/nodes.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
+  suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),

@@ -4,6 +4,8 @@
  * The capability is what engines look at: a signed statement of the rights of this handle, good for
  * ten minutes. The operation that first finds its half life over renews it on the way, within a
  * short deadline; when the service does not answer, the old one is still good for the other half.
+ * An operation also renews it when the agent has found that the service does not know the handle.
+ * If the service confirms that, all further operations fail.
  */
 #define LOG_FACILITY "cont"
 
@@ -23,6 +25,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "runtime/fork_gen.h"
 
 enum {
 	GLOB_MAGIC = 0x544e4f43, /* "CONT" */
@@ -44,6 +47,7 @@ cont_unref(struct cont *cont)
 {
 	if (cont == NULL || atomic_fetch_sub_explicit(&cont->refs, 1, memory_order_acq_rel) != 1)
 		return;
+	client_hold_drop(cont->client, &cont->hold);
 	pool_unref(cont->pool);
 	free(cont);
 }
@@ -143,24 +147,29 @@ cap_fetch(struct op *op, struct cont *cont, uint64_t deadline_ns)
 	return rc;
 }
 
-void co_fn
+int co_fn
 cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 {
 	uint64_t now = xs_now_ns(op->ctx->xs);
+	uint8_t doubts = hold_doubts(&cont->hold);
 	bool renew;
 	int rc;
 
 	pthread_mutex_lock(cont->lock);
-	renew = now >= cont->cap_renew_ns && !cont->cap_renewing;
-	if (renew)
-		cont->cap_renewing = true;
+	renew = (now >= cont->cap_renew_ns || doubts != cont->doubts_seen) &&
+		cont->renewing_gen != fork_gen() && !cont->evicted;
+	if (renew) {
+		cont->renewing_gen = fork_gen();
+		cont->doubts_seen = doubts;
+	}
 	pthread_mutex_unlock(cont->lock);
 	if (renew)
 		rc = cap_fetch(op, cont, now + RENEW_DEADLINE_MS * 1000000ull);
 
 	pthread_mutex_lock(cont->lock);
 	if (renew) {
-		cont->cap_renewing = false;
+		cont->renewing_gen = 0;
+		cont->evicted = rc == -DER_NO_HDL;
 		if (rc != 0)
 			cont->cap_renew_ns = now + RENEW_AGAIN_MS * 1000000ull;
 	}
@@ -168,7 +177,9 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 	ret_cap->len = cont->cap_len;
 	memcpy(ret_cap->cap, cont->cap, cont->cap_len);
 	ret_cap->renewed_nr = cont->cap_renewed_nr;
+	rc = cont->evicted ? -DER_NO_HDL : 0;
 	pthread_mutex_unlock(cont->lock);
+	return rc;
 }
 
 int co_fn
@@ -348,6 +359,8 @@ struct open_args {
 	daos_handle_t poh;
 	char name[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	uint64_t flags;
+	uuid_t handle;
+	struct hold hold; /* until the container takes it over */
 	daos_handle_t *coh;
 	daos_cont_info_t *info;
 };
@@ -377,20 +390,19 @@ cont_send_close(struct op *op, const struct pool *pool, const uuid_t handle)
 }
 
 static int co_fn
-cont_open(struct op *op, struct pool *pool, const struct open_args *args)
+cont_open(struct op *op, struct pool *pool, struct open_args *args)
 {
 	CLEANUP(cont_unrefp)
 	struct cont *cont = NULL;
 	Mgmt__ContOpenReq req = MGMT__CONT_OPEN_REQ__INIT;
 	Mgmt__ContOpenRep *rep = NULL;
-	uuid_t handle;
 	int rc;
 
-	client_make_uuid(op->ctx->client, handle);
 	req.pool = msg_uuid(pool->uuid);
 	req.pool_handle = msg_uuid(pool->handle);
-	req.cont = (char *)args->name;
-	req.handle = msg_uuid(handle);
+	req.cont = args->name;
+	req.handle = msg_uuid(args->handle);
+	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	rc = op_ms_call(op, OPC_MS_CONT_OPEN, &req.base, &mgmt__cont_open_rep__descriptor,
 			(ProtobufCMessage **)&rep);
@@ -401,7 +413,8 @@ cont_open(struct op *op, struct pool *pool, const struct open_args *args)
 	else
 		rc = cont_new(pool, rep->info->uuid.data, &cont);
 	if (rc == 0) {
-		uuid_copy(cont->handle, handle);
+		uuid_copy(cont->handle, args->handle);
+		cont->hold = hold_steal(&args->hold);
 		cont->flags = args->flags;
 		cont->rights = rep->rights;
 		cont_take_props(cont, rep->props, rep->n_props);
@@ -415,7 +428,7 @@ cont_open(struct op *op, struct pool *pool, const struct open_args *args)
 	if (rc == 0)
 		cont = NULL; /* it is the handle's */
 	else                 /* or the container would stay busy */
-		cont_send_close(op, pool, handle);
+		cont_send_close(op, pool, args->handle);
 	return rc;
 }
 
@@ -425,12 +438,13 @@ cont_open_op(struct op *op, void *arg)
 	struct open_args *args = arg;
 	struct client *client = op->ctx->client;
 	struct pool *pool = pool_hdl_get(client, args->poh);
-	int rc;
+	int rc = -DER_NO_HDL;
 
-	if (pool == NULL)
-		return -DER_NO_HDL;
-	rc = cont_open(op, pool, args);
-	pool_hdl_put(client, args->poh);
+	if (pool != NULL) {
+		rc = cont_open(op, pool, args);
+		pool_hdl_put(client, args->poh);
+	}
+	client_hold_drop(client, &args->hold);
 	return rc;
 }
 
@@ -440,6 +454,8 @@ daos_cont_open2(daos_handle_t poh, const char *name, unsigned int flags, daos_ha
 {
 	struct open_args args = {.poh = poh, .flags = flags, .coh = coh, .info = info};
 	unsigned int base = flags & DAOS_COO_IO_BASE_MASK;
+	struct client *client = client_default();
+	int rc;
 
 	if (name == NULL || name[0] == '\0' || strlen(name) > DAOS_PROP_LABEL_MAX_LEN ||
 	    coh == NULL)
@@ -447,8 +463,15 @@ daos_cont_open2(daos_handle_t poh, const char *name, unsigned int flags, daos_ha
 	/* exactly one way to open */
 	if ((flags & ~DAOS_COO_MASK) != 0 || base == 0 || (base & (base - 1)) != 0)
 		return -DER_INVAL;
+	if (client == NULL)
+		return -DER_UNINIT;
 	strcpy(args.name, name);
-	return op_run(ev, cont_open_op, &args, sizeof(args));
+	client_make_uuid(client, args.handle);
+	client_hold_take(client, args.handle, &args.hold);
+	rc = op_run(ev, cont_open_op, &args, sizeof(args));
+	if (rc != 0)
+		client_hold_drop(client, &args.hold);
+	return rc;
 }
 
 #undef daos_cont_open
@@ -594,6 +617,7 @@ daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 		return -DER_NO_HDL;
 	rc = cont_decode(pool, &glob, &cont);
 	if (rc == 0) {
+		client_hold_take(client, cont->handle, &cont->hold);
 		rc = cont_publish(cont, coh);
 		if (rc != 0)
 			cont_unref(cont);

@@ -18,6 +18,7 @@ struct cont {
 	uuid_t uuid;
 	char uuid_str[DAOS_UUID_STR_SIZE];
 	uuid_t handle;
+	struct hold hold;
 	uint64_t flags; /* DAOS_COO_* */
 	uint64_t rights;
 	uint32_t life; /* client_life() at its making */
@@ -37,7 +38,9 @@ struct cont {
 	uint8_t cap_id[16];
 	uint64_t cap_renew_ns;   /* monotonic: from then on whoever comes first renews it */
 	uint64_t cap_renewed_nr; /* how often: tells whether it changed meanwhile */
-	bool cap_renewing;
+	uint32_t renewing_gen;   /* fork_gen() of the process that is renewing it; 0 = none is */
+	uint8_t doubts_seen;     /* hold_doubts() at the last renewal */
+	bool evicted;            /* the service has said that the handle is not open */
 };
 
 /*
@@ -63,8 +66,9 @@ struct cont_cap {
 	uint8_t id[16];
 	uint64_t renewed_nr;
 };
-/* Renews a capability whose half life is over, unless somebody is at it. */
-void co_fn cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap);
+/* Renews a capability whose half life is over or that the agent doubts, unless somebody is at it.
+ * -DER_NO_HDL: the handle was evicted. */
+int co_fn cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap);
 /* The engines refuse the capability that was copied with this renewed_nr: get another. */
 int co_fn cont_renew_cap(struct op *op, struct cont *cont, uint64_t renewed_nr);
 

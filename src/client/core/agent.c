@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
@@ -22,11 +23,13 @@
 #include "base/mem.h"
 #include "proto/agent.pb-c.h"
 #include "proto/mgmt_defs.h"
+#include "proto/msg.h"
 
 enum {
 	AGENT_VERSION = 1,
 	AGENT_MSG_MAX = 16 * 1024 * 1024,
 	AGENT_TIMEOUT_S = 30, /* the agent may have to ask a server first */
+	HOLD_TIMEOUT_S = 5,   /* a handle works without the agent's answer too */
 };
 
 int
@@ -62,13 +65,37 @@ write_all(int fd, const void *buf, size_t len)
 	return 0;
 }
 
+/* As recv(); a descriptor that comes with the bytes goes to *passed_fd, which is -1 before. */
+static ssize_t
+recv_with_fd(int fd, void *buf, size_t len, int *passed_fd)
+{
+	union {
+		struct cmsghdr align;
+		char bytes[CMSG_SPACE(sizeof(int))];
+	} control;
+	struct iovec iov = {.iov_base = buf, .iov_len = len};
+	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	const struct cmsghdr *c;
+	ssize_t n;
+
+	if (passed_fd != NULL && *passed_fd < 0) {
+		msg.msg_control = &control;
+		msg.msg_controllen = CMSG_LEN(sizeof(int));
+	}
+	n = recvmsg(fd, &msg, MSG_CMSG_CLOEXEC);
+	c = n > 0 && passed_fd != NULL ? CMSG_FIRSTHDR(&msg) : NULL;
+	if (c != NULL && c->cmsg_type == SCM_RIGHTS && c->cmsg_len == CMSG_LEN(sizeof(int)))
+		memcpy(passed_fd, CMSG_DATA(c), sizeof(int));
+	return n;
+}
+
 static int
-read_all(int fd, void *buf, size_t len)
+read_all(int fd, void *buf, size_t len, int *passed_fd)
 {
 	uint8_t *p = buf;
 
 	while (len > 0) {
-		ssize_t n = recv(fd, p, len, 0);
+		ssize_t n = recv_with_fd(fd, p, len, passed_fd);
 
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -82,14 +109,15 @@ read_all(int fd, void *buf, size_t len)
 
 /* The agent's answer to req, or the errno value of what went wrong on the way. */
 static int
-agent_exchange(const char *path, const Agent__Request *req, Agent__Response **ret_rep)
+agent_exchange(const char *path, const Agent__Request *req, int timeout_s, int *passed_fd,
+	       Agent__Response **ret_rep)
 {
 	CLEANUP(close_fdp)
 	int fd = -1;
 	CLEANUP(freep)
 	uint8_t *buf = NULL;
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
-	struct timeval tv = {.tv_sec = AGENT_TIMEOUT_S};
+	struct timeval tv = {.tv_sec = timeout_s};
 	size_t len = agent__request__get_packed_size(req);
 	uint32_t len_le = htole32((uint32_t)len);
 	int err;
@@ -113,7 +141,7 @@ agent_exchange(const char *path, const Agent__Request *req, Agent__Response **re
 	agent__request__pack(req, buf + sizeof(len_le));
 	err = write_all(fd, buf, sizeof(len_le) + len);
 	if (err == 0)
-		err = read_all(fd, &len_le, sizeof(len_le));
+		err = read_all(fd, &len_le, sizeof(len_le), passed_fd);
 	if (err != 0)
 		return err;
 	len = le32toh(len_le);
@@ -123,7 +151,7 @@ agent_exchange(const char *path, const Agent__Request *req, Agent__Response **re
 	buf = mem_alloc(len + 1);
 	if (buf == NULL)
 		return ENOMEM;
-	err = read_all(fd, buf, len);
+	err = read_all(fd, buf, len, NULL);
 	if (err != 0)
 		return err;
 	*ret_rep = agent__response__unpack(NULL, len, buf);
@@ -145,7 +173,7 @@ agent_call(uint32_t method, const char *system, const ProtobufCMessageDescriptor
 	req.version = AGENT_VERSION;
 	req.method = method;
 	req.system = (char *)(system == NULL ? "" : system);
-	err = agent_exchange(path, &req, &rep);
+	err = agent_exchange(path, &req, AGENT_TIMEOUT_S, NULL, &rep);
 	if (err != 0) {
 		log_err("no answer from the agent at %s: %s. Is daos_agent running, and does "
 			"DAOS_AGENT_DRPC_DIR name its runtime_dir?",
@@ -180,3 +208,61 @@ agent_credential(const char *system, Mgmt__Credential **ret_cred)
 	return agent_call(AGENT_CREDENTIAL, system, &mgmt__credential__descriptor,
 			  (ProtobufCMessage **)ret_cred);
 }
+
+/* --- holds --- */
+
+/* The mapping keeps the file open and locked after the descriptor is closed. */
+static int
+hold_map(const Agent__Response *rep, int fd, struct hold *hold)
+{
+	Agent__Hold *msg = agent__hold__unpack(NULL, rep->body.len, rep->body.data);
+	void *map = MAP_FAILED;
+	int err = fd < 0 ? EMFILE : EPROTO;
+
+	if (msg == NULL)
+		return EPROTO;
+	if (fd >= 0 && msg->node.len == sizeof(uuid_t)) {
+		map = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0);
+		err = map == MAP_FAILED ? errno : 0;
+	}
+	if (map != MAP_FAILED) {
+		uuid_copy(hold->node, msg->node.data);
+		hold->doubts = map;
+	}
+	agent__hold__free_unpacked(msg, NULL);
+	return err;
+}
+
+static void
+agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
+{
+	CLEANUP(close_fdp)
+	int fd = -1;
+	Agent__Request req = AGENT__REQUEST__INIT;
+	Agent__Response *rep = NULL;
+	char path[PATH_MAX];
+	int err;
+
+	if (agent_socket_path(path, sizeof(path)) != 0)
+		return;
+	req.version = AGENT_VERSION;
+	req.method = AGENT_HOLD;
+	req.handle = msg_uuid(handle);
+	err = agent_exchange(path, &req, HOLD_TIMEOUT_S, &fd, &rep);
+	if (err == 0 && rep->status == 0)
+		err = hold_map(rep, fd, hold);
+	/* -DER_NOSYS comes from an agent of a release without leases */
+	if (err != 0 || (rep->status != 0 && rep->status != -DER_NOSYS))
+		log_warn("the agent at %s does not watch a handle of this process: %s", path,
+			 err != 0 ? strerror(err) : rep->error);
+	if (rep != NULL)
+		agent__response__free_unpacked(rep, NULL);
+}
+
+static void
+agent_hold_drop(void *arg, struct hold *hold)
+{
+	munmap((void *)hold->doubts, 1);
+}
+
+const struct hold_ops agent_hold_ops = {.take = agent_hold_take, .drop = agent_hold_drop};

@@ -1,10 +1,11 @@
 /*
- * The agent of this node, through its unix socket: where the system is, and who we are. Blocking
- * calls of a few hundred microseconds, made at the first need and not on any I/O path.
+ * The agent of this node, through its unix socket: where the system is, who we are, and which
+ * handles we have. Blocking calls of a few hundred microseconds, not on any I/O path.
  */
 #ifndef CLIENT_AGENT_H
 #define CLIENT_AGENT_H
 
+#include "client/core/hold.h"
 #include "proto/mgmt.pb-c.h"
 
 #define AGENT_SOCKET_NAME        "daos_agent.sock"
@@ -20,5 +21,8 @@ int agent_socket_path(char *buf, size_t len);
  */
 int agent_attach_info(const char *system, Mgmt__AttachInfoRep **ret_info);
 int agent_credential(const char *system, Mgmt__Credential **ret_cred);
+
+/* Holds that the agent of this node watches. */
+extern const struct hold_ops agent_hold_ops;
 
 #endif

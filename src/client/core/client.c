@@ -42,9 +42,12 @@ struct client {
 	uint64_t op_timeout_ns;
 	uint64_t patience_ns;
 	struct ms_silence silence;
-	_Atomic uint64_t said_ns; /* when the log last named who of the service is silent */
-	bool (*give_up)(void);    /* NULL: never */
+	_Atomic uint64_t said_ns;    /* when the log last named who of the service is silent */
+	_Atomic uint64_t evicted_ns; /* when it last told of a handle that was evicted */
+	bool (*give_up)(void);       /* NULL: never */
 	struct handle_tbl *handles;
+	const struct hold_ops *hold_ops; /* NULL: handles have no lease */
+	void *hold_arg;
 	_Atomic uint64_t hlc;
 	uint32_t life; /* client_life() */
 
@@ -239,6 +242,8 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	client->serial = ++live_serial;
 	list_push_back(&live_clients, &client->live_link);
 	pthread_mutex_unlock(&live_lock);
+	client->hold_ops = conf->ms_uri_nr > 0 ? conf->hold_ops : &agent_hold_ops;
+	client->hold_arg = conf->hold_arg;
 	client->net = conf->net;
 	client->net_fork_gen = fork_gen();
 	timeout = getenv("DAOS_OP_TIMEOUT");
@@ -355,15 +360,32 @@ rank_of_uri(void *arg, const char *uri)
 	return rank;
 }
 
+static bool
+may_say_again(const struct client *client, _Atomic uint64_t *said_ns)
+{
+	uint64_t now = env_mono_ns(client->env);
+	uint64_t last = atomic_load(said_ns);
+
+	return (last == 0 || now >= last + SAY_SILENT_NS) &&
+	       atomic_compare_exchange_strong(said_ns, &last, now);
+}
+
+void
+client_say_evicted(struct client *client)
+{
+	if (may_say_again(client, &client->evicted_ns))
+		log_write(LOG_LVL_ERR, "mgmt", __FILE__, __LINE__, __func__,
+			  "a pool or container handle is no longer open: it was evicted, another "
+			  "process closed it, or the lease of this node expired. Connect and open "
+			  "again (dfuse: mount again)");
+}
+
 void
 client_say_silent(struct client *client, const struct ms_conn *ms)
 {
-	uint64_t now = env_mono_ns(client->env);
-	uint64_t last = atomic_load(&client->said_ns);
 	char text[MS_MISSING_LEN];
 
-	if ((last != 0 && now < last + SAY_SILENT_NS) ||
-	    !atomic_compare_exchange_strong(&client->said_ns, &last, now))
+	if (!may_say_again(client, &client->said_ns))
 		return;
 	ms_conn_missing(ms, rank_of_uri, client, text);
 	log_write(LOG_LVL_ERR, "mgmt", __FILE__, __LINE__, __func__, "%s", text);
@@ -545,6 +567,22 @@ client_credential(struct client *client, Mgmt__Credential **ret_cred)
 	if (client->is_static)
 		return client_own_credential(client, ret_cred);
 	return agent_credential(client->system, ret_cred);
+}
+
+void
+client_hold_take(struct client *client, const uuid_t handle, struct hold *ret_hold)
+{
+	*ret_hold = (struct hold){0};
+	if (client->hold_ops != NULL)
+		client->hold_ops->take(client->hold_arg, handle, ret_hold);
+}
+
+void
+client_hold_drop(struct client *client, struct hold *hold)
+{
+	if (hold->doubts != NULL)
+		client->hold_ops->drop(client->hold_arg, hold);
+	*hold = (struct hold){0};
 }
 
 /* --- for contexts --- */

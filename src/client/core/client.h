@@ -26,6 +26,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "client/core/handle.h"
+#include "client/core/hold.h"
 #include "client/core/ms.h"
 #include "net/rpc/rpc.h"
 #include "runtime/xs.h"
@@ -45,6 +46,8 @@ struct client_conf {
 	const char *system; /* with ms_uris: its name; NULL = any */
 	const char *user;   /* with ms_uris: who asks, "name@"; NULL = the process' user */
 	const char *group;
+	const struct hold_ops *hold_ops; /* with ms_uris: NULL = handles have no lease */
+	void *hold_arg;
 };
 
 int client_create(const struct client_conf *conf, struct client **ret_client);
@@ -80,6 +83,11 @@ const Mgmt__AttachInfoRep *client_attach_info(const struct client *client);
 /* Who asks: signed by the agent, or made here for clients that were given addresses. Freed with
  * mgmt__credential__free_unpacked(). Blocking. */
 int client_credential(struct client *client, Mgmt__Credential **ret_cred);
+/* Tell this node that the process has a handle, before it is opened. Blocking. If that fails the
+ * hold is empty, and the handle works without it. */
+void client_hold_take(struct client *client, const uuid_t handle, struct hold *ret_hold);
+/* An empty hold is fine. */
+void client_hold_drop(struct client *client, struct hold *hold);
 /* Where a rank is, learned from maps: it is, or knows, a replica of the management service. */
 void client_learn_rank(struct client *client, const char *uri, uint32_t rank);
 

@@ -385,6 +385,8 @@ is_quick(uint32_t opc)
 	switch (opc) {
 	case OPC_MS_ATTACH_INFO:
 	case OPC_MS_RANK_DIED:
+	case OPC_MS_NODE_RENEW:
+	case OPC_MS_NODE_HOLD:
 	case OPC_MS_POOL_CONNECT:
 	case OPC_MS_POOL_QUERY:
 	case OPC_MS_POOL_MAP_GET:

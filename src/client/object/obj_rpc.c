@@ -348,8 +348,9 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 
 	*ret_verdict = V_FINAL;
 	/* May yield, so it comes before everything that is only borrowed. */
-	cont_get_cap(r->op, r->obj->cont, &at->cap);
-	rc = obj_layout_get(r->obj, &layout);
+	rc = cont_get_cap(r->op, r->obj->cont, &at->cap);
+	if (rc == 0)
+		rc = obj_layout_get(r->obj, &layout);
 	if (rc == 0 && r->fixed != NULL && pool_map_version(obj_layout_map(layout)) > r->fixed_ver)
 		return -DER_STALE;
 	if (rc == 0 && r->fixed != NULL)

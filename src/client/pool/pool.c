@@ -38,6 +38,7 @@ pool_unref(struct pool *pool)
 {
 	if (pool == NULL || atomic_fetch_sub_explicit(&pool->refs, 1, memory_order_acq_rel) != 1)
 		return;
+	client_hold_drop(pool->client, &pool->hold);
 	pool_map_put(pool->map);
 	free(pool->gone);
 	free(pool);
@@ -194,6 +195,8 @@ struct connect_args {
 	char name[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	uint64_t flags;
 	Mgmt__Credential *cred;
+	uuid_t handle;
+	struct hold hold; /* until the pool takes it over */
 	daos_handle_t *poh;
 	daos_pool_info_t *info;
 };
@@ -222,8 +225,7 @@ pool_send_disconnect(struct op *op, const uuid_t pool, const uuid_t handle)
 
 /* The service has agreed: the handle for the caller. */
 static int co_fn
-pool_connected(struct op *op, const struct connect_args *args, const Mgmt__PoolConnectRep *rep,
-	       const uuid_t handle)
+pool_connected(struct op *op, struct connect_args *args, const Mgmt__PoolConnectRep *rep)
 {
 	struct client *client = op->ctx->client;
 	struct pool *pool;
@@ -231,7 +233,8 @@ pool_connected(struct op *op, const struct connect_args *args, const Mgmt__PoolC
 
 	if (rc != 0)
 		return rc;
-	uuid_copy(pool->handle, handle);
+	uuid_copy(pool->handle, args->handle);
+	pool->hold = hold_steal(&args->hold);
 	pool->flags = args->flags;
 	if (args->info != NULL) {
 		args->info->pi_bits = DPI_SPACE | DPI_REBUILD_STATUS;
@@ -251,24 +254,24 @@ pool_connect_op(struct op *op, void *arg)
 	struct connect_args *args = arg;
 	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
 	Mgmt__PoolConnectRep *rep = NULL;
-	uuid_t handle;
 	int rc;
 
-	client_make_uuid(op->ctx->client, handle);
 	req.pool = args->name;
-	req.handle = msg_uuid(handle);
+	req.handle = msg_uuid(args->handle);
+	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	req.cred = args->cred;
 	rc = op_ms_cmd(op, OPC_MS_POOL_CONNECT, &req.base, &req.id,
 		       &mgmt__pool_connect_rep__descriptor, (ProtobufCMessage **)&rep);
 	mgmt__credential__free_unpacked(args->cred, NULL);
-	if (rc != 0)
-		return rc;
-	rc = pool_connected(op, args, rep, handle);
-	/* or the pool would stay busy */
-	if (rc != 0 && rep->map != NULL && rep->map->pool_uuid.len == sizeof(uuid_t))
-		pool_send_disconnect(op, rep->map->pool_uuid.data, handle);
-	mgmt__pool_connect_rep__free_unpacked(rep, NULL);
+	if (rc == 0) {
+		rc = pool_connected(op, args, rep);
+		/* or the pool would stay busy */
+		if (rc != 0 && rep->map != NULL && rep->map->pool_uuid.len == sizeof(uuid_t))
+			pool_send_disconnect(op, rep->map->pool_uuid.data, args->handle);
+		mgmt__pool_connect_rep__free_unpacked(rep, NULL);
+	}
+	client_hold_drop(op->ctx->client, &args->hold);
 	return rc;
 }
 
@@ -293,9 +296,13 @@ daos_pool_connect2(const char *name, const char *sys, unsigned int flags, daos_h
 		rc = client_credential(client, &args.cred);
 	if (rc != 0)
 		return rc;
+	client_make_uuid(client, args.handle);
+	client_hold_take(client, args.handle, &args.hold);
 	rc = op_run(ev, pool_connect_op, &args, sizeof(args));
 	if (rc != 0 && ev != NULL)
 		mgmt__credential__free_unpacked(args.cred, NULL);
+	if (rc != 0)
+		client_hold_drop(client, &args.hold);
 	return rc;
 }
 
@@ -452,6 +459,7 @@ daos_pool_global2local(d_iov_t glob, daos_handle_t *poh)
 		rc = pool_decode(client, &glob, &pool);
 	if (rc != 0)
 		return rc;
+	client_hold_take(client, pool->handle, &pool->hold);
 	rc = handle_add(client_handles(client), DAOS_HTYPE_POOL, pool, pool_hdl_free, poh);
 	if (rc != 0)
 		pool_unref(pool);

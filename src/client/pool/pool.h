@@ -18,6 +18,7 @@ struct pool {
 	uuid_t uuid;
 	char uuid_str[DAOS_UUID_STR_SIZE];
 	uuid_t handle;
+	struct hold hold;
 	uint64_t flags; /* DAOS_PC_* */
 	uint64_t rights;
 	uint32_t svc_leader;

@@ -13,11 +13,11 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "client/control/host.h"
@@ -25,7 +25,8 @@
 #include "proto/agent.pb-c.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
-#include "server/agent/agent.h"
+#include "proto/msg.h"
+#include "server/agent/agent_internal.h"
 
 struct client {
 	int fd;
@@ -36,104 +37,42 @@ struct client {
 
 struct agent {
 	char *system;
-	char **hosts;
-	uint32_t host_nr;
-	uint16_t port;
-	uint64_t cache_ms;
-	uint8_t *info; /* packed Mgmt__AttachInfoRep */
-	size_t info_len;
-	uint64_t info_at_ms; /* 0 = nothing cached */
-	uint64_t asked_at_ms;
+	struct attach *attach;
+	struct holds *holds;   /* NULL: handles get no lease */
+	struct keeper *keeper; /* likewise */
 	char path[108];
 	int listen_fd;
 	struct client *clients[AGENT_CLIENT_MAX];
 	uint32_t client_nr;
 };
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
-
-/* --- what daos_server says --- */
-
-static int
-info_check(const struct agent *agent, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
-{
-	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
-	int rc = 0;
-
-	if (rep == NULL) {
-		snprintf(err, HTTP_ERR_LEN, "the attach info cannot be decoded");
-		return -DER_PROTO;
-	}
-	if (strcmp(rep->system, agent->system) != 0) {
-		snprintf(err, HTTP_ERR_LEN, "it serves system '%.32s', not '%s'", rep->system,
-			 agent->system);
-		rc = -DER_MISMATCH;
-	}
-	mgmt__attach_info_rep__free_unpacked(rep, NULL);
-	return rc;
-}
-
-/* Ask the access points in turn. With -DER_… err says why the last one did not do. */
-static int
-info_fetch(struct agent *agent, char err[HTTP_ERR_LEN])
-{
-	int rc = -DER_NONEXIST;
-	uint32_t i;
-
-	snprintf(err, HTTP_ERR_LEN, "no access point is configured");
-	agent->asked_at_ms = now_ms();
-	for (i = 0; i < agent->host_nr; i++) {
-		uint8_t *buf = NULL;
-		size_t len = 0;
-
-		rc = http_get_raw(agent->hosts[i], agent->port, "attach-info", AGENT_FETCH_MS, &buf,
-				  &len, err);
-		if (rc == 0)
-			rc = info_check(agent, buf, len, err);
-		if (rc == 0) {
-			free(agent->info);
-			agent->info = buf;
-			agent->info_len = len;
-			agent->info_at_ms = now_ms();
-			return 0;
-		}
-		free(buf);
-		log_every(5000, LOG_LVL_WARN, "access point %s: %s", agent->hosts[i], err);
-	}
-	return rc;
-}
-
-static int
-info_get(struct agent *agent, char err[HTTP_ERR_LEN])
-{
-	int rc;
-
-	/* After a question without an answer, too: else each process of a job waits for the next.
-	 */
-	if (agent->info_at_ms != 0 && now_ms() - agent->asked_at_ms < agent->cache_ms)
-		return 0;
-	rc = info_fetch(agent, err);
-	if (rc == 0)
-		return 0;
-	agent->asked_at_ms = now_ms();
-	/* old news are better than none: ranks keep their addresses */
-	if (agent->info_at_ms != 0 && agent->cache_ms != 0)
-		return 0;
-	/* a daos_server is there, the management service is not */
-	return rc == -DER_NO_SERVICE ? rc : -DER_UNREACH;
-}
-
 /* --- requests --- */
 
+/* passed_fd: goes with the bytes, unless it is -1. */
+static ssize_t
+send_with_fd(int fd, void *buf, size_t len, int passed_fd)
+{
+	union {
+		struct cmsghdr header;
+		char bytes[CMSG_SPACE(sizeof(int))];
+	} control = {.bytes = {0}};
+	struct iovec iov = {.iov_base = buf, .iov_len = len};
+	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+
+	if (passed_fd >= 0) {
+		control.header.cmsg_level = SOL_SOCKET;
+		control.header.cmsg_type = SCM_RIGHTS;
+		control.header.cmsg_len = CMSG_LEN(sizeof(int));
+		memcpy(CMSG_DATA(&control.header), &passed_fd, sizeof(int));
+		msg.msg_control = &control;
+		msg.msg_controllen = sizeof(control);
+	}
+	return sendmsg(fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 static void
-answer(struct client *c, int status, const char *error, const uint8_t *body, size_t len)
+answer_with_fd(struct client *c, int status, const char *error, const uint8_t *body, size_t len,
+	       int passed_fd)
 {
 	Agent__Response rep = AGENT__RESPONSE__INIT;
 	uint8_t *out;
@@ -154,9 +93,41 @@ answer(struct client *c, int status, const char *error, const uint8_t *body, siz
 	agent__response__pack(&rep, out + 4);
 	/* the socket buffer takes any answer; one that does not fit belongs to a client that is not
 	 * reading */
-	if (send(c->fd, out, 4 + n, MSG_NOSIGNAL | MSG_DONTWAIT) != (ssize_t)(4 + n))
+	if (send_with_fd(c->fd, out, 4 + n, passed_fd) != (ssize_t)(4 + n))
 		shutdown(c->fd, SHUT_RDWR);
 	free(out);
+}
+
+static void
+answer(struct client *c, int status, const char *error, const uint8_t *body, size_t len)
+{
+	answer_with_fd(c, status, error, body, len, -1);
+}
+
+static void
+handle_hold(struct agent *agent, struct client *c, const Agent__Request *req)
+{
+	CLEANUP(close_fdp)
+	int fd = -1;
+	Agent__Hold hold = AGENT__HOLD__INIT;
+	uint8_t body[32];
+
+	if (req->handle.len != sizeof(uuid_t)) {
+		answer(c, -DER_INVAL, "the handle is no uuid", NULL, 0);
+		return;
+	}
+	if (agent->holds == NULL) {
+		answer(c, -DER_NOSPACE, "it has no directory for that; see its log", NULL, 0);
+		return;
+	}
+	fd = holds_take(agent->holds, req->handle.data);
+	if (fd < 0) {
+		log_every(10000, LOG_LVL_ERR, "cannot watch a handle: %s", strerror(-fd));
+		answer(c, -DER_NOSPACE, strerror(-fd), NULL, 0);
+		return;
+	}
+	hold.node = msg_uuid(holds_node(agent->holds));
+	answer_with_fd(c, 0, "", body, agent__hold__pack(&hold, body), fd);
 }
 
 static void
@@ -181,8 +152,12 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 	}
 	switch (req->method) {
 	case AGENT_ATTACH_INFO:
-		rc = info_get(agent, err);
-		answer(c, rc, err, rc == 0 ? agent->info : NULL, rc == 0 ? agent->info_len : 0);
+		rc = attach_get(agent->attach, &buf, &len, err);
+		answer(c, rc, err, buf, len);
+		free(buf);
+		break;
+	case AGENT_HOLD:
+		handle_hold(agent, c, req);
 		break;
 	case AGENT_CREDENTIAL:
 		if (getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len) != 0)
@@ -231,7 +206,7 @@ client_read(struct agent *agent, struct client *c)
 	if (n == 0)
 		return false;
 	c->got += n;
-	c->seen_ms = now_ms();
+	c->seen_ms = agent_now_ms();
 	return requests(agent, c);
 }
 
@@ -258,7 +233,7 @@ client_accept(struct agent *agent)
 		return;
 	}
 	c->fd = fd;
-	c->seen_ms = now_ms();
+	c->seen_ms = agent_now_ms();
 	agent->clients[agent->client_nr++] = c;
 }
 
@@ -288,7 +263,7 @@ agent_serve(struct agent *agent, int stop_fd)
 
 			if (fds[1 + i].revents != 0)
 				keep = client_read(agent, c);
-			else if (now_ms() - c->seen_ms > AGENT_IDLE_MS)
+			else if (agent_now_ms() - c->seen_ms > AGENT_IDLE_MS)
 				keep = false;
 			if (!keep)
 				client_drop(agent, i - 1);
@@ -341,34 +316,54 @@ socket_open(struct agent *agent, const char *dir, char err[CONF_ERR_LEN])
 	return 0;
 }
 
+/* Without a directory for its holds the agent still serves clients. */
+static int
+leases_start(struct agent *agent, const struct agent_conf *conf, const char *runtime_dir,
+	     char err[CONF_ERR_LEN])
+{
+	CLEANUP(freep)
+	char *dir = realpath(runtime_dir, NULL);
+	CLEANUP(freep)
+	char *key = NULL;
+	int rc;
+
+	if (asprintf(&key, "%s %u %s", agent->system,
+		     conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT,
+		     dir != NULL ? dir : runtime_dir) < 0) {
+		key = NULL;
+		return -DER_NOMEM;
+	}
+	rc = holds_open(AGENT_HOLDS_DIR, key, &agent->holds);
+	if (rc != 0) {
+		log_err("cannot make a directory in " AGENT_HOLDS_DIR ": %s. Handles of killed "
+			"programs will stay open until they are evicted",
+			strerror(-rc));
+		return 0;
+	}
+	rc = keeper_start(agent->attach, agent->holds, &agent->keeper);
+	if (rc != 0)
+		snprintf(err, CONF_ERR_LEN, "cannot start to renew the lease: " ERR_F, ERR_P(rc));
+	return rc;
+}
+
 int
 agent_create(const struct agent_conf *conf, const char *runtime_dir, struct agent **ret_agent,
 	     char err[CONF_ERR_LEN])
 {
 	struct agent *agent = calloc(1, sizeof(*agent));
-	unsigned i;
 	int rc = -DER_NOMEM;
 
 	if (agent == NULL)
 		return rc;
 	agent->listen_fd = -1;
 	agent->system = strdup(conf->name != NULL ? conf->name : CONF_SYSTEM_NAME_DEFAULT);
-	agent->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;
-	agent->cache_ms = AGENT_CACHE_MS_DEFAULT;
-	if (conf->cache_expiration != NULL && *conf->cache_expiration != 0)
-		agent->cache_ms = *conf->cache_expiration * 60000ull;
-	if (conf->disable_caching == CONF_TRUE)
-		agent->cache_ms = 0;
-	agent->hosts = calloc(conf->access_points_count + 1, sizeof(*agent->hosts));
-	if (agent->system == NULL || agent->hosts == NULL)
+	if (agent->system == NULL)
 		goto fail;
-	for (i = 0; i < conf->access_points_count; i++) {
-		agent->hosts[i] = strdup(conf->access_points[i]);
-		if (agent->hosts[i] == NULL)
-			goto fail;
-		agent->host_nr++;
-	}
-	rc = socket_open(agent, runtime_dir, err);
+	rc = attach_create(conf, agent->system, &agent->attach);
+	if (rc == 0)
+		rc = socket_open(agent, runtime_dir, err);
+	if (rc == 0)
+		rc = leases_start(agent, conf, runtime_dir, err);
 	if (rc != 0)
 		goto fail;
 	*ret_agent = agent;
@@ -385,13 +380,15 @@ agent_destroy(struct agent *agent)
 		return;
 	while (agent->client_nr > 0)
 		client_drop(agent, agent->client_nr - 1);
+	/* before the socket goes, so that the next agent finds the directory of the holds free */
+	keeper_stop(agent->keeper);
+	holds_close(agent->holds);
 	if (agent->listen_fd >= 0) {
 		close(agent->listen_fd);
 		if (agent->path[0] != '\0')
 			unlink(agent->path);
 	}
-	conf_hosts_free(agent->hosts, agent->host_nr);
-	free(agent->info);
+	attach_destroy(agent->attach);
 	free(agent->system);
 	free(agent);
 }

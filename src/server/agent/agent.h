@@ -1,8 +1,8 @@
 /*
  * The agent: tells local clients where the system is and who they are (docs/architecture.md,
- * processes).
+ * processes), and keeps the lease of their handles.
  *
- * One thread, one poll loop: requests are small and rare (one or two per client process). What it
+ * One poll loop serves the socket: requests are small and rare (a few per client process). What it
  * learns from daos_server is kept for cache_ms, so a job's thousand processes cost one question.
  */
 #ifndef SERVER_AGENT_H
@@ -15,6 +15,7 @@
 #include "client/control/conf.h"
 
 #define AGENT_RUNTIME_DIR_DEFAULT "/var/run/daos_agent"
+#define AGENT_HOLDS_DIR           "/dev/shm"
 
 enum {
 	AGENT_CACHE_MS_DEFAULT = 10000,

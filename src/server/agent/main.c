@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -50,6 +51,18 @@ note_unused(const char *key, void *arg)
 	log_note("key '%s' has no effect: this implementation does not use what it sets", key);
 }
 
+/* The agent keeps a descriptor for each handle that the node holds. */
+static void
+files_limit_raise(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return;
+	limit.rlim_cur = limit.rlim_max;
+	setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 static int
 run_start(struct cli *cli)
 {
@@ -83,6 +96,7 @@ run_start(struct cli *cli)
 		}
 		log_set_fd(fd);
 	}
+	files_limit_raise();
 	sigemptyset(&set);
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);

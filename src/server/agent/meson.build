@@ -1,11 +1,20 @@
-agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'credential.c',
-  include_directories: inc, dependencies: [base_dep, proto_dep, client_control_dep])
+# The part that the simulator runs too.
+agent_lease_dep = declare_dependency(
+  link_with: static_library('agent_lease', 'lease.c',
+    include_directories: inc, dependencies: [client_core_dep, dependency('uuid')]),
+  dependencies: [client_core_dep, dependency('uuid')])
+agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'credential.c', 'holds.c', 'keeper.c',
+  include_directories: inc,
+  dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, dependency('threads')])
 executable('daos_agent', 'main.c',
   include_directories: inc, link_with: agent_lib,
   dependencies: [base_dep, proto_dep, client_control_dep, client_cmdline_dep],
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
   include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep]),
+  suite: 'server')
+test('agent_holds', executable('test_agent_holds', 'test_holds.c',
+  include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep, dependency('uuid')]),
   suite: 'server')
 fuzz_agent_deps = [proto_dep, client_control_dep, dependency('threads')]
 test('fuzz_agent_corpus', executable('fuzz_agent_corpus', 'fuzz_agent.c', c_args: '-DFUZZ_CORPUS_MAIN',

@@ -11,6 +11,7 @@
 
 #include <daos_errno.h>
 
+#include "proto/mgmt_defs.h"
 #include "server/control/server_conf.h"
 
 #define GIB (1ull << 30)
@@ -80,6 +81,7 @@ static const cyaml_schema_field_t server_fields[] = {
     FIELD_STR(control_log_file, struct server_conf),
     CONF_FIELD_BOOL("disable_engine_auto_restart", struct server_conf, disable_engine_auto_restart),
     FIELD_UINT(engine_auto_restart_min_delay, struct server_conf),
+    FIELD_STR(client_lease_timeout, struct server_conf),
     CYAML_FIELD_SEQUENCE("engines", CYAML_FLAG_POINTER, struct server_conf, engines, &engine_value,
 			 1, SERVER_ENGINE_MAX),
     CONF_FIELD_UNUSED(socket_dir, struct server_conf),
@@ -221,6 +223,28 @@ check_engine(const char *path, const struct server_conf *conf, unsigned idx, con
 }
 
 static int
+check_lease(const char *path, struct server_conf *conf, char err[CONF_ERR_LEN])
+{
+	const char *text = conf->client_lease_timeout;
+	unsigned long long seconds;
+	char *end;
+
+	conf->client_lease_s = NODE_LEASE_DEFAULT_S;
+	if (text == NULL)
+		return 0;
+	seconds = strtoull(text, &end, 10);
+	if (end == text || *end != '\0' || seconds > NODE_LEASE_MAX_S ||
+	    (seconds != 0 && seconds < NODE_LEASE_MIN_S))
+		return conf_bad(
+		    err, path,
+		    "client_lease_timeout: '%.32s' is not a number of seconds from %d to "
+		    "%d, or 0 for never",
+		    text, NODE_LEASE_MIN_S, NODE_LEASE_MAX_S);
+	conf->client_lease_s = (uint32_t)seconds;
+	return 0;
+}
+
+static int
 check(const char *path, struct server_conf *conf, bool insecure, char err[CONF_ERR_LEN])
 {
 	char host[256] = "localhost";
@@ -234,6 +258,9 @@ check(const char *path, struct server_conf *conf, bool insecure, char err[CONF_E
 		    err, path,
 		    "name: '%s' is not a system name (1 to %d letters, digits, '.', '_', '-')",
 		    conf->name, CONF_SYSTEM_NAME_MAX);
+	rc = check_lease(path, conf, err);
+	if (rc != 0)
+		return rc;
 	rc = conf_port_check(path, conf->port, err);
 	if (rc != 0)
 		return rc;

@@ -157,6 +157,7 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
 		arg_add(a, "--bootstrap");
 	if (sup->c.insecure)
 		arg_add(a, "--insecure");
+	arg_add(a, "--client-lease=%u", sc->client_lease_s);
 	if (e->first_core != NULL)
 		arg_add(a, "--first-core=%d", *e->first_core);
 	if (e->log_file != NULL)

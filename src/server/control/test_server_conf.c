@@ -100,6 +100,11 @@ test_values(void **state)
 		const char *from, *to, *want;
 	} cases[] = {
 	    {"10001", "99999", "line 3: key 'port': 99999 is not a port"},
+	    {"port: 10001", "client_lease_timeout: 1",
+	     "line 3: key 'client_lease_timeout': '1' is not a number of seconds"},
+	    {"port: 10001", "client_lease_timeout: 604801", "line 3: key 'client_lease_timeout'"},
+	    {"port: 10001", "client_lease_timeout: 5m", "client_lease_timeout"},
+	    {"port: 10001", "client_lease_timeout: -1", "client_lease_timeout"},
 	    {"targets: 1", "targets: 0", "line 5: key 'engines[0].targets': 0 is not within"},
 	    {"/mnt/0", "mnt/0", "line 8: key 'engines[0].storage[0].scm_mount': 'mnt/0' is not"},
 	    {"true", "false", "line 1: key 'transport_config': certificates"},
@@ -112,6 +117,7 @@ test_values(void **state)
 	size_t i;
 
 	assert_int_equal(load(good, &conf, err), 0);
+	assert_int_equal(conf->client_lease_s, 300);
 	server_conf_free(conf);
 	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		const char *at = strstr(good, cases[i].from);

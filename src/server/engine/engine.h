@@ -13,7 +13,7 @@
  *	--rank N (wanted; absent = any)
  *	--scm DIR --scm-bytes N --nvme DIR (absent = no second tier) --nvme-bytes N --nvme-discard
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap --insecure
- *	--first-core N --log-file FILE --log-mask MASK --status-fd FD
+ *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
  *
  * On the status descriptor it writes lines: "uri URI" (tag 0) and "incarnation NUMBER" (which the
  * management service tells this process by), once, when it listens, "state STATE RANK" (numbers:
@@ -50,6 +50,7 @@ struct engine_conf {
 	uint32_t ms_uri_nr;
 	bool bootstrap; /* may form a new system */
 	bool insecure;
+	uint32_t node_lease_s; /* as in struct mgmt_conf */
 	/* Capacity of the tiers this rank offers; 0 = what the file systems have. */
 	uint64_t scm_bytes;
 	uint64_t nvme_bytes;

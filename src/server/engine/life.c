@@ -282,6 +282,7 @@ mgmt_conf_of(struct engine *e)
 	    .provider = net_provider(e->conf.net),
 	    .bootstrap = e->conf.bootstrap,
 	    .insecure = e->conf.insecure,
+	    .node_lease_s = e->conf.node_lease_s,
 	    .hints = &e->hints,
 	};
 

@@ -117,6 +117,7 @@ enum option_id {
 	OPT_MS,
 	OPT_BOOTSTRAP,
 	OPT_INSECURE,
+	OPT_CLIENT_LEASE,
 	OPT_FIRST_CORE,
 	OPT_LOG_FILE,
 	OPT_LOG_MASK,
@@ -141,6 +142,7 @@ static const struct option long_options[] = {
     {"ms", required_argument, NULL, OPT_MS},
     {"bootstrap", no_argument, NULL, OPT_BOOTSTRAP},
     {"insecure", no_argument, NULL, OPT_INSECURE},
+    {"client-lease", required_argument, NULL, OPT_CLIENT_LEASE},
     {"first-core", required_argument, NULL, OPT_FIRST_CORE},
     {"log-file", required_argument, NULL, OPT_LOG_FILE},
     {"log-mask", required_argument, NULL, OPT_LOG_MASK},
@@ -170,6 +172,7 @@ usage(FILE *f)
 		   "  --ms URI               a replica of the management service (repeatable)\n"
 		   "  --bootstrap            may form a new system\n"
 		   "  --insecure             no certificates\n"
+		   "  --client-lease SECONDS until a silent client node loses its handles\n"
 		   "  --first-core N         pin targets from this core on\n"
 		   "  --log-file FILE        --log-mask MASK\n"
 		   "  --status-fd FD         where to report\n");
@@ -214,6 +217,10 @@ option_number(int id, const char *text, struct options *o)
 		break;
 	case OPT_NVME_BYTES:
 		ok = number(text, UINT64_MAX, &o->conf.nvme_bytes);
+		break;
+	case OPT_CLIENT_LEASE:
+		ok = number(text, NODE_LEASE_MAX_S, &v);
+		o->conf.node_lease_s = (uint32_t)v;
 		break;
 	case OPT_FIRST_CORE:
 		ok = number(text, 65535, &v);

@@ -86,6 +86,9 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_CONT_ATTR_SET] = apply_cont_attr_set,
     [MS_CMD_CONT_ATTR_DEL] = apply_cont_attr_del,
     [MS_CMD_CONT_ALLOC_OIDS] = apply_cont_alloc_oids,
+    [MS_CMD_NODE_HOLD] = apply_node_hold,
+    [MS_CMD_NODE_EXPIRE] = apply_node_expire,
+    [MS_CMD_ORPHANS_CLOSE] = apply_orphans_close,
     [MS_CMD_CONT_SNAP_CREATE] = apply_cont_snap_create,
     [MS_CMD_CONT_SNAP_DESTROY] = apply_cont_snap_destroy,
 };

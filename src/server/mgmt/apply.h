@@ -118,6 +118,17 @@ int apply_pool_connect(struct ap *a);
 int apply_pool_disconnect(struct ap *a);
 int apply_pool_evict(struct ap *a);
 int apply_pool_prop_set(struct ap *a);
+/* Close a handle against its owner's will; a pool handle with the container handles it opened. */
+void ap_handle_evict(struct state *st, struct st_handle *h);
+
+/* --- apply_node.c --- */
+
+/* A new handle is held by the node that the command names, if it names one. */
+void ap_handle_lease(struct ap *a, struct st_handle *h);
+int apply_node_hold(struct ap *a);
+int apply_node_expire(struct ap *a);
+/* Those whose orphan_seq is at most number. */
+int apply_orphans_close(struct ap *a);
 
 /* --- apply_cont.c --- */
 

@@ -244,6 +244,7 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	h->opened_ms = a->cmd->now_ms;
 	ap_handle_take_cred(h, req->cred);
 	state_handle_link(a->st, h);
+	ap_handle_lease(a, h);
 	return 0;
 }
 
@@ -282,8 +283,8 @@ apply_pool_disconnect(struct ap *a)
 	return 0;
 }
 
-static void
-handle_evict(struct state *st, struct st_handle *h)
+void
+ap_handle_evict(struct state *st, struct st_handle *h)
 {
 	while (!list_empty(&h->children)) {
 		struct st_handle *child = list_first(&h->children, struct st_handle, child_link);
@@ -327,7 +328,7 @@ apply_pool_evict(struct ap *a)
 		struct st_handle *h = list_entry(pos, struct st_handle, link);
 
 		if (evict_matches(h, req)) {
-			handle_evict(a->st, h);
+			ap_handle_evict(a->st, h);
 			nr++;
 		}
 	}

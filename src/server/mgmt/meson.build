@@ -11,6 +11,7 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
 
 mgmt_lib = static_library('mgmt',
   'access.c', 'acl_change.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
+  'apply_node.c', 'lease.c', 'state_node.c', 'svc_node.c',
   'fanout.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
   'snapshot.c', 'state.c', 'state_snap.c', 'svc_cont.c', 'svc_pool.c', 'svc_prop.c', 'svc_snap.c',
   'svc_sys.c', 'watch.c',
@@ -27,5 +28,5 @@ mgmt_dep = declare_dependency(
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'test_state.c', 'test_state_pools.c', 'test_state_ranks.c',
-  'test_state_log.c', 'test_state_access.c',
+  'test_state_log.c', 'test_state_access.c', 'test_state_nodes.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')

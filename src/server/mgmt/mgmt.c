@@ -38,6 +38,9 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
     {OPC_MS_TARGET_ANEW, &mgmt__target_anew_req__descriptor, svc_target_anew, MS_CHANGE},
 
+    {OPC_MS_NODE_RENEW, &mgmt__node_renew_req__descriptor, svc_node_renew, MS_READ | MS_LAZY},
+    {OPC_MS_NODE_HOLD, &mgmt__node_hold_req__descriptor, svc_node_hold, MS_READ},
+
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
     {OPC_MS_POOL_LIST, &mgmt__pool_list_req__descriptor, svc_pool_list, MS_READ},
@@ -117,6 +120,7 @@ ms_kick(struct mgmt *mgmt)
 	mgmt->kicked = true;
 	co_waitq_wake_all(&mgmt->lead_wq);
 	co_waitq_wake_all(&mgmt->watch_wq);
+	co_waitq_wake_all(&mgmt->lease_wq);
 }
 
 /* --- commands -------------------------------------------------------------------------------- */
@@ -524,6 +528,7 @@ mgmt_free(struct mgmt *mgmt)
 	state_destroy(mgmt->st);
 	free(mgmt->bound);
 	free(mgmt->beats);
+	ms_leases_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);
 	free(mgmt);
@@ -542,6 +547,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_waitq_init(&mgmt->idle_wq);
 	co_waitq_init(&mgmt->lead_wq);
 	co_waitq_init(&mgmt->watch_wq);
+	co_waitq_init(&mgmt->lease_wq);
 	co_mutex_init(&mgmt->members_lock);
 	list_init(&mgmt->ops);
 	list_init(&mgmt->long_calls);
@@ -599,6 +605,8 @@ mgmt_run(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	rc = ms_spawn(mgmt, lead, mgmt);
 	if (rc == 0)
 		rc = ms_spawn(mgmt, ms_watch, mgmt);
+	if (rc == 0)
+		rc = ms_spawn(mgmt, ms_leases_watch, mgmt);
 	for (i = 0; rc == 0 && i < ms_row_nr; i++)
 		rc = rpc_register(conf->ep, ms_rows[i].opc, on_request, &mgmt->bound[i]);
 	if (rc != 0) {

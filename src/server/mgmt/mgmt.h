@@ -32,6 +32,7 @@ struct mgmt_conf {
 				    new system only) */
 	bool insecure;           /* accept unsigned credentials */
 	uint32_t replica_max;    /* 0 = by itself: 1 up to two ranks, 3, then 5 */
+	uint32_t node_lease_s;   /* a client node may be silent for so long; 0 = for ever */
 	/* used after mgmt_stop(); must live as long as ep; may be NULL */
 	const struct mgmt_hints *hints;
 	/* Raft's timers; 0 = default. */

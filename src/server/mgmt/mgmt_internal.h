@@ -142,6 +142,8 @@ struct mgmt {
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
 	uint64_t snap_let_in_ns; /* until then it is their turn */
 	struct co_mutex members_lock;
+	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
+	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
 };
 
 /* --- mgmt.c ---------------------------------------------------------------------------------- */
@@ -211,6 +213,17 @@ void ms_map_spread(struct mgmt *mgmt, const uuid_t pool);
 /* The same for all pools that a rank has targets in. */
 void ms_maps_spread(struct mgmt *mgmt, uint32_t rank);
 
+/* --- lease.c --------------------------------------------------------------------------------- */
+/* Leader's background: leases of client nodes expire, orphaned handles are closed. */
+void co_fn ms_leases_watch(void *arg);
+/* Word came from the agent of a node. machine: its name, or NULL. */
+void ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine);
+/* How often agents are to renew. */
+uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
+/* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */
+int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *node);
+void ms_leases_forget(struct mgmt *mgmt);
+
 /* --- members.c ------------------------------------------------------------------------------- */
 void co_fn ms_members_look_after(struct mgmt *mgmt);
 
@@ -238,6 +251,8 @@ int svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only
 int co_fn svc_caught_up(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_target_anew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_rank_died(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_node_renew(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_node_hold(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_join(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_heartbeat(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_query(struct mgmt *mgmt, struct ms_req *req);

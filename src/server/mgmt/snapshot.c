@@ -61,6 +61,7 @@ put_system(struct codec_wr *wr, const struct state *st)
 	m.raft_id_next = st->raft_id_next;
 	m.boot_raft_id = st->boot_raft_id;
 	m.now_ms = st->now_ms;
+	m.orphan_seq = st->orphan_seq;
 	set_blob(&m.attrs, &st->attrs);
 	put(wr, SNAP_SYSTEM, &m.base);
 }
@@ -200,7 +201,20 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 	}
 	m.n_groups = h->group_nr;
 	m.groups = h->groups;
+	m.orphan_seq = h->orphan_seq;
+	m.nodes.len = h->nodes.nr * sizeof(uuid_t);
+	m.nodes.data = mem_alloc(m.nodes.len + 1);
+	if (m.nodes.data == NULL) {
+		wr->err = -DER_NOMEM;
+		return;
+	}
+	for (uint32_t i = 0; i < h->nodes.nr; i++) {
+		const struct st_node *node = h->nodes.v[i];
+
+		uuid_copy(m.nodes.data + i * sizeof(uuid_t), node->uuid);
+	}
 	put(wr, SNAP_HANDLE, &m.base);
+	free(m.nodes.data);
 }
 
 static void
@@ -317,6 +331,7 @@ get_system(struct state *st, const Ms__SnapSystem *m)
 	st->raft_id_next = m->raft_id_next;
 	st->boot_raft_id = m->boot_raft_id;
 	st->now_ms = m->now_ms;
+	st->orphan_seq = m->orphan_seq;
 	if (get_uuid(&m->uuid, st->uuid)) {
 		if (m->cap_key.len != CAP_KEY_BYTES)
 			return -DER_PROTO;
@@ -458,12 +473,28 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 }
 
 static int
+get_handle_nodes(struct state *st, struct st_handle *h, const Ms__SnapHandle *m)
+{
+	int rc = 0;
+
+	if (m->nodes.len % sizeof(uuid_t) != 0)
+		return -DER_PROTO;
+	h->orphan_seq = m->orphan_seq;
+	if (h->orphan_seq != 0)
+		list_push_back(&st->orphans, &h->orphan_link);
+	for (size_t off = 0; rc == 0 && off < m->nodes.len; off += sizeof(uuid_t))
+		rc = state_handle_hold(st, h, m->nodes.data + off);
+	return rc;
+}
+
+static int
 get_handle(struct state *st, const Ms__SnapHandle *m)
 {
 	struct st_handle *h;
 	uuid_t uuid;
 	uuid_t up;
 	size_t i;
+	int rc;
 
 	if (!get_uuid(&m->uuid, uuid) || state_handle(st, uuid) != NULL)
 		return -DER_PROTO;
@@ -480,8 +511,9 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 	h->rights = m->rights;
 	h->opened_ms = m->opened_ms;
 	state_handle_link(st, h);
-	if (h->cont != NULL || m->user[0] == '\0')
-		return 0;
+	rc = get_handle_nodes(st, h, m);
+	if (rc != 0 || h->cont != NULL || m->user[0] == '\0')
+		return rc;
 	h->user = mem_strdup(m->user);
 	h->group = mem_strdup(m->group);
 	h->machine = mem_strdup(m->machine);

@@ -173,6 +173,7 @@ state_handle_new(const uuid_t uuid)
 	list_init(&h->link);
 	list_init(&h->children);
 	list_init(&h->child_link);
+	list_init(&h->orphan_link);
 	return h;
 }
 
@@ -203,6 +204,7 @@ state_handle_free(struct state *st, struct st_handle *h)
 		list_del(&child->child_link);
 		child->up = NULL;
 	}
+	state_handle_unlease(st, h);
 	if (!list_empty(&h->link)) {
 		htable_remove(&st->handles, &h->node);
 		list_del(&h->link);
@@ -604,6 +606,7 @@ state_create(struct state **ret_st)
 	htable_init(&st->pool_labels);
 	htable_init(&st->handles);
 	htable_init(&st->sessions);
+	list_init(&st->orphans);
 	list_init(&st->tombs);
 	list_init(&st->session_lru);
 	*ret_st = st;
@@ -627,6 +630,7 @@ state_destroy(struct state *st)
 		state_rank_free(st->ranks[i]);
 	free(st->ranks);
 	free(st->pools.v);
+	free(st->nodes.v);
 	free(st->name);
 	free(st->boot_uri);
 	blob_fini(&st->attrs);

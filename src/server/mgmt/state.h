@@ -53,6 +53,11 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_CONT_ATTR_SET = 47,
 		   MS_CMD_CONT_ATTR_DEL = 48,
 		   MS_CMD_CONT_ALLOC_OIDS = 49,
+
+		   MS_CMD_NODE_HOLD = 60,
+		   MS_CMD_NODE_EXPIRE = 61,
+		   MS_CMD_ORPHANS_CLOSE = 62,
+
 		   MS_CMD_CONT_SNAP_CREATE = 140,
 		   MS_CMD_CONT_SNAP_DESTROY = 141,
 };
@@ -157,8 +162,8 @@ struct st_cont {
 	uint32_t handle_nr;
 };
 
-struct st_handle { /* of a pool, or of a container (cont != NULL) */
-	uuid_t uuid;
+struct st_handle {   /* of a pool, or of a container (cont != NULL) */
+	uuid_t uuid; /* first: uvec */
 	struct hnode node;
 	struct st_pool *pool;
 	struct st_cont *cont;
@@ -175,6 +180,16 @@ struct st_handle { /* of a pool, or of a container (cont != NULL) */
 	char **groups;
 	uint32_t group_nr;
 	char *machine;
+	/* Either nodes hold it, or it is an orphan, or it was opened without a lease. */
+	struct uvec nodes;   /* st_node */
+	uint64_t orphan_seq; /* state.orphan_seq when the last node released it; 0 = no orphan */
+	struct list orphan_link; /* state.orphans */
+};
+
+/* A client node. The record exists while the node holds at least one handle. */
+struct st_node {
+	uuid_t uuid;         /* first: uvec */
+	struct uvec handles; /* st_handle */
 };
 
 struct st_tomb {          /* a destroyed container */
@@ -222,6 +237,9 @@ struct state {
 	struct uvec pools;
 	struct htable pool_labels;
 	struct htable handles; /* by uuid: st_handle.node */
+	struct uvec nodes;     /* st_node */
+	struct list orphans;   /* st_handle.orphan_link, in no order */
+	uint64_t orphan_seq;   /* how often a handle became an orphan */
 	struct list tombs;
 	uint32_t tomb_nr;
 	struct htable sessions;
@@ -276,6 +294,17 @@ int state_target_may_anew(const struct state *st, const struct st_pool *pool, ui
 /* Those of its targets that went last have all that they lacked in the pool. -DER_STALE: that was
  * another time. */
 int state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
+
+/* --- client nodes and the handles they hold (state_node.c) ----------------------------------- */
+struct st_node *state_node(const struct state *st, const uuid_t uuid);
+bool state_handle_leased(const struct st_handle *h);
+bool state_handle_held_by(const struct st_handle *h, const uuid_t node);
+/* The node holds the handle, which is no orphan any more. -DER_NOMEM. */
+int state_handle_hold(struct state *st, struct st_handle *h, const uuid_t node);
+/* If this was the last node that held it, the handle becomes an orphan. May free the node. */
+void state_handle_release(struct state *st, struct st_handle *h, struct st_node *node);
+/* For state_handle_free(): no node holds it, and it is no orphan. */
+void state_handle_unlease(struct state *st, struct st_handle *h);
 
 /* --- inside of state*.c and apply*.c --------------------------------------------------------- */
 uint32_t uvec_pos(const struct uvec *v, const uuid_t uuid, bool *ret_found);

@@ -386,7 +386,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.number = rights;
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
-	rc = ms_commit(mgmt, &cmd, NULL);
+	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
 	return rc != 0 ? rc : open_reply(mgmt, req, &msg->handle);
 }
 

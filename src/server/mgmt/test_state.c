@@ -344,5 +344,6 @@ main(void)
 	failed += pools_tests();
 	failed += log_tests();
 	failed += access_tests();
+	failed += nodes_tests();
 	return failed;
 }

@@ -83,5 +83,6 @@ int ranks_tests(void);
 int pools_tests(void);
 int log_tests(void);
 int access_tests(void);
+int nodes_tests(void);
 
 #endif

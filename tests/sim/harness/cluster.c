@@ -83,6 +83,7 @@ sc_start(struct sc *sc, uint32_t node)
 	    .ms_uris = uris,
 	    .bootstrap = node == 0,
 	    .insecure = true,
+	    .node_lease_s = sc->conf.node_lease_s,
 	    .scm_bytes = 256ull << 20,
 	    .nvme_bytes = 1ull << 30,
 	    .first_core = -1,

@@ -60,7 +60,8 @@ struct sc_conf {
 	uint32_t engine_nr;
 	uint32_t target_nr;
 	uint32_t client_nr;
-	int64_t skew_ns; /* clocks of the nodes differ by up to this */
+	int64_t skew_ns;       /* clocks of the nodes differ by up to this */
+	uint32_t node_lease_s; /* of client nodes; 0 = they never expire */
 };
 
 struct sc {

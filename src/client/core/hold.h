@@ -1,0 +1,51 @@
+/*
+ * A hold: this process has a pool or container handle, and its node knows. The service keeps the
+ * handle open while some node holds it (server/agent/README.md).
+ *
+ * A hold is a mapping of one byte and needs no descriptor. A child inherits it by fork(), and it
+ * ends with exec or with the process.
+ */
+#ifndef CLIENT_HOLD_H
+#define CLIENT_HOLD_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+#include <protobuf-c/protobuf-c.h>
+#include <uuid/uuid.h>
+
+struct hold {
+	uuid_t node;
+	/* Changes when the agent finds that the handle is not open. NULL: the hold is empty. */
+	const _Atomic uint8_t *doubts;
+};
+
+/* The agent, or its twin in the simulator. take() leaves the hold empty if it fails. */
+struct hold_ops {
+	void (*take)(void *arg, const uuid_t handle, struct hold *hold);
+	void (*drop)(void *arg, struct hold *hold);
+};
+
+static inline uint8_t
+hold_doubts(const struct hold *hold)
+{
+	return hold->doubts != NULL ? atomic_load_explicit(hold->doubts, memory_order_relaxed) : 0;
+}
+
+/* For the request that opens the handle. */
+static inline ProtobufCBinaryData
+hold_node(struct hold *hold)
+{
+	return (ProtobufCBinaryData){.len = hold->doubts != NULL ? sizeof(uuid_t) : 0,
+				     .data = hold->node};
+}
+
+static inline struct hold
+hold_steal(struct hold *from)
+{
+	struct hold hold = *from;
+
+	*from = (struct hold){0};
+	return hold;
+}
+
+#endif

@@ -1,0 +1,52 @@
+/* Between the files of the agent. */
+#ifndef SERVER_AGENT_INTERNAL_H
+#define SERVER_AGENT_INTERNAL_H
+
+#include <time.h>
+#include <uuid/uuid.h>
+
+#include "client/control/http.h"
+#include "server/agent/agent.h"
+
+static inline uint64_t
+agent_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
+}
+
+/* --- attach.c: where the ranks are; for any thread --- */
+
+struct attach;
+/* system must outlive it. */
+int attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach);
+void attach_destroy(struct attach *attach);
+/* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. */
+int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
+
+/* --- holds.c: which handles the processes of this node have; for any thread --- */
+
+struct holds;
+/* Takes over what the last agent with the same key left in parent. 0 or -errno. */
+int holds_open(const char *parent, const char *key, struct holds **ret_holds);
+/* The directory stays if a process still has a handle. */
+void holds_close(struct holds *holds);
+const char *holds_dir(const struct holds *holds);
+const uint8_t *holds_node(const struct holds *holds); /* the uuid of this node */
+/* A descriptor for a client, or -errno. The node holds the handle while that file is open. */
+int holds_take(struct holds *holds, const uuid_t handle);
+/* Forget the handles that no process has. Has the set changed since holds_list()? */
+bool holds_changed(struct holds *holds);
+/* As list() and doubt() of struct lease_ops. */
+int holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr);
+void holds_doubt(struct holds *holds, const uuid_t handle);
+
+/* --- keeper.c: the thread that runs the lease --- */
+
+struct keeper;
+int keeper_start(struct attach *attach, struct holds *holds, struct keeper **ret_keeper);
+void keeper_stop(struct keeper *keeper);
+
+#endif

@@ -1,0 +1,150 @@
+/* What daos_server says about the system, and a cache of it. Nobody asks under the lock. */
+#define LOG_FACILITY "agent"
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/mgmt.pb-c.h"
+#include "server/agent/agent_internal.h"
+
+struct attach {
+	const char *system;
+	char **hosts;
+	uint32_t host_nr;
+	uint16_t port;
+	uint64_t cache_ms;
+
+	pthread_mutex_t lock; /* all below */
+	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
+	size_t info_len;
+	uint64_t asked_at_ms;
+};
+
+static int
+info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
+{
+	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
+	int rc = 0;
+
+	if (rep == NULL) {
+		snprintf(err, HTTP_ERR_LEN, "the attach info cannot be decoded");
+		return -DER_PROTO;
+	}
+	if (strcmp(rep->system, attach->system) != 0) {
+		snprintf(err, HTTP_ERR_LEN, "it serves system '%.32s', not '%s'", rep->system,
+			 attach->system);
+		rc = -DER_MISMATCH;
+	}
+	mgmt__attach_info_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+/* Ask the access points in turn. After a failure err says why the last one did not do. */
+static int
+info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
+{
+	int rc = -DER_NONEXIST;
+
+	snprintf(err, HTTP_ERR_LEN, "no access point is configured");
+	for (uint32_t i = 0; i < attach->host_nr; i++) {
+		uint8_t *buf = NULL;
+		size_t len = 0;
+
+		rc = http_get_raw(attach->hosts[i], attach->port, "attach-info", AGENT_FETCH_MS,
+				  &buf, &len, err);
+		if (rc == 0)
+			rc = info_check(attach, buf, len, err);
+		if (rc == 0) {
+			*ret_buf = buf;
+			*ret_len = len;
+			return 0;
+		}
+		free(buf);
+		log_every(5000, LOG_LVL_WARN, "access point %s: %s", attach->hosts[i], err);
+	}
+	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
+	return rc == -DER_NO_SERVICE ? rc : -DER_UNREACH;
+}
+
+static int
+refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
+{
+	uint8_t *buf = NULL;
+	size_t len = 0;
+	int rc;
+
+	pthread_mutex_unlock(&attach->lock);
+	rc = info_fetch(attach, &buf, &len, err);
+	pthread_mutex_lock(&attach->lock);
+	/* Also without an answer: else each process of a job would wait for the next attempt. */
+	attach->asked_at_ms = agent_now_ms();
+	if (rc != 0) /* an old answer is better than none: ranks keep their addresses */
+		return attach->info != NULL && attach->cache_ms != 0 ? 0 : rc;
+	free(attach->info);
+	attach->info = buf;
+	attach->info_len = len;
+	return 0;
+}
+
+int
+attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
+{
+	int rc = 0;
+
+	pthread_mutex_lock(&attach->lock);
+	if (attach->info == NULL || agent_now_ms() - attach->asked_at_ms >= attach->cache_ms)
+		rc = refresh_locked(attach, err);
+	if (rc == 0) {
+		*ret_buf = mem_dup(attach->info, attach->info_len);
+		*ret_len = *ret_buf != NULL ? attach->info_len : 0;
+		rc = *ret_buf != NULL ? 0 : -DER_NOMEM;
+	}
+	pthread_mutex_unlock(&attach->lock);
+	return rc;
+}
+
+int
+attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach)
+{
+	struct attach *attach = mem_new(struct attach);
+
+	if (attach == NULL)
+		return -DER_NOMEM;
+	pthread_mutex_init(&attach->lock, NULL);
+	attach->system = system;
+	attach->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;
+	attach->cache_ms = AGENT_CACHE_MS_DEFAULT;
+	if (conf->cache_expiration != NULL && *conf->cache_expiration != 0)
+		attach->cache_ms = *conf->cache_expiration * 60000ull;
+	if (conf->disable_caching == CONF_TRUE)
+		attach->cache_ms = 0;
+	attach->hosts = mem_calloc(conf->access_points_count + 1, sizeof(*attach->hosts));
+	while (attach->hosts != NULL && attach->host_nr < conf->access_points_count) {
+		attach->hosts[attach->host_nr] = mem_strdup(conf->access_points[attach->host_nr]);
+		if (attach->hosts[attach->host_nr] == NULL)
+			break;
+		attach->host_nr++;
+	}
+	if (attach->hosts == NULL || attach->host_nr < conf->access_points_count) {
+		attach_destroy(attach);
+		return -DER_NOMEM;
+	}
+	*ret_attach = attach;
+	return 0;
+}
+
+void
+attach_destroy(struct attach *attach)
+{
+	if (attach == NULL)
+		return;
+	conf_hosts_free(attach->hosts, attach->host_nr);
+	pthread_mutex_destroy(&attach->lock);
+	free(attach->info);
+	free(attach);
+}

@@ -1,0 +1,362 @@
+/*
+ * Which handles the processes of this node have. The kernel keeps that account.
+ *
+ * Each handle has a file of one byte, named by its uuid. For each client the agent opens the file
+ * anew, takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor.
+ * The client maps the file and closes the descriptor. The lock lasts until the last mapping is
+ * gone, so fork() passes it on, and exec and death end it. A handle is held while its file is
+ * locked. No process id is involved, and the next agent finds the same locks.
+ *
+ * The files are in /dev/shm and not in the runtime directory, which service managers empty at a
+ * restart, and which may be on overlayfs, where a mapping does not keep a lock. The agent keeps
+ * each file open, so a cleaner that deletes them does no harm until the agent restarts.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/mem.h"
+#include "server/agent/agent_internal.h"
+
+#define NODE_LINK "node" /* a symbolic link whose text is the uuid of the node */
+
+enum {
+	HELD_MAX = 65536,
+	/* Agents in different mount namespaces may have the same key; each takes its own number. */
+	DIR_NR_MAX = 16,
+	FDS_SPARE = AGENT_CLIENT_MAX + 256, /* for connections */
+};
+
+struct held {
+	uuid_t handle;
+	int fd; /* the agent's own, without a lock */
+};
+
+struct holds {
+	char path[PATH_MAX];
+	int dir_fd; /* locked by flock() */
+	uuid_t node;
+	uint32_t held_max;
+
+	pthread_mutex_t lock; /* all below */
+	struct held *held;    /* by handle */
+	uint32_t held_nr;
+	uint32_t held_cap;
+	bool changed; /* since holds_list() */
+};
+
+static uint32_t
+held_pos_locked(const struct holds *holds, const uuid_t handle, bool *ret_found)
+{
+	uint32_t lo = 0, hi = holds->held_nr;
+
+	while (lo < hi) {
+		uint32_t mid = lo + (hi - lo) / 2;
+
+		if (memcmp(holds->held[mid].handle, handle, sizeof(uuid_t)) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	*ret_found =
+	    lo < holds->held_nr && memcmp(holds->held[lo].handle, handle, sizeof(uuid_t)) == 0;
+	return lo;
+}
+
+/* The agent's descriptor of the handle's file, which is made if need be; or -errno. */
+static int
+held_get_locked(struct holds *holds, const uuid_t handle)
+{
+	char name[UUID_STR_LEN];
+	bool found;
+	uint32_t pos = held_pos_locked(holds, handle, &found);
+	int fd, err;
+
+	if (found)
+		return holds->held[pos].fd;
+	if (holds->held_nr >= holds->held_max)
+		return -EMFILE;
+	if (mem_grow(&holds->held, NULL, &holds->held_cap, holds->held_nr + 1,
+		     sizeof(*holds->held)) != 0)
+		return -ENOMEM;
+	uuid_unparse_lower(handle, name);
+	fd = openat(holds->dir_fd, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return -errno;
+	/* A client that read a hole in a full file system would get SIGBUS. */
+	err = posix_fallocate(fd, 0, 1);
+	if (err != 0) {
+		unlinkat(holds->dir_fd, name, 0);
+		close(fd);
+		return -err;
+	}
+	memmove(holds->held + pos + 1, holds->held + pos,
+		(holds->held_nr - pos) * sizeof(*holds->held));
+	uuid_copy(holds->held[pos].handle, handle);
+	holds->held[pos].fd = fd;
+	holds->held_nr++;
+	holds->changed = true;
+	return fd;
+}
+
+/* Another open file description of the same file, with a lock of its own; or -errno. */
+static int
+reopen_and_lock(int own_fd)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	char path[32];
+	int fd, err;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", own_fd);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (fcntl(fd, F_OFD_SETLK, &lock) == 0)
+		return fd;
+	err = errno;
+	close(fd);
+	return -err;
+}
+
+int
+holds_take(struct holds *holds, const uuid_t handle)
+{
+	int fd;
+
+	pthread_mutex_lock(&holds->lock);
+	fd = held_get_locked(holds, handle);
+	if (fd >= 0)
+		fd = reopen_and_lock(fd);
+	pthread_mutex_unlock(&holds->lock);
+	return fd;
+}
+
+static void
+sweep_locked(struct holds *holds)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < holds->held_nr; i++) {
+		struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+		const struct held *h = &holds->held[i];
+		char name[UUID_STR_LEN];
+
+		if (fcntl(h->fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK) {
+			holds->held[kept++] = *h;
+			continue;
+		}
+		uuid_unparse_lower(h->handle, name);
+		unlinkat(holds->dir_fd, name, 0);
+		close(h->fd);
+		holds->changed = true;
+	}
+	holds->held_nr = kept;
+}
+
+bool
+holds_changed(struct holds *holds)
+{
+	bool changed;
+
+	pthread_mutex_lock(&holds->lock);
+	sweep_locked(holds);
+	changed = holds->changed;
+	pthread_mutex_unlock(&holds->lock);
+	return changed;
+}
+
+int
+holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr)
+{
+	uuid_t *handles;
+
+	pthread_mutex_lock(&holds->lock);
+	sweep_locked(holds);
+	handles = mem_calloc(holds->held_nr + 1, sizeof(*handles));
+	if (handles != NULL) {
+		for (uint32_t i = 0; i < holds->held_nr; i++)
+			uuid_copy(handles[i], holds->held[i].handle);
+		*ret_handles = handles;
+		*ret_nr = holds->held_nr;
+		holds->changed = false;
+	}
+	pthread_mutex_unlock(&holds->lock);
+	return handles != NULL ? 0 : -DER_NOMEM;
+}
+
+/* Counts from 1 to 255 and again, so that it never looks like a handle that was not doubted. */
+static bool
+doubts_raise(int fd)
+{
+	uint8_t doubts;
+
+	if (pread(fd, &doubts, 1, 0) != 1)
+		return false;
+	doubts = (uint8_t)(doubts % UINT8_MAX + 1);
+	return pwrite(fd, &doubts, 1, 0) == 1;
+}
+
+void
+holds_doubt(struct holds *holds, const uuid_t handle)
+{
+	uint32_t pos;
+	bool found;
+
+	pthread_mutex_lock(&holds->lock);
+	pos = held_pos_locked(holds, handle, &found);
+	if (found) /* after a failure the next renewal tries again */
+		doubts_raise(holds->held[pos].fd);
+	pthread_mutex_unlock(&holds->lock);
+}
+
+const char *
+holds_dir(const struct holds *holds)
+{
+	return holds->path;
+}
+
+const uint8_t *
+holds_node(const struct holds *holds)
+{
+	return holds->node;
+}
+
+/* --- the directory --- */
+
+/* Everybody may write to the parent, so what is there counts only if it is this user's alone. */
+static int
+dir_claim(const char *path)
+{
+	struct stat st;
+	int fd;
+
+	if (mkdir(path, 0700) != 0 && errno != EEXIST)
+		return -errno;
+	fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (fstat(fd, &st) == 0 && st.st_uid == geteuid() && (st.st_mode & 077) == 0 &&
+	    flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return fd;
+	close(fd);
+	return -EEXIST;
+}
+
+static int
+dir_open(struct holds *holds, const char *parent, const char *key)
+{
+	char name[UUID_STR_LEN];
+	uuid_t hash;
+
+	uuid_generate_sha1(hash, *uuid_get_template("url"), key, strlen(key));
+	uuid_unparse_lower(hash, name);
+	for (uint32_t i = 0; i < DIR_NR_MAX && holds->dir_fd < 0; i++) {
+		snprintf(holds->path, sizeof(holds->path), "%s/daos_agent.%u.%.13s.%u", parent,
+			 geteuid(), name, i);
+		holds->dir_fd = dir_claim(holds->path);
+	}
+	return holds->dir_fd < 0 ? holds->dir_fd : 0;
+}
+
+static int
+node_load(struct holds *holds)
+{
+	char text[UUID_STR_LEN] = "";
+
+	if (readlinkat(holds->dir_fd, NODE_LINK, text, sizeof(text) - 1) > 0 &&
+	    uuid_parse(text, holds->node) == 0)
+		return 0;
+	uuid_generate_random(holds->node);
+	uuid_unparse_lower(holds->node, text);
+	unlinkat(holds->dir_fd, NODE_LINK, 0);
+	return symlinkat(text, holds->dir_fd, NODE_LINK) == 0 ? 0 : -errno;
+}
+
+static int
+held_load(struct holds *holds)
+{
+	DIR *dir = opendir(holds->path);
+	const struct dirent *e;
+	uuid_t handle;
+	int rc = 0;
+
+	if (dir == NULL)
+		return -errno;
+	while (rc >= 0 && (e = readdir(dir)) != NULL)
+		if (uuid_parse(e->d_name, handle) == 0)
+			rc = held_get_locked(holds, handle);
+	closedir(dir);
+	return rc < 0 ? rc : 0;
+}
+
+static uint32_t
+held_max(void)
+{
+	struct rlimit limit;
+	rlim_t max;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return HELD_MAX;
+	max = limit.rlim_cur / 2 > FDS_SPARE ? limit.rlim_cur - FDS_SPARE : limit.rlim_cur / 2;
+	return max < HELD_MAX ? (uint32_t)max : HELD_MAX;
+}
+
+static void
+holds_free(struct holds *holds)
+{
+	for (uint32_t i = 0; i < holds->held_nr; i++)
+		close(holds->held[i].fd);
+	close_fdp(&holds->dir_fd);
+	pthread_mutex_destroy(&holds->lock);
+	free(holds->held);
+	free(holds);
+}
+
+int
+holds_open(const char *parent, const char *key, struct holds **ret_holds)
+{
+	struct holds *holds = mem_new(struct holds);
+	int rc;
+
+	if (holds == NULL)
+		return -ENOMEM;
+	pthread_mutex_init(&holds->lock, NULL);
+	holds->dir_fd = -1;
+	holds->held_max = held_max();
+	rc = dir_open(holds, parent, key);
+	if (rc == 0)
+		rc = node_load(holds);
+	if (rc == 0)
+		rc = held_load(holds);
+	if (rc != 0) {
+		holds_free(holds);
+		return rc;
+	}
+	*ret_holds = holds;
+	return 0;
+}
+
+void
+holds_close(struct holds *holds)
+{
+	if (holds == NULL)
+		return;
+	sweep_locked(holds);
+	if (holds->held_nr == 0) {
+		unlinkat(holds->dir_fd, NODE_LINK, 0);
+		rmdir(holds->path);
+	}
+	holds_free(holds);
+}

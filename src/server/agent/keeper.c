@@ -1,0 +1,263 @@
+/*
+ * The lease on a real machine. It has a thread of its own, so that the socket and the renewals do
+ * not wait for each other. inotify tells when a file of the holds is made or closed. The network is
+ * opened when the first handle appears.
+ */
+#define LOG_FACILITY "agent"
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/mgmt.pb-c.h"
+#include "server/agent/agent_internal.h"
+#include "server/agent/lease.h"
+
+enum {
+	LOOK_AFTER_MS = 200,   /* from an event; the processes of a job share one look */
+	LOOK_EVERY_MS = 500,   /* without inotify */
+	STOP_MS = 1500,        /* to tell the service of processes that have just ended */
+	STACK_BYTES = 1 << 20, /* libcurl runs in a coroutine */
+};
+
+struct keeper {
+	struct attach *attach;
+	struct holds *holds;
+	char machine[256];
+	struct env env;
+	struct xs *xs;
+	struct xs_source events; /* fd -1: no inotify */
+	struct xs_timer look;
+	struct lease *lease;
+	struct net *net;
+	struct rpc_ep *ep;
+	struct ms_conn *conn;
+};
+
+/* --- for the lease --- */
+
+static int
+network_open(struct keeper *k, const Mgmt__AttachInfoRep *info)
+{
+	struct net_conf conf = {
+	    .interface = getenv("D_INTERFACE"),
+	    .provider = info->provider[0] != '\0' ? info->provider : NULL,
+	    .toward = info->ranks[0]->uri,
+	};
+	int rc = 0;
+
+	if (k->net == NULL)
+		rc = net_open_fabric(&conf, &k->net);
+	if (rc == 0 && k->ep == NULL)
+		rc = rpc_ep_open(&(struct rpc_ep_conf){.xs = k->xs, .net = k->net}, &k->ep);
+	if (rc != 0)
+		log_every(60000, LOG_LVL_ERR,
+			  "cannot open the network (provider %s): " ERR_F "; the handles of this "
+			  "node will expire. Set D_INTERFACE for daos_agent as for its clients",
+			  info->provider, ERR_P(rc));
+	return rc;
+}
+
+/* The replicas first; any other rank can say where they are. */
+static int
+conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
+{
+	const char *uris[MS_URI_MAX];
+	uint32_t nr = 0;
+
+	for (size_t j = 0; j < info->n_replica_ranks; j++)
+		for (size_t i = 0; i < info->n_ranks && nr < MS_URI_MAX; i++)
+			if (info->ranks[i]->rank == info->replica_ranks[j])
+				uris[nr++] = info->ranks[i]->uri;
+	for (size_t i = 0; i < info->n_ranks && nr < MS_URI_MAX; i++)
+		uris[nr++] = info->ranks[i]->uri;
+	ms_conn_destroy(k->conn);
+	k->conn = NULL;
+	return ms_conn_create(k->ep, uris, nr, &k->conn);
+}
+
+static int
+keeper_connect(void *arg, struct ms_conn **ret_conn)
+{
+	struct keeper *k = arg;
+	CLEANUP(freep)
+	uint8_t *buf = NULL;
+	Mgmt__AttachInfoRep *info;
+	char err[HTTP_ERR_LEN];
+	size_t len = 0;
+	int rc;
+
+	rc = attach_get(k->attach, &buf, &len, err);
+	if (rc != 0) { /* the engines may be there without the access points */
+		*ret_conn = k->conn;
+		return k->conn != NULL ? 0 : rc;
+	}
+	info = mgmt__attach_info_rep__unpack(NULL, len, buf);
+	if (info == NULL)
+		return -DER_NOMEM;
+	rc = info->n_ranks > 0 ? network_open(k, info) : -DER_NO_SERVICE;
+	if (rc == 0)
+		rc = conn_make(k, info);
+	if (rc == 0)
+		*ret_conn = k->conn;
+	mgmt__attach_info_rep__free_unpacked(info, NULL);
+	return rc;
+}
+
+static int
+keeper_list(void *arg, uuid_t **ret_handles, uint32_t *ret_nr)
+{
+	const struct keeper *k = arg;
+
+	return holds_list(k->holds, ret_handles, ret_nr);
+}
+
+static void
+keeper_doubt(void *arg, const uuid_t handle)
+{
+	const struct keeper *k = arg;
+
+	holds_doubt(k->holds, handle);
+}
+
+static const struct lease_ops keeper_ops = {
+    .connect = keeper_connect, .list = keeper_list, .doubt = keeper_doubt};
+
+/* --- noticing changes --- */
+
+static void
+look_in(struct keeper *k, uint32_t ms)
+{
+	if (k->look.heap_idx == 0)
+		xs_timer_arm(k->xs, &k->look, xs_now_ns(k->xs) + ms * 1000000ull);
+}
+
+static void
+look(struct xs_timer *timer)
+{
+	struct keeper *k = timer->arg;
+
+	if (holds_changed(k->holds))
+		lease_kick(k->lease);
+	if (k->events.fd < 0)
+		look_in(k, LOOK_EVERY_MS);
+}
+
+static uint32_t
+events_poll(struct xs_source *src)
+{
+	char buf[4096];
+
+	if (read(src->fd, buf, sizeof(buf)) <= 0)
+		return 0;
+	look_in(src->arg, LOOK_AFTER_MS);
+	return 1;
+}
+
+static void
+events_open(struct keeper *k)
+{
+	k->events = (struct xs_source){
+	    .fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC), .poll = events_poll, .arg = k};
+	if (k->events.fd < 0 ||
+	    inotify_add_watch(k->events.fd, holds_dir(k->holds), IN_CREATE | IN_CLOSE_NOWRITE) <
+		0 ||
+	    xs_source_add(k->xs, &k->events) != 0) {
+		log_note("cannot use inotify (%s): looking at the handles every %d ms",
+			 strerror(errno), LOOK_EVERY_MS);
+		close_fdp(&k->events.fd);
+	}
+}
+
+/* --- life --- */
+
+static int co_fn
+begin(void *arg)
+{
+	struct keeper *k = arg;
+	struct lease_conf conf = {.xs = k->xs, .machine = k->machine, .ops = &keeper_ops, .arg = k};
+	int rc;
+
+	uuid_copy(conf.node, holds_node(k->holds));
+	rc = lease_start(&conf, &k->lease);
+	if (rc != 0)
+		return rc;
+	events_open(k);
+	xs_timer_init(&k->look, look, k);
+	look_in(k, 0); /* at what the last agent left */
+	return 0;
+}
+
+static int co_fn
+end(void *arg)
+{
+	struct keeper *k = arg;
+
+	xs_timer_cancel(&k->look);
+	if (k->events.fd >= 0)
+		xs_source_del(k->xs, &k->events);
+	close_fdp(&k->events.fd);
+	if (holds_changed(k->holds))
+		lease_kick(k->lease);
+	lease_stop(k->lease, STOP_MS);
+	ms_conn_destroy(k->conn);
+	if (k->ep != NULL)
+		rpc_ep_close(k->ep);
+	return 0;
+}
+
+static void
+keeper_free(struct keeper *k)
+{
+	xs_destroy(k->xs);
+	if (k->net != NULL)
+		net_close(k->net);
+	free(k);
+}
+
+int
+keeper_start(struct attach *attach, struct holds *holds, struct keeper **ret_keeper)
+{
+	struct keeper *k = mem_new(struct keeper);
+	struct xs_conf conf = {.name = "lease", .stack_bytes = STACK_BYTES, .cpu = -1};
+	int rc;
+
+	if (k == NULL)
+		return -DER_NOMEM;
+	k->attach = attach;
+	k->holds = holds;
+	gethostname(k->machine, sizeof(k->machine) - 1);
+	env_init_real(&k->env);
+	conf.env = &k->env;
+	rc = xs_create(&conf, &k->xs);
+	if (rc == 0)
+		rc = xs_thread_start(k->xs);
+	if (rc != 0) {
+		keeper_free(k);
+		return rc;
+	}
+	rc = xs_call(k->xs, begin, k);
+	if (rc != 0) {
+		keeper_stop(k);
+		return rc;
+	}
+	*ret_keeper = k;
+	return 0;
+}
+
+void
+keeper_stop(struct keeper *k)
+{
+	if (k == NULL)
+		return;
+	if (k->lease != NULL)
+		xs_call(k->xs, end, k);
+	xs_stop(k->xs);
+	xs_thread_join(k->xs);
+	keeper_free(k);
+}

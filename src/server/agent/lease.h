@@ -1,0 +1,40 @@
+/*
+ * The lease of a client node: a coroutine that renews it, and keeps the service's record of the
+ * node's handles equal to what the node's processes have. It sleeps while there are none. It
+ * reaches the machine through struct lease_ops alone, so the simulator runs it too.
+ */
+#ifndef SERVER_AGENT_LEASE_H
+#define SERVER_AGENT_LEASE_H
+
+#include <uuid/uuid.h>
+
+#include "client/core/ms.h"
+#include "runtime/xs.h"
+
+struct lease_ops {
+	/* The connection to the service; it stays the callee's. Asked for at first, and again
+	 * after each failure, when the addresses may have changed. */
+	int (*connect)(void *arg, struct ms_conn **ret_conn);
+	/* The handles that processes have now, ascending by their bytes; from malloc. */
+	int (*list)(void *arg, uuid_t **ret_handles, uint32_t *ret_nr);
+	/* The service does not know this handle: its processes should ask for themselves. */
+	void (*doubt)(void *arg, const uuid_t handle);
+};
+
+struct lease_conf {
+	struct xs *xs;
+	uuid_t node;
+	const char *machine; /* must outlive the lease */
+	const struct lease_ops *ops;
+	void *arg;
+};
+
+/* All of these are called on the xstream. */
+struct lease;
+int lease_start(const struct lease_conf *conf, struct lease **ret_lease);
+/* What list() would say has changed. */
+void lease_kick(struct lease *lease);
+/* Waits up to wait_ms until the service has heard of the last kick, then ends. */
+void co_fn lease_stop(struct lease *lease, uint32_t wait_ms);
+
+#endif

@@ -1,0 +1,176 @@
+/* The files by which the agent knows which handles its processes have. */
+#include <errno.h>
+#include <limits.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <cmocka.h>
+
+#include "server/agent/agent_internal.h"
+
+static char parent[] = AGENT_HOLDS_DIR "/test_holds.XXXXXX";
+static const uuid_t first = {1}, second = {2};
+
+/* As a client does it. */
+static uint8_t *
+take(struct holds *holds, const uuid_t handle)
+{
+	int fd = holds_take(holds, handle);
+	uint8_t *map = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0);
+
+	assert_ptr_not_equal(map, MAP_FAILED);
+	assert_int_equal(write(fd, "x", 1), -1);
+	close(fd);
+	return map;
+}
+
+/* The first byte of each handle that is held, as a digit. */
+static void
+expect(struct holds *holds, const char *digits)
+{
+	uuid_t *handles;
+	uint32_t nr;
+
+	assert_int_equal(holds_list(holds, &handles, &nr), 0);
+	assert_int_equal(nr, strlen(digits));
+	for (uint32_t i = 0; i < nr; i++)
+		assert_int_equal('0' + handles[i][0], digits[i]);
+	free(handles);
+}
+
+static struct holds *
+opened(void)
+{
+	struct holds *holds = NULL;
+
+	assert_int_equal(holds_open(parent, "key", &holds), 0);
+	return holds;
+}
+
+static void
+test_last_mapping(void **state)
+{
+	struct holds *holds = opened();
+	uint8_t *a = take(holds, second), *b = take(holds, first), *c = take(holds, second);
+
+	assert_true(holds_changed(holds));
+	expect(holds, "12");
+	holds_doubt(holds, second);
+	assert_true(*a == 1 && *b == 0 && *c == 1);
+	munmap(a, 1);
+	assert_false(holds_changed(holds));
+	munmap(c, 1);
+	assert_true(holds_changed(holds));
+	expect(holds, "1");
+	munmap(b, 1);
+	holds_close(holds);
+}
+
+static void
+test_restart(void **state)
+{
+	struct holds *holds = opened();
+	uint8_t *a = take(holds, first), *b = take(holds, second);
+	uuid_t node;
+
+	uuid_copy(node, holds_node(holds));
+	holds_close(holds);
+	munmap(a, 1);
+	holds = opened();
+	assert_memory_equal(holds_node(holds), node, sizeof(node));
+	assert_true(holds_changed(holds));
+	expect(holds, "2");
+	munmap(b, 1);
+	holds_close(holds);
+}
+
+static void
+test_file_deleted(void **state)
+{
+	struct holds *holds = opened();
+	uint8_t *a = take(holds, first), *b;
+	char path[PATH_MAX], name[UUID_STR_LEN];
+
+	uuid_unparse_lower(first, name);
+	snprintf(path, sizeof(path), "%s/%s", holds_dir(holds), name);
+	assert_int_equal(unlink(path), 0);
+	expect(holds, "1");
+	b = take(holds, first);
+	munmap(a, 1);
+	expect(holds, "1");
+	munmap(b, 1);
+	expect(holds, "");
+	holds_close(holds);
+}
+
+/* Neither the directory of a running agent is taken, nor one that others can write to. */
+static void
+test_directory_of_others(void **state)
+{
+	struct holds *one = opened(), *two = opened();
+	char path[PATH_MAX];
+
+	assert_string_not_equal(holds_dir(one), holds_dir(two));
+	assert_int_not_equal(uuid_compare(holds_node(one), holds_node(two)), 0);
+	snprintf(path, sizeof(path), "%s", holds_dir(one));
+	holds_close(one);
+	holds_close(two);
+	assert_int_equal(mkdir(path, 0700), 0);
+	assert_int_equal(chmod(path, 0777), 0);
+	one = opened();
+	assert_string_not_equal(holds_dir(one), path);
+	holds_close(one);
+	assert_int_equal(rmdir(path), 0);
+}
+
+/* Half of the descriptors are left for connections. */
+static void
+test_few_descriptors(void **state)
+{
+	struct rlimit old, few;
+	struct holds *holds;
+
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &old), 0);
+	few = (struct rlimit){.rlim_cur = 64, .rlim_max = old.rlim_max};
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
+	holds = opened();
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &old), 0);
+	for (uint8_t i = 0; i < 32; i++)
+		assert_int_equal(close(holds_take(holds, (uuid_t){0, i})), 0);
+	assert_int_equal(holds_take(holds, first), -EMFILE);
+	expect(holds, "");
+	assert_int_equal(close(holds_take(holds, first)), 0);
+	holds_close(holds);
+}
+
+static int
+setup(void **state)
+{
+	return mkdtemp(parent) == NULL;
+}
+
+/* An agent whose processes have ended leaves nothing behind. */
+static void
+test_nothing_left(void **state)
+{
+	assert_int_equal(rmdir(parent), 0);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_last_mapping),    cmocka_unit_test(test_restart),
+	    cmocka_unit_test(test_file_deleted),    cmocka_unit_test(test_directory_of_others),
+	    cmocka_unit_test(test_few_descriptors), cmocka_unit_test(test_nothing_left),
+	};
+
+	return cmocka_run_group_tests(tests, setup, NULL);
+}

@@ -1,0 +1,235 @@
+/*
+ * Leases of client nodes, as the leader sees them.
+ *
+ * The replicated state says which nodes hold which handles. How long a node has been silent is
+ * known to the leader alone, so a renewal writes nothing. The leader counts silence in ticks, and
+ * counts a tick only when a majority has confirmed that it still leads. Time in which the service
+ * had no leader, or its leader stood still, is therefore not counted, and a new leader begins anew.
+ *
+ * A handle that no node holds any more is an orphan. It is closed ORPHAN_MS later, not at once,
+ * because another node may have imported it a moment ago and its agent may be about to say so.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/mgmt/mgmt_internal.h"
+
+enum {
+	TICK_MS = 500,
+	TICK_MAX_MS = 1000, /* a tick that took longer counts as this */
+	ORPHAN_MS = 1500,
+	RENEWALS_PER_LEASE = 5,
+	/* What a new leader adds to both limits: agents must find it, and they may still renew at
+	 * the rate that the last leader asked for. */
+	NEW_LEADER_MS = NODE_RENEW_MAX_MS + 2000,
+};
+
+struct node_lease {
+	uuid_t node;       /* first: uvec */
+	int64_t silent_ms; /* counted since the last renewal */
+	char machine[64];  /* "": not known */
+};
+
+/* What the leader counts during one term. */
+struct count {
+	uint64_t epoch;
+	uint64_t orphan_seq; /* the orphans up to this one ... */
+	int64_t orphan_ms;   /* ... have waited for so long */
+};
+
+/* NULL without memory: then the node's silence is not counted. */
+static struct node_lease *
+lease_get(struct mgmt *mgmt, const uuid_t node)
+{
+	bool found;
+	uint32_t pos = uvec_pos(&mgmt->leases, node, &found);
+	struct node_lease *lease;
+
+	if (found)
+		return mgmt->leases.v[pos];
+	lease = mem_new(struct node_lease);
+	if (lease == NULL)
+		return NULL;
+	uuid_copy(lease->node, node);
+	lease->silent_ms = -NEW_LEADER_MS;
+	if (uvec_insert(&mgmt->leases, lease) != 0) {
+		free(lease);
+		return NULL;
+	}
+	return lease;
+}
+
+void
+ms_leases_forget(struct mgmt *mgmt)
+{
+	for (uint32_t i = 0; i < mgmt->leases.nr; i++)
+		free(mgmt->leases.v[i]);
+	free(mgmt->leases.v);
+	mgmt->leases = (struct uvec){0};
+}
+
+void
+ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine)
+{
+	struct node_lease *lease = lease_get(mgmt, node);
+
+	if (lease == NULL)
+		return;
+	lease->silent_ms = 0;
+	if (machine != NULL)
+		snprintf(lease->machine, sizeof(lease->machine), "%s", machine);
+}
+
+uint32_t
+ms_lease_renew_ms(const struct mgmt *mgmt)
+{
+	uint64_t ms = mgmt->conf.node_lease_s * 1000ull / RENEWALS_PER_LEASE;
+
+	return ms == 0 || ms > NODE_RENEW_MAX_MS ? NODE_RENEW_MAX_MS : (uint32_t)ms;
+}
+
+int co_fn
+ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *node)
+{
+	int rc;
+
+	if (node->len != 0 && node->len != sizeof(uuid_t))
+		return -DER_INVAL;
+	cmd->node = *node;
+	rc = ms_commit(mgmt, cmd, NULL);
+	if (rc == 0 && node->len != 0) {
+		ms_lease_renew(mgmt, node->data, NULL);
+		co_waitq_wake_all(&mgmt->lease_wq);
+	}
+	return rc;
+}
+
+static bool
+still_leading(const struct mgmt *mgmt, const struct count *count)
+{
+	return mgmt->leading && !mgmt->stopping && mgmt->epoch == count->epoch;
+}
+
+static void
+leases_age(struct mgmt *mgmt, uint32_t ms)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < mgmt->leases.nr; i++) {
+		struct node_lease *lease = mgmt->leases.v[i];
+
+		if (state_node(mgmt->st, lease->node) != NULL)
+			mgmt->leases.v[kept++] = lease;
+		else
+			free(lease);
+	}
+	mgmt->leases.nr = kept;
+	for (uint32_t i = 0; i < mgmt->st->nodes.nr; i++) {
+		const struct st_node *node = mgmt->st->nodes.v[i];
+		struct node_lease *lease = lease_get(mgmt, node->uuid);
+
+		if (lease != NULL)
+			lease->silent_ms += ms;
+	}
+}
+
+/* Others may insert leases during a commit; only this coroutine removes them. */
+static void co_fn
+leases_expire(struct mgmt *mgmt, const struct count *count)
+{
+	int64_t limit_ms = mgmt->conf.node_lease_s * 1000ll;
+
+	if (limit_ms == 0)
+		return;
+	for (uint32_t i = 0; i < mgmt->leases.nr && still_leading(mgmt, count); i++) {
+		struct node_lease *lease = mgmt->leases.v[i];
+		Ms__Cmd cmd;
+
+		if (lease->silent_ms <= limit_ms || state_node(mgmt->st, lease->node) == NULL)
+			continue;
+		ms_cmd_start(mgmt, &cmd, MS_CMD_NODE_EXPIRE);
+		cmd.node.data = lease->node;
+		cmd.node.len = sizeof(uuid_t);
+		if (ms_commit(mgmt, &cmd, NULL) == 0)
+			log_note("client node " UUID_F " (%s) has not renewed its lease for %u s "
+				 "and loses its handles",
+				 UUID_P(lease->node),
+				 lease->machine[0] != '\0' ? lease->machine : "name unknown",
+				 mgmt->conf.node_lease_s);
+	}
+}
+
+static void co_fn
+orphans_age(struct mgmt *mgmt, struct count *count, uint32_t ms)
+{
+	uint64_t nr = 0;
+	Ms__Cmd cmd;
+
+	count->orphan_ms += ms;
+	if (count->orphan_seq != 0 && count->orphan_ms < ORPHAN_MS)
+		return;
+	if (count->orphan_seq != 0 && !list_empty(&mgmt->st->orphans)) {
+		ms_cmd_start(mgmt, &cmd, MS_CMD_ORPHANS_CLOSE);
+		cmd.number = count->orphan_seq;
+		if (ms_commit_number(mgmt, &cmd, &nr) != 0)
+			return;
+		if (nr > 0)
+			log_note("closed %lu handles that no process has any more",
+				 (unsigned long)nr);
+	}
+	count->orphan_seq = list_empty(&mgmt->st->orphans) ? 0 : mgmt->st->orphan_seq;
+	if (count->orphan_ms > 0)
+		count->orphan_ms = 0;
+}
+
+/* Wait for one tick; returns how much time counts. */
+static uint32_t co_fn
+tick(struct mgmt *mgmt, const struct count *count)
+{
+	uint64_t begin_ns = xs_now_fresh_ns(mgmt->xs);
+	uint64_t end_ns = begin_ns + TICK_MS * 1000000ull;
+	uint64_t ms;
+
+	while (still_leading(mgmt, count) && xs_now_fresh_ns(mgmt->xs) < end_ns)
+		co_waitq_wait(&mgmt->lease_wq, end_ns);
+	if (!still_leading(mgmt, count) || ms_confirm(mgmt, true) != 0 ||
+	    !still_leading(mgmt, count))
+		return 0;
+	ms = (xs_now_fresh_ns(mgmt->xs) - begin_ns) / 1000000;
+	return ms < TICK_MAX_MS ? (uint32_t)ms : TICK_MAX_MS;
+}
+
+void co_fn
+ms_leases_watch(void *arg)
+{
+	struct mgmt *mgmt = arg;
+	struct count count = {0};
+
+	while (!mgmt->stopping) {
+		uint32_t ms;
+
+		if (!still_leading(mgmt, &count)) {
+			count = (struct count){.epoch = mgmt->leading ? mgmt->epoch : 0};
+			if (mgmt->st->nodes.nr > 0 || !list_empty(&mgmt->st->orphans))
+				count.orphan_ms = -NEW_LEADER_MS;
+			ms_leases_forget(mgmt);
+		}
+		if (!mgmt->leading || (mgmt->st->nodes.nr == 0 && mgmt->leases.nr == 0 &&
+				       list_empty(&mgmt->st->orphans))) {
+			co_waitq_wait(&mgmt->lease_wq, 0);
+			continue;
+		}
+		ms = tick(mgmt, &count);
+		if (ms == 0)
+			continue;
+		leases_age(mgmt, ms);
+		leases_expire(mgmt, &count);
+		if (still_leading(mgmt, &count))
+			orphans_age(mgmt, &count, ms);
+	}
+	ms_leave(mgmt);
+}

@@ -1,0 +1,95 @@
+/* Requests of agents. Neither writes to the log unless it changes what the node holds. */
+#define LOG_FACILITY "mgmt"
+
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "server/mgmt/mgmt_internal.h"
+
+int co_fn
+svc_node_renew(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__NodeRenewReq *msg = req->msg;
+	Mgmt__NodeRenewRep *rep = ms_new(req, Mgmt__NodeRenewRep, mgmt__node_renew_rep__init);
+	const struct st_node *node;
+	uint32_t pos = 0, nr;
+	bool found;
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	if (msg->node.len != sizeof(uuid_t) ||
+	    (msg->after.len != 0 && msg->after.len != sizeof(uuid_t)))
+		return -DER_INVAL;
+	rep->renew_ms = ms_lease_renew_ms(mgmt);
+	req->reply = &rep->base;
+	node = state_node(mgmt->st, msg->node.data);
+	if (node == NULL)
+		return 0;
+	ms_lease_renew(mgmt, node->uuid, msg->machine);
+	if (msg->after.len != 0) {
+		pos = uvec_pos(&node->handles, msg->after.data, &found);
+		pos += found ? 1 : 0;
+	}
+	rep->more = node->handles.nr - pos > NODE_HANDLES_PAGE;
+	nr = rep->more ? NODE_HANDLES_PAGE : node->handles.nr - pos;
+	rep->handles.len = nr * sizeof(uuid_t);
+	rep->handles.data = arena_alloc(&req->arena, rep->handles.len);
+	if (rep->handles.data == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct st_handle *h = node->handles.v[pos + i];
+
+		uuid_copy(rep->handles.data + i * sizeof(uuid_t), h->uuid);
+	}
+	return 0;
+}
+
+static bool
+hold_changes(const struct state *st, const Mgmt__NodeHoldReq *msg)
+{
+	for (size_t off = 0; off < msg->hold.len; off += sizeof(uuid_t)) {
+		const struct st_handle *h = state_handle(st, msg->hold.data + off);
+
+		if (h != NULL && state_handle_leased(h) && !state_handle_held_by(h, msg->node.data))
+			return true;
+	}
+	for (size_t off = 0; off < msg->release.len; off += sizeof(uuid_t)) {
+		const struct st_handle *h = state_handle(st, msg->release.data + off);
+
+		if (h != NULL && state_handle_held_by(h, msg->node.data))
+			return true;
+	}
+	return false;
+}
+
+int co_fn
+svc_node_hold(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__NodeHoldReq *msg = req->msg;
+	Mgmt__NodeHoldRep *rep = ms_new(req, Mgmt__NodeHoldRep, mgmt__node_hold_rep__init);
+	Ms__Cmd cmd;
+
+	if (msg->node.len != sizeof(uuid_t) || msg->hold.len % sizeof(uuid_t) != 0 ||
+	    msg->release.len % sizeof(uuid_t) != 0)
+		return -DER_INVAL;
+	if (rep == NULL)
+		return -DER_NOMEM;
+	rep->unknown.data = arena_alloc(&req->arena, msg->hold.len);
+	if (rep->unknown.data == NULL)
+		return -DER_NOMEM;
+	for (size_t off = 0; off < msg->hold.len; off += sizeof(uuid_t)) {
+		if (state_handle(mgmt->st, msg->hold.data + off) != NULL)
+			continue;
+		uuid_copy(rep->unknown.data + rep->unknown.len, msg->hold.data + off);
+		rep->unknown.len += sizeof(uuid_t);
+	}
+	req->reply = &rep->base;
+	if (!hold_changes(mgmt->st, msg))
+		return 0;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_NODE_HOLD);
+	ms_cmd_ident(&cmd, msg->id);
+	cmd.req.data = (uint8_t *)req->body;
+	cmd.req.len = req->body_len;
+	return ms_commit_for_node(mgmt, &cmd, &msg->node);
+}

@@ -1,0 +1,187 @@
+# shellcheck shell=bash
+# What becomes of the handles of ordinary users: programs that are killed, fork or share them, agents that restart, nodes
+# that die, eviction. Also who owns a new pool, and a user who may only read.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests pool_of_caller reader_only killed_programs agent_restart evictions dead_node
+full_tests many_handles
+
+setup() {
+	start_system
+	gcc -O2 -Wall -Wextra -Werror -o "$work/holder" "$root/tests/cluster/holder.c" -I"$prefix/include" \
+		-L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos -ldfs -lgurt
+	install -d -m 777 "$work/h"
+	[ ! -d "$home1" ] || allow_users tank
+}
+
+hold() { # hold NAME MODE POOL CONT: a program of the first user (or of $who), see holder.c
+	run_as "${who:-$user1}" "$work/holder" "$2" "$3" "$4" "$work/h/$1" 2>"$work/h/$1.log" &
+	eventually test -e "$work/h/$1.pid"
+}
+end() { # end NAME: kill the program, and wait until the kernel has released all that it had
+	local pid
+	pid=$(cat "$work/h/$1.pid")
+	kill -KILL "$pid"
+	eventually not grep -qs '^State:\s*[^Z[:space:]]' "/proc/$pid/status"
+}
+stores() { # stores NAME RESULT: the program stores a value, with that result
+	rm -f "$work/h/$1.result"
+	kill -USR1 "$(cat "$work/h/$1.pid")"
+	eventually test -e "$work/h/$1.result"
+	[ "$(cat "$work/h/$1.result")" = "$2" ]
+}
+has_handles() { # has_handles CONT NUMBER: besides the one of this query
+	as_user daos -j container query tank "$1" | grep -q "\"num_handles\": $(($2 + 1)),"
+}
+create() { for c in "$@"; do as_user daos container create tank "$c"; done; }
+witness() { # witness NAME: wait until the service has closed the handles of a program that is killed now
+	create "$1"
+	hold "$1" open tank "$1"
+	end "$1"
+	eventually has_handles "$1" 0
+}
+agent_start() { # agent_start NODE: the agent of another node, in the background
+	daos_agent -o "$work/sys/etc/daos_agent.yml" -s "$work/$1" -l "$work/sys/log/agent-$1.log" &
+	agent=$!
+	eventually env DAOS_AGENT_DRPC_DIR="$work/$1" daos pool query tank
+}
+agent_stop() { # with SIGTERM, so that it removes what it has in /dev/shm
+	kill "$agent"
+	wait "$agent"
+}
+
+pool_of_caller() {
+	need_users
+	local own=(dmg -o "$work/sys/etc/daos_control.yml")
+	as_user "${own[@]}" pool create --size=512MiB mine
+	dmg pool get-acl mine | tee acl
+	grep -qx "# Owner: $user1@" acl
+	grep -qx "# Owner Group: $user1@" acl
+	as_user daos container create mine c
+	not as_other_user daos pool query mine
+	dmg pool destroy --recursive mine
+	as_user "${own[@]}" pool create --size=512MiB --user="$user2" theirs
+	dmg pool get-acl theirs | tee acl
+	grep -qx "# Owner: $user2@" acl
+	grep -qx "# Owner Group: $user1@" acl
+	dmg pool destroy theirs
+}
+
+reader_only() {
+	need_users
+	echo "for reading" >"$mnt/readme"
+	dmg pool update-acl tank -e "A::$user2@:r"
+	daos container update-acl tank home -e "A::$user2@:r"
+	as_other_user "$work/holder" readonly tank home readme >got
+	allow_users tank
+	cmp got "$mnt/readme"
+}
+
+killed_programs() {
+	need_users
+	create killed execed forked shared
+	hold killed open tank killed
+	not as_user daos container destroy tank killed 2>err
+	grep DER_BUSY err
+	end killed
+	hold execed exec tank execed
+	hold forked daemon tank forked
+	agent_start second
+	hold first open tank shared
+	DAOS_AGENT_DRPC_DIR=$work/second hold rank import "$work/h/first.pool" "$work/h/first.cont"
+	end first
+	eventually as_user daos container destroy tank killed
+	eventually has_handles execed 0
+	witness after_first
+	has_handles forked 1
+	has_handles shared 1
+	stores forked DER_SUCCESS
+	stores rank DER_SUCCESS
+	end forked
+	end rank
+	agent_stop # at once, as a job's epilogue does
+	eventually has_handles forked 0
+	eventually has_handles shared 0
+}
+
+agent_restart() {
+	need_users
+	create lives dies
+	agent_start third
+	DAOS_AGENT_DRPC_DIR=$work/third hold lives open tank lives
+	DAOS_AGENT_DRPC_DIR=$work/third hold dies open tank dies
+	kill -KILL "$agent"
+	wait "$agent" || true
+	end dies
+	rm -r "$work/third" # as systemd does with a RuntimeDirectory
+	agent_start third
+	eventually has_handles dies 0
+	has_handles lives 1
+	stores lives DER_SUCCESS
+	end lives
+	agent_stop
+}
+
+evictions() {
+	need_users
+	create both
+	as_user daos container update-acl tank both -e "A::$user2@:rwt"
+	hold own open tank both
+	who=$user2 hold other open tank both
+	as_user daos container evict tank both >out
+	not test -s out
+	has_handles both 1
+	eventually stores own DER_NO_HDL
+	grep 'it was evicted' "$work/h/own.log"
+	stores own DER_NO_HDL
+	stores other DER_SUCCESS
+
+	not as_other_user daos container evict --all tank both 2>err
+	grep -- '--all is for its owner.*DER_NO_PERM' err
+	not as_user daos container evict tank nothing 2>err
+	grep DER_NONEXIST err
+	as_user daos -j container evict -a tank both | grep '"status": 0'
+	has_handles both 0
+
+	dmg pool create --size=512MiB --user="$user1" spare
+	as_user daos container create spare c
+	hold spare open spare c
+	not dmg pool destroy --recursive spare
+	[ "$(dmg pool evict spare)" = "Pool-evict command succeeded" ]
+	dmg -j pool evict spare | grep '"status": 0'
+	eventually stores spare DER_NO_HDL
+	dmg pool destroy --recursive spare
+	not dmg pool evict spare 2>err
+	grep -x 'ERROR: dmg: pool evict failed: unable to find pool service with label "spare"' err
+}
+
+many_handles() {
+	need_users
+	create many
+	hold many1 many tank many
+	hold many2 many tank many
+	has_handles many 3000
+	end many1
+	eventually has_handles many 1500
+	end many2
+	eventually has_handles many 0
+}
+
+dead_node() {
+	need_users
+	qs --stop
+	echo 'client_lease_timeout: 5' >>"$work/sys/etc/daos_server.yml"
+	qs --no-copy
+	create silent dead
+	hold silent open tank silent
+	agent_start fourth
+	DAOS_AGENT_DRPC_DIR=$work/fourth hold dead open tank dead
+	kill -KILL "$agent"
+	end dead
+	eventually as_user daos container destroy tank dead
+	grep 'has not renewed its lease for 5 s' "$work"/sys/log/engine*.log
+	has_handles silent 1
+	stores silent DER_SUCCESS
+	agent_start fourth
+	agent_stop
+}

@@ -1,0 +1,235 @@
+/* Client nodes and their processes: see nodes.h. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "nodes.h"
+
+static uint32_t
+engine_uris(const struct sc *sc, const char *uris[SC_ENGINES_MAX])
+{
+	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
+		uris[i] = sc->nodes[i].uri;
+	return sc->conf.engine_nr;
+}
+
+static struct node_held *
+held_find(struct node *node, const uuid_t handle)
+{
+	for (uint32_t i = 0; i < node->held_nr; i++)
+		if (uuid_compare(node->held[i].handle, handle) == 0)
+			return &node->held[i];
+	return NULL;
+}
+
+/* --- for the agent --- */
+
+static int
+node_connect(void *arg, struct ms_conn **ret_conn)
+{
+	const struct node *node = arg;
+
+	*ret_conn = node->conn;
+	return 0;
+}
+
+static int
+by_bytes(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(uuid_t));
+}
+
+static int
+node_list(void *arg, uuid_t **ret_handles, uint32_t *ret_nr)
+{
+	struct node *node = arg;
+	uuid_t *handles = calloc(node->held_nr + 1, sizeof(*handles));
+	uint32_t nr = 0;
+
+	SC_CHECK(handles != NULL);
+	for (uint32_t i = 0; i < node->held_nr; i++)
+		if (node->held[i].holder_nr > 0)
+			uuid_copy(handles[nr++], node->held[i].handle);
+	qsort(handles, nr, sizeof(*handles), by_bytes);
+	node->round_nr++;
+	*ret_handles = handles;
+	*ret_nr = nr;
+	return 0;
+}
+
+static void
+node_doubt(void *arg, const uuid_t handle)
+{
+	held_find(arg, handle)->doubts++;
+}
+
+static void
+kicked(struct xs_msg *msg)
+{
+	struct node *node = list_entry(msg, struct node, kick);
+
+	node->kicking = false;
+	if (node->lease != NULL)
+		lease_kick(node->lease);
+}
+
+static void
+kick(struct node *node)
+{
+	if (node->kicking)
+		return;
+	node->kicking = true;
+	node->kick.fn = kicked;
+	xs_post(node->xs, &node->kick);
+}
+
+static int co_fn
+agent_begin(void *arg)
+{
+	static const struct lease_ops ops = {
+	    .connect = node_connect, .list = node_list, .doubt = node_doubt};
+	struct node *node = arg;
+	struct lease_conf conf = {.xs = node->xs, .machine = "simulated", .ops = &ops, .arg = node};
+	const char *uris[SC_ENGINES_MAX];
+	uint32_t uri_nr = engine_uris(node->sc, uris);
+
+	uuid_copy(conf.node, node->uuid);
+	SC_RC(rpc_ep_open(&(struct rpc_ep_conf){.xs = node->xs, .net = node->net}, &node->ep));
+	SC_RC(ms_conn_create(node->ep, uris, uri_nr, &node->conn));
+	SC_RC(lease_start(&conf, &node->lease));
+	if (node->held_nr > 0)
+		lease_kick(node->lease);
+	return 0;
+}
+
+static int co_fn
+agent_end(void *arg)
+{
+	struct node *node = arg;
+	struct lease *lease = node->lease;
+
+	node->lease = NULL;
+	lease_stop(lease, 0);
+	ms_conn_destroy(node->conn);
+	rpc_ep_close(node->ep);
+	return 0;
+}
+
+void
+node_agent_start(struct node *node)
+{
+	SC_RC(xs_call(node->xs, agent_begin, node));
+}
+
+void
+node_agent_kill(struct node *node)
+{
+	SC_RC(xs_call(node->xs, agent_end, node));
+}
+
+struct node *
+node_open(struct sc *sc, uint32_t idx)
+{
+	struct node *node = calloc(1, sizeof(*node));
+	struct xs_conf conf = {.name = "agent", .cpu = -1};
+
+	SC_CHECK(node != NULL);
+	node->sc = sc;
+	node->id = SC_CLIENT_NODE + idx;
+	node->env = conf.env = sim_env_create(sc->sim, 0);
+	env_rand_fill(node->env, node->uuid, sizeof(node->uuid));
+	SC_RC(net_open_sim(sc->sn, node->id, &node->net));
+	SC_RC(xs_create(&conf, &node->xs));
+	SC_RC(xs_thread_start(node->xs));
+	node_agent_start(node);
+	return node;
+}
+
+void
+node_close(struct node *node)
+{
+	if (node->lease != NULL)
+		node_agent_kill(node);
+	while (node->kicking)
+		sim_run_for(node->sc->sim, SC_MS);
+	xs_stop(node->xs);
+	xs_thread_join(node->xs);
+	xs_destroy(node->xs);
+	net_close(node->net);
+	free(node);
+}
+
+void
+node_cut(struct node *node, bool cut)
+{
+	for (uint32_t i = 0; i < node->sc->conf.engine_nr; i++) {
+		SC_RC(sim_net_cut(node->sc->sn, node->id, i, cut));
+		SC_RC(sim_net_cut(node->sc->sn, i, node->id, cut));
+	}
+}
+
+/* --- for processes --- */
+
+static void
+hold_take(void *arg, const uuid_t handle, struct hold *hold)
+{
+	struct node *node = arg;
+	struct node_held *held = held_find(node, handle);
+
+	if (held == NULL) {
+		SC_CHECK(node->held_nr < NODE_HELD_MAX);
+		held = &node->held[node->held_nr++];
+		uuid_copy(held->handle, handle);
+	}
+	if (held->holder_nr++ == 0)
+		kick(node);
+	uuid_copy(hold->node, node->uuid);
+	hold->doubts = &held->doubts;
+}
+
+static void
+hold_drop(void *arg, struct hold *hold)
+{
+	struct node *node = arg;
+
+	for (uint32_t i = 0; i < node->held_nr; i++)
+		if (hold->doubts == &node->held[i].doubts && --node->held[i].holder_nr == 0)
+			kick(node);
+}
+
+void
+process_start(struct process *p, struct node *node, bool leased)
+{
+	static const struct hold_ops ops = {.take = hold_take, .drop = hold_drop};
+	const char *uris[SC_ENGINES_MAX];
+	struct client_conf conf = {
+	    .env = node->env,
+	    .net = node->net,
+	    .ms_uris = uris,
+	    .ms_uri_nr = engine_uris(node->sc, uris),
+	    .user = "me@",
+	    .group = "us@",
+	    .hold_ops = leased ? &ops : NULL,
+	    .hold_arg = node,
+	};
+
+	*p = (struct process){.sc = node->sc};
+	SC_RC(client_create(&conf, &p->client));
+	process_use(p);
+}
+
+void
+process_use(struct process *p)
+{
+	p->sc->in_use = p->client;
+	client_set_default(p->client);
+}
+
+void
+process_kill(struct process *p)
+{
+	struct client *client = p->client;
+
+	p->client = NULL;
+	process_use(p);
+	client_destroy(client);
+}
