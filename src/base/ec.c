@@ -102,18 +102,6 @@ ec_encode(const struct ec_code *code, size_t len, const uint8_t *const *data,
 	}
 }
 
-void
-ec_update(const struct ec_code *code, size_t len, unsigned int data_idx, const uint8_t *delta,
-	  uint8_t *const *parity)
-{
-	for (unsigned int r = 0; r < code->p; r++) {
-		if (parity[r] != NULL)
-			gf_vect_mad((int)len, (int)code->k, (int)data_idx,
-				    code->tables + (size_t)TABLE_BYTES * code->k * r,
-				    (uint8_t *)delta, parity[r]);
-	}
-}
-
 /* Rows that give the cells of `want` from the k cells named in src. */
 static void
 recovery_rows(const struct ec_code *code, const unsigned int *src, uint32_t want, uint8_t *ret_rows)

@@ -23,11 +23,6 @@ void ec_code_destroy(struct ec_code *code); /* NULL is fine */
 void ec_encode(const struct ec_code *code, size_t len, const uint8_t *const *data,
 	       uint8_t *const *parity);
 
-/* One data cell changed by `delta` (old XOR new): bring the parity cells up to date. A parity cell
- * that is NULL is left out. */
-void ec_update(const struct ec_code *code, size_t len, unsigned int data_idx, const uint8_t *delta,
-	       uint8_t *const *parity);
-
 /*
  * cells[k + p], data first. The cells of the bit mask `have` hold their content; those of `want`
  * are computed into the memory given; the others are not looked at. `have` must name at least k

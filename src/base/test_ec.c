@@ -69,37 +69,6 @@ test_every_loss(void **state)
 	}
 }
 
-/* One byte of one cell changed by a delta is what encoding from the start would give. */
-static void
-test_update(void **state)
-{
-	static struct stripe a, b;
-
-	for (int s = 0; s < SHAPE_NR; s++) {
-		unsigned int k = shapes[s].k, p = shapes[s].p;
-		struct ec_code *code;
-
-		assert_int_equal(ec_code_create(k, p, &code), 0);
-		for (unsigned int i = 0; i < k; i++) {
-			uint8_t delta[LEN];
-
-			stripe_fill(&a, k, s);
-			encode(code, &a, k);
-			b = a;
-			stripe_fill(&b, k, s);
-			for (unsigned int n = 0; n < LEN; n++) {
-				delta[n] = (uint8_t)hash_u64(n + i);
-				b.cell[i][n] ^= delta[n];
-			}
-			encode(code, &b, k);
-			ec_update(code, LEN, i, delta, a.ptr + k);
-			for (unsigned int r = 0; r < p; r++)
-				assert_memory_equal(a.cell[k + r], b.cell[k + r], LEN);
-		}
-		ec_code_destroy(code);
-	}
-}
-
 /* A cell that is not there counts as zeros. */
 static void
 test_holes(void **state)
@@ -167,8 +136,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_every_loss), cmocka_unit_test(test_update),
-	    cmocka_unit_test(test_holes),      cmocka_unit_test(test_fixed),
+	    cmocka_unit_test(test_every_loss),
+	    cmocka_unit_test(test_holes),
+	    cmocka_unit_test(test_fixed),
 	    cmocka_unit_test(test_refusals),
 	};
 

@@ -405,7 +405,7 @@ static const struct {
 /* Pseudo-random inputs beyond those that every run tries: each was a bug. */
 static const uint32_t found_nr[] = {
     3130,  /* aggregation in a circle: a key that does not agree with its hash */
-    3837,  /* the same of a discard */
+    3837,  /* the same in another walk */
     10702, /* a version that says both that it has checksums and that it has none */
     12399, /* merging in a circle: segments out of order */
     33852, /* a tree of keys where one of another kind belongs */

@@ -200,9 +200,6 @@ change(struct fuzz *f)
 		vm_run(f->cont, &op, NULL);
 	}
 	for (i = 0; more && i < STEPS_MAX; i++)
-		if (vos_discard(f->cont, NULL, epoch - CHANGES / 4, 1000000, &more) != 0)
-			break;
-	for (i = 0, more = true; more && i < STEPS_MAX; i++)
 		if (vos_aggregate(f->cont, epoch, &f->epoch, 1, 1000000, &more) != 0)
 			break;
 }

@@ -382,9 +382,6 @@ MUTANTS = [
     ("only the newest version of an extent counts as a change", VG,
      "rc = vos_hist_first(heap, ver.older, &off); if (rc != 0 || off == 0) return rc;",
      "rc = vos_hist_first(heap, ver.older, &off); if (rc != 0 || off <= UINT64_MAX) return rc;", "vos_model"),
-    ("a discard leaves the punches", VT,
-     "if (trim->mode == VOS_TRIM_ABOVE) return epoch > trim->below;", "if (trim->mode == VOS_TRIM_ABOVE) return false;",
-     "vos_model"),
 
     # --- erasure code: what is held, degraded reads, folding
     ("what an update with hold hides is not held", VA,

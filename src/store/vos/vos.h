@@ -711,10 +711,6 @@ int co_fn vos_dtx_status(struct vos_cont *cont, const struct vos_dtx_id *id,
  * a mask of 1 << state, 0 = both. fn as in vos_list; *after follows. */
 int co_fn vos_dtx_list(struct vos_cont *cont, uint32_t states, struct vos_dtx_id *after,
 		       int (*fn)(const struct vos_dtx_info *info, void *arg), void *arg);
-/* Aborted attempts of these need not be refused any more (those below a client's mark, and of ids
- * that commit after all, are forgotten without this). -DER_BUSY if one is prepared (the others are
- * gone). */
-int co_fn vos_dtx_forget(struct vos_cont *cont, const struct vos_dtx_id *ids, uint32_t nr);
 /* Epoch of the oldest intent; UINT64_MAX = none. */
 uint64_t vos_dtx_oldest(const struct vos_cont *cont);
 /* From now on changes at or below epoch are refused in this container (-DER_TX_RESTART), as if all
@@ -771,16 +767,6 @@ struct vos_change {
  */
 int co_fn vos_changes(struct vos_cont *cont, const struct vos_changes *q, struct vos_anchor *anchor,
 		      int (*fn)(const struct vos_change *change, void *arg), void *arg);
-
-/*
- * Remove every version and punch newer than `above`, of one object shard or (oid NULL) of the
- * container, whose intents above it are then aborted; incremental like vos_aggregate. Older
- * versions that the removed ones had replaced do not come back unless they were kept. Until it is
- * done, changes above are refused (-DER_BUSY). -DER_TX_RESTART: aggregated above; -DER_BUSY:
- * intents on the object.
- */
-int co_fn vos_discard(struct vos_cont *cont, const struct vos_oid *oid, uint64_t above,
-		      uint64_t budget_ns, bool *ret_more);
 
 /* --- data members of erasure-coded objects (README.md, "Pinned versions") --- */
 

@@ -184,10 +184,7 @@ struct vos_cont {
 	uint32_t keep_nr;
 	struct vos_intents *intents; /* NULL = none (vos_intent.c) */
 	struct vos_intents *intents_spare;
-	uint32_t aborting_nr;     /* aborts of intents that may not be durable yet */
-	struct vos_trim *discard; /* under way: nothing above discard_above comes */
-	uint64_t discard_above;
-	bool discard_running;
+	uint32_t aborting_nr; /* aborts of intents that may not be durable yet */
 	uint64_t closed;      /* changes at or below are refused (vos_cont_read_floor); volatile */
 	struct vos_trim *agg; /* aggregation under way */
 	bool agg_running;
@@ -218,7 +215,7 @@ vos_anew_of(const struct vos_cont *cont, const struct vos_oid *oid)
 	       oid->shard == anew->shard;
 }
 
-/* Something of an object (NULL: any) may change: queries that paused in it begin again. */
+/* Something of an object may change: queries that paused in it begin again. */
 void vos_query_disturb(struct vos_cont *cont, const struct vos_oid *oid);
 
 /* -DER_NO_HDL for a handle whose container was destroyed. */
@@ -436,9 +433,6 @@ int vos_akey_get(struct vos_tx *t, struct vos_path *path);
 /* Raise the epochs of a key. */
 int vos_key_touch(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t upd_epoch,
 		  uint64_t chg_epoch);
-
-/* Lower them to at most epoch: nothing newer is left beneath. Only of a record of its own. */
-int vos_key_lower(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t epoch);
 
 /* --- folded records (vos_fold.c) ---------------------------------------------------------- */
 

@@ -174,8 +174,6 @@ punch_drop(struct vos_tx *t, const struct vos_punches_df *list, uint32_t i, void
 
 	if (trim->mode == VOS_TRIM_ALL)
 		return true;
-	if (trim->mode == VOS_TRIM_ABOVE)
-		return epoch > trim->below;
 	if (i > 0 && !vos_needed(t, epoch, list->ord[i - 1].epoch)) {
 		vos_dropped(t, epoch, list->ord[i - 1].epoch);
 		return true;
@@ -198,9 +196,7 @@ finish_key(struct walk *w, int level, uint64_t off, enum vos_key_kind kind, bool
 	if (rc != 0)
 		return rc;
 	*ret_gone = k.child == 0 && k.punch == 0;
-	if (w->trim->mode == VOS_TRIM_ABOVE && !*ret_gone)
-		rc = vos_key_lower(w->t, off, kind, w->trim->below);
-	return rc;
+	return 0;
 }
 
 /* Is there anything to merge beneath this akey? */
@@ -224,35 +220,6 @@ merge_worth(struct walk *w, uint64_t akey, bool *ret_worth)
 	return 0;
 }
 
-/* The newest write may be gone: the size of records is that of what is left. */
-static int
-rec_size_set(struct walk *w, uint64_t akey)
-{
-	struct vos_seg_iter it;
-	struct vos_krec k;
-	struct vos_seg seg;
-	uint32_t size = 0, left = REC_SIZE_LOOK;
-	int rc;
-
-	rc = vos_krec_get(w->t->heap, akey, VOS_KEY_AKEY, &k);
-	if (rc != 0 || k.child == 0 || k.tag == VOS_CHILD_SV)
-		return rc;
-	rc = vos_seg_iter_init(&it, w->t->heap, &k);
-	if (rc == 0)
-		rc = vos_seg_iter_seek(&it, BTREE_FIRST, 0);
-	while (rc == 0 && size == 0 && left-- > 0) {
-		rc = vos_seg_iter_get(&it, &seg);
-		if (rc == 0)
-			size = seg.df.ver.rec_size;
-		if (rc == 0 && size == 0)
-			rc = vos_seg_iter_next(&it);
-	}
-	vos_seg_iter_fini(&it);
-	if (rc != 0 && rc != -DER_NONEXIST)
-		return rc;
-	return size == 0 || size == k.rec_size ? 0 : vos_krec_set_rec_size(w->t, akey, size);
-}
-
 static int
 trim_akey(struct walk *w, uint64_t akey, struct vos_punches p, bool *ret_gone)
 {
@@ -270,8 +237,6 @@ trim_akey(struct walk *w, uint64_t akey, struct vos_punches p, bool *ret_gone)
 		rc = vos_trim_single(w, akey, &k, &p);
 	else if (k.child != 0 && !w->pos->merged)
 		rc = vos_trim_array(w, akey, &p);
-	if (rc == 0 && w->trim->mode == VOS_TRIM_ABOVE)
-		rc = rec_size_set(w, akey);
 	if (rc != 0)
 		return rc;
 	if (w->trim->mode == VOS_TRIM_BELOW && !w->pos->merged) {
@@ -391,7 +356,7 @@ trim_dkeys(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct
 			return rc == -DER_NONEXIST ? 0 : rc;
 		key = (struct vos_key){.buf = name.buf, .len = name.len};
 		/* with punches above it, what it holds may have become superfluous */
-		if (p->level[0] == NULL || w->trim->mode == VOS_TRIM_ABOVE)
+		if (p->level[0] == NULL)
 			rc = is_clean(w, dkey, VOS_KEY_DKEY, &clean);
 		if (rc == -DER_CSUM)
 			(void)level_enter(w, VOS_TRIM_DKEY, &key);
@@ -525,9 +490,6 @@ step_tx(struct vos_tx *t, void *arg)
 	};
 	int rc;
 
-	/* here, because the step may have waited for log space */
-	if (trim->mode == VOS_TRIM_ABOVE)
-		vos_query_disturb(t->cont, trim->one_obj ? &trim->oid : NULL);
 	rc = pos_copy(&trim->next, &trim->pos);
 	if (rc != 0)
 		return rc;
@@ -568,8 +530,6 @@ pass_damage(struct vos_trim *trim)
 	struct walk w = {.trim = trim, .pos = &trim->next};
 	int level = VOS_TRIM_LEVELS;
 
-	if (trim->mode == VOS_TRIM_ABOVE)
-		return -DER_CSUM;
 	if (trim->careful == 0 && !trim->pos.merge) {
 		trim->careful = CAREFUL_STEPS;
 		return 0;

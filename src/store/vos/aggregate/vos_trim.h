@@ -13,7 +13,6 @@ enum vos_trim_mode {
 	VOS_TRIM_FLOOR, /* versions that the container's floor and keep do not need */
 	VOS_TRIM_BELOW, /* aggregation: the same for `below`, and tombstones */
 	VOS_TRIM_ALL,   /* everything */
-	VOS_TRIM_ABOVE, /* what is newer than `below` (vos_discard.c) */
 };
 
 /* A key that lives across yields. */
@@ -70,7 +69,7 @@ int vos_trim_create(struct vos_cont *cont, enum vos_trim_mode mode, uint64_t bel
 /* Restrict a fresh one. */
 int vos_trim_scope(struct vos_trim *trim, const struct vos_oid *oid, const struct vos_key *dkey);
 /* One transaction. *ret_more false: the walk is over. What lies beneath damaged metadata stays, and
- * the walk is incomplete; only VOS_TRIM_ABOVE fails. */
+ * the walk is incomplete. */
 int co_fn vos_trim_step(struct vos_trim *trim, bool *ret_more);
 
 enum {

@@ -13,7 +13,6 @@ enum {
 	CAREFUL_COST = 5 * COST_RECORD,
 	CAREFUL_STEPS = 2 * STEP_COST / COST_RECORD,
 	STEP_LOG_BYTES = 256 << 10,
-	REC_SIZE_LOOK = 64,       /* segments looked at for the size of records */
 	PAUSED = VOS_TRIM_PAUSED, /* result of the walk functions */
 };
 

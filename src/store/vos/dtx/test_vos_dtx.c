@@ -185,7 +185,6 @@ life(struct fix *f, uint64_t bytes)
 	check_rc(prep(f, dref(4, 4, 300), "d", "a", SINGLE, bytes, 0, 'z', &c), 0);
 	check_rc(vos_dtx_abort(f->cont, REF(4, 3, 0)), 0);
 	check(state_of(f, 4) == VOS_DTX_PREPARED);
-	check_rc(vos_dtx_forget(f->cont, &REF(4, 3, 0)->id, 1), -DER_BUSY);
 	/* a newer attempt takes its place; commit later than it asked for */
 	check_rc(prep(f, dref(4, 5, 310), "d", "a", SINGLE, bytes / 2, 0, 'w', &c), 0);
 	check_rc(vos_pool_verify(f->t.pool), 0);
@@ -193,12 +192,7 @@ life(struct fix *f, uint64_t bytes)
 	check_rc(vos_dtx_commit(f->cont, REF(4, 5, 320)), 0);
 	check_rc(get_at(f, 319, "d", "a", SINGLE), 'x');
 	check_rc(get_at(f, 320, "d", "a", SINGLE), 'w');
-	check_rc(vos_dtx_forget(
-		     f->cont,
-		     (struct vos_dtx_id[]){REF(1, 0, 0)->id, REF(3, 0, 0)->id, REF(4, 0, 0)->id},
-		     3),
-		 0);
-	check(state_of(f, 1) == VOS_DTX_COMMITTED && state_of(f, 3) == VOS_DTX_UNKNOWN);
+	check(state_of(f, 1) == VOS_DTX_COMMITTED);
 	check_rc(vos_pool_verify(f->t.pool), 0);
 	vos_pool_settle(f->t.pool);
 	vos_pool_space(f->t.pool, &after);
@@ -596,40 +590,6 @@ test_late_main(void *arg)
 	check_rc(vos_dtx_commit(f->cont, REF(3, 1, 0)), 0);
 	check_rc(get_at(f, UINT64_MAX, "d", "a", SINGLE), 'y');
 	check_rc(get_at(f, UINT64_MAX, "d", "b", 0), 'y');
-	return vos_pool_verify(f->t.pool);
-}
-
-/* Another record size, and its removal by a discard: the old size is the size again. */
-static int
-test_discard_main(void *arg)
-{
-	struct fix *f = arg;
-	daos_recx_t recx = {.rx_idx = 0, .rx_nr = 16};
-	static char data[16 * 8];
-	struct vos_conflict c;
-	bool more;
-
-	check_rc(tput(f->cont, f->oid, 10, 0, skey("d"), "a", &recx, 1, data, 16, NULL), 0);
-	check_rc(tput(f->cont, f->oid, 10, 0, skey("e"), "a", &recx, 1, data, 16, NULL), 0);
-	check_rc(vos_punch(f->cont, &f->oid, 20, 0, &(daos_key_t[]){skey("d")}[0], NULL, 0, NULL),
-		 0);
-	check_rc(tput(f->cont, f->oid, 30, 0, skey("d"), "a", &recx, 8, data, 128, NULL), 0);
-	check_rc(prep(f, dref(1, 1, 31), "d", "b", SINGLE, 10, 0, 'x', &c), 0);
-	check_rc(prep(f, dref(2, 1, 14), "d", "b", SINGLE, 10, 0, 'y', &c), -DER_TX_RESTART);
-	check_rc(vos_discard(f->cont, &f->oid, 15, 1000000000, &more), -DER_BUSY);
-	do
-		check_rc(vos_discard(f->cont, NULL, 15, 0, &more), 0);
-	while (more);
-	check(state_of(f, 1) == VOS_DTX_ABORTED);
-	check_rc(vos_pool_verify(f->t.pool), 0);
-	check(get_at(f, UINT64_MAX, "d", "a", 3) == 0); /* byte 0 is there: no hole */
-	check_rc(tput(f->cont, f->oid, 40, 0, skey("d"), "a", &recx, 8, data, 128, NULL),
-		 -DER_INVAL);
-	check_rc(tput(f->cont, f->oid, 40, 0, skey("d"), "a", &recx, 1, data, 16, NULL), 0);
-	/* what was not touched since keeps its epochs, what was has lower ones */
-	check_rc(vos_discard(f->cont, NULL, 5, 1000000000, &more), 0);
-	check_rc(list_at(f, VOS_LIST_OBJ, "", UINT64_MAX, NULL), 0);
-	check_rc(vos_obj_max_epoch(f->cont, &f->oid, &(uint64_t){0}), -DER_NONEXIST);
 	return vos_pool_verify(f->t.pool);
 }
 
@@ -1138,12 +1098,6 @@ test_late(void **state)
 }
 
 static void
-test_discard(void **state)
-{
-	run(test_discard_main, 16 << 20, 0);
-}
-
-static void
 test_destroy(void **state)
 {
 	run(test_destroy_main, 16 << 20, 0);
@@ -1156,10 +1110,10 @@ main(void)
 	    cmocka_unit_test(test_life),       cmocka_unit_test(test_order),
 	    cmocka_unit_test(test_timestamps), cmocka_unit_test(test_ops),
 	    cmocka_unit_test(test_full),       cmocka_unit_test(test_destroy),
-	    cmocka_unit_test(test_late),       cmocka_unit_test(test_discard),
-	    cmocka_unit_test(test_again),      cmocka_unit_test(test_resize),
-	    cmocka_unit_test(test_would),      cmocka_unit_test(test_led),
-	    cmocka_unit_test(test_refused),    cmocka_unit_test(test_many),
+	    cmocka_unit_test(test_late),       cmocka_unit_test(test_again),
+	    cmocka_unit_test(test_resize),     cmocka_unit_test(test_would),
+	    cmocka_unit_test(test_led),        cmocka_unit_test(test_refused),
+	    cmocka_unit_test(test_many),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

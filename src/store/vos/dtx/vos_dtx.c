@@ -237,8 +237,6 @@ prepare_once(struct prepare *p)
 	int rc;
 
 	rc = vos_cont_check(cont);
-	if (rc == 0 && cont->discard != NULL && p->in->ref.epoch > cont->discard_above)
-		rc = -DER_BUSY;
 	if (rc == 0)
 		rc = vos_dtx_record(cont, &p->in->ref.id, &df);
 	if (rc == 0)

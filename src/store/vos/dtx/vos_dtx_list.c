@@ -1,8 +1,8 @@
-/* What is known of transactions: status, listing, and forgetting results. */
+/* What is known of transactions: status and listing. */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
 
-enum { LIST_TURN = 256, FORGET_TURN = 64 };
+enum { LIST_TURN = 256 };
 
 static void
 info_fill(struct vos_dtx_info *info, const struct vos_dtx_id *id, const struct vos_dtx_df *df)
@@ -183,73 +183,6 @@ vos_dtx_list(struct vos_cont *cont, uint32_t states, struct vos_dtx_id *after,
 		*after = l.after;
 	rc = vos_call_end(cont, rc);
 	return rc != 0 ? rc : l.stop_rc;
-}
-
-/* --- forgetting --- */
-
-struct forget {
-	const struct vos_dtx_id *ids;
-	uint32_t nr;
-	bool busy;
-};
-
-static int
-forget_tx(struct vos_tx *t, void *arg)
-{
-	struct forget *f = arg;
-	struct vos_dtx_df df;
-	uint32_t i;
-	int rc = 0;
-
-	f->busy = false;
-	for (i = 0; rc == 0 && i < f->nr; i++) {
-		uint8_t buf[VOS_DTX_KEY];
-		struct btree_key key = btree_key_buf(buf, sizeof(buf));
-		uint64_t val;
-
-		vos_dtx_key(&f->ids[i], buf);
-		rc = btree_lookup(vos_dtx_tree(t->cont), &key, &val);
-		if (rc == -DER_NONEXIST) {
-			rc = 0;
-			continue;
-		}
-		if (rc != 0)
-			break;
-		memcpy(&df, heap_ptr(t->heap, val), sizeof(df));
-		if (df.state == VOS_DTX_PREPARED)
-			f->busy = true;
-		else
-			rc = btree_delete(t->tx, vos_dtx_tree(t->cont), &key, NULL);
-	}
-	return rc;
-}
-
-int co_fn
-vos_dtx_forget(struct vos_cont *cont, const struct vos_dtx_id *ids, uint32_t nr)
-{
-	struct forget f = {.ids = ids};
-	struct vos_tx_args args = {
-	    .pool = cont->pool,
-	    .cont = cont,
-	    .flags = HEAP_RESV_RECLAIM,
-	    .fn = forget_tx,
-	    .arg = &f,
-	};
-	bool busy = false;
-	int rc;
-
-	rc = vos_cont_check(cont);
-	if (rc != 0)
-		return rc;
-	cont->refs++;
-	for (; rc == 0 && nr != 0; nr -= f.nr, f.ids += f.nr) {
-		f.nr = nr < FORGET_TURN ? nr : FORGET_TURN;
-		args.log_bytes = 8192 + f.nr * 2048ull;
-		rc = vos_tx_run(&args);
-		busy = busy || f.busy;
-	}
-	rc = vos_call_end(cont, rc);
-	return rc == 0 && busy ? -DER_BUSY : rc;
 }
 
 /* --- containers that are gone ------------------------------------------------------------ */

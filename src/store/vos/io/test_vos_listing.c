@@ -289,97 +289,12 @@ test_query_pauses(void **state)
 	run_with_pool(query_pauses, 32 << 20, 16 << 20);
 }
 
-enum { LONG_NR = 4500, PAUSE_AT = LONG_NR - 4000, TURNS = 8, RESV_NR = 64 };
-
-struct late {
-	struct with_pool *w;
-	uint64_t above;
-	uint32_t turn; /* in which there is log space again */
-};
-
-/* Takes all log space for some turns; a discard waits for it. */
-static int co_fn
-hold_log(void *arg)
-{
-	const struct late *l = arg;
-	struct heap *heap = l->w->t.pool->heap;
-	struct heap_resv resv[RESV_NR];
-	uint32_t nr = 0;
-
-	for (uint64_t bytes = HEAP_TX_LOG_MAX / 2; bytes >= 64 << 10; bytes /= 2)
-		while (nr < RESV_NR &&
-		       heap_reserve(heap, bytes, 0, HEAP_RESV_TRIM | HEAP_RESV_NOWAIT, &resv[nr]) ==
-			   0)
-			nr++;
-	check(nr > 0 && nr < RESV_NR);
-	for (uint32_t i = 0; i < l->turn; i++)
-		co_yield();
-	while (nr > 0)
-		heap_unreserve(heap, &resv[--nr]);
-	return 0;
-}
-
-static int co_fn
-discard_late(void *arg)
-{
-	const struct late *l = arg;
-	struct vos_oid oid = toid(DAOS_OT_ARRAY_BYTE, 7);
-	bool more = true;
-
-	while (more)
-		check_rc(vos_discard(l->w->cont, &oid, l->above, 1000000, &more), 0);
-	return 0;
-}
-
-/* A discard that waited for log space brings back a dkey that a query has passed, and takes one
- * that is still ahead: the last one is either of them. */
-static int
-query_discard(struct with_pool *w)
-{
-	struct vos_oid oid = toid(DAOS_OT_ARRAY_BYTE, 7);
-	uint64_t passed = PAUSE_AT + 5, ahead = PAUSE_AT - 5;
-	daos_key_t dkey = {.iov_buf = &passed, .iov_buf_len = 8, .iov_len = 8};
-
-	check_rc(vos_cont_set_keep(w->cont, 1, NULL, 0), 0);
-	for (uint64_t i = 0; i < LONG_NR; i++)
-		check_rc(chunk_put(w, i, 1 + i), 0);
-	for (uint64_t i = LEFT_NR; i < LONG_NR; i++) {
-		daos_key_t gone = {.iov_buf = &i, .iov_buf_len = 8, .iov_len = 8};
-
-		if (i != passed)
-			check_rc(vos_punch(w->cont, &oid, LONG_NR + i, 0, &gone, NULL, 0, NULL), 0);
-	}
-	for (uint32_t turn = 0; turn < TURNS; turn++) {
-		struct late l = {.w = w, .above = (3 + turn) * LONG_NR, .turn = turn};
-		struct vos_query q = {
-		    .oid = oid, .epoch = UINT64_MAX, .flags = DAOS_GET_MAX | DAOS_GET_DKEY};
-		struct co_group group;
-
-		check_rc(vos_punch(w->cont, &oid, l.above + 1, 0, &dkey, NULL, 0, NULL), 0);
-		check_rc(chunk_put(w, ahead, l.above + 2), 0);
-		co_group_init(&group);
-		check_rc(co_group_spawn(&group, hold_log, &l), 0);
-		check_rc(co_group_spawn(&group, discard_late, &l), 0);
-		check_rc(vos_query_key(w->cont, &q), 0);
-		check_rc(co_group_join(&group), 0);
-		check(q.found_dkey == passed || q.found_dkey == ahead);
-	}
-	return 0;
-}
-
-static void
-test_query_discard(void **state)
-{
-	run_with_pool(query_discard, 32 << 20, 16 << 20);
-}
-
 int
 listing_tests(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_listings),
 	    cmocka_unit_test(test_query_pauses),
-	    cmocka_unit_test(test_query_discard),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

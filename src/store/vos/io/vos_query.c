@@ -254,13 +254,13 @@ vos_query_disturb(struct vos_cont *cont, const struct vos_oid *oid)
 {
 	struct list *l;
 
-	if (oid == NULL || vos_anew_of(cont, oid))
+	if (vos_anew_of(cont, oid))
 		cont->anew.changes++;
 	list_for_each (l, &cont->queries) {
 		struct query *s = list_entry(l, struct query, link);
 
-		if (oid == NULL || (oid->id.lo == s->q->oid.id.lo &&
-				    oid->id.hi == s->q->oid.id.hi && oid->shard == s->q->oid.shard))
+		if (oid->id.lo == s->q->oid.id.lo && oid->id.hi == s->q->oid.id.hi &&
+		    oid->shard == s->q->oid.shard)
 			s->disturbed = true;
 	}
 }

@@ -2,7 +2,7 @@
  * Random operations on VOS and on the reference model: updates and punches at all levels with
  * epochs out of order, conditions, transactions and intents, reads at all epochs that must be
  * answered, listings in pieces, queries, changes between epochs done in another container, repairs,
- * what is held for parity, discards, aggregation, restarts. vos_model_run.h has the kinds of steps.
+ * what is held for parity, aggregation, restarts. vos_model_run.h has the kinds of steps.
  *
  * A run that fails, in a process of its own, is shrunk: steps are left out as long as it fails
  * still, and what remains is printed in a form that can be run again:
@@ -56,7 +56,6 @@ static const struct {
     [STEP_REPAIR] = {"repair", 25},
     [STEP_HOLD] = {"hold", 25},
     [STEP_KEEP] = {"keep", 6},
-    [STEP_DISCARD] = {"discard", 4},
     [STEP_AGGREGATE] = {"aggregate", 20},
     [STEP_RESTART] = {"restart", 6},
 };

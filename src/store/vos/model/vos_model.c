@@ -35,21 +35,6 @@ vm_clone(const struct vm_model *m)
 }
 
 void
-vm_cut(struct vm_model *m, uint64_t above)
-{
-	uint32_t i, j, nr;
-
-	for (i = 0; i < VM_OBJS; i++) {
-		struct recs *recs = &m->obj[i];
-
-		for (j = 0, nr = 0; j < recs->nr; j++)
-			if (recs->rec[j].epoch <= above)
-				recs->rec[nr++] = recs->rec[j];
-		recs->nr = nr;
-	}
-}
-
-void
 vm_destroy(struct vm_model *m)
 {
 	uint32_t i;

@@ -54,8 +54,6 @@ struct vm_model;
 struct vm_model *vm_create(void);
 struct vm_model *vm_clone(const struct vm_model *m);
 void vm_destroy(struct vm_model *m);
-/* Forget everything newer. */
-void vm_cut(struct vm_model *m, uint64_t above);
 
 struct vm_rng {
 	uint64_t state;

@@ -34,7 +34,6 @@ enum kind {
 	STEP_REPAIR,   /* write again what is there */
 	STEP_HOLD,     /* parity is computed from a cell */
 	STEP_KEEP,     /* other epochs must be readable */
-	STEP_DISCARD,  /* forget all that is newer than an epoch */
 	STEP_AGGREGATE,
 	STEP_RESTART,
 	STEP_KINDS,
@@ -137,8 +136,6 @@ int co_fn txn_plain(struct run *r, struct vm_op *op);
 uint32_t txn_over(const struct run *r, const struct vm_place *p, uint64_t epoch);
 /* After a restart they are as they were. */
 int co_fn txn_check(struct run *r);
-/* What is newer than this epoch is gone. */
-int co_fn txn_cut(struct run *r, uint64_t above);
 /* Each condition that held when it was looked at holds still, whatever came later; what was read is
  * as it was read. */
 int txn_check_order(const struct run *r);

@@ -269,31 +269,6 @@ do_aggregate(struct run *r, const struct step *s)
 }
 
 static int co_fn
-do_discard(struct run *r)
-{
-	uint64_t above = r->now - rnd(r, 40);
-	uint32_t i, j;
-	bool more;
-
-	if (above <= r->closed)
-		above = r->closed;
-	if (above == 0 || !run_in_reach(r, above))
-		return 0;
-	do
-		check_rc(vos_discard(r->cont, NULL, above, rnd(r, 2) * 50000, &more), 0);
-	while (more);
-	vm_cut(r->model, above);
-	check_rc(txn_cut(r, above), 0);
-	for (i = 0; i < r->cell_nr; i++)
-		for (j = 0; j < r->cell[i].needed_nr; j++)
-			if (r->cell[i].needed[j] > above)
-				r->cell[i].needed_nr = j;
-	check_rc(compare_at(r, UINT64_MAX, VM_OBJS, VM_DKEYS), 0);
-	check_rc(run_verify(r), 0);
-	return 0;
-}
-
-static int co_fn
 do_restart(struct run *r)
 {
 	struct tpool *t = &r->t;
@@ -358,8 +333,6 @@ step_do(struct run *r, const struct step *s)
 		return do_hold(r, s);
 	case STEP_KEEP:
 		return do_keep(r);
-	case STEP_DISCARD:
-		return do_discard(r);
 	case STEP_AGGREGATE:
 		return do_aggregate(r, s);
 	case STEP_RESTART:

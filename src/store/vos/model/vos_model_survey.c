@@ -108,7 +108,6 @@ survey_intents(const struct run *r)
 	} while (in.took);
 	check(in.seen == (1u << r->pending_nr) - 1);
 	for (uint32_t i = 0; i < r->pending_nr; i++) {
-		check_rc(vos_dtx_forget(r->cont, &r->pending[i].ref.id, 1), -DER_BUSY);
 		if (r->pending[i].ref.epoch < oldest)
 			oldest = r->pending[i].ref.epoch;
 	}

@@ -117,10 +117,6 @@ decide(struct run *r, uint32_t i)
 	if (rnd(r, 3) == 0) {
 		check_rc(vos_dtx_abort(r->cont, &ref), 0);
 		check_rc(vos_dtx_commit(r->cont, &ref), -DER_MISMATCH);
-		if (ref.id.seq % 2 == 0) {
-			check_rc(vos_dtx_forget(r->cont, &ref.id, 1), 0);
-			check_rc(vos_dtx_commit(r->cont, &ref), -DER_NONEXIST);
-		}
 		return 0;
 	}
 	ref.epoch = 0;
@@ -450,28 +446,6 @@ txn_check(struct run *r)
 			continue;
 		check_rc(vos_dtx_status(r->cont, &t->ref.id, &info), 0);
 		check(info.state == VOS_DTX_COMMITTED);
-	}
-	return 0;
-}
-
-int co_fn
-txn_cut(struct run *r, uint64_t above)
-{
-	struct vos_dtx_info info;
-	uint32_t i, nr = 0;
-
-	for (i = 0; i < r->done_nr; i++)
-		if (r->done[i].ref.epoch <= above)
-			r->done[nr++] = r->done[i];
-	r->done_nr = nr;
-	for (i = 0; i < r->pending_nr;) {
-		if (r->pending[i].ref.epoch <= above) {
-			i++;
-			continue;
-		}
-		check_rc(vos_dtx_status(r->cont, &r->pending[i].ref.id, &info), 0);
-		check(info.state == VOS_DTX_ABORTED);
-		r->pending[i] = r->pending[--r->pending_nr];
 	}
 	return 0;
 }
