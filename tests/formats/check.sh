@@ -1,20 +1,31 @@
 #!/usr/bin/env bash
-# The kept samples of every stored format are opened, verified, shown and used.
+# Every stored sample is opened, verified, shown and used, and today's format versions have a sample.
 #
 #   check.sh FORMAT_SAMPLE VOS_DUMP     (the two programs)
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-sample=$1 vos_dump=$2
+format_sample=$1 vos_dump=$2
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/formats.XXXXXX")
 trap 'rm -rf "$dir"' EXIT
-hint="if that is meant, bump the version in its _format.h; then regenerate with tests/formats/regenerate.sh BUILDDIR"
+fail() {
+	echo "tests/formats: $*" >&2
+	exit 1
+}
 
 python3 "$here/headers.py" check
-mkdir "$dir/scm"
-tar -xJf "$here/sample.tar.xz" -C "$dir/scm"
-(cd "$dir/scm" && sha256sum -- *) >"$dir/before"
-"$vos_dump" verify "$dir/scm" || { echo "the sample does not verify: $hint" >&2; exit 1; }
-"$here/show.sh" "$vos_dump" "$dir/scm" >"$dir/shown"
-diff -u "$here/sample.txt" "$dir/shown" || { echo "the sample reads differently: $hint" >&2; exit 1; }
-"$sample" check "$dir/scm"
-(cd "$dir/scm" && sha256sum --quiet -c "$dir/before") || { echo "looking at the files changed them" >&2; exit 1; }
+python3 "$here/headers.py" versions >"$dir/versions"
+current=""
+for sample in "$here"/samples/*; do
+	name=samples/${sample##*/}
+	if cmp -s "$dir/versions" "$sample/versions.txt"; then current=$name; fi
+	rm -rf "$dir/scm"
+	mkdir "$dir/scm"
+	tar -xJf "$sample/files.tar.xz" -C "$dir/scm"
+	(cd "$dir/scm" && sha256sum -- *) >"$dir/before"
+	"$vos_dump" verify "$dir/scm" || fail "$name does not verify; every release must read what an earlier one stored"
+	"$here/show.sh" "$vos_dump" "$dir/scm" >"$dir/shown"
+	diff -u "$sample/dump.txt" "$dir/shown" || fail "$name reads differently; edit its dump.txt only if vos_dump's wording changed"
+	"$format_sample" check "$dir/scm" || fail "the engine cannot use $name; every release must read what an earlier one stored"
+	(cd "$dir/scm" && sha256sum --quiet -c "$dir/before") || fail "reading $name changed its files"
+done
+[ -n "$current" ] || fail "no sample has today's format versions; run tests/formats/add_sample.sh BUILDDIR"

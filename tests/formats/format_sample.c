@@ -60,10 +60,7 @@ run(void *arg)
 		if (j->make)
 			fprintf(stderr, "%s: cannot be made\n", parts[i].name);
 		else
-			fprintf(stderr,
-				"%s: the sample of the format cannot be used any more. If that is "
-				"meant, bump the version in its _format.h; then regenerate the "
-				"samples with tests/formats/regenerate.sh BUILDDIR\n",
+			fprintf(stderr, "%s: the sample of the format cannot be used any more\n",
 				parts[i].name);
 	}
 	return bad;

@@ -2,6 +2,7 @@
 """Whether the format headers are those that the kept samples were made with.
 
     headers.py check           one line for each *_format.h that changed since; exit status 1 if there is any
+    headers.py versions        the name and version of each header, as a sample records them
     headers.py update [--same-bytes]
                                remember them as they are; refuses one that changed without a new version, unless told
                                that the stored bytes are the same
@@ -56,9 +57,12 @@ def main():
     if sys.argv[1:] == ["check"]:
         for p in changed:
             print(f"{p}: {'changed' if p in old and p in new else 'new or gone'} since the samples were made. If stored "
-                  "bytes changed, bump the version in it; then regenerate the samples with "
-                  "tests/formats/regenerate.sh BUILDDIR")
+                  "bytes changed, bump the version in it; then run "
+                  "tests/formats/add_sample.sh BUILDDIR. If not, run tests/formats/headers.py update --same-bytes")
         return 1 if changed else 0
+    if sys.argv[1:] == ["versions"]:
+        print(*sorted(f"{os.path.basename(p)} {new[p][0]}" for p in new), sep="\n")
+        return 0
     if sys.argv[1:2] == ["update"]:
         if "--same-bytes" not in sys.argv:
             silent = [p for p in changed if p in old and p in new and old[p][0] == new[p][0]]

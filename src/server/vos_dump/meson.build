@@ -6,4 +6,4 @@ vos_dump = executable('vos_dump', 'main.c', 'dump.c', 'text.c', 'list.c', 'verif
   include_directories: inc,
   dependencies: [client_cmdline_dep, superblock_dep, vos_dep, runtime_dep, base_dep],
   install: true)
-test('vos_dump', find_program('test_files.sh'), args: [vos_dump, files('../../../tests/formats/sample.tar.xz')], suite: 'server')
+test('vos_dump', find_program('test_files.sh'), args: [vos_dump, files('../../../tests/formats/samples/1/files.tar.xz')], suite: 'server')

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What vos_dump says when files are missing, cut short, named twice, or still locked.
 #
-#   test_files.sh VOS_DUMP SAMPLE     (the program; tests/formats/sample.tar.xz: one pool with one target)
+#   test_files.sh VOS_DUMP SAMPLE     (the program; tests/formats/samples/1/files.tar.xz: one pool with one target)
 set -euo pipefail
 vos_dump=$1 sample=$2 pool=5a5a5a5a-0000-4000-8000-000000000001
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/vos_dump.XXXXXX")
