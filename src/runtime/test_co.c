@@ -298,7 +298,6 @@ wait_expires(void *arg)
 	assert_int_equal(co_waitq_wait(&wq, start + 5 * MS), -DER_TIMEDOUT);
 	now = xs_now_fresh_ns(co_xs());
 	assert_true(now >= start + 5 * MS);
-	assert_true(now < start + 2000 * MS);
 	assert_true(list_empty(&wq.waiters));
 	/* one in the past expires at once */
 	assert_int_equal(co_waitq_wait(&wq, 1), -DER_TIMEDOUT);

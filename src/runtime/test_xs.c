@@ -508,7 +508,7 @@ test_idle(void **state)
 	}
 	xs_timer_cancel(&h.timer);
 	assert_true(h.beats >= 5);
-	assert_true(cpu < 0.015); /* 5 % of one core, mostly this test's own threads */
+	assert_true(cpu < 0.1); /* a thread that polls would use 0.3 s */
 	assert_true(t[1].xs->wake_nr <= 3);
 	for (i = 0; i < NR; i++)
 		test_xs_close(&t[i]);

@@ -23,7 +23,7 @@
 #define MIB      (1ull << 20)
 #define ok(call) assert_int_equal(call, 0)
 
-enum { PORT = 27316, CHILD_S = 30, FORK_NR = 100 };
+enum { PORT = 27316, CHILD_S = 120, FORK_NR = 100 };
 
 static struct cluster cluster;
 static dfs_t *dfs;

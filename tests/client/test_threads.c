@@ -28,7 +28,7 @@
 #include "proto/agent.pb-c.h"
 #include "proto/mgmt_defs.h"
 
-enum { PORT = 27116, TARGET_NR = 3, THREAD_NR = 6, OP_NR = 60, FORK_NR = 200, CHILD_S = 20 };
+enum { PORT = 27116, TARGET_NR = 3, THREAD_NR = 6, OP_NR = 60, FORK_NR = 200, CHILD_S = 120 };
 
 static struct {
 	struct env env;

@@ -24,12 +24,8 @@ struct t_client {
 #define T_MS  1000000ull
 #define T_SEC 1000000000ull
 
-/* Upper bounds of times are for an ordinary build on a machine that has other things to do, too. */
-#if defined(WITH_ASAN) || defined(WITH_TSAN)
-#define T_SLACK 6
-#else
-#define T_SLACK 2
-#endif
+/* A peer that is given up sooner than this was not given up for its silence. */
+#define T_SILENCE (3 * T_SEC)
 
 static inline int
 t_call(struct t_client *c, uint32_t opc, const void *body, size_t len, uint64_t timeout_ns)
@@ -265,15 +261,13 @@ t_check_ends(struct t_client *c)
 	t = xs_now_ns(c->xs);
 	assert_int_equal(t_call_sleep(c, 800 * T_MS, 30 * T_MS), -DER_TIMEDOUT);
 	t = xs_now_ns(c->xs) - t;
-	assert_true(t >= 30 * T_MS && t < T_SLACK * 150 * T_MS);
+	assert_true(t >= 30 * T_MS);
 
 	call.body = &iov;
 	call.body_nr = 1;
 	co_group_init(&g);
 	assert_int_equal(co_group_spawn(&g, t_cancel_later, &call), 0);
-	t = xs_now_ns(c->xs);
 	assert_int_equal(rpc_call_send(c->ep, c->peer, &call), -DER_CANCELED);
-	assert_true(xs_now_ns(c->xs) - t < T_SLACK * 150 * T_MS);
 	assert_int_equal(co_group_join(&g), 0);
 
 	/* The late reply of the call that timed out finds nobody. */

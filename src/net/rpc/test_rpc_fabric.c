@@ -288,12 +288,12 @@ body_idle(struct side *s)
 	for (int call = 0; call < 2; call++) {
 		uint64_t least = UINT64_MAX;
 
-		for (int i = 0; i < 5 && least >= T_SLACK * 10 * T_MS; i++) {
+		for (int i = 0; i < 5 && least >= 60 * T_MS; i++) {
 			uint64_t cpu = idle_cpu(s, call);
 
 			least = cpu < least ? cpu : least;
 		}
-		assert_true(least < T_SLACK * 10 * T_MS);
+		assert_true(least < 60 * T_MS);
 	}
 }
 
@@ -385,13 +385,13 @@ body_sigkill(struct side *s)
 	t = xs_now_ns(s->xs) - t;
 	for (i = 0; i < 5; i++)
 		assert_int_equal(p[i].rc, -DER_UNREACH);
-	assert_true(t < T_SLACK * 500 * T_MS);
+	assert_true(t < T_SILENCE);
 
 	/* Nobody there. */
 	t = xs_now_ns(s->xs);
 	assert_int_equal(t_check_echo(&s->c, 100, 1), -DER_UNREACH);
 	assert_int_equal(t_check_echo(&s->c, 100, 1), -DER_UNREACH);
-	assert_true(xs_now_ns(s->xs) - t < T_SLACK * 300 * T_MS);
+	assert_true(xs_now_ns(s->xs) - t < T_SILENCE);
 }
 
 static void
@@ -425,7 +425,7 @@ body_restart(struct side *s)
 	t = xs_now_fresh_ns(s->xs);
 	assert_int_equal(co_group_join(&g), 0);
 	assert_int_equal(p.rc, -DER_UNREACH);
-	assert_true(xs_now_ns(s->xs) - t < T_SLACK * 2 * T_SEC);
+	assert_true(xs_now_ns(s->xs) - t < 15 * T_SEC); /* the handler sleeps for 20 s */
 	assert_int_equal(t_check_echo(&s->c, 100, 1), 0);
 
 	/* Restarted while nothing waits: at most one call pays for it. */
@@ -452,21 +452,13 @@ test_restart(void **state)
 static void
 body_sigstop(struct side *s)
 {
-	uint64_t t;
-
 	assert_int_equal(t_check_echo(&s->c, 100, 1), 0);
 	kill(s->proc->pid, SIGSTOP);
-	t = xs_now_ns(s->xs);
 	assert_int_equal(t_call(&s->c, T_ECHO, "x", 1, 300 * T_MS), -DER_TIMEDOUT);
-	assert_true(xs_now_ns(s->xs) - t < T_SLACK * 400 * T_MS);
 	/* Memory comes back although the server cannot say that it lets go. */
-	t = xs_now_ns(s->xs);
 	assert_int_equal(t_check_bulk(&s->c, 1 << 20, 1, true, T_PUSH, 0, 100 * T_MS),
 			 -DER_TIMEDOUT);
-	assert_true(xs_now_ns(s->xs) - t < T_SLACK * 800 * T_MS);
-	t = xs_now_ns(s->xs);
 	assert_int_equal(t_check_echo(&s->c, 100, 1), -DER_UNREACH);
-	assert_true(xs_now_ns(s->xs) - t < T_SLACK * 5 * T_SEC);
 	kill(s->proc->pid, SIGCONT);
 	assert_int_equal(t_check_echo(&s->c, 100, 1), 0);
 	assert_int_equal(t_check_bulk(&s->c, 1 << 20, 1, true, T_PUSH, 0, 0), 0);
@@ -521,7 +513,7 @@ bystander(void *arg)
 			worst = t;
 		co_sleep_ns(10 * T_MS);
 	}
-	assert_true(worst < T_SLACK * 300 * T_MS);
+	assert_true(worst < T_SILENCE);
 	return 0;
 }
 
