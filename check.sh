@@ -1,28 +1,43 @@
 #!/usr/bin/env bash
-# Install, build and run every test. The last line printed is "N passed, N failed, N skipped"; exit status 1 if any failed.
+# Install, build and test. The last line printed is "N passed, N failed, N skipped"; exit status 1 if any failed.
 #
-#   ./check.sh              everything
-#   ./check.sh --quick      one build (gcc), its tests and the style checks
-#   ./check.sh --long       everything with long soaks, all planted bugs and 20,000 storms of the simulator (hours)
-#   ./check.sh --only NAME  one part: style, gcc, clang, asan, tsan, fuzz, mutants, system, beside (the last four and gcc's crash searches at once), storms
+#   ./check.sh                 a sample of every kind of test, as CI runs it (at most 15 minutes on two cores)
+#   ./check.sh --quick         the style checks and the unit tests (a minute or two on a warm build)
+#   ./check.sh --quick AREA    the tests of one area, such as store, client, sim, or mount
+#   ./check.sh --full          every test, also TSan, fuzzing and mutants
+#   ./check.sh --long          every test with long soaks, all mutants and 20,000 seeds of the simulator (hours)
+#   ./check.sh --only PART     one part of the tier: style, lint, gcc, clang, asan, tsan, fuzz, mutants, system, released, storms
+#
+# docs/testing.md says what each tier runs.
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
 
-usage() { sed -n '2,7s/^# \{0,1\}//p' "${0##*/}"; }
-parts=(style gcc beside asan)
-long=0
+refuse() { echo "check.sh: $*" >&2; exit 2; }
+tier=default only="" area=""
 while [ $# -gt 0 ]; do
 	case $1 in
-	--quick) parts=(style gcc) ;;
-	--long) long=1; parts+=(clang storms) ;;
-	--only) [ $# -ge 2 ] || { echo "check.sh: --only needs a name" >&2; exit 2; }; parts=("$2"); shift ;;
-	-h | --help) usage; exit 0 ;;
-	*) echo "check.sh: unknown option '$1' (--help shows them)" >&2; exit 2 ;;
+	--quick | --full | --long)
+		[ "$tier" = default ] || refuse "--$tier and $1 cannot be combined"
+		tier=${1#--}
+		if [ "$tier" = quick ] && [[ ${2:--} != -* ]]; then area=$2; shift; fi
+		;;
+	--only) [ $# -ge 2 ] || refuse "--only needs a name"; only=$2; shift ;;
+	-h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "${0##*/}" ;;
+	*) refuse "unknown option '$1' (--help shows them)" ;;
 	esac
 	shift
 done
+[[ $only =~ ^(|style|lint|gcc|clang|asan|tsan|fuzz|mutants|system|released|storms)$ ]] || refuse "no part is called '$only' (--help shows them)"
+[ -z "$only" ] || [ -z "$area" ] || refuse "an area and --only cannot be combined"
+long=0 full=0
+[ "$tier" != long ] || long=1 full=1
+[ "$tier" != full ] || full=1
 export DAOS_TEST_LONG=$long
+unset DAOS_TEST_BRIEF
+# Clones share one cache, and a miss does not run the preprocessor twice.
+export PATH=/usr/lib/ccache:$PATH CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+durations=() # "SECONDS NAME" of every test
 passed=0 failed=0 skipped=0
 declare -A digests # of the simulator's fixed scenarios and single storms, by build that ran them
 jobs=$(nproc)
@@ -39,9 +54,17 @@ count() { # count STATUS NAME
 	esac
 }
 step() { # step NAME COMMAND...: one check that passes or fails as a whole
-	local name=$1 log; shift
+	local name=$1 log begin=$SECONDS status; shift
 	log=$(mktemp)
-	if "$@" >"$log" 2>&1; then count ok "$name"; else tail -n 40 "$log"; count fail "$name"; fi
+	"$@" >"$log" 2>&1
+	status=$?
+	[ $status -eq 0 ] || tail -n 40 "$log"
+	case $status in
+	0) count ok "$name" ;;
+	77) count skip "$name" ;;
+	*) count fail "$name" ;;
+	esac
+	durations+=("$((SECONDS - begin)) $name")
 	rm -f "$log"
 }
 
@@ -80,15 +103,19 @@ build() { # build NAME COMMAND...: the same once, and counted
 }
 
 run_tests() { # run_tests BUILD [OPTION-OF-MESON-TEST...]
-	local name=$1 dir=${builds[$1]%% *} log=build/$1.log before=$failed rc
+	local name=$1 dir=${builds[$1]%% *} log=build/$1.log before=$failed rc result seconds test
 	say "$name: testing ${*:2}"
 	rm -f "$dir"/meson-logs/testlog.*
+	# Only gcc's build in the full tier runs searches at their whole length.
+	local -x DAOS_TEST_BRIEF=1
+	if [ "$name" = gcc ] && [ $full = 1 ]; then unset DAOS_TEST_BRIEF; fi
 	# one more than there are processors: some tests wait most of the time
 	GLIBC_TUNABLES=$searching nice -n "${niceness:-0}" meson test -C "$dir" --no-rebuild --num-processes $((jobs + 1)) --timeout-multiplier 10 --print-errorlogs "${@:2}" >"$log.tests" 2>&1
 	rc=$?
 	local json=$dir/meson-logs/testlog.json
 	[ -s "$json" ] || { tail -n 20 "$log.tests"; count fail "$name: no tests ran"; return; }
-	while read -r result test; do
+	while read -r result seconds test; do
+		durations+=("$seconds $name: $test")
 		case $result in
 		OK | EXPECTEDFAIL) count ok "$name: $test" ;;
 		SKIP) count skip "$name: $test" ;;
@@ -98,7 +125,7 @@ run_tests() { # run_tests BUILD [OPTION-OF-MESON-TEST...]
 import json, sys
 for line in open(sys.argv[1]):
     r = json.loads(line)
-    print(r["result"], r["name"].replace(" ", ""))
+    print(r["result"], round(r["duration"]), r["name"].replace(" ", ""))
 ' "$json")
 	[ $rc -eq 0 ] || [ "$failed" -gt "$before" ] || count fail "$name: meson test broke off"
 	grep -hE '^(crash states|verified states|fuzz runs|model steps|sim seed|sim:|planted)' "$dir/meson-logs/testlog.txt" 2>/dev/null | grep -v 'seeds done' | sort -u | head -n 60
@@ -112,7 +139,9 @@ results() { # results PART COMMAND...: counts the lines "ok|fail|skip NAME" that
 	local result test nr=0 before=$failed
 	while read -r result test; do
 		case $result in
-		ok | fail | skip) count "$result" "$1: $test"; nr=$((nr + 1)) ;;
+		ok | fail | skip) count "$result" "$1: $test"; nr=$((nr + 1)) ;;&
+		ok | fail) [[ ! $test =~ ^(.*)\ \(([0-9]+)\ s\)$ ]] || durations+=("${BASH_REMATCH[2]} $1: ${BASH_REMATCH[1]}") ;;
+		skip) ;;
 		*) echo "$result $test" ;;
 		esac
 	done < <("${@:2}")
@@ -120,90 +149,157 @@ results() { # results PART COMMAND...: counts the lines "ok|fail|skip NAME" that
 	[ $nr -gt 0 ] || count fail "$1: no tests ran"
 }
 
-ended() { # ended STATUS LOG: what a command said that has ended
-	cat "$2"
-	return "$1"
-}
-
 same_run() { # same_run BUILD BUILD: one seed gives one run, whatever compiled it
 	printf '%s\n' "$1:" "${digests[$1]}" "$2:" "${digests[$2]}"
 	[ -n "${digests[$1]}" ] && [ "${digests[$1]}" = "${digests[$2]}" ]
 }
 
-run_part() {
-	case $1 in
-	style)
-		say "style: layers, format"
-		step "style: layers" python3 tools/check-layers.py
-		step "style: format" tools/check-format.sh
-		;;
-	gcc)
-		local later=()
-		[[ " ${parts[*]} " != *" beside "* ]] || later=(--no-suite crash)
-		build gcc ninja && run_tests gcc "${later[@]}"
-		;;
-	clang) build clang ninja && DAOS_TEST_BRIEF=1 run_tests clang ;;
-	asan) # The long searches of gcc's build need no repetition. Freed memory that is held back costs page faults.
-		export ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
-		[ $long = 1 ] || ASAN_OPTIONS+=:quarantine_size_mb=32:malloc_context_size=12
-		export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-		local without=(--no-suite bulk) # what others run through too, only more often
-		[ $long = 0 ] || without=()
-		build asan ninja meson-test-prereq && DAOS_TEST_BRIEF=1 run_tests asan "${without[@]}"
-		;;
-	tsan)
-		export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
-		# What has threads: the rest is one thread by construction, and takes minutes under this one.
-		local suite threads=()
-		for suite in base runtime net client gurt common dfs api; do threads+=(--suite "$suite"); done
-		build tsan meson test --wrapper true "${threads[@]}" && # builds what these need, and runs nothing
-			run_tests tsan "${threads[@]}"
-		;;
-	fuzz)
-		build fuzz ninja fuzzers || return
-		say "fuzz: a short run of each target"
-		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
-		;;
-	mutants)
-		say "mutants: planted bugs, $([ $long = 1 ] && echo all || echo every third) of tests/mutants"
-		if GLIBC_TUNABLES=$searching nice -n 19 tests/mutants/run.py --all --every $((long ? 1 : 3)) --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
-		;;
-	system)
-		say "system: a real local cluster"
-		results system tests/cluster/run.sh --full
-		;;
-	beside) # a real system waits most of the time
-		local system ahead
-		say "system: a real local cluster, meanwhile:"
-		tests/cluster/run.sh --full >build/system.log 2>&1 &
-		system=$!
-		trap 'kill "$system"; wait "$system"' EXIT # it cleans up
-		build gcc ninja && niceness=19 run_tests gcc --suite crash
-		run_part mutants
-		compile asan ninja meson-test-prereq & # takes what the next two leave idle
-		ahead=$!
-		run_part fuzz
-		run_part tsan
-		wait "$ahead"
-		wait "$system"
-		results system ended $? build/system.log
-		trap - EXIT
-		;;
-	storms)
-		say "storms: 20,000 seeds of the simulator"
-		if tests/sim/run --first 301 --runs 20000 | tee build/storms.log; then count ok storms; else count fail storms; fi
-		;;
-	*) echo "check.sh: no part is called '$1'" >&2; exit 2 ;;
-	esac
+# Suites of meson. The searches run on virtual time, so they can have a low priority beside a real system.
+searches=(--suite sim --suite crash)
+units=(--no-suite sim --no-suite crash)
+in_tier=(--no-suite full)
+[ $full = 0 ] || in_tier=()
+system_tier=()
+[ $full = 0 ] || system_tier=("--$tier")
+
+part_style() {
+	say "style: layers, format"
+	step "style: layers" python3 tools/check-layers.py
+	step "style: format" tools/check-format.sh
+	step "style: the mutants fit the source" tests/mutants/run.py --all --check
+}
+part_lint() {
+	say "lint: new files"
+	compile gcc ninja build.ninja # for the compiler's flags
+	step lint tools/lint.py
+}
+gcc_units() { build gcc ninja && run_tests gcc "${units[@]}" "${in_tier[@]}"; }
+gcc_searches() { build gcc ninja && niceness=19 run_tests gcc "${searches[@]}" "${in_tier[@]}"; }
+part_gcc() {
+	gcc_units
+	[ "$tier" = quick ] || gcc_searches
+}
+part_clang() { build clang ninja && run_tests clang "${in_tier[@]}"; }
+
+# Tests of the suite "bulk" take the same paths as others, only more often.
+case $tier in
+long) asan_suites=() ;;
+full) asan_suites=(--no-suite bulk) ;;
+*) asan_suites=("${units[@]}" "${in_tier[@]}" --no-suite bulk --no-suite bench) ;;
+esac
+asan_build() { build asan meson test --wrapper true "${asan_suites[@]}"; } # builds what these need, and runs nothing
+part_asan() {
+	# Freed memory that is held back costs page faults.
+	local -x ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
+	[ $long = 1 ] || ASAN_OPTIONS+=:quarantine_size_mb=32:malloc_context_size=12
+	local -x UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
+	asan_build && run_tests asan "${asan_suites[@]}"
+}
+part_tsan() {
+	local -x TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
+	# What has threads: the rest is one thread by construction, and takes minutes under this one.
+	local suite threads=()
+	for suite in base runtime net client gurt common dfs api; do threads+=(--suite "$suite"); done
+	build tsan meson test --wrapper true "${threads[@]}" && run_tests tsan "${threads[@]}"
+}
+part_fuzz() {
+	build fuzz ninja fuzzers || return
+	say "fuzz: a short run of each target"
+	results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
+}
+part_mutants() {
+	build gcc ninja || return
+	say "mutants: $([ $long = 1 ] && echo all || echo every third) of tests/mutants"
+	if GLIBC_TUNABLES=$searching nice -n 19 tests/mutants/run.py --all --every $((long ? 1 : 3)) --jobs "$jobs" | tee build/mutants.log; then count ok mutants; else count fail mutants; fi
+}
+part_storms() {
+	say "storms: 20,000 seeds of the simulator"
+	if tests/sim/run --first 301 --runs 20000 | tee build/storms.log; then count ok storms; else count fail storms; fi
+}
+part_system() { # part_system [NAME]
+	say "system: real processes"
+	results system tests/cluster/run.sh "${system_tier[@]}" "$@"
+}
+part_released() { # programs and stored data of the first release still work
+	local check=../shared/released/check
+	if [ -e $check ]; then
+		say "released: the first release's symbols and stored data"
+		step released bash $check
+	else
+		count skip "released: there is no $check"
+	fi
+}
+
+beside_system() { # beside_system FUNCTION...: these run while the tests on real processes do, which often wait
+	local pid part status
+	say "system: real processes, in the background (build/system.log)"
+	tests/cluster/run.sh "${system_tier[@]}" >build/system.log 2>&1 &
+	pid=$!
+	trap 'kill "$pid"; wait "$pid"' EXIT # it cleans up
+	for part in "$@"; do "$part"; done
+	say "system: waiting for its end"
+	wait "$pid"
+	status=$?
+	trap - EXIT
+	results system ended $status build/system.log
+}
+ended() { # ended STATUS LOG: what a command said that has ended
+	cat "$2"
+	return "$1"
+}
+
+run_area() { # an area is a suite of meson, or a file of tests/cluster
+	local suites files
+	build gcc ninja || return
+	suites=$(meson introspect build/quick --tests | python3 -c '
+import json, sys
+print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["suite"]} - {"", "full", "bulk"}))')
+	files=$(tests/cluster/run.sh --list | cut -d ' ' -f 1 | uniq | xargs)
+	[[ " $suites $files " = *" $area "* ]] || refuse "no area is called '$area'. In one process: $suites. On real processes: $files"
+	[[ " $suites " != *" $area "* ]] || run_tests gcc --suite "$area" "${in_tier[@]}"
+	[[ " $files " != *" $area "* ]] || part_system "$area"
+}
+
+run_tier() {
+	local beside=(gcc_searches asan_build)
+	[ $full = 0 ] || beside+=(part_mutants part_fuzz)
+	part_style
+	if [ "$tier" = quick ]; then
+		gcc_units
+		return
+	fi
+	part_lint
+	build gcc ninja || return
+	beside_system "${beside[@]}"
+	part_released
+	gcc_units
+	part_asan
+	if [ $full = 1 ]; then
+		part_tsan
+		step "sim: a seed's run, gcc and asan" same_run gcc asan
+	fi
+	if [ $long = 1 ]; then
+		part_clang
+		step "sim: a seed's run, gcc and clang" same_run gcc clang
+		part_storms
+	fi
 }
 
 mkdir -p build
 say "installing"
-tools/install-packages.sh --test || { count fail installing; parts=(); }
-for p in "${parts[@]}"; do run_part "$p"; done
-for p in asan clang; do
-	if [ -v 'digests[gcc]' ] && [ -v "digests[$p]" ]; then step "sim: a seed's run, gcc and $p" same_run gcc "$p"; fi
-done
+if ! tools/install-packages.sh --test; then
+	count fail installing
+elif [ -n "$only" ]; then
+	"part_$only"
+elif [ -n "$area" ]; then
+	run_area
+else
+	run_tier
+fi
+if [ ${#durations[@]} -gt 1 ]; then
+	echo "The slowest tests:"
+	printf '%s\n' "${durations[@]}" | sort -rn | awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+fi
 say "done"
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" -eq 0 ]

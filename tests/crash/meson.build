@@ -1,6 +1,6 @@
 # Power failure at every write of a scenario.
 test('vos_crash', executable('test_vos_crash', 'test_vos_crash.c', include_directories: inc,
-  dependencies: [vos_model_dep, cmocka_dep]), suite: ['crash', 'bulk'], timeout: 600, priority: 10)
+  dependencies: [vos_model_dep, cmocka_dep]), suite: ['crash', 'bulk', 'full'], timeout: 600, priority: 10)
 
 crash_points = executable('test_crash_points', 'crash.c', 'crash_disk.c', 'crash_replay.c',
   'crash_faults.c', 'crash_scenarios.c', 'crash_search.c', 'crash_txn.c',
@@ -10,10 +10,10 @@ foreach s : ['mixed', 'scm', 'history', 'punches', 'aggregate', 'checkpoint', 'w
   test('crash_points_' + s, crash_points, args: s, env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
 endforeach
 test('crash_points_zeros', crash_points, args: ['zeros', '--states', get_option('b_sanitize') == 'none' ? '2500' : '300'],
-  env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
+  env: unperturbed, suite: ['crash', 'full'], timeout: 900, priority: 10)
 # One allocation or disk operation fails; one bit is wrong.
 test('faults', crash_points, args: ['--faults', 'brief'], suite: 'crash', timeout: 900, priority: 10)
-test('fault_places', crash_points, args: ['--places'], suite: 'crash', timeout: 900, priority: 10)
+test('fault_places', crash_points, args: ['--places'], suite: ['crash', 'full'], timeout: 900, priority: 10)
 test('flips', executable('test_flips', 'test_flips.c', 'crash_disk.c', 'crash_replay.c',
   include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep),
-  suite: 'crash', timeout: 900, priority: 10)
+  suite: ['crash', 'full'], timeout: 900, priority: 10)

@@ -38,12 +38,12 @@ test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
-  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_space = executable('test_sim_ec_space', 'scenarios/test_ec_space.c', dependencies: sim_cluster_dep)
 test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'hurried', 'uneven'],
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
-  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -99,33 +99,45 @@ test_sim_storm = executable('test_sim_storm',
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,
   args: ['--runs', sim_plain ? '300' : '8'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
+  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
     '--runs', sim_plain ? '8' : '1'],
-  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('harness/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
-    suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+    suite: load == 'ec' ? ['sim', 'full'] : 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
 # The index of coded objects is damaged; the other faults take nobody away meanwhile.
 test('sim_storm_index', test_sim_storm,
   args: ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain',
     '--runs', sim_plain ? '12' : '2'],
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the objects of a container have in common is damaged, and the target fetched anew.
 test('sim_storm_common', test_sim_storm,
   args: ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', sim_plain ? '8' : '2'],
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the seeds of sim_storm leave out: EC_16P3 without three; with sanitizers, any shape at all.
 test('sim_storm_shape', test_sim_storm,
   args: ['--shape', sim_plain ? 'widest' : 'wide', '--load', 'ec', '--first', '8', '--runs', '1'],
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # Rot in wide stripes. Nobody is away, so no read may fail.
 test('sim_storm_rot', test_sim_storm,
   args: ['--faults', 'flip,rough,garble', '--shape', 'wide', '--load', 'ec', '--runs', sim_plain ? '2' : '1'],
-  env: unperturbed, suite: ['sim', 'bulk'], timeout: sim_plain ? 900 : 1800, priority: 10)
+  env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
+storm_samples = {
+  'plain': ['--first', '33', '--runs', '16'],
+  'two': ['--first', '49', '--runs', '16'],
+  'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
+  'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
+  'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
+}
+foreach name, args : sim_plain ? storm_samples : {}
+  test('sim_storm_sample_' + name, test_sim_storm, args: args + ['--jobs', '1'], env: unperturbed,
+    suite: 'sim', timeout: 300, priority: 20)
+endforeach
 # Single seeds print their digests, which all builds must share.
 # This seed found a member that never caught up: it wanted parity of cells that were written over.
 test('sim_storm_parity', test_sim_storm,
