@@ -42,6 +42,12 @@ caller_forget(void)
 	caller.pid = 0;
 }
 
+uint64_t
+caller_began_ns(void)
+{
+	return caller.began_ns;
+}
+
 static bool
 has_left(void)
 {
@@ -77,10 +83,14 @@ caller_left(void)
 static ssize_t
 request_read(int fd, void *buf, size_t len, void *userdata)
 {
+	const struct dfuse *d = userdata;
 	const struct fuse_in_header *in = buf;
 	ssize_t n = read(fd, buf, len);
 
 	memset(&caller, 0, sizeof(caller));
+	/* The next mount may get this one's device number before this process has ended. */
+	if (n < 0 && errno == ENODEV && d->bypass.shared != NULL)
+		atomic_store(&d->bypass.shared->unmounted, true);
 	if (n >= (ssize_t)sizeof(*in)) {
 		caller.unique = in->unique;
 		caller.began_ns = dfuse_now_ns();

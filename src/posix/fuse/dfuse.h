@@ -24,6 +24,7 @@
 #include <daos_uns.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "posix/fuse/bypass.h"
 
 enum {
 	DFUSE_THREADS_DEFAULT = 8,
@@ -74,6 +75,7 @@ struct node {
 	uint64_t data_ns; /* when the kernel's cached data was last known to be good; 0: never */
 	struct timespec data_mtime;
 	off_t data_size;
+	struct bypass_node bypass;
 };
 
 /* A rename under way, of this object. */
@@ -99,6 +101,7 @@ struct dfuse {
 	pthread_mutex_t space_lock;
 	struct daos_space space; /* of statfs, for a second */
 	uint64_t space_ns;
+	struct bypass bypass;
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
 
@@ -107,6 +110,11 @@ static inline struct node *
 node_of(struct dfuse *d, fuse_ino_t ino)
 {
 	return ino == FUSE_ROOT_ID ? d->root : (struct node *)ino;
+}
+static inline fuse_ino_t
+node_id(const struct dfuse *d, const struct node *n)
+{
+	return n == d->root ? FUSE_ROOT_ID : (fuse_ino_t)n;
 }
 int node_table_init(struct dfuse *d);
 void node_table_fini(struct dfuse *d);
@@ -125,6 +133,8 @@ bool node_look_again(struct dfuse *d, const struct node *n, uint64_t moved_nr);
  * was what node_moved_nr() said. */
 struct node *node_find(struct dfuse *d, daos_obj_id_t oid, const struct node *parent,
 		       const char *name, uint64_t moved_nr, const struct stat *st);
+/* The node of a file or directory, with one more reference, or NULL. */
+struct node *node_by_oid(struct dfuse *d, daos_obj_id_t oid);
 /* The file or directory that was last known by this name, with one more reference, or NULL. Only
  * a guess. */
 struct node *node_expect(struct dfuse *d, const struct node *parent, const char *name);
@@ -159,6 +169,8 @@ ino_t entry_ino(const struct node *dir, const char *name, const struct dfs_entry
 int caller_watch(struct fuse_session *session);
 /* From here on the request must be finished, whoever waits. */
 void caller_forget(void);
+/* When this thread read its request. */
+uint64_t caller_began_ns(void);
 
 /* --- ops_*.c: the operations --- */
 extern const struct fuse_lowlevel_ops dfuse_ops;
@@ -205,8 +217,13 @@ reply_rc(fuse_req_t req, int rc)
 	fuse_reply_err(req, rc == ERESTART ? ESTALE : rc);
 }
 
-/* Answer a lookup-like request with the node, whose reference goes to the kernel. */
-void entry_fill(struct dfuse *d, struct node *n, const struct stat *st, struct fuse_entry_param *e);
+/* Answer a lookup-like request for name in dir with the node, whose reference goes to the kernel.
+ * The servers were asked for st at asked_ns. */
+void entry_fill(struct dfuse *d, const struct node *dir, const char *name, struct node *n,
+		const struct stat *st, uint64_t asked_ns, struct fuse_entry_param *e);
+/* Open a node for the kernel: count the handle and put it into fi. */
+int handle_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
+void handle_release(struct dfuse *d, struct handle *h);
 uint64_t dfuse_now_ns(void);
 
 /* --- mount.c --- */

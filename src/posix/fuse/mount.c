@@ -146,6 +146,40 @@ fail_der(char *err, size_t len, const char *what, const char *name, int rc)
 	return rc;
 }
 
+/* The right to write a pool is that to create containers: a mount does without it. */
+static int
+pool_connect(struct dfuse *d, daos_pool_info_t *info)
+{
+	int rc = -DER_NO_PERM;
+
+	if (!d->conf.read_only)
+		rc = daos_pool_connect(d->conf.pool, d->conf.sys, DAOS_PC_RW, &d->poh, info, NULL);
+	if (rc == -DER_NO_PERM)
+		rc = daos_pool_connect(d->conf.pool, d->conf.sys, DAOS_PC_RO, &d->poh, info, NULL);
+	return rc;
+}
+
+/* A user who may only read the container gets a read-only mount. */
+static int
+cont_open(struct dfuse *d, daos_cont_info_t *info)
+{
+	int rc = -DER_NO_PERM;
+
+	if (!d->conf.read_only)
+		rc = daos_cont_open(d->poh, d->conf.cont, DAOS_COO_RW, &d->coh, info, NULL);
+	if (rc != -DER_NO_PERM)
+		return rc;
+	rc = daos_cont_open(d->poh, d->conf.cont, DAOS_COO_RO, &d->coh, info, NULL);
+	if (rc == 0 && !d->conf.read_only) {
+		fprintf(stderr,
+			"dfuse: you may not write container %s, so %s is read-only; its owner can "
+			"change that with `daos container update-acl`\n",
+			d->conf.cont, d->conf.mountpoint);
+		d->conf.read_only = true;
+	}
+	return rc;
+}
+
 static int
 connect_all(struct dfuse *d, char *err, size_t err_len)
 {
@@ -160,13 +194,10 @@ connect_all(struct dfuse *d, char *err, size_t err_len)
 	rc = daos_init();
 	if (rc != 0)
 		return fail_der(err, err_len, "cannot start", "the client library", rc);
-	rc = daos_pool_connect(d->conf.pool, d->conf.sys,
-			       d->conf.read_only ? DAOS_PC_RO : DAOS_PC_RW, &d->poh, &pool_info,
-			       NULL);
+	rc = pool_connect(d, &pool_info);
 	if (rc != 0)
 		return fail_der(err, err_len, "cannot connect to pool", d->conf.pool, rc);
-	rc = daos_cont_open(d->poh, d->conf.cont, d->conf.read_only ? DAOS_COO_RO : DAOS_COO_RW,
-			    &d->coh, &cont_info, NULL);
+	rc = cont_open(d, &cont_info);
 	if (rc != 0)
 		return fail_der(err, err_len, "cannot open container", d->conf.cont, rc);
 	if (d->conf.snap_name != NULL || d->conf.snap_epoch != 0)
@@ -188,6 +219,7 @@ connect_all(struct dfuse *d, char *err, size_t err_len)
 	rc = cache_times(d, err, err_len);
 	if (rc != 0)
 		return rc;
+	bypass_init(d);
 	rc = node_table_init(d);
 	if (rc == 0)
 		rc = dfs_lookup(d->dfs, "/", d->dfs->amode, &obj, NULL, &st);
@@ -201,6 +233,7 @@ connect_all(struct dfuse *d, char *err, size_t err_len)
 static void
 disconnect_all(struct dfuse *d)
 {
+	bypass_fini(d);
 	node_table_fini(d);
 	if (d->dfs != NULL)
 		dfs_umount(d->dfs);
@@ -262,6 +295,7 @@ const struct fuse_lowlevel_ops dfuse_ops = {
     .read = op_read,
     .write_buf = op_write_buf,
     .fallocate = op_fallocate,
+    .ioctl = op_ioctl,
     .opendir = op_opendir,
     .readdir = op_readdir,
     .readdirplus = op_readdirplus,
@@ -309,9 +343,12 @@ session_serve(struct dfuse *d)
 	struct fuse_loop_config *config = fuse_loop_cfg_create();
 	int rc;
 
-	fuse_loop_cfg_set_max_threads(config, d->conf.thread_nr);
+	/* One thread may wait in bypass_notify() until another has answered the kernel. */
+	uint32_t thread_nr = d->conf.thread_nr > 1 ? d->conf.thread_nr : 2;
+
+	fuse_loop_cfg_set_max_threads(config, thread_nr);
 	/* threads are clients with connections: they are kept */
-	fuse_loop_cfg_set_idle_threads(config, d->conf.thread_nr);
+	fuse_loop_cfg_set_idle_threads(config, thread_nr);
 	fuse_loop_cfg_set_clone_fd(config, 0);
 	rc = fuse_session_loop_mt(d->session, config);
 	fuse_loop_cfg_destroy(config);
@@ -328,6 +365,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		return ENOMEM;
 	d->conf = *conf;
 	d->ready_fd = ready_fd;
+	d->uid = getuid();
 	rc = connect_all(d, err, err_len);
 	if (rc == 0)
 		rc = session_open(d, err, err_len);

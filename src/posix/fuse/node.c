@@ -67,8 +67,10 @@ node_table_init(struct dfuse *d)
 }
 
 static void
-node_free(struct node *n)
+node_free(struct dfuse *d, struct node *n)
 {
+	if (S_ISDIR(n->mode))
+		bypass_busy(d, n->oid, -1);
 	if (n->obj != NULL)
 		dfs_release(n->obj);
 	pthread_mutex_destroy(&n->lock);
@@ -86,7 +88,7 @@ node_table_fini(struct dfuse *d)
 		while (n != NULL) {
 			struct node *next = n->next;
 
-			node_free(n);
+			node_free(d, n);
 			n = next;
 		}
 	}
@@ -146,6 +148,19 @@ insert_locked(struct dfuse *d, struct node *n)
 }
 
 struct node *
+node_by_oid(struct dfuse *d, daos_obj_id_t oid)
+{
+	struct node *n;
+
+	pthread_mutex_lock(&d->lock);
+	n = find_locked(d, oid);
+	if (n != NULL)
+		n->refs++;
+	pthread_mutex_unlock(&d->lock);
+	return n;
+}
+
+struct node *
 node_expect(struct dfuse *d, const struct node *parent, const char *name)
 {
 	daos_obj_id_t dir = parent->obj->oid;
@@ -196,6 +211,7 @@ node_changed(struct node *n)
 	n->change_nr++;
 	n->told_pid = 0;
 	pthread_mutex_unlock(&n->lock);
+	bypass_node_changed(n);
 }
 
 uint64_t
@@ -353,6 +369,8 @@ node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **r
 		n->obj = obj;
 		pthread_mutex_init(&n->lock, NULL);
 		insert_locked(d, n);
+		if (S_ISDIR(n->mode))
+			bypass_busy(d, key, 1);
 	} else {
 		dfs_release(obj);
 	}
@@ -378,7 +396,7 @@ node_forget(struct dfuse *d, struct node *n, uint64_t nr)
 		remove_locked(d, n);
 	pthread_mutex_unlock(&d->lock);
 	if (gone)
-		node_free(n);
+		node_free(d, n);
 }
 
 int
@@ -412,7 +430,7 @@ node_release(struct dfuse *d, struct node *n)
 	if (punch)
 		dfs_punch_object(d->dfs, n->obj->oid, n->mode);
 	if (gone)
-		node_free(n);
+		node_free(d, n);
 }
 
 bool
@@ -445,25 +463,21 @@ node_moved(struct dfuse *d, daos_obj_id_t oid, const struct node *parent, const 
 	if (n != NULL) {
 		place_locked(d, n, parent->obj, name);
 		n->moved_nr = d->moved_nr;
+		if (S_ISDIR(n->mode))
+			bypass_dirs_changed(d);
 		node_changed(n);
 	}
 	pthread_mutex_unlock(&d->lock);
 }
 
-static ino_t
-key_ino(daos_obj_id_t key)
-{
-	return (key.hi & UINT32_MAX) ^ key.lo << 32;
-}
-
 ino_t
 node_ino(const struct node *n)
 {
-	return key_ino(n->oid);
+	return il_ino(n->oid);
 }
 
 ino_t
 entry_ino(const struct node *dir, const char *name, const struct dfs_entry *e)
 {
-	return key_ino(entry_key(e->oid, e->mode, dir->obj->oid, name));
+	return il_ino(entry_key(e->oid, e->mode, dir->obj->oid, name));
 }

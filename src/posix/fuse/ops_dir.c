@@ -18,6 +18,7 @@ struct listing {
 	bool *known;
 	uint32_t nr, cap;
 	bool read_any;
+	uint64_t asked_ns; /* when the servers were asked for the last of them */
 	uint64_t moved_nr; /* before the first of them was read */
 };
 
@@ -92,6 +93,7 @@ more(struct dfuse *d, struct node *n, struct listing *l, bool plus)
 		return rc;
 	if (l->nr == 0)
 		l->moved_nr = node_moved_nr(d);
+	l->asked_ns = dfuse_now_ns();
 	rc = dfs_readdir_entries(d->dfs, n->obj, &l->anchor, &nr, l->ents + l->nr,
 				 plus ? l->stats + l->nr : NULL, l->entries + l->nr);
 	if (rc != 0) {
@@ -155,7 +157,7 @@ add_entry(fuse_req_t req, struct dfuse *d, struct node *dir, struct listing *l, 
 		return 0;
 	n = l->known[i] ? entry_node(d, dir, l, i) : NULL;
 	if (n != NULL) /* otherwise the kernel will look it up */
-		entry_fill(d, n, &l->stats[i], &e);
+		entry_fill(d, dir, name, n, &l->stats[i], l->asked_ns, &e);
 	len = fuse_add_direntry_plus(req, buf, room, name, &e, i + 3);
 	/* handed over once: later requests for the same entry take a new look */
 	l->known[i] = false;

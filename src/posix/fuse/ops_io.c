@@ -56,6 +56,45 @@ data_still_good(struct dfuse *d, struct node *n)
 	return good;
 }
 
+int
+handle_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi)
+{
+	struct dfuse *d = fuse_req_userdata(req);
+	struct handle *h;
+	int rc = node_open(d, n);
+
+	if (rc != 0)
+		return rc;
+	h = bypass_open(d, n, fi->flags, bypass_opener(req));
+	if (h == NULL) {
+		node_release(d, n);
+		return ENOMEM;
+	}
+	fi->direct_io = !d->cache.pages;
+	fi->keep_cache = 0;
+	fi->fh = (uint64_t)(uintptr_t)h;
+	return 0;
+}
+
+void
+handle_release(struct dfuse *d, struct handle *h)
+{
+	struct node *n = h->node;
+
+	bypass_release(d, h);
+	node_release(d, n);
+}
+
+/* Has the library in the requesting thread created this file a moment ago? */
+static bool
+is_new(fuse_req_t req, const struct node *n)
+{
+	const struct il_mailbox *opener = bypass_opener(req);
+
+	return opener != NULL && opener->purpose == IL_OPENS_CREATED &&
+	       opener->st.st_ino == node_ino(n);
+}
+
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -71,22 +110,23 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, EROFS);
 		return;
 	}
-	rc = node_open(d, n);
-	if (rc == 0 && (fi->flags & O_TRUNC) != 0) {
+	rc = handle_open(req, n, fi);
+	if (rc == 0 && (fi->flags & O_TRUNC) != 0 && !is_new(req, n)) {
 		rc = dfs_punch(d->dfs, n->obj, 0, DFS_MAX_FSIZE);
 		if (rc != 0)
-			node_release(d, n);
+			handle_release(d, handle_of(fi));
 	}
 	node_changed(n); /* also who opens it in order to look asks anew */
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;
 	}
-	fi->direct_io = !d->cache.pages;
-	fi->keep_cache = d->cache.data > 0 && (fi->flags & O_TRUNC) == 0 && data_still_good(d, n);
-	fi->fh = (uint64_t)(uintptr_t)n;
+	/* A library's handle brings no pages into the kernel: only older ones are worth a check. */
+	if (handle_of(fi)->user != HANDLE_LIBRARY || bypass_paged(n))
+		fi->keep_cache =
+		    d->cache.data > 0 && (fi->flags & O_TRUNC) == 0 && data_still_good(d, n);
 	if (fuse_reply_open(req, fi) == -ENOENT)
-		node_release(d, n);
+		handle_release(d, handle_of(fi));
 }
 
 void
@@ -94,7 +134,7 @@ op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct dfuse *d = fuse_req_userdata(req);
 
-	node_release(d, (struct node *)(uintptr_t)fi->fh);
+	handle_release(d, handle_of(fi));
 	fuse_reply_err(req, 0);
 }
 
@@ -113,6 +153,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 		fuse_reply_err(req, buf == NULL ? ENOMEM : EINVAL);
 		return;
 	}
+	bypass_page_io(n);
 	d_iov_set(&iov, buf, size);
 	rc = dfs_read(d->dfs, n->obj, &sgl, off, &got, NULL);
 	if (rc != 0)
@@ -161,6 +202,9 @@ op_write_buf(fuse_req_t req, fuse_ino_t ino, struct fuse_bufvec *in, off_t off,
 	if (rc == 0 &&
 	    (n->mode & S_ISUID || (n->mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP)))
 		rc = drop_suid(d, n);
+	bypass_page_io(n);
+	if (rc == 0 && (fi->flags & O_APPEND) != 0)
+		rc = bypass_append_at(d, n, &off);
 	if (rc == 0 && size > 0) {
 		d_iov_set(&iov, data, size);
 		rc = dfs_write(d->dfs, n->obj, &sgl, off, NULL);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/xattr.h>
 
 #include "posix/fuse/dfuse.h"
@@ -24,32 +25,36 @@ dentry_timeout(const struct dfuse *d, mode_t mode)
 }
 
 void
-entry_fill(struct dfuse *d, struct node *n, const struct stat *st, struct fuse_entry_param *e)
+entry_fill(struct dfuse *d, const struct node *dir, const char *name, struct node *n,
+	   const struct stat *st, uint64_t asked_ns, struct fuse_entry_param *e)
 {
 	memset(e, 0, sizeof(*e));
-	e->ino = n == d->root ? FUSE_ROOT_ID : (fuse_ino_t)n;
+	e->ino = node_id(d, n);
 	e->attr = *st;
 	e->attr.st_ino = node_ino(n);
-	e->attr_timeout = d->cache.attr;
+	e->attr_timeout = bypass_attr_timeout(d, n, asked_ns);
 	e->entry_timeout = dentry_timeout(d, st->st_mode);
+	bypass_name_cached(d, dir, name, MIN(e->attr_timeout, e->entry_timeout));
 }
 
 static void
-reply_entry(fuse_req_t req, struct node *n, const struct stat *st)
+reply_entry(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+	    const struct stat *st)
 {
 	struct dfuse *d = dfuse_of(req);
 	struct fuse_entry_param e;
 
-	entry_fill(d, n, st, &e);
+	entry_fill(d, dir, name, n, st, caller_began_ns(), &e);
 	if (fuse_reply_entry(req, &e) == -ENOENT)
 		node_forget(d, n, 1); /* the asker is gone, and with it the reference */
 }
 
 static void
-reply_none(fuse_req_t req)
+reply_none(fuse_req_t req, const struct node *dir, const char *name)
 {
 	struct fuse_entry_param e = {.entry_timeout = dfuse_of(req)->cache.negative};
 
+	bypass_name_cached(dfuse_of(req), dir, name, e.entry_timeout);
 	if (e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
 	else
@@ -79,7 +84,7 @@ lookup_expected(fuse_req_t req, struct node *parent, const char *name)
 	node_stat_set(n, &st);
 	if (d->cache.attr == 0)
 		node_tell(n, &st, fuse_req_ctx(req)->pid, began_ns, change_nr);
-	reply_entry(req, n, &st);
+	reply_entry(req, parent, name, n, &st);
 	return true;
 }
 
@@ -96,15 +101,23 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		fuse_reply_err(req, ENAMETOOLONG);
 		return;
 	}
+	n = bypass_created(req, p, name, &st);
+	if (n != NULL) {
+		if (d->cache.attr == 0)
+			node_tell(n, &st, fuse_req_ctx(req)->pid, caller_began_ns(),
+				  node_change_nr(n));
+		reply_entry(req, p, name, n, &st);
+		return;
+	}
 	if (lookup_expected(req, p, name))
 		return;
 	rc = dfs_lookup_rel(d->dfs, p->obj, name, d->dfs->amode | O_NOFOLLOW, &obj, NULL, &st);
 	if (rc == 0)
 		rc = node_get(d, obj, &st, &n);
 	if (rc == 0)
-		reply_entry(req, n, &st);
+		reply_entry(req, p, name, n, &st);
 	else if (rc == ENOENT)
-		reply_none(req);
+		reply_none(req, p, name);
 	else
 		reply_rc(req, rc);
 }
@@ -151,6 +164,8 @@ stat_unlinked(struct dfuse *d, struct node *n, struct stat *st)
 static int
 node_stat(struct dfuse *d, struct node *n, struct stat *st)
 {
+	daos_oclass_id_t oclass = n->obj->oclass;
+	daos_size_t chunk_size = n->obj->chunk_size;
 	uint64_t moved_nr;
 	int rc;
 
@@ -160,6 +175,8 @@ node_stat(struct dfuse *d, struct node *n, struct stat *st)
 		moved_nr = node_moved_nr(d);
 		rc = dfs_ostat(d->dfs, n->obj, st);
 	} while (rc == ENOENT && !n->unlinked && node_look_again(d, n, moved_nr));
+	if (oclass != n->obj->oclass || chunk_size != n->obj->chunk_size)
+		bypass_dirs_changed(d);
 	if (rc == ENOENT && n->open_nr > 0)
 		return stat_unlinked(d, n, st); /* removed by somebody else */
 	if (rc == 0)
@@ -168,10 +185,10 @@ node_stat(struct dfuse *d, struct node *n, struct stat *st)
 }
 
 static void
-reply_attr(fuse_req_t req, const struct node *n, struct stat *st)
+reply_attr(fuse_req_t req, struct node *n, struct stat *st)
 {
 	st->st_ino = node_ino(n);
-	fuse_reply_attr(req, st, dfuse_of(req)->cache.attr);
+	fuse_reply_attr(req, st, bypass_attr_timeout(dfuse_of(req), n, caller_began_ns()));
 }
 
 void
@@ -289,6 +306,9 @@ make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, int flags
 
 	if (strlen(name) > DFS_MAX_NAME)
 		return ENAMETOOLONG;
+	*ret_node = bypass_created(req, p, name, st);
+	if (*ret_node != NULL)
+		return 0;
 	mode = owner_for(req, p, mode, &owner);
 	rc = dfs_create_as(d->dfs, p->obj, name, mode, O_RDWR | flags, value, &owner, &obj, st);
 	node_changed(p);
@@ -305,7 +325,7 @@ make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
-		reply_entry(req, n, &st);
+		reply_entry(req, node_of(dfuse_of(req), parent), name, n, &st);
 }
 
 void
@@ -343,7 +363,7 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	rc = make(req, parent, name, S_IFREG | (mode & 07777), fi->flags & (O_EXCL | O_TRUNC), NULL,
 		  &n, &st);
 	if (rc == 0) {
-		rc = node_open(d, n);
+		rc = handle_open(req, n, fi);
 		if (rc != 0)
 			node_forget(d, n, 1);
 	}
@@ -351,12 +371,9 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 		reply_rc(req, rc);
 		return;
 	}
-	fi->direct_io = !d->cache.pages;
-	fi->keep_cache = 0;
-	fi->fh = (uint64_t)(uintptr_t)n;
-	entry_fill(d, n, &st, &e);
+	entry_fill(d, node_of(d, parent), name, n, &st, caller_began_ns(), &e);
 	if (fuse_reply_create(req, &e, fi) == -ENOENT) {
-		node_release(d, n);
+		handle_release(d, handle_of(fi));
 		node_forget(d, n, 1);
 	}
 }
@@ -547,6 +564,10 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 	char *buf = NULL;
 	int rc;
 
+	if (strncmp(name, IL_XATTR, strlen(IL_XATTR)) == 0) {
+		bypass_getxattr(req, n, name, size);
+		return;
+	}
 	if (!xattr_storable(name)) {
 		fuse_reply_err(req, ENODATA);
 		return;

@@ -1,0 +1,221 @@
+/* The memory that dfuse shares with the interception libraries, and what they ask of the mount. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/shm.h>
+#include <unistd.h>
+
+#include "posix/fuse/dfuse.h"
+
+enum { DAY_S = 86400 };
+
+static uint32_t
+to_ms(double seconds)
+{
+	return (uint32_t)((seconds < DAY_S ? seconds : DAY_S) * 1000);
+}
+
+/* The segment is marked for removal at once, so it goes with its last user, however that ends. */
+static struct il_shared *
+shared_create(int *ret_id)
+{
+	int id = shmget(IPC_PRIVATE, sizeof(struct il_shared), IPC_CREAT | SHM_NORESERVE | 0600);
+	struct il_shared *shared;
+	pthread_mutexattr_t attr;
+
+	if (id < 0)
+		return NULL;
+	shared = shmat(id, NULL, 0);
+	shmctl(id, IPC_RMID, NULL);
+	if ((intptr_t)shared == -1)
+		return NULL;
+	if (getrandom(&shared->cookie, sizeof(shared->cookie), 0) != sizeof(shared->cookie)) {
+		shmdt(shared);
+		return NULL;
+	}
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
+	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
+	pthread_mutex_init(&shared->alive, &attr);
+	pthread_mutexattr_destroy(&attr);
+	pthread_mutex_lock(&shared->alive);
+	*ret_id = id;
+	return shared;
+}
+
+void
+bypass_init(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+
+	pthread_mutex_init(&b->lock, NULL);
+	b->last_notice = &b->notices;
+	/* With write-back the kernel trusts its own sizes and times, whatever dfuse tells it. */
+	if (d->conf.wb_cache && d->cache.data > 0) {
+		b->refusal = IL_WRITE_BACK;
+		return;
+	}
+	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
+	if (b->free_files != NULL)
+		b->shared = shared_create(&b->shm_id);
+	b->refusal = b->shared != NULL ? IL_ALLOWED : IL_NO_MEMORY;
+}
+
+void
+bypass_fini(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+
+	if (b->shared != NULL) {
+		pthread_mutex_unlock(&b->shared->alive);
+		shmdt(b->shared);
+		b->shared = NULL;
+	}
+	free(b->free_files);
+	b->free_files = NULL;
+}
+
+/* Whoever has dfuse's handles can change everything in the container, whatever the modes say. */
+bool
+bypass_allowed(fuse_req_t req)
+{
+	const struct dfuse *d = fuse_req_userdata(req);
+	uid_t uid = fuse_req_ctx(req)->uid;
+
+	return d->bypass.shared != NULL && (uid == d->uid || uid == 0);
+}
+
+struct il_mailbox *
+bypass_opener(fuse_req_t req)
+{
+	const struct dfuse *d = fuse_req_userdata(req);
+	uint32_t tid = fuse_req_ctx(req)->pid;
+	struct il_mailbox *mailbox;
+	uint64_t claim;
+
+	if (!bypass_allowed(req))
+		return NULL;
+	mailbox = &d->bypass.shared->mailboxes[tid % IL_MAILBOX_NR];
+	claim = atomic_load(&mailbox->claim);
+	if (claim >> 32 != tid || !il_claim_holds(claim))
+		return NULL;
+	return mailbox->purpose == IL_OPENS || mailbox->purpose == IL_OPENS_CREATED ? mailbox
+										    : NULL;
+}
+
+int
+bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object)
+{
+	d_iov_t global = {.iov_buf = ret_object->global, .iov_buf_len = sizeof(ret_object->global)};
+	int rc = dfs_obj_local2global(d->dfs, n->obj, &global);
+
+	ret_object->len = global.iov_len;
+	ret_object->ino = rc == 0 ? node_ino(n) : 0;
+	return rc;
+}
+
+void
+bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name, double seconds)
+{
+	if (d->bypass.shared != NULL)
+		atomic_store_explicit(&d->bypass.shared->name_ms[il_name_idx(node_ino(dir), name)],
+				      il_now_ms() + to_ms(seconds), memory_order_relaxed);
+}
+
+void
+bypass_busy(struct dfuse *d, daos_obj_id_t oid, int delta)
+{
+	if (d->bypass.shared != NULL)
+		atomic_fetch_add(&d->bypass.shared->busy_nr[il_busy_idx(il_ino(oid))], delta);
+}
+
+void
+bypass_dirs_changed(struct dfuse *d)
+{
+	if (d->bypass.shared != NULL)
+		atomic_fetch_add(&d->bypass.shared->dir_version, 1);
+}
+
+static void
+reply_value(fuse_req_t req, const void *value, size_t len, size_t size)
+{
+	if (size == 0)
+		fuse_reply_xattr(req, len);
+	else if (size < len)
+		fuse_reply_err(req, ERANGE);
+	else
+		fuse_reply_buf(req, value, len);
+}
+
+static void
+reply_mount(fuse_req_t req, size_t size)
+{
+	const struct dfuse *d = fuse_req_userdata(req);
+	const char *agent_dir = getenv("DAOS_AGENT_DRPC_DIR");
+	struct il_mount mount = {
+	    .version = IL_VERSION,
+	    .refusal = d->bypass.refusal,
+	    .uid = fuse_req_ctx(req)->uid,
+	    .gid = fuse_req_ctx(req)->gid,
+	    .attr_ms = to_ms(d->cache.attr),
+	    .data_ms = d->cache.pages ? to_ms(d->cache.attr) : 0,
+	};
+
+	if (bypass_allowed(req)) {
+		mount.shm_id = d->bypass.shm_id;
+		mount.cookie = d->bypass.shared->cookie;
+		snprintf(mount.agent_dir, sizeof(mount.agent_dir), "%s",
+			 agent_dir != NULL ? agent_dir : "");
+	} else if (mount.refusal == IL_ALLOWED) {
+		mount.refusal = IL_NOT_OWNER;
+	}
+	snprintf(mount.path, sizeof(mount.path), "%s", d->conf.mountpoint);
+	reply_value(req, &mount, sizeof(mount), size);
+}
+
+static void
+reply_handle(fuse_req_t req, const char *name, size_t size)
+{
+	struct dfuse *d = fuse_req_userdata(req);
+	d_iov_t global = {.iov_buf = malloc(IL_HANDLE_BYTES), .iov_buf_len = IL_HANDLE_BYTES};
+	int rc = ENODATA;
+
+	if (global.iov_buf == NULL)
+		rc = ENOMEM;
+	else if (strcmp(name, IL_XATTR_POOL) == 0)
+		rc = daos_pool_local2global(d->poh, &global) == 0 ? 0 : E2BIG;
+	else if (strcmp(name, IL_XATTR_CONT) == 0)
+		rc = daos_cont_local2global(d->coh, &global) == 0 ? 0 : E2BIG;
+	else if (strcmp(name, IL_XATTR_DFS) == 0)
+		rc = dfs_local2global(d->dfs, &global);
+	if (rc == 0)
+		reply_value(req, global.iov_buf, global.iov_len, size);
+	else
+		fuse_reply_err(req, rc);
+	free(global.iov_buf);
+}
+
+void
+bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
+{
+	struct dfuse *d = fuse_req_userdata(req);
+	const size_t changed_len = strlen(IL_XATTR_CHANGED);
+	struct il_object object = {0};
+
+	if (strcmp(name, IL_XATTR_MOUNT) == 0) {
+		reply_mount(req, size);
+	} else if (!bypass_allowed(req)) {
+		fuse_reply_err(req, EPERM);
+	} else if (strncmp(name, IL_XATTR_CHANGED, changed_len) == 0) {
+		unsigned long idx = strtoul(name + changed_len, NULL, 10);
+
+		bypass_changed(req, &d->bypass.shared->mailboxes[idx % IL_MAILBOX_NR]);
+	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
+		reply_handle(req, name, size);
+	} else if (bypass_describe(d, n, &object) == 0) {
+		reply_value(req, &object, sizeof(object), size);
+	} else {
+		fuse_reply_err(req, ENODATA);
+	}
+}

@@ -1,0 +1,188 @@
+/*
+ * The protocol between dfuse and the interception libraries. preload/README.md explains it.
+ *
+ * The two sides share a System V memory segment, struct il_shared. A library sends requests as
+ * extended attribute reads, which need no open descriptor on the mount, and as ioctls on open
+ * files. Both sides come from one build: a library that finds another IL_VERSION uses the mount.
+ */
+#ifndef POSIX_INTERCEPT_H
+#define POSIX_INTERCEPT_H
+
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include <daos_types.h>
+
+enum {
+	IL_VERSION = 1,
+	IL_OBJECT_BYTES = 384, /* room for the result of dfs_obj_local2global() */
+	IL_HANDLE_BYTES = 65536,
+	IL_FILE_NR = 1 << 20,
+	IL_NAME_NR = 1 << 17,
+	IL_BUSY_NR = 1 << 16,
+	IL_MAILBOX_NR = 1024,
+	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
+};
+
+/* Requests by getxattr() on any path of the mount. */
+#define IL_XATTR         "system.daos."
+#define IL_XATTR_MOUNT   IL_XATTR "mount"   /* struct il_mount */
+#define IL_XATTR_POOL    IL_XATTR "pool"    /* global handles: the pool's, */
+#define IL_XATTR_CONT    IL_XATTR "cont"    /* the container's, */
+#define IL_XATTR_DFS     IL_XATTR "dfs"     /* and that of the DFS mount */
+#define IL_XATTR_OBJECT  IL_XATTR "object"  /* struct il_object of the path */
+#define IL_XATTR_CHANGED IL_XATTR "changed" /* + a mailbox number: see struct il_change */
+
+/* Requests by ioctl() on an open file. */
+#define IL_IOC_ADOPT  _IOR(0xA3, 1, struct il_object) /* the library does this handle's I/O */
+#define IL_IOC_DISOWN _IO(0xA3, 2)                    /* from now on the kernel does it */
+#define IL_IOC_WRITE  _IO(0xA3, 3)                    /* clear IL_FILE_CACHED */
+
+/* Why a mount does not let the caller bypass it. */
+enum il_refusal {
+	IL_ALLOWED,
+	IL_NOT_OWNER,
+	IL_WRITE_BACK,
+	IL_NO_MEMORY,
+};
+
+struct il_mount {
+	uint32_t version;
+	uint32_t refusal;
+	int32_t shm_id;
+	uint32_t uid, gid; /* the caller's, in the user namespace of dfuse */
+	uint32_t attr_ms;  /* how long the kernel keeps attributes */
+	uint32_t data_ms;  /* how long it serves data without asking again */
+	uint64_t cookie;
+	char agent_dir[256];
+	char path[PATH_MAX];
+};
+
+struct il_object {
+	uint64_t ino;      /* 0: none */
+	uint32_t file_idx; /* open files: the index in il_shared.files */
+	uint32_t len;
+	char global[IL_OBJECT_BYTES];
+};
+
+/* A file that a library has open. The record is stable while any handle of the file is open. */
+struct il_file {
+	_Atomic uint64_t ino;
+	_Atomic uint32_t flags;   /* written by dfuse alone */
+	_Atomic uint32_t version; /* either side increments it after a change of the data */
+};
+
+enum {
+	/* The kernel may hold attributes or pages, which a direct write would leave stale. */
+	IL_FILE_CACHED = 1 << 0,
+	/* Writes must go through the kernel: it does the I/O of some handle, or the file is setuid.
+	 */
+	IL_FILE_KERNEL_WRITES = 1 << 1,
+	/* Reads must, too: that handle is writable, so a mapping may hold dirty pages. */
+	IL_FILE_KERNEL_READS = 1 << 2,
+};
+
+/* A name that a library has created, removed or replaced. */
+struct il_change {
+	daos_obj_id_t dir;
+	daos_obj_id_t unlinked; /* a file that has lost its name, for dfuse to free; or zero */
+	daos_obj_id_t moved;    /* a file that has this name now and had another; or zero */
+	char name[NAME_MAX + 1];
+};
+
+enum il_purpose {
+	IL_IDLE,
+	IL_OPENS,         /* the thread's open() is the library's; dfuse fills in object */
+	IL_OPENS_CREATED, /* the same for a new file, which change, st and object describe */
+	IL_CHANGED,       /* change[] holds what IL_XATTR_CHANGED refers to */
+};
+
+/* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */
+struct il_mailbox {
+	_Atomic uint64_t claim; /* il_claim(); 0: free */
+	_Atomic uint32_t purpose;
+	uint32_t
+	    change_nr; /* IL_OPENS_CREATED: dfuse clears it when the kernel has learnt the name */
+	struct il_change change[2];
+	struct stat st;
+	struct il_object object;
+};
+
+struct il_shared {
+	uint64_t cookie;
+	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
+	_Atomic uint32_t unmounted;
+	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
+	/* By il_name_idx(): until when, in il_now_ms(), the kernel may answer from its cache. */
+	_Atomic uint32_t name_ms[IL_NAME_NR];
+	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
+	_Atomic uint32_t busy_nr[IL_BUSY_NR];
+	struct il_mailbox mailboxes[IL_MAILBOX_NR];
+	struct il_file files[IL_FILE_NR];
+};
+
+/* Wraps around after 49 days: compare with il_before(). */
+static inline uint32_t
+il_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC_COARSE, &ts);
+	return (uint32_t)(ts.tv_sec * 1000 + ts.tv_nsec / 1000000);
+}
+
+/* Has a deadline, which was at most span_ms ahead when it was set, not passed yet? */
+static inline bool
+il_before(uint32_t deadline_ms, uint32_t span_ms)
+{
+	return deadline_ms - il_now_ms() - 1 < span_ms;
+}
+
+static inline uint64_t
+il_claim(uint32_t tid)
+{
+	return (uint64_t)tid << 32 | (il_now_ms() + IL_CLAIM_S * 1000);
+}
+
+static inline bool
+il_claim_holds(uint64_t claim)
+{
+	return claim != 0 && il_before((uint32_t)claim, IL_CLAIM_S * 1000);
+}
+
+/* The inode number that the mount shows for an object. */
+static inline uint64_t
+il_ino(daos_obj_id_t oid)
+{
+	return (oid.hi & UINT32_MAX) ^ oid.lo << 32;
+}
+
+static inline uint64_t
+il_name_hash(uint64_t dir_ino, const char *name)
+{
+	uint64_t hash = (0xcbf29ce484222325ULL ^ dir_ino) * 0x9e3779b97f4a7c15ULL;
+
+	for (; *name != '\0'; name++)
+		hash = (hash ^ (uint8_t)*name) * 0x100000001b3ULL;
+	return (hash ^ hash >> 32) * 0x9e3779b97f4a7c15ULL;
+}
+
+static inline uint32_t
+il_name_idx(uint64_t dir_ino, const char *name)
+{
+	return (il_name_hash(dir_ino, name) >> 32) % IL_NAME_NR;
+}
+
+static inline uint32_t
+il_busy_idx(uint64_t ino)
+{
+	return (il_name_hash(ino, "") >> 32) % IL_BUSY_NR;
+}
+
+#endif
