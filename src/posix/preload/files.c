@@ -1,0 +1,277 @@
+/*
+ * Open files. Every descriptor on a mount is the kernel's own, from the kernel's open(). The
+ * library adopts it: it learns the file's object from dfuse, and does its reads and writes.
+ */
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/sysmacros.h>
+
+#include "posix/preload/preload.h"
+
+bool
+identify(int dir_fd, const char *path, struct statx *ret_stx)
+{
+	const unsigned int mask = STATX_TYPE | STATX_MODE | STATX_INO | STATX_UID | STATX_GID;
+	int saved_errno = errno;
+	int rc = REAL(statx)(dir_fd, path, AT_EMPTY_PATH | AT_STATX_DONT_SYNC, mask, ret_stx);
+
+	errno = saved_errno;
+	return rc == 0;
+}
+
+dev_t
+dev_of(const struct statx *stx)
+{
+	return makedev(stx->stx_dev_major, stx->stx_dev_minor);
+}
+
+struct file *
+file_new(const struct statx *stx)
+{
+	static _Atomic uint64_t last_id;
+	struct file *f = calloc(1, sizeof(*f));
+
+	if (f == NULL)
+		return NULL;
+	f->refs = 1;
+	f->id = ++last_id;
+	f->dev = dev_of(stx);
+	f->ino = stx->stx_ino;
+	return f;
+}
+
+void
+file_put(struct file *f)
+{
+	if (--f->refs > 0)
+		return;
+	if (f->mount == NULL)
+		standalone_closed(f);
+	if (f->obj != NULL)
+		libdfs.dfs_release(f->obj);
+	free(f->path);
+	free(f);
+}
+
+/* The kernel enforces a limit on the size of files, with a signal. */
+static bool
+size_limited(void)
+{
+	struct rlimit limit;
+
+	return getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY;
+}
+
+/* answer: what dfuse said when the file was opened, or NULL. */
+static struct file *
+adopt(int fd, const struct statx *stx, const struct il_object *answer)
+{
+	struct mount *m = mount_find(dev_of(stx), (struct spot){.fd = fd});
+	struct file *f = m == NULL ? NULL : file_new(stx);
+
+	if (f == NULL)
+		return NULL;
+	f->mount = m;
+	if (answer != NULL && answer->ino == f->ino)
+		f->object = *answer;
+	else if (ioctl(fd, IL_IOC_ADOPT, &f->object) != 0)
+		f->object.ino = 0;
+	if (f->object.ino == f->ino && f->object.file_idx < IL_FILE_NR && !size_limited()) {
+		f->shared = &m->shared->files[f->object.file_idx];
+		return f;
+	}
+	if (f->object.ino != 0)
+		ioctl(fd, IL_IOC_DISOWN);
+	file_put(f);
+	return NULL;
+}
+
+static bool
+is_current(const struct file *f, const struct statx *stx)
+{
+	return f->dev == dev_of(stx) && f->ino == stx->stx_ino &&
+	       (f->mount == NULL || (mount_alive(f->mount) && f->shared->ino == f->ino));
+}
+
+static struct file *
+file_enter_as(int fd, struct guard *g, const struct il_object *answer, bool opened)
+{
+	struct statx stx;
+	struct file *f;
+
+	if (guard_current != NULL || fd < 0 || !identify(fd, "", &stx))
+		return NULL;
+	if (!S_ISREG(stx.stx_mode) || (!mount_possible(dev_of(&stx)) && !standalone_configured())) {
+		if (fd_table_get(fd) != FD_HIDDEN)
+			fd_table_set(fd, FD_OTHER);
+		return NULL;
+	}
+	if (!guard_enter(g))
+		return NULL;
+	f = opened ? NULL : fd_table_ref(fd);
+	if (f != NULL && is_current(f, &stx))
+		return f;
+	if (f != NULL)
+		file_put(f);
+	f = standalone_file(fd, &stx);
+	if (f == NULL && mount_possible(dev_of(&stx)))
+		f = adopt(fd, &stx, answer);
+	if (f != NULL)
+		f->refs++;
+	fd_table_set(fd, f != NULL ? f : FD_OTHER);
+	if (f == NULL)
+		guard_leave(g);
+	return f;
+}
+
+struct file *
+file_enter(int fd, struct guard *g)
+{
+	const struct file *known = fd_table_get(fd);
+
+	/* Without a mount a stale FD_OTHER would make calls fail. */
+	if ((known == FD_OTHER && !standalone_configured()) || known == FD_HIDDEN)
+		return NULL;
+	return file_enter_as(fd, g, NULL, false);
+}
+
+void
+file_leave(struct file *f, struct guard *g)
+{
+	file_put(f);
+	guard_leave(g);
+}
+
+/* A profiler records a file under the name by which it was looked up. */
+static dfs_obj_t *
+reopen_by_name(dfs_t *dfs, dfs_obj_t *obj)
+{
+	const struct dfs_entry entry = {.mode = S_IFDIR, .oid = obj->parent_oid};
+	dfs_obj_t *dir, *named = NULL;
+
+	if (libdfs.dfs_open_entry(dfs, dfs->root, ".", &entry, O_RDONLY, &dir) != 0)
+		return obj;
+	if (libdfs.dfs_lookup_rel(dfs, dir, obj->name, O_RDWR | O_NOFOLLOW, &named, NULL, NULL) !=
+	    0)
+		named = NULL;
+	libdfs.dfs_release(dir);
+	if (named != NULL && il_ino(named->oid) == il_ino(obj->oid)) {
+		libdfs.dfs_release(obj);
+		return named;
+	}
+	if (named != NULL)
+		libdfs.dfs_release(named);
+	return obj;
+}
+
+dfs_obj_t *
+file_object(struct file *f, int fd)
+{
+	dfs_obj_t *obj = f->obj, *none = NULL;
+	d_iov_t global;
+	dfs_t *dfs;
+
+	if (obj != NULL)
+		return obj;
+	dfs = mount_dfs(f->mount, (struct spot){.fd = fd});
+	d_iov_set(&global, f->object.global, sizeof(f->object.global));
+	if (dfs == NULL || libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) != 0)
+		return NULL;
+	if (libdfs.traced)
+		obj = reopen_by_name(dfs, obj);
+	if (!atomic_compare_exchange_strong(&f->obj, &none, obj))
+		libdfs.dfs_release(obj);
+	return f->obj;
+}
+
+/* Neither function consults the table: another process may have adopted the descriptor. */
+void
+file_disown(int fd)
+{
+	int saved_errno = errno;
+	struct statx stx;
+	struct guard g;
+
+	if (fd < 0 || !identify(fd, "", &stx) || !S_ISREG(stx.stx_mode) ||
+	    !mount_possible(dev_of(&stx)))
+		return;
+	if (mount_known(dev_of(&stx)) == NULL && guard_enter(&g)) {
+		mount_find(dev_of(&stx), (struct spot){.fd = fd});
+		guard_leave(&g);
+	}
+	if (mount_known(dev_of(&stx)) != NULL && ioctl(fd, IL_IOC_DISOWN) == 0)
+		file_refresh(fd);
+	errno = saved_errno;
+}
+
+void
+file_refresh(int fd)
+{
+	int saved_errno = errno;
+	struct statx stx;
+
+	if (identify(fd, "", &stx) && S_ISREG(stx.stx_mode) && mount_possible(dev_of(&stx)))
+		REAL(statx)(fd, "", AT_EMPTY_PATH, STATX_SIZE, &stx);
+	errno = saved_errno;
+}
+
+/* --- opening --- */
+
+/* Only the kernel knows where the path leads, so every mount is told. */
+void
+opening_begin(struct opening *o)
+{
+	o->nr = 0;
+	o->wanted = guard_current == NULL && signal_depth == 0;
+	if (!o->wanted || mount_first() == NULL)
+		return;
+	o->tid = (uint32_t)gettid();
+	for (struct mount *m = mount_first(); m != NULL && o->nr < OPENING_MOUNT_NR; m = m->next) {
+		if (!mount_alive(m))
+			continue;
+		o->mailboxes[o->nr] = mailbox_claim(m, o->tid, IL_OPENS);
+		o->nr += o->mailboxes[o->nr] != NULL;
+	}
+}
+
+void
+opening_end(struct opening *o, int fd)
+{
+	struct il_object answer;
+	bool answered = false;
+	struct guard g;
+	struct file *f;
+
+	for (uint32_t i = 0; i < o->nr; i++) {
+		const struct il_mailbox *mailbox = o->mailboxes[i];
+
+		if (mailbox->object.ino != 0 && mailbox->claim >> 32 == o->tid) {
+			answer = mailbox->object;
+			answered = true;
+		}
+		mailbox_release(o->mailboxes[i], o->tid);
+	}
+	if (fd < 0)
+		return;
+	if (!o->wanted) {
+		fd_table_set(fd, FD_UNKNOWN);
+		return;
+	}
+	f = file_enter_as(fd, &g, answered ? &answer : NULL, true);
+	if (f != NULL) {
+		count(COUNT_OPEN);
+		file_leave(f, &g);
+	}
+}
+
+int
+open_adopted(int dir_fd, const char *path, int flags, mode_t mode)
+{
+	struct opening o;
+	int fd;
+
+	opening_begin(&o);
+	fd = REAL(openat)(dir_fd, path, flags, mode);
+	opening_end(&o, fd);
+	return fd;
+}

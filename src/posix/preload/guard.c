@@ -1,0 +1,159 @@
+/* Entering and leaving the library's own work. */
+#include <errno.h>
+#include <pthread.h>
+#include <sched.h>
+
+#include "posix/intercept.h"
+#include "posix/preload/preload.h"
+
+enum { LONG_WAIT_MS = 5000, ENDING_WAIT_MS = 10000 };
+
+THREAD_LOCAL struct guard *guard_current;
+
+static _Atomic pid_t own_pid; /* 0 until the library is initialised */
+static _Atomic uint32_t inside_nr;
+static _Atomic bool shut;
+static sigset_t deferred;
+static uintptr_t page_bytes;
+static bool can_populate;
+
+static void
+forked(void)
+{
+	own_pid = getpid();
+	inside_nr = guard_current != NULL;
+}
+
+void
+guard_init(void)
+{
+	/* Faults stay deliverable: the kernel kills a thread that blocks one. */
+	static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
+
+	sigfillset(&deferred);
+	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+		sigdelset(&deferred, faults[i]);
+	page_bytes = (uintptr_t)getpagesize();
+	can_populate = madvise(NULL, 0, MADV_POPULATE_READ) == 0;
+	pthread_atfork(NULL, NULL, forked);
+	own_pid = getpid();
+}
+
+bool
+guard_own_process(void)
+{
+	return own_pid == getpid();
+}
+
+bool
+guard_enter(struct guard *g)
+{
+	/* A handler may have interrupted malloc(). Without a mount there is no other way, though.
+	 */
+	if (guard_current != NULL || (signal_depth > 0 && !standalone_configured()) || shut ||
+	    !guard_own_process())
+		return false;
+	g->saved_errno = errno;
+	g->began_ms = il_now_ms();
+	pthread_sigmask(SIG_BLOCK, &deferred, &g->mask);
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &g->cancel_state);
+	guard_current = g;
+	inside_nr++;
+	if (!hidden_intact())
+		shut = true;
+	if (!shut)
+		return true;
+	guard_leave(g);
+	return false;
+}
+
+void
+guard_leave(struct guard *g)
+{
+	inside_nr--;
+	guard_current = NULL;
+	pthread_setcancelstate(g->cancel_state, NULL);
+	pthread_sigmask(SIG_SETMASK, &g->mask, NULL);
+	errno = g->saved_errno;
+}
+
+void
+guard_shut(void)
+{
+	const struct timespec pause = {.tv_nsec = 100000};
+
+	shut = true;
+	while (inside_nr > (guard_current != NULL))
+		nanosleep(&pause, NULL);
+}
+
+static uint32_t
+waited_ms(void)
+{
+	return il_now_ms() - (uint32_t)guard_current->began_ms;
+}
+
+bool
+guard_waited(void)
+{
+	return waited_ms() > LONG_WAIT_MS;
+}
+
+/* As on the mount: a signal that kills ends the wait at once, and one that asks the program to
+ * end does so after ten seconds. */
+bool
+guard_give_up(void)
+{
+	static const struct {
+		int number;
+		bool asks;
+	} ending[] = {{SIGHUP, true},   {SIGINT, true},   {SIGQUIT, true},  {SIGTERM, true},
+		      {SIGALRM, false}, {SIGUSR1, false}, {SIGUSR2, false}, {SIGXCPU, false}};
+	struct sigaction action;
+	sigset_t pending;
+
+	if (guard_current == NULL || sigpending(&pending) != 0)
+		return false;
+	for (size_t i = 0; i < sizeof(ending) / sizeof(ending[0]); i++) {
+		int sig = ending[i].number;
+
+		if (!sigismember(&pending, sig) || sigismember(&guard_current->mask, sig) ||
+		    REAL(sigaction)(sig, NULL, &action) != 0 || action.sa_handler == SIG_IGN)
+			continue;
+		if (action.sa_handler == SIG_DFL ||
+		    (ending[i].asks && waited_ms() > ENDING_WAIT_MS))
+			return true;
+	}
+	return false;
+}
+
+/* advice 0: only look whether the range is mapped. */
+static bool
+probe(const void *buf, size_t len, int advice)
+{
+	size_t skew = (uintptr_t)buf & (page_bytes - 1);
+	char *start = (char *)buf - skew;
+	int saved_errno = errno, rc;
+
+	if (len == 0)
+		return true;
+	if (buf == NULL || page_bytes == 0)
+		return false;
+	rc = advice != 0 && can_populate ? madvise(start, skew + len, advice)
+					 : msync(start, skew + len, MS_ASYNC);
+	errno = saved_errno;
+	return rc == 0;
+}
+
+bool
+memory_readable(const void *buf, size_t len)
+{
+	return probe(buf, len, MADV_POPULATE_READ);
+}
+
+/* Only the first page is populated: a short read must not make a large buffer resident. */
+bool
+memory_writable(void *buf, size_t len)
+{
+	return probe(buf, len > 0, MADV_POPULATE_WRITE) && probe(buf, len, 0);
+}

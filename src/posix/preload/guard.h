@@ -1,0 +1,64 @@
+/*
+ * The conditions under which a thread may run libdfs in place of a system call.
+ *
+ * A system call is not interrupted by handlers, is safe in a handler and after vfork(), and uses
+ * no descriptors of the program. The guard gives the same to the library's work, or refuses, and
+ * then the call goes to the kernel.
+ */
+#ifndef POSIX_PRELOAD_GUARD_H
+#define POSIX_PRELOAD_GUARD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "posix/preload/real.h"
+
+struct guard {
+	sigset_t mask;
+	int cancel_state;
+	int saved_errno;
+	uint64_t began_ms;
+};
+
+/* --- guard.c --- */
+
+/* The guard that this thread is in, or NULL. */
+extern THREAD_LOCAL struct guard *guard_current;
+
+void guard_init(void);
+bool guard_enter(struct guard *g);
+/* Restores errno, and runs the handlers of the signals that arrived meanwhile. */
+void guard_leave(struct guard *g);
+/* False in a child of vfork(), which has its parent's memory but descriptors of its own. */
+bool guard_own_process(void);
+/* Refuse all further work, and wait until no other thread is in a guard. */
+void guard_shut(void);
+/* For dc_give_up_when(): should the thread stop waiting for the servers? */
+bool guard_give_up(void);
+/* Did the work take so long that the mount would only repeat the wait? */
+bool guard_waited(void);
+/* Could the kernel read, or write, this memory? */
+bool memory_readable(const void *buf, size_t len);
+bool memory_writable(void *buf, size_t len);
+
+/* --- signals.c --- */
+
+extern THREAD_LOCAL int signal_depth; /* handlers of the program that this thread is in */
+
+/* --- hidden.c: the descriptors of libdaos, which the program must not notice --- */
+
+void hidden_init(void);
+/* A copy of fd among them, which lasts across fork(); -1 if that fails. */
+int hidden_copy(int fd);
+/* False once the program has closed them with a system call of its own. */
+bool hidden_intact(void);
+/* In a child of fork(): close those of the parent's connections. */
+void hidden_close_inherited(void);
+/* May the code at caller close fd, which is one of them? */
+bool hidden_may_close(int fd, const void *caller);
+/* The program is about to replace fd, which is one of them. */
+void hidden_surrender(void);
+/* The lowest of them in [first, last], or -1. */
+int hidden_first(unsigned int first, unsigned int last);
+
+#endif

@@ -1,0 +1,216 @@
+/*
+ * The descriptors that libdaos opens for the library: connections and event loops.
+ *
+ * A program counts on getting the lowest free number, on having as many descriptors as its limit
+ * says, and on being free to close all that it does not know. So these descriptors move above the
+ * soft limit where the hard limit allows it, else to high numbers, and close() leaves them open.
+ */
+#include <dlfcn.h>
+#include <errno.h>
+#include <pthread.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "posix/preload/preload.h"
+
+enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64 };
+
+static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct rlimit program_limit; /* while limit_lock is held */
+static _Atomic int lowest = INT_MAX, highest = -1;
+static _Atomic int witness = -1; /* one of them that stays open */
+static _Atomic int lasting = -1; /* that of hidden_copy() */
+
+/* Make room above the program's descriptors; returns the first number to use. */
+static int
+limit_raise(void)
+{
+	struct rlimit raised;
+
+	pthread_mutex_lock(&limit_lock);
+	getrlimit(RLIMIT_NOFILE, &program_limit);
+	raised = program_limit;
+	raised.rlim_cur = raised.rlim_max < ROOM_MAX ? raised.rlim_max : ROOM_MAX;
+	if (program_limit.rlim_cur > BASE_MAX)
+		return BASE_MAX;
+	if (raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
+	    setrlimit(RLIMIT_NOFILE, &raised) == 0)
+		return (int)program_limit.rlim_cur;
+	return (int)program_limit.rlim_cur / 4 * 3;
+}
+
+static void
+limit_restore(void)
+{
+	int saved_errno = errno;
+
+	if (program_limit.rlim_cur <= BASE_MAX)
+		setrlimit(RLIMIT_NOFILE, &program_limit);
+	pthread_mutex_unlock(&limit_lock);
+	errno = saved_errno;
+}
+
+static void
+fork_prepare(void)
+{
+	pthread_mutex_lock(&limit_lock);
+}
+
+static void
+fork_over(void)
+{
+	pthread_mutex_unlock(&limit_lock);
+}
+
+/* The kernel takes tens of milliseconds to enlarge the descriptor table of a process that has
+ * threads, and microseconds before it has any. */
+void
+hidden_init(void)
+{
+	int fd = REAL(fcntl)(STDERR_FILENO, F_DUPFD_CLOEXEC, limit_raise() + RESERVED_NR);
+
+	limit_restore();
+	if (fd >= 0)
+		REAL(close)(fd);
+	pthread_atfork(fork_prepare, fork_over, fork_over);
+}
+
+static int
+mark_locked(int fd)
+{
+	fd_table_set(fd, FD_HIDDEN);
+	if (fd < lowest)
+		lowest = fd;
+	if (fd > highest)
+		highest = fd;
+	return fd;
+}
+
+/* Take over a descriptor that was created after limit_raise(). */
+static int
+hide(int fd, int base)
+{
+	int high = fd < 0 ? -1 : REAL(fcntl)(fd, F_DUPFD_CLOEXEC, base);
+
+	if (high >= 0) {
+		REAL(close)(fd);
+		fd = high;
+	}
+	if (fd >= 0)
+		mark_locked(fd);
+	limit_restore();
+	return fd;
+}
+
+int
+hidden_copy(int fd)
+{
+	int copy = REAL(fcntl)(fd, F_DUPFD_CLOEXEC, limit_raise());
+
+	if (copy >= 0)
+		lasting = mark_locked(copy);
+	limit_restore();
+	return copy;
+}
+
+static int
+wrap_socket(int domain, int type, int protocol)
+{
+	int base;
+
+	if (guard_current == NULL)
+		return REAL(socket)(domain, type, protocol);
+	base = limit_raise();
+	return hide(REAL(socket)(domain, type, protocol), base);
+}
+WRAP(socket, wrap_socket);
+
+static int
+wrap_eventfd(unsigned int count, int flags)
+{
+	int base;
+
+	if (guard_current == NULL)
+		return REAL(eventfd)(count, flags);
+	base = limit_raise();
+	return hide(REAL(eventfd)(count, flags), base);
+}
+WRAP(eventfd, wrap_eventfd);
+
+static int
+wrap_epoll_create1(int flags)
+{
+	int base, fd, none = -1;
+
+	if (guard_current == NULL)
+		return REAL(epoll_create1)(flags);
+	base = limit_raise();
+	fd = hide(REAL(epoll_create1)(flags), base);
+	atomic_compare_exchange_strong(&witness, &none, fd);
+	return fd;
+}
+WRAP(epoll_create1, wrap_epoll_create1);
+
+int
+hidden_first(unsigned int first, unsigned int last)
+{
+	for (long fd = first > lowest ? first : lowest; fd <= highest && fd <= last; fd++)
+		if (fd_table_get((int)fd) == FD_HIDDEN)
+			return (int)fd;
+	return -1;
+}
+
+static void
+forget_all(bool and_close)
+{
+	witness = -1;
+	for (int fd = hidden_first(0, INT_MAX); fd >= 0; fd = hidden_first(fd + 1, INT_MAX)) {
+		if (and_close && fd == lasting)
+			continue;
+		fd_table_set(fd, FD_UNKNOWN);
+		if (and_close)
+			REAL(close)(fd);
+	}
+}
+
+bool
+hidden_intact(void)
+{
+	int fd = witness;
+
+	return fd < 0 || REAL(fcntl)(fd, F_GETFD) >= 0;
+}
+
+void
+hidden_close_inherited(void)
+{
+	forget_all(true);
+}
+
+void
+hidden_surrender(void)
+{
+	guard_shut();
+	forget_all(false);
+}
+
+/* A program that calls libdaos itself shares the library's connections. */
+bool
+hidden_may_close(int fd, const void *caller)
+{
+	int closing = fd;
+	Dl_info info;
+
+	if (!guard_own_process())
+		return true;
+	if (!hidden_intact()) {
+		hidden_surrender();
+		return true;
+	}
+	if (guard_current == NULL && (dladdr(caller, &info) == 0 || info.dli_fname == NULL ||
+				      strstr(info.dli_fname, "libdaos.so") == NULL))
+		return false;
+	atomic_compare_exchange_strong(&witness, &closing, -1);
+	fd_table_set(fd, FD_UNKNOWN);
+	return true;
+}

@@ -1,0 +1,140 @@
+/* Loading libdfs. */
+#include <dlfcn.h>
+#include <errno.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/un.h>
+
+#include "posix/preload/preload.h"
+
+#define AGENT_DIR_DEFAULT "/var/run/daos_agent"
+
+struct libdfs libdfs;
+
+#define LIBDFS_SYMBOL(name) {#name, offsetof(struct libdfs, name)},
+static const struct {
+	const char *name;
+	size_t off;
+} symbols[] = {LIBDFS_FUNCTIONS(LIBDFS_SYMBOL)};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static bool half_connected;
+
+bool
+connect_lock(void)
+{
+	if (half_connected)
+		return false;
+	pthread_mutex_lock(&lock);
+	return true;
+}
+
+void
+connect_unlock(void)
+{
+	pthread_mutex_unlock(&lock);
+}
+
+void
+connect_forked(void)
+{
+	if (pthread_mutex_trylock(&lock) == 0)
+		pthread_mutex_unlock(&lock);
+	else
+		half_connected = true;
+}
+
+/* The libdfs beside this library comes first: the two were built together. */
+static void *
+libdfs_open(int mode)
+{
+	char path[PATH_MAX + sizeof("libdfs.so")];
+	void *library = NULL;
+	Dl_info info;
+
+	if (dladdr(&libdfs, &info) != 0 && REAL(realpath)(info.dli_fname, path) != NULL) {
+		memcpy(strrchr(path, '/') + 1, "libdfs.so", sizeof("libdfs.so"));
+		library = dlopen(path, mode);
+	}
+	return library != NULL ? library : dlopen("libdfs.so", mode);
+}
+
+/* Does something that is already loaded define libdfs's functions without being libdfs? */
+static bool
+has_profiler(void)
+{
+	void *first = dlsym(RTLD_DEFAULT, "dfs_read");
+	Dl_info info;
+
+	return first != NULL && dladdr(first, &info) != 0 &&
+	       strstr(info.dli_fname, "libdfs.so") == NULL;
+}
+
+/*
+ * A profiler such as Darshan wraps libdfs's functions and finds the real ones by dlsym(RTLD_NEXT),
+ * for which libdfs must be global. Otherwise it stays local, so that its own dependencies do not
+ * take the place of the program's.
+ */
+static bool
+load(const char *outcome)
+{
+	void *library;
+
+	libdfs.traced = has_profiler();
+	library = libdfs_open(RTLD_LAZY | (libdfs.traced ? RTLD_GLOBAL : RTLD_LOCAL));
+	for (size_t i = 0; library != NULL && i < sizeof(symbols) / sizeof(symbols[0]); i++) {
+		void *function = dlsym(libdfs.traced ? RTLD_DEFAULT : library, symbols[i].name);
+
+		memcpy((char *)&libdfs + symbols[i].off, &function, sizeof(function));
+		if (function == NULL)
+			library = NULL;
+	}
+	if (library == NULL) {
+		say("cannot load libdfs.so (%s); install it beside this library; %s", dlerror(),
+		    outcome);
+		return false;
+	}
+	if (libdfs.dfs_init() != 0) {
+		say("cannot start libdaos: out of memory; %s", outcome);
+		return false;
+	}
+	libdfs.dc_give_up_when(guard_give_up);
+	return true;
+}
+
+bool
+libdfs_load(const char *outcome)
+{
+	static bool tried, loaded;
+
+	if (!tried)
+		loaded = load(outcome);
+	tried = true;
+	return loaded;
+}
+
+/* libdaos would log a line of its own, and without the mount's knowledge of where the agent is. */
+bool
+libdfs_agent_check(const char *known_dir, const char *outcome)
+{
+	const char *dir = getenv("DAOS_AGENT_DRPC_DIR");
+	struct sockaddr_un addr = {.sun_family = AF_UNIX};
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int err = fd < 0 ? errno : 0;
+
+	if (dir == NULL || dir[0] == '\0')
+		dir = AGENT_DIR_DEFAULT;
+	snprintf(addr.sun_path, sizeof(addr.sun_path), "%s/daos_agent.sock", dir);
+	if (fd >= 0 && connect(fd, (struct sockaddr *)&addr, sizeof(addr)) != 0 && errno != EAGAIN)
+		err = errno;
+	if (fd >= 0)
+		close(fd);
+	if (err != 0 && known_dir[0] != '\0' && strcmp(known_dir, dir) != 0)
+		say("no daos_agent answers in %s (%s); set DAOS_AGENT_DRPC_DIR=%s; %s", dir,
+		    strerror(err), known_dir, outcome);
+	else if (err != 0)
+		say("no daos_agent answers in %s (%s); start it, or set DAOS_AGENT_DRPC_DIR to its "
+		    "runtime_dir; %s",
+		    dir, strerror(err), outcome);
+	return err == 0;
+}

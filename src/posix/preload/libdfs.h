@@ -1,0 +1,37 @@
+/*
+ * libdfs and libdaos, loaded at the first access to a container: loading them and what they need
+ * takes longer than most programs take to start.
+ */
+#ifndef POSIX_PRELOAD_LIBDFS_H
+#define POSIX_PRELOAD_LIBDFS_H
+
+#include "client/dfs/dfs_internal.h"
+
+/* clang-format off */
+#define LIBDFS_FUNCTIONS(X) \
+	X(dfs_init) X(dfs_connect) X(dfs_disconnect) X(dfs_pool_get) X(dfs_pool_put) \
+	X(daos_pool_query) X(daos_pool_global2local) X(daos_cont_global2local) \
+	X(dfs_global2local) X(dfs_obj_global2local) X(dfs_obj_local2global) X(dc_give_up_when) \
+	X(dfs_read) X(dfs_write) X(dfs_get_size) X(dfs_punch) X(dfs_release) X(dfs_lookup) \
+	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) X(dfs_remove) \
+	X(dfs_entry_get) X(dfs_open_entry) X(dfs_unlink_entry) X(dfs_punch_object) \
+	X(dfs_move_keep) X(dfs_exchange) X(dfs_set_place) X(dfs_readdir_entries) X(d_errdesc)
+/* clang-format on */
+
+#define LIBDFS_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
+extern struct libdfs {
+	LIBDFS_FUNCTIONS(LIBDFS_MEMBER)
+	bool traced; /* a profiler stands in front of libdfs */
+} libdfs;
+
+/* Load and initialise them, once. Call in a guard, under connect_lock(). False after a message. */
+bool libdfs_load(const char *outcome);
+/* Would libdaos reach its agent? False after a message. known_dir: where one may be, or "". */
+bool libdfs_agent_check(const char *known_dir, const char *outcome);
+
+/* Held while the process connects. False in the child of a fork() that came in between. */
+bool connect_lock(void);
+void connect_unlock(void);
+void connect_forked(void);
+
+#endif

@@ -1,0 +1,284 @@
+/*
+ * The dfuse mounts that the process meets, found by their device numbers, and the requests to
+ * their daemons. The library reads no mount table and keeps no descriptor on a mount.
+ */
+#include <linux/futex.h>
+#include <string.h>
+#include <sys/shm.h>
+#include <sys/sysmacros.h>
+
+#include "posix/preload/preload.h"
+
+enum { MINOR_NR = 1 << 20 };
+#define USING_MOUNT "using the mount, which is slower"
+
+static struct mount *_Atomic mounts;
+/* By minor number: file systems without a device that turned out not to be dfuse. */
+static _Atomic uint64_t foreign[MINOR_NR / 64];
+
+struct mount *
+mount_first(void)
+{
+	return atomic_load(&mounts);
+}
+
+bool
+mount_possible(dev_t dev)
+{
+	return major(dev) == 0 && minor(dev) < MINOR_NR &&
+	       (foreign[minor(dev) / 64] >> minor(dev) % 64 & 1) == 0;
+}
+
+/* The kernel takes the owner out of a robust mutex when that dies. */
+bool
+mount_alive(const struct mount *m)
+{
+	return m->shared != NULL && !m->shared->unmounted &&
+	       (__atomic_load_n(&m->shared->alive.__data.__lock, __ATOMIC_RELAXED) &
+		FUTEX_TID_MASK) != 0;
+}
+
+/* A later mount may have the device number of one that has ended. */
+static struct mount *
+mount_listed(dev_t dev)
+{
+	for (struct mount *m = mount_first(); m != NULL; m = m->next)
+		if (m->dev == dev && !m->retired)
+			return m;
+	return NULL;
+}
+
+struct mount *
+mount_known(dev_t dev)
+{
+	struct mount *m = mount_listed(dev);
+
+	return m != NULL && mount_alive(m) ? m : NULL;
+}
+
+ssize_t
+mount_ask(struct spot spot, const char *request, void *reply, size_t len)
+{
+	char path[PATH_MAX + 32];
+
+	if (spot.path == NULL)
+		return REAL(fgetxattr)(spot.fd, request, reply, len);
+	if (spot.path[0] == '/' || (spot.fd == AT_FDCWD && spot.path[0] != '\0'))
+		return REAL(getxattr)(spot.path, request, reply, len);
+	if (spot.fd == AT_FDCWD)
+		return REAL(getxattr)("/proc/thread-self/cwd", request, reply, len);
+	snprintf(path, sizeof(path), "/proc/thread-self/fd/%d/%s", spot.fd, spot.path);
+	return REAL(getxattr)(path, request, reply, len);
+}
+
+static struct il_shared *
+shared_attach(const struct il_mount *info)
+{
+	struct il_shared *shared;
+	struct shmid_ds ds;
+
+	if (shmctl(info->shm_id, IPC_STAT, &ds) != 0 || ds.shm_segsz != sizeof(*shared))
+		return NULL;
+	shared = shmat(info->shm_id, NULL, 0);
+	if ((intptr_t)shared == -1)
+		return NULL;
+	if (shared->cookie == info->cookie)
+		return shared;
+	shmdt(shared);
+	return NULL;
+}
+
+static const char *
+refusal_text(const struct il_mount *info)
+{
+	switch (info->refusal) {
+	case IL_NOT_OWNER:
+		return "another user has mounted it; mount the container yourself for direct "
+		       "access";
+	case IL_WRITE_BACK:
+		return "it is mounted with --enable-wb-cache; leave that out for direct access";
+	case IL_NO_MEMORY:
+		return "dfuse got no shared memory; raise kernel.shmmni and mount it again";
+	default:
+		return "its dfuse is in another IPC namespace; share that one for direct access";
+	}
+}
+
+static struct mount *
+mount_add(dev_t dev, const struct il_mount *info)
+{
+	struct mount *m = calloc(1, sizeof(*m));
+
+	if (m == NULL)
+		return NULL;
+	m->dev = dev;
+	m->info = *info;
+	m->info.path[sizeof(m->info.path) - 1] = '\0';
+	m->info.agent_dir[sizeof(m->info.agent_dir) - 1] = '\0';
+	m->same_ids = info->uid == geteuid() && info->gid == getegid();
+	if (info->refusal == IL_ALLOWED)
+		m->shared = shared_attach(info);
+	if (m->shared == NULL)
+		say("cannot bypass %s: %s; " USING_MOUNT, m->info.path, refusal_text(info));
+	else
+		streams_hook();
+	report_begin();
+	m->next = mounts;
+	atomic_store(&mounts, m);
+	return m;
+}
+
+static struct mount *
+mount_probe_locked(dev_t dev, struct spot spot, const struct mount *ended)
+{
+	struct il_mount info = {0};
+	ssize_t len = mount_ask(spot, IL_XATTR_MOUNT, &info, sizeof(info));
+
+	if (len == sizeof(info) && info.version == IL_VERSION)
+		return mount_add(dev, &info);
+	if (len < 0 && (errno == ENOTCONN || errno == ECONNABORTED) && ended != NULL)
+		say("the dfuse of %s has ended; unmount it with `fusermount3 -uz` and mount it "
+		    "again",
+		    ended->info.path);
+	else if (len >= 0 || errno == ERANGE)
+		say("a dfuse of another version serves this path; preload the library that belongs "
+		    "to it; " USING_MOUNT);
+	if (len >= 0 || errno == ERANGE || errno == ENODATA || errno == ENOTSUP)
+		foreign[minor(dev) / 64] |= 1ULL << minor(dev) % 64;
+	return NULL;
+}
+
+struct mount *
+mount_find(dev_t dev, struct spot spot)
+{
+	struct mount *m = mount_listed(dev);
+
+	if (m != NULL && (m->shared == NULL || mount_alive(m)))
+		return m->shared != NULL ? m : NULL;
+	if (!connect_lock())
+		return NULL;
+	m = mount_listed(dev);
+	if (m != NULL && m->shared != NULL && !mount_alive(m))
+		m->retired = true;
+	if ((m == NULL || m->retired) && mount_possible(dev))
+		mount_probe_locked(dev, spot, m);
+	connect_unlock();
+	return mount_known(dev);
+}
+
+/* The process uses dfuse's handles, so it needs none of its own, and leaves none when it dies. */
+static const char *
+handles_import(struct spot spot, void *buf, dfs_t **ret_dfs)
+{
+	static const char *const requests[] = {IL_XATTR_POOL, IL_XATTR_CONT, IL_XATTR_DFS};
+	daos_handle_t poh = DAOS_HDL_INVAL, coh = DAOS_HDL_INVAL;
+
+	for (int i = 0; i < 3; i++) {
+		ssize_t len = mount_ask(spot, requests[i], buf, IL_HANDLE_BYTES);
+		d_iov_t global = {.iov_buf = buf, .iov_buf_len = len, .iov_len = len};
+		int rc;
+
+		if (len < 0)
+			return strerror(errno);
+		if (i == 0)
+			rc = libdfs.daos_pool_global2local(global, &poh);
+		else if (i == 1)
+			rc = libdfs.daos_cont_global2local(poh, global, &coh);
+		else
+			rc = libdfs.dfs_global2local(poh, coh, 0, global, ret_dfs);
+		if (rc != 0)
+			return rc < 0 ? libdfs.d_errdesc(rc) : strerror(rc);
+	}
+	return NULL;
+}
+
+static dfs_t *
+mount_connect(const struct mount *m, struct spot spot)
+{
+	const char *problem;
+	dfs_t *dfs = NULL;
+	void *buf;
+
+	if (!libdfs_agent_check(m->info.agent_dir, USING_MOUNT) || !libdfs_load(USING_MOUNT))
+		return NULL;
+	buf = malloc(IL_HANDLE_BYTES);
+	problem = buf == NULL ? strerror(ENOMEM) : handles_import(spot, buf, &dfs);
+	free(buf);
+	if (problem != NULL)
+		say("cannot reach the container of %s: %s; check that `daos pool query` works "
+		    "here; " USING_MOUNT,
+		    m->info.path, problem);
+	return dfs;
+}
+
+dfs_t *
+mount_dfs(struct mount *m, struct spot spot)
+{
+	if (m->dfs != NULL || m->failed || !connect_lock())
+		return m->dfs;
+	if (m->dfs == NULL && !m->failed) {
+		m->dfs = mount_connect(m, spot);
+		m->failed = m->dfs == NULL;
+	}
+	connect_unlock();
+	return m->dfs;
+}
+
+/* --- mailboxes --- */
+
+static bool
+mailbox_take(struct il_mailbox *mailbox, uint32_t tid)
+{
+	uint64_t claim = atomic_load(&mailbox->claim);
+
+	if (il_claim_holds(claim))
+		return false;
+	/* A thread that died has left its purpose. */
+	if (claim != 0)
+		atomic_store(&mailbox->purpose, IL_IDLE);
+	return atomic_compare_exchange_strong(&mailbox->claim, &claim, il_claim(tid));
+}
+
+struct il_mailbox *
+mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose)
+{
+	struct il_mailbox *mailbox = &m->shared->mailboxes[tid % IL_MAILBOX_NR];
+
+	if (!mailbox_take(mailbox, tid))
+		return NULL;
+	mailbox->object.ino = 0;
+	atomic_store(&mailbox->purpose, purpose);
+	return mailbox;
+}
+
+void
+mailbox_release(struct il_mailbox *mailbox, uint32_t tid)
+{
+	uint64_t claim = atomic_load(&mailbox->claim);
+
+	if (claim >> 32 != tid)
+		return;
+	atomic_store(&mailbox->purpose, IL_IDLE);
+	atomic_compare_exchange_strong(&mailbox->claim, &claim, 0);
+}
+
+/* Any mailbox will do here, since the request names it; claims run out, so one becomes free. */
+void
+mount_changed(struct mount *m, struct spot spot, const struct il_change *changes, uint32_t nr)
+{
+	uint32_t tid = (uint32_t)gettid(), idx = tid % IL_MAILBOX_NR;
+	struct il_mailbox *mailbox;
+	char request[64];
+
+	while (!mailbox_take(&m->shared->mailboxes[idx], tid))
+		idx = (idx + 1) % IL_MAILBOX_NR;
+	mailbox = &m->shared->mailboxes[idx];
+	memcpy(mailbox->change, changes, nr * sizeof(*changes));
+	mailbox->change_nr = nr;
+	atomic_store(&mailbox->purpose, IL_CHANGED);
+	snprintf(request, sizeof(request), IL_XATTR_CHANGED "%u", idx);
+	/* The directory may have been renamed meanwhile. */
+	if (mount_ask(spot, request, request, 1) != 0)
+		mount_ask((struct spot){AT_FDCWD, m->info.path}, request, request, 1);
+	mailbox_release(mailbox, tid);
+}

@@ -1,0 +1,359 @@
+/* stat, create, mkdir, unlink, rmdir and rename on a mount, through libdfs. */
+#include <string.h>
+#include <sys/sysmacros.h>
+
+#include "posix/preload/names.h"
+
+/* From the work on a name: it did nothing, and the kernel is to do the call. */
+enum { PASS = -1 };
+
+_Atomic mode_t process_umask;
+
+/* Do work on a name in a guard. expected: the one error that is surely the mount's answer too. */
+static bool
+name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
+	 int expected, int *ret)
+{
+	struct guard g;
+	int err;
+
+	if (!guard_enter(&g))
+		return false;
+	err = name_open(n, access) ? work(n, arg) : PASS;
+	if (err > 0 && err != expected && mount_decides(&err))
+		err = PASS;
+	name_close(n);
+	guard_leave(&g);
+	if (err != PASS)
+		*ret = result_of(err);
+	return err != PASS;
+}
+
+static struct il_change
+change_of(const struct name *n)
+{
+	struct il_change change = {.dir = n->parent->oid};
+
+	snprintf(change.name, sizeof(change.name), "%s", n->last);
+	return change;
+}
+
+/* The kernel knows this directory, or has this file open; or another with the same hash. */
+static bool
+is_busy(const struct name *n, daos_obj_id_t oid)
+{
+	return n->mount->shared->busy_nr[il_busy_idx(il_ino(oid))] != 0;
+}
+
+/* --- stat --- */
+
+static struct statx_timestamp
+stamp_of(struct timespec ts)
+{
+	return (struct statx_timestamp){.tv_sec = ts.tv_sec, .tv_nsec = (uint32_t)ts.tv_nsec};
+}
+
+void
+statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx *ret_stx)
+{
+	uint32_t block_bytes = (uint32_t)st->st_blksize | 1;
+
+	*ret_stx = (struct statx){
+	    .stx_mask = STATX_BASIC_STATS,
+	    .stx_blksize = 1U << (31 - __builtin_clz(block_bytes)), /* the kernel rounds it down */
+	    .stx_nlink = (uint32_t)st->st_nlink,
+	    .stx_uid = st->st_uid,
+	    .stx_gid = st->st_gid,
+	    .stx_mode = (uint16_t)st->st_mode,
+	    .stx_ino = il_ino(oid),
+	    .stx_size = st->st_size,
+	    .stx_blocks = st->st_blocks,
+	    .stx_atime = stamp_of(st->st_atim),
+	    .stx_ctime = stamp_of(st->st_ctim),
+	    .stx_mtime = stamp_of(st->st_mtim),
+	    .stx_dev_major = major(dev),
+	    .stx_dev_minor = minor(dev),
+	};
+}
+
+/* A name that the process asks for again and again is better off in the kernel's cache. */
+static bool
+asked_lately(const struct name *n)
+{
+	enum { RECENT_NR = 4096 };
+	static _Atomic uint64_t recent[RECENT_NR]; /* half of the hash, and a deadline */
+	uint64_t hash = il_name_hash(n->stx.stx_ino, n->last) >> 32;
+	uint32_t attr_ms = n->mount->info.attr_ms;
+	uint64_t before =
+	    atomic_exchange(&recent[hash % RECENT_NR], hash << 32 | (il_now_ms() + attr_ms));
+
+	return before >> 32 == hash && il_before((uint32_t)before, attr_ms);
+}
+
+/* The kernel follows links, and knows whether something is mounted on a directory. */
+static int
+stat_work(struct name *n, void *arg)
+{
+	struct statx *stx = arg;
+	struct stat st;
+	dfs_obj_t *obj;
+	int err;
+
+	err = libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_RDONLY | O_NOFOLLOW, &obj, NULL,
+				    &st);
+	if (err != 0)
+		return err;
+	if (S_ISLNK(st.st_mode) || (S_ISDIR(st.st_mode) && is_busy(n, obj->oid)))
+		err = PASS;
+	statx_from_dfs(&st, obj->oid, n->mount->dev, stx);
+	stx->stx_mask |= n->stx.stx_mask & STATX_MNT_ID;
+	stx->stx_mnt_id = n->stx.stx_mnt_id;
+	stx->stx_attributes_mask = n->stx.stx_attributes_mask;
+	libdfs.dfs_release(obj);
+	return err;
+}
+
+bool
+names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *ret)
+{
+	struct name n;
+
+	if ((flags & ~(AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH)) != 0 ||
+	    !name_locate(dir_fd, path, &n) || name_cached(&n) || asked_lately(&n) ||
+	    !name_run(&n, X_OK, stat_work, ret_stx, ENOENT, ret))
+		return false;
+	count(COUNT_STAT);
+	return true;
+}
+
+/* --- create and mkdir --- */
+
+mode_t
+names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_owner)
+{
+	bool inherits = (dir_mode & S_ISGID) != 0;
+
+	*ret_owner = (struct dfs_owner){.uid = geteuid(), .gid = inherits ? dir_gid : getegid()};
+	if (S_ISLNK(mode))
+		return mode;
+	return (mode & ~process_umask) | (inherits && S_ISDIR(mode) ? S_ISGID : 0);
+}
+
+struct creation {
+	mode_t mode;
+	struct il_change change;
+	struct stat st;
+	struct il_object object;
+};
+
+static int
+create_work(struct name *n, void *arg)
+{
+	struct creation *c = arg;
+	d_iov_t global = {.iov_buf = c->object.global, .iov_buf_len = sizeof(c->object.global)};
+	struct dfs_owner owner;
+	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, c->mode, &owner);
+	dfs_obj_t *obj;
+	int err;
+
+	err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, mode, O_RDWR | O_EXCL, NULL, &owner,
+				   &obj, &c->st);
+	if (err != 0)
+		return err;
+	c->change = change_of(n);
+	c->st.st_ino = il_ino(obj->oid);
+	libdfs.dfs_obj_local2global(n->dfs, obj, &global);
+	libdfs.dfs_release(obj);
+	if (S_ISDIR(mode))
+		mount_changed(n->mount, n->spot, &c->change, 1);
+	return 0;
+}
+
+/* Open the new file with dfuse answering from the mailbox. -1 if the kernel did not ask dfuse for
+ * the name, or dfuse did not recognise this thread. */
+static int
+open_created(const struct name *n, const struct creation *c, int dir_fd, const char *path,
+	     int flags)
+{
+	struct opening o = {.nr = 1, .tid = (uint32_t)gettid(), .wanted = true};
+	struct il_mailbox *mailbox = mailbox_claim(n->mount, o.tid, IL_IDLE);
+	int fd;
+
+	if (mailbox == NULL)
+		return -1;
+	o.mailboxes[0] = mailbox;
+	mailbox->change[0] = c->change;
+	mailbox->change_nr = 1;
+	mailbox->st = c->st;
+	mailbox->object = c->object;
+	atomic_store(&mailbox->purpose, IL_OPENS_CREATED);
+	fd = REAL(openat)(dir_fd, path, flags, c->mode);
+	if (fd >= 0 && mailbox->change_nr != 0) {
+		REAL(close)(fd);
+		fd = -1;
+	}
+	opening_end(&o, fd);
+	return fd;
+}
+
+/* The kernel checks the mode when it opens the file, which it would not for one that it creates. */
+static bool
+owner_may_open(mode_t mode, int flags)
+{
+	mode_t needed = (flags & O_ACCMODE) != O_WRONLY ? S_IRUSR : 0;
+
+	if ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0)
+		needed |= S_IWUSR;
+	return (mode & ~process_umask & needed) == needed;
+}
+
+/*
+ * The library creates the file and the kernel then opens it. The kernel holds a directory's lock
+ * for the whole of a create, so processes that create in one directory would otherwise wait for
+ * each other's requests to the servers.
+ */
+bool
+names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
+{
+	struct creation c = {.mode = S_IFREG | (mode & 07777)};
+	bool exclusive = (flags & O_EXCL) != 0;
+	int saved_errno = errno;
+	struct name n;
+
+	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
+	    !owner_may_open(mode, flags) || !name_locate(dir_fd, path, &n) ||
+	    (!exclusive && name_cached(&n)) ||
+	    !name_run(&n, W_OK | X_OK, create_work, &c, exclusive ? EEXIST : 0, ret))
+		return false;
+	if (*ret != 0)
+		return true;
+	*ret = open_created(&n, &c, dir_fd, path, flags & ~O_EXCL);
+	if (*ret < 0) {
+		mount_changed(n.mount, n.spot, &c.change, 1);
+		*ret = open_adopted(dir_fd, path, flags & ~O_EXCL, mode);
+	}
+	/* For lack of descriptors, say. A failed open() leaves no file. */
+	if (*ret < 0) {
+		saved_errno = errno;
+		REAL(unlinkat)(dir_fd, path, 0);
+	}
+	errno = saved_errno;
+	return true;
+}
+
+bool
+names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
+{
+	struct creation c = {.mode = S_IFDIR | (mode & 01777)};
+	struct name n;
+
+	if (!name_locate(dir_fd, path, &n) ||
+	    !name_run(&n, W_OK | X_OK, create_work, &c, EEXIST, ret))
+		return false;
+	count(COUNT_MKDIR);
+	return true;
+}
+
+/* --- unlink, rmdir and rename --- */
+
+/* In the sticky directory of another user the entry's owner matters, which the kernel checks. */
+static bool
+may_remove(const struct name *n)
+{
+	return (n->stx.stx_mode & S_ISVTX) == 0 || n->stx.stx_uid == geteuid();
+}
+
+static int
+unlink_work(struct name *n, void *arg)
+{
+	struct il_change change = change_of(n);
+	daos_obj_id_t oid;
+	mode_t mode;
+	int err = libdfs.dfs_unlink_entry(n->dfs, n->parent, n->last, &oid, &mode);
+
+	if (err != 0)
+		return err;
+	if (S_ISREG(mode))
+		change.unlinked = oid;
+	mount_changed(n->mount, n->spot, &change, 1);
+	return 0;
+}
+
+/* A directory that the kernel knows may be a mount point or somebody's working directory. */
+static int
+rmdir_work(struct name *n, void *arg)
+{
+	struct il_change change = change_of(n);
+	struct dfs_entry e;
+	int err = libdfs.dfs_entry_get(n->dfs, n->parent, n->last, &e);
+
+	if (err == 0 && (!S_ISDIR(e.mode) || is_busy(n, e.oid)))
+		return PASS;
+	if (err == 0)
+		err = libdfs.dfs_remove(n->dfs, n->parent, n->last, false, NULL);
+	if (err == 0)
+		mount_changed(n->mount, n->spot, &change, 1);
+	return err;
+}
+
+bool
+names_unlink(int dir_fd, const char *path, int flags, int *ret)
+{
+	bool is_dir = flags == AT_REMOVEDIR;
+	struct name n;
+
+	if ((flags != 0 && !is_dir) || !name_locate(dir_fd, path, &n) || !may_remove(&n) ||
+	    (is_dir && name_cached(&n)) ||
+	    !name_run(&n, W_OK | X_OK, is_dir ? rmdir_work : unlink_work, NULL, ENOENT, ret))
+		return false;
+	count(is_dir ? COUNT_RMDIR : COUNT_UNLINK);
+	return true;
+}
+
+/* Only the kernel can move the names by which directories and open files are known to it. */
+static int
+move(struct name *from, const struct name *to)
+{
+	struct il_change changes[2] = {change_of(from), change_of(to)};
+	daos_obj_id_t replaced;
+	mode_t replaced_mode;
+	struct dfs_entry e;
+	int err = libdfs.dfs_entry_get(from->dfs, from->parent, from->last, &e);
+
+	if (err == 0 && (!S_ISREG(e.mode) || is_busy(from, e.oid)))
+		return PASS;
+	if (err == 0)
+		err = libdfs.dfs_move_keep(from->dfs, from->parent, from->last, to->parent,
+					   to->last, &replaced, &replaced_mode);
+	if (err != 0)
+		return err;
+	changes[1].moved = e.oid;
+	if (S_ISREG(replaced_mode))
+		changes[1].unlinked = replaced;
+	mount_changed(from->mount, from->spot, changes, 2);
+	return 0;
+}
+
+static int
+rename_work(struct name *from, void *arg)
+{
+	struct name *to = arg;
+	int err = name_open(to, W_OK | X_OK) ? move(from, to) : PASS;
+
+	name_close(to);
+	return err;
+}
+
+bool
+names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path, int *ret)
+{
+	struct name from, to;
+
+	if (!name_locate(dir_fd, path, &from) || !name_locate(new_dir_fd, new_path, &to) ||
+	    from.mount != to.mount || from.stx.stx_mnt_id != to.stx.stx_mnt_id ||
+	    !may_remove(&from) || !may_remove(&to) ||
+	    !name_run(&from, W_OK | X_OK, rename_work, &to, 0, ret))
+		return false;
+	count(COUNT_RENAME);
+	return true;
+}

@@ -1,0 +1,51 @@
+/*
+ * libpil4dfs: calls that name a path on a mount.
+ *
+ * The kernel resolves the path up to its last component and checks the permissions, from its own
+ * caches. The library does the work on that last name, and leaves every unusual case to the mount.
+ */
+#ifndef POSIX_PRELOAD_NAMES_H
+#define POSIX_PRELOAD_NAMES_H
+
+#include "posix/preload/preload.h"
+
+struct dir;
+
+/* A path, as a directory and a name in it. */
+struct name {
+	struct spot spot; /* the directory */
+	struct statx stx; /* the same, from the kernel's cache */
+	const char *last;
+	struct mount *mount;
+	struct dir *dir; /* between name_open() and name_close() */
+	dfs_t *dfs;
+	dfs_obj_t *parent;
+	char path[PATH_MAX];
+};
+
+/* --- dirs.c --- */
+
+void dirs_init(void);
+/* False: the path is not a plain name in a directory of a mount that may be bypassed. */
+bool name_locate(int dir_fd, const char *path, struct name *ret_name);
+/* Does the kernel probably know what the name leads to, without asking dfuse? */
+bool name_cached(const struct name *n);
+/* In a guard. False unless the kernel grants this access (X_OK, W_OK) to the directory. */
+bool name_open(struct name *n, int access);
+void name_close(struct name *n);
+
+/* --- names.c --- */
+
+extern _Atomic mode_t process_umask;
+
+bool names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *ret);
+bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
+bool names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret);
+bool names_unlink(int dir_fd, const char *path, int flags, int *ret);
+bool names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path, int *ret);
+/* A new entry's owner, and its mode after the umask, in a directory with this mode and group. */
+mode_t names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_owner);
+/* What the mount shows for an object of which libdfs said st. */
+void statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx *ret_stx);
+
+#endif

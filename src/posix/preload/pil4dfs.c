@@ -1,0 +1,66 @@
+/* libpil4dfs: data and metadata calls. */
+#include <string.h>
+
+#include "posix/preload/standalone.h"
+
+const char library_name[] = "libpil4dfs";
+
+void
+library_report(const char *value)
+{
+	char *end;
+	long nr = strtol(value, &end, 10);
+
+	if (*end == '\0')
+		report.summary = nr != 0;
+	else if (strcasecmp(value, "true") == 0)
+		report.summary = true;
+	else if (strcasecmp(value, "false") != 0)
+		say("D_IL_REPORT is '%.100s'; set it to 1 or 0", value);
+}
+
+/* Reading the umask changes it for a moment, which is safe only before the program has threads. */
+void
+library_init(void)
+{
+	process_umask = REAL(umask)(0);
+	REAL(umask)(process_umask);
+	dirs_init();
+	standalone_init();
+}
+
+void
+library_exit(void)
+{
+	standalone_exit();
+}
+
+static mode_t
+wrap_umask(mode_t mask)
+{
+	if (guard_own_process())
+		process_umask = mask & 0777;
+	return REAL(umask)(mask);
+}
+WRAP(umask, wrap_umask);
+
+bool
+library_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
+{
+	bool exclusive = (flags & (O_CREAT | O_EXCL)) == (O_CREAT | O_EXCL);
+	CALL c = {.fd = dir_fd,
+		  .path = path,
+		  .flags = (flags & O_NOFOLLOW) != 0 || exclusive ? AT_SYMLINK_NOFOLLOW : 0,
+		  .work = work_open,
+		  .creates = (flags & O_CREAT) != 0,
+		  .mode = mode,
+		  .numbers = {flags}};
+
+	if (path != NULL && standalone_call(&c))
+		*ret = (int)c.result;
+	else if (c.rewritten != NULL)
+		*ret = open_adopted(dir_fd, c.path, flags, mode);
+	else
+		return names_create(dir_fd, path, flags, mode, ret);
+	return true;
+}

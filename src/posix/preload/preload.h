@@ -1,0 +1,205 @@
+/*
+ * libpil4dfs and libioil inside. README.md explains the design.
+ *
+ * A function that returns bool and has a ret parameter may do a call's work. True: it did, *ret is
+ * the call's result and errno is set if that is -1. False: the caller passes the call on.
+ */
+#ifndef POSIX_PRELOAD_PRELOAD_H
+#define POSIX_PRELOAD_PRELOAD_H
+
+#include <errno.h>
+
+#include "posix/intercept.h"
+#include "posix/preload/guard.h"
+#include "posix/preload/libdfs.h"
+
+/* A dfuse mount that this process has met. It is never freed. */
+struct mount {
+	struct mount *next;
+	dev_t dev;
+	struct il_mount info;
+	struct il_shared *shared; /* NULL: the mount refused */
+	bool same_ids;            /* this process and dfuse number users and groups alike */
+	_Atomic bool retired;     /* its dfuse has ended */
+	_Atomic bool failed;      /* connecting failed */
+	dfs_t *_Atomic dfs;
+};
+
+/* An open regular file whose I/O the library does; without a mount also a directory. */
+struct file {
+	_Atomic uint32_t refs;
+	uint64_t id; /* unlike that of every other file of this process */
+	dev_t dev;   /* what the kernel says of the descriptor */
+	uint64_t ino;
+	struct mount *mount;    /* NULL without a mount */
+	struct il_file *shared; /* likewise */
+	struct il_object object;
+	dfs_obj_t *_Atomic obj;    /* opened at the first use */
+	_Atomic off_t read_end;    /* where the last read ended */
+	int flags;                 /* without a mount: those of open() */
+	_Atomic pid_t unlinked_by; /* without a mount: this process frees it at the last close */
+	char *path;                /* without a mount: where it was opened */
+};
+
+/* Where a system call's path or descriptor leads, for requests to dfuse. */
+struct spot {
+	int fd;           /* the file itself if path is NULL, else the start of a relative path */
+	const char *path; /* "" is fd */
+};
+
+static inline int
+result_of(int err)
+{
+	if (err == 0)
+		return 0;
+	errno = err;
+	return -1;
+}
+
+/* --- pil4dfs.c or ioil.c: what the two libraries differ in --- */
+
+extern const char library_name[];
+void library_init(void);
+void library_exit(void);
+/* Set up reporting from the value of D_IL_REPORT. */
+void library_report(const char *value);
+/* Open by libdfs's work: a new file on a mount, or anything without a mount. */
+bool library_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
+bool standalone_configured(void);
+/* The file that a descriptor stands for without a mount, with a reference; or NULL. */
+struct file *standalone_file(int fd, const struct statx *stx);
+/* In a guard; *ret is the number of bytes or a negative errno value. */
+bool standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t off,
+		   bool write, ssize_t *ret);
+/* fopen(), or freopen() if *stream is not NULL. */
+bool standalone_stream(const char *path, const char *mode, FILE **stream);
+bool standalone_seek(int fd, off_t off, int whence, off_t *ret);
+/* Is the descriptor one of those without a mount? Then errno is ENOTSUP. */
+bool standalone_refuses(int fd);
+/* The last reference to such a file is gone. Called in a guard. */
+void standalone_closed(struct file *f);
+
+/* --- report.c --- */
+
+enum counter {
+	COUNT_READ,
+	COUNT_WRITE,
+	COUNT_OPEN,
+	COUNT_STAT,
+	COUNT_OPENDIR,
+	COUNT_READDIR,
+	COUNT_UNLINK,
+	COUNT_SEEK,
+	COUNT_MKDIR,
+	COUNT_RMDIR,
+	COUNT_RENAME,
+	COUNT_MMAP,
+	COUNT_NR,
+};
+
+struct report {
+	bool summary;
+	uint64_t line_nr; /* print a line for so many reads and writes */
+};
+extern struct report report;
+
+/* One line on standard error, behind the library's name. */
+void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void count(enum counter counter);
+void count_io(bool write, size_t bytes);
+/* The process has met a container. */
+void report_begin(void);
+void report_forked(void);
+void report_end(void);
+
+/* --- fd_table.c: what is known of each descriptor. Only FD_HIDDEN is relied on. --- */
+
+#define FD_UNKNOWN ((struct file *)NULL)
+#define FD_OTHER   (&fd_other)
+#define FD_HIDDEN  (&fd_hidden)
+extern struct file fd_other, fd_hidden;
+
+void fd_table_init(void);
+struct file *fd_table_get(int fd);
+/* Takes the caller's reference to f. A file that is replaced is released, in a guard. */
+void fd_table_set(int fd, struct file *f);
+/* The file in the table, with a reference, or NULL. Call in a guard. */
+struct file *fd_table_ref(int fd);
+/* The descriptors from first to last were closed or replaced. */
+void fd_table_forget(unsigned int first, unsigned int last);
+int fd_table_highest(void);
+
+/* --- files.c --- */
+
+/* Device, inode and mode from the kernel's cache. Keeps errno. */
+bool identify(int dir_fd, const char *path, struct statx *ret_stx);
+dev_t dev_of(const struct statx *stx);
+struct file *file_new(const struct statx *stx);
+void file_put(struct file *f);
+/* If the library does the I/O of fd: enter the guard and return the file, for file_leave(). */
+struct file *file_enter(int fd, struct guard *g);
+void file_leave(struct file *f, struct guard *g);
+/* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
+dfs_obj_t *file_object(struct file *f, int fd);
+/* The kernel is about to use fd in a way that the library cannot follow. */
+void file_disown(int fd);
+/* The kernel is about to read fd by the size that it has cached. */
+void file_refresh(int fd);
+
+/* An open() or fopen() in progress, as the mounts know of it. */
+enum { OPENING_MOUNT_NR = 4 };
+struct opening {
+	struct il_mailbox *mailboxes[OPENING_MOUNT_NR];
+	uint32_t nr;
+	uint32_t tid;
+	bool wanted;
+};
+void opening_begin(struct opening *o);
+/* fd: the result. Keeps errno. */
+void opening_end(struct opening *o, int fd);
+/* The library opens with the kernel's open(), as its own. */
+int open_adopted(int dir_fd, const char *path, int flags, mode_t mode);
+
+/* --- mounts.c --- */
+
+/* False if the device is known to be no dfuse mount. */
+bool mount_possible(dev_t dev);
+/* The mount that may be bypassed on this device, or NULL; without asking. */
+struct mount *mount_known(dev_t dev);
+/* The same, but a new device is asked at spot. Call in a guard. */
+struct mount *mount_find(dev_t dev, struct spot spot);
+struct mount *mount_first(void);
+bool mount_alive(const struct mount *m);
+/* The process's connection to the mount's container, or NULL. Call in a guard. */
+dfs_t *mount_dfs(struct mount *m, struct spot spot);
+ssize_t mount_ask(struct spot spot, const char *request, void *reply, size_t len);
+/* The calling thread's mailbox; NULL if another thread is using it. */
+struct il_mailbox *mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose);
+void mailbox_release(struct il_mailbox *mailbox, uint32_t tid);
+/* Tell dfuse of changed names, and wait until the kernel's caches agree. */
+void mount_changed(struct mount *m, struct spot spot, const struct il_change *changes, uint32_t nr);
+
+/* --- data.c --- */
+
+#define AT_POSITION ((off_t)-1) /* as an offset: the descriptor's, which advances */
+bool data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret);
+/* The bytes of a vector that the kernel would take as it is, or -1. */
+ssize_t vector_check(const struct iovec *iov, int iov_nr, bool write);
+/* dfs_read() or dfs_write(). Returns an errno value. */
+int vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t off,
+	      bool write, size_t *ret_bytes);
+/* After a failure of libdfs: true if the mount should decide instead; else *err is the call's. */
+bool mount_decides(int *err);
+
+/* --- read_ahead.c --- */
+
+/* Serve a small sequential read from a larger one. False: read it the plain way. */
+bool read_ahead(struct file *f, void *buf, size_t len, off_t off, size_t *ret_bytes);
+void read_ahead_forked(void);
+
+/* --- streams.c --- */
+
+/* From now on the C library's streams do their I/O through data_io(). */
+void streams_hook(void);
+
+#endif

@@ -1,0 +1,197 @@
+/* The settings and the connection of libpil4dfs without a mount, and the frame of every call. */
+#include <string.h>
+
+#include "posix/preload/standalone.h"
+
+#define FAILS "calls on its paths fail"
+
+char standalone_root[PATH_MAX];
+
+static char pool[DAOS_PROP_LABEL_MAX_LEN + 2], cont[DAOS_PROP_LABEL_MAX_LEN + 2];
+static dfs_t *_Atomic connection;
+static _Atomic int connect_err;
+static bool shared_by_fork;
+
+bool
+standalone_configured(void)
+{
+	return standalone_root[0] != '\0';
+}
+
+/* Without repeated and last slashes. False: not an absolute path of plain names below the root. */
+static bool
+root_set(const char *path)
+{
+	size_t len = 0;
+
+	if (path[0] != '/' || strlen(path) >= PATH_MAX)
+		return false;
+	while (*(path += strspn(path, "/")) != '\0') {
+		size_t name_len = strcspn(path, "/");
+
+		if (name_len <= 2 && strspn(path, ".") == name_len) {
+			len = 0;
+			break;
+		}
+		standalone_root[len++] = '/';
+		memcpy(standalone_root + len, path, name_len);
+		len += name_len;
+		path += name_len;
+	}
+	standalone_root[len] = '\0';
+	return len > 0;
+}
+
+static bool
+is_set(const char *value)
+{
+	return value != NULL && value[0] != '\0';
+}
+
+static void
+fork_prepare(void)
+{
+	shared_by_fork = connection != NULL;
+}
+
+void
+standalone_init(void)
+{
+	const char *point = getenv("D_IL_MOUNT_POINT"), *pool_name = getenv("D_IL_POOL");
+	const char *cont_name = getenv("D_IL_CONTAINER");
+
+	if (!is_set(point) && !is_set(pool_name) && !is_set(cont_name))
+		return;
+	/* A mount serves the path, with all calls. */
+	if (is_set(point) && REAL(getxattr)(point, IL_XATTR_MOUNT, NULL, 0) > 0)
+		return;
+	if (!is_set(point) || !is_set(pool_name) || !is_set(cont_name)) {
+		say("%s is not set; set D_IL_MOUNT_POINT, D_IL_POOL and D_IL_CONTAINER together, "
+		    "or "
+		    "none of them",
+		    !is_set(point)       ? "D_IL_MOUNT_POINT"
+		    : !is_set(pool_name) ? "D_IL_POOL"
+					 : "D_IL_CONTAINER");
+		return;
+	}
+	if (!root_set(point)) {
+		say("D_IL_MOUNT_POINT is '%.200s'; set it to an absolute path such as /daos, "
+		    "without "
+		    "'.' and '..'",
+		    point);
+		return;
+	}
+	/* A name that is too long stays too long, for libdaos to refuse. */
+	snprintf(pool, sizeof(pool), "%s", pool_name);
+	snprintf(cont, sizeof(cont), "%s", cont_name);
+	pthread_atfork(fork_prepare, NULL, NULL);
+	streams_hook();
+}
+
+static int
+connect_locked(void)
+{
+	dfs_t *dfs;
+	int err;
+
+	report_begin();
+	if (!libdfs_agent_check("", FAILS) || !libdfs_load(FAILS))
+		return ENOTCONN;
+	err = libdfs.dfs_connect(pool, NULL, cont, O_RDWR, NULL, &dfs);
+	if (err == EPERM || err == EACCES)
+		err = libdfs.dfs_connect(pool, NULL, cont, O_RDONLY, NULL, &dfs);
+	if (err == 0) {
+		connection = dfs;
+		return 0;
+	}
+	say("cannot open container '%s' of pool '%s' for %s: %s; %s; " FAILS, cont, pool,
+	    standalone_root, strerror(err),
+	    err == EPERM || err == EACCES
+		? "ask its owner for an ACL entry"
+		: "check D_IL_POOL and D_IL_CONTAINER with `daos container query`");
+	return err == EPERM ? EACCES : err;
+}
+
+int
+standalone_connect(dfs_t **ret_dfs)
+{
+	if (connection == NULL && connect_err == 0) {
+		if (!connect_lock())
+			return ENOTCONN;
+		if (connection == NULL && connect_err == 0)
+			connect_err = connect_locked();
+		connect_unlock();
+	}
+	*ret_dfs = connection;
+	return connect_err;
+}
+
+/* A child may go on using the handles; the agent closes them when the last process has ended. */
+void
+standalone_exit(void)
+{
+	struct guard g;
+
+	if (connection == NULL || !guard_enter(&g))
+		return;
+	fd_table_forget(0, INT_MAX);
+	guard_shut();
+	if (!shared_by_fork)
+		libdfs.dfs_disconnect(connection);
+	guard_leave(&g);
+}
+
+static int
+call_work(struct call *c, struct target *t)
+{
+	int err;
+
+	if (t->obj == NULL && !c->creates)
+		return ENOENT;
+	if (t->obj != NULL && t->wants_dir && !S_ISDIR(t->entry.mode))
+		return ENOTDIR;
+	err = c->work != NULL ? c->work(t, c) : ENOTSUP;
+	return err == EPERM && t->dfs->amode == O_RDONLY ? EROFS : err;
+}
+
+/* Only one of two paths is in the container, or none. */
+static int
+second_only(struct call *c)
+{
+	struct target t;
+	int err = target_find(c->second, &t);
+
+	target_close(&t);
+	return err == 0 ? EXDEV : err;
+}
+
+bool
+standalone_call(struct call *c)
+{
+	struct target t;
+	struct guard g;
+	int err;
+
+	if (!standalone_configured() || (c->path != NULL && !memory_readable(c->path, 1)) ||
+	    !guard_enter(&g))
+		return false;
+	c->result = 0;
+	err = target_find(c, &t);
+	if (err == 0)
+		err = call_work(c, &t);
+	else if (err == TARGET_OUTSIDE && c->second != NULL)
+		err = second_only(c);
+	target_close(&t);
+	guard_leave(&g);
+	if (err > 0)
+		c->result = result_of(err);
+	return err != TARGET_OUTSIDE;
+}
+
+bool
+standalone_refuses(int fd)
+{
+	struct call c = {.fd = fd};
+
+	return standalone_call(&c);
+}

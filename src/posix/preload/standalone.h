@@ -1,0 +1,105 @@
+/*
+ * libpil4dfs without a mount: D_IL_POOL and D_IL_CONTAINER name a container, which appears at
+ * D_IL_MOUNT_POINT. There is no kernel to fall back on, so the library resolves paths and checks
+ * permissions itself, and what it does not implement fails with ENOTSUP.
+ *
+ * A descriptor is a sealed, write-only memory file that holds a description of the open file. It
+ * carries the file position and survives dup(), fork() and exec(); a call that no wrapper sees
+ * fails on it.
+ */
+#ifndef POSIX_PRELOAD_STANDALONE_H
+#define POSIX_PRELOAD_STANDALONE_H
+
+#include "posix/preload/names.h"
+
+/* What a path or descriptor leads to in the container. */
+struct target {
+	dfs_t *dfs;
+	dfs_obj_t *dir; /* NULL for the root, for a descriptor, and after a last "." or ".." */
+	struct dfs_entry dir_entry;
+	char name[NAME_MAX + 1];
+	dfs_obj_t *obj;         /* NULL: the name does not exist */
+	struct dfs_entry entry; /* its mode and owner; for a descriptor only the type */
+	bool wants_dir;         /* the path ends with a slash */
+	struct file *file;      /* for a descriptor; obj is then the file's */
+	char path[PATH_MAX];    /* absolute, without links */
+};
+
+/* A system call on a path or, with path NULL, on the descriptor fd. */
+struct call {
+	int fd;
+	const char *path;
+	int flags; /* AT_SYMLINK_NOFOLLOW and AT_EMPTY_PATH count here; the rest is the work's */
+	/* Returns an errno value. NULL: the call is not supported. */
+	int (*work)(struct target *t, struct call *c);
+	bool creates; /* the work is done even if the name does not exist */
+	/* Arguments and results, as the work takes them. */
+	mode_t mode;
+	int64_t numbers[2];
+	const void *in;
+	void *out;
+	struct call *second; /* the other path of a rename or link */
+	ssize_t result;
+	char *rewritten; /* path, if that leads through the container and out again */
+};
+
+static inline void
+call_fini(struct call *c)
+{
+	if (c->rewritten != NULL)
+		free(c->rewritten);
+}
+#define CALL __attribute__((cleanup(call_fini))) struct call
+
+#define STANDALONE_DEV   0xda05 /* st_dev */
+#define STANDALONE_MAGIC DAOS_SUPER_MAGIC
+
+/* --- standalone.c --- */
+
+extern char standalone_root[PATH_MAX]; /* the mount point, without a last slash; "" is off */
+
+void standalone_init(void);
+void standalone_exit(void);
+/* In a guard. Returns an errno value, after a message. */
+int standalone_connect(dfs_t **ret_dfs);
+/* True: c->result is the call's result. False: pass it on, with c->fd and c->path. */
+bool standalone_call(struct call *c);
+
+/* --- standalone_path.c --- */
+
+enum { TARGET_OUTSIDE = -1 };
+/* In a guard. 0, an errno value or TARGET_OUTSIDE; call target_close() in any case. */
+int target_find(struct call *c, struct target *ret_t);
+void target_close(struct target *t);
+/* EACCES unless the entry's mode grants this (R_OK, W_OK, X_OK). */
+int entry_permits(const struct dfs_entry *e, int access);
+/* The working directory if it is in the container. */
+bool cwd_inside(char path[PATH_MAX]);
+int work_chdir(struct target *t, struct call *c);
+int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes */
+
+/* --- standalone_file.c --- */
+
+int work_open(struct target *t, struct call *c);  /* numbers[0]: the flags; mode */
+int work_flags(struct target *t, struct call *c); /* F_GETFL */
+/* A file has lost its name. True: it is open here, and its last close frees it. */
+bool standalone_unlinked(daos_obj_id_t oid);
+void standalone_moved(daos_obj_id_t oid, const struct target *to);
+
+/* --- standalone_names.c --- */
+
+int work_stat(struct target *t, struct call *c);     /* out: struct statx */
+int work_access(struct target *t, struct call *c);   /* mode */
+int work_make(struct target *t, struct call *c);     /* mode with type; in: a link's target */
+int work_unlink(struct target *t, struct call *c);   /* flags */
+int work_rename(struct target *t, struct call *c);   /* second; numbers[0]: RENAME_* */
+int work_readlink(struct target *t, struct call *c); /* out; numbers[0]: its size */
+int work_chmod(struct target *t, struct call *c);    /* mode */
+int work_chown(struct target *t, struct call *c);    /* numbers: user and group */
+int work_utimens(struct target *t, struct call *c);  /* in: two struct timespec, or NULL */
+int work_truncate(struct target *t, struct call *c); /* numbers[0] */
+int work_statfs(struct target *t, struct call *c);   /* out: struct statfs */
+/* Create what t names, which does not exist; t->obj and t->entry are then the new object's. */
+int target_create(struct target *t, mode_t mode, const char *link);
+
+#endif

@@ -1,0 +1,390 @@
+/* Open files without a mount: their descriptors, data and streams. */
+#include <string.h>
+
+#include "posix/preload/standalone.h"
+
+#define DESCRIPTION_MAGIC (0xda05f11e00000000ULL | IL_VERSION)
+enum { SEALS = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE };
+
+/* The contents of a descriptor's memory file. */
+struct description {
+	uint64_t magic;
+	int flags;
+	struct il_object object;
+	char path[PATH_MAX];
+};
+
+static int
+reopen(int fd, int flags)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/thread-self/fd/%d", fd);
+	return REAL(openat)(AT_FDCWD, path, flags | O_CLOEXEC);
+}
+
+/* The first descriptor gets the lowest free number, and keeps it. */
+static int
+descriptor_create(const struct description *d, int *ret_fd)
+{
+	int fd = memfd_create("pil4dfs", MFD_CLOEXEC | MFD_ALLOW_SEALING), own = -1, err = 0;
+
+	if (fd < 0)
+		return errno;
+	if (REAL(write)(fd, d, sizeof(*d)) == sizeof(*d) && REAL(fchmod)(fd, 0600) == 0 &&
+	    REAL(fcntl)(fd, F_ADD_SEALS, SEALS) == 0)
+		own = reopen(fd, O_WRONLY | (d->flags & (O_APPEND | O_NONBLOCK)));
+	if (own < 0 || REAL(dup3)(own, fd, d->flags & O_CLOEXEC) < 0)
+		err = errno != 0 ? errno : EIO;
+	if (own >= 0)
+		REAL(close)(own);
+	if (err != 0)
+		REAL(close)(fd);
+	*ret_fd = fd;
+	return err;
+}
+
+static bool
+description_read(int fd, struct description *d)
+{
+	int own = REAL(fcntl)(fd, F_GET_SEALS) == SEALS ? reopen(fd, O_RDONLY) : -1;
+	bool found;
+
+	if (own < 0)
+		return false;
+	found = REAL(read)(own, d, sizeof(*d)) == sizeof(*d) && d->magic == DESCRIPTION_MAGIC;
+	REAL(close)(own);
+	d->path[sizeof(d->path) - 1] = '\0';
+	return found;
+}
+
+/* f->obj is NULL if the container cannot be reached. */
+struct file *
+standalone_file(int fd, const struct statx *stx)
+{
+	struct file *f = standalone_configured() ? fd_table_ref(fd) : NULL;
+	struct description d;
+	dfs_obj_t *obj;
+	d_iov_t global;
+	dfs_t *dfs;
+
+	if (f != NULL && f->mount == NULL && f->dev == dev_of(stx) && f->ino == stx->stx_ino)
+		return f;
+	if (f != NULL)
+		file_put(f);
+	if (!standalone_configured() || !S_ISREG(stx->stx_mode) || !description_read(fd, &d))
+		return NULL;
+	f = file_new(stx);
+	if (f == NULL)
+		return NULL;
+	f->flags = d.flags;
+	f->object = d.object;
+	f->path = strdup(d.path);
+	d_iov_set(&global, f->object.global, sizeof(f->object.global));
+	if (f->path != NULL && standalone_connect(&dfs) == 0 &&
+	    libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) == 0)
+		f->obj = obj;
+	f->refs++;
+	fd_table_set(fd, f);
+	return f;
+}
+
+static int
+open_existing(struct target *t, int flags)
+{
+	bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0;
+	int err;
+
+	if ((flags & (O_CREAT | O_EXCL)) == (O_CREAT | O_EXCL))
+		return EEXIST;
+	if ((flags & O_DIRECTORY) != 0 && !S_ISDIR(t->entry.mode))
+		return ENOTDIR;
+	if (S_ISLNK(t->entry.mode))
+		return (flags & O_PATH) != 0 ? ENOTSUP : ELOOP;
+	if ((flags & O_PATH) != 0)
+		return 0;
+	if (S_ISDIR(t->entry.mode) && (writes || (flags & O_CREAT) != 0))
+		return EISDIR;
+	if (writes && t->dfs->amode == O_RDONLY)
+		return EROFS;
+	err = entry_permits(&t->entry,
+			    ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0));
+	if (err == 0 && (flags & O_TRUNC) != 0)
+		err = libdfs.dfs_punch(t->dfs, t->obj, 0, DFS_MAX_FSIZE);
+	return err;
+}
+
+/* Another process may create the name first. */
+static int
+open_new(struct target *t, int flags, mode_t mode)
+{
+	int err = t->wants_dir ? EISDIR : target_create(t, S_IFREG | (mode & 07777), NULL);
+
+	if (err != EEXIST || (flags & O_EXCL) != 0)
+		return err;
+	err = libdfs.dfs_entry_get(t->dfs, t->dir, t->name, &t->entry);
+	if (err == 0)
+		err = libdfs.dfs_open_entry(t->dfs, t->dir, t->name, &t->entry, O_RDWR, &t->obj);
+	return err == 0 ? open_existing(t, flags) : err;
+}
+
+int
+work_open(struct target *t, struct call *c)
+{
+	struct description d = {.magic = DESCRIPTION_MAGIC, .flags = (int)c->numbers[0]};
+	d_iov_t global = {.iov_buf = d.object.global, .iov_buf_len = sizeof(d.object.global)};
+	struct statx stx;
+	struct file *f;
+	int err, fd = -1;
+
+	if ((d.flags & O_TMPFILE) == O_TMPFILE)
+		return ENOTSUP;
+	err = t->obj != NULL ? open_existing(t, d.flags) : open_new(t, d.flags, c->mode);
+	if (err == 0)
+		err = libdfs.dfs_obj_local2global(t->dfs, t->obj, &global);
+	memcpy(d.path, t->path, strlen(t->path));
+	if (err == 0)
+		err = descriptor_create(&d, &fd);
+	if (err != 0)
+		return err;
+	/* The table must know the file when somebody unlinks it. */
+	f = identify(fd, "", &stx) ? standalone_file(fd, &stx) : NULL;
+	if (f != NULL)
+		file_put(f);
+	count(COUNT_OPEN);
+	c->result = fd;
+	return 0;
+}
+
+int
+work_flags(struct target *t, struct call *c)
+{
+	const int kept = O_ACCMODE | O_PATH | O_DIRECTORY | O_SYNC;
+
+	c->result = (REAL(fcntl)(c->fd, F_GETFL) & ~kept) | (t->file->flags & kept);
+	return 0;
+}
+
+/* --- files that lose or change their names while they are open in this process --- */
+
+/* Call visit for each descriptor of the object; returns how many there are. */
+static int
+each_open(daos_obj_id_t oid, void (*visit)(struct file *f, const void *arg), const void *arg)
+{
+	int nr = 0;
+
+	for (int fd = 0; fd <= fd_table_highest(); fd++) {
+		struct file *f = fd_table_ref(fd);
+
+		if (f == NULL)
+			continue;
+		if (f->mount == NULL && f->obj != NULL && il_ino(f->obj->oid) == il_ino(oid)) {
+			visit(f, arg);
+			nr++;
+		}
+		file_put(f);
+	}
+	return nr;
+}
+
+static void
+mark_unlinked(struct file *f, const void *arg)
+{
+	f->unlinked_by = getpid();
+}
+
+bool
+standalone_unlinked(daos_obj_id_t oid)
+{
+	return each_open(oid, mark_unlinked, NULL) > 0;
+}
+
+void
+standalone_closed(struct file *f)
+{
+	if (f->unlinked_by == getpid() && !standalone_unlinked(f->obj->oid))
+		libdfs.dfs_punch_object(f->obj->dfs, f->obj->oid, f->obj->mode);
+}
+
+static void
+set_place(struct file *f, const void *arg)
+{
+	const struct target *to = arg;
+
+	libdfs.dfs_set_place(f->obj, to->dir, to->name);
+}
+
+void
+standalone_moved(daos_obj_id_t oid, const struct target *to)
+{
+	each_open(oid, set_place, to);
+}
+
+/* --- data --- */
+
+static int
+io_check(const struct file *f, bool write)
+{
+	if (f->obj == NULL)
+		return EIO;
+	if ((f->flags & O_PATH) != 0 || (f->flags & O_ACCMODE) == (write ? O_RDONLY : O_WRONLY))
+		return EBADF;
+	return S_ISDIR(f->obj->mode) ? EISDIR : 0;
+}
+
+bool
+standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, bool write,
+	      ssize_t *ret)
+{
+	ssize_t len = vector_check(iov, iov_nr, write);
+	bool append = write && (REAL(fcntl)(fd, F_GETFL) & O_APPEND) != 0;
+	int err = io_check(f, write);
+	daos_size_t size = 0;
+	size_t bytes = 0;
+	off_t off = at;
+
+	if (err == 0 && len < 0)
+		err = EFAULT;
+	if (err == 0 && append)
+		err = libdfs.dfs_get_size(f->obj->dfs, f->obj, &size);
+	*ret = -err;
+	if (err != 0 || len == 0)
+		return true;
+	if (append && at == AT_POSITION)
+		REAL(lseek)(fd, (off_t)size + len, SEEK_SET);
+	if (append)
+		off = (off_t)size;
+	else if (at == AT_POSITION)
+		off = REAL(lseek)(fd, len, SEEK_CUR) - len;
+	if (off < 0 || off > LONG_MAX - len) {
+		*ret = -EINVAL;
+		return true;
+	}
+	err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, off, write, &bytes);
+	if (at == AT_POSITION && (ssize_t)bytes < len)
+		REAL(lseek)(fd, (ssize_t)bytes - len, SEEK_CUR);
+	*ret = err == 0 ? (ssize_t)bytes : -err;
+	return true;
+}
+
+/* As on the mount, the whole file counts as data. */
+static int
+work_seek(struct target *t, struct call *c)
+{
+	off_t off = c->numbers[0];
+	daos_size_t size = 0;
+	int err = S_ISREG(t->obj->mode) ? libdfs.dfs_get_size(t->dfs, t->obj, &size) : 0;
+
+	if (err != 0)
+		return err;
+	if (c->numbers[1] == SEEK_END && __builtin_add_overflow(off, (off_t)size, &off))
+		return EINVAL;
+	if (c->numbers[1] != SEEK_END && (daos_size_t)off >= size)
+		return ENXIO;
+	c->result = REAL(lseek)(c->fd, c->numbers[1] == SEEK_HOLE ? (off_t)size : off, SEEK_SET);
+	return c->result < 0 ? errno : 0;
+}
+
+bool
+standalone_seek(int fd, off_t off, int whence, off_t *ret)
+{
+	struct call c = {.fd = fd, .work = work_seek, .numbers = {off, whence}};
+
+	if ((whence != SEEK_END && whence != SEEK_DATA && whence != SEEK_HOLE) ||
+	    !standalone_call(&c))
+		return false;
+	*ret = c.result;
+	return true;
+}
+
+/* --- streams: the C library opens /dev/null, and the file takes the place of that --- */
+
+static int
+stream_flags(const char *mode)
+{
+	size_t len = strcspn(mode, ",");
+	int flags = mode[0] == 'r' ? 0 : O_CREAT | (mode[0] == 'w' ? O_TRUNC : O_APPEND);
+
+	if (memchr(mode, '+', len) != NULL)
+		flags |= O_RDWR;
+	else if (mode[0] != 'r')
+		flags |= O_WRONLY;
+	return flags | (memchr(mode, 'x', len) != NULL ? O_EXCL : 0) |
+	       (memchr(mode, 'e', len) != NULL ? O_CLOEXEC : 0);
+}
+
+/* stream NULL: a new one. */
+static FILE *
+null_stream(const char *mode, FILE *stream)
+{
+	char plain[64];
+	size_t len = 0;
+
+	/* /dev/null exists, and cannot be mapped. */
+	for (bool options = true; *mode != '\0' && len < sizeof(plain) - 1; mode++) {
+		options = options && *mode != ',';
+		if (!options || (*mode != 'x' && *mode != 'm'))
+			plain[len++] = *mode;
+	}
+	plain[len] = '\0';
+	return stream == NULL ? REAL(fopen)("/dev/null", plain)
+			      : REAL(freopen)("/dev/null", plain, stream);
+}
+
+static FILE *
+wrap_fdopen(int fd, const char *mode)
+{
+	int saved_errno = errno;
+	FILE *stream;
+
+	if (!standalone_refuses(fd))
+		return REAL(fdopen)(fd, mode);
+	errno = saved_errno;
+	stream = null_stream(mode, NULL);
+	if (stream == NULL)
+		return NULL;
+	REAL(close)(stream->_fileno);
+	stream->_fileno = fd;
+	if (mode[0] == 'a') {
+		REAL(fcntl)(fd, F_SETFL, REAL(fcntl)(fd, F_GETFL) | O_APPEND);
+		if (strchr(mode, '+') == NULL)
+			fseeko(stream, 0, SEEK_END);
+	}
+	return stream;
+}
+WRAP(fdopen, wrap_fdopen);
+
+bool
+standalone_stream(const char *path, const char *mode, FILE **stream)
+{
+	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_open, .mode = 0666};
+	int fd;
+
+	if (!standalone_configured() || path == NULL || mode[0] == '\0' ||
+	    strchr("rwa", mode[0]) == NULL)
+		return false;
+	if (*stream != NULL)
+		fflush(*stream);
+	c.numbers[0] = stream_flags(mode);
+	c.creates = mode[0] != 'r';
+	if (!standalone_call(&c)) {
+		if (c.rewritten != NULL)
+			*stream = *stream == NULL ? REAL(fopen)(c.path, mode)
+						  : REAL(freopen)(c.path, mode, *stream);
+		return c.rewritten != NULL;
+	}
+	fd = (int)c.result;
+	if (fd < 0) {
+		*stream = NULL;
+	} else if (*stream == NULL) {
+		*stream = wrap_fdopen(fd, mode);
+		if (*stream == NULL)
+			close(fd);
+	} else {
+		*stream = null_stream(mode, *stream);
+		if (*stream != NULL)
+			dup3(fd, (*stream)->_fileno, (int)c.numbers[0] & O_CLOEXEC);
+		close(fd);
+	}
+	return true;
+}

@@ -1,0 +1,363 @@
+/*
+ * Resolving paths without a mount. Nothing is cached, since no daemon would tell one process of
+ * another's changes. Outside the container the walk only follows the path's text, so a symbolic
+ * link out there does not lead in.
+ */
+#include <string.h>
+
+#include "posix/preload/standalone.h"
+
+#define CWD_MARK "/.pil4dfs-cwd-"
+#define DELETED  " (deleted)"
+enum { CWD_RANDOM_LEN = 6 };
+
+int
+entry_permits(const struct dfs_entry *e, int access)
+{
+	uid_t uid = geteuid();
+	mode_t bits = e->mode;
+
+	if (uid == 0)
+		bits = S_ISDIR(e->mode) || (e->mode & 0111) != 0 ? 7 : R_OK | W_OK;
+	else if (uid == e->uid)
+		bits >>= 6;
+	else if (e->gid == getegid() || group_member(e->gid))
+		bits >>= 3;
+	return ((mode_t)access & ~bits & 7) == 0 ? 0 : EACCES;
+}
+
+/* --- the working directory --- */
+
+/*
+ * The kernel cannot stand in the container. The process stands in a removed directory instead,
+ * whose former path ends with the path in the container. Children inherit that, also across
+ * exec(), and relative paths in calls that no wrapper sees lead nowhere.
+ */
+bool
+cwd_inside(char path[PATH_MAX])
+{
+	ssize_t len = REAL(readlinkat)(AT_FDCWD, "/proc/thread-self/cwd", path, PATH_MAX - 1);
+	const ssize_t deleted_len = strlen(DELETED);
+	const char *inside;
+
+	if (len < deleted_len || memcmp(path + len - deleted_len, DELETED, deleted_len) != 0)
+		return false;
+	path[len - deleted_len] = '\0';
+	inside = strstr(path, CWD_MARK);
+	if (inside == NULL || strlen(inside) <= strlen(CWD_MARK) + CWD_RANDOM_LEN)
+		return false;
+	inside += strlen(CWD_MARK) + CWD_RANDOM_LEN;
+	memmove(path, inside, strlen(inside) + 1);
+	return true;
+}
+
+int
+work_chdir(struct target *t, struct call *c)
+{
+	char path[PATH_MAX] = "/tmp" CWD_MARK "XXXXXX";
+	const size_t top_len = strlen(path);
+	int err = S_ISDIR(t->entry.mode) ? 0 : ENOTDIR;
+
+	if (err == 0 && t->file == NULL)
+		err = entry_permits(&t->entry, X_OK);
+	if (err == 0 && top_len + strlen(t->path) + strlen(DELETED) >= PATH_MAX)
+		err = ENAMETOOLONG;
+	if (err != 0 || REAL(mkdtemp)(path) == NULL)
+		return err != 0 ? err : errno;
+	for (const char *rest = t->path; *rest != '\0';) {
+		size_t len = 1 + strcspn(rest + 1, "/");
+
+		strncat(path, rest, len);
+		rest += len;
+		REAL(mkdirat)(AT_FDCWD, path, 0700);
+	}
+	err = REAL(chdir)(path) == 0 ? 0 : errno;
+	for (; strlen(path) >= top_len; *strrchr(path, '/') = '\0')
+		REAL(unlinkat)(AT_FDCWD, path, AT_REMOVEDIR);
+	return err;
+}
+
+int
+work_realpath(struct target *t, struct call *c)
+{
+	memcpy(c->out, t->path, strlen(t->path) + 1);
+	return 0;
+}
+
+/* --- the walk --- */
+
+/* t->path is where the walk stands, "" for the machine's root; t->obj is that, once it is open. */
+struct walk {
+	struct target *t;
+	bool follow;  /* a link in the last place */
+	bool entered; /* the kernel could not follow the path as it is */
+	int link_nr;
+	char rest[PATH_MAX];
+	const char *next;
+};
+
+static bool
+is_inside(const char *path)
+{
+	size_t len = strlen(standalone_root);
+
+	return strncmp(path, standalone_root, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+void
+target_close(struct target *t)
+{
+	if (t->dir != NULL)
+		libdfs.dfs_release(t->dir);
+	if (t->file != NULL)
+		file_put(t->file);
+	else if (t->obj != NULL)
+		libdfs.dfs_release(t->obj);
+	t->dir = t->obj = NULL;
+	t->file = NULL;
+}
+
+/* Go on with start, which is a path, and then with what is left. */
+static int
+walk_splice(struct walk *w, const char *start)
+{
+	size_t start_len = strlen(start), left_len = strlen(w->next);
+
+	if (start_len + left_len >= sizeof(w->rest))
+		return ENAMETOOLONG;
+	memmove(w->rest + start_len, w->next, left_len + 1);
+	memcpy(w->rest, start, start_len);
+	w->next = w->rest;
+	if (start[0] == '/') {
+		target_close(w->t);
+		w->t->path[0] = '\0';
+	}
+	return 0;
+}
+
+static int
+walk_root(struct walk *w)
+{
+	struct target *t = w->t;
+	struct stat st;
+	int err = standalone_connect(&t->dfs);
+
+	w->entered = true;
+	if (err == 0)
+		err = libdfs.dfs_lookup(t->dfs, "/", O_RDWR, &t->obj, NULL, &st);
+	if (err == 0)
+		t->entry = (struct dfs_entry){
+		    .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .oid = t->obj->oid};
+	return err;
+}
+
+static int
+walk_child(struct walk *w)
+{
+	struct target *t = w->t;
+	struct timespec now;
+	int err = entry_permits(&t->entry, X_OK);
+
+	if (err != 0)
+		return err;
+	if (t->dir != NULL)
+		libdfs.dfs_release(t->dir);
+	t->dir = t->obj;
+	t->dir_entry = t->entry;
+	t->obj = NULL;
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	err = libdfs.dfs_entry_get(t->dfs, t->dir, t->name, &t->entry);
+	if (err == 0)
+		err = libdfs.dfs_open_entry(t->dfs, t->dir, t->name, &t->entry, O_RDWR, &t->obj);
+	/* libdfs need not look again before it creates something in a directory. */
+	if (err == 0)
+		t->obj->there_ns = now.tv_sec * 1000000000ULL + now.tv_nsec;
+	return err == ENOENT ? 0 : err;
+}
+
+static int
+walk_link(struct walk *w)
+{
+	struct target *t = w->t;
+	dfs_obj_t *link = t->obj;
+	int err;
+
+	t->obj = t->dir;
+	t->entry = t->dir_entry;
+	t->dir = NULL;
+	*strrchr(t->path, '/') = '\0';
+	err = ++w->link_nr > DFS_MAX_LINKS ? ELOOP : walk_splice(w, link->value);
+	libdfs.dfs_release(link);
+	return err;
+}
+
+/* Directories do not store their parents, so ".." is a new walk along the shortened path. */
+static int
+walk_up(struct walk *w)
+{
+	struct target *t = w->t;
+	char *slash = strrchr(t->path, '/');
+	char parent[PATH_MAX + 2];
+
+	if (slash != NULL)
+		*slash = '\0';
+	if (t->obj == NULL)
+		return 0;
+	snprintf(parent, sizeof(parent), "%s/.", t->path);
+	return walk_splice(w, parent);
+}
+
+static int
+walk_step(struct walk *w)
+{
+	struct target *t = w->t;
+	size_t len = strcspn(w->next, "/"), path_len = strlen(t->path);
+	bool inside = is_inside(t->path);
+	int err;
+
+	if (inside && (t->obj == NULL || !S_ISDIR(t->entry.mode)))
+		return t->obj == NULL ? ENOENT : ENOTDIR;
+	if (len > NAME_MAX || path_len + 1 + len >= PATH_MAX)
+		return ENAMETOOLONG;
+	memcpy(t->name, w->next, len);
+	t->name[len] = '\0';
+	w->next += len;
+	if (strcmp(t->name, "..") == 0)
+		return walk_up(w);
+	if (strcmp(t->name, ".") == 0) {
+		if (t->dir != NULL)
+			libdfs.dfs_release(t->dir);
+		t->dir = NULL;
+		return 0;
+	}
+	snprintf(t->path + path_len, PATH_MAX - path_len, "/%s", t->name);
+	if (!inside)
+		return is_inside(t->path) ? walk_root(w) : 0;
+	err = walk_child(w);
+	if (err == 0 && t->obj != NULL && S_ISLNK(t->entry.mode) && (w->follow || *w->next != '\0'))
+		err = walk_link(w);
+	return err;
+}
+
+static int
+walk_from_file(struct walk *w, const struct file *f)
+{
+	struct target *t = w->t;
+	struct stat st;
+	d_iov_t global;
+	int err;
+
+	w->entered = true;
+	snprintf(t->path, sizeof(t->path), "%s", f->path);
+	d_iov_set(&global, (void *)f->object.global, sizeof(f->object.global));
+	err = libdfs.dfs_obj_global2local(t->dfs, O_RDWR, global, &t->obj);
+	if (err != 0)
+		return err;
+	t->entry = (struct dfs_entry){.mode = t->obj->mode, .uid = geteuid(), .oid = t->obj->oid};
+	/* A directory that was renamed since it was opened is known by the mode it had then. */
+	if (libdfs.dfs_ostat(t->dfs, t->obj, &st) == 0)
+		t->entry = (struct dfs_entry){
+		    .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .oid = t->obj->oid};
+	return 0;
+}
+
+/* Put the start of a relative path in front of it. */
+static int
+walk_from_kernel(struct walk *w, int dir_fd)
+{
+	char start[PATH_MAX + 1], link[64];
+	ssize_t len;
+
+	if (dir_fd == AT_FDCWD && REAL(getcwd)(start, PATH_MAX) == NULL) {
+		w->entered = cwd_inside(start);
+		if (!w->entered)
+			return TARGET_OUTSIDE;
+	} else if (dir_fd != AT_FDCWD) {
+		snprintf(link, sizeof(link), "/proc/thread-self/fd/%d", dir_fd);
+		len = REAL(readlinkat)(AT_FDCWD, link, start, PATH_MAX - 1);
+		if (len <= 0 || start[0] != '/')
+			return TARGET_OUTSIDE;
+		start[len] = '\0';
+	}
+	memcpy(start + strlen(start), "/", 2);
+	return walk_splice(w, start);
+}
+
+static struct file *
+file_of(int fd)
+{
+	struct statx stx;
+
+	return fd >= 0 && identify(fd, "", &stx) ? standalone_file(fd, &stx) : NULL;
+}
+
+static int
+walk_all(struct walk *w, int dir_fd)
+{
+	struct file *start = w->rest[0] == '/' ? NULL : file_of(dir_fd);
+	int err = 0;
+
+	if (start != NULL) {
+		err = standalone_connect(&w->t->dfs);
+		if (err == 0)
+			err = walk_from_file(w, start);
+		file_put(start);
+	} else if (w->rest[0] != '/') {
+		err = walk_from_kernel(w, dir_fd);
+	}
+	while (err == 0 && w->next[strspn(w->next, "/")] != '\0') {
+		w->next += strspn(w->next, "/");
+		err = walk_step(w);
+	}
+	w->t->wants_dir = *w->next == '/';
+	return err;
+}
+
+static int
+target_of_fd(int fd, struct target *t)
+{
+	int err;
+
+	t->file = file_of(fd);
+	if (t->file == NULL)
+		return TARGET_OUTSIDE;
+	err = standalone_connect(&t->dfs);
+	if (err != 0 || t->file->obj == NULL)
+		return err != 0 ? err : EIO;
+	t->obj = t->file->obj;
+	t->entry = (struct dfs_entry){.mode = t->obj->mode, .oid = t->obj->oid};
+	snprintf(t->path, sizeof(t->path), "%s", t->file->path);
+	return 0;
+}
+
+int
+target_find(struct call *c, struct target *t)
+{
+	const char *path = c->path;
+	struct walk w = {.t = t, .follow = (c->flags & AT_SYMLINK_NOFOLLOW) == 0};
+	int err;
+
+	t->dir = t->obj = NULL;
+	t->file = NULL;
+	t->wants_dir = false;
+	t->path[0] = '\0';
+	if (path != NULL && path[0] == '\0' && (c->flags & AT_EMPTY_PATH) != 0)
+		path = c->fd == AT_FDCWD ? "." : NULL;
+	if (path == NULL)
+		return target_of_fd(c->fd, t);
+	if (path[0] == '\0' || strlen(path) >= PATH_MAX)
+		return TARGET_OUTSIDE;
+	memcpy(w.rest, path, strlen(path) + 1);
+	w.next = w.rest;
+	err = walk_all(&w, c->fd);
+	if (!w.entered)
+		return TARGET_OUTSIDE;
+	if (err != 0 || is_inside(t->path))
+		return err;
+	if (asprintf(&c->rewritten, "%s%s", t->path, t->wants_dir || !*t->path ? "/" : "") < 0) {
+		c->rewritten = NULL;
+		return ENOMEM;
+	}
+	c->path = c->rewritten;
+	return TARGET_OUTSIDE;
+}
