@@ -312,6 +312,10 @@ example_job() { # the batch script, by an ordinary user
 		{ cat job.out job.err; false; }
 	cat job.out job.err
 	grep -q '^Verified 4 files' job.out
+	# Each rank wrote and read four blocks, all through the library.
+	[ "$(grep -c '^libpil4dfs intercepting summary' job.err)" = 4 ]
+	[ "$(grep -cE '^\[read +\] +4$' job.err)" = 4 ]
+	[ "$(grep -cE '^\[write +\] +4$' job.err)" = 4 ]
 	[ -z "$(mounts_below "/tmp/$pool")" ]
 	as_user daos container get-prop "$pool" "job-$user1" | grep -E '\(rd_fac\) +1 *$'
 	as_user daos container destroy "$pool" "job-$user1" # nothing has it open any more
@@ -329,7 +333,8 @@ example_programs() {
 		mpiexec.mpich -np 3 ./dfs_io $pool mpi dfs.dat
 		export ROMIO_HINTS=$examples/romio_hints.txt
 		ROMIO_PRINT_HINTS=1 mpiexec.mpich -np 3 ./mpi_io $dir/mpi.dat >hints
-		mpiexec.mpich -np 3 ./hdf5_io $dir/values.h5"
+		D_IL_REPORT=1 LD_PRELOAD=$prefix/lib64/libpil4dfs.so mpiexec.mpich -np 3 ./hdf5_io $dir/values.h5 2>report"
+	grep -E '^\[write +\] +[1-9]' "$home1/report"
 	grep -E 'romio_cb_write +value = enable' "$home1/hints"
 	grep -E 'striping_unit +value = 2097152' "$home1/hints"
 	# All three programs store the same numbers.
