@@ -15,8 +15,9 @@
 struct target {
 	char pool[DAOS_PROP_LABEL_MAX_LEN + 1]; /* as typed */
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
-	char *rel_path;    /* of --path, below the container; NULL = none */
-	uint32_t arg_next; /* first positional that names neither */
+	char *rel_path;       /* of --path, below the container; NULL = none */
+	bool path_may_be_new; /* --path need not exist, only its parent */
+	uint32_t arg_next;    /* first positional that names neither */
 	daos_handle_t poh, coh;
 	bool connected, opened;
 	daos_pool_info_t pool_info;

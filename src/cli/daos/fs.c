@@ -171,7 +171,7 @@ mount_look_again(const char *path)
 static int
 run_set_attr(struct cli *cli)
 {
-	struct fs_target f = {0};
+	struct fs_target f = {.t.path_may_be_new = true};
 	daos_oclass_id_t cid;
 	dfs_obj_t *obj = NULL;
 	uint64_t chunk;

@@ -1,5 +1,7 @@
 /* daos: the user's command line. */
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -10,6 +12,28 @@
 
 /* --- targets --- */
 
+/* Resolve the parent of a path that does not exist yet, and append the last name to da_rel_path. */
+static int
+resolve_new_path(const char *path, struct duns_attr_t *attr)
+{
+	char dir[PATH_MAX], name[PATH_MAX];
+	char *rel;
+	int rc;
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	snprintf(name, sizeof(name), "%s", path);
+	rc = duns_resolve_path(dirname(dir), attr);
+	if (rc != 0)
+		return rc;
+	rc = asprintf(&rel, "%s/%s", attr->da_rel_path != NULL ? attr->da_rel_path : "",
+		      basename(name));
+	duns_destroy_attr(attr);
+	if (rc < 0)
+		return ENOMEM;
+	attr->da_rel_path = rel;
+	return 0;
+}
+
 static int
 take_path(struct cli *cli, struct target *t)
 {
@@ -18,6 +42,8 @@ take_path(struct cli *cli, struct target *t)
 	int rc;
 
 	rc = duns_resolve_path(path, &attr);
+	if (rc == ENOENT && t->path_may_be_new)
+		rc = resolve_new_path(path, &attr);
 	if (rc == ENODATA)
 		return cli_fail(cli, 0, "path %s leads to no container", path);
 	if (rc != 0)
