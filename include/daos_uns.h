@@ -20,11 +20,11 @@ extern "C" {
 
 /** da_flags of duns_resolve_path(). */
 enum {
-	/** The path is "/pool/container[/path]". */
+	/** "/POOL_UUID/CONT_UUID[/path]" is a direct path too. */
 	DUNS_NO_PREFIX = (1 << 0),
 	/** Look at the last component only, not at those above it. */
 	DUNS_NO_REVERSE_LOOKUP = (1 << 1),
-	/** Only the direct form; do not touch the file system. */
+	/** Do not touch the file system. With DUNS_NO_PREFIX, "/pool/container" may be labels. */
 	DUNS_NO_CHECK_PATH = (1 << 2),
 };
 
@@ -35,7 +35,7 @@ struct duns_attr_t {
 	daos_size_t da_chunk_size;     /* create: bytes, 0: default */
 	daos_prop_t *da_props;         /* create: more container properties */
 	uint32_t da_flags;
-	/** Label or uuid. create: da_cont may be a label wanted. */
+	/** Out: label or uuid. da_cont is empty for "daos://pool". */
 	char da_pool[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char da_cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char *da_sys;      /* system name, or NULL */
@@ -55,10 +55,16 @@ struct duns_attr_t {
 #define DUNS_XATTR_FMT        "DAOS.%s://%36s/%36s"
 #define DUNS_LUSTRE_XATTR_FMT "%36s/%36s"
 
-/** Make a directory or file, a container, and tie them together. EEXIST, and others. */
+/**
+ * Create a container and a directory or file that links to it; fill in da_pool and da_cont. For a
+ * direct path, create only the container, with the path's label. EEXIST if the path exists.
+ */
 int duns_create_path(daos_handle_t poh, const char *path, struct duns_attr_t *attrp);
 
-/** Find the container of a path. ENODATA if there is none; EINVAL for a malformed path. */
+/**
+ * Find the container of a path. ENOENT if the path does not exist; ENODATA if it leads to no
+ * container; EINVAL if it is malformed.
+ */
 int duns_resolve_path(const char *path, struct duns_attr_t *attr);
 
 /** Destroy the container and remove the path. */

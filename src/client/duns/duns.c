@@ -1,18 +1,16 @@
 /*
  * The unified namespace: from paths to containers (see <daos_uns.h>).
  *
- * The direct form "daos://pool/container/path" is only taken apart. Any other path is made real as
- * far as it exists, and its components are asked from the last one upwards for the attribute
- * "user.daos" that names a container; a mount of ours answers it on its root.
+ * A direct path such as "daos://pool/container/path" is only parsed. Any other path must exist; its
+ * components are searched from the last one upwards for the attribute "user.daos", which names a
+ * container. dfuse answers that attribute on the root of its mount.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 #include <uuid/uuid.h>
@@ -22,8 +20,7 @@
 #include <daos_uns.h>
 #include <daos/common.h>
 
-#define DIRECT_PREFIX    "daos://"
-#define FUSE_SUPER_MAGIC 0x65735546ul
+#define DIRECT_PREFIX "daos://"
 
 static const struct {
 	const char *name;
@@ -50,20 +47,59 @@ layout_name(daos_cont_layout_t type)
 
 /* --- the direct form --- */
 
-/* One component of at most a label's length; moves *p behind it. */
+/* Copy the next component, a label or a UUID, and move *p behind it. */
 static int
 component(const char **p, char out[DAOS_PROP_LABEL_MAX_LEN + 1])
 {
+	uuid_t uuid;
 	size_t len;
 
 	*p += strspn(*p, "/");
 	len = strcspn(*p, "/");
-	if (len == 0 || len > DAOS_PROP_LABEL_MAX_LEN)
+	if (len > DAOS_PROP_LABEL_MAX_LEN)
 		return EINVAL;
 	memcpy(out, *p, len);
 	out[len] = '\0';
 	*p += len;
-	return 0;
+	return daos_label_is_valid(out) || uuid_parse(out, uuid) == 0 ? 0 : EINVAL;
+}
+
+static bool
+only_slashes(const char *p)
+{
+	return p[strspn(p, "/")] == '\0';
+}
+
+static bool
+has_prefix(const char *path)
+{
+	return strncasecmp(path, DIRECT_PREFIX, strlen(DIRECT_PREFIX)) == 0;
+}
+
+/* Does the path begin with "/UUID/UUID"? */
+static bool
+starts_with_uuids(const char *p)
+{
+	char name[DAOS_PROP_LABEL_MAX_LEN + 1];
+	uuid_t uuid;
+
+	return p[0] == '/' && component(&p, name) == 0 && uuid_parse(name, uuid) == 0 &&
+	       component(&p, name) == 0 && uuid_parse(name, uuid) == 0;
+}
+
+/*
+ * Return where the pool's name begins in a direct path, or NULL for a path of the file system.
+ * Without the prefix, labels look like directories, so they count only if the caller rules the file
+ * system out.
+ */
+static const char *
+direct_names(const char *path, const struct duns_attr_t *attr)
+{
+	if (has_prefix(path))
+		return path + strlen(DIRECT_PREFIX);
+	if (!attr->da_no_prefix && (attr->da_flags & DUNS_NO_PREFIX) == 0)
+		return NULL;
+	return (attr->da_flags & DUNS_NO_CHECK_PATH) != 0 || starts_with_uuids(path) ? path : NULL;
 }
 
 static void
@@ -81,24 +117,24 @@ old_uuids(struct duns_attr_t *attr)
 static int
 rel_path_set(struct duns_attr_t *attr, const char *rest)
 {
-	if (rest[strspn(rest, "/")] == '\0')
+	if (only_slashes(rest))
 		return 0;
 	attr->da_rel_path = strdup(rest);
 	return attr->da_rel_path == NULL ? ENOMEM : 0;
 }
 
+/* Parse "pool[/container]" and move *p behind it. da_cont is empty if there is only a pool. */
 static int
-resolve_direct(const char *p, struct duns_attr_t *attr)
+direct_parse(const char **p, struct duns_attr_t *attr)
 {
-	int rc;
+	int rc = component(p, attr->da_pool);
 
-	rc = component(&p, attr->da_pool);
+	attr->da_cont[0] = '\0';
+	if (rc == 0 && !only_slashes(*p))
+		rc = component(p, attr->da_cont);
 	if (rc == 0)
-		rc = component(&p, attr->da_cont);
-	if (rc != 0)
-		return rc;
-	old_uuids(attr);
-	return rel_path_set(attr, p);
+		old_uuids(attr);
+	return rc;
 }
 
 /* --- the attribute --- */
@@ -112,12 +148,16 @@ duns_parse_attr(char *str, daos_size_t len, struct duns_attr_t *attr)
 	int end = 0;
 	size_t i;
 
-	if (str == NULL || attr == NULL || len == 0 || len > DUNS_MAX_XATTR_LEN)
+	if (str == NULL || attr == NULL)
+		return EINVAL;
+	len = strnlen(str, len); /* callers may pass the size of their buffer */
+	if (len > DUNS_MAX_XATTR_LEN)
 		return EINVAL;
 	memcpy(text, str, len);
 	text[len] = '\0';
 	if (sscanf(text, "DAOS.%15[^:]://%36[^/]/%36s%n", type, pool, cont, &end) != 3 ||
-	    text[end] != '\0' || uuid_parse(pool, uuid) != 0 || uuid_parse(cont, uuid) != 0)
+	    (text[end] != '\0' && text[end] != '/') || uuid_parse(pool, uuid) != 0 ||
+	    uuid_parse(cont, uuid) != 0)
 		return EINVAL;
 	for (i = 0; i < LAYOUT_NR && strcasecmp(layouts[i].name, type) != 0; i++)
 		;
@@ -143,97 +183,48 @@ attr_read(const char *path, struct duns_attr_t *attr)
 
 /* --- resolve --- */
 
-/*
- * The real path of what exists of path, and what does not exist of it (the file a program is about
- * to create), joined: the caller frees it.
- */
-static int
-real_path(const char *path, char **ret)
-{
-	char head[PATH_MAX];
-	char real[PATH_MAX];
-	size_t len = strlen(path);
-
-	if (len == 0 || len >= sizeof(head))
-		return len == 0 ? EINVAL : ENAMETOOLONG;
-	memcpy(head, path, len + 1);
-	for (;;) {
-		if (realpath(len == 0 ? (path[0] == '/' ? "/" : ".") : head, real) != NULL)
-			break;
-		if (errno != ENOENT || len == 0)
-			return errno;
-		while (len > 0 && head[len - 1] == '/')
-			len--;
-		while (len > 0 && head[len - 1] != '/')
-			len--;
-		head[len] = '\0';
-	}
-	if (asprintf(ret, "%s%s%s", strcmp(real, "/") == 0 ? "" : real,
-		     path[len] == '\0' ? "" : "/", path + len + strspn(path + len, "/")) < 0)
-		return ENOMEM;
-	if ((*ret)[0] == '\0') {
-		free(*ret);
-		*ret = strdup("/");
-	}
-	return *ret == NULL ? ENOMEM : 0;
-}
-
 static int
 resolve_walk(const char *path, struct duns_attr_t *attr, bool upwards)
 {
-	char *real = NULL;
-	size_t len, whole;
+	char real[PATH_MAX];
+	size_t len;
 	int rc;
 
-	rc = real_path(path, &real);
-	if (rc != 0)
-		return rc;
-	whole = strlen(real);
-	for (len = whole;;) {
+	if (realpath(path, real) == NULL)
+		return errno;
+	for (len = strlen(real);;) {
 		char c = real[len];
 
 		real[len] = '\0';
 		rc = attr_read(len == 0 ? "/" : real, attr);
 		real[len] = c;
-		if (rc == 0 || (rc != ENODATA && rc != ENOENT && rc != ENOTDIR) || !upwards ||
-		    len == 0)
+		if (rc != ENODATA || !upwards || len == 0)
 			break;
-		while (len > 0 && real[len - 1] != '/')
-			len--;
-		if (len > 0)
-			len--;
+		len = (char *)memrchr(real, '/', len) - real;
 	}
-	if (rc == 0 && len < whole)
-		rc = rel_path_set(attr, real + len);
-	free(real);
-	return rc;
+	return rc != 0 ? rc : rel_path_set(attr, real + len);
 }
 
 int
 duns_resolve_path(const char *path, struct duns_attr_t *attr)
 {
-	const char *env;
-	uint32_t flags;
+	const char *names;
+	int rc;
 
 	if (path == NULL || attr == NULL || path[0] == '\0')
 		return EINVAL;
-	flags = attr->da_flags | (attr->da_no_prefix ? DUNS_NO_PREFIX : 0);
 	attr->da_rel_path = NULL;
-	if (strncmp(path, DIRECT_PREFIX, sizeof(DIRECT_PREFIX) - 1) == 0)
-		return resolve_direct(path + sizeof(DIRECT_PREFIX) - 1, attr);
-	if ((flags & DUNS_NO_PREFIX) != 0)
-		return resolve_direct(path, attr);
-	if ((flags & DUNS_NO_CHECK_PATH) != 0)
-		return EINVAL;
-	env = getenv("DAOS_UNS_PREFIX");
-	if (env != NULL && env[0] != '\0') {
-		const char *rest = path + strlen(env);
-
-		if (strncmp(path, env, strlen(env)) == 0 &&
-		    (*rest == '/' || *rest == '\0' || rest[-1] == '/') && attr_read(env, attr) == 0)
-			return rel_path_set(attr, rest);
+	attr->da_sys = NULL;
+	names = direct_names(path, attr);
+	if (names != NULL) {
+		rc = direct_parse(&names, attr);
+		if (rc == 0 && attr->da_cont[0] == '\0' && !has_prefix(path))
+			return EINVAL; /* only "daos://pool" may leave the container out */
+		return rc != 0 ? rc : rel_path_set(attr, names);
 	}
-	return resolve_walk(path, attr, (flags & DUNS_NO_REVERSE_LOOKUP) == 0);
+	if ((attr->da_flags & DUNS_NO_CHECK_PATH) != 0)
+		return EINVAL;
+	return resolve_walk(path, attr, (attr->da_flags & DUNS_NO_REVERSE_LOOKUP) == 0);
 }
 
 void
@@ -278,38 +269,42 @@ pool_uuid(daos_handle_t poh, char text[37])
 	return 0;
 }
 
+static int
+path_remove(const char *path, daos_cont_layout_t type)
+{
+	return (type == DAOS_PROP_CO_LAYOUT_POSIX ? rmdir(path) : unlink(path)) == 0 ? 0 : errno;
+}
+
 /* A directory for POSIX containers, a file for others, with the attribute. */
 static int
 path_make(const char *path, daos_cont_layout_t type, const char *pool, const char *cont)
 {
 	char text[DUNS_MAX_XATTR_LEN + 1];
-	bool dir = type == DAOS_PROP_CO_LAYOUT_POSIX;
 	int len, fd, rc;
 
+	if (layout_name(type) == NULL)
+		return EINVAL;
 	len = snprintf(text, sizeof(text), DUNS_XATTR_FMT, layout_name(type), pool, cont);
-	if (dir) {
-		if (mkdir(path, 0700) != 0)
+	/* Other users need read permission to get the attribute; the container has its own ACL. */
+	if (type == DAOS_PROP_CO_LAYOUT_POSIX) {
+		if (mkdir(path, 0775) != 0)
 			return errno;
 	} else {
-		fd = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
+		fd = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0664);
 		if (fd < 0)
 			return errno;
 		close(fd);
 	}
-	if (lsetxattr(path, DUNS_XATTR_NAME, text, len, 0) == 0)
+	if (lsetxattr(path, DUNS_XATTR_NAME, text, len + 1, 0) == 0)
 		return 0;
 	rc = errno;
-	if (dir)
-		rmdir(path);
-	else
-		unlink(path);
+	path_remove(path, type);
 	return rc;
 }
 
 static int
-cont_make(daos_handle_t poh, struct duns_attr_t *attrp, uuid_t uuid)
+cont_make(daos_handle_t poh, const struct duns_attr_t *attrp, const char *label, uuid_t uuid)
 {
-	const char *label = attrp->da_cont[0] != '\0' ? attrp->da_cont : NULL;
 	daos_prop_t *own, *prop;
 	int rc;
 
@@ -340,20 +335,46 @@ cont_make(daos_handle_t poh, struct duns_attr_t *attrp, uuid_t uuid)
 	return daos_der2errno(rc);
 }
 
+/* A direct path has no entry in a file system: the container gets the path's label instead. */
+static int
+create_direct(daos_handle_t poh, const char *names, struct duns_attr_t *attrp)
+{
+	bool labelled;
+	int rc;
+
+	rc = direct_parse(&names, attrp);
+	if (rc != 0 || attrp->da_cont[0] == '\0')
+		return EINVAL;
+	labelled = daos_label_is_valid(attrp->da_cont);
+	rc = cont_make(poh, attrp, labelled ? attrp->da_cont : NULL, attrp->da_cuuid);
+	if (rc == 0 && !labelled)
+		uuid_unparse_lower(attrp->da_cuuid, attrp->da_cont);
+	return rc;
+}
+
 int
 duns_create_path(daos_handle_t poh, const char *path, struct duns_attr_t *attrp)
 {
-	char pool[37], cont[37];
+	char pool[37], wanted[37], cont[37];
+	const char *names;
+	struct stat st;
 	uuid_t uuid;
 	int rc;
 
 	if (path == NULL || attrp == NULL || layout_name(attrp->da_type) == NULL)
 		return EINVAL;
-	if (access(path, F_OK) == 0)
-		return EEXIST;
+	names = direct_names(path, attrp);
+	if (names != NULL)
+		return create_direct(poh, names, attrp);
 	rc = pool_uuid(poh, pool);
-	if (rc == 0)
-		rc = cont_make(poh, attrp, uuid);
+	if (rc != 0)
+		return rc;
+	uuid_unparse_lower(attrp->da_puuid, wanted);
+	if (!uuid_is_null(attrp->da_puuid) && strcmp(wanted, pool) != 0)
+		return EINVAL;
+	if (lstat(path, &st) == 0)
+		return EEXIST;
+	rc = cont_make(poh, attrp, NULL, uuid);
 	if (rc != 0)
 		return rc;
 	uuid_unparse_lower(uuid, cont);
@@ -401,29 +422,54 @@ duns_link_cont(daos_handle_t poh, const char *cont, const char *path)
 	return path_make(path, type, pool, text);
 }
 
+/* EINVAL unless name is the label or the UUID of the pool that poh is connected to. */
+static int
+pool_check(daos_handle_t poh, const char *name)
+{
+	daos_pool_info_t info = {0};
+	daos_prop_t *prop;
+	char text[37];
+	uuid_t uuid;
+	int rc;
+
+	if (uuid_parse(name, uuid) == 0) {
+		rc = pool_uuid(poh, text);
+		return rc == 0 && strcasecmp(text, name) != 0 ? EINVAL : rc;
+	}
+	prop = daos_prop_alloc(1);
+	if (prop == NULL)
+		return ENOMEM;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_PO_LABEL;
+	rc = daos_der2errno(daos_pool_query(poh, NULL, &info, prop, NULL));
+	if (rc == 0 && (prop->dpp_entries[0].dpe_str == NULL ||
+			strcmp(prop->dpp_entries[0].dpe_str, name) != 0))
+		rc = EINVAL;
+	daos_prop_free(prop);
+	return rc;
+}
+
 /*
- * A directory with something in it could not be removed after its container was. In a mount of ours
- * what one sees in it may be the container's own content, which goes with it.
+ * The path goes first, because only the attempt tells whether it can be removed: it may have
+ * entries, be a mount point or belong to another user. It is put back if the container stays.
  */
 static int
-path_is_removable(const char *path)
+destroy_linked(daos_handle_t poh, const char *path, const struct duns_attr_t *attr)
 {
-	struct statfs fs;
-	struct dirent *e;
-	int nr = 0;
-	DIR *d;
+	char real[PATH_MAX];
+	struct stat st;
+	int rc;
 
-	if (statfs(path, &fs) != 0)
+	if (realpath(path, real) == NULL || stat(real, &st) != 0)
 		return errno;
-	if ((unsigned long)fs.f_type == FUSE_SUPER_MAGIC)
+	rc = path_remove(real, attr->da_type);
+	if (rc != 0)
+		return rc;
+	rc = daos_der2errno(daos_cont_destroy(poh, attr->da_cont, 1, NULL));
+	if (rc == 0 || rc == ENOENT) /* a path whose container is gone is only a leftover */
 		return 0;
-	d = opendir(path);
-	if (d == NULL)
-		return errno;
-	while ((e = readdir(d)) != NULL)
-		nr += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
-	closedir(d);
-	return nr == 0 ? 0 : ENOTEMPTY;
+	if (path_make(real, attr->da_type, attr->da_pool, attr->da_cont) == 0)
+		chmod(real, st.st_mode & ALLPERMS);
+	return rc;
 }
 
 int
@@ -432,21 +478,15 @@ duns_destroy_path(daos_handle_t poh, const char *path)
 	struct duns_attr_t attr = {.da_flags = DUNS_NO_REVERSE_LOOKUP};
 	int rc;
 
-	if (path == NULL || strncmp(path, DIRECT_PREFIX, sizeof(DIRECT_PREFIX) - 1) == 0)
-		return EINVAL; /* there is no path that could be removed */
 	rc = duns_resolve_path(path, &attr);
-	if (rc == 0 && attr.da_type == DAOS_PROP_CO_LAYOUT_POSIX)
-		rc = path_is_removable(path);
-	if (rc != 0) {
-		duns_destroy_attr(&attr);
-		return rc;
-	}
-	rc = daos_der2errno(daos_cont_destroy(poh, attr.da_cont, 1, NULL));
-	/* a path whose container is gone already is only a leftover */
-	if (rc == 0 || rc == ENOENT)
-		rc = (attr.da_type == DAOS_PROP_CO_LAYOUT_POSIX ? rmdir(path) : unlink(path)) == 0
-			 ? 0
-			 : errno;
+	if (rc == 0 && (attr.da_cont[0] == '\0' || attr.da_rel_path != NULL))
+		rc = EINVAL;
+	if (rc == 0)
+		rc = pool_check(poh, attr.da_pool);
+	if (rc == 0 && has_prefix(path))
+		rc = daos_der2errno(daos_cont_destroy(poh, attr.da_cont, 1, NULL));
+	else if (rc == 0)
+		rc = destroy_linked(poh, path, &attr);
 	duns_destroy_attr(&attr);
 	return rc;
 }
