@@ -6,6 +6,7 @@ GROUPS = {
     "start": "from nothing to a mounted container, and a client's start",
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
+    "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
 }
 
