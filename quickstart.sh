@@ -6,8 +6,8 @@
 #   ./quickstart.sh --dir DIR   keep the system's files in DIR (default: local/ in this clone)
 #   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos/tank/home)
 #   ./quickstart.sh --port N    management API on port N (default: 10001); each N has its own ports for engines
-#   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: half of what is free, at most 8.5 GiB per rank)
-#   ./quickstart.sh --no-copy   without the copying and comparing of the first run
+#   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
+#   ./quickstart.sh --no-copy   without the first run's work through the mount and under libpil4dfs.so
 #   ./quickstart.sh --stop      unmount and stop; everything stored stays
 #   ./quickstart.sh --clean     stop and delete everything stored
 #
@@ -288,12 +288,10 @@ if ! daos pool query "$pool" >"$step_log" 2>&1; then
 		sizes=(--size="$size" --tier-ratio=12.5,87.5)
 	else
 		# per rank, in MiB: at most half of what is free now, and no more than a trial needs
-		nvme=$((free_mib / 2 / n))
-		[ $nvme -ge 192 ] || die "$dir has only $free_mib MiB free; $n ranks need $((n * 400))"
-		scm=$((nvme / 8)) nvme=$((nvme - nvme / 8))
-		[ $scm -ge 64 ] || scm=64
-		[ $scm -le 512 ] || scm=512
-		[ $nvme -le 8192 ] || nvme=8192
+		[ $((free_mib / 2 / n)) -ge 192 ] || die "$dir has only $free_mib MiB free; $n ranks need $((n * 400))"
+		nvme=$(((free_mib / 2 < 4096 ? free_mib / 2 : 4096) / n - 40)) # the logs take the rest
+		scm=$((nvme / 8 > 64 ? nvme / 8 : 64))
+		nvme=$((nvme - scm))
 		sizes=(--scm-size="${scm}MiB" --nvme-size="${nvme}MiB")
 		size="$(((scm + nvme) * n)) MiB"
 	fi
@@ -318,44 +316,41 @@ fi
 say "mounted at $mnt"
 
 # --- real work: once ------------------------------------------------------------------------------------------------------
-trees=(/usr/include) # thousands of small files that nobody changes meanwhile
-if [ -d /usr/share/perl ]; then trees+=(/usr/share/perl); fi
-copy_with_progress() {
-	local total done_nr=0 begin now
-	total=$(find "${trees[@]}" | wc -l)
+# The work is the same on every machine: this project's sources, about a thousand small files, and one large file.
+sources=("$here/src" "$here/include")
+stream_mib=64
+per_second() { # per_second AMOUNT BEGIN_NS
+	echo $(($1 * 1000000000 / ($(date +%s%N) - $2 + 1)))
+}
+work() { # work NAME HOW [LIBRARY]: write into $mnt/NAME and print the rates
+	local to=$mnt/$1 entries begin small large
+	entries=$(find "${sources[@]}" | wc -l)
+	say "$2: copying $entries files and directories, then writing $stream_mib MiB"
+	{ rm -rf -- "$to" && mkdir "$to"; } 2>"$step_log" || die "cannot create $to" "$step_log"
 	begin=$(date +%s%N)
-	# cp names each file as it is done; count the names
-	cp -av "${trees[@]}" "$mnt/" 2>"$step_log" | while read -r _; do
-		done_nr=$((done_nr + 1))
-		if [ $((done_nr % 200)) -eq 0 ] || [ $done_nr -eq "$total" ]; then
-			now=$(date +%s%N)
-			rate=$((done_nr * 1000000000 / (now - begin + 1)))
-			if [ -t 1 ]; then
-				printf '\r  copied %d of %d files, %d per second, %d s left   ' "$done_nr" "$total" "$rate" \
-					$(((total - done_nr) / (rate + 1)))
-			elif [ $((done_nr % 500)) -eq 0 ]; then
-				echo "  copied $done_nr of $total files, $rate per second"
-			fi
-		fi
+	LD_PRELOAD=${3:-} cp -r "${sources[@]}" "$to/" 2>"$step_log" || die "the copy failed" "$step_log"
+	small=$(per_second "$entries" "$begin")
+	begin=$(date +%s%N)
+	LD_PRELOAD=${3:-} dd if="$stream" of="$to/stream" bs=1M status=none 2>"$step_log" || die "the write failed" "$step_log"
+	large=$(per_second $stream_mib "$begin")
+	say "$2: $small files per second, $large MiB per second"
+	for source in "${sources[@]}" "$stream"; do # always through the mount
+		diff -r --no-dereference "$source" "$to/${source##*/}" >"$step_log" 2>&1 || die "the copy differs from $source" "$step_log"
 	done
-	local rc=${PIPESTATUS[0]}
-	[ -t 1 ] && echo
-	return "$rc"
+	rm "$to/stream"
 }
 if [ $copy -eq 0 ]; then
 	say "ready"
 elif [ -z "$(ls -A "$mnt")" ] || [ -e "$mnt/.quickstart-copying" ]; then
 	: >"$mnt/.quickstart-copying"
-	files=$(find "${trees[@]}" -type f | wc -l)
-	say "copying ${trees[*]} ($files files)"
-	copy_with_progress || die "the copy failed" "$step_log"
-	say "comparing every byte"
-	# links as links: some point out of the tree
-	for tree in "${trees[@]}"; do
-		diff -r --no-dereference "$tree" "$mnt/${tree##*/}" >"$step_log" 2>&1 || die "the copy differs from $tree" "$step_log"
-	done
-	rm "$mnt/.quickstart-copying"
-	say "all $files files are equal"
+	stream=$dir/run/stream
+	head -c ${stream_mib}M /dev/urandom >"$stream" || die "cannot write $stream"
+	work through-mount "through the mount"
+	# LD_PRELOAD cannot name a path with spaces or colons; the loader finds the library through this one.
+	exec {lib_dir}<"$here/out/lib64"
+	work under-library "under libpil4dfs.so" "/proc/self/fd/$lib_dir/libpil4dfs.so"
+	rm "$stream" "$mnt/.quickstart-copying"
+	say "both copies equal their sources, byte for byte"
 else
 	say "found $(find "$mnt" -type f | wc -l) files"
 fi
@@ -371,6 +366,7 @@ The system is up. What you can do next:
   dmg -o $dir/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
+  LD_PRELOAD=$here/out/lib64/libpil4dfs.so PROGRAM   run a program on the fast path
   dmg -o $dir/etc/daos_control.yml system query   state of the ranks
 $(printf '  %-47s' "$again --stop") stop it (files are kept);  --clean deletes everything
 Logs: $log
