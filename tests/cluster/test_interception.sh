@@ -150,6 +150,7 @@ il_two_mounts() { # the mount of another node gets what the library wrote
 
 il_bad_input() {
 	need_users
+	# shellcheck disable=SC2016
 	under "$pil4dfs" DAOS_AGENT_DRPC_DIR="$home1" bash -c 'echo a >f && echo b >g && read -r x <f && echo "$x"' >got 2>said
 	[ "$(cat got)" = a ]
 	one_line "no daos_agent .*DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR; using the mount" said

@@ -142,25 +142,41 @@ file_leave(struct file *f, struct guard *g)
 	guard_leave(g);
 }
 
-/* A profiler records a file under the name by which it was looked up. */
+/* A profiler knows a file from the call that opened it, and records the name given there. */
 static dfs_obj_t *
-reopen_by_name(dfs_t *dfs, dfs_obj_t *obj)
+open_traced(dfs_t *dfs, d_iov_t global)
 {
-	const struct dfs_entry entry = {.mode = S_IFDIR, .oid = obj->parent_oid};
-	dfs_obj_t *dir, *named = NULL;
+	dfs_obj_t *plain, *dir, *named = NULL;
+	struct dfs_entry dir_entry = {.mode = S_IFDIR};
 
-	if (libdfs.dfs_open_entry(dfs, dfs->root, ".", &entry, O_RDONLY, &dir) != 0)
-		return obj;
-	if (libdfs.dfs_lookup_rel(dfs, dir, obj->name, O_RDWR | O_NOFOLLOW, &named, NULL, NULL) !=
-	    0)
-		named = NULL;
-	libdfs.dfs_release(dir);
-	if (named != NULL && il_ino(named->oid) == il_ino(obj->oid)) {
-		libdfs.dfs_release(obj);
-		return named;
+	if (libdfs.untraced_global2local(dfs, O_RDWR, global, &plain) != 0)
+		return NULL;
+	dir_entry.oid = plain->parent_oid;
+	if (libdfs.dfs_open_entry(dfs, dfs->root, ".", &dir_entry, O_RDONLY, &dir) == 0) {
+		if (libdfs.dfs_lookup_rel(dfs, dir, plain->name, O_RDWR | O_NOFOLLOW, &named, NULL,
+					  NULL) != 0)
+			named = NULL;
+		libdfs.dfs_release(dir);
 	}
-	if (named != NULL)
+	if (named != NULL && il_ino(named->oid) != il_ino(plain->oid)) {
 		libdfs.dfs_release(named);
+		named = NULL;
+	}
+	libdfs.dfs_release(plain);
+	return named;
+}
+
+dfs_obj_t *
+object_open(dfs_t *dfs, struct il_object *object)
+{
+	dfs_obj_t *obj = NULL;
+	d_iov_t global;
+
+	d_iov_set(&global, object->global, sizeof(object->global));
+	if (libdfs.traced)
+		obj = open_traced(dfs, global);
+	if (obj == NULL && libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) != 0)
+		return NULL;
 	return obj;
 }
 
@@ -168,18 +184,13 @@ dfs_obj_t *
 file_object(struct file *f, int fd)
 {
 	dfs_obj_t *obj = f->obj, *none = NULL;
-	d_iov_t global;
 	dfs_t *dfs;
 
 	if (obj != NULL)
 		return obj;
 	dfs = mount_dfs(f->mount, (struct spot){.fd = fd});
-	d_iov_set(&global, f->object.global, sizeof(f->object.global));
-	if (dfs == NULL || libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) != 0)
-		return NULL;
-	if (libdfs.traced)
-		obj = reopen_by_name(dfs, obj);
-	if (!atomic_compare_exchange_strong(&f->obj, &none, obj))
+	obj = dfs == NULL ? NULL : object_open(dfs, &f->object);
+	if (obj != NULL && !atomic_compare_exchange_strong(&f->obj, &none, obj))
 		libdfs.dfs_release(obj);
 	return f->obj;
 }

@@ -94,6 +94,7 @@ load(const char *outcome)
 		    outcome);
 		return false;
 	}
+	libdfs.untraced_global2local = dlsym(library, "dfs_obj_global2local");
 	if (libdfs.dfs_init() != 0) {
 		say("cannot start libdaos: out of memory; %s", outcome);
 		return false;

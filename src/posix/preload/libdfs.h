@@ -22,6 +22,7 @@
 extern struct libdfs {
 	LIBDFS_FUNCTIONS(LIBDFS_MEMBER)
 	bool traced; /* a profiler stands in front of libdfs */
+	__typeof__(&dfs_obj_global2local) untraced_global2local;
 } libdfs;
 
 /* Load and initialise them, once. Call in a guard, under connect_lock(). False after a message. */

@@ -139,6 +139,8 @@ void file_put(struct file *f);
 /* If the library does the I/O of fd: enter the guard and return the file, for file_leave(). */
 struct file *file_enter(int fd, struct guard *g);
 void file_leave(struct file *f, struct guard *g);
+/* NULL if that fails. */
+dfs_obj_t *object_open(dfs_t *dfs, struct il_object *object);
 /* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
 dfs_obj_t *file_object(struct file *f, int fd);
 /* The kernel is about to use fd in a way that the library cannot follow. */

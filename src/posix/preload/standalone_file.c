@@ -64,8 +64,6 @@ standalone_file(int fd, const struct statx *stx)
 {
 	struct file *f = standalone_configured() ? fd_table_ref(fd) : NULL;
 	struct description d;
-	dfs_obj_t *obj;
-	d_iov_t global;
 	dfs_t *dfs;
 
 	if (f != NULL && f->mount == NULL && f->dev == dev_of(stx) && f->ino == stx->stx_ino)
@@ -80,10 +78,8 @@ standalone_file(int fd, const struct statx *stx)
 	f->flags = d.flags;
 	f->object = d.object;
 	f->path = strdup(d.path);
-	d_iov_set(&global, f->object.global, sizeof(f->object.global));
-	if (f->path != NULL && standalone_connect(&dfs) == 0 &&
-	    libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) == 0)
-		f->obj = obj;
+	if (f->path != NULL && standalone_connect(&dfs) == 0)
+		f->obj = object_open(dfs, &f->object);
 	f->refs++;
 	fd_table_set(fd, f);
 	return f;
