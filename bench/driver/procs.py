@@ -22,6 +22,9 @@ def die(text):
 def own_child():
     """In a child before exec: Ctrl-C is for the driver to handle, and no child outlives it."""
     os.setsid()
+    if os.nice(0) != 0 and os.path.exists("/proc/self/autogroup"):  # the scheduler weighs sessions before processes
+        with open("/proc/self/autogroup", "w") as f:
+            f.write(str(os.nice(0)))
     ctypes.CDLL(None).prctl(1, signal.SIGTERM)  # PR_SET_PDEATHSIG
 
 
