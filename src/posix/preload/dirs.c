@@ -77,7 +77,8 @@ name_locate(int dir_fd, const char *path, struct name *n)
 		n->mount = mount_find(dev_of(&n->stx), n->spot);
 		guard_leave(&g);
 	}
-	return n->mount != NULL && n->mount->same_ids;
+	/* dfuse would not accept the changes of a process that has become another user. */
+	return n->mount != NULL && n->mount->same_ids && geteuid() == n->mount->info.uid;
 }
 
 bool
