@@ -22,8 +22,6 @@ agent_advice(int der)
 	case -DER_NO_SERVICE:
 		return "; the management service does not answer: `dmg system query` shows its "
 		       "ranks, `dmg system start` starts them";
-	case -DER_NO_HDL:
-		return "; its handle may have been evicted meanwhile: run the command again";
 	default:
 		return "";
 	}

@@ -374,10 +374,9 @@ void
 client_say_evicted(struct client *client)
 {
 	if (may_say_again(client, &client->evicted_ns))
-		log_write(LOG_LVL_ERR, "mgmt", __FILE__, __LINE__, __func__,
-			  "a pool or container handle is no longer open: it was evicted, another "
-			  "process closed it, or the lease of this node expired. Connect and open "
-			  "again (dfuse: mount again)");
+		log_err("a pool or container handle is no longer open: it was evicted, another "
+			"process closed it, or the lease of this node expired. Connect and open "
+			"again (dfuse: mount again)");
 }
 
 void
