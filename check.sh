@@ -106,9 +106,8 @@ run_tests() { # run_tests BUILD [OPTION-OF-MESON-TEST...]
 	local name=$1 dir=${builds[$1]%% *} log=build/$1.log before=$failed rc result seconds test
 	say "$name: testing ${*:2}"
 	rm -f "$dir"/meson-logs/testlog.*
-	# Only gcc's build in the full tier runs searches at their whole length.
-	local -x DAOS_TEST_BRIEF=1
-	if [ "$name" = gcc ] && [ $full = 1 ]; then unset DAOS_TEST_BRIEF; fi
+	local -x DAOS_TEST_BRIEF=1 # shorter searches
+	case $name,$full in gcc,1 | tsan,*) unset DAOS_TEST_BRIEF ;; esac
 	# one more than there are processors: some tests wait most of the time
 	GLIBC_TUNABLES=$searching nice -n "${niceness:-0}" meson test -C "$dir" --no-rebuild --num-processes $((jobs + 1)) --timeout-multiplier 10 --print-errorlogs "${@:2}" >"$log.tests" 2>&1
 	rc=$?
