@@ -88,10 +88,23 @@ class CFlags:
         return done.stdout
 
     def of(self, name: str) -> list[str]:
-        """A header, or a program that the build does not compile, gets the flags of a file in its folder."""
+        """A file that the build does not compile gets the flags of a file in its folder."""
         path = Path(name).resolve()
         beside = (flags for file, flags in self.by_file.items() if file.parent == path.parent)
         return self.by_file.get(path) or [*next(beside, []), *self.common]
+
+
+def includer(name: str) -> str:
+    """A C file that includes this header, which may not compile alone. Otherwise the file itself."""
+    queue = [name]
+    for file in queue:
+        if file.endswith(".c"):
+            return file
+        spellings = [arg for text in (file.removeprefix("src/"), file.removeprefix("tests/"), file) for arg in ("-e", f'#include "{text}"')]
+        found = subprocess.run(["git", "grep", "--untracked", "-lzF", *spellings, "--", "*.[ch]"], stdout=subprocess.PIPE, text=True)
+        beside = [str(p) for p in Path(file).parent.glob("*.[ch]") if f'#include "{Path(file).name}"' in p.read_text(errors="replace")]
+        queue += [other for other in sorted(beside + found.stdout.split("\0")) if other and other not in queue]
+    return name
 
 
 def commands(files: list[str], build: Path) -> list[list[str]]:
@@ -100,7 +113,10 @@ def commands(files: list[str], build: Path) -> list[list[str]]:
     if c:
         flags = CFlags(build)
         for name in sorted(c, key=os.path.getsize, reverse=True):
-            result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", name, "--", *TIDY_FLAGS, *flags.of(name)])
+            unit, only = includer(name), []
+            if unit != name:  # report what is found in the header, and nothing else
+                only = ["--header-filter=.*", f"--line-filter={json.dumps([{'name': name}])}", "--checks=-clang-analyzer-*"]
+            result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *only, unit, "--", *TIDY_FLAGS, *flags.of(unit)])
     if python:
         result.append(["flake8", *python])
     # One at a time, because mypy refuses two scripts with the same name.
