@@ -7,7 +7,8 @@
  * The program works in a new directory NAME. Each line of standard input is "PHASE SECONDS", and a
  * line of JSON answers it (phase.h). A phase ends early when it has no file left.
  *
- *	first				create the directory and its data file, and write a byte; this
+ *	first				create the directory and its data file, and write a byte;
+ *this
  *comes first write-BYTES, read-BYTES		transfers at random multiples of that size in that
  *file create				new empty files stat, unlink			each of
  *those files, once

@@ -24,7 +24,7 @@ enum {
 	IL_OBJECT_BYTES = 384, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
-	IL_NAME_NR = 1 << 17,
+	IL_NAME_NR = 1 << 16,
 	IL_BUSY_NR = 1 << 16,
 	IL_MAILBOX_NR = 1024,
 	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
@@ -88,27 +88,38 @@ enum {
 	IL_FILE_KERNEL_READS = 1 << 2,
 };
 
+/*
+ * What is known of a name. Anybody overwrites a record without a lock, so it is only a guess: the
+ * servers confirm the object, and a wrong deadline costs only time.
+ */
+struct il_name {
+	uint32_t tag;       /* the part of il_name_hash() that is not the index */
+	uint32_t cached_ms; /* until when, in il_now_ms(), the kernel may answer from its cache */
+	daos_obj_id_t oid;  /* of a regular file, else zero */
+	uint64_t chunk_bytes;
+};
+
 /* A name that a library has created, removed or replaced. */
 struct il_change {
 	daos_obj_id_t dir;
-	daos_obj_id_t unlinked; /* a file that has lost its name, for dfuse to free; or zero */
-	daos_obj_id_t moved;    /* a file that has this name now and had another; or zero */
-	char name[NAME_MAX + 1];
+	daos_obj_id_t unlinked;  /* a file that has lost its name, for dfuse to free; or zero */
+	daos_obj_id_t moved;     /* a file that has this name now and had another; or zero */
+	char name[NAME_MAX + 1]; /* "": only the directory's times are stale */
 };
 
 enum il_purpose {
 	IL_IDLE,
-	IL_OPENS,         /* the thread's open() is the library's; dfuse fills in object */
-	IL_OPENS_CREATED, /* the same for a new file, which change, st and object describe */
-	IL_CHANGED,       /* change[] holds what IL_XATTR_CHANGED refers to */
+	IL_OPENS,   /* the thread's open() is the library's; dfuse fills in object */
+	IL_CREATES, /* the same for the file that change[0], st and object describe */
+	IL_CHANGED, /* change[] holds what IL_XATTR_CHANGED refers to */
 };
 
 /* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */
 struct il_mailbox {
 	_Atomic uint64_t claim; /* il_claim(); 0: free */
 	_Atomic uint32_t purpose;
-	uint32_t
-	    change_nr; /* IL_OPENS_CREATED: dfuse clears it when the kernel has learnt the name */
+	/* With IL_CREATES, dfuse clears this when it gives the kernel that file. */
+	uint32_t change_nr;
 	struct il_change change[2];
 	struct stat st;
 	struct il_object object;
@@ -119,8 +130,7 @@ struct il_shared {
 	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
 	_Atomic uint32_t unmounted;
 	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
-	/* By il_name_idx(): until when, in il_now_ms(), the kernel may answer from its cache. */
-	_Atomic uint32_t name_ms[IL_NAME_NR];
+	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
@@ -173,10 +183,18 @@ il_name_hash(uint64_t dir_ino, const char *name)
 	return (hash ^ hash >> 32) * 0x9e3779b97f4a7c15ULL;
 }
 
-static inline uint32_t
-il_name_idx(uint64_t dir_ino, const char *name)
+static inline struct il_name *
+il_name_of(struct il_shared *shared, uint64_t hash)
 {
-	return (il_name_hash(dir_ino, name) >> 32) % IL_NAME_NR;
+	return &shared->names[(hash >> 32) % IL_NAME_NR];
+}
+
+static inline void
+il_name_set(struct il_shared *shared, uint64_t hash, uint32_t cached_ms, daos_obj_id_t oid,
+	    uint64_t chunk_bytes)
+{
+	*il_name_of(shared, hash) = (struct il_name){
+	    .tag = (uint32_t)hash, .cached_ms = cached_ms, .oid = oid, .chunk_bytes = chunk_bytes};
 }
 
 static inline uint32_t

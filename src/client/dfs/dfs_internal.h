@@ -222,6 +222,7 @@ int dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_s
 		       bool *there);
 /* Likewise: calls made at the same time, waited for once (client/event/event.h). */
 int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
+void dc_together_yield(void);
 /* Likewise: punch an object that has no name any more, without waiting for the end of it; wait for
  * all that this thread has begun so, no longer than ms unless that is 0 (client/object/obj.h). */
 int dc_obj_punch_later(daos_handle_t oh);
@@ -301,6 +302,15 @@ int dfs_move_keep(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *ne
 int dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
 		  const char *value, const struct dfs_owner *owner, dfs_obj_t **obj,
 		  struct stat *stbuf);
+/* An exclusive dfs_create_as() of a file in two steps. The first opens the new object and fills
+ * its entry; the second gives it its name. */
+int dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode,
+		       const struct dfs_owner *owner, struct dfs_entry *ret_e, dfs_obj_t **obj,
+		       struct stat *stbuf);
+int dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e);
+/* dfs_unlink_entry() in one request, for a name that is believed to be that of the file oid.
+ * ENOENT: it is not, or the mount is balanced. */
+int dfs_unlink_expected(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t oid);
 int dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 			struct dirent *dirs, struct stat *stbufs, struct dfs_entry *entries);
 int dfs_open_entry(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e,

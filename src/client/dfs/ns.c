@@ -287,6 +287,19 @@ dfs_unlink_entry(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t 
 	return rc;
 }
 
+int
+dfs_unlink_expected(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t oid)
+{
+	const struct dfs_entry e = {.mode = S_IFREG, .oid = oid};
+	int rc = name_prepare(dfs, &parent, name);
+
+	if (rc != 0)
+		return rc;
+	if (dfs->balanced || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
+		return ENOENT;
+	return entry_remove(parent->oh, DAOS_TX_NONE, name, &e);
+}
+
 /* --- which directory is in which --- */
 
 /* Is the directory oid somewhere below top? By looking at everything there. */

@@ -258,6 +258,29 @@ dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int 
 }
 
 int
+dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode,
+		   const struct dfs_owner *owner, struct dfs_entry *ret_e, dfs_obj_t **obj,
+		   struct stat *stbuf)
+{
+	int rc = S_ISREG(mode) ? name_prepare(dfs, &parent, name) : EINVAL;
+
+	if (rc == 0)
+		rc = entry_prepare(dfs, parent, mode, 0, 0, NULL, owner, ret_e);
+	if (rc == 0)
+		rc =
+		    obj_open_entry(dfs, &parent->oid, parent->node, name, ret_e, O_RDWR, NULL, obj);
+	if (rc == 0)
+		entry_to_stat(dfs, ret_e, NULL, stbuf);
+	return rc;
+}
+
+int
+dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
+{
+	return insert(dfs, dir_or_root(dfs, parent), name, e, NULL);
+}
+
+int
 dfs_mkdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, daos_oclass_id_t cid)
 {
 	struct dfs_entry e;

@@ -388,6 +388,12 @@ dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg)
 	return op_run(NULL, together_op, &t, sizeof(t));
 }
 
+void co_fn
+dc_together_yield(void)
+{
+	co_yield();
+}
+
 void
 dc_give_up_when(bool (*asked)(void))
 {

@@ -31,6 +31,8 @@ __attribute__((visibility("default"))) void daos_event_errno_rc(struct daos_even
  */
 __attribute__((visibility("default"))) int dc_together(uint32_t nr,
 						       int (*fn)(void *arg, uint32_t i), void *arg);
+/* Inside such a function: return when the requests that the others have begun are sent. */
+__attribute__((visibility("default"))) void dc_together_yield(void);
 
 /* client_give_up_when() of the default client, and its answer for programs that poll. Likewise. */
 __attribute__((visibility("default"))) void dc_give_up_when(bool (*asked)(void));

@@ -100,8 +100,7 @@ bypass_opener(fuse_req_t req)
 	claim = atomic_load(&mailbox->claim);
 	if (claim >> 32 != tid || !il_claim_holds(claim))
 		return NULL;
-	return mailbox->purpose == IL_OPENS || mailbox->purpose == IL_OPENS_CREATED ? mailbox
-										    : NULL;
+	return mailbox->purpose == IL_OPENS || mailbox->purpose == IL_CREATES ? mailbox : NULL;
 }
 
 int
@@ -116,11 +115,15 @@ bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object)
 }
 
 void
-bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name, double seconds)
+bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name, const struct node *n,
+		   double seconds)
 {
+	bool is_file = n != NULL && S_ISREG(n->mode);
+
 	if (d->bypass.shared != NULL)
-		atomic_store_explicit(&d->bypass.shared->name_ms[il_name_idx(node_ino(dir), name)],
-				      il_now_ms() + to_ms(seconds), memory_order_relaxed);
+		il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
+			    il_now_ms() + to_ms(seconds), is_file ? n->oid : (daos_obj_id_t){0},
+			    is_file ? n->obj->chunk_size : 0);
 }
 
 void

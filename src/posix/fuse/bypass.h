@@ -35,8 +35,9 @@ struct bypass_node {
 	bool paged;          /* the kernel may hold pages */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
 	bool size_unsure;    /* the kernel's size may predate a direct write */
-	/* Files: when direct writing last ended. Directories: when a library's change was last
-	 * reported to the kernel. 0: never. */
+	bool tentative;      /* made by bypass_create() */
+	/* Files: when direct writing last ended. Directories: the last bypass_create(). 0: never.
+	 */
 	uint64_t changed_ns;
 };
 
@@ -64,8 +65,9 @@ void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t si
 /* The mailbox of the requesting thread if a library is opening a file in it, or NULL. */
 struct il_mailbox *bypass_opener(fuse_req_t req);
 int bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object);
-/* The kernel may keep what it was told about a name for this long. */
-void bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name, double seconds);
+/* The kernel may keep for this long that name leads to n, or with n NULL to nothing. */
+void bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name,
+			const struct node *n, double seconds);
 /* Count a directory node or an open handle: delta is 1 or -1. */
 void bypass_busy(struct dfuse *d, daos_obj_id_t oid, int delta);
 void bypass_dirs_changed(struct dfuse *d);
@@ -83,10 +85,11 @@ void bypass_notify(struct dfuse *d, struct notice *notice);
 
 /* --- bypass_names.c: names that libraries change --- */
 
-/* The node of the file that the requesting thread has just created as name, with a reference;
- * NULL if it has created none. */
-struct node *bypass_created(fuse_req_t req, struct node *dir, const char *name,
-			    struct stat *ret_st);
+/* Answer a lookup or a create if the requesting thread's library is creating that name. */
+bool bypass_lookup(fuse_req_t req, struct node *dir, const char *name);
+bool bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi);
+/* Might a library's request to create this name be on its way to the servers? */
+bool bypass_name_pending(struct dfuse *d, struct node *dir, const char *name);
 void bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox);
 
 /* --- bypass_files.c: open files --- */
@@ -106,8 +109,5 @@ double bypass_attr_timeout(struct dfuse *d, struct node *n, uint64_t asked_ns);
 void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg,
 	      struct fuse_file_info *fi, unsigned flags, const void *in_buf, size_t in_bytes,
 	      size_t out_bytes);
-
-/* A library's changes of one directory within this time share one report to the kernel. */
-#define BYPASS_TICK_NS 2000000ULL
 
 #endif

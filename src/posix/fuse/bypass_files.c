@@ -185,15 +185,15 @@ bypass_node_changed(struct node *n)
 double
 bypass_attr_timeout(struct dfuse *d, struct node *n, uint64_t asked_ns)
 {
-	const double tick = BYPASS_TICK_NS / 1e9;
+	enum { CREATE_NS = 10000000 }; /* about as long as a library's create may still take */
 	double timeout = d->cache.attr;
 
 	pthread_mutex_lock(&n->lock);
 	if (!S_ISDIR(n->mode)) {
 		if (n->bypass.written || asked_ns <= n->bypass.changed_ns)
 			timeout = 0;
-	} else if (asked_ns <= n->bypass.changed_ns + BYPASS_TICK_NS && timeout > tick) {
-		timeout = tick;
+	} else if (asked_ns <= n->bypass.changed_ns + CREATE_NS && timeout > CREATE_NS / 1e9) {
+		timeout = CREATE_NS / 1e9;
 	}
 	pthread_mutex_unlock(&n->lock);
 	return timeout;

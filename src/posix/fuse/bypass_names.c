@@ -5,51 +5,99 @@
 #include "posix/fuse/dfuse.h"
 
 /*
- * The kernel's copy of the directory's times is stale. Dropping it costs the next path walk a
- * request to the servers, so a burst of changes shares one drop for each tick; meanwhile
- * bypass_attr_timeout() lets the kernel keep the attributes for a tick only.
+ * A library creates a file on the servers while the kernel creates it here, from the mailbox. The
+ * kernel may not cache the name, since the library's request may yet fail.
  */
-static void
-dir_changed(struct dfuse *d, struct node *dir)
+static struct il_mailbox *
+creator(fuse_req_t req, const struct node *dir, const char *name)
 {
-	uint64_t now_ns = dfuse_now_ns();
-	bool drop;
-
-	node_changed(dir);
-	pthread_mutex_lock(&dir->lock);
-	drop = now_ns - dir->bypass.changed_ns > BYPASS_TICK_NS;
-	if (drop)
-		dir->bypass.changed_ns = now_ns;
-	pthread_mutex_unlock(&dir->lock);
-	if (drop)
-		fuse_lowlevel_notify_inval_inode(d->session, node_id(d, dir), -1, 0);
-}
-
-struct node *
-bypass_created(fuse_req_t req, struct node *dir, const char *name, struct stat *ret_st)
-{
-	struct dfuse *d = fuse_req_userdata(req);
 	struct il_mailbox *mailbox = bypass_opener(req);
-	struct il_object object;
-	struct node *n;
-	dfs_obj_t *obj;
-	d_iov_t global;
 
-	if (mailbox == NULL || mailbox->purpose != IL_OPENS_CREATED ||
+	if (mailbox == NULL || mailbox->purpose != IL_CREATES ||
 	    il_ino(mailbox->change[0].dir) != node_ino(dir) ||
 	    strncmp(mailbox->change[0].name, name, NAME_MAX + 1) != 0)
 		return NULL;
-	object = mailbox->object;
-	*ret_st = mailbox->st;
+	return mailbox;
+}
+
+/* A name that this mount knows probably exists, so the library must wait for the servers' answer.
+ * EINTR is an error that leaves the kernel's entry in place, for those who have the file open. */
+bool
+bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
+{
+	struct dfuse *d = fuse_req_userdata(req);
+	struct node *known;
+
+	if (creator(req, dir, name) == NULL)
+		return false;
+	known = node_expect(d, dir, name);
+	if (known != NULL)
+		node_forget(d, known, 1);
+	fuse_reply_err(req, known != NULL ? EINTR : ENOENT);
+	return true;
+}
+
+static int
+tentative_node(struct dfuse *d, struct node *dir, const char *name, struct il_object object,
+	       const struct stat *st, struct node **ret_node)
+{
+	dfs_obj_t *obj;
+	d_iov_t global;
+	int rc;
+
 	d_iov_set(&global, object.global, sizeof(object.global));
-	if (dfs_obj_global2local(d->dfs, O_RDWR, global, &obj) != 0)
-		return NULL;
+	rc = dfs_obj_global2local(d->dfs, O_RDWR, global, &obj);
+	if (rc != 0)
+		return rc;
 	dfs_set_place(obj, dir->obj, name);
-	if (node_get(d, obj, ret_st, &n) != 0)
-		return NULL;
-	dir_changed(d, dir);
+	rc = node_get(d, obj, st, ret_node);
+	if (rc != 0)
+		return rc;
+	pthread_mutex_lock(&(*ret_node)->lock);
+	(*ret_node)->bypass.tentative = true;
+	pthread_mutex_unlock(&(*ret_node)->lock);
+	node_changed(dir);
+	pthread_mutex_lock(&dir->lock);
+	dir->bypass.changed_ns = dfuse_now_ns();
+	pthread_mutex_unlock(&dir->lock);
+	return 0;
+}
+
+bool
+bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi)
+{
+	struct dfuse *d = fuse_req_userdata(req);
+	struct il_mailbox *mailbox = creator(req, dir, name);
+	struct node *n;
+	struct stat st;
+	int rc;
+
+	if (mailbox == NULL)
+		return false;
+	st = mailbox->st;
+	rc = tentative_node(d, dir, name, mailbox->object, &st, &n);
+	if (rc != 0) {
+		fuse_reply_err(req, rc);
+		return true;
+	}
 	mailbox->change_nr = 0;
-	return n;
+	reply_created(req, dir, name, n, &st, fi, false);
+	return true;
+}
+
+bool
+bypass_name_pending(struct dfuse *d, struct node *dir, const char *name)
+{
+	struct node *n = node_expect(d, dir, name);
+	bool pending;
+
+	if (n == NULL)
+		return false;
+	pthread_mutex_lock(&n->lock);
+	pending = n->bypass.tentative && n->bypass.library_nr + n->bypass.kernel_nr > 0;
+	pthread_mutex_unlock(&n->lock);
+	node_forget(d, n, 1);
+	return pending;
 }
 
 struct changes {
@@ -59,13 +107,13 @@ struct changes {
 	bool punch[2];
 };
 
+/* Takes the reference to n. */
 static void
-drop_attrs(struct dfuse *d, struct node *n)
+changed(struct dfuse *d, struct node *n, bool drop_attrs)
 {
-	if (n == NULL)
-		return;
 	node_changed(n);
-	fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), -1, 0);
+	if (drop_attrs)
+		fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), -1, 0);
 	node_forget(d, n, 1);
 }
 
@@ -77,18 +125,22 @@ change_apply(struct dfuse *d, const struct il_change *c)
 	bool punch = false;
 
 	if (dir != NULL) {
-		/* This waits for lookups in the directory, which may have seen the old entry. */
-		fuse_lowlevel_notify_inval_entry(d->session, node_id(d, dir), c->name,
-						 strlen(c->name));
+		/* This waits for lookups in the directory, which may have seen the old entry. With
+		 * an entry the kernel drops the directory's times, too. */
+		bool dropped = c->name[0] != '\0' &&
+			       fuse_lowlevel_notify_inval_entry(d->session, node_id(d, dir),
+								c->name, strlen(c->name)) == 0;
+
 		if (!daos_obj_id_is_nil(c->moved))
 			node_moved(d, c->moved, dir, c->name);
-		drop_attrs(d, dir);
+		changed(d, dir, !dropped);
 	}
 	if (!daos_obj_id_is_nil(c->unlinked)) {
 		struct node *n = node_by_oid(d, c->unlinked);
 
 		punch = node_unlinked(d, c->unlinked);
-		drop_attrs(d, n);
+		if (n != NULL)
+			changed(d, n, true);
 	}
 	return punch;
 }

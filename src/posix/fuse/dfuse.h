@@ -221,6 +221,9 @@ reply_rc(fuse_req_t req, int rc)
  * The servers were asked for st at asked_ns. */
 void entry_fill(struct dfuse *d, const struct node *dir, const char *name, struct node *n,
 		const struct stat *st, uint64_t asked_ns, struct fuse_entry_param *e);
+/* Answer a create with the node, whose reference goes to the kernel. */
+void reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+		   const struct stat *st, struct fuse_file_info *fi, bool cache_name);
 /* Open a node for the kernel: count the handle and put it into fi. */
 int handle_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
 void handle_release(struct dfuse *d, struct handle *h);

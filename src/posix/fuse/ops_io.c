@@ -85,16 +85,6 @@ handle_release(struct dfuse *d, struct handle *h)
 	node_release(d, n);
 }
 
-/* Has the library in the requesting thread created this file a moment ago? */
-static bool
-is_new(fuse_req_t req, const struct node *n)
-{
-	const struct il_mailbox *opener = bypass_opener(req);
-
-	return opener != NULL && opener->purpose == IL_OPENS_CREATED &&
-	       opener->st.st_ino == node_ino(n);
-}
-
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -111,7 +101,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	rc = handle_open(req, n, fi);
-	if (rc == 0 && (fi->flags & O_TRUNC) != 0 && !is_new(req, n)) {
+	if (rc == 0 && (fi->flags & O_TRUNC) != 0) {
 		rc = dfs_punch(d->dfs, n->obj, 0, DFS_MAX_FSIZE);
 		if (rc != 0)
 			handle_release(d, handle_of(fi));

@@ -34,7 +34,7 @@ entry_fill(struct dfuse *d, const struct node *dir, const char *name, struct nod
 	e->attr.st_ino = node_ino(n);
 	e->attr_timeout = bypass_attr_timeout(d, n, asked_ns);
 	e->entry_timeout = dentry_timeout(d, st->st_mode);
-	bypass_name_cached(d, dir, name, MIN(e->attr_timeout, e->entry_timeout));
+	bypass_name_cached(d, dir, name, n, MIN(e->attr_timeout, e->entry_timeout));
 }
 
 static void
@@ -54,7 +54,7 @@ reply_none(fuse_req_t req, const struct node *dir, const char *name)
 {
 	struct fuse_entry_param e = {.entry_timeout = dfuse_of(req)->cache.negative};
 
-	bypass_name_cached(dfuse_of(req), dir, name, e.entry_timeout);
+	bypass_name_cached(dfuse_of(req), dir, name, NULL, e.entry_timeout);
 	if (e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
 	else
@@ -95,28 +95,22 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct node *p = node_of(d, parent), *n;
 	dfs_obj_t *obj;
 	struct stat st;
+	bool pending;
 	int rc;
 
 	if (strlen(name) > DFS_MAX_NAME) {
 		fuse_reply_err(req, ENAMETOOLONG);
 		return;
 	}
-	n = bypass_created(req, p, name, &st);
-	if (n != NULL) {
-		if (d->cache.attr == 0)
-			node_tell(n, &st, fuse_req_ctx(req)->pid, caller_began_ns(),
-				  node_change_nr(n));
-		reply_entry(req, p, name, n, &st);
+	if (bypass_lookup(req, p, name) || lookup_expected(req, p, name))
 		return;
-	}
-	if (lookup_expected(req, p, name))
-		return;
+	pending = bypass_name_pending(d, p, name);
 	rc = dfs_lookup_rel(d->dfs, p->obj, name, d->dfs->amode | O_NOFOLLOW, &obj, NULL, &st);
 	if (rc == 0)
 		rc = node_get(d, obj, &st, &n);
 	if (rc == 0)
 		reply_entry(req, p, name, n, &st);
-	else if (rc == ENOENT)
+	else if (rc == ENOENT && !pending)
 		reply_none(req, p, name);
 	else
 		reply_rc(req, rc);
@@ -306,9 +300,6 @@ make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, int flags
 
 	if (strlen(name) > DFS_MAX_NAME)
 		return ENAMETOOLONG;
-	*ret_node = bypass_created(req, p, name, st);
-	if (*ret_node != NULL)
-		return 0;
 	mode = owner_for(req, p, mode, &owner);
 	rc = dfs_create_as(d->dfs, p->obj, name, mode, O_RDWR | flags, value, &owner, &obj, st);
 	node_changed(p);
@@ -351,31 +342,45 @@ op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name
 }
 
 void
-op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
-	  struct fuse_file_info *fi)
+reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+	      const struct stat *st, struct fuse_file_info *fi, bool cache_name)
 {
 	struct dfuse *d = dfuse_of(req);
 	struct fuse_entry_param e;
-	struct node *n;
-	struct stat st;
-	int rc;
+	int rc = handle_open(req, n, fi);
 
-	rc = make(req, parent, name, S_IFREG | (mode & 07777), fi->flags & (O_EXCL | O_TRUNC), NULL,
-		  &n, &st);
-	if (rc == 0) {
-		rc = handle_open(req, n, fi);
-		if (rc != 0)
-			node_forget(d, n, 1);
-	}
 	if (rc != 0) {
+		node_forget(d, n, 1);
 		reply_rc(req, rc);
 		return;
 	}
-	entry_fill(d, node_of(d, parent), name, n, &st, caller_began_ns(), &e);
+	entry_fill(d, dir, name, n, st, caller_began_ns(), &e);
+	if (!cache_name) {
+		e.entry_timeout = 0;
+		bypass_name_cached(d, dir, name, n, 0);
+	}
 	if (fuse_reply_create(req, &e, fi) == -ENOENT) {
 		handle_release(d, handle_of(fi));
 		node_forget(d, n, 1);
 	}
+}
+
+void
+op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+	  struct fuse_file_info *fi)
+{
+	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct stat st;
+	int rc;
+
+	if (bypass_create(req, dir, name, fi))
+		return;
+	rc = make(req, parent, name, S_IFREG | (mode & 07777), fi->flags & (O_EXCL | O_TRUNC), NULL,
+		  &n, &st);
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		reply_created(req, dir, name, n, &st, fi, true);
 }
 
 void

@@ -78,7 +78,13 @@ name_locate(int dir_fd, const char *path, struct name *n)
 		guard_leave(&g);
 	}
 	/* dfuse would not accept the changes of a process that has become another user. */
-	return n->mount != NULL && n->mount->same_ids && geteuid() == n->mount->info.uid;
+	if (n->mount == NULL || !n->mount->same_ids || geteuid() != n->mount->info.uid)
+		return false;
+	n->hash = il_name_hash(n->stx.stx_ino, n->last);
+	n->known = *il_name_of(n->mount->shared, n->hash);
+	if (n->known.tag != (uint32_t)n->hash)
+		n->known = (struct il_name){0};
+	return true;
 }
 
 bool
@@ -86,7 +92,7 @@ name_cached(const struct name *n)
 {
 	enum { DAY_MS = 86400 * 1000 };
 
-	return il_before(n->mount->shared->name_ms[il_name_idx(n->stx.stx_ino, n->last)], DAY_MS);
+	return n->known.tag != 0 && il_before(n->known.cached_ms, DAY_MS);
 }
 
 static void

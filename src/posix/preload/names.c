@@ -1,16 +1,12 @@
-/* stat, create, mkdir, unlink, rmdir and rename on a mount, through libdfs. */
+/* stat, mkdir, unlink, rmdir and rename on a mount, through libdfs. */
 #include <string.h>
 #include <sys/sysmacros.h>
 
 #include "posix/preload/names.h"
 
-/* From the work on a name: it did nothing, and the kernel is to do the call. */
-enum { PASS = -1 };
-
 _Atomic mode_t process_umask;
 
-/* Do work on a name in a guard. expected: the one error that is surely the mount's answer too. */
-static bool
+bool
 name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
 	 int expected, int *ret)
 {
@@ -29,7 +25,7 @@ name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), voi
 	return err != PASS;
 }
 
-static struct il_change
+struct il_change
 change_of(const struct name *n)
 {
 	struct il_change change = {.dir = n->parent->oid};
@@ -82,12 +78,30 @@ asked_lately(const struct name *n)
 {
 	enum { RECENT_NR = 4096 };
 	static _Atomic uint64_t recent[RECENT_NR]; /* half of the hash, and a deadline */
-	uint64_t hash = il_name_hash(n->stx.stx_ino, n->last) >> 32;
+	uint64_t hash = n->hash >> 32;
 	uint32_t attr_ms = n->mount->info.attr_ms;
 	uint64_t before =
 	    atomic_exchange(&recent[hash % RECENT_NR], hash << 32 | (il_now_ms() + attr_ms));
 
 	return before >> 32 == hash && il_before((uint32_t)before, attr_ms);
+}
+
+/* With the file that the name led to before, its entry and its size take one round trip. */
+static bool
+stat_known(const struct name *n, struct stat *st, dfs_obj_t **ret_obj)
+{
+	const struct dfs_entry e = {
+	    .mode = S_IFREG, .oid = n->known.oid, .chunk_size = n->known.chunk_bytes};
+	bool same = false;
+
+	if (daos_obj_id_is_nil(e.oid) ||
+	    libdfs.dfs_open_entry(n->dfs, n->parent, n->last, &e, O_RDONLY, ret_obj) != 0)
+		return false;
+	if (libdfs.dfs_stat_expected(n->dfs, n->parent, n->last, *ret_obj, st, &same) == 0 &&
+	    same && st->st_blksize == e.chunk_size)
+		return true;
+	libdfs.dfs_release(*ret_obj);
+	return false;
 }
 
 /* The kernel follows links, and knows whether something is mounted on a directory. */
@@ -97,12 +111,17 @@ stat_work(struct name *n, void *arg)
 	struct statx *stx = arg;
 	struct stat st;
 	dfs_obj_t *obj;
-	int err;
+	int err = 0;
 
-	err = libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_RDONLY | O_NOFOLLOW, &obj, NULL,
-				    &st);
+	if (!stat_known(n, &st, &obj))
+		err = guard_waited()
+			  ? EIO
+			  : libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_RDONLY | O_NOFOLLOW,
+						  &obj, NULL, &st);
 	if (err != 0)
 		return err;
+	if (S_ISREG(st.st_mode))
+		il_name_set(n->mount->shared, n->hash, il_now_ms(), obj->oid, obj->chunk_size);
 	if (S_ISLNK(st.st_mode) || (S_ISDIR(st.st_mode) && is_busy(n, obj->oid)))
 		err = PASS;
 	statx_from_dfs(&st, obj->oid, n->mount->dev, stx);
@@ -126,7 +145,7 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 	return true;
 }
 
-/* --- create and mkdir --- */
+/* --- mkdir --- */
 
 mode_t
 names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_owner)
@@ -139,122 +158,44 @@ names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_o
 	return (mode & ~process_umask) | (inherits && S_ISDIR(mode) ? S_ISGID : 0);
 }
 
-struct creation {
-	mode_t mode;
-	struct il_change change;
-	struct stat st;
-	struct il_object object;
-};
-
 static int
-create_work(struct name *n, void *arg)
+mkdir_work(struct name *n, void *arg)
 {
-	struct creation *c = arg;
-	d_iov_t global = {.iov_buf = c->object.global, .iov_buf_len = sizeof(c->object.global)};
+	struct il_change change = change_of(n);
 	struct dfs_owner owner;
-	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, c->mode, &owner);
+	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, *(mode_t *)arg, &owner);
+	struct stat st;
 	dfs_obj_t *obj;
-	int err;
+	int err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, mode, O_RDWR | O_EXCL, NULL,
+				       &owner, &obj, &st);
 
-	err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, mode, O_RDWR | O_EXCL, NULL, &owner,
-				   &obj, &c->st);
 	if (err != 0)
 		return err;
-	c->change = change_of(n);
-	c->st.st_ino = il_ino(obj->oid);
-	libdfs.dfs_obj_local2global(n->dfs, obj, &global);
 	libdfs.dfs_release(obj);
-	if (S_ISDIR(mode))
-		mount_changed(n->mount, n->spot, &c->change, 1);
+	mount_changed(n->mount, n->spot, &change, 1);
 	return 0;
-}
-
-/* Open the new file with dfuse answering from the mailbox. -1 if the kernel did not ask dfuse for
- * the name, or dfuse did not recognise this thread. */
-static int
-open_created(const struct name *n, const struct creation *c, int dir_fd, const char *path,
-	     int flags)
-{
-	struct opening o = {.nr = 1, .tid = (uint32_t)gettid(), .wanted = true};
-	struct il_mailbox *mailbox = mailbox_claim(n->mount, o.tid, IL_IDLE);
-	int fd;
-
-	if (mailbox == NULL)
-		return -1;
-	o.mailboxes[0] = mailbox;
-	mailbox->change[0] = c->change;
-	mailbox->change_nr = 1;
-	mailbox->st = c->st;
-	mailbox->object = c->object;
-	atomic_store(&mailbox->purpose, IL_OPENS_CREATED);
-	fd = REAL(openat)(dir_fd, path, flags, c->mode);
-	if (fd >= 0 && mailbox->change_nr != 0) {
-		REAL(close)(fd);
-		fd = -1;
-	}
-	opening_end(&o, fd);
-	return fd;
-}
-
-/* The kernel checks the mode when it opens the file, which it would not for one that it creates. */
-static bool
-owner_may_open(mode_t mode, int flags)
-{
-	mode_t needed = (flags & O_ACCMODE) != O_WRONLY ? S_IRUSR : 0;
-
-	if ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0)
-		needed |= S_IWUSR;
-	return (mode & ~process_umask & needed) == needed;
-}
-
-/*
- * The library creates the file and the kernel then opens it. The kernel holds a directory's lock
- * for the whole of a create, so processes that create in one directory would otherwise wait for
- * each other's requests to the servers.
- */
-bool
-names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
-{
-	struct creation c = {.mode = S_IFREG | (mode & 07777)};
-	bool exclusive = (flags & O_EXCL) != 0;
-	int saved_errno = errno;
-	struct name n;
-
-	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
-	    !owner_may_open(mode, flags) || !name_locate(dir_fd, path, &n) ||
-	    (!exclusive && name_cached(&n)) ||
-	    !name_run(&n, W_OK | X_OK, create_work, &c, exclusive ? EEXIST : 0, ret))
-		return false;
-	if (*ret != 0)
-		return true;
-	*ret = open_created(&n, &c, dir_fd, path, flags & ~O_EXCL);
-	if (*ret < 0) {
-		mount_changed(n.mount, n.spot, &c.change, 1);
-		*ret = open_adopted(dir_fd, path, flags & ~O_EXCL, mode);
-	}
-	/* For lack of descriptors, say. A failed open() leaves no file. */
-	if (*ret < 0) {
-		saved_errno = errno;
-		REAL(unlinkat)(dir_fd, path, 0);
-	}
-	errno = saved_errno;
-	return true;
 }
 
 bool
 names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 {
-	struct creation c = {.mode = S_IFDIR | (mode & 01777)};
+	mode_t dir_mode = S_IFDIR | (mode & 01777);
 	struct name n;
 
 	if (!name_locate(dir_fd, path, &n) ||
-	    !name_run(&n, W_OK | X_OK, create_work, &c, EEXIST, ret))
+	    !name_run(&n, W_OK | X_OK, mkdir_work, &dir_mode, EEXIST, ret))
 		return false;
 	count(COUNT_MKDIR);
 	return true;
 }
 
 /* --- unlink, rmdir and rename --- */
+
+static void
+name_forget(const struct name *n)
+{
+	il_name_set(n->mount->shared, n->hash, il_now_ms(), (daos_obj_id_t){0}, 0);
+}
 
 /* In the sticky directory of another user the entry's owner matters, which the kernel checks. */
 static bool
@@ -267,12 +208,15 @@ static int
 unlink_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
-	daos_obj_id_t oid;
-	mode_t mode;
-	int err = libdfs.dfs_unlink_entry(n->dfs, n->parent, n->last, &oid, &mode);
+	daos_obj_id_t oid = n->known.oid;
+	mode_t mode = S_IFREG;
+	int err = libdfs.dfs_unlink_expected(n->dfs, n->parent, n->last, oid);
 
+	if (err == ENOENT)
+		err = libdfs.dfs_unlink_entry(n->dfs, n->parent, n->last, &oid, &mode);
 	if (err != 0)
 		return err;
+	name_forget(n);
 	if (S_ISREG(mode))
 		change.unlinked = oid;
 	mount_changed(n->mount, n->spot, &change, 1);
@@ -327,6 +271,8 @@ move(struct name *from, const struct name *to)
 					   to->last, &replaced, &replaced_mode);
 	if (err != 0)
 		return err;
+	name_forget(from);
+	name_forget(to);
 	changes[1].moved = e.oid;
 	if (S_ISREG(replaced_mode))
 		changes[1].unlinked = replaced;

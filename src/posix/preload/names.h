@@ -17,7 +17,9 @@ struct name {
 	struct statx stx; /* the same, from the kernel's cache */
 	const char *last;
 	struct mount *mount;
-	struct dir *dir; /* between name_open() and name_close() */
+	uint64_t hash;
+	struct il_name known; /* zero: nothing */
+	struct dir *dir;      /* between name_open() and name_close() */
 	dfs_t *dfs;
 	dfs_obj_t *parent;
 	char path[PATH_MAX];
@@ -34,12 +36,22 @@ bool name_cached(const struct name *n);
 bool name_open(struct name *n, int access);
 void name_close(struct name *n);
 
+/* --- create.c --- */
+
+bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
+
 /* --- names.c --- */
+
+/* From the work on a name: it did nothing, and the kernel is to do the call. */
+enum { PASS = -1 };
+/* Do work on a name in a guard. expected: the one error that is surely the mount's answer too. */
+bool name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
+	      int expected, int *ret);
+struct il_change change_of(const struct name *n);
 
 extern _Atomic mode_t process_umask;
 
 bool names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *ret);
-bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
 bool names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret);
 bool names_unlink(int dir_fd, const char *path, int flags, int *ret);
 bool names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path, int *ret);

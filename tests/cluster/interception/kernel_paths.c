@@ -208,6 +208,37 @@ open_files_keep_their_data(void)
 	CHECK(reads(fd, 0, "one!") && reads(replaced, 0, "two") && holds("g", ""));
 }
 
+/* Processes create the same names at the same time: one wins, and all end up in the same file. */
+static void
+racing_creates(void)
+{
+	enum { PROCESS_NR = 4, NAME_NR = 50 };
+	pid_t pids[PROCESS_NR];
+	char name[32];
+
+	for (int p = 0; p < PROCESS_NR; p++) {
+		pids[p] = fork();
+		for (int i = 0; pids[p] == 0 && i < 2 * NAME_NR; i++) {
+			bool exclusive = i >= NAME_NR;
+			int fd;
+
+			snprintf(name, sizeof(name), "%d", i);
+			fd = open(name, O_WRONLY | O_CREAT | (exclusive ? O_EXCL | O_APPEND : 0),
+				  0644);
+			CHECK(fd >= 0 || (exclusive && errno == EEXIST));
+			CHECK(fd < 0 || (pwrite(fd, "x", 1, p) == 1 && close(fd) == 0));
+		}
+		if (pids[p] == 0)
+			_exit(0);
+	}
+	for (int p = 0; p < PROCESS_NR; p++)
+		reap(pids[p]);
+	for (int i = 0; i < 2 * NAME_NR; i++) {
+		snprintf(name, sizeof(name), "%d", i);
+		CHECK(holds(name, i < NAME_NR ? "xxxx" : "x"));
+	}
+}
+
 /* Run by a user who is not root. */
 static void
 permissions(void)
@@ -253,6 +284,7 @@ main(int argc, char **argv)
 	    {"data_both_ways", data_both_ways},
 	    {"names_both_ways", names_both_ways},
 	    {"open_files_keep_their_data", open_files_keep_their_data},
+	    {"racing_creates", racing_creates},
 	    {"permissions", permissions},
 	};
 

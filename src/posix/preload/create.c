@@ -1,0 +1,130 @@
+/*
+ * open() with O_CREAT on a mount.
+ *
+ * A new file needs a durable request to the servers and a descriptor from the kernel. The library
+ * does both at once: it sends the request, and meanwhile calls open(), which dfuse answers from the
+ * thread's mailbox without asking the servers. If the servers then say that the name exists, the
+ * library closes the descriptor, which nobody has seen.
+ *
+ * The kernel holds the directory's lock only for its own part, so processes that create files in
+ * one directory do not wait for each other's requests.
+ */
+#include "posix/preload/names.h"
+
+struct creation {
+	struct name *name;
+	int dir_fd, flags; /* the call's */
+	const char *path;
+	mode_t mode;
+	struct dfs_entry entry;
+	struct opening opening;
+	int commit_err;
+	int fd, open_err;
+};
+
+static int
+both_parts(void *arg, uint32_t part)
+{
+	struct creation *c = arg;
+	const struct name *n = c->name;
+
+	if (part == 0) {
+		c->commit_err = libdfs.dfs_create_commit(n->dfs, n->parent, n->last, &c->entry);
+		return 0;
+	}
+	libdfs.dc_together_yield();
+	c->fd = REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);
+	c->open_err = c->fd < 0 ? errno : 0;
+	return 0;
+}
+
+/* Choose the file's object, and describe it in the mailbox. */
+static int
+announce(struct creation *c)
+{
+	const struct name *n = c->name;
+	struct dfs_owner owner;
+	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, S_IFREG | c->mode, &owner);
+	struct il_mailbox *mailbox;
+	d_iov_t global;
+	struct stat st;
+	dfs_obj_t *obj;
+	int err;
+
+	err = libdfs.dfs_create_prepare(n->dfs, n->parent, n->last, mode, &owner, &c->entry, &obj,
+					&st);
+	if (err != 0)
+		return err;
+	mailbox = mailbox_claim(n->mount, c->opening.tid, IL_IDLE);
+	if (mailbox != NULL) {
+		c->opening.mailboxes[c->opening.nr++] = mailbox;
+		mailbox->change[0] = change_of(n);
+		mailbox->change_nr = 1;
+		mailbox->st = st;
+		d_iov_set(&global, mailbox->object.global, sizeof(mailbox->object.global));
+		libdfs.dfs_obj_local2global(n->dfs, obj, &global);
+		atomic_store(&mailbox->purpose, IL_CREATES);
+	}
+	libdfs.dfs_release(obj);
+	return mailbox != NULL ? 0 : PASS;
+}
+
+/* 0: this call has created the file, though c->fd may be -1. */
+static int
+create_work(struct name *n, void *arg)
+{
+	struct creation *c = arg;
+	struct il_change change = change_of(n);
+	int err = announce(c);
+
+	if (err != 0)
+		return err;
+	c->commit_err = ENOMEM;
+	libdfs.dc_together(2, both_parts, c);
+	/* dfuse did not recognise the thread, in another pid namespace say, and made the file. */
+	if (c->fd >= 0 && c->opening.mailboxes[0]->change_nr != 0)
+		return 0;
+	if (c->commit_err != 0 && c->fd >= 0) {
+		REAL(close)(c->fd);
+		c->fd = -1;
+	}
+	if (c->commit_err == 0 && c->fd < 0) {
+		/* After dfuse's refusal the kernel has no entry that says the name is free. */
+		if (c->open_err == EINTR)
+			change.name[0] = '\0';
+		mount_changed(n->mount, n->spot, &change, 1);
+	}
+	return c->commit_err;
+}
+
+bool
+names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
+{
+	bool exclusive = (flags & O_EXCL) != 0, done;
+	int saved_errno = errno;
+	struct creation c;
+	struct name n;
+
+	/* A name that has led to a file probably still does. */
+	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
+	    !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
+		return false;
+	c = (struct creation){.name = &n,
+			      .dir_fd = dir_fd,
+			      .flags = flags,
+			      .path = path,
+			      .mode = mode & 0777,
+			      .opening = {.tid = (uint32_t)gettid(), .wanted = true},
+			      .fd = -1};
+	done = name_run(&n, W_OK | X_OK, create_work, &c, exclusive ? EEXIST : 0, ret);
+	opening_end(&c.opening, c.fd);
+	if (!done || *ret != 0)
+		return done;
+	*ret = c.fd >= 0 ? c.fd : open_adopted(dir_fd, path, flags & ~O_EXCL, mode);
+	/* The process has no descriptor left, say, or may not open what it may create. The kernel
+	 * begins again, since a failed open() leaves no file. */
+	if (*ret < 0)
+		REAL(unlinkat)(dir_fd, path, 0);
+	errno = saved_errno;
+	return *ret >= 0;
+}
