@@ -85,14 +85,15 @@ scrubbed() { # a byte that changes on the disk is found by the engines, without 
 	daos container create --type=POSIX --properties=cksum:crc32 rot c
 	mkdir -p "$work/rot"
 	dfuse -m "$work/rot" --pool rot --cont c
-	python3 -c 'for i in range(4096): print("scrub me, line %05d of a file that nobody reads" % i)' >"$work/rot/file"
+	python3 -c 'for i in range(4096): print("scrub me, line %05d of a file that nobody reads" % i)' >"$work/lines"
+	dd if="$work/lines" of="$work/rot/file" bs=1M # one large write goes straight to the NVMe tier
 	unmount "$work/rot"
 	uuid=$(dmg -j pool query rot | grep -m 1 -o '"uuid": "[^"]*"' | cut -d '"' -f 4)
 	python3 - "$uuid" "$work"/sys/storage/engine*/ <<-'PY'
 		import glob, mmap, os, sys, time
 		needle = b"line %05d of a file that nobody reads" % 2000
 		changed = 0
-		for second in range(60): # small writes lie in the other tier until aggregation has merged them
+		for second in range(60): # until it is there
 		    for name in [n for d in sys.argv[2:] for n in glob.glob(d + "**/" + sys.argv[1] + "*.data", recursive=True)]:
 		        fd = os.open(name, os.O_RDWR)
 		        disk = mmap.mmap(fd, 0, access=mmap.ACCESS_READ)

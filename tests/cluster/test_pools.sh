@@ -77,7 +77,7 @@ given_back() { # with bdev_discard the space of what is deleted goes back to the
 	daos container create --type=POSIX given c
 	mkdir -p "$m"
 	dfuse -m "$m" --pool given --cont c
-	head -c 200M /dev/urandom >"$m/large"
+	dd if=/dev/urandom of="$m/large" bs=1M count=200 iflag=fullblock
 	full=$(backed)
 	rm "$m/large"
 	for ((i = 0; i < 100; i++)); do
