@@ -299,6 +299,9 @@ int dfs_unlink_entry(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_i
 int dfs_punch_object(dfs_t *dfs, daos_obj_id_t oid, mode_t mode);
 int dfs_move_keep(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		  const char *new_name, daos_obj_id_t *ret_oid, mode_t *ret_mode);
+/* dfs_move() that fails with EEXIST if the new name exists. */
+int dfs_move_noreplace(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		       const char *new_name);
 int dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
 		  const char *value, const struct dfs_owner *owner, dfs_obj_t **obj,
 		  struct stat *stbuf);
@@ -324,6 +327,8 @@ int dfs_stat_expected(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t
 int dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_entry *ret_e);
 /* Make bytes read as zeros; a file that ends before is extended. (dfs_punch cuts off instead.) */
 int dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len);
+/* Make a file at least this long. What others write meanwhile stays. */
+int dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size);
 /* The object was renamed: its entry is now name in parent. */
 void dfs_set_place(dfs_obj_t *obj, const dfs_obj_t *parent, const char *name);
 #pragma GCC visibility pop

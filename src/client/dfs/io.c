@@ -284,6 +284,40 @@ dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 	return hole(obj, offset, len);
 }
 
+struct growth {
+	const dfs_obj_t *obj;
+	daos_size_t size;
+};
+
+/* The new last byte is written as it is. A write of somebody else there restarts the transaction.
+ */
+static int
+grow_fn(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct growth *g = arg;
+	daos_range_t rg = {.rg_idx = g->size - 1, .rg_len = 1};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
+	char byte = 0;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	d_iov_set(&iov, &byte, 1);
+	rc = daos_array_read(g->obj->oh, th, &iod, &sgl, NULL);
+	if (rc == 0 && iod.arr_nr_read == 0)
+		rc = daos_array_write(g->obj->oh, th, &iod, &sgl, NULL);
+	return daos_der2errno(rc);
+}
+
+int
+dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
+{
+	struct growth g = {.obj = obj, .size = size};
+	int rc = punch_check(dfs, obj);
+
+	return rc == 0 && size > 0 ? tx_run(dfs, grow_fn, &g) : rc;
+}
+
 int
 dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 {
@@ -300,7 +334,7 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 		return rc;
 	/* What may need room comes first: if there is none the file stays as it is. */
 	if (end > size)
-		rc = set_size(obj, end);
+		rc = dfs_grow(dfs, obj, end);
 	if (rc != 0 || offset >= size)
 		return rc;
 	return hole(obj, offset, end < size ? len : size - offset);

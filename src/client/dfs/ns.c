@@ -407,6 +407,7 @@ check_goes_into(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const d
 struct move {
 	const dfs_obj_t *parent, *new_parent;
 	const char *name, *new_name;
+	bool noreplace;
 	struct dfs_entry src;
 	struct dfs_entry dst; /* what was replaced; mode 0: nothing */
 };
@@ -415,6 +416,8 @@ struct move {
 static int
 replace(dfs_t *dfs, daos_handle_t th, const struct move *m)
 {
+	if (m->noreplace)
+		return EEXIST;
 	if (same_oid(m->src.oid, m->dst.oid))
 		return 0; /* both names, from a rename in two steps: one stays */
 	if (!S_ISDIR(m->dst.mode))
@@ -438,7 +441,7 @@ move_fn(dfs_t *dfs, daos_handle_t th, void *arg)
 		rc = check_goes_into(dfs, th, &m->src, m->new_parent);
 	m->dst.mode = 0;
 	if (rc != 0 || (same_dir && strcmp(m->name, m->new_name) == 0))
-		return rc;
+		return rc == 0 && m->noreplace ? EEXIST : rc;
 	rc = entry_fetch_in(m->new_parent->oh, th, m->new_name, &m->dst);
 	if (rc != 0 && rc != ENOENT)
 		return rc;
@@ -455,26 +458,45 @@ move_fn(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
+static int
+move_run(dfs_t *dfs, dfs_obj_t *parent, dfs_obj_t *new_parent, struct move *m)
+{
+	int rc;
+
+	rc = name_prepare(dfs, &parent, m->name);
+	if (rc == 0)
+		rc = name_prepare(dfs, &new_parent, m->new_name);
+	if (rc != 0)
+		return rc;
+	m->parent = parent;
+	m->new_parent = new_parent;
+	rc = tx_run(dfs, move_fn, m);
+	if (rc != 0)
+		return rc;
+	paths_changed(dfs, m->src.mode);
+	if (m->dst.mode != 0)
+		paths_changed(dfs, m->dst.mode);
+	return 0;
+}
+
+int
+dfs_move_noreplace(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		   const char *new_name)
+{
+	struct move m = {.name = name, .new_name = new_name, .noreplace = true};
+
+	return move_run(dfs, parent, new_parent, &m);
+}
+
 int
 dfs_move_keep(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	      const char *new_name, daos_obj_id_t *ret_oid, mode_t *ret_mode)
 {
 	struct move m = {.name = name, .new_name = new_name};
-	int rc;
+	int rc = move_run(dfs, parent, new_parent, &m);
 
-	rc = name_prepare(dfs, &parent, name);
-	if (rc == 0)
-		rc = name_prepare(dfs, &new_parent, new_name);
 	if (rc != 0)
 		return rc;
-	m.parent = parent;
-	m.new_parent = new_parent;
-	rc = tx_run(dfs, move_fn, &m);
-	if (rc != 0)
-		return rc;
-	paths_changed(dfs, m.src.mode);
-	if (m.dst.mode != 0)
-		paths_changed(dfs, m.dst.mode);
 	*ret_oid = (daos_obj_id_t){0};
 	*ret_mode = 0;
 	/* a file that had both names, as a rename in two steps could leave it, lives on */

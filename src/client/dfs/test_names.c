@@ -387,15 +387,92 @@ test_passed_dir(void **state)
 	ok(dfs_release(a));
 }
 
+static void
+test_create_in_steps(void **state)
+{
+	const struct dfs_owner owner = {.uid = 7, .gid = 8};
+	struct dfs_entry first, second;
+	dfs_obj_t *a, *b;
+	struct stat st;
+
+	ok(dfs_create_prepare(t_dfs, NULL, "f", S_IFREG | 0640, &owner, &first, &a, &st));
+	ok(dfs_create_prepare(t_dfs, NULL, "f", S_IFREG | 0600, &owner, &second, &b, &st));
+	rc_is(t_exists(NULL, "f"), ENOENT);
+	ok(dfs_create_commit(t_dfs, NULL, "f", &first));
+	rc_is(dfs_create_commit(t_dfs, NULL, "f", &second), EEXIST);
+	ok(dfs_ostat(t_dfs, a, &st));
+	assert_true(st.st_mode == (S_IFREG | 0640) && st.st_uid == 7 && st.st_gid == 8);
+	rc_is(dfs_ostat(t_dfs, b, &st), ENOENT);
+	ok(dfs_release(a));
+	ok(dfs_release(b));
+}
+
+static void
+test_unlink_expected(void **state)
+{
+	t_file(NULL, "f", "x");
+	t_file(NULL, "g", "y");
+	ok(dfs_release(t_dir(NULL, "d")));
+	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", t_oid(NULL, "g")), ENOENT);
+	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", (daos_obj_id_t){0}), ENOENT);
+	rc_is(dfs_unlink_expected(t_dfs, NULL, "d", t_oid(NULL, "d")), ENOENT);
+	t_content(NULL, "f", "x");
+	ok(t_exists(NULL, "d"));
+	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", t_oid(NULL, "f")),
+	      t_dfs->balanced ? ENOENT : 0);
+	rc_is(t_exists(NULL, "f"), t_dfs->balanced ? 0 : ENOENT);
+}
+
+static void
+test_noreplace(void **state)
+{
+	t_file(NULL, "f", "x");
+	t_file(NULL, "g", "y");
+	rc_is(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "g"), EEXIST);
+	rc_is(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "f"), EEXIST);
+	ok(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "h"));
+	t_content(NULL, "g", "y");
+	t_content(NULL, "h", "x");
+	rc_is(t_exists(NULL, "f"), ENOENT);
+}
+
+static void
+test_grow(void **state)
+{
+	daos_size_t size;
+	dfs_obj_t *f;
+
+	t_file(NULL, "f", "abc");
+	ok(dfs_lookup(t_dfs, "/f", O_RDWR, &f, NULL, NULL));
+	ok(dfs_grow(t_dfs, f, 2));
+	t_content(NULL, "f", "abc");
+	ok(dfs_grow(t_dfs, f, 5000000));
+	ok(dfs_get_size(t_dfs, f, &size));
+	assert_int_equal(size, 5000000);
+	ok(dfs_release(f));
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_lookup),   T(test_links),      T(test_loops),      T(test_link_values),
-	    T(test_open),     T(test_open_fails), T(test_long_names), T(test_prefix),
-	    T(test_defaults), T(test_dup),        T(test_passed_dir),
+	    T(test_lookup),
+	    T(test_links),
+	    T(test_loops),
+	    T(test_link_values),
+	    T(test_open),
+	    T(test_open_fails),
+	    T(test_long_names),
+	    T(test_prefix),
+	    T(test_defaults),
+	    T(test_dup),
+	    T(test_passed_dir),
+	    T(test_create_in_steps),
+	    T(test_unlink_expected),
+	    T(test_noreplace),
+	    T(test_grow),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
