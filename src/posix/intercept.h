@@ -56,9 +56,10 @@ struct il_mount {
 	uint32_t version;
 	uint32_t refusal;
 	int32_t shm_id;
-	uint32_t uid, gid; /* the caller's, in the user namespace of dfuse */
-	uint32_t attr_ms;  /* how long the kernel keeps attributes */
-	uint32_t data_ms;  /* how long it serves data without asking again */
+	uint32_t uid, gid;   /* the caller's, in the user namespace of dfuse */
+	uint32_t attr_ms;    /* how long the kernel keeps attributes */
+	uint32_t missing_ms; /* how long it remembers that a name does not exist */
+	uint32_t data_ms;    /* how long it serves data without asking again */
 	uint64_t cookie;
 	char agent_dir[256];
 	char path[PATH_MAX];
@@ -121,6 +122,7 @@ struct il_mailbox {
 	/* With IL_CREATES, dfuse clears this when it gives the kernel that file. */
 	uint32_t change_nr;
 	struct il_change change[2];
+	uint64_t found_ino; /* what dfuse's last lookup in this open() found */
 	struct stat st;
 	struct il_object object;
 };

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests copy_compare posix_calls in_background caching defaults created_beside two_mounts
-default_tests renamed_elsewhere one_name ordinary_users
+default_tests close_to_open renamed_elsewhere one_name ordinary_users
 
 copy_compare() {
 	cp -a "$tree" "$mnt/tree"
@@ -21,8 +21,9 @@ in_background() { # whoever reads what dfuse prints need not wait until it ends,
 	[[ $(dfuse -m "$work/back" --pool tank --cont nosuch 2>&1) = *nosuch* ]]
 }
 
-caching() { # as the container's attributes say: shared mappings need the page cache
-	local cache direct want
+caching() { # as the container's attributes say: before Linux 6.6, shared mappings need the page cache
+	local cache direct want uncached=""
+	printf '6.6\n%s\n' "$(uname -r)" | sort -CV || uncached=not
 	mkdir -p "$work/cache"
 	daos container create --type=POSIX tank cache
 	while read -r cache direct want; do
@@ -37,7 +38,7 @@ caching() { # as the container's attributes say: shared mappings need the page c
 		otoc off
 		5m off
 		off on
-		off off not
+		off off $uncached
 	TXT
 	daos container destroy tank cache
 }
@@ -76,6 +77,18 @@ two_mounts() { # the same container mounted twice without caching: coherent
 		ln -sfn target "$work/m1/shared/link"
 		touch -h "$work/m2/shared/link"
 	done
+	unmount "$work/m1"
+	unmount "$work/m2"
+}
+
+close_to_open() { # two mounts with the default caching
+	mkdir -p "$work/m1" "$work/m2"
+	dfuse -m "$work/m1" --pool tank --cont home --multi-user
+	dfuse -m "$work/m2" --pool tank --cont home --multi-user
+	mkdir "$work/m1/consistency"
+	python3 "$helpers/consistency.py" "$work/m1/consistency" "$work/m2/consistency"
+	mkdir "$work/m1/intercepted"
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 "$helpers/consistency.py" "$work/m1/intercepted" "$work/m2/intercepted"
 	unmount "$work/m1"
 	unmount "$work/m2"
 }

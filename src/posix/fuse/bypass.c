@@ -103,6 +103,23 @@ bypass_opener(fuse_req_t req)
 	return mailbox->purpose == IL_OPENS || mailbox->purpose == IL_CREATES ? mailbox : NULL;
 }
 
+void
+bypass_found(fuse_req_t req, const struct node *n)
+{
+	struct il_mailbox *mailbox = bypass_opener(req);
+
+	if (mailbox != NULL)
+		mailbox->found_ino = node_ino(n);
+}
+
+bool
+bypass_looked_up(fuse_req_t req, const struct node *n)
+{
+	const struct il_mailbox *mailbox = bypass_opener(req);
+
+	return mailbox != NULL && mailbox->found_ino == node_ino(n);
+}
+
 int
 bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object)
 {
@@ -162,6 +179,7 @@ reply_mount(fuse_req_t req, size_t size)
 	    .uid = fuse_req_ctx(req)->uid,
 	    .gid = fuse_req_ctx(req)->gid,
 	    .attr_ms = to_ms(d->cache.attr),
+	    .missing_ms = to_ms(d->cache.negative),
 	    .data_ms = d->cache.pages ? to_ms(d->cache.attr) : 0,
 	};
 

@@ -34,7 +34,6 @@ struct bypass_node {
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool paged;          /* the kernel may hold pages */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
-	bool size_unsure;    /* the kernel's size may predate a direct write */
 	bool tentative;      /* made by bypass_create() */
 	/* Files: when direct writing last ended. Directories: the last bypass_create(). 0: never.
 	 */
@@ -64,6 +63,9 @@ bool bypass_allowed(fuse_req_t req);
 void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
 /* The mailbox of the requesting thread if a library is opening a file in it, or NULL. */
 struct il_mailbox *bypass_opener(fuse_req_t req);
+/* A lookup has found n; has one done so in the open() that the requesting thread is in? */
+void bypass_found(fuse_req_t req, const struct node *n);
+bool bypass_looked_up(fuse_req_t req, const struct node *n);
 int bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object);
 /* The kernel may keep for this long that name leads to n, or with n NULL to nothing. */
 void bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name,
@@ -99,9 +101,6 @@ struct handle *bypass_open(struct dfuse *d, struct node *n, int flags, struct il
 void bypass_release(struct dfuse *d, struct handle *h);
 /* Call before a read or write of the kernel goes to the servers. */
 void bypass_page_io(struct node *n);
-/* Correct the offset of an append for what libraries have written. */
-int bypass_append_at(struct dfuse *d, struct node *n, off_t *off);
-bool bypass_paged(struct node *n);
 /* Call after the data or the mode of a node has changed. */
 void bypass_node_changed(struct node *n);
 /* How long the kernel may keep attributes that the servers were asked for at asked_ns. */

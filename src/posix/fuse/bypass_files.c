@@ -139,39 +139,6 @@ bypass_page_io(struct node *n)
 	pthread_mutex_unlock(&n->lock);
 }
 
-/* The kernel appends at the size that it has, without asking for a new one. */
-int
-bypass_append_at(struct dfuse *d, struct node *n, off_t *off)
-{
-	daos_size_t size;
-	bool unsure;
-	int rc;
-
-	pthread_mutex_lock(&n->lock);
-	unsure = n->bypass.size_unsure;
-	pthread_mutex_unlock(&n->lock);
-	rc = unsure ? dfs_get_size(d->dfs, n->obj, &size) : 0;
-	if (!unsure || rc != 0)
-		return rc;
-	pthread_mutex_lock(&n->lock);
-	n->bypass.size_unsure = (off_t)size > *off;
-	pthread_mutex_unlock(&n->lock);
-	if ((off_t)size > *off)
-		*off = (off_t)size;
-	return 0;
-}
-
-bool
-bypass_paged(struct node *n)
-{
-	bool paged;
-
-	pthread_mutex_lock(&n->lock);
-	paged = n->bypass.paged;
-	pthread_mutex_unlock(&n->lock);
-	return paged;
-}
-
 void
 bypass_node_changed(struct node *n)
 {
@@ -268,7 +235,7 @@ ioctl_write(fuse_req_t req, struct dfuse *d, struct node *n)
 	bool paged;
 
 	pthread_mutex_lock(&n->lock);
-	n->bypass.written = n->bypass.size_unsure = true;
+	n->bypass.written = n->size_unsure = true;
 	n->told_pid = 0;
 	paged = n->bypass.paged;
 	pthread_mutex_unlock(&n->lock);

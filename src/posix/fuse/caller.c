@@ -29,11 +29,15 @@
 	(SIGNAL_BIT(SIGHUP) | SIGNAL_BIT(SIGINT) | SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGTERM))
 #define SIGNAL_WAIT_NS 10000000000ull
 
+/* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
+#define DIRECT_IO_ALLOW_MMAP (1U << 4)
+
 static _Thread_local struct {
 	uint64_t unique; /* the request's */
 	uint64_t began_ns;
 	pid_t pid; /* thread that waits; 0: none, or none that we can see */
 	bool given_up;
+	bool offers_mmap; /* the request is FUSE_INIT, with DIRECT_IO_ALLOW_MMAP */
 } caller;
 
 void
@@ -85,6 +89,7 @@ request_read(int fd, void *buf, size_t len, void *userdata)
 {
 	const struct dfuse *d = userdata;
 	const struct fuse_in_header *in = buf;
+	const struct fuse_init_in *init = (const struct fuse_init_in *)(in + 1);
 	ssize_t n = read(fd, buf, len);
 
 	memset(&caller, 0, sizeof(caller));
@@ -95,6 +100,10 @@ request_read(int fd, void *buf, size_t len, void *userdata)
 		caller.unique = in->unique;
 		caller.began_ns = dfuse_now_ns();
 		caller.pid = (pid_t)in->pid;
+		caller.offers_mmap = in->opcode == FUSE_INIT &&
+				     n >= (ssize_t)(sizeof(*in) + sizeof(*init)) &&
+				     (init->flags & FUSE_INIT_EXT) != 0 &&
+				     (init->flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
 	}
 	return n;
 }
@@ -108,6 +117,13 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	if (out->unique == caller.unique) {
 		if (caller.given_up && out->error != 0)
 			out->error = -EINTR;
+		if (caller.offers_mmap && nr == 2 &&
+		    iov[1].iov_len >= sizeof(struct fuse_init_out)) {
+			struct fuse_init_out *init = iov[1].iov_base;
+
+			init->flags |= FUSE_INIT_EXT;
+			init->flags2 |= DIRECT_IO_ALLOW_MMAP;
+		}
 		caller_forget();
 	}
 	return writev(fd, iov, nr);

@@ -3,7 +3,7 @@
  *
  * A node stands for a file, directory or link the kernel knows; its address is the kernel's node
  * id. It holds the open libdfs object, through which everything is done. Nodes are found by object
- * id (links, which have none: by place), so that the kernel sees one inode per object.
+ * id, so that the kernel sees one inode per object.
  *
  * Requests are served by a few threads, each a client of its own (libdaos gives a thread its own
  * context); a request runs to its end on one thread.
@@ -31,14 +31,16 @@ enum {
 	DFUSE_MAX_IO = 1 << 20, /* bytes of one read or write request */
 	NODE_BUCKETS = 1 << 16,
 	READDIR_BATCH = 128,
+	RETRY_NR = 256,
 	TOLD_US = 1000, /* how long attributes told by a lookup answer the next question for them */
 };
 
 /* How long the kernel may believe what it was told, in seconds. */
 struct dfuse_cache {
 	double attr, dentry, dentry_dir, negative;
-	double data; /* between opens */
-	bool pages;  /* also while a file is open; false: reads and writes go straight through */
+	double data;        /* between opens */
+	bool close_to_open; /* every open asks the servers, whatever the kernel has cached */
+	bool pages; /* also while a file is open; false: reads and writes go straight through */
 };
 
 struct dfuse_conf {
@@ -73,8 +75,10 @@ struct node {
 	 * lock. */
 	uint64_t moved_nr;
 	uint64_t data_ns; /* when the kernel's cached data was last known to be good; 0: never */
-	struct timespec data_mtime;
+	struct timespec data_mtime, data_ctime;
 	off_t data_size;
+	bool size_unsure;    /* the kernel's size may be out of date */
+	uint64_t changed_ns; /* of the last change through this mount */
 	struct bypass_node bypass;
 };
 
@@ -82,6 +86,12 @@ struct node {
 struct moving {
 	struct moving *next;
 	daos_obj_id_t oid;
+};
+
+/* A system call that the kernel is repeating after ESTALE. */
+struct retry {
+	pid_t pid;
+	ino_t ino;
 };
 
 struct dfuse {
@@ -101,6 +111,7 @@ struct dfuse {
 	pthread_mutex_t space_lock;
 	struct daos_space space; /* of statfs, for a second */
 	uint64_t space_ns;
+	struct retry retries[RETRY_NR]; /* by thread id; under the table's lock */
 	struct bypass bypass;
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
@@ -160,9 +171,10 @@ void node_tell(struct node *n, const struct stat *st, pid_t pid, uint64_t began_
 bool node_told(struct node *n, pid_t pid, struct stat *st);
 void node_changed(struct node *n);
 uint64_t node_change_nr(struct node *n);
-/* Inode number shown to programs: of a node, and of the one that an entry would become. */
+/* Has the object changed through this mount since then? */
+bool node_changed_since(struct dfuse *d, daos_obj_id_t oid, uint64_t ns);
+/* Inode number shown to programs. */
 ino_t node_ino(const struct node *n);
-ino_t entry_ino(const struct node *dir, const char *name, const struct dfs_entry *e);
 
 /* --- caller.c: who waits for the request that this thread serves --- */
 /* Requests end when nobody waits for them any more. After the session is mounted. */
@@ -172,7 +184,23 @@ void caller_forget(void);
 /* When this thread read its request. */
 uint64_t caller_began_ns(void);
 
+/* --- revalidate.c: close-to-open consistency --- */
+/* Check a file with the servers before it is opened. ESTALE makes the kernel walk the path again.
+ */
+int open_revalidate(fuse_req_t req, struct node *n, int flags, bool *ret_keep_pages);
+/* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
+int stale_once(fuse_req_t req, const struct node *n, int otherwise);
+/* A create without O_EXCL has found its name taken: the node of that file, with a reference. */
+int create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
+		    struct node **ret_node, struct stat *ret_st);
+void node_size_unsure(struct node *n);
+/* Correct the offset of an append for what the kernel does not know. */
+int append_offset(struct dfuse *d, struct node *n, off_t *off);
+
 /* --- ops_*.c: the operations --- */
+/* The attributes from the servers; ENOENT if the node's name leads elsewhere now. */
+int node_stat_named(struct dfuse *d, struct node *n, struct stat *st);
+int space_free(struct dfuse *d, uint64_t *ret_bytes);
 extern const struct fuse_lowlevel_ops dfuse_ops;
 void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

@@ -90,7 +90,7 @@ cache_times(struct dfuse *d, char *err, size_t err_len)
 	static const struct dfuse_cache standard = {.attr = 1,
 						    .dentry = 1,
 						    .dentry_dir = 5,
-						    .negative = 5,
+						    .close_to_open = true,
 						    .data = DATA_SECONDS,
 						    .pages = true};
 	static const char no_direct[] = "dfuse-direct-io-disable";

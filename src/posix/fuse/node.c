@@ -41,21 +41,6 @@ name_hash(const char *name)
 	return h;
 }
 
-/* Links have no object: something that names their place stands for one. */
-static daos_obj_id_t
-entry_key(daos_obj_id_t oid, mode_t mode, daos_obj_id_t dir, const char *name)
-{
-	if (!S_ISLNK(mode))
-		return oid;
-	return (daos_obj_id_t){.lo = name_hash(name) ^ dir.lo << 17, .hi = dir.hi ^ 1ull << 63};
-}
-
-static daos_obj_id_t
-key_of(const dfs_obj_t *obj)
-{
-	return entry_key(obj->oid, obj->mode, obj->parent_oid, obj->name);
-}
-
 int
 node_table_init(struct dfuse *d)
 {
@@ -209,6 +194,7 @@ node_changed(struct node *n)
 {
 	pthread_mutex_lock(&n->lock);
 	n->change_nr++;
+	n->changed_ns = dfuse_now_ns();
 	n->told_pid = 0;
 	pthread_mutex_unlock(&n->lock);
 	bypass_node_changed(n);
@@ -225,11 +211,27 @@ node_change_nr(struct node *n)
 	return nr;
 }
 
+bool
+node_changed_since(struct dfuse *d, daos_obj_id_t oid, uint64_t ns)
+{
+	struct node *n = node_by_oid(d, oid);
+	bool changed;
+
+	if (n == NULL)
+		return false;
+	pthread_mutex_lock(&n->lock);
+	changed = n->changed_ns >= ns;
+	pthread_mutex_unlock(&n->lock);
+	node_forget(d, n, 1);
+	return changed;
+}
+
 void
 node_stat_set(struct node *n, const struct stat *st)
 {
 	pthread_mutex_lock(&n->lock);
 	n->st = *st;
+	n->mode = st->st_mode;
 	n->told_pid = 0;
 	pthread_mutex_unlock(&n->lock);
 }
@@ -253,7 +255,6 @@ place_locked(struct dfuse *d, struct node *n, const dfs_obj_t *parent, const cha
 		return;
 	remove_locked(d, n);
 	dfs_set_place(n->obj, parent, name);
-	n->oid = key_of(n->obj);
 	insert_locked(d, n);
 }
 
@@ -336,7 +337,7 @@ place_differs(const dfs_obj_t *a, const dfs_obj_t *b)
 int
 node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **ret_node)
 {
-	daos_obj_id_t key = key_of(obj);
+	daos_obj_id_t key = obj->oid;
 	struct node *fresh = calloc(1, sizeof(*fresh));
 	struct node *n;
 
@@ -346,19 +347,10 @@ node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **r
 	}
 	pthread_mutex_lock(&d->lock);
 	n = find_locked(d, key);
-	/* a link that was replaced by another one at the same place */
-	if (n != NULL && S_ISLNK(obj->mode) &&
-	    (memcmp(&n->obj->oid, &obj->oid, sizeof(obj->oid)) != 0 ||
-	     strcmp(n->obj->value, obj->value) != 0)) {
-		remove_locked(d, n);
-		n->unlinked = true;
-		n = NULL;
-	}
 	if (n != NULL && place_differs(n->obj, obj)) {
 		/* renamed through another mount */
 		remove_locked(d, n);
 		dfs_update_parent(n->obj, obj, obj->name);
-		n->oid = key_of(n->obj);
 		insert_locked(d, n);
 	}
 	if (n == NULL) {
@@ -474,10 +466,4 @@ ino_t
 node_ino(const struct node *n)
 {
 	return il_ino(n->oid);
-}
-
-ino_t
-entry_ino(const struct node *dir, const char *name, const struct dfs_entry *e)
-{
-	return il_ino(entry_key(e->oid, e->mode, dir->obj->oid, name));
 }

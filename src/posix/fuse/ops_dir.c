@@ -114,7 +114,9 @@ static size_t
 add_dot(fuse_req_t req, struct node *n, bool plus, char *buf, size_t room, off_t off)
 {
 	const char *name = off == 0 ? "." : "..";
-	struct stat st = {.st_mode = S_IFDIR, .st_ino = node_ino(n)};
+	bool above = off != 0 && !daos_obj_id_is_nil(n->obj->parent_oid);
+	struct stat st = {.st_mode = S_IFDIR,
+			  .st_ino = il_ino(above ? n->obj->parent_oid : n->oid)};
 	struct fuse_entry_param e = {.attr = st};
 
 	return plus ? fuse_add_direntry_plus(req, buf, room, name, &e, off + 1)
@@ -125,15 +127,14 @@ add_dot(fuse_req_t req, struct node *n, bool plus, char *buf, size_t room, off_t
 static struct node *
 entry_node(struct dfuse *d, struct node *dir, const struct listing *l, uint32_t i)
 {
-	struct node *n = NULL;
+	struct node *n;
 	dfs_obj_t *obj;
 
-	if (!S_ISLNK(l->entries[i].mode)) {
-		n = node_find(d, l->entries[i].oid, dir, l->ents[i].d_name, l->moved_nr,
-			      &l->stats[i]);
-		if (n != NULL)
-			return n;
-	}
+	if (node_changed_since(d, l->entries[i].oid, l->asked_ns))
+		return NULL;
+	n = node_find(d, l->entries[i].oid, dir, l->ents[i].d_name, l->moved_nr, &l->stats[i]);
+	if (n != NULL)
+		return n;
 	if (dfs_open_entry(d->dfs, dir->obj, l->ents[i].d_name, &l->entries[i], d->dfs->amode,
 			   &obj) != 0)
 		return NULL;
@@ -146,8 +147,8 @@ add_entry(fuse_req_t req, struct dfuse *d, struct node *dir, struct listing *l, 
 	  bool plus, char *buf, size_t room)
 {
 	const char *name = l->ents[i].d_name;
-	struct fuse_entry_param e = {.attr = {.st_mode = l->entries[i].mode,
-					      .st_ino = entry_ino(dir, name, &l->entries[i])}};
+	struct fuse_entry_param e = {
+	    .attr = {.st_mode = l->entries[i].mode, .st_ino = il_ino(l->entries[i].oid)}};
 	struct node *n = NULL;
 	size_t len;
 

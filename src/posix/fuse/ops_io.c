@@ -5,6 +5,7 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
 
@@ -28,32 +29,6 @@ io_buf(void)
 		pthread_setspecific(thread_key, thread_buf);
 	}
 	return thread_buf;
-}
-
-/*
- * May the kernel keep the file's pages? Yes if they were good a short while ago and the file has
- * not changed since: size and time of the last change are the same. (Pages the kernel holds
- * although nobody has the file open are only found by a later open, so it is here that the question
- * arises.)
- */
-static bool
-data_still_good(struct dfuse *d, struct node *n)
-{
-	struct stat st;
-	bool good = false;
-
-	if (dfs_ostat(d->dfs, n->obj, &st) != 0)
-		return false;
-	pthread_mutex_lock(&n->lock);
-	good = n->data_ns != 0 && (dfuse_now_ns() - n->data_ns) / 1e9 < d->cache.data &&
-	       n->data_mtime.tv_sec == st.st_mtim.tv_sec &&
-	       n->data_mtime.tv_nsec == st.st_mtim.tv_nsec && n->data_size == st.st_size;
-	n->data_ns = dfuse_now_ns();
-	n->data_mtime = st.st_mtim;
-	n->data_size = st.st_size;
-	n->st = st;
-	pthread_mutex_unlock(&n->lock);
-	return good;
 }
 
 int
@@ -90,6 +65,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct dfuse *d = fuse_req_userdata(req);
 	struct node *n = node_of(d, ino);
+	bool keep_pages;
 	int rc;
 
 	if (S_ISDIR(n->mode)) {
@@ -100,7 +76,12 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, EROFS);
 		return;
 	}
-	rc = handle_open(req, n, fi);
+	rc = open_revalidate(req, n, fi->flags, &keep_pages);
+	if (rc == 0)
+		rc = handle_open(req, n, fi);
+	/* Removed or replaced since the path walk. */
+	if (rc == ENOENT)
+		rc = stale_once(req, n, ENOENT);
 	if (rc == 0 && (fi->flags & O_TRUNC) != 0) {
 		rc = dfs_punch(d->dfs, n->obj, 0, DFS_MAX_FSIZE);
 		if (rc != 0)
@@ -111,10 +92,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		reply_rc(req, rc);
 		return;
 	}
-	/* A library's handle brings no pages into the kernel: only older ones are worth a check. */
-	if (handle_of(fi)->user != HANDLE_LIBRARY || bypass_paged(n))
-		fi->keep_cache =
-		    d->cache.data > 0 && (fi->flags & O_TRUNC) == 0 && data_still_good(d, n);
+	fi->keep_cache = keep_pages;
 	if (fuse_reply_open(req, fi) == -ENOENT)
 		handle_release(d, handle_of(fi));
 }
@@ -194,7 +172,7 @@ op_write_buf(fuse_req_t req, fuse_ino_t ino, struct fuse_bufvec *in, off_t off,
 		rc = drop_suid(d, n);
 	bypass_page_io(n);
 	if (rc == 0 && (fi->flags & O_APPEND) != 0)
-		rc = bypass_append_at(d, n, &off);
+		rc = append_offset(d, n, &off);
 	if (rc == 0 && size > 0) {
 		d_iov_set(&iov, data, size);
 		rc = dfs_write(d->dfs, n->obj, &sgl, off, NULL);
@@ -224,8 +202,15 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	}
 	rc = dfs_get_size(d->dfs, n->obj, &size);
 	if (rc == 0 && (mode & ~FALLOC_FL_KEEP_SIZE) == 0) {
-		if (mode == 0 && (daos_size_t)end > size)
-			rc = dfs_punch(d->dfs, n->obj, end, DFS_MAX_FSIZE);
+		uint64_t free_bytes = 0;
+
+		if ((daos_size_t)end > size)
+			rc = space_free(d, &free_bytes);
+		if (rc == 0 && (daos_size_t)end > size &&
+		    end - MAX((off_t)size, offset) > free_bytes)
+			rc = ENOSPC;
+		if (rc == 0 && mode == 0 && (daos_size_t)end > size)
+			rc = dfs_grow(d->dfs, n->obj, end);
 	} else if (rc == 0 && (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE) ||
 			       (mode & ~FALLOC_FL_KEEP_SIZE) == FALLOC_FL_ZERO_RANGE)) {
 		bool keep = (mode & FALLOC_FL_KEEP_SIZE) != 0;

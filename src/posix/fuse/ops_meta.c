@@ -45,6 +45,7 @@ reply_entry(fuse_req_t req, const struct node *dir, const char *name, struct nod
 	struct fuse_entry_param e;
 
 	entry_fill(d, dir, name, n, st, caller_began_ns(), &e);
+	bypass_found(req, n);
 	if (fuse_reply_entry(req, &e) == -ENOENT)
 		node_forget(d, n, 1); /* the asker is gone, and with it the reference */
 }
@@ -155,27 +156,35 @@ stat_unlinked(struct dfuse *d, struct node *n, struct stat *st)
 	return rc;
 }
 
-static int
-node_stat(struct dfuse *d, struct node *n, struct stat *st)
+int
+node_stat_named(struct dfuse *d, struct node *n, struct stat *st)
 {
 	daos_oclass_id_t oclass = n->obj->oclass;
 	daos_size_t chunk_size = n->obj->chunk_size;
 	uint64_t moved_nr;
 	int rc;
 
-	if (n->unlinked)
-		return stat_unlinked(d, n, st);
 	do {
 		moved_nr = node_moved_nr(d);
 		rc = dfs_ostat(d->dfs, n->obj, st);
 	} while (rc == ENOENT && !n->unlinked && node_look_again(d, n, moved_nr));
 	if (oclass != n->obj->oclass || chunk_size != n->obj->chunk_size)
 		bypass_dirs_changed(d);
-	if (rc == ENOENT && n->open_nr > 0)
-		return stat_unlinked(d, n, st); /* removed by somebody else */
 	if (rc == 0)
 		node_stat_set(n, st);
 	return rc;
+}
+
+/* A path walk that ends at a name which another node has removed or replaced begins again. */
+static int
+node_stat(fuse_req_t req, struct node *n, struct stat *st)
+{
+	struct dfuse *d = dfuse_of(req);
+	int rc = n->unlinked ? ENOENT : node_stat_named(d, n, st);
+
+	if (rc == ENOENT && (n->unlinked || n->open_nr > 0))
+		return stat_unlinked(d, n, st);
+	return rc == ENOENT && d->cache.close_to_open ? stale_once(req, n, ENOENT) : rc;
 }
 
 static void
@@ -194,7 +203,7 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	int rc = 0;
 
 	if (!node_told(n, fuse_req_ctx(req)->pid, &st))
-		rc = node_stat(d, n, &st);
+		rc = node_stat(req, n, &st);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
@@ -289,7 +298,7 @@ owner_for(fuse_req_t req, struct node *parent, mode_t mode, struct dfs_owner *ow
 }
 
 static int
-make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, int flags, const char *value,
+make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, const char *value,
      struct node **ret_node, struct stat *st)
 {
 	struct dfuse *d = dfuse_of(req);
@@ -301,8 +310,11 @@ make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, int flags
 	if (strlen(name) > DFS_MAX_NAME)
 		return ENAMETOOLONG;
 	mode = owner_for(req, p, mode, &owner);
-	rc = dfs_create_as(d->dfs, p->obj, name, mode, O_RDWR | flags, value, &owner, &obj, st);
+	rc = dfs_create_as(d->dfs, p->obj, name, mode, O_RDWR | O_EXCL, value, &owner, &obj, st);
 	node_changed(p);
+	/* Another node has removed the directory, and may have made a new one of that name. */
+	if (rc == ENOENT)
+		return stale_once(req, p, ENOENT);
 	return rc == 0 ? node_get(d, obj, st, ret_node) : rc;
 }
 
@@ -311,7 +323,7 @@ make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 {
 	struct node *n;
 	struct stat st;
-	int rc = make(req, parent, name, mode, O_EXCL, value, &n, &st);
+	int rc = make(req, parent, name, mode, value, &n, &st);
 
 	if (rc != 0)
 		reply_rc(req, rc);
@@ -375,8 +387,12 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 
 	if (bypass_create(req, dir, name, fi))
 		return;
-	rc = make(req, parent, name, S_IFREG | (mode & 07777), fi->flags & (O_EXCL | O_TRUNC), NULL,
-		  &n, &st);
+	do {
+		rc = make(req, parent, name, S_IFREG | (mode & 07777), NULL, &n, &st);
+		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
+			break;
+		rc = create_existing(req, dir, name, fi->flags, &n, &st);
+	} while (rc == ENOENT);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
@@ -409,7 +425,7 @@ op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	int rc;
 
 	rc = dfs_unlink_entry(d->dfs, node_of(d, parent)->obj, name, &oid, &mode);
-	punch = rc == 0 && !S_ISLNK(mode) && node_unlinked(d, oid);
+	punch = rc == 0 && node_unlinked(d, oid);
 	node_changed(node_of(d, parent));
 	reply_rc(req, rc);
 	if (punch)
@@ -430,11 +446,12 @@ op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 		rc = ENOTDIR;
 	if (rc == 0)
 		rc = dfs_remove(d->dfs, dir, name, false, &oid);
+	if (rc == 0)
+		node_unlinked(d, oid);
 	node_changed(node_of(d, parent));
 	reply_rc(req, rc);
 }
 
-/* The key by which a node of this entry is known; links are known by their place. */
 static int
 key_at(struct dfuse *d, dfs_obj_t *dir, const char *name, daos_obj_id_t *ret)
 {
@@ -477,7 +494,6 @@ do_rename(struct dfuse *d, struct node *p1, const char *name, struct node *p2, c
 	  unsigned flags, daos_obj_id_t *ret_old, mode_t *ret_mode)
 {
 	daos_obj_id_t moved;
-	struct dfs_entry e;
 	struct moving m;
 	int rc;
 
@@ -485,17 +501,15 @@ do_rename(struct dfuse *d, struct node *p1, const char *name, struct node *p2, c
 		return ENAMETOOLONG;
 	if ((flags & RENAME_EXCHANGE) != 0)
 		return exchange(d, p1, name, p2, newname);
-	if ((flags & RENAME_NOREPLACE) != 0) {
-		rc = dfs_entry_get(d->dfs, p2->obj, newname, &e);
-		if (rc != ENOENT)
-			return rc == 0 ? EEXIST : rc;
-	}
 	rc = key_at(d, p1->obj, name, &moved);
 	caller_forget(); /* who gives up does not learn which name it has */
 	if (rc != 0)
 		return rc;
 	node_moving_begin(d, &m, moved);
-	rc = dfs_move_keep(d->dfs, p1->obj, name, p2->obj, newname, ret_old, ret_mode);
+	if ((flags & RENAME_NOREPLACE) != 0)
+		rc = dfs_move_noreplace(d->dfs, p1->obj, name, p2->obj, newname);
+	else
+		rc = dfs_move_keep(d->dfs, p1->obj, name, p2->obj, newname, ret_old, ret_mode);
 	if (rc == 0)
 		node_moved(d, moved, p2, newname);
 	node_moving_end(d, &m);
@@ -658,6 +672,24 @@ space_get(struct dfuse *d, struct daos_space *ret)
 	return 0;
 }
 
+/* Data goes to the bulk tier where there is one. */
+static int
+data_tier(const struct daos_space *s)
+{
+	return s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
+}
+
+int
+space_free(struct dfuse *d, uint64_t *ret_bytes)
+{
+	struct daos_space s;
+	int rc = space_get(d, &s);
+
+	if (rc == 0)
+		*ret_bytes = s.s_free[data_tier(&s)];
+	return rc;
+}
+
 void
 op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
@@ -670,8 +702,7 @@ op_statfs(fuse_req_t req, fuse_ino_t ino)
 		reply_rc(req, rc);
 		return;
 	}
-	/* data goes to the bulk tier where there is one */
-	m = s.s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
+	m = data_tier(&s);
 	st.f_blocks = s.s_total[m] / 4096;
 	st.f_bfree = s.s_free[m] / 4096;
 	st.f_bavail = st.f_bfree;

@@ -17,7 +17,7 @@
 	X(dfs_entry_get) X(dfs_open_entry) X(dfs_unlink_entry) X(dfs_punch_object) \
 	X(dfs_move_keep) X(dfs_exchange) X(dfs_set_place) X(dfs_readdir_entries) X(d_errdesc) \
 	X(dfs_create_prepare) X(dfs_create_commit) X(dfs_stat_expected) X(dfs_unlink_expected) \
-	X(dc_together) X(dc_together_yield)
+	X(dfs_move_noreplace) X(dc_together) X(dc_together_yield)
 /* clang-format on */
 
 #define LIBDFS_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */

@@ -72,18 +72,25 @@ statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx
 	};
 }
 
-/* A name that the process asks for again and again is better off in the kernel's cache. */
+/* A name that the process asks for again and again is better off in the kernel's cache. Each
+ * record has half of a name's hash, and a deadline. */
+enum { RECENT_NR = 4096, RECENT_MS = 1000 };
+static _Atomic uint64_t recent[RECENT_NR];
+
 static bool
 asked_lately(const struct name *n)
 {
-	enum { RECENT_NR = 4096 };
-	static _Atomic uint64_t recent[RECENT_NR]; /* half of the hash, and a deadline */
-	uint64_t hash = n->hash >> 32;
-	uint32_t attr_ms = n->mount->info.attr_ms;
-	uint64_t before =
-	    atomic_exchange(&recent[hash % RECENT_NR], hash << 32 | (il_now_ms() + attr_ms));
+	uint64_t record = recent[(n->hash >> 32) % RECENT_NR];
 
-	return before >> 32 == hash && il_before((uint32_t)before, attr_ms);
+	return record >> 32 == n->hash >> 32 && il_before((uint32_t)record, RECENT_MS);
+}
+
+static void
+asked_now(const struct name *n, bool found)
+{
+	if ((found ? n->mount->info.attr_ms : n->mount->info.missing_ms) > 0)
+		recent[(n->hash >> 32) % RECENT_NR] =
+		    n->hash >> 32 << 32 | (il_now_ms() + RECENT_MS);
 }
 
 /* With the file that the name led to before, its entry and its size take one round trip. */
@@ -118,6 +125,7 @@ stat_work(struct name *n, void *arg)
 			  ? EIO
 			  : libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_RDONLY | O_NOFOLLOW,
 						  &obj, NULL, &st);
+	asked_now(n, err == 0);
 	if (err != 0)
 		return err;
 	if (S_ISREG(st.st_mode))

@@ -180,8 +180,8 @@ work_unlink(struct target *t, struct call *c)
 static int
 move(const struct target *from, const struct target *to, unsigned int flags)
 {
-	daos_obj_id_t replaced;
-	mode_t replaced_mode;
+	daos_obj_id_t replaced = {0};
+	mode_t replaced_mode = 0;
 	int err;
 
 	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
@@ -199,6 +199,9 @@ move(const struct target *from, const struct target *to, unsigned int flags)
 		return err;
 	if (flags == RENAME_EXCHANGE)
 		err = libdfs.dfs_exchange(from->dfs, from->dir, from->name, to->dir, to->name);
+	else if (flags == RENAME_NOREPLACE)
+		err =
+		    libdfs.dfs_move_noreplace(from->dfs, from->dir, from->name, to->dir, to->name);
 	else
 		err = libdfs.dfs_move_keep(from->dfs, from->dir, from->name, to->dir, to->name,
 					   &replaced, &replaced_mode);
