@@ -50,7 +50,7 @@ PROTECTIONS = [Protection("S", 1, 0, "S1"), Protection("RP_2", 1, 1, "RP_2G1"), 
 TRANSFERS = {"1 MiB": MIB, "47,008 B": 47008, "4 KiB": 4096}
 BARE = PROTECTIONS[0]
 # The containers of each class: name -> (the first rank of its pool, further properties)
-CHECKSUMS = {"plain": (0, ""), "sums": (0, ",cksum:crc32,srv_cksum:on")}
+CHECKSUMS = {"plain": (0, ",cksum:off"), "sums": (0, ",cksum:crc32,srv_cksum:on")}
 AWAY = {"away": (0, ""), "there": (1, "")}
 
 
@@ -118,7 +118,7 @@ class Redundancy:
         for c in PROTECTIONS[1:] if conts is AWAY else PROTECTIONS:
             for first in firsts:
                 s.call(s.mgmt + ["pool", "create", f"--ranks={first}-{first + c.members - 1}", f"--scm-size={128 // len(firsts)}MiB",
-                                 f"--nvme-size={384 // len(firsts)}MiB", f"{c.name}.{first}"])
+                                 f"--nvme-size={384 // len(firsts)}MiB", "--properties=self_heal:exclude", f"{c.name}.{first}"])
             for cont, (first, props) in conts.items():
                 pool = f"{c.name}.{first}"
                 s.call(["daos", "container", "create", "--type=POSIX", f"--chunk-size={MIB}",

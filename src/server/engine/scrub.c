@@ -24,7 +24,8 @@
  * that an engine that is restarted often still comes to all of them.
  *
  * The coroutine counts as a user of the pool, so the pool stays open under it; closing the pool,
- * which is also how a target stops, wakes it.
+ * which is also how a target stops, wakes it. So does destroying a container, whose memory and
+ * reservations stay while it is being scrubbed.
  */
 #define LOG_FACILITY "scrub"
 
@@ -51,6 +52,7 @@ enum {
 struct scrubber {
 	struct target *t;
 	struct pool_shard *shard; /* entered */
+	struct cont_shard *cont;  /* entered while it is scrubbed */
 	double share;             /* of what the pool holds, that a pass compares */
 	uint64_t stepped_ns;      /* the end of the last step */
 	uuid_t *conts;            /* of this pass */
@@ -61,7 +63,8 @@ static bool
 wanted(const struct scrubber *s)
 {
 	return !s->t->stopping && s->shard->state == POOL_SHARD_OPEN &&
-	       s->shard->settings.scrub != DAOS_SCRUB_MODE_OFF;
+	       s->shard->settings.scrub != DAOS_SCRUB_MODE_OFF &&
+	       (s->cont == NULL || !s->cont->dead);
 }
 
 static uint64_t
@@ -241,15 +244,10 @@ compare_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 }
 
 static int co_fn
-scrub_parity(struct scrubber *s, const uuid_t uuid)
+scrub_parity(struct scrubber *s)
 {
-	struct cont_shard *cont;
-	int rc = cont_enter_known(&s->t->conts, s->shard->uuid, uuid, &cont);
+	int rc = ec_each_led(&s->t->ec, s->cont, compare_dkey, s);
 
-	if (rc == 0) {
-		rc = ec_each_led(&s->t->ec, cont, compare_dkey, s);
-		cont_leave(cont);
-	}
 	/* ended, or something cannot be looked at now: another time */
 	return rc == -DER_CANCELED || rc == -DER_AGAIN ? 0 : rc;
 }
@@ -260,13 +258,20 @@ static int co_fn
 scrub_wanted_cont(struct scrubber *s, const uuid_t uuid)
 {
 	struct cont_conf conf = {0};
+	struct cont_shard *cont;
 	int rc = target_cont_conf(s->t, s->shard->uuid, uuid, &conf);
 
 	if (rc == -DER_NO_HDL || conf.scrub_disabled || !wanted(s))
 		return 0;
+	rc = cont_enter_known(&s->t->conts, s->shard->uuid, uuid, &cont);
+	if (rc != 0)
+		return rc;
+	s->cont = cont;
 	rc = scrub_cont(s, uuid);
 	if ((rc == 0 || rc == -DER_CSUM) && wanted(s))
-		rc = scrub_parity(s, uuid);
+		rc = scrub_parity(s);
+	s->cont = NULL;
+	cont_leave(cont);
 	return rc;
 }
 

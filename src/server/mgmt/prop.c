@@ -4,6 +4,9 @@
  * The redundancy factor of a new pool is publicly 3 by default. As long as only classes without
  * redundancy can be placed, that would make every object with an automatic class fail, so the
  * default is 0 until then; a factor that is asked for is kept.
+ *
+ * Two more defaults differ from public DAOS, so that damage never passes silently: new containers
+ * have crc32 checksums, and new pools scrub.
  */
 #include "server/mgmt/prop.h"
 
@@ -65,7 +68,7 @@ static const struct prop_def pool_defs[] = {
     NUM(DAOS_PROP_PO_RP_PDA, PF_CREATE | PF_SET, DAOS_PROP_PO_RP_PDA_DEFAULT, 0, UINT32_MAX),
     NUM(DAOS_PROP_PO_GLOBAL_VERSION, 0, 1, 0, UINT32_MAX),
     NUM(DAOS_PROP_PO_UPGRADE_STATUS, 0, DAOS_UPGRADE_STATUS_NOT_STARTED, 0, 3),
-    NUM(DAOS_PROP_PO_SCRUB_MODE, PF_CREATE | PF_SET, DAOS_PROP_PO_SCRUB_MODE_DEFAULT, 0,
+    NUM(DAOS_PROP_PO_SCRUB_MODE, PF_CREATE | PF_SET, DAOS_SCRUB_MODE_TIMED, 0,
 	DAOS_SCRUB_MODE_TIMED),
     NUM(DAOS_PROP_PO_SCRUB_FREQ, PF_CREATE | PF_SET, DAOS_PROP_PO_SCRUB_FREQ_DEFAULT, 0,
 	UINT32_MAX),
@@ -95,7 +98,7 @@ static const struct prop_def cont_defs[] = {
     NUM(DAOS_PROP_CO_LAYOUT_TYPE, PF_CREATE | PF_SET, DAOS_PROP_CO_LAYOUT_UNKNOWN, 0,
 	DAOS_PROP_CO_LAYOUT_MAX - 1),
     NUM(DAOS_PROP_CO_LAYOUT_VER, PF_CREATE | PF_SET, 1, 0, UINT32_MAX),
-    NUM(DAOS_PROP_CO_CSUM, PF_CREATE, DAOS_PROP_CO_CSUM_OFF, 0, DAOS_PROP_CO_CSUM_ADLER32),
+    NUM(DAOS_PROP_CO_CSUM, PF_CREATE, DAOS_PROP_CO_CSUM_CRC32, 0, DAOS_PROP_CO_CSUM_ADLER32),
     NUM(DAOS_PROP_CO_CSUM_CHUNK_SIZE, PF_CREATE, 32 << 10, CSUM_CHUNK_MIN, UINT32_MAX),
     NUM(DAOS_PROP_CO_CSUM_SERVER_VERIFY, PF_CREATE, DAOS_PROP_CO_CSUM_SV_OFF, 0,
 	DAOS_PROP_CO_CSUM_SV_ON),

@@ -648,7 +648,7 @@ check_settings(struct tc *tc)
 	for (i = 0; i < 3; i++) {
 		assert_int_equal(tc->nodes[i].data_thresh, 0);
 		assert_int_equal(tc->nodes[i].reclaim, DAOS_RECLAIM_LAZY);
-		assert_int_equal(tc->nodes[i].scrub, DAOS_SCRUB_MODE_OFF);
+		assert_int_equal(tc->nodes[i].scrub, DAOS_SCRUB_MODE_TIMED);
 		assert_int_equal(tc->nodes[i].scrub_freq, 7 * 24 * 3600);
 		assert_int_equal(tc->nodes[i].scrub_thresh, 0);
 		assert_int_equal(tc->nodes[i].checkpoint, DAOS_CHECKPOINT_TIMED);

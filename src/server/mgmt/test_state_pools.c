@@ -351,7 +351,7 @@ test_props(void **state)
 	assert_int_equal(prop_complete(NULL, 0, true, &pool, &cont), 0);
 	assert_int_equal(prop_num(&cont, DAOS_PROP_CO_REDUN_FAC, 9), 2);
 	assert_int_equal(prop_num(&cont, DAOS_PROP_CO_EC_CELL_SZ, 9), 131072);
-	assert_int_equal(prop_num(&cont, DAOS_PROP_CO_CSUM, 9), 0);
+	assert_int_equal(prop_num(&cont, DAOS_PROP_CO_CSUM, 9), DAOS_PROP_CO_CSUM_CRC32);
 	blob_fini(&pool);
 	blob_fini(&cont);
 }

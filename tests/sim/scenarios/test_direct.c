@@ -288,13 +288,17 @@ run_seed(uint64_t seed)
 	};
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
-	struct daos_prop_entry cell = {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES};
+	/* With checksums, a buffer that changes during its update is stored as damaged. */
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_OFF},
+	};
 	enum sim_net_kind kind = seed % SIM_NET_KIND_NR;
 	bool direct = kind != SIM_NET_RESETS;
 
 	sc_open_tank(&sc, &conf, 32 << 20, 64 << 20);
 	sim_net_set_kind(sc.sn, kind);
-	sc_connect(&sc, "tank", "direct", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &cell});
+	sc_connect(&sc, "tank", "direct", &(daos_prop_t){.dpp_nr = 2, .dpp_entries = props});
 	for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		offset = cases[i].offset;
 		small_nr = cases[i].small_nr;
