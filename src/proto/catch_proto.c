@@ -65,6 +65,7 @@ catch_rep_encode(struct codec_wr *w, const struct catch_rep *m)
 	codec_wr_varint(w, m->need);
 	codec_wr_bool(w, m->found);
 	codec_wr_u64(w, m->exact_from);
+	codec_wr_u64(w, m->clock);
 	codec_wr_blob(w, m->pos, m->pos_len);
 }
 
@@ -81,6 +82,7 @@ catch_rep_decode(const uint8_t *buf, size_t len, struct catch_rep *ret_m)
 	m->need = codec_rd_varint(&rd);
 	m->found = codec_rd_bool(&rd);
 	m->exact_from = codec_rd_u64(&rd);
+	m->clock = codec_rd_u64(&rd);
 	m->pos = rd_blob(&rd, CATCH_POS_MAX, &m->pos_len);
 	return codec_rd_end(&rd);
 }

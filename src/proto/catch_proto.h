@@ -38,6 +38,7 @@ enum catch_verb {
 	CATCH_IDS,       /* identities of operations */
 	CATCH_WAS,       /* was a value written at lo, of which something is left? (found) */
 	CATCH_SETTLE,    /* have everything up to lo decided, and folds of the object */
+	CATCH_QUIET,     /* has every change ended that began before up_ver? (clock) */
 	CATCH_VERB_END,
 };
 enum catch_rec {
@@ -77,6 +78,7 @@ struct catch_rep {
 	uint64_t need;       /* it does not fit into less memory than this; nothing was given */
 	bool found;          /* WAS */
 	uint64_t exact_from; /* reads there at epochs below it may miss versions */
+	uint64_t clock;      /* QUIET: above every epoch at which the target was read */
 	const uint8_t *pos;
 	uint32_t pos_len;
 };

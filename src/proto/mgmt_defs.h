@@ -29,6 +29,31 @@ enum target_state { /* of a target in a pool map */
 		    TGT_ST_DOWNOUT = 16,
 		    TGT_ST_DRAIN = 32,
 };
+/* Which shards placement gives a target. Stored; the first three are ordered by how many. */
+enum target_role {
+	TGT_ROLE_IN = 0,
+	TGT_ROLE_EXCLUDED = 1, /* only those of classes without redundancy */
+	TGT_ROLE_OUT = 2,      /* none any more */
+	TGT_ROLE_NEW = 3,      /* none yet */
+};
+/* What the targets of a pool do for its rebuild (server/rebuild/README.md). Stored. */
+enum move_phase {
+	MOVE_NONE = 0,
+	MOVE_PURGE = 1,  /* delete shards that the layout has elsewhere */
+	MOVE_COPY = 2,   /* fetch the shards that the goal has here */
+	MOVE_SWITCH = 3, /* the same, while the groups that move take no requests */
+	MOVE_WAIT = 4,   /* nothing: a target is missing, or the rebuild was stopped */
+};
+enum targets_op { /* of a PoolTargetsReq. Stored. */
+		  TARGETS_EXCLUDE = 1,
+		  TARGETS_DRAIN = 2,
+		  TARGETS_REINTEGRATE = 3,
+		  TARGETS_EXTEND = 4,
+		  TARGETS_REPLACE = 5, /* shards that cannot be opened may be formatted */
+		  TARGETS_REBUILD_START = 6,
+		  TARGETS_REBUILD_STOP = 7,
+};
+enum { REBUILD_DELAY_DEFAULT_S = 60, REBUILD_DELAY_MAX_S = 30 * 86400 };
 enum prop_kind { PROP_KIND_NUM = 1, PROP_KIND_STR = 2, PROP_KIND_BLOB = 3 };
 /* What a property that is an ACL does to the one that is there. */
 enum acl_how {

@@ -39,6 +39,8 @@ enum proto_opc {
 	OPC_MS_POOL_ATTR_LIST,
 	OPC_MS_POOL_ATTR_DEL,
 	OPC_MS_POOL_EVICT,
+	OPC_MS_POOL_TARGETS, /* exclude, drain, reintegrate, extend */
+	OPC_MS_SYSTEM_EXCLUDE,
 
 	OPC_MS_CONT_CREATE = 0x0201,
 	OPC_MS_CONT_DESTROY,

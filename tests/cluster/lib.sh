@@ -98,9 +98,16 @@ ranks_of() { # ENGINE...: as a list for dmg; ranks are given in the order of joi
 rank = {m["fault_domain"]: m["rank"] for m in json.load(sys.stdin)["response"]["members"]}
 print(*(rank["/local/rank" + engine] for engine in sys.argv[1:]), sep=",")' "$@"
 }
+no_rebuilds() { # the pools wait for ranks that are away, however long a test takes
+	local pool
+	for pool in $(dmg pool list --no-query | awk '$2 == "Ready" { print $1 }'); do
+		dmg pool set-prop "$pool" self_heal:exclude >/dev/null
+	done
+}
 without() { # without still|stopped 'ENGINE...' COMMAND...: while these stand still, or are stopped by dmg
 	local how=$1 ranks i pids=()
 	echo "$(date +%T) $how: engines $2"
+	no_rebuilds
 	for i in $2; do
 		pids+=("$(pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$i( |\$)")")
 	done

@@ -11,7 +11,7 @@ jobs_init() { # the programs of the next functions, a pool, and nothing written 
 	gcc -O2 -Wall -Wextra -Werror -o "$work/shared_file" "$root/tests/cluster/shared_file.c" -I"$root/out/include" \
 		-L"$root/out/lib64" -Wl,-rpath,"$root/out/lib64" -ldaos -ldfs
 	"$root/tests/clients/fio.sh" --build-only | tail -n 1 >"$work/fio.path"
-	dmg pool create --size="$1" jobs
+	dmg pool create --size="$1" --properties=self_heal:exclude jobs
 }
 
 fio_job() { # fio_job OPTIONS...: unaligned writes in random order, each compared

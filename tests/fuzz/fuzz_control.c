@@ -211,6 +211,9 @@ ask_rest(struct sc *sc)
 	Mgmt__NodeRenewReq renew = MGMT__NODE_RENEW_REQ__INIT;
 	Mgmt__NodeHoldReq hold = MGMT__NODE_HOLD_REQ__INIT;
 	Mgmt__PoolEvictReq evict = MGMT__POOL_EVICT_REQ__INIT;
+	Mgmt__PoolTargetsReq targets = MGMT__POOL_TARGETS_REQ__INIT;
+	Mgmt__SystemExcludeReq exclude = MGMT__SYSTEM_EXCLUDE_REQ__INIT;
+	uint32_t rank = 0;
 	Mgmt__ContConfReq conf = MGMT__CONT_CONF_REQ__INIT;
 	Eng__PoolDestroyReq eng_destroy = ENG__POOL_DESTROY_REQ__INIT;
 	Eng__StopReq stop = ENG__STOP_REQ__INIT;
@@ -280,6 +283,14 @@ ask_rest(struct sc *sc)
 	set.props = props;
 	remember_msg(OPC_MS_POOL_SET_PROP, &set.base);
 	remember_msg(OPC_MS_POOL_EVICT, &evict.base);
+	targets.id = &id;
+	targets.pool = "tank";
+	targets.op = TARGETS_REINTEGRATE;
+	targets.n_ranks = 1;
+	targets.ranks = &rank;
+	remember_msg(OPC_MS_POOL_TARGETS, &targets.base);
+	exclude.clear = true;
+	remember_msg(OPC_MS_SYSTEM_EXCLUDE, &exclude.base);
 	conf.pool = snaps.pool = eng_destroy.pool = msg_uuid(pool.pi_uuid);
 	conf.cont = snaps.cont = msg_uuid(cont.ci_uuid);
 	remember_msg(OPC_MS_CONT_CONF, &conf.base);

@@ -126,6 +126,13 @@ test('sim_storm_shape', test_sim_storm,
 test('sim_storm_rot', test_sim_storm,
   args: ['--faults', 'flip,rough,garble', '--shape', 'wide', '--load', 'ec', '--runs', sim_plain ? '2' : '1'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# Rebuilds: beside other faults, and after the loss of a disk.
+test('sim_storm_moves', test_sim_storm,
+  args: ['--faults', 'drain,extend,power,absence,cut', '--runs', sim_plain ? '32' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+test('sim_storm_lost', test_sim_storm,
+  args: ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', sim_plain ? '14' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {
   'plain': ['--first', '33', '--runs', '16'],
@@ -133,6 +140,8 @@ storm_samples = {
   'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
   'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
   'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
+  'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '4'],
+  'lost': ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', '1'],
 }
 foreach name, args : sim_plain ? storm_samples : {}
   test('sim_storm_sample_' + name, test_sim_storm, args: args + ['--jobs', '1'], env: unperturbed,

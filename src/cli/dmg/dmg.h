@@ -41,6 +41,20 @@ int run_pool_overwrite_acl(struct cli *cli);
 int run_pool_update_acl(struct cli *cli);
 int run_pool_delete_acl(struct cli *cli);
 
+/* --- targets.c --- */
+int run_pool_exclude(struct cli *cli);
+int run_pool_drain(struct cli *cli);
+int run_pool_reintegrate(struct cli *cli);
+int run_pool_extend(struct cli *cli);
+int run_pool_query_targets(struct cli *cli);
+/* For every pool that has the ranks. ranks: taken. */
+int dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks);
+extern const struct cli_cmd dmg_rebuild_cmds[];
+#define DMG_OPT_WAIT                                                                               \
+	{                                                                                          \
+		"wait", 'w', NULL, "show the rebuild's progress until it has ended", false         \
+	}
+
 extern const struct cli_cmd dmg_cont_cmds[];
 extern const struct cli_cmd dmg_system_cmds[];
 extern const struct cli_cmd dmg_pool_cmds[];

@@ -400,7 +400,7 @@ is_rebuilt(const json_t *pool)
 {
 	const char *state = json_str(json_object_get(pool, "rebuild"), "derived_state");
 
-	return state[0] != '\0' && strcmp(state, "idle") != 0;
+	return state[0] != '\0' && strcmp(state, "idle") != 0 && strcmp(state, "done") != 0;
 }
 
 static int
@@ -511,6 +511,29 @@ static const struct cli_opt delete_acl_opts[] = {
      false},
     {0},
 };
+#define RANKS_OPT                                                                                  \
+	{                                                                                          \
+		"ranks", 0, "RANKS", "as in 0-3,7", false                                          \
+	}
+#define TARGETS_OPT                                                                                \
+	{                                                                                          \
+		"target-idx", 0, "TARGETS", "only these targets of each rank, as in 0-3,7", false  \
+	}
+static const struct cli_opt exclude_opts[] = {
+    RANKS_OPT,    TARGETS_OPT, {"force", 'f', NULL, "although data is lost, or may not fit", false},
+    DMG_OPT_WAIT, {0},
+};
+static const struct cli_opt drain_opts[] = {
+    RANKS_OPT,    TARGETS_OPT, {"force", 'f', NULL, "although the data may not fit", false},
+    DMG_OPT_WAIT, {0},
+};
+static const struct cli_opt reintegrate_opts[] = {RANKS_OPT, TARGETS_OPT, DMG_OPT_WAIT, {0}};
+static const struct cli_opt extend_opts[] = {RANKS_OPT, DMG_OPT_WAIT, {0}};
+static const struct cli_opt query_targets_opts[] = {
+    {"rank", 0, "RANK", "whose targets", false},
+    TARGETS_OPT,
+    {0},
+};
 #define POOL_ARG "<pool label or UUID>"
 const struct cli_cmd dmg_pool_cmds[] = {
     {"create", NULL, "create a pool", "<pool label>", create_opts, NULL, run_create, 1, 2},
@@ -518,8 +541,14 @@ const struct cli_cmd dmg_pool_cmds[] = {
      NULL, run_pool_delete_acl, 1, 1},
     {"destroy", NULL, "destroy a pool and everything in it", "<pool label or UUID>", destroy_opts,
      NULL, run_destroy, 1, 1},
+    {"drain", NULL, "move all data off ranks that are running", POOL_ARG, drain_opts, NULL,
+     run_pool_drain, 1, 1},
     {"evict", NULL, "close all handles of a pool and of its containers", POOL_ARG, NULL, NULL,
      run_evict, 1, 1},
+    {"exclude", NULL, "give up ranks, and rebuild their data on the others", POOL_ARG, exclude_opts,
+     NULL, run_pool_exclude, 1, 1},
+    {"extend", NULL, "add ranks, and move a share of the data to them", POOL_ARG, extend_opts, NULL,
+     run_pool_extend, 1, 1},
     {"get-acl", NULL, "the access control list", POOL_ARG, get_acl_opts, NULL, run_pool_get_acl, 1,
      1},
     {"get-prop", NULL, "properties", POOL_ARG " [name[,name...]]", NULL, NULL, run_pool_get_prop, 1,
@@ -529,6 +558,12 @@ const struct cli_cmd dmg_pool_cmds[] = {
      run_pool_overwrite_acl, 1, 1},
     {"query", NULL, "health and space of a pool", "<pool label or UUID>", query_opts, NULL,
      run_query, 1, 1},
+    {"query-targets", NULL, "state and space of the targets of a rank", POOL_ARG,
+     query_targets_opts, NULL, run_pool_query_targets, 1, 1},
+    {"rebuild", NULL, "start or stop the rebuild of a pool", NULL, NULL, dmg_rebuild_cmds, NULL, 0,
+     0},
+    {"reintegrate", "reint", "take excluded or drained ranks back", POOL_ARG, reintegrate_opts,
+     NULL, run_pool_reintegrate, 1, 1},
     {"set-prop", NULL, "change properties", POOL_ARG " <name:value[,name:value...]>", NULL, NULL,
      run_pool_set_prop, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", POOL_ARG,

@@ -18,8 +18,8 @@ struct host_usage {
 
 /* Ask every host; one that does not answer is an entry with an error. */
 static int
-ask_hosts(struct cli *cli, const char *method, uint32_t timeout_ms, struct host_usage **ret,
-	  uint32_t *ret_nr)
+ask_hosts(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
+	  struct host_usage **ret, uint32_t *ret_nr)
 {
 	char **hosts = NULL;
 	struct host_usage *all;
@@ -37,7 +37,7 @@ ask_hosts(struct cli *cli, const char *method, uint32_t timeout_ms, struct host_
 	}
 	for (i = 0; i < nr; i++) {
 		all[i].host = hosts[i];
-		if (http_call(hosts[i], port, method, NULL, timeout_ms, &all[i].rep, all[i].err) !=
+		if (http_call(hosts[i], port, method, req, timeout_ms, &all[i].rep, all[i].err) !=
 		    0)
 			all[i].rep = NULL;
 	}
@@ -132,7 +132,7 @@ run_usage(struct cli *cli)
 	uint32_t nr = 0, i, bad = 0;
 	int rc;
 
-	rc = ask_hosts(cli, "storage-usage", DMG_QUERY_MS, &all, &nr);
+	rc = ask_hosts(cli, "storage-usage", NULL, DMG_QUERY_MS, &all, &nr);
 	for (i = 0; rc == 0 && i < nr; i++) {
 		struct tier_sum scm, nvme;
 		char c[6][BYTES_STR_LEN];
@@ -284,7 +284,7 @@ smd_query(struct cli *cli, bool devices)
 	if (ranks != NULL && cli_ranks_parse(ranks, &f.ranks, &f.rank_nr) != 0)
 		rc = cli_fail(cli, -DER_INVAL, "--rank: '%s' is not a rank", ranks);
 	if (rc == 0)
-		rc = ask_hosts(cli, "storage-smd", DMG_QUERY_MS, &all, &nr);
+		rc = ask_hosts(cli, "storage-smd", NULL, DMG_QUERY_MS, &all, &nr);
 	for (i = 0; rc == 0 && i < nr; i++) {
 		json_t *dev = json_null(), *pools = json_object();
 		char line[128], key[16];
@@ -341,18 +341,24 @@ run_format(struct cli *cli)
 {
 	struct host_usage *all = NULL;
 	uint32_t nr = 0, i, bad = 0;
+	json_t *req = json_pack("{s:b}", "replace", cli_flag(cli, "replace"));
 	json_t *done = json_array();
 	int rc;
 
-	rc = ask_hosts(cli, "storage-format", DMG_CHANGE_MS, &all, &nr);
+	rc = ask_hosts(cli, "storage-format", req, DMG_CHANGE_MS, &all, &nr);
+	json_decref(req);
 	for (i = 0; rc == 0 && i < nr; i++) {
 		if (all[i].rep == NULL) {
 			fprintf(stderr, "ERROR: dmg: %s: %s\n", all[i].host, all[i].err);
 			bad++;
 			continue;
 		}
-		fprintf(cli_out(cli), "%s: formatted the storage of %u engines\n", all[i].host,
-			(unsigned)json_u64(all[i].rep, "engines"));
+		if (json_u64(all[i].rep, "engines") > 0)
+			fprintf(cli_out(cli), "%s: formatted the storage of %u engines\n",
+				all[i].host, (unsigned)json_u64(all[i].rep, "engines"));
+		if (json_u64(all[i].rep, "pool_targets") > 0)
+			fprintf(cli_out(cli), "%s: formatted %u damaged targets of pools\n",
+				all[i].host, (unsigned)json_u64(all[i].rep, "pool_targets"));
 		json_array_append(done, all[i].rep);
 	}
 	usage_free(all, nr);
@@ -362,6 +368,10 @@ run_format(struct cli *cli)
 	return rc;
 }
 
+static const struct cli_opt format_opts[] = {
+    {"replace", 0, NULL, "empty or damaged storage takes the place of what a rank has lost", false},
+    {0},
+};
 static const struct cli_opt usage_opts[] = {
     {.name = "show-usable",
      .letter = 'u',
@@ -392,8 +402,8 @@ static const struct cli_cmd query_cmds[] = {
     {0},
 };
 const struct cli_cmd dmg_storage_cmds[] = {
-    {"format", NULL, "format storage that is not formatted and start its engines", NULL, NULL, NULL,
-     run_format, 0, 0},
+    {"format", NULL, "format storage that is not formatted and start its engines", NULL,
+     format_opts, NULL, run_format, 0, 0},
     {"query", NULL, "what the servers have", NULL, NULL, query_cmds, NULL, 0, 0},
     {0},
 };

@@ -350,6 +350,42 @@ run_start(struct cli *cli)
 	return run_change(cli, "system-start", json_object(), "system start failed");
 }
 
+static int
+run_exclude(struct cli *cli)
+{
+	return run_change(cli, "system-exclude", json_object(), "system exclude failed");
+}
+
+static int
+run_clear_exclude(struct cli *cli)
+{
+	return run_change(cli, "system-exclude", json_pack("{s:b}", "clear", 1),
+			  "system clear-exclude failed");
+}
+
+static int
+run_on_pools(struct cli *cli, const char *op)
+{
+	json_t *ranks = NULL;
+	int rc = ranks_wanted(cli, &ranks);
+
+	if (rc == 0 && ranks == NULL)
+		rc = cli_fail(cli, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
+	return rc != 0 ? rc : dmg_all_pools_change(cli, op, ranks);
+}
+
+static int
+run_drain(struct cli *cli)
+{
+	return run_on_pools(cli, "drain");
+}
+
+static int
+run_reintegrate(struct cli *cli)
+{
+	return run_on_pools(cli, "reintegrate");
+}
+
 /* Ranks of one server have one address. */
 static void
 add_addr(json_t *addrs, const char *addr)
@@ -418,7 +454,7 @@ static const struct cli_opt query_opts[] = {
 	{                                                                                          \
 		.name = "ignore-admin-excluded",                                                   \
 		.help = "leave out ranks that were excluded by hand",                              \
-		.no_effect = "no rank is ever excluded by hand"                                    \
+		.no_effect = "such a rank may run, and cannot join"                                \
 	}
 static const struct cli_opt start_opts[] = {
     {"ranks", 'r', "RANKS", "only these, as in 0-3,7", false},
@@ -433,10 +469,28 @@ static const struct cli_opt stop_opts[] = {
     {"force", 0, NULL, "do not wait for requests under way", false},
     {0},
 };
+static const struct cli_opt exclude_opts[] = {
+    {"ranks", 'r', "RANKS", "as in 0-3,7", false},
+    RANK_HOSTS_OPT,
+    {0},
+};
+static const struct cli_opt pools_opts[] = {
+    {"ranks", 'r', "RANKS", "as in 0-3,7", false},
+    RANK_HOSTS_OPT,
+    DMG_OPT_WAIT,
+    {0},
+};
 const struct cli_cmd dmg_system_cmds[] = {
+    {"clear-exclude", NULL, "let excluded ranks join again", NULL, exclude_opts, NULL,
+     run_clear_exclude, 0, 0},
+    {"drain", NULL, "drain ranks in every pool", NULL, pools_opts, NULL, run_drain, 0, 0},
+    {"exclude", NULL, "take ranks out of service, and keep them from joining", NULL, exclude_opts,
+     NULL, run_exclude, 0, 0},
     {"leader-query", NULL, "where the management service's leader is", NULL, NULL, NULL, run_leader,
      0, 0},
     {"query", NULL, "state of the ranks", NULL, query_opts, NULL, run_query, 0, 0},
+    {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
+     run_reintegrate, 0, 0},
     {"start", NULL, "start stopped ranks", NULL, start_opts, NULL, run_start, 0, 0},
     {"stop", NULL, "stop ranks in an orderly way", NULL, stop_opts, NULL, run_stop, 0, 0},
     {0},

@@ -52,6 +52,54 @@ tier_name(const json_t *tier)
 	return strcmp(str(tier, "media_type"), "scm") == 0 ? "SCM" : "NVME";
 }
 
+void
+pool_rebuild_print(FILE *out, const json_t *rb)
+{
+	long long status = json_integer_value(json_object_get(rb, "status"));
+	const json_t *missing = json_array_get(json_object_get(rb, "waits_for_ranks"), 0);
+	char size[BYTES_STR_LEN];
+
+	if (!json_is_object(rb)) {
+		fprintf(out, "- No rebuild status available.\n");
+		return;
+	}
+	if (status != 0) {
+		fprintf(out, "- Rebuild %s (state=%s, status=%lld)\n", str(rb, "derived_state"),
+			str(rb, "state"), status);
+		return;
+	}
+	fprintf(out, "- Rebuild %s, %llu objs, %llu recs", str(rb, "derived_state"),
+		(unsigned long long)u64(rb, "objects"), (unsigned long long)u64(rb, "records"));
+	if (u64(rb, "bytes") > 0)
+		fprintf(out, ", %s", bytes_fmt_dec(u64(rb, "bytes"), size));
+	if (missing != NULL)
+		fprintf(out, ", waiting for rank %lld", (long long)json_integer_value(missing));
+	else if (u64(rb, "seconds_left") > 0)
+		fprintf(out, ", about %llu s left", (unsigned long long)u64(rb, "seconds_left"));
+	fputc('\n', out);
+}
+
+void
+pool_targets_print(struct cli *cli, const json_t *infos)
+{
+	char total[BYTES_STR_LEN], free_text[BYTES_STR_LEN];
+
+	for (size_t i = 0; i < json_array_size(infos); i++) {
+		const json_t *info = json_array_get(infos, i);
+		const json_t *tiers = json_object_get(info, "space");
+
+		fprintf(cli_out(cli), "Target: state %s\n", str(info, "target_state"));
+		for (size_t k = 0; k < json_array_size(tiers); k++) {
+			const json_t *t = json_array_get(tiers, k);
+
+			fprintf(cli_out(cli),
+				"- Storage tier %zu (%s):\n  Total size: %s\n  Free: %s\n", k,
+				tier_name(t), bytes_fmt_dec(u64(t, "total"), total),
+				bytes_fmt_dec(u64(t, "free"), free_text));
+		}
+	}
+}
+
 static void
 health_print(FILE *out, const json_t *pool, bool show_enabled)
 {
@@ -62,16 +110,7 @@ health_print(FILE *out, const json_t *pool, bool show_enabled)
 		ranks_line(out, "Enabled", json_object_get(pool, "enabled_ranks"));
 	ranks_line(out, "Disabled", json_object_get(pool, "disabled_ranks"));
 	ranks_line(out, "Dead", json_object_get(pool, "dead_ranks"));
-	if (!json_is_object(rb))
-		fprintf(out, "- No rebuild status available.\n");
-	else if (json_integer_value(json_object_get(rb, "status")) == 0)
-		fprintf(out, "- Rebuild %s, %llu objs, %llu recs\n", str(rb, "derived_state"),
-			(unsigned long long)u64(rb, "objects"),
-			(unsigned long long)u64(rb, "records"));
-	else
-		fprintf(out, "- Rebuild %s (state=%s, status=%lld)\n", str(rb, "derived_state"),
-			str(rb, "state"),
-			(long long)json_integer_value(json_object_get(rb, "status")));
+	pool_rebuild_print(out, rb);
 	fprintf(out, "- Data redundancy: %s\n",
 		json_is_true(json_object_get(rb, "degraded")) ? "degraded" : "normal");
 }

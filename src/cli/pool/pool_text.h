@@ -11,5 +11,9 @@
 void pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled);
 /* The array of pools of a pool list, as a table; brief: without space. */
 void pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose);
+/* The line of a pool's "rebuild". */
+void pool_rebuild_print(FILE *out, const json_t *rebuild);
+/* infos: [{target_state, space: [{total, free, media_type}]}] */
+void pool_targets_print(struct cli *cli, const json_t *infos);
 
 #endif

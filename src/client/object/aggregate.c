@@ -43,7 +43,7 @@ ask_target(void *arg, uint32_t i)
 	    .reply = ask_reply,
 	};
 
-	if (t->state == TGT_ST_NEW || t->state == TGT_ST_DOWN || t->state == TGT_ST_DOWNOUT)
+	if (!map_role_has_shards(t->role) || t->state == TGT_ST_DOWN)
 		return 0;
 	return obj_rpc_run(&rpc);
 }

@@ -34,9 +34,7 @@ is_dense(const struct obj *obj)
 static uint32_t
 home_of(const struct obj *obj)
 {
-	uint64_t first = daos_obj_id2type(obj->oid) == DAOS_OT_ARRAY ? 0 : htole64(1);
-
-	return is_dense(obj) ? place_dkey_group(obj->oid, &obj->shape, &first, sizeof(first)) : 0;
+	return place_home_group(obj->oid, &obj->shape);
 }
 
 uint32_t

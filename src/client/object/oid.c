@@ -45,7 +45,7 @@ env_of(const struct cont *cont, const struct pool_map *map)
 
 	return (struct oclass_env){
 	    .rd_fac = cont->redun_fac,
-	    .domain_nr = pool_map_member_domain_nr(map, rank_level),
+	    .domain_nr = pool_map_usable_domain_nr(map, rank_level),
 	    .target_nr = pool_map_member_nr(map),
 	};
 }

@@ -254,7 +254,14 @@ struct scan {
 static bool
 target_lost(const struct map_target *t)
 {
-	return t->state == TGT_ST_DOWN || t->state == TGT_ST_DOWNOUT || t->lacks_from != 0;
+	return t->state == TGT_ST_DOWN || t->lacks_from != 0;
+}
+
+/* An excluded target keeps only objects without redundancy. */
+static bool
+has_shards(const struct map_target *t, const struct cont *cont)
+{
+	return t->role == TGT_ROLE_IN || (t->role == TGT_ROLE_EXCLUDED && cont->redun_fac == 0);
 }
 
 /* Are the targets that are lost within what the container survives? */
@@ -270,7 +277,8 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 		for (uint32_t k = 0; k < pool_map_target_nr(map); k++) {
 			const struct map_target *t = pool_map_target(map, k);
 
-			lost = lost || (t->rank == rank->rank && target_lost(t));
+			lost = lost ||
+			       (t->rank == rank->rank && target_lost(t) && has_shards(t, cont));
 		}
 		nr += lost;
 	}
@@ -304,7 +312,7 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 		const struct map_target *t = pool_map_target(map, i);
 		struct share *s = &scan->shares[scan->share_nr];
 
-		if (t->state == TGT_ST_NEW || (target_lost(t) && covered))
+		if (!has_shards(t, oit->cont) || (target_lost(t) && covered))
 			continue;
 		*s = (struct share){
 		    .target = {.rank = t->rank, .index = t->index},

@@ -65,7 +65,9 @@ info_from_rep(struct pool *pool, const Mgmt__PoolQueryRep *rep, daos_pool_info_t
 		rs->rs_toberb_obj_nr = rep->rebuild_objs;
 		rs->rs_obj_nr = rep->rebuild_objs;
 		rs->rs_rec_nr = rep->rebuild_recs;
-		if (rep->active_target_nr < rep->target_nr || rep->n_dead_ranks > 0)
+		rs->rs_size = rep->rebuild_bytes;
+		rs->rs_seconds = rep->rebuild_seconds;
+		if (rep->degraded)
 			rs->rs_flags = DAOS_RSF_DEGRADED;
 	}
 }
@@ -269,9 +271,10 @@ pool_target_op(struct op *op, void *arg)
 		rc = -DER_NONEXIST;
 	if (rc == 0) {
 		memset(args->info, 0, sizeof(*args->info));
-		args->info->ta_state = target_state(target->state);
+		args->info->ta_state =
+		    target_state(map_state_shown(target->state, target->role, target->goal));
 		/* Of a target that is not in service only the state is known. */
-		if (target->state == TGT_ST_UPIN || target->state == TGT_ST_DRAIN)
+		if (target->state == TGT_ST_UPIN && target->role == TGT_ROLE_IN)
 			rc = target_space(op, pool, rank, args->index, &args->info->ta_space);
 	}
 	pool_map_put(map);

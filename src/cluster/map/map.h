@@ -34,6 +34,17 @@ struct map_target {
 	uint32_t up_ver;     /* map version at which it came back UP last */
 	uint64_t lacks_from; /* DOWN, UP: as in Mgmt.Target */
 	bool lacks_unsure;
+	uint32_t role;    /* enum target_role: which shards placement gives it */
+	uint32_t out_seq; /* EXCLUDED, OUT: targets left the layout in this order */
+	uint32_t goal;    /* its role when the rebuild ends */
+};
+/* Where a rebuild stands (server/rebuild/README.md). */
+struct map_move {
+	uint32_t phase;      /* enum move_phase */
+	uint64_t copied_to;  /* the new owners have every change up to this epoch */
+	uint32_t begin_ver;  /* map version at which the last rebuild began */
+	uint32_t layout_ver; /* map version at which shards last changed owners; 0: never */
+	uint32_t loss_ver;   /* map version of the last loss of data; 0: none */
 };
 struct map_rank {
 	uint32_t rank;
@@ -62,6 +73,28 @@ const struct map_target *pool_map_target(const struct pool_map *map,
 const struct map_target *pool_map_target_find(const struct pool_map *map, uint32_t id);
 const struct map_rank *pool_map_rank(const struct pool_map *map, uint32_t idx);
 const struct map_rank *pool_map_rank_find(const struct pool_map *map, uint32_t rank);
+const struct map_move *pool_map_move(const struct pool_map *map);
+/* The map whose layout a rebuild works towards, valid as long as map is; NULL when no role is to
+ * change. Use it only for placement. */
+const struct pool_map *pool_map_goal(const struct pool_map *map);
+
+/* Can placement give shards to a target with this role? */
+static inline bool
+map_role_has_shards(uint32_t role)
+{
+	return role == TGT_ROLE_IN || role == TGT_ROLE_EXCLUDED;
+}
+
+/* The state that users see, which combines availability and role. */
+static inline uint32_t
+map_state_shown(uint32_t state, uint32_t role, uint32_t goal)
+{
+	if (role == TGT_ROLE_NEW)
+		return TGT_ST_NEW;
+	if (role != TGT_ROLE_IN)
+		return goal == TGT_ROLE_IN ? TGT_ST_UP : TGT_ST_DOWNOUT;
+	return state == TGT_ST_UPIN && goal != TGT_ROLE_IN ? TGT_ST_DRAIN : state;
+}
 
 /* --- object classes (from the class bits of the object id) --- */
 struct oclass_shape {
@@ -85,10 +118,11 @@ int oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, bool rank_lev
  */
 int oclass_max_groups(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 		      uint32_t rf, uint32_t reserved_targets, uint32_t *ret_group_nr);
-/* Targets that belong to the pool in whatever state but NEW, and the fault domains they are in:
- * what classes must fit. */
+/* Targets that belong to the pool in whatever role but NEW, and the fault domains they are in. */
 uint32_t pool_map_member_nr(const struct pool_map *map);
 uint32_t pool_map_member_domain_nr(const struct pool_map *map, bool rank_level);
+/* Fault domains with a target in role IN: no redundancy group can be wider. */
+uint32_t pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level);
 
 /* --- placement --- */
 enum { PLACE_SHARD_MAX = 128 + 8 };
@@ -123,5 +157,7 @@ uint32_t place_leader_now(daos_obj_id_t oid, const struct oclass_shape *shape, c
  * others by hash. */
 uint32_t place_dkey_group(daos_obj_id_t oid, const struct oclass_shape *shape, const void *dkey,
 			  size_t len);
+/* The group that records which other groups of the object are in use (proto/obj_groups.h). */
+uint32_t place_home_group(daos_obj_id_t oid, const struct oclass_shape *shape);
 
 #endif

@@ -21,7 +21,7 @@ struct map_domain {
 };
 
 /*
- * A member is a target in any state but NEW. Membership, and everything here that depends on
+ * A member is a target in any role but NEW. Membership, and everything here that depends on
  * nothing else, changes only when targets are added; the state of a member decides only whether it
  * can serve.
  */
@@ -31,6 +31,8 @@ struct pool_map {
 	uuid_t uuid;
 	uint8_t *packed; /* the message it came from */
 	size_t packed_len;
+	struct map_move move;
+	struct pool_map *goal; /* owned; it has no packed message */
 
 	struct map_target *targets; /* by id */
 	uint32_t target_nr;
@@ -50,13 +52,14 @@ struct pool_map {
 	uint32_t *dom_members[MAP_LVL_NR]; /* storage of doms[].members */
 	uint32_t dom_nr[MAP_LVL_NR];       /* all domains, also those without a member */
 	uint32_t member_dom_nr[MAP_LVL_NR];
+	uint32_t usable_dom_nr[MAP_LVL_NR];
 	uint32_t active_dom_nr;
 };
 
 static inline bool
 map_target_active(const struct map_target *t)
 {
-	return t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN;
+	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) && t->role == TGT_ROLE_IN;
 }
 
 #endif

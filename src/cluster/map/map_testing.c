@@ -71,8 +71,16 @@ test_map_state(struct test_map *tm, uint32_t id, uint32_t state, uint32_t fseq)
 {
 	for (size_t i = 0; i < tm->msg->n_targets; i++) {
 		if (tm->msg->targets[i]->id == id) {
-			tm->msg->targets[i]->state = state;
-			tm->msg->targets[i]->fseq = fseq;
+			Mgmt__Target *t = tm->msg->targets[i];
+			bool out = state == TGT_ST_DOWNOUT;
+
+			t->state = out ? TGT_ST_DOWN : state == TGT_ST_NEW ? TGT_ST_UPIN : state;
+			t->role = out                   ? TGT_ROLE_EXCLUDED
+				  : state == TGT_ST_NEW ? TGT_ROLE_NEW
+							: TGT_ROLE_IN;
+			t->goal = t->role;
+			t->fseq = fseq;
+			t->out_seq = out ? fseq : 0;
 			return;
 		}
 	}

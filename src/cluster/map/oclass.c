@@ -7,7 +7,9 @@
  * its numbers are those of DAOS.
  *
  * What must fit is counted over the members of the pool in whatever state, so that a class that was
- * valid when an object was created stays valid while targets are down.
+ * valid when an object was created stays valid while targets are down. Only the width of a group
+ * is limited by the targets that have left: a rebuild never lets so many leave that a stored object
+ * has no place.
  */
 #include "cluster/map/map_internal.h"
 
@@ -116,7 +118,7 @@ shape_of(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 
 	if (r == NULL || group_nr == 0 || group_nr > MAX_NUM_GROUPS)
 		return -DER_INVAL;
-	if (redun_size(r) > pool_map_member_domain_nr(map, rank_level))
+	if (redun_size(r) > pool_map_usable_domain_nr(map, rank_level))
 		return -DER_INVAL;
 	*ret_shape = (struct oclass_shape){
 	    .group_nr = group_nr,

@@ -7,7 +7,7 @@
  * P of the slots (a few rounds of steps that are bijections of n bits).
  *
  * Walk. Shard k starts at slot k and follows P(k), P(P(k)), ... to the first slot with a member (a
- * target in any state but NEW). Because P is a bijection, different k below the number of targets
+ * target in any role but NEW). Because P is a bijection, different k below the number of targets
  * end at different targets: an object with as many shards as targets loads every target once. A new
  * target is met by the walks that pass its slot and by no others, so it takes its part and nothing
  * else moves (but see below).
@@ -22,12 +22,12 @@
  * Lost targets. All this looks at membership only, so the loss of a target never moves the shards
  * of others. A shard whose target is DOWN keeps its place: it is absent until the owner returns.
  * One that is back there (UP, with an epoch from which on it lacks changes) is absent until it has
- * caught up for classes with copies; changes of others waited for it. When the target is given up
- * (DOWNOUT, or UP: on its way back from that) the shards of redundant groups get a replacement by
- * the same walk and rendezvous among active targets, outside the domains of all other members. The
- * losses are replayed in their order (fseq), each with what was active at its time, so that a later
- * loss does not change what was chosen at an earlier one. A class without redundancy never moves:
- * nobody could supply its data.
+ * caught up for classes with copies; changes of others waited for it. The state of a target never
+ * moves a shard; only its role does. The shards of a target in role OUT get a replacement by the
+ * same walk and rendezvous, outside the domains of all other members. Role EXCLUDED does that for
+ * redundant classes only, because nobody else could supply the data of the others. The departures
+ * are replayed in their order (out_seq), each with the targets that were left at its time, so that
+ * a later one does not change what was chosen at an earlier one.
  */
 #include "cluster/map/map_internal.h"
 
@@ -61,8 +61,8 @@ struct placer {
 	uint64_t seed;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
-	bool replay;   /* only targets that were active when ... */
-	uint32_t fseq; /* ... this loss happened */
+	bool replay;  /* only targets that had not left by ... */
+	uint32_t seq; /* ... this departure */
 };
 
 static uint64_t
@@ -117,11 +117,18 @@ domain_used(const struct placer *pl, uint32_t dom)
 	return false;
 }
 
+/* Do the shards of this class leave the target? */
+static inline bool
+given_up(const struct oclass_shape *shape, const struct map_target *t)
+{
+	return t->role == TGT_ROLE_OUT || (t->role == TGT_ROLE_EXCLUDED && shape->group_size > 1);
+}
+
 static inline bool
 usable(const struct placer *pl, uint32_t idx)
 {
-	if (pl->replay && !map_target_active(&pl->map->targets[idx]) &&
-	    pl->map->targets[idx].fseq <= pl->fseq)
+	if (pl->replay && given_up(pl->shape, &pl->map->targets[idx]) &&
+	    pl->map->targets[idx].out_seq <= pl->seq)
 		return false;
 	return !domain_used(pl, pl->dom_of[idx]);
 }
@@ -219,32 +226,27 @@ find(const struct placer *pl, uint32_t slot, uint32_t shard)
 	return idx != MAP_NO_TARGET ? idx : rendezvous(pl, shard);
 }
 
-static inline bool
-given_up(const struct map_target *t)
-{
-	return t->state == TGT_ST_DOWNOUT || (t->state == TGT_ST_UP && t->lacks_from == 0);
-}
-
 /* Back at its place, and not whole yet. */
 static inline bool
 catching_up(const struct map_target *t)
 {
-	return t->state == TGT_ST_UP && t->lacks_from != 0;
+	return t->state == TGT_ST_UP;
 }
 
-/* Of a target that is not active: does its shard wait for it? */
+/* Does a shard on this target wait for it? */
 static bool
 waited_for(const struct oclass_shape *shape, const struct map_target *t)
 {
 	if (catching_up(t))
 		return shape->group_size > 1; /* alone it missed nothing */
-	return t->state == TGT_ST_DOWN || shape->group_size == 1;
+	return t->state == TGT_ST_DOWN;
 }
 
-/* Replace members whose target was given up. members: target indices in shard order. */
+/* Replace members whose target was given up. members: target indices in shard order. ret_vacant:
+ * those for which no domain is left. */
 static void
 replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_shard,
-	     bool *ret_absent)
+	     bool *ret_vacant)
 {
 	const struct map_target *targets = pl->map->targets;
 
@@ -254,27 +256,27 @@ replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_s
 		uint32_t own, idx;
 
 		for (uint32_t i = 0; i < nr; i++) {
-			if (ret_absent[i] || !given_up(&targets[members[i]]))
+			if (ret_vacant[i] || !given_up(pl->shape, &targets[members[i]]))
 				continue;
-			if (next == nr || targets[members[i]].fseq < targets[members[next]].fseq)
+			if (next == nr ||
+			    targets[members[i]].out_seq < targets[members[next]].out_seq)
 				next = i;
 		}
 		if (next == nr)
 			break;
-		/* Each turn ends in an active target, none, or one that was lost later: this comes
-		 * to an end. */
-		pl->fseq = targets[members[next]].fseq;
+		/* Each turn ends in a target that stays, none, or one that was lost later: this
+		 * comes to an end. */
+		pl->seq = targets[members[next]].out_seq;
 		own = pl->used[next];
 		pl->used[next] = UINT32_MAX; /* its own domain is free for it */
 		idx = find(pl, targets[members[next]].id, first_shard + next);
 		if (idx == MAP_NO_TARGET) {
 			pl->used[next] = own;
-			ret_absent[next] = true;
+			ret_vacant[next] = true;
 			continue;
 		}
 		members[next] = idx;
 		pl->used[next] = pl->dom_of[idx];
-		ret_absent[next] = waited_for(pl->shape, &targets[idx]);
 	}
 }
 
@@ -285,7 +287,7 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	enum map_level lvl = shape->rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
 	uint32_t first_shard = group * shape->group_size;
 	uint32_t members[PLACE_SHARD_MAX];
-	bool absent[PLACE_SHARD_MAX] = {0};
+	bool vacant[PLACE_SHARD_MAX] = {0};
 	bool lost = false;
 	struct placer pl;
 
@@ -301,7 +303,7 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	pl.perm = perm_make(map, pl.seed);
 	pl.used_nr = 0;
 	pl.replay = false;
-	pl.fseq = 0;
+	pl.seq = 0;
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		uint32_t shard = first_shard + i;
@@ -311,19 +313,19 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 			return -DER_INVAL; /* fewer domains than members */
 		members[i] = idx;
 		pl.used[pl.used_nr++] = pl.dom_of[idx];
-		if (!map_target_active(&map->targets[idx])) {
-			lost = true;
-			absent[i] = waited_for(shape, &map->targets[idx]);
-		}
+		lost |= given_up(shape, &map->targets[idx]);
 	}
-	if (lost && shape->group_size > 1)
-		replace_lost(&pl, members, shape->group_size, first_shard, absent);
+	if (lost)
+		replace_lost(&pl, members, shape->group_size, first_shard, vacant);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
+		const struct map_target *t = &map->targets[members[i]];
+		bool absent = vacant[i] || waited_for(shape, t);
+
 		ret_shards[i] = (struct place_shard){
-		    .target_id = map->targets[members[i]].id,
+		    .target_id = t->id,
 		    .shard = first_shard + i,
-		    .absent = absent[i],
-		    .behind = absent[i] && catching_up(&map->targets[members[i]]),
+		    .absent = absent,
+		    .behind = absent && !vacant[i] && catching_up(t),
 		};
 	}
 	return 0;
@@ -345,6 +347,14 @@ place_dkey_group(daos_obj_id_t oid, const struct oclass_shape *shape, const void
 	}
 	return (uint32_t)(((unsigned __int128)hash_bytes(dkey, len, rotation) * shape->group_nr) >>
 			  64);
+}
+
+uint32_t
+place_home_group(daos_obj_id_t oid, const struct oclass_shape *shape)
+{
+	uint64_t first = daos_obj_id2type(oid) == DAOS_OT_ARRAY ? 0 : htole64(1);
+
+	return daos_is_dkey_uint64(oid) ? place_dkey_group(oid, shape, &first, sizeof(first)) : 0;
 }
 
 uint32_t

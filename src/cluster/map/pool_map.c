@@ -30,6 +30,7 @@ map_free(struct pool_map *map)
 		free(map->doms[lvl]);
 		free(map->dom_members[lvl]);
 	}
+	map_free(map->goal);
 	free(map->strings);
 	free(map->ranks);
 	free(map->targets);
@@ -187,11 +188,9 @@ static bool
 state_valid(uint32_t state)
 {
 	switch (state) {
-	case TGT_ST_NEW:
 	case TGT_ST_UP:
 	case TGT_ST_UPIN:
 	case TGT_ST_DOWN:
-	case TGT_ST_DOWNOUT:
 	case TGT_ST_DRAIN:
 		return true;
 	default:
@@ -211,6 +210,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		const struct map_rank *rank = pool_map_rank_find(map, t->rank);
 
 		if (rank == NULL || t->index >= rank->target_nr || !state_valid(t->state) ||
+		    t->role > TGT_ROLE_NEW || t->goal > TGT_ROLE_NEW ||
 		    t->id >= MAP_TARGET_ID_MAX || (i > 0 && t->id <= map->targets[i - 1].id))
 			return -DER_INVAL;
 		map->targets[i] = (struct map_target){
@@ -224,9 +224,30 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    .lacks_from = t->lacks_from,
 		    .lacks_unsure = t->lacks_unsure,
 		    .domain = rank->domain,
+		    .role = t->role,
+		    .out_seq = t->out_seq,
+		    .goal = t->goal,
 		};
 	}
 	return 0;
+}
+
+/* Give every target its goal as its role. Those that leave do so after all that left before. */
+static void
+reach_goals(struct pool_map *map)
+{
+	uint32_t last_seq = 0;
+
+	for (uint32_t i = 0; i < map->target_nr; i++)
+		if (map->targets[i].out_seq > last_seq)
+			last_seq = map->targets[i].out_seq;
+	for (uint32_t i = 0; i < map->target_nr; i++) {
+		struct map_target *t = &map->targets[i];
+
+		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
+			t->out_seq = last_seq + 1;
+		t->role = t->goal;
+	}
 }
 
 /* No place of a rank may hold two targets. */
@@ -284,7 +305,7 @@ list_members(struct pool_map *map, enum map_level lvl)
 		if (lvl == MAP_LVL_RANK)
 			dom = (uint32_t)(pool_map_rank_find(map, t->rank) - map->ranks);
 		map->dom_of[lvl][i] = dom;
-		if (t->state != TGT_ST_NEW)
+		if (t->role != TGT_ROLE_NEW)
 			doms[dom].member_nr++;
 	}
 	for (uint32_t d = 0; d < map->dom_nr[lvl]; d++) {
@@ -297,8 +318,15 @@ list_members(struct pool_map *map, enum map_level lvl)
 	for (uint32_t i = 0; i < map->target_nr; i++) {
 		struct map_domain *dom = &doms[map->dom_of[lvl][i]];
 
-		if (map->targets[i].state != TGT_ST_NEW)
+		if (map->targets[i].role != TGT_ROLE_NEW)
 			members[dom->members - members + dom->member_nr++] = i;
+	}
+	for (uint32_t d = 0; d < map->dom_nr[lvl]; d++) {
+		bool usable = false;
+
+		for (uint32_t m = 0; m < doms[d].member_nr; m++)
+			usable |= map->targets[doms[d].members[m]].role == TGT_ROLE_IN;
+		map->usable_dom_nr[lvl] += usable;
 	}
 	return 0;
 }
@@ -311,13 +339,15 @@ list_members(struct pool_map *map, enum map_level lvl)
 static uint32_t
 slot_bits(const struct pool_map *map)
 {
-	uint32_t last_id = map->targets[map->target_nr - 1].id;
+	uint32_t last_id = 0;
 	uint32_t first_nr = 0;
 	uint32_t bits = 0;
 
 	for (uint32_t i = 0; i < map->target_nr; i++) {
 		if (map->targets[i].in_ver <= 1)
 			first_nr = map->targets[i].id + 1;
+		if (map->targets[i].role != TGT_ROLE_NEW)
+			last_id = map->targets[i].id;
 	}
 	while ((1u << bits) < first_nr)
 		bits++;
@@ -357,7 +387,7 @@ prepare(struct pool_map *map)
 	for (uint32_t id = 0; id < map->id_nr; id++)
 		map->idx_of_id[id] = MAP_NO_TARGET;
 	for (uint32_t i = 0; i < map->target_nr; i++) {
-		if (map->targets[i].state == TGT_ST_NEW)
+		if (map->targets[i].role == TGT_ROLE_NEW)
 			continue;
 		map->idx_of_id[map->targets[i].id] = i;
 		map->member_nr++;
@@ -382,8 +412,8 @@ prepare(struct pool_map *map)
 	return 0;
 }
 
-int
-pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
+static int
+layout_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map)
 {
 	CLEANUP(map_freep)
 	struct pool_map *map = NULL;
@@ -403,11 +433,42 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 		rc = take_targets(map, msg);
 	if (rc == 0)
 		rc = check_places(map);
+	if (rc == 0 && of_goals)
+		reach_goals(map);
 	if (rc == 0)
 		rc = prepare(map);
+	if (rc == 0)
+		*ret_map = steal_ptr(map);
+	return rc;
+}
+
+static bool
+has_goals(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < map->target_nr; i++)
+		if (map->targets[i].goal != map->targets[i].role)
+			return true;
+	return false;
+}
+
+int
+pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
+{
+	CLEANUP(map_freep)
+	struct pool_map *map = NULL;
+	int rc = layout_create(msg, false, &map);
+
+	if (rc == 0 && has_goals(map))
+		rc = layout_create(msg, true, &map->goal);
 	if (rc != 0)
 		return rc;
-
+	map->move = (struct map_move){
+	    .phase = msg->move_phase,
+	    .copied_to = msg->copied_to,
+	    .begin_ver = msg->move_begin_ver,
+	    .layout_ver = msg->layout_ver,
+	    .loss_ver = msg->loss_ver,
+	};
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);
 	map->packed = mem_alloc(map->packed_len);
 	if (map->packed == NULL)
@@ -492,6 +553,24 @@ pool_map_member_domain_nr(const struct pool_map *map, bool rank_level)
 	return map->member_dom_nr[rank_level ? MAP_LVL_RANK : MAP_LVL_NODE];
 }
 
+uint32_t
+pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level)
+{
+	return map->usable_dom_nr[rank_level ? MAP_LVL_RANK : MAP_LVL_NODE];
+}
+
+const struct map_move *
+pool_map_move(const struct pool_map *map)
+{
+	return &map->move;
+}
+
+const struct pool_map *
+pool_map_goal(const struct pool_map *map)
+{
+	return map->goal;
+}
+
 const struct map_target *
 pool_map_target(const struct pool_map *map, uint32_t idx)
 {
@@ -505,7 +584,7 @@ pool_map_target_find(const struct pool_map *map, uint32_t id)
 
 	if (id < map->id_nr && map->idx_of_id[id] != MAP_NO_TARGET)
 		return &map->targets[map->idx_of_id[id]];
-	while (lo < hi) { /* targets in state NEW */
+	while (lo < hi) { /* targets in role NEW */
 		uint32_t mid = lo + (hi - lo) / 2;
 
 		if (map->targets[mid].id < id)

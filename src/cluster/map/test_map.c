@@ -50,7 +50,7 @@ test_round_trip(void **state)
 	assert_int_equal(pool_map_target_find(again, 5)->fseq, 9);
 	assert_int_equal(pool_map_target_find(again, 5)->rank, 1);
 	assert_int_equal(pool_map_target_find(again, 5)->index, 1);
-	assert_int_equal(pool_map_target_find(again, 7)->state, TGT_ST_NEW);
+	assert_int_equal(pool_map_target_find(again, 7)->role, TGT_ROLE_NEW);
 	assert_null(pool_map_target_find(again, 24));
 	assert_string_equal(pool_map_rank_find(again, 3)->uri, "sim://3");
 	assert_null(pool_map_rank_find(again, 6));

@@ -140,6 +140,15 @@ cont_find(struct cont_tab *tab, const uuid_t pool, const uuid_t cont)
 	return NULL;
 }
 
+void
+cont_losses_fini(struct cont_losses *losses)
+{
+	for (uint32_t i = 0; i < losses->nr; i++)
+		pool_map_put(losses->v[i].map);
+	free(losses->v);
+	*losses = (struct cont_losses){0};
+}
+
 static void
 cont_put(struct cont_shard *cont)
 {
@@ -147,6 +156,7 @@ cont_put(struct cont_shard *cont)
 		return;
 	if (cont->vos != NULL)
 		vos_cont_close(cont->vos);
+	cont_losses_fini(&cont->losses);
 	pool_shard_put(cont->pool);
 	free(cont);
 }
@@ -448,6 +458,7 @@ cont_tab_destroy(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid
 		cont->refs++;
 		/* whoever is creating it right now comes first */
 		co_mutex_lock(&cont->opening);
+		co_waitq_wake_all(&pool->changed); /* a scrub may be sleeping in it */
 	}
 	cont_snaps_forget(tab, pool_uuid, uuid);
 	rc = vos_cont_destroy(pool->vos, uuid);

@@ -38,6 +38,18 @@ struct cont_tab {
 	void *intents_arg;
 };
 
+/* A moment at which the pool lost more targets than the container's rd_fac covers. */
+struct cont_loss {
+	struct pool_map *map; /* of that moment; the lost targets are DOWN in it */
+	uint64_t oid_from;    /* objects whose id has at least this low word are newer */
+};
+struct cont_losses {
+	uint32_t loss_ver; /* they are complete up to this map version */
+	uint32_t nr;
+	struct cont_loss *v;
+};
+void cont_losses_fini(struct cont_losses *losses);
+
 struct cont_shard {
 	struct hnode node;
 	struct cont_tab *tab;
@@ -58,6 +70,7 @@ struct cont_shard {
 	uint32_t ask_round;        /* the same, for its intents */
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
+	struct cont_losses losses;
 	struct co_mutex opening;
 	struct co_mutex settling; /* server/dtx: held while what a former leader left is decided */
 };

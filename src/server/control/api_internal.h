@@ -61,6 +61,12 @@ int do_pool_create(struct call *call);
 int do_pool_destroy(struct call *call);
 int do_pool_evict(struct call *call);
 
+/* --- api_targets.c --- */
+/* Sets the request's id. Adds the targets that were replaced to *replaced_nr. */
+int targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr);
+int do_pool_targets(struct call *call);
+int do_pool_query_targets(struct call *call);
+
 /* --- api_prop.c --- */
 /* An array of entries of the request; to be freed. */
 int acl_of(struct call *call, const char *key, struct daos_acl **ret_acl);
@@ -77,6 +83,7 @@ int do_system_query(struct call *call);
 /* Wait until the engines of this server that were asked have ended (or run), at most so long. */
 void wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running);
 int do_system_stop(struct call *call);
+int do_system_exclude(struct call *call);
 int do_system_start(struct call *call);
 
 /* --- api_storage.c --- */

@@ -86,9 +86,28 @@ self_heal_json(const Mgmt__PoolQueryRep *rep)
 }
 
 static json_t *
+rebuild_json(const Mgmt__PoolQueryRep *rep)
+{
+	const char *word = rep->rebuild_state == DRS_IN_PROGRESS ? "busy"
+			   : rep->rebuild_state == DRS_COMPLETED ? "done"
+								 : "idle";
+	const char *derived = rep->rebuild_status != 0 ? "failed"
+			      : rep->rebuild_stopped   ? "stopped"
+						       : word;
+
+	return json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:o}", "status",
+			 (json_int_t)rep->rebuild_status, "state", word, "derived_state", derived,
+			 "objects", (json_int_t)rep->rebuild_objs, "records",
+			 (json_int_t)rep->rebuild_recs, "total_objects", (json_int_t)0, "degraded",
+			 rep->degraded, "bytes", (json_int_t)rep->rebuild_bytes, "seconds",
+			 (json_int_t)rep->rebuild_seconds, "seconds_left",
+			 (json_int_t)rep->rebuild_seconds_left, "waits_for_ranks",
+			 ranks_json(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
+}
+
+static json_t *
 pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 {
-	const char *word = rep->rebuild_state == DRS_IN_PROGRESS ? "busy" : "idle";
 	uint32_t state = rep->info->state == POOL_ST_READY && rep->disabled_nr > 0
 			     ? POOL_ST_TARGETS_EXCLUDED
 			     : rep->info->state;
@@ -104,13 +123,7 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 		      (json_int_t)rep->info->map_version, "svc_ldr",
 		      (json_int_t)rep->info->svc_leader, "svc_reps",
 		      ranks_json(rep->info->svc_ranks, rep->info->n_svc_ranks));
-	json_object_set_new(
-	    o, "rebuild",
-	    json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b}", "status", (json_int_t)rep->rebuild_status,
-		      "state", word, "derived_state", word, "objects",
-		      (json_int_t)rep->rebuild_objs, "records", (json_int_t)rep->rebuild_recs,
-		      "total_objects", (json_int_t)0, "degraded",
-		      rep->active_target_nr < rep->target_nr || rep->n_dead_ranks > 0));
+	json_object_set_new(o, "rebuild", rebuild_json(rep));
 	if (space)
 		json_object_set_new(
 		    o, "tier_stats",

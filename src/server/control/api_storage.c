@@ -17,16 +17,68 @@
 #include "server/control/api_internal.h"
 #include "server/control/smd.h"
 
+/* Let the running ranks of this server format the parts of pools that they cannot open. */
+static int
+replace_failed(struct call *call, uint32_t *ret_nr)
+{
+	Mgmt__PoolListReq list_req = MGMT__POOL_LIST_REQ__INIT;
+	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
+	uint32_t ranks[SERVER_ENGINE_MAX];
+	Mgmt__PoolListRep *list = NULL;
+	char uuid[37];
+	int rc;
+
+	for (uint32_t i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(call->api->c.sup, i, &e);
+		if (e.state == SYS_ST_JOINED)
+			ranks[req.n_ranks++] = e.rank;
+	}
+	if (req.n_ranks == 0)
+		return 0;
+	rc = ms_ask(call, OPC_MS_POOL_LIST, &list_req.base, &mgmt__pool_list_rep__descriptor,
+		    (ProtobufCMessage **)&list, MS_QUERY_MS);
+	if (rc != 0)
+		return fail_der(call, rc, "storage format failed");
+	req.op = TARGETS_REPLACE;
+	req.ranks = ranks;
+	req.pool = uuid;
+	for (size_t i = 0; rc == 0 && i < list->n_pools; i++) {
+		uuid_text(&list->pools[i]->uuid, uuid);
+		if (list->pools[i]->state == POOL_ST_READY)
+			rc = targets_change(call, &req, ret_nr);
+	}
+	mgmt__pool_list_rep__free_unpacked(list, NULL);
+	return rc;
+}
+
 int
 do_storage_format(struct call *call)
 {
-	uint32_t nr = sup_format(call->api->c.sup);
+	struct sup *sup = call->api->c.sup;
+	bool replace = bool_of(call, "replace");
+	uint32_t target_nr = 0, nr;
+	int rc = replace ? replace_failed(call, &target_nr) : 0;
 
-	if (nr == 0)
-		return fail(call, -DER_ALREADY, "storage format invoked on a running system");
-	wait_states(call, NULL, 0, true);
-	call->response =
-	    json_pack("{s:s,s:I}", "host", call->api->c.control_addr, "engines", (json_int_t)nr);
+	if (rc != 0)
+		return rc;
+	nr = sup_format(sup, replace);
+	if (nr == 0 && target_nr == 0)
+		return fail(call, -DER_ALREADY,
+			    replace ? "no storage of this server is empty or damaged"
+				    : "storage format invoked on a running system");
+	if (nr > 0)
+		wait_states(call, NULL, 0, true);
+	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(sup, i, &e);
+		if (e.state == SYS_ST_AWAIT_FORMAT)
+			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
+	}
+	call->response = json_pack("{s:s,s:I,s:I}", "host", call->api->c.control_addr, "engines",
+				   (json_int_t)nr, "pool_targets", (json_int_t)target_nr);
 	return 0;
 }
 

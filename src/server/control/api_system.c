@@ -63,6 +63,25 @@ member_json(uint32_t rank, const char *uuid, const char *addr, const char *domai
 			 "secondary_fabric_contexts", "info", info, "last_update", full);
 }
 
+static bool
+has_given_up(const struct sup_engine *e)
+{
+	return e->state == SYS_ST_AWAIT_FORMAT || e->state == SYS_ST_ERRORED;
+}
+
+/* If it is an engine of this server, the supervisor may know why it does not come back. */
+static bool
+find_given_up(struct sup *sup, const Mgmt__Rank *rank, struct sup_engine *ret_engine)
+{
+	for (uint32_t i = 0; rank->state != SYS_ST_JOINED && i < sup_engine_nr(sup); i++) {
+		sup_snapshot(sup, i, ret_engine);
+		if ((ret_engine->rank == rank->rank || strcmp(ret_engine->uri, rank->uri) == 0) &&
+		    has_given_up(ret_engine))
+			return true;
+	}
+	return false;
+}
+
 /* What the supervisor knows, for when the whole system is down. */
 static json_t *
 members_local(struct call *call)
@@ -88,20 +107,22 @@ members_local(struct call *call)
 }
 
 static json_t *
-members_ms(const Mgmt__SystemQueryRep *rep)
+members_ms(struct sup *sup, const Mgmt__SystemQueryRep *rep)
 {
 	json_t *members = json_array();
 	size_t i;
 
 	for (i = 0; i < rep->n_ranks; i++) {
 		const Mgmt__Rank *r = rep->ranks[i];
+		struct sup_engine e;
+		bool known = find_given_up(sup, r, &e);
 		char uuid[37];
 
 		uuid_text(&r->uuid, uuid);
-		json_array_append_new(members,
-				      member_json(r->rank, uuid, r->control_addr, r->fault_domain,
-						  state_name(r->state), r->uri, r->target_nr + 1,
-						  r->incarnation, ""));
+		json_array_append_new(
+		    members, member_json(r->rank, uuid, r->control_addr, r->fault_domain,
+					 state_name(known ? e.state : r->state), r->uri,
+					 r->target_nr + 1, r->incarnation, known ? e.error : ""));
 	}
 	return members;
 }
@@ -126,7 +147,7 @@ do_system_query(struct call *call)
 		return fail(call, rc, "'%s' is not a list of ranks", req.ranks);
 	}
 	if (rc == 0) {
-		members = members_ms(rep);
+		members = members_ms(call->api->c.sup, rep);
 		leader = rep->leader_rank;
 		for (i = 0; i < rep->n_replica_ranks; i++)
 			json_array_append_new(replicas, json_integer(rep->replica_ranks[i]));
@@ -153,17 +174,23 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 
 	for (i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
 		struct sup_engine e;
+		bool failed;
 
 		sup_snapshot(call->api->c.sup, i, &e);
 		for (j = 0; j < nr && ranks[j] != e.rank; j++)
 			;
 		if (e.rank == MGMT_RANK_NONE || (nr != 0 && j == nr))
 			continue;
-		json_array_append_new(results,
-				      json_pack("{s:s,s:I,s:s,s:b,s:s,s:s}", "addr",
-						call->api->c.control_addr, "rank",
-						(json_int_t)e.rank, "action", action, "errored", 0,
-						"msg", "", "state", state_name(e.state)));
+		failed = strcmp(action, "start") == 0 && has_given_up(&e);
+		if (failed && e.state == SYS_ST_AWAIT_FORMAT)
+			snprintf(e.error, sizeof(e.error),
+				 "storage is empty or incomplete; mount it, or run 'dmg storage "
+				 "format --replace'");
+		json_array_append_new(
+		    results,
+		    json_pack("{s:s,s:I,s:s,s:b,s:s,s:s}", "addr", call->api->c.control_addr,
+			      "rank", (json_int_t)e.rank, "action", action, "errored", failed,
+			      "msg", failed ? e.error : "", "state", state_name(e.state)));
 	}
 	return results;
 }
@@ -185,7 +212,9 @@ wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running)
 				;
 			if (nr != 0 && j == nr)
 				continue;
-			all = all && (running ? e.state == SYS_ST_JOINED : e.pid == 0);
+			all = all && (running ? e.state == SYS_ST_JOINED ||
+						    e.state == SYS_ST_STOPPED || has_given_up(&e)
+					      : e.pid == 0);
 		}
 		if (all)
 			return;
@@ -231,4 +260,31 @@ do_system_start(struct call *call)
 	call->response = json_pack("{s:o}", "results", stop_results(call, "start", ranks, nr));
 	free(ranks);
 	return 0;
+}
+
+int
+do_system_exclude(struct call *call)
+{
+	Mgmt__SystemExcludeReq req = MGMT__SYSTEM_EXCLUDE_REQ__INIT;
+	json_t *results;
+	int rc;
+
+	req.clear = bool_of(call, "clear");
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
+	if (req.n_ranks == 0) {
+		free(req.ranks);
+		return fail(call, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
+	}
+	rc = ms_ask(call, OPC_MS_SYSTEM_EXCLUDE, &req.base, NULL, NULL, MS_CHANGE_MS);
+	if (rc == -DER_NONEXIST)
+		rc = fail(call, rc, "a rank in the list is not a member of the system");
+	results = json_array();
+	for (size_t i = 0; i < req.n_ranks; i++)
+		json_array_append_new(results, json_pack("{s:I,s:s,s:b,s:s}", "rank",
+							 (json_int_t)req.ranks[i], "action",
+							 req.clear ? "clear-exclude" : "exclude",
+							 "errored", 0, "msg", ""));
+	call->response = json_pack("{s:o}", "results", results);
+	free(req.ranks);
+	return rc;
 }

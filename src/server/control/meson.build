@@ -2,7 +2,7 @@ microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep,
   microhttpd_dep, jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 control_server_lib = static_library('control_server', 'server_conf.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
-  'api_call.c', 'api_pool.c', 'api_system.c', 'api_storage.c', 'api_prop.c',
+  'api_call.c', 'api_pool.c', 'api_system.c', 'api_targets.c', 'api_storage.c', 'api_prop.c',
   include_directories: inc, dependencies: control_server_deps)
 executable('daos_server', 'main.c',
   include_directories: inc, link_with: control_server_lib,

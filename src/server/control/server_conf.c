@@ -82,6 +82,7 @@ static const cyaml_schema_field_t server_fields[] = {
     CONF_FIELD_BOOL("disable_engine_auto_restart", struct server_conf, disable_engine_auto_restart),
     FIELD_UINT(engine_auto_restart_min_delay, struct server_conf),
     FIELD_STR(client_lease_timeout, struct server_conf),
+    FIELD_STR(rebuild_delay, struct server_conf),
     CYAML_FIELD_SEQUENCE("engines", CYAML_FLAG_POINTER, struct server_conf, engines, &engine_value,
 			 1, SERVER_ENGINE_MAX),
     CONF_FIELD_UNUSED(socket_dir, struct server_conf),
@@ -222,26 +223,39 @@ check_engine(const char *path, const struct server_conf *conf, unsigned idx, con
 	return e->domain == NULL ? -DER_NOMEM : 0;
 }
 
+/* text: NULL leaves *seconds alone. */
 static int
-check_lease(const char *path, struct server_conf *conf, char err[CONF_ERR_LEN])
+check_seconds(const char *path, const char *key, const char *text, uint32_t min, uint32_t max,
+	      uint32_t *seconds, char err[CONF_ERR_LEN])
 {
-	const char *text = conf->client_lease_timeout;
-	unsigned long long seconds;
+	unsigned long long value;
 	char *end;
 
-	conf->client_lease_s = NODE_LEASE_DEFAULT_S;
 	if (text == NULL)
 		return 0;
-	seconds = strtoull(text, &end, 10);
-	if (end == text || *end != '\0' || seconds > NODE_LEASE_MAX_S ||
-	    (seconds != 0 && seconds < NODE_LEASE_MIN_S))
+	value = strtoull(text, &end, 10);
+	if (end == text || *end != '\0' || value > max || (value != 0 && value < min))
 		return conf_bad(
 		    err, path,
-		    "client_lease_timeout: '%.32s' is not a number of seconds from %d to "
-		    "%d, or 0 for never",
-		    text, NODE_LEASE_MIN_S, NODE_LEASE_MAX_S);
-	conf->client_lease_s = (uint32_t)seconds;
+		    "%s: '%.32s' is not a number of seconds from %u to %u, or 0 for never", key,
+		    text, min, max);
+	*seconds = (uint32_t)value;
 	return 0;
+}
+
+static int
+check_times(const char *path, struct server_conf *conf, char err[CONF_ERR_LEN])
+{
+	int rc;
+
+	conf->client_lease_s = NODE_LEASE_DEFAULT_S;
+	conf->rebuild_delay_s = REBUILD_DELAY_DEFAULT_S;
+	rc = check_seconds(path, "client_lease_timeout", conf->client_lease_timeout,
+			   NODE_LEASE_MIN_S, NODE_LEASE_MAX_S, &conf->client_lease_s, err);
+	if (rc != 0)
+		return rc;
+	return check_seconds(path, "rebuild_delay", conf->rebuild_delay, 1, REBUILD_DELAY_MAX_S,
+			     &conf->rebuild_delay_s, err);
 }
 
 static int
@@ -258,7 +272,7 @@ check(const char *path, struct server_conf *conf, bool insecure, char err[CONF_E
 		    err, path,
 		    "name: '%s' is not a system name (1 to %d letters, digits, '.', '_', '-')",
 		    conf->name, CONF_SYSTEM_NAME_MAX);
-	rc = check_lease(path, conf, err);
+	rc = check_times(path, conf, err);
 	if (rc != 0)
 		return rc;
 	rc = conf_port_check(path, conf->port, err);

@@ -68,6 +68,8 @@ struct server_conf {
 	uint32_t *engine_auto_restart_min_delay; /* seconds */
 	char *client_lease_timeout; /* as text, because the schema would take "5m" for 5 */
 	uint32_t client_lease_s;    /* derived from it; 0 = never */
+	char *rebuild_delay;        /* likewise */
+	uint32_t rebuild_delay_s;
 	struct conf_engine *engines;
 	unsigned engines_count;
 	/* CONF_FIELD_UNUSED */

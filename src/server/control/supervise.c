@@ -32,6 +32,7 @@ enum {
 	RAN_WELL_MS = 10000, /* a process that lived so long resets the pause */
 	STOP_MS = 30000,     /* after SIGTERM, before SIGKILL */
 	ARG_NR_MAX = 128,
+	SIBLING_URI_MAX = 5, /* other engines of the server that one is told to ask */
 };
 
 struct child {
@@ -44,8 +45,12 @@ struct child {
 	uint64_t started_ms;
 	uint64_t start_at_ms; /* 0 = not scheduled */
 	uint32_t pause_ms;
-	bool stop_asked; /* by the management service */
-	bool want_start; /* under the lock */
+	bool stop_asked;    /* by the management service */
+	bool want_start;    /* under the lock */
+	bool may_format;    /* under the lock: by an administrator, until the engine has joined */
+	bool replace;       /* likewise */
+	bool may_form;      /* the process may form a new system */
+	uint32_t end_state; /* not 0: the process has said that a restart would not help */
 };
 
 struct sup {
@@ -90,6 +95,15 @@ formatted(const char *dir)
 	return found;
 }
 
+static bool
+may_form(const struct sup *sup)
+{
+	for (uint32_t i = 1; i < sup->nr; i++)
+		if (formatted(sup->children[i].conf->scm_dir))
+			return false;
+	return sup->c.bootstrap && sup->c.ms_uri_nr == 0;
+}
+
 /* --- starting --- */
 
 struct args {
@@ -126,7 +140,7 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
 	const struct server_conf *sc = sup->c.conf;
 	const struct conf_engine *e = &sc->engines[idx];
 	const char *provider = e->provider != NULL ? e->provider : sc->provider;
-	uint32_t i;
+	uint32_t i, siblings = 0;
 
 	arg_add(a, "%s", sup->c.engine_path);
 	arg_add(a, "--name=%s", sc->name != NULL ? sc->name : CONF_SYSTEM_NAME_DEFAULT);
@@ -151,10 +165,17 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
 	arg_add(a, "--control-addr=%s", sup->c.control_addr);
 	for (i = 0; i < sup->c.ms_uri_nr; i++)
 		arg_add(a, "--ms=%s", sup->c.ms_uris[i]);
-	if (idx != 0 && sup->children[0].pub.uri[0] != '\0')
-		arg_add(a, "--ms=%s", sup->children[0].pub.uri);
-	if (idx == 0 && sup->c.bootstrap)
+	for (i = 0; i < sup->nr && siblings < SIBLING_URI_MAX; i++) {
+		if (i == idx || sup->children[i].pub.uri[0] == '\0')
+			continue;
+		arg_add(a, "--ms=%s", sup->children[i].pub.uri);
+		siblings++;
+	}
+	if (sup->children[idx].may_form)
 		arg_add(a, "--bootstrap");
+	if (sup->children[idx].replace)
+		arg_add(a, "--replace");
+	arg_add(a, "--rebuild-delay=%u", sc->rebuild_delay_s);
 	if (sup->c.insecure)
 		arg_add(a, "--insecure");
 	arg_add(a, "--client-lease=%u", sc->client_lease_s);
@@ -222,7 +243,10 @@ child_start(struct sup *sup, uint32_t idx)
 		return;
 	}
 	fcntl(fds[0], F_SETFL, O_NONBLOCK);
+	c->may_form = idx == 0 && may_form(sup);
+	pthread_mutex_lock(&sup->lock);
 	args_fill(sup, idx, fds[1], &args);
+	pthread_mutex_unlock(&sup->lock);
 	pid = args.bad ? -1 : fork();
 	if (pid == 0)
 		child_exec(sup, idx, fds[1], args.v, parent);
@@ -238,6 +262,7 @@ child_start(struct sup *sup, uint32_t idx)
 	c->incarnation = 0;
 	c->started_ms = now_ms();
 	c->stop_asked = false;
+	c->end_state = 0;
 	pthread_mutex_lock(&sup->lock);
 	c->pub.pid = pid;
 	c->pub.state = SYS_ST_STARTING;
@@ -263,7 +288,12 @@ status_line(struct sup *sup, struct child *c, const char *line)
 		if (state == SYS_ST_JOINED && c->pub.state != SYS_ST_JOINED)
 			log_note("engine %u: joined as rank %u, %llu ms after its start", idx, rank,
 				 (unsigned long long)(now_ms() - c->started_ms));
-		c->pub.state = state;
+		if (state == SYS_ST_JOINED || state == SYS_ST_AWAIT_FORMAT)
+			c->may_format = c->replace = false;
+		if (state == SYS_ST_AWAIT_FORMAT || state == SYS_ST_ERRORED)
+			c->end_state = state;
+		else
+			c->pub.state = state;
 		if (rank != MGMT_RANK_NONE)
 			c->pub.rank = rank;
 	} else if (strcmp(line, "stop") == 0) {
@@ -362,7 +392,7 @@ child_ended(struct sup *sup, struct child *c, int status)
 		close(c->status_fd);
 	c->status_fd = -1;
 	unasked = !sup->stopping && !c->stop_asked;
-	restart = unasked && sc->disable_engine_auto_restart != CONF_TRUE;
+	restart = unasked && c->end_state == 0 && sc->disable_engine_auto_restart != CONF_TRUE;
 	joined = c->pub.state == SYS_ST_JOINED && c->incarnation != 0;
 	pthread_mutex_lock(&sup->lock);
 	c->pub.pid = 0;
@@ -374,6 +404,8 @@ child_ended(struct sup *sup, struct child *c, int status)
 			 WEXITSTATUS(status));
 	if (!unasked)
 		c->pub.state = SYS_ST_STOPPED;
+	else if (c->end_state != 0)
+		c->pub.state = c->end_state;
 	else
 		c->pub.state = restart ? SYS_ST_STARTING : SYS_ST_ERRORED;
 	if (restart)
@@ -428,8 +460,49 @@ telling(struct sup *sup)
 	return any;
 }
 
-/* Start those that are due; others wait for the first engine's address when it may form the system.
- */
+/* Is there something that engine idx must learn from engine j first? */
+static bool
+waits_for(const struct sup *sup, uint32_t idx, uint32_t j)
+{
+	const struct child *other = &sup->children[j];
+	bool starts = other->pub.state == SYS_ST_STARTING;
+	bool empty = !formatted(sup->children[idx].conf->scm_dir);
+
+	/* Storage of the others would keep the first engine from trying again. */
+	if (j == 0 && empty && (starts || other->pub.state == SYS_ST_READY) && may_form(sup))
+		return true;
+	return starts && other->pub.uri[0] == '\0' && formatted(other->conf->scm_dir) &&
+	       (empty || (j == 0 && sup->c.bootstrap));
+}
+
+static bool
+must_wait(const struct sup *sup, uint32_t idx)
+{
+	for (uint32_t j = 0; j < sup->nr; j++)
+		if (j != idx && waits_for(sup, idx, j))
+			return true;
+	return false;
+}
+
+/* Empty storage is formatted only on request. */
+static bool
+awaits_format(struct sup *sup, uint32_t idx)
+{
+	struct child *c = &sup->children[idx];
+	bool allowed;
+
+	pthread_mutex_lock(&sup->lock);
+	allowed = c->may_format;
+	pthread_mutex_unlock(&sup->lock);
+	if (allowed || sup->c.auto_format || formatted(c->conf->scm_dir))
+		return false;
+	c->start_at_ms = 0;
+	state_set(sup, c, SYS_ST_AWAIT_FORMAT);
+	log_note("engine %u: %s is not formatted; waiting for 'dmg storage format'", idx,
+		 c->conf->scm_dir);
+	return true;
+}
+
 static void
 start_due(struct sup *sup)
 {
@@ -437,23 +510,22 @@ start_due(struct sup *sup)
 
 	for (i = 0; i < sup->nr; i++) {
 		struct child *c = &sup->children[i];
-		bool want;
 
 		pthread_mutex_lock(&sup->lock);
-		want = c->want_start;
-		c->want_start = false;
-		pthread_mutex_unlock(&sup->lock);
-		if (want && c->pub.pid == 0) {
+		if (c->want_start && c->pub.pid == 0) {
 			c->pause_ms = RESTART_MIN_MS / 2;
 			c->start_at_ms = now_ms();
-			state_set(sup, c, SYS_ST_STARTING);
+			c->pub.state = SYS_ST_STARTING;
 		}
-		if (c->start_at_ms == 0 || c->start_at_ms > now_ms() || c->pub.pid != 0)
-			continue;
-		if (i != 0 && sup->c.bootstrap && sup->children[0].pub.uri[0] == '\0' &&
-		    sup->children[0].pub.state == SYS_ST_STARTING)
-			continue;
-		child_start(sup, i);
+		c->want_start = false;
+		pthread_mutex_unlock(&sup->lock);
+	}
+	for (i = 0; i < sup->nr; i++) {
+		const struct child *c = &sup->children[i];
+
+		if (c->start_at_ms != 0 && c->start_at_ms <= now_ms() && c->pub.pid == 0 &&
+		    !awaits_format(sup, i) && !must_wait(sup, i))
+			child_start(sup, i);
 	}
 }
 
@@ -470,7 +542,7 @@ next_timeout(const struct sup *sup)
 
 		if (c->start_at_ms == 0 || c->pub.pid != 0)
 			continue;
-		/* one that waits for the first engine is woken by its status line; the rest is a
+		/* one that waits for another engine is woken by its status line; the rest is a
 		 * safety net */
 		ms = c->start_at_ms > now ? (int)(c->start_at_ms - now) : 200;
 		if (timeout < 0 || ms < timeout)
@@ -541,17 +613,8 @@ sup_run(struct sup *sup, int stop_fd)
 
 	if (chld_fd < 0)
 		return -DER_MISC;
-	for (i = 0; i < sup->nr; i++) {
-		struct child *c = &sup->children[i];
-
-		if (!sup->c.auto_format && !formatted(c->conf->scm_dir)) {
-			state_set(sup, c, SYS_ST_AWAIT_FORMAT);
-			log_note("engine %u: %s is not formatted; waiting for 'dmg storage format'",
-				 i, c->conf->scm_dir);
-			continue;
-		}
-		c->start_at_ms = now_ms();
-	}
+	for (i = 0; i < sup->nr; i++)
+		sup->children[i].start_at_ms = now_ms();
 	while (!stop) {
 		start_due(sup);
 		watch(sup, stop_fd, chld_fd, next_timeout(sup), &stop);
@@ -627,6 +690,8 @@ sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine)
 {
 	pthread_mutex_lock(&sup->lock);
 	*ret_engine = sup->children[idx].pub;
+	if (sup->children[idx].want_start)
+		ret_engine->state = SYS_ST_STARTING;
 	pthread_mutex_unlock(&sup->lock);
 }
 
@@ -652,7 +717,8 @@ sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr)
 		for (j = 0; j < nr && ranks[j] != c->pub.rank; j++)
 			;
 		if ((nr != 0 && j == nr) || c->pub.pid != 0 ||
-		    (c->pub.state != SYS_ST_STOPPED && c->pub.state != SYS_ST_ERRORED))
+		    (c->pub.state != SYS_ST_STOPPED && c->pub.state != SYS_ST_ERRORED &&
+		     c->pub.state != SYS_ST_AWAIT_FORMAT))
 			continue;
 		c->want_start = true;
 		found++;
@@ -663,16 +729,21 @@ sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr)
 }
 
 uint32_t
-sup_format(struct sup *sup)
+sup_format(struct sup *sup, bool replace)
 {
 	uint32_t found = 0;
 	uint32_t i;
 
 	pthread_mutex_lock(&sup->lock);
 	for (i = 0; i < sup->nr; i++) {
-		if (sup->children[i].pub.state != SYS_ST_AWAIT_FORMAT)
+		struct child *c = &sup->children[i];
+		bool emptied = c->pub.pid == 0 && c->pub.state != SYS_ST_STARTING &&
+			       !formatted(c->conf->scm_dir);
+
+		if (c->pub.state != SYS_ST_AWAIT_FORMAT && !emptied)
 			continue;
-		sup->children[i].want_start = true;
+		c->want_start = c->may_format = true;
+		c->replace = replace;
 		found++;
 	}
 	pthread_mutex_unlock(&sup->lock);

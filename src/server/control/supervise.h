@@ -4,12 +4,14 @@
  *	AWAIT_FORMAT -> STARTING -> READY -> JOINED -> (process ends)
  *
  * and then STARTING again after a pause, or STOPPED when the management service asked it to stop,
- * or ERRORED when restarting is disabled.
+ * or ERRORED when restarting is disabled or cannot help, or AWAIT_FORMAT when its storage is empty.
  *
- * The first engine of a server that may form a new system is started first; the others learn its
- * address. A process that ends is reaped before its successor starts, so there is never a second
- * one on the same storage. Children get SIGTERM when this process dies. Runs on the main thread;
- * sup_snapshot() and the requests may come from any thread.
+ * The first engine of a server may form a new system only if no other engine of the server has
+ * storage and no other server knows of one. It is started first, and the others learn its address;
+ * an engine with empty storage learns the addresses of those that have some. A process that ends is
+ *reaped before its successor starts, so there is never a second one on the same storage. Children
+ *get SIGTERM when this process dies. Runs on the main thread; sup_snapshot() and the requests may
+ *come from any thread.
  */
 #ifndef SERVER_CONTROL_SUPERVISE_H
 #define SERVER_CONTROL_SUPERVISE_H
@@ -55,7 +57,7 @@ uint32_t sup_engine_nr(const struct sup *sup);
 void sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
-/* Let engines in AWAIT_FORMAT begin; returns how many. */
-uint32_t sup_format(struct sup *sup);
+/* Let engines in AWAIT_FORMAT begin; returns how many. replace: as the ranks that they were. */
+uint32_t sup_format(struct sup *sup, bool replace);
 
 #endif

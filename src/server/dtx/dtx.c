@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "server/rebuild/catch.h"
+#include "server/rebuild/move.h"
 
 bool
 dtx_redundant(daos_obj_id_t oid)
@@ -68,7 +69,7 @@ dtx_may_answer(struct dtx_svc *svc, struct pool_shard *pool)
 int co_fn
 dtx_know(struct dtx_svc *svc, struct cont_shard *cont)
 {
-	return cont->known ? 0 : svc->ops->learn(svc->ops_arg, cont);
+	return cont->known && move_losses_known(cont) ? 0 : svc->ops->learn(svc->ops_arg, cont);
 }
 
 bool
@@ -128,6 +129,7 @@ dtx_map_changed(struct dtx_svc *svc)
 {
 	svc->map_changed = true;
 	co_waitq_wake_all(&svc->catch_wake);
+	move_look(svc);
 	dtx_mend_again(svc); /* who could not help before may be there */
 }
 

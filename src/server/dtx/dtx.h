@@ -25,6 +25,9 @@ struct dtx_svc_ops {
 	int co_fn (*epoch)(void *arg, uint64_t *ret_epoch);
 	/* Somebody's clock: later epochs are above it. */
 	int co_fn (*clock)(void *arg, uint64_t hlc);
+	/* This target takes over from others whose clocks were at most hlc: its epochs are above
+	 * that from now on, also after a restart, and proofs of used groups are renewed. */
+	int co_fn (*floor)(void *arg, uint64_t hlc);
 	/* A container was written. */
 	void (*wrote)(void *arg, struct cont_shard *cont);
 	/* Somebody has a newer map of the pool. */
@@ -32,8 +35,10 @@ struct dtx_svc_ops {
 	/* This target has what it lacked when the map of version up_ver had it back. 0 when the
 	 * management service knows. */
 	int co_fn (*caught_up)(void *arg, struct pool_shard *pool, uint32_t up_ver);
-	/* Have cont_learn() called. */
+	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
+	/* Has a client asked for something a moment ago? */
+	bool (*busy)(void *arg);
 };
 struct dtx_stats {
 	uint64_t led_nr;     /* changes committed as leader */

@@ -335,7 +335,7 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 	int rc = b == NULL ? -DER_NOMEM : ec_bind(svc, cont, m->oid, m->shard, deadline_ns, b);
 
 	/* as for a fold: nobody is away, and no snapshot is being taken */
-	if (rc == 0 && b->away == 0 && ec_leads(b, key.dkey) &&
+	if (rc == 0 && b->away == 0 && !b->moves && ec_leads(b, key.dkey) &&
 	    !cont_snaps_unsure(cont, b->g.vos)) {
 		stripe = ec_stripe_of(&b->g.l, m->recx.rx_idx);
 		rc = ec_parity_epoch(&b->g, &key, stripe, &epoch);
@@ -547,6 +547,8 @@ fold_noted(struct ec_svc *svc, const struct ec_noted *e)
 	rc = b == NULL ? -DER_NOMEM : ec_bind(svc, cont, e->oid, e->shard, 0, b);
 	if (rc == 0 && !ec_leads(b, &dkey))
 		rc = -DER_NONEXIST; /* who leads it now looks by itself */
+	if (rc == 0 && b->moves)
+		rc = -DER_NONEXIST; /* the scan after the rebuild finds it */
 	if (rc == 0 && b->away != 0)
 		rc = -DER_AGAIN; /* stops while a member is away */
 	if (rc == 0)

@@ -111,6 +111,9 @@ is_lost(const struct ec_bound *b, int rc, uint32_t *lost_nr)
 
 	if (is_over(b) || dtx_others_first(b->svc->dtx, b->cont->pool))
 		return false;
+	/* The shard's present owner still has it, and the others can be repaired from that. */
+	if (b->coming && (b->away & 1u << b->g.me) == 0)
+		return false;
 	vos_cont_conf_get(b->g.vos, &conf);
 	return rc == -DER_DATA_LOSS && ++*lost_nr == LOST_MAX &&
 	       conf.csum_type != DAOS_PROP_CO_CSUM_OFF;
@@ -212,6 +215,11 @@ cell_catch(const struct cell *c)
 			rc = 0;
 			break;
 		}
+		/* A future owner gets no writes: the giver must tell what replaced the stripe. */
+		if (released && c->b->coming) {
+			rc = -DER_FETCH_AGAIN;
+			break;
+		}
 		if (is_lost(c->b, rc, &lost_nr)) {
 			rc = enter(c, buf, true);
 			break;
@@ -232,8 +240,7 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 	const daos_iod_t *iod = &io->iods[0];
 	const daos_recx_t *recx = &iod->iod_recxs[0];
 	struct ec_bound *b = mem_new(struct ec_bound);
-	int rc = b == NULL ? -DER_NOMEM
-			   : ec_bind_any(svc, cont, io->oid.id, vos_anew_shard(&io->oid), 0, b);
+	int rc = b == NULL ? -DER_NOMEM : ec_bind_fetching(svc, cont, &io->oid, b);
 	uint64_t last = recx->rx_idx + recx->rx_nr - 1, end = 0, stripe = 0;
 	bool computed = false;
 
@@ -327,8 +334,7 @@ static int co_fn
 part_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io)
 {
 	struct ec_bound *b = mem_new(struct ec_bound);
-	int rc = b == NULL ? -DER_NOMEM
-			   : ec_bind_any(svc, cont, io->oid.id, vos_anew_shard(&io->oid), 0, b);
+	int rc = b == NULL ? -DER_NOMEM : ec_bind_fetching(svc, cont, &io->oid, b);
 	uint8_t *buf = NULL;
 
 	if (rc == 0 && (!ec_single_cut(&b->g.l, io->iods[0].iod_size) ||

@@ -60,7 +60,7 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 
 	if (over(s))
 		return -DER_CANCELED;
-	rc = b->away == 0 ? ec_fold_dkey(b, dkey, false) : 0;
+	rc = b->away == 0 && !b->moves ? ec_fold_dkey(b, dkey, false) : 0;
 	breathe(s);
 	return rc;
 }

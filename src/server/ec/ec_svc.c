@@ -22,6 +22,7 @@
 #include "proto/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/rebuild/move.h"
 
 enum {
 	EC_BUF_BYTES = 64 << 20,
@@ -46,6 +47,9 @@ call(struct ec_bound *b, uint32_t member, uint32_t opc, const struct ec_msg *m, 
 	struct iovec body;
 	int rc;
 
+	/* A scrub stays bound for long. A former owner would say that the cell does not exist. */
+	if (move_since(b->cont, b->map_ver))
+		return -DER_STALE;
 	rc = dtx_peer(b->svc->dtx, b->cont, b->target[member], &peer);
 	if (rc != 0)
 		return rc;
@@ -274,9 +278,9 @@ code_get(struct ec_svc *svc, uint32_t k, uint32_t p, const struct ec_code **ret_
 	return rc;
 }
 
-int co_fn
-ec_bind_any(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
-	    uint64_t deadline_ns, struct ec_bound *ret_b)
+static int co_fn
+bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	   uint64_t deadline_ns, bool or_coming, struct ec_bound *ret_b)
 {
 	struct ec_bound *b = ret_b;
 	struct dtx_group group;
@@ -296,8 +300,10 @@ ec_bind_any(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint
 	b->first = group.first;
 	b->map_ver = cont->pool->map_ver;
 	b->g.me = shard - group.first;
+	b->moves = move_concerns(cont, oid, shard);
+	b->coming = or_coming && move_comes_here(svc->dtx, cont, oid, shard);
 	if (b->g.me >= b->g.l.k + b->g.l.p ||
-	    !dtx_is_self(svc->dtx, cont, group.members[b->g.me].target_id))
+	    !(b->coming || dtx_is_self(svc->dtx, cont, group.members[b->g.me].target_id)))
 		return -DER_INVAL;
 	for (uint32_t m = 0; m < b->g.l.k + b->g.l.p; m++) {
 		b->target[m] = group.members[m].target_id;
@@ -317,6 +323,20 @@ ec_bind_any(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint
 	b->g.arg = b;
 	b->g.stats = &svc->stats;
 	return 0;
+}
+
+int co_fn
+ec_bind_any(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	    uint64_t deadline_ns, struct ec_bound *ret_b)
+{
+	return bind_group(svc, cont, oid, shard, deadline_ns, false, ret_b);
+}
+
+int co_fn
+ec_bind_fetching(struct ec_svc *svc, struct cont_shard *cont, const struct vos_oid *oid,
+		 struct ec_bound *ret_b)
+{
+	return bind_group(svc, cont, oid->id, vos_anew_shard(oid), 0, true, ret_b);
 }
 
 int co_fn
@@ -447,6 +467,8 @@ read_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, uint8_
 	*ret_buf = mem_alloc(len);
 	*ret_len = m->bulk_len > 0 ? sizeof(uint32_t) : len;
 	rc = *ret_buf == NULL ? -DER_NOMEM : read_local(svc, cont, m, *ret_buf);
+	if (move_since(cont, in->map_ver))
+		rc = -DER_STALE;
 	if (rc == -DER_CSUM)
 		damaged(svc, cont, m);
 	if (rc == 0 && m->bulk_len > 0)

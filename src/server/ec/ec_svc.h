@@ -57,6 +57,8 @@ struct ec_bound {
 	uint32_t target[EC_CELL_MAX]; /* of the members */
 	uint32_t map_ver;
 	uint32_t away;        /* mask: by that map */
+	bool moves;           /* a rebuild moves a member of the group: nothing is folded */
+	bool coming;          /* this target is only the future owner of the shard */
 	uint64_t deadline_ns; /* of what is asked of others */
 };
 /*
@@ -69,6 +71,9 @@ int co_fn ec_bind(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid
 /* The same for any member, also one that keeps data. */
 int co_fn ec_bind_any(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid,
 		      uint32_t shard, uint64_t deadline_ns, struct ec_bound *ret_b);
+/* The same for a shard that is fetched: beside a damaged one, or by its future owner. */
+int co_fn ec_bind_fetching(struct ec_svc *svc, struct cont_shard *cont, const struct vos_oid *oid,
+			   struct ec_bound *ret_b);
 /* Tell a data member that a stripe has parity at epoch (see ec_local_release()). */
 int co_fn ec_release(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint32_t member,
 		     uint64_t epoch, const uint64_t *needed, uint32_t needed_nr);

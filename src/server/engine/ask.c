@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 
@@ -62,7 +63,7 @@ comes_later(const struct target *t, const struct pool_map *map)
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		const struct map_target *other = pool_map_target(map, i);
 
-		if (other->rank != rank || other->lacks_from == 0)
+		if (other->rank != rank || other->state != TGT_ST_UP)
 			continue;
 		if (other->index == t->idx)
 			own_fseq = other->fseq;
@@ -80,7 +81,7 @@ caught_there(struct target *t, void *arg)
 
 	if (pool == NULL || pool->map_ver < c->up_ver)
 		return -DER_AGAIN;
-	if (comes_later(t, pool->map))
+	if (comes_later(t, pool->map) || pool->written_off)
 		return 0;
 	/* or it was never without anything */
 	return pool->caught_ver == c->up_ver || dtx_may_answer(&t->dtx, pool) ? 0 : -DER_AGAIN;
@@ -104,7 +105,7 @@ engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
 }
 
 int co_fn
-engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, bool only_ask,
+engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, enum anew_how how,
 		   uint32_t *ret_version)
 {
 	Mgmt__TargetAnewReq req = MGMT__TARGET_ANEW_REQ__INIT;
@@ -117,34 +118,47 @@ engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, bool onl
 	req.incarnation = e->incarnation;
 	req.pool = msg_uuid(pool);
 	req.index = index;
-	req.only_ask = only_ask;
+	req.only_ask = how == ANEW_ONLY_ASK;
+	req.failed = how == ANEW_FAILED;
 	rc =
 	    ask_service(e, OPC_MS_TARGET_ANEW, &req.base, &mgmt__target_anew_rep__descriptor, &msg);
 	if (rc == 0) {
 		*ret_version = ((const Mgmt__TargetAnewRep *)msg)->map_version;
 		protobuf_c_message_free_unpacked(msg, NULL);
 	}
-	if (rc == 0 && !only_ask)
+	if (rc == -DER_BUSY && how == ANEW_FAILED)
+		engine_refresh_map(e, pool, 0);
+	if (rc == 0 && how != ANEW_ONLY_ASK)
 		engine_refresh_map(e, pool, *ret_version - 1);
 	engine_helper_end(e);
 	return rc;
 }
 
-int co_fn
-engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont, struct cont_conf *ret_conf)
+static int
+loss_take(const Mgmt__ContConfRep *rep, struct cont_losses *losses)
 {
-	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	const Mgmt__ContConfRep *rep;
+	struct cont_loss *v;
 	int rc;
 
-	req.pool = msg_uuid(pool);
-	req.cont = msg_uuid(cont);
-	rc = ask_service(e, OPC_MS_CONT_CONF, &req.base, &mgmt__cont_conf_rep__descriptor, &msg);
-	if (rc != 0)
-		return rc == -DER_NONEXIST ? -DER_NO_HDL : -DER_AGAIN;
-	rep = (const Mgmt__ContConfRep *)msg;
-	*ret_conf = (struct cont_conf){
+	losses->loss_ver = rep->loss_ver;
+	if (losses->nr >= rep->loss_nr)
+		return 0;
+	if (rep->loss == NULL || rep->loss->map == NULL)
+		return -DER_PROTO;
+	v = mem_realloc(losses->v, losses->nr + 1, sizeof(*v));
+	if (v == NULL)
+		return -DER_NOMEM;
+	losses->v = v;
+	v[losses->nr].oid_from = rep->loss->oid_from;
+	rc = pool_map_from_msg(rep->loss->map, &v[losses->nr].map);
+	losses->nr += rc == 0;
+	return rc != 0 ? rc : losses->nr < rep->loss_nr;
+}
+
+static struct cont_conf
+conf_of(const Mgmt__ContConfRep *rep)
+{
+	return (struct cont_conf){
 	    .vos =
 		{
 		    .csum_type = rep->csum_type,
@@ -155,6 +169,28 @@ engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont, struct 
 	    .ec_cell = rep->ec_cell,
 	    .scrub_disabled = rep->scrub_disabled,
 	};
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return 0;
+}
+
+int co_fn
+engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont, struct cont_conf *ret_conf,
+		 struct cont_losses *losses)
+{
+	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
+	int rc;
+
+	req.pool = msg_uuid(pool);
+	req.cont = msg_uuid(cont);
+	do { /* each answer brings one loss */
+		ProtobufCMessage *msg = NULL;
+
+		req.loss_idx = losses != NULL ? losses->nr : UINT32_MAX;
+		rc = ask_service(e, OPC_MS_CONT_CONF, &req.base, &mgmt__cont_conf_rep__descriptor,
+				 &msg);
+		if (rc != 0)
+			return rc == -DER_NONEXIST ? -DER_NO_HDL : -DER_AGAIN;
+		*ret_conf = conf_of((const Mgmt__ContConfRep *)msg);
+		rc = losses != NULL ? loss_take((const Mgmt__ContConfRep *)msg, losses) : 0;
+		protobuf_c_message_free_unpacked(msg, NULL);
+	} while (rc > 0);
+	return rc != 0 ? -DER_AGAIN : 0;
 }

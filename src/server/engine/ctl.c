@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "server/rebuild/move.h"
 
 enum {
 	READY_WAIT_MS = 5000,
@@ -196,11 +197,15 @@ pool_create(struct rpc_in *in, void *arg)
 		pool.data_thresh = req->data_thresh;
 		co_mutex_lock(&e->pool_ops);
 		rc = pools_ready(e, in->deadline_ns);
+		if (rc == 0 && e->sys_version < req->sys_version)
+			rc = -DER_AGAIN;
 		if (rc == 0)
 			rc = pool_create_locked(e, &pool);
 		co_mutex_unlock(&e->pool_ops);
-		log_note("pool created with %lu + %lu bytes a target: " ERR_F,
-			 (unsigned long)pool.scm_bytes, (unsigned long)pool.nvme_bytes, ERR_P(rc));
+		if (rc != -DER_AGAIN)
+			log_note("pool created with %lu + %lu bytes a target: " ERR_F,
+				 (unsigned long)pool.scm_bytes, (unsigned long)pool.nvme_bytes,
+				 ERR_P(rc));
 	}
 	engine_reply_msg(in, rc, NULL);
 	if (req != NULL)
@@ -269,6 +274,15 @@ space_there(struct target *t, void *arg)
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
 	vos_pool_space(shard->vos, &vs);
+	move_look(&t->dtx); /* in case there was no memory to begin */
+	space->map_version = shard->map_ver;
+	space->map_clock = shard->map_clock;
+	space->move_begin_ver = shard->map != NULL ? pool_map_move(shard->map)->begin_ver : 0;
+	space->move_done_ver = shard->move.done_ver;
+	space->move_rc = shard->move.rc;
+	space->move_objs = shard->move.obj_nr;
+	space->move_recs = shard->move.rec_nr;
+	space->move_bytes = shard->move.bytes;
 	pool_shard_leave(shard);
 	space->index = t->idx;
 	space->scm_total = vs.scm_total;

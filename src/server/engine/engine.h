@@ -13,13 +13,15 @@
  *	--rank N (wanted; absent = any)
  *	--scm DIR --scm-bytes N --nvme DIR (absent = no second tier) --nvme-bytes N --nvme-discard
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap --insecure
+ *	--replace --rebuild-delay SECONDS
  *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
  *
  * On the status descriptor it writes lines: "uri URI" (tag 0) and "incarnation NUMBER" (which the
  * management service tells this process by), once, when it listens, "state STATE RANK" (numbers:
  * enum sys_rank_state; RANK 4294967295 while unknown) at every change, "stop" when the management
  * service asked it to stop (then it ends with status 0), "error TEXT" before it ends because of
- * one. SIGTERM ends it cleanly with status 0.
+ * one; "state" says AWAIT_FORMAT after that if only 'dmg storage format' can help. SIGTERM ends it
+ *cleanly with status 0.
  */
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H
@@ -49,6 +51,8 @@ struct engine_conf {
 	const char *const *ms_uris; /* where to find the management service the first time */
 	uint32_t ms_uri_nr;
 	bool bootstrap; /* may form a new system */
+	bool replace;   /* empty storage takes the place of a rank that has lost its own */
+	uint32_t rebuild_delay_s; /* as in struct mgmt_conf */
 	bool insecure;
 	uint32_t node_lease_s; /* as in struct mgmt_conf */
 	/* Capacity of the tiers this rank offers; 0 = what the file systems have. */

@@ -32,6 +32,7 @@ enum {
 	AGG_PAUSE_MS = 20,
 	AGG_BUSY_MS = 2000,    /* a target that wrote this lately is busy: reclaim:lazy waits, */
 	AGG_PRESSURE_PCT = 25, /* unless less than this of a tier is free */
+	BUSY_MS = 100,         /* a target that had a request this lately throttles its rebuild */
 	MAP_ASK_MS = 500,      /* between two questions for a newer map of one pool */
 };
 
@@ -143,8 +144,9 @@ void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t know
 /* A target has caught up in a pool: if all have, the management service is told. */
 int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
- * have been given one. -DER_NO_PERM: not all of it is elsewhere. only_ask: nothing changes. */
-int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, bool only_ask,
+ * have been given one. -DER_NO_PERM: not all of it is elsewhere. */
+enum anew_how { ANEW_IF_SAFE, ANEW_ONLY_ASK, ANEW_FAILED }; /* as in Mgmt.TargetAnewReq */
+int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, enum anew_how how,
 			     uint32_t *ret_version);
 /* What the management service knows of a container. */
 struct cont_conf {
@@ -154,10 +156,11 @@ struct cont_conf {
 	uint32_t ec_cell;
 	bool scrub_disabled;
 };
-/* -DER_NO_HDL: there is no such container (any more); -DER_AGAIN: the service does not answer. */
+/* -DER_NO_HDL: there is no such container (any more); -DER_AGAIN: the service does not answer.
+ * losses: NULL, or empty and to be filled; the caller frees it whatever the result. */
 int co_fn engine_cont_conf(struct engine *e, const uuid_t pool, const uuid_t cont,
-			   struct cont_conf *ret_conf);
-/* The same from a target's xstream. */
+			   struct cont_conf *ret_conf, struct cont_losses *losses);
+/* The same from a target's xstream, without the losses. */
 int co_fn target_cont_conf(struct target *t, const uuid_t pool, const uuid_t cont,
 			   struct cont_conf *ret_conf);
 void co_fn engine_end_mgmt(struct engine *e);

@@ -47,7 +47,7 @@ take_key(struct engine *e, const ProtobufCBinaryData *key)
 static int co_fn
 map_there(struct target *t, void *arg)
 {
-	pool_tab_set_map(&t->pools, arg);
+	pool_tab_set_map(&t->pools, arg, hlc_now(&t->objs.hlc, env_real_ns(xs_env(t->xs))));
 	dtx_map_changed(&t->dtx);
 	return 0;
 }
@@ -95,7 +95,7 @@ says_down(const struct engine *e, const Mgmt__PoolMap *map)
 {
 	for (size_t i = 0; i < map->n_targets; i++) {
 		if (map->targets[i]->rank == atomic_load(&e->rank) &&
-		    map->targets[i]->state == TGT_ST_DOWN)
+		    map->targets[i]->state == TGT_ST_DOWN && !map->targets[i]->failed)
 			return true;
 	}
 	return false;
@@ -193,11 +193,6 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep)
 	bool changed = false;
 	int rc;
 
-	if (rep->system_uuid.len == 16 && !uuid_is_null(e->sb->system_uuid) &&
-	    uuid_compare(e->sb->system_uuid, rep->system_uuid.data) != 0) {
-		life_fail(e, "storage belongs to another system of the same name");
-		return -DER_INVAL;
-	}
 	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
 		return -DER_PROTO;
 	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
@@ -241,6 +236,9 @@ join_once(struct engine *e)
 	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
 	req.incarnation = e->incarnation;
 	req.whole_to = e->whole_to;
+	if (!uuid_is_null(e->sb->system_uuid))
+		req.system_uuid = msg_uuid(e->sb->system_uuid);
+	req.replace = e->conf.replace && e->sb->rank == MGMT_RANK_NONE;
 	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
 	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
 	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
@@ -263,6 +261,8 @@ life_join(struct engine *e)
 			e->down = false; /* its maps have the rank back */
 			return true;
 		}
+		if (life_refused(e, rc))
+			return false;
 		if (!e->stopping)
 			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
 				  ERR_P(rc));

@@ -51,6 +51,43 @@ life_fail(struct engine *e, const char *fmt, ...)
 
 /* --- superblock --- */
 
+/* Storage that has never joined holds nothing but the superblock. Without that it is empty again.
+ */
+static void co_fn
+await_format(struct engine *e, const char *why)
+{
+	(void)e->dir->ops->unlink(e->dir, SB_DEV_NAME);
+	life_fail(e, "%s", why);
+	life_tell_state(e, SYS_ST_AWAIT_FORMAT);
+}
+
+/* Is it the name of a pool's device? */
+static bool
+pool_of_name(const char *name, uuid_t ret_uuid)
+{
+	char text[37];
+
+	if (strlen(name) < 38 || name[36] != '.')
+		return false;
+	memcpy(text, name, 36);
+	text[36] = '\0';
+	return uuid_parse(text, ret_uuid) == 0;
+}
+
+static int
+is_pool_file(const char *name, uint64_t size, void *arg)
+{
+	uuid_t uuid;
+
+	return pool_of_name(name, uuid) ? 1 : 0;
+}
+
+static bool co_fn
+has_pool_files(struct engine *e)
+{
+	return e->dir->ops->list(e->dir, is_pool_file, NULL) == 1;
+}
+
 static int co_fn
 open_superblock(struct engine *e)
 {
@@ -64,6 +101,12 @@ open_superblock(struct engine *e)
 		return rc;
 	}
 	e->sb = sb;
+	if (is_new && !e->conf.replace && has_pool_files(e)) {
+		await_format(
+		    e, "storage has files of pools, but no superblock; mount all of it, or give "
+		       "the files up with 'dmg storage format --replace'");
+		return -DER_NONEXIST;
+	}
 	if (is_new) {
 		env_rand_fill(e->env, sb->uuid, sizeof(sb->uuid));
 		sb->uuid[6] = (sb->uuid[6] & 0x0f) | 0x40; /* RFC 4122, version 4 */
@@ -95,6 +138,31 @@ open_superblock(struct engine *e)
 	return 0;
 }
 
+bool co_fn
+life_refused(struct engine *e, int rc)
+{
+	bool empty = e->sb->rank == MGMT_RANK_NONE && e->mgmt == NULL;
+
+	if (rc == -DER_BAD_TARGET) {
+		life_fail(e,
+			  "storage belongs to another system of the same name; to reuse it, empty "
+			  "its directories and run 'dmg storage format'");
+		life_tell_state(e, SYS_ST_ERRORED);
+		return true;
+	}
+	if (rc == -DER_EXIST && empty)
+		await_format(
+		    e, "storage is empty, but this engine was a rank of the system; mount its "
+		       "storage, or run 'dmg storage format --replace'");
+	else if (rc == -DER_NONEXIST && empty && e->conf.replace)
+		await_format(
+		    e, "no rank had this engine's address; set its 'rank' in daos_server.yml, "
+		       "or run 'dmg storage format' without --replace");
+	else
+		return false;
+	return true;
+}
+
 /* --- pools --- */
 
 /* Devices of pools that are not in the superblock: creations that a crash interrupted. */
@@ -108,14 +176,10 @@ static int
 find_leftover(const char *name, uint64_t size, void *arg)
 {
 	struct leftovers *l = arg;
-	char text[37];
 	uuid_t uuid;
 
-	if (strlen(name) < 38 || name[36] != '.' || strlen(name) >= sizeof(l->names[0]))
-		return 0;
-	memcpy(text, name, 36);
-	text[36] = '\0';
-	if (uuid_parse(text, uuid) != 0 || sb_pool_find(l->e->sb, uuid) != NULL)
+	if (strlen(name) >= sizeof(l->names[0]) || !pool_of_name(name, uuid) ||
+	    sb_pool_find(l->e->sb, uuid) != NULL)
 		return 0;
 	strcpy(l->names[l->nr++], name);
 	return l->nr == sizeof(l->names) / sizeof(l->names[0]) ? 1 : 0;
@@ -280,7 +344,9 @@ mgmt_conf_of(struct engine *e)
 	    .dir = e->conf.dir,
 	    .system_name = e->conf.system_name,
 	    .provider = net_provider(e->conf.net),
-	    .bootstrap = e->conf.bootstrap,
+	    /* Storage that has joined a system never forms another one. */
+	    .bootstrap = e->conf.bootstrap && (e->sb == NULL || uuid_is_null(e->sb->system_uuid)),
+	    .rebuild_delay_s = e->conf.rebuild_delay_s,
 	    .insecure = e->conf.insecure,
 	    .node_lease_s = e->conf.node_lease_s,
 	    .hints = &e->hints,

@@ -28,5 +28,7 @@ int co_fn life_set_clock(struct engine *e);
 bool co_fn life_join(struct engine *e);
 /* Until the service does not know this incarnation any more, or the end. */
 void co_fn life_heartbeats(struct engine *e);
+/* Joining has failed with rc. True: for good, because of the storage, and that was told. */
+bool co_fn life_refused(struct engine *e, int rc);
 
 #endif

@@ -118,6 +118,8 @@ enum option_id {
 	OPT_BOOTSTRAP,
 	OPT_INSECURE,
 	OPT_CLIENT_LEASE,
+	OPT_REPLACE,
+	OPT_REBUILD_DELAY,
 	OPT_FIRST_CORE,
 	OPT_LOG_FILE,
 	OPT_LOG_MASK,
@@ -143,6 +145,8 @@ static const struct option long_options[] = {
     {"bootstrap", no_argument, NULL, OPT_BOOTSTRAP},
     {"insecure", no_argument, NULL, OPT_INSECURE},
     {"client-lease", required_argument, NULL, OPT_CLIENT_LEASE},
+    {"replace", no_argument, NULL, OPT_REPLACE},
+    {"rebuild-delay", required_argument, NULL, OPT_REBUILD_DELAY},
     {"first-core", required_argument, NULL, OPT_FIRST_CORE},
     {"log-file", required_argument, NULL, OPT_LOG_FILE},
     {"log-mask", required_argument, NULL, OPT_LOG_MASK},
@@ -173,6 +177,8 @@ usage(FILE *f)
 		   "  --bootstrap            may form a new system\n"
 		   "  --insecure             no certificates\n"
 		   "  --client-lease SECONDS until a silent client node loses its handles\n"
+		   "  --replace              empty storage takes the place of a lost rank\n"
+		   "  --rebuild-delay SECONDS until a rank that is away is rebuilt elsewhere\n"
 		   "  --first-core N         pin targets from this core on\n"
 		   "  --log-file FILE        --log-mask MASK\n"
 		   "  --status-fd FD         where to report\n");
@@ -221,6 +227,10 @@ option_number(int id, const char *text, struct options *o)
 	case OPT_CLIENT_LEASE:
 		ok = number(text, NODE_LEASE_MAX_S, &v);
 		o->conf.node_lease_s = (uint32_t)v;
+		break;
+	case OPT_REBUILD_DELAY:
+		ok = number(text, REBUILD_DELAY_MAX_S, &v);
+		o->conf.rebuild_delay_s = (uint32_t)v;
 		break;
 	case OPT_FIRST_CORE:
 		ok = number(text, 65535, &v);
@@ -273,6 +283,9 @@ option_set(int id, const char *text, struct options *o)
 		return true;
 	case OPT_BOOTSTRAP:
 		o->conf.bootstrap = true;
+		return true;
+	case OPT_REPLACE:
+		o->conf.replace = true;
 		return true;
 	case OPT_INSECURE:
 		o->conf.insecure = true;

@@ -46,8 +46,7 @@ list_there(struct target *t, void *arg)
 	const Mgmt__ContSnaps *m = arg;
 	int rc = 0;
 
-	if (pool_shard_find(&t->pools, m->pool.data) == NULL)
-		return 0;
+	/* Also for a pool that is not here: a rebuild may be about to bring it. */
 	if (m->n_epochs > 0)
 		rc = clock_raise(t, m->epochs[m->n_epochs - 1]);
 	if (rc == 0)
@@ -132,8 +131,9 @@ close_there(struct target *t, const struct step *s)
 	if (rc == 0)
 		rc = cont_snaps_close(&t->conts, req->pool.data, req->cont.data, req->id,
 				      req->epoch);
-	if (rc == 0)
-		rc = cont_enter_known(&t->conts, req->pool.data, req->cont.data, &cont);
+	if (rc != 0 || !pool_tab_counted_on(&t->pools, req->pool.data))
+		return rc;
+	rc = cont_enter_known(&t->conts, req->pool.data, req->cont.data, &cont);
 	if (rc != 0)
 		return rc;
 	rc = dtx_settle_below(&t->dtx, cont, NULL, req->epoch, s->deadline_ns);
@@ -148,10 +148,6 @@ step_there(struct target *t, void *arg)
 	const Eng__SnapHoldReq *req = s->req;
 	int rc = 0;
 
-	if (pool_shard_find(&t->pools, req->pool.data) == NULL) {
-		s->clocks[t->idx] = t->objs.hlc.last;
-		return 0;
-	}
 	switch (req->step) {
 	case STEP_HOLD:
 		rc = cont_snaps_hold(&t->conts, req->pool.data, req->cont.data, req->id,

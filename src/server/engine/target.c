@@ -184,6 +184,7 @@ struct conf_ask {
 	struct engine *engine;
 	uuid_t pool, cont;
 	struct cont_conf conf;
+	struct cont_losses *losses;
 	uint32_t up_ver;
 };
 
@@ -192,7 +193,7 @@ conf_ask_run(void *arg)
 {
 	struct conf_ask *ask = arg;
 
-	return engine_cont_conf(ask->engine, ask->pool, ask->cont, &ask->conf);
+	return engine_cont_conf(ask->engine, ask->pool, ask->cont, &ask->conf, ask->losses);
 }
 
 int co_fn
@@ -212,13 +213,41 @@ target_cont_conf(struct target *t, const uuid_t pool, const uuid_t cont, struct 
 static int co_fn
 dtx_learn(void *arg, struct cont_shard *cont)
 {
-	struct cont_conf conf;
+	struct target *t = arg;
+	struct cont_losses losses = {0};
+	struct conf_ask ask = {.engine = t->engine, .losses = &losses};
 	int rc;
 
-	rc = target_cont_conf(arg, cont->pool->uuid, cont->uuid, &conf);
+	uuid_copy(ask.pool, cont->pool->uuid);
+	uuid_copy(ask.cont, cont->uuid);
+	rc = xs_call_remote(t->engine->sys, conf_ask_run, &ask);
 	if (rc == 0 && !cont->known)
-		cont_learn(cont, &conf.vos, conf.rank_level, conf.ec_cell);
+		cont_learn(cont, &ask.conf.vos, ask.conf.rank_level, ask.conf.ec_cell);
+	if (rc == 0 && losses.loss_ver > cont->losses.loss_ver) {
+		cont_losses_fini(&cont->losses);
+		cont->losses = losses;
+	} else {
+		cont_losses_fini(&losses);
+	}
 	return rc;
+}
+
+static int co_fn
+dtx_floor(void *arg, uint64_t hlc)
+{
+	struct target *t = arg;
+	uint64_t epoch;
+
+	obj_svc_floor(&t->objs, hlc);
+	return obj_epoch_next(&t->objs, &epoch);
+}
+
+static bool
+dtx_busy(void *arg)
+{
+	const struct target *t = arg;
+
+	return t->asked_ns != 0 && xs_now_ns(t->xs) - t->asked_ns < BUSY_MS * 1000000ull;
 }
 
 static int co_fn
@@ -246,6 +275,8 @@ static const struct dtx_svc_ops dtx_ops = {
     .is_self = dtx_is_us,
     .epoch = dtx_epoch,
     .clock = dtx_clock,
+    .floor = dtx_floor,
+    .busy = dtx_busy,
     .wrote = svc_wrote,
     .map_behind = svc_map_behind,
     .learn = dtx_learn,
@@ -314,8 +345,15 @@ agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_lat
 	}
 }
 
-/* History that somebody may still ask for stays: what is young, and what a target lacks that is
- * away or catching up. If that is this one, its own history stays open to what it gets. */
+static bool
+is_rebuilt(const struct pool_shard *pool)
+{
+	return pool->map != NULL && pool_map_goal(pool->map) != NULL;
+}
+
+/* History that somebody may still ask for stays: what is young, what a rebuild has not copied yet,
+ * and what a target lacks that is away or catching up. If that is this one, its own history stays
+ * open to what it gets. */
 static uint64_t
 agg_below(const struct target *t, const struct pool_shard *pool)
 {
@@ -327,6 +365,8 @@ agg_below(const struct target *t, const struct pool_shard *pool)
 		if (other->lacks_from != 0 && other->lacks_from - 1 < below)
 			below = other->lacks_from - 1;
 	}
+	if (is_rebuilt(pool) && pool_map_move(pool->map)->copied_to < below)
+		below = pool_map_move(pool->map)->copied_to;
 	return below;
 }
 
@@ -336,7 +376,7 @@ somebody_lacks(const struct pool_shard *pool)
 	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++)
 		if (pool_map_target(pool->map, i)->lacks_from != 0)
 			return true;
-	return false;
+	return is_rebuilt(pool);
 }
 
 /* If space is scarce, drop what is kept for nobody any more; the container is entered. Returns
@@ -384,6 +424,10 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	while (rc == 0 && more && !t->stopping && !cont_closing(cont)) {
 		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
 			return false;
+		if (is_rebuilt(cont->pool) && agg_below(t, cont->pool) < below) {
+			*ret_later = true; /* a rebuild has begun */
+			return false;
+		}
 		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
 		if (rc == 0 && more)
 			agg_sleep(t, AGG_PAUSE_MS);
@@ -575,7 +619,7 @@ shard_back(struct pool_shard *shard, void *arg)
 struct anew_ask {
 	struct target *t;
 	const uint8_t *pool;
-	bool only_ask;
+	enum anew_how how;
 	uint32_t version;
 };
 
@@ -584,19 +628,45 @@ anew_ask_run(void *arg)
 {
 	struct anew_ask *ask = arg;
 
-	return engine_target_anew(ask->t->engine, ask->pool, ask->t->idx, ask->only_ask,
-				  &ask->version);
+	return engine_target_anew(ask->t->engine, ask->pool, ask->t->idx, ask->how, &ask->version);
+}
+
+static int co_fn
+ask_anew(struct target *t, struct pool_shard *shard, enum anew_how how)
+{
+	struct anew_ask ask = {.t = t, .pool = shard->uuid, .how = how};
+	int rc = xs_call_remote(t->engine->sys, anew_ask_run, &ask);
+
+	/* by an older map it would answer reads */
+	return rc == 0 && shard->map_ver < ask.version ? -DER_AGAIN : rc;
 }
 
 static int co_fn
 shard_anew(struct pool_shard *shard, bool only_ask, void *arg)
 {
-	struct target *t = arg;
-	struct anew_ask ask = {.t = t, .pool = shard->uuid, .only_ask = only_ask};
-	int rc = xs_call_remote(t->engine->sys, anew_ask_run, &ask);
+	return ask_anew(arg, shard, only_ask ? ANEW_ONLY_ASK : ANEW_IF_SAFE);
+}
 
-	/* by an older map it would answer reads */
-	return rc == 0 && shard->map_ver < ask.version ? -DER_AGAIN : rc;
+static bool
+is_down_in(const struct target *t, const struct pool_map *map)
+{
+	for (uint32_t i = 0; map != NULL && i < pool_map_target_nr(map); i++) {
+		const struct map_target *other = pool_map_target(map, i);
+
+		if (other->rank == atomic_load(&t->engine->rank) && other->index == t->idx)
+			return other->state == TGT_ST_DOWN;
+	}
+	return false;
+}
+
+static int co_fn
+shard_failed(struct pool_shard *shard, void *arg)
+{
+	struct target *t = arg;
+	int rc = ask_anew(t, shard, ANEW_FAILED);
+
+	shard->written_off = rc != 0 && is_down_in(t, shard->map);
+	return rc;
 }
 
 static const struct pool_return_ops return_ops = {
@@ -604,6 +674,7 @@ static const struct pool_return_ops return_ops = {
     .read_floor = shard_read_floor,
     .back = shard_back,
     .anew = shard_anew,
+    .failed = shard_failed,
 };
 
 /* --- damaged values --- */

@@ -130,6 +130,15 @@ int apply_node_expire(struct ap *a);
 /* Those whose orphan_seq is at most number. */
 int apply_orphans_close(struct ap *a);
 
+/* --- apply_move.c --- */
+
+int apply_pool_targets(struct ap *a);
+/* Those that went DOWN at number (wall clock, ms) or before. */
+int apply_targets_leave(struct ap *a);
+int apply_move_step(struct ap *a);
+/* state: the target's index; number: the epoch from which it lacks changes. */
+int apply_target_failed(struct ap *a);
+
 /* --- apply_cont.c --- */
 
 int apply_cont_create(struct ap *a);

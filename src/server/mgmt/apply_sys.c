@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply.h"
+#include "server/mgmt/state_move.h"
 
 int
 apply_init(struct ap *a)
@@ -60,12 +61,30 @@ join_check(const struct state *st, const Mgmt__JoinReq *req, const struct st_ran
 	if (req->uuid.len != sizeof(uuid_t) || req->uri == NULL || req->uri[0] == '\0' ||
 	    req->target_nr == 0)
 		return -DER_INVAL;
+	if (known != NULL && known->state == SYS_ST_ADMIN_EXCLUDED)
+		return -DER_EXCLUDED;
 	/* Pools count on the number of targets. */
 	if (known != NULL && known->target_nr != req->target_nr)
 		return -DER_MISMATCH;
 	if (known == NULL && req->rank != MGMT_RANK_NONE && state_rank(st, req->rank) != NULL)
 		return -DER_EXIST;
 	return 0;
+}
+
+/* The rank keeps its number and its targets, and has nothing of what they stored. */
+static void
+rank_replaced(struct state *st, struct st_rank *rank, const uuid_t uuid)
+{
+	struct target_set set = {.ranks = &rank->rank, .rank_nr = 1};
+
+	uuid_copy(rank->uuid, uuid);
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+
+		if (pool->state != POOL_ST_DESTROYING &&
+		    u32s_has(pool->ranks, pool->rank_nr, rank->rank))
+			state_targets_wiped(st, pool, &set);
+	}
 }
 
 static int
@@ -75,13 +94,21 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	struct st_rank *rank = NULL;
 	bool moved = false;
 	bool fresh = false;
+	bool replaces;
 	int rc;
 
 	if (req->uuid.len == sizeof(uuid_t))
 		rank = state_rank_by_uuid(st, req->uuid.data);
-	rc = join_check(st, req, rank);
+	replaces = rank == NULL && req->replace;
+	if (replaces)
+		rank = state_rank_replaced_by(st, req);
+	rc = replaces && rank == NULL ? -DER_NONEXIST : join_check(st, req, rank);
 	if (rc != 0)
 		return rc;
+	if (replaces)
+		rank_replaced(st, rank, req->uuid.data);
+	else if (rank != NULL && rank->incarnation != req->incarnation)
+		state_rank_restarted(st, rank);
 	if (rank == NULL) {
 		rank = must(mem_new(struct st_rank));
 		rank->rank = req->rank != MGMT_RANK_NONE ? req->rank : rank_free_number(st);
@@ -129,8 +156,11 @@ apply_rank_state(struct ap *a)
 
 	for (i = 0; i < a->cmd->n_ranks; i++) {
 		struct st_rank *rank = state_rank(a->st, a->cmd->ranks[i]);
+		bool excluded = rank != NULL && rank->state == SYS_ST_ADMIN_EXCLUDED;
 
-		if (rank != NULL)
+		/* Only SYS_ST_EXCLUDED ends an administrator's exclusion, and it changes nothing
+		 * else. */
+		if (rank != NULL && excluded == (a->cmd->state == SYS_ST_EXCLUDED))
 			rank->state = a->cmd->state;
 	}
 	return 0;

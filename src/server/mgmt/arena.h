@@ -64,6 +64,18 @@ arena_str(struct arena *a, const char *s)
 	return (char *)arena_dup(a, s, strlen(s) + 1);
 }
 
+/* For a ProtobufCAllocator whose data is an arena. */
+static inline void *
+arena_pb_alloc(void *arena, size_t size)
+{
+	return arena_alloc(arena, size);
+}
+
+static inline void
+arena_pb_free(void *arena, void *p)
+{
+}
+
 static inline void
 arena_fini(struct arena *a)
 {

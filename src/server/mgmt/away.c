@@ -20,6 +20,10 @@
  * it goes too, as if it had gone first: they do not wait for it then, but it waits for them.
  * Should its rank go DOWN meanwhile, the other targets there went later, and it waits for these
  * too: so a rank that has caught up speaks for those of its targets that went last.
+ *
+ * A target whose engine cannot open its shard is DOWN by itself (failed) while its rank runs. A
+ * target whose role is not IN is in no redundancy group: it comes and goes without lacking
+ * anything.
  */
 #include <string.h>
 
@@ -27,21 +31,20 @@
 #include <daos_prop.h>
 
 #include "server/mgmt/prop.h"
-#include "server/mgmt/state.h"
+#include "server/mgmt/state_move.h"
 
 enum { DOMAINS_MIN = 3 };
 
-/* UP and given its data anew is another machine's business. */
 static bool
 target_behind(const struct st_target *t)
 {
-	return t->state == TGT_ST_UP && t->lacks_from != 0;
+	return t->state == TGT_ST_UP;
 }
 
 static bool
 target_away(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN || target_behind(t);
+	return st_target_away(t);
 }
 
 static bool
@@ -55,16 +58,23 @@ rank_has(const struct st_pool *pool, uint32_t rank, bool (*test)(const struct st
 	return false;
 }
 
+/* DOWN with its rank. */
 static bool
 target_down(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN;
+	return t->state == TGT_ST_DOWN && !t->failed;
+}
+
+static bool
+target_member(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN;
 }
 
 static bool
 target_in(const struct st_target *t)
 {
-	return t->state == TGT_ST_UPIN;
+	return t->state == TGT_ST_UPIN && target_member(t);
 }
 
 static bool
@@ -73,8 +83,8 @@ target_may_go(const struct st_target *t)
 	return t->state == TGT_ST_UPIN || target_behind(t);
 }
 
-static uint64_t
-tolerated(const struct st_pool *pool)
+uint64_t
+state_pool_tolerated(const struct st_pool *pool)
 {
 	uint64_t most = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
 	uint32_t i;
@@ -97,7 +107,7 @@ same_unit(const struct st_rank *a, const struct st_rank *b, bool by_domain)
 	return a == b || (by_domain && strcmp(a->fault_domain, b->fault_domain) == 0);
 }
 
-/* Distinct units among the pool's ranks that pass the test (NULL: all), and rank besides. */
+/* Distinct units among the pool's ranks that pass the test, and rank besides. */
 static uint32_t
 units(const struct state *st, const struct st_pool *pool, bool (*test)(const struct st_target *t),
       uint32_t besides, bool by_domain)
@@ -109,14 +119,13 @@ units(const struct state *st, const struct st_pool *pool, bool (*test)(const str
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *a = state_rank(st, pool->ranks[i]);
 
-		if (a == NULL ||
-		    (test != NULL && a->rank != besides && !rank_has(pool, a->rank, test)))
+		if (a == NULL || (a->rank != besides && !rank_has(pool, a->rank, test)))
 			continue;
 		for (k = 0; k < i; k++) {
 			const struct st_rank *b = state_rank(st, pool->ranks[k]);
 
 			if (b != NULL && same_unit(a, b, by_domain) &&
-			    (test == NULL || b->rank == besides || rank_has(pool, b->rank, test)))
+			    (b->rank == besides || rank_has(pool, b->rank, test)))
 				break;
 		}
 		nr += k == i;
@@ -138,12 +147,16 @@ may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
 	uint32_t all;
 	uint32_t away;
 
-	if (pool->state != POOL_ST_READY || !excludes(pool) || !rank_has(pool, rank, target_may_go))
+	if (pool->state != POOL_ST_READY || !rank_has(pool, rank, target_may_go))
 		return false;
-	by_domain = units(st, pool, NULL, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
-	all = units(st, pool, NULL, MGMT_RANK_NONE, by_domain);
+	if (!rank_has(pool, rank, target_member))
+		return true;
+	if (!excludes(pool))
+		return false;
+	by_domain = units(st, pool, target_member, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
+	all = units(st, pool, target_member, MGMT_RANK_NONE, by_domain);
 	away = units(st, pool, target_away, rank, by_domain);
-	return away < all && away <= tolerated(pool);
+	return away < all && away <= state_pool_tolerated(pool);
 }
 
 bool
@@ -174,6 +187,20 @@ share_lack(struct st_pool *pool, const struct st_target *later)
 	}
 }
 
+static void
+go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint64_t lacks_from,
+	bool unsure)
+{
+	if (target_in(t)) {
+		t->fseq = pool->map_version;
+		t->lacks_from = lacks_from != 0 ? lacks_from : 1;
+		t->lacks_unsure = unsure;
+		share_lack(pool, t);
+	}
+	t->state = TGT_ST_DOWN;
+	t->down_ms = st->now_ms;
+}
+
 uint32_t
 state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure)
 {
@@ -192,18 +219,53 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 		for (k = 0; k < pool->target_nr; k++) {
 			struct st_target *t = &pool->targets[k];
 
-			if (t->rank != rank->rank || !target_may_go(t))
-				continue;
-			if (t->state == TGT_ST_UPIN) {
-				t->fseq = pool->map_version;
-				t->lacks_from = lacks_from != 0 ? lacks_from : 1;
-				t->lacks_unsure = unsure;
-				share_lack(pool, t);
-			}
-			t->state = TGT_ST_DOWN;
+			if (t->rank == rank->rank && target_may_go(t))
+				go_down(st, pool, t, lacks_from, unsure);
 		}
+		state_move_plan(st, pool, false);
 	}
 	return nr;
+}
+
+bool
+state_target_may_fail(const struct state *st, const struct st_pool *pool, const struct st_target *t)
+{
+	return !t->failed || (target_may_go(t) && may_go(st, pool, t->rank));
+}
+
+void
+state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
+		    uint64_t lacks_from)
+{
+	if (!state_target_may_fail(st, pool, t))
+		return;
+	state_map_changed(st, pool);
+	t->failed = true;
+	if (target_may_go(t) && may_go(st, pool, t->rank))
+		go_down(st, pool, t, lacks_from, false);
+	state_move_plan(st, pool, false);
+}
+
+void
+state_rank_restarted(struct state *st, const struct st_rank *rank)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+		bool any = false;
+
+		for (uint32_t k = 0; k < pool->target_nr; k++) {
+			struct st_target *t = &pool->targets[k];
+
+			if (t->rank != rank->rank || !t->failed)
+				continue;
+			t->failed = t->blank = false;
+			any = true;
+		}
+		if (any) {
+			state_map_changed(st, pool);
+			state_move_plan(st, pool, false);
+		}
+	}
 }
 
 uint32_t
@@ -215,6 +277,7 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 
 	for (i = 0; i < st->pools.nr; i++) {
 		struct st_pool *pool = st->pools.v[i];
+		bool was_left = false;
 
 		if (!rank_has(pool, rank->rank, target_down))
 			continue;
@@ -224,7 +287,7 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 		for (k = 0; k < pool->target_nr; k++) {
 			struct st_target *t = &pool->targets[k];
 
-			if (t->rank != rank->rank || t->state != TGT_ST_DOWN)
+			if (t->rank != rank->rank || !target_down(t))
 				continue;
 			if (t->lacks_unsure && whole_to < t->lacks_from) {
 				t->lacks_from = whole_to != 0 ? whole_to : 1;
@@ -232,8 +295,20 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 			}
 			t->lacks_unsure = false;
 			t->up_ver = pool->map_version;
-			t->state = TGT_ST_UP;
+			t->state = target_member(t) ? TGT_ST_UP : TGT_ST_UPIN;
+			was_left |= t->leave != 0;
+			t->leave = 0;
 		}
+		/* A rank reports all of its targets that resync at once. */
+		for (k = 0; k < pool->target_nr; k++)
+			if (pool->targets[k].rank == rank->rank && target_behind(&pool->targets[k]))
+				pool->targets[k].up_ver = pool->map_version;
+		if (was_left) {
+			pool->move.status = 0;
+			state_unclean_clear(pool);
+		}
+		/* New owners have fetched from others what this rank would give in another form. */
+		state_move_plan(st, pool, was_left && state_move_has_goal(pool));
 	}
 	return nr;
 }
@@ -288,7 +363,8 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank ? target_down(t) : t->index == index && !target_may_go(t))
+		if (t->rank != rank ? target_away(t) && !target_behind(t)
+				    : t->index == index && (!target_may_go(t) || !target_member(t)))
 			return -DER_BUSY;
 	}
 	return 0;
@@ -323,9 +399,11 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank || (t->index != index && !target_away(t)))
+		if (t->rank != rank || (t->index != index && !target_behind(t)))
 			continue;
 		if (t->index == index) {
+			t->failed = false;
+			t->blank = true;
 			t->lacks_from = 1;
 			t->lacks_unsure = false;
 		}
@@ -337,6 +415,7 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		if (pool->targets[i].rank != rank && target_away(&pool->targets[i]))
 			share_lack(pool, &pool->targets[i]);
+	state_move_plan(st, pool, state_move_has_goal(pool)); /* it has lost what it had copied */
 	return 0;
 }
 
@@ -349,7 +428,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	for (i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank)
+		if (t->rank != rank || (t->state == TGT_ST_DOWN && t->failed))
 			continue;
 		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
 			return -DER_STALE;
@@ -364,7 +443,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	for (i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank || !target_away(t))
+		if (t->rank != rank || !target_behind(t))
 			continue;
 		if (t->fseq < last_fseq) {
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
@@ -372,6 +451,8 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		}
 		t->state = TGT_ST_UPIN;
 		t->lacks_from = 0;
+		t->blank = false;
 	}
+	state_move_plan(st, pool, false);
 	return 0;
 }

@@ -1,11 +1,14 @@
 /*
- * The set of replicas: 1 in a system of one or two ranks, then 3, and 5 when there are that many
- * fault domains. It grows by itself, one step at a time: the rank gets an id (committed), its
+ * The set of replicas: 1 in a system of one or two ranks, then 3, and 5 in a large system. A pool
+ * whose svc_rf, or a container whose rd_fac, is n raises it to 2n + 1, as far as there are ranks.
+ * It grows by itself, one step at a time: the rank gets an id (committed), its
  * engine starts an empty replica, the replica is added as a spare and becomes a voter when it has
  * caught up. Each step looks at what is, so a new leader goes on where the last one stopped.
  *
  * A replica whose engine is alive but which does not answer as a replica has lost its disk, or its
  * engine could not use what was on it: it is removed and the rank may get a new one under a new id.
+ * A replica whose rank has been gone for rebuild_delay is removed if another rank can take its
+ * place.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -54,6 +57,25 @@ domains(const struct mgmt *mgmt, uint32_t *ret_ranks)
 	return nr;
 }
 
+/* How many failures the pools and their containers are meant to survive. */
+static uint64_t
+failures_to_survive(const struct state *st)
+{
+	uint64_t most = 0;
+
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+		uint64_t svc_rf = prop_num(&pool->props, DAOS_PROP_PO_SVC_REDUN_FAC, 0);
+		uint64_t rd_fac = state_pool_tolerated(pool);
+
+		if (svc_rf > most)
+			most = svc_rf;
+		if (rd_fac > most)
+			most = rd_fac;
+	}
+	return most;
+}
+
 static uint32_t
 wanted(const struct mgmt *mgmt)
 {
@@ -65,6 +87,8 @@ wanted(const struct mgmt *mgmt)
 		want = 3;
 	if (ranks >= MS_REPLICAS_5_FROM && doms >= 5)
 		want = 5;
+	while (want + 2 <= ranks && want / 2 < failures_to_survive(mgmt->st))
+		want += 2;
 	if (mgmt->conf.replica_max != 0 && want > mgmt->conf.replica_max)
 		want = mgmt->conf.replica_max;
 	return want;
@@ -208,6 +232,21 @@ silent_long(struct mgmt *mgmt, const struct rnode_server *s)
 	return xs_now_fresh_ns(mgmt->xs) - since > MS_REPLICA_SILENT_MS * 1000000ull;
 }
 
+static bool
+is_lost(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	return ms_rank_gone(mgmt, rank->rank) &&
+	       ms_rebuild_due(mgmt, ms_beat(mgmt, rank->rank, false)->heard_ns);
+}
+
+static bool
+was_replaced(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	const struct beat *b = ms_beat(mgmt, rank->rank, false);
+
+	return b != NULL && b->lost_raft_id == rank->raft_id;
+}
+
 /* One step; 0 when there was one and it worked, -DER_NONEXIST when there is nothing to do. */
 static int co_fn
 step(struct mgmt *mgmt)
@@ -232,6 +271,8 @@ step(struct mgmt *mgmt)
 			return drop(mgmt, s->id);
 		}
 		if (s->role != RNODE_VOTER)
+			return drop(mgmt, s->id);
+		if (was_replaced(mgmt, rank) || (is_lost(mgmt, rank) && candidate(mgmt) != NULL))
 			return drop(mgmt, s->id);
 		if (ms_rank_alive(mgmt, rank) && silent_long(mgmt, s)) {
 			uint64_t id = s->id;

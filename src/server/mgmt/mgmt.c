@@ -56,6 +56,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_POOL_ATTR_LIST, &mgmt__attr_req__descriptor, svc_attr_list, MS_READ},
     {OPC_MS_POOL_ATTR_DEL, &mgmt__attr_req__descriptor, svc_attr_del, MS_CHANGE},
     {OPC_MS_POOL_EVICT, &mgmt__pool_evict_req__descriptor, svc_pool_evict, MS_CHANGE},
+    {OPC_MS_SYSTEM_EXCLUDE, &mgmt__system_exclude_req__descriptor, svc_system_exclude, MS_READ},
+    {OPC_MS_POOL_TARGETS, &mgmt__pool_targets_req__descriptor, svc_pool_targets, MS_READ},
 
     {OPC_MS_CONT_CREATE, &mgmt__cont_create_req__descriptor, svc_cont_create, MS_CHANGE},
     {OPC_MS_CONT_DESTROY, &mgmt__cont_destroy_req__descriptor, svc_cont_destroy, MS_CHANGE},
@@ -550,6 +552,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_waitq_init(&mgmt->lease_wq);
 	co_mutex_init(&mgmt->members_lock);
 	list_init(&mgmt->ops);
+	list_init(&mgmt->drivers);
 	list_init(&mgmt->long_calls);
 	list_init(&mgmt->snap_ops);
 	co_waitq_init(&mgmt->snap_wq);

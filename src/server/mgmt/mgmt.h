@@ -33,6 +33,7 @@ struct mgmt_conf {
 	bool insecure;           /* accept unsigned credentials */
 	uint32_t replica_max;    /* 0 = by itself: 1 up to two ranks, 3, then 5 */
 	uint32_t node_lease_s;   /* a client node may be silent for so long; 0 = for ever */
+	uint32_t rebuild_delay_s; /* until a rank that is away is replaced by others; 0 = never */
 	/* used after mgmt_stop(); must live as long as ep; may be NULL */
 	const struct mgmt_hints *hints;
 	/* Raft's timers; 0 = default. */

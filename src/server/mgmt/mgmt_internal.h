@@ -47,11 +47,12 @@ struct beat {
 	uint64_t heard_ns; /* 0 = not since this replica leads */
 	uint64_t scm_free;
 	uint64_t nvme_free;
-	uint64_t seen_ns;     /* as heard_ns, but 0 until it was really heard of */
-	uint64_t seen_hlc;    /* the same moment */
-	uint64_t died_ns;     /* its process is known to have ended; 0 = no */
-	uint64_t incarnation; /* ... this one, the last that was heard of */
-	bool going;           /* about to be put DOWN: it gets no lease */
+	uint64_t seen_ns;      /* as heard_ns, but 0 until it was really heard of */
+	uint64_t seen_hlc;     /* the same moment */
+	uint64_t died_ns;      /* its process is known to have ended; 0 = no */
+	uint64_t incarnation;  /* ... this one, the last that was heard of */
+	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
+	bool going;            /* about to be put DOWN: it gets no lease */
 };
 
 /* Creation or removal of a pool under way here; those who repeat the request wait for it. */
@@ -136,6 +137,7 @@ struct mgmt {
 	struct beat *beats;
 	uint32_t beat_nr;
 	struct list ops;         /* pool_op */
+	struct list drivers;     /* of rebuilds (rebuild.c) */
 	struct list long_calls;  /* fanout.c */
 	struct list snap_ops;    /* snapshots being taken here (svc_snap.c) */
 	struct co_waitq snap_wq; /* woken when one ends */
@@ -197,6 +199,8 @@ int co_fn ms_pool_finish(struct mgmt *mgmt, const uuid_t uuid, const Mgmt__CmdId
 /* Leader's background: pools left half way by the last leader, space to be given back. */
 void co_fn ms_pools_resume(struct mgmt *mgmt);
 void co_fn ms_reap(struct mgmt *mgmt);
+/* What each rank is asked to create of a pool. It points into the state. */
+void ms_pool_create_msg(struct mgmt *mgmt, const struct st_pool *pool, Eng__PoolCreateReq *msg);
 int co_fn ms_map_push(struct mgmt *mgmt, const uuid_t uuid);
 int co_fn ms_cont_reap(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
 
@@ -204,6 +208,8 @@ int co_fn ms_cont_reap(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
 /* Leader's background: ranks that are gone are put DOWN in the maps of their pools. */
 void co_fn ms_watch(void *arg);
 void ms_look_again(struct mgmt *mgmt);
+/* Is it certain that the rank answers no client? */
+bool ms_rank_gone(struct mgmt *mgmt, uint32_t rank);
 /* Word came from a rank. */
 void ms_heard(struct mgmt *mgmt, struct beat *b);
 /* As in HeartbeatRep. */
@@ -224,6 +230,20 @@ uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
 int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *node);
 void ms_leases_forget(struct mgmt *mgmt);
 
+/* --- rebuild.c ------------------------------------------------------------------------------- */
+struct ms_progress {
+	uint64_t obj_nr, rec_nr, bytes;
+	uint64_t total_bytes; /* an estimate; 0: there is none */
+};
+/* Leader's background: rebuilds begin when they are due, and each has a driver. */
+void co_fn ms_rebuilds_look(struct mgmt *mgmt);
+/* Has rebuild_delay passed since then (monotonic), under this leader? */
+bool ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns);
+/* Stop waiting for the targets that went DOWN by then (wall clock). -DER_ALREADY: there are none;
+ * -DER_RF: the pool cannot do without them. */
+int co_fn ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms);
+struct ms_progress ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool);
+
 /* --- members.c ------------------------------------------------------------------------------- */
 void co_fn ms_members_look_after(struct mgmt *mgmt);
 
@@ -237,6 +257,10 @@ Mgmt__ContSnaps *ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont);
 Mgmt__PoolMap *ms_pool_map_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 Mgmt__PoolInfo *ms_pool_info_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 Mgmt__Rank *ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank);
+
+/* Fill in scm and nvme from the targets that have shards and answer. */
+int co_fn ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid,
+			Mgmt__PoolQueryRep *rep);
 
 /* All properties of a pool, or of a container (cont != NULL), those made up on the spot included.
  */
@@ -256,6 +280,7 @@ int co_fn svc_node_hold(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_join(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_heartbeat(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_query(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_system_exclude(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_stop(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_attach_info(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_set_attr(struct mgmt *mgmt, struct ms_req *req);
@@ -268,6 +293,7 @@ int co_fn svc_pool_disconnect(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_query(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_evict(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_pool_targets(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_create(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_open(struct mgmt *mgmt, struct ms_req *req);

@@ -87,6 +87,18 @@ worst(struct ms_answer *answers, uint32_t nr, uint32_t *ret_left)
 	return rc;
 }
 
+void
+ms_pool_create_msg(struct mgmt *mgmt, const struct st_pool *pool, Eng__PoolCreateReq *msg)
+{
+	uint32_t target_nr = state_rank(mgmt->st, pool->ranks[0])->target_nr;
+
+	msg->pool = msg_uuid(pool->uuid);
+	msg->scm_bytes = pool->scm_bytes / target_nr;
+	msg->nvme_bytes = pool->nvme_bytes / target_nr;
+	msg->data_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_DATA_THRESH,
+					      DAOS_PROP_PO_DATA_THRESH_DEFAULT);
+}
+
 static int co_fn
 parts_create(struct mgmt *mgmt, const uuid_t uuid)
 {
@@ -105,11 +117,8 @@ parts_create(struct mgmt *mgmt, const uuid_t uuid)
 	rank = state_rank(mgmt->st, pool->ranks[0]);
 	if (rank == NULL)
 		return -DER_NONEXIST;
+	ms_pool_create_msg(mgmt, pool, &msg);
 	msg.pool = msg_uuid(uuid);
-	msg.scm_bytes = pool->scm_bytes / rank->target_nr;
-	msg.nvme_bytes = pool->nvme_bytes / rank->target_nr;
-	msg.data_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_DATA_THRESH,
-					     DAOS_PROP_PO_DATA_THRESH_DEFAULT);
 	nr = pool->rank_nr;
 	answers = answers_of(pool->ranks, nr);
 	if (answers == NULL)

@@ -95,10 +95,30 @@ put_rank(struct codec_wr *wr, const struct st_rank *rank)
 	free(m.info.data);
 }
 
+static Ms__SnapMove
+move_msg(const struct st_move *move)
+{
+	Ms__SnapMove m = MS__SNAP_MOVE__INIT;
+
+	m.phase = move->phase;
+	m.copied_to = move->copied_to;
+	m.begin_ver = move->begin_ver;
+	m.begin_ms = move->begin_ms;
+	m.layout_ver = move->layout_ver;
+	m.loss_ver = move->loss_ver;
+	m.stopped = move->stopped;
+	m.status = move->status;
+	m.obj_nr = move->obj_nr;
+	m.rec_nr = move->rec_nr;
+	m.bytes = move->bytes;
+	return m;
+}
+
 static void
 put_pool(struct codec_wr *wr, const struct st_pool *pool)
 {
 	Ms__SnapPool m = MS__SNAP_POOL__INIT;
+	Ms__SnapMove move = move_msg(&pool->move);
 	Ms__SnapTarget *t = mem_calloc(pool->target_nr + 1, sizeof(*t));
 	Ms__SnapTarget **tp = mem_calloc(pool->target_nr + 1, sizeof(*tp));
 	uint32_t i;
@@ -118,6 +138,14 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].lacks_from = pool->targets[i].lacks_from;
 		t[i].lacks_unsure = pool->targets[i].lacks_unsure;
 		t[i].up_ver = pool->targets[i].up_ver;
+		t[i].role = pool->targets[i].role;
+		t[i].out_seq = pool->targets[i].out_seq;
+		t[i].goal = pool->targets[i].goal;
+		t[i].leave = pool->targets[i].leave;
+		t[i].retire = pool->targets[i].retire;
+		t[i].failed = pool->targets[i].failed;
+		t[i].blank = pool->targets[i].blank;
+		t[i].down_ms = pool->targets[i].down_ms;
 		tp[i] = &t[i];
 	}
 	set_bytes(&m.uuid, pool->uuid, sizeof(uuid_t));
@@ -138,6 +166,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	set_bytes(&m.create_client, pool->create_client, sizeof(uuid_t));
 	m.create_seq = pool->create_seq;
 	m.target_id_next = pool->target_id_next;
+	m.move = pool->move.begin_ver != 0 || pool->move.stopped ? &move : NULL;
 	put(wr, SNAP_POOL, &m.base);
 out:
 	free(t);
@@ -170,6 +199,8 @@ put_cont(struct codec_wr *wr, const struct st_cont *cont)
 	m.label = (char *)cont->label;
 	set_blob(&m.props, &cont->props);
 	set_blob(&m.attrs, &cont->attrs);
+	set_blob(&m.losses, &cont->losses);
+	m.loss_ver = cont->loss_ver;
 	m.oid_next = cont->oid_next;
 	m.generation = cont->generation;
 	m.open_hlc = cont->open_hlc;
@@ -377,6 +408,24 @@ out:
 	return rc;
 }
 
+static struct st_move
+move_of(const Ms__SnapMove *m)
+{
+	return (struct st_move){
+	    .phase = m->phase,
+	    .copied_to = m->copied_to,
+	    .begin_ver = m->begin_ver,
+	    .begin_ms = m->begin_ms,
+	    .layout_ver = m->layout_ver,
+	    .loss_ver = m->loss_ver,
+	    .stopped = m->stopped,
+	    .status = m->status,
+	    .obj_nr = m->obj_nr,
+	    .rec_nr = m->rec_nr,
+	    .bytes = m->bytes,
+	};
+}
+
 static int
 get_pool(struct state *st, const Ms__SnapPool *m)
 {
@@ -403,6 +452,8 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 	pool->changed_at = m->changed_at;
 	pool->create_seq = m->create_seq;
 	pool->target_id_next = m->target_id_next;
+	if (m->move != NULL)
+		pool->move = move_of(m->move);
 	if (!get_uuid(&m->create_client, pool->create_client))
 		return -DER_PROTO;
 	pool->targets = mem_calloc(m->n_targets + 1, sizeof(*pool->targets));
@@ -419,6 +470,14 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .lacks_from = m->targets[i]->lacks_from,
 		    .lacks_unsure = m->targets[i]->lacks_unsure,
 		    .up_ver = m->targets[i]->up_ver,
+		    .role = m->targets[i]->role,
+		    .out_seq = m->targets[i]->out_seq,
+		    .goal = m->targets[i]->goal,
+		    .leave = m->targets[i]->leave,
+		    .retire = m->targets[i]->retire,
+		    .failed = m->targets[i]->failed,
+		    .blank = m->targets[i]->blank,
+		    .down_ms = m->targets[i]->down_ms,
 		};
 	if (m->state == POOL_ST_DESTROYING)
 		strcpy(pool->label, m->label);
@@ -466,7 +525,10 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 		if (rc != 0)
 			return rc;
 	}
+	cont->loss_ver = m->loss_ver;
 	rc = blob_set(&cont->props, m->props.data, m->props.len);
+	if (rc == 0)
+		rc = blob_set(&cont->losses, m->losses.data, m->losses.len);
 	if (rc == 0)
 		rc = blob_set(&cont->attrs, m->attrs.data, m->attrs.len);
 	return rc;

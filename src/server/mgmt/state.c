@@ -280,6 +280,7 @@ state_cont_free(struct state *st, struct st_cont *cont)
 		htable_remove(&cont->pool->cont_labels, &cont->label_node);
 	uvec_remove(&cont->pool->conts, cont->uuid);
 	blob_fini(&cont->props);
+	blob_fini(&cont->losses);
 	blob_fini(&cont->attrs);
 	state_snaps_free(cont);
 	free(cont);
@@ -638,4 +639,39 @@ state_destroy(struct state *st)
 	htable_fini(&st->handles);
 	htable_fini(&st->sessions);
 	free(st);
+}
+
+struct st_target *
+state_target(const struct st_pool *pool, uint32_t rank, uint32_t index)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].rank == rank && pool->targets[i].index == index)
+			return &pool->targets[i];
+	return NULL;
+}
+
+bool
+state_result_known(const struct state *st, const Mgmt__CmdId *id)
+{
+	const struct st_session *s =
+	    id != NULL && id->client.len == 16 ? state_session(st, id->client.data) : NULL;
+	const struct list *pos;
+
+	if (s == NULL)
+		return false;
+	list_for_each (pos, &s->results)
+		if (list_entry(pos, const struct st_result, link)->seq == id->seq)
+			return true;
+	return false;
+}
+
+struct st_rank *
+state_rank_replaced_by(const struct state *st, const Mgmt__JoinReq *req)
+{
+	if (req->rank != MGMT_RANK_NONE)
+		return state_rank(st, req->rank);
+	for (uint32_t i = 0; i < st->rank_nr; i++)
+		if (strcmp(st->ranks[i]->uri, req->uri) == 0)
+			return st->ranks[i];
+	return NULL;
 }

@@ -30,6 +30,9 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_RANK_DOWN = 8,
 		   MS_CMD_CAUGHT_UP = 9,
 		   MS_CMD_TARGET_ANEW = 10,
+		   MS_CMD_TARGET_FAILED = 16,
+		   MS_CMD_TARGETS_LEAVE = 17,
+		   MS_CMD_MOVE_STEP = 18,
 
 		   MS_CMD_POOL_BEGIN = 20,
 		   MS_CMD_POOL_READY = 21,
@@ -42,6 +45,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_POOL_PROP_SET = 28,
 		   MS_CMD_POOL_ATTR_SET = 29,
 		   MS_CMD_POOL_ATTR_DEL = 30,
+		   MS_CMD_POOL_TARGETS = 31,
 
 		   MS_CMD_CONT_CREATE = 40,
 		   MS_CMD_CONT_DESTROY = 41,
@@ -109,6 +113,29 @@ struct st_target {
 	uint64_t lacks_from; /* as in Mgmt.Target */
 	bool lacks_unsure;   /* an estimate: the rank knows better when it comes back */
 	uint32_t up_ver;
+	uint64_t down_ms; /* wall clock: when it went DOWN last */
+	uint32_t role;    /* enum target_role; with out_seq and goal as in Mgmt.Target */
+	uint32_t out_seq;
+	uint32_t goal;
+	uint32_t
+	    leave;   /* DOWN: not 0 when it is no longer waited for; the role that it is to get */
+	bool retire; /* an administrator wants it out of the layout */
+	bool failed; /* as in Mgmt.Target */
+	bool blank;  /* nothing that it stores counts, so its storage may be formatted */
+	bool marked; /* only while one command is applied */
+};
+
+/* The rebuild of a pool that is under way, or the last one. */
+struct st_move {
+	uint32_t phase;     /* enum move_phase, never MOVE_WAIT */
+	uint64_t copied_to; /* these four as in struct map_move */
+	uint32_t begin_ver;
+	uint32_t layout_ver;
+	uint32_t loss_ver;
+	uint64_t begin_ms; /* wall clock */
+	bool stopped;      /* by an administrator */
+	int status;        /* not 0: it has failed, and no other begins until something changes */
+	uint64_t obj_nr, rec_nr, bytes;
 };
 
 struct st_pool {
@@ -124,6 +151,7 @@ struct st_pool {
 	struct st_target *targets; /* by id */
 	uint32_t target_nr;
 	uint32_t target_id_next;
+	struct st_move move;
 	uint32_t *ranks; /* ascending */
 	uint32_t rank_nr;
 	uint32_t *pending; /* destroying: ranks that may still have it, ascending */
@@ -151,6 +179,8 @@ struct st_cont {
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	struct blob props;
 	struct blob attrs;
+	struct blob losses;  /* Mgmt.Losses, oldest first */
+	uint32_t loss_ver;   /* map version of the last one */
 	uint64_t oid_next;   /* next to be given out by alloc_oids */
 	uint64_t generation; /* of its capabilities */
 	uint64_t open_hlc;
@@ -259,6 +289,9 @@ int state_restore(const void *buf, size_t len, struct state **ret_st);
 /* --- looking things up; NULL when there is none ---------------------------------------------- */
 struct st_rank *state_rank(const struct state *st, uint32_t rank);
 struct st_rank *state_rank_by_uuid(const struct state *st, const uuid_t uuid);
+/* The rank that an engine with empty storage stands in for: the one that it asks to be, or else the
+ * one that had its address. */
+struct st_rank *state_rank_replaced_by(const struct state *st, const Mgmt__JoinReq *req);
 struct st_rank *state_rank_by_raft_id(const struct state *st, uint64_t raft_id);
 struct st_pool *state_pool(const struct state *st, const uuid_t uuid);
 struct st_pool *state_pool_by_label(const struct state *st, const char *label);
@@ -268,11 +301,16 @@ struct st_cont *state_cont(const struct st_pool *pool, const uuid_t uuid);
 struct st_cont *state_cont_by_label(const struct st_pool *pool, const char *label);
 struct st_cont *state_cont_by_name(const struct st_pool *pool, const char *name);
 struct st_handle *state_handle(const struct state *st, const uuid_t uuid);
+struct st_target *state_target(const struct st_pool *pool, uint32_t rank, uint32_t index);
+/* Was the command with this identity applied before? id may be NULL. */
+bool state_result_known(const struct state *st, const Mgmt__CmdId *id);
 /* Bytes of pools on a rank, besides except. */
 void state_rank_used(const struct state *st, uint32_t rank, const struct st_pool *except,
 		     uint64_t *ret_scm, uint64_t *ret_nvme);
 
 /* --- ranks that are away (away.c) ------------------------------------------------------------ */
+/* How many fault domains of the pool may be away: the largest rd_fac in it, and at least 1. */
+uint64_t state_pool_tolerated(const struct st_pool *pool);
 /* May this rank be put DOWN in some pool in which it is not DOWN yet? */
 bool state_rank_may_go(const struct state *st, uint32_t rank);
 /* Put it DOWN wherever that may be; it lacks changes from this epoch on. Returns how many maps
@@ -281,6 +319,14 @@ uint32_t state_rank_down(struct state *st, const struct st_rank *rank, uint64_t 
 			 bool unsure);
 /* It is back: UP wherever it is DOWN. whole_to: what it says itself, 0 = nothing. */
 uint32_t state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to);
+/* Its engine has started again, and may be able to open what it could not. */
+void state_rank_restarted(struct state *st, const struct st_rank *rank);
+/* The engine cannot open the target's part of the pool: DOWN as well, where that may be. */
+void state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
+			 uint64_t lacks_from);
+/* Would that change anything? */
+bool state_target_may_fail(const struct state *st, const struct st_pool *pool,
+			   const struct st_target *t);
 bool state_rank_is_down(const struct state *st, uint32_t rank);
 /* Does some map count on it? */
 bool state_rank_is_in(const struct state *st, uint32_t rank);

@@ -418,6 +418,22 @@ svc_cont_renew(struct mgmt *mgmt, struct ms_req *req)
 	return capability(mgmt, &req->arena, h, &rep->capability);
 }
 
+/* One loss in each answer: each has a whole pool map. */
+static int
+conf_loss(struct arena *a, const struct st_cont *cont, uint32_t idx, Mgmt__ContConfRep *rep)
+{
+	ProtobufCAllocator in_arena = {
+	    .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = a};
+	Mgmt__Losses *all = mgmt__losses__unpack(&in_arena, cont->losses.len, cont->losses.data);
+
+	if (all == NULL)
+		return -DER_NOMEM;
+	rep->loss_ver = cont->pool->move.loss_ver;
+	rep->loss_nr = (uint32_t)all->n_losses;
+	rep->loss = idx < all->n_losses ? all->losses[idx] : NULL;
+	return 0;
+}
+
 int co_fn
 svc_cont_conf(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -443,7 +459,7 @@ svc_cont_conf(struct mgmt *mgmt, struct ms_req *req)
 	rep->ec_cell = cap.ec_cell;
 	rep->scrub_disabled = prop_num(&cont->props, DAOS_PROP_CO_SCRUBBER_DISABLED, 0) != 0;
 	req->reply = &rep->base;
-	return 0;
+	return conf_loss(&req->arena, cont, msg->loss_idx, rep);
 }
 
 /* --- query, list, ids ------------------------------------------------------------------------ */

@@ -19,14 +19,11 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state_move.h"
 
 #define SCM_RATIO_DEFAULT 0.06
 
-enum {
-	SIZE_UNIT = 1 << 20,
-	REBUILD_IN_PROGRESS = 0,
-	REBUILD_NOT_STARTED = 1,
-};
+enum { SIZE_UNIT = 1 << 20 };
 
 /* --- messages -------------------------------------------------------------------------------- */
 
@@ -399,8 +396,8 @@ tier_add(Mgmt__TierSpace *tier, uint64_t total, uint64_t free_bytes, uint32_t nr
 		tier->max = free_bytes;
 }
 
-static int co_fn
-query_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__PoolQueryRep *rep)
+int co_fn
+ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__PoolQueryRep *rep)
 {
 	const struct st_pool *pool = state_pool(mgmt->st, uuid);
 	Eng__PoolQueryReq msg = ENG__POOL_QUERY_REQ__INIT;
@@ -426,7 +423,8 @@ query_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__Pool
 	msg.pool = msg_uuid(uuid);
 	ms_fanout(mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  asked, MS_POOL_QUERY_CALL_MS);
-	for (i = 0; i < asked; i++) {
+	pool = state_pool(mgmt->st, uuid);
+	for (i = 0; pool != NULL && i < asked; i++) {
 		const Eng__PoolQueryRep *r = (const Eng__PoolQueryRep *)answers[i].rep;
 
 		if (r == NULL) {
@@ -436,7 +434,11 @@ query_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__Pool
 		}
 		for (k = 0; k < r->n_targets; k++) {
 			const Eng__TargetSpace *t = r->targets[k];
+			const struct st_target *known =
+			    state_target(pool, answers[i].rank, t->index);
 
+			if (known == NULL || known->role != TGT_ROLE_IN)
+				continue;
 			tier_add(rep->scm, t->scm_total, t->scm_free, targets);
 			tier_add(rep->nvme, t->nvme_total, t->nvme_free, targets);
 			targets++;
@@ -448,6 +450,51 @@ query_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__Pool
 	}
 	ms_answers_free(answers, asked);
 	return 0;
+}
+
+static bool
+is_disabled(const struct st_target *t)
+{
+	return t->state == TGT_ST_DOWN || (t->role != TGT_ROLE_IN && t->goal != TGT_ROLE_IN);
+}
+
+static int
+query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
+	      Mgmt__PoolQueryRep *rep)
+{
+	struct ms_progress done = ms_rebuild_progress(mgmt, pool);
+	const struct st_target *missing = state_move_waits_for(pool);
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	bool busy = state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		busy |= t->state == TGT_ST_UP;
+		rep->degraded |= t->role == TGT_ROLE_IN &&
+				 (t->state != TGT_ST_UPIN || t->failed ||
+				  u32s_has(rep->dead_ranks, (uint32_t)rep->n_dead_ranks, t->rank));
+	}
+	rep->rebuild_state = pool->move.begin_ver != 0 ? DRS_COMPLETED : DRS_NOT_STARTED;
+	rep->rebuild_status = pool->move.status;
+	rep->rebuild_objs = done.obj_nr;
+	rep->rebuild_recs = done.rec_nr;
+	rep->rebuild_bytes = done.bytes;
+	rep->rebuild_stopped = pool->move.stopped;
+	if (!busy || pool->move.status != 0)
+		return 0;
+	rep->rebuild_state = DRS_IN_PROGRESS;
+	if (pool->move.phase != MOVE_NONE && now_ms > pool->move.begin_ms)
+		rep->rebuild_seconds = (uint32_t)((now_ms - pool->move.begin_ms) / 1000);
+	if (done.bytes > 0 && done.total_bytes > done.bytes)
+		rep->rebuild_seconds_left =
+		    1 + (uint32_t)((double)rep->rebuild_seconds *
+				   (double)(done.total_bytes - done.bytes) / (double)done.bytes);
+	if (missing == NULL || missing->state == TGT_ST_UP)
+		return 0;
+	rep->rebuild_waits_for = arena_dup(a, &missing->rank, sizeof(missing->rank));
+	rep->n_rebuild_waits_for = 1;
+	return rep->rebuild_waits_for != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
@@ -464,12 +511,10 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 	rep->target_nr = pool->target_nr;
 	rep->rank_nr = pool->rank_nr;
 	for (k = 0; k < pool->target_nr; k++) {
-		uint32_t state = pool->targets[k].state;
+		const struct st_target *t = &pool->targets[k];
 
-		if (state == TGT_ST_UPIN || state == TGT_ST_DRAIN)
-			rep->active_target_nr++;
-		if (state == TGT_ST_DOWN || state == TGT_ST_DOWNOUT)
-			rep->disabled_nr++;
+		rep->active_target_nr += t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN;
+		rep->disabled_nr += is_disabled(t);
 	}
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
@@ -477,7 +522,7 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 
 		for (k = 0; k < pool->target_nr; k++)
 			if (pool->targets[k].rank == pool->ranks[i] &&
-			    (pool->targets[k].state & (TGT_ST_DOWN | TGT_ST_DOWNOUT)) != 0)
+			    is_disabled(&pool->targets[k]))
 				disabled = true;
 		if (disabled)
 			rep->disabled_ranks[rep->n_disabled_ranks++] = pool->ranks[i];
@@ -504,7 +549,7 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	uuid_copy(uuid, pool->uuid);
 	if ((msg->mask & DPI_SPACE) != 0 && pool->state == POOL_ST_READY) {
-		rc = query_space(mgmt, req, uuid, rep);
+		rc = ms_pool_space(mgmt, req, uuid, rep);
 		pool = state_pool(mgmt->st, uuid);
 		if (pool == NULL)
 			return -DER_NONEXIST;
@@ -518,12 +563,8 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 	rep->info = ms_pool_info_msg(mgmt, &req->arena, pool);
 	if (rep->info == NULL)
 		return -DER_NOMEM;
-	/* those that are back, but lack changes */
-	rep->rebuild_state = rep->active_target_nr + rep->disabled_nr < rep->target_nr
-				 ? REBUILD_IN_PROGRESS
-				 : REBUILD_NOT_STARTED;
 	req->reply = &rep->base;
-	return 0;
+	return query_rebuild(mgmt, &req->arena, pool, rep);
 }
 
 /* Who waits for a rank decides by this how long it is worth it. */

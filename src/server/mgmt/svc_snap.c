@@ -196,7 +196,7 @@ attempt(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 		*ret_epoch = clock + 1;
 	rc = step_all(mgmt, op, STEP_CLOSE, *ret_epoch, &ignored);
 	if (rc == 0 && !same_ranks(mgmt, op))
-		rc = -DER_BUSY; /* the pool grew: from the beginning, by who asked */
+		rc = -DER_STALE; /* the pool was extended */
 	return rc;
 }
 
@@ -243,6 +243,8 @@ take(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 		co_sleep_ns(STEP_PAUSE_MS * 1000000ull);
 	}
 	(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
+	if (rc == -DER_STALE)
+		return -DER_AGAIN; /* the client repeats its request */
 	return rc == 0 || rc == -DER_AGAIN ? -DER_TIMEDOUT : rc;
 }
 
@@ -378,7 +380,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 	if (rc == 0) {
 		list_push_back(&mgmt->snap_ops, &op.link);
 		rc = take(mgmt, &op, &epoch);
-		if (rc != -DER_NOTLEADER)
+		if (rc != -DER_NOTLEADER && rc != -DER_AGAIN) /* a recorded result is final */
 			rc = record(mgmt, msg, &op, rc, epoch, &rep->epoch);
 		list_del(&op.link);
 		(void)letting_in(mgmt); /* their turn begins now, not with the next snapshot */

@@ -21,6 +21,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state_move.h"
 
 enum { TARGETS_MAX = 1024 }; /* of a rank; configurations allow fewer */
 
@@ -87,6 +88,11 @@ ms_pool_map_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 	m->settings = set;
 	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	m->version = pool->map_version;
+	m->move_phase = state_move_phase(pool);
+	m->copied_to = pool->move.copied_to;
+	m->move_begin_ver = pool->move.begin_ver;
+	m->layout_ver = pool->move.layout_ver;
+	m->loss_ver = pool->move.loss_ver;
 	m->targets = arena_alloc(a, pool->target_nr * sizeof(*m->targets));
 	m->ranks = arena_alloc(a, pool->rank_nr * sizeof(*m->ranks));
 	if (m->pool_uuid.data == NULL || m->targets == NULL || m->ranks == NULL)
@@ -102,6 +108,10 @@ ms_pool_map_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 		t[i].lacks_from = pool->targets[i].lacks_from;
 		t[i].lacks_unsure = pool->targets[i].lacks_unsure;
 		t[i].up_ver = pool->targets[i].up_ver;
+		t[i].role = pool->targets[i].role;
+		t[i].out_seq = pool->targets[i].out_seq;
+		t[i].goal = pool->targets[i].goal;
+		t[i].failed = pool->targets[i].failed;
 		m->targets[m->n_targets++] = &t[i];
 	}
 	for (i = 0; i < pool->rank_nr; i++) {
@@ -323,12 +333,31 @@ join_is_news(const struct st_rank *rank, const Mgmt__JoinReq *msg)
 	       rank->scm_total != msg->scm_total || rank->nvme_total != msg->nvme_total;
 }
 
+/* Storage that the system does not know. -DER_EXIST: it is in the place of a rank's, and nobody
+ * has asked to replace that. -DER_NONEXIST: somebody has, and there is no such rank. */
+static int
+check_newcomer(struct mgmt *mgmt, const Mgmt__JoinReq *msg, const struct st_rank **ret_replaced)
+{
+	const struct st_rank *old = state_rank_replaced_by(mgmt->st, msg);
+
+	if (!msg->replace)
+		return old != NULL ? -DER_EXIST : 0;
+	if (old == NULL)
+		return -DER_NONEXIST;
+	/* The engine with the old storage may be running elsewhere. */
+	if (!ms_rank_gone(mgmt, old->rank))
+		return -DER_BUSY;
+	*ret_replaced = old;
+	return 0;
+}
+
 int co_fn
 svc_join(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__JoinReq *msg = req->msg;
 	const struct st_rank *rank;
 	struct beat *b;
+	uint64_t lost_raft_id = 0;
 	bool was_down;
 	Ms__Cmd cmd;
 	int rc;
@@ -336,7 +365,18 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->uuid.len != sizeof(uuid_t) || strlen(msg->uri) >= RPC_URI_MAX ||
 	    msg->target_nr > TARGETS_MAX)
 		return -DER_INVAL;
+	if (msg->system_uuid.len == sizeof(uuid_t) &&
+	    uuid_compare(msg->system_uuid.data, mgmt->st->uuid) != 0)
+		return -DER_BAD_TARGET;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
+	if (rank == NULL) {
+		rc = check_newcomer(mgmt, msg, &rank);
+		if (rc != 0)
+			return rc;
+		lost_raft_id = rank != NULL ? rank->raft_id : 0;
+	}
+	if (rank != NULL && rank->state == SYS_ST_ADMIN_EXCLUDED)
+		return -DER_EXCLUDED;
 	if (rank != NULL && ms_snap_blocks(mgmt, rank->rank, true))
 		return -DER_AGAIN;
 	b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
@@ -369,10 +409,12 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		if (b->incarnation != rank->incarnation)
 			b->died_ns = 0;
 		b->incarnation = rank->incarnation;
+		if (lost_raft_id != 0)
+			b->lost_raft_id = lost_raft_id;
 	}
 	log_info("rank %u joined: %s", rank->rank, rank->uri);
 	rc = join_reply(mgmt, req, rank);
-	if (was_down)
+	if (was_down || msg->replace)
 		ms_maps_spread(mgmt, rank->rank);
 	ms_kick(mgmt);
 	return rc;
@@ -394,6 +436,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	/* one that was taken off while it joined, or was heard, comes back by joining again */
 	if (rank == NULL || rank->incarnation != msg->incarnation ||
+	    rank->state == SYS_ST_ADMIN_EXCLUDED || rank->state == SYS_ST_EXCLUDED ||
 	    state_rank_is_down(mgmt->st, rank->rank)) {
 		rep->rejoin = true;
 		return 0;
@@ -610,6 +653,24 @@ static bool
 stop_wants(const Mgmt__SystemStopReq *msg, uint32_t rank)
 {
 	return msg->n_ranks == 0 || u32s_has(msg->ranks, (uint32_t)msg->n_ranks, rank);
+}
+
+/* The ranks get no lease and cannot join, so their pools treat them as down. Their engines go on
+ * running: the service may need their replicas to end the exclusion. */
+int co_fn
+svc_system_exclude(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__SystemExcludeReq *msg = req->msg;
+	Ms__Cmd cmd;
+
+	for (size_t i = 0; i < msg->n_ranks; i++)
+		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
+			return -DER_NONEXIST;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_STATE);
+	cmd.ranks = msg->ranks;
+	cmd.n_ranks = msg->n_ranks;
+	cmd.state = msg->clear ? SYS_ST_EXCLUDED : SYS_ST_ADMIN_EXCLUDED;
+	return ms_commit(mgmt, &cmd, NULL);
 }
 
 int co_fn

@@ -123,6 +123,7 @@ ms_map_spread(struct mgmt *mgmt, const uuid_t pool)
 	uuid_copy(s->pool, pool);
 	if (ms_spawn(mgmt, spread_run, s) != 0)
 		free(s);
+	co_waitq_wake_all(&mgmt->watch_wq); /* a rebuild may begin, or go on */
 }
 
 void
@@ -170,6 +171,14 @@ gone_at(const struct beat *b)
 	uint64_t died = b->died_ns + MS_DIED_MS * 1000000ull;
 
 	return b->died_ns != 0 && died < silent ? died : silent;
+}
+
+bool
+ms_rank_gone(struct mgmt *mgmt, uint32_t rank)
+{
+	const struct beat *b = ms_beat(mgmt, rank, false);
+
+	return b != NULL && b->heard_ns != 0 && gone_at(b) <= xs_now_fresh_ns(mgmt->xs);
 }
 
 static int co_fn
@@ -239,6 +248,7 @@ look(struct mgmt *mgmt, uint64_t *ret_next)
 			return rc != 0 ? rc : 1;
 		}
 	}
+	ms_rebuilds_look(mgmt);
 	return 0;
 }
 
@@ -292,6 +302,34 @@ svc_rank_died(struct mgmt *mgmt, struct ms_req *req)
 	return 0;
 }
 
+/* Nothing was decided without the target's word while it counted as working. */
+static int co_fn
+target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_version)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
+	const struct st_target *t = pool != NULL ? state_target(pool, msg->rank, msg->index) : NULL;
+	Ms__Cmd cmd;
+	int rc;
+
+	if (t == NULL)
+		return -DER_NONEXIST;
+	if (!t->blank && !state_target_may_fail(mgmt->st, pool, t))
+		return -DER_BUSY;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGET_FAILED);
+	cmd.rank = msg->rank;
+	cmd.incarnation = msg->incarnation;
+	cmd.pool = msg->pool;
+	cmd.state = msg->index;
+	cmd.number = hlc_from_ns(env_real_ns(xs_env(mgmt->xs)) - MS_LACKS_MS * 1000000ull);
+	rc = ms_commit_number(mgmt, &cmd, ret_version);
+	if (rc == -DER_BUSY) {
+		log_warn("rank %u, target %u: its part of pool " UUID_F " cannot be opened",
+			 msg->rank, msg->index, UUID_P(msg->pool.data));
+		ms_map_spread(mgmt, msg->pool.data);
+	}
+	return rc;
+}
+
 int co_fn
 svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -320,7 +358,8 @@ svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
 	cmd.number = msg->index;
-	rc = ms_commit_number(mgmt, &cmd, &version);
+	rc = msg->failed ? target_failed(mgmt, msg, &version)
+			 : ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
 		return rc;
 	log_note("rank %u, target %u: its part of a pool is lost, and fetched anew", msg->rank,

@@ -241,11 +241,13 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 	    struct cont_shard **ret_cont, struct obj_enter_rep *rep)
 {
 	struct obj_group_slot *slot = slot_of(svc, &m->head);
+	uint32_t map_ver;
 	int rc;
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
 	if (rc != 0)
 		return rc;
+	map_ver = pool_plain_begin((*ret_cont)->pool);
 	co_mutex_lock(&slot->lock);
 	rc = enter_run(svc, m, *ret_cont, rep);
 	if (rc == 0) {
@@ -255,6 +257,7 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 		rc = svc->ops->epoch_reserve(svc->ops_arg, rep->proof);
 	}
 	co_mutex_unlock(&slot->lock);
+	pool_plain_end((*ret_cont)->pool, map_ver);
 	return rc;
 }
 

@@ -17,6 +17,9 @@
  */
 int co_fn obj_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
 		    uint64_t rights, struct cont_shard **ret_cont);
+/* The same for a request that is not about the group in its head. */
+int co_fn obj_begin_cont(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
+			 uint64_t rights, struct cont_shard **ret_cont);
 /* The same for a request of another member of the group, which carries no capability. */
 int co_fn obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool,
 			   const uuid_t uuid, const struct obj_head *head,

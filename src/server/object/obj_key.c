@@ -72,6 +72,7 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 	    struct cont_shard **ret_cont, struct obj_punch_rep *rep)
 {
 	struct vos_cont *vos;
+	uint32_t map_ver;
 	int rc;
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
@@ -85,10 +86,13 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 		svc->stats.punch_nr += rc == 0;
 		return rc;
 	}
-	if (rc == 0)
-		rc = cont_vos(*ret_cont, false, &vos);
+	if (rc != 0)
+		return rc;
+	map_ver = pool_plain_begin((*ret_cont)->pool);
+	rc = cont_vos(*ret_cont, false, &vos);
 	if (rc == 0)
 		rc = punch_run(svc, in, *ret_cont, m, vos, rep);
+	pool_plain_end((*ret_cont)->pool, map_ver);
 	if (rc == 0 && rep->done && vos != NULL) {
 		svc->ops->wrote(svc->ops_arg, *ret_cont);
 		svc->stats.punch_nr++;

@@ -17,6 +17,7 @@
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx.h"
 #include "server/object/obj_list.h"
+#include "server/rebuild/move.h"
 
 static_assert(sizeof(struct vos_anchor) == OBJ_ANCHOR_BYTES, "a position travels as its bytes");
 
@@ -131,6 +132,9 @@ list_out_add(const struct vos_entry *e, void *arg)
 	uint32_t i = r->nr;
 	int rc;
 
+	if (out->kind == OBJ_LIST_OBJ && out->cont != NULL &&
+	    move_is_stray(out->dtx, out->cont, &e->oid))
+		return 0;
 	if (i >= out->max_nr ||
 	    out->encoded + LIST_ENTRY_BYTES + e->key_len + out->value_room > LIST_BYTES_MAX)
 		return 1;
@@ -465,9 +469,13 @@ obj_list_handle(struct rpc_in *in, void *arg)
 
 	rc = obj_list_decode(in->body, in->body_len, NULL, &m);
 	if (rc == 0)
-		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
+		rc = m.kind == OBJ_LIST_OBJ ? obj_begin_cont(svc, in, &m.head, CAP_READ, &cont)
+					    : obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
 		rc = list_check(&m);
+	/* The shares of all targets add up only if they list by the same layout. */
+	if (rc == 0 && m.kind == OBJ_LIST_OBJ && in->map_ver != cont->pool->map_ver)
+		rc = -DER_AGAIN;
 	/* Who catches up may have objects that were removed, and lack others. */
 	if (rc == 0 && m.kind == OBJ_LIST_OBJ && !dtx_may_answer(svc->dtx, cont->pool))
 		rc = -DER_AGAIN;
@@ -478,6 +486,8 @@ obj_list_handle(struct rpc_in *in, void *arg)
 		    obj_read_begin(svc, in, cont, &m.head, list_of_dkey(&m) ? &m.dkey : NULL, NULL);
 	if (rc == 0) {
 		list_out_init(&out, &m);
+		out.dtx = svc->dtx;
+		out.cont = cont;
 		rc = m.kind != OBJ_LIST_OBJ && obj_joint_needed(cont, &m.head)
 			 ? obj_joint_list(svc, in, cont, &m, &out)
 			 : obj_list_here(svc, in, cont, &m, NULL, &out);

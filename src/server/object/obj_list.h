@@ -17,6 +17,9 @@ struct list_out {
 	uint8_t *keys;
 	uint32_t key_bytes, key_cap;
 	uint8_t *values; /* of all entries */
+	/* OBJ: where it lists; shards that the layout has on other targets are left out */
+	const struct dtx_svc *dtx;
+	const struct cont_shard *cont;
 };
 /* Limits as the request says. */
 void list_out_init(struct list_out *out, const struct obj_list *m);

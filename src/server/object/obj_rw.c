@@ -198,6 +198,7 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 {
 	bool redundant = dtx_redundant(m->head.oid);
 	uint64_t bytes, taken;
+	uint32_t map_ver = 0;
 	int rc;
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
@@ -210,6 +211,8 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		rc = obj_lead_enter(svc);
 	if (rc != 0)
 		return rc;
+	if (!redundant)
+		map_ver = pool_plain_begin((*ret_cont)->pool);
 	taken = byte_sem_get(&svc->bufs, bytes);
 	if (obj_is_ec(m->head.oid))
 		rc = obj_ec_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
@@ -220,6 +223,8 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	byte_sem_put(&svc->bufs, taken);
 	if (redundant)
 		obj_lead_leave(svc);
+	else
+		pool_plain_end((*ret_cont)->pool, map_ver);
 	if (rc == -DER_NOSPACE)
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
 	if (rc == 0) {

@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/rebuild/move.h"
 
 /* A read at E keeps later changes above E, also those after a restart. */
 static int co_fn
@@ -35,20 +36,37 @@ obj_read_floor(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns
 	return rc != 0 ? rc : svc->ops->epoch_reserve(svc->ops_arg, head->epoch);
 }
 
+static bool
+is_handed(uint32_t opc)
+{
+	return (opc >= OPC_DTX_UPDATE && opc < OPC_DTX_END) || opc == OPC_TX_PREPARE;
+}
+
 /* Objects with copies: what is handed over by a leader counts by the same map only; everything else
  * is for those who lack nothing. */
 static int
 of_copies(struct obj_svc *svc, const struct rpc_in *in, const struct obj_head *head,
 	  struct cont_shard *cont)
 {
-	bool handed =
-	    (in->opc >= OPC_DTX_UPDATE && in->opc < OPC_DTX_END) || in->opc == OPC_TX_PREPARE;
-
-	if (handed)
+	if (is_handed(in->opc))
 		return in->map_ver > cont->pool->map_ver ? -DER_AGAIN : 0;
 	if (!dtx_redundant(head->oid))
 		return 0;
 	return dtx_may_answer(svc->dtx, cont->pool) ? 0 : -DER_AGAIN;
+}
+
+/* A client's request waits while its group changes owners, and fails if the group was lost. A punch
+ * without a condition does not fail, so that a damaged file can be removed. */
+static int
+of_group(const struct rpc_in *in, const struct obj_head *head, const struct cont_shard *cont)
+{
+	if (is_handed(in->opc))
+		return 0;
+	if (move_blocks(cont, head->oid, head->shard))
+		return -DER_AGAIN;
+	if (in->opc == OPC_OBJ_PUNCH && head->flags == 0)
+		return 0;
+	return move_check_loss(cont, head->oid, head->shard);
 }
 
 /* The container is entered. It is the caller's if nothing speaks against that (rc). */
@@ -65,9 +83,9 @@ entered(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns, int r
 	return rc;
 }
 
-int co_fn
-obj_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
-	  struct cont_shard **ret_cont)
+static int co_fn
+begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
+      bool of_object, struct cont_shard **ret_cont)
 {
 	uint64_t now_ns = env_real_ns(xs_env(svc->xs));
 	struct cont_shard *cont;
@@ -90,6 +108,8 @@ obj_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, u
 		rc = -DER_SHUTDOWN;
 	if (rc != 0)
 		return rc;
+	if (!is_handed(in->opc))
+		(void)dtx_know(svc->dtx, cont); /* its losses; of_group() fails without them */
 	map_ver = cont->pool->map_ver;
 	rpc_reply_set(in, map_ver, svc->hlc.last);
 	if (in->map_ver > map_ver)
@@ -98,7 +118,24 @@ obj_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, u
 		cont_leave(cont);
 		return map_ver == 0 ? -DER_AGAIN : -DER_STALE;
 	}
-	return entered(svc, head, now_ns, of_copies(svc, in, head, cont), cont, ret_cont);
+	rc = of_copies(svc, in, head, cont);
+	if (rc == 0 && of_object)
+		rc = of_group(in, head, cont);
+	return entered(svc, head, now_ns, rc, cont, ret_cont);
+}
+
+int co_fn
+obj_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
+	  struct cont_shard **ret_cont)
+{
+	return begin(svc, in, head, rights, true, ret_cont);
+}
+
+int co_fn
+obj_begin_cont(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
+	       struct cont_shard **ret_cont)
+{
+	return begin(svc, in, head, rights, false, ret_cont);
 }
 
 int co_fn
@@ -120,6 +157,8 @@ obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool, cons
 	/* Two that see different maps may not mean the same shard. Who is behind cannot be read. */
 	if (dtx_know(svc->dtx, cont) != 0 || cont->pool->map_ver == 0 ||
 	    cont->pool->map_ver != in->map_ver ||
+	    move_is_stray(svc->dtx, cont,
+			  &(struct vos_oid){.id = head->oid, .shard = head->shard}) ||
 	    (in->opc != OPC_OBJ_FENCE && !dtx_may_answer(svc->dtx, cont->pool)))
 		rc = -DER_AGAIN;
 	return entered(svc, head, now_ns, rc, cont, ret_cont);
@@ -151,6 +190,10 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 			status = -DER_AGAIN;
 		if (needs_this_member(in->opc))
 			status = obj_unless_anew(cont, status);
+		if (move_since(cont, in->map_ver)) {
+			status = -DER_STALE;
+			body_nr = 0;
+		}
 		if (!svc->ops->may_serve(svc->ops_arg)) {
 			status = -DER_AGAIN;
 			body_nr = 0;
@@ -256,8 +299,9 @@ aggregate_handle(struct rpc_in *in, void *arg)
 
 	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
 	if (rc == 0)
-		rc = m.head.epoch == UINT64_MAX ? -DER_INVAL
-						: obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+		rc = m.head.epoch == UINT64_MAX
+			 ? -DER_INVAL
+			 : obj_begin_cont(svc, in, &m.head, CAP_WRITE, &cont);
 	if (rc == 0)
 		rc = obj_read_now(svc, &m.head);
 	if (rc == 0 && m.head.epoch > cont->agg_asked) {

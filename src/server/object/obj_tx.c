@@ -651,6 +651,7 @@ early(int rc)
 	case -DER_OVERFLOW:
 	case -DER_NOSYS:
 	case -DER_STALE:
+	case -DER_DATA_LOSS:
 		return rc;
 	default:
 		return -DER_AGAIN;
@@ -705,7 +706,7 @@ obj_tx_commit_handle(struct rpc_in *in, void *arg)
 
 	rc = tx_msg_decode(in->body, in->body_len, &m);
 	if (rc == 0)
-		rc = obj_begin(svc, in, &m.head, CAP_WRITE | CAP_READ, &cont);
+		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE | CAP_READ, &cont);
 	if (rc == 0)
 		rc = commit_serve(svc, in, &m, cont, &rep.epoch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));

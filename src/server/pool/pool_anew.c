@@ -7,6 +7,10 @@
  * Then it fetches all of it from the others (server/rebuild/catch_run.c). A crash in between leaves
  * one that cannot be opened, and it begins again.
  *
+ * That happens by itself only if the others have everything, and never when a file is missing,
+ * which may be on a device that is not mounted. Otherwise the pool goes on without the shard until
+ * the engine restarts or an administrator has it formatted.
+ *
  * So it goes with one that can be opened, but is damaged in what its objects have in common: it
  * would refuse changes for good. Whenever a damaged page is met, that is looked at. The shard goes
  * on serving, as far as it can, until the management service says that it would let it begin anew;
@@ -50,17 +54,52 @@ begin_anew(struct pool_shard *shard)
 
 /* --- it cannot be opened --- */
 
+static int co_fn
+ask_anew(struct pool_shard *shard)
+{
+	const struct pool_tab *tab = shard->tab;
+	char text[37];
+	int rc = -DER_NO_PERM;
+
+	if (shard->open_rc != -DER_NONEXIST)
+		rc = tab->return_ops->anew(shard, false, tab->return_arg);
+	if (rc != -DER_NO_PERM && rc != -DER_BUSY)
+		return rc;
+	rc = tab->return_ops->failed(shard, tab->return_arg);
+	uuid_unparse_lower(shard->uuid, text);
+	if (rc == -DER_BUSY)
+		log_every(
+		    600000, LOG_LVL_ERR,
+		    "pool %s: a file of target %u is %s; put it back and restart the engine, or "
+		    "give up what the target stored with 'dmg storage format --replace'",
+		    text, tab->target_idx, shard->open_rc == -DER_NONEXIST ? "missing" : "damaged");
+	return rc;
+}
+
+/* Until the pause is over, or the pool's settings, which come with every map, are newer. */
+static bool co_fn
+await_news(struct pool_shard *shard, uint64_t version)
+{
+	uint64_t until = xs_now_ns(shard->tab->xs) + shard->pause_ms * 1000000ull;
+
+	while (shard->state != POOL_SHARD_CLOSING && shard->settings.version == version &&
+	       xs_now_ns(shard->tab->xs) < until)
+		co_waitq_wait(&shard->changed, until);
+	shard->pause_ms = pool_pause_after(shard->pause_ms);
+	return shard->state != POOL_SHARD_CLOSING;
+}
+
 static void co_fn
 anew_run(void *arg)
 {
 	struct pool_shard *shard = arg;
-	struct pool_tab *tab = shard->tab;
-	uint64_t lost_ns = xs_now_ns(tab->xs);
+	uint64_t lost_ns = xs_now_ns(shard->tab->xs), version;
 	int rc;
 
-	do
-		rc = tab->return_ops->anew(shard, false, tab->return_arg);
-	while (rc != 0 && rc != -DER_NO_PERM && pool_shard_pause(shard));
+	do {
+		version = shard->settings.version;
+		rc = ask_anew(shard);
+	} while (rc != 0 && await_news(shard, version));
 	if (rc == 0 && shard->state == POOL_SHARD_FAILED)
 		rc = begin_anew(shard);
 	shard->returning = false;

@@ -223,6 +223,7 @@ pool_shard_opened(struct pool_shard *shard)
 {
 	shard->state = POOL_SHARD_OPEN;
 	shard->doubted = false;
+	shard->written_off = false;
 	vos_pool_on_damage(shard->vos, pool_shard_damaged, shard);
 	vos_pool_on_failure(shard->vos, device_failed, shard);
 }
@@ -333,7 +334,8 @@ pool_shard_reenter(struct pool_shard *shard)
 	case POOL_SHARD_OPENING:
 		return -DER_AGAIN;
 	case POOL_SHARD_FAILED:
-		if (shard->returning)
+		/* Never -DER_NONEXIST: a client would take it for a key that does not exist. */
+		if (shard->returning || shard->open_rc == -DER_NONEXIST)
 			return -DER_IO;
 		return shard->open_rc == -DER_SHUTDOWN ? -DER_AGAIN : shard->open_rc;
 	case POOL_SHARD_LOST:
@@ -368,8 +370,24 @@ pool_shard_leave(struct pool_shard *shard)
 		co_waitq_wake_all(&shard->idle);
 }
 
+uint32_t
+pool_plain_begin(struct pool_shard *shard)
+{
+	shard->plain_nr++;
+	return shard->map_ver;
+}
+
 void
-pool_tab_set_map(struct pool_tab *tab, struct pool_map *map)
+pool_plain_end(struct pool_shard *shard, uint32_t map_ver)
+{
+	if (map_ver == shard->map_ver)
+		shard->plain_nr--;
+	else
+		shard->plain_old_nr--;
+}
+
+void
+pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 {
 	struct pool_shard *shard;
 	uuid_t uuid;
@@ -378,9 +396,24 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map)
 	shard = pool_shard_find(tab, uuid);
 	if (shard == NULL || (shard->map != NULL && pool_map_version(map) <= shard->map_ver))
 		return;
+	/* Before a restart the target may have led changes by the same version. */
+	shard->map_clock = shard->map != NULL ? clock : 0;
+	if (shard->map == NULL ||
+	    pool_map_move(shard->map)->begin_ver != pool_map_move(map)->begin_ver)
+		shard->move = (struct move_stats){0};
+	shard->plain_old_nr += shard->plain_nr;
+	shard->plain_nr = 0;
 	pool_map_put(shard->map);
 	shard->map = pool_map_get(map);
 	shard->map_ver = pool_map_version(map);
+}
+
+bool
+pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid)
+{
+	const struct pool_shard *shard = pool_shard_find(tab, uuid);
+
+	return shard != NULL && !shard->written_off;
 }
 
 struct walk {

@@ -47,6 +47,9 @@ struct pool_return_ops {
 	 * nothing, and it may begin anew. -DER_NO_PERM: it never may; -DER_BUSY: not now. only_ask:
 	 * what the answer would be. */
 	int co_fn (*anew)(struct pool_shard *shard, bool only_ask, void *arg);
+	/* It cannot be opened, and the pool shall go on without it; sets written_off once it does.
+	 * 0: as above, because an administrator has given up what it had. */
+	int co_fn (*failed)(struct pool_shard *shard, void *arg);
 };
 
 struct pool_tab {
@@ -89,6 +92,13 @@ struct scrub_stats {
 	uint64_t bad_nr, total_bad_nr;
 };
 
+/* What this target has done for the pool's rebuild; kept by server/rebuild/move_run.c. */
+struct move_stats {
+	uint32_t done_ver;              /* it has done its part of the phase of this map version */
+	int rc;                         /* not 0: why it cannot, by that version */
+	uint64_t obj_nr, rec_nr, bytes; /* copied to it since the rebuild began */
+};
+
 struct pool_shard {
 	struct hnode node;
 	struct pool_tab *tab;
@@ -105,6 +115,7 @@ struct pool_shard {
 	uint32_t pause_ms; /* before the next attempt */
 	uint64_t back_ns;  /* when it came back last; monotonic */
 	/* pool_anew.c */
+	bool written_off;     /* FAILED, and DOWN by its map */
 	bool damage_met;      /* since it was examined */
 	bool examining;       /* a coroutine is at it */
 	bool doubted;         /* it may be made anew: what its damage refuses can be done then */
@@ -112,6 +123,12 @@ struct pool_shard {
 	uint64_t examined_ns; /* monotonic */
 	struct pool_map *map; /* NULL until the first one came */
 	uint32_t map_ver;     /* 0 without a map */
+	/* Changes that begin here by this map version have higher epochs; 0: not known. */
+	uint64_t map_clock;
+	/* changes of objects without redundancy under way: admitted by this map, by older ones */
+	uint32_t plain_nr, plain_old_nr;
+	bool moving; /* a coroutine works for the rebuild */
+	struct move_stats move;
 	struct pool_settings settings;
 	struct co_waitq changed; /* woken by new settings and before the pool is closed */
 	bool scrubbing;          /* a coroutine is at it */
@@ -163,10 +180,18 @@ struct pool_shard *pool_shard_find(struct pool_tab *tab, const uuid_t uuid);
 void pool_shard_ref(struct pool_shard *shard);
 void pool_shard_put(struct pool_shard *shard);
 
-/* Take a map if it is newer than the shard's; ignored when the shard is not here. */
-void pool_tab_set_map(struct pool_tab *tab, struct pool_map *map);
+/* Count a change of an object without redundancy, so that a rebuild can wait for it. map_ver is the
+ * shard's version at the beginning. */
+uint32_t pool_plain_begin(struct pool_shard *shard);
+void pool_plain_end(struct pool_shard *shard, uint32_t map_ver);
+
+/* Take a map if it is newer than the shard's; ignored when the shard is not here. clock: the
+ * target's, at this moment. */
+void pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock);
 void pool_tab_set_settings(struct pool_tab *tab, const uuid_t uuid,
 			   const struct pool_settings *settings);
+/* Is the pool here, and has the pool not been told to go on without this shard? */
+bool pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid);
 /* Some shard of the table, NULL when it is empty. */
 struct hnode *pool_tab_first(struct pool_tab *tab);
 /* Calls fn for each shard; fn must not yield. */

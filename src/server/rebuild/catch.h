@@ -8,9 +8,12 @@
 #include "store/vos/vos.h"
 
 enum {
-	CATCH_BUF_BYTES = 256 * 1024,        /* of one answer */
-	CATCH_BUF_MAX = 80 * 1024 * 1024,    /* for a value that is larger than that */
-	CATCH_WIDTH = 8,                     /* objects of one container at once */
+	CATCH_BUF_BYTES = 256 * 1024,     /* of one answer */
+	CATCH_BUF_MAX = 80 * 1024 * 1024, /* for a value that is larger than that */
+	CATCH_WIDTH = 8,                  /* objects of one container at once */
+	CATCH_MOVE_WIDTH = 32,            /* the same in a rebuild */
+	CATCH_REASKS = 40, /* of one answer whose stripes were overwritten meanwhile */
+	CATCH_REASK_MS = 25,
 	CATCH_RUNS = 64,                     /* of one object at once (catch_apply.c) */
 	CATCH_CODED_RUNS = 4,                /* the same where each may need memory for a stripe */
 	CATCH_CALL_MS = 10000,               /* deadline of a request */
@@ -74,6 +77,8 @@ struct catch_into {
 	bool computed;    /* something came of it that is DTX_COMPUTED */
 	bool full;        /* there was no room for something */
 	bool from_others; /* out: something was to be computed from what other members keep */
+	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
+	uint64_t rec_nr;         /* out: values that were entered */
 };
 int co_fn catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len);
 /* Punches of an object itself. */
@@ -84,6 +89,28 @@ void catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uin
 int catch_punches_get(struct codec_rd *rd, struct vos_epoch_op **ret_punch, uint32_t *ret_nr);
 
 /* --- catch_run.c --- */
+/* One pass over one pool: of a target that catches up, or of one that gets shards in a rebuild. */
+struct pass {
+	struct dtx_svc *svc;
+	struct pool_shard *pool;
+	uint32_t map_ver; /* a newer map ends it */
+	uint32_t up_ver;
+	uint64_t lo;
+	bool full; /* as in struct catch_into */
+	/* Is the shard `from` of that target to be fetched, and as which member of its group? 1:
+	 * yes. NULL: the pass is of a target that catches up. */
+	int (*wants)(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
+		     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member);
+	struct co_mutex *throttle; /* not NULL: it gives way to clients */
+	struct move_stats *stats;  /* what it has copied is added here */
+	char at[80];               /* for the log: the step, or the object that failed */
+};
+/* The steps of a pass, each with all targets that can give. *ret_clock: the highest of theirs. */
+int co_fn catch_all_quiet(struct pass *p, uint64_t *ret_clock);
+int co_fn catch_all_clean(struct pass *p);
+int co_fn catch_all_objects(struct pass *p);
+int co_fn catch_all_ids(struct pass *p);
+
 void co_fn dtx_catch_run(struct dtx_svc *svc);
 /* The member that gives to `self`, after `from` in the circle; PLACE_NONE. */
 uint32_t catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from);

@@ -13,17 +13,10 @@
 
 #include "server/rebuild/catch.h"
 
-/* What comes was done elsewhere, perhaps before a snapshot that is there already. */
-static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY};
-/* It goes to an object that is made anew. */
-static const struct vos_order anew = {.flags =
-					  VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
-
-static const struct vos_order *
-order_to(const struct vos_oid *oid)
-{
-	return vos_anew_is(oid) ? &anew : &blind;
-}
+/* What comes was done elsewhere, perhaps before a snapshot that is there already, or below what was
+ * aggregated here. */
+static const struct vos_order blind = {.flags =
+					   VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
 
 void
 catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uint32_t nr)
@@ -73,7 +66,7 @@ catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const daos_key_t *d
 		    .akey_nr = akey != NULL,
 		};
 
-		rc = vos_apply(vos, punch[i].epoch, &op, 1, NULL, order_to(oid));
+		rc = vos_apply(vos, punch[i].epoch, &op, 1, NULL, &blind);
 	}
 	return rc;
 }
@@ -342,6 +335,8 @@ apply_computed(struct apply *a, const struct vos_io *io)
 		return -DER_AGAIN;
 	a->into->from_others = true;
 	rc = svc->compute(svc->compute_arg, a->into->cont, io);
+	if (rc >= 0 && io->iods->iod_recxs != NULL)
+		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
 	return rc == DTX_COMPUTED ? 0 : rc;
 }
@@ -364,7 +359,7 @@ apply_value(struct apply *a, struct change *c)
 	    .iod_nr = 1,
 	    .hold = hold_of(a, c->rec),
 	    .lost = lost,
-	    .order = order_to(&a->into->oid),
+	    .order = &blind,
 	};
 	struct vos_range parity;
 
@@ -394,6 +389,7 @@ run_apply(struct apply *a, bool alone)
 					 c.punch_nr);
 		} else if (rc == 0) {
 			rc = apply_value(a, &c);
+			into->rec_nr += rc == 0;
 			/* What was removed makes room, and may be told of later. */
 			if (rc == -DER_NOSPACE && alone && !vos_anew_is(&into->oid)) {
 				into->full = true;

@@ -22,11 +22,15 @@ catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_
 		 uint32_t from_shard, uint32_t to)
 {
 	struct dtx_group group;
-	int rc = dtx_group_of(cont, oid, from_shard, &group);
+	int rc;
 
-	*c = (struct catch_coded){.from = from_shard - group.first, .to = to};
-	if (rc != 0 || group.shape.parity_nr == 0)
+	*c = (struct catch_coded){.to = to};
+	if (!oclass_is_ec(daos_obj_id2class(oid)))
+		return 0;
+	rc = dtx_group_of(cont, oid, from_shard, &group);
+	if (rc != 0)
 		return rc;
+	c->from = from_shard - group.first;
 	return to < group.shape.group_size ? ec_layout_init(&c->l, &group.shape, cont->ec_cell)
 					   : -DER_INVAL;
 }

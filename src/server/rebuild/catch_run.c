@@ -26,18 +26,7 @@
 #include "base/crc.h"
 #include "base/hlc.h"
 #include "server/rebuild/catch.h"
-
-/* One pass over one pool. */
-struct pass {
-	struct dtx_svc *svc;
-	struct pool_shard *pool;
-	uint32_t map_ver; /* a newer map ends it */
-	uint32_t up_ver;
-	uint64_t lo;
-	bool full; /* as in struct catch_into */
-	uint64_t obj_nr, bytes;
-	char at[80]; /* for the log: the step, or the object that failed */
-};
+#include "server/rebuild/move.h"
 
 /* Without a lease this target does not know which snapshots there are: newer versions would push
  * out what they need. */
@@ -62,6 +51,7 @@ struct ask {
 	uint64_t len;
 	bool found; /* as in struct catch_rep */
 	uint64_t exact_from;
+	uint64_t clock;
 };
 
 static void
@@ -102,6 +92,7 @@ ask_taken(struct ask *a, const struct catch_rep *rep)
 	a->len = rep->len;
 	a->found = rep->found;
 	a->exact_from = rep->exact_from;
+	a->clock = rep->clock;
 	return 0;
 }
 
@@ -204,12 +195,16 @@ ask_next(struct ask *a)
 
 /* --- containers and sources --- */
 
-/* A target that has all there is, but for those of our own rank. */
+/* A target that has all of its shards. In a rebuild that includes this one: a shard of it may be
+ * needed here as another member of the group. */
 static bool
 is_source(const struct pass *p, const struct map_target *t)
 {
-	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) &&
-	       !p->svc->ops->is_self(p->svc->ops_arg, t);
+	if (t->state != TGT_ST_UPIN && t->state != TGT_ST_DRAIN)
+		return false;
+	if (p->wants != NULL)
+		return map_role_has_shards(t->role);
+	return t->role == TGT_ROLE_IN && !p->svc->ops->is_self(p->svc->ops_arg, t);
 }
 
 /* fn for every container of every source. A container that is gone is nothing to do. */
@@ -261,6 +256,34 @@ clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 		rc = ask_next(&a);
 	ask_fini(&a);
 	return rc;
+}
+
+int co_fn
+catch_all_clean(struct pass *p)
+{
+	return each_cont(p, clean_one);
+}
+
+int co_fn
+catch_all_quiet(struct pass *p, uint64_t *ret_clock)
+{
+	int rc = 0;
+
+	*ret_clock = 0;
+	for (uint32_t i = 0; rc == 0 && !over(p) && i < pool_map_target_nr(p->pool->map); i++) {
+		const struct map_target *t = pool_map_target(p->pool->map, i);
+		struct ask a;
+
+		if (!is_source(p, t))
+			continue;
+		rc = ask_init(&a, p, t->id, CATCH_QUIET, NULL);
+		if (rc == 0)
+			rc = ask_next(&a);
+		if (rc == 0 && a.clock > *ret_clock)
+			*ret_clock = a.clock;
+		ask_fini(&a);
+	}
+	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
 }
 
 /* --- intents from before --- */
@@ -585,13 +608,67 @@ struct fetch {
 	struct co_sem *sem;
 };
 
+static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
+
+/* The next answer, entered. In a rebuild a stripe that it names may be overwritten before it is
+ * computed; the same question then brings what replaced it. */
+static int co_fn
+fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
+{
+	uint32_t pos_len = a->m.pos_len;
+	uint8_t pos[CATCH_POS_MAX];
+
+	memcpy(pos, a->pos, pos_len);
+	for (uint32_t n = 0;; n++) {
+		int rc = ask_next(a);
+
+		if (rc != 0)
+			return rc;
+		rc = catch_apply(into, a->buf, a->len);
+		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
+			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
+				       f->to.shard);
+		if (rc != -DER_FETCH_AGAIN || f->p->wants == NULL || n == CATCH_REASKS)
+			return rc;
+		if (n > 0) { /* or the whole object was punched */
+			co_sleep_ns(CATCH_REASK_MS * 1000000ull);
+			rc = fetch_punches(f, into->vos);
+			if (rc != 0)
+				return rc;
+		}
+		memcpy(a->pos, pos, pos_len);
+		a->m.pos_len = pos_len;
+	}
+}
+
+/* While clients use this target, one answer at a time, and then as long a pause as it took. */
+static int co_fn
+fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
+{
+	struct dtx_svc *svc = f->p->svc;
+	uint64_t begin_ns;
+	int rc;
+
+	if (f->p->throttle == NULL || !svc->ops->busy(svc->ops_arg))
+		return fetch_answer(f, a, into);
+	co_mutex_lock(f->p->throttle);
+	begin_ns = xs_now_fresh_ns(svc->xs);
+	rc = fetch_answer(f, a, into);
+	if (rc == 0 && svc->ops->busy(svc->ops_arg))
+		co_sleep_ns(xs_now_fresh_ns(svc->xs) - begin_ns);
+	co_mutex_unlock(f->p->throttle);
+	return rc;
+}
+
 static int co_fn
 fetch_obj(struct fetch *f)
 {
 	struct catch_into into = {.svc = f->p->svc,
 				  .cont = f->cont,
 				  .oid = f->to,
-				  .was_there = f->p->lo > 0 && !vos_anew_is(&f->to)};
+				  .was_there =
+				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
+	struct move_stats *stats = f->p->stats;
 	struct ask a;
 	int rc = cont_vos(f->cont, true, &into.vos);
 
@@ -605,13 +682,7 @@ fetch_obj(struct fetch *f)
 	a.m.to = f->member;
 	do {
 		if (rc == 0)
-			rc = ask_next(&a);
-		if (rc == 0) {
-			rc = catch_apply(&into, a.buf, a.len);
-			if (rc == -DER_CSUM && !vos_anew_is(&f->to))
-				(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
-					       f->to.shard);
-		}
+			rc = fetch_gently(f, &a, &into);
 		/* What the giver remembers beside snapshots, the others may have let go of. */
 		if (rc == 0 && into.from_others &&
 		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
@@ -619,7 +690,9 @@ fetch_obj(struct fetch *f)
 		into.from_others = false;
 		if (rc == 0) /* nobody reads here yet */
 			rc = vos_cont_set_exact_from(into.vos, a.exact_from);
-		f->p->bytes += rc == 0 ? a.len : 0;
+		if (rc == 0 && stats != NULL)
+			stats->bytes += a.len + into.computed_bytes;
+		into.computed_bytes = 0;
 	} while (rc == 0 && a.more);
 	ask_fini(&a);
 	if (rc == 0 && !into.full)
@@ -631,7 +704,11 @@ fetch_obj(struct fetch *f)
 			  err_name(rc != 0 ? rc : -DER_NOSPACE));
 	if (rc != 0)
 		snprintf(f->p->at, sizeof(f->p->at), SHARD_F, SHARD_P(f->to.id, f->to.shard));
-	f->p->obj_nr += rc == 0;
+	if (rc == 0 && stats != NULL) {
+		stats->obj_nr +=
+		    f->p->wants == NULL || f->p->lo == 0; /* once, not in every round */
+		stats->rec_nr += into.rec_nr;
+	}
 	f->p->full |= into.full;
 	f->computed = into.computed;
 	return rc;
@@ -700,6 +777,8 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	/* a group that does not go on did not without us (known_elsewhere()) */
 	if (self == PLACE_NONE || !place_goes_on(&g.shape, g.members))
 		return false;
+	if (move_check_loss(cont, from->id, from->shard) == -DER_DATA_LOSS)
+		return false;
 	*ret_shard = g.first + self;
 	*ret_member = self;
 	m = from->shard - g.first;
@@ -717,7 +796,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	struct vos_cont *vos;
 	struct fetch *f;
 	uint32_t nr, member;
-	int rc;
+	int rc, want;
 
 	from.id.hi = codec_rd_u64(rd);
 	from.id.lo = codec_rd_u64(rd);
@@ -726,9 +805,15 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	if (rc != 0)
 		return rc;
 	to = from;
-	if (rd->err != 0 || over(p) || !wanted(p, cont, target_id, &from, &to.shard, &member)) {
+	if (rd->err != 0 || over(p))
+		want = rd->err != 0 ? -DER_PROTO : -DER_AGAIN;
+	else if (p->wants != NULL)
+		want = p->wants(p, cont, target_id, &from, &to.shard, &member);
+	else
+		want = wanted(p, cont, target_id, &from, &to.shard, &member);
+	if (want <= 0) {
 		free(punch);
-		return rd->err != 0 ? -DER_PROTO : over(p) ? -DER_AGAIN : 0;
+		return want;
 	}
 	if (nr > 0)
 		rc = cont_vos(cont, true, &vos);
@@ -763,7 +848,7 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid), rc2;
 
 	co_group_init(&group);
-	co_sem_init(&sem, CATCH_WIDTH);
+	co_sem_init(&sem, p->wants != NULL ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
 	do {
 		struct codec_rd rd;
 
@@ -778,6 +863,14 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 	rc2 = co_group_join(&group);
 	ask_fini(&a);
 	return rc != 0 ? rc : rc2;
+}
+
+int co_fn
+catch_all_objects(struct pass *p)
+{
+	int rc = each_cont(p, fetch_one);
+
+	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
 static int co_fn
@@ -811,6 +904,12 @@ ids_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 	} while (rc == 0 && a.more);
 	ask_fini(&a);
 	return rc;
+}
+
+int co_fn
+catch_all_ids(struct pass *p)
+{
+	return each_cont(p, ids_one);
 }
 
 /* --- one object --- */
@@ -965,21 +1064,23 @@ pass_run(struct pass *p)
 	    dtx_others_first(p->svc, at(p, "ranks that went later come first")->pool))
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
+		struct move_stats missed = {0};
+
+		/* A copy of everything counts as a rebuild. */
+		p->stats = p->lo == 0 ? &p->pool->move : &missed;
 		rc = each_cont(at(p, "undecided changes of others"), clean_one);
 		if (rc == 0)
 			rc = drop_all_stale(at(p, "undecided changes here"));
 		if (rc == 0)
-			rc = each_cont(at(p, "list of objects"), fetch_one);
-		if (rc == 0 && p->full)
-			rc = -DER_NOSPACE;
+			rc = catch_all_objects(at(p, "list of objects"));
 		if (rc == 0)
 			rc = each_cont(at(p, "identities of operations"), ids_one);
 		if (rc == 0)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));
 		if (rc != 0)
 			return rc;
-		log_note("caught up: %lu objects, %lu bytes in %lu ms", p->obj_nr, p->bytes,
-			 (xs_now_ns(p->svc->xs) - begin) / 1000000);
+		log_note("caught up: %lu objects, %lu bytes in %lu ms", p->stats->obj_nr,
+			 p->stats->bytes, (xs_now_ns(p->svc->xs) - begin) / 1000000);
 		p->pool->caught_ver = p->up_ver;
 	}
 	return p->svc->ops->caught_up(p->svc->ops_arg, at(p, "management service")->pool,

@@ -183,7 +183,7 @@ enum vos_order_flags {
 	/* A copy of what was done elsewhere: it may come below the container's read floor, and
 	 * beside records of another size, which other copies will hide. */
 	VOS_ORDER_REPLAY = 1 << 4,
-	/* ... and below what was aggregated, to an object that stands beside another one. */
+	/* ... and below what was aggregated, to an object that nobody reads yet. */
 	VOS_ORDER_ANEW = 1 << 5,
 };
 
@@ -587,6 +587,12 @@ uint64_t vos_anew_changes(const struct vos_cont *cont);
 int co_fn vos_anew_take(struct vos_cont *cont, uint64_t changes);
 void vos_anew_close(struct vos_cont *cont);
 void co_fn vos_anew_end(struct vos_cont *cont);
+/* Delete an object shard with all its history, whatever snapshots keep. Nobody may use the shard or
+ * aggregate the container meanwhile. A crash leaves a part of it. */
+int co_fn vos_obj_drop(struct vos_cont *cont, const struct vos_oid *oid);
+/* Versions were entered below what was aggregated (VOS_ORDER_ANEW): the next pass looks at
+ * everything again. Nobody may aggregate the container meanwhile. */
+int co_fn vos_aggregate_again(struct vos_cont *cont);
 /* Can all of the object's index be read? -DER_CSUM: no. */
 int co_fn vos_obj_check(struct vos_cont *cont, const struct vos_oid *oid);
 

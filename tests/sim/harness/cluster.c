@@ -50,6 +50,8 @@ sc_fail_rc(const char *file, int line, const char *what, int rc)
 
 /* --- nodes --- */
 
+#define DISK_BYTES (4ull << 30)
+
 static void
 on_state(uint32_t state, uint32_t rank, void *arg)
 {
@@ -81,7 +83,9 @@ sc_start(struct sc *sc, uint32_t node)
 	    .target_nr = sc->conf.target_nr,
 	    .rank = MGMT_RANK_NONE,
 	    .ms_uris = uris,
-	    .bootstrap = node == 0,
+	    .bootstrap = node == 0 && !n->replace,
+	    .replace = n->replace,
+	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
 	    .insecure = true,
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .scm_bytes = 256ull << 20,
@@ -136,6 +140,17 @@ sc_crash(struct sc *sc, uint32_t node)
 	sc_stop(sc, node);
 	mem_disk_restart(n->disk, disk_rnd, sc->sim);
 	sim_net_node_up(sc->sn, node);
+}
+
+void
+sc_wipe(struct sc *sc, uint32_t node)
+{
+	struct sc_node *n = &sc->nodes[node];
+
+	SC_CHECK(n->engine == NULL);
+	mem_disk_destroy(n->disk);
+	SC_RC(mem_disk_create(sc->sim, DISK_BYTES, &n->disk));
+	n->replace = true;
 }
 
 static bool
@@ -257,10 +272,15 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
 	ProtobufCMessage *msg = NULL;
+	uint32_t ranks[SC_ENGINES_MAX];
 	uint8_t uuid[16];
 	struct ms_cmd cmd;
 	int rc;
 
+	for (uint32_t i = 0; sc->conf.spare_nr > 0 && i < sc->conf.engine_nr - sc->conf.spare_nr;
+	     i++)
+		ranks[req.n_ranks++] = sc->nodes[i].rank;
+	req.ranks = ranks;
 	env_rand_fill(xs_env(sc->admin_xs), uuid, sizeof(uuid));
 	ms_cmd_begin(sc->admin_ms, &cmd);
 	req.id = &cmd.id;
@@ -375,6 +395,9 @@ whole_ask(struct sc *sc, void *arg)
 		const Mgmt__PoolQueryRep *rep = (const Mgmt__PoolQueryRep *)msg;
 
 		ask->whole->yes = rep->active_target_nr == rep->target_nr;
+		ask->whole->rebuilds = rep->rebuild_state == DRS_IN_PROGRESS;
+		ask->whole->degraded = rep->degraded;
+		ask->whole->rebuild_rc = rep->rebuild_status;
 		ask->whole->disabled_nr = rep->disabled_nr;
 		ask->whole->lacking_nr = rep->target_nr - rep->active_target_nr;
 		protobuf_c_message_free_unpacked(msg, NULL);
@@ -404,6 +427,63 @@ sc_wait_whole(struct sc *sc, const char *pool, uint64_t limit_ns)
 		sim_run_for(sc->sim, 100 * SC_MS);
 	}
 	return false;
+}
+
+bool
+sc_wait_rebuilt(struct sc *sc, const char *pool, uint64_t limit_ns)
+{
+	uint64_t until = sim_now_ns(sc->sim) + limit_ns;
+	struct sc_whole w = {0};
+
+	while (sim_now_ns(sc->sim) < until) {
+		if (sc_ask_whole(sc, pool, &w) == 0 && !w.rebuilds && !w.degraded)
+			return true;
+		sim_run_for(sc->sim, 100 * SC_MS);
+	}
+	return false;
+}
+
+struct targets_ask {
+	Mgmt__PoolTargetsReq req;
+	uint64_t limit_ns;
+};
+
+static int co_fn
+targets_ask(struct sc *sc, void *arg)
+{
+	struct targets_ask *ask = arg;
+	ProtobufCMessage *msg = NULL;
+	struct ms_cmd cmd;
+	int rc;
+
+	ms_cmd_begin(sc->admin_ms, &cmd);
+	ask->req.id = &cmd.id;
+	rc = ms_call(sc->admin_ms, OPC_MS_POOL_TARGETS, &ask->req.base,
+		     &mgmt__pool_targets_rep__descriptor, &msg,
+		     xs_now_ns(sc->admin_xs) + ask->limit_ns);
+	ms_cmd_end(&cmd);
+	if (rc != 0)
+		return rc;
+	rc = ((Mgmt__PoolTargetsRep *)msg)->status;
+	protobuf_c_message_free_unpacked(msg, NULL);
+	return rc;
+}
+
+int
+sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool force,
+	   uint64_t limit_ns)
+{
+	struct targets_ask ask = {MGMT__POOL_TARGETS_REQ__INIT, limit_ns};
+	uint32_t ranks[SC_ENGINES_MAX];
+
+	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
+		if (nodes >> i & 1)
+			ranks[ask.req.n_ranks++] = sc->nodes[i].rank;
+	ask.req.ranks = ranks;
+	ask.req.pool = (char *)pool;
+	ask.req.op = op;
+	ask.req.force = force;
+	return sc_admin(sc, targets_ask, &ask);
 }
 
 bool
@@ -672,7 +752,7 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 		n->env = sim_env_create(sc->sim, skew);
 		SC_CHECK(n->env != NULL);
 		SC_RC(net_open_sim(sc->sn, i, &n->net));
-		SC_RC(mem_disk_create(sc->sim, 4ull << 30, &n->disk));
+		SC_RC(mem_disk_create(sc->sim, DISK_BYTES, &n->disk));
 		sc_start(sc, i);
 	}
 	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));

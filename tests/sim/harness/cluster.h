@@ -43,6 +43,7 @@ struct sc_node {
 	char uri[RPC_URI_MAX];
 	char error[200]; /* told by the engine */
 	uint32_t start_nr;
+	bool replace; /* it starts as after `dmg storage format --replace` */
 };
 
 struct sc_client {
@@ -60,8 +61,10 @@ struct sc_conf {
 	uint32_t engine_nr;
 	uint32_t target_nr;
 	uint32_t client_nr;
-	int64_t skew_ns;       /* clocks of the nodes differ by up to this */
-	uint32_t node_lease_s; /* of client nodes; 0 = they never expire */
+	int64_t skew_ns;          /* clocks of the nodes differ by up to this */
+	uint32_t node_lease_s;    /* of client nodes; 0 = they never expire */
+	uint32_t rebuild_delay_s; /* 0 = nothing is rebuilt unasked */
+	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
 };
 
 struct sc {
@@ -95,6 +98,8 @@ void sc_stop(struct sc *sc, uint32_t node);
 /* Power failure: the disk stops where it is (unless it has already), the network is gone, then what
  * is left is cleared away, and unsynced writes are kept, lost or torn as the seed says. */
 void sc_crash(struct sc *sc, uint32_t node);
+/* An engine that is down gets an empty disk. */
+void sc_wipe(struct sc *sc, uint32_t node);
 /* From now on the targets of that engine do not get one in so many pieces of memory. One engine at
  * a time; 0: all have enough. */
 void sc_starve(struct sc *sc, uint32_t node, uint32_t one_in);
@@ -108,10 +113,18 @@ struct sc_whole {
 	bool yes; /* all */
 	uint32_t disabled_nr;
 	uint32_t lacking_nr; /* away, or back and not whole yet */
+	bool rebuilds;       /* a rebuild is under way */
+	bool degraded;
+	int rebuild_rc;
 };
 int sc_ask_whole(struct sc *sc, const char *pool, struct sc_whole *ret_whole);
 /* Until all engines have joined and all targets of the pool lack nothing. False after limit_ns. */
 bool sc_wait_whole(struct sc *sc, const char *pool, uint64_t limit_ns);
+/* Until no rebuild is under way, and no target that has shards is away. */
+bool sc_wait_rebuilt(struct sc *sc, const char *pool, uint64_t limit_ns);
+/* Ask for an enum targets_op on the engines of a mask; the service gets limit_ns to answer. */
+int sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool force,
+	       uint64_t limit_ns);
 /* Until one target is known to be away, and the others lack nothing. */
 bool sc_wait_one_lacks(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Stripes that got parity in the background since the engines started. */

@@ -18,6 +18,7 @@ enum {
 	REST_SEC = 8,
 	STOP_SEC = 15,    /* an engine ends in order, whatever else is wrong */
 	ROT_ONE_IN = 8,   /* blocks */
+	ASK_MS = 500,     /* an administrator waits for no longer; it may still happen */
 	FAIL_ONE_IN = 64, /* allocations, at least */
 };
 
@@ -488,6 +489,81 @@ rot_common(struct storm *st)
 }
 
 static void
+ask_for(struct storm *st, const char *verb, uint32_t op, uint32_t idx)
+{
+	int rc = sc_targets(&st->sc, "tank", op, 1u << idx, false, ASK_MS * SC_MS);
+
+	trace_note(st, "%s engine %u: %d", verb, idx, rc);
+}
+
+/* One engine at a time; it may be called back before it has left. */
+static void
+drain(struct storm *st)
+{
+	uint32_t idx;
+
+	if (storm_roll(st, 3) != 0)
+		return; /* most rebuilds shall end */
+	if (st->drained != 0) {
+		ask_for(st, "reintegrate", TARGETS_REINTEGRATE, st->drained - 1);
+		st->drained = 0;
+		return;
+	}
+	pick(st, &idx);
+	st->drained = idx + 1;
+	ask_for(st, "drain", TARGETS_DRAIN, idx);
+}
+
+static void
+extend(struct storm *st)
+{
+	if (storm_roll(st, 4) == 0)
+		ask_for(st, "extend by", TARGETS_EXTEND, st->sc.conf.engine_nr - 1);
+}
+
+/* Has the engine a map in which everybody has all of its data? */
+static bool
+sees_no_lack(const struct storm *st, uint32_t idx)
+{
+	struct engine *e = st->sc.nodes[idx].engine;
+	const struct pool_shard *shard;
+	uuid_t uuid;
+
+	SC_CHECK(uuid_parse(st->pool, uuid) == 0);
+	if (e == NULL || st->sc.nodes[idx].state != SYS_ST_JOINED)
+		return false;
+	shard = pool_shard_find(&e->targets[0].pools, uuid);
+	for (uint32_t i = 0;
+	     shard != NULL && shard->map != NULL && i < pool_map_target_nr(shard->map); i++)
+		if (pool_map_target(shard->map, i)->state != TGT_ST_UPIN)
+			return false;
+	return true;
+}
+
+/* Its replacement comes before or after the others have begun to rebuild it. */
+static void
+lost_disk(struct storm *st)
+{
+	uint32_t idx;
+
+	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++)
+		if (!sees_no_lack(st, i))
+			return;
+	pick(st, &idx);
+	if (st->shape.rd_fac == 0)
+		return;
+	if (st->wiped != 0)
+		ask_for(st, "reintegrate", TARGETS_REINTEGRATE, st->wiped - 1);
+	if (st->sc.nodes[idx].engine == NULL)
+		return;
+	lose(st, idx);
+	trace_note(st, "engine %u loses its disk", idx);
+	sc_wipe(&st->sc, idx);
+	st->wiped = idx + 1;
+	st->restart_ns[idx] += storm_roll(st, 12 * SC_SEC);
+}
+
+static void
 clock_jump(struct storm *st)
 {
 	uint32_t idx;
@@ -548,6 +624,13 @@ const struct fault fault_atlas[] = {
      blink, 0},
     {"mute-disk", "one engine, the one that rots, cannot read large values for up to 5 s",
      mute_disk, FAULT_COPIES},
+    {"drain", "one engine at a time is drained, and reintegrated", drain, FAULT_NAME | FAULT_MOVES},
+    {"extend", "the pool is extended by an engine", extend, FAULT_NAME | FAULT_MOVES},
+    {"lost-disk",
+     "shapes with rd_fac: an engine loses its disk when nobody is away, and has an empty one "
+     "within "
+     "15 s; not beside faults that keep as many others away as rd_fac",
+     lost_disk, FAULT_COPIES | FAULT_NAME | FAULT_MOVES | FAULT_ANEW},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -594,6 +677,12 @@ faults_choose(struct storm *st, uint64_t named)
 		return named & can;
 	can &= ~with_need(can, FAULT_NAME);
 	return some_of(st, can) | (st->shape.rd_fac != 0 ? with_need(can, FAULT_SHAPES) : 0);
+}
+
+bool
+faults_move(uint64_t named)
+{
+	return with_need(named, FAULT_MOVES) != 0;
 }
 
 void

@@ -7,19 +7,15 @@
 #include "cluster/map/map.h"
 #include "server/engine/engine_internal.h"
 
-enum {
-	ROUND_SEEDS = 16,       /* each workload with copies and without */
-	FIVE_REPLICAS_FROM = 8, /* engines; else the management service has three */
-};
+enum { ROUND_SEEDS = 16 }; /* each workload with copies and without */
 
-/* With fewer than eight engines the management service has three replicas: when two of those are
- * away, the second one is not taken off the map and everything waits. */
 const struct shape storm_shapes[] = {
     {.name = "plain", .what = "the workload's 3 or 4 engines; goes on without one"},
     {"two", "5 engines, rd_fac 2: RP_3, EC_2P2", 5, 2, OR_RS_2P2, 2, 4, 3},
     {"wide", "6 engines, rd_fac 2: RP_3, EC_4P2", 6, 2, OR_RS_4P2, 4, 8, 5},
     {"wider", "10 engines, rd_fac 2: RP_3, EC_8P2", 10, 2, OR_RS_8P2, 8, 16, 9},
     {"widest", "19 engines, rd_fac 3: RP_4, EC_16P3", 19, 3, OR_RS_16P3, 16, 0, 0},
+    {"one", "3 engines, rd_fac 1: RP_2, EC_2P1", 3, 1, OR_RS_2P1, 2, 0, 0},
     {0},
 };
 
@@ -35,7 +31,7 @@ shape_of_seed(uint64_t seed)
 uint32_t
 storm_replica_nr(const struct storm *st)
 {
-	return st->sc.conf.engine_nr < FIVE_REPLICAS_FROM ? 3 : 5;
+	return st->shape.rd_fac == 0 ? 3 : 2 * st->shape.rd_fac + 1;
 }
 
 bool

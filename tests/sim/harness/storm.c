@@ -28,6 +28,9 @@ enum {
 	TURN_NS = 10 * SC_MS,
 	STRIKE_ONE_IN = 60, /* turns */
 	PICK_MAX = 1000,
+	REBUILD_DELAY_SEC = 6,
+	MORE_ENGINES =
+	    2, /* with rebuilds: one that the pool can do without, and one that it lacks */
 };
 
 static void
@@ -152,6 +155,25 @@ restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool al
 		sc_start(&st->sc, i);
 }
 
+/* Redundancy comes back by itself. Then the pool takes all engines in, and rebuilds no more. */
+static void
+end_rebuilds(struct storm *st)
+{
+	uint32_t last = st->sc.conf.engine_nr - 1;
+	int rc;
+
+	SC_CHECK(sc_wait_joined(&st->sc, 120 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
+	st->load->verify(st->ld);
+	trace_note(st, "the pool takes all engines in");
+	sc_let_go(&st->sc, "tank", true);
+	rc = sc_targets(&st->sc, "tank", TARGETS_EXTEND, 1u << last, false, 60 * SC_SEC);
+	SC_CHECK(rc == 0 || rc == -DER_ALREADY);
+	SC_RC(
+	    sc_targets(&st->sc, "tank", TARGETS_REINTEGRATE, (2u << last) - 1, false, 60 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
+}
+
 static void
 make_pool(struct storm *st)
 {
@@ -184,15 +206,21 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	SC_CHECK(st != NULL);
 	st->load = load;
 	st->shape = *shape;
+	if (faults_move(conf->faults)) {
+		sc_conf.engine_nr += MORE_ENGINES;
+		sc_conf.spare_nr = 1;
+		sc_conf.rebuild_delay_s = REBUILD_DELAY_SEC;
+	}
 	sc_open(&st->sc, &sc_conf);
 	trace_begin(st, conf);
 	st->copies = conf->seed % 2 == 0 || shape->rd_fac != 0;
 	st->faults = faults_choose(st, conf->faults);
 	faults_begin(st);
-	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
 	make_pool(st);
 	baseline = leaks_baseline(&st->sc, !st->one_tier);
 	st->ld = load->open(st, st->copies);
+	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, st->copies ? storm_class(st, OC_RP_2GX) : OC_SX,
 			    st->one_tier ? SMALL_VALUE / 2 : SMALL_VALUE);
@@ -204,6 +232,8 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 
 	SC_CHECK(load->drain(st->ld, 120 * SC_SEC));
 	SC_CHECK(sc_join(&st->sc, 120 * SC_SEC));
+	if (faults_move(conf->faults))
+		end_rebuilds(st);
 	SC_CHECK(sc_wait_whole(&st->sc, "tank", 120 * SC_SEC));
 	churn_end(&churn);
 	full_nr = st->hoard.fill_nr;

@@ -3,7 +3,8 @@
  *
  *	1. the cluster starts, the workload opens
  *	2. for STORM_SEC of virtual time it works while faults strike
- *	3. faults end: every operation must end, every engine be back, no space stay reserved
+ *	3. faults end: every operation must end, every engine be back, no space stay reserved; after
+ *	   rebuilds the workload checks everything, and the pool takes all engines in
  *	4. with copies: what has rotted must be made good, parity must equal data
  *	5. the workload checks everything; with copies, once more without each of the engines (and
  *	   others beside it, as many as the shape bears); some work is done then, if it can go on
@@ -23,6 +24,7 @@
 
 #include "cluster.h"
 #include "hoard.h"
+#include "proto/mgmt_defs.h"
 
 struct storm;
 
@@ -92,7 +94,9 @@ struct storm {
 	bool full;            /* disks may be, or the pool */
 	bool small, one_tier; /* the pool */
 	struct hoard hoard;
-	char pool[37]; /* the workload's */
+	char pool[37];    /* the workload's */
+	uint32_t drained; /* 1 + the engine that was asked to leave the pool; 0 = none */
+	uint32_t wiped;   /* 1 + the engine that has lost its disk last; 0 = none */
 	uint32_t strike_nr;
 	uint64_t several_ns; /* for so long several engines were DOWN while faults struck */
 };
@@ -180,6 +184,7 @@ enum fault_needs {
 	FAULT_SHAPES = 1 << 5,   /* shapes that bear several absent engines always have it */
 	FAULT_ANEW = 1 << 6,     /* all containers have the rd_fac of the shape */
 	FAULT_MILD = 1 << 7,     /* all engines go on answering */
+	FAULT_MOVES = 1 << 8,    /* spare engines, and a short rebuild_delay */
 };
 /* One way things go wrong, with the bound within which everything must still hold. */
 struct fault {
@@ -192,6 +197,8 @@ extern const struct fault fault_atlas[];
 extern const uint32_t fault_nr;
 /* What strikes: of those asked for (a mask), or of all if that is 0, what this storm can have. */
 uint64_t faults_choose(struct storm *st, uint64_t named);
+/* Does one of them (a mask) bring rebuilds along? */
+bool faults_move(uint64_t named);
 /* Before the pool is made. */
 void faults_begin(struct storm *st);
 /* What ends by itself: to be called again and again while faults strike. */

@@ -16,6 +16,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
+#include "server/rebuild/move.h"
 
 /* *ret_part is good until the next call. */
 static int
@@ -104,6 +105,11 @@ place_of(const struct cont_shard *cont, const struct tx_item *item, struct place
 	const daos_key_t *dkey = item->dkey;
 	int rc = dtx_group_of(cont, item->oid, item->shard, &ret_p->group);
 
+	if (rc == 0 && move_blocks(cont, item->oid, item->shard))
+		rc = -DER_AGAIN;
+	/* Without a dkey the change is a punch of the object, which a lost group accepts. */
+	if (rc == 0 && (item->read || dkey != NULL))
+		rc = move_check_loss(cont, item->oid, item->shard);
 	ret_p->among = item->among;
 	if (rc == 0)
 		ret_p->first = place_leader(item->oid, &ret_p->group.shape,

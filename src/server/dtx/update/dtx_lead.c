@@ -14,6 +14,7 @@
 #include "base/hlc.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
+#include "server/rebuild/move.h"
 #include "store/vos/vos.h"
 
 /* --- what is under way --- */
@@ -503,6 +504,9 @@ members_find(struct attempt *at)
 	if (c->head->shard != group.first + leader ||
 	    !dtx_is_self(at->svc, c->cont, group.members[leader].target_id))
 		return c->in->map_ver > c->cont->pool->map_ver ? -DER_AGAIN : -DER_STALE;
+	if (c->whole ? move_concerns(c->cont, c->head->oid, c->head->shard)
+		     : move_blocks(c->cont, c->head->oid, c->head->shard))
+		return -DER_AGAIN;
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
 	at->outsider = !dtx_concerns(c->parts, leader);

@@ -43,19 +43,19 @@ unlink_obj(struct vos_tx *t, const struct vos_oid *oid)
 static int
 forget_tx(struct vos_tx *t, void *arg)
 {
-	struct vos_oid oid = beside(t->cont);
+	const struct vos_oid *oid = arg;
 	uint64_t off;
-	int rc = vos_obj_find(t->cont, &oid, &off);
+	int rc = vos_obj_find(t->cont, oid, &off);
 
 	if (rc != 0 || off == 0)
 		return rc;
 	log_warn("pool %s: what damage hides of an object stays allocated", t->pool->name);
 	vos_cache_clear(t->pool);
-	return unlink_obj(t, &oid);
+	return unlink_obj(t, oid);
 }
 
 static int co_fn
-drop(struct vos_cont *cont)
+drop(struct vos_cont *cont, struct vos_oid oid)
 {
 	struct vos_tx_args args = {
 	    .pool = cont->pool,
@@ -63,8 +63,8 @@ drop(struct vos_cont *cont)
 	    .flags = HEAP_RESV_TRIM,
 	    .trim = true,
 	    .fn = forget_tx,
+	    .arg = &oid,
 	};
-	struct vos_oid oid = beside(cont);
 	struct vos_trim *trim = NULL;
 	bool more = true;
 	int rc = vos_trim_create(cont, VOS_TRIM_ALL, 0, &trim);
@@ -77,6 +77,30 @@ drop(struct vos_cont *cont)
 	}
 	vos_trim_destroy(trim);
 	return rc != 0 ? rc : vos_tx_run(&args);
+}
+
+int co_fn
+vos_obj_drop(struct vos_cont *cont, const struct vos_oid *oid)
+{
+	int rc = vos_cont_check(cont);
+
+	if (rc != 0)
+		return rc;
+	vos_query_disturb(cont, oid);
+	return drop(cont, *oid);
+}
+
+int co_fn
+vos_aggregate_again(struct vos_cont *cont)
+{
+	int rc = vos_cont_check(cont);
+
+	if (rc != 0 || cont->agg_running)
+		return rc != 0 ? rc : -DER_AGAIN;
+	vos_trim_destroy(cont->agg);
+	cont->agg = NULL;
+	cont->swept = false;
+	return vos_cont_set_agg_done(cont, 0);
 }
 
 /* --- the exchange --- */
@@ -152,7 +176,7 @@ vos_anew_begin(struct vos_cont *cont, const struct vos_oid *oid, struct vos_oid 
 	cont->anew = (struct vos_anew){.on = true, .oid = *oid};
 	cont->refs++;
 	*ret_beside = beside(cont);
-	rc = drop(cont);
+	rc = drop(cont, beside(cont));
 	if (rc != 0) {
 		cont->anew.on = false;
 		vos_cont_close(cont);
@@ -190,7 +214,7 @@ vos_anew_end(struct vos_cont *cont)
 	int rc;
 
 	cont->anew.closed = false; /* what is left to delete is in nobody's way */
-	rc = cont->dead ? 0 : drop(cont);
+	rc = cont->dead ? 0 : drop(cont, beside(cont));
 	if (rc != 0)
 		log_every(60000, LOG_LVL_WARN, "pool %s: leftovers of an object stay for now",
 			  cont->pool->name);

@@ -1,0 +1,301 @@
+/* dmg pool exclude, drain, reintegrate, extend, rebuild and query-targets. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "cli/dmg/dmg.h"
+#include "cli/pool/pool_text.h"
+
+enum { WAIT_POLL_MS = 250, WAIT_PRINT_MS = 2000 };
+
+static int
+indexes_opt(struct cli *cli, json_t *req)
+{
+	const char *text = cli_value(cli, "target-idx");
+	uint32_t *indexes = NULL, nr = 0;
+
+	if (text == NULL)
+		return 0;
+	if (cli_ranks_parse(text, &indexes, &nr) != 0)
+		return cli_fail(cli, -DER_INVAL,
+				"--target-idx: '%s' is not a list of targets (as in 0-3,7)", text);
+	json_object_set_new(req, "targets", cli_json_ranks(indexes, nr));
+	free(indexes);
+	return 0;
+}
+
+/* 1: the rebuild goes on. */
+static int
+rebuild_look(struct cli *cli, const char *pool, bool print)
+{
+	json_t *rep = NULL;
+	const json_t *rebuild;
+	const char *state;
+	int status;
+	int rc = dmg_call(cli, "pool-query", json_pack("{s:s,s:b}", "pool", pool, "health_only", 1),
+			  DMG_QUERY_MS, NULL, &rep);
+
+	if (rc != 0)
+		return rc;
+	rebuild = json_object_get(rep, "rebuild");
+	state = json_str(rebuild, "derived_state");
+	status = (int)json_integer_value(json_object_get(rebuild, "status"));
+	rc = strcmp(state, "busy") == 0;
+	if (print || rc == 0)
+		pool_rebuild_print(cli_out(cli), rebuild);
+	fflush(cli_out(cli));
+	if (status != 0)
+		rc = cli_fail(cli, status, "the rebuild of pool %s failed: %s(%d): %s", pool,
+			      err_name(status), status, err_text(status));
+	else if (strcmp(state, "stopped") == 0)
+		rc = cli_fail(cli, -DER_OP_CANCELED,
+			      "the rebuild is stopped; 'dmg pool rebuild start %s' resumes it",
+			      pool);
+	json_decref(rep);
+	return rc;
+}
+
+static int
+wait_if_asked(struct cli *cli, const char *pool)
+{
+	int rc = cli_flag(cli, "wait");
+
+	for (uint32_t ms = 0; rc == 1; ms += WAIT_POLL_MS) {
+		rc = rebuild_look(cli, pool, ms % WAIT_PRINT_MS == 0);
+		if (rc == 1)
+			usleep(WAIT_POLL_MS * 1000);
+	}
+	return rc;
+}
+
+/* req: taken. Adds a result for each of its ranks. */
+static int
+change(struct cli *cli, json_t *req, json_t *results)
+{
+	json_t *rep = NULL, *rank;
+	size_t i;
+	int rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+
+	json_array_foreach(json_object_get(req, "ranks"), i, rank)
+	{
+		if (rc == 0)
+			json_array_append_new(results, json_pack("{s:s,s:O,s:b,s:s}", "id",
+								 json_str(req, "pool"), "rank",
+								 rank, "errored", 0, "msg", ""));
+	}
+	json_decref(rep);
+	json_decref(req);
+	return rc;
+}
+
+/* A row for each pool. */
+static void
+results_print(struct cli *cli, const json_t *results)
+{
+	static const char *const titles[] = {"Pool", "Ranks", "Result", "Reason"};
+	struct cli_table *t = cli_table_create(titles, 4);
+	size_t all = json_array_size(results);
+	uint32_t *ranks = calloc(all + 1, sizeof(*ranks)), nr = 0;
+
+	for (size_t i = 0; ranks != NULL && i < all; i++) {
+		const char *pool = json_str(json_array_get(results, i), "id");
+		char *text;
+
+		ranks[nr++] = (uint32_t)json_u64(json_array_get(results, i), "rank");
+		if (strcmp(pool, json_str(json_array_get(results, i + 1), "id")) == 0)
+			continue;
+		text = cli_ranks_text(ranks, nr, false);
+		cli_table_row(t, (const char *[]){pool, text != NULL ? text : "", "OK", "-"});
+		free(text);
+		nr = 0;
+	}
+	cli_table_print(t, cli_out(cli), "");
+	cli_table_destroy(t);
+	free(ranks);
+}
+
+static int
+run_change(struct cli *cli, const char *op, bool has_force)
+{
+	const char *pool = cli_arg(cli, 0);
+	bool extends = strcmp(op, "extend") == 0;
+	json_t *req, *results, *ranks = NULL;
+	int rc = dmg_ranks_opt(cli, &ranks);
+
+	if (rc != 0)
+		return rc;
+	if (ranks == NULL)
+		return cli_fail(cli, -DER_INVAL, "name the ranks with --ranks");
+	req = json_pack("{s:s,s:s,s:o,s:b}", "pool", pool, "op", op, "ranks", ranks, "force",
+			has_force && cli_flag(cli, "force"));
+	rc = extends ? 0 : indexes_opt(cli, req);
+	if (rc != 0) {
+		json_decref(req);
+		return rc;
+	}
+	results = json_array();
+	rc = change(cli, req, results);
+	if (rc == 0 && extends)
+		fprintf(cli_out(cli), "Extend command succeeded\n");
+	else if (rc == 0)
+		results_print(cli, results);
+	if (rc == 0)
+		rc = wait_if_asked(cli, pool);
+	if (rc == 0)
+		cli_respond(cli, json_pack("{s:s,s:O}", "id", pool, "results", results));
+	json_decref(results);
+	return rc;
+}
+
+int
+run_pool_exclude(struct cli *cli)
+{
+	return run_change(cli, "exclude", true);
+}
+
+int
+run_pool_drain(struct cli *cli)
+{
+	return run_change(cli, "drain", true);
+}
+
+int
+run_pool_reintegrate(struct cli *cli)
+{
+	return run_change(cli, "reintegrate", false);
+}
+
+int
+run_pool_extend(struct cli *cli)
+{
+	return run_change(cli, "extend", false);
+}
+
+static bool
+has_rank(const json_t *ranks, const json_t *rank)
+{
+	for (size_t i = 0; i < json_array_size(ranks); i++)
+		if (json_equal(json_array_get(ranks, i), rank))
+			return true;
+	return false;
+}
+
+static json_t *
+ranks_in_pool(const json_t *ranks, const json_t *pool)
+{
+	json_t *found = json_array(), *rank;
+	size_t i;
+
+	json_array_foreach(ranks, i, rank)
+	{
+		if (has_rank(json_object_get(pool, "enabled_ranks"), rank) ||
+		    has_rank(json_object_get(pool, "disabled_ranks"), rank))
+			json_array_append(found, rank);
+	}
+	return found;
+}
+
+int
+dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
+{
+	json_t *list = NULL, *results = json_array(), *changed = json_array();
+	int rc = dmg_call(cli, "pool-list", json_object(), DMG_QUERY_MS, NULL, &list);
+	const json_t *pools = json_object_get(list, "pools");
+
+	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++) {
+		const json_t *pool = json_array_get(pools, i);
+		const char *label = json_str(pool, "label");
+		json_t *own = ranks_in_pool(ranks, pool);
+
+		if (!json_is_object(json_object_get(pool, "rebuild"))) {
+			rc = cli_fail(cli, -DER_AGAIN, "pool %s cannot be queried; try again",
+				      label);
+		} else if (json_array_size(own) > 0) {
+			rc = change(
+			    cli, json_pack("{s:s,s:s,s:O}", "pool", label, "op", op, "ranks", own),
+			    results);
+			json_array_append_new(changed, json_string(label));
+		}
+		json_decref(own);
+	}
+	if (json_array_size(results) > 0)
+		results_print(cli, results);
+	else if (rc == 0)
+		rc = cli_fail(cli, -DER_NONEXIST, "no pool has targets on these ranks");
+	for (size_t i = 0; rc == 0 && i < json_array_size(changed); i++)
+		rc = wait_if_asked(cli, json_string_value(json_array_get(changed, i)));
+	if (rc == 0)
+		cli_respond(cli, json_pack("{s:O}", "results", results));
+	json_decref(changed);
+	json_decref(results);
+	json_decref(list);
+	json_decref(ranks);
+	return rc;
+}
+
+int
+run_pool_query_targets(struct cli *cli)
+{
+	const char *text = cli_value(cli, "rank");
+	uint32_t *ranks = NULL, nr = 0;
+	json_t *req, *rep = NULL;
+	int rc;
+
+	if (text == NULL || cli_ranks_parse(text, &ranks, &nr) != 0 || nr != 1) {
+		free(ranks);
+		return cli_fail(cli, -DER_INVAL, "name one rank with --rank");
+	}
+	req = json_pack("{s:s,s:I}", "pool", cli_arg(cli, 0), "rank", (json_int_t)ranks[0]);
+	free(ranks);
+	rc = indexes_opt(cli, req);
+	if (rc != 0) {
+		json_decref(req);
+		return rc;
+	}
+	rc = dmg_call(cli, "pool-query-targets", req, DMG_QUERY_MS, NULL, &rep);
+	if (rc != 0)
+		return rc;
+	pool_targets_print(cli, json_object_get(rep, "Infos"));
+	cli_respond(cli, rep);
+	return 0;
+}
+
+static int
+run_rebuild(struct cli *cli, const char *op)
+{
+	json_t *rep = NULL;
+	int rc =
+	    dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", cli_arg(cli, 0), "op", op),
+		     DMG_CHANGE_MS, NULL, &rep);
+
+	json_decref(rep);
+	if (rc == 0)
+		fprintf(cli_out(cli), "Pool-%s request succeeded\n", op);
+	return rc;
+}
+
+static int
+run_rebuild_start(struct cli *cli)
+{
+	int rc = run_rebuild(cli, "rebuild start");
+
+	return rc != 0 ? rc : wait_if_asked(cli, cli_arg(cli, 0));
+}
+
+static int
+run_rebuild_stop(struct cli *cli)
+{
+	return run_rebuild(cli, "rebuild stop");
+}
+
+static const struct cli_opt start_opts[] = {DMG_OPT_WAIT, {0}};
+const struct cli_cmd dmg_rebuild_cmds[] = {
+    {"start", NULL, "rebuild the ranks that are down now, or resume a stopped or failed rebuild",
+     "<pool label or UUID>", start_opts, NULL, run_rebuild_start, 1, 1},
+    {"stop", NULL, "pause the rebuild until it is started again", "<pool label or UUID>", NULL,
+     NULL, run_rebuild_stop, 1, 1},
+    {0},
+};

@@ -1,0 +1,211 @@
+/* Methods of the management API on the targets of a pool: changing their roles, and their states.
+ */
+#define LOG_FACILITY "control"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "cluster/map/map.h"
+#include "proto/engine.pb-c.h"
+#include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
+#include "server/control/api_internal.h"
+
+static const char *const op_names[] = {
+    [TARGETS_EXCLUDE] = "exclude",           [TARGETS_DRAIN] = "drain",
+    [TARGETS_REINTEGRATE] = "reintegrate",   [TARGETS_EXTEND] = "extend",
+    [TARGETS_REPLACE] = "replace",           [TARGETS_REBUILD_START] = "rebuild start",
+    [TARGETS_REBUILD_STOP] = "rebuild stop",
+};
+
+int
+targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr)
+{
+	Mgmt__PoolTargetsRep *rep = NULL;
+	struct session *s = NULL;
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	req->id = session_cmd_id(s);
+	rc = session_call(s, OPC_MS_POOL_TARGETS, &req->base, &mgmt__pool_targets_rep__descriptor,
+			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	call_session_end(call, s);
+	if (rc != 0)
+		return fail_pool(call, rc, op_names[req->op], req->pool);
+	*replaced_nr += rep->replaced_nr;
+	if (rep->status != 0)
+		rc = fail(call, rep->status, "pool %s failed: %s: %s(%d)", op_names[req->op],
+			  rep->reason, err_name(rep->status), rep->status);
+	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+int
+do_pool_targets(struct call *call)
+{
+	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
+	uint32_t replaced_nr = 0;
+	int rc;
+
+	for (uint32_t op = TARGETS_EXCLUDE; op <= TARGETS_REBUILD_STOP; op++)
+		if (strcmp(op_names[op], str_of(call, "op")) == 0)
+			req.op = op;
+	if (req.op == 0)
+		return fail(call, -DER_INVAL, "there is no such operation on targets");
+	req.pool = (char *)str_of(call, "pool");
+	req.force = bool_of(call, "force");
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
+	req.indexes = ranks_of(call, "targets", &req.n_indexes);
+	rc = targets_change(call, &req, &replaced_nr);
+	free(req.ranks);
+	free(req.indexes);
+	return rc;
+}
+
+/* NULL if the rank does not answer. */
+static Eng__PoolQueryRep *
+ask_space(struct call *call, const Mgmt__PoolMap *map, uint32_t rank)
+{
+	Mgmt__SystemQueryReq where = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Eng__PoolQueryReq req = ENG__POOL_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *found = NULL;
+	Eng__PoolQueryRep *rep = NULL;
+	struct session *s = NULL;
+	char text[16];
+
+	snprintf(text, sizeof(text), "%u", rank);
+	where.ranks = text;
+	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &where.base, &mgmt__system_query_rep__descriptor,
+		   (ProtobufCMessage **)&found, MS_SHORT_MS) != 0)
+		return NULL;
+	req.pool = map->pool_uuid;
+	if (found->n_ranks == 1 && found->ranks[0]->state == SYS_ST_JOINED &&
+	    session_open(call->api->c.net, (const char *const *)&found->ranks[0]->uri, 1, &s) ==
+		0) {
+		if (session_call(s, OPC_ENG_POOL_QUERY, &req.base, &eng__pool_query_rep__descriptor,
+				 (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
+			rep = NULL;
+		session_close(s);
+	}
+	mgmt__system_query_rep__free_unpacked(found, NULL);
+	return rep;
+}
+
+static const char *
+state_name(uint32_t state)
+{
+	switch (state) {
+	case TGT_ST_NEW:
+		return "new";
+	case TGT_ST_UP:
+		return "up";
+	case TGT_ST_UPIN:
+		return "up_in";
+	case TGT_ST_DOWNOUT:
+		return "down_out";
+	case TGT_ST_DRAIN:
+		return "drain";
+	default:
+		return "down";
+	}
+}
+
+static json_t *
+tier_json(uint64_t total, uint64_t free_bytes, const char *media)
+{
+	return json_pack("{s:I,s:I,s:s}", "total", (json_int_t)total, "free",
+			 (json_int_t)free_bytes, "media_type", media);
+}
+
+static json_t *
+target_json(const Mgmt__Target *t, const Eng__PoolQueryRep *spaces)
+{
+	Eng__TargetSpace space = ENG__TARGET_SPACE__INIT;
+
+	for (size_t i = 0; spaces != NULL && i < spaces->n_targets; i++)
+		if (spaces->targets[i]->index == t->index)
+			space = *spaces->targets[i];
+	return json_pack("{s:s,s:s,s:[o,o]}", "target_type", "unknown", "target_state",
+			 state_name(map_state_shown(t->state, t->role, t->goal)), "space",
+			 tier_json(space.scm_total, space.scm_free, "scm"),
+			 tier_json(space.nvme_total, space.nvme_free, "nvme"));
+}
+
+/* NULL if there is no such target. */
+static const Mgmt__Target *
+target_find(const Mgmt__PoolMap *map, uint64_t rank, uint64_t index)
+{
+	for (size_t i = 0; i < map->n_targets; i++)
+		if (map->targets[i]->rank == rank && map->targets[i]->index == index)
+			return map->targets[i];
+	return NULL;
+}
+
+static int
+targets_json(struct call *call, const Mgmt__PoolMap *map, json_t *infos)
+{
+	const json_t *wanted = json_object_get(call->req, "targets");
+	uint32_t rank = (uint32_t)u64_of(call, "rank");
+	Eng__PoolQueryRep *spaces;
+	int rc = 0;
+
+	if (target_find(map, rank, 0) == NULL)
+		return fail(call, -DER_NONEXIST, "rank %u has no targets in this pool", rank);
+	spaces = ask_space(call, map, rank);
+	for (size_t i = 0; wanted == NULL || i < json_array_size(wanted); i++) {
+		uint64_t index =
+		    wanted == NULL ? i : (uint64_t)json_integer_value(json_array_get(wanted, i));
+		const Mgmt__Target *t = target_find(map, rank, index);
+
+		if (t == NULL && wanted != NULL)
+			rc = fail(call, -DER_NONEXIST, "rank %u has no target %u", rank,
+				  (unsigned)index);
+		if (t == NULL)
+			break;
+		json_array_append_new(infos, target_json(t, spaces));
+	}
+	if (spaces != NULL)
+		eng__pool_query_rep__free_unpacked(spaces, NULL);
+	return rc;
+}
+
+static int
+ask_map(struct call *call, const char *pool, Mgmt__PoolMapGetRep **ret_rep)
+{
+	Mgmt__PoolQueryReq query = MGMT__POOL_QUERY_REQ__INIT;
+	Mgmt__PoolMapGetReq req = MGMT__POOL_MAP_GET_REQ__INIT;
+	Mgmt__PoolQueryRep *found = NULL;
+	int rc;
+
+	query.pool = (char *)pool;
+	rc = ms_ask(call, OPC_MS_POOL_QUERY, &query.base, &mgmt__pool_query_rep__descriptor,
+		    (ProtobufCMessage **)&found, MS_QUERY_MS);
+	if (rc != 0)
+		return rc;
+	req.pool = found->info->uuid;
+	rc = ms_ask(call, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
+		    (ProtobufCMessage **)ret_rep, MS_QUERY_MS);
+	mgmt__pool_query_rep__free_unpacked(found, NULL);
+	return rc;
+}
+
+int
+do_pool_query_targets(struct call *call)
+{
+	const char *pool = str_of(call, "pool");
+	Mgmt__PoolMapGetRep *rep = NULL;
+	int rc = ask_map(call, pool, &rep);
+
+	if (rc != 0)
+		return fail_pool(call, rc, "query-targets", pool);
+	call->response = json_pack("{s:i,s:[]}", "status", 0, "Infos");
+	rc = rep->map != NULL
+		 ? targets_json(call, rep->map, json_object_get(call->response, "Infos"))
+		 : -DER_PROTO;
+	mgmt__pool_map_get_rep__free_unpacked(rep, NULL);
+	return rc;
+}

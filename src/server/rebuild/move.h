@@ -1,0 +1,49 @@
+/*
+ * Rebuild: shards move from the layout of the pool map to that of its goal. README.md has the
+ * protocol. The functions on groups take a container that is known (dtx_know()) and do not yield.
+ */
+#ifndef SERVER_REBUILD_MOVE_H
+#define SERVER_REBUILD_MOVE_H
+
+#include "server/dtx/dtx.h"
+
+/* --- move_gate.c: what a rebuild, or a loss, means for one redundancy group --- */
+
+/* Will a member of the shard's group have another owner? */
+bool move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+/* Is the group changing owners at this moment, so that requests must wait? */
+bool move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+/* Will this target own the shard, which it does not own yet? */
+bool move_comes_here(const struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
+		     uint32_t shard);
+/* Does the layout have this stored shard on another target? */
+bool move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont,
+		   const struct vos_oid *oid);
+
+/* Have shards changed owners since that map version? A former owner may have deleted its own. */
+static inline bool
+move_since(const struct cont_shard *cont, uint32_t map_ver)
+{
+	return cont->pool->map != NULL && map_ver < pool_map_move(cont->pool->map)->layout_ver;
+}
+
+/* The group of a stored shard, now and in the goal. */
+struct dtx_group;
+int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
+		   struct dtx_group *ret_group, uint32_t *ret_member);
+/* -DER_DOMAIN: the goal has too few fault domains for it. */
+int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
+		    struct place_shard *ret_members);
+
+/* Does this target know of every loss that its pool map mentions? */
+bool move_losses_known(const struct cont_shard *cont);
+/* -DER_DATA_LOSS: the group once lost more members than its class tolerates. -DER_AGAIN: the losses
+ * are not known yet. */
+int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+
+/* --- move_run.c --- */
+
+/* Maps have changed: begin this target's part in each pool that is being rebuilt. */
+void move_look(struct dtx_svc *svc);
+
+#endif

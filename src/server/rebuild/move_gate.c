@@ -1,0 +1,131 @@
+/*
+ * Questions about one redundancy group that compare layouts: the present one, the goal of a
+ * rebuild, and those at which the pool lost data. In a pool without a rebuild and without a loss
+ * they compute no placement.
+ */
+#include "server/rebuild/move.h"
+
+#include "proto/obj_groups.h"
+#include "server/dtx/dtx_internal.h"
+
+int
+move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
+	       struct dtx_group *ret_group, uint32_t *ret_member)
+{
+	uint32_t shard = oid->shard == OBJ_SHARD_GROUPS ? 0 : oid->shard;
+	int rc = dtx_group_of(cont, oid->id, shard, ret_group);
+
+	/* The set of used groups lives with the home group. */
+	if (rc == 0 && oid->shard == OBJ_SHARD_GROUPS) {
+		shard = place_home_group(oid->id, &ret_group->shape) * ret_group->shape.group_size;
+		rc = dtx_group_of(cont, oid->id, shard, ret_group);
+	}
+	if (rc == 0)
+		*ret_member = shard - ret_group->first;
+	return rc;
+}
+
+int
+move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
+		struct place_shard *ret_members)
+{
+	const struct pool_map *goal = pool_map_goal(cont->pool->map);
+	const struct oclass_shape *shape = &now->shape;
+
+	if (shape->group_size > pool_map_usable_domain_nr(goal, shape->rank_level))
+		return -DER_DOMAIN;
+	return place_group(goal, oid, shape, now->first / shape->group_size, ret_members);
+}
+
+static bool
+has_goal(const struct cont_shard *cont)
+{
+	return cont->pool->map != NULL && pool_map_goal(cont->pool->map) != NULL;
+}
+
+bool
+move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+
+	if (!has_goal(cont) || dtx_group_of(cont, oid, shard, &now) != 0)
+		return false;
+	if (move_group_goal(cont, oid, &now, goal) != 0)
+		return true;
+	for (uint32_t m = 0; m < now.shape.group_size; m++)
+		if (goal[m].target_id != now.members[m].target_id)
+			return true;
+	return false;
+}
+
+bool
+move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+{
+	return has_goal(cont) && pool_map_move(cont->pool->map)->phase == MOVE_SWITCH &&
+	       move_concerns(cont, oid, shard);
+}
+
+bool
+move_comes_here(const struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
+		uint32_t shard)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+
+	return has_goal(cont) && dtx_group_of(cont, oid, shard, &now) == 0 &&
+	       move_group_goal(cont, oid, &now, goal) == 0 &&
+	       dtx_is_self(svc, cont, goal[shard - now.first].target_id) &&
+	       !dtx_is_self(svc, cont, now.members[shard - now.first].target_id);
+}
+
+bool
+move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	const struct map_move *move = pool_map_move(cont->pool->map);
+	struct dtx_group now;
+	uint32_t member;
+
+	if (move->phase == MOVE_NONE && move->layout_ver == 0)
+		return false;
+	return move_group_now(cont, oid, &now, &member) == 0 &&
+	       !dtx_is_self(svc, cont, now.members[member].target_id);
+}
+
+/* --- losses --- */
+
+bool
+move_losses_known(const struct cont_shard *cont)
+{
+	return cont->pool->map == NULL ||
+	       cont->losses.loss_ver >= pool_map_move(cont->pool->map)->loss_ver;
+}
+
+static bool
+lost_in(const struct cont_loss *loss, daos_obj_id_t oid, uint32_t shard, bool rank_level)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+	bool hit = false;
+
+	/* A class that did not fit the pool at that time is of a newer object. */
+	if (oid.lo >= loss->oid_from ||
+	    oclass_shape(loss->map, daos_obj_id2class(oid), rank_level, &shape) != 0 ||
+	    place_group(loss->map, oid, &shape, shard / shape.group_size, members) != 0)
+		return false;
+	/* Members that were only behind come back with what they have. */
+	for (uint32_t m = 0; m < shape.group_size; m++)
+		hit |= members[m].absent && !members[m].behind;
+	return hit && !place_goes_on(&shape, members);
+}
+
+int
+move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+{
+	if (!move_losses_known(cont))
+		return -DER_AGAIN;
+	for (uint32_t i = 0; i < cont->losses.nr; i++)
+		if (lost_in(&cont->losses.v[i], oid, shard, cont->rank_level))
+			return -DER_DATA_LOSS;
+	return 0;
+}

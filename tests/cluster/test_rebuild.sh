@@ -1,0 +1,287 @@
+# shellcheck shell=bash
+# Storage that is lost, and data that moves: rebuild, replacement, drain, reintegration, extension.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests missing_file first_rank_wiped leaked
+full_tests two_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank
+
+storage=$work/sys/storage
+
+setup() {
+	qs --ranks 7 --size 1GiB --no-copy
+	qs --stop
+	echo 'rebuild_delay: 8' >>"$work/sys/etc/daos_server.yml"
+	qs --no-copy
+	no_rebuilds # of quickstart's pool
+	mkdir -p "$work/files" "$work/m"
+	for i in $(seq 60); do head -c $((i * i * 97)) /dev/urandom >"$work/files/$i"; done
+}
+
+mounted() { # mounted POOL CONTAINER COMMAND...: on $work/m
+	dfuse -m "$work/m" --pool "$1" --cont "$2" --disable-caching
+	"${@:3}"
+	unmount "$work/m"
+}
+fill() { # fill POOL CLASS RD_FAC: a container of that name, with the files
+	daos container create --type=POSIX --properties="rd_fac:$3" --file-oclass="$2" "$1" "$2"
+	mounted "$1" "$2" cp -r "$work/files" "$work/m/"
+}
+intact() { # intact POOL CONTAINER...
+	local c
+	for c in "${@:2}"; do mounted "$1" "$c" diff -r "$work/files" "$work/m/files"; done
+}
+never_wrong() { # each file on $work/m has its bytes or gives an I/O error, and both happen
+	local f good=0
+	bad=0
+	for f in "$work"/files/*; do
+		if cmp "$f" "$work/m/files/${f##*/}" 2>"$work/cmp"; then
+			good=$((good + 1))
+		else
+			grep -q 'Input/output error' "$work/cmp"
+			bad=$((bad + 1))
+		fi
+	done
+	echo "$good files are whole, $bad give an error"
+	[ "$good" -gt 0 ] && [ "$bad" -gt 0 ]
+}
+shows() { dmg pool query "$1" >"$work/query" && grep -q "$2" "$work/query"; }
+rebuilt() { shows "$1" 'Rebuild done' && grep -q 'Data redundancy: normal' "$work/query"; }
+uuid_of() { dmg pool query "$1" | sed -n 's/^Pool \([0-9a-f-]*\),.*/\1/p'; }
+wipe() { # wipe ENGINE...: stops them and empties their storage
+	local i
+	dmg system stop --ranks="$(ranks_of "$@")"
+	for i in "$@"; do rm "$storage/engine$i"/*/*; done
+}
+members() { dmg -j system query | grep -c "\"state\": \"$1\""; }
+five_replicas() { # of the management service, by the logs
+	local added removed
+	added=$(cat "$work"/sys/log/engine*.log | grep -c 'is a replica now')
+	removed=$(cat "$work"/sys/log/engine*.log | grep -c 'replica .* is removed' || true)
+	[ $((1 + added - removed)) -ge 5 ]
+}
+
+missing_file() { # a target without its data file answers nothing until it is replaced, and then gets its data back
+	local rank
+	rank=$(ranks_of 3)
+	dmg pool create --size=1GiB --properties=self_heal:exclude partial
+	daos container create --type=POSIX partial plain
+	fill partial RP_3G1 2
+	dmg system stop --ranks="$rank"
+	rm "$storage/engine3/nvme/$(uuid_of partial)"*.data
+	dmg system start --ranks="$rank"
+	intact partial RP_3G1
+	shows partial 'Data redundancy: degraded'
+	dmg pool query-targets partial --rank="$rank" | grep 'state down'
+	grep -q "storage format --replace" "$work/sys/log/engine3.log"
+	dmg storage format --replace | grep 'formatted 1 damaged targets'
+	whole partial
+	without stopped '4 5' intact partial RP_3G1
+	daos container get-prop partial plain | grep 'Health.*UNCLEAN'
+	daos container get-prop partial RP_3G1 | grep 'Health.*HEALTHY'
+	dmg pool destroy --recursive --force partial
+}
+
+first_rank_wiped() { # empty storage forms no second system and joins as no new rank; it replaces its rank when told to
+	dmg pool create --size=1GiB --properties=self_heal:exclude wiped
+	fill wiped EC_4P2G1 2
+	unmount "$mnt"
+	wipe 0
+	dmg system start --ranks="$(ranks_of 0)" | grep 'storage format --replace'
+	dmg system query -v | grep 'AwaitFormat.*was a rank of the system'
+	not dmg storage format 2>"$work/said"
+	grep -- --replace "$work/said"
+	[ "$(members joined)" = 6 ]
+	dmg storage format --replace
+	[ "$(members '.*')" = 7 ]
+	whole wiped
+	eventually five_replicas
+	without stopped '1 2' intact wiped EC_4P2G1
+	dmg pool destroy --recursive --force wiped
+}
+
+two_down() { # the management service bears what rd_fac promises
+	dmg pool create --size=1GiB --properties=self_heal:exclude two
+	fill two RP_3G1 2
+	eventually five_replicas
+	without stopped '0 1' mounted two RP_3G1 cp -r "$work/files" "$work/m/more"
+	whole two
+	dmg pool destroy --recursive --force two
+}
+
+damaged_by_default() { # a container with default properties gives no wrong bytes
+	local file
+	dmg pool create --size=1GiB --properties=self_heal:exclude rot
+	daos container create --type=POSIX --file-oclass=S1 rot c
+	mounted rot c cp -r "$work/files" "$work/m/"
+	file=$(echo "$storage/engine2/nvme/$(uuid_of rot)"*.data)
+	without stopped 2 dd if=/dev/urandom of="$file" bs=64k seek=1 count=64 conv=notrunc
+	whole rot
+	mounted rot c never_wrong
+	dmg pool destroy --recursive --force rot
+}
+
+refusals() { # what would lose data or cannot fit is refused with a reason
+	refused() { not dmg "${@:2}" 2>"$work/said" && grep -- "$1" "$work/said"; }
+	dmg pool create --size=200MiB --tier-ratio=30,70 --ranks=0-2 small
+	fill small RP_2G1 1
+	refused 'name the ranks' pool drain small
+	refused 'rank 5 has no targets' pool drain small --ranks=5
+	refused 'has no target 3' pool exclude small --ranks=1 --target-idx=3
+	refused 'rd_fac 1 needs 2' pool drain small --ranks=0-1
+	refused 'no rank would be left' pool exclude small --ranks=0-2 --force
+	refused 'in this pool already' pool extend small --ranks=2
+	refused 'not a running member' pool extend small --ranks=9
+	refused 'no storage of this server' storage format --replace
+	daos container create --type=POSIX --file-oclass=SX small more
+	mounted small more dd if=/dev/urandom of="$work/m/large" bs=1M count=90
+	refused 'the pool holds .* in its NVMe tier' pool drain small --ranks=1
+	daos pool list | grep '^small .*Ready'
+	daos pool query-targets small --rank=1 | grep 'state up_in'
+	not daos pool query-targets small --rank=5
+	dmg pool destroy --recursive --force small
+}
+
+# A writer in each container that compares what it reads with what it wrote, until writers_end.
+writers_begin() { # POOL CONTAINER...
+	local c
+	writers=()
+	rm -f "$work/enough"
+	for c in "${@:2}"; do
+		mkdir -p "$work/w.$c"
+		dfuse -m "$work/w.$c" --pool "$1" --cont "$c" --disable-caching
+		python3 "$root/tests/cluster/rewriter.py" "$work/w.$c" "$work/enough" &
+		writers+=("$!:$c")
+	done
+}
+writers_end() {
+	local w
+	touch "$work/enough"
+	for w in "${writers[@]}"; do
+		wait "${w%:*}"
+		unmount "$work/w.${w#*:}"
+	done
+}
+
+drain_and_extend() { # data moves under verifying writers, with or without redundancy
+	local classes=(S1 RP_2GX EC_2P1G1)
+	dmg pool create --size=2GiB --ranks=0-4 moving
+	fill moving S1 0
+	fill moving RP_2GX 1
+	fill moving EC_2P1G1 1
+	writers_begin moving "${classes[@]}"
+	dmg pool extend moving --ranks=5-6 --wait | grep 'Rebuild done, [1-9][0-9]* objs'
+	dmg pool rebuild stop moving
+	dmg pool drain moving --ranks=2
+	shows moving 'Rebuild stopped'
+	dmg pool query-targets moving --rank=2 | grep 'state drain'
+	dmg pool rebuild start moving --wait
+	dmg pool query-targets moving --rank=2 | grep 'state down_out'
+	dmg system stop --ranks=2
+	intact moving "${classes[@]}"
+	dmg system start --ranks=2
+	dmg system reintegrate --ranks=2 --wait
+	dmg pool query-targets moving --rank=2 | grep 'state up_in'
+	writers_end
+	intact moving "${classes[@]}"
+	dmg pool destroy --recursive --force moving
+}
+
+lost_in_a_row() { # three ranks are lost for good, one after the other, under verifying writers
+	local classes=(RP_2G1 RP_3GX EC_2P1G1) i
+	dmg pool create --size=3GiB row
+	for i in "${classes[@]}"; do fill row "$i" 1; done
+	writers_begin row "${classes[@]}"
+	for i in 1 4 6; do
+		wipe "$i"
+		out() { dmg pool query-targets row --rank="$(ranks_of "$i")" | grep -q 'state down_out'; }
+		eventually out
+		eventually rebuilt row
+		daos pool query row | grep 'Rebuild done, [1-9][0-9]* objs, [1-9][0-9]* recs'
+	done
+	dmg storage format --replace
+	dmg pool reintegrate row --ranks="$(ranks_of 1 4 6)" --wait
+	writers_end
+	whole row
+	without stopped 0 intact row "${classes[@]}"
+	dmg pool destroy --recursive --force row
+}
+
+unclean() { # more is lost than rd_fac covers: the container must be opened on purpose, and only damaged files give errors
+	local ranks=1,3 path
+	dmg pool create --size=1GiB --ranks=0-4 lossy
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 --dir-oclass=RP_3G1 lossy c
+	mounted lossy c cp -r "$work/files" "$work/m/"
+	dmg system stop --ranks="$ranks"
+	not dmg pool exclude lossy --ranks="$ranks" 2>"$work/said"
+	grep 'container c has rd_fac 1 and would lose data' "$work/said"
+	daos container get-prop lossy c | grep 'Health.*HEALTHY'
+	dmg pool exclude lossy --ranks="$ranks" --force --wait
+	daos health check | grep 'Container c: UNCLEAN'
+	daos container get-prop lossy c | grep 'Health.*UNCLEAN'
+	not dfuse -m "$work/m" --pool lossy --cont c
+	not daos filesystem check lossy c 2>"$work/said"
+	grep 'is UNCLEAN' "$work/said"
+	daos container set-prop lossy c status:HEALTHY
+	mounted lossy c never_wrong
+	not daos filesystem check --flags=evict lossy c >"$work/said"
+	sed -n 's/^DFS checker: damaged file: //p' "$work/said" >"$work/damaged"
+	[ "$(wc -l <"$work/damaged")" = "$bad" ]
+	while read -r path; do daos filesystem unlink --dfs-path="$path" lossy c; done <"$work/damaged"
+	daos filesystem check --flags=remove lossy c
+	mounted lossy c cp -r "$work/files" "$work/m/"
+	intact lossy c
+	dmg system start --ranks="$ranks"
+	dmg pool destroy --recursive --force lossy
+}
+
+leaked() { # the checker finds an object without a name, and relinks or removes it
+	leaks() { daos filesystem check "${@:2}" checked c | grep "Number of leaked OIDs in namespace = $1$"; }
+	leak() { # a file that is unlinked while it is open, on a mount that then dies
+		dfuse -m "$work/m" --pool checked --cont c --disable-caching
+		cp "$work/files/9" "$work/m/orphan"
+		exec 3<"$work/m/orphan"
+		rm "$work/m/orphan"
+		not daos filesystem check checked c 2>"$work/said"
+		grep 'is in use' "$work/said"
+		kill -KILL "$(pgrep -f -- "^dfuse -m $work/m ")"
+		exec 3<&-
+		fusermount3 -uz "$work/m"
+	}
+	dmg pool create --size=1GiB --properties=self_heal:exclude checked
+	daos container create --type=POSIX checked c
+	mounted checked c cp -r "$work/files" "$work/m/"
+	daos filesystem scan checked c | grep -x 'DFS scanner: 60 files'
+	not daos filesystem check --flags=remove,relink checked c
+	not daos filesystem unlink --dfs-path=/files/9 checked c
+	leaks 0 --flags=verify
+	leak
+	leaks 1 --flags=evict,relink --dir-name=found
+	found() { cmp "$work/files/9" "$work"/m/lost+found/found/*; }
+	mounted checked c found
+	leak
+	leaks 1 --flags=evict,remove
+	daos -j filesystem check checked c | python3 -m json.tool
+	leaks 0
+	intact checked c
+	dmg pool destroy --recursive --force checked
+}
+
+excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, and stays out until that is cleared
+	state_is() { dmg pool query-targets kept --rank=2 | grep -q "state $1"; }
+	dmg pool create --size=1GiB kept
+	fill kept RP_2GX 1
+	not dmg system exclude
+	not dmg system exclude --ranks=9
+	dmg system exclude --ranks=2
+	eventually state_is down_out
+	intact kept RP_2GX
+	[ "$(members adminexcluded)" = 1 ]
+	not dmg pool reintegrate kept --ranks=2
+	dmg system clear-exclude --ranks=2-3
+	all_joined() { [ "$(members joined)" = 7 ]; }
+	eventually all_joined
+	dmg pool reintegrate kept --ranks=2 --wait
+	state_is up_in
+	intact kept RP_2GX
+	dmg pool destroy --recursive --force kept
+}
