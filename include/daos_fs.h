@@ -266,6 +266,10 @@ enum {
 	DFS_CHECK_EVICT_ALL = (1 << 4), /* close everybody's handles first */
 };
 
+/**
+ * Opens the container exclusively, and prints its damaged files and the number of objects that no
+ * directory refers to. EIO: something is damaged. EBUSY: somebody has the container open.
+ */
 int dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *name);
 
 /** Change the owner of a container and of its root directory. */
@@ -293,6 +297,8 @@ int dfs_pipeline_destroy(dfs_pipeline_t *dpipe);
 int dfs_readdir_with_filter(dfs_t *dfs, dfs_obj_t *obj, dfs_pipeline_t *dpipe,
 			    daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
 			    daos_obj_id_t *oids, daos_size_t *csizes, uint64_t *nr_scanned);
+
+/** Prints how many files and bytes are below the directory name (NULL: the root). */
 int dfs_cont_scan(daos_handle_t poh, const char *cont, uint64_t flags, const char *name);
 
 #pragma GCC visibility pop

@@ -509,6 +509,10 @@ check_all(struct pass *p)
 		p->inconsistent_nr);
 	fprintf(out, "run_time: %" PRIu64 " seconds\nscan_speed: %" PRIu64 " objs/sec\n", seconds,
 		p->checked_nr / seconds);
+	if (p->inconsistent_nr > 0)
+		return cli_fail(p->cli, -DER_MISMATCH,
+				"container %s has %" PRIu64 " inconsistent objects", p->t->cont,
+				p->inconsistent_nr);
 	return 0;
 }
 

@@ -93,6 +93,23 @@ int run_rollback(struct cli *cli);
 int run_list_objects(struct cli *cli);
 int run_check(struct cli *cli);
 
+/* --- pools (pool.c); t is connected --- */
+/* As `daos pool query -j` has it. */
+int pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled,
+		    json_t **ret_pool);
+/* *ret is to be freed. */
+int pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info **ret,
+		     daos_size_t *ret_nr);
+
+/* --- fs_check.c --- */
+int run_fs_check(struct cli *cli);
+int run_fs_scan(struct cli *cli);
+
+/* --- all pools, targets, health (health.c) --- */
+int run_pool_list(struct cli *cli);
+int run_query_targets(struct cli *cli);
+
+extern const struct cli_cmd daos_health_cmds[];
 extern const struct cli_cmd daos_pool_cmds[];
 extern const struct cli_cmd daos_cont_cmds[];
 extern const struct cli_cmd daos_fs_cmds[];

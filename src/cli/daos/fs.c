@@ -1,10 +1,12 @@
 /* daos filesystem: attributes of files and directories in POSIX containers. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "client/dfs/check.h"
 #include "client/dfs/dfs_internal.h"
 
 struct fs_target {
@@ -212,6 +214,42 @@ out:
 	return rc;
 }
 
+/* Only the entry is touched. What it led to is left to the checker, as leaked objects. */
+static int
+unlink_path(dfs_t *dfs, char *path)
+{
+	char *slash = strrchr(path, '/');
+	dfs_obj_t *dir;
+	int rc;
+
+	*slash = '\0';
+	rc = dfs_lookup(dfs, path[0] != '\0' ? path : "/", O_RDWR, &dir, NULL, NULL);
+	*slash = '/';
+	if (rc != 0)
+		return rc;
+	rc = dfs_unlink_damaged(dfs, dir, slash + 1);
+	dfs_release(dir);
+	return rc;
+}
+
+static int
+run_unlink(struct cli *cli)
+{
+	struct fs_target f = {0};
+	int rc = fs_open(cli, &f, true);
+
+	if (rc == 0) {
+		rc = unlink_path(f.dfs, f.path);
+		if (rc == EEXIST)
+			rc = cli_fail(cli, -DER_INVAL,
+				      "%s is not damaged; remove it through a mount", f.path);
+		else if (rc != 0)
+			rc = cli_fail_errno(cli, rc, "failed to unlink %s", f.path);
+	}
+	fs_close(&f);
+	return rc;
+}
+
 #define FS_OPTS                                                                                    \
 	{"path", 'p', "PATH", "path in a mounted container", false, 2},                            \
 	    {"dfs-path", 'H', "PATH", "path inside the container", false},                         \
@@ -226,10 +264,27 @@ static const struct cli_opt set_opts[] = {
     {"chunk-size", 'z', "SIZE", "chunk size of files created there later", false},
     {0},
 };
+static const struct cli_opt check_opts[] = {
+    {"flags", 'f', "FLAG,...", "print, remove or relink leaked objects; verify; evict", false},
+    {"dir-name", 'n', "NAME", "directory in /lost+found for relink (default: the time)", false},
+    TARGET_OPTS,
+    {0},
+};
+static const struct cli_opt scan_opts[] = {
+    {"dfs-path", 'H', "PATH", "only below this directory of the container", false},
+    TARGET_OPTS,
+    {0},
+};
 const struct cli_cmd daos_fs_cmds[] = {
+    {"check", NULL, "find damaged files and leaked objects", "[<pool> <container>]", check_opts,
+     NULL, run_fs_check, 0, 2},
     {"get-attr", NULL, "object class and chunk size of a path", "[<pool> <container>]", get_opts,
      NULL, run_get_attr, 0, 2},
+    {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,
+     run_fs_scan, 0, 2},
     {"set-attr", NULL, "change the defaults of a directory, or create a file",
      "[<pool> <container>]", set_opts, NULL, run_set_attr, 0, 2},
+    {"unlink", NULL, "remove the name of a file or directory that is damaged",
+     "[<pool> <container>]", get_opts, NULL, run_unlink, 0, 2},
     {0},
 };

@@ -241,6 +241,7 @@ static const struct cli_opt global_opts[] = {
 static const struct cli_cmd cmds[] = {
     {"container", "cont", "containers of a pool", NULL, NULL, daos_cont_cmds, NULL, 0, 0},
     {"filesystem", "fs", "POSIX containers", NULL, NULL, daos_fs_cmds, NULL, 0, 0},
+    {"health", NULL, "health of pools and containers", NULL, NULL, daos_health_cmds, NULL, 0, 0},
     {"object", "obj", "objects of a container", NULL, NULL, daos_object_cmds, NULL, 0, 0},
     {"pool", NULL, "pools", NULL, NULL, daos_pool_cmds, NULL, 0, 0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},

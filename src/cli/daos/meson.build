@@ -1,5 +1,5 @@
 executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'fs.c',
-  'object.c', 'pool.c',
+  'fs_check.c', 'health.c', 'object.c', 'pool.c',
   include_directories: inc,
   dependencies: [client_cmdline_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
     daos_common_dep, dependency('uuid'), cc.find_library('m')],

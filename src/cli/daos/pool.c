@@ -81,11 +81,12 @@ info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enable
 	    (json_int_t)info->pi_leader, "svc_reps", rank_list_json(svc->dpe_val_ptr));
 	json_object_set_new(
 	    o, "rebuild",
-	    json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b}", "status", (json_int_t)rs->rs_errno, "state",
-		      rebuild_word(rs), "derived_state", rebuild_word(rs), "objects",
+	    json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b,s:I,s:I}", "status", (json_int_t)rs->rs_errno,
+		      "state", rebuild_word(rs), "derived_state", rebuild_word(rs), "objects",
 		      (json_int_t)rs->rs_obj_nr, "records", (json_int_t)rs->rs_rec_nr,
 		      "total_objects", (json_int_t)rs->rs_toberb_obj_nr, "degraded",
-		      (rs->rs_flags & DAOS_RSF_DEGRADED) != 0));
+		      (rs->rs_flags & DAOS_RSF_DEGRADED) != 0, "bytes", (json_int_t)rs->rs_size,
+		      "seconds", (json_int_t)rs->rs_seconds));
 	json_object_set_new(o, "tier_stats",
 			    space ? json_pack("[o,o]", tier_json(info, DAOS_MEDIA_SCM, "scm"),
 					      tier_json(info, DAOS_MEDIA_NVME, "nvme"))
@@ -117,42 +118,51 @@ query_ranks(struct cli *cli, struct target *t, uint64_t bits, d_rank_list_t **re
 	return rc == 0 ? 0 : cli_fail_der(cli, rc, "failed to query pool %s", t->pool);
 }
 
+int
+pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled, json_t **ret_pool)
+{
+	d_rank_list_t *enabled = NULL, *disabled = NULL, *dead = NULL;
+	daos_prop_t *prop = daos_prop_alloc(2);
+	int rc;
+
+	if (prop == NULL)
+		return cli_fail(cli, -DER_NOMEM, "out of memory");
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_PO_SVC_LIST;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_PO_LABEL;
+	t->pool_info.pi_bits = DPI_REBUILD_STATUS | DPI_ENGINES_DISABLED | (space ? DPI_SPACE : 0);
+	rc = daos_pool_query(t->poh, &disabled, &t->pool_info, prop, NULL);
+	if (rc != 0)
+		rc = cli_fail_der(cli, rc, "failed to query pool %s", t->pool);
+	if (rc == 0)
+		rc = query_ranks(cli, t, DPI_ENGINES_DEAD, &dead);
+	if (rc == 0 && show_enabled)
+		rc = query_ranks(cli, t, DPI_ENGINES_ENABLED, &enabled);
+	if (rc == 0)
+		*ret_pool = info_json(t, prop, enabled, disabled, dead, space);
+	daos_prop_free(prop);
+	d_rank_list_free(enabled);
+	d_rank_list_free(disabled);
+	d_rank_list_free(dead);
+	return rc;
+}
+
 static int
 run_query(struct cli *cli)
 {
-	bool space = !cli_flag(cli, "health-only");
 	struct target t = {0};
-	d_rank_list_t *enabled = NULL, *disabled = NULL, *dead = NULL;
-	daos_prop_t *prop = NULL;
-	json_t *o;
+	json_t *o = NULL;
 	int rc;
 
 	rc = target_pool(cli, &t);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
-	if (rc == 0) {
-		prop = daos_prop_alloc(2);
-		prop->dpp_entries[0].dpe_type = DAOS_PROP_PO_SVC_LIST;
-		prop->dpp_entries[1].dpe_type = DAOS_PROP_PO_LABEL;
-		t.pool_info.pi_bits =
-		    DPI_REBUILD_STATUS | DPI_ENGINES_DISABLED | (space ? DPI_SPACE : 0);
-		rc = daos_pool_query(t.poh, &disabled, &t.pool_info, prop, NULL);
-		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to query pool %s", t.pool);
-	}
 	if (rc == 0)
-		rc = query_ranks(cli, &t, DPI_ENGINES_DEAD, &dead);
-	if (rc == 0 && cli_flag(cli, "show-enabled"))
-		rc = query_ranks(cli, &t, DPI_ENGINES_ENABLED, &enabled);
+		rc = pool_query_json(cli, &t, !cli_flag(cli, "health-only"),
+				     cli_flag(cli, "show-enabled"), &o);
 	if (rc == 0) {
-		o = info_json(&t, prop, enabled, disabled, dead, space);
 		pool_query_print(cli, o, cli_flag(cli, "show-enabled"));
 		cli_respond(cli, o);
 	}
-	daos_prop_free(prop);
-	d_rank_list_free(enabled);
-	d_rank_list_free(disabled);
-	d_rank_list_free(dead);
 	target_close(&t);
 	return rc;
 }
@@ -160,9 +170,9 @@ run_query(struct cli *cli)
 /* Also "daos container list". */
 int run_list_containers(struct cli *cli);
 
-static int
-conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info **ret,
-	    daos_size_t *ret_nr)
+int
+pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info **ret,
+		 daos_size_t *ret_nr)
 {
 	struct daos_pool_cont_info *v = NULL;
 	daos_size_t nr = 0;
@@ -224,7 +234,7 @@ run_list_containers(struct cli *cli)
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	if (rc == 0)
-		rc = conts_fetch(cli, &t, &v, &nr);
+		rc = pool_conts_fetch(cli, &t, &v, &nr);
 	if (rc != 0) {
 		target_close(&t);
 		return rc;
@@ -334,6 +344,16 @@ static const struct cli_opt list_attr_opts[] = {
     {"verbose", 'V', NULL, "show the values", false},
     {0},
 };
+static const struct cli_opt pools_opts[] = {
+    {"verbose", 'v', NULL, "UUIDs, replicas, tiers", false},
+    {"no-query", 'n', NULL, "without the space", false},
+    {0},
+};
+static const struct cli_opt targets_opts[] = {
+    {"rank", 0, "RANK", "whose targets", false},
+    {"target-idx", 0, "TARGETS", "only these, as in 0-3,7", false},
+    {0},
+};
 #define POOL_ARG "<pool label or UUID>"
 const struct cli_cmd daos_pool_cmds[] = {
     {"autotest", NULL, "try everything a user does, in a pool", POOL_ARG, autotest_opts, NULL,
@@ -342,11 +362,15 @@ const struct cli_cmd daos_pool_cmds[] = {
      2, 2},
     {"get-attr", "getattr", "values of attributes", POOL_ARG " [key[,key...]]", NULL, NULL,
      run_get_attr, 1, 2},
+    {"list", "ls", "the pools that you may connect to", NULL, pools_opts, NULL, run_pool_list, 0,
+     0},
     {"list-attr", "list-attrs,lsattr", "names of attributes", POOL_ARG, list_attr_opts, NULL,
      run_list_attr, 1, 1},
     {"list-containers", "list-cont", "containers of the pool", POOL_ARG, list_opts, NULL,
      run_list_containers, 0, 1},
     {"query", NULL, "health and space of the pool", POOL_ARG, query_opts, NULL, run_query, 0, 1},
+    {"query-targets", NULL, "state and space of the targets of a rank", POOL_ARG, targets_opts,
+     NULL, run_query_targets, 0, 1},
     {"set-attr", "setattr", "set attributes", POOL_ARG " key:val[,key:val...]", NULL, NULL,
      run_set_attr, 2, 2},
     {0},

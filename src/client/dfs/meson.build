@@ -5,11 +5,11 @@ dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c'
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
-libdfs = shared_library('dfs', dfs_sources,
+libdfs = shared_library('dfs', dfs_sources, 'check.c',
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
-dfs_objects = libdfs.extract_all_objects(recursive: false) # for tests that put something else below it
+dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without the checker
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 

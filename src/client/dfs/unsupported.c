@@ -4,18 +4,6 @@
 #include <daos_fs.h>
 
 int
-dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *name)
-{
-	return ENOTSUP; /* needs object index tables */
-}
-
-int
-dfs_cont_scan(daos_handle_t poh, const char *cont, uint64_t flags, const char *name)
-{
-	return ENOTSUP;
-}
-
-int
 dfs_pipeline_create(dfs_t *dfs, dfs_predicate_t pred, uint64_t flags, dfs_pipeline_t **dpipe)
 {
 	return ENOTSUP; /* filters that run on the servers */

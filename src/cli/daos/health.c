@@ -1,0 +1,256 @@
+/* daos pool list, daos pool query-targets and daos health check. */
+#include <stdlib.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#include <gurt/common.h>
+#include <daos_mgmt.h>
+
+#include "cli/daos/daos_cmd.h"
+#include "cli/pool/pool_text.h"
+
+enum { MORE_POOLS = 16 }; /* room for pools that are created between two calls */
+
+/* --- all pools --- */
+
+static int
+pools_fetch(struct cli *cli, daos_mgmt_pool_info_t **ret_pools, daos_size_t *ret_nr)
+{
+	const char *sys = cli_value(cli, "sys-name");
+	int rc;
+
+	do {
+		free(*ret_pools);
+		*ret_pools = NULL;
+		rc = daos_mgmt_list_pools(sys, ret_nr, NULL, NULL);
+		if (rc != 0)
+			break;
+		*ret_nr += MORE_POOLS;
+		*ret_pools = calloc(*ret_nr, sizeof(**ret_pools));
+		rc = *ret_pools == NULL ? -DER_NOMEM
+					: daos_mgmt_list_pools(sys, ret_nr, *ret_pools, NULL);
+	} while (rc == -DER_TRUNC);
+	if (rc == 0)
+		return 0;
+	*ret_nr = 0;
+	return cli_fail_der(cli, rc, "failed to list pools");
+}
+
+/* Adds what a query says about each pool that the caller may connect to, and what `more` adds. */
+static int
+pools_query(struct cli *cli, bool space,
+	    int (*more)(struct cli *cli, struct target *t, json_t *pool), json_t *list)
+{
+	daos_mgmt_pool_info_t *pools = NULL;
+	daos_size_t nr = 0;
+	int rc = pools_fetch(cli, &pools, &nr);
+
+	for (daos_size_t i = 0; rc == 0 && i < nr; i++) {
+		struct target t = {0};
+		json_t *pool = NULL;
+
+		uuid_unparse_lower(pools[i].mgpi_uuid, t.pool);
+		rc = daos_pool_connect(t.pool, cli_value(cli, "sys-name"), DAOS_PC_RO, &t.poh, NULL,
+				       NULL);
+		t.connected = rc == 0;
+		if (rc == -DER_NO_PERM || rc == -DER_NONEXIST)
+			rc = 0;
+		else if (rc != 0)
+			rc = cli_fail_der(cli, rc, "failed to connect to pool %s", t.pool);
+		else
+			rc = pool_query_json(cli, &t, space, false, &pool);
+		if (pool != NULL)
+			json_array_append_new(list, pool);
+		if (pool != NULL && more != NULL)
+			rc = more(cli, &t, pool);
+		target_close(&t);
+	}
+	for (daos_size_t i = 0; i < nr; i++) {
+		free(pools[i].mgpi_label);
+		d_rank_list_free(pools[i].mgpi_svc);
+	}
+	free(pools);
+	return rc;
+}
+
+int
+run_pool_list(struct cli *cli)
+{
+	json_t *pools = json_array();
+	int rc = pools_query(cli, !cli_flag(cli, "no-query"), NULL, pools);
+
+	if (rc == 0) {
+		pool_list_print(cli, pools, cli_flag(cli, "no-query"), cli_flag(cli, "verbose"));
+		cli_respond(cli, json_pack("{s:O}", "pools", pools));
+	}
+	json_decref(pools);
+	return rc;
+}
+
+/* --- targets --- */
+
+static json_t *
+tier_json(const daos_target_info_t *info, int media, const char *name)
+{
+	return json_pack("{s:I,s:I,s:s}", "total", (json_int_t)info->ta_space.s_total[media],
+			 "free", (json_int_t)info->ta_space.s_free[media], "media_type", name);
+}
+
+static json_t *
+target_json(const daos_target_info_t *info)
+{
+	static const char *const states[] = {
+	    [DAOS_TS_UNKNOWN] = "unknown", [DAOS_TS_DOWN_OUT] = "down_out", [DAOS_TS_DOWN] = "down",
+	    [DAOS_TS_UP] = "up",           [DAOS_TS_UP_IN] = "up_in",       [DAOS_TS_NEW] = "new",
+	    [DAOS_TS_DRAIN] = "drain",
+	};
+
+	return json_pack("{s:s,s:s,s:[o,o]}", "target_type", "unknown", "target_state",
+			 states[info->ta_state], "space", tier_json(info, DAOS_MEDIA_SCM, "scm"),
+			 tier_json(info, DAOS_MEDIA_NVME, "nvme"));
+}
+
+/* nr 0: all targets of the rank. */
+static int
+targets_query(struct cli *cli, struct target *t, uint32_t rank, const uint32_t *indexes,
+	      uint32_t nr, json_t *infos)
+{
+	bool all = nr == 0;
+
+	if (all) /* every rank of a pool has the same number */
+		nr = t->pool_info.pi_ntargets / t->pool_info.pi_nnodes;
+	for (uint32_t i = 0; i < nr; i++) {
+		daos_target_info_t info;
+		uint32_t index = all ? i : indexes[i];
+		int rc = daos_pool_query_target(t->poh, index, rank, &info, NULL);
+
+		if (rc != 0)
+			return cli_fail_der(cli, rc, "failed to query target %u of rank %u", index,
+					    rank);
+		json_array_append_new(infos, target_json(&info));
+	}
+	return 0;
+}
+
+int
+run_query_targets(struct cli *cli)
+{
+	const char *rank_text = cli_value(cli, "rank"), *index_text = cli_value(cli, "target-idx");
+	uint32_t *ranks = NULL, *indexes = NULL, rank_nr = 0, index_nr = 0;
+	json_t *infos = json_array();
+	struct target t = {0};
+	int rc = target_pool(cli, &t);
+
+	if (rc == 0 && (rank_text == NULL || cli_ranks_parse(rank_text, &ranks, &rank_nr) != 0 ||
+			rank_nr != 1))
+		rc = cli_fail(cli, -DER_INVAL, "name one rank with --rank");
+	if (rc == 0 && index_text != NULL && cli_ranks_parse(index_text, &indexes, &index_nr) != 0)
+		rc = cli_fail(cli, -DER_INVAL,
+			      "--target-idx: '%s' is not a list of targets (as in 0-3,7)",
+			      index_text);
+	if (rc == 0)
+		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+	if (rc == 0 && ranks != NULL)
+		rc = targets_query(cli, &t, ranks[0], indexes, index_nr, infos);
+	if (rc == 0) {
+		pool_targets_print(cli, infos);
+		cli_respond(cli, json_pack("{s:O}", "Infos", infos));
+	}
+	json_decref(infos);
+	free(ranks);
+	free(indexes);
+	target_close(&t);
+	return rc;
+}
+
+/* --- health --- */
+
+/* "unknown" if the caller may not open it. */
+static const char *
+cont_health(struct target *t, const char *uuid)
+{
+	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS};
+	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &status};
+	daos_handle_t coh;
+	int rc = daos_cont_open(t->poh, uuid, DAOS_COO_RO | DAOS_COO_FORCE, &coh, NULL, NULL);
+
+	if (rc != 0)
+		return "unknown";
+	rc = daos_cont_query(coh, NULL, &prop, NULL);
+	daos_cont_close(coh, NULL);
+	return rc == 0 ? cont_health_name(status.dpe_val) : "unknown";
+}
+
+static int
+conts_add(struct cli *cli, struct target *t, json_t *pool)
+{
+	struct daos_pool_cont_info *conts = NULL;
+	json_t *list = json_array();
+	daos_size_t nr = 0;
+	int rc = pool_conts_fetch(cli, t, &conts, &nr);
+
+	json_object_set_new(pool, "containers", list);
+	for (daos_size_t i = 0; rc == 0 && i < nr; i++) {
+		bool named = strcmp(conts[i].pci_label, DAOS_PROP_NO_CO_LABEL) != 0;
+		char uuid[37];
+
+		uuid_unparse_lower(conts[i].pci_uuid, uuid);
+		json_array_append_new(list, json_pack("{s:s,s:s,s:s}", "uuid", uuid, "label",
+						      named ? conts[i].pci_label : uuid, "health",
+						      cont_health(t, uuid)));
+	}
+	free(conts);
+	return rc;
+}
+
+static const char *
+text_of(const json_t *o, const char *key)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+
+	return text != NULL ? text : "";
+}
+
+/* Returns how many of the pool and its containers are not healthy. */
+static uint32_t
+health_print(FILE *out, const json_t *pool)
+{
+	const json_t *rebuild = json_object_get(pool, "rebuild");
+	const json_t *conts = json_object_get(pool, "containers");
+	bool degraded = json_is_true(json_object_get(rebuild, "degraded"));
+	uint32_t bad_nr = degraded;
+
+	fprintf(out, "Pool %s: %s, rebuild %s\n", text_of(pool, "label"),
+		degraded ? "degraded" : "healthy", text_of(rebuild, "derived_state"));
+	for (size_t i = 0; i < json_array_size(conts); i++) {
+		const json_t *cont = json_array_get(conts, i);
+
+		fprintf(out, "  Container %s: %s\n", text_of(cont, "label"),
+			text_of(cont, "health"));
+		bad_nr += strcmp(text_of(cont, "health"), "UNCLEAN") == 0;
+	}
+	return bad_nr;
+}
+
+static int
+run_health_check(struct cli *cli)
+{
+	json_t *pools = json_array();
+	uint32_t bad_nr = 0;
+	int rc = pools_query(cli, false, conts_add, pools);
+
+	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++)
+		bad_nr += health_print(cli_out(cli), json_array_get(pools, i));
+	if (rc == 0 && json_array_size(pools) == 0)
+		fprintf(cli_out(cli), "No pools in system\n");
+	if (rc == 0)
+		cli_respond(cli, json_pack("{s:O,s:b}", "pools", pools, "healthy", bad_nr == 0));
+	json_decref(pools);
+	return rc;
+}
+
+const struct cli_cmd daos_health_cmds[] = {
+    {"check", NULL, "health of the pools and containers that you may use", NULL, NULL, NULL,
+     run_health_check, 0, 0},
+    {0},
+};

@@ -1,0 +1,539 @@
+/*
+ * dfs_cont_check() and dfs_cont_scan(): walks over the whole namespace of a container.
+ *
+ * The checker has the container open exclusively. It lists the ids of all objects, marks those that
+ * a directory refers to, and reports, removes or relinks the others. It keeps the list in memory,
+ * at 24 bytes for each object. Both calls print to standard output, as in DAOS.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/check.h"
+#include "client/dfs/dfs_internal.h"
+
+enum { ENTRY_PAGE = 128, OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42 };
+
+struct object {
+	daos_obj_id_t oid;
+	bool named;  /* a directory has an entry for it */
+	bool walked; /* a directory that has been queued */
+};
+
+/* A directory whose entries are still to be read. */
+struct todo {
+	struct todo *next;
+	struct dfs_entry entry;
+	uint64_t depth;
+	char path[];
+};
+
+struct walk {
+	const char *title; /* of each line */
+	uint64_t flags;
+	time_t begin;
+	daos_handle_t coh;
+	dfs_t *dfs;
+	daos_epoch_t epoch;     /* checker: of its snapshot */
+	struct object *objects; /* checker: in the order of their ids */
+	size_t object_nr;
+	struct todo *todo;
+	daos_obj_id_t top; /* where the walk began */
+	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
+	uint64_t damaged_nr, damaged_dir_nr;
+};
+
+static void
+time_text(time_t t, char text[TIME_TEXT])
+{
+	struct tm tm;
+
+	strftime(text, TIME_TEXT, "%Y-%m-%d-%H:%M:%S", localtime_r(&t, &tm));
+}
+
+static void
+oid_text(daos_obj_id_t oid, char text[OID_TEXT])
+{
+	snprintf(text, OID_TEXT, "%" PRIu64 ".%" PRIu64, oid.hi, oid.lo);
+}
+
+static time_t
+wall_s(void)
+{
+	return (time_t)(dc_clock_ns(true) / 1000000000);
+}
+
+static long
+runtime(const struct walk *w)
+{
+	return (long)(wall_s() - w->begin);
+}
+
+/* --- the list of objects --- */
+
+static int
+object_cmp(const void *a, const void *b)
+{
+	const daos_obj_id_t *x = a, *y = b; /* the first member */
+
+	if (x->hi != y->hi)
+		return x->hi < y->hi ? -1 : 1;
+	return x->lo < y->lo ? -1 : x->lo > y->lo;
+}
+
+/* NULL if nothing is stored in it. */
+static struct object *
+object_find(const struct walk *w, daos_obj_id_t oid)
+{
+	if (w->object_nr == 0)
+		return NULL;
+	return bsearch(&oid, w->objects, w->object_nr, sizeof(*w->objects), object_cmp);
+}
+
+static int
+objects_read(struct walk *w, daos_handle_t oit)
+{
+	daos_anchor_t anchor = {0};
+	daos_obj_id_t oids[OID_PAGE];
+	size_t room = 0;
+
+	while (!daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = OID_PAGE;
+		int rc = daos_oit_list(oit, oids, &nr, &anchor, NULL);
+
+		if (rc != 0)
+			return daos_der2errno(rc);
+		if (w->object_nr + nr > room) {
+			struct object *more;
+
+			room += room / 2 + OID_PAGE;
+			more = reallocarray(w->objects, room, sizeof(*more));
+			if (more == NULL)
+				return ENOMEM;
+			w->objects = more;
+		}
+		for (uint32_t i = 0; i < nr; i++)
+			w->objects[w->object_nr++] = (struct object){.oid = oids[i]};
+	}
+	return 0;
+}
+
+static int
+objects_list(struct walk *w)
+{
+	daos_handle_t oit;
+	int rc = daos_der2errno(daos_oit_open(w->coh, w->epoch, &oit, NULL));
+
+	if (rc != 0)
+		return rc;
+	rc = objects_read(w, oit);
+	daos_oit_close(oit, NULL);
+	if (w->object_nr > 0)
+		qsort(w->objects, w->object_nr, sizeof(*w->objects), object_cmp);
+	return rc;
+}
+
+/* What can be known of an object that has no entry. */
+static struct dfs_entry
+entry_guess(const struct walk *w, daos_obj_id_t oid)
+{
+	bool is_file = daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE;
+	struct dfs_entry e = {
+	    .mode = is_file ? S_IFREG | 0600 : S_IFDIR | 0700,
+	    .oid = oid,
+	    .chunk_size = is_file ? w->dfs->attr.da_chunk_size : 0,
+	    .uid = geteuid(),
+	    .gid = getegid(),
+	};
+
+	now(&e.mtime);
+	e.ctime = e.mtime;
+	return e;
+}
+
+/* --- walking --- */
+
+static int
+todo_add(struct walk *w, const struct dfs_entry *e, const char *path, uint64_t depth)
+{
+	struct object *obj = object_find(w, e->oid);
+	struct todo *t;
+
+	if (obj != NULL && obj->walked)
+		return 0;
+	t = malloc(sizeof(*t) + strlen(path) + 1);
+	if (t == NULL)
+		return ENOMEM;
+	*t = (struct todo){.next = w->todo, .entry = *e, .depth = depth};
+	strcpy(t->path, path);
+	w->todo = t;
+	if (obj != NULL)
+		obj->walked = true;
+	return 0;
+}
+
+/* An I/O error is a finding. Any other error ends the walk. */
+static int
+note_damage(struct walk *w, int rc, const char *kind, const char *path)
+{
+	if (rc != EIO)
+		return rc;
+	printf("%s: damaged %s: %s\n", w->title, kind, path[0] != '\0' ? path : "/");
+	w->damaged_nr++;
+	return 0;
+}
+
+static int
+verify(const struct walk *w, daos_obj_id_t oid)
+{
+	int rc = (w->flags & DFS_CHECK_VERIFY) != 0 ? daos_obj_verify(w->coh, oid, w->epoch) : 0;
+
+	return rc == -DER_MISMATCH || rc == -DER_CSUM ? EIO : daos_der2errno(rc);
+}
+
+static int
+visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
+{
+	daos_array_stbuf_t st = {0};
+	int rc = entry_newest(w->dfs, e, DAOS_HDL_INVAL, &st);
+
+	w->file_nr++;
+	w->bytes += st.st_size;
+	if (st.st_size > w->bytes_max)
+		w->bytes_max = st.st_size;
+	return note_damage(w, rc != 0 ? rc : verify(w, e->oid), "file", path);
+}
+
+static int
+visit(struct walk *w, const struct todo *dir, const char *name, const struct dfs_entry *e)
+{
+	struct object *obj = object_find(w, e->oid);
+	char *path;
+	int rc;
+
+	if (S_ISLNK(e->mode)) {
+		w->link_nr++;
+		return 0;
+	}
+	/* One directory of a detached cycle must stay without a name. */
+	if (obj != NULL && !same_oid(e->oid, w->top))
+		obj->named = true;
+	if (asprintf(&path, "%s/%s", dir->path, name) < 0)
+		return ENOMEM;
+	rc = S_ISDIR(e->mode) ? todo_add(w, e, path, dir->depth + 1) : visit_file(w, e, path);
+	free(path);
+	return rc;
+}
+
+static int
+visit_entries(struct walk *w, const struct todo *dir, dfs_obj_t *obj)
+{
+	struct {
+		struct dirent names[ENTRY_PAGE];
+		struct dfs_entry entries[ENTRY_PAGE];
+	} *page = malloc(sizeof(*page));
+	daos_anchor_t anchor = {0};
+	uint64_t count = 0;
+	int rc = page != NULL ? 0 : ENOMEM;
+
+	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = ENTRY_PAGE;
+
+		rc = dfs_readdir_entries(w->dfs, obj, &anchor, &nr, page->names, NULL,
+					 page->entries);
+		for (uint32_t i = 0; rc == 0 && i < nr; i++, count++)
+			rc = visit(w, dir, page->names[i].d_name, &page->entries[i]);
+	}
+	if (count > w->entries_max)
+		w->entries_max = count;
+	free(page);
+	return rc;
+}
+
+static int
+visit_dir(struct walk *w, const struct todo *dir)
+{
+	dfs_obj_t *obj;
+	int rc =
+	    obj_open_entry(w->dfs, &w->dfs->root_oid, NULL, "", &dir->entry, O_RDONLY, NULL, &obj);
+
+	w->dir_nr++;
+	if (dir->depth > w->depth_max)
+		w->depth_max = dir->depth;
+	if (rc == 0) {
+		rc = visit_entries(w, dir, obj);
+		dfs_release(obj);
+	}
+	w->damaged_dir_nr += rc == EIO;
+	return note_damage(w, rc != 0 ? rc : verify(w, dir->entry.oid), "directory", dir->path);
+}
+
+static int
+walk_from(struct walk *w, daos_obj_id_t top, const char *path)
+{
+	struct dfs_entry e = entry_guess(w, top);
+	int rc = todo_add(w, &e, path, 0);
+
+	w->top = top;
+	while (w->todo != NULL) {
+		struct todo *dir = w->todo;
+
+		w->todo = dir->next;
+		if (rc == 0)
+			rc = visit_dir(w, dir);
+		free(dir);
+	}
+	return rc;
+}
+
+static int
+walk_begin(struct walk *w, daos_handle_t poh, const char *cont, unsigned flags)
+{
+	char text[TIME_TEXT];
+	int rc = daos_der2errno(daos_cont_open(poh, cont, flags, &w->coh, NULL, NULL));
+
+	if (rc != 0)
+		return rc;
+	rc = dfs_mount_as_made(poh, w->coh, flags == DAOS_COO_RO ? O_RDONLY : O_RDWR, &w->dfs);
+	if (rc != 0) {
+		daos_cont_close(w->coh, NULL);
+		return rc;
+	}
+	w->begin = wall_s();
+	time_text(w->begin, text);
+	printf("%s: Start (%s)\n", w->title, text);
+	return 0;
+}
+
+static int
+walk_end(struct walk *w, int rc)
+{
+	if (w->damaged_nr > 0)
+		printf("%s: Number of damaged files and directories = %" PRIu64 "\n", w->title,
+		       w->damaged_nr);
+	fflush(stdout);
+	free(w->objects);
+	dfs_umount(w->dfs);
+	daos_cont_close(w->coh, NULL);
+	return rc == 0 && w->damaged_nr > 0 ? EIO : rc;
+}
+
+/* --- the checker --- */
+
+static bool
+is_leaked(const struct walk *w, const struct object *obj)
+{
+	return !obj->named && !same_oid(obj->oid, w->dfs->root_oid) &&
+	       !same_oid(obj->oid, w->dfs->super_oid);
+}
+
+/* Of a detached tree only its top gets a new name. */
+static int
+mark_detached(struct walk *w)
+{
+	char text[OID_TEXT];
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
+		const struct object *obj = &w->objects[i];
+
+		oid_text(obj->oid, text);
+		if (is_leaked(w, obj) && daos_obj_id2type(obj->oid) == DAOS_OT_MULTI_HASHED)
+			rc = walk_from(w, obj->oid, text);
+	}
+	return rc;
+}
+
+static int
+lost_found_open(struct walk *w, const char *name, dfs_obj_t **ret_dir)
+{
+	char text[TIME_TEXT];
+	dfs_obj_t *top;
+	int rc = dfs_open(w->dfs, NULL, "lost+found", S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL,
+			  &top);
+
+	if (rc == EEXIST)
+		rc = dfs_open(w->dfs, NULL, "lost+found", S_IFDIR, O_RDWR, 0, 0, NULL, &top);
+	if (rc != 0)
+		return rc;
+	time_text(w->begin, text);
+	name = name != NULL ? name : text;
+	rc = dfs_open(w->dfs, top, name, S_IFDIR | 0755, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
+		      ret_dir);
+	dfs_release(top);
+	if (rc == 0)
+		printf("%s: Leaked OIDs will be inserted in /lost+found/%s\n", w->title, name);
+	return rc;
+}
+
+/* Without a condition, which the lost part of an object could not answer. */
+static int
+leak_remove(struct walk *w, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	int rc = daos_obj_open(w->coh, oid, DAOS_OO_RW, &oh, NULL);
+
+	if (rc != 0)
+		return daos_der2errno(rc);
+	rc = daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
+	daos_obj_close(oh, NULL);
+	return daos_der2errno(rc);
+}
+
+static int
+leaks_handle(struct walk *w, const char *name, uint64_t *ret_nr)
+{
+	dfs_obj_t *dir = NULL;
+	char text[OID_TEXT];
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
+		struct dfs_entry e;
+
+		if (!is_leaked(w, &w->objects[i]))
+			continue;
+		++*ret_nr;
+		e = entry_guess(w, w->objects[i].oid);
+		oid_text(e.oid, text);
+		if ((w->flags & DFS_CHECK_PRINT) != 0)
+			printf("oid[%" PRIu64 "]: %s\n", *ret_nr - 1, text);
+		if ((w->flags & DFS_CHECK_REMOVE) != 0)
+			rc = leak_remove(w, e.oid);
+		if ((w->flags & DFS_CHECK_RELINK) != 0 && dir == NULL)
+			rc = lost_found_open(w, name, &dir);
+		if (rc == 0 && dir != NULL)
+			rc = entry_insert(dir->oh, DAOS_TX_NONE, text, &e, NULL);
+	}
+	if (dir != NULL)
+		dfs_release(dir);
+	return rc;
+}
+
+static int
+check(struct walk *w, const char *name)
+{
+	uint64_t leaked_nr = 0;
+	int rc = objects_list(w);
+
+	if (rc != 0)
+		return rc;
+	printf("DFS checker: Iterating namespace and marking objects\n");
+	rc = walk_from(w, w->dfs->root_oid, "");
+	if (rc != 0)
+		return rc;
+	printf("DFS checker: marked %" PRIu64 " files/directories (runtime: %ld sec))\n",
+	       w->file_nr + w->link_nr + w->dir_nr, runtime(w));
+	printf("DFS checker: Checking unmarked OIDs (Pass 1)\n");
+	if (w->damaged_dir_nr > 0 && (w->flags & DFS_CHECK_REMOVE) != 0) {
+		printf("DFS checker: Nothing is removed: the objects may belong to a damaged "
+		       "directory\n");
+		w->flags &= ~(uint64_t)DFS_CHECK_REMOVE;
+	}
+	if ((w->flags & DFS_CHECK_RELINK) != 0)
+		rc = mark_detached(w);
+	if (rc == 0)
+		rc = leaks_handle(w, name, &leaked_nr);
+	if (rc != 0)
+		return rc;
+	printf("DFS checker: Done! (runtime: %ld sec)\n", runtime(w));
+	printf("DFS checker: Number of leaked OIDs in namespace = %" PRIu64 "\n", leaked_nr);
+	return 0;
+}
+
+int
+dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *name)
+{
+	const uint64_t either = DFS_CHECK_REMOVE | DFS_CHECK_RELINK;
+	unsigned evict = (flags & DFS_CHECK_EVICT_ALL) != 0 ? DAOS_COO_EVICT_ALL : 0;
+	struct walk w = {.title = "DFS checker", .flags = flags};
+	size_t len;
+	int rc, rc2;
+
+	if (cont == NULL || (flags & either) == either ||
+	    (name != NULL && name_check(name, &len) != 0))
+		return EINVAL;
+	rc = walk_begin(&w, poh, cont, DAOS_COO_EX | evict);
+	if (rc != 0)
+		return rc;
+	printf("DFS checker: Create OIT table\n");
+	rc = daos_cont_create_snap_opt(w.coh, &w.epoch, NULL, DAOS_SNAP_OPT_CR | DAOS_SNAP_OPT_OIT,
+				       NULL);
+	if (rc != 0)
+		return walk_end(&w, daos_der2errno(rc));
+	rc = check(&w, name);
+	rc2 = daos_cont_destroy_snap(w.coh, (daos_epoch_range_t){w.epoch, w.epoch}, NULL);
+	return walk_end(&w, rc != 0 ? rc : daos_der2errno(rc2));
+}
+
+int
+dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name)
+{
+	daos_array_stbuf_t st;
+	struct dfs_entry e;
+	int rc = name_prepare(dfs, &parent, name);
+
+	if (rc == 0)
+		rc = entry_fetch(parent->oh, name, &e);
+	if (rc != 0)
+		return rc;
+	rc = entry_newest(dfs, &e, DAOS_HDL_INVAL, &st);
+	if (rc != EIO)
+		return rc != 0 ? rc : EEXIST;
+	return entry_remove(parent->oh, DAOS_TX_NONE, name, &e);
+}
+
+/* --- the scanner --- */
+
+static void
+scan_print(const struct walk *w)
+{
+	const struct {
+		uint64_t value;
+		const char *what;
+	} rows[] = {
+	    {w->file_nr + w->link_nr + w->dir_nr, "scanned objects"},
+	    {w->file_nr, "files"},
+	    {w->link_nr, "symlinks"},
+	    {w->dir_nr, "directories"},
+	    {w->depth_max, "max tree depth"},
+	    {w->bytes, "bytes of total data"},
+	    {w->file_nr != 0 ? w->bytes / w->file_nr : 0, "bytes per file on average"},
+	    {w->bytes_max, "bytes is largest file size"},
+	    {w->entries_max, "entries in the largest directory"},
+	};
+
+	printf("DFS scanner: Done! (runtime: %ld sec)\n", runtime(w));
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		printf("DFS scanner: %" PRIu64 " %s\n", rows[i].value, rows[i].what);
+}
+
+int
+dfs_cont_scan(daos_handle_t poh, const char *cont, uint64_t flags, const char *name)
+{
+	struct walk w = {.title = "DFS scanner"};
+	dfs_obj_t *top;
+	int rc;
+
+	if (cont == NULL)
+		return EINVAL;
+	rc = walk_begin(&w, poh, cont, DAOS_COO_RO);
+	if (rc != 0)
+		return rc;
+	rc = dfs_lookup(w.dfs, name != NULL ? name : "/", O_RDONLY, &top, NULL, NULL);
+	if (rc != 0)
+		return walk_end(&w, rc);
+	rc = S_ISDIR(top->mode)
+		 ? walk_from(&w, top->oid, name != NULL && strcmp(name, "/") != 0 ? name : "")
+		 : ENOTDIR;
+	dfs_release(top);
+	if (rc == 0)
+		scan_print(&w);
+	return walk_end(&w, rc);
+}
