@@ -64,7 +64,7 @@ name_locate(int dir_fd, const char *path, struct name *n)
 {
 	struct guard g;
 
-	if (guard_current != NULL || signal_depth > 0 || !memory_readable(path, 1) ||
+	if (guard_current != NULL || kernel_only_depth > 0 || !memory_readable(path, 1) ||
 	    !split(path, n))
 		return false;
 	n->spot = (struct spot){.fd = dir_fd, .path = n->path};

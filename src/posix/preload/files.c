@@ -233,7 +233,7 @@ void
 opening_begin(struct opening *o)
 {
 	o->nr = 0;
-	o->wanted = guard_current == NULL && signal_depth == 0;
+	o->wanted = guard_current == NULL && kernel_only_depth == 0;
 	if (!o->wanted || mount_first() == NULL)
 		return;
 	o->tid = (uint32_t)gettid();

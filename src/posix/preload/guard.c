@@ -9,6 +9,7 @@
 enum { LONG_WAIT_MS = 5000, ENDING_WAIT_MS = 10000 };
 
 THREAD_LOCAL struct guard *guard_current;
+THREAD_LOCAL int kernel_only_depth;
 
 static _Atomic pid_t own_pid; /* 0 until the library is initialised */
 static _Atomic uint32_t inside_nr;
@@ -48,9 +49,8 @@ guard_own_process(void)
 bool
 guard_enter(struct guard *g)
 {
-	/* A handler may have interrupted malloc(). Without a mount there is no other way, though.
-	 */
-	if (guard_current != NULL || (signal_depth > 0 && !standalone_configured()) || shut ||
+	/* Without a mount there is no other way than libdfs. */
+	if (guard_current != NULL || (kernel_only_depth > 0 && !standalone_configured()) || shut ||
 	    !guard_own_process())
 		return false;
 	g->saved_errno = errno;

@@ -25,6 +25,10 @@ struct guard {
 /* The guard that this thread is in, or NULL. */
 extern THREAD_LOCAL struct guard *guard_current;
 
+/* Above zero while this thread may hold a lock that libdfs could wait for: in a signal handler,
+ * which may have interrupted malloc(), and while it flushes all streams. */
+extern THREAD_LOCAL int kernel_only_depth;
+
 void guard_init(void);
 bool guard_enter(struct guard *g);
 /* Restores errno, and runs the handlers of the signals that arrived meanwhile. */
@@ -40,10 +44,6 @@ bool guard_waited(void);
 /* Could the kernel read, or write, this memory? */
 bool memory_readable(const void *buf, size_t len);
 bool memory_writable(void *buf, size_t len);
-
-/* --- signals.c --- */
-
-extern THREAD_LOCAL int signal_depth; /* handlers of the program that this thread is in */
 
 /* --- hidden.c: the descriptors of libdaos, which the program must not notice --- */
 

@@ -22,6 +22,7 @@ at_exit(int status, void *arg)
 		fcloseall();
 	report_end();
 	library_exit();
+	kernel_only_depth++;
 }
 
 __attribute__((constructor)) static void

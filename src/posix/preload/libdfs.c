@@ -21,12 +21,11 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool half_connected;
 
 bool
-connect_lock(void)
+connect_lock(bool wait)
 {
 	if (half_connected)
 		return false;
-	pthread_mutex_lock(&lock);
-	return true;
+	return (wait ? pthread_mutex_lock(&lock) : pthread_mutex_trylock(&lock)) == 0;
 }
 
 void

@@ -104,13 +104,25 @@ refusal_text(const struct il_mount *info)
 	}
 }
 
-static struct mount *
+/* False: another thread has added a mount of this device first. */
+static bool
+mount_publish(struct mount *m)
+{
+	do {
+		m->next = mount_first();
+		if (mount_listed(m->dev) != NULL)
+			return false;
+	} while (!atomic_compare_exchange_strong(&mounts, &m->next, m));
+	return true;
+}
+
+static void
 mount_add(dev_t dev, const struct il_mount *info)
 {
 	struct mount *m = calloc(1, sizeof(*m));
 
 	if (m == NULL)
-		return NULL;
+		return;
 	m->dev = dev;
 	m->info = *info;
 	m->info.path[sizeof(m->info.path) - 1] = '\0';
@@ -118,24 +130,30 @@ mount_add(dev_t dev, const struct il_mount *info)
 	m->same_ids = info->uid == geteuid() && info->gid == getegid();
 	if (info->refusal == IL_ALLOWED)
 		m->shared = shared_attach(info);
+	if (!mount_publish(m)) {
+		if (m->shared != NULL)
+			shmdt(m->shared);
+		free(m);
+		return;
+	}
 	if (m->shared == NULL)
 		say("cannot bypass %s: %s; " USING_MOUNT, m->info.path, refusal_text(info));
 	else
 		streams_hook();
 	report_begin();
-	m->next = mounts;
-	atomic_store(&mounts, m);
-	return m;
 }
 
-static struct mount *
-mount_probe_locked(dev_t dev, struct spot spot, const struct mount *ended)
+/* ended: the mount that had this device number, or NULL. */
+static void
+mount_probe(dev_t dev, struct spot spot, const struct mount *ended)
 {
 	struct il_mount info = {0};
 	ssize_t len = mount_ask(spot, IL_XATTR_MOUNT, &info, sizeof(info));
 
-	if (len == sizeof(info) && info.version == IL_VERSION)
-		return mount_add(dev, &info);
+	if (len == sizeof(info) && info.version == IL_VERSION) {
+		mount_add(dev, &info);
+		return;
+	}
 	if (len < 0 && (errno == ENOTCONN || errno == ECONNABORTED) && ended != NULL)
 		say("the dfuse of %s has ended; unmount it with `fusermount3 -uz` and mount it "
 		    "again",
@@ -145,7 +163,6 @@ mount_probe_locked(dev_t dev, struct spot spot, const struct mount *ended)
 		    "to it; " USING_MOUNT);
 	if (len >= 0 || errno == ERANGE || errno == ENODATA || errno == ENOTSUP)
 		foreign[minor(dev) / 64] |= 1ULL << minor(dev) % 64;
-	return NULL;
 }
 
 struct mount *
@@ -155,14 +172,10 @@ mount_find(dev_t dev, struct spot spot)
 
 	if (m != NULL && (m->shared == NULL || mount_alive(m)))
 		return m->shared != NULL ? m : NULL;
-	if (!connect_lock())
-		return NULL;
-	m = mount_listed(dev);
-	if (m != NULL && m->shared != NULL && !mount_alive(m))
-		m->retired = true;
-	if ((m == NULL || m->retired) && mount_possible(dev))
-		mount_probe_locked(dev, spot, m);
-	connect_unlock();
+	if (m != NULL && atomic_exchange(&m->retired, true))
+		m = NULL;
+	if (mount_possible(dev))
+		mount_probe(dev, spot, m);
 	return mount_known(dev);
 }
 
@@ -211,10 +224,12 @@ mount_connect(const struct mount *m, struct spot spot)
 	return dfs;
 }
 
+/* Other threads use the mount meanwhile. One of them may hold the loader's lock, which connecting
+ * needs. */
 dfs_t *
 mount_dfs(struct mount *m, struct spot spot)
 {
-	if (m->dfs != NULL || m->failed || !connect_lock())
+	if (m->dfs != NULL || m->failed || !connect_lock(false))
 		return m->dfs;
 	if (m->dfs == NULL && !m->failed) {
 		m->dfs = mount_connect(m, spot);

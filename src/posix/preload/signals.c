@@ -7,8 +7,6 @@
 
 typedef void (*handler_t)(int sig, siginfo_t *info, void *context);
 
-THREAD_LOCAL int signal_depth;
-
 static _Atomic(handler_t) handlers[NSIG];
 
 /* A handler that takes one argument ignores the other two. One that leaves by longjmp() leaves the
@@ -16,9 +14,9 @@ static _Atomic(handler_t) handlers[NSIG];
 static void
 counting(int sig, siginfo_t *info, void *context)
 {
-	signal_depth++;
+	kernel_only_depth++;
 	atomic_load (&handlers[sig])(sig, info, context);
-	signal_depth--;
+	kernel_only_depth--;
 }
 
 /* What to install in place of handler. */

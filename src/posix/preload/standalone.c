@@ -116,7 +116,7 @@ int
 standalone_connect(dfs_t **ret_dfs)
 {
 	if (connection == NULL && connect_err == 0) {
-		if (!connect_lock())
+		if (!connect_lock(true))
 			return ENOTCONN;
 		if (connection == NULL && connect_err == 0)
 			connect_err = connect_locked();

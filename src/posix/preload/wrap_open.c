@@ -116,6 +116,20 @@ wrap_fclose(FILE *stream)
 }
 WRAP(fclose, wrap_fclose);
 
+/* Flushing all streams holds the lock of their list. fork() takes that after the locks of libdfs.
+ */
+static int
+wrap_fflush(FILE *stream)
+{
+	int ret;
+
+	kernel_only_depth += stream == NULL;
+	ret = REAL(fflush)(stream);
+	kernel_only_depth -= stream == NULL;
+	return ret;
+}
+WRAP(fflush, wrap_fflush);
+
 /* --- closing and duplicating --- */
 
 static int

@@ -3,6 +3,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdatomic.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -331,6 +332,38 @@ bad_arguments(void)
 	_exit(0);
 }
 
+static void *
+flush_all(void *arg)
+{
+	FILE *streams[2] = {fopen("a", "w"), fopen("b", "w")};
+
+	for (int i = 0; i < 40; i++)
+		CHECK(fputc('x', streams[0]) == 'x' && fputc('x', streams[1]) == 'x' &&
+		      fflush(NULL) == 0);
+	atomic_store((atomic_bool *)arg, true);
+	return NULL;
+}
+
+/* Both take locks of the C library and of libdfs. */
+static void
+fork_beside_flush(void)
+{
+	atomic_bool done = false;
+	pthread_t thread;
+	struct stat st;
+
+	put(create("f"), "connected");
+	CHECK(pthread_create(&thread, NULL, flush_all, &done) == 0);
+	while (!done) {
+		pid_t pid = fork();
+
+		if (pid == 0)
+			_exit(0);
+		reap(pid);
+	}
+	CHECK(stat("b", &st) == 0 && st.st_size == 40);
+}
+
 static void
 streams(void)
 {
@@ -374,6 +407,7 @@ main(int argc, char **argv)
 	    {"replace_every_descriptor", replace_every_descriptor},
 	    {"handlers", handlers},
 	    {"bad_arguments", bad_arguments},
+	    {"fork_beside_flush", fork_beside_flush},
 	    {"streams", streams},
 	};
 
