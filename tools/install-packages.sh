@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
 # Install what building and running needs: the Debian packages named in tools/packages.txt, with --test also those of
-# tools/packages-test.txt. Does nothing, and needs neither root nor a network, when all of them are there already.
+# tools/packages-test.txt, and with --full those of tools/packages-full.txt as well.
+# Does nothing, and needs neither root nor a network, when all of them are there already.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 lists=("$here/packages.txt")
-[ "${1:-}" = --test ] && lists+=("$here/packages-test.txt")
+case ${1:-} in
+--test) lists+=("$here/packages-test.txt") ;;
+--full) lists+=("$here/packages-test.txt" "$here/packages-full.txt") ;;
+esac
 mapfile -t wanted < <(grep -hv '^#' "${lists[@]}")
 
 missing=()

@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.
 TIDY_FLAGS = ["-xc", "-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 MYPY = ["mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--ignore-missing-imports", "--follow-imports=silent",
-        "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
+        "--no-site-packages", "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
 
 
 def fail(text: str, status: int = 2) -> NoReturn:
@@ -119,8 +119,12 @@ def commands(files: list[str], build: Path) -> list[list[str]]:
             result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *only, unit, "--", *TIDY_FLAGS, *flags.of(unit)])
     if python:
         result.append(["flake8", *python])
-    # One at a time, because mypy refuses two scripts with the same name.
-    result += [[*MYPY, name] for name in python if not name.startswith("tests/") and not Path(name).name.startswith("test_")]
+    typed = [name for name in python if not name.startswith("tests/") and not Path(name).name.startswith("test_")]
+    # The modules of packages in one run. Scripts one at a time, because mypy refuses two with the same name.
+    modules = [name for name in typed if Path(name).with_name("__init__.py").exists()]
+    if modules:
+        result.append([*MYPY, *modules])
+    result += [[*MYPY, name] for name in typed if name not in modules]
     result += [["shellcheck", "--format=gcc", name] for name in shell]
     return result
 

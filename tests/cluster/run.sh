@@ -79,7 +79,9 @@ trap cleanup EXIT
 trap 'exit 1' INT TERM
 
 prepare() { # build, and put what the tests need where ordinary users can read it
-	"$root/tools/install-packages.sh" --test &&
+	local packages=--test
+	! grep -qE ' (full|long) ' <<<"$selected" || packages=--full
+	"$root/tools/install-packages.sh" $packages &&
 		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&
 		cp -a "$root/out" "$shared/out" && cp -a "$here" "$shared/helpers" &&

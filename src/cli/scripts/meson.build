@@ -14,7 +14,7 @@ foreach module, other : {'daos': 'daos_perf', 'daos_perf': 'daos'}
   install_data(
     configure_file(input: 'modulefile.tcl', output: module + '.tcl', configuration: {
       'module': module, 'other': other, 'prefix': get_option('prefix'),
-      'libdir': get_option('libdir'), 'version': meson.project_version(),
+      'libdir': get_option('libdir'), 'site_packages': site_packages, 'version': meson.project_version(),
     }),
     rename: 'base', install_dir: 'share/modulefiles' / module, install_mode: 'rw-r--r--')
 endforeach

@@ -3,7 +3,7 @@
 
 module-whatis "DAOS @version@: commands, libraries and the address of the agent"
 proc ModulesHelp {} {
-    puts stderr "Puts the DAOS commands, manual pages, headers and libraries into the search paths,"
+    puts stderr "Puts the DAOS commands, manual pages, headers, libraries and pydaos into the search paths,"
     puts stderr "and sets DAOS_PREFIX and DAOS_AGENT_DRPC_DIR. See daos-agent-dir.sh(1)."
 }
 
@@ -24,6 +24,7 @@ prepend-path PATH $prefix/bin
 prepend-path CPATH $prefix/include
 prepend-path LIBRARY_PATH $prefix/@libdir@
 prepend-path LD_LIBRARY_PATH $prefix/@libdir@
+prepend-path PYTHONPATH $prefix/@site_packages@
 prepend-path MANPATH $prefix/share/man
 # The empty entry keeps the system's manual pages.
 append-path MANPATH {}

@@ -1,0 +1,15 @@
+# The package as it is installed into the prefix. pyproject.toml builds a wheel of the same files.
+python_dep = dependency('python3', method: 'pkg-config')
+site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-packages'
+
+shared_module('_native.abi3', 'native/module.c', 'native/files.c', 'native/kv.c',
+  name_prefix: '',
+  dependencies: [python_dep.partial_dependency(compile_args: true), libdfs_dep, libduns_dep],
+  override_options: ['b_lundef=false'],
+  install: true, install_dir: site_packages / 'pydaos', install_rpath: '$ORIGIN/../../..')
+install_subdir('pydaos', install_dir: site_packages, exclude_directories: ['__pycache__', 'torch/__pycache__'])
+
+# fsspec finds the protocol daos:// through the entry point.
+dist_info = site_packages / 'pydaos-' + meson.project_version() + '.dist-info'
+configure_file(input: 'METADATA.in', output: 'METADATA', configuration: {'VERSION': meson.project_version()}, install_dir: dist_info)
+install_data('entry_points.txt', install_dir: dist_info)

@@ -1,0 +1,377 @@
+/* POSIX containers through libdfs. Every failure is an OSError without a file name. */
+#include "native.h"
+
+#include <errno.h>
+
+#include <daos/common.h>
+#include <daos_fs.h>
+
+#define MOUNT       "pydaos.mount"
+#define FILE_OR_DIR "pydaos.file"
+
+enum { LIST_BATCH_MAX = 4096 };
+
+/* An open file or directory. It keeps its mount connected. */
+struct file {
+	PyObject *mount;
+	dfs_t *dfs;
+	dfs_obj_t *obj;
+};
+
+static void
+mount_free(PyObject *capsule)
+{
+	dfs_t *dfs = PyCapsule_GetPointer(capsule, MOUNT);
+
+	WITHOUT_GIL(dfs_disconnect(dfs));
+}
+
+static void
+file_free(PyObject *capsule)
+{
+	struct file *file = PyCapsule_GetPointer(capsule, FILE_OR_DIR);
+
+	dfs_release(file->obj);
+	Py_DECREF(file->mount);
+	free(file);
+}
+
+/* Takes obj over, also on failure. */
+static PyObject *
+file_wrap(PyObject *mount, dfs_obj_t *obj)
+{
+	struct file *file = malloc(sizeof(*file));
+	PyObject *capsule =
+	    file == NULL ? PyErr_NoMemory() : PyCapsule_New(file, FILE_OR_DIR, file_free);
+
+	if (file == NULL || capsule == NULL) {
+		dfs_release(obj);
+		free(file);
+		return NULL;
+	}
+	*file = (struct file){
+	    .mount = Py_NewRef(mount), .dfs = PyCapsule_GetPointer(mount, MOUNT), .obj = obj};
+	return capsule;
+}
+
+/* A converter for "O&". */
+static int
+as_file(PyObject *capsule, struct file **ret_file)
+{
+	*ret_file = PyCapsule_GetPointer(capsule, FILE_OR_DIR);
+	return *ret_file != NULL;
+}
+
+/* libdfs returns errno values, and run_each() a DER code if it cannot begin. */
+static PyObject *
+raise_either(int rc)
+{
+	return raise_errno(rc < 0 ? daos_der2errno(rc) : rc);
+}
+
+static PyObject *
+mount_connect(PyObject *module, PyObject *args)
+{
+	const char *pool, *cont;
+	PyObject *capsule;
+	int writable, rc;
+	dfs_t *dfs;
+
+	if (!PyArg_ParseTuple(args, "ssp", &pool, &cont, &writable))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_connect(pool, NULL, cont, writable ? O_RDWR : O_RDONLY, NULL, &dfs));
+	if (rc != 0)
+		return raise_errno(rc);
+	capsule = PyCapsule_New(dfs, MOUNT, mount_free);
+	if (capsule == NULL)
+		dfs_disconnect(dfs);
+	return capsule;
+}
+
+/* --- names --- */
+
+static PyObject *
+file_lookup(PyObject *module, PyObject *args)
+{
+	PyObject *mount;
+	const char *path;
+	dfs_obj_t *obj;
+	int flags, rc;
+	mode_t mode;
+	dfs_t *dfs;
+
+	if (!PyArg_ParseTuple(args, "Oyi", &mount, &path, &flags))
+		return NULL;
+	dfs = PyCapsule_GetPointer(mount, MOUNT);
+	if (dfs == NULL)
+		return NULL;
+	WITHOUT_GIL(rc = dfs_lookup(dfs, path, flags, &obj, &mode, NULL));
+	return rc != 0 ? raise_errno(rc) : Py_BuildValue("NI", file_wrap(mount, obj), mode);
+}
+
+static PyObject *
+file_create(PyObject *module, PyObject *args)
+{
+	unsigned long long chunk_bytes;
+	unsigned int mode, class;
+	struct file *dir;
+	const char *name;
+	dfs_obj_t *obj;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&yIIK", as_file, &dir, &name, &mode, &class, &chunk_bytes))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_open(dir->dfs, dir->obj, name, mode, O_RDWR | O_CREAT | O_EXCL, class,
+				  chunk_bytes, NULL, &obj));
+	return rc != 0 ? raise_errno(rc) : file_wrap(dir->mount, obj);
+}
+
+static PyObject *
+file_remove(PyObject *module, PyObject *args)
+{
+	struct file *dir;
+	const char *name;
+	int recursive, rc;
+
+	if (!PyArg_ParseTuple(args, "O&yp", as_file, &dir, &name, &recursive))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_remove(dir->dfs, dir->obj, name, recursive, NULL));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
+}
+
+static PyObject *
+file_move(PyObject *module, PyObject *args)
+{
+	const char *name, *new_name;
+	struct file *dir, *new_dir;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&yO&y", as_file, &dir, &name, as_file, &new_dir, &new_name))
+		return NULL;
+	if (dir->dfs != new_dir->dfs)
+		return raise_errno(EXDEV);
+	WITHOUT_GIL(rc = dfs_move(dir->dfs, dir->obj, name, new_dir->obj, new_name, NULL));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
+}
+
+static PyObject *
+stat_tuple(const struct stat *st)
+{
+	return Py_BuildValue("ILdII", st->st_mode, (long long)st->st_size,
+			     (double)st->st_mtim.tv_sec + (double)st->st_mtim.tv_nsec / 1e9,
+			     st->st_uid, st->st_gid);
+}
+
+static PyObject *
+file_stat(PyObject *module, PyObject *args)
+{
+	struct file *file;
+	struct stat st;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&", as_file, &file))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_ostat(file->dfs, file->obj, &st));
+	return rc != 0 ? raise_errno(rc) : stat_tuple(&st);
+}
+
+/* Unlike a stat, this needs no entry, so it works for a file that was just renamed. */
+static PyObject *
+file_size(PyObject *module, PyObject *args)
+{
+	struct file *file;
+	daos_size_t size;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&", as_file, &file))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_get_size(file->dfs, file->obj, &size));
+	return rc != 0 ? raise_errno(rc) : PyLong_FromUnsignedLongLong(size);
+}
+
+static int
+list_into(PyObject *list, const struct file *dir, uint32_t batch, struct dirent *names,
+	  struct stat *stats)
+{
+	daos_anchor_t anchor = {0};
+
+	while (!daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = batch;
+		int rc;
+
+		WITHOUT_GIL(rc = dfs_readdirplus(dir->dfs, dir->obj, &anchor, &nr, names, stats));
+		if (rc != 0) {
+			raise_errno(rc);
+			return -1;
+		}
+		for (uint32_t i = 0; i < nr; i++)
+			if (list_take(list, Py_BuildValue("yN", names[i].d_name,
+							  stat_tuple(&stats[i]))) != 0)
+				return -1;
+		if (PyErr_CheckSignals() != 0)
+			return -1;
+	}
+	return 0;
+}
+
+static PyObject *
+dir_list(PyObject *module, PyObject *args)
+{
+	struct dirent *names;
+	struct stat *stats;
+	struct file *dir;
+	Py_ssize_t batch;
+	PyObject *list;
+
+	if (!PyArg_ParseTuple(args, "O&n", as_file, &dir, &batch))
+		return NULL;
+	batch = Py_MAX(Py_MIN(batch, LIST_BATCH_MAX), 1);
+	names = calloc(batch, sizeof(*names));
+	stats = calloc(batch, sizeof(*stats));
+	list = names == NULL || stats == NULL ? PyErr_NoMemory() : PyList_New(0);
+	if (names != NULL && stats != NULL && list != NULL &&
+	    list_into(list, dir, batch, names, stats) != 0)
+		Py_CLEAR(list);
+	free(names);
+	free(stats);
+	return list;
+}
+
+/* --- one file, in chunks --- */
+
+struct transfer {
+	struct file *file;
+	Py_buffer buffer;
+	Py_ssize_t off, chunk_bytes;
+	bool write;
+	size_t done_bytes; /* of a read: up to the first chunk that was short */
+};
+
+static int
+transfer_chunk(void *arg, size_t idx)
+{
+	struct transfer *t = arg;
+	size_t begin = idx * t->chunk_bytes;
+	size_t len = Py_MIN((size_t)t->chunk_bytes, t->buffer.len - begin);
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t got;
+	int rc;
+
+	d_iov_set(&iov, (char *)t->buffer.buf + begin, len);
+	if (t->write)
+		return dfs_write(t->file->dfs, t->file->obj, &sgl, t->off + begin, NULL);
+	rc = dfs_read(t->file->dfs, t->file->obj, &sgl, t->off + begin, &got, NULL);
+	if (rc == 0 && got < len)
+		t->done_bytes = Py_MIN(t->done_bytes, begin + got);
+	return rc;
+}
+
+static PyObject *
+transfer(PyObject *args, bool write)
+{
+	struct transfer t = {.write = write};
+	Py_ssize_t in_flight;
+	int rc = EINVAL;
+
+	if (!PyArg_ParseTuple(args, write ? "O&y*nnn" : "O&w*nnn", as_file, &t.file, &t.buffer,
+			      &t.off, &t.chunk_bytes, &in_flight))
+		return NULL;
+	t.done_bytes = t.buffer.len;
+	if (t.off >= 0 && t.chunk_bytes > 0)
+		rc = run_each((t.done_bytes + t.chunk_bytes - 1) / t.chunk_bytes, in_flight,
+			      transfer_chunk, &t);
+	PyBuffer_Release(&t.buffer);
+	return rc != 0 ? raise_either(rc) : PyLong_FromSize_t(t.done_bytes);
+}
+
+static PyObject *
+file_read(PyObject *module, PyObject *args)
+{
+	return transfer(args, false);
+}
+
+static PyObject *
+file_write(PyObject *module, PyObject *args)
+{
+	return transfer(args, true);
+}
+
+/* --- many files, from their beginning --- */
+
+struct sample {
+	struct file *dir;
+	const char *name;
+	Py_buffer buffer;
+	long long result; /* bytes read, or a negative errno value */
+};
+
+static int
+sample_read(void *arg, size_t idx)
+{
+	struct sample *s = (struct sample *)arg + idx;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t got = 0;
+	dfs_obj_t *obj;
+	mode_t mode;
+	int rc;
+
+	d_iov_set(&iov, s->buffer.buf, s->buffer.len);
+	rc = dfs_lookup_rel(s->dir->dfs, s->dir->obj, s->name, O_RDONLY, &obj, &mode, NULL);
+	if (rc == 0) {
+		rc = S_ISDIR(mode) ? EISDIR : dfs_read(s->dir->dfs, obj, &sgl, 0, &got, NULL);
+		dfs_release(obj);
+	}
+	s->result = rc != 0 ? -rc : (long long)got;
+	return 0;
+}
+
+static PyObject *
+samples_read(struct sample *samples, size_t nr)
+{
+	int rc = run_each(nr, nr, sample_read, samples);
+	PyObject *list = rc != 0 ? raise_either(rc) : PyList_New(0);
+
+	for (size_t i = 0; list != NULL && i < nr; i++)
+		if (list_take(list, PyLong_FromLongLong(samples[i].result)) != 0)
+			Py_CLEAR(list);
+	return list;
+}
+
+static PyObject *
+files_read(PyObject *module, PyObject *args)
+{
+	PyObject *requests, *result = NULL;
+	struct sample *samples;
+	Py_ssize_t nr, parsed_nr;
+
+	if (!PyArg_ParseTuple(args, "O!", &PyTuple_Type, &requests))
+		return NULL;
+	nr = PyTuple_Size(requests);
+	samples = calloc(nr + 1, sizeof(*samples));
+	if (samples == NULL)
+		return PyErr_NoMemory();
+	for (parsed_nr = 0; parsed_nr < nr; parsed_nr++) {
+		struct sample *s = &samples[parsed_nr];
+
+		if (!PyArg_ParseTuple(PyTuple_GetItem(requests, parsed_nr), "O&yw*", as_file,
+				      &s->dir, &s->name, &s->buffer))
+			break;
+	}
+	if (parsed_nr == nr)
+		result = samples_read(samples, nr);
+	while (parsed_nr > 0)
+		PyBuffer_Release(&samples[--parsed_nr].buffer);
+	free(samples);
+	return result;
+}
+
+PyMethodDef file_methods[] = {
+    {"connect", mount_connect, METH_VARARGS}, {"lookup", file_lookup, METH_VARARGS},
+    {"create", file_create, METH_VARARGS},    {"remove", file_remove, METH_VARARGS},
+    {"move", file_move, METH_VARARGS},        {"stat", file_stat, METH_VARARGS},
+    {"size", file_size, METH_VARARGS},        {"list_dir", dir_list, METH_VARARGS},
+    {"read", file_read, METH_VARARGS},        {"write", file_write, METH_VARARGS},
+    {"read_files", files_read, METH_VARARGS}, {NULL},
+};

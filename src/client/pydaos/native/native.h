@@ -1,0 +1,41 @@
+/*
+ * pydaos._native: the calls of libdfs and libdaos that the Python package needs. _native.pyi has
+ * their signatures. README.md has the rules for handles and for the GIL.
+ */
+#ifndef PYDAOS_NATIVE_H
+#define PYDAOS_NATIVE_H
+
+/* One build serves every Python from 3.11 on. */
+#define Py_LIMITED_API 0x030b0000
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+
+#include <daos.h>
+
+/* Runs the statement while other Python threads run. It must not touch a Python object. */
+#define WITHOUT_GIL(statement)                                                                     \
+	do {                                                                                       \
+		PyThreadState *saved_state = PyEval_SaveThread();                                  \
+		statement;                                                                         \
+		PyEval_RestoreThread(saved_state);                                                 \
+	} while (0)
+
+enum { IN_FLIGHT_MAX = 256 };
+
+extern PyMethodDef file_methods[];
+extern PyMethodDef kv_methods[];
+
+/* These set an exception and return NULL: OSError for an errno value, DerError for a DER code. */
+PyObject *raise_errno(int err);
+PyObject *raise_der(int rc);
+
+/*
+ * Calls fn(arg, 0) to fn(arg, nr - 1) without the GIL, at most in_flight at a time. The calls are
+ * coroutines of this thread. None begins after one has failed, and that one's result is returned.
+ */
+int run_each(size_t nr, size_t in_flight, int (*fn)(void *arg, size_t idx), void *arg);
+
+/* Appends item and drops the reference to it. Fails with an exception if item is NULL. */
+int list_take(PyObject *list, PyObject *item);
+
+#endif

@@ -1,0 +1,141 @@
+"""A connection to a POSIX container, with operations by path."""
+from __future__ import annotations
+
+import errno
+import os
+import posixpath
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
+
+from . import _native
+from ._errors import require_names
+
+LIST_BATCH = 128
+_CONNECT_HINTS = {
+    errno.ENOENT: "there is no such pool or container",
+    errno.EINVAL: "the label is invalid, or the container was not created with --type=POSIX",
+    errno.EPERM: "the ACL of the pool or container does not allow this access",
+}
+
+
+class Stat(NamedTuple):
+    mode: int
+    size: int
+    mtime: float
+    uid: int
+    gid: int
+
+
+def absolute(*parts: str | os.PathLike[str]) -> str:
+    """Join the parts to a path from the container's root. As in `os.path.join`, an absolute part replaces those before it."""
+    return "/" + posixpath.normpath(posixpath.join("/", *map(os.fspath, parts))).lstrip("/")
+
+
+class Mount:
+    """Paths must come from `absolute()`. Every `OSError` has the URL of the path as its file name. A pickled copy connects anew."""
+
+    def __init__(self, pool: Any, cont: Any, writable: bool) -> None:
+        require_names(pool, cont)
+        self.pool, self.cont, self.writable = pool, cont, writable
+        try:
+            self._handle: _native.Mount | None = _native.connect(pool, cont, writable)
+        except OSError as error:
+            hint = _CONNECT_HINTS.get(error.errno, "check that daos_agent and the servers run, and DAOS_AGENT_DRPC_DIR")
+            raise OSError(error.errno, f"{error.strerror} ({hint})", f"daos://{pool}/{cont}") from None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Mount, (self.pool, self.cont, self.writable)
+
+    def close(self) -> None:
+        """The connection ends when the last open file is gone too."""
+        self._handle = None
+
+    def url(self, path: str) -> str:
+        return f"daos://{self.pool}/{self.cont}{path}"
+
+    def error(self, number: int, path: str) -> OSError:
+        return OSError(number, os.strerror(number), self.url(path))
+
+    @contextmanager
+    def naming(self, path: str) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise self.error(error.errno, path) from None
+
+    def lookup(self, path: str, flags: int = 0) -> tuple[_native.File, int]:
+        """The open object and its mode."""
+        handle = self._handle
+        if handle is None:
+            raise ValueError(f"the connection to daos://{self.pool}/{self.cont} is closed")
+        with self.naming(path):
+            return _native.lookup(handle, os.fsencode(path), flags | (os.O_RDWR if self.writable else os.O_RDONLY))
+
+    def open_file(self, path: str) -> _native.File:
+        file, mode = self.lookup(path)
+        if stat.S_ISDIR(mode):
+            raise self.error(errno.EISDIR, path)
+        return file
+
+    def open_dir(self, path: str) -> _native.File:
+        directory, mode = self.lookup(path)
+        if not stat.S_ISDIR(mode):
+            raise self.error(errno.ENOTDIR, path)
+        return directory
+
+    def place(self, path: str) -> tuple[_native.File, bytes]:
+        """The directory that contains a path, and the name in it."""
+        parent, name = posixpath.split(path)
+        with self.naming(path):
+            return self.open_dir(parent), os.fsencode(name)
+
+    def stat(self, path: str) -> Stat:
+        with self.naming(path):
+            return Stat(*_native.stat(self.lookup(path)[0]))
+
+    def list_dir(self, path: str, batch: int = LIST_BATCH) -> list[tuple[str, Stat]]:
+        """The paths in a directory, sorted. A symbolic link has the attributes of its target, or its own if it leads nowhere."""
+        with self.naming(path):
+            listed = _native.list_dir(self.open_dir(path), batch)
+        return [self._followed(posixpath.join(path, os.fsdecode(name)), Stat(*fields)) for name, fields in sorted(listed)]
+
+    def _followed(self, path: str, own: Stat) -> tuple[str, Stat]:
+        if stat.S_ISLNK(own.mode):
+            try:
+                return path, self.stat(path)
+            except OSError as error:
+                if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL):
+                    raise
+        return path, own
+
+    def is_link(self, path: str) -> bool:
+        return stat.S_ISLNK(self.lookup(path, os.O_NOFOLLOW)[1])
+
+    def mkdir(self, path: str) -> None:
+        if path == "/":
+            raise self.error(errno.EEXIST, path)
+        with self.naming(path):
+            _native.create(*self.place(path), stat.S_IFDIR | 0o755, 0, 0)
+
+    def makedirs(self, path: str) -> None:
+        """Other processes may create the same directories at the same time."""
+        try:
+            self.open_dir(path)
+        except FileNotFoundError:
+            if path == "/":
+                raise
+            self.makedirs(posixpath.dirname(path))
+            with suppress(FileExistsError):
+                self.mkdir(path)
+
+    def remove(self, path: str, recursive: bool = False) -> None:
+        with self.naming(path):
+            _native.remove(*self.place(path), recursive)
+
+    def rename(self, path: str, new_path: str) -> None:
+        try:
+            _native.move(*self.place(path), *self.place(new_path))
+        except OSError as error:
+            raise OSError(error.errno, error.strerror, self.url(path), None, self.url(new_path)) from None

@@ -1,0 +1,237 @@
+"""Files of a POSIX container as Python streams."""
+from __future__ import annotations
+
+import errno
+import io
+import mmap
+import os
+import re
+import stat
+import sys
+import warnings
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from . import _native
+from ._mount import Mount
+
+MIB = 1024 * 1024
+GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
+CALL_BYTES = 1024 * MIB  # per call of the extension, which Ctrl-C cannot interrupt
+PARTIAL_NAME = re.compile(r"\.pydaos-[0-9a-f]{16}\.partial")
+
+
+@dataclass(frozen=True)
+class Options:
+    """How a file is created, and how its data is transferred."""
+
+    mode: int = 0o644
+    open_flags: int = os.O_CREAT
+    class_id: int = 0
+    file_chunk_bytes: int = 0
+    transfer_bytes: int = 64 * MIB
+    in_flight: int = 4
+
+
+def _bytes_of(data: Any) -> memoryview:
+    view = memoryview(data)
+    return view.cast("B") if view.nbytes else memoryview(bytearray())
+
+
+class Reader(io.RawIOBase):
+    """A seekable file that reads into the caller's buffer, in parallel chunks."""
+
+    mode = "rb"
+
+    def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
+        super().__init__()
+        self._mount, self._path, self._options = mount, path, options
+        self.name = mount.url(path)
+        self._position = 0
+        self._file: _native.File | None = mount.open_file(path)
+        with mount.naming(path):
+            self.size = _native.size(self._file)
+
+    def _opened(self) -> _native.File:
+        file = self._file
+        if file is None:
+            raise ValueError(f"{self.name} is closed")
+        return file
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        self._opened()
+        base = {os.SEEK_SET: 0, os.SEEK_CUR: self._position, os.SEEK_END: self.size}.get(whence)
+        if base is None or base + offset < 0:
+            raise self._mount.error(errno.EINVAL, self._path)
+        self._position = base + offset
+        return self._position
+
+    def readinto(self, buffer: Any) -> int:
+        file = self._opened()
+        view = _bytes_of(buffer)[:max(self.size - self._position, 0)]
+        with self._mount.naming(self._path):
+            for begin in range(0, len(view), CALL_BYTES):
+                part = view[begin:begin + CALL_BYTES]
+                if _native.read(file, part, self._position + begin, self._options.transfer_bytes, self._options.in_flight) < len(part):
+                    raise OSError(errno.ESTALE, "")  # somebody has replaced, removed or truncated the file
+        self._position += len(view)
+        return len(view)
+
+    def readall(self) -> bytes:
+        return self.load().getvalue()
+
+    def load(self, most_bytes: int = sys.maxsize) -> io.BytesIO:
+        """The rest of the file, read straight into the memory of a new stream."""
+        self._opened()
+        stream, nr = io.BytesIO(), min(self.size - self._position, most_bytes)
+        if nr > 0:
+            stream.seek(nr - 1)
+            stream.write(b"\0")
+            self.readinto(stream.getbuffer())
+            stream.seek(0)
+        return stream
+
+    def close(self) -> None:
+        self._file = None
+        super().close()
+
+
+class BufferedReader(io.BufferedReader):
+    """A `Reader` for callers that also make many small reads."""
+
+    def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
+        raw = Reader(mount, path, options)
+        super().__init__(raw, max(min(raw.size, MIB), 1))
+        self.size = raw.size
+
+
+class WriteBuffer(io.BufferedIOBase):
+    """A file that is written from beginning to end, and appears under its name, whole, at `close()`.
+
+    Until then the data goes to a hidden file in the same directory. A failed write, an exception that leaves the `with` block, and
+    `discard()` remove that file, and an older file of the same name stays as it was.
+    """
+
+    mode = "wb"
+
+    def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
+        super().__init__()
+        self._open: tuple[_native.File, _native.File] | None = None  # the directory and the hidden file
+        self._mount, self._path, self._options = mount, path, options
+        self.name = mount.url(path)
+        self._pid = os.getpid()
+        self._failure: BaseException | None = None
+        self._stored_bytes = self._gathered_bytes = 0
+        self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
+        self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
+        self._check_target()
+        directory, self._final_name = mount.place(path)
+        with mount.naming(path):
+            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(options.mode),
+                                                   options.class_id, options.file_chunk_bytes)
+
+    def _check_target(self) -> None:
+        """Fail before the data is written, not at the rename."""
+        try:
+            mode = self._mount.lookup(self._path, os.O_NOFOLLOW)[1]
+        except FileNotFoundError:
+            if self._options.open_flags & os.O_CREAT:
+                return
+            raise
+        if stat.S_ISDIR(mode):
+            raise self._mount.error(errno.EISDIR, self._path)
+        if self._options.open_flags & os.O_EXCL:
+            raise self._mount.error(errno.EEXIST, self._path)
+
+    def _opened(self) -> tuple[_native.File, _native.File]:
+        handles = self._open
+        if self._failure is not None:
+            raise self._failure
+        if handles is None:
+            raise ValueError(f"{self.name} is closed")
+        return handles
+
+    def _store(self, data: memoryview) -> None:
+        with self._mount.naming(self._path):
+            _native.write(self._opened()[1], data, self._stored_bytes, self._options.transfer_bytes, self._options.in_flight)
+        self._stored_bytes += len(data)
+
+    def _store_gathered(self) -> None:
+        self._store(memoryview(self._gathered)[:self._gathered_bytes])
+        self._gathered_bytes = 0
+
+    def _write_some(self, data: memoryview) -> int:
+        """Large pieces go out from the caller's buffer. Only their unaligned ends, and small pieces, are copied."""
+        if self._gathered_bytes == 0 and len(data) >= GATHER_BYTES:
+            nr = min(len(data) - len(data) % GATHER_BYTES, CALL_BYTES)
+            self._store(data[:nr])
+            return nr
+        nr = min(len(data), GATHER_BYTES - self._gathered_bytes)
+        self._gathered[self._gathered_bytes:self._gathered_bytes + nr] = data[:nr]
+        self._gathered_bytes += nr
+        if self._gathered_bytes == GATHER_BYTES:
+            self._store_gathered()
+        return nr
+
+    def write(self, data: Any) -> int:
+        """Append `data`. The caller may change its buffer as soon as this returns."""
+        self._opened()
+        view, done = _bytes_of(data), 0
+        try:
+            while done < len(view):
+                done += self._write_some(view[done:])
+        except BaseException as failure:
+            self.discard()
+            self._failure = failure
+            raise
+        return done
+
+    def writable(self) -> bool:
+        return True
+
+    def tell(self) -> int:
+        self._opened()
+        return self._stored_bytes + self._gathered_bytes
+
+    def close(self) -> None:
+        """Store the rest and give the file its name. If a write has failed, this raises its error again."""
+        if self._failure is not None:
+            raise self._failure
+        if self._open is None:
+            return
+        try:
+            self._store_gathered()
+            directory = self._opened()[0]
+            with self._mount.naming(self._path):
+                _native.move(directory, self._partial_name, directory, self._final_name)
+            self._open = None
+        finally:
+            self.discard()
+
+    def discard(self) -> None:
+        """Close the file without giving it its name."""
+        handles, self._open = self._open, None
+        if handles is not None and self._pid == os.getpid():  # a forked child must leave its parent's file alone
+            with suppress(OSError):
+                _native.remove(handles[0], self._partial_name, False)
+        self._gathered = mmap.mmap(-1, 1, mmap.MAP_PRIVATE)
+        io.BufferedIOBase.close(self)
+
+    def __exit__(self, kind: Any, error: Any, traceback: Any) -> None:
+        if kind is None:
+            self.close()
+        else:
+            self.discard()
+
+    def __del__(self) -> None:
+        """Nobody has said that the data is complete."""
+        if self._open is not None and self._pid == os.getpid():
+            self.discard()
+            warnings.warn(f"{self.name} was not saved, because its writer was never closed", RuntimeWarning, stacklevel=1)

@@ -1,0 +1,9 @@
+"""Datasets and checkpoints for PyTorch in POSIX containers. They use libdfs and need no mount.
+
+`pydaos.torch.distributed` has a reader and a writer for `torch.distributed.checkpoint`.
+"""
+from .._streams import WriteBuffer
+from ._checkpoint import Checkpoint
+from ._datasets import Dataset, IterableDataset
+
+__all__ = ["Checkpoint", "Dataset", "IterableDataset", "WriteBuffer"]

@@ -1,0 +1,146 @@
+"""Datasets whose samples are the files below a directory."""
+from __future__ import annotations
+
+import os
+import posixpath
+import stat
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, TypeVar
+
+import torch.utils.data
+
+from .. import _native
+from .._mount import LIST_BATCH, Mount, absolute
+from .._streams import PARTIAL_NAME, Reader
+
+_Self = TypeVar("_Self", bound="_Files")
+
+
+def transform_fn_default(data: bytearray) -> bytearray:
+    return data
+
+
+def _require_positive(**values: int) -> None:
+    for name, value in values.items():
+        if not isinstance(value, int) or value < 1:
+            raise ValueError(f"{name} must be a positive integer, not {value!r}")
+
+
+def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, int]]:
+    """Path and size of every file below `top`. The order is fixed, so that all ranks of a job agree on the indices."""
+    files, level = [], [top]
+    with ThreadPoolExecutor(workers) as pool:
+        while level:
+            listings = (pool.map if len(level) > 1 else map)(lambda path: mount.list_dir(path, batch), level)
+            level = []
+            for listing in listings:
+                for path, st in listing:
+                    if stat.S_ISDIR(st.mode) and not mount.is_link(path):
+                        level.append(path)
+                    elif stat.S_ISREG(st.mode) and not PARTIAL_NAME.fullmatch(posixpath.basename(path)):
+                        files.append((path, st.size))
+    return sorted(files)
+
+
+class _Files:
+    """What both kinds of dataset share."""
+
+    def __init__(self, pool: str | None, cont: str | None, path: str | os.PathLike[str] | None, transform_fn: Callable[[bytearray], Any],
+                 readdir_batch_size: int, dir_cache_size: int, readdir_workers: int) -> None:
+        _require_positive(readdir_batch_size=readdir_batch_size, readdir_workers=readdir_workers)
+        if not callable(transform_fn):
+            raise TypeError(f"transform_fn must be a function, not {transform_fn!r}")
+        self._transform_fn = transform_fn
+        self._dir_cache_size = dir_cache_size
+        self._dirs: dict[str, _native.File] = {}
+        self._mount = Mount(pool, cont, writable=False)
+        self.objects = _scan(self._mount, absolute(path or "/"), readdir_batch_size, readdir_workers)
+        """Path and size of each sample, sorted by path."""
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_dirs": {}}
+
+    def _place(self, path: str) -> tuple[_native.File, bytes]:
+        parent, _, name = path.rpartition("/")
+        directory = self._dirs.get(parent)
+        if directory is None:
+            directory = self._mount.place(path)[0]
+            if len(self._dirs) < self._dir_cache_size:
+                self._dirs[parent] = directory
+        return directory, os.fsencode(name)
+
+    def _load(self, samples: Sequence[tuple[str, int]]) -> list[Any]:
+        """All requests of a batch are in flight together. One more byte is asked for, to notice a file that has grown."""
+        buffers = [bytearray(size + 1) for _, size in samples]
+        results = _native.read_files(tuple((*self._place(path), buffer) for (path, _), buffer in zip(samples, buffers)))
+        for (path, size), buffer, result in zip(samples, buffers, results):
+            if result < 0:
+                raise self._mount.error(-result, path)
+            if result == size:
+                del buffer[size:]
+            else:
+                buffer[:] = Reader(self._mount, path).readall()
+        return [self._transform_fn(buffer) for buffer in buffers]
+
+    def worker_init(self, worker_id: int | None) -> None:
+        """May be given to `DataLoader` as `worker_init_fn`, as DAOS's pydaos requires. Workers need no preparation here."""
+
+    def close(self) -> None:
+        """Disconnect."""
+        self._dirs = {}
+        self._mount.close()
+
+    def __enter__(self: _Self) -> _Self:
+        return self
+
+    def __exit__(self, *exception: Any) -> None:
+        self.close()
+
+
+class Dataset(_Files, torch.utils.data.Dataset):
+    """A map-style dataset of all files below a directory of a POSIX container.
+
+    Args:
+        pool, cont: labels or UUIDs.
+        path: the directory, from the container's root. The default is the root.
+        transform_fn: makes a sample of the contents of a file, which it gets as a `bytearray`.
+        readdir_batch_size: the entries per call when directories are listed.
+        dir_cache_size: how many directories stay open.
+        readdir_workers: how many threads list directories.
+    """
+
+    def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
+                 transform_fn: Callable[[bytearray], Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
+                 dir_cache_size: int = 65536, readdir_workers: int = 16) -> None:
+        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers)
+
+    def __len__(self) -> int:
+        return len(self.objects)
+
+    def __getitem__(self, idx: int) -> Any:
+        return self._load([self.objects[idx]])[0]
+
+    def __getitems__(self, indices: Sequence[int]) -> list[Any]:
+        """The samples of a batch, read in parallel. `DataLoader` calls this."""
+        return self._load([self.objects[idx] for idx in indices])
+
+
+class IterableDataset(_Files, torch.utils.data.IterableDataset):
+    """An iterable dataset that reads `batch_size` files at a time. The other arguments are those of `Dataset`.
+
+    The workers of a `DataLoader` each read their own share of the files.
+    """
+
+    def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
+                 transform_fn: Callable[[bytearray], Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
+                 batch_size: int = 32, dir_cache_size: int = 65536, readdir_workers: int = 16) -> None:
+        _require_positive(batch_size=batch_size)
+        self._batch_size = batch_size
+        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers)
+
+    def __iter__(self) -> Iterator[Any]:
+        worker = torch.utils.data.get_worker_info()
+        share = self.objects if worker is None else self.objects[worker.id::worker.num_workers]
+        for begin in range(0, len(share), self._batch_size):
+            yield from self._load(share[begin:begin + self._batch_size])

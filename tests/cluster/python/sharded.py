@@ -1,0 +1,61 @@
+"""torch.distributed.checkpoint, in the container tank/files. $MOUNT is an uncached mount of it."""
+import os
+import pathlib
+import tempfile
+import unittest
+
+import torch
+import torch.distributed.checkpoint as dcp
+from torch.distributed.tensor import DTensor, Shard, init_device_mesh
+
+from pydaos.torch.distributed import DaosReader, DaosWriter
+
+MOUNT = pathlib.Path(os.environ["MOUNT"])
+WHOLE = torch.arange(64.0).reshape(8, 8)
+
+
+def save(writer, step):
+    dcp.save({"view": torch.arange(1e6)[step:step + 10], "step": step}, storage_writer=writer)
+
+
+def load(reader):
+    state = {"view": torch.zeros(10), "step": 0}
+    dcp.load(state, storage_reader=reader)
+    return state["view"].tolist(), state["step"]
+
+
+def reshard(rank, rendezvous):
+    """Two ranks save rows and load columns."""
+    torch.distributed.init_process_group("gloo", f"file://{rendezvous}", rank=rank, world_size=2)
+    mesh = init_device_mesh("cpu", (2,))
+    dcp.save({"w": DTensor.from_local(WHOLE.chunk(2)[rank], mesh, [Shard(0)])}, storage_writer=DaosWriter("tank", "files", "/sharded"))
+    state = {"w": DTensor.from_local(torch.zeros(8, 4), mesh, [Shard(1)])}
+    dcp.load(state, storage_reader=DaosReader("tank", "files", "/sharded"))
+    assert torch.equal(state["w"].to_local(), WHOLE.chunk(2, dim=1)[rank])
+    torch.distributed.barrier()
+    torch.distributed.destroy_process_group()
+
+
+class Distributed(unittest.TestCase):
+    def test_same_format_as_torch(self):
+        for step in (1, 2):
+            save(DaosWriter("tank", "files", "/ours"), step)
+        self.assertEqual([path.stat().st_size < 10000 for path in (MOUNT / "ours").iterdir()], [True, True])
+        save(dcp.FileSystemWriter(MOUNT / "theirs"), 2)
+        for reader in (DaosReader("tank", "files", "/ours"), DaosReader("tank", "files", "/theirs"), dcp.FileSystemReader(MOUNT / "ours")):
+            self.assertEqual(load(reader), (list(range(2, 12)), 2))
+
+    def test_failed_save_keeps_the_earlier_one(self):
+        writer = DaosWriter("tank", "files", "/failing")
+        save(writer, 1)
+        writer.finish = lambda **_: 1 / 0
+        self.assertRaises(dcp.CheckpointException, save, writer, 2)
+        self.assertEqual(load(DaosReader("tank", "files", "/failing")), (list(range(1, 11)), 1))
+
+    def test_resharding(self):
+        with tempfile.TemporaryDirectory() as directory:
+            torch.multiprocessing.spawn(reshard, (f"{directory}/rendezvous",), nprocs=2)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,158 @@
+"""Datasets and checkpoints, in the container tank/files. $MOUNT is an uncached mount of it; Training does without."""
+import errno
+import io
+import os
+import pathlib
+import random
+import resource
+import signal
+import subprocess
+import unittest
+
+import torch
+from torch.utils.data import DataLoader
+
+from pydaos.torch import Checkpoint, Dataset, IterableDataset
+
+MIB = 1 << 20
+
+
+def decode(data):
+    return torch.load(io.BytesIO(data))
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.top = f"/{self.id()}.{os.getpid()}"
+        self.files = self.enterContext(Checkpoint("tank", "files", self.top))
+
+    def put(self, name, data):
+        with self.files.writer(name) as file:
+            file.write(data)
+
+    @property
+    def mounted(self):
+        return pathlib.Path(os.environ["MOUNT"] + self.top)
+
+
+class Training(Case):
+    def test_epoch_save_load(self):
+        torch.manual_seed(1)
+        inputs = torch.randn(64, 4)
+        for i, x in enumerate(inputs):
+            with self.files.writer(f"data/{i % 3}/{i}.pt") as file:
+                torch.save((x, x.sum(0, keepdim=True)), file)
+        model, seen = torch.nn.Linear(4, 1), 0
+        optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
+
+        def loss(x, y):
+            return torch.nn.functional.mse_loss(model(x), y)
+
+        before = loss(inputs, inputs.sum(1, keepdim=True)).item()
+        with Dataset("tank", "files", f"{self.top}/data", decode) as data:
+            for x, y in DataLoader(data, batch_size=4, shuffle=True, num_workers=2, worker_init_fn=data.worker_init):
+                optimizer.zero_grad()
+                loss(x, y).backward()
+                optimizer.step()
+                seen += len(x)
+        self.assertEqual(seen, 64)
+        self.assertLess(loss(inputs, inputs.sum(1, keepdim=True)).item(), before / 10)
+        with self.files.writer("model.pt") as file:
+            torch.save(model.state_dict(), file)
+        for stream in (self.files.reader("model.pt"), self.files.reader("model.pt", io.BytesIO()), self.files.open("model.pt")):
+            torch.testing.assert_close(torch.load(stream), model.state_dict(), rtol=0, atol=0)
+
+
+class Datasets(Case):
+    def test_workers(self):
+        rng = random.Random(1)
+        samples = {f"d{i % 5}/e{i % 2}/{i:03}": rng.randbytes(size) for i, size in enumerate([0, 3 * MIB] + [1000] * 299)}
+        for name, data in samples.items():
+            self.put(name, data)
+        expected = [samples[name] for name in sorted(samples)]
+        mapped = Dataset("tank", "files", self.top, readdir_batch_size=7, dir_cache_size=2)
+        iterable = IterableDataset("tank", "files", self.top, batch_size=9)
+        for context in ("fork", "spawn"):
+            options = {"batch_size": 50, "num_workers": 2, "collate_fn": list, "multiprocessing_context": context}
+            self.assertTrue(sum(DataLoader(mapped, **options), []) == expected)
+            self.assertTrue(sorted(sum(DataLoader(iterable, **options), [])) == sorted(expected))
+        self.assertTrue(mapped.__getitems__(range(len(mapped))) == list(iterable) == expected)
+        self.assertEqual((mapped[-1], mapped.__getitems__([])), (expected[-1], []))
+
+    def test_links_and_changes(self):
+        for name in "abc":
+            self.put(name, b"1234")
+        for name, target in (("link", "a"), ("loop", "."), ("dangling", "none")):
+            os.symlink(target, self.mounted / name)
+        with self.files.writer("unfinished"):
+            data = Dataset("tank", "files", self.top)
+        self.assertEqual(data.objects, [(f"{self.top}/{name}", 4) for name in ("a", "b", "c", "link")])
+        self.put("a", b"grown and grown")
+        self.put("b", b"1")
+        os.unlink(self.mounted / "c")
+        self.assertEqual(data.__getitems__([0, 1, 3]), [b"grown and grown", b"1", b"grown and grown"])
+        self.assertRaisesRegex(FileNotFoundError, f"daos://tank/files{self.top}/c", list, DataLoader(data, num_workers=1))
+        self.assertRaises(IndexError, data.__getitem__, 4)
+        data.close()
+        self.assertRaisesRegex(ValueError, "closed", data.__getitem__, 0)
+
+    def test_bad_input(self):
+        self.assertRaisesRegex(FileNotFoundError, "daos://tank/files/none", Dataset, "tank", "files", "/none")
+        self.assertRaisesRegex(ValueError, "cont", Dataset, "tank")
+        self.assertRaisesRegex(ValueError, "batch_size", IterableDataset, "tank", "files", batch_size=0)
+
+
+class Checkpoints(Case):
+    def test_options(self):
+        data = random.Random(1).randbytes(20 * MIB + 1)
+        for options in ({"transfer_chunk_size": 0}, {"transfer_chunk_size": 700001, "workers": 9, "chunks_limit": 5}):
+            files = Checkpoint("tank", "files", self.top, mode=0o600, class_name="OC_RP_2G1", file_chunk_size=2 * MIB, **options)
+            with files.writer("f") as file:
+                file.write(data)
+            self.assertTrue(files.reader("f").read() == (self.mounted / "f").read_bytes() == data)
+        self.assertEqual((self.mounted / "f").stat().st_mode, 0o100600)
+        said = subprocess.check_output(["daos", "fs", "get-attr", "tank", "files", "--dfs-path", f"{self.top}/f"], text=True)
+        self.assertRegex(said, f"(?s)RP_2G1.*{2 * MIB}")
+
+    def test_flags_and_bad_input(self):
+        def opened(flags):
+            return Checkpoint("tank", "files", self.top, open_flags=flags)
+
+        self.put("f", b"old")
+        self.assertRaises(FileExistsError, opened(os.O_RDWR | os.O_CREAT | os.O_EXCL).writer, "f")
+        self.assertRaises(FileNotFoundError, opened(os.O_RDWR).writer, "g")
+        self.assertRaisesRegex(OSError, f"{self.top}/f", opened(os.O_RDONLY).writer, "f")
+        self.assertRaises(FileNotFoundError, self.files.writer, "new/f", ensure_path=False)
+        self.assertRaises(FileNotFoundError, self.files.reader, "g")
+        self.assertRaises(ValueError, self.files.writer, None)
+        self.assertRaises(ValueError, Checkpoint, "tank", "files", class_name="OC_NONE")
+        self.assertRaises(ValueError, Checkpoint, "tank", "files", workers=0)
+        with self.assertWarnsRegex(RuntimeWarning, "never closed"):
+            self.files.writer("f").write(b"new")
+        self.assertEqual((os.listdir(self.mounted), opened(os.O_RDONLY).reader("f").read()), (["f"], b"old"))
+
+    def test_killed_writer(self):
+        self.put("f", b"old")
+        pid = os.fork()
+        if pid == 0:
+            file = self.files.writer("f")
+            file.write(bytes(20 * MIB))
+            os.kill(os.getpid(), signal.SIGKILL)
+        self.assertEqual(os.waitpid(pid, 0)[1], signal.SIGKILL)
+        self.assertEqual(self.files.reader("f").read(), b"old")
+
+    def test_full_pool_and_memory(self):
+        self.put("f", b"old")
+        tensor = torch.ones(128 * MIB)  # 512 MiB
+        before_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        with self.assertRaises(OSError) as caught, self.files.writer("f") as file:
+            torch.save(tensor, file)
+            for _ in range(8):
+                file.write(tensor.numpy())
+        self.assertEqual(caught.exception.errno, errno.ENOSPC)
+        self.assertLess(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kib, 256 * 1024)
+        self.assertEqual((os.listdir(self.mounted), self.files.reader("f").read()), (["f"], b"old"))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,69 @@
+# shellcheck shell=bash disable=SC2016
+# pydaos, as an ordinary user who has loaded the module. The programs are in python/.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests python_dicts python_files
+full_tests python_pandas python_torch python_ranks python_distributed python_wheel
+
+setup() {
+	qs --ranks 2 --size 2GiB --no-copy
+	[ -d "$home1" ] || return 0
+	allow_users tank
+	as_user daos container create --type=POSIX tank files
+	as_user daos container create --type=PYTHON tank dicts
+}
+
+with_pydaos() { # with_pydaos COMMAND...: `python3` is Debian's
+	need_users
+	as_user env PATH=/usr/bin:/bin OMP_NUM_THREADS=1 bash -ec 'cd; agent=$DAOS_AGENT_DRPC_DIR
+		. /usr/share/modules/init/bash; module use "$1"; module load daos
+		DAOS_AGENT_DRPC_DIR=$agent exec "${@:2}"' - "$prefix/share/modulefiles" "$@"
+}
+with_mount() { # with_mount COMMAND...: container "files" is at $MOUNT
+	need_users
+	as_user mkdir -p "$home1/files"
+	as_user dfuse -m "$home1/files" --pool tank --cont files --disable-caching
+	trap 'unmount "$home1/files"' EXIT
+	with_pydaos env MOUNT="$home1/files" "$@"
+}
+
+python_dicts() { with_pydaos python3 "$helpers/python/dicts.py"; }
+python_files() { with_mount python3 "$helpers/python/files.py"; }
+python_torch() { with_mount python3 "$helpers/python/torch_io.py"; }
+
+python_pandas() {
+	with_pydaos python3 -c '
+import pandas
+table = pandas.DataFrame({"n": range(50000), "text": "Grüße, \"x\""})
+for name in "plain.csv", "packed.csv.gz":
+    table.to_csv(f"daos://tank/files/tables/{name}", index=False)
+    assert pandas.read_csv(f"daos://tank/files/tables/{name}").equals(table)'
+}
+
+python_ranks() {
+	with_pydaos mpiexec.openmpi --oversubscribe --bind-to none -n 4 \
+		--mca pml ob1 --mca btl self,vader --mca oob_tcp_if_include lo python3 "$helpers/python/ranks.py" 4
+}
+
+python_distributed() { # DAOS_TEST_TORCH2 may name another interpreter, because Debian 12 has PyTorch 1.13
+	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
+	"$python" -c 'import torch.distributed.checkpoint' 2>/dev/null || skip "$python has no torch.distributed.checkpoint"
+	with_mount env GLOO_SOCKET_IFNAME=lo "$python" "$helpers/python/sharded.py"
+}
+
+python_wheel() {
+	need_users
+	cp -r "$root/src/client/pydaos" "$home1/source"
+	chown -R "$user1" "$home1/source"
+	as_user python3 -m venv --system-site-packages --without-pip "$home1/venv"
+	local pip=("$home1/venv/bin/python" -m pip --disable-pip-version-check)
+	as_user env DAOS_PREFIX="$prefix" "${pip[@]}" wheel --no-index --no-build-isolation -w "$home1/dist" "$home1/source"
+	as_user "${pip[@]}" install --no-index "$home1"/dist/pydaos-*-abi3-*.whl
+	rm -r "$home1/source"
+	as_user "$home1/venv/bin/python" -c '
+import fsspec, importlib.metadata, pathlib, sys
+fsspec.filesystem("daos").ls("tank/files")
+assert pathlib.Path(sys.modules["pydaos"].__file__).is_relative_to(sys.prefix)
+assert importlib.metadata.version("pydaos") == sys.argv[1]' "$(cat "$prefix/lib64/daos/API_VERSION")"
+	as_user env OMP_NUM_THREADS=1 "$home1/venv/bin/python" "$helpers/python/torch_io.py" Training
+}
