@@ -7,6 +7,7 @@ GROUPS = {
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
+    "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
 }
 

@@ -1,0 +1,72 @@
+"""One measurement of pydaos, printed as JSON:
+
+    python_io.py dataset POOL CONTAINER MOUNT    samples per second, from a Dataset and from a plain loader on the mount
+    python_io.py checkpoint POOL CONTAINER       MiB per second of torch.save() and torch.load(), and the memory that they add
+"""
+import json
+import os
+import resource
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import torch
+from torch.utils.data import DataLoader
+
+from pydaos.torch import Checkpoint, Dataset
+
+MIB = 1 << 20
+SAMPLE_BYTES, SAMPLE_NR, BATCH_NR = 100 * 1024, 2000, 64
+TENSOR_MIB, TENSOR_NR = 64, 8
+
+
+class PlainDataset:
+    def __init__(self, directory: Path) -> None:
+        self.paths = sorted(directory.iterdir())
+
+    def __len__(self) -> int:
+        return len(self.paths)
+
+    def __getitem__(self, idx: int) -> bytes:
+        return self.paths[idx].read_bytes()
+
+
+def epoch_rate(data: Any) -> float:
+    begin = time.monotonic()
+    read_bytes = sum(len(sample) for batch in DataLoader(data, BATCH_NR, shuffle=True, collate_fn=list) for sample in batch)
+    assert read_bytes == SAMPLE_NR * SAMPLE_BYTES
+    return SAMPLE_NR / (time.monotonic() - begin)
+
+
+def dataset(pool: str, cont: str, mount: str) -> dict[str, float]:
+    """The samples are new, so the mount's page cache does not have them. The first epoch warms the engines for both."""
+    top, sample = f"samples{os.getpid()}", os.urandom(SAMPLE_BYTES)
+    files = Checkpoint(pool, cont, top)
+    for i in range(SAMPLE_NR):
+        with files.writer(str(i)) as file:
+            file.write(sample)
+    data = Dataset(pool, cont, top)
+    epoch_rate(data)
+    return {"pydaos": epoch_rate(data), "plain": epoch_rate(PlainDataset(Path(mount, top)))}
+
+
+def checkpoint(pool: str, cont: str) -> dict[str, float]:
+    tensors = [torch.full((TENSOR_MIB * MIB // 4,), i + 0.5) for i in range(TENSOR_NR)]
+    before_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    files = Checkpoint(pool, cont)
+    begin = time.monotonic()
+    with files.writer("checkpoint.pt") as file:
+        torch.save(tensors, file)
+    saved = time.monotonic()
+    del tensors
+    with files.open("checkpoint.pt") as stream:
+        tensors = torch.load(stream)
+    loaded = time.monotonic()
+    assert [tensor[-1] for tensor in tensors] == [i + 0.5 for i in range(TENSOR_NR)]
+    return {"save": TENSOR_MIB * TENSOR_NR / (saved - begin), "load": TENSOR_MIB * TENSOR_NR / (loaded - saved),
+            "more_mib": (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kib) / 1024}
+
+
+if __name__ == "__main__":
+    print(json.dumps(dataset(*sys.argv[2:]) if sys.argv[1] == "dataset" else checkpoint(*sys.argv[2:])))
