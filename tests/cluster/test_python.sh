@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests python_dicts python_files
-full_tests python_pandas python_torch python_ranks python_distributed python_wheel
+full_tests python_pandas python_torch python_ranks python_distributed python_wheel python_full_pool
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
@@ -29,7 +29,8 @@ with_mount() { # with_mount COMMAND...: container "files" is at $MOUNT
 
 python_dicts() { with_pydaos python3 "$helpers/python/dicts.py"; }
 python_files() { with_mount python3 "$helpers/python/files.py"; }
-python_torch() { with_mount python3 "$helpers/python/torch_io.py"; }
+python_torch() { with_mount python3 "$helpers/python/torch_io.py" Training Datasets Checkpoints; }
+python_full_pool() { with_mount python3 "$helpers/python/torch_io.py" FullPool; } # the last one: space returns only later
 
 python_pandas() {
 	with_pydaos python3 -c '

@@ -52,6 +52,12 @@ class Files(unittest.TestCase):
         self.assertRaises(FileExistsError, self.fs.open, url, "xb")
         self.assertRaisesRegex(ValueError, "mode", self.fs.open, url, "r+b")
 
+    def test_permissions_are_kept(self):
+        self.fs.pipe(f"{self.top}/f", b"old")
+        (self.mounted / "f").chmod(0o600)
+        self.fs.pipe(f"{self.top}/f", b"new")
+        self.assertEqual(self.fs.info(f"{self.top}/f")["mode"], 0o100600)
+
     def test_whole_or_not_at_all(self):
         path = f"{self.top}/f"
         self.fs.pipe(path, b"old")

@@ -141,7 +141,9 @@ class Checkpoints(Case):
         self.assertEqual(os.waitpid(pid, 0)[1], signal.SIGKILL)
         self.assertEqual(self.files.reader("f").read(), b"old")
 
-    def test_full_pool_and_memory(self):
+
+class FullPool(Case):
+    def test_error_and_memory(self):
         self.put("f", b"old")
         tensor = torch.ones(128 * MIB)  # 512 MiB
         before_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss

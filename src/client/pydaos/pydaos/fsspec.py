@@ -146,7 +146,11 @@ class DaosFileSystem(AbstractFileSystem):
             raise ValueError(f"cannot open daos://{path} in mode {mode!r}; use r, w, x or a")
         mount, inner = self._locate(path, writable=True)
         mount.makedirs(os.path.dirname(inner))
-        file = _File(mount, inner, Options(open_flags=os.O_CREAT | (os.O_EXCL if mode == "xb" else 0)))
+        try:
+            permissions = mount.lookup(inner)[1]
+        except FileNotFoundError:
+            permissions = Options.mode
+        file = _File(mount, inner, Options(permissions, os.O_CREAT | (os.O_EXCL if mode == "xb" else 0)))
         file.autocommit = autocommit
         if mode == "ab":
             try:
