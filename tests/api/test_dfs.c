@@ -121,6 +121,51 @@ test_hints(void **state)
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }
 
+struct read_sizes {
+	daos_size_t result, in_callback;
+};
+
+static int
+note_size(void *arg, daos_event_t *ev, int rc)
+{
+	struct read_sizes *sizes = arg;
+
+	sizes->in_callback = sizes->result;
+	return 0;
+}
+
+/* Profilers count the bytes of a read in a callback that they register before the call. */
+static void
+test_size_in_callback(void **state)
+{
+	struct read_sizes sizes = {0};
+	char buf[16] = "hello";
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_event_t ev, *done;
+	daos_handle_t coh, eq;
+	dfs_obj_t *file;
+	dfs_t *dfs;
+
+	assert_int_equal(dfs_cont_create_with_label(poh, "sizes", NULL, NULL, &coh, &dfs), 0);
+	assert_int_equal(
+	    dfs_open(dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &file), 0);
+	d_iov_set(&iov, buf, 5);
+	assert_int_equal(dfs_write(dfs, file, &sgl, 0, NULL), 0);
+	assert_int_equal(daos_eq_create(&eq), 0);
+	assert_int_equal(daos_event_init(&ev, eq, NULL), 0);
+	assert_int_equal(daos_event_register_comp_cb(&ev, note_size, &sizes), 0);
+	d_iov_set(&iov, buf, sizeof(buf));
+	assert_int_equal(dfs_read(dfs, file, &sgl, 0, &sizes.result, &ev), 0);
+	assert_int_equal(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done), 1);
+	assert_int_equal(sizes.in_callback, 5);
+	assert_int_equal(daos_event_fini(&ev), 0);
+	assert_int_equal(daos_eq_destroy(eq, 0), 0);
+	assert_int_equal(dfs_release(file), 0);
+	assert_int_equal(dfs_umount(dfs), 0);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
+}
+
 static void
 test_destroy_event(void **state)
 {
@@ -306,7 +351,7 @@ main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_power),         cmocka_unit_test(test_snapshot),
 	    cmocka_unit_test(test_lossy),         cmocka_unit_test(test_hints),
-	    cmocka_unit_test(test_destroy_event),
+	    cmocka_unit_test(test_destroy_event), cmocka_unit_test(test_size_in_callback),
 	};
 
 	if (argc > 1)

@@ -29,7 +29,11 @@ struct io {
 	d_iov_t iov;
 };
 
-/* The event is complete. Its error is made an errno value by libdaos. */
+/* Exported by libdaos (client/event/event.h). */
+int dc_event_register_first_cb(daos_event_t *ev, daos_event_comp_cb_t fn, void *arg);
+
+/* The event is complete, and the caller's callbacks will see the size. Its error is made an errno
+ * value by libdaos. */
 static int
 io_done(void *arg, daos_event_t *ev, int rc)
 {
@@ -72,7 +76,7 @@ io_async(dfs_obj_t *obj, const struct io *from, d_sg_list_t *sgl, bool write, da
 		sgl = &io->sgl;
 		sgl->sg_iovs = &io->iov;
 	}
-	rc = daos_event_register_comp_cb(ev, io_done, io);
+	rc = dc_event_register_first_cb(ev, io_done, io);
 	if (rc != 0) {
 		free(io->many);
 		free(io);

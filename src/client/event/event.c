@@ -55,7 +55,7 @@ struct ev {
 	uint32_t child_nr;
 	uint32_t child_running_nr;
 	uint32_t child_done_nr;
-	struct ev_cb *cbs; /* in the order of registration */
+	struct ev_cb *cbs; /* in the order in which they run */
 	struct ev_op *op;  /* NULL: none under way */
 };
 static_assert(sizeof(struct ev) <= sizeof(((daos_event_t *)0)->ev_private),
@@ -560,8 +560,8 @@ daos_event_next(daos_event_t *parent, daos_event_t *child)
 	return next == &pev->children ? NULL : event_of(list_entry(next, struct ev, link));
 }
 
-int
-daos_event_register_comp_cb(struct daos_event *event, daos_event_comp_cb_t fn, void *arg)
+static int
+ev_add_cb(struct daos_event *event, daos_event_comp_cb_t fn, void *arg, bool first)
 {
 	struct ev *ev = ev_of(event);
 	struct ev_cb *cb, **end;
@@ -582,14 +582,28 @@ daos_event_register_comp_cb(struct daos_event *event, daos_event_comp_cb_t fn, v
 	}
 	if (atomic_load(&ev->status) != DAOS_EVS_READY)
 		rc = -DER_NO_PERM; /* it would be called for what is under way already */
-	for (end = &ev->cbs; rc == 0 && *end != NULL; end = &(*end)->next)
+	for (end = &ev->cbs; rc == 0 && !first && *end != NULL; end = &(*end)->next)
 		;
-	if (rc == 0)
+	if (rc == 0) {
+		cb->next = *end;
 		*end = cb;
+	}
 	ev_unlock(&guard);
 	if (rc != 0)
 		free(cb);
 	return rc;
+}
+
+int
+daos_event_register_comp_cb(struct daos_event *event, daos_event_comp_cb_t fn, void *arg)
+{
+	return ev_add_cb(event, fn, arg, false);
+}
+
+int
+dc_event_register_first_cb(struct daos_event *event, daos_event_comp_cb_t fn, void *arg)
+{
+	return ev_add_cb(event, fn, arg, true);
 }
 
 int

@@ -24,6 +24,11 @@ int op_done(daos_event_t *ev, int rc);
 /* From now on ev_error of this event is a positive errno: for libdfs. Exported by libdaos. */
 __attribute__((visibility("default"))) void daos_event_errno_rc(struct daos_event *ev);
 
+/* A callback that runs before those the event already has, so that it can prepare results for
+ * them. Exported likewise. */
+__attribute__((visibility("default"))) int
+dc_event_register_first_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg);
+
 /*
  * Run fn(arg, 0) to fn(arg, nr - 1) at the same time, on the calling thread and its own context:
  * what their blocking calls wait for is waited for once. They run on stacks of 128 KiB. No more are

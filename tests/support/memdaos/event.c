@@ -253,8 +253,8 @@ daos_event_test(struct daos_event *ev, int64_t timeout, bool *flag)
 	return 0;
 }
 
-int
-daos_event_register_comp_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg)
+static int
+callback_add(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg, bool first)
 {
 	struct event *e = event_private(ev);
 	struct callback **p, *cb;
@@ -266,10 +266,24 @@ daos_event_register_comp_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void
 	cb = mem_must(calloc(1, sizeof(*cb)));
 	cb->fn = fn;
 	cb->arg = arg;
-	for (p = &e->callbacks; *p != NULL; p = &(*p)->next)
+	for (p = &e->callbacks; !first && *p != NULL; p = &(*p)->next)
 		;
+	cb->next = *p;
 	*p = cb;
 	return 0;
+}
+
+int
+daos_event_register_comp_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg)
+{
+	return callback_add(ev, fn, arg, false);
+}
+
+int dc_event_register_first_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg);
+int
+dc_event_register_first_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void *arg)
+{
+	return callback_add(ev, fn, arg, true);
 }
 
 void daos_event_errno_rc(struct daos_event *ev);
