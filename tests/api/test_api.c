@@ -55,6 +55,38 @@ stop(void **state)
 	return 0;
 }
 
+static void
+assert_no_single_size(daos_handle_t oh, daos_handle_t th)
+{
+	struct scene_io o;
+
+	scene_one_single(&o, "d", "a", NULL, DAOS_REC_ANY);
+	assert_int_equal(daos_obj_fetch(oh, th, 0, &o.dkey, 1, &o.iod, NULL, NULL, NULL), 0);
+	assert_int_equal(o.iod.iod_size, 0);
+}
+
+/* Programs that copy objects take size 0 of a single value to mean that the akey holds an array. */
+static void
+test_size_of_array(void **state)
+{
+	const daos_oclass_id_t classes[] = {OC_S1, OC_RP_2G1, OC_EC_2P1G1};
+	struct scene_io o;
+	daos_handle_t th;
+
+	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
+		daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, classes[i]);
+
+		assert_int_equal(daos_tx_open(scene.coh, &th, 0, NULL), 0);
+		scene_one_array(&o, "d", "a", 0, "bytes", 5);
+		assert_int_equal(daos_obj_update(oh, th, 0, &o.dkey, 1, &o.iod, &o.sgl, NULL), 0);
+		assert_no_single_size(oh, th);
+		assert_int_equal(daos_tx_commit(th, NULL), 0);
+		assert_int_equal(daos_tx_close(th, NULL), 0);
+		assert_no_single_size(oh, DAOS_TX_NONE);
+		assert_int_equal(daos_obj_close(oh, NULL), 0);
+	}
+}
+
 /* Every acknowledged write is there after each engine in turn lost its power. */
 static void
 test_kill_each(void **state)
@@ -284,10 +316,11 @@ main(int argc, char **argv)
 #define SCENE(fn) cmocka_unit_test(fn),
 	const struct CMUnitTest scenes[] = {SCENES(SCENE)};
 	const struct CMUnitTest idioms[] = {
-	    cmocka_unit_test(idiom_all_props),    cmocka_unit_test(idiom_counts),
-	    cmocka_unit_test(idiom_key_too_big),  cmocka_unit_test(idiom_empty_value),
-	    cmocka_unit_test(idiom_size_guessed), cmocka_unit_test(idiom_array_create),
-	    cmocka_unit_test(idiom_alone),        cmocka_unit_test(idiom_size_guessed_large),
+	    cmocka_unit_test(idiom_all_props),          cmocka_unit_test(idiom_counts),
+	    cmocka_unit_test(idiom_key_too_big),        cmocka_unit_test(idiom_empty_value),
+	    cmocka_unit_test(idiom_size_guessed),       cmocka_unit_test(idiom_array_create),
+	    cmocka_unit_test(test_size_of_array),       cmocka_unit_test(idiom_alone),
+	    cmocka_unit_test(idiom_size_guessed_large),
 	};
 	const struct CMUnitTest faults[] = {
 	    cmocka_unit_test(test_kill_each),

@@ -233,24 +233,17 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	return tx_rw_of(op) != NULL ? tx_result(tx_rw_of(op), rc) : rc;
 }
 
-/* Any read will do: this one is of the size of a value, which may turn out to be an array. */
+/* Any read will do: this one is of the size of a value. */
 int co_fn
 obj_epoch_now(struct op *op, struct obj *obj, const daos_key_t *dkey)
 {
 	uint64_t zero = 0, size = 0;
-	daos_recx_t first = {.rx_nr = 1};
 	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
 	struct obj_io io = {
 	    .dkey = dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .size_only = true};
-	int rc;
 
 	d_iov_set(&iod.iod_name, &zero, sizeof(zero));
 	op->epoch = OBJ_EPOCH_NOW;
-	rc = obj_fetch_plain(op, obj, &io);
-	if (rc != -DER_INVAL)
-		return rc;
-	iod.iod_type = DAOS_IOD_ARRAY;
-	iod.iod_recxs = &first;
 	return obj_fetch_plain(op, obj, &io);
 }
 

@@ -58,9 +58,6 @@ ask(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos_key_t *ak
 	if (akey != NULL)
 		iod.iod_name = *akey;
 	rc = tx_fetch_base(op, obj, &io);
-	/* an array: it is looked for first, then found to be of the wrong kind */
-	if (rc == -DER_INVAL)
-		rc = 0;
 	*ret = rc == 0;
 	return rc == -DER_NONEXIST ? 0 : rc;
 }

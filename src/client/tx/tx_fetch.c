@@ -503,6 +503,8 @@ akey_single(struct merge *m, uint32_t i, struct list *hidden)
 	if (last == NULL)
 		return hidden != NULL ? 0 : akey_plain(m, i);
 	size = last->iods[last_j].iod_size;
+	if (io->size_only && last->iods[last_j].iod_type == DAOS_IOD_ARRAY)
+		size = 0;
 	m->sizes[i] = size;
 	if (size == 0 || io->size_only)
 		return 0;

@@ -262,8 +262,9 @@ fetch_single(struct vos_fetch *f, uint32_t iod, const struct vos_krec *akey, str
 	uint32_t i, nr;
 	int rc;
 
+	/* Programs ask for the size of a single value to learn whether an akey holds an array. */
 	if (akey->child != 0 && akey->tag != VOS_CHILD_SV)
-		return -DER_INVAL;
+		return (f->flags & VOS_FETCH_SIZE_ONLY) ? 0 : -DER_INVAL;
 	rc = vos_sv_find(f->cont->pool->heap, akey, f->io.epoch, hidden, &sv);
 	if (rc != 0 || sv.off == 0)
 		return rc;
