@@ -67,6 +67,10 @@ modules() {
 			[ -z \"\$(env | grep DAOS_)\$(command -v daos)\" ]"
 	done
 
+	with_modules "module load daos
+		echo 'int main(void) { return 0; }' | gcc -xc - -o linked -Wl,--no-as-needed -ldaos -lgurt -lcart -lduns -ldfs -ldaos_common
+		./linked"
+
 	# A second system. Its directory is another name for the same agent's.
 	ln -s "$DAOS_AGENT_DRPC_DIR" "$work/perf agent"
 	printf '\xef\xbb\xbfruntime_dir: "%s" # comment\r\nname: perf\r\n' "$work/perf agent" >"$prefix/etc/daos/daos_agent_perf.yml"
