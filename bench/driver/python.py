@@ -32,8 +32,8 @@ class Python:
 
     def dataset(self) -> None:
         rates = self.medians("dataset", self.system.mount("python"))
-        self.bench.table.add(GROUP, "Dataset, 100 KiB samples", rates["pydaos"], "op/s", Limit("a plain loader on the mount", rates["plain"]),
-                             None, 3 * rates["plain"])
+        self.bench.table.add(GROUP, "Dataset, 100 KiB samples", rates["pydaos"], "op/s",
+                             Limit("a plain loader on the mount", rates["plain"]), None, 3 * rates["plain"])
 
     def checkpoint(self) -> None:
         client = Client([self.bench.tool("dfs_io"), self.system.POOL, self.system.CONT], self.system.env)

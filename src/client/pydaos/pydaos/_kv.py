@@ -244,7 +244,9 @@ class DDict:
     def __eq__(self, other: object) -> bool:
         if isinstance(other, DDict):
             other = other.dump()
-        return self.dump() == other if isinstance(other, Mapping) else NotImplemented
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return self.dump() == other
 
     def __str__(self) -> str:
         return self.name

@@ -30,7 +30,7 @@ class Stat(NamedTuple):
 
 def absolute(*parts: str | os.PathLike[str]) -> str:
     """Join the parts to a path from the container's root. As in `os.path.join`, an absolute part replaces those before it."""
-    return "/" + posixpath.normpath(posixpath.join("/", *map(os.fspath, parts))).lstrip("/")
+    return "/" + posixpath.normpath(posixpath.join("/", *parts)).lstrip("/")
 
 
 class Mount:

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import os
 import posixpath
-import shutil
 import stat
 from typing import Any, BinaryIO
 
@@ -51,7 +50,8 @@ class Checkpoint:
         with Reader(self._mount, self._path(file), self._options) as source:
             if stream is None:
                 return source.load()
-            shutil.copyfileobj(source, stream, max(min(source.size, 32 * MIB), 1))
+            while piece := source.load(32 * MIB).getvalue():
+                stream.write(piece)
         stream.seek(0)
         return stream
 

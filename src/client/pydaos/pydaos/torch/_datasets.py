@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import torch.utils.data
 
 from .. import _native
-from .._mount import LIST_BATCH, Mount, absolute
+from .._mount import LIST_BATCH, Mount, Stat, absolute
 from .._streams import PARTIAL_NAME, Reader
 
 _Self = TypeVar("_Self", bound="_Files")
@@ -29,10 +29,13 @@ def _require_positive(**values: int) -> None:
 
 def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, int]]:
     """Path and size of every file below `top`. The order is fixed, so that all ranks of a job agree on the indices."""
+    def list_dir(path: str) -> list[tuple[str, Stat]]:
+        return mount.list_dir(path, batch)
+
     files, level = [], [top]
     with ThreadPoolExecutor(workers) as pool:
         while level:
-            listings = (pool.map if len(level) > 1 else map)(lambda path: mount.list_dir(path, batch), level)
+            listings = pool.map(list_dir, level) if len(level) > 1 else [list_dir(level[0])]
             level = []
             for listing in listings:
                 for path, st in listing:
