@@ -1,7 +1,7 @@
 """One measurement of pydaos, printed as JSON:
 
-    python_io.py dataset POOL CONTAINER MOUNT    samples per second, from a Dataset and from a plain loader on the mount
-    python_io.py checkpoint POOL CONTAINER       MiB per second of torch.save() and torch.load(), and the memory that they add
+    python_io.py dataset NR POOL CONTAINER MOUNT    NR samples: how many per second, from a Dataset and from a plain loader on the mount
+    python_io.py checkpoint NR POOL CONTAINER       NR tensors: MiB per second of saving and loading, and the memory that they add
 """
 import json
 import os
@@ -17,8 +17,8 @@ from torch.utils.data import DataLoader
 from pydaos.torch import Checkpoint, Dataset
 
 MIB = 1 << 20
-SAMPLE_BYTES, SAMPLE_NR, BATCH_NR = 100 * 1024, 2000, 64
-TENSOR_MIB, TENSOR_NR = 64, 8
+SAMPLE_BYTES, BATCH_NR = 100 * 1024, 64
+TENSOR_MIB = 64
 
 
 class PlainDataset:
@@ -35,15 +35,15 @@ class PlainDataset:
 def epoch_rate(data: Any) -> float:
     begin = time.monotonic()
     read_bytes = sum(len(sample) for batch in DataLoader(data, BATCH_NR, shuffle=True, collate_fn=list) for sample in batch)
-    assert read_bytes == SAMPLE_NR * SAMPLE_BYTES
-    return SAMPLE_NR / (time.monotonic() - begin)
+    assert read_bytes == len(data) * SAMPLE_BYTES
+    return len(data) / (time.monotonic() - begin)
 
 
-def dataset(pool: str, cont: str, mount: str) -> dict[str, float]:
+def dataset(nr: int, pool: str, cont: str, mount: str) -> dict[str, float]:
     """The samples are new, so the mount's page cache does not have them. The first epoch warms the engines for both."""
     top, sample = f"samples{os.getpid()}", os.urandom(SAMPLE_BYTES)
     files = Checkpoint(pool, cont, top)
-    for i in range(SAMPLE_NR):
+    for i in range(nr):
         with files.writer(str(i)) as file:
             file.write(sample)
     data = Dataset(pool, cont, top)
@@ -51,8 +51,8 @@ def dataset(pool: str, cont: str, mount: str) -> dict[str, float]:
     return {"pydaos": epoch_rate(data), "plain": epoch_rate(PlainDataset(Path(mount, top)))}
 
 
-def checkpoint(pool: str, cont: str) -> dict[str, float]:
-    tensors = [torch.full((TENSOR_MIB * MIB // 4,), i + 0.5) for i in range(TENSOR_NR)]
+def checkpoint(nr: int, pool: str, cont: str) -> dict[str, float]:
+    tensors = [torch.full((TENSOR_MIB * MIB // 4,), i + 0.5) for i in range(nr)]
     before_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     files = Checkpoint(pool, cont)
     begin = time.monotonic()
@@ -63,10 +63,11 @@ def checkpoint(pool: str, cont: str) -> dict[str, float]:
     with files.open("checkpoint.pt") as stream:
         tensors = torch.load(stream)
     loaded = time.monotonic()
-    assert [tensor[-1] for tensor in tensors] == [i + 0.5 for i in range(TENSOR_NR)]
-    return {"save": TENSOR_MIB * TENSOR_NR / (saved - begin), "load": TENSOR_MIB * TENSOR_NR / (loaded - saved),
+    assert [tensor[-1] for tensor in tensors] == [i + 0.5 for i in range(nr)]
+    return {"save": TENSOR_MIB * nr / (saved - begin), "load": TENSOR_MIB * nr / (loaded - saved),
             "more_mib": (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kib) / 1024}
 
 
 if __name__ == "__main__":
-    print(json.dumps(dataset(*sys.argv[2:]) if sys.argv[1] == "dataset" else checkpoint(*sys.argv[2:])))
+    kind, count, *names = sys.argv[1:]
+    print(json.dumps(dataset(int(count), *names) if kind == "dataset" else checkpoint(int(count), *names)))

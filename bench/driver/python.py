@@ -22,16 +22,17 @@ class Python:
         site_packages = glob.glob(os.path.join(glob.escape(bench.args.prefix), "lib64/python3*/site-packages"))
         self.env = {**self.system.env, "PYTHONPATH": ":".join(site_packages), "OMP_NUM_THREADS": "1"}
 
-    def medians(self, kind: str, *args: str) -> dict[str, float]:
-        runs = []
+    def medians(self, kind: str, nr_per_second: int, *args: str) -> dict[str, float]:
+        """The amount of data grows with the option --time."""
+        nr, runs = max(1, round(nr_per_second * self.bench.args.time)), []
         for _ in range(self.bench.args.repeat):
             wait_quiet(self.bench.args.quiet)
-            argv = ["/usr/bin/python3", os.path.join(BENCH, "python_io.py"), kind, self.system.POOL, self.system.CONT, *args]
+            argv = ["/usr/bin/python3", os.path.join(BENCH, "python_io.py"), kind, str(nr), self.system.POOL, self.system.CONT, *args]
             runs.append(json.loads(call(argv, 600, env=self.env)))
         return {key: statistics.median(run[key] for run in runs) for key in runs[0]}
 
     def dataset(self) -> None:
-        rates = self.medians("dataset", self.system.mount("python"))
+        rates = self.medians("dataset", 1000, self.system.mount("python"))
         self.bench.table.add(GROUP, "Dataset, 100 KiB samples", rates["pydaos"], "op/s",
                              Limit("a plain loader on the mount", rates["plain"]), None, 3 * rates["plain"])
 
@@ -42,9 +43,9 @@ class Python:
                            for phase in ("writes", "read"))
         finally:
             client.end()
-        ours, add = self.medians("checkpoint"), self.bench.table.add
-        add(GROUP, "torch.save of 512 MiB", ours["save"], "MiB/s", Limit("libdfs: 1 MiB writes, depth 16", write), None, 0.8 * write)
-        add(GROUP, "torch.load of 512 MiB", ours["load"], "MiB/s", Limit("libdfs: 1 MiB reads, cached", read))
+        ours, add = self.medians("checkpoint", 4), self.bench.table.add
+        add(GROUP, "torch.save of 64 MiB tensors", ours["save"], "MiB/s", Limit("libdfs: 1 MiB writes, depth 16", write), None, 0.8 * write)
+        add(GROUP, "torch.load of 64 MiB tensors", ours["load"], "MiB/s", Limit("libdfs: 1 MiB reads, cached", read))
         add(GROUP, "memory beyond the tensors", max(ours["more_mib"], 0.001), "MiB", Limit("the goal", 256.0, True), None, 256.0)
 
     def run(self) -> None:
