@@ -6,7 +6,7 @@
 #include "posix/intercept.h"
 #include "posix/preload/preload.h"
 
-enum { LONG_WAIT_MS = 5000, ENDING_WAIT_MS = 10000 };
+enum { LONG_WAIT_MS = 5000, ENDING_WAIT_MS = 10000, POPULATED_BYTES = 65536 };
 
 THREAD_LOCAL struct guard *guard_current;
 THREAD_LOCAL int kernel_only_depth;
@@ -151,9 +151,11 @@ memory_readable(const void *buf, size_t len)
 	return probe(buf, len, MADV_POPULATE_READ);
 }
 
-/* Only the first page is populated: a short read must not make a large buffer resident. */
+/* Of a large buffer only the first page is populated: a short read must not make it resident. */
 bool
 memory_writable(void *buf, size_t len)
 {
-	return probe(buf, len > 0, MADV_POPULATE_WRITE) && probe(buf, len, 0);
+	if (len <= POPULATED_BYTES)
+		return probe(buf, len, MADV_POPULATE_WRITE);
+	return probe(buf, 1, MADV_POPULATE_WRITE) && probe(buf, len, 0);
 }
