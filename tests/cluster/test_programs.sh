@@ -2,8 +2,8 @@
 # Real programs on a mount and on libdfs, and what the system uses once they have ended.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests git_clone sqlite tar_both_ways fio_verify autotest dfs_sample
-full_tests fio_dfs_engine idle
+default_tests sqlite fio_verify autotest dfs_sample
+full_tests git_clone tar_both_ways fio_dfs_engine idle
 long_tests build_in_mount
 
 git_clone() {
