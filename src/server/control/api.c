@@ -34,25 +34,16 @@ static const struct method {
 	const char *name;
 	int (*fn)(struct call *call);
 } methods[] = {
-    {"system-query", do_system_query},
-    {"system-stop", do_system_stop},
-    {"system-start", do_system_start},
-    {"storage-format", do_storage_format},
-    {"storage-usage", do_storage_usage},
-    {"storage-smd", do_storage_smd},
-    {"pool-create", do_pool_create},
-    {"pool-destroy", do_pool_destroy},
-    {"pool-list", do_pool_list},
-    {"pool-query", do_pool_query},
-    {"pool-get-prop", do_pool_get_prop},
-    {"pool-set-prop", do_pool_set_prop},
-    {"pool-get-acl", do_pool_get_acl},
-    {"pool-change-acl", do_pool_change_acl},
-    {"cont-set-owner", do_cont_set_owner},
-    {"pool-evict", do_pool_evict},
-    {"system-exclude", do_system_exclude},
-    {"pool-targets", do_pool_targets},
-    {"pool-query-targets", do_pool_query_targets},
+    {"system-query", do_system_query},       {"system-stop", do_system_stop},
+    {"system-start", do_system_start},       {"storage-format", do_storage_format},
+    {"storage-member", do_storage_member},   {"storage-usage", do_storage_usage},
+    {"storage-smd", do_storage_smd},         {"pool-create", do_pool_create},
+    {"pool-destroy", do_pool_destroy},       {"pool-list", do_pool_list},
+    {"pool-query", do_pool_query},           {"pool-get-prop", do_pool_get_prop},
+    {"pool-set-prop", do_pool_set_prop},     {"pool-get-acl", do_pool_get_acl},
+    {"pool-change-acl", do_pool_change_acl}, {"cont-set-owner", do_cont_set_owner},
+    {"pool-evict", do_pool_evict},           {"system-exclude", do_system_exclude},
+    {"pool-targets", do_pool_targets},       {"pool-query-targets", do_pool_query_targets},
 };
 
 static enum MHD_Result

@@ -82,6 +82,14 @@ do_storage_format(struct call *call)
 	return 0;
 }
 
+/* For a server with empty storage, before it forms a system. */
+int
+do_storage_member(struct call *call)
+{
+	call->response = json_pack("{s:b}", "member", sup_is_member(call->api->c.sup));
+	return 0;
+}
+
 /* Capacity of one tier of one engine: what is configured, else what the file system has; free: what
  * pools left of it. */
 static json_t *

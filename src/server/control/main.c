@@ -98,7 +98,7 @@ ask_replica(struct server *s, const char *host)
 
 	if (http_get_raw(host, server_port(s), "attach-info", REPLICA_ASK_MS, &buf, &len, err) !=
 	    0) {
-		log_warn("replica %s: %s", host, err);
+		log_every(60000, LOG_LVL_WARN, "replica %s: %s", host, err);
 		return;
 	}
 	info = mgmt__attach_info_rep__unpack(NULL, len, buf);
@@ -111,17 +111,48 @@ ask_replica(struct server *s, const char *host)
 		mgmt__attach_info_rep__free_unpacked(info, NULL);
 }
 
+static char **
+replica_hosts(const struct server_conf *conf, unsigned *ret_nr)
+{
+	bool old_key = conf->mgmt_svc_replicas_count == 0;
+
+	*ret_nr = old_key ? conf->access_points_count : conf->mgmt_svc_replicas_count;
+	return old_key ? conf->access_points : conf->mgmt_svc_replicas;
+}
+
+static struct sup_others
+ask_others(void *arg)
+{
+	struct server *s = arg;
+	struct sup_others others = {0};
+	unsigned nr;
+	char **hosts = replica_hosts(s->conf, &nr);
+
+	for (unsigned i = 0; i < nr && s->ms_uri_nr == 0; i++) {
+		char err[HTTP_ERR_LEN];
+		json_t *rep = NULL;
+
+		if (is_local_name(hosts[i]))
+			continue;
+		if (http_call(hosts[i], server_port(s), "storage-member", NULL, REPLICA_ASK_MS,
+			      &rep, err) != 0) {
+			others.silent = hosts[i];
+		} else if (json_is_true(json_object_get(rep, "member"))) {
+			others.member = hosts[i];
+			ask_replica(s, hosts[i]);
+		}
+		json_decref(rep);
+	}
+	others.ms_uri_nr = s->ms_uri_nr;
+	return others;
+}
+
 static void
 find_replicas(struct server *s)
 {
-	char **hosts = s->conf->mgmt_svc_replicas;
-	unsigned nr = s->conf->mgmt_svc_replicas_count;
-	unsigned i;
+	unsigned nr, i;
+	char **hosts = replica_hosts(s->conf, &nr);
 
-	if (nr == 0) {
-		hosts = s->conf->access_points;
-		nr = s->conf->access_points_count;
-	}
 	s->bootstrap = nr == 0 || is_local_name(hosts[0]);
 	for (i = 0; i < nr; i++)
 		if (!is_local_name(hosts[i]))
@@ -242,6 +273,7 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	    .ms_uris = (const char *const *)s->ms_uris,
 	    .ms_uri_nr = s->ms_uri_nr,
 	    .on_died = on_died,
+	    .ask_others = ask_others,
 	    .cb_arg = s,
 	};
 	struct api_conf ac = {

@@ -31,6 +31,7 @@ enum {
 	    5000, /* an engine that keeps dying is restarted ever more slowly, up to this */
 	RAN_WELL_MS = 10000, /* a process that lived so long resets the pause */
 	STOP_MS = 30000,     /* after SIGTERM, before SIGKILL */
+	ASK_AGAIN_MS = 1000, /* other servers, while they keep this one from forming a system */
 	ARG_NR_MAX = 128,
 	SIBLING_URI_MAX = 5, /* other engines of the server that one is told to ask */
 };
@@ -61,6 +62,7 @@ struct sup {
 	uint32_t nr;
 	uint32_t telling_nr; /* threads in on_died(); under the lock */
 	bool stopping;
+	struct sup_others others; /* their last answers */
 };
 
 static uint64_t
@@ -484,6 +486,46 @@ must_wait(const struct sup *sup, uint32_t idx)
 	return false;
 }
 
+static bool
+would_form(const struct sup *sup)
+{
+	return may_form(sup) && !formatted(sup->children[0].conf->scm_dir);
+}
+
+/*
+ * This server may have lost all of its storage, and cannot tell that from a first start. It forms
+ * a system by itself only if all others say that they have none. An administrator can overrule
+ * their silence, but not a system that exists.
+ */
+static bool
+held_by_others(struct sup *sup, struct child *c, bool allowed)
+{
+	const struct sup_others *o = &sup->others;
+	char why[sizeof(c->pub.error)];
+
+	if (!would_form(sup) || (o->member == NULL && (allowed || o->silent == NULL)))
+		return false;
+	if (o->member != NULL)
+		snprintf(why, sizeof(why),
+			 "storage is empty, but %s has a system; start all of its servers, then "
+			 "run 'dmg storage format --replace'",
+			 o->member);
+	else
+		snprintf(why, sizeof(why),
+			 "storage is empty, and %s does not answer; start it, or form a new system "
+			 "with 'dmg storage format'",
+			 o->silent);
+	pthread_mutex_lock(&sup->lock);
+	if (strcmp(c->pub.error, why) != 0)
+		log_warn("engine %u: %s", (unsigned)(c - sup->children), why);
+	memcpy(c->pub.error, why, sizeof(why));
+	c->pub.state = SYS_ST_AWAIT_FORMAT;
+	c->may_format = c->replace = false;
+	pthread_mutex_unlock(&sup->lock);
+	c->start_at_ms = sup->c.auto_format ? now_ms() + ASK_AGAIN_MS : 0;
+	return true;
+}
+
 /* Empty storage is formatted only on request. */
 static bool
 awaits_format(struct sup *sup, uint32_t idx)
@@ -494,8 +536,15 @@ awaits_format(struct sup *sup, uint32_t idx)
 	pthread_mutex_lock(&sup->lock);
 	allowed = c->may_format;
 	pthread_mutex_unlock(&sup->lock);
-	if (allowed || sup->c.auto_format || formatted(c->conf->scm_dir))
+	if (formatted(c->conf->scm_dir))
 		return false;
+	if (allowed || sup->c.auto_format) {
+		if (idx == 0 && sup->c.ask_others != NULL && would_form(sup)) {
+			sup->others = sup->c.ask_others(sup->c.cb_arg);
+			sup->c.ms_uri_nr = sup->others.ms_uri_nr;
+		}
+		return held_by_others(sup, c, allowed);
+	}
 	c->start_at_ms = 0;
 	state_set(sup, c, SYS_ST_AWAIT_FORMAT);
 	log_note("engine %u: %s is not formatted; waiting for 'dmg storage format'", idx,
@@ -693,6 +742,20 @@ sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine)
 	if (sup->children[idx].want_start)
 		ret_engine->state = SYS_ST_STARTING;
 	pthread_mutex_unlock(&sup->lock);
+}
+
+bool
+sup_is_member(struct sup *sup)
+{
+	for (uint32_t i = 0; i < sup->nr; i++) {
+		struct sup_engine e;
+
+		sup_snapshot(sup, i, &e);
+		if (formatted(sup->children[i].conf->scm_dir) &&
+		    (e.rank != MGMT_RANK_NONE || e.state != SYS_ST_READY))
+			return true;
+	}
+	return false;
 }
 
 static void

@@ -32,6 +32,13 @@ struct sup_engine {      /* what is known of one engine */
 	uint32_t restarts;
 };
 
+/* What the other servers in mgmt_svc_replicas say about a system. */
+struct sup_others {
+	const char *silent; /* one that does not answer, or NULL */
+	const char *member; /* one whose storage belongs to a system, or NULL */
+	uint32_t ms_uri_nr; /* now in sup_conf.ms_uris */
+};
+
 struct sup_conf {
 	const struct server_conf *conf;
 	const char *engine_path;  /* daos_engine */
@@ -44,6 +51,8 @@ struct sup_conf {
 	/* The process of a rank that had joined ended unasked. Called on a thread of its own, which
 	 * holds up nothing but the return of sup_run(). */
 	void (*on_died)(uint32_t rank, uint64_t incarnation, void *arg);
+	/* Called before empty storage forms a system. May be NULL. */
+	struct sup_others (*ask_others)(void *arg);
 	void *cb_arg;
 };
 int sup_create(const struct sup_conf *conf, struct sup **ret_sup);
@@ -55,6 +64,8 @@ int sup_run(struct sup *sup, int stop_fd);
 /* --- any thread --- */
 uint32_t sup_engine_nr(const struct sup *sup);
 void sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine);
+/* Does an engine have storage that has joined a system, or of which that is not known yet? */
+bool sup_is_member(struct sup *sup);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
 /* Let engines in AWAIT_FORMAT begin; returns how many. replace: as the ranks that they were. */
