@@ -369,15 +369,26 @@ same_key(const struct vos_key *a, const struct vos_key *b)
 static bool
 recxs_overlap(const daos_recx_t *a, uint32_t a_nr, const daos_recx_t *b, uint32_t b_nr)
 {
+	uint64_t b_lo = UINT64_MAX, b_end = 0;
 	uint32_t i, j;
 
 	if (a_nr == 0 || b_nr == 0)
 		return true;
-	for (i = 0; i < a_nr; i++)
+	/* The parts of a long vector mostly lie apart, which needs no comparison of all pairs. */
+	for (j = 0; j < b_nr; j++) {
+		if (b[j].rx_idx < b_lo)
+			b_lo = b[j].rx_idx;
+		if (b[j].rx_idx + b[j].rx_nr > b_end)
+			b_end = b[j].rx_idx + b[j].rx_nr;
+	}
+	for (i = 0; i < a_nr; i++) {
+		if (a[i].rx_idx >= b_end || a[i].rx_idx + a[i].rx_nr <= b_lo)
+			continue;
 		for (j = 0; j < b_nr; j++)
 			if (a[i].rx_idx < b[j].rx_idx + b[j].rx_nr &&
 			    b[j].rx_idx < a[i].rx_idx + a[i].rx_nr)
 				return true;
+	}
 	return false;
 }
 
