@@ -450,6 +450,21 @@ daos_prop_valid(daos_prop_t *prop, bool pool, bool input)
 
 /* ---- Text ---- */
 
+/* A size or count as in C. Whoever uses the property checks its range, as in DAOS. */
+static bool
+plain_number_parse(const char *text, size_t len, uint64_t *ret_val)
+{
+	char buf[32], *end;
+
+	if (len == 0 || len >= sizeof(buf) || text[0] < '0' || text[0] > '9')
+		return false;
+	memcpy(buf, text, len);
+	buf[len] = '\0';
+	errno = 0;
+	*ret_val = strtoull(buf, &end, strncasecmp(buf, "0x", 2) == 0 ? 16 : 10);
+	return errno == 0 && *end == '\0';
+}
+
 /* One "name:value" of len bytes into an entry. */
 static int
 entry_parse(struct daos_prop_entry *entry, const char *text, size_t len)
@@ -471,6 +486,9 @@ entry_parse(struct daos_prop_entry *entry, const char *text, size_t len)
 	}
 	val_len = len - (size_t)(colon + 1 - text);
 	entry->dpe_type = desc->type;
+	if (desc->kind == PROP_NUM && desc->words == NULL && desc->type != DAOS_PROP_CO_REDUN_FAC &&
+	    plain_number_parse(colon + 1, val_len, &entry->dpe_val))
+		return 0;
 	if (desc->kind != PROP_STR)
 		return prop_num_parse(desc, colon + 1, val_len, &entry->dpe_val);
 	entry->dpe_str = d_strndup(colon + 1, val_len);
@@ -508,7 +526,7 @@ daos_prop_from_str(const char *str, daos_size_t len, daos_prop_t **prop)
 	}
 	/* Empty items left entries unused at the end. */
 	parsed->dpp_nr = MAX(i, 1u);
-	if (rc == 0 && (i == 0 || !daos_prop_valid(parsed, false, true)))
+	if (rc == 0 && (i == 0 || !daos_prop_valid(parsed, false, false)))
 		rc = -DER_INVAL;
 	if (rc != 0) {
 		daos_prop_free(parsed);

@@ -150,6 +150,12 @@ test_from_str(void **state)
 	assert_int_equal(num_of(prop, DAOS_PROP_CO_CSUM), DAOS_PROP_CO_CSUM_CRC32);
 	assert_int_equal(num_of(prop, DAOS_PROP_CO_CSUM_SERVER_VERIFY), 1);
 	daos_prop_free(prop);
+	str = "ec_cell_sz:0x20000;cksum_size:1";
+	assert_int_equal(daos_prop_from_str(str, strlen(str), &prop), 0);
+	assert_int_equal(num_of(prop, DAOS_PROP_CO_EC_CELL_SZ), 131072);
+	assert_int_equal(num_of(prop, DAOS_PROP_CO_CSUM_CHUNK_SIZE), 1);
+	assert_false(daos_prop_valid(prop, false, true));
+	daos_prop_free(prop);
 	for (i = 0; i < ARRAY_SIZE(bad); i++)
 		assert_int_equal(daos_prop_from_str(bad[i], strlen(bad[i]), &prop), -DER_INVAL);
 	assert_int_equal(daos_prop_from_str(NULL, 3, &prop), -DER_INVAL);
