@@ -203,6 +203,18 @@ client_set_static(struct client *client, const struct client_conf *conf)
 	return rc;
 }
 
+/* $CRT_TIMEOUT only lengthens the wait: DAOS repeats a request that has timed out. */
+static uint64_t
+silence_default_s(void)
+{
+	const char *text = getenv("CRT_TIMEOUT");
+	long seconds = text != NULL ? strtol(text, NULL, 10) : 0;
+
+	if (seconds > GONE_MAX_S)
+		return GONE_MAX_S;
+	return seconds > GONE_S ? (uint64_t)seconds : GONE_S;
+}
+
 /* $DAOS_SILENCE_TIMEOUT, or its default. */
 static uint64_t
 silence_timeout_s(void)
@@ -212,7 +224,7 @@ silence_timeout_s(void)
 	char *end;
 
 	if (text == NULL)
-		return GONE_S;
+		return silence_default_s();
 	seconds = strtoul(text, &end, 10);
 	if (*end == '\0' && seconds >= GONE_MIN_S && seconds <= GONE_MAX_S)
 		return seconds;
