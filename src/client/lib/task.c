@@ -19,6 +19,7 @@
 #include "client/core/client_internal.h"
 #include "client/event/event.h"
 #include "base/mem.h"
+#include "proto/cont_alias.h"
 
 #define TASK_MAGIC 0xda05a5c5u
 
@@ -195,14 +196,25 @@ call_pool(daos_opc_t opc, union task_args *a, daos_event_t *ev)
 }
 
 static int
+call_cont_create(daos_cont_create_t *a, daos_event_t *ev)
+{
+	char alias[CONT_ALIAS_SIZE];
+
+	if (uuid_is_null(a->uuid) ||
+	    (a->prop != NULL && daos_prop_entry_get(a->prop, DAOS_PROP_CO_LABEL) != NULL))
+		return daos_cont_create(a->poh, a->cuuid, a->prop, ev);
+	return daos_cont_create_with_label(a->poh, cont_alias_label(a->uuid, alias), a->prop,
+					   a->cuuid, ev);
+}
+
+static int
 call_cont(daos_opc_t opc, union task_args *a, daos_event_t *ev)
 {
 	char uuid[DAOS_UUID_STR_SIZE];
 
 	switch (opc) {
 	case DAOS_OPC_CONT_CREATE:
-		return daos_cont_create(a->cont_create.poh, a->cont_create.cuuid,
-					a->cont_create.prop, ev);
+		return call_cont_create(&a->cont_create, ev);
 	case DAOS_OPC_CONT_OPEN:
 		return daos_cont_open(a->cont_open.poh,
 				      name_or_uuid(a->cont_open.cont, a->cont_open.uuid, uuid),

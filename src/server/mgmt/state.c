@@ -13,6 +13,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "proto/cont_alias.h"
 
 /* --- small things ---------------------------------------------------------------------------- */
 
@@ -309,13 +310,16 @@ state_cont_by_label(const struct st_pool *pool, const char *label)
 struct st_cont *
 state_cont_by_name(const struct st_pool *pool, const char *name)
 {
+	char alias[CONT_ALIAS_SIZE];
+	struct st_cont *cont;
 	uuid_t uuid;
 
 	if (name == NULL)
 		return NULL;
-	if (uuid_parse(name, uuid) == 0)
-		return state_cont(pool, uuid);
-	return state_cont_by_label(pool, name);
+	if (uuid_parse(name, uuid) != 0)
+		return state_cont_by_label(pool, name);
+	cont = state_cont(pool, uuid);
+	return cont != NULL ? cont : state_cont_by_label(pool, cont_alias_label(uuid, alias));
 }
 
 /* --- pools ----------------------------------------------------------------------------------- */
