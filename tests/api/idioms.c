@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "support/scenes.h"
+#include <daos_task.h>
+
 #include "idioms.h"
 
 #define ok(call) assert_int_equal(call, 0)
@@ -283,4 +285,72 @@ idiom_array_create(void **state)
 	ok(daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL));
 	assert_int_equal(size, sizeof(data));
 	ok(daos_array_close(oh, NULL));
+}
+
+static int
+create_as(const uuid_t uuid)
+{
+	daos_cont_create_t *args;
+	tse_sched_t sched;
+	tse_task_t *task;
+	bool empty = false;
+	int rc;
+
+	assert_int_equal(tse_sched_init(&sched, NULL, NULL), 0);
+	assert_int_equal(daos_task_create(DAOS_OPC_CONT_CREATE, &sched, 0, NULL, &task), 0);
+	args = daos_task_get_args(task);
+	args->poh = scene.poh;
+	uuid_copy(args->uuid, uuid);
+	tse_task_addref(task);
+	assert_int_equal(tse_task_schedule(task, false), 0);
+	while (!empty)
+		assert_int_equal(daos_progress(&sched, -1, &empty), 0);
+	rc = task->dt_result;
+	tse_task_decref(task);
+	tse_sched_fini(&sched);
+	return rc;
+}
+
+/* The HDF5 connector makes a UUID from a file's name, and truncates by destroying the container. */
+void
+idiom_chosen_uuid(void **state)
+{
+	const char *name = "0a1b2c3d-1111-4222-8333-444455556666";
+	daos_obj_id_t oid = {.lo = 1};
+	daos_handle_t coh, oh;
+	struct scene_io o;
+	uuid_t uuid;
+
+	assert_int_equal(uuid_parse(name, uuid), 0);
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(create_as(uuid), 0);
+		assert_int_equal(create_as(uuid), -DER_EXIST);
+		assert_int_equal(daos_cont_open(scene.poh, name, DAOS_COO_RW, &coh, NULL, NULL), 0);
+		oid.hi = 0;
+		assert_int_equal(
+		    daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_S1, 0, 0), 0);
+		assert_int_equal(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL), 0);
+		scene_one_single(&o, "d", "a", "v", 1);
+		assert_int_equal(scene_put(oh, &o, DAOS_COND_DKEY_INSERT), 0);
+		assert_int_equal(daos_obj_close(oh, NULL), 0);
+		assert_int_equal(daos_cont_close(coh, NULL), 0);
+		assert_int_equal(daos_cont_destroy(scene.poh, name, 0, NULL), 0);
+	}
+	assert_int_equal(daos_cont_destroy(scene.poh, name, 0, NULL), -DER_NONEXIST);
+}
+
+void
+idiom_query_finds_nothing(void **state)
+{
+	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1);
+	daos_recx_t recx = {1, 1};
+	struct scene_io o;
+
+	scene_one_single(&o, "d", "a", "v", 1);
+	assert_int_equal(scene_put(oh, &o, 0), 0);
+	assert_int_equal(daos_obj_query_key(oh, DAOS_TX_NONE, DAOS_GET_RECX | DAOS_GET_MAX, &o.dkey,
+					    &o.iod.iod_name, &recx, NULL),
+			 0);
+	assert_int_equal(recx.rx_nr, 0);
+	assert_int_equal(daos_obj_close(oh, NULL), 0);
 }

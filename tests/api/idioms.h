@@ -10,5 +10,11 @@ void idiom_empty_value(void **state);
 void idiom_size_guessed(void **state);
 void idiom_size_guessed_large(void **state);
 void idiom_array_create(void **state);
+void idiom_chosen_uuid(void **state);
+void idiom_query_finds_nothing(void **state);
+/* vectors.c */
+void idiom_empty_extents(void **state);
+void idiom_long_vectors(void **state);
+void idiom_many_ranges(void **state);
 
 #endif

@@ -1,5 +1,5 @@
 if is_variable('cluster_dep')
-  test_api = executable('test_api', 'test_api.c', 'idioms.c',
+  test_api = executable('test_api', 'test_api.c', 'idioms.c', 'vectors.c',
     link_with: client_scenes_lib,
     dependencies: [cluster_dep, cmocka_dep])
   foreach seed : ['1', '2', '3']

@@ -316,11 +316,16 @@ main(int argc, char **argv)
 #define SCENE(fn) cmocka_unit_test(fn),
 	const struct CMUnitTest scenes[] = {SCENES(SCENE)};
 	const struct CMUnitTest idioms[] = {
-	    cmocka_unit_test(idiom_all_props),          cmocka_unit_test(idiom_counts),
-	    cmocka_unit_test(idiom_key_too_big),        cmocka_unit_test(idiom_empty_value),
-	    cmocka_unit_test(idiom_size_guessed),       cmocka_unit_test(idiom_array_create),
-	    cmocka_unit_test(test_size_of_array),       cmocka_unit_test(idiom_alone),
-	    cmocka_unit_test(idiom_size_guessed_large),
+	    cmocka_unit_test(idiom_all_props),           cmocka_unit_test(idiom_counts),
+	    cmocka_unit_test(idiom_key_too_big),         cmocka_unit_test(idiom_empty_value),
+	    cmocka_unit_test(idiom_size_guessed),        cmocka_unit_test(idiom_array_create),
+	    cmocka_unit_test(test_size_of_array),        cmocka_unit_test(idiom_alone),
+	    cmocka_unit_test(idiom_size_guessed_large),  cmocka_unit_test(idiom_chosen_uuid),
+	    cmocka_unit_test(idiom_query_finds_nothing), cmocka_unit_test(idiom_empty_extents),
+	};
+	const struct CMUnitTest vectors[] = {
+	    cmocka_unit_test(idiom_long_vectors),
+	    cmocka_unit_test(idiom_many_ranges),
 	};
 	const struct CMUnitTest faults[] = {
 	    cmocka_unit_test(test_kill_each),
@@ -336,6 +341,8 @@ main(int argc, char **argv)
 	rc = cmocka_run_group_tests(scenes, start, stop);
 	if (rc == 0)
 		rc = cmocka_run_group_tests(idioms, start, stop);
+	if (rc == 0 && seed == 2) /* the full tier */
+		rc = cmocka_run_group_tests(vectors, start, stop);
 	if (rc == 0 && seed != 0)
 		rc = cmocka_run_group_tests(faults, start, stop);
 	return rc;

@@ -854,10 +854,6 @@ scene_array_scattered(void **state)
 	scene_fill(data, N, 8);
 	for (i = 0; i < N; i++)
 		rgs[i] = (daos_range_t){.rg_idx = 2 * i, .rg_len = 1};
-	iod.arr_nr = N;
-	d_iov_set(&iov, data, N);
-	/* beyond the limit for such small ranges */
-	assert_int_equal(daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL), -DER_NOTSUPPORTED);
 	iod.arr_nr = 10000;
 	d_iov_set(&iov, data, 10000);
 	assert_int_equal(daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL), 0);

@@ -476,8 +476,6 @@ iod_check(const struct array_io_args *args, uint64_t cell_bytes)
 		    __builtin_add_overflow(cells, rg->rg_len, &cells))
 			return -DER_INVAL;
 	}
-	if (iod->arr_nr > DAOS_ARRAY_LIST_IO_LIMIT && cells / iod->arr_nr < DAOS_ARRAY_RG_LEN_THD)
-		return -DER_NOTSUPPORTED;
 	if (args->kind == IO_PUNCH)
 		return 0;
 	if (__builtin_mul_overflow(cells, cell_bytes, &bytes) || bytes != sgl_data_bytes(args->sgl))

@@ -293,10 +293,10 @@ query_check(struct op *op, const struct obj *obj, const struct query_args *args)
 }
 
 static void
-key_put_u64(daos_key_t *key, uint64_t v)
+key_put_u64(daos_key_t *key, uint64_t v, bool found)
 {
 	memcpy(key->iov_buf, &v, sizeof(v));
-	key->iov_len = sizeof(v);
+	key->iov_len = found ? sizeof(v) : 0;
 }
 
 static int co_fn
@@ -310,11 +310,11 @@ query_run(struct op *op, struct obj *obj, const struct query_args *args)
 	if (rc != 0)
 		return rc;
 	if (!found.found)
-		return -DER_NONEXIST;
+		found = (struct obj_found){0};
 	if (args->flags & DAOS_GET_DKEY)
-		key_put_u64(args->dkey, found.dkey);
+		key_put_u64(args->dkey, found.dkey, found.found);
 	if (args->flags & DAOS_GET_AKEY)
-		key_put_u64(args->akey, found.akey);
+		key_put_u64(args->akey, found.akey, found.found);
 	if (args->flags & DAOS_GET_RECX)
 		*args->recx = found.recx;
 	return 0;

@@ -14,6 +14,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/event/event.h"
 #include "client/object/obj_csum.h"
@@ -532,7 +533,7 @@ obj_seen_make(const struct obj *obj, const daos_iod_t *iod, const void *bytes,
 }
 
 static int
-iod_check(const struct obj *obj, const daos_iod_t *iod, bool change)
+iod_check(const struct obj *obj, const daos_iod_t *iod, bool size_only)
 {
 	uint32_t i;
 	int rc = obj_check_akey(obj, &iod->iod_name);
@@ -543,12 +544,12 @@ iod_check(const struct obj *obj, const daos_iod_t *iod, bool change)
 	case DAOS_IOD_SINGLE:
 		return iod->iod_nr == 1 ? 0 : -DER_INVAL;
 	case DAOS_IOD_ARRAY:
-		if (iod->iod_recxs == NULL || iod->iod_nr == 0)
+		if (iod->iod_nr == 0 ? !size_only : iod->iod_recxs == NULL)
 			return -DER_INVAL;
 		for (i = 0; i < iod->iod_nr; i++) {
 			const daos_recx_t *rx = &iod->iod_recxs[i];
 
-			if (rx->rx_nr == 0 || rx->rx_idx + rx->rx_nr < rx->rx_idx)
+			if ((rx->rx_nr == 0 && !size_only) || rx->rx_idx + rx->rx_nr < rx->rx_idx)
 				return -DER_INVAL;
 		}
 		return 0;
@@ -574,7 +575,7 @@ args_check(struct op *op, const struct obj *obj, const struct rw_args *args)
 	if (rc == 0)
 		rc = obj_check_dkey(obj, args->dkey);
 	for (i = 0; rc == 0 && i < args->nr; i++)
-		rc = iod_check(obj, &args->iods[i], args->change);
+		rc = iod_check(obj, &args->iods[i], !args->change && args->sgls == NULL);
 	return rc;
 }
 
@@ -670,7 +671,7 @@ fetch_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 
 /* --- calls larger than one request may be --- */
 
-enum { PART_BYTES = OBJ_IO_BYTES_MAX / 2 };
+enum { PART_BYTES = OBJ_IO_BYTES_MAX / 2, PART_RECX_MAX = INLINE_RECX_MAX };
 
 /* One akey of a large call on its way through its records. */
 struct large {
@@ -686,7 +687,31 @@ struct large {
 	uint64_t done; /* bytes of it that are behind us */
 	uint64_t end;  /* behind the last byte that had data */
 	uint64_t size; /* record size found */
+	/* The extents that exist, if the caller wants a map. */
+	daos_recx_t *found;
+	uint32_t found_nr;
+	bool found_lost; /* for lack of memory */
 };
+
+/* An extent that two parts share becomes one again. */
+static void
+large_note_found(struct large *l, const daos_recx_t *recxs, uint32_t nr)
+{
+	daos_recx_t *all = mem_realloc(l->found, (size_t)l->found_nr + nr + 1, sizeof(*all));
+	daos_recx_t *last;
+
+	l->found_lost |= all == NULL;
+	if (all == NULL)
+		return;
+	l->found = all;
+	last = l->found_nr > 0 ? &all[l->found_nr - 1] : NULL;
+	for (uint32_t i = 0; i < nr; i++) {
+		if (i == 0 && last != NULL && last->rx_idx + last->rx_nr == recxs[0].rx_idx)
+			last->rx_nr += recxs[0].rx_nr;
+		else
+			all[l->found_nr++] = recxs[i];
+	}
+}
 
 static void
 large_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
@@ -702,6 +727,8 @@ large_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 	}
 	if (rep->sizes[0] != 0)
 		l->size = rep->sizes[0];
+	if (io->want_recx && rep->recx_nr != NULL)
+		large_note_found(l, rep->recxs, rep->recx_nr[0]);
 }
 
 /* One request, with the next bytes of the akey's memory. */
@@ -728,56 +755,79 @@ large_send(struct large *l, daos_iod_t *iod, uint64_t bytes)
 	io.on_reply = large_on_reply;
 	io.arg = l;
 	rc = l->args->change ? obj_update(l->op, l->obj, &io) : obj_fetch(l->op, l->obj, &io);
-	l->done += bytes;
-	return rc;
+	if (rc == 0)
+		l->done += bytes;
+	return rc == 0 && l->found_lost ? -DER_NOMEM : rc;
 }
 
-/* Some records of one extent. */
-static int co_fn
-large_part(struct large *l, daos_recx_t recx)
-{
-	daos_iod_t iod = *l->iod;
+/* A position in the extents of an akey. */
+struct recx_pos {
+	uint32_t recx;
+	uint64_t rec; /* within that extent */
+};
 
-	iod.iod_nr = 1;
-	iod.iod_recxs = &recx;
-	return large_send(l, &iod, recx.rx_nr * iod.iod_size);
-}
-
-static bool
-iod_divides(const daos_iod_t *iod)
+/* Give part the extents of iod from *pos on, with at most `most` records; returns their number. */
+static uint64_t
+part_take(const daos_iod_t *iod, struct recx_pos *pos, uint64_t most, daos_iod_t *part)
 {
-	return iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size != 0;
+	uint64_t taken = 0;
+
+	part->iod_nr = 0;
+	while (pos->recx < iod->iod_nr && taken < most && part->iod_nr < PART_RECX_MAX) {
+		const daos_recx_t *rx = &iod->iod_recxs[pos->recx];
+		uint64_t nr = MIN(rx->rx_nr - pos->rec, most - taken);
+
+		if (nr > 0)
+			part->iod_recxs[part->iod_nr++] = (daos_recx_t){rx->rx_idx + pos->rec, nr};
+		taken += nr;
+		pos->rec += nr;
+		if (pos->rec == rx->rx_nr)
+			*pos = (struct recx_pos){.recx = pos->recx + 1};
+	}
+	return taken;
 }
 
 /* Nothing but the record size was asked for, and it is known. */
 static bool
 large_knows(const struct large *l)
 {
-	return l->io.size_only && l->size != 0;
+	return l->io.size_only && !l->io.want_recx && l->size != 0;
 }
 
+/* The parts of a fetch shrink while their holes are too many for a reply, and then grow again. */
 static int co_fn
 large_iod(struct large *l)
 {
-	uint64_t most, rec = l->iod->iod_size;
-	uint32_t r;
-	int rc = 0;
+	uint64_t rec = l->iod->iod_size;
+	uint64_t limit = rec == 0 ? UINT64_MAX : MAX(PART_BYTES / rec, 1), most = limit;
+	CLEANUP(freep)
+	daos_recx_t *recxs = NULL;
+	struct recx_pos pos = {0};
 
-	if (!iod_divides(l->iod))
-		return large_send(l, l->iod, l->room); /* only in a fetch */
-	most = PART_BYTES / rec == 0 ? 1 : PART_BYTES / rec;
-	for (r = 0; rc == 0 && r < l->iod->iod_nr; r++) {
-		daos_recx_t left = l->iod->iod_recxs[r];
+	if (l->iod->iod_type != DAOS_IOD_ARRAY)
+		return large_send(l, l->iod, l->room);
+	recxs = mem_calloc(PART_RECX_MAX, sizeof(*recxs));
+	if (recxs == NULL)
+		return -DER_NOMEM;
+	while (pos.recx < l->iod->iod_nr && !large_knows(l)) {
+		struct recx_pos next = pos;
+		daos_iod_t part = *l->iod;
+		uint64_t taken;
+		int rc;
 
-		while (rc == 0 && left.rx_nr > 0 && !large_knows(l)) {
-			daos_recx_t part = {left.rx_idx, left.rx_nr < most ? left.rx_nr : most};
-
-			rc = large_part(l, part);
-			left.rx_idx += part.rx_nr;
-			left.rx_nr -= part.rx_nr;
+		part.iod_recxs = recxs;
+		taken = part_take(l->iod, &next, most, &part);
+		rc = taken == 0 ? 0 : large_send(l, &part, taken * rec);
+		if (rc == -DER_OVERFLOW && taken > 1) {
+			most = taken / 2;
+			continue;
 		}
+		if (rc != 0)
+			return rc;
+		pos = next;
+		most = most > limit / 2 ? limit : most * 2;
 	}
-	return rc;
+	return 0;
 }
 
 /*
@@ -792,6 +842,7 @@ large_find_sizes(const struct large *whole)
 	bool too_big = false;
 
 	l.io.size_only = true;
+	l.io.want_recx = false;
 	for (uint32_t i = 0; i < l.args->nr; i++) {
 		uint64_t need;
 		int rc;
@@ -802,14 +853,17 @@ large_find_sizes(const struct large *whole)
 		if (rc != 0)
 			return rc;
 		l.iod->iod_size = l.size;
-		too_big |= obj_iod_bytes(l.iod, &need) != 0 || need > whole->io.sizes[i];
+		rc = obj_iod_bytes(l.iod, &need);
+		if (rc != 0)
+			return rc;
+		too_big |= need > whole->io.sizes[i];
 	}
 	return too_big ? -DER_REC2BIG : 0;
 }
 
 /*
- * A call of more bytes than one request may carry, as several: possible for arrays, and no longer
- * one atomic change. So it is refused where the caller relies on that.
+ * A call of more bytes, extents or holes than one request may carry, as several. An update is then
+ * no longer one atomic change, so it is refused if it has conditions or single values.
  */
 static int co_fn
 rw_large(struct op *op, struct obj *obj, const struct rw_args *args, const struct obj_io *io)
@@ -819,29 +873,71 @@ rw_large(struct op *op, struct obj *obj, const struct rw_args *args, const struc
 	uint32_t i;
 	int rc = 0;
 
-	if (args->flags != 0 || args->ioms != NULL)
+	if (args->change && args->flags != 0)
 		return -DER_REC2BIG;
 	for (i = 0; i < args->nr; i++) { /* before anything is written */
 		const daos_iod_t *iod = &args->iods[i];
 
-		if (iod_divides(iod) ? iod->iod_size > OBJ_IO_BYTES_MAX : args->change)
+		if (iod->iod_type == DAOS_IOD_ARRAY ? iod->iod_size > OBJ_IO_BYTES_MAX
+						    : args->change)
 			return -DER_REC2BIG;
 	}
-	if (!args->change)
+	if (!args->change && !io->size_only)
 		rc = large_find_sizes(&l);
 	for (i = 0; rc == 0 && i < args->nr; i++) {
 		l.iod = &args->iods[i];
 		l.room = io->sizes[i];
-		l.done = l.end = l.size = 0;
-		if (l.iod->iod_size != 0) /* else the fetch has found nothing */
+		l.done = l.end = l.size = l.found_nr = 0;
+		if (args->change || io->size_only ||
+		    l.iod->iod_size != 0) /* else nothing is there */
 			rc = large_iod(&l);
 		l.off += l.room;
-		if (rc == 0 && !args->change) {
-			l.iod->iod_size = l.size;
+		if (rc != 0 || args->change)
+			continue;
+		l.iod->iod_size = l.size;
+		if (args->sgls != NULL)
 			sgl_set_filled(&args->sgls[i], l.end);
-		}
+		if (args->ioms != NULL)
+			iom_fill(&args->ioms[i], l.iod, l.found, l.found_nr);
 	}
+	free(l.found);
 	return rc;
+}
+
+static bool
+has_empty_extents(const struct obj_io *io)
+{
+	for (uint32_t i = 0; i < io->iod_nr; i++) {
+		const daos_iod_t *iod = &io->iods[i];
+
+		if (iod->iod_type != DAOS_IOD_ARRAY)
+			continue;
+		if (iod->iod_nr == 0)
+			return true;
+		for (uint32_t r = 0; r < iod->iod_nr; r++)
+			if (iod->iod_recxs[r].rx_nr == 0)
+				return true;
+	}
+	return false;
+}
+
+/* One request where that is enough. */
+static int co_fn
+rw_io_run(struct op *op, struct obj *obj, const struct rw_args *args, struct obj_io *io,
+	  uint64_t bytes)
+{
+	int rc;
+
+	if (bytes > OBJ_IO_BYTES_MAX || recx_total(io) > OBJ_RECX_MAX ||
+	    (io->size_only && has_empty_extents(io)))
+		return rw_large(op, obj, args, io);
+	rc = args->change ? obj_update(op, obj, io) : obj_fetch(op, obj, io);
+	if (rc != -DER_OVERFLOW || args->nr > OBJ_IOD_MAX)
+		return rc;
+	/* In a transaction the error means that the transaction is full. */
+	if (args->change && (tx_rw_of(op) != NULL || recx_total(io) <= PART_RECX_MAX))
+		return rc;
+	return rw_large(op, obj, args, io);
 }
 
 static int co_fn
@@ -886,9 +982,7 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	}
 	io.iov = vec.iov;
 	io.iov_nr = vec.nr;
-	if (total > OBJ_IO_BYTES_MAX)
-		return rw_large(op, obj, args, &io);
-	return args->change ? obj_update(op, obj, &io) : obj_fetch(op, obj, &io);
+	return rw_io_run(op, obj, args, &io, total);
 }
 
 static bool

@@ -396,9 +396,9 @@ do_query(struct world *w, struct eobj *o)
 		want_dkey = d + 1;
 	}
 	rc = daos_obj_query_key(io.oh, DAOS_TX_NONE, flags, &io.dkey, &akey, &recx, NULL);
-	if (rc == -DER_NONEXIST && !found)
-		return;
 	SC_RC(rc);
+	if (recx.rx_nr == 0 && !found)
+		return;
 	if (!found)
 		wrong(o, io.d, "an extent is found at", recx.rx_idx, UINT64_MAX);
 	got = max ? recx.rx_idx + recx.rx_nr - 1 : recx.rx_idx;

@@ -154,9 +154,9 @@ huge_extent(struct world *w)
 	object_new(w, OC_EC_2P1G1);
 	put(w, 0, 2 * CELL, 'a');
 	sc_members(&w->sc, w->oid, &w->val.dkey, nodes);
-	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_OVERFLOW);
+	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_REC2BIG);
 	sc_stop(&w->sc, nodes[1]);
-	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_OVERFLOW);
+	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_REC2BIG);
 	SC_CHECK(get(w, 1 << 20, DAOS_REC_ANY) == -DER_REC2BIG && w->val.iod.iod_size == 1);
 }
 
@@ -757,8 +757,8 @@ key_at(struct world *w, uint64_t end)
 	d_iov_set(&dkey, &key, sizeof(key));
 	rc = daos_obj_query_key(w->oh, DAOS_TX_NONE, end | DAOS_GET_DKEY | DAOS_GET_RECX, &dkey,
 				&w->val.iod.iod_name, &w->recx, NULL);
-	SC_CHECK(rc == 0 || rc == -DER_NONEXIST);
-	return rc == 0 ? key : 0;
+	SC_RC(rc);
+	return key;
 }
 
 /* Queries pass over any number of keys that have nothing left but parity. */

@@ -206,7 +206,10 @@ check_query(const struct view *v, uint64_t flags)
 		return;
 	}
 	if (!query_model(v, flags, &d, &a)) {
-		SC_CHECK(rc == -DER_NONEXIST);
+		SC_RC(rc);
+		SC_CHECK(!(flags & DAOS_GET_DKEY) || dkey.key.iov_len == 0);
+		SC_CHECK(!(flags & DAOS_GET_AKEY) || akey.key.iov_len == 0);
+		SC_CHECK(!(flags & DAOS_GET_RECX) || recx.rx_nr == 0);
 		return;
 	}
 	SC_RC(rc);

@@ -135,8 +135,6 @@ end_compare(struct prog *p, uint32_t client)
 	rc = daos_obj_query_key(p->ec->oh[client][p->object], DAOS_TX_NONE,
 				DAOS_GET_MAX | DAOS_GET_RECX, &p->dkey, &akey, &recx, NULL);
 	p->ec->check_nr++;
-	if (rc == -DER_NONEXIST && want == 0)
-		return;
 	SC_RC(rc);
 	if (recx.rx_idx + recx.rx_nr != want)
 		wrong(p, client, "end", 0, recx.rx_idx + recx.rx_nr, want);
@@ -323,9 +321,9 @@ view_query(struct prog *p, daos_handle_t th)
 	aim(p, 0, 1, 1);
 	rc = daos_obj_query_key(p->ec->oh[p->client][p->object], th, DAOS_GET_MAX | DAOS_GET_RECX,
 				&p->dkey, &p->iod.iod_name, &recx, NULL);
-	if (rc != -DER_TX_RESTART && rc != -DER_NONEXIST)
+	if (rc != -DER_TX_RESTART)
 		SC_RC(rc);
-	return rc == 0;
+	return rc == 0 && recx.rx_nr > 0;
 }
 
 /* What a read of all of the array must give at present; to be freed. */
