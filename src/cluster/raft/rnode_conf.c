@@ -163,11 +163,39 @@ rnode_conf_set(struct rnode *node)
 		rnode_fail(node, rc);
 }
 
+/* The candidate's configuration says whose vote counts. This replica may lack the entry that made
+ * it a voter, and can get it only from a leader. */
+static void
+recv_as_voter(struct rnode *node, struct raft_message *msg)
+{
+	struct raft_configuration *conf = &node->raft.configuration;
+	struct raft_server *self = NULL;
+	int role = RAFT_VOTER;
+
+	for (unsigned i = 0; i < conf->n; i++)
+		if (conf->servers[i].id == node->raft.id)
+			self = &conf->servers[i];
+	if (self != NULL) {
+		role = self->role;
+		self->role = RAFT_VOTER;
+	}
+	/* libraft lets only voters forget a leader that has fallen silent. */
+	if (role != RAFT_VOTER && node->io.time(&node->io) - node->raft.election_timer_start >
+				      node->raft.election_timeout)
+		msg->request_vote.disrupt_leader = true;
+	node->recv_cb(&node->io, msg);
+	if (self != NULL)
+		self->role = role;
+}
+
 void
 rnode_conf_recv(struct rnode *node, struct raft_message *msg)
 {
 	if (msg->type == RAFT_IO_APPEND_ENTRIES) /* so that it does not go back by itself */
 		node->raft.configuration_uncommitted_index = 0;
-	node->recv_cb(&node->io, msg);
+	if (msg->type == RAFT_IO_REQUEST_VOTE)
+		recv_as_voter(node, msg);
+	else
+		node->recv_cb(&node->io, msg);
 	rnode_conf_set(node);
 }

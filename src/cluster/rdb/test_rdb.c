@@ -460,6 +460,39 @@ form_group(struct world *w)
 	check(w, true);
 }
 
+static bool
+has_two_voters(const struct sim_net_msg *msg, void *arg)
+{
+	const struct world *w = arg;
+	struct rnode_server servers[RNODE_SERVERS_MAX];
+
+	return rnode_servers(rdb_node(w->nodes[0].rdb), servers) == 2 &&
+	       servers[1].role == RNODE_VOTER;
+}
+
+/* The leader makes a replica a voter that never hears of it, and then needs its vote. */
+static void
+body_unaware_voter(struct world *w)
+{
+	struct change c = {.n = &w->nodes[0], .id = w->nodes[1].id};
+
+	up(&w->nodes[0]);
+	up(&w->nodes[1]);
+	while (leader(w) == NULL)
+		co_sleep_ns(MS);
+	c.uri = rpc_ep_uri(w->nodes[1].ep);
+	assert_int_equal(xs_call_remote(c.n->xs, change_on_node, &c), 0);
+	c.promote = true;
+	sim_net_lose_if(w->sn, has_two_voters, w);
+	assert_int_not_equal(xs_call_remote(c.n->xs, change_on_node, &c), 0);
+	sim_net_lose_if(w->sn, NULL, NULL);
+	assert_true(has_two_voters(NULL, w));
+	for (uint32_t ms = 0; leader(w) == NULL; ms += 10) {
+		assert_true(ms < 30000);
+		co_sleep_ns(10 * MS);
+	}
+}
+
 static void
 fault(struct world *w)
 {
@@ -823,14 +856,19 @@ test_churn(void **state)
 	run_all(body_churn);
 }
 
+static void
+test_unaware_voter(void **state)
+{
+	run(1, body_unaware_voter);
+}
+
 int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_faults),
-	    cmocka_unit_test(test_elections),
-	    cmocka_unit_test(test_members),
-	    cmocka_unit_test(test_churn),
+	    cmocka_unit_test(test_faults),        cmocka_unit_test(test_elections),
+	    cmocka_unit_test(test_members),       cmocka_unit_test(test_churn),
+	    cmocka_unit_test(test_unaware_voter),
 	};
 
 	if (argc > 1)
