@@ -128,6 +128,8 @@ struct dtx_change {
 	bool whole; /* waits until nobody of the group is absent */
 	/* Whom it concerns: mask of the group's members, 0: all. The leader is added. */
 	uint32_t parts;
+	/* An earlier attempt may have concerned fewer members, and not this leader. */
+	bool parts_vary;
 	/* Not 0: this target cannot even begin it (-DER_NOSPACE). That is the answer, unless it was
 	 * done before; nothing below is needed then. */
 	int refusal;

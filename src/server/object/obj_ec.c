@@ -479,6 +479,7 @@ update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 		    &u->cut, u->m, u->buf,
 		    u->m->rw_flags & OBJ_RW_PARITY ? u->buf + u->data_bytes : NULL, &u->sums);
 	u->c.parts = u->cut.among;
+	u->c.parts_vary = u->was_cut != NULL && !ec_is_parity(&u->cut.ec, u->leader);
 	if (rc == 0)
 		rc = parts_ready(u, vos);
 	if (rc == -DER_NOSPACE) { /* somebody may hold an earlier attempt */

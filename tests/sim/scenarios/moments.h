@@ -105,6 +105,7 @@ void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
 void scene_covered_missed(uint64_t seed);
 void scene_parity_void(uint64_t seed);
+void scene_repeated_over_parts(uint64_t seed);
 
 /* moments_parity.c */
 void scene_parity_behind(uint64_t seed);

@@ -401,3 +401,44 @@ scene_old_parity(uint64_t seed)
 	SC_RC(daos_tx_close(th, NULL));
 	stage_close(s);
 }
+
+/*
+ * A small value is committed, its writer does not hear of it, and its leader goes away. A large
+ * value replaces it. The repeated request now concerns all data members, also a new leader that has
+ * never heard of it.
+ */
+void
+scene_repeated_over_parts(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	static uint8_t large[4 * CELL_REC], got[sizeof(large)];
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 24);
+	struct sc_value v;
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	spawn_writers(s, 2, false);
+	cut_client(s, false, true);
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	cut_client(s, true, true);
+	expect_all(s, DAOS_TX_NONE, 2, "before the large value");
+	sc_crash(&s->sc, 2);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	memset(large, 3, sizeof(large));
+	sc_use(&s->sc, 1);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		sc_value_init(&v, large, sizeof(large));
+		SC_RC(daos_obj_update(s->objs[i].oh[1], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				      NULL));
+	}
+	cut_client(s, false, false);
+	SC_CHECK(sc_join(&s->sc, 30 * SC_SEC));
+	sc_use(&s->sc, 1);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		sc_value_init(&v, got, sizeof(got));
+		SC_RC(daos_obj_fetch(s->objs[i].oh[1], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				     NULL, NULL));
+		SC_CHECK(v.iod.iod_size == sizeof(large) && memcmp(got, large, sizeof(large)) == 0);
+	}
+	stage_close(s);
+}

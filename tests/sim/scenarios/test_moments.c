@@ -62,6 +62,7 @@ static const struct sc_scene scenes[] = {
     {"snapshot-missed", scene_snapshot_missed},
     {"covered-missed", scene_covered_missed},
     {"parity-void", scene_parity_void},
+    {"repeated-over-parts", scene_repeated_over_parts},
     {"old-parity", scene_old_parity},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},

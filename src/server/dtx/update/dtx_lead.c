@@ -616,7 +616,7 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	rc = members_find(at);
 	if (rc == 0)
 		rc = look_back(svc, c, &done);
-	if (rc == 0 && !done && at->outsider)
+	if (rc == 0 && !done && (at->outsider || c->parts_vary))
 		rc = look_around(at, &done);
 	rc = not_if_mended(svc, c, rc); /* what is left of an earlier attempt cannot be entered */
 	if (rc == 0 && done) {
