@@ -400,6 +400,31 @@ faults_down_nr(const struct storm *st)
 	return most / st->sc.conf.target_nr;
 }
 
+uint32_t
+faults_owner_nr(const struct storm *st, uint32_t besides)
+{
+	const struct pool_shard *newest = NULL;
+	uint32_t nr = 0;
+	uuid_t uuid;
+
+	SC_CHECK(uuid_parse(st->pool, uuid) == 0);
+	for (uint32_t n = 0; n < st->sc.conf.engine_nr; n++) {
+		struct engine *e = st->sc.nodes[n].engine;
+		const struct pool_shard *shard =
+		    e != NULL ? pool_shard_find(&e->targets[0].pools, uuid) : NULL;
+
+		if (shard != NULL && (newest == NULL || shard->map_ver > newest->map_ver))
+			newest = shard;
+	}
+	SC_CHECK(newest != NULL && newest->map != NULL);
+	for (uint32_t i = 0; i < pool_map_target_nr(newest->map); i++) {
+		const struct map_target *t = pool_map_target(newest->map, i);
+
+		nr += t->role == TGT_ROLE_IN && t->rank != st->sc.nodes[besides].rank;
+	}
+	return nr / st->sc.conf.target_nr;
+}
+
 /* An event, so that the limit holds even while the storm waits for an engine to stop. */
 static void
 memory_back(struct sim_event *ev)
@@ -560,6 +585,7 @@ lost_disk(struct storm *st)
 	trace_note(st, "engine %u loses its disk", idx);
 	sc_wipe(&st->sc, idx);
 	st->wiped = idx + 1;
+	st->wiped_at = st->sc.nodes[idx].start_nr;
 	st->restart_ns[idx] += storm_roll(st, 12 * SC_SEC);
 }
 
@@ -628,8 +654,8 @@ const struct fault fault_atlas[] = {
     {"extend", "the pool is extended by an engine", extend, FAULT_NAME | FAULT_MOVES},
     {"lost-disk",
      "shapes with rd_fac: an engine loses its disk when nobody is away, and has an empty one "
-     "within "
-     "15 s; not beside faults that keep as many others away as rd_fac",
+     "within 15 s or, if the faults end first, after the rebuild; not beside faults that keep as "
+     "many others away as rd_fac",
      lost_disk, FAULT_COPIES | FAULT_NAME | FAULT_MOVES | FAULT_ANEW},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
@@ -763,7 +789,7 @@ faults_end(struct storm *st)
 		mem_disk_latency(n->disk, READ_NS, WRITE_NS, SYNC_NS);
 		mem_disk_break(n->disk, NULL, 0);
 		mem_disk_mute(n->disk, NULL);
-		if (n->engine == NULL)
+		if (n->engine == NULL && !(i + 1 == st->wiped && n->start_nr == st->wiped_at))
 			sc_start(&st->sc, i);
 	}
 }

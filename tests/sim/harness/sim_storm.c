@@ -108,6 +108,8 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 
 	if (c->shape != NULL)
 		n += snprintf(buf + n, size - (size_t)n, " --shape %s", c->shape->name);
+	if (c->brief)
+		n += snprintf(buf + n, size - (size_t)n, " --brief");
 	if (c->faults == 0)
 		return;
 	n += snprintf(buf + n, size - (size_t)n, " --faults ");
@@ -121,7 +123,7 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 static void
 run_one(const char *program, const struct storm_conf *conf, struct storm_result *ret_result)
 {
-	char command[200], hint[230];
+	char command[400], hint[430];
 
 	command_of(program, conf, command, sizeof(command));
 	snprintf(hint, sizeof(hint), "replay: %s", command);
@@ -177,7 +179,7 @@ reap(struct job *jobs, uint32_t nr, int *ret_status)
 static void
 tell_failure(const struct job *job, int status, const char *program)
 {
-	char line[1000], command[200];
+	char line[1000], command[400];
 
 	command_of(program, &job->conf, command, sizeof(command));
 	printf("sim: VIOLATION, seed %#" PRIx64 ", load %s\n", job->conf.seed,
@@ -374,21 +376,14 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},
-	    {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'},
-	    {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'},
-	    {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},
-	    {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},
-	    {"trace", required_argument, NULL, 'T'},
-	    {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},
-	    {"list", no_argument, NULL, 'i'},
-	    {"no-traces", no_argument, NULL, 'N'},
-	    {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},  {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'}, {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'}, {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},  {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},        {"brief", no_argument, NULL, 'b'},
+	    {"trace", required_argument, NULL, 'T'}, {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},     {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},   {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -423,6 +418,9 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'L':
 			o->run_nr = UINT64_MAX;
 			break;
+		case 'b':
+			o->one.brief = true;
+			break;
 		case 'T':
 			o->one.trace = optarg;
 			break;
@@ -441,7 +439,7 @@ options_parse(int argc, char **argv, struct options *o)
 		default:
 			fprintf(stderr,
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
-				"[--load NAME] [--shape NAME] [--faults A,B]\n"
+				"[--load NAME] [--shape NAME] [--faults A,B] [--brief]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
 				"[--seconds N] [--long] [--verbose] [--no-traces] [--list]\n",
 				argv[0]);

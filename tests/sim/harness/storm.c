@@ -15,6 +15,7 @@
 
 enum {
 	STORM_SEC = 30,
+	BRIEF_SEC = 8,
 	WITHOUT_SEC = 7, /* more than a lease lasts */
 	/* per target; members of coded data keep every version between two folds */
 	SCM_BYTES = 48 << 20,
@@ -27,6 +28,8 @@ enum {
 	SCRUB_NR = 30, /* until nothing is found any more */
 	TURN_NS = 10 * SC_MS,
 	STRIKE_ONE_IN = 60, /* turns */
+	BRIEF_ONE_IN = 25,
+	NOTICE_SEC = 5, /* then the maps have an engine as DOWN that is gone */
 	PICK_MAX = 1000,
 	REBUILD_DELAY_SEC = 6,
 	MORE_ENGINES =
@@ -52,7 +55,7 @@ strike(struct storm *st)
 static void
 storm_rages(struct storm *st)
 {
-	uint64_t until = sim_now_ns(st->sc.sim) + STORM_SEC * SC_SEC;
+	uint64_t until = sim_now_ns(st->sc.sim) + (st->brief ? BRIEF_SEC : STORM_SEC) * SC_SEC;
 
 	while (sim_now_ns(st->sc.sim) < until) {
 		uint64_t begin = sim_now_ns(st->sc.sim);
@@ -61,7 +64,7 @@ storm_rages(struct storm *st)
 		faults_look_after(st);
 		if (st->shape.rd_fac != 0 && faults_down_nr(st) > 1)
 			st->several_ns += sim_now_ns(st->sc.sim) - begin;
-		if (storm_roll(st, STRIKE_ONE_IN) == 0)
+		if (storm_roll(st, st->brief ? BRIEF_ONE_IN : STRIKE_ONE_IN) == 0)
 			strike(st);
 	}
 	faults_end(st);
@@ -116,6 +119,8 @@ without_each(struct storm *st)
 {
 	uint32_t done = 0; /* were away beside another one */
 
+	if (st->brief)
+		done = ~(1u << storm_roll(st, st->sc.conf.engine_nr));
 	/* what a leader decided and could not tell, members ask about within seconds */
 	sim_run_for(st->sc.sim, 5 * SC_SEC);
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
@@ -128,7 +133,7 @@ without_each(struct storm *st)
 		sc_stop(&st->sc, i);
 		done |= stop_others(st);
 		st->load->verify(st->ld);
-		if (st->load->again != NULL) {
+		if (st->load->again != NULL && !st->brief) {
 			st->load->again(st->ld);
 			st->load->turn(st->ld, WITHOUT_SEC * SC_SEC);
 			SC_CHECK(st->load->drain(st->ld, 60 * SC_SEC));
@@ -138,7 +143,7 @@ without_each(struct storm *st)
 			if (st->sc.nodes[k].engine == NULL)
 				sc_start(&st->sc, k);
 		SC_CHECK(sc_wait_whole(&st->sc, "tank", 120 * SC_SEC));
-		if (st->load->again != NULL)
+		if (st->load->again != NULL && !st->brief)
 			sim_run_for(st->sc.sim, FOLD_SEC * SC_SEC);
 	}
 }
@@ -155,6 +160,32 @@ restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool al
 		sc_start(&st->sc, i);
 }
 
+/*
+ * An engine has lost its disk and stays away. If the others are enough for the widest class,
+ * redundancy comes back without it, and everything can then be read without one more engine.
+ */
+static void
+heal_without(struct storm *st, uint32_t lost)
+{
+	uint32_t other = (uint32_t)storm_roll(st, st->sc.conf.engine_nr);
+
+	sim_run_for(st->sc.sim, NOTICE_SEC * SC_SEC);
+	SC_CHECK(sc_wait_joined(&st->sc, 120 * SC_SEC));
+	if (faults_owner_nr(st, lost) < st->shape.engine_nr)
+		return;
+	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
+	st->healed = true;
+	if (other == lost || !storm_service_bears(st, other))
+		return;
+	trace_note(st, "reading without engines %u and %u", lost, other);
+	sc_stop(&st->sc, other);
+	st->load->verify(st->ld);
+	sc_start(&st->sc, other);
+	SC_CHECK(sc_wait_joined(&st->sc, 120 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
+}
+
 /* Redundancy comes back by itself. Then the pool takes all engines in, and rebuilds no more. */
 static void
 end_rebuilds(struct storm *st)
@@ -162,6 +193,10 @@ end_rebuilds(struct storm *st)
 	uint32_t last = st->sc.conf.engine_nr - 1;
 	int rc;
 
+	if (st->wiped != 0 && st->sc.nodes[st->wiped - 1].engine == NULL) {
+		heal_without(st, st->wiped - 1);
+		sc_start(&st->sc, st->wiped - 1);
+	}
 	SC_CHECK(sc_wait_joined(&st->sc, 120 * SC_SEC));
 	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
 	st->load->verify(st->ld);
@@ -206,6 +241,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	SC_CHECK(st != NULL);
 	st->load = load;
 	st->shape = *shape;
+	st->brief = conf->brief;
 	if (faults_move(conf->faults)) {
 		sc_conf.engine_nr += MORE_ENGINES;
 		sc_conf.spare_nr = 1;
@@ -248,18 +284,20 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 		make_good(st);
 	restart_all(st, sc_stop, st->copies);
 	load->verify(st->ld);
-	restart_all(st, sc_crash, false);
-	load->verify(st->ld);
+	if (!st->brief) {
+		restart_all(st, sc_crash, false);
+		load->verify(st->ld);
+	}
 
 	load->report(st->ld, words, sizeof(words));
 	snprintf(ret_result->text, sizeof(ret_result->text),
-		 "%s, %s, %u faults, %u bits rotted, %.1f s without several, %u times full, %u "
+		 "%s%s, %s, %u faults, %u bits rotted, %.1f s without several, %u times full, %u "
 		 "pools and %u "
 		 "containers made and removed, %u not "
 		 "made, %" PRIu64 " s",
-		 shape->name, words, st->strike_nr, st->flip_nr, (double)st->several_ns / SC_SEC,
-		 full_nr, churn.removed_nr, churn.cont_nr, churn.failed_nr,
-		 (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
+		 shape->name, st->healed ? ", healed without an engine" : "", words, st->strike_nr,
+		 st->flip_nr, (double)st->several_ns / SC_SEC, full_nr, churn.removed_nr,
+		 churn.cont_nr, churn.failed_nr, (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
 	load->close(st->ld);
 	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);
 	ret_result->sim_ns = sim_now_ns(st->sc.sim);

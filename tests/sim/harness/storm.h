@@ -4,13 +4,17 @@
  *	1. the cluster starts, the workload opens
  *	2. for STORM_SEC of virtual time it works while faults strike
  *	3. faults end: every operation must end, every engine be back, no space stay reserved; after
- *	   rebuilds the workload checks everything, and the pool takes all engines in
+ *	   rebuilds redundancy must be back, even without an engine that has lost its disk; the
+ *	   workload checks everything, and the pool takes all engines in
  *	4. with copies: what has rotted must be made good, parity must equal data
  *	5. the workload checks everything; with copies, once more without each of the engines (and
  *	   others beside it, as many as the shape bears); some work is done then, if it can go on
  *	6. the cluster is stopped in order: each store must be as it should, all copies alike; it is
  *	   started and checked again. The same by force, without a look at copies
  *	7. the container is destroyed: all space must be free again
+ *
+ * A brief storm is shorter, has its faults closer together, leaves out only one engine in step 5,
+ * and is not stopped by force.
  *
  * Everything follows from the seed, the workload, the shape and the set of faults.
  */
@@ -94,9 +98,12 @@ struct storm {
 	bool full;            /* disks may be, or the pool */
 	bool small, one_tier; /* the pool */
 	struct hoard hoard;
-	char pool[37];    /* the workload's */
-	uint32_t drained; /* 1 + the engine that was asked to leave the pool; 0 = none */
-	uint32_t wiped;   /* 1 + the engine that has lost its disk last; 0 = none */
+	char pool[37];     /* the workload's */
+	uint32_t drained;  /* 1 + the engine that was asked to leave the pool; 0 = none */
+	uint32_t wiped;    /* 1 + the engine that has lost its disk last; 0 = none */
+	uint32_t wiped_at; /* its start_nr at that time */
+	bool healed;       /* redundancy came back while that engine stayed away */
+	bool brief;
 	uint32_t strike_nr;
 	uint64_t several_ns; /* for so long several engines were DOWN while faults struck */
 };
@@ -104,8 +111,9 @@ struct storm {
 struct storm_conf {
 	uint64_t seed;
 	const struct load *load;
-	const struct shape *shape;           /* NULL: that of the seed */
-	uint64_t faults;                     /* 0: the seed takes some of the atlas */
+	const struct shape *shape; /* NULL: that of the seed */
+	uint64_t faults;           /* 0: the seed takes some of the atlas */
+	bool brief;
 	const char *trace;                   /* file; NULL = none */
 	uint64_t trace_oid_lo, trace_oid_hi; /* not zero: only what concerns it, and faults */
 };
@@ -205,7 +213,9 @@ void faults_begin(struct storm *st);
 void faults_look_after(struct storm *st);
 /* The most engines that a map of the workload's pool, on one that runs, has as DOWN. */
 uint32_t faults_down_nr(const struct storm *st);
-/* All of it ends now. */
+/* The engines other than `besides` that have shards by the newest map of the workload's pool. */
+uint32_t faults_owner_nr(const struct storm *st, uint32_t besides);
+/* All of it ends now. Only an engine that is without a disk stays away. */
 void faults_end(struct storm *st);
 
 /* --- trace.c --- */
