@@ -17,6 +17,9 @@ test('sim_away',
 test('sim_disks',
   executable('test_sim_disks', 'scenarios/test_disks.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_devices',
+  executable('test_sim_devices', 'scenarios/test_devices.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_leases',

@@ -30,6 +30,8 @@
 #include "cluster/raft/rheap.h"
 #include "cluster/raft/rnode_internal.h"
 
+enum { WRITE_HANG_MS = 10000 };
+
 /* --- events ---------------------------------------------------------------------------------- */
 
 void
@@ -154,6 +156,17 @@ tick_arm(struct rnode *node)
 		xs_timer_arm(node->xs, &node->tick, due);
 }
 
+/* A leader whose disk hangs commits nothing, and its heartbeats would prevent an election. */
+static void
+check_write(struct rnode *node)
+{
+	if (node->raft.state != RAFT_LEADER || node->write_tick_nr == 0 ||
+	    node->write_tick_nr++ != WRITE_HANG_MS / node->conf.heartbeat_ms)
+		return;
+	log_err("a write to the log has not ended within %d s", WRITE_HANG_MS / 1000);
+	rnode_fail(node, -DER_IO);
+}
+
 static void
 on_tick(struct xs_timer *t)
 {
@@ -165,6 +178,7 @@ on_tick(struct xs_timer *t)
 		    1000000ull >
 		xs_now_fresh_ns(node->xs);
 
+	check_write(node);
 	/* a leader that was deposed while it handed over: libraft gives that up in a tick */
 	if ((!heard || node->raft.transfer != NULL) && !node->tick_queued) {
 		node->tick_queued = true;

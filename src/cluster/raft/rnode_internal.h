@@ -138,10 +138,11 @@ struct rnode {
 	struct list writes;
 	struct co_waitq writer_wq;
 	bool writer_done;
-	int write_rc;         /* first failed append: nothing is written any more */
-	uint64_t index_next;  /* of the next append */
-	uint64_t term_stored; /* of the last entry whose append was reported to libraft */
-	void *unclaimed;      /* result of the last apply, until its proposer takes it */
+	uint32_t write_tick_nr; /* 1 + the ticks since the write under way began; 0 = none is */
+	int write_rc;           /* first failed append: nothing is written any more */
+	uint64_t index_next;    /* of the next append */
+	uint64_t term_stored;   /* of the last entry whose append was reported to libraft */
+	void *unclaimed;        /* result of the last apply, until its proposer takes it */
 
 	struct list confs; /* rnode_conf.c */
 

@@ -332,7 +332,8 @@ rnode_writer(void *arg)
 
 	while (!node->closing) {
 		w = list_first(&node->writes, struct rnode_write, link);
-		if (w == NULL || node->write_rc != 0)
+		node->write_tick_nr = w != NULL && node->write_rc == 0;
+		if (node->write_tick_nr == 0)
 			co_waitq_wait(&node->writer_wq, 0);
 		else if (w->kind == WRITE_APPEND)
 			write_appends(node);

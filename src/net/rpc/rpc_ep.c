@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
+#include "net/rpc/rpc_stuck.h"
 #include "runtime/fork_gen.h"
 
 /* --- bodies ----------------------------------------------------------------------------------- */
@@ -110,6 +111,12 @@ packet_peer(struct rpc_ep *ep, const struct wire_pkt *pkt)
 	return peer;
 }
 
+void
+rpc_ep_set_stuck(struct rpc_ep *ep, bool stuck)
+{
+	ep->stuck = stuck;
+}
+
 static void
 ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 {
@@ -121,7 +128,7 @@ ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 
 	for (i = 0; i < ping->body_len / 8; i++) {
 		id = wire_frame_id_at(ping, i);
-		if (!rpc_serve_knows(peer, id))
+		if (peer->ep->stuck || !rpc_serve_knows(peer, id))
 			ids[nr++] = htole64(id);
 	}
 	body.iov_len = nr * sizeof(ids[0]);

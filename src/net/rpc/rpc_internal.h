@@ -68,6 +68,7 @@ struct rpc_ep {
 	uint64_t inc; /* this endpoint's incarnation */
 	bool accept_calls;
 	bool closing;
+	bool stuck; /* rpc_stuck.h */
 	uint32_t fork_gen;
 	const char *addr; /* uri without the provider */
 	uint32_t addr_len;

@@ -12,6 +12,7 @@
 #include "server/mgmt/mgmt.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_svc.h"
+#include "store/dev/watch.h"
 
 enum {
 	/* How far the persisted ceiling of epochs runs ahead of the clock, and when it is moved on.
@@ -43,6 +44,12 @@ struct target {
 	uint32_t idx;
 	struct xs *xs;
 	struct rpc_ep *ep;
+	struct dev_watch watch; /* of the devices of its pools */
+	struct {                /* what health.c saw there last; system xstream only */
+		uint64_t oldest;
+		uint32_t same_nr; /* looks in a row */
+		uint32_t failing_nr;
+	} seen;
 	struct pool_tab pools;
 	struct cont_tab conts;
 	struct obj_svc objs;
@@ -91,6 +98,8 @@ struct engine {
 	uint64_t whole_to;   /* epoch: as told when it joins */
 	uint64_t ceiling_ns; /* when it was moved on last */
 	bool down;           /* a map has this rank as away */
+	bool has_peers;      /* one of its pools has other ranks */
+	bool withdrawn;      /* for a device: it neither joins nor sends heartbeats */
 	bool snaps_complete; /* the targets know all snapshots */
 	uint64_t hold_ns;    /* monotonic: last step of taking a snapshot; 0 = no hold is left */
 	uint8_t cap_key[CAP_KEY_BYTES];

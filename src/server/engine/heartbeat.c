@@ -132,6 +132,7 @@ engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
 			rc = engine_each_target(e, map_there, map);
 			pool_map_put(map);
 		}
+		e->has_peers |= maps[i]->n_ranks > 1;
 		if (rc == 0 && says_down(e, maps[i]))
 			e->down = true;
 		if (rc == 0)
@@ -250,10 +251,19 @@ join_once(struct engine *e)
 	return rc;
 }
 
+/* Waits while the engine is withdrawn. False: it is stopping. */
+static bool co_fn
+in_service(struct engine *e)
+{
+	while (e->withdrawn && !e->stopping)
+		life_sleep(e, xs_now_ns(e->sys) + HEARTBEAT_MS * 1000000ull);
+	return !e->stopping;
+}
+
 bool co_fn
 life_join(struct engine *e)
 {
-	while (!e->stopping) {
+	while (in_service(e)) {
 		int rc = join_once(e);
 
 		if (rc == 0) {
@@ -356,7 +366,7 @@ cut_off(struct engine *e)
 void co_fn
 life_heartbeats(struct engine *e)
 {
-	while (!e->stopping) {
+	while (in_service(e)) {
 		uint64_t begin = xs_now_ns(e->sys);
 
 		if (e->down) { /* it was silent for too long */

@@ -23,6 +23,10 @@ void co_fn life_revive_mgmt(struct engine *e);
 uint64_t life_epoch_before(uint64_t epoch, uint64_t ms);
 int co_fn life_set_clock(struct engine *e);
 
+/* --- health.c --- */
+/* For engine_helper(): sets e->withdrawn while a device hangs or keeps failing. */
+void co_fn life_watch_devices(void *arg);
+
 /* --- heartbeat.c --- */
 
 bool co_fn life_join(struct engine *e);

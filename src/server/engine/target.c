@@ -707,7 +707,8 @@ target_open(struct target *t)
 
 	co_waitq_init(&t->agg_wake);
 	co_future_init(&t->agg_done);
-	pool_tab_init(&t->pools, t->xs, t->engine->dir, t->idx);
+	dev_watch_init(&t->watch, t->engine->dir, t->xs);
+	pool_tab_init(&t->pools, t->xs, &t->watch.dir, t->idx);
 	t->pools.csum_found = csum_found;
 	t->pools.csum_arg = t;
 	t->pools.return_ops = &return_ops;

@@ -80,22 +80,39 @@ pool_shard_back(struct pool_shard *shard, uint64_t lost_ns)
 	tab->return_ops->back(shard, tab->return_arg);
 }
 
+static int co_fn
+try_until_back(struct pool_shard *shard)
+{
+	bool failing = false;
+	int rc = -DER_IO;
+
+	while (may_pass(rc)) {
+		if (!failing && shard->open_rc == -DER_IO && shard->pause_ms >= POOL_FAILING_MS) {
+			failing = true;
+			atomic_fetch_add(&shard->tab->failing_nr, 1);
+		}
+		if (!pool_shard_pause(shard))
+			break;
+		rc = shard_try(shard);
+	}
+	atomic_fetch_sub(&shard->tab->failing_nr, failing);
+	return rc;
+}
+
 static void co_fn
 return_run(void *arg)
 {
 	struct pool_shard *shard = arg;
 	const struct pool_tab *tab = shard->tab;
 	uint64_t lost_ns = xs_now_ns(tab->xs);
-	int rc = -DER_IO;
+	int rc = 0;
 
 	while (shard->user_nr > 0)
 		co_waitq_wait(&shard->idle, 0);
 	tab->return_ops->let_go(shard, tab->return_arg);
 	pool_shard_vos_close(shard);
-	if (shard->open_rc == -DER_CSUM && pool_shard_give_up(shard))
-		rc = 0;
-	while (may_pass(rc) && pool_shard_pause(shard))
-		rc = shard_try(shard);
+	if (shard->open_rc != -DER_CSUM || !pool_shard_give_up(shard))
+		rc = try_until_back(shard);
 	shard->returning = false;
 	if (shard->state == POOL_SHARD_LOST && rc == 0)
 		pool_shard_back(shard, lost_ns);

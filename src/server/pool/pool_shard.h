@@ -5,6 +5,7 @@
 #ifndef SERVER_POOL_SHARD_H
 #define SERVER_POOL_SHARD_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
@@ -63,6 +64,7 @@ struct pool_tab {
 	/* NULL: shards that are lost stay so. */
 	const struct pool_return_ops *return_ops;
 	void *return_arg;
+	_Atomic uint32_t failing_nr; /* shards whose devices keep failing; any thread may read it */
 };
 
 /* What the pool's properties say to its shards. */

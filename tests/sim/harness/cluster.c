@@ -185,7 +185,7 @@ all_joined(void *arg)
 			continue;
 		if (n->error[0] != '\0')
 			sc_fail(__FILE__, __LINE__, n->error);
-		if (n->state != SYS_ST_JOINED ||
+		if (n->state != SYS_ST_JOINED || n->engine->withdrawn ||
 		    atomic_load(&n->engine->lease_until_ns) <= sim_now_ns(sc->sim))
 			return false;
 	}

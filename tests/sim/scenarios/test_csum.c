@@ -805,6 +805,7 @@ outage(struct world *w, uint32_t first, uint32_t obj_nr)
 	sim_run_for(w->sc.sim, 20 * SC_SEC);
 	for (uint32_t node = 1; node < ENGINE_NR; node++)
 		mem_disk_mute(w->sc.nodes[node].disk, NULL);
+	sim_run_for(w->sc.sim, 5 * SC_SEC); /* engines may still take themselves out for it */
 	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
 	SC_CHECK(stores_repairs(&w->sc).found_nr == 0);

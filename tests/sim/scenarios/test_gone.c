@@ -28,6 +28,7 @@
 #include "proto/dtx_proto.h"
 #include "proto/obj_proto.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 
 enum {
 	ENGINE_NR = 8, /* five replicas of the management service bear the loss of two */
@@ -689,6 +690,7 @@ disk_hangs(struct run *r)
 
 	sc_stop(&r->sc, r->first);
 	sim_run_for(r->sc.sim, 60 * SC_SEC);                /* the cache lets go of what it has */
+	r->sc.nodes[r->second].engine->has_peers = false;   /* else it would take itself out */
 	mem_disk_latency(disk, 600 * SC_SEC, SC_MS, SC_MS); /* half of that at least */
 	begin = sim_now_ns(r->sc.sim);
 	w[0] = waiter_start(r, ONE, false);

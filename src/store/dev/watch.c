@@ -1,0 +1,232 @@
+/* Devices that hang or keep failing: see watch.h. */
+#define LOG_FACILITY "dev"
+#include "store/dev/watch.h"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "runtime/xs.h"
+
+struct watched {
+	struct dev dev;
+	struct dev *lower;
+	struct dev_watch *watch;
+	uint32_t failed_nr; /* reads in a row */
+	uint64_t failed_ns; /* the first of them */
+};
+
+struct request {
+	struct list link; /* watch->requests */
+	uint64_t serial;
+};
+
+static struct watched *
+watched(struct dev *dev)
+{
+	return container_of(dev, struct watched, dev);
+}
+
+static void
+publish_oldest(struct dev_watch *watch)
+{
+	const struct request *first = list_first(&watch->requests, struct request, link);
+
+	atomic_store_explicit(&watch->oldest, first != NULL ? first->serial : 0,
+			      memory_order_relaxed);
+}
+
+/* Returns the device that does the work. */
+static struct dev *
+request_begin(struct dev *dev, struct request *req)
+{
+	struct dev_watch *watch = watched(dev)->watch;
+
+	req->serial = ++watch->serial;
+	list_push_back(&watch->requests, &req->link);
+	publish_oldest(watch);
+	return watched(dev)->lower;
+}
+
+static int
+request_end(struct dev *dev, struct request *req, int rc)
+{
+	list_del(&req->link);
+	publish_oldest(watched(dev)->watch);
+	return rc;
+}
+
+/* A single bad block does not count: dev_read_block() reads its neighbours in between. */
+static void
+read_failed(struct watched *w)
+{
+	uint64_t now = xs_now_ns(w->watch->xs);
+
+	if (w->failed_nr++ == 0)
+		w->failed_ns = now;
+	if (w->failed_nr < DEV_WATCH_FAIL_NR || now - w->failed_ns < DEV_WATCH_FAIL_MS * 1000000ull)
+		return;
+	log_err("%s: the last %u reads have failed", w->dev.name, w->failed_nr);
+	w->failed_nr = 0;
+	atomic_fetch_add(&w->watch->failing_nr, 1);
+}
+
+static int co_fn
+watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
+{
+	struct request req;
+	struct dev *lower = request_begin(dev, &req);
+	int rc = lower->ops->readv(lower, off, iov, iov_nr);
+
+	if (rc == -DER_IO)
+		read_failed(watched(dev));
+	else
+		watched(dev)->failed_nr = 0;
+	return request_end(dev, &req, rc);
+}
+
+static int co_fn
+watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, uint32_t flags)
+{
+	struct request req;
+	struct dev *lower = request_begin(dev, &req);
+
+	return request_end(dev, &req, lower->ops->writev(lower, off, iov, iov_nr, flags));
+}
+
+static int co_fn
+watched_sync(struct dev *dev)
+{
+	struct request req;
+	struct dev *lower = request_begin(dev, &req);
+
+	return request_end(dev, &req, dev_sync(lower));
+}
+
+static int co_fn
+watched_discard(struct dev *dev, uint64_t off, uint64_t len)
+{
+	struct request req;
+	struct dev *lower = request_begin(dev, &req);
+
+	return request_end(dev, &req, dev_discard(lower, off, len));
+}
+
+static bool
+watched_unwritten(struct dev *dev, uint64_t off)
+{
+	return dev_unwritten(watched(dev)->lower, off);
+}
+
+static void
+watched_close(struct dev *dev)
+{
+	dev_close(watched(dev)->lower);
+	free(watched(dev));
+}
+
+/* --- the directory --- */
+
+static struct dev_watch *
+watch_of(struct dev_dir *dir)
+{
+	return container_of(dir, struct dev_watch, dir);
+}
+
+/* Takes over w, whose lower device was opened with the result rc. */
+static int
+wrap(struct dev_dir *dir, struct watched *w, int rc, struct dev **ret_dev)
+{
+	static const struct dev_ops ops = {
+	    .readv = watched_readv,
+	    .writev = watched_writev,
+	    .sync = watched_sync,
+	    .discard = watched_discard,
+	    .unwritten = watched_unwritten,
+	    .close = watched_close,
+	};
+
+	if (rc != 0) {
+		free(w);
+		return rc;
+	}
+	w->dev = *w->lower;
+	w->dev.ops = &ops;
+	w->watch = watch_of(dir);
+	*ret_dev = &w->dev;
+	return 0;
+}
+
+static int co_fn
+watch_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size, bool zeroed,
+	     struct dev **ret_dev)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+	struct watched *w = mem_new(struct watched);
+
+	if (w == NULL)
+		return -DER_NOMEM;
+	return wrap(dir, w, lower->ops->create(lower, xs, name, size, zeroed, &w->lower), ret_dev);
+}
+
+static int co_fn
+watch_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only,
+	   struct dev **ret_dev)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+	struct watched *w = mem_new(struct watched);
+
+	if (w == NULL)
+		return -DER_NOMEM;
+	return wrap(dir, w, lower->ops->open(lower, xs, name, read_only, &w->lower), ret_dev);
+}
+
+static int co_fn
+watch_unlink(struct dev_dir *dir, const char *name)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+
+	return lower->ops->unlink(lower, name);
+}
+
+static int co_fn
+watch_rename(struct dev_dir *dir, const char *from, const char *to)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+
+	return lower->ops->rename(lower, from, to);
+}
+
+static int co_fn
+watch_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+
+	return lower->ops->list(lower, fn, arg);
+}
+
+static int
+watch_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
+{
+	struct dev_dir *lower = watch_of(dir)->lower;
+
+	return lower->ops->space(lower, ret_free, ret_total);
+}
+
+void
+dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs)
+{
+	static const struct dev_dir_ops ops = {
+	    .create = watch_create,
+	    .open = watch_open,
+	    .unlink = watch_unlink,
+	    .rename = watch_rename,
+	    .list = watch_list,
+	    .space = watch_space,
+	};
+
+	*watch = (struct dev_watch){.dir.ops = &ops, .lower = lower, .xs = xs};
+	list_init(&watch->requests);
+}
