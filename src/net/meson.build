@@ -1,4 +1,4 @@
-# Loaded when first used (see fabric/fabric_ofi.c): only its headers are needed here.
+# Loaded when first used (see fabric/ofi_provider.c): only its headers are needed here.
 libfabric_dep = dependency('libfabric', version: '>= 1.17').partial_dependency(
   compile_args: true, includes: true)
 dl_dep = cc.find_library('dl', required: false)
@@ -9,6 +9,8 @@ net_src = files(
   'fabric/fabric_sim.c',
   'fabric/fabric_tcp.c',
   'fabric/ip.c',
+  'fabric/ofi_address.c',
+  'fabric/ofi_provider.c',
   'fabric/tcp_conn.c',
   'fabric/tcp_mem.c',
   'fabric/tcp_rma.c',

@@ -465,6 +465,8 @@ client_open_net_locked(struct client *client)
 		conf.interface = getenv("OFI_INTERFACE");
 	if (client->info != NULL && client->info->n_ranks > 0)
 		conf.toward = client->info->ranks[0]->uri;
+	conf.domain = getenv("D_DOMAIN");
+	conf.auth_key = getenv("D_PROVIDER_AUTH_KEY");
 	conf.provider = getenv("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
 		conf.provider = client->info->provider;

@@ -122,6 +122,7 @@ struct fab_ops {
 	void (*peer_close)(struct fab_ep *ep, struct fab_peer *peer);
 	int (*peer_probe)(struct fab_ep *ep, struct fab_peer *peer);
 	int (*peer_reset)(struct fab_ep *ep, struct fab_peer *peer);
+	void (*peer_renew)(struct fab_ep *ep, struct fab_peer *peer); /* may be NULL */
 	struct fab_tx *(*tx_alloc)(struct fab_ep *ep, uint32_t cap);
 	void (*tx_free)(struct fab_ep *ep, struct fab_tx *tx);
 	int (*send)(struct fab_ep *ep, struct fab_peer *peer, struct fab_tx *tx);
@@ -193,6 +194,14 @@ static inline int
 fab_peer_reset(struct fab_ep *ep, struct fab_peer *peer)
 {
 	return ep->ops->peer_reset(ep, peer);
+}
+
+/* Another process has taken the peer's URI: what is cached about the old one is void. */
+static inline void
+fab_peer_renew(struct fab_ep *ep, struct fab_peer *peer)
+{
+	if (ep->ops->peer_renew != NULL)
+		ep->ops->peer_renew(ep, peer);
 }
 
 /* A message buffer of at least cap bytes (cap <= FAB_MSG_MAX); NULL without memory. */

@@ -6,7 +6,7 @@ struct net;
 struct net_conf;
 
 int net_open_tcp(const struct net_conf *conf, struct net **ret_net);
-/* provider: the name libfabric knows it by. */
+/* provider: its name without "ofi+". */
 int net_open_ofi(const struct net_conf *conf, const char *provider, struct net **ret_net);
 
 #endif

@@ -1,10 +1,7 @@
 /*
  * The fabric on libfabric: reliable datagram endpoints, one domain, endpoint, address vector and
- * completion queue per xstream, manual progress.
- *
- * libfabric is loaded when the first network is opened, not when the program starts: on Debian 12
- * loading it costs 0.2 s (a library it depends on calibrates a clock) and its first call another
- * 0.08 s, which programs that never use a network should not pay.
+ * completion queue per xstream, manual progress. ofi_provider.c opens the network, and
+ * ofi_address.c explains how endpoints with opaque addresses are found.
  *
  * What the library does and does not do, and what follows (provider "net" of 1.17, called "tcp"
  * from 1.18 on):
@@ -23,14 +20,9 @@
  */
 #define LOG_FACILITY "net"
 
-#include <arpa/inet.h>
 #include <assert.h>
-#include <dirent.h>
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -56,10 +48,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sanitize.h"
-#include "net/fabric/fabric.h"
-#include "net/fabric/fabric_internal.h"
-#include "net/fabric/ip.h"
-#include "net/rpc/rpc.h"
+#include "net/fabric/ofi_internal.h"
 #include "runtime/fork_gen.h"
 
 enum {
@@ -85,56 +74,6 @@ __lsan_default_suppressions(void)
 	return "leak:libfabric.so\n";
 }
 #endif
-
-/* --- the library ------------------------------------------------------------------------------ */
-
-struct ofi_lib {
-	int (*getinfo)(uint32_t version, const char *node, const char *service, uint64_t flags,
-		       const struct fi_info *hints, struct fi_info **info);
-	void (*freeinfo)(struct fi_info *info);
-	struct fi_info *(*dupinfo)(const struct fi_info *info);
-	int (*fabric)(struct fi_fabric_attr *attr, struct fid_fabric **fabric, void *context);
-	uint32_t (*version)(void);
-	const char *(*strerror)(int errnum);
-};
-
-static int
-lib_load(struct ofi_lib *lib)
-{
-	const struct {
-		const char *name;
-		void **fn;
-	} syms[] = {
-	    {"fi_getinfo", (void **)&lib->getinfo}, {"fi_freeinfo", (void **)&lib->freeinfo},
-	    {"fi_dupinfo", (void **)&lib->dupinfo}, {"fi_fabric", (void **)&lib->fabric},
-	    {"fi_version", (void **)&lib->version}, {"fi_strerror", (void **)&lib->strerror},
-	};
-	void *handle = dlopen("libfabric.so.1", RTLD_NOW | RTLD_LOCAL);
-	size_t i;
-
-	if (handle == NULL) {
-		log_err("cannot load libfabric: %s", dlerror());
-		return -DER_NOSYS;
-	}
-	/* Stays loaded for the life of the process: it cannot be unloaded safely. */
-	for (i = 0; i < sizeof(syms) / sizeof(syms[0]); i++) {
-		*syms[i].fn = dlsym(handle, syms[i].name);
-		if (*syms[i].fn == NULL) {
-			log_err("libfabric lacks %s", syms[i].name);
-			return -DER_NOSYS;
-		}
-	}
-	return 0;
-}
-
-struct ofi_net {
-	struct net net;
-	struct ofi_lib lib;
-	struct fi_info *info;
-	struct fid_fabric *fabric;
-	bool ip;          /* addresses are struct sockaddr_in */
-	bool sleep_trick; /* the first item of the list at the top */
-};
 
 /* What an operation needs inside the library; first in the priv of fab_tx and fab_rma. */
 enum ofi_kind {
@@ -170,9 +109,12 @@ struct ofi_mr {
 };
 
 struct fab_peer {
-	fi_addr_t addr;
-	struct sockaddr_in sin; /* IP providers */
-	int probe_fd;           /* a connection being tried, -1 = none */
+	fi_addr_t addr;             /* FI_ADDR_NOTAVAIL: not looked up yet */
+	struct ofi_address address; /* what addr stands for */
+	union ip_addr sin;          /* of its URI, if that has one */
+	bool published;             /* address is to be had from sin */
+	bool stale;                 /* published, and to be looked up before the next use */
+	int probe_fd;               /* a connection being tried, -1 = none */
 };
 
 struct ofi_ep {
@@ -189,7 +131,8 @@ struct ofi_ep {
 	uint32_t fork_gen;
 	uint64_t mr_mode;
 	uint64_t next_key;
-	struct sockaddr_in sin; /* our own */
+	union ip_addr sin; /* where the provider listens, if it uses sockets */
+	struct ofi_publisher publisher;
 	struct list tx_small;
 	struct list tx_large;
 	uint32_t tx_small_nr;
@@ -204,43 +147,6 @@ static struct ofi_ep *
 ofi_ep(struct fab_ep *base)
 {
 	return container_of(base, struct ofi_ep, base);
-}
-
-static int
-ofi_err(ssize_t rc)
-{
-	switch (-rc) {
-	case 0:
-		return 0;
-	case FI_EAGAIN:
-		return -DER_AGAIN;
-	case FI_ENOMEM:
-		return -DER_NOMEM;
-	case FI_EINVAL:
-		return -DER_INVAL;
-	case FI_ECANCELED:
-	case FI_ECONNREFUSED:
-	case FI_ECONNRESET:
-	case FI_ECONNABORTED:
-	case FI_ENOTCONN:
-	case FI_EHOSTUNREACH:
-	case FI_ENETUNREACH:
-	case FI_ETIMEDOUT:
-		return -DER_UNREACH;
-	case FI_EADDRINUSE:
-		return -DER_BUSY;
-	case FI_ENODATA:
-		return -DER_NONEXIST;
-	default:
-		return -DER_HG;
-	}
-}
-
-static int
-ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc)
-{
-	log_err("%s: %s (%zd)", what, net->lib.strerror((int)-rc), rc);
-	return ofi_err(rc);
 }
 
 /* --- memory ----------------------------------------------------------------------------------- */
@@ -332,6 +238,55 @@ ofi_mr_close(struct fab_ep *base, struct fab_mr *fmr)
 	free(mr);
 }
 
+/* --- addresses -------------------------------------------------------------------------------- */
+
+static bool
+peer_is_at(const struct fab_peer *peer, const struct ofi_address *address)
+{
+	return peer->address.len == address->len &&
+	       memcmp(peer->address.bytes, address->bytes, address->len) == 0;
+}
+
+static void
+peer_unset(struct ofi_ep *ep, struct fab_peer *peer)
+{
+	if (peer->addr != FI_ADDR_NOTAVAIL)
+		fi_av_remove(ep->av, &peer->addr, 1, 0);
+	peer->addr = FI_ADDR_NOTAVAIL;
+	peer->address.len = 0;
+}
+
+static int
+peer_set(struct ofi_ep *ep, struct fab_peer *peer, const struct ofi_address *address)
+{
+	fi_addr_t addr;
+
+	if (peer_is_at(peer, address))
+		return 0;
+	peer_unset(ep, peer);
+	if (fi_av_insert(ep->av, address->bytes, 1, &addr, 0, NULL) != 1)
+		return -DER_INVAL;
+	peer->addr = addr;
+	peer->address = *address;
+	return 0;
+}
+
+/* Before each use of peer->addr. Results as fab_send(). */
+static int
+peer_resolve(struct ofi_ep *ep, struct fab_peer *peer)
+{
+	struct ofi_address address;
+	int rc;
+
+	if (!peer->stale)
+		return 0;
+	rc = ofi_address_lookup(&ep->net->addr, &peer->sin, &peer->probe_fd, &address);
+	if (rc == 0)
+		rc = peer_set(ep, peer, &address);
+	peer->stale = rc != 0;
+	return rc;
+}
+
 /* --- messages --------------------------------------------------------------------------------- */
 
 static struct fab_tx *
@@ -405,7 +360,10 @@ ofi_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 	struct ofi_ep *ep = ofi_ep(base);
 	struct ofi_tx *otx = container_of(tx, struct ofi_tx, tx);
 	struct ofi_op *op = (struct ofi_op *)tx->priv;
+	int rc = peer_resolve(ep, peer);
 
+	if (rc != 0)
+		return rc;
 	op->kind = OFI_TX;
 	return ofi_result(ep, fi_send(ep->ep, tx->buf, tx->len, mr_desc(otx->mr), peer->addr, op));
 }
@@ -457,14 +415,16 @@ ofi_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *rma)
 	    .msg_iov = rma->iov,
 	    .desc = desc,
 	    .iov_count = rma->iov_nr,
-	    .addr = peer->addr,
 	    .rma_iov = &remote,
 	    .rma_iov_count = 1,
 	    .context = op,
 	};
 	uint32_t i;
-	int rc;
+	int rc = peer_resolve(ep, peer);
 
+	if (rc != 0)
+		return rc;
+	msg.addr = peer->addr;
 	op->kind = OFI_RMA;
 	op->mr_nr = 0;
 	for (i = 0; i < rma->iov_nr; i++) {
@@ -591,45 +551,28 @@ ofi_prepare_sleep(struct xs_source *src)
 
 /* --- peers ------------------------------------------------------------------------------------ */
 
-/* Addresses that are not IP travel as hexadecimal digits. */
-static int
-raw_parse(const char *addr, uint8_t *raw, size_t size)
-{
-	size_t i, len = strlen(addr);
-	unsigned int byte;
-
-	if (len == 0 || len % 2 != 0 || len / 2 > size)
-		return -DER_INVAL;
-	for (i = 0; i < len / 2; i++) {
-		if (sscanf(addr + 2 * i, "%2x", &byte) != 1)
-			return -DER_INVAL;
-		raw[i] = (uint8_t)byte;
-	}
-	return 0;
-}
-
 static int
 ofi_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_peer **ret_peer)
 {
 	struct ofi_ep *ep = ofi_ep(base);
-	const char *addr = strstr(uri, "://");
-	uint8_t raw[FAB_URI_MAX / 2] = {0};
-	struct fab_peer *peer;
+	struct fab_peer *peer = mem_new(struct fab_peer);
+	struct ofi_address address = {.len = 0};
 	int rc;
 
-	if (addr == NULL)
-		return -DER_INVAL;
-	peer = mem_new(struct fab_peer);
 	if (peer == NULL)
 		return -DER_NOMEM;
+	peer->addr = FI_ADDR_NOTAVAIL;
 	peer->probe_fd = -1;
-	if (ep->net->ip)
-		rc = ip_parse(addr + 3, &peer->sin);
-	else
-		rc = raw_parse(addr + 3, raw, sizeof(raw));
-	if (rc == 0 && fi_av_insert(ep->av, ep->net->ip ? (void *)&peer->sin : raw, 1, &peer->addr,
-				    0, NULL) != 1)
-		rc = -DER_INVAL;
+	rc = ip_parse_uri(uri, &peer->sin);
+	if (rc == 0 && ep->net->ip) {
+		address.len = ip_len(&peer->sin);
+		memcpy(address.bytes, &peer->sin, address.len);
+	} else if (!ep->net->ip) {
+		peer->published = peer->stale = rc == 0;
+		rc = peer->published ? 0 : ofi_address_parse(uri, &address);
+	}
+	if (rc == 0 && !peer->published)
+		rc = peer_set(ep, peer, &address);
 	if (rc != 0) {
 		free(peer);
 		return rc;
@@ -641,17 +584,36 @@ ofi_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_p
 static void
 ofi_peer_close(struct fab_ep *base, struct fab_peer *peer)
 {
-	struct ofi_ep *ep = ofi_ep(base);
-
 	close_fdp(&peer->probe_fd);
-	fi_av_remove(ep->av, &peer->addr, 1, 0);
+	peer_unset(ofi_ep(base), peer);
 	free(peer);
+}
+
+static void
+ofi_peer_renew(struct fab_ep *base, struct fab_peer *peer)
+{
+	close_fdp(&peer->probe_fd);
+	peer->stale = peer->published;
 }
 
 static int
 ofi_peer_probe(struct fab_ep *base, struct fab_peer *peer)
 {
-	return ofi_ep(base)->net->ip ? ip_probe(&peer->sin, &peer->probe_fd) : 0;
+	struct ofi_ep *ep = ofi_ep(base);
+	struct ofi_address address;
+	int rc;
+
+	if (ep->net->ip)
+		return ip_probe(&peer->sin, &peer->probe_fd);
+	if (!peer->published)
+		return 0;
+	if (peer->stale)
+		rc = peer_resolve(ep, peer);
+	else if ((rc = ofi_address_lookup(&ep->net->addr, &peer->sin, &peer->probe_fd, &address)) ==
+		 0)
+		rc = peer_is_at(peer, &address) ? 0
+						: -DER_UNREACH; /* another process has the port */
+	return rc == -DER_AGAIN || rc == -DER_UNREACH ? rc : 0;
 }
 
 /* --- breaking connections --------------------------------------------------------------------- */
@@ -667,85 +629,6 @@ tcp_silent_ms(int fd)
 	return info.tcpi_last_data_recv;
 }
 
-/* Call fn for each descriptor of this endpoint: what its epoll set watches. */
-static void
-ep_fds(const struct ofi_ep *ep, void (*fn)(const struct ofi_ep *ep, int fd, void *arg), void *arg)
-{
-	char path[64];
-	char line[256];
-	FILE *f;
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", ep->src.fd);
-	f = fopen(path, "re");
-	if (f == NULL)
-		return;
-	while (fgets(line, sizeof(line), f) != NULL)
-		if (sscanf(line, "tfd: %d", &fd) == 1)
-			fn(ep, fd, arg);
-	fclose(f);
-}
-
-/*
- * Which sockets lead to the peer? One that we connected has the peer's address as its other end.
- * One that the peer connected comes from an arbitrary port of its host, and the library does not
- * tell whose it is: of those from its host, the ones over which nothing has come for a second are
- * taken. If an innocent one is among them, its two ends just connect again.
- */
-struct shut {
-	const struct fab_peer *peer;
-	uint32_t nr; /* shut down */
-};
-
-static void
-shut_one(const struct ofi_ep *ep, int fd, void *arg)
-{
-	struct sockaddr_in here = {0}, there = {0};
-	socklen_t len = sizeof(here);
-	struct shut *s = arg;
-
-	if (getsockname(fd, (struct sockaddr *)&here, &len) != 0)
-		return;
-	len = sizeof(there);
-	if (getpeername(fd, (struct sockaddr *)&there, &len) != 0)
-		return;
-	if (ip_same(&there, &s->peer->sin)) {
-		s->nr++;
-		shutdown(fd, SHUT_RDWR);
-		return;
-	}
-	if (!ip_same(&here, &ep->sin) || there.sin_addr.s_addr != s->peer->sin.sin_addr.s_addr)
-		return;
-	if (tcp_silent_ms(fd) >= OFI_SILENT_MS) {
-		s->nr++;
-		shutdown(fd, SHUT_RDWR);
-	}
-}
-
-static int
-ofi_peer_reset(struct fab_ep *base, struct fab_peer *peer)
-{
-	struct ofi_ep *ep = ofi_ep(base);
-	struct shut s = {.peer = peer};
-	uint32_t turn;
-
-	if (!ep->net->ip || !ep->net->sleep_trick)
-		return -DER_NOSYS;
-	ep_fds(ep, shut_one, &s);
-	if (s.nr == 0)
-		return 0;
-	/* Read what had arrived, up to the end of the stream: then the library lets go of it. */
-	for (turn = 0; turn < OFI_SHUT_TURNS; turn++) {
-		struct pollfd pfd = {.fd = ep->src.fd, .events = POLLIN};
-
-		if (cq_drain(ep) == 0 && poll(&pfd, 1, 0) == 0)
-			break;
-	}
-	return 0;
-}
-
-/* --- opening an endpoint ---------------------------------------------------------------------- */
-
 static bool
 is_epoll(int fd)
 {
@@ -760,6 +643,93 @@ is_epoll(int fd)
 	target[n] = 0;
 	return strstr(target, "[eventpoll]") != NULL;
 }
+
+/* Call fn for each descriptor that an epoll set watches, through the sets inside it. */
+static void
+ep_fds(const struct ofi_ep *ep, int set, void (*fn)(const struct ofi_ep *ep, int fd, void *arg),
+       void *arg)
+{
+	char path[64];
+	char line[256];
+	FILE *f;
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", set);
+	f = fopen(path, "re");
+	if (f == NULL)
+		return;
+	while (fgets(line, sizeof(line), f) != NULL) {
+		if (sscanf(line, "tfd: %d", &fd) != 1)
+			continue;
+		if (is_epoll(fd))
+			ep_fds(ep, fd, fn, arg);
+		else
+			fn(ep, fd, arg);
+	}
+	fclose(f);
+}
+
+/*
+ * Which sockets lead to the peer? One that we connected has the peer's address as its other end.
+ * One that the peer connected comes from an arbitrary port of its host, and the library does not
+ * tell whose it is: of those from its host, the ones over which nothing has come for a second are
+ * taken. If an innocent one is among them, its two ends just connect again.
+ */
+struct shut {
+	union ip_addr peer;
+	uint32_t nr; /* shut down */
+};
+
+static void
+shut_one(const struct ofi_ep *ep, int fd, void *arg)
+{
+	union ip_addr here = {.v6 = {0}}, there = {.v6 = {0}};
+	socklen_t len = sizeof(here);
+	struct shut *s = arg;
+
+	if (getsockname(fd, &here.sa, &len) != 0)
+		return;
+	len = sizeof(there);
+	if (getpeername(fd, &there.sa, &len) != 0)
+		return;
+	if (ip_same(&there, &s->peer)) {
+		s->nr++;
+		shutdown(fd, SHUT_RDWR);
+		return;
+	}
+	if (!ip_same(&here, &ep->sin) || !ip_same_host(&there, &s->peer))
+		return;
+	if (tcp_silent_ms(fd) >= OFI_SILENT_MS) {
+		s->nr++;
+		shutdown(fd, SHUT_RDWR);
+	}
+}
+
+static int
+ofi_peer_reset(struct fab_ep *base, struct fab_peer *peer)
+{
+	struct ofi_ep *ep = ofi_ep(base);
+	struct shut s = {.nr = 0};
+	uint32_t turn;
+
+	ofi_peer_renew(base, peer);
+	if (!ep->net->sockets)
+		return -DER_NOSYS;
+	memcpy(&s.peer, peer->address.bytes, sizeof(s.peer));
+	ep_fds(ep, ep->src.fd, shut_one, &s);
+	if (s.nr == 0)
+		return 0;
+	/* Read what had arrived, up to the end of the stream: then the library lets go of it. */
+	for (turn = 0; turn < OFI_SHUT_TURNS; turn++) {
+		struct pollfd pfd = {.fd = ep->src.fd, .events = POLLIN};
+
+		if (cq_drain(ep) == 0 && poll(&pfd, 1, 0) == 0)
+			break;
+	}
+	return 0;
+}
+
+/* --- opening an endpoint ---------------------------------------------------------------------- */
 
 /* The provider's epoll set among what the completion queue waits on, -1 if it is not there. */
 static int
@@ -847,25 +817,23 @@ ep_objects(struct ofi_ep *ep)
 }
 
 static int
-ep_name(struct ofi_ep *ep)
+ep_name(struct ofi_ep *ep, uint16_t port)
 {
-	uint8_t raw[FAB_URI_MAX / 2];
-	size_t i, len;
-	int n, rc;
+	struct ofi_address address = {.len = sizeof(address.bytes)};
+	const char *provider = ep->net->net.provider;
+	union ip_addr at = ep->net->addr;
+	int rc = fi_getname(&ep->ep->fid, address.bytes, &address.len);
 
-	n = snprintf(ep->base.uri, sizeof(ep->base.uri), "ofi+%s://", ep->net->net.provider);
-	len = ep->net->ip ? sizeof(ep->sin) : sizeof(raw);
-	rc = fi_getname(&ep->ep->fid, ep->net->ip ? (void *)&ep->sin : raw, &len);
 	if (rc != 0)
 		return ofi_failed(ep->net, "fi_getname", rc);
-	if (ep->net->ip) {
-		return ip_uri(ep->net->net.provider, &ep->sin, ep->base.uri, sizeof(ep->base.uri));
-	}
-	if ((size_t)n + 2 * len >= sizeof(ep->base.uri))
-		return -DER_OVERFLOW;
-	for (i = 0; i < len; i++)
-		sprintf(ep->base.uri + n + 2 * i, "%02x", raw[i]);
-	return 0;
+	memcpy(&ep->sin, address.bytes, sizeof(ep->sin));
+	if (ep->net->ip)
+		return ip_uri(provider, &ep->sin, ep->base.uri, sizeof(ep->base.uri));
+	if (port == 0)
+		return ofi_address_uri(provider, &address, ep->base.uri, sizeof(ep->base.uri));
+	ip_set_port(&at, port);
+	rc = ofi_publisher_open(&ep->publisher, ep->base.xs, &at, &address);
+	return rc != 0 ? rc : ip_uri(provider, &at, ep->base.uri, sizeof(ep->base.uri));
 }
 
 static int
@@ -916,6 +884,7 @@ ofi_ep_close(struct fab_ep *base)
 
 	if (ep->src_added)
 		xs_source_del(base->xs, &ep->src);
+	ofi_publisher_close(&ep->publisher);
 	/* In the child of a fork the library's descriptors are the parent's: leave them alone. */
 	if (ep->fork_gen != fork_gen())
 		return;
@@ -938,6 +907,7 @@ static const struct fab_ops ofi_ops = {
     .peer_close = ofi_peer_close,
     .peer_probe = ofi_peer_probe,
     .peer_reset = ofi_peer_reset,
+    .peer_renew = ofi_peer_renew,
     .tx_alloc = ofi_tx_alloc,
     .tx_free = ofi_tx_free,
     .send = ofi_send,
@@ -957,12 +927,12 @@ ep_setup(struct ofi_ep *ep, uint16_t port)
 	if (ep->info == NULL)
 		return -DER_NOMEM;
 	if (ep->net->ip)
-		((struct sockaddr_in *)ep->info->src_addr)->sin_port = htons(port);
+		ip_set_port(ep->info->src_addr, port);
 	ep->mr_mode = (uint64_t)ep->info->domain_attr->mr_mode;
 	ep->next_key = env_rand_u64(xs_env(ep->base.xs));
 	rc = ep_objects(ep);
 	if (rc == 0)
-		rc = ep_name(ep);
+		rc = ep_name(ep, port);
 	/* In this order: nothing can complete while ep_wait_fd() looks away. */
 	if (rc == 0)
 		rc = ep_wait_fd(ep);
@@ -970,8 +940,8 @@ ep_setup(struct ofi_ep *ep, uint16_t port)
 		rc = ep_receive(ep);
 	if (rc != 0)
 		return rc;
-	if (ep->net->sleep_trick)
-		ep_fds(ep, listener_tune, NULL);
+	if (ep->net->sockets)
+		ep_fds(ep, ep->src.fd, listener_tune, NULL);
 	rc = xs_source_add(ep->base.xs, &ep->src);
 	ep->src_added = rc == 0;
 	return rc;
@@ -985,15 +955,7 @@ rma_iov_max(const struct fi_info *info)
 	return max == 0 ? 1 : max < FAB_RMA_IOV_MAX ? (uint32_t)max : FAB_RMA_IOV_MAX;
 }
 
-/* The others copy in software, from whatever is at that address. */
-static bool
-provider_pins(const char *name)
-{
-	return strcmp(name, "cxi") == 0 || strcmp(name, "verbs") == 0 ||
-	       strcmp(name, "verbs;ofi_rxm") == 0;
-}
-
-static int
+int
 ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep)
 {
 	struct ofi_ep *ep = mem_new(struct ofi_ep);
@@ -1007,7 +969,7 @@ ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	ep->base.arg = conf->arg;
 	ep->net = container_of(net, struct ofi_net, net);
 	ep->base.rma_iov_max = rma_iov_max(ep->net->info);
-	ep->base.pins = provider_pins(net->provider);
+	ep->base.pins = ep->net->pins;
 	ep->fork_gen = fork_gen();
 	list_init(&ep->tx_small);
 	list_init(&ep->tx_large);
@@ -1021,111 +983,5 @@ ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 		return rc;
 	}
 	*ret_ep = &ep->base;
-	return 0;
-}
-
-/* --- opening the network ---------------------------------------------------------------------- */
-
-static int
-provider_set(struct ofi_net *net, const char *name)
-{
-	uint32_t version = net->lib.version();
-
-	net->ip = strcmp(name, "net") == 0;
-	if (net->ip && FI_VERSION_GE(version, FI_VERSION(1, 18)))
-		name = "tcp"; /* its later name */
-	if (strlen(name) >= sizeof(net->net.provider))
-		return -DER_INVAL;
-	strcpy(net->net.provider, name);
-	net->sleep_trick = strcmp(name, "net") == 0;
-	return 0;
-}
-
-static int
-net_info(struct ofi_net *net, const char *interface)
-{
-	char ip[INET_ADDRSTRLEN] = "";
-	struct fi_info *hints;
-	struct in_addr in;
-	int rc;
-
-	if (net->ip) {
-		rc = ip_of_interface(interface, &in);
-		if (rc != 0)
-			return rc;
-		inet_ntop(AF_INET, &in, ip, sizeof(ip));
-	}
-	hints = net->lib.dupinfo(NULL);
-	if (hints == NULL)
-		return -DER_NOMEM;
-	hints->caps = FI_MSG | FI_RMA | FI_SEND | FI_RECV | FI_READ | FI_WRITE | FI_REMOTE_READ |
-		      FI_REMOTE_WRITE;
-	hints->mode = FI_CONTEXT | FI_CONTEXT2;
-	hints->ep_attr->type = FI_EP_RDM;
-	hints->addr_format = net->ip ? FI_SOCKADDR_IN : FI_FORMAT_UNSPEC;
-	hints->domain_attr->threading = FI_THREAD_DOMAIN;
-	hints->domain_attr->data_progress = FI_PROGRESS_MANUAL;
-	hints->domain_attr->control_progress = FI_PROGRESS_MANUAL;
-	hints->domain_attr->av_type = FI_AV_TABLE;
-	hints->domain_attr->mr_mode =
-	    FI_MR_LOCAL | FI_MR_VIRT_ADDR | FI_MR_ALLOCATED | FI_MR_PROV_KEY | FI_MR_ENDPOINT;
-	hints->fabric_attr->prov_name = strdup(net->net.provider);
-	if (!net->ip && interface != NULL)
-		hints->domain_attr->name = strdup(interface);
-	rc = net->lib.getinfo(FI_VERSION(1, 17), net->ip ? ip : NULL, NULL, net->ip ? FI_SOURCE : 0,
-			      hints, &net->info);
-	net->lib.freeinfo(hints);
-	if (rc != 0)
-		return ofi_failed(net, "fi_getinfo", rc);
-	return 0;
-}
-
-static void
-ofi_net_close(struct net *base)
-{
-	struct ofi_net *net = container_of(base, struct ofi_net, net);
-
-	fid_close(net->fabric);
-	if (net->info != NULL)
-		net->lib.freeinfo(net->info);
-	free(net);
-}
-
-static const struct net_ops ofi_net_ops = {
-    .close = ofi_net_close,
-    .ep_open = ofi_ep_open,
-};
-
-static int
-net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider)
-{
-	int rc;
-
-	rc = lib_load(&net->lib);
-	if (rc == 0)
-		rc = provider_set(net, provider);
-	if (rc == 0)
-		rc = net_info(net, conf->interface);
-	if (rc != 0)
-		return rc;
-	rc = net->lib.fabric(net->info->fabric_attr, &net->fabric, NULL);
-	return rc != 0 ? ofi_failed(net, "fi_fabric", rc) : 0;
-}
-
-int
-net_open_ofi(const struct net_conf *conf, const char *provider, struct net **ret_net)
-{
-	struct ofi_net *net = mem_new(struct ofi_net);
-	int rc;
-
-	if (net == NULL)
-		return -DER_NOMEM;
-	net->net.ops = &ofi_net_ops;
-	rc = net_setup(net, conf, provider);
-	if (rc != 0) {
-		ofi_net_close(&net->net);
-		return rc;
-	}
-	*ret_net = &net->net;
 	return 0;
 }

@@ -33,7 +33,7 @@
 
 struct tcp_net {
 	struct net net;
-	struct in_addr ip;
+	union ip_addr ip;
 	bool no_local;
 };
 
@@ -118,13 +118,12 @@ static int
 tcp_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_peer **ret_peer)
 {
 	struct tcp_ep *ep = tcp_ep(base);
-	const char *addr = strstr(uri, "://");
 	struct fab_peer *peer;
 	struct tcp_conn *conn;
-	struct sockaddr_in sin;
+	union ip_addr sin;
 	struct hnode *n;
 
-	if (addr == NULL || ip_parse(addr + 3, &sin) != 0)
+	if (ip_parse_uri(uri, &sin) != 0)
 		return -DER_INVAL;
 	peer = mem_new(struct fab_peer);
 	if (peer == NULL)
@@ -133,9 +132,9 @@ tcp_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_p
 	peer->arg = peer_arg;
 	peer->probe_fd = -1;
 	list_init(&peer->lost_link);
-	htable_insert(&ep->peers, &peer->node, tcp_sin_hash(&sin));
+	htable_insert(&ep->peers, &peer->node, ip_hash(&sin));
 	/* It may have come to us first. */
-	for (n = htable_first(&ep->by_sin, tcp_sin_hash(&sin)); n != NULL; n = htable_next(n)) {
+	for (n = htable_first(&ep->by_sin, ip_hash(&sin)); n != NULL; n = htable_next(n)) {
 		conn = container_of(n, struct tcp_conn, node);
 		if (!ip_same(&conn->sin, &sin))
 			continue;
@@ -153,7 +152,7 @@ peer_conns_close(struct tcp_ep *ep, struct fab_peer *peer)
 	struct tcp_conn *conn;
 	struct hnode *n, *next;
 
-	for (n = htable_first(&ep->by_sin, tcp_sin_hash(&peer->sin)); n != NULL; n = next) {
+	for (n = htable_first(&ep->by_sin, ip_hash(&peer->sin)); n != NULL; n = next) {
 		next = htable_next(n);
 		conn = container_of(n, struct tcp_conn, node);
 		if (ip_same(&conn->sin, &peer->sin))
@@ -285,8 +284,8 @@ ep_listen(struct tcp_ep *ep, const struct tcp_net *net, uint16_t port)
 	ep->src.fd = epoll_create1(EPOLL_CLOEXEC);
 	if (ep->src.fd < 0)
 		return err_from_errno(errno);
-	ep->sin = (struct sockaddr_in){
-	    .sin_family = AF_INET, .sin_addr = net->ip, .sin_port = htons(port)};
+	ep->sin = net->ip;
+	ip_set_port(&ep->sin, port);
 	rc = tcp_sock_listen(&ep->sin, &ep->listen_fd);
 	if (rc == 0 && !net->no_local)
 		rc = tcp_sock_listen_local(&ep->sin, &ep->local_fd);
@@ -361,12 +360,11 @@ int
 net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 {
 	struct tcp_net *net = mem_new(struct tcp_net);
-	int rc = 0;
+	int rc;
 
 	if (net == NULL)
 		return -DER_NOMEM;
-	if (conf->interface != NULL || conf->toward == NULL || !ip_toward(conf->toward, &net->ip))
-		rc = ip_of_interface(conf->interface, &net->ip);
+	rc = ip_choose(conf->interface, conf->toward, &net->ip, NULL);
 	if (rc != 0) {
 		free(net);
 		return rc;

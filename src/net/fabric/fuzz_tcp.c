@@ -204,14 +204,14 @@ fuzz_stream(struct fuzz *f, struct tcp_conn *conn, const uint8_t *data, size_t s
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct sockaddr_in sin = {.sin_family = AF_INET, .sin_port = htons(9)};
+	union ip_addr sin = {.v4 = {.sin_family = AF_INET, .sin_port = htons(9)}};
 	struct fuzz *f = fuzz_open();
 	struct tcp_conn *conn;
 	int fds[2];
 
 	if (size < 2)
 		return 0;
-	sin.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	sin.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) != 0)
 		abort();
 	conn = tcp_conn_new(tcp_ep(f->ep), fds[0], true);

@@ -86,11 +86,11 @@ tcp_dead_free(struct tcp_ep *ep)
 void
 tcp_conn_bad(struct tcp_conn *conn, const char *what)
 {
-	char ip[INET_ADDRSTRLEN] = "?";
-	struct sockaddr_in sin;
+	char ip[INET6_ADDRSTRLEN] = "?";
+	union ip_addr sin;
 
 	if (tcp_sock_peer(conn->fd, &conn->ep->sin, &sin) == 0)
-		inet_ntop(AF_INET, &sin.sin_addr, ip, sizeof(ip));
+		ip_host_text(&sin, ip);
 	log_every(1000, LOG_LVL_WARN, "connection from %s closed: %s", ip, what);
 	tcp_conn_close(conn, true);
 }
@@ -136,12 +136,12 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 }
 
 static struct fab_peer *
-peer_find(const struct tcp_ep *ep, const struct sockaddr_in *sin)
+peer_find(const struct tcp_ep *ep, const union ip_addr *sin)
 {
 	struct fab_peer *peer;
 	struct hnode *n;
 
-	for (n = htable_first(&ep->peers, tcp_sin_hash(sin)); n != NULL; n = htable_next(n)) {
+	for (n = htable_first(&ep->peers, ip_hash(sin)); n != NULL; n = htable_next(n)) {
 		peer = container_of(n, struct fab_peer, node);
 		if (ip_same(&peer->sin, sin))
 			return peer;
@@ -151,15 +151,14 @@ peer_find(const struct tcp_ep *ep, const struct sockaddr_in *sin)
 
 /* It is known now who is at the other end. */
 void
-tcp_conn_identify(struct tcp_conn *conn, const struct sockaddr_in *sin)
+tcp_conn_identify(struct tcp_conn *conn, const union ip_addr *sin)
 {
 	struct tcp_ep *ep = conn->ep;
 	struct tcp_conn *old;
 	struct hnode *n, *next;
 
 	/* Who connects again has lost its earlier connection, perhaps with its life. */
-	for (n = htable_first(&ep->by_sin, tcp_sin_hash(sin)); conn->accepted && n != NULL;
-	     n = next) {
+	for (n = htable_first(&ep->by_sin, ip_hash(sin)); conn->accepted && n != NULL; n = next) {
 		next = htable_next(n);
 		old = container_of(n, struct tcp_conn, node);
 		if (old->accepted && ip_same(&old->sin, sin))
@@ -168,7 +167,7 @@ tcp_conn_identify(struct tcp_conn *conn, const struct sockaddr_in *sin)
 	conn->sin = *sin;
 	conn->known = true;
 	ep->stranger_nr--;
-	htable_insert(&ep->by_sin, &conn->node, tcp_sin_hash(sin));
+	htable_insert(&ep->by_sin, &conn->node, ip_hash(sin));
 	conn->peer = peer_find(ep, sin);
 	/* Ours may never come about: a firewall can let a client call and not be called. */
 	if (conn->peer != NULL && (conn->peer->tx == NULL || conn->peer->tx->connecting))
@@ -184,7 +183,7 @@ hello_push(struct tcp_conn *conn)
 		return -DER_NOMEM;
 	tcp_head_put(item, BLOCK_HELLO, TCP_HELLO);
 	put64(item->head + 8, TCP_MAGIC);
-	put32(item->head + 16, ntohs(conn->ep->sin.sin_port) | (uint32_t)TCP_VERSION << 16);
+	put32(item->head + 16, ip_port(&conn->ep->sin) | (uint32_t)TCP_VERSION << 16);
 	put32(item->head + 20, 0);
 	item->head_len = TCP_HEAD + TCP_HELLO;
 	tcp_conn_push(conn, item);
@@ -201,7 +200,7 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_co
 	int fd = -1;
 	int rc;
 
-	for (n = htable_first(&ep->by_sin, tcp_sin_hash(&peer->sin)); peer->tx == NULL && n != NULL;
+	for (n = htable_first(&ep->by_sin, ip_hash(&peer->sin)); peer->tx == NULL && n != NULL;
 	     n = htable_next(n)) {
 		conn = container_of(n, struct tcp_conn, node);
 		if (ip_same(&conn->sin, &peer->sin))

@@ -43,6 +43,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "net/fabric/fabric.h"
+#include "net/fabric/ip.h"
 #include "runtime/xs.h"
 
 #define TCP_MAGIC 0x31504354534f4144ull /* "DAOSTCP1" */
@@ -168,10 +169,10 @@ struct tcp_conn {
 	bool closed;
 	bool connecting;
 	bool accepted;
-	bool known;             /* HELLO has been sent or received */
-	bool pollout;           /* EPOLLOUT is asked for */
-	struct sockaddr_in sin; /* the listening address of the other end; valid if known */
-	struct fab_peer *peer;  /* NULL: nobody has opened that address */
+	bool known;            /* HELLO has been sent or received */
+	bool pollout;          /* EPOLLOUT is asked for */
+	union ip_addr sin;     /* the listening address of the other end; valid if known */
+	struct fab_peer *peer; /* NULL: nobody has opened that address */
 	struct list txq;
 	uint32_t answer_nr; /* ITEM_ANSWER in it */
 	struct list rmas;
@@ -196,7 +197,7 @@ struct tcp_conn {
 
 struct fab_peer {
 	struct hnode node; /* ep->peers */
-	struct sockaddr_in sin;
+	union ip_addr sin;
 	void *arg;
 	struct tcp_conn *tx; /* messages leave here, NULL = not connected */
 	int probe_fd;
@@ -206,7 +207,7 @@ struct fab_peer {
 
 struct tcp_ep {
 	struct fab_ep base;
-	struct sockaddr_in sin;
+	union ip_addr sin;
 	int listen_fd;
 	int local_fd;         /* listens for those on this host; -1: TCP for them, too */
 	struct xs_source src; /* src.fd is the epoll set */
@@ -303,12 +304,6 @@ tcp_take(size_t *n, size_t max)
 	return m;
 }
 
-static inline uint64_t
-tcp_sin_hash(const struct sockaddr_in *sin)
-{
-	return hash_u64((uint64_t)sin->sin_addr.s_addr << 16 | sin->sin_port);
-}
-
 /* tcp_mem.c */
 struct fab_rx *tcp_block_get(struct tcp_ep *ep);
 void tcp_block_put(struct tcp_ep *ep, struct fab_rx *rx);
@@ -330,7 +325,7 @@ void tcp_dead_free(struct tcp_ep *ep);
 void tcp_conn_bad(struct tcp_conn *conn, const char *what);
 uint32_t tcp_lost_report(struct tcp_ep *ep);
 struct tcp_conn *tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted);
-void tcp_conn_identify(struct tcp_conn *conn, const struct sockaddr_in *sin);
+void tcp_conn_identify(struct tcp_conn *conn, const union ip_addr *sin);
 int tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_conn);
 void tcp_conn_connected(struct tcp_conn *conn);
 void tcp_listen_watch(struct tcp_ep *ep, bool on);

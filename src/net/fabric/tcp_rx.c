@@ -26,7 +26,7 @@ rx_head_next(struct tcp_conn *conn)
 static void
 hello_take(struct tcp_conn *conn)
 {
-	struct sockaddr_in sin;
+	union ip_addr sin;
 	uint32_t word = get32(conn->head + 16);
 
 	if (conn->known || get64(conn->head + 8) != TCP_MAGIC || word >> 16 != TCP_VERSION ||
@@ -35,7 +35,7 @@ hello_take(struct tcp_conn *conn)
 		tcp_conn_bad(conn, "not one of ours");
 		return;
 	}
-	sin.sin_port = htons((uint16_t)word);
+	ip_set_port(&sin, (uint16_t)word);
 	tcp_sock_known(conn->fd, &conn->ep->sin, &sin);
 	tcp_conn_identify(conn, &sin);
 	rx_head_next(conn);

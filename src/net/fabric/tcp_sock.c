@@ -55,30 +55,24 @@ is_local(int fd)
 	return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 && domain == AF_UNIX;
 }
 
-static bool
-same_host(const struct sockaddr_in *a, const struct sockaddr_in *b)
-{
-	return a->sin_addr.s_addr == b->sin_addr.s_addr;
-}
-
 void
-tcp_sock_known(int fd, const struct sockaddr_in *own, const struct sockaddr_in *there)
+tcp_sock_known(int fd, const union ip_addr *own, const union ip_addr *there)
 {
 	/* Within a host there is nothing to be polite to: congestion control that paces (BBR) costs
 	 * a third of the throughput there. */
-	if (same_host(own, there) && !is_local(fd))
+	if (ip_same_host(own, there) && !is_local(fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 }
 
 /* --- listening --- */
 
 static int
-listen_err(const struct sockaddr_in *sin, const char *what)
+listen_err(const union ip_addr *sin, const char *what)
 {
 	if (errno != EADDRINUSE)
 		return err_from_errno(errno);
-	log_err("%s %u is in use%s", what, ntohs(sin->sin_port),
-		ntohs(sin->sin_port) < EPHEMERAL_FIRST
+	log_err("%s %u is in use%s", what, ip_port(sin),
+		ip_port(sin) < EPHEMERAL_FIRST
 		    ? ""
 		    : "; any program's connection may be given a port from 32768 on "
 		      "(net.ipv4.ip_local_port_range): choose a lower one");
@@ -86,18 +80,18 @@ listen_err(const struct sockaddr_in *sin, const char *what)
 }
 
 int
-tcp_sock_listen(struct sockaddr_in *sin, int *ret_fd)
+tcp_sock_listen(union ip_addr *sin, int *ret_fd)
 {
-	socklen_t len = sizeof(*sin);
+	socklen_t len = ip_len(sin);
 	int one = 1;
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int fd = socket(sin->sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int rc = 0;
 
 	if (fd < 0)
 		return err_from_errno(errno);
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-	if (bind(fd, (struct sockaddr *)sin, len) != 0 || listen(fd, BACKLOG) != 0 ||
-	    getsockname(fd, (struct sockaddr *)sin, &len) != 0)
+	if (bind(fd, &sin->sa, len) != 0 || listen(fd, BACKLOG) != 0 ||
+	    getsockname(fd, &sin->sa, &len) != 0)
 		rc = listen_err(sin, "port");
 	if (rc != 0)
 		close(fd);
@@ -108,21 +102,21 @@ tcp_sock_listen(struct sockaddr_in *sin, int *ret_fd)
 
 /* A name without a file: it goes with the last descriptor. Returns its length. */
 static socklen_t
-local_name(const struct sockaddr_in *sin, struct sockaddr_un *un)
+local_name(const union ip_addr *sin, struct sockaddr_un *un)
 {
-	char ip[INET_ADDRSTRLEN];
+	char ip[INET6_ADDRSTRLEN];
 	int n;
 
-	inet_ntop(AF_INET, &sin->sin_addr, ip, sizeof(ip));
+	ip_host_text(sin, ip);
 	memset(un, 0, sizeof(*un));
 	un->sun_family = AF_UNIX;
 	n = snprintf(un->sun_path + 1, sizeof(un->sun_path) - 1, "daos-tcp-%s:%u", ip,
-		     ntohs(sin->sin_port));
+		     ip_port(sin));
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
 }
 
 int
-tcp_sock_listen_local(const struct sockaddr_in *sin, int *ret_fd)
+tcp_sock_listen_local(const union ip_addr *sin, int *ret_fd)
 {
 	struct sockaddr_un un;
 	socklen_t len = local_name(sin, &un);
@@ -155,14 +149,14 @@ tcp_sock_accept(int listen_fd)
 }
 
 int
-tcp_sock_peer(int fd, const struct sockaddr_in *own, struct sockaddr_in *ret_sin)
+tcp_sock_peer(int fd, const union ip_addr *own, union ip_addr *ret_sin)
 {
 	socklen_t len = sizeof(*ret_sin);
 
 	memset(ret_sin, 0, sizeof(*ret_sin));
-	if (getpeername(fd, (struct sockaddr *)ret_sin, &len) != 0)
+	if (getpeername(fd, &ret_sin->sa, &len) != 0)
 		return err_from_errno(errno);
-	if (ret_sin->sin_family == AF_UNIX)
+	if (ret_sin->sa.sa_family == AF_UNIX)
 		*ret_sin = *own;
 	return 0;
 }
@@ -186,7 +180,7 @@ connect_err(int err)
 }
 
 static bool
-connect_local(const struct sockaddr_in *to, int *ret_fd)
+connect_local(const union ip_addr *to, int *ret_fd)
 {
 	struct sockaddr_un un;
 	socklen_t len = local_name(to, &un);
@@ -205,15 +199,17 @@ connect_local(const struct sockaddr_in *to, int *ret_fd)
 
 /* Bound to our interface. */
 static int
-connect_tcp(const struct sockaddr_in *own, const struct sockaddr_in *to, int *ret_fd,
-	    bool *ret_connecting)
+connect_tcp(const union ip_addr *own, const union ip_addr *to, int *ret_fd, bool *ret_connecting)
 {
-	struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = own->sin_addr};
+	union ip_addr from = *own;
 	int one = 1;
 	int rc = 0;
 	int fd;
 
-	fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (own->sa.sa_family != to->sa.sa_family)
+		return -DER_UNREACH;
+	ip_set_port(&from, 0);
+	fd = socket(own->sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return err_from_errno(errno);
 	(void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof(one));
@@ -222,8 +218,7 @@ connect_tcp(const struct sockaddr_in *own, const struct sockaddr_in *to, int *re
 	tune(fd);
 	tcp_sock_known(fd, own, to);
 	*ret_connecting = false;
-	if (bind(fd, (struct sockaddr *)&from, sizeof(from)) != 0 ||
-	    connect(fd, (const struct sockaddr *)to, sizeof(*to)) != 0) {
+	if (bind(fd, &from.sa, ip_len(&from)) != 0 || connect(fd, &to->sa, ip_len(to)) != 0) {
 		*ret_connecting = errno == EINPROGRESS;
 		rc = *ret_connecting ? 0 : connect_err(errno);
 	}
@@ -235,11 +230,11 @@ connect_tcp(const struct sockaddr_in *own, const struct sockaddr_in *to, int *re
 }
 
 int
-tcp_sock_connect(const struct sockaddr_in *from, const struct sockaddr_in *to, bool local,
-		 int *ret_fd, bool *ret_connecting)
+tcp_sock_connect(const union ip_addr *from, const union ip_addr *to, bool local, int *ret_fd,
+		 bool *ret_connecting)
 {
 	*ret_connecting = false;
-	if (local && same_host(from, to) && connect_local(to, ret_fd))
+	if (local && ip_same_host(from, to) && connect_local(to, ret_fd))
 		return 0;
 	return connect_tcp(from, to, ret_fd, ret_connecting);
 }

@@ -9,24 +9,25 @@
 #ifndef NET_FABRIC_TCP_SOCK_H
 #define NET_FABRIC_TCP_SOCK_H
 
-#include <netinet/in.h>
 #include <stdbool.h>
 
+#include "net/fabric/ip.h"
+
 /* Listen at sin, whose port is filled in when it is 0. -DER_BUSY: the port is in use. */
-int tcp_sock_listen(struct sockaddr_in *sin, int *ret_fd);
+int tcp_sock_listen(union ip_addr *sin, int *ret_fd);
 /* The local socket of the port at sin. -DER_BUSY: somebody has it. */
-int tcp_sock_listen_local(const struct sockaddr_in *sin, int *ret_fd);
+int tcp_sock_listen_local(const union ip_addr *sin, int *ret_fd);
 /* One connection of either kind, or -errno. */
 int tcp_sock_accept(int listen_fd);
 /*
  * On the way from one endpoint's address to another's. local: the local socket is tried first where
  * both are on one host. -DER_UNREACH: nobody is there.
  */
-int tcp_sock_connect(const struct sockaddr_in *from, const struct sockaddr_in *to, bool local,
-		     int *ret_fd, bool *ret_connecting);
+int tcp_sock_connect(const union ip_addr *from, const union ip_addr *to, bool local, int *ret_fd,
+		     bool *ret_connecting);
 /* The host at the other end of an accepted connection to own; the port means nothing. */
-int tcp_sock_peer(int fd, const struct sockaddr_in *own, struct sockaddr_in *ret_sin);
+int tcp_sock_peer(int fd, const union ip_addr *own, union ip_addr *ret_sin);
 /* The other end is an endpoint at there. */
-void tcp_sock_known(int fd, const struct sockaddr_in *own, const struct sockaddr_in *there);
+void tcp_sock_known(int fd, const union ip_addr *own, const union ip_addr *there);
 
 #endif

@@ -483,20 +483,20 @@ test_mixed(void **state)
 static void
 test_taken(void **state)
 {
-	struct sockaddr_in sin = {.sin_family = AF_INET};
+	union ip_addr sin = {.v4.sin_family = AF_INET};
 	static const struct fab_events events;
 	struct fab_ep_conf conf = {.events = &events};
 	struct fab_ep *ep;
 	int tcp, squatter;
 	struct pair p;
 
-	sin.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	sin.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	assert_int_equal(tcp_sock_listen(&sin, &tcp), 0);
 	assert_int_equal(tcp_sock_listen_local(&sin, &squatter), 0);
 	close(tcp);
 	pair_open(&p);
 	conf.xs = p.xs;
-	conf.port = ntohs(sin.sin_port);
+	conf.port = ip_port(&sin);
 	if (no_local) {
 		assert_int_equal(fab_ep_open(p.net, &conf, &ep), 0);
 		fab_ep_close(ep);
@@ -511,9 +511,9 @@ test_taken(void **state)
 
 /* Whether the port that the kernel gives to a connection can be listened on, during and after. */
 static bool
-borrowed_is_free(int server, const struct sockaddr_in *to)
+borrowed_is_free(int server, const union ip_addr *to)
 {
-	struct sockaddr_in from;
+	union ip_addr from;
 	socklen_t len = sizeof(from);
 	bool connecting, during, after;
 	int out, in, late;
@@ -534,10 +534,10 @@ borrowed_is_free(int server, const struct sockaddr_in *to)
 static void
 test_borrowed(void **state)
 {
-	struct sockaddr_in to = {.sin_family = AF_INET};
+	union ip_addr to = {.v4.sin_family = AF_INET};
 	int server, tries = 0;
 
-	to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	to.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	assert_int_equal(tcp_sock_listen(&to, &server), 0);
 	while (!borrowed_is_free(server, &to))
 		assert_true(++tries < 50);

@@ -40,16 +40,25 @@ struct net_conf {
 	/* NULL, "ofi+tcp", "ofi+tcp;ofi_rxm", "ofi+sockets": TCP sockets. Any other name, with or
 	 * without "ofi+", is libfabric's provider of that name ("ofi+net": its own TCP). */
 	const char *provider;
-	/* "lo", "eth0"; a comma list is refused. NULL: with TCP sockets the one by which `toward`
+	/* "lo", "eth0"; a comma list is refused. NULL: the one by which `toward`
 	 * is reached; else the first that is up, loopback if there is no other. */
 	const char *interface;
-	const char *toward; /* URI of some peer, or NULL */
+	const char *toward;   /* URI of some peer, or NULL */
+	const char *domain;   /* of libfabric; NULL: that of the interface */
+	const char *auth_key; /* as text; NULL: the provider's default */
 	/* TCP sockets: also between endpoints on one host, which have a shorter way. */
 	bool no_local;
 };
 int net_open_fabric(const struct net_conf *conf, struct net **ret_net);
 void net_close(struct net *net);
 const char *net_provider(const struct net *net);
+
+enum { NET_AUTH_KEY_MAX = 16 };
+/* Returns the length of the key; 0 if the provider takes none; -DER_INVAL. Only cxi takes one:
+ * "SERVICE_ID:VNI". */
+int net_auth_key_parse(const char *provider, const char *text, uint8_t key[NET_AUTH_KEY_MAX]);
+/* The RDMA adapter of an interface, such as mlx5_0 or cxi0. sysfs: "/sys". False: it has none. */
+bool net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size);
 
 /* The simulated network (net/fabric/sim.h has the faults). node names the simulated host of the
  * endpoints opened through the returned net. */
@@ -90,7 +99,7 @@ struct rpc_ep_stats {
 	uint64_t reset_nr;     /* connections broken to be sure of a caller's memory */
 };
 void rpc_ep_stats(const struct rpc_ep *ep, struct rpc_ep_stats *ret_stats);
-/* The address of tag t of an engine whose tag 0 is at uri (port + t for IP providers). */
+/* The address of tag t of an engine whose tag 0 is at uri: its port + t. */
 int rpc_uri_of_tag(const char *uri, uint32_t tag, char *buf, size_t len);
 
 /* Peers are cached per endpoint and reference counted. */

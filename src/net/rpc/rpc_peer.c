@@ -220,6 +220,7 @@ rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 	if (peer->inc != 0) {
 		htable_remove(&peer->ep->by_inc, &peer->inc_node);
 		peer->old_inc = peer->inc;
+		fab_peer_renew(peer->ep->fab, peer->fab);
 		peer_forget_seen(peer);
 		rpc_unsettled_clear(peer);
 		list_for_each_safe (pos, tmp, &peer->calls) {

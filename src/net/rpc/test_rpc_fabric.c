@@ -3,6 +3,7 @@
  * stopped, restarted, or talk nonsense. Servers and clients in processes of their own are this
  * program executed again with a role as its first argument.
  */
+#include "net/fabric/tcp_sock.h"
 #include "net/rpc/test_client.h"
 
 #include <arpa/inet.h>
@@ -98,6 +99,21 @@ proc_kill(struct proc *p)
 	(void)proc_wait(p);
 }
 
+/* Without a port, an endpoint of a provider with opaque addresses has no name that outlives it. */
+static uint16_t
+port_or_free(uint16_t port)
+{
+	union ip_addr addr;
+	int fd;
+
+	if (port != 0 || provider == NULL)
+		return port;
+	assert_int_equal(ip_choose("lo", NULL, &addr, NULL), 0);
+	assert_int_equal(tcp_sock_listen(&addr, &fd), 0);
+	close(fd);
+	return ip_port(&addr);
+}
+
 static int
 role_server(const char *port)
 {
@@ -107,7 +123,7 @@ role_server(const char *port)
 	struct xs *xs = open_xs(&env, "server");
 
 	open_net(&net);
-	if (t_server_open(&srv, xs, net, (uint16_t)atoi(port)) != 0)
+	if (t_server_open(&srv, xs, net, port_or_free((uint16_t)atoi(port))) != 0)
 		return 1;
 	printf("%s\n", rpc_ep_uri(srv.ep));
 	fflush(stdout);

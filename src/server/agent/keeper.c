@@ -46,6 +46,8 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info)
 {
 	struct net_conf conf = {
 	    .interface = getenv("D_INTERFACE"),
+	    .domain = getenv("D_DOMAIN"),
+	    .auth_key = getenv("D_PROVIDER_AUTH_KEY"),
 	    .provider = info->provider[0] != '\0' ? info->provider : NULL,
 	    .toward = info->ranks[0]->uri,
 	};

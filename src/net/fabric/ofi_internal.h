@@ -1,0 +1,72 @@
+/* The parts of the fabric on libfabric (fabric_ofi.c) among themselves. */
+#ifndef NET_FABRIC_OFI_INTERNAL_H
+#define NET_FABRIC_OFI_INTERNAL_H
+
+#include <rdma/fabric.h>
+
+#include "net/fabric/fabric.h"
+#include "net/fabric/ip.h"
+
+/* --- ofi_provider.c --- */
+
+struct ofi_lib {
+	int (*getinfo)(uint32_t version, const char *node, const char *service, uint64_t flags,
+		       const struct fi_info *hints, struct fi_info **info);
+	void (*freeinfo)(struct fi_info *info);
+	struct fi_info *(*dupinfo)(const struct fi_info *info);
+	int (*fabric)(struct fi_fabric_attr *attr, struct fid_fabric **fabric, void *context);
+	uint32_t (*version)(void);
+	const char *(*strerror)(int errnum);
+};
+
+struct ofi_net {
+	struct net
+	    net; /* its provider is the name that users know, in every version of libfabric */
+	struct ofi_lib lib;
+	struct fi_info *info;
+	struct fid_fabric *fabric;
+	union ip_addr addr; /* of the interface */
+	bool ip;          /* an endpoint's address is an IP address and a TCP port of our choice */
+	bool sockets;     /* it uses TCP sockets, and its addresses are those they listen on */
+	bool sleep_trick; /* the first item of the list at the top of fabric_ofi.c */
+	bool pins;        /* as in struct fab_ep */
+};
+
+int ofi_err(ssize_t rc);
+/* Log what failed; returns ofi_err(). */
+int ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc);
+
+/* --- fabric_ofi.c --- */
+
+int ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep);
+
+/* --- ofi_address.c --- */
+
+/* An address as the provider has it. */
+struct ofi_address {
+	uint8_t bytes[FAB_URI_MAX / 2];
+	size_t len;
+};
+
+/* As hexadecimal digits. */
+int ofi_address_uri(const char *provider, const struct ofi_address *address, char *buf,
+		    size_t size);
+int ofi_address_parse(const char *uri, struct ofi_address *ret_address);
+
+/* Tells the address to everyone who connects to a TCP port. */
+struct ofi_publisher {
+	struct xs *xs; /* NULL: not open */
+	struct xs_source src;
+	struct ofi_address address;
+};
+/* -DER_BUSY: the port is in use. */
+int ofi_publisher_open(struct ofi_publisher *p, struct xs *xs, union ip_addr *at,
+		       const struct ofi_address *address);
+void ofi_publisher_close(struct ofi_publisher *p);
+
+/* Ask the publisher at `to`. *fd is the attempt under way, -1 when there is none. -DER_AGAIN: call
+ * again; -DER_UNREACH: nobody is there. */
+int ofi_address_lookup(const union ip_addr *from, const union ip_addr *to, int *fd,
+		       struct ofi_address *ret_address);
+
+#endif

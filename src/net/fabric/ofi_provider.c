@@ -1,0 +1,329 @@
+/*
+ * Opening a network of libfabric: loading the library, the provider's name in its version, the
+ * domain that belongs to an interface, and the authorization key.
+ *
+ * libfabric is loaded when the first network is opened, not when the program starts: on Debian 12
+ * loading it costs 0.2 s (a library it depends on calibrates a clock) and its first call another
+ * 0.08 s, which programs that never use a network should not pay.
+ */
+#define LOG_FACILITY "net"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <glob.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <rdma/fi_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/fabric/fabric_internal.h"
+#include "net/fabric/ofi_internal.h"
+#include "net/rpc/rpc.h"
+
+enum { DOMAIN_LEN = 64 };
+
+/* --- the library --- */
+
+static int
+lib_load(struct ofi_lib *lib)
+{
+	const struct {
+		const char *name;
+		void **fn;
+	} syms[] = {
+	    {"fi_getinfo", (void **)&lib->getinfo}, {"fi_freeinfo", (void **)&lib->freeinfo},
+	    {"fi_dupinfo", (void **)&lib->dupinfo}, {"fi_fabric", (void **)&lib->fabric},
+	    {"fi_version", (void **)&lib->version}, {"fi_strerror", (void **)&lib->strerror},
+	};
+	void *handle = dlopen("libfabric.so.1", RTLD_NOW | RTLD_LOCAL);
+	size_t i;
+
+	if (handle == NULL) {
+		log_err("cannot load libfabric: %s", dlerror());
+		return -DER_NOSYS;
+	}
+	/* Stays loaded for the life of the process: it cannot be unloaded safely. */
+	for (i = 0; i < sizeof(syms) / sizeof(syms[0]); i++) {
+		*syms[i].fn = dlsym(handle, syms[i].name);
+		if (*syms[i].fn == NULL) {
+			log_err("libfabric lacks %s", syms[i].name);
+			return -DER_NOSYS;
+		}
+	}
+	return 0;
+}
+
+int
+ofi_err(ssize_t rc)
+{
+	switch (-rc) {
+	case 0:
+		return 0;
+	case FI_EAGAIN:
+		return -DER_AGAIN;
+	case FI_ENOMEM:
+		return -DER_NOMEM;
+	case FI_EINVAL:
+		return -DER_INVAL;
+	case FI_ECANCELED:
+	case FI_ECONNREFUSED:
+	case FI_ECONNRESET:
+	case FI_ECONNABORTED:
+	case FI_ENOTCONN:
+	case FI_EHOSTUNREACH:
+	case FI_ENETUNREACH:
+	case FI_ETIMEDOUT:
+	case FI_ESHUTDOWN:
+	case FI_EIO: /* an adapter has given up on a transfer */
+	case EPIPE:
+		return -DER_UNREACH;
+	case FI_EADDRINUSE:
+		return -DER_BUSY;
+	case FI_ENODATA:
+		return -DER_NONEXIST;
+	default:
+		return -DER_HG;
+	}
+}
+
+int
+ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc)
+{
+	log_err("%s: %s (%zd)", what, net->lib.strerror((int)-rc), rc);
+	return ofi_err(rc);
+}
+
+/* --- providers --- */
+
+static bool
+starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* What this version of libfabric calls the provider. */
+static const char *
+library_name(const struct ofi_net *net)
+{
+	const char *name = net->net.provider;
+	bool renamed = FI_VERSION_GE(net->lib.version(), FI_VERSION(1, 18));
+
+	if (renamed && strcmp(name, "net") == 0)
+		return "tcp";
+	if (strcmp(name, "net;ofi_rxm") == 0) /* over "net" of 1.17 it never sleeps */
+		return "tcp;ofi_rxm";
+	if (strcmp(name, "verbs") == 0)
+		return "verbs;ofi_rxm";
+	return starts_with(name, "ucx+") ? "ucx" : name;
+}
+
+/* Settings that providers take only from the environment. The user's own stay. */
+static void
+environment_set(const char *name)
+{
+	/* fi_cxi(7), Memory Registration Modes: else a key stays valid after its region is closed
+	 */
+	if (strcmp(name, "cxi") == 0) {
+		setenv("FI_CXI_MR_MATCH_EVENTS", "1", 0);
+		setenv("FI_CXI_OPTIMIZED_MRS", "0", 0);
+	}
+	if (starts_with(name, "ucx+"))
+		setenv("UCX_TLS", name + strlen("ucx+"), 0);
+}
+
+/* --- authorization keys --- */
+
+/* fi_cxi(7), Authorization Keys */
+struct cxi_key {
+	uint32_t svc_id;
+	uint16_t vni;
+};
+
+static int
+cxi_key_parse(const char *text, uint8_t key[NET_AUTH_KEY_MAX])
+{
+	struct cxi_key parsed;
+	char *colon, *end;
+	unsigned long svc_id = strtoul(text, &colon, 10), vni;
+
+	if (colon == text || *colon != ':' || svc_id > UINT32_MAX)
+		return -DER_INVAL;
+	vni = strtoul(colon + 1, &end, 10);
+	if (end == colon + 1 || *end != '\0' || vni > UINT16_MAX)
+		return -DER_INVAL;
+	memset(&parsed, 0, sizeof(parsed));
+	parsed.svc_id = svc_id;
+	parsed.vni = vni;
+	memcpy(key, &parsed, sizeof(parsed));
+	return sizeof(parsed);
+}
+
+int
+net_auth_key_parse(const char *provider, const char *text, uint8_t key[NET_AUTH_KEY_MAX])
+{
+	if (provider == NULL ||
+	    strcmp(provider + (starts_with(provider, "ofi+") ? 4 : 0), "cxi") != 0)
+		return 0;
+	return cxi_key_parse(text, key);
+}
+
+/* Endpoints inherit the key of their domain. */
+static int
+auth_key_set(struct fi_info *info, const char *provider, const char *text)
+{
+	uint8_t key[NET_AUTH_KEY_MAX];
+	int len = text != NULL ? net_auth_key_parse(provider, text, key) : 0;
+
+	if (len < 0)
+		log_err("the authorization key of provider %s must be SERVICE_ID:VNI", provider);
+	if (len <= 0)
+		return len;
+	free(info->domain_attr->auth_key);
+	free(info->ep_attr->auth_key);
+	info->ep_attr->auth_key = NULL;
+	info->ep_attr->auth_key_size = 0;
+	info->domain_attr->auth_key = mem_dup(key, len);
+	info->domain_attr->auth_key_size = len;
+	return info->domain_attr->auth_key != NULL ? 0 : -DER_NOMEM;
+}
+
+/* --- domains --- */
+
+bool
+net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size)
+{
+	static const char *const classes[] = {"cxi", "infiniband"};
+	bool found = false;
+
+	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]) && !found; i++) {
+		char pattern[512];
+		glob_t g;
+
+		snprintf(pattern, sizeof(pattern), "%s/class/net/%s/device/%s/*", sysfs, interface,
+			 classes[i]);
+		found = glob(pattern, 0, NULL, &g) == 0;
+		if (found)
+			snprintf(name, size, "%s", strrchr(g.gl_pathv[0], '/') + 1);
+		globfree(&g);
+	}
+	return found;
+}
+
+/* By a source address (node), or by the name of a domain. Returns libfabric's code. */
+static int
+info_get(struct ofi_net *net, const char *node, const char *domain)
+{
+	struct fi_info *hints = net->lib.dupinfo(NULL);
+	int rc;
+
+	if (hints == NULL)
+		return -FI_ENOMEM;
+	hints->caps = FI_MSG | FI_RMA | FI_SEND | FI_RECV | FI_READ | FI_WRITE | FI_REMOTE_READ |
+		      FI_REMOTE_WRITE;
+	hints->mode = FI_CONTEXT | FI_CONTEXT2;
+	hints->ep_attr->type = FI_EP_RDM;
+	if (node != NULL)
+		hints->addr_format =
+		    net->addr.sa.sa_family == AF_INET ? FI_SOCKADDR_IN : FI_SOCKADDR_IN6;
+	hints->domain_attr->threading = FI_THREAD_DOMAIN;
+	hints->domain_attr->data_progress = FI_PROGRESS_MANUAL;
+	hints->domain_attr->control_progress = FI_PROGRESS_MANUAL;
+	hints->domain_attr->av_type = FI_AV_TABLE;
+	hints->domain_attr->mr_mode =
+	    FI_MR_LOCAL | FI_MR_VIRT_ADDR | FI_MR_ALLOCATED | FI_MR_PROV_KEY | FI_MR_ENDPOINT;
+	hints->fabric_attr->prov_name = strdup(library_name(net));
+	if (domain != NULL)
+		hints->domain_attr->name = strdup(domain);
+	rc = net->lib.getinfo(FI_VERSION(1, 17), node, NULL, node != NULL ? FI_SOURCE : 0, hints,
+			      &net->info);
+	net->lib.freeinfo(hints);
+	return rc;
+}
+
+/* A provider with IP addresses finds the domain itself. The others name it after the adapter. */
+static int
+info_choose(struct ofi_net *net, const char *interface, const char *domain)
+{
+	char ip[INET6_ADDRSTRLEN], adapter[DOMAIN_LEN];
+	int rc = info_get(net, ip_host_text(&net->addr, ip), domain);
+
+	if (domain == NULL && net_adapter_of("/sys", interface, adapter, sizeof(adapter)))
+		domain = adapter;
+	if (rc != 0 && !net->ip && domain != NULL)
+		rc = info_get(net, NULL, domain);
+	if (rc != 0)
+		log_err("libfabric has no provider %s for interface %s (domain %s): %s",
+			library_name(net), interface, domain != NULL ? domain : "any",
+			net->lib.strerror(-rc));
+	return ofi_err(rc);
+}
+
+/* --- the network --- */
+
+static void
+ofi_net_close(struct net *base)
+{
+	struct ofi_net *net = container_of(base, struct ofi_net, net);
+
+	if (net->fabric != NULL)
+		fi_close(&net->fabric->fid);
+	if (net->info != NULL)
+		net->lib.freeinfo(net->info);
+	free(net);
+}
+
+static const struct net_ops ofi_net_ops = {
+    .close = ofi_net_close,
+    .ep_open = ofi_ep_open,
+};
+
+static int
+net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider)
+{
+	char interface[IF_NAMESIZE];
+	int rc;
+
+	if (strlen(provider) >= sizeof(net->net.provider))
+		return -DER_INVAL;
+	strcpy(net->net.provider, provider);
+	environment_set(provider);
+	rc = ip_choose(conf->interface, conf->toward, &net->addr, interface);
+	if (rc == 0)
+		rc = lib_load(&net->lib);
+	if (rc != 0)
+		return rc;
+	net->ip = strcmp(provider, "net") == 0;
+	net->sockets = starts_with(provider, "net");
+	net->sleep_trick = strcmp(library_name(net), "net") == 0;
+	/* The others copy in software, from whatever is at that address. */
+	net->pins = strcmp(provider, "cxi") == 0 || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
+	rc = info_choose(net, interface, conf->domain);
+	if (rc == 0)
+		rc = auth_key_set(net->info, provider, conf->auth_key);
+	if (rc != 0)
+		return rc;
+	rc = net->lib.fabric(net->info->fabric_attr, &net->fabric, NULL);
+	return rc != 0 ? ofi_failed(net, "fi_fabric", rc) : 0;
+}
+
+int
+net_open_ofi(const struct net_conf *conf, const char *provider, struct net **ret_net)
+{
+	struct ofi_net *net = mem_new(struct ofi_net);
+	int rc;
+
+	if (net == NULL)
+		return -DER_NOMEM;
+	net->net.ops = &ofi_net_ops;
+	rc = net_setup(net, conf, provider);
+	if (rc != 0) {
+		ofi_net_close(&net->net);
+		return rc;
+	}
+	*ret_net = &net->net;
+	return 0;
+}
