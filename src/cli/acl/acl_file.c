@@ -114,6 +114,8 @@ acl_entry_parse(const char *text, enum acl_of of, struct daos_ace **ret_ace, cha
 
 	if (strlen(text) > DAOS_ACL_MAX_ACE_STR_LEN)
 		return "it is too long";
+	if (!cli_is_utf8(text))
+		return "it is not UTF-8 text";
 	fault = fields_fault(text, why);
 	if (fault != NULL)
 		return fault;
@@ -144,6 +146,22 @@ trim(char *line)
 	return line;
 }
 
+/* Without a byte-order mark and a comment. A '#' inside the principal begins no comment. */
+static char *
+entry_of_line(char *line, bool first)
+{
+	static const char mark[] = "\xef\xbb\xbf";
+	char *rest;
+
+	if (first && strncmp(line, mark, strlen(mark)) == 0)
+		line += strlen(mark);
+	rest = line = trim(line);
+	for (int i = 0; line[0] != '#' && i < F_PERM && strchr(rest, ':') != NULL; i++)
+		rest = strchr(rest, ':') + 1;
+	rest[strcspn(rest, "#")] = '\0';
+	return trim(line);
+}
+
 /* Add an entry; one per principal. */
 static const char *
 list_add(struct daos_acl **acl, struct daos_ace *ace)
@@ -170,10 +188,9 @@ acl_lines_parse(FILE *in, const char *name, enum acl_of of, struct daos_acl **re
 
 	while (rc == 0 && getline(&line, &cap, in) >= 0) {
 		struct daos_ace *ace = NULL;
-		char *text = trim(line);
+		char *text = entry_of_line(line, ++line_nr == 1);
 
-		line_nr++;
-		if (text[0] == '\0' || text[0] == '#')
+		if (text[0] == '\0')
 			continue;
 		fault = acl_entry_parse(text, of, &ace, why);
 		if (fault == NULL)
@@ -182,7 +199,7 @@ acl_lines_parse(FILE *in, const char *name, enum acl_of of, struct daos_acl **re
 		nr++;
 		if (fault != NULL) {
 			snprintf(err, ACL_ERR_LEN, "ACL file '%s', line %u: \"%.100s\": %s", name,
-				 line_nr, text, fault);
+				 line_nr, cli_is_utf8(text) ? text : "...", fault);
 			rc = -DER_INVAL;
 		}
 	}
@@ -227,7 +244,8 @@ entry_read(struct cli *cli, const char *text, enum acl_of of, struct daos_acl **
 	const char *fault = acl_entry_parse(text, of, &ace, why);
 
 	if (fault != NULL)
-		return cli_fail(cli, -DER_INVAL, "invalid entry \"%.100s\": %s", text, fault);
+		return cli_fail(cli, -DER_INVAL, "invalid entry \"%.100s\": %s",
+				cli_is_utf8(text) ? text : "...", fault);
 	*ret_acl = daos_acl_create(&ace, 1);
 	daos_ace_free(ace);
 	return *ret_acl != NULL ? 0 : cli_fail(cli, -DER_NOMEM, "out of memory");
@@ -268,6 +286,8 @@ acl_owner_value(struct cli *cli, const char *text, char buf[DAOS_ACL_MAX_PRINCIP
 	int n = snprintf(buf, DAOS_ACL_MAX_PRINCIPAL_BUF_LEN, "%s%s", text,
 			 strchr(text, '@') == NULL ? "@" : "");
 
+	if (!cli_is_utf8(text))
+		return cli_fail(cli, -DER_INVAL, "the name of the user or group is not UTF-8 text");
 	if (n >= DAOS_ACL_MAX_PRINCIPAL_BUF_LEN || !daos_acl_principal_is_valid(buf))
 		return cli_fail(cli, -DER_INVAL, "invalid ACL principal \"%s\"", text);
 	return 0;
@@ -287,12 +307,12 @@ acl_json(struct daos_acl *acl, const char *user, const char *group)
 		return NULL;
 	}
 	for (i = 0; i < nr; i++) {
-		json_array_append_new(entries, json_string(strs[i]));
+		json_array_append_new(entries, cli_json_text(strs[i]));
 		free(strs[i]);
 	}
 	free(strs);
-	return json_pack("{s:o,s:s,s:s}", "entries", entries, "owner_user",
-			 user != NULL ? user : "", "owner_group", group != NULL ? group : "");
+	return json_pack("{s:o,s:o,s:o}", "entries", entries, "owner_user", cli_json_text(user),
+			 "owner_group", cli_json_text(group));
 }
 
 static void

@@ -74,6 +74,7 @@ test_wrong(void **state)
 	     ", line 1: \"A::a@:rz\": unknown permission 'z' (known: rwcdtTaAo)"},
 	    {ACL_OF_POOL, "A::a:rw\n",
 	     ", line 1: \"A::a:rw\": invalid principal \"a\" (name@, OWNER@, GROUP@ or EVERYONE@)"},
+	    {ACL_OF_POOL, "A::j\xfcrgen@:rw\n", ", line 1: \"...\": it is not UTF-8 text"},
 	    {ACL_OF_POOL, "A:::rw\n", ", line 1: \"A:::rw\": it names no principal"},
 	    {ACL_OF_POOL, "::a@:rw\n", ", line 1: \"::a@:rw\": it has no access type"},
 	    {ACL_OF_POOL, "A::GROUP@:rw\n", ", line 1: \"A::GROUP@:rw\": GROUP@ needs flag G"},
@@ -101,6 +102,26 @@ test_wrong(void **state)
 		assert_memory_equal(err, "ACL file 'f'", 12);
 		assert_string_equal(err + 12, rows[i].err);
 	}
+}
+
+static void
+test_comments(void **state)
+{
+	struct daos_acl *acl = NULL;
+	char err[ACL_ERR_LEN], *shown;
+	json_t *json;
+
+	assert_int_equal(parse("\xef\xbb\xbf"
+			       "A::a#1@:rw # see: a:b:c\r\nA::b@:r#x\n# caf\xe9: a:b:c\n",
+			       ACL_OF_POOL, &acl, err),
+			 0);
+	json = acl_json(acl, "j\xfcrgen@", NULL);
+	shown = json_dumps(json, JSON_COMPACT);
+	assert_string_equal(shown, "{\"entries\":[\"A::a#1@:rw\",\"A::b@:r\"],"
+				   "\"owner_user\":\"j\\\\xfcrgen@\",\"owner_group\":\"\"}");
+	free(shown);
+	json_decref(json);
+	daos_acl_free(acl);
 }
 
 /* Lines too long for an entry, entries too many for a list; bytes that are no text. */
@@ -141,6 +162,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_right),
 	    cmocka_unit_test(test_wrong),
+	    cmocka_unit_test(test_comments),
 	    cmocka_unit_test(test_limits),
 	};
 

@@ -98,6 +98,11 @@ int cli_fail_der(struct cli *cli, int der, const char *fmt, ...)
 int cli_fail_errno(struct cli *cli, int en, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* --- text from users --- */
+bool cli_is_utf8(const char *text);
+/* JSON holds only UTF-8. If the text is not, its bytes above ASCII become "\xNN". NULL gives "". */
+json_t *cli_json_text(const char *text);
+
 /* --- tables: header, dashes as wide as each title, padded columns --- */
 struct cli_table;
 struct cli_table *cli_table_create(const char *const *titles, uint32_t col_nr);
