@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "client/cmdline/cli.h"
+#include "client/control/http.h"
 
 #define DMG_OPT_MEM_RATIO                                                                          \
 	{                                                                                          \
@@ -14,6 +15,8 @@
 
 enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };
 
+/* --- servers.c --- */
+
 /*
  * Call a method of the management API on the first host of the list that answers. req: taken. On
  * failure the error is reported ("<what>: <text>", what may be NULL) and a non-zero number
@@ -21,9 +24,30 @@ enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };
  */
 int dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
 	     const char *what, json_t **ret);
-/* Hosts to talk to: --host-list, else the configuration, else localhost. Freed with
- * conf_hosts_free(). */
-int dmg_hosts(struct cli *cli, char ***ret_hosts, uint32_t *ret_nr, uint16_t *ret_port);
+/* After a dmg_call() that succeeded: one more question to that host. NULL if it fails. */
+json_t *dmg_ask(const char *method);
+/* The hosts to talk to, as a JSON array: --host-list, else the configuration's, else localhost. */
+int dmg_hosts(struct cli *cli, json_t **ret_hosts);
+
+struct dmg_answers {
+	struct http_answer *all;
+	uint32_t nr;
+	json_t *hosts; /* owns their names */
+};
+/* Call a method on all these hosts (NULL: dmg_hosts()) at the same time. A host that fails is an
+ * answer with an error. *ret is for dmg_answers_free(), also after a failure. */
+int dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *req,
+		 uint32_t timeout_ms, struct dmg_answers *ret);
+void dmg_answers_free(struct dmg_answers *answers);
+/* Print the error of each host that failed; returns them as an object by host. */
+json_t *dmg_answers_errors(const struct dmg_answers *answers);
+/* 0 if no host failed, else the command's error. */
+int dmg_answers_status(struct cli *cli, const struct dmg_answers *answers);
+/* A name between two lines of dashes. */
+void dmg_print_heading(FILE *out, const char *indent, const char *name);
+
+/* --- main.c --- */
+
 /* --ranks as a JSON array, or NULL in *ret when not given. */
 int dmg_ranks_opt(struct cli *cli, json_t **ret);
 
@@ -31,6 +55,11 @@ uint64_t json_u64(const json_t *o, const char *key);
 const char *json_str(const json_t *o, const char *key); /* "" when absent */
 /* Array of integers to ranks; malloced. */
 uint32_t *json_ranks(const json_t *a, uint32_t *ret_nr);
+
+/* --- start_stop.c --- */
+/* On all servers. req: taken. *ret is set whenever there are results, even with an error. */
+int dmg_ranks_start(struct cli *cli, json_t *req, json_t **ret);
+int dmg_ranks_stop(struct cli *cli, json_t *req, json_t **ret);
 
 /* --- pool_meta.c --- */
 int dmg_acl_file(struct cli *cli, const char *path, json_t **ret_entries);

@@ -308,6 +308,37 @@ create_props(struct cli *cli, json_t *req, const char *label)
 	return 0;
 }
 
+/* A pool without --ranks or --nranks takes only the ranks that have joined. */
+static void
+create_note_absent(struct cli *cli)
+{
+	json_t *system = NULL, *absent = json_array(), *m;
+	uint32_t *ranks, nr;
+	size_t i;
+
+	if (cli_value(cli, "ranks") == NULL && cli_value(cli, "nranks") == NULL)
+		system = dmg_ask("system-query");
+	json_array_foreach(json_object_get(system, "members"), i, m)
+	{
+		if (strcmp(json_str(m, "state"), "joined") != 0)
+			json_array_append(absent, json_object_get(m, "rank"));
+	}
+	ranks = json_ranks(absent, &nr);
+	if (nr > 0) {
+		char *text = cli_ranks_text(ranks, nr, false);
+
+		fprintf(
+		    stderr,
+		    "NOTE: the pool leaves out rank %s, which has not joined; 'dmg pool extend' "
+		    "adds it later\n",
+		    text);
+		free(text);
+	}
+	free(ranks);
+	json_decref(absent);
+	json_decref(system);
+}
+
 static int
 run_create(struct cli *cli)
 {
@@ -343,6 +374,7 @@ run_create(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	create_print(cli, rep);
+	create_note_absent(cli);
 	cli_respond(cli, rep);
 	return 0;
 }

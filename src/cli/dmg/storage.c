@@ -7,57 +7,6 @@
 
 #include "base/bytes.h"
 #include "cli/dmg/dmg.h"
-#include "client/control/conf.h"
-#include "client/control/http.h"
-
-struct host_usage {
-	char *host;
-	json_t *rep; /* NULL: it did not answer */
-	char err[HTTP_ERR_LEN];
-};
-
-/* Ask every host; one that does not answer is an entry with an error. */
-static int
-ask_hosts(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
-	  struct host_usage **ret, uint32_t *ret_nr)
-{
-	char **hosts = NULL;
-	struct host_usage *all;
-	uint32_t nr = 0, i;
-	uint16_t port;
-	int rc;
-
-	rc = dmg_hosts(cli, &hosts, &nr, &port);
-	if (rc != 0)
-		return rc;
-	all = calloc(nr, sizeof(*all));
-	if (all == NULL) {
-		conf_hosts_free(hosts, nr);
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	}
-	for (i = 0; i < nr; i++) {
-		all[i].host = hosts[i];
-		if (http_call(hosts[i], port, method, req, timeout_ms, &all[i].rep, all[i].err) !=
-		    0)
-			all[i].rep = NULL;
-	}
-	free(hosts);
-	*ret = all;
-	*ret_nr = nr;
-	return 0;
-}
-
-static void
-usage_free(struct host_usage *all, uint32_t nr)
-{
-	uint32_t i;
-
-	for (i = 0; i < nr; i++) {
-		free(all[i].host);
-		json_decref(all[i].rep);
-	}
-	free(all);
-}
 
 struct tier_sum {
 	uint64_t total, avail;
@@ -90,12 +39,12 @@ used_text(struct tier_sum s, char *buf, size_t len)
 
 /* One host in the shape scripts know: tiers as namespaces with a mount each. */
 static json_t *
-host_json(const struct host_usage *h)
+host_json(const json_t *rep)
 {
 	json_t *scm = json_array(), *nvme = json_array(), *e;
 	size_t i;
 
-	json_array_foreach(json_object_get(h->rep, "engines"), i, e)
+	json_array_foreach(json_object_get(rep, "engines"), i, e)
 	{
 		json_t *s = json_object_get(e, "scm");
 		json_t *n = json_object_get(e, "nvme");
@@ -118,7 +67,7 @@ host_json(const struct host_usage *h)
 	}
 	return json_pack("{s:{s:o,s:n,s:o,s:n,s:n,s:b},s:s}", "storage", "nvme_devices", nvme,
 			 "scm_modules", "scm_namespaces", scm, "scm_mount_points", "smd_info",
-			 "reboot_required", 0, "hosts", json_str(h->rep, "host"));
+			 "reboot_required", 0, "hosts", json_str(rep, "host"));
 }
 
 static int
@@ -127,42 +76,38 @@ run_usage(struct cli *cli)
 	static const char *const titles[] = {"Hosts",      "SCM-Total", "SCM-Free", "SCM-Used",
 					     "NVMe-Total", "NVMe-Free", "NVMe-Used"};
 	struct cli_table *t = cli_table_create(titles, 7);
-	json_t *errors = json_object(), *storage = json_object();
-	struct host_usage *all = NULL;
-	uint32_t nr = 0, i, bad = 0;
-	int rc;
+	json_t *storage = json_object();
+	struct dmg_answers answers = {0};
+	int rc = dmg_call_all(cli, NULL, "storage-usage", NULL, DMG_QUERY_MS, &answers);
 
-	rc = ask_hosts(cli, "storage-usage", NULL, DMG_QUERY_MS, &all, &nr);
-	for (i = 0; rc == 0 && i < nr; i++) {
+	for (uint32_t i = 0; i < answers.nr; i++) {
+		const struct http_answer *a = &answers.all[i];
 		struct tier_sum scm, nvme;
 		char c[6][BYTES_STR_LEN];
 		char key[32];
 
-		if (all[i].rep == NULL) {
-			json_object_set_new(errors, all[i].host, json_string(all[i].err));
-			fprintf(stderr, "ERROR: dmg: %s: %s\n", all[i].host, all[i].err);
-			bad++;
+		if (a->rc != 0)
 			continue;
-		}
-		scm = tier_sum(all[i].rep, "scm");
-		nvme = tier_sum(all[i].rep, "nvme");
+		scm = tier_sum(a->response, "scm");
+		nvme = tier_sum(a->response, "nvme");
 		bytes_fmt_dec(scm.total, c[0]);
 		bytes_fmt_dec(scm.avail, c[1]);
 		used_text(scm, c[2], sizeof(c[2]));
 		bytes_fmt_dec(nvme.total, c[3]);
 		bytes_fmt_dec(nvme.avail, c[4]);
 		used_text(nvme, c[5], sizeof(c[5]));
-		cli_table_row(t, (const char *[]){all[i].host, c[0], c[1], c[2], c[3], c[4], c[5]});
+		cli_table_row(t, (const char *[]){a->host, c[0], c[1], c[2], c[3], c[4], c[5]});
 		snprintf(key, sizeof(key), "%u", i + 1);
-		json_object_set_new(storage, key, host_json(&all[i]));
+		json_object_set_new(storage, key, host_json(a->response));
 	}
-	if (rc == 0 && bad < nr)
+	if (json_object_size(storage) > 0)
 		cli_table_print(t, cli_out(cli), "");
 	cli_table_destroy(t);
-	usage_free(all, nr);
-	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", errors, "HostStorage", storage));
-	if (rc == 0 && bad > 0)
-		rc = cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, nr);
+	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(&answers),
+				   "HostStorage", storage));
+	if (rc == 0)
+		rc = dmg_answers_status(cli, &answers);
+	dmg_answers_free(&answers);
 	return rc;
 }
 
@@ -273,51 +218,42 @@ static int
 smd_query(struct cli *cli, bool devices)
 {
 	struct smd_filter f = {.uuid = cli_value(cli, "uuid")};
-	json_t *errors = json_object(), *map = json_object();
+	json_t *map = json_object();
 	const char *ranks = cli_value(cli, "rank");
-	struct host_usage *all = NULL;
+	struct dmg_answers answers = {0};
 	FILE *out = cli_out(cli);
-	uint32_t nr = 0, i, bad = 0;
 	int rc = 0;
 
 	f.evicted = devices && cli_flag(cli, "show-evicted");
 	if (ranks != NULL && cli_ranks_parse(ranks, &f.ranks, &f.rank_nr) != 0)
 		rc = cli_fail(cli, -DER_INVAL, "--rank: '%s' is not a rank", ranks);
 	if (rc == 0)
-		rc = ask_hosts(cli, "storage-smd", NULL, DMG_QUERY_MS, &all, &nr);
-	for (i = 0; rc == 0 && i < nr; i++) {
-		json_t *dev = json_null(), *pools = json_object();
-		char line[128], key[16];
+		rc = dmg_call_all(cli, NULL, "storage-smd", NULL, DMG_QUERY_MS, &answers);
+	for (uint32_t i = 0; i < answers.nr; i++) {
+		const struct http_answer *a = &answers.all[i];
+		json_t *dev, *pools;
+		char key[16];
 
-		if (all[i].rep == NULL) {
-			json_object_set_new(errors, all[i].host, json_string(all[i].err));
-			fprintf(stderr, "ERROR: dmg: %s: %s\n", all[i].host, all[i].err);
-			json_decref(pools);
-			bad++;
+		if (a->rc != 0)
 			continue;
-		}
-		memset(line, '-', sizeof(line));
-		line[strlen(all[i].host) < sizeof(line) ? strlen(all[i].host) : 127] = '\0';
-		fprintf(out, "%s\n%s\n%s\n", line, all[i].host, line);
-		if (devices) {
-			dev = smd_devices(out, all[i].rep, &f);
-		} else {
-			json_decref(pools);
-			pools = smd_pools(out, all[i].rep, &f, cli_flag(cli, "verbose"));
-		}
+		dmg_print_heading(out, "", a->host);
+		dev = devices ? smd_devices(out, a->response, &f) : json_null();
+		pools = devices ? json_object()
+				: smd_pools(out, a->response, &f, cli_flag(cli, "verbose"));
 		snprintf(key, sizeof(key), "%u", i + 1);
 		json_object_set_new(map, key,
 				    json_pack("{s:{s:n,s:n,s:n,s:n,s:{s:o,s:o},s:b,s:n},s:s}",
 					      "storage", "nvme_devices", "scm_modules",
 					      "scm_namespaces", "scm_mount_points", "smd_info",
 					      "devices", dev, "pools", pools, "reboot_required", 0,
-					      "mem_info", "hosts", json_str(all[i].rep, "host")));
+					      "mem_info", "hosts", json_str(a->response, "host")));
 	}
-	usage_free(all, nr);
 	free(f.ranks);
-	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", errors, "host_storage_map", map));
-	if (rc == 0 && bad > 0)
-		rc = cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, nr);
+	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(&answers),
+				   "host_storage_map", map));
+	if (rc == 0)
+		rc = dmg_answers_status(cli, &answers);
+	dmg_answers_free(&answers);
 	return rc;
 }
 
@@ -336,35 +272,52 @@ run_list_pools(struct cli *cli)
 	return smd_query(cli, false);
 }
 
+static void
+format_print(FILE *out, const char *host, const json_t *rep)
+{
+	if (json_u64(rep, "engines") > 0)
+		fprintf(out, "%s: formatted the storage of %u engines\n", host,
+			(unsigned)json_u64(rep, "engines"));
+	if (json_u64(rep, "pool_targets") > 0)
+		fprintf(out, "%s: formatted %u damaged targets of pools\n", host,
+			(unsigned)json_u64(rep, "pool_targets"));
+	if (json_u64(rep, "waiting") > 0)
+		fprintf(stderr,
+			"NOTE: %s: %u engines have not joined yet. They join once they reach the "
+			"first server of mgmt_svc_replicas, and it is formatted\n",
+			host, (unsigned)json_u64(rep, "waiting"));
+}
+
+/* A host that was formatted before is an error only if there was nothing to do anywhere. */
 static int
 run_format(struct cli *cli)
 {
-	struct host_usage *all = NULL;
-	uint32_t nr = 0, i, bad = 0;
 	json_t *req = json_pack("{s:b}", "replace", cli_flag(cli, "replace"));
 	json_t *done = json_array();
-	int rc;
+	struct dmg_answers answers;
+	uint32_t bad = 0;
+	int rc = dmg_call_all(cli, NULL, "storage-format", req, DMG_CHANGE_MS, &answers);
 
-	rc = ask_hosts(cli, "storage-format", req, DMG_CHANGE_MS, &all, &nr);
 	json_decref(req);
-	for (i = 0; rc == 0 && i < nr; i++) {
-		if (all[i].rep == NULL) {
-			fprintf(stderr, "ERROR: dmg: %s: %s\n", all[i].host, all[i].err);
+	for (uint32_t i = 0; i < answers.nr; i++)
+		if (answers.all[i].rc == 0)
+			json_array_append(done, answers.all[i].response);
+	for (uint32_t i = 0; i < answers.nr; i++) {
+		const struct http_answer *a = &answers.all[i];
+
+		if (a->rc == 0) {
+			format_print(cli_out(cli), a->host, a->response);
+		} else if (a->rc == -DER_ALREADY && json_array_size(done) > 0) {
+			fprintf(cli_out(cli), "%s: nothing to format\n", a->host);
+		} else {
+			fprintf(stderr, "ERROR: dmg: %s: %s\n", a->host, a->err);
 			bad++;
-			continue;
 		}
-		if (json_u64(all[i].rep, "engines") > 0)
-			fprintf(cli_out(cli), "%s: formatted the storage of %u engines\n",
-				all[i].host, (unsigned)json_u64(all[i].rep, "engines"));
-		if (json_u64(all[i].rep, "pool_targets") > 0)
-			fprintf(cli_out(cli), "%s: formatted %u damaged targets of pools\n",
-				all[i].host, (unsigned)json_u64(all[i].rep, "pool_targets"));
-		json_array_append(done, all[i].rep);
 	}
-	usage_free(all, nr);
 	cli_respond(cli, json_pack("{s:o}", "hosts", done));
-	if (rc == 0 && bad > 0)
-		rc = cli_fail(cli, -DER_MISC, "%u of %u hosts were not formatted", bad, nr);
+	if (bad > 0)
+		rc = cli_fail(cli, -DER_MISC, "%u of %u hosts were not formatted", bad, answers.nr);
+	dmg_answers_free(&answers);
 	return rc;
 }
 

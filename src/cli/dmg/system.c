@@ -1,15 +1,12 @@
 /* dmg system: the ranks of the system, starting and stopping them. */
-#include <arpa/inet.h>
 #include <ctype.h>
-#include <netdb.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/control/conf.h"
+#include "client/control/hostlist.h"
 
 static const struct {
 	const char *word;  /* in JSON */
@@ -114,24 +111,11 @@ members_filter(struct cli *cli, json_t *members, const uint32_t *ranks, uint32_t
 static bool
 addr_is_of(const char *addr, const char *host)
 {
-	struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
-	struct addrinfo *all = NULL, *ai;
-	size_t len = strcspn(addr, ":");
-	char name[256], text[INET_ADDRSTRLEN];
-	bool found = false;
+	char name[HOST_NAME_LEN], other[HOST_NAME_LEN];
+	uint16_t port;
 
-	snprintf(name, sizeof(name), "%.*s", (int)strcspn(host, ":"), host);
-	if (strlen(name) == len && strncmp(addr, name, len) == 0)
-		return true;
-	if (getaddrinfo(name, NULL, &hints, &all) != 0)
-		return false;
-	for (ai = all; ai != NULL && !found; ai = ai->ai_next) {
-		inet_ntop(AF_INET, &((struct sockaddr_in *)ai->ai_addr)->sin_addr, text,
-			  sizeof(text));
-		found = strlen(text) == len && strncmp(addr, text, len) == 0;
-	}
-	freeaddrinfo(all);
-	return found;
+	return host_split(addr, name, &port) && host_split(host, other, &port) &&
+	       hosts_same(name, other);
 }
 
 static int
@@ -141,7 +125,7 @@ ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 	char **hosts = NULL;
 	uint32_t nr = 0, i;
 	size_t j;
-	int rc = conf_hosts_expand(list, &hosts, &nr);
+	int rc = hosts_expand(list, &hosts, &nr);
 
 	if (rc != 0)
 		rc = cli_fail(cli, rc, "--rank-hosts: '%s' is not a list of hosts", list);
@@ -159,7 +143,7 @@ ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 			rc = cli_fail(cli, -DER_NONEXIST, "--rank-hosts: '%s' has no ranks",
 				      hosts[i]);
 	}
-	conf_hosts_free(hosts, nr);
+	hosts_free(hosts, nr);
 	json_decref(rep);
 	if (rc == 0)
 		*ret = ranks;
@@ -304,13 +288,14 @@ run_query(struct cli *cli)
 	json_object_del(rep, "replicas");
 	json_object_del(rep, "leader");
 	json_object_del(rep, "service_up");
+	json_object_del(rep, "servers");
 	cli_respond(cli, rep);
 	return 0;
 }
 
 /* req: what the method takes besides the ranks. */
 static int
-run_change(struct cli *cli, const char *method, json_t *req, const char *what)
+run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **ret), json_t *req)
 {
 	static const char *const titles[] = {"Rank", "Operation", "Result"};
 	json_t *ranks = NULL;
@@ -325,8 +310,8 @@ run_change(struct cli *cli, const char *method, json_t *req, const char *what)
 	}
 	if (ranks != NULL)
 		json_object_set_new(req, "ranks", ranks);
-	rc = dmg_call(cli, method, req, DMG_CHANGE_MS, what, &rep);
-	if (rc != 0)
+	rc = call(cli, req, &rep);
+	if (rep == NULL)
 		return rc;
 	results = json_object_get(rep, "results");
 	if (json_array_size(results) == 0)
@@ -334,33 +319,40 @@ run_change(struct cli *cli, const char *method, json_t *req, const char *what)
 	else
 		print_grouped(cli, results, titles, 3, cells_result);
 	cli_respond(cli, rep);
-	return 0;
+	return rc;
 }
 
 static int
 run_stop(struct cli *cli)
 {
-	return run_change(cli, "system-stop", json_pack("{s:b}", "force", cli_flag(cli, "force")),
-			  "system stop failed");
+	return run_change(cli, dmg_ranks_stop, json_pack("{s:b}", "force", cli_flag(cli, "force")));
 }
 
 static int
 run_start(struct cli *cli)
 {
-	return run_change(cli, "system-start", json_object(), "system start failed");
+	return run_change(cli, dmg_ranks_start, json_object());
+}
+
+static int
+call_exclude(struct cli *cli, json_t *req, json_t **ret)
+{
+	bool clear = json_object_get(req, "clear") != NULL;
+
+	return dmg_call(cli, "system-exclude", req, DMG_CHANGE_MS,
+			clear ? "system clear-exclude failed" : "system exclude failed", ret);
 }
 
 static int
 run_exclude(struct cli *cli)
 {
-	return run_change(cli, "system-exclude", json_object(), "system exclude failed");
+	return run_change(cli, call_exclude, json_object());
 }
 
 static int
 run_clear_exclude(struct cli *cli)
 {
-	return run_change(cli, "system-exclude", json_pack("{s:b}", "clear", 1),
-			  "system clear-exclude failed");
+	return run_change(cli, call_exclude, json_pack("{s:b}", "clear", 1));
 }
 
 static int

@@ -1,6 +1,6 @@
 /*
- * Configuration files: YAML read by schema (libcyaml), with errors that name the file, the line and
- * the key.
+ * Configuration files: YAML, read into a structure by a table of its keys. Errors and warnings name
+ * the file, the line and the key.
  *
  * Also what the three files (daos_server.yml, daos_agent.yml, daos_control.yml) have in common.
  */
@@ -10,90 +10,110 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <cyaml/cyaml.h>
 
 enum {
 	CONF_ERR_LEN = 512,
+	CONF_BYTES_MAX = 1 << 20, /* of a file */
+	CONF_DEPTH_MAX = 32,      /* of lists and mappings in each other */
 	CONF_PORT_DEFAULT = 10001,
 	CONF_SYSTEM_NAME_MAX = 15,
 };
 #define CONF_SYSTEM_NAME_DEFAULT "daos_server"
 #define CONF_DIR_DEFAULT         "/etc/daos"
 
-/*
- * Read a file. On success *ret_data is the loaded structure, to be freed with conf_free(). On
- * failure: -DER_NONEXIST (no such file), -DER_NO_PERM, -DER_INVAL, and err holds one line: "path:
- * line 7: unknown key 'prot'".
- */
-int conf_load(const char *path, const cyaml_schema_value_t *schema, void **ret_data,
-	      char err[CONF_ERR_LEN]);
-void conf_free(const cyaml_schema_value_t *schema, void *data);
+/* --- tables of keys --- */
 
-/* For values that a schema cannot judge. The text begins with the place of the key: "port: 0 is not
- * a port", "engines[1].targets: ..."; err gets "path: line 7: key 'port': 0 is not a port". Returns
- * -DER_INVAL. */
-int conf_bad(char err[CONF_ERR_LEN], const char *path, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-/* The line of such a place, or of as much of it as is there; that of the error in a file which is
- * not YAML; 0: unknown. */
-long conf_line(const char *path, const char *at);
-/* For a key that libcyaml refused, of which it tells only the name and a line before: the first
- * line from there on that begins with the key; else `from`. */
-long conf_key_line(const char *path, const char *key, long from);
-
-/* Yes or no, strictly: libcyaml's own booleans take any word for true. A key that is absent is
- * CONF_UNSET. */
+/* The type of a key, and of its member in the structure. An absent key leaves the member zero. */
+enum conf_type {
+	CONF_STRING,   /* char * */
+	CONF_NUMBER,   /* uint32_t * */
+	CONF_BOOL,     /* enum conf_bool */
+	CONF_WORD,     /* int: an index into words */
+	CONF_STRINGS,  /* char **, and unsigned MEMBER_count */
+	CONF_HOSTS,    /* the same, with ranges such as "srv[1-8]" expanded */
+	CONF_SECTION,  /* a pointer to a structure */
+	CONF_SECTIONS, /* an array of structures, and unsigned MEMBER_count */
+	CONF_UNUSED,   /* no member: a key of DAOS that takes any value and gives a warning */
+};
 enum conf_bool { CONF_UNSET = 0, CONF_FALSE = 1, CONF_TRUE = 2 };
-enum { CONF_BOOL_WORD_NR = 6 };
-extern const cyaml_strval_t conf_bool_words[CONF_BOOL_WORD_NR];
-#define CONF_FIELD_BOOL(_key, _struct, _member)                                                    \
-	CYAML_FIELD_ENUM(_key, CYAML_FLAG_STRICT | CYAML_FLAG_OPTIONAL, _struct, _member,          \
-			 conf_bool_words, CONF_BOOL_WORD_NR)
 
-/* A key that files of the original system may have, and that has no effect here: any value will do.
- * The member, a char *, is not NULL when the key is there. */
-#define CONF_FIELD_UNUSED(_member, _struct)                                                        \
-	{                                                                                          \
-		.key = #_member, .data_offset = offsetof(_struct, _member),                        \
-		.value = {.type = CYAML_IGNORE,                                                    \
-			  .flags = CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL,                       \
-			  .data_size = 1},                                                         \
-	}
-/* Calls fn for each of them that is set, with its place: "engines[0].storage[1].bdev_roles". */
-void conf_each_unused(const cyaml_schema_value_t *schema, const void *data,
-		      void (*fn)(const char *key, void *arg), void *arg);
+/* A table ends with a field whose key is NULL. */
+struct conf_field {
+	const char *key;
+	enum conf_type type;
+	size_t offset;
+	size_t count_offset;
+	bool required;
+	uint32_t min, max; /* of a number, or of the length of an array of structures */
+	const char *what;  /* a number in words: "a port", "a number of seconds" */
+	/* Text after a number is an error. Otherwise it gives a warning, as the first release read
+	 * "4GiB" as 4. */
+	bool strict;
+	const char *const *words; /* ends with NULL */
+	const struct conf_field *fields;
+	size_t size; /* of the structure that fields describes */
+};
+#define CONF_KEY(_type, _struct, _member)                                                          \
+	.key = #_member, .type = (_type), .offset = offsetof(_struct, _member)
+#define CONF_LIST_KEY(_type, _struct, _member)                                                     \
+	CONF_KEY(_type, _struct, _member), .count_offset = offsetof(_struct, _member##_count)
+#define CONF_PORT_KEY(_struct, _member)                                                            \
+	CONF_KEY(CONF_NUMBER, _struct, _member), .min = 1, .max = UINT16_MAX, .what = "a port"
+#define CONF_TRANSPORT_KEY(_struct)                                                                \
+	CONF_KEY(CONF_SECTION, _struct, transport_config), .fields = conf_transport_fields,        \
+							   .size = sizeof(struct conf_transport)
 
-/* transport_config */
+/* --- loading (conf_load.c) --- */
+
+/* A loaded file. It owns the structure and everything in it. */
+struct conf_file;
+
+/* Read a file into a structure of this size. -DER_NONEXIST, -DER_NO_PERM or -DER_INVAL, with one
+ * line in err: "path: line 7: unknown key 'prot'". */
+int conf_load(const char *path, const struct conf_field *fields, size_t size,
+	      struct conf_file **ret_file, void **ret_data, char err[CONF_ERR_LEN]);
+void conf_free(struct conf_file *file);
+/* Memory that is freed with the file: zeroed, or formatted text. NULL when there is none. */
+void *conf_alloc(struct conf_file *file, size_t size);
+char *conf_printf(struct conf_file *file, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* For values that a table cannot judge. key is a place such as "engines[1].targets", and err gets
+ * "path: line 7: key 'engines[1].targets': TEXT". Returns -DER_INVAL. */
+int conf_bad(char err[CONF_ERR_LEN], const struct conf_file *file, const char *key, const char *fmt,
+	     ...) __attribute__((format(printf, 4, 5)));
+/* Add such a line to the file's warnings. The program shows them once its log is open. */
+void conf_warn(struct conf_file *file, const char *key, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* NULL after the last one. */
+const char *conf_warning(const struct conf_file *file, uint32_t idx);
+
+/* --- what the files have in common (conf.c) --- */
+
 struct conf_transport {
 	enum conf_bool allow_insecure;
-	char *ca_cert;
-	char *cert;
-	char *key;
-	char *client_cert_dir;
 };
-extern const cyaml_schema_field_t conf_transport_fields[];
+extern const struct conf_field conf_transport_fields[];
+/* Certificates are not supported yet: anything but allow_insecure: true is refused, and says so. */
+int conf_transport_check(const struct conf_file *file, const struct conf_transport *t,
+			 char err[CONF_ERR_LEN]);
+
+/* System names: 1 to 15 letters, digits, '.', '_', '-'. */
+bool conf_system_name_ok(const char *name);
+/* Of the key "name", which may be absent (NULL). */
+int conf_name_check(const struct conf_file *file, const char *name, char err[CONF_ERR_LEN]);
 
 /* daos_control.yml */
 struct conf_control {
+	struct conf_file *file;
 	char *name;
 	uint32_t *port;
 	char **hostlist;
 	unsigned hostlist_count;
 	struct conf_transport *transport_config;
 };
-extern const cyaml_schema_value_t conf_control_schema;
-extern const cyaml_schema_value_t conf_string_value; /* element of lists of strings */
-
-/* Certificates are not supported yet: anything but allow_insecure: true is refused, and says so. */
-int conf_transport_check(const char *path, const struct conf_transport *t, char err[CONF_ERR_LEN]);
-/* NULL: not given, which is fine. */
-int conf_port_check(const char *path, const uint32_t *port, char err[CONF_ERR_LEN]);
-/* System names: 1 to 15 letters, digits, '.', '_', '-'. */
-bool conf_system_name_ok(const char *name);
-
-/* "node[1-3,7],other:10002" -> one host per entry, malloced array and strings; -DER_INVAL, at most
- * 4096 hosts. */
-int conf_hosts_expand(const char *list, char ***ret_hosts, uint32_t *ret_nr);
-void conf_hosts_free(char **hosts, uint32_t nr);
+/* Free with conf_free() of its file. */
+int conf_control_load(const char *path, bool insecure, struct conf_control **ret_conf,
+		      char err[CONF_ERR_LEN]);
 
 #endif

@@ -12,6 +12,8 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "client/control/conf.h"
+
 static char conf_test_path[] = "/tmp/test_conf.XXXXXX";
 
 /* The fixture of a group of tests. */
@@ -40,11 +42,21 @@ conf_test_file(const char *text)
 	return conf_test_path;
 }
 
-/* For functions that tell of keys one by one: arg is text they are appended to. */
-static inline void
-conf_test_add_key(const char *key, void *arg)
+/* The keys that the file's warnings name, each followed by a space. */
+static inline const char *
+conf_test_warned(const struct conf_file *file)
 {
-	strcat(strcat(arg, key), " ");
+	static char keys[2048];
+	const char *text;
+
+	keys[0] = '\0';
+	for (uint32_t i = 0; (text = conf_warning(file, i)) != NULL; i++) {
+		const char *key = strchr(text, '\'');
+
+		assert_non_null(key);
+		strcat(strncat(keys, key + 1, strcspn(key + 1, "'")), " ");
+	}
+	return keys;
 }
 
 #endif

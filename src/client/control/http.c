@@ -10,7 +10,10 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "client/control/hostlist.h"
 #include "client/control/http.h"
+
+enum { CALLS_MAX = 256 }; /* at a time */
 
 struct body {
 	char *data;
@@ -52,135 +55,187 @@ curl_to_der(CURLcode code)
 	}
 }
 
-static bool
-has_port(const char *host)
-{
-	const char *colon = strrchr(host, ':');
-
-	return colon != NULL && colon[1] != '\0' &&
-	       strspn(colon + 1, "0123456789") == strlen(colon + 1);
-}
-
-static int
-transfer(const char *host, uint16_t port_default, const char *method, const char *post,
-	 uint32_t timeout_ms, struct body *body, long *ret_code, char err[HTTP_ERR_LEN])
-{
-	char url[512];
-	char port[8] = "";
+/* One request on its way. */
+struct transfer {
 	CURL *curl;
-	struct curl_slist *headers = NULL;
-	CURLcode code;
+	struct curl_slist *headers;
+	char where[HOST_TEXT_LEN];
+	struct body body;
+	long code;
+};
 
-	if (!has_port(host))
-		snprintf(port, sizeof(port), ":%u", port_default);
-	if (snprintf(url, sizeof(url), "http://%s%s/v1/%s", host, port, method) >=
-	    (int)sizeof(url)) {
-		snprintf(err, HTTP_ERR_LEN, "host name too long");
+/* post: NULL for GET. */
+static int
+transfer_init(struct transfer *t, const char *host, uint16_t port, const char *method,
+	      const char *post, uint32_t timeout_ms, char err[HTTP_ERR_LEN])
+{
+	char name[HOST_NAME_LEN], url[HOST_TEXT_LEN + 128];
+
+	if (!host_split(host, name, &port)) {
+		snprintf(err, HTTP_ERR_LEN, "'%.100s' is not HOST, HOST:PORT or [IPV6]:PORT", host);
 		return -DER_INVAL;
 	}
-	curl = curl_easy_init();
-	if (curl == NULL)
+	host_join(name, port, t->where);
+	snprintf(url, sizeof(url), "http://%s/v1/%s", t->where, method);
+	t->curl = curl_easy_init();
+	if (t->curl == NULL) {
+		snprintf(err, HTTP_ERR_LEN, "out of memory");
 		return -DER_NOMEM;
-	curl_easy_setopt(curl, CURLOPT_URL, url);
-	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(curl, CURLOPT_PROXY, "");
-	curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-	curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
-	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS,
-			 (long)(timeout_ms < 5000 ? timeout_ms : 5000));
-	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, body_add);
-	curl_easy_setopt(curl, CURLOPT_WRITEDATA, body);
-	if (post != NULL) {
-		headers = curl_slist_append(NULL, "Content-Type: application/json");
-		headers = curl_slist_append(headers, "Expect:");
-		curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-		curl_easy_setopt(curl, CURLOPT_POSTFIELDS, post);
 	}
-	code = curl_easy_perform(curl);
+	curl_easy_setopt(t->curl, CURLOPT_URL, url);
+	curl_easy_setopt(t->curl, CURLOPT_NOSIGNAL, 1L);
+	curl_easy_setopt(t->curl, CURLOPT_PROXY, "");
+	curl_easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+	curl_easy_setopt(t->curl, CURLOPT_FORBID_REUSE, 1L);
+	curl_easy_setopt(t->curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
+	curl_easy_setopt(t->curl, CURLOPT_CONNECTTIMEOUT_MS,
+			 (long)(timeout_ms < 5000 ? timeout_ms : 5000));
+	curl_easy_setopt(t->curl, CURLOPT_WRITEFUNCTION, body_add);
+	curl_easy_setopt(t->curl, CURLOPT_WRITEDATA, &t->body);
+	curl_easy_setopt(t->curl, CURLOPT_PRIVATE, t);
+	if (post != NULL) {
+		t->headers = curl_slist_append(NULL, "Content-Type: application/json");
+		t->headers = curl_slist_append(t->headers, "Expect:");
+		curl_easy_setopt(t->curl, CURLOPT_HTTPHEADER, t->headers);
+		curl_easy_setopt(t->curl, CURLOPT_POSTFIELDS, post);
+	}
+	return 0;
+}
+
+/* Leaves t->body to the caller. */
+static int
+transfer_end(struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
+{
 	if (code == CURLE_OK)
-		curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_code);
+		curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &t->code);
 	else
-		snprintf(err, HTTP_ERR_LEN, "%s%s: %s", host, port,
+		snprintf(err, HTTP_ERR_LEN, "%s: %s", t->where,
 			 code == CURLE_COULDNT_CONNECT
 			     ? "no daos_server answers there (connection refused)"
 			     : curl_easy_strerror(code));
-	log_debug("%s: %s, HTTP %ld", url, curl_easy_strerror(code), *ret_code);
-	curl_slist_free_all(headers);
-	curl_easy_cleanup(curl);
+	log_debug("%s: %s, HTTP %ld", t->where, curl_easy_strerror(code), t->code);
+	curl_slist_free_all(t->headers);
+	curl_easy_cleanup(t->curl);
+	t->curl = NULL;
 	return code == CURLE_OK ? 0 : curl_to_der(code);
 }
 
 /* Take the answer apart; -DER_PROTO when it is not of our form. */
 static int
-answer_parse(const char *host, long http_code, const struct body *body, json_t **ret_response,
-	     char err[HTTP_ERR_LEN])
+answer_parse(const struct transfer *t, struct http_answer *a)
 {
 	json_error_t je;
-	json_t *doc = body->data == NULL ? NULL : json_loadb(body->data, body->len, 0, &je);
+	json_t *doc = t->body.data == NULL ? NULL : json_loadb(t->body.data, t->body.len, 0, &je);
 	json_t *status = json_object_get(doc, "status");
 	const char *text = json_string_value(json_object_get(doc, "error"));
+	const char *system = json_string_value(json_object_get(doc, "system"));
 	int rc;
 
 	if (!json_is_integer(status)) {
-		snprintf(err, HTTP_ERR_LEN, "%s: the answer (HTTP %ld) is not one of a daos_server",
-			 host, http_code);
+		snprintf(a->err, HTTP_ERR_LEN,
+			 "%s: the answer (HTTP %ld) is not one of a daos_server", a->host, t->code);
 		json_decref(doc);
 		return -DER_PROTO;
 	}
+	snprintf(a->system, sizeof(a->system), "%s", system != NULL ? system : "");
 	rc = json_integer_value(status);
 	if (rc != 0) {
-		snprintf(err, HTTP_ERR_LEN, "%s", text == NULL ? "no reason given" : text);
+		snprintf(a->err, HTTP_ERR_LEN, "%s", text == NULL ? "no reason given" : text);
 	} else {
 		json_t *response = json_object_get(doc, "response");
 
-		*ret_response = response == NULL ? json_null() : json_incref(response);
+		a->response = response == NULL ? json_null() : json_incref(response);
 	}
 	json_decref(doc);
 	return rc;
 }
 
-int
-http_call(const char *host, uint16_t port_default, const char *method, json_t *req,
-	  uint32_t timeout_ms, json_t **ret_response, char err[HTTP_ERR_LEN])
+static void
+call_end(CURLM *multi, struct transfer *t, CURLcode code, struct http_answer *a)
+{
+	curl_multi_remove_handle(multi, t->curl);
+	a->rc = transfer_end(t, code, a->err);
+	if (a->rc == 0)
+		a->rc = answer_parse(t, a);
+	free(t->body.data);
+}
+
+/* Wait for progress; returns how many calls have ended. */
+static uint32_t
+calls_progress(CURLM *multi, struct transfer *all, struct http_answer *answers)
+{
+	const CURLMsg *msg;
+	uint32_t ended = 0;
+	int unused;
+
+	curl_multi_perform(multi, &unused);
+	while ((msg = curl_multi_info_read(multi, &unused)) != NULL) {
+		struct transfer *t;
+
+		curl_easy_getinfo(msg->easy_handle, CURLINFO_PRIVATE, (char **)&t);
+		call_end(multi, t, msg->data.result, &answers[t - all]);
+		ended++;
+	}
+	if (ended == 0)
+		curl_multi_poll(multi, NULL, 0, 1000, NULL);
+	return ended;
+}
+
+void
+http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
+	  const json_t *req, uint32_t timeout_ms)
 {
 	char *post = req == NULL ? strdup("{}") : json_dumps(req, JSON_COMPACT);
-	struct body body = {0};
-	long code = 0;
-	int rc;
+	struct transfer *all = calloc(nr + 1, sizeof(*all));
+	CURLM *multi = curl_multi_init();
+	uint32_t next = post != NULL && all != NULL && multi != NULL ? 0 : nr, running = 0;
 
-	err[0] = '\0';
-	if (post == NULL)
-		return -DER_NOMEM;
-	rc = transfer(host, port_default, method, post, timeout_ms, &body, &code, err);
-	if (rc == 0)
-		rc = answer_parse(host, code, &body, ret_response, err);
+	for (uint32_t i = 0; i < nr; i++)
+		answers[i] = (struct http_answer){
+		    .host = answers[i].host, .rc = -DER_NOMEM, .err = "out of memory"};
+	while (next < nr || running > 0) {
+		for (; next < nr && running < CALLS_MAX; next++) {
+			struct http_answer *a = &answers[next];
+
+			a->rc = transfer_init(&all[next], a->host, port_default, method, post,
+					      timeout_ms, a->err);
+			if (a->rc == 0 && curl_multi_add_handle(multi, all[next].curl) != CURLM_OK)
+				call_end(multi, &all[next], CURLE_OUT_OF_MEMORY, a);
+			running += a->rc == 0;
+		}
+		if (running > 0)
+			running -= calls_progress(multi, all, answers);
+	}
+	curl_multi_cleanup(multi);
+	free(all);
 	free(post);
-	free(body.data);
-	return rc;
 }
 
 int
 http_get_raw(const char *host, uint16_t port_default, const char *method, uint32_t timeout_ms,
 	     uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
 {
-	struct body body = {0};
-	json_t *unused = NULL;
-	long code = 0;
+	struct transfer t = {0};
 	int rc;
 
 	err[0] = '\0';
-	rc = transfer(host, port_default, method, NULL, timeout_ms, &body, &code, err);
-	if (rc == 0 && code != 200) {
-		rc = answer_parse(host, code, &body, &unused, err);
-		json_decref(unused);
+	rc = transfer_init(&t, host, port_default, method, NULL, timeout_ms, err);
+	if (rc == 0)
+		rc = transfer_end(&t, curl_easy_perform(t.curl), err);
+	if (rc == 0 && t.code != 200) {
+		struct http_answer a = {.host = host};
+
+		rc = answer_parse(&t, &a);
+		json_decref(a.response);
+		memcpy(err, a.err, HTTP_ERR_LEN);
 		if (rc == 0)
 			rc = -DER_PROTO;
 	}
 	if (rc != 0) {
-		free(body.data);
+		free(t.body.data);
 		return rc;
 	}
-	*ret_buf = (uint8_t *)body.data;
-	*ret_len = body.len;
+	*ret_buf = (uint8_t *)t.body.data;
+	*ret_len = t.body.len;
 	return 0;
 }

@@ -3,7 +3,7 @@
  * raw bytes.
  *
  * Path /v1/<method>. The answer of a JSON method is {"status": 0 | negative DER, "error": null |
- * text, "response": ...}.
+ * text, "response": ..., "system": name}.
  */
 #ifndef CLIENT_CONTROL_HTTP_H
 #define CLIENT_CONTROL_HTTP_H
@@ -14,15 +14,21 @@
 
 enum { HTTP_ERR_LEN = 512, HTTP_BODY_MAX = 64 << 20 };
 
-/*
- * host: "name" or "name:port" (port_default when absent). req may be NULL. timeout_ms bounds the
- * whole call. Returns 0 when an answer with status 0 came: *ret_response is its "response" (a new
- * reference, may be json null). Otherwise a negative DER number (-DER_UNREACH: no connection,
- * -DER_TIMEDOUT, -DER_PROTO: not our protocol, or the answer's status), and err says in one line
- * what happened.
- */
-int http_call(const char *host, uint16_t port_default, const char *method, json_t *req,
-	      uint32_t timeout_ms, json_t **ret_response, char err[HTTP_ERR_LEN]);
+/* The call to one server. */
+struct http_answer {
+	const char *host; /* set by the caller: as host_split() takes it */
+	/* 0, the answer's status, or -DER_UNREACH (no connection), -DER_TIMEDOUT, -DER_PROTO (not
+	 * our protocol). Unless it is 0, err says in one line what happened. */
+	int rc;
+	json_t *response; /* with rc 0: a new reference, which may be to JSON's null */
+	char system[32];  /* that the server belongs to; "" if it did not say */
+	char err[HTTP_ERR_LEN];
+};
+
+/* Call the same method on nr servers at the same time. req may be NULL. timeout_ms bounds each
+ * call. */
+void http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
+	       const json_t *req, uint32_t timeout_ms);
 
 /* GET of raw bytes (the attach info for agents): *ret_buf malloced. */
 int http_get_raw(const char *host, uint16_t port_default, const char *method, uint32_t timeout_ms,

@@ -27,6 +27,7 @@ enum {
 };
 
 struct agent_conf {
+	struct conf_file *file;
 	char *name;
 	char **access_points;
 	unsigned access_points_count;
@@ -37,19 +38,10 @@ struct agent_conf {
 	struct conf_transport *transport_config;
 	enum conf_bool disable_caching;
 	uint32_t *cache_expiration; /* minutes, as documented for the agent */
-	/* CONF_FIELD_UNUSED */
-	char *credential_config, *disable_auto_evict, *enable_evict_on_start;
-	char *fabric_ifaces, *include_fabric_ifaces, *exclude_fabric_ifaces;
-	char *telemetry_port, *telemetry_enabled, *telemetry_retain, *telemetry_enabled_procs,
-	    *telemetry_disabled_procs;
 };
-/* Load and check; err is one line naming file, line or key. */
+/* Load and check; err is one line naming file, line and key. Free with conf_free() of its file. */
 int agent_conf_load(const char *path, bool insecure, struct agent_conf **ret_conf,
 		    char err[CONF_ERR_LEN]);
-void agent_conf_free(struct agent_conf *conf);
-/* conf_each_unused() */
-void agent_conf_each_unused(const struct agent_conf *conf, void (*fn)(const char *key, void *arg),
-			    void *arg);
 
 struct agent; /* the running agent */
 

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/control/hostlist.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 
@@ -143,7 +144,7 @@ attach_destroy(struct attach *attach)
 {
 	if (attach == NULL)
 		return;
-	conf_hosts_free(attach->hosts, attach->host_nr);
+	hosts_free(attach->hosts, attach->host_nr);
 	pthread_mutex_destroy(&attach->lock);
 	free(attach->info);
 	free(attach);

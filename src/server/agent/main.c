@@ -35,20 +35,15 @@ conf_read(struct cli *cli, struct agent_conf **ret_conf)
 	if (rc != 0)
 		return cli_fail(cli, rc, "%s", err);
 	if (conf->control_log_mask != NULL && log_set_mask(conf->control_log_mask) != 0) {
-		conf_bad(err, path, "control_log_mask: '%s' is not a log level",
+		conf_bad(err, conf->file, "control_log_mask",
+			 "'%.64s' is not a log level (CRIT, ERR, WARN, NOTE, INFO, DEBUG)",
 			 conf->control_log_mask);
 		rc = cli_fail(cli, -DER_INVAL, "%s", err);
-		agent_conf_free(conf);
+		conf_free(conf->file);
 		return rc;
 	}
 	*ret_conf = conf;
 	return 0;
-}
-
-static void
-note_unused(const char *key, void *arg)
-{
-	log_note("key '%s' has no effect: this implementation does not use what it sets", key);
 }
 
 /* The agent keeps a descriptor for each handle that the node holds. */
@@ -68,7 +63,7 @@ run_start(struct cli *cli)
 {
 	struct agent_conf *conf = NULL;
 	struct agent *agent = NULL;
-	const char *dir, *log_file;
+	const char *dir, *log_file, *warning;
 	char err[CONF_ERR_LEN] = "out of memory";
 	sigset_t set;
 	int stop_fd;
@@ -110,13 +105,14 @@ run_start(struct cli *cli)
 	log_note("daos_agent " DAOS_VERSION_STR " serves %s/daos_agent.sock", dir);
 	if (cli_flag(cli, "insecure") || conf->transport_config->allow_insecure == CONF_TRUE)
 		log_warn("insecure mode: nothing is signed or encrypted");
-	agent_conf_each_unused(conf, note_unused, NULL);
+	for (uint32_t i = 0; (warning = conf_warning(conf->file, i)) != NULL; i++)
+		log_warn("%s", warning);
 	host_notify_ready();
 	rc = agent_serve(agent, stop_fd);
 	agent_destroy(agent);
 	log_note("daos_agent ends");
 out:
-	agent_conf_free(conf);
+	conf_free(conf->file);
 	return rc;
 }
 
@@ -141,7 +137,7 @@ run_dump(struct cli *cli)
 		rc = http_get_raw(conf->access_points[a],
 				  conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT,
 				  "attach-info", AGENT_FETCH_MS, &buf, &len, err);
-	agent_conf_free(conf);
+	conf_free(conf->file);
 	if (rc != 0)
 		return cli_fail(cli, rc, "failed to get the attach info: %s", err);
 	info = mgmt__attach_info_rep__unpack(NULL, len, buf);

@@ -13,7 +13,7 @@ load(const char *text, struct agent_conf **ret, char err[CONF_ERR_LEN])
 static void
 test_unused(void **state)
 {
-	char err[CONF_ERR_LEN] = "", keys[1024] = "";
+	char err[CONF_ERR_LEN] = "";
 	struct agent_conf *conf = NULL;
 
 	if (load("access_points: [one]\n"
@@ -39,13 +39,12 @@ test_unused(void **state)
 		 "telemetry_disabled_procs:\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	agent_conf_each_unused(conf, conf_test_add_key, keys);
-	assert_string_equal(keys, "credential_config fabric_ifaces include_fabric_ifaces "
-				  "exclude_fabric_ifaces disable_auto_evict "
-				  "enable_evict_on_start telemetry_port telemetry_enabled "
-				  "telemetry_retain telemetry_enabled_procs "
-				  "telemetry_disabled_procs ");
-	agent_conf_free(conf);
+	assert_string_equal(conf_test_warned(conf->file),
+			    "credential_config fabric_ifaces include_fabric_ifaces "
+			    "exclude_fabric_ifaces disable_auto_evict "
+			    "enable_evict_on_start telemetry_port telemetry_enabled "
+			    "telemetry_retain telemetry_enabled_procs ");
+	conf_free(conf->file);
 }
 
 static void

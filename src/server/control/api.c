@@ -5,9 +5,6 @@
  * directories) is answered from the supervisor.
  */
 #define LOG_FACILITY "control"
-#include <arpa/inet.h>
-#include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,16 +31,27 @@ static const struct method {
 	const char *name;
 	int (*fn)(struct call *call);
 } methods[] = {
-    {"system-query", do_system_query},       {"system-stop", do_system_stop},
-    {"system-start", do_system_start},       {"storage-format", do_storage_format},
-    {"storage-member", do_storage_member},   {"storage-usage", do_storage_usage},
-    {"storage-smd", do_storage_smd},         {"pool-create", do_pool_create},
-    {"pool-destroy", do_pool_destroy},       {"pool-list", do_pool_list},
-    {"pool-query", do_pool_query},           {"pool-get-prop", do_pool_get_prop},
-    {"pool-set-prop", do_pool_set_prop},     {"pool-get-acl", do_pool_get_acl},
-    {"pool-change-acl", do_pool_change_acl}, {"cont-set-owner", do_cont_set_owner},
-    {"pool-evict", do_pool_evict},           {"system-exclude", do_system_exclude},
-    {"pool-targets", do_pool_targets},       {"pool-query-targets", do_pool_query_targets},
+    {"system-query", do_system_query},
+    {"system-stop", do_system_stop},
+    {"system-stopped", do_system_stopped},
+    {"server-engines", do_server_engines},
+    {"system-start", do_system_start},
+    {"storage-format", do_storage_format},
+    {"storage-usage", do_storage_usage},
+    {"storage-smd", do_storage_smd},
+    {"pool-create", do_pool_create},
+    {"pool-destroy", do_pool_destroy},
+    {"pool-list", do_pool_list},
+    {"pool-query", do_pool_query},
+    {"pool-get-prop", do_pool_get_prop},
+    {"pool-set-prop", do_pool_set_prop},
+    {"pool-get-acl", do_pool_get_acl},
+    {"pool-change-acl", do_pool_change_acl},
+    {"cont-set-owner", do_cont_set_owner},
+    {"pool-evict", do_pool_evict},
+    {"system-exclude", do_system_exclude},
+    {"pool-targets", do_pool_targets},
+    {"pool-query-targets", do_pool_query_targets},
 };
 
 static enum MHD_Result
@@ -63,12 +71,13 @@ send_body(struct MHD_Connection *conn, unsigned code, const char *type, void *bo
 }
 
 static enum MHD_Result
-send_answer(struct MHD_Connection *conn, unsigned code, int status, const char *error,
-	    json_t *response)
+send_answer(const struct api *api, struct MHD_Connection *conn, unsigned code, int status,
+	    const char *error, json_t *response)
 {
-	json_t *doc = json_pack("{s:i,s:o,s:o}", "status", status, "error",
-				status == 0 ? json_null() : json_string(error), "response",
-				response == NULL ? json_null() : response);
+	json_t *doc =
+	    json_pack("{s:i,s:o,s:o,s:s}", "status", status, "error",
+		      status == 0 ? json_null() : json_string(error), "response",
+		      response == NULL ? json_null() : response, "system", api->c.conf->name);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
 	json_decref(doc);
@@ -92,7 +101,7 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn)
 	if (rc != 0) {
 		if (call.error[0] == '\0')
 			fail_der(&call, rc, "where the ranks are");
-		return send_answer(conn, 503, -DER_NO_SERVICE, call.error, NULL);
+		return send_answer(api, conn, 503, -DER_NO_SERVICE, call.error, NULL);
 	}
 	len = mgmt__attach_info_rep__get_packed_size(rep);
 	buf = malloc(len + 1);
@@ -122,20 +131,22 @@ serve_method(struct api *api, struct MHD_Connection *conn, const char *name,
 		if (strcmp(methods[i].name, name) == 0)
 			break;
 	if (i == sizeof(methods) / sizeof(methods[0]))
-		return send_answer(conn, 404, -DER_NOSYS, "this server has no such method", NULL);
+		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such method",
+				   NULL);
 	if (up->too_large)
-		return send_answer(conn, 413, -DER_INVAL, "the request is too large", NULL);
+		return send_answer(api, conn, 413, -DER_INVAL, "the request is too large", NULL);
 	call.req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, &je);
 	if (!json_is_object(call.req)) {
 		json_decref(call.req);
-		return send_answer(conn, 400, -DER_INVAL, "the request is not a JSON object", NULL);
+		return send_answer(api, conn, 400, -DER_INVAL, "the request is not a JSON object",
+				   NULL);
 	}
 	rc = methods[i].fn(&call);
 	if (rc != 0 && call.error[0] == '\0')
 		fail_der(&call, rc, name);
 	if (rc != 0)
 		log_note("%s: %s", name, call.error);
-	res = send_answer(conn, 200, rc, call.error, rc == 0 ? call.response : NULL);
+	res = send_answer(api, conn, 200, rc, call.error, rc == 0 ? call.response : NULL);
 	if (rc != 0)
 		json_decref(call.response);
 	json_decref(call.req);
@@ -170,11 +181,12 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 		return MHD_YES;
 	}
 	if (strncmp(url, prefix, sizeof(prefix) - 1) != 0)
-		return send_answer(conn, 404, -DER_NOSYS, "this server has no such path", NULL);
+		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such path",
+				   NULL);
 	if (strcmp(method, "GET") == 0 && strcmp(url, "/v1/attach-info") == 0)
 		return serve_attach_info(api, conn);
 	if (strcmp(method, "POST") != 0)
-		return send_answer(conn, 405, -DER_INVAL, "methods are called by POST", NULL);
+		return send_answer(api, conn, 405, -DER_INVAL, "methods are called by POST", NULL);
 	return serve_method(api, conn, url + sizeof(prefix) - 1, up);
 }
 
@@ -207,38 +219,25 @@ api_rank_died(struct api *api, uint32_t rank, uint64_t incarnation)
 }
 
 int
-api_start(const struct api_conf *conf, struct api **ret_api, char err[CONF_ERR_LEN])
+api_start(const struct api_conf *conf, struct api **ret_api)
 {
 	struct api *api = calloc(1, sizeof(*api));
-	struct sockaddr_in sa4 = {.sin_family = AF_INET, .sin_port = htons(conf->port)};
-	struct sockaddr_in6 sa6 = {.sin6_family = AF_INET6, .sin6_port = htons(conf->port)};
-	unsigned flags =
-	    MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL;
-	struct sockaddr *sa = (struct sockaddr *)&sa4;
 
 	if (api == NULL)
 		return -DER_NOMEM;
 	api->c = *conf;
-	if (inet_pton(AF_INET, conf->address, &sa4.sin_addr) != 1) {
-		if (inet_pton(AF_INET6, conf->address, &sa6.sin6_addr) != 1) {
-			snprintf(err, CONF_ERR_LEN, "'%s' is not an address", conf->address);
-			free(api);
-			return -DER_INVAL;
+	for (uint32_t i = 0; i < conf->listeners->nr; i++) {
+		api->daemons[i] =
+		    MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD |
+					 MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL | MHD_USE_ITC,
+				     0, NULL, NULL, on_request, api, MHD_OPTION_LISTEN_SOCKET,
+				     conf->listeners->fds[i], MHD_OPTION_CONNECTION_LIMIT,
+				     CONNECTION_MAX, MHD_OPTION_CONNECTION_TIMEOUT, 30u,
+				     MHD_OPTION_NOTIFY_COMPLETED, on_done, NULL, MHD_OPTION_END);
+		if (api->daemons[i] == NULL) {
+			api_stop(api);
+			return -DER_NOMEM;
 		}
-		sa = (struct sockaddr *)&sa6;
-		flags |= MHD_USE_IPv6;
-	}
-	errno = 0;
-	api->daemon =
-	    MHD_start_daemon(flags, conf->port, NULL, NULL, on_request, api, MHD_OPTION_SOCK_ADDR,
-			     sa, MHD_OPTION_CONNECTION_LIMIT, CONNECTION_MAX,
-			     MHD_OPTION_CONNECTION_TIMEOUT, 30u, MHD_OPTION_LISTENING_ADDRESS_REUSE,
-			     1u, MHD_OPTION_NOTIFY_COMPLETED, on_done, NULL, MHD_OPTION_END);
-	if (api->daemon == NULL) {
-		snprintf(err, CONF_ERR_LEN, "cannot listen on %s port %u: %s", conf->address,
-			 conf->port, errno != 0 ? strerror(errno) : "unknown error");
-		free(api);
-		return -DER_BUSY;
 	}
 	*ret_api = api;
 	return 0;
@@ -249,6 +248,7 @@ api_stop(struct api *api)
 {
 	if (api == NULL)
 		return;
-	MHD_stop_daemon(api->daemon);
+	for (uint32_t i = 0; i < LISTENERS_MAX && api->daemons[i] != NULL; i++)
+		MHD_stop_daemon(api->daemons[i]);
 	free(api);
 }

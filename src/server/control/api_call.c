@@ -63,8 +63,10 @@ int
 call_session(struct call *call, struct session **ret_s)
 {
 	struct api *api = call->api;
-	const char *uris[SERVER_ENGINE_MAX + 64];
+	const char *uris[SERVER_ENGINE_MAX + PEERS_URI_MAX];
 	struct sup_engine engines[SERVER_ENGINE_MAX];
+	struct peers_view others;
+	bool joined = false;
 	uint32_t nr = 0;
 	uint32_t i;
 	int rc;
@@ -73,9 +75,15 @@ call_session(struct call *call, struct session **ret_s)
 		sup_snapshot(api->c.sup, i, &engines[i]);
 		if (engines[i].uri[0] != '\0' && engines[i].pid != 0)
 			uris[nr++] = engines[i].uri;
+		joined |= engines[i].state == SYS_ST_JOINED;
 	}
-	for (i = 0; i < api->c.ms_uri_nr && i < 64; i++)
-		uris[nr++] = api->c.ms_uris[i];
+	if (api->c.net == NULL)
+		return fail(call, -DER_UNREACH, "this server has no engines");
+	if (!joined)
+		peers_ask(api->c.peers);
+	peers_view(api->c.peers, &others);
+	for (i = 0; i < others.nr; i++)
+		uris[nr++] = others.uris[i];
 	if (nr == 0)
 		return fail(call, -DER_UNREACH,
 			    "no rank of the system is running. To start them: dmg system start");

@@ -19,7 +19,7 @@ enum {
 
 struct api {
 	struct api_conf c;
-	struct MHD_Daemon *daemon;
+	struct MHD_Daemon *daemons[LISTENERS_MAX];
 };
 
 /* One request on its way through a method. */
@@ -83,12 +83,14 @@ int do_system_query(struct call *call);
 /* Wait until the engines of this server that were asked have ended (or run), at most so long. */
 void wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running);
 int do_system_stop(struct call *call);
+/* After system-stop on another server: wait for the ranks of this one. */
+int do_system_stopped(struct call *call);
+int do_server_engines(struct call *call);
 int do_system_exclude(struct call *call);
 int do_system_start(struct call *call);
 
 /* --- api_storage.c --- */
 int do_storage_format(struct call *call);
-int do_storage_member(struct call *call);
 int do_storage_usage(struct call *call);
 /* Devices of the NVMe tier here, and the pools on them. */
 int do_storage_smd(struct call *call);

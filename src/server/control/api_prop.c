@@ -10,6 +10,7 @@
 #include <daos_prop.h>
 
 #include "base/err.h"
+#include "client/cmdline/cli.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api_internal.h"
@@ -65,8 +66,8 @@ props_json(const Mgmt__PropGetRep *rep)
 			json_array_append_new(a, json_pack("{s:I,s:I}", "type", (json_int_t)p->type,
 							   "num", (json_int_t)p->num));
 		else if (p->kind == PROP_KIND_STR)
-			json_array_append_new(
-			    a, json_pack("{s:I,s:s}", "type", (json_int_t)p->type, "str", p->str));
+			json_array_append_new(a, json_pack("{s:I,s:o}", "type", (json_int_t)p->type,
+							   "str", cli_json_text(p->str)));
 	}
 	return a;
 }
@@ -243,13 +244,12 @@ pool_acl_json(const struct pool_acl *pa)
 		return NULL;
 	}
 	for (i = 0; i < nr; i++) {
-		json_array_append_new(entries, json_string(strs[i]));
+		json_array_append_new(entries, cli_json_text(strs[i]));
 		free(strs[i]);
 	}
 	free(strs);
-	return json_pack("{s:{s:o,s:s,s:s}}", "ACL", "entries", entries, "owner_user",
-			 pa->user != NULL ? pa->user : "", "owner_group",
-			 pa->group != NULL ? pa->group : "");
+	return json_pack("{s:{s:o,s:o,s:o}}", "ACL", "entries", entries, "owner_user",
+			 cli_json_text(pa->user), "owner_group", cli_json_text(pa->group));
 }
 
 static int

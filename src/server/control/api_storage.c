@@ -5,6 +5,7 @@
 #define LOG_FACILITY "control"
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 #include <jansson.h>
 #include <uuid/uuid.h>
 
@@ -53,22 +54,41 @@ replace_failed(struct call *call, uint32_t *ret_nr)
 	return rc;
 }
 
+/* The first server may be formatting at this moment. If it is not, waiting to join is in vain. */
+static bool
+system_appears(struct peers *peers)
+{
+	enum { PAUSE_MS = 50, WAIT_MS = 10000 };
+
+	for (uint32_t ms = 0; ms < WAIT_MS; ms += PAUSE_MS) {
+		struct peers_view view;
+
+		peers_view(peers, &view);
+		if (peers_first(peers) || view.nr > 0)
+			return true;
+		usleep(PAUSE_MS * 1000);
+	}
+	return false;
+}
+
 int
 do_storage_format(struct call *call)
 {
 	struct sup *sup = call->api->c.sup;
 	bool replace = bool_of(call, "replace");
-	uint32_t target_nr = 0, nr;
+	uint32_t target_nr = 0, waiting_nr = 0, nr;
 	int rc = replace ? replace_failed(call, &target_nr) : 0;
 
 	if (rc != 0)
 		return rc;
+	if (sup_engine_nr(sup) == 0)
+		return fail(call, -DER_NONEXIST, "the configuration of this server has no engines");
 	nr = sup_format(sup, replace);
 	if (nr == 0 && target_nr == 0)
 		return fail(call, -DER_ALREADY,
 			    replace ? "no storage of this server is empty or damaged"
 				    : "storage format invoked on a running system");
-	if (nr > 0)
+	if (nr > 0 && system_appears(call->api->c.peers))
 		wait_states(call, NULL, 0, true);
 	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
 		struct sup_engine e;
@@ -76,17 +96,11 @@ do_storage_format(struct call *call)
 		sup_snapshot(sup, i, &e);
 		if (e.state == SYS_ST_AWAIT_FORMAT)
 			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
+		waiting_nr += e.state == SYS_ST_STARTING || e.state == SYS_ST_READY;
 	}
-	call->response = json_pack("{s:s,s:I,s:I}", "host", call->api->c.control_addr, "engines",
-				   (json_int_t)nr, "pool_targets", (json_int_t)target_nr);
-	return 0;
-}
-
-/* For a server with empty storage, before it forms a system. */
-int
-do_storage_member(struct call *call)
-{
-	call->response = json_pack("{s:b}", "member", sup_is_member(call->api->c.sup));
+	call->response = json_pack("{s:s,s:I,s:I,s:I}", "host", call->api->c.control_addr,
+				   "engines", (json_int_t)nr, "pool_targets", (json_int_t)target_nr,
+				   "waiting", (json_int_t)waiting_nr);
 	return 0;
 }
 
@@ -225,8 +239,7 @@ do_storage_smd(struct call *call)
 		sup_snapshot(api->c.sup, i, &e);
 		rank = e.rank == MGMT_RANK_NONE ? -1 : (int64_t)e.rank;
 		storage_uuid(rep, e.rank, uuid);
-		json_array_append_new(devices, smd_device(ce->nvme_dir, uuid, rank,
-							  ce->targets != NULL ? *ce->targets : 1));
+		json_array_append_new(devices, smd_device(ce->nvme_dir, uuid, rank, *ce->targets));
 		smd_pools(ce->nvme_dir, rank, pools);
 	}
 	if (rep != NULL)

@@ -127,6 +127,41 @@ members_ms(struct sup *sup, const Mgmt__SystemQueryRep *rep)
 	return members;
 }
 
+static void
+servers_remember(struct peers *peers, const Mgmt__SystemQueryRep *rep)
+{
+	json_t *servers = json_array(), *seen = json_object();
+
+	for (size_t i = 0; i < rep->n_ranks; i++) {
+		const char *addr = rep->ranks[i]->control_addr;
+
+		if (json_object_get(seen, addr) == NULL &&
+		    json_object_set_new(seen, addr, json_true()) == 0)
+			json_array_append_new(servers, json_string(addr));
+	}
+	peers_set_servers(peers, servers);
+	json_decref(servers);
+	json_decref(seen);
+}
+
+/* For other servers (peers.h). It needs no management service. */
+int
+do_server_engines(struct call *call)
+{
+	json_t *uris = json_array();
+
+	for (uint32_t i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(call->api->c.sup, i, &e);
+		if (e.rank != MGMT_RANK_NONE && e.pid != 0 && e.uri[0] != '\0')
+			json_array_append_new(uris, json_string(e.uri));
+	}
+	call->response =
+	    json_pack("{s:b,s:o}", "member", sup_is_member(call->api->c.sup), "uris", uris);
+	return 0;
+}
+
 int
 do_system_query(struct call *call)
 {
@@ -149,6 +184,8 @@ do_system_query(struct call *call)
 	if (rc == 0) {
 		members = members_ms(call->api->c.sup, rep);
 		leader = rep->leader_rank;
+		if (req.ranks[0] == '\0')
+			servers_remember(call->api->c.peers, rep);
 		for (i = 0; i < rep->n_replica_ranks; i++)
 			json_array_append_new(replicas, json_integer(rep->replica_ranks[i]));
 		mgmt__system_query_rep__free_unpacked(rep, NULL);
@@ -158,10 +195,10 @@ do_system_query(struct call *call)
 	if (call->api->c.net != NULL)
 		snprintf(provider, sizeof(provider), "ofi+%s", net_provider(call->api->c.net));
 	call->response = json_pack(
-	    "{s:o,s:[s],s:s,s:o,s:I,s:b}", "members", members, "providers", provider,
+	    "{s:o,s:[s],s:s,s:o,s:I,s:b,s:o}", "members", members, "providers", provider,
 	    "sys_self_heal_policy", "exclude;pool_exclude;pool_rebuild", "replicas", replicas,
 	    "leader", leader == MGMT_RANK_NONE ? (json_int_t)-1 : (json_int_t)leader, "service_up",
-	    rc == 0);
+	    rc == 0, "servers", peers_servers(call->api->c.peers));
 	return 0;
 }
 
@@ -182,6 +219,13 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 		if (e.rank == MGMT_RANK_NONE || (nr != 0 && j == nr))
 			continue;
 		failed = strcmp(action, "start") == 0 && has_given_up(&e);
+		if (strcmp(action, "start") == 0 && e.state == SYS_ST_READY) {
+			failed = true;
+			snprintf(
+			    e.error, sizeof(e.error),
+			    "it runs, but has not joined; the management service may need more "
+			    "of its ranks");
+		}
 		if (failed && e.state == SYS_ST_AWAIT_FORMAT)
 			snprintf(e.error, sizeof(e.error),
 				 "storage is empty or incomplete; mount it, or run 'dmg storage "
@@ -239,13 +283,20 @@ do_system_stop(struct call *call)
 		rc = fail(call, rc, "a rank in the list is not a member of the system");
 	else if (rc != 0 && call->error[0] == '\0')
 		rc = fail_der(call, rc, "system stop failed");
-	if (rc == 0) {
-		wait_states(call, ranks, nr, false);
-		call->response =
-		    json_pack("{s:o}", "results", stop_results(call, "stop", ranks, nr));
-	}
 	free(ranks);
-	return rc;
+	return rc != 0 ? rc : do_system_stopped(call);
+}
+
+int
+do_system_stopped(struct call *call)
+{
+	size_t nr;
+	uint32_t *ranks = ranks_of(call, "ranks", &nr);
+
+	wait_states(call, ranks, nr, false);
+	call->response = json_pack("{s:o}", "results", stop_results(call, "stop", ranks, nr));
+	free(ranks);
+	return 0;
 }
 
 int
@@ -255,8 +306,9 @@ do_system_start(struct call *call)
 	size_t nr;
 
 	ranks = ranks_of(call, "ranks", &nr);
-	if (sup_start_ranks(call->api->c.sup, ranks, nr) > 0)
-		wait_states(call, ranks, nr, true);
+	/* dmg may ask a server under two names, and both answers must be final. */
+	sup_start_ranks(call->api->c.sup, ranks, nr);
+	wait_states(call, ranks, nr, true);
 	call->response = json_pack("{s:o}", "results", stop_results(call, "start", ranks, nr));
 	free(ranks);
 	return 0;

@@ -1,12 +1,13 @@
 microhttpd_dep = dependency('libmicrohttpd')
-control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep,
+control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
   microhttpd_dep, jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
-control_server_lib = static_library('control_server', 'server_conf.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
+control_server_lib = static_library('control_server', 'server_conf.c', 'storage_conf.c',
+  'listen.c', 'peers.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
   'api_call.c', 'api_pool.c', 'api_system.c', 'api_targets.c', 'api_storage.c', 'api_prop.c',
   include_directories: inc, dependencies: control_server_deps)
 executable('daos_server', 'main.c',
   include_directories: inc, link_with: control_server_lib,
-  dependencies: control_server_deps + [client_cmdline_dep],
+  dependencies: control_server_deps,
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('supervise', executable('test_supervise', 'test_supervise.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')

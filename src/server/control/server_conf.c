@@ -1,337 +1,336 @@
 /*
- * daos_server.yml (see server_conf.h): the schema, then the checks a schema cannot make: storage
- * tiers, ports that do not overlap, names. Files written for the original system load; keys for
- * hardware this implementation does not use are accepted and reported as having no effect, keys
- * nobody knows are errors.
+ * daos_server.yml (see server_conf.h): the table of keys, the defaults, and the checks that a table
+ * cannot make. Files written for DAOS load: keys that mean nothing here give a warning, and keys
+ * that nobody knows are errors.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
+#include "client/control/hostlist.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/server_conf.h"
 
-#define GIB (1ull << 30)
-#define OPT (CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL)
-#define FIELD_STR(_key, _struct)                                                                   \
-	CYAML_FIELD_STRING_PTR(#_key, OPT, _struct, _key, 0, CYAML_UNLIMITED)
-#define FIELD_UINT(_key, _struct) CYAML_FIELD_UINT_PTR(#_key, OPT, _struct, _key)
-#define FIELD_LIST(_key, _struct)                                                                  \
-	CYAML_FIELD_SEQUENCE(#_key, OPT, _struct, _key, &conf_string_value, 0, 4096)
+enum { FABRIC_PORT_DEFAULT = 31416, CORE_MAX = 65535, KEY_LEN = 64 };
 
-static const cyaml_strval_t class_words[] = {
-    {"ram", STORAGE_RAM},   {"dcpm", STORAGE_DCPM}, {"nvme", STORAGE_NVME},
-    {"file", STORAGE_FILE}, {"kdev", STORAGE_KDEV},
-};
+#define ENGINE(_type, _member) CONF_KEY(_type, struct conf_engine, _member)
+#define SERVER(_type, _member) CONF_KEY(_type, struct server_conf, _member)
 
-static const cyaml_schema_field_t storage_fields[] = {
-    CYAML_FIELD_ENUM("class", CYAML_FLAG_STRICT, struct conf_storage, class, class_words, 5),
-    FIELD_STR(scm_mount, struct conf_storage),
-    FIELD_UINT(scm_size, struct conf_storage),
-    FIELD_LIST(scm_list, struct conf_storage),
-    FIELD_LIST(bdev_list, struct conf_storage),
-    FIELD_UINT(bdev_size, struct conf_storage),
-    CONF_FIELD_BOOL("bdev_discard", struct conf_storage, bdev_discard),
-    CONF_FIELD_UNUSED(scm_hugepages_disabled, struct conf_storage),
-    CONF_FIELD_UNUSED(bdev_roles, struct conf_storage),
-    CONF_FIELD_UNUSED(bdev_busid_range, struct conf_storage),
-    CYAML_FIELD_END,
-};
-static const cyaml_schema_value_t storage_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct conf_storage, storage_fields),
-};
-
-static const cyaml_schema_field_t engine_fields[] = {
-    FIELD_UINT(targets, struct conf_engine),
-    FIELD_UINT(rank, struct conf_engine),
-    CYAML_FIELD_INT_PTR("first_core", OPT, struct conf_engine, first_core),
-    FIELD_STR(fabric_iface, struct conf_engine),
-    FIELD_UINT(fabric_iface_port, struct conf_engine),
-    FIELD_STR(fault_path, struct conf_engine),
-    FIELD_STR(provider, struct conf_engine),
-    FIELD_STR(log_mask, struct conf_engine),
-    FIELD_STR(log_file, struct conf_engine),
-    FIELD_LIST(env_vars, struct conf_engine),
-    CYAML_FIELD_SEQUENCE("storage", CYAML_FLAG_POINTER, struct conf_engine, storage, &storage_value,
-			 1, 8),
-    CONF_FIELD_UNUSED(nr_xs_helpers, struct conf_engine),
-    CONF_FIELD_UNUSED(pinned_numa_node, struct conf_engine),
-    CONF_FIELD_UNUSED(bypass_health_chk, struct conf_engine),
-    CONF_FIELD_UNUSED(bdev_auto_faulty, struct conf_engine),
-    CYAML_FIELD_END,
-};
-static const cyaml_schema_value_t engine_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct conf_engine, engine_fields),
+static const struct conf_field engine_fields[] = {
+    {ENGINE(CONF_NUMBER, targets), .min = 1, .max = SERVER_TARGET_MAX,
+     .what = "a number of targets"},
+    {ENGINE(CONF_NUMBER, rank), .max = MGMT_RANK_NONE, .what = "a rank"},
+    {ENGINE(CONF_NUMBER, first_core), .max = CORE_MAX, .what = "the number of a core"},
+    {ENGINE(CONF_STRING, fabric_iface)},
+    {CONF_PORT_KEY(struct conf_engine, fabric_iface_port)},
+    {ENGINE(CONF_STRING, fault_path)},
+    {ENGINE(CONF_STRING, provider)},
+    {ENGINE(CONF_STRING, fabric_auth_key)},
+    {ENGINE(CONF_STRING, log_mask)},
+    {ENGINE(CONF_STRING, log_file)},
+    {CONF_LIST_KEY(CONF_STRINGS, struct conf_engine, env_vars)},
+    {CONF_LIST_KEY(CONF_SECTIONS, struct conf_engine, storage), .required = true, .min = 1,
+     .max = 8, .fields = storage_conf_fields, .size = sizeof(struct conf_storage)},
+    {"acceleration", CONF_UNUSED},
+    {"bdev_auto_faulty", CONF_UNUSED},
+    {"bypass_health_chk", CONF_UNUSED},
+    {"crt_timeout", CONF_UNUSED},
+    {"disable_srx", CONF_UNUSED},
+    {"env_pass_through", CONF_UNUSED},
+    {"modules", CONF_UNUSED},
+    {"nr_xs_helpers", CONF_UNUSED},
+    {"pinned_numa_node", CONF_UNUSED},
+    {"secondary_provider_endpoints", CONF_UNUSED},
+    {"spdk_iobuf", CONF_UNUSED},
+    {"spdk_rpc_server", CONF_UNUSED},
+    {0},
 };
 
-static const cyaml_schema_field_t server_fields[] = {
-    FIELD_STR(name, struct server_conf),
-    FIELD_LIST(mgmt_svc_replicas, struct server_conf),
-    FIELD_LIST(access_points, struct server_conf),
-    FIELD_UINT(port, struct server_conf),
-    FIELD_STR(control_iface, struct server_conf),
-    CYAML_FIELD_MAPPING_PTR("transport_config", OPT, struct server_conf, transport_config,
-			    conf_transport_fields),
-    FIELD_STR(fault_path, struct server_conf),
-    FIELD_STR(provider, struct server_conf),
-    FIELD_STR(control_log_mask, struct server_conf),
-    FIELD_STR(control_log_file, struct server_conf),
-    CONF_FIELD_BOOL("disable_engine_auto_restart", struct server_conf, disable_engine_auto_restart),
-    FIELD_UINT(engine_auto_restart_min_delay, struct server_conf),
-    FIELD_STR(client_lease_timeout, struct server_conf),
-    FIELD_STR(rebuild_delay, struct server_conf),
-    CYAML_FIELD_SEQUENCE("engines", CYAML_FLAG_POINTER, struct server_conf, engines, &engine_value,
-			 1, SERVER_ENGINE_MAX),
-    CONF_FIELD_UNUSED(socket_dir, struct server_conf),
-    CONF_FIELD_UNUSED(control_metadata, struct server_conf),
-    CONF_FIELD_UNUSED(support_config, struct server_conf),
-    CONF_FIELD_UNUSED(client_env_vars, struct server_conf),
-    CONF_FIELD_UNUSED(fault_cb, struct server_conf),
-    CONF_FIELD_UNUSED(fabric_auth_key, struct server_conf),
-    CONF_FIELD_UNUSED(crt_timeout, struct server_conf),
-    CONF_FIELD_UNUSED(disable_srx, struct server_conf),
-    CONF_FIELD_UNUSED(bdev_exclude, struct server_conf),
-    CONF_FIELD_UNUSED(disable_vfio, struct server_conf),
-    CONF_FIELD_UNUSED(disable_vmd, struct server_conf),
-    CONF_FIELD_UNUSED(disable_hotplug, struct server_conf),
-    CONF_FIELD_UNUSED(nr_hugepages, struct server_conf),
-    CONF_FIELD_UNUSED(disable_hugepages, struct server_conf),
-    CONF_FIELD_UNUSED(allow_numa_imbalance, struct server_conf),
-    CONF_FIELD_UNUSED(allow_thp, struct server_conf),
-    CONF_FIELD_UNUSED(system_ram_reserved, struct server_conf),
-    CONF_FIELD_UNUSED(hyperthreads, struct server_conf),
-    CONF_FIELD_UNUSED(core_dump_filter, struct server_conf),
-    CONF_FIELD_UNUSED(helper_log_file, struct server_conf),
-    CONF_FIELD_UNUSED(firmware_helper_log_file, struct server_conf),
-    CONF_FIELD_UNUSED(telemetry_port, struct server_conf),
-    CYAML_FIELD_END,
-};
-static const cyaml_schema_value_t server_schema = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_POINTER, struct server_conf, server_fields),
+static const struct conf_field server_fields[] = {
+    {SERVER(CONF_STRING, name)},
+    {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, mgmt_svc_replicas)},
+    {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, access_points)},
+    {CONF_PORT_KEY(struct server_conf, port)},
+    {SERVER(CONF_STRING, control_iface)},
+    {CONF_TRANSPORT_KEY(struct server_conf)},
+    {SERVER(CONF_STRING, fault_path)},
+    {SERVER(CONF_STRING, provider)},
+    {SERVER(CONF_STRING, fabric_auth_key)},
+    {SERVER(CONF_STRING, control_log_mask)},
+    {SERVER(CONF_STRING, control_log_file)},
+    {SERVER(CONF_BOOL, disable_engine_auto_restart)},
+    {SERVER(CONF_NUMBER, engine_auto_restart_min_delay), .max = UINT32_MAX,
+     .what = "a number of seconds"},
+    {SERVER(CONF_NUMBER, client_lease_timeout), .max = NODE_LEASE_MAX_S, .strict = true,
+     .what = "a number of seconds"},
+    {SERVER(CONF_NUMBER, rebuild_delay), .max = REBUILD_DELAY_MAX_S, .strict = true,
+     .what = "a number of seconds"},
+    {CONF_LIST_KEY(CONF_SECTIONS, struct server_conf, engines), .max = SERVER_ENGINE_MAX,
+     .fields = engine_fields, .size = sizeof(struct conf_engine)},
+    {"allow_numa_imbalance", CONF_UNUSED},
+    {"allow_thp", CONF_UNUSED},
+    {"bdev_exclude", CONF_UNUSED},
+    {"bypass_health_chk", CONF_UNUSED},
+    {"client_env_vars", CONF_UNUSED},
+    {"control_log_json", CONF_UNUSED},
+    {"control_metadata", CONF_UNUSED},
+    {"core_dump_filter", CONF_UNUSED},
+    {"crt_timeout", CONF_UNUSED},
+    {"disable_hotplug", CONF_UNUSED},
+    {"disable_hugepages", CONF_UNUSED},
+    {"disable_srx", CONF_UNUSED},
+    {"disable_vfio", CONF_UNUSED},
+    {"disable_vmd", CONF_UNUSED},
+    {"enable_hotplug", CONF_UNUSED},
+    {"fault_cb", CONF_UNUSED},
+    {"firmware_helper_log_file", CONF_UNUSED},
+    {"helper_log_file", CONF_UNUSED},
+    {"hyperthreads", CONF_UNUSED},
+    {"kernel_config_path", CONF_UNUSED},
+    {"nr_hugepages", CONF_UNUSED},
+    {"secondary_provider_endpoints", CONF_UNUSED},
+    {"socket_dir", CONF_UNUSED},
+    {"support_config", CONF_UNUSED},
+    {"system_ram_reserved", CONF_UNUSED},
+    {"telemetry_port", CONF_UNUSED},
+    {0},
 };
 
-static int
-check_storage(const char *path, unsigned idx, struct conf_engine *e, char err[CONF_ERR_LEN])
+/* --- defaults --- */
+
+static bool
+number_set(struct server_conf *conf, uint32_t **member, uint32_t value)
 {
-	unsigned i;
-
-	for (i = 0; i < e->storage_count; i++) {
-		const struct conf_storage *s = &e->storage[i];
-
-		if (s->scm_mount != NULL) {
-			if (s->class == STORAGE_NVME || s->class == STORAGE_KDEV)
-				return conf_bad(err, path,
-						"engines[%u].storage[%u].scm_mount: it does not go "
-						"with this class",
-						idx, i);
-			if (e->scm_dir != NULL)
-				return conf_bad(err, path,
-						"engines[%u].storage: two tiers with 'scm_mount'",
-						idx);
-			if (s->scm_mount[0] != '/')
-				return conf_bad(err, path,
-						"engines[%u].storage[%u].scm_mount: '%s' is not an "
-						"absolute path",
-						idx, i, s->scm_mount);
-			e->scm_dir = s->scm_mount;
-			e->scm_bytes = s->scm_size != NULL ? *s->scm_size * GIB : 0;
-			continue;
-		}
-		if (s->class != STORAGE_FILE)
-			return conf_bad(err, path,
-					"engines[%u].storage[%u].class: only tiers in files "
-					"('class: file' with 'bdev_list: [DIRECTORY]') and "
-					"'scm_mount' directories are supported",
-					idx, i);
-		if (s->bdev_list_count != 1)
-			return conf_bad(err, path,
-					"engines[%u].storage[%u].bdev_list: names %u directories, "
-					"one is needed",
-					idx, i, s->bdev_list_count);
-		if (e->nvme_dir != NULL)
-			return conf_bad(err, path,
-					"engines[%u].storage: two tiers with 'bdev_list'", idx);
-		if (s->bdev_list[0][0] != '/')
-			return conf_bad(
-			    err, path,
-			    "engines[%u].storage[%u].bdev_list: '%s' is not an absolute path", idx,
-			    i, s->bdev_list[0]);
-		e->nvme_dir = s->bdev_list[0];
-		e->nvme_bytes = s->bdev_size != NULL ? *s->bdev_size * GIB : 0;
-		e->nvme_discard = s->bdev_discard == CONF_TRUE;
-	}
-	if (e->scm_dir == NULL)
-		return conf_bad(err, path, "engines[%u].storage: no tier has 'scm_mount'", idx);
-	return 0;
+	*member = conf_alloc(conf->file, sizeof(**member));
+	if (*member != NULL)
+		**member = value;
+	return *member != NULL;
 }
 
-static int
-check_engine(const char *path, const struct server_conf *conf, unsigned idx, const char *host,
-	     char err[CONF_ERR_LEN])
+static bool
+number_default(struct server_conf *conf, uint32_t **member, uint32_t value)
 {
-	struct conf_engine *e = &conf->engines[idx];
-	uint32_t targets = e->targets != NULL ? *e->targets : 1;
-	unsigned i;
-	int rc;
-
-	if (targets == 0 || targets > SERVER_TARGET_MAX)
-		return conf_bad(err, path, "engines[%u].targets: %u is not within 1 and %u", idx,
-				targets, SERVER_TARGET_MAX);
-	if (e->fabric_iface_port != NULL &&
-	    (*e->fabric_iface_port == 0 || *e->fabric_iface_port + targets > 65535))
-		return conf_bad(
-		    err, path,
-		    "engines[%u].fabric_iface_port: %u is not a port with %u free ones above it",
-		    idx, *e->fabric_iface_port, targets);
-	if (e->fabric_iface_port == NULL && conf->engines_count > 1)
-		return conf_bad(err, path, "engines[%u].fabric_iface_port: it is missing", idx);
-	for (i = 0; i < idx; i++) {
-		const struct conf_engine *o = &conf->engines[i];
-		uint32_t o_targets = o->targets != NULL ? *o->targets : 1;
-
-		if (*e->fabric_iface_port <= *o->fabric_iface_port + o_targets &&
-		    *o->fabric_iface_port <= *e->fabric_iface_port + targets)
-			return conf_bad(err, path,
-					"engines[%u].fabric_iface_port: %u to %u overlap the ports "
-					"of engines[%u]",
-					idx, *e->fabric_iface_port, *e->fabric_iface_port + targets,
-					i);
-	}
-	rc = check_storage(path, idx, e, err);
-	if (rc != 0)
-		return rc;
-	for (i = 0; i < idx; i++)
-		if (strcmp(conf->engines[i].scm_dir, e->scm_dir) == 0)
-			return conf_bad(err, path, "engines[%u].storage: '%s' is engines[%u]'s too",
-					idx, e->scm_dir, i);
-	for (i = 0; i < e->env_vars_count; i++)
-		if (strchr(e->env_vars[i], '=') == NULL)
-			return conf_bad(err, path, "engines[%u].env_vars: '%s' is not NAME=VALUE",
-					idx, e->env_vars[i]);
-	if (e->fault_path != NULL && e->fault_path[0] != '/')
-		return conf_bad(err, path, "engines[%u].fault_path: '%s' does not begin with '/'",
-				idx, e->fault_path);
-	if (e->fault_path != NULL)
-		e->domain = strdup(e->fault_path);
-	else if (conf->fault_path != NULL)
-		e->domain = strdup(conf->fault_path);
-	else if (asprintf(&e->domain, "/%s", host) < 0)
-		e->domain = NULL;
-	return e->domain == NULL ? -DER_NOMEM : 0;
+	return *member != NULL || number_set(conf, member, value);
 }
 
-/* text: NULL leaves *seconds alone. */
-static int
-check_seconds(const char *path, const char *key, const char *text, uint32_t min, uint32_t max,
-	      uint32_t *seconds, char err[CONF_ERR_LEN])
+static bool
+engine_complete(struct server_conf *conf, struct conf_engine *e,
+		const struct server_overrides *over)
 {
-	unsigned long long value;
-	char *end;
-
-	if (text == NULL)
-		return 0;
-	value = strtoull(text, &end, 10);
-	if (end == text || *end != '\0' || value > max || (value != 0 && value < min))
-		return conf_bad(
-		    err, path,
-		    "%s: '%.32s' is not a number of seconds from %u to %u, or 0 for never", key,
-		    text, min, max);
-	*seconds = (uint32_t)value;
-	return 0;
-}
-
-static int
-check_times(const char *path, struct server_conf *conf, char err[CONF_ERR_LEN])
-{
-	int rc;
-
-	conf->client_lease_s = NODE_LEASE_DEFAULT_S;
-	conf->rebuild_delay_s = REBUILD_DELAY_DEFAULT_S;
-	rc = check_seconds(path, "client_lease_timeout", conf->client_lease_timeout,
-			   NODE_LEASE_MIN_S, NODE_LEASE_MAX_S, &conf->client_lease_s, err);
-	if (rc != 0)
-		return rc;
-	return check_seconds(path, "rebuild_delay", conf->rebuild_delay, 1, REBUILD_DELAY_MAX_S,
-			     &conf->rebuild_delay_s, err);
-}
-
-static int
-check(const char *path, struct server_conf *conf, bool insecure, char err[CONF_ERR_LEN])
-{
-	char host[256] = "localhost";
-	unsigned i;
-	int rc;
+	char host[HOST_NAME_LEN] = "localhost";
 
 	gethostname(host, sizeof(host) - 1);
 	host[strcspn(host, ".")] = '\0';
-	if (conf->name != NULL && !conf_system_name_ok(conf->name))
-		return conf_bad(
-		    err, path,
-		    "name: '%s' is not a system name (1 to %d letters, digits, '.', '_', '-')",
-		    conf->name, CONF_SYSTEM_NAME_MAX);
-	rc = check_times(path, conf, err);
-	if (rc != 0)
-		return rc;
-	rc = conf_port_check(path, conf->port, err);
-	if (rc != 0)
-		return rc;
-	if (conf->mgmt_svc_replicas_count != 0 && conf->access_points_count != 0)
-		return conf_bad(
-		    err, path,
-		    "access_points: this is the old name of 'mgmt_svc_replicas'; give one of them");
-	if (conf->fault_path != NULL && conf->fault_path[0] != '/')
-		return conf_bad(err, path, "fault_path: '%s' does not begin with '/'",
-				conf->fault_path);
-	if (!insecure) {
-		rc = conf_transport_check(path, conf->transport_config, err);
-		if (rc != 0)
-			return rc;
-	}
-	for (i = 0; i < conf->engines_count; i++) {
-		rc = check_engine(path, conf, i, host, err);
-		if (rc != 0)
-			return rc;
-	}
+	e->domain = e->fault_path != NULL ? e->fault_path : conf->fault_path;
+	if (e->domain == NULL)
+		e->domain = conf_printf(conf->file, "/%s", host);
+	if (e->provider == NULL)
+		e->provider = conf->provider;
+	if (e->fabric_auth_key == NULL)
+		e->fabric_auth_key = conf->fabric_auth_key;
+	return e->domain != NULL &&
+	       (over->targets == 0 || number_set(conf, &e->targets, over->targets)) &&
+	       (over->first_core == NULL || number_set(conf, &e->first_core, *over->first_core)) &&
+	       number_default(conf, &e->targets, 1) &&
+	       (conf->engines_count > 1 ||
+		number_default(conf, &e->fabric_iface_port, FABRIC_PORT_DEFAULT));
+}
+
+static bool
+complete(struct server_conf *conf, const struct server_overrides *over)
+{
+	if (over->name != NULL)
+		conf->name = over->name;
+	if (conf->name == NULL)
+		conf->name = CONF_SYSTEM_NAME_DEFAULT;
+	for (unsigned i = 0; i < conf->engines_count; i++)
+		if (!engine_complete(conf, &conf->engines[i], over))
+			return false;
+	return (over->port == 0 || number_set(conf, &conf->port, over->port)) &&
+	       number_default(conf, &conf->port, CONF_PORT_DEFAULT) &&
+	       number_default(conf, &conf->client_lease_timeout, NODE_LEASE_DEFAULT_S) &&
+	       number_default(conf, &conf->rebuild_delay, REBUILD_DELAY_DEFAULT_S);
+}
+
+/* --- checks --- */
+
+static const char *
+engine_key(char key[KEY_LEN], unsigned idx, const char *name)
+{
+	snprintf(key, KEY_LEN, "engines[%u].%s", idx, name);
+	return key;
+}
+
+/* Engines on different interfaces may have the same ports. */
+static bool
+ports_overlap(const struct conf_engine *a, const struct conf_engine *b)
+{
+	return (a->fabric_iface == NULL || b->fabric_iface == NULL ||
+		strcmp(a->fabric_iface, b->fabric_iface) == 0) &&
+	       *a->fabric_iface_port <= *b->fabric_iface_port + *b->targets &&
+	       *b->fabric_iface_port <= *a->fabric_iface_port + *a->targets;
+}
+
+static int
+check_ports(const struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
+{
+	const struct conf_engine *e = &conf->engines[idx];
+	char key[KEY_LEN];
+
+	engine_key(key, idx, "fabric_iface_port");
+	if (e->fabric_iface_port == NULL)
+		return conf_bad(err, conf->file, key,
+				"it is missing; each of several engines needs one");
+	if (*e->fabric_iface_port + *e->targets > UINT16_MAX)
+		return conf_bad(err, conf->file, key, "%u is not a port with %u free ones above it",
+				*e->fabric_iface_port, *e->targets);
+	for (unsigned i = 0; i < idx; i++)
+		if (ports_overlap(e, &conf->engines[i]))
+			return conf_bad(
+			    err, conf->file, key, "%u to %u overlap the ports of engines[%u]",
+			    *e->fabric_iface_port, *e->fabric_iface_port + *e->targets, i);
 	return 0;
+}
+
+static int
+check_fault_path(const struct server_conf *conf, const char *key, const char *path,
+		 char err[CONF_ERR_LEN])
+{
+	if (path == NULL || path[0] == '/')
+		return 0;
+	return conf_bad(err, conf->file, key, "'%.64s' does not begin with '/'", path);
+}
+
+static int
+check_auth_key(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
+{
+	const struct conf_engine *e = &conf->engines[idx];
+	bool shared = e->fabric_auth_key == conf->fabric_auth_key;
+	uint8_t parsed[NET_AUTH_KEY_MAX];
+	char own[KEY_LEN];
+	const char *key = shared ? "fabric_auth_key" : engine_key(own, idx, "fabric_auth_key");
+	int len;
+
+	if (e->fabric_auth_key == NULL)
+		return 0;
+	len = net_auth_key_parse(e->provider, e->fabric_auth_key, parsed);
+	if (len < 0)
+		return conf_bad(err, conf->file, key, "it must be two numbers, SERVICE_ID:VNI");
+	if (len == 0 && (!shared || idx == 0))
+		conf_warn(conf->file, key, "it has an effect only with provider ofi+cxi");
+	return 0;
+}
+
+static int
+check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
+{
+	const struct conf_engine *e = &conf->engines[idx];
+	char key[KEY_LEN];
+	int rc = check_ports(conf, idx, err);
+
+	if (rc == 0)
+		rc = check_auth_key(conf, idx, err);
+	if (rc == 0)
+		rc = storage_conf_check(conf, idx, err);
+	if (rc == 0)
+		rc = check_fault_path(conf, engine_key(key, idx, "fault_path"), e->fault_path, err);
+	for (unsigned i = 0; rc == 0 && i < e->env_vars_count; i++)
+		if (strchr(e->env_vars[i], '=') == NULL)
+			rc = conf_bad(err, conf->file, engine_key(key, idx, "env_vars"),
+				      "'%.64s' is not NAME=VALUE", e->env_vars[i]);
+	return rc;
+}
+
+static bool
+names_loopback(const char *host)
+{
+	char name[HOST_NAME_LEN];
+	uint16_t port;
+
+	return host_split(host, name, &port) &&
+	       (strcasecmp(name, "localhost") == 0 || strncmp(name, "127.", 4) == 0 ||
+		strcmp(name, "::1") == 0);
+}
+
+static int
+check_replicas(struct server_conf *conf, char err[CONF_ERR_LEN])
+{
+	const char *key = conf->access_points_count != 0 ? "access_points" : "mgmt_svc_replicas";
+
+	if (conf->access_points_count != 0) {
+		if (conf->mgmt_svc_replicas_count != 0)
+			return conf_bad(
+			    err, conf->file, key,
+			    "this is the old name of 'mgmt_svc_replicas'; give one of them");
+		conf->mgmt_svc_replicas = conf->access_points;
+		conf->mgmt_svc_replicas_count = conf->access_points_count;
+	}
+	if (conf->control_iface == NULL && conf->mgmt_svc_replicas_count > 0 &&
+	    !names_loopback(conf->mgmt_svc_replicas[0]))
+		conf_warn(
+		    conf->file, key,
+		    "other machines cannot reach this server, which listens on loopback only; "
+		    "name an interface in 'control_iface'");
+	return 0;
+}
+
+static int
+check(struct server_conf *conf, const struct server_overrides *over, char err[CONF_ERR_LEN])
+{
+	int rc = conf_name_check(conf->file, conf->name, err);
+
+	if (rc == 0 && *conf->client_lease_timeout != 0 &&
+	    *conf->client_lease_timeout < NODE_LEASE_MIN_S)
+		rc = conf_bad(err, conf->file, "client_lease_timeout",
+			      "'%u' is not a number of seconds from %u to %u, or 0 for never",
+			      *conf->client_lease_timeout, NODE_LEASE_MIN_S, NODE_LEASE_MAX_S);
+	if (rc == 0)
+		rc = check_replicas(conf, err);
+	if (rc == 0)
+		rc = check_fault_path(conf, "fault_path", conf->fault_path, err);
+	if (rc == 0 && !over->insecure)
+		rc = conf_transport_check(conf->file, conf->transport_config, err);
+	if (rc == 0 && over->scm_mount != NULL && conf->engines_count != 1)
+		rc = conf_bad(
+		    err, conf->file, "engines",
+		    "--storage needs a single engine, and there are %u; set scm_mount here",
+		    conf->engines_count);
+	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++)
+		rc = check_engine(conf, i, err);
+	if (rc == 0 && over->scm_mount != NULL)
+		conf->engines[0].scm_dir = over->scm_mount;
+	if (conf->engines_count == 0)
+		conf_warn(
+		    conf->file, "engines",
+		    "there are none, so the server only answers questions about its hardware");
+	return rc;
 }
 
 int
-server_conf_load(const char *path, bool insecure, struct server_conf **ret_conf,
-		 char err[CONF_ERR_LEN])
+server_conf_load(const char *path, const struct server_overrides *over,
+		 struct server_conf **ret_conf, char err[CONF_ERR_LEN])
 {
-	struct server_conf *conf = NULL;
-	int rc;
+	struct server_conf *conf;
+	struct conf_file *file;
+	int rc = conf_load(path, server_fields, sizeof(*conf), &file, (void **)&conf, err);
 
-	rc = conf_load(path, &server_schema, (void **)&conf, err);
 	if (rc != 0)
 		return rc;
-	rc = check(path, conf, insecure, err);
-	if (rc != 0) {
-		server_conf_free(conf);
-		return rc;
-	}
-	*ret_conf = conf;
-	return 0;
+	conf->file = file;
+	rc = complete(conf, over) ? check(conf, over, err) : -DER_NOMEM;
+	if (rc != 0)
+		conf_free(file);
+	else
+		*ret_conf = conf;
+	return rc;
 }
 
-void
-server_conf_free(struct server_conf *conf)
+struct net_conf
+server_conf_net(const struct conf_engine *e)
 {
-	unsigned i;
-
-	if (conf == NULL)
-		return;
-	for (i = 0; i < conf->engines_count; i++)
-		free(conf->engines[i].domain);
-	conf_free(&server_schema, conf);
-}
-
-void
-server_conf_ineffective(const struct server_conf *conf, void (*fn)(const char *key, void *arg),
-			void *arg)
-{
-	conf_each_unused(&server_schema, conf, fn, arg);
+	return (struct net_conf){
+	    .provider = e->provider, .interface = e->fabric_iface, .auth_key = e->fabric_auth_key};
 }

@@ -20,6 +20,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
@@ -40,6 +41,7 @@ struct child {
 	struct sup_engine pub; /* under the lock */
 	const struct conf_engine *conf;
 	int status_fd; /* -1 = none */
+	int ms_fd;     /* under the lock: where it reads addresses; -1 = none */
 	char line[512];
 	uint32_t line_len;
 	uint64_t incarnation; /* of the process; 0 = not known yet */
@@ -50,6 +52,7 @@ struct child {
 	bool want_start;    /* under the lock */
 	bool may_format;    /* under the lock: by an administrator, until the engine has joined */
 	bool replace;       /* likewise */
+	bool began_empty;   /* under the lock: the storage of the process */
 	bool may_form;      /* the process may form a new system */
 	uint32_t end_state; /* not 0: the process has said that a restart would not help */
 };
@@ -62,7 +65,6 @@ struct sup {
 	uint32_t nr;
 	uint32_t telling_nr; /* threads in on_died(); under the lock */
 	bool stopping;
-	struct sup_others others; /* their last answers */
 };
 
 static uint64_t
@@ -82,9 +84,8 @@ state_set(struct sup *sup, struct child *c, uint32_t state)
 	pthread_mutex_unlock(&sup->lock);
 }
 
-/* A directory with anything in it holds an engine's storage. */
-static bool
-formatted(const char *dir)
+bool
+sup_formatted(const char *dir)
 {
 	DIR *d = opendir(dir);
 	struct dirent *e;
@@ -100,10 +101,13 @@ formatted(const char *dir)
 static bool
 may_form(const struct sup *sup)
 {
+	struct peers_view others;
+
 	for (uint32_t i = 1; i < sup->nr; i++)
-		if (formatted(sup->children[i].conf->scm_dir))
+		if (sup_formatted(sup->children[i].conf->scm_dir))
 			return false;
-	return sup->c.bootstrap && sup->c.ms_uri_nr == 0;
+	peers_view(sup->c.peers, &others);
+	return peers_first(sup->c.peers) && others.nr == 0;
 }
 
 /* --- starting --- */
@@ -137,21 +141,21 @@ args_fini(struct args *a)
 }
 
 static void
-args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
+args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct args *a)
 {
 	const struct server_conf *sc = sup->c.conf;
 	const struct conf_engine *e = &sc->engines[idx];
-	const char *provider = e->provider != NULL ? e->provider : sc->provider;
+	struct peers_view others;
 	uint32_t i, siblings = 0;
 
 	arg_add(a, "%s", sup->c.engine_path);
-	arg_add(a, "--name=%s", sc->name != NULL ? sc->name : CONF_SYSTEM_NAME_DEFAULT);
-	if (provider != NULL)
-		arg_add(a, "--provider=%s", provider);
+	arg_add(a, "--name=%s", sc->name);
+	if (e->provider != NULL)
+		arg_add(a, "--provider=%s", e->provider);
 	if (e->fabric_iface != NULL)
 		arg_add(a, "--interface=%s", e->fabric_iface);
-	arg_add(a, "--port=%u", e->fabric_iface_port != NULL ? *e->fabric_iface_port : 31416);
-	arg_add(a, "--targets=%u", e->targets != NULL ? *e->targets : 1);
+	arg_add(a, "--port=%u", *e->fabric_iface_port);
+	arg_add(a, "--targets=%u", *e->targets);
 	if (e->rank != NULL)
 		arg_add(a, "--rank=%u", *e->rank);
 	arg_add(a, "--scm=%s", e->scm_dir);
@@ -165,8 +169,9 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
 		arg_add(a, "--nvme-discard");
 	arg_add(a, "--fault-domain=%s", e->domain);
 	arg_add(a, "--control-addr=%s", sup->c.control_addr);
-	for (i = 0; i < sup->c.ms_uri_nr; i++)
-		arg_add(a, "--ms=%s", sup->c.ms_uris[i]);
+	peers_view(sup->c.peers, &others);
+	for (i = 0; i < others.nr; i++)
+		arg_add(a, "--ms=%s", others.uris[i]);
 	for (i = 0; i < sup->nr && siblings < SIBLING_URI_MAX; i++) {
 		if (i == idx || sup->children[i].pub.uri[0] == '\0')
 			continue;
@@ -177,22 +182,22 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, struct args *a)
 		arg_add(a, "--bootstrap");
 	if (sup->children[idx].replace)
 		arg_add(a, "--replace");
-	arg_add(a, "--rebuild-delay=%u", sc->rebuild_delay_s);
-	if (sup->c.insecure)
-		arg_add(a, "--insecure");
-	arg_add(a, "--client-lease=%u", sc->client_lease_s);
+	arg_add(a, "--rebuild-delay=%u", *sc->rebuild_delay);
+	arg_add(a, "--insecure"); /* server_conf_load() accepts nothing else yet */
+	arg_add(a, "--client-lease=%u", *sc->client_lease_timeout);
 	if (e->first_core != NULL)
-		arg_add(a, "--first-core=%d", *e->first_core);
+		arg_add(a, "--first-core=%u", *e->first_core);
 	if (e->log_file != NULL)
 		arg_add(a, "--log-file=%s", e->log_file);
 	if (e->log_mask != NULL)
 		arg_add(a, "--log-mask=%s", e->log_mask);
 	arg_add(a, "--status-fd=%d", status_fd);
+	arg_add(a, "--ms-fd=%d", ms_fd);
 }
 
 /* In the child, between fork and exec. */
 static void
-child_exec(const struct sup *sup, uint32_t idx, int status_fd, char **argv, pid_t parent)
+child_exec(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, char **argv, pid_t parent)
 {
 	const struct conf_engine *e = &sup->c.conf->engines[idx];
 	sigset_t none;
@@ -204,6 +209,9 @@ child_exec(const struct sup *sup, uint32_t idx, int status_fd, char **argv, pid_
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	fcntl(status_fd, F_SETFD, 0);
+	fcntl(ms_fd, F_SETFD, 0);
+	if (e->fabric_auth_key != NULL)
+		setenv("D_PROVIDER_AUTH_KEY", e->fabric_auth_key, 1);
 	for (i = 0; i < e->env_vars_count; i++)
 		putenv(e->env_vars[i]);
 	execv(sup->c.engine_path, argv);
@@ -228,7 +236,7 @@ child_start(struct sup *sup, uint32_t idx)
 	const struct conf_engine *e = c->conf;
 	struct args args = {0};
 	pid_t parent = getpid();
-	int fds[2];
+	int fds[2], ms_fds[2];
 	pid_t pid;
 	int rc;
 
@@ -244,18 +252,27 @@ child_start(struct sup *sup, uint32_t idx)
 		failed_to_start(sup, c, "pipe", errno);
 		return;
 	}
+	if (pipe2(ms_fds, O_CLOEXEC | O_NONBLOCK) != 0) {
+		failed_to_start(sup, c, "pipe", errno);
+		close(fds[0]);
+		close(fds[1]);
+		return;
+	}
 	fcntl(fds[0], F_SETFL, O_NONBLOCK);
 	c->may_form = idx == 0 && may_form(sup);
 	pthread_mutex_lock(&sup->lock);
-	args_fill(sup, idx, fds[1], &args);
+	c->began_empty = !sup_formatted(e->scm_dir);
+	args_fill(sup, idx, fds[1], ms_fds[0], &args);
 	pthread_mutex_unlock(&sup->lock);
 	pid = args.bad ? -1 : fork();
 	if (pid == 0)
-		child_exec(sup, idx, fds[1], args.v, parent);
+		child_exec(sup, idx, fds[1], ms_fds[0], args.v, parent);
 	close(fds[1]);
+	close(ms_fds[0]);
 	args_fini(&args);
 	if (pid < 0) {
 		close(fds[0]);
+		close(ms_fds[1]);
 		failed_to_start(sup, c, "fork", errno);
 		return;
 	}
@@ -266,6 +283,7 @@ child_start(struct sup *sup, uint32_t idx)
 	c->stop_asked = false;
 	c->end_state = 0;
 	pthread_mutex_lock(&sup->lock);
+	c->ms_fd = ms_fds[1];
 	c->pub.pid = pid;
 	c->pub.state = SYS_ST_STARTING;
 	c->pub.error[0] = '\0';
@@ -397,6 +415,7 @@ child_ended(struct sup *sup, struct child *c, int status)
 	restart = unasked && c->end_state == 0 && sc->disable_engine_auto_restart != CONF_TRUE;
 	joined = c->pub.state == SYS_ST_JOINED && c->incarnation != 0;
 	pthread_mutex_lock(&sup->lock);
+	close_fdp(&c->ms_fd);
 	c->pub.pid = 0;
 	if (WIFSIGNALED(status))
 		snprintf(c->pub.error, sizeof(c->pub.error), "ended by signal %d (%s)",
@@ -468,13 +487,13 @@ waits_for(const struct sup *sup, uint32_t idx, uint32_t j)
 {
 	const struct child *other = &sup->children[j];
 	bool starts = other->pub.state == SYS_ST_STARTING;
-	bool empty = !formatted(sup->children[idx].conf->scm_dir);
+	bool empty = !sup_formatted(sup->children[idx].conf->scm_dir);
 
 	/* Storage of the others would keep the first engine from trying again. */
 	if (j == 0 && empty && (starts || other->pub.state == SYS_ST_READY) && may_form(sup))
 		return true;
-	return starts && other->pub.uri[0] == '\0' && formatted(other->conf->scm_dir) &&
-	       (empty || (j == 0 && sup->c.bootstrap));
+	return starts && other->pub.uri[0] == '\0' && sup_formatted(other->conf->scm_dir) &&
+	       (empty || (j == 0 && peers_first(sup->c.peers)));
 }
 
 static bool
@@ -489,7 +508,7 @@ must_wait(const struct sup *sup, uint32_t idx)
 static bool
 would_form(const struct sup *sup)
 {
-	return may_form(sup) && !formatted(sup->children[0].conf->scm_dir);
+	return may_form(sup) && !sup_formatted(sup->children[0].conf->scm_dir);
 }
 
 /*
@@ -500,21 +519,22 @@ would_form(const struct sup *sup)
 static bool
 held_by_others(struct sup *sup, struct child *c, bool allowed)
 {
-	const struct sup_others *o = &sup->others;
 	char why[sizeof(c->pub.error)];
+	struct peers_view o;
 
-	if (!would_form(sup) || (o->member == NULL && (allowed || o->silent == NULL)))
+	peers_view(sup->c.peers, &o);
+	if (!would_form(sup) || (o.member[0] == '\0' && (allowed || o.silent[0] == '\0')))
 		return false;
-	if (o->member != NULL)
+	if (o.member[0] != '\0')
 		snprintf(why, sizeof(why),
 			 "storage is empty, but %s has a system; start all of its servers, then "
 			 "run 'dmg storage format --replace'",
-			 o->member);
+			 o.member);
 	else
 		snprintf(why, sizeof(why),
 			 "storage is empty, and %s does not answer; start it, or form a new system "
 			 "with 'dmg storage format'",
-			 o->silent);
+			 o.silent);
 	pthread_mutex_lock(&sup->lock);
 	if (strcmp(c->pub.error, why) != 0)
 		log_warn("engine %u: %s", (unsigned)(c - sup->children), why);
@@ -536,13 +556,11 @@ awaits_format(struct sup *sup, uint32_t idx)
 	pthread_mutex_lock(&sup->lock);
 	allowed = c->may_format;
 	pthread_mutex_unlock(&sup->lock);
-	if (formatted(c->conf->scm_dir))
+	if (sup_formatted(c->conf->scm_dir))
 		return false;
 	if (allowed || sup->c.auto_format) {
-		if (idx == 0 && sup->c.ask_others != NULL && would_form(sup)) {
-			sup->others = sup->c.ask_others(sup->c.cb_arg);
-			sup->c.ms_uri_nr = sup->others.ms_uri_nr;
-		}
+		if (idx == 0 && peers_first(sup->c.peers))
+			peers_ask(sup->c.peers);
 		return held_by_others(sup, c, allowed);
 	}
 	c->start_at_ms = 0;
@@ -576,6 +594,29 @@ start_due(struct sup *sup)
 		    !awaits_format(sup, i) && !must_wait(sup, i))
 			child_start(sup, i);
 	}
+}
+
+static void
+offer_uris(const struct peers_view *found, void *arg)
+{
+	struct sup *sup = arg;
+
+	pthread_mutex_lock(&sup->lock);
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
+		for (uint32_t i = 0; c->pub.state == SYS_ST_READY && i < found->nr; i++)
+			dprintf(c->ms_fd, "%s\n", found->uris[i]);
+	pthread_mutex_unlock(&sup->lock);
+}
+
+/* An engine that is ready and has not joined may not know where the management service is. */
+static void
+search_for_waiting(struct sup *sup)
+{
+	bool waiting = false;
+
+	for (uint32_t i = 0; i < sup->nr; i++)
+		waiting |= sup->children[i].pub.state == SYS_ST_READY;
+	peers_search(sup->c.peers, waiting ? offer_uris : NULL, sup);
 }
 
 static int
@@ -666,6 +707,7 @@ sup_run(struct sup *sup, int stop_fd)
 		sup->children[i].start_at_ms = now_ms();
 	while (!stop) {
 		start_due(sup);
+		search_for_waiting(sup);
 		watch(sup, stop_fd, chld_fd, next_timeout(sup), &stop);
 	}
 	sup->stopping = true;
@@ -698,7 +740,7 @@ sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 		return -DER_NOMEM;
 	sup->c = *conf;
 	sup->nr = conf->conf->engines_count;
-	sup->children = calloc(sup->nr, sizeof(*sup->children));
+	sup->children = calloc(sup->nr + 1, sizeof(*sup->children));
 	sup->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	pthread_mutex_init(&sup->lock, NULL);
 	if (sup->children == NULL || sup->wake_fd < 0) {
@@ -708,6 +750,7 @@ sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 	for (i = 0; i < sup->nr; i++) {
 		sup->children[i].conf = &conf->conf->engines[i];
 		sup->children[i].status_fd = -1;
+		sup->children[i].ms_fd = -1;
 		sup->children[i].pause_ms = RESTART_MIN_MS / 2;
 		sup->children[i].pub.rank = MGMT_RANK_NONE;
 		sup->children[i].pub.state = SYS_ST_STARTING;
@@ -747,15 +790,15 @@ sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine)
 bool
 sup_is_member(struct sup *sup)
 {
-	for (uint32_t i = 0; i < sup->nr; i++) {
-		struct sup_engine e;
+	bool member = false;
 
-		sup_snapshot(sup, i, &e);
-		if (formatted(sup->children[i].conf->scm_dir) &&
-		    (e.rank != MGMT_RANK_NONE || e.state != SYS_ST_READY))
-			return true;
-	}
-	return false;
+	pthread_mutex_lock(&sup->lock);
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
+		member |= sup_formatted(c->conf->scm_dir) &&
+			  (c->pub.rank != MGMT_RANK_NONE ||
+			   (!c->began_empty && c->pub.state != SYS_ST_READY));
+	pthread_mutex_unlock(&sup->lock);
+	return member;
 }
 
 static void
@@ -801,7 +844,7 @@ sup_format(struct sup *sup, bool replace)
 	for (i = 0; i < sup->nr; i++) {
 		struct child *c = &sup->children[i];
 		bool emptied = c->pub.pid == 0 && c->pub.state != SYS_ST_STARTING &&
-			       !formatted(c->conf->scm_dir);
+			       !sup_formatted(c->conf->scm_dir);
 
 		if (c->pub.state != SYS_ST_AWAIT_FORMAT && !emptied)
 			continue;

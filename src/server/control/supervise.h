@@ -8,10 +8,11 @@
  *
  * The first engine of a server may form a new system only if no other engine of the server has
  * storage and no other server knows of one. It is started first, and the others learn its address;
- * an engine with empty storage learns the addresses of those that have some. A process that ends is
- *reaped before its successor starts, so there is never a second one on the same storage. Children
- *get SIGTERM when this process dies. Runs on the main thread; sup_snapshot() and the requests may
- *come from any thread.
+ * an engine with empty storage learns the addresses of those that have some. While an engine waits
+ * to join, it also learns those of other servers' engines. A process that ends is reaped before its
+ * successor starts, so there is never a second one on the same storage. Children get SIGTERM when
+ * this process dies. Runs on the main thread; sup_snapshot() and the requests may come from any
+ * thread.
  */
 #ifndef SERVER_CONTROL_SUPERVISE_H
 #define SERVER_CONTROL_SUPERVISE_H
@@ -19,24 +20,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "server/control/peers.h"
 #include "server/control/server_conf.h"
 
 struct sup;
 
-struct sup_engine {      /* what is known of one engine */
-	uint32_t state;  /* enum sys_rank_state */
-	uint32_t rank;   /* MGMT_RANK_NONE while unknown */
-	char uri[96];    /* of tag 0, "" while unknown */
-	char error[160]; /* why the last process ended */
-	int pid;         /* 0 = none */
+struct sup_engine {               /* what is known of one engine */
+	uint32_t state;           /* enum sys_rank_state */
+	uint32_t rank;            /* MGMT_RANK_NONE while unknown */
+	char uri[96];             /* of tag 0, "" while unknown */
+	char error[CONF_ERR_LEN]; /* why the last process ended */
+	int pid;                  /* 0 = none */
 	uint32_t restarts;
-};
-
-/* What the other servers in mgmt_svc_replicas say about a system. */
-struct sup_others {
-	const char *silent; /* one that does not answer, or NULL */
-	const char *member; /* one whose storage belongs to a system, or NULL */
-	uint32_t ms_uri_nr; /* now in sup_conf.ms_uris */
 };
 
 struct sup_conf {
@@ -44,17 +39,15 @@ struct sup_conf {
 	const char *engine_path;  /* daos_engine */
 	const char *control_addr; /* told to the engines */
 	bool auto_format;
-	bool insecure;
-	bool bootstrap;             /* this server's first engine may form a new system */
-	const char *const *ms_uris; /* replicas on other servers */
-	uint32_t ms_uri_nr;
+	struct peers *peers;
 	/* The process of a rank that had joined ended unasked. Called on a thread of its own, which
 	 * holds up nothing but the return of sup_run(). */
 	void (*on_died)(uint32_t rank, uint64_t incarnation, void *arg);
-	/* Called before empty storage forms a system. May be NULL. */
-	struct sup_others (*ask_others)(void *arg);
 	void *cb_arg;
 };
+/* Does this directory hold an engine's storage? */
+bool sup_formatted(const char *dir);
+
 int sup_create(const struct sup_conf *conf, struct sup **ret_sup);
 void sup_destroy(struct sup *sup);
 

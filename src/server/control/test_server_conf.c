@@ -7,13 +7,13 @@
 static int
 load(const char *text, struct server_conf **ret, char err[CONF_ERR_LEN])
 {
-	return server_conf_load(conf_test_file(text), false, ret, err);
+	return server_conf_load(conf_test_file(text), &(struct server_overrides){0}, ret, err);
 }
 
 static void
 test_unused(void **state)
 {
-	char err[CONF_ERR_LEN] = "", keys[1024] = "";
+	char err[CONF_ERR_LEN] = "";
 	struct server_conf *conf = NULL;
 
 	if (load("transport_config:\n"
@@ -54,6 +54,7 @@ test_unused(void **state)
 		 "  storage:\n"
 		 "  - class: ram\n"
 		 "    scm_mount: /mnt/0\n"
+		 "    bdev_list: [/mnt/2]\n"
 		 "    scm_hugepages_disabled: true\n"
 		 "  - class: file\n"
 		 "    bdev_list: [/mnt/1]\n"
@@ -61,19 +62,20 @@ test_unused(void **state)
 		 "    bdev_busid_range: 0x80-0x8f\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	server_conf_ineffective(conf, conf_test_add_key, keys);
-	assert_string_equal(keys, "engines[0].storage[0].scm_hugepages_disabled "
-				  "engines[0].storage[1].bdev_roles "
-				  "engines[0].storage[1].bdev_busid_range "
-				  "engines[0].nr_xs_helpers engines[0].pinned_numa_node "
-				  "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
-				  "socket_dir control_metadata support_config client_env_vars "
-				  "fault_cb fabric_auth_key crt_timeout disable_srx "
-				  "bdev_exclude disable_vfio disable_vmd disable_hotplug "
-				  "nr_hugepages disable_hugepages allow_numa_imbalance "
-				  "allow_thp system_ram_reserved hyperthreads core_dump_filter "
-				  "helper_log_file firmware_helper_log_file telemetry_port ");
-	server_conf_free(conf);
+	assert_string_equal(conf_test_warned(conf->file),
+			    "socket_dir control_metadata support_config client_env_vars "
+			    "fault_cb crt_timeout disable_srx "
+			    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
+			    "nr_hugepages disable_hugepages allow_numa_imbalance "
+			    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
+			    "helper_log_file firmware_helper_log_file telemetry_port "
+			    "engines[0].nr_xs_helpers engines[0].pinned_numa_node "
+			    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
+			    "engines[0].storage[0].scm_hugepages_disabled "
+			    "engines[0].storage[1].bdev_roles "
+			    "engines[0].storage[1].bdev_busid_range "
+			    "fabric_auth_key engines[0].storage[0].bdev_list ");
+	conf_free(conf->file);
 }
 
 static void
@@ -99,16 +101,20 @@ test_values(void **state)
 	static const struct {
 		const char *from, *to, *want;
 	} cases[] = {
-	    {"10001", "99999", "line 3: key 'port': 99999 is not a port"},
+	    {"10001", "99999", "line 3: key 'port': '99999' is not a port from 1 to 65535"},
 	    {"port: 10001", "client_lease_timeout: 1",
 	     "line 3: key 'client_lease_timeout': '1' is not a number of seconds"},
 	    {"port: 10001", "client_lease_timeout: 604801", "line 3: key 'client_lease_timeout'"},
 	    {"port: 10001", "client_lease_timeout: 5m", "client_lease_timeout"},
 	    {"port: 10001", "client_lease_timeout: -1", "client_lease_timeout"},
-	    {"targets: 1", "targets: 0", "line 5: key 'engines[0].targets': 0 is not within"},
+	    {"port: 10001", "provider: ofi+cxi\nfabric_auth_key: 7",
+	     "line 4: key 'fabric_auth_key': it must be two numbers"},
+	    {"targets: 1", "targets: 0",
+	     "line 5: key 'engines[0].targets': '0' is not a number of targets from 1 to 128"},
 	    {"/mnt/0", "mnt/0", "line 8: key 'engines[0].storage[0].scm_mount': 'mnt/0' is not"},
 	    {"true", "false", "line 1: key 'transport_config': certificates"},
-	    {"    scm_mount: /mnt/0\n", "", "line 7: key 'engines[0].storage[0].class': only"},
+	    {"    scm_mount: /mnt/0\n", "",
+	     "line 7: key 'engines[0].storage[0].scm_mount': it is missing"},
 	    {"port: 10001\nengines:", "port: 10001\nport:",
 	     "line 4: key 'port' is there for the second time"},
 	};
@@ -117,8 +123,8 @@ test_values(void **state)
 	size_t i;
 
 	assert_int_equal(load(good, &conf, err), 0);
-	assert_int_equal(conf->client_lease_s, 300);
-	server_conf_free(conf);
+	assert_int_equal(*conf->client_lease_timeout, 300);
+	conf_free(conf->file);
 	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		const char *at = strstr(good, cases[i].from);
 
@@ -128,8 +134,9 @@ test_values(void **state)
 		if (strstr(err, cases[i].want) == NULL)
 			fail_msg("'%s' is not in: %s", cases[i].want, err);
 	}
-	assert_int_equal(load("port: 10001\n", &conf, err), -DER_INVAL);
-	assert_non_null(strstr(err, "key 'engines' is missing beside 'port' of line 1"));
+	assert_int_equal(load("transport_config: {allow_insecure: true}\n", &conf, err), 0);
+	assert_string_equal(conf_test_warned(conf->file), "engines ");
+	conf_free(conf->file);
 }
 
 static bool
@@ -147,7 +154,7 @@ discards(const char *line)
 	if (load(text, &conf, err) != 0)
 		fail_msg("%s", err);
 	yes = conf->engines[0].nvme_discard;
-	server_conf_free(conf);
+	conf_free(conf->file);
 	return yes;
 }
 

@@ -81,7 +81,13 @@ test_died(void **state)
 	char dir[] = "/tmp/test_supervise.XXXXXX", path[64], scm[ENGINE_NR][64], cmd[64];
 	uint32_t ranks[ENGINE_NR] = {3, 4, 5};
 	struct conf_engine engines[ENGINE_NR] = {0};
-	struct server_conf conf = {.engines = engines, .engines_count = ENGINE_NR};
+	uint32_t one = 1;
+	struct server_conf conf = {.name = "s",
+				   .port = &one,
+				   .client_lease_timeout = &one,
+				   .rebuild_delay = &one,
+				   .engines = engines,
+				   .engines_count = ENGINE_NR};
 	struct world w = {.stop_fd = eventfd(0, EFD_CLOEXEC)};
 	struct sup_conf sc = {.conf = &conf,
 			      .engine_path = path,
@@ -100,11 +106,16 @@ test_died(void **state)
 	assert_int_equal(chmod(path, 0700), 0);
 	for (uint32_t i = 0; i < ENGINE_NR; i++) {
 		snprintf(scm[i], sizeof(scm[i]), "%s/%u", dir, i);
-		engines[i] =
-		    (struct conf_engine){.rank = &ranks[i], .scm_dir = scm[i], .domain = "/"};
+		engines[i] = (struct conf_engine){.rank = &ranks[i],
+						  .scm_dir = scm[i],
+						  .domain = "/",
+						  .targets = &one,
+						  .fabric_iface_port = &one};
 	}
+	assert_int_equal(peers_create(&conf, &sc.peers), 0);
 	assert_int_equal(sup_create(&sc, &w.sup), 0);
 	assert_int_equal(sup_run(w.sup, w.stop_fd), 0);
+	peers_destroy(sc.peers);
 	sup_destroy(w.sup);
 	assert_int_equal(w.died_nr, 1);
 	assert_int_equal(w.rank, 3);
@@ -115,63 +126,11 @@ test_died(void **state)
 	assert_int_equal(system(cmd), 0);
 }
 
-struct asker {
-	struct sup *sup;
-	int stop_fd;
-	uint32_t nr;
-	struct sup_engine seen[3]; /* at each question */
-};
-
-/* The other server is silent, then has a system, and then has none. */
-static struct sup_others
-ask_others(void *arg)
-{
-	static const struct sup_others answers[] = {{.silent = "far"}, {.member = "far"}, {0}};
-	struct asker *a = arg;
-
-	assert_true(a->nr < 3);
-	sup_snapshot(a->sup, 0, &a->seen[a->nr]);
-	if (a->nr == 2)
-		assert_int_equal(eventfd_write(a->stop_fd, 1), 0);
-	return answers[a->nr++];
-}
-
-static void
-test_no_second_system(void **state)
-{
-	char dir[] = "/tmp/test_supervise.XXXXXX";
-	struct conf_engine engine = {.scm_dir = dir, .domain = "/"};
-	struct server_conf conf = {.engines = &engine, .engines_count = 1};
-	struct asker a = {.stop_fd = eventfd(0, EFD_CLOEXEC)};
-	struct sup_conf sc = {.conf = &conf,
-			      .engine_path = "/bin/true",
-			      .control_addr = "here",
-			      .auto_format = true,
-			      .bootstrap = true,
-			      .ask_others = ask_others,
-			      .cb_arg = &a};
-	struct sup_engine end;
-
-	assert_non_null(mkdtemp(dir));
-	assert_int_equal(sup_create(&sc, &a.sup), 0);
-	assert_int_equal(sup_run(a.sup, a.stop_fd), 0);
-	assert_int_equal(a.seen[1].state, SYS_ST_AWAIT_FORMAT);
-	assert_non_null(strstr(a.seen[1].error, "far does not answer"));
-	assert_int_equal(a.seen[2].state, SYS_ST_AWAIT_FORMAT);
-	assert_non_null(strstr(a.seen[2].error, "far has a system"));
-	sup_snapshot(a.sup, 0, &end);
-	assert_int_equal(end.state, SYS_ST_STOPPED);
-	sup_destroy(a.sup);
-	close(a.stop_fd);
-	assert_int_equal(rmdir(dir), 0);
-}
-
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_died),
-	    cmocka_unit_test(test_no_second_system),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

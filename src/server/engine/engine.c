@@ -374,6 +374,33 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	return 0;
 }
 
+struct learn {
+	struct engine *engine;
+	const char *uri;
+};
+
+static int
+learn_there(void *arg)
+{
+	struct learn *l = arg;
+	struct engine *e = l->engine;
+	uint32_t known;
+
+	if (e->ms == NULL)
+		return 0;
+	known = ms_conn_uri_nr(e->ms);
+	ms_conn_set_uris(e->ms, &l->uri, 1);
+	if (ms_conn_uri_nr(e->ms) > known)
+		co_waitq_wake_all(&e->wake);
+	return 0;
+}
+
+void
+engine_learn_uri(struct engine *e, const char *uri)
+{
+	xs_call(e->sys, learn_there, &(struct learn){e, uri});
+}
+
 const char *
 engine_uri(const struct engine *e)
 {

@@ -15,6 +15,9 @@
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap --insecure
  *	--replace --rebuild-delay SECONDS
  *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
+ *	--ms-fd FD
+ *
+ * From the --ms-fd descriptor it reads more addresses like those of --ms, one on each line.
  *
  * On the status descriptor it writes lines: "uri URI" (tag 0) and "incarnation NUMBER" (which the
  * management service tells this process by), once, when it listens, "state STATE RANK" (numbers:
@@ -83,6 +86,9 @@ int engine_start(const struct engine_conf *conf, struct engine **ret_engine);
 /* Finishes requests under way (or ends them when their edges failed), closes pools, joins the
  * threads. */
 void engine_stop(struct engine *engine);
+/* One more address like those of ms_uris, for an engine that is READY. Not from inside a coroutine.
+ */
+void engine_learn_uri(struct engine *engine, const char *uri);
 const char *engine_uri(const struct engine *engine); /* tag 0 */
 uint64_t engine_incarnation(const struct engine *engine);
 

@@ -110,7 +110,7 @@ struct engine {
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
 	bool ms_tried;        /* to start a replica that is stored here */
-	struct co_waitq wake; /* woken when stopping */
+	struct co_waitq wake; /* woken when stopping, and by a new address of the service */
 	struct co_future life_done;
 	uint32_t helper_nr; /* short coroutines under way */
 	struct co_waitq helper_idle;

@@ -263,6 +263,10 @@ in_service(struct engine *e)
 bool co_fn
 life_join(struct engine *e)
 {
+	if (ms_conn_uri_nr(e->ms) == 0)
+		log_note("waiting until daos_server has found the management service");
+	while (!e->stopping && ms_conn_uri_nr(e->ms) == 0)
+		co_waitq_wait(&e->wake, 0);
 	while (in_service(e)) {
 		int rc = join_once(e);
 

@@ -2,9 +2,9 @@
  * daos_engine: the process around one engine. Its options and what it writes to its status
  * descriptor are in engine.h.
  *
- * Signals are blocked before the first thread exists and taken by the main thread alone, which does
- * nothing else. What the engine's threads have to say to it (stop, error) arrives as SIGTERM too,
- * with a flag.
+ * Signals are blocked before the first thread exists and taken by the main thread alone, which
+ * otherwise only reads addresses from daos_server. What the engine's threads have to say to it
+ * (stop, error) arrives as SIGTERM too, with a flag.
  */
 #define LOG_FACILITY "engine"
 
@@ -13,6 +13,7 @@
 #include <getopt.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -20,10 +21,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "proto/mgmt_defs.h"
@@ -40,6 +43,7 @@ struct options {
 	const char *log_mask;
 	const char *uris[URI_MAX];
 	int status_fd;
+	int ms_fd;
 };
 
 struct process {
@@ -124,6 +128,7 @@ enum option_id {
 	OPT_LOG_FILE,
 	OPT_LOG_MASK,
 	OPT_STATUS_FD,
+	OPT_MS_FD,
 	OPT_HELP,
 };
 
@@ -151,6 +156,7 @@ static const struct option long_options[] = {
     {"log-file", required_argument, NULL, OPT_LOG_FILE},
     {"log-mask", required_argument, NULL, OPT_LOG_MASK},
     {"status-fd", required_argument, NULL, OPT_STATUS_FD},
+    {"ms-fd", required_argument, NULL, OPT_MS_FD},
     {"help", no_argument, NULL, OPT_HELP},
     {NULL, 0, NULL, 0},
 };
@@ -181,7 +187,8 @@ usage(FILE *f)
 		   "  --rebuild-delay SECONDS until a rank that is away is rebuilt elsewhere\n"
 		   "  --first-core N         pin targets from this core on\n"
 		   "  --log-file FILE        --log-mask MASK\n"
-		   "  --status-fd FD         where to report\n");
+		   "  --status-fd FD         where to report\n"
+		   "  --ms-fd FD             where to read more URIs for --ms\n");
 }
 
 static bool
@@ -239,6 +246,10 @@ option_number(int id, const char *text, struct options *o)
 	case OPT_STATUS_FD:
 		ok = number(text, INT_MAX, &v);
 		o->status_fd = (int)v;
+		break;
+	case OPT_MS_FD:
+		ok = number(text, INT_MAX, &v);
+		o->ms_fd = (int)v;
 		break;
 	}
 	if (!ok)
@@ -319,6 +330,7 @@ options_parse(int argc, char **argv, struct options *o)
 		    .first_core = -1,
 		},
 	    .status_fd = -1,
+	    .ms_fd = -1,
 	};
 	while ((id = getopt_long(argc, argv, "", long_options, NULL)) != -1) {
 		if (id == OPT_HELP) {
@@ -342,6 +354,7 @@ options_parse(int argc, char **argv, struct options *o)
 		return -1;
 	}
 	o->conf.ms_uris = o->uris;
+	o->net.auth_key = getenv("D_PROVIDER_AUTH_KEY"); /* other users can read a command line */
 	return 0;
 }
 
@@ -391,6 +404,36 @@ memory_share(uint32_t target_nr)
 	return share > least ? share : least;
 }
 
+/* Hand the engine the addresses that arrive, until a signal does. Returns that signal. */
+static int
+follow_server(struct engine *engine, int ms_fd, const sigset_t *signals)
+{
+	struct pollfd fds[2] = {
+	    {.fd = signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN},
+	    {.fd = ms_fd, .events = POLLIN},
+	};
+	char uri[RPC_URI_MAX];
+	size_t len = 0;
+	int sig;
+
+	while (fds[0].fd >= 0 && fds[0].revents == 0) {
+		if (poll(fds, 2, -1) <= 0 || fds[1].revents == 0)
+			continue;
+		if (read(ms_fd, uri + len, 1) != 1)
+			break;
+		if (uri[len] == '\n') {
+			uri[len] = '\0';
+			engine_learn_uri(engine, uri);
+			len = 0;
+		} else if (len < sizeof(uri) - 1) {
+			len++;
+		}
+	}
+	sigwait(signals, &sig);
+	close_fdp(&fds[0].fd);
+	return sig;
+}
+
 static int
 run(struct process *p, struct options *o, const sigset_t *signals)
 {
@@ -427,7 +470,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		log_note("engine at %s, %u targets", engine_uri(engine), o->conf.target_nr);
 		status(p, "uri %s", engine_uri(engine));
 		status(p, "incarnation %" PRIu64, engine_incarnation(engine));
-		sigwait(signals, &sig);
+		sig = follow_server(engine, o->ms_fd, signals);
 		log_note("stopping (%s)", strsignal(sig));
 		engine_stop(engine);
 	}

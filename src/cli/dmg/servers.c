@@ -1,0 +1,218 @@
+/* dmg: which servers it talks to, and the calls to one or all of them. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "cli/dmg/dmg.h"
+#include "client/control/conf.h"
+#include "client/control/hostlist.h"
+
+/* Read once for the whole command, so that each warning appears once. */
+static struct {
+	struct conf_control *conf; /* NULL: there is no file */
+	json_t *hosts;             /* NULL: not read yet */
+	uint16_t port;
+	const char *answered; /* the last dmg_call() */
+	uint32_t warned_nr;
+	bool name_checked;
+} site;
+
+static void
+warnings_print(void)
+{
+	const char *text;
+
+	for (; (text = conf_warning(site.conf->file, site.warned_nr)) != NULL; site.warned_nr++)
+		fprintf(stderr, "WARNING: dmg: %s\n", text);
+}
+
+static int
+conf_read(struct cli *cli)
+{
+	const char *path = cli_value(cli, "config-path");
+	char err[CONF_ERR_LEN];
+	int rc;
+
+	if (path == NULL) {
+		path = CONF_DIR_DEFAULT "/daos_control.yml";
+		if (access(path, F_OK) != 0) {
+			if (cli_flag(cli, "insecure"))
+				return 0;
+			return cli_fail(
+			    cli, -DER_NONEXIST,
+			    "%s: no such file; name one with -o, or use -i for the local server",
+			    path);
+		}
+	}
+	rc = conf_control_load(path, cli_flag(cli, "insecure"), &site.conf, err);
+	if (rc != 0)
+		return cli_fail(cli, rc, "%s", err);
+	warnings_print();
+	return 0;
+}
+
+static json_t *
+hosts_json(char *const *hosts, uint32_t nr)
+{
+	json_t *array = json_array();
+
+	for (uint32_t i = 0; i < nr; i++) {
+		if (json_array_append_new(array, json_string(hosts[i])) != 0) {
+			json_decref(array);
+			return NULL;
+		}
+	}
+	return array;
+}
+
+static int
+site_read(struct cli *cli)
+{
+	const char *list = cli_value(cli, "host-list");
+	char **hosts = NULL;
+	uint32_t nr = 0;
+	int rc = site.hosts != NULL ? 0 : conf_read(cli);
+
+	if (rc != 0 || site.hosts != NULL)
+		return rc;
+	site.port =
+	    site.conf != NULL && site.conf->port != NULL ? *site.conf->port : CONF_PORT_DEFAULT;
+	if (list == NULL && site.conf != NULL && site.conf->hostlist_count > 0)
+		site.hosts = hosts_json(site.conf->hostlist, site.conf->hostlist_count);
+	else if (hosts_expand(list != NULL ? list : "localhost", &hosts, &nr) == 0)
+		site.hosts = hosts_json(hosts, nr);
+	hosts_free(hosts, nr);
+	if (site.hosts == NULL)
+		return cli_fail(cli, -DER_INVAL, "'%s' is not a list of hosts",
+				list != NULL ? list : "");
+	return 0;
+}
+
+int
+dmg_hosts(struct cli *cli, json_t **ret_hosts)
+{
+	int rc = site_read(cli);
+
+	if (rc == 0)
+		*ret_hosts = json_deep_copy(site.hosts);
+	return rc;
+}
+
+static void
+name_check(const struct http_answer *a)
+{
+	if (site.name_checked || site.conf == NULL || site.conf->name == NULL ||
+	    a->system[0] == '\0' || strcmp(a->system, site.conf->name) == 0)
+		return;
+	site.name_checked = true;
+	conf_warn(site.conf->file, "name", "%s belongs to system '%s', not to '%.64s'", a->host,
+		  a->system, site.conf->name);
+	warnings_print();
+}
+
+int
+dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, const char *what,
+	 json_t **ret)
+{
+	struct http_answer a = {.rc = -DER_UNREACH};
+	int rc = site_read(cli);
+
+	/* Another server can do no better than one that has answered. */
+	for (size_t i = 0; rc == 0 && i < json_array_size(site.hosts) &&
+			   (a.rc == -DER_UNREACH || a.rc == -DER_TIMEDOUT);
+	     i++) {
+		a.host = json_string_value(json_array_get(site.hosts, i));
+		http_call(&a, 1, site.port, method, req, timeout_ms);
+		name_check(&a);
+	}
+	json_decref(req);
+	if (rc != 0)
+		return rc;
+	if (a.rc == 0) {
+		site.answered = a.host;
+		*ret = a.response;
+		return 0;
+	}
+	if (what != NULL && a.rc != -DER_UNREACH)
+		return cli_fail(cli, a.rc, "%s: %s", what, a.err);
+	return cli_fail(cli, a.rc, "%s", a.err);
+}
+
+json_t *
+dmg_ask(const char *method)
+{
+	struct http_answer a = {.host = site.answered};
+
+	http_call(&a, 1, site.port, method, NULL, DMG_QUERY_MS);
+	return a.response;
+}
+
+int
+dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *req,
+	     uint32_t timeout_ms, struct dmg_answers *ret)
+{
+	int rc = site_read(cli);
+
+	*ret = (struct dmg_answers){0};
+	if (rc != 0)
+		return rc;
+	ret->hosts = json_incref(hosts != NULL ? hosts : site.hosts);
+	ret->all = calloc(json_array_size(ret->hosts) + 1, sizeof(*ret->all));
+	if (ret->all == NULL)
+		return cli_fail(cli, -DER_NOMEM, "out of memory");
+	ret->nr = json_array_size(ret->hosts);
+	for (uint32_t i = 0; i < ret->nr; i++)
+		ret->all[i].host = json_string_value(json_array_get(ret->hosts, i));
+	http_call(ret->all, ret->nr, site.port, method, req, timeout_ms);
+	for (uint32_t i = 0; i < ret->nr; i++)
+		name_check(&ret->all[i]);
+	return 0;
+}
+
+void
+dmg_answers_free(struct dmg_answers *answers)
+{
+	for (uint32_t i = 0; i < answers->nr; i++)
+		json_decref(answers->all[i].response);
+	free(answers->all);
+	json_decref(answers->hosts);
+}
+
+json_t *
+dmg_answers_errors(const struct dmg_answers *answers)
+{
+	json_t *errors = json_object();
+
+	for (uint32_t i = 0; i < answers->nr; i++) {
+		const struct http_answer *a = &answers->all[i];
+
+		if (a->rc == 0)
+			continue;
+		json_object_set_new(errors, a->host, json_string(a->err));
+		fprintf(stderr, "ERROR: dmg: %s: %s\n", a->host, a->err);
+	}
+	return errors;
+}
+
+int
+dmg_answers_status(struct cli *cli, const struct dmg_answers *answers)
+{
+	uint32_t bad = 0;
+
+	for (uint32_t i = 0; i < answers->nr; i++)
+		bad += answers->all[i].rc != 0;
+	if (bad == 0)
+		return 0;
+	return cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, answers->nr);
+}
+
+void
+dmg_print_heading(FILE *out, const char *indent, const char *name)
+{
+	char line[HOST_TEXT_LEN] = "";
+
+	memset(line, '-', strnlen(name, sizeof(line) - 1));
+	fprintf(out, "%s%s\n%s%s\n%s%s\n", indent, line, indent, name, indent, line);
+}

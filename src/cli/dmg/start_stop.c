@@ -1,0 +1,217 @@
+/*
+ * dmg system start and stop over several servers. Each server starts its own engines and knows when
+ * they have ended, so dmg asks all of them and merges their results by rank.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "cli/dmg/dmg.h"
+
+struct change {
+	struct cli *cli;
+	const char *action;
+	const json_t *req;
+	json_t *system;  /* the last answer to system-query */
+	json_t *asked;   /* by host: its error, or null */
+	json_t *results; /* ordered by rank */
+};
+
+static bool
+wanted(const struct change *c, const json_t *member)
+{
+	const json_t *ranks = json_object_get(c->req, "ranks");
+
+	for (size_t i = 0; i < json_array_size(ranks); i++)
+		if (json_equal(json_array_get(ranks, i), json_object_get(member, "rank")))
+			return true;
+	return ranks == NULL;
+}
+
+/* False: the rank has one already. */
+static bool
+result_add(struct change *c, json_t *result)
+{
+	size_t i = json_array_size(c->results);
+	uint64_t rank = json_u64(result, "rank");
+
+	while (i > 0 && json_u64(json_array_get(c->results, i - 1), "rank") > rank)
+		i--;
+	if (i > 0 && json_u64(json_array_get(c->results, i - 1), "rank") == rank)
+		return false;
+	return json_array_insert(c->results, i, result) == 0;
+}
+
+static void
+results_add(struct change *c, const json_t *rep)
+{
+	const json_t *results = json_object_get(rep, "results");
+
+	for (size_t i = 0; i < json_array_size(results); i++)
+		result_add(c, json_array_get(results, i));
+}
+
+static bool
+has_result(const struct change *c, const json_t *member)
+{
+	for (size_t i = 0; i < json_array_size(c->results); i++)
+		if (json_u64(json_array_get(c->results, i), "rank") == json_u64(member, "rank"))
+			return true;
+	return false;
+}
+
+static bool
+service_up(const struct change *c)
+{
+	return json_is_true(json_object_get(c->system, "service_up"));
+}
+
+static int
+system_query(struct change *c, const char *what)
+{
+	json_decref(c->system);
+	c->system = NULL;
+	return dmg_call(c->cli, "system-query", NULL, DMG_QUERY_MS, what, &c->system);
+}
+
+static void
+host_add(struct change *c, json_t *hosts, json_t *host)
+{
+	const char *name = json_string_value(host);
+
+	if (name != NULL && json_object_get(c->asked, name) == NULL &&
+	    json_object_set_new(c->asked, name, json_null()) == 0)
+		json_array_append(hosts, host);
+}
+
+/* The servers of the wanted ranks that have no result yet. Without the management service nobody
+ * knows which those are: then all that dmg or the server has heard of. */
+static int
+hosts_left(struct change *c, json_t *hosts)
+{
+	const json_t *members = json_object_get(c->system, "members");
+	json_t *all = NULL;
+	int rc;
+
+	for (size_t i = 0; service_up(c) && i < json_array_size(members); i++) {
+		const json_t *m = json_array_get(members, i);
+
+		if (wanted(c, m) && !has_result(c, m))
+			host_add(c, hosts, json_object_get(m, "addr"));
+	}
+	if (service_up(c))
+		return 0;
+	rc = dmg_hosts(c->cli, &all);
+	json_array_extend(all, json_object_get(c->system, "servers"));
+	for (size_t i = 0; i < json_array_size(all); i++)
+		host_add(c, hosts, json_array_get(all, i));
+	json_decref(all);
+	return rc;
+}
+
+/* hosts: taken. */
+static int
+call_hosts(struct change *c, json_t *hosts, const char *method)
+{
+	struct dmg_answers answers;
+	int rc = dmg_call_all(c->cli, hosts, method, c->req, DMG_CHANGE_MS, &answers);
+
+	for (uint32_t i = 0; i < answers.nr; i++) {
+		const struct http_answer *a = &answers.all[i];
+
+		json_object_set_new(c->asked, a->host,
+				    a->rc != 0 ? json_string(a->err) : json_null());
+		results_add(c, a->response);
+	}
+	dmg_answers_free(&answers);
+	json_decref(hosts);
+	return rc;
+}
+
+static int
+call_hosts_left(struct change *c, const char *method)
+{
+	json_t *hosts = json_array();
+	int rc = hosts_left(c, hosts);
+
+	if (rc == 0)
+		return call_hosts(c, hosts, method);
+	json_decref(hosts);
+	return rc;
+}
+
+/* A wanted rank without a result is on a server that failed to answer. */
+static int
+finish(struct change *c, int rc, json_t **ret)
+{
+	const json_t *members = json_object_get(c->system, "members");
+	uint32_t missing = 0;
+
+	for (size_t i = 0; rc == 0 && service_up(c) && i < json_array_size(members); i++) {
+		const json_t *m = json_array_get(members, i);
+		const char *why = json_str(c->asked, json_str(m, "addr"));
+		json_t *result;
+
+		if (!wanted(c, m))
+			continue;
+		result =
+		    json_pack("{s:s,s:O,s:s,s:b,s:s,s:s}", "addr", json_str(m, "addr"), "rank",
+			      json_object_get(m, "rank"), "action", c->action, "errored", 1, "msg",
+			      why[0] != '\0' ? why : "its server does not run this rank", "state",
+			      json_str(m, "state"));
+		missing += result_add(c, result) && why[0] != '\0';
+		json_decref(result);
+	}
+	if (rc == 0)
+		*ret = json_pack("{s:O}", "results", c->results);
+	if (rc == 0 && missing > 0)
+		rc = cli_fail(c->cli, -DER_UNREACH, "the servers of %u ranks did not answer",
+			      missing);
+	json_decref(c->system);
+	json_decref(c->asked);
+	json_decref(c->results);
+	return rc;
+}
+
+int
+dmg_ranks_start(struct cli *cli, json_t *req, json_t **ret)
+{
+	struct change c = {cli, "start", req, .asked = json_object(), .results = json_array()};
+	json_t *hosts = NULL;
+	int rc = system_query(&c, "system start failed");
+	bool was_up = service_up(&c);
+
+	/* The host list first: dmg may not reach a server under the address that it calls itself.
+	 */
+	if (rc == 0 && was_up && (rc = dmg_hosts(cli, &hosts)) == 0)
+		rc = call_hosts(&c, hosts, "system-start");
+	if (rc == 0)
+		rc = call_hosts_left(&c, "system-start");
+	if (rc == 0 && !was_up)
+		rc = system_query(&c, "system start failed");
+	if (rc == 0 && !was_up)
+		rc = call_hosts_left(&c, "system-start");
+	rc = finish(&c, rc, ret);
+	json_decref(req);
+	return rc;
+}
+
+int
+dmg_ranks_stop(struct cli *cli, json_t *req, json_t **ret)
+{
+	struct change c = {cli, "stop", req, .asked = json_object(), .results = json_array()};
+	json_t *rep = NULL;
+	int rc = system_query(&c, "system stop failed");
+
+	if (rc == 0)
+		rc = dmg_call(cli, "system-stop", json_incref(req), DMG_CHANGE_MS,
+			      "system stop failed", &rep);
+	results_add(&c, rep);
+	json_decref(rep);
+	if (rc == 0)
+		rc = call_hosts_left(&c, "system-stopped");
+	rc = finish(&c, rc, ret);
+	json_decref(req);
+	return rc;
+}

@@ -1,0 +1,26 @@
+/* Names of servers as people write them: "node1", "10.0.0.1:10002", "[fd00::1]", "srv[001-128]". */
+#ifndef CLIENT_CONTROL_HOSTLIST_H
+#define CLIENT_CONTROL_HOSTLIST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+enum { HOSTS_MAX = 4096, HOST_NAME_LEN = 256, HOST_TEXT_LEN = HOST_NAME_LEN + 8 };
+
+/* "node[1-3,7],other:10002" -> one host per entry, in a malloced array of malloced strings.
+ * -DER_INVAL for a malformed list, or one of more than HOSTS_MAX hosts. */
+int hosts_expand(const char *list, char ***ret_hosts, uint32_t *ret_nr);
+void hosts_free(char **hosts, uint32_t nr);
+
+/* Split HOST, HOST:PORT, IPV6 or [IPV6]:PORT. *port stays as it is if the text has none. */
+bool host_split(const char *text, char name[HOST_NAME_LEN], uint16_t *port);
+void host_join(const char *name, uint16_t port, char text[HOST_TEXT_LEN]);
+
+/* These take names or addresses without a port, and may wait for the resolver. */
+bool host_is_local(const char *name);
+bool hosts_same(const char *name, const char *other);
+
+bool host_addr_is_loopback(const struct sockaddr *addr);
+
+#endif

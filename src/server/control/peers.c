@@ -1,0 +1,256 @@
+/* The other servers of the system: see peers.h. */
+#define LOG_FACILITY "control"
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "client/control/hostlist.h"
+#include "client/control/http.h"
+#include "server/control/peers.h"
+
+enum { ASK_MS = 1000, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 2000, QUIET_MS = 60000 };
+
+struct peers {
+	const struct server_conf *conf;
+	json_t *listed; /* mgmt_svc_replicas without this server */
+	bool first;
+	pthread_t thread;
+
+	pthread_mutex_t lock; /* all below */
+	pthread_cond_t changed;
+	json_t *servers;
+	struct peers_view known;
+	bool ending;
+	void (*found)(const struct peers_view *view, void *arg);
+	void *found_arg;
+};
+
+/* --- asking --- */
+
+static void
+answer_take(const struct peers *peers, const struct http_answer *a, struct peers_view *known)
+{
+	const json_t *uris = json_object_get(a->response, "uris");
+
+	if (a->rc != 0) {
+		log_every(QUIET_MS, LOG_LVL_NOTE, "server %s", a->err);
+		snprintf(known->silent, sizeof(known->silent), "%s", a->host);
+		return;
+	}
+	if (strcmp(a->system, peers->conf->name) != 0) {
+		log_every(QUIET_MS, LOG_LVL_ERR,
+			  "server %s belongs to system '%s', not to '%s'; check the key 'name'",
+			  a->host, a->system, peers->conf->name);
+		return;
+	}
+	if (json_is_true(json_object_get(a->response, "member")))
+		snprintf(known->member, sizeof(known->member), "%s", a->host);
+	/* two of each server, so that the list spans several */
+	for (size_t i = 0; i < 2 && known->nr < PEERS_URI_MAX; i++) {
+		const char *uri = json_string_value(json_array_get(uris, i));
+
+		if (uri != NULL)
+			snprintf(known->uris[known->nr++], RPC_URI_MAX, "%s", uri);
+	}
+}
+
+void
+peers_ask(struct peers *peers)
+{
+	json_t *hosts = json_deep_copy(peers->listed), *servers = peers_servers(peers);
+	struct peers_view known = {.nr = 0};
+	struct http_answer *answers;
+	size_t nr;
+
+	json_array_extend(hosts, servers);
+	json_decref(servers);
+	nr = json_array_size(hosts);
+	answers = nr > 0 ? mem_calloc(nr, sizeof(*answers)) : NULL;
+	if (answers != NULL) {
+		for (size_t i = 0; i < nr; i++)
+			answers[i].host = json_string_value(json_array_get(hosts, i));
+		http_call(answers, nr, *peers->conf->port, "server-engines", NULL, ASK_MS);
+		for (size_t i = 0; i < nr; i++) {
+			answer_take(peers, &answers[i], &known);
+			json_decref(answers[i].response);
+		}
+		pthread_mutex_lock(&peers->lock);
+		peers->known = known;
+		pthread_mutex_unlock(&peers->lock);
+	}
+	free(answers);
+	json_decref(hosts);
+}
+
+static void
+pause_locked(struct peers *peers, uint32_t ms)
+{
+	struct timespec until;
+
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_nsec += ms * 1000000L;
+	until.tv_sec += until.tv_nsec / 1000000000;
+	until.tv_nsec %= 1000000000;
+	pthread_cond_clockwait(&peers->changed, &peers->lock, CLOCK_MONOTONIC, &until);
+}
+
+static void *
+search(void *arg)
+{
+	struct peers *peers = arg;
+	uint32_t pause_ms = PAUSE_MIN_MS;
+
+	pthread_mutex_lock(&peers->lock);
+	while (!peers->ending) {
+		void (*found)(const struct peers_view *view, void *arg) = peers->found;
+		void *found_arg = peers->found_arg;
+		struct peers_view known;
+
+		if (found == NULL) {
+			pause_ms = PAUSE_MIN_MS;
+			pthread_cond_wait(&peers->changed, &peers->lock);
+			continue;
+		}
+		pthread_mutex_unlock(&peers->lock);
+		peers_ask(peers);
+		peers_view(peers, &known);
+		if (known.nr > 0)
+			found(&known, found_arg);
+		pthread_mutex_lock(&peers->lock);
+		if (!peers->ending)
+			pause_locked(peers, pause_ms);
+		pause_ms = pause_ms * 2 < PAUSE_MAX_MS ? pause_ms * 2 : PAUSE_MAX_MS;
+	}
+	pthread_mutex_unlock(&peers->lock);
+	return NULL;
+}
+
+void
+peers_search(struct peers *peers, void (*found)(const struct peers_view *view, void *arg),
+	     void *arg)
+{
+	pthread_mutex_lock(&peers->lock);
+	if (peers->found != found)
+		pthread_cond_signal(&peers->changed);
+	peers->found = found;
+	peers->found_arg = arg;
+	pthread_mutex_unlock(&peers->lock);
+}
+
+/* --- what is known --- */
+
+bool
+peers_first(const struct peers *peers)
+{
+	return peers->first;
+}
+
+void
+peers_view(struct peers *peers, struct peers_view *ret_view)
+{
+	pthread_mutex_lock(&peers->lock);
+	*ret_view = peers->known;
+	pthread_mutex_unlock(&peers->lock);
+}
+
+void
+peers_set_servers(struct peers *peers, const json_t *servers)
+{
+	pthread_mutex_lock(&peers->lock);
+	json_decref(peers->servers);
+	peers->servers = json_deep_copy(servers);
+	pthread_mutex_unlock(&peers->lock);
+}
+
+json_t *
+peers_servers(struct peers *peers)
+{
+	json_t *servers;
+
+	pthread_mutex_lock(&peers->lock);
+	servers = peers->servers != NULL ? json_deep_copy(peers->servers) : json_array();
+	pthread_mutex_unlock(&peers->lock);
+	return servers;
+}
+
+/* --- life --- */
+
+enum relation { OTHER_HOST, THIS_HOST, THIS_HOST_AND_PORT };
+
+static enum relation
+relation_to(const struct server_conf *conf, const char *host)
+{
+	char name[HOST_NAME_LEN];
+	uint16_t port = *conf->port;
+
+	if (!host_split(host, name, &port) || !host_is_local(name))
+		return OTHER_HOST;
+	return port == *conf->port ? THIS_HOST_AND_PORT : THIS_HOST;
+}
+
+/* An entry of this host with another port is another server only if this one has an entry too. */
+static int
+list_sort(struct peers *peers)
+{
+	const struct server_conf *conf = peers->conf;
+	unsigned nr = conf->mgmt_svc_replicas_count;
+	enum relation *relations = mem_calloc(nr + 1, sizeof(*relations));
+	enum relation self = THIS_HOST;
+
+	if (relations == NULL)
+		return -DER_NOMEM;
+	for (unsigned i = 0; i < nr; i++) {
+		relations[i] = relation_to(conf, conf->mgmt_svc_replicas[i]);
+		if (relations[i] == THIS_HOST_AND_PORT)
+			self = THIS_HOST_AND_PORT;
+	}
+	peers->first = nr == 0 || relations[0] == self;
+	for (unsigned i = 0; i < nr; i++)
+		if (relations[i] != self)
+			json_array_append_new(peers->listed,
+					      json_string(conf->mgmt_svc_replicas[i]));
+	free(relations);
+	return 0;
+}
+
+int
+peers_create(const struct server_conf *conf, struct peers **ret_peers)
+{
+	struct peers *peers = mem_new(struct peers);
+
+	if (peers == NULL)
+		return -DER_NOMEM;
+	peers->conf = conf;
+	peers->listed = json_array();
+	pthread_mutex_init(&peers->lock, NULL);
+	pthread_cond_init(&peers->changed, NULL);
+	if (peers->listed == NULL || list_sort(peers) != 0 ||
+	    pthread_create(&peers->thread, NULL, search, peers) != 0) {
+		json_decref(peers->listed);
+		free(peers);
+		return -DER_NOMEM;
+	}
+	*ret_peers = peers;
+	return 0;
+}
+
+void
+peers_destroy(struct peers *peers)
+{
+	if (peers == NULL)
+		return;
+	pthread_mutex_lock(&peers->lock);
+	peers->ending = true;
+	pthread_cond_signal(&peers->changed);
+	pthread_mutex_unlock(&peers->lock);
+	pthread_join(peers->thread, NULL);
+	json_decref(peers->listed);
+	json_decref(peers->servers);
+	free(peers);
+}

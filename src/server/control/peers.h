@@ -1,0 +1,49 @@
+/*
+ * The other servers of the system, as far as this one knows them: those in mgmt_svc_replicas, and
+ * those that the management service named last. They tell whether a system exists, and at which
+ * addresses engines of it run. Any such engine knows where the management service is.
+ *
+ * All functions are for any thread.
+ */
+#ifndef SERVER_CONTROL_PEERS_H
+#define SERVER_CONTROL_PEERS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "client/control/hostlist.h"
+#include "net/rpc/rpc.h"
+#include "server/control/server_conf.h"
+
+enum { PEERS_URI_MAX = 16 };
+
+struct peers;
+/* What they answered last. */
+struct peers_view {
+	char uris[PEERS_URI_MAX][RPC_URI_MAX]; /* of running engines that have a rank */
+	uint32_t nr;
+	char member[HOST_TEXT_LEN]; /* one whose storage belongs to a system, or "" */
+	char silent[HOST_TEXT_LEN]; /* one that did not answer, or "" */
+};
+
+/* Resolves the names in mgmt_svc_replicas. conf must outlive the result. */
+int peers_create(const struct server_conf *conf, struct peers **ret_peers);
+void peers_destroy(struct peers *peers);
+
+/* Is this server the first of mgmt_svc_replicas, the only one that may form a system? */
+bool peers_first(const struct peers *peers);
+/* Ask all of them now, for a second at most. */
+void peers_ask(struct peers *peers);
+void peers_view(struct peers *peers, struct peers_view *ret_view);
+
+/* Keep asking, on a thread of its own, and call found() there whenever engines are known. With
+ * found NULL it stops; a call that is under way may still finish. */
+void peers_search(struct peers *peers, void (*found)(const struct peers_view *view, void *arg),
+		  void *arg);
+
+/* The control addresses of all ranks' servers, as a JSON array. Both copy it. */
+void peers_set_servers(struct peers *peers, const json_t *servers);
+json_t *peers_servers(struct peers *peers);
+
+#endif
