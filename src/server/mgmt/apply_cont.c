@@ -234,7 +234,8 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 	}
 	rc = ap_props_set(&cont->props, req);
 	if (rc == 0 && label != NULL)
-		state_cont_set_label(cont, label->str);
+		state_cont_set_label(
+		    cont, strcmp(label->str, DAOS_PROP_CO_LABEL_DEFAULT) != 0 ? label->str : "");
 	if (rc == 0)
 		cont->modify_hlc = a->cmd->now_hlc;
 	return rc;

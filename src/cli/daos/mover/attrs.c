@@ -1,0 +1,131 @@
+/* The owner, mode, times and extended attributes of a copy. */
+#include <errno.h>
+#include <linux/limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/daos/mover/copy.h"
+
+/* What a file system or a user's rights rule out, unlike a failure. */
+static bool
+is_refusal(int err)
+{
+	return err == ENOTSUP || err == EPERM || err == ENOSYS || err == EINVAL || err == E2BIG ||
+	       err == ERANGE;
+}
+
+/* As with cp -p: only root gives files away, and set-id bits stay only with their id. */
+static struct stat
+attrs_wanted(const struct stat *src)
+{
+	struct stat st = *src;
+
+	if (geteuid() == 0)
+		return st;
+	if (st.st_uid != geteuid()) {
+		st.st_uid = geteuid();
+		st.st_mode &= ~S_ISUID;
+	}
+	if (st.st_gid != getegid() && !group_member(st.st_gid)) {
+		st.st_gid = getegid();
+		st.st_mode &= ~S_ISGID;
+	}
+	return st;
+}
+
+bool
+attrs_differ(const struct stat *src, const struct stat *now)
+{
+	struct stat st = attrs_wanted(src);
+
+	return st.st_mode != now->st_mode || st.st_uid != now->st_uid || st.st_gid != now->st_gid;
+}
+
+static bool
+has_prefix(const char *name, const char *prefix)
+{
+	return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+/* Others describe the file's place in its own file system, such as its stripes or its label. */
+static bool
+xattr_travels(const char *name)
+{
+	static const char *const local[] = {"security.selinux", "trusted.lov",  "trusted.lma",
+					    "trusted.lmv",      "trusted.link", "trusted.som"};
+
+	for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++)
+		if (strcmp(name, local[i]) == 0)
+			return false;
+	return has_prefix(name, "user.") || has_prefix(name, "trusted.") ||
+	       has_prefix(name, "security.") || has_prefix(name, "system.posix_acl_");
+}
+
+static int
+xattrs_copy(const struct attr_pair *p, size_t names_len)
+{
+	char *names = malloc(names_len + XATTR_SIZE_MAX), *value;
+	int rc;
+
+	if (names == NULL)
+		return ENOMEM;
+	value = names + names_len;
+	rc = p->src->fs->ops->list_xattr(p->src, names, &names_len);
+	for (char *name = names; rc == 0 && name < names + names_len; name += strlen(name) + 1) {
+		size_t size = XATTR_SIZE_MAX;
+
+		if (!xattr_travels(name))
+			continue;
+		rc = p->src->fs->ops->get_xattr(p->src, name, value, &size);
+		if (rc != 0) {
+			rc = rc == ENODATA ? 0 : rc;
+			continue;
+		}
+		rc = p->dst->fs->ops->set_xattr(p->dst, name, value, size);
+		if (is_refusal(rc)) {
+			copy_unsupported(p->copy, p->dir, p->name,
+					 has_prefix(name, "system.") ? "keep its ACL"
+								     : "keep an extended attribute",
+					 rc);
+			rc = 0;
+		}
+	}
+	free(names);
+	return rc;
+}
+
+static int
+attrs_set(const struct attr_pair *p, struct stat *st, int what)
+{
+	const struct fs_ops *ops = p->dst->fs->ops;
+	int rc = ops->set_attr(p->dst, p->special, st, what);
+
+	if (!is_refusal(rc))
+		return rc;
+	copy_unsupported(p->copy, p->dir, p->name, "keep its owner, mode and times", rc);
+	st->st_mode &= ~(S_ISUID | S_ISGID);
+	if (what & FS_OWNER) /* the rest may be possible */
+		ops->set_attr(p->dst, p->special, st, what & ~FS_OWNER);
+	return 0;
+}
+
+int
+attrs_copy(const struct attr_pair *p)
+{
+	struct stat st = attrs_wanted(p->st);
+	int what = FS_OWNER | FS_TIMES | (S_ISLNK(st.st_mode) ? 0 : FS_MODE);
+	size_t names_len = 0;
+	int rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
+
+	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
+		rc = 0;
+	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */
+	if (rc == 0 && names_len > 0) {
+		what &= ~FS_OWNER;
+		rc = attrs_set(p, &st, FS_OWNER);
+		if (rc == 0)
+			rc = xattrs_copy(p, names_len);
+	}
+	return rc != 0 ? rc : attrs_set(p, &st, what);
+}

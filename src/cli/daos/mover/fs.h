@@ -1,0 +1,124 @@
+/*
+ * The two kinds of file system that the mover reads and writes: the kernel's and a POSIX container.
+ * All calls return 0 or an errno value. A name is one component, and is never followed as a link.
+ */
+#ifndef CLI_MOVER_FS_H
+#define CLI_MOVER_FS_H
+
+#include <dirent.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/stat.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+enum {
+	FS_PAGE_NR = 128,    /* entries of a directory that are listed and handled together */
+	FS_LANE_NR = 32,     /* of these, how many one thread has in flight */
+	FS_DEPTH_MAX = 2048, /* directories below each other */
+};
+
+/* What set_attr changes. */
+enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8 };
+
+struct fs {
+	const struct fs_ops *ops;
+	dfs_t *dfs; /* of a container */
+	int access; /* of its mount: O_RDONLY or O_RDWR */
+	dev_t dev;  /* what a container reports as st_dev */
+};
+
+/* An open file or directory. */
+struct fs_node {
+	const struct fs *fs; /* NULL: not open */
+	int fd;
+	DIR *listing;
+	dfs_obj_t *obj;
+	daos_anchor_t anchor;
+};
+
+struct fs_entry {
+	char name[NAME_MAX + 1];
+	struct stat st;
+};
+
+struct fs_range {
+	void *buf;
+	uint64_t off, len;
+};
+
+struct fs_ops {
+	/* A directory by its whole path, following links. */
+	int (*open_path)(const struct fs *fs, const char *path, struct fs_node *ret);
+	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory, "." or "..".
+	 */
+	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
+	/* A new regular file or directory that only its owner can use. */
+	int (*create)(const struct fs_node *dir, const char *name, mode_t type,
+		      struct fs_node *ret);
+	/* A symbolic link to target, a FIFO, a socket or a device, as st describes it. */
+	int (*create_special)(const struct fs_node *dir, const char *name, const struct stat *st,
+			      const char *target);
+	int (*close)(struct fs_node *node);
+
+	/* The next names, at most FS_PAGE_NR; none at the end. */
+	int (*list)(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr);
+	/* name NULL: the node itself. */
+	int (*stat)(const struct fs_node *node, const char *name, struct stat *ret);
+	int (*set_attr)(const struct fs_node *node, const char *name, const struct stat *st,
+			int what);
+	int (*read_link)(const struct fs_node *dir, const char *name, char target[PATH_MAX]);
+	/* A hard link to the file at path below top; NULL: the file system has none. */
+	int (*link)(const struct fs_node *top, const char *path, const struct fs_node *dir,
+		    const char *name);
+	int (*rename)(const struct fs_node *dir, const char *name, const char *new_name);
+	int (*unlink)(const struct fs_node *dir, const char *name);
+
+	/* All of the range; ENODATA if the file ends before. */
+	int (*read)(const struct fs_node *file, struct fs_range range);
+	int (*write)(const struct fs_node *file, struct fs_range range);
+	/* There is no data from off up to the result. */
+	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
+	int (*sync)(const struct fs_node *file);
+
+	/* *size: the room in buf, and then the length. With no room only the length is told. */
+	int (*list_xattr)(const struct fs_node *node, char *buf, size_t *size);
+	int (*get_xattr)(const struct fs_node *node, const char *name, void *buf, size_t *size);
+	/* buf NULL: remove it. */
+	int (*set_xattr)(const struct fs_node *node, const char *name, const void *buf,
+			 size_t size);
+};
+
+extern const struct fs fs_kernel;
+extern const struct fs_ops fs_container_ops;
+
+/* Accepts a node that is not open. */
+int fs_close(struct fs_node *node);
+
+static inline bool
+fs_same_inode(const struct stat *a, const struct stat *b)
+{
+	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+/*
+ * Call fn for each index below nr. Up to lane_nr calls wait for the servers at the same time, as
+ * coroutines of this thread with small stacks. The first result other than 0 ends it.
+ */
+typedef int lane_fn(void *arg, uint32_t lane, uint64_t idx);
+int lanes_run(uint64_t nr, uint32_t lane_nr, lane_fn *fn, void *arg);
+
+/*
+ * Visit every entry below dir, a directory after its contents. The visitor gets the directory of
+ * the same path below twin, unless that is NULL.
+ */
+struct fs_visitor {
+	int (*visit)(void *arg, const struct fs_node *twin, const struct fs_entry *entry);
+	void *arg;
+	bool skip_errors; /* leave out what cannot be read */
+};
+int fs_walk(struct fs_node *dir, const struct fs_node *twin, const struct fs_visitor *visitor);
+
+#endif

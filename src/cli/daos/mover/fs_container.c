@@ -1,0 +1,238 @@
+/* A POSIX container, through the public interface of libdfs. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/daos/mover/fs.h"
+
+/* Take obj if it has the type. */
+static int
+opened(const struct fs *fs, dfs_obj_t *obj, mode_t type, struct fs_node *ret)
+{
+	mode_t mode = 0;
+
+	dfs_get_mode(obj, &mode);
+	if ((mode & S_IFMT) != type) {
+		dfs_release(obj);
+		return type == S_IFDIR ? ENOTDIR : EINVAL;
+	}
+	*ret = (struct fs_node){.fs = fs, .obj = obj};
+	return 0;
+}
+
+static int
+container_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
+{
+	dfs_obj_t *obj;
+	int rc = dfs_lookup(fs->dfs, path, fs->access, &obj, NULL, NULL);
+
+	return rc != 0 ? rc : opened(fs, obj, S_IFDIR, ret);
+}
+
+static int
+lookup(const struct fs_node *dir, const char *name, dfs_obj_t **ret)
+{
+	return dfs_lookup_rel(dir->fs->dfs, dir->obj, name, dir->fs->access | O_NOFOLLOW, ret, NULL,
+			      NULL);
+}
+
+static int
+container_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
+{
+	dfs_obj_t *obj;
+	int rc = lookup(dir, name, &obj);
+
+	return rc != 0 ? rc : opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
+}
+
+static int
+container_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
+{
+	dfs_obj_t *obj;
+	int rc = dfs_open(dir->fs->dfs, dir->obj, name, type | (type == S_IFDIR ? 0700 : 0600),
+			  O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL, &obj);
+
+	return rc != 0 ? rc : opened(dir->fs, obj, type, ret);
+}
+
+static int
+container_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
+			 const char *target)
+{
+	dfs_obj_t *obj;
+	int rc;
+
+	if (S_ISBLK(st->st_mode) || S_ISCHR(st->st_mode))
+		return ENOTSUP;
+	rc = dfs_open(dir->fs->dfs, dir->obj, name, (st->st_mode & S_IFMT) | 0600,
+		      O_RDWR | O_CREAT | O_EXCL, 0, 0, target, &obj);
+	return rc != 0 ? rc : dfs_release(obj);
+}
+
+static int
+container_close(struct fs_node *node)
+{
+	return dfs_release(node->obj);
+}
+
+static int
+container_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
+{
+	struct dirent *names = calloc(FS_PAGE_NR, sizeof(*names));
+	uint32_t nr = 0;
+	int rc = names == NULL ? ENOMEM : 0;
+
+	while (rc == 0 && nr == 0 && !daos_anchor_is_eof(&dir->anchor)) {
+		nr = FS_PAGE_NR;
+		rc = dfs_readdir(dir->fs->dfs, dir->obj, &dir->anchor, &nr, names);
+	}
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		snprintf(entries[i].name, NAME_MAX + 1, "%s", names[i].d_name);
+	free(names);
+	*ret_nr = nr;
+	return rc;
+}
+
+static int
+container_stat(const struct fs_node *node, const char *name, struct stat *ret)
+{
+	int rc = name == NULL ? dfs_ostat(node->fs->dfs, node->obj, ret)
+			      : dfs_stat(node->fs->dfs, node->obj, name, ret);
+
+	ret->st_dev = node->fs->dev;
+	ret->st_blocks = 0; /* any file may have holes */
+	return rc;
+}
+
+static int
+container_set_attr(const struct fs_node *node, const char *name, const struct stat *st, int what)
+{
+	dfs_obj_t *obj = node->obj;
+	struct stat in_out = *st;
+	int rc = name != NULL ? lookup(node, name, &obj) : 0;
+
+	if (rc != 0)
+		return rc;
+	rc = dfs_osetattr(node->fs->dfs, obj, &in_out,
+			  (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
+			      (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
+			      (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
+			      (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0));
+	if (name != NULL)
+		dfs_release(obj);
+	return rc;
+}
+
+static int
+container_read_link(const struct fs_node *dir, const char *name, char target[PATH_MAX])
+{
+	daos_size_t size = PATH_MAX;
+	dfs_obj_t *obj;
+	int rc = lookup(dir, name, &obj);
+
+	if (rc != 0)
+		return rc;
+	rc = dfs_get_symlink_value(obj, target, &size);
+	dfs_release(obj);
+	return rc;
+}
+
+static int
+container_rename(const struct fs_node *dir, const char *name, const char *new_name)
+{
+	return dfs_move(dir->fs->dfs, dir->obj, name, dir->obj, new_name, NULL);
+}
+
+static int
+container_unlink(const struct fs_node *dir, const char *name)
+{
+	return dfs_remove(dir->fs->dfs, dir->obj, name, false, NULL);
+}
+
+static int
+container_read(const struct fs_node *file, struct fs_range r)
+{
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t len = 0;
+	int rc;
+
+	d_iov_set(&iov, r.buf, r.len);
+	rc = dfs_read(file->fs->dfs, file->obj, &sgl, r.off, &len, NULL);
+	return rc == 0 && len < r.len ? ENODATA : rc;
+}
+
+static int
+container_write(const struct fs_node *file, struct fs_range r)
+{
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	d_iov_set(&iov, r.buf, r.len);
+	return dfs_write(file->fs->dfs, file->obj, &sgl, r.off, NULL);
+}
+
+static uint64_t
+container_next_data(const struct fs_node *file, uint64_t off)
+{
+	return off;
+}
+
+static int
+container_sync(const struct fs_node *file)
+{
+	return dfs_sync(file->fs->dfs);
+}
+
+static int
+container_list_xattr(const struct fs_node *node, char *buf, size_t *size)
+{
+	daos_size_t len = *size;
+	int rc = dfs_listxattr(node->fs->dfs, node->obj, buf, &len);
+
+	if (rc == 0 && *size != 0 && len > *size)
+		return ERANGE;
+	*size = len;
+	return rc;
+}
+
+static int
+container_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
+{
+	daos_size_t len = *size;
+	int rc = dfs_getxattr(node->fs->dfs, node->obj, name, buf, &len);
+
+	*size = len;
+	return rc;
+}
+
+static int
+container_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
+{
+	if (strncmp(name, "system.", strlen("system.")) == 0)
+		return ENOTSUP; /* libdfs would store an ACL that nothing enforces */
+	return buf == NULL ? dfs_removexattr(node->fs->dfs, node->obj, name)
+			   : dfs_setxattr(node->fs->dfs, node->obj, name, buf, size, 0);
+}
+
+const struct fs_ops fs_container_ops = {
+    .open_path = container_open_path,
+    .open = container_open,
+    .create = container_create,
+    .create_special = container_create_special,
+    .close = container_close,
+    .list = container_list,
+    .stat = container_stat,
+    .set_attr = container_set_attr,
+    .read_link = container_read_link,
+    .rename = container_rename,
+    .unlink = container_unlink,
+    .read = container_read,
+    .write = container_write,
+    .next_data = container_next_data,
+    .sync = container_sync,
+    .list_xattr = container_list_xattr,
+    .get_xattr = container_get_xattr,
+    .set_xattr = container_set_xattr,
+};

@@ -1,0 +1,255 @@
+/*
+ * Copying one entry that is not a directory. It is made under a temporary name, gets its data and
+ * attributes there, and is then renamed. So an entry with the final name, and with the source's
+ * size and time, is a whole copy, and a later run leaves it alone.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "cli/daos/mover/copy.h"
+
+const char *
+temp_name(const char *name, char temp[TEMP_NAME_SIZE])
+{
+	snprintf(temp, TEMP_NAME_SIZE, TEMP_PREFIX "%016" PRIx64,
+		 hash_bytes(name, strlen(name), 0));
+	return temp;
+}
+
+bool
+is_temp_name(const char *name)
+{
+	return strncmp(name, TEMP_PREFIX, strlen(TEMP_PREFIX)) == 0 &&
+	       strlen(name) == TEMP_NAME_SIZE - 1;
+}
+
+/* Some file systems keep only whole seconds. */
+static bool
+looks_copied(const struct stat *src, const struct stat *dst)
+{
+	return ((src->st_mode ^ dst->st_mode) & S_IFMT) == 0 && src->st_size == dst->st_size &&
+	       src->st_rdev == dst->st_rdev && src->st_mtim.tv_sec == dst->st_mtim.tv_sec &&
+	       (src->st_mtim.tv_nsec == dst->st_mtim.tv_nsec || dst->st_mtim.tv_nsec == 0);
+}
+
+static int
+attrs_of(struct file_pair *pair, const char *special)
+{
+	const struct copy_item *item = pair->item;
+
+	pair->step = "set the attributes of the copy";
+	return attrs_copy(&(struct attr_pair){
+	    .copy = item->copy,
+	    .dir = item->dir,
+	    .name = item->entry->name,
+	    .st = &item->entry->st,
+	    .src = &pair->src,
+	    .dst = special != NULL ? &item->dir->dst : &pair->dst,
+	    .special = special,
+	});
+}
+
+static int
+source_open(struct file_pair *pair)
+{
+	const struct fs_node *dir = &pair->item->dir->src;
+
+	pair->step = "open it";
+	if (pair->src.fs != NULL)
+		return 0;
+	return dir->fs->ops->open(dir, pair->item->entry->name, O_RDONLY, &pair->src);
+}
+
+/* Can the file that looks copied stay? Its mode and owner are then brought up to date. */
+static bool
+file_stays(struct file_pair *pair, const struct stat *there)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	bool differ = attrs_differ(&item->entry->st, there);
+	int rc;
+
+	if (!differ && !item->copy->verify)
+		return true;
+	rc = source_open(pair);
+	if (rc == 0)
+		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
+	if (rc == 0 && item->copy->verify)
+		rc = data_compare(pair);
+	if (rc == 0 && differ)
+		rc = attrs_of(pair, NULL);
+	fs_close(&pair->dst);
+	return rc == 0;
+}
+
+static bool
+stays(struct file_pair *pair, const struct stat *there, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	char old[PATH_MAX];
+
+	if (!looks_copied(&item->entry->st, there))
+		return false;
+	if (S_ISREG(there->st_mode))
+		return file_stays(pair, there);
+	if (!S_ISLNK(there->st_mode))
+		return !attrs_differ(&item->entry->st, there);
+	return dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
+}
+
+/* Open what an earlier run of this user has left, if it can be continued. Returns the offset. */
+static uint64_t
+temp_resume(struct file_pair *pair, const char *temp)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	uint64_t off = 0;
+	struct stat st;
+
+	if (dir->fs->ops->open(dir, temp, O_RDWR, &pair->dst) == 0 &&
+	    dir->fs->ops->stat(&pair->dst, NULL, &st) == 0 && S_ISREG(st.st_mode) &&
+	    st.st_uid == geteuid() && st.st_nlink == 1)
+		off = data_resume_off(pair);
+	if (off == 0)
+		fs_close(&pair->dst);
+	return off;
+}
+
+/* Another run that copies to the same name replaces our temporary file with its own. */
+static int
+temp_is_ours(const struct file_pair *pair, const char *temp)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	struct stat ours, named;
+	int rc;
+
+	if (dir->fs->dfs != NULL)
+		return 0; /* setting the attributes would have failed */
+	rc = dir->fs->ops->stat(&pair->dst, NULL, &ours);
+	if (rc == 0)
+		rc = dir->fs->ops->stat(dir, temp, &named);
+	return rc == 0 && !fs_same_inode(&ours, &named) ? ENOENT : rc;
+}
+
+static int
+file_make(struct file_pair *pair, const char *temp)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	uint64_t off = 0;
+	int rc = source_open(pair);
+
+	if (rc != 0)
+		return rc;
+	pair->step = "create the copy";
+	rc = dir->fs->ops->create(dir, temp, S_IFREG, &pair->dst);
+	if (rc == EEXIST)
+		off = temp_resume(pair, temp);
+	if (rc != 0 && off == 0)
+		return rc;
+	pair->step = NULL;
+	rc = data_copy(pair, off);
+	if (rc == 0 && pair->item->copy->verify)
+		rc = data_compare(pair);
+	if (rc == 0)
+		rc = attrs_of(pair, NULL);
+	if (rc == 0)
+		rc = temp_is_ours(pair, temp);
+	if (rc != 0)
+		return rc;
+	pair->step = "write the copy";
+	return fs_close(&pair->dst);
+}
+
+/* EEXIST: something else has the temporary name. */
+static int
+temp_make(struct file_pair *pair, const char *temp, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	int rc;
+
+	pair->step = "create the copy";
+	if (item->same_path != NULL) {
+		rc = dir->fs->ops->link(item->same_top, item->same_path, dir, temp);
+		if (rc == 0 || rc == EEXIST)
+			return rc;
+	}
+	if (S_ISREG(item->entry->st.st_mode))
+		return file_make(pair, temp);
+	rc = dir->fs->ops->create_special(dir, temp, &item->entry->st, target);
+	return rc != 0 ? rc : attrs_of(pair, temp);
+}
+
+static int
+replace(struct file_pair *pair, const char *target)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	char temp[TEMP_NAME_SIZE];
+	int rc = temp_make(pair, temp_name(pair->item->dst_name, temp), target);
+
+	if (rc == EEXIST && dir->fs->ops->unlink(dir, temp) == 0)
+		rc = temp_make(pair, temp, target);
+	if (rc == 0) {
+		pair->step = "name the copy";
+		rc = dir->fs->ops->rename(dir, temp, pair->item->dst_name);
+	}
+	fs_close(&pair->dst);
+	/* After ENOENT the name is not ours, and after ETIMEDOUT the next run goes on with it. */
+	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
+		dir->fs->ops->unlink(dir, temp);
+	return rc;
+}
+
+static int
+item_run(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *src = &item->dir->src, *dst = &item->dir->dst;
+	char target[PATH_MAX] = "";
+	struct stat there;
+	int rc = 0;
+
+	pair->step = "read it";
+	if (S_ISLNK(item->entry->st.st_mode))
+		rc = src->fs->ops->read_link(src, item->entry->name, target);
+	if (rc != 0)
+		return rc;
+	if (item->dir->is_new || dst->fs->ops->stat(dst, item->dst_name, &there) != 0)
+		return replace(pair, target);
+	pair->step = "replace what has its name";
+	if (S_ISDIR(there.st_mode))
+		return EISDIR;
+	if (!stays(pair, &there, target))
+		return replace(pair, target);
+	item->copy->unchanged_nr++;
+	return 0;
+}
+
+bool
+item_copy(const struct copy_item *item)
+{
+	const struct stat *st = &item->entry->st;
+	struct file_pair pair = {.item = item};
+	struct copy *c = item->copy;
+	int rc = item_run(&pair);
+
+	fs_close(&pair.src);
+	c->done_nr++;
+	if (S_ISREG(st->st_mode))
+		c->done_bytes += (uint64_t)st->st_size - pair.passed_bytes;
+	if (!S_ISREG(st->st_mode) && (rc == ENOTSUP || rc == EPERM))
+		copy_unsupported(c, item->dir, item->entry->name, pair.step, rc);
+	else if (rc != 0)
+		copy_fail(c, item->dir, item->entry->name, pair.step, rc);
+	else if (S_ISREG(st->st_mode))
+		c->file_nr++;
+	else if (S_ISLNK(st->st_mode))
+		c->link_nr++;
+	else
+		c->special_nr++;
+	return rc == 0;
+}

@@ -1,0 +1,226 @@
+/* From the text of --src or --dst to a file system and a path in it. */
+#include "cli/daos/mover/side.h"
+
+#include <errno.h>
+#include <linux/magic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
+#include <uuid/uuid.h>
+
+#include "base/hash.h"
+
+#define DIRECT_PREFIX "daos://"
+
+/* Resolve the longest beginning of text that exists. *ret_rest is what follows it, or "". */
+static int
+existing_part(const char *text, char real[PATH_MAX], const char **ret_rest)
+{
+	char head[PATH_MAX];
+	size_t len = strlen(text);
+
+	if (len >= sizeof(head))
+		return ENAMETOOLONG;
+	for (;;) {
+		snprintf(head, sizeof(head), "%.*s", (int)len, text);
+		if (realpath(len > 0 ? head : ".", real) != NULL)
+			break;
+		if (errno != ENOENT || len == 0)
+			return errno;
+		while (len > 0 && text[len - 1] == '/')
+			len--;
+		while (len > 0 && text[len - 1] != '/')
+			len--;
+	}
+	*ret_rest = text + len;
+	return 0;
+}
+
+/* Without slashes at the end, except for the root. */
+static int
+path_join(char path[PATH_MAX], const char *head, const char *rest)
+{
+	int len = snprintf(path, PATH_MAX, "%s/%s", strcmp(head, "/") == 0 ? "" : head, rest);
+
+	if (len >= PATH_MAX)
+		return ENAMETOOLONG;
+	while (len > 1 && path[len - 1] == '/')
+		path[--len] = '\0';
+	return 0;
+}
+
+static int
+container_take(struct side *s, struct duns_attr_t *attr, const char *rest)
+{
+	int rc = path_join(s->path, attr->da_rel_path != NULL ? attr->da_rel_path : "", rest);
+
+	snprintf(s->t.pool, sizeof(s->t.pool), "%s", attr->da_pool);
+	snprintf(s->t.cont, sizeof(s->t.cont), "%s", attr->da_cont);
+	s->layout = s->local[0] != '\0' ? attr->da_type : DAOS_PROP_CO_LAYOUT_POSIX;
+	s->is_root = strcmp(s->path, "/") == 0;
+	duns_destroy_attr(attr);
+	return rc;
+}
+
+static int
+local_resolve(struct side *s)
+{
+	struct duns_attr_t attr = {0};
+	char real[PATH_MAX];
+	const char *rest = "";
+	struct statfs st;
+	int rc = existing_part(s->text, real, &rest);
+
+	if (rc == 0)
+		rc = path_join(s->local, real, rest);
+	if (rc != 0)
+		return rc;
+	s->exists = rest[0] == '\0';
+	if (statfs(real, &st) == 0 && st.f_type == FUSE_SUPER_MAGIC) {
+		s->in_mount = true;
+		s->read_only = (st.f_flags & ST_RDONLY) != 0;
+	}
+	return duns_resolve_path(real, &attr) == 0 ? container_take(s, &attr, rest) : 0;
+}
+
+int
+side_resolve(struct cli *cli, const char *opt, struct side *s)
+{
+	struct duns_attr_t attr = {0};
+	int rc;
+
+	s->text = cli_value(cli, opt);
+	if (s->text == NULL || s->text[0] == '\0')
+		return cli_fail(cli, -DER_INVAL, "--%s is required", opt);
+	if (strncmp(s->text, DIRECT_PREFIX, strlen(DIRECT_PREFIX)) != 0)
+		rc = local_resolve(s);
+	else if (duns_resolve_path(s->text, &attr) == 0)
+		rc = container_take(s, &attr, "");
+	else
+		return cli_fail(cli, -DER_INVAL,
+				"--%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", opt,
+				s->text);
+	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "--%s: %s", opt, s->text);
+}
+
+static int
+use_kernel(struct side *s)
+{
+	target_close(&s->t);
+	s->fs = fs_kernel;
+	snprintf(s->path, sizeof(s->path), "%s", s->local);
+	return 0;
+}
+
+/*
+ * A path in a mount goes through libdfs where that gives the same result. A read-only mount may
+ * show a snapshot, and the mount of another user may give access that the container's ACL does not.
+ */
+int
+side_open(struct cli *cli, struct side *s, bool write)
+{
+	struct target *t = &s->t;
+	int rc;
+
+	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only)
+		return use_kernel(s);
+	rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), write ? DAOS_PC_RW : DAOS_PC_RO,
+			       &t->poh, NULL, NULL);
+	if (rc == -DER_NO_PERM && write) /* enough for a container that exists */
+		rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), DAOS_PC_RO, &t->poh,
+				       NULL, NULL);
+	t->connected = rc == 0;
+	if (rc == 0 && t->cont[0] == '\0')
+		rc = -DER_NONEXIST;
+	if (rc == 0)
+		rc = daos_cont_open(t->poh, t->cont, write ? DAOS_COO_RW : DAOS_COO_RO, &t->coh,
+				    &t->cont_info, NULL);
+	t->opened = rc == 0;
+	if (rc == 0)
+		return side_mount(cli, s, write ? O_RDWR : O_RDONLY, 0);
+	if (s->in_mount)
+		return use_kernel(s);
+	if (!t->connected)
+		return cli_fail_der(cli, rc, "%s: failed to connect to pool \"%s\"", s->text,
+				    t->pool);
+	if (rc == -DER_NONEXIST && write && (t->cont[0] == '\0' || daos_label_is_valid(t->cont)))
+		return 0;
+	return cli_fail_der(cli, rc, "%s: failed to open container \"%s\"", s->text, t->cont);
+}
+
+int
+side_create(struct cli *cli, struct side *s, const json_t *settings)
+{
+	struct target *t = &s->t;
+	dfs_attr_t attr = {0};
+	char uuid_text[37];
+	uuid_t uuid;
+	int rc = settings != NULL ? settings_props(settings, &attr.da_props) : 0;
+
+	if (rc != 0)
+		return cli_fail_der(cli, rc, "%s: the properties for the container are not valid",
+				    s->text);
+	rc = t->cont[0] == '\0'
+		 ? dfs_cont_create(t->poh, &uuid, &attr, &t->coh, NULL)
+		 : dfs_cont_create_with_label(t->poh, t->cont, &attr, &uuid, &t->coh, NULL);
+	daos_prop_free(attr.da_props);
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
+	t->opened = s->created = true;
+	uuid_copy(t->cont_info.ci_uuid, uuid);
+	uuid_unparse_lower(uuid, uuid_text);
+	if (t->cont[0] == '\0')
+		snprintf(t->cont, sizeof(t->cont), "%s", uuid_text);
+	fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
+	return side_mount(cli, s, O_RDWR, 0);
+}
+
+static int
+mount_as(struct side *s, int flags, daos_epoch_t epoch)
+{
+	return epoch == 0 ? dfs_mount(s->t.poh, s->t.coh, flags, &s->fs.dfs)
+			  : dfs_mount_snap(s->t.poh, s->t.coh, flags, epoch, NULL, &s->fs.dfs);
+}
+
+int
+side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
+{
+	int rc;
+
+	s->fs = (struct fs){
+	    .ops = &fs_container_ops,
+	    .access = access,
+	    .dev = hash_bytes(s->t.cont_info.ci_uuid, sizeof(uuid_t), 0),
+	};
+	rc = mount_as(s, access, epoch);
+	if (rc == EPERM)
+		rc = mount_as(s, access | DFS_BALANCED, epoch);
+	if (rc == EINVAL)
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s is not a POSIX container; `daos container clone` copies any type", s->text);
+	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: failed to mount the container", s->text);
+}
+
+void
+side_unmount(struct side *s)
+{
+	if (s->fs.dfs != NULL)
+		dfs_umount(s->fs.dfs);
+	s->fs.dfs = NULL;
+}
+
+void
+side_close(struct side *s)
+{
+	side_unmount(s);
+	target_close(&s->t);
+}
+
+json_t *
+sides_json(const struct side *src, const struct side *dst)
+{
+	return json_pack("{s:s,s:s,s:s,s:s}", "src_pool", src->t.pool, "src_cont", src->t.cont,
+			 "dst_pool", dst->t.pool, "dst_cont", dst->t.cont);
+}

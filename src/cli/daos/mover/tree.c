@@ -1,0 +1,538 @@
+/*
+ * The walk over the source, shared by several threads through a stack of jobs.
+ *
+ * A job is the next page of a directory, or one entry. The thread that has listed a page puts the
+ * directory back for the others, and copies the page's small entries together. It makes jobs of
+ * subdirectories and large files. The newest job is taken first, so the stack holds only a few
+ * pages for each level of the tree, however many entries there are.
+ *
+ * Every job holds a reference to its directory, and a directory holds one to its parent. A
+ * directory gets its attributes when the last reference goes, because nothing changes it then.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/hash.h"
+#include "base/htable.h"
+#include "base/list.h"
+#include "cli/daos/mover/copy.h"
+
+enum {
+	LARGE_FILE_BYTES = 8 << 20, /* from here on, a file gets all lanes of a thread */
+	TICK_MS = 250,
+	COUNT_AFTER_TICKS = 4, /* a copy that ends earlier needs no totals */
+};
+
+struct job {
+	struct job *next;
+	struct dir *dir;
+	struct fs_entry *entry; /* NULL: the next page */
+};
+
+struct dir {
+	struct copy_dir pair;
+	struct dir *parent; /* NULL: the top */
+	_Atomic uint64_t ref_nr;
+	uint32_t depth;
+	struct stat st;
+	struct job page_job;
+};
+
+struct entry_job {
+	struct job job;
+	struct fs_entry entry;
+};
+
+/* A file with several names. The first one is copied, and the others wait and become links. */
+struct inode {
+	struct hnode node;
+	struct stat st; /* st_nlink counts down the names that are still to come */
+	bool done;
+	char *path;          /* of the copy, below the top; NULL: there is none */
+	struct job *waiting; /* until done */
+};
+
+struct tree {
+	struct copy *copy;
+	const struct copy_top *top;
+	struct dir top_dir;
+	struct stat dst_st; /* of the top */
+
+	pthread_mutex_t lock; /* guards the rest */
+	pthread_cond_t work, end;
+	struct job *jobs;
+	_Atomic bool ended;
+	struct htable inodes;
+};
+
+struct worker {
+	struct tree *tree;
+	pthread_t thread;
+	uint8_t *buf;
+	struct dir *dir; /* of the page */
+	struct fs_entry page[FS_PAGE_NR];
+};
+
+/* --- jobs and directories --- */
+
+static void
+job_push(struct tree *t, struct job *job)
+{
+	pthread_mutex_lock(&t->lock);
+	job->next = t->jobs;
+	t->jobs = job;
+	pthread_cond_signal(&t->work);
+	pthread_mutex_unlock(&t->lock);
+}
+
+/* NULL: all is done. */
+static struct job *
+job_pop(struct tree *t)
+{
+	struct job *job;
+
+	pthread_mutex_lock(&t->lock);
+	while (t->jobs == NULL && !t->ended)
+		pthread_cond_wait(&t->work, &t->lock);
+	job = t->jobs;
+	if (job != NULL)
+		t->jobs = job->next;
+	pthread_mutex_unlock(&t->lock);
+	return job;
+}
+
+/* NULL: there is no memory, which has been reported. */
+static struct job *
+entry_job_create(struct tree *t, struct dir *dir, const struct fs_entry *entry)
+{
+	struct entry_job *j = malloc(sizeof(*j));
+
+	if (j == NULL) {
+		copy_fail(t->copy, &dir->pair, entry->name, "copy it", ENOMEM);
+		return NULL;
+	}
+	j->entry = *entry;
+	j->job = (struct job){.dir = dir, .entry = &j->entry};
+	dir->ref_nr++;
+	return &j->job;
+}
+
+static void
+entry_push(struct tree *t, struct dir *dir, const struct fs_entry *entry)
+{
+	struct job *job = entry_job_create(t, dir, entry);
+
+	if (job != NULL)
+		job_push(t, job);
+}
+
+static void
+page_push(struct tree *t, struct dir *dir)
+{
+	dir->page_job = (struct job){.dir = dir};
+	dir->ref_nr++;
+	job_push(t, &dir->page_job);
+}
+
+static void
+dir_destroy(struct dir *dir)
+{
+	fs_close(&dir->pair.src);
+	fs_close(&dir->pair.dst);
+	free(dir->pair.path);
+	free(dir);
+}
+
+static void
+dir_finish(struct copy *c, struct dir *dir)
+{
+	const struct attr_pair attrs = {
+	    .copy = c,
+	    .dir = &dir->pair,
+	    .name = "",
+	    .st = &dir->st,
+	    .src = &dir->pair.src,
+	    .dst = &dir->pair.dst,
+	};
+	int rc = c->stopped ? 0 : attrs_copy(&attrs);
+
+	if (rc != 0)
+		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
+	c->dir_nr++;
+	c->done_nr++;
+	dir_destroy(dir);
+}
+
+static void
+dir_put(struct tree *t, struct dir *dir)
+{
+	while (--dir->ref_nr == 0) {
+		struct dir *parent = dir->parent;
+
+		if (parent == NULL) {
+			pthread_mutex_lock(&t->lock);
+			t->ended = true;
+			pthread_cond_broadcast(&t->work);
+			pthread_cond_signal(&t->end);
+			pthread_mutex_unlock(&t->lock);
+			return;
+		}
+		dir_finish(t->copy, dir);
+		dir = parent;
+	}
+}
+
+int
+dir_make(const struct fs_node *parent, const char *name, struct copy_dir *dir)
+{
+	const struct fs_ops *ops = parent->fs->ops;
+	struct stat st;
+	int rc = ops->create(parent, name, S_IFDIR, &dir->dst);
+
+	dir->is_new = rc == 0;
+	if (rc != EEXIST)
+		return rc;
+	rc = ops->stat(parent, name, &st);
+	if (rc == 0 && S_ISDIR(st.st_mode) && (st.st_mode & S_IRWXU) != S_IRWXU) {
+		st.st_mode |= S_IRWXU; /* until its attributes are copied again */
+		ops->set_attr(parent, name, &st, FS_MODE);
+	}
+	return rc != 0 ? rc : ops->open(parent, name, O_DIRECTORY, &dir->dst);
+}
+
+/* The source can contain the destination in a way that no path shows: through a mount of it. */
+static bool
+is_destination(const struct tree *t, const struct stat *st)
+{
+	bool through_mount = t->top->dir.dst.fs->dfs != NULL && t->top->dir.src.fs->dfs == NULL;
+
+	return st->st_ino == t->dst_st.st_ino && (through_mount || st->st_dev == t->dst_st.st_dev);
+}
+
+static void
+subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
+{
+	const struct fs_node *src = &parent->pair.src;
+	struct dir *dir = calloc(1, sizeof(*dir));
+	const char *step = "open it";
+	char *path = NULL;
+	int rc = 0;
+
+	if (dir == NULL || asprintf(&path, "%s%s/", parent->pair.path, e->name) < 0) {
+		copy_fail(t->copy, &parent->pair, e->name, step, ENOMEM);
+		free(dir);
+		return;
+	}
+	*dir = (struct dir){
+	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
+	if (is_destination(t, &e->st)) {
+		step = "copy it into itself";
+		rc = EINVAL;
+	}
+	if (rc == 0)
+		rc = dir->depth > FS_DEPTH_MAX
+			 ? ENAMETOOLONG
+			 : src->fs->ops->open(src, e->name, O_DIRECTORY, &dir->pair.src);
+	if (rc == 0) {
+		step = "create the copy";
+		rc = dir_make(&parent->pair.dst, e->name, &dir->pair);
+	}
+	if (rc != 0) {
+		copy_fail(t->copy, &parent->pair, e->name, step, rc);
+		dir_destroy(dir);
+		return;
+	}
+	parent->ref_nr++;
+	page_push(t, dir);
+}
+
+/* --- files with several names --- */
+
+static struct inode *
+inode_find_locked(struct tree *t, const struct stat *st, bool *ret_first)
+{
+	uint64_t hash = hash_combine(st->st_dev, st->st_ino);
+	struct inode *inode;
+
+	for (struct hnode *n = htable_first(&t->inodes, hash); n != NULL; n = htable_next(n)) {
+		inode = container_of(n, struct inode, node);
+		if (fs_same_inode(&inode->st, st))
+			return inode;
+	}
+	*ret_first = true;
+	inode = calloc(1, sizeof(*inode));
+	if (inode != NULL) {
+		inode->st = *st;
+		htable_insert(&t->inodes, &inode->node, hash);
+	}
+	return inode;
+}
+
+static int
+inode_destroy(struct hnode *n, void *arg)
+{
+	struct inode *inode = container_of(n, struct inode, node);
+
+	htable_remove(arg, n);
+	free(inode->path);
+	free(inode);
+	return 0;
+}
+
+static void
+inode_done(struct tree *t, struct inode *inode, char *path)
+{
+	struct job *job, *next;
+
+	pthread_mutex_lock(&t->lock);
+	inode->done = true;
+	inode->path = path;
+	inode->st.st_nlink--;
+	job = inode->waiting;
+	pthread_mutex_unlock(&t->lock);
+	for (; job != NULL; job = next) {
+		next = job->next;
+		job_push(t, job);
+	}
+}
+
+static void
+linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
+{
+	const struct fs_entry *e = item->entry;
+	bool first = false, waits = false;
+	struct inode *inode;
+	char *path = NULL;
+
+	pthread_mutex_lock(&t->lock);
+	inode = inode_find_locked(t, &e->st, &first);
+	if (!first && !inode->done) {
+		struct job *job = entry_job_create(t, dir, e);
+
+		waits = true;
+		if (job != NULL) {
+			job->next = inode->waiting;
+			inode->waiting = job;
+		}
+	} else if (!first) {
+		path = inode->path != NULL ? strdup(inode->path) : NULL;
+		if (--inode->st.st_nlink == 0)
+			inode_destroy(&inode->node, &t->inodes);
+	}
+	pthread_mutex_unlock(&t->lock);
+	if (waits)
+		return;
+	if (!first || inode == NULL) {
+		item->same_path = path;
+		item_copy(item);
+		free(path);
+		return;
+	}
+	if (!item_copy(item) || asprintf(&path, "%s%s", dir->pair.path, item->dst_name) < 0)
+		path = NULL;
+	inode_done(t, inode, path);
+}
+
+/* --- the threads --- */
+
+/* With lane_nr of the worker's buffers, from `lane` on. */
+static void
+entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t lane,
+	   uint32_t lane_nr)
+{
+	struct tree *t = w->tree;
+	struct copy_item item = {
+	    .copy = t->copy,
+	    .dir = &dir->pair,
+	    .entry = e,
+	    .dst_name = t->top->only != NULL ? t->top->only_dst_name : e->name,
+	    .buf = w->buf + (size_t)lane * LANE_BYTES,
+	    .lane_nr = lane_nr,
+	    .same_top = &t->top_dir.pair.dst,
+	};
+
+	if (e->st.st_nlink > 1 && dir->pair.dst.fs->ops->link != NULL)
+		linked_copy(t, dir, &item);
+	else
+		item_copy(&item);
+}
+
+static int
+page_entry(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct worker *w = arg;
+	struct copy *c = w->tree->copy;
+	const struct fs_node *src = &w->dir->pair.src;
+	struct fs_entry *e = &w->page[idx];
+	int rc;
+
+	if (c->stopped || is_temp_name(e->name))
+		return 0;
+	rc = src->fs->ops->stat(src, e->name, &e->st);
+	if (rc != 0)
+		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
+	else if (S_ISDIR(e->st.st_mode) || e->st.st_size >= LARGE_FILE_BYTES)
+		entry_push(w->tree, w->dir, e);
+	else
+		entry_copy(w, w->dir, e, lane, 1);
+	return 0;
+}
+
+static void
+page_copy(struct worker *w, struct dir *dir)
+{
+	struct copy *c = w->tree->copy;
+	uint32_t nr = 0;
+	int rc = dir->pair.src.fs->ops->list(&dir->pair.src, w->page, &nr);
+
+	if (rc != 0)
+		copy_fail(c, &dir->pair, "", "list it", rc);
+	if (rc != 0 || nr == 0)
+		return;
+	page_push(w->tree, dir);
+	w->dir = dir;
+	lanes_run(nr, c->lane_nr, page_entry, w);
+}
+
+static void
+job_run(struct worker *w, struct dir *dir, const struct fs_entry *entry)
+{
+	if (entry == NULL)
+		page_copy(w, dir);
+	else if (S_ISDIR(entry->st.st_mode))
+		subdir_begin(w->tree, dir, entry);
+	else
+		entry_copy(w, dir, entry, 0, w->tree->copy->lane_nr);
+}
+
+static void *
+worker_run(void *arg)
+{
+	struct worker *w = arg;
+	struct job *job;
+
+	while ((job = job_pop(w->tree)) != NULL) {
+		struct fs_entry *entry = job->entry;
+		struct dir *dir = job->dir;
+
+		if (!w->tree->copy->stopped)
+			job_run(w, dir, entry);
+		if (entry != NULL)
+			free(container_of(job, struct entry_job, job));
+		dir_put(w->tree, dir);
+	}
+	return NULL;
+}
+
+static int
+worker_start(struct tree *t, struct worker *w)
+{
+	int rc;
+
+	w->tree = t;
+	w->buf = aligned_alloc(LANE_BYTES, (size_t)t->copy->lane_nr * LANE_BYTES);
+	rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);
+	if (rc != 0)
+		free(w->buf);
+	return rc;
+}
+
+/* --- the caller's thread: totals and progress --- */
+
+struct totals {
+	struct tree *tree;
+	uint64_t nr, bytes;
+};
+
+static int
+count_entry(void *arg, const struct fs_node *twin, const struct fs_entry *e)
+{
+	struct totals *totals = arg;
+
+	if (!is_temp_name(e->name)) {
+		totals->nr++;
+		totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
+	}
+	if (totals->nr % FS_PAGE_NR == 0)
+		copy_progress(totals->tree->copy, 0, 0);
+	return totals->tree->ended ? ECANCELED : 0;
+}
+
+static void
+count(struct totals *totals)
+{
+	const struct copy_top *top = totals->tree->top;
+	const struct fs_visitor visitor = {
+	    .visit = count_entry, .arg = totals, .skip_errors = true};
+	struct fs_node dir = {0};
+
+	if (top->only != NULL)
+		count_entry(totals, NULL, top->only);
+	else if (top->dir.src.fs->ops->open(&top->dir.src, ".", O_DIRECTORY, &dir) == 0)
+		fs_walk(&dir, NULL, &visitor);
+	fs_close(&dir);
+}
+
+static void
+watch(struct tree *t)
+{
+	struct totals totals = {.tree = t};
+
+	for (uint64_t tick = 1; !t->ended; tick++) {
+		struct timespec until;
+
+		clock_gettime(CLOCK_MONOTONIC, &until);
+		until.tv_nsec += TICK_MS * 1000000L;
+		until.tv_sec += until.tv_nsec / 1000000000;
+		until.tv_nsec %= 1000000000;
+		pthread_mutex_lock(&t->lock);
+		if (!t->ended)
+			pthread_cond_clockwait(&t->end, &t->lock, CLOCK_MONOTONIC, &until);
+		pthread_mutex_unlock(&t->lock);
+		if (tick == COUNT_AFTER_TICKS && t->copy->progress.out != NULL)
+			count(&totals);
+		copy_progress(t->copy, totals.nr, totals.bytes);
+	}
+}
+
+int
+tree_copy(struct copy *c, struct copy_top *top)
+{
+	struct tree t = {
+	    .copy = c,
+	    .top = top,
+	    .top_dir = {.pair = top->dir, .ref_nr = 1},
+	    .lock = PTHREAD_MUTEX_INITIALIZER,
+	    .work = PTHREAD_COND_INITIALIZER,
+	    .end = PTHREAD_COND_INITIALIZER,
+	};
+	struct worker *workers = calloc(c->thread_nr, sizeof(*workers));
+	int rc =
+	    workers == NULL ? ENOMEM : top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
+	uint32_t started = 0;
+
+	htable_init(&t.inodes);
+	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))
+		if ((rc = worker_start(&t, &workers[started])) == 0)
+			started++;
+	if (started > 0) {
+		if (top->only != NULL)
+			entry_push(&t, &t.top_dir, top->only);
+		else
+			page_push(&t, &t.top_dir);
+		dir_put(&t, &t.top_dir);
+		watch(&t);
+	}
+	for (uint32_t i = 0; i < started; i++) {
+		pthread_join(workers[i].thread, NULL);
+		free(workers[i].buf);
+	}
+	progress_clear(&c->progress);
+	top->dir = t.top_dir.pair; /* with the state of its listing */
+	htable_walk(&t.inodes, inode_destroy, &t.inodes);
+	htable_fini(&t.inodes);
+	free(workers);
+	return started > 0 ? 0 : rc;
+}
