@@ -2,8 +2,9 @@
 # daos filesystem copy and daos container clone, as an ordinary user.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests copy_round_trip copy_again copy_refused copy_goes_on clone_posix
-full_tests copy_mounts copy_props copy_owners copy_killed clone_any_type clone_killed copy_no_space
+default_tests copy_round_trip copy_refused clone_posix
+full_tests copy_again copy_goes_on copy_mounts copy_props copy_owners copy_killed copy_resumed copy_no_space
+full_tests clone_any_type clone_killed
 
 setup() {
 	qs --ranks 3 --size 4GiB --no-copy
@@ -186,7 +187,7 @@ interrupt() { # interrupt SIGNAL CONDITION COMMAND...
 	pid=$(cat "$home1/pid")
 	until eval "$2"; do
 		kill -CONT "$pid"
-		sleep 0.03
+		sleep 0.02
 		kill -STOP "$pid"
 	done
 	kill "-$1" "$pid"
@@ -194,15 +195,14 @@ interrupt() { # interrupt SIGNAL CONDITION COMMAND...
 	wait $! || status=$?
 	[ "$status" = $((128 + $(kill -l "$1"))) ]
 }
-has_files() { [ "$(find "$1" -mindepth 2 -maxdepth 2 2>/dev/null | wc -l)" -ge "$2" ]; }
-has_part() { # of a large file, which the next run continues
-	python3 -c 'import glob, os, sys
-sys.exit(not any("user.daos-copy.resume" in os.listxattr(name) for name in glob.glob(sys.argv[1] + "/.daos-copy.*")))' "$1"
+has_done() { # has_done r|w: the process of `interrupt` has read, or written, 100 MiB or 2,000 files
+	awk -v bytes="$1char:" -v calls="sysc$1:" '($1 == bytes && $2 > 100 * 2^20) || ($1 == calls && $2 > 2000) { done = 1 }
+		END { exit !done }' "/proc/$pid/io"
 }
 
 copy_killed() {
 	need_users
-	local src=$home1/big out=$home1/big.back at=$work/watch size=$((320 << 20))
+	local src=$home1/big out=$home1/big.back size=$((320 << 20))
 	as_user mkdir -p "$src/bulk" "$src"/small{0..19}
 	as_user python3 -c 'import os, random, sys
 os.chdir(sys.argv[1])
@@ -217,30 +217,41 @@ with open("sparse", "wb") as f:
     f.seek(700 << 20)
     f.write(b"middle")
     f.truncate(1 << 30)' "$src" $size
-	daos container create --type=POSIX tank big
-	daos container update-acl tank big -e "A::$user1@:rwtT"
-	mkdir "$at"
-	dfuse -m "$at" --pool tank --cont big --disable-caching
-	trap 'unmount "$work/watch"' EXIT
-
 	local in=(daos filesystem copy -s "$src" -d daos://tank/big/tree) back=(daos filesystem copy -s daos://tank/big/tree -d "$out")
-	interrupt KILL "has_part '$at/tree/bulk' || has_files '$at/tree' 500" "${in[@]}"
-	same "$src" "$at/tree" --part
-	interrupt KILL "has_part '$at/tree/bulk'" "${in[@]}"
-	not test -e "$at/tree/bulk/large"
-	as_user "${in[@]}" -j >result
-	[ "$(count bytes_written <result)" -lt $size ]
+	interrupt KILL 'has_done r' "${in[@]}"
+	interrupt KILL 'has_done r' "${in[@]}"
+	copy -s daos://tank/big/tree -d "$out"
+	same "$src" "$out" --part
+	rm -r "$out"
+	as_user "${in[@]}"
 
-	interrupt KILL "has_part '$out/bulk' || has_files '$out' 500" "${back[@]}"
+	interrupt KILL 'has_done w' "${back[@]}"
+	interrupt KILL 'has_done w' "${back[@]}"
 	same "$src" "$out" --part
-	interrupt KILL "has_part '$out/bulk'" "${back[@]}"
-	same "$src" "$out" --part
-	as_user "${back[@]}" -j >result
-	[ "$(count bytes_written <result)" -lt $size ]
-	[ "$(count num_files <result)" = 10002 ]
+	[ "$(as_user "${back[@]}" -j | count num_files)" = 10002 ]
 	same "$src" "$out"
 	[ "$(kib "$out/sparse")" -lt 100 ]
-	rm -r "$out" "$src"/small*
+	rm -r "$out" "$src"
+	as_user daos container destroy --force tank big
+}
+
+copy_resumed() { # a large file goes on where it was, unless the source has changed
+	need_users
+	local src=$home1/long size=$((200 << 20))
+	local in=(daos filesystem copy -s "$src" -d daos://tank/long) back=(daos filesystem copy -s daos://tank/long/long -d "$src.back")
+	as_user sh -c 'yes 123456 | head -c "$2" >"$1"' - "$src" $size
+	interrupt KILL 'has_done r' "${in[@]}"
+	[ "$(as_user "${in[@]}" -j | count bytes_written)" -lt $size ]
+	interrupt KILL 'has_done w' "${back[@]}"
+	not test -e "$src.back"
+	[ "$(as_user "${back[@]}" -j | count bytes_written)" -lt $size ]
+	same "$src" "$src.back"
+
+	touch "$src"
+	interrupt KILL 'has_done r' "${in[@]}"
+	touch "$src"
+	[ "$(as_user "${in[@]}" -j | count bytes_written)" = $size ]
+	rm "$src" "$src.back"
 }
 
 copy_no_space() {

@@ -740,10 +740,19 @@ static const struct cli_opt list_obj_opts[] = {
     {"epc", 'e', "EPOCH", "epoch of a snapshot", false},
     {0},
 };
+static const struct cli_opt clone_opts[] = {
+    {"src", 'S', "CONTAINER", "daos://POOL/CONTAINER, or a path that names one", false},
+    {"dst", 'D', "CONTAINER", "daos://POOL[/LABEL], or a new path", false},
+    {"epc", 'e', "EPOCH", "clone this snapshot instead of a new one", false},
+    {"snap", 's', "NAME", "the same, by name", false},
+    {0},
+};
 #define CONT_ARGS "<pool> <container>"
 const struct cli_cmd daos_cont_cmds[] = {
     {"check", NULL, "compare the copies, or parity and data, of all objects", CONT_ARGS,
      list_obj_opts, NULL, run_check, 0, 2},
+    {"clone", NULL, "copy a container of any type into a new one", NULL, clone_opts, NULL,
+     run_clone, 0, 0},
     {"create", NULL, "create a container", "<pool> [label]", create_opts, NULL, run_create, 0, 2},
     {"create-snap", "snap", "take a snapshot", CONT_ARGS, create_snap_opts, NULL, run_create_snap,
      0, 2},

@@ -1,10 +1,8 @@
 /* daos container: snapshots, and the list and the check of a container's objects. */
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
 #include "client/cmdline/progress.h"
@@ -89,21 +87,27 @@ snaps_get(struct cli *cli, const struct target *t, struct snaps *s)
 	return 0;
 }
 
+int
+snap_find(struct cli *cli, const struct target *t, const char *name, uint64_t *ret_epoch)
+{
+	struct snaps s = {0};
+	int rc = snaps_get(cli, t, &s);
+
+	*ret_epoch = 0;
+	for (int i = 0; rc == 0 && *ret_epoch == 0 && i < s.nr; i++)
+		if (s.names[i] != NULL && strcmp(s.names[i], name) == 0)
+			*ret_epoch = s.epochs[i];
+	snaps_free(&s);
+	return rc;
+}
+
 static int
 snap_by_name(struct cli *cli, const struct target *t, const char *name, uint64_t *ret_epoch)
 {
-	struct snaps s = {0};
-	int rc = snaps_get(cli, t, &s), i;
+	int rc = snap_find(cli, t, name, ret_epoch);
 
-	for (i = 0; rc == 0 && i < s.nr; i++)
-		if (s.names[i] != NULL && strcmp(s.names[i], name) == 0)
-			break;
-	if (rc == 0 && i == s.nr)
-		rc = cli_fail(cli, 0, "snapshot \"%s\" not found", name);
-	else if (rc == 0)
-		*ret_epoch = s.epochs[i];
-	snaps_free(&s);
-	return rc;
+	return rc == 0 && *ret_epoch == 0 ? cli_fail(cli, 0, "snapshot \"%s\" not found", name)
+					  : rc;
 }
 
 static int
@@ -131,6 +135,20 @@ epoch_value(struct cli *cli, const char *text, uint64_t *ret)
 	if (!number_parse(text, '\0', ret, &end))
 		return cli_fail(cli, 0, "failed to parse \"%s\" as uint64", text);
 	return 0;
+}
+
+int
+snap_of_options(struct cli *cli, const struct target *t, uint64_t *ret_epoch)
+{
+	const char *name = cli_value(cli, "snap"), *epc = cli_value(cli, "epc");
+	int rc;
+
+	if (name != NULL && epc != NULL)
+		return cli_fail(cli, 0, "cannot specify both snapshot epoch and name");
+	if (name != NULL)
+		return snap_by_name(cli, t, name, ret_epoch);
+	rc = epoch_value(cli, epc, ret_epoch);
+	return rc != 0 ? rc : snap_exists(cli, t, *ret_epoch);
 }
 
 static int
@@ -275,39 +293,17 @@ run_destroy_snap(struct cli *cli)
 	return rc;
 }
 
-static uint64_t
-now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
-}
-
 /* Another step of the work begins. */
 static void
 step_begin(struct progress *p, const char *what)
 {
 	progress_clear(p);
 	p->what = what;
-	p->begin_ns = now_ns();
+	p->begin_ns = clock_now_ns();
 	p->told_ns = 0;
 }
 
 static const char counting[] = "counting";
-
-/* Work on all objects of a container begins with counting them. */
-static struct progress
-progress_of(const struct cli *cli)
-{
-	return (struct progress){
-	    .out = cli_json(cli) ? NULL : stderr,
-	    .terminal = isatty(STDERR_FILENO),
-	    .what = counting,
-	    .unit = "objects",
-	    .begin_ns = now_ns(),
-	};
-}
 
 static void
 rollback_tell(const struct rollback_count *c, void *arg)
@@ -319,7 +315,7 @@ rollback_tell(const struct rollback_count *c, void *arg)
 		step_begin(p, "rolling back");
 	if (c->counted)
 		count = (struct progress_count){c->done_nr, c->obj_nr, c->bytes};
-	progress_tell(p, count, now_ns());
+	progress_tell(p, count, clock_now_ns());
 }
 
 int
@@ -341,7 +337,7 @@ run_rollback(struct cli *cli)
 	if (rc == 0 && name != NULL)
 		rc = snap_by_name(cli, &t, name, &epoch);
 	if (rc == 0) {
-		struct progress progress = progress_of(cli);
+		struct progress progress = progress_begin(cli, counting, "objects");
 
 		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &progress);
 		progress_clear(&progress);
@@ -353,43 +349,6 @@ run_rollback(struct cli *cli)
 }
 
 /* --- objects --- */
-
-/* A snapshot that was taken for a pass must not outlive it: it would keep space for ever. So the
- * signals that end a command wait until that is gone; a second one from the user does not. */
-static volatile sig_atomic_t ended_by;
-
-static void
-end_later(int sig)
-{
-	ended_by = sig;
-}
-
-static void
-ends_defer(void)
-{
-	static const int sigs[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
-
-	for (size_t i = 0; i < sizeof(sigs) / sizeof(sigs[0]); i++) {
-		struct sigaction act;
-
-		if (sigaction(sigs[i], NULL, &act) != 0 || act.sa_handler == SIG_IGN)
-			continue;
-		act = (struct sigaction){
-		    .sa_handler = end_later,
-		    .sa_flags = SA_RESTART | (sigs[i] == SIGPIPE ? 0 : SA_RESETHAND),
-		};
-		sigaction(sigs[i], &act, NULL);
-	}
-}
-
-static void
-end_if_deferred(void)
-{
-	if (ended_by == 0)
-		return;
-	signal(ended_by, SIG_DFL);
-	raise(ended_by);
-}
 
 /* A pass over all objects of a snapshot. */
 struct pass {
@@ -421,7 +380,7 @@ objects_each(struct pass *p, int (*fn)(struct pass *p, daos_obj_id_t oid))
 					  p->t->cont);
 		}
 		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			rc = ended_by != 0 ? -DER_CANCELED : fn(p, oids[i]);
+			rc = end_is_deferred() ? -DER_CANCELED : fn(p, oids[i]);
 	}
 	progress_clear(&p->progress);
 	daos_oit_close(oit, NULL);
@@ -456,7 +415,7 @@ list_all(struct pass *p)
 static int
 count_one(struct pass *p, daos_obj_id_t oid)
 {
-	progress_tell(&p->progress, (struct progress_count){.done = ++p->obj_nr}, now_ns());
+	progress_tell(&p->progress, (struct progress_count){.done = ++p->obj_nr}, clock_now_ns());
 	return 0;
 }
 
@@ -480,7 +439,8 @@ check_one(struct pass *p, daos_obj_id_t oid)
 	} else if (rc != 0) {
 		return cli_fail_der(p->cli, rc, "failed to check object %s", text);
 	}
-	progress_tell(&p->progress, (struct progress_count){++p->checked_nr, p->obj_nr}, now_ns());
+	progress_tell(&p->progress, (struct progress_count){++p->checked_nr, p->obj_nr},
+		      clock_now_ns());
 	return 0;
 }
 
@@ -494,7 +454,7 @@ check_all(struct pass *p)
 	int rc;
 
 	fprintf(out, "check container %s started at: %s\n", p->t->cont, ctime_r(&begin, date));
-	p->progress = progress_of(p->cli);
+	p->progress = progress_begin(p->cli, counting, "objects");
 	rc = objects_each(p, count_one);
 	step_begin(&p->progress, "checking");
 	if (rc == 0)

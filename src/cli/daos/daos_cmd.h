@@ -7,6 +7,7 @@
 #include <daos_uns.h>
 
 #include "client/cmdline/cli.h"
+#include "client/cmdline/progress.h"
 
 /*
  * The pool and container a command is about, named by positionals or by --path; and the connections
@@ -49,6 +50,15 @@ bool number_parse(const char *text, char end, uint64_t *ret, const char **ret_en
 int size_value(struct cli *cli, const char *opt, uint64_t *ret); /* 0 when not given */
 int oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret);
 
+/* --- long_work.c --- */
+uint64_t clock_now_ns(void);
+struct progress progress_begin(const struct cli *cli, const char *what, const char *unit);
+/* A temporary snapshot that outlives its command would keep space for ever. So the signals that end
+ * a command wait from ends_defer() until end_if_deferred(); a second one from the user does not. */
+void ends_defer(void);
+bool end_is_deferred(void);
+void end_if_deferred(void);
+
 /* --- container properties (cont_props.c) --- */
 /* "name:value,..." added to prop's entries; settable: those of set-prop (label, status) instead of
  * create's. */
@@ -86,6 +96,10 @@ int run_delete_acl(struct cli *cli);
 int run_set_owner(struct cli *cli);
 
 /* --- snapshots, list and check of objects (cont_snap.c) --- */
+/* *ret_epoch is 0 if no snapshot has the name. */
+int snap_find(struct cli *cli, const struct target *t, const char *name, uint64_t *ret_epoch);
+/* The snapshot that --snap or --epc names, of which at least one is given. */
+int snap_of_options(struct cli *cli, const struct target *t, uint64_t *ret_epoch);
 int run_create_snap(struct cli *cli);
 int run_list_snap(struct cli *cli);
 int run_destroy_snap(struct cli *cli);
@@ -100,6 +114,14 @@ int pool_query_json(struct cli *cli, struct target *t, bool space, bool show_ena
 /* *ret is to be freed. */
 int pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info **ret,
 		     daos_size_t *ret_nr);
+
+/* --- mover/ --- */
+int run_fs_copy(struct cli *cli);
+int run_clone(struct cli *cli);
+
+/* --- fs.c --- */
+/* Make the mount that path leads through look it up again. path may be NULL. */
+void mount_look_again(const char *path);
 
 /* --- fs_check.c --- */
 int run_fs_check(struct cli *cli);

@@ -161,7 +161,7 @@ create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t
  * did not exist has left one with the kernel. A link to a directory is never made, but its name is
  * looked up anew.
  */
-static void
+void
 mount_look_again(const char *path)
 {
 	struct statx st;
@@ -275,9 +275,21 @@ static const struct cli_opt scan_opts[] = {
     TARGET_OPTS,
     {0},
 };
+static const struct cli_opt copy_opts[] = {
+    {"src", 's', "PATH", "a path, or daos://POOL/CONTAINER[/PATH]", false},
+    {"dst", 'd', "PATH", "the same; a container that does not exist is created", false},
+    {"verify", 0, NULL, "compare the data of every file with its copy", false},
+    {"preserve-props", 'm', "FILE", "save the container's properties there, or restore them",
+     false},
+    {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {0},
+};
 const struct cli_cmd daos_fs_cmds[] = {
     {"check", NULL, "find damaged files and leaked objects", "[<pool> <container>]", check_opts,
      NULL, run_fs_check, 0, 2},
+    {"copy", NULL, "copy a file or a tree into, out of or between containers", NULL, copy_opts,
+     NULL, run_fs_copy, 0, 0},
     {"get-attr", NULL, "object class and chunk size of a path", "[<pool> <container>]", get_opts,
      NULL, run_get_attr, 0, 2},
     {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,

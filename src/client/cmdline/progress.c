@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 
-enum { TERMINAL_FIRST_MS = 1000, TERMINAL_MS = 250, LOG_MS = 10000 };
+enum { TERMINAL_FIRST_MS = 1000, TERMINAL_MS = 250, LOG_MS = 10000, ITEM_BYTES = 128 << 10 };
 
 static bool
 is_due(const struct progress *p, uint64_t now_ns)
@@ -28,6 +28,17 @@ left_print(FILE *out, double seconds)
 		fprintf(out, ", %.1f h left", seconds / 3600);
 }
 
+/* Where bytes count too, an item takes about as long as ITEM_BYTES of them. */
+static double
+left_per_done(struct progress_count c)
+{
+	double items_left = (double)(c.total - c.done);
+
+	if (c.bytes_left == 0)
+		return items_left / c.done;
+	return (items_left * ITEM_BYTES + c.bytes_left) / ((double)c.done * ITEM_BYTES + c.bytes);
+}
+
 void
 progress_tell(struct progress *p, struct progress_count c, uint64_t now_ns)
 {
@@ -47,8 +58,8 @@ progress_tell(struct progress *p, struct progress_count c, uint64_t now_ns)
 	fprintf(p->out, " %s, %.*f/s", p->unit, rate < 10, rate);
 	if (c.bytes > 0)
 		fprintf(p->out, ", %s/s", bytes_fmt_bin(c.bytes / seconds, text));
-	if (c.total > 0 && c.done > 0)
-		left_print(p->out, (c.total - c.done) / rate);
+	if (c.total > 0 && (c.done > 0 || (c.bytes > 0 && c.bytes_left > 0)))
+		left_print(p->out, seconds * left_per_done(c));
 	fputs(p->terminal ? "\033[K" : "\n", p->out);
 	fflush(p->out);
 }

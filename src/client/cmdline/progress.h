@@ -21,8 +21,9 @@ struct progress {
 
 struct progress_count {
 	uint64_t done;
-	uint64_t total; /* 0: not known */
-	uint64_t bytes; /* that went with it; 0: not counted */
+	uint64_t total;      /* 0: not known */
+	uint64_t bytes;      /* that went with it; 0: not counted */
+	uint64_t bytes_left; /* 0: none, or not known */
 };
 
 /* As often as the caller likes. now_ns: of the clock of begin_ns. */

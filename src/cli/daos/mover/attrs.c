@@ -7,12 +7,26 @@
 
 #include "cli/daos/mover/copy.h"
 
+enum { GROUPS_MAX = 1024 };
+
 /* What a file system or a user's rights rule out, unlike a failure. */
 static bool
 is_refusal(int err)
 {
 	return err == ENOTSUP || err == EPERM || err == ENOSYS || err == EINVAL || err == E2BIG ||
 	       err == ERANGE;
+}
+
+/* group_member() needs more stack than a coroutine has. */
+static bool
+in_group(gid_t gid)
+{
+	gid_t groups[GROUPS_MAX];
+
+	for (int i = getgroups(GROUPS_MAX, groups); i > 0; i--)
+		if (groups[i - 1] == gid)
+			return true;
+	return false;
 }
 
 /* As with cp -p: only root gives files away, and set-id bits stay only with their id. */
@@ -27,7 +41,7 @@ attrs_wanted(const struct stat *src)
 		st.st_uid = geteuid();
 		st.st_mode &= ~S_ISUID;
 	}
-	if (st.st_gid != getegid() && !group_member(st.st_gid)) {
+	if (st.st_gid != getegid() && !in_group(st.st_gid)) {
 		st.st_gid = getegid();
 		st.st_mode &= ~S_ISGID;
 	}

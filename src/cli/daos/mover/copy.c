@@ -93,36 +93,44 @@ source_open(struct run *r)
 		rc = fs->ops->stat(dir, name, &r->source.st);
 	if (rc != 0)
 		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
+	r->top.src_path = r->src.path;
 	source_name(r);
 	return 0;
 }
 
 /* --- the destination --- */
 
-/* Is dir the source, or somewhere below it? */
+/* Is the destination the source, or somewhere below it? A new one is judged by its parent. */
 static bool
-within_source(const struct run *r, const struct fs_node *dir)
+within_source(const struct run *r, bool is_new)
 {
-	const struct fs_ops *ops = dir->fs->ops;
-	struct stat st = {0}, below;
-	struct fs_node at = {0}, up;
+	const struct fs *fs = &r->dst.fs;
 	size_t len = strlen(r->src.local);
-	bool within = len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
-		      (len == 1 || r->dst.local[len] == '/' || r->dst.local[len] == '\0');
+	struct stat st = {0};
+	char path[PATH_MAX];
 
-	while (!within) {
-		below = st;
-		if (ops->stat(dir, NULL, &st) != 0 || fs_same_inode(&st, &below))
-			break;
-		within = fs_same_inode(&st, &r->source.st);
-		if (within || ops->open(dir, "..", O_DIRECTORY, &up) != 0)
-			break;
-		fs_close(&at);
-		at = up;
-		dir = &at;
+	if (len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
+	    (len == 1 || r->dst.local[len] == '/' || r->dst.local[len] == '\0'))
+		return true;
+	if (is_new)
+		path_split(r->dst.path, path);
+	else
+		snprintf(path, sizeof(path), "%s", r->dst.path);
+	for (len = strlen(path); len + sizeof("/..") <= sizeof(path); len += strlen("/..")) {
+		const struct stat below = st;
+		struct fs_node dir = {0};
+		int rc = fs->ops->open_path(fs, path, &dir);
+
+		if (rc == 0)
+			rc = fs->ops->stat(&dir, NULL, &st);
+		fs_close(&dir);
+		if (rc != 0 || fs_same_inode(&st, &below))
+			return false;
+		if (fs_same_inode(&st, &r->source.st))
+			return true;
+		memcpy(path + len, "/..", sizeof("/.."));
 	}
-	fs_close(&at);
-	return within;
+	return false;
 }
 
 static int
@@ -204,7 +212,7 @@ dir_place(struct run *r)
 		return dst_fail(r, rc);
 	if (new_name == NULL && ops->stat(&there, marker_name(r, marker), &st) == 0)
 		marker_name(r, r->marker);
-	if (within_source(r, &there) ||
+	if (within_source(r, new_name != NULL) ||
 	    (new_name == NULL && r->name[0] != '\0' && is_source(r, &there, r->name))) {
 		fs_close(&there);
 		return refuse_same(r);

@@ -114,6 +114,7 @@ int dir_make(const struct fs_node *parent, const char *name, struct copy_dir *di
 /* What to copy. The nodes in dir stay the caller's. */
 struct copy_top {
 	struct copy_dir dir;
+	const char *src_path;        /* of the source, in its file system */
 	const struct fs_entry *only; /* NULL: all entries of dir */
 	const char *only_dst_name;
 };

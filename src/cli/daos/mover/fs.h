@@ -52,7 +52,7 @@ struct fs_range {
 struct fs_ops {
 	/* A directory by its whole path, following links. */
 	int (*open_path)(const struct fs *fs, const char *path, struct fs_node *ret);
-	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory, "." or "..".
+	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory.
 	 */
 	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
 	/* A new regular file or directory that only its owner can use. */

@@ -470,7 +470,7 @@ count(struct totals *totals)
 
 	if (top->only != NULL)
 		count_entry(totals, NULL, top->only);
-	else if (top->dir.src.fs->ops->open(&top->dir.src, ".", O_DIRECTORY, &dir) == 0)
+	else if (top->dir.src.fs->ops->open_path(top->dir.src.fs, top->src_path, &dir) == 0)
 		fs_walk(&dir, NULL, &visitor);
 	fs_close(&dir);
 }
