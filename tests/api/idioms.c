@@ -287,20 +287,25 @@ idiom_array_create(void **state)
 	ok(daos_array_close(oh, NULL));
 }
 
+/* After a destroy that fails, whose error the create does not inherit. */
 static int
 create_as(const uuid_t uuid)
 {
 	daos_cont_create_t *args;
 	tse_sched_t sched;
-	tse_task_t *task;
+	tse_task_t *failing, *task;
 	bool empty = false;
 	int rc;
 
 	assert_int_equal(tse_sched_init(&sched, NULL, NULL), 0);
-	assert_int_equal(daos_task_create(DAOS_OPC_CONT_CREATE, &sched, 0, NULL, &task), 0);
+	assert_int_equal(daos_task_create(DAOS_OPC_CONT_DESTROY, &sched, 0, NULL, &failing), 0);
+	assert_int_equal(daos_task_create(DAOS_OPC_CONT_CREATE, &sched, 1, &failing, &task), 0);
 	args = daos_task_get_args(task);
 	args->poh = scene.poh;
 	uuid_copy(args->uuid, uuid);
+	*(daos_cont_destroy_t *)daos_task_get_args(failing) =
+	    (daos_cont_destroy_t){.poh = scene.poh, .cont = "missing"};
+	assert_int_equal(tse_task_schedule(failing, false), 0);
 	tse_task_addref(task);
 	assert_int_equal(tse_task_schedule(task, false), 0);
 	while (!empty)

@@ -479,6 +479,10 @@ task_start(tse_task_t *task, struct client *client)
 	struct task_call *call = mem_new(struct task_call);
 	int rc;
 
+	/* In DAOS a create repeats itself after an inherited error, and then has its own result.
+	 * The HDF5 connector relies on that when the destroy before it finds no container. */
+	if (at->opc == DAOS_OPC_CONT_CREATE)
+		task->dt_result = 0;
 	if (call == NULL)
 		return -DER_NOMEM;
 	call->task = task;
