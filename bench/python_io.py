@@ -8,8 +8,9 @@ import os
 import resource
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterator
 
 import torch
 from torch.utils.data import DataLoader
@@ -51,21 +52,38 @@ def dataset(nr: int, pool: str, cont: str, mount: str) -> dict[str, float]:
     return {"pydaos": epoch_rate(data), "plain": epoch_rate(PlainDataset(Path(mount, top)))}
 
 
+class Discard:
+    def write(self, data: Any) -> int:
+        return len(data)
+
+    def flush(self) -> None:
+        pass
+
+
 def checkpoint(nr: int, pool: str, cont: str) -> dict[str, float]:
     tensors = [torch.full((TENSOR_MIB * MIB // 4,), i + 0.5) for i in range(nr)]
     before_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    files = Checkpoint(pool, cont)
-    begin = time.monotonic()
-    with files.writer("checkpoint.pt") as file:
+    files, rates = Checkpoint(pool, cont), {}
+
+    @contextmanager
+    def timed(name: str) -> Iterator[None]:
+        begin = time.monotonic()
+        yield
+        rates[name] = TENSOR_MIB * nr / (time.monotonic() - begin)
+
+    with timed("discard"):
+        torch.save(tensors, Discard())
+    with timed("bytes"), files.writer("checkpoint.pt") as file:
+        file.writelines(tensor.numpy() for tensor in tensors)
+    files.writer("checkpoint.pt").close()  # frees the space
+    with timed("save"), files.writer("checkpoint.pt") as file:
         torch.save(tensors, file)
-    saved = time.monotonic()
-    del tensors
-    with files.open("checkpoint.pt") as stream:
+    tensors.clear()
+    with timed("load"), files.open("checkpoint.pt") as stream:
         tensors = torch.load(stream)
-    loaded = time.monotonic()
     assert [tensor[-1] for tensor in tensors] == [i + 0.5 for i in range(nr)]
-    return {"save": TENSOR_MIB * nr / (saved - begin), "load": TENSOR_MIB * nr / (loaded - saved),
-            "more_mib": (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kib) / 1024}
+    files.writer("checkpoint.pt").close()
+    return {**rates, "more_mib": (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kib) / 1024}
 
 
 if __name__ == "__main__":

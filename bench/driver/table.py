@@ -8,6 +8,7 @@ GROUPS = {
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
+    "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
 }
 
