@@ -77,6 +77,10 @@ enum proto_opc {
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */
 
+	/* probes: any tag of any rank */
+	OPC_ENG_ECHO = 0x0361,    /* the reply is the request */
+	OPC_ENG_VERSION = 0x0362, /* the reply is text, as in 2.8.0 */
+
 	/* object I/O: tags of targets */
 	OPC_OBJ_UPDATE = 0x0401,
 	OPC_OBJ_FETCH,

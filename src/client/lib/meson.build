@@ -52,6 +52,7 @@ client_sources = files(
   'init.c',
   'mgmt.c',
   'nosys.c',
+  'probe.c',
   'task.c')
 
 client_deps = [client_core_dep, map_dep, proto_dep, net_dep, runtime_dep, base_dep, daos_common_dep,

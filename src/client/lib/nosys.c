@@ -100,9 +100,3 @@ daos_mgmt_get_bs_state(const char *group, uuid_t blobstore_uuid, int *blobstore_
 {
 	return op_done(ev, -DER_NOSYS);
 }
-
-int
-dc_mgmt_srv_version(uint32_t *major, uint32_t *minor, uint32_t *patch, char **tag)
-{
-	return -DER_NOSYS;
-}

@@ -462,5 +462,7 @@ engine_ctl_register(struct engine *e)
 
 	for (size_t i = 0; rc == 0 && i < sizeof(rows) / sizeof(rows[0]); i++)
 		rc = rpc_register(e->ep, rows[i].opc, rows[i].handler, e);
+	if (rc == 0)
+		rc = engine_probe_register(e->ep);
 	return rc != 0 ? rc : engine_snap_register(e);
 }

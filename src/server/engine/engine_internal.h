@@ -184,6 +184,8 @@ void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg
 
 /* --- snap.c --- */
 int engine_snap_register(struct engine *e);
+/* probe.c: for the endpoint of the system, or that of a target */
+int engine_probe_register(struct rpc_ep *ep);
 int co_fn engine_take_snaps(struct engine *e, Mgmt__ContSnaps *const *lists, size_t nr);
 /* A heartbeat sent at sent_ns was answered, and there is nothing more to fetch. busy: a snapshot is
  * being taken somewhere. */

@@ -726,6 +726,8 @@ target_open(struct target *t)
 	if (rc == 0)
 		rc = ec_svc_init(&t->ec, t->ep, &t->dtx);
 	if (rc == 0)
+		rc = engine_probe_register(t->ep);
+	if (rc == 0)
 		rc = co_spawn(t->xs, agg_run, t);
 	if (rc != 0) {
 		ec_svc_stop(&t->ec);
