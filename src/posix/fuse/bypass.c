@@ -6,6 +6,7 @@
 #include <sys/shm.h>
 #include <unistd.h>
 
+#include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
 
 enum { DAY_S = 86400 };
@@ -226,6 +227,8 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 
 	if (strcmp(name, IL_XATTR_MOUNT) == 0) {
 		reply_mount(req, size);
+	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
+		usage_getxattr(req, n, name, size);
 	} else if (!bypass_allowed(req)) {
 		fuse_reply_err(req, EPERM);
 	} else if (strncmp(name, IL_XATTR_CHANGED, changed_len) == 0) {

@@ -85,6 +85,10 @@ struct notice {
 /* Takes a notice from malloc() and frees it. */
 void bypass_notify(struct dfuse *d, struct notice *notice);
 
+/* --- usage.c: client/duns/usage.h --- */
+
+void usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
+
 /* --- bypass_names.c: names that libraries change --- */
 
 /* Answer a lookup or a create if the requesting thread's library is creating that name. */
