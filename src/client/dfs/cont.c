@@ -81,8 +81,8 @@ acl_take(daos_prop_t *prop, struct daos_acl **ret_acl)
 	return 0;
 }
 
-static int
-sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
+int
+dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 {
 	static const dfs_attr_t none;
 	daos_oclass_id_t dir, file;
@@ -171,7 +171,7 @@ cont_create(daos_handle_t poh, const char *label, dfs_attr_t *attr, uuid_t *ret_
 		rc = daos_der2errno(rc);
 		goto destroy;
 	}
-	rc = sb_prepare(coh, attr, &sb);
+	rc = dfs_sb_prepare(coh, attr, &sb);
 	if (rc == 0)
 		rc = root_oids(coh, sb.dir_oclass, &super, &root);
 	if (rc == 0)

@@ -5,7 +5,7 @@ dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c'
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
-libdfs = shared_library('dfs', dfs_sources, 'check.c',
+libdfs = shared_library('dfs', dfs_sources, 'check.c', 'fix.c',
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

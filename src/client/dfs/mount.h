@@ -16,6 +16,11 @@ struct sb {
 	char hints[DAOS_CONT_HINT_MAX_LEN];
 };
 
+/* --- cont.c --- */
+
+/* The superblock of a new container; attr may be NULL. */
+int dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb);
+
 /* --- superblock.c --- */
 
 int dfs_sb_read(daos_handle_t oh, struct sb *sb);

@@ -1,0 +1,149 @@
+/* Repairing the superblock, the root's entry, and the type or chunk size of another entry. */
+#include "client/dfs/fix.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/mount.h"
+
+enum { INODE_HEAD_BYTES = 44 }; /* from the mode to the chunk size */
+
+/* EINVAL: not a POSIX container. */
+static int
+roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
+{
+	daos_prop_t *prop = daos_prop_alloc(2);
+	int rc;
+
+	if (prop == NULL)
+		return ENOMEM;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_ROOTS;
+	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
+	if (rc == 0 && (prop->dpp_entries[0].dpe_val != DAOS_PROP_CO_LAYOUT_POSIX ||
+			prop->dpp_entries[1].dpe_val_ptr == NULL))
+		rc = EINVAL;
+	if (rc == 0)
+		*ret = *(struct daos_prop_co_roots *)prop->dpp_entries[1].dpe_val_ptr;
+	daos_prop_free(prop);
+	return rc;
+}
+
+/* Read the superblock. With fresh, replace one that is missing or cannot be read. */
+static int
+sb_fix(daos_handle_t coh, const struct sb *fresh)
+{
+	struct daos_prop_co_roots roots = {0};
+	daos_handle_t oh;
+	struct sb sb;
+	int rc = roots_get(coh, &roots);
+
+	if (rc == 0)
+		rc = daos_der2errno(daos_obj_open(coh, roots.cr_oids[0], DAOS_OO_RW, &oh, NULL));
+	if (rc != 0)
+		return rc;
+	rc = dfs_sb_read(oh, &sb);
+	if (fresh != NULL && (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC)))
+		rc = EEXIST; /* perhaps of a later layout */
+	else if (fresh != NULL && rc == ENOENT)
+		rc = 0;
+	else if (fresh != NULL && (rc == EINVAL || rc == EIO))
+		rc = daos_der2errno(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL));
+	daos_obj_close(oh, NULL);
+	return rc != 0 ? rc
+		       : dfs_sb_write(coh, fresh != NULL ? fresh : &sb, roots.cr_oids[0],
+				      roots.cr_oids[1]);
+}
+
+int
+dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
+{
+	struct sb sb;
+	int rc = dfs_sb_prepare(coh, attr, &sb);
+
+	return rc != 0 ? rc : sb_fix(coh, &sb);
+}
+
+int
+dfs_fix_root(daos_handle_t coh)
+{
+	return sb_fix(coh, NULL);
+}
+
+static bool
+entry_is_valid(const struct dfs_entry *e)
+{
+	uint8_t buf[DFS_INODE_BYTES];
+	struct dfs_entry again;
+
+	entry_encode(e, buf);
+	return entry_decode(buf, &again) == 0;
+}
+
+/* Only a directory's object is no array, and only a link is valid as one. */
+static void
+type_fix(struct dfs_entry *e)
+{
+	const bool is_dir = !daos_is_array(e->oid);
+
+	if (entry_is_valid(e) && S_ISDIR(e->mode) == is_dir)
+		return;
+	e->mode = is_dir ? S_IFDIR | 0700 : S_IFLNK | 0777;
+	if (!entry_is_valid(e))
+		e->mode = S_IFREG | 0700;
+}
+
+static int
+inode_fix(daos_handle_t oh, const char *name, const struct dfs_entry_fix *fix, mode_t *ret_mode)
+{
+	uint8_t buf[DFS_INODE_BYTES] = {0};
+	daos_recx_t recx = {.rx_nr = sizeof(buf)};
+	daos_iod_t iod = {
+	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &recx};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	struct dfs_entry e;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, (void *)name, strlen(name));
+	d_iov_set(&iod.iod_name, INODE_AKEY, strlen(INODE_AKEY));
+	d_iov_set(&iov, buf, sizeof(buf));
+	rc = daos_obj_fetch(oh, DAOS_TX_NONE, DAOS_COND_AKEY_FETCH, &dkey, 1, &iod, &sgl, NULL,
+			    NULL);
+	if (rc != 0)
+		return daos_der2errno(rc);
+	(void)entry_decode(buf, &e); /* it fills e also if that is not valid */
+	if (fix->type)
+		type_fix(&e);
+	if (!entry_is_valid(&e))
+		return EIO;
+	if (fix->chunk_size != 0 && !S_ISREG(e.mode))
+		return EINVAL;
+	if (fix->chunk_size != 0)
+		e.chunk_size = fix->chunk_size;
+	*ret_mode = e.mode;
+	entry_encode(&e, buf);
+	recx.rx_nr = INODE_HEAD_BYTES;
+	d_iov_set(&iov, buf, INODE_HEAD_BYTES);
+	return daos_der2errno(daos_obj_update(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL));
+}
+
+int
+dfs_fix_entry(daos_handle_t coh, dfs_obj_t *parent, const char *name,
+	      const struct dfs_entry_fix *fix, mode_t *ret_mode)
+{
+	daos_obj_id_t oid;
+	daos_handle_t oh;
+	int rc = name[0] == '\0' ? EINVAL : dfs_obj2id(parent, &oid);
+
+	if (rc == 0)
+		rc = daos_der2errno(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	if (rc != 0)
+		return rc;
+	rc = inode_fix(oh, name, fix, ret_mode);
+	daos_obj_close(oh, NULL);
+	return rc;
+}
