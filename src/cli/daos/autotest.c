@@ -579,6 +579,7 @@ run_autotest(struct cli *cli)
 	const char *limit = cli_value(cli, "deadline-limit");
 	int rc;
 
+	a.t.from_env = true;
 	rc = target_pool(cli, &a.t);
 	if (rc != 0)
 		return rc;

@@ -199,8 +199,8 @@ run_query(struct cli *cli)
 static const char *const posix_only[] = {"chunk-size",  "oclass", "dir-oclass",
 					 "file-oclass", "hints",  "mode"};
 
-static int
-create_attr(struct cli *cli, bool posix, dfs_attr_t *attr)
+int
+cont_posix_options(struct cli *cli, bool posix, dfs_attr_t *attr)
 {
 	const char *mode = cli_value(cli, "mode");
 	const char *hints = cli_value(cli, "hints");
@@ -374,7 +374,7 @@ run_create(struct cli *cli)
 		label = cli_arg(cli, arg) != NULL ? cli_arg(cli, arg) : "";
 	if (label[0] != '\0' && !daos_label_is_valid(label))
 		return cli_fail(cli, 0, "invalid label \"%s\"", label);
-	rc = create_attr(cli, layout == DAOS_PROP_CO_LAYOUT_POSIX, &attr);
+	rc = cont_posix_options(cli, layout == DAOS_PROP_CO_LAYOUT_POSIX, &attr);
 	if (rc == 0 && cli_value(cli, "attrs") != NULL)
 		rc = attr_check(cli, cli_value(cli, "attrs"));
 	if (rc == 0)
@@ -436,6 +436,28 @@ run_destroy(struct cli *cli)
 	if (rc == 0)
 		fprintf(cli_out(cli), "Successfully destroyed container %s\n",
 			path != NULL ? path : t.cont);
+	target_close(&t);
+	return rc;
+}
+
+/* --path is the link to create here, so it does not name the container. */
+static int
+run_link(struct cli *cli)
+{
+	const char *path = cli_value(cli, "path");
+	struct target t = {0};
+	int rc = path != NULL ? 0 : cli_fail(cli, -DER_INVAL, "--path is required");
+
+	if (rc == 0)
+		rc = target_name(cli, cli_arg(cli, 0), t.pool, sizeof(t.pool));
+	if (rc == 0)
+		rc = target_name(cli, cli_arg(cli, 1), t.cont, sizeof(t.cont));
+	if (rc == 0)
+		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+	if (rc == 0)
+		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
+	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0)
+		rc = cli_fail_errno(cli, rc, "failed to link container %s at %s", t.cont, path);
 	target_close(&t);
 	return rc;
 }
@@ -747,6 +769,10 @@ static const struct cli_opt clone_opts[] = {
     {"snap", 's', "NAME", "the same, by name", false},
     {0},
 };
+static const struct cli_opt link_opts[] = {
+    {"path", 'p', "PATH", "path to make, which names the container from then on", false},
+    {0},
+};
 #define CONT_ARGS "<pool> <container>"
 const struct cli_cmd daos_cont_cmds[] = {
     {"check", NULL, "compare the copies, or parity and data, of all objects", CONT_ARGS,
@@ -771,6 +797,8 @@ const struct cli_cmd daos_cont_cmds[] = {
      run_get_attr, 0, 3},
     {"get-prop", "getprop", "properties", CONT_ARGS " [name[,name...]]", prop_opts, NULL,
      run_get_prop, 0, 3},
+    {"link", NULL, "make a path that names a container", CONT_ARGS, link_opts, NULL, run_link, 2,
+     2},
     {"list", "ls", "containers of a pool", "<pool>", list_opts, NULL, run_list_containers, 0, 1},
     {"list-attr", "list-attrs,lsattr", "names of attributes", CONT_ARGS, list_attr_opts, NULL,
      run_list_attr, 0, 2},
@@ -787,6 +815,7 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"set-owner", "chown", "change the owner", CONT_ARGS, owner_opts, NULL, run_set_owner, 0, 2},
     {"set-prop", "setprop", "change properties (label, status)",
      CONT_ARGS " name:value[,name:value...]", prop_opts, NULL, run_set_prop, 0, 3},
+    {"stat", NULL, "the same as query", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", CONT_ARGS,
      update_acl_opts, NULL, run_update_acl, 0, 2},
     {0},

@@ -481,7 +481,7 @@ static int
 pass_run(struct cli *cli, int (*fn)(struct pass *p))
 {
 	const char *epc = cli_value(cli, "epc");
-	struct target t = {0};
+	struct target t = {.from_env = fn == check_all};
 	daos_epoch_t epoch;
 	int rc = 0, rc2 = 0;
 

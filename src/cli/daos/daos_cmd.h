@@ -18,6 +18,7 @@ struct target {
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char *rel_path;       /* of --path, below the container; NULL = none */
 	bool path_may_be_new; /* --path need not exist, only its parent */
+	bool from_env;        /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
 	uint32_t arg_next;    /* first positional that names neither */
 	daos_handle_t poh, coh;
 	bool connected, opened;
@@ -120,8 +121,35 @@ int run_fs_copy(struct cli *cli);
 int run_clone(struct cli *cli);
 
 /* --- fs.c --- */
+/* A path in a mounted container. Zero-initialise, fs_target_close() in every case. */
+struct fs_target {
+	struct target t;
+	dfs_t *dfs;
+	char path[PATH_MAX]; /* inside the container, absolute */
+};
+/* flags: DAOS_COO_RO, _RW or _EX. */
+int fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags);
+/* Open the directory of the path. */
+int fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name);
+void fs_target_close(struct fs_target *f);
 /* Make the mount that path leads through look it up again. path may be NULL. */
 void mount_look_again(const char *path);
+
+/* --- fs_fix.c, fs_mount.c --- */
+int run_fs_fix_entry(struct cli *cli);
+int run_fs_fix_root(struct cli *cli);
+int run_fs_fix_sb(struct cli *cli);
+int run_fs_query(struct cli *cli);
+int run_fs_evict(struct cli *cli);
+
+/* --- cont.c --- */
+/* The options of `container create` that only a POSIX container takes. */
+int cont_posix_options(struct cli *cli, bool posix, dfs_attr_t *attr);
+
+/* --- system.c --- */
+int run_system_query(struct cli *cli);
+int run_server_version(struct cli *cli);
+int run_net_test(struct cli *cli);
 
 /* --- fs_check.c --- */
 int run_fs_check(struct cli *cli);

@@ -9,12 +9,6 @@
 #include "client/dfs/check.h"
 #include "client/dfs/dfs_internal.h"
 
-struct fs_target {
-	struct target t;
-	dfs_t *dfs;
-	char path[PATH_MAX]; /* inside the container, absolute */
-};
-
 static int
 fs_path(struct cli *cli, struct fs_target *f)
 {
@@ -47,9 +41,10 @@ fs_path(struct cli *cli, struct fs_target *f)
 	return 0;
 }
 
-static int
-fs_open(struct cli *cli, struct fs_target *f, bool write)
+int
+fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags)
 {
+	const bool write = flags != DAOS_COO_RO;
 	int rc;
 
 	rc = target_cont(cli, &f->t);
@@ -58,15 +53,28 @@ fs_open(struct cli *cli, struct fs_target *f, bool write)
 	if (rc == 0)
 		rc = target_connect(cli, &f->t, write ? DAOS_PC_RW : DAOS_PC_RO, 0);
 	if (rc == 0)
-		rc = target_open(cli, &f->t, write ? DAOS_COO_RW : DAOS_COO_RO);
+		rc = target_open(cli, &f->t, flags);
 	if (rc != 0)
 		return rc;
 	rc = dfs_mount_as_made(f->t.poh, f->t.coh, write ? O_RDWR : O_RDONLY, &f->dfs);
 	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to mount container %s", f->t.cont);
 }
 
-static void
-fs_close(struct fs_target *f)
+int
+fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name)
+{
+	char *slash = strrchr(f->path, '/');
+	int rc;
+
+	*slash = '\0';
+	rc = dfs_lookup(f->dfs, f->path[0] != '\0' ? f->path : "/", O_RDWR, ret_dir, NULL, NULL);
+	*slash = '/';
+	*ret_name = slash + 1;
+	return rc;
+}
+
+void
+fs_target_close(struct fs_target *f)
 {
 	if (f->dfs != NULL)
 		dfs_umount(f->dfs);
@@ -93,7 +101,7 @@ run_get_attr(struct cli *cli)
 	json_t *o, *d;
 	int rc;
 
-	rc = fs_open(cli, &f, false);
+	rc = fs_target_open(cli, &f, DAOS_COO_RO);
 	if (rc != 0)
 		goto out;
 	rc = dfs_lookup(f.dfs, f.path, O_RDONLY | O_NOFOLLOW, &obj, &mode, NULL);
@@ -127,7 +135,7 @@ run_get_attr(struct cli *cli)
 out:
 	if (obj != NULL)
 		dfs_release(obj);
-	fs_close(&f);
+	fs_target_close(&f);
 	return rc;
 }
 
@@ -135,17 +143,10 @@ out:
 static int
 create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t chunk)
 {
-	char dir[PATH_MAX];
-	char *slash;
 	dfs_obj_t *parent = NULL, *obj = NULL;
 	const char *name;
-	int rc;
+	int rc = fs_target_parent(f, &parent, &name);
 
-	snprintf(dir, sizeof(dir), "%s", f->path);
-	slash = strrchr(dir, '/');
-	name = f->path + (slash - dir) + 1;
-	*slash = '\0';
-	rc = dfs_lookup(f->dfs, dir[0] == '\0' ? "/" : dir, O_RDWR, &parent, NULL, NULL);
 	if (rc == 0)
 		rc = dfs_open(f->dfs, parent, name, S_IFREG | 0644, O_CREAT | O_EXCL | O_RDWR, cid,
 			      chunk, NULL, &obj);
@@ -185,7 +186,7 @@ run_set_attr(struct cli *cli)
 		return rc;
 	if (cid == OC_UNKNOWN && chunk == 0)
 		return cli_fail(cli, 0, "nothing to set: give --oclass, --chunk-size or both");
-	rc = fs_open(cli, &f, true);
+	rc = fs_target_open(cli, &f, DAOS_COO_RW);
 	if (rc != 0)
 		goto out;
 	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, &mode, NULL);
@@ -210,24 +211,100 @@ run_set_attr(struct cli *cli)
 out:
 	if (obj != NULL)
 		dfs_release(obj);
-	fs_close(&f);
+	fs_target_close(&f);
+	return rc;
+}
+
+/* Give a directory the container's defaults again. */
+static int
+reset(struct cli *cli, bool class, bool chunk)
+{
+	struct fs_target f = {0};
+	dfs_obj_t *obj = NULL;
+	mode_t mode = 0;
+	int rc = fs_target_open(cli, &f, DAOS_COO_RW);
+
+	if (rc != 0)
+		goto out;
+	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, &mode, NULL);
+	if (rc == 0 && !S_ISDIR(mode))
+		rc = ENOTDIR;
+	if (rc == 0 && class)
+		rc = dfs_obj_set_oclass(f.dfs, obj, 0, OC_UNKNOWN);
+	if (rc == 0 && chunk)
+		rc = dfs_obj_set_chunk_size(f.dfs, obj, 0, 0);
+	if (rc != 0)
+		rc = cli_fail_errno(cli, rc, "failed to reset the attributes of %s", f.path);
+	else
+		mount_look_again(cli_value(cli, "path"));
+out:
+	if (obj != NULL)
+		dfs_release(obj);
+	fs_target_close(&f);
+	return rc;
+}
+
+static int
+run_reset_attr(struct cli *cli)
+{
+	return reset(cli, true, true);
+}
+
+static int
+run_reset_chunk_size(struct cli *cli)
+{
+	return reset(cli, false, true);
+}
+
+static int
+run_reset_oclass(struct cli *cli)
+{
+	return reset(cli, true, false);
+}
+
+static int
+run_chmod(struct cli *cli)
+{
+	const char *text = cli_value(cli, "mode");
+	struct fs_target f = {0};
+	unsigned long mode;
+	dfs_obj_t *obj;
+	int rc;
+
+	if (text == NULL)
+		return cli_fail(cli, -DER_INVAL, "--mode is required");
+	mode = strtoul(text, NULL, 8);
+	if (text[0] == '\0' || text[strspn(text, "01234567")] != '\0' || mode > 07777)
+		return cli_fail(cli, -DER_INVAL, "--mode: \"%s\" is not an octal mode such as 0755",
+				text);
+	rc = fs_target_open(cli, &f, DAOS_COO_RW);
+	if (rc != 0)
+		goto out;
+	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, NULL, NULL);
+	if (rc == 0) {
+		rc = dfs_osetattr(f.dfs, obj, &(struct stat){.st_mode = mode}, DFS_SET_ATTR_MODE);
+		dfs_release(obj);
+	}
+	if (rc != 0)
+		rc = cli_fail_errno(cli, rc, "failed to change the mode of %s", f.path);
+	else
+		mount_look_again(cli_value(cli, "path"));
+out:
+	fs_target_close(&f);
 	return rc;
 }
 
 /* Only the entry is touched. What it led to is left to the checker, as leaked objects. */
 static int
-unlink_path(dfs_t *dfs, char *path)
+unlink_path(struct fs_target *f)
 {
-	char *slash = strrchr(path, '/');
+	const char *name;
 	dfs_obj_t *dir;
-	int rc;
+	int rc = fs_target_parent(f, &dir, &name);
 
-	*slash = '\0';
-	rc = dfs_lookup(dfs, path[0] != '\0' ? path : "/", O_RDWR, &dir, NULL, NULL);
-	*slash = '/';
 	if (rc != 0)
 		return rc;
-	rc = dfs_unlink_damaged(dfs, dir, slash + 1);
+	rc = dfs_unlink_damaged(f->dfs, dir, name);
 	dfs_release(dir);
 	return rc;
 }
@@ -236,17 +313,17 @@ static int
 run_unlink(struct cli *cli)
 {
 	struct fs_target f = {0};
-	int rc = fs_open(cli, &f, true);
+	int rc = fs_target_open(cli, &f, DAOS_COO_RW);
 
 	if (rc == 0) {
-		rc = unlink_path(f.dfs, f.path);
+		rc = unlink_path(&f);
 		if (rc == EEXIST)
 			rc = cli_fail(cli, -DER_INVAL,
 				      "%s is not damaged; remove it through a mount", f.path);
 		else if (rc != 0)
 			rc = cli_fail_errno(cli, rc, "failed to unlink %s", f.path);
 	}
-	fs_close(&f);
+	fs_target_close(&f);
 	return rc;
 }
 
@@ -271,7 +348,8 @@ static const struct cli_opt check_opts[] = {
     {0},
 };
 static const struct cli_opt scan_opts[] = {
-    {"dfs-path", 'H', "PATH", "only below this directory of the container", false},
+    {"dir-name", 'n', "PATH", "only below this directory of the container", false},
+    {"dfs-path", 'H', "PATH", "the same", false},
     TARGET_OPTS,
     {0},
 };
@@ -285,13 +363,57 @@ static const struct cli_opt copy_opts[] = {
     {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
     {0},
 };
+static const struct cli_opt chmod_opts[] = {
+    FS_OPTS,
+    {"mode", 'm', "MODE", "permissions in octal, as in 0755", false},
+    {0},
+};
+static const struct cli_opt fix_entry_opts[] = {
+    FS_OPTS,
+    {"chunk-size", 'z', "SIZE", "the chunk size with which the file was written", false},
+    {"type", 't', NULL, "make the entry's type agree with its object", false},
+    {0},
+};
+static const struct cli_opt fix_root_opts[] = {TARGET_OPTS, {0}};
+static const struct cli_opt fix_sb_opts[] = {
+    TARGET_OPTS,
+    {"mode", 'M', "MODE", "consistency: relaxed or balanced", false},
+    {"chunk-size", 'z', "SIZE", "chunk size of new files", false},
+    {"oclass", 'o', "CLASS", "object class", false},
+    {"dir-oclass", 'D', "CLASS", "object class of new directories", false},
+    {"file-oclass", 'F', "CLASS", "object class of new files", false},
+    {"hints", 'H', "HINTS", "hints for automatic classes", false},
+    {0},
+};
+static const struct cli_opt query_opts[] = {
+    {"inode", 0, "NUMBER", "also tell whether dfuse knows this inode", false},
+    {0},
+};
+#define FS_ARGS "[<pool> <container>]"
 const struct cli_cmd daos_fs_cmds[] = {
     {"check", NULL, "find damaged files and leaked objects", "[<pool> <container>]", check_opts,
      NULL, run_fs_check, 0, 2},
+    {"chmod", NULL, "change the permissions of a path", FS_ARGS, chmod_opts, NULL, run_chmod, 0, 2},
     {"copy", NULL, "copy a file or a tree into, out of or between containers", NULL, copy_opts,
      NULL, run_fs_copy, 0, 0},
+    {"evict", NULL, "make a mount drop what it has cached of a path", "<path>", NULL, NULL,
+     run_fs_evict, 1, 1},
+    {"fix-entry", NULL, "repair the type or chunk size of an entry", FS_ARGS, fix_entry_opts, NULL,
+     run_fs_fix_entry, 0, 2},
+    {"fix-root", NULL, "give the root directory its lost entry again", FS_ARGS, fix_root_opts, NULL,
+     run_fs_fix_root, 0, 2},
+    {"fix-sb", NULL, "write a lost superblock anew", FS_ARGS, fix_sb_opts, NULL, run_fs_fix_sb, 0,
+     2},
     {"get-attr", NULL, "object class and chunk size of a path", "[<pool> <container>]", get_opts,
      NULL, run_get_attr, 0, 2},
+    {"query", NULL, "count the inodes and open files of a mount", "<path>", query_opts, NULL,
+     run_fs_query, 1, 1},
+    {"reset-attr", NULL, "give a directory the container's defaults", FS_ARGS, get_opts, NULL,
+     run_reset_attr, 0, 2},
+    {"reset-chunk-size", NULL, "the same for the chunk size alone", FS_ARGS, get_opts, NULL,
+     run_reset_chunk_size, 0, 2},
+    {"reset-oclass", NULL, "the same for the object class alone", FS_ARGS, get_opts, NULL,
+     run_reset_oclass, 0, 2},
     {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,
      run_fs_scan, 0, 2},
     {"set-attr", NULL, "change the defaults of a directory, or create a file",

@@ -102,5 +102,9 @@ run_fs_check(struct cli *cli)
 int
 run_fs_scan(struct cli *cli)
 {
-	return run_walk(cli, "scan", dfs_cont_scan, 0, cli_value(cli, "dfs-path"));
+	const char *path = cli_value(cli, "dfs-path"), *name = cli_value(cli, "dir-name");
+
+	if (path != NULL && name != NULL)
+		return cli_fail(cli, -DER_INVAL, "--dir-name and --dfs-path cannot be combined");
+	return run_walk(cli, "scan", dfs_cont_scan, 0, path != NULL ? path : name);
 }

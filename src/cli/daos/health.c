@@ -249,8 +249,27 @@ run_health_check(struct cli *cli)
 	return rc;
 }
 
+static const struct cli_opt check_opts[] = {
+    {.name = "verbose",
+     .letter = 'v',
+     .help = "show more",
+     .no_effect = "every pool and container is shown"},
+    {0},
+};
+static const struct cli_opt net_test_opts[] = {
+    {"ranks", 'r', "RANKS", "ranks to test, as in 0-3,7 (default: all)", false},
+    {"tags", 't', "TAGS", "endpoints of each: 0 is its own (default), N that of target N-1", false},
+    {"size", 's', "SIZE", "bytes in each direction (default: 1 KiB, at most 48 KiB)", false},
+    {"max-inflight", 'm', "NUMBER", "requests in flight (default: 16)", false},
+    {"rep-count", 'c', "NUMBER", "requests to each endpoint (default: 10000)", false},
+    {"bytes", 'y', NULL, "show throughput in bytes instead of bits", false},
+    {"verbose", 'v', NULL, "also show the lowest and highest latency", false},
+    {0},
+};
 const struct cli_cmd daos_health_cmds[] = {
-    {"check", NULL, "health of the pools and containers that you may use", NULL, NULL, NULL,
+    {"check", NULL, "health of the pools and containers that you may use", NULL, check_opts, NULL,
      run_health_check, 0, 0},
+    {"net-test", NULL, "measure round trips to the ranks", NULL, net_test_opts, NULL, run_net_test,
+     0, 0},
     {0},
 };

@@ -65,6 +65,14 @@ target_name(struct cli *cli, const char *text, char *name, size_t len)
 	return 0;
 }
 
+static const char *
+name_from_env(const char *opt)
+{
+	if (strcmp(opt, "pool") == 0)
+		return getenv("DAOS_POOL");
+	return getenv("DAOS_CONT") != NULL ? getenv("DAOS_CONT") : getenv("DAOS_CONTAINER");
+}
+
 /* From the option of the same name, or the next positional. */
 static int
 take_name(struct cli *cli, struct target *t, const char *opt, const char *what, char *name,
@@ -74,6 +82,8 @@ take_name(struct cli *cli, struct target *t, const char *opt, const char *what, 
 
 	if (text == NULL)
 		text = cli_arg(cli, t->arg_next++);
+	if (text == NULL && t->from_env)
+		text = name_from_env(opt);
 	if (text == NULL)
 		return cli_fail(cli, 0, "no %s label or UUID supplied", what);
 	return target_name(cli, text, name, len);
@@ -238,12 +248,20 @@ static const struct cli_opt global_opts[] = {
     {"verbose", 0, NULL, "log what is done", false},
     {0},
 };
+static const struct cli_cmd system_cmds[] = {
+    {"query", NULL, "name, transport and ranks of the system", NULL, NULL, NULL, run_system_query,
+     0, 0},
+    {0},
+};
 static const struct cli_cmd cmds[] = {
     {"container", "cont", "containers of a pool", NULL, NULL, daos_cont_cmds, NULL, 0, 0},
     {"filesystem", "fs", "POSIX containers", NULL, NULL, daos_fs_cmds, NULL, 0, 0},
     {"health", NULL, "health of pools and containers", NULL, NULL, daos_health_cmds, NULL, 0, 0},
     {"object", "obj", "objects of a container", NULL, NULL, daos_object_cmds, NULL, 0, 0},
     {"pool", NULL, "pools", NULL, NULL, daos_pool_cmds, NULL, 0, 0},
+    {"server-version", NULL, "print the version of the servers", NULL, NULL, NULL,
+     run_server_version, 0, 0},
+    {"system", "sys", "the system", NULL, NULL, system_cmds, NULL, 0, 0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},
 };

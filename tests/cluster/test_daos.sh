@@ -1,0 +1,135 @@
+# shellcheck shell=bash
+# The smaller commands of `daos`: the system, links, attributes of paths, repairs and questions to a mount.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+full_tests daos_system daos_names_from_env daos_link daos_reset_and_chmod daos_mount_usage daos_fix_sb daos_fix_entry daos_net_test
+
+setup() {
+	qs --ranks 2 --size 2GiB --no-copy
+	gcc -o "$work/damage" "$helpers/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+}
+
+field() { python3 -c 'import json, sys; r = json.load(sys.stdin)["response"]; print(eval(sys.argv[1]))' "$1"; }
+
+daos_system() {
+	daos system query | grep 'name: daos_server'
+	[ "$(daos -j sys query | field '[u["rank"] for u in r["rank_uris"]]')" = '[0, 1]' ]
+	[ "$(daos -j server-version | field 'r["version"]')" = "$(daos -j version | field 'r["version"]')" ]
+	not daos system query --sys-name other
+	daos health check -v | grep HEALTHY
+}
+
+daos_names_from_env() {
+	DAOS_POOL=tank DAOS_CONT=home daos container check | grep -x 'inconsistent: 0'
+	DAOS_POOL=tank DAOS_CONTAINER=home daos container check | grep 'container home'
+	DAOS_POOL=tank daos pool autotest --skip-big
+	DAOS_POOL=tank DAOS_CONT=home not daos container destroy --force 2>said
+	grep 'no pool label' said
+}
+
+daos_link() {
+	daos container link tank home --path "$work/link"
+	daos container stat --path "$work/link" | grep -w home
+	not daos container link tank home --path "$work/link"
+	not daos container link tank missing --path "$work/other"
+	not test -e "$work/other"
+	daos container create --type=POSIX tank inner
+	daos container link tank inner --path "$mnt/inner"
+	daos container query --path "$mnt/inner" | grep -w inner
+}
+
+daos_reset_and_chmod() {
+	local at=(tank home --dfs-path /dir) before
+	mkdir -p "$mnt/dir/sub"
+	before=$(daos filesystem get-attr "${at[@]}")
+	daos filesystem set-attr "${at[@]}" --oclass RP_2G1 --chunk-size 4KiB
+	daos filesystem reset-oclass "${at[@]}"
+	daos filesystem get-attr "${at[@]}" >said
+	not grep RP_2G1 said
+	grep 'Chunk Size = 4096' said
+	daos filesystem set-attr "${at[@]}" --oclass RP_2G1
+	daos filesystem reset-chunk-size "${at[@]}"
+	daos filesystem get-attr "${at[@]}" >said
+	grep RP_2G1 said
+	not grep 'Chunk Size = 4096' said
+	daos filesystem set-attr "${at[@]}" --chunk-size 4KiB
+	daos filesystem reset-attr --path "$mnt/dir"
+	[ "$(daos filesystem get-attr "${at[@]}")" = "$before" ]
+
+	daos filesystem chmod --path "$mnt/dir" --mode 1750
+	[ "$(stat -c %a "$mnt/dir")" = 1750 ]
+	not daos filesystem chmod "${at[@]}" --mode 789
+	daos filesystem scan tank home --dir-name /dir
+}
+
+daos_mount_usage() {
+	local ino
+	echo data >"$mnt/known"
+	ino=$(stat -c %i "$mnt/known")
+	resident() { [ "$(daos -j filesystem query "$mnt" --inode "$ino" | field 'r["resident"]')" = "$1" ]; }
+	resident True
+	[ "$(daos -j filesystem query "$mnt" 3<"$mnt/known" | field 'r["open_files"]')" -ge 1 ]
+	daos filesystem evict "$mnt/known" | grep "Evicted inode: $ino"
+	eventually resident False
+	[ "$(cat "$mnt/known")" = data ]
+	daos filesystem evict "$mnt"
+	not daos filesystem query "$work" 2>said
+	grep 'not in a mount of dfuse' said
+}
+
+reads_whole() { # reads_whole CONTAINER: it holds $small_tree
+	rm -rf back
+	daos filesystem copy -s "daos://tank/$1" -d back && diff -r --no-dereference "$small_tree" back
+}
+
+daos_fix_sb() {
+	daos filesystem copy -s "$small_tree/." -d daos://tank/super
+	not daos filesystem fix-sb tank super 2>said
+	grep 'not damaged' said
+	"$work/damage" tank super punch /
+	not reads_whole super
+	daos filesystem fix-root tank super
+	reads_whole super
+	"$work/damage" tank super punch DFS_SB_METADATA
+	not daos filesystem fix-root tank super 2>said
+	grep fix-sb said
+	daos filesystem fix-sb tank super --chunk-size 2MiB
+	reads_whole super
+	daos container query tank super | grep 'Chunk Size *: 2.0 MiB'
+	not daos filesystem fix-root tank home 2>said # it is mounted
+	grep DER_BUSY said
+}
+
+daos_fix_entry() {
+	local name
+	daos filesystem copy -s "$small_tree/." -d daos://tank/entries
+	for name in file1 dir2 link; do
+		"$work/damage" tank entries mode $name
+		not reads_whole entries
+		daos filesystem fix-entry tank entries --dfs-path /$name --type
+		reads_whole entries
+	done
+	not daos filesystem fix-entry tank entries --dfs-path /dir2 --chunk-size 1MiB
+	not daos filesystem fix-entry tank entries --dfs-path /missing --type
+
+	head -c 3M /dev/urandom >large
+	daos filesystem copy -s large -d daos://tank/entries
+	daos filesystem fix-entry tank entries --dfs-path /large --chunk-size 2MiB
+	daos filesystem copy -s daos://tank/entries/large -d wrong
+	not cmp large wrong
+	daos filesystem fix-entry tank entries --dfs-path /large --chunk-size 1MiB
+	daos filesystem copy -s daos://tank/entries/large -d right
+	cmp large right
+}
+
+daos_net_test() {
+	[ "$(daos -j health net-test -c 50 -t 0-1 -s 48KiB | field '[e["status"] for e in r["results"]]')" = '[0, 0, 0, 0]' ]
+	daos health net-test -c 50 -r 1 -m 1 -s 0 -yv | grep '^1  *0 .*MB/s.* us.* us.* us'
+	not daos health net-test -r 9
+	not daos health net-test -s 1MiB
+	dmg system stop --ranks 1
+	not daos health net-test -c 5 >said
+	grep '^1  *0  *DER_UNREACH' said
+	grep '^0  *0 .*Mbps' said
+	dmg system start --ranks 1
+}
