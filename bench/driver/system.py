@@ -42,7 +42,8 @@ class System:
 
     def configure(self, scm_gib, bdev_gib):
         self.size_gib = max(1, self.ranks * bdev_gib * 9 // 10)
-        for base in range(15000, 20000, 128):  # below the ports that the kernel gives to connections
+        first = int(os.environ.get("DAOS_TEST_PORT", 15000))
+        for base in range(first, first + 5000, 128):  # below the ports that the kernel gives to connections
             ports = [base] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in (0, 1)]
             if all(port_free(p) for p in ports):
                 break

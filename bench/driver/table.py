@@ -10,6 +10,7 @@ GROUPS = {
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
+    "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",
 }
 
 
