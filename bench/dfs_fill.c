@@ -36,7 +36,9 @@ write_file(struct fill *f, uint64_t idx)
 	char name[32];
 
 	snprintf(name, sizeof(name), "file.%lu", idx);
-	check(dfs_open(f->dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL, &file), "dfs_open");
+	check(dfs_open(f->dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
+		       &file),
+	      "dfs_open");
 	for (uint64_t off = 0; off < f->file_bytes; off += TRANSFER_BYTES) {
 		uint64_t left = f->file_bytes - off;
 		d_iov_t iov;

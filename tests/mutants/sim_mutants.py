@@ -26,6 +26,8 @@ EA = "../server/object/obj_ec_fetch.c"
 NOTES = "../server/ec/ec_note.c"
 OF = "../server/object/obj_flight.c"
 LC = "../client/object/obj_ec_lost.c"
+MR = "../server/rebuild/move_run.c"
+MG = "../server/rebuild/move_gate.c"
 PL = "../cluster/map/place.c"
 OJ = "../server/object/obj_joint.c"
 FC = "../server/object/obj_fence.c"
@@ -115,6 +117,12 @@ TESTS = {
     "ec_over": ("tests/sim/test_sim_ec_space", ["over"]),
     "names": ("tests/sim/test_sim_storm", ["--load", "names", "--runs", "20", *STORM]),
     "dfs_move": ("src/client/dfs/test_dfs_move", []),
+    "moves": ("tests/sim/test_sim_storm", ["--load", "registers", "--shape", "plain", "--faults", "drain,extend,rough,slow-disk",
+                                           "--first", "2", "--runs", "6", *STORM]),
+    "moves-ec": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "plain", "--faults", "drain,extend,rough,slow-disk",
+                                              "--first", "2", "--runs", "3", *STORM]),
+    "lost-disk": ("tests/sim/test_sim_storm", ["--load", "registers", "--shape", "one", "--faults", "lost-disk,rough,slow-disk",
+                                               "--first", "2", "--runs", "2", *STORM]),
     "bank": ("tests/sim/test_sim_storm", ["--load", "bank", "--runs", "16", *STORM]),
     "stripes": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "two", "--runs", "2", *STORM]),
     "rot": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "wide", "--faults", "flip", "--runs", "1", *STORM]),
@@ -311,7 +319,7 @@ MUTANTS = [
     ("an answer to catching up is believed, damaged or not", CR,
      "a->garbled = rep->crc != crc32c(0, a->buf, rep->len);", "", "garbled"),
     ("identities are not fetched", CR,
-     "if (rc == 0) rc = each_cont(at(p, \"identities of operations\"), ids_one);", "", "back"),
+     "if (rc == 0) rc = catch_all_ids(at(p, "identities of operations"));", "", "back"),
     ("objects are not fetched", CR,
      "if (rc == 0) rc = catch_all_objects(at(p, \"list of objects\"));", "", "back"),
     ("records of another size are refused in a replay", "vos/io/vos_update_commit.c",
@@ -549,4 +557,30 @@ MUTANTS = [
      "more = rep->more;", "more = false;", "leases"),
     ("an evicted handle goes on writing", "../client/cont/cont.c",
      "cont->evicted = rc == -DER_NO_HDL;", "", "leases"),
+    # --- rebuild to other targets
+    ("rebuild: groups that move take requests in the last round", MG,
+     "pool_map_move(cont->pool->map)->phase == MOVE_SWITCH &&", "pool_map_move(cont->pool->map)->phase == MOVE_NONE &&", "moves"),
+    ("rebuild: the last round copies nothing", MR,
+     "rc = catch_all_objects(p);", "rc = last ? 0 : catch_all_objects(p);", "moves"),
+    ("rebuild: the first round begins in the present", MR,
+     "p->lo = move->copied_to;", "p->lo = p->pool->map_clock;", "moves"),
+    ("rebuild: shards that were given away are kept", MR,
+     "rc = outdated(p) ? -DER_AGAIN : vos_obj_drop(vos, oid);", "rc = outdated(p) ? -DER_AGAIN : 0;", "moves"),
+    ("rebuild: a target deletes what it owns", MG,
+     "!dtx_is_self(svc, cont, now.members[member].target_id);\n}\n\n/* --- losses",
+     "dtx_is_self(svc, cont, now.members[member].target_id);\n}\n\n/* --- losses", "moves"),
+    ("rebuild: objects without redundancy are not moved", "../server/rebuild/catch_give.c",
+     "g->all = pool_map_goal(cont->pool->map) != NULL;", "g->all = false;", "moves"),
+    ("rebuild: a round does not wait for writes under way", MR,
+     "rc = catch_all_quiet(p, &clock); if (rc == 0) rc = catch_all_clean(p);", "clock = 0; rc = 0;", "moves"),
+    ("rebuild: the service does not wait for all targets", "../server/mgmt/rebuild.c",
+     "poll->all_done &= done;", "poll->all_done |= done;", "moves"),
+    ("rebuild: the set of used groups stays behind", MR,
+     "*ret_member = self;", "if (from->shard == OBJ_SHARD_GROUPS) return 0; *ret_member = self;", "moves"),
+    ("rebuild: a data member gives its own cells", MR,
+     "bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;", "bool knows_all = true;", "moves-ec"),
+    ("rebuild: an empty disk counts as up to date", "../server/mgmt/state_loss.c",
+     "t->state = t->role == TGT_ROLE_IN ? TGT_ST_UP : TGT_ST_UPIN;", "t->state = TGT_ST_UPIN;", "lost-disk"),
+    ("rebuild: an empty disk fetches only what it missed", "../server/mgmt/state_loss.c",
+     "t->lacks_from = 1;", "t->lacks_from = t->lacks_from != 0 ? t->lacks_from : 1;", "lost-disk"),
 ]

@@ -88,7 +88,7 @@ int co_fn catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const dao
 void catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uint32_t nr);
 int catch_punches_get(struct codec_rd *rd, struct vos_epoch_op **ret_punch, uint32_t *ret_nr);
 
-/* --- catch_run.c --- */
+/* --- catch_run.c, catch_ask.c, catch_fetch.c --- */
 /* One pass over one pool: of a target that catches up, or of one that gets shards in a rebuild. */
 struct pass {
 	struct dtx_svc *svc;

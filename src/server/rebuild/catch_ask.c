@@ -1,0 +1,240 @@
+/* The requests of a pass to its sources, and the steps that only ask all of them. */
+#define LOG_FACILITY "dtx"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/crc.h"
+#include "server/rebuild/catch_pass.h"
+
+/* --- one request --- */
+
+void
+ask_fini(struct ask *a)
+{
+	free(a->buf);
+}
+
+int
+ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const uuid_t cont)
+{
+	memset(a, 0, sizeof(*a));
+	a->p = p;
+	a->target_id = target_id;
+	a->m.verb = verb;
+	a->m.up_ver = p->up_ver;
+	a->m.lo = p->lo;
+	uuid_copy(a->m.pool, p->pool->uuid);
+	if (cont != NULL)
+		uuid_copy(a->m.cont, cont);
+	a->size = CATCH_BUF_BYTES;
+	a->buf = mem_alloc(a->size);
+	return a->buf == NULL ? -DER_NOMEM : 0;
+}
+
+static int
+ask_taken(struct ask *a, const struct catch_rep *rep)
+{
+	if (rep->len > a->size || (rep->more && rep->pos_len == 0))
+		return -DER_PROTO;
+	a->garbled = rep->crc != crc32c(0, a->buf, rep->len);
+	if (a->garbled)
+		return -DER_AGAIN;
+	memcpy(a->pos, rep->pos, rep->pos_len);
+	a->m.pos = a->pos;
+	a->m.pos_len = rep->pos_len;
+	a->more = rep->more;
+	a->len = rep->len;
+	a->found = rep->found;
+	a->exact_from = rep->exact_from;
+	a->clock = rep->clock;
+	return 0;
+}
+
+static int co_fn
+ask_send(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
+{
+	struct dtx_svc *svc = a->p->svc;
+	struct rpc_call call = {.opc = OPC_CATCH,
+				.map_ver = a->p->map_ver,
+				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * 1000000ull};
+	struct iovec mem = {.iov_base = a->buf, .iov_len = a->size}, body;
+	struct rpc_bulk *bulk;
+	struct rpc_bulk_desc desc;
+	struct catch_rep rep;
+	struct codec_wr w;
+	int rc = rpc_bulk_create(svc->ep, &mem, 1, RPC_BULK_WRITE, &bulk);
+
+	if (rc != 0)
+		return rc;
+	desc = rpc_bulk_describe(bulk);
+	a->m.bulk = desc.bytes;
+	a->m.bulk_len = desc.len;
+	codec_wr_init(&w, RPC_INLINE_MAX);
+	catch_req_encode(&w, &a->m);
+	rc = codec_wr_err(&w);
+	if (rc == 0) {
+		body = (struct iovec){.iov_base = w.base, .iov_len = w.len};
+		call.body = &body;
+		call.body_nr = 1;
+		rc = rpc_call_send(svc->ep, peer, &call);
+	}
+	codec_wr_fini(&w);
+	rpc_bulk_destroy(bulk);
+	if (rc != 0)
+		return rc;
+	rc = call.status;
+	if (rc == 0)
+		rc = catch_rep_decode(call.reply, call.reply_len, &rep);
+	if (rc == 0)
+		rc = ask_taken(a, &rep);
+	if (rc == 0)
+		*ret_need = rep.need;
+	rpc_call_fini(&call);
+	return rc;
+}
+
+/* A pass is thousands of requests: it would never end if each that the network loses ended it. */
+static int co_fn
+ask_repeat(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
+{
+	uint32_t tries = 0;
+	int rc;
+
+	do {
+		a->garbled = false;
+		rc = ask_send(a, peer, ret_need);
+	} while ((rc == -DER_UNREACH || a->garbled) && ++tries < CATCH_TRIES && !over(a->p));
+	return rc;
+}
+
+int co_fn
+ask_next(struct ask *a)
+{
+	struct dtx_svc *svc = a->p->svc;
+	const struct map_target *t;
+	const struct map_rank *rank;
+	struct rpc_peer *peer;
+	char uri[RPC_URI_MAX];
+	uint64_t need = 0;
+	int rc;
+
+	if (over(a->p))
+		return -DER_AGAIN;
+	t = pool_map_target_find(a->p->pool->map, a->target_id);
+	rank = t == NULL ? NULL : pool_map_rank_find(a->p->pool->map, t->rank);
+	if (rank == NULL)
+		return -DER_NONEXIST;
+	rc = rpc_uri_of_tag(rank->uri, t->index + 1, uri, sizeof(uri));
+	if (rc == 0)
+		rc = rpc_peer_get(svc->ep, uri, &peer);
+	if (rc != 0)
+		return rc;
+	rc = ask_repeat(a, peer, &need);
+	rpc_peer_put(peer);
+	if (rc == 0 && over(a->p))
+		rc = -DER_AGAIN;
+	if (rc == 0 && a->more && need > a->size) {
+		uint8_t *buf = need <= CATCH_BUF_MAX ? mem_alloc(need) : NULL;
+
+		if (buf == NULL)
+			return -DER_NOMEM;
+		memcpy(buf, a->buf, a->len);
+		free(a->buf);
+		a->buf = buf;
+		a->size = need;
+	}
+	return rc;
+}
+
+/* --- containers and sources --- */
+
+/* A target that has all of its shards. In a rebuild that includes this one: a shard of it may be
+ * needed here as another member of the group. */
+static bool
+is_source(const struct pass *p, const struct map_target *t)
+{
+	if (t->state != TGT_ST_UPIN && t->state != TGT_ST_DRAIN)
+		return false;
+	if (p->wants != NULL)
+		return map_role_has_shards(t->role);
+	return t->role == TGT_ROLE_IN && !p->svc->ops->is_self(p->svc->ops_arg, t);
+}
+
+int co_fn
+each_cont(struct pass *p,
+	  int co_fn (*fn)(struct pass *p, uint32_t target_id, struct cont_shard *cont))
+{
+	uint32_t nr = pool_map_target_nr(p->pool->map);
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < nr && !over(p); i++) {
+		const struct map_target *t = pool_map_target(p->pool->map, i);
+		uint32_t id = t->id;
+		struct ask a;
+
+		if (!is_source(p, t))
+			continue;
+		rc = ask_init(&a, p, id, CATCH_CONTS, NULL);
+		do {
+			if (rc == 0)
+				rc = ask_next(&a);
+			for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16) {
+				struct cont_shard *cont;
+
+				rc = cont_enter_known(p->svc->conts, p->pool->uuid, a.buf + off,
+						      &cont);
+				if (rc == 0) {
+					rc = dtx_know(p->svc, cont);
+					if (rc == 0)
+						rc = fn(p, id, cont);
+					cont_leave(cont);
+				}
+				if (rc == -DER_NO_HDL)
+					rc = 0;
+			}
+		} while (rc == 0 && a.more);
+		ask_fini(&a);
+	}
+	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
+}
+
+static int co_fn
+clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+{
+	struct ask a;
+	int rc = ask_init(&a, p, target_id, CATCH_CLEAN, cont->uuid);
+
+	if (rc == 0)
+		rc = ask_next(&a);
+	ask_fini(&a);
+	return rc;
+}
+
+int co_fn
+catch_all_clean(struct pass *p)
+{
+	return each_cont(p, clean_one);
+}
+
+int co_fn
+catch_all_quiet(struct pass *p, uint64_t *ret_clock)
+{
+	int rc = 0;
+
+	*ret_clock = 0;
+	for (uint32_t i = 0; rc == 0 && !over(p) && i < pool_map_target_nr(p->pool->map); i++) {
+		const struct map_target *t = pool_map_target(p->pool->map, i);
+		struct ask a;
+
+		if (!is_source(p, t))
+			continue;
+		rc = ask_init(&a, p, t->id, CATCH_QUIET, NULL);
+		if (rc == 0)
+			rc = ask_next(&a);
+		if (rc == 0 && a.clock > *ret_clock)
+			*ret_clock = a.clock;
+		ask_fini(&a);
+	}
+	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
+}

@@ -1,0 +1,420 @@
+/* Copying the objects and the request ids of a pass, or a single object. */
+#define LOG_FACILITY "dtx"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hlc.h"
+#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/move.h"
+
+/* --- objects --- */
+
+struct fetch {
+	struct pass *p;
+	struct cont_shard *cont;
+	uint32_t target_id;
+	struct vos_oid from, to;
+	uint32_t member; /* of the group: this target */
+	bool computed;   /* as in struct catch_into */
+	struct co_sem *sem;
+};
+
+static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
+
+/* The next answer, entered. In a rebuild a stripe that it names may be overwritten before it is
+ * computed; the same question then brings what replaced it. */
+static int co_fn
+fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
+{
+	uint32_t pos_len = a->m.pos_len;
+	uint8_t pos[CATCH_POS_MAX];
+
+	memcpy(pos, a->pos, pos_len);
+	for (uint32_t n = 0;; n++) {
+		int rc = ask_next(a);
+
+		if (rc != 0)
+			return rc;
+		rc = catch_apply(into, a->buf, a->len);
+		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
+			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
+				       f->to.shard);
+		if (rc != -DER_FETCH_AGAIN || f->p->wants == NULL || n == CATCH_REASKS)
+			return rc;
+		if (n > 0) { /* or the whole object was punched */
+			co_sleep_ns(CATCH_REASK_MS * 1000000ull);
+			rc = fetch_punches(f, into->vos);
+			if (rc != 0)
+				return rc;
+		}
+		memcpy(a->pos, pos, pos_len);
+		a->m.pos_len = pos_len;
+	}
+}
+
+/* While clients use this target, one answer at a time, and then as long a pause as it took. */
+static int co_fn
+fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
+{
+	struct dtx_svc *svc = f->p->svc;
+	uint64_t begin_ns;
+	int rc;
+
+	if (f->p->throttle == NULL || !svc->ops->busy(svc->ops_arg))
+		return fetch_answer(f, a, into);
+	co_mutex_lock(f->p->throttle);
+	begin_ns = xs_now_fresh_ns(svc->xs);
+	rc = fetch_answer(f, a, into);
+	if (rc == 0 && svc->ops->busy(svc->ops_arg))
+		co_sleep_ns(xs_now_fresh_ns(svc->xs) - begin_ns);
+	co_mutex_unlock(f->p->throttle);
+	return rc;
+}
+
+static int co_fn
+fetch_obj(struct fetch *f)
+{
+	struct catch_into into = {.svc = f->p->svc,
+				  .cont = f->cont,
+				  .oid = f->to,
+				  .was_there =
+				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
+	struct move_stats *stats = f->p->stats;
+	struct ask a;
+	int rc = cont_vos(f->cont, true, &into.vos);
+
+	if (rc == 0)
+		rc = catch_coded_init(&into.coded, f->cont, f->from.id, f->from.shard, f->member);
+	if (rc != 0)
+		return rc;
+	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
+	a.m.oid = f->from.id;
+	a.m.shard = f->from.shard;
+	a.m.to = f->member;
+	do {
+		if (rc == 0)
+			rc = fetch_gently(f, &a, &into);
+		/* What the giver remembers beside snapshots, the others may have let go of. */
+		if (rc == 0 && into.from_others &&
+		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
+			a.exact_from = vos_pool_max_epoch(f->cont->pool->vos);
+		into.from_others = false;
+		if (rc == 0) /* nobody reads here yet */
+			rc = vos_cont_set_exact_from(into.vos, a.exact_from);
+		if (rc == 0 && stats != NULL)
+			stats->bytes += a.len + into.computed_bytes;
+		into.computed_bytes = 0;
+	} while (rc == 0 && a.more);
+	ask_fini(&a);
+	if (rc == 0 && !into.full)
+		log_debug(SHARD_F ": caught up since @%lx, from shard %u",
+			  SHARD_P(f->to.id, f->to.shard), f->p->lo, f->from.shard);
+	else
+		log_debug(SHARD_F ": not caught up from shard %u: %s",
+			  SHARD_P(f->to.id, f->to.shard), f->from.shard,
+			  err_name(rc != 0 ? rc : -DER_NOSPACE));
+	if (rc != 0)
+		snprintf(f->p->at, sizeof(f->p->at), SHARD_F, SHARD_P(f->to.id, f->to.shard));
+	if (rc == 0 && stats != NULL) {
+		stats->obj_nr +=
+		    f->p->wants == NULL || f->p->lo == 0; /* once, not in every round */
+		stats->rec_nr += into.rec_nr;
+	}
+	f->p->full |= into.full;
+	f->computed = into.computed;
+	return rc;
+}
+
+/* Who gives to a member: the first after `from` in the circle that lacks nothing; of coded data the
+ * first that has parity, or if there is none (PLACE_NONE) every one that has data. */
+uint32_t
+catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
+{
+	uint32_t size = g->shape.group_size,
+		 data_nr = g->shape.parity_nr > 0 ? g->shape.data_nr : 0;
+
+	for (uint32_t m = (from + 1) % size; m != self; m = (m + 1) % size) {
+		if (!g->members[m].absent && m >= data_nr)
+			return m;
+	}
+	return PLACE_NONE;
+}
+
+/* The giver's copy is damaged: is there another one? */
+static bool
+other_giver(struct fetch *f)
+{
+	struct dtx_group g;
+	uint32_t m;
+
+	if (over(f->p) || dtx_group_of(f->cont, f->from.id, f->from.shard, &g) != 0)
+		return false;
+	m = catch_giver_after(&g, f->member, f->from.shard - g.first);
+	if (m == PLACE_NONE)
+		return false;
+	f->from.shard = g.first + m;
+	f->target_id = g.members[m].target_id;
+	return true;
+}
+
+static int co_fn
+fetch_run(void *arg)
+{
+	struct fetch *f = arg;
+	int rc;
+
+	do
+		rc = fetch_obj(f);
+	while (rc == -DER_CSUM && other_giver(f));
+	co_sem_put(f->sem);
+	free(f);
+	return rc;
+}
+
+/* Is the shard there ours to fetch, and is it for us? */
+static bool
+wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
+       const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
+{
+	uint32_t self = PLACE_NONE, giver, m;
+	struct dtx_group g;
+
+	if (!dtx_redundant(from->id) || dtx_group_of(cont, from->id, from->shard, &g) != 0)
+		return false;
+	for (uint32_t i = 0; i < g.shape.group_size; i++) {
+		if (dtx_is_self(p->svc, cont, g.members[i].target_id))
+			self = i;
+	}
+	/* a group that does not go on did not without us (known_elsewhere()) */
+	if (self == PLACE_NONE || !place_goes_on(&g.shape, g.members))
+		return false;
+	if (move_check_loss(cont, from->id, from->shard) == -DER_DATA_LOSS)
+		return false;
+	*ret_shard = g.first + self;
+	*ret_member = self;
+	m = from->shard - g.first;
+	giver = catch_giver_after(&g, self, self);
+	return g.members[m].target_id == target_id && !g.members[m].absent &&
+	       (giver == m || giver == PLACE_NONE);
+}
+
+static int co_fn
+obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct codec_rd *rd,
+		struct co_sem *sem, struct co_group *group)
+{
+	struct vos_oid from = {{0}}, to;
+	struct vos_epoch_op *punch;
+	struct vos_cont *vos;
+	struct fetch *f;
+	uint32_t nr, member;
+	int rc, want;
+
+	from.id.hi = codec_rd_u64(rd);
+	from.id.lo = codec_rd_u64(rd);
+	from.shard = codec_rd_u32(rd);
+	rc = catch_punches_get(rd, &punch, &nr);
+	if (rc != 0)
+		return rc;
+	to = from;
+	if (rd->err != 0 || over(p))
+		want = rd->err != 0 ? -DER_PROTO : -DER_AGAIN;
+	else if (p->wants != NULL)
+		want = p->wants(p, cont, target_id, &from, &to.shard, &member);
+	else
+		want = wanted(p, cont, target_id, &from, &to.shard, &member);
+	if (want <= 0) {
+		free(punch);
+		return want;
+	}
+	if (nr > 0)
+		rc = cont_vos(cont, true, &vos);
+	if (rc == 0 && nr > 0)
+		rc = catch_punch(vos, &to, NULL, NULL, punch, nr);
+	free(punch);
+	f = rc == 0 ? mem_new(struct fetch) : NULL;
+	if (f == NULL)
+		return rc != 0 ? rc : -DER_NOMEM;
+	*f = (struct fetch){.p = p,
+			    .cont = cont,
+			    .target_id = target_id,
+			    .from = from,
+			    .to = to,
+			    .member = member,
+			    .sem = sem};
+	co_sem_get(sem);
+	rc = co_group_spawn(group, fetch_run, f);
+	if (rc != 0) {
+		co_sem_put(sem);
+		free(f);
+	}
+	return rc;
+}
+
+static int co_fn
+fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+{
+	struct co_group group;
+	struct co_sem sem;
+	struct ask a;
+	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid), rc2;
+
+	co_group_init(&group);
+	co_sem_init(&sem, p->wants != NULL ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
+	do {
+		struct codec_rd rd;
+
+		if (rc == 0)
+			rc = ask_next(&a);
+		if (rc != 0)
+			break;
+		codec_rd_init(&rd, a.buf, a.len);
+		while (rc == 0 && codec_rd_left(&rd) > 0)
+			rc = obj_begin_fetch(p, target_id, cont, &rd, &sem, &group);
+	} while (rc == 0 && a.more);
+	rc2 = co_group_join(&group);
+	ask_fini(&a);
+	return rc != 0 ? rc : rc2;
+}
+
+int co_fn
+catch_all_objects(struct pass *p)
+{
+	int rc = each_cont(p, fetch_one);
+
+	return rc == 0 && p->full ? -DER_NOSPACE : rc;
+}
+
+static int co_fn
+ids_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+{
+	uint64_t now = hlc_from_ns(env_real_ns(xs_env(p->svc->xs)));
+	struct vos_cont *vos;
+	struct ask a;
+	int rc = cont_vos(cont, false, &vos);
+
+	if (rc != 0 || vos == NULL)
+		return rc; /* no shard of it is here */
+	rc = ask_init(&a, p, target_id, CATCH_IDS, cont->uuid);
+	do {
+		struct codec_rd rd;
+
+		if (rc == 0)
+			rc = ask_next(&a);
+		if (rc != 0)
+			break;
+		codec_rd_init(&rd, a.buf, a.len);
+		while (rc == 0 && codec_rd_left(&rd) > 0) {
+			struct vos_ids ids;
+
+			ids.client[0] = codec_rd_u64(&rd);
+			ids.client[1] = codec_rd_u64(&rd);
+			ids.window = codec_rd_u64(&rd);
+			codec_rd_bytes(&rd, ids.record, sizeof(ids.record));
+			rc = rd.err != 0 ? -DER_PROTO : vos_ids_merge(vos, &ids, now);
+		}
+	} while (rc == 0 && a.more);
+	ask_fini(&a);
+	return rc;
+}
+
+int co_fn
+catch_all_ids(struct pass *p)
+{
+	return each_cont(p, ids_one);
+}
+
+/* --- one object --- */
+
+/* Punches of an object are told of where it is listed: so the list begins in front of it. */
+static int co_fn
+fetch_punches(const struct fetch *f, struct vos_cont *vos)
+{
+	daos_obj_id_t id = f->from.id;
+	struct vos_anchor before = {0};
+	struct codec_rd rd;
+	struct ask a;
+	int rc = ask_init(&a, f->p, f->target_id, CATCH_OBJS, f->cont->uuid);
+
+	id.hi -= id.lo == 0;
+	id.lo--;
+	vos_anchor_after(&before, id);
+	memcpy(a.pos, &before, sizeof(before));
+	a.m.pos = a.pos;
+	a.m.pos_len = sizeof(before);
+	if (rc == 0)
+		rc = ask_next(&a);
+	codec_rd_init(&rd, a.buf, rc == 0 ? a.len : 0);
+	while (rc == 0 && codec_rd_left(&rd) > 0) {
+		struct vos_epoch_op *punch;
+		struct vos_oid oid = {{0}};
+		uint32_t nr;
+
+		oid.id.hi = codec_rd_u64(&rd);
+		oid.id.lo = codec_rd_u64(&rd);
+		oid.shard = codec_rd_u32(&rd);
+		rc = catch_punches_get(&rd, &punch, &nr);
+		if (rc != 0)
+			break;
+		if (rd.err != 0)
+			rc = -DER_PROTO;
+		else if (oid.id.hi != f->from.id.hi || oid.id.lo != f->from.id.lo)
+			rd.p = rd.end;
+		else if (oid.shard == f->from.shard)
+			rc = catch_punch(vos, &f->to, NULL, NULL, punch, nr);
+		free(punch);
+	}
+	ask_fini(&a);
+	return rc;
+}
+
+static struct pass
+pass_alone(struct dtx_svc *svc, const struct cont_shard *cont, uint64_t lo)
+{
+	return (struct pass){.svc = svc,
+			     .pool = cont->pool,
+			     .map_ver = cont->pool->map_ver,
+			     .up_ver = cont->pool->map_ver,
+			     .lo = lo};
+}
+
+int co_fn
+catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t from,
+	     daos_obj_id_t id, uint64_t settled)
+{
+	struct pass p = pass_alone(svc, cont, settled);
+	struct ask a;
+	int rc = ask_init(&a, &p, g->members[from].target_id, CATCH_SETTLE, cont->uuid);
+
+	a.m.oid = id;
+	a.m.shard = g->first + from;
+	if (rc == 0)
+		rc = ask_next(&a);
+	ask_fini(&a);
+	return rc;
+}
+
+int co_fn
+catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t from,
+	     uint32_t self, daos_obj_id_t id, const struct vos_oid *to, uint64_t settled,
+	     uint64_t lo)
+{
+	struct pass p = pass_alone(svc, cont, lo);
+	struct fetch f = {.p = &p,
+			  .cont = cont,
+			  .target_id = g->members[from].target_id,
+			  .from = {.id = id, .shard = g->first + from},
+			  .to = *to,
+			  .member = self};
+	struct vos_cont *vos;
+	int rc = catch_settle(svc, cont, g, from, id, settled);
+
+	if (rc == 0)
+		rc = cont_vos(cont, true, &vos);
+	if (rc == 0)
+		rc = fetch_punches(&f, vos);
+	if (rc == 0)
+		rc = fetch_obj(&f);
+	return rc == 0 && f.computed ? DTX_COMPUTED : rc;
+}

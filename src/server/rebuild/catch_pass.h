@@ -1,0 +1,48 @@
+/* Between the files that run a pass on the target that copies. */
+#ifndef SERVER_CATCH_PASS_H
+#define SERVER_CATCH_PASS_H
+
+#include "server/rebuild/catch.h"
+
+/* Without a lease this target does not know which snapshots there are: newer versions would push
+ * out what they need. */
+static inline bool
+over(const struct pass *p)
+{
+	return p->svc->stopping || p->pool->map_ver != p->map_ver ||
+	       p->pool->state != POOL_SHARD_OPEN || !p->svc->ops->may_serve(p->svc->ops_arg);
+}
+
+/* --- catch_ask.c --- */
+
+/* A question to a source, and its latest answer. */
+struct ask {
+	struct pass *p;
+	uint32_t target_id;
+	struct catch_req m;
+	uint8_t *buf;
+	uint64_t size;
+	uint8_t pos[CATCH_POS_MAX];
+	bool garbled; /* the last answer was damaged on the way */
+	bool more;
+	uint64_t len;
+	bool found; /* as in struct catch_rep */
+	uint64_t exact_from;
+	uint64_t clock;
+};
+
+/* ask_fini() follows whatever the result. cont may be NULL. */
+int ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const uuid_t cont);
+void ask_fini(struct ask *a);
+/* The next answer is in a->buf; a->more: there is another one. */
+int co_fn ask_next(struct ask *a);
+/* fn for every container of every source. A container that is gone is nothing to do. */
+int co_fn each_cont(struct pass *p,
+		    int co_fn (*fn)(struct pass *p, uint32_t target_id, struct cont_shard *cont));
+
+/* --- catch_stale.c --- */
+
+/* Commit or abort the transactions that this target prepared before it went down. */
+int co_fn drop_all_stale(struct pass *p);
+
+#endif

@@ -1,0 +1,318 @@
+/*
+ * The transactions that a returning target prepared before it went down. README.md, "Resolving old
+ * prepared transactions".
+ */
+#define LOG_FACILITY "dtx"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/rebuild/catch_pass.h"
+
+enum { STALE_NR = 64 };
+
+enum stale_kind { STALE_ANY, STALE_PARITY, STALE_FOLD, STALE_FOLD_KNOWN }; /* see stale_kind() */
+
+/* A value that an intent writes. The keys lie in one piece of memory. */
+struct stale_value {
+	struct vos_oid oid;
+	uint8_t *keys;
+	uint32_t dkey_len, akey_len;
+};
+
+struct stale {
+	struct pass *p;
+	struct cont_shard *cont;
+	uint32_t nr;
+	struct {
+		struct vos_dtx_ref ref;
+		struct vos_oid oid;
+		struct stale_value *values; /* of old ones, and those that are asked for */
+		uint32_t value_nr;
+		bool mute; /* there is more in it, for which nobody can be asked: punches */
+		enum stale_kind kind;
+	} v[STALE_NR];
+};
+
+static void
+stale_fini(struct stale *s)
+{
+	while (s->nr > 0) {
+		s->nr--;
+		while (s->v[s->nr].value_nr > 0)
+			free(s->v[s->nr].values[--s->v[s->nr].value_nr].keys);
+		free(s->v[s->nr].values);
+	}
+}
+
+/* Is there anybody who has what came of it? If the group does not go on now it did not go on
+ * without this target either: those that are absent beside it went before it (dtx_others_first()).
+ */
+static bool
+known_elsewhere(const struct stale *s, const struct vos_dtx_key *key)
+{
+	struct dtx_group group;
+
+	return dtx_redundant(key->oid.id) &&
+	       dtx_group_of(s->cont, key->oid.id, key->oid.shard, &group) == 0 &&
+	       place_goes_on(&group.shape, group.members);
+}
+
+static int
+stale_values(struct stale *s, const struct vos_dtx_info *info)
+{
+	struct stale_value *values = mem_calloc(info->key_nr, sizeof(*values));
+	uint32_t nr = 0;
+
+	if (values == NULL)
+		return -DER_NOMEM;
+	s->v[s->nr - 1].values = values;
+	for (uint32_t i = 0; i < info->key_nr; i++) {
+		const struct vos_dtx_key *k = &info->keys[i];
+		uint8_t *keys;
+
+		if (k->punch || k->akey == NULL || k->dkey_len + k->akey_len > CATCH_KEYS_MAX) {
+			s->v[s->nr - 1].mute = true;
+			continue;
+		}
+		keys = mem_alloc(k->dkey_len + k->akey_len);
+		if (keys == NULL)
+			return -DER_NOMEM;
+		memcpy(keys, k->dkey, k->dkey_len);
+		memcpy(keys + k->dkey_len, k->akey, k->akey_len);
+		values[nr++] = (struct stale_value){
+		    .oid = k->oid,
+		    .keys = keys,
+		    .dkey_len = k->dkey_len,
+		    .akey_len = k->akey_len,
+		};
+		s->v[s->nr - 1].value_nr = nr;
+	}
+	return 0;
+}
+
+/*
+ * This target is the first one of several with parity to come back, so it fetches from those with
+ * data, which gives no parity. Another one may have entered the parity that it holds here; without
+ * this one's that would be of no use.
+ *
+ * A fold is not left to fetching even if another one gives: should that one lose everything first,
+ * the parity before the fold would be all there is here, and its cells are gone.
+ */
+static enum stale_kind
+stale_kind(const struct stale *s, const struct vos_dtx_info *info)
+{
+	const struct vos_oid *oid = &info->keys[0].oid;
+	struct dtx_group g;
+	uint32_t among, self;
+	bool first;
+
+	if (!dtx_of_group(info, &among) || among == 0 ||
+	    dtx_group_of(s->cont, oid->id, oid->shard, &g) != 0 || g.shape.parity_nr < 2)
+		return STALE_ANY;
+	self = oid->shard - g.first;
+	if (self < g.shape.data_nr)
+		return STALE_ANY;
+	first = catch_giver_after(&g, self, self) == PLACE_NONE;
+	if (among % (1u << g.shape.data_nr) == 0)
+		return first ? STALE_FOLD : STALE_FOLD_KNOWN;
+	return first ? STALE_PARITY : STALE_ANY;
+}
+
+static int
+stale_see(const struct vos_dtx_info *info, void *arg)
+{
+	struct stale *s = arg;
+
+	if (info->ref.map_ver >= s->p->up_ver)
+		return 0;
+	for (uint32_t i = 0; i < info->key_nr; i++)
+		if (!known_elsewhere(s, &info->keys[i]))
+			return 0;
+	if (s->nr == STALE_NR)
+		return 1;
+	s->v[s->nr].ref = info->ref;
+	s->v[s->nr].kind = stale_kind(s, info);
+	s->v[s->nr++].oid = info->keys[0].oid;
+	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY)
+		return 0;
+	return stale_values(s, info);
+}
+
+/* Does the member of the value's group still have it, exactly as the attempt wrote it? */
+static int co_fn
+has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value,
+	  const struct dtx_group *g, uint32_t m, bool *ret_yes)
+{
+	struct ask a;
+	int rc = ask_init(&a, s->p, g->members[m].target_id, CATCH_WAS, s->cont->uuid);
+
+	a.m.oid = value->oid.id;
+	a.m.shard = g->first + m;
+	a.m.lo = epoch;
+	a.m.dkey = value->keys;
+	a.m.dkey_len = value->dkey_len;
+	a.m.akey = value->keys + value->dkey_len;
+	a.m.akey_len = value->akey_len;
+	if (rc == 0)
+		rc = ask_next(&a);
+	ask_fini(&a);
+	/* it has, as far as anybody still knows, if it is aggregated there */
+	*ret_yes = rc == -DER_TX_RESTART || a.found;
+	return rc == -DER_TX_RESTART ? 0 : rc;
+}
+
+/*
+ * The change was committed: was it this attempt? The client may have repeated it, and a later one
+ * was committed without this target. That one is fetched, and so is what has overwritten this one;
+ * but not what is left of it: of a transaction any value may be the one that is. All live members
+ * are clean by now, so one of each group can tell.
+ *
+ * Coded data do not keep their epochs, and punches are not asked for, so they cannot tell. An
+ * attempt too many is hidden by the one that counted, one too few is lost.
+ */
+static int co_fn
+was_this_one(const struct stale *s, uint32_t i, bool *ret_yes)
+{
+	int rc = 0;
+
+	*ret_yes = s->v[i].mute;
+	for (uint32_t k = 0; rc == 0 && !*ret_yes && k < s->v[i].value_nr; k++) {
+		const struct stale_value *value = &s->v[i].values[k];
+		struct dtx_group g;
+		uint32_t m = 0;
+
+		rc = dtx_group_of(s->cont, value->oid.id, value->oid.shard, &g);
+		if (rc != 0)
+			break;
+		*ret_yes = g.shape.parity_nr != 0;
+		while (m < g.shape.group_size &&
+		       (g.members[m].absent ||
+			dtx_is_self(s->p->svc, s->cont, g.members[m].target_id)))
+			m++;
+		if (!*ret_yes && m < g.shape.group_size)
+			rc = has_value(s, s->v[i].ref.epoch, value, &g, m, ret_yes);
+	}
+	return rc;
+}
+
+/*
+ * Was a change committed that is older than what is fetched? It was decided while this target was
+ * still heard of, but for it. What a live member has forgotten was committed: a refusal would have
+ * been answered only after the intent here was gone.
+ */
+static int co_fn
+old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
+{
+	struct dtx_svc *svc = s->p->svc;
+	struct dtx_ref ref = dtx_wire_ref(&s->v[i].ref);
+	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * 1000000ull;
+	struct dtx_group g;
+	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
+
+	*ret_yes = false;
+	for (uint32_t m = 0; rc == 0 && !*ret_yes && m < g.shape.group_size; m++) {
+		uint8_t state;
+
+		if (g.members[m].absent || dtx_is_self(svc, s->cont, g.members[m].target_id))
+			continue;
+		rc = dtx_resolve_call(svc, s->cont, g.members[m].target_id, DTX_COLLECT, &ref, 1,
+				      s->p->map_ver, deadline, &state);
+		if (rc == 0 && (state == DTX_ST_ACTIVE || state == DTX_ST_PREPARED))
+			rc = -DER_AGAIN;
+		*ret_yes = rc == 0 && state == DTX_ST_COMMITTED;
+		if (*ret_yes && s->v[i].value_nr > 0)
+			return was_this_one(s, i, ret_yes);
+	}
+	return rc;
+}
+
+/* Has one of those who give a value of exactly this attempt? They are clean, and aggregate nothing
+ * that this target lacks; what none of them has any more is hidden by what is fetched. */
+static int co_fn
+givers_have(const struct stale *s, uint32_t i, bool *ret_yes)
+{
+	struct dtx_group g;
+	uint32_t self, giver, first, end;
+	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
+
+	*ret_yes = false;
+	if (rc != 0)
+		return rc;
+	self = s->v[i].oid.shard - g.first;
+	giver = catch_giver_after(&g, self, self);
+	first = giver == PLACE_NONE ? 0 : giver;
+	end = giver == PLACE_NONE ? g.shape.data_nr : giver + 1;
+	for (uint32_t k = 0; rc == 0 && k < s->v[i].value_nr; k++)
+		for (uint32_t m = first; rc == 0 && !*ret_yes && m < end; m++)
+			rc = has_value(s, s->v[i].ref.epoch, &s->v[i].values[k], &g, m, ret_yes);
+	return rc;
+}
+
+static int co_fn
+settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
+{
+	const struct vos_dtx_ref *ref = &s->v[i].ref;
+	bool committed = false;
+	int rc = 0;
+
+	if (s->v[i].kind == STALE_FOLD)
+		committed = true; /* as it would have done as the next leader */
+	else if (ref->epoch <= s->p->lo)
+		rc = old_committed(s, i, &committed);
+	else if (s->v[i].kind != STALE_ANY)
+		rc = givers_have(s, i, &committed);
+	if (rc == -DER_CSUM && s->v[i].kind == STALE_FOLD_KNOWN)
+		rc = 0; /* fetching has that giver mended, and finds another */
+	if (rc == 0)
+		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
+	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);
+	if (rc == 0 && committed)
+		s->p->svc->ops->wrote(s->p->svc->ops_arg, s->cont);
+	/* told of in this moment */
+	return rc == -DER_MISMATCH || rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int co_fn
+drop_stale(struct pass *p, struct cont_shard *cont)
+{
+	struct stale *s = mem_new(struct stale);
+	struct vos_dtx_id after = {{0}};
+	struct vos_cont *vos;
+	bool full = true;
+	int rc = s == NULL ? -DER_NOMEM : cont_vos(cont, false, &vos);
+
+	while (rc == 0 && vos != NULL && full) {
+		*s = (struct stale){.p = p, .cont = cont};
+		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stale_see, s);
+		for (uint32_t i = 0; rc == 0 && i < s->nr; i++)
+			rc = settle_stale(s, vos, i);
+		full = s->nr == STALE_NR;
+		stale_fini(s);
+	}
+	free(s);
+	return rc;
+}
+
+int co_fn
+drop_all_stale(struct pass *p)
+{
+	struct catch_conts c = {0};
+	int rc = vos_cont_list(p->pool->vos, catch_conts_add, &c);
+
+	for (uint32_t i = 0; rc == 0 && i < c.nr && !over(p); i++) {
+		struct cont_shard *cont;
+
+		rc = cont_enter_known(p->svc->conts, p->pool->uuid, c.v[i], &cont);
+		if (rc == 0) {
+			rc = dtx_know(p->svc, cont);
+			if (rc == 0)
+				rc = drop_stale(p, cont);
+			cont_leave(cont);
+		}
+		if (rc == -DER_NO_HDL)
+			rc = 0;
+	}
+	free(c.v);
+	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
+}
