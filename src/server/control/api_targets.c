@@ -84,8 +84,7 @@ ask_space(struct call *call, const Mgmt__PoolMap *map, uint32_t rank)
 		return NULL;
 	req.pool = map->pool_uuid;
 	if (found->n_ranks == 1 && found->ranks[0]->state == SYS_ST_JOINED &&
-	    session_open(call->api->c.net, (const char *const *)&found->ranks[0]->uri, 1, &s) ==
-		0) {
+	    session_open_engine(call->api->c.net, found->ranks[0]->uri, &s) == 0) {
 		if (session_call(s, OPC_ENG_POOL_QUERY, &req.base, &eng__pool_query_rep__descriptor,
 				 (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
 			rep = NULL;

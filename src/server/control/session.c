@@ -26,6 +26,7 @@ struct session {
 	struct ms_conn *conn;
 	struct ms_silence silence;
 	struct ms_cmd cmd;
+	bool to_engine; /* who answers need not be the leader */
 	bool cmd_begun;
 };
 
@@ -87,15 +88,13 @@ session_cmd_id(struct session *s)
 	return &s->cmd.id;
 }
 
-int
-session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
-	     struct session **ret_session)
+static int
+open_at(struct net *net, const char *first, const char *const *uris, uint32_t uri_nr,
+	struct session **ret_session)
 {
 	struct session *s = calloc(1, sizeof(*s));
 	struct xs_conf xc = {.name = "control", .cpu = -1};
 	struct rpc_ep_conf ec = {.net = net};
-	char first[RPC_URI_MAX];
-	const char *known = first;
 	int rc;
 
 	if (s == NULL)
@@ -107,11 +106,8 @@ session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 		ec.xs = s->xs;
 		rc = rpc_ep_open(&ec, &s->ep);
 	}
-	pthread_mutex_lock(&leader.lock);
-	memcpy(first, leader.uri, sizeof(first));
-	pthread_mutex_unlock(&leader.lock);
 	if (rc == 0)
-		rc = ms_conn_create(s->ep, &known, 1, &s->conn);
+		rc = ms_conn_create(s->ep, &first, 1, &s->conn);
 	if (rc == 0)
 		rc = ms_conn_set_uris(s->conn, uris, uri_nr);
 	if (rc == 0)
@@ -124,13 +120,35 @@ session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 	return 0;
 }
 
+int
+session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
+	     struct session **ret_session)
+{
+	char first[RPC_URI_MAX];
+
+	pthread_mutex_lock(&leader.lock);
+	memcpy(first, leader.uri, sizeof(first));
+	pthread_mutex_unlock(&leader.lock);
+	return open_at(net, first, uris, uri_nr, ret_session);
+}
+
+int
+session_open_engine(struct net *net, const char *uri, struct session **ret_session)
+{
+	int rc = open_at(net, uri, &uri, 1, ret_session);
+
+	if (rc == 0)
+		(*ret_session)->to_engine = true;
+	return rc;
+}
+
 static int co_fn
 close_fn(void *arg)
 {
 	struct session *s = arg;
 	const char *uri = s->conn != NULL ? ms_conn_leader(s->conn) : NULL;
 
-	if (uri != NULL) {
+	if (uri != NULL && !s->to_engine) {
 		pthread_mutex_lock(&leader.lock);
 		snprintf(leader.uri, sizeof(leader.uri), "%s", uri);
 		pthread_mutex_unlock(&leader.lock);

@@ -17,6 +17,8 @@ struct net;
 /* uris: tag-0 addresses of ranks. Not for coroutines. */
 int session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 		 struct session **ret_session);
+/* For requests that one engine answers for itself. */
+int session_open_engine(struct net *net, const char *uri, struct session **ret_session);
 void session_close(struct session *s);
 /* ms_call() with a deadline from now, and for a minute at most if nobody answers; blocks the
  * calling thread. */
