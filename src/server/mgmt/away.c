@@ -370,53 +370,15 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 	return 0;
 }
 
-/* Now, or before all other ranks that are away. */
-static uint32_t
-first_fseq(const struct st_pool *pool, uint32_t rank)
-{
-	uint32_t fseq = pool->map_version;
-
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		const struct st_target *t = &pool->targets[i];
-
-		if (t->rank != rank && target_away(t) && t->fseq > 0 && t->fseq <= fseq)
-			fseq = t->fseq - 1;
-	}
-	return fseq;
-}
-
 int
 state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t index)
 {
+	struct target_set set = {.ranks = &rank, .rank_nr = 1, .indexes = &index, .index_nr = 1};
 	int rc = state_target_may_anew(st, pool, rank, index);
-	uint32_t fseq;
 
-	if (rc != 0)
-		return rc;
-	pool->map_version++;
-	pool->changed_at = ++st->sys_version;
-	fseq = first_fseq(pool, rank);
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		struct st_target *t = &pool->targets[i];
-
-		if (t->rank != rank || (t->index != index && !target_behind(t)))
-			continue;
-		if (t->index == index) {
-			t->failed = false;
-			t->blank = true;
-			t->lacks_from = 1;
-			t->lacks_unsure = false;
-		}
-		/* the rank tells of all of its targets at once */
-		t->fseq = fseq;
-		t->up_ver = pool->map_version;
-		t->state = TGT_ST_UP;
-	}
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (pool->targets[i].rank != rank && target_away(&pool->targets[i]))
-			share_lack(pool, &pool->targets[i]);
-	state_move_plan(st, pool, state_move_has_goal(pool)); /* it has lost what it had copied */
-	return 0;
+	if (rc == 0)
+		state_targets_wiped(st, pool, &set);
+	return rc;
 }
 
 int

@@ -256,6 +256,14 @@ loss_record(const struct state *st, struct st_pool *pool, const struct target_se
 
 /* --- what becomes of the targets --- */
 
+/* Empty targets of one rank go together, so that they resync side by side. */
+static bool
+goes_first(const struct target_set *set, const struct st_target *t)
+{
+	return target_set_has(set, t) || t->leave != 0 ||
+	       (t->blank && u32s_has(set->ranks, set->rank_nr, t->rank));
+}
+
 /*
  * The set, and all targets that are no longer waited for, count as the first to have gone: nobody
  * who resyncs waits for them. For that they must lack everything, because whoever went first
@@ -269,14 +277,13 @@ go_first(struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (st_target_away(t) && !target_set_has(set, t) && t->leave == 0 &&
-		    t->fseq <= fseq)
+		if (st_target_away(t) && !goes_first(set, t) && t->fseq <= fseq)
 			fseq = t->fseq > 0 ? t->fseq - 1 : 0;
 	}
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!st_target_away(t) || (!target_set_has(set, t) && t->leave == 0))
+		if (!st_target_away(t) || !goes_first(set, t))
 			continue;
 		t->fseq = fseq;
 		t->lacks_from = 1;

@@ -247,14 +247,17 @@ test_anew(void **state)
 	/* Nor where there may be something without a copy. */
 	assert_int_equal(cont_create(t, P1, C1, "home"), 0);
 	assert_int_equal(target_anew(t, 0, 0, NULL), -DER_NO_PERM);
-	/* Beside a rank that went before its own: all of its targets lack what that one lacks. */
+	/* Beside a rank that went before its own: it goes first, and the others keep their order.
+	 */
 	assert_int_equal(set_prop(t, C1, DAOS_PROP_CO_REDUN_FAC, 2), 0);
 	assert_int_equal(rank_down(t, 0, 3000, false), 1);
 	assert_int_equal(rank_down(t, 1, 4000, false), 1);
 	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
 	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
 	assert_int_equal(target_anew(t, 1, 0, NULL), 0);
-	assert_int_equal(target_of(t, 1)[1].lacks_from, 3000);
+	assert_true(target_of(t, 1)->fseq < target_of(t, 0)->fseq);
+	assert_true(target_of(t, 0)->fseq < target_of(t, 1)[1].fseq);
+	assert_int_equal(target_of(t, 1)[1].lacks_from, 4000);
 }
 
 int
