@@ -5,17 +5,24 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/catch_proto.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/object/byte_sem.h"
 #include "store/vos/vos.h"
 
 enum {
-	CATCH_BUF_BYTES = 256 * 1024,     /* of one answer */
+	CATCH_BUF_BYTES = 256 * 1024,    /* of one answer */
+	CATCH_FIRST_BYTES = 16 * 1024,   /* of the first one about an object; most are small */
+	CATCH_UNCUT_BYTES = 1024 * 1024, /* versions up to this size are given in one piece, */
+	CATCH_BULK_BYTES = 2 * CATCH_UNCUT_BYTES + CATCH_BUF_BYTES, /* in answers of this size */
 	CATCH_BUF_MAX = 80 * 1024 * 1024, /* for a value that is larger than that */
-	CATCH_WIDTH = 8,                  /* objects of one container at once */
-	CATCH_MOVE_WIDTH = 32,            /* the same in a rebuild */
 	CATCH_REASKS = 40, /* of one answer whose stripes were overwritten meanwhile */
 	CATCH_REASK_MS = 25,
-	CATCH_RUNS = 64,                     /* of one object at once (catch_apply.c) */
-	CATCH_CODED_RUNS = 4,                /* the same where each may need memory for a stripe */
+	/* What a pass has under way at once. This bounds its memory. */
+	CATCH_SOURCES = 4,
+	CATCH_WIDTH = 8,                     /* objects, in a resync */
+	CATCH_MOVE_WIDTH = 256,              /* objects, when everything is copied */
+	CATCH_PASS_BYTES = 16 * 1024 * 1024, /* of answers */
+	CATCH_PASS_STRIPES = 32,             /* that are computed */
+	CATCH_PASS_RUNS = 256,               /* beside the first of each object (catch_apply.c) */
 	CATCH_CALL_MS = 10000,               /* deadline of a request */
 	CATCH_TRIES = 5,                     /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,                /* after one that failed */
@@ -53,6 +60,7 @@ struct catch_walk {
 	uint64_t room; /* bytes of the stream */
 	struct catch_pos pos;
 	bool more;
+	bool gave;     /* the stream has data */
 	bool left_out; /* parity that is not in force */
 	uint64_t need;
 };
@@ -67,8 +75,16 @@ enum catch_share catch_share_of(const struct catch_walk *walk, const struct vos_
 				const daos_key_t *dkey);
 
 /* --- catch_apply.c: such a stream, into an object here --- */
+/* What is left of the bounds of a pass. */
+struct catch_budget {
+	struct co_sem objects, stripes;
+	struct byte_sem bytes;
+	uint32_t run_nr;
+};
+
 struct catch_into {
 	struct dtx_svc *svc;
+	struct catch_budget *budget;
 	struct cont_shard *cont;
 	struct vos_cont *vos;
 	struct vos_oid oid;
@@ -101,9 +117,10 @@ struct pass {
 	 * yes. NULL: the pass is of a target that catches up. */
 	int (*wants)(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member);
-	struct co_mutex *throttle; /* not NULL: it gives way to clients */
-	struct move_stats *stats;  /* what it has copied is added here */
-	char at[80];               /* for the log: the step, or the object that failed */
+	struct catch_budget *budget; /* while it copies objects */
+	struct co_mutex *throttle;   /* not NULL: it gives way to clients */
+	struct move_stats *stats;    /* what it has copied is added here */
+	char at[80];                 /* for the log: the step, or the object that failed */
 };
 /* The steps of a pass, each with all targets that can give. *ret_clock: the highest of theirs. */
 int co_fn catch_all_quiet(struct pass *p, uint64_t *ret_clock);

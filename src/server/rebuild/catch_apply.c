@@ -334,7 +334,9 @@ apply_computed(struct apply *a, const struct vos_io *io)
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;
 	a->into->from_others = true;
+	co_sem_get(&a->into->budget->stripes);
 	rc = svc->compute(svc->compute_arg, a->into->cont, io);
+	co_sem_put(&a->into->budget->stripes);
 	if (rc >= 0 && io->iods->iod_recxs != NULL)
 		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
@@ -407,9 +409,31 @@ struct crew {
 	struct catch_into *into;
 	struct reader stream;
 	struct co_group group;
-	uint32_t nr, max; /* coroutines */
+	bool alone; /* without helpers */
 	int rc;
 };
+
+static int co_fn crew_work(void *arg);
+
+static int co_fn
+helper_work(void *arg)
+{
+	struct crew *crew = arg;
+
+	crew_work(crew);
+	crew->into->budget->run_nr++;
+	return 0;
+}
+
+static void
+call_helper(struct crew *crew)
+{
+	struct catch_budget *budget = crew->into->budget;
+
+	if (!crew->alone && budget->run_nr > 0 &&
+	    co_group_spawn(&crew->group, helper_work, crew) == 0)
+		budget->run_nr--;
+}
 
 /* Who takes a run and leaves another calls for help: so a short stream needs none. */
 static int co_fn
@@ -421,10 +445,10 @@ crew_work(void *arg)
 		struct apply a = {.into = crew->into};
 		int rc = run_take(&crew->stream, crew->into->coded.l.p == 0, &a.r);
 
-		if (rc == 0 && codec_rd_left(&crew->stream.rd) > 0 && crew->nr < crew->max)
-			crew->nr += co_group_spawn(&crew->group, crew_work, crew) == 0;
+		if (rc == 0 && codec_rd_left(&crew->stream.rd) > 0)
+			call_helper(crew);
 		if (rc == 0)
-			rc = run_apply(&a, crew->max == 1);
+			rc = run_apply(&a, crew->alone);
 		if (crew->rc == 0)
 			crew->rc = rc;
 	}
@@ -432,9 +456,9 @@ crew_work(void *arg)
 }
 
 static int co_fn
-crew_apply(struct catch_into *into, const uint8_t *buf, uint64_t len, uint32_t max)
+crew_apply(struct catch_into *into, const uint8_t *buf, uint64_t len, bool alone)
 {
-	struct crew crew = {.into = into, .nr = 1, .max = max};
+	struct crew crew = {.into = into, .alone = alone};
 
 	codec_rd_init(&crew.stream.rd, buf, len);
 	co_group_init(&crew.group);
@@ -446,9 +470,8 @@ crew_apply(struct catch_into *into, const uint8_t *buf, uint64_t len, uint32_t m
 int co_fn
 catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len)
 {
-	uint32_t max = into->coded.l.p == 0 ? CATCH_RUNS : CATCH_CODED_RUNS;
-	int rc = into->full ? -DER_NOSPACE : crew_apply(into, buf, len, max);
+	int rc = into->full ? -DER_NOSPACE : crew_apply(into, buf, len, false);
 
 	/* one after the other they need less */
-	return rc == -DER_NOSPACE ? crew_apply(into, buf, len, 1) : rc;
+	return rc == -DER_NOSPACE ? crew_apply(into, buf, len, true) : rc;
 }

@@ -13,6 +13,8 @@ void
 ask_fini(struct ask *a)
 {
 	free(a->buf);
+	if (a->taken != 0)
+		byte_sem_put(&a->p->budget->bytes, a->taken);
 }
 
 int
@@ -27,7 +29,7 @@ ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const 
 	uuid_copy(a->m.pool, p->pool->uuid);
 	if (cont != NULL)
 		uuid_copy(a->m.cont, cont);
-	a->size = CATCH_BUF_BYTES;
+	a->size = a->need = verb == CATCH_PULL ? CATCH_FIRST_BYTES : CATCH_BUF_BYTES;
 	a->buf = mem_alloc(a->size);
 	return a->buf == NULL ? -DER_NOMEM : 0;
 }
@@ -109,6 +111,20 @@ ask_repeat(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
 }
 
 int co_fn
+ask_grow(struct ask *a)
+{
+	if (a->need <= a->size)
+		return 0;
+	if (a->need > CATCH_BUF_MAX)
+		return -DER_NOMEM;
+	ask_fini(a); /* nobody waits for memory while holding some */
+	a->taken = byte_sem_get(&a->p->budget->bytes, a->need);
+	a->buf = mem_alloc(a->need);
+	a->size = a->buf != NULL ? a->need : 0;
+	return a->buf != NULL ? 0 : -DER_NOMEM;
+}
+
+int co_fn
 ask_next(struct ask *a)
 {
 	struct dtx_svc *svc = a->p->svc;
@@ -117,10 +133,10 @@ ask_next(struct ask *a)
 	struct rpc_peer *peer;
 	char uri[RPC_URI_MAX];
 	uint64_t need = 0;
-	int rc;
+	int rc = ask_grow(a);
 
-	if (over(a->p))
-		return -DER_AGAIN;
+	if (rc != 0 || over(a->p))
+		return rc != 0 ? rc : -DER_AGAIN;
 	t = pool_map_target_find(a->p->pool->map, a->target_id);
 	rank = t == NULL ? NULL : pool_map_rank_find(a->p->pool->map, t->rank);
 	if (rank == NULL)
@@ -134,16 +150,8 @@ ask_next(struct ask *a)
 	rpc_peer_put(peer);
 	if (rc == 0 && over(a->p))
 		rc = -DER_AGAIN;
-	if (rc == 0 && a->more && need > a->size) {
-		uint8_t *buf = need <= CATCH_BUF_MAX ? mem_alloc(need) : NULL;
-
-		if (buf == NULL)
-			return -DER_NOMEM;
-		memcpy(buf, a->buf, a->len);
-		free(a->buf);
-		a->buf = buf;
-		a->size = need;
-	}
+	if (rc == 0 && a->more && a->m.verb == CATCH_PULL)
+		a->need = need > CATCH_BUF_BYTES ? need : CATCH_BUF_BYTES;
 	return rc;
 }
 
@@ -161,42 +169,74 @@ is_source(const struct pass *p, const struct map_target *t)
 	return t->role == TGT_ROLE_IN && !p->svc->ops->is_self(p->svc->ops_arg, t);
 }
 
-int co_fn
-each_cont(struct pass *p,
-	  int co_fn (*fn)(struct pass *p, uint32_t target_id, struct cont_shard *cont))
+struct round {
+	struct pass *p;
+	catch_cont_fn *fn;
+	uint32_t first, next; /* among the targets of the map */
+	int rc;
+};
+
+static int co_fn
+source_conts(struct round *r, uint32_t target_id)
 {
-	uint32_t nr = pool_map_target_nr(p->pool->map);
-	int rc = 0;
+	struct pass *p = r->p;
+	struct ask a;
+	int rc = ask_init(&a, p, target_id, CATCH_CONTS, NULL);
 
-	for (uint32_t i = 0; rc == 0 && i < nr && !over(p); i++) {
-		const struct map_target *t = pool_map_target(p->pool->map, i);
-		uint32_t id = t->id;
-		struct ask a;
+	do {
+		if (rc == 0)
+			rc = ask_next(&a);
+		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16) {
+			struct cont_shard *cont;
 
-		if (!is_source(p, t))
-			continue;
-		rc = ask_init(&a, p, id, CATCH_CONTS, NULL);
-		do {
-			if (rc == 0)
-				rc = ask_next(&a);
-			for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16) {
-				struct cont_shard *cont;
-
-				rc = cont_enter_known(p->svc->conts, p->pool->uuid, a.buf + off,
-						      &cont);
-				if (rc == 0) {
-					rc = dtx_know(p->svc, cont);
-					if (rc == 0)
-						rc = fn(p, id, cont);
-					cont_leave(cont);
-				}
-				if (rc == -DER_NO_HDL)
-					rc = 0;
+			rc = cont_enter_known(p->svc->conts, p->pool->uuid, a.buf + off, &cont);
+			if (rc == 0) {
+				rc = dtx_know(p->svc, cont);
+				if (rc == 0)
+					rc = r->fn(p, target_id, cont);
+				cont_leave(cont);
 			}
-		} while (rc == 0 && a.more);
-		ask_fini(&a);
+			if (rc == -DER_NO_HDL)
+				rc = 0;
+		}
+	} while (rc == 0 && a.more);
+	ask_fini(&a);
+	return rc;
+}
+
+static int co_fn
+round_work(void *arg)
+{
+	struct round *r = arg;
+	const struct pass *p = r->p;
+
+	while (r->rc == 0 && !over(p) && r->next < pool_map_target_nr(p->pool->map)) {
+		const struct map_target *t = pool_map_target(
+		    p->pool->map, (r->first + r->next++) % pool_map_target_nr(p->pool->map));
+		int rc = is_source(p, t) ? source_conts(r, t->id) : 0;
+
+		if (r->rc == 0)
+			r->rc = rc;
 	}
-	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
+	return 0;
+}
+
+/* In a rebuild all targets do this at once, so each begins with another source: itself. */
+int co_fn
+each_cont(struct pass *p, catch_cont_fn *fn)
+{
+	struct round r = {.p = p, .fn = fn};
+	struct co_group group;
+
+	co_group_init(&group);
+	for (uint32_t i = 0; p->wants != NULL && i < pool_map_target_nr(p->pool->map); i++)
+		if (p->svc->ops->is_self(p->svc->ops_arg, pool_map_target(p->pool->map, i)))
+			r.first = i;
+	for (uint32_t i = 1; p->wants != NULL && i < CATCH_SOURCES; i++)
+		(void)co_group_spawn(&group, round_work, &r); /* fewer do the same work */
+	round_work(&r);
+	co_group_join(&group);
+	return r.rc != 0 ? r.rc : over(p) ? -DER_AGAIN : 0;
 }
 
 static int co_fn

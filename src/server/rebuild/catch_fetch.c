@@ -18,7 +18,6 @@ struct fetch {
 	struct vos_oid from, to;
 	uint32_t member; /* of the group: this target */
 	bool computed;   /* as in struct catch_into */
-	struct co_sem *sem;
 };
 
 static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
@@ -51,6 +50,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 		}
 		memcpy(a->pos, pos, pos_len);
 		a->m.pos_len = pos_len;
+		a->need = a->size;
 	}
 }
 
@@ -64,6 +64,9 @@ fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 
 	if (f->p->throttle == NULL || !svc->ops->busy(svc->ops_arg))
 		return fetch_answer(f, a, into);
+	rc = ask_grow(a); /* not under the throttle: who waits for that may hold the memory */
+	if (rc != 0)
+		return rc;
 	co_mutex_lock(f->p->throttle);
 	begin_ns = xs_now_fresh_ns(svc->xs);
 	rc = fetch_answer(f, a, into);
@@ -77,6 +80,7 @@ static int co_fn
 fetch_obj(struct fetch *f)
 {
 	struct catch_into into = {.svc = f->p->svc,
+				  .budget = f->p->budget,
 				  .cont = f->cont,
 				  .oid = f->to,
 				  .was_there =
@@ -168,7 +172,7 @@ fetch_run(void *arg)
 	do
 		rc = fetch_obj(f);
 	while (rc == -DER_CSUM && other_giver(f));
-	co_sem_put(f->sem);
+	co_sem_put(&f->p->budget->objects);
 	free(f);
 	return rc;
 }
@@ -202,7 +206,7 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 
 static int co_fn
 obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct codec_rd *rd,
-		struct co_sem *sem, struct co_group *group)
+		struct co_group *group)
 {
 	struct vos_oid from = {{0}}, to;
 	struct vos_epoch_op *punch;
@@ -236,17 +240,12 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	f = rc == 0 ? mem_new(struct fetch) : NULL;
 	if (f == NULL)
 		return rc != 0 ? rc : -DER_NOMEM;
-	*f = (struct fetch){.p = p,
-			    .cont = cont,
-			    .target_id = target_id,
-			    .from = from,
-			    .to = to,
-			    .member = member,
-			    .sem = sem};
-	co_sem_get(sem);
+	*f = (struct fetch){
+	    .p = p, .cont = cont, .target_id = target_id, .from = from, .to = to, .member = member};
+	co_sem_get(&p->budget->objects);
 	rc = co_group_spawn(group, fetch_run, f);
 	if (rc != 0) {
-		co_sem_put(sem);
+		co_sem_put(&p->budget->objects);
 		free(f);
 	}
 	return rc;
@@ -256,12 +255,10 @@ static int co_fn
 fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	struct co_group group;
-	struct co_sem sem;
 	struct ask a;
 	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid), rc2;
 
 	co_group_init(&group);
-	co_sem_init(&sem, p->wants != NULL ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
 	do {
 		struct codec_rd rd;
 
@@ -271,18 +268,32 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 			break;
 		codec_rd_init(&rd, a.buf, a.len);
 		while (rc == 0 && codec_rd_left(&rd) > 0)
-			rc = obj_begin_fetch(p, target_id, cont, &rd, &sem, &group);
+			rc = obj_begin_fetch(p, target_id, cont, &rd, &group);
 	} while (rc == 0 && a.more);
 	rc2 = co_group_join(&group);
 	ask_fini(&a);
 	return rc != 0 ? rc : rc2;
 }
 
+static void
+budget_init(struct catch_budget *b, uint32_t object_nr)
+{
+	co_sem_init(&b->objects, object_nr);
+	co_sem_init(&b->stripes, CATCH_PASS_STRIPES);
+	byte_sem_init(&b->bytes, CATCH_PASS_BYTES);
+	b->run_nr = CATCH_PASS_RUNS;
+}
+
 int co_fn
 catch_all_objects(struct pass *p)
 {
-	int rc = each_cont(p, fetch_one);
+	struct catch_budget budget;
+	int rc;
 
+	budget_init(&budget, p->wants != NULL || p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
+	p->budget = &budget;
+	rc = each_cont(p, fetch_one);
+	p->budget = NULL;
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
@@ -407,9 +418,12 @@ catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 			  .from = {.id = id, .shard = g->first + from},
 			  .to = *to,
 			  .member = self};
+	struct catch_budget budget;
 	struct vos_cont *vos;
 	int rc = catch_settle(svc, cont, g, from, id, settled);
 
+	budget_init(&budget, 1);
+	p.budget = &budget;
 	if (rc == 0)
 		rc = cont_vos(cont, true, &vos);
 	if (rc == 0)

@@ -283,6 +283,8 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		return rc;
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
+	if (g->room > CATCH_BUF_BYTES && codec_wr_ref(&g->w, g->room) != NULL)
+		g->w.len = 0; /* it will be full: growing in steps would copy it */
 	rc = catch_walk(&k);
 	if (rc == -DER_CSUM)
 		(void)dtx_mend(g->svc, cont->pool->uuid, cont->uuid, k.oid.id, k.oid.shard);

@@ -22,6 +22,8 @@ struct ask {
 	struct catch_req m;
 	uint8_t *buf;
 	uint64_t size;
+	uint64_t need;  /* size for the next answer */
+	uint64_t taken; /* of the pass's budget */
 	uint8_t pos[CATCH_POS_MAX];
 	bool garbled; /* the last answer was damaged on the way */
 	bool more;
@@ -34,11 +36,14 @@ struct ask {
 /* ask_fini() follows whatever the result. cont may be NULL. */
 int ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const uuid_t cont);
 void ask_fini(struct ask *a);
+/* Get the memory for the next answer, if that needs more; it may wait for others to give theirs
+ * back. ask_next() does it too. */
+int co_fn ask_grow(struct ask *a);
 /* The next answer is in a->buf; a->more: there is another one. */
 int co_fn ask_next(struct ask *a);
+typedef int co_fn catch_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* fn for every container of every source. A container that is gone is nothing to do. */
-int co_fn each_cont(struct pass *p,
-		    int co_fn (*fn)(struct pass *p, uint32_t target_id, struct cont_shard *cont));
+int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
 
 /* --- catch_stale.c --- */
 

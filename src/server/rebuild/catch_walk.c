@@ -243,8 +243,16 @@ value_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 		k->need = ch->rec_size + CATCH_BUF_BYTES;
 		return 0;
 	}
+	/* A cut would cost the receiver a write and an extent more, at no border of a block. */
+	if (fit < nr - done &&
+	    (k->room < CATCH_BULK_BYTES || (k->gave && nr * ch->rec_size <= CATCH_UNCUT_BYTES))) {
+		k->need = nr * ch->rec_size > CATCH_BUF_BYTES / 4 ? CATCH_BULK_BYTES : 0;
+		if (k->need != 0 || k->gave || k->room < CATCH_BUF_BYTES)
+			return 0;
+	}
 	if (fit > nr - done)
 		fit = nr - done;
+	k->gave = true;
 	rc = value_fetch(k, ch, dkey, akey, idx + done, fit);
 	if (rc != 0)
 		return rc;
