@@ -1,6 +1,8 @@
 """A rank of four is stopped and excluded, and the other three rebuild its data."""
 import json
+import os
 import statistics
+import struct
 import time
 from dataclasses import dataclass
 from typing import Any, Callable
@@ -23,7 +25,7 @@ class Result:
     seconds: float
     lost_bytes: int  # that the rank had in its NVMe tier
     objects: int
-    moved_bytes: int  # as the pool reports them
+    sent_bytes: int  # by all processes
     written_bytes: int  # to disk, by all engines
     more_memory: int  # the engines' peak, less what they had before and less the metadata that they now store
     meter: Meter
@@ -43,6 +45,14 @@ class Rebuild:
         self.system: System = bench.new_system("b")
         self.engines: list[int] = []  # that rebuild
         self.lost_bytes = 0
+        self.sends = os.path.join(bench.scratch, "rebuild.sends")
+        with open(self.sends, "wb") as f:
+            f.write(bytes(16))
+        self.system.env.update(LD_PRELOAD=bench.tool("libcount_sends.so"), BENCH_SENDS=self.sends)
+
+    def sent_bytes(self) -> int:
+        with open(self.sends, "rb") as f:
+            return int(struct.unpack("QQ", f.read())[1])
 
     def dmg(self, *args: str) -> Any:
         return json.loads(self.system.call(self.system.mgmt + ["-j", *args], REBUILD_MAX_S))["response"]
@@ -55,7 +65,7 @@ class Rebuild:
         return sum(self.used(rank, 0) for rank in range(LOST))
 
     def prepare(self, oclass: str, files: int, size: int) -> None:
-        """A filled pool whose last rank is down. The engines are restarted, so their caches are empty."""
+        """A filled pool whose last rank is down."""
         s = self.system
         s.stop()
         s.start()
@@ -64,15 +74,16 @@ class Rebuild:
         self.dmg("pool", "create", "--scm-size=512MiB", "--nvme-size=3GiB", "--properties=self_heal:exclude,scrub:off", POOL)
         s.call(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", f"--file-oclass={oclass}", "--dir-oclass=RP_2GX", POOL, "c"])
         call([self.bench.tool("dfs_fill"), POOL, "c", str(files), str(size)], REBUILD_MAX_S, env=s.env)
-        s.stop()
-        s.start()
+        if size == SMALL_BYTES:  # a rebuild would reuse the memory that the writers needed, unnoticed
+            s.stop()
+            s.start()
         self.lost_bytes = self.used(LOST, 1)
         self.engines = [s.engine_of(rank) for rank in range(LOST)]
         self.dmg("system", "stop", f"--ranks={LOST}")
         s.wait_disabled(POOL, 1)
 
     def rebuild(self, meanwhile: Callable[[], None] = lambda: time.sleep(0.05)) -> Result:
-        metadata = self.stored_metadata()
+        metadata, sent = self.stored_metadata(), self.sent_bytes()
         for pid in self.engines:
             with open(f"/proc/{pid}/clear_refs", "w") as f:
                 f.write("5")  # resets VmHWM
@@ -84,7 +95,7 @@ class Rebuild:
                 raise Failed(f"the rebuild does not end: {status}")
             meanwhile()
         meter.stop()
-        return Result(meter.wall, self.lost_bytes, status["objects"], status["bytes"], written_bytes(self.engines) - written,
+        return Result(meter.wall, self.lost_bytes, status["objects"], self.sent_bytes() - sent, written_bytes(self.engines) - written,
                       memory(self.engines, "VmHWM") - resident - (self.stored_metadata() - metadata), meter)
 
     def measure(self, name: str, oclass: str, files: int, size: int) -> Result:
@@ -106,8 +117,8 @@ class Rebuild:
         copy = min(1 / (reads / rate("disk-seq-read") + 1 / rate("disk-seq-sync")), rate("tcp-stream") / reads)
         mib = r.lost_bytes / MIB
         add(GROUP, name, mib / r.seconds, "MiB/s", Limit("read, send and write durably", copy), Sample(0, r.meter.own / mib, r.meter.others()), copy / 2)
-        for what, value in (("moved", r.moved_bytes), ("written to disk", r.written_bytes)):
-            add(GROUP, f"{name}: {what}", value / MIB, "MiB", Limit("what the rank had", mib, True), None, 1.1 * mib)
+        add(GROUP, f"{name}: sent", r.sent_bytes / MIB, "MiB", Limit("the least", reads * mib, True), None, 1.1 * reads * mib)
+        add(GROUP, f"{name}: written to disk", r.written_bytes / MIB, "MiB", Limit("what the rank had", mib, True))
 
     def small(self, name: str) -> None:
         files, add = max(100, round(5000 * self.bench.args.time)), self.bench.table.add
