@@ -3,12 +3,15 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests missing_file first_rank_wiped leaked
-full_tests two_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank
+full_tests two_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
 
 storage=$work/sys/storage
 
 setup() {
-	qs --ranks 7 --size 1GiB --no-copy
+	rank_nr=7
+	[[ " $* " != *" lost_in_a_row "* && " $* " != *" drain_and_extend "* ]] || rank_nr=9 # EC_4P2, and three to lose
+	echo "$rank_nr" >"$work/rank_nr"
+	qs --ranks "$rank_nr" --size 1GiB --no-copy
 	qs --stop
 	echo 'rebuild_delay: 8' >>"$work/sys/etc/daos_server.yml"
 	qs --no-copy
@@ -47,12 +50,19 @@ never_wrong() { # each file on $work/m has its bytes or gives an I/O error, and 
 shows() { dmg pool query "$1" >"$work/query" && grep -q "$2" "$work/query"; }
 rebuilt() { shows "$1" 'Rebuild done' && grep -q 'Data redundancy: normal' "$work/query"; }
 uuid_of() { dmg pool query "$1" | sed -n 's/^Pool \([0-9a-f-]*\),.*/\1/p'; }
+nvme_used() { # nvme_used POOL RANK: in bytes
+	dmg -j pool query-targets "$1" --rank="$2" | python3 -c 'import json, sys
+space = json.load(sys.stdin)["response"]["Infos"][0]["space"][1]
+print(space["total"] - space["free"])'
+}
 wipe() { # wipe ENGINE...: stops them and empties their storage
 	local i
 	dmg system stop --ranks="$(ranks_of "$@")"
 	for i in "$@"; do rm "$storage/engine$i"/*/*; done
 }
+rank_nr() { cat "$work/rank_nr"; }
 members() { dmg -j system query | grep -c "\"state\": \"$1\""; }
+all_joined() { [ "$(members joined)" = "$(rank_nr)" ]; }
 five_replicas() { # of the management service, by the logs
 	local added removed
 	added=$(cat "$work"/sys/log/engine*.log | grep -c 'is a replica now')
@@ -90,9 +100,9 @@ first_rank_wiped() { # empty storage forms no second system and joins as no new 
 	dmg system query -v | grep 'AwaitFormat.*was a rank of the system'
 	not dmg storage format 2>"$work/said"
 	grep -- --replace "$work/said"
-	[ "$(members joined)" = 6 ]
+	[ "$(members joined)" = $(($(rank_nr) - 1)) ]
 	dmg storage format --replace
-	[ "$(members '.*')" = 7 ]
+	[ "$(members '.*')" = "$(rank_nr)" ]
 	whole wiped
 	eventually five_replicas
 	without stopped '1 2' intact wiped EC_4P2G1
@@ -109,14 +119,18 @@ two_down() { # the management service bears what rd_fac promises
 }
 
 damaged_by_default() { # a container with default properties gives no wrong bytes
-	local file
+	local file status=0
 	dmg pool create --size=1GiB --properties=self_heal:exclude rot
 	daos container create --type=POSIX --file-oclass=S1 rot c
 	mounted rot c cp -r "$work/files" "$work/m/"
+	daos container check rot c | grep -x 'inconsistent: 0'
 	file=$(echo "$storage/engine2/nvme/$(uuid_of rot)"*.data)
 	without stopped 2 dd if=/dev/urandom of="$file" bs=64k seek=1 count=64 conv=notrunc
 	whole rot
 	mounted rot c never_wrong
+	daos container check rot c >"$work/said" || status=$?
+	[ $status = 1 ]
+	grep -x "inconsistent: $bad" "$work/said"
 	dmg pool destroy --recursive --force rot
 }
 
@@ -130,7 +144,7 @@ refusals() { # what would lose data or cannot fit is refused with a reason
 	refused 'rd_fac 1 needs 2' pool drain small --ranks=0-1
 	refused 'no rank would be left' pool exclude small --ranks=0-2 --force
 	refused 'in this pool already' pool extend small --ranks=2
-	refused 'not a running member' pool extend small --ranks=9
+	refused 'not a running member' pool extend small --ranks=19
 	refused 'no storage of this server' storage format --replace
 	daos container create --type=POSIX --file-oclass=SX small more
 	mounted small more dd if=/dev/urandom of="$work/m/large" bs=1M count=90
@@ -163,19 +177,22 @@ writers_end() {
 }
 
 drain_and_extend() { # data moves under verifying writers, with or without redundancy
-	local classes=(S1 RP_2GX EC_2P1G1)
-	dmg pool create --size=2GiB --ranks=0-4 moving
+	local classes=(S1 RP_2GX RP_3G1 EC_4P2G1)
+	dmg pool create --size=3GiB --ranks=0-6 moving
 	fill moving S1 0
 	fill moving RP_2GX 1
-	fill moving EC_2P1G1 1
+	fill moving RP_3G1 1
+	fill moving EC_4P2G1 1
 	writers_begin moving "${classes[@]}"
-	dmg pool extend moving --ranks=5-6 --wait | grep 'Rebuild done, [1-9][0-9]* objs'
+	dmg pool extend moving --ranks=7-8 --wait | grep 'Rebuild done, [1-9][0-9]* objs'
 	dmg pool rebuild stop moving
 	dmg pool drain moving --ranks=2
 	shows moving 'Rebuild stopped'
 	dmg pool query-targets moving --rank=2 | grep 'state drain'
 	dmg pool rebuild start moving --wait
 	dmg pool query-targets moving --rank=2 | grep 'state down_out'
+	emptied() { [ "$(nvme_used moving 2)" = 0 ] && [ "$(nvme_used moving 3)" != 0 ]; }
+	eventually emptied
 	dmg system stop --ranks=2
 	intact moving "${classes[@]}"
 	dmg system start --ranks=2
@@ -187,8 +204,8 @@ drain_and_extend() { # data moves under verifying writers, with or without redun
 }
 
 lost_in_a_row() { # three ranks are lost for good, one after the other, under verifying writers
-	local classes=(RP_2G1 RP_3GX EC_2P1G1) i
-	dmg pool create --size=3GiB row
+	local classes=(RP_2G1 RP_3GX EC_4P2G1) i
+	dmg pool create --size=4GiB row
 	for i in "${classes[@]}"; do fill row "$i" 1; done
 	writers_begin row "${classes[@]}"
 	for i in 1 4 6; do
@@ -271,17 +288,38 @@ excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, 
 	dmg pool create --size=1GiB kept
 	fill kept RP_2GX 1
 	not dmg system exclude
-	not dmg system exclude --ranks=9
+	not dmg system exclude --ranks=19
 	dmg system exclude --ranks=2
 	eventually state_is down_out
 	intact kept RP_2GX
 	[ "$(members adminexcluded)" = 1 ]
 	not dmg pool reintegrate kept --ranks=2
 	dmg system clear-exclude --ranks=2-3
-	all_joined() { [ "$(members joined)" = 7 ]; }
 	eventually all_joined
 	dmg pool reintegrate kept --ranks=2 --wait
 	state_is up_in
 	intact kept RP_2GX
 	dmg pool destroy --recursive --force kept
+}
+
+foreign_storage() { # storage of another system is neither served nor changed, even if it has that system's whole management service
+	local other=$work/other rank i
+	"$root/quickstart.sh" --dir "$other" --mount "$work/m" --port $((port + 1)) --ranks 2 --size 256MiB --no-copy
+	"$root/quickstart.sh" --dir "$other" --stop
+	rank=$(ranks_of 5)
+	dmg system stop --ranks="$rank"
+	mv "$storage/engine5" "$work/own"
+	refused() { dmg system query -v | grep "^$rank .*Errored.*another system"; }
+	for i in 1 0; do
+		cp -r "$other/storage/engine$i" "$storage/engine5"
+		dmg system start --ranks="$rank" || true
+		eventually refused
+		not dmg storage format --replace
+		[ "$(members '.*')" = "$(rank_nr)" ]
+		diff -r "$other/storage/engine$i/nvme" "$storage/engine5/nvme"
+		rm -r "$storage/engine5"
+	done
+	mv "$work/own" "$storage/engine5"
+	dmg system start --ranks="$rank"
+	eventually all_joined
 }

@@ -319,7 +319,7 @@ MUTANTS = [
     ("an answer to catching up is believed, damaged or not", CR,
      "a->garbled = rep->crc != crc32c(0, a->buf, rep->len);", "", "garbled"),
     ("identities are not fetched", CR,
-     "if (rc == 0) rc = catch_all_ids(at(p, "identities of operations"));", "", "back"),
+     'if (rc == 0) rc = catch_all_ids(at(p, "identities of operations"));', "", "back"),
     ("objects are not fetched", CR,
      "if (rc == 0) rc = catch_all_objects(at(p, \"list of objects\"));", "", "back"),
     ("records of another size are refused in a replay", "vos/io/vos_update_commit.c",
