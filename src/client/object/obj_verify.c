@@ -7,6 +7,8 @@
  * cell's member were lost. What the witnesses tell is compared with the first one's: keys, extents,
  * sizes and bytes, but not epochs, which aggregation changes on each member at its own time.
  *
+ * An object without redundancy is compared with itself, which verifies its checksums.
+ *
  * History is not kept for this. So for the latest state each dkey is compared at an epoch of its
  * own, and again if it was changed meanwhile.
  */
@@ -195,6 +197,10 @@ verify_op(struct op *op, void *arg)
 	cont_hdl_put(op->ctx->client, args->coh);
 	if (rc != 0)
 		return rc;
+	if (v.first->shape.group_size == 1) {
+		v.other = v.first;
+		rc = obj_dkeys_each(op, v.first, v.asked, dkey_compare, &v);
+	}
 	for (uint32_t m = v.first->shape.data_nr; rc == 0 && m < v.first->shape.group_size; m++)
 		rc = witness_compare(&v, m);
 	obj_unref(v.first);
