@@ -314,7 +314,9 @@ status_line(struct sup *sup, struct child *c, const char *line)
 			c->end_state = state;
 		else
 			c->pub.state = state;
-		if (rank != MGMT_RANK_NONE)
+		/* Storage of another system names a rank of that one. */
+		if (rank != MGMT_RANK_NONE &&
+		    (state == SYS_ST_JOINED || c->pub.rank == MGMT_RANK_NONE))
 			c->pub.rank = rank;
 	} else if (strcmp(line, "stop") == 0) {
 		c->stop_asked = true;
