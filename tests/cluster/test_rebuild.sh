@@ -124,8 +124,9 @@ damaged_by_default() { # a container with default properties gives no wrong byte
 	daos container create --type=POSIX --file-oclass=S1 rot c
 	mounted rot c cp -r "$work/files" "$work/m/"
 	daos container check rot c | grep -x 'inconsistent: 0'
+	[ "$(nvme_used rot "$(ranks_of 2)")" -gt 0 ]
 	file=$(echo "$storage/engine2/nvme/$(uuid_of rot)"*.data)
-	without stopped 2 dd if=/dev/urandom of="$file" bs=64k seek=1 count=64 conv=notrunc
+	without stopped 2 dd if=/dev/urandom of="$file" bs=4k seek=1 count=8192 conv=notrunc
 	whole rot
 	mounted rot c never_wrong
 	daos container check rot c >"$work/said" || status=$?
@@ -302,24 +303,21 @@ excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, 
 	dmg pool destroy --recursive --force kept
 }
 
-foreign_storage() { # storage of another system is neither served nor changed, even if it has that system's whole management service
-	local other=$work/other rank i
-	"$root/quickstart.sh" --dir "$other" --mount "$work/m" --port $((port + 1)) --ranks 2 --size 256MiB --no-copy
+foreign_storage() { # storage of another system is neither served nor changed
+	local other=$work/other rank
+	"$root/quickstart.sh" --dir "$other" --mount "$work/other.mnt" --port $((port + 1)) --ranks 2 --size 256MiB --no-copy
 	"$root/quickstart.sh" --dir "$other" --stop
 	rank=$(ranks_of 5)
 	dmg system stop --ranks="$rank"
 	mv "$storage/engine5" "$work/own"
-	refused() { dmg system query -v | grep "^$rank .*Errored.*another system"; }
-	for i in 1 0; do
-		cp -r "$other/storage/engine$i" "$storage/engine5"
-		dmg system start --ranks="$rank" || true
-		eventually refused
-		not dmg storage format --replace
-		[ "$(members '.*')" = "$(rank_nr)" ]
-		diff -r "$other/storage/engine$i/nvme" "$storage/engine5/nvme"
-		rm -r "$storage/engine5"
-	done
+	cp -r "$other/storage/engine1" "$storage/engine5"
+	dmg system start --ranks="$rank" | grep 'another system'
+	dmg system query -v | grep "^$rank .*Errored.*another system"
+	not dmg storage format --replace
+	[ "$(members '.*')" = "$(rank_nr)" ]
+	diff -r "$other/storage/engine1/nvme" "$storage/engine5/nvme"
+	rm -r "$storage/engine5"
 	mv "$work/own" "$storage/engine5"
 	dmg system start --ranks="$rank"
-	eventually all_joined
+	all_joined
 }

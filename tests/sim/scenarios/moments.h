@@ -123,6 +123,9 @@ void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
 void scene_unreadable(uint64_t seed);
 
+/* moments_move.c */
+void scene_drained_untold(uint64_t seed);
+
 /* moments_large.c */
 void scene_too_wide(uint64_t seed);
 void scene_large_cells(uint64_t seed);

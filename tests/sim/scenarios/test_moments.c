@@ -64,6 +64,7 @@ static const struct sc_scene scenes[] = {
     {"parity-void", scene_parity_void},
     {"repeated-over-parts", scene_repeated_over_parts},
     {"old-parity", scene_old_parity},
+    {"drained-untold", scene_drained_untold},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},
     {NULL, NULL},
