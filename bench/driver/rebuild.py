@@ -72,7 +72,8 @@ class Rebuild:
         if self.dmg("pool", "list")["pools"]:
             self.dmg("pool", "destroy", "--recursive", "--force", POOL)
         self.dmg("pool", "create", "--scm-size=512MiB", "--nvme-size=3GiB", "--properties=self_heal:exclude,scrub:off", POOL)
-        s.call(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", f"--file-oclass={oclass}", "--dir-oclass=RP_2GX", POOL, "c"])
+        s.call(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", f"--file-oclass={oclass}",
+                "--dir-oclass=RP_2GX", POOL, "c"])
         call([self.bench.tool("dfs_fill"), POOL, "c", str(files), str(size)], REBUILD_MAX_S, env=s.env)
         if size == SMALL_BYTES:  # a rebuild would reuse the memory that the writers needed, unnoticed
             s.stop()
@@ -116,16 +117,19 @@ class Rebuild:
         r, rate, add = self.measure(name, oclass, LARGE_FILES, self.large_size()), self.bench.rate, self.bench.table.add
         copy = min(1 / (reads / rate("disk-seq-read") + 1 / rate("disk-seq-sync")), rate("tcp-stream") / reads)
         mib = r.lost_bytes / MIB
-        add(GROUP, name, mib / r.seconds, "MiB/s", Limit("read, send and write durably", copy), Sample(0, r.meter.own / mib, r.meter.others()), copy / 2)
+        add(GROUP, name, mib / r.seconds, "MiB/s", Limit("read, send and write durably", copy),
+            Sample(0, r.meter.own / mib, r.meter.others()), copy / 2)
         add(GROUP, f"{name}: sent", r.sent_bytes / MIB, "MiB", Limit("the least", reads * mib, True), None, 1.1 * reads * mib)
         add(GROUP, f"{name}: written to disk", r.written_bytes / MIB, "MiB", Limit("what the rank had", mib, True))
 
     def small(self, name: str) -> None:
         files, add = max(100, round(5000 * self.bench.args.time)), self.bench.table.add
         few, many = (self.measure(name, "RP_2G1", nr, SMALL_BYTES) for nr in (files, 10 * files))
-        add(GROUP, name, many.objects / many.seconds, "obj/s", Limit("the goal", 5000), Sample(0, many.meter.own / many.objects, many.meter.others()), 5000)
+        add(GROUP, name, many.objects / many.seconds, "obj/s", Limit("the goal", 5000),
+            Sample(0, many.meter.own / many.objects, many.meter.others()), 5000)
         least = max(few.more_memory / MIB, 1)
-        add(GROUP, f"memory for {many.objects:,} objects", max(many.more_memory / MIB, 1), "MiB", Limit(f"for {few.objects:,}", least, True), None, 1.25 * least)
+        add(GROUP, f"memory for {many.objects:,} objects", max(many.more_memory / MIB, 1), "MiB",
+            Limit(f"for {few.objects:,}", least, True), None, 1.25 * least)
 
     def foreground(self, name: str, phase: str) -> None:
         self.prepare("RP_2GX", LARGE_FILES, self.large_size())
@@ -144,7 +148,8 @@ class Rebuild:
 
     def run(self) -> None:
         rows: list[tuple[str, Callable[..., None], tuple[Any, ...]]] = [
-            ("large files, RP_2", self.large, ("RP_2GX", 1)), ("large files, EC_2P1", self.large, ("EC_2P1GX", 2)), ("small files, RP_2", self.small, ())]
+            ("large files, RP_2", self.large, ("RP_2GX", 1)), ("large files, EC_2P1", self.large, ("EC_2P1GX", 2)),
+            ("small files, RP_2", self.small, ())]
         rows += [(f"{load} beside a rebuild", self.foreground, (phase,)) for load, phase in LOADS.items()]
         try:
             for name, measure, args in rows:

@@ -328,7 +328,7 @@ MUTANTS = [
      "if (k.rec_size != 0 && replay) {", "if (k.rec_size != 0 && replay && p == NULL) {", "resized"),
     ("old records of a replay give their size to the array", "vos/io/vos_update_commit.c",
      "return seen < 0 ? seen : 0;", "(void)seen;", "resized"),
-    ("what was missed waits for the disk one by one", CA, "crew->nr < crew->max)", "crew->nr > crew->max)", "much"),
+    ("what was missed waits for the disk one by one", CA, "!crew->alone && budget->run_nr > 0", "false", "much"),
     ("an array is given from where another one was left", "../server/rebuild/catch_walk.c",
      "k->pos.epoch = 0; /* one update", "/* one update", "midst"),
     ("each of many cuts copies the rest", "vos/index/vos_ver.c",
