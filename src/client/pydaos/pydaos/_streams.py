@@ -11,9 +11,10 @@ import sys
 import warnings
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Callable
 
 from . import _native
+from ._behind import BEHIND_BYTES, WriteBehind
 from ._mount import Mount
 
 MIB = 1024 * 1024
@@ -124,6 +125,7 @@ class WriteBuffer(io.BufferedIOBase):
     def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
         super().__init__()
         self._open: tuple[_native.File, _native.File] | None = None  # the directory and the hidden file
+        self._behind: WriteBehind | None = None  # from the first full buffer on
         self._mount, self._path, self._options = mount, path, options
         self.name = mount.url(path)
         self._pid = os.getpid()
@@ -158,26 +160,39 @@ class WriteBuffer(io.BufferedIOBase):
             raise ValueError(f"{self.name} is closed")
         return handles
 
-    def _store(self, data: memoryview) -> None:
-        with self._mount.naming(self._path):
-            _native.write(self._opened()[1], data, self._stored_bytes, self._options.transfer_bytes, self._options.in_flight)
-        self._stored_bytes += len(data)
+    def _next_store(self, nr: int) -> Callable[[memoryview], None]:
+        """A function that stores the next nr bytes of the file. It holds no reference to this stream."""
+        file, offset, mount, path, options = self._opened()[1], self._stored_bytes, self._mount, self._path, self._options
+        self._stored_bytes += nr
 
-    def _store_gathered(self) -> None:
-        self._store(memoryview(self._gathered)[:self._gathered_bytes])
+        def store(data: memoryview) -> None:
+            with mount.naming(path):
+                _native.write(file, data, offset, options.transfer_bytes, options.in_flight)
+        return store
+
+    def _store(self, data: memoryview, behind_bytes: int) -> None:
+        """The last behind_bytes of data are copied, and stored while the caller goes on."""
+        nr = max(len(data) - behind_bytes, 0)
+        self._next_store(nr)(data[:nr])
+        if nr < len(data):
+            self._behind = self._behind or WriteBehind()
+            self._behind.start(data[nr:], self._next_store(len(data) - nr))
+
+    def _store_gathered(self, behind_bytes: int) -> None:
+        self._store(memoryview(self._gathered)[:self._gathered_bytes], behind_bytes)
         self._gathered_bytes = 0
 
     def _write_some(self, data: memoryview) -> int:
-        """Large pieces go out from the caller's buffer. Only their unaligned ends, and small pieces, are copied."""
+        """Large pieces go out from the caller's buffer. Only their ends, and small pieces, are copied."""
         if self._gathered_bytes == 0 and len(data) >= GATHER_BYTES:
             nr = min(len(data) - len(data) % GATHER_BYTES, CALL_BYTES)
-            self._store(data[:nr])
+            self._store(data[:nr], BEHIND_BYTES)
             return nr
         nr = min(len(data), GATHER_BYTES - self._gathered_bytes)
         self._gathered[self._gathered_bytes:self._gathered_bytes + nr] = data[:nr]
         self._gathered_bytes += nr
         if self._gathered_bytes == GATHER_BYTES:
-            self._store_gathered()
+            self._store_gathered(GATHER_BYTES)
         return nr
 
     def write(self, data: Any) -> int:
@@ -207,7 +222,9 @@ class WriteBuffer(io.BufferedIOBase):
         if self._open is None:
             return
         try:
-            self._store_gathered()
+            self._store_gathered(0)
+            if self._behind is not None:
+                self._behind.wait()
             directory = self._opened()[0]
             with self._mount.naming(self._path):
                 _native.move(directory, self._partial_name, directory, self._final_name)
@@ -218,6 +235,9 @@ class WriteBuffer(io.BufferedIOBase):
     def discard(self) -> None:
         """Close the file without giving it its name."""
         handles, self._open = self._open, None
+        behind, self._behind = self._behind, None
+        if behind is not None:
+            behind.end()
         if handles is not None and self._pid == os.getpid():  # a forked child must leave its parent's file alone
             with suppress(OSError):
                 _native.remove(handles[0], self._partial_name, False)
