@@ -235,23 +235,29 @@ with open("sparse", "wb") as f:
 	as_user daos container destroy --force tank big
 }
 
+has_record() { # has_record DIR: an unfinished file there says how far it is
+	python3 -c 'import glob, os, sys
+sys.exit(not any("user.daos-copy.resume" in os.listxattr(name) for name in glob.glob(sys.argv[1] + "/.daos-copy.*")))' "$1"
+}
+
 copy_resumed() { # a large file goes on where it was, unless the source has changed
 	need_users
-	local src=$home1/long size=$((200 << 20))
-	local in=(daos filesystem copy -s "$src" -d daos://tank/long) back=(daos filesystem copy -s daos://tank/long/long -d "$src.back")
+	local src=$home1/long size=$((256 << 20))
+	local in=(daos filesystem copy -s "$src" -d daos://tank/home) back=(daos filesystem copy -s daos://tank/home/long -d "$src.back")
+	daos container update-acl tank home -e "A::$user1@:rwtT"
 	as_user sh -c 'yes 123456 | head -c "$2" >"$1"' - "$src" $size
-	interrupt KILL 'has_done r' "${in[@]}"
+	interrupt KILL "has_record '$mnt'" "${in[@]}"
 	[ "$(as_user "${in[@]}" -j | count bytes_written)" -lt $size ]
-	interrupt KILL 'has_done w' "${back[@]}"
+	interrupt KILL "has_record '$home1'" "${back[@]}"
 	not test -e "$src.back"
 	[ "$(as_user "${back[@]}" -j | count bytes_written)" -lt $size ]
 	same "$src" "$src.back"
 
 	touch "$src"
-	interrupt KILL 'has_done r' "${in[@]}"
+	interrupt KILL "has_record '$mnt'" "${in[@]}"
 	touch "$src"
 	[ "$(as_user "${in[@]}" -j | count bytes_written)" = $size ]
-	rm "$src" "$src.back"
+	rm "$src" "$src.back" "$mnt/long"
 }
 
 copy_no_space() {

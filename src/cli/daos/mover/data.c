@@ -1,8 +1,9 @@
 /*
- * The data of one file. It goes in segments, and the blocks of a segment are in flight together.
+ * The data of one file. Lanes take its blocks in order. A long file also gets a second thread, so
+ * that the network stays busy while the first waits for the kernel.
  *
- * After each segment but the last, an extended attribute of the unfinished copy records how far it
- * is durable, and which version of the source it was made from. A later run goes on from there.
+ * An extended attribute of the unfinished copy records now and then how far it is durable, and
+ * which version of the source it was made from. A later run goes on from there.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,7 +17,8 @@
 #define RESUME_XATTR "user.daos-copy.resume" /* "INODE SIZE SECONDS.NANOSECONDS OFFSET" */
 
 enum {
-	SEGMENT_BYTES = 64 << 20,
+	RECORD_BYTES = 64 << 20, /* from one record to the next */
+	SECOND_THREAD_BYTES = 64 << 20,
 	BLOCK_LANES_MAX = 16,
 	BLOCK_MAX_BYTES = 8 << 20,
 	PAGE_BYTES = 4096,
@@ -24,11 +26,26 @@ enum {
 	RESUME_TEXT_SIZE = 128,
 };
 
-struct segment {
+/* One pass over the blocks of a file. */
+struct pass {
 	struct file_pair *pair;
-	uint64_t off, end;
+	int (*block_fn)(struct pass *p, struct fs_range block);
 	uint64_t block_bytes, lane_bytes;
-	uint64_t written_end;
+	uint32_t lane_nr; /* of both threads */
+	bool records;     /* how far it is */
+
+	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
+	uint64_t next_off;
+	uint64_t lane_off[BLOCK_LANES_MAX]; /* no block before the lowest of these is unfinished */
+	uint64_t written_end, recorded_off;
+	bool recording, recorded;
+	int rc;
+};
+
+/* The lanes of one thread. */
+struct crew {
+	struct pass *pass;
+	uint32_t first_lane, lane_nr;
 };
 
 static uint64_t
@@ -43,11 +60,16 @@ may_have_holes(const struct file_pair *pair)
 	return (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE < size_of(pair);
 }
 
+/* Keeps the first error. */
 static int
-failed(struct file_pair *pair, const char *step, int rc)
+failed(struct pass *p, const char *step, int rc)
 {
-	if (rc != 0 && pair->step == NULL)
-		pair->step = step;
+	pthread_mutex_lock(&p->lock);
+	if (rc != 0 && p->rc == 0) {
+		p->rc = rc;
+		p->pair->step = step;
+	}
+	pthread_mutex_unlock(&p->lock);
 	return rc;
 }
 
@@ -85,33 +107,40 @@ data_resume_off(const struct file_pair *pair)
 }
 
 /* Without extended attributes, a later run begins the file anew. */
-static int
-resume_record(struct file_pair *pair, uint64_t off, bool *recorded)
+static void
+resume_record(struct pass *p, uint64_t off)
 {
+	const struct fs_node *dst = &p->pair->dst;
 	char text[RESUME_TEXT_SIZE];
-	size_t len = source_text(pair, text);
-	int rc = pair->dst.fs->ops->sync(&pair->dst);
+	size_t len = source_text(p->pair, text);
+	bool recorded;
 
 	snprintf(text + len, sizeof(text) - len, "%" PRIu64, off);
-	if (rc == 0 &&
-	    pair->dst.fs->ops->set_xattr(&pair->dst, RESUME_XATTR, text, strlen(text)) == 0)
-		*recorded = true;
-	return failed(pair, "write the copy", rc);
+	recorded = failed(p, "write the copy", dst->fs->ops->sync(dst)) == 0 &&
+		   dst->fs->ops->set_xattr(dst, RESUME_XATTR, text, strlen(text)) == 0;
+	pthread_mutex_lock(&p->lock);
+	p->recorded |= recorded;
+	p->recorded_off = off;
+	p->recording = false;
+	pthread_mutex_unlock(&p->lock);
+}
+
+/* The offset for the caller to record now, or 0. */
+static uint64_t
+record_due_locked(struct pass *p)
+{
+	uint64_t off = p->next_off;
+
+	for (uint32_t i = 0; i < p->lane_nr; i++)
+		off = MIN(off, p->lane_off[i]);
+	if (!p->records || p->recording || p->rc != 0 || off >= size_of(p->pair) ||
+	    off < p->recorded_off + RECORD_BYTES || p->written_end <= p->recorded_off)
+		return 0;
+	p->recording = true;
+	return off;
 }
 
 /* --- blocks --- */
-
-static struct fs_range
-block_of(const struct segment *s, uint32_t lane, uint64_t idx)
-{
-	uint64_t off = s->off + idx * s->block_bytes;
-
-	return (struct fs_range){
-	    .buf = s->pair->item->buf + lane * s->lane_bytes,
-	    .off = off,
-	    .len = MIN(s->block_bytes, s->end - off),
-	};
-}
 
 static bool
 is_hole(const struct file_pair *pair, const struct fs_node *file, struct fs_range block)
@@ -146,9 +175,9 @@ data_in(struct fs_range block, uint64_t at)
 }
 
 static int
-block_write(struct segment *s, struct fs_range block)
+block_write(struct pass *p, struct fs_range block)
 {
-	struct file_pair *pair = s->pair;
+	struct file_pair *pair = p->pair;
 
 	for (uint64_t at = 0; at < block.len;) {
 		struct fs_range part = may_have_holes(pair) ? data_in(block, at) : block;
@@ -158,61 +187,115 @@ block_write(struct segment *s, struct fs_range block)
 			break;
 		rc = pair->dst.fs->ops->write(&pair->dst, part);
 		if (rc != 0)
-			return failed(pair, "write the copy", rc);
+			return failed(p, "write the copy", rc);
 		pair->item->copy->moved_bytes += part.len;
-		s->written_end = MAX(s->written_end, part.off + part.len);
+		pthread_mutex_lock(&p->lock);
+		p->written_end = MAX(p->written_end, part.off + part.len);
+		pthread_mutex_unlock(&p->lock);
 		at = part.off + part.len - block.off;
 	}
 	return 0;
 }
 
 static int
-block_copy(void *arg, uint32_t lane, uint64_t idx)
+block_copy(struct pass *p, struct fs_range block)
 {
-	struct segment *s = arg;
-	struct file_pair *pair = s->pair;
-	struct fs_range block = block_of(s, lane, idx);
-	int rc = 0;
+	const struct fs_node *src = &p->pair->src;
+	int rc;
 
-	if (!is_hole(pair, &pair->src, block)) {
-		rc = failed(pair, "read it", pair->src.fs->ops->read(&pair->src, block));
-		if (rc == 0)
-			rc = block_write(s, block);
-	}
-	passed(pair, block.len);
-	return rc;
+	if (is_hole(p->pair, src, block))
+		return 0;
+	rc = src->fs->ops->read(src, block);
+	return rc != 0 ? failed(p, "read it", rc) : block_write(p, block);
 }
 
 static int
-block_compare(void *arg, uint32_t lane, uint64_t idx)
+block_compare(struct pass *p, struct fs_range ours)
 {
-	struct segment *s = arg;
-	struct file_pair *pair = s->pair;
-	struct fs_range ours = block_of(s, lane, idx), theirs = ours;
+	struct file_pair *pair = p->pair;
+	struct fs_range theirs = ours;
 	int rc;
 
 	if (is_hole(pair, &pair->src, ours) && is_hole(pair, &pair->dst, ours))
 		return 0;
-	theirs.buf = (uint8_t *)ours.buf + s->block_bytes;
-	rc = failed(pair, "read it", pair->src.fs->ops->read(&pair->src, ours));
+	theirs.buf = (uint8_t *)ours.buf + p->block_bytes;
+	rc = pair->src.fs->ops->read(&pair->src, ours);
 	if (rc != 0)
-		return rc;
+		return failed(p, "read it", rc);
 	rc = pair->dst.fs->ops->read(&pair->dst, theirs);
 	if (rc == ENODATA || (rc == 0 && memcmp(ours.buf, theirs.buf, ours.len) != 0))
 		rc = EBADMSG;
-	return failed(pair, "verify it", rc);
+	return failed(p, "verify it", rc);
 }
 
-/* --- segments --- */
+/* --- a pass --- */
+
+/* Its length is 0 at the end and after an error. */
+static struct fs_range
+block_take(struct pass *p, uint32_t lane)
+{
+	struct fs_range block = {.buf = p->pair->item->buf + lane * p->lane_bytes};
+	uint64_t record_off;
+
+	pthread_mutex_lock(&p->lock);
+	p->lane_off[lane] = UINT64_MAX;
+	record_off = record_due_locked(p);
+	if (record_off != 0) {
+		pthread_mutex_unlock(&p->lock);
+		resume_record(p, record_off);
+		pthread_mutex_lock(&p->lock);
+	}
+	block.off = p->next_off;
+	block.len = p->rc != 0 ? 0 : MIN(p->block_bytes, size_of(p->pair) - block.off);
+	p->lane_off[lane] = block.off;
+	p->next_off += block.len;
+	if (p->records)
+		passed(p->pair, block.len);
+	pthread_mutex_unlock(&p->lock);
+	return block;
+}
 
 static int
-segment_run(struct segment *s, lane_fn *fn)
+lane_blocks(void *arg, uint32_t unused, uint64_t idx)
 {
-	const struct copy_item *item = s->pair->item;
-	uint64_t lane_nr = (uint64_t)item->lane_nr * LANE_BYTES / s->lane_bytes;
+	const struct crew *crew = arg;
+	const uint32_t lane = crew->first_lane + (uint32_t)idx;
+	struct fs_range block = block_take(crew->pass, lane);
 
-	return lanes_run(howmany(s->end - s->off, s->block_bytes),
-			 (uint32_t)MIN(lane_nr, BLOCK_LANES_MAX), fn, s);
+	while (block.len > 0 && crew->pass->block_fn(crew->pass, block) == 0)
+		block = block_take(crew->pass, lane);
+	return 0;
+}
+
+static void *
+crew_run(void *arg)
+{
+	struct crew *crew = arg;
+
+	lanes_run(crew->lane_nr, crew->lane_nr, lane_blocks, crew);
+	return NULL;
+}
+
+static int
+pass_run(struct pass *p)
+{
+	const uint64_t left_bytes = size_of(p->pair) - p->next_off;
+	const uint64_t buffer_nr = (uint64_t)p->pair->item->lane_nr * LANE_BYTES / p->lane_bytes;
+	struct crew first = {.pass = p}, second = {.pass = p};
+	pthread_t thread;
+
+	p->lane_nr =
+	    (uint32_t)MIN(MIN(buffer_nr, BLOCK_LANES_MAX), howmany(left_bytes, p->block_bytes));
+	memset(p->lane_off, 0xff, sizeof(p->lane_off));
+	second.lane_nr = left_bytes >= SECOND_THREAD_BYTES ? p->lane_nr / 2 : 0;
+	if (second.lane_nr > 0 && pthread_create(&thread, NULL, crew_run, &second) != 0)
+		second.lane_nr = 0;
+	first.first_lane = second.lane_nr;
+	first.lane_nr = p->lane_nr - second.lane_nr;
+	crew_run(&first);
+	if (second.lane_nr > 0)
+		pthread_join(thread, NULL);
+	return p->rc;
 }
 
 /* A container takes whole chunks best, above all erasure-coded ones. */
@@ -229,33 +312,40 @@ block_bytes_of(const struct file_pair *pair)
 int
 data_copy(struct file_pair *pair, uint64_t off)
 {
-	const uint64_t size = size_of(pair), block_bytes = block_bytes_of(pair);
+	const uint64_t block_bytes = block_bytes_of(pair);
 	const struct fs_ops *ops = pair->dst.fs->ops;
-	struct segment s = {.pair = pair, .block_bytes = block_bytes, .lane_bytes = block_bytes};
-	bool recorded = off > 0;
-	int rc = 0;
+	struct pass p = {
+	    .pair = pair,
+	    .block_fn = block_copy,
+	    .block_bytes = block_bytes,
+	    .lane_bytes = block_bytes,
+	    .records = true,
+	    .lock = PTHREAD_MUTEX_INITIALIZER,
+	    .next_off = off,
+	    .recorded_off = off,
+	    .recorded = off > 0,
+	};
+	int rc;
 
 	passed(pair, off);
-	for (s.off = off; rc == 0 && s.off < size; s.off = s.end) {
-		s.end = MIN(s.off + SEGMENT_BYTES / block_bytes * block_bytes, size);
-		rc = segment_run(&s, block_copy);
-		if (rc == 0 && s.end < size && s.written_end > s.off)
-			rc = resume_record(pair, s.end, &recorded);
-	}
-	if (rc == 0 && s.written_end < size)
+	rc = pass_run(&p);
+	if (rc == 0 && p.written_end < size_of(pair))
 		rc = ops->set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
-	if (rc == 0 && recorded)
+	if (rc == 0 && p.recorded)
 		rc = ops->set_xattr(&pair->dst, RESUME_XATTR, NULL, 0);
-	return failed(pair, "write the copy", rc);
+	return failed(&p, "write the copy", rc);
 }
 
 int
 data_compare(struct file_pair *pair)
 {
-	struct segment s = {.pair = pair,
-			    .end = size_of(pair),
-			    .block_bytes = LANE_BYTES / 2,
-			    .lane_bytes = LANE_BYTES};
+	struct pass p = {
+	    .pair = pair,
+	    .block_fn = block_compare,
+	    .block_bytes = LANE_BYTES / 2,
+	    .lane_bytes = LANE_BYTES,
+	    .lock = PTHREAD_MUTEX_INITIALIZER,
+	};
 
-	return segment_run(&s, block_compare);
+	return pass_run(&p);
 }

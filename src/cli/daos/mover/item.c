@@ -150,7 +150,6 @@ file_make(struct file_pair *pair, const char *temp)
 		off = temp_resume(pair, temp);
 	if (rc != 0 && off == 0)
 		return rc;
-	pair->step = NULL;
 	rc = data_copy(pair, off);
 	if (rc == 0 && pair->item->copy->verify)
 		rc = data_compare(pair);
