@@ -225,7 +225,7 @@ lost_in_a_row() { # three ranks are lost for good, one after the other, under ve
 }
 
 unclean() { # more is lost than rd_fac covers: the container must be opened on purpose, and only damaged files give errors
-	local ranks=1,3 path
+	local ranks=1,3 path line
 	dmg pool create --size=1GiB --ranks=0-4 lossy
 	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 --dir-oclass=RP_3G1 lossy c
 	mounted lossy c cp -r "$work/files" "$work/m/"
@@ -235,19 +235,24 @@ unclean() { # more is lost than rd_fac covers: the container must be opened on p
 	daos container get-prop lossy c | grep 'Health.*HEALTHY'
 	dmg pool exclude lossy --ranks="$ranks" --force --wait
 	daos health check | grep 'Container c: UNCLEAN'
-	daos container get-prop lossy c | grep 'Health.*UNCLEAN'
+	daos cont get-prop lossy c | grep '^Health (status) *UNCLEAN'
 	not dfuse -m "$work/m" --pool lossy --cont c
 	not daos filesystem check lossy c 2>"$work/said"
 	grep 'is UNCLEAN' "$work/said"
-	daos container set-prop lossy c status:HEALTHY
+	daos cont set-prop lossy c status:HEALTHY
 	mounted lossy c never_wrong
-	not daos filesystem check --flags=evict lossy c >"$work/said"
+	not daos fs check --flags=evict lossy c >"$work/said"
 	sed -n 's/^DFS checker: damaged file: //p' "$work/said" >"$work/damaged"
 	[ "$(wc -l <"$work/damaged")" = "$bad" ]
 	while read -r path; do daos filesystem unlink --dfs-path="$path" lossy c; done <"$work/damaged"
 	daos filesystem check --flags=remove lossy c
 	mounted lossy c cp -r "$work/files" "$work/m/"
 	intact lossy c
+	daos fs check --flags=evict lossy c >"$work/said"
+	for line in 'Start (' 'Create OIT table' 'Iterating namespace and marking objects' 'marked [0-9]* files/directories' \
+		'Checking unmarked OIDs (Pass 1)' 'Done! (runtime: ' 'Number of leaked OIDs in namespace = 0'; do
+		grep "^DFS checker: $line" "$work/said"
+	done
 	dmg system start --ranks="$ranks"
 	dmg pool destroy --recursive --force lossy
 }
@@ -288,10 +293,13 @@ excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, 
 	state_is() { dmg pool query-targets kept --rank=2 | grep -q "state $1"; }
 	dmg pool create --size=1GiB kept
 	fill kept RP_2GX 1
+	fill kept S1 0
+	health_is() { daos container get-prop kept S1 | grep -q "Health.*$1"; }
 	not dmg system exclude
 	not dmg system exclude --ranks=19
 	dmg system exclude --ranks=2
 	eventually state_is down_out
+	health_is UNCLEAN
 	intact kept RP_2GX
 	[ "$(members adminexcluded)" = 1 ]
 	not dmg pool reintegrate kept --ranks=2
@@ -299,7 +307,11 @@ excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, 
 	eventually all_joined
 	dmg pool reintegrate kept --ranks=2 --wait
 	state_is up_in
-	intact kept RP_2GX
+	health_is HEALTHY # the rank has returned with its data
+	dmg system drain --ranks=2 --wait
+	state_is down_out
+	dmg system reintegrate --ranks=2 --wait
+	intact kept RP_2GX S1
 	dmg pool destroy --recursive --force kept
 }
 

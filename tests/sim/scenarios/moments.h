@@ -125,6 +125,8 @@ void scene_unreadable(uint64_t seed);
 
 /* moments_move.c */
 void scene_drained_untold(uint64_t seed);
+void scene_drained(uint64_t seed);
+void scene_wiped(uint64_t seed);
 
 /* moments_large.c */
 void scene_too_wide(uint64_t seed);

@@ -65,6 +65,8 @@ static const struct sc_scene scenes[] = {
     {"repeated-over-parts", scene_repeated_over_parts},
     {"old-parity", scene_old_parity},
     {"drained-untold", scene_drained_untold},
+    {"drained", scene_drained},
+    {"wiped", scene_wiped},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},
     {NULL, NULL},
