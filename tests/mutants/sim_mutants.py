@@ -121,7 +121,7 @@ TESTS = {
     "dfs_move": ("src/client/dfs/test_dfs_move", []),
     "moves": ("tests/sim/test_sim_storm", ["--load", "registers", "--shape", "plain", "--faults", "drain,extend,rough,slow-disk",
                                            "--brief", "--first", "2", "--runs", "12", *STORM]),
-    "drained": (MOMENTS, ["drained", "drained-untold"]),
+    "drained": (MOMENTS, ["drained", "drained-untold", "drained-parts"]),
     "wiped": (MOMENTS, ["wiped"]),
     "bank": ("tests/sim/test_sim_storm", ["--load", "bank", "--runs", "16", *STORM]),
     "stripes": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "two", "--runs", "2", *STORM]),

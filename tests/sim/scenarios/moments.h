@@ -126,6 +126,7 @@ void scene_unreadable(uint64_t seed);
 /* moments_move.c */
 void scene_drained_untold(uint64_t seed);
 void scene_drained(uint64_t seed);
+void scene_drained_parts(uint64_t seed);
 void scene_wiped(uint64_t seed);
 
 /* moments_large.c */

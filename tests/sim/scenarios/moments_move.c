@@ -104,6 +104,35 @@ scene_drained(uint64_t seed)
 	stage_close(s);
 }
 
+/* Each member has a part of a large single value, but only some know of every such value. */
+void
+scene_drained_parts(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	static uint8_t large[4 * CELL_REC], got[sizeof(large)];
+	struct stage *s = stage_open(seed, ENGINE_NR, 1, classes, 1, 24);
+	struct sc_value v;
+
+	memset(large, 3, sizeof(large));
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		sc_value_init(&v, large, sizeof(large));
+		SC_RC(daos_obj_update(s->objs[i].oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				      NULL));
+	}
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node_of(s, 3), false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+	sc_stop(&s->sc, node_of(s, 0));
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		sc_value_init(&v, got, sizeof(got));
+		SC_RC(daos_obj_fetch(s->objs[i].oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				     NULL, NULL));
+		SC_CHECK(v.iod.iod_size == sizeof(large) && memcmp(got, large, sizeof(large)) == 0);
+	}
+	stage_close(s);
+}
+
 /* An engine that was down comes back with an empty disk: it lacks more than what it missed. */
 void
 scene_wiped(uint64_t seed)

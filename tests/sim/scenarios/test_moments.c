@@ -66,6 +66,7 @@ static const struct sc_scene scenes[] = {
     {"old-parity", scene_old_parity},
     {"drained-untold", scene_drained_untold},
     {"drained", scene_drained},
+    {"drained-parts", scene_drained_parts},
     {"wiped", scene_wiped},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},
