@@ -1,6 +1,7 @@
 """A rank of four is stopped and excluded, and the other three rebuild its data."""
 import json
 import os
+import shutil
 import statistics
 import struct
 import time
@@ -68,9 +69,8 @@ class Rebuild:
         """A filled pool whose last rank is down."""
         s = self.system
         s.stop()
+        shutil.rmtree(s.path("storage"), ignore_errors=True)
         s.start()
-        if self.dmg("pool", "list")["pools"]:
-            self.dmg("pool", "destroy", "--recursive", "--force", POOL)
         self.dmg("pool", "create", "--scm-size=512MiB", "--nvme-size=3GiB", "--properties=self_heal:exclude,scrub:off", POOL)
         s.call(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", f"--file-oclass={oclass}",
                 "--dir-oclass=RP_2GX", POOL, "c"])
