@@ -67,9 +67,10 @@ launch() { # launch NODE PROGRAM ARGUMENT...: in the background, with its output
 }
 log_of() { echo "$work/sys/log/$1.$2.log"; } # log_of NODE PROGRAM
 start_server() { # start_server NODE OPTION...: returns once it answers
+	local said deadline=$((SECONDS + 60))
 	launch "$1" daos_server start "${@:2}"
-	until on "$1" dmg -i -l localhost system query >/dev/null 2>&1; do
-		kill -0 $! || { cat "$(log_of "$1" daos_server)"; return 1; }
+	until said=$(on "$1" dmg -i -l localhost system query 2>&1); do
+		kill -0 $! && [ $SECONDS -lt $deadline ] || { echo "$said"; cat "$(log_of "$1" daos_server)"; return 1; }
 		sleep 0.05
 	done
 }

@@ -43,8 +43,6 @@ void dmg_answers_free(struct dmg_answers *answers);
 json_t *dmg_answers_errors(const struct dmg_answers *answers);
 /* 0 if no host failed, else the command's error. */
 int dmg_answers_status(struct cli *cli, const struct dmg_answers *answers);
-/* A name between two lines of dashes. */
-void dmg_print_heading(FILE *out, const char *indent, const char *name);
 
 /* --- main.c --- */
 
@@ -55,6 +53,11 @@ uint64_t json_u64(const json_t *o, const char *key);
 const char *json_str(const json_t *o, const char *key); /* "" when absent */
 /* Array of integers to ranks; malloced. */
 uint32_t *json_ranks(const json_t *a, uint32_t *ret_nr);
+
+/* --- scan.c --- */
+int run_storage_scan(struct cli *cli);
+/* As dmg_call_all(). provider NULL: all. */
+int dmg_network_scan(struct cli *cli, const char *provider, struct dmg_answers *ret);
 
 /* --- start_stop.c --- */
 /* On all servers. req: taken. *ret is set whenever there are results, even with an error. */
@@ -84,6 +87,8 @@ extern const struct cli_cmd dmg_rebuild_cmds[];
 		"wait", 'w', NULL, "show the rebuild's progress until it has ended", false         \
 	}
 
+extern const struct cli_cmd dmg_config_cmds[];
+extern const struct cli_cmd dmg_network_cmds[];
 extern const struct cli_cmd dmg_cont_cmds[];
 extern const struct cli_cmd dmg_system_cmds[];
 extern const struct cli_cmd dmg_pool_cmds[];

@@ -98,7 +98,9 @@ static const struct cli_opt global_opts[] = {
     {0},
 };
 static const struct cli_cmd cmds[] = {
+    {"config", "cfg", "configuration of the servers", NULL, NULL, dmg_config_cmds, NULL, 0, 0},
     {"container", "cont", "containers of any pool", NULL, NULL, dmg_cont_cmds, NULL, 0, 0},
+    {"network", "net", "network of the servers", NULL, NULL, dmg_network_cmds, NULL, 0, 0},
     {"pool", NULL, "create, destroy and look at pools", NULL, NULL, dmg_pool_cmds, NULL, 0, 0},
     {"storage", "sto", "storage of the servers", NULL, NULL, dmg_storage_cmds, NULL, 0, 0},
     {"system", "sys", "the system and its ranks", NULL, NULL, dmg_system_cmds, NULL, 0, 0},

@@ -1,4 +1,5 @@
-executable('dmg', 'main.c', 'pool.c', 'pool_meta.c', 'servers.c', 'start_stop.c', 'storage.c', 'system.c', 'targets.c',
+executable('dmg', 'generate.c', 'main.c', 'pool.c', 'pool_meta.c', 'scan.c', 'servers.c',
+  'start_stop.c', 'storage.c', 'system.c', 'targets.c',
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_control_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')

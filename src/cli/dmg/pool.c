@@ -1,5 +1,6 @@
 /* dmg pool: create, destroy, evict, list, query; the table of its verbs. */
 #include <grp.h>
+#include <inttypes.h>
 #include <math.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -69,30 +70,81 @@ size_opt(struct cli *cli, const char *opt, uint64_t *ret)
 	return 0;
 }
 
-/* Free space per rank and tier: what a percentage is taken of. */
-static int
-free_space(struct cli *cli, uint64_t *ret_scm, uint64_t *ret_nvme)
+static bool
+has_value(const json_t *array, const json_t *value)
 {
-	json_t *rep = NULL, *e;
-	uint64_t scm = UINT64_MAX, nvme = UINT64_MAX;
-	size_t i;
-	int rc;
+	for (size_t i = 0; i < json_array_size(array); i++)
+		if (json_equal(json_array_get(array, i), value))
+			return true;
+	return false;
+}
 
-	rc = dmg_call(cli, "storage-usage", NULL, DMG_QUERY_MS, "pool create failed", &rep);
-	if (rc != 0)
-		return rc;
-	json_array_foreach(json_object_get(rep, "engines"), i, e)
-	{
+/* Lower *scm and *nvme to what the ranks in `left` have free on one server, and take them off it.
+ */
+static void
+free_space_of(const json_t *usage, json_t *left, uint64_t *scm, uint64_t *nvme)
+{
+	const json_t *engines = json_object_get(usage, "engines");
+
+	for (size_t i = 0; i < json_array_size(engines); i++) {
+		const json_t *e = json_array_get(engines, i);
 		uint64_t s = json_u64(json_object_get(e, "scm"), "avail_bytes");
 		uint64_t n = json_u64(json_object_get(e, "nvme"), "avail_bytes");
+		char rank[24];
 
-		scm = s < scm ? s : scm;
-		nvme = n < nvme ? n : nvme;
+		snprintf(rank, sizeof(rank), "%" PRIu64,
+			 json_u64(json_object_get(e, "scm"), "rank"));
+		if (json_object_del(left, rank) != 0)
+			continue;
+		*scm = s < *scm ? s : *scm;
+		*nvme = n < *nvme ? n : *nvme;
 	}
-	json_decref(rep);
-	*ret_scm = scm == UINT64_MAX ? 0 : scm;
-	*ret_nvme = nvme == UINT64_MAX ? 0 : nvme;
-	return 0;
+}
+
+/* The least that one of the pool's ranks has free in each tier: what a percentage is taken of. */
+static int
+free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *ret_nvme)
+{
+	json_t *system = NULL, *left = json_object(), *hosts = json_array(), *m, *usage;
+	struct dmg_answers answers = {0};
+	const char *key;
+	size_t i;
+	int rc = dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "pool create failed", &system);
+
+	json_array_foreach(json_object_get(system, "members"), i, m)
+	{
+		char rank[24];
+
+		snprintf(rank, sizeof(rank), "%" PRIu64, json_u64(m, "rank"));
+		if (ranks != NULL ? has_value(ranks, json_object_get(m, "rank"))
+				  : strcmp(json_str(m, "state"), "joined") == 0)
+			json_object_set(left, rank, json_object_get(m, "addr"));
+	}
+	if (rc == 0 && json_object_size(left) == 0)
+		rc =
+		    cli_fail(cli, -DER_UNREACH, "pool create failed: none of the ranks has joined");
+	*ret_scm = *ret_nvme = UINT64_MAX;
+	usage = rc == 0 ? dmg_ask("storage-usage") : NULL;
+	free_space_of(usage, left, ret_scm, ret_nvme);
+	json_object_foreach(left, key, m)
+	{
+		if (!has_value(hosts, m))
+			json_array_append(hosts, m);
+	}
+	if (rc == 0)
+		rc = dmg_call_all(cli, hosts, "storage-usage", NULL, DMG_QUERY_MS, &answers);
+	for (i = 0; rc == 0 && i < answers.nr; i++) {
+		if (answers.all[i].rc != 0)
+			rc = cli_fail(cli, answers.all[i].rc, "pool create failed: %s",
+				      answers.all[i].err);
+		free_space_of(answers.all[i].response, left, ret_scm, ret_nvme);
+	}
+	dmg_answers_free(&answers);
+	json_decref(usage);
+	json_decref(system);
+	json_decref(left);
+	json_decref(hosts);
+	return rc;
 }
 
 static int
@@ -136,11 +188,15 @@ create_sizes(struct cli *cli, json_t *req)
 					"Creating DAOS pool with invalid full size ratio %s: "
 					"allowed range 0 < ratio <= 100",
 					size);
-		rc = free_space(cli, &scm, &nvme);
+		rc = free_space(cli, json_object_get(req, "ranks"), &scm, &nvme);
 		if (rc != 0)
 			return rc;
 		scm = scm * (percent / 100);
 		nvme = nvme * (percent / 100);
+		if (scm == 0)
+			return cli_fail(cli, -DER_NOSPACE,
+					"pool create failed: a rank has no SCM free; see 'dmg "
+					"storage query usage'");
 		fprintf(cli_out(cli), "Creating DAOS pool with %s of all storage\n", size);
 	} else {
 		if ((rc = size_opt(cli, "size", &total)) != 0)
@@ -354,9 +410,9 @@ run_create(struct cli *cli)
 		return cli_fail(cli, -DER_INVAL, "invalid label \"%s\"", joined);
 	}
 	req = json_pack("{s:s}", "label", label);
-	rc = create_sizes(cli, req);
+	rc = create_ranks(cli, req);
 	if (rc == 0)
-		rc = create_ranks(cli, req);
+		rc = create_sizes(cli, req);
 	if (rc == 0 && cli_value(cli, "properties") != NULL)
 		rc = create_props(cli, req, label);
 	if (rc == 0 && cli_value(cli, "acl-file") != NULL) {

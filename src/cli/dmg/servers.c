@@ -207,12 +207,3 @@ dmg_answers_status(struct cli *cli, const struct dmg_answers *answers)
 		return 0;
 	return cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, answers->nr);
 }
-
-void
-dmg_print_heading(FILE *out, const char *indent, const char *name)
-{
-	char line[HOST_TEXT_LEN] = "";
-
-	memset(line, '-', strnlen(name, sizeof(line) - 1));
-	fprintf(out, "%s%s\n%s%s\n%s%s\n", indent, line, indent, name, indent, line);
-}

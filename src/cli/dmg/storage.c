@@ -236,7 +236,7 @@ smd_query(struct cli *cli, bool devices)
 
 		if (a->rc != 0)
 			continue;
-		dmg_print_heading(out, "", a->host);
+		cli_heading_print(out, "", a->host);
 		dev = devices ? smd_devices(out, a->response, &f) : json_null();
 		pools = devices ? json_object()
 				: smd_pools(out, a->response, &f, cli_flag(cli, "verbose"));
@@ -261,8 +261,9 @@ static int
 run_list_devices(struct cli *cli)
 {
 	if (cli_flag(cli, "health"))
-		return cli_fail(cli, -DER_NOTSUPPORTED,
-				"--health: tiers that are files have no device health");
+		return cli_fail(
+		    cli, -DER_NOTSUPPORTED,
+		    "--health: the kernel drives the devices; use its tools on the server");
 	return smd_query(cli, true);
 }
 
@@ -292,7 +293,8 @@ format_print(FILE *out, const char *host, const json_t *rep)
 static int
 run_format(struct cli *cli)
 {
-	json_t *req = json_pack("{s:b}", "replace", cli_flag(cli, "replace"));
+	json_t *req = json_pack("{s:b,s:b}", "replace", cli_flag(cli, "replace"), "force",
+				cli_flag(cli, "force"));
 	json_t *done = json_array();
 	struct dmg_answers answers;
 	uint32_t bad = 0;
@@ -322,7 +324,17 @@ run_format(struct cli *cli)
 }
 
 static const struct cli_opt format_opts[] = {
+    {"force", 0, NULL, "overwrite devices that hold a file system or old data", false},
+    {.name = "verbose",
+     .letter = 'v',
+     .help = "show each device",
+     .no_effect = "the log of daos_server names them"},
     {"replace", 0, NULL, "empty or damaged storage takes the place of what a rank has lost", false},
+    {0},
+};
+static const struct cli_opt scan_opts[] = {
+    {"verbose", 'v', NULL, "list each device", false},
+    {"nvme-health", 'n', NULL, "refused: the kernel's tools report that", false},
     {0},
 };
 static const struct cli_opt usage_opts[] = {
@@ -358,5 +370,6 @@ const struct cli_cmd dmg_storage_cmds[] = {
     {"format", NULL, "format storage that is not formatted and start its engines", NULL,
      format_opts, NULL, run_format, 0, 0},
     {"query", NULL, "what the servers have", NULL, NULL, query_cmds, NULL, 0, 0},
+    {"scan", NULL, "the devices of the servers", NULL, scan_opts, NULL, run_storage_scan, 0, 0},
     {0},
 };

@@ -116,6 +116,11 @@ struct cli_pair {
 };
 void cli_pairs_print(FILE *out, const char *indent, const struct cli_pair *pairs, uint32_t nr);
 
+/* A name between two lines of dashes. */
+void cli_heading_print(FILE *out, const char *indent, const char *name);
+/* The result of a network scan: "Interfaces" and "Providers". */
+void cli_fabric_print(FILE *out, const char *host, const json_t *scan);
+
 /* --- rank lists (sizes: base/bytes.h) --- */
 /* "0-2,5" from a sorted or unsorted list; brackets: "[0-2,5]" when there is more than one rank.
  * malloced. */

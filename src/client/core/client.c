@@ -466,6 +466,11 @@ client_open_net_locked(struct client *client)
 	if (client->info != NULL && client->info->n_ranks > 0)
 		conf.toward = client->info->ranks[0]->uri;
 	conf.domain = getenv("D_DOMAIN");
+	if (conf.interface == NULL && client->info != NULL && client->info->interface[0] != '\0') {
+		conf.interface = client->info->interface;
+		if (conf.domain == NULL && client->info->domain[0] != '\0')
+			conf.domain = client->info->domain;
+	}
 	conf.auth_key = getenv("D_PROVIDER_AUTH_KEY");
 	conf.provider = getenv("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
@@ -478,6 +483,8 @@ client_open_net_locked(struct client *client)
 			conf.interface == NULL ? "default" : conf.interface, ERR_P(rc));
 		return rc;
 	}
+	if (conf.interface != NULL)
+		log_info("network interface %s", conf.interface);
 	client->net_owned = true;
 	client->net_fork_gen = fork_gen();
 	return 0;

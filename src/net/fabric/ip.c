@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "net/fabric/ip.h"
+#include "net/rpc/rpc.h"
 
 bool
 ip_same_host(const union ip_addr *a, const union ip_addr *b)
@@ -71,6 +72,21 @@ address_of(const struct ifaddrs *ifa, union ip_addr *ret_addr)
 		return false;
 	memcpy(ret_addr, ifa->ifa_addr, ip_len(ret_addr));
 	return ret_addr->sa.sa_family == AF_INET || !IN6_IS_ADDR_LINKLOCAL(&ret_addr->v6.sin6_addr);
+}
+
+bool
+net_interface_usable(const char *interface)
+{
+	struct ifaddrs *all;
+	union ip_addr addr;
+	bool found = false;
+
+	if (getifaddrs(&all) != 0)
+		return false;
+	for (const struct ifaddrs *ifa = all; ifa != NULL && !found; ifa = ifa->ifa_next)
+		found = strcmp(interface, ifa->ifa_name) == 0 && address_of(ifa, &addr);
+	freeifaddrs(all);
+	return found;
 }
 
 int

@@ -53,6 +53,9 @@ int net_open_fabric(const struct net_conf *conf, struct net **ret_net);
 void net_close(struct net *net);
 const char *net_provider(const struct net *net);
 
+/* Is it up, with an IP address that other hosts can use? */
+bool net_interface_usable(const char *interface);
+
 enum { NET_AUTH_KEY_MAX = 16 };
 /* Returns the length of the key; 0 if the provider takes none; -DER_INVAL. Only cxi takes one:
  * "SERVICE_ID:VNI". */

@@ -38,6 +38,7 @@ struct client {
 struct agent {
 	char *system;
 	struct attach *attach;
+	struct nics *nics;
 	struct holds *holds;   /* NULL: handles get no lease */
 	struct keeper *keeper; /* likewise */
 	char path[108];
@@ -130,6 +131,32 @@ handle_hold(struct agent *agent, struct client *c, const Agent__Request *req)
 	answer_with_fd(c, 0, "", body, agent__hold__pack(&hold, body), fd);
 }
 
+/* Protobuf merges messages that follow each other, so the choice is appended to the packed info. */
+static void
+nic_append(struct agent *agent, const struct client *c, uint8_t **buf, size_t *len)
+{
+	Mgmt__AttachInfoRep *info = mgmt__attach_info_rep__unpack(NULL, *len, *buf);
+	Mgmt__AttachInfoRep choice = MGMT__ATTACH_INFO_REP__INIT;
+	struct ucred peer = {.pid = 0};
+	socklen_t peer_len = sizeof(peer);
+	struct nic nic;
+	uint8_t *more;
+
+	(void)getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len);
+	if (info != NULL && info->n_ranks > 0 && agent->nics != NULL &&
+	    nics_choose(agent->nics, info->ranks[0]->uri, peer.pid, &nic)) {
+		choice.interface = nic.interface;
+		choice.domain = (char *)(nic.domain != NULL ? nic.domain : "");
+		more = realloc(*buf, *len + mgmt__attach_info_rep__get_packed_size(&choice));
+		if (more != NULL) {
+			*len += mgmt__attach_info_rep__pack(&choice, more + *len);
+			*buf = more;
+		}
+	}
+	if (info != NULL)
+		mgmt__attach_info_rep__free_unpacked(info, NULL);
+}
+
 static void
 handle(struct agent *agent, struct client *c, const Agent__Request *req)
 {
@@ -153,6 +180,8 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 	switch (req->method) {
 	case AGENT_ATTACH_INFO:
 		rc = attach_get(agent->attach, &buf, &len, err);
+		if (rc == 0)
+			nic_append(agent, c, &buf, &len);
 		answer(c, rc, err, buf, len);
 		free(buf);
 		break;
@@ -356,6 +385,7 @@ agent_create(const struct agent_conf *conf, const char *runtime_dir, struct agen
 	if (agent == NULL)
 		return rc;
 	agent->listen_fd = -1;
+	agent->nics = nics_create(conf);
 	agent->system = strdup(conf->name != NULL ? conf->name : CONF_SYSTEM_NAME_DEFAULT);
 	if (agent->system == NULL)
 		goto fail;
@@ -389,6 +419,7 @@ agent_destroy(struct agent *agent)
 			unlink(agent->path);
 	}
 	attach_destroy(agent->attach);
+	nics_destroy(agent->nics);
 	free(agent->system);
 	free(agent);
 }

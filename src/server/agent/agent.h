@@ -26,6 +26,15 @@ enum {
 	AGENT_GROUP_MAX = 256,    /* supplementary groups named in a credential */
 };
 
+struct agent_device_conf {
+	char *iface;
+	char *domain;
+};
+struct agent_node_conf {
+	uint32_t *numa_node;
+	struct agent_device_conf *devices;
+	unsigned devices_count;
+};
 struct agent_conf {
 	struct conf_file *file;
 	char *name;
@@ -38,6 +47,12 @@ struct agent_conf {
 	struct conf_transport *transport_config;
 	enum conf_bool disable_caching;
 	uint32_t *cache_expiration; /* minutes, as documented for the agent */
+	struct agent_node_conf *fabric_ifaces;
+	unsigned fabric_ifaces_count;
+	char **include_fabric_ifaces;
+	unsigned include_fabric_ifaces_count;
+	char **exclude_fabric_ifaces;
+	unsigned exclude_fabric_ifaces_count;
 };
 /* Load and check; err is one line naming file, line and key. Free with conf_free() of its file. */
 int agent_conf_load(const char *path, bool insecure, struct agent_conf **ret_conf,
@@ -45,8 +60,8 @@ int agent_conf_load(const char *path, bool insecure, struct agent_conf **ret_con
 
 struct agent; /* the running agent */
 
-/* runtime_dir is created if missing; a socket left by a dead agent is replaced, a live one gives
- * -DER_BUSY. err: one line. */
+/* conf must outlive the agent. runtime_dir is created if missing; a socket left by a dead agent is
+ * replaced, a live one gives -DER_BUSY. err: one line. */
 int agent_create(const struct agent_conf *conf, const char *runtime_dir, struct agent **ret_agent,
 		 char err[CONF_ERR_LEN]);
 /* Serve until stop_fd becomes readable. */

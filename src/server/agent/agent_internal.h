@@ -2,6 +2,7 @@
 #ifndef SERVER_AGENT_INTERNAL_H
 #define SERVER_AGENT_INTERNAL_H
 
+#include <net/if.h>
 #include <time.h>
 #include <uuid/uuid.h>
 
@@ -25,6 +26,19 @@ int attach_create(const struct agent_conf *conf, const char *system, struct atta
 void attach_destroy(struct attach *attach);
 /* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
+
+/* --- nics.c: which interface a client gets; for one thread --- */
+
+struct nics;
+struct nic {
+	char interface[IF_NAMESIZE];
+	const char *domain; /* NULL: that of the interface */
+};
+/* conf must outlive it. NULL: no memory. */
+struct nics *nics_create(const struct agent_conf *conf);
+void nics_destroy(struct nics *nics);
+/* False: the client should go by its routes. */
+bool nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *ret_nic);
 
 /* --- holds.c: which handles the processes of this node have; for any thread --- */
 

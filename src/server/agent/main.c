@@ -20,6 +20,7 @@
 #include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent.h"
+#include "server/topo/topo.h"
 
 static int
 conf_read(struct cli *cli, struct agent_conf **ret_conf)
@@ -181,10 +182,15 @@ static const struct cli_opt dump_opts[] = {
     {"output", 'o', "FILE", "write there instead of to standard output", false},
     {0},
 };
+static const struct cli_opt scan_opts[] = {TOPO_OPT_PROVIDER, {0}};
 static const struct cli_cmd cmds[] = {
     {"start", NULL, "serve local clients (the default)", NULL, NULL, NULL, run_start, 0, 0},
     {"dump-attachinfo", NULL, "print what clients are told about the system", NULL, dump_opts, NULL,
      run_dump, 0, 0},
+    {"dump-topology", NULL, "cores and interfaces of each NUMA node", NULL, topo_dump_opts, NULL,
+     topo_run_dump, 0, 0},
+    {"net-scan", NULL, "interfaces and providers of this machine", NULL, scan_opts, NULL,
+     topo_run_scan, 0, 0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},
 };

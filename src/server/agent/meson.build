@@ -4,11 +4,12 @@ agent_lease_dep = declare_dependency(
     include_directories: inc, dependencies: [client_core_dep, dependency('uuid')]),
   dependencies: [client_core_dep, dependency('uuid')])
 agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'credential.c', 'holds.c', 'keeper.c',
+  'nics.c',
   include_directories: inc,
-  dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, dependency('threads')])
+  dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, topo_dep, dependency('threads')])
 executable('daos_agent', 'main.c',
   include_directories: inc, link_with: agent_lib,
-  dependencies: [base_dep, proto_dep, client_control_dep, client_cmdline_dep],
+  dependencies: [base_dep, proto_dep, client_control_dep, topo_dep],
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
   include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep]),

@@ -26,7 +26,7 @@ test_unused(void **state)
 		 "fabric_ifaces:\n"
 		 "- numa_node: 0\n"
 		 "  devices:\n"
-		 "  - iface: ib0\n"
+		 "  - iface: absent0\n"
 		 "    domain: mlx5_0\n"
 		 "include_fabric_ifaces: [ib0]\n"
 		 "exclude_fabric_ifaces: [lo, eth0]\n"
@@ -39,11 +39,12 @@ test_unused(void **state)
 		 "telemetry_disabled_procs:\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	assert_string_equal(conf_test_warned(conf->file),
-			    "credential_config fabric_ifaces include_fabric_ifaces "
-			    "exclude_fabric_ifaces disable_auto_evict "
-			    "enable_evict_on_start telemetry_port telemetry_enabled "
-			    "telemetry_retain telemetry_enabled_procs ");
+	assert_string_equal(
+	    conf_test_warned(conf->file),
+	    "credential_config disable_auto_evict enable_evict_on_start telemetry_port "
+	    "telemetry_enabled telemetry_retain telemetry_enabled_procs "
+	    "fabric_ifaces include_fabric_ifaces ");
+	assert_string_equal(conf->fabric_ifaces[0].devices[0].domain, "mlx5_0");
 	conf_free(conf->file);
 }
 

@@ -38,6 +38,8 @@ static const struct method {
     {"system-start", do_system_start},
     {"storage-format", do_storage_format},
     {"storage-usage", do_storage_usage},
+    {"storage-scan", do_storage_scan},
+    {"network-scan", do_network_scan},
     {"storage-smd", do_storage_smd},
     {"pool-create", do_pool_create},
     {"pool-destroy", do_pool_destroy},

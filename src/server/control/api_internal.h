@@ -91,6 +91,8 @@ int do_system_start(struct call *call);
 
 /* --- api_storage.c --- */
 int do_storage_format(struct call *call);
+int do_storage_scan(struct call *call);
+int do_network_scan(struct call *call);
 int do_storage_usage(struct call *call);
 /* Devices of the NVMe tier here, and the pools on them. */
 int do_storage_smd(struct call *call);

@@ -9,6 +9,7 @@
 #include <daos_pool.h>
 #include <daos_prop.h>
 
+#include "base/bytes.h"
 #include "base/err.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
@@ -233,6 +234,17 @@ do_pool_list(struct call *call)
 	return 0;
 }
 
+static bool
+takes_part(const struct call *call, const Mgmt__Rank *r)
+{
+	json_t *wanted = json_object_get(call->req, "ranks");
+	bool in = wanted == NULL && r->state == SYS_ST_JOINED;
+
+	for (size_t i = 0; i < json_array_size(wanted); i++)
+		in = in || json_integer_value(json_array_get(wanted, i)) == r->rank;
+	return in;
+}
+
 /* The least size of the whole pool that gives every target what it needs; 0 = unknown. */
 static uint64_t
 least_size(struct call *call, double ratio)
@@ -240,23 +252,15 @@ least_size(struct call *call, double ratio)
 	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
 	Mgmt__SystemQueryRep *rep = NULL;
 	double scm = SCM_MIN_MIB / ratio, nvme = ratio < 1 ? NVME_MIN_MIB / (1 - ratio) : 0;
-	json_t *wanted = json_object_get(call->req, "ranks");
 	uint64_t mib = (uint64_t)(scm > nvme ? scm : nvme) + 1;
 	uint32_t target_nr = 0;
-	size_t i, j;
 
 	req.ranks = "";
 	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
 		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
 		return 0;
-	for (i = 0; i < rep->n_ranks; i++) {
-		const Mgmt__Rank *r = rep->ranks[i];
-		bool in = wanted == NULL && r->state == SYS_ST_JOINED;
-
-		for (j = 0; j < json_array_size(wanted); j++)
-			in = in || json_integer_value(json_array_get(wanted, j)) == r->rank;
-		target_nr += in ? r->target_nr : 0;
-	}
+	for (size_t i = 0; i < rep->n_ranks; i++)
+		target_nr += takes_part(call, rep->ranks[i]) ? rep->ranks[i]->target_nr : 0;
 	mgmt__system_query_rep__free_unpacked(rep, NULL);
 	return (mib * target_nr) << 20;
 }
@@ -277,6 +281,62 @@ fail_create_inval(struct call *call)
 		    "pool create failed: a tier is too small (at least %d MiB of SCM and, if there "
 		    "is any, %d MiB of NVMe per target), or a value is out of range",
 		    SCM_MIN_MIB, NVME_MIN_MIB);
+}
+
+/* Name what each rank has to give, and the rank that has the least of it. */
+static int
+fail_create_nospace(struct call *call, const Mgmt__PoolCreateReq *pool)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep = NULL;
+	uint64_t scm = pool->scm_bytes, nvme = pool->nvme_bytes;
+	const Mgmt__Rank *worst = NULL;
+	char text[4][BYTES_STR_LEN];
+	double worst_part = 0;
+	bool has_nvme = true;
+	uint32_t nr = 0;
+
+	req.ranks = "";
+	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
+		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
+		return fail_der(call, -DER_NOSPACE, "pool create failed");
+	for (size_t i = 0; i < rep->n_ranks; i++) {
+		nr += takes_part(call, rep->ranks[i]);
+		has_nvme &= !takes_part(call, rep->ranks[i]) || rep->ranks[i]->nvme_total > 0;
+	}
+	if (pool->total_bytes != 0 && nr > 0) {
+		uint64_t each = pool->total_bytes / nr;
+
+		scm = has_nvme ? (uint64_t)((double)each * pool->scm_ratio) : each;
+		nvme = each - scm;
+	}
+	for (size_t i = 0; i < rep->n_ranks; i++) {
+		const Mgmt__Rank *r = rep->ranks[i];
+		double part = (double)r->scm_free / (double)(scm + 1);
+
+		if (nvme > 0 && (double)r->nvme_free / (double)nvme < part)
+			part = (double)r->nvme_free / (double)nvme;
+		if (takes_part(call, r) && (worst == NULL || part < worst_part)) {
+			worst = r;
+			worst_part = part;
+		}
+	}
+	if (worst == NULL)
+		fail_der(call, -DER_NOSPACE, "pool create failed");
+	else
+		fail(call, -DER_NOSPACE,
+		     "pool create failed: %s(%d): each rank needs %s of SCM and %s of NVMe, and "
+		     "rank %u has "
+		     "%s and %s free%s. 'dmg storage query usage' shows what a pool can take",
+		     err_name(-DER_NOSPACE), -DER_NOSPACE, bytes_fmt_dec(scm, text[0]),
+		     bytes_fmt_dec(nvme, text[1]), worst->rank,
+		     bytes_fmt_dec(worst->scm_free, text[2]),
+		     bytes_fmt_dec(worst->nvme_free, text[3]),
+		     worst_part < 1
+			 ? ""
+			 : ", but logs take space too, and tiers may share a file system");
+	mgmt__system_query_rep__free_unpacked(rep, NULL);
+	return -DER_NOSPACE;
 }
 
 int
@@ -331,6 +391,8 @@ do_pool_create(struct call *call)
 	daos_acl_free(acl);
 	if (rc == -DER_INVAL)
 		return fail_create_inval(call);
+	if (rc == -DER_NOSPACE)
+		return fail_create_nospace(call, &req);
 	if (rc == -DER_NONEXIST && nr != 0)
 		return fail(call, rc,
 			    "pool create failed: a rank in the list is not a member of the system");

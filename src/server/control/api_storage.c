@@ -1,10 +1,8 @@
 /*
- * Methods of the management API on this server's storage: format, usage of the tiers, pools on its
- * devices.
+ * Methods of the management API on this server's hardware: format, usage of the tiers, pools on its
+ * devices, and scans.
  */
 #define LOG_FACILITY "control"
-#include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include <jansson.h>
 #include <uuid/uuid.h>
@@ -16,7 +14,9 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api_internal.h"
+#include "server/control/disks.h"
 #include "server/control/smd.h"
+#include "server/topo/topo.h"
 
 /* Let the running ranks of this server format the parts of pools that they cannot open. */
 static int
@@ -76,14 +76,18 @@ do_storage_format(struct call *call)
 {
 	struct sup *sup = call->api->c.sup;
 	bool replace = bool_of(call, "replace");
-	uint32_t target_nr = 0, waiting_nr = 0, nr;
+	uint32_t target_nr = 0, waiting_nr = 0;
+	char err[CONF_ERR_LEN];
+	int nr;
 	int rc = replace ? replace_failed(call, &target_nr) : 0;
 
 	if (rc != 0)
 		return rc;
 	if (sup_engine_nr(sup) == 0)
 		return fail(call, -DER_NONEXIST, "the configuration of this server has no engines");
-	nr = sup_format(sup, replace);
+	nr = sup_format(sup, (struct format_opts){bool_of(call, "force"), replace}, err);
+	if (nr < 0)
+		return fail(call, nr, "%s", err);
 	if (nr == 0 && target_nr == 0)
 		return fail(call, -DER_ALREADY,
 			    replace ? "no storage of this server is empty or damaged"
@@ -94,7 +98,8 @@ do_storage_format(struct call *call)
 		struct sup_engine e;
 
 		sup_snapshot(sup, i, &e);
-		if (e.state == SYS_ST_AWAIT_FORMAT)
+		if (e.state == SYS_ST_AWAIT_FORMAT ||
+		    (nr > 0 && e.state == SYS_ST_ERRORED && e.rank == MGMT_RANK_NONE))
 			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
 		waiting_nr += e.state == SYS_ST_STARTING || e.state == SYS_ST_READY;
 	}
@@ -104,102 +109,58 @@ do_storage_format(struct call *call)
 	return 0;
 }
 
-/* Capacity of one tier of one engine: what is configured, else what the file system has; free: what
- * pools left of it. */
 static json_t *
-tier_json(const char *dir, uint64_t configured, uint32_t rank)
+tier_json(const char *path, struct tier_space space, uint32_t rank)
 {
-	struct statvfs vfs;
-	uint64_t total = configured, avail = 0;
-
-	if (dir != NULL && statvfs(dir, &vfs) == 0) {
-		if (total == 0)
-			total = (uint64_t)vfs.f_blocks * vfs.f_frsize;
-		avail = (uint64_t)vfs.f_bavail * vfs.f_frsize;
-	}
-	return json_pack("{s:s,s:I,s:I,s:I}", "path", dir == NULL ? "" : dir, "rank",
+	return json_pack("{s:s,s:I,s:I,s:I}", "path", path, "rank",
 			 rank == MGMT_RANK_NONE ? (json_int_t)-1 : (json_int_t)rank, "total_bytes",
-			 (json_int_t)total, "avail_bytes",
-			 (json_int_t)(avail < total ? avail : total));
-}
-
-/* How many tiers of this server's engines are on the same file system as dir. */
-static uint32_t
-tiers_sharing(const struct server_conf *conf, const char *dir)
-{
-	struct stat own, other;
-	uint32_t nr = 0, i, j;
-
-	if (stat(dir, &own) != 0)
-		return 1;
-	for (i = 0; i < conf->engines_count; i++) {
-		const char *const dirs[] = {conf->engines[i].scm_dir, conf->engines[i].nvme_dir};
-
-		for (j = 0; j < 2; j++)
-			if (dirs[j] != NULL && stat(dirs[j], &other) == 0 &&
-			    other.st_dev == own.st_dev)
-				nr++;
-	}
-	return nr;
-}
-
-/* Without a configured size a tier is a whole file system, to its engine as well. When several
- * tiers are on it, each is shown with its part, so that the sum is what there is. */
-static void
-tier_divide(const struct server_conf *conf, const char *dir, uint64_t configured, json_t *tier)
-{
-	static const char *const keys[] = {"total_bytes", "avail_bytes"};
-	uint32_t nr = dir == NULL || configured != 0 ? 1 : tiers_sharing(conf, dir);
-	size_t i;
-
-	for (i = 0; i < 2; i++) {
-		json_t *n = json_object_get(tier, keys[i]);
-
-		json_integer_set(n, json_integer_value(n) / nr);
-	}
+			 (json_int_t)space.total_bytes, "avail_bytes",
+			 (json_int_t)space.avail_bytes);
 }
 
 int
 do_storage_usage(struct call *call)
 {
-	struct api *api = call->api;
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *rep = NULL;
+	const struct server_conf *conf = call->api->c.conf;
 	json_t *engines = json_array();
-	uint32_t i;
-	size_t r;
 
-	req.ranks = "";
-	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
-		rep = NULL;
-	for (i = 0; i < sup_engine_nr(api->c.sup); i++) {
-		const struct conf_engine *ce = &api->c.conf->engines[i];
-		json_t *scm, *nvme;
+	for (uint32_t i = 0; i < conf->engines_count; i++) {
+		const struct conf_engine *ce = &conf->engines[i];
 		struct sup_engine e;
 
-		sup_snapshot(api->c.sup, i, &e);
-		scm = tier_json(ce->scm_dir, ce->scm_bytes, e.rank);
-		nvme = tier_json(ce->nvme_dir, ce->nvme_bytes, e.rank);
-		for (r = 0; rep != NULL && r < rep->n_ranks; r++) {
-			if (rep->ranks[r]->rank != e.rank)
-				continue;
-			json_object_set_new(scm, "total_bytes",
-					    json_integer(rep->ranks[r]->scm_total));
-			json_object_set_new(scm, "avail_bytes",
-					    json_integer(rep->ranks[r]->scm_free));
-			json_object_set_new(nvme, "total_bytes",
-					    json_integer(rep->ranks[r]->nvme_total));
-			json_object_set_new(nvme, "avail_bytes",
-					    json_integer(rep->ranks[r]->nvme_free));
-		}
-		tier_divide(api->c.conf, ce->scm_dir, ce->scm_bytes, scm);
-		tier_divide(api->c.conf, ce->nvme_dir, ce->nvme_bytes, nvme);
-		json_array_append_new(engines, json_pack("{s:o,s:o}", "scm", scm, "nvme", nvme));
+		sup_snapshot(call->api->c.sup, i, &e);
+		json_array_append_new(
+		    engines,
+		    json_pack("{s:o,s:o}", "scm",
+			      tier_json(ce->scm_dir, storage_scm_space(conf, ce), e.rank), "nvme",
+			      tier_json(ce->bulk_nr > 0 ? ce->bulk[0].name : "",
+					storage_bulk_space(conf, ce), e.rank)));
 	}
-	if (rep != NULL)
-		mgmt__system_query_rep__free_unpacked(rep, NULL);
-	call->response = json_pack("{s:s,s:o}", "host", api->c.control_addr, "engines", engines);
+	call->response =
+	    json_pack("{s:s,s:o}", "host", call->api->c.control_addr, "engines", engines);
+	return 0;
+}
+
+int
+do_storage_scan(struct call *call)
+{
+	call->response = json_pack("{s:o,s:s}", "storage", disks_scan("/sys"), "hosts",
+				   call->api->c.control_addr);
+	return 0;
+}
+
+/* With the settings that a generated configuration keeps. */
+int
+do_network_scan(struct call *call)
+{
+	const struct server_conf *conf = call->api->c.conf;
+	json_t *fabric = topo_scan_network(str_of(call, "provider"));
+
+	if (fabric == NULL)
+		return fail(call, -DER_MISC, "hwloc cannot read the topology of this machine");
+	call->response = json_pack("{s:o,s:s,s:s,s:i,s:s?}", "HostFabric", fabric, "HostSet",
+				   call->api->c.control_addr, "name", conf->name, "port",
+				   (int)*conf->port, "control_iface", conf->control_iface);
 	return 0;
 }
 
@@ -234,13 +195,10 @@ do_storage_smd(struct call *call)
 		char uuid[37];
 		int64_t rank;
 
-		if (ce->nvme_dir == NULL)
-			continue;
 		sup_snapshot(api->c.sup, i, &e);
 		rank = e.rank == MGMT_RANK_NONE ? -1 : (int64_t)e.rank;
 		storage_uuid(rep, e.rank, uuid);
-		json_array_append_new(devices, smd_device(ce->nvme_dir, uuid, rank, *ce->targets));
-		smd_pools(ce->nvme_dir, rank, pools);
+		smd_engine(ce, uuid, rank, devices, pools);
 	}
 	if (rep != NULL)
 		mgmt__system_query_rep__free_unpacked(rep, NULL);

@@ -69,14 +69,25 @@ has_given_up(const struct sup_engine *e)
 	return e->state == SYS_ST_AWAIT_FORMAT || e->state == SYS_ST_ERRORED;
 }
 
+/* An engine that has not run since this server began has not told its rank. */
+static bool
+had_address(const struct api *api, uint32_t engine, const Mgmt__Rank *rank)
+{
+	const char *port = strrchr(rank->uri, ':');
+
+	return strcmp(rank->control_addr, api->c.control_addr) == 0 && port != NULL &&
+	       strtoul(port + 1, NULL, 10) == *api->c.conf->engines[engine].fabric_iface_port;
+}
+
 /* If it is an engine of this server, the supervisor may know why it does not come back. */
 static bool
-find_given_up(struct sup *sup, const Mgmt__Rank *rank, struct sup_engine *ret_engine)
+find_given_up(const struct api *api, const Mgmt__Rank *rank, struct sup_engine *ret_engine)
 {
-	for (uint32_t i = 0; rank->state != SYS_ST_JOINED && i < sup_engine_nr(sup); i++) {
-		sup_snapshot(sup, i, ret_engine);
-		if ((ret_engine->rank == rank->rank || strcmp(ret_engine->uri, rank->uri) == 0) &&
-		    has_given_up(ret_engine))
+	for (uint32_t i = 0; rank->state != SYS_ST_JOINED && i < sup_engine_nr(api->c.sup); i++) {
+		sup_snapshot(api->c.sup, i, ret_engine);
+		if (has_given_up(ret_engine) &&
+		    (ret_engine->rank == rank->rank || strcmp(ret_engine->uri, rank->uri) == 0 ||
+		     (ret_engine->rank == MGMT_RANK_NONE && had_address(api, i, rank))))
 			return true;
 	}
 	return false;
@@ -107,7 +118,7 @@ members_local(struct call *call)
 }
 
 static json_t *
-members_ms(struct sup *sup, const Mgmt__SystemQueryRep *rep)
+members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 {
 	json_t *members = json_array();
 	size_t i;
@@ -115,7 +126,7 @@ members_ms(struct sup *sup, const Mgmt__SystemQueryRep *rep)
 	for (i = 0; i < rep->n_ranks; i++) {
 		const Mgmt__Rank *r = rep->ranks[i];
 		struct sup_engine e;
-		bool known = find_given_up(sup, r, &e);
+		bool known = find_given_up(api, r, &e);
 		char uuid[37];
 
 		uuid_text(&r->uuid, uuid);
@@ -182,7 +193,7 @@ do_system_query(struct call *call)
 		return fail(call, rc, "'%s' is not a list of ranks", req.ranks);
 	}
 	if (rc == 0) {
-		members = members_ms(call->api->c.sup, rep);
+		members = members_ms(call->api, rep);
 		leader = rep->leader_rank;
 		if (req.ranks[0] == '\0')
 			servers_remember(call->api->c.peers, rep);
@@ -226,7 +237,8 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 			    "it runs, but has not joined; the management service may need more "
 			    "of its ranks");
 		}
-		if (failed && e.state == SYS_ST_AWAIT_FORMAT)
+		if (failed && e.state == SYS_ST_AWAIT_FORMAT &&
+		    !storage_formatted(call->api->c.conf->engines[i].scm_dir))
 			snprintf(e.error, sizeof(e.error),
 				 "storage is empty or incomplete; mount it, or run 'dmg storage "
 				 "format --replace'");

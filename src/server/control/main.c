@@ -21,8 +21,10 @@
 #include "server/control/api.h"
 #include "server/control/listen.h"
 #include "server/control/peers.h"
+#include "server/control/pinning.h"
 #include "server/control/server_conf.h"
 #include "server/control/supervise.h"
+#include "server/topo/topo.h"
 
 struct server {
 	struct server_conf *conf;
@@ -111,7 +113,7 @@ open_network(struct server *s)
 	int rc = listeners_open(conf, &s->listeners, s->err);
 
 	for (uint32_t i = 0; rc == 0 && i < conf->engines_count; i++)
-		if (!sup_formatted(conf->engines[i].scm_dir))
+		if (!storage_formatted(conf->engines[i].scm_dir))
 			rc = listen_try_engine(conf, i, s->err);
 	if (rc == 0 && conf->engines_count > 0) {
 		struct net_conf nc = server_conf_net(&conf->engines[0]);
@@ -143,6 +145,7 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	const char *warning;
 	int rc = peers_create(s->conf, &s->peers);
 
+	pinning_plan(s->conf);
 	sc.peers = ac.peers = s->peers;
 	if (rc == 0)
 		rc = sup_create(&sc, &s->sup);
@@ -247,6 +250,8 @@ run_start(struct cli *cli)
 					     : LOG_LVL_NONE); /* s.err says it all */
 	rc = find_engine(&s);
 	if (rc == 0)
+		rc = storage_attach(s.conf, s.err);
+	if (rc == 0)
 		rc = open_network(&s);
 	if (rc == 0)
 		rc = start_logging(&s, cli_flag(cli, "debug"), cli_flag(cli, "syslog"));
@@ -302,7 +307,25 @@ static const struct cli_opt start_opts[] = {
      false},
     {0},
 };
+static const struct cli_opt scan_opts[] = {
+    TOPO_OPT_PROVIDER,
+    {.name = "config",
+     .letter = 'o',
+     .value = "FILE",
+     .help = "configuration",
+     .no_effect = "the scan shows all that the machine has"},
+    {"ignore-config", 0, NULL, "read no configuration, as always", false},
+    {0},
+};
+static const struct cli_cmd network_cmds[] = {
+    {"scan", NULL, "interfaces and providers of this machine", NULL, scan_opts, NULL, topo_run_scan,
+     0, 0},
+    {0},
+};
 static const struct cli_cmd cmds[] = {
+    {"dump-topology", NULL, "cores and interfaces of each NUMA node", NULL, topo_dump_opts, NULL,
+     topo_run_dump, 0, 0},
+    {"network", NULL, "the network of this machine", NULL, NULL, network_cmds, NULL, 0, 0},
     {"start", NULL, "start and supervise the engines of this server", NULL, start_opts, NULL,
      run_start, 0, 0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},

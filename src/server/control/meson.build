@@ -1,8 +1,10 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
+  store_low_dep, topo_dep, dependency('blkid'),
   microhttpd_dep, jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 control_server_lib = static_library('control_server', 'server_conf.c', 'storage_conf.c',
-  'listen.c', 'peers.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
+  'disks.c', 'listen.c', 'pinning.c', 'storage.c', 'storage_space.c', 'volume.c',
+  'peers.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
   'api_call.c', 'api_pool.c', 'api_system.c', 'api_targets.c', 'api_storage.c', 'api_prop.c',
   include_directories: inc, dependencies: control_server_deps)
 executable('daos_server', 'main.c',

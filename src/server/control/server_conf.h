@@ -11,12 +11,17 @@
 enum {
 	SERVER_ENGINE_MAX = 64,  /* engines of one server */
 	SERVER_TARGET_MAX = 128, /* targets of one engine */
+	SERVER_BULK_MAX = 64,    /* directories and devices of its bulk tier */
 };
 
 struct conf_storage {
 	int class; /* enum storage_class */
 	char *scm_mount;
 	uint32_t *scm_size; /* GiB */
+	char **scm_list;
+	unsigned scm_list_count;
+	char **bdev_roles;
+	unsigned bdev_roles_count;
 	char **bdev_list;
 	unsigned bdev_list_count;
 	uint32_t *bdev_size; /* GiB */
@@ -24,12 +29,20 @@ struct conf_storage {
 };
 enum storage_class { STORAGE_RAM, STORAGE_DCPM, STORAGE_NVME, STORAGE_FILE, STORAGE_KDEV };
 
+/* A directory or device of the bulk tier. */
+struct conf_bulk {
+	const char *name; /* a path, or the PCI address of an NVMe device */
+	const char *key;  /* where the file names it */
+	bool device;
+};
+
 /* server_conf_load() sets targets and fabric_iface_port if the file does not, and lets provider
  * and fabric_auth_key default to the server's. */
 struct conf_engine {
 	uint32_t *targets;
 	uint32_t *rank;
 	uint32_t *first_core;
+	uint32_t *pinned_numa_node;
 	char *fabric_iface;
 	uint32_t *fabric_iface_port;
 	char *fault_path;
@@ -44,10 +57,16 @@ struct conf_engine {
 	/* derived by server_conf_load() */
 	const char *scm_dir;
 	uint64_t scm_bytes;
-	const char *nvme_dir; /* NULL: no second tier */
+	const char *scm_device;   /* to be mounted on scm_dir, named as in conf_bulk; or NULL */
+	bool scm_device_required; /* else scm_dir may stand in for a device that is missing */
+	bool scm_in_ram;          /* a tmpfs is to be mounted there */
+	const char *scm_key;      /* what asks for either */
+	struct conf_bulk bulk[SERVER_BULK_MAX];
+	unsigned bulk_nr; /* 0: no second tier */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
 	const char *domain;
+	const char *cores; /* of the targets, "3,2,1", by pinning_plan(); or NULL */
 };
 
 /* server_conf_load() sets name, port, client_lease_timeout and rebuild_delay if the file does not.

@@ -1,16 +1,18 @@
 /*
- * The NVMe tier of an engine is a directory with a file POOL.TARGET.data for each shard. It is
- * shown as one device, whose state says whether the directory is there; what pools have on it is
- * read from the names, so it is true also while the engine is down.
+ * The NVMe tier of an engine has a file POOL.TARGET.data for each shard. A directory is shown as a
+ * device, whose state says whether it is there. What pools have on it is read from the names, so it
+ * is true also while the engine is down.
  */
-#include <dirent.h>
+#include <limits.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
+#include <sys/stat.h>
 #include <uuid/uuid.h>
 
 #include "server/control/smd.h"
+#include "server/control/storage.h"
 
 enum { UUID_TEXT = 36 };
 
@@ -48,49 +50,74 @@ pool_get(json_t *pools, const char *uuid, int64_t rank)
 	return o;
 }
 
-void
-smd_pools(const char *dir, int64_t rank, json_t *pools)
+struct listing {
+	const struct conf_bulk *bulk;
+	int64_t rank;
+	json_t *pools;
+};
+
+static int
+shard_add(const char *name, uint64_t size, void *arg)
 {
-	struct dirent **names;
-	int i, nr;
+	const struct listing *l = arg;
+	char uuid[UUID_TEXT + 1], path[PATH_MAX];
+	json_t *pool, *targets;
+	struct stat st;
+	uint32_t target;
+	size_t at = 0;
 
-	nr = scandir(dir, &names, NULL, versionsort);
-	for (i = 0; i < nr; i++) {
-		char uuid[UUID_TEXT + 1];
-		uint32_t target;
-
-		if (shard_name(names[i]->d_name, uuid, &target)) {
-			json_t *o = pool_get(pools, uuid, rank);
-
-			json_array_append_new(json_object_get(o, "tgt_ids"), json_integer(target));
-			json_array_append_new(json_object_get(o, "blobs"),
-					      json_integer((json_int_t)names[i]->d_ino));
-		}
-		free(names[i]);
-	}
-	if (nr >= 0)
-		free(names);
+	if (!shard_name(name, uuid, &target))
+		return 0;
+	snprintf(path, sizeof(path), "%s/%s", l->bulk->name, name);
+	pool = pool_get(l->pools, uuid, l->rank);
+	targets = json_object_get(pool, "tgt_ids");
+	while (at < json_array_size(targets) &&
+	       json_integer_value(json_array_get(targets, at)) < target)
+		at++;
+	json_array_insert_new(targets, at, json_integer(target));
+	json_array_insert_new(json_object_get(pool, "blobs"), at,
+			      json_integer(stat(path, &st) == 0 ? (json_int_t)st.st_ino : 0));
+	return 0;
 }
 
-json_t *
-smd_device(const char *dir, const char *uuid, int64_t rank, uint32_t target_nr)
+/* The first device has the uuid of the engine's storage, and the others differ in its last byte. */
+static void
+device_uuid(const char *engine, unsigned idx, char text[UUID_TEXT + 1])
 {
-	json_t *targets = json_array();
-	uint64_t total = 0, avail = 0;
-	struct statvfs vfs;
-	const char *state = "UNPLUGGED";
-	uint32_t i;
+	uuid_t uuid;
 
-	if (statvfs(dir, &vfs) == 0) {
-		state = "NORMAL";
-		total = (uint64_t)vfs.f_blocks * vfs.f_frsize;
-		avail = (uint64_t)vfs.f_bavail * vfs.f_frsize;
+	text[0] = '\0';
+	if (uuid_parse(engine, uuid) != 0)
+		return;
+	uuid[sizeof(uuid) - 1] += idx;
+	uuid_unparse_lower(uuid, text);
+}
+
+void
+smd_engine(const struct conf_engine *e, const char *uuid, int64_t rank, json_t *devices,
+	   json_t *pools)
+{
+	for (unsigned i = 0; i < e->bulk_nr; i++) {
+		struct dev_dir *dir = storage_bulk_open(&e->bulk[i]);
+		struct listing l = {&e->bulk[i], rank, pools};
+		json_t *targets = json_array();
+		uint64_t total = 0, avail = 0;
+		char own[UUID_TEXT + 1];
+		bool there = dir != NULL && dir->ops->space(dir, &avail, &total) == 0;
+
+		if (there)
+			dir->ops->list(dir, shard_add, &l);
+		dev_dir_close(dir);
+		for (uint32_t t = i; t < *e->targets; t += e->bulk_nr)
+			json_array_append_new(targets, json_integer(t));
+		device_uuid(uuid, i, own);
+		json_array_append_new(
+		    devices,
+		    json_pack("{s:s,s:o,s:I,s:I,s:I,s:s,s:b,s:I,s:{s:s,s:s,s:s}}", "uuid", own,
+			      "tgt_ids", targets, "rank", (json_int_t)rank, "total_bytes",
+			      (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles", "data",
+			      "has_sys_xs", 0, "ctrlr_namespace_id", (json_int_t)0, "ctrlr",
+			      "pci_addr", e->bulk[i].name, "dev_state",
+			      there ? "NORMAL" : "UNPLUGGED", "led_state", "NA"));
 	}
-	for (i = 0; i < target_nr; i++)
-		json_array_append_new(targets, json_integer(i));
-	return json_pack("{s:s,s:o,s:I,s:I,s:I,s:s,s:b,s:I,s:{s:s,s:s,s:s}}", "uuid", uuid,
-			 "tgt_ids", targets, "rank", (json_int_t)rank, "total_bytes",
-			 (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles", "data",
-			 "has_sys_xs", 0, "ctrlr_namespace_id", (json_int_t)0, "ctrlr", "pci_addr",
-			 dir, "dev_state", state, "led_state", "NA");
 }

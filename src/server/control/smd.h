@@ -1,14 +1,15 @@
-/* What lies in the NVMe tier of an engine: its device, and the pools' shards on it. */
+/* What lies in the NVMe tier of an engine: its devices, and the pools' shards on them. */
 #ifndef SERVER_CONTROL_SMD_H
 #define SERVER_CONTROL_SMD_H
 
 #include <jansson.h>
-#include <stdint.h>
 
-/* One object for each pool with files in dir: uuid, rank, tgt_ids and blobs (inode numbers, in the
- * same order). Appended to pools; a directory that cannot be read has none. */
-void smd_pools(const char *dir, int64_t rank, json_t *pools);
-/* The directory as a device. */
-json_t *smd_device(const char *dir, const char *uuid, int64_t rank, uint32_t target_nr);
+#include "server/control/server_conf.h"
+
+/* Append each directory or device to devices, and one object for each pool with files there to
+ * pools: uuid, rank, tgt_ids and blobs (inode numbers in the same order; 0 on a device). uuid: of
+ * the engine's storage, or "". */
+void smd_engine(const struct conf_engine *e, const char *uuid, int64_t rank, json_t *devices,
+		json_t *pools);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include <daos_errno.h>
 
+#include "server/control/disks.h"
 #include "server/control/server_conf.h"
 
 #define GIB                  (1ull << 30)
@@ -18,13 +19,13 @@ const struct conf_field storage_conf_fields[] = {
     {TIER(CONF_WORD, class), .required = true, .words = class_words},
     {TIER(CONF_STRING, scm_mount)},
     {TIER(CONF_NUMBER, scm_size), .max = UINT32_MAX, .what = "a number of GiB"},
+    {CONF_LIST_KEY(CONF_STRINGS, struct conf_storage, scm_list)},
     {CONF_LIST_KEY(CONF_STRINGS, struct conf_storage, bdev_list)},
+    {CONF_LIST_KEY(CONF_STRINGS, struct conf_storage, bdev_roles)},
     {TIER(CONF_NUMBER, bdev_size), .max = UINT32_MAX, .what = "a number of GiB"},
     {TIER(CONF_BOOL, bdev_discard)},
-    {"scm_list", CONF_UNUSED},
     {"bdev_busid_range", CONF_UNUSED},
     {"bdev_number", CONF_UNUSED},
-    {"bdev_roles", CONF_UNUSED},
     {"scm_hugepages_disabled", CONF_UNUSED},
     {0},
 };
@@ -44,6 +45,33 @@ key(struct tier *t, const char *name)
 {
 	snprintf(t->key, sizeof(t->key), "engines[%u].storage[%u].%s", t->engine_idx, t->idx, name);
 	return t->key;
+}
+
+static const char *
+key_kept(struct tier *t, const char *name)
+{
+	const char *kept = conf_printf(t->file, "%s", key(t, name));
+
+	return kept != NULL ? kept : name;
+}
+
+static bool
+has_role(const struct conf_storage *s, const char *role)
+{
+	for (unsigned i = 0; i < s->bdev_roles_count; i++)
+		if (strcmp(s->bdev_roles[i], role) == 0)
+			return true;
+	return false;
+}
+
+/* With these roles DAOS keeps the metadata on the devices, and memory is only a cache. */
+static bool
+wants_durable_metadata(const struct conf_engine *e)
+{
+	for (unsigned i = 0; i < e->storage_count; i++)
+		if (has_role(&e->storage[i], "meta") || has_role(&e->storage[i], "wal"))
+			return true;
+	return false;
 }
 
 static int
@@ -76,30 +104,110 @@ check_scm(struct tier *t)
 	warn_if(t, s->bdev_list_count > 0, "bdev_list", beside);
 	warn_if(t, s->bdev_size != NULL, "bdev_size", beside);
 	warn_if(t, s->bdev_discard != CONF_UNSET, "bdev_discard", beside);
+	warn_if(t, s->bdev_roles_count > 0, "bdev_roles", beside);
+	warn_if(t, s->scm_list_count > 0 && s->class != STORAGE_DCPM, "scm_list",
+		"without 'class: dcpm'");
+	warn_if(t, s->scm_list_count > 1 && s->class == STORAGE_DCPM, "scm_list",
+		"beyond its first device");
+	if (s->class == STORAGE_DCPM && s->scm_list_count > 0 && t->engine->scm_device == NULL) {
+		t->engine->scm_device = s->scm_list[0];
+		t->engine->scm_key = key_kept(t, "scm_list");
+	} else if (s->class == STORAGE_RAM && !wants_durable_metadata(t->engine)) {
+		t->engine->scm_in_ram = true;
+		t->engine->scm_key = key_kept(t, "class");
+	}
 	t->engine->scm_dir = s->scm_mount;
 	t->engine->scm_bytes = s->scm_size != NULL ? *s->scm_size * GIB : 0;
 	return check_path(t, "scm_mount", s->scm_mount);
 }
 
 static int
+check_names(struct tier *t)
+{
+	const struct conf_storage *s = t->s;
+	int rc = 0;
+
+	if (s->bdev_list_count == 0)
+		return conf_bad(t->err, t->file, key(t, "bdev_list"), "it is missing");
+	for (unsigned i = 0; rc == 0 && i < s->bdev_list_count; i++) {
+		if (s->class != STORAGE_NVME)
+			rc = check_path(t, "bdev_list", s->bdev_list[i]);
+		else if (!disks_is_pci_address(s->bdev_list[i]))
+			rc = conf_bad(
+			    t->err, t->file, key(t, "bdev_list"),
+			    "'%.200s' is not a PCI address such as 0000:81:00.0; a path needs "
+			    "'class: kdev'",
+			    s->bdev_list[i]);
+	}
+	for (unsigned i = 0; rc == 0 && s->class != STORAGE_FILE && i < s->bdev_roles_count; i++)
+		if (strcmp(s->bdev_roles[i], "wal") != 0 && strcmp(s->bdev_roles[i], "meta") != 0 &&
+		    strcmp(s->bdev_roles[i], "data") != 0)
+			rc = conf_bad(t->err, t->file, key(t, "bdev_roles"),
+				      "'%.64s' is none of: wal, meta, data", s->bdev_roles[i]);
+	return rc;
+}
+
+/* Devices without the role "data". The metadata tier, with its logs, takes one of them. */
+static void
+take_for_metadata(struct tier *t)
+{
+	struct conf_engine *e = t->engine;
+	bool taken = has_role(t->s, "meta") && e->scm_device == NULL;
+
+	if (taken) {
+		e->scm_device = t->s->bdev_list[0];
+		e->scm_device_required = true;
+		e->scm_key = key_kept(t, "bdev_list");
+	}
+	if (t->s->bdev_list_count > taken)
+		conf_warn(
+		    t->file, key(t, "bdev_list"),
+		    "%.200s is not used: metadata and logs are together in 'scm_mount', on at most "
+		    "one device",
+		    t->s->bdev_list[taken]);
+}
+
+static int
 check_bulk(struct tier *t)
 {
 	const struct conf_storage *s = t->s;
+	bool device = s->class != STORAGE_FILE;
 	struct conf_engine *e = t->engine;
+	int rc;
 
 	if (s->class == STORAGE_RAM || s->class == STORAGE_DCPM)
 		return conf_bad(t->err, t->file, key(t, "scm_mount"), "it is missing");
-	if (s->class != STORAGE_FILE)
-		return conf_bad(t->err, t->file, key(t, "class"),
-				"bulk data needs 'class: file' with 'bdev_list: [DIRECTORY]'");
-	if (s->bdev_list_count != 1 || e->nvme_dir != NULL)
-		return conf_bad(t->err, t->file, key(t, "bdev_list"),
-				"an engine needs one directory for bulk data");
+	rc = check_names(t);
+	if (rc != 0)
+		return rc;
 	warn_if(t, s->scm_size != NULL, "scm_size", "without 'scm_mount'");
-	e->nvme_dir = s->bdev_list[0];
-	e->nvme_bytes = s->bdev_size != NULL ? *s->bdev_size * GIB : 0;
-	e->nvme_discard = s->bdev_discard == CONF_TRUE;
-	return check_path(t, "bdev_list", s->bdev_list[0]);
+	warn_if(t, s->scm_list_count > 0, "scm_list", "without 'scm_mount'");
+	warn_if(t, device && s->bdev_size != NULL, "bdev_size",
+		"on a device, all of which is used");
+	if (device && s->bdev_roles_count > 0 && !has_role(s, "data")) {
+		take_for_metadata(t);
+		return 0;
+	}
+	warn_if(t, has_role(s, "meta") || has_role(s, "wal"), "bdev_roles",
+		"beyond 'data': metadata and logs stay on the file system of 'scm_mount'");
+	if (e->bulk_nr + s->bdev_list_count > SERVER_BULK_MAX ||
+	    e->bulk_nr + s->bdev_list_count > *e->targets)
+		return conf_bad(t->err, t->file, key(t, "bdev_list"),
+				"an engine may have one for each of its %u targets, and at most %d",
+				*e->targets, SERVER_BULK_MAX);
+	if (e->bulk_nr > 0 && (e->bulk[0].device != device ||
+			       (!device && (s->bdev_size != NULL) != (e->nvme_bytes != 0))))
+		return conf_bad(
+		    t->err, t->file, key(t, "class"),
+		    "all bulk tiers of an engine must be devices, or directories with 'bdev_size', "
+		    "or directories without it");
+	for (unsigned i = 0; i < s->bdev_list_count; i++)
+		e->bulk[e->bulk_nr++] =
+		    (struct conf_bulk){s->bdev_list[i], key_kept(t, "bdev_list"), device};
+	if (!device && s->bdev_size != NULL)
+		e->nvme_bytes += *s->bdev_size * GIB * s->bdev_list_count;
+	e->nvme_discard |= s->bdev_discard == CONF_TRUE;
+	return 0;
 }
 
 int

@@ -1,6 +1,5 @@
 /* Engines as child processes: see supervise.h. */
 #define LOG_FACILITY "control"
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -24,6 +23,7 @@
 #include "base/log.h"
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
+#include "server/control/disks.h"
 #include "server/control/supervise.h"
 
 enum {
@@ -33,7 +33,7 @@ enum {
 	RAN_WELL_MS = 10000, /* a process that lived so long resets the pause */
 	STOP_MS = 30000,     /* after SIGTERM, before SIGKILL */
 	ASK_AGAIN_MS = 1000, /* other servers, while they keep this one from forming a system */
-	ARG_NR_MAX = 128,
+	ARG_NR_MAX = 64 + SERVER_BULK_MAX,
 	SIBLING_URI_MAX = 5, /* other engines of the server that one is told to ask */
 };
 
@@ -48,13 +48,13 @@ struct child {
 	uint64_t started_ms;
 	uint64_t start_at_ms; /* 0 = not scheduled */
 	uint32_t pause_ms;
-	bool stop_asked;    /* by the management service */
-	bool want_start;    /* under the lock */
-	bool may_format;    /* under the lock: by an administrator, until the engine has joined */
-	bool replace;       /* likewise */
-	bool began_empty;   /* under the lock: the storage of the process */
-	bool may_form;      /* the process may form a new system */
-	uint32_t end_state; /* not 0: the process has said that a restart would not help */
+	bool stop_asked; /* by the management service */
+	bool want_start; /* under the lock */
+	bool may_format; /* under the lock: by an administrator, until the engine has joined */
+	struct format_opts opts; /* likewise */
+	bool began_empty;        /* under the lock: the storage of the process */
+	bool may_form;           /* the process may form a new system */
+	uint32_t end_state;      /* not 0: the process has said that a restart would not help */
 };
 
 struct sup {
@@ -84,18 +84,11 @@ state_set(struct sup *sup, struct child *c, uint32_t state)
 	pthread_mutex_unlock(&sup->lock);
 }
 
-bool
-sup_formatted(const char *dir)
+static void
+format_withdraw_locked(struct child *c)
 {
-	DIR *d = opendir(dir);
-	struct dirent *e;
-	bool found = false;
-
-	while (d != NULL && !found && (e = readdir(d)) != NULL)
-		found = e->d_name[0] != '.';
-	if (d != NULL)
-		closedir(d);
-	return found;
+	c->may_format = false;
+	c->opts = (struct format_opts){0};
 }
 
 static bool
@@ -104,7 +97,7 @@ may_form(const struct sup *sup)
 	struct peers_view others;
 
 	for (uint32_t i = 1; i < sup->nr; i++)
-		if (sup_formatted(sup->children[i].conf->scm_dir))
+		if (storage_formatted(sup->children[i].conf->scm_dir))
 			return false;
 	peers_view(sup->c.peers, &others);
 	return peers_first(sup->c.peers) && others.nr == 0;
@@ -161,8 +154,12 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 	arg_add(a, "--scm=%s", e->scm_dir);
 	if (e->scm_bytes != 0)
 		arg_add(a, "--scm-bytes=%llu", (unsigned long long)e->scm_bytes);
-	if (e->nvme_dir != NULL)
-		arg_add(a, "--nvme=%s", e->nvme_dir);
+	for (i = 0; i < e->bulk_nr; i++) {
+		char path[PATH_MAX];
+
+		disks_path("/sys", e->bulk[i].name, path);
+		arg_add(a, "--nvme=%s", path);
+	}
 	if (e->nvme_bytes != 0)
 		arg_add(a, "--nvme-bytes=%llu", (unsigned long long)e->nvme_bytes);
 	if (e->nvme_discard)
@@ -180,13 +177,15 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 	}
 	if (sup->children[idx].may_form)
 		arg_add(a, "--bootstrap");
-	if (sup->children[idx].replace)
+	if (sup->children[idx].opts.replace)
 		arg_add(a, "--replace");
 	arg_add(a, "--rebuild-delay=%u", *sc->rebuild_delay);
 	arg_add(a, "--insecure"); /* server_conf_load() accepts nothing else yet */
 	arg_add(a, "--client-lease=%u", *sc->client_lease_timeout);
 	if (e->first_core != NULL)
 		arg_add(a, "--first-core=%u", *e->first_core);
+	if (e->cores != NULL)
+		arg_add(a, "--cores=%s", e->cores);
 	if (e->log_file != NULL)
 		arg_add(a, "--log-file=%s", e->log_file);
 	if (e->log_mask != NULL)
@@ -230,6 +229,46 @@ failed_to_start(struct sup *sup, struct child *c, const char *what, int err)
 }
 
 static void
+await_format(struct sup *sup, struct child *c, const char *why)
+{
+	pthread_mutex_lock(&sup->lock);
+	if (strcmp(c->pub.error, why) != 0)
+		log_warn("engine %u: %s", (unsigned)(c - sup->children), why);
+	snprintf(c->pub.error, sizeof(c->pub.error), "%s", why);
+	c->pub.state = SYS_ST_AWAIT_FORMAT;
+	format_withdraw_locked(c);
+	pthread_mutex_unlock(&sup->lock);
+	c->start_at_ms = 0;
+}
+
+/* False: the engine cannot start, and its state says why. */
+static bool
+storage_prepare(struct sup *sup, struct child *c)
+{
+	const struct conf_engine *e = c->conf;
+	char why[CONF_ERR_LEN];
+	struct format_opts opts;
+
+	pthread_mutex_lock(&sup->lock);
+	opts = c->opts;
+	pthread_mutex_unlock(&sup->lock);
+	if (storage_state(e, why) != STORAGE_READY &&
+	    storage_format(sup->c.conf, e, opts, why) != 0) {
+		await_format(sup, c, why);
+		return false;
+	}
+	for (unsigned i = 0; i < e->bulk_nr; i++) {
+		int rc = e->bulk[i].device ? 0 : host_dir_make(e->bulk[i].name, 0700);
+
+		if (rc != 0) {
+			failed_to_start(sup, c, e->bulk[i].name, -rc);
+			return false;
+		}
+	}
+	return true;
+}
+
+static void
 child_start(struct sup *sup, uint32_t idx)
 {
 	struct child *c = &sup->children[idx];
@@ -238,16 +277,10 @@ child_start(struct sup *sup, uint32_t idx)
 	pid_t parent = getpid();
 	int fds[2], ms_fds[2];
 	pid_t pid;
-	int rc;
 
 	c->start_at_ms = 0;
-	rc = host_dir_make(e->scm_dir, 0700);
-	if (rc == 0 && e->nvme_dir != NULL)
-		rc = host_dir_make(e->nvme_dir, 0700);
-	if (rc != 0) {
-		failed_to_start(sup, c, e->scm_dir, -rc);
+	if (!storage_prepare(sup, c))
 		return;
-	}
 	if (pipe2(fds, O_CLOEXEC) != 0) {
 		failed_to_start(sup, c, "pipe", errno);
 		return;
@@ -261,7 +294,7 @@ child_start(struct sup *sup, uint32_t idx)
 	fcntl(fds[0], F_SETFL, O_NONBLOCK);
 	c->may_form = idx == 0 && may_form(sup);
 	pthread_mutex_lock(&sup->lock);
-	c->began_empty = !sup_formatted(e->scm_dir);
+	c->began_empty = !storage_formatted(e->scm_dir);
 	args_fill(sup, idx, fds[1], ms_fds[0], &args);
 	pthread_mutex_unlock(&sup->lock);
 	pid = args.bad ? -1 : fork();
@@ -309,7 +342,7 @@ status_line(struct sup *sup, struct child *c, const char *line)
 			log_note("engine %u: joined as rank %u, %llu ms after its start", idx, rank,
 				 (unsigned long long)(now_ms() - c->started_ms));
 		if (state == SYS_ST_JOINED || state == SYS_ST_AWAIT_FORMAT)
-			c->may_format = c->replace = false;
+			format_withdraw_locked(c);
 		if (state == SYS_ST_AWAIT_FORMAT || state == SYS_ST_ERRORED)
 			c->end_state = state;
 		else
@@ -489,12 +522,12 @@ waits_for(const struct sup *sup, uint32_t idx, uint32_t j)
 {
 	const struct child *other = &sup->children[j];
 	bool starts = other->pub.state == SYS_ST_STARTING;
-	bool empty = !sup_formatted(sup->children[idx].conf->scm_dir);
+	bool empty = !storage_formatted(sup->children[idx].conf->scm_dir);
 
 	/* Storage of the others would keep the first engine from trying again. */
 	if (j == 0 && empty && (starts || other->pub.state == SYS_ST_READY) && may_form(sup))
 		return true;
-	return starts && other->pub.uri[0] == '\0' && sup_formatted(other->conf->scm_dir) &&
+	return starts && other->pub.uri[0] == '\0' && storage_formatted(other->conf->scm_dir) &&
 	       (empty || (j == 0 && peers_first(sup->c.peers)));
 }
 
@@ -510,7 +543,7 @@ must_wait(const struct sup *sup, uint32_t idx)
 static bool
 would_form(const struct sup *sup)
 {
-	return may_form(sup) && !sup_formatted(sup->children[0].conf->scm_dir);
+	return may_form(sup) && !storage_formatted(sup->children[0].conf->scm_dir);
 }
 
 /*
@@ -537,29 +570,29 @@ held_by_others(struct sup *sup, struct child *c, bool allowed)
 			 "storage is empty, and %s does not answer; start it, or form a new system "
 			 "with 'dmg storage format'",
 			 o.silent);
-	pthread_mutex_lock(&sup->lock);
-	if (strcmp(c->pub.error, why) != 0)
-		log_warn("engine %u: %s", (unsigned)(c - sup->children), why);
-	memcpy(c->pub.error, why, sizeof(why));
-	c->pub.state = SYS_ST_AWAIT_FORMAT;
-	c->may_format = c->replace = false;
-	pthread_mutex_unlock(&sup->lock);
+	await_format(sup, c, why);
 	c->start_at_ms = sup->c.auto_format ? now_ms() + ASK_AGAIN_MS : 0;
 	return true;
 }
 
-/* Empty storage is formatted only on request. */
+/* Storage is formatted only on request. --auto-format does not cover a new device of a formatted
+ * engine, which may be another disk that has taken the name of the right one. */
 static bool
 awaits_format(struct sup *sup, uint32_t idx)
 {
 	struct child *c = &sup->children[idx];
+	char why[CONF_ERR_LEN];
+	enum storage_state state;
 	bool allowed;
 
 	pthread_mutex_lock(&sup->lock);
 	allowed = c->may_format;
 	pthread_mutex_unlock(&sup->lock);
-	if (sup_formatted(c->conf->scm_dir))
-		return false;
+	state = storage_state(c->conf, why);
+	if (state == STORAGE_INCOMPLETE && !allowed)
+		await_format(sup, c, why);
+	if (state != STORAGE_EMPTY)
+		return state == STORAGE_INCOMPLETE && !allowed;
 	if (allowed || sup->c.auto_format) {
 		if (idx == 0 && peers_first(sup->c.peers))
 			peers_ask(sup->c.peers);
@@ -796,7 +829,7 @@ sup_is_member(struct sup *sup)
 
 	pthread_mutex_lock(&sup->lock);
 	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
-		member |= sup_formatted(c->conf->scm_dir) &&
+		member |= storage_formatted(c->conf->scm_dir) &&
 			  (c->pub.rank != MGMT_RANK_NONE ||
 			   (!c->began_empty && c->pub.state != SYS_ST_READY));
 	pthread_mutex_unlock(&sup->lock);
@@ -836,25 +869,32 @@ sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr)
 	return found;
 }
 
-uint32_t
-sup_format(struct sup *sup, bool replace)
+static bool
+wants_format_locked(const struct child *c)
 {
-	uint32_t found = 0;
-	uint32_t i;
+	return c->pub.state == SYS_ST_AWAIT_FORMAT ||
+	       (c->pub.pid == 0 && c->pub.state != SYS_ST_STARTING &&
+		!storage_formatted(c->conf->scm_dir));
+}
+
+int
+sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN])
+{
+	struct child *end = sup->children + sup->nr;
+	int found = 0, rc = 0;
 
 	pthread_mutex_lock(&sup->lock);
-	for (i = 0; i < sup->nr; i++) {
-		struct child *c = &sup->children[i];
-		bool emptied = c->pub.pid == 0 && c->pub.state != SYS_ST_STARTING &&
-			       !sup_formatted(c->conf->scm_dir);
-
-		if (c->pub.state != SYS_ST_AWAIT_FORMAT && !emptied)
+	for (struct child *c = sup->children; rc == 0 && c < end; c++)
+		if (wants_format_locked(c))
+			rc = storage_format_check(sup->c.conf, c->conf, opts, err);
+	for (struct child *c = sup->children; rc == 0 && c < end; c++) {
+		if (!wants_format_locked(c))
 			continue;
 		c->want_start = c->may_format = true;
-		c->replace = replace;
+		c->opts = opts;
 		found++;
 	}
 	pthread_mutex_unlock(&sup->lock);
 	wake(sup);
-	return found;
+	return rc != 0 ? rc : found;
 }

@@ -22,6 +22,7 @@
 
 #include "server/control/peers.h"
 #include "server/control/server_conf.h"
+#include "server/control/storage.h"
 
 struct sup;
 
@@ -45,9 +46,6 @@ struct sup_conf {
 	void (*on_died)(uint32_t rank, uint64_t incarnation, void *arg);
 	void *cb_arg;
 };
-/* Does this directory hold an engine's storage? */
-bool sup_formatted(const char *dir);
-
 int sup_create(const struct sup_conf *conf, struct sup **ret_sup);
 void sup_destroy(struct sup *sup);
 
@@ -61,7 +59,8 @@ void sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine);
 bool sup_is_member(struct sup *sup);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
-/* Let engines in AWAIT_FORMAT begin; returns how many. replace: as the ranks that they were. */
-uint32_t sup_format(struct sup *sup, bool replace);
+/* Let engines in AWAIT_FORMAT format their storage and begin; returns how many. If one of them
+ * would be refused, none begins: the result is negative, and err says why. */
+int sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN]);
 
 #endif

@@ -62,19 +62,19 @@ test_unused(void **state)
 		 "    bdev_busid_range: 0x80-0x8f\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	assert_string_equal(conf_test_warned(conf->file),
-			    "socket_dir control_metadata support_config client_env_vars "
-			    "fault_cb crt_timeout disable_srx "
-			    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
-			    "nr_hugepages disable_hugepages allow_numa_imbalance "
-			    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
-			    "helper_log_file firmware_helper_log_file telemetry_port "
-			    "engines[0].nr_xs_helpers engines[0].pinned_numa_node "
-			    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
-			    "engines[0].storage[0].scm_hugepages_disabled "
-			    "engines[0].storage[1].bdev_roles "
-			    "engines[0].storage[1].bdev_busid_range "
-			    "fabric_auth_key engines[0].storage[0].bdev_list ");
+	assert_string_equal(
+	    conf_test_warned(conf->file),
+	    "socket_dir control_metadata support_config client_env_vars "
+	    "fault_cb crt_timeout disable_srx "
+	    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
+	    "nr_hugepages disable_hugepages allow_numa_imbalance "
+	    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
+	    "helper_log_file firmware_helper_log_file telemetry_port "
+	    "engines[0].nr_xs_helpers "
+	    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
+	    "engines[0].storage[0].scm_hugepages_disabled "
+	    "engines[0].storage[1].bdev_busid_range "
+	    "fabric_auth_key engines[0].storage[0].bdev_list engines[0].storage[1].bdev_roles ");
 	conf_free(conf->file);
 }
 
@@ -139,6 +139,47 @@ test_values(void **state)
 	conf_free(conf->file);
 }
 
+#define TIERS(text)                                                                                \
+	"transport_config: {allow_insecure: true}\nengines:\n- targets: 2\n  storage:\n" text
+
+static void
+test_tiers(void **state)
+{
+	static const char *const bad[][2] = {
+	    {TIERS("  - {class: nvme, bdev_list: [/dev/x]}"),
+	     "line 5: key 'engines[0].storage[0].bdev_list': '/dev/x' is not a PCI"},
+	    {TIERS("  - {class: kdev, bdev_list: [/a, /b, /c]}"), "one for each of its 2 targets"},
+	    {TIERS("  - {class: kdev}"), "bdev_list': it is missing"},
+	    {TIERS("  - {class: kdev, bdev_list: [/a], bdev_roles: [log]}"), "'log' is none of"},
+	    {TIERS("  - {class: ssd}"), "'ssd' is none of: ram, dcpm, nvme, file, kdev"},
+	};
+	struct server_conf *conf = NULL;
+	const struct conf_engine *e;
+	char err[CONF_ERR_LEN];
+
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		assert_int_equal(load(bad[i][0], &conf, err), -DER_INVAL);
+		if (strstr(err, bad[i][1]) == NULL)
+			fail_msg("'%s' is not in: %s", bad[i][1], err);
+	}
+	/* What DAOS keeps on SSDs must not end up in memory. */
+	assert_int_equal(
+	    load(
+		TIERS("  - {class: ram, scm_mount: /m}\n"
+		      "  - {class: nvme, bdev_list: ['81:00.0'], bdev_roles: [wal]}\n"
+		      "  - {class: nvme, bdev_list: ['82:00.0'], bdev_roles: [meta]}\n"
+		      "  - {class: nvme, bdev_list: ['83:00.0', '84:00.0'], bdev_roles: [data]}\n"),
+		&conf, err),
+	    0);
+	e = &conf->engines[0];
+	assert_false(e->scm_in_ram);
+	assert_string_equal(e->scm_device, "82:00.0");
+	assert_int_equal(e->bulk_nr, 2);
+	assert_string_equal(e->bulk[1].name, "84:00.0");
+	assert_string_equal(conf_test_warned(conf->file), "engines[0].storage[1].bdev_list ");
+	conf_free(conf->file);
+}
+
 static bool
 discards(const char *line)
 {
@@ -170,9 +211,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_unused),
-	    cmocka_unit_test(test_unknown),
-	    cmocka_unit_test(test_values),
+	    cmocka_unit_test(test_unused),  cmocka_unit_test(test_unknown),
+	    cmocka_unit_test(test_values),  cmocka_unit_test(test_tiers),
 	    cmocka_unit_test(test_discard),
 	};
 

@@ -1,5 +1,6 @@
 /* Supervising processes: a shell script stands in for the engines. */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -95,8 +96,13 @@ test_died(void **state)
 			      .auto_format = true,
 			      .on_died = on_died,
 			      .cb_arg = &w};
+	sigset_t children;
 	FILE *f;
 
+	/* As daos_server does: another thread would take the signal from the supervisor. */
+	sigemptyset(&children);
+	sigaddset(&children, SIGCHLD);
+	pthread_sigmask(SIG_BLOCK, &children, NULL);
 	assert_non_null(mkdtemp(dir));
 	snprintf(path, sizeof(path), "%s/engine", dir);
 	f = fopen(path, "w");

@@ -220,6 +220,8 @@ start_targets(struct engine *e)
 		char name[16];
 		int rc;
 
+		if (e->conf.cores != NULL)
+			cpu = e->conf.cores[i];
 		t->engine = e;
 		t->idx = i;
 		snprintf(name, sizeof(name), "tgt%u", i);

@@ -11,11 +11,12 @@
  *
  *	--name SYSTEM --provider P --interface IF --port N --targets N
  *	--rank N (wanted; absent = any)
- *	--scm DIR --scm-bytes N --nvme DIR (absent = no second tier) --nvme-bytes N --nvme-discard
+ *	--scm DIR --scm-bytes N --nvme PATH (repeatable; absent = no second tier) --nvme-bytes N
+ *--nvme-discard
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap --insecure
  *	--replace --rebuild-delay SECONDS
  *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
- *	--ms-fd FD
+ *	--ms-fd FD --cores N,N,...
  *
  * From the --ms-fd descriptor it reads more addresses like those of --ms, one on each line.
  *
@@ -66,7 +67,8 @@ struct engine_conf {
 	/* Bound of the metadata of one target's shard of a pool that are kept in memory; 0 = none.
 	 */
 	uint64_t scm_cache_bytes;
-	int first_core; /* -1: do not pin */
+	int first_core;   /* -1: do not pin */
+	const int *cores; /* instead: one for each target; read only by engine_start() */
 	/* Told of progress: state is enum sys_rank_state; NULL = not wanted. Called on the system
 	 * xstream. */
 	void (*on_state)(uint32_t state, uint32_t rank, void *arg);

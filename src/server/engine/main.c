@@ -31,14 +31,18 @@
 #include "base/log.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
+#include "store/dev/block.h"
 
-enum { URI_MAX = 64 };
+enum { URI_MAX = 64, BULK_MAX = 128, TARGETS_MAX = 1024 };
 
 struct options {
 	struct engine_conf conf;
 	struct net_conf net;
 	const char *scm_path;
-	const char *nvme_path;
+	const char *nvme_paths[BULK_MAX];
+	uint32_t nvme_nr;
+	int cores[TARGETS_MAX];
+	uint32_t core_nr;
 	const char *log_file;
 	const char *log_mask;
 	const char *uris[URI_MAX];
@@ -125,6 +129,7 @@ enum option_id {
 	OPT_REPLACE,
 	OPT_REBUILD_DELAY,
 	OPT_FIRST_CORE,
+	OPT_CORES,
 	OPT_LOG_FILE,
 	OPT_LOG_MASK,
 	OPT_STATUS_FD,
@@ -153,6 +158,7 @@ static const struct option long_options[] = {
     {"replace", no_argument, NULL, OPT_REPLACE},
     {"rebuild-delay", required_argument, NULL, OPT_REBUILD_DELAY},
     {"first-core", required_argument, NULL, OPT_FIRST_CORE},
+    {"cores", required_argument, NULL, OPT_CORES},
     {"log-file", required_argument, NULL, OPT_LOG_FILE},
     {"log-mask", required_argument, NULL, OPT_LOG_MASK},
     {"status-fd", required_argument, NULL, OPT_STATUS_FD},
@@ -174,7 +180,7 @@ usage(FILE *f)
 		   "  --rank N               wanted rank; default: any\n"
 		   "  --scm DIR              directory of metadata and small values\n"
 		   "  --scm-bytes N          capacity offered; default: that of the file system\n"
-		   "  --nvme DIR             directory of bulk data; default: no second tier\n"
+		   "  --nvme PATH            directory or device of bulk data (repeatable)\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
 		   "  --fault-domain /PATH   where this rank is\n"
@@ -186,6 +192,7 @@ usage(FILE *f)
 		   "  --replace              empty storage takes the place of a lost rank\n"
 		   "  --rebuild-delay SECONDS until a rank that is away is rebuilt elsewhere\n"
 		   "  --first-core N         pin targets from this core on\n"
+		   "  --cores N,N,...        or each target to one of these\n"
 		   "  --log-file FILE        --log-mask MASK\n"
 		   "  --status-fd FD         where to report\n"
 		   "  --ms-fd FD             where to read more URIs for --ms\n");
@@ -218,7 +225,7 @@ option_number(int id, const char *text, struct options *o)
 		o->conf.port = (uint16_t)v;
 		break;
 	case OPT_TARGETS:
-		ok = number(text, 1024, &v) && v > 0;
+		ok = number(text, TARGETS_MAX, &v) && v > 0;
 		o->conf.target_nr = (uint32_t)v;
 		break;
 	case OPT_RANK:
@@ -258,6 +265,26 @@ option_number(int id, const char *text, struct options *o)
 }
 
 static bool
+option_cores(const char *list, struct options *o)
+{
+	const char *text = list;
+	char *end;
+
+	o->conf.cores = o->cores;
+	for (o->core_nr = 0; o->core_nr < TARGETS_MAX; text = end + 1) {
+		unsigned long core = strtoul(text, &end, 10);
+
+		if (end == text || core > 65535 || (*end != ',' && *end != '\0'))
+			break;
+		o->cores[o->core_nr++] = (int)core;
+		if (*end == '\0')
+			return true;
+	}
+	fprintf(stderr, "daos_engine: '%s' is not a list of cores\n", list);
+	return false;
+}
+
+static bool
 option_set(int id, const char *text, struct options *o)
 {
 	switch (id) {
@@ -274,8 +301,14 @@ option_set(int id, const char *text, struct options *o)
 		o->scm_path = text;
 		return true;
 	case OPT_NVME:
-		o->nvme_path = text;
+		if (o->nvme_nr == BULK_MAX) {
+			fprintf(stderr, "daos_engine: more than %d --nvme\n", BULK_MAX);
+			return false;
+		}
+		o->nvme_paths[o->nvme_nr++] = text;
 		return true;
+	case OPT_CORES:
+		return option_cores(text, o);
 	case OPT_NVME_DISCARD:
 		o->conf.nvme_discard = true;
 		return true;
@@ -353,6 +386,10 @@ options_parse(int argc, char **argv, struct options *o)
 			o->conf.target_nr, o->conf.port);
 		return -1;
 	}
+	if (o->conf.cores != NULL && o->core_nr != o->conf.target_nr) {
+		fprintf(stderr, "daos_engine: --cores must name one core for each target\n");
+		return -1;
+	}
 	o->conf.ms_uris = o->uris;
 	o->net.auth_key = getenv("D_PROVIDER_AUTH_KEY"); /* other users can read a command line */
 	return 0;
@@ -404,6 +441,17 @@ memory_share(uint32_t target_nr)
 	return share > least ? share : least;
 }
 
+static bool
+bulk_failed(struct process *p, const struct options *o, struct dev_dir **ret_dir)
+{
+	const char *path = "";
+	int rc = o->nvme_nr == 0 ? 0
+				 : dev_dir_open_spread(o->nvme_paths, o->nvme_nr, o->conf.target_nr,
+						       false, ret_dir, &path);
+
+	return failed(p, rc, "cannot open storage", path);
+}
+
 /* Hand the engine the addresses that arrive, until a signal does. Returns that signal. */
 static int
 follow_server(struct engine *engine, int ms_fd, const sigset_t *signals)
@@ -451,8 +499,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	    failed(p, net_open_fabric(&o->net, &net), "cannot use network provider",
 		   o->net.provider != NULL ? o->net.provider : "(default)") ||
 	    failed(p, dev_dir_open_files(o->scm_path, &scm), "cannot open storage", o->scm_path) ||
-	    (o->nvme_path != NULL && failed(p, dev_dir_open_files(o->nvme_path, &nvme),
-					    "cannot open storage", o->nvme_path));
+	    bulk_failed(p, o, &nvme);
 	if (!bad) {
 		o->conf.scm_cache_bytes = memory_share(o->conf.target_nr);
 		o->conf.env = &env;

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "server/vos_dump/dump.h"
+#include "store/dev/block.h"
 
 /* --- targets of a directory ------------------------------------------------------------------ */
 
@@ -159,7 +160,7 @@ has_data(const char *path)
 static int
 find_nvme(struct dump *d)
 {
-	const char *given = cli_value(d->cli, "nvme");
+	const char *given = cli_value_nth(d->cli, "nvme", 0);
 	char *text;
 
 	if (given != NULL && is_same_dir(given, d->path))
@@ -201,6 +202,23 @@ open_dir(struct dump *d, const char *path, struct dev_dir **ret_dir)
 	return rc == 0 ? 0 : cli_fail_der(d->cli, rc, "%s", path);
 }
 
+/* The lock of the metadata tier also keeps the engine off its devices. */
+static int
+open_bulk(struct dump *d)
+{
+	enum { PARTS_MAX = 128 };
+	const char *paths[PARTS_MAX] = {d->nvme_path}, *failed;
+	uint32_t nr = 1;
+	int rc;
+
+	while (nr < PARTS_MAX && (paths[nr] = cli_value_nth(d->cli, "nvme", nr)) != NULL)
+		nr++;
+	if (nr == 1 && is_dir(d->nvme_path))
+		return open_dir(d, d->nvme_path, &d->nvme);
+	rc = dev_dir_open_spread(paths, nr, nr, true, &d->nvme, &failed);
+	return rc == 0 ? 0 : cli_fail_der(d->cli, rc, "%s", failed);
+}
+
 static int
 open_dirs(struct dump *d)
 {
@@ -212,7 +230,7 @@ open_dirs(struct dump *d)
 		return rc;
 	rc = find_nvme(d);
 	if (rc == 0 && d->nvme_path != NULL) {
-		rc = open_dir(d, d->nvme_path, &d->nvme);
+		rc = open_bulk(d);
 		if (rc != 0)
 			return rc;
 		rc = dev_dir_tiers(d->scm, d->nvme, &d->tiers);

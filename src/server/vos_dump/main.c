@@ -33,8 +33,8 @@ run_wal(struct cli *cli)
 }
 
 static const struct cli_opt global_opts[] = {
-    {"nvme", 'n', "DIR", "where the NVMe tier is (default: DIR itself, or ../nvme beside it)",
-     false},
+    {"nvme", 'n', "PATH",
+     "a directory or device of the NVMe tier (default: DIR itself, or ../nvme)", true},
     {"force-read", 'f', NULL, "look although an engine has the files open", false},
     {0},
 };

@@ -246,6 +246,18 @@ file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file
 	return 0;
 }
 
+int
+dev_open_fd(struct xs *xs, int fd, const char *name, uint64_t size, struct dev **ret_dev)
+{
+	struct file_dev *fdev;
+	int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	int rc = copy < 0 ? err_from_errno(errno) : file_dev_new(xs, copy, name, size, &fdev);
+
+	if (copy >= 0 && rc == 0)
+		*ret_dev = &fdev->dev;
+	return rc;
+}
+
 /*
  * Lock the file itself: a write that a killed engine had under way keeps its file description, and
  * so this lock, until it has reached the disk. Only then may the successor read what is there.

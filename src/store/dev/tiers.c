@@ -11,6 +11,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
+#include "store/dev/dev_internal.h"
 
 struct tier_dir {
 	struct dev_dir dir;
@@ -105,22 +106,27 @@ names_cmp(const void *a, const void *b)
 	return strcmp(((const struct name *)a)->text, ((const struct name *)b)->text);
 }
 
-static int co_fn
-tier_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
+int co_fn
+dev_dirs_list(struct dev_dir *const *dirs, uint32_t nr,
+	      int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
-	struct tier_dir *td = tier(dir);
 	struct names n = {0};
-	int rc;
+	int rc = 0;
 
-	rc = td->scm->ops->list(td->scm, names_add, &n);
-	if (rc == 0)
-		rc = td->nvme->ops->list(td->nvme, names_add, &n);
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		rc = dirs[i]->ops->list(dirs[i], names_add, &n);
 	if (rc == 0 && n.nr > 0)
 		qsort(n.names, n.nr, sizeof(*n.names), names_cmp);
 	for (size_t i = 0; rc == 0 && i < n.nr; i++)
 		rc = fn(n.names[i].text, n.names[i].size, arg);
 	free(n.names);
 	return rc;
+}
+
+static int co_fn
+tier_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
+{
+	return dev_dirs_list((struct dev_dir *[]){tier(dir)->scm, tier(dir)->nvme}, 2, fn, arg);
 }
 
 static int

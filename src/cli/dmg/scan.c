@@ -1,0 +1,198 @@
+/* dmg storage scan and dmg network scan: the hardware of the servers. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/bytes.h"
+#include "cli/dmg/dmg.h"
+
+/* --- storage --- */
+
+static uint64_t
+device_bytes(const json_t *device)
+{
+	const json_t *namespaces = json_object_get(device, "namespaces");
+	uint64_t bytes = json_u64(device, "size");
+
+	for (size_t i = 0; i < json_array_size(namespaces); i++)
+		bytes += json_u64(json_array_get(namespaces, i), "size");
+	return bytes;
+}
+
+/* "6.4 TB (2 controllers)" */
+static const char *
+total_text(const json_t *devices, const char *noun, char text[64])
+{
+	size_t nr = json_array_size(devices);
+	char size[BYTES_STR_LEN];
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < nr; i++)
+		bytes += device_bytes(json_array_get(devices, i));
+	snprintf(text, 64, "%s (%zu %s%s)", bytes_fmt_dec(bytes, size), nr, noun,
+		 nr == 1 ? "" : "s");
+	return text;
+}
+
+static const char *
+use_text(const json_t *device)
+{
+	return json_is_true(json_object_get(device, "in_use")) ? "yes" : "no";
+}
+
+static void
+table_end(FILE *out, struct cli_table *t, const json_t *devices, const char *none)
+{
+	if (json_array_size(devices) > 0)
+		cli_table_print(t, out, "");
+	else
+		fprintf(out, "  No %s found\n", none);
+	fprintf(out, "\n");
+	cli_table_destroy(t);
+}
+
+static void
+blockdevs_print(FILE *out, const json_t *devices, const char *title, const char *none)
+{
+	const char *const titles[] = {title, "Socket", "Capacity", "In Use"};
+	struct cli_table *t = cli_table_create(titles, 4);
+
+	for (size_t i = 0; i < json_array_size(devices); i++) {
+		const json_t *d = json_array_get(devices, i);
+		char node[16], size[BYTES_STR_LEN];
+
+		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "numa_node"));
+		cli_table_row(t,
+			      (const char *[]){json_str(d, "blockdev"), node,
+					       bytes_fmt_dec(device_bytes(d), size), use_text(d)});
+	}
+	table_end(out, t, devices, none);
+}
+
+static void
+controllers_print(FILE *out, const json_t *devices)
+{
+	static const char *const titles[] = {"NVMe PCI", "Model",    "FW Revision",
+					     "Socket",   "Capacity", "In Use"};
+	struct cli_table *t = cli_table_create(titles, 6);
+
+	for (size_t i = 0; i < json_array_size(devices); i++) {
+		const json_t *d = json_array_get(devices, i);
+		char node[16], size[BYTES_STR_LEN];
+
+		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "socket_id"));
+		cli_table_row(t,
+			      (const char *[]){json_str(d, "pci_addr"), json_str(d, "model"),
+					       json_str(d, "fw_rev"), node,
+					       bytes_fmt_dec(device_bytes(d), size), use_text(d)});
+	}
+	table_end(out, t, devices, "NVMe devices");
+}
+
+static void
+host_add(json_t *hosts, json_t *entry)
+{
+	char key[16];
+
+	snprintf(key, sizeof(key), "%zu", json_object_size(hosts) + 1);
+	json_object_set_new(hosts, key, entry);
+}
+
+/* The response, with the hosts that failed. hosts: taken. */
+static int
+scan_end(struct cli *cli, int rc, struct dmg_answers *answers, const char *key, json_t *hosts)
+{
+	cli_respond(cli,
+		    json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(answers), key, hosts));
+	if (rc == 0)
+		rc = dmg_answers_status(cli, answers);
+	dmg_answers_free(answers);
+	return rc;
+}
+
+int
+run_storage_scan(struct cli *cli)
+{
+	static const char *const titles[] = {"Hosts", "SCM Total", "NVMe Total"};
+	FILE *out = cli_out(cli);
+	struct dmg_answers answers;
+	struct cli_table *t;
+	json_t *hosts;
+	int rc;
+
+	if (cli_flag(cli, "nvme-health"))
+		return cli_fail(cli, -DER_NOTSUPPORTED,
+				"--nvme-health: the kernel drives the devices; use 'nvme "
+				"smart-log' on the server");
+	rc = dmg_call_all(cli, NULL, "storage-scan", NULL, DMG_QUERY_MS, &answers);
+	t = cli_table_create(titles, 3);
+	hosts = json_object();
+	for (const struct http_answer *a = answers.all; a < answers.all + answers.nr; a++) {
+		json_t *storage = json_object_get(a->response, "storage");
+		const json_t *scm = json_object_get(storage, "scm_namespaces");
+		const json_t *nvme = json_object_get(storage, "nvme_devices");
+		char scm_text[64], nvme_text[64];
+
+		if (a->rc != 0)
+			continue;
+		host_add(hosts, json_incref(a->response));
+		cli_table_row(
+		    t, (const char *[]){
+			   a->host,
+			   total_text(scm, json_is_array(scm) ? "namespace" : "module", scm_text),
+			   total_text(nvme, "controller", nvme_text)});
+		if (!cli_flag(cli, "verbose"))
+			continue;
+		cli_heading_print(out, "", a->host);
+		blockdevs_print(out, scm, "SCM Namespace", "SCM modules");
+		controllers_print(out, nvme);
+		blockdevs_print(out, json_object_get(storage, "block_devices"), "Block Device",
+				"other block devices");
+	}
+	if (!cli_flag(cli, "verbose") && json_object_size(hosts) > 0)
+		cli_table_print(t, out, "");
+	cli_table_destroy(t);
+	return scan_end(cli, rc, &answers, "HostStorage", hosts);
+}
+
+/* --- network --- */
+
+int
+dmg_network_scan(struct cli *cli, const char *provider, struct dmg_answers *ret)
+{
+	json_t *req = json_pack("{s:o}", "provider", cli_json_text(provider));
+	int rc = dmg_call_all(cli, NULL, "network-scan", req, DMG_QUERY_MS, ret);
+
+	json_decref(req);
+	return rc;
+}
+
+static int
+run_network_scan(struct cli *cli)
+{
+	json_t *hosts = json_object();
+	struct dmg_answers answers;
+	int rc = dmg_network_scan(cli, cli_value(cli, "provider"), &answers);
+
+	for (const struct http_answer *a = answers.all; a < answers.all + answers.nr; a++) {
+		json_t *fabric = json_object_get(a->response, "HostFabric");
+
+		if (a->rc != 0)
+			continue;
+		cli_fabric_print(cli_out(cli), a->host, fabric);
+		host_add(hosts, json_pack("{s:O,s:s}", "HostFabric", fabric, "HostSet",
+					  json_str(a->response, "HostSet")));
+	}
+	return scan_end(cli, rc, &answers, "HostFabrics", hosts);
+}
+
+static const struct cli_opt network_opts[] = {
+    {"provider", 'p', "NAME", "only this provider (default: all)", false},
+    {0},
+};
+const struct cli_cmd dmg_network_cmds[] = {
+    {"scan", NULL, "interfaces and providers of the servers", NULL, network_opts, NULL,
+     run_network_scan, 0, 0},
+    {0},
+};

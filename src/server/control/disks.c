@@ -1,0 +1,212 @@
+/* The machine's block devices: see disks.h. */
+#include <glob.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/control/disks.h"
+
+enum { VALUE_LEN = 256, SECTOR_BYTES = 512 };
+
+/* --- sysfs --- */
+
+/* Without a match, an empty list. */
+static void __attribute__((format(printf, 2, 3))) paths_find(glob_t *g, const char *fmt, ...)
+{
+	char pattern[PATH_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(pattern, sizeof(pattern), fmt, ap);
+	va_end(ap);
+	if (glob(pattern, 0, NULL, g) != 0)
+		g->gl_pathc = 0;
+}
+
+static bool
+any_match(const char *dir, const char *pattern)
+{
+	glob_t g;
+	bool any;
+
+	paths_find(&g, "%s/%s", dir, pattern);
+	any = g.gl_pathc > 0;
+	globfree(&g);
+	return any;
+}
+
+/* The rest of the first line that begins with prefix; "" if there is none. */
+static const char *
+value_of(const char *dir, const char *name, const char *prefix, char value[VALUE_LEN])
+{
+	char path[PATH_MAX], line[VALUE_LEN];
+	size_t len = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	f = fopen(path, "re");
+	while (f != NULL && len == 0 && fgets(line, sizeof(line), f) != NULL)
+		if (strncmp(line, prefix, strlen(prefix)) == 0)
+			len = snprintf(value, VALUE_LEN, "%s", line + strlen(prefix));
+	if (f != NULL)
+		fclose(f);
+	while (len > 0 && strchr(" \n", value[len - 1]) != NULL)
+		len--;
+	value[len] = '\0';
+	return value;
+}
+
+static json_int_t
+number_of(const char *dir, const char *name)
+{
+	char value[VALUE_LEN];
+	long long number = strtoll(value_of(dir, name, "", value), NULL, 10);
+
+	return number > 0 ? number : 0; /* numa_node is -1 on a machine with one */
+}
+
+/* A namespace's name in /dev. With multipath, nvme0c1n2 is a hidden path to nvme0n2. */
+static const char *
+namespace_name(const char *dir, char name[VALUE_LEN])
+{
+	const char *base = strrchr(dir, '/') + 1;
+
+	if (value_of(dir, "uevent", "DEVNAME=", name)[0] == '\0')
+		snprintf(name, VALUE_LEN, "nvme%.*s%s", (int)strspn(base + 4, "0123456789"),
+			 base + 4, strrchr(base, 'n'));
+	return name;
+}
+
+/* --- by PCI address --- */
+
+/* As sysfs writes it. */
+static bool
+pci_normalize(const char *text, char address[VALUE_LEN])
+{
+	unsigned long parts[4] = {0};
+	bool has_domain = strchr(text, ':') != strrchr(text, ':');
+
+	for (int i = !has_domain; i < 4; i++) {
+		size_t len = strspn(text, "0123456789abcdefABCDEF");
+
+		if (len == 0 || len > 8 || text[len] != "::."[i])
+			return false;
+		parts[i] = strtoul(text, NULL, 16);
+		text += len + 1;
+	}
+	snprintf(address, VALUE_LEN, "%04lx:%02lx:%02lx.%lx", parts[0], parts[1], parts[2],
+		 parts[3]);
+	return true;
+}
+
+bool
+disks_is_pci_address(const char *text)
+{
+	char address[VALUE_LEN];
+
+	return pci_normalize(text, address);
+}
+
+bool
+disks_path(const char *sysfs, const char *name, char path[PATH_MAX])
+{
+	char address[VALUE_LEN], device[VALUE_LEN];
+	bool found;
+	glob_t g;
+
+	snprintf(path, PATH_MAX, "%s", name);
+	if (!pci_normalize(name, address))
+		return true;
+	paths_find(&g, "%s/bus/pci/devices/%s/nvme/nvme*/nvme*n*", sysfs, address);
+	found = g.gl_pathc > 0;
+	if (found)
+		snprintf(path, PATH_MAX, "/dev/%s", namespace_name(g.gl_pathv[0], device));
+	globfree(&g);
+	return found;
+}
+
+/* --- scanning --- */
+
+static bool
+is_mounted(const char *name)
+{
+	char prefix[VALUE_LEN + 8], rest[VALUE_LEN];
+
+	snprintf(prefix, sizeof(prefix), "/dev/%s ", name);
+	return value_of("/proc/self", "mounts", prefix, rest)[0] != '\0';
+}
+
+/* Mounted, partitioned, or part of another device. */
+static bool
+in_use(const char *sysfs, const char *name)
+{
+	char dir[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%s/block/%s", sysfs, name);
+	return is_mounted(name) || any_match(dir, "*/partition") || any_match(dir, "holders/*");
+}
+
+static json_t *
+controller_json(const char *sysfs, const char *dir)
+{
+	char address[VALUE_LEN], model[VALUE_LEN], serial[VALUE_LEN], revision[VALUE_LEN];
+	json_t *namespaces = json_array();
+	bool used = false;
+	glob_t g;
+
+	paths_find(&g, "%s/nvme*n*", dir);
+	for (size_t i = 0; i < g.gl_pathc; i++) {
+		char name[VALUE_LEN];
+
+		used |= in_use(sysfs, namespace_name(g.gl_pathv[i], name));
+		json_array_append_new(
+		    namespaces,
+		    json_pack("{s:I,s:I,s:s}", "id", number_of(g.gl_pathv[i], "nsid"), "size",
+			      number_of(g.gl_pathv[i], "size") * SECTOR_BYTES, "blockdev", name));
+	}
+	globfree(&g);
+	return json_pack(
+	    "{s:s,s:s,s:s,s:s,s:I,s:o,s:b}", "model", value_of(dir, "model", "", model), "serial",
+	    value_of(dir, "serial", "", serial), "pci_addr", value_of(dir, "address", "", address),
+	    "fw_rev", value_of(dir, "firmware_rev", "", revision), "socket_id",
+	    number_of(dir, "numa_node"), "namespaces", namespaces, "in_use", used);
+}
+
+static json_t *
+or_null(json_t *array)
+{
+	if (json_array_size(array) > 0)
+		return array;
+	json_decref(array);
+	return json_null();
+}
+
+json_t *
+disks_scan(const char *sysfs)
+{
+	json_t *nvme = json_array(), *pmem = json_array(), *others = json_array();
+	char value[VALUE_LEN];
+	glob_t g;
+
+	paths_find(&g, "%s/class/nvme/nvme*", sysfs);
+	for (size_t i = 0; i < g.gl_pathc; i++)
+		if (disks_is_pci_address(value_of(g.gl_pathv[i], "address", "", value)))
+			json_array_append_new(nvme, controller_json(sysfs, g.gl_pathv[i]));
+	globfree(&g);
+	paths_find(&g, "%s/block/*", sysfs);
+	for (size_t i = 0; i < g.gl_pathc; i++) {
+		const char *dir = g.gl_pathv[i], *name = strrchr(dir, '/') + 1;
+		json_int_t bytes = number_of(dir, "size") * SECTOR_BYTES;
+
+		if (bytes > 0 && strncmp(name, "nvme", 4) != 0)
+			json_array_append_new(strncmp(name, "pmem", 4) == 0 ? pmem : others,
+					      json_pack("{s:s,s:I,s:I,s:b}", "blockdev", name,
+							"numa_node",
+							number_of(dir, "device/numa_node"), "size",
+							bytes, "in_use", in_use(sysfs, name)));
+	}
+	globfree(&g);
+	return json_pack("{s:o,s:o,s:o}", "nvme_devices", or_null(nvme), "scm_namespaces",
+			 or_null(pmem), "block_devices", or_null(others));
+}

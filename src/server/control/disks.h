@@ -1,0 +1,19 @@
+/* The machine's block devices, as sysfs describes them. sysfs: "/sys", or a test's copy. */
+#ifndef SERVER_CONTROL_DISKS_H
+#define SERVER_CONTROL_DISKS_H
+
+#include <jansson.h>
+#include <limits.h>
+#include <stdbool.h>
+
+/* As in 0000:81:00.0, where the domain may be missing. */
+bool disks_is_pci_address(const char *text);
+/* The path of a device that is named by its path, or by the PCI address of its NVMe controller:
+ * then that of the first namespace. False: the kernel's driver has none there. */
+bool disks_path(const char *sysfs, const char *name, char path[PATH_MAX]);
+
+/* "nvme_devices", "scm_namespaces" (persistent memory) and "block_devices" (the rest), each an
+ * array or null. It opens no device. */
+json_t *disks_scan(const char *sysfs);
+
+#endif

@@ -1,0 +1,393 @@
+/* The state of an engine's storage, and formatting it: see storage.h. */
+#define LOG_FACILITY "control"
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "client/control/host.h"
+#include "server/control/disks.h"
+#include "server/control/storage.h"
+#include "server/control/volume.h"
+#include "store/dev/block.h"
+
+#define SET_FILE ".bdev_set" /* in the metadata tier: the 16 bytes of the set */
+
+#define refuse(err, rc, ...) (snprintf(err, CONF_ERR_LEN, __VA_ARGS__), rc)
+
+bool
+storage_formatted(const char *dir)
+{
+	DIR *d = opendir(dir);
+	struct dirent *e;
+	bool found = false;
+
+	while (d != NULL && !found && (e = readdir(d)) != NULL)
+		found = e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0;
+	if (d != NULL)
+		closedir(d);
+	return found;
+}
+
+/* --- the set --- */
+
+/* Zero if there is none. */
+static void
+set_read(const struct conf_engine *e, uuid_t set)
+{
+	char path[PATH_MAX];
+	CLEANUP(close_fdp)
+	int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/" SET_FILE, e->scm_dir);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || read(fd, set, sizeof(uuid_t)) != sizeof(uuid_t))
+		uuid_clear(set);
+}
+
+static int
+set_get_or_make(const struct conf_engine *e, uuid_t set, char err[CONF_ERR_LEN])
+{
+	CLEANUP(close_fdp)
+	int dir = -1, fd = -1;
+
+	set_read(e, set);
+	if (!uuid_is_null(set))
+		return 0;
+	uuid_generate(set);
+	dir = open(e->scm_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir >= 0)
+		fd = openat(dir, SET_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 || write(fd, set, sizeof(uuid_t)) != sizeof(uuid_t) || fsync(fd) != 0 ||
+	    fsync(dir) != 0)
+		return refuse(err, -DER_IO, "%s/" SET_FILE ": %s", e->scm_dir, strerror(errno));
+	return 0;
+}
+
+/* --- devices --- */
+
+struct device {
+	const char *name; /* as configured */
+	char path[PATH_MAX];
+	dev_t number;
+	int label_rc; /* of dev_dir_open_block() */
+	uuid_t set;
+	bool has_files;
+};
+
+static int
+any_file(const char *name, uint64_t size, void *arg)
+{
+	return 1;
+}
+
+static int
+device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
+{
+	struct dev_dir *dir;
+	struct stat st;
+
+	*d = (struct device){.name = name};
+	if (!disks_path("/sys", name, d->path))
+		return refuse(
+		    err, -DER_NONEXIST,
+		    "the kernel's nvme driver has no namespace at %s; 'dmg storage scan -v' "
+		    "lists the devices",
+		    name);
+	if (stat(d->path, &st) != 0 || access(d->path, R_OK | W_OK) != 0)
+		return refuse(err, -DER_NONEXIST, "%.200s: %s", d->path, strerror(errno));
+	if (!S_ISBLK(st.st_mode))
+		return refuse(err, -DER_INVAL,
+			      "%.200s is not a block device; a directory needs 'class: file'",
+			      d->path);
+	d->number = st.st_rdev;
+	d->label_rc = dev_dir_open_block(d->path, true, &dir, d->set);
+	if (d->label_rc == 0) {
+		d->has_files = dir->ops->list(dir, any_file, NULL) != 0;
+		dev_dir_close(dir);
+	}
+	return 0;
+}
+
+static bool
+device_is_of(const struct device *d, const struct conf_engine *e)
+{
+	uuid_t set;
+
+	set_read(e, set);
+	return d->label_rc == 0 && uuid_compare(d->set, set) == 0;
+}
+
+enum storage_state
+storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN])
+{
+	struct device d;
+
+	if (!storage_formatted(e->scm_dir))
+		return STORAGE_EMPTY;
+	for (const struct conf_bulk *b = e->bulk; b < e->bulk + e->bulk_nr; b++) {
+		if (!b->device)
+			continue;
+		if (device_look(b->name, &d, why) != 0)
+			return STORAGE_INCOMPLETE;
+		if (!device_is_of(&d, e))
+			return refuse(
+			    why, STORAGE_INCOMPLETE,
+			    "%.200s is not a device of this engine; correct 'bdev_list', or run "
+			    "'dmg storage format' if it is a new one",
+			    b->name);
+	}
+	return STORAGE_READY;
+}
+
+/* --- formatting --- */
+
+/* Must the server put a file system under the metadata tier? */
+static bool
+scm_needs_mount(const struct conf_engine *e)
+{
+	return !storage_formatted(e->scm_dir) && !volume_is_mounted_at(e->scm_dir);
+}
+
+static int
+may_overwrite(const struct server_conf *conf, const struct conf_engine *e, const struct device *d,
+	      struct format_opts opts, char err[CONF_ERR_LEN])
+{
+	bool orphaned = opts.replace && !storage_formatted(e->scm_dir);
+	struct volume_info info = {.ours = false};
+	int rc;
+
+	for (const struct conf_engine *o = conf->engines; o < conf->engines + conf->engines_count;
+	     o++)
+		if (o != e && device_is_of(d, o) && storage_formatted(o->scm_dir))
+			return refuse(err, -DER_EXIST,
+				      "%.200s holds the data of engine %d; correct 'bdev_list'",
+				      d->name, (int)(o - conf->engines));
+	rc = volume_idle(d->path);
+	if (rc == 0 && d->label_rc == -DER_UNINIT)
+		rc = volume_probe(d->path, &info);
+	if (rc != 0)
+		return refuse(err, err_from_errno(-rc), "%.200s: %s", d->name,
+			      rc == -EBUSY ? "it is mounted or in use" : strerror(-rc));
+	if (opts.force)
+		return 0;
+	if (info.type[0] != '\0')
+		return refuse(err, -DER_EXIST, "%.200s holds %s; to overwrite it, add --force",
+			      d->name, info.type);
+	if (d->label_rc != 0 && d->label_rc != -DER_UNINIT)
+		return refuse(err, -DER_EXIST,
+			      "%.200s cannot be read: %s; to overwrite it, add --force", d->name,
+			      err_text(d->label_rc));
+	if (d->has_files && !orphaned)
+		return refuse(
+		    err, -DER_EXIST,
+		    "%.200s holds data of pools, whose metadata is not in %.100s; mount that, or "
+		    "give the data up with --replace (same rank) or --force",
+		    d->name, e->scm_dir);
+	return 0;
+}
+
+/* *ret_needed: it has to be formatted. */
+static int
+bulk_check(const struct server_conf *conf, const struct conf_engine *e, const struct conf_bulk *b,
+	   struct format_opts opts, struct device *d, bool *ret_needed, char err[CONF_ERR_LEN])
+{
+	int rc = b->device ? device_look(b->name, d, err) : 0;
+
+	*ret_needed =
+	    rc == 0 && b->device && !(storage_formatted(e->scm_dir) && device_is_of(d, e));
+	return *ret_needed ? may_overwrite(conf, e, d, opts, err) : rc;
+}
+
+int
+storage_format_check(const struct server_conf *conf, const struct conf_engine *e,
+		     struct format_opts opts, char err[CONF_ERR_LEN])
+{
+	struct device d;
+	bool needed;
+	int rc = 0;
+
+	if (e->scm_device != NULL && scm_needs_mount(e)) {
+		rc = device_look(e->scm_device, &d, err);
+		if (rc == 0)
+			rc = may_overwrite(conf, e, &d, opts, err);
+	}
+	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++)
+		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
+	return rc;
+}
+
+static int
+scm_mount(const struct conf_engine *e, const char *path, char err[CONF_ERR_LEN])
+{
+	int rc = host_dir_make(e->scm_dir, 0700);
+
+	if (rc == 0)
+		rc = volume_mount(path, e->scm_dir);
+	if (rc == 0 && chmod(e->scm_dir, 0700) != 0)
+		rc = -errno;
+	if (rc != 0)
+		return refuse(err, err_from_errno(-rc), "cannot mount %.200s on %.200s: %s", path,
+			      e->scm_dir, strerror(-rc));
+	log_note("mounted %s on %s", path, e->scm_dir);
+	return 0;
+}
+
+static int
+scm_format(const struct conf_engine *e, char err[CONF_ERR_LEN])
+{
+	char path[PATH_MAX];
+	int rc = host_dir_make(e->scm_dir, 0700);
+
+	if (rc != 0)
+		return refuse(err, err_from_errno(-rc), "%.200s: %s", e->scm_dir, strerror(-rc));
+	if (!scm_needs_mount(e))
+		return 0;
+	if (e->scm_device != NULL) {
+		rc = disks_path("/sys", e->scm_device, path) ? volume_create(path) : -ENODEV;
+		if (rc != 0)
+			return refuse(err, err_from_errno(-rc), "mkfs.ext4 %.200s: %s", path,
+				      strerror(-rc));
+		return scm_mount(e, path, err);
+	}
+	if (e->scm_in_ram && (rc = volume_mount_ram(e->scm_dir, e->scm_bytes)) != 0)
+		log_warn("cannot mount a tmpfs on %s: %s; it stays a plain directory", e->scm_dir,
+			 strerror(-rc));
+	else if (e->scm_in_ram)
+		log_warn("%s is in memory: a reboot loses all data of this engine", e->scm_dir);
+	return 0;
+}
+
+static int
+device_format(const struct conf_engine *e, const struct device *d, char err[CONF_ERR_LEN])
+{
+	uuid_t set;
+	int rc = set_get_or_make(e, set, err);
+
+	if (rc != 0)
+		return rc;
+	rc = d->label_rc == 0 ? 0 : err_from_errno(-volume_wipe(d->path));
+	if (rc == 0)
+		rc = dev_block_format(d->path, set);
+	if (rc != 0)
+		return refuse(err, rc, "cannot format %.200s: %s", d->name,
+			      rc == -DER_NOSPACE ? "it is smaller than 16 MiB" : err_text(rc));
+	log_note("formatted %s", d->path);
+	return 0;
+}
+
+int
+storage_format(const struct server_conf *conf, const struct conf_engine *e, struct format_opts opts,
+	       char err[CONF_ERR_LEN])
+{
+	int rc = storage_format_check(conf, e, opts, err);
+
+	if (rc == 0)
+		rc = scm_format(e, err);
+	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++) {
+		struct device d;
+		bool needed;
+
+		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
+		if (rc == 0 && needed)
+			rc = device_format(e, &d, err);
+	}
+	return rc;
+}
+
+/* --- when the server starts --- */
+
+/* The devices so far, to find one that is named twice. */
+struct seen {
+	dev_t numbers[SERVER_ENGINE_MAX * (SERVER_BULK_MAX + 1)];
+	uint32_t nr;
+};
+
+static int
+seen_add(const struct server_conf *conf, struct seen *seen, const struct device *d, const char *key,
+	 char err[CONF_ERR_LEN])
+{
+	for (uint32_t i = 0; i < seen->nr; i++)
+		if (seen->numbers[i] == d->number)
+			return conf_bad(err, conf->file, key, "%.200s is named for the second time",
+					d->name);
+	seen->numbers[seen->nr++] = d->number;
+	return 0;
+}
+
+/* The first release used scm_mount as a plain directory, whatever the class and scm_list said. */
+static int
+scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
+	   char err[CONF_ERR_LEN])
+{
+	struct volume_info info;
+	char why[CONF_ERR_LEN];
+	struct device d;
+	int rc;
+
+	if (e->scm_device == NULL && !e->scm_in_ram)
+		return 0;
+	if (storage_formatted(e->scm_dir) && !volume_is_mounted_at(e->scm_dir)) {
+		conf_warn(conf->file, e->scm_key, "%.200s holds data, so nothing is mounted on it",
+			  e->scm_dir);
+		return 0;
+	}
+	if (e->scm_device == NULL)
+		return 0;
+	if (device_look(e->scm_device, &d, why) != 0) {
+		if (e->scm_device_required)
+			return conf_bad(err, conf->file, e->scm_key, "%s", why);
+		conf_warn(conf->file, e->scm_key, "%s; %.200s is used as it is", why, e->scm_dir);
+		e->scm_device = NULL;
+		return 0;
+	}
+	rc = seen_add(conf, seen, &d, e->scm_key, err);
+	if (rc == 0 && scm_needs_mount(e) && volume_probe(d.path, &info) == 0 && info.ours &&
+	    scm_mount(e, d.path, why) != 0)
+		rc = conf_bad(err, conf->file, e->scm_key, "%s", why);
+	return rc;
+}
+
+/* A formatted engine that has lost a device does not keep the others from starting. */
+static int
+bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const struct conf_bulk *b,
+	    struct seen *seen, char err[CONF_ERR_LEN])
+{
+	char why[CONF_ERR_LEN];
+	struct device d;
+	struct stat st;
+
+	if (!b->device && stat(b->name, &st) == 0 && !S_ISDIR(st.st_mode))
+		return conf_bad(err, conf->file, b->key,
+				"%.200s is not a directory; a block device needs 'class: kdev'",
+				b->name);
+	if (!b->device)
+		return 0;
+	if (device_look(b->name, &d, why) == 0)
+		return seen_add(conf, seen, &d, b->key, err);
+	return storage_formatted(e->scm_dir) ? 0 : conf_bad(err, conf->file, b->key, "%s", why);
+}
+
+int
+storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN])
+{
+	struct seen seen = {.nr = 0};
+	int rc = 0;
+
+	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++) {
+		struct conf_engine *e = &conf->engines[i];
+
+		rc = scm_attach(conf, e, &seen, err);
+		for (unsigned k = 0; rc == 0 && k < e->bulk_nr; k++)
+			rc = bulk_attach(conf, e, &e->bulk[k], &seen, err);
+	}
+	return rc;
+}

@@ -1,0 +1,51 @@
+/*
+ * The storage of an engine, seen from outside: its state, formatting it, and its free space.
+ *
+ * The metadata tier is a directory, on which the server may mount a device or a tmpfs. The bulk
+ * tier is directories or block devices (store/dev/block.h). A random id, the set, ties the devices
+ * to the metadata tier, because the kernel may give devices other names after a reboot.
+ */
+#ifndef SERVER_CONTROL_STORAGE_H
+#define SERVER_CONTROL_STORAGE_H
+
+#include "server/control/server_conf.h"
+#include "store/dev/dev.h"
+
+/* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
+int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
+
+/* Has an engine stored anything in this directory? */
+bool storage_formatted(const char *dir);
+
+enum storage_state {
+	STORAGE_READY,
+	STORAGE_EMPTY,      /* the metadata tier is */
+	STORAGE_INCOMPLETE, /* a device of the bulk tier is missing, blank, or another one */
+};
+/* why: set for STORAGE_INCOMPLETE. */
+enum storage_state storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN]);
+
+struct format_opts {
+	bool force;   /* overwrite file systems, and the data of pools */
+	bool replace; /* give up the data of pools whose metadata tier is gone */
+};
+/* Would storage_format() go ahead? It changes nothing. */
+int storage_format_check(const struct server_conf *conf, const struct conf_engine *e,
+			 struct format_opts opts, char err[CONF_ERR_LEN]);
+/* Mount and label what is not ready; the engine does the rest. */
+int storage_format(const struct server_conf *conf, const struct conf_engine *e,
+		   struct format_opts opts, char err[CONF_ERR_LEN]);
+
+/* --- storage_space.c --- */
+
+/* One part of the bulk tier, for looking. NULL if it cannot be opened. */
+struct dev_dir *storage_bulk_open(const struct conf_bulk *bulk);
+
+struct tier_space {
+	uint64_t total_bytes;
+	uint64_t avail_bytes; /* what a new pool can take, if it takes all of every tier */
+};
+struct tier_space storage_scm_space(const struct server_conf *conf, const struct conf_engine *e);
+struct tier_space storage_bulk_space(const struct server_conf *conf, const struct conf_engine *e);
+
+#endif

@@ -1,0 +1,130 @@
+/* The machine's topology, from hwloc: see topo.h. */
+#include <hwloc.h>
+#include <hwloc/glibc-sched.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "server/topo/topo.h"
+
+struct topo {
+	hwloc_topology_t hw;
+};
+
+int
+topo_load(struct topo **ret_topo)
+{
+	struct topo *topo = mem_new(struct topo);
+
+	if (topo == NULL || hwloc_topology_init(&topo->hw) != 0) {
+		free(topo);
+		return -DER_NOMEM;
+	}
+	/* A daemon is often confined to a few cores, and its clients are not. */
+	hwloc_topology_set_flags(topo->hw, HWLOC_TOPOLOGY_FLAG_INCLUDE_DISALLOWED);
+	hwloc_topology_set_io_types_filter(topo->hw, HWLOC_TYPE_FILTER_KEEP_IMPORTANT);
+	if (hwloc_topology_load(topo->hw) != 0) {
+		topo_destroy(topo);
+		return -DER_MISC;
+	}
+	*ret_topo = topo;
+	return 0;
+}
+
+void
+topo_destroy(struct topo *topo)
+{
+	if (topo == NULL)
+		return;
+	hwloc_topology_destroy(topo->hw);
+	free(topo);
+}
+
+/* A node of memory alone, such as HBM, shares the CPUs of an earlier one and is left out. */
+static hwloc_obj_t
+node_next(const struct topo *topo, hwloc_obj_t node)
+{
+	while ((node = hwloc_get_next_obj_by_type(topo->hw, HWLOC_OBJ_NUMANODE, node)) != NULL) {
+		hwloc_obj_t earlier = node->prev_cousin;
+
+		while (earlier != NULL && !hwloc_bitmap_intersects(earlier->cpuset, node->cpuset))
+			earlier = earlier->prev_cousin;
+		if (earlier == NULL && !hwloc_bitmap_iszero(node->cpuset))
+			break;
+	}
+	return node;
+}
+
+uint32_t
+topo_node_nr(const struct topo *topo)
+{
+	uint32_t nr = 0;
+
+	for (hwloc_obj_t n = node_next(topo, NULL); n != NULL; n = node_next(topo, n))
+		nr++;
+	return nr;
+}
+
+uint32_t
+topo_node_at(const struct topo *topo, uint32_t idx)
+{
+	hwloc_obj_t node = node_next(topo, NULL);
+
+	while (node != NULL && idx-- > 0)
+		node = node_next(topo, node);
+	return node != NULL ? node->os_index : 0;
+}
+
+uint32_t
+topo_cores(const struct topo *topo, uint32_t node, int *cpus, uint32_t max)
+{
+	hwloc_obj_t numa = hwloc_get_numanode_obj_by_os_index(topo->hw, node), core = NULL;
+	int depth = hwloc_get_type_or_below_depth(topo->hw, HWLOC_OBJ_CORE);
+	uint32_t nr = 0;
+
+	while (numa != NULL && nr < max &&
+	       (core = hwloc_get_next_obj_inside_cpuset_by_depth(topo->hw, numa->cpuset, depth,
+								 core)) != NULL)
+		cpus[nr++] = hwloc_bitmap_first(core->cpuset);
+	return nr;
+}
+
+uint32_t
+topo_node_of_interface(const struct topo *topo, const char *interface)
+{
+	hwloc_obj_t dev = NULL;
+
+	while ((dev = hwloc_get_next_osdev(topo->hw, dev)) != NULL) {
+		hwloc_const_cpuset_t near = hwloc_get_non_io_ancestor_obj(topo->hw, dev)->cpuset;
+
+		if (dev->name == NULL || strcmp(dev->name, interface) != 0)
+			continue;
+		for (hwloc_obj_t n = node_next(topo, NULL); n != NULL; n = node_next(topo, n))
+			if (hwloc_bitmap_intersects(n->cpuset, near))
+				return n->os_index;
+	}
+	return topo_node_at(topo, 0);
+}
+
+bool
+topo_node_of_process(const struct topo *topo, pid_t pid, uint32_t *ret_node)
+{
+	hwloc_bitmap_t allowed = hwloc_bitmap_alloc();
+	uint32_t nr = 0;
+	cpu_set_t set;
+
+	if (allowed != NULL && pid > 0 && sched_getaffinity(pid, sizeof(set), &set) == 0) {
+		hwloc_cpuset_from_glibc_sched_affinity(topo->hw, allowed, &set, sizeof(set));
+		for (hwloc_obj_t n = node_next(topo, NULL); n != NULL; n = node_next(topo, n)) {
+			if (hwloc_bitmap_intersects(n->cpuset, allowed)) {
+				*ret_node = n->os_index;
+				nr++;
+			}
+		}
+	}
+	hwloc_bitmap_free(allowed);
+	return nr == 1;
+}

@@ -1,0 +1,186 @@
+/* What the machine has, for people and for dmg: see topo.h. */
+#include <errno.h>
+#include <net/if.h>
+#include <net/if_arp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "net/rpc/rpc.h"
+#include "server/topo/topo.h"
+
+/* Fastest first. */
+static const char *const providers[] = {"ofi+cxi", "ofi+verbs;ofi_rxm", "ofi+tcp"};
+
+/* The kernel's ARPHRD_ number. */
+static int
+interface_class(const char *name)
+{
+	char path[64 + IF_NAMESIZE], text[16] = "";
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/sys/class/net/%s/type", name);
+	f = fopen(path, "re");
+	if (f != NULL && fgets(text, sizeof(text), f) == NULL)
+		text[0] = '\0';
+	if (f != NULL)
+		fclose(f);
+	return text[0] != '\0' ? (int)strtol(text, NULL, 10) : ARPHRD_ETHER;
+}
+
+/* Those that are up, with an IP address, without loopback. */
+static json_t *
+interfaces_list(void)
+{
+	struct if_nameindex *ifs = if_nameindex();
+	json_t *names = json_array();
+
+	for (const struct if_nameindex *i = ifs; i != NULL && i->if_name != NULL; i++)
+		if (interface_class(i->if_name) != ARPHRD_LOOPBACK &&
+		    net_interface_usable(i->if_name))
+			json_array_append_new(names, json_string(i->if_name));
+	if (ifs != NULL)
+		if_freenameindex(ifs);
+	return names;
+}
+
+static bool
+provider_works(const char *provider, const char *interface)
+{
+	struct net *net = NULL;
+	int rc =
+	    net_open_fabric(&(struct net_conf){.provider = provider, .interface = interface}, &net);
+
+	net_close(net);
+	return rc == 0;
+}
+
+/* Adds the interfaces on which it works. adapter: try only those with an RDMA adapter. */
+static bool
+provider_scan(const struct topo *topo, const char *provider, int priority, bool adapter,
+	      json_t *found)
+{
+	json_t *names = interfaces_list();
+	size_t before = json_array_size(found);
+	char unused[64];
+
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		const char *name = json_string_value(json_array_get(names, i));
+
+		if ((!adapter || net_adapter_of("/sys", name, unused, sizeof(unused))) &&
+		    provider_works(provider, name))
+			json_array_append_new(
+			    found,
+			    json_pack("{s:s,s:s,s:i,s:i,s:i}", "Provider", provider, "Device", name,
+				      "NumaNode", (int)topo_node_of_interface(topo, name),
+				      "Priority", priority, "NetDevClass", interface_class(name)));
+	}
+	json_decref(names);
+	return json_array_size(found) > before;
+}
+
+json_t *
+topo_scan_network(const char *provider)
+{
+	bool all = provider == NULL || provider[0] == '\0' || strcmp(provider, "all") == 0;
+	int cpus[TOPO_CORES_MAX], nr = all ? sizeof(providers) / sizeof(providers[0]) : 1;
+	json_t *found, *working, *scan;
+	struct topo *topo;
+
+	if (topo_load(&topo) != 0)
+		return NULL;
+	found = json_array();
+	working = json_array();
+	for (int i = 0; i < nr; i++) {
+		const char *name = all ? providers[i] : provider;
+
+		if (provider_scan(topo, name, (int)json_array_size(working), i < nr - 1, found))
+			json_array_append_new(working, json_string(name));
+	}
+	scan = json_pack("{s:o,s:o,s:i,s:i}", "Interfaces", found, "Providers", working,
+			 "NumaCount", (int)topo_node_nr(topo), "CoresPerNuma",
+			 (int)topo_cores(topo, topo_node_at(topo, 0), cpus, TOPO_CORES_MAX));
+	topo_destroy(topo);
+	return scan;
+}
+
+int
+topo_run_scan(struct cli *cli)
+{
+	json_t *scan = topo_scan_network(cli_value(cli, "provider"));
+
+	if (scan == NULL)
+		return cli_fail(cli, -DER_MISC, "hwloc cannot read the topology of this machine");
+	cli_fabric_print(cli_out(cli), "localhost", scan);
+	cli_respond(cli, scan);
+	return 0;
+}
+
+/* --- dump-topology --- */
+
+static json_t *
+node_dump(FILE *out, const struct topo *topo, uint32_t node, const json_t *interfaces)
+{
+	json_t *cores = json_array(), *devices = json_array();
+	int cpus[TOPO_CORES_MAX];
+	uint32_t nr = topo_cores(topo, node, cpus, TOPO_CORES_MAX);
+	char *text = cli_ranks_text((const uint32_t *)cpus, nr, false);
+
+	fprintf(out, "NUMA Node %u\n  CPU cores: %s\n  Network interfaces:\n", node, text);
+	free(text);
+	for (uint32_t i = 0; i < nr; i++)
+		json_array_append_new(cores, json_pack("{s:i}", "id", cpus[i]));
+	for (size_t i = 0; i < json_array_size(interfaces); i++) {
+		const char *name = json_string_value(json_array_get(interfaces, i));
+		char adapter[64] = "";
+
+		if (topo_node_of_interface(topo, name) != node)
+			continue;
+		if (net_adapter_of("/sys", name, adapter, sizeof(adapter)))
+			fprintf(out, "    %s (adapter %s)\n", name, adapter);
+		else
+			fprintf(out, "    %s\n", name);
+		json_array_append_new(devices,
+				      json_pack("{s:s,s:s}", "name", name, "adapter", adapter));
+	}
+	return json_pack("{s:i,s:o,s:o}", "id", (int)node, "cores", cores, "interfaces", devices);
+}
+
+int
+topo_run_dump(struct cli *cli)
+{
+	const char *path = cli_value(cli, "output");
+	bool to_file = path != NULL && strcmp(path, "stdout") != 0;
+	json_t *nodes, *interfaces;
+	struct topo *topo;
+	FILE *out;
+	int rc = topo_load(&topo);
+
+	if (rc != 0)
+		return cli_fail(cli, rc, "hwloc cannot read the topology of this machine");
+	out = to_file ? fopen(path, "we") : cli_out(cli);
+	if (out == NULL) {
+		rc = cli_fail_errno(cli, errno, "--output: %s", path);
+		topo_destroy(topo);
+		return rc;
+	}
+	nodes = json_object();
+	interfaces = interfaces_list();
+	for (uint32_t i = 0; i < topo_node_nr(topo); i++) {
+		char key[16];
+
+		snprintf(key, sizeof(key), "%u", topo_node_at(topo, i));
+		json_object_set_new(nodes, key,
+				    node_dump(out, topo, topo_node_at(topo, i), interfaces));
+	}
+	json_decref(interfaces);
+	topo_destroy(topo);
+	cli_respond(cli, json_pack("{s:o}", "numa_nodes", nodes));
+	return to_file && fclose(out) != 0 ? cli_fail_errno(cli, errno, "--output: %s", path) : 0;
+}
+
+const struct cli_opt topo_dump_opts[] = {
+    {"output", 'o', "FILE", "write there instead of to standard output", false},
+    {0},
+};

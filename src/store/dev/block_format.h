@@ -1,0 +1,26 @@
+/*
+ * Bytes of a block device that holds a dev_dir. Little-endian; "v" is a varint, "str" a length and
+ * bytes (base/codec.h). Space is counted in units of BLOCK_UNIT_BYTES from the start of the device.
+ *
+ *	device:	unit 0 and unit 1 hold the label, each a whole copy | the files' units
+ *	label:	magic 8 | version 4 | crc32c 4 | seq 8 | body length 4 | body
+ *	body:	set 16 | v units of the device | v file_nr, and for each file:
+ *		name str | v size in bytes | v extent_nr, (v first unit, v units) each
+ *
+ * The checksum covers everything behind it up to the end of the body. Files are in name order.
+ */
+#ifndef STORE_DEV_BLOCK_FORMAT_H
+#define STORE_DEV_BLOCK_FORMAT_H
+
+#define BLOCK_MAGIC 0x314b4c42534f4144ull /* "DAOSBLK1" */
+
+enum {
+	BLOCK_VERSION = 1,
+	BLOCK_UNIT_BYTES = 1 << 20,
+	BLOCK_LABEL_UNITS = 2,
+	BLOCK_CRC_AT = 12,
+	BLOCK_CRC_FROM = 16, /* first byte covered */
+	BLOCK_HEAD_BYTES = 28,
+};
+
+#endif

@@ -1,0 +1,290 @@
+/*
+ * The label of a block device: see block_label.h.
+ *
+ * Both copies get every state, one after the other, so a torn write leaves the other one and an
+ * acknowledged state survives the loss of either. The valid copy with the higher sequence counts.
+ */
+#include "store/dev/block_label.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/codec.h"
+#include "base/crc.h"
+#include "base/mem.h"
+
+static uint64_t
+units_for(uint64_t bytes)
+{
+	return bytes / BLOCK_UNIT_BYTES + (bytes % BLOCK_UNIT_BYTES != 0);
+}
+
+/* --- files --- */
+
+struct block_file *
+block_label_find(const struct block_label *label, const char *name)
+{
+	for (uint32_t i = 0; i < label->file_nr; i++)
+		if (strcmp(label->files[i].name, name) == 0)
+			return &label->files[i];
+	return NULL;
+}
+
+int
+block_label_insert(struct block_label *label, const struct block_file *file)
+{
+	uint32_t i = label->file_nr;
+	int rc = mem_grow(&label->files, NULL, &label->file_cap, i + 1, sizeof(*file));
+
+	if (rc != 0)
+		return rc;
+	for (; i > 0 && strcmp(label->files[i - 1].name, file->name) > 0; i--)
+		label->files[i] = label->files[i - 1];
+	label->files[i] = *file;
+	label->file_nr++;
+	return 0;
+}
+
+struct block_file
+block_label_remove(struct block_label *label, struct block_file *file)
+{
+	struct block_file removed = *file;
+
+	label->file_nr--;
+	memmove(file, file + 1, (label->files + label->file_nr - file) * sizeof(*file));
+	return removed;
+}
+
+void
+block_label_fini(struct block_label *label)
+{
+	for (uint32_t i = 0; i < label->file_nr; i++)
+		free(label->files[i].extents);
+	free(label->files);
+	*label = (struct block_label){.seq = 0};
+}
+
+/* --- space --- */
+
+uint64_t
+block_label_free_units(const struct block_label *label)
+{
+	uint64_t nr = label->unit_nr - BLOCK_LABEL_UNITS;
+
+	for (uint32_t i = 0; i < label->file_nr; i++)
+		nr -= units_for(label->files[i].size_bytes);
+	return nr;
+}
+
+static int
+by_start(const void *a, const void *b)
+{
+	const struct block_extent *x = a, *y = b;
+
+	return x->start < y->start ? -1 : x->start > y->start;
+}
+
+/* The free space before each extent and behind the last, in order; some may be empty. -DER_CSUM:
+ * the invariant does not hold. */
+static int
+gaps_find(const struct block_label *label, struct block_extent **ret_gaps, size_t *ret_nr)
+{
+	struct block_extent *all;
+	uint64_t end = BLOCK_LABEL_UNITS;
+	size_t nr = 1;
+
+	for (uint32_t i = 0; i < label->file_nr; i++)
+		nr += label->files[i].extent_nr;
+	all = mem_calloc(nr, sizeof(*all));
+	if (all == NULL)
+		return -DER_NOMEM;
+	all[0] = (struct block_extent){.start = label->unit_nr};
+	for (uint32_t i = 0, k = 1; i < label->file_nr; k += label->files[i++].extent_nr)
+		memcpy(all + k, label->files[i].extents, label->files[i].extent_nr * sizeof(*all));
+	qsort(all, nr, sizeof(*all), by_start);
+	for (size_t i = 0; i < nr; i++) {
+		struct block_extent used = all[i];
+
+		if (used.start < end) {
+			free(all);
+			return -DER_CSUM;
+		}
+		all[i] = (struct block_extent){.start = end, .nr = used.start - end};
+		end = used.start + used.nr;
+	}
+	*ret_gaps = all;
+	*ret_nr = nr;
+	return 0;
+}
+
+/* The first gap that holds all of it; else the gaps in order. */
+int
+block_label_allocate(const struct block_label *label, struct block_file *file)
+{
+	uint64_t left = units_for(file->size_bytes);
+	struct block_extent *gaps;
+	size_t nr, first = 0;
+	int rc = left > block_label_free_units(label) ? -DER_NOSPACE : gaps_find(label, &gaps, &nr);
+
+	if (rc != 0)
+		return rc;
+	while (first < nr && gaps[first].nr < left)
+		first++;
+	file->extents = gaps;
+	file->extent_nr = 0;
+	for (size_t i = first < nr ? first : 0; left > 0; i++) {
+		struct block_extent taken = {gaps[i].start, gaps[i].nr < left ? gaps[i].nr : left};
+
+		if (taken.nr > 0)
+			file->extents[file->extent_nr++] = taken;
+		left -= taken.nr;
+	}
+	return 0;
+}
+
+/* --- encoding --- */
+
+static void
+body_encode(const struct block_label *label, struct codec_wr *wr)
+{
+	codec_wr_uuid(wr, label->set);
+	codec_wr_varint(wr, label->unit_nr);
+	codec_wr_varint(wr, label->file_nr);
+	for (const struct block_file *f = label->files; f < label->files + label->file_nr; f++) {
+		codec_wr_str(wr, f->name);
+		codec_wr_varint(wr, f->size_bytes);
+		codec_wr_varint(wr, f->extent_nr);
+		for (uint32_t i = 0; i < f->extent_nr; i++) {
+			codec_wr_varint(wr, f->extents[i].start);
+			codec_wr_varint(wr, f->extents[i].nr);
+		}
+	}
+}
+
+static int
+file_decode(struct block_label *label, struct codec_rd *rd)
+{
+	struct block_file f = {.size_bytes = 0};
+	uint64_t units = 0;
+	int rc;
+
+	codec_rd_str(rd, f.name, sizeof(f.name));
+	f.size_bytes = codec_rd_varint_max(rd, label->unit_nr * BLOCK_UNIT_BYTES);
+	f.extent_nr = codec_rd_varint_max(rd, BLOCK_UNIT_BYTES / 2);
+	f.extents = mem_calloc(f.extent_nr + 1, sizeof(*f.extents));
+	if (f.extents == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < f.extent_nr; i++) {
+		f.extents[i].start = codec_rd_varint_max(rd, label->unit_nr);
+		f.extents[i].nr = codec_rd_varint_max(rd, label->unit_nr - f.extents[i].start);
+		units += f.extents[i].nr;
+	}
+	rc = rd->err != 0 || units != units_for(f.size_bytes) ? -DER_CSUM
+							      : block_label_insert(label, &f);
+	if (rc != 0)
+		free(f.extents);
+	return rc;
+}
+
+static int
+body_decode(struct block_label *label, struct codec_rd *rd)
+{
+	CLEANUP(freep)
+	struct block_extent *gaps = NULL;
+	size_t nr;
+	int rc = 0;
+
+	codec_rd_uuid(rd, label->set);
+	label->unit_nr = codec_rd_varint_max(rd, UINT64_MAX / BLOCK_UNIT_BYTES);
+	nr = codec_rd_varint_max(rd, BLOCK_UNIT_BYTES);
+	for (size_t i = 0; rc == 0 && i < nr; i++)
+		rc = file_decode(label, rd);
+	if (rc == 0 && codec_rd_end(rd) != 0)
+		rc = -DER_CSUM;
+	return rc != 0 ? rc : gaps_find(label, &gaps, &nr);
+}
+
+/* --- the two copies --- */
+
+static int
+copy_read(int fd, int idx, uint8_t *buf, struct block_label *label)
+{
+	ssize_t n = pread(fd, buf, BLOCK_UNIT_BYTES, (off_t)idx * BLOCK_UNIT_BYTES);
+	uint32_t version, crc, len;
+	struct codec_rd rd;
+
+	if (n < 0)
+		return -DER_IO;
+	codec_rd_init(&rd, buf, BLOCK_HEAD_BYTES);
+	if (n != BLOCK_UNIT_BYTES || codec_rd_u64(&rd) != BLOCK_MAGIC)
+		return -DER_UNINIT;
+	version = codec_rd_u32(&rd);
+	crc = codec_rd_u32(&rd);
+	label->seq = codec_rd_u64(&rd);
+	len = codec_rd_u32(&rd);
+	if (len > BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES ||
+	    crc32c(0, buf + BLOCK_CRC_FROM, BLOCK_HEAD_BYTES - BLOCK_CRC_FROM + len) != crc)
+		return -DER_CSUM;
+	if (version != BLOCK_VERSION)
+		return -DER_DF_INCOMPT;
+	codec_rd_init(&rd, buf + BLOCK_HEAD_BYTES, len);
+	return body_decode(label, &rd);
+}
+
+int
+block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
+{
+	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
+	struct block_label copies[2] = {{.seq = 0}, {.seq = 0}};
+	int rcs[2], best;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	for (int i = 0; i < 2; i++)
+		rcs[i] = copy_read(fd, i, buf, &copies[i]);
+	dev_buf_free(buf, BLOCK_UNIT_BYTES);
+	best = rcs[0] == -DER_UNINIT ||
+	       (rcs[1] == 0 && (rcs[0] != 0 || copies[1].seq > copies[0].seq));
+	*ret_both = rcs[0] == 0 && rcs[1] == 0 && copies[0].seq == copies[1].seq;
+	block_label_fini(&copies[!best]);
+	if (rcs[best] == 0)
+		*ret_label = copies[best];
+	else
+		block_label_fini(&copies[best]);
+	return rcs[best];
+}
+
+int
+block_label_write(int fd, struct block_label *label)
+{
+	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
+	struct codec_wr head, body;
+	ssize_t len;
+	int rc;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	memset(buf, 0, BLOCK_UNIT_BYTES);
+	codec_wr_init_fixed(&body, buf + BLOCK_HEAD_BYTES, BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES);
+	body_encode(label, &body);
+	rc = codec_wr_err(&body) != 0 ? -DER_NOSPACE : 0;
+	codec_wr_init_fixed(&head, buf, BLOCK_HEAD_BYTES);
+	codec_wr_u64(&head, BLOCK_MAGIC);
+	codec_wr_u32(&head, BLOCK_VERSION);
+	codec_wr_u32(&head, 0);
+	codec_wr_u64(&head, ++label->seq);
+	codec_wr_u32(&head, (uint32_t)body.len);
+	codec_wr_patch_u32(
+	    &head, BLOCK_CRC_AT,
+	    crc32c(0, buf + BLOCK_CRC_FROM, BLOCK_HEAD_BYTES - BLOCK_CRC_FROM + body.len));
+	len = (BLOCK_HEAD_BYTES + body.len + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
+	for (off_t i = 0; rc == 0 && i < 2; i++)
+		if (pwrite(fd, buf, len, i * BLOCK_UNIT_BYTES) != len || fdatasync(fd) != 0)
+			rc = -DER_IO;
+	dev_buf_free(buf, BLOCK_UNIT_BYTES);
+	return rc;
+}

@@ -1,0 +1,239 @@
+/* The bulk tier on block devices; regular files stand in for them. */
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <cmocka.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "runtime/xs.h"
+#include "store/dev/block.h"
+
+#define MIB (1ull << 20)
+
+static const uuid_t set = {1, 2, 3};
+static char paths[2][32];
+static struct env env;
+static struct xs *xs;
+
+static int
+setup(void **state)
+{
+	env_init_real(&env);
+	assert_int_equal(xs_create(&(struct xs_conf){.name = "t", .env = &env, .cpu = -1}, &xs), 0);
+	for (int i = 0; i < 2; i++) {
+		int fd = mkstemp(strcpy(paths[i], "/var/tmp/test_block.XXXXXX"));
+
+		assert_int_equal(ftruncate(fd, 18 * MIB), 0);
+		close(fd);
+		assert_int_equal(dev_block_format(paths[i], set), 0);
+	}
+	return 0;
+}
+
+static int
+teardown(void **state)
+{
+	xs_destroy(xs);
+	return unlink(paths[0]) | unlink(paths[1]);
+}
+
+static struct dev_dir *
+opened(void)
+{
+	struct dev_dir *dir;
+	uuid_t found;
+
+	assert_int_equal(dev_dir_open_block(paths[0], false, &dir, found), 0);
+	assert_memory_equal(found, set, sizeof(set));
+	return dir;
+}
+
+static int
+name_add(const char *name, uint64_t size, void *arg)
+{
+	sprintf((char *)arg + strlen(arg), "%s:%u ", name, (unsigned)(size / MIB));
+	return 0;
+}
+
+static void
+expect(struct dev_dir *dir, const char *names, uint64_t free_mib)
+{
+	uint64_t free_bytes, total;
+	char all[256] = "";
+
+	assert_int_equal(dir->ops->list(dir, name_add, all), 0);
+	assert_string_equal(all, names);
+	assert_int_equal(dir->ops->space(dir, &free_bytes, &total), 0);
+	assert_int_equal(free_bytes / MIB, free_mib);
+}
+
+/* Each word of a file is its offset plus a mark. One call moves all of it, in two segments. */
+static void
+pattern(struct dev *dev, uint64_t mark, bool write)
+{
+	size_t len = dev->size_bytes;
+	uint64_t *buf = dev_buf_alloc(len);
+	struct iovec iov[2] = {{buf, DEV_BLOCK}, {(char *)buf + DEV_BLOCK, len - DEV_BLOCK}};
+
+	for (size_t i = 0; i < len / 8; i++)
+		buf[i] = write ? i + (mark << 32) : 0;
+	assert_int_equal(write ? dev_writev(dev, 0, iov, 2, 0) : dev_readv(dev, 0, iov, 2), 0);
+	for (size_t i = 0; i < len / 8; i++)
+		assert_true(buf[i] == i + (mark << 32));
+	dev_buf_free(buf, len);
+	dev_close(dev);
+}
+
+static void
+make(struct dev_dir *dir, const char *name, uint64_t mib, uint64_t mark)
+{
+	struct dev *dev;
+
+	assert_int_equal(dir->ops->create(dir, xs, name, mib * MIB, false, &dev), 0);
+	pattern(dev, mark, true);
+}
+
+static void
+check(struct dev_dir *dir, const char *name, uint64_t mark)
+{
+	struct dev *dev;
+
+	assert_int_equal(dir->ops->open(dir, xs, name, true, &dev), 0);
+	pattern(dev, mark, false);
+}
+
+static int
+scattered(void *arg)
+{
+	struct dev_dir *dir = opened(), *second;
+	struct dev *dev;
+
+	assert_int_equal(dev_dir_open_block(paths[0], false, &second, NULL), -DER_BUSY);
+	make(dir, "c", 4, 1);
+	make(dir, "b", 5, 2);
+	make(dir, "a", 4, 3);
+	assert_int_equal(dir->ops->create(dir, xs, "a", MIB, false, &dev), -DER_EXIST);
+	assert_int_equal(dir->ops->create(dir, xs, "d", 4 * MIB, false, &dev), -DER_NOSPACE);
+	assert_int_equal(dir->ops->unlink(dir, "c"), 0);
+	assert_int_equal(dir->ops->unlink(dir, "c"), -DER_NONEXIST);
+	make(dir, "d", 7, 4); /* in two extents */
+	dev_dir_close(dir);
+
+	dir = opened();
+	expect(dir, "a:4 b:5 d:7 ", 0);
+	check(dir, "a", 3);
+	check(dir, "b", 2);
+	assert_int_equal(dir->ops->rename(dir, "d", "a"), 0);
+	dev_dir_close(dir);
+
+	dir = opened();
+	expect(dir, "a:7 b:5 ", 4);
+	check(dir, "a", 4);
+	dev_dir_close(dir);
+	return 0;
+}
+
+static void
+overwrite(uint64_t off, const char *text)
+{
+	int fd = open(paths[0], O_WRONLY);
+
+	assert_int_equal(pwrite(fd, text, strlen(text), off), strlen(text));
+	close(fd);
+}
+
+static int
+damaged(void *arg)
+{
+	struct dev_dir *dir = opened();
+
+	make(dir, "a", 1, 1);
+	dev_dir_close(dir);
+	for (int copy = 0; copy < 2; copy++) { /* opening repairs each before the next is hit */
+		overwrite(copy * MIB + 30, "rot");
+		dir = opened();
+		expect(dir, "a:1 ", 15);
+		dev_dir_close(dir);
+	}
+	overwrite(30, "rot");
+	overwrite(MIB, "no magic");
+	assert_int_equal(dev_dir_open_block(paths[0], true, &dir, NULL), -DER_CSUM);
+	overwrite(0, "no magic");
+	assert_int_equal(dev_dir_open_block(paths[0], true, &dir, NULL), -DER_UNINIT);
+	return 0;
+}
+
+/* Version 1 of the format, as bytes: file "a" of 1 MiB in unit 2 of 18. */
+static int
+stored_sample(void *arg)
+{
+	static const uint8_t body[] = {1, 2, 3, [16] = 18, 1, 1, 'a', 0x80, 0x80, 0x40, 1, 2, 1};
+	struct dev_dir *dir = opened();
+	uint8_t label[28 + sizeof(body)];
+	int fd = open(paths[0], O_RDONLY);
+
+	make(dir, "a", 1, 1);
+	dev_dir_close(dir);
+	assert_int_equal(pread(fd, label, sizeof(label), MIB), sizeof(label));
+	close(fd);
+	assert_memory_equal(label, "DAOSBLK1\1\0\0\0", 12);
+	assert_int_equal(label[24], sizeof(body));
+	assert_memory_equal(label + 28, body, sizeof(body));
+	return 0;
+}
+
+static int
+spread(void *arg)
+{
+	const char *both[] = {paths[0], paths[1]}, *swapped[] = {paths[1], paths[0]}, *failed;
+	struct dev_dir *dir;
+
+	assert_int_equal(dev_dir_open_spread(both, 2, 3, false, &dir, &failed), 0);
+	expect(dir, "", 24); /* two targets share the first device */
+	make(dir, "p.0.data", 3, 0);
+	make(dir, "p.1.data", 3, 1);
+	make(dir, "p.2.data", 3, 2);
+	expect(dir, "p.0.data:3 p.1.data:3 p.2.data:3 ", 15);
+	dev_dir_close(dir);
+
+	dir = opened();
+	expect(dir, "p.0.data:3 p.2.data:3 ", 10);
+	assert_int_equal(
+	    dev_dir_open_spread(swapped, 2, 3, false, &(struct dev_dir *){NULL}, &failed),
+	    -DER_BUSY);
+	assert_string_equal(failed, paths[0]);
+	dev_dir_close(dir);
+
+	assert_int_equal(dev_dir_open_spread(swapped, 2, 3, false, &dir, &failed), 0);
+	check(dir, "p.1.data", 1);
+	check(dir, "p.2.data", 2);
+	dev_dir_close(dir);
+	return 0;
+}
+
+static void
+run(void **state)
+{
+	assert_int_equal(xs_call(xs, (int (*)(void *)) * state, NULL), 0);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+	    {"scattered", run, setup, teardown, scattered},
+	    {"damaged", run, setup, teardown, damaged},
+	    {"stored_sample", run, setup, teardown, stored_sample},
+	    {"spread", run, setup, teardown, spread},
+	};
+
+	log_set_level(LOG_LVL_ERR);
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
