@@ -129,6 +129,10 @@ __asm__(
 #endif
 /* clang-format on */
 
+#ifndef MADV_GUARD_INSTALL
+#define MADV_GUARD_INSTALL 102 /* since Linux 6.13 */
+#endif
+
 int
 co_stack_map(struct co_stack *stack, size_t size)
 {
@@ -140,7 +144,8 @@ co_stack_map(struct co_stack *stack, size_t size)
 		   MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_NORESERVE, -1, 0);
 	if (map == MAP_FAILED)
 		return -DER_NOMEM;
-	if (mprotect(map, page, PROT_NONE) != 0) {
+	/* With mprotect(), vm.max_map_count limits a process to about 32,000 stacks. */
+	if (madvise(map, page, MADV_GUARD_INSTALL) != 0 && mprotect(map, page, PROT_NONE) != 0) {
 		munmap(map, size + page);
 		return -DER_NOMEM;
 	}

@@ -38,6 +38,7 @@ enum {
 	MAIL_SLOW_ONE_IN = 64,  /* … and now and then */
 	MAIL_SLOW_SPREAD_NS = 1000000,
 	YIELD_ONE_IN = 8,
+	DORMANT_NS = 5000, /* an xstream with nothing to do for so long is put aside */
 };
 /* 2025-01-01 00:00:00 UTC */
 #define SIM_REAL_START_NS 1735689600000000000ull
@@ -71,7 +72,9 @@ struct sim {
 	struct rng rng;
 	struct list nodes;
 	uint64_t node_nr;
-	struct list xss; /* in order of creation */
+	struct list xss;     /* in order of creation */
+	struct list dormant; /* xstreams that are not in xss */
+	bool many;
 	uint32_t xs_nr;
 	uint32_t next_xs_id;
 	struct xs **candidates; /* room for xs_cap */
@@ -98,6 +101,7 @@ sim_create(uint64_t seed, struct sim **ret_sim)
 	sim->now_ns = SIM_START_NS;
 	list_init(&sim->nodes);
 	list_init(&sim->xss);
+	list_init(&sim->dormant);
 	*ret_sim = sim;
 	return 0;
 }
@@ -283,23 +287,32 @@ sim_event_at(struct sim *sim, struct sim_event *ev, uint64_t at_ns)
 	event_up(sim, ++sim->event_nr, ev);
 }
 
+struct delay {
+	struct co_future over;
+	struct xs *xs;
+};
+
 static void
 delay_over(struct sim_event *ev)
 {
-	co_future_complete(ev->arg, 0);
+	struct delay *delay = ev->arg;
+
+	co_future_complete(&delay->over, 0);
+	sim_notify(delay->xs);
 }
 
 void co_fn
 sim_delay(struct sim *sim, uint64_t ns)
 {
-	struct co_future over;
-	struct sim_event ev = {.fn = delay_over, .arg = &over};
+	struct delay delay;
+	struct sim_event ev = {.fn = delay_over, .arg = &delay};
 
 	if (sim == NULL)
 		return;
-	co_future_init(&over);
+	delay.xs = co_xs();
+	co_future_init(&delay.over);
 	sim_event_at(sim, &ev, sim_now_ns(sim) + ns / 2 + sim_rand_below(sim, ns + 1));
-	co_future_wait(&over, 0);
+	co_future_wait(&delay.over, 0);
 }
 
 void
@@ -357,14 +370,58 @@ sim_xs_attach(struct sim *sim, struct xs *xs)
 void
 sim_xs_detach(struct sim *sim, struct xs *xs)
 {
+	sim_notify(xs);
 	list_del(&xs->sim_link);
 	sim->xs_nr--;
+}
+
+void
+sim_many_xstreams(struct sim *sim)
+{
+	sim->many = true;
+}
+
+void
+sim_notify(struct xs *xs)
+{
+	if (!xs->sim_dormant)
+		return;
+	xs->sim_dormant = false;
+	sim_event_cancel(xs->sim, &xs->sim_alarm);
+	list_del(&xs->sim_link);
+	list_push_back(&xs->sim->xss, &xs->sim_link);
+}
+
+static void
+alarm_rings(struct sim_event *ev)
+{
+	sim_notify(ev->arg);
+}
+
+static void
+put_aside(struct sim *sim, struct xs *xs, uint64_t until_ns)
+{
+	xs->sim_dormant = true;
+	list_del(&xs->sim_link);
+	list_push_back(&sim->dormant, &xs->sim_link);
+	xs->sim_alarm.fn = alarm_rings;
+	xs->sim_alarm.arg = xs;
+	if (until_ns != UINT64_MAX)
+		sim_event_at(sim, &xs->sim_alarm, until_ns);
+}
+
+static void
+notify_all(struct sim *sim)
+{
+	while (!list_empty(&sim->dormant))
+		sim_notify(list_first(&sim->dormant, struct xs, sim_link));
 }
 
 void
 sim_freeze(struct xs *xs, bool frozen)
 {
 	xs->sim_frozen = frozen;
+	sim_notify(xs);
 }
 
 void
@@ -384,6 +441,7 @@ sim_post(struct sim *sim, struct xs *to, struct xs_msg *msg)
 	msg->sim_at_ns = sim->now_ns + sim_rand_below(sim, spread);
 	msg->next = to->sim_mail;
 	to->sim_mail = msg;
+	sim_notify(to);
 }
 
 static uint64_t
@@ -489,15 +547,16 @@ find_candidates(struct sim *sim, uint32_t *ret_nr)
 {
 	uint64_t first = UINT64_MAX;
 	uint32_t nr = 0;
-	struct list *l;
+	struct list *l, *next;
 
-	list_for_each (l, &sim->xss) {
+	list_for_each_safe (l, next, &sim->xss) {
 		struct xs *xs = list_entry(l, struct xs, sim_link);
-		uint64_t at;
+		uint64_t at = xs_is_scheduled(xs) ? xs_ready_ns(xs, sim->now_ns) : UINT64_MAX;
 
-		if (!xs_is_scheduled(xs))
+		if (sim->many && at > sim->now_ns + DORMANT_NS)
+			put_aside(sim, xs, at);
+		if (xs->sim_dormant || at == UINT64_MAX)
 			continue;
-		at = xs_ready_ns(xs, sim->now_ns);
 		if (at < first) {
 			first = at;
 			nr = 0;
@@ -519,8 +578,8 @@ sim_step(struct sim *sim, uint64_t limit_ns)
 
 	if (fire_event(sim))
 		return true;
-	next = sim->event_nr > 0 ? sim->heap[1]->at_ns : UINT64_MAX;
 	turn = find_candidates(sim, &nr);
+	next = sim->event_nr > 0 ? sim->heap[1]->at_ns : UINT64_MAX;
 	if (next == UINT64_MAX && turn == UINT64_MAX)
 		return false;
 	if (limit_ns != 0 && limit_ns < next)
@@ -573,6 +632,7 @@ sim_drive(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg, ui
 	int rc;
 
 	xs->sim_on++;
+	sim_notify(xs);
 	rc = sim_loop(sim, xs->threaded ? NULL : xs, done, arg, deadline_ns);
 	xs->sim_on--;
 	return rc;
@@ -581,13 +641,16 @@ sim_drive(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg, ui
 int
 sim_run_until(struct sim *sim, bool (*done)(void *arg), void *arg, uint64_t limit_ns)
 {
-	int rc = sim_loop(sim, NULL, done, arg, limit_ns);
+	int rc;
 
+	notify_all(sim);
+	rc = sim_loop(sim, NULL, done, arg, limit_ns);
 	return rc == -DER_SHUTDOWN ? -DER_CANCELED : rc;
 }
 
 void
 sim_run_for(struct sim *sim, uint64_t ns)
 {
+	notify_all(sim);
 	sim_loop(sim, NULL, NULL, NULL, sim->now_ns + ns);
 }

@@ -38,6 +38,15 @@ struct env *sim_env_create(struct sim *sim, int64_t skew_ns);
 /* Let the wall clock of env jump to another offset. */
 void sim_env_skew(struct env *env, int64_t skew_ns);
 
+/*
+ * For thousands of xstreams. The scheduler then stops looking at an idle xstream until its next
+ * timer or sim_notify(), and a seed gives another run. Whatever gives an xstream work from outside
+ * its own turn must call sim_notify(), as mail, sim_delay() and the simulated network do.
+ * sim_run_until() and sim_run_for() begin by looking at all.
+ */
+void sim_many_xstreams(struct sim *sim);
+void sim_notify(struct xs *xs);
+
 /* Stop an xstream in its tracks and let it go on (what SIGSTOP and SIGCONT do to a process). */
 void sim_freeze(struct xs *xs, bool frozen);
 

@@ -7,6 +7,7 @@
 
 #include "runtime/co.h"
 #include "runtime/co_switch.h"
+#include "runtime/sim.h"
 #include "runtime/xs.h"
 
 /*
@@ -118,6 +119,8 @@ struct xs {
 	uint32_t sim_id;
 	uint32_t sim_on; /* how many reasons there are to schedule it */
 	bool sim_frozen;
+	bool sim_dormant; /* see sim_many_xstreams() */
+	struct sim_event sim_alarm;
 	uint64_t sim_busy_until_ns;
 	struct xs_msg *sim_mail; /* under way or arrived, unordered */
 };

@@ -59,6 +59,8 @@ struct sim_net {
 	struct htable downs;
 	struct list eps;
 	struct list flights;
+	struct htable by_serial; /* the same endpoints */
+	struct htable by_addr;
 	uint64_t next_serial;
 	uint32_t ref;
 	struct sim_net_stats stats;
@@ -88,6 +90,8 @@ struct sim_ep {
 	struct fab_ep base;
 	struct sim_net *sn;
 	struct list link;
+	struct hnode serial_node;
+	struct hnode addr_node;
 	uint64_t serial;
 	uint32_t node;
 	uint32_t port;
@@ -267,11 +271,10 @@ node_state(const struct sim_net *sn, uint32_t id)
 static struct sim_ep *
 ep_by_serial(const struct sim_net *sn, uint64_t serial)
 {
-	struct sim_ep *ep;
-	struct list *pos;
+	for (struct hnode *n = htable_first(&sn->by_serial, hash_u64(serial)); n != NULL;
+	     n = htable_next(n)) {
+		struct sim_ep *ep = container_of(n, struct sim_ep, serial_node);
 
-	list_for_each (pos, &sn->eps) {
-		ep = list_entry(pos, struct sim_ep, link);
 		if (ep->serial == serial)
 			return ep->dead ? NULL : ep;
 	}
@@ -281,11 +284,10 @@ ep_by_serial(const struct sim_net *sn, uint64_t serial)
 static struct sim_ep *
 ep_by_addr(const struct sim_net *sn, uint32_t node, uint32_t port)
 {
-	struct sim_ep *ep;
-	struct list *pos;
+	for (struct hnode *n = htable_first(&sn->by_addr, link_hash(node, port)); n != NULL;
+	     n = htable_next(n)) {
+		struct sim_ep *ep = container_of(n, struct sim_ep, addr_node);
 
-	list_for_each (pos, &sn->eps) {
-		ep = list_entry(pos, struct sim_ep, link);
 		if (ep->node == node && ep->port == port && !ep->dead)
 			return ep;
 	}
@@ -301,6 +303,7 @@ op_end(struct sim_ep *ep, struct fab_tx *tx, struct fab_rma *rma, int rc)
 
 	*e = (struct op_end){.tx = tx, .rma = rma, .rc = rc};
 	list_push_back(&ep->done, &e->link);
+	sim_notify(ep->base.xs);
 }
 
 /* End a flight early. */
@@ -360,6 +363,7 @@ message_arrive(struct flight *f, struct sim_ep *to)
 		tell_message(f->sn, &msg);
 		f->sn->stats.delivered_nr++;
 		list_push_back(&to->rxq, &f->rx->link);
+		sim_notify(to->base.xs);
 	}
 	list_del(&f->link);
 	free(f);
@@ -460,8 +464,11 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 		op_end(from, NULL, f->rma, 0);
 	} else if (from != NULL) {
 		rc = to != NULL ? rma_copy(to, f->rma) : -DER_UNREACH;
-		if (rc == 0)
+		if (rc == 0) {
 			sn->stats.rma_nr++;
+			for (uint32_t i = 0; i < f->rma->iov_nr; i++)
+				sn->stats.rma_bytes += f->rma->iov[i].iov_len;
+		}
 		if (rc == 0 && there->flip > 0 && sim_chance(sn->sim, there->flip))
 			rma_flip(sn, to, f->rma);
 		if (rc == 0)
@@ -545,6 +552,7 @@ conn_up(struct sim_event *ev)
 		peer->conn_serial = to->serial;
 	}
 	peer->ep->ready_due = true;
+	sim_notify(peer->ep->base.xs);
 }
 
 /* Whether something may be sent: 0, -DER_AGAIN, or -DER_UNREACH when this side is dead. */
@@ -635,6 +643,7 @@ conn_lost(struct sim_ep *ep, uint64_t serial)
 		peer->conn = CONN_NONE;
 		if (list_empty(&peer->lost_link))
 			list_push_back(&ep->lost, &peer->lost_link);
+		sim_notify(ep->base.xs);
 	}
 }
 
@@ -950,6 +959,8 @@ sim_ep_close(struct fab_ep *fep)
 	assert(htable_nr(&ep->mrs) == 0);
 	htable_fini(&ep->mrs);
 	list_del(&ep->link);
+	htable_remove(&ep->sn->by_serial, &ep->serial_node);
+	htable_remove(&ep->sn->by_addr, &ep->addr_node);
 	sim_net_put(ep->sn);
 	free(ep);
 }
@@ -1038,6 +1049,8 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 		return rc;
 	}
 	list_push_back(&sn->eps, &ep->link);
+	htable_insert(&sn->by_serial, &ep->serial_node, hash_u64(ep->serial));
+	htable_insert(&sn->by_addr, &ep->addr_node, link_hash(ep->node, ep->port));
 	sn->ref++;
 	*ret_ep = &ep->base;
 	return 0;
@@ -1094,6 +1107,8 @@ sim_net_create(struct sim *sim, struct sim_net **ret_sn)
 	sn->ref = 1;
 	htable_init(&sn->links);
 	htable_init(&sn->downs);
+	htable_init(&sn->by_serial);
+	htable_init(&sn->by_addr);
 	list_init(&sn->eps);
 	list_init(&sn->flights);
 	*ret_sn = sn;
@@ -1129,6 +1144,8 @@ sim_net_put(struct sim_net *sn)
 	(void)htable_walk(&sn->downs, down_free, &sn->downs);
 	htable_fini(&sn->links);
 	htable_fini(&sn->downs);
+	htable_fini(&sn->by_serial);
+	htable_fini(&sn->by_addr);
 	free(sn);
 }
 

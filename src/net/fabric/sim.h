@@ -78,7 +78,7 @@ struct sim_net_stats {
 	uint64_t delivered_nr;
 	uint64_t lost_nr;
 	uint64_t dup_nr;
-	uint64_t rma_nr;
+	uint64_t rma_nr, rma_bytes;
 	uint64_t rma_refused_nr;       /* wrong key, bounds or access, or registration closed */
 	uint64_t rma_late_nr;          /* reads through a closed registration */
 	uint64_t flip_nr, rma_flip_nr; /* messages, transfers with a wrong bit */
