@@ -11,6 +11,7 @@ net_src = files(
   'fabric/ip.c',
   'fabric/ofi_address.c',
   'fabric/ofi_provider.c',
+  'fabric/tcp_bound.c',
   'fabric/tcp_conn.c',
   'fabric/tcp_mem.c',
   'fabric/tcp_rma.c',
@@ -20,6 +21,7 @@ net_src = files(
   'rpc/rpc_bulk.c',
   'rpc/rpc_call.c',
   'rpc/rpc_ep.c',
+  'rpc/rpc_parts.c',
   'rpc/rpc_peer.c',
   'rpc/rpc_serve.c',
   'rpc/wire.c',
@@ -39,6 +41,9 @@ test('rpc_sim',
   suite: 'sim')
 test('fabric_tcp',
   executable('test_tcp', 'fabric/test_tcp.c', dependencies: [net_dep, cmocka_dep]),
+  suite: 'net')
+test('rpc_many',
+  executable('test_rpc_many', 'rpc/test_rpc_many.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 test('rpc_wire',
   executable('test_wire', 'rpc/test_wire.c', dependencies: [net_dep, cmocka_dep]),

@@ -62,6 +62,8 @@ struct fab_events {
 	/* A connection with the peer broke by itself; what was under way may be lost. Not every
 	 * network notices. peer_arg is what fab_peer_open() was given. */
 	void (*lost)(void *arg, void *peer_arg);
+	/* Does the owner still need its connection with the peer? Only for bounded endpoints. */
+	bool (*waits_for)(void *arg, void *peer_arg);
 };
 
 /* --- remote memory ---------------------------------------------------------------------------- */
@@ -101,6 +103,7 @@ struct fab_rma {
 struct fab_ep_conf {
 	struct xs *xs;
 	uint16_t port; /* 0 = any */
+	bool bounded;  /* it keeps to net_conf.conn_max, where the network can */
 	const struct fab_events *events;
 	void *arg;
 };
@@ -219,7 +222,8 @@ fab_tx_free(struct fab_ep *ep, struct fab_tx *tx)
 }
 
 /* 0: accepted. -DER_AGAIN: not now, events->ready() tells when to try again (but nothing does if
- * the peer never answers: use a timer as well). -DER_UNREACH: nobody is there. Otherwise failed. */
+ * the peer never answers: use a timer as well). -DER_BUSY: likewise, because all connections
+ * that a bounded endpoint may have are in use. -DER_UNREACH: nobody is there. Otherwise failed. */
 static inline int
 fab_send(struct fab_ep *ep, struct fab_peer *peer, struct fab_tx *tx)
 {

@@ -35,6 +35,7 @@ struct tcp_net {
 	struct net net;
 	union ip_addr ip;
 	bool no_local;
+	struct tcp_budget budget;
 };
 
 /* --- the loop's side ------------------------------------------------------------------------- */
@@ -109,6 +110,7 @@ tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 	tcp_head_put(item, BLOCK_MSG, tx->len);
 	item->piece = (struct iovec){.iov_base = tx->buf, .iov_len = tx->len};
 	tcp_conn_push(conn, item);
+	tcp_conn_used(conn);
 	/* The owner has gathered already: no reason to wait. */
 	tcp_conn_flush(conn);
 	return 0;
@@ -182,8 +184,8 @@ tcp_peer_reset(struct fab_ep *base, struct fab_peer *peer)
 static int
 tcp_peer_probe(struct fab_ep *base, struct fab_peer *peer)
 {
-	/* A connection that stands breaks when the process ends. */
-	if (peer->tx != NULL && !peer->tx->connecting) {
+	/* A connection that stands breaks when the process ends. A probe needs room too. */
+	if (peer->tx != NULL ? !peer->tx->connecting : peer->waits_for_room) {
 		close_fdp(&peer->probe_fd);
 		return 0;
 	}
@@ -253,6 +255,8 @@ tcp_ep_close(struct fab_ep *base)
 	/* In the child of a fork these close only its own copies of the descriptors. */
 	while ((conn = list_first(&ep->conns, struct tcp_conn, link)) != NULL)
 		tcp_conn_close(conn, false);
+	if (ep->budget != NULL)
+		atomic_fetch_sub(&ep->budget->ep_nr, 1);
 	close_fdp(&ep->listen_fd);
 	close_fdp(&ep->local_fd);
 	close_fdp(&ep->src.fd);
@@ -311,6 +315,10 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.revokes = true;
 	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
 	ep->fork_gen = fork_gen();
+	if (conf->bounded && net->budget.max != 0) {
+		ep->budget = &net->budget;
+		atomic_fetch_add(&ep->budget->ep_nr, 1);
+	}
 	ep->listen_fd = -1;
 	ep->local_fd = -1;
 	ep->src.fd = -1;
@@ -371,6 +379,7 @@ net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 	}
 	net->net.ops = &tcp_net_ops;
 	net->no_local = conf->no_local;
+	net->budget.max = conf->conn_max;
 	snprintf(net->net.provider, sizeof(net->net.provider), "tcp");
 	*ret_net = &net->net;
 	return 0;

@@ -44,6 +44,7 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 		(void)shutdown(conn->fd, SHUT_RDWR);
 	}
 	close(conn->fd);
+	tcp_conn_count(ep, -1);
 	list_del(&conn->link);
 	list_push_back(&ep->dead, &conn->link);
 	list_del(&conn->flush_link);
@@ -132,6 +133,7 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 	list_init(&conn->rmas);
 	list_push_back(&ep->conns, &conn->link);
 	ep->stranger_nr++;
+	tcp_conn_count(ep, 1);
 	return conn;
 }
 
@@ -209,6 +211,9 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_co
 	*ret_conn = peer->tx;
 	if (peer->tx != NULL)
 		return 0;
+	peer->waits_for_room = !tcp_make_room(ep);
+	if (peer->waits_for_room)
+		return -DER_BUSY;
 	rc = tcp_sock_connect(&ep->sin, &peer->sin, ep->local_fd >= 0, &fd, &connecting);
 	if (rc != 0)
 		return rc;
@@ -299,6 +304,7 @@ accept_from(struct tcp_ep *ep, int listen_fd)
 			break;
 		}
 		strangers_trim(ep);
+		(void)tcp_make_room(ep);
 		(void)tcp_conn_new(ep, fd, true);
 	}
 	return nr;

@@ -36,6 +36,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -202,7 +203,15 @@ struct fab_peer {
 	struct tcp_conn *tx; /* messages leave here, NULL = not connected */
 	int probe_fd;
 	bool lost;
+	bool waits_for_room; /* the last attempt to connect was put off (tcp_bound.c) */
 	struct list lost_link;
+};
+
+/* What the bounded endpoints of a process share. */
+struct tcp_budget {
+	uint32_t max;
+	_Atomic uint32_t conn_nr;
+	_Atomic uint32_t ep_nr;
 };
 
 struct tcp_ep {
@@ -213,7 +222,7 @@ struct tcp_ep {
 	struct xs_source src; /* src.fd is the epoll set */
 	bool src_added;
 	uint32_t fork_gen; /* of its opening */
-	struct list conns; /* oldest first */
+	struct list conns; /* oldest first; if bounded, by their last send */
 	struct list dead;  /* closed, to be freed */
 	struct list flush; /* connections with something new to send */
 	struct list ended; /* struct tcp_end */
@@ -225,7 +234,10 @@ struct tcp_ep {
 	uint64_t next_id;
 	uint64_t next_key;
 	uint32_t stranger_nr;
-	bool accept_off; /* out of descriptors: the timer takes it up again */
+	struct tcp_budget *budget; /* NULL: not bounded */
+	uint32_t conn_nr;
+	uint64_t full_ns; /* the last turn in which no connection was idle */
+	bool accept_off;  /* out of descriptors: the timer takes it up again */
 	struct xs_timer accept_timer;
 	struct fab_rx *rx; /* what bytes are read into */
 	struct list rx_pool;
@@ -331,6 +343,12 @@ void tcp_conn_connected(struct tcp_conn *conn);
 void tcp_listen_watch(struct tcp_ep *ep, bool on);
 void tcp_accept_again(struct xs_timer *t);
 uint32_t tcp_accept(struct tcp_ep *ep);
+
+/* tcp_bound.c */
+/* Close idle connections as the budget demands. False: there is no room for a new one. */
+bool tcp_make_room(struct tcp_ep *ep);
+void tcp_conn_count(struct tcp_ep *ep, int change);
+void tcp_conn_used(struct tcp_conn *conn);
 
 /* tcp_tx.c */
 void tcp_head_put(struct tcp_item *item, enum block_type type, uint32_t len);

@@ -28,6 +28,7 @@
 
 enum {
 	RPC_INLINE_MAX = 48 * 1024, /* body bytes of a request or reply */
+	RPC_REPLY_MAX = 4 << 20,    /* with rpc_reply_large() */
 	RPC_URI_MAX = 96,           /* with the final zero */
 	RPC_BULK_SEG_MAX = 256,     /* segments of one bulk; more are coalesced by the caller */
 	RPC_DEADLINE_DEFAULT_MS = 60000,
@@ -48,6 +49,8 @@ struct net_conf {
 	const char *auth_key; /* as text; NULL: the provider's default */
 	/* TCP sockets: also between endpoints on one host, which have a shorter way. */
 	bool no_local;
+	/* TCP sockets: bound on the connections of all endpoints that accept no calls; 0 = none. */
+	uint32_t conn_max;
 };
 int net_open_fabric(const struct net_conf *conf, struct net **ret_net);
 void net_close(struct net *net);
@@ -192,6 +195,8 @@ int rpc_register(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *a
 int rpc_register_once(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, void *arg);
 /* body pieces are copied or sent before return. After it, in->body may no longer be used. */
 void rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr);
+/* The same for a body of up to RPC_REPLY_MAX bytes. The caller gets it like any other. */
+void rpc_reply_large(struct rpc_in *in, int status, const void *body, size_t len);
 void rpc_reply_set(struct rpc_in *in, uint32_t map_ver,
 		   uint64_t hlc); /* header fields of the reply, before rpc_reply */
 

@@ -124,6 +124,7 @@ state_put(struct rpc_call_state *st)
 {
 	struct rpc_ep *ep = st->ep;
 
+	rpc_parts_destroy(st->parts);
 	if (ep == NULL) {
 		free(st->heap);
 		free(st);
@@ -163,28 +164,44 @@ rpc_call_end(struct rpc_call_state *st, int rc)
 	co_wake(st->waiter);
 }
 
+/* Results as rpc_parts_add(). */
+static int
+reply_keep(struct rpc_call_state *st, const struct wire_frame *frame, struct fab_rx *rx)
+{
+	struct rpc_call *call = st->call;
+	int rc;
+
+	if (frame->body_len > RPC_INLINE_MAX)
+		return -DER_PROTO;
+	if (frame->type == WIRE_PART) {
+		rc = rpc_parts_add(&st->parts, frame, &st->heap, &call->reply_len);
+		call->reply = st->heap;
+		return rc;
+	}
+	call->reply =
+	    rpc_body_keep(st->ep, rx, frame->body, frame->body_len, st->copy, &st->rx, &st->heap);
+	call->reply_len = frame->body_len;
+	return call->reply != NULL ? 0 : -DER_NOMEM;
+}
+
 void
 rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx)
 {
 	struct rpc_call_state *st = call_find(peer, frame->id);
 	struct rpc_call *call;
+	int rc;
 
 	if (st == NULL) {
 		peer->ep->stats.stale_nr++;
 		return;
 	}
 	call = st->call;
-	if (frame->body_len > RPC_INLINE_MAX) {
-		rpc_call_end(st, -DER_PROTO);
+	rc = reply_keep(st, frame, rx);
+	if (rc != 0) {
+		if (rc != -DER_INPROGRESS)
+			rpc_call_end(st, rc);
 		return;
 	}
-	call->reply =
-	    rpc_body_keep(st->ep, rx, frame->body, frame->body_len, st->copy, &st->rx, &st->heap);
-	if (call->reply == NULL) {
-		rpc_call_end(st, -DER_NOMEM);
-		return;
-	}
-	call->reply_len = frame->body_len;
 	call->status = (int)(int32_t)frame->opc_status;
 	call->reply_map_ver = frame->map_ver;
 	call->reply_hlc = frame->hlc;

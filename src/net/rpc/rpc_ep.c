@@ -144,6 +144,7 @@ frame_take(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx 
 		rpc_serve_request(peer, frame, rx);
 		break;
 	case WIRE_REPLY:
+	case WIRE_PART:
 		rpc_call_reply(peer, frame, rx);
 		break;
 	case WIRE_PING:
@@ -222,6 +223,14 @@ ep_lost(void *arg, void *peer_arg)
 	rpc_peer_suspect(peer_arg);
 }
 
+static bool
+ep_waits_for(void *arg, void *peer_arg)
+{
+	const struct rpc_peer *peer = peer_arg;
+
+	return !list_empty(&peer->calls) || !list_empty(&peer->txq);
+}
+
 static void
 ep_flush(struct xs_hook *hook)
 {
@@ -234,6 +243,7 @@ static const struct fab_events ep_events = {
     .recv = ep_recv,
     .ready = ep_ready,
     .lost = ep_lost,
+    .waits_for = ep_waits_for,
 };
 
 int
@@ -267,6 +277,7 @@ rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep)
 	while (ep->inc == 0)
 		ep->inc = env_rand_u64(xs_env(conf->xs));
 	fab_conf.arg = ep;
+	fab_conf.bounded = !conf->accept_calls;
 	rc = fab_ep_open(conf->net, &fab_conf, &ep->fab);
 	if (rc != 0) {
 		htable_fini(&ep->by_uri);

@@ -5,6 +5,7 @@
  *	rpc_peer.c   peers: addresses, send queues, liveness
  *	rpc_call.c   calls this side makes
  *	rpc_serve.c  requests this side handles
+ *	rpc_parts.c  replies in several frames
  *	rpc_bulk.c   registered memory and transfers
  */
 #ifndef NET_RPC_INTERNAL_H
@@ -165,8 +166,9 @@ struct rpc_call_state {
 	uint64_t deadline_ns;
 	int rc;
 	bool done;
-	struct fab_rx *rx; /* holds the reply, or */
-	uint8_t *heap;     /* owns the reply, or neither: copy */
+	struct rpc_parts *parts; /* of a large reply, while they arrive */
+	struct fab_rx *rx;       /* holds the reply, or */
+	uint8_t *heap;           /* owns the reply, or neither: copy */
 	uint8_t copy[RPC_COPY_MAX];
 };
 
@@ -253,6 +255,14 @@ void rpc_serve_settle(struct rpc_in_state *is);
 void rpc_serve_close(struct rpc_ep *ep);
 void rpc_serve_drop(struct rpc_ep *ep);
 void rpc_serve_fini(struct rpc_ep *ep);
+
+/* --- rpc_parts.c ------------------------------------------------------------------------------ */
+int rpc_parts_queue(struct rpc_peer *peer, const struct wire_frame *reply, const uint8_t *body);
+/* *so_far is NULL before the first part. 0: the reply is whole, and *ret_body is the caller's;
+ * -DER_INPROGRESS: parts are missing. */
+int rpc_parts_add(struct rpc_parts **so_far, const struct wire_frame *frame, uint8_t **ret_body,
+		  uint32_t *ret_len);
+void rpc_parts_destroy(struct rpc_parts *parts);
 
 /* --- rpc_bulk.c ------------------------------------------------------------------------------- */
 void rpc_bulks_fini(struct rpc_ep *ep);

@@ -410,7 +410,12 @@ peer_flush(struct rpc_peer *peer)
 		tx_age(tx, now, wire_pkt_size(ep->addr_len));
 		wire_pkt_finish(tx->buf, tx->frame_nr, tx->len, peer->doubt ? 0 : peer->inc);
 		rc = fab_send(ep->fab, peer->fab, tx);
-		if (rc == -DER_AGAIN) {
+		if (rc == -DER_BUSY && peer->blocked_ns != 0) {
+			/* The peer is not at fault, so this time does not count against it. */
+			peer->blocked_ns = now;
+			peer->ping_silent_ns = 0;
+		}
+		if (rc == -DER_AGAIN || rc == -DER_BUSY) {
 			peer_blocked(peer, now);
 			return;
 		}

@@ -71,7 +71,8 @@ static void
 reply_send(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 	   uint32_t body_nr)
 {
-	int rc = rpc_peer_queue(peer, frame, body, body_nr);
+	int rc = frame->body_len > RPC_INLINE_MAX ? rpc_parts_queue(peer, frame, body[0].iov_base)
+						  : rpc_peer_queue(peer, frame, body, body_nr);
 
 	if (rc == 0)
 		return;
@@ -97,15 +98,16 @@ rpc_reply_set(struct rpc_in *in, uint32_t map_ver, uint64_t hlc)
 	is->reply_hlc = hlc;
 }
 
-void
-rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr)
+static void
+reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr,
+	     uint32_t max)
 {
 	struct rpc_in_state *is = container_of(in, struct rpc_in_state, in);
 	uint64_t body_len = iov_total(body, (int)body_nr);
 	struct wire_frame frame;
 
 	assert(!is->replied);
-	if (body_len > RPC_INLINE_MAX) {
+	if (body_len > max) {
 		log_err("reply to %#x of %lu bytes does not fit", in->opc, (unsigned long)body_len);
 		status = -DER_OVERFLOW;
 		body_len = 0;
@@ -126,6 +128,18 @@ rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body
 	rpc_body_drop(in->ep, &is->rx, &is->heap);
 	in->body = NULL;
 	in->body_len = 0;
+}
+
+void
+rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr)
+{
+	reply_within(in, status, body, body_nr, RPC_INLINE_MAX);
+}
+
+void
+rpc_reply_large(struct rpc_in *in, int status, const void *body, size_t len)
+{
+	reply_within(in, status, &(struct iovec){(void *)body, len}, 1, RPC_REPLY_MAX);
 }
 
 /* --- handling --------------------------------------------------------------------------------- */

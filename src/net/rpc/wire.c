@@ -144,6 +144,7 @@ frame_ok(const struct wire_frame *f)
 	case WIRE_REQUEST:
 		return f->id != 0 && f->left_ms != 0;
 	case WIRE_REPLY:
+	case WIRE_PART:
 		return f->id != 0 && f->left_ms == 0;
 	case WIRE_PING:
 	case WIRE_PONG:

@@ -49,6 +49,9 @@ enum wire_type {
 	WIRE_CANCEL,    /* the sender no longer waits for request id */
 	WIRE_CANCELLED, /* request id touches the sender's memory no more */
 	WIRE_RESET,     /* a packet for an earlier incarnation came here */
+	/* As WIRE_REPLY, for a piece of a large one. Body: u32 length of the whole, u32 its
+	 * CRC-32C, u32 index of the piece, the piece. */
+	WIRE_PART,
 	WIRE_TYPE_END,
 };
 
