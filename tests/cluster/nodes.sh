@@ -70,7 +70,7 @@ start_server() { # start_server NODE OPTION...: returns once it answers
 	local said deadline=$((SECONDS + 60))
 	launch "$1" daos_server start "${@:2}"
 	until said=$(on "$1" dmg -i -l localhost system query 2>&1); do
-		kill -0 $! && [ $SECONDS -lt $deadline ] || { echo "$said"; cat "$(log_of "$1" daos_server)"; return 1; }
+		{ kill -0 $! && [ $SECONDS -lt $deadline ]; } || { echo "$said"; cat "$(log_of "$1" daos_server)"; return 1; }
 		sleep 0.05
 	done
 }
@@ -89,11 +89,11 @@ joined() { # joined NODE NUMBER: so many ranks have joined, as dmg on that node 
 }
 says() { # says TEXT COMMAND...: it succeeds, and its output contains the text
 	local said
-	said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]] || { echo "expected '$1' in: $said"; return 1; }
+	{ said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected '$1' in: $said"; return 1; }
 }
 fails_with() { # fails_with TEXT COMMAND...
 	local said
-	! said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]] || { echo "expected a failure with '$1' in: $said"; return 1; }
+	{ ! said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected a failure with '$1' in: $said"; return 1; }
 }
 
 # The files of "Set up several servers" in the manual, for two servers.

@@ -11,6 +11,7 @@ make_device() { # make_device VARIABLE SIZE: the kernel detaches it when the tes
 	file=$(mktemp "$nodes/device.XXXXXX")
 	truncate -s "$2" "$file"
 	device=$(losetup --find --show "$file") || skip "this machine does not allow loop devices"
+	# shellcheck disable=SC2217 # it only holds the device open
 	sleep infinity <"$device" &
 	until [ "$(readlink "/proc/$!/fd/0")" = "$device" ]; do sleep 0.01; done
 	losetup --detach "$device"
@@ -150,7 +151,7 @@ replaced_device() {
 	eventually says "disabled=0" on srv1 dmg pool query tank
 	eventually says "Data redundancy: normal" on srv1 dmg pool query tank
 	verify srv1 tank files
-	not cmp -s -n 100000000 -i 2097152:0 "$new" /dev/zero
+	not cmp -s -n 198MiB -i 2MiB:0 "$new" /dev/zero
 }
 
 mounted_tiers() {
@@ -187,7 +188,7 @@ mounted_tiers() {
 # Two sockets with one of this machine's first two CPUs each, and the interfaces eth0 to eth3 and eth4 to eth7.
 two_sockets() {
 	local socket nic sets
-	taskset -c 0 true && taskset -c 1 true || skip "the test needs CPUs 0 and 1"
+	{ taskset -c 0 true && taskset -c 1 true; } || skip "the test needs CPUs 0 and 1"
 	export HWLOC_XMLFILE=$work/topology.xml
 	{
 		echo '<?xml version="1.0" encoding="UTF-8"?>'

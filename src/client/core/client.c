@@ -65,6 +65,8 @@ struct client {
 	bool net_owned;
 	uint32_t net_fork_gen;
 	struct list ctxs; /* all */
+	struct ctx
+	    *sim_ctx; /* of the simulator's one thread, which may have thousands of clients */
 	uint32_t idle_nr;
 	uint32_t idle_max;
 	struct ctx **idle;  /* contexts that no thread remembers */
@@ -784,7 +786,7 @@ int
 client_thread_ctx(struct client *client, struct ctx **ret_ctx)
 {
 	struct thread_ctx *tc = thread_ctxs;
-	struct ctx *ctx = NULL;
+	struct ctx *ctx = client->sim_ctx;
 	uint32_t i;
 	int rc;
 
@@ -806,6 +808,8 @@ client_thread_ctx(struct client *client, struct ctx **ret_ctx)
 		if (rc != 0)
 			return rc;
 	}
+	if (client_env(client)->sim != NULL)
+		client->sim_ctx = ctx;
 	pthread_once(&thread_once, thread_key_make);
 	pthread_setspecific(thread_key, thread_ctxs);
 	tc = &thread_ctxs[thread_ctx_next++ % THREAD_CTX_NR];

@@ -118,7 +118,10 @@ pool_fetch_map(struct op *op, struct pool *pool, uint32_t known_ver)
 		return rc == -DER_TIMEDOUT || rc == -DER_NO_SERVICE ? 0 : rc;
 	pool_note_silent(pool, xs_now_ns(op->ctx->xs), rep->silent, rep->n_silent);
 	if (rep->map != NULL) {
-		rc = pool_map_from_msg(rep->map, &map);
+		struct pool_map *base = pool_cur_map(pool);
+
+		rc = pool_map_update(base, rep->map, &map);
+		pool_map_put(base);
 		if (rc == 0)
 			pool_set_map(pool, map);
 	}

@@ -56,6 +56,10 @@ struct map_rank {
 
 /* From and to the wire; -DER_INVAL for an inconsistent message. */
 int pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map);
+/* The same for a message that may be a difference (map_msg.h) to base, which may be NULL. The
+ * result may be base itself, with a new reference. -DER_STALE: base is too old for it. */
+int pool_map_update(struct pool_map *base, const struct Mgmt__PoolMap *msg,
+		    struct pool_map **ret_map);
 /* Packed protobuf, malloced. */
 int pool_map_pack(const struct pool_map *map, uint8_t **ret_buf, size_t *ret_len);
 int pool_map_unpack(const uint8_t *buf, size_t len, struct pool_map **ret_map);

@@ -1,4 +1,4 @@
-map_lib = static_library('map', 'pool_map.c', 'oclass.c', 'place.c', 'ec_layout.c',
+map_lib = static_library('map', 'pool_map.c', 'map_msg.c', 'oclass.c', 'place.c', 'ec_layout.c',
   include_directories: inc,
   dependencies: [base_dep, proto_dep],
   pic: true)
@@ -9,6 +9,7 @@ map_dep = declare_dependency(
   dependencies: [base_dep, proto_dep])
 
 test('map', executable('test_map', 'test_map.c', 'map_testing.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+test('map_msg', executable('test_map_msg', 'test_map_msg.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place', executable('test_place', 'test_place.c', 'map_testing.c',
   c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'bulk'])
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -16,7 +16,7 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "proto/mgmt.pb-c.h"
+#include "cluster/map/map_msg.h"
 
 static void
 map_free(struct pool_map *map)
@@ -201,17 +201,24 @@ state_valid(uint32_t state)
 static int
 take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 {
-	map->target_nr = (uint32_t)msg->n_targets;
-	map->targets = mem_calloc(map->target_nr, sizeof(*map->targets));
+	uint64_t nr = 0;
+
+	for (size_t r = 0; r < msg->n_targets; r++)
+		nr += msg->targets[r]->more + 1ull;
+	if (nr > MAP_TARGET_ID_MAX)
+		return -DER_INVAL;
+	map->targets = mem_calloc(nr, sizeof(*map->targets));
 	if (map->targets == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		const Mgmt__Target *t = msg->targets[i];
+	for (size_t r = 0; r < msg->n_targets; r++) {
+		const Mgmt__Target *t = msg->targets[r];
+		uint32_t i = map->target_nr;
 		const struct map_rank *rank = pool_map_rank_find(map, t->rank);
 
-		if (rank == NULL || t->index >= rank->target_nr || !state_valid(t->state) ||
-		    t->role > TGT_ROLE_NEW || t->goal > TGT_ROLE_NEW ||
-		    t->id >= MAP_TARGET_ID_MAX || (i > 0 && t->id <= map->targets[i - 1].id))
+		if (rank == NULL || (uint64_t)t->index + t->more >= rank->target_nr ||
+		    !state_valid(t->state) || t->role > TGT_ROLE_NEW || t->goal > TGT_ROLE_NEW ||
+		    (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX ||
+		    (i > 0 && t->id <= map->targets[i - 1].id))
 			return -DER_INVAL;
 		map->targets[i] = (struct map_target){
 		    .id = t->id,
@@ -228,6 +235,13 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    .out_seq = t->out_seq,
 		    .goal = t->goal,
 		};
+		for (map->target_nr++; map->target_nr <= i + t->more; map->target_nr++) {
+			struct map_target *next = &map->targets[map->target_nr];
+
+			*next = next[-1];
+			next->id++;
+			next->index++;
+		}
 	}
 	return 0;
 }
@@ -419,8 +433,9 @@ layout_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map
 	struct pool_map *map = NULL;
 	int rc;
 
-	if (msg->pool_uuid.len != sizeof(uuid_t) || msg->n_targets == 0 || msg->n_ranks == 0 ||
-	    msg->n_targets > MAP_TARGET_ID_MAX || msg->n_ranks > MAP_TARGET_ID_MAX)
+	if (msg->base_version != 0 || msg->pool_uuid.len != sizeof(uuid_t) || msg->n_targets == 0 ||
+	    msg->n_ranks == 0 || msg->n_targets > MAP_TARGET_ID_MAX ||
+	    msg->n_ranks > MAP_TARGET_ID_MAX)
 		return -DER_INVAL;
 	map = mem_new(struct pool_map);
 	if (map == NULL)
@@ -501,6 +516,31 @@ pool_map_unpack(const uint8_t *buf, size_t len, struct pool_map **ret_map)
 	rc = pool_map_from_msg(msg, ret_map);
 	mgmt__pool_map__free_unpacked(msg, NULL);
 	return rc;
+}
+
+int
+pool_map_update(struct pool_map *base, const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
+{
+	CLEANUP(freep)
+	uint8_t *whole = NULL;
+	Mgmt__PoolMap *old;
+	size_t len;
+	int rc;
+
+	if (msg->base_version == 0)
+		return pool_map_from_msg(msg, ret_map);
+	if (base == NULL || base->version < msg->base_version)
+		return -DER_STALE;
+	if (base->version >= msg->version) {
+		*ret_map = pool_map_get(base);
+		return 0;
+	}
+	old = mgmt__pool_map__unpack(NULL, base->packed_len, base->packed);
+	if (old == NULL)
+		return -DER_NOMEM;
+	rc = map_msg_merge(old, msg, &whole, &len);
+	mgmt__pool_map__free_unpacked(old, NULL);
+	return rc != 0 ? rc : pool_map_unpack(whole, len, ret_map);
 }
 
 /* --- looking things up --- */

@@ -121,12 +121,12 @@ tier_json(uint64_t total, uint64_t free_bytes, const char *media)
 }
 
 static json_t *
-target_json(const Mgmt__Target *t, const Eng__PoolQueryRep *spaces)
+target_json(const Mgmt__Target *t, uint64_t index, const Eng__PoolQueryRep *spaces)
 {
 	Eng__TargetSpace space = ENG__TARGET_SPACE__INIT;
 
 	for (size_t i = 0; spaces != NULL && i < spaces->n_targets; i++)
-		if (spaces->targets[i]->index == t->index)
+		if (spaces->targets[i]->index == index)
 			space = *spaces->targets[i];
 	return json_pack("{s:s,s:s,s:[o,o]}", "target_type", "unknown", "target_state",
 			 state_name(map_state_shown(t->state, t->role, t->goal)), "space",
@@ -134,12 +134,13 @@ target_json(const Mgmt__Target *t, const Eng__PoolQueryRep *spaces)
 			 tier_json(space.nvme_total, space.nvme_free, "nvme"));
 }
 
-/* NULL if there is no such target. */
+/* The run that has the target, or NULL. */
 static const Mgmt__Target *
 target_find(const Mgmt__PoolMap *map, uint64_t rank, uint64_t index)
 {
 	for (size_t i = 0; i < map->n_targets; i++)
-		if (map->targets[i]->rank == rank && map->targets[i]->index == index)
+		if (map->targets[i]->rank == rank &&
+		    index - map->targets[i]->index <= map->targets[i]->more)
 			return map->targets[i];
 	return NULL;
 }
@@ -165,7 +166,7 @@ targets_json(struct call *call, const Mgmt__PoolMap *map, json_t *infos)
 				  (unsigned)index);
 		if (t == NULL)
 			break;
-		json_array_append_new(infos, target_json(t, spaces));
+		json_array_append_new(infos, target_json(t, index, spaces));
 	}
 	if (spaces != NULL)
 		eng__pool_query_rep__free_unpacked(spaces, NULL);

@@ -23,7 +23,7 @@ engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known)
 	if (e->ms == NULL)
 		return;
 	req.pool = msg_uuid(pool);
-	req.known_version = known;
+	req.known_version = engine_map_version(e, pool) >= known ? known : 0;
 	rc = ms_call(e->ms, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
 		     &msg, xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
 	if (rc != 0)

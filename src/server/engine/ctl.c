@@ -232,6 +232,7 @@ pool_destroy_locked(struct engine *e, const uuid_t uuid)
 		}
 	}
 	uuid_copy(w.uuid, uuid);
+	engine_map_forget(e, uuid);
 	return engine_each_target(e, destroy_there, &w);
 }
 
@@ -376,6 +377,19 @@ cont_destroy(struct rpc_in *in, void *arg)
 
 /* --- the rest --- */
 
+/* The engine could not apply this difference. */
+static int co_fn
+map_fetch(struct engine *e, Mgmt__PoolMap *map)
+{
+	int rc = engine_helper_begin(e);
+
+	if (rc != 0)
+		return rc;
+	engine_refresh_map(e, map->pool_uuid.data, engine_map_version(e, map->pool_uuid.data));
+	engine_helper_end(e);
+	return engine_take_maps(e, &map, 1);
+}
+
 static void co_fn
 map_push(struct rpc_in *in, void *arg)
 {
@@ -388,6 +402,8 @@ map_push(struct rpc_in *in, void *arg)
 		map = mgmt__pool_map__unpack(NULL, req->pool_map.len, req->pool_map.data);
 	if (map != NULL)
 		rc = engine_take_maps(e, &map, 1);
+	if (rc == -DER_STALE)
+		rc = map_fetch(e, map);
 	engine_reply_msg(in, rc, NULL);
 	if (map != NULL)
 		mgmt__pool_map__free_unpacked(map, NULL);

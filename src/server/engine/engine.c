@@ -144,6 +144,7 @@ engine_free(struct engine *e)
 	for (uint32_t i = 0; i < e->conf.ms_uri_nr; i++)
 		free(e->uris[i]);
 	free(e->uris);
+	engine_maps_fini(e);
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);
 	free((char *)e->conf.control_addr);

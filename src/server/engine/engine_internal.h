@@ -95,6 +95,8 @@ struct engine {
 	struct mgmt_hints hints; /* where else to ask */
 	uint64_t incarnation;
 	uint64_t sys_version;
+	struct pool_map **maps; /* maps.c */
+	uint32_t map_nr, map_cap;
 	uint64_t whole_to;   /* epoch: as told when it joins */
 	uint64_t ceiling_ns; /* when it was moved on last */
 	bool down;           /* a map has this rank as away */
@@ -146,6 +148,7 @@ void engine_ceiling_msg(struct xs_msg *msg);
 /* Take over what the management service told. */
 /* Something changed that aggregation should look at. */
 void target_agg_wake(struct target *t);
+/* -DER_STALE: one is a difference to a map that the engine lacks. */
 int co_fn engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr);
 int co_fn engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr);
 /* Ask for a newer map of a pool. */
@@ -181,6 +184,14 @@ void engine_space(struct engine *e, uint64_t *scm_total, uint64_t *scm_free, uin
 /* --- ctl.c: requests of the management service --- */
 int engine_ctl_register(struct engine *e);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
+
+/* --- maps.c --- */
+/* 0: the engine has no map of the pool. */
+uint32_t engine_map_version(struct engine *e, const uuid_t pool);
+/* pool_map_update() of the engine's map, which is replaced if the result is newer. */
+int engine_map_update(struct engine *e, const Mgmt__PoolMap *msg, struct pool_map **ret_map);
+void engine_map_forget(struct engine *e, const uuid_t pool);
+void engine_maps_fini(struct engine *e);
 
 /* --- snap.c --- */
 int engine_snap_register(struct engine *e);

@@ -122,7 +122,7 @@ engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
 	for (size_t i = 0; rc == 0 && i < nr; i++) {
 		struct pool_map *map;
 
-		rc = pool_map_from_msg(maps[i], &map);
+		rc = engine_map_update(e, maps[i], &map);
 		if (rc == -DER_INVAL) {
 			log_err("a pool map of the management service is inconsistent");
 			rc = 0;
@@ -311,8 +311,10 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		rc = engine_take_maps(e, rep->maps, rep->n_maps);
 	if (rc == 0)
 		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
+	if (rc == -DER_STALE)
+		e->sys_version = 0; /* the next answer has everything whole */
 	if (rc != 0)
-		return BEAT_FAILED;
+		return rc == -DER_STALE ? BEAT_MORE : BEAT_FAILED;
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	if (changed)
 		sb_write(e->sb); /* only a help for the next start */

@@ -264,10 +264,10 @@ reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg)
 	if (msg != NULL) {
 		size_t len = protobuf_c_message_get_packed_size(msg);
 
-		buf = len <= RPC_INLINE_MAX ? mem_alloc(len + 1) : NULL;
+		buf = len <= RPC_REPLY_MAX ? mem_alloc(len + 1) : NULL;
 		if (buf == NULL) {
 			log_err("answer to %x of %zu bytes cannot be sent", in->opc, len);
-			status = len <= RPC_INLINE_MAX ? -DER_NOMEM : -DER_OVERFLOW;
+			status = len <= RPC_REPLY_MAX ? -DER_NOMEM : -DER_OVERFLOW;
 		} else {
 			iov.iov_base = buf;
 			iov.iov_len = protobuf_c_message_pack(msg, buf);
@@ -276,7 +276,7 @@ reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg)
 	/* The handle may be there, and nobody would close it. */
 	if (status == -DER_NOMEM && (in->opc == OPC_MS_POOL_CONNECT || in->opc == OPC_MS_CONT_OPEN))
 		status = -DER_AGAIN;
-	rpc_reply(in, status, &iov, iov.iov_len != 0 ? 1 : 0);
+	rpc_reply_large(in, status, iov.iov_base, iov.iov_len);
 	free(buf);
 }
 
@@ -530,6 +530,7 @@ mgmt_free(struct mgmt *mgmt)
 	state_destroy(mgmt->st);
 	free(mgmt->bound);
 	free(mgmt->beats);
+	ms_map_logs_forget(mgmt);
 	ms_leases_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);

@@ -144,6 +144,8 @@ struct mgmt {
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
 	uint64_t snap_let_in_ns; /* until then it is their turn */
 	struct co_mutex members_lock;
+	struct map_log *map_logs; /* map_send.c */
+	uint64_t map_logs_epoch;
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
 };
@@ -253,8 +255,21 @@ void co_fn ms_members_look_after(struct mgmt *mgmt);
 bool ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining);
 Mgmt__ContSnaps *ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont);
 
-/* --- messages made from the state ------------------------------------------------------------ */
+/* --- map_send.c ------------------------------------------------------------------------------ */
 Mgmt__PoolMap *ms_pool_map_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
+/* For one who has this version of the map: a difference, if possible. */
+Mgmt__PoolMap *ms_pool_map_since(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
+				 uint32_t known);
+/* A version of the map that every rank of the pool has at this version of the system, or 0. */
+uint32_t ms_map_version_at(struct mgmt *mgmt, const struct st_pool *pool, uint64_t sys_version);
+/* The newest change, for all of the pool's engines. */
+int ms_map_push_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
+		    Eng__MapPushReq *msg);
+/* Cheap, unless the leader has changed. */
+void ms_map_logs_begin(struct mgmt *mgmt);
+void ms_map_logs_forget(struct mgmt *mgmt);
+
+/* --- messages made from the state ------------------------------------------------------------ */
 Mgmt__PoolInfo *ms_pool_info_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 Mgmt__Rank *ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank);
 

@@ -197,25 +197,16 @@ ms_map_push(struct mgmt *mgmt, const uuid_t uuid)
 	Eng__MapPushReq msg = ENG__MAP_PUSH_REQ__INIT;
 	struct arena arena = {0};
 	struct ms_answer *answers;
-	Mgmt__PoolMap *map;
 	uint32_t nr;
 	int rc = -DER_NOMEM;
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
-	map = ms_pool_map_msg(mgmt, &arena, pool);
 	nr = pool->rank_nr;
 	answers = answers_of(pool->ranks, nr);
-	if (map != NULL && answers != NULL) {
-		msg.pool_map.data = arena_alloc(&arena, mgmt__pool_map__get_packed_size(map));
-		if (msg.pool_map.data != NULL) {
-			msg.pool_map.len = mgmt__pool_map__pack(map, msg.pool_map.data);
-			/* Not the version of the whole system: there may be more to fetch. */
-			msg.sys_version = pool->changed_at;
-			rc = ms_fanout(mgmt, OPC_ENG_MAP_PUSH, &msg.base, NULL, answers, nr,
-				       MS_ENGINE_CALL_MS);
-		}
-	}
+	if (answers != NULL && ms_map_push_msg(mgmt, &arena, pool, &msg) == 0)
+		rc = ms_fanout(mgmt, OPC_ENG_MAP_PUSH, &msg.base, NULL, answers, nr,
+			       MS_ENGINE_CALL_MS);
 	if (answers != NULL)
 		ms_answers_free(answers, nr);
 	arena_fini(&arena);

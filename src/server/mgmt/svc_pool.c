@@ -610,7 +610,7 @@ svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req)
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
 	if (pool->map_version != msg->known_version) {
-		rep->map = ms_pool_map_msg(mgmt, &req->arena, pool);
+		rep->map = ms_pool_map_since(mgmt, &req->arena, pool, msg->known_version);
 		if (rep->map == NULL)
 			return -DER_NOMEM;
 	}

@@ -59,84 +59,6 @@ ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank)
 	return m;
 }
 
-Mgmt__PoolMap *
-ms_pool_map_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
-{
-	Mgmt__PoolMap *m = arena_alloc(a, sizeof(*m));
-	Mgmt__Target *t = arena_alloc(a, pool->target_nr * sizeof(*t));
-	Mgmt__PoolSettings *set = arena_alloc(a, sizeof(*set));
-	uint32_t i;
-
-	if (m == NULL || t == NULL || set == NULL)
-		return NULL;
-	mgmt__pool_map__init(m);
-	mgmt__pool_settings__init(set);
-	set->version = pool->changed_at;
-	set->data_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_DATA_THRESH,
-					      DAOS_PROP_PO_DATA_THRESH_DEFAULT);
-	set->reclaim = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_RECLAIM, DAOS_RECLAIM_LAZY);
-	set->scrub = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SCRUB_MODE, DAOS_SCRUB_MODE_OFF);
-	set->scrub_freq = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SCRUB_FREQ,
-					     DAOS_PROP_PO_SCRUB_FREQ_DEFAULT);
-	set->scrub_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SCRUB_THRESH, 0);
-	set->checkpoint = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_MODE,
-					     DAOS_PROP_PO_CHECKPOINT_MODE_DEFAULT);
-	set->checkpoint_freq = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_FREQ,
-						  DAOS_PROP_PO_CHECKPOINT_FREQ_DEFAULT);
-	set->checkpoint_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_THRESH,
-						    DAOS_PROP_PO_CHECKPOINT_THRESH_DEFAULT);
-	m->settings = set;
-	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
-	m->version = pool->map_version;
-	m->move_phase = state_move_phase(pool);
-	m->copied_to = pool->move.copied_to;
-	m->move_begin_ver = pool->move.begin_ver;
-	m->layout_ver = pool->move.layout_ver;
-	m->loss_ver = pool->move.loss_ver;
-	m->targets = arena_alloc(a, pool->target_nr * sizeof(*m->targets));
-	m->ranks = arena_alloc(a, pool->rank_nr * sizeof(*m->ranks));
-	if (m->pool_uuid.data == NULL || m->targets == NULL || m->ranks == NULL)
-		return NULL;
-	for (i = 0; i < pool->target_nr; i++) {
-		mgmt__target__init(&t[i]);
-		t[i].id = pool->targets[i].id;
-		t[i].rank = pool->targets[i].rank;
-		t[i].index = pool->targets[i].index;
-		t[i].state = pool->targets[i].state;
-		t[i].fseq = pool->targets[i].fseq;
-		t[i].in_ver = pool->targets[i].in_ver;
-		t[i].lacks_from = pool->targets[i].lacks_from;
-		t[i].lacks_unsure = pool->targets[i].lacks_unsure;
-		t[i].up_ver = pool->targets[i].up_ver;
-		t[i].role = pool->targets[i].role;
-		t[i].out_seq = pool->targets[i].out_seq;
-		t[i].goal = pool->targets[i].goal;
-		t[i].failed = pool->targets[i].failed;
-		m->targets[m->n_targets++] = &t[i];
-	}
-	for (i = 0; i < pool->rank_nr; i++) {
-		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
-		Mgmt__Rank *r = rank != NULL ? arena_alloc(a, sizeof(*r)) : NULL;
-
-		if (r == NULL)
-			return NULL;
-		/* Only what placement and addressing need: a map stays equal while its version
-		 * does (its settings aside), so what changes without one (who is silent, who was
-		 * stopped) is not in it.
-		 */
-		mgmt__rank__init(r);
-		r->rank = rank->rank;
-		r->uri = arena_str(a, rank->uri);
-		r->target_nr = rank->target_nr;
-		r->fault_domain = arena_str(a, rank->fault_domain);
-		r->state = SYS_ST_JOINED;
-		if (r->uri == NULL || r->fault_domain == NULL)
-			return NULL;
-		m->ranks[m->n_ranks++] = r;
-	}
-	return m;
-}
-
 /* --- news for a rank ------------------------------------------------------------------------- */
 
 struct news_item {
@@ -167,11 +89,12 @@ cmp_news(const void *a, const void *b)
 }
 
 static int
-news_take(struct mgmt *mgmt, struct arena *a, const struct news_item *item, struct news *news,
-	  size_t *bytes)
+news_take(struct mgmt *mgmt, struct arena *a, const struct news_item *item, uint64_t since,
+	  struct news *news, size_t *bytes)
 {
 	if (item->pool != NULL) {
-		Mgmt__PoolMap *map = ms_pool_map_msg(mgmt, a, item->pool);
+		Mgmt__PoolMap *map = ms_pool_map_since(mgmt, a, item->pool,
+						       ms_map_version_at(mgmt, item->pool, since));
 
 		if (map == NULL)
 			return -DER_NOMEM;
@@ -281,7 +204,7 @@ news_of(struct mgmt *mgmt, struct arena *a, uint32_t rank, uint64_t since, struc
 			news->more = true;
 			break;
 		}
-		rc = news_take(mgmt, a, &items[i], news, &bytes);
+		rc = news_take(mgmt, a, &items[i], since, news, &bytes);
 		if (rc != 0)
 			return rc;
 	}
@@ -455,6 +378,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	b->nvme_free = msg->nvme_free;
 	if (!was_alive)
 		ms_kick(mgmt);
+	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
 	rep->lease_ms = LEASE_MS;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
 	rep->silent_s = ms_silent_s(mgmt);

@@ -876,8 +876,9 @@ is_down(struct tc *tc, const uuid_t pool, uint32_t rank)
 				 &mgmt__pool_map_get_rep__descriptor, &rep),
 			 0);
 	for (size_t i = 0; i < rep->map->n_targets; i++)
-		nr += rep->map->targets[i]->rank == rank &&
-		      rep->map->targets[i]->state == TGT_ST_DOWN;
+		if (rep->map->targets[i]->rank == rank &&
+		    rep->map->targets[i]->state == TGT_ST_DOWN)
+			nr += rep->map->targets[i]->more + 1;
 	mgmt__pool_map_get_rep__free_unpacked(rep, NULL);
 	assert_true(nr == 0 || nr == TC_TARGETS);
 	return nr != 0;

@@ -82,12 +82,10 @@ spread_run(void *arg)
 	Eng__MapPushReq msg = ENG__MAP_PUSH_REQ__INIT;
 	struct arena arena = {0};
 	struct ms_answer *answers = NULL;
-	Mgmt__PoolMap *map = NULL;
 	uint32_t nr = 0;
 	uint32_t i;
 
 	if (pool != NULL && pool->state == POOL_ST_READY && mgmt->leading) {
-		map = ms_pool_map_msg(mgmt, &arena, pool);
 		answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
 		for (i = 0; answers != NULL && i < pool->rank_nr; i++) {
 			const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
@@ -98,13 +96,8 @@ spread_run(void *arg)
 				answers[nr++].rank = rank->rank;
 		}
 	}
-	if (map != NULL && answers != NULL)
-		msg.pool_map.data = arena_alloc(&arena, mgmt__pool_map__get_packed_size(map));
-	if (msg.pool_map.data != NULL) {
-		msg.pool_map.len = mgmt__pool_map__pack(map, msg.pool_map.data);
-		msg.sys_version = pool->changed_at;
+	if (answers != NULL && ms_map_push_msg(mgmt, &arena, pool, &msg) == 0)
 		ms_fanout(mgmt, OPC_ENG_MAP_PUSH, &msg.base, NULL, answers, nr, PUSH_MS);
-	}
 	if (answers != NULL)
 		ms_answers_free(answers, nr);
 	arena_fini(&arena);

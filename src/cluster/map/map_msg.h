@@ -1,0 +1,27 @@
+/*
+ * The message of a pool map.
+ *
+ * Its targets are runs: one Mgmt.Target stands for itself and for `more` that follow it on its
+ * rank. A rank whose targets are all in the same state is thus one entry.
+ *
+ * A message with a base_version is a difference. It has the header of its own version, and the
+ * targets and ranks that have changed since the base. It applies to the map of the base, and to any
+ * later one. It never adds a target or a rank.
+ */
+#ifndef CLUSTER_MAP_MSG_H
+#define CLUSTER_MAP_MSG_H
+
+#include <stdbool.h>
+
+#include "proto/mgmt.pb-c.h"
+
+/* Equal in everything but id, index and more? */
+bool map_targets_alike(const Mgmt__Target *a, const Mgmt__Target *b);
+/* Lengthen a run by another one, if that continues it. */
+bool map_run_extend(Mgmt__Target *run, const Mgmt__Target *next);
+
+/* The whole map of diff's version, packed and malloced. -DER_INVAL: they do not fit together. */
+int map_msg_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, uint8_t **ret_buf,
+		  size_t *ret_len);
+
+#endif

@@ -1,0 +1,352 @@
+/*
+ * Large systems. Each step prints its simulated time, messages and bytes.
+ *
+ *	job SERVERS TARGETS CLIENTS       the site guide's containers; three servers are lost
+ *	rebuild SERVERS TARGETS CLIENTS   the same, then a rebuild, and three more are lost
+ *	maps SERVERS TARGETS              how a change of the map reaches light servers
+ *	stat SERVERS TARGETS              the requests for stat() of a small file
+ */
+#include <fcntl.h>
+#include <malloc.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "cluster/map/map.h"
+#include "large.h"
+
+enum {
+	CHUNK_BYTES = 2 << 20, /* one stripe of EC_16P3 */
+	SMALL_BYTES = 16 << 10,
+	STRIPE_WRITERS = 32, /* so many clients also write one chunk of a shared file */
+	LOST_NR = 3,
+	REAL_NR = 8, /* beside light servers */
+};
+
+static struct large world;
+
+static void
+report(const char *step, const char *name, double value)
+{
+	printf("%s: %s\t%.6g\n", step, name, value);
+	fflush(stdout);
+}
+
+static struct large_traffic traffic_before;
+static uint64_t step_began_ns, bulk_before;
+
+static void
+step_end(const char *step)
+{
+	uint64_t now = sim_now_ns(world.sim);
+	struct sim_net_stats stats;
+
+	sim_net_stats(world.sn, &stats);
+	report(step, "seconds", (double)(now - step_began_ns) / 1e9);
+	report(step, "messages", (double)(world.traffic.message_nr - traffic_before.message_nr));
+	report(step, "MB", (double)(world.traffic.bytes - traffic_before.bytes) / 1e6);
+	report(step, "MB of bulk data", (double)(stats.rma_bytes - bulk_before) / 1e6);
+	bulk_before = stats.rma_bytes;
+	traffic_before = world.traffic;
+	step_began_ns = now;
+}
+
+static void
+system_form(const struct large_conf *conf)
+{
+	step_began_ns = 1000000000; /* where simulated time begins */
+	large_start(&world, conf);
+	step_end("form the system");
+	large_pool_create(&world, "tank");
+	step_end("create the pool");
+}
+
+/* --- files --- */
+
+static void
+bytes_of(uint64_t seed, uint64_t *buf, size_t len)
+{
+	for (size_t i = 0; i < len / 8; i++)
+		buf[i] = hash_u64(seed << 32 | i);
+}
+
+/* Write, or read and compare, len bytes at the offset that are made from the seed. */
+static void co_fn
+file_io(dfs_t *dfs, const char *name, bool write, uint64_t seed, uint64_t off, size_t len)
+{
+	uint64_t *want = malloc(len), *got = calloc(1, len);
+	d_iov_t iov = {.iov_buf = write ? want : got, .iov_buf_len = len, .iov_len = len};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t read = 0;
+	dfs_obj_t *file;
+
+	LARGE_CHECK(want != NULL && got != NULL);
+	bytes_of(seed, want, len);
+	LARGE_RC(dfs_open(dfs, NULL, name, S_IFREG | 0644, write ? O_RDWR | O_CREAT : O_RDONLY, 0,
+			  0, NULL, &file));
+	LARGE_RC(write ? dfs_write(dfs, file, &sgl, off, NULL)
+		       : dfs_read(dfs, file, &sgl, off, &read, NULL));
+	LARGE_CHECK(write || (read == len && memcmp(want, got, len) == 0));
+	LARGE_RC(dfs_release(file));
+	free(want);
+	free(got);
+}
+
+/* --- a job --- */
+
+struct process {
+	uint32_t idx;
+	dfs_t *own, *shared; /* a file for each process; one file for all */
+	bool writes;
+};
+
+static void
+guide_container(daos_handle_t pool, const char *label, daos_oclass_id_t file_class)
+{
+	static const uint64_t values[][2] = {
+	    {DAOS_PROP_CO_REDUN_FAC, 3},
+	    {DAOS_PROP_CO_EC_CELL_SZ, 131072},
+	    {DAOS_PROP_CO_CSUM, DAOS_PROP_CO_CSUM_CRC32},
+	    {DAOS_PROP_CO_CSUM_SERVER_VERIFY, DAOS_PROP_CO_CSUM_SV_ON},
+	};
+	dfs_attr_t attr = {.da_chunk_size = CHUNK_BYTES,
+			   .da_file_oclass_id = file_class,
+			   .da_dir_oclass_id = OC_RP_4G1,
+			   .da_props = daos_prop_alloc(4)};
+
+	LARGE_CHECK(attr.da_props != NULL);
+	for (int i = 0; i < 4; i++) {
+		attr.da_props->dpp_entries[i].dpe_type = (uint32_t)values[i][0];
+		attr.da_props->dpp_entries[i].dpe_val = values[i][1];
+	}
+	LARGE_RC(dfs_cont_create_with_label(pool, label, &attr, NULL, NULL, NULL));
+	daos_prop_free(attr.da_props);
+}
+
+static dfs_t *
+mounted(daos_handle_t pool, const char *label)
+{
+	daos_handle_t cont;
+	dfs_t *dfs;
+
+	LARGE_RC(daos_cont_open(pool, label, DAOS_COO_RW, &cont, NULL, NULL));
+	LARGE_RC(dfs_mount(pool, cont, O_RDWR, &dfs));
+	return dfs;
+}
+
+/* Each process reads what its neighbour wrote. */
+static void co_fn
+process_run(void *arg)
+{
+	const struct process *p = arg;
+	uint32_t idx = p->writes ? p->idx : (p->idx + 1) % world.conf.client_nr;
+	char name[32];
+
+	snprintf(name, sizeof(name), "rank.%u", idx);
+	file_io(p->own, name, p->writes, idx, 0, SMALL_BYTES);
+	if (idx < STRIPE_WRITERS)
+		file_io(p->shared, "shared", p->writes, ~idx, (uint64_t)idx * CHUNK_BYTES,
+			CHUNK_BYTES);
+}
+
+static void
+processes_run(struct process *all, bool write, const char *step)
+{
+	for (uint32_t i = 0; i < world.conf.client_nr; i++) {
+		all[i].writes = write;
+		large_spawn(&world, i, process_run, &all[i]);
+	}
+	large_join(&world);
+	step_end(step);
+}
+
+/* Until so many servers are out of the layout. Returns the bytes that were copied last. */
+static uint64_t
+rebuild_wait(uint32_t lost_nr)
+{
+	for (int i = 0;; i++) {
+		Mgmt__PoolQueryRep *rep = large_pool_query(&world, "tank");
+		uint64_t bytes = rep->rebuild_bytes;
+		uint32_t out_nr = 0;
+
+		for (size_t t = 0; t < rep->map->n_targets; t++)
+			if (rep->map->targets[t]->role != TGT_ROLE_IN)
+				out_nr += rep->map->targets[t]->more + 1;
+		LARGE_CHECK(rep->rebuild_status == 0 && i < 1200);
+		mgmt__pool_query_rep__free_unpacked(rep, NULL);
+		if (out_nr == lost_nr * world.conf.target_nr)
+			return bytes;
+		sim_run_for(world.sim, 500000000);
+	}
+}
+
+static void
+run_job(struct large_conf *conf, bool rebuild)
+{
+	/* EC_16P3G32 needs 608 targets. */
+	bool wide = conf->server_nr * conf->target_nr >= 2 * 32 * 19;
+	struct process *all = calloc(conf->client_nr, sizeof(*all));
+	daos_handle_t pool;
+
+	LARGE_CHECK(all != NULL);
+	conf->rebuild_delay_s = rebuild ? 5 : 3600;
+	system_form(conf);
+	large_settle(&world);
+	step_end("idle");
+	LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+	guide_container(pool, "shared", OC_EC_16P3GX);
+	guide_container(pool, "own", wide ? OC_EC_16P3G32 : OC_EC_16P3G2);
+	step_end("create two containers");
+	for (uint32_t i = 0; i < conf->client_nr; i++) {
+		large_use(&world, i);
+		LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+		all[i] = (struct process){
+		    .idx = i, .own = mounted(pool, "own"), .shared = mounted(pool, "shared")};
+	}
+	step_end("clients mount, one after the other");
+	processes_run(all, true, "clients write");
+	processes_run(all, false, "clients read");
+	for (uint32_t i = 0; i < LOST_NR; i++) /* the first one led the management service */
+		large_lose(&world, i * conf->server_nr / LOST_NR);
+	processes_run(all, false, "clients read without three servers");
+	if (!rebuild)
+		return;
+	LARGE_CHECK(rebuild_wait(LOST_NR) > 0);
+	step_end("rebuild");
+
+	/* Only rebuilt data can make up for three more. */
+	for (uint32_t i = 0; i < LOST_NR; i++)
+		large_lose(&world, conf->server_nr - 1 - i);
+	processes_run(all, false, "clients read without three more");
+}
+
+/* --- maps --- */
+
+struct spreading {
+	uint32_t version;
+	uint32_t next; /* the light servers before it have the version */
+	uint64_t first_ns;
+};
+
+static bool
+has_reached_all(void *arg)
+{
+	struct spreading *s = arg;
+
+	for (; s->next < world.conf.server_nr; s->next++) {
+		const struct large_server *server = &world.servers[s->next];
+
+		if (!server->dead && (server->map == NULL || server->map->version < s->version))
+			return false;
+	}
+	return true;
+}
+
+/* The leader sends to the ranks in order. */
+static bool
+has_reached_first(void *arg)
+{
+	return world.servers[REAL_NR].map->version >= ((struct spreading *)arg)->version;
+}
+
+static uint64_t
+most_sent(void)
+{
+	uint64_t most = 0;
+
+	for (uint32_t i = 0; i < world.conf.server_nr; i++) {
+		if (world.servers[i].sent_bytes > most)
+			most = world.servers[i].sent_bytes;
+		world.servers[i].sent_bytes = 0;
+	}
+	return most;
+}
+
+static void
+run_maps(struct large_conf *conf)
+{
+	struct spreading s = {.next = REAL_NR};
+	const Mgmt__PoolMap *last;
+	Mgmt__PoolQueryRep *rep;
+	struct pool_map *map;
+	size_t before;
+
+	conf->real_nr = REAL_NR;
+	system_form(conf);
+	sim_run_for(world.sim, 1000000000);
+	report("create the pool", "MB from the leader", (double)most_sent() / 1e6);
+
+	s.version = world.servers[REAL_NR].map->version + 1;
+	large_lose(&world, conf->server_nr / 2);
+	large_wait(&world, has_reached_first, &s);
+	most_sent();
+	s.first_ns = sim_now_ns(world.sim);
+	large_wait(&world, has_reached_all, &s);
+	report("a map change", "seconds to reach all",
+	       (double)(sim_now_ns(world.sim) - s.first_ns) / 1e9);
+	sim_run_for(world.sim, 2000000000); /* with the heartbeats that confirm it */
+	report("a map change", "MB from the leader", (double)most_sent() / 1e6);
+
+	rep = large_pool_query(&world, "tank");
+	last = world.servers[conf->server_nr - 1].map;
+	LARGE_CHECK(rep->disabled_nr == conf->target_nr && last->version == rep->map->version);
+	LARGE_CHECK(mgmt__pool_map__get_packed_size(last) ==
+		    mgmt__pool_map__get_packed_size(rep->map));
+	report("a map", "MB on the wire", (double)mgmt__pool_map__get_packed_size(last) / 1e6);
+	before = mallinfo2().uordblks + mallinfo2().hblkhd;
+	LARGE_RC(pool_map_from_msg(last, &map));
+	report("a map", "MiB in a client",
+	       (double)(mallinfo2().uordblks + mallinfo2().hblkhd - before) / (1 << 20));
+	LARGE_CHECK(pool_map_target_active_nr(map) == (conf->server_nr - 1) * conf->target_nr);
+}
+
+/* --- stat --- */
+
+static void
+run_stat(struct large_conf *conf)
+{
+	daos_handle_t pool;
+	uint64_t before;
+	struct stat st;
+	dfs_t *dfs;
+
+	large_start(&world, conf);
+	large_pool_create(&world, "tank");
+	LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+	LARGE_RC(dfs_cont_create_with_label(pool, "plain", NULL, NULL, NULL, NULL));
+	dfs = mounted(pool, "plain");
+	file_io(dfs, "small", true, 1, 0, SMALL_BYTES);
+	before = world.traffic.client_request_nr;
+	LARGE_RC(dfs_stat(dfs, NULL, "small", &st));
+	LARGE_CHECK(st.st_size == SMALL_BYTES);
+	report("stat", "requests", (double)(world.traffic.client_request_nr - before));
+}
+
+int
+main(int argc, char **argv)
+{
+	struct large_conf conf = {.client_nr = argc > 4 ? strtoul(argv[4], NULL, 10) : 1};
+
+	if (argc < 4) {
+		fprintf(stderr, "usage: %s job|rebuild|maps|stat SERVERS TARGETS [CLIENTS]\n",
+			argv[0]);
+		return 2;
+	}
+	conf.server_nr = conf.real_nr = strtoul(argv[2], NULL, 10);
+	conf.target_nr = strtoul(argv[3], NULL, 10);
+	log_set_level(LOG_LVL_CRIT);
+	if (getenv("D_LOG_MASK") != NULL)
+		LARGE_RC(log_set_mask(getenv("D_LOG_MASK")));
+	if (strcmp(argv[1], "job") == 0 || strcmp(argv[1], "rebuild") == 0)
+		run_job(&conf, strcmp(argv[1], "rebuild") == 0);
+	else if (strcmp(argv[1], "maps") == 0)
+		run_maps(&conf);
+	else
+		run_stat(&conf);
+	_exit(0); /* taking thousands of xstreams down would prove nothing new */
+}
