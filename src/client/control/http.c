@@ -60,6 +60,7 @@ struct transfer {
 	CURL *curl;
 	struct curl_slist *headers;
 	char where[HOST_TEXT_LEN];
+	char url[HOST_TEXT_LEN + 128];
 	struct body body;
 	long code;
 };
@@ -69,20 +70,20 @@ static int
 transfer_init(struct transfer *t, const char *host, uint16_t port, const char *method,
 	      const char *post, uint32_t timeout_ms, char err[HTTP_ERR_LEN])
 {
-	char name[HOST_NAME_LEN], url[HOST_TEXT_LEN + 128];
+	char name[HOST_NAME_LEN];
 
 	if (!host_split(host, name, &port)) {
 		snprintf(err, HTTP_ERR_LEN, "'%.100s' is not HOST, HOST:PORT or [IPV6]:PORT", host);
 		return -DER_INVAL;
 	}
 	host_join(name, port, t->where);
-	snprintf(url, sizeof(url), "http://%s/v1/%s", t->where, method);
+	snprintf(t->url, sizeof(t->url), "http://%s/v1/%s", t->where, method);
 	t->curl = curl_easy_init();
 	if (t->curl == NULL) {
 		snprintf(err, HTTP_ERR_LEN, "out of memory");
 		return -DER_NOMEM;
 	}
-	curl_easy_setopt(t->curl, CURLOPT_URL, url);
+	curl_easy_setopt(t->curl, CURLOPT_URL, t->url);
 	curl_easy_setopt(t->curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(t->curl, CURLOPT_PROXY, "");
 	curl_easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, "http,https");
@@ -113,7 +114,7 @@ transfer_end(struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
 			 code == CURLE_COULDNT_CONNECT
 			     ? "no daos_server answers there (connection refused)"
 			     : curl_easy_strerror(code));
-	log_debug("%s: %s, HTTP %ld", t->where, curl_easy_strerror(code), t->code);
+	log_debug("%s: %s, HTTP %ld", t->url, curl_easy_strerror(code), t->code);
 	curl_slist_free_all(t->headers);
 	curl_easy_cleanup(t->curl);
 	t->curl = NULL;
