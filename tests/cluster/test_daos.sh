@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests daos_system daos_names_from_env daos_link daos_reset_and_chmod daos_mount_usage daos_fix_sb daos_fix_entry daos_net_test
+full_tests daos_fix_sb_lost
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
@@ -132,4 +133,23 @@ daos_net_test() {
 	grep '^1  *0  *DER_UNREACH' said
 	grep '^0  *0 .*Mbps' said
 	dmg system start --ranks 1
+}
+
+daos_fix_sb_lost() { # the last one: the pool loses a rank
+	local cont ids ranks
+	rank_of() { daos object query tank "$cont" "$1" | awk -F '[ :]+' '/replica/ { print $3 }'; }
+	for cont in lost{1..9}; do # until the superblock and the root lie on different ranks
+		daos container create --type=POSIX tank "$cont"
+		daos filesystem copy -s "$small_tree/link" -d "daos://tank/$cont/name"
+		mapfile -t ids < <(daos container list-objects tank "$cont" | grep '\.0$' | sort)
+		ranks=("$(rank_of "${ids[0]}")" "$(rank_of "${ids[1]}")")
+		[ "${ranks[0]}" = "${ranks[1]}" ] || break
+	done
+	[ "${ranks[0]}" != "${ranks[1]}" ] || skip "the superblock and the root share a rank"
+	dmg system stop --ranks "${ranks[0]}"
+	dmg pool exclude tank --ranks "${ranks[0]}" --force --wait
+	daos container set-prop tank "$cont" status:HEALTHY
+	not daos filesystem get-attr tank "$cont" --dfs-path /name
+	daos filesystem fix-sb tank "$cont"
+	daos filesystem get-attr tank "$cont" --dfs-path /name
 }

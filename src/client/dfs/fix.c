@@ -8,7 +8,10 @@
 
 #include "client/dfs/mount.h"
 
-enum { INODE_HEAD_BYTES = 44 }; /* from the mode to the chunk size */
+enum {
+	INODE_HEAD_BYTES = 44, /* from the mode to the chunk size */
+	MOVE_TRIES = 32,       /* ids, to find one in a group that is not lost */
+};
 
 /* EINVAL: not a POSIX container. */
 static int
@@ -31,30 +34,58 @@ roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
 	return rc;
 }
 
-/* Read the superblock. With fresh, replace one that is missing or cannot be read. */
+static int
+sb_read_at(daos_handle_t coh, daos_obj_id_t oid, struct sb *sb)
+{
+	daos_handle_t oh;
+	int rc = daos_der2errno(daos_obj_open(coh, oid, DAOS_OO_RO, &oh, NULL));
+
+	memset(sb, 0, sizeof(*sb));
+	if (rc != 0)
+		return rc;
+	rc = dfs_sb_read(oh, sb);
+	daos_obj_close(oh, NULL);
+	return rc;
+}
+
+/* A group that has lost its data stays unusable, so the superblock moves to a new object. */
+static int
+sb_move(daos_handle_t coh, const struct sb *sb, struct daos_prop_co_roots *roots)
+{
+	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_ROOTS, .dpe_val_ptr = roots};
+	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &entry};
+	daos_obj_id_t *oid = &roots->cr_oids[0];
+	uint64_t lo;
+	int rc = daos_der2errno(daos_cont_alloc_oids(coh, 1, &lo, NULL));
+
+	for (uint32_t hi = 0; hi < MOVE_TRIES && (hi == 0 ? rc == 0 : rc == EIO); hi++) {
+		*oid = (daos_obj_id_t){.lo = lo, .hi = hi};
+		rc = daos_der2errno(
+		    daos_obj_generate_oid(coh, oid, DAOS_OT_MULTI_HASHED, sb->dir_oclass, 0, 0));
+		if (rc == 0)
+			rc = dfs_sb_write(coh, sb, *oid, roots->cr_oids[1]);
+	}
+	return rc != 0 ? rc : daos_der2errno(daos_cont_set_prop(coh, &prop, NULL));
+}
+
+/* With fresh, replace a superblock that is missing or cannot be read. */
 static int
 sb_fix(daos_handle_t coh, const struct sb *fresh)
 {
 	struct daos_prop_co_roots roots = {0};
-	daos_handle_t oh;
 	struct sb sb;
 	int rc = roots_get(coh, &roots);
 
-	if (rc == 0)
-		rc = daos_der2errno(daos_obj_open(coh, roots.cr_oids[0], DAOS_OO_RW, &oh, NULL));
 	if (rc != 0)
 		return rc;
-	rc = dfs_sb_read(oh, &sb);
-	if (fresh != NULL && (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC)))
-		rc = EEXIST; /* perhaps of a later layout */
-	else if (fresh != NULL && rc == ENOENT)
-		rc = 0;
-	else if (fresh != NULL && (rc == EINVAL || rc == EIO))
-		rc = daos_der2errno(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL));
-	daos_obj_close(oh, NULL);
-	return rc != 0 ? rc
-		       : dfs_sb_write(coh, fresh != NULL ? fresh : &sb, roots.cr_oids[0],
-				      roots.cr_oids[1]);
+	rc = sb_read_at(coh, roots.cr_oids[0], &sb);
+	if (fresh == NULL)
+		return rc != 0 ? rc : dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
+	if (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC))
+		return EEXIST; /* perhaps of a later layout */
+	if (rc == ENOENT)
+		return dfs_sb_write(coh, fresh, roots.cr_oids[0], roots.cr_oids[1]);
+	return rc == EINVAL || rc == EIO ? sb_move(coh, fresh, &roots) : rc;
 }
 
 int
