@@ -76,7 +76,7 @@ struct catch_rep {
 	uint64_t len;        /* of the stream */
 	uint32_t crc;        /* its CRC-32C: it does not come in this message */
 	uint64_t need;       /* it does not fit into less memory than this; nothing was given */
-	bool found;          /* WAS */
+	bool found;          /* WAS; PULL: clients are using the source */
 	uint64_t exact_from; /* reads there at epochs below it may miss versions */
 	uint64_t clock;      /* QUIET: above every epoch at which the target was read */
 	const uint8_t *pos;

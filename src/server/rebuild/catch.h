@@ -119,6 +119,7 @@ struct pass {
 		     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member);
 	struct catch_budget *budget; /* while it copies objects */
 	struct co_mutex *throttle;   /* not NULL: it gives way to clients */
+	uint64_t source_busy_ns;     /* until then a source counts as used by clients */
 	struct move_stats *stats;    /* what it has copied is added here */
 	char at[80];                 /* for the log: the step, or the object that failed */
 };

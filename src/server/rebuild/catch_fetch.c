@@ -11,6 +11,8 @@
 
 /* --- objects --- */
 
+enum { SOURCE_BUSY_MS = 500 };
+
 struct fetch {
 	struct pass *p;
 	struct cont_shard *cont;
@@ -36,6 +38,9 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 
 		if (rc != 0)
 			return rc;
+		if (a->found)
+			f->p->source_busy_ns =
+			    xs_now_ns(f->p->svc->xs) + SOURCE_BUSY_MS * 1000000ull;
 		rc = catch_apply(into, a->buf, a->len);
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
 			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
@@ -54,7 +59,14 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 	}
 }
 
-/* While clients use this target, one answer at a time, and then as long a pause as it took. */
+static bool
+clients_busy(const struct pass *p)
+{
+	return p->svc->ops->busy(p->svc->ops_arg) || xs_now_ns(p->svc->xs) < p->source_busy_ns;
+}
+
+/* While clients use this target or a source, one answer at a time, and for only a quarter of the
+ * time. */
 static int co_fn
 fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 {
@@ -62,7 +74,7 @@ fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 	uint64_t begin_ns;
 	int rc;
 
-	if (f->p->throttle == NULL || !svc->ops->busy(svc->ops_arg))
+	if (f->p->throttle == NULL || !clients_busy(f->p))
 		return fetch_answer(f, a, into);
 	rc = ask_grow(a); /* not under the throttle: who waits for that may hold the memory */
 	if (rc != 0)
@@ -70,8 +82,8 @@ fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 	co_mutex_lock(f->p->throttle);
 	begin_ns = xs_now_fresh_ns(svc->xs);
 	rc = fetch_answer(f, a, into);
-	if (rc == 0 && svc->ops->busy(svc->ops_arg))
-		co_sleep_ns(xs_now_fresh_ns(svc->xs) - begin_ns);
+	if (rc == 0 && clients_busy(f->p))
+		co_sleep_ns(3 * (xs_now_fresh_ns(svc->xs) - begin_ns));
 	co_mutex_unlock(f->p->throttle);
 	return rc;
 }

@@ -290,6 +290,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		(void)dtx_mend(g->svc, cont->pool->uuid, cont->uuid, k.oid.id, k.oid.shard);
 	g->rep.exact_from =
 	    k.left_out ? vos_pool_max_epoch(cont->pool->vos) : vos_cont_exact_from(vos);
+	g->rep.found = g->svc->ops->busy(g->svc->ops_arg);
 	g->rep.more = k.more;
 	g->rep.need = k.need;
 	memcpy(g->pos, &k.pos, sizeof(k.pos));
