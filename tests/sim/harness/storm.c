@@ -209,6 +209,25 @@ end_rebuilds(struct storm *st)
 	SC_CHECK(sc_wait_rebuilt(&st->sc, "tank", 120 * SC_SEC));
 }
 
+/* A rebuild keeps enough fault domains only for objects that have data. A workload's coded files
+ * may all be empty, and could then not be opened in a pool that has shrunk. */
+static void
+store_widest(struct storm *st)
+{
+	daos_obj_id_t oid = {.lo = UINT32_MAX};
+	uint64_t word = 1;
+	struct sc_value v;
+	daos_handle_t oh;
+
+	sc_use(&st->sc, 0);
+	SC_RC(daos_obj_generate_oid(st->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
+				    storm_class(st, OC_EC_2P1G1), 0, 0));
+	SC_RC(daos_obj_open(st->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	sc_value_init(&v, &word, sizeof(word));
+	SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
 static void
 make_pool(struct storm *st)
 {
@@ -256,6 +275,8 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	make_pool(st);
 	baseline = leaks_baseline(&st->sc, !st->one_tier);
 	st->ld = load->open(st, st->copies);
+	if (faults_move(conf->faults) && shape->rd_fac != 0)
+		store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, st->copies ? storm_class(st, OC_RP_2GX) : OC_SX,
