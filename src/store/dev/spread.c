@@ -1,4 +1,5 @@
 /* Several directories or block devices as one dev_dir: see block.h. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -36,6 +37,7 @@ part_of(struct dev_dir *dir, const char *name, struct dev_dir **ret_part)
 	const struct spread *s = to_spread(dir);
 	const char *dot = strchr(name, '.');
 
+	assert(s->nr > 0);
 	for (uint32_t i = 0; i < s->nr; i++) {
 		int rc = s->parts[i]->ops->list(s->parts[i], is_named, (void *)name);
 
