@@ -30,7 +30,7 @@
 #include "cluster/raft/rheap.h"
 #include "cluster/raft/rnode_internal.h"
 
-enum { WRITE_HANG_MS = 10000 };
+enum { WRITE_HANG_MS = 5000 };
 
 /* --- events ---------------------------------------------------------------------------------- */
 

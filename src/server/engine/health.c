@@ -15,8 +15,10 @@
 
 enum {
 	LOOK_MS = 2000,
-	/* Counted in looks, so that a process that was suspended blames no device. */
-	HANG_LOOK_NR = 20000 / LOOK_MS,
+	/* Counted in looks, so that a process that was suspended blames no device. It must stay
+	 * well below MS_LACKS_MS (server/mgmt): the others cannot decide an update without this
+	 * rank if it is older than that when the heartbeats end. */
+	HANG_LOOK_NR = 12000 / LOOK_MS,
 	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
 	AWAY_MIN_MS = 10000,
 	AWAY_MAX_MS = 3600000,

@@ -14,7 +14,7 @@ enum {
 	SCM_BYTES = 24 << 20, /* per target */
 	NVME_BYTES = 64 << 20,
 	REBUILD_DELAY_SEC = 15,
-	OUT_SEC = 40, /* a hang takes 20 s to be noticed */
+	OUT_SEC = 20, /* after that, updates that wait for it could not be decided without it */
 	HANG_SEC = 600,
 };
 
@@ -124,7 +124,7 @@ reads_fail(uint64_t seed)
 	SC_CHECK(wl_drain(&r->wl, 30 * SC_SEC));
 	sim_run_for(r->sc.sim, 60 * SC_SEC); /* the cache lets go of what it has */
 	for (uint32_t sec = 0; w.degraded || w.disabled_nr != 1; sec++) {
-		SC_CHECK(sec < 4 * OUT_SEC);
+		SC_CHECK(sec < 8 * OUT_SEC);
 		wl_verify(&r->wl);
 		sim_run_for(r->sc.sim, SC_SEC);
 		SC_RC(sc_ask_whole(&r->sc, "tank", &w));
