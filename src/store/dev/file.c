@@ -24,12 +24,14 @@
 #include <linux/falloc.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -45,6 +47,7 @@
 
 enum {
 	ZERO_CHUNK = 1 << 20,
+	INLINE_MAX = 64 << 10, /* bytes; a longer transfer would hold up the xstream */
 	LOCK_TRIES = 2000,
 	LOCK_PAUSE_NS = 5000000,
 };
@@ -54,6 +57,7 @@ struct file_dev {
 	struct xs *xs;
 	int fd;
 	bool uring;
+	bool in_memory;  /* on tmpfs */
 	bool no_discard; /* the file system cannot punch holes */
 };
 
@@ -113,13 +117,24 @@ plain_rw(struct file_dev *fdev, bool write, uint64_t off, const struct iovec *io
 	return 0;
 }
 
+/* io_uring hands every request for tmpfs to a kernel thread, which costs more than a short copy. */
+static bool
+uses_uring(const struct file_dev *fdev, const struct iovec *iov, int iov_nr)
+{
+	size_t bytes = 0;
+
+	for (int i = 0; fdev->in_memory && i < iov_nr; i++)
+		bytes += iov[i].iov_len;
+	return fdev->uring && (!fdev->in_memory || bytes > INLINE_MAX);
+}
+
 static int co_fn
 file_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 {
 	struct file_dev *fdev = to_file(dev);
 	int rc;
 
-	if (fdev->uring)
+	if (uses_uring(fdev, iov, iov_nr))
 		rc = uring_readv(fdev->xs, fdev->fd, iov, iov_nr, off, NULL);
 	else
 		rc = plain_rw(fdev, false, off, iov, iov_nr, 0);
@@ -133,7 +148,7 @@ file_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, 
 	int rwf = flags & DEV_WRITE_SYNC ? RWF_DSYNC : 0;
 	int rc;
 
-	if (fdev->uring)
+	if (uses_uring(fdev, iov, iov_nr))
 		rc = uring_writev(fdev->xs, fdev->fd, iov, iov_nr, off, rwf, NULL);
 	else
 		rc = plain_rw(fdev, true, off, iov, iov_nr, rwf);
@@ -146,7 +161,7 @@ file_sync(struct dev *dev)
 	struct file_dev *fdev = to_file(dev);
 	int rc;
 
-	if (fdev->uring)
+	if (uses_uring(fdev, NULL, 0))
 		rc = uring_fsync(fdev->xs, fdev->fd, false);
 	else
 		rc = fdatasync(fdev->fd) == 0 ? 0 : err_from_errno(errno);
@@ -231,6 +246,8 @@ static int
 file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file_dev **ret_fdev)
 {
 	struct file_dev *fdev = mem_new(struct file_dev);
+	struct statfs fs;
+	struct stat st;
 
 	if (fdev == NULL) {
 		close(fd);
@@ -242,6 +259,8 @@ file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file
 	fdev->xs = xs;
 	fdev->fd = fd;
 	fdev->uring = uring_probe(xs) == 0;
+	fdev->in_memory = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && fstatfs(fd, &fs) == 0 &&
+			  fs.f_type == TMPFS_MAGIC;
 	*ret_fdev = fdev;
 	return 0;
 }
