@@ -69,6 +69,10 @@ hoard_begin(struct hoard *h, struct sc *sc, daos_oclass_id_t class, uint32_t lea
 {
 	uint32_t client = sc->conf.client_nr - 1;
 	daos_handle_t poh = sc->clients[client].poh;
+	/* Otherwise a bit that flips on the way to the leader is stored on every member. */
+	struct daos_prop_entry verify = {.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY,
+					 .dpe_val = DAOS_PROP_CO_CSUM_SV_ON};
+	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &verify};
 	daos_obj_id_t oid = {.lo = 1};
 
 	*h = (struct hoard){.sc = sc, .client = client, .open = true, .least = least};
@@ -76,7 +80,7 @@ hoard_begin(struct hoard *h, struct sc *sc, daos_oclass_id_t class, uint32_t lea
 	SC_CHECK(h->buf != NULL);
 	memset(h->buf, 'h', LARGEST);
 	sc_use(sc, client);
-	SC_RC(daos_cont_create_with_label(poh, "hoard", NULL, NULL, NULL));
+	SC_RC(daos_cont_create_with_label(poh, "hoard", &prop, NULL, NULL));
 	SC_RC(daos_cont_open(poh, "hoard", DAOS_COO_RW, &h->coh, NULL, NULL));
 	SC_RC(daos_obj_generate_oid(h->coh, &oid, DAOS_OT_DKEY_UINT64, class, 0, 0));
 	SC_RC(daos_obj_open(h->coh, oid, DAOS_OO_RW, &h->oh, NULL));
