@@ -36,7 +36,8 @@ else
 	daos container create --type=POSIX --properties=rd_fac:1 "$DAOS_POOL" "$DAOS_CONT"
 fi
 
-launch-dfuse.sh "$DAOS_POOL:$DAOS_CONT"
+# Write-behind speeds up the programs that write through the mount.
+launch-dfuse.sh "$DAOS_POOL:$DAOS_CONT" --enable-wb-cache
 trap 'clean-dfuse.sh "$DAOS_POOL:$DAOS_CONT" || exit 1' EXIT
 trap 'exit 1' INT TERM
 run=$(mktemp -d "/tmp/$DAOS_POOL/$DAOS_CONT/run.XXXXXX")

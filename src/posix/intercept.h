@@ -20,8 +20,8 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 1,
-	IL_OBJECT_BYTES = 384, /* room for the result of dfs_obj_local2global() */
+	IL_VERSION = 2,
+	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
 	IL_NAME_NR = 1 << 16,
@@ -48,9 +48,12 @@ enum {
 enum il_refusal {
 	IL_ALLOWED,
 	IL_NOT_OWNER,
-	IL_WRITE_BACK,
+	IL_NO_CONTAINER,
 	IL_NO_MEMORY,
 };
+
+/* How long a library may use the object of a directory before it asks dfuse again. */
+enum { IL_DIR_MS = 15, IL_VACATED_MS = 25 };
 
 struct il_mount {
 	uint32_t version;
@@ -77,6 +80,7 @@ struct il_file {
 	_Atomic uint64_t ino;
 	_Atomic uint32_t flags;   /* written by dfuse alone */
 	_Atomic uint32_t version; /* either side increments it after a change of the data */
+	_Atomic bool written;     /* a library sets it after a write, and dfuse clears it */
 };
 
 enum {
@@ -90,28 +94,27 @@ enum {
 };
 
 /*
- * What is known of a name. Anybody overwrites a record without a lock, so it is only a guess: the
- * servers confirm the object, and a wrong deadline costs only time.
+ * What is known of a name. Anybody overwrites a record without a lock, so it is only a guess.
  */
 struct il_name {
 	uint32_t tag;       /* the part of il_name_hash() that is not the index */
 	uint32_t cached_ms; /* until when, in il_now_ms(), the kernel may answer from its cache */
 	daos_obj_id_t oid;  /* of a regular file, else zero */
-	uint64_t chunk_bytes;
 };
 
 /* A name that a library has created, removed or replaced. */
 struct il_change {
 	daos_obj_id_t dir;
-	daos_obj_id_t unlinked;  /* a file that has lost its name, for dfuse to free; or zero */
-	daos_obj_id_t moved;     /* a file that has this name now and had another; or zero */
+	bool of_dir;             /* it is the name of a directory */
+	bool vacated;            /* which was removed */
+	bool orphaned;           /* a file may be left to free */
 	char name[NAME_MAX + 1]; /* "": only the directory's times are stale */
 };
 
 enum il_purpose {
 	IL_IDLE,
 	IL_OPENS,   /* the thread's open() is the library's; dfuse fills in object */
-	IL_CREATES, /* the same for the file that change[0], st and object describe */
+	IL_CREATES, /* the same for the file that change[0] and object describe */
 	IL_CHANGED, /* change[] holds what IL_XATTR_CHANGED refers to */
 };
 
@@ -123,7 +126,6 @@ struct il_mailbox {
 	uint32_t change_nr;
 	struct il_change change[2];
 	uint64_t found_ino; /* what dfuse's last lookup in this open() found */
-	struct stat st;
 	struct il_object object;
 };
 
@@ -132,6 +134,8 @@ struct il_shared {
 	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
 	_Atomic uint32_t unmounted;
 	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
+	/* Until then, only dfuse knows whether a new directory has to wait for its name. */
+	_Atomic uint32_t vacated_ms;
 	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
@@ -192,11 +196,10 @@ il_name_of(struct il_shared *shared, uint64_t hash)
 }
 
 static inline void
-il_name_set(struct il_shared *shared, uint64_t hash, uint32_t cached_ms, daos_obj_id_t oid,
-	    uint64_t chunk_bytes)
+il_name_set(struct il_shared *shared, uint64_t hash, uint32_t cached_ms, daos_obj_id_t oid)
 {
-	*il_name_of(shared, hash) = (struct il_name){
-	    .tag = (uint32_t)hash, .cached_ms = cached_ms, .oid = oid, .chunk_bytes = chunk_bytes};
+	*il_name_of(shared, hash) =
+	    (struct il_name){.tag = (uint32_t)hash, .cached_ms = cached_ms, .oid = oid};
 }
 
 static inline uint32_t

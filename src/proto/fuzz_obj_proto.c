@@ -15,6 +15,7 @@
 #include "proto/dtx_proto.h"
 #include "proto/obj_proto.h"
 #include "proto/tx_proto.h"
+#include "proto/use_proto.h"
 
 enum {
 	MSG_RW,
@@ -33,6 +34,8 @@ enum {
 	MSG_TX_REP,
 	MSG_TX_LIST,
 	MSG_LIST_REP_VALUE,
+	MSG_USE,
+	MSG_USE_REP,
 	MSG_NR,
 };
 
@@ -177,6 +180,22 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 		rc = tx_rep_decode(buf, len, &m);
 		if (rc == 0)
 			tx_rep_encode(w, &m);
+		break;
+	}
+	case MSG_USE: {
+		struct obj_use m;
+
+		rc = obj_use_decode(buf, len, &m);
+		if (rc == 0)
+			obj_use_encode(w, &m);
+		break;
+	}
+	case MSG_USE_REP: {
+		struct obj_use_rep m;
+
+		rc = obj_use_rep_decode(buf, len, &m);
+		if (rc == 0)
+			obj_use_rep_encode(w, &m);
 		break;
 	}
 	case MSG_TX_LIST:

@@ -21,7 +21,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   c_args: ['-w'],
   pic: true)
 
-proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c', proto_gen_headers,
+proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c', proto_gen_headers,
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep],
   pic: true)

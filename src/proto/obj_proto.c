@@ -977,6 +977,7 @@ obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 	wr_key(w, &m->dkey);
 	wr_key(w, &m->akey);
 	codec_wr_bool(w, m->want_set);
+	codec_wr_bool(w, m->want_dkey_nr);
 }
 
 int
@@ -992,6 +993,7 @@ obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 	rd_key(&rd, &m->dkey);
 	rd_key(&rd, &m->akey);
 	m->want_set = codec_rd_bool(&rd);
+	m->want_dkey_nr = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);
 }
 
@@ -1004,6 +1006,7 @@ obj_query_rep_encode(struct codec_wr *w, const struct obj_query_rep *m)
 	wr_var(w, m->recx.rx_idx);
 	wr_var(w, m->recx.rx_nr);
 	codec_wr_u64(w, m->max_epoch);
+	wr_var(w, m->dkey_nr);
 	codec_wr_u64(w, m->seen);
 	wr_set(w, &m->set);
 }
@@ -1022,6 +1025,7 @@ obj_query_rep_decode(const uint8_t *buf, size_t len, struct obj_query_rep *ret_m
 	m->recx.rx_idx = rd_var(&rd);
 	m->recx.rx_nr = rd_var(&rd);
 	m->max_epoch = codec_rd_u64(&rd);
+	m->dkey_nr = rd_var(&rd);
 	m->seen = codec_rd_u64(&rd);
 	rd_set(&rd, &m->set);
 	return codec_rd_end(&rd);

@@ -67,7 +67,7 @@ enum {
 	OBJ_BULK_DESC_MAX = 16 * 1024,  /* bytes of an encoded bulk */
 	OBJ_LIST_MAX = 4096,            /* entries of one listing reply */
 	OBJ_SUMS_INLINE_MAX = 8 * 1024, /* bytes of checksums in a body; more are in the bulk */
-	OBJ_SEEN_MAX = 64,              /* bytes of struct obj_seen */
+	OBJ_SEEN_MAX = 128,             /* bytes of struct obj_seen */
 	OBJ_VALUE_MAX = 1024,           /* bytes of a value in a listing */
 	OBJ_SUMS_MAX = 64 * 1024 * 1024,
 };
@@ -265,7 +265,7 @@ struct obj_list_rep {
 	uint64_t epoch;
 	uint32_t nr;
 	daos_key_t *keys; /* DKEY, AKEY, VALUE */
-	/* VALUE: as many as keys. Empty: the array has not all of them (any more). */
+	/* VALUE: as many as keys. Each ends at the first record that the array lacks. */
 	d_iov_t *values;
 	daos_recx_t *recxs;    /* RECX */
 	uint64_t *rec_sizes;   /* RECX, SINGLE */
@@ -281,12 +281,14 @@ struct obj_query { /* OPC_OBJ_QUERY_KEY */
 	daos_key_t dkey;      /* empty unless named */
 	daos_key_t akey;      /* the same */
 	bool want_set;        /* home group */
+	bool want_dkey_nr;
 };
 struct obj_query_rep {
 	uint64_t dkey;
 	uint64_t akey;
 	daos_recx_t recx;
 	uint64_t max_epoch; /* newest change of the object shard */
+	uint64_t dkey_nr;   /* if wanted: as in struct vos_query */
 	bool found;
 	uint64_t seen;         /* with the set: the moment it was looked at */
 	struct obj_groups set; /* prefix 0: not asked for, or none is stored */

@@ -60,6 +60,7 @@ enum proto_opc {
 	OPC_MS_CONT_SNAP_LIST = 0x0242,
 	OPC_MS_CONT_SNAP_DESTROY = 0x0243,
 	OPC_MS_CONT_CONF = 0x0244,
+	OPC_MS_CONT_CLIENTS = 0x0245, /* which clients of a container are alive */
 
 	/* raft between replicas: tag 0; bodies of cluster/raft */
 	OPC_RAFT_MSG = 0x0281,
@@ -90,6 +91,7 @@ enum proto_opc {
 	OPC_OBJ_GROUPS, /* enter groups of an object at its home group */
 	OPC_OBJ_ANCHOR, /* struct obj_query: the position of its last key; reply OBJ_ANCHOR_BYTES */
 	OPC_OBJ_AGGREGATE, /* struct obj_query: aggregate the container up to the head's epoch */
+	OPC_OBJ_USE,       /* proto/use_proto.h */
 
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

@@ -183,7 +183,20 @@ co_spawn(struct xs *xs, co_entry_t entry, void *arg)
 	co->entry = entry;
 	co->arg = arg;
 	co->group = NULL;
+	co->local = NULL;
 	return 0;
+}
+
+void *
+co_local(void)
+{
+	return co_self()->local;
+}
+
+void
+co_local_set(void *local)
+{
+	co_self()->local = local;
 }
 
 void
@@ -515,6 +528,7 @@ co_group_spawn(struct co_group *g, co_group_fn_t fn, void *arg)
 	co->group_fn = fn;
 	co->arg = arg;
 	co->group = g;
+	co->local = co_local();
 	g->running_nr++;
 	return 0;
 }

@@ -34,6 +34,11 @@ struct xs *co_xs(void);
 /* A number for logs, unique on its xstream; 0 outside coroutines. */
 uint64_t co_self_id(void);
 
+/* One pointer for the running coroutine. A new one begins with NULL, but a member of a group
+ * inherits that of its spawner. */
+void *co_local(void);
+void co_local_set(void *local);
+
 /* Let the other runnable coroutines and the event sources have a turn. */
 void co_fn co_yield(void);
 

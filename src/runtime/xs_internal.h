@@ -40,6 +40,7 @@ struct co {
 	void *arg;
 	co_group_fn_t group_fn; /* instead of entry, when group is set */
 	struct co_group *group;
+	void *local;
 	uint64_t id;
 	struct co_stack stack;
 };

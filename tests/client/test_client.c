@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/event/event.h"
+#include "client/lib/for_dfs.h"
 #include "fake_system.h"
 #include "support/scenes.h"
 #include "client/object/obj.h"
@@ -231,6 +232,12 @@ has_value(daos_handle_t oh)
 	return o.iod.iod_size != 0;
 }
 
+static int
+punch_job(void *arg)
+{
+	return daos_obj_punch(*(daos_handle_t *)arg, DAOS_TX_NONE, DAOS_COND_PUNCH, NULL);
+}
+
 static void
 test_punch_later(void **state)
 {
@@ -249,16 +256,16 @@ test_punch_later(void **state)
 	assert_true(has_value(oh[0]));
 	trip = env_mono_ns(env) - begin;
 	begin = env_mono_ns(env);
-	assert_int_equal(dc_obj_punch_later(oh[0]), 0);
+	assert_int_equal(dc_job_later(punch_job, &oh[0]), 0);
 	assert_true(env_mono_ns(env) - begin < trip / 2);
 	/* more than may be under way at a time, with an engine that refuses some at first, and one
 	 * that has no room for a moment */
 	fake_inject(w.fake, OPC_OBJ_PUNCH, -DER_AGAIN, 5, false);
-	assert_int_equal(dc_obj_punch_later(oh[1]), 0);
+	assert_int_equal(dc_job_later(punch_job, &oh[1]), 0);
 	assert_int_equal(dc_later_wait(0), 0);
 	fake_inject(w.fake, OPC_OBJ_PUNCH, -DER_NOSPACE, 3, false);
 	for (i = 1; i < LATER_NR; i++)
-		assert_int_equal(dc_obj_punch_later(oh[i]), 0);
+		assert_int_equal(dc_job_later(punch_job, &oh[i]), 0);
 	assert_int_equal(dc_later_wait(0), 0);
 	for (i = 0; i < LATER_NR; i++) {
 		assert_false(has_value(oh[i]));

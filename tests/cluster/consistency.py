@@ -1,11 +1,20 @@
-"""consistency.py DIR_A DIR_B: one directory through two mounts with the default caching. Run as root on multi-user mounts."""
+"""consistency.py DIR_A DIR_B: one directory through two mounts with caching. Run as root on multi-user mounts.
+
+Further arguments choose cases by name.
+"""
 import ctypes
 import errno
+import fcntl
+import mmap
 import multiprocessing
 import os
 import shutil
+import signal
+import socket
 import stat
+import struct
 import sys
+import time
 
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -79,6 +88,26 @@ def open_follows_the_name(a, b):
     assert os.listdir(f"{a}/d") == ["new"]
 
 
+def paths_follow_a_replaced_directory(a, b):
+    def fill(text):
+        os.makedirs(f"{a}/d/sub")
+        write(f"{a}/d/sub/{text}", text)
+        write(f"{a}/d/sub/f", text)
+
+    def read_later(_):
+        time.sleep(1.1)  # the kernel's name of the file has expired, and those of the directories have not
+        return read(f"{b}/d/sub/f")
+
+    fill("0")
+    for i, use in enumerate((lambda i: read(f"{b}/d/sub/{i}"), lambda i: read(f"{b}/d/sub/f"), lambda i: os.mkdir(f"{b}/d/sub/new"),
+                             lambda i: os.symlink("x", f"{b}/d/sub/link"), lambda i: write(f"{b}/d/sub/{i - 1}", "", "x"),
+                             read_later), 1):
+        os.listdir(f"{b}/d/sub")
+        os.rename(f"{a}/d", f"{a}/old{i}")
+        fill(str(i))
+        assert use(i) == str(i) or len(os.listdir(f"{a}/d/sub")) == 3
+
+
 def removed_file_reopens_by_its_descriptor(a, b):
     write(f"{a}/f", "")
     with open(f"{b}/f") as f:
@@ -116,7 +145,8 @@ def create_respects_the_winner(a, b):
             os.close(os.open(str(i), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600))
         return as_user(4001 + side, directory, create)
 
-    assert all(sorted(pair) == [0, errno.EACCES] for pair in on_both(a, b, work, 30))
+    results = on_both(a, b, work, 30)
+    assert all(sorted(pair) == [0, errno.EACCES] for pair in results), results
 
 
 def one_rename_wins(a, b):
@@ -162,9 +192,184 @@ def links_and_directories_keep_their_identity(a, b):
     assert libc.statx(fd, b"", 0x3000, 0x7ff, buf) == 0  # AT_EMPTY_PATH | AT_STATX_FORCE_SYNC
 
 
-for case in (open_sees_the_last_close, open_follows_the_name, removed_file_reopens_by_its_descriptor, appends_in_turns,
+def fails(work, *args):
+    try:
+        work(*args)
+    except OSError as e:
+        return e.errno
+    return 0
+
+
+def fresh_stat(path):
+    libc.statx(-100, path.encode(), 0x2100, 0x7ff, ctypes.create_string_buffer(256))  # AT_STATX_FORCE_SYNC, no links
+    return os.lstat(path)
+
+
+def open_files_outlive_their_names(a, b):
+    for size in (100, 3 << 20):
+        for remove in (os.unlink, lambda path: os.rename(f"{a}/other", path), lambda path: os.rename(path, f"{a}/other")):
+            old = os.urandom(size)
+            fails(os.unlink, f"{a}/other")
+            write(f"{a}/f", old, "wb")
+            write(f"{a}/other", "other")
+            with open(f"{b}/f", "r+b", buffering=0) as f:
+                remove(f"{a}/f")
+                write(f"{a}/f", "new")
+                assert os.pwrite(f.fileno(), b"more", size) == 4
+                os.fchmod(f.fileno(), 0o600)
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                assert f.read() == old + b"more"
+                assert os.fstat(f.fileno()).st_mode & 0o777 == 0o600
+            assert read(f"{b}/f") == "new" and fresh_stat(f"{a}/f").st_mode & 0o777 == 0o644
+
+
+def appends_at_once(a, b):
+    def work(directory, side, i, barrier):
+        fd = os.open(f"{directory}/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        barrier.wait()
+        for k in range(30):
+            os.write(fd, f"{side} {k:>997}\n".encode())
+        return os.close(fd) or 0
+
+    on_both(a, b, work, 1)
+    lines = [tuple(map(int, line.split())) for line in read(f"{b}/log").splitlines()]
+    assert sorted(lines, key=lambda line: line[0]) == [(side, k) for side in (0, 1) for k in range(30)]
+
+
+def ofd_lock(f, how):
+    kind = fcntl.F_UNLCK if how == fcntl.LOCK_UN else fcntl.F_WRLCK
+    fcntl.fcntl(f, fcntl.F_OFD_SETLK if how & fcntl.LOCK_NB else fcntl.F_OFD_SETLKW, struct.pack("hhqqi4x", kind, 0, 0, 0, 0))
+
+
+def locks_guard_a_counter(a, b):
+    for lock in (fcntl.flock, fcntl.lockf, ofd_lock):
+        def work(directory, side, i, barrier, lock=lock):
+            with open(f"{directory}/count", "r+b", buffering=0) as f:
+                barrier.wait()
+                for _ in range(10):
+                    lock(f, fcntl.LOCK_EX)
+                    os.pwrite(f.fileno(), str(int(os.pread(f.fileno(), 9, 0)) + 1).encode(), 0)
+                    lock(f, fcntl.LOCK_UN)
+            return 0
+
+        write(f"{a}/count", "0")
+        on_both(a, b, work, 1)
+        assert read(f"{b}/count") == "20"
+
+
+def waiting_for_a_lock_ends(a, b):
+    def interrupt(*_):
+        raise InterruptedError(errno.EINTR, "alarm")
+
+    write(f"{a}/f", "")
+    ready, told = os.pipe()
+    pid = os.fork()
+    if pid == 0:
+        fcntl.lockf(os.open(f"{a}/f", os.O_RDWR), fcntl.LOCK_EX, 10, 10)
+        os.write(told, b"x")
+        signal.pause()
+    os.read(ready, 1)
+    with open(f"{b}/f", "r+") as f:
+        fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB, 10, 0)
+        found = fcntl.fcntl(f, fcntl.F_GETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, 0, 0, 0, 0))
+        assert struct.unpack("hhqqi4x", found)[:4] == (fcntl.F_WRLCK, 0, 10, 10)
+        signal.signal(signal.SIGALRM, interrupt)
+        signal.setitimer(signal.ITIMER_REAL, 0.2)
+        assert fails(fcntl.lockf, f, fcntl.LOCK_EX) == errno.EINTR
+        os.kill(pid, signal.SIGKILL)
+        fcntl.lockf(f, fcntl.LOCK_EX)
+    os.waitpid(pid, 0)
+
+
+def hard_links_are_one_file(a, b):
+    write(f"{a}/f", "one")
+    os.link(f"{b}/f", f"{b}/g")
+    write(f"{a}/g", "two")
+    assert read(f"{b}/f") == "two" and fresh_stat(f"{a}/f").st_nlink == 2 and os.path.samefile(f"{a}/f", f"{a}/g")
+    os.unlink(f"{a}/f")
+    assert read(f"{b}/g") == "two" and fresh_stat(f"{b}/g").st_nlink == 1
+    os.mkdir(f"{a}/d")
+    assert os.stat(a).st_nlink == 3
+
+
+def special_files(a, b):
+    os.mkfifo(f"{a}/fifo")
+    os.mknod(f"{a}/device", stat.S_IFCHR | 0o600, os.makedev(240, 7))
+    with socket.socket(socket.AF_UNIX) as s:
+        s.bind(f"/proc/self/fd/{os.open(a, os.O_PATH)}/socket")
+    assert [stat.filemode(os.stat(f"{b}/{name}").st_mode)[0] for name in ("fifo", "device", "socket")] == list("pcs")
+    assert os.stat(f"{b}/device").st_rdev == os.makedev(240, 7)
+
+
+def acls_are_inherited_and_enforced(a, b):
+    entries = ((1, 7, -1), (2, 6, 4001), (4, 0, -1), (16, 7, -1), (32, 0, -1))
+    os.setxattr(a, "system.posix_acl_default", struct.pack("<i", 2) + b"".join(struct.pack("<hhi", *e) for e in entries))
+    write(f"{a}/f", "shared")
+    assert [as_user(uid, b, lambda: read("f")) for uid in (4001, 4002)] == [0, errno.EACCES]
+    os.setxattr(f"{a}/f", "security.label", b"x")
+    assert os.getxattr(f"{b}/f", "security.label") == b"x"
+    os.removexattr(f"{a}/f", "system.posix_acl_access")
+    assert as_user(4001, b, lambda: read("f")) == errno.EACCES
+
+
+def times_stay(a, b):
+    for name, size in (("small", 10), ("large", 1 << 20)):
+        write(f"{a}/{name}", "x" * size)
+        os.utime(f"{a}/{name}", ns=(1001, 2002))
+    os.utime(a, ns=(3003, 4004))
+    for name in ("small", "large"):
+        os.chmod(f"{a}/{name}", 0o600)
+        read(f"{b}/{name}")
+        assert (fresh_stat(f"{b}/{name}").st_atime_ns, os.stat(f"{b}/{name}").st_mtime_ns) == (1001, 2002)
+    write(f"{a}/small", "y")
+    assert fresh_stat(b).st_mtime_ns == 4004
+    os.unlink(f"{b}/small")
+    assert abs(fresh_stat(b).st_mtime - time.time()) < 600
+
+
+def holes_are_found(a, b):
+    with open(f"{a}/f", "wb") as f:
+        os.pwrite(f.fileno(), b"x" * 4096, 1 << 30)
+        f.truncate(2 << 30)
+    with open(f"{b}/f", "rb") as f:
+        assert os.lseek(f.fileno(), 0, os.SEEK_DATA) == 1 << 30
+        assert os.lseek(f.fileno(), 1 << 30, os.SEEK_HOLE) == (1 << 30) + 4096
+        assert 0 < os.fstat(f.fileno()).st_blocks * 512 <= 8 << 20
+
+
+def ranks_share_a_new_file(a, b):
+    def work(directory, side, i, barrier):
+        if side == 1:
+            barrier.wait()
+        fd = os.open(f"{directory}/{i}", os.O_RDWR | os.O_CREAT, 0o644)
+        for k in range(side, 40, 2):
+            os.pwrite(fd, bytes([k]) * 1000, k * 1000)
+            if k == 10:
+                barrier.wait()
+        barrier.wait()
+        right = os.pread(fd, 40000, 0) == b"".join(bytes([k]) * 1000 for k in range(40))
+        return os.close(fd) or right
+
+    assert on_both(a, b, work, 2) == [(1, 1)] * 2
+
+
+def mappings_reach_the_other_node(a, b):
+    write(f"{a}/f", "." * 5000)
+    with open(f"{a}/f", "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
+        m[4094:4098] = b"here"
+        m.flush()
+    assert read(f"{b}/f")[4093:4099] == ".here."
+
+
+for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_replaced_directory,
+             removed_file_reopens_by_its_descriptor, appends_in_turns,
              open_checks_the_present_mode, create_respects_the_winner, one_rename_wins, fallocate_keeps_data,
-             new_files_get_the_present_group, links_and_directories_keep_their_identity):
+             new_files_get_the_present_group, links_and_directories_keep_their_identity, open_files_outlive_their_names,
+             appends_at_once, locks_guard_a_counter, waiting_for_a_lock_ends, hard_links_are_one_file, special_files,
+             acls_are_inherited_and_enforced, times_stay, holes_are_found, ranks_share_a_new_file,
+             mappings_reach_the_other_node):
+    if sys.argv[3:] and case.__name__ not in sys.argv[3:]:
+        continue
     print(case.__name__, flush=True)
     dirs = [f"{top}/{case.__name__}" for top in sys.argv[1:3]]
     os.mkdir(dirs[0])

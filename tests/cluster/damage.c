@@ -2,6 +2,7 @@
  * Damage a POSIX container, for the commands that repair it:
  *
  *	damage POOL CONTAINER punch DKEY	remove a dkey of the superblock's object
+ *	damage POOL CONTAINER lose NAME		remove an entry of the root, and leave its object
  *	damage POOL CONTAINER mode NAME		zero the mode of an entry in the root
  */
 #undef NDEBUG
@@ -46,8 +47,9 @@ main(int argc, char **argv)
 	roots = entry.dpe_val_ptr;
 	if (daos_obj_open(coh, roots->cr_oids[punch ? 0 : 1], DAOS_OO_RW, &oh, NULL) != 0)
 		return 1;
-	rc = punch ? daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL)
-		   : mode_clear(oh, &dkey);
+	rc = strcmp(argv[3], "mode") == 0
+		 ? mode_clear(oh, &dkey)
+		 : daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL);
 	daos_obj_close(oh, NULL);
 	daos_cont_close(coh, NULL);
 	daos_pool_disconnect(poh, NULL);

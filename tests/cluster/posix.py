@@ -112,7 +112,9 @@ def names():
     assert sorted(os.listdir("full")) == ["f", "r"] and read("full/r") == b"one"
     os.rename("full", "moved")
     assert read("moved/r") == b"one"
-    raises(errno.ENOTSUP, os.mknod, "fifo", stat.S_IFIFO | 0o600)
+    os.mknod("fifo", stat.S_IFIFO | 0o600)
+    assert stat.S_ISFIFO(os.stat("fifo").st_mode)
+    os.unlink("fifo")
 
 
 def links():

@@ -101,6 +101,7 @@ for i in range(20):
     os.rename(f"f{i}", f"g{i}")
     os.stat(f"g{i}")
     os.unlink(f"g{i}")
+for i in range(20):
     os.rmdir(f"d{i}")' 2>report
 	for name in open mkdir rename stat unlink rmdir; do [ "$(counted $name report)" -ge 5 ]; done
 	under "$ioil" D_IL_REPORT=3 dd if=/dev/zero of=f bs=5000 count=10 status=none 2>report
@@ -165,8 +166,8 @@ il_bad_input() {
 	one_line "D_IL_MOUNT_POINT is not set" said
 
 	user_mount "$home1/wb" il --enable-wb-cache
-	as_user env LD_PRELOAD="$pil4dfs" bash -c "echo a >$home1/wb/delayed" 2>said
-	one_line "--enable-wb-cache" said
+	as_user env LD_PRELOAD="$pil4dfs" D_IL_REPORT=1 dd if=/dev/zero of="$home1/wb/direct" count=5 status=none 2>report
+	[ "$(counted write report)" = 5 ]
 	unmount "$home1/wb"
 
 	# Other users of a multi-user mount get neither dfuse's handles nor more rights than the modes give them.

@@ -3,7 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests copy_compare posix_calls in_background caching defaults created_beside two_mounts
-default_tests close_to_open renamed_elsewhere one_name ordinary_users
+default_tests close_to_open write_behind one_name ordinary_users without_container saved_handles
+full_tests renamed_elsewhere write_behind_when_full dead_mount
 
 copy_compare() {
 	cp -a "$tree" "$mnt/tree"
@@ -91,6 +92,91 @@ close_to_open() { # two mounts with the default caching
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 "$helpers/consistency.py" "$work/m1/intercepted" "$work/m2/intercepted"
 	unmount "$work/m1"
 	unmount "$work/m2"
+}
+
+write_behind() { # the same with write-behind, by the container's attribute, on coded files; their times outlast aggregation
+	local before
+	mkdir -p "$work/m1" "$work/m2"
+	daos container create --type=POSIX --properties=rd_fac:1 tank behind
+	daos container set-attr tank behind dfuse-write-behind:on
+	dfuse -m "$work/m1" --pool tank --cont behind --multi-user
+	dfuse -m "$work/m2" --pool tank --cont behind --multi-user
+	head -c 100000 /dev/urandom | tee "$work/m1/written" >"$work/dated"
+	touch -d 2001-01-01 "$work/dated"
+	cp -p "$work/dated" "$work/m1"
+	cmp "$work/m2/written" "$work/m2/dated"
+	before=$(stat -c %y "$work/m2/written" "$work/dated")
+	python3 "$helpers/consistency.py" "$work/m1" "$work/m2"
+	[ "$(stat --cached=never -c %y "$work/m2/written" "$work/m2/dated")" = "$before" ]
+	unmount "$work/m1"
+	unmount "$work/m2"
+	daos container destroy tank behind
+}
+
+write_behind_when_full() { # the writer learns of it, what was synced stays, and removing makes room
+	local m=$work/full
+	mkdir -p "$m"
+	dmg pool create --ranks=0 --scm-size=32MiB --nvme-size=64MiB tiny
+	daos container create --type=POSIX tiny home
+	dfuse -m "$m" --pool tiny --cont home --enable-wb-cache
+	head -c 8M /dev/urandom >"$work/synced"
+	dd if="$work/synced" of="$m/synced" conv=fsync bs=100k
+	not dd if=/dev/zero of="$m/large" bs=1M count=100 2>"$work/said"
+	grep 'No space left' "$work/said"
+	rm "$m/large"
+	eventually dd if=/dev/zero of="$m/later" bs=1M count=30
+	dd if="$m/synced" iflag=direct bs=1M | cmp - "$work/synced"
+	unmount "$m"
+	dmg pool destroy --recursive tiny
+}
+
+dead_mount() { # a killed dfuse leaves its lock, its delayed file and its removed open file to the others
+	local m=$work/dead pid
+	mkdir -p "$m"
+	dfuse -f -m "$m" --pool tank --cont home --enable-wb-cache &
+	pid=$!
+	eventually mountpoint -q "$m"
+	head -c 1M /dev/zero >"$mnt/removed"
+	exec 7>"$m/locked" 8>"$m/delayed" 9<"$m/removed"
+	flock 7
+	not flock -n "$mnt/locked" true
+	rm "$mnt/removed"
+	kill -9 "$pid"
+	timeout 10 flock "$mnt/locked" cat "$mnt/delayed"
+	exec 7>&- 8>&- 9<&-
+	fusermount3 -uz "$m"
+}
+
+without_container() { # containers by name, and through a link in another one
+	local m=$work/all
+	mkdir -p "$m"
+	daos container create --type=POSIX --path="$mnt/linked" tank inner
+	echo inside >"$mnt/linked/f"
+	dfuse -m "$m"
+	[ "$(cat "$m/tank/inner/f" "$m/tank/home/linked/f")" = $'inside\ninside' ]
+	not stat "$m/tank/nosuch"
+	not mkdir "$m/tank/new"
+	mv "$m/tank/inner/f" "$m/tank/home/moved"
+	unmount "$m"
+	dfuse -m "$m" --pool tank
+	[ "$(cat "$m/home/moved")" = inside ]
+	unmount "$m"
+	daos container destroy --force --path="$mnt/linked"
+	not stat "$mnt/linked"
+}
+
+saved_handles() {
+	mkdir -p "$work/m1" "$work/m2"
+	dfuse -m "$work/m1" --pool tank --cont home --dump-handles="$work/handles"
+	[ "$(stat -c %a "$work/handles")" = 600 ]
+	dfuse -m "$work/m2" --read-handles="$work/handles"
+	echo second >"$work/m2/by-handles"
+	not flock "$work/m1/by-handles" flock -n "$work/m2/by-handles" true
+	unmount "$work/m2"
+	[ "$(cat "$work/m1/by-handles")" = second ]
+	unmount "$work/m1"
+	head -c 100 "$work/handles" >"$work/cut"
+	not dfuse -m "$work/m2" --read-handles="$work/cut"
 }
 
 renamed_elsewhere() { # a directory that another mount renamed is where a listing finds it

@@ -173,9 +173,11 @@ copy_owners() { # root keeps them, a user becomes the owner; an ACL cannot go in
 	python3 -c 'import os, struct, sys
 entries = (1, 6, -1), (2, 4, 7), (4, 4, -1), (16, 4, -1), (32, 0, -1)
 os.setxattr(sys.argv[1], "system.posix_acl_access", b"\2\0\0\0" + b"".join(struct.pack("<HHi", *e) for e in entries))' "$home2/given/tool"
-	not daos filesystem copy -s "$home2/given" -d daos://tank/home/strict 2>said
-	grep 'tool: cannot keep its ACL.*--ignore-unsupported' said
-	[ "$(daos -j filesystem copy -s "$home2/given" -d daos://tank/home/lax --ignore-unsupported | count num_unsupported)" = 1 ]
+	mknod "$home2/given/device" c 240 7
+	ln "$home2/given/tool" "$home2/given/again"
+	daos filesystem copy -s "$home2/given" -d daos://tank/home/all
+	python3 -c 'import os, sys; assert len({os.getxattr(p, "system.posix_acl_access") for p in sys.argv[1:]}) == 1' "$home2/given/tool" "$mnt/all/tool"
+	[ "$(stat -c '%t:%T %h' "$mnt/all/device" "$mnt/all/again" | xargs)" = 'f0:7 1 0:0 2' ]
 }
 
 # Start COMMAND, and end it with SIGNAL as soon as CONDITION holds. It runs only in short turns, so that it cannot finish before.

@@ -259,9 +259,13 @@ unclean() { # more is lost than rd_fac covers: the container must be opened on p
 
 leaked() { # the checker finds an object without a name, and relinks or removes it
 	leaks() { daos filesystem check "${@:2}" checked c | grep "Number of leaked OIDs in namespace = $1$"; }
-	leak() { # a file that is unlinked while it is open, on a mount that then dies
+	leak() {
+		mounted checked c cp "$work/files/50" "$work/m/lost"
+		"$work/damage" checked c lose lost
+	}
+	orphan() { # a file that is unlinked while it is open, on a mount that then dies
 		dfuse -m "$work/m" --pool checked --cont c --disable-caching
-		cp "$work/files/9" "$work/m/orphan"
+		cp "$work/files/50" "$work/m/orphan"
 		exec 3<"$work/m/orphan"
 		rm "$work/m/orphan"
 		not daos filesystem check checked c 2>"$work/said"
@@ -277,9 +281,12 @@ leaked() { # the checker finds an object without a name, and relinks or removes 
 	not daos filesystem check --flags=remove,relink checked c
 	not daos filesystem unlink --dfs-path=/files/9 checked c
 	leaks 0 --flags=verify
+	orphan
+	leaks 0 --flags=evict
+	gcc -o "$work/damage" "$helpers/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
 	leak
 	leaks 1 --flags=evict,relink --dir-name=found
-	found() { cmp "$work/files/9" "$work"/m/lost+found/found/*; }
+	found() { cmp "$work/files/50" "$work"/m/lost+found/found/*; }
 	mounted checked c found
 	leak
 	leaks 1 --flags=evict,remove

@@ -53,7 +53,7 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 		[ "$turn" = 2 ] || signal_engines KILL
 	done
 	[ "$(daos container list-objects tank home | sort -u | wc -l)" -eq "$(daos container list-obj tank home | wc -l)" ]
-	[ "$(daos container list-objects tank home | wc -l)" -ge 200 ]
+	[ "$(daos container list-objects tank home | wc -l)" -ge "$(find "$mnt" -type f -size +32k | wc -l)" ]
 	fails 'no snapshot at 0x5' daos container check tank home --epc=5
 	fails 'at most 127' daos container create-snap tank home --snap="$(printf %0128d 0)"
 	fails 'rd_fac asks for 1' daos container create tank weak --type=POSIX --file-oclass=S1 --properties=rd_fac:1

@@ -20,6 +20,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "client/lib/for_dfs.h"
 #include "base/log.h"
 #include "net/rpc/wire.h"
 #include "proto/engine.pb-c.h"
@@ -170,6 +171,7 @@ ask_all(struct sc *sc)
 	SC_RC(daos_cont_del_attr(cl->coh, 1, names, NULL));
 	SC_RC(daos_cont_alloc_oids(cl->coh, 10, &oid, NULL));
 	SC_RC(daos_cont_list_snap(cl->coh, &snaps, NULL, NULL, NULL, NULL));
+	SC_RC(dc_cont_silence(cl->coh, 1, &(uint32_t){0}));
 	SC_RC(daos_cont_get_acl(cl->coh, &acl, NULL));
 	SC_RC(daos_cont_overwrite_acl(cl->coh, acl->dpp_entries[0].dpe_val_ptr, NULL));
 	daos_prop_free(acl);

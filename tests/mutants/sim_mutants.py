@@ -34,7 +34,8 @@ FC = "../server/object/obj_fence.c"
 OS = "../server/object/obj_svc.c"
 PG = "../client/pool/gone.c"
 OG = "../client/object/obj_gone.c"
-FN = "../client/dfs/ns.c"
+FR = "../client/dfs/remove.c"
+FM = "../client/dfs/move.c"
 FE = "../client/dfs/entry.c"
 
 MOMENTS = "tests/sim/test_sim_moments"
@@ -146,11 +147,11 @@ MUTANTS = [
     ("parts of an operation do not hear of its abort", "../client/core/ctx.c",
      "if (op->whole != NULL && atomic_load(&op->whole->aborted)) atomic_store(&op->aborted, true);", "", "rollback"),
     # --- names of libdfs
-    ("a directory is removed that somebody fills", FN,
+    ("a directory is removed that somebody fills", FR,
      "rc = dir_is_empty(oh, th, &empty);", "rc = dir_is_empty(oh, DAOS_TX_NONE, &empty);", "dfs_move"),
     ("files are created in directories that are gone", FE,
-     "cond = DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;", "cond = DAOS_COND_DKEY_INSERT;", "names"),
-    ("directories are moved into themselves", FN,
+     "DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;", "DAOS_COND_DKEY_INSERT;", "names"),
+    ("directories are moved into themselves", FM,
      "if (rc == 0 && within) rc = EINVAL;", "", "names"),
     # --- transactions: participants
     ("participants believe what was read", TK,

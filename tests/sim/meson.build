@@ -89,6 +89,11 @@ test('sim_clocks',
     dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
+test('sim_files',
+  executable('test_sim_files', 'scenarios/test_files.c', 'harness/nodes.c', link_with: sim_dfs_lib,
+    dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
+  suite: 'sim', timeout: sim_plain ? 120 : 600)
+
 # The names of opcodes for traces: rows made of the one list that there is.
 opc_names = custom_target('opc_names',
   input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,

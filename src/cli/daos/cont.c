@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
 #include "cli/daos/daos_cmd.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/dfs_ext.h"
 
 int run_list_containers(struct cli *cli);
 

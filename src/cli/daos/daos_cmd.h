@@ -139,6 +139,7 @@ void mount_look_again(const char *path);
 int run_fs_fix_entry(struct cli *cli);
 int run_fs_fix_root(struct cli *cli);
 int run_fs_fix_sb(struct cli *cli);
+int run_fs_upgrade(struct cli *cli);
 int run_fs_query(struct cli *cli);
 int run_fs_evict(struct cli *cli);
 

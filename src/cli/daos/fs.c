@@ -7,7 +7,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "client/dfs/check.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/dfs_ext.h"
 
 static int
 fs_path(struct cli *cli, struct fs_target *f)
@@ -420,5 +420,7 @@ const struct cli_cmd daos_fs_cmds[] = {
      "[<pool> <container>]", set_opts, NULL, run_set_attr, 0, 2},
     {"unlink", NULL, "remove the name of a file or directory that is damaged",
      "[<pool> <container>]", get_opts, NULL, run_unlink, 0, 2},
+    {"upgrade", NULL, "give a container the present layout", FS_ARGS, fix_root_opts, NULL,
+     run_fs_upgrade, 0, 2},
     {0},
 };

@@ -1,8 +1,11 @@
-/* daos filesystem fix-entry, fix-root and fix-sb. Each needs the container for itself. */
+/* daos filesystem fix-entry, fix-root, fix-sb and upgrade. Each needs the container for itself. */
 #include <errno.h>
+#include <inttypes.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "client/dfs/dfs_ext.h"
 #include "client/dfs/fix.h"
 
 static int
@@ -50,6 +53,33 @@ run_fs_fix_root(struct cli *cli)
 				      "%s has no superblock; run `daos filesystem fix-sb`", t.cont);
 		else if (rc != 0)
 			rc = cli_fail_errno(cli, rc, "failed to link the root of %s", t.cont);
+	}
+	target_close(&t);
+	return rc;
+}
+
+static void
+upgrade_progress(const struct dfs_upgrade *u)
+{
+	if (u->dir_nr % 1000 == 0 && isatty(STDERR_FILENO))
+		fprintf(stderr, "%" PRIu64 " directories\r", u->dir_nr);
+}
+
+int
+run_fs_upgrade(struct cli *cli)
+{
+	struct dfs_upgrade u = {.progress = upgrade_progress};
+	struct target t = {0};
+	int rc = open_exclusively(cli, &t);
+
+	if (rc == 0 && (rc = dfs_cont_upgrade(t.poh, t.coh, &u)) != 0)
+		rc = cli_fail_errno(
+		    cli, rc, "failed to upgrade %s (it stays usable; run this again)", t.cont);
+	if (rc == 0) {
+		fprintf(cli_out(cli), "%s has layout %u; it had layout %u\n", t.cont, u.layout,
+			u.old_layout);
+		cli_respond(cli,
+			    json_pack("{sisi}", "layout", u.layout, "old_layout", u.old_layout));
 	}
 	target_close(&t);
 	return rc;

@@ -15,6 +15,7 @@
 
 #include "client/array/array.h"
 #include "client/event/event.h"
+#include "client/lib/for_dfs.h"
 #include "client/tx/tx_rw.h"
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -25,24 +26,35 @@ enum {
 	PUNCH_BATCH = 512,
 };
 
-int co_fn
-array_size(struct op *op, struct array *array, uint64_t *ret_cells, uint64_t *ret_max_epoch)
+/* ret_chunk_nr may be NULL. */
+static int co_fn
+array_measure(struct op *op, struct array *array, uint64_t *ret_cells, uint64_t *ret_max_epoch,
+	      uint64_t *ret_chunk_nr)
 {
+	uint64_t flags = DAOS_GET_MAX | DAOS_GET_DKEY | DAOS_GET_RECX;
 	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
 	struct obj_found found;
 	daos_key_t akey;
 	int rc;
 
 	array_akey(&akey);
-	rc = obj_query(op, array->obj, DAOS_GET_MAX | DAOS_GET_DKEY | DAOS_GET_RECX, NULL, &akey,
-		       &found);
+	rc = obj_query(op, array->obj, ret_chunk_nr != NULL ? flags | OBJ_QUERY_COUNT : flags, NULL,
+		       &akey, &found);
 	if (rc != 0)
 		return rc;
 	*ret_cells = 0;
 	if (found.found && found.dkey > 0)
 		*ret_cells = (found.dkey - 1) * chunk_cells + found.recx.rx_idx + found.recx.rx_nr;
 	*ret_max_epoch = found.max_epoch;
+	if (ret_chunk_nr != NULL)
+		*ret_chunk_nr = found.dkey_nr;
 	return 0;
+}
+
+int co_fn
+array_size(struct op *op, struct array *array, uint64_t *ret_cells, uint64_t *ret_max_epoch)
+{
+	return array_measure(op, array, ret_cells, ret_max_epoch, NULL);
 }
 
 static int co_fn
@@ -246,6 +258,7 @@ struct size_args {
 	daos_size_t size; /* set */
 	daos_size_t *ret_size;
 	daos_array_stbuf_t *stbuf;
+	uint64_t *ret_chunk_nr;
 };
 
 static int co_fn
@@ -260,7 +273,7 @@ array_get_size_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	rc = tx_join(op, array->obj->cont, args->th, false);
 	if (rc == 0)
-		rc = array_size(op, array, &cells, &epoch);
+		rc = array_measure(op, array, &cells, &epoch, args->ret_chunk_nr);
 	/* what a transaction puts together with its own changes comes without an epoch */
 	if (rc == 0 && args->stbuf != NULL && epoch == 0 && tx_rw_of(op) != NULL)
 		rc = array_max_epoch(op, array, &epoch);
@@ -342,6 +355,19 @@ daos_array_stat(daos_handle_t oh, daos_handle_t th, daos_array_stbuf_t *stbuf, d
 	if (stbuf == NULL)
 		return -DER_INVAL;
 	return op_run(ev, array_get_size_op, &args, sizeof(args));
+}
+
+int
+dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
+	      uint64_t *ret_chunk_nr)
+{
+	daos_array_stbuf_t stbuf = {0};
+	struct size_args args = {.oh = oh, .stbuf = &stbuf, .ret_chunk_nr = ret_chunk_nr};
+	int rc = op_run(NULL, array_get_size_op, &args, sizeof(args));
+
+	*ret_size = stbuf.st_size;
+	*ret_epoch = stbuf.st_max_epoch;
+	return rc;
 }
 
 int

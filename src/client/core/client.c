@@ -283,6 +283,7 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 void
 client_destroy(struct client *client)
 {
+	struct list *pos;
 	uint32_t i;
 
 	if (client == NULL)
@@ -290,6 +291,8 @@ client_destroy(struct client *client)
 	pthread_mutex_lock(&live_lock);
 	list_del(&client->live_link);
 	pthread_mutex_unlock(&live_lock);
+	list_for_each (pos, &client->ctxs)
+		ctx_end_left(list_entry(pos, struct ctx, link));
 	handle_tbl_destroy(client->handles);
 	while (!list_empty(&client->ctxs))
 		ctx_destroy(list_first(&client->ctxs, struct ctx, link));
@@ -762,8 +765,10 @@ thread_end(void *arg)
 	pthread_mutex_lock(&live_lock);
 	for (i = 0; i < THREAD_CTX_NR; i++, tc++) {
 		if (tc->ctx != NULL && client_lives_locked(tc->client, tc->serial) &&
-		    tc->ctx->fork_gen == fork_gen())
+		    tc->ctx->fork_gen == fork_gen()) {
+			ctx_end_left(tc->ctx);
 			client_ctx_idle(tc->client, tc->ctx);
+		}
 		tc->ctx = NULL;
 	}
 	pthread_mutex_unlock(&live_lock);

@@ -160,6 +160,8 @@ struct ctx {
 int ctx_create(struct client *client, struct ctx **ret_ctx);
 /* Ends what is under way (-DER_CANCELED) and frees; not from a coroutine. */
 void ctx_destroy(struct ctx *ctx);
+/* Give the operations that nobody waits for a last second, and then abort them. */
+void ctx_end_left(struct ctx *ctx);
 
 /* The endpoint and the connection to the management service. In a coroutine of the context; the
  * client must be attached. */
@@ -207,6 +209,8 @@ struct op {
 	uint32_t part_nr; /* of this one, under way */
 };
 
+/* Enter a new operation, whose ctx is set, in the list of its context. */
+void op_prepare(struct op *op);
 /* Run fn on the calling thread's context and wait. From a coroutine of that context it is called
  * directly. */
 int op_call(struct client *client, op_fn_t fn, void *args);

@@ -265,6 +265,32 @@ ctx_no_ops(void *arg)
 	return list_empty(&ctx->ops);
 }
 
+static bool
+ctx_none_left(void *arg)
+{
+	const struct ctx *ctx = arg;
+
+	return ctx->left_nr == 0;
+}
+
+void
+ctx_end_left(struct ctx *ctx)
+{
+	struct list *pos;
+
+	if (ctx->left_nr == 0 || ctx->fork_gen != fork_gen() ||
+	    xs_run_until(ctx->xs, ctx_none_left, ctx, xs_now_fresh_ns(ctx->xs) + 1000000000) == 0)
+		return;
+	list_for_each (pos, &ctx->ops) {
+		struct op *op = list_entry(pos, struct op, link);
+
+		if (op->left)
+			atomic_store(&op->aborted, true);
+	}
+	ctx_sweep(&ctx->sweep_msg);
+	xs_run_until(ctx->xs, ctx_none_left, ctx, 0);
+}
+
 static void ctx_complete(struct ctx *ctx);
 
 void
@@ -304,7 +330,7 @@ ctx_destroy(struct ctx *ctx)
 
 /* --- operations --- */
 
-static void
+void
 op_prepare(struct op *op)
 {
 	uint64_t timeout_ns = client_op_timeout_ns(op->ctx->client);
@@ -331,8 +357,12 @@ static void
 op_entry(void *arg)
 {
 	struct op *op = arg;
+	struct op *outer = co_local();
 
+	if (outer == NULL)
+		co_local_set(op);
 	op->rc = op->fn(op, op->args);
+	co_local_set(outer);
 	if (op->tx != NULL)
 		handle_put(client_handles(op->ctx->client), op->tx_pin);
 	op_end(op);
@@ -364,8 +394,18 @@ int
 op_call(struct client *client, op_fn_t fn, void *args)
 {
 	struct op op = {.fn = fn, .args = args};
+	struct op *outer = co_self() != NULL ? co_local() : NULL;
 	int rc;
 
+	if (outer != NULL) { /* a job (client/event/job.c) */
+		op.ctx = outer->ctx;
+		op.whole = outer;
+		op.left = outer->left;
+		op_prepare(&op);
+		atomic_store(&op.aborted, atomic_load(&outer->aborted));
+		op_entry(&op);
+		return op.rc;
+	}
 	rc = client_thread_ctx(client, &op.ctx);
 	if (rc != 0)
 		return rc;
@@ -399,6 +439,7 @@ left_entry(void *arg)
 	struct op *op = arg;
 	struct ctx *ctx = op->ctx;
 
+	co_local_set(op);
 	op->fn(op, op->args);
 	list_del(&op->link);
 	free(op->args);

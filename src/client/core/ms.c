@@ -393,6 +393,7 @@ is_quick(uint32_t opc)
 	case OPC_MS_CONT_OPEN:
 	case OPC_MS_CONT_CONF:
 	case OPC_MS_CONT_RENEW:
+	case OPC_MS_CONT_CLIENTS:
 		return true;
 	default:
 		return false;

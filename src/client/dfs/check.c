@@ -151,10 +151,12 @@ entry_guess(const struct walk *w, daos_obj_id_t oid)
 	    .chunk_size = is_file ? w->dfs->attr.da_chunk_size : 0,
 	    .uid = geteuid(),
 	    .gid = getegid(),
+	    .nlink = 1,
+	    .flags = E_EXTENDED | E_XATTRS,
 	};
 
 	now(&e.mtime);
-	e.ctime = e.mtime;
+	e.atime = e.ctime = e.mtime;
 	return e;
 }
 
@@ -201,33 +203,61 @@ verify(const struct walk *w, daos_obj_id_t oid)
 static int
 visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
 {
-	daos_array_stbuf_t st = {0};
-	int rc = entry_newest(w->dfs, e, DAOS_HDL_INVAL, &st);
+	struct measure m;
+	int rc = entry_measure(w->dfs, e, &m);
+	uint64_t size = m.size + e->body_len;
 
 	w->file_nr++;
-	w->bytes += st.st_size;
-	if (st.st_size > w->bytes_max)
-		w->bytes_max = st.st_size;
+	w->bytes += size;
+	if (size > w->bytes_max)
+		w->bytes_max = size;
 	return note_damage(w, rc != 0 ? rc : verify(w, e->oid), "file", path);
+}
+
+static void
+mark(const struct walk *w, daos_obj_id_t oid)
+{
+	struct object *obj = object_find(w, oid);
+
+	if (obj != NULL)
+		obj->named = true;
+}
+
+/* A link whose inode is missing counts as damaged. */
+static int
+visit_link(struct walk *w, const struct dfs_entry *link, const char *path)
+{
+	struct dfs_entry e;
+	struct place side;
+	int rc = place_side(w->dfs, link->oid, &side);
+
+	if (rc == 0)
+		rc = entry_read(side.slot, DAOS_TX_NONE, NULL, &e);
+	place_put(w->dfs, &side);
+	return rc == 0 ? visit_file(w, &e, path)
+		       : note_damage(w, rc == ENOENT ? EIO : rc, "file", path);
 }
 
 static int
 visit(struct walk *w, const struct todo *dir, const char *name, const struct dfs_entry *e)
 {
-	struct object *obj = object_find(w, e->oid);
 	char *path;
 	int rc;
 
+	mark(w, side_oid(w->dfs->super_oid, e->oid));
 	if (S_ISLNK(e->mode)) {
 		w->link_nr++;
 		return 0;
 	}
 	/* One directory of a detached cycle must stay without a name. */
-	if (obj != NULL && !same_oid(e->oid, w->top))
-		obj->named = true;
+	if (!same_oid(e->oid, w->top))
+		mark(w, e->oid);
 	if (asprintf(&path, "%s/%s", dir->path, name) < 0)
 		return ENOMEM;
-	rc = S_ISDIR(e->mode) ? todo_add(w, e, path, dir->depth + 1) : visit_file(w, e, path);
+	if (S_ISDIR(e->mode))
+		rc = todo_add(w, e, path, dir->depth + 1);
+	else
+		rc = (e->flags & E_LINK) != 0 ? visit_link(w, e, path) : visit_file(w, e, path);
 	free(path);
 	return rc;
 }
@@ -246,8 +276,8 @@ visit_entries(struct walk *w, const struct todo *dir, dfs_obj_t *obj)
 	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = ENTRY_PAGE;
 
-		rc = dfs_readdir_entries(w->dfs, obj, &anchor, &nr, page->names, NULL,
-					 page->entries);
+		rc = dfs_readdir_entries(w->dfs, obj, &anchor, &nr, page->names, page->entries,
+					 NULL);
 		for (uint32_t i = 0; rc == 0 && i < nr; i++, count++)
 			rc = visit(w, dir, page->names[i].d_name, &page->entries[i]);
 	}
@@ -260,10 +290,12 @@ visit_entries(struct walk *w, const struct todo *dir, dfs_obj_t *obj)
 static int
 visit_dir(struct walk *w, const struct todo *dir)
 {
+	struct dfs_inode *inode;
 	dfs_obj_t *obj;
-	int rc =
-	    obj_open_entry(w->dfs, &w->dfs->root_oid, NULL, "", &dir->entry, O_RDONLY, NULL, &obj);
+	int rc = inode_get(w->dfs, dir->entry.oid, S_IFDIR, &inode);
 
+	if (rc == 0)
+		rc = obj_new(w->dfs, inode, O_RDONLY, &obj);
 	w->dir_nr++;
 	if (dir->depth > w->depth_max)
 		w->depth_max = dir->depth;
@@ -282,6 +314,7 @@ walk_from(struct walk *w, daos_obj_id_t top, const char *path)
 	int rc = todo_add(w, &e, path, 0);
 
 	w->top = top;
+	mark(w, side_oid(w->dfs->super_oid, top));
 	while (w->todo != NULL) {
 		struct todo *dir = w->todo;
 
@@ -399,6 +432,12 @@ leaks_handle(struct walk *w, const char *name, uint64_t *ret_nr)
 
 		if (!is_leaked(w, &w->objects[i]))
 			continue;
+		/* A side object is no file, and cannot get a name. */
+		if (daos_obj_id2type(w->objects[i].oid) == DAOS_OT_DKEY_LEXICAL) {
+			rc = (w->flags & DFS_CHECK_REMOVE) != 0 ? leak_remove(w, w->objects[i].oid)
+								: 0;
+			continue;
+		}
 		++*ret_nr;
 		e = entry_guess(w, w->objects[i].oid);
 		oid_text(e.oid, text);
@@ -409,7 +448,7 @@ leaks_handle(struct walk *w, const char *name, uint64_t *ret_nr)
 		if ((w->flags & DFS_CHECK_RELINK) != 0 && dir == NULL)
 			rc = lost_found_open(w, name, &dir);
 		if (rc == 0 && dir != NULL)
-			rc = entry_insert(dir->oh, DAOS_TX_NONE, text, &e, NULL);
+			rc = entry_insert(slot_in(dir->inode, text), DAOS_TX_NONE, &e, NULL);
 	}
 	if (dir != NULL)
 		dfs_release(dir);
@@ -462,6 +501,7 @@ dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *
 	rc = walk_begin(&w, poh, cont, DAOS_COO_EX | evict);
 	if (rc != 0)
 		return rc;
+	orphans_sweep(w.dfs, true); /* nobody else has the container open */
 	printf("DFS checker: Create OIT table\n");
 	rc = daos_cont_create_snap_opt(w.coh, &w.epoch, NULL, DAOS_SNAP_OPT_CR | DAOS_SNAP_OPT_OIT,
 				       NULL);
@@ -472,21 +512,33 @@ dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *
 	return walk_end(&w, rc != 0 ? rc : daos_der2errno(rc2));
 }
 
+/* The query asks every group of the directory. */
+static int
+dir_probe(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct measure m;
+
+	return entry_measure(dfs, &(struct dfs_entry){.oid = oid, .mode = S_IFDIR}, &m);
+}
+
 int
 dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name)
 {
-	daos_array_stbuf_t st;
 	struct dfs_entry e;
 	int rc = name_prepare(dfs, &parent, name);
 
 	if (rc == 0)
-		rc = entry_fetch(parent->oh, name, &e);
+		rc = entry_read(slot_in(parent->inode, name), DAOS_TX_NONE, NULL, &e);
 	if (rc != 0)
 		return rc;
-	rc = entry_newest(dfs, &e, DAOS_HDL_INVAL, &st);
+	rc = S_ISDIR(e.mode) ? dir_probe(dfs, e.oid)
+			     : dfs_stat(dfs, parent, name, &(struct stat){0});
 	if (rc != EIO)
 		return rc != 0 ? rc : EEXIST;
-	return entry_remove(parent->oh, DAOS_TX_NONE, name, &e);
+	rc = entry_remove(slot_in(parent->inode, name), DAOS_TX_NONE, &e);
+	if (rc == 0)
+		dir_stamp(dfs, parent->inode);
+	return rc;
 }
 
 /* --- the scanner --- */

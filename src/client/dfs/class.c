@@ -124,6 +124,26 @@ class_is_ec(daos_oclass_id_t cid)
 	return data > 0;
 }
 
+uint32_t
+class_failures(daos_oclass_id_t cid)
+{
+	uint32_t data, failures;
+
+	class_strength(cid, &data, &failures);
+	return cid >> OC_REDUN_SHIFT == OC_RP_XSF >> OC_REDUN_SHIFT ? UINT32_MAX : failures;
+}
+
+int
+needs_layout_4(const dfs_t *dfs, const char *feature)
+{
+	if (dfs->layout >= 4)
+		return 0;
+	tell("%s need a newer layout than this container has: unmount it everywhere and run "
+	     "`daos fs upgrade POOL CONTAINER`\n",
+	     feature);
+	return ENOTSUP;
+}
+
 int
 cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
 {
@@ -198,7 +218,7 @@ chunk_default(daos_oclass_id_t file_class, uint64_t cell)
 }
 
 daos_oclass_id_t
-class_for_new(const dfs_t *dfs, const struct dfs_obj *parent, daos_oclass_id_t cid, bool dir)
+class_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t cid, bool dir)
 {
 	daos_oclass_id_t own;
 
@@ -206,16 +226,16 @@ class_for_new(const dfs_t *dfs, const struct dfs_obj *parent, daos_oclass_id_t c
 	 */
 	if (cid != OC_UNKNOWN && !(dir && class_is_ec(cid)))
 		return cid;
-	own = atomic_load(&parent->oclass);
+	own = parent->oclass;
 	if (own != OC_UNKNOWN && !(dir && class_is_ec(own)))
 		return own;
 	return dir ? dfs->attr.da_dir_oclass_id : dfs->attr.da_file_oclass_id;
 }
 
 daos_size_t
-chunk_for_new(const dfs_t *dfs, const struct dfs_obj *parent, daos_size_t chunk)
+chunk_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_size_t chunk)
 {
-	if (chunk == 0)
-		chunk = atomic_load(&parent->chunk_size);
+	if (chunk == 0 && parent != NULL)
+		chunk = parent->chunk_size;
 	return chunk != 0 ? chunk : dfs->attr.da_chunk_size;
 }

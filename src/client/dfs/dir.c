@@ -8,8 +8,9 @@
 #include "client/dfs/dfs_internal.h"
 
 enum {
-	POLL_US = 1000000,
 	ENTRIES_PAGE = 128, /* names of one request that brings their entries along */
+	INODES_AT_ONCE = 32,
+	TREE_DEPTH_MAX = 2048,
 };
 
 static char inode_akey[] = INODE_AKEY;
@@ -42,7 +43,8 @@ page_read(dfs_obj_t *obj, daos_anchor_t *anchor, struct page *p, uint32_t max)
 	while (p->nr == 0 && !daos_anchor_is_eof(anchor)) {
 		p->nr = max;
 		d_iov_set(&iov, p->buf, p->size);
-		rc = daos_obj_list_dkey(obj->oh, DAOS_TX_NONE, &p->nr, p->kds, &sgl, anchor, NULL);
+		rc = daos_obj_list_dkey(obj->inode->oh, DAOS_TX_NONE, &p->nr, p->kds, &sgl, anchor,
+					NULL);
 		if (rc != 0)
 			return daos_der2errno(rc);
 	}
@@ -181,8 +183,9 @@ entries_read(const dfs_t *dfs, const dfs_obj_t *dir, daos_anchor_t *anchor, uint
 		uint32_t n = *nr - done < ENTRIES_PAGE ? *nr - done : ENTRIES_PAGE;
 
 		d_iov_set(&iov, p->names, sizeof(p->names));
-		rc = daos_der2errno(dc_obj_list_values(dir->oh, &n, p->kds, &sgl, anchor, &akey,
-						       DFS_INODE_BYTES, p->inodes, p->there));
+		rc =
+		    daos_der2errno(dc_obj_list_values(dir->inode->oh, &n, p->kds, &sgl, anchor,
+						      &akey, DFS_INODE_BYTES, p->inodes, p->there));
 		if (rc == 0)
 			rc = entries_take(dfs, p, n, &done, dirs, entries);
 	}
@@ -191,118 +194,80 @@ entries_read(const dfs_t *dfs, const dfs_obj_t *dir, daos_anchor_t *anchor, uint
 	return rc;
 }
 
-/* Size and newest change of the object behind an entry, asked through an event queue of the mount.
- */
-struct plus {
-	const struct dfs_entry *e;
-	daos_handle_t oh;
-	daos_array_stbuf_t newest;
-	daos_event_t ev;
+/* The objects of listed entries. */
+struct listed {
+	dfs_obj_t *dir;
+	const struct dirent *dirs;
+	struct dfs_entry *entries;
+	dfs_obj_t **objs;
+	uint64_t began_ns;
+	uint32_t *slow; /* indexes of the entries that need requests */
+	uint32_t slow_nr, next;
+	int rc; /* the first error but ENOENT */
 };
 
 static void
-plus_close(struct plus *p)
+listed_open(struct listed *l, uint32_t i)
 {
-	if (daos_handle_is_inval(p->oh))
-		return;
-	if (S_ISREG(p->e->mode))
-		daos_array_close(p->oh, NULL);
-	else
-		daos_obj_close(p->oh, NULL);
-	p->oh = DAOS_HDL_INVAL;
+	struct sighting seen = {.at = AT_NAME,
+				.dir = l->dir->inode,
+				.name = l->dirs[i].d_name,
+				.began_ns = l->began_ns};
+	dfs_t *dfs = l->dir->dfs;
+	struct dfs_inode *inode;
+	int rc = inode_of_entry(dfs, &l->entries[i], &seen, NULL, &inode);
+
+	l->objs[i] = NULL;
+	if (rc == 0)
+		rc = obj_new(dfs, inode, dfs->amode | O_PATH, &l->objs[i]);
+	if (rc == 0)
+		rc = inode_measure(dfs, inode);
+	if (rc != 0 && l->objs[i] != NULL) {
+		dfs_release(l->objs[i]);
+		l->objs[i] = NULL;
+	}
+	if (l->rc == 0 && rc != ENOENT)
+		l->rc = rc;
 }
 
 static int
-plus_ask(dfs_t *dfs, struct plus *p)
+listed_worker(void *arg, uint32_t worker)
 {
-	daos_size_t chunk = p->e->chunk_size != 0 ? p->e->chunk_size : dfs->attr.da_chunk_size;
+	struct listed *l = arg;
+
+	while (l->next < l->slow_nr)
+		listed_open(l, l->slow[l->next++]);
+	return 0;
+}
+
+static int
+listed_open_all(struct listed *l, uint32_t nr)
+{
 	int rc;
 
-	if (S_ISREG(p->e->mode)) {
-		rc = daos_array_open_with_attr(dfs->coh, p->e->oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
-					       chunk, &p->oh, NULL);
-		return rc != 0 ? rc : daos_array_stat(p->oh, DAOS_TX_NONE, &p->newest, &p->ev);
+	l->slow = calloc(nr + 1, sizeof(*l->slow));
+	if (l->slow == NULL)
+		return ENOMEM;
+	for (uint32_t i = 0; i < nr; i++) {
+		l->objs[i] = NULL;
+		if ((l->entries[i].flags & E_LINK) != 0 || entry_is_measured(&l->entries[i]))
+			l->slow[l->slow_nr++] = i;
+		else
+			listed_open(l, i);
 	}
-	rc = daos_obj_open(dfs->coh, p->e->oid, DAOS_OO_RO, &p->oh, NULL);
-	return rc != 0
-		   ? rc
-		   : daos_obj_query_max_epoch(p->oh, DAOS_TX_NONE, &p->newest.st_max_epoch, &p->ev);
+	rc = l->slow_nr == 0 ? 0 : together(min(l->slow_nr, INODES_AT_ONCE), listed_worker, l);
+	free(l->slow);
+	if (l->rc == 0)
+		l->rc = rc;
+	return 0;
 }
 
-/* The first error of those that are complete. *ret_clean: nothing is in flight any more. */
+/* *ret_lost: why an object is missing, if it is not that its name has gone. */
 static int
-plus_batch(dfs_t *dfs, daos_handle_t eq, const struct dfs_entry *entries, struct plus *all,
-	   uint32_t nr, bool *ret_clean)
+list(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
+     struct dfs_entry *entries, dfs_obj_t **objs, int *ret_lost)
 {
-	uint32_t flying = 0, i;
-	daos_event_t *evs[DFS_STAT_BATCH];
-	int rc = 0, n = 0, k, first = 0;
-
-	memset(all, 0, nr * sizeof(*all));
-	for (i = 0; rc == 0 && i < nr; i++) {
-		all[i].e = &entries[i];
-		if (S_ISLNK(entries[i].mode))
-			continue;
-		rc = daos_event_init(&all[i].ev, eq, NULL);
-		if (rc != 0)
-			break;
-		rc = plus_ask(dfs, &all[i]);
-		if (rc == 0) {
-			flying++;
-			continue;
-		}
-		daos_event_fini(&all[i].ev);
-		plus_close(&all[i]);
-	}
-	while (flying > 0 && n >= 0) {
-		n = daos_eq_poll(eq, 1, POLL_US, DFS_STAT_BATCH, evs);
-		if (n == 0 && dc_given_up())
-			n = -DER_OP_CANCELED;
-		for (k = 0; k < n; k++, flying--) {
-			struct plus *p = container_of(evs[k], struct plus, ev);
-
-			if (first == 0)
-				first = p->ev.ev_error;
-			daos_event_fini(&p->ev);
-			plus_close(p);
-		}
-	}
-	*ret_clean = flying == 0;
-	return daos_der2errno(rc != 0 ? rc : n < 0 ? n : first);
-}
-
-static int
-stats_get(dfs_t *dfs, uint32_t nr, const struct dfs_entry *entries, struct stat *stbufs)
-{
-	struct plus *all = calloc(DFS_STAT_BATCH, sizeof(*all));
-	daos_handle_t eq = DAOS_HDL_INVAL;
-	bool clean = true;
-	uint32_t at, n;
-	int rc;
-
-	rc = all == NULL ? ENOMEM : eq_take(dfs, &eq);
-	if (rc != 0) {
-		free(all);
-		return rc;
-	}
-	for (at = 0; rc == 0 && at < nr; at += n) {
-		n = nr - at < DFS_STAT_BATCH ? nr - at : DFS_STAT_BATCH;
-		rc = plus_batch(dfs, eq, entries + at, all, n, &clean);
-		for (uint32_t i = 0; rc == 0 && i < n; i++)
-			entry_to_stat(dfs, &entries[at + i], &all[i].newest, &stbufs[at + i]);
-	}
-	eq_give(dfs, eq, clean);
-	for (uint32_t i = 0; !clean && i < DFS_STAT_BATCH; i++)
-		plus_close(&all[i]); /* of what was under way */
-	free(all);
-	return rc;
-}
-
-int
-dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
-		    struct dirent *dirs, struct stat *stbufs, struct dfs_entry *entries)
-{
-	struct dfs_entry *own = NULL;
+	struct listed l = {.dir = obj, .dirs = dirs, .entries = entries, .objs = objs};
 	int rc = dir_check(dfs, obj);
 
 	if (rc != 0)
@@ -310,20 +275,121 @@ dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t 
 	if (anchor == NULL || nr == NULL || *nr == 0 || dirs == NULL)
 		return EINVAL;
 	if (entries == NULL)
-		entries = own = calloc(*nr, sizeof(*own));
-	rc = entries == NULL ? ENOMEM : entries_read(dfs, obj, anchor, nr, dirs, entries);
-	if (rc == 0 && stbufs != NULL && *nr > 0)
-		rc = stats_get(dfs, *nr, entries, stbufs);
-	free(own);
+		l.entries = calloc(*nr, sizeof(*entries));
+	l.began_ns = mono_ns();
+	rc = l.entries == NULL ? ENOMEM : entries_read(dfs, obj, anchor, nr, dirs, l.entries);
+	if (rc == 0 && objs != NULL)
+		rc = listed_open_all(&l, *nr);
+	if (entries == NULL)
+		free(l.entries);
+	*ret_lost = l.rc;
 	return rc;
+}
+
+int
+dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
+		    struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs)
+{
+	int lost;
+
+	return list(dfs, obj, anchor, nr, dirs, entries, objs, &lost);
 }
 
 int
 dfs_readdirplus(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 		struct dirent *dirs, struct stat *stbufs)
 {
-	return stbufs == NULL ? EINVAL
-			      : dfs_readdir_entries(dfs, obj, anchor, nr, dirs, stbufs, NULL);
+	dfs_obj_t **objs;
+	uint32_t kept = 0;
+	int rc, lost = 0;
+
+	if (stbufs == NULL || nr == NULL)
+		return EINVAL;
+	objs = calloc((size_t)*nr + 1, sizeof(dfs_obj_t *));
+	rc = objs == NULL ? ENOMEM : list(dfs, obj, anchor, nr, dirs, NULL, objs, &lost);
+	for (uint32_t i = 0; rc == 0 && i < *nr; i++) {
+		if (objs[i] == NULL)
+			continue;
+		if (kept != i)
+			dirs[kept] = dirs[i];
+		dfs_stat_known(objs[i], &stbufs[kept++]);
+		dfs_release(objs[i]);
+	}
+	if (rc == 0)
+		*nr = kept;
+	free(objs);
+	return rc != 0 ? rc : lost;
+}
+
+int
+dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
+{
+	struct entries_page *p;
+	daos_anchor_t anchor = {0};
+	uint32_t nr = ENTRIES_PAGE;
+	d_iov_t iov, akey;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	const uint8_t *mode;
+	int rc;
+
+	*ret_nr = -1;
+	if ((daos_obj_id2class(obj->oid) & MAX_NUM_GROUPS) != 1)
+		return 0;
+	p = malloc(sizeof(*p));
+	if (p == NULL)
+		return ENOMEM;
+	d_iov_set(&akey, inode_akey, sizeof(inode_akey) - 1);
+	d_iov_set(&iov, p->names, sizeof(p->names));
+	rc = daos_der2errno(dc_obj_list_values(obj->inode->oh, &nr, p->kds, &sgl, &anchor, &akey, 2,
+					       p->inodes, p->there));
+	if (rc == 0 && daos_anchor_is_eof(&anchor))
+		*ret_nr = 0;
+	mode = (const uint8_t *)p->inodes;
+	for (uint32_t i = 0; *ret_nr >= 0 && i < nr; i++, mode += 2)
+		*ret_nr += p->there[i] && S_ISDIR(mode[0] | mode[1] << 8);
+	free(p);
+	return rc;
+}
+
+/* --- whole trees --- */
+
+static int
+tree_walk_at(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg, uint32_t depth)
+{
+	struct {
+		struct dirent dirs[ENTRIES_PAGE];
+		dfs_obj_t *objs[ENTRIES_PAGE];
+		daos_anchor_t anchor;
+	} *p = depth > TREE_DEPTH_MAX ? NULL : calloc(1, sizeof(*p));
+	int rc = p != NULL ? 0 : depth > TREE_DEPTH_MAX ? ELOOP : ENOMEM;
+
+	while (rc == 0 && !daos_anchor_is_eof(&p->anchor)) {
+		uint32_t nr = ENTRIES_PAGE;
+		int lost = 0;
+
+		rc = list(dfs, dir, &p->anchor, &nr, p->dirs, NULL, p->objs, &lost);
+		if (rc != 0)
+			break;
+		for (uint32_t i = 0; i < nr; i++) {
+			if (p->objs[i] == NULL)
+				continue;
+			if (rc == 0)
+				rc = fn(dfs, p->objs[i], arg);
+			if (rc == 0 && S_ISDIR(p->objs[i]->mode))
+				rc = tree_walk_at(dfs, p->objs[i], fn, arg, depth + 1);
+			dfs_release(p->objs[i]);
+		}
+		if (rc == 0)
+			rc = lost;
+	}
+	free(p);
+	return rc;
+}
+
+int
+tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg)
+{
+	return tree_walk_at(dfs, dir, fn, arg, 0);
 }
 
 /* --- parts --- */
@@ -335,7 +401,7 @@ dfs_obj_anchor_split(dfs_obj_t *obj, uint32_t *nr, daos_anchor_t *anchors)
 		return EINVAL;
 	if (!S_ISDIR(obj->mode))
 		return ENOTDIR;
-	return daos_der2errno(daos_obj_anchor_split(obj->oh, nr, anchors));
+	return daos_der2errno(daos_obj_anchor_split(obj->inode->oh, nr, anchors));
 }
 
 int
@@ -345,7 +411,7 @@ dfs_obj_anchor_set(dfs_obj_t *obj, uint32_t index, daos_anchor_t *anchor)
 		return EINVAL;
 	if (!S_ISDIR(obj->mode))
 		return ENOTDIR;
-	return daos_der2errno(daos_obj_anchor_set(obj->oh, index, anchor));
+	return daos_der2errno(daos_obj_anchor_set(obj->inode->oh, index, anchor));
 }
 
 int
@@ -362,6 +428,6 @@ dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 	if (rc != 0)
 		return rc;
 	d_iov_set(&dkey, (void *)name, strlen(name));
-	rc = daos_obj_key2anchor(obj->oh, DAOS_TX_NONE, &dkey, NULL, anchor, NULL);
+	rc = daos_obj_key2anchor(obj->inode->oh, DAOS_TX_NONE, &dkey, NULL, anchor, NULL);
 	return daos_der2errno(rc);
 }

@@ -1,44 +1,24 @@
 /*
- * Directory entries.
+ * Reading and writing directory entries (FORMAT.md).
  *
- * An entry is a dkey (the name) with these akeys:
- *
- *	DFS_INODE	array of bytes, one extent from 0, 88 bytes little-endian (below)
- *	DFS_SLINK	symbolic links: the target, array of bytes
- *	x:NAME		extended attributes: single values
- *
- * The inode, by offset:
- *
- *	 0 u32 mode			48 u64 mtime, nanoseconds
- *	 4 u64 object id, lo		56 u64 ctime, nanoseconds
- *	12 u64 object id, hi		64 u32 uid
- *	20 u64 mtime, seconds		68 u32 gid
- *	28 u64 ctime, seconds		72 u64 length of a link's target
- *	36 u64 chunk size		80 u64 object clock
- *	44 u32 object class
- *
- * All akeys of an entry change in one update, which is atomic; so an entry is never seen half
- * written.
- *
- * Whoever changes attributes writes only their bytes. Somebody else may have put another object
- * under the name since the entry was read: outside transactions a change goes along with the object
- * id that it is meant for, and is refused if that is not what the entry has.
+ * All akeys of an entry change in one update, which is atomic. Every change rewrites the inode with
+ * a higher serial number. Outside transactions it is conditional on the old inode, so it can
+ * neither hit another file that has taken the name nor undo a concurrent change.
  */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
 
-enum { AKEY_MAX = 512, AKEY_LIST_BYTES = 16384, OID_OFF = 4, OID_BYTES = 16 };
+enum { VALUES_MAX = 513, AKEY_PAGE = 64, AKEY_PAGE_BYTES = 8192, FLAGS_OFF = 88, IOD_MAX = 4 };
 
-static char inode_akey[] = INODE_AKEY;
-static char slink_akey[] = "DFS_SLINK";
+/* Layout 3 had only the targets of links there, hence the name. */
+#define BODY_AKEY "DFS_SLINK"
 
-/* --- the 88 bytes --- */
+/* --- the inode --- */
 
 static uint8_t *
 put_le(uint8_t *p, uint64_t v, int bytes)
@@ -50,15 +30,15 @@ put_le(uint8_t *p, uint64_t v, int bytes)
 	return p;
 }
 
-static const uint8_t *
-get_le(const uint8_t *p, uint64_t *v, int bytes)
+static uint64_t
+get_le(const uint8_t **p, int bytes)
 {
-	int i;
+	uint64_t v = 0;
 
-	*v = 0;
-	for (i = bytes - 1; i >= 0; i--)
-		*v = *v << 8 | p[i];
-	return p + bytes;
+	for (int i = bytes - 1; i >= 0; i--)
+		v = v << 8 | (*p)[i];
+	*p += bytes;
+	return v;
 }
 
 void
@@ -77,252 +57,301 @@ entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES])
 	p = put_le(p, e->ctime.tv_nsec, 8);
 	p = put_le(p, e->uid, 4);
 	p = put_le(p, e->gid, 4);
-	p = put_le(p, e->value_len, 8);
-	put_le(p, e->obj_hlc, 8);
+	p = put_le(p, e->body_len, 8);
+	p = put_le(p, e->obj_hlc, 8);
+	p = put_le(p, e->flags, 4);
+	p = put_le(p, e->nlink, 4);
+	p = put_le(p, e->atime.tv_sec, 8);
+	p = put_le(p, e->atime.tv_nsec, 8);
+	p = put_le(p, e->serial, 8);
+	put_le(p, e->delayer, 8);
+}
+
+static bool
+entry_valid(const struct dfs_entry *e)
+{
+	if (e->body_len > DFS_SMALL_MAX || ((e->flags & E_SMALL) != 0 && !S_ISREG(e->mode)))
+		return false;
+	if (S_ISLNK(e->mode) && (e->flags & (E_LINK | E_FORWARD)) == 0)
+		return e->body_len > 0 && e->body_len < PATH_MAX;
+	return S_ISREG(e->mode) || S_ISDIR(e->mode) || S_ISLNK(e->mode) || is_special(e->mode);
 }
 
 int
 entry_decode(const uint8_t buf[DFS_INODE_BYTES], struct dfs_entry *e)
 {
 	const uint8_t *p = buf;
-	uint64_t v;
 
-	p = get_le(p, &v, 4);
-	e->mode = v;
-	p = get_le(p, &e->oid.lo, 8);
-	p = get_le(p, &e->oid.hi, 8);
-	p = get_le(p, &v, 8);
-	e->mtime.tv_sec = v;
-	p = get_le(p, &v, 8);
-	e->ctime.tv_sec = v;
-	p = get_le(p, &e->chunk_size, 8);
-	p = get_le(p, &v, 4);
-	e->oclass = v;
-	p = get_le(p, &v, 8);
-	e->mtime.tv_nsec = v;
-	p = get_le(p, &v, 8);
-	e->ctime.tv_nsec = v;
-	p = get_le(p, &v, 4);
-	e->uid = v;
-	p = get_le(p, &v, 4);
-	e->gid = v;
-	p = get_le(p, &e->value_len, 8);
-	get_le(p, &e->obj_hlc, 8);
-	if (!S_ISREG(e->mode) && !S_ISDIR(e->mode) && !S_ISLNK(e->mode))
-		return EIO;
-	if (S_ISLNK(e->mode) && (e->value_len == 0 || e->value_len >= PATH_MAX))
-		return EIO;
-	return 0;
+	e->mode = get_le(&p, 4);
+	e->oid.lo = get_le(&p, 8);
+	e->oid.hi = get_le(&p, 8);
+	e->mtime.tv_sec = (time_t)get_le(&p, 8);
+	e->ctime.tv_sec = (time_t)get_le(&p, 8);
+	e->chunk_size = get_le(&p, 8);
+	e->oclass = get_le(&p, 4);
+	e->mtime.tv_nsec = (long)get_le(&p, 8);
+	e->ctime.tv_nsec = (long)get_le(&p, 8);
+	e->uid = get_le(&p, 4);
+	e->gid = get_le(&p, 4);
+	e->body_len = get_le(&p, 8);
+	e->obj_hlc = get_le(&p, 8);
+	e->flags = get_le(&p, 4);
+	e->nlink = get_le(&p, 4);
+	e->atime.tv_sec = (time_t)get_le(&p, 8);
+	e->atime.tv_nsec = (long)get_le(&p, 8);
+	e->serial = get_le(&p, 8);
+	e->delayer = get_le(&p, 8);
+	if ((e->flags & E_EXTENDED) == 0) {
+		e->flags = E_XATTRS;
+		e->nlink = 1;
+		e->atime = time_after(e->ctime, e->mtime) ? e->ctime : e->mtime;
+	}
+	return entry_valid(e) ? 0 : EIO;
 }
 
-/* --- single akeys --- */
+void
+entry_advance(struct dfs_entry *e)
+{
+	uint64_t wall_ns = dc_clock_ns(true);
 
-/* One akey of an I/O: what the object API wants, with its pieces in one place. */
+	/* A condition on a short inode compares only its bytes, so one of them has to change. */
+	if ((e->flags & E_EXTENDED) == 0)
+		e->ctime = time_of_ns(ns_of_time(e->ctime) + 1);
+	e->flags |= E_EXTENDED;
+	/* By the clock, so that no number repeats after a rollback to a snapshot. */
+	e->serial = wall_ns > e->serial ? wall_ns : e->serial + 1;
+}
+
+/* --- requests --- */
+
 struct piece {
 	daos_recx_t recx;
 	d_iov_t iov;
 };
 
 static void
-array_iod(daos_iod_t *iod, d_sg_list_t *sgl, struct piece *p, char *akey, void *buf, size_t len)
+iod_set(daos_iod_t *iod, d_sg_list_t *sgl, struct piece *p, const char *akey, void *buf, size_t len)
 {
-	memset(iod, 0, sizeof(*iod));
-	d_iov_set(&iod->iod_name, akey, strlen(akey));
-	p->recx.rx_idx = 0;
-	p->recx.rx_nr = len;
-	iod->iod_type = DAOS_IOD_ARRAY;
-	iod->iod_size = 1;
-	iod->iod_nr = 1;
-	iod->iod_recxs = &p->recx;
+	*iod = (daos_iod_t){.iod_type = DAOS_IOD_SINGLE, .iod_size = len, .iod_nr = 1};
+	d_iov_set(&iod->iod_name, (void *)akey, strlen(akey));
 	d_iov_set(&p->iov, buf, len);
-	sgl->sg_nr = 1;
-	sgl->sg_nr_out = 0;
-	sgl->sg_iovs = &p->iov;
+	*sgl = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &p->iov};
 }
 
 static void
-single_iod(daos_iod_t *iod, d_sg_list_t *sgl, struct piece *p, const d_iov_t *akey, void *buf,
-	   size_t len)
+iod_set_bytes(daos_iod_t *iod, d_sg_list_t *sgl, struct piece *p, const char *akey, uint8_t *buf,
+	      size_t from, size_t to)
 {
-	memset(iod, 0, sizeof(*iod));
-	iod->iod_name = *akey;
-	iod->iod_type = DAOS_IOD_SINGLE;
-	iod->iod_size = len;
-	iod->iod_nr = 1;
-	d_iov_set(&p->iov, buf, len);
-	sgl->sg_nr = 1;
-	sgl->sg_nr_out = 0;
-	sgl->sg_iovs = &p->iov;
+	iod_set(iod, sgl, p, akey, buf + from, to - from);
+	p->recx = (daos_recx_t){.rx_idx = from, .rx_nr = to - from};
+	iod->iod_type = DAOS_IOD_ARRAY;
+	iod->iod_size = 1;
+	iod->iod_recxs = &p->recx;
+}
+
+struct request {
+	daos_key_t dkey;
+	uint32_t nr;
+	daos_iod_t iods[IOD_MAX];
+	d_sg_list_t sgls[IOD_MAX];
+	struct piece pieces[IOD_MAX];
+	uint8_t inode[DFS_INODE_BYTES];
+};
+
+/* e NULL: a read. */
+static void
+request_init(struct request *r, struct slot s, const struct dfs_entry *e,
+	     const struct entry_more *more)
+{
+	uint32_t from = e != NULL && more != NULL ? more->from : 0;
+	uint32_t to = e != NULL && more != NULL ? more->to : DFS_SMALL_MAX;
+
+	d_iov_set(&r->dkey, (void *)s.key, strlen(s.key));
+	if (e != NULL)
+		entry_encode(e, r->inode);
+	else
+		memset(r->inode, 0, sizeof(r->inode));
+	iod_set_bytes(r->iods, r->sgls, r->pieces, INODE_AKEY, r->inode, 0, sizeof(r->inode));
+	r->nr = 1;
+	for (uint32_t i = 0; more != NULL && i < more->value_nr; i++, r->nr++) {
+		const struct value *v = &more->values[i];
+
+		iod_set(&r->iods[r->nr], &r->sgls[r->nr], &r->pieces[r->nr], v->akey, v->buf,
+			v->len);
+		if (e == NULL)
+			r->iods[r->nr].iod_size = DAOS_REC_ANY;
+	}
+	if (more == NULL || more->body == NULL || from == to)
+		return;
+	iod_set_bytes(&r->iods[r->nr], &r->sgls[r->nr], &r->pieces[r->nr], BODY_AKEY, more->body,
+		      from, to);
+	if (e != NULL && more->cut) {
+		r->iods[r->nr].iod_size = 0;
+		r->sgls[r->nr].sg_nr = 0;
+	}
+	r->nr++;
 }
 
 int
-entry_fetch_in(daos_handle_t oh, daos_handle_t th, const char *name, struct dfs_entry *ret_e)
+entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e)
 {
-	uint8_t buf[DFS_INODE_BYTES];
-	struct piece p;
-	daos_iod_t iod;
-	d_sg_list_t sgl;
-	daos_key_t dkey;
+	struct request r;
 	int rc;
 
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	array_iod(&iod, &sgl, &p, inode_akey, buf, sizeof(buf));
-	rc = daos_obj_fetch(oh, th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
-	if (rc != 0)
+	request_init(&r, s, NULL, more);
+	rc = daos_obj_fetch(s.oh, th, 0, &r.dkey, r.nr, r.iods, r.sgls, NULL, NULL);
+	if (rc != 0 && rc != -DER_REC2BIG)
 		return daos_der2errno(rc);
-	if (iod.iod_size == 0 || sgl.sg_nr_out == 0 || sgl.sg_iovs[0].iov_len == 0)
+	for (uint32_t i = 0; more != NULL && i < more->value_nr; i++)
+		more->values[i].len = r.iods[1 + i].iod_size;
+	if (rc != 0)
+		return ERANGE;
+	if (r.iods[0].iod_size == 0 || r.sgls[0].sg_nr_out == 0 || r.pieces[0].iov.iov_len == 0)
 		return ENOENT;
-	return entry_decode(buf, ret_e);
+	return entry_decode(r.inode, ret_e);
 }
 
 int
-entry_insert(daos_handle_t oh, daos_handle_t th, const char *name, const struct dfs_entry *e,
-	     const char *value)
+entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
+	     const struct entry_more *more)
 {
-	uint8_t buf[DFS_INODE_BYTES];
-	struct piece p[2];
-	daos_iod_t iods[2];
-	d_sg_list_t sgls[2];
-	daos_key_t dkey;
-	uint64_t cond = 0;
-	uint32_t nr = 1;
+	uint64_t cond =
+	    daos_handle_is_valid(th) ? 0 : DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;
+	struct request r;
 
-	if (daos_handle_is_inval(th))
-		cond = DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;
-	entry_encode(e, buf);
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	array_iod(&iods[0], &sgls[0], &p[0], inode_akey, buf, sizeof(buf));
-	if (value != NULL)
-		array_iod(&iods[nr], &sgls[nr], &p[1], slink_akey, (void *)value, e->value_len),
-		    nr++;
-	return daos_der2errno(daos_obj_update(oh, th, cond, &dkey, nr, iods, sgls, NULL));
+	request_init(&r, s, e, more);
+	return daos_der2errno(daos_obj_update(s.oh, th, cond, &r.dkey, r.nr, r.iods, r.sgls, NULL));
 }
 
-/* Where the attributes are in the 88 bytes, ascending. */
-static const struct {
-	uint32_t part; /* enum entry_part */
-	uint8_t off, len;
-} places[] = {
-    {ENTRY_MODE, 0, 4},   {ENTRY_MTIME, 20, 8}, {ENTRY_CTIME, 28, 8}, {ENTRY_CHUNK, 36, 8},
-    {ENTRY_CLASS, 44, 4}, {ENTRY_MTIME, 48, 8}, {ENTRY_CTIME, 56, 8}, {ENTRY_UID, 64, 4},
-    {ENTRY_GID, 68, 4},   {ENTRY_MTIME, 80, 8},
-};
-enum { PLACES = sizeof(places) / sizeof(places[0]) };
-
-/* Which bytes tell whose entry it is. */
-struct whose {
+/* The bytes of the inode that a change depends on. */
+struct condition {
 	daos_iod_t iod;
-	daos_recx_t recx;
+	d_sg_list_t sgl;
+	struct piece piece;
 	uint8_t inode[DFS_INODE_BYTES];
 };
 
 static const void *
-whose_init(struct whose *w, const struct dfs_entry *e)
+condition_init(struct condition *c, const struct dfs_entry *old)
 {
-	entry_encode(e, w->inode);
-	w->recx = (daos_recx_t){.rx_idx = OID_OFF, .rx_nr = OID_BYTES};
-	w->iod = (daos_iod_t){
-	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &w->recx};
-	d_iov_set(&w->iod.iod_name, inode_akey, strlen(inode_akey));
-	return w->inode + OID_OFF;
+	static const struct dfs_entry plain = {.flags = E_PLAIN_SMALL};
+	size_t from = old == NULL ? FLAGS_OFF : 0, to = FLAGS_OFF + sizeof(plain.flags);
+
+	if (old != NULL)
+		to = (old->flags & E_EXTENDED) != 0 ? DFS_INODE_BYTES : DFS_INODE_3_BYTES;
+	entry_encode(old != NULL ? old : &plain, c->inode);
+	iod_set_bytes(&c->iod, &c->sgl, &c->piece, INODE_AKEY, c->inode, from, to);
+	return c->inode + from;
 }
 
 int
-entry_update(daos_handle_t oh, daos_handle_t th, const char *name, const struct dfs_entry *e,
-	     uint32_t parts)
+entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
+	      const struct dfs_entry *e, const struct entry_more *more)
 {
-	struct whose whose;
-	const void *oid = whose_init(&whose, e);
-	uint8_t buf[DFS_INODE_BYTES];
-	daos_recx_t recxs[PLACES];
-	struct piece p;
-	daos_iod_t iod;
-	d_sg_list_t sgl;
-	daos_key_t dkey;
-	uint32_t i, nr = 0;
-	size_t len = 0;
+	struct condition c;
+	const void *bytes;
+	struct request r;
 
-	for (i = 0; i < PLACES; i++) {
-		if ((places[i].part & parts) == 0)
-			continue;
-		memcpy(buf + len, whose.inode + places[i].off, places[i].len);
-		len += places[i].len;
-		if (nr > 0 && recxs[nr - 1].rx_idx + recxs[nr - 1].rx_nr == places[i].off)
-			recxs[nr - 1].rx_nr += places[i].len;
-		else
-			recxs[nr++] = (daos_recx_t){places[i].off, places[i].len};
+	if (daos_handle_is_valid(th))
+		return entry_insert(s, th, e, more);
+	request_init(&r, s, e, more);
+	bytes = condition_init(&c, old);
+	return daos_der2errno(dc_obj_update_seen(s.oh, DAOS_COND_DKEY_UPDATE, &r.dkey, r.nr, r.iods,
+						 r.sgls, &c.iod, bytes));
+}
+
+int
+entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old)
+{
+	struct condition c;
+	const void *bytes;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	if (daos_handle_is_valid(th))
+		return daos_der2errno(daos_obj_punch_dkeys(s.oh, th, 0, 1, &dkey, NULL));
+	bytes = condition_init(&c, old);
+	return daos_der2errno(dc_obj_punch_seen(s.oh, &dkey, &c.iod, bytes));
+}
+
+/* --- values --- */
+
+int
+entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg), void *arg)
+{
+	const size_t prefix_len = strlen(XATTR_PREFIX);
+	char page[AKEY_PAGE_BYTES], akey[DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX)];
+	daos_key_desc_t kds[AKEY_PAGE];
+	daos_anchor_t anchor = {0};
+	daos_key_t dkey;
+	int rc = 0;
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = AKEY_PAGE;
+		d_iov_t iov;
+		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+		const char *p = page;
+
+		d_iov_set(&iov, page, sizeof(page));
+		rc = daos_der2errno(
+		    daos_obj_list_akey(s.oh, th, &dkey, &nr, kds, &sgl, &anchor, NULL));
+		for (uint32_t i = 0; rc == 0 && i < nr; p += kds[i++].kd_key_len) {
+			size_t len = kds[i].kd_key_len;
+
+			if (len <= prefix_len || memcmp(p, XATTR_PREFIX, prefix_len) != 0)
+				continue;
+			if (len >= sizeof(akey))
+				return E2BIG;
+			memcpy(akey, p, len);
+			akey[len] = '\0';
+			rc = fn(akey, arg);
+		}
 	}
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	array_iod(&iod, &sgl, &p, inode_akey, buf, len);
-	iod.iod_nr = nr;
-	iod.iod_recxs = recxs;
-	if (daos_handle_is_valid(th))
-		return daos_der2errno(daos_obj_update(oh, th, 0, &dkey, 1, &iod, &sgl, NULL));
-	return daos_der2errno(
-	    dc_obj_update_seen(oh, DAOS_COND_DKEY_UPDATE, &dkey, 1, &iod, &sgl, &whose.iod, oid));
+	return rc;
 }
 
 int
-entry_remove(daos_handle_t oh, daos_handle_t th, const char *name, const struct dfs_entry *e)
+entry_value_read(struct slot s, daos_handle_t th, struct value *v)
 {
-	struct whose whose;
-	const void *oid = whose_init(&whose, e);
+	enum { FIRST_BYTES = 1024 };
+	int rc = -DER_REC2BIG;
 	daos_key_t dkey;
 
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	if (daos_handle_is_valid(th))
-		return daos_der2errno(daos_obj_punch_dkeys(oh, th, 0, 1, &dkey, NULL));
-	return daos_der2errno(dc_obj_punch_seen(oh, &dkey, &whose.iod, oid));
-}
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	v->buf = NULL;
+	v->len = FIRST_BYTES;
+	while (rc == -DER_REC2BIG) {
+		struct piece p;
+		d_sg_list_t sgl;
+		daos_iod_t iod;
 
-static int
-value_fetch(daos_handle_t oh, daos_handle_t th, const char *name, const struct dfs_entry *e,
-	    char **ret_value)
-{
-	char *value = calloc(1, e->value_len + 1);
-	struct piece p;
-	daos_iod_t iod;
-	d_sg_list_t sgl;
-	daos_key_t dkey;
-	int rc;
-
-	if (value == NULL)
-		return ENOMEM;
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	array_iod(&iod, &sgl, &p, slink_akey, value, e->value_len);
-	rc = daos_obj_fetch(oh, th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
-	rc = daos_der2errno(rc);
-	if (rc == 0 && iod.iod_size == 0)
-		rc = EIO;
+		free(v->buf);
+		v->buf = malloc(v->len);
+		if (v->buf == NULL)
+			return ENOMEM;
+		iod_set(&iod, &sgl, &p, v->akey, v->buf, v->len);
+		iod.iod_size = DAOS_REC_ANY;
+		rc = daos_obj_fetch(s.oh, th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+		if (rc == -DER_REC2BIG && iod.iod_size <= v->len)
+			rc = -DER_PROTO;
+		v->len = iod.iod_size;
+	}
 	if (rc != 0) {
-		free(value);
-		return rc;
+		free(v->buf);
+		v->buf = NULL;
 	}
-	*ret_value = value;
-	return 0;
-}
-
-int
-entry_value(daos_handle_t oh, const char *name, const struct dfs_entry *e, char **ret_value)
-{
-	return value_fetch(oh, DAOS_TX_NONE, name, e, ret_value);
+	return daos_der2errno(rc);
 }
 
 /* --- copies --- */
 
-/* All akeys of an entry, with their values. */
 struct entry_copy {
-	daos_handle_t oh, th; /* where it comes from */
-	const char *name;
-	uint8_t inode[DFS_INODE_BYTES];
-	char *link;
-	char *akeys; /* names of extended attributes, one after the other */
-	daos_iod_t iods[AKEY_MAX + 2];
-	d_sg_list_t sgls[AKEY_MAX + 2];
-	struct piece pieces[AKEY_MAX + 2];
-	uint32_t nr;
-	void *values[AKEY_MAX];
+	struct slot from;
+	daos_handle_t th;
 	uint32_t value_nr;
+	struct value *values; /* with their own akeys and buffers */
+	uint8_t body[DFS_SMALL_MAX];
 };
 
 void
@@ -330,106 +359,53 @@ entry_copy_free(struct entry_copy *c)
 {
 	if (c == NULL)
 		return;
-	for (uint32_t i = 0; i < c->value_nr; i++)
-		free(c->values[i]);
-	free(c->link);
-	free(c->akeys);
+	for (uint32_t i = 0; i < c->value_nr; i++) {
+		free((char *)c->values[i].akey);
+		free(c->values[i].buf);
+	}
+	free(c->values);
 	free(c);
 }
 
 static int
-copy_xattr(struct entry_copy *c, const d_iov_t *akey)
+copy_value(const char *akey, void *arg)
 {
-	daos_key_t dkey;
-	daos_iod_t iod;
-	d_sg_list_t sgl;
-	struct piece p;
-	void *buf;
-	int rc;
+	struct entry_copy *c = arg;
+	struct value *v;
 
-	if (c->value_nr == AKEY_MAX)
+	if (c->value_nr == VALUES_MAX)
 		return E2BIG;
-	d_iov_set(&dkey, (void *)c->name, strlen(c->name));
-	single_iod(&iod, &sgl, &p, akey, NULL, 0);
-	iod.iod_size = DAOS_REC_ANY;
-	rc = daos_obj_fetch(c->oh, c->th, 0, &dkey, 1, &iod, NULL, NULL, NULL);
-	if (rc != 0 || iod.iod_size == 0)
-		return daos_der2errno(rc);
-	buf = malloc(iod.iod_size);
-	if (buf == NULL)
+	v = reallocarray(c->values, c->value_nr + 1, sizeof(*v));
+	if (v == NULL)
 		return ENOMEM;
-	c->values[c->value_nr++] = buf;
-	single_iod(&iod, &sgl, &p, akey, buf, iod.iod_size);
-	rc = daos_obj_fetch(c->oh, c->th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
-	if (rc != 0)
-		return daos_der2errno(rc);
-	single_iod(&c->iods[c->nr], &c->sgls[c->nr], &c->pieces[c->nr], akey, buf, iod.iod_size);
-	c->nr++;
-	return 0;
-}
-
-static int
-copy_xattrs(struct entry_copy *c)
-{
-	daos_anchor_t anchor = {0};
-	daos_key_desc_t kds[64];
-	char page[AKEY_LIST_BYTES];
-	daos_key_t dkey;
-	size_t used = 0;
-	int rc = 0;
-
-	c->akeys = malloc(AKEY_MAX * (DFS_MAX_XATTR_NAME + 3));
-	if (c->akeys == NULL)
-		return ENOMEM;
-	d_iov_set(&dkey, (void *)c->name, strlen(c->name));
-	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = 64, i;
-		d_iov_t iov, akey;
-		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-		char *p = page;
-
-		d_iov_set(&iov, page, sizeof(page));
-		rc = daos_der2errno(
-		    daos_obj_list_akey(c->oh, c->th, &dkey, &nr, kds, &sgl, &anchor, NULL));
-		for (i = 0; rc == 0 && i < nr; p += kds[i++].kd_key_len) {
-			size_t len = kds[i].kd_key_len;
-
-			if (len <= 2 || memcmp(p, "x:", 2) != 0)
-				continue;
-			if (len > DFS_MAX_XATTR_NAME + 2)
-				return E2BIG;
-			d_iov_set(&akey, memcpy(c->akeys + used, p, len), len);
-			used += len;
-			rc = copy_xattr(c, &akey);
-		}
-	}
-	return rc;
+	c->values = v;
+	v += c->value_nr++;
+	*v = (struct value){.akey = strdup(akey)};
+	return v->akey == NULL ? ENOMEM : entry_value_read(c->from, c->th, v);
 }
 
 int
-entry_copy_read(daos_handle_t oh, daos_handle_t th, const char *name, const struct dfs_entry *e,
+entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, const uint8_t *body,
 		struct entry_copy **ret_c)
 {
-	struct entry_copy *c = calloc(1, sizeof(*c));
+	struct entry_copy *c = malloc(sizeof(*c));
+	struct dfs_entry again;
 	int rc = 0;
 
 	if (c == NULL)
 		return ENOMEM;
-	c->oh = oh;
+	c->from = s;
 	c->th = th;
-	c->name = name;
-	entry_encode(e, c->inode);
-	array_iod(&c->iods[0], &c->sgls[0], &c->pieces[0], inode_akey, c->inode, sizeof(c->inode));
-	c->nr = 1;
-	if (S_ISLNK(e->mode)) {
-		rc = value_fetch(oh, th, name, e, &c->link);
-		if (rc == 0)
-			array_iod(&c->iods[c->nr], &c->sgls[c->nr], &c->pieces[c->nr], slink_akey,
-				  c->link, e->value_len),
-			    c->nr++;
-	}
-	if (rc == 0)
-		rc = copy_xattrs(c);
+	c->value_nr = 0;
+	c->values = NULL;
+	if (body != NULL)
+		memcpy(c->body, body, e->body_len);
+	else if (e->body_len > 0)
+		rc = entry_read(s, th, &(struct entry_more){.body = c->body}, &again);
+	if (rc == 0 && (e->flags & E_XATTRS) != 0)
+		rc = entry_each_xattr(s, th, copy_value, c);
+	if (rc == 0 && (e->flags & E_LOCKS) != 0)
+		rc = copy_value(LOCKS_AKEY, c);
 	if (rc != 0)
 		entry_copy_free(c);
 	else
@@ -438,10 +414,22 @@ entry_copy_read(daos_handle_t oh, daos_handle_t th, const char *name, const stru
 }
 
 int
-entry_copy_write(struct entry_copy *c, daos_handle_t oh, daos_handle_t th, const char *name)
+entry_copy_write(struct entry_copy *c, const struct dfs_entry *e, struct slot s, daos_handle_t th)
 {
+	int rc = entry_insert(s, th, e, &(struct entry_more){.body = c->body, .to = e->body_len});
 	daos_key_t dkey;
 
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	return daos_der2errno(daos_obj_update(oh, th, 0, &dkey, c->nr, c->iods, c->sgls, NULL));
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	for (uint32_t i = 0; rc == 0 && i < c->value_nr; i++) {
+		const struct value *v = &c->values[i];
+		struct piece p;
+		d_sg_list_t sgl;
+		daos_iod_t iod;
+
+		iod_set(&iod, &sgl, &p, v->akey, v->buf, v->len);
+		if (v->len > 0)
+			rc = daos_der2errno(
+			    daos_obj_update(s.oh, th, 0, &dkey, 1, &iod, &sgl, NULL));
+	}
+	return rc;
 }

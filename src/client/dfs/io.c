@@ -1,5 +1,7 @@
-/* File data: reads, writes, sizes, holes. A call with an event hands the event to the array call
- * that does the work. */
+/*
+ * Reading and writing. I/O of a file whose array is ready goes straight to the array call, with the
+ * caller's event. All other I/O takes several steps, which run as a job if the caller has an event.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,28 +14,130 @@ static daos_size_t
 sgl_bytes(const d_sg_list_t *sgl)
 {
 	daos_size_t n = 0;
-	uint32_t i;
 
-	for (i = 0; i < sgl->sg_nr; i++)
+	for (uint32_t i = 0; i < sgl->sg_nr; i++)
 		n += sgl->sg_iovs[i].iov_len;
 	return n;
 }
 
+int
+io_check(dfs_t *dfs, dfs_obj_t *obj, bool write)
+{
+	if (dfs == NULL || obj == NULL || !S_ISREG(obj->mode) || !obj->is_open)
+		return EINVAL;
+	if (!write)
+		return (obj->flags & O_ACCMODE) == O_WRONLY ? EPERM : 0;
+	if (dfs->amode == O_RDONLY)
+		return writable(dfs);
+	return (obj->flags & O_ACCMODE) == O_RDONLY ? EPERM : 0;
+}
+
+static void
+wrote(const dfs_t *dfs, const struct dfs_inode *inode)
+{
+	if (file_settles(dfs, inode->oid))
+		atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
+}
+
+/* The array's handle, if no request has to come before the I/O. */
+static bool
+array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
+{
+	const struct dfs_open *o = obj->inode->open;
+	uint64_t renew_ns = atomic_load(&o->renew_ns);
+
+	ret_oh->cookie = atomic_load(&o->array);
+	if (ret_oh->cookie == 0 || (write && atomic_load(&o->settled)) ||
+	    (obj->is_user && obj->dfs->epoch == 0 && mono_ns() >= renew_ns))
+		return false;
+	if (write)
+		wrote(obj->dfs, obj->inode);
+	return true;
+}
+
+int
+array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh)
+{
+	int rc = write ? small_promote(dfs, inode) : 0;
+
+	if (rc == 0)
+		rc = file_register(dfs, inode, false, NULL);
+	if (rc == 0 && write)
+		rc = file_unsettle(dfs, inode);
+	if (rc == 0)
+		rc = file_array(dfs, inode, ret_oh);
+	if (rc == 0 && write)
+		wrote(dfs, inode);
+	return rc;
+}
+
 /* What a call keeps until it is complete; an asynchronous one has it on the heap. */
 struct io {
+	dfs_t *dfs;
+	struct dfs_inode *inode; /* entered while a job runs */
+	bool write;
 	daos_array_iod_t iod;
 	daos_range_t one; /* when the call has a single range */
 	daos_range_t *many;
 	daos_size_t *read_size;
-	d_sg_list_t sgl; /* when the caller had none */
+	d_sg_list_t *sgl;
+	d_sg_list_t own_sgl; /* when the caller had none */
 	d_iov_t iov;
 };
 
-/* Exported by libdaos (client/event/event.h). */
-int dc_event_register_first_cb(daos_event_t *ev, daos_event_comp_cb_t fn, void *arg);
+static int
+array_io(daos_handle_t oh, struct io *io, daos_event_t *ev)
+{
+	return io->write ? daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, ev)
+			 : daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, ev);
+}
 
-/* The event is complete, and the caller's callbacks will see the size. Its error is made an errno
- * value by libdaos. */
+static int
+ranges_check(const struct io *io, daos_size_t *ret_bytes)
+{
+	*ret_bytes = 0;
+	for (daos_size_t i = 0; i < io->iod.arr_nr; i++)
+		if (__builtin_add_overflow(*ret_bytes, io->iod.arr_rgs[i].rg_len, ret_bytes))
+			return EINVAL;
+	return *ret_bytes == sgl_bytes(io->sgl) ? 0 : EINVAL;
+}
+
+static int
+io_steps(struct io *io)
+{
+	daos_size_t bytes;
+	daos_handle_t oh;
+	int rc = ranges_check(io, &bytes);
+
+	if (rc != 0 || bytes == 0)
+		return rc;
+	if ((inode_entry(io->inode).flags & E_SMALL) == 0)
+		rc = EDIT_ARRAY;
+	else if (io->write)
+		rc = small_write(io->dfs, io->inode, &io->iod, io->sgl);
+	else
+		rc = small_read(io->dfs, io->inode, &io->iod, io->sgl);
+	if (rc == EDIT_ARRAY) {
+		rc = array_prepare(io->dfs, io->inode, io->write, &oh);
+		if (rc == 0)
+			rc = daos_der2errno(array_io(oh, io, NULL));
+	}
+	return rc == ENOENT ? ESTALE : rc;
+}
+
+/* An event carries a DER code, which libdaos turns into an errno value at the end. */
+static int
+io_job(void *arg)
+{
+	struct io *io = arg;
+	int rc = io_steps(io);
+
+	file_leave(io->dfs, io->inode, false);
+	io->inode = NULL;
+	return rc == ECANCELED ? -DER_OP_CANCELED : daos_errno2der(rc);
+}
+
+/* The event is complete, and the caller's callbacks will see the size. */
 static int
 io_done(void *arg, daos_event_t *ev, int rc)
 {
@@ -46,36 +150,39 @@ io_done(void *arg, daos_event_t *ev, int rc)
 	return 0;
 }
 
-static int
-io_start(dfs_obj_t *obj, struct io *io, d_sg_list_t *sgl, bool write, daos_event_t *ev)
-{
-	return write ? daos_array_write(obj->oh, DAOS_TX_NONE, &io->iod, sgl, ev)
-		     : daos_array_read(obj->oh, DAOS_TX_NONE, &io->iod, sgl, ev);
-}
-
-/* With an event: from a copy of what the caller's stack holds. */
-static int
-io_async(dfs_obj_t *obj, const struct io *from, d_sg_list_t *sgl, bool write, daos_event_t *ev)
+static struct io *
+io_copy(const struct io *from)
 {
 	struct io *io = malloc(sizeof(*io));
-	int rc;
 
 	if (io == NULL)
-		return ENOMEM;
+		return NULL;
 	*io = *from;
 	if (from->many != NULL) {
 		io->many = malloc((from->iod.arr_nr + 1) * sizeof(*io->many));
 		if (io->many == NULL) {
 			free(io);
-			return ENOMEM;
+			return NULL;
 		}
 		memcpy(io->many, from->many, from->iod.arr_nr * sizeof(*io->many));
 	}
 	io->iod.arr_rgs = io->many != NULL ? io->many : &io->one;
-	if (sgl == &from->sgl) {
-		sgl = &io->sgl;
-		sgl->sg_iovs = &io->iov;
+	if (from->sgl == &from->own_sgl) {
+		io->sgl = &io->own_sgl;
+		io->sgl->sg_iovs = &io->iov;
 	}
+	return io;
+}
+
+static int
+io_async(dfs_obj_t *obj, const struct io *from, daos_event_t *ev)
+{
+	struct io *io = io_copy(from);
+	daos_handle_t oh;
+	int rc;
+
+	if (io == NULL)
+		return ENOMEM;
 	rc = dc_event_register_first_cb(ev, io_done, io);
 	if (rc != 0) {
 		free(io->many);
@@ -85,62 +192,56 @@ io_async(dfs_obj_t *obj, const struct io *from, d_sg_list_t *sgl, bool write, da
 	daos_event_errno_rc(ev);
 	/* an event that could not be launched still has the callback, which will free what it
 	 * has, so from here on the memory is the event's; but nothing is told through it */
-	rc = io_start(obj, io, sgl, write, ev);
+	if (array_ready(obj, io->write, &oh)) {
+		rc = array_io(oh, io, ev);
+	} else {
+		file_enter(obj->dfs, obj->inode, false);
+		rc = dc_job_launch(ev, io_job, io);
+		if (rc != 0)
+			file_leave(obj->dfs, obj->inode, false);
+	}
 	if (rc != 0)
 		io->read_size = NULL;
 	return daos_der2errno(rc);
 }
 
 static int
-io_run(dfs_obj_t *obj, struct io *io, d_sg_list_t *sgl, bool write, daos_event_t *ev)
+io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 {
+	daos_handle_t oh;
 	int rc;
 
+	io->dfs = obj->dfs;
+	io->inode = obj->inode;
 	if (ev != NULL)
-		return io_async(obj, io, sgl, write, ev);
-	rc = io_start(obj, io, sgl, write, NULL);
+		return io_async(obj, io, ev);
+	rc = array_ready(obj, io->write, &oh) ? daos_der2errno(array_io(oh, io, NULL))
+					      : io_steps(io);
 	if (rc == 0 && io->read_size != NULL)
 		*io->read_size = io->iod.arr_nr_read;
-	return daos_der2errno(rc);
+	return rc;
 }
 
 static int
-check(dfs_t *dfs, dfs_obj_t *obj, bool write)
+io_one(dfs_obj_t *obj, struct io *io, daos_off_t off, daos_event_t *ev)
 {
-	if (dfs == NULL || obj == NULL || !S_ISREG(obj->mode))
-		return EINVAL;
-	if (!write)
-		return (obj->flags & O_ACCMODE) == O_WRONLY ? EPERM : 0;
-	if (dfs->amode == O_RDONLY)
-		return writable(dfs);
-	return (obj->flags & O_ACCMODE) == O_RDONLY ? EPERM : 0;
-}
-
-static int
-io_one(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_size_t *read_size, bool write,
-       daos_event_t *ev)
-{
-	struct io io = {.one = {.rg_idx = off, .rg_len = sgl_bytes(sgl)}, .read_size = read_size};
-
-	if (off + io.one.rg_len < off)
+	io->one = (daos_range_t){.rg_idx = off, .rg_len = sgl_bytes(io->sgl)};
+	if (off + io->one.rg_len < off)
 		return EFBIG;
 	/* nothing to do is no range at all: the array call still completes the event */
-	io.iod.arr_nr = io.one.rg_len == 0 ? 0 : 1;
-	io.iod.arr_rgs = &io.one;
-	return io_run(obj, &io, sgl, write, ev);
+	io->iod.arr_nr = io->one.rg_len == 0 ? 0 : 1;
+	io->iod.arr_rgs = &io->one;
+	return io_run(obj, io, ev);
 }
 
 static int
-io_many(dfs_obj_t *obj, const dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size, bool write,
-	daos_event_t *ev)
+io_many(dfs_obj_t *obj, struct io *io, const dfs_iod_t *iod, daos_event_t *ev)
 {
-	struct io io = {.iod = {.arr_nr = iod->iod_nr, .arr_rgs = iod->iod_rgs},
-			.many = iod->iod_rgs,
-			.read_size = read_size};
-
 	if (iod->iod_nr > 0 && iod->iod_rgs == NULL)
 		return EINVAL;
-	return io_run(obj, &io, sgl, write, ev);
+	io->iod = (daos_array_iod_t){.arr_nr = iod->iod_nr, .arr_rgs = iod->iod_rgs};
+	io->many = iod->iod_rgs;
+	return io_run(obj, io, ev);
 }
 
 /* One buffer instead of a list. */
@@ -148,198 +249,171 @@ int
 io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
 	  daos_size_t *read_size, bool write, daos_event_t *ev)
 {
-	struct io io = {.one = {.rg_idx = off, .rg_len = size}, .read_size = read_size};
-	int rc = check(dfs, obj, write);
+	struct io io = {.write = write, .read_size = read_size, .sgl = &io.own_sgl};
+	int rc = io_check(dfs, obj, write);
 
-	if (rc != 0)
-		return rc;
-	if (off + size < off)
-		return EFBIG;
-	io.iod.arr_nr = size == 0 ? 0 : 1;
-	io.iod.arr_rgs = &io.one;
 	d_iov_set(&io.iov, buf, size);
-	io.sgl = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &io.iov};
-	return io_run(obj, &io, &io.sgl, write, ev);
+	io.own_sgl = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &io.iov};
+	return rc == 0 ? io_one(obj, &io, off, ev) : rc;
 }
 
 int
 dfs_read(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_size_t *read_size,
 	 daos_event_t *ev)
 {
-	int rc = check(dfs, obj, false);
+	int rc = io_check(dfs, obj, false);
 
 	if (rc != 0)
 		return rc;
 	if (sgl == NULL || read_size == NULL)
 		return EINVAL;
 	*read_size = 0;
-	return io_one(obj, sgl, off, read_size, false, ev);
+	return io_one(obj, &(struct io){.sgl = sgl, .read_size = read_size}, off, ev);
 }
 
 int
 dfs_readx(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size,
 	  daos_event_t *ev)
 {
-	int rc = check(dfs, obj, false);
+	int rc = io_check(dfs, obj, false);
 
 	if (rc != 0)
 		return rc;
 	if (iod == NULL || sgl == NULL || read_size == NULL)
 		return EINVAL;
 	*read_size = 0;
-	return io_many(obj, iod, sgl, read_size, false, ev);
+	return io_many(obj, &(struct io){.sgl = sgl, .read_size = read_size}, iod, ev);
 }
 
 int
 dfs_write(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_event_t *ev)
 {
-	int rc = check(dfs, obj, true);
+	int rc = io_check(dfs, obj, true);
 
 	if (rc != 0)
 		return rc;
 	if (sgl == NULL)
 		return EINVAL;
-	return io_one(obj, sgl, off, NULL, true, ev);
+	return io_one(obj, &(struct io){.sgl = sgl, .write = true}, off, ev);
 }
 
 int
 dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_event_t *ev)
 {
-	int rc = check(dfs, obj, true);
+	int rc = io_check(dfs, obj, true);
 
 	if (rc != 0)
 		return rc;
 	if (iod == NULL || sgl == NULL)
 		return EINVAL;
-	return io_many(obj, iod, sgl, NULL, true, ev);
+	return io_many(obj, &(struct io){.sgl = sgl, .write = true}, iod, ev);
 }
 
-int
-dfs_get_size(dfs_t *dfs, dfs_obj_t *obj, daos_size_t *size)
-{
-	if (dfs == NULL || obj == NULL || size == NULL || !S_ISREG(obj->mode))
-		return EINVAL;
-	return daos_der2errno(daos_array_get_size(obj->oh, DAOS_TX_NONE, size, NULL));
-}
+/* --- appending --- */
 
-int
-dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_size_t *size)
-{
+struct appending {
+	d_sg_list_t *sgl;
+	daos_range_t range;
+	daos_array_iod_t iod;
 	daos_handle_t oh;
-	int rc;
-
-	if (dfs == NULL || size == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
-		return EINVAL;
-	if (chunk_size == 0)
-		chunk_size = dfs->attr.da_chunk_size;
-	rc = daos_array_open_with_attr(dfs->coh, oid, DAOS_TX_NONE, DAOS_OO_RO, 1, chunk_size, &oh,
-				       NULL);
-	if (rc == 0) {
-		rc = daos_array_get_size(oh, DAOS_TX_NONE, size, NULL);
-		daos_array_close(oh, NULL);
-	}
-	return daos_der2errno(rc);
-}
-
-static int
-punch_check(dfs_t *dfs, dfs_obj_t *obj)
-{
-	return dfs == NULL || obj == NULL || !S_ISREG(obj->mode) ? EINVAL : check(dfs, obj, true);
-}
-
-static int
-hole(dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
-{
-	daos_range_t rg = {.rg_idx = offset, .rg_len = len};
-	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
-
-	return daos_der2errno(daos_array_punch(obj->oh, DAOS_TX_NONE, &iod, NULL));
-}
-
-/* Nothing at all is left by freeing the object, without asking for its size first. */
-static int
-set_size(dfs_obj_t *obj, daos_size_t size)
-{
-	if (size == 0)
-		return object_punch(obj->dfs, obj->oid, obj->mode);
-	return daos_der2errno(daos_array_set_size(obj->oh, DAOS_TX_NONE, size, NULL));
-}
-
-/*
- * A hole, or with len DFS_MAX_FSIZE a new end. A hole that reaches the end cuts the file off
- * where it begins, and one behind the end is nothing: programs rely on that.
- */
-int
-dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
-{
-	daos_size_t size = 0;
-	int rc;
-
-	rc = punch_check(dfs, obj);
-	if (rc != 0)
-		return rc;
-	if (len == DFS_MAX_FSIZE)
-		return set_size(obj, offset);
-	rc = daos_der2errno(daos_array_get_size(obj->oh, DAOS_TX_NONE, &size, NULL));
-	if (rc != 0 || offset >= size || len == 0)
-		return rc;
-	if (len >= size - offset)
-		return set_size(obj, offset);
-	return hole(obj, offset, len);
-}
-
-struct growth {
-	const dfs_obj_t *obj;
-	daos_size_t size;
 };
 
-/* The new last byte is written as it is. A write of somebody else there restarts the transaction.
- */
 static int
-grow_fn(dfs_t *dfs, daos_handle_t th, void *arg)
+append_small_fn(struct edit *ed, void *arg)
 {
-	const struct growth *g = arg;
-	daos_range_t rg = {.rg_idx = g->size - 1, .rg_len = 1};
-	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
-	char byte = 0;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
+	struct appending *a = arg;
 
-	d_iov_set(&iov, &byte, 1);
-	rc = daos_array_read(g->obj->oh, th, &iod, &sgl, NULL);
-	if (rc == 0 && iod.arr_nr_read == 0)
-		rc = daos_array_write(g->obj->oh, th, &iod, &sgl, NULL);
-	return daos_der2errno(rc);
+	a->range.rg_idx = ed->e.body_len;
+	return small_put(ed, &a->iod, a->sgl);
 }
 
-int
-dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
+/* Any write that changes the size before the commit restarts the transaction. */
+static int
+append_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
-	struct growth g = {.obj = obj, .size = size};
-	int rc = punch_check(dfs, obj);
+	struct appending *a = arg;
+	int rc = daos_array_get_size(a->oh, th, &a->range.rg_idx, NULL);
 
-	return rc == 0 && size > 0 ? tx_run(dfs, grow_fn, &g) : rc;
-}
-
-int
-dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
-{
-	daos_size_t size = 0, end = offset + len;
-	int rc;
-
-	rc = punch_check(dfs, obj);
-	if (rc != 0 || len == 0)
-		return rc;
-	if (end < offset)
+	if (rc == 0 && a->range.rg_idx + a->range.rg_len > INT64_MAX)
 		return EFBIG;
-	rc = daos_der2errno(daos_array_get_size(obj->oh, DAOS_TX_NONE, &size, NULL));
+	return daos_der2errno(rc == 0 ? daos_array_write(a->oh, th, &a->iod, a->sgl, NULL) : rc);
+}
+
+int
+dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
+{
+	struct appending a = {.sgl = sgl, .iod = {.arr_nr = 1, .arr_rgs = &a.range}};
+	int rc = io_check(dfs, obj, true);
+
 	if (rc != 0)
 		return rc;
-	/* What may need room comes first: if there is none the file stays as it is. */
-	if (end > size)
-		rc = dfs_grow(dfs, obj, end);
-	if (rc != 0 || offset >= size)
-		return rc;
-	return hole(obj, offset, end < size ? len : size - offset);
+	a.range.rg_len = sgl_bytes(sgl);
+	rc = inode_edit(dfs, obj->inode, EDIT_BODY, append_small_fn, &a);
+	if (rc == EDIT_ARRAY) {
+		rc = array_prepare(dfs, obj->inode, true, &a.oh);
+		if (rc == 0)
+			rc = tx_run(dfs, append_tx, &a);
+	}
+	*ret_off = a.range.rg_idx;
+	return rc;
+}
+
+/* --- the end of delayed writes --- */
+
+struct ending {
+	daos_array_iod_t iod;
+	d_sg_list_t *sgl;
+	const struct stat *st;
+	int flags;
+	bool in_array; /* the data is written, and epoch is known */
+	uint64_t epoch;
+};
+
+static int
+delay_end_fn(struct edit *ed, void *arg)
+{
+	const struct ending *end = arg;
+	int rc = end->in_array ? 0 : small_put(ed, &end->iod, end->sgl);
+
+	ed->e.flags &= ~E_DELAYED;
+	ed->e.delayer = 0;
+	return rc == 0 && end->flags != 0 ? attrs_apply(ed, end->st, end->flags, end->epoch) : rc;
+}
+
+static int
+delay_end_array(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, struct ending *end)
+{
+	struct measure m = {0};
+	struct dfs_entry e;
+	int rc = iod->iod_nr > 0 ? dfs_writex(dfs, obj, iod, end->sgl, NULL) : 0;
+
+	e = inode_entry(obj->inode);
+	if (rc == 0 && (end->flags & DFS_SET_ATTR_MTIME) != 0) {
+		atomic_store(&obj->inode->open->wrote_ns, 0);
+		rc = entry_measure(dfs, &e, &m);
+	}
+	end->epoch = m.changed;
+	return rc;
+}
+
+int
+dfs_delay_end(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl,
+	      const struct stat *stbuf, int flags)
+{
+	struct ending end = {.iod = {.arr_nr = iod->iod_nr, .arr_rgs = iod->iod_rgs},
+			     .sgl = sgl,
+			     .st = stbuf,
+			     .flags = flags};
+	int rc = inode_edit(dfs, obj->inode, EDIT_BODY, delay_end_fn, &end), rc2 = 0;
+
+	/* Other clients stop waiting even if the data could not be written. */
+	if (rc == EDIT_ARRAY || rc == ENOSPC) {
+		rc = delay_end_array(dfs, obj, iod, &end);
+		end.in_array = true;
+		rc2 = inode_edit(dfs, obj->inode, 0, delay_end_fn, &end);
+	}
+	dfs_lock(DFS_LOCK_INODES);
+	obj->inode->open->delaying = false;
+	dfs_unlock(DFS_LOCK_INODES);
+	return rc != 0 ? rc : rc2;
 }

@@ -1,7 +1,7 @@
-dfs_sources = files('attr.c', 'connect.c', 'dir.c', 'entry.c', 'io.c', 'mount.c', 'superblock.c', 'class.c',
-  'cont.c', 'fork.c', 'ns.c', 'obj.c', 'place.c',
-  'lookup.c', 'open.c', 'sys.c',
-  'tx.c', 'unsupported.c', 'xattr.c')
+dfs_sources = files('acl.c', 'attr.c', 'class.c', 'connect.c', 'cont.c', 'dir.c', 'edit.c', 'entry.c', 'fork.c',
+  'inode.c', 'io.c', 'jobs.c', 'lock.c', 'lookup.c', 'mount.c', 'move.c', 'obj.c', 'open.c', 'orphan.c', 'place.c',
+  'remove.c', 'seek.c', 'size.c', 'small.c', 'stat.c', 'superblock.c', 'sys.c', 'times.c', 'tx.c', 'unsupported.c',
+  'upgrade.c', 'users.c', 'xattr.c')
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
@@ -17,7 +17,7 @@ libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
 memdaos_dir = '../../../tests/support/memdaos'
 memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
 memdaos_sources = []
-foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c']
+foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 'tx.c', 'use.c']
   memdaos_sources += memdaos_dir / f
 endforeach
 dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
@@ -25,7 +25,7 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
-foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared']
+foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared', 'open', 'links', 'layout']
   if fs.exists('test_' + t + '.c')
     exe = executable('test_dfs_' + t, 'test_' + t + '.c', dependencies: dfs_test_dep)
     test('dfs_' + t, exe, suite: 'dfs')

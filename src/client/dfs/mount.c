@@ -50,6 +50,15 @@ now(struct timespec *ts)
 	*ts = (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
 }
 
+struct timespec
+ctime_next(const struct dfs_entry *e)
+{
+	struct timespec t;
+
+	now(&t);
+	return time_after(t, e->ctime) ? t : time_of_ns(ns_of_time(e->ctime) + 1);
+}
+
 int
 writable(const dfs_t *dfs)
 {
@@ -125,68 +134,33 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 		return NULL;
 	dfs->poh = poh;
 	dfs->coh = coh;
+	dfs->id = dc_random();
 	dfs->amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
 	return dfs;
 }
 
-static void
-dfs_free(dfs_t *dfs)
+void
+mount_free(dfs_t *dfs)
 {
-	dc_later_wait(0);
-	if (dfs->root != NULL)
-		dfs_release(dfs->root);
-	if (daos_handle_is_valid(dfs->super_oh))
-		daos_obj_close(dfs->super_oh, NULL);
-	while (dfs->eq_nr > 0)
-		daos_eq_destroy(dfs->eqs[--dfs->eq_nr].eqh, DAOS_EQ_DESTROY_FORCE);
-	if (dfs->epoch != 0)
-		daos_cont_close(dfs->coh, NULL);
+	free(dfs->buckets);
 	free(dfs->prefix);
 	free(dfs);
 }
 
-static bool
-eq_take_idle(dfs_t *dfs, struct idle_eq *ret_idle)
+/* Objects that the program has not released keep the mount's memory. */
+static void
+dfs_free(dfs_t *dfs)
 {
-	bool found;
-
-	dfs_lock(DFS_LOCK_MOUNTS);
-	found = dfs->eq_nr > 0;
-	if (found)
-		*ret_idle = dfs->eqs[--dfs->eq_nr];
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	return found;
-}
-
-int
-eq_take(dfs_t *dfs, daos_handle_t *ret_eq)
-{
-	struct idle_eq idle;
-
-	while (eq_take_idle(dfs, &idle)) {
-		if (idle.process == this_process()) {
-			*ret_eq = idle.eqh;
-			return 0;
-		}
-		daos_eq_destroy(idle.eqh, DAOS_EQ_DESTROY_FORCE);
-	}
-	return daos_der2errno(daos_eq_create(ret_eq));
-}
-
-void
-eq_give(dfs_t *dfs, daos_handle_t eq, bool clean)
-{
-	struct idle_eq idle = {.eqh = eq, .process = this_process()};
-	bool kept = false;
-
-	dfs_lock(DFS_LOCK_MOUNTS);
-	if (clean && dfs->eq_nr < DFS_EQ_MAX) {
-		dfs->eqs[dfs->eq_nr++] = idle;
-		kept = true;
-	}
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	if (!kept)
-		daos_eq_destroy(eq, DAOS_EQ_DESTROY_FORCE);
+	dc_later_wait(0);
+	if (atomic_load(&dfs->orphans_wait))
+		orphans_sweep(dfs, false);
+	if (dfs->root != NULL)
+		dfs_release(dfs->root);
+	if (daos_handle_is_valid(dfs->super_oh))
+		daos_obj_close(dfs->super_oh, NULL);
+	if (dfs->epoch != 0)
+		daos_cont_close(dfs->coh, NULL);
+	inodes_abandon(dfs);
 }
 
 /* Open superblock and root; attr is read from the superblock unless it is known. */
@@ -194,7 +168,7 @@ static int
 mount_roots(dfs_t *dfs, bool attr_known)
 {
 	unsigned mode = dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW;
-	static const daos_obj_id_t none;
+	struct dfs_inode *inode;
 	struct dfs_entry e;
 	struct sb sb;
 	int rc;
@@ -211,12 +185,17 @@ mount_roots(dfs_t *dfs, bool attr_known)
 		dfs->attr.da_dir_oclass_id = sb.dir_oclass;
 		dfs->attr.da_file_oclass_id = sb.file_oclass;
 		dfs->attr.da_mode = sb.mode;
+		dfs->layout = sb.layout_version;
 		memcpy(dfs->attr.da_hints, sb.hints, sizeof(sb.hints));
 	}
-	rc = entry_fetch(dfs->super_oh, ROOT_NAME, &e);
+	rc = inode_get(dfs, dfs->root_oid, S_IFDIR, &inode);
 	if (rc == 0)
-		rc = obj_open_entry(dfs, &none, NULL, ROOT_NAME, &e, dfs->amode, NULL, &dfs->root);
-	return rc;
+		rc = obj_new(dfs, inode, dfs->amode, &dfs->root);
+	if (rc == 0)
+		rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	if (rc == 0)
+		dfs->root->mode = e.mode;
+	return rc == ENOTSUP ? ENOENT : rc;
 }
 
 /* A balanced container is mounted so by everybody, or it would not be; a relaxed one as this
@@ -481,14 +460,14 @@ oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 
 /* --- passing mounts to other processes --- */
 
-enum { GLOB_MAGIC = 0xdf5610b1, GLOB_VERSION = 3 };
+enum { GLOB_MAGIC = 0xdf5610b1, GLOB_VERSION = 4 };
 struct mount_glob { /* between processes of one job and one build of the library */
 	uint32_t magic, version;
 	uint64_t super_lo, super_hi, root_lo, root_hi;
 	uint64_t chunk_size;
 	uint32_t oclass, dir_oclass, file_oclass, mode;
 	int32_t amode;
-	uint32_t balanced;
+	uint16_t balanced, layout;
 	uint64_t epoch; /* of a snapshot */
 	char hints[DAOS_CONT_HINT_MAX_LEN];
 };
@@ -517,6 +496,7 @@ dfs_local2global(dfs_t *dfs, d_iov_t *glob)
 	g.mode = dfs->attr.da_mode;
 	g.amode = dfs->amode;
 	g.balanced = dfs->balanced;
+	g.layout = dfs->layout;
 	g.epoch = dfs->epoch;
 	memcpy(g.hints, dfs->attr.da_hints, sizeof(g.hints));
 	memcpy(glob->iov_buf, &g, sizeof(g));
@@ -546,6 +526,7 @@ dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, 
 	}
 	dfs->epoch = g.epoch;
 	dfs->balanced = g.balanced != 0;
+	dfs->layout = g.layout;
 	dfs->super_oid = (daos_obj_id_t){.lo = g.super_lo, .hi = g.super_hi};
 	dfs->root_oid = (daos_obj_id_t){.lo = g.root_lo, .hi = g.root_hi};
 	dfs->attr.da_chunk_size = g.chunk_size;

@@ -4,9 +4,10 @@
 
 #include "client/dfs/dfs_internal.h"
 
-#define SB_MAGIC  0xda05df50da05df50ull
-#define ROOT_NAME "/"
-enum { SB_VERSION = 2, LAYOUT_VERSION = 3, SB_NR = 9 };
+#define SB_MAGIC      0xda05df50da05df50ull
+#define ROOT_NAME     "/"
+#define ORPHAN_PREFIX "orphan "
+enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 9 };
 
 struct sb {
 	uint64_t magic;
@@ -27,12 +28,14 @@ int dfs_sb_read(daos_handle_t oh, struct sb *sb);
 /* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
 int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
 
+/* Say that the container has the present layout. */
+int dfs_sb_upgrade(daos_handle_t oh);
+
 /* --- class.c --- */
 
 /* Which class automatic choice gives in this container: by asking for an object id. */
 int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
 		  daos_oclass_id_t *ret);
-bool class_is_ec(daos_oclass_id_t cid);
 /* What the container's properties ask of classes. */
 int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
 /* A class that was asked for must survive what the container promises; RP_XSF is made to. */

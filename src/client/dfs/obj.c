@@ -1,12 +1,10 @@
 /*
- * Open objects: made from an entry, duplicated, asked what they are, passed to other processes,
+ * Open objects: made from an inode, duplicated, asked what they are, passed to other processes,
  * released.
  */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
-#include <unistd.h>
 
 #include <daos/common.h>
 
@@ -29,6 +27,16 @@ name_check(const char *name, size_t *ret_len)
 	return 0;
 }
 
+uint32_t
+name_slot(const struct dfs_inode *dir, const char *name)
+{
+	uint64_t hash = dir == NULL ? 0 : dir->oid.lo << 32 ^ dir->oid.hi;
+
+	for (; *name != '\0'; name++)
+		hash = (hash ^ (uint8_t)*name) * 0x100000001b3ULL;
+	return (hash * 0x9e3779b97f4a7c15ULL >> 32) % DFS_NAME_SLOTS;
+}
+
 struct dfs_obj *
 dir_or_root(dfs_t *dfs, dfs_obj_t *parent)
 {
@@ -41,82 +49,11 @@ open_errno(int rc)
 	return rc == -DER_NOSYS ? ENOTSUP : daos_der2errno(rc);
 }
 
-static unsigned
-open_mode(const dfs_t *dfs, int flags)
-{
-	return (flags & O_ACCMODE) == O_RDONLY || dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW;
-}
-
 int
-dir_open_oid(dfs_t *dfs, daos_obj_id_t oid, int flags, daos_handle_t *ret_oh)
+object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh)
 {
-	return open_errno(daos_obj_open(dfs->coh, oid, open_mode(dfs, flags), ret_oh, NULL));
-}
-
-static void
-obj_free(dfs_obj_t *obj)
-{
-	dfs_node_put(obj->up);
-	dfs_node_put(obj->node);
-	free(obj->value);
-	free(obj);
-}
-
-int
-obj_open_entry(dfs_t *dfs, const daos_obj_id_t *parent_oid, struct dfs_node *up, const char *name,
-	       const struct dfs_entry *e, int flags, char *value, dfs_obj_t **ret_obj)
-{
-	dfs_obj_t *obj = calloc(1, sizeof(*obj));
-	unsigned mode = open_mode(dfs, flags);
-	int rc = 0;
-
-	if (obj == NULL) {
-		free(value);
-		return ENOMEM;
-	}
-	obj->dfs = dfs;
-	obj->mode = e->mode;
-	obj->flags = flags;
-	obj->oid = e->oid;
-	obj->parent_oid = *parent_oid;
-	obj->chunk_size = e->chunk_size;
-	obj->oclass = e->oclass;
-	obj->value = value;
-	obj->up = dfs_node_get(up);
-	snprintf(obj->name, sizeof(obj->name), "%s", name);
-	if (S_ISDIR(e->mode)) {
-		obj->node = dfs_node_new(up, e->oid, name);
-		/* a directory opened for reading can still be created in, as with a kernel's
-		 * descriptors */
-		rc = obj->node == NULL ? ENOMEM : dir_open_oid(dfs, e->oid, dfs->amode, &obj->oh);
-	} else if (S_ISREG(e->mode)) {
-		if (obj->chunk_size == 0)
-			obj->chunk_size = dfs->attr.da_chunk_size;
-		rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE, mode, 1,
-					       obj->chunk_size, &obj->oh, NULL);
-		rc = open_errno(rc);
-	}
-	if (rc != 0) {
-		obj_free(obj);
-		return rc;
-	}
-	*ret_obj = obj;
-	return 0;
-}
-
-int
-dfs_release(dfs_obj_t *obj)
-{
-	int rc = 0;
-
-	if (obj == NULL)
-		return EINVAL;
-	if (S_ISDIR(obj->mode))
-		rc = daos_obj_close(obj->oh, NULL);
-	else if (S_ISREG(obj->mode))
-		rc = daos_array_close(obj->oh, NULL);
-	obj_free(obj);
-	return daos_der2errno(rc);
+	return open_errno(daos_obj_open(
+	    dfs->coh, oid, dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW, ret_oh, NULL));
 }
 
 uint64_t
@@ -129,7 +66,7 @@ int
 open_flags_check(dfs_t *dfs, int flags)
 {
 	if ((flags & O_APPEND) != 0)
-		return ENOTSUP; /* nobody could tell where the end is */
+		return ENOTSUP; /* every write names its offset */
 	/* Programs say O_RDWR for whatever they look at: what is refused is the write. */
 	if (dfs->amode == O_RDONLY && (flags & (O_TRUNC | O_CREAT)) != 0)
 		return writable(dfs);
@@ -137,37 +74,88 @@ open_flags_check(dfs_t *dfs, int flags)
 }
 
 int
+obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj)
+{
+	dfs_obj_t *obj = malloc(sizeof(*obj));
+
+	if (obj == NULL) {
+		inode_put(dfs, inode);
+		return ENOMEM;
+	}
+	*obj = (dfs_obj_t){.dfs = dfs,
+			   .inode = inode,
+			   .oid = inode->oid,
+			   .mode = inode_entry(inode).mode,
+			   .flags = flags};
+	*ret_obj = obj;
+	return 0;
+}
+
+int
+obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *body)
+{
+	int rc;
+
+	if (!S_ISREG(obj->mode))
+		return 0;
+	rc = file_enter(obj->dfs, obj->inode, user);
+	if (rc != 0)
+		return rc;
+	obj->is_open = true;
+	obj->is_user = user;
+	if (body != NULL)
+		inode_note_body(obj->inode, e, body);
+	return 0;
+}
+
+int
+dfs_release(dfs_obj_t *obj)
+{
+	if (obj == NULL)
+		return EINVAL;
+	if (obj->is_open)
+		file_leave(obj->dfs, obj->inode, obj->is_user);
+	inode_put(obj->dfs, obj->inode);
+	free(obj);
+	return 0;
+}
+
+int
+obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body,
+	   int flags, dfs_obj_t **ret_obj)
+{
+	int rc = obj_new(dfs, inode, flags, ret_obj);
+
+	if (rc != 0 || !S_ISREG(e->mode) || (flags & O_PATH) != 0)
+		return rc;
+	rc = obj_enter(*ret_obj, true, e, body);
+	if (rc == 0)
+		rc = file_opened(dfs, inode);
+	if (rc == 0 && (flags & O_TRUNC) != 0)
+		rc = dfs_punch(dfs, *ret_obj, 0, DFS_MAX_FSIZE);
+	if (rc != 0) {
+		dfs_release(*ret_obj);
+		*ret_obj = NULL;
+	}
+	return rc == ENOENT ? ESTALE : rc;
+}
+
+int
 dfs_dup(dfs_t *dfs, dfs_obj_t *obj, int flags, dfs_obj_t **new_obj)
 {
-	struct dfs_entry e = {0};
-	char *value = NULL;
-	struct where w;
 	int rc;
 
 	if (dfs == NULL || obj == NULL || new_obj == NULL)
 		return EINVAL;
 	rc = open_flags_check(dfs, flags);
-	if (rc != 0)
-		return rc;
-	e.mode = obj->mode;
-	e.oid = obj->oid;
-	e.chunk_size = obj->chunk_size;
-	e.oclass = obj->oclass;
-	if (obj->value != NULL && (value = strdup(obj->value)) == NULL)
-		return ENOMEM;
-	where_get(obj, &w);
-	rc = obj_open_entry(dfs, &w.parent_oid, w.up, w.name, &e, flags, value, new_obj);
-	dfs_node_put(w.up);
 	if (rc == 0)
-		atomic_init(&(*new_obj)->there_ns, atomic_load(&obj->there_ns));
+		rc = obj_new(obj->dfs, inode_ref(obj->inode), flags, new_obj);
+	if (rc != 0 || (flags & O_PATH) != 0)
+		return rc;
+	rc = obj_enter(*new_obj, obj->is_user, NULL, NULL);
+	if (rc != 0)
+		dfs_release(*new_obj);
 	return rc;
-}
-
-void
-defaults_take(dfs_obj_t *dir, const struct dfs_entry *e)
-{
-	atomic_store(&dir->oclass, e->oclass);
-	atomic_store(&dir->chunk_size, e->chunk_size);
 }
 
 /* --- what an object is --- */
@@ -190,13 +178,47 @@ dfs_get_mode(dfs_obj_t *obj, mode_t *mode)
 	return 0;
 }
 
+/* Moving the data is no change of the file, so it keeps its mtime. */
+static int
+promote_quietly(dfs_obj_t *obj)
+{
+	struct dfs_entry e;
+	struct stat st;
+	int rc = inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, NULL, &e, NULL);
+
+	if (rc != 0 || (e.flags & E_SMALL) == 0)
+		return rc;
+	rc = writable(obj->dfs);
+	if (rc == 0)
+		rc = small_promote(obj->dfs, obj->inode);
+	st.st_mtim = e.mtime;
+	return rc == 0 && e.body_len > 0 ? dfs_osetattr(obj->dfs, obj, &st, DFS_SET_ATTR_MTIME)
+					 : rc;
+}
+
+/* Others will write the array without this mount's knowing. */
+static void
+array_hand_out(dfs_obj_t *obj)
+{
+	if (obj->is_user && io_check(obj->dfs, obj, true) == 0 && file_settles(obj->dfs, obj->oid))
+		atomic_store(&obj->inode->open->exported, true);
+}
+
 int
 dfs_get_file_oh(dfs_obj_t *obj, daos_handle_t *oh)
 {
-	if (obj == NULL || oh == NULL || !S_ISREG(obj->mode))
+	int rc = 0;
+
+	if (obj == NULL || oh == NULL || !obj->is_open)
 		return EINVAL;
-	*oh = obj->oh;
-	return 0;
+	if ((inode_entry(obj->inode).flags & E_SMALL) != 0)
+		rc = promote_quietly(obj);
+	if (rc == 0)
+		rc = array_prepare(obj->dfs, obj->inode, false, oh);
+	if (rc == 0 && io_check(obj->dfs, obj, true) == 0)
+		rc = file_unsettle(obj->dfs, obj->inode);
+	array_hand_out(obj);
+	return rc;
 }
 
 int
@@ -204,22 +226,58 @@ dfs_get_chunk_size(dfs_obj_t *obj, daos_size_t *chunk_size)
 {
 	if (obj == NULL || chunk_size == NULL || !S_ISREG(obj->mode))
 		return EINVAL;
-	*chunk_size = obj->chunk_size;
+	*chunk_size = chunk_for_new(obj->dfs, NULL, inode_entry(obj->inode).chunk_size);
 	return 0;
+}
+
+/* A link's target never changes. It stays valid as long as the inode. */
+static const char *
+target_known(const struct dfs_inode *inode)
+{
+	const char *target;
+
+	dfs_lock(DFS_LOCK_INODES);
+	target = inode->target;
+	dfs_unlock(DFS_LOCK_INODES);
+	return target;
+}
+
+int
+link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target)
+{
+	struct entry_more more = {0};
+	struct dfs_entry e;
+	int rc;
+
+	*ret_target = target_known(inode);
+	if (*ret_target != NULL)
+		return 0;
+	more.body = malloc(DFS_SMALL_MAX);
+	rc = more.body == NULL ? ENOMEM : inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
+	if (rc == 0)
+		inode_note_body(inode, &e, more.body);
+	free(more.body);
+	*ret_target = target_known(inode);
+	return rc == 0 && *ret_target == NULL ? ENOMEM : rc;
 }
 
 int
 dfs_get_symlink_value(dfs_obj_t *obj, char *buf, daos_size_t *size)
 {
+	const char *target;
 	daos_size_t len;
+	int rc;
 
-	if (obj == NULL || size == NULL || !S_ISLNK(obj->mode) || obj->value == NULL)
+	if (obj == NULL || size == NULL || !S_ISLNK(obj->mode))
 		return EINVAL;
-	len = strlen(obj->value) + 1;
+	rc = link_target(obj->dfs, obj->inode, &target);
+	if (rc != 0)
+		return rc;
+	len = strlen(target) + 1;
 	if (buf != NULL && *size > 0) {
 		daos_size_t n = *size < len ? *size : len;
 
-		memcpy(buf, obj->value, n - 1);
+		memcpy(buf, target, n - 1);
 		buf[n - 1] = '\0';
 	}
 	*size = len;
@@ -230,54 +288,88 @@ int
 dfs_obj_get_info(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_info_t *info)
 {
 	struct dfs_entry e;
-	struct place at;
 	int rc;
 
 	if (dfs == NULL || obj == NULL || info == NULL)
 		return EINVAL;
 	memset(info, 0, sizeof(*info));
 	info->doi_oid = obj->oid;
-	if (!S_ISLNK(obj->mode))
-		info->doi_oclass_id = daos_obj_id2class(obj->oid);
-	if (!S_ISDIR(obj->mode)) {
-		info->doi_chunk_size = obj->chunk_size;
+	if (!S_ISREG(obj->mode) && !S_ISDIR(obj->mode))
 		return 0;
-	}
-	rc = place_get(dfs, obj, &at);
+	info->doi_oclass_id = daos_obj_id2class(obj->oid);
+	if (S_ISREG(obj->mode))
+		return dfs_get_chunk_size(obj, &info->doi_chunk_size);
+	rc = inode_read(dfs, obj->inode, DAOS_TX_NONE, NULL, &e, NULL);
 	if (rc != 0)
 		return rc;
-	rc = entry_fetch(at.dir, at.name, &e);
-	place_put(dfs, &at);
-	if (rc != 0)
-		return rc;
-	defaults_take(obj, &e);
-	info->doi_dir_oclass_id = class_for_new(dfs, obj, OC_UNKNOWN, true);
-	info->doi_file_oclass_id = class_for_new(dfs, obj, OC_UNKNOWN, false);
-	info->doi_chunk_size = chunk_for_new(dfs, obj, 0);
+	info->doi_dir_oclass_id = class_for_new(dfs, &e, OC_UNKNOWN, true);
+	info->doi_file_oclass_id = class_for_new(dfs, &e, OC_UNKNOWN, false);
+	info->doi_chunk_size = chunk_for_new(dfs, &e, 0);
 	return 0;
+}
+
+int
+dfs_obj_parent(dfs_obj_t *obj, dfs_obj_t **ret_parent, char name[DFS_MAX_NAME + 1])
+{
+	struct dfs_inode *dir = inode_parent(obj->inode, name);
+
+	return dir == NULL ? ENOENT : obj_new(obj->dfs, dir, obj->dfs->amode, ret_parent);
+}
+
+int
+dfs_update_parent(dfs_obj_t *obj, dfs_obj_t *src_obj, const char *name)
+{
+	char own_name[DFS_MAX_NAME + 1];
+	struct dfs_inode *dir;
+	int rc;
+
+	if (obj == NULL || src_obj == NULL)
+		return EINVAL;
+	rc = name != NULL ? name_check(name, NULL) : 0;
+	if (rc != 0 || obj->dfs != src_obj->dfs)
+		return rc; /* an inode is found by its id in any case */
+	dir = inode_parent(src_obj->inode, own_name);
+	inode_put(obj->dfs, inode_parent(obj->inode, own_name));
+	if (dir != NULL)
+		inode_rename(obj->dfs, obj->inode, dir, name != NULL ? name : own_name);
+	inode_put(obj->dfs, dir);
+	return 0;
+}
+
+int
+dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_entry *ret_e)
+{
+	struct dfs_inode *inode = NULL;
+	int rc = name_check(name, NULL);
+
+	if (rc == 0)
+		rc = inode_lookup(dfs, dir_or_root(dfs, parent)->inode, name, NULL, ret_e, &inode);
+	if (rc == 0)
+		inode_put(dfs, inode);
+	return rc;
 }
 
 /* --- passing objects to other processes --- */
 
-enum { OBJ_GLOB_MAGIC = 0xdf560b1e };
-struct obj_glob {
+enum { OBJ_GLOB_MAGIC = 0xdf560b1f };
+struct obj_glob { /* between processes of one job and one build of the library */
 	uint32_t magic;
-	uint32_t mode;
 	int32_t flags;
-	uint32_t oclass;
-	uint64_t oid_lo, oid_hi, parent_lo, parent_hi;
-	uint64_t chunk_size;
-	uint64_t root_lo, root_hi; /* of the same container? */
+	daos_obj_id_t parent;
+	daos_obj_id_t root; /* of the same container? */
+	uint64_t at;        /* enum place_kind */
+	uint8_t inode[DFS_INODE_BYTES];
 	char name[DFS_MAX_NAME + 1];
 };
 
 int
-dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
+dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 {
 	struct obj_glob g = {.magic = OBJ_GLOB_MAGIC};
-	struct where w;
+	const struct dfs_inode *inode;
 
-	if (dfs == NULL || obj == NULL || glob == NULL || S_ISLNK(obj->mode))
+	if (dfs == NULL || obj == NULL || glob == NULL ||
+	    (!S_ISREG(obj->mode) && !S_ISDIR(obj->mode)))
 		return EINVAL;
 	if (glob->iov_buf == NULL || glob->iov_buf_len < sizeof(g)) {
 		bool asked = glob->iov_buf == NULL;
@@ -285,78 +377,70 @@ dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 		glob->iov_buf_len = sizeof(g);
 		return asked ? 0 : ENOBUFS;
 	}
-	g.mode = obj->mode;
-	g.flags = obj->flags;
-	g.oclass = obj->oclass;
-	g.oid_lo = obj->oid.lo;
-	g.oid_hi = obj->oid.hi;
-	where_get(obj, &w);
-	dfs_node_put(w.up);
-	g.parent_lo = w.parent_oid.lo;
-	g.parent_hi = w.parent_oid.hi;
-	g.chunk_size = obj->chunk_size;
-	g.root_lo = dfs->root_oid.lo;
-	g.root_hi = dfs->root_oid.hi;
-	snprintf(g.name, sizeof(g.name), "%s", w.name);
+	inode = obj->inode;
+	g.flags = obj->flags & ~O_PATH;
+	g.root = dfs->root_oid;
+	dfs_lock(DFS_LOCK_INODES);
+	g.at = inode->at;
+	entry_encode(&inode->e, g.inode);
+	if (inode->dir != NULL)
+		g.parent = inode->dir->oid;
+	snprintf(g.name, sizeof(g.name), "%s", inode->name != NULL ? inode->name : "");
+	dfs_unlock(DFS_LOCK_INODES);
 	memcpy(glob->iov_buf, &g, sizeof(g));
 	glob->iov_len = sizeof(g);
 	return 0;
 }
 
+/* The processes of a job would all find a new file small, and all try to move it to its array. */
+int
+dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
+{
+	int rc = 0;
+
+	if (dfs != NULL && obj != NULL && glob != NULL && glob->iov_buf != NULL &&
+	    io_check(dfs, obj, true) == 0) {
+		if (inode_entry(obj->inode).body_len == 0)
+			rc = small_promote(obj->dfs, obj->inode);
+		array_hand_out(obj);
+	}
+	return rc == 0 ? dfs_obj_describe(dfs, obj, glob) : rc;
+}
+
+/* The exporter's registration covers the file, so this process makes none. */
 int
 dfs_obj_global2local(dfs_t *dfs, int flags, d_iov_t glob, dfs_obj_t **obj)
 {
-	struct dfs_node *up = NULL, *own = NULL;
-	struct dfs_entry e = {0};
-	daos_obj_id_t parent;
+	struct sighting seen = {.own = true};
+	struct dfs_inode *inode;
+	struct dfs_entry e;
 	struct obj_glob g;
 	int rc;
 
 	if (dfs == NULL || obj == NULL || glob.iov_buf == NULL || glob.iov_len < sizeof(g))
 		return EINVAL;
 	memcpy(&g, glob.iov_buf, sizeof(g));
-	if (g.magic != OBJ_GLOB_MAGIC || g.root_lo != dfs->root_oid.lo ||
-	    g.root_hi != dfs->root_oid.hi || memchr(g.name, '\0', sizeof(g.name)) == NULL)
+	if (g.magic != OBJ_GLOB_MAGIC || !same_oid(g.root, dfs->root_oid) || g.at > AT_ORPHAN ||
+	    memchr(g.name, '\0', sizeof(g.name)) == NULL || entry_decode(g.inode, &e) != 0 ||
+	    (!S_ISREG(e.mode) && !S_ISDIR(e.mode)))
 		return EINVAL;
-	if (!S_ISREG(g.mode) && !S_ISDIR(g.mode))
-		return EINVAL;
-	e.mode = g.mode;
-	e.oid = (daos_obj_id_t){.lo = g.oid_lo, .hi = g.oid_hi};
-	e.chunk_size = g.chunk_size;
-	e.oclass = g.oclass;
-	parent = (daos_obj_id_t){.lo = g.parent_lo, .hi = g.parent_hi};
 	rc = open_flags_check(dfs, flags);
-	if (rc != 0)
+	if (rc == 0 && !daos_obj_id_is_nil(g.parent)) {
+		seen.name = g.name;
+		rc = inode_get(dfs, g.parent, S_IFDIR, &seen.dir);
+	}
+	if (rc == 0)
+		rc = inode_get(dfs, e.oid, e.mode, &inode);
+	seen.at = g.at;
+	if (rc == 0 && g.at != AT_UNKNOWN)
+		inode_note(dfs, inode, &e, NULL, &seen);
+	inode_put(dfs, seen.dir);
+	if (rc == 0)
+		rc = obj_new(dfs, inode, flags != 0 ? flags : g.flags, obj);
+	if (rc != 0 || (flags & O_PATH) != 0)
 		return rc;
-	/* in the root the way is known; below it, only the directory */
-	if (same_oid(parent, dfs->root_oid))
-		up = dfs->root->node;
-	else if (!daos_obj_id_is_nil(parent))
-		up = own = dfs_node_new(NULL, parent, "");
-	rc = obj_open_entry(dfs, &parent, up, g.name, &e, flags != 0 ? flags : g.flags, NULL, obj);
-	dfs_node_put(own);
+	rc = obj_enter(*obj, false, NULL, NULL);
+	if (rc != 0)
+		dfs_release(*obj);
 	return rc;
-}
-
-/* --- for the mount: entries known from listings, objects that were renamed --- */
-
-int
-dfs_open_entry(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e,
-	       int flags, dfs_obj_t **obj)
-{
-	char *value = NULL;
-	int rc = 0;
-
-	if (S_ISLNK(e->mode))
-		rc = entry_value(parent->oh, name, e, &value);
-	return rc == 0 ? obj_open_entry(dfs, &parent->oid, parent->node, name, e, flags, value, obj)
-		       : rc;
-}
-
-int
-dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_entry *ret_e)
-{
-	int rc = name_check(name, NULL);
-
-	return rc == 0 ? entry_fetch(dir_or_root(dfs, parent)->oh, name, ret_e) : rc;
 }

@@ -1,104 +1,161 @@
-/* Opening by name, and creating files, directories and symbolic links. */
+/* Opening by name, and creating. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
 
-/* Fill the entry of something new. */
-static int
-entry_prepare(dfs_t *dfs, const dfs_obj_t *parent, mode_t mode, daos_oclass_id_t cid,
-	      daos_size_t chunk, const char *value, const struct dfs_owner *owner,
-	      struct dfs_entry *e)
-{
-	daos_oclass_id_t own;
-	int rc;
-
-	memset(e, 0, sizeof(*e));
-	e->mode = mode;
-	e->uid = owner != NULL ? owner->uid : geteuid();
-	e->gid = owner != NULL ? owner->gid : getegid();
-	now(&e->mtime);
-	e->ctime = e->mtime;
-	if (S_ISLNK(mode)) {
-		if (value == NULL || value[0] == '\0')
-			return EINVAL;
-		e->value_len = strlen(value);
-		if (e->value_len >= PATH_MAX)
-			return ENAMETOOLONG;
-		e->mode |= 0777;
-		/* nothing is stored under it: it tells one link from another */
-		return oid_new(dfs, false, OC_UNKNOWN, &e->oid);
-	}
-	own = class_for_new(dfs, parent, cid, S_ISDIR(mode));
-	rc = cid != OC_UNKNOWN && own == cid ? class_allowed(dfs, cid) : 0;
-	if (rc != 0)
-		return rc;
-	if (S_ISDIR(mode)) {
-		/* defaults for what will be created in it are its parent's, whatever its own class
-		 */
-		e->oclass = parent->oclass;
-		e->chunk_size = parent->chunk_size;
-		return oid_new(dfs, true, own, &e->oid);
-	}
-	e->oclass = own;
-	e->chunk_size = chunk_for_new(dfs, parent, chunk);
-	return oid_new(dfs, false, e->oclass, &e->oid);
-}
-
-static int
-open_existing(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
-	      dfs_obj_t **obj)
-{
+/* Something new, with all that its entry will hold. */
+struct creation {
+	struct dfs_new what;
+	daos_oclass_id_t cid;
+	daos_size_t chunk;
+	struct dfs_inode *dir;
+	const char *name;
 	struct dfs_entry e;
-	char *value = NULL;
-	int rc;
+	struct entry_more more;
+	struct value inherited; /* the directory's default ACL; buf is from malloc() */
+	uint8_t *access_acl;
+};
 
-	rc = entry_fetch(parent->oh, name, &e);
-	if (rc != 0)
-		return rc;
-	if ((e.mode & S_IFMT) != (mode & S_IFMT)) {
-		if (S_ISDIR(e.mode))
-			return EISDIR;
-		return S_ISDIR(mode) ? ENOTDIR : EINVAL;
-	}
-	if (S_ISLNK(e.mode))
-		rc = entry_value(parent->oh, name, &e, &value);
-	if (rc == 0)
-		rc = obj_open_entry(dfs, &parent->oid, parent->node, name, &e, flags, value, obj);
-	if (rc == 0 && S_ISREG(e.mode) && (flags & O_TRUNC) != 0) {
-		rc = dfs_punch(dfs, *obj, 0, DFS_MAX_FSIZE);
-		if (rc != 0)
-			dfs_release(*obj);
-	}
-	return rc;
+static void
+creation_fini(struct creation *c)
+{
+	free(c->inherited.buf);
+	free(c->access_acl);
 }
 
-struct insertion {
-	const dfs_obj_t *parent;
-	const char *name, *value;
-	const struct dfs_entry *e;
-};
+/* The first byte of a stored attribute is not part of it. */
+static int
+acl_inherit(dfs_t *dfs, struct creation *c)
+{
+	struct value *v = &c->inherited;
+	struct dfs_entry dir;
+	struct place p;
+	int rc = inode_read(dfs, c->dir, DAOS_TX_NONE, NULL, &dir, &p);
+
+	if (rc != 0)
+		return rc;
+	v->akey = XATTR_PREFIX ACL_DEFAULT;
+	rc = entry_value_read(p.slot, DAOS_TX_NONE, v);
+	place_put(dfs, &p);
+	if (rc != 0 || v->len == 0 || !acl_valid((uint8_t *)v->buf + 1, v->len - 1))
+		return rc;
+	c->access_acl = malloc(v->len);
+	if (c->access_acl == NULL)
+		return ENOMEM;
+	memcpy(c->access_acl, v->buf, v->len);
+	c->e.mode = c->what.mode & (~(mode_t)0777 | acl_to_mode(c->access_acl + 1, v->len - 1));
+	if (acl_is_extended(c->access_acl + 1, v->len - 1))
+		c->more.values[c->more.value_nr++] =
+		    (struct value){XATTR_PREFIX ACL_ACCESS, c->access_acl, v->len};
+	if (S_ISDIR(c->e.mode)) {
+		c->more.values[c->more.value_nr++] = *v;
+		c->e.flags |= E_DEFAULT_ACL;
+	}
+	if (c->more.value_nr > 0)
+		c->e.flags |= E_XATTRS;
+	return 0;
+}
+
+static int
+link_prepare(dfs_t *dfs, struct creation *c)
+{
+	const char *target = c->what.target;
+
+	if (target == NULL || target[0] == '\0')
+		return EINVAL;
+	c->e.body_len = strlen(target);
+	if (c->e.body_len >= PATH_MAX)
+		return ENAMETOOLONG;
+	c->e.mode |= 0777;
+	c->more.body = (uint8_t *)target;
+	c->more.to = c->e.body_len;
+	return oid_new(dfs, false, OC_UNKNOWN, &c->e.oid);
+}
+
+/* What cannot be opened, being of a class that this system does not have, gets no name. */
+static int
+object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
+{
+	struct dfs_entry *e = &c->e;
+	bool is_dir = S_ISDIR(e->mode);
+	daos_oclass_id_t own = class_for_new(dfs, parent, c->cid, is_dir);
+	daos_handle_t oh;
+	int rc = c->cid != OC_UNKNOWN && own == c->cid ? class_allowed(dfs, c->cid) : 0;
+
+	/* A directory's defaults are its parent's, whatever its own class. */
+	e->oclass = is_dir ? parent->oclass : own;
+	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_new(dfs, parent, c->chunk);
+	if (rc == 0)
+		rc = oid_new(dfs, is_dir, own, &e->oid);
+	if (rc == 0)
+		rc = object_open(dfs, e->oid, &oh);
+	if (rc != 0)
+		return rc;
+	daos_obj_close(oh, NULL);
+	if (dfs->layout >= 4 && is_dir)
+		e->flags |= E_STAMPED;
+	/* The entry must survive as many failures as the user has asked of the data. */
+	else if (dfs->layout >= 4 &&
+		 class_failures(daos_obj_id2class(c->dir->oid)) >= class_failures(own))
+		e->flags |= E_SMALL;
+	if (!c->what.delayed)
+		return 0;
+	e->flags |= E_DELAYED;
+	return daos_der2errno(dc_cont_token(dfs->coh, &e->delayer));
+}
+
+static int
+entry_prepare(dfs_t *dfs, struct creation *c)
+{
+	const struct dfs_entry parent = inode_entry(c->dir);
+	struct dfs_entry *e = &c->e;
+	int rc;
+
+	/* A client of layout 3 adds extended attributes without setting the flag. */
+	*e = (struct dfs_entry){.mode = c->what.mode & ~(c->what.owner.umask & 0777),
+				.uid = c->what.owner.uid,
+				.gid = c->what.owner.gid,
+				.nlink = 1,
+				.flags = dfs->layout >= 4 ? E_EXTENDED : E_EXTENDED | E_XATTRS};
+	now(&e->mtime);
+	e->atime = e->ctime = e->mtime;
+	entry_advance(e);
+	if (S_ISLNK(e->mode))
+		return link_prepare(dfs, c);
+	if (is_special(e->mode)) {
+		e->chunk_size = S_ISCHR(e->mode) || S_ISBLK(e->mode) ? c->what.device : 0;
+		rc = needs_layout_4(dfs, "FIFOs, sockets and device nodes");
+		if (rc == 0) /* nothing is stored under the id */
+			rc = oid_new(dfs, false, OC_UNKNOWN, &e->oid);
+	} else {
+		rc = object_prepare(dfs, c, &parent);
+	}
+	return rc == 0 && (parent.flags & E_DEFAULT_ACL) != 0 ? acl_inherit(dfs, c) : rc;
+}
+
+/* --- giving it its name --- */
 
 static int
 insert_fn(dfs_t *dfs, daos_handle_t th, void *arg)
 {
-	const struct insertion *ins = arg;
+	const struct creation *c = arg;
 	struct dfs_entry there;
 	int rc = ENOENT;
 
 	if (daos_handle_is_valid(th)) {
-		rc = dir_there(dfs, th, ins->parent);
+		rc = dir_there(dfs, th, c->dir);
 		if (rc != 0)
 			return rc;
-		rc = entry_fetch_in(ins->parent->oh, th, ins->name, &there);
+		rc = entry_read(slot_in(c->dir, c->name), th, NULL, &there);
 	}
 	if (rc != ENOENT)
 		return rc == 0 ? EEXIST : rc;
-	return entry_insert(ins->parent->oh, th, ins->name, ins->e, ins->value);
+	return entry_insert(slot_in(c->dir, c->name), th, &c->e, &c->more);
 }
 
 /*
@@ -108,193 +165,253 @@ insert_fn(dfs_t *dfs, daos_handle_t th, void *arg)
 enum { THERE_S = 30, REMEMBERED_S = 60 };
 
 static bool
-is_there(const dfs_t *dfs, const dfs_obj_t *dir, uint64_t seconds)
+is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
 {
-	uint64_t ns = atomic_load(&dir->there_ns);
+	uint64_t ns;
 
+	dfs_lock(DFS_LOCK_INODES);
+	ns = dir->sure_ns;
+	dfs_unlock(DFS_LOCK_INODES);
 	return same_oid(dir->oid, dfs->root_oid) ||
-	       (ns != 0 && mono_ns() - ns < seconds * 1000000000ull);
+	       (ns != 0 && mono_ns() - ns < seconds * 1000 * MS_NS);
 }
 
-/* Also a directory that was renamed through another mount, so that nobody knows where it is: with
- * something in it, it was not removed. */
+/* A client of layout 3 renames a directory without a trace. With something in it, it was not
+ * removed. */
 static int
-there_check(dfs_t *dfs, dfs_obj_t *dir)
+there_check(dfs_t *dfs, struct dfs_inode *dir)
 {
-	uint64_t begin = mono_ns();
+	uint64_t began_ns = mono_ns();
 	int rc = dir_there(dfs, DAOS_TX_NONE, dir);
-	bool empty = false;
+	bool empty = true;
 
-	if (rc == ENOENT)
-		rc = dir_is_empty(dir->oh, DAOS_TX_NONE, &empty);
-	if (rc == 0 && !empty)
-		atomic_store(&dir->there_ns, begin);
-	return rc == 0 && empty ? ENOENT : rc;
+	if (rc != ENOENT && rc != ENOTSUP)
+		return rc;
+	rc = dir_is_empty(dir->oh, DAOS_TX_NONE, &empty);
+	if (rc != 0 || empty)
+		return rc != 0 ? rc : ENOENT;
+	dfs_lock(DFS_LOCK_INODES);
+	dir->sure_ns = began_ns;
+	dfs_unlock(DFS_LOCK_INODES);
+	return 0;
 }
 
 static int
-insert_relaxed(dfs_t *dfs, struct insertion *ins, dfs_obj_t *parent)
+insert_relaxed(dfs_t *dfs, struct creation *c)
 {
-	int rc = is_there(dfs, parent, THERE_S) ? 0 : there_check(dfs, parent);
+	int rc = is_there(dfs, c->dir, THERE_S) ? 0 : there_check(dfs, c->dir);
 
 	if (rc == 0)
-		rc = insert_fn(dfs, DAOS_TX_NONE, ins);
+		rc = insert_fn(dfs, DAOS_TX_NONE, c);
 	/* The directory was removed. It may have come back, by a rollback to a snapshot. */
 	if (rc == ENOENT)
-		return tx_run(dfs, insert_fn, ins);
-	if (rc != 0 || is_there(dfs, parent, REMEMBERED_S))
+		return tx_run(dfs, insert_fn, c);
+	if (rc != 0 || is_there(dfs, c->dir, REMEMBERED_S))
 		return rc;
-	rc = dir_there(dfs, DAOS_TX_NONE, parent);
+	rc = dir_there(dfs, DAOS_TX_NONE, c->dir);
 	if (rc == ENOENT)
-		entry_remove(parent->oh, DAOS_TX_NONE, ins->name, ins->e);
+		entry_remove(slot_in(c->dir, c->name), DAOS_TX_NONE, &c->e);
 	return rc;
 }
 
-/* The name appears. value: of a link, else NULL. EEXIST. */
+/* The name appears. EEXIST. */
 static int
-insert(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e,
-       const char *value)
-{
-	struct insertion ins = {.parent = parent, .name = name, .value = value, .e = e};
-
-	return dfs->balanced ? tx_run(dfs, insert_fn, &ins) : insert_relaxed(dfs, &ins, parent);
-}
-
-/*
- * Create name, or open what is there unless O_EXCL or a link is wanted. *ret_e is filled for what
- * was created: mode 0 otherwise. The object is opened before the name is made, so that what cannot
- * be opened (a class that this system does not have) gets no name.
- */
-static int
-create(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
-       daos_oclass_id_t cid, daos_size_t chunk_size, const char *value,
-       const struct dfs_owner *owner, struct dfs_entry *ret_e, dfs_obj_t **obj)
-{
-	struct dfs_entry e;
-	dfs_obj_t *new_obj;
-	char *copy = NULL;
-	int rc;
-
-	memset(ret_e, 0, sizeof(*ret_e));
-	for (;;) {
-		rc = entry_prepare(dfs, parent, mode, cid, chunk_size, value, owner, &e);
-		if (rc == 0 && S_ISLNK(mode) && (copy = strdup(value)) == NULL)
-			rc = ENOMEM;
-		if (rc == 0)
-			rc = obj_open_entry(dfs, &parent->oid, parent->node, name, &e, flags, copy,
-					    &new_obj);
-		if (rc != 0)
-			return rc;
-		rc = insert(dfs, parent, name, &e, S_ISLNK(mode) ? value : NULL);
-		if (rc == 0) {
-			*ret_e = e;
-			*obj = new_obj;
-			atomic_store(&new_obj->there_ns, mono_ns());
-			return 0;
-		}
-		dfs_release(new_obj);
-		if (rc != EEXIST || (flags & O_EXCL) != 0 || S_ISLNK(mode))
-			return rc;
-		rc = open_existing(dfs, parent, name, mode, flags, obj);
-		if (rc != ENOENT)
-			return rc;
-		/* removed meanwhile: then it is ours to create */
-	}
-}
-
-static int
-create_check(dfs_t *dfs, dfs_obj_t **parent, const char *name, mode_t mode, int flags)
+insert(dfs_t *dfs, struct creation *c)
 {
 	int rc;
 
-	rc = name_check(name, NULL);
+	if (S_ISDIR(c->e.mode) || S_ISLNK(c->e.mode))
+		name_vacated_wait(dfs, c->dir, c->name);
+	rc = dfs->balanced ? tx_run(dfs, insert_fn, c) : insert_relaxed(dfs, c);
 	if (rc == 0)
-		rc = open_flags_check(dfs, flags);
+		dir_stamp(dfs, c->dir);
+	return rc;
+}
+
+static int
+obj_of_new(dfs_t *dfs, const struct creation *c, int flags, dfs_obj_t **ret_obj)
+{
+	struct sighting seen = {.at = AT_NAME,
+				.dir = c->dir,
+				.name = c->name,
+				.body = c->more.body,
+				.began_ns = mono_ns(),
+				.own = true};
+	struct dfs_inode *inode;
+	int rc = inode_get(dfs, c->e.oid, c->e.mode, &inode);
+
 	if (rc != 0)
 		return rc;
-	if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode))
-		return (mode & S_IFMT) == 0 ? EINVAL : ENOTSUP;
-	*parent = dir_or_root(dfs, *parent);
-	return S_ISDIR((*parent)->mode) ? 0 : ENOTDIR;
+	inode_note(dfs, inode, &c->e, NULL, &seen);
+	return obj_new(dfs, inode, flags, ret_obj);
+}
+
+/* A file that is not small is registered before anybody can remove it. */
+static int
+file_begin(dfs_obj_t *obj, bool delayed)
+{
+	int rc = obj_enter(obj, true, NULL, NULL);
+
+	if (rc != 0)
+		return rc;
+	obj->inode->open->delaying = delayed;
+	return file_register_new(obj->dfs, obj->inode);
+}
+
+/* ret_obj may be NULL. */
+static int
+create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
+{
+	dfs_obj_t *obj = NULL;
+	int rc = entry_prepare(dfs, c);
+
+	if (rc == 0 && ret_obj != NULL)
+		rc = obj_of_new(dfs, c, flags, &obj);
+	if (rc == 0 && obj != NULL && S_ISREG(c->e.mode))
+		rc = file_begin(obj, c->what.delayed);
+	if (rc == 0)
+		rc = insert(dfs, c);
+	creation_fini(c);
+	if (rc != 0 && obj != NULL)
+		dfs_release(obj);
+	else if (obj != NULL)
+		*ret_obj = obj;
+	return rc;
+}
+
+/* --- the calls --- */
+
+static int
+type_check(const struct dfs_entry *e, mode_t mode)
+{
+	if ((e->mode & S_IFMT) == (mode & S_IFMT))
+		return 0;
+	if (S_ISDIR(e->mode))
+		return EISDIR;
+	return S_ISDIR(mode) ? ENOTDIR : EINVAL;
+}
+
+static int
+open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, int flags,
+	      dfs_obj_t **obj)
+{
+	uint8_t *body = malloc(DFS_SMALL_MAX);
+	int rc = body == NULL ? ENOMEM : ESTALE;
+
+	while (rc == ESTALE) { /* the file was freed right after the lookup */
+		struct dfs_inode *inode;
+		struct dfs_entry e;
+
+		rc = inode_lookup(dfs, dir, name, body, &e, &inode);
+		if (rc != 0)
+			break;
+		rc = type_check(&e, mode);
+		if (rc == 0)
+			rc = obj_opened(dfs, inode, &e, body, flags, obj);
+		else
+			inode_put(dfs, inode);
+	}
+	free(body);
+	return rc;
+}
+
+static struct dfs_owner
+own_identity(void)
+{
+	return (struct dfs_owner){.uid = geteuid(), .gid = getegid()};
 }
 
 int
 dfs_open(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
 	 daos_oclass_id_t cid, daos_size_t chunk_size, const char *value, dfs_obj_t **obj)
 {
-	struct dfs_entry e;
 	int rc;
 
 	if (dfs == NULL || obj == NULL)
 		return EINVAL;
-	rc = create_check(dfs, &parent, name, mode, flags);
+	rc = name_check(name, NULL);
+	if (rc == 0)
+		rc = open_flags_check(dfs, flags);
 	if (rc != 0)
 		return rc;
-	if ((flags & O_CREAT) == 0)
-		return open_existing(dfs, parent, name, mode, flags, obj);
-	return create(dfs, parent, name, mode, flags, cid, chunk_size, value, NULL, &e, obj);
+	if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode) && !is_special(mode))
+		return (mode & S_IFMT) == 0 ? EINVAL : ENOTSUP;
+	parent = dir_or_root(dfs, parent);
+	if (!S_ISDIR(parent->mode))
+		return ENOTDIR;
+	flags &= ~O_PATH;
+	for (;;) {
+		if ((flags & O_CREAT) != 0) {
+			struct creation c = {
+			    .what = {.mode = mode, .owner = own_identity(), .target = value},
+			    .cid = cid,
+			    .chunk = chunk_size,
+			    .dir = parent->inode,
+			    .name = name};
+
+			rc = create(dfs, &c, flags, obj);
+			if (rc != EEXIST || (flags & O_EXCL) != 0 || S_ISLNK(mode))
+				return rc;
+		}
+		rc = open_existing(dfs, parent->inode, name, mode, flags, obj);
+		/* removed meanwhile: then it is ours to create */
+		if (rc != ENOENT || (flags & O_CREAT) == 0)
+			return rc;
+	}
 }
 
 int
-dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
-	      const char *value, const struct dfs_owner *owner, dfs_obj_t **obj, struct stat *stbuf)
+dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+	      dfs_obj_t **obj, struct stat *stbuf)
 {
-	struct dfs_entry e;
-	int rc;
+	struct creation c = {.what = *what, .name = name};
+	int rc = name_prepare(dfs, &parent, name);
 
-	rc = create_check(dfs, &parent, name, mode, flags | O_CREAT);
-	if (rc == 0)
-		rc = create(dfs, parent, name, mode, flags, 0, 0, value, owner, &e, obj);
 	if (rc != 0)
 		return rc;
-	if (e.mode != 0) { /* new: there is nothing to ask */
-		entry_to_stat(dfs, &e, NULL, stbuf);
-		return 0;
-	}
-	rc = dfs_ostat(dfs, *obj, stbuf);
-	if (rc != 0)
-		dfs_release(*obj);
+	c.dir = parent->inode;
+	rc = create(dfs, &c, O_RDWR, obj);
+	if (rc == 0)
+		entry_to_stat(dfs, &c.e, NULL, stbuf);
 	return rc;
 }
 
 int
-dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode,
-		   const struct dfs_owner *owner, struct dfs_entry *ret_e, dfs_obj_t **obj,
-		   struct stat *stbuf)
+dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
 {
-	int rc = S_ISREG(mode) ? name_prepare(dfs, &parent, name) : EINVAL;
+	struct creation c = {.what = *what, .name = name};
+	int rc = S_ISREG(what->mode) ? name_prepare(dfs, &parent, name) : EINVAL;
 
+	if (rc != 0)
+		return rc;
+	c.dir = parent->inode;
+	rc = (inode_entry(c.dir).flags & E_DEFAULT_ACL) != 0 ? ENOTSUP : entry_prepare(dfs, &c);
 	if (rc == 0)
-		rc = entry_prepare(dfs, parent, mode, 0, 0, NULL, owner, ret_e);
-	if (rc == 0)
-		rc =
-		    obj_open_entry(dfs, &parent->oid, parent->node, name, ret_e, O_RDWR, NULL, obj);
-	if (rc == 0)
-		entry_to_stat(dfs, ret_e, NULL, stbuf);
+		rc = obj_of_new(dfs, &c, O_RDWR, obj);
+	creation_fini(&c);
+	*ret_e = c.e;
+	entry_to_stat(dfs, ret_e, NULL, stbuf);
 	return rc;
 }
 
 int
 dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
 {
-	return insert(dfs, dir_or_root(dfs, parent), name, e, NULL);
+	return insert(
+	    dfs, &(struct creation){.dir = dir_or_root(dfs, parent)->inode, .name = name, .e = *e});
 }
 
 int
 dfs_mkdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, daos_oclass_id_t cid)
 {
-	struct dfs_entry e;
-	daos_handle_t oh;
-	int rc;
+	struct creation c = {.what = {.mode = S_IFDIR | (mode & 07777), .owner = own_identity()},
+			     .cid = cid,
+			     .name = name};
+	int rc = name_prepare(dfs, &parent, name);
 
-	rc = name_prepare(dfs, &parent, name);
-	if (rc == 0)
-		rc = entry_prepare(dfs, parent, S_IFDIR | (mode & 07777), cid, 0, NULL, NULL, &e);
-	/* what cannot be opened gets no name */
-	if (rc == 0)
-		rc = dir_open_oid(dfs, e.oid, O_RDWR, &oh);
 	if (rc != 0)
 		return rc;
-	daos_obj_close(oh, NULL);
-	return insert(dfs, parent, name, &e, NULL);
+	c.dir = parent->inode;
+	return create(dfs, &c, O_RDWR, NULL);
 }

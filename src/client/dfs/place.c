@@ -1,198 +1,307 @@
 /*
- * Where an open object is: the directory and name of its entry, and the chain of directories above.
- * Renames change that while other threads use the object; one lock guards all of it.
+ * Finding an inode by its id.
+ *
+ * An inode is stored in the entry of its name, so that a lookup reads it in one request. Whatever
+ * moves it away leaves a trace under its id, in the same transaction: a rename writes a forward
+ * record into the inode's side object, a hard link moves the inode there, and an unlink moves an
+ * open file's inode to the superblock. A client that misses the inode where it was looks in these
+ * places, in that order.
  */
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <string.h>
 
 #include <daos/common.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount.h"
 
-bool
-same_oid(daos_obj_id_t a, daos_obj_id_t b)
+enum { STEPS_MAX = 1000, OID_BYTES = 16 };
+
+#define SIDE_DKEY "i"
+
+daos_obj_id_t
+side_oid(daos_obj_id_t super, daos_obj_id_t oid)
 {
-	return a.lo == b.lo && a.hi == b.hi;
+	const uint64_t groups_mask = OID_FMT_META_MAX << OID_FMT_META_SHIFT;
+	uint64_t class = oid.hi & (OID_FMT_CLASS_MASK | groups_mask);
+
+	if (daos_obj_id2type(oid) != DAOS_OT_MULTI_HASHED)
+		class = (super.hi & OID_FMT_CLASS_MASK) | 1ULL << OID_FMT_META_SHIFT;
+	oid.hi =
+	    (uint64_t)DAOS_OT_DKEY_LEXICAL << OID_FMT_TYPE_SHIFT | class | (oid.hi & UINT32_MAX);
+	return oid;
 }
 
-struct dfs_node *
-dfs_node_new(struct dfs_node *up, daos_obj_id_t oid, const char *name)
-{
-	struct dfs_node *node = malloc(sizeof(*node));
-
-	if (node == NULL)
-		return NULL;
-	atomic_init(&node->refs, 1);
-	node->up = dfs_node_get(up);
-	node->oid = oid;
-	snprintf(node->name, sizeof(node->name), "%s", name);
-	return node;
-}
-
-struct dfs_node *
-dfs_node_get(struct dfs_node *node)
-{
-	if (node != NULL)
-		atomic_fetch_add_explicit(&node->refs, 1, memory_order_relaxed);
-	return node;
-}
-
-void
-dfs_node_put(struct dfs_node *node)
-{
-	while (node != NULL &&
-	       atomic_fetch_sub_explicit(&node->refs, 1, memory_order_acq_rel) == 1) {
-		struct dfs_node *up = node->up;
-
-		free(node);
-		node = up;
-	}
-}
-
-struct dfs_node *
-dfs_node_place(struct dfs_node *node, char name[DFS_MAX_NAME + 1])
-{
-	struct dfs_node *up;
-
-	dfs_lock(DFS_LOCK_PLACES);
-	up = dfs_node_get(node->up);
-	snprintf(name, DFS_MAX_NAME + 1, "%s", node->name);
-	dfs_unlock(DFS_LOCK_PLACES);
-	return up;
-}
-
-bool
-dfs_node_is_below(const struct dfs_node *node, daos_obj_id_t oid)
-{
-	bool found = false;
-
-	dfs_lock(DFS_LOCK_PLACES);
-	for (; node != NULL && !found; node = node->up)
-		found = same_oid(node->oid, oid);
-	dfs_unlock(DFS_LOCK_PLACES);
-	return found;
-}
-
-/* The directory was renamed: for everything below it, too. */
 static void
-node_move(struct dfs_node *node, struct dfs_node *up, const char *name)
+place_init(struct place *p, enum place_kind at, daos_handle_t oh, struct dfs_inode *dir)
 {
-	struct dfs_node *old, *n, *stale = NULL;
-
-	dfs_lock(DFS_LOCK_PLACES);
-	/* What was above the new place may have been in this directory when last seen, and have
-	 * been moved out by another client: that is not known any more, and no circle comes about.
-	 */
-	for (n = up; n != NULL && stale == NULL; n = n->up) {
-		if (n->up == node) {
-			stale = n->up;
-			n->up = NULL;
-		}
-	}
-	old = node->up;
-	node->up = dfs_node_get(up);
-	if (name != node->name)
-		snprintf(node->name, sizeof(node->name), "%s", name);
-	dfs_unlock(DFS_LOCK_PLACES);
-	dfs_node_put(old);
-	dfs_node_put(stale);
-}
-
-void
-where_get(const dfs_obj_t *obj, struct where *ret_w)
-{
-	dfs_lock(DFS_LOCK_PLACES);
-	ret_w->parent_oid = obj->parent_oid;
-	ret_w->up = dfs_node_get(obj->up);
-	snprintf(ret_w->name, sizeof(ret_w->name), "%s", obj->name);
-	dfs_unlock(DFS_LOCK_PLACES);
-}
-
-/* The object's entry is elsewhere now. */
-static void
-obj_place(dfs_obj_t *obj, struct dfs_node *up, daos_obj_id_t parent_oid, const char *name)
-{
-	struct dfs_node *old;
-
-	if (obj->node != NULL)
-		node_move(obj->node, up, name);
-	dfs_lock(DFS_LOCK_PLACES);
-	old = obj->up;
-	obj->up = dfs_node_get(up);
-	obj->parent_oid = parent_oid;
-	snprintf(obj->name, sizeof(obj->name), "%s", name);
-	dfs_unlock(DFS_LOCK_PLACES);
-	dfs_node_put(old);
+	p->at = at;
+	p->slot = (struct slot){.oh = oh, .key = p->key};
+	p->dir = dir;
 }
 
 int
-dfs_update_parent(dfs_obj_t *obj, dfs_obj_t *src_obj, const char *name)
+place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
 {
-	struct where w, own;
-	int rc = 0;
+	int rc;
 
-	if (obj == NULL || src_obj == NULL)
-		return EINVAL;
-	if (name != NULL)
-		rc = name_check(name, NULL);
+	place_init(ret_p, AT_SIDE, DAOS_HDL_INVAL, NULL);
+	memcpy(ret_p->key, SIDE_DKEY, sizeof(SIDE_DKEY));
+	rc = object_open(dfs, side_oid(dfs->super_oid, oid), &ret_p->slot.oh);
 	if (rc != 0)
-		return rc;
-	where_get(src_obj, &w);
-	where_get(obj, &own);
-	obj_place(obj, w.up, w.parent_oid, name != NULL ? name : own.name);
-	dfs_node_put(w.up);
-	dfs_node_put(own.up);
+		ret_p->at = AT_UNKNOWN;
+	return rc;
+}
+
+void
+place_orphan(daos_handle_t super_oh, daos_obj_id_t oid, struct place *ret_p)
+{
+	place_init(ret_p, AT_ORPHAN, super_oh, NULL);
+	snprintf(ret_p->key, sizeof(ret_p->key), ORPHAN_PREFIX "%" PRIx64 ".%" PRIx64, oid.hi,
+		 oid.lo);
+}
+
+void
+place_put(dfs_t *dfs, struct place *p)
+{
+	if (p->at == AT_SIDE)
+		daos_obj_close(p->slot.oh, NULL);
+	inode_put(dfs, p->dir);
+	p->at = AT_UNKNOWN;
+	p->dir = NULL;
+}
+
+int
+place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
+{
+	struct dfs_inode *dir = NULL;
+	enum place_kind at;
+
+	if (same_oid(inode->oid, dfs->root_oid)) {
+		place_init(ret_p, AT_NAME, dfs->super_oh, NULL);
+		memcpy(ret_p->key, ROOT_NAME, sizeof(ROOT_NAME));
+		return 0;
+	}
+	dfs_lock(DFS_LOCK_INODES);
+	at = inode->at;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (at == AT_NAME)
+		dir = inode_parent(inode, ret_p->key);
+	if (dir != NULL)
+		place_init(ret_p, AT_NAME, dir->oh, dir);
+	else if (at == AT_ORPHAN)
+		place_orphan(dfs->super_oh, inode->oid, ret_p);
+	else
+		return place_side(dfs, inode->oid, ret_p);
 	return 0;
 }
 
-int
-place_get(dfs_t *dfs, const dfs_obj_t *obj, struct place *ret_p)
-{
-	daos_obj_id_t parent;
-
-	dfs_lock(DFS_LOCK_PLACES);
-	parent = obj->parent_oid;
-	snprintf(ret_p->name, sizeof(ret_p->name), "%s", obj->name);
-	dfs_unlock(DFS_LOCK_PLACES);
-	if (daos_obj_id_is_nil(parent) || same_oid(obj->oid, dfs->root_oid)) {
-		ret_p->dir = dfs->super_oh;
-		return 0;
-	}
-	if (dfs->root != NULL && same_oid(parent, dfs->root_oid)) {
-		ret_p->dir = dfs->root->oh;
-		return 0;
-	}
-	return dir_open_oid(dfs, parent, dfs->amode, &ret_p->dir);
-}
-
-void
-place_put(dfs_t *dfs, const struct place *p)
-{
-	if (p->dir.cookie != dfs->super_oh.cookie &&
-	    (dfs->root == NULL || p->dir.cookie != dfs->root->oh.cookie))
-		daos_obj_close(p->dir, NULL);
-}
+/* --- forward records: the directory's id, and the name --- */
 
 int
-dir_there(dfs_t *dfs, daos_handle_t th, const dfs_obj_t *dir)
+forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const struct dfs_inode *dir,
+	      const char *name)
 {
-	struct dfs_entry e;
-	struct place at;
-	int rc;
+	const uint64_t id[2] = {htole64(dir->oid.lo), htole64(dir->oid.hi)};
+	struct dfs_entry record = {.oid = e->oid,
+				   .mode = e->mode & S_IFMT,
+				   .flags = E_EXTENDED | E_FORWARD,
+				   .body_len = OID_BYTES + strlen(name),
+				   .serial = e->serial};
+	uint8_t body[OID_BYTES + DFS_MAX_NAME];
+	struct place side;
+	int rc = place_side(dfs, e->oid, &side);
 
-	if (same_oid(dir->oid, dfs->root_oid))
-		return 0;
-	rc = place_get(dfs, dir, &at);
 	if (rc != 0)
 		return rc;
-	rc = entry_fetch_in(at.dir, th, at.name, &e);
-	place_put(dfs, &at);
-	return rc == 0 && !same_oid(e.oid, dir->oid) ? ENOENT : rc;
+	memcpy(body, id, OID_BYTES);
+	memcpy(body + OID_BYTES, name, record.body_len - OID_BYTES);
+	rc = entry_insert(side.slot, th, &record,
+			  &(struct entry_more){.body = body, .to = record.body_len});
+	place_put(dfs, &side);
+	return rc;
 }
 
-void
-dfs_set_place(dfs_obj_t *obj, const dfs_obj_t *parent, const char *name)
+static int
+forward_follow(dfs_t *dfs, const struct dfs_entry *record, const uint8_t *body, struct place *ret_p)
 {
-	obj_place(obj, parent->node, parent->oid, name);
+	struct dfs_inode *dir;
+	uint64_t id[2];
+	int rc;
+
+	if (record->body_len <= OID_BYTES || record->body_len > OID_BYTES + DFS_MAX_NAME)
+		return EIO;
+	memcpy(id, body, OID_BYTES);
+	rc = inode_get(dfs, (daos_obj_id_t){.lo = le64toh(id[0]), .hi = le64toh(id[1])}, S_IFDIR,
+		       &dir);
+	if (rc != 0)
+		return rc;
+	place_init(ret_p, AT_NAME, dir->oh, dir);
+	memcpy(ret_p->key, body + OID_BYTES, record->body_len - OID_BYTES);
+	ret_p->key[record->body_len - OID_BYTES] = '\0';
+	return 0;
+}
+
+/* --- reading --- */
+
+struct search {
+	dfs_t *dfs;
+	struct dfs_inode *inode;
+	daos_handle_t th;
+	struct entry_more *more; /* the caller's */
+	uint8_t *own_body;       /* for forward records, if the caller wants no body */
+	uint64_t followed;       /* serial of the last forward record */
+	struct dfs_entry e;
+	struct place *p;
+};
+
+enum { SEARCH_ON = -1 };
+
+/* Look at one place. SEARCH_ON: s->p is now the next one. */
+static int
+search_step(struct search *s, struct entry_more more)
+{
+	enum place_kind at = s->p->at;
+	bool found;
+	int rc;
+
+	if (at == AT_SIDE && more.body == NULL) {
+		if (s->own_body == NULL)
+			s->own_body = malloc(DFS_SMALL_MAX);
+		if (s->own_body == NULL)
+			return ENOMEM;
+		more.body = s->own_body;
+	}
+	rc = entry_read(s->p->slot, s->th, &more, &s->e);
+	found = rc == 0 && same_oid(s->e.oid, s->inode->oid);
+	if (rc == ERANGE || (found && (s->e.flags & (E_LINK | E_FORWARD)) == 0)) {
+		if (s->more != NULL)
+			memcpy(s->more->values, more.values, sizeof(more.values));
+		return rc;
+	}
+	if (rc != 0 && rc != ENOENT)
+		return rc;
+	place_put(s->dfs, s->p);
+	if (at == AT_NAME) {
+		rc = place_side(s->dfs, s->inode->oid, s->p);
+	} else if (at == AT_SIDE && found && s->e.serial != s->followed) {
+		s->followed = s->e.serial;
+		rc = forward_follow(s->dfs, &s->e, more.body, s->p);
+	} else if (at == AT_SIDE && S_ISREG(s->inode->type)) {
+		place_orphan(s->dfs->super_oh, s->inode->oid, s->p);
+		rc = 0;
+	} else {
+		rc = ENOENT;
+	}
+	return rc != 0 ? rc : SEARCH_ON;
+}
+
+static bool
+is_unplaced(const struct dfs_inode *inode)
+{
+	bool unknown;
+
+	dfs_lock(DFS_LOCK_INODES);
+	unknown = inode->at == AT_UNKNOWN;
+	dfs_unlock(DFS_LOCK_INODES);
+	return unknown;
+}
+
+int
+inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_more *more,
+	   struct dfs_entry *ret_e, struct place *ret_p)
+{
+	struct place own;
+	struct search s = {
+	    .dfs = dfs, .inode = inode, .th = th, .more = more, .p = ret_p != NULL ? ret_p : &own};
+	struct sighting seen = {.body = more != NULL ? more->body : NULL};
+	int rc = place_last(dfs, inode, s.p);
+
+	if (rc != 0)
+		return rc;
+	rc = SEARCH_ON;
+	for (uint32_t step = 0; rc == SEARCH_ON && step < STEPS_MAX; step++) {
+		seen.began_ns = mono_ns();
+		rc = search_step(&s, more != NULL ? *more : (struct entry_more){0});
+	}
+	free(s.own_body);
+	if (rc == ENOENT && is_unplaced(inode))
+		rc = ENOTSUP;
+	if (rc == ENOENT && daos_handle_is_inval(th))
+		inode_note_gone(inode, false);
+	if (rc == 0 && daos_handle_is_inval(th)) {
+		seen.at = s.p->at;
+		seen.dir = s.p->dir;
+		seen.name = seen.at == AT_NAME ? s.p->key : NULL;
+		inode_note(dfs, inode, &s.e, NULL, &seen);
+	}
+	if (rc == 0)
+		*ret_e = s.e;
+	if (rc != 0 || ret_p == NULL)
+		place_put(dfs, s.p);
+	return rc == SEARCH_ON ? EAGAIN : rc;
+}
+
+/* The inode of a hard link is in the side object, or the link has been removed since. */
+static int
+link_follow(dfs_t *dfs, struct dfs_entry *e, struct sighting *seen, uint8_t *body)
+{
+	struct place side;
+	int rc = place_side(dfs, e->oid, &side);
+
+	if (rc != 0)
+		return rc;
+	seen->at = AT_SIDE;
+	seen->body = body;
+	seen->began_ns = mono_ns();
+	rc = entry_read(side.slot, DAOS_TX_NONE, &(struct entry_more){.body = body}, e);
+	place_put(dfs, &side);
+	return rc == 0 && (e->flags & (E_LINK | E_FORWARD)) != 0 ? EIO : rc;
+}
+
+int
+inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uint8_t *body,
+	       struct dfs_inode **ret_inode)
+{
+	struct sighting there = *seen;
+	int rc = (e->flags & E_LINK) != 0 ? link_follow(dfs, e, &there, body) : 0;
+
+	if (rc == 0)
+		rc = inode_get(dfs, e->oid, e->mode, ret_inode);
+	if (rc == 0)
+		inode_note(dfs, *ret_inode, e, NULL, &there);
+	return rc;
+}
+
+int
+inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, uint8_t *body,
+	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
+{
+	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
+	daos_obj_id_t missed = {0};
+	int rc;
+
+	for (;;) {
+		seen.began_ns = mono_ns();
+		rc = entry_read(slot_in(dir, name), DAOS_TX_NONE,
+				&(struct entry_more){.body = body}, ret_e);
+		if (rc != 0)
+			return rc;
+		if (same_oid(ret_e->oid, missed))
+			return EIO; /* a link without its inode */
+		missed = ret_e->oid;
+		rc = inode_of_entry(dfs, ret_e, &seen, body, ret_inode);
+		if (rc != ENOENT)
+			return rc;
+	}
+}
+
+int
+dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir)
+{
+	struct dfs_entry e;
+
+	return same_oid(dir->oid, dfs->root_oid) ? 0 : inode_read(dfs, dir, th, NULL, &e, NULL);
 }

@@ -75,10 +75,27 @@ dfs_sb_read(daos_handle_t oh, struct sb *sb)
 }
 
 int
+dfs_sb_upgrade(daos_handle_t oh)
+{
+	enum { LAYOUT_FIELD = 2 };
+	struct sb sb = {.layout_version = LAYOUT_VERSION};
+	struct sb_io io;
+
+	sb_io_init(&io, &sb);
+	return daos_der2errno(daos_obj_update(oh, DAOS_TX_NONE, 0, &io.dkey, 1,
+					      &io.iods[LAYOUT_FIELD], &io.sgls[LAYOUT_FIELD],
+					      NULL));
+}
+
+int
 dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root)
 {
-	struct dfs_entry e = {
-	    .mode = S_IFDIR | 0755, .oid = root, .uid = geteuid(), .gid = getegid()};
+	struct dfs_entry e = {.mode = S_IFDIR | 0755,
+			      .oid = root,
+			      .uid = geteuid(),
+			      .gid = getegid(),
+			      .nlink = 1,
+			      .flags = E_EXTENDED | E_STAMPED};
 	struct sb copy = *sb;
 	struct sb_io io;
 	daos_handle_t oh;
@@ -88,8 +105,9 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 	if (rc != 0)
 		return open_errno(rc);
 	now(&e.mtime);
-	e.ctime = e.mtime;
-	rc = entry_insert(oh, DAOS_TX_NONE, ROOT_NAME, &e, NULL);
+	e.atime = e.ctime = e.mtime;
+	entry_advance(&e);
+	rc = entry_insert((struct slot){oh, ROOT_NAME}, DAOS_TX_NONE, &e, NULL);
 	if (rc == 0 || rc == EEXIST) {
 		sb_io_init(&io, &copy);
 		rc = daos_obj_update(oh, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, &io.dkey, SB_NR,

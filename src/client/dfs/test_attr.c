@@ -44,6 +44,8 @@ test_file_times(void **state)
 	time_t t0 = time(NULL);
 
 	ok(dfs_open(t_dfs, NULL, "f", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &f));
+	if (*state != NULL)
+		t_promote(f);
 	made = stat_of(NULL, "f");
 	assert_in_range(made.st_mtim.tv_sec, t0, t0 + 5);
 	usleep(2000);
@@ -51,7 +53,7 @@ test_file_times(void **state)
 	written = stat_of(NULL, "f");
 	assert_true(before(made.st_mtim, written.st_mtim));
 	assert_true(before(made.st_ctim, written.st_ctim));
-	assert_false(before(written.st_atim, written.st_mtim));
+	assert_memory_equal(&written.st_atim, &made.st_atim, sizeof(made.st_atim));
 	/* a time that is set stays, in the past and in the future, until the next write */
 	set_mtime(f, 1000);
 	assert_int_equal(stat_of(NULL, "f").st_mtim.tv_sec, 1000);
@@ -82,6 +84,47 @@ test_file_times(void **state)
 	put(f, "x");
 	assert_in_range(stat_of(NULL, "h").st_mtim.tv_sec, t0, t0 + 5);
 	ok(dfs_release(f));
+}
+
+static void
+test_array_file_times(void **state)
+{
+	test_file_times(&(void *){state});
+}
+
+/* Only a change of its names changes a directory's time. */
+static void
+test_dir_time_stays(void **state)
+{
+	dfs_obj_t *d = t_dir(NULL, "d"), *sub = t_dir(d, "sub");
+	struct stat was, st;
+
+	t_file(d, "f", "x");
+	was = stat_of(NULL, "d");
+	usleep(5000);
+	ok(dfs_chmod(t_dfs, d, "f", 0600));
+	t_file(d, "f", "other data");
+	t_file(sub, "g", "x");
+	set_mtime(sub, 1000);
+	st = stat_of(NULL, "d");
+	assert_memory_equal(&was, &st, sizeof(st));
+	ok(dfs_release(sub));
+	ok(dfs_release(d));
+}
+
+static void
+test_atime(void **state)
+{
+	struct stat st = {.st_atim = {.tv_sec = 77, .tv_nsec = 88}};
+	dfs_obj_t *f;
+
+	ok(dfs_open(t_dfs, NULL, "f", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &f));
+	ok(dfs_osetattr(t_dfs, f, &st, DFS_SET_ATTR_ATIME));
+	put(f, "x");
+	ok(dfs_release(f));
+	t_content(NULL, "f", "x");
+	st = stat_of(NULL, "f");
+	assert_true(st.st_atim.tv_sec == 77 && st.st_atim.tv_nsec == 88);
 }
 
 static void
@@ -242,31 +285,26 @@ test_access(void **state)
 static void
 test_create_as(void **state)
 {
-	const struct dfs_owner owner = {.uid = 42, .gid = 43};
+	struct dfs_new what = {.mode = S_IFREG | 0660,
+			       .owner = {.uid = 42, .gid = 43, .umask = 027}};
+	const mode_t types[] = {S_IFREG, S_IFDIR, S_IFLNK, S_IFIFO, S_IFSOCK, S_IFCHR, S_IFBLK};
 	struct stat st, again;
 	dfs_obj_t *f;
 
-	ok(dfs_create_as(t_dfs, NULL, "f", S_IFREG | 0640, O_RDWR | O_EXCL, NULL, &owner, &f, &st));
-	assert_int_equal(st.st_uid, 42);
-	assert_int_equal(st.st_gid, 43);
-	ok(dfs_ostat(t_dfs, f, &again));
-	assert_memory_equal(&st, &again, sizeof(st));
-	ok(dfs_release(f));
-	rc_is(
-	    dfs_create_as(t_dfs, NULL, "f", S_IFREG | 0640, O_RDWR | O_EXCL, NULL, &owner, &f, &st),
-	    EEXIST);
-	t_file(NULL, "g", "123");
-	ok(dfs_create_as(t_dfs, NULL, "g", S_IFREG | 0640, O_RDWR, NULL, &owner, &f, &st));
-	assert_int_equal(st.st_size, 3);
-	assert_int_equal(st.st_uid, geteuid());
-	ok(dfs_release(f));
-	ok(dfs_create_as(t_dfs, NULL, "l", S_IFLNK | 0777, O_EXCL, "to", &owner, &f, &st));
-	assert_int_equal(st.st_size, 2);
-	ok(dfs_release(f));
-	ok(dfs_create_as(t_dfs, NULL, "d", S_IFDIR | 0700, O_EXCL, NULL, &owner, &f, &st));
-	ok(dfs_ostat(t_dfs, f, &again));
-	assert_memory_equal(&st, &again, sizeof(st));
-	ok(dfs_release(f));
+	what.target = "to";
+	what.device = 0x1234;
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+		what.mode = types[i] | 0660;
+		ok(dfs_create_as(t_dfs, NULL, "f", &what, &f, &st));
+		assert_true(st.st_uid == 42 && st.st_gid == 43);
+		assert_int_equal(st.st_mode, types[i] | (S_ISLNK(types[i]) ? 0777 : 0640));
+		assert_int_equal(st.st_rdev, S_ISCHR(types[i]) || S_ISBLK(types[i]) ? 0x1234 : 0);
+		ok(dfs_release(f));
+		again = stat_of(NULL, "f");
+		assert_memory_equal(&st, &again, sizeof(st));
+		rc_is(dfs_create_as(t_dfs, NULL, "f", &what, &f, &st), EEXIST);
+		ok(dfs_remove(t_dfs, NULL, "f", false, NULL));
+	}
 }
 
 static void
@@ -285,7 +323,11 @@ test_costs(void **state)
 {
 	struct stat st;
 
-	t_file(NULL, "f", "x");
+	t_file(NULL, "small", "x");
+	t_array_file(NULL, "f", "x");
+	memdaos_count_reset();
+	ok(dfs_stat(t_dfs, NULL, "small", &st));
+	assert_int_equal(memdaos_count_all(), 1);
 	memdaos_count_reset();
 	ok(dfs_stat(t_dfs, NULL, "f", &st));
 	assert_int_equal(memdaos_count(MEM_OP_FETCH), 1);
@@ -303,7 +345,7 @@ no_object(enum mem_op op, void *arg)
 static void
 test_object_away(void **state)
 {
-	t_file(NULL, "f", "x");
+	t_array_file(NULL, "f", "x");
 	memdaos_set_hook(no_object, NULL);
 	ok(dfs_chmod(t_dfs, NULL, "f", 0640));
 	ok(dfs_chown(t_dfs, NULL, "f", 7, 8, 0));
@@ -318,9 +360,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_file_times),  T(test_dir_times), T(test_stat_kinds),
-	    T(test_chmod_chown), T(test_access),    T(test_create_as),
-	    T(test_cont_owner),  T(test_costs),     T(test_object_away),
+	    T(test_file_times),       T(test_dir_times),      T(test_stat_kinds),
+	    T(test_chmod_chown),      T(test_access),         T(test_create_as),
+	    T(test_cont_owner),       T(test_costs),          T(test_object_away),
+	    T(test_array_file_times), T(test_dir_time_stays), T(test_atime),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

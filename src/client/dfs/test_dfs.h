@@ -26,16 +26,15 @@
 
 static daos_handle_t t_poh, t_coh;
 static dfs_t *t_dfs;
+static uuid_t t_uuid;
 
 static inline int
 t_setup(void **state)
 {
-	uuid_t uuid;
-
 	memdaos_reset("tank");
 	assert_int_equal(daos_init(), 0);
 	ok(daos_pool_connect("tank", NULL, DAOS_PC_RW, &t_poh, NULL, NULL));
-	ok(dfs_cont_create(t_poh, &uuid, NULL, &t_coh, &t_dfs));
+	ok(dfs_cont_create(t_poh, &t_uuid, NULL, &t_coh, &t_dfs));
 	return 0;
 }
 
@@ -64,6 +63,47 @@ t_file(dfs_obj_t *parent, const char *name, const char *content)
 	d_iov_set(&iov, (void *)content, strlen(content));
 	ok(dfs_write(t_dfs, obj, &sgl, 0, NULL));
 	ok(dfs_release(obj));
+}
+
+/* Move a small file's data to its array. */
+static inline void
+t_promote(dfs_obj_t *obj)
+{
+	ok(dfs_get_file_oh(obj, &(daos_handle_t){0}));
+}
+
+static inline void
+t_array_file(dfs_obj_t *parent, const char *name, const char *content)
+{
+	dfs_obj_t *obj;
+
+	t_file(parent, name, content);
+	ok(dfs_lookup_rel(t_dfs, parent, name, O_RDWR, &obj, NULL, NULL));
+	t_promote(obj);
+	ok(dfs_release(obj));
+}
+
+/* Another client of the container. */
+static inline dfs_t *
+t_client(void)
+{
+	char text[DAOS_UUID_STR_SIZE];
+	daos_handle_t coh;
+	dfs_t *dfs;
+
+	uuid_unparse(t_uuid, text);
+	ok(daos_cont_open(t_poh, text, DAOS_COO_RW, &coh, NULL, NULL));
+	ok(dfs_mount(t_poh, coh, O_RDWR, &dfs));
+	return dfs;
+}
+
+static inline void
+t_client_end(dfs_t *dfs)
+{
+	daos_handle_t coh = dfs->coh;
+
+	ok(dfs_umount(dfs));
+	ok(daos_cont_close(coh, NULL));
 }
 
 /* Does a file have this content? */

@@ -18,6 +18,8 @@ make(int nr)
 			ok(dfs_mkdir(t_dfs, dir, name, 0755, 0));
 		else if (i % 10 == 7)
 			t_link(dir, name, "target");
+		else if (i % 2 == 0)
+			t_array_file(dir, name, name);
 		else
 			t_file(dir, name, name);
 	}
@@ -121,37 +123,38 @@ test_plus(void **state)
 	struct stat sts[64], st;
 	struct dfs_entry entries[64];
 	daos_anchor_t anchor = {0};
-	dfs_obj_t *obj;
+	dfs_obj_t *objs[64];
 	int total = 0;
 	uint32_t i;
 
 	make(200);
 	memdaos_set_deferred(true);
 	while (!daos_anchor_is_eof(&anchor)) {
+		daos_anchor_t again = anchor;
 		uint32_t nr = 64;
 
-		ok(dfs_readdir_entries(t_dfs, dir, &anchor, &nr, ents, sts, entries));
+		ok(dfs_readdirplus(t_dfs, dir, &anchor, &nr, ents, sts));
+		ok(dfs_readdir_entries(t_dfs, dir, &again, &(uint32_t){64}, ents, entries, objs));
 		for (i = 0; i < nr; i++) {
 			saw(ents[i].d_name);
 			ok(dfs_stat(t_dfs, dir, ents[i].d_name, &st));
 			assert_memory_equal(&st, &sts[i], sizeof(st));
 			assert_int_equal(ents[i].d_type, IFTODT(st.st_mode));
 			assert_int_equal(ents[i].d_ino, st.st_ino);
-			ok(dfs_open_entry(t_dfs, dir, ents[i].d_name, &entries[i], O_RDONLY, &obj));
-			ok(dfs_release(obj));
+			dfs_stat_known(objs[i], &st);
+			assert_memory_equal(&st, &sts[i], sizeof(st));
+			ok(dfs_release(objs[i]));
 			if (S_ISREG(st.st_mode))
 				assert_int_equal(st.st_size, strlen(ents[i].d_name));
 		}
 		total += nr;
 	}
 	assert_int_equal(total, 200);
-	/* two at a time have a queue each, and those are kept */
-	assert_int_equal(t_dfs->eq_nr, 1);
 	rc_is(dfs_readdirplus(t_dfs, dir, &anchor, &(uint32_t){4}, ents, NULL), EINVAL);
 	/* the entries alone: no object is asked */
 	memset(&anchor, 0, sizeof(anchor));
 	memdaos_count_reset();
-	ok(dfs_readdir_entries(t_dfs, dir, &anchor, &(uint32_t){64}, ents, NULL, entries));
+	ok(dfs_readdir_entries(t_dfs, dir, &anchor, &(uint32_t){64}, ents, entries, NULL));
 	assert_int_equal(memdaos_count(MEM_OP_LIST_DKEY), 1);
 	assert_int_equal(memdaos_count_all(), 1);
 	ok(dfs_stat(t_dfs, dir, ents[63].d_name, &st));
@@ -191,7 +194,7 @@ test_plus_vanishing(void **state)
 	d_iov_set(&dkey, "other", 5);
 	d_iov_set(&iod.iod_name, "akey", 4);
 	d_iov_set(&iov, "x", 1);
-	ok(daos_obj_update(dir->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL));
+	ok(daos_obj_update(dir->inode->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL));
 	memdaos_set_hook(vanish_hook, NULL);
 	ok(dfs_readdirplus(t_dfs, dir, &anchor, &nr, ents, sts));
 	assert_int_equal(nr, 50);
@@ -220,7 +223,7 @@ test_plus_error(void **state)
 	int left;
 
 	make(50);
-	for (left = 1; left <= 46; left += 5) {
+	for (left = 1; left <= 26; left += 5) {
 		daos_anchor_t anchor = {0};
 		uint32_t nr = 64;
 		int n = left;

@@ -257,7 +257,7 @@ test_events_deferred(void **state)
 static int
 fail_writes(enum mem_op op, void *arg)
 {
-	return op == MEM_OP_ARRAY_WRITE || op == MEM_OP_ARRAY_READ ? -DER_NOSPACE : 0;
+	return op == MEM_OP_POOL || op == MEM_OP_CONT || op == MEM_OP_USE ? 0 : -DER_NOSPACE;
 }
 
 /* Errors of dfs calls are errno values, also in events; the next user of the event has his own. */
@@ -267,7 +267,7 @@ test_event_errors(void **state)
 	daos_range_t rg = {0, 10};
 	dfs_iod_t iod = {.iod_nr = 1, .iod_rgs = &rg};
 	daos_event_t ev, *done;
-	daos_handle_t eq;
+	daos_handle_t eq, oh;
 	daos_size_t got = 5;
 	char buf[10];
 	daos_array_iod_t aiod = {.arr_nr = 1, .arr_rgs = &rg};
@@ -286,7 +286,10 @@ test_event_errors(void **state)
 	reap(eq, 1, &done);
 	assert_int_equal(ev.ev_error, ENOSPC);
 	assert_int_equal(got, 0);
-	ok(daos_array_write(file->oh, DAOS_TX_NONE, &aiod, list(buf, 10), &ev));
+	memdaos_set_hook(NULL, NULL);
+	ok(dfs_get_file_oh(file, &oh));
+	memdaos_set_hook(fail_writes, NULL);
+	ok(daos_array_write(oh, DAOS_TX_NONE, &aiod, list(buf, 10), &ev));
 	reap(eq, 1, &done);
 	assert_int_equal(ev.ev_error, -DER_NOSPACE);
 	memdaos_set_hook(NULL, NULL);
@@ -324,7 +327,7 @@ test_truncate(void **state)
 	memdaos_count_reset();
 	ok(dfs_open(t_dfs, NULL, "f", S_IFREG, O_RDWR | O_TRUNC, 0, 0, NULL, &again));
 	assert_int_equal(memdaos_count(MEM_OP_ARRAY_SIZE), 0);
-	assert_int_equal(memdaos_count_all(), 2); /* entry, object */
+	assert_in_range(memdaos_count_all(), 2, 3); /* lookup, array, entry */
 	ok(dfs_release(again));
 	assert_int_equal(size_of(), 0);
 	put(0, buf, CHUNK + 5);
@@ -359,20 +362,20 @@ test_holes(void **state)
 	assert_int_equal(size_of(), 0);
 	/* the mount's kind keeps bytes */
 	put(0, buf, 100);
-	ok(dfs_zero(t_dfs, file, 90, 10));
+	ok(dfs_zero(t_dfs, file, 90, 10, true));
 	assert_int_equal(size_of(), 100);
-	ok(dfs_zero(t_dfs, file, 95, 25));
+	ok(dfs_zero(t_dfs, file, 95, 25, true));
 	assert_int_equal(size_of(), 120);
-	ok(dfs_zero(t_dfs, file, 200, 10));
+	ok(dfs_zero(t_dfs, file, 200, 10, true));
 	assert_int_equal(size_of(), 210);
-	ok(dfs_zero(t_dfs, file, 0, 10));
+	ok(dfs_zero(t_dfs, file, 0, 10, true));
 	assert_int_equal(size_of(), 210);
 	assert_int_equal(get(0, in, 100), 100);
 	assert_int_equal(in[9], 0);
 	assert_int_equal(in[10], 'q');
 	assert_int_equal(in[89], 'q');
 	assert_int_equal(in[90], 0);
-	rc_is(dfs_zero(t_dfs, file, 10, UINT64_MAX), EFBIG);
+	rc_is(dfs_zero(t_dfs, file, 10, UINT64_MAX, true), EFBIG);
 }
 
 /* There is room for one change, but not for another one. */
@@ -398,7 +401,7 @@ test_zero_when_full(void **state)
 		ok(dfs_punch(t_dfs, file, 0, DFS_MAX_FSIZE));
 		put(0, buf, 100);
 		memdaos_set_hook(fail_second, &nr);
-		ok(dfs_zero(t_dfs, file, 90, lens[i]));
+		ok(dfs_zero(t_dfs, file, 90, lens[i], true));
 		memdaos_set_hook(NULL, NULL);
 		assert_int_equal(size_of(), 90 + lens[i]);
 	}
@@ -415,7 +418,81 @@ test_by_oid(void **state)
 	assert_int_equal(size, 5);
 	rc_is(dfs_get_size_by_oid(t_dfs, t_dfs->root_oid, 0, &size), EINVAL);
 	ok(dfs_get_file_oh(file, &oh));
-	assert_int_equal(oh.cookie, file->oh.cookie);
+	ok(daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL));
+	assert_int_equal(size, 5);
+}
+
+static void
+test_append(void **state)
+{
+	static char line[DFS_SMALL_MAX / 3];
+	dfs_t *other = t_client();
+	dfs_obj_t *theirs;
+	daos_off_t off;
+
+	ok(dfs_lookup(other, "/f", O_RDWR, &theirs, NULL, NULL));
+	for (size_t i = 0; i < 8; i++) {
+		memset(line, 'a' + (int)i, sizeof(line));
+		ok(dfs_append(i % 2 ? other : t_dfs, i % 2 ? theirs : file,
+			      list(line, sizeof(line)), &off));
+		assert_int_equal(off, i * sizeof(line));
+	}
+	assert_int_equal(size_of(), 8 * sizeof(line));
+	for (size_t i = 1; i < 8; i++) {
+		assert_int_equal(get(i * sizeof(line) - 1, line, 2), 2);
+		assert_true(line[0] == 'a' + (int)i - 1 && line[1] == 'a' + (int)i);
+	}
+	ok(dfs_release(theirs));
+	t_client_end(other);
+}
+
+/* Each client writes on what it believes the file to be. */
+static void
+test_two_writers(void **state)
+{
+	dfs_t *other = t_client();
+	dfs_obj_t *theirs;
+	char in[8];
+
+	ok(dfs_lookup(other, "/f", O_RDWR, &theirs, NULL, NULL));
+	put(0, "aa", 2);
+	ok(dfs_write(other, theirs, list("bb", 2), 4, NULL));
+	put(2, "cc", 2);
+	ok(dfs_write(other, theirs, list("x", 1), DFS_SMALL_MAX, NULL));
+	put(6, "dd", 2);
+	assert_int_equal(size_of(), DFS_SMALL_MAX + 1);
+	ok(dfs_read(other, theirs, list(in, 8), 0, &(daos_size_t){0}, NULL));
+	assert_memory_equal(in, "aaccbbdd", 8);
+	ok(dfs_release(theirs));
+	t_client_end(other);
+}
+
+static daos_off_t
+seek(daos_off_t off, int whence)
+{
+	ok(dfs_seek(t_dfs, file, off, whence, &off));
+	return off;
+}
+
+static void
+test_sparse(void **state)
+{
+	const daos_off_t far = 1000 * CHUNK + 10, end = 2000 * CHUNK;
+	daos_off_t off;
+	struct stat st;
+
+	put(far, "12345", 5);
+	put(CHUNK - 2, "1234", 4);
+	ok(dfs_punch(t_dfs, file, end, DFS_MAX_FSIZE));
+	assert_int_equal(seek(0, SEEK_HOLE), 0);
+	assert_int_equal(seek(0, SEEK_DATA), CHUNK - 2);
+	assert_int_equal(seek(CHUNK - 1, SEEK_HOLE), CHUNK + 2);
+	assert_int_equal(seek(CHUNK + 2, SEEK_DATA), far);
+	assert_int_equal(seek(far, SEEK_HOLE), far + 5);
+	rc_is(dfs_seek(t_dfs, file, end, SEEK_DATA, &off), ENXIO);
+	rc_is(dfs_seek(t_dfs, file, end, SEEK_HOLE, &off), ENXIO);
+	ok(dfs_ostat(t_dfs, file, &st));
+	assert_in_range(st.st_blocks * 512, 9, 4 * CHUNK);
 }
 
 static int
@@ -426,13 +503,26 @@ setup(void **state)
 }
 
 static int
+setup_array(void **state)
+{
+	ok(setup(state));
+	t_promote(file);
+	return 0;
+}
+
+static int
 teardown(void **state)
 {
 	ok(dfs_release(file));
 	return t_teardown(state);
 }
 
-#define T(_f) cmocka_unit_test_setup_teardown(_f, setup, teardown)
+/* Each test runs on a file that begins in its entry, and on one that begins in its array. */
+#define T(_f)                                                                                      \
+	cmocka_unit_test_setup_teardown(_f, setup, teardown),                                      \
+	{                                                                                          \
+#_f "_array", _f, setup_array, teardown                                            \
+	}
 
 int
 main(void)
@@ -440,7 +530,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    T(test_read_write),      T(test_bad_io),         T(test_ranges),   T(test_events),
 	    T(test_events_deferred), T(test_event_errors),   T(test_truncate), T(test_holes),
-	    T(test_by_oid),          T(test_zero_when_full),
+	    T(test_by_oid),          T(test_zero_when_full), T(test_append),   T(test_two_writers),
+	    T(test_sparse),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@ test_remove(void **state)
 	dfs_obj_t *d = t_dir(NULL, "d"), *e = t_dir(d, "e"), *obj;
 	daos_obj_id_t oid, got;
 
-	t_file(e, "f", "x");
+	t_array_file(e, "f", "x");
 	t_link(d, "l", "nowhere");
 	oid = t_oid(e, "f");
 	assert_true(memdaos_object_exists(t_coh, oid));
@@ -57,10 +57,8 @@ test_remove_costs(void **state)
 	t_file(NULL, "f", "x");
 	memdaos_count_reset();
 	ok(dfs_remove(t_dfs, NULL, "f", false, NULL));
-	assert_int_equal(memdaos_count(MEM_OP_FETCH), 1);
 	assert_int_equal(memdaos_count(t_dfs->balanced ? MEM_OP_TX_COMMIT : MEM_OP_PUNCH_DKEYS), 1);
-	assert_int_equal(memdaos_count(MEM_OP_PUNCH_OBJ), 1);
-	assert_int_equal(memdaos_count_all(), 3);
+	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 2 : 1);
 }
 
 /* --- rename --- */
@@ -72,7 +70,7 @@ make(dfs_obj_t *dir, const char *name, char kind)
 
 	switch (kind) {
 	case 'f':
-		t_file(dir, name, name);
+		t_array_file(dir, name, name);
 		break;
 	case 'l':
 		t_link(dir, name, "somewhere");
@@ -164,7 +162,7 @@ test_rename_special(void **state)
 	rc_is(dfs_move(t_dfs, NULL, "a", obj, "x", NULL), EINVAL);
 	ok(dfs_release(obj));
 	/* onto itself is nothing */
-	t_file(a, "f", "x");
+	t_array_file(a, "f", "x");
 	oid = t_oid(a, "f");
 	ok(dfs_move(t_dfs, a, "f", a, "f", NULL));
 	assert_true(memdaos_object_exists(t_coh, oid));
@@ -203,10 +201,9 @@ test_rename_carries(void **state)
 	ok(dfs_chmod(t_dfs, NULL, "src", 0751));
 	ok(dfs_ostat(t_dfs, src, &before));
 	ok(dfs_move(t_dfs, NULL, "src", NULL, "dst", NULL));
-	rc_is(dfs_ostat(t_dfs, dst, &after), ENOENT);
-	rc_is(dfs_ostat(t_dfs, src, &after), ENOENT);
+	ok(dfs_ostat(t_dfs, dst, &after));
+	assert_true(after.st_nlink == 0 && after.st_size == 3);
 	ok(dfs_release(dst));
-	ok(dfs_update_parent(src, src, "dst"));
 	ok(dfs_ostat(t_dfs, src, &after));
 	assert_int_equal(after.st_mode, before.st_mode);
 	assert_int_equal(after.st_ino, before.st_ino);
@@ -316,7 +313,7 @@ test_rename_crash(void **state)
 		if (rc == 0)
 			break;
 	}
-	assert_int_equal(s.after, 2); /* both names, object of what was replaced */
+	assert_int_equal(s.after, 1);
 }
 
 static void
@@ -336,7 +333,7 @@ test_remove_crash(void **state)
 		if (rc == 0)
 			break;
 	}
-	assert_int_equal(s.after, 2);
+	assert_int_equal(s.after, 1);
 }
 
 /* --- somebody else in between --- */
@@ -514,9 +511,8 @@ act_mkdir_dst(void)
 static void
 test_unlink_race(void **state)
 {
-	daos_obj_id_t oid;
+	struct dfs_entry e;
 	struct other o;
-	mode_t mode;
 	int rc;
 
 	t_file(NULL, "dst", "old");
@@ -528,7 +524,7 @@ test_unlink_race(void **state)
 	assert_int_equal(memdaos_objects(t_coh), 1);
 	t_file(NULL, "dst", "old");
 	with(&o, act_mkdir_dst);
-	rc = dfs_unlink_entry(t_dfs, NULL, "dst", &oid, &mode);
+	rc = dfs_unlink(t_dfs, NULL, "dst", false, &e);
 	without(&o);
 	rc_is(rc, EISDIR);
 	ok(dfs_remove(t_dfs, NULL, "dst", true, NULL));
@@ -604,7 +600,7 @@ test_fill_removed(void **state)
 	without(&o);
 	rc_is(rc, ENOENT);
 	/* until it is there again, as a rollback to a snapshot brings it back */
-	ok(entry_insert(t_dfs->root->oh, DAOS_TX_NONE, "d", &e, NULL));
+	ok(entry_insert(slot_in(t_dfs->root->inode, "d"), DAOS_TX_NONE, &e, NULL));
 	ok(dfs_mkdir(t_dfs, d, "sub", 0755, 0));
 	ok(t_exists(d, "sub"));
 	ok(dfs_release(d));
@@ -615,7 +611,7 @@ act_remove_dir_long_ago(void)
 {
 	act_remove_dir();
 	memdaos_forget(t_coh);
-	atomic_store(&o_dir->there_ns, 0);
+	o_dir->inode->sure_ns = 0;
 }
 
 /* Nor when that was so long ago that the servers have forgotten it. */
@@ -640,13 +636,13 @@ test_fill_removed_long_ago(void **state)
 	rc_is(rc, ENOENT);
 	assert_int_equal(memdaos_objects(t_coh), 1);
 	ok(dfs_release(o_dir));
-	/* one that another mount renamed is there, which shows if there is something in it */
+	/* one that another mount renamed is there */
 	o_dir = t_dir(NULL, "d");
-	t_file(o_dir, "f", "x");
-	ok(dfs_move(t_dfs, NULL, "d", NULL, "e", NULL));
-	atomic_store(&o_dir->there_ns, 0);
-	if (!t_dfs->balanced)
-		ok(dfs_mkdir(t_dfs, o_dir, "sub", 0755, 0));
+	o_dfs = t_client();
+	ok(dfs_move(o_dfs, NULL, "d", NULL, "e", NULL));
+	t_client_end(o_dfs);
+	o_dir->inode->sure_ns = 0;
+	ok(dfs_mkdir(t_dfs, o_dir, "sub", 0755, 0));
 	ok(dfs_release(o_dir));
 }
 
@@ -714,8 +710,7 @@ test_rename_old_way(void **state)
 	ok(dfs_release(a));
 }
 
-/* As the mount does it: the renamed directory's object is told, and then what is below it knows the
- * way, too. A tree that is moved there is not searched. */
+/* A tree that is moved below a renamed directory is not searched. */
 static void
 test_rename_told(void **state)
 {
@@ -727,7 +722,6 @@ test_rename_told(void **state)
 		t_file(d, name, "x");
 	}
 	ok(dfs_move(t_dfs, NULL, "a", NULL, "new", NULL));
-	dfs_set_place(a, t_dfs->root, "new");
 	memdaos_count_reset();
 	ok(dfs_move(t_dfs, NULL, "d", b, "d", NULL));
 	/* the two names, the way up, and whether b is there */
@@ -744,7 +738,7 @@ static int
 place_hook(enum mem_op op, void *arg)
 {
 	if (op == MEM_OP_FETCH)
-		dfs_set_place(placed, t_dfs->root, "b");
+		inode_rename(t_dfs, placed->inode, t_dfs->root->inode, "b");
 	return 0;
 }
 
@@ -771,11 +765,11 @@ test_ways_no_circle(void **state)
 {
 	dfs_obj_t *x = t_dir(NULL, "x"), *y = t_dir(NULL, "y");
 
-	dfs_set_place(x, y, "x");
-	dfs_set_place(y, x, "y");
-	assert_false(dfs_node_is_below(y->node, t_dfs->root_oid));
-	assert_true(dfs_node_is_below(y->node, x->oid));
-	assert_false(dfs_node_is_below(x->node, y->oid));
+	inode_rename(t_dfs, x->inode, y->inode, "x");
+	inode_rename(t_dfs, y->inode, x->inode, "y");
+	assert_false(inode_is_below(y->inode, t_dfs->root_oid));
+	assert_true(inode_is_below(y->inode, x->oid));
+	assert_false(inode_is_below(x->inode, y->oid));
 	ok(dfs_release(x));
 	ok(dfs_release(y));
 }
@@ -788,7 +782,7 @@ test_rename_both_names(void **state)
 	struct dfs_entry e;
 
 	ok(dfs_entry_get(t_dfs, NULL, "old", &e));
-	ok(entry_insert(t_dfs->root->oh, DAOS_TX_NONE, "new", &e, NULL));
+	ok(entry_insert(slot_in(t_dfs->root->inode, "new"), DAOS_TX_NONE, &e, NULL));
 	t_file(d, "f", "x");
 	ok(dfs_move(t_dfs, NULL, "old", NULL, "new", NULL));
 	rc_is(t_exists(NULL, "old"), ENOENT);
@@ -840,34 +834,6 @@ test_exchange(void **state)
 	assert_int_equal(memdaos_objects(t_coh), 1);
 }
 
-/* --- what the mount needs --- */
-
-static void
-test_keep(void **state)
-{
-	daos_obj_id_t oid, got;
-	mode_t mode;
-
-	t_file(NULL, "f", "x");
-	oid = t_oid(NULL, "f");
-	ok(dfs_unlink_entry(t_dfs, NULL, "f", &got, &mode));
-	assert_true(same_oid(oid, got));
-	assert_int_equal(mode, S_IFREG | 0644);
-	assert_true(memdaos_object_exists(t_coh, oid));
-	ok(dfs_punch_object(t_dfs, oid, mode));
-	assert_false(memdaos_object_exists(t_coh, oid));
-	ok(dfs_mkdir(t_dfs, NULL, "d", 0755, 0));
-	rc_is(dfs_unlink_entry(t_dfs, NULL, "d", &got, &mode), EISDIR);
-	t_file(NULL, "a", "a");
-	t_file(NULL, "b", "b");
-	oid = t_oid(NULL, "b");
-	ok(dfs_move_keep(t_dfs, NULL, "a", NULL, "b", &got, &mode));
-	assert_true(same_oid(oid, got));
-	assert_true(memdaos_object_exists(t_coh, oid));
-	ok(dfs_move_keep(t_dfs, NULL, "b", NULL, "c", &got, &mode));
-	assert_int_equal(mode, 0);
-}
-
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
@@ -897,7 +863,6 @@ main(void)
 	    T(test_ways_no_circle),
 	    T(test_rename_both_names),
 	    T(test_exchange),
-	    T(test_keep),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -43,7 +43,6 @@ test_lookup(void **state)
 	expect("/a/b/f", O_RDWR | O_APPEND, ENOTSUP, 0);
 	/* ".." leads to the very directory */
 	ok(dfs_lookup(t_dfs, "/a/b/..", O_RDWR, &obj, NULL, &st));
-	assert_string_equal(obj->name, "a");
 	assert_true(same_oid(obj->oid, a->oid));
 	ok(dfs_mkdir(t_dfs, obj, "made-here", 0755, 0));
 	ok(t_exists(a, "made-here"));
@@ -183,11 +182,11 @@ static void
 test_open(void **state)
 {
 	dfs_obj_t *obj, *dir;
+	daos_size_t chunk;
 	struct stat st;
 
 	rc_is(dfs_open(t_dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj), ENOENT);
 	rc_is(dfs_open(t_dfs, NULL, "f", 0644, O_RDWR | O_CREAT, 0, 0, NULL, &obj), EINVAL);
-	rc_is(dfs_open(t_dfs, NULL, "f", S_IFIFO | 0644, O_CREAT, 0, 0, NULL, &obj), ENOTSUP);
 	rc_is(dfs_open(t_dfs, NULL, "f", S_IFREG, O_RDWR | O_CREAT | O_APPEND, 0, 0, NULL, &obj),
 	      ENOTSUP);
 	memdaos_count_reset();
@@ -198,8 +197,8 @@ test_open(void **state)
 		    &obj));
 	/* a creation is one request; balanced, one to see that the name is free, and the commit */
 	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 2 : 1);
-	ok(dfs_get_chunk_size(obj, &(daos_size_t){0}));
-	assert_int_equal(obj->chunk_size, 8192);
+	ok(dfs_get_chunk_size(obj, &chunk));
+	assert_int_equal(chunk, 8192);
 	assert_int_equal(daos_obj_id2class(obj->oid), OC_S2);
 	ok(dfs_ostat(t_dfs, obj, &st));
 	assert_int_equal(st.st_mode, S_IFREG | 0640);
@@ -338,7 +337,8 @@ test_defaults(void **state)
 	ok(dfs_obj_set_chunk_size(t_dfs, d, 0, 4096));
 	ok(dfs_release(d));
 	ok(dfs_open(t_dfs, NULL, "rf", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &obj));
-	assert_int_equal(obj->chunk_size, 4096);
+	ok(dfs_get_chunk_size(obj, &chunk));
+	assert_int_equal(chunk, 4096);
 	ok(dfs_release(obj));
 }
 
@@ -370,6 +370,7 @@ static void
 test_passed_dir(void **state)
 {
 	dfs_obj_t *a = t_dir(NULL, "a"), *b = t_dir(a, "b"), *got, *obj;
+	dfs_t *other = t_client();
 	d_iov_t glob = {0};
 	char buf[1024];
 
@@ -378,11 +379,12 @@ test_passed_dir(void **state)
 	t_link(b, "upup", "../../a/f");
 	d_iov_set(&glob, buf, sizeof(buf));
 	ok(dfs_obj_local2global(t_dfs, b, &glob));
-	ok(dfs_obj_global2local(t_dfs, O_RDWR, glob, &got));
-	ok(dfs_lookup_rel(t_dfs, got, "up", O_RDONLY, &obj, NULL, NULL));
+	ok(dfs_obj_global2local(other, O_RDWR, glob, &got));
+	ok(dfs_lookup_rel(other, got, "up", O_RDONLY, &obj, NULL, NULL));
 	ok(dfs_release(obj));
-	rc_is(dfs_lookup_rel(t_dfs, got, "upup", O_RDONLY, &obj, NULL, NULL), ENOTSUP);
+	rc_is(dfs_lookup_rel(other, got, "upup", O_RDONLY, &obj, NULL, NULL), ENOTSUP);
 	ok(dfs_release(got));
+	t_client_end(other);
 	ok(dfs_release(b));
 	ok(dfs_release(a));
 }
@@ -390,13 +392,13 @@ test_passed_dir(void **state)
 static void
 test_create_in_steps(void **state)
 {
-	const struct dfs_owner owner = {.uid = 7, .gid = 8};
+	const struct dfs_new what = {.mode = S_IFREG | 0640, .owner = {.uid = 7, .gid = 8}};
 	struct dfs_entry first, second;
 	dfs_obj_t *a, *b;
 	struct stat st;
 
-	ok(dfs_create_prepare(t_dfs, NULL, "f", S_IFREG | 0640, &owner, &first, &a, &st));
-	ok(dfs_create_prepare(t_dfs, NULL, "f", S_IFREG | 0600, &owner, &second, &b, &st));
+	ok(dfs_create_prepare(t_dfs, NULL, "f", &what, &first, &a, &st));
+	ok(dfs_create_prepare(t_dfs, NULL, "f", &what, &second, &b, &st));
 	rc_is(t_exists(NULL, "f"), ENOENT);
 	ok(dfs_create_commit(t_dfs, NULL, "f", &first));
 	rc_is(dfs_create_commit(t_dfs, NULL, "f", &second), EEXIST);
@@ -408,29 +410,15 @@ test_create_in_steps(void **state)
 }
 
 static void
-test_unlink_expected(void **state)
-{
-	t_file(NULL, "f", "x");
-	t_file(NULL, "g", "y");
-	ok(dfs_release(t_dir(NULL, "d")));
-	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", t_oid(NULL, "g")), ENOENT);
-	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", (daos_obj_id_t){0}), ENOENT);
-	rc_is(dfs_unlink_expected(t_dfs, NULL, "d", t_oid(NULL, "d")), ENOENT);
-	t_content(NULL, "f", "x");
-	ok(t_exists(NULL, "d"));
-	rc_is(dfs_unlink_expected(t_dfs, NULL, "f", t_oid(NULL, "f")),
-	      t_dfs->balanced ? ENOENT : 0);
-	rc_is(t_exists(NULL, "f"), t_dfs->balanced ? 0 : ENOENT);
-}
-
-static void
 test_noreplace(void **state)
 {
+	struct dfs_entry e[2];
+
 	t_file(NULL, "f", "x");
 	t_file(NULL, "g", "y");
-	rc_is(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "g"), EEXIST);
-	rc_is(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "f"), EEXIST);
-	ok(dfs_move_noreplace(t_dfs, NULL, "f", NULL, "h"));
+	rc_is(dfs_rename(t_dfs, NULL, "f", NULL, "g", RENAME_NOREPLACE, e), EEXIST);
+	rc_is(dfs_rename(t_dfs, NULL, "f", NULL, "f", RENAME_NOREPLACE, e), EEXIST);
+	ok(dfs_rename(t_dfs, NULL, "f", NULL, "h", RENAME_NOREPLACE, e));
 	t_content(NULL, "g", "y");
 	t_content(NULL, "h", "x");
 	rc_is(t_exists(NULL, "f"), ENOENT);
@@ -458,21 +446,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_lookup),
-	    T(test_links),
-	    T(test_loops),
-	    T(test_link_values),
-	    T(test_open),
-	    T(test_open_fails),
-	    T(test_long_names),
-	    T(test_prefix),
-	    T(test_defaults),
-	    T(test_dup),
-	    T(test_passed_dir),
-	    T(test_create_in_steps),
-	    T(test_unlink_expected),
-	    T(test_noreplace),
-	    T(test_grow),
+	    T(test_lookup),    T(test_links),      T(test_loops),      T(test_link_values),
+	    T(test_open),      T(test_open_fails), T(test_long_names), T(test_prefix),
+	    T(test_defaults),  T(test_dup),        T(test_passed_dir), T(test_create_in_steps),
+	    T(test_noreplace), T(test_grow),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -201,7 +201,7 @@ test_io(void **state)
 	      EEXIST);
 	/* an existing link is followed, also with O_CREAT */
 	ok(dfs_sys_open(s, "/dir1/sym1", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &obj));
-	assert_string_equal(obj->name, "file1");
+	assert_string_equal(obj->inode->name, "file1");
 	ok(dfs_sys_close(obj));
 	rc_is(dfs_sys_open(s, "/dir1/file1", S_IFDIR, O_RDWR, 0, 0, NULL, &obj), ENOTDIR);
 	ok(dfs_sys_open(s, "/", S_IFDIR, O_RDWR, 0, 0, NULL, &obj));
@@ -245,7 +245,7 @@ test_cache_used(void **state)
 	ok(dfs_sys_mknod(s, "/a/b/c/f", S_IFREG | 0644, 0, 0));
 	memdaos_count_reset();
 	ok(stat_rc("/a/b/c/f", O_NOFOLLOW));
-	assert_int_equal(memdaos_count_all(), 2); /* entry, size; nothing for the way */
+	assert_int_equal(memdaos_count_all(), 1); /* nothing for the way */
 }
 
 static void

@@ -152,10 +152,9 @@ test_gone(void **state)
 	dfs_obj_t *root;
 
 	ok(dfs_remove(t_dfs, NULL, "f", false, NULL));
-	rc_is(dfs_setxattr(t_dfs, obj, "user.a", "x", 1, 0), ENOENT);
-	rc_is(dfs_setxattr(t_dfs, obj, "user.a", "x", 1, XATTR_CREATE), ENOENT);
-	rc_is(dfs_setxattr(t_dfs, obj, "user.a", "x", 1, XATTR_REPLACE), ENOENT);
-	rc_is(dfs_getxattr(t_dfs, obj, "user.a", NULL, &size), ENODATA);
+	ok(dfs_setxattr(t_dfs, obj, "user.a", "x", 1, XATTR_CREATE));
+	ok(dfs_getxattr(t_dfs, obj, "user.a", NULL, &size));
+	assert_int_equal(size, 1);
 	ok(dfs_lookup(t_dfs, "/", O_RDONLY, &root, NULL, NULL));
 	ok(dfs_readdir(t_dfs, root, &anchor, &nr, ents));
 	assert_int_equal(nr, 0);

@@ -61,9 +61,3 @@ tx_run(dfs_t *dfs, tx_fn_t fn, void *arg)
 	} while (again && rc != before);
 	return rc;
 }
-
-int
-tx_run_balanced(dfs_t *dfs, tx_fn_t fn, void *arg)
-{
-	return dfs->balanced ? tx_run(dfs, fn, arg) : fn(dfs, DAOS_TX_NONE, arg);
-}

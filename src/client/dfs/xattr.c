@@ -1,4 +1,7 @@
-/* Extended attributes: akeys "x:NAME" of the object's entry, single values. */
+/*
+ * Extended attributes: single values in the inode's entry. A value of length 0 is a legal
+ * attribute, but cannot be stored, so each is stored with a zero byte in front.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,200 +11,203 @@
 
 #include "client/dfs/dfs_internal.h"
 
-struct xattr {
-	struct place at;
-	daos_key_t dkey;
-	char akey[DFS_MAX_XATTR_NAME + 3];
-	daos_iod_t iod;
-	d_iov_t iov;
-	d_sg_list_t sgl;
-};
+enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), PROBE_BYTES = 1024 };
 
 static int
-xattr_begin(dfs_t *dfs, dfs_obj_t *obj, const char *name, struct xattr *x)
+akey_make(dfs_t *dfs, dfs_obj_t *obj, const char *name, char akey[AKEY_BYTES])
 {
-	size_t len;
-	int rc;
-
-	if (dfs == NULL || obj == NULL || name == NULL)
+	if (dfs == NULL || obj == NULL || name == NULL || name[0] == '\0')
 		return EINVAL;
-	len = strlen(name);
-	if (len == 0)
-		return EINVAL;
-	if (len > DFS_MAX_XATTR_NAME)
+	if (strlen(name) > DFS_MAX_XATTR_NAME)
 		return ENAMETOOLONG;
-	rc = place_get(dfs, obj, &x->at);
-	if (rc != 0)
-		return rc;
-	snprintf(x->akey, sizeof(x->akey), "x:%s", name);
-	d_iov_set(&x->dkey, x->at.name, strlen(x->at.name));
-	memset(&x->iod, 0, sizeof(x->iod));
-	d_iov_set(&x->iod.iod_name, x->akey, len + 2);
-	x->iod.iod_type = DAOS_IOD_SINGLE;
-	x->iod.iod_nr = 1;
-	x->sgl = (d_sg_list_t){.sg_nr = 1, .sg_iovs = &x->iov};
+	snprintf(akey, AKEY_BYTES, XATTR_PREFIX "%s", name);
 	return 0;
 }
 
-/* Backups go by ctime. */
-static int
-xattr_changed(const dfs_obj_t *obj, const struct xattr *x)
-{
-	struct dfs_entry e = {.mode = obj->mode, .oid = obj->oid};
-	int rc;
+struct setting {
+	struct value value; /* len 0: remove it */
+	int flags;          /* XATTR_CREATE, XATTR_REPLACE or 0 */
+	bool is_access, is_default;
+	mode_t mode; /* what an access ACL says */
+};
 
-	now(&e.ctime);
-	rc = entry_update(x->at.dir, DAOS_TX_NONE, x->at.name, &e, ENTRY_CTIME);
-	return rc == ENOENT ? 0 : rc; /* it went afterwards */
+static int
+value_exists(const struct edit *ed, const char *akey, bool *ret_exists)
+{
+	struct value v = {.akey = akey};
+	int rc = (ed->e.flags & E_XATTRS) != 0 ? entry_value_read(ed->slot, DAOS_TX_NONE, &v) : 0;
+
+	free(v.buf);
+	*ret_exists = v.len > 0;
+	return rc;
+}
+
+static int
+set_fn(struct edit *ed, void *arg)
+{
+	const struct setting *s = arg;
+	struct dfs_entry *e = &ed->e;
+	bool exists = false;
+	int rc = s->flags != 0 ? value_exists(ed, s->value.akey, &exists) : 0;
+
+	if (rc != 0 || (s->flags == XATTR_CREATE && exists))
+		return rc != 0 ? rc : EEXIST;
+	if (s->flags == XATTR_REPLACE && !exists)
+		return ENODATA;
+	if (s->value.len > 0 || (e->flags & E_XATTRS) != 0) {
+		ed->more.values[0] = s->value;
+		ed->more.value_nr = 1;
+		e->flags |= E_XATTRS;
+	}
+	if (s->is_access)
+		e->mode = (e->mode & ~(mode_t)0777) | s->mode;
+	if (s->is_default)
+		e->flags = s->value.len > 0 ? e->flags | E_DEFAULT_ACL : e->flags & ~E_DEFAULT_ACL;
+	e->ctime = ed->now;
+	return 0;
+}
+
+/* An access ACL sets the mode, and is stored only if it says more. */
+static int
+acl_prepare(const dfs_obj_t *obj, const char *name, const void *acl, size_t len, struct setting *s)
+{
+	s->is_access = strcmp(name, ACL_ACCESS) == 0;
+	s->is_default = strcmp(name, ACL_DEFAULT) == 0;
+	if (!s->is_access && !s->is_default)
+		return 0;
+	if (!acl_valid(acl, len))
+		return EINVAL;
+	if (s->is_default && !S_ISDIR(obj->mode))
+		return EACCES;
+	s->mode = acl_to_mode(acl, len);
+	if (s->is_access && !acl_is_extended(acl, len))
+		s->value.len = 0;
+	return 0;
 }
 
 int
 dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, daos_size_t size,
 	     int flags)
 {
-	uint64_t cond = DAOS_COND_DKEY_UPDATE;
-	char nothing = 0;
-	struct dfs_entry e;
-	struct xattr x;
+	char akey[AKEY_BYTES];
+	struct setting s = {.value = {.akey = akey, .len = size + 1}, .flags = flags};
 	int rc;
 
 	if (size > DFS_MAX_XATTR_LEN)
 		return E2BIG;
-	if (value == NULL && size > 0)
+	if ((value == NULL && size > 0) ||
+	    (flags != 0 && flags != XATTR_CREATE && flags != XATTR_REPLACE))
 		return EINVAL;
 	rc = dfs == NULL ? EINVAL : writable(dfs);
 	if (rc == 0)
-		rc = xattr_begin(dfs, obj, name, &x);
+		rc = akey_make(dfs, obj, name, akey);
+	if (rc == 0)
+		rc = acl_prepare(obj, name, value, size, &s);
 	if (rc != 0)
 		return rc;
-	/*
-	 * The first byte tells nothing: a value of length 0 is a legal attribute, but not a
-	 * storable single value, so each is stored with one byte in front.
-	 */
-	if (flags == XATTR_CREATE)
-		cond |= DAOS_COND_AKEY_INSERT;
-	else if (flags == XATTR_REPLACE)
-		cond |= DAOS_COND_AKEY_UPDATE;
-	else if (flags != 0)
-		rc = EINVAL;
-	if (rc == 0) {
-		d_iov_t iovs[2];
-
-		d_iov_set(&iovs[0], &nothing, 1);
-		d_iov_set(&iovs[1], (void *)value, size);
-		x.iod.iod_size = size + 1;
-		x.sgl = (d_sg_list_t){.sg_nr = size > 0 ? 2 : 1, .sg_iovs = iovs};
-		rc =
-		    daos_obj_update(x.at.dir, DAOS_TX_NONE, cond, &x.dkey, 1, &x.iod, &x.sgl, NULL);
-		if (rc == -DER_NONEXIST && flags == XATTR_REPLACE)
-			rc = entry_fetch(x.at.dir, x.at.name, &e) == 0 ? ENODATA : ENOENT;
-		else
-			rc = daos_der2errno(rc);
-	}
-	if (rc == 0)
-		rc = xattr_changed(obj, &x);
-	place_put(dfs, &x.at);
+	s.value.buf = calloc(1, size + 1);
+	if (s.value.buf == NULL)
+		return ENOMEM;
+	if (size > 0)
+		memcpy((char *)s.value.buf + 1, value, size);
+	rc = inode_edit(dfs, obj->inode, 0, set_fn, &s);
+	free(s.value.buf);
 	return rc;
-}
-
-int
-dfs_getxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, void *value, daos_size_t *size)
-{
-	d_iov_t iovs[2];
-	struct xattr x;
-	char first;
-	int rc;
-
-	if (size == NULL)
-		return EINVAL;
-	rc = xattr_begin(dfs, obj, name, &x);
-	if (rc != 0)
-		return rc;
-	x.iod.iod_size = DAOS_REC_ANY;
-	if (value == NULL || *size == 0) {
-		rc =
-		    daos_obj_fetch(x.at.dir, DAOS_TX_NONE, 0, &x.dkey, 1, &x.iod, NULL, NULL, NULL);
-	} else {
-		d_iov_set(&iovs[0], &first, 1);
-		d_iov_set(&iovs[1], value, *size);
-		x.sgl = (d_sg_list_t){.sg_nr = 2, .sg_iovs = iovs};
-		rc = daos_obj_fetch(x.at.dir, DAOS_TX_NONE, 0, &x.dkey, 1, &x.iod, &x.sgl, NULL,
-				    NULL);
-	}
-	place_put(dfs, &x.at);
-	if (rc == -DER_REC2BIG) {
-		if (x.iod.iod_size > 0)
-			*size = x.iod.iod_size - 1;
-		return ERANGE;
-	}
-	if (rc == -DER_NONEXIST || (rc == 0 && x.iod.iod_size == 0))
-		return ENODATA;
-	if (rc == 0)
-		*size = x.iod.iod_size - 1;
-	return daos_der2errno(rc);
 }
 
 int
 dfs_removexattr(dfs_t *dfs, dfs_obj_t *obj, const char *name)
 {
-	struct xattr x;
-	int rc;
+	char akey[AKEY_BYTES];
+	struct setting s = {.value = {.akey = akey}, .flags = XATTR_REPLACE};
+	int rc = dfs == NULL ? EINVAL : writable(dfs);
 
-	rc = dfs == NULL ? EINVAL : writable(dfs);
 	if (rc == 0)
-		rc = xattr_begin(dfs, obj, name, &x);
+		rc = akey_make(dfs, obj, name, akey);
 	if (rc != 0)
 		return rc;
-	rc = daos_obj_punch_akeys(x.at.dir, DAOS_TX_NONE, DAOS_COND_PUNCH, &x.dkey, 1,
-				  &x.iod.iod_name, NULL);
-	rc = rc == -DER_NONEXIST ? ENODATA : daos_der2errno(rc);
-	if (rc == 0)
-		rc = xattr_changed(obj, &x);
-	place_put(dfs, &x.at);
-	return rc;
+	s.is_default = strcmp(name, ACL_DEFAULT) == 0;
+	return inode_edit(dfs, obj->inode, 0, set_fn, &s);
+}
+
+/* An open file that is gone has no attributes left. */
+static int
+gone_errno(const dfs_obj_t *obj, int rc, int instead)
+{
+	return rc == ENOENT && file_has_users(obj->dfs, obj->oid) ? instead : rc;
+}
+
+int
+dfs_getxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, void *value, daos_size_t *size)
+{
+	struct entry_more more = {.value_nr = 1};
+	struct value *v = more.values;
+	char akey[AKEY_BYTES];
+	struct dfs_entry e;
+	daos_size_t room;
+	int rc = size == NULL ? EINVAL : akey_make(dfs, obj, name, akey);
+
+	if (rc != 0)
+		return rc;
+	room = value == NULL ? 0 : min(*size, DFS_MAX_XATTR_LEN);
+	*v = (struct value){.akey = akey, .len = max(room + 1, PROBE_BYTES)};
+	v->buf = malloc(v->len);
+	if (v->buf == NULL)
+		return ENOMEM;
+	rc = inode_read(dfs, obj->inode, DAOS_TX_NONE, &more, &e, NULL);
+	if (rc == 0 && v->len == 0)
+		rc = ENODATA;
+	if (rc == 0 || rc == ERANGE) {
+		*size = v->len - 1;
+		rc = room == 0 || *size <= room ? 0 : ERANGE;
+	}
+	if (rc == 0 && room > 0) {
+		memcpy(value, (char *)v->buf + 1, *size);
+		/* chmod changes only the mode. */
+		if (strcmp(name, ACL_ACCESS) == 0 && acl_valid(value, *size))
+			acl_from_mode(value, *size, e.mode);
+	}
+	free(v->buf);
+	return gone_errno(obj, rc, ENODATA);
+}
+
+struct names {
+	char *list;
+	daos_size_t room, need;
+};
+
+static int
+name_add(const char *akey, void *arg)
+{
+	struct names *n = arg;
+	const char *name = akey + strlen(XATTR_PREFIX);
+	size_t bytes = strlen(name) + 1;
+
+	if (n->need + bytes <= n->room)
+		memcpy(n->list + n->need, name, bytes);
+	n->need += bytes;
+	return 0;
 }
 
 int
 dfs_listxattr(dfs_t *dfs, dfs_obj_t *obj, char *list, daos_size_t *size)
 {
-	daos_anchor_t anchor = {0};
-	daos_key_desc_t kds[64];
-	daos_size_t room, need = 0;
-	char buf[64 * 128];
-	struct place at;
-	daos_key_t dkey;
+	struct names n = {.list = list};
+	struct dfs_entry e;
+	struct place p;
 	int rc;
 
 	if (dfs == NULL || obj == NULL || size == NULL)
 		return EINVAL;
-	room = list == NULL ? 0 : *size;
-	rc = place_get(dfs, obj, &at);
-	if (rc != 0)
-		return rc;
-	d_iov_set(&dkey, at.name, strlen(at.name));
-	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = 64, i;
-		d_iov_t iov;
-		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-		char *p = buf;
-
-		d_iov_set(&iov, buf, sizeof(buf));
-		rc = daos_der2errno(
-		    daos_obj_list_akey(at.dir, DAOS_TX_NONE, &dkey, &nr, kds, &sgl, &anchor, NULL));
-		for (i = 0; rc == 0 && i < nr; p += kds[i++].kd_key_len) {
-			size_t len = kds[i].kd_key_len;
-
-			if (len <= 2 || memcmp(p, "x:", 2) != 0)
-				continue;
-			if (need + len - 1 <= room) {
-				memcpy(list + need, p + 2, len - 2);
-				list[need + len - 2] = '\0';
-			}
-			need += len - 1;
-		}
+	n.room = list == NULL ? 0 : *size;
+	rc = inode_read(dfs, obj->inode, DAOS_TX_NONE, NULL, &e, &p);
+	if (rc == 0) {
+		if ((e.flags & E_XATTRS) != 0)
+			rc = entry_each_xattr(p.slot, DAOS_TX_NONE, name_add, &n);
+		place_put(dfs, &p);
 	}
-	place_put(dfs, &at);
+	rc = gone_errno(obj, rc, 0);
 	if (rc == 0)
-		*size = need;
+		*size = n.need;
 	return rc;
 }

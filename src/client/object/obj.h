@@ -114,8 +114,10 @@ struct obj_found {
 	uint64_t akey;
 	daos_recx_t recx;
 	uint64_t max_epoch;
+	uint64_t dkey_nr; /* with OBJ_QUERY_COUNT: at least the number of dkeys */
 	bool found;
 };
+#define OBJ_QUERY_COUNT (1ULL << 63)
 int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 		    const daos_key_t *akey, struct obj_found *ret_found);
 
@@ -134,17 +136,11 @@ dc_obj_punch_seen(daos_handle_t oh, daos_key_t *dkey, const daos_iod_t *seen, co
 /*
  * daos_obj_list_dkey() that also tells, in the same request, the first `len` bytes of an array in
  * each dkey: values has room for *nr of them, one after the other, and there[i] says whether dkey i
- * has all of them.
+ * has any. What the array lacks from some point on reads as zeros.
  */
 __attribute__((visibility("default"))) int
 dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_list_t *sgl,
 		   daos_anchor_t *anchor, daos_key_t *akey, uint32_t len, void *values,
 		   bool *there);
-
-/* Punch an object that has no name any more, without waiting for the end; more in obj_later.c. */
-__attribute__((visibility("default"))) int dc_obj_punch_later(daos_handle_t oh);
-/* Wait for the end of all that this thread has begun so; ms: no longer than that, 0: as long as it
- * takes. */
-__attribute__((visibility("default"))) int dc_later_wait(uint32_t ms);
 
 #endif

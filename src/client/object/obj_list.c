@@ -172,11 +172,14 @@ keys_take(struct list_rpc *l, const struct obj_list_rep *rep)
 		sink->bytes += key->iov_len;
 		if (sink->akey != NULL) {
 			const d_iov_t *value = &rep->values[i];
+			uint8_t *to = sink->values + (size_t)sink->nr * sink->value_len;
 
-			sink->there[sink->nr] = value->iov_len == sink->value_len;
+			if (value->iov_len > sink->value_len)
+				return -DER_PROTO;
+			sink->there[sink->nr] = value->iov_len > 0;
+			memset(to, 0, sink->value_len);
 			if (sink->there[sink->nr])
-				memcpy(sink->values + (size_t)sink->nr * sink->value_len,
-				       value->iov_buf, value->iov_len);
+				memcpy(to, value->iov_buf, value->iov_len);
 		}
 		sink->kds[sink->nr].kd_key_len = key->iov_len;
 		sink->kds[sink->nr++].kd_val_type = 0;

@@ -34,10 +34,11 @@ query_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	struct query *q = container_of(r, struct query, rpc);
 	struct obj_query m = {
 	    .head = *head,
-	    .query_flags = q->flags,
+	    .query_flags = q->flags & ~OBJ_QUERY_COUNT,
 	    .dkey = q->dkey,
 	    .akey = q->akey,
 	    .want_set = q->want_set,
+	    .want_dkey_nr = (q->flags & OBJ_QUERY_COUNT) != 0,
 	};
 
 	obj_query_encode(w, &m);
@@ -110,6 +111,8 @@ query_data(struct query_all *all, struct query *q)
 		rc = obj_rpc_run(&q->rpc);
 		if (rc == 0)
 			query_merge(all, &q->rep);
+		if (rc == 0 && m + 1 < all->obj->ec.k)
+			all->best.dkey_nr += q->rep.dkey_nr;
 	}
 	return rc;
 }
@@ -171,8 +174,10 @@ query_group(struct query_all *all, uint32_t group, bool home)
 	rc = obj_is_ec(all->obj) ? query_coded(all, &q) : obj_rpc_run(&q.rpc);
 	if (rc == 0 && home)
 		rc = obj_groups_take(all->obj, &q.rep.set, &all->set);
-	if (rc == 0)
+	if (rc == 0) {
 		query_merge(all, &q.rep);
+		all->best.dkey_nr += q.rep.dkey_nr;
+	}
 	return rc;
 }
 
@@ -279,7 +284,8 @@ query_check(struct op *op, const struct obj *obj, const struct query_args *args)
 
 	if (rc != 0)
 		return rc;
-	if (max == min || !(f & (DAOS_GET_DKEY | DAOS_GET_AKEY | DAOS_GET_RECX)))
+	if (max == min || (f & OBJ_QUERY_COUNT) != 0 ||
+	    !(f & (DAOS_GET_DKEY | DAOS_GET_AKEY | DAOS_GET_RECX)))
 		return -DER_INVAL;
 	if (((f & DAOS_GET_DKEY) && !(daos_is_dkey_uint64(obj->oid) && key_has_room(args->dkey))) ||
 	    ((f & DAOS_GET_AKEY) && !(daos_is_akey_uint64(obj->oid) && key_has_room(args->akey))) ||

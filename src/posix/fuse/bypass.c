@@ -50,17 +50,9 @@ bypass_init(struct dfuse *d)
 {
 	struct bypass *b = &d->bypass;
 
-	pthread_mutex_init(&b->lock, NULL);
-	b->last_notice = &b->notices;
-	/* With write-back the kernel trusts its own sizes and times, whatever dfuse tells it. */
-	if (d->conf.wb_cache && d->cache.data > 0) {
-		b->refusal = IL_WRITE_BACK;
-		return;
-	}
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
 	if (b->free_files != NULL)
 		b->shared = shared_create(&b->shm_id);
-	b->refusal = b->shared != NULL ? IL_ALLOWED : IL_NO_MEMORY;
 }
 
 void
@@ -84,7 +76,7 @@ bypass_allowed(fuse_req_t req)
 	const struct dfuse *d = fuse_req_userdata(req);
 	uid_t uid = fuse_req_ctx(req)->uid;
 
-	return d->bypass.shared != NULL && (uid == d->uid || uid == 0);
+	return d->bypass.shared != NULL && d->home->dfs != NULL && (uid == d->uid || uid == 0);
 }
 
 struct il_mailbox *
@@ -122,10 +114,10 @@ bypass_looked_up(fuse_req_t req, const struct node *n)
 }
 
 int
-bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object)
+bypass_describe(struct node *n, struct il_object *ret_object)
 {
 	d_iov_t global = {.iov_buf = ret_object->global, .iov_buf_len = sizeof(ret_object->global)};
-	int rc = dfs_obj_local2global(d->dfs, n->obj, &global);
+	int rc = n->vol == n->vol->d->home ? dfs_obj_describe(n->vol->dfs, n->obj, &global) : EXDEV;
 
 	ret_object->len = global.iov_len;
 	ret_object->ino = rc == 0 ? node_ino(n) : 0;
@@ -133,22 +125,31 @@ bypass_describe(struct dfuse *d, struct node *n, struct il_object *ret_object)
 }
 
 void
-bypass_name_cached(struct dfuse *d, const struct node *dir, const char *name, const struct node *n,
-		   double seconds)
+bypass_name_cached(const struct node *dir, const char *name, const struct node *n, double seconds)
 {
-	bool is_file = n != NULL && S_ISREG(n->mode);
+	struct dfuse *d = dir->vol->d;
+	bool is_file = n != NULL && n->obj != NULL && S_ISREG(n->obj->mode);
 
-	if (d->bypass.shared != NULL)
+	if (d->bypass.shared != NULL && dir->vol == d->home)
 		il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
-			    il_now_ms() + to_ms(seconds), is_file ? n->oid : (daos_obj_id_t){0},
-			    is_file ? n->obj->chunk_size : 0);
+			    il_now_ms() + to_ms(seconds),
+			    is_file ? n->obj->oid : (daos_obj_id_t){0});
 }
 
 void
-bypass_busy(struct dfuse *d, daos_obj_id_t oid, int delta)
+bypass_busy(const struct node *n, int delta)
+{
+	struct il_shared *shared = n->vol->d->bypass.shared;
+
+	if (shared != NULL)
+		atomic_fetch_add(&shared->busy_nr[il_busy_idx(node_ino(n))], delta);
+}
+
+void
+bypass_unmounted(struct dfuse *d)
 {
 	if (d->bypass.shared != NULL)
-		atomic_fetch_add(&d->bypass.shared->busy_nr[il_busy_idx(il_ino(oid))], delta);
+		atomic_store(&d->bypass.shared->unmounted, true);
 }
 
 void
@@ -156,6 +157,13 @@ bypass_dirs_changed(struct dfuse *d)
 {
 	if (d->bypass.shared != NULL)
 		atomic_fetch_add(&d->bypass.shared->dir_version, 1);
+}
+
+void
+bypass_dir_left(struct dfuse *d)
+{
+	if (d->bypass.shared != NULL)
+		atomic_store(&d->bypass.shared->vacated_ms, il_now_ms() + IL_VACATED_MS);
 }
 
 static void
@@ -176,21 +184,21 @@ reply_mount(fuse_req_t req, size_t size)
 	const char *agent_dir = getenv("DAOS_AGENT_DRPC_DIR");
 	struct il_mount mount = {
 	    .version = IL_VERSION,
-	    .refusal = d->bypass.refusal,
+	    .refusal = d->bypass.shared != NULL ? IL_ALLOWED : IL_NO_MEMORY,
 	    .uid = fuse_req_ctx(req)->uid,
 	    .gid = fuse_req_ctx(req)->gid,
-	    .attr_ms = to_ms(d->cache.attr),
-	    .missing_ms = to_ms(d->cache.negative),
-	    .data_ms = d->cache.pages ? to_ms(d->cache.attr) : 0,
+	    .attr_ms = to_ms(d->home->cache.attr),
+	    .missing_ms = to_ms(d->home->cache.negative),
+	    .data_ms = d->home->cache.pages ? to_ms(d->home->cache.attr) : 0,
 	};
 
-	if (bypass_allowed(req)) {
+	if (d->bypass.shared != NULL && bypass_allowed(req)) {
 		mount.shm_id = d->bypass.shm_id;
 		mount.cookie = d->bypass.shared->cookie;
 		snprintf(mount.agent_dir, sizeof(mount.agent_dir), "%s",
 			 agent_dir != NULL ? agent_dir : "");
 	} else if (mount.refusal == IL_ALLOWED) {
-		mount.refusal = IL_NOT_OWNER;
+		mount.refusal = d->home->dfs != NULL ? IL_NOT_OWNER : IL_NO_CONTAINER;
 	}
 	snprintf(mount.path, sizeof(mount.path), "%s", d->conf.mountpoint);
 	reply_value(req, &mount, sizeof(mount), size);
@@ -206,11 +214,11 @@ reply_handle(fuse_req_t req, const char *name, size_t size)
 	if (global.iov_buf == NULL)
 		rc = ENOMEM;
 	else if (strcmp(name, IL_XATTR_POOL) == 0)
-		rc = daos_pool_local2global(d->poh, &global) == 0 ? 0 : E2BIG;
+		rc = daos_pool_local2global(d->home->poh, &global) == 0 ? 0 : E2BIG;
 	else if (strcmp(name, IL_XATTR_CONT) == 0)
-		rc = daos_cont_local2global(d->coh, &global) == 0 ? 0 : E2BIG;
+		rc = daos_cont_local2global(d->home->coh, &global) == 0 ? 0 : E2BIG;
 	else if (strcmp(name, IL_XATTR_DFS) == 0)
-		rc = dfs_local2global(d->dfs, &global);
+		rc = dfs_local2global(d->home->dfs, &global);
 	if (rc == 0)
 		reply_value(req, global.iov_buf, global.iov_len, size);
 	else
@@ -237,7 +245,10 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		bypass_changed(req, &d->bypass.shared->mailboxes[idx % IL_MAILBOX_NR]);
 	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
 		reply_handle(req, name, size);
-	} else if (bypass_describe(d, n, &object) == 0) {
+	} else if (S_ISDIR(n->obj->mode) &&
+		   path_revalidate_within(req, n, DFS_DIR_NAME_MS - IL_DIR_MS) != 0) {
+		fuse_reply_err(req, ESTALE);
+	} else if (bypass_describe(n, &object) == 0) {
 		reply_value(req, &object, sizeof(object), size);
 	} else {
 		fuse_reply_err(req, ENODATA);

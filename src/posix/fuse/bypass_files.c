@@ -8,37 +8,29 @@
 #include "posix/fuse/dfuse.h"
 
 static struct il_file *
-file_alloc(struct bypass *b)
+file_alloc_locked(struct bypass *b)
 {
-	struct il_file *file = NULL;
-
-	pthread_mutex_lock(&b->lock);
 	if (b->free_nr > 0)
-		file = &b->shared->files[b->free_files[--b->free_nr]];
-	else if (b->file_nr < IL_FILE_NR)
-		file = &b->shared->files[b->file_nr++];
-	pthread_mutex_unlock(&b->lock);
-	return file;
+		return &b->shared->files[b->free_files[--b->free_nr]];
+	return b->file_nr < IL_FILE_NR ? &b->shared->files[b->file_nr++] : NULL;
 }
 
 static void
-file_free(struct bypass *b, struct il_file *file)
+file_free_locked(struct bypass *b, struct il_file *file)
 {
 	atomic_store(&file->ino, 0);
-	pthread_mutex_lock(&b->lock);
 	b->free_files[b->free_nr++] = (uint32_t)(file - b->shared->files);
-	pthread_mutex_unlock(&b->lock);
 }
 
 static void
 publish_locked(const struct node *n)
 {
-	const struct bypass_node *b = &n->bypass;
+	const struct bypass_file *b = &n->opened->bypass;
 	uint32_t flags = 0;
 
 	if (b->file == NULL)
 		return;
-	if (!b->written || b->paged)
+	if (!b->written || n->paged)
 		flags |= IL_FILE_CACHED;
 	if (b->kernel_nr > 0 || (n->mode & (S_ISUID | S_ISGID)) != 0)
 		flags |= IL_FILE_KERNEL_WRITES;
@@ -51,25 +43,26 @@ publish_locked(const struct node *n)
 static void
 count_locked(const struct handle *h, int delta)
 {
-	struct bypass_node *b = &h->node->bypass;
+	struct bypass_file *b = &h->node->opened->bypass;
 
 	if (h->user == HANDLE_LIBRARY) {
 		b->library_nr += delta;
 	} else {
 		b->kernel_nr += delta;
-		b->kernel_writer_nr += h->writes ? delta : 0;
+		b->kernel_writer_nr += (h->flags & O_ACCMODE) != O_RDONLY ? delta : 0;
 	}
 }
 
 static bool
-adopt_locked(struct dfuse *d, struct handle *h)
+adopt_locked(struct handle *h, struct il_object *object)
 {
-	struct bypass_node *b = &h->node->bypass;
+	struct bypass *mount = &h->node->vol->d->bypass;
+	struct bypass_file *b = &h->node->opened->bypass;
 
-	if (h->user == HANDLE_DISOWNED)
+	if (h->user == HANDLE_DISOWNED || h->node->opened->delay != NULL)
 		return false;
-	if (b->file == NULL)
-		b->file = file_alloc(&d->bypass);
+	if (b->file == NULL && (b->file = file_alloc_locked(mount)) != NULL)
+		atomic_store(&b->file->written, false);
 	if (b->file == NULL)
 		return false;
 	count_locked(h, -1);
@@ -77,110 +70,108 @@ adopt_locked(struct dfuse *d, struct handle *h)
 	count_locked(h, 1);
 	publish_locked(h->node);
 	atomic_store(&b->file->ino, node_ino(h->node));
+	dfs_obj_share(h->obj);
+	object->file_idx = (uint32_t)(b->file - mount->shared->files);
 	return true;
 }
 
-struct handle *
-bypass_open(struct dfuse *d, struct node *n, int flags, struct il_mailbox *opener)
+void
+bypass_open(struct handle *h, struct il_mailbox *opener)
 {
-	struct handle *h = malloc(sizeof(*h));
-	struct bypass_node *b = &n->bypass;
-	bool append = (flags & O_APPEND) != 0;
+	struct node *n = h->node;
 	struct il_object object = {0};
 
-	if (h == NULL)
-		return NULL;
-	*h = (struct handle){.node = n,
-			     .writes = (flags & O_ACCMODE) != O_RDONLY,
-			     .user = append ? HANDLE_DISOWNED : HANDLE_KERNEL};
-	bypass_busy(d, n->oid, 1);
-	if (opener != NULL && bypass_describe(d, n, &object) != 0)
+	h->user = (h->flags & O_APPEND) != 0 ? HANDLE_DISOWNED : HANDLE_KERNEL;
+	bypass_busy(n, 1);
+	if (opener != NULL && bypass_describe(n, &object) != 0)
 		opener = NULL;
-	pthread_mutex_lock(&n->lock);
+	dfuse_lock(n->vol->d);
 	count_locked(h, 1);
-	if (opener != NULL && adopt_locked(d, h)) {
-		object.file_idx = (uint32_t)(b->file - d->bypass.shared->files);
+	if (opener != NULL && adopt_locked(h, &object))
 		opener->object = object;
-	}
-	publish_locked(n);
-	pthread_mutex_unlock(&n->lock);
-	return h;
+	/* Whoever opens the file reads it anew. */
+	bypass_node_changed_locked(n);
+	dfuse_unlock(n->vol->d);
 }
 
 void
-bypass_release(struct dfuse *d, struct handle *h)
+bypass_release(struct handle *h)
 {
 	struct node *n = h->node;
-	struct bypass_node *b = &n->bypass;
+	struct bypass_file *b = &n->opened->bypass;
 
-	pthread_mutex_lock(&n->lock);
+	dfuse_lock(n->vol->d);
 	count_locked(h, -1);
 	if (b->library_nr == 0 && b->written) {
 		b->written = false;
-		b->changed_ns = dfuse_now_ns();
+		n->changed_ns = n->direct_ns = dfuse_now_ns();
 	}
 	publish_locked(n);
 	if (b->library_nr + b->kernel_nr == 0 && b->file != NULL) {
-		file_free(&d->bypass, b->file);
+		file_free_locked(&n->vol->d->bypass, b->file);
 		b->file = NULL;
 	}
-	pthread_mutex_unlock(&n->lock);
-	bypass_busy(d, n->oid, -1);
-	free(h);
+	dfuse_unlock(n->vol->d);
+	bypass_busy(n, -1);
 }
 
 void
 bypass_page_io(struct node *n)
 {
-	pthread_mutex_lock(&n->lock);
-	n->bypass.paged = true;
-	n->bypass.page_io_nr++;
+	bypass_writes_note(n);
+	dfuse_lock(n->vol->d);
+	n->paged = true;
+	n->opened->bypass.page_io_nr++;
 	publish_locked(n);
-	pthread_mutex_unlock(&n->lock);
+	dfuse_unlock(n->vol->d);
 }
 
 void
-bypass_node_changed(struct node *n)
+bypass_node_changed_locked(struct node *n)
 {
-	pthread_mutex_lock(&n->lock);
-	if (n->bypass.file != NULL)
-		atomic_fetch_add(&n->bypass.file->version, 1);
+	if (n->opened == NULL || n->opened->bypass.file == NULL)
+		return;
+	atomic_fetch_add(&n->opened->bypass.file->version, 1);
 	publish_locked(n);
-	pthread_mutex_unlock(&n->lock);
+}
+
+void
+bypass_writes_note(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	if (n->opened != NULL && n->opened->bypass.file != NULL &&
+	    atomic_exchange(&n->opened->bypass.file->written, false))
+		dfs_obj_written(n->obj);
+	dfuse_unlock(n->vol->d);
 }
 
 double
-bypass_attr_timeout(struct dfuse *d, struct node *n, uint64_t asked_ns)
+bypass_attr_timeout_locked(const struct node *n, uint64_t asked_ns)
 {
 	enum { CREATE_NS = 10000000 }; /* about as long as a library's create may still take */
-	double timeout = d->cache.attr;
+	double timeout = n->vol->cache.attr;
 
-	pthread_mutex_lock(&n->lock);
-	if (!S_ISDIR(n->mode)) {
-		if (n->bypass.written || asked_ns <= n->bypass.changed_ns)
-			timeout = 0;
-	} else if (asked_ns <= n->bypass.changed_ns + CREATE_NS && timeout > CREATE_NS / 1e9) {
-		timeout = CREATE_NS / 1e9;
-	}
-	pthread_mutex_unlock(&n->lock);
-	return timeout;
+	if (!S_ISDIR(n->mode))
+		return (n->opened != NULL && n->opened->bypass.written) || asked_ns <= n->direct_ns
+			   ? 0
+			   : timeout;
+	return asked_ns <= n->direct_ns + CREATE_NS && timeout > CREATE_NS / 1e9 ? CREATE_NS / 1e9
+										 : timeout;
 }
 
 /* --- ioctls --- */
 
 static void
-ioctl_adopt(fuse_req_t req, struct dfuse *d, struct handle *h)
+ioctl_adopt(fuse_req_t req, struct handle *h)
 {
 	struct il_object object = {0};
 	struct node *n = h->node;
 	bool adopted = false;
 
-	if (bypass_describe(d, n, &object) == 0) {
-		pthread_mutex_lock(&n->lock);
-		adopted = adopt_locked(d, h);
-		if (adopted)
-			object.file_idx = (uint32_t)(n->bypass.file - d->bypass.shared->files);
-		pthread_mutex_unlock(&n->lock);
+	if (h->user != HANDLE_DISOWNED && delay_end(n) == 0 && bypass_describe(n, &object) == 0) {
+		dfuse_lock(n->vol->d);
+		adopted = adopt_locked(h, &object);
+		dfuse_unlock(n->vol->d);
 	}
 	if (adopted)
 		fuse_reply_ioctl(req, 0, &object, sizeof(object));
@@ -193,12 +184,12 @@ ioctl_disown(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
 
-	pthread_mutex_lock(&n->lock);
+	dfuse_lock(n->vol->d);
 	count_locked(h, -1);
 	h->user = HANDLE_DISOWNED;
 	count_locked(h, 1);
 	publish_locked(n);
-	pthread_mutex_unlock(&n->lock);
+	dfuse_unlock(n->vol->d);
 	fuse_reply_ioctl(req, 0, NULL, 0);
 }
 
@@ -215,33 +206,32 @@ pages_drop(struct dfuse *d, struct notice *notice)
 	uint32_t io_nr;
 	int rc;
 
-	pthread_mutex_lock(&n->lock);
-	io_nr = n->bypass.page_io_nr;
-	pthread_mutex_unlock(&n->lock);
-	rc = fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), 0, 0);
-	pthread_mutex_lock(&n->lock);
-	if (rc == 0 && io_nr == n->bypass.page_io_nr)
-		n->bypass.paged = false;
+	dfuse_lock(d);
+	io_nr = n->opened->bypass.page_io_nr;
+	dfuse_unlock(d);
+	rc = fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
+	dfuse_lock(d);
+	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr)
+		n->paged = false;
 	publish_locked(n);
-	pthread_mutex_unlock(&n->lock);
+	dfuse_unlock(d);
 	fuse_reply_ioctl(notice->req, 0, NULL, 0);
 }
 
 /* The flags change only after the kernel's caches have: other writers watch them. */
 static void
-ioctl_write(fuse_req_t req, struct dfuse *d, struct node *n)
+caches_drop(fuse_req_t req, struct node *n)
 {
 	struct page_drop *drop;
 	bool paged;
 
-	pthread_mutex_lock(&n->lock);
-	n->bypass.written = n->size_unsure = true;
-	n->told_pid = 0;
-	paged = n->bypass.paged;
-	pthread_mutex_unlock(&n->lock);
+	dfuse_lock(n->vol->d);
+	n->opened->bypass.written = true;
+	paged = n->paged;
+	dfuse_unlock(n->vol->d);
 	if (!paged) {
-		fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), -1, 0);
-		bypass_node_changed(n);
+		node_attrs_drop(n);
+		node_changed(n);
 		fuse_reply_ioctl(req, 0, NULL, 0);
 		return;
 	}
@@ -251,22 +241,36 @@ ioctl_write(fuse_req_t req, struct dfuse *d, struct node *n)
 		return;
 	}
 	*drop = (struct page_drop){.notice = {.send = pages_drop, .req = req}, .node = n};
-	bypass_notify(d, &drop->notice);
+	notify(n->vol->d, &drop->notice);
+}
+
+/* The library may move a small file to its array, which only a registration protects. */
+static void
+ioctl_write(fuse_req_t req, struct handle *h)
+{
+	struct node *n = h->node;
+	dfs_obj_t *obj = NULL;
+
+	dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj);
+	caches_drop(req, n);
+	if (obj != NULL) {
+		dfs_obj_renew(obj, NULL);
+		dfs_release(obj);
+	}
 }
 
 void
 op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi,
 	 unsigned flags, const void *in_buf, size_t in_bytes, size_t out_bytes)
 {
-	struct dfuse *d = fuse_req_userdata(req);
 	bool ours = (flags & FUSE_IOCTL_DIR) == 0 && bypass_allowed(req);
 
 	if (ours && cmd == IL_IOC_ADOPT)
-		ioctl_adopt(req, d, handle_of(fi));
+		ioctl_adopt(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_DISOWN)
 		ioctl_disown(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_WRITE)
-		ioctl_write(req, d, handle_of(fi)->node);
+		ioctl_write(req, handle_of(fi));
 	else
 		fuse_reply_err(req, ENOTTY);
 }

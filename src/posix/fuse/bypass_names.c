@@ -25,78 +25,82 @@ creator(fuse_req_t req, const struct node *dir, const char *name)
 bool
 bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
 {
-	struct dfuse *d = fuse_req_userdata(req);
 	struct node *known;
 
 	if (creator(req, dir, name) == NULL)
 		return false;
-	known = node_expect(d, dir, name);
+	known = node_by_name(dir, name);
 	if (known != NULL)
-		node_forget(d, known, 1);
+		node_forget(known, 1);
 	fuse_reply_err(req, known != NULL ? EINTR : ENOENT);
 	return true;
 }
 
 static int
-tentative_node(struct dfuse *d, struct node *dir, const char *name, struct il_object object,
-	       const struct stat *st, struct node **ret_node)
+tentative_node(struct node *dir, struct il_object object, struct node **ret_node,
+	       dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj;
 	d_iov_t global;
 	int rc;
 
 	d_iov_set(&global, object.global, sizeof(object.global));
-	rc = dfs_obj_global2local(d->dfs, O_RDWR, global, &obj);
+	rc = dfs_obj_global2local(dir->vol->dfs, O_RDWR | O_PATH, global, &obj);
+	if (rc == 0)
+		rc = node_get(dir->vol, obj, ret_node);
 	if (rc != 0)
 		return rc;
-	dfs_set_place(obj, dir->obj, name);
-	rc = node_get(d, obj, st, ret_node);
-	if (rc != 0)
+	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_NEW, ret_obj);
+	if (rc == 0 && (rc = node_open(*ret_node)) != 0)
+		dfs_release(*ret_obj);
+	if (rc != 0) {
+		node_forget(*ret_node, 1);
 		return rc;
-	pthread_mutex_lock(&(*ret_node)->lock);
-	(*ret_node)->bypass.tentative = true;
-	pthread_mutex_unlock(&(*ret_node)->lock);
+	}
 	node_changed(dir);
-	pthread_mutex_lock(&dir->lock);
-	dir->bypass.changed_ns = dfuse_now_ns();
-	pthread_mutex_unlock(&dir->lock);
+	dfuse_lock(dir->vol->d);
+	(*ret_node)->opened->bypass.tentative = true;
+	dir->direct_ns = dfuse_now_ns();
+	dir->echo = true;
+	dfuse_unlock(dir->vol->d);
 	return 0;
 }
 
 bool
 bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
 	struct il_mailbox *mailbox = creator(req, dir, name);
+	dfs_obj_t *obj;
 	struct node *n;
-	struct stat st;
 	int rc;
 
 	if (mailbox == NULL)
 		return false;
-	st = mailbox->st;
-	rc = tentative_node(d, dir, name, mailbox->object, &st, &n);
+	rc = tentative_node(dir, mailbox->object, &n, &obj);
 	if (rc != 0) {
 		fuse_reply_err(req, rc);
 		return true;
 	}
 	mailbox->change_nr = 0;
-	reply_created(req, dir, name, n, &st, fi, false);
+	dfs_dir_changed(dir->obj);
+	tend_dir(dir);
+	reply_created(req, dir, name, n, obj, fi, false, false);
+	node_close(n);
 	return true;
 }
 
 bool
-bypass_name_pending(struct dfuse *d, struct node *dir, const char *name)
+bypass_name_pending(struct node *dir, const char *name)
 {
-	struct node *n = node_expect(d, dir, name);
+	struct node *n = node_by_name(dir, name);
 	bool pending;
 
 	if (n == NULL)
 		return false;
-	pthread_mutex_lock(&n->lock);
-	pending = n->bypass.tentative && n->bypass.library_nr + n->bypass.kernel_nr > 0;
-	pthread_mutex_unlock(&n->lock);
-	node_forget(d, n, 1);
+	dfuse_lock(dir->vol->d);
+	pending = n->opened != NULL && n->opened->bypass.tentative;
+	dfuse_unlock(dir->vol->d);
+	node_forget(n, 1);
 	return pending;
 }
 
@@ -104,45 +108,29 @@ struct changes {
 	struct notice notice;
 	uint32_t nr;
 	struct il_change changes[2];
-	bool punch[2];
 };
 
-/* Takes the reference to n. */
 static void
-changed(struct dfuse *d, struct node *n, bool drop_attrs)
-{
-	node_changed(n);
-	if (drop_attrs)
-		fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), -1, 0);
-	node_forget(d, n, 1);
-}
-
-/* Returns whether the file that lost its name can be freed now; else its last release frees it. */
-static bool
 change_apply(struct dfuse *d, const struct il_change *c)
 {
-	struct node *dir = node_by_oid(d, c->dir);
-	bool punch = false;
+	struct node *dir = node_by_oid(d->home, c->dir), *n;
 
-	if (dir != NULL) {
-		/* This waits for lookups in the directory, which may have seen the old entry. With
-		 * an entry the kernel drops the directory's times, too. */
-		bool dropped = c->name[0] != '\0' &&
-			       fuse_lowlevel_notify_inval_entry(d->session, node_id(d, dir),
-								c->name, strlen(c->name)) == 0;
-
-		if (!daos_obj_id_is_nil(c->moved))
-			node_moved(d, c->moved, dir, c->name);
-		changed(d, dir, !dropped);
+	if (dir == NULL)
+		return;
+	n = c->name[0] != '\0' ? node_by_name(dir, c->name) : NULL;
+	node_changed(dir);
+	/* This waits for lookups in the directory, which may have seen the old entry. With an entry
+	 * the kernel drops the directory's times, too. */
+	if (c->name[0] == '\0' || fuse_lowlevel_notify_inval_entry(d->session, node_id(dir),
+								   c->name, strlen(c->name)) != 0)
+		fuse_lowlevel_notify_inval_inode(d->session, node_id(dir), -1, 0);
+	if (n != NULL) {
+		node_named(n, NULL, NULL);
+		node_changed(n);
+		node_attrs_drop(n);
+		node_forget(n, 1);
 	}
-	if (!daos_obj_id_is_nil(c->unlinked)) {
-		struct node *n = node_by_oid(d, c->unlinked);
-
-		punch = node_unlinked(d, c->unlinked);
-		if (n != NULL)
-			changed(d, n, true);
-	}
-	return punch;
+	node_forget(dir, 1);
 }
 
 static void
@@ -151,19 +139,31 @@ changes_send(struct dfuse *d, struct notice *notice)
 	struct changes *c = (struct changes *)notice;
 
 	for (uint32_t i = 0; i < c->nr; i++)
-		c->punch[i] = change_apply(d, &c->changes[i]);
+		change_apply(d, &c->changes[i]);
 	fuse_reply_buf(notice->req, NULL, 0);
 }
 
-/* dfuse frees the data, and not the library, whose process may end at any moment. */
+/* The library's process may end at any moment, so dfuse stamps the directory and sweeps after it.
+ */
 static void
-changes_finish(struct dfuse *d, struct notice *notice)
+change_finish(struct dfuse *d, const struct il_change *c)
 {
-	const struct changes *c = (struct changes *)notice;
+	struct node *dir = node_by_oid(d->home, c->dir);
 
-	for (uint32_t i = 0; i < c->nr; i++)
-		if (c->punch[i])
-			dfs_punch_object(d->dfs, c->changes[i].unlinked, S_IFREG);
+	if (c->orphaned)
+		tend_soon(d, true);
+	if (dir == NULL)
+		return;
+	if (c->vacated) {
+		dfs_name_vacated(dir->obj, c->name);
+		bypass_dir_left(d);
+	}
+	dfs_dir_changed(dir->obj);
+	tend_dir(dir);
+	dfuse_lock(d);
+	dir->echo = !c->of_dir;
+	dfuse_unlock(d);
+	node_forget(dir, 1);
 }
 
 void
@@ -180,9 +180,12 @@ bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox)
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	c->notice = (struct notice){.send = changes_send, .finish = changes_finish, .req = req};
+	c->notice = (struct notice){.send = changes_send, .req = req};
 	c->nr = mailbox->change_nr < 2 ? mailbox->change_nr : 2;
 	memcpy(c->changes, mailbox->change, sizeof(c->changes));
 	c->changes[0].name[NAME_MAX] = c->changes[1].name[NAME_MAX] = '\0';
-	bypass_notify(fuse_req_userdata(req), &c->notice);
+	for (uint32_t i = 0; i < c->nr; i++)
+		change_finish(dfuse_of(req), &c->changes[i]);
+	request_insist();
+	notify(dfuse_of(req), &c->notice);
 }

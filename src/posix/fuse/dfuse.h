@@ -1,12 +1,9 @@
 /*
- * dfuse: a POSIX container as a mounted file system, on libfuse's low-level API and libdfs.
+ * dfuse: POSIX containers as a mounted file system, on libfuse's low-level API and libdfs.
  *
- * A node stands for a file, directory or link the kernel knows; its address is the kernel's node
- * id. It holds the open libdfs object, through which everything is done. Nodes are found by object
- * id, so that the kernel sees one inode per object.
- *
- * Requests are served by a few threads, each a client of its own (libdaos gives a thread its own
- * context); a request runs to its end on one thread.
+ * A node stands for a file, directory or link that the kernel knows; its address is the kernel's
+ * node id. Each request runs as a job of libdaos (serve.c), so code here reads as if it blocked,
+ * but must never hold the lock across a call that waits.
  */
 #ifndef POSIX_FUSE_DFUSE_H
 #define POSIX_FUSE_DFUSE_H
@@ -18,22 +15,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <fuse3/fuse_lowlevel.h>
+#include <linux/fuse.h>
 
 #include <daos.h>
 #include <daos_fs.h>
 #include <daos_uns.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "base/list.h"
+#include "client/dfs/dfs_ext.h"
 #include "posix/fuse/bypass.h"
+#include "posix/fuse/notify.h"
 
 enum {
-	DFUSE_THREADS_DEFAULT = 8,
-	DFUSE_MAX_IO = 1 << 20, /* bytes of one read or write request */
-	NODE_BUCKETS = 1 << 16,
-	READDIR_BATCH = 128,
-	RETRY_NR = 256,
-	TOLD_US = 1000, /* how long attributes told by a lookup answer the next question for them */
+	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
+	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
+	WALKER_NR = 1024,
 };
+
+#define SECOND_NS 1000000000ULL
 
 /* How long the kernel may believe what it was told, in seconds. */
 struct dfuse_cache {
@@ -41,201 +40,166 @@ struct dfuse_cache {
 	double data;        /* between opens */
 	bool close_to_open; /* every open asks the servers, whatever the kernel has cached */
 	bool pages; /* also while a file is open; false: reads and writes go straight through */
+	bool write_behind;
 };
 
 struct dfuse_conf {
 	char *mountpoint;
-	char *pool, *cont, *sys;
-	uint32_t thread_nr;
+	char *pool, *cont, *sys; /* without cont, the mount shows containers by name */
+	const char *dump_handles, *read_handles;
+	uint32_t thread_nr;    /* 0: the default */
 	const char *snap_name; /* what to mount instead of the latest state, or ... */
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
-	bool disable_caching, wb_cache;
+	bool disable_caching, local_locks;
+	enum { WB_AS_CONTAINER, WB_ON, WB_OFF } write_behind;
 };
 
-/* A node. Guarded by the table's lock: links, refs, unlinked, open_nr, place; by its own lock:
- * attributes. */
+/* A container within the mount. One without dfs is a directory above containers: the root, or a
+ * pool. */
+struct volume {
+	struct list link; /* of the mount's volumes, unless it has failed */
+	struct dfuse *d;
+	uint64_t refs; /* nodes and callers; under the lock */
+	daos_handle_t poh, coh;
+	dfs_t *dfs;
+	struct node *frame; /* without dfs: its only node */
+	struct dfuse_cache cache;
+	ino_t ino_bits; /* set its inode numbers apart */
+	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN],
+	    cont[DAOS_PROP_MAX_LABEL_BUF_LEN]; /* as asked for */
+	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* user.daos of its root */
+	struct daos_space space;               /* of statfs, for a second; under the lock */
+	uint64_t space_ns;
+};
+
+/* What a node has only while it is open. */
+struct opened {
+	uint32_t handle_nr;
+	struct delay *delay; /* NULL: writes go to the servers at once */
+	struct locks *locks; /* NULL: there have been none */
+	int write_error;     /* of a delayed write, until a program has been told */
+	struct bypass_file bypass;
+};
+
+/* The name that the kernel was last given for a directory. */
+struct dir_name {
+	daos_obj_id_t parent;
+	char text[];
+};
+
+/* vol, obj and the type in mode never change. The rest is under the mount's lock. */
 struct node {
-	struct node *next;  /* in its bucket */
-	struct node *pnext; /* in the bucket of its place */
-	daos_obj_id_t oid;
+	struct node *next, *name_next; /* in the buckets of its id and of its name */
+	uint64_t name_hash;            /* of the name that the kernel was last given; 0: none */
+	struct volume *vol;
+	dfs_obj_t *obj; /* names the object; NULL in a volume without dfs */
+	uint64_t refs;  /* lookups that the kernel has not forgotten, handles and callers */
+	struct opened *opened;
+	uint64_t told; /* a digest of the attributes that the kernel was last given */
 	mode_t mode;
-	uint64_t refs;    /* lookups the kernel has not forgotten */
-	uint32_t open_nr; /* open file handles */
-	bool unlinked;    /* its name is gone; the object goes with the last open handle */
-	bool punched;
-	dfs_obj_t *obj;
-	pthread_mutex_t lock;
-	struct stat st; /* what was last known; the truth for unlinked files */
-	/* Who was told st by a lookup, and when that began; 0: nobody. */
-	pid_t told_pid;
-	uint64_t told_ns;
-	uint64_t change_nr; /* changes made through this mount */
-	/* What node_moved_nr() was when it was last renamed through this mount; under the table's
-	 * lock. */
-	uint64_t moved_nr;
-	uint64_t data_ns; /* when the kernel's cached data was last known to be good; 0: never */
-	struct timespec data_mtime, data_ctime;
-	off_t data_size;
-	bool size_unsure;    /* the kernel's size may be out of date */
+	bool unlinked; /* the kernel has seen a name of it go */
+	bool echo;     /* directories: the kernel has dropped the attributes after a change here */
+	bool stamping; /* directories: a job will store the time */
+	bool paged;    /* the kernel may hold pages */
+	uint64_t looked_ns;  /* when the kernel was last given its name */
 	uint64_t changed_ns; /* of the last change through this mount */
-	struct bypass_node bypass;
+	uint64_t direct_ns;  /* when a library last stopped writing it, or created a file in it */
+	union {
+		struct { /* files: the data that the kernel's pages are of, and since when */
+			uint64_t version, data_ns;
+		};
+		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
+			uint64_t counted_ns;
+			uint32_t nlink, counted_s;
+			struct dir_name *dir_name; /* may be NULL */
+		};
+	};
 };
 
-/* A rename under way, of this object. */
-struct moving {
-	struct moving *next;
-	daos_obj_id_t oid;
+/* An open file, as the kernel's fh. */
+struct handle {
+	struct list link; /* of the mount's handles */
+	struct node *node;
+	dfs_obj_t *obj;
+	int flags;
+	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
+	bool delays; /* it has created a file with write-behind */
+	_Atomic bool has_read;
+	uint64_t flushed_ns; /* when a descriptor of it was last closed */
+	struct ahead *ahead;
+	off_t read_end;   /* of the last read */
+	size_t run_bytes; /* read in sequence up to there */
 };
 
-/* A system call that the kernel is repeating after ESTALE. */
-struct retry {
+/* A thread of some program, as its last path walks have shown it. */
+struct walker {
 	pid_t pid;
-	ino_t ino;
+	bool echoed; /* its last lookup has answered a further request */
+	ino_t stale_ino, looked_ino;
+	uint64_t stale_ns, looked_ns; /* when it last got ESTALE, and looked up a file */
 };
 
 struct dfuse {
 	struct dfuse_conf conf;
-	struct dfuse_cache cache;
-	daos_handle_t poh, coh;
-	dfs_t *dfs;
 	struct fuse_session *session;
 	uid_t uid;
-	pthread_mutex_t lock;  /* the table */
-	struct node **buckets; /* by object */
-	struct node **places;  /* by directory and name: what a lookup probably finds */
+	struct volume *home; /* that of the root */
 	struct node *root;
-	uint64_t moved_nr;                     /* renames through this mount */
-	struct moving *moving;                 /* those under way */
-	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* value of user.daos on the root */
-	pthread_mutex_t space_lock;
-	struct daos_space space; /* of statfs, for a second */
-	uint64_t space_ns;
-	struct retry retries[RETRY_NR]; /* by thread id; under the table's lock */
+	/* What the kernel has offered: */
+	bool kills_suid;  /* it says when set-user-id has to go */
+	bool direct_maps; /* handles without a page cache stay coherent with it */
+	struct server *server;
+	pthread_mutex_t lock; /* of all below, and of all nodes */
+	struct node **buckets, **name_buckets;
+	size_t bucket_nr, node_nr;
+	struct list volumes, handles, lock_waiters;
+	uint32_t volume_nr;               /* ever opened */
+	struct walker walkers[WALKER_NR]; /* by thread id */
+	size_t delayed_bytes, ahead_bytes;
+	uint32_t delay_nr;
+	bool tending, sweep_due;
+	struct notifier notifier;
 	struct bypass bypass;
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
 
-/* --- node.c --- */
+static inline void
+dfuse_lock(struct dfuse *d)
+{
+	pthread_mutex_lock(&d->lock);
+}
+
+static inline void
+dfuse_unlock(struct dfuse *d)
+{
+	pthread_mutex_unlock(&d->lock);
+}
+
+static inline struct dfuse *
+dfuse_of(fuse_req_t req)
+{
+	return fuse_req_userdata(req);
+}
+
 static inline struct node *
 node_of(struct dfuse *d, fuse_ino_t ino)
 {
-	return ino == FUSE_ROOT_ID ? d->root : (struct node *)ino;
+	return ino == FUSE_ROOT_ID ? d->root
+				   : (struct node *)ino; /* NOLINT(performance-no-int-to-ptr) */
 }
+
 static inline fuse_ino_t
-node_id(const struct dfuse *d, const struct node *n)
+node_id(const struct node *n)
 {
-	return n == d->root ? FUSE_ROOT_ID : (fuse_ino_t)n;
+	return n == n->vol->d->root ? FUSE_ROOT_ID : (fuse_ino_t)n;
 }
-int node_table_init(struct dfuse *d);
-void node_table_fini(struct dfuse *d);
-/* The node of an object, with one more reference; obj is taken: kept by a new node, released
- * otherwise. */
-int node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **ret_node);
-uint64_t node_moved_nr(struct dfuse *d);
-/* Around a rename: in between the object may be where its node does not know yet. */
-void node_moving_begin(struct dfuse *d, struct moving *m, daos_obj_id_t oid);
-void node_moving_end(struct dfuse *d, struct moving *m);
-/* A node's entry was not found. May that be because it is renamed through this mount, or was since
- * node_moved_nr() was moved_nr? Then look again. Renames of others do not matter: there may always
- * be some. */
-bool node_look_again(struct dfuse *d, const struct node *n, uint64_t moved_nr);
-/* The known node of an id, with one more reference, or NULL. It was name in parent when moved_nr
- * was what node_moved_nr() said. */
-struct node *node_find(struct dfuse *d, daos_obj_id_t oid, const struct node *parent,
-		       const char *name, uint64_t moved_nr, const struct stat *st);
-/* The node of a file or directory, with one more reference, or NULL. */
-struct node *node_by_oid(struct dfuse *d, daos_obj_id_t oid);
-/* The file or directory that was last known by this name, with one more reference, or NULL. Only
- * a guess. */
-struct node *node_expect(struct dfuse *d, const struct node *parent, const char *name);
-void node_forget(struct dfuse *d, struct node *n, uint64_t nr);
-int node_open(struct dfuse *d, struct node *n); /* count a handle; ENOENT when the object is gone */
-void node_release(struct dfuse *d,
-		  struct node *n); /* the last handle of an unlinked file frees the object */
-/* The name of an object was removed. True: nobody has it open here, so it is the caller's to punch,
- * for which nobody need wait; else that is done when it is closed. */
-bool node_unlinked(struct dfuse *d, daos_obj_id_t oid);
-/* n (may be NULL: unknown here) is now name in parent. */
-void node_moved(struct dfuse *d, daos_obj_id_t oid, const struct node *parent, const char *name);
-void node_stat_set(struct node *n, const struct stat *st);
-void node_stat_get(struct node *n, struct stat *st);
-/*
- * The kernel asks for the attributes right after a lookup if it may not keep those that came with
- * it: one system call of a program, two requests. node_tell() keeps what a lookup found, to whom it
- * was told and when the lookup began; node_told() gives it to the same thread once, a moment later.
- * It is void after a change through this mount: node_changed(), before that is acknowledged; nr is
- * node_change_nr() before the lookup asked.
- */
-void node_tell(struct node *n, const struct stat *st, pid_t pid, uint64_t began_ns, uint64_t nr);
-bool node_told(struct node *n, pid_t pid, struct stat *st);
-void node_changed(struct node *n);
-uint64_t node_change_nr(struct node *n);
-/* Has the object changed through this mount since then? */
-bool node_changed_since(struct dfuse *d, daos_obj_id_t oid, uint64_t ns);
-/* Inode number shown to programs. */
-ino_t node_ino(const struct node *n);
 
-/* --- caller.c: who waits for the request that this thread serves --- */
-/* Requests end when nobody waits for them any more. After the session is mounted. */
-int caller_watch(struct fuse_session *session);
-/* From here on the request must be finished, whoever waits. */
-void caller_forget(void);
-/* When this thread read its request. */
-uint64_t caller_began_ns(void);
-
-/* --- revalidate.c: close-to-open consistency --- */
-/* Check a file with the servers before it is opened. ESTALE makes the kernel walk the path again.
- */
-int open_revalidate(fuse_req_t req, struct node *n, int flags, bool *ret_keep_pages);
-/* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
-int stale_once(fuse_req_t req, const struct node *n, int otherwise);
-/* A create without O_EXCL has found its name taken: the node of that file, with a reference. */
-int create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
-		    struct node **ret_node, struct stat *ret_st);
-void node_size_unsure(struct node *n);
-/* Correct the offset of an append for what the kernel does not know. */
-int append_offset(struct dfuse *d, struct node *n, off_t *off);
-
-/* --- ops_*.c: the operations --- */
-/* The attributes from the servers; ENOENT if the node's name leads elsewhere now. */
-int node_stat_named(struct dfuse *d, struct node *n, struct stat *st);
-int space_free(struct dfuse *d, uint64_t *ret_bytes);
-extern const struct fuse_lowlevel_ops dfuse_ops;
-void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
-void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
-		struct fuse_file_info *fi);
-void op_readlink(fuse_req_t req, fuse_ino_t ino);
-void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
-void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
-void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name);
-void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name);
-void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);
-void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
-	       const char *newname, unsigned int flags);
-void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
-	       struct fuse_file_info *fi);
-void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-void op_write_buf(fuse_req_t req, fuse_ino_t ino, struct fuse_bufvec *in, off_t off,
-		  struct fuse_file_info *fi);
-void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length,
-		  struct fuse_file_info *fi);
-void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-void op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
-		    struct fuse_file_info *fi);
-void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void op_statfs(fuse_req_t req, fuse_ino_t ino);
-void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size,
-		 int flags);
-void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
-void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
-void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
-void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
-void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
+static inline struct handle *
+handle_of(const struct fuse_file_info *fi)
+{
+	return (struct handle *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
+}
 
 /* Answer with what libdfs returned. ERESTART is the end of a mounted snapshot, which somebody
  * destroyed: no repetition helps. */
@@ -245,19 +209,229 @@ reply_rc(fuse_req_t req, int rc)
 	fuse_reply_err(req, rc == ERESTART ? ESTALE : rc);
 }
 
-/* Answer a lookup-like request for name in dir with the node, whose reference goes to the kernel.
- * The servers were asked for st at asked_ns. */
-void entry_fill(struct dfuse *d, const struct node *dir, const char *name, struct node *n,
-		const struct stat *st, uint64_t asked_ns, struct fuse_entry_param *e);
-/* Answer a create with the node, whose reference goes to the kernel. */
-void reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
-		   const struct stat *st, struct fuse_file_info *fi, bool cache_name);
-/* Open a node for the kernel: count the handle and put it into fi. */
-int handle_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
-void handle_release(struct dfuse *d, struct handle *h);
+/* --- node.c --- */
+
 uint64_t dfuse_now_ns(void);
+int node_table_init(struct dfuse *d);
+void node_table_fini(struct dfuse *d);
+/* The node of an object, with one more reference. It takes obj, which must only name the object. */
+int node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node);
+/* The one node of a volume without dfs. */
+int node_of_frame(struct volume *vol, struct node **ret_node);
+/* These give one more reference, or NULL. The name is the one that the kernel was last given. */
+struct node *node_by_oid(struct volume *vol, daos_obj_id_t oid);
+struct node *node_by_name(const struct node *dir, const char *name);
+void node_ref(struct node *n);
+void node_forget(struct node *n, uint64_t nr);
+/* The kernel now knows n by this name; with dir NULL, by none. */
+void node_named(struct node *n, const struct node *dir, const char *name);
+/* The kernel no longer has this name. Returns whether it had. */
+bool node_name_drop(const struct node *dir, const char *name);
+/* The path within the container by which the kernel knows name in dir. False if that is unknown. */
+bool node_path(const struct node *dir, const char *name, char path[PATH_MAX]);
+/* Count a user of n->opened, which also holds a reference. */
+int node_open(struct node *n);
+void node_close(struct node *n);
+/* Call after a change through this mount, before it is acknowledged. */
+void node_changed(struct node *n);
+/* The inode number shown to programs. */
+ino_t node_ino(const struct node *n);
+/* The kernel's id of the directory that n was last seen in, and the name there; 0 if it has none.
+ */
+fuse_ino_t node_parent_id(struct node *n, char name[DFS_MAX_NAME + 1]);
+
+/* --- volume.c: containers --- */
+
+/* Connect to what the options name. err: one line when it fails. */
+int volume_home(struct dfuse *d, char *err, size_t err_len);
+void volume_put(struct volume *vol);
+/* The node that a name in a volume without dfs leads to. */
+int volume_lookup(struct volume *frame, const char *name, struct node **ret_node);
+/* The root of the container that a directory links to. ENODATA: there is none to be had. */
+int volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node);
+/* Under the lock: the connected pools and open containers. */
+void volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr);
+int volume_space(struct volume *vol, uint64_t *ret_total, uint64_t *ret_free);
+
+/* --- cache.c --- */
+
+int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache *ret_cache,
+	       char *err, size_t err_len);
+
+/* --- handles.c: saved handles --- */
+
+int handles_dump(const struct volume *vol, const char *path, char *err, size_t err_len);
+int handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len);
+
+/* --- serve.c: threads and jobs --- */
+
+/* Serve the mounted session until it is unmounted or a signal ends it. */
+int serve(struct dfuse *d);
+bool serve_ending(const struct dfuse *d);
+/* Run fn as a job that serves no request. It must end soon after serve_ending(). */
+int job_start(void (*fn)(void *arg), void *arg);
+/* Wait for at most ns, or until job_wake() of that key on this thread. ECANCELED. */
+int job_wait(const void *key, uint64_t ns);
+/* The same for something that a job of any thread will end soon. */
+int job_await(const void *key);
+void job_wake(const void *key);
+/* The body of the running job's request, as the kernel sent it. */
+const void *request_body(void);
+uint64_t request_began_ns(void);
+/* From here on the request must be finished, whoever waits. */
+void request_insist(void);
+
+/* --- caller.c --- */
+
+/* Has the thread that waits for a request since began_ns been killed, or asked to end? */
+bool caller_has_left(pid_t pid, uint64_t began_ns);
+
+/* --- tend.c: what has to be done now and then --- */
+
+/* A file was opened, or with sweep may have become an orphan. */
+void tend_soon(struct dfuse *d, bool sweep);
+
+/* A name in the directory has changed. */
+void tend_dir(struct node *dir);
+
+/* --- revalidate.c: close-to-open consistency --- */
+
+/* The requesting thread has looked up n. */
+void walker_looked(fuse_req_t req, struct node *n);
+/* Has it just done so, with nothing changed since? True only once. */
+bool walker_just_looked(fuse_req_t req, struct node *n);
+/* Is the kernel repeating the thread's system call? */
+bool walker_retries(fuse_req_t req);
+/* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
+int stale_once(fuse_req_t req, const struct node *n, int otherwise);
+/* ESTALE if the kernel may have reached dir by a name or a permission that no longer holds. */
+int path_revalidate(fuse_req_t req, struct node *dir);
+/* The same, trusting only what was read within age_ms. */
+int path_revalidate_within(fuse_req_t req, struct node *dir, uint32_t age_ms);
+/* The same for a lookup, if the kernel's path now leads to something other than found (or NULL). */
+int lookup_revalidate(fuse_req_t req, struct node *dir, const char *name, const dfs_obj_t *found);
+/* Open a file with its present name, size and permissions. ESTALE makes the kernel walk again. */
+int open_revalidate(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj);
+/* Record the version of the data. Returns whether the kernel may keep the pages that it has. */
+bool pages_still_good(struct node *n);
+
+/* --- delay.c: write-behind --- */
+
+/* May a file that is created with these flags have its writes delayed? */
+bool delay_wanted(struct volume *vol, int flags);
+/* Begin for a new file that libdfs has marked as delayed. */
+void delay_begin(struct handle *h);
+/* These return false if the node delays nothing. */
+bool delay_write(struct node *n, const void *data, size_t size, off_t *off, bool append,
+		 int *ret_rc);
+bool delay_setattr(struct node *n, const struct stat *st, int flags);
+bool delay_stat(struct node *n, struct stat *st);
+/* Make all writes so far durable. Errors stay for delay_error(). */
+int delay_drain(struct node *n);
+/* The same with the attributes, and delay nothing more. */
+int delay_end(struct node *n);
+/* A descriptor is closed: one of those two. */
+int delay_flush(struct node *n);
+/* fsync(): likewise. */
+int delay_sync(struct node *n);
+/* The error of a delayed write, once. */
+int delay_error(struct node *n);
+/* The size has been changed on the servers. */
+void delay_resized(struct node *n, off_t size, bool only_up);
+
+/* --- ahead.c: read-ahead --- */
+
+/* Answer a read from what was read ahead, if that is possible. */
+bool ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off);
+void ahead_end(struct handle *h);
+
+/* --- locks.c --- */
+
+/* A process closes a descriptor; or with owner NULL, the handle ends. */
+void locks_drop(struct handle *h, const uint64_t *owner);
+void locks_free(struct locks *locks);
+void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);
+void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
+	      int sleep);
+void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op);
+
+/* --- ops_attr.c --- */
+
+/* The attributes as the mount knows them. Returns how long the kernel may keep them, if the servers
+ * were asked at asked_ns. */
+double node_stat(struct node *n, uint64_t asked_ns, struct stat *ret_st);
+/* Count a directory's subdirectories, if they may have changed. */
+void node_count(struct node *n);
+/* Drop the kernel's copy of the attributes. This never waits. */
+void node_attrs_drop(struct node *n);
+/* The same if they differ from what the mount knows. */
+void node_attrs_check(struct node *n);
+int node_kill_suid(struct node *n);
+void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
+		struct fuse_file_info *fi);
+void op_statfs(fuse_req_t req, fuse_ino_t ino);
+
+/* --- ops_name.c --- */
+
+/* Describe n as name in dir to the kernel, which gets the caller's reference. */
+void entry_fill(const struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
+		struct fuse_entry_param *e);
+/* Answer a create. The kernel gets the reference to n, and the new handle gets obj. */
+void reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+		   dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name);
+void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
+void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
+void op_readlink(fuse_req_t req, fuse_ino_t ino);
+void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
+void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
+void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name);
+void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname);
+void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+	       struct fuse_file_info *fi);
+void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name);
+void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);
+void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
+	       const char *newname, unsigned int flags);
+
+/* --- ops_xattr.c --- */
+
+void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size,
+		 int flags);
+void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
+void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
+void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
+
+/* --- ops_io.c --- */
+
+/* Make a handle of an open object, which it takes, and put it into fi. */
+int handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_info *fi,
+		bool delayed);
+void handle_release(struct handle *h);
+/* For O_TRUNC. */
+int node_truncate(struct node *n, dfs_obj_t *obj);
+void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
+void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
+	      struct fuse_file_info *fi);
+void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length,
+		  struct fuse_file_info *fi);
+void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
+
+/* --- ops_dir.c --- */
+
+void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+void op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		    struct fuse_file_info *fi);
+void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
 /* --- mount.c --- */
+
 /* Connect, mount, serve until unmounted. err: one line when it fails. ready_fd as in struct dfuse.
  */
 int dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len);

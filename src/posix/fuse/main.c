@@ -34,6 +34,8 @@ enum opt {
 	OPT_READ_ONLY,
 	OPT_SNAP,
 	OPT_SNAP_EPOCH,
+	OPT_DUMP_HANDLES,
+	OPT_READ_HANDLES,
 };
 
 static const struct option options[] = {
@@ -55,6 +57,8 @@ static const struct option options[] = {
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"snap", required_argument, NULL, OPT_SNAP},
     {"snap-epoch", required_argument, NULL, OPT_SNAP_EPOCH},
+    {"dump-handles", required_argument, NULL, OPT_DUMP_HANDLES},
+    {"read-handles", required_argument, NULL, OPT_READ_HANDLES},
     {"version", no_argument, NULL, 'v'},
     {"help", no_argument, NULL, 'h'},
     {0},
@@ -67,25 +71,30 @@ usage(FILE *out)
 	    out,
 	    "usage: dfuse [OPTIONS] [mountpoint [pool container]]\n"
 	    "\n"
-	    "Mount a POSIX container.\n"
+	    "Mount a POSIX container. Without one, mountpoint/POOL/CONT leads to any container.\n"
 	    "\n"
 	    "  -m --mountpoint=DIR     where; must exist\n"
 	    "     --pool=POOL          label or UUID\n"
 	    "     --container=CONT     label or UUID (also --cont)\n"
 	    "     --path=PATH          take pool and container from a path\n"
 	    "     --sys-name=NAME      system (default: the agent's)\n"
-	    "  -t --thread-count=N     threads that serve requests (default %d)\n"
+	    "  -t --thread-count=N     most threads that serve requests (default %d, or half the "
+	    "cores)\n"
 	    "  -e --eq-count=N         accepted; each thread has its own queue\n"
 	    "  -f --foreground         stay in the foreground\n"
 	    "     --enable-caching     let the kernel cache (default)\n"
 	    "     --disable-caching    cache nothing\n"
-	    "     --enable-wb-cache    let the kernel delay writes until close or fsync\n"
-	    "     --disable-wb-cache   every write is durable when it returns (default)\n"
-	    "     --enable-local-flock locks hold on this node only (default)\n"
+	    "     --enable-wb-cache    delay writes to new files until close or fsync\n"
+	    "     --disable-wb-cache   every write is durable when it returns (default, unless "
+	    "the\n"
+	    "                          container has the attribute dfuse-write-behind=on)\n"
+	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --read-only          mount read-only\n"
 	    "     --snap=NAME          mount a snapshot (read-only)\n"
 	    "     --snap-epoch=EPOCH   the same, by its epoch\n"
+	    "     --dump-handles=FILE  save the pool and container handles for other nodes\n"
+	    "     --read-handles=FILE  mount with saved handles, while their dfuse runs\n"
 	    "  -o OPTS                 mount options: ro, multi_user, pool=, container=\n"
 	    "  -v --version            print the version\n"
 	    "  -h --help               show this help\n"
@@ -211,12 +220,19 @@ parse(int argc, char **argv, struct dfuse_conf *c)
 			c->disable_caching = true;
 			break;
 		case OPT_ENABLE_WB:
-			c->wb_cache = true;
+			c->write_behind = WB_ON;
 			break;
 		case OPT_DISABLE_WB:
-			c->wb_cache = false;
+			c->write_behind = WB_OFF;
 			break;
-		case OPT_FLOCK: /* the kernel keeps locks unless a file system wants to */
+		case OPT_DUMP_HANDLES:
+			c->dump_handles = optarg;
+			break;
+		case OPT_READ_HANDLES:
+			c->read_handles = optarg;
+			break;
+		case OPT_FLOCK:
+			c->local_locks = true;
 			break;
 		case OPT_MULTI_USER:
 			c->multi_user = true;
@@ -287,7 +303,15 @@ check_place(struct dfuse_conf *c)
 
 	if (c->mountpoint == NULL)
 		return fail("no mountpoint is given%s", " (--help shows the options)");
-	if (c->pool == NULL || c->cont == NULL)
+	if (c->pool == NULL && c->cont != NULL)
+		return fail("%s", "no pool is given");
+	if (c->read_handles != NULL &&
+	    (c->snap_name != NULL || c->snap_epoch != 0 || c->dump_handles != NULL))
+		return fail("--read-handles takes everything from %s: leave out --snap, "
+			    "--snap-epoch and --dump-handles",
+			    c->read_handles);
+	if (c->cont == NULL &&
+	    (c->snap_name != NULL || c->snap_epoch != 0 || c->dump_handles != NULL))
 		return fail("%s", c->pool == NULL ? "no pool is given" : "no container is given");
 	if (c->snap_name != NULL && c->snap_epoch != 0)
 		return fail("--snap and --snap-epoch name the same thing: give one%s", "");
@@ -327,8 +351,6 @@ run_background(const struct dfuse_conf *c)
 
 		close(ready[0]);
 		setsid();
-		if (chdir("/") != 0)
-			_exit(1);
 		dup2(null, STDIN_FILENO);
 		dup2(null, STDOUT_FILENO);
 		rc = dup(ready[1]); /* op_init closes the one it is given */
@@ -354,7 +376,7 @@ run_background(const struct dfuse_conf *c)
 int
 main(int argc, char **argv)
 {
-	struct dfuse_conf conf = {.thread_nr = DFUSE_THREADS_DEFAULT};
+	struct dfuse_conf conf = {0};
 	char err[512] = "";
 	int rc;
 

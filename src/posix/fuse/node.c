@@ -1,18 +1,11 @@
-/*
- * Nodes (see dfuse.h): found by object id, counted by the kernel's lookups and by open handles.
- *
- * An unlinked file lives on while it is open: its object is punched when the last handle goes. A
- * node leaves the table when its object's name goes, so that a later object of the same id (there
- * is none: ids are not reused) or place is a new node; its memory stays until the kernel forgets
- * it.
- */
-#include <errno.h>
+/* Nodes: found by object id or by name, counted by the kernel's lookups and by open handles. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
+
+enum { BUCKETS_MIN = 1024 };
 
 uint64_t
 dfuse_now_ns(void)
@@ -20,450 +13,375 @@ dfuse_now_ns(void)
 	struct timespec ts;
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
-}
-
-static uint32_t
-bucket_of(daos_obj_id_t oid)
-{
-	uint64_t x = (oid.lo ^ oid.hi << 32 ^ oid.hi >> 32) * 0x9e3779b97f4a7c15ull;
-
-	return x >> 48 & (NODE_BUCKETS - 1);
-}
-
-static uint64_t
-name_hash(const char *name)
-{
-	uint64_t h = 0xcbf29ce484222325ull;
-
-	for (; *name != '\0'; name++)
-		h = (h ^ (uint8_t)*name) * 0x100000001b3ull;
-	return h;
-}
-
-int
-node_table_init(struct dfuse *d)
-{
-	pthread_mutex_init(&d->lock, NULL);
-	pthread_mutex_init(&d->space_lock, NULL);
-	d->buckets = calloc(NODE_BUCKETS, sizeof(*d->buckets));
-	d->places = calloc(NODE_BUCKETS, sizeof(*d->places));
-	return d->buckets == NULL || d->places == NULL ? ENOMEM : 0;
-}
-
-static void
-node_free(struct dfuse *d, struct node *n)
-{
-	if (S_ISDIR(n->mode))
-		bypass_busy(d, n->oid, -1);
-	if (n->obj != NULL)
-		dfs_release(n->obj);
-	pthread_mutex_destroy(&n->lock);
-	free(n);
-}
-
-void
-node_table_fini(struct dfuse *d)
-{
-	uint32_t i;
-
-	for (i = 0; d->buckets != NULL && i < NODE_BUCKETS; i++) {
-		struct node *n = d->buckets[i];
-
-		while (n != NULL) {
-			struct node *next = n->next;
-
-			node_free(d, n);
-			n = next;
-		}
-	}
-	free(d->buckets);
-	free(d->places);
-	d->buckets = d->places = NULL;
-}
-
-static struct node *
-find_locked(struct dfuse *d, daos_obj_id_t key)
-{
-	struct node *n;
-
-	for (n = d->buckets[bucket_of(key)]; n != NULL; n = n->next)
-		if (n->oid.lo == key.lo && n->oid.hi == key.hi)
-			return n;
-	return NULL;
-}
-
-/* The bucket of a name in a directory. */
-static struct node **
-place_of(struct dfuse *d, daos_obj_id_t dir, const char *name)
-{
-	uint64_t h = name_hash(name) ^ dir.lo << 17 ^ dir.hi;
-
-	return &d->places[h * 0x9e3779b97f4a7c15ull >> 48 & (NODE_BUCKETS - 1)];
-}
-
-static void
-remove_locked(struct dfuse *d, struct node *n)
-{
-	struct node **p = &d->buckets[bucket_of(n->oid)];
-
-	while (*p != NULL && *p != n)
-		p = &(*p)->next;
-	if (*p == n)
-		*p = n->next;
-	n->next = NULL;
-	p = place_of(d, n->obj->parent_oid, n->obj->name);
-	while (*p != NULL && *p != n)
-		p = &(*p)->pnext;
-	if (*p == n)
-		*p = n->pnext;
-	n->pnext = NULL;
-}
-
-static void
-insert_locked(struct dfuse *d, struct node *n)
-{
-	struct node **p = &d->buckets[bucket_of(n->oid)];
-
-	n->next = *p;
-	*p = n;
-	p = place_of(d, n->obj->parent_oid, n->obj->name);
-	n->pnext = *p;
-	*p = n;
-}
-
-struct node *
-node_by_oid(struct dfuse *d, daos_obj_id_t oid)
-{
-	struct node *n;
-
-	pthread_mutex_lock(&d->lock);
-	n = find_locked(d, oid);
-	if (n != NULL)
-		n->refs++;
-	pthread_mutex_unlock(&d->lock);
-	return n;
-}
-
-struct node *
-node_expect(struct dfuse *d, const struct node *parent, const char *name)
-{
-	daos_obj_id_t dir = parent->obj->oid;
-	struct node *n;
-
-	pthread_mutex_lock(&d->lock);
-	for (n = *place_of(d, dir, name); n != NULL; n = n->pnext)
-		if (n->obj->parent_oid.lo == dir.lo && n->obj->parent_oid.hi == dir.hi &&
-		    n != d->root && !S_ISLNK(n->mode) && strcmp(n->obj->name, name) == 0)
-			break;
-	if (n != NULL)
-		n->refs++;
-	pthread_mutex_unlock(&d->lock);
-	return n;
-}
-
-void
-node_tell(struct node *n, const struct stat *st, pid_t pid, uint64_t began_ns, uint64_t nr)
-{
-	pthread_mutex_lock(&n->lock);
-	if (n->change_nr == nr) {
-		n->st = *st;
-		n->told_pid = pid;
-		n->told_ns = began_ns;
-	}
-	pthread_mutex_unlock(&n->lock);
-}
-
-bool
-node_told(struct node *n, pid_t pid, struct stat *st)
-{
-	bool told;
-
-	pthread_mutex_lock(&n->lock);
-	told = pid != 0 && n->told_pid == pid && dfuse_now_ns() - n->told_ns < TOLD_US * 1000ull;
-	if (told) {
-		*st = n->st;
-		n->told_pid = 0;
-	}
-	pthread_mutex_unlock(&n->lock);
-	return told;
-}
-
-void
-node_changed(struct node *n)
-{
-	pthread_mutex_lock(&n->lock);
-	n->change_nr++;
-	n->changed_ns = dfuse_now_ns();
-	n->told_pid = 0;
-	pthread_mutex_unlock(&n->lock);
-	bypass_node_changed(n);
-}
-
-uint64_t
-node_change_nr(struct node *n)
-{
-	uint64_t nr;
-
-	pthread_mutex_lock(&n->lock);
-	nr = n->change_nr;
-	pthread_mutex_unlock(&n->lock);
-	return nr;
-}
-
-bool
-node_changed_since(struct dfuse *d, daos_obj_id_t oid, uint64_t ns)
-{
-	struct node *n = node_by_oid(d, oid);
-	bool changed;
-
-	if (n == NULL)
-		return false;
-	pthread_mutex_lock(&n->lock);
-	changed = n->changed_ns >= ns;
-	pthread_mutex_unlock(&n->lock);
-	node_forget(d, n, 1);
-	return changed;
-}
-
-void
-node_stat_set(struct node *n, const struct stat *st)
-{
-	pthread_mutex_lock(&n->lock);
-	n->st = *st;
-	n->mode = st->st_mode;
-	n->told_pid = 0;
-	pthread_mutex_unlock(&n->lock);
-}
-
-void
-node_stat_get(struct node *n, struct stat *st)
-{
-	pthread_mutex_lock(&n->lock);
-	*st = n->st;
-	pthread_mutex_unlock(&n->lock);
-}
-
-/* n is at this place, where it may have been renamed to through another mount. */
-static void
-place_locked(struct dfuse *d, struct node *n, const dfs_obj_t *parent, const char *name)
-{
-	const dfs_obj_t *obj = n->obj;
-
-	if (obj->parent_oid.lo == parent->oid.lo && obj->parent_oid.hi == parent->oid.hi &&
-	    strcmp(obj->name, name) == 0)
-		return;
-	remove_locked(d, n);
-	dfs_set_place(n->obj, parent, name);
-	insert_locked(d, n);
-}
-
-uint64_t
-node_moved_nr(struct dfuse *d)
-{
-	uint64_t nr;
-
-	pthread_mutex_lock(&d->lock);
-	nr = d->moved_nr;
-	pthread_mutex_unlock(&d->lock);
-	return nr;
-}
-
-void
-node_moving_begin(struct dfuse *d, struct moving *m, daos_obj_id_t oid)
-{
-	m->oid = oid;
-	pthread_mutex_lock(&d->lock);
-	m->next = d->moving;
-	d->moving = m;
-	pthread_mutex_unlock(&d->lock);
-}
-
-void
-node_moving_end(struct dfuse *d, struct moving *m)
-{
-	struct moving **at = &d->moving;
-
-	pthread_mutex_lock(&d->lock);
-	while (*at != m)
-		at = &(*at)->next;
-	*at = m->next;
-	pthread_mutex_unlock(&d->lock);
-}
-
-bool
-node_look_again(struct dfuse *d, const struct node *n, uint64_t moved_nr)
-{
-	enum { PAUSE_US = 500 };
-	bool moving = false, again;
-
-	pthread_mutex_lock(&d->lock);
-	for (const struct moving *m = d->moving; m != NULL && !moving; m = m->next)
-		moving = m->oid.lo == n->oid.lo && m->oid.hi == n->oid.hi;
-	again = moving || n->moved_nr > moved_nr;
-	pthread_mutex_unlock(&d->lock);
-	if (moving)
-		usleep(PAUSE_US);
-	return again && !dc_given_up();
-}
-
-struct node *
-node_find(struct dfuse *d, daos_obj_id_t oid, const struct node *parent, const char *name,
-	  uint64_t moved_nr, const struct stat *st)
-{
-	struct node *n;
-
-	pthread_mutex_lock(&d->lock);
-	n = find_locked(d, oid);
-	if (n != NULL) {
-		/* after a rename through this mount the listing may be what is out of date */
-		if (moved_nr == d->moved_nr)
-			place_locked(d, n, parent->obj, name);
-		n->refs++;
-	}
-	pthread_mutex_unlock(&d->lock);
-	if (n != NULL)
-		node_stat_set(n, st);
-	return n;
-}
-
-static bool
-place_differs(const dfs_obj_t *a, const dfs_obj_t *b)
-{
-	return a->parent_oid.lo != b->parent_oid.lo || a->parent_oid.hi != b->parent_oid.hi ||
-	       strcmp(a->name, b->name) != 0;
-}
-
-int
-node_get(struct dfuse *d, dfs_obj_t *obj, const struct stat *st, struct node **ret_node)
-{
-	daos_obj_id_t key = obj->oid;
-	struct node *fresh = calloc(1, sizeof(*fresh));
-	struct node *n;
-
-	if (fresh == NULL) {
-		dfs_release(obj);
-		return ENOMEM;
-	}
-	pthread_mutex_lock(&d->lock);
-	n = find_locked(d, key);
-	if (n != NULL && place_differs(n->obj, obj)) {
-		/* renamed through another mount */
-		remove_locked(d, n);
-		dfs_update_parent(n->obj, obj, obj->name);
-		insert_locked(d, n);
-	}
-	if (n == NULL) {
-		n = fresh;
-		fresh = NULL;
-		n->oid = key;
-		n->mode = obj->mode;
-		n->obj = obj;
-		pthread_mutex_init(&n->lock, NULL);
-		insert_locked(d, n);
-		if (S_ISDIR(n->mode))
-			bypass_busy(d, key, 1);
-	} else {
-		dfs_release(obj);
-	}
-	n->refs++;
-	pthread_mutex_unlock(&d->lock);
-	free(fresh);
-	node_stat_set(n, st);
-	*ret_node = n;
-	return 0;
-}
-
-void
-node_forget(struct dfuse *d, struct node *n, uint64_t nr)
-{
-	bool gone;
-
-	if (n == d->root)
-		return;
-	pthread_mutex_lock(&d->lock);
-	n->refs -= nr < n->refs ? nr : n->refs;
-	gone = n->refs == 0 && n->open_nr == 0;
-	if (gone && !n->unlinked)
-		remove_locked(d, n);
-	pthread_mutex_unlock(&d->lock);
-	if (gone)
-		node_free(d, n);
-}
-
-int
-node_open(struct dfuse *d, struct node *n)
-{
-	int rc = 0;
-
-	pthread_mutex_lock(&d->lock);
-	if (n->punched)
-		rc = ENOENT;
-	else
-		n->open_nr++;
-	pthread_mutex_unlock(&d->lock);
-	return rc;
-}
-
-void
-node_release(struct dfuse *d, struct node *n)
-{
-	bool punch, gone;
-
-	pthread_mutex_lock(&d->lock);
-	n->open_nr--;
-	punch = n->open_nr == 0 && n->unlinked && !n->punched;
-	if (punch)
-		n->punched = true;
-	gone = n->open_nr == 0 && n->refs == 0;
-	if (gone && !n->unlinked)
-		remove_locked(d, n);
-	pthread_mutex_unlock(&d->lock);
-	if (punch)
-		dfs_punch_object(d->dfs, n->obj->oid, n->mode);
-	if (gone)
-		node_free(d, n);
-}
-
-bool
-node_unlinked(struct dfuse *d, daos_obj_id_t oid)
-{
-	struct node *n;
-	bool later = false;
-
-	pthread_mutex_lock(&d->lock);
-	n = find_locked(d, oid);
-	if (n != NULL) {
-		remove_locked(d, n);
-		n->unlinked = true;
-		node_changed(n);
-		later = n->open_nr > 0;
-		n->punched = !later;
-	}
-	pthread_mutex_unlock(&d->lock);
-	return !later;
-}
-
-void
-node_moved(struct dfuse *d, daos_obj_id_t oid, const struct node *parent, const char *name)
-{
-	struct node *n;
-
-	pthread_mutex_lock(&d->lock);
-	d->moved_nr++;
-	n = find_locked(d, oid);
-	if (n != NULL) {
-		place_locked(d, n, parent->obj, name);
-		n->moved_nr = d->moved_nr;
-		if (S_ISDIR(n->mode))
-			bypass_dirs_changed(d);
-		node_changed(n);
-	}
-	pthread_mutex_unlock(&d->lock);
+	return ns_of_time(ts);
 }
 
 ino_t
 node_ino(const struct node *n)
 {
-	return il_ino(n->oid);
+	return (n->obj != NULL ? il_ino(n->obj->oid) : 1) ^ n->vol->ino_bits;
+}
+
+static struct node **
+bucket_of(const struct dfuse *d, daos_obj_id_t oid)
+{
+	return &d->buckets[(il_ino(oid) * 0x9e3779b97f4a7c15ULL >> 32 ^ oid.lo) &
+			   (d->bucket_nr - 1)];
+}
+
+static struct node **
+name_bucket_of(const struct dfuse *d, uint64_t hash)
+{
+	return &d->name_buckets[hash >> 32 & (d->bucket_nr - 1)];
+}
+
+static void
+link_locked(struct dfuse *d, struct node *n)
+{
+	struct node **bucket = bucket_of(d, n->obj->oid);
+
+	n->next = *bucket;
+	*bucket = n;
+}
+
+static void
+name_link_locked(struct dfuse *d, struct node *n)
+{
+	struct node **bucket = name_bucket_of(d, n->name_hash);
+
+	n->name_next = *bucket;
+	*bucket = n;
+}
+
+static void
+name_unlink_locked(struct dfuse *d, struct node *n)
+{
+	struct node **link = name_bucket_of(d, n->name_hash);
+
+	if (n->name_hash == 0)
+		return;
+	while (*link != n)
+		link = &(*link)->name_next;
+	*link = n->name_next;
+	n->name_hash = 0;
+}
+
+/* Without memory the chains get longer. */
+static int
+table_resize(struct dfuse *d, size_t nr)
+{
+	struct node **old = d->buckets, **both = calloc(2 * nr, sizeof(struct node *));
+	size_t old_nr = d->bucket_nr;
+
+	if (both == NULL)
+		return ENOMEM;
+	d->buckets = both;
+	d->name_buckets = both + nr;
+	d->bucket_nr = nr;
+	for (size_t i = 0; i < old_nr; i++) {
+		for (struct node *n = old[i], *next; n != NULL; n = next) {
+			next = n->next;
+			link_locked(d, n);
+			if (n->name_hash != 0)
+				name_link_locked(d, n);
+		}
+	}
+	free(old);
+	return 0;
+}
+
+int
+node_table_init(struct dfuse *d)
+{
+	return table_resize(d, BUCKETS_MIN);
+}
+
+static void
+node_free(struct node *n)
+{
+	struct volume *vol = n->vol;
+
+	if (n->obj != NULL && S_ISDIR(n->mode)) {
+		bypass_busy(n, -1);
+		free(n->dir_name);
+	}
+	if (n->obj != NULL)
+		dfs_release(n->obj);
+	if (n->opened != NULL)
+		locks_free(n->opened->locks);
+	free(n->opened);
+	free(n);
+	volume_put(vol);
+}
+
+void
+node_table_fini(struct dfuse *d)
+{
+	if (d->root != NULL && d->root->obj == NULL)
+		node_free(d->root);
+	for (size_t i = 0; i < d->bucket_nr; i++) {
+		for (struct node *n = d->buckets[i], *next; n != NULL; n = next) {
+			next = n->next;
+			node_free(n);
+		}
+	}
+	free(d->buckets);
+}
+
+static struct node *
+peek_locked(const struct volume *vol, daos_obj_id_t oid)
+{
+	struct node *n = *bucket_of(vol->d, oid);
+
+	while (n != NULL && (n->vol != vol || !same_oid(n->obj->oid, oid)))
+		n = n->next;
+	return n;
+}
+
+static struct node *
+find_locked(const struct volume *vol, daos_obj_id_t oid)
+{
+	struct node *n = peek_locked(vol, oid);
+
+	if (n != NULL)
+		n->refs++;
+	return n;
+}
+
+struct node *
+node_by_oid(struct volume *vol, daos_obj_id_t oid)
+{
+	struct node *n;
+
+	dfuse_lock(vol->d);
+	n = find_locked(vol, oid);
+	dfuse_unlock(vol->d);
+	return n;
+}
+
+static uint64_t
+name_hash(const struct node *dir, const char *name)
+{
+	return il_name_hash(node_ino(dir), name) | 1;
+}
+
+struct node *
+node_by_name(const struct node *dir, const char *name)
+{
+	struct dfuse *d = dir->vol->d;
+	uint64_t hash = name_hash(dir, name);
+	struct node *n;
+
+	dfuse_lock(d);
+	for (n = *name_bucket_of(d, hash); n != NULL && n->name_hash != hash; n = n->name_next)
+		;
+	if (n != NULL)
+		n->refs++;
+	dfuse_unlock(d);
+	return n;
+}
+
+bool
+node_name_drop(const struct node *dir, const char *name)
+{
+	struct node *n = node_by_name(dir, name);
+
+	if (n == NULL)
+		return false;
+	dfuse_lock(n->vol->d);
+	name_unlink_locked(n->vol->d, n);
+	dfuse_unlock(n->vol->d);
+	node_forget(n, 1);
+	return true;
+}
+
+static void
+dir_name_set_locked(struct node *n, const struct node *dir, const char *name)
+{
+	free(n->dir_name);
+	n->dir_name = dir != NULL && dir->vol == n->vol
+			  ? malloc(sizeof(*n->dir_name) + strlen(name) + 1)
+			  : NULL;
+	if (n->dir_name != NULL) {
+		n->dir_name->parent = dir->obj->oid;
+		memcpy(n->dir_name->text, name, strlen(name) + 1);
+	}
+}
+
+bool
+node_path(const struct node *dir, const char *name, char path[PATH_MAX])
+{
+	struct volume *vol = dir->vol;
+	char *begin = path + PATH_MAX - 1;
+	bool whole = false;
+
+	*begin = '\0';
+	dfuse_lock(vol->d);
+	while (dir != NULL && strlen(name) < (size_t)(begin - path)) {
+		begin -= strlen(name);
+		memcpy(begin, name, strlen(name)); /* NOLINT(bugprone-not-null-terminated-result) */
+		*--begin = '/';
+		whole = same_oid(dir->obj->oid, vol->dfs->root_oid);
+		if (whole || dir->dir_name == NULL)
+			break;
+		name = dir->dir_name->text;
+		dir = peek_locked(vol, dir->dir_name->parent);
+	}
+	dfuse_unlock(vol->d);
+	memmove(path, begin, path + PATH_MAX - begin);
+	return whole;
+}
+
+void
+node_named(struct node *n, const struct node *dir, const char *name)
+{
+	struct dfuse *d = n->vol->d;
+	uint64_t hash = dir != NULL ? name_hash(dir, name) : 0, now_ns = dfuse_now_ns();
+
+	dfuse_lock(d);
+	n->looked_ns = now_ns;
+	n->unlinked |= dir == NULL;
+	if (n->obj != NULL && n->name_hash != hash) {
+		name_unlink_locked(d, n);
+		n->name_hash = hash;
+		if (S_ISDIR(n->mode))
+			dir_name_set_locked(n, dir, name);
+		if (hash != 0)
+			name_link_locked(d, n);
+	}
+	dfuse_unlock(d);
+}
+
+int
+node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
+{
+	struct dfuse *d = vol->d;
+	struct node *n;
+
+	dfuse_lock(d);
+	n = find_locked(vol, obj->oid);
+	if (n == NULL && (n = malloc(sizeof(*n))) != NULL) {
+		*n = (struct node){.vol = vol, .obj = obj, .refs = 1, .mode = obj->mode};
+		if (++d->node_nr > 2 * d->bucket_nr)
+			table_resize(d, 2 * d->bucket_nr);
+		link_locked(d, n);
+		vol->refs++;
+		if (S_ISDIR(n->mode))
+			bypass_busy(n, 1);
+	}
+	dfuse_unlock(d);
+	if (n == NULL || n->obj != obj)
+		dfs_release(obj);
+	*ret_node = n;
+	return n != NULL ? 0 : ENOMEM;
+}
+
+int
+node_of_frame(struct volume *vol, struct node **ret_node)
+{
+	dfuse_lock(vol->d);
+	if (vol->frame == NULL && (vol->frame = malloc(sizeof(struct node))) != NULL) {
+		*vol->frame = (struct node){.vol = vol, .mode = S_IFDIR | 0555};
+		vol->refs++;
+	}
+	*ret_node = vol->frame;
+	if (vol->frame != NULL)
+		vol->frame->refs++;
+	dfuse_unlock(vol->d);
+	return *ret_node != NULL ? 0 : ENOMEM;
+}
+
+void
+node_ref(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->refs++;
+	dfuse_unlock(n->vol->d);
+}
+
+void
+node_forget(struct node *n, uint64_t nr)
+{
+	struct dfuse *d = n->vol->d;
+	bool gone;
+
+	dfuse_lock(d);
+	n->refs -= nr < n->refs ? nr : n->refs;
+	gone = n->refs == 0 && n != d->root;
+	if (gone && n->obj == NULL) {
+		n->vol->frame = NULL;
+	} else if (gone) {
+		struct node **link = bucket_of(d, n->obj->oid);
+
+		while (*link != n)
+			link = &(*link)->next;
+		*link = n->next;
+		name_unlink_locked(d, n);
+		d->node_nr--;
+	}
+	dfuse_unlock(d);
+	if (gone)
+		node_free(n);
+}
+
+int
+node_open(struct node *n)
+{
+	int rc = ENOMEM;
+
+	dfuse_lock(n->vol->d);
+	if (n->opened == NULL)
+		n->opened = calloc(1, sizeof(*n->opened));
+	if (n->opened != NULL) {
+		n->opened->handle_nr++;
+		n->refs++;
+		rc = 0;
+	}
+	dfuse_unlock(n->vol->d);
+	return rc;
+}
+
+void
+node_close(struct node *n)
+{
+	struct opened *o;
+
+	dfuse_lock(n->vol->d);
+	o = --n->opened->handle_nr == 0 ? n->opened : NULL;
+	if (o != NULL)
+		n->opened = NULL;
+	dfuse_unlock(n->vol->d);
+	if (o != NULL)
+		locks_free(o->locks);
+	free(o);
+	node_forget(n, 1);
+}
+
+void
+node_changed(struct node *n)
+{
+	uint64_t now_ns = dfuse_now_ns();
+
+	dfuse_lock(n->vol->d);
+	n->changed_ns = now_ns;
+	bypass_node_changed_locked(n);
+	dfuse_unlock(n->vol->d);
+}
+
+fuse_ino_t
+node_parent_id(struct node *n, char name[DFS_MAX_NAME + 1])
+{
+	struct node *dir;
+	dfs_obj_t *parent;
+	fuse_ino_t id;
+
+	if (n->obj == NULL || dfs_obj_parent(n->obj, &parent, name) != 0)
+		return 0;
+	dir = node_by_oid(n->vol, parent->oid);
+	dfs_release(parent);
+	if (dir == NULL)
+		return 0;
+	id = node_id(dir);
+	node_forget(dir, 1);
+	return id;
 }

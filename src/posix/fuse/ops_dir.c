@@ -1,210 +1,251 @@
 /*
- * Listing directories. An open directory keeps what was listed so far; the kernel's offset is the
- * index of the next entry, so it may go back. Offset 0 with something listed begins anew
- * (rewinddir).
+ * Listing directories. An open directory keeps the names that it has listed, and the kernel's
+ * offset is a position among them, so a program may go back. Offset 0 begins anew (rewinddir). The
+ * kernel sends one request at a time for an open directory.
  */
-#include <errno.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
 
-struct listing {
-	pthread_mutex_t lock;
-	daos_anchor_t anchor;
-	struct dirent *ents;
-	struct dfs_entry *entries;
-	struct stat *stats; /* valid where known */
-	bool *known;
-	uint32_t nr, cap;
-	bool read_any;
-	uint64_t asked_ns; /* when the servers were asked for the last of them */
-	uint64_t moved_nr; /* before the first of them was read */
+enum { PAGE_NR = 128, DOT_NR = 2 };
+
+struct name {
+	uint64_t ino;
+	uint16_t bytes; /* of this record */
+	uint8_t type;   /* DT_* */
+	uint8_t idx;    /* in its page */
+	char text[];
 };
+
+struct listing {
+	struct node *dir;
+	daos_anchor_t anchor;
+	char *names; /* struct name, one after the other */
+	size_t used, room;
+	/* The last page: where it begins, when it was asked for, and its objects that are left. */
+	size_t page_off;
+	uint64_t asked_ns;
+	dfs_obj_t *objs[PAGE_NR];
+};
+
+static struct listing *
+listing_of(const struct fuse_file_info *fi)
+{
+	return (struct listing *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+static void
+page_drop(struct listing *l)
+{
+	for (int i = 0; i < PAGE_NR; i++) {
+		if (l->objs[i] != NULL)
+			dfs_release(l->objs[i]);
+		l->objs[i] = NULL;
+	}
+}
+
+static void
+listing_free(struct listing *l)
+{
+	page_drop(l);
+	node_close(l->dir);
+	free(l->names);
+	free(l);
+}
 
 void
 op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct listing *l = calloc(1, sizeof(*l));
+	struct node *dir = node_of(dfuse_of(req), ino);
+	int rc = path_revalidate(req, dir);
+	struct listing *l = rc == 0 ? calloc(1, sizeof(*l)) : NULL;
 
-	if (l == NULL) {
-		fuse_reply_err(req, ENOMEM);
+	if (l == NULL || node_open(dir) != 0) {
+		free(l);
+		fuse_reply_err(req, rc != 0 ? rc : ENOMEM);
 		return;
 	}
-	pthread_mutex_init(&l->lock, NULL);
+	l->dir = dir;
 	fi->fh = (uint64_t)(uintptr_t)l;
 	if (fuse_reply_open(req, fi) == -ENOENT)
-		free(l);
+		listing_free(l);
 }
 
 void
 op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct listing *l = (struct listing *)(uintptr_t)fi->fh;
-
-	pthread_mutex_destroy(&l->lock);
-	free(l->ents);
-	free(l->stats);
-	free(l->entries);
-	free(l->known);
-	free(l);
+	listing_free(listing_of(fi));
 	fuse_reply_err(req, 0);
 }
 
-static bool
-grow_one(void **p, size_t nr, size_t size)
-{
-	void *more = realloc(*p, nr * size);
-
-	if (more != NULL)
-		*p = more;
-	return more != NULL;
-}
-
 static int
-grow(struct listing *l)
+names_add(struct listing *l, const struct dirent *dirs, const struct dfs_entry *entries,
+	  uint32_t nr)
 {
-	uint32_t cap = l->cap == 0 ? READDIR_BATCH : 2 * l->cap;
+	size_t most = l->used + nr * (sizeof(struct name) + DFS_MAX_NAME + sizeof(uint64_t));
 
-	if (l->cap - l->nr >= READDIR_BATCH)
-		return 0;
-	if (!grow_one((void **)&l->ents, cap, sizeof(*l->ents)) ||
-	    !grow_one((void **)&l->stats, cap, sizeof(*l->stats)) ||
-	    !grow_one((void **)&l->entries, cap, sizeof(*l->entries)) ||
-	    !grow_one((void **)&l->known, cap, sizeof(*l->known)))
-		return ENOMEM;
-	l->cap = cap;
+	if (most > l->room) {
+		char *more = realloc(l->names, most + l->room / 2);
+
+		if (more == NULL)
+			return ENOMEM;
+		l->names = more;
+		l->room = most + l->room / 2;
+	}
+	l->page_off = l->used;
+	for (uint32_t i = 0; i < nr; i++) {
+		struct name *name = (struct name *)(l->names + l->used);
+		size_t len = strlen(dirs[i].d_name);
+
+		name->ino = il_ino(entries[i].oid) ^ l->dir->vol->ino_bits;
+		name->bytes = (offsetof(struct name, text) + len + sizeof(uint64_t)) &
+			      ~(sizeof(uint64_t) - 1);
+		name->type = dirs[i].d_type;
+		name->idx = i;
+		memcpy(name->text, dirs[i].d_name, len + 1);
+		l->used += name->bytes;
+	}
 	return 0;
 }
 
-/* Some more entries, with attributes or without. What the object of one does not tell, its ranks
- * being gone perhaps, hides no names: the kernel will look them up, and has an error for that one.
- */
+/* An object that cannot be read hides no name: the kernel looks it up, and has an error for it. */
 static int
-more(struct dfuse *d, struct node *n, struct listing *l, bool plus)
+page_read(struct listing *l, bool plus)
 {
+	struct {
+		struct dirent dirs[PAGE_NR];
+		struct dfs_entry entries[PAGE_NR];
+	} *page = malloc(sizeof(*page));
 	daos_anchor_t begin = l->anchor;
-	uint32_t nr = READDIR_BATCH;
-	uint32_t i;
-	int rc;
+	uint32_t nr = PAGE_NR;
+	int rc = ENOMEM;
 
-	rc = grow(l);
-	if (rc != 0)
-		return rc;
-	if (l->nr == 0)
-		l->moved_nr = node_moved_nr(d);
+	page_drop(l);
 	l->asked_ns = dfuse_now_ns();
-	rc = dfs_readdir_entries(d->dfs, n->obj, &l->anchor, &nr, l->ents + l->nr,
-				 plus ? l->stats + l->nr : NULL, l->entries + l->nr);
+	if (page != NULL)
+		rc = dfs_readdir_entries(l->dir->vol->dfs, l->dir->obj, &l->anchor, &nr, page->dirs,
+					 page->entries, plus ? l->objs : NULL);
+	if (rc == 0)
+		rc = names_add(l, page->dirs, page->entries, nr);
 	if (rc != 0) {
 		l->anchor = begin;
-		if (plus)
-			return more(d, n, l, false);
+		page_drop(l);
 	}
-	for (i = 0; rc == 0 && i < nr; i++)
-		l->known[l->nr + i] = plus;
-	if (rc == 0)
-		l->nr += nr;
-	l->read_any = true;
+	free(page);
 	return rc;
 }
 
-/* "." and ".." come first, at offsets 0 and 1. */
-static size_t
-add_dot(fuse_req_t req, struct node *n, bool plus, char *buf, size_t room, off_t off)
+static bool
+changed_since(struct node *n, uint64_t ns)
 {
-	const char *name = off == 0 ? "." : "..";
-	bool above = off != 0 && !daos_obj_id_is_nil(n->obj->parent_oid);
-	struct stat st = {.st_mode = S_IFDIR,
-			  .st_ino = il_ino(above ? n->obj->parent_oid : n->oid)};
-	struct fuse_entry_param e = {.attr = st};
+	bool changed;
 
-	return plus ? fuse_add_direntry_plus(req, buf, room, name, &e, off + 1)
-		    : fuse_add_direntry(req, buf, room, name, &st, off + 1);
+	dfuse_lock(n->vol->d);
+	changed = n->changed_ns >= ns;
+	dfuse_unlock(n->vol->d);
+	return changed;
 }
 
-/* The node of a listed entry, with a reference for the kernel. */
+/* The node of a name, with a reference for the kernel. NULL: the kernel has to look it up. */
 static struct node *
-entry_node(struct dfuse *d, struct node *dir, const struct listing *l, uint32_t i)
+name_node(struct listing *l, const struct name *name)
 {
+	dfs_obj_t *obj = (char *)name >= l->names + l->page_off ? l->objs[name->idx] : NULL;
+	double age = (double)(dfuse_now_ns() - l->asked_ns) / SECOND_NS;
+	struct dfs_known known;
 	struct node *n;
-	dfs_obj_t *obj;
 
-	if (node_changed_since(d, l->entries[i].oid, l->asked_ns))
+	if (obj == NULL || changed_since(l->dir, l->asked_ns) || age > l->dir->vol->cache.dentry)
 		return NULL;
-	n = node_find(d, l->entries[i].oid, dir, l->ents[i].d_name, l->moved_nr, &l->stats[i]);
-	if (n != NULL)
+	dfs_obj_known(obj, &known);
+	if (S_ISDIR(obj->mode) && (known.e.flags & E_XATTRS) != 0)
+		return NULL; /* it may link to another container */
+	l->objs[name->idx] = NULL;
+	if (node_get(l->dir->vol, obj, &n) != 0)
+		return NULL;
+	if (!changed_since(n, l->asked_ns))
 		return n;
-	if (dfs_open_entry(d->dfs, dir->obj, l->ents[i].d_name, &l->entries[i], d->dfs->amode,
-			   &obj) != 0)
-		return NULL;
-	return node_get(d, obj, &l->stats[i], &n) == 0 ? n : NULL;
+	node_forget(n, 1);
+	return NULL;
 }
 
-/* Add entry i; 0: it does not fit. */
+/* Returns the bytes that the entry needs, also if it does not fit. */
 static size_t
-add_entry(fuse_req_t req, struct dfuse *d, struct node *dir, struct listing *l, uint32_t i,
-	  bool plus, char *buf, size_t room)
+entry_add(fuse_req_t req, struct listing *l, off_t off, bool plus, char *buf, size_t room,
+	  off_t *ret_next)
 {
-	const char *name = l->ents[i].d_name;
-	struct fuse_entry_param e = {
-	    .attr = {.st_mode = l->entries[i].mode, .st_ino = il_ino(l->entries[i].oid)}};
-	struct node *n = NULL;
-	size_t len;
+	const struct name *name = off < DOT_NR ? NULL : (struct name *)(l->names + off - DOT_NR);
+	const char *text = name != NULL ? name->text : off == 0 ? "." : "..";
+	struct fuse_entry_param e = {.attr = {.st_mode = S_IFDIR, .st_ino = node_ino(l->dir)}};
+	struct dfs_known known;
+	struct node *n;
 
+	*ret_next = off + (name != NULL ? name->bytes : 1);
+	if (name != NULL) {
+		e.attr = (struct stat){.st_mode = DTTOIF(name->type), .st_ino = name->ino};
+	} else if (off == 1) {
+		dfs_obj_known(l->dir->obj, &known);
+		if (!daos_obj_id_is_nil(known.parent))
+			e.attr.st_ino = il_ino(known.parent) ^ l->dir->vol->ino_bits;
+	}
 	if (!plus)
-		return fuse_add_direntry(req, buf, room, name, &e.attr, i + 3);
-	if (fuse_add_direntry_plus(req, NULL, 0, name, NULL, 0) > room)
-		return 0;
-	n = l->known[i] ? entry_node(d, dir, l, i) : NULL;
-	if (n != NULL) /* otherwise the kernel will look it up */
-		entry_fill(d, dir, name, n, &l->stats[i], l->asked_ns, &e);
-	len = fuse_add_direntry_plus(req, buf, room, name, &e, i + 3);
-	/* handed over once: later requests for the same entry take a new look */
-	l->known[i] = false;
-	return len;
+		return fuse_add_direntry(req, buf, room, text, &e.attr, *ret_next);
+	if (name != NULL && fuse_add_direntry_plus(req, NULL, 0, text, NULL, 0) <= room &&
+	    (n = name_node(l, name)) != NULL)
+		entry_fill(l->dir, text, n, l->asked_ns, &e);
+	return fuse_add_direntry_plus(req, buf, room, text, &e, *ret_next);
+}
+
+/* A program may seek to anything. Returns the first position at or after off. */
+static off_t
+position_of(const struct listing *l, off_t off)
+{
+	size_t at = (size_t)off >= l->page_off + DOT_NR ? l->page_off : 0;
+
+	if (off < DOT_NR)
+		return off;
+	while (at < l->used && at + DOT_NR < (size_t)off)
+		at += ((const struct name *)(l->names + at))->bytes;
+	return (off_t)at + DOT_NR;
 }
 
 static void
-list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+list(fuse_req_t req, size_t size, off_t off, struct listing *l, bool plus)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct node *n = node_of(d, ino);
-	struct listing *l = (struct listing *)(uintptr_t)fi->fh;
 	char *buf = malloc(size);
-	size_t used = 0, len;
-	int rc = buf == NULL ? ENOMEM : 0;
+	int rc = buf == NULL ? ENOMEM : off < 0 ? EINVAL : 0;
+	size_t used = 0;
 
-	pthread_mutex_lock(&l->lock);
-	if (off == 0 && l->read_any) {
-		memset(&l->anchor, 0, sizeof(l->anchor));
-		l->nr = 0;
-		l->read_any = false;
+	if (off == 0) {
+		page_drop(l);
+		l->anchor = (daos_anchor_t){0};
+		l->used = l->page_off = 0;
 	}
-	while (rc == 0) {
-		if (off < 2) {
-			len = add_dot(req, n, plus, buf + used, size - used, off);
-		} else {
-			uint64_t i = off - 2;
+	/* An offset from another open of the directory. */
+	while (rc == 0 && (size_t)off > l->used + DOT_NR && !daos_anchor_is_eof(&l->anchor))
+		rc = page_read(l, false);
+	off = position_of(l, off);
+	for (bool asked = false; rc == 0;) {
+		size_t len;
+		off_t next;
 
-			if (i >= l->nr) {
-				if (daos_anchor_is_eof(&l->anchor))
-					break;
-				/* what is there already goes out before more is asked for */
-				if (used > 0)
-					break;
-				rc = more(d, n, l, plus);
-				continue;
-			}
-			len = add_entry(req, d, n, l, i, plus, buf + used, size - used);
+		if (off >= DOT_NR && (size_t)off - DOT_NR >= l->used) {
+			/* what is there already goes out before more is asked for */
+			if (daos_anchor_is_eof(&l->anchor) || (asked && used > 0))
+				break;
+			rc = page_read(l, plus && l->dir->vol->cache.dentry > 0);
+			asked = true;
+			continue;
 		}
-		if (len == 0 || len > size - used)
+		len = entry_add(req, l, off, plus, buf + used, size - used, &next);
+		if (len > size - used)
 			break;
 		used += len;
-		off++;
+		off = next;
 	}
-	pthread_mutex_unlock(&l->lock);
-	if (rc != 0)
+	if (rc != 0 && used == 0)
 		reply_rc(req, rc);
 	else
 		fuse_reply_buf(req, buf, used);
@@ -214,11 +255,11 @@ list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_in
 void
 op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	list(req, ino, size, off, fi, false);
+	list(req, size, off, listing_of(fi), false);
 }
 
 void
 op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	list(req, ino, size, off, fi, true);
+	list(req, size, off, listing_of(fi), true);
 }

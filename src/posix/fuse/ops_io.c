@@ -1,187 +1,264 @@
-/* File data. Everything written is durable when the request is answered, so flush and fsync have
- * nothing to do. */
-#include <errno.h>
+/* Open files and their data. */
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
 
-/* A buffer per thread: requests are large, and allocating a megabyte each time costs page faults.
- */
-static _Thread_local char *thread_buf;
-static pthread_key_t thread_key;
-static pthread_once_t thread_once = PTHREAD_ONCE_INIT;
+/* The first read of a small file is answered from what its open has read, if it follows so soon. */
+enum { OPEN_DATA_MS = 5 };
 
-static void
-thread_key_make(void)
+static bool
+writes(int flags)
 {
-	pthread_key_create(&thread_key, free);
+	return (flags & O_ACCMODE) != O_RDONLY;
 }
 
-static char *
-io_buf(void)
+/*
+ * The page cache would split an append, and put it where the kernel believes the end to be. A
+ * delayed file that cannot be read or mapped has no use for it.
+ */
+static bool
+is_direct(const struct node *n, int flags, bool delayed)
 {
-	if (thread_buf == NULL && posix_memalign((void **)&thread_buf, 4096, DFUSE_MAX_IO) == 0) {
-		pthread_once(&thread_once, thread_key_make);
-		pthread_setspecific(thread_key, thread_buf);
-	}
-	return thread_buf;
+	bool write_only = (flags & O_ACCMODE) == O_WRONLY;
+
+	if (!n->vol->cache.pages)
+		return true;
+	if ((flags & O_APPEND) != 0 && writes(flags))
+		return write_only || n->vol->d->direct_maps;
+	return delayed && write_only && n->vol->d->direct_maps;
 }
 
 int
-handle_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi)
+handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct handle *h;
-	int rc = node_open(d, n);
+	struct dfuse *d = dfuse_of(req);
+	struct il_mailbox *opener = bypass_opener(req);
+	struct handle *h = malloc(sizeof(*h));
 
-	if (rc != 0)
-		return rc;
-	h = bypass_open(d, n, fi->flags, bypass_opener(req));
-	if (h == NULL) {
-		node_release(d, n);
+	if (h == NULL || node_open(n) != 0) {
+		free(h);
+		dfs_release(obj);
 		return ENOMEM;
 	}
-	fi->direct_io = !d->cache.pages;
+	*h = (struct handle){.node = n, .obj = obj, .flags = fi->flags};
+	if (delayed)
+		delay_begin(h);
+	else if (opener != NULL || (fi->flags & (O_SYNC | O_DIRECT)) != 0)
+		delay_end(n);
+	bypass_open(h, opener);
+	dfuse_lock(d);
+	list_push_back(&d->handles, &h->link);
+	dfuse_unlock(d);
+	tend_soon(d, false);
+	fi->direct_io = is_direct(n, fi->flags, delayed);
 	fi->keep_cache = 0;
+	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
 	fi->fh = (uint64_t)(uintptr_t)h;
 	return 0;
 }
 
 void
-handle_release(struct dfuse *d, struct handle *h)
+handle_release(struct handle *h)
 {
 	struct node *n = h->node;
+	struct dfuse *d = n->vol->d;
+	struct dfs_known known;
 
-	bypass_release(d, h);
-	node_release(d, n);
+	if (writes(h->flags) || h->delays)
+		delay_end(n);
+	locks_drop(h, NULL);
+	ahead_end(h);
+	bypass_writes_note(n);
+	bypass_release(h);
+	dfuse_lock(d);
+	list_del(&h->link);
+	dfuse_unlock(d);
+	dfs_obj_known(h->obj, &known);
+	dfs_release(h->obj);
+	if (known.gone)
+		tend_soon(d, true);
+	free(h);
+	node_close(n);
+}
+
+int
+node_truncate(struct node *n, dfs_obj_t *obj)
+{
+	int rc = delay_drain(n);
+
+	if (rc == 0)
+		rc = dfs_punch(n->vol->dfs, obj, 0, DFS_MAX_FSIZE);
+	if (rc == 0)
+		delay_resized(n, 0, false);
+	node_changed(n);
+	return rc;
+}
+
+static int
+open_truncate(struct node *n, dfs_obj_t *obj)
+{
+	const struct fuse_open_in *in = request_body();
+	bool kill = !n->vol->d->kills_suid || (in->open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
+	int rc = node_truncate(n, obj);
+
+	return rc == 0 && kill ? node_kill_suid(n) : rc;
 }
 
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct node *n = node_of(d, ino);
-	bool keep_pages;
-	int rc;
+	struct node *n = node_of(dfuse_of(req), ino);
+	bool truncates = (fi->flags & O_TRUNC) != 0, keep_pages;
+	dfs_obj_t *obj;
+	int rc = EROFS;
 
-	if (S_ISDIR(n->mode)) {
-		fuse_reply_err(req, EISDIR);
-		return;
-	}
-	if (d->conf.read_only && (fi->flags & O_ACCMODE) != O_RDONLY) {
-		fuse_reply_err(req, EROFS);
-		return;
-	}
-	rc = open_revalidate(req, n, fi->flags, &keep_pages);
+	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
+		rc = open_revalidate(req, n, fi->flags, &obj);
+	if (rc == 0 && truncates && (rc = open_truncate(n, obj)) != 0)
+		dfs_release(obj);
+	keep_pages = rc == 0 && pages_still_good(n) && !truncates;
 	if (rc == 0)
-		rc = handle_open(req, n, fi);
-	/* Removed or replaced since the path walk. */
-	if (rc == ENOENT)
-		rc = stale_once(req, n, ENOENT);
-	if (rc == 0 && (fi->flags & O_TRUNC) != 0) {
-		rc = dfs_punch(d->dfs, n->obj, 0, DFS_MAX_FSIZE);
-		if (rc != 0)
-			handle_release(d, handle_of(fi));
-	}
-	node_changed(n); /* also who opens it in order to look asks anew */
+		rc = handle_open(req, n, obj, fi, false);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;
 	}
 	fi->keep_cache = keep_pages;
+	job_wake(n); /* a lookup that has kept the file open */
 	if (fuse_reply_open(req, fi) == -ENOENT)
-		handle_release(d, handle_of(fi));
+		handle_release(handle_of(fi));
+}
+
+static int
+writes_finish(struct handle *h, int rc)
+{
+	bypass_writes_note(h->node);
+	if (rc == 0)
+		rc = delay_error(h->node);
+	return rc == 0 ? dfs_obj_flush(h->obj) : rc;
+}
+
+void
+op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct handle *h = handle_of(fi);
+	int rc = 0;
+
+	if (writes(h->flags) || h->delays)
+		rc = writes_finish(h, delay_flush(h->node));
+	locks_drop(h, &fi->lock_owner);
+	reply_rc(req, rc);
+}
+
+void
+op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	struct node *n = handle_of(fi)->node;
+	int rc = delay_sync(n);
+
+	reply_rc(req, rc != 0 ? rc : delay_error(n));
 }
 
 void
 op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-
-	handle_release(d, handle_of(fi));
+	request_insist();
+	handle_release(handle_of(fi));
 	fuse_reply_err(req, 0);
+}
+
+static bool
+read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret_size)
+{
+	bool first = !atomic_exchange(&h->has_read, true);
+
+	return first && !writes(h->flags) && (h->flags & O_DIRECT) == 0 &&
+	       h->node->vol->cache.pages &&
+	       dfs_read_known(h->obj, buf, size, off, OPEN_DATA_MS * MS_NS, ret_size);
 }
 
 void
 op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct node *n = node_of(d, ino);
-	char *buf = io_buf();
+	struct handle *h = handle_of(fi);
 	daos_size_t got = 0;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc = delay_drain(h->node);
+
+	bypass_page_io(h->node);
+	if (rc == 0 && ahead_read(req, h, size, off))
+		return;
+	d_iov_set(&iov, malloc(size + 1), size);
+	if (rc == 0 && iov.iov_buf == NULL)
+		rc = ENOMEM;
+	if (rc == 0 && !read_known(h, iov.iov_buf, size, off, &got))
+		rc = dfs_read(h->node->vol->dfs, h->obj, &sgl, off, &got, NULL);
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		fuse_reply_buf(req, iov.iov_buf, got);
+	free(iov.iov_buf);
+}
+
+static int
+write_now(struct handle *h, const char *data, size_t size, off_t *off, bool append)
+{
+	dfs_t *dfs = h->node->vol->dfs;
+	daos_off_t at = *off;
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc;
 
-	if (buf == NULL || size > DFUSE_MAX_IO) {
-		fuse_reply_err(req, buf == NULL ? ENOMEM : EINVAL);
-		return;
-	}
-	bypass_page_io(n);
-	d_iov_set(&iov, buf, size);
-	rc = dfs_read(d->dfs, n->obj, &sgl, off, &got, NULL);
-	if (rc != 0)
-		reply_rc(req, rc);
-	else
-		fuse_reply_buf(req, buf, got);
-}
-
-/* Writing takes away the right to run as the owner. */
-static int
-drop_suid(struct dfuse *d, struct node *n)
-{
-	struct stat st = {.st_mode = n->mode & ~(mode_t)(S_ISUID | S_ISGID)};
-	int rc;
-
-	if (n->unlinked)
-		return 0;
-	rc = dfs_osetattr(d->dfs, n->obj, &st, DFS_SET_ATTR_MODE);
-	if (rc == 0)
-		n->mode = st.st_mode;
+	d_iov_set(&iov, (void *)data, size);
+	rc = append ? dfs_append(dfs, h->obj, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
+	*off = (off_t)at;
 	return rc;
 }
 
 void
-op_write_buf(fuse_req_t req, fuse_ino_t ino, struct fuse_bufvec *in, off_t off,
-	     struct fuse_file_info *fi)
+op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
+	 struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct node *n = node_of(d, ino);
-	size_t size = fuse_buf_size(in);
-	struct fuse_bufvec flat = FUSE_BUFVEC_INIT(size);
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	void *data;
-	int rc = 0;
+	const struct fuse_write_in *in = request_body();
+	struct handle *h = handle_of(fi);
+	struct node *n = h->node;
+	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
+	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
+	int rc = kill && !fi->writepage ? node_kill_suid(n) : 0;
+	off_t at = off;
 
-	if (in->count == 1 && (in->buf[0].flags & FUSE_BUF_IS_FD) == 0) {
-		data = (char *)in->buf[0].mem + in->off;
-	} else {
-		data = io_buf();
-		flat.buf[0].mem = data;
-		if (data == NULL || size > DFUSE_MAX_IO ||
-		    fuse_buf_copy(&flat, in, 0) != (ssize_t)size)
-			rc = EIO;
-	}
-	if (rc == 0 &&
-	    (n->mode & S_ISUID || (n->mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP)))
-		rc = drop_suid(d, n);
 	bypass_page_io(n);
-	if (rc == 0 && (fi->flags & O_APPEND) != 0)
-		rc = append_offset(d, n, &off);
-	if (rc == 0 && size > 0) {
-		d_iov_set(&iov, data, size);
-		rc = dfs_write(d->dfs, n->obj, &sgl, off, NULL);
-		node_changed(n);
-	}
-	if (rc != 0)
+	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc))
+		rc = write_now(h, data, size, &at, append);
+	node_changed(n);
+	if (rc != 0) {
 		reply_rc(req, rc);
-	else
-		fuse_reply_write(req, size);
+		return;
+	}
+	/* Others have appended, so the kernel's size and its last page are wrong. */
+	if (at != off)
+		notify_pages(n, NULL);
+	fuse_reply_write(req, size);
+}
+
+static int
+allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
+{
+	struct volume *vol = h->node->vol;
+	uint64_t total, free_bytes;
+	daos_size_t size;
+	int rc = dfs_get_size(vol->dfs, h->obj, &size);
+
+	if (rc != 0 || (daos_size_t)end <= size)
+		return rc;
+	rc = volume_space(vol, &total, &free_bytes);
+	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > free_bytes)
+		rc = ENOSPC;
+	return rc == 0 && !keep_size ? dfs_grow(vol->dfs, h->obj, end) : rc;
 }
 
 /* Space is not reserved ahead (there is nothing to reserve it in); sizes and holes are what
@@ -190,38 +267,36 @@ void
 op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length,
 	     struct fuse_file_info *fi)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	struct node *n = node_of(d, ino);
-	daos_size_t size = 0;
-	off_t end = offset + length;
-	int rc;
+	struct handle *h = handle_of(fi);
+	bool keep_size = (mode & FALLOC_FL_KEEP_SIZE) != 0;
+	int kind = mode & ~FALLOC_FL_KEEP_SIZE;
+	int rc = offset < 0 || length <= 0 || length > INT64_MAX - offset ? EINVAL
+									  : delay_drain(h->node);
 
-	if (offset < 0 || length <= 0 || end < offset) {
-		fuse_reply_err(req, EINVAL);
-		return;
-	}
-	rc = dfs_get_size(d->dfs, n->obj, &size);
-	if (rc == 0 && (mode & ~FALLOC_FL_KEEP_SIZE) == 0) {
-		uint64_t free_bytes = 0;
-
-		if ((daos_size_t)end > size)
-			rc = space_free(d, &free_bytes);
-		if (rc == 0 && (daos_size_t)end > size &&
-		    end - MAX((off_t)size, offset) > free_bytes)
-			rc = ENOSPC;
-		if (rc == 0 && mode == 0 && (daos_size_t)end > size)
-			rc = dfs_grow(d->dfs, n->obj, end);
-	} else if (rc == 0 && (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE) ||
-			       (mode & ~FALLOC_FL_KEEP_SIZE) == FALLOC_FL_ZERO_RANGE)) {
-		bool keep = (mode & FALLOC_FL_KEEP_SIZE) != 0;
-
-		if (keep && (daos_size_t)end > size)
-			end = size;
-		if (end > offset)
-			rc = dfs_zero(d->dfs, n->obj, offset, end - offset);
-	} else if (rc == 0) {
+	if (rc == 0 && kind == 0)
+		rc = allocate(h, offset, offset + length, keep_size);
+	else if (rc == 0 &&
+		 (kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keep_size)))
+		rc = dfs_zero(h->node->vol->dfs, h->obj, offset, length, !keep_size);
+	else if (rc == 0)
 		rc = ENOTSUP;
-	}
-	node_changed(n);
+	if (rc == 0 && !keep_size)
+		delay_resized(h->node, offset + length, true);
+	node_changed(h->node);
 	reply_rc(req, rc);
+}
+
+void
+op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
+{
+	struct handle *h = handle_of(fi);
+	daos_off_t found;
+	int rc = off < 0 ? ENXIO : delay_drain(h->node);
+
+	if (rc == 0)
+		rc = dfs_seek(h->node->vol->dfs, h->obj, off, whence, &found);
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		fuse_reply_lseek(req, (off_t)found);
 }

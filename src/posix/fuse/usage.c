@@ -15,37 +15,31 @@ struct eviction {
 static void
 usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino)
 {
-	struct dfuse_usage u = {.pool_nr = 1, .cont_nr = 1};
+	struct dfuse_usage u = {0};
 
-	pthread_mutex_lock(&d->lock);
-	for (uint32_t i = 0; i < NODE_BUCKETS; i++) {
+	dfuse_lock(d);
+	volumes_count(d, &u.pool_nr, &u.cont_nr);
+	for (size_t i = 0; i < d->bucket_nr; i++) {
 		for (const struct node *n = d->buckets[i]; n != NULL; n = n->next) {
 			u.inode_nr++;
-			u.open_nr += n->open_nr;
+			u.open_nr += n->opened != NULL ? n->opened->handle_nr : 0;
 			u.resident |= node_ino(n) == ino;
 		}
 	}
-	pthread_mutex_unlock(&d->lock);
+	dfuse_unlock(d);
 	fuse_reply_buf(req, (const char *)&u, sizeof(u));
 }
 
 static void
 evict(struct dfuse *d, struct notice *notice)
 {
-	struct node *n = ((struct eviction *)notice)->node, *dir;
+	struct node *n = ((struct eviction *)notice)->node;
 	char name[DFS_MAX_NAME + 1];
-	daos_obj_id_t dir_oid;
+	fuse_ino_t dir = node_parent_id(n, name);
 
-	pthread_mutex_lock(&d->lock);
-	dir_oid = n->obj->parent_oid;
-	memcpy(name, n->obj->name, sizeof(name));
-	pthread_mutex_unlock(&d->lock);
-	fuse_lowlevel_notify_inval_inode(d->session, node_id(d, n), 0, 0);
-	dir = n != d->root ? node_by_oid(d, dir_oid) : NULL;
-	if (dir != NULL) {
-		fuse_lowlevel_notify_inval_entry(d->session, node_id(d, dir), name, strlen(name));
-		node_forget(d, dir, 1);
-	}
+	fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
+	if (dir != 0)
+		fuse_lowlevel_notify_inval_entry(d->session, dir, name, strlen(name));
 	usage_reply(d, notice->req, 0);
 }
 
@@ -63,6 +57,6 @@ usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		fuse_reply_err(req, ENOMEM);
 	} else {
 		*e = (struct eviction){.notice = {.send = evict, .req = req}, .node = n};
-		bypass_notify(d, &e->notice);
+		notify(d, &e->notice);
 	}
 }

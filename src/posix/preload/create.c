@@ -43,16 +43,14 @@ static int
 announce(struct creation *c)
 {
 	const struct name *n = c->name;
-	struct dfs_owner owner;
-	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, S_IFREG | c->mode, &owner);
+	struct dfs_new what = names_new(n->stx.stx_mode, n->stx.stx_gid, S_IFREG | c->mode);
 	struct il_mailbox *mailbox;
 	d_iov_t global;
 	struct stat st;
 	dfs_obj_t *obj;
 	int err;
 
-	err = libdfs.dfs_create_prepare(n->dfs, n->parent, n->last, mode, &owner, &c->entry, &obj,
-					&st);
+	err = libdfs.dfs_create_prepare(n->dfs, n->parent, n->last, &what, &c->entry, &obj, &st);
 	if (err != 0)
 		return err;
 	mailbox = mailbox_claim(n->mount, c->opening.tid, IL_IDLE);
@@ -60,9 +58,8 @@ announce(struct creation *c)
 		c->opening.mailboxes[c->opening.nr++] = mailbox;
 		mailbox->change[0] = change_of(n);
 		mailbox->change_nr = 1;
-		mailbox->st = st;
 		d_iov_set(&global, mailbox->object.global, sizeof(mailbox->object.global));
-		libdfs.dfs_obj_local2global(n->dfs, obj, &global);
+		libdfs.dfs_obj_describe(n->dfs, obj, &global);
 		atomic_store(&mailbox->purpose, IL_CREATES);
 	}
 	libdfs.dfs_release(obj);

@@ -33,7 +33,7 @@ vector_check(const struct iovec *iov, int iov_nr, bool write)
 }
 
 int
-vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t off, bool write,
+vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool write,
 	  size_t *ret_bytes)
 {
 	d_iov_t few[STACK_IOV_NR];
@@ -51,8 +51,12 @@ vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t
 			d_iov_set(&sgl.sg_iovs[sgl.sg_nr++], iov[i].iov_base, len);
 		bytes += len;
 	}
-	err = write ? libdfs.dfs_write(dfs, obj, &sgl, off, NULL)
-		    : libdfs.dfs_read(dfs, obj, &sgl, off, &bytes, NULL);
+	if (*off == AT_END)
+		err = libdfs.dfs_append(dfs, obj, &sgl, (daos_off_t *)off);
+	else if (write)
+		err = libdfs.dfs_write(dfs, obj, &sgl, *off, NULL);
+	else
+		err = libdfs.dfs_read(dfs, obj, &sgl, *off, &bytes, NULL);
 	if (sgl.sg_iovs != few)
 		free(sgl.sg_iovs);
 	*ret_bytes = err == 0 ? bytes : 0;
@@ -101,9 +105,11 @@ static int
 direct_write(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t off,
 	     size_t *ret_bytes)
 {
-	int err = vector_io(f->mount->dfs, f->obj, iov, iov_nr, off, true, ret_bytes);
+	int err = vector_io(f->mount->dfs, f->obj, iov, iov_nr, &off, true, ret_bytes);
 
 	f->shared->version++;
+	if (err != ESTALE) /* else dfuse's copy of a removed small file is still right */
+		f->shared->written = true;
 	/* The kernel has begun to use the file meanwhile, and may have read the old bytes. Writing
 	 * the new ones through it corrects its pages and its size. */
 	if (err == 0 && (f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) != 0)
@@ -122,7 +128,7 @@ direct_read(struct file *f, int flags, const struct iovec *iov, int iov_nr, off_
 	    !read_ahead(f, iov->iov_base, iov->iov_len, off, ret_bytes))
 		err = guard_waited()
 			  ? EIO /* the read-ahead has waited in vain */
-			  : vector_io(f->mount->dfs, f->obj, iov, iov_nr, off, false, ret_bytes);
+			  : vector_io(f->mount->dfs, f->obj, iov, iov_nr, &off, false, ret_bytes);
 	f->read_end = off + (off_t)*ret_bytes;
 	return err;
 }

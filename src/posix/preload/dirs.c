@@ -5,7 +5,7 @@
 
 enum {
 	DIR_NR = 256,
-	OBJECT_MS = 1000, /* a directory's defaults and place may change on another node */
+	OBJECT_MS = IL_DIR_MS - 4, /* less a tick of the coarse clock */
 };
 
 /* A directory as one user saw it. All but refs and granted is constant. */

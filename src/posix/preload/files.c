@@ -45,8 +45,6 @@ file_put(struct file *f)
 {
 	if (--f->refs > 0)
 		return;
-	if (f->mount == NULL)
-		standalone_closed(f);
 	if (f->obj != NULL)
 		libdfs.dfs_release(f->obj);
 	free(f->path);
@@ -147,13 +145,12 @@ static dfs_obj_t *
 open_traced(dfs_t *dfs, d_iov_t global)
 {
 	dfs_obj_t *plain, *dir, *named = NULL;
-	struct dfs_entry dir_entry = {.mode = S_IFDIR};
+	char name[DFS_MAX_NAME + 1];
 
 	if (libdfs.untraced_global2local(dfs, O_RDWR, global, &plain) != 0)
 		return NULL;
-	dir_entry.oid = plain->parent_oid;
-	if (libdfs.dfs_open_entry(dfs, dfs->root, ".", &dir_entry, O_RDONLY, &dir) == 0) {
-		if (libdfs.dfs_lookup_rel(dfs, dir, plain->name, O_RDWR | O_NOFOLLOW, &named, NULL,
+	if (libdfs.dfs_obj_parent(plain, &dir, name) == 0) {
+		if (libdfs.dfs_lookup_rel(dfs, dir, name, O_RDWR | O_NOFOLLOW, &named, NULL,
 					  NULL) != 0)
 			named = NULL;
 		libdfs.dfs_release(dir);

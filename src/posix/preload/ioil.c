@@ -72,8 +72,3 @@ standalone_refuses(int fd)
 {
 	return false;
 }
-
-void
-standalone_closed(struct file *f)
-{
-}

@@ -5,19 +5,19 @@
 #ifndef POSIX_PRELOAD_LIBDFS_H
 #define POSIX_PRELOAD_LIBDFS_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/dfs_ext.h"
 
 /* clang-format off */
 #define LIBDFS_FUNCTIONS(X) \
 	X(dfs_init) X(dfs_connect) X(dfs_disconnect) X(dfs_pool_get) X(dfs_pool_put) \
 	X(daos_pool_query) X(daos_pool_global2local) X(daos_cont_global2local) \
-	X(dfs_global2local) X(dfs_obj_global2local) X(dfs_obj_local2global) X(dc_give_up_when) \
+	X(dfs_global2local) X(dfs_obj_global2local) X(dc_give_up_when) \
 	X(dfs_read) X(dfs_write) X(dfs_get_size) X(dfs_punch) X(dfs_release) X(dfs_lookup) \
-	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) X(dfs_remove) \
-	X(dfs_entry_get) X(dfs_open_entry) X(dfs_unlink_entry) X(dfs_punch_object) \
-	X(dfs_move_keep) X(dfs_exchange) X(dfs_set_place) X(dfs_readdir_entries) X(d_errdesc) \
-	X(dfs_create_prepare) X(dfs_create_commit) X(dfs_stat_expected) X(dfs_unlink_expected) \
-	X(dfs_move_noreplace) X(dc_together) X(dc_together_yield)
+	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) \
+	X(dfs_entry_get) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) X(dfs_readdir_entries) X(d_errdesc) \
+	X(dfs_create_prepare) X(dfs_create_commit) X(dfs_obj_describe) X(dfs_obj_known) \
+	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
+	X(dfs_help) X(dfs_subdirs_count) X(dc_together) X(dc_together_yield)
 /* clang-format on */
 
 #define LIBDFS_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */

@@ -95,8 +95,8 @@ refusal_text(const struct il_mount *info)
 	case IL_NOT_OWNER:
 		return "another user has mounted it; mount the container yourself for direct "
 		       "access";
-	case IL_WRITE_BACK:
-		return "it is mounted with --enable-wb-cache; leave that out for direct access";
+	case IL_NO_CONTAINER:
+		return "it is mounted without a container; name one for direct access";
 	case IL_NO_MEMORY:
 		return "dfuse got no shared memory; raise kernel.shmmni and mount it again";
 	default:
@@ -202,6 +202,7 @@ handles_import(struct spot spot, void *buf, dfs_t **ret_dfs)
 		if (rc != 0)
 			return rc < 0 ? libdfs.d_errdesc(rc) : strerror(rc);
 	}
+	libdfs.dfs_help(*ret_dfs);
 	return NULL;
 }
 

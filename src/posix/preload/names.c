@@ -67,6 +67,8 @@ statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx
 	    .stx_atime = stamp_of(st->st_atim),
 	    .stx_ctime = stamp_of(st->st_ctim),
 	    .stx_mtime = stamp_of(st->st_mtim),
+	    .stx_rdev_major = major(st->st_rdev),
+	    .stx_rdev_minor = minor(st->st_rdev),
 	    .stx_dev_major = major(dev),
 	    .stx_dev_minor = minor(dev),
 	};
@@ -93,45 +95,32 @@ asked_now(const struct name *n, bool found)
 		    n->hash >> 32 << 32 | (il_now_ms() + RECENT_MS);
 }
 
-/* With the file that the name led to before, its entry and its size take one round trip. */
-static bool
-stat_known(const struct name *n, struct stat *st, dfs_obj_t **ret_obj)
-{
-	const struct dfs_entry e = {
-	    .mode = S_IFREG, .oid = n->known.oid, .chunk_size = n->known.chunk_bytes};
-	bool same = false;
-
-	if (daos_obj_id_is_nil(e.oid) ||
-	    libdfs.dfs_open_entry(n->dfs, n->parent, n->last, &e, O_RDONLY, ret_obj) != 0)
-		return false;
-	if (libdfs.dfs_stat_expected(n->dfs, n->parent, n->last, *ret_obj, st, &same) == 0 &&
-	    same && st->st_blksize == e.chunk_size)
-		return true;
-	libdfs.dfs_release(*ret_obj);
-	return false;
-}
-
-/* The kernel follows links, and knows whether something is mounted on a directory. */
+/* The kernel follows links, and knows whether something is mounted on a directory. dfuse follows
+ * links to other containers, and knows the size of a file whose writes it delays. */
 static int
 stat_work(struct name *n, void *arg)
 {
 	struct statx *stx = arg;
 	struct stat st;
 	dfs_obj_t *obj;
-	int err = 0;
+	struct dfs_known known;
+	int subdir_nr = -1;
+	int err =
+	    libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_PATH | O_NOFOLLOW, &obj, NULL, &st);
 
-	if (!stat_known(n, &st, &obj))
-		err = guard_waited()
-			  ? EIO
-			  : libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_RDONLY | O_NOFOLLOW,
-						  &obj, NULL, &st);
 	asked_now(n, err == 0);
 	if (err != 0)
 		return err;
 	if (S_ISREG(st.st_mode))
-		il_name_set(n->mount->shared, n->hash, il_now_ms(), obj->oid, obj->chunk_size);
-	if (S_ISLNK(st.st_mode) || (S_ISDIR(st.st_mode) && is_busy(n, obj->oid)))
+		il_name_set(n->mount->shared, n->hash, il_now_ms(), obj->oid);
+	libdfs.dfs_obj_known(obj, &known);
+	if (S_ISLNK(st.st_mode) || (known.e.flags & E_DELAYED) != 0 ||
+	    (S_ISDIR(st.st_mode) && (is_busy(n, obj->oid) || (known.e.flags & E_XATTRS) != 0)))
 		err = PASS;
+	if (err == 0 && S_ISDIR(st.st_mode))
+		err = libdfs.dfs_subdirs_count(n->dfs, obj, &subdir_nr);
+	if (subdir_nr >= 0)
+		st.st_nlink = 2 + subdir_nr;
 	statx_from_dfs(&st, obj->oid, n->mount->dev, stx);
 	stx->stx_mask |= n->stx.stx_mask & STATX_MNT_ID;
 	stx->stx_mnt_id = n->stx.stx_mnt_id;
@@ -155,28 +144,27 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 
 /* --- mkdir --- */
 
-mode_t
-names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_owner)
+struct dfs_new
+names_new(mode_t dir_mode, gid_t dir_gid, mode_t mode)
 {
 	bool inherits = (dir_mode & S_ISGID) != 0;
 
-	*ret_owner = (struct dfs_owner){.uid = geteuid(), .gid = inherits ? dir_gid : getegid()};
-	if (S_ISLNK(mode))
-		return mode;
-	return (mode & ~process_umask) | (inherits && S_ISDIR(mode) ? S_ISGID : 0);
+	return (struct dfs_new){.mode = mode | (inherits && S_ISDIR(mode) ? S_ISGID : 0),
+				.owner = {.uid = geteuid(),
+					  .gid = inherits ? dir_gid : getegid(),
+					  .umask = process_umask}};
 }
 
 static int
 mkdir_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
-	struct dfs_owner owner;
-	mode_t mode = names_owner(n->stx.stx_mode, n->stx.stx_gid, *(mode_t *)arg, &owner);
+	struct dfs_new what = names_new(n->stx.stx_mode, n->stx.stx_gid, *(mode_t *)arg);
 	struct stat st;
 	dfs_obj_t *obj;
-	int err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, mode, O_RDWR | O_EXCL, NULL,
-				       &owner, &obj, &st);
+	int err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, &what, &obj, &st);
 
+	change.of_dir = true;
 	if (err != 0)
 		return err;
 	libdfs.dfs_release(obj);
@@ -191,6 +179,7 @@ names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 	struct name n;
 
 	if (!name_locate(dir_fd, path, &n) ||
+	    il_before(n.mount->shared->vacated_ms, IL_VACATED_MS) ||
 	    !name_run(&n, W_OK | X_OK, mkdir_work, &dir_mode, EEXIST, ret))
 		return false;
 	count(COUNT_MKDIR);
@@ -202,7 +191,7 @@ names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 static void
 name_forget(const struct name *n)
 {
-	il_name_set(n->mount->shared, n->hash, il_now_ms(), (daos_obj_id_t){0}, 0);
+	il_name_set(n->mount->shared, n->hash, il_now_ms(), (daos_obj_id_t){0});
 }
 
 /* In the sticky directory of another user the entry's owner matters, which the kernel checks. */
@@ -212,21 +201,32 @@ may_remove(const struct name *n)
 	return (n->stx.stx_mode & S_ISVTX) == 0 || n->stx.stx_uid == geteuid();
 }
 
+/* dfuse keeps a file that is open here, so it has to be the one that removes the name. */
+static int
+open_here(const struct name *n, struct dfs_entry *e)
+{
+	int err = libdfs.dfs_entry_get(n->dfs, n->parent, n->last, e);
+
+	return err == 0 && is_busy(n, e->oid) ? PASS : err;
+}
+
 static int
 unlink_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
-	daos_obj_id_t oid = n->known.oid;
-	mode_t mode = S_IFREG;
-	int err = libdfs.dfs_unlink_expected(n->dfs, n->parent, n->last, oid);
+	struct dfs_entry e = {.flags = E_PLAIN_SMALL};
+	int err;
 
-	if (err == ENOENT)
-		err = libdfs.dfs_unlink_entry(n->dfs, n->parent, n->last, &oid, &mode);
+	if (daos_obj_id_is_nil(n->known.oid))
+		err = open_here(n, &e);
+	else
+		err = is_busy(n, n->known.oid) ? PASS : 0;
+	if (err == 0)
+		err = libdfs.dfs_unlink(n->dfs, n->parent, n->last, e.flags != E_PLAIN_SMALL, &e);
 	if (err != 0)
 		return err;
 	name_forget(n);
-	if (S_ISREG(mode))
-		change.unlinked = oid;
+	change.orphaned = S_ISREG(e.mode);
 	mount_changed(n->mount, n->spot, &change, 1);
 	return 0;
 }
@@ -237,12 +237,13 @@ rmdir_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
 	struct dfs_entry e;
-	int err = libdfs.dfs_entry_get(n->dfs, n->parent, n->last, &e);
+	int err = open_here(n, &e);
 
-	if (err == 0 && (!S_ISDIR(e.mode) || is_busy(n, e.oid)))
+	if (err == 0 && !S_ISDIR(e.mode))
 		return PASS;
 	if (err == 0)
-		err = libdfs.dfs_remove(n->dfs, n->parent, n->last, false, NULL);
+		err = libdfs.dfs_rmdir(n->dfs, n->parent, n->last, &e.oid);
+	change.of_dir = change.vacated = true;
 	if (err == 0)
 		mount_changed(n->mount, n->spot, &change, 1);
 	return err;
@@ -267,23 +268,21 @@ static int
 move(struct name *from, const struct name *to)
 {
 	struct il_change changes[2] = {change_of(from), change_of(to)};
-	daos_obj_id_t replaced;
-	mode_t replaced_mode;
-	struct dfs_entry e;
-	int err = libdfs.dfs_entry_get(from->dfs, from->parent, from->last, &e);
+	struct dfs_entry e[2];
+	int err = open_here(from, e);
 
-	if (err == 0 && (!S_ISREG(e.mode) || is_busy(from, e.oid)))
+	if (err == 0 && (!S_ISREG(e->mode) || e->nlink > 1))
+		return PASS;
+	if (err == 0 && open_here(to, e) == PASS)
 		return PASS;
 	if (err == 0)
-		err = libdfs.dfs_move_keep(from->dfs, from->parent, from->last, to->parent,
-					   to->last, &replaced, &replaced_mode);
+		err = libdfs.dfs_rename(from->dfs, from->parent, from->last, to->parent, to->last,
+					0, e);
 	if (err != 0)
 		return err;
 	name_forget(from);
 	name_forget(to);
-	changes[1].moved = e.oid;
-	if (S_ISREG(replaced_mode))
-		changes[1].unlinked = replaced;
+	changes[1].orphaned = S_ISREG(e[1].mode);
 	mount_changed(from->mount, from->spot, changes, 2);
 	return 0;
 }

@@ -55,8 +55,8 @@ bool names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, 
 bool names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret);
 bool names_unlink(int dir_fd, const char *path, int flags, int *ret);
 bool names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path, int *ret);
-/* A new entry's owner, and its mode after the umask, in a directory with this mode and group. */
-mode_t names_owner(mode_t dir_mode, gid_t dir_gid, mode_t mode, struct dfs_owner *ret_owner);
+/* A new entry of this process, in a directory with this mode and group. */
+struct dfs_new names_new(mode_t dir_mode, gid_t dir_gid, mode_t mode);
 /* What the mount shows for an object of which libdfs said st. */
 void statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx *ret_stx);
 

@@ -34,11 +34,10 @@ struct file {
 	struct mount *mount;    /* NULL without a mount */
 	struct il_file *shared; /* likewise */
 	struct il_object object;
-	dfs_obj_t *_Atomic obj;    /* opened at the first use */
-	_Atomic off_t read_end;    /* where the last read ended */
-	int flags;                 /* without a mount: those of open() */
-	_Atomic pid_t unlinked_by; /* without a mount: this process frees it at the last close */
-	char *path;                /* without a mount: where it was opened */
+	dfs_obj_t *_Atomic obj; /* opened at the first use */
+	_Atomic off_t read_end; /* where the last read ended */
+	int flags;              /* without a mount: those of open() */
+	char *path;             /* without a mount: where it was opened */
 };
 
 /* Where a system call's path or descriptor leads, for requests to dfuse. */
@@ -77,7 +76,6 @@ bool standalone_seek(int fd, off_t off, int whence, off_t *ret);
 /* Is the descriptor one of those without a mount? Then errno is ENOTSUP. */
 bool standalone_refuses(int fd);
 /* The last reference to such a file is gone. Called in a guard. */
-void standalone_closed(struct file *f);
 
 /* --- report.c --- */
 
@@ -184,11 +182,12 @@ void mount_changed(struct mount *m, struct spot spot, const struct il_change *ch
 /* --- data.c --- */
 
 #define AT_POSITION ((off_t)-1) /* as an offset: the descriptor's, which advances */
+#define AT_END      ((off_t)-2) /* for vector_io(): append, and tell where */
 bool data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret);
 /* The bytes of a vector that the kernel would take as it is, or -1. */
 ssize_t vector_check(const struct iovec *iov, int iov_nr, bool write);
 /* dfs_read() or dfs_write(). Returns an errno value. */
-int vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t off,
+int vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off,
 	      bool write, size_t *ret_bytes);
 /* After a failure of libdfs: true if the mount should decide instead; else *err is the call's. */
 bool mount_decides(int *err);

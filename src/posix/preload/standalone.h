@@ -70,6 +70,8 @@ bool standalone_call(struct call *c);
 enum { TARGET_OUTSIDE = -1 };
 /* In a guard. 0, an errno value or TARGET_OUTSIDE; call target_close() in any case. */
 int target_find(struct call *c, struct target *ret_t);
+/* Set t->obj, which only names a file, and t->entry from t->dir and t->name. */
+int target_lookup(struct target *t);
 void target_close(struct target *t);
 /* EACCES unless the entry's mode grants this (R_OK, W_OK, X_OK). */
 int entry_permits(const struct dfs_entry *e, int access);
@@ -82,9 +84,6 @@ int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes */
 
 int work_open(struct target *t, struct call *c);  /* numbers[0]: the flags; mode */
 int work_flags(struct target *t, struct call *c); /* F_GETFL */
-/* A file has lost its name. True: it is open here, and its last close frees it. */
-bool standalone_unlinked(daos_obj_id_t oid);
-void standalone_moved(daos_obj_id_t oid, const struct target *to);
 
 /* --- standalone_names.c --- */
 

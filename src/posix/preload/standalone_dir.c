@@ -82,8 +82,8 @@ work_next(struct target *t, struct call *c)
 
 		if (daos_anchor_is_eof(&l->anchor))
 			return 0;
-		err = libdfs.dfs_readdir_entries(t->dfs, t->obj, &l->anchor, &nr, l->names, NULL,
-						 l->entries);
+		err = libdfs.dfs_readdir_entries(t->dfs, t->obj, &l->anchor, &nr, l->names,
+						 l->entries, NULL);
 		if (err != 0)
 			return err;
 		l->idx = 0;
@@ -92,8 +92,11 @@ work_next(struct target *t, struct call *c)
 	if (l->position >= DOT_NR) {
 		e = l->entries[l->idx];
 		name = l->names[l->idx++].d_name;
-	} else if (l->position == 1 && !daos_obj_id_is_nil(t->obj->parent_oid)) {
-		e.oid = t->obj->parent_oid;
+	} else if (l->position == 1) {
+		struct dfs_known known;
+
+		libdfs.dfs_obj_known(t->obj, &known);
+		e.oid = daos_obj_id_is_nil(known.parent) ? e.oid : known.parent;
 	}
 	d->d_ino = il_ino(e.oid);
 	d->d_off = ++l->position;

@@ -58,6 +58,19 @@ description_read(int fd, struct description *d)
 	return found;
 }
 
+/* Without a dfuse, the process itself has to keep its open files from being freed. */
+static dfs_obj_t *
+object_keep(dfs_obj_t *obj)
+{
+	dfs_obj_t *kept;
+
+	if (obj == NULL || !S_ISREG(obj->mode) || obj->is_user ||
+	    libdfs.dfs_reopen(obj, DFS_REOPEN_KNOWN, &kept) != 0)
+		return obj;
+	libdfs.dfs_release(obj);
+	return kept;
+}
+
 /* f->obj is NULL if the container cannot be reached. */
 struct file *
 standalone_file(int fd, const struct statx *stx)
@@ -79,7 +92,7 @@ standalone_file(int fd, const struct statx *stx)
 	f->object = d.object;
 	f->path = strdup(d.path);
 	if (f->path != NULL && standalone_connect(&dfs) == 0)
-		f->obj = object_open(dfs, &f->object);
+		f->obj = object_keep(object_open(dfs, &f->object));
 	f->refs++;
 	fd_table_set(fd, f);
 	return f;
@@ -95,6 +108,8 @@ open_existing(struct target *t, int flags)
 		return EEXIST;
 	if ((flags & O_DIRECTORY) != 0 && !S_ISDIR(t->entry.mode))
 		return ENOTDIR;
+	if (is_special(t->entry.mode))
+		return ENXIO;
 	if (S_ISLNK(t->entry.mode))
 		return (flags & O_PATH) != 0 ? ENOTSUP : ELOOP;
 	if ((flags & O_PATH) != 0)
@@ -106,7 +121,7 @@ open_existing(struct target *t, int flags)
 	err = entry_permits(&t->entry,
 			    ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0));
 	if (err == 0 && (flags & O_TRUNC) != 0)
-		err = libdfs.dfs_punch(t->dfs, t->obj, 0, DFS_MAX_FSIZE);
+		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
 	return err;
 }
 
@@ -118,9 +133,7 @@ open_new(struct target *t, int flags, mode_t mode)
 
 	if (err != EEXIST || (flags & O_EXCL) != 0)
 		return err;
-	err = libdfs.dfs_entry_get(t->dfs, t->dir, t->name, &t->entry);
-	if (err == 0)
-		err = libdfs.dfs_open_entry(t->dfs, t->dir, t->name, &t->entry, O_RDWR, &t->obj);
+	err = target_lookup(t);
 	return err == 0 ? open_existing(t, flags) : err;
 }
 
@@ -137,13 +150,13 @@ work_open(struct target *t, struct call *c)
 		return ENOTSUP;
 	err = t->obj != NULL ? open_existing(t, d.flags) : open_new(t, d.flags, c->mode);
 	if (err == 0)
-		err = libdfs.dfs_obj_local2global(t->dfs, t->obj, &global);
+		err = libdfs.dfs_obj_describe(t->dfs, t->obj, &global);
 	memcpy(d.path, t->path, strlen(t->path));
 	if (err == 0)
 		err = descriptor_create(&d, &fd);
 	if (err != 0)
 		return err;
-	/* The table must know the file when somebody unlinks it. */
+	/* From here on the file is open. */
 	f = identify(fd, "", &stx) ? standalone_file(fd, &stx) : NULL;
 	if (f != NULL)
 		file_put(f);
@@ -159,61 +172,6 @@ work_flags(struct target *t, struct call *c)
 
 	c->result = (REAL(fcntl)(c->fd, F_GETFL) & ~kept) | (t->file->flags & kept);
 	return 0;
-}
-
-/* --- files that lose or change their names while they are open in this process --- */
-
-/* Call visit for each descriptor of the object; returns how many there are. */
-static int
-each_open(daos_obj_id_t oid, void (*visit)(struct file *f, const void *arg), const void *arg)
-{
-	int nr = 0;
-
-	for (int fd = 0; fd <= fd_table_highest(); fd++) {
-		struct file *f = fd_table_ref(fd);
-
-		if (f == NULL)
-			continue;
-		if (f->mount == NULL && f->obj != NULL && il_ino(f->obj->oid) == il_ino(oid)) {
-			visit(f, arg);
-			nr++;
-		}
-		file_put(f);
-	}
-	return nr;
-}
-
-static void
-mark_unlinked(struct file *f, const void *arg)
-{
-	f->unlinked_by = getpid();
-}
-
-bool
-standalone_unlinked(daos_obj_id_t oid)
-{
-	return each_open(oid, mark_unlinked, NULL) > 0;
-}
-
-void
-standalone_closed(struct file *f)
-{
-	if (f->unlinked_by == getpid() && !standalone_unlinked(f->obj->oid))
-		libdfs.dfs_punch_object(f->obj->dfs, f->obj->oid, f->obj->mode);
-}
-
-static void
-set_place(struct file *f, const void *arg)
-{
-	const struct target *to = arg;
-
-	libdfs.dfs_set_place(f->obj, to->dir, to->name);
-}
-
-void
-standalone_moved(daos_obj_id_t oid, const struct target *to)
-{
-	each_open(oid, set_place, to);
 }
 
 /* --- data --- */
@@ -235,49 +193,53 @@ standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t
 	ssize_t len = vector_check(iov, iov_nr, write);
 	bool append = write && (REAL(fcntl)(fd, F_GETFL) & O_APPEND) != 0;
 	int err = io_check(f, write);
-	daos_size_t size = 0;
 	size_t bytes = 0;
 	off_t off = at;
 
 	if (err == 0 && len < 0)
 		err = EFAULT;
-	if (err == 0 && append)
-		err = libdfs.dfs_get_size(f->obj->dfs, f->obj, &size);
 	*ret = -err;
 	if (err != 0 || len == 0)
 		return true;
-	if (append && at == AT_POSITION)
-		REAL(lseek)(fd, (off_t)size + len, SEEK_SET);
-	if (append)
-		off = (off_t)size;
-	else if (at == AT_POSITION)
+	if (append) {
+		off = AT_END;
+		err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, &off, true, &bytes);
+		if (err == 0 && at == AT_POSITION)
+			REAL(lseek)(fd, off + (off_t)bytes, SEEK_SET);
+		*ret = err == 0 ? (ssize_t)bytes : -err;
+		return true;
+	}
+	if (at == AT_POSITION)
 		off = REAL(lseek)(fd, len, SEEK_CUR) - len;
 	if (off < 0 || off > LONG_MAX - len) {
 		*ret = -EINVAL;
 		return true;
 	}
-	err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, off, write, &bytes);
+	err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, &off, write, &bytes);
 	if (at == AT_POSITION && (ssize_t)bytes < len)
 		REAL(lseek)(fd, (ssize_t)bytes - len, SEEK_CUR);
 	*ret = err == 0 ? (ssize_t)bytes : -err;
 	return true;
 }
 
-/* As on the mount, the whole file counts as data. */
 static int
 work_seek(struct target *t, struct call *c)
 {
 	off_t off = c->numbers[0];
-	daos_size_t size = 0;
-	int err = S_ISREG(t->obj->mode) ? libdfs.dfs_get_size(t->dfs, t->obj, &size) : 0;
+	daos_size_t found = 0;
+	int err = 0;
 
-	if (err != 0)
-		return err;
-	if (c->numbers[1] == SEEK_END && __builtin_add_overflow(off, (off_t)size, &off))
-		return EINVAL;
-	if (c->numbers[1] != SEEK_END && (daos_size_t)off >= size)
-		return ENXIO;
-	c->result = REAL(lseek)(c->fd, c->numbers[1] == SEEK_HOLE ? (off_t)size : off, SEEK_SET);
+	if (c->numbers[1] != SEEK_END) {
+		if (!S_ISREG(t->obj->mode))
+			return ENXIO;
+		err = libdfs.dfs_seek(t->dfs, t->obj, off, (int)c->numbers[1], &found);
+		off = 0;
+	} else if (S_ISREG(t->obj->mode)) {
+		err = libdfs.dfs_get_size(t->dfs, t->obj, &found);
+	}
+	if (err != 0 || __builtin_add_overflow(off, (off_t)found, &off))
+		return err != 0 ? err : EINVAL;
+	c->result = REAL(lseek)(c->fd, off, SEEK_SET);
 	return c->result < 0 ? errno : 0;
 }
 

@@ -5,7 +5,7 @@
 
 enum { BLOCK_BYTES = 4096 };
 
-/* An open file whose entry is gone, or was moved by another process, has a size and no more. */
+/* An open file whose entry is gone has a size and no more. */
 static int
 target_stat(const struct target *t, struct stat *st)
 {
@@ -64,12 +64,16 @@ work_access(struct target *t, struct call *c)
 int
 work_readlink(struct target *t, struct call *c)
 {
-	if (!S_ISLNK(t->entry.mode) || c->numbers[0] <= 0)
-		return EINVAL;
-	c->result = (ssize_t)strnlen(t->obj->value, c->numbers[0]);
+	char target[PATH_MAX];
+	daos_size_t size = sizeof(target);
+	int err = c->numbers[0] <= 0 ? EINVAL : libdfs.dfs_get_symlink_value(t->obj, target, &size);
+
+	if (err != 0)
+		return err;
+	c->result = (ssize_t)strnlen(target, c->numbers[0]);
 	if (!memory_writable(c->out, c->result))
 		return EFAULT;
-	memcpy(c->out, t->obj->value, c->result);
+	memcpy(c->out, target, c->result);
 	return 0;
 }
 
@@ -123,16 +127,16 @@ may_remove(const struct target *t)
 int
 target_create(struct target *t, mode_t mode, const char *link)
 {
-	struct dfs_owner owner;
+	struct dfs_new what = names_new(t->dir_entry.mode, t->dir_entry.gid, mode);
 	struct stat st;
 	int err = may_change_dir(t);
 
-	mode = names_owner(t->dir_entry.mode, t->dir_entry.gid, mode, &owner);
+	what.target = link;
 	if (err == 0)
-		err = libdfs.dfs_create_as(t->dfs, t->dir, t->name, mode, O_RDWR | O_EXCL, link,
-					   &owner, &t->obj, &st);
+		err = libdfs.dfs_create_as(t->dfs, t->dir, t->name, &what, &t->obj, &st);
 	if (err == 0)
-		t->entry = (struct dfs_entry){.mode = mode, .uid = owner.uid, .gid = owner.gid};
+		t->entry =
+		    (struct dfs_entry){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
 	return err;
 }
 
@@ -148,19 +152,11 @@ work_make(struct target *t, struct call *c)
 	return target_create(t, c->mode, c->in);
 }
 
-static void
-unlinked(dfs_t *dfs, daos_obj_id_t oid, mode_t mode)
-{
-	if (S_ISREG(mode) && !standalone_unlinked(oid))
-		libdfs.dfs_punch_object(dfs, oid, mode);
-}
-
 int
 work_unlink(struct target *t, struct call *c)
 {
 	bool wants_dir = (c->flags & AT_REMOVEDIR) != 0;
-	daos_obj_id_t oid;
-	mode_t mode;
+	struct dfs_entry e;
 	int err;
 
 	count(wants_dir ? COUNT_RMDIR : COUNT_UNLINK);
@@ -170,18 +166,14 @@ work_unlink(struct target *t, struct call *c)
 	if (err != 0)
 		return err;
 	if (wants_dir)
-		return libdfs.dfs_remove(t->dfs, t->dir, t->name, false, NULL);
-	err = libdfs.dfs_unlink_entry(t->dfs, t->dir, t->name, &oid, &mode);
-	if (err == 0)
-		unlinked(t->dfs, oid, mode);
-	return err;
+		return libdfs.dfs_rmdir(t->dfs, t->dir, t->name, &e.oid);
+	return libdfs.dfs_unlink(t->dfs, t->dir, t->name, t->entry.flags != E_PLAIN_SMALL, &e);
 }
 
 static int
 move(const struct target *from, const struct target *to, unsigned int flags)
 {
-	daos_obj_id_t replaced = {0};
-	mode_t replaced_mode = 0;
+	struct dfs_entry e[2];
 	int err;
 
 	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
@@ -195,24 +187,9 @@ move(const struct target *from, const struct target *to, unsigned int flags)
 	err = may_remove(from);
 	if (err == 0)
 		err = may_remove(to);
-	if (err != 0)
-		return err;
-	if (flags == RENAME_EXCHANGE)
-		err = libdfs.dfs_exchange(from->dfs, from->dir, from->name, to->dir, to->name);
-	else if (flags == RENAME_NOREPLACE)
-		err =
-		    libdfs.dfs_move_noreplace(from->dfs, from->dir, from->name, to->dir, to->name);
-	else
-		err = libdfs.dfs_move_keep(from->dfs, from->dir, from->name, to->dir, to->name,
-					   &replaced, &replaced_mode);
-	if (err != 0)
-		return err;
-	standalone_moved(from->entry.oid, to);
-	if (flags == RENAME_EXCHANGE)
-		standalone_moved(to->entry.oid, from);
-	else
-		unlinked(from->dfs, replaced, replaced_mode);
-	return 0;
+	return err == 0 ? libdfs.dfs_rename(from->dfs, from->dir, from->name, to->dir, to->name,
+					    flags, e)
+			: err;
 }
 
 int
@@ -276,26 +253,28 @@ work_chown(struct target *t, struct call *c)
 	return attrs_set(t, &st, which);
 }
 
-/* Containers keep no access times. */
 int
 work_utimens(struct target *t, struct call *c)
 {
-	const struct timespec *times = c->in;
-	bool now = times == NULL || times[1].tv_nsec == UTIME_NOW;
+	static const struct timespec both_now[2] = {{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_NOW}};
+	const struct timespec *times = c->in != NULL ? c->in : both_now;
 	struct stat st = {0};
-	int err = owner_only(t);
+	struct timespec *to[2] = {&st.st_atim, &st.st_mtim};
+	int err = owner_only(t), which = 0;
 
-	if (err == EPERM && now && (times == NULL || times[0].tv_nsec == UTIME_NOW))
+	if (err == EPERM && times[0].tv_nsec == UTIME_NOW && times[1].tv_nsec == UTIME_NOW)
 		err = entry_permits(&t->entry, W_OK);
-	if (err != 0 || (!now && times[1].tv_nsec == UTIME_OMIT))
-		return err;
-	if (now)
-		clock_gettime(CLOCK_REALTIME, &st.st_mtim);
-	else
-		st.st_mtim = times[1];
-	if (st.st_mtim.tv_nsec < 0 || st.st_mtim.tv_nsec >= 1000000000)
-		return EINVAL;
-	return attrs_set(t, &st, DFS_SET_ATTR_MTIME);
+	for (int i = 0; err == 0 && i < 2; i++) {
+		*to[i] = times[i];
+		if (times[i].tv_nsec == UTIME_OMIT)
+			continue;
+		if (times[i].tv_nsec == UTIME_NOW)
+			clock_gettime(CLOCK_REALTIME, to[i]);
+		if (to[i]->tv_nsec < 0 || to[i]->tv_nsec >= 1000000000)
+			err = EINVAL;
+		which |= i == 0 ? DFS_SET_ATTR_ATIME : DFS_SET_ATTR_MTIME;
+	}
+	return err == 0 && which != 0 ? attrs_set(t, &st, which) : err;
 }
 
 int
@@ -309,5 +288,6 @@ work_truncate(struct target *t, struct call *c)
 		err = EINVAL;
 	if (err == 0 && c->numbers[0] < 0)
 		err = EINVAL;
-	return err == 0 ? libdfs.dfs_punch(t->dfs, t->obj, c->numbers[0], DFS_MAX_FSIZE) : err;
+	return err == 0 ? attrs_set(t, &(struct stat){.st_size = c->numbers[0]}, DFS_SET_ATTR_SIZE)
+			: err;
 }

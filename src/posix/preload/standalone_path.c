@@ -151,11 +151,24 @@ walk_root(struct walk *w)
 	return err;
 }
 
+int
+target_lookup(struct target *t)
+{
+	struct dfs_known known;
+	int err = libdfs.dfs_lookup_rel(t->dfs, t->dir, t->name, O_RDWR | O_PATH | O_NOFOLLOW,
+					&t->obj, NULL, NULL);
+
+	if (err == 0) {
+		libdfs.dfs_obj_known(t->obj, &known);
+		t->entry = known.e;
+	}
+	return err;
+}
+
 static int
 walk_child(struct walk *w)
 {
 	struct target *t = w->t;
-	struct timespec now;
 	int err = entry_permits(&t->entry, X_OK);
 
 	if (err != 0)
@@ -165,13 +178,7 @@ walk_child(struct walk *w)
 	t->dir = t->obj;
 	t->dir_entry = t->entry;
 	t->obj = NULL;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	err = libdfs.dfs_entry_get(t->dfs, t->dir, t->name, &t->entry);
-	if (err == 0)
-		err = libdfs.dfs_open_entry(t->dfs, t->dir, t->name, &t->entry, O_RDWR, &t->obj);
-	/* libdfs need not look again before it creates something in a directory. */
-	if (err == 0)
-		t->obj->there_ns = now.tv_sec * 1000000000ULL + now.tv_nsec;
+	err = target_lookup(t);
 	return err == ENOENT ? 0 : err;
 }
 
@@ -180,13 +187,17 @@ walk_link(struct walk *w)
 {
 	struct target *t = w->t;
 	dfs_obj_t *link = t->obj;
-	int err;
+	char *target = malloc(PATH_MAX);
+	daos_size_t size = PATH_MAX;
+	int err = target == NULL ? ENOMEM : libdfs.dfs_get_symlink_value(link, target, &size);
 
 	t->obj = t->dir;
 	t->entry = t->dir_entry;
 	t->dir = NULL;
 	*strrchr(t->path, '/') = '\0';
-	err = ++w->link_nr > DFS_MAX_LINKS ? ELOOP : walk_splice(w, link->value);
+	if (err == 0)
+		err = ++w->link_nr > DFS_MAX_LINKS ? ELOOP : walk_splice(w, target);
+	free(target);
 	libdfs.dfs_release(link);
 	return err;
 }
@@ -254,7 +265,7 @@ walk_from_file(struct walk *w, const struct file *f)
 	if (err != 0)
 		return err;
 	t->entry = (struct dfs_entry){.mode = t->obj->mode, .uid = geteuid(), .oid = t->obj->oid};
-	/* A directory that was renamed since it was opened is known by the mode it had then. */
+	/* A directory that was removed since it was opened is known by the mode it had then. */
 	if (libdfs.dfs_ostat(t->dfs, t->obj, &st) == 0)
 		t->entry = (struct dfs_entry){
 		    .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .oid = t->obj->oid};

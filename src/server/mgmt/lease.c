@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/use_proto.h"
 #include "server/mgmt/mgmt_internal.h"
 
 enum {
@@ -106,6 +107,57 @@ ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *n
 		co_waitq_wake_all(&mgmt->lease_wq);
 	}
 	return rc;
+}
+
+static uint32_t
+client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &cont->handles) {
+		const struct st_handle *h = list_entry(pos, struct st_handle, link);
+		uint64_t plain = client_token(h->uuid, NULL);
+
+		if (plain >> TOKEN_NODE_BITS != token >> TOKEN_NODE_BITS)
+			continue;
+		if (plain == token) /* the client has no agent that would speak for it */
+			return 0;
+		for (uint32_t i = 0; i < h->nodes.nr; i++) {
+			const struct st_node *node = h->nodes.v[i];
+			const struct node_lease *lease;
+
+			if (client_token(h->uuid, node->uuid) != token)
+				continue;
+			lease = lease_get(mgmt, node->uuid);
+			if (lease == NULL || lease->silent_ms < 0)
+				return 0;
+			return lease->silent_ms < INT32_MAX ? (uint32_t)lease->silent_ms
+							    : INT32_MAX;
+		}
+	}
+	return UINT32_MAX;
+}
+
+int co_fn
+svc_cont_clients(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__ContClientsReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
+	Mgmt__ContClientsRep *rep = ms_new(req, Mgmt__ContClientsRep, mgmt__cont_clients_rep__init);
+
+	if (h == NULL)
+		return -DER_NO_HDL;
+	if (msg->n_tokens > USE_CLIENTS_MAX)
+		return -DER_INVAL;
+	if (rep != NULL)
+		rep->silent_ms = arena_alloc(&req->arena, USE_CLIENTS_MAX * sizeof(uint32_t));
+	if (rep == NULL || rep->silent_ms == NULL)
+		return -DER_NOMEM;
+	rep->n_silent_ms = msg->n_tokens;
+	for (size_t i = 0; i < msg->n_tokens; i++)
+		rep->silent_ms[i] = client_silence(mgmt, h->cont, msg->tokens[i]);
+	req->reply = &rep->base;
+	return 0;
 }
 
 static bool

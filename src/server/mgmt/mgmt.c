@@ -74,6 +74,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CONT_ALLOC_OIDS, &mgmt__cont_alloc_oids_req__descriptor, svc_cont_alloc_oids,
      MS_CHANGE},
     {OPC_MS_CONT_RENEW, &mgmt__cont_renew_req__descriptor, svc_cont_renew, MS_READ},
+    {OPC_MS_CONT_CLIENTS, &mgmt__cont_clients_req__descriptor, svc_cont_clients, MS_READ},
     {OPC_MS_CONT_SNAP_CREATE, &mgmt__cont_snap_create_req__descriptor, svc_cont_snap_create,
      MS_CHANGE},
     {OPC_MS_CONT_SNAP_LIST, &mgmt__cont_snap_list_req__descriptor, svc_cont_snap_list, MS_READ},

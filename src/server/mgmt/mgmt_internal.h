@@ -317,6 +317,7 @@ int co_fn svc_cont_query(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_list(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_renew(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_cont_clients(struct mgmt *mgmt, struct ms_req *req); /* lease.c */
 int co_fn svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_snap_list(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_snap_destroy(struct mgmt *mgmt, struct ms_req *req);

@@ -138,6 +138,7 @@ query_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	    .flags = m->query_flags,
 	    .dkey = &m->dkey,
 	    .akey = &m->akey,
+	    .count_dkeys = m->want_dkey_nr,
 	};
 	bool coded = obj_is_ec(m->head.oid);
 	struct obj_read_order ro;
@@ -168,6 +169,7 @@ query_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	} while (obj_read_again(svc, cont, &ro, &rc));
 	/* an array that was emptied has a newest change all the same */
 	rep->max_epoch = q.max_epoch;
+	rep->dkey_nr = q.dkey_nr;
 	if (rc == -DER_NONEXIST)
 		return 0;
 	if (rc != 0)
@@ -185,7 +187,7 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_query_rep rep = {0};
-	uint8_t buf[160];
+	uint8_t buf[176];
 	struct codec_wr wr;
 	struct obj_query m;
 	struct iovec body;

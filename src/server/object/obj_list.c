@@ -305,7 +305,7 @@ obj_list_of(const struct obj_list *m)
 	};
 }
 
-/* The first bytes of an array of one of the keys, or nothing if they are not all there. */
+/* The first bytes of an array of one of the keys, up to its first hole. */
 static int co_fn
 value_get(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	  struct vos_cont *vos, const struct obj_list *m, const daos_key_t *dkey, uint8_t *buf,
@@ -341,10 +341,8 @@ value_get(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		return rc;
 	iov = vos_fetch_iov(f, 0, &nr);
 	for (uint32_t i = 0; i < nr; i++) {
-		if (iov[i].iov_base == NULL || iov[i].iov_len > m->value_len - *ret_len) {
-			*ret_len = 0;
+		if (iov[i].iov_base == NULL || iov[i].iov_len > m->value_len - *ret_len)
 			break;
-		}
 		memcpy(buf + *ret_len, iov[i].iov_base, iov[i].iov_len);
 		*ret_len += (uint32_t)iov[i].iov_len;
 	}

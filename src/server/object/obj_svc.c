@@ -327,7 +327,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_DTX_PUNCH, obj_keep_punch_handle},  {OPC_TX_COMMIT, obj_tx_commit_handle},
 	    {OPC_TX_PREPARE, obj_tx_prepare_handle}, {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},     {OPC_OBJ_AGGREGATE, aggregate_handle},
-	    {OPC_OBJ_FENCE, obj_fence_handle},
+	    {OPC_OBJ_FENCE, obj_fence_handle},       {OPC_OBJ_USE, obj_use_handle},
 	};
 	int rc;
 
@@ -344,6 +344,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	co_waitq_init(&svc->landed);
 	obj_group_tab_init(&svc->groups);
 	obj_repair_init(&svc->repair);
+	obj_users_init(&svc->users);
 	byte_sem_init(&svc->member_bufs, OBJ_BUF_BYTES);
 	rc = rpc_register_once(ep, OPC_OBJ_FETCH, obj_fetch_handle, svc);
 	if (rc == 0)

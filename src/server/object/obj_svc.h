@@ -16,6 +16,7 @@
 #include "server/dtx/dtx.h"
 #include "server/object/byte_sem.h"
 #include "server/object/obj_repair.h"
+#include "server/object/obj_users.h"
 
 enum {
 	OBJ_BUF_BYTES = 32 * 1024 * 1024, /* data of requests under way at a time, per target */
@@ -80,6 +81,7 @@ struct obj_svc {
 	struct dtx_svc *dtx;         /* redundant objects */
 	struct obj_direct_slot direct[OBJ_DIRECT_SLOTS];
 	struct obj_repair repair;
+	struct obj_users users;
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;
 };

@@ -259,6 +259,7 @@ pool_shard_create(struct pool_tab *tab, const uuid_t uuid, const struct pool_sha
 	if (rc != 0)
 		return rc;
 	shard->conf = *conf;
+	shard->is_new = true;
 	/* what may be there is left over from a creation that a crash interrupted: nothing ever
 	 * referred to it */
 	rc = pool_shard_format(tab, uuid, conf);
@@ -398,6 +399,7 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 		return;
 	/* Before a restart the target may have led changes by the same version. */
 	shard->map_clock = shard->map != NULL ? clock : 0;
+	shard->map_ns = shard->map == NULL && shard->is_new ? 0 : xs_now_ns(tab->xs);
 	if (shard->map == NULL ||
 	    pool_map_move(shard->map)->begin_ver != pool_map_move(map)->begin_ver)
 		shard->move = (struct move_stats){0};

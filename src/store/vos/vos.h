@@ -445,6 +445,10 @@ struct vos_query {
 	daos_recx_t recx;                /* out */
 	uint64_t max_epoch;              /* out: newest update of the object shard */
 	const struct vos_order *order;   /* NULL = plain */
+	/* Out if count_dkeys: the stored dkeys, punched ones included. UINT32_MAX: too many to
+	 * count. */
+	uint64_t dkey_nr;
+	bool count_dkeys;
 };
 int co_fn vos_query_key(struct vos_cont *cont, struct vos_query *q);
 /* Newest epoch that changed the object shard (file mtime); intents are not looked at.

@@ -1,4 +1,5 @@
 /* Arrays of the double. */
+#include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
 
 /* --- arrays: chunk c is dkey c + 1, akey "0" --- */
@@ -74,7 +75,7 @@ int
 array_io_locked(struct handle *h, const struct call *c)
 {
 	bool read = c->op == MEM_OP_ARRAY_READ, punch = c->op == MEM_OP_ARRAY_PUNCH;
-	struct object *o = object_locked(h->cont, h->oid, !read);
+	struct object *o = view_locked(h, c->th, !read);
 	uint64_t size = array_size_locked(o, h->chunk);
 	uint64_t total = 0, off = 0, past = 0, i;
 	daos_array_iod_t *iod = c->iod;
@@ -111,7 +112,7 @@ array_io_locked(struct handle *h, const struct call *c)
 	if (punch && array_size_locked(o, h->chunk) < size)
 		array_bytes_locked(o, h->chunk, size - 1, &zero, 1, MEM_OP_ARRAY_WRITE);
 	if (total > 0)
-		changed_locked(o, false);
+		changed_locked(o, daos_handle_is_valid(c->th));
 	prune_locked(o);
 	return 0;
 }
@@ -151,7 +152,7 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 {
 	if (cell_size != 1 || chunk_size == 0 || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
 		return -DER_INVAL;
-	return object_open(coh, DAOS_HTYPE_ARRAY, oid, mode, cell_size, chunk_size, oh);
+	return mem_object_open(coh, DAOS_HTYPE_ARRAY, oid, mode, cell_size, chunk_size, oh);
 }
 
 int
@@ -164,7 +165,7 @@ int
 daos_array_read(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
 		daos_event_t *ev)
 {
-	struct call c = {MEM_OP_ARRAY_READ, .oh = oh, .iod = iod, .sgls = sgl};
+	struct call c = {MEM_OP_ARRAY_READ, .oh = oh, .th = th, .iod = iod, .sgls = sgl};
 
 	return mem_run(&c, ev);
 }
@@ -173,7 +174,7 @@ int
 daos_array_write(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
 		 daos_event_t *ev)
 {
-	struct call c = {MEM_OP_ARRAY_WRITE, .oh = oh, .iod = iod, .sgls = sgl};
+	struct call c = {MEM_OP_ARRAY_WRITE, .oh = oh, .th = th, .iod = iod, .sgls = sgl};
 
 	return mem_run(&c, ev);
 }
@@ -189,7 +190,7 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 int
 daos_array_get_size(daos_handle_t oh, daos_handle_t th, daos_size_t *size, daos_event_t *ev)
 {
-	struct call c = {MEM_OP_ARRAY_SIZE, .oh = oh, .size = size};
+	struct call c = {MEM_OP_ARRAY_SIZE, .oh = oh, .th = th, .size = size};
 
 	return mem_run(&c, ev);
 }
@@ -200,6 +201,25 @@ daos_array_stat(daos_handle_t oh, daos_handle_t th, daos_array_stbuf_t *stbuf, d
 	struct call c = {MEM_OP_ARRAY_SIZE, .oh = oh, .stbuf = stbuf};
 
 	return mem_run(&c, ev);
+}
+
+int
+dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
+	      uint64_t *ret_chunk_nr)
+{
+	daos_array_stbuf_t st = {0};
+	int rc = daos_array_stat(oh, DAOS_TX_NONE, &st, NULL);
+	const struct object *o;
+
+	*ret_size = st.st_size;
+	*ret_epoch = st.st_max_epoch;
+	*ret_chunk_nr = 0;
+	pthread_mutex_lock(&mem.lock);
+	o = rc != 0 ? NULL : view_locked(handle_locked(oh, DAOS_HTYPE_ARRAY), DAOS_TX_NONE, false);
+	for (const struct dkey *d = o == NULL ? NULL : o->dkeys; d != NULL; d = d->next)
+		++*ret_chunk_nr;
+	pthread_mutex_unlock(&mem.lock);
+	return rc;
 }
 
 int

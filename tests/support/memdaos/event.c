@@ -1,5 +1,8 @@
 /* Events and queues of the double: a call is made at once, or when its event is polled. */
+#include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
+
+_Thread_local bool mem_later;
 
 /* --- calls, now or later --- */
 
@@ -18,6 +21,8 @@ call_make(const struct call *c)
 	struct handle *h;
 	int rc;
 
+	if (c->job != NULL)
+		return c->job(c->job_arg);
 	rc = mem_enter_in(c->op, c->th, c->flags);
 	if (rc != 0)
 		return rc;
@@ -43,7 +48,7 @@ call_make(const struct call *c)
 		*c->epoch = o == NULL ? 0 : o->epoch;
 		break;
 	case MEM_OP_ARRAY_SIZE:
-		o = object_locked(h->cont, h->oid, false);
+		o = view_locked(h, c->th, false);
 		if (c->size != NULL)
 			*c->size = array_size_locked(o, h->chunk);
 		if (c->stbuf != NULL) {
@@ -293,7 +298,37 @@ daos_event_errno_rc(struct daos_event *ev)
 	event_private(ev)->errno_rc = true;
 }
 
-int dc_later_wait(uint32_t ms);
+int
+dc_job_launch(daos_event_t *ev, dc_job_fn_t fn, void *arg)
+{
+	return mem_run(&(struct call){.job = fn, .job_arg = arg}, ev);
+}
+
+int
+dc_job_later(dc_job_fn_t fn, void *arg)
+{
+	mem_later = true;
+	fn(arg);
+	mem_later = false;
+	return 0;
+}
+
+int
+dc_sleep(uint64_t ns)
+{
+	nanosleep(&(struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000}, NULL);
+	return 0;
+}
+
+uint64_t
+dc_random(void)
+{
+	static _Atomic uint64_t nr;
+	uint64_t x = ++nr * 0x9e3779b97f4a7c15ull;
+
+	return x ^ x >> 29;
+}
+
 int
 dc_later_wait(uint32_t ms)
 {
@@ -307,7 +342,6 @@ dc_given_up(void)
 	return false;
 }
 
-uint64_t dc_clock_ns(bool wall);
 uint64_t
 dc_clock_ns(bool wall)
 {

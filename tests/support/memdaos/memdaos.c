@@ -39,6 +39,8 @@ memdaos_reset(const char *pool_label)
 	mem.groups = 4;
 	mem.refused = 0;
 	mem.inits = 0;
+	mem.freed_ns = 0;
+	users_clear_locked();
 }
 
 uint32_t
@@ -71,7 +73,7 @@ memdaos_count_all(void)
 
 	pthread_mutex_lock(&mem.lock);
 	for (i = MEM_OP_ALLOC_OIDS; i < MEM_OP_NR; i++)
-		n += mem.counts[i];
+		n += i != MEM_OP_LATER ? mem.counts[i] : 0;
 	pthread_mutex_unlock(&mem.lock);
 	return n;
 }
@@ -116,6 +118,7 @@ mem_enter(enum mem_op op)
 	memdaos_hook_t hook;
 
 	pthread_mutex_lock(&mem.lock);
+	op = mem_later ? MEM_OP_LATER : op;
 	mem.counts[op]++;
 	hook = mem.hook;
 	pthread_mutex_unlock(&mem.lock);
@@ -186,7 +189,8 @@ memdaos_objects(daos_handle_t coh)
 
 	pthread_mutex_lock(&mem.lock);
 	for (o = handle_locked(coh, DAOS_HTYPE_CO)->cont->objects; o != NULL; o = o->next)
-		nr += o->dkeys != NULL;
+		nr += o->dkeys != NULL &&
+		      (daos_obj_id2type(o->oid) != DAOS_OT_DKEY_LEXICAL || o->oid.lo != 0);
 	pthread_mutex_unlock(&mem.lock);
 	return nr;
 }

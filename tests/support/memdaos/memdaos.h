@@ -27,6 +27,8 @@ enum mem_op {
 	MEM_OP_LIST_DKEY,
 	MEM_OP_LIST_AKEY,
 	MEM_OP_MAX_EPOCH,
+	MEM_OP_USE,       /* of the users of an object */
+	MEM_OP_LATER,     /* any call of a job that nobody waits for; only counted as this */
 	MEM_OP_TX_COMMIT, /* of a transaction with changes, which make no requests before */
 	MEM_OP_ARRAY_READ,
 	MEM_OP_ARRAY_WRITE,
@@ -44,7 +46,7 @@ uint32_t memdaos_handles(void);
 
 /* Calls since the last reset of the counts. */
 uint32_t memdaos_count(enum mem_op op);
-uint32_t memdaos_count_all(void); /* but for pool and container calls */
+uint32_t memdaos_count_all(void); /* but for pool and container calls, and MEM_OP_LATER */
 void memdaos_count_reset(void);
 
 /* Called before each operation, without any lock; a result other than 0 fails it. NULL: none. */
@@ -63,7 +65,7 @@ void memdaos_forget(daos_handle_t coh);
 /* Objects of this class cannot be opened; 0: all can. */
 void memdaos_refuse_class(daos_oclass_id_t cid);
 
-/* Objects that have something in them. */
+/* Objects that have something in them, but for the root's side object. */
 uint32_t memdaos_objects(daos_handle_t coh);
 /* Does an object have anything in it? */
 bool memdaos_object_exists(daos_handle_t coh, daos_obj_id_t oid);

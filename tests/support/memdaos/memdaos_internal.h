@@ -116,6 +116,8 @@ struct call {
 	daos_epoch_t *epoch;
 	const daos_iod_t *seen; /* dc_obj_update_seen() */
 	const void *seen_bytes;
+	int (*job)(void *arg); /* instead of all that */
+	void *job_arg;
 };
 
 enum { HANDLES = 65536, EV_MAGIC = 0x7e57 };
@@ -137,6 +139,8 @@ struct memdaos {
 	daos_oclass_id_t refused;
 	uint64_t version_nr;
 	int inits;
+	daos_obj_id_t freed; /* the last object that was allowed to be freed, and when */
+	uint64_t freed_ns;
 };
 
 /* --- memdaos.c --- */
@@ -183,8 +187,8 @@ uint64_t sgl_bytes(const d_sg_list_t *sgl, bool room);
 void sgl_copy(const d_sg_list_t *sgl, bool room, uint64_t off, uint8_t *buf, uint64_t len, bool in);
 int update_locked(struct handle *h, const struct call *c);
 int fetch_locked(struct handle *h, const struct call *c);
-int object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, uint64_t cell,
-		uint64_t chunk, daos_handle_t *oh);
+int mem_object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, uint64_t cell,
+		    uint64_t chunk, daos_handle_t *oh);
 
 /* --- array.c --- */
 
@@ -192,8 +196,14 @@ uint64_t array_size_locked(struct object *o, uint64_t chunk);
 int array_io_locked(struct handle *h, const struct call *c);
 int array_set_size_locked(struct handle *h, uint64_t size);
 
+/* --- use.c --- */
+
+void users_clear_locked(void);
+
 /* --- event.c --- */
 
+extern _Thread_local bool mem_later; /* the thread runs a job that nobody waits for */
+uint64_t dc_clock_ns(bool wall);
 int mem_run(const struct call *c, daos_event_t *ev);
 
 #endif

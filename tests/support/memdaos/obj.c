@@ -285,8 +285,8 @@ daos_oclass_id2name(daos_oclass_id_t oc_id, char *name)
 }
 
 int
-object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, uint64_t cell,
-	    uint64_t chunk, daos_handle_t *oh)
+mem_object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, uint64_t cell,
+		uint64_t chunk, daos_handle_t *oh)
 {
 	struct handle *c, *h;
 	int rc = 0;
@@ -314,7 +314,7 @@ int
 daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handle_t *oh,
 	      daos_event_t *ev)
 {
-	return object_open(coh, DAOS_HTYPE_OBJ, oid, mode, 0, 0, oh);
+	return mem_object_open(coh, DAOS_HTYPE_OBJ, oid, mode, 0, 0, oh);
 }
 
 int
@@ -625,6 +625,7 @@ dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_li
 		a = akey_locked(dkey_locked(object_locked(h->cont, h->oid, false), &dkey, false),
 				akey, false);
 		there[i] = a != NULL;
+		memset((char *)values + (size_t)i * len, 0, len);
 		for (const struct ext *e = a == NULL ? NULL : a->exts; e != NULL; e = e->next)
 			if (e->idx < len)
 				memcpy((char *)values + (size_t)i * len + e->idx, e->data,
@@ -634,9 +635,25 @@ dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_li
 	return rc;
 }
 
-int dc_obj_punch_later(daos_handle_t oh);
+/* All extents come in one page. */
 int
-dc_obj_punch_later(daos_handle_t oh)
+daos_obj_list_recx(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, daos_key_t *akey,
+		   daos_size_t *size, uint32_t *nr, daos_recx_t *recxs, daos_epoch_range_t *eprs,
+		   daos_anchor_t *anchor, bool incr_order, daos_event_t *ev)
 {
-	return daos_obj_punch(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, NULL);
+	const struct akey *a;
+	uint32_t found = 0;
+
+	pthread_mutex_lock(&mem.lock);
+	a = akey_locked(
+	    dkey_locked(view_locked(handle_locked(oh, DAOS_HTYPE_OBJ), th, false), dkey, false),
+	    akey, false);
+	for (const struct ext *e = a == NULL ? NULL : a->exts; e != NULL; e = e->next) {
+		assert(found < *nr);
+		recxs[found++] = (daos_recx_t){.rx_idx = e->idx, .rx_nr = e->nr};
+	}
+	pthread_mutex_unlock(&mem.lock);
+	*nr = found;
+	anchor->da_type = DAOS_ANCHOR_TYPE_EOF;
+	return 0;
 }

@@ -70,7 +70,7 @@ struct fs_ops {
 	int (*set_attr)(const struct fs_node *node, const char *name, const struct stat *st,
 			int what);
 	int (*read_link)(const struct fs_node *dir, const char *name, char target[PATH_MAX]);
-	/* A hard link to the file at path below top; NULL: the file system has none. */
+	/* A hard link to the file at path below top. */
 	int (*link)(const struct fs_node *top, const char *path, const struct fs_node *dir,
 		    const char *name);
 	int (*rename)(const struct fs_node *dir, const char *name, const char *new_name);

@@ -1,10 +1,12 @@
-/* A POSIX container, through the public interface of libdfs. */
+/* A POSIX container, through libdfs. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/daos/mover/fs.h"
+#include "client/dfs/dfs_ext.h"
 
 /* Take obj if it has the type. */
 static int
@@ -60,13 +62,14 @@ static int
 container_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
 			 const char *target)
 {
+	const struct dfs_new what = {.mode = (st->st_mode & S_IFMT) | 0600,
+				     .owner = {.uid = geteuid(), .gid = getegid()},
+				     .target = target,
+				     .device = st->st_rdev};
+	struct stat made;
 	dfs_obj_t *obj;
-	int rc;
+	int rc = dfs_create_as(dir->fs->dfs, dir->obj, name, &what, &obj, &made);
 
-	if (S_ISBLK(st->st_mode) || S_ISCHR(st->st_mode))
-		return ENOTSUP;
-	rc = dfs_open(dir->fs->dfs, dir->obj, name, (st->st_mode & S_IFMT) | 0600,
-		      O_RDWR | O_CREAT | O_EXCL, 0, 0, target, &obj);
 	return rc != 0 ? rc : dfs_release(obj);
 }
 
@@ -139,6 +142,31 @@ container_read_link(const struct fs_node *dir, const char *name, char target[PAT
 }
 
 static int
+container_link(const struct fs_node *top, const char *path, const struct fs_node *dir,
+	       const char *name)
+{
+	char *copy = strdup(path), *rest = NULL;
+	dfs_t *dfs = top->fs->dfs;
+	dfs_obj_t *obj = NULL;
+	int rc = copy == NULL ? ENOMEM : dfs_dup(dfs, top->obj, O_PATH, &obj);
+
+	for (char *part = copy; rc == 0 && (part = strtok_r(part, "/", &rest)) != NULL;
+	     part = NULL) {
+		dfs_obj_t *parent = obj;
+
+		obj = NULL;
+		rc = dfs_lookup_rel(dfs, parent, part, O_PATH | O_NOFOLLOW, &obj, NULL, NULL);
+		dfs_release(parent);
+	}
+	if (rc == 0) {
+		rc = dfs_link(dfs, obj, dir->obj, name);
+		dfs_release(obj);
+	}
+	free(copy);
+	return rc;
+}
+
+static int
 container_rename(const struct fs_node *dir, const char *name, const char *new_name)
 {
 	return dfs_move(dir->fs->dfs, dir->obj, name, dir->obj, new_name, NULL);
@@ -176,7 +204,7 @@ container_write(const struct fs_node *file, struct fs_range r)
 static uint64_t
 container_next_data(const struct fs_node *file, uint64_t off)
 {
-	return off;
+	return off; /* seeking takes more requests than reading a hole */
 }
 
 static int
@@ -210,7 +238,8 @@ container_get_xattr(const struct fs_node *node, const char *name, void *buf, siz
 static int
 container_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
 {
-	if (strncmp(name, "system.", strlen("system.")) == 0)
+	if (strncmp(name, "system.", strlen("system.")) == 0 && strcmp(name, ACL_ACCESS) != 0 &&
+	    strcmp(name, ACL_DEFAULT) != 0)
 		return ENOTSUP; /* libdfs would store an ACL that nothing enforces */
 	return buf == NULL ? dfs_removexattr(node->fs->dfs, node->obj, name)
 			   : dfs_setxattr(node->fs->dfs, node->obj, name, buf, size, 0);
@@ -226,6 +255,7 @@ const struct fs_ops fs_container_ops = {
     .stat = container_stat,
     .set_attr = container_set_attr,
     .read_link = container_read_link,
+    .link = container_link,
     .rename = container_rename,
     .unlink = container_unlink,
     .read = container_read,

@@ -353,7 +353,7 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t
 	    .same_top = &t->top_dir.pair.dst,
 	};
 
-	if (e->st.st_nlink > 1 && dir->pair.dst.fs->ops->link != NULL)
+	if (e->st.st_nlink > 1)
 		linked_copy(t, dir, &item);
 	else
 		item_copy(&item);

@@ -155,6 +155,23 @@ walk_begin(const struct query *s, struct vos_iter *it)
 	return vos_iter_seek(it, s->max ? BTREE_LAST : BTREE_FIRST, NULL);
 }
 
+static int
+dkeys_count(struct query *s, uint64_t obj)
+{
+	enum { COUNT_MAX = 4096 };
+	struct vos_iter it;
+	uint64_t nr = 0;
+	int rc = vos_iter_init(&it, s->cont->pool->heap, obj, VOS_KEY_OBJ, s->dkind);
+
+	if (rc == 0)
+		rc = vos_iter_seek(&it, BTREE_FIRST, NULL);
+	while (rc == 0 && ++nr <= COUNT_MAX)
+		rc = vos_iter_next(&it);
+	vos_iter_fini(&it);
+	s->q->dkey_nr = nr > COUNT_MAX ? UINT32_MAX : nr;
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
 /* One attempt, or a part of one, without a yield. */
 static int
 query_once(struct query *s)
@@ -190,8 +207,9 @@ query_once(struct query *s)
 	if (rc != 0)
 		return rc;
 	s->q->max_epoch = k.chg_epoch;
-	if (s->q->flags == 0)
-		return 0;
+	rc = s->q->count_dkeys ? dkeys_count(s, obj) : 0;
+	if (rc != 0 || s->q->flags == 0)
+		return rc;
 	if (!s->want_dkey) {
 		rc = vos_child_find(heap, obj, VOS_KEY_OBJ, s->dkind, &s->dkey_name, &dkey);
 		if (rc == 0 && dkey == 0)

@@ -1,0 +1,172 @@
+/*
+ * What libdfs exports for dfuse, the interception libraries and the daos command, beyond
+ * <daos_fs.h>.
+ *
+ * An object that was looked up with O_PATH only names a file. It costs the servers nothing, and
+ * does not keep the file from being freed.
+ */
+#ifndef CLIENT_DFS_EXT_H
+#define CLIENT_DFS_EXT_H
+
+#include "client/dfs/dfs_types.h"
+
+#pragma GCC visibility push(default)
+
+/* --- mounts --- */
+
+/* dfs_mount() in the mode that the container was made for. */
+int dfs_mount_as_made(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **dfs);
+/* The caller's contexts never stop running, so calls need not wait for files to be freed. The
+ * caller stores the times of the directories that it changes (dfs_dir_store_time()). */
+void dfs_serve(dfs_t *dfs);
+/* The caller helps a dfuse, which writes the time stamps of directories and sweeps for it. */
+void dfs_help(dfs_t *dfs);
+/* Free the files that have no name and that nobody has open. *ret_waiting: some are left. */
+int dfs_sweep(dfs_t *dfs, bool *ret_waiting);
+
+struct dfs_upgrade {
+	void (*progress)(const struct dfs_upgrade *u); /* after each directory; may be NULL */
+	uint32_t old_layout, layout;
+	uint64_t dir_nr;
+};
+/* Bring a container that is open exclusively to the present layout. It may be repeated. */
+int dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u);
+
+/* --- creating --- */
+
+struct dfs_owner {
+	uid_t uid;
+	gid_t gid;
+	mode_t umask; /* applies unless the directory has a default ACL */
+};
+
+struct dfs_new {
+	mode_t mode;
+	struct dfs_owner owner;
+	const char *target; /* of a symbolic link */
+	dev_t device;
+	bool delayed; /* a file whose writes this mount will delay until dfs_delay_end() */
+};
+
+/* Create a name exclusively. A regular file is open afterwards. */
+int dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		  dfs_obj_t **obj, struct stat *stbuf);
+/* The same for a file in two steps. The first makes an object that only names it, and fills its
+ * entry; ENOTSUP in a directory with a default ACL. The second gives the file its name. */
+int dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		       struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf);
+int dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e);
+int dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
+
+/* --- names --- */
+
+/* The inode of a name. */
+int dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_entry *ret_e);
+/* Remove anything but a directory (EISDIR). *ret_e is what the name was, if that had to be read;
+ * else its mode is 0. read_first: the name is probably no plain small file. */
+int dfs_unlink(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool read_first,
+	       struct dfs_entry *ret_e);
+int dfs_rmdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t *ret_oid);
+/* flags: 0, RENAME_NOREPLACE or RENAME_EXCHANGE. ret_e: what had the old name, and what had the new
+ * one, with mode 0 for nothing. */
+int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+	       const char *new_name, unsigned int flags, struct dfs_entry ret_e[2]);
+/* dfs_readdirplus() that gives objects, which only name their files, or just entries. Either array
+ * may be NULL. dfs_stat_known() is up to date for the objects. An object is NULL if its
+ * inode or size could not be read. */
+int dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
+			struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs);
+/* A helper (dfs_help()) has changed a name in the directory. */
+void dfs_dir_changed(dfs_obj_t *dir);
+void dfs_dir_store_time(dfs_obj_t *dir);
+/* Such a helper has removed a directory of this name. */
+void dfs_name_vacated(dfs_obj_t *dir, const char *name);
+/* The number of subdirectories, or -1 if one request cannot list the directory. */
+int dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr);
+
+/* --- what the mount remembers; these make no request --- */
+
+struct dfs_known {
+	struct dfs_entry e;
+	uint64_t version;     /* changes whenever the data does */
+	uint64_t sure_ns;     /* when the inode last had its name for certain */
+	uint64_t strayed_ns;  /* when it was found with another name, owner or mode than expected */
+	daos_obj_id_t parent; /* zero: none, or not known */
+	bool linked;          /* it may have several names */
+	bool gone;            /* it has no name */
+};
+void dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known);
+void dfs_stat_known(dfs_obj_t *obj, struct stat *stbuf);
+/* An object for the directory that obj was last seen in, and the name there. */
+int dfs_obj_parent(dfs_obj_t *obj, dfs_obj_t **ret_parent, char name[DFS_MAX_NAME + 1]);
+/* dfs_obj_local2global() for a process on this node that tells the caller of its writes. */
+int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
+/* Such a process uses an open file, and has written it. */
+void dfs_obj_share(dfs_obj_t *obj);
+void dfs_obj_written(dfs_obj_t *obj);
+/* Is an access ACL no more than these permission bits? */
+bool dfs_acl_is_mode(const void *acl, size_t len, mode_t *ret_mode);
+
+/* --- open files --- */
+
+/* Open a regular file that obj names, and read its inode, size and, if it is small, data. ENOENT:
+ * the file is gone. */
+enum dfs_reopen {
+	DFS_REOPEN_READ,
+	DFS_REOPEN_KNOWN, /* the caller has just read the inode */
+	DFS_REOPEN_NEW,   /* another process is creating the file at this moment */
+};
+int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
+/* Read the inode alone. */
+int dfs_obj_check(dfs_obj_t *obj);
+/* Renew the registration of an open file if that is due. With ret_others, register in any case and
+ * tell whether somebody else has. */
+int dfs_obj_renew(dfs_obj_t *obj, bool *ret_others);
+/* What is left to do for the writes so far when a descriptor is closed. */
+int dfs_obj_flush(dfs_obj_t *obj);
+/* Read a small file from the copy that was made at most max_age_ns ago. False if there is none. */
+bool dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
+		    daos_size_t *ret_size);
+/* Write at the end, atomically. */
+int dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off);
+/* Make bytes read as zeros; with extend, a file that ends before them grows. */
+int dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend);
+/* Make a file at least this long. What others write meanwhile stays. */
+int dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size);
+/* lseek() with SEEK_DATA or SEEK_HOLE. */
+int dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off);
+
+/* A further flag of dfs_osetattr(): clear set-user-id, and set-group-id if the group may execute.
+ */
+#define DFS_SET_ATTR_KILL_SUID (1 << 16)
+/* Write, set attributes as dfs_osetattr() does but for the size, and tell other clients that this
+ * mount delays no more writes. For a small file that takes one request. iod may be empty. */
+int dfs_delay_end(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl,
+		  const struct stat *stbuf, int flags);
+
+/* --- locks between mounts --- */
+
+struct dfs_range_lock {
+	uint64_t first, last; /* bytes */
+	uint32_t pid;
+	bool exclusive;
+	bool is_flock; /* flock() and fcntl() locks do not meet */
+};
+/* Replace all locks that this mount holds on an open file. EAGAIN: wanted, which is among them,
+ * conflicts with a lock of another mount. wanted is NULL if locks are only given up. */
+int dfs_locks_set(dfs_obj_t *obj, const struct dfs_range_lock *locks, uint32_t nr,
+		  const struct dfs_range_lock *wanted);
+/* EAGAIN and *ret_other if wanted conflicts with a lock of another mount. */
+int dfs_lock_test(dfs_obj_t *obj, const struct dfs_range_lock *wanted,
+		  struct dfs_range_lock *ret_other);
+
+static inline bool
+dfs_locks_conflict(const struct dfs_range_lock *a, const struct dfs_range_lock *b)
+{
+	return a->is_flock == b->is_flock && a->first <= b->last && b->first <= a->last &&
+	       (a->exclusive || b->exclusive);
+}
+
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,231 @@
+/* The types of libdfs: stored entries, the mount, inodes in memory and open objects. */
+#ifndef CLIENT_DFS_TYPES_H
+#define CLIENT_DFS_TYPES_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/stat.h>
+#include <sys/types.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#include "client/lib/for_dfs.h"
+
+#define ACL_ACCESS  "system.posix_acl_access"
+#define ACL_DEFAULT "system.posix_acl_default"
+
+enum {
+	DFS_INODE_BYTES = 128,
+	DFS_INODE_3_BYTES = 88,   /* an inode that a client of layout 3 wrote */
+	DFS_SMALL_MAX = 32 << 10, /* bytes of a file that its entry can hold */
+};
+
+enum entry_flags {
+	E_EXTENDED = 1 << 0,    /* the inode has all DFS_INODE_BYTES */
+	E_SMALL = 1 << 1,       /* a file whose data is in the entry */
+	E_XATTRS = 1 << 2,      /* extended attributes may exist */
+	E_DEFAULT_ACL = 1 << 3, /* a directory with a default ACL */
+	E_LOCKS = 1 << 4,       /* LOCKS_AKEY exists */
+	E_SIDE = 1 << 5,        /* the side object has a record */
+	E_LINK = 1 << 6,        /* a hard link: the inode is in the side object */
+	E_FORWARD = 1 << 7,     /* in a side object: the body says where the inode is */
+	E_STAMPED = 1 << 8,     /* a directory whose side object has the time of its last change */
+	E_SETTLED = 1 << 9,     /* mtime holds, whatever epochs the array has */
+	E_DELAYED = 1 << 10,    /* the client delayer may have writes that are not stored yet */
+	/* Such an entry can be removed without being read. */
+	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
+};
+
+struct dfs_entry {
+	daos_obj_id_t oid;
+	struct timespec atime, mtime, ctime;
+	/* Files: their own. Directories: the default for new entries, 0 for the container's. Device
+	 * nodes keep their number in chunk_size. */
+	daos_size_t chunk_size;
+	daos_oclass_id_t oclass;
+	mode_t mode; /* with the type bits */
+	uid_t uid;
+	gid_t gid;
+	uint32_t flags; /* enum entry_flags */
+	uint32_t nlink;
+	daos_size_t body_len; /* of a link's target, a small file's data or a forward record */
+	/* What mtime already accounts for: an epoch of the object, or with E_STAMPED a time in ns.
+	 */
+	uint64_t obj_hlc;
+	uint64_t serial;  /* grows with every change */
+	uint64_t delayer; /* dc_cont_token() */
+};
+
+enum {
+	DFS_MAX_LINKS = 40, /* symbolic links followed in one lookup */
+	DFS_NAME_SLOTS = 1024,
+	/* A client may rely on a directory's name for this long after it has read the entry. */
+	DFS_DIR_NAME_MS = 20,
+	DFS_USE_RENEW_MS = 4000,
+	/* A client whose node has been silent for this long loses its locks and delayed writes. */
+	DFS_SILENT_MS = 7000,
+};
+
+#define MS_NS 1000000ULL
+
+struct dfs {
+	daos_handle_t poh, coh;
+	int amode;          /* O_RDONLY or O_RDWR */
+	bool balanced;      /* every change of a name is a transaction */
+	bool serves, helps; /* dfs_serve(), dfs_help() */
+	uint16_t layout;
+	daos_epoch_t epoch; /* of a snapshot: coh is a view of our own; 0 = none */
+	dfs_attr_t attr;
+	daos_obj_id_t super_oid, root_oid;
+	daos_handle_t super_oh;
+	struct dfs_obj *root;
+	uint64_t id; /* random */
+	/* Under DFS_LOCK_MOUNTS: */
+	char *prefix;
+	size_t prefix_len;
+	daos_obj_id_t next_oid; /* lo 0: none reserved */
+	uint64_t oid_process;   /* for whom: a child of fork() needs its own */
+	uint32_t borrowed;      /* pool and container handles not put back */
+	/* Under DFS_LOCK_INODES: */
+	struct dfs_inode **buckets;
+	size_t bucket_nr, inode_nr;
+	bool unmounted; /* the last inode frees the mount */
+	/* By name_slot(): how many files that were opened under such a name are open. */
+	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
+	/* By name_slot() too: when a directory last lost such a name. */
+	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
+	_Atomic bool swept;          /* this mount has looked for orphans */
+	_Atomic bool orphans_wait;   /* it knows of one that it could not free */
+	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
+	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
+	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
+};
+
+/* Where an inode is stored. */
+enum place_kind {
+	AT_UNKNOWN, /* nothing is known of it but its id */
+	AT_NAME,    /* in the entry of its only name */
+	AT_SIDE,    /* in its side object, because it has had hard links */
+	AT_ORPHAN,  /* in the superblock, because it has lost its last name */
+};
+
+/* What the objects behind an inode say: a file's array, or a directory's time stamps. */
+struct measure {
+	daos_size_t size;
+	uint64_t changed;  /* an epoch, or with E_STAMPED a time in ns */
+	uint32_t chunk_nr; /* at least those that hold data */
+	bool told;         /* directories: a caller has seen changed */
+};
+
+/* What exists only while a regular file is open. */
+struct dfs_open {
+	uint32_t open_nr;       /* open objects and running calls */
+	uint32_t user_nr;       /* the objects among them that keep the file from being freed */
+	uint32_t name_slot;     /* of dfs->open_names, while user_nr is not 0 */
+	bool lost;              /* the file was freed although it was open */
+	bool shared;            /* another process does its I/O, so the copy does not protect it */
+	bool delaying;          /* this mount has set E_DELAYED */
+	_Atomic bool exported;  /* other processes may write through this mount's registration */
+	_Atomic bool settled;   /* as E_SETTLED */
+	_Atomic uint64_t array; /* the cookie of the array's handle, once the data is there */
+	_Atomic uint64_t renew_ns;   /* when to renew the registration; 0: there is none */
+	_Atomic uint64_t wrote_ns;   /* wall clock of the last write that is not settled; 0: none */
+	uint64_t user, user_process; /* the registration's id, 0 if none, and whose it is */
+	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
+	uint64_t copy_serial;
+	uint32_t copy_len;
+	uint8_t *copy;
+};
+
+/* A file, directory or link as one mount knows it. The id, the type and oh never change. The other
+ * fields are under DFS_LOCK_INODES. */
+struct dfs_inode {
+	struct dfs_inode *next; /* in its bucket */
+	daos_obj_id_t oid;
+	uint32_t refs;
+	uint16_t type;      /* S_IFMT bits */
+	uint8_t at;         /* enum place_kind */
+	bool gone;          /* the last look did not find it */
+	struct dfs_entry e; /* the newest version known */
+	struct measure measure;
+	struct dfs_inode
+	    *dir; /* the directory and name that it last had; counted; NULL: not known */
+	char *name;
+	uint64_t stored_ns;  /* when e was stored here */
+	uint64_t sure_ns;    /* when it last had a name for certain; 0: not known */
+	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
+	union {
+		struct dfs_open *open; /* regular files; NULL while closed */
+		daos_handle_t oh;      /* directories */
+		char *target;          /* symbolic links; NULL until it is read */
+	};
+};
+
+struct dfs_obj {
+	dfs_t *dfs;
+	struct dfs_inode *inode; /* counted */
+	daos_obj_id_t oid;
+	mode_t mode;
+	int flags : 30;
+	bool is_open : 1, is_user : 1; /* counted in struct dfs_open */
+};
+
+/* --- small helpers --- */
+
+static inline bool
+same_oid(daos_obj_id_t a, daos_obj_id_t b)
+{
+	return a.lo == b.lo && a.hi == b.hi;
+}
+
+static inline bool
+is_special(mode_t mode)
+{
+	return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
+}
+
+static inline bool
+time_after(struct timespec a, struct timespec b)
+{
+	return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+static inline struct timespec
+time_of_ns(uint64_t ns)
+{
+	return (struct timespec){.tv_sec = (time_t)(ns / 1000000000),
+				 .tv_nsec = (long)(ns % 1000000000)};
+}
+
+static inline uint64_t
+ns_of_time(struct timespec t)
+{
+	return (uint64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+/* --- exported by libdaos besides client/lib/for_dfs.h; results are DER codes --- */
+
+/* client/event/event.h */
+void daos_event_errno_rc(daos_event_t *ev);
+int dc_event_register_first_cb(daos_event_t *ev, daos_event_comp_cb_t fn, void *arg);
+int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
+void dc_together_yield(void);
+void dc_give_up_when(bool (*asked)(void));
+bool dc_given_up(void);
+uint64_t dc_clock_ns(bool wall);
+/* client/object/obj.h */
+int dc_obj_update_seen(daos_handle_t oh, uint64_t flags, daos_key_t *dkey, unsigned int nr,
+		       daos_iod_t *iods, d_sg_list_t *sgls, const daos_iod_t *seen,
+		       const void *bytes);
+int dc_obj_punch_seen(daos_handle_t oh, daos_key_t *dkey, const daos_iod_t *seen,
+		      const void *bytes);
+int dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_list_t *sgl,
+		       daos_anchor_t *anchor, daos_key_t *akey, uint32_t len, void *values,
+		       bool *there);
+/* client/cont/cont.h */
+int dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view);
+
+#endif

@@ -1,0 +1,162 @@
+/*
+ * Changing one inode atomically, by compare and swap.
+ *
+ * The first attempt uses the inode that the mount remembers, so a change usually takes one request.
+ * If the stored inode differs, or has moved, the client reads it and applies the change again.
+ */
+#include <errno.h>
+#include <stdlib.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { EDIT_AGAIN = -3, PAUSE_MIN_NS = 100000, PAUSE_DOUBLINGS = 9 };
+
+struct editor {
+	struct edit ed;
+	struct dfs_inode *inode;
+	uint8_t *body;
+	struct place place;
+};
+
+static bool
+wants_body(const struct editor *r)
+{
+	return r->body != NULL && (r->ed.e.flags & E_SMALL) != 0;
+}
+
+/* False if the mount does not remember enough. */
+static bool
+load_known(struct editor *r)
+{
+	uint64_t serial = 0;
+	uint32_t len;
+	bool known;
+
+	dfs_lock(DFS_LOCK_INODES);
+	r->ed.e = r->inode->e;
+	known = r->inode->at != AT_UNKNOWN && !r->inode->gone;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (known && wants_body(r) && r->ed.e.body_len > 0)
+		known = small_copy(r->inode, r->body, &len, &serial) && serial == r->ed.e.serial;
+	return known && place_last(r->ed.dfs, r->inode, &r->place) == 0;
+}
+
+/*
+ * Opening a small file does not register it, so another client's unlink frees it at once. A user
+ * that wants to change it stores it again, as an orphan, from the copy that it has.
+ */
+static int
+revive(struct editor *r)
+{
+	dfs_t *dfs = r->ed.dfs;
+	struct dfs_entry e = inode_entry(r->inode);
+	struct entry_more more = {.body = malloc(DFS_SMALL_MAX)};
+	struct sighting seen = {.at = AT_ORPHAN, .body = more.body, .own = true};
+	struct place orphan;
+	uint64_t serial;
+	int rc = ENOENT;
+
+	if (more.body == NULL)
+		return ENOMEM;
+	if (dfs->helps || file_has_users(dfs, e.oid))
+		rc = small_copy(r->inode, more.body, &more.to, &serial) ? 0 : ESTALE;
+	if (rc == 0)
+		rc = file_register(dfs, r->inode, true, NULL);
+	if (rc == 0) {
+		e.flags &= E_PLAIN_SMALL;
+		e.body_len = more.to;
+		e.nlink = 0;
+		entry_advance(&e);
+		place_orphan(dfs->super_oh, e.oid, &orphan);
+		seen.began_ns = mono_ns();
+		rc = entry_insert(orphan.slot, DAOS_TX_NONE, &e, &more);
+	}
+	if (rc == 0)
+		inode_note(dfs, r->inode, &e, NULL, &seen);
+	free(more.body);
+	return rc == 0 || rc == EEXIST ? EDIT_AGAIN : rc;
+}
+
+static int
+load_stored(struct editor *r)
+{
+	int rc = inode_read(r->ed.dfs, r->inode, DAOS_TX_NONE,
+			    &(struct entry_more){.body = r->body}, &r->ed.e, &r->place);
+
+	return rc == ENOENT && S_ISREG(r->inode->type) ? revive(r) : rc;
+}
+
+static int
+store(struct editor *r, const struct dfs_entry *old)
+{
+	struct edit *ed = &r->ed;
+	struct sighting seen = {.at = r->place.at,
+				.dir = r->place.dir,
+				.name = r->place.at == AT_NAME ? r->place.key : NULL,
+				.body = wants_body(r) ? r->body : NULL,
+				.began_ns = mono_ns(),
+				.own = true};
+	int rc;
+
+	entry_advance(&ed->e);
+	rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+	if (rc == 0)
+		inode_note(ed->dfs, r->inode, &ed->e, old, &seen);
+	ed->conflict_nr += rc == ENOENT && ed->fresh;
+	return rc == ENOENT ? EDIT_AGAIN : rc;
+}
+
+static int
+attempt(struct editor *r, int (*fn)(struct edit *ed, void *arg), void *arg)
+{
+	struct edit *ed = &r->ed;
+	struct dfs_entry old;
+	int rc = 0;
+
+	if (ed->fresh || !load_known(r)) {
+		ed->fresh = true;
+		rc = load_stored(r);
+	}
+	if (rc != 0)
+		return rc;
+	old = ed->e;
+	ed->slot = r->place.slot;
+	ed->more = (struct entry_more){.body = r->body};
+	ed->now = ctime_next(&old);
+	rc = fn(ed, arg);
+	/* Only a condition that the servers have checked can vouch for a remembered inode. */
+	if (rc != 0 && rc != EDIT_ARRAY && !ed->fresh)
+		rc = EDIT_AGAIN;
+	if (rc == 0)
+		rc = store(r, &old);
+	place_put(ed->dfs, &r->place);
+	return rc;
+}
+
+int
+inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
+	   int (*fn)(struct edit *ed, void *arg), void *arg)
+{
+	struct editor r = {.ed = {.dfs = dfs, .fresh = (flags & EDIT_FRESH) != 0}, .inode = inode};
+	int rc;
+
+	if ((flags & EDIT_BODY) != 0) {
+		r.body = malloc(DFS_SMALL_MAX);
+		if (r.body == NULL)
+			return ENOMEM;
+	}
+	while ((rc = attempt(&r, fn, arg)) == EDIT_AGAIN) {
+		uint32_t nr =
+		    r.ed.conflict_nr < PAUSE_DOUBLINGS ? r.ed.conflict_nr : PAUSE_DOUBLINGS;
+
+		r.ed.fresh = true;
+		rc = nr > 1 ? daos_der2errno(dc_sleep(dc_random() % ((uint64_t)PAUSE_MIN_NS << nr)))
+			    : 0;
+		if (rc != 0)
+			break;
+	}
+	free(r.body);
+	return rc == EDIT_NOTHING ? 0 : rc;
+}

@@ -1,0 +1,442 @@
+/*
+ * Rename, exchange and hard links. Each is one transaction: nobody sees it half done, and two
+ * renames cannot put two directories into each other. An inode that moves leaves a trace (place.c).
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16 };
+
+/* --- which directory is in which --- */
+
+/* Is the directory oid somewhere below top? By looking at everything there. */
+static int
+tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, uint32_t depth,
+	   bool *ret)
+{
+	struct page {
+		daos_key_desc_t kds[BATCH];
+		char buf[BATCH * (DFS_MAX_NAME + 1)];
+		char name[DFS_MAX_NAME + 1];
+		daos_anchor_t anchor;
+	} *page = depth > TREE_DEPTH_MAX ? NULL : calloc(1, sizeof(*page));
+	daos_handle_t oh;
+	int rc;
+
+	if (page == NULL)
+		return depth > TREE_DEPTH_MAX ? ELOOP : ENOMEM;
+	rc = object_open(dfs, top, &oh);
+	if (rc != 0) {
+		free(page);
+		return rc;
+	}
+	while (rc == 0 && !*ret && !daos_anchor_is_eof(&page->anchor)) {
+		char *p = page->buf;
+		uint32_t nr = BATCH;
+		d_iov_t iov;
+		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+		d_iov_set(&iov, page->buf, sizeof(page->buf));
+		rc = daos_der2errno(
+		    daos_obj_list_dkey(oh, th, &nr, page->kds, &sgl, &page->anchor, NULL));
+		for (uint32_t i = 0; rc == 0 && !*ret && i < nr; p += page->kds[i++].kd_key_len) {
+			struct dfs_entry e;
+
+			snprintf(page->name, sizeof(page->name), "%.*s",
+				 (int)page->kds[i].kd_key_len, p);
+			rc = entry_read((struct slot){oh, page->name}, th, NULL, &e);
+			if (rc != 0 || !S_ISDIR(e.mode))
+				continue;
+			*ret = same_oid(e.oid, oid);
+			if (!*ret)
+				rc = tree_holds(dfs, th, e.oid, oid, depth + 1, ret);
+		}
+	}
+	daos_obj_close(oh, NULL);
+	free(page);
+	return rc;
+}
+
+/*
+ * Is dir the directory oid, or in it? The transaction reads every directory from dir up to the
+ * root, so it begins again if somebody moves one of them. If this process does not know the way up,
+ * it looks at everything below oid instead.
+ */
+static int
+dir_within(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir, daos_obj_id_t oid, bool *ret)
+{
+	struct place p = {.at = AT_NAME, .dir = inode_ref(dir)};
+	int rc = 0;
+
+	for (uint32_t depth = 0; rc == 0; depth++) {
+		struct dfs_inode *at = p.dir;
+		struct dfs_entry e;
+
+		*ret = same_oid(at->oid, oid);
+		if (*ret || same_oid(at->oid, dfs->root_oid)) {
+			inode_put(dfs, at);
+			return 0;
+		}
+		rc = depth < PATH_DEPTH_MAX ? inode_read(dfs, at, th, NULL, &e, &p) : ELOOP;
+		inode_put(dfs, at);
+	}
+	return rc == ENOENT || rc == ENOTSUP ? tree_holds(dfs, th, oid, dir->oid, 0, ret) : rc;
+}
+
+/* May the entry e come from another directory into dir? */
+static int
+check_goes_into(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, struct dfs_inode *dir)
+{
+	bool within = false;
+	int rc = S_ISDIR(e->mode) ? dir_within(dfs, th, dir, e->oid, &within) : 0;
+
+	if (rc == 0 && within)
+		rc = EINVAL;
+	return rc == 0 ? dir_there(dfs, th, dir) : rc;
+}
+
+/* --- moving one entry --- */
+
+/* A name, and the entry that leaves it. */
+struct mover {
+	struct dfs_inode *dir;
+	const char *name;
+	struct dfs_entry old, e; /* before and after; old.mode 0: the name is free */
+	struct entry_copy *copy;
+};
+
+static struct slot
+slot_of(const struct mover *m)
+{
+	return slot_in(m->dir, m->name);
+}
+
+/* A hard link's inode stays where it is, and only gets a new ctime. */
+static int
+link_touch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
+{
+	struct dfs_entry e;
+	struct place side;
+	int rc = place_side(dfs, oid, &side);
+
+	if (rc == 0)
+		rc = entry_read(side.slot, th, NULL, &e);
+	if (rc == 0) {
+		e.ctime = ctime_next(&e);
+		entry_advance(&e);
+		rc = entry_insert(side.slot, th, &e, NULL);
+	}
+	place_put(dfs, &side);
+	return rc;
+}
+
+/* Write from's entry under to's name, which is free by now. */
+static int
+arrive(dfs_t *dfs, daos_handle_t th, struct mover *from, const struct mover *to)
+{
+	int rc;
+
+	from->e = from->old;
+	if ((from->e.flags & E_LINK) != 0) {
+		rc = link_touch(dfs, th, from->e.oid);
+	} else {
+		from->e.flags |= E_SIDE;
+		from->e.ctime = ctime_next(&from->e);
+		entry_advance(&from->e);
+		rc = forward_write(dfs, th, &from->e, to->dir, to->name);
+	}
+	return rc == 0 ? entry_copy_write(from->copy, &from->e, slot_of(to), th) : rc;
+}
+
+static _Atomic uint64_t *
+vacated_of(dfs_t *dfs, const struct dfs_inode *dir, const char *name)
+{
+	return &dfs->vacated_ns[name_slot(dir, name)];
+}
+
+void
+name_vacated(dfs_t *dfs, const struct dfs_inode *dir, const char *name)
+{
+	atomic_store(vacated_of(dfs, dir, name), mono_ns());
+}
+
+void
+dfs_name_vacated(dfs_obj_t *dir, const char *name)
+{
+	name_vacated(dir->dfs, dir->inode, name);
+}
+
+void
+name_vacated_wait(dfs_t *dfs, const struct dfs_inode *dir, const char *name)
+{
+	uint64_t vacated_ns = atomic_load(vacated_of(dfs, dir, name));
+	uint64_t age_ns = vacated_ns == 0 ? UINT64_MAX : mono_ns() - vacated_ns;
+
+	if (age_ns < DFS_DIR_NAME_MS * MS_NS)
+		dc_sleep(DFS_DIR_NAME_MS * MS_NS - age_ns);
+}
+
+static void
+arrived(dfs_t *dfs, const struct mover *from, const struct mover *to)
+{
+	struct sighting seen = {
+	    .at = AT_NAME, .dir = to->dir, .name = to->name, .began_ns = mono_ns(), .own = true};
+
+	if ((from->e.flags & E_LINK) == 0)
+		inode_note_by_id(dfs, &from->e, &from->old, &seen);
+	if (S_ISDIR(from->e.mode))
+		name_vacated(dfs, from->dir, from->name);
+	paths_changed(dfs, from->e.mode);
+}
+
+/* --- rename and exchange --- */
+
+struct move {
+	struct mover from, to;
+	unsigned int flags;
+	bool moved;
+	struct dropped replaced;
+	uint8_t body[DFS_SMALL_MAX]; /* from's */
+};
+
+/* May the entry take the place of that one? If so, that one goes. */
+static int
+replace(dfs_t *dfs, daos_handle_t th, struct move *m)
+{
+	const struct dfs_entry *src = &m->from.old, *dst = &m->to.old;
+
+	/* Both names, from a rename in two steps: one stays. */
+	if (same_oid(src->oid, dst->oid))
+		return entry_remove(slot_of(&m->to), th, dst);
+	if (S_ISDIR(src->mode) == S_ISDIR(dst->mode))
+		return name_drop(dfs, th, slot_of(&m->to), dst, &m->replaced);
+	if (S_ISDIR(src->mode))
+		return ENOTDIR;
+	/* the file is in there: what kernels say then */
+	return inode_is_below(m->from.dir, dst->oid) ? ENOTEMPTY : EISDIR;
+}
+
+static int
+displace(dfs_t *dfs, daos_handle_t th, struct move *m)
+{
+	int rc = 0;
+
+	if (m->flags != RENAME_EXCHANGE)
+		return replace(dfs, th, m);
+	if (m->from.dir != m->to.dir)
+		rc = check_goes_into(dfs, th, &m->to.old, m->from.dir);
+	if (rc == 0)
+		rc = entry_copy_read(slot_of(&m->to), th, &m->to.old, NULL, &m->to.copy);
+	return rc == 0 ? entry_remove(slot_of(&m->to), th, &m->to.old) : rc;
+}
+
+static int
+move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
+{
+	struct mover *from = &m->from, *to = &m->to;
+	bool same_dir = from->dir == to->dir;
+	int rc = entry_read(slot_of(from), th, &(struct entry_more){.body = m->body}, &from->old);
+
+	if (rc != 0 || (same_dir && strcmp(from->name, to->name) == 0))
+		return rc == 0 && m->flags == RENAME_NOREPLACE ? EEXIST : rc;
+	rc = entry_read(slot_of(to), th, NULL, &to->old);
+	if (rc != 0 && (rc != ENOENT || m->flags == RENAME_EXCHANGE))
+		return rc;
+	if (rc == 0 && m->flags == RENAME_NOREPLACE)
+		return EEXIST;
+	/* Two links of one file: POSIX wants nothing done. */
+	if (rc == 0 && same_oid(from->old.oid, to->old.oid) && (to->old.flags & E_LINK) != 0)
+		return 0;
+	rc = same_dir ? 0 : check_goes_into(dfs, th, &from->old, to->dir);
+	if (rc == 0)
+		rc = entry_copy_read(slot_of(from), th, &from->old, m->body, &from->copy);
+	if (rc == 0 && to->old.mode != 0)
+		rc = displace(dfs, th, m);
+	if (rc == 0)
+		rc = entry_remove(slot_of(from), th, &from->old);
+	if (rc == 0)
+		rc = arrive(dfs, th, from, to);
+	if (rc == 0 && m->flags == RENAME_EXCHANGE)
+		rc = arrive(dfs, th, to, from);
+	m->moved = rc == 0;
+	return rc;
+}
+
+static int
+move_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct move *m = arg;
+	int rc;
+
+	m->moved = false;
+	m->to.old.mode = m->replaced.e.mode = 0;
+	rc = move_steps(dfs, th, m);
+	entry_copy_free(m->from.copy);
+	entry_copy_free(m->to.copy);
+	m->from.copy = m->to.copy = NULL;
+	return rc;
+}
+
+static void
+move_finish(dfs_t *dfs, const struct move *m)
+{
+	arrived(dfs, &m->from, &m->to);
+	if (m->flags == RENAME_EXCHANGE) {
+		arrived(dfs, &m->to, &m->from);
+		name_vacated_wait(dfs, m->from.dir, m->from.name);
+	}
+	if (S_ISDIR(m->replaced.e.mode))
+		name_vacated(dfs, m->to.dir, m->to.name);
+	if (!S_ISREG(m->from.e.mode) || m->flags == RENAME_EXCHANGE)
+		name_vacated_wait(dfs, m->to.dir, m->to.name);
+	if (m->replaced.e.mode != 0)
+		dropped_finish(dfs, &m->replaced);
+	dir_stamp(dfs, m->from.dir);
+	if (m->to.dir != m->from.dir)
+		dir_stamp(dfs, m->to.dir);
+}
+
+int
+dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+	   const char *new_name, unsigned int flags, struct dfs_entry ret_e[2])
+{
+	struct move *m;
+	int rc = name_prepare(dfs, &parent, name);
+
+	if (rc == 0)
+		rc = name_prepare(dfs, &new_parent, new_name);
+	if (rc != 0)
+		return rc;
+	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
+		return EINVAL;
+	m = malloc(sizeof(*m));
+	if (m == NULL)
+		return ENOMEM;
+	m->from = (struct mover){.dir = parent->inode, .name = name};
+	m->to = (struct mover){.dir = new_parent->inode, .name = new_name};
+	m->flags = flags;
+	rc = tx_run(dfs, move_tx, m);
+	if (rc == 0 && m->moved)
+		move_finish(dfs, m);
+	ret_e[0] = m->from.old;
+	ret_e[1] = same_oid(m->from.old.oid, m->to.old.oid) ? (struct dfs_entry){0} : m->to.old;
+	free(m);
+	return rc;
+}
+
+int
+dfs_move(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+	 const char *new_name, daos_obj_id_t *oid)
+{
+	struct dfs_entry e[2];
+	int rc = dfs_rename(dfs, parent, name, new_parent, new_name, 0, e);
+
+	if (rc == 0 && oid != NULL)
+		*oid = e[1].mode != 0 && !S_ISLNK(e[1].mode) ? e[1].oid : (daos_obj_id_t){0};
+	return rc;
+}
+
+int
+dfs_exchange(dfs_t *dfs, dfs_obj_t *parent1, const char *name1, dfs_obj_t *parent2,
+	     const char *name2)
+{
+	struct dfs_entry e[2];
+
+	return dfs_rename(dfs, parent1, name1, parent2, name2, RENAME_EXCHANGE, e);
+}
+
+/* --- hard links --- */
+
+enum { NLINK_MAX = 65000 };
+
+struct linking {
+	struct dfs_inode *inode;
+	struct mover to; /* with the inode before and after */
+};
+
+static int
+link_write(struct slot s, daos_handle_t th, const struct dfs_entry *inode)
+{
+	const struct dfs_entry link = {
+	    .oid = inode->oid, .mode = inode->mode & S_IFMT, .flags = E_EXTENDED | E_LINK};
+
+	return entry_insert(s, th, &link, NULL);
+}
+
+/* At its second name, an inode moves from its first to the side object. */
+static int
+inode_move_aside(dfs_t *dfs, daos_handle_t th, const struct place *p, const struct mover *m)
+{
+	struct entry_copy *copy = NULL;
+	struct place side;
+	int rc = place_side(dfs, m->e.oid, &side);
+
+	if (rc == 0)
+		rc = entry_copy_read(p->slot, th, &m->old, NULL, &copy);
+	if (rc == 0)
+		rc = entry_copy_write(copy, &m->e, side.slot, th);
+	if (rc == 0)
+		rc = entry_remove(p->slot, th, &m->old);
+	if (rc == 0)
+		rc = link_write(p->slot, th, &m->e);
+	entry_copy_free(copy);
+	place_put(dfs, &side);
+	return rc;
+}
+
+static int
+link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct linking *l = arg;
+	struct mover *m = &l->to;
+	struct place p;
+	int rc = entry_read(slot_of(m), th, NULL, &m->e);
+
+	if (rc != ENOENT)
+		return rc == 0 ? EEXIST : rc;
+	rc = dir_there(dfs, th, m->dir);
+	if (rc == 0)
+		rc = inode_read(dfs, l->inode, th, NULL, &m->old, &p);
+	if (rc != 0)
+		return rc;
+	m->e = m->old;
+	m->e.nlink++;
+	m->e.flags |= E_SIDE;
+	m->e.ctime = ctime_next(&m->e);
+	entry_advance(&m->e);
+	if (p.at == AT_ORPHAN || m->e.nlink > NLINK_MAX)
+		rc = p.at == AT_ORPHAN ? ENOENT : EMLINK;
+	else if (p.at == AT_NAME)
+		rc = inode_move_aside(dfs, th, &p, m);
+	else
+		rc = entry_insert(p.slot, th, &m->e, NULL);
+	place_put(dfs, &p);
+	return rc == 0 ? link_write(slot_of(m), th, &m->e) : rc;
+}
+
+int
+dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
+{
+	struct linking l = {.inode = obj->inode, .to = {.name = name}};
+	struct sighting seen = {.at = AT_SIDE, .own = true};
+	int rc = name_prepare(dfs, &parent, name);
+
+	if (rc == 0)
+		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
+	if (rc != 0)
+		return rc;
+	l.to.dir = parent->inode;
+	seen.began_ns = mono_ns();
+	rc = tx_run(dfs, link_tx, &l);
+	if (rc != 0)
+		return rc;
+	inode_note(dfs, l.inode, &l.to.e, &l.to.old, &seen);
+	dir_stamp(dfs, l.to.dir);
+	return 0;
+}

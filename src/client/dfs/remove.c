@@ -1,0 +1,379 @@
+/*
+ * Removing names.
+ *
+ * A plain small file is all in its entry, so one conditional punch removes it. Everything else
+ * takes a transaction: a directory must be empty when it goes, a hard link lowers its inode's
+ * count, and a file with an array becomes an orphan (orphan.c).
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { TREE_DEPTH_MAX = 512, BATCH = 64 };
+
+int
+dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty)
+{
+	daos_anchor_t anchor = {0};
+	daos_key_desc_t kd;
+	char buf[DFS_MAX_NAME + 1];
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	*ret_empty = true;
+	while (*ret_empty && !daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = 1;
+
+		d_iov_set(&iov, buf, sizeof(buf));
+		rc = daos_obj_list_dkey(oh, th, &nr, &kd, &sgl, &anchor, NULL);
+		if (rc == -DER_KEY2BIG)
+			nr = 1;
+		else if (rc != 0)
+			return daos_der2errno(rc);
+		*ret_empty = nr == 0;
+	}
+	return 0;
+}
+
+/*
+ * A directory loses its name: only while it is empty. Whoever creates something in it before the
+ * transaction is done makes that begin again; who comes later finds the object punched.
+ */
+static int
+dir_end(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	bool empty;
+	int rc = object_open(dfs, oid, &oh);
+
+	if (rc != 0)
+		return rc;
+	rc = dir_is_empty(oh, th, &empty);
+	if (rc == 0)
+		rc = empty ? daos_der2errno(daos_obj_punch(oh, th, 0, NULL)) : ENOTEMPTY;
+	daos_obj_close(oh, NULL);
+	return rc;
+}
+
+void
+paths_changed(dfs_t *dfs, mode_t mode)
+{
+	if (!S_ISREG(mode))
+		atomic_fetch_add(&dfs->dir_gen, 1);
+}
+
+int
+name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name)
+{
+	int rc;
+
+	if (dfs == NULL)
+		return EINVAL;
+	rc = name_check(name, NULL);
+	if (rc == 0)
+		rc = writable(dfs);
+	if (rc != 0)
+		return rc;
+	*parent = dir_or_root(dfs, *parent);
+	return S_ISDIR((*parent)->mode) ? 0 : ENOTDIR;
+}
+
+/* --- one name, in a transaction --- */
+
+static bool
+becomes_orphan(dfs_t *dfs, const struct dfs_entry *e)
+{
+	return S_ISREG(e->mode) &&
+	       ((e->flags & (E_SMALL | E_LOCKS)) != E_SMALL || file_has_users(dfs, e->oid));
+}
+
+static int
+orphan_make(dfs_t *dfs, daos_handle_t th, struct slot s, struct dropped *d)
+{
+	struct entry_copy *copy;
+	struct place orphan;
+	int rc = entry_copy_read(s, th, &d->old, NULL, &copy);
+
+	if (rc != 0)
+		return rc;
+	d->at = AT_ORPHAN;
+	d->e.flags &= ~E_SIDE;
+	place_orphan(dfs->super_oh, d->e.oid, &orphan);
+	rc = entry_copy_write(copy, &d->e, orphan.slot, th);
+	entry_copy_free(copy);
+	return rc;
+}
+
+/* The inode d->old, which is stored in s, loses a name. */
+static int
+inode_drop(dfs_t *dfs, daos_handle_t th, struct slot s, struct dropped *d)
+{
+	bool is_dir = S_ISDIR(d->old.mode);
+	struct place side;
+	int rc = 0;
+
+	d->e = d->old;
+	d->e.nlink--;
+	d->e.ctime = ctime_next(&d->old);
+	entry_advance(&d->e);
+	if (d->e.nlink > 0) {
+		d->at = AT_SIDE;
+		return entry_insert(s, th, &d->e, NULL);
+	}
+	if (is_dir)
+		rc = dir_end(dfs, th, d->e.oid);
+	else if (becomes_orphan(dfs, &d->old))
+		rc = orphan_make(dfs, th, s, d);
+	if (rc != 0 || ((d->old.flags & E_SIDE) == 0 && !(is_dir && dfs->layout >= 4)))
+		return rc;
+	rc = place_side(dfs, d->e.oid, &side);
+	if (rc == 0)
+		rc = daos_der2errno(daos_obj_punch(side.slot.oh, th, 0, NULL));
+	place_put(dfs, &side);
+	return rc;
+}
+
+static int
+link_drop(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid, struct dropped *d)
+{
+	struct place side;
+	int rc = place_side(dfs, oid, &side);
+
+	if (rc == 0)
+		rc = entry_read(side.slot, th, NULL, &d->old);
+	if (rc == 0)
+		rc = inode_drop(dfs, th, side.slot, d);
+	place_put(dfs, &side);
+	return rc == ENOENT ? 0 : rc; /* a link without its inode can go, too */
+}
+
+int
+name_drop(dfs_t *dfs, daos_handle_t th, struct slot s, const struct dfs_entry *e,
+	  struct dropped *ret_d)
+{
+	int rc;
+
+	*ret_d = (struct dropped){.old = *e, .e = *e, .at = AT_UNKNOWN};
+	rc = (e->flags & E_LINK) != 0 ? link_drop(dfs, th, e->oid, ret_d)
+				      : inode_drop(dfs, th, s, ret_d);
+	return rc == 0 ? entry_remove(s, th, e) : rc;
+}
+
+void
+dropped_finish(dfs_t *dfs, const struct dropped *d)
+{
+	struct sighting seen = {.at = d->at, .began_ns = mono_ns(), .own = true};
+	struct dfs_inode *inode = inode_find(dfs, d->e.oid);
+	bool used = false;
+
+	paths_changed(dfs, d->e.mode);
+	if (inode != NULL && d->at == AT_UNKNOWN)
+		inode_note_gone(inode, true);
+	else if (inode != NULL)
+		inode_note(dfs, inode, &d->e, &d->old, &seen);
+	if (d->at == AT_ORPHAN && inode != NULL && file_enter(dfs, inode, false) == 0) {
+		used = file_has_users(dfs, d->e.oid);
+		file_register(dfs, inode, true, NULL);
+		file_leave(dfs, inode, false);
+	}
+	if (d->at == AT_ORPHAN && !used)
+		orphan_try(dfs, &d->e);
+	inode_put(dfs, inode);
+}
+
+/* --- removing --- */
+
+enum removable { FILES = 1, DIRS = 2 };
+
+struct removal {
+	struct dfs_inode *dir;
+	const char *name;
+	uint32_t kinds;     /* enum removable */
+	bool read_first;    /* the caller wants to know what it was */
+	struct dfs_entry e; /* what was found there; mode 0: nothing */
+	struct dropped dropped;
+};
+
+static int
+remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct removal *r = arg;
+	int rc;
+
+	r->e.mode = 0;
+	rc = entry_read(slot_in(r->dir, r->name), th, NULL, &r->e);
+	if (rc != 0)
+		return rc;
+	if ((r->kinds & (S_ISDIR(r->e.mode) ? DIRS : FILES)) == 0)
+		return S_ISDIR(r->e.mode) ? EISDIR : ENOTDIR;
+	return name_drop(dfs, th, slot_in(r->dir, r->name), &r->e, &r->dropped);
+}
+
+/* A full pool has no room for an orphan, but must let files go. Their users lose them. */
+static int
+remove_from_full(dfs_t *dfs, struct removal *r)
+{
+	int rc;
+
+	if (!S_ISREG(r->e.mode) || (r->e.flags & E_LINK) != 0)
+		return ENOSPC;
+	rc = entry_remove(slot_in(r->dir, r->name), DAOS_TX_NONE, &r->e);
+	if (rc != 0)
+		return rc == ENOENT ? EAGAIN : rc;
+	r->dropped = (struct dropped){.old = r->e, .e = r->e, .at = AT_UNKNOWN};
+	objects_drop(dfs, &r->e);
+	return 0;
+}
+
+/* ENOENT: the name is not that of a plain small file, or this mount may have the file open. */
+static int
+remove_plain(dfs_t *dfs, struct removal *r)
+{
+	struct slot s = slot_in(r->dir, r->name);
+	int rc;
+
+	if (dfs->layout < 4 || dfs->balanced || (r->kinds & FILES) == 0 || r->read_first ||
+	    atomic_load(&dfs->open_names[name_slot(r->dir, r->name)]) != 0)
+		return ENOENT;
+	rc = entry_remove(s, DAOS_TX_NONE, NULL);
+	r->e.mode = 0;
+	return rc;
+}
+
+static int
+remove_name(dfs_t *dfs, struct removal *r)
+{
+	int rc = remove_plain(dfs, r);
+
+	if (rc == ENOENT) {
+		do {
+			rc = tx_run(dfs, remove_tx, r);
+			if (rc == ENOSPC)
+				rc = remove_from_full(dfs, r);
+		} while (rc == EAGAIN);
+		if (rc == 0 && S_ISDIR(r->e.mode))
+			name_vacated(dfs, r->dir, r->name);
+		if (rc == 0)
+			dropped_finish(dfs, &r->dropped);
+	}
+	if (rc == 0)
+		dir_stamp(dfs, r->dir);
+	return rc;
+}
+
+struct names {
+	char (*v)[DFS_MAX_NAME + 1];
+	uint32_t nr;
+};
+
+static int
+collect(dfs_t *dfs, dfs_obj_t *obj, const char name[], void *arg)
+{
+	struct names *n = arg;
+
+	snprintf(n->v[n->nr++], DFS_MAX_NAME + 1, "%s", name);
+	return 0;
+}
+
+static int remove_tree(dfs_t *dfs, struct removal *r, bool force, uint32_t depth);
+
+/* Remove everything in a directory, some names at a time. */
+static int
+remove_children(dfs_t *dfs, const struct dfs_entry *e, uint32_t depth)
+{
+	struct names n = {.v = malloc(BATCH * sizeof(*n.v))};
+	struct dfs_inode *inode;
+	dfs_obj_t *dir = NULL;
+	int rc = n.v == NULL ? ENOMEM : inode_get(dfs, e->oid, e->mode, &inode);
+
+	if (rc == 0)
+		rc = obj_new(dfs, inode, O_RDWR, &dir);
+	while (rc == 0) {
+		daos_anchor_t anchor = {0};
+
+		/* from the start each time: what was listed is gone */
+		n.nr = 0;
+		while (rc == 0 && n.nr == 0 && !daos_anchor_is_eof(&anchor)) {
+			uint32_t nr = BATCH;
+
+			rc = dfs_iterate(dfs, dir, &anchor, &nr, BATCH * sizeof(*n.v), collect, &n);
+		}
+		if (rc != 0 || n.nr == 0)
+			break;
+		for (uint32_t i = 0; rc == 0 && i < n.nr; i++) {
+			struct removal r = {
+			    .dir = dir->inode, .name = n.v[i], .kinds = FILES | DIRS};
+
+			rc = remove_tree(dfs, &r, true, depth + 1);
+			if (rc == ENOENT)
+				rc = 0; /* somebody else was faster */
+		}
+	}
+	if (dir != NULL)
+		dfs_release(dir);
+	free(n.v);
+	return rc;
+}
+
+static int
+remove_tree(dfs_t *dfs, struct removal *r, bool force, uint32_t depth)
+{
+	int rc;
+
+	if (depth > TREE_DEPTH_MAX)
+		return ELOOP;
+	while ((rc = remove_name(dfs, r)) == ENOTEMPTY && force) {
+		rc = remove_children(dfs, &r->e, depth);
+		if (rc != 0)
+			return rc;
+	}
+	return rc;
+}
+
+static int
+remove_in(dfs_t *dfs, dfs_obj_t *parent, struct removal *r, bool force)
+{
+	int rc = name_prepare(dfs, &parent, r->name);
+
+	if (rc != 0)
+		return rc;
+	r->dir = parent->inode;
+	return remove_tree(dfs, r, force, 0);
+}
+
+int
+dfs_remove(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool force, daos_obj_id_t *oid)
+{
+	struct removal r = {.name = name, .kinds = FILES | DIRS, .read_first = oid != NULL};
+	int rc = remove_in(dfs, parent, &r, force);
+
+	if (rc == 0 && oid != NULL)
+		*oid = r.e.oid;
+	return rc;
+}
+
+int
+dfs_unlink(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool read_first,
+	   struct dfs_entry *ret_e)
+{
+	struct removal r = {.name = name, .kinds = FILES, .read_first = read_first};
+	int rc = remove_in(dfs, parent, &r, false);
+
+	*ret_e = r.e;
+	return rc;
+}
+
+int
+dfs_rmdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t *ret_oid)
+{
+	struct removal r = {.name = name, .kinds = DIRS};
+	int rc = remove_in(dfs, parent, &r, false);
+
+	*ret_oid = r.e.oid;
+	return rc;
+}

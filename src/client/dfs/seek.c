@@ -1,0 +1,136 @@
+/*
+ * SEEK_DATA and SEEK_HOLE, from the extents of a file's chunks. The answers may count holes as
+ * data, as POSIX allows: in a small file, and in a long file of which every chunk exists.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum {
+	EXTENT_PAGE = 64,
+	KEY_PAGE = 512,
+	PROBES_MAX = 8,    /* empty chunks in a row, before the chunks are listed instead */
+	DENSE_CHUNKS = 64, /* a file with more is not searched for holes within chunks */
+};
+
+struct seeker {
+	daos_handle_t oh;
+	uint64_t chunk_bytes, size;
+	bool data; /* what is sought */
+};
+
+/* Move *off to the first sought byte of its chunk, or else to the next chunk. */
+static int
+chunk_search(const struct seeker *s, uint64_t *off, bool *ret_found)
+{
+	uint64_t base = *off - *off % s->chunk_bytes, at = *off - base;
+	uint64_t number = base / s->chunk_bytes + 1;
+	daos_recx_t recxs[EXTENT_PAGE];
+	daos_anchor_t anchor = {0};
+	daos_key_t dkey, akey;
+	bool found = false;
+
+	d_iov_set(&dkey, &number, sizeof(number));
+	d_iov_set(&akey, "0", 1);
+	while (!found && !daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = EXTENT_PAGE;
+		daos_size_t cell_bytes = 0;
+		int rc = daos_obj_list_recx(s->oh, DAOS_TX_NONE, &dkey, &akey, &cell_bytes, &nr,
+					    recxs, NULL, &anchor, true, NULL);
+
+		if (rc == -DER_NONEXIST)
+			break;
+		if (rc != 0)
+			return daos_der2errno(rc);
+		for (uint32_t i = 0; !found && i < nr; i++) {
+			uint64_t from = recxs[i].rx_idx, to = from + recxs[i].rx_nr;
+
+			if (to <= at)
+				continue;
+			found = s->data || from > at;
+			if (s->data && from > at)
+				at = from;
+			else if (!found)
+				at = to;
+		}
+	}
+	*ret_found = found || (!s->data && at < s->chunk_bytes);
+	*off = base + (*ret_found ? at : s->chunk_bytes);
+	return 0;
+}
+
+/* Move *off, which begins a chunk, to the first chunk from there on that exists. */
+static int
+chunks_skip(const struct seeker *s, uint64_t *off)
+{
+	struct page {
+		daos_key_desc_t kds[KEY_PAGE];
+		uint64_t numbers[KEY_PAGE];
+	} *page = malloc(sizeof(*page));
+	uint64_t first = *off / s->chunk_bytes + 1, best = (s->size - 1) / s->chunk_bytes + 1;
+	daos_anchor_t anchor = {0};
+	int rc = page == NULL ? ENOMEM : 0;
+
+	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
+		uint32_t nr = KEY_PAGE;
+		d_iov_t iov;
+		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+		d_iov_set(&iov, page->numbers, sizeof(page->numbers));
+		rc = daos_der2errno(
+		    daos_obj_list_dkey(s->oh, DAOS_TX_NONE, &nr, page->kds, &sgl, &anchor, NULL));
+		for (uint32_t i = 0; rc == 0 && i < nr; i++)
+			if (page->numbers[i] >= first && page->numbers[i] < best)
+				best = page->numbers[i];
+	}
+	free(page);
+	if (best > first)
+		*off = (best - 1) * s->chunk_bytes;
+	return rc;
+}
+
+static int
+search(dfs_t *dfs, daos_obj_id_t oid, struct seeker *s, uint64_t *off)
+{
+	bool found = false;
+	int rc = object_open(dfs, oid, &s->oh);
+
+	if (rc != 0)
+		return rc;
+	for (uint32_t nr = 1; rc == 0 && !found && *off < s->size; nr++) {
+		if (s->data && nr % PROBES_MAX == 0)
+			rc = chunks_skip(s, off);
+		if (rc == 0)
+			rc = chunk_search(s, off, &found);
+	}
+	daos_obj_close(s->oh, NULL);
+	return rc;
+}
+
+int
+dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off)
+{
+	struct seeker s = {.data = whence == SEEK_DATA};
+	struct stat st;
+	bool dense;
+	int rc = S_ISREG(obj->mode) ? dfs_ostat(dfs, obj, &st) : EINVAL;
+
+	if (rc != 0)
+		return rc;
+	s.size = st.st_size;
+	s.chunk_bytes = st.st_blksize;
+	if (off >= s.size)
+		return ENXIO;
+	dense = (inode_entry(obj->inode).flags & E_SMALL) != 0 ||
+		((uint64_t)st.st_blocks * 512 >= s.size && s.size / s.chunk_bytes > DENSE_CHUNKS);
+	if (!dense)
+		rc = search(dfs, obj->oid, &s, &off);
+	else if (!s.data)
+		off = s.size;
+	*ret_off = off < s.size ? off : s.size;
+	return rc == 0 && s.data && off >= s.size ? ENXIO : rc;
+}

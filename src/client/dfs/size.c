@@ -1,0 +1,280 @@
+/* The size of a file, and its holes. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { TOUCH_CONFLICTS_MAX = 2, FOUND = -1 };
+
+static int
+size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
+{
+	struct dfs_entry e = inode_entry(inode);
+	daos_handle_t oh;
+	struct stat st;
+	int rc = 0;
+
+	if ((e.flags & E_SMALL) != 0)
+		rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	if (rc != 0 && rc != ENOENT)
+		return rc;
+	if ((e.flags & E_SMALL) != 0) {
+		inode_stat(dfs, inode, &st);
+		*ret_size = st.st_size;
+		return 0;
+	}
+	rc = array_prepare(dfs, inode, false, &oh);
+	return rc == 0 ? daos_der2errno(daos_array_get_size(oh, DAOS_TX_NONE, ret_size, NULL)) : rc;
+}
+
+int
+dfs_get_size(dfs_t *dfs, dfs_obj_t *obj, daos_size_t *size)
+{
+	if (dfs == NULL || obj == NULL || size == NULL || !S_ISREG(obj->mode) || !obj->is_open)
+		return EINVAL;
+	return size_get(dfs, obj->inode, size);
+}
+
+struct wanted {
+	daos_obj_id_t oid;
+	daos_size_t size;
+};
+
+static int
+wanted_fn(dfs_t *dfs, dfs_obj_t *obj, void *arg)
+{
+	struct wanted *w = arg;
+
+	if (!same_oid(obj->oid, w->oid))
+		return 0;
+	w->size = inode_entry(obj->inode).body_len;
+	return FOUND;
+}
+
+/* The id of a small file does not say where its entry is. The last resort is a search. */
+static int
+small_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t *ret_size)
+{
+	struct wanted w = {.oid = oid};
+	struct dfs_inode *inode;
+	struct dfs_entry e = {0};
+	int rc = inode_get(dfs, oid, S_IFREG, &inode);
+
+	if (rc != 0)
+		return rc;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	inode_put(dfs, inode);
+	w.size = e.body_len;
+	if (rc == ENOTSUP)
+		rc = tree_walk(dfs, dfs->root, wanted_fn, &w);
+	*ret_size = w.size;
+	return rc == FOUND || rc == ENOENT ? 0 : rc;
+}
+
+int
+dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_size_t *size)
+{
+	const struct dfs_entry e = {.mode = S_IFREG, .oid = oid, .chunk_size = chunk_size};
+	struct measure m;
+	int rc;
+
+	if (dfs == NULL || size == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
+		return EINVAL;
+	rc = entry_measure(dfs, &e, &m);
+	if (rc != 0)
+		return rc;
+	*size = m.size;
+	return m.changed == 0 && dfs->layout >= 4 ? small_size_by_oid(dfs, oid, size) : 0;
+}
+
+/* --- truncating --- */
+
+static int
+truncate_small_fn(struct edit *ed, void *arg)
+{
+	return small_resize(ed, *(const daos_size_t *)arg);
+}
+
+/* The epoch of a punch does not outlive aggregation, so the entry keeps the time. If others change
+ * the entry at the same moment, they are most likely doing the same. */
+static int
+touch_fn(struct edit *ed, void *arg)
+{
+	ed->e.mtime = ed->e.ctime = ed->now;
+	ed->e.obj_hlc = 0;
+	return ed->conflict_nr < TOUCH_CONFLICTS_MAX ? 0 : EDIT_NOTHING;
+}
+
+static int
+touch(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc = inode_edit(dfs, inode, 0, touch_fn, NULL);
+
+	return rc == ENOSPC ? 0 : rc;
+}
+
+/* Nothing at all is left by freeing the object, without asking for its size first. */
+static int
+array_empty(dfs_t *dfs, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	int rc = object_open(dfs, oid, &oh);
+
+	if (rc != 0)
+		return rc;
+	rc = daos_obj_punch(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, NULL);
+	daos_obj_close(oh, NULL);
+	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
+}
+
+int
+file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
+{
+	daos_handle_t oh;
+	int rc = file_enter(dfs, inode, false);
+
+	if (rc != 0)
+		return rc;
+	rc = inode_edit(dfs, inode, EDIT_BODY, truncate_small_fn, &size);
+	if (rc == EDIT_ARRAY) {
+		rc = array_prepare(dfs, inode, true, &oh);
+		if (rc == 0 && size == 0)
+			rc = array_empty(dfs, inode->oid);
+		else if (rc == 0)
+			rc = daos_der2errno(daos_array_set_size(oh, DAOS_TX_NONE, size, NULL));
+		if (rc == 0)
+			rc = touch(dfs, inode);
+	}
+	file_leave(dfs, inode, false);
+	return rc;
+}
+
+/* --- growing and holes --- */
+
+struct growth {
+	daos_handle_t oh;
+	daos_size_t size;
+};
+
+static int
+grow_small_fn(struct edit *ed, void *arg)
+{
+	const struct growth *g = arg;
+
+	if ((ed->e.flags & E_SMALL) != 0 && ed->e.body_len >= g->size)
+		return EDIT_NOTHING;
+	return small_resize(ed, g->size);
+}
+
+/* The new last byte is written as it is. A write of somebody else there restarts the transaction.
+ */
+static int
+grow_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct growth *g = arg;
+	daos_range_t rg = {.rg_idx = g->size - 1, .rg_len = 1};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
+	char byte = 0;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	d_iov_set(&iov, &byte, 1);
+	rc = daos_array_read(g->oh, th, &iod, &sgl, NULL);
+	if (rc == 0 && iod.arr_nr_read == 0)
+		rc = daos_array_write(g->oh, th, &iod, &sgl, NULL);
+	return daos_der2errno(rc);
+}
+
+int
+dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
+{
+	struct growth g = {.size = size};
+	int rc = io_check(dfs, obj, true);
+
+	if (rc != 0 || size == 0)
+		return rc;
+	rc = inode_edit(dfs, obj->inode, EDIT_BODY, grow_small_fn, &g);
+	if (rc != EDIT_ARRAY)
+		return rc;
+	rc = array_prepare(dfs, obj->inode, true, &g.oh);
+	return rc == 0 ? tx_run(dfs, grow_tx, &g) : rc;
+}
+
+static int
+hole_small_fn(struct edit *ed, void *arg)
+{
+	const daos_range_t *rg = arg;
+	daos_size_t end = rg->rg_idx + rg->rg_len;
+
+	if ((ed->e.flags & E_SMALL) == 0)
+		return EDIT_ARRAY;
+	if (rg->rg_idx >= ed->e.body_len)
+		return EDIT_NOTHING;
+	ed->more.from = rg->rg_idx;
+	ed->more.to = end < ed->e.body_len ? end : ed->e.body_len;
+	memset(ed->more.body + ed->more.from, 0, ed->more.to - ed->more.from);
+	ed->e.mtime = ed->e.ctime = ed->now;
+	return 0;
+}
+
+static int
+hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
+{
+	daos_range_t rg = {.rg_idx = offset, .rg_len = len};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
+	daos_handle_t oh;
+	int rc = inode_edit(dfs, inode, EDIT_BODY, hole_small_fn, &rg);
+
+	if (rc != EDIT_ARRAY)
+		return rc;
+	rc = array_prepare(dfs, inode, true, &oh);
+	if (rc == 0)
+		rc = daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL));
+	return rc == 0 ? touch(dfs, inode) : rc;
+}
+
+/*
+ * A hole, or with len DFS_MAX_FSIZE a new end. A hole that reaches the end cuts the file off
+ * where it begins, and one behind the end is nothing: programs rely on that.
+ */
+int
+dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
+{
+	daos_size_t size = 0;
+	int rc = io_check(dfs, obj, true);
+
+	if (rc != 0)
+		return rc;
+	if (len == DFS_MAX_FSIZE)
+		return file_truncate(dfs, obj->inode, offset);
+	rc = size_get(dfs, obj->inode, &size);
+	if (rc != 0 || offset >= size || len == 0)
+		return rc;
+	if (len >= size - offset)
+		return file_truncate(dfs, obj->inode, offset);
+	return hole(dfs, obj->inode, offset, len);
+}
+
+int
+dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend)
+{
+	daos_size_t size = 0, end = offset + len;
+	int rc = io_check(dfs, obj, true);
+
+	if (rc != 0 || len == 0)
+		return rc;
+	if (end < offset)
+		return EFBIG;
+	rc = size_get(dfs, obj->inode, &size);
+	/* What may need room comes first: if there is none the file stays as it is. */
+	if (rc == 0 && extend && end > size)
+		rc = dfs_grow(dfs, obj, end);
+	if (rc != 0 || offset >= size)
+		return rc;
+	return hole(dfs, obj->inode, offset, end < size ? len : size - offset);
+}

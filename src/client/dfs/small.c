@@ -1,0 +1,305 @@
+/*
+ * Small files. The entry holds up to DFS_SMALL_MAX bytes of data, so one request reads or changes
+ * the data, the size and the times together. A file that outgrows this moves its data to its array,
+ * for good.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+/* Writers that meet this often in one write are better off with the array. */
+enum { CONFLICTS_MAX = 3 };
+
+struct cursor {
+	const d_sg_list_t *sgl;
+	uint32_t idx;
+	size_t off;
+};
+
+/* Copy between the list and buf, or with buf NULL skip. */
+static void
+cursor_move(struct cursor *c, uint8_t *buf, size_t len, bool to_list)
+{
+	while (len > 0 && c->idx < c->sgl->sg_nr) {
+		const d_iov_t *iov = &c->sgl->sg_iovs[c->idx];
+		size_t n = iov->iov_len - c->off < len ? iov->iov_len - c->off : len;
+
+		if (buf != NULL && n > 0) {
+			uint8_t *p = (uint8_t *)iov->iov_buf + c->off;
+
+			memcpy(to_list ? p : buf, to_list ? buf : p, n);
+			buf += n;
+		}
+		len -= n;
+		c->off += n;
+		if (c->off == iov->iov_len)
+			*c = (struct cursor){.sgl = c->sgl, .idx = c->idx + 1};
+	}
+}
+
+bool
+small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *ret_serial)
+{
+	const struct dfs_open *o;
+	bool there;
+
+	dfs_lock(DFS_LOCK_INODES);
+	o = inode->open;
+	there = o != NULL && o->copy_serial != 0;
+	if (there) {
+		if (o->copy_len > 0)
+			memcpy(body, o->copy, o->copy_len);
+		*ret_len = o->copy_len;
+		*ret_serial = o->copy_serial;
+	}
+	dfs_unlock(DFS_LOCK_INODES);
+	return there;
+}
+
+bool
+dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
+	       daos_size_t *ret_size)
+{
+	const struct dfs_inode *inode = obj->inode;
+	const struct dfs_open *o = inode->open;
+	uint64_t now_ns = mono_ns();
+	bool there;
+
+	dfs_lock(DFS_LOCK_INODES);
+	there = o->copy_serial != 0 && o->copy_serial == inode->e.serial &&
+		now_ns - inode->sure_ns <= max_age_ns;
+	*ret_size = !there || off >= o->copy_len ? 0 : o->copy_len - off;
+	if (*ret_size > size)
+		*ret_size = size;
+	if (*ret_size > 0)
+		memcpy(buf, o->copy + off, *ret_size);
+	dfs_unlock(DFS_LOCK_INODES);
+	return there;
+}
+
+static void
+body_give(uint8_t *body, uint32_t len, daos_array_iod_t *iod, const d_sg_list_t *sgl)
+{
+	struct cursor c = {.sgl = sgl};
+
+	iod->arr_nr_read = 0;
+	for (daos_size_t i = 0; i < iod->arr_nr; i++) {
+		const daos_range_t *rg = &iod->arr_rgs[i];
+		daos_size_t n = rg->rg_idx < len ? len - rg->rg_idx : 0;
+
+		if (n > rg->rg_len)
+			n = rg->rg_len;
+		if (n > 0)
+			cursor_move(&c, body + rg->rg_idx, n, true);
+		cursor_move(&c, NULL, rg->rg_len - n, true);
+		iod->arr_nr_read += n;
+	}
+}
+
+int
+small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl)
+{
+	struct entry_more more = {.body = malloc(DFS_SMALL_MAX)};
+	struct dfs_entry e;
+	uint64_t serial;
+	uint32_t len = 0;
+	int rc;
+
+	if (more.body == NULL)
+		return ENOMEM;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
+	if (rc == 0 && (e.flags & E_SMALL) == 0)
+		rc = EDIT_ARRAY;
+	else if (rc == 0)
+		len = e.body_len;
+	else if (rc == ENOENT)
+		rc = small_copy(inode, more.body, &len, &serial) ? 0 : ESTALE;
+	if (rc == 0)
+		body_give(more.body, len, iod, sgl);
+	free(more.body);
+	return rc;
+}
+
+/* --- changes --- */
+
+static void
+dirty(struct edit *ed, uint32_t from, uint32_t to)
+{
+	struct entry_more *m = &ed->more;
+	bool clean = m->from == m->to;
+
+	m->from = clean || from < m->from ? from : m->from;
+	m->to = clean || to > m->to ? to : m->to;
+	ed->e.mtime = ed->e.ctime = ed->now;
+}
+
+int
+small_resize(struct edit *ed, daos_size_t size)
+{
+	uint32_t len = ed->e.body_len;
+
+	if ((ed->e.flags & E_SMALL) == 0 || size > DFS_SMALL_MAX)
+		return EDIT_ARRAY;
+	if (size > len)
+		memset(ed->more.body + len, 0, size - len);
+	ed->more.cut = size < len;
+	dirty(ed, size < len ? size : len, size < len ? len : size);
+	ed->e.body_len = size;
+	return 0;
+}
+
+int
+small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl)
+{
+	struct cursor c = {.sgl = sgl};
+
+	if ((ed->e.flags & E_SMALL) == 0)
+		return EDIT_ARRAY;
+	for (daos_size_t i = 0; i < iod->arr_nr; i++) {
+		const daos_range_t *rg = &iod->arr_rgs[i];
+
+		if (rg->rg_len == 0)
+			continue;
+		if (rg->rg_idx > DFS_SMALL_MAX || rg->rg_len > DFS_SMALL_MAX - rg->rg_idx)
+			return EDIT_ARRAY;
+		if (rg->rg_idx + rg->rg_len > ed->e.body_len)
+			small_resize(ed, rg->rg_idx + rg->rg_len);
+		cursor_move(&c, ed->more.body + rg->rg_idx, rg->rg_len, false);
+		dirty(ed, rg->rg_idx, rg->rg_idx + rg->rg_len);
+	}
+	return 0;
+}
+
+struct writing {
+	const daos_array_iod_t *iod;
+	const d_sg_list_t *sgl;
+};
+
+static int
+write_fn(struct edit *ed, void *arg)
+{
+	const struct writing *w = arg;
+
+	return ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
+}
+
+int
+small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
+	    const d_sg_list_t *sgl)
+{
+	struct writing w = {.iod = iod, .sgl = sgl};
+	int rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
+
+	/* Only the directory's target may be full. */
+	return rc == ENOSPC ? EDIT_ARRAY : rc;
+}
+
+/* --- moving to the array --- */
+
+/* The next write to the array sets mtime. */
+static void
+entry_promote(struct dfs_entry *e)
+{
+	e->flags &= ~E_SMALL;
+	e->body_len = 0;
+	e->obj_hlc = 1;
+}
+
+static int
+promote_empty_fn(struct edit *ed, void *arg)
+{
+	bool *has_data = arg;
+
+	*has_data = (ed->e.flags & E_SMALL) != 0 && ed->e.body_len > 0;
+	if ((ed->e.flags & E_SMALL) == 0 || *has_data)
+		return EDIT_ARRAY;
+	entry_promote(&ed->e);
+	return 0;
+}
+
+struct promotion {
+	struct dfs_inode *inode;
+	daos_handle_t array;
+	uint8_t *body;
+};
+
+static int
+promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct promotion *p = arg;
+	struct entry_more more = {.body = p->body};
+	daos_range_t rg = {0};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	struct place place;
+	struct dfs_entry e;
+	int rc = inode_read(dfs, p->inode, th, &more, &e, &place);
+
+	if (rc != 0)
+		return rc;
+	if ((e.flags & E_SMALL) != 0) {
+		more.to = rg.rg_len = e.body_len;
+		more.cut = true;
+		d_iov_set(&iov, p->body, e.body_len);
+		if (e.body_len > 0)
+			rc = daos_der2errno(daos_array_write(p->array, th, &iod, &sgl, NULL));
+		entry_promote(&e);
+		entry_advance(&e);
+		if (rc == 0)
+			rc = entry_insert(place.slot, th, &e, &more);
+	}
+	place_put(dfs, &place);
+	return rc;
+}
+
+static int
+promote_data(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct promotion p = {.inode = inode, .body = malloc(DFS_SMALL_MAX)};
+	struct dfs_entry e = inode_entry(inode);
+	int rc = p.body == NULL ? ENOMEM : 0;
+
+	/* The inode's own handle tells other threads that the data has moved. */
+	if (rc == 0)
+		rc = open_errno(daos_array_open_with_attr(dfs->coh, e.oid, DAOS_TX_NONE, DAOS_OO_RW,
+							  1, chunk_for_new(dfs, NULL, e.chunk_size),
+							  &p.array, NULL));
+	if (rc == 0) {
+		rc = tx_run(dfs, promote_tx, &p);
+		daos_array_close(p.array, NULL);
+	}
+	free(p.body);
+	return rc;
+}
+
+static int
+promote(dfs_t *dfs, struct dfs_inode *inode)
+{
+	for (uint32_t flags = 0;; flags = EDIT_FRESH) {
+		bool has_data = false;
+		int rc = inode_edit(dfs, inode, flags, promote_empty_fn, &has_data);
+
+		if (rc != EDIT_ARRAY || !has_data)
+			return rc == EDIT_ARRAY ? 0 : rc;
+		rc = promote_data(dfs, inode);
+		if (rc != 0 && rc != ENOENT) /* the next round revives a file that is gone */
+			return rc;
+	}
+}
+
+/* The copy stops protecting the file, so the registration has to come first. */
+int
+small_promote(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc;
+
+	if ((inode_entry(inode).flags & E_SMALL) == 0)
+		return 0;
+	rc = file_register(dfs, inode, true, NULL);
+	return rc == 0 ? promote(dfs, inode) : rc;
+}

@@ -1,0 +1,248 @@
+/* stat: an inode, and what the objects behind it add. */
+#include <errno.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
+
+bool
+entry_is_measured(const struct dfs_entry *e)
+{
+	return S_ISDIR(e->mode) || (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0);
+}
+
+static int
+array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
+{
+	uint64_t chunk_nr = 0;
+	daos_handle_t oh;
+	int rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
+					   chunk_for_new(dfs, NULL, e->chunk_size), &oh, NULL);
+
+	if (rc != 0)
+		return open_errno(rc);
+	rc = dc_array_stat(oh, &m->size, &m->changed, &chunk_nr);
+	m->chunk_nr = chunk_nr < UINT32_MAX ? chunk_nr : UINT32_MAX;
+	daos_array_close(oh, NULL);
+	return daos_der2errno(rc);
+}
+
+int
+entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m)
+{
+	daos_handle_t oh;
+	int rc;
+
+	*ret_m = (struct measure){0};
+	if (!entry_is_measured(e))
+		return 0;
+	if (S_ISREG(e->mode))
+		return array_measure(dfs, e, ret_m);
+	if ((e->flags & E_STAMPED) != 0)
+		return dir_stamps_read(dfs, e->oid, &ret_m->changed);
+	rc = object_open(dfs, e->oid, &oh);
+	if (rc != 0)
+		return rc;
+	rc = daos_obj_query_max_epoch(oh, DAOS_TX_NONE, &ret_m->changed, NULL);
+	daos_obj_close(oh, NULL);
+	return daos_der2errno(rc);
+}
+
+/* A change of the objects that the stored mtime does not account for. */
+static bool
+changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time)
+{
+	if (m->changed <= e->obj_hlc || (e->flags & E_SETTLED) != 0)
+		return false;
+	if ((e->flags & E_STAMPED) != 0)
+		*ret_time = time_of_ns(m->changed);
+	else if (daos_hlc2timespec(m->changed, ret_time) != 0)
+		return false;
+	return e->obj_hlc != 0 || time_after(*ret_time, e->mtime);
+}
+
+static void
+stat_changed(struct stat *st, struct timespec time)
+{
+	st->st_mtim = time;
+	if (time_after(time, st->st_ctim))
+		st->st_ctim = time;
+}
+
+void
+entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m, struct stat *st)
+{
+	daos_size_t used;
+	struct timespec t;
+
+	*st = (struct stat){.st_mode = e->mode,
+			    .st_nlink = e->nlink,
+			    .st_uid = e->uid,
+			    .st_gid = e->gid,
+			    .st_atim = e->atime,
+			    .st_mtim = e->mtime,
+			    .st_ctim = e->ctime,
+			    .st_ino = e->oid.hi ^ (e->oid.lo << 32),
+			    .st_size = (off_t)(S_ISDIR(e->mode) ? DIR_BYTES : e->body_len),
+			    .st_blksize = PAGE_BYTES};
+	if (is_special(e->mode))
+		st->st_rdev = e->chunk_size;
+	else if (!S_ISLNK(e->mode))
+		st->st_blksize = (blksize_t)chunk_for_new(dfs, NULL, e->chunk_size);
+	used = st->st_size;
+	if (m != NULL && entry_is_measured(e)) {
+		if (S_ISREG(e->mode)) {
+			st->st_size = (off_t)m->size;
+			if (m->chunk_nr == UINT32_MAX ||
+			    __builtin_mul_overflow(m->chunk_nr, st->st_blksize, &used) ||
+			    used > m->size)
+				used = m->size;
+		}
+		if (changed_since(e, m, &t))
+			stat_changed(st, t);
+	}
+	st->st_blocks = (blkcnt_t)(used / BLOCK_BYTES + (used % BLOCK_BYTES != 0));
+}
+
+void
+inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
+{
+	const struct dfs_open *o;
+	uint64_t wrote_ns = 0;
+	struct dfs_entry e;
+	struct measure m;
+
+	dfs_lock(DFS_LOCK_INODES);
+	e = inode->e;
+	m = inode->measure;
+	o = S_ISREG(inode->type) ? inode->open : NULL;
+	if (o != NULL && (e.flags & E_SMALL) == 0)
+		wrote_ns = atomic_load(&o->wrote_ns);
+	if (inode->gone)
+		e.nlink = 0;
+	if (inode->gone && o != NULL && o->copy_serial != 0)
+		e.body_len = o->copy_len;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (wrote_ns != 0)
+		e.flags |= E_SETTLED;
+	entry_to_stat(dfs, &e, &m, ret_st);
+	if (wrote_ns != 0)
+		stat_changed(ret_st, time_of_ns(wrote_ns));
+}
+
+void
+dfs_stat_known(dfs_obj_t *obj, struct stat *stbuf)
+{
+	inode_stat(obj->dfs, obj->inode, stbuf);
+}
+
+int
+inode_measure(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_entry e = inode_entry(inode);
+	struct measure m;
+	int rc;
+
+	if (!entry_is_measured(&e))
+		return 0;
+	rc = entry_measure(dfs, &e, &m);
+	if (rc != 0)
+		return rc;
+	m.told = true;
+	dfs_lock(DFS_LOCK_INODES);
+	/* This mount's last stamp may still be on its way. */
+	if ((e.flags & E_STAMPED) != 0 && inode->measure.changed > m.changed)
+		m.changed = inode->measure.changed;
+	inode->measure = m;
+	dfs_unlock(DFS_LOCK_INODES);
+	return 0;
+}
+
+struct refresh {
+	dfs_t *dfs;
+	struct dfs_inode *inode;
+	uint8_t *body;
+	struct dfs_entry e;
+	int rc[2];
+};
+
+static int
+refresh_part(void *arg, uint32_t i)
+{
+	struct refresh *r = arg;
+
+	r->rc[i] = i == 0 ? inode_read(r->dfs, r->inode, DAOS_TX_NONE,
+				       &(struct entry_more){.body = r->body}, &r->e, NULL)
+			  : inode_measure(r->dfs, r->inode);
+	return 0;
+}
+
+int
+inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
+{
+	struct refresh r = {.dfs = dfs, .inode = inode, .body = body};
+	struct dfs_entry was = inode_entry(inode);
+	int rc = entry_is_measured(&was) ? together(2, refresh_part, &r) : refresh_part(&r, 0);
+
+	if (rc != 0 || r.rc[0] != 0)
+		return rc != 0 ? rc : r.rc[0];
+	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ? inode_measure(dfs, inode)
+								      : r.rc[1];
+}
+
+int
+dfs_obj_check(dfs_obj_t *obj)
+{
+	struct dfs_entry e;
+
+	return inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, NULL, &e, NULL);
+}
+
+/* A small file that is gone answers from its copy. */
+int
+dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
+{
+	int rc;
+
+	if (dfs == NULL || obj == NULL || stbuf == NULL)
+		return EINVAL;
+	rc = inode_refresh(dfs, obj->inode, NULL);
+	if (rc == ENOENT && obj->is_open && (inode_entry(obj->inode).flags & E_SMALL) != 0)
+		rc = 0;
+	if (rc == 0)
+		inode_stat(dfs, obj->inode, stbuf);
+	return rc;
+}
+
+int
+dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+{
+	struct dfs_inode *inode;
+	struct dfs_entry e;
+	int rc;
+
+	if (dfs == NULL || stbuf == NULL)
+		return EINVAL;
+	if (name == NULL || strcmp(name, "/") == 0) {
+		if (parent == NULL || parent == dfs->root)
+			return dfs_ostat(dfs, dfs->root, stbuf);
+		return name == NULL ? dfs_ostat(dfs, parent, stbuf) : EINVAL;
+	}
+	rc = name_check(name, NULL);
+	if (rc != 0)
+		return rc;
+	parent = dir_or_root(dfs, parent);
+	if (!S_ISDIR(parent->mode))
+		return ENOTDIR;
+	rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
+	if (rc != 0)
+		return rc;
+	rc = inode_measure(dfs, inode);
+	if (rc == 0)
+		inode_stat(dfs, inode, stbuf);
+	inode_put(dfs, inode);
+	return rc;
+}

@@ -1,0 +1,254 @@
+/*
+ * Modification times that the epochs of objects cannot give.
+ *
+ * A directory's object changes with every attribute and every small write of its files. A client
+ * that changes a name therefore writes the time into the directory's side object, at most once per
+ * tick and without waiting. A wide directory has several such stamps, so that its writers do not
+ * meet.
+ *
+ * EC aggregation writes to a file's array long after its users did. The last writer of such a file
+ * therefore stores the time at close and sets E_SETTLED, and the next writer clears it.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum { TICK_NS = 4000000, STAMPS_MAX = 64, SETTLE_CONFLICTS_MAX = 2 };
+
+/* --- directories --- */
+
+struct stamp {
+	daos_handle_t coh;
+	daos_obj_id_t side;
+	uint32_t idx;
+	uint64_t ns;
+};
+
+static uint32_t
+stamp_nr(daos_obj_id_t dir)
+{
+	uint32_t groups = (dir.hi >> OID_FMT_META_SHIFT) & OID_FMT_META_MAX;
+
+	return groups == 0 ? 1 : groups < STAMPS_MAX ? groups : STAMPS_MAX;
+}
+
+/* Write *ns, or read it. The condition keeps a late stamp out of a removed directory. */
+static int
+stamp_io(daos_handle_t oh, uint32_t idx, uint64_t *ns, bool write)
+{
+	uint64_t stored = htole64(*ns);
+	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_size = sizeof(stored), .iod_nr = 1};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_key_t dkey;
+	char key[16];
+	int rc;
+
+	d_iov_set(&dkey, key, snprintf(key, sizeof(key), "t%u", idx));
+	d_iov_set(&iod.iod_name, "t", 1);
+	d_iov_set(&iov, &stored, sizeof(stored));
+	if (write)
+		return daos_obj_update(oh, DAOS_TX_NONE, DAOS_COND_NOT_PUNCHED, &dkey, 1, &iod,
+				       &sgl, NULL);
+	rc = daos_obj_fetch(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+	*ns = le64toh(stored);
+	return rc;
+}
+
+static int
+stamp_job(void *arg)
+{
+	struct stamp *s = arg;
+	daos_handle_t oh;
+	int rc = daos_obj_open(s->coh, s->side, DAOS_OO_RW, &oh, NULL);
+
+	if (rc == 0) {
+		rc = stamp_io(oh, s->idx, &s->ns, true);
+		daos_obj_close(oh, NULL);
+	}
+	free(s);
+	return rc;
+}
+
+static struct stamp *
+stamp_new(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t ns)
+{
+	struct stamp *s = malloc(sizeof(*s));
+
+	if (s != NULL)
+		*s = (struct stamp){.coh = dfs->coh,
+				    .side = side_oid(dfs->super_oid, dir->oid),
+				    .idx = dfs->id % stamp_nr(dir->oid),
+				    .ns = ns};
+	return s;
+}
+
+void
+dir_stamp(dfs_t *dfs, struct dfs_inode *dir)
+{
+	struct measure *m = &dir->measure;
+	uint64_t ns = dc_clock_ns(true);
+	struct stamp *s;
+	bool due;
+
+	if (dfs->layout < 4 || dfs->helps)
+		return;
+	dfs_lock(DFS_LOCK_INODES);
+	due = dfs->serves || m->told || m->changed <= dir->e.obj_hlc || ns - m->changed >= TICK_NS;
+	if (due && (dir->e.flags & E_STAMPED) != 0) {
+		ns = max(ns, max(m->changed, dir->e.obj_hlc) + 1);
+		*m = (struct measure){.changed = ns};
+	}
+	dfs_unlock(DFS_LOCK_INODES);
+	if (due && !dfs->serves && (s = stamp_new(dfs, dir, ns)) != NULL)
+		later_run(stamp_job, s);
+}
+
+void
+dfs_dir_changed(dfs_obj_t *dir)
+{
+	dir_stamp(dir->dfs, dir->inode);
+}
+
+void
+dfs_dir_store_time(dfs_obj_t *dir)
+{
+	const struct dfs_inode *inode = dir->inode;
+	struct stamp *s;
+	uint64_t ns;
+	bool due;
+
+	dfs_lock(DFS_LOCK_INODES);
+	ns = inode->measure.changed;
+	due = (inode->e.flags & E_STAMPED) != 0 && !inode->gone && ns > inode->e.obj_hlc;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (due && (s = stamp_new(dir->dfs, inode, ns)) != NULL)
+		stamp_job(s);
+}
+
+struct stamps {
+	daos_handle_t oh;
+	uint64_t newest_ns;
+};
+
+static int
+stamp_read(void *arg, uint32_t i)
+{
+	struct stamps *s = arg;
+	uint64_t ns = 0;
+	int rc = stamp_io(s->oh, i, &ns, false);
+
+	if (ns > s->newest_ns)
+		s->newest_ns = ns;
+	/* A directory stays usable while only its stamps are lost. */
+	return rc == -DER_DATA_LOSS ? 0 : daos_der2errno(rc);
+}
+
+int
+dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
+{
+	struct stamps s = {0};
+	int rc = object_open(dfs, side_oid(dfs->super_oid, oid), &s.oh);
+
+	if (rc != 0)
+		return rc;
+	rc = together(stamp_nr(oid), stamp_read, &s);
+	daos_obj_close(s.oh, NULL);
+	*ret_ns = s.newest_ns;
+	return rc;
+}
+
+/* --- erasure-coded files --- */
+
+bool
+file_settles(const dfs_t *dfs, daos_obj_id_t oid)
+{
+	return dfs->layout >= 4 && class_is_ec(daos_obj_id2class(oid));
+}
+
+static int
+unsettle_fn(struct edit *ed, void *arg)
+{
+	if ((ed->e.flags & E_SETTLED) == 0)
+		return EDIT_NOTHING;
+	ed->e.flags &= ~E_SETTLED;
+	return 0;
+}
+
+int
+file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc =
+	    atomic_load(&inode->open->settled) ? inode_edit(dfs, inode, 0, unsettle_fn, NULL) : 0;
+
+	return rc == ENOSPC ? 0 : rc; /* a full pool must not keep anybody from truncating */
+}
+
+struct settling {
+	struct timespec time;
+	bool own; /* this mount has written at that time; else it is the time of the array */
+};
+
+static int
+settle_fn(struct edit *ed, void *arg)
+{
+	const struct settling *s = arg;
+	struct dfs_entry *e = &ed->e;
+
+	if ((e->flags & E_SMALL) != 0 || ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
+	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
+		return EDIT_NOTHING;
+	e->mtime = s->time;
+	if (time_after(s->time, e->ctime))
+		e->ctime = s->time;
+	e->obj_hlc = 0;
+	e->flags |= E_SETTLED;
+	return 0;
+}
+
+int
+file_settle(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = inode->open;
+	uint64_t wrote_ns = atomic_load(&o->wrote_ns);
+	struct settling s = {.time = time_of_ns(wrote_ns), .own = true};
+	struct stat st;
+	int rc = 0;
+
+	if (atomic_exchange(&o->exported, false)) {
+		rc = inode_refresh(dfs, inode, NULL);
+		inode_stat(dfs, inode, &st);
+		s.own = wrote_ns != 0;
+		if (!s.own || time_after(st.st_mtim, s.time))
+			s.time = st.st_mtim;
+	} else if (wrote_ns == 0) {
+		return 0;
+	}
+	if (rc == 0)
+		rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+	atomic_compare_exchange_strong(&o->wrote_ns, &wrote_ns, 0);
+	return rc;
+}
+
+int
+dfs_obj_flush(dfs_obj_t *obj)
+{
+	int rc = obj->is_user ? file_settle(obj->dfs, obj->inode) : 0;
+
+	return rc == ENOSPC || rc == ESTALE ? 0 : rc;
+}
+
+void
+dfs_obj_written(dfs_obj_t *obj)
+{
+	if (file_settles(obj->dfs, obj->oid))
+		atomic_store(&obj->inode->open->wrote_ns, dc_clock_ns(true));
+	dfs_lock(DFS_LOCK_INODES);
+	obj->inode->open->copy_serial = 0;
+	dfs_unlock(DFS_LOCK_INODES);
+}

@@ -1,0 +1,73 @@
+/* What libdaos exports for libdfs and dfuse, beyond its public interface. Results are DER codes. */
+#ifndef CLIENT_LIB_FOR_DFS_H
+#define CLIENT_LIB_FOR_DFS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <uuid/uuid.h>
+
+#include <daos_event.h>
+#include <daos_types.h>
+
+#pragma GCC visibility push(default)
+
+/*
+ * Jobs: functions that run as coroutines on stacks of 128 KiB. A blocking call of libdaos inside a
+ * job lets the other jobs of its context run. A job must hold no mutex during such a call.
+ */
+typedef int (*dc_job_fn_t)(void *arg);
+struct dc_job;
+
+/* Run a job on the context of an event, which completes with the job's result. */
+int dc_job_launch(daos_event_t *ev, dc_job_fn_t fn, void *arg);
+/* Start a job that nobody waits for, on the caller's context. It goes on whenever that context
+ * waits for something. dc_later_wait() waits for these jobs, and at most 16 exist at a time. */
+int dc_job_later(dc_job_fn_t fn, void *arg);
+/* Wait for those of the caller's context, for at most ms unless that is 0. */
+int dc_later_wait(uint32_t ms);
+/* Inside a job: start another on the same context. The caller must see to it that the new job ends
+ * before the context does. */
+int dc_job_spawn(dc_job_fn_t fn, void *arg, struct dc_job **ret_job);
+/* On the job's thread, while it runs: its blocking calls fail with -DER_OP_CANCELED, or work again.
+ */
+void dc_job_cancel(struct dc_job *job, bool canceled);
+/* Inside a job: the outermost one, and its argument. */
+struct dc_job *dc_job_self(void);
+void *dc_job_arg(void);
+/* On the job's thread: end its dc_sleep() early. */
+void dc_job_wake(struct dc_job *job);
+/* Sleep without blocking other jobs. */
+int dc_sleep(uint64_t ns);
+/* Inside a job: call poll(arg) in each turn of the event loop, and wake the loop when fd is
+ * readable, until poll() returns a negative value. It returns how much work it found. */
+int dc_job_watch(int fd, int (*poll)(void *arg), void *arg);
+uint64_t dc_random(void);
+
+/* The users of an array object (server/object/obj_users.c). */
+struct dc_use {
+	bool others;  /* other users exist */
+	bool freed;   /* this target may have let the object be freed since sure_ns */
+	bool new_map; /* the target has started or got a new map since then */
+};
+/* Register or renew a user. sure_ns: a monotonic time at which the object existed. */
+int dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
+		     struct dc_use *ret_use);
+/* *ret_wanted: the caller was the last user of an object that waits to be freed. */
+int dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted);
+/* -DER_BUSY if a live client uses the object. */
+int dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid);
+
+void dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont);
+/* A number that names the container handle on this node. It is never 0 and gives no access. */
+int dc_cont_token(daos_handle_t coh, uint64_t *ret_token);
+/* For how long the node behind a token has not renewed its lease. */
+#define DC_CLIENT_ENDED UINT32_MAX
+int dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
+
+/* daos_array_stat() that also gives an upper bound of the number of chunks that hold data. */
+int dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
+		  uint64_t *ret_chunk_nr);
+
+#pragma GCC visibility pop
+
+#endif

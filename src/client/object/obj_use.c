@@ -1,0 +1,226 @@
+/* Telling the servers which objects are open here (server/object/obj_users.c). */
+#define LOG_FACILITY "object"
+
+#include "base/err.h"
+#include "client/event/event.h"
+#include "client/lib/for_dfs.h"
+#include "client/object/obj_internal.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "proto/use_proto.h"
+
+struct use {
+	struct obj_rpc rpc;
+	daos_handle_t coh;
+	daos_obj_id_t oid;
+	uint64_t sure_ns;
+	struct obj_use m;
+	struct obj_use_rep rep;
+};
+
+static uint64_t
+token_of(struct cont *cont)
+{
+	return client_token(cont->handle, hold_node(&cont->hold).len != 0 ? cont->hold.node : NULL);
+}
+
+static int co_fn
+silence_get(struct op *op, struct cont *cont, struct use_clients *clients, uint32_t *ret_ms)
+{
+	Mgmt__ContClientsReq req = MGMT__CONT_CLIENTS_REQ__INIT;
+	Mgmt__ContClientsRep *rep = NULL;
+	int rc;
+
+	req.cont_handle = msg_uuid(cont->handle);
+	req.tokens = clients->tokens;
+	req.n_tokens = clients->nr;
+	rc = op_ms_call(op, OPC_MS_CONT_CLIENTS, &req.base, &mgmt__cont_clients_rep__descriptor,
+			(ProtobufCMessage **)&rep);
+	if (rc != 0)
+		return rc;
+	if (rep->n_silent_ms != clients->nr)
+		rc = -DER_PROTO;
+	for (uint32_t i = 0; rc == 0 && i < clients->nr; i++)
+		ret_ms[i] = rep->silent_ms[i];
+	mgmt__cont_clients_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+static int
+use_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
+{
+	struct use *u = container_of(r, struct use, rpc);
+
+	u->m.head = *head;
+	u->m.age_ms = (xs_now_fresh_ns(r->op->ctx->xs) - u->sure_ns) / 1000000;
+	obj_use_encode(w, &u->m);
+	return 0;
+}
+
+static int
+use_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
+{
+	struct use *u = container_of(r, struct use, rpc);
+
+	return status != 0 ? status : obj_use_rep_decode(buf, len, &u->rep);
+}
+
+/* Repeat a refused USE_FREE as long as all the users that the target names have ended. */
+static int co_fn
+free_again(struct use *u, struct cont *cont)
+{
+	uint32_t silent_ms[USE_CLIENTS_MAX] = {0};
+	int rc = 0;
+
+	while (rc == 0 && u->rep.clients.nr > 0) {
+		struct use_clients *clients = &u->rep.clients;
+
+		if (clients->nr == 1 && clients->tokens[0] == u->m.client)
+			return 0;
+		rc = silence_get(u->rpc.op, cont, clients, silent_ms);
+		u->m.ended.nr = 0;
+		for (uint32_t i = 0; rc == 0 && i < clients->nr; i++)
+			if (silent_ms[i] == DC_CLIENT_ENDED)
+				u->m.ended.tokens[u->m.ended.nr++] = clients->tokens[i];
+		if (rc != 0 || u->m.ended.nr == 0)
+			break;
+		rc = obj_rpc_run(&u->rpc);
+	}
+	return rc;
+}
+
+/* The request counts as a change, because only the leader may answer it. */
+static int co_fn
+use_send(struct op *op, struct use *u, struct obj *obj)
+{
+	uint64_t first_chunk = 1;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, &first_chunk, sizeof(first_chunk));
+	u->m.client = token_of(obj->cont);
+	u->rpc = (struct obj_rpc){.op = op,
+				  .obj = obj,
+				  .group = obj_group_of(obj, &dkey),
+				  .dkey = &dkey,
+				  .opc = OPC_OBJ_USE,
+				  .change = true,
+				  .no_wait = u->m.op != USE_FREE,
+				  .build = use_build,
+				  .reply = use_reply};
+	rc = obj_rpc_run(&u->rpc);
+	if (rc == 0 && u->m.op == USE_FREE)
+		rc = free_again(u, obj->cont);
+	u->rpc.dkey = NULL;
+	return rc;
+}
+
+static int co_fn
+use_op(struct op *op, void *arg)
+{
+	struct use *u = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, u->coh);
+	struct obj *obj;
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	rc = obj_open_any(cont, u->oid, DAOS_OO_RO, &obj);
+	if (rc == 0) {
+		rc = use_send(op, u, obj);
+		obj_unref(obj);
+	}
+	cont_hdl_put(op->ctx->client, u->coh);
+	return rc;
+}
+
+int
+dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
+		 struct dc_use *ret_use)
+{
+	struct use u = {
+	    .coh = coh, .oid = oid, .sure_ns = sure_ns, .m = {.op = USE_BEGIN, .user = user}};
+	int rc = op_run(NULL, use_op, &u, sizeof(u));
+
+	ret_use->others = (u.rep.flags & USE_OTHERS) != 0;
+	ret_use->freed = (u.rep.flags & USE_FREED) != 0;
+	ret_use->new_map = (u.rep.flags & USE_NEW_MAP) != 0;
+	return rc;
+}
+
+int
+dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted)
+{
+	struct use u = {.coh = coh, .oid = oid, .m = {.op = USE_END, .user = user}};
+	int rc = op_run(NULL, use_op, &u, sizeof(u));
+
+	*ret_wanted = (u.rep.flags & USE_WANTED) != 0;
+	return rc;
+}
+
+int
+dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid)
+{
+	struct use u = {.coh = coh, .oid = oid, .m = {.op = USE_FREE}};
+	int rc = op_run(NULL, use_op, &u, sizeof(u));
+
+	return rc == 0 && (u.rep.flags & USE_OTHERS) != 0 ? -DER_BUSY : rc;
+}
+
+int
+dc_cont_token(daos_handle_t coh, uint64_t *ret_token)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	*ret_token = token_of(cont);
+	cont_hdl_put(client, coh);
+	return 0;
+}
+
+void
+dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+
+	uuid_clear(ret_pool);
+	uuid_clear(ret_cont);
+	if (cont == NULL)
+		return;
+	uuid_copy(ret_pool, cont->pool->uuid);
+	uuid_copy(ret_cont, cont->uuid);
+	cont_hdl_put(client, coh);
+}
+
+struct silence {
+	daos_handle_t coh;
+	struct use_clients clients;
+	uint32_t ms;
+};
+
+static int co_fn
+silence_op(struct op *op, void *arg)
+{
+	struct silence *s = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, s->coh);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	rc = silence_get(op, cont, &s->clients, &s->ms);
+	cont_hdl_put(op->ctx->client, s->coh);
+	return rc;
+}
+
+int
+dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms)
+{
+	struct silence s = {.coh = coh, .clients = {.nr = 1, .tokens = {token}}};
+	int rc = op_run(NULL, silence_op, &s, sizeof(s));
+
+	*ret_ms = s.ms;
+	return rc;
+}

@@ -1,0 +1,149 @@
+/* What the kernel may cache, from dfuse's options and a container's attributes. */
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "posix/fuse/dfuse.h"
+
+static const struct {
+	const char *name;
+	size_t off;
+} cache_attrs[] = {
+    {"dfuse-attr-time", offsetof(struct dfuse_cache, attr)},
+    {"dfuse-dentry-time", offsetof(struct dfuse_cache, dentry)},
+    {"dfuse-dentry-dir-time", offsetof(struct dfuse_cache, dentry_dir)},
+    {"dfuse-ndentry-time", offsetof(struct dfuse_cache, negative)},
+    {"dfuse-data-cache", offsetof(struct dfuse_cache, data)},
+};
+enum {
+	CACHE_ATTR_NR = sizeof(cache_attrs) / sizeof(cache_attrs[0]),
+	DATA_SECONDS = 600, /* unless a time is given */
+};
+
+/* 1, 0, or -1: not a switch. */
+static int
+switch_parse(const char *text)
+{
+	if (strcasecmp(text, "on") == 0 || strcasecmp(text, "true") == 0)
+		return 1;
+	return strcasecmp(text, "off") == 0 || strcasecmp(text, "false") == 0 ? 0 : -1;
+}
+
+/* "30", "5m", "2h", "1d". Negative: not a time. */
+static double
+time_parse(const char *text)
+{
+	static const struct {
+		char unit;
+		double seconds;
+	} units[] = {{'\0', 1}, {'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
+	char *end;
+	double v;
+	size_t i;
+
+	v = strtod(text, &end);
+	if (end == text || v < 0)
+		return -1;
+	for (i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+		if (*end == units[i].unit && (*end == '\0' || end[1] == '\0'))
+			return v * units[i].seconds;
+	return -1;
+}
+
+/* A time, a switch, or "otoc": from open to close. */
+static double
+data_parse(const char *text, bool *ret_pages)
+{
+	int on = switch_parse(text);
+	bool otoc = strcasecmp(text, "otoc") == 0;
+	double v = otoc ? 0 : on >= 0 ? on * DATA_SECONDS : time_parse(text);
+
+	*ret_pages = otoc || v > 0;
+	return v;
+}
+
+/* One attribute of the container as text; false if it has none. */
+static bool
+attr_text(daos_handle_t coh, const char *name, char *buf, size_t len)
+{
+	void *bufs[1] = {buf};
+	size_t sizes[1] = {len - 1};
+
+	if (daos_cont_get_attr(coh, 1, &name, bufs, sizes, NULL) != 0 || sizes[0] >= len)
+		return false;
+	buf[sizes[0]] = '\0';
+	return true;
+}
+
+/* *ret_on stays as it is if the container has no such attribute. */
+static int
+switch_read(daos_handle_t coh, const char *name, int *ret_on, char *err, size_t err_len)
+{
+	char text[64];
+
+	if (!attr_text(coh, name, text, sizeof(text)))
+		return 0;
+	*ret_on = switch_parse(text);
+	if (*ret_on >= 0)
+		return 0;
+	snprintf(err, err_len, "container attribute %s: '%s' is neither on nor off", name, text);
+	return EINVAL;
+}
+
+/* A container that sets one of the times sets all: what it does not name is off. */
+static int
+times_read(daos_handle_t coh, struct dfuse_cache *cache, char *err, size_t err_len)
+{
+	struct dfuse_cache own = {0};
+	int no_direct = -1;
+	bool any = false;
+	char text[64];
+
+	for (size_t i = 0; i < CACHE_ATTR_NR; i++) {
+		bool is_data = cache_attrs[i].off == offsetof(struct dfuse_cache, data);
+		double v;
+
+		if (!attr_text(coh, cache_attrs[i].name, text, sizeof(text)))
+			continue;
+		v = is_data ? data_parse(text, &own.pages) : time_parse(text);
+		if (v < 0) {
+			snprintf(err, err_len, "container attribute %s: '%s' is not a time",
+				 cache_attrs[i].name, text);
+			return EINVAL;
+		}
+		*(double *)((char *)&own + cache_attrs[i].off) = v;
+		any = true;
+	}
+	if (switch_read(coh, "dfuse-direct-io-disable", &no_direct, err, err_len) != 0)
+		return EINVAL;
+	own.pages |= no_direct == 1;
+	if (any || no_direct >= 0)
+		*cache = own;
+	return 0;
+}
+
+int
+cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache *ret_cache,
+	   char *err, size_t err_len)
+{
+	int write_behind = conf->write_behind == WB_ON;
+	int rc;
+
+	*ret_cache = (struct dfuse_cache){0};
+	if (conf->disable_caching)
+		return 0;
+	*ret_cache = (struct dfuse_cache){.attr = 1,
+					  .dentry = 1,
+					  .dentry_dir = 5,
+					  .close_to_open = true,
+					  .data = DATA_SECONDS,
+					  .pages = true};
+	if (daos_handle_is_inval(coh))
+		return 0;
+	rc = times_read(coh, ret_cache, err, err_len);
+	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
+		rc = switch_read(coh, "dfuse-write-behind", &write_behind, err, err_len);
+	ret_cache->write_behind = write_behind == 1;
+	return rc;
+}

@@ -1,0 +1,35 @@
+/* Notifications that wait for locks of the kernel (notify.c). */
+#ifndef POSIX_FUSE_NOTIFY_H
+#define POSIX_FUSE_NOTIFY_H
+
+#include <pthread.h>
+#include <stdbool.h>
+
+struct dfuse;
+struct node;
+
+struct notice {
+	struct notice *next;
+	void (*send)(struct dfuse *d, struct notice *notice);
+	fuse_req_t req; /* that send() answers, or NULL */
+};
+
+struct notifier {
+	pthread_t thread;
+	pthread_mutex_t lock;
+	pthread_cond_t cond;
+	struct notice *first, **last;
+	bool ending;
+};
+
+int notifier_start(struct dfuse *d);
+/* Call after the unmount, which ends a notification that waits. */
+void notifier_stop(struct dfuse *d);
+/* Takes a notice from malloc() and frees it. */
+void notify(struct dfuse *d, struct notice *notice);
+/* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
+void notify_pages(struct node *n, fuse_req_t req);
+/* Make the kernel forget the name of the directory n. */
+void notify_name(struct node *n);
+
+#endif

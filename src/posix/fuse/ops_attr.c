@@ -1,0 +1,342 @@
+/* Attributes: getattr, setattr, statfs. */
+#include <time.h>
+
+#include "posix/fuse/dfuse.h"
+
+enum {
+	SETTLED_MS = 100, /* a directory's time stamp covers the changes of its tick */
+	LARGE_S = 5,      /* a directory that is too large to count is left alone for this long */
+	STAT_BLOCK_BYTES = 4096,
+};
+
+static uint64_t
+digest(const struct stat *st)
+{
+	return (ns_of_time(st->st_ctim) * 31 + ns_of_time(st->st_mtim)) * 31 + st->st_size;
+}
+
+static void
+stat_known(struct node *n, struct stat *st)
+{
+	if (n->obj != NULL)
+		dfs_stat_known(n->obj, st);
+	else
+		*st = (struct stat){.st_mode = n->mode, .st_nlink = 1, .st_uid = n->vol->d->uid};
+	if (S_ISREG(st->st_mode))
+		delay_stat(n, st);
+	st->st_ino = node_ino(n);
+}
+
+double
+node_stat(struct node *n, uint64_t asked_ns, struct stat *st)
+{
+	double timeout;
+
+	stat_known(n, st);
+	dfuse_lock(n->vol->d);
+	timeout = bypass_attr_timeout_locked(n, asked_ns);
+	if (S_ISDIR(st->st_mode) && st->st_nlink != 0 && n->obj != NULL) {
+		st->st_nlink = n->nlink != 0 ? n->nlink : 1;
+		if (n->nlink == 0)
+			timeout = 0;
+	}
+	n->mode = st->st_mode;
+	n->told = digest(st);
+	dfuse_unlock(n->vol->d);
+	return timeout;
+}
+
+/* As on ext4, a link count of 1 says that a directory's subdirectories are not counted. The count
+ * began at began_ns, by the wall clock. */
+static void
+count_note(struct node *n, int nr, uint64_t began_ns)
+{
+	struct stat st;
+
+	dfs_stat_known(n->obj, &st);
+	dfuse_lock(n->vol->d);
+	n->nlink = nr < 0 ? 1 : 2 + nr;
+	n->counted_ns =
+	    began_ns > ns_of_time(st.st_ctim) + SETTLED_MS * MS_NS ? ns_of_time(st.st_ctim) : 0;
+	n->counted_s = dfuse_now_ns() / SECOND_NS;
+	dfuse_unlock(n->vol->d);
+}
+
+void
+node_count(struct node *n)
+{
+	uint32_t now_s = dfuse_now_ns() / SECOND_NS;
+	uint64_t began_ns = dc_clock_ns(true), changed_ns;
+	struct stat st;
+	bool known;
+	int nr;
+
+	if (n->obj == NULL || !S_ISDIR(n->obj->mode))
+		return;
+	dfs_stat_known(n->obj, &st);
+	changed_ns = ns_of_time(st.st_ctim);
+	dfuse_lock(n->vol->d);
+	known = n->nlink != 0 &&
+		(n->counted_ns == changed_ns || (n->nlink == 1 && now_s - n->counted_s < LARGE_S));
+	dfuse_unlock(n->vol->d);
+	if (!known && dfs_subdirs_count(n->vol->dfs, n->obj, &nr) == 0)
+		count_note(n, nr, began_ns);
+}
+
+void
+node_attrs_drop(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->echo = false;
+	dfuse_unlock(n->vol->d);
+	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
+}
+
+void
+node_attrs_check(struct node *n)
+{
+	struct stat st;
+	bool same;
+
+	stat_known(n, &st);
+	dfuse_lock(n->vol->d);
+	same = n->told == digest(&st);
+	n->mode = st.st_mode;
+	dfuse_unlock(n->vol->d);
+	if (!same)
+		node_attrs_drop(n);
+}
+
+static void
+reply_attr(fuse_req_t req, struct node *n, uint64_t asked_ns)
+{
+	double age = (double)(request_began_ns() - asked_ns) / SECOND_NS;
+	struct stat st;
+	double timeout = node_stat(n, asked_ns, &st);
+
+	fuse_reply_attr(req, &st, timeout > age ? timeout - age : 0);
+}
+
+/*
+ * The kernel drops a directory's attributes after each name that it changes there, and asks again
+ * for the next permission check. The mount knows the answer, for as long as the kernel would have
+ * kept it.
+ */
+static bool
+echoes(struct node *n, uint64_t *ret_asked_ns)
+{
+	struct dfs_known known;
+	bool echo;
+
+	dfuse_lock(n->vol->d);
+	echo = n->echo && n->nlink != 0;
+	n->echo = false;
+	dfuse_unlock(n->vol->d);
+	if (!echo)
+		return false;
+	dfs_obj_known(n->obj, &known);
+	*ret_asked_ns = known.sure_ns < request_began_ns() ? known.sure_ns : request_began_ns();
+	return (known.e.flags & E_STAMPED) != 0 &&
+	       (double)(request_began_ns() - *ret_asked_ns) / SECOND_NS < n->vol->cache.attr;
+}
+
+/* Does a descriptor or a working directory lead to n, and not a cached name? */
+static bool
+is_held(struct node *n)
+{
+	bool held;
+
+	dfuse_lock(n->vol->d);
+	held = n->unlinked || n->opened != NULL;
+	dfuse_unlock(n->vol->d);
+	return held;
+}
+
+struct looking {
+	struct node *node;
+	int subdir_nr, rc[2];
+};
+
+static int
+look_part(void *arg, uint32_t i)
+{
+	struct looking *l = arg;
+	struct node *n = l->node;
+	struct stat st;
+
+	l->rc[i] = i == 0 ? dfs_ostat(n->vol->dfs, n->obj, &st)
+			  : dfs_subdirs_count(n->vol->dfs, n->obj, &l->subdir_nr);
+	return 0;
+}
+
+/* A directory that has to be counted in any case is counted in the same round. */
+static int
+look(struct node *n)
+{
+	struct looking l = {.node = n, .rc = {ENOMEM, ENOMEM}};
+	uint64_t began_ns = dc_clock_ns(true);
+	bool counts;
+
+	dfuse_lock(n->vol->d);
+	counts = S_ISDIR(n->mode) && n->nlink != 1 && n->counted_ns == 0;
+	dfuse_unlock(n->vol->d);
+	if (counts)
+		dc_together(2, look_part, &l);
+	else
+		look_part(&l, 0);
+	if (l.rc[0] == 0 && l.rc[1] == 0)
+		count_note(n, l.subdir_nr, began_ns);
+	else if (l.rc[0] == 0)
+		node_count(n);
+	return l.rc[0];
+}
+
+static int
+refresh(fuse_req_t req, struct node *n)
+{
+	struct dfs_known before, after;
+	int rc;
+
+	dfs_obj_known(n->obj, &before);
+	rc = look(n);
+	dfs_obj_known(n->obj, &after);
+	if (before.e.oclass != after.e.oclass || before.e.chunk_size != after.e.chunk_size ||
+	    ((before.e.flags ^ after.e.flags) & E_DEFAULT_ACL) != 0)
+		bypass_dirs_changed(n->vol->d);
+	if ((rc != 0 && rc != ENOENT) || !after.gone)
+		return rc;
+	/* A path walk that ends at a name which another node has removed or replaced begins again.
+	 */
+	return is_held(n) ? 0 : stale_once(req, n, 0);
+}
+
+void
+op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct node *n = node_of(dfuse_of(req), ino);
+	uint64_t asked_ns = request_began_ns();
+	struct stat st = {0};
+	int rc = 0;
+
+	if (n->obj == NULL || (n->vol->cache.attr == 0 && walker_just_looked(req, n)) ||
+	    delay_stat(n, &st)) {
+		rc = 0;
+	} else if (!echoes(n, &asked_ns)) {
+		asked_ns = request_began_ns();
+		rc = refresh(req, n);
+	}
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		reply_attr(req, n, asked_ns);
+}
+
+static int
+attrs_set(struct node *n, struct stat *st, int flags)
+{
+	off_t size = st->st_size;
+	int rc;
+
+	if ((flags & DFS_SET_ATTR_SIZE) == 0 && delay_setattr(n, st, flags))
+		return 0;
+	rc = (flags & ~(DFS_SET_ATTR_SIZE | DFS_SET_ATTR_KILL_SUID)) != 0 ? delay_end(n)
+									  : delay_drain(n);
+	bypass_writes_note(n);
+	if (rc == 0)
+		rc = dfs_osetattr(n->vol->dfs, n->obj, st, flags);
+	if (rc == 0 && (flags & DFS_SET_ATTR_SIZE) != 0)
+		delay_resized(n, size, false);
+	return rc;
+}
+
+/* A stale mode must not decide this, so libdfs applies it to the stored one. */
+static int
+kill_flag(struct node *n)
+{
+	struct stat st;
+
+	stat_known(n, &st);
+	return (st.st_mode & (S_ISUID | S_ISGID)) != 0 ? DFS_SET_ATTR_KILL_SUID : 0;
+}
+
+int
+node_kill_suid(struct node *n)
+{
+	struct stat st = {0};
+	int rc = kill_flag(n) != 0 ? attrs_set(n, &st, DFS_SET_ATTR_KILL_SUID) : -1;
+
+	if (rc == 0)
+		node_attrs_check(n);
+	return rc > 0 ? rc : 0;
+}
+
+static int
+flags_of(struct node *n, int to_set, struct stat *st)
+{
+	static const int pairs[][2] = {
+	    {FUSE_SET_ATTR_MODE, DFS_SET_ATTR_MODE},   {FUSE_SET_ATTR_UID, DFS_SET_ATTR_UID},
+	    {FUSE_SET_ATTR_GID, DFS_SET_ATTR_GID},     {FUSE_SET_ATTR_SIZE, DFS_SET_ATTR_SIZE},
+	    {FUSE_SET_ATTR_ATIME, DFS_SET_ATTR_ATIME}, {FUSE_SET_ATTR_MTIME, DFS_SET_ATTR_MTIME},
+	};
+	const struct fuse_setattr_in *in = request_body();
+	bool kill = (in->valid & FATTR_KILL_SUIDGID) != 0;
+	struct timespec now;
+	int flags = 0;
+
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
+		flags |= (to_set & pairs[i][0]) != 0 ? pairs[i][1] : 0;
+	clock_gettime(CLOCK_REALTIME, &now);
+	if ((to_set & FUSE_SET_ATTR_ATIME_NOW) != 0)
+		st->st_atim = now;
+	if ((to_set & FUSE_SET_ATTR_MTIME_NOW) != 0)
+		st->st_mtim = now;
+	/* Truncating sets the time by itself. */
+	if ((flags & DFS_SET_ATTR_SIZE) != 0 && (to_set & FUSE_SET_ATTR_MTIME_NOW) != 0)
+		flags &= ~DFS_SET_ATTR_MTIME;
+	if (!n->vol->d->kills_suid)
+		kill = (flags & (DFS_SET_ATTR_UID | DFS_SET_ATTR_GID | DFS_SET_ATTR_SIZE)) != 0;
+	if (kill && !S_ISDIR(n->obj->mode))
+		flags |= (flags & DFS_SET_ATTR_SIZE) != 0 ? kill_flag(n) : DFS_SET_ATTR_KILL_SUID;
+	/* chown(-1, -1) */
+	return flags != 0 || S_ISDIR(n->obj->mode) ? flags : kill_flag(n);
+}
+
+void
+op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
+{
+	struct node *n = node_of(dfuse_of(req), ino);
+	struct stat st = *attr;
+	int rc = attrs_set(n, &st, flags_of(n, to_set, &st));
+
+	if (rc == ENOENT && !is_held(n))
+		rc = stale_once(req, n, ENOENT);
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	stat_known(n, &st);
+	dfuse_lock(n->vol->d);
+	n->mode = st.st_mode;
+	dfuse_unlock(n->vol->d);
+	node_changed(n);
+	reply_attr(req, n, request_began_ns());
+}
+
+void
+op_statfs(fuse_req_t req, fuse_ino_t ino)
+{
+	struct statvfs st = {
+	    .f_bsize = DFUSE_MAX_IO, .f_frsize = STAT_BLOCK_BYTES, .f_namemax = DFS_MAX_NAME};
+	struct dfuse *d = dfuse_of(req);
+	uint64_t total, free_bytes;
+	int rc = volume_space(ino != 0 ? node_of(d, ino)->vol : d->home, &total, &free_bytes);
+
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	st.f_blocks = total / STAT_BLOCK_BYTES;
+	st.f_bavail = st.f_bfree = free_bytes / STAT_BLOCK_BYTES;
+	st.f_files = st.f_ffree = UINT64_MAX >> 1;
+	fuse_reply_statfs(req, &st);
+}

@@ -1,0 +1,477 @@
+/* Names: lookup, create, link, unlink, rename. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "posix/fuse/dfuse.h"
+
+/* How long a file that a repeated path walk has found stays open for the request that follows. */
+enum { PARKED_MS = 200 };
+enum { GROUPS_MAX = 1024 };
+
+/* An open checks only the name that an inode is stored under, so other names are not cached. */
+static double
+dentry_timeout(const struct volume *vol, struct node *n)
+{
+	struct dfs_known known;
+
+	if (n->obj == NULL || S_ISDIR(n->obj->mode))
+		return vol->cache.dentry_dir;
+	dfs_obj_known(n->obj, &known);
+	return vol->cache.close_to_open && (known.linked || S_ISLNK(known.e.mode))
+		   ? 0
+		   : vol->cache.dentry;
+}
+
+void
+entry_fill(const struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
+	   struct fuse_entry_param *e)
+{
+	*e = (struct fuse_entry_param){.ino = node_id(n),
+				       .entry_timeout = dentry_timeout(dir->vol, n)};
+	e->attr_timeout = node_stat(n, asked_ns, &e->attr);
+	node_named(n, dir, name);
+	bypass_name_cached(dir, name, n, MIN(e->attr_timeout, e->entry_timeout));
+}
+
+static void
+reply_entry(fuse_req_t req, const struct node *dir, const char *name, struct node *n)
+{
+	struct fuse_entry_param e;
+
+	entry_fill(dir, name, n, request_began_ns(), &e);
+	walker_looked(req, n);
+	bypass_found(req, n);
+	if (fuse_reply_entry(req, &e) == -ENOENT)
+		node_forget(n, 1); /* the asker is gone, and with it the reference */
+}
+
+static void
+reply_none(fuse_req_t req, const struct node *dir, const char *name)
+{
+	struct fuse_entry_param e = {.entry_timeout = dir->vol->cache.negative};
+	struct node *was = node_by_name(dir, name);
+
+	if (was != NULL) {
+		node_named(was, NULL, NULL);
+		node_forget(was, 1);
+	}
+	bypass_name_cached(dir, name, NULL, e.entry_timeout);
+	if (e.entry_timeout > 0)
+		fuse_reply_entry(req, &e);
+	else
+		fuse_reply_err(req, ENOENT);
+}
+
+/* The node of an object that the caller keeps. */
+static int
+node_of_obj(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
+{
+	dfs_obj_t *name_only;
+	int rc = dfs_dup(vol->dfs, obj, vol->dfs->amode | O_PATH, &name_only);
+
+	return rc == 0 ? node_get(vol, name_only, ret_node) : rc;
+}
+
+/*
+ * A file may be replaced and freed between its lookup and its open, which makes the kernel walk
+ * again. The second time the lookup opens the file, so that it cannot happen twice.
+ */
+static void
+lookup_in(fuse_req_t req, struct node *dir, const char *name)
+{
+	struct volume *vol = dir->vol;
+	int flags = vol->dfs->amode | O_NOFOLLOW | (walker_retries(req) ? 0 : O_PATH);
+	bool pending = bypass_name_pending(dir, name), parked;
+	struct node *n = NULL;
+	dfs_obj_t *obj = NULL;
+	struct stat st;
+	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st);
+
+	if ((rc == 0 || rc == ENOENT) && lookup_revalidate(req, dir, name, obj) != 0)
+		rc = ESTALE;
+	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
+		rc = node_of_obj(vol, obj, &n);
+	parked = rc == 0 && obj->is_open;
+	if (parked)
+		node_ref(n);
+	if (rc == 0) {
+		node_count(n);
+		reply_entry(req, dir, name, n);
+	} else if (rc == ENOENT && !pending) {
+		reply_none(req, dir, name);
+	} else {
+		reply_rc(req, rc);
+	}
+	if (parked)
+		job_wait(n, PARKED_MS * MS_NS);
+	if (obj != NULL)
+		dfs_release(obj);
+	if (parked)
+		node_forget(n, 1);
+}
+
+void
+op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	int rc;
+
+	if (strlen(name) > DFS_MAX_NAME) {
+		fuse_reply_err(req, ENAMETOOLONG);
+	} else if (dir->obj != NULL) {
+		if (!bypass_lookup(req, dir, name))
+			lookup_in(req, dir, name);
+	} else if ((rc = volume_lookup(dir->vol, name, &n)) == 0) {
+		node_count(n);
+		reply_entry(req, dir, name, n);
+	} else {
+		reply_rc(req, rc);
+	}
+}
+
+void
+op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)
+{
+	node_forget(node_of(dfuse_of(req), ino), nlookup);
+	fuse_reply_none(req);
+}
+
+void
+op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
+{
+	for (size_t i = 0; i < count; i++)
+		node_forget(node_of(dfuse_of(req), forgets[i].ino), forgets[i].nlookup);
+	fuse_reply_none(req);
+}
+
+void
+op_readlink(fuse_req_t req, fuse_ino_t ino)
+{
+	struct node *n = node_of(dfuse_of(req), ino);
+	char buf[PATH_MAX + 1];
+	daos_size_t size = sizeof(buf);
+	int rc = dfs_get_symlink_value(n->obj, buf, &size);
+
+	if (rc != 0)
+		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
+	else
+		fuse_reply_readlink(req, buf);
+}
+
+/* --- creating --- */
+
+/* subdirs: by how much the number of subdirectories has changed. */
+static void
+dir_changed(struct node *dir, int subdirs)
+{
+	node_changed(dir);
+	tend_dir(dir);
+	dfuse_lock(dir->vol->d);
+	dir->echo = true;
+	if (dir->nlink > 1 && subdirs != 0) {
+		dir->nlink = (int)dir->nlink + subdirs > 1 ? dir->nlink + subdirs : 0;
+		dir->counted_ns = 0;
+	}
+	dfuse_unlock(dir->vol->d);
+}
+
+static int
+name_prepare_in(fuse_req_t req, struct node *dir, const char *name)
+{
+	if (strlen(name) > DFS_MAX_NAME)
+		return ENAMETOOLONG;
+	return dir->vol->dfs->amode == O_RDONLY ? EROFS : path_revalidate(req, dir);
+}
+
+/* A new thing belongs to its maker, or to the group of a set-group-id directory. */
+static int
+make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
+     struct node **ret_node, dfs_obj_t **ret_obj)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	struct stat st;
+	int rc = name_prepare_in(req, dir, name);
+
+	if (rc != 0)
+		return rc;
+	what->owner = (struct dfs_owner){.uid = ctx->uid, .gid = ctx->gid, .umask = ctx->umask};
+	dfs_stat_known(dir->obj, &st);
+	if ((st.st_mode & S_ISGID) != 0) {
+		what->owner.gid = st.st_gid;
+		what->mode |= S_ISDIR(what->mode) ? S_ISGID : 0;
+	}
+	rc = dfs_create_as(dir->vol->dfs, dir->obj, name, what, ret_obj, &st);
+	/* Another node has removed the directory, and may have made a new one of that name. */
+	if (rc != 0)
+		return rc == ENOENT && stale_once(req, dir, 0) != 0 ? ESTALE : rc;
+	dir_changed(dir, S_ISDIR(what->mode));
+	rc = node_of_obj(dir->vol, *ret_obj, ret_node);
+	if (rc != 0)
+		dfs_release(*ret_obj);
+	else if (S_ISDIR(what->mode))
+		(*ret_node)->nlink = 2;
+	return rc;
+}
+
+static void
+make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, struct dfs_new what)
+{
+	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	dfs_obj_t *obj;
+	int rc = make(req, dir, name, &what, &n, &obj);
+
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	dfs_release(obj);
+	reply_entry(req, dir, name, n);
+}
+
+void
+op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+{
+	make_and_reply(req, parent, name, (struct dfs_new){.mode = mode, .device = rdev});
+}
+
+void
+op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+	make_and_reply(req, parent, name, (struct dfs_new){.mode = S_IFDIR | (mode & 07777)});
+}
+
+void
+op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
+{
+	make_and_reply(req, parent, name, (struct dfs_new){.mode = S_IFLNK | 0777, .target = link});
+}
+
+void
+op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
+{
+	struct node *n = node_of(dfuse_of(req), ino), *dir = node_of(dfuse_of(req), newparent);
+	int rc = n->vol != dir->vol ? EXDEV : name_prepare_in(req, dir, newname);
+
+	if (rc == 0)
+		rc = dfs_link(dir->vol->dfs, n->obj, dir->obj, newname);
+	if (rc != 0) {
+		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
+		return;
+	}
+	dir_changed(dir, 0);
+	node_changed(n);
+	node_ref(n);
+	reply_entry(req, dir, newname, n);
+}
+
+void
+reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+	      dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name)
+{
+	struct fuse_entry_param e;
+	int rc = handle_open(req, n, obj, fi, delayed);
+
+	if (rc != 0) {
+		node_forget(n, 1);
+		reply_rc(req, rc);
+		return;
+	}
+	entry_fill(dir, name, n, request_began_ns(), &e);
+	if (!cache_name) {
+		e.entry_timeout = 0;
+		bypass_name_cached(dir, name, n, 0);
+	}
+	if (fuse_reply_create(req, &e, fi) == -ENOENT) {
+		handle_release(handle_of(fi));
+		node_forget(n, 1);
+	}
+}
+
+static bool
+in_group(fuse_req_t req, gid_t gid)
+{
+	gid_t groups[GROUPS_MAX];
+	int nr = fuse_req_getgroups(req, GROUPS_MAX, groups);
+
+	for (int i = 0; i < MIN(nr, GROUPS_MAX); i++)
+		if (groups[i] == gid)
+			return true;
+	return gid == fuse_req_ctx(req)->gid;
+}
+
+/*
+ * The kernel checks no permissions on a file that it believes to be new. ESTALE makes it look the
+ * file up and check, but only once in a system call. After that the mode has to decide here.
+ */
+static int
+existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
+{
+	mode_t wanted = ((flags & O_ACCMODE) != O_WRONLY ? S_IROTH : 0) |
+			((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0 ? S_IWOTH : 0);
+	uid_t uid = fuse_req_ctx(req)->uid;
+	struct dfs_known known;
+	mode_t granted;
+
+	dfs_obj_known(obj, &known);
+	if (!S_ISREG(known.e.mode) || (known.e.mode & (S_ISUID | S_ISGID)) != 0)
+		return ESTALE;
+	if (known.e.uid == uid && (wanted & ~(known.e.mode >> 6)) == 0)
+		return 0;
+	if (!walker_retries(req) || (known.e.flags & E_XATTRS) != 0)
+		return ESTALE;
+	granted = known.e.mode >> (known.e.uid == uid ? 6 : in_group(req, known.e.gid) ? 3 : 0);
+	return uid == 0 || (wanted & ~granted) == 0 ? 0 : EACCES;
+}
+
+/* A create without O_EXCL has found its name taken. */
+static int
+create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
+		struct node **ret_node, dfs_obj_t **ret_obj)
+{
+	dfs_t *dfs = dir->vol->dfs;
+	struct stat st;
+	int rc = dfs_lookup_rel(dfs, dir->obj, name, O_RDWR | O_NOFOLLOW, ret_obj, NULL, &st);
+
+	if (rc != 0)
+		return rc;
+	rc = existing_permits(req, *ret_obj, flags);
+	if (rc == 0)
+		rc = node_of_obj(dir->vol, *ret_obj, ret_node);
+	if (rc == 0 && (flags & O_TRUNC) != 0 && (rc = node_truncate(*ret_node, *ret_obj)) != 0)
+		node_forget(*ret_node, 1);
+	if (rc != 0)
+		dfs_release(*ret_obj);
+	return rc;
+}
+
+void
+op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+	  struct fuse_file_info *fi)
+{
+	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct dfs_new what = {.mode = S_IFREG | (mode & 07777)};
+	dfs_obj_t *obj;
+	int rc;
+
+	if (bypass_create(req, dir, name, fi))
+		return;
+	do {
+		what.delayed = bypass_opener(req) == NULL && delay_wanted(dir->vol, fi->flags);
+		rc = make(req, dir, name, &what, &n, &obj);
+		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
+			break;
+		what.delayed = false;
+		rc = create_existing(req, dir, name, fi->flags, &n, &obj);
+	} while (rc == ENOENT);
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		reply_created(req, dir, name, n, obj, fi, what.delayed, true);
+}
+
+/* --- removing and renaming --- */
+
+/* n may be NULL; its reference is taken. */
+static void
+name_gone(struct node *n)
+{
+	if (n == NULL)
+		return;
+	node_named(n, NULL, NULL);
+	node_changed(n);
+	node_forget(n, 1);
+}
+
+void
+op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct dfs_known known = {.e.flags = E_PLAIN_SMALL};
+	int rc = name_prepare_in(req, dir, name);
+	struct dfs_entry e;
+
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	n = node_by_name(dir, name);
+	if (n != NULL)
+		dfs_obj_known(n->obj, &known);
+	rc = dfs_unlink(dir->vol->dfs, dir->obj, name, known.e.flags != E_PLAIN_SMALL, &e);
+	if (rc == 0) {
+		dir_changed(dir, 0);
+		name_gone(n);
+		if (S_ISREG(e.mode))
+			tend_soon(dir->vol->d, true);
+	} else if (n != NULL) {
+		node_forget(n, 1);
+	}
+	reply_rc(req, rc);
+}
+
+void
+op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct node *dir = node_of(dfuse_of(req), parent);
+	int rc = name_prepare_in(req, dir, name);
+	daos_obj_id_t oid;
+
+	if (rc == 0)
+		rc = dfs_rmdir(dir->vol->dfs, dir->obj, name, &oid);
+	if (rc == 0) {
+		dir_changed(dir, -1);
+		bypass_dir_left(dir->vol->d);
+		name_gone(node_by_oid(dir->vol, oid));
+	}
+	reply_rc(req, rc);
+}
+
+static void
+name_arrived(struct node *dir, const char *name, const struct dfs_entry *e)
+{
+	struct node *n = node_by_oid(dir->vol, e->oid);
+
+	if (S_ISDIR(e->mode)) {
+		bypass_dirs_changed(dir->vol->d);
+		bypass_dir_left(dir->vol->d);
+	}
+	if (n == NULL)
+		return;
+	node_named(n, dir, name);
+	node_changed(n);
+	node_forget(n, 1);
+}
+
+void
+op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
+	  const char *newname, unsigned int flags)
+{
+	struct node *from = node_of(dfuse_of(req), parent), *to = node_of(dfuse_of(req), newparent);
+	int rc = from->vol != to->vol ? EXDEV : name_prepare_in(req, to, newname);
+	struct dfs_entry e[2];
+	int moved, back;
+
+	if (rc == 0 && from != to)
+		rc = path_revalidate(req, from);
+	request_insist(); /* who gives up does not learn which name it has */
+	if (rc == 0)
+		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	moved = S_ISDIR(e[0].mode);
+	back = S_ISDIR(e[1].mode);
+	if (flags == RENAME_EXCHANGE)
+		name_arrived(from, name, &e[1]);
+	else if (e[1].mode != 0)
+		name_gone(node_by_oid(to->vol, e[1].oid));
+	name_arrived(to, newname, &e[0]);
+	dir_changed(to, moved - back);
+	dir_changed(from, (flags == RENAME_EXCHANGE ? back : 0) - moved);
+	if (S_ISREG(e[1].mode) && e[1].flags != E_PLAIN_SMALL)
+		tend_soon(to->vol->d, true);
+	fuse_reply_err(req, 0);
+}

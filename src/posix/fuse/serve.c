@@ -1,0 +1,583 @@
+/*
+ * Serving requests.
+ *
+ * A thread runs the event loop of its client context, and /dev/fuse is one more source of that
+ * loop. Each request becomes a job, so one thread has any number of them in flight, and a request
+ * that waits for a lock or a dead server holds up no other. The first thread always reads requests.
+ * Another joins it while requests queue up, and leaves when they no longer do.
+ */
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "posix/fuse/dfuse.h"
+
+enum {
+	BUF_BYTES = DFUSE_MAX_IO + 4096,
+	COPY_MAX = 64 << 10, /* a smaller request leaves the large buffer to the next one */
+	SPARE_MAX = 8,
+	JOBS_MAX = 8192,   /* of one thread; further requests wait in the kernel */
+	BACKLOG_NR = 16,   /* requests in a row that were waiting already */
+	CALM_MS = 100,     /* without such a backlog, a further thread leaves */
+	AWAIT_NS = 200000, /* between two looks at what another thread is doing */
+	WATCH_MS = 1000,
+	END_MS = 5000, /* jobs get this long to finish at the end, before they are cancelled */
+};
+
+/* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
+#define DIRECT_IO_ALLOW_MMAP (1U << 4)
+
+struct job {
+	struct list link; /* of its worker's jobs */
+	struct worker *worker;
+	struct dc_job *dc;
+	const void *key;       /* what it waits for */
+	struct list wait_link; /* of its worker's waiting jobs */
+	void (*fn)(void *arg); /* NULL: it serves a request */
+	void *arg;
+	struct fuse_in_header *in;
+	uint64_t began_ns;
+	pid_t pid; /* the thread that waits; 0: none, or none that matters */
+	bool given_up, large;
+};
+
+struct worker {
+	struct dfuse *d;
+	pthread_t thread;
+	int event_fd;
+	_Atomic uint64_t kick_nr;
+	_Atomic bool reading;
+	struct job main;
+	struct list jobs, waiting;
+	uint32_t job_nr, run_nr;
+	bool watching; /* the job that looks after waiting programs exists */
+	uint64_t backlog_ns;
+	void *spares[SPARE_MAX];
+	uint32_t spare_nr;
+};
+
+struct server {
+	int fd;
+	_Atomic bool ending;
+	_Atomic int error;
+	_Atomic uint32_t started_nr; /* threads that have read requests */
+	uint32_t worker_nr;
+	struct worker workers[];
+};
+
+static struct server *signalled; /* for the signal handler */
+
+static void
+worker_kick(struct worker *w)
+{
+	atomic_fetch_add(&w->kick_nr, 1);
+	eventfd_write(w->event_fd, 1);
+}
+
+static void
+server_end(struct server *s)
+{
+	atomic_store(&s->ending, true);
+	for (uint32_t i = 0; i < s->worker_nr; i++)
+		worker_kick(&s->workers[i]);
+}
+
+static void
+on_signal(int sig)
+{
+	int saved_errno = errno;
+
+	server_end(signalled);
+	errno = saved_errno;
+}
+
+bool
+serve_ending(const struct dfuse *d)
+{
+	return atomic_load(&d->server->ending);
+}
+
+/* --- jobs --- */
+
+static struct job *
+job_self(void)
+{
+	return dc_job_arg();
+}
+
+const void *
+request_body(void)
+{
+	return job_self()->in + 1;
+}
+
+uint64_t
+request_began_ns(void)
+{
+	return job_self()->began_ns;
+}
+
+static void
+job_insist(struct job *job)
+{
+	job->pid = 0;
+	dc_job_cancel(job->dc, false);
+	job->given_up = false;
+}
+
+void
+request_insist(void)
+{
+	job_insist(job_self());
+}
+
+int
+job_wait(const void *key, uint64_t ns)
+{
+	struct job *job = job_self();
+	int rc;
+
+	job->key = key;
+	list_push_back(&job->worker->waiting, &job->wait_link);
+	rc = dc_sleep(ns);
+	list_del(&job->wait_link);
+	return rc != 0 ? ECANCELED : 0;
+}
+
+int
+job_await(const void *key)
+{
+	const struct server *s = job_self()->worker->d->server;
+
+	return job_wait(key, atomic_load(&s->started_nr) > 1 ? AWAIT_NS : SECOND_NS);
+}
+
+static void
+worker_wake(struct worker *w, const void *key)
+{
+	struct list *pos;
+
+	list_for_each (pos, &w->waiting) {
+		struct job *job = list_entry(pos, struct job, wait_link);
+
+		if (key == NULL || job->key == key)
+			dc_job_wake(job->dc);
+	}
+}
+
+void
+job_wake(const void *key)
+{
+	worker_wake(job_self()->worker, key);
+}
+
+static void
+buffer_put(struct worker *w, void *buf)
+{
+	if (w->spare_nr < SPARE_MAX)
+		w->spares[w->spare_nr++] = buf;
+	else
+		free(buf);
+}
+
+static void
+reply_raw(const struct server *s, const struct fuse_in_header *in, int err)
+{
+	struct fuse_out_header out = {.len = sizeof(out), .error = -err, .unique = in->unique};
+
+	if (write(s->fd, &out, sizeof(out)) < 0)
+		return; /* nobody waits for it */
+}
+
+/* The directories above containers can only be walked through. */
+static int
+frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
+{
+	switch (in->opcode) {
+	case FUSE_LOOKUP:
+	case FUSE_GETATTR:
+	case FUSE_FORGET:
+	case FUSE_STATFS:
+		return 0;
+	default:
+		if (in->nodeid == 0 || node_of(d, in->nodeid)->obj != NULL)
+			return 0;
+		return in->opcode == FUSE_GETXATTR ? ENODATA : ENOTSUP;
+	}
+}
+
+static void
+request_run(struct job *job)
+{
+	struct dfuse *d = job->worker->d;
+	struct fuse_buf buf = {.mem = job->in, .size = job->in->len};
+	int refusal = frame_refusal(d, job->in);
+
+	if (refusal != 0)
+		reply_raw(d->server, job->in, refusal);
+	else
+		fuse_session_process_buf(d->session, &buf);
+	if (job->large)
+		buffer_put(job->worker, job->in);
+}
+
+static int
+job_run(void *arg)
+{
+	struct job *job = arg;
+
+	if (job->fn != NULL)
+		job->fn(job->arg);
+	else
+		request_run(job);
+	list_del(&job->link);
+	if (--job->worker->job_nr == 0 && serve_ending(job->worker->d))
+		worker_wake(job->worker, job->worker);
+	free(job);
+	return 0;
+}
+
+/* Frees the job if it fails. */
+static int
+job_spawn(struct worker *w, struct job *job)
+{
+	job->worker = w;
+	if (dc_job_spawn(job_run, job, &job->dc) != 0) {
+		free(job);
+		return ENOMEM;
+	}
+	list_push_back(&w->jobs, &job->link);
+	w->job_nr++;
+	return 0;
+}
+
+static int
+job_start_on(struct worker *w, void (*fn)(void *arg), void *arg)
+{
+	struct job *job = malloc(sizeof(*job));
+
+	if (job == NULL)
+		return ENOMEM;
+	*job = (struct job){.fn = fn, .arg = arg};
+	return job_spawn(w, job);
+}
+
+int
+job_start(void (*fn)(void *arg), void *arg)
+{
+	return job_start_on(job_self()->worker, fn, arg);
+}
+
+/*
+ * With servers away a request may wait for ever, and its program with it: not even SIGKILL ends one
+ * before it has its answer. This job cancels the requests of programs that no longer wait.
+ */
+static void
+callers_watch(void *arg)
+{
+	struct worker *w = arg;
+	bool any = true;
+
+	while (any && job_wait(&w->watching, WATCH_MS * MS_NS) == 0 && !serve_ending(w->d)) {
+		uint64_t now_ns = dfuse_now_ns();
+		struct list *pos;
+
+		any = false;
+		list_for_each (pos, &w->jobs) {
+			struct job *job = list_entry(pos, struct job, link);
+
+			any |= job->pid != 0;
+			if (job->pid == 0 || job->given_up ||
+			    now_ns - job->began_ns < WATCH_MS * MS_NS / 2)
+				continue;
+			job->given_up = caller_has_left(job->pid, job->began_ns);
+			if (job->given_up)
+				dc_job_cancel(job->dc, true);
+		}
+	}
+	w->watching = false;
+}
+
+/* --- reading requests --- */
+
+/* in is the worker's top spare buffer. */
+static void
+request_start(struct worker *w, struct fuse_in_header *in)
+{
+	bool large = in->len > COPY_MAX;
+	struct job *job = malloc(sizeof(*job) + (large ? 0 : in->len));
+
+	if (job != NULL) {
+		*job = (struct job){.in = large ? in : memcpy(job + 1, in, in->len),
+				    .began_ns = dfuse_now_ns(),
+				    .pid = (pid_t)in->pid,
+				    .large = large};
+	}
+	if (job == NULL || job_spawn(w, job) != 0) {
+		reply_raw(w->d->server, in, ENOMEM);
+		return;
+	}
+	w->spare_nr -= large;
+	if (!w->watching)
+		w->watching = job_start_on(w, callers_watch, w) == 0;
+}
+
+static void
+backlog_met(struct worker *w)
+{
+	struct server *s = w->d->server;
+
+	w->backlog_ns = dfuse_now_ns();
+	for (uint32_t i = 1; i < s->worker_nr; i++) {
+		if (!atomic_exchange(&s->workers[i].reading, true)) {
+			worker_kick(&s->workers[i]);
+			return;
+		}
+	}
+}
+
+/* One request a turn, so that the replies of the servers get their turn too. */
+static int
+device_poll(void *arg)
+{
+	struct worker *w = arg;
+	struct server *s = w->d->server;
+	ssize_t len;
+
+	if (atomic_load(&s->ending) || w->job_nr >= JOBS_MAX ||
+	    (w != s->workers && dfuse_now_ns() - w->backlog_ns > CALM_MS * MS_NS))
+		return -1;
+	if (w->spare_nr == 0 && (w->spares[0] = malloc(BUF_BYTES)) != NULL)
+		w->spare_nr = 1;
+	if (w->spare_nr == 0)
+		return -1;
+	len = read(s->fd, w->spares[w->spare_nr - 1], BUF_BYTES);
+	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
+		request_start(w, w->spares[w->spare_nr - 1]);
+		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
+			backlog_met(w);
+		return 1;
+	}
+	w->run_nr = 0;
+	if (len < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOENT))
+		return 0;
+	if (len >= 0 || errno != ENODEV)
+		atomic_store(&s->error, len < 0 ? errno : EIO);
+	/* The next mount may get this one's device number before this process has ended. */
+	bypass_unmounted(w->d);
+	server_end(s);
+	return -1;
+}
+
+static void
+init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out)
+{
+	const struct fuse_init_in *offer = (const struct fuse_init_in *)(in + 1);
+
+	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
+	d->direct_maps = in->len >= sizeof(*in) + sizeof(*offer) &&
+			 (offer->flags & FUSE_INIT_EXT) != 0 &&
+			 (offer->flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
+	if (d->kills_suid)
+		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
+	if (d->direct_maps) {
+		out->flags |= FUSE_INIT_EXT;
+		out->flags2 |= DIRECT_IO_ALLOW_MMAP;
+	}
+}
+
+/* All that libfuse sends passes here. What a job does after its reply is not given up. */
+static ssize_t
+reply_write(int fd, struct iovec *iov, int nr, void *userdata)
+{
+	struct fuse_out_header *out = iov[0].iov_base;
+	struct job *job = job_self();
+
+	if (job != NULL && job->in != NULL && out->unique == job->in->unique) {
+		if (job->given_up && out->error != 0)
+			out->error = -EINTR;
+		if (job->in->opcode == FUSE_INIT && nr == 2 &&
+		    iov[1].iov_len >= sizeof(struct fuse_init_out))
+			init_amend(userdata, job->in, iov[1].iov_base);
+		job_insist(job);
+	}
+	return writev(fd, iov, nr);
+}
+
+static ssize_t
+request_read(int fd, void *buf, size_t len, void *userdata)
+{
+	return read(fd, buf, len);
+}
+
+/* --- threads --- */
+
+static int
+kick_poll(void *arg)
+{
+	struct worker *w = arg;
+	eventfd_t nr;
+
+	/* The write may still be to come. */
+	if (atomic_load(&w->kick_nr) == 0 || eventfd_read(w->event_fd, &nr) != 0)
+		return 0;
+	atomic_fetch_sub(&w->kick_nr, nr);
+	if (!serve_ending(w->d)) {
+		worker_wake(w, w);
+		return 1;
+	}
+	worker_wake(w, NULL);
+	return -1;
+}
+
+static void
+kicks_watch(void *arg)
+{
+	struct worker *w = arg;
+
+	if (dc_job_watch(w->event_fd, kick_poll, w) != 0)
+		server_end(w->d->server);
+}
+
+/* What programs have written and not closed yet gets a last chance. */
+static void
+worker_finish(struct worker *w)
+{
+	uint64_t until_ns = dfuse_now_ns() + END_MS * MS_NS;
+	struct list *pos;
+
+	while (w->job_nr > 0) {
+		worker_wake(w, NULL);
+		job_wait(w, CALM_MS * MS_NS);
+		if (dfuse_now_ns() > until_ns)
+			list_for_each (pos, &w->jobs)
+				dc_job_cancel(list_entry(pos, struct job, link)->dc, true);
+	}
+	dc_later_wait(END_MS);
+}
+
+static int
+worker_main(void *arg)
+{
+	struct worker *w = ((struct job *)arg)->worker;
+	struct server *s = w->d->server;
+	bool first = w == s->workers, started = false;
+	int rc;
+
+	w->main.dc = dc_job_self();
+	rc = job_start(kicks_watch, w);
+	if (first)
+		tend_soon(w->d, true);
+	while (rc == 0 && !atomic_load(&s->ending)) {
+		if (!first && !atomic_load(&w->reading)) {
+			job_wait(w, 86400 * SECOND_NS);
+			continue;
+		}
+		if (!started)
+			atomic_fetch_add(&s->started_nr, 1);
+		started = true;
+		w->backlog_ns = dfuse_now_ns();
+		rc = dc_job_watch(s->fd, device_poll, w) != 0 ? ENOMEM : 0;
+		atomic_store(&w->reading, false);
+		if (first && !atomic_load(&s->ending))
+			job_wait(w, MS_NS); /* too many jobs, or no memory */
+	}
+	if (rc != 0) {
+		atomic_store(&s->error, rc);
+		server_end(s);
+	}
+	worker_finish(w);
+	return 0;
+}
+
+static void *
+worker_run(void *arg)
+{
+	struct worker *w = arg;
+
+	if (dc_job_launch(NULL, worker_main, &w->main) != 0) {
+		atomic_store(&w->d->server->error, ENOMEM);
+		server_end(w->d->server);
+	}
+	while (w->spare_nr > 0)
+		free(w->spares[--w->spare_nr]);
+	return NULL;
+}
+
+static uint32_t
+threads_default(void)
+{
+	cpu_set_t cpus;
+	int half =
+	    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : INT32_MAX;
+
+	return half < 1 ? 1 : half < DFUSE_THREADS_DEFAULT ? half : DFUSE_THREADS_DEFAULT;
+}
+
+static void
+signals_set(void (*handler)(int))
+{
+	const struct sigaction action = {.sa_handler = handler};
+
+	sigaction(SIGHUP, &action, NULL);
+	sigaction(SIGINT, &action, NULL);
+	sigaction(SIGTERM, &action, NULL);
+	signal(SIGPIPE, SIG_IGN);
+}
+
+static int
+server_run(struct server *s)
+{
+	uint32_t nr = 1;
+
+	signalled = s;
+	signals_set(on_signal);
+	for (; nr < s->worker_nr; nr++)
+		if (pthread_create(&s->workers[nr].thread, NULL, worker_run, &s->workers[nr]) != 0)
+			break;
+	worker_run(s->workers);
+	while (--nr > 0)
+		pthread_join(s->workers[nr].thread, NULL);
+	signals_set(SIG_DFL);
+	return atomic_load(&s->error);
+}
+
+int
+serve(struct dfuse *d)
+{
+	static const struct fuse_custom_io io = {.read = request_read, .writev = reply_write};
+	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default();
+	struct server *s = calloc(1, sizeof(*s) + nr * sizeof(s->workers[0]));
+	int rc = s == NULL ? ENOMEM
+			   : -fuse_session_custom_io(d->session, &io, fuse_session_fd(d->session));
+
+	if (rc != 0) {
+		free(s);
+		return rc;
+	}
+	d->server = s;
+	s->fd = fuse_session_fd(d->session);
+	rc = fcntl(s->fd, F_SETFL, fcntl(s->fd, F_GETFL) | O_NONBLOCK) != 0 ? errno : 0;
+	for (; rc == 0 && s->worker_nr < nr; s->worker_nr += rc == 0) {
+		struct worker *w = &s->workers[s->worker_nr];
+
+		w->d = d;
+		w->main.worker = w;
+		list_init(&w->jobs);
+		list_init(&w->waiting);
+		w->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+		rc = w->event_fd < 0 ? errno : 0;
+	}
+	if (rc == 0)
+		rc = server_run(s);
+	while (s->worker_nr > 0)
+		close(s->workers[--s->worker_nr].event_fd);
+	d->server = NULL;
+	free(s);
+	return rc;
+}

@@ -1,0 +1,164 @@
+/*
+ * What has to be done now and then: renewing the registrations of open files, freeing files that
+ * had to wait for their last user, and storing the times of directories. The jobs exist only while
+ * there is such work.
+ */
+#include <stdlib.h>
+
+#include "posix/fuse/dfuse.h"
+
+enum { STAMP_MS = 50, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT_ONCE = 16 };
+
+struct renewal {
+	dfs_obj_t **objs;
+	struct volume **vols;
+	size_t nr, next;
+};
+
+static int
+renew_worker(void *arg, uint32_t worker)
+{
+	struct renewal *r = arg;
+
+	while (r->next < r->nr) {
+		size_t i = r->next++;
+
+		dfs_obj_renew(r->objs[i], NULL);
+		dfs_release(r->objs[i]);
+		volume_put(r->vols[i]);
+	}
+	return 0;
+}
+
+static void
+renew_all(struct dfuse *d)
+{
+	struct renewal r = {0};
+	struct list *pos;
+	size_t nr = 1;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->handles)
+		nr++;
+	r.objs = calloc(nr, sizeof(dfs_obj_t *));
+	r.vols = calloc(nr, sizeof(struct volume *));
+	list_for_each (pos, &d->handles) {
+		struct handle *h = list_entry(pos, struct handle, link);
+		struct volume *vol = h->node->vol;
+
+		if (r.objs != NULL && r.vols != NULL &&
+		    dfs_dup(vol->dfs, h->obj, O_RDONLY, &r.objs[r.nr]) == 0) {
+			r.vols[r.nr++] = vol;
+			vol->refs++;
+		}
+	}
+	dfuse_unlock(d);
+	dc_together(r.nr < AT_ONCE ? 1 : AT_ONCE, renew_worker, &r);
+	free(r.objs);
+	free(r.vols);
+}
+
+/* The list is in the order of ino_bits. Returns the volume with a reference, or NULL. */
+static struct volume *
+volume_from(struct dfuse *d, ino_t bits)
+{
+	struct volume *found = NULL;
+	struct list *pos;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->volumes) {
+		struct volume *vol = list_entry(pos, struct volume, link);
+
+		if (found == NULL && vol->dfs != NULL && vol->ino_bits >= bits) {
+			found = vol;
+			vol->refs++;
+		}
+	}
+	dfuse_unlock(d);
+	return found;
+}
+
+/* Returns whether orphans are left. */
+static bool
+sweep_all(struct dfuse *d)
+{
+	struct volume *vol;
+	bool any = false;
+
+	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+		bool waiting = false;
+
+		any |=
+		    dfs_sweep(vol->dfs, &waiting) != EINVAL && waiting; /* EINVAL: it was evicted */
+		bits = vol->ino_bits + 1;
+		volume_put(vol);
+	}
+	return any;
+}
+
+static void
+tend(void *arg)
+{
+	struct dfuse *d = arg;
+	uint32_t sweep_in = 0, pause = 1; /* in ticks; sweep_in 0: no sweep is planned */
+	bool more = true;
+
+	while (more && job_wait(&d->tending, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
+		dfuse_lock(d);
+		if (d->sweep_due)
+			sweep_in = pause = 1;
+		d->sweep_due = false;
+		dfuse_unlock(d);
+		renew_all(d);
+		if (sweep_in > 0 && --sweep_in == 0 && sweep_all(d)) {
+			pause = 2 * pause < SWEEP_TICKS_MAX ? 2 * pause : SWEEP_TICKS_MAX;
+			sweep_in = pause;
+		}
+		dfuse_lock(d);
+		more = d->tending = sweep_in > 0 || d->sweep_due || !list_empty(&d->handles);
+		dfuse_unlock(d);
+	}
+}
+
+void
+tend_soon(struct dfuse *d, bool sweep)
+{
+	bool start;
+
+	dfuse_lock(d);
+	d->sweep_due |= sweep;
+	start = !d->tending;
+	d->tending = true;
+	dfuse_unlock(d);
+	if (start && job_start(tend, d) != 0) {
+		dfuse_lock(d);
+		d->tending = false;
+		dfuse_unlock(d);
+	}
+}
+
+/* One write covers many changes, and none is needed if the directory is removed or given a time. */
+static void
+stamp(void *arg)
+{
+	struct node *dir = arg;
+
+	if (dir->vol->cache.attr > 0 && !serve_ending(dir->vol->d))
+		job_wait(&dir->stamping, STAMP_MS * MS_NS);
+	dfuse_lock(dir->vol->d);
+	dir->stamping = false;
+	dfuse_unlock(dir->vol->d);
+	dfs_dir_store_time(dir->obj);
+	node_forget(dir, 1);
+}
+
+void
+tend_dir(struct node *dir)
+{
+	dfuse_lock(dir->vol->d);
+	if (!dir->stamping && job_start(stamp, dir) == 0) {
+		dir->stamping = true;
+		dir->refs++;
+	}
+	dfuse_unlock(dir->vol->d);
+}

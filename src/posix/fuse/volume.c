@@ -1,0 +1,362 @@
+/*
+ * The containers within a mount: the one that the options name, those that directories link to, and
+ * without a container in the options, any that a program names. A container stays open while the
+ * kernel knows one of its files.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#include <daos/common.h>
+
+#include "client/core/advice.h"
+#include "posix/fuse/dfuse.h"
+
+enum { INO_BITS_SHIFT = 52, ERR_BYTES = 256 };
+
+static struct volume *
+volume_new(struct dfuse *d, const char *pool, const char *cont)
+{
+	struct volume *vol = calloc(1, sizeof(*vol));
+
+	if (vol == NULL)
+		return NULL;
+	vol->d = d;
+	vol->refs = 1;
+	list_init(&vol->link);
+	snprintf(vol->pool, sizeof(vol->pool), "%s", pool != NULL ? pool : "");
+	snprintf(vol->cont, sizeof(vol->cont), "%s", cont != NULL ? cont : "");
+	return vol;
+}
+
+void
+volume_put(struct volume *vol)
+{
+	bool last;
+
+	dfuse_lock(vol->d);
+	last = --vol->refs == 0;
+	if (last)
+		list_del(&vol->link);
+	dfuse_unlock(vol->d);
+	if (!last)
+		return;
+	if (vol->dfs != NULL)
+		dfs_umount(vol->dfs);
+	if (daos_handle_is_valid(vol->coh))
+		daos_cont_close(vol->coh, NULL);
+	if (daos_handle_is_valid(vol->poh))
+		daos_pool_disconnect(vol->poh, NULL);
+	free(vol);
+}
+
+/* --- connecting --- */
+
+static int
+fail_der(char *err, size_t len, const char *what, const char *name, int rc)
+{
+	snprintf(err, len, "%s %s: %s(%d): %s%s", what, name, d_errstr(rc), rc, d_errdesc(rc),
+		 agent_advice(rc));
+	return rc == -DER_NO_PERM ? EACCES : daos_der2errno(rc);
+}
+
+/* The right to write a pool is that to create containers: a mount does without it. */
+static int
+pool_connect(struct volume *vol, const char *pool)
+{
+	const struct dfuse_conf *conf = &vol->d->conf;
+	int rc = -DER_NO_PERM;
+
+	if (!conf->read_only)
+		rc = daos_pool_connect(pool, conf->sys, DAOS_PC_RW, &vol->poh, NULL, NULL);
+	if (rc == -DER_NO_PERM)
+		rc = daos_pool_connect(pool, conf->sys, DAOS_PC_RO, &vol->poh, NULL, NULL);
+	return rc;
+}
+
+/* A user who may only read the container gets it read-only. */
+static int
+cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
+{
+	const struct dfuse_conf *conf = &vol->d->conf;
+	bool is_home = vol == vol->d->home, read_only = conf->read_only;
+	int rc = -DER_NO_PERM;
+
+	if (!read_only)
+		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RW, &vol->coh, NULL, NULL);
+	if (rc == -DER_NO_PERM) {
+		read_only = true;
+		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RO, &vol->coh, NULL, NULL);
+	}
+	if (rc != 0)
+		return fail_der(err, err_len, "cannot open container", cont, rc);
+	if (is_home && read_only && !conf->read_only)
+		fprintf(stderr,
+			"dfuse: you may not write container %s, so %s is read-only; its owner can "
+			"change that with `daos container update-acl`\n",
+			cont, conf->mountpoint);
+	if (is_home && (conf->snap_name != NULL || conf->snap_epoch != 0))
+		rc = dfs_mount_snap(vol->poh, vol->coh, O_RDONLY, conf->snap_epoch, conf->snap_name,
+				    &vol->dfs);
+	else
+		rc =
+		    dfs_mount_as_made(vol->poh, vol->coh, read_only ? O_RDONLY : O_RDWR, &vol->dfs);
+	if (rc != 0)
+		snprintf(err, err_len, "cannot mount container %s: %s", cont,
+			 rc == EINVAL                              ? "it is not of type POSIX"
+			 : rc == ENOENT && conf->snap_name != NULL ? "it has no such snapshot"
+								   : strerror(rc));
+	return rc;
+}
+
+/* pool and cont may be NULL. */
+static int
+volume_connect(struct volume *vol, const char *pool, const char *cont, char *err, size_t err_len)
+{
+	int rc = pool != NULL ? pool_connect(vol, pool) : 0;
+
+	if (rc != 0)
+		return fail_der(err, err_len, "cannot connect to pool", pool, rc);
+	return cont != NULL ? cont_mount(vol, cont, err, err_len) : 0;
+}
+
+static int
+volume_ready(struct volume *vol, char *err, size_t err_len)
+{
+	char pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
+	uuid_t pool_uuid, cont_uuid;
+
+	if (vol->dfs != NULL) {
+		dfs_serve(vol->dfs);
+		dc_cont_uuids(vol->coh, pool_uuid, cont_uuid);
+		uuid_unparse_lower(pool_uuid, pool);
+		uuid_unparse_lower(cont_uuid, cont);
+		snprintf(vol->uns_attr, sizeof(vol->uns_attr), DUNS_XATTR_FMT, "POSIX", pool, cont);
+	}
+	return cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len);
+}
+
+static void
+enlist_locked(struct volume *vol)
+{
+	vol->ino_bits = (ino_t)vol->d->volume_nr++ << INO_BITS_SHIFT;
+	list_push_back(&vol->d->volumes, &vol->link);
+}
+
+static int
+root_get(struct volume *vol, struct node **ret_node)
+{
+	struct stat st;
+	dfs_obj_t *obj;
+	int rc;
+
+	if (vol->dfs == NULL)
+		return node_of_frame(vol, ret_node);
+	rc = dfs_lookup(vol->dfs, "/", vol->dfs->amode | O_PATH, &obj, NULL, &st);
+	return rc == 0 ? node_get(vol, obj, ret_node) : rc;
+}
+
+int
+volume_home(struct dfuse *d, char *err, size_t err_len)
+{
+	struct dfuse_conf *conf = &d->conf;
+	struct volume *vol;
+	int rc;
+
+	advice_log_quiet();
+	rc = daos_init();
+	if (rc != 0)
+		return fail_der(err, err_len, "cannot start", "the client library", rc);
+	vol = d->home = volume_new(d, conf->pool, conf->cont);
+	if (vol == NULL)
+		return ENOMEM;
+	enlist_locked(vol);
+	if (conf->read_handles != NULL)
+		rc = handles_read(vol, conf->read_handles, conf->read_only, err, err_len);
+	else
+		rc = volume_connect(vol, conf->pool, conf->cont, err, err_len);
+	if (rc == 0)
+		rc = volume_ready(vol, err, err_len);
+	if (rc == 0 && conf->dump_handles != NULL)
+		rc = handles_dump(vol, conf->dump_handles, err, err_len);
+	if (rc == 0 && (rc = root_get(vol, &d->root)) != 0)
+		snprintf(err, err_len, "cannot open the root directory: %s", strerror(rc));
+	if (rc == 0 && vol->dfs != NULL)
+		conf->read_only = vol->dfs->amode == O_RDONLY;
+	volume_put(vol);
+	return rc;
+}
+
+/* --- further containers --- */
+
+static struct volume *
+find_locked(struct dfuse *d, const char *pool, const char *cont)
+{
+	struct list *pos;
+
+	list_for_each (pos, &d->volumes) {
+		struct volume *vol = list_entry(pos, struct volume, link);
+
+		if (vol != d->home && strcmp(vol->pool, pool) == 0 &&
+		    strcmp(vol->cont, cont) == 0) {
+			vol->refs++;
+			return vol;
+		}
+	}
+	return NULL;
+}
+
+/* cont "": the pool itself. */
+static int
+volume_get(struct dfuse *d, const char *pool, const char *cont, struct volume **ret_vol)
+{
+	char err[ERR_BYTES];
+	struct volume *fresh;
+	int rc;
+
+	dfuse_lock(d);
+	*ret_vol = find_locked(d, pool, cont);
+	dfuse_unlock(d);
+	if (*ret_vol != NULL)
+		return 0;
+	fresh = volume_new(d, pool, cont);
+	if (fresh == NULL)
+		return ENOMEM;
+	rc = volume_connect(fresh, pool, cont[0] != '\0' ? cont : NULL, err, sizeof(err));
+	if (rc == 0)
+		rc = volume_ready(fresh, err, sizeof(err));
+	if (rc == 0) {
+		dfuse_lock(d);
+		*ret_vol = find_locked(d, pool, cont);
+		if (*ret_vol == NULL) {
+			*ret_vol = fresh;
+			enlist_locked(fresh);
+		}
+		dfuse_unlock(d);
+	} else if (rc != ENOENT) {
+		D_WARN("%s\n", err);
+	}
+	if (*ret_vol != fresh)
+		volume_put(fresh);
+	return rc;
+}
+
+/* A container that fails may have been destroyed, and another may have its label now. */
+static int
+root_of(struct dfuse *d, const char *pool, const char *cont, struct node **ret_node)
+{
+	int rc = EIO;
+
+	for (int try = 0; rc != 0 && try < 2; try++) {
+		struct volume *vol;
+
+		rc = volume_get(d, pool, cont, &vol);
+		if (rc != 0)
+			break;
+		rc = root_get(vol, ret_node);
+		if (rc != 0) {
+			dfuse_lock(d);
+			list_del(&vol->link);
+			list_init(&vol->link);
+			dfuse_unlock(d);
+		}
+		volume_put(vol);
+	}
+	if (rc == 0)
+		tend_soon(d, (*ret_node)->looked_ns == 0);
+	return rc;
+}
+
+int
+volume_lookup(struct volume *frame, const char *name, struct node **ret_node)
+{
+	bool is_pool = frame->pool[0] != '\0';
+	uuid_t uuid;
+	int rc;
+
+	if (!daos_label_is_valid(name) && uuid_parse(name, uuid) != 0)
+		return ENOENT;
+	rc = root_of(frame->d, is_pool ? frame->pool : name, is_pool ? name : "", ret_node);
+	return rc == EINVAL ? ENOTSUP : rc;
+}
+
+/* On a mount for several users, anybody could otherwise borrow the rights of dfuse's own user. */
+static bool
+link_trusted(const struct volume *vol, const struct dfs_entry *e)
+{
+	return !vol->d->conf.multi_user ||
+	       ((e->uid == vol->d->uid || e->uid == 0) && (e->mode & (S_IWGRP | S_IWOTH)) == 0);
+}
+
+int
+volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
+{
+	char text[DUNS_MAX_XATTR_LEN + 1], pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
+	daos_size_t len = sizeof(text) - 1;
+	struct dfs_known known;
+
+	dfs_obj_known(dir, &known);
+	if (!S_ISDIR(known.e.mode) || (known.e.flags & E_XATTRS) == 0 || vol->dfs->epoch != 0 ||
+	    !link_trusted(vol, &known.e) ||
+	    dfs_getxattr(vol->dfs, dir, DUNS_XATTR_NAME, text, &len) != 0)
+		return ENODATA;
+	text[len] = '\0';
+	if (strcmp(text, vol->uns_attr) == 0 ||
+	    sscanf(text, "DAOS.POSIX://%36[-0-9a-fA-F]/%36[-0-9a-fA-F]", pool, cont) != 2)
+		return ENODATA;
+	/* The directory itself stays reachable, so that a link to nothing can be removed. */
+	return root_of(vol->d, pool, cont, ret_node) == 0 ? 0 : ENODATA;
+}
+
+static bool
+shares_pool(const struct volume *a, const struct volume *b)
+{
+	return daos_handle_is_valid(b->poh) && strcmp(a->pool, b->pool) == 0;
+}
+
+void
+volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr)
+{
+	struct list *pos;
+
+	*ret_pool_nr = *ret_cont_nr = 0;
+	list_for_each (pos, &d->volumes) {
+		const struct volume *vol = list_entry(pos, struct volume, link);
+		struct list *first = d->volumes.next;
+
+		while (first != pos && !shares_pool(vol, list_entry(first, struct volume, link)))
+			first = first->next;
+		*ret_pool_nr += first == pos && daos_handle_is_valid(vol->poh);
+		*ret_cont_nr += vol->dfs != NULL;
+	}
+}
+
+/* --- space --- */
+
+/* Data goes to the bulk tier where there is one. */
+int
+volume_space(struct volume *vol, uint64_t *ret_total, uint64_t *ret_free)
+{
+	daos_pool_info_t info = {.pi_bits = DPI_SPACE};
+	struct daos_space *s = &info.pi_space.ps_space;
+	bool fresh;
+	int tier;
+
+	dfuse_lock(vol->d);
+	fresh = vol->space_ns != 0 && dfuse_now_ns() - vol->space_ns <= SECOND_NS;
+	*s = vol->space;
+	dfuse_unlock(vol->d);
+	if (!fresh && daos_handle_is_valid(vol->poh)) {
+		if (daos_pool_query(vol->poh, NULL, &info, NULL, NULL) != 0)
+			return EIO;
+		dfuse_lock(vol->d);
+		vol->space = *s;
+		vol->space_ns = dfuse_now_ns();
+		dfuse_unlock(vol->d);
+	}
+	tier = s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
+	*ret_total = s->s_total[tier];
+	*ret_free = s->s_free[tier];
+	return 0;
+}

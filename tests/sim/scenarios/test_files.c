@@ -1,0 +1,465 @@
+/*
+ * Files that several clients share through libdfs: appends, locks, delayed writes and the removal
+ * of open files, beside engines that crash and clients that die.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/dfs/dfs_internal.h"
+#include "nodes.h"
+
+enum {
+	ENGINE_NR = 3,
+	CLIENT_NR = 3,
+	RECORD_BYTES = 700,
+	RECORDS_MAX = 150,
+	LARGE_BYTES = 3 * DFS_SMALL_MAX
+};
+
+#define OK(call)    SC_CHECK((call) == 0)
+#define PATIENCE_NS (10 * SC_SEC) /* the longest that a dead client may hold up another */
+
+struct site;
+
+struct actor {
+	struct site *site;
+	uint32_t idx, done_nr;
+	dfs_t *dfs;
+	dfs_obj_t *file;
+	daos_off_t offsets[RECORDS_MAX];
+};
+
+struct site {
+	struct sc sc;
+	struct actor actors[CLIENT_NR];
+	bool stop;
+	uint32_t holder_nr;
+};
+
+static uint64_t
+roll(struct site *s, uint64_t below)
+{
+	return sim_rand_below(s->sc.sim, below);
+}
+
+static int
+transfer(dfs_obj_t *file, void *buf, size_t size, daos_off_t off, bool write)
+{
+	daos_size_t got = size;
+	int rc = io_buffer(file->dfs, file, buf, size, off, write ? NULL : &got, write, NULL);
+
+	return rc == 0 && got != size ? ENODATA : rc;
+}
+
+/* Every client has the empty file "f" open. The seed chooses copies or an erasure code. */
+static struct site *
+site_open(uint64_t seed)
+{
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = ENGINE_NR,
+				     .target_nr = 1,
+				     .client_nr = CLIENT_NR,
+				     .node_lease_s = 60};
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_3G1,
+			   .da_file_oclass_id = seed % 2 == 0 ? OC_RP_3G1 : OC_EC_2P1G1,
+			   .da_props = daos_prop_alloc(1)};
+	struct site *s = calloc(1, sizeof(*s));
+
+	SC_CHECK(s != NULL && attr.da_props != NULL);
+	attr.da_props->dpp_entries[0] =
+	    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1};
+	sc_open_tank(&s->sc, &conf, 32 << 20, 64 << 20);
+	for (uint32_t i = 0; i < CLIENT_NR; i++) {
+		struct sc_client *c = &s->sc.clients[i];
+		struct actor *a = &s->actors[i];
+
+		*a = (struct actor){.site = s, .idx = i};
+		sc_use(&s->sc, i);
+		SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &c->poh, NULL, NULL));
+		if (i == 0)
+			OK(dfs_cont_create_with_label(c->poh, "home", &attr, NULL, NULL, NULL));
+		SC_RC(daos_cont_open(c->poh, "home", DAOS_COO_RW, &c->coh, NULL, NULL));
+		OK(dfs_mount(c->poh, c->coh, O_RDWR, &a->dfs));
+		OK(dfs_open(a->dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
+			    &a->file));
+	}
+	daos_prop_free(attr.da_props);
+	return s;
+}
+
+/* Free the memory of a client without telling the servers that the file is closed. */
+static void
+abandon(dfs_t *dfs, dfs_obj_t *file)
+{
+	OK(dfs_umount(dfs));
+	OK(dfs_release(file));
+}
+
+static void
+site_close(struct site *s)
+{
+	for (uint32_t i = 0; i < CLIENT_NR; i++) {
+		sc_use(&s->sc, i);
+		abandon(s->actors[i].dfs, s->actors[i].file);
+	}
+	sc_close(&s->sc);
+	free(s);
+}
+
+static struct actor *
+observer(struct site *s)
+{
+	sc_use(&s->sc, 0);
+	return &s->actors[0];
+}
+
+static void
+engine_fails(struct site *s)
+{
+	uint32_t node = roll(s, ENGINE_NR);
+
+	sc_crash(&s->sc, node);
+	sim_run_for(s->sc.sim, roll(s, 20 * SC_SEC));
+	sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+}
+
+static void
+programs_end(struct site *s)
+{
+	s->stop = true;
+	SC_CHECK(sc_join(&s->sc, 120 * SC_SEC));
+}
+
+/* --- appends --- */
+
+static void
+record_fill(uint8_t record[RECORD_BYTES], uint32_t writer, uint32_t nr)
+{
+	memset(record, (int)nr, RECORD_BYTES);
+	record[0] = writer;
+}
+
+static void co_fn
+appender(void *arg)
+{
+	struct actor *a = arg;
+	uint8_t record[RECORD_BYTES];
+	d_iov_t iov;
+
+	d_iov_set(&iov, record, sizeof(record));
+	while (!a->site->stop && a->done_nr < RECORDS_MAX) {
+		int rc;
+
+		record_fill(record, a->idx, a->done_nr);
+		rc = dfs_append(a->dfs, a->file, &(d_sg_list_t){1, 0, &iov},
+				&a->offsets[a->done_nr]);
+		if (a->site->sc.clients[a->idx].dead)
+			return;
+		OK(rc);
+		if (++a->done_nr % 10 == 0)
+			co_sleep_ns(roll(a->site, 4 * SC_SEC));
+		if (a->site->sc.clients[a->idx].dead)
+			return;
+	}
+}
+
+/* Each record is whole, in its writer's order, and where its writer was told. */
+static void
+appends(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint8_t record[RECORD_BYTES], right[RECORD_BYTES];
+	uint32_t found[CLIENT_NR] = {0};
+	daos_size_t size;
+
+	for (uint32_t i = 0; i < CLIENT_NR; i++)
+		sc_spawn(&s->sc, i, appender, &s->actors[i]);
+	sim_run_for(s->sc.sim, roll(s, 10 * SC_MS));
+	engine_fails(s);
+	sc_kill(&s->sc, CLIENT_NR - 1);
+	engine_fails(s);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	programs_end(s);
+	OK(dfs_get_size(observer(s)->dfs, s->actors[0].file, &size));
+	SC_CHECK(size > DFS_SMALL_MAX);
+	for (daos_off_t off = 0; off < size; off += RECORD_BYTES) {
+		const struct actor *a;
+
+		OK(transfer(s->actors[0].file, record, sizeof(record), off, false));
+		SC_CHECK(record[0] < CLIENT_NR);
+		a = &s->actors[record[0]];
+		SC_CHECK(found[a->idx] >= a->done_nr || a->offsets[found[a->idx]] == off);
+		record_fill(right, a->idx, found[a->idx]++);
+		SC_CHECK(memcmp(record, right, sizeof(record)) == 0);
+	}
+	for (uint32_t i = 0; i < CLIENT_NR; i++)
+		SC_CHECK(found[i] - s->actors[i].done_nr <= s->sc.clients[i].dead);
+	site_close(s);
+}
+
+/* --- locks --- */
+
+static const struct dfs_range_lock whole = {.last = UINT64_MAX, .exclusive = true};
+
+static void co_fn
+counter(void *arg)
+{
+	struct actor *a = arg;
+	struct site *s = a->site;
+
+	while (!s->stop) {
+		int rc = dfs_locks_set(a->file, &whole, 1, &whole);
+		uint32_t count;
+
+		if (rc != EAGAIN) {
+			OK(rc);
+			SC_CHECK(s->holder_nr++ == 0);
+			OK(transfer(a->file, &count, sizeof(count), 0, false));
+			OK(dfs_exchange(a->dfs, NULL, "f", NULL, "g"));
+			co_sleep_ns(roll(s, 200 * SC_MS));
+			count++;
+			OK(transfer(a->file, &count, sizeof(count), 0, true));
+			a->done_nr++;
+			s->holder_nr--;
+			OK(dfs_locks_set(a->file, NULL, 0, NULL));
+		}
+		co_sleep_ns(roll(s, 300 * SC_MS));
+	}
+}
+
+static void
+one_holder(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint32_t count = 0;
+
+	OK(transfer(observer(s)->file, &count, sizeof(count), 0, true));
+	OK(dfs_mkdir(s->actors[0].dfs, NULL, "g", 0755, 0));
+	for (uint32_t i = 0; i < CLIENT_NR; i++)
+		sc_spawn(&s->sc, i, counter, &s->actors[i]);
+	for (int i = 0; i < 2; i++) {
+		sim_run_for(s->sc.sim, roll(s, 5 * SC_SEC));
+		engine_fails(s);
+	}
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	programs_end(s);
+	OK(transfer(observer(s)->file, &count, sizeof(count), 0, false));
+	SC_CHECK(count > 10);
+	for (uint32_t i = 0; i < CLIENT_NR; i++)
+		count -= s->actors[i].done_nr;
+	SC_CHECK(count == 0);
+	site_close(s);
+}
+
+/* --- a process on a node with a lease --- */
+
+struct victim {
+	struct node *node;
+	struct process process;
+	dfs_t *dfs;
+	dfs_obj_t *file;
+};
+
+static void
+victim_start(struct site *s, struct victim *v)
+{
+	struct process *p = &v->process;
+
+	v->node = node_open(&s->sc, CLIENT_NR);
+	process_start(p, v->node, true);
+	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &p->poh, NULL, NULL));
+	SC_RC(daos_cont_open(p->poh, "home", DAOS_COO_RW, &p->coh, NULL, NULL));
+	OK(dfs_mount(p->poh, p->coh, O_RDWR, &v->dfs));
+}
+
+/* The process alone, or with its node. Returns the time. */
+static uint64_t
+victim_dies(struct site *s, struct victim *v)
+{
+	process_use(&v->process);
+	abandon(v->dfs, v->file);
+	if (roll(s, 2) == 0)
+		node_agent_kill(v->node);
+	process_kill(&v->process);
+	return sim_now_ns(s->sc.sim);
+}
+
+static void
+holder_dies(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint64_t died_ns;
+	struct victim v;
+	int rc;
+
+	victim_start(s, &v);
+	OK(dfs_lookup(v.dfs, "/f", O_RDWR, &v.file, NULL, NULL));
+	OK(dfs_locks_set(v.file, &whole, 1, &whole));
+	for (int i = 0; i < 3; i++) {
+		sim_run_for(s->sc.sim, roll(s, 100 * SC_SEC));
+		engine_fails(s);
+		SC_CHECK(dfs_locks_set(observer(s)->file, &whole, 1, &whole) == EAGAIN);
+	}
+	died_ns = victim_dies(s, &v);
+	while ((rc = dfs_locks_set(observer(s)->file, &whole, 1, &whole)) == EAGAIN) {
+		SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS);
+		sim_run_for(s->sc.sim, 100 * SC_MS);
+	}
+	OK(rc);
+	node_close(v.node);
+	site_close(s);
+}
+
+static void
+delayer_dies(uint64_t seed)
+{
+	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayed = true};
+	struct site *s = site_open(seed);
+	uint64_t died_ns;
+	struct victim v;
+	dfs_obj_t *file;
+	struct stat st;
+	bool others;
+
+	victim_start(s, &v);
+	OK(dfs_create_as(v.dfs, NULL, "new", &what, &v.file, &st));
+	OK(dfs_obj_renew(v.file, &others));
+	died_ns = victim_dies(s, &v);
+	OK(dfs_lookup(observer(s)->dfs, "/new", O_RDWR, &file, NULL, NULL));
+	SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS);
+	OK(dfs_release(file));
+	node_close(v.node);
+	site_close(s);
+}
+
+/* --- removal --- */
+
+static uint8_t pattern[LARGE_BYTES];
+
+static daos_obj_id_t
+large_make(struct site *s)
+{
+	dfs_obj_t *file;
+	daos_obj_id_t oid;
+
+	for (size_t i = 0; i < sizeof(pattern); i++)
+		pattern[i] = i % 251;
+	OK(dfs_open(observer(s)->dfs, NULL, "large", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
+		    &file));
+	OK(transfer(file, pattern, sizeof(pattern), 0, true));
+	oid = file->oid;
+	OK(dfs_release(file));
+	return oid;
+}
+
+static void
+large_check(dfs_obj_t *file)
+{
+	static uint8_t got[LARGE_BYTES];
+
+	OK(transfer(file, got, sizeof(got), 0, false));
+	SC_CHECK(memcmp(got, pattern, sizeof(got)) == 0);
+}
+
+static bool
+sweep_leaves_some(struct site *s)
+{
+	bool waiting;
+
+	OK(dfs_sweep(observer(s)->dfs, &waiting));
+	return waiting;
+}
+
+static void
+freed_soon(struct site *s, daos_obj_id_t oid)
+{
+	struct measure m;
+
+	for (int seconds = 0; sweep_leaves_some(s); seconds++) {
+		SC_CHECK(seconds < 90);
+		sim_run_for(s->sc.sim, SC_SEC);
+	}
+	OK(entry_measure(s->actors[0].dfs, &(struct dfs_entry){.mode = S_IFREG, .oid = oid}, &m));
+	SC_CHECK(m.size == 0);
+}
+
+/* The user renews its registration as dfuse does. */
+static void
+removed_while_open(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	daos_obj_id_t oid = large_make(s);
+	uint32_t removal = roll(s, 40);
+	struct victim v;
+
+	victim_start(s, &v);
+	OK(dfs_lookup(v.dfs, "/large", O_RDWR, &v.file, NULL, NULL));
+	for (uint32_t second = 0, node = 0; second < 150; second++) {
+		if (second % 50 == 20)
+			sc_crash(&s->sc, node);
+		if (second % 50 == 30)
+			sc_start(&s->sc, node++);
+		if (second == removal)
+			OK(dfs_remove(observer(s)->dfs, NULL, "large", false, NULL));
+		SC_CHECK(sweep_leaves_some(s) == (second >= removal));
+		process_use(&v.process);
+		OK(dfs_obj_renew(v.file, NULL));
+		large_check(v.file);
+		sim_run_for(s->sc.sim, SC_SEC);
+	}
+	victim_dies(s, &v);
+	freed_soon(s, oid);
+	node_close(v.node);
+	site_close(s);
+}
+
+static void co_fn
+remover(void *arg)
+{
+	struct actor *a = arg;
+	int rc = dfs_remove(a->dfs, NULL, "large", false, NULL);
+
+	SC_CHECK(rc == 0 || a->site->sc.clients[a->idx].dead);
+}
+
+static void
+remover_dies(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	daos_obj_id_t oid = large_make(s);
+	dfs_obj_t *file;
+	int rc;
+
+	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	sc_spawn(&s->sc, 1, remover, &s->actors[1]);
+	sim_run_for(s->sc.sim, roll(s, 8 * SC_MS));
+	sc_kill(&s->sc, 1);
+	engine_fails(s);
+	programs_end(s);
+	rc = dfs_lookup(observer(s)->dfs, "/large", O_RDONLY, &file, NULL, NULL);
+	if (rc == 0) {
+		large_check(file);
+		OK(dfs_release(file));
+	} else {
+		SC_CHECK(rc == ENOENT);
+		freed_soon(s, oid);
+	}
+	site_close(s);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {{"appends", appends},
+						 {"one_holder", one_holder},
+						 {"holder_dies", holder_dies},
+						 {"delayer_dies", delayer_dies},
+						 {"removed_while_open", removed_while_open},
+						 {"remover_dies", remover_dies},
+						 {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 4, scenes);
+	return 0;
+}
