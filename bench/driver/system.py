@@ -121,11 +121,11 @@ class System:
                 raise Failed(f"pool {pool} does not come to {nr} disabled targets")
             time.sleep(0.1)
 
-    def mount(self, name, *options):
+    def mount(self, name, *options, cont=CONT):
         where = self.path(name)
         os.makedirs(where, exist_ok=True)
         proc = self.spawn("dfuse." + name, [os.path.join(self.bin, "dfuse"), "--foreground", "-m", where, "--pool",
-                                            self.POOL, "--container", self.CONT] + list(options))
+                                            self.POOL, "--container", cont] + list(options))
         wait_mounted(where, proc, self.path("log", "dfuse." + name + ".out"))
         self.mounts[where] = proc
         return where

@@ -6,6 +6,7 @@ GROUPS = {
     "start": "from nothing to a mounted container, and a client's start",
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
+    "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
