@@ -3,13 +3,14 @@
  * offset is a position among them, so a program may go back. Offset 0 begins anew (rewinddir). The
  * kernel sends one request at a time for an open directory.
  */
+#include <malloc.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
 
-enum { PAGE_NR = 128, DOT_NR = 2 };
+enum { PAGE_NR = 128, DOT_NR = 2, TRIM_BYTES = 1 << 20 };
 
 struct name {
 	uint64_t ino;
@@ -52,6 +53,8 @@ listing_free(struct listing *l)
 	page_drop(l);
 	node_close(l->dir);
 	free(l->names);
+	if (l->room > TRIM_BYTES)
+		malloc_trim(0);
 	free(l);
 }
 
