@@ -39,6 +39,8 @@ write_file(struct fill *f, uint64_t idx)
 	check(dfs_open(f->dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
 		       &file),
 	      "dfs_open");
+	if (f->file_bytes > 0) /* also a small file is to be an object */
+		check(dfs_get_file_oh(file, &(daos_handle_t){0}), "dfs_get_file_oh");
 	for (uint64_t off = 0; off < f->file_bytes; off += TRANSFER_BYTES) {
 		uint64_t left = f->file_bytes - off;
 		d_iov_t iov;

@@ -44,7 +44,8 @@ class Mount:
         self.entry_nr = sum(1 for _ in self.tree.rglob("*"))
         self.system.configure(1, 1)
         self.system.start()
-        self.system.create()
+        self.system.call([*self.system.mgmt, "pool", "create", "--scm-size=640MiB", "--nvme-size=768MiB", System.POOL])
+        self.system.call(["daos", "container", "create", "--type=POSIX", System.POOL, System.CONT])
         program, backing = self.local / "passthrough_ll", Path(self.bench.scratch) / "backing"
         if not os.path.exists(PASSTHROUGH_SOURCE):
             raise Failed(f"{PASSTHROUGH_SOURCE} is missing; the package libfuse3-dev has it")
