@@ -2,10 +2,13 @@
  * The shapes of storms: how many engines there are, without how many of them the pool goes on, and
  * the classes that bear this. Workloads name classes for the plain shape and get them widened.
  */
+#include <string.h>
+
 #include "storm.h"
 
 #include "cluster/map/map.h"
 #include "server/engine/engine_internal.h"
+#include "server/mgmt/mgmt_internal.h"
 
 enum { ROUND_SEEDS = 16 }; /* each workload with copies and without */
 
@@ -34,17 +37,36 @@ storm_replica_nr(const struct storm *st)
 	return st->shape.rd_fac == 0 ? 3 : 2 * st->shape.rd_fac + 1;
 }
 
+/* The voters as the replica of an engine knows them, if it is one of them; else 0. */
+static uint32_t
+voter_nr(const struct sc_node *node)
+{
+	struct rnode_server servers[RNODE_SERVERS_MAX];
+	uint32_t nr = 0, voters = 0;
+	bool votes = false;
+
+	if (node->engine != NULL && node->engine->mgmt != NULL)
+		nr = rnode_servers(rdb_node(node->engine->mgmt->rdb), servers);
+	for (uint32_t i = 0; i < nr; i++) {
+		voters += servers[i].role == RNODE_VOTER;
+		votes |= servers[i].role == RNODE_VOTER && strcmp(servers[i].uri, node->uri) == 0;
+	}
+	return votes ? voters : 0;
+}
+
+/* The service may have grown beyond what the shape needs. */
 bool
 storm_service_bears(const struct storm *st, uint32_t idx)
 {
-	uint32_t left = 0;
+	uint32_t left = 0, all = storm_replica_nr(st);
 
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
-		const struct engine *e = st->sc.nodes[i].engine;
+		uint32_t nr = voter_nr(&st->sc.nodes[i]);
 
-		left += i != idx && e != NULL && e->mgmt != NULL;
+		left += i != idx && nr > 0;
+		all = nr > all ? nr : all;
 	}
-	return left > storm_replica_nr(st) / 2;
+	return left > all / 2;
 }
 
 daos_oclass_id_t
