@@ -4,6 +4,7 @@ subdir('props')
 subdir('acl')
 subdir('dmg')
 subdir('scripts')
+subdir('local')
 if is_variable('libdaos_dep') and is_variable('libdfs_dep')
   subdir('daos')
 endif

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# quickstart.sh: the first run, stopping and starting, and two systems on one machine.
+# quickstart.sh and daos-local: the first run, stopping and starting, and two systems on one machine.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests first_run stop_start two_systems
-full_tests twenty_ranks
+full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
 	[ "$1" != first_run ] || return 0
@@ -50,6 +50,28 @@ two_systems() { # one leaves the mount of the other alone; the other comes back 
 	ls "$work/moved/tree"
 	not mountpoint "$mnt"
 	qs --no-copy
+}
+
+ordinary_user() { # the installed command needs no root, and keeps its files in the user's home
+	local dir=$home1/.local/share/daos/local status=0
+	need_users
+	as_user daos-local start --ranks 2 --size 1GiB --port $((port + 1)) --mount "$home1/mnt" --copy "$small_tree"
+	as_user daos-local status | grep "mounted at $home1/mnt"
+	# shellcheck disable=SC2016
+	as_user bash -c 'eval "$(daos-local env)" && daos pool query tank' | grep 'ntarget=2,'
+	not as_other_user daos-local stop --dir "$dir"
+	as_user daos-local stop
+	as_user daos-local status || status=$?
+	[ $status = 3 ]
+	as_user daos-local start
+	as_user diff -r --no-dereference "$small_tree" "$home1/mnt/under-library/small_tree"
+	as_user daos-local remove
+	not ls "$dir"
+	not as_user daos-local start --mount /proc/mnt 2>"$work/user.err"
+	grep 'cannot mount at /proc/mnt' "$work/user.err"
+	not unshare -m sh -c 'mount --bind /etc/hostname /dev/fuse && exec "$@"' - daos-local start --dir "$dir" 2>"$work/user.err"
+	grep 'there is no /dev/fuse' "$work/user.err"
+	not ls "$dir"
 }
 
 twenty_ranks() {

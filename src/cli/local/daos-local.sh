@@ -1,0 +1,376 @@
+#!/usr/bin/env bash
+# A complete DAOS system on this machine, for one user: servers, agent, the pool tank, and its container home mounted.
+#
+#   daos-local start [OPTIONS]   start the system; the first start creates it
+#   daos-local stop              unmount and stop; everything stored stays
+#   daos-local remove            stop, and delete everything stored
+#   daos-local status            say what is running; exit status 0 if all of it is, else 3
+#   daos-local env               print the settings for a shell: eval "$(daos-local env)"
+#   daos-local check [OPTIONS]   check the options, the directory and /dev/fuse, and change nothing
+#
+#   --dir DIR     the system's files (default: $XDG_DATA_HOME/daos/local, or ~/.local/share/daos/local)
+#   --ranks N     1 to 20 ranks (default: 4)
+#   --mount DIR   mount there (default: where it was last; at first /tmp/daos/tank/home)
+#   --port N      management API on port N (default: 10001); each N has its own ports for engines
+#   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
+#   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated
+#
+# A later start finds the system as it was left: same ranks, same files.
+set -uo pipefail
+# Only "start" needs installed files. quickstart.sh runs the other commands from the source tree, before there is a build.
+bin=$(dirname "$(realpath "$0")")
+prefix=${bin%/*}
+
+default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/local")
+ranks="" dir=$default_dir action=""
+pool=tank cont=home mnt="" port=""
+stride=4 size="" sources=()
+
+usage() { sed -n '2,18s/^# \{0,1\}//p' "$0"; }
+die() { # die WHAT [LOG]: one clear line, and where to look
+	printf 'ERROR: daos-local: %s\n' "$1" >&2
+	if [ $# -ge 2 ] && [ -s "$2" ]; then
+		printf 'The log is %s; its end:\n' "$2" >&2
+		tail -n 5 "$2" | sed 's/^/  /' >&2
+	fi
+	exit 1
+}
+t0=$(date +%s.%N)
+since() { awk -v a="$t0" -v b="$(date +%s.%N)" 'BEGIN { printf "%5.1f s", b - a }'; }
+say() { printf '[%s] %s\n' "$(since)" "$*"; }
+
+needs() { [ -n "${3:-}" ] || die "$2 needs $1"; }
+while [ $# -gt 0 ]; do
+	case $1 in --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
+	case $1 in
+	--ranks) needs "a number from 1 to 20" "$@"; ranks=$2; shift ;;
+	--dir) needs "a directory" "$@"; dir=$(realpath -m -- "$2"); shift ;;
+	--mount) needs "a directory" "$@"; mnt=$(realpath -m -- "$2"); shift ;;
+	--port) needs "a port" "$@"; port=$2; shift ;;
+	--size) needs "a size, as in 8GiB" "$@"; size=$2; shift ;;
+	--copy)
+		needs "a directory" "$@"
+		[ -d "$2" ] || die "--copy needs a directory, and '$2' is none"
+		sources+=("$(realpath -- "$2")")
+		shift
+		;;
+	-h | --help) usage; exit 0 ;;
+	-*) die "unknown option '$1' (--help shows them)" ;;
+	start | stop | remove | status | env | check)
+		[ -z "$action" ] || die "$action and $1 cannot be combined"
+		action=$1
+		;;
+	*) die "unknown command '$1' (--help shows them)" ;;
+	esac
+	shift
+done
+[ -n "$action" ] || die "give a command: start, stop, remove, status, env or check (--help describes them)"
+if [ -n "$ranks" ] && ! [[ $ranks =~ ^[1-9][0-9]?$ && $ranks -le 20 ]]; then
+	die "--ranks takes 1 to 20, not '$ranks'"
+fi
+if [ -n "$port" ] && ! [[ $port =~ ^[1-9][0-9]{3,4}$ && $port -ge 1024 && $port -le 19999 ]]; then
+	die "--port takes 1024 to 19999, not '$port'"
+fi
+if [ -e "$dir/etc/daos_server.yml" ] && [ "$EUID" != 0 ] && [ ! -O "$dir/etc/daos_server.yml" ] && [ "$action" != env ]; then
+	die "the system in $dir belongs to user $(stat -c %U "$dir/etc/daos_server.yml"); use --dir for one of your own"
+fi
+cd / || exit 1 # the daemons must not keep the caller's directory in use
+# run/mountpoint is there since it was mounted until it is unmounted here; etc/mountpoint remembers where it was
+last_mnt=$(cat "$dir/run/mountpoint" 2>/dev/null || cat "$dir/etc/mountpoint" 2>/dev/null)
+last_mnt=$(realpath -m -- "${last_mnt:-/tmp/daos/$pool/$cont}")
+[ -n "$mnt" ] || mnt=$last_mnt
+where="" # the option that finds this system again
+[ "$dir" = "$default_dir" ] || where=" --dir $(printf %q "$dir")"
+
+export PATH=$bin:$PATH
+export DAOS_AGENT_DRPC_DIR=$dir/run/agent
+log=$dir/log
+server_pid_file=$dir/run/daos_server.pid
+agent_pid_file=$dir/run/daos_agent.pid
+
+running() { # running PIDFILE PROGRAM: is the process of the pid file that program?
+	local pid
+	# one that has ended, but that nobody has asked for its status, still has a comm, but no exe
+	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
+		[ -e "/proc/$pid/exe" ]
+}
+launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
+	setsid "${@:3}" >"$2" 2>&1 </dev/null &
+	echo $! >"$1"
+	while [ -e "/proc/$!/exe" ] && ! running "$1" "$3"; do sleep 0.01; done
+}
+mounted() { grep -qsF " ${1// /\\040} fuse" /proc/mounts; }
+ours() { # is the dfuse there this system's? One that has ended is nobody's
+	local p
+	while read -r p; do
+		grep -qszxF -- "$1" "${p%comm}cmdline" || continue
+		grep -qszxF "DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR" "${p%comm}environ"
+		return
+	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
+}
+unmount() { # where this system is mounted, if it is; another one may be there when it is not
+	[ -e "$dir/run/mountpoint" ] || return 0
+	if mounted "$last_mnt" && ours "$last_mnt"; then
+		fusermount3 "$@" "$last_mnt" || die "cannot unmount $last_mnt (is a program still using it?)"
+	fi
+	mv "$dir/run/mountpoint" "$dir/etc/mountpoint"
+}
+stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
+	local pid
+	running "$1" "$2" || { rm -f "$1"; return 0; }
+	pid=$(cat "$1")
+	kill -TERM "$pid" 2>/dev/null
+	for _ in $(seq $(($3 * 10))); do
+		running "$1" "$2" || { rm -f "$1"; return 0; }
+		sleep 0.1
+	done
+	echo "daos-local: $2 (process $pid) did not end within $3 s; killing it" >&2
+	kill -KILL "$pid" 2>/dev/null
+	rm -f "$1"
+}
+stop_all() {
+	unmount -u
+	stop_pid "$agent_pid_file" daos_agent 10
+	stop_pid "$server_pid_file" daos_server 60
+}
+
+check_fuse() {
+	local err
+	[ -c /dev/fuse ] || die "there is no /dev/fuse: as root run 'modprobe fuse', or give the container that device"
+	err=$({ : <>/dev/fuse; } 2>&1) ||
+		die "cannot open /dev/fuse (${err##*: }): it needs mode 0666, and a container needs permission to use it"
+}
+creatable() { # creatable DIR: is it, or the nearest directory above it that exists, writable?
+	local at=$1
+	while [ ! -e "$at" ] && [ "$at" != / ]; do at=$(dirname -- "$at"); done
+	[ -d "$at" ] && [ -w "$at" ]
+}
+check_start() { # what can be known before anything is started
+	check_fuse
+	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
+	# "remove" deletes what is there
+	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
+		die "$dir has files, but no system: choose a directory that is empty or does not exist"
+	mounted "$mnt" || creatable "$mnt" || die "cannot mount at $mnt, which you cannot write; choose another place with --mount"
+}
+status() {
+	local program rc=0
+	for program in daos_server daos_agent; do
+		if running "$dir/run/$program.pid" $program; then
+			printf '%-12s running (process %s)\n' $program "$(cat "$dir/run/$program.pid")"
+		else
+			printf '%-12s stopped\n' $program
+			rc=3
+		fi
+	done
+	if [ -e "$dir/run/mountpoint" ] && mounted "$last_mnt" && ours "$last_mnt" && stat "$last_mnt" >/dev/null 2>&1; then
+		printf '%-12s mounted at %s\n' $pool/$cont "$last_mnt"
+	else
+		printf '%-12s not mounted\n' $pool/$cont
+		rc=3
+	fi
+	return $rc
+}
+
+case $action in
+stop)
+	said="nothing was running in $dir"
+	if running "$server_pid_file" daos_server || running "$agent_pid_file" daos_agent; then
+		said="stopped; everything stored is kept in $dir"
+	fi
+	stop_all
+	say "$said"
+	exit 0
+	;;
+remove)
+	stop_all
+	if [ -e "$dir/etc/daos_server.yml" ] && [ -d "$dir/storage" ]; then
+		rm -rf -- "${dir:?}"/{storage/*,log,run,etc,storage} # so that it can be finished later
+		rmdir -- "$dir" 2>/dev/null
+		say "stopped, and everything in $dir deleted"
+	else
+		say "there is no system in $dir"
+	fi
+	exit 0
+	;;
+status)
+	[ -e "$dir/etc/daos_server.yml" ] || { echo "There is no system in $dir."; exit 3; }
+	status
+	exit
+	;;
+env)
+	[ -e "$dir/etc/daos_server.yml" ] || die "there is no system in $dir; 'daos-local start$where' creates one"
+	# shellcheck disable=SC2016 # the caller's shell expands it
+	printf 'export PATH=%q:$PATH\nexport DAOS_AGENT_DRPC_DIR=%q\n' "$bin" "$DAOS_AGENT_DRPC_DIR"
+	exit 0
+	;;
+esac
+check_start
+[ "$action" = start ] || exit 0
+for program in daos_server:daos-server daos_agent:daos-client dfuse:daos-client fusermount3:fuse3; do
+	command -v "${program%:*}" >/dev/null || die "${program%:*} is not installed; it is in the package ${program#*:}"
+done
+
+# --- configuration: written once, then the user's to edit --------------------------------------------------------------
+write_config() {
+	local n=${ranks:-4} control_port=${port:-10001} i
+	# One of 127 blocks below 32768, from where on the kernel gives ports to anybody's connections; 31416 by default.
+	local base_port=$((20016 + (control_port + 19) % 127 * 100))
+	{
+		cat <<YAML
+name: daos_server
+mgmt_svc_replicas: [localhost]
+port: $control_port
+provider: ofi+tcp
+socket_dir: $dir/run
+control_log_file: $log/daos_server.log
+transport_config:
+  allow_insecure: true
+engines:
+YAML
+		for ((i = 0; i < n; i++)); do
+			cat <<YAML
+- targets: 1
+  fault_path: /local/rank$i
+  fabric_iface: lo
+  fabric_iface_port: $((base_port + i * stride))
+  log_file: $log/engine$i.log
+  storage:
+  - class: file
+    scm_mount: $dir/storage/engine$i/scm
+  - class: file
+    bdev_list: [$dir/storage/engine$i/nvme]
+YAML
+		done
+	} >"$dir/etc/daos_server.yml"
+	cat >"$dir/etc/daos_agent.yml" <<YAML
+name: daos_server
+access_points: [localhost]
+port: $control_port
+runtime_dir: $dir/run/agent
+log_file: $log/daos_agent.log
+transport_config:
+  allow_insecure: true
+YAML
+	cat >"$dir/etc/daos_control.yml" <<YAML
+name: daos_server
+port: $control_port
+hostlist: [localhost]
+transport_config:
+  allow_insecure: true
+YAML
+}
+mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directories in $dir"
+# as long as nothing is stored, ranks and port may still be chosen
+if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
+	write_config
+fi
+has_port=$(sed -n 's/^port: *//p' "$dir/etc/daos_server.yml")
+if [ -n "$ranks" ] && [ "$(grep -c '^- targets' "$dir/etc/daos_server.yml")" != "$ranks" ]; then
+	die "$dir holds a system of $(grep -c '^- targets' "$dir/etc/daos_server.yml") ranks; use --dir for another one, or delete this one first"
+elif [ -n "$port" ] && [ "$port" != "$has_port" ]; then
+	die "$dir holds a system with port $has_port; use --dir for another one, or delete this one first"
+fi
+n=$(grep -c '^- targets' "$dir/etc/daos_server.yml")
+dmg() { command dmg -o "$dir/etc/daos_control.yml" "$@"; }
+
+# --- start -------------------------------------------------------------------------------------------------------------
+if ! running "$server_pid_file" daos_server; then
+	unmount -uz # left behind by a system that died
+	if (: <>"/dev/tcp/localhost/$has_port") 2>/dev/null; then
+		die "port $has_port is in use, perhaps by another system: stop that one, or give a new one its own --port and --dir"
+	fi
+elif [ "$mnt" != "$last_mnt" ]; then
+	unmount -u
+fi
+if mounted "$mnt" && [ ! -e "$dir/run/mountpoint" ]; then
+	die "$mnt is mounted already, perhaps by another system: stop that one, or choose another place with --mount"
+fi
+if ! running "$server_pid_file" daos_server; then
+	say "starting $n ranks"
+	launch "$server_pid_file" "$log/daos_server.out" daos_server start -o "$dir/etc/daos_server.yml" --auto-format
+elif dmg -j system query 2>/dev/null | grep -q '"state": "stopped"'; then
+	say "starting the ranks that were stopped"
+	dmg system start >"$log/daos-local.log" 2>&1 || die "cannot start the ranks" "$log/daos-local.log"
+fi
+if ! running "$agent_pid_file" daos_agent; then
+	rm -f "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" # of one that was killed
+	launch "$agent_pid_file" "$log/daos_agent.out" daos_agent -o "$dir/etc/daos_agent.yml"
+fi
+for ((i = 0; ; i++)); do
+	joined=$(dmg -j system query 2>/dev/null | grep -c '"state": "joined"')
+	[ "${joined:-0}" -ge "$n" ] && break
+	running "$server_pid_file" daos_server || die "daos_server ended" "$log/daos_server.out"
+	[ $i -lt 1200 ] || die "only ${joined:-0} of $n ranks joined within 60 s" "$log/daos_server.log"
+	sleep 0.05
+done
+for ((i = 0; ; i++)); do
+	[ -S "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" ] && break
+	[ $i -lt 400 ] || die "daos_agent has no socket in $DAOS_AGENT_DRPC_DIR" "$log/daos_agent.out"
+	running "$agent_pid_file" daos_agent || die "daos_agent ended" "$log/daos_agent.out"
+	sleep 0.05
+done
+say "$n ranks have joined"
+
+step_log=$log/daos-local.log
+if ! daos pool query "$pool" >"$step_log" 2>&1; then
+	grep -q DER_NONEXIST "$step_log" || die "cannot look for pool $pool" "$step_log"
+	free_mib=$(($(df -B1 --output=avail "$dir" | tail -n 1) / 1048576))
+	if [ -n "$size" ]; then
+		sizes=(--size="$size" "--tier-ratio=12.5,87.5")
+	else
+		# per rank, in MiB: at most half of what is free now, and no more than a trial needs
+		[ $((free_mib / 2 / n)) -ge 192 ] || die "$dir has only $free_mib MiB free; $n ranks need $((n * 400))"
+		nvme=$(((free_mib / 2 < 4096 ? free_mib / 2 : 4096) / n - 40)) # the logs take the rest
+		scm=$((nvme / 8 > 64 ? nvme / 8 : 64))
+		nvme=$((nvme - scm))
+		sizes=(--scm-size="${scm}MiB" --nvme-size="${nvme}MiB")
+		size="$(((scm + nvme) * n)) MiB"
+	fi
+	dmg pool create "${sizes[@]}" "$pool" >"$step_log" 2>&1 || die "cannot create pool $pool" "$step_log"
+	say "created pool $pool: $size reserved on $n ranks; $free_mib MiB were free"
+elif [ -n "$size" ]; then
+	say "pool $pool is there already; --size has no effect"
+fi
+if ! daos container query "$pool" "$cont" >"$step_log" 2>&1; then
+	grep -q DER_NONEXIST "$step_log" || die "cannot look for container $cont" "$step_log"
+	daos container create --type=POSIX "$pool" "$cont" >"$step_log" 2>&1 ||
+		die "cannot create container $cont" "$step_log"
+	say "created container $cont"
+fi
+if mounted "$mnt" && ! stat "$mnt" >/dev/null 2>&1; then
+	unmount -uz # its dfuse was killed
+fi
+if ! mounted "$mnt"; then
+	start-dfuse.sh -m "$mnt" --pool "$pool" --cont "$cont" >"$step_log" 2>&1 || die "cannot mount $mnt" "$step_log"
+	echo "$mnt" >"$dir/run/mountpoint"
+fi
+say "mounted at $mnt"
+
+if [ ${#sources[@]} -eq 0 ]; then
+	say "ready"
+elif [ -z "$(ls -A "$mnt")" ] || [ -e "$mnt/.quickstart-copying" ]; then
+	: >"$mnt/.quickstart-copying" # an interrupted trial starts again
+	"$prefix/share/daos/local-trial.sh" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" |
+		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
+	rm "$mnt/.quickstart-copying"
+else
+	say "found $(find "$mnt" -type f | wc -l) files"
+fi
+echo
+daos pool query "$pool" || die "cannot query pool $pool"
+cat <<TXT
+
+The system is up. What you can do next:
+  cp -r SOMETHING $mnt/                          use it as any file system
+  export PATH=$prefix/bin:\$PATH
+  export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR
+  module use $prefix/share/modulefiles; module load daos   the same, by a module
+  dmg -o $dir/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
+  daos container create --type=POSIX $pool mine   another container
+  daos container list $pool
+  LD_PRELOAD=$prefix/lib64/libpil4dfs.so PROGRAM   run a program on the fast path
+  dmg -o $dir/etc/daos_control.yml system query   state of the ranks
+$(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
+Logs: $log
+TXT
