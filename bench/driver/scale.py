@@ -69,4 +69,3 @@ class Scale:
         self.bench.attempt(GROUP, "maps", self.maps)
         self.bench.attempt(GROUP, "stat", self.stat)
         self.bench.attempt(GROUP, "job", lambda: self.steps("job", 128, 32, 1000))
-        self.bench.attempt(GROUP, "rebuild", lambda: self.steps("rebuild", 26, 4, 8))

@@ -65,7 +65,6 @@ catch_rep_encode(struct codec_wr *w, const struct catch_rep *m)
 	codec_wr_varint(w, m->need);
 	codec_wr_bool(w, m->found);
 	codec_wr_u64(w, m->exact_from);
-	codec_wr_u64(w, m->clock);
 	codec_wr_blob(w, m->pos, m->pos_len);
 }
 
@@ -82,7 +81,33 @@ catch_rep_decode(const uint8_t *buf, size_t len, struct catch_rep *ret_m)
 	m->need = codec_rd_varint(&rd);
 	m->found = codec_rd_bool(&rd);
 	m->exact_from = codec_rd_u64(&rd);
-	m->clock = codec_rd_u64(&rd);
 	m->pos = rd_blob(&rd, CATCH_POS_MAX, &m->pos_len);
+	return codec_rd_end(&rd);
+}
+
+void
+move_offer_encode(struct codec_wr *w, const struct move_offer *m)
+{
+	codec_wr_uuid(w, m->pool);
+	codec_wr_uuid(w, m->cont);
+	codec_wr_u32(w, m->map_ver);
+	codec_wr_u32(w, m->source_id);
+	codec_wr_blob(w, m->objs, m->objs_len);
+	codec_wr_bool(w, m->busy);
+}
+
+int
+move_offer_decode(const uint8_t *buf, size_t len, struct move_offer *ret_m)
+{
+	struct move_offer *m = ret_m;
+	struct codec_rd rd;
+
+	codec_rd_init(&rd, buf, len);
+	codec_rd_uuid(&rd, m->pool);
+	codec_rd_uuid(&rd, m->cont);
+	m->map_ver = codec_rd_u32(&rd);
+	m->source_id = codec_rd_u32(&rd);
+	m->objs = rd_blob(&rd, MOVE_OFFER_BYTES, &m->objs_len);
+	m->busy = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);
 }

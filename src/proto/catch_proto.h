@@ -19,6 +19,9 @@
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
  *		AKEY lies below the last DKEY, values below the last AKEY.
+ *
+ * OPC_MOVE_OFFER: struct move_offer. The reply has only a status. 0: the future owner has stored
+ * all of it durably. -DER_INPROGRESS: it is copying, ask again. -DER_AGAIN: it has not begun.
  */
 #ifndef PROTO_CATCH_PROTO_H
 #define PROTO_CATCH_PROTO_H
@@ -38,7 +41,6 @@ enum catch_verb {
 	CATCH_IDS,       /* identities of operations */
 	CATCH_WAS,       /* was a value written at lo, of which something is left? (found) */
 	CATCH_SETTLE,    /* have everything up to lo decided, and folds of the object */
-	CATCH_QUIET,     /* has every change ended that began before up_ver? (clock) */
 	CATCH_VERB_END,
 };
 enum catch_rec {
@@ -78,11 +80,23 @@ struct catch_rep {
 	uint64_t need;       /* it does not fit into less memory than this; nothing was given */
 	bool found;          /* WAS; PULL: clients are using the source */
 	uint64_t exact_from; /* reads there at epochs below it may miss versions */
-	uint64_t clock;      /* QUIET: above every epoch at which the target was read */
 	const uint8_t *pos;
 	uint32_t pos_len;
 };
 
+enum { MOVE_OFFER_BYTES = 32 * 1024 }; /* of objs */
+struct move_offer {
+	uuid_t pool;
+	uuid_t cont;
+	uint32_t map_ver;
+	uint32_t source_id;
+	const uint8_t *objs; /* a stream as for OBJS; empty: the offer is of the request ids */
+	uint32_t objs_len;
+	bool busy; /* clients are using the source */
+};
+
+void move_offer_encode(struct codec_wr *w, const struct move_offer *m);
+int move_offer_decode(const uint8_t *buf, size_t len, struct move_offer *ret_m);
 void catch_req_encode(struct codec_wr *w, const struct catch_req *m);
 int catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m);
 void catch_rep_encode(struct codec_wr *w, const struct catch_rep *m);

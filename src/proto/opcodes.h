@@ -121,6 +121,7 @@ enum proto_opc {
 
 	/* a target that catches up asks another (proto/catch_proto.h): tags of targets */
 	OPC_CATCH = 0x0601,
+	OPC_MOVE_OFFER, /* a source in a rebuild tells a future owner what to copy */
 };
 
 #endif

@@ -27,6 +27,8 @@ NOTES = "../server/ec/ec_note.c"
 OF = "../server/object/obj_flight.c"
 LC = "../client/object/obj_ec_lost.c"
 MR = "../server/rebuild/move_run.c"
+MO = "../server/rebuild/move_offer.c"
+MT = "../server/rebuild/move_take.c"
 MG = "../server/rebuild/move_gate.c"
 PL = "../cluster/map/place.c"
 OJ = "../server/object/obj_joint.c"
@@ -123,6 +125,8 @@ TESTS = {
     "moves": ("tests/sim/test_sim_storm", ["--load", "registers", "--shape", "plain", "--faults", "drain,extend,rough,slow-disk",
                                            "--brief", "--first", "2", "--runs", "12", *STORM]),
     "drained": (MOMENTS, ["drained", "drained-untold", "drained-parts"]),
+    "drained-repeated": (MOMENTS, ["drained-repeated"]),
+    "drained-many": (MOMENTS, ["drained-many"]),
     "wiped": (MOMENTS, ["wiped"]),
     "bank": ("tests/sim/test_sim_storm", ["--load", "bank", "--runs", "16", *STORM]),
     "stripes": ("tests/sim/test_sim_storm", ["--load", "ec", "--shape", "two", "--runs", "2", *STORM]),
@@ -564,7 +568,7 @@ MUTANTS = [
     ("rebuild: groups that move take requests in the last round", MG,
      "pool_map_move(cont->pool->map)->phase == MOVE_SWITCH &&", "pool_map_move(cont->pool->map)->phase == MOVE_NONE &&", "moves"),
     ("rebuild: the last round copies nothing", MR,
-     "rc = catch_all_objects(p);", "rc = last ? 0 : catch_all_objects(p);", "moves"),
+     "rc = each_own_cont(p, move_offer_cont);", "rc = move->phase == MOVE_SWITCH ? 0 : each_own_cont(p, move_offer_cont);", "moves"),
     ("rebuild: the first round begins in the present", MR,
      "p->lo = move->copied_to;", "p->lo = p->pool->map_clock;", "drained"),
     ("rebuild: shards that were given away are kept", MR,
@@ -572,15 +576,22 @@ MUTANTS = [
     ("rebuild: a target deletes what it owns", MG,
      "!dtx_is_self(svc, cont, now.members[member].target_id);\n}\n\n/* --- losses",
      "dtx_is_self(svc, cont, now.members[member].target_id);\n}\n\n/* --- losses", "drained"),
-    ("rebuild: objects without redundancy are not moved", "../server/rebuild/catch_give.c",
-     "g->all = pool_map_goal(cont->pool->map) != NULL;", "g->all = false;", "drained"),
+    ("rebuild: objects without redundancy are not moved", MO,
+     "now.members[member].target_id != s->self_id)", "now.members[member].target_id != s->self_id || !dtx_redundant(ch->oid.id))",
+     "drained"),
     ("rebuild: a round does not wait for writes under way", MR,
-     "rc = catch_all_quiet(p, &clock); if (rc == 0) rc = catch_all_clean(p);", "clock = 0; rc = 0;", "drained-untold"),
+     "rc = each_own_cont(p, clean_cont);", "rc = 0;", "drained-untold"),
+    ("rebuild: request ids stay behind", MO, "rc = ids_offer(&s);", "rc = 0;", "drained-repeated"),
+    ("rebuild: a source that has restarted gives its request ids to nobody", MO,
+     "return s->p->lo == 0 ? 0 : scan(s, 0, false);", "return 0;", "drained-repeated"),
+    ("rebuild: an offer that is lost counts as taken", MO,
+     "if (rc == 0 || rc == -DER_NOSPACE) return 0;", "if (rc == 0 || rc == -DER_NOSPACE || rc == -DER_UNREACH) return 0;",
+     "drained-many"),
     ("rebuild: the service does not wait for all targets", "../server/mgmt/rebuild.c",
      "poll->all_done &= done;", "poll->all_done |= done;", "drained"),
-    ("rebuild: the set of used groups stays behind", MR,
+    ("rebuild: the set of used groups stays behind", MT,
      "*ret_member = self;", "if (from->shard == OBJ_SHARD_GROUPS) return 0; *ret_member = self;", "drained"),
-    ("rebuild: a data member gives its own cells", MR,
+    ("rebuild: a data member gives its own cells", MG,
      "bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;", "bool knows_all = true;", "drained"),
     ("rebuild: an empty disk counts as up to date", "../server/mgmt/state_loss.c",
      "t->state = t->role == TGT_ROLE_IN ? TGT_ST_UP : TGT_ST_UPIN;", "t->state = TGT_ST_UPIN;", "wiped"),

@@ -168,5 +168,5 @@ test('sim_storm_joint', test_sim_storm,
 test_sim_scale = executable('test_sim_scale', 'scenarios/test_scale.c', 'harness/large.c', 'harness/large_light.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
-test('sim_scale_rebuild', test_sim_scale, args: ['rebuild', '26', '2', '8'], suite: 'sim', timeout: 600)
+test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite: ['sim', 'full', 'bulk'], timeout: 1200)

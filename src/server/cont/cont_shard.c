@@ -158,6 +158,7 @@ cont_put(struct cont_shard *cont)
 		vos_cont_close(cont->vos);
 	cont_losses_fini(&cont->losses);
 	pool_shard_put(cont->pool);
+	free(cont->takers);
 	free(cont);
 }
 

@@ -71,6 +71,7 @@ struct cont_shard {
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
 	struct cont_losses losses;
+	struct move_takers *takers; /* of server/rebuild/move_offer.c; one allocation */
 	struct co_mutex opening;
 	struct co_mutex settling; /* server/dtx: held while what a former leader left is decided */
 };

@@ -48,6 +48,7 @@ dtx_self_of(struct dtx_svc *svc, struct pool_shard *pool, uint32_t *ret_up_ver)
 
 			if (!svc->ops->is_self(svc->ops_arg, t))
 				continue;
+			pool->self_id = t->id;
 			pool->self_up_ver = t->up_ver;
 			if (t->state == TGT_ST_UP && t->lacks_from != 0)
 				pool->self_state = DTX_SELF_BEHIND;
@@ -176,6 +177,8 @@ dtx_svc_init(struct dtx_svc *svc, struct rpc_ep *ep, struct xs *xs, struct cont_
 		rc = co_group_spawn(&svc->background, ask_entry, svc);
 	if (rc == 0)
 		rc = rpc_register_once(ep, OPC_CATCH, catch_handle, svc);
+	if (rc == 0)
+		rc = rpc_register(ep, OPC_MOVE_OFFER, move_offer_handle, svc);
 	if (rc == 0)
 		rc = co_group_spawn(&svc->background, catch_entry, svc);
 	if (rc == 0)

@@ -83,6 +83,7 @@ pools_ready(const struct engine *e, uint64_t deadline_ns)
 struct pool_work {
 	uuid_t uuid;
 	struct pool_shard_conf conf;
+	const Eng__PoolQueryReq *query;
 	Eng__TargetSpace *spaces; /* by target */
 	uint64_t now_ms;
 };
@@ -275,10 +276,16 @@ space_there(struct target *t, void *arg)
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
 	vos_pool_space(shard->vos, &vs);
-	move_look(&t->dtx); /* in case there was no memory to begin */
+	if (w->query->move_start_ver == shard->map_ver) {
+		shard->move.start_ver = w->query->move_start_ver;
+		shard->move.start_clock = w->query->move_start_clock;
+	}
+	move_look(&t->dtx);
 	space->map_version = shard->map_ver;
 	space->map_clock = shard->map_clock;
 	space->move_begin_ver = shard->map != NULL ? pool_map_move(shard->map)->begin_ver : 0;
+	space->move_ready_ver = shard->move.ready_ver;
+	space->move_ready_clock = shard->move.ready_clock;
 	space->move_done_ver = shard->move.done_ver;
 	space->move_rc = shard->move.rc;
 	space->move_objs = shard->move.obj_nr;
@@ -294,14 +301,14 @@ space_there(struct target *t, void *arg)
 }
 
 static int co_fn
-pool_query_run(struct engine *e, struct rpc_in *in, const uuid_t uuid)
+pool_query_run(struct engine *e, struct rpc_in *in, const Eng__PoolQueryReq *req)
 {
 	Eng__PoolQueryRep rep = ENG__POOL_QUERY_REP__INIT;
-	struct pool_work w = {0};
+	struct pool_work w = {.query = req};
 	Eng__TargetSpace **list;
 	int rc;
 
-	uuid_copy(w.uuid, uuid);
+	uuid_copy(w.uuid, req->pool.data);
 	w.spaces = mem_calloc(e->target_nr, sizeof(*w.spaces));
 	list = mem_calloc(e->target_nr, sizeof(*list));
 	if (w.spaces == NULL || list == NULL) {
@@ -331,7 +338,7 @@ pool_query(struct rpc_in *in, void *arg)
 	int rc = -DER_PROTO;
 
 	if (req != NULL && is_uuid(&req->pool))
-		rc = pool_query_run(e, in, req->pool.data);
+		rc = pool_query_run(e, in, req);
 	if (rc != 0)
 		engine_reply_msg(in, rc, NULL);
 	if (req != NULL)

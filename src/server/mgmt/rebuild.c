@@ -3,8 +3,9 @@
  * rebuild_delay, and drives each pool's rebuild through its phases.
  *
  * A pool's driver is a coroutine that polls the engines. When all targets have done their part of
- * the current map version, it commits the next phase. It keeps nothing that matters: a new leader
- * starts its own driver, which goes on with the phase in the map.
+ * the current map version, it commits the next phase. The polls are also the barrier at the start
+ * of a round of copying, so the targets need not ask each other. The driver keeps nothing that
+ * matters: a new leader starts its own, which goes on with the phase in the map.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -34,15 +35,18 @@ struct driver {
 	uint64_t since_ns;  /* since then */
 	uint64_t round_ms;  /* how long the last round of copying took; 0: there was none */
 	uint64_t switch_ms; /* how long the last round may take */
+	uint32_t start_ver; /* all targets were ready for the round of this map version */
+	uint64_t start_clock;
 	uint32_t begin_ver; /* of the rebuild that the following is about */
 	struct ms_progress progress;
 };
 
 /* What the targets say about one map version. */
 struct poll {
-	bool all_done;
-	int rc;             /* of one that has failed */
-	uint64_t copied_to; /* 0: not known */
+	bool all_ready, all_done;
+	uint64_t ready_clock; /* the highest */
+	int rc;               /* of one that has failed */
+	uint64_t copied_to;   /* 0: not known */
 	struct ms_progress progress;
 	uint64_t used_bytes; /* of the targets in role IN that answered, */
 	uint32_t used_nr;    /* which are so many */
@@ -124,10 +128,14 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 {
 	bool done = says != NULL && says->move_done_ver == pool->map_version;
 
-	if (t->state == TGT_ST_UPIN && !t->failed)
+	if (t->state == TGT_ST_UPIN && !t->failed) {
+		poll->all_ready &= says != NULL && says->move_ready_ver == pool->map_version;
 		poll->all_done &= done;
+	}
 	if (says == NULL)
 		return;
+	if (says->move_ready_clock > poll->ready_clock)
+		poll->ready_clock = says->move_ready_clock;
 	if (done && says->move_rc != 0)
 		poll->rc = says->move_rc;
 	if (t->state == TGT_ST_UPIN && t->role <= TGT_ROLE_EXCLUDED &&
@@ -191,11 +199,13 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		if (!ms_rank_gone(d->mgmt, pool->ranks[i]))
 			answers[nr++].rank = pool->ranks[i];
 	msg.pool = msg_uuid(d->pool);
+	msg.move_start_ver = d->start_ver;
+	msg.move_start_clock = d->start_clock;
 	ms_fanout(d->mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  nr, MS_POOL_QUERY_CALL_MS);
 	pool = driven(d);
 	valid = pool != NULL && pool->map_version == d->map_ver;
-	*ret_poll = (struct poll){.all_done = true, .copied_to = UINT64_MAX};
+	*ret_poll = (struct poll){.all_ready = true, .all_done = true, .copied_to = UINT64_MAX};
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
@@ -291,7 +301,8 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 	}
 }
 
-static void co_fn
+/* Returns whether the targets wait for the next poll. */
+static bool co_fn
 drive_once(struct driver *d, const struct st_pool *pool)
 {
 	struct poll poll;
@@ -308,15 +319,21 @@ drive_once(struct driver *d, const struct st_pool *pool)
 		d->since_ns = xs_now_fresh_ns(d->mgmt->xs);
 	}
 	if (!poll_targets(d, pool, &poll))
-		return;
+		return false;
 	pool = driven(d);
 	if (pool == NULL || pool->map_version != d->map_ver)
-		return;
+		return false;
 	total =
 	    d->progress.total_bytes != 0 ? d->progress.total_bytes : bytes_expected(pool, &poll);
 	d->progress = poll.progress;
 	d->progress.total_bytes = total;
+	if (poll.all_ready && !poll.all_done && d->start_ver != d->map_ver) {
+		d->start_ver = d->map_ver;
+		d->start_clock = poll.ready_clock;
+		return true;
+	}
 	advance(d, pool, &poll);
+	return false;
 }
 
 static void co_fn
@@ -329,7 +346,8 @@ drive(void *arg)
 	while ((pool = driven(d)) != NULL) {
 		uint64_t ms;
 
-		drive_once(d, pool);
+		if (drive_once(d, pool))
+			continue;
 		pool = driven(d);
 		ms = pool != NULL && pool->map_version == d->map_ver
 			 ? (xs_now_fresh_ns(mgmt->xs) - d->since_ns) / NS_PER_MS / 8

@@ -96,6 +96,11 @@ struct scrub_stats {
 
 /* What this target has done for the pool's rebuild; kept by server/rebuild/move_run.c. */
 struct move_stats {
+	uint32_t
+	    ready_ver; /* it has no write from before this map version under way or undecided */
+	uint64_t ready_clock;           /* above every epoch at which it had been read by then */
+	uint32_t start_ver;             /* the management service says that of all targets, */
+	uint64_t start_clock;           /* and this is the highest of their clocks */
 	uint32_t done_ver;              /* it has done its part of the phase of this map version */
 	int rc;                         /* not 0: why it cannot, by that version */
 	uint64_t obj_nr, rec_nr, bytes; /* copied to it since the rebuild began */
@@ -133,12 +138,14 @@ struct pool_shard {
 	uint32_t plain_nr, plain_old_nr;
 	bool moving; /* a coroutine works for the rebuild */
 	struct move_stats move;
+	struct move_intake *intake; /* while it copies what sources have offered */
 	struct pool_settings settings;
 	struct co_waitq changed; /* woken by new settings and before the pool is closed */
 	bool scrubbing;          /* a coroutine is at it */
 	struct scrub_stats scrub;
 	/* what this target is in the map of version self_ver (server/dtx) */
 	uint32_t self_ver;
+	uint32_t self_id;
 	uint32_t self_state;
 	uint32_t self_up_ver;
 	/* it has caught up with what it lacked when it came back by this one */

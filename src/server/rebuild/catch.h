@@ -16,8 +16,8 @@ enum {
 	CATCH_BUF_MAX = 80 * 1024 * 1024, /* for a value that is larger than that */
 	CATCH_REASKS = 40, /* of one answer whose stripes were overwritten meanwhile */
 	CATCH_REASK_MS = 25,
+	CATCH_BUSY_MS = 500, /* for this long a source counts as used by clients */
 	/* What a pass has under way at once. This bounds its memory. */
-	CATCH_SOURCES = 4,
 	CATCH_WIDTH = 8,                     /* objects, in a resync */
 	CATCH_MOVE_WIDTH = 256,              /* objects, when everything is copied */
 	CATCH_PASS_BYTES = 16 * 1024 * 1024, /* of answers */
@@ -68,6 +68,13 @@ int co_fn catch_walk(struct catch_walk *walk);
 
 /* --- catch_give.c --- */
 void catch_handle(struct rpc_in *in, void *arg);
+/* -DER_AGAIN while an attempt from before that map version is undecided here. On 0 the outcomes
+ * are durable. */
+int co_fn catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
+		      uint32_t map_ver);
+/* An entry of a list of objects (CATCH_OBJS). */
+void catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_epoch_op *punch,
+		   uint32_t punch_nr);
 
 /* What of a version the member gets. */
 enum catch_share { SHARE_ALL, SHARE_NONE, SHARE_CELLS, SHARE_HELD, SHARE_PARITY, SHARE_PART };
@@ -81,6 +88,7 @@ struct catch_budget {
 	struct byte_sem bytes;
 	uint32_t run_nr;
 };
+void catch_budget_init(struct catch_budget *b, uint32_t object_nr);
 
 struct catch_into {
 	struct dtx_svc *svc;
@@ -105,7 +113,7 @@ void catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uin
 int catch_punches_get(struct codec_rd *rd, struct vos_epoch_op **ret_punch, uint32_t *ret_nr);
 
 /* --- catch_run.c, catch_ask.c, catch_fetch.c --- */
-/* One pass over one pool: of a target that catches up, or of one that gets shards in a rebuild. */
+/* One pass over one pool: of a target that catches up, or one step of a target in a rebuild. */
 struct pass {
 	struct dtx_svc *svc;
 	struct pool_shard *pool;
@@ -123,8 +131,12 @@ struct pass {
 	struct move_stats *stats;    /* what it has copied is added here */
 	char at[80];                 /* for the log: the step, or the object that failed */
 };
-/* The steps of a pass, each with all targets that can give. *ret_clock: the highest of theirs. */
-int co_fn catch_all_quiet(struct pass *p, uint64_t *ret_clock);
+/* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
+int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,
+		       const uint8_t *list, size_t len);
+/* Copy a source's request ids, if anything of the container is stored here. */
+int co_fn catch_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont);
+/* The steps of a resync, each with all targets that can give. */
 int co_fn catch_all_clean(struct pass *p);
 int co_fn catch_all_objects(struct pass *p);
 int co_fn catch_all_ids(struct pass *p);

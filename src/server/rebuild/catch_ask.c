@@ -49,7 +49,6 @@ ask_taken(struct ask *a, const struct catch_rep *rep)
 	a->len = rep->len;
 	a->found = rep->found;
 	a->exact_from = rep->exact_from;
-	a->clock = rep->clock;
 	return 0;
 }
 
@@ -157,29 +156,17 @@ ask_next(struct ask *a)
 
 /* --- containers and sources --- */
 
-/* A target that has all of its shards. In a rebuild that includes this one: a shard of it may be
- * needed here as another member of the group. */
+/* Another target that has all of its shards. */
 static bool
 is_source(const struct pass *p, const struct map_target *t)
 {
-	if (t->state != TGT_ST_UPIN && t->state != TGT_ST_DRAIN)
-		return false;
-	if (p->wants != NULL)
-		return map_role_has_shards(t->role);
-	return t->role == TGT_ROLE_IN && !p->svc->ops->is_self(p->svc->ops_arg, t);
+	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) && t->role == TGT_ROLE_IN &&
+	       !p->svc->ops->is_self(p->svc->ops_arg, t);
 }
 
-struct round {
-	struct pass *p;
-	catch_cont_fn *fn;
-	uint32_t first, next; /* among the targets of the map */
-	int rc;
-};
-
 static int co_fn
-source_conts(struct round *r, uint32_t target_id)
+source_conts(struct pass *p, uint32_t target_id, catch_cont_fn *fn)
 {
-	struct pass *p = r->p;
 	struct ask a;
 	int rc = ask_init(&a, p, target_id, CATCH_CONTS, NULL);
 
@@ -193,7 +180,7 @@ source_conts(struct round *r, uint32_t target_id)
 			if (rc == 0) {
 				rc = dtx_know(p->svc, cont);
 				if (rc == 0)
-					rc = r->fn(p, target_id, cont);
+					rc = fn(p, target_id, cont);
 				cont_leave(cont);
 			}
 			if (rc == -DER_NO_HDL)
@@ -204,39 +191,18 @@ source_conts(struct round *r, uint32_t target_id)
 	return rc;
 }
 
-static int co_fn
-round_work(void *arg)
-{
-	struct round *r = arg;
-	const struct pass *p = r->p;
-
-	while (r->rc == 0 && !over(p) && r->next < pool_map_target_nr(p->pool->map)) {
-		const struct map_target *t = pool_map_target(
-		    p->pool->map, (r->first + r->next++) % pool_map_target_nr(p->pool->map));
-		int rc = is_source(p, t) ? source_conts(r, t->id) : 0;
-
-		if (r->rc == 0)
-			r->rc = rc;
-	}
-	return 0;
-}
-
-/* In a rebuild all targets do this at once, so each begins with another source: itself. */
 int co_fn
 each_cont(struct pass *p, catch_cont_fn *fn)
 {
-	struct round r = {.p = p, .fn = fn};
-	struct co_group group;
+	int rc = 0;
 
-	co_group_init(&group);
-	for (uint32_t i = 0; p->wants != NULL && i < pool_map_target_nr(p->pool->map); i++)
-		if (p->svc->ops->is_self(p->svc->ops_arg, pool_map_target(p->pool->map, i)))
-			r.first = i;
-	for (uint32_t i = 1; p->wants != NULL && i < CATCH_SOURCES; i++)
-		(void)co_group_spawn(&group, round_work, &r); /* fewer do the same work */
-	round_work(&r);
-	co_group_join(&group);
-	return r.rc != 0 ? r.rc : over(p) ? -DER_AGAIN : 0;
+	for (uint32_t i = 0; rc == 0 && !over(p) && i < pool_map_target_nr(p->pool->map); i++) {
+		const struct map_target *t = pool_map_target(p->pool->map, i);
+
+		if (is_source(p, t))
+			rc = source_conts(p, t->id, fn);
+	}
+	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
 }
 
 static int co_fn
@@ -255,26 +221,4 @@ int co_fn
 catch_all_clean(struct pass *p)
 {
 	return each_cont(p, clean_one);
-}
-
-int co_fn
-catch_all_quiet(struct pass *p, uint64_t *ret_clock)
-{
-	int rc = 0;
-
-	*ret_clock = 0;
-	for (uint32_t i = 0; rc == 0 && !over(p) && i < pool_map_target_nr(p->pool->map); i++) {
-		const struct map_target *t = pool_map_target(p->pool->map, i);
-		struct ask a;
-
-		if (!is_source(p, t))
-			continue;
-		rc = ask_init(&a, p, t->id, CATCH_QUIET, NULL);
-		if (rc == 0)
-			rc = ask_next(&a);
-		if (rc == 0 && a.clock > *ret_clock)
-			*ret_clock = a.clock;
-		ask_fini(&a);
-	}
-	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
 }

@@ -11,8 +11,6 @@
 
 /* --- objects --- */
 
-enum { SOURCE_BUSY_MS = 500 };
-
 struct fetch {
 	struct pass *p;
 	struct cont_shard *cont;
@@ -40,7 +38,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 			return rc;
 		if (a->found)
 			f->p->source_busy_ns =
-			    xs_now_ns(f->p->svc->xs) + SOURCE_BUSY_MS * 1000000ull;
+			    xs_now_ns(f->p->svc->xs) + CATCH_BUSY_MS * 1000000ull;
 		rc = catch_apply(into, a->buf, a->len);
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
 			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
@@ -264,6 +262,34 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 }
 
 static int co_fn
+list_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, const uint8_t *list,
+		 size_t len, struct co_group *group)
+{
+	struct codec_rd rd;
+	int rc = 0;
+
+	codec_rd_init(&rd, list, len);
+	while (rc == 0 && codec_rd_left(&rd) > 0)
+		rc = obj_begin_fetch(p, target_id, cont, &rd, group);
+	return rc;
+}
+
+int co_fn
+catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const uint8_t *list,
+	     size_t len)
+{
+	struct co_group group;
+	int rc, rc2;
+
+	co_group_init(&group);
+	rc = list_begin_fetch(p, target_id, cont, list, len, &group);
+	rc2 = co_group_join(&group);
+	if (rc == 0)
+		rc = rc2;
+	return rc == 0 && p->full ? -DER_NOSPACE : rc;
+}
+
+static int co_fn
 fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	struct co_group group;
@@ -272,23 +298,18 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 
 	co_group_init(&group);
 	do {
-		struct codec_rd rd;
-
 		if (rc == 0)
 			rc = ask_next(&a);
-		if (rc != 0)
-			break;
-		codec_rd_init(&rd, a.buf, a.len);
-		while (rc == 0 && codec_rd_left(&rd) > 0)
-			rc = obj_begin_fetch(p, target_id, cont, &rd, &group);
+		if (rc == 0)
+			rc = list_begin_fetch(p, target_id, cont, a.buf, a.len, &group);
 	} while (rc == 0 && a.more);
 	rc2 = co_group_join(&group);
 	ask_fini(&a);
 	return rc != 0 ? rc : rc2;
 }
 
-static void
-budget_init(struct catch_budget *b, uint32_t object_nr)
+void
+catch_budget_init(struct catch_budget *b, uint32_t object_nr)
 {
 	co_sem_init(&b->objects, object_nr);
 	co_sem_init(&b->stripes, CATCH_PASS_STRIPES);
@@ -302,15 +323,15 @@ catch_all_objects(struct pass *p)
 	struct catch_budget budget;
 	int rc;
 
-	budget_init(&budget, p->wants != NULL || p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
+	catch_budget_init(&budget, p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
 	p->budget = &budget;
 	rc = each_cont(p, fetch_one);
 	p->budget = NULL;
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
-static int co_fn
-ids_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+int co_fn
+catch_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	uint64_t now = hlc_from_ns(env_real_ns(xs_env(p->svc->xs)));
 	struct vos_cont *vos;
@@ -345,7 +366,7 @@ ids_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 int co_fn
 catch_all_ids(struct pass *p)
 {
-	return each_cont(p, ids_one);
+	return each_cont(p, catch_ids);
 }
 
 /* --- one object --- */
@@ -434,7 +455,7 @@ catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 	struct vos_cont *vos;
 	int rc = catch_settle(svc, cont, g, from, id, settled);
 
-	budget_init(&budget, 1);
+	catch_budget_init(&budget, 1);
 	p.budget = &budget;
 	if (rc == 0)
 		rc = cont_vos(cont, true, &vos);

@@ -23,7 +23,6 @@ struct give {
 	const struct catch_req *m;
 	struct codec_wr w; /* the stream */
 	uint64_t room;
-	bool all; /* objects without redundancy are listed too: a rebuild may move them */
 	struct catch_rep rep;
 	uint8_t pos[CATCH_POS_MAX];
 };
@@ -148,67 +147,47 @@ older_active(const struct dtx_svc *svc, const struct cont_shard *cont, uint32_t 
 	return false;
 }
 
-static int co_fn
-give_clean(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
+int co_fn
+catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver)
 {
-	struct older o = {.cont = cont, .than = g->m->up_ver};
+	struct older o = {.cont = cont, .than = map_ver};
 	struct vos_dtx_id after = {{0}};
 	int rc;
 
 	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, is_older, &o);
 	if (rc != 0)
 		return rc;
-	if (o.found || older_active(g->svc, cont, o.than)) {
-		dtx_intents_there(g->svc, cont);
+	if (o.found || older_active(svc, cont, o.than)) {
+		dtx_intents_there(svc, cont);
 		return -DER_AGAIN;
 	}
 	return vos_dtx_sync(vos);
 }
 
-/* Before a rebuild lists containers: no change that an older map admitted is under way here. */
-static int co_fn
-give_quiet(struct give *g)
-{
-	struct dtx_svc *svc = g->svc;
-	struct pool_shard *pool;
-	struct list *l;
-	int rc = pool_shard_enter(svc->conts->pools, g->m->pool, &pool);
-
-	if (rc != 0)
-		return rc == -DER_NO_HDL ? -DER_AGAIN : rc;
-	if (pool->map_ver < g->m->up_ver)
-		svc->ops->map_behind(svc->ops_arg, pool, g->m->up_ver);
-	if (pool->map_ver != g->m->up_ver || pool->plain_old_nr > 0)
-		rc = -DER_AGAIN;
-	list_for_each (l, &svc->by_age) {
-		const struct dtx_change *c = list_entry(l, struct dtx_change, age);
-
-		if (c->cont->pool == pool && c->map_ver != 0 && c->map_ver < g->m->up_ver)
-			rc = -DER_AGAIN;
-	}
-	if (rc == 0)
-		rc = svc->ops->epoch(svc->ops_arg, &g->rep.clock);
-	pool_shard_leave(pool);
-	return rc;
-}
-
 /* --- objects and identities --- */
+
+void
+catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_epoch_op *punch,
+	      uint32_t punch_nr)
+{
+	codec_wr_u64(w, oid->id.hi);
+	codec_wr_u64(w, oid->id.lo);
+	codec_wr_u32(w, oid->shard);
+	catch_punches_put(w, punch, punch_nr);
+}
 
 static int
 objs_add(const struct vos_change *ch, void *arg)
 {
 	struct give *g = arg;
 
-	if (!g->all && !dtx_redundant(ch->oid.id))
+	if (!dtx_redundant(ch->oid.id))
 		return 0;
 	if (g->w.len + 32 + (uint64_t)ch->punch_nr * 24 > g->room) {
 		g->rep.more = true;
 		return g->w.len == 0 ? -DER_OVERFLOW : 1;
 	}
-	codec_wr_u64(&g->w, ch->oid.id.hi);
-	codec_wr_u64(&g->w, ch->oid.id.lo);
-	codec_wr_u32(&g->w, ch->oid.shard);
-	catch_punches_put(&g->w, ch->punch, ch->punch_nr);
+	catch_obj_put(&g->w, &ch->oid, ch->punch, ch->punch_nr);
 	return 0;
 }
 
@@ -409,9 +388,8 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
 	case CATCH_CLEAN:
-		return give_clean(g, cont, vos);
+		return catch_clean(svc, cont, vos, g->m->up_ver);
 	case CATCH_OBJS:
-		g->all = pool_map_goal(cont->pool->map) != NULL;
 		return give_objs(g, vos);
 	case CATCH_IDS:
 		return give_ids(g, vos);
@@ -437,8 +415,6 @@ give_serve(struct give *g, struct rpc_in *in, uint32_t *ret_map_ver)
 		g->room = CATCH_BUF_MAX;
 	if (g->m->verb == CATCH_CONTS) {
 		rc = give_conts(g);
-	} else if (g->m->verb == CATCH_QUIET) {
-		rc = give_quiet(g);
 	} else {
 		rc = cont_enter_known(g->svc->conts, g->m->pool, g->m->cont, &cont);
 		if (rc != 0)

@@ -30,7 +30,6 @@ struct ask {
 	uint64_t len;
 	bool found; /* as in struct catch_rep */
 	uint64_t exact_from;
-	uint64_t clock;
 };
 
 /* ask_fini() follows whatever the result. cont may be NULL. */

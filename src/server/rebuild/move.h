@@ -35,15 +35,31 @@ int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		    struct place_shard *ret_members);
 
+/* Does member `from` of the group give to the future owner of member `to`? -DER_DATA_LOSS: nobody
+ * can. */
+int move_gives(const struct dtx_group *now, uint32_t from, uint32_t to);
+
 /* Does this target know of every loss that its pool map mentions? */
 bool move_losses_known(const struct cont_shard *cont);
 /* -DER_DATA_LOSS: the group once lost more members than its class tolerates. -DER_AGAIN: the losses
  * are not known yet. */
 int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 
+/* --- move_offer.c: the source of a round --- */
+
+/* Return when the future owners have what changed of the container after p->lo, and in the last
+ * round its request ids. What they had no room for sets p->full. */
+struct pass;
+struct vos_cont;
+int co_fn move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
+
+/* --- move_take.c: the future owner --- */
+
+void move_offer_handle(struct rpc_in *in, void *arg);
+
 /* --- move_run.c --- */
 
-/* Maps have changed: begin this target's part in each pool that is being rebuilt. */
+/* Begin or continue this target's part in each pool that is being rebuilt. */
 void move_look(struct dtx_svc *svc);
 
 #endif

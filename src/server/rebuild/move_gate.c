@@ -6,7 +6,7 @@
 #include "server/rebuild/move.h"
 
 #include "proto/obj_groups.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/rebuild/catch.h"
 
 int
 move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
@@ -35,6 +35,29 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	if (shape->group_size > pool_map_usable_domain_nr(goal, shape->rank_level))
 		return -DER_DOMAIN;
 	return place_group(goal, oid, shape, now->first / shape->group_size, ret_members);
+}
+
+/* The present owner gives if it can. Of coded data only members with parity know every change. */
+static uint32_t
+giver_of(const struct dtx_group *g, uint32_t member)
+{
+	bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;
+
+	if (knows_all && !g->members[member].absent)
+		return member;
+	return catch_giver_after(g, member, member);
+}
+
+int
+move_gives(const struct dtx_group *now, uint32_t from, uint32_t to)
+{
+	uint32_t giver = giver_of(now, to);
+
+	/* The service starts no rebuild in which that happens; never end with a shard missing. */
+	if (!place_goes_on(&now->shape, now->members) ||
+	    (giver == PLACE_NONE && to < now->shape.data_nr))
+		return -DER_DATA_LOSS;
+	return giver == from || giver == PLACE_NONE;
 }
 
 static bool

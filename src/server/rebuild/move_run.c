@@ -1,15 +1,16 @@
 /*
  * One target's part in a rebuild. The pool map names a phase; the target does what the phase asks
  * once for each map version, and notes that version for the management service, which polls it.
- * Nothing of this is stored: after a restart the target does the current phase again.
+ * A round of copying has two steps. The target gets ready, and waits until a poll says that all
+ * are. Then it offers its shards to their future owners. Nothing of this is stored: after a restart
+ * the target does the current phase again.
  */
 #define LOG_FACILITY "rebuild"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proto/obj_groups.h"
-#include "server/rebuild/catch.h"
+#include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 
 enum {
@@ -135,126 +136,89 @@ purge_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 /* --- copy --- */
 
-/* The present owner gives if it can. Of coded data only members with parity know every change. */
-static uint32_t
-giver_of(const struct dtx_group *g, uint32_t member)
+/* Is a change under way that an older map admitted? */
+static bool
+has_older_writes(const struct pass *p)
 {
-	bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;
+	struct list *l;
 
-	if (knows_all && !g->members[member].absent)
-		return member;
-	return catch_giver_after(g, member, member);
-}
+	list_for_each (l, &p->svc->by_age) {
+		const struct dtx_change *c = list_entry(l, struct dtx_change, age);
 
-static int
-wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
-      const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
-{
-	struct place_shard goal[PLACE_SHARD_MAX];
-	uint32_t member, self = PLACE_NONE, giver;
-	struct dtx_group now;
-	int rc;
-
-	if (move_group_now(cont, from, &now, &member) != 0 ||
-	    now.members[member].target_id != target_id)
-		return 0;
-	rc = move_group_goal(cont, from->id, &now, goal);
-	if (rc != 0)
-		return rc;
-	for (uint32_t m = 0; m < now.shape.group_size; m++)
-		if (goal[m].target_id != now.members[m].target_id &&
-		    dtx_is_self(p->svc, cont, goal[m].target_id))
-			self = m;
-	if (self == PLACE_NONE)
-		return 0;
-	rc = move_check_loss(cont, from->id, now.first);
-	if (rc != 0)
-		return rc == -DER_DATA_LOSS ? 0 : rc;
-	giver = giver_of(&now, self);
-	/* The service starts no rebuild in which that happens; never end with a shard missing. */
-	if (!place_goes_on(&now.shape, now.members) ||
-	    (giver == PLACE_NONE && self < now.shape.data_nr))
-		return -DER_DATA_LOSS;
-	*ret_member = self;
-	*ret_shard = from->shard == OBJ_SHARD_GROUPS ? OBJ_SHARD_GROUPS : now.first + self;
-	return giver == member || giver == PLACE_NONE;
+		if (c->cont->pool == p->pool && c->map_ver != 0 && c->map_ver < p->map_ver)
+			return true;
+	}
+	return p->pool->plain_old_nr > 0;
 }
 
 static int co_fn
-sync_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
-	return vos_dtx_sync(vos);
+	return catch_clean(p->svc, cont, vos, p->map_ver);
 }
 
+/* Afterwards the index here has every write of older maps, and a crash does not change that. */
 static int co_fn
-take_over_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
-{
-	int rc;
-
-	co_mutex_lock(&cont->opening);
-	rc = vos_aggregate_again(vos);
-	co_mutex_unlock(&cont->opening);
-	p->svc->ops->wrote(p->svc->ops_arg, cont);
-	return rc != 0 ? rc : vos_dtx_sync(vos);
-}
-
-/* What a new owner needs beside the data: the identities of operations that clients may repeat,
- * and a clock above everything that was read from the former owners. */
-static int co_fn
-take_over(struct pass *p, uint64_t clock)
-{
-	const struct dtx_svc_ops *ops = p->svc->ops;
-	int rc = catch_all_ids(p);
-
-	if (rc == 0)
-		rc = ops->floor(p->svc->ops_arg, clock);
-	return rc != 0 ? rc : each_own_cont(p, take_over_cont);
-}
-
-static int co_fn
-copy(struct pass *p, bool last)
+get_ready(struct pass *p)
 {
 	uint64_t clock;
 	int rc;
 
 	snprintf(p->at, sizeof(p->at), "changes under way");
-	rc = catch_all_quiet(p, &clock);
+	if (over(p) || has_older_writes(p))
+		return -DER_AGAIN;
+	rc = p->svc->ops->epoch(p->svc->ops_arg, &clock);
 	if (rc == 0)
-		rc = catch_all_clean(p);
-	if (rc != 0)
-		return rc;
+		rc = each_own_cont(p, clean_cont);
+	if (rc != 0 || over(p))
+		return rc != 0 ? rc : -DER_AGAIN;
+	p->pool->move.ready_ver = p->map_ver;
+	p->pool->move.ready_clock = clock;
+	return 0;
+}
+
+static int co_fn
+copy(struct pass *p)
+{
+	const struct map_move *move = pool_map_move(p->pool->map);
+	int rc = 0;
+
+	p->lo = move->copied_to;
 	snprintf(p->at, sizeof(p->at), "list of objects");
-	rc = catch_all_objects(p);
-	if (rc != 0)
-		return rc;
-	return last ? take_over(p, clock) : each_own_cont(p, sync_cont);
+	/* A new owner needs a clock above everything that was read from the former owners. */
+	if (move->phase == MOVE_SWITCH)
+		rc = p->svc->ops->floor(p->svc->ops_arg, p->pool->move.start_clock);
+	if (rc == 0)
+		rc = each_own_cont(p, move_offer_cont);
+	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
 /* --- phases --- */
 
-static bool
-has_work(struct dtx_svc *svc, struct pool_shard *pool)
+enum step { STEP_NONE, STEP_PURGE, STEP_READY, STEP_COPY };
+
+static enum step
+next_step(struct dtx_svc *svc, struct pool_shard *pool)
 {
 	uint32_t phase = pool->map != NULL ? pool_map_move(pool->map)->phase : MOVE_NONE;
 
-	return phase != MOVE_NONE && phase != MOVE_WAIT && pool->move.done_ver != pool->map_ver &&
-	       dtx_self_of(svc, pool, NULL) == DTX_SELF_LIVE;
+	if (svc->stopping || phase == MOVE_NONE || phase == MOVE_WAIT ||
+	    pool->move.done_ver == pool->map_ver || dtx_self_of(svc, pool, NULL) != DTX_SELF_LIVE)
+		return STEP_NONE;
+	if (phase == MOVE_PURGE)
+		return STEP_PURGE;
+	if (pool->move.ready_ver != pool->map_ver)
+		return STEP_READY;
+	return pool->move.start_ver == pool->map_ver ? STEP_COPY : STEP_NONE;
 }
 
 static int co_fn
-phase_run(struct pass *p)
+step_run(struct pass *p, enum step step)
 {
-	const struct map_move *move = pool_map_move(p->pool->map);
-
-	if (move->phase == MOVE_PURGE) {
-		snprintf(p->at, sizeof(p->at), "deleting shards");
-		return each_own_cont(p, purge_cont);
-	}
-	p->lo = move->copied_to;
-	/* Later rounds must outrun the writers, or the last one blocks them for long. */
-	if (move->copied_to != 0 || move->phase == MOVE_SWITCH)
-		p->throttle = NULL;
-	return copy(p, move->phase == MOVE_SWITCH);
+	if (step != STEP_PURGE)
+		return step == STEP_READY ? get_ready(p) : copy(p);
+	snprintf(p->at, sizeof(p->at), "deleting shards");
+	return each_own_cont(p, purge_cont);
 }
 
 struct mover {
@@ -291,24 +255,15 @@ pause_after(struct mover *m, const struct pass *p, int rc)
 }
 
 static void co_fn
-mover_pass(struct mover *m)
+mover_pass(struct mover *m, enum step step)
 {
 	struct pool_shard *pool = m->pool;
-	struct co_mutex throttle;
-	struct pass p = {.svc = m->svc,
-			 .pool = pool,
-			 .map_ver = pool->map_ver,
-			 .up_ver = pool->map_ver,
-			 .wants = wants,
-			 .throttle = &throttle,
-			 .stats = &pool->move};
-	int rc;
+	struct pass p = {.svc = m->svc, .pool = pool, .map_ver = pool->map_ver};
+	int rc = step_run(&p, step);
 
-	co_mutex_init(&throttle);
-	rc = phase_run(&p);
 	if (!outdated(&p) && rc != 0 && !is_final(m, rc)) {
 		pause_after(m, &p, rc);
-	} else if (!outdated(&p)) {
+	} else if (!outdated(&p) && (rc != 0 || step != STEP_READY)) {
 		pool->move.done_ver = p.map_ver;
 		pool->move.rc = rc;
 	}
@@ -320,9 +275,11 @@ static int co_fn
 mover_run(void *arg)
 {
 	struct mover *m = arg;
+	enum step step;
 
-	while (!m->svc->stopping && m->pool->state == POOL_SHARD_OPEN && has_work(m->svc, m->pool))
-		mover_pass(m);
+	while (m->pool->state == POOL_SHARD_OPEN &&
+	       (step = next_step(m->svc, m->pool)) != STEP_NONE)
+		mover_pass(m, step);
 	m->pool->moving = false;
 	pool_shard_leave(m->pool);
 	free(m);
@@ -337,7 +294,7 @@ look_at(struct pool_shard *pool, void *arg)
 	struct dtx_svc *svc = arg;
 	struct mover *m;
 
-	if (svc->stopping || pool->moving || !has_work(svc, pool) || pool_shard_reenter(pool) != 0)
+	if (pool->moving || next_step(svc, pool) == STEP_NONE || pool_shard_reenter(pool) != 0)
 		return;
 	m = mem_new(struct mover);
 	if (m != NULL) {

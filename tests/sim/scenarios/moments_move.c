@@ -3,6 +3,7 @@
 
 #include "moments.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 
@@ -130,6 +131,122 @@ scene_drained_parts(uint64_t seed)
 				     NULL, NULL));
 		SC_CHECK(v.iod.iod_size == sizeof(large) && memcmp(got, large, sizeof(large)) == 0);
 	}
+	stage_close(s);
+}
+
+static const struct pool_shard *
+shard_of(struct engine *engine)
+{
+	return container_of(pool_tab_first(&engine->targets[0].pools), struct pool_shard, node);
+}
+
+static bool
+is_in_last_round(void *engine)
+{
+	return pool_map_move(shard_of(engine)->map)->phase == MOVE_SWITCH;
+}
+
+static bool
+has_taken_some(void *engine)
+{
+	return shard_of(engine)->move.obj_nr >= 100;
+}
+
+static bool
+offers(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_MOVE_OFFER, 0);
+}
+
+/* Updates whose replies were lost are repeated at the new owners, who must know them. A source that
+ * restarts before the last round has forgotten to whom it gave. */
+static void
+drained_repeated(uint64_t seed, bool restart)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	struct stage *s = stage_open(seed, ENGINE_NR, 0, classes, 1, 24);
+	uint32_t node = node_of(s, 3);
+
+	put_all(s, 0, 1);
+	spawn_writers(s, 2, false);
+	cut_client(s, false, true);
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	cut_client(s, true, true);
+	expect_all(s, DAOS_TX_NONE, 2, "before the drain");
+	put_all(s, 1, 3);
+	sim_run_for(s->sc.sim, SC_SEC);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node, false, 10 * SC_SEC));
+	if (restart) {
+		SC_RC(sim_run_until(s->sc.sim, is_in_last_round, s->sc.nodes[node].engine,
+				    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+		sc_crash(&s->sc, node);
+		sc_start(&s->sc, node);
+	}
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+	cut_client(s, false, false);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 3, "after the repetitions");
+	stage_close(s);
+}
+
+void
+scene_drained_repeated(uint64_t seed)
+{
+	drained_repeated(seed, false);
+	drained_repeated(seed, true);
+}
+
+/* Write or check many objects that the map has on rank 3. */
+static void
+many_io(struct stage *s, const struct pool_map *map, bool write)
+{
+	enum { MANY_NR = 13000 };
+	daos_obj_id_t oid = s->objs[0].oid;
+	struct oclass_shape shape;
+	struct place_shard shard;
+
+	SC_RC(oclass_shape(map, OC_S1, false, &shape));
+	for (uint32_t i = 0; i < MANY_NR; i++) {
+		struct obj o = {.s = s, .nr = i};
+
+		do {
+			oid.lo++;
+			SC_RC(place_group(map, oid, &shape, 0, &shard));
+		} while (pool_map_target_find(map, shard.target_id)->rank != 3);
+		o.oid = oid;
+		sc_use(&s->sc, 1);
+		SC_RC(daos_obj_open(s->sc.clients[1].coh, o.oid, DAOS_OO_RW, &o.oh[1], NULL));
+		if (write)
+			SC_RC(put(&o, 1, DAOS_TX_NONE, 0, i + 1));
+		else
+			expect(&o, DAOS_TX_NONE, i + 1, "after the drain");
+		SC_RC(daos_obj_close(o.oh[1], NULL));
+	}
+}
+
+/* A source has more objects than it offers at once. Its offers get lost for a while, and a new
+ * owner restarts in the middle of them. */
+void
+scene_drained_many(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	struct stage *s = stage_open(seed, ENGINE_NR, 0, classes, 1, 1);
+	uint32_t node = node_of(s, 3);
+	struct pool_map *map = pool_map_get(shard_of(s->sc.nodes[node].engine)->map);
+
+	many_io(s, map, true);
+	sim_net_lose_if(s->sc.sn, offers, NULL);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node, false, 10 * SC_SEC));
+	SC_CHECK(!sc_wait_rebuilt(&s->sc, "tank", 5 * SC_SEC));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_RC(sim_run_until(s->sc.sim, has_taken_some, s->sc.nodes[node_of(s, 1)].engine,
+			    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	sc_crash(&s->sc, node_of(s, 1));
+	sc_start(&s->sc, node_of(s, 1));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	sc_stop(&s->sc, node);
+	many_io(s, map, false);
+	pool_map_put(map);
 	stage_close(s);
 }
 

@@ -67,6 +67,8 @@ static const struct sc_scene scenes[] = {
     {"drained-untold", scene_drained_untold},
     {"drained", scene_drained},
     {"drained-parts", scene_drained_parts},
+    {"drained-repeated", scene_drained_repeated},
+    {"drained-many", scene_drained_many},
     {"wiped", scene_wiped},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},

@@ -1,8 +1,8 @@
 /*
  * Large systems. Each step prints its simulated time, messages and bytes.
  *
- *	job SERVERS TARGETS CLIENTS       the site guide's containers; three servers are lost
- *	rebuild SERVERS TARGETS CLIENTS   the same, then a rebuild, and three more are lost
+ *	job SERVERS TARGETS CLIENTS       the site guide's containers; three servers are lost and
+ *	                                  rebuilt, then three more are lost
  *	maps SERVERS TARGETS              how a change of the map reaches light servers
  *	stat SERVERS TARGETS              the requests for stat() of a small file
  */
@@ -19,11 +19,13 @@
 #include "base/log.h"
 #include "cluster/map/map.h"
 #include "large.h"
+#include "server/engine/engine_internal.h"
 
 enum {
 	CHUNK_BYTES = 2 << 20, /* one stripe of EC_16P3 */
 	SMALL_BYTES = 16 << 10,
-	STRIPE_WRITERS = 32, /* so many clients also write one chunk of a shared file */
+	OWN_BYTES = 64 << 10, /* too large for the directory entry */
+	STRIPE_WRITERS = 32,  /* so many clients also write one chunk of a shared file */
 	LOST_NR = 3,
 	REAL_NR = 8, /* beside light servers */
 };
@@ -148,7 +150,7 @@ process_run(void *arg)
 	char name[32];
 
 	snprintf(name, sizeof(name), "rank.%u", idx);
-	file_io(p->own, name, p->writes, idx, 0, SMALL_BYTES);
+	file_io(p->own, name, p->writes, idx, 0, OWN_BYTES);
 	if (idx < STRIPE_WRITERS)
 		file_io(p->shared, "shared", p->writes, ~idx, (uint64_t)idx * CHUNK_BYTES,
 			CHUNK_BYTES);
@@ -165,28 +167,41 @@ processes_run(struct process *all, bool write, const char *step)
 	step_end(step);
 }
 
-/* Until so many servers are out of the layout. Returns the bytes that were copied last. */
-static uint64_t
-rebuild_wait(uint32_t lost_nr)
+/* As the second server sees it. */
+static bool
+is_rebuilding(void *arg)
 {
-	for (int i = 0;; i++) {
-		Mgmt__PoolQueryRep *rep = large_pool_query(&world, "tank");
-		uint64_t bytes = rep->rebuild_bytes;
-		uint32_t out_nr = 0;
+	struct hnode *n = pool_tab_first(&world.servers[1].engine->targets[0].pools);
 
-		for (size_t t = 0; t < rep->map->n_targets; t++)
-			if (rep->map->targets[t]->role != TGT_ROLE_IN)
-				out_nr += rep->map->targets[t]->more + 1;
-		LARGE_CHECK(rep->rebuild_status == 0 && i < 1200);
-		mgmt__pool_query_rep__free_unpacked(rep, NULL);
-		if (out_nr == lost_nr * world.conf.target_nr)
-			return bytes;
-		sim_run_for(world.sim, 500000000);
-	}
+	return pool_map_move(container_of(n, struct pool_shard, node)->map)->phase != MOVE_NONE;
+}
+
+static bool
+is_rebuilt(void *arg)
+{
+	struct hnode *n = pool_tab_first(&world.servers[1].engine->targets[0].pools);
+	const struct pool_map *map = container_of(n, struct pool_shard, node)->map;
+
+	return !is_rebuilding(arg) &&
+	       pool_map_usable_domain_nr(map, true) == world.conf.server_nr - LOST_NR;
 }
 
 static void
-run_job(struct large_conf *conf, bool rebuild)
+rebuild(void)
+{
+	Mgmt__PoolQueryRep *rep;
+
+	large_wait(&world, is_rebuilding, NULL);
+	step_end("wait for rebuild_delay");
+	large_wait(&world, is_rebuilt, NULL);
+	step_end("rebuild");
+	rep = large_pool_query(&world, "tank");
+	LARGE_CHECK(rep->rebuild_status == 0 && rep->rebuild_bytes > 0);
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+}
+
+static void
+run_job(struct large_conf *conf)
 {
 	/* EC_16P3G32 needs 608 targets. */
 	bool wide = conf->server_nr * conf->target_nr >= 2 * 32 * 19;
@@ -194,7 +209,7 @@ run_job(struct large_conf *conf, bool rebuild)
 	daos_handle_t pool;
 
 	LARGE_CHECK(all != NULL);
-	conf->rebuild_delay_s = rebuild ? 5 : 3600;
+	conf->rebuild_delay_s = 5;
 	system_form(conf);
 	large_settle(&world);
 	step_end("idle");
@@ -214,10 +229,7 @@ run_job(struct large_conf *conf, bool rebuild)
 	for (uint32_t i = 0; i < LOST_NR; i++) /* the first one led the management service */
 		large_lose(&world, i * conf->server_nr / LOST_NR);
 	processes_run(all, false, "clients read without three servers");
-	if (!rebuild)
-		return;
-	LARGE_CHECK(rebuild_wait(LOST_NR) > 0);
-	step_end("rebuild");
+	rebuild();
 
 	/* Only rebuilt data can make up for three more. */
 	for (uint32_t i = 0; i < LOST_NR; i++)
@@ -333,8 +345,7 @@ main(int argc, char **argv)
 	struct large_conf conf = {.client_nr = argc > 4 ? strtoul(argv[4], NULL, 10) : 1};
 
 	if (argc < 4) {
-		fprintf(stderr, "usage: %s job|rebuild|maps|stat SERVERS TARGETS [CLIENTS]\n",
-			argv[0]);
+		fprintf(stderr, "usage: %s job|maps|stat SERVERS TARGETS [CLIENTS]\n", argv[0]);
 		return 2;
 	}
 	conf.server_nr = conf.real_nr = strtoul(argv[2], NULL, 10);
@@ -342,8 +353,8 @@ main(int argc, char **argv)
 	log_set_level(LOG_LVL_CRIT);
 	if (getenv("D_LOG_MASK") != NULL)
 		LARGE_RC(log_set_mask(getenv("D_LOG_MASK")));
-	if (strcmp(argv[1], "job") == 0 || strcmp(argv[1], "rebuild") == 0)
-		run_job(&conf, strcmp(argv[1], "rebuild") == 0);
+	if (strcmp(argv[1], "job") == 0)
+		run_job(&conf);
 	else if (strcmp(argv[1], "maps") == 0)
 		run_maps(&conf);
 	else

@@ -1,0 +1,356 @@
+/*
+ * The source's side of a round of copying. The source scans its own objects once, a page at a time,
+ * and offers each to the targets that are going to own a shard of it (the takers). A taker copies
+ * what it is offered and then answers, so the source knows when its part of the round is complete.
+ * Targets without anything in common exchange no message.
+ */
+#define LOG_FACILITY "rebuild"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/move.h"
+
+enum {
+	SCAN_NR = 256,           /* objects that are looked at between two yields */
+	PAGE_BYTES = 256 * 1024, /* of entries that are collected before they are offered */
+	ENTRY_PUNCH_NR = 1024,   /* more punches of an object take several entries */
+	OFFER_WIDTH = 8,         /* offers under way */
+	OFFER_AGAIN_MIN_MS = 5,
+	OFFER_AGAIN_MAX_MS = 2000,
+	ALL_TAKERS_MAX = 256, /* targets; see ids_go_to_all() */
+};
+
+/* The takers of the groups that have a shard of a container here. They are collected over all
+ * rounds, so that the last one need not compute the placement of every object again. */
+struct move_takers {
+	uint32_t map_ver; /* of the last complete scan; 0: there was none */
+	uint32_t id_nr;
+	bool by_id[];
+};
+
+/* An object for one taker. Without bytes it stands for the request ids. */
+struct entry {
+	uint32_t taker;
+	uint32_t off, len; /* in the page */
+};
+
+struct source {
+	struct pass *p;
+	struct cont_shard *cont;
+	struct vos_cont *vos;
+	uint32_t self_id;
+	bool offers;      /* the scan does more than note the takers */
+	uint32_t seen_nr; /* since the last yield */
+	struct codec_wr page;
+	struct entry *entries;
+	uint32_t entry_nr, entry_cap;
+	uint32_t next; /* the first entry that is not offered yet */
+	int rc;        /* of the first offer that failed */
+};
+
+static int
+interrupted(const struct source *s)
+{
+	return over(s->p) ? -DER_AGAIN : cont_closing(s->cont) ? -DER_NO_HDL : s->rc;
+}
+
+/* --- offers --- */
+
+static int co_fn
+offer_send(const struct source *s, uint32_t taker, struct move_offer *m)
+{
+	struct dtx_svc *svc = s->p->svc;
+	struct rpc_call call = {.opc = OPC_MOVE_OFFER,
+				.map_ver = m->map_ver,
+				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * 1000000ull};
+	struct rpc_peer *peer;
+	struct codec_wr w;
+	struct iovec body;
+	int rc = dtx_peer(svc, s->cont, taker, &peer);
+
+	if (rc != 0)
+		return rc;
+	m->busy = svc->ops->busy(svc->ops_arg);
+	codec_wr_init(&w, RPC_INLINE_MAX);
+	move_offer_encode(&w, m);
+	body = (struct iovec){.iov_base = w.base, .iov_len = w.len};
+	call.body = &body;
+	call.body_nr = 1;
+	rc = codec_wr_err(&w);
+	if (rc == 0)
+		rc = rpc_call_send(svc->ep, peer, &call);
+	if (rc == 0) {
+		rc = call.status;
+		rpc_call_fini(&call);
+	}
+	codec_wr_fini(&w);
+	rpc_peer_put(peer);
+	return rc;
+}
+
+static void co_fn
+offer_pause(const struct source *s, uint64_t ms)
+{
+	struct xs *xs = s->p->svc->xs;
+	uint64_t until = xs_now_ns(xs) + ms * 1000000;
+
+	while (interrupted(s) == 0 && xs_now_ns(xs) < until)
+		co_waitq_wait(&s->p->pool->changed, until);
+}
+
+/* One taker's trouble does not make the source scan again: the offer alone is repeated. */
+static int co_fn
+offer_repeat(const struct source *s, uint32_t taker, const uint8_t *objs, uint32_t len)
+{
+	struct move_offer m = {
+	    .map_ver = s->p->map_ver, .source_id = s->self_id, .objs = objs, .objs_len = len};
+	uint64_t ms = OFFER_AGAIN_MIN_MS;
+	int rc;
+
+	uuid_copy(m.pool, s->p->pool->uuid);
+	uuid_copy(m.cont, s->cont->uuid);
+	while ((rc = interrupted(s)) == 0) {
+		rc = offer_send(s, taker, &m);
+		s->p->full |= rc == -DER_NOSPACE;
+		if (rc == 0 || rc == -DER_NOSPACE)
+			return 0;
+		if (rc == -DER_NO_HDL) /* the container was destroyed */
+			return rc;
+		if (rc == -DER_INPROGRESS)
+			continue;
+		if (ms > OFFER_AGAIN_MAX_MS && rc != -DER_AGAIN)
+			log_every(60000, LOG_LVL_WARN, "rebuild is held up: target %u: " ERR_F,
+				  taker, ERR_P(rc));
+		offer_pause(s, ms > OFFER_AGAIN_MAX_MS ? OFFER_AGAIN_MAX_MS : ms);
+		if (ms <= OFFER_AGAIN_MAX_MS)
+			ms *= 2;
+	}
+	return rc;
+}
+
+/* Offer the next entries that are for the same taker. */
+static int co_fn
+offer_next(struct source *s)
+{
+	uint32_t taker = s->entries[s->next].taker;
+	struct codec_wr w;
+	int rc;
+
+	codec_wr_init(&w, MOVE_OFFER_BYTES);
+	for (; s->next < s->entry_nr; s->next++) {
+		const struct entry *e = &s->entries[s->next];
+
+		if (e->taker != taker || w.len + e->len > MOVE_OFFER_BYTES)
+			break;
+		if (e->len > 0)
+			codec_wr_bytes(&w, s->page.base + e->off, e->len);
+	}
+	rc = codec_wr_err(&w);
+	if (rc == 0)
+		rc = offer_repeat(s, taker, w.base, (uint32_t)w.len);
+	codec_wr_fini(&w);
+	return rc;
+}
+
+static int co_fn
+offer_work(void *arg)
+{
+	struct source *s = arg;
+
+	while (s->rc == 0 && s->next < s->entry_nr) {
+		int rc = offer_next(s);
+
+		if (s->rc == 0)
+			s->rc = rc;
+	}
+	return 0;
+}
+
+/* All sources offer at the same time, so each begins with the taker after itself. */
+static int
+cmp_entry(const void *a, const void *b, void *arg)
+{
+	const struct entry *x = a, *y = b;
+	uint32_t self_id = ((const struct source *)arg)->self_id;
+
+	if (x->taker != y->taker)
+		return x->taker - self_id < y->taker - self_id ? -1 : 1;
+	return x->off < y->off ? -1 : x->off > y->off;
+}
+
+static int co_fn
+page_offer(struct source *s)
+{
+	struct co_group group;
+
+	if (s->entry_nr == 0)
+		return 0;
+	qsort_r(s->entries, s->entry_nr, sizeof(*s->entries), cmp_entry, s);
+	co_group_init(&group);
+	for (uint32_t i = 1; i < OFFER_WIDTH && i < s->entry_nr; i++)
+		(void)co_group_spawn(&group, offer_work, s); /* fewer do the same work */
+	offer_work(s);
+	co_group_join(&group);
+	s->page.len = s->entry_nr = s->next = 0;
+	return s->rc;
+}
+
+/* The entry is what was written to the page from off on. */
+static int
+entry_add(struct source *s, uint32_t taker, size_t off)
+{
+	if (s->entry_nr == s->entry_cap) {
+		uint32_t cap = s->entry_cap == 0 ? 64 : 2 * s->entry_cap;
+		struct entry *v = mem_realloc(s->entries, cap, sizeof(*v));
+
+		if (v == NULL)
+			return -DER_NOMEM;
+		s->entries = v;
+		s->entry_cap = cap;
+	}
+	s->entries[s->entry_nr++] = (struct entry){
+	    .taker = taker, .off = (uint32_t)off, .len = (uint32_t)(s->page.len - off)};
+	return codec_wr_err(&s->page);
+}
+
+/* --- objects --- */
+
+static int
+object_add(struct source *s, uint32_t taker, const struct vos_change *ch)
+{
+	uint32_t done = 0;
+	int rc;
+
+	do {
+		uint32_t left = ch->punch_nr - done;
+		uint32_t nr = left < ENTRY_PUNCH_NR ? left : ENTRY_PUNCH_NR;
+		size_t off = s->page.len;
+
+		catch_obj_put(&s->page, &ch->oid, nr > 0 ? ch->punch + done : NULL, nr);
+		rc = entry_add(s, taker, off);
+		done += nr;
+	} while (rc == 0 && done < ch->punch_nr);
+	return rc;
+}
+
+static int
+object_see(const struct vos_change *ch, void *arg)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct source *s = arg;
+	struct dtx_group now;
+	uint32_t member;
+	int rc;
+
+	if (s->seen_nr++ == SCAN_NR || s->page.len >= PAGE_BYTES)
+		return 1;
+	if (move_group_now(s->cont, &ch->oid, &now, &member) != 0 ||
+	    now.members[member].target_id != s->self_id)
+		return 0;
+	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
+	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
+		if (goal[m].target_id == now.members[m].target_id)
+			continue;
+		rc = move_check_loss(s->cont, ch->oid.id, now.first);
+		if (rc != 0)
+			return rc == -DER_DATA_LOSS ? 0 : rc;
+		s->cont->takers->by_id[goal[m].target_id] = true;
+		rc = s->offers ? move_gives(&now, member, m) : 0;
+		if (rc > 0)
+			rc = object_add(s, goal[m].target_id, ch);
+	}
+	return rc;
+}
+
+/* Look at the objects that changed after lo. */
+static int co_fn
+scan(struct source *s, uint64_t lo, bool offers)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes q = {.kind = VOS_LIST_OBJ, .lo = lo, .hi = UINT64_MAX, .order = &blind};
+	struct vos_anchor anchor = {0};
+	int rc = 0;
+
+	s->offers = offers;
+	while (rc == 0 && anchor.state != 2) {
+		s->seen_nr = 0;
+		rc = interrupted(s);
+		if (rc == 0)
+			rc = vos_changes(s->vos, &q, &anchor, object_see, s);
+		if (rc == 0 && (s->page.len >= PAGE_BYTES || anchor.state == 2))
+			rc = page_offer(s);
+		co_yield();
+	}
+	return rc != 0 ? rc : interrupted(s);
+}
+
+/* --- request ids --- */
+
+/* Make cont->takers complete for all objects that have not changed after p->lo. */
+static int co_fn
+takers_recall(struct source *s)
+{
+	const struct pool_map *map = s->p->pool->map;
+	uint32_t id_nr = pool_map_target(map, pool_map_target_nr(map) - 1)->id + 1, up_ver;
+	struct move_takers *takers = s->cont->takers;
+
+	dtx_self_of(s->p->svc, s->p->pool, &up_ver);
+	if (takers != NULL && takers->id_nr == id_nr &&
+	    takers->map_ver >= pool_map_move(map)->begin_ver && takers->map_ver > up_ver)
+		return 0;
+	free(takers);
+	s->cont->takers = takers = mem_calloc(1, sizeof(*takers) + id_nr * sizeof(bool));
+	if (takers == NULL)
+		return -DER_NOMEM;
+	takers->id_nr = id_nr;
+	return s->p->lo == 0 ? 0 : scan(s, 0, false);
+}
+
+/* A request id does not name its object, and aggregation may have removed that. Then only sending
+ * the ids everywhere is sure to reach the object's new owner, which a large pool cannot afford. */
+static bool
+ids_go_to_all(const struct source *s)
+{
+	return vos_cont_exact_from(s->vos) != 0 &&
+	       pool_map_target_nr(s->p->pool->map) <= ALL_TAKERS_MAX;
+}
+
+static int co_fn
+ids_offer(struct source *s)
+{
+	const struct pool_map *map = s->p->pool->map;
+	bool all = ids_go_to_all(s);
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < pool_map_target_nr(map); i++) {
+		const struct map_target *t = pool_map_target(map, i);
+
+		if (s->cont->takers->by_id[t->id] || (all && t->goal == TGT_ROLE_IN))
+			rc = entry_add(s, t->id, 0);
+	}
+	return rc != 0 ? rc : page_offer(s);
+}
+
+int co_fn
+move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+{
+	struct source s = {.p = p, .cont = cont, .vos = vos};
+	int rc = interrupted(&s);
+
+	if (rc != 0)
+		return rc;
+	s.self_id = p->pool->self_id;
+	codec_wr_init(&s.page, CATCH_BUF_MAX);
+	rc = takers_recall(&s);
+	if (rc == 0)
+		rc = scan(&s, p->lo, true);
+	if (rc == 0)
+		cont->takers->map_ver = p->map_ver;
+	if (rc == 0 && pool_map_move(p->pool->map)->phase == MOVE_SWITCH)
+		rc = ids_offer(&s);
+	codec_wr_fini(&s.page);
+	free(s.entries);
+	return rc;
+}

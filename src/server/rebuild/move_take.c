@@ -1,0 +1,290 @@
+/*
+ * The future owner's side of a round of copying: it copies what a source offers.
+ *
+ * An offer can take longer than a call may, so it runs as a job in its own coroutine. The handler
+ * waits for the job for a moment. The source then repeats the offer, and finds the same job by the
+ * offer's contents. A job that nobody waits for ends unheard, and the next offer does it again.
+ */
+#define LOG_FACILITY "rebuild"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/obj_groups.h"
+#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/move.h"
+
+enum {
+	JOB_MAX = 32, /* of a pool; more sources are told to come back */
+	JOB_WAIT_MS = 1000,
+};
+
+/* What the jobs of a pool share. It exists while there are any. */
+struct move_intake {
+	struct list jobs;
+	uint32_t job_nr;
+	struct catch_budget budget;
+	struct co_mutex throttle;
+};
+
+struct job {
+	struct list link;
+	uint32_t refs; /* its coroutine, and the handlers that wait */
+	int rc;        /* -DER_INPROGRESS until it ends */
+	struct co_waitq ended;
+	struct pass p;
+	struct cont_shard *cont; /* entered */
+	uint32_t source_id;
+	uint32_t objs_len;
+	uint8_t objs[];
+};
+
+/* --- copying --- */
+
+static int
+wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
+      const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+	uint32_t member;
+	int rc = move_group_now(cont, from, &now, &member);
+
+	if (rc == 0)
+		rc = move_group_goal(cont, from->id, &now, goal);
+	if (rc != 0)
+		return rc;
+	for (uint32_t self = 0; self < now.shape.group_size; self++) {
+		if (goal[self].target_id != p->pool->self_id)
+			continue;
+		*ret_member = self;
+		*ret_shard = from->shard == OBJ_SHARD_GROUPS ? OBJ_SHARD_GROUPS : now.first + self;
+		/* It must not overwrite a shard that is in use. */
+		if (now.members[member].target_id == target_id &&
+		    now.members[self].target_id != p->pool->self_id)
+			return 1;
+	}
+	return -DER_PROTO; /* both have the same map */
+}
+
+/* The offer of the request ids is a source's last one. What it gave may lie below the epoch up to
+ * which the container is aggregated here. */
+static int co_fn
+take_over(struct job *job, struct vos_cont *vos)
+{
+	struct dtx_svc *svc = job->p.svc;
+	int rc = catch_ids(&job->p, job->source_id, job->cont);
+
+	if (rc != 0)
+		return rc;
+	co_mutex_lock(&job->cont->opening);
+	rc = vos_aggregate_again(vos);
+	co_mutex_unlock(&job->cont->opening);
+	svc->ops->wrote(svc->ops_arg, job->cont);
+	return rc;
+}
+
+static int co_fn
+take(struct job *job)
+{
+	struct vos_cont *vos = NULL;
+	int rc = cont_vos(job->cont, true, &vos);
+
+	if (rc == 0 && job->objs_len == 0)
+		rc = take_over(job, vos);
+	else if (rc == 0)
+		rc = catch_listed(&job->p, job->source_id, job->cont, job->objs, job->objs_len);
+	return rc != 0 ? rc : vos_dtx_sync(vos);
+}
+
+/* --- jobs --- */
+
+static void
+job_put(struct job *job)
+{
+	if (--job->refs == 0)
+		free(job);
+}
+
+static int
+intake_add(struct pool_shard *pool, struct job *job)
+{
+	if (pool->intake == NULL) {
+		pool->intake = mem_new(struct move_intake);
+		if (pool->intake == NULL)
+			return -DER_NOMEM;
+		list_init(&pool->intake->jobs);
+		catch_budget_init(&pool->intake->budget, CATCH_MOVE_WIDTH);
+		co_mutex_init(&pool->intake->throttle);
+	}
+	if (pool->intake->job_nr == JOB_MAX)
+		return -DER_AGAIN;
+	pool->intake->job_nr++;
+	list_push_back(&pool->intake->jobs, &job->link);
+	return 0;
+}
+
+static void
+intake_remove(struct pool_shard *pool, struct job *job)
+{
+	list_del(&job->link);
+	if (--pool->intake->job_nr == 0) {
+		free(pool->intake);
+		pool->intake = NULL;
+	}
+}
+
+static int co_fn
+job_run(void *arg)
+{
+	struct job *job = arg;
+	int rc = take(job);
+
+	if (rc != 0 && rc != -DER_NOSPACE && !over(&job->p))
+		log_debug("offer of target %u: %s: " ERR_F, job->source_id, job->p.at, ERR_P(rc));
+	/* The source takes these two for something else: a destroyed container, a running job. */
+	job->rc = over(&job->p) || rc == -DER_NO_HDL || rc == -DER_INPROGRESS ? -DER_AGAIN : rc;
+	intake_remove(job->p.pool, job);
+	cont_leave(job->cont);
+	co_waitq_wake_all(&job->ended);
+	job_put(job);
+	return 0;
+}
+
+static struct job *
+job_find(const struct cont_shard *cont, const struct move_offer *m)
+{
+	struct list *l;
+
+	if (cont->pool->intake == NULL)
+		return NULL;
+	list_for_each (l, &cont->pool->intake->jobs) {
+		struct job *job = list_entry(l, struct job, link);
+
+		if (job->cont == cont && job->p.map_ver == m->map_ver &&
+		    job->source_id == m->source_id && job->objs_len == m->objs_len &&
+		    (m->objs_len == 0 || memcmp(job->objs, m->objs, m->objs_len) == 0))
+			return job;
+	}
+	return NULL;
+}
+
+/* The pool's map is that of the offer. */
+static void
+job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool, bool source_busy)
+{
+	const struct map_move *move = pool_map_move(pool->map);
+
+	*p = (struct pass){.svc = svc,
+			   .pool = pool,
+			   .map_ver = pool->map_ver,
+			   .up_ver = pool->map_ver,
+			   .lo = move->copied_to,
+			   .wants = wants,
+			   .budget = &pool->intake->budget,
+			   .stats = &pool->move};
+	/* Later rounds must outrun the writers, or the last one blocks them for long. */
+	if (move->copied_to == 0 && move->phase == MOVE_COPY)
+		p->throttle = &pool->intake->throttle;
+	if (source_busy)
+		p->source_busy_ns = xs_now_ns(svc->xs) + CATCH_BUSY_MS * 1000000ull;
+}
+
+static int
+job_start(struct dtx_svc *svc, struct pool_shard *pool, const struct move_offer *m,
+	  struct job **ret_job)
+{
+	struct job *job = mem_calloc(1, sizeof(*job) + m->objs_len);
+	int rc = job == NULL ? -DER_NOMEM : intake_add(pool, job);
+
+	if (rc != 0) {
+		free(job);
+		return rc;
+	}
+	job->refs = 1;
+	job->rc = -DER_INPROGRESS;
+	job->source_id = m->source_id;
+	job->objs_len = m->objs_len;
+	if (m->objs_len > 0)
+		memcpy(job->objs, m->objs, m->objs_len);
+	co_waitq_init(&job->ended);
+	job_pass_init(&job->p, svc, pool, m->busy);
+	rc = cont_enter_known(svc->conts, m->pool, m->cont, &job->cont);
+	if (rc == 0) {
+		rc = co_group_spawn(&svc->background, job_run, job);
+		if (rc != 0)
+			cont_leave(job->cont);
+	}
+	if (rc != 0) {
+		intake_remove(pool, job);
+		free(job);
+		return rc;
+	}
+	*ret_job = job;
+	return 0;
+}
+
+/* --- requests --- */
+
+static bool
+may_take(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver)
+{
+	struct pass p = {.svc = svc, .pool = pool, .map_ver = map_ver};
+	uint32_t phase;
+
+	if (pool->map_ver < map_ver)
+		svc->ops->map_behind(svc->ops_arg, pool, map_ver);
+	if (pool->map == NULL || over(&p) || dtx_self_of(svc, pool, NULL) != DTX_SELF_LIVE)
+		return false;
+	phase = pool_map_move(pool->map)->phase;
+	return pool_map_goal(pool->map) != NULL && (phase == MOVE_COPY || phase == MOVE_SWITCH);
+}
+
+static int co_fn
+offer_serve(struct dtx_svc *svc, struct cont_shard *cont, const struct move_offer *m)
+{
+	uint64_t until = xs_now_ns(svc->xs) + JOB_WAIT_MS * 1000000ull;
+	struct job *job;
+	int rc = dtx_know(svc, cont);
+
+	if (rc != 0 || !may_take(svc, cont->pool, m->map_ver))
+		return rc != 0 ? rc : -DER_AGAIN;
+	job = job_find(cont, m);
+	if (job == NULL)
+		rc = job_start(svc, cont->pool, m, &job);
+	if (rc != 0)
+		return rc;
+	job->refs++;
+	while (job->rc == -DER_INPROGRESS && xs_now_ns(svc->xs) < until)
+		co_waitq_wait(&job->ended, until);
+	rc = job->rc;
+	job_put(job);
+	return rc;
+}
+
+static int co_fn
+offer_enter(struct dtx_svc *svc, const struct move_offer *m)
+{
+	struct pool_shard *pool;
+	struct cont_shard *cont;
+	int rc = pool_shard_enter(svc->conts->pools, m->pool, &pool);
+
+	if (rc != 0) /* -DER_NO_HDL would make the source skip the container */
+		return rc == -DER_NO_HDL ? -DER_AGAIN : rc;
+	rc = cont_enter_known(svc->conts, m->pool, m->cont, &cont);
+	if (rc == 0) {
+		rc = offer_serve(svc, cont, m);
+		cont_leave(cont);
+	}
+	pool_shard_leave(pool);
+	return rc;
+}
+
+void
+move_offer_handle(struct rpc_in *in, void *arg)
+{
+	struct move_offer m;
+	int rc = move_offer_decode(in->body, in->body_len, &m);
+
+	rpc_reply(in, rc != 0 ? rc : offer_enter(arg, &m), NULL, 0);
+}
