@@ -1,7 +1,23 @@
-raft_lib_dep = cc.find_library('raft', required: true)
+raft_pkg = dependency('raft', version: '>= 0.15')
+# What the installed release has: see rlib.h.
+raft_args = []
+foreach feature, expression : {
+  'TRIBOOL': 'raft_tribool_true',
+  'IO_MESSAGE_NAMES': 'RAFT_IO_TIMEOUT_NOW',
+  'COMMITTED_INDEX': 'r->configuration_committed_index',
+  'COMMITTED_CONF': 'r->configuration_committed',
+  'REQUEST_QUEUE': 'r->legacy.requests',
+  'CAPACITY': 'r->capacity_threshold',
+}
+  if cc.compiles('#include <raft.h>\nint f(struct raft *r) { return sizeof(@0@); }'.format(expression),
+      dependencies: raft_pkg, name: 'libraft: ' + expression)
+    raft_args += '-DRLIB_HAS_' + feature
+  endif
+endforeach
+raft_lib_dep = declare_dependency(dependencies: raft_pkg, compile_args: raft_args)
 
 raft_lib = static_library('cluster_raft',
-  'rheap.c', 'rlog.c', 'rlog_replay.c', 'rlog_snap.c', 'rcodec.c', 'rnode.c', 'rnode_conf.c', 'rnode_io.c', 'rnode_net.c',
+  'rheap.c', 'rlib.c', 'rlog.c', 'rlog_replay.c', 'rlog_snap.c', 'rcodec.c', 'rnode.c', 'rnode_conf.c', 'rnode_io.c', 'rnode_net.c',
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, net_dep, proto_dep, raft_lib_dep])
 

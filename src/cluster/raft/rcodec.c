@@ -250,7 +250,7 @@ rcodec_msg_put(struct codec_wr *wr, const struct raft_message *msg)
 
 		codec_wr_u64(wr, m->term);
 		codec_wr_bool(wr, m->vote_granted);
-		codec_wr_u8(wr, (uint8_t)m->pre_vote);
+		codec_wr_u8(wr, (uint8_t)rlib_pre_vote_get(m));
 		break;
 	}
 	case RAFT_IO_INSTALL_SNAPSHOT: {
@@ -351,9 +351,9 @@ rcodec_msg_get(struct codec_rd *rd, struct raft_message *ret_msg)
 		m->term = codec_rd_u64(rd);
 		m->vote_granted = codec_rd_bool(rd);
 		pre = codec_rd_u8(rd);
-		if (pre > raft_tribool_false)
+		if (pre > RLIB_PRE_VOTE_NO)
 			codec_rd_fail(rd);
-		m->pre_vote = (raft_tribool)pre;
+		rlib_pre_vote_set(m, (enum rlib_pre_vote)pre);
 		break;
 	}
 	case RAFT_IO_INSTALL_SNAPSHOT:

@@ -18,11 +18,11 @@
 #ifndef RCODEC_H
 #define RCODEC_H
 
-#include <raft.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/codec.h"
+#include "cluster/raft/rlib.h"
 
 enum rcodec_kind {
 	RCODEC_INLINE = 1,

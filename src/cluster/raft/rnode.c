@@ -329,6 +329,7 @@ close_now(struct rnode *node)
 	if (node->closing)
 		return;
 	raft_close(&node->raft, on_closed);
+	rlib_complete_requests(&node->raft);
 	if (node->is_leader)
 		leadership_end(node);
 }
@@ -340,6 +341,7 @@ look_after(struct rnode *node)
 
 	if (!node->raft_started)
 		return;
+	rlib_complete_requests(&node->raft);
 	rnode_conf_set(node);
 	if (node->raft.state == RAFT_UNAVAILABLE && !node->closing && node->failed_rc == 0)
 		node->failed_rc = -DER_IO;
@@ -434,7 +436,8 @@ fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {
 	struct rnode *node = fsm->data;
 
-	/* libraft drops the result when nobody here waits for it. */
+	/* The proposer of the previous entry takes its result, if it is here. */
+	rlib_complete_requests(&node->raft);
 	unclaimed_drop(node);
 	node->conf.fsm.apply(node->conf.fsm.arg, buf->base, buf->len, &node->unclaimed);
 	*result = NULL;
@@ -448,8 +451,7 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 	struct raft_buffer *b;
 	int rc;
 
-	/* libraft would put the newest configuration into the snapshot, committed or not. */
-	if (rnode_conf_pending(node))
+	if (!rnode_conf_fits_snapshot(node))
 		return RAFT_BUSY;
 	b = raft_calloc(1, sizeof(*b));
 	if (b == NULL)
@@ -473,6 +475,7 @@ fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 
 	if (rc != 0) {
 		log_err("snapshot not understood: " ERR_F, ERR_P(rc));
+		rnode_fail(node, rc == -DER_NOMEM ? rc : -DER_CSUM);
 		return rc == -DER_NOMEM ? RAFT_NOMEM : RAFT_CORRUPT;
 	}
 	raft_free(buf->base);
@@ -553,6 +556,7 @@ change_done(struct raft_change *req, int status)
 {
 	struct change *c = req->data;
 
+	c->call.node->changing = false;
 	call_end(&c->call, rnode_err(status));
 }
 
@@ -563,7 +567,7 @@ change_event(struct rnode *node, struct rnode_ev *ev)
 	int rv = RAFT_NOTLEADER;
 
 	c->req.data = c;
-	if (!node->closing && node->ready && node->raft.leader_state.change != NULL)
+	if (!node->closing && node->ready && node->changing)
 		rv = RAFT_CANTCHANGE;
 	else if (!node->closing && node->ready) {
 		switch (c->what) {
@@ -577,6 +581,7 @@ change_event(struct rnode *node, struct rnode_ev *ev)
 			rv = raft_remove(&node->raft, &c->req, c->id, change_done);
 			break;
 		}
+		node->changing = rv == 0;
 	}
 	if (rv == RAFT_BADROLE)
 		call_end(&c->call, 0); /* it is a voter already */
@@ -730,6 +735,7 @@ start_event(struct rnode *node, struct rnode_ev *ev)
 		raft_set_snapshot_trailing(raft, node->conf.snapshot_trailing);
 		raft_set_install_snapshot_timeout(raft, RNODE_BULK_CALL_MS);
 		raft_set_pre_vote(raft, true);
+		rlib_configure(raft);
 		rv = raft_start(raft);
 		node->raft_started = true;
 		if (rv != 0) {
@@ -799,8 +805,15 @@ rnode_stop_begin(struct rnode *node)
 	struct transfer t = {0};
 	struct call c = {0};
 
-	if (node->ready && !is_alone(node))
-		call_run(node, &t.call, transfer_event);
+	if (node->ready && !is_alone(node)) {
+		/* 0.22 waits without end for a successor that has died. Closing ends the request.
+		 */
+		t.call.node = node;
+		co_future_init(&t.call.done);
+		rnode_post(node, &t.call.ev, transfer_event);
+		co_future_wait(&t.call.done,
+			       xs_now_fresh_ns(node->xs) + 2000000ull * node->conf.election_ms);
+	}
 	call_run(node, &c, close_event);
 }
 

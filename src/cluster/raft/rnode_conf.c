@@ -4,8 +4,9 @@
  * libraft 0.15 gets that wrong when entries are taken back. It goes back to the configuration
  * before by reading that from the log, where it may be no more (an assertion); it takes the newest
  * one for committed after a restart, and keeps it when it is cut off; and it goes on waiting for
- * the commit of one that a snapshot has replaced. So the configurations are followed here, as the
- * log is loaded, appended to and cut, and libraft is set right after each message.
+ * the commit of one that a snapshot has replaced. 0.22 records a wrong index for a configuration
+ * that arrives behind other entries, and then misses its commit. So the configurations are followed
+ * here, as the log is loaded, appended to and cut, and libraft is set right after each message.
  *
  * Invariant: node->confs ascends by index; the first is applied here, or there is none that is.
  */
@@ -126,6 +127,16 @@ rnode_conf_pending(const struct rnode *node)
 	return newest(node) != NULL && newest(node)->index > node->raft.last_applied;
 }
 
+bool
+rnode_conf_fits_snapshot(struct rnode *node)
+{
+	const struct raft_configuration *copy = rlib_committed_conf(&node->raft);
+
+	return newest(node) != NULL && !rnode_conf_pending(node) &&
+	       *rlib_committed_index(&node->raft) == newest(node)->index &&
+	       (copy == NULL || servers_same(copy, &newest(node)->servers));
+}
+
 /* Of those that are applied only the last is of use. */
 static void
 forget_old(struct rnode *node)
@@ -136,31 +147,41 @@ forget_old(struct rnode *node)
 		conf_drop(oldest(node));
 }
 
+/* Make one of libraft's configurations equal to from. */
+static void
+servers_set(struct rnode *node, struct raft_configuration *to, const struct conf *from)
+{
+	struct raft_configuration servers;
+	int rc;
+
+	if (to == NULL || from == NULL || servers_same(to, &from->servers))
+		return;
+	raft_configuration_init(&servers);
+	rc = servers_copy(&servers, &from->servers);
+	raft_configuration_close(rc == 0 ? to : &servers);
+	if (rc == 0)
+		*to = servers;
+	else
+		rnode_fail(node, rc);
+}
+
 void
 rnode_conf_set(struct rnode *node)
 {
 	struct raft *raft = &node->raft;
-	struct raft_configuration servers;
-	int rc;
+	const struct conf *applied;
 
 	if (node->failed_rc != 0 || node->closing)
 		return;
 	forget_old(node);
 	raft->configuration_uncommitted_index = rnode_conf_pending(node) ? newest(node)->index : 0;
-	raft->configuration_index =
-	    oldest(node) != NULL && oldest(node)->index <= raft->last_applied ? oldest(node)->index
-									      : 0;
+	applied =
+	    oldest(node) != NULL && oldest(node)->index <= raft->last_applied ? oldest(node) : NULL;
+	*rlib_committed_index(raft) = applied != NULL ? applied->index : 0;
+	servers_set(node, rlib_committed_conf(raft), applied);
 	/* Only a follower's log is cut; the others have arrays that go by their servers. */
-	if (raft->state != RAFT_FOLLOWER || newest(node) == NULL ||
-	    servers_same(&raft->configuration, &newest(node)->servers))
-		return;
-	raft_configuration_init(&servers);
-	rc = servers_copy(&servers, &newest(node)->servers);
-	raft_configuration_close(rc == 0 ? &raft->configuration : &servers);
-	if (rc == 0)
-		raft->configuration = servers;
-	else
-		rnode_fail(node, rc);
+	if (raft->state == RAFT_FOLLOWER)
+		servers_set(node, &raft->configuration, newest(node));
 }
 
 /* The candidate's configuration says whose vote counts. This replica may lack the entry that made
@@ -180,8 +201,8 @@ recv_as_voter(struct rnode *node, struct raft_message *msg)
 		self->role = RAFT_VOTER;
 	}
 	/* libraft lets only voters forget a leader that has fallen silent. */
-	if (role != RAFT_VOTER && node->io.time(&node->io) - node->raft.election_timer_start >
-				      node->raft.election_timeout)
+	if (role != RAFT_VOTER &&
+	    node->io.time(&node->io) - node->leader_heard_ms > node->raft.election_timeout)
 		msg->request_vote.disrupt_leader = true;
 	node->recv_cb(&node->io, msg);
 	if (self != NULL)

@@ -139,10 +139,13 @@ struct rnode {
 	struct co_waitq writer_wq;
 	bool writer_done;
 	uint32_t write_tick_nr; /* 1 + the ticks since the write under way began; 0 = none is */
-	int write_rc;           /* first failed append: nothing is written any more */
-	uint64_t index_next;    /* of the next append */
-	uint64_t term_stored;   /* of the last entry whose append was reported to libraft */
-	void *unclaimed;        /* result of the last apply, until its proposer takes it */
+	int write_rc;           /* first failed write: nothing is written or sent any more */
+	bool snap_writing;      /* libraft waits for the write of a snapshot */
+	const struct raft_snapshot
+	    *snap_sending;    /* index and term of the one that libraft is given */
+	uint64_t index_next;  /* of the next append */
+	uint64_t term_stored; /* of the last entry whose append was reported to libraft */
+	void *unclaimed;      /* result of the last apply, until its proposer takes it */
 
 	struct list confs; /* rnode_conf.c */
 
@@ -160,10 +163,12 @@ struct rnode {
 	struct rnode_in *cur_in; /* request being handled in the loop */
 	struct list deferred;
 	uint32_t deferred_nr;
+	raft_time leader_heard_ms; /* when the last message of a leader came */
 
 	/* leadership */
 	bool is_leader; /* as of the last event */
 	bool ready;
+	bool changing; /* a change of members is under way */
 	uint64_t epoch;
 	struct co_waitq ack_wq;
 };
@@ -185,6 +190,8 @@ void rnode_conf_cut(struct rnode *node, uint64_t index);
 int rnode_conf_restored(struct rnode *node, const struct raft_snapshot *snap);
 /* Is the newest configuration not applied yet? */
 bool rnode_conf_pending(const struct rnode *node);
+/* Would libraft put the right configuration into a snapshot now? */
+bool rnode_conf_fits_snapshot(struct rnode *node);
 /* Tell libraft which it is. */
 void rnode_conf_set(struct rnode *node);
 /* Hand libraft a message. */

@@ -8,8 +8,8 @@
  *
  * set_term and set_vote are synchronous calls in libraft: they yield inside the loop coroutine.
  *
- * libraft 0.15 does not survive a failed append of a leader (it looks for a command's request where
- * a barrier's may be), so a failed write is never reported while it runs: the node closes instead.
+ * libraft does not survive the report of a failed write: 0.15 looks for a command's request where a
+ * barrier's may be, and 0.22 asserts. So it gets none while it runs: the node closes instead.
  */
 #define LOG_FACILITY "raft"
 
@@ -84,35 +84,36 @@ io_recover(struct raft_io *io, const struct raft_configuration *conf)
 	return RAFT_CANTBOOTSTRAP;
 }
 
-/* A candidate that libraft makes a follower again because of this frees the address of its leader,
- * where these two are. */
-static int
-meta_failed(struct rnode *node, int rc)
+/* After a failure nothing leaves the replica, so nobody learns of the term or vote. */
+static int co_fn
+meta_set(struct rnode *node, raft_term term, raft_id vote)
 {
-	if (node->raft.state == RAFT_CANDIDATE) {
-		node->raft.candidate_state.disrupt_leader = false;
-		node->raft.candidate_state.in_pre_vote = false;
+	if (node->write_rc != 0 || (term == rlog_term(node->log) && vote == rlog_vote(node->log)))
+		return 0;
+	int rc = rlog_meta_set(node->log, term, vote);
+
+	if (rc != 0) {
+		node->write_rc = rc;
+		rnode_fail(node, rc);
 	}
-	rnode_fail(node, rc);
-	return RAFT_IOERR;
+	return 0;
 }
 
+/* Newer releases set the same term again before each vote. A crash there must not lose the vote. */
 static int co_fn
 io_set_term(struct raft_io *io, raft_term term)
 {
 	struct rnode *node = node_of(io);
-	int rc = rlog_meta_set(node->log, term, 0);
 
-	return rc != 0 ? meta_failed(node, rc) : 0;
+	return meta_set(node, term, term == rlog_term(node->log) ? rlog_vote(node->log) : 0);
 }
 
 static int co_fn
 io_set_vote(struct raft_io *io, raft_id server_id)
 {
 	struct rnode *node = node_of(io);
-	int rc = rlog_meta_set(node->log, rlog_term(node->log), server_id);
 
-	return rc != 0 ? meta_failed(node, rc) : 0;
+	return meta_set(node, rlog_term(node->log), server_id);
 }
 
 static raft_time
@@ -133,10 +134,49 @@ static int
 io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *message,
 	raft_io_send_cb cb)
 {
-	return rnode_net_send(node_of(io), req, message, cb);
+	int rv = rnode_net_send(node_of(io), req, message, cb);
+
+	if (rv == 0 || RLIB_ACCEPTS_FAILURES)
+		return rv;
+	cb(req, rv); /* only frees the message */
+	return 0;
 }
 
 /* --- writer ---------------------------------------------------------------------------------- */
+
+/* A snapshot with index UINT64_MAX stands for a failed read; rnode_net_send() drops its message. */
+static struct raft_snapshot *
+snapshot_unreadable(void)
+{
+	struct raft_snapshot *snap = raft_calloc(1, sizeof(*snap));
+	struct raft_buffer *buf = raft_calloc(1, sizeof(*buf));
+
+	if (snap == NULL || buf == NULL) {
+		raft_free(snap);
+		raft_free(buf);
+		return NULL;
+	}
+	*snap = (struct raft_snapshot){.index = UINT64_MAX, .bufs = buf, .n_bufs = 1};
+	return snap;
+}
+
+static void
+snapshot_get_done(struct rnode *node, struct rnode_write *w)
+{
+	struct raft_snapshot sending = {0};
+
+	if (w->status != 0 && !RLIB_ACCEPTS_FAILURES) { /* it would free uninitialised pointers */
+		w->got = snapshot_unreadable();
+		if (w->got == NULL)
+			return;
+		w->status = 0;
+	}
+	if (w->status == 0)
+		sending = (struct raft_snapshot){.index = w->got->index, .term = w->got->term};
+	node->snap_sending = &sending;
+	w->get_cb(w->get, w->got, w->status);
+	node->snap_sending = NULL;
+}
 
 static void
 write_done(struct rnode *node, struct rnode_ev *ev)
@@ -152,10 +192,11 @@ write_done(struct rnode *node, struct rnode_ev *ev)
 		w->append_cb(w->append, w->status);
 		break;
 	case WRITE_SNAP_PUT:
-		w->put_cb(w->put, w->status);
+		node->snap_writing = false;
+		w->put_cb(w->put, node->closing ? RAFT_CANCELED : w->status);
 		break;
 	case WRITE_SNAP_GET:
-		w->get_cb(w->get, w->got, w->status);
+		snapshot_get_done(node, w);
 		break;
 	}
 	free(w);
@@ -224,6 +265,7 @@ io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_p
 				  .snap = snapshot,
 				  .trailing = trailing,
 			      });
+	node->snap_writing = rv == 0;
 	if (rv != 0 || trailing != 0)
 		return rv;
 	node->index_next = snapshot->index + 1;
@@ -310,7 +352,7 @@ write_snapshot(struct rnode *node)
 		if (rc == 0 && w->trailing == 0)
 			node->term_stored = w->snap->term;
 		/* A snapshot of our own can wait; without the leader's one the log has a hole. */
-		if (rc != 0 && w->trailing == 0 && !node->closing) {
+		if (rc != 0 && (w->trailing == 0 || !RLIB_ACCEPTS_FAILURES) && !node->closing) {
 			node->write_rc = rc;
 			rnode_fail(node, rc);
 		}
@@ -321,7 +363,10 @@ write_snapshot(struct rnode *node)
 		log_warn("snapshot %s: " ERR_F, w->kind == WRITE_SNAP_PUT ? "write" : "read",
 			 ERR_P(rc));
 	w->status = rc != 0 ? RAFT_IOERR : 0;
-	rnode_post(node, &w->ev, write_done);
+	if (rc != 0 && node->write_rc != 0 && !node->closing)
+		list_push_back(&node->writes, &w->link); /* reported when the node closes */
+	else
+		rnode_post(node, &w->ev, write_done);
 }
 
 void co_fn

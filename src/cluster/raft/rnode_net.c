@@ -95,12 +95,35 @@ same_group(const struct rnode *node, const uint8_t group[16])
 	       memcmp(ours, zero, 16) == 0;
 }
 
+/* Is this a message that libraft has no use for, and that some of its releases mishandle? */
+static bool
+is_useless(struct rnode *node, uint64_t from, const struct raft_message *msg)
+{
+	const struct raft_append_entries_result *res = &msg->append_entries_result;
+
+	switch (msg->type) {
+	case RAFT_IO_REQUEST_VOTE_RESULT:
+		return node->raft.state != RAFT_CANDIDATE;
+	case RAFT_IO_INSTALL_SNAPSHOT:
+		return node->snap_writing;  /* the leader sends it again */
+	case RAFT_IO_APPEND_ENTRIES_RESULT: /* a rejection that a later success has overtaken */
+		return res->term == node->raft.current_term && res->rejected != 0 &&
+		       res->last_log_index < rlib_match_index(&node->raft, from);
+	default:
+		return false;
+	}
+}
+
 static void
 deliver(struct rnode *node, uint64_t from, const char *addr, struct raft_message *msg)
 {
 	uint64_t term = 0;
 	uint64_t end = 0;
 
+	if (is_useless(node, from, msg)) {
+		rcodec_msg_fini(msg);
+		return;
+	}
 	msg->server_id = from;
 	msg->server_address = addr;
 	if (msg->type == RAFT_IO_APPEND_ENTRIES) {
@@ -120,6 +143,8 @@ deliver(struct rnode *node, uint64_t from, const char *addr, struct raft_message
 		rcodec_msg_fini(msg);
 		return;
 	}
+	if (term >= node->raft.current_term && term != 0)
+		node->leader_heard_ms = node->io.time(&node->io);
 	node->cur_term = term;
 	node->cur_end = end;
 	rnode_conf_recv(node, msg);
@@ -556,6 +581,10 @@ rnode_net_send(struct rnode *node, struct raft_io_send *req, const struct raft_m
 		return RAFT_NOCONNECTION;
 	if (msg->type == RAFT_IO_APPEND_ENTRIES_RESULT)
 		result_limit(node, &copy.append_entries_result);
+	/* If a newer snapshot was written meanwhile, 0.22 sends it with the term of the older one.
+	 */
+	if (msg->type == RAFT_IO_INSTALL_SNAPSHOT && node->snap_sending != NULL)
+		copy.install_snapshot.last_term = node->snap_sending->term;
 	codec_wr_init(&wr, RCODEC_ENVELOPE_MAX);
 	rcodec_msg_put(&wr, msg);
 	out = mem_new(struct rnode_out);
@@ -568,6 +597,11 @@ rnode_net_send(struct rnode *node, struct raft_io_send *req, const struct raft_m
 	out->cb = cb;
 	out->bytes = codec_wr_take(&wr, &out->len);
 
+	if (node->write_rc != 0 || (msg->type == RAFT_IO_INSTALL_SNAPSHOT &&
+				    msg->install_snapshot.last_index == UINT64_MAX)) {
+		out_end(node, out, RAFT_NOCONNECTION);
+		return 0;
+	}
 	if (in != NULL && in->asker == msg->server_id &&
 	    in->reply.len + out->len + RNODE_MSG_ROOM <= RPC_INLINE_MAX) {
 		codec_wr_bytes(&in->reply, out->bytes, out->len);

@@ -52,8 +52,9 @@ setup(void **state)
 	    .pre_vote = false,
 	};
 	messages[3].type = RAFT_IO_REQUEST_VOTE_RESULT;
-	messages[3].request_vote_result = (struct raft_request_vote_result){
-	    .term = 9, .vote_granted = true, .pre_vote = raft_tribool_false};
+	messages[3].request_vote_result =
+	    (struct raft_request_vote_result){.term = 9, .vote_granted = true};
+	rlib_pre_vote_set(&messages[3].request_vote_result, RLIB_PRE_VOTE_NO);
 	messages[4].type = RAFT_IO_INSTALL_SNAPSHOT;
 	messages[4].install_snapshot = (struct raft_install_snapshot){
 	    .term = 9,
@@ -132,7 +133,8 @@ test_round_trip(void **state)
 			break;
 		case RAFT_IO_REQUEST_VOTE_RESULT:
 			assert_true(m.request_vote_result.vote_granted);
-			assert_int_equal(m.request_vote_result.pre_vote, raft_tribool_false);
+			assert_int_equal(rlib_pre_vote_get(&m.request_vote_result),
+					 RLIB_PRE_VOTE_NO);
 			break;
 		case RAFT_IO_INSTALL_SNAPSHOT:
 			assert_int_equal(m.install_snapshot.conf_index, 6);
