@@ -14,6 +14,7 @@ base_src = files(
   'iov.c',
   'log.c',
   'mem.c',
+  'vmem.c',
 )
 base_lib = static_library('base', base_src,
   include_directories: inc,
@@ -30,3 +31,8 @@ foreach t : ['codec', 'csum', 'ec', 'log', 'util']
       dependencies: [base_dep, cmocka_dep]),
     suite: 'base')
 endforeach
+
+large_pages = 'DAOS_TEST_PAGE_SIZE=65536'
+test_vmem = executable('test_base_vmem', 'test_vmem.c', dependencies: [base_dep, cmocka_dep])
+test('vmem', test_vmem, suite: 'base')
+test('vmem_large_pages', test_vmem, env: large_pages, suite: 'base')

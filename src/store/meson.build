@@ -11,8 +11,11 @@ store_low_lib = static_library('store_low', store_low_src,
 store_low_dep = declare_dependency(link_with: store_low_lib,
   include_directories: inc, dependencies: [runtime_dep])
 foreach name, srcs : store_tests
-  test(name, executable('test_' + name, srcs, include_directories: inc,
-    dependencies: [store_low_dep, cmocka_dep]), suite: 'store', timeout: 120)
+  program = executable('test_' + name, srcs, include_directories: inc, dependencies: [store_low_dep, cmocka_dep])
+  test(name, program, suite: 'store', timeout: 120)
+  if name.startswith('heap') or name == 'data'
+    test(name + '_large_pages', program, env: [large_pages, 'DAOS_TEST_BRIEF=1'], suite: ['store', 'full', 'bulk'], timeout: 120)
+  endif
 endforeach
 if fs.exists('vos/meson.build')
   subdir('vos')

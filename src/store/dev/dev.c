@@ -10,12 +10,12 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include <daos_errno.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "store/dev/dev_internal.h"
 
 enum { BUF_HUGE = 2 << 20 };
@@ -180,7 +180,7 @@ dev_buf_alloc(size_t len)
 	/* Touched a page at a time, a large one would cost more than what it is read for. */
 	buf = mem_aligned(BUF_HUGE, len);
 	if (buf != NULL)
-		madvise(buf, len, MADV_HUGEPAGE);
+		vmem_prefer_huge(buf, len, true);
 	return buf;
 }
 

@@ -24,10 +24,10 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "store/heap/heap_internal.h"
 
 /* Object sizes; SLAB_BYTES / size objects fit a slab. Steps of 16 bytes to 256 (most records are
@@ -341,10 +341,7 @@ heap_alloc_load(struct heap *heap)
 	a->margin += a->last;
 	for (i = 0; i < CLASS_MAX; i++)
 		a->partial[i] = SLAB_NONE;
-	a->slabs = mmap(NULL, a->slab_nr * sizeof(*a->slabs), PROT_READ | PROT_WRITE,
-			MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-	if (a->slabs == MAP_FAILED)
-		a->slabs = NULL;
+	a->slabs = vmem_map(a->slab_nr * sizeof(*a->slabs));
 	words = (a->slab_nr + 63) / 64;
 	a->free_map = mem_calloc(words, sizeof(*a->free_map));
 	if (a->slabs == NULL || a->free_map == NULL)
@@ -362,8 +359,7 @@ heap_alloc_fini(struct heap *heap)
 {
 	struct heap_alloc *a = &heap->alloc;
 
-	if (a->slabs != NULL)
-		munmap(a->slabs, a->slab_nr * sizeof(*a->slabs));
+	vmem_unmap(a->slabs, a->slab_nr * sizeof(*a->slabs));
 	free(a->free_map);
 }
 

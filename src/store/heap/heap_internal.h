@@ -14,7 +14,6 @@ enum {
 	PAGE_NONE = UINT32_MAX,
 	PAGE_GROUP = 1024,                  /* pages whose states are allocated together */
 	GROUP_DENSE = PAGE_GROUP * 15 / 16, /* so many of them in memory: it gets huge pages */
-	HUGE_PAGE = 2 << 20,
 	SLAB_NONE = UINT32_MAX,
 	CLASS_MAX = 48,
 	LOAD_RUN_MAX = 64,  /* pages per read */
@@ -178,10 +177,6 @@ heap_damage_tell(const struct heap *heap)
 }
 
 /* heap_page.c */
-/* Reserved memory, zeroed, in small pages; NULL: none. Released with munmap(). */
-void *heap_mem_map(uint64_t bytes);
-/* The same, at a multiple of the size of huge pages; bytes: whole pages. */
-void *heap_mem_map_aligned(uint64_t bytes);
 int heap_map(struct heap *heap);
 void heap_unmap(struct heap *heap);
 static inline struct page *

@@ -20,43 +20,16 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "runtime/xs.h"
 #include "store/heap/heap_internal.h"
 
 /* --- memory --- */
-
-void *
-heap_mem_map(uint64_t bytes)
-{
-	void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
-		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-
-	if (p == MAP_FAILED)
-		return NULL;
-	/* Whole huge pages would bring in, and keep, 512 times what is used. */
-	madvise(p, bytes, MADV_NOHUGEPAGE);
-	return p;
-}
-
-void *
-heap_mem_map_aligned(uint64_t bytes)
-{
-	uint8_t *p = heap_mem_map(bytes + HUGE_PAGE);
-	uint64_t skip = -(uintptr_t)p % HUGE_PAGE;
-
-	if (p == NULL)
-		return NULL;
-	if (skip != 0)
-		munmap(p, skip);
-	munmap(p + skip + bytes, HUGE_PAGE - skip);
-	return p + skip;
-}
 
 static void
 advise_huge(struct heap *heap, uint32_t group)
@@ -64,7 +37,7 @@ advise_huge(struct heap *heap, uint32_t group)
 	const uint64_t bytes = (uint64_t)PAGE_GROUP * HEAP_PAGE;
 
 	if (!heap->small_pages && (group + 1) * bytes <= heap->region.size)
-		madvise(heap->region.base + group * bytes, bytes, MADV_HUGEPAGE);
+		vmem_prefer_huge(heap->region.base + group * bytes, bytes, true);
 }
 
 int
@@ -72,10 +45,10 @@ heap_map(struct heap *heap)
 {
 	uint64_t group_nr = (heap->page_nr + PAGE_GROUP - 1) / PAGE_GROUP;
 
-	heap->region.base = heap_mem_map_aligned(heap->region.size);
-	heap->region.state = heap_mem_map(heap->page_nr);
+	heap->region.base = vmem_map_aligned(heap->region.size);
+	heap->region.state = vmem_map(heap->page_nr);
 	if (heap->conf.shadow)
-		heap->shadow = heap_mem_map(heap->region.size);
+		heap->shadow = vmem_map(heap->region.size);
 	heap->groups = mem_calloc(group_nr, sizeof(*heap->groups));
 	heap->group_resident = mem_calloc(group_nr, sizeof(*heap->group_resident));
 	heap->sums = mem_calloc(heap->super.sum_nr, sizeof(*heap->sums));
@@ -91,12 +64,9 @@ heap_unmap(struct heap *heap)
 {
 	uint64_t i;
 
-	if (heap->region.base != NULL)
-		munmap(heap->region.base, heap->region.size);
-	if (heap->shadow != NULL)
-		munmap(heap->shadow, heap->region.size);
-	if (heap->region.state != NULL)
-		munmap(heap->region.state, heap->page_nr);
+	vmem_unmap(heap->region.base, heap->region.size);
+	vmem_unmap(heap->shadow, heap->region.size);
+	vmem_unmap(heap->region.state, heap->page_nr);
 	for (i = 0; heap->groups != NULL && i * PAGE_GROUP < heap->page_nr; i++)
 		free(heap->groups[i]);
 	free(heap->groups);
@@ -317,6 +287,20 @@ is_missing(const struct heap *heap, uint32_t idx)
 	return (heap->region.state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0;
 }
 
+/* A page that is not in memory reads as zeros. The system's page may hold several of ours, and goes
+ * back to the system with the last of them. */
+static void
+page_clear(struct heap *heap, uint32_t idx)
+{
+	uint32_t nr = vmem_page_bytes() / HEAP_PAGE, first = idx / nr * nr;
+	bool last = first + nr <= heap->page_nr;
+
+	for (uint32_t i = first; last && i < first + nr; i++)
+		last = is_missing(heap, i);
+	vmem_clear(heap->region.base + (uint64_t)(last ? first : idx) * HEAP_PAGE,
+		   (size_t)(last ? nr : 1) * HEAP_PAGE);
+}
+
 /* The page was read into place: check and admit it, or drop it. */
 static int
 page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
@@ -327,7 +311,7 @@ page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
 		page_arrived(heap, idx);
 		return 0;
 	}
-	madvise(page, HEAP_PAGE, MADV_DONTNEED);
+	page_clear(heap, idx);
 	log_err("%s: page %u (device offset %#llx) does not match its checksum", heap->pages->name,
 		idx, (unsigned long long)(heap->super.page_blk + idx) * DEV_BLOCK);
 	heap->stats.damaged_nr++;
@@ -405,7 +389,7 @@ page_drop(struct heap *heap, uint32_t idx)
 	heap->region.state[idx] = 0;
 	heap->resident_nr--;
 	heap->group_resident[idx / PAGE_GROUP]--;
-	madvise(heap->region.base + (uint64_t)idx * HEAP_PAGE, HEAP_PAGE, MADV_DONTNEED);
+	page_clear(heap, idx);
 }
 
 /* The next resident page at or after the hand, which it moves there; PAGE_NONE: none within this
@@ -441,7 +425,7 @@ evict(struct heap *heap, uint32_t nr, uint32_t laps)
 	uint64_t scan;
 
 	if (!heap->small_pages)
-		madvise(heap->region.base, heap->region.size, MADV_NOHUGEPAGE);
+		vmem_prefer_huge(heap->region.base, heap->region.size, false);
 	heap->small_pages = true;
 	for (scan = (uint64_t)nr * EVICT_SCAN; scan > 0 && nr > 0 && way > 0; scan--) {
 		uint32_t from = heap->evict_hand, idx = hand_step(heap);

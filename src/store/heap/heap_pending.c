@@ -24,9 +24,9 @@
 #define LOG_FACILITY "heap"
 #include <assert.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/log.h"
+#include "base/vmem.h"
 #include "runtime/xs.h"
 #include "store/heap/heap_internal.h"
 
@@ -71,7 +71,8 @@ struct pending_turn {
 static uint64_t
 table_bytes(const struct heap *heap, size_t each)
 {
-	uint64_t bytes = heap->page_nr * each, unit = bytes < HUGE_PAGE / 2 ? HEAP_PAGE : HUGE_PAGE;
+	uint64_t bytes = heap->page_nr * each,
+		 unit = bytes < VMEM_HUGE_PAGE / 2 ? HEAP_PAGE : VMEM_HUGE_PAGE;
 
 	return (bytes + unit - 1) / unit * unit;
 }
@@ -79,10 +80,10 @@ table_bytes(const struct heap *heap, size_t each)
 static void *
 table_map(const struct heap *heap, size_t each)
 {
-	void *table = heap_mem_map_aligned(table_bytes(heap, each));
+	void *table = vmem_map_aligned(table_bytes(heap, each));
 
 	if (table != NULL)
-		madvise(table, table_bytes(heap, each), MADV_HUGEPAGE);
+		vmem_prefer_huge(table, table_bytes(heap, each), true);
 	return table;
 }
 
@@ -95,7 +96,7 @@ pending_init(struct heap *heap)
 	p->mem_bytes = (3 * heap->region.size + FREE_SLICE - 1) / FREE_SLICE * FREE_SLICE;
 	if (p->mem_bytes > mem_max)
 		p->mem_bytes = mem_max;
-	p->mem = heap_mem_map_aligned(p->mem_bytes);
+	p->mem = vmem_map_aligned(p->mem_bytes);
 	p->pages = table_map(heap, sizeof(*p->pages));
 	p->queue = table_map(heap, sizeof(*p->queue));
 	if (p->mem == NULL || p->pages == NULL || p->queue == NULL) {
@@ -103,7 +104,7 @@ pending_init(struct heap *heap)
 		return -DER_NOMEM;
 	}
 	/* A short log shall not take a huge page. */
-	madvise(p->mem + FREE_SLICE, p->mem_bytes - FREE_SLICE, MADV_HUGEPAGE);
+	vmem_prefer_huge(p->mem + FREE_SLICE, p->mem_bytes - FREE_SLICE, true);
 	p->mem_used = REF_FIRST * MEM_UNIT;
 	return 0;
 }
@@ -113,12 +114,9 @@ heap_pending_fini(struct heap *heap)
 {
 	struct heap_pending *p = &heap->pending;
 
-	if (p->mem != NULL)
-		munmap(p->mem, p->mem_bytes);
-	if (p->pages != NULL)
-		munmap(p->pages, table_bytes(heap, sizeof(*p->pages)));
-	if (p->queue != NULL)
-		munmap(p->queue, table_bytes(heap, sizeof(*p->queue)));
+	vmem_unmap(p->mem, p->mem_bytes);
+	vmem_unmap(p->pages, table_bytes(heap, sizeof(*p->pages)));
+	vmem_unmap(p->queue, table_bytes(heap, sizeof(*p->queue)));
 	memset(p, 0, sizeof(*p));
 }
 
@@ -421,7 +419,7 @@ heap_pending_written(struct heap *heap, const uint32_t *pages, uint32_t nr)
 	if (heap_pending_left(heap))
 		return;
 	for (at = 0; at < p->mem_used; at += FREE_SLICE) {
-		madvise(p->mem + at, FREE_SLICE, MADV_DONTNEED);
+		vmem_clear(p->mem + at, FREE_SLICE);
 		co_yield();
 	}
 	heap_pending_fini(heap);

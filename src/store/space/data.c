@@ -20,7 +20,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include <daos_errno.h>
 
@@ -28,6 +27,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "store/space/data_internal.h"
 
 enum {
@@ -41,7 +41,6 @@ enum {
 	CLAIM_PATIENCE_MS = 100,
 	RETRY_NS = 10000000, /* after a lack of memory */
 	RETRIES = 100,
-	HUGE_PAGE = 2 << 20,
 };
 
 struct claim_waiter {
@@ -88,6 +87,20 @@ pin(struct data *d, uint32_t f)
 	d->frames[f].used = true;
 }
 
+/* The system's page may hold several frames, and goes back to the system with the last of them. */
+static void
+overdraft_release(struct data *d, uint32_t f)
+{
+	uint32_t nr = vmem_page_bytes() / SPACE_BLOCK, first = f / nr * nr;
+
+	if (first < d->frame_nr || first + nr > d->frame_max)
+		return;
+	for (uint32_t i = first; i < first + nr; i++)
+		if (d->frames[i].pin_nr > 0)
+			return;
+	vmem_clear(frame_mem(d, first), (size_t)nr * SPACE_BLOCK);
+}
+
 static void
 unpin(struct data *d, uint32_t f)
 {
@@ -101,7 +114,7 @@ unpin(struct data *d, uint32_t f)
 		d->live_nr--;
 	if (f >= d->frame_nr) {
 		unlink_frame(d, f);
-		madvise(frame_mem(d, f), SPACE_BLOCK, MADV_DONTNEED);
+		overdraft_release(d, f);
 	}
 }
 
@@ -156,8 +169,8 @@ idle_due(struct xs_timer *t)
 	}
 	for (f = 0; f < d->frame_nr; f++)
 		unlink_frame(d, f);
-	madvise(d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK, MADV_DONTNEED);
-	madvise(d->frames, d->frame_nr * sizeof(*d->frames), MADV_DONTNEED);
+	vmem_clear(d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK);
+	vmem_clear(d->frames, d->frame_nr * sizeof(*d->frames));
 	d->hand = 0;
 }
 
@@ -852,18 +865,6 @@ data_unwanted(struct data *d, uint64_t blk, uint64_t blk_nr)
 
 /* --- life --- */
 
-static void *
-reserve_memory(uint64_t bytes)
-{
-	void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
-		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-
-	if (p == MAP_FAILED)
-		return NULL;
-	madvise(p, bytes, MADV_NOHUGEPAGE);
-	return p;
-}
-
 /*
  * Memory of the frames. The budget lies in huge pages where the system has them: direct I/O looks
  * up and holds each page of a buffer, which for 1 MiB of small pages is most of its CPU time (45 us
@@ -873,23 +874,19 @@ reserve_memory(uint64_t bytes)
 static int
 reserve_frames(struct data *d)
 {
-	d->mem_bytes = (uint64_t)d->frame_max * SPACE_BLOCK + HUGE_PAGE;
-	d->mem_base = reserve_memory(d->mem_bytes);
-	if (d->mem_base == NULL)
+	d->mem = vmem_map_aligned((uint64_t)d->frame_max * SPACE_BLOCK);
+	if (d->mem == NULL)
 		return -DER_NOMEM;
-	d->mem = d->mem_base + (-(uintptr_t)d->mem_base & (HUGE_PAGE - 1));
-	madvise(d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK & ~(uint64_t)(HUGE_PAGE - 1),
-		MADV_HUGEPAGE);
+	vmem_prefer_huge(
+	    d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK & ~(uint64_t)(VMEM_HUGE_PAGE - 1), true);
 	return 0;
 }
 
 static void
 data_free(struct data *d)
 {
-	if (d->mem_base != NULL)
-		munmap(d->mem_base, d->mem_bytes);
-	if (d->frames != NULL)
-		munmap(d->frames, d->frame_max * sizeof(*d->frames));
+	vmem_unmap(d->mem, (uint64_t)d->frame_max * SPACE_BLOCK);
+	vmem_unmap(d->frames, d->frame_max * sizeof(*d->frames));
 	free(d->buckets);
 	free(d);
 }
@@ -918,7 +915,7 @@ data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data)
 	while (bucket_nr < d->frame_nr && bucket_nr < 1u << 30)
 		bucket_nr *= 2;
 	d->bucket_mask = bucket_nr - 1;
-	d->frames = reserve_memory(d->frame_max * sizeof(*d->frames));
+	d->frames = vmem_map(d->frame_max * sizeof(*d->frames));
 	d->buckets = mem_alloc(bucket_nr * sizeof(*d->buckets));
 	if (reserve_frames(d) != 0 || d->frames == NULL || d->buckets == NULL) {
 		data_free(d);

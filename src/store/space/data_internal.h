@@ -37,8 +37,6 @@ struct data {
 	struct data_conf conf;
 	struct dev *dev;
 	uint8_t *mem; /* of the frames, aligned to huge pages within: */
-	uint8_t *mem_base;
-	uint64_t mem_bytes;
 	struct frame *frames;
 	uint32_t *buckets;
 	uint32_t bucket_mask;

@@ -1,0 +1,30 @@
+/*
+ * Anonymous memory, on a machine with any page size. The kernel rounds the length of madvise() up
+ * to whole pages, so a caller that assumes 4 KiB destroys the neighbours of its range. These
+ * functions take any range and never touch a byte outside it.
+ *
+ * For tests, DAOS_TEST_PAGE_SIZE=65536 makes them behave as on a machine with such pages.
+ */
+#ifndef VMEM_H
+#define VMEM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { VMEM_HUGE_PAGE = 2 << 20 }; /* also a multiple of every page size */
+
+size_t vmem_page_bytes(void);
+
+/* Reserves zeroed memory in small pages. NULL: there is no address space. */
+void *vmem_map(size_t bytes);
+/* The same, at a multiple of VMEM_HUGE_PAGE. */
+void *vmem_map_aligned(size_t bytes);
+/* Accepts NULL. */
+void vmem_unmap(void *mem, size_t bytes);
+
+/* Asks for huge or for small pages, where whole pages lie in the range. */
+void vmem_prefer_huge(void *mem, size_t bytes, bool huge);
+/* Zeroes the range, and gives the whole pages in it back to the system. */
+void vmem_clear(void *mem, size_t bytes);
+
+#endif
