@@ -7,6 +7,7 @@ foreach feature, expression : {
   'COMMITTED_INDEX': 'r->configuration_committed_index',
   'COMMITTED_CONF': 'r->configuration_committed',
   'REQUEST_QUEUE': 'r->legacy.requests',
+  'PENDING_SNAPSHOT': 'r->snapshot.pending',
   'CAPACITY': 'r->capacity_threshold',
 }
   if cc.compiles('#include <raft.h>\nint f(struct raft *r) { return sizeof(@0@); }'.format(expression),

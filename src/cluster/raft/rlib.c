@@ -72,6 +72,15 @@ rlib_complete_requests(struct raft *raft)
 #endif
 }
 
+int
+rlib_snapshot_refuse(struct raft *raft)
+{
+#ifdef RLIB_HAS_PENDING_SNAPSHOT
+	raft->snapshot.pending.term = 0; /* 0.18.1 would wait for this one forever */
+#endif
+	return RAFT_BUSY;
+}
+
 raft_index *
 rlib_committed_index(struct raft *raft)
 {

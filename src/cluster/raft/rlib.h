@@ -38,6 +38,8 @@ void rlib_pre_vote_set(struct raft_request_vote_result *result, enum rlib_pre_vo
 void rlib_configure(struct raft *raft);
 /* Run the callbacks of the requests that have ended. */
 void rlib_complete_requests(struct raft *raft);
+/* For a state machine that cannot give a snapshot now: returns the value that says so. */
+int rlib_snapshot_refuse(struct raft *raft);
 
 /* The log index of the configuration that libraft takes for the last committed one. */
 raft_index *rlib_committed_index(struct raft *raft);

@@ -452,15 +452,15 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 	int rc;
 
 	if (!rnode_conf_fits_snapshot(node))
-		return RAFT_BUSY;
+		return rlib_snapshot_refuse(&node->raft);
 	b = raft_calloc(1, sizeof(*b));
 	if (b == NULL)
-		return RAFT_NOMEM;
+		return rlib_snapshot_refuse(&node->raft);
 	rc = node->conf.fsm.snapshot(node->conf.fsm.arg, &b->base, &b->len);
 	if (rc != 0) {
 		raft_free(b);
 		log_warn("snapshot of the state: " ERR_F, ERR_P(rc));
-		return RAFT_BUSY; /* tried again later */
+		return rlib_snapshot_refuse(&node->raft); /* tried again later */
 	}
 	*bufs = b;
 	*n_bufs = 1;
