@@ -582,6 +582,8 @@ change_event(struct rnode *node, struct rnode_ev *ev)
 			break;
 		}
 		node->changing = rv == 0;
+		if (rv == 0) /* 0.18.1 starts the sends of a promotion only with its next event */
+			node->tick_cb(&node->io);
 	}
 	if (rv == RAFT_BADROLE)
 		call_end(&c->call, 0); /* it is a voter already */
