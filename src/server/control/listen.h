@@ -2,20 +2,12 @@
 #ifndef SERVER_CONTROL_LISTEN_H
 #define SERVER_CONTROL_LISTEN_H
 
-#include "client/control/hostlist.h"
+#include "client/control/listeners.h"
 #include "server/control/server_conf.h"
-
-enum { LISTENERS_MAX = 16 };
-
-struct listeners {
-	int fds[LISTENERS_MAX];
-	uint32_t nr;
-	char control_addr[HOST_TEXT_LEN]; /* of the first: what this server calls itself */
-};
 
 /* Listen on the addresses of control_iface, if there is one, and on loopback. Only a failure of the
  * first address is an error; the others give warnings. */
-int listeners_open(const struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN]);
+int listen_for_api(const struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN]);
 
 /* Could this engine open its provider, interface and ports? Not for coroutines. */
 int listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ERR_LEN]);
