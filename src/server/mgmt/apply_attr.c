@@ -18,10 +18,16 @@ attr_cmp(const void *x, const void *y)
 	return strcmp((*(Mgmt__Attr *const *)x)->name, (*(Mgmt__Attr *const *)y)->name);
 }
 
-/* del: remove those named, which all must exist; else set them. */
+enum attrs_op {
+	ATTRS_SET,
+	ATTRS_DEL,        /* those named, which all must exist */
+	ATTRS_SET_OR_DEL, /* an empty value deletes */
+};
+
 static int
-attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, bool del)
+attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, enum attrs_op op)
 {
+	bool del = op == ATTRS_DEL;
 	Mgmt__AttrRep *old = must(mgmt__attr_rep__unpack(NULL, list->len, list->data));
 	Mgmt__AttrRep neu = MGMT__ATTR_REP__INIT;
 	uint8_t *buf;
@@ -38,7 +44,7 @@ attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, bool del)
 			rc = -DER_INVAL; /* named twice */
 		if (del && attr_find(old->attrs, old->n_attrs, attrs[i]->name) == NULL)
 			rc = -DER_NONEXIST;
-		if (!del)
+		if (op == ATTRS_SET || (op == ATTRS_SET_OR_DEL && attrs[i]->value.len > 0))
 			neu.attrs[neu.n_attrs++] = attrs[i];
 	}
 	qsort(neu.attrs, neu.n_attrs, sizeof(*neu.attrs), attr_cmp);
@@ -58,14 +64,14 @@ attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, bool del)
 }
 
 static int
-change_attrs(struct ap *a, struct blob *list, bool del)
+change_attrs(struct ap *a, struct blob *list, enum attrs_op op)
 {
 	int rc;
 
 	if (list == NULL)
 		return -DER_NONEXIST;
 	REQ(Mgmt__AttrReq, mgmt__attr_req);
-	rc = attrs_change(list, req->attrs, req->n_attrs, del);
+	rc = attrs_change(list, req->attrs, req->n_attrs, op);
 	REQ_FREE();
 	return rc;
 }
@@ -73,7 +79,7 @@ change_attrs(struct ap *a, struct blob *list, bool del)
 int
 apply_sys_attr_set(struct ap *a)
 {
-	return change_attrs(a, &a->st->attrs, false);
+	return change_attrs(a, &a->st->attrs, ATTRS_SET_OR_DEL);
 }
 
 int
@@ -81,7 +87,7 @@ apply_pool_attr_set(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
 
-	return change_attrs(a, pool != NULL ? &pool->attrs : NULL, false);
+	return change_attrs(a, pool != NULL ? &pool->attrs : NULL, ATTRS_SET);
 }
 
 int
@@ -89,14 +95,14 @@ apply_pool_attr_del(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
 
-	return change_attrs(a, pool != NULL ? &pool->attrs : NULL, true);
+	return change_attrs(a, pool != NULL ? &pool->attrs : NULL, ATTRS_DEL);
 }
 
 static int
-change_cont_attrs(struct ap *a, bool del)
+change_cont_attrs(struct ap *a, enum attrs_op op)
 {
 	struct st_cont *cont = cont_of(a);
-	int rc = change_attrs(a, cont != NULL ? &cont->attrs : NULL, del);
+	int rc = change_attrs(a, cont != NULL ? &cont->attrs : NULL, op);
 
 	if (rc == 0)
 		cont->modify_hlc = a->cmd->now_hlc;
@@ -106,11 +112,11 @@ change_cont_attrs(struct ap *a, bool del)
 int
 apply_cont_attr_set(struct ap *a)
 {
-	return change_cont_attrs(a, false);
+	return change_cont_attrs(a, ATTRS_SET);
 }
 
 int
 apply_cont_attr_del(struct ap *a)
 {
-	return change_cont_attrs(a, true);
+	return change_cont_attrs(a, ATTRS_DEL);
 }

@@ -725,9 +725,12 @@ svc_pool_evict(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__PoolEvictReq *msg = req->msg;
 	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
+	Mgmt__PoolEvictRep *rep = ms_new(req, Mgmt__PoolEvictRep, mgmt__pool_evict_rep__init);
 	uuid_t uuid;
 	Ms__Cmd cmd;
 
+	if (rep == NULL)
+		return -DER_NOMEM;
 	if (pool == NULL)
 		return -DER_NONEXIST;
 	uuid_copy(uuid, pool->uuid);
@@ -737,5 +740,6 @@ svc_pool_evict(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool.len = sizeof(uuid);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
-	return ms_commit(mgmt, &cmd, NULL);
+	req->reply = &rep->base;
+	return ms_commit_number(mgmt, &cmd, &rep->handle_nr);
 }
