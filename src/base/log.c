@@ -19,6 +19,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/log_recent.h"
 
 enum { FACILITY_MAX = 32, FACILITY_LEN = 24, LINE_MAX_BYTES = 4096 };
 
@@ -39,6 +40,7 @@ _Atomic int log_max_level = LOG_LVL_ERR;
 
 static log_sink_fn sink_fn;
 static void *sink_ctx;
+static void (*tap_fn)(const struct log_rec *rec);
 static _Atomic int sink_fd = STDERR_FILENO;
 static char program[32];
 static uint64_t (*_Atomic ult_fn)(void);
@@ -80,6 +82,8 @@ levels_set(const struct levels *new_levels)
 	int max = new_levels->fallback;
 	int i;
 
+	if (tap_fn != NULL && max < LOG_LVL_NOTE)
+		max = LOG_LVL_NOTE;
 	for (i = 0; i < new_levels->nr; i++) {
 		if (new_levels->table[i].level > max)
 			max = new_levels->table[i].level;
@@ -176,6 +180,15 @@ log_set_sink(log_sink_fn fn, void *ctx)
 }
 
 void
+log_set_tap(void (*fn)(const struct log_rec *rec))
+{
+	struct levels same = levels;
+
+	tap_fn = fn;
+	levels_set(&same);
+}
+
+void
 log_set_fd(int fd)
 {
 	atomic_store(&sink_fd, fd);
@@ -262,9 +275,11 @@ log_vwrite(enum log_level level, const char *facility, const char *file, int lin
 	struct log_rec rec = {.level = level, .facility = facility, .line = line, .func = func};
 	char text[LINE_MAX_BYTES - 256];
 	int saved_errno = errno;
+	bool tapped = tap_fn != NULL && level <= LOG_LVL_NOTE;
+	bool passes = log_passes(level, facility);
 	int n;
 
-	if (level == LOG_LVL_NONE || !log_passes(level, facility))
+	if (level == LOG_LVL_NONE || !(passes || tapped))
 		return;
 	n = vsnprintf(text, sizeof(text), fmt, ap);
 	if (n < 0)
@@ -277,9 +292,11 @@ log_vwrite(enum log_level level, const char *facility, const char *file, int lin
 	rec.file = short_file(file);
 	rec.text = text;
 	rec.text_len = (size_t)n;
-	if (sink_fn != NULL)
+	if (tapped)
+		tap_fn(&rec);
+	if (passes && sink_fn != NULL)
 		sink_fn(sink_ctx, &rec);
-	else
+	else if (passes)
 		default_sink(&rec);
 	errno = saved_errno;
 }

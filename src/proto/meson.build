@@ -5,7 +5,7 @@ openssl_crypto_dep = dependency('libcrypto')
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
 proto_gen_headers = []
-foreach name : ['mgmt', 'engine', 'agent']
+foreach name : ['mgmt', 'engine', 'agent', 'metrics']
   gen = custom_target('proto_' + name,
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],
@@ -21,7 +21,8 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   c_args: ['-w'],
   pic: true)
 
-proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c', proto_gen_headers,
+proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
+  'op_stats.c', proto_gen_headers,
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep],
   pic: true)
@@ -41,6 +42,8 @@ test('obj_groups', executable('test_obj_groups', 'test_obj_groups.c',
 test('dtx_proto', executable('test_dtx_proto', 'test_dtx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('tx_proto', executable('test_tx_proto', 'test_tx_proto.c',
+  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+test('op_stats', executable('test_op_stats', 'test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('capability', executable('test_capability', 'test_capability.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')

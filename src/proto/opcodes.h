@@ -82,6 +82,10 @@ enum proto_opc {
 	OPC_ENG_ECHO = 0x0361,    /* the reply is the request */
 	OPC_ENG_VERSION = 0x0362, /* the reply is text, as in 2.8.0 */
 
+	/* monitoring (proto/metrics.proto): tag 0 of any rank */
+	OPC_ENG_METRICS = 0x0381,
+	OPC_ENG_LOG_MASK = 0x0382,
+
 	/* object I/O: tags of targets */
 	OPC_OBJ_UPDATE = 0x0401,
 	OPC_OBJ_FETCH,

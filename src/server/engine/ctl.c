@@ -487,5 +487,7 @@ engine_ctl_register(struct engine *e)
 		rc = rpc_register(e->ep, rows[i].opc, rows[i].handler, e);
 	if (rc == 0)
 		rc = engine_probe_register(e->ep);
+	if (rc == 0)
+		rc = engine_metrics_register(e);
 	return rc != 0 ? rc : engine_snap_register(e);
 }

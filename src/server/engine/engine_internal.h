@@ -185,6 +185,9 @@ void engine_space(struct engine *e, uint64_t *scm_total, uint64_t *scm_free, uin
 int engine_ctl_register(struct engine *e);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
 
+/* --- metrics.c: requests of daos_server --- */
+int engine_metrics_register(struct engine *e);
+
 /* --- maps.c --- */
 /* 0: the engine has no map of the pool. */
 uint32_t engine_map_version(struct engine *e, const uuid_t pool);

@@ -29,6 +29,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/log_recent.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
 #include "store/dev/block.h"
@@ -397,12 +398,20 @@ options_parse(int argc, char **argv, struct options *o)
 
 /* --- the process --- */
 
+/* For the status page: trouble anywhere, and what the management service decides. */
+static bool
+is_event(const struct log_rec *rec)
+{
+	return rec->level <= LOG_LVL_WARN || strcmp(rec->facility, "mgmt") == 0;
+}
+
 static int
 log_setup(const struct options *o)
 {
 	int fd, rc;
 
 	log_set_program("daos_engine");
+	log_recent_keep(is_event);
 	log_set_level(LOG_LVL_NOTE);
 	if (o->log_mask != NULL) {
 		rc = log_set_mask(o->log_mask);

@@ -326,7 +326,9 @@ keep_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int 
 	if (cont != NULL && svc->ops->may_serve(svc->ops_arg)) {
 		rpc_reply_set(in, cont->pool->map_ver,
 			      rc == -DER_TX_RESTART ? clock : svc->hlc.last);
-		rpc_reply(in, obj_unless_anew(cont, rc), NULL, 0);
+		rc = obj_unless_anew(cont, rc);
+		obj_count_reply(svc, in, cont, rc);
+		rpc_reply(in, rc, NULL, 0);
 	} else {
 		obj_reply(svc, in, cont, rc, NULL, 0);
 	}
@@ -419,6 +421,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = keep_update(svc, in, &m, cont, bytes, hold, &clock);
 		byte_sem_put(&svc->member_bufs, taken);
 	}
+	if (rc == 0)
+		obj_count_bytes(in, cont, bytes);
 	obj_scratch_fini(&scratch);
 	keep_reply(svc, in, cont, rc, clock);
 }

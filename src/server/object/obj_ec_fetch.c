@@ -367,10 +367,8 @@ obj_ec_fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		a.iov[0] = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
 		obj_reply(svc, in, cont, rc, a.iov, inl ? a.iov_nr : 1);
 	}
-	if (rc == 0) {
-		svc->stats.fetch_nr++;
-		svc->stats.fetch_bytes += a.data_bytes;
-	}
+	if (rc == 0)
+		obj_count_bytes(in, cont, a.data_bytes);
 	codec_wr_fini(&wr);
 	answer_fini(&a, m->iod_nr);
 }

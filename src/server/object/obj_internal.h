@@ -27,6 +27,12 @@ int co_fn obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t 
 /* The end: the lease must still hold. Sends status and body. */
 void obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
 	       const struct iovec *body, uint32_t body_nr);
+/* obj_count.c: the handler that times the one in arg (struct obj_handler); a reply that is about to
+ * leave; the data of a request that has succeeded. */
+void obj_count_handle(struct rpc_in *in, void *arg);
+void obj_count_reply(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		     int status);
+void obj_count_bytes(const struct rpc_in *in, struct cont_shard *cont, uint64_t bytes);
 /* What damage refuses is to come again, while the pool's shard may be made anew. */
 int obj_unless_anew(const struct cont_shard *cont, int rc);
 /*

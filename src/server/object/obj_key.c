@@ -83,7 +83,6 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 		rc = obj_punch_lead(svc, in, m, *ret_cont, &rep->epoch);
 		obj_lead_leave(svc);
 		rep->done = true;
-		svc->stats.punch_nr += rc == 0;
 		return rc;
 	}
 	if (rc != 0)
@@ -93,10 +92,8 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 	if (rc == 0)
 		rc = punch_run(svc, in, *ret_cont, m, vos, rep);
 	pool_plain_end((*ret_cont)->pool, map_ver);
-	if (rc == 0 && rep->done && vos != NULL) {
+	if (rc == 0 && rep->done && vos != NULL)
 		svc->ops->wrote(svc->ops_arg, *ret_cont);
-		svc->stats.punch_nr++;
-	}
 	return rc;
 }
 

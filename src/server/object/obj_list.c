@@ -491,7 +491,6 @@ obj_list_handle(struct rpc_in *in, void *arg)
 			 : obj_list_here(svc, in, cont, &m, NULL, &out);
 		if (rc == 0 && m.kind == OBJ_LIST_VALUE)
 			rc = values_get(svc, in, cont, &m, &out);
-		svc->stats.list_nr += rc == 0;
 	}
 	list_reply(svc, in, cont, &m, rc, &out);
 }

@@ -227,10 +227,8 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		pool_plain_end((*ret_cont)->pool, map_ver);
 	if (rc == -DER_NOSPACE)
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
-	if (rc == 0) {
-		svc->stats.update_nr++;
-		svc->stats.update_bytes += bytes;
-	}
+	if (rc == 0)
+		obj_count_bytes(in, *ret_cont, bytes);
 	return rc;
 }
 
@@ -681,10 +679,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		fetch_reply(svc, in, m, cont, rc, &out);
 	else
 		obj_reply(svc, in, cont, rc, NULL, 0);
-	if (rc == 0) {
-		svc->stats.fetch_nr++;
-		svc->stats.fetch_bytes += out.data_bytes;
-	}
+	if (rc == 0)
+		obj_count_bytes(in, cont, out.data_bytes);
 	vos_fetch_end(f);
 	obj_sums_out_end(&sums);
 	out_fini(&out);

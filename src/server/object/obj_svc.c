@@ -198,6 +198,7 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 			status = -DER_AGAIN;
 			body_nr = 0;
 		}
+		obj_count_reply(svc, in, cont, status);
 	} else {
 		svc->stats.refused_nr++;
 	}
@@ -320,6 +321,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	static const struct {
 		uint32_t opc;
 		rpc_handler_t handler;
+		bool pushes;
 	} rows[] = {
 	    {OPC_OBJ_UPDATE, obj_update_handle},     {OPC_OBJ_PUNCH, obj_punch_handle},
 	    {OPC_OBJ_LIST, obj_list_handle},         {OPC_OBJ_QUERY_KEY, obj_query_handle},
@@ -328,9 +330,11 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_TX_PREPARE, obj_tx_prepare_handle}, {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},     {OPC_OBJ_AGGREGATE, aggregate_handle},
 	    {OPC_OBJ_FENCE, obj_fence_handle},       {OPC_OBJ_USE, obj_use_handle},
+	    {OPC_OBJ_FETCH, obj_fetch_handle, true}, {OPC_OBJ_COPY, obj_copy_handle, true},
 	};
-	int rc;
+	int rc = 0;
 
+	_Static_assert(sizeof(rows) / sizeof(rows[0]) <= OBJ_HANDLER_MAX, "too many handlers");
 	*svc = (struct obj_svc){
 	    .xs = conts->xs,
 	    .conts = conts,
@@ -346,10 +350,10 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	obj_repair_init(&svc->repair);
 	obj_users_init(&svc->users);
 	byte_sem_init(&svc->member_bufs, OBJ_BUF_BYTES);
-	rc = rpc_register_once(ep, OPC_OBJ_FETCH, obj_fetch_handle, svc);
-	if (rc == 0)
-		rc = rpc_register_once(ep, OPC_OBJ_COPY, obj_copy_handle, svc);
-	for (size_t i = 0; rc == 0 && i < sizeof(rows) / sizeof(rows[0]); i++)
-		rc = rpc_register(ep, rows[i].opc, rows[i].handler, svc);
+	for (size_t i = 0; rc == 0 && i < sizeof(rows) / sizeof(rows[0]); i++) {
+		svc->handlers[i] = (struct obj_handler){svc, rows[i].handler};
+		rc = (rows[i].pushes ? rpc_register_once : rpc_register)(
+		    ep, rows[i].opc, obj_count_handle, &svc->handlers[i]);
+	}
 	return rc;
 }

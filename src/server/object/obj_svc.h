@@ -53,8 +53,7 @@ struct obj_svc_ops {
 	void (*wrote)(void *arg, struct cont_shard *cont);
 };
 struct obj_svc_stats {
-	uint64_t update_nr, fetch_nr, punch_nr, list_nr, query_nr;
-	uint64_t update_bytes, fetch_bytes;
+	uint64_t query_nr;
 	uint64_t direct_nr;  /* updates whose members pulled from the client */
 	uint64_t joint_nr;   /* listings of several data members, conditions among them */
 	uint64_t refused_nr; /* malformed, not permitted, stale, no lease */
@@ -64,6 +63,12 @@ enum { OBJ_DIRECT_SLOTS = 256 };
 struct obj_direct_slot {
 	uint64_t relay_until_ns;  /* as a leader */
 	uint64_t refuse_until_ns; /* as a member */
+};
+/* What is registered for an opcode, so that its requests are timed (obj_count.c). */
+enum { OBJ_HANDLER_MAX = 20 };
+struct obj_handler {
+	struct obj_svc *svc;
+	rpc_handler_t fn;
 };
 struct obj_svc {
 	struct xs *xs;
@@ -84,6 +89,7 @@ struct obj_svc {
 	struct obj_users users;
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;
+	struct obj_handler handlers[OBJ_HANDLER_MAX];
 };
 
 /* An epoch for a change that is about to be made: above everything seen, below the persisted

@@ -709,6 +709,8 @@ obj_tx_commit_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE | CAP_READ, &cont);
 	if (rc == 0)
 		rc = commit_serve(svc, in, &m, cont, &rep.epoch);
+	if (rc == 0)
+		obj_count_bytes(in, cont, m.list_len);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	tx_rep_encode(&wr, &rep);
 	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
@@ -790,5 +792,7 @@ obj_tx_prepare_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	if (rc == 0)
 		rc = prepare_serve(svc, in, &m, cont, &clock);
+	if (rc == 0)
+		obj_count_bytes(in, cont, m.list_len);
 	keep_reply(svc, in, cont, rc, clock);
 }

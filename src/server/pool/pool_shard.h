@@ -12,6 +12,7 @@
 
 #include "base/htable.h"
 #include "cluster/map/map.h"
+#include "proto/op_stats.h"
 #include "runtime/co.h"
 #include "store/dev/dev.h"
 #include "store/vos/vos.h"
@@ -155,7 +156,8 @@ struct pool_shard {
 	bool surveyed;         /* aggregation knows what was left to do when it was opened */
 	uint64_t frag_told_ns; /* monotonic: the log said how its free space is cut up; 0 = never */
 	uint64_t map_asked_ns; /* when a newer map was last asked for */
-	uint32_t map_asked_ver; /* and for which version */
+	uint32_t map_asked_ver;          /* and for which version */
+	struct op_stats ops[OP_KIND_NR]; /* kept by server/object/obj_count.c */
 };
 
 void pool_tab_init(struct pool_tab *tab, struct xs *xs, struct dev_dir *dir, uint32_t target_idx);

@@ -6,6 +6,7 @@
 
 #include <daos_errno.h>
 
+#include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/xs.h"
@@ -54,6 +55,7 @@ static int
 request_end(struct dev *dev, struct request *req, int rc)
 {
 	list_del(&req->link);
+	watched(dev)->watch->stats.error_nr += rc == -DER_IO;
 	publish_oldest(watched(dev)->watch);
 	return rc;
 }
@@ -80,6 +82,8 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	struct dev *lower = request_begin(dev, &req);
 	int rc = lower->ops->readv(lower, off, iov, iov_nr);
 
+	watched(dev)->watch->stats.read_nr++;
+	watched(dev)->watch->stats.read_bytes += iov_total(iov, iov_nr);
 	if (rc == -DER_IO)
 		read_failed(watched(dev));
 	else
@@ -93,6 +97,8 @@ watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_n
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
 
+	watched(dev)->watch->stats.write_nr++;
+	watched(dev)->watch->stats.write_bytes += iov_total(iov, iov_nr);
 	return request_end(dev, &req, lower->ops->writev(lower, off, iov, iov_nr, flags));
 }
 

@@ -16,6 +16,13 @@ enum {
 	DEV_WATCH_FAIL_MS = 6000,
 };
 
+/* Of all its devices together. */
+struct dev_watch_stats {
+	uint64_t read_nr, read_bytes;
+	uint64_t write_nr, write_bytes;
+	uint64_t error_nr;
+};
+
 /* Belongs to one xstream. Other threads may read the atomic fields. */
 struct dev_watch {
 	struct dev_dir dir; /* what is to be used in place of lower; needs no close */
@@ -23,6 +30,7 @@ struct dev_watch {
 	struct xs *xs;
 	struct list requests; /* under way, the oldest first */
 	uint64_t serial;
+	struct dev_watch_stats stats;
 	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
 	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
 };

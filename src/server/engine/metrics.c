@@ -1,0 +1,237 @@
+/*
+ * What daos_server asks for monitoring: the counters of all targets, and a new log mask.
+ *
+ * Each target copies its own counters on its own xstream, so counting needs no atomic operations.
+ */
+#define LOG_FACILITY "engine"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/log_recent.h"
+#include "base/mem.h"
+#include "proto/metrics.pb-c.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+
+/* The counters of all kinds, with the messages that refer to them. */
+struct ops_copy {
+	struct op_stats stats[OP_KIND_NR];
+	Met__Ops msgs[OP_KIND_NR];
+	Met__Ops *list[OP_KIND_NR];
+};
+struct shard_copy {
+	Met__Shard msg;
+	uuid_t pool;
+	struct ops_copy ops;
+};
+struct target_copy {
+	Met__Target msg;
+	struct shard_copy *shards;
+};
+struct summary {
+	struct ops_copy ops;
+	struct log_recent events[LOG_RECENT_NR];
+	Met__Event msgs[LOG_RECENT_NR];
+	Met__Event *list[LOG_RECENT_NR];
+};
+
+static Met__Ops **
+ops_describe(struct ops_copy *ops)
+{
+	for (uint32_t k = 0; k < OP_KIND_NR; k++) {
+		Met__Ops *msg = &ops->msgs[k];
+
+		met__ops__init(msg);
+		msg->error_nr = ops->stats[k].error_nr;
+		msg->retry_nr = ops->stats[k].retry_nr;
+		msg->bytes = ops->stats[k].bytes;
+		msg->sum_ns = ops->stats[k].sum_ns;
+		msg->buckets = ops->stats[k].buckets;
+		msg->n_buckets = OP_BUCKET_NR;
+		ops->list[k] = msg;
+	}
+	return ops->list;
+}
+
+static void
+shard_count(struct pool_shard *shard, void *arg)
+{
+	(*(size_t *)arg)++;
+}
+
+static void
+shard_copy(struct pool_shard *shard, void *arg)
+{
+	struct target_copy *target = arg;
+	struct shard_copy *copy = &target->shards[target->msg.n_shards];
+	Met__Shard *msg = &copy->msg;
+	struct vos_space space = {0};
+
+	met__shard__init(msg);
+	target->msg.shards[target->msg.n_shards++] = msg;
+	uuid_copy(copy->pool, shard->uuid);
+	memcpy(copy->ops.stats, shard->ops, sizeof(shard->ops));
+	msg->pool = msg_uuid(copy->pool);
+	msg->open = shard->state == POOL_SHARD_OPEN;
+	msg->failed = shard->state == POOL_SHARD_FAILED || shard->state == POOL_SHARD_LOST;
+	if (msg->open)
+		vos_pool_space(shard->vos, &space);
+	msg->scm_total = space.scm_total;
+	msg->scm_free = space.scm_free;
+	msg->nvme_total = space.nvme_total;
+	msg->nvme_free = space.nvme_free;
+	msg->ops = ops_describe(&copy->ops);
+	msg->n_ops = OP_KIND_NR;
+	msg->rebuild_objs = shard->move.obj_nr;
+	msg->rebuild_bytes = shard->move.bytes;
+	msg->scrub_passes = shard->scrub.pass_nr;
+	msg->scrub_bytes = shard->scrub.total_bytes;
+	msg->scrub_errors = shard->scrub.total_bad_nr;
+}
+
+static int co_fn
+target_copy(struct target *t, void *arg)
+{
+	struct target_copy *copy = (struct target_copy *)arg + t->idx;
+	const struct obj_repair_stats *repair = &t->objs.repair.stats;
+	size_t nr = 0;
+
+	met__target__init(&copy->msg);
+	pool_tab_walk(&t->pools, shard_count, &nr);
+	copy->shards = mem_calloc(nr + 1, sizeof(*copy->shards));
+	copy->msg.shards = mem_calloc(nr + 1, sizeof(Met__Shard *));
+	if (copy->shards == NULL || copy->msg.shards == NULL)
+		return -DER_NOMEM;
+	pool_tab_walk(&t->pools, shard_copy, copy);
+	copy->msg.csum_found = repair->found_nr;
+	copy->msg.csum_wire = repair->wire_nr;
+	copy->msg.csum_repaired = repair->repaired_nr;
+	copy->msg.csum_lost = repair->lost_nr;
+	copy->msg.device_errors = t->watch.stats.error_nr;
+	copy->msg.device_reads = t->watch.stats.read_nr;
+	copy->msg.device_read_bytes = t->watch.stats.read_bytes;
+	copy->msg.device_writes = t->watch.stats.write_nr;
+	copy->msg.device_write_bytes = t->watch.stats.write_bytes;
+	copy->msg.refused = t->objs.stats.refused_nr;
+	copy->msg.tx_aborts = t->dtx.stats.abort_nr;
+	return 0;
+}
+
+static void
+summarize(struct target_copy *targets, struct summary *sum, Met__Reply *rep)
+{
+	for (size_t t = 0; t < rep->n_targets; t++) {
+		for (size_t s = 0; s < targets[t].msg.n_shards; s++) {
+			struct shard_copy *shard = &targets[t].shards[s];
+
+			for (uint32_t k = 0; k < OP_KIND_NR; k++)
+				op_stats_add(&sum->ops.stats[k], &shard->ops.stats[k]);
+			shard->msg.n_ops = 0;
+		}
+	}
+	rep->ops = ops_describe(&sum->ops);
+	rep->n_ops = OP_KIND_NR;
+	rep->events = sum->list;
+	rep->n_events = log_recent_get(sum->events);
+	for (size_t i = 0; i < rep->n_events; i++) {
+		Met__Event *msg = &sum->msgs[i];
+
+		met__event__init(msg);
+		msg->time_ms = sum->events[i].time_ms;
+		msg->level = sum->events[i].level;
+		msg->text = sum->events[i].text;
+		sum->list[i] = msg;
+	}
+}
+
+static int
+metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets, bool summary)
+{
+	CLEANUP(freep)
+	Met__Target **list = mem_calloc(e->target_nr, sizeof(Met__Target *));
+	CLEANUP(freep)
+	struct summary *sum = summary ? mem_new(struct summary) : NULL;
+	CLEANUP(freep)
+	uint8_t *buf = NULL;
+	Met__Reply rep = MET__REPLY__INIT;
+
+	if (list == NULL || (summary && sum == NULL))
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < e->target_nr; i++)
+		list[i] = &targets[i].msg;
+	rep.targets = list;
+	rep.n_targets = e->target_nr;
+	rep.serving = xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns);
+	rep.withdrawn = e->withdrawn;
+	rep.ms_replica = e->mgmt != NULL;
+	if (e->sb != NULL)
+		engine_space(e, &rep.scm_total, &rep.scm_free, &rep.nvme_total, &rep.nvme_free);
+	if (summary)
+		summarize(targets, sum, &rep);
+	buf = mem_alloc(met__reply__get_packed_size(&rep) + 1);
+	if (buf == NULL)
+		return -DER_NOMEM;
+	rpc_reply_large(in, 0, buf, met__reply__pack(&rep, buf));
+	return 0;
+}
+
+static int co_fn
+metrics_run(struct engine *e, struct rpc_in *in, bool summary)
+{
+	struct target_copy *targets = mem_calloc(e->target_nr, sizeof(*targets));
+	int rc;
+
+	if (targets == NULL)
+		return -DER_NOMEM;
+	rc = engine_each_target(e, target_copy, targets);
+	if (rc == 0)
+		rc = metrics_reply(e, in, targets, summary);
+	for (uint32_t i = 0; i < e->target_nr; i++) {
+		free(targets[i].shards);
+		free(targets[i].msg.shards);
+	}
+	free(targets);
+	return rc;
+}
+
+static void co_fn
+metrics_handle(struct rpc_in *in, void *arg)
+{
+	Met__Request *req = met__request__unpack(NULL, in->body_len, in->body);
+	int rc = req != NULL ? engine_helper_begin(arg) : -DER_PROTO;
+
+	if (rc == 0) {
+		rc = metrics_run(arg, in, req->summary);
+		engine_helper_end(arg);
+	}
+	if (rc != 0)
+		engine_reply_msg(in, rc, NULL);
+	if (req != NULL)
+		met__request__free_unpacked(req, NULL);
+}
+
+static void
+log_mask_handle(struct rpc_in *in, void *arg)
+{
+	Met__LogMaskReq *req = met__log_mask_req__unpack(NULL, in->body_len, in->body);
+	int rc = req != NULL ? log_set_mask(req->mask) : -DER_PROTO;
+
+	if (rc == 0)
+		log_note("the log mask is now %s", req->mask);
+	engine_reply_msg(in, rc, NULL);
+	if (req != NULL)
+		met__log_mask_req__free_unpacked(req, NULL);
+}
+
+int
+engine_metrics_register(struct engine *e)
+{
+	int rc = rpc_register(e->ep, OPC_ENG_METRICS, metrics_handle, e);
+
+	return rc != 0 ? rc : rpc_register(e->ep, OPC_ENG_LOG_MASK, log_mask_handle, e);
+}

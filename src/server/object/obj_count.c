@@ -1,0 +1,47 @@
+/*
+ * Requests are counted for the shard of the pool that they reach. Their latency runs from the turn
+ * of the event loop that received them until the reply, so it includes waiting for other requests
+ * of that turn. The clock is read once for each request.
+ */
+#include "server/object/obj_internal.h"
+
+void
+obj_count_handle(struct rpc_in *in, void *arg)
+{
+	const struct obj_handler *handler = arg;
+	uint64_t begin_ns = xs_now_ns(handler->svc->xs);
+
+	in->priv = &begin_ns;
+	handler->fn(in, handler->svc);
+	in->priv = NULL;
+}
+
+void
+obj_count_reply(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont, int status)
+{
+	enum op_result result = op_result_of(status);
+	enum op_kind kind = op_kind_of(in->opc);
+	struct op_stats *stats;
+	uint64_t ns;
+
+	if (kind == OP_KIND_NR || in->priv == NULL)
+		return;
+	stats = &cont->pool->ops[kind];
+	if (result == OP_REPEATED) {
+		stats->retry_nr++;
+		return;
+	}
+	ns = xs_now_fresh_ns(svc->xs) - *(const uint64_t *)in->priv;
+	stats->error_nr += result == OP_FAILED;
+	stats->sum_ns += ns;
+	stats->buckets[op_bucket_of(ns)]++;
+}
+
+void
+obj_count_bytes(const struct rpc_in *in, struct cont_shard *cont, uint64_t bytes)
+{
+	enum op_kind kind = op_kind_of(in->opc);
+
+	if (kind != OP_KIND_NR)
+		cont->pool->ops[kind].bytes += bytes;
+}
