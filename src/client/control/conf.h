@@ -73,6 +73,7 @@ struct conf_file;
 int conf_load(const char *path, const struct conf_field *fields, size_t size,
 	      struct conf_file **ret_file, void **ret_data, char err[CONF_ERR_LEN]);
 void conf_free(struct conf_file *file);
+const char *conf_path(const struct conf_file *file);
 /* Memory that is freed with the file: zeroed, or formatted text. NULL when there is none. */
 void *conf_alloc(struct conf_file *file, size_t size);
 char *conf_printf(struct conf_file *file, const char *fmt, ...)

@@ -71,6 +71,12 @@ conf_printf(struct conf_file *file, const char *fmt, ...)
 	return len < 0 ? NULL : keep(file, text);
 }
 
+const char *
+conf_path(const struct conf_file *file)
+{
+	return file->path;
+}
+
 void
 conf_free(struct conf_file *file)
 {

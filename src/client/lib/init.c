@@ -17,6 +17,7 @@
 
 #include "client/core/client.h"
 #include "client/core/agent.h"
+#include "client/metrics/counts.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -67,6 +68,7 @@ init_locked(void)
 	int rc;
 
 	log_setup();
+	counts_start();
 	rc = client_create(&conf, &client);
 	if (rc == 0)
 		client_set_default(client);
@@ -93,10 +95,12 @@ daos_fini(void)
 	int rc = 0;
 
 	pthread_mutex_lock(&init_lock);
-	if (init_nr == 0)
+	if (init_nr == 0) {
 		rc = -DER_UNINIT;
-	else if (--init_nr == 0)
+	} else if (--init_nr == 0) {
 		client_destroy(client_set_default(NULL));
+		counts_dump();
+	}
 	pthread_mutex_unlock(&init_lock);
 	return rc;
 }

@@ -60,6 +60,7 @@ struct obj_rpc {
 	 * -DER_CSUM); and so the next attempt is to be read from the device (for build()). */
 	bool mismatch;
 	bool distrust;
+	uint64_t data_bytes; /* for the metrics: sent, or received (set by reply()) */
 };
 int co_fn obj_rpc_run(struct obj_rpc *r);
 

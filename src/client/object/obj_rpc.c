@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "client/metrics/counts.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
 #include "base/cleanup.h"
@@ -526,6 +527,7 @@ obj_rpc_run(struct obj_rpc *r)
 	bool own_ident = r->change && r->ident == NULL;
 	struct op_ident ident;
 	enum verdict verdict;
+	uint32_t retry_nr = 0;
 	int rc, rc2;
 
 	if (r->obj->one_witness)
@@ -549,8 +551,18 @@ obj_rpc_run(struct obj_rpc *r)
 			rc = rc2;
 			break;
 		}
+		retry_nr++;
 	}
 	if (own_ident)
 		op_ident_end(r->op, &ident);
+	if (counts_enabled())
+		counts_add(r->obj->cont->pool->uuid, &(struct counts_request){
+							 .opc = r->opc,
+							 .status = rc,
+							 .retry_nr = retry_nr,
+							 .bytes = r->data_bytes,
+							 .begin_ns = at.begin_ns,
+							 .end_ns = xs_now_fresh_ns(r->op->ctx->xs),
+						     });
 	return rc;
 }

@@ -206,7 +206,7 @@ rw_end(struct obj_rpc *r)
 
 /* Does the reply describe what was asked for? Sums that the copying relies on. */
 static int
-reply_check(const struct rw *rw, const struct obj_rw_rep *rep)
+reply_check(struct rw *rw, const struct obj_rw_rep *rep)
 {
 	const struct obj_io *io = rw->io;
 	uint64_t inl = 0, piece = 0;
@@ -227,6 +227,7 @@ reply_check(const struct rw *rw, const struct obj_rw_rep *rep)
 				inl += len;
 		}
 	}
+	rw->rpc.data_bytes = io->size_only ? 0 : inl;
 	return !rw->use_bulk && !io->size_only && inl != rep->inl_len ? -DER_PROTO : 0;
 }
 
@@ -456,6 +457,8 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 	if (rw.bytes > 0 && !io->size_only)
 		rc = change ? rw_sums_make(&rw.sums, obj, io)
 			    : rw_sums_expect(&rw.sums, obj->cont, io);
+	if (change)
+		rw.rpc.data_bytes = rw.bytes;
 	rw.bytes += io->parity_bytes;
 	if (rc == 0)
 		rc = rw_choose(&rw, !rw_fits(&rw));

@@ -192,6 +192,7 @@ commit_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .list_len = (uint32_t)cm->list.len,
 	};
 
+	r->data_bytes = cm->list.len;
 	cm->iov = (struct iovec){.iov_base = cm->list.base, .iov_len = cm->list.len};
 	if (cm->list.len > TX_LIST_INLINE_MAX) {
 		struct rpc_bulk_desc desc;
