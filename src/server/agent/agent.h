@@ -53,6 +53,9 @@ struct agent_conf {
 	unsigned include_fabric_ifaces_count;
 	char **exclude_fabric_ifaces;
 	unsigned exclude_fabric_ifaces_count;
+	uint32_t *telemetry_port; /* NULL or 0: none */
+	char *telemetry_iface;
+	char *telemetry_retain; /* as in "1m30s" */
 };
 /* Load and check; err is one line naming file, line and key. Free with conf_free() of its file. */
 int agent_conf_load(const char *path, bool insecure, struct agent_conf **ret_conf,

@@ -20,6 +20,7 @@
 #include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent.h"
+#include "server/agent/exporter.h"
 #include "server/topo/topo.h"
 
 static int
@@ -64,6 +65,7 @@ run_start(struct cli *cli)
 {
 	struct agent_conf *conf = NULL;
 	struct agent *agent = NULL;
+	struct exporter exporter = {0};
 	const char *dir, *log_file, *warning;
 	char err[CONF_ERR_LEN] = "out of memory";
 	sigset_t set;
@@ -99,6 +101,11 @@ run_start(struct cli *cli)
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
 	rc = agent_create(conf, dir, &agent, err);
+	if (rc == 0) {
+		rc = exporter_start(&exporter, conf, err);
+		if (rc != 0)
+			agent_destroy(agent);
+	}
 	if (rc != 0) {
 		rc = cli_fail(cli, rc, "%s", err);
 		goto out;
@@ -110,6 +117,7 @@ run_start(struct cli *cli)
 		log_warn("%s", warning);
 	host_notify_ready();
 	rc = agent_serve(agent, stop_fd);
+	exporter_stop(&exporter);
 	agent_destroy(agent);
 	log_note("daos_agent ends");
 out:

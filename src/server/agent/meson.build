@@ -7,9 +7,9 @@ agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'cred
   'nics.c',
   include_directories: inc,
   dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, topo_dep, dependency('threads')])
-executable('daos_agent', 'main.c',
+executable('daos_agent', 'main.c', 'exporter.c',
   include_directories: inc, link_with: agent_lib,
-  dependencies: [base_dep, proto_dep, client_control_dep, topo_dep],
+  dependencies: [base_dep, proto_dep, client_control_dep, topo_dep, web_dep, client_metrics_dep],
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
   include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep]),

@@ -39,11 +39,10 @@ test_unused(void **state)
 		 "telemetry_disabled_procs:\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	assert_string_equal(
-	    conf_test_warned(conf->file),
-	    "credential_config disable_auto_evict enable_evict_on_start telemetry_port "
-	    "telemetry_enabled telemetry_retain telemetry_enabled_procs "
-	    "fabric_ifaces include_fabric_ifaces ");
+	assert_string_equal(conf_test_warned(conf->file),
+			    "credential_config disable_auto_evict enable_evict_on_start "
+			    "telemetry_enabled telemetry_enabled_procs "
+			    "fabric_ifaces include_fabric_ifaces ");
 	assert_string_equal(conf->fabric_ifaces[0].devices[0].domain, "mlx5_0");
 	conf_free(conf->file);
 }

@@ -54,6 +54,12 @@ static const struct method {
     {"system-exclude", do_system_exclude},
     {"pool-targets", do_pool_targets},
     {"pool-query-targets", do_pool_query_targets},
+    {"system-get-attr", do_system_get_attr},
+    {"system-set-attr", do_system_set_attr},
+    {"server-version", do_server_version},
+    {"server-set-logmasks", do_server_set_logmasks},
+    {"support-files", do_support_files},
+    {"support-read", do_support_read},
 };
 
 static enum MHD_Result

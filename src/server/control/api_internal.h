@@ -89,6 +89,18 @@ int do_server_engines(struct call *call);
 int do_system_exclude(struct call *call);
 int do_system_start(struct call *call);
 
+/* --- api_attr.c --- */
+int do_system_get_attr(struct call *call);
+int do_system_set_attr(struct call *call);
+
+/* --- api_support.c --- */
+int do_server_version(struct call *call);
+int do_server_set_logmasks(struct call *call);
+/* The names of this server's logs, its configuration without secrets, and its metrics. */
+int do_support_files(struct call *call);
+/* A piece of one of those logs. */
+int do_support_read(struct call *call);
+
 /* --- api_storage.c --- */
 int do_storage_format(struct call *call);
 int do_storage_scan(struct call *call);

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -389,6 +390,8 @@ do_pool_create(struct call *call)
 	call_session_end(call, s);
 	free(ranks);
 	daos_acl_free(acl);
+	if (rc == 0)
+		log_note("pool %s was created", req.label);
 	if (rc == -DER_INVAL)
 		return fail_create_inval(call);
 	if (rc == -DER_NOSPACE)
@@ -428,6 +431,8 @@ do_pool_destroy(struct call *call)
 	req.recursive = bool_of(call, "recursive");
 	rc = session_call(s, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL, MS_CHANGE_MS);
 	call_session_end(call, s);
+	if (rc == 0)
+		log_note("pool %s was destroyed", req.pool);
 	if (rc == -DER_BUSY)
 		return fail(call, rc,
 			    "pool destroy failed: it has open handles (--force) or containers "
@@ -440,6 +445,7 @@ int
 do_pool_evict(struct call *call)
 {
 	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
+	Mgmt__PoolEvictRep *rep = NULL;
 	struct session *s = NULL;
 	int rc = call_session(call, &s);
 
@@ -447,8 +453,14 @@ do_pool_evict(struct call *call)
 		return rc;
 	req.id = session_cmd_id(s);
 	req.pool = (char *)str_of(call, "pool");
-	rc = session_call(s, OPC_MS_POOL_EVICT, &req.base, NULL, NULL, MS_CHANGE_MS);
+	req.machine = (char *)str_of(call, "machine");
+	rc = session_call(s, OPC_MS_POOL_EVICT, &req.base, &mgmt__pool_evict_rep__descriptor,
+			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
 	call_session_end(call, s);
+	if (rc == 0) {
+		call->response = json_pack("{s:I}", "count", (json_int_t)rep->handle_nr);
+		mgmt__pool_evict_rep__free_unpacked(rep, NULL);
+	}
 	if (rc == -DER_NONEXIST) {
 		uuid_t uuid;
 

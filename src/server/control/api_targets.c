@@ -8,6 +8,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/log.h"
 #include "cluster/map/map.h"
 #include "proto/engine.pb-c.h"
 #include "proto/mgmt_defs.h"
@@ -61,6 +62,8 @@ do_pool_targets(struct call *call)
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
+	if (rc == 0)
+		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	free(req.ranks);
 	free(req.indexes);
 	return rc;

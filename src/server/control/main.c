@@ -20,6 +20,7 @@
 #include "net/rpc/rpc.h"
 #include "server/control/api.h"
 #include "server/control/listen.h"
+#include "server/control/monitor/monitor.h"
 #include "server/control/peers.h"
 #include "server/control/pinning.h"
 #include "server/control/server_conf.h"
@@ -33,6 +34,7 @@ struct server {
 	struct peers *peers;
 	struct sup *sup;
 	struct api *api;
+	struct monitor *monitor; /* NULL without a telemetry port */
 	char engine_path[PATH_MAX];
 	char err[CONF_ERR_LEN];
 };
@@ -152,6 +154,8 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	ac.sup = s->sup;
 	if (rc == 0)
 		rc = api_start(&ac, &s->api);
+	if (rc == 0)
+		rc = monitor_start(s->api, &s->monitor, s->err);
 	if (rc != 0)
 		return rc;
 	log_note("daos_server " DAOS_VERSION_STR " serves %s, %u engines", ac.control_addr,
@@ -168,6 +172,7 @@ serve(struct server *s, bool auto_format, int stop_fd)
 static void
 server_fini(struct server *s)
 {
+	monitor_stop(s->monitor);
 	api_stop(s->api);
 	peers_destroy(s->peers);
 	sup_destroy(s->sup);

@@ -49,12 +49,20 @@ static const struct conf_field engine_fields[] = {
     {0},
 };
 
+static const char *const status_page_words[] = {[STATUS_PAGE_LOOPBACK] = "loopback",
+						[STATUS_PAGE_ANY] = "any",
+						[STATUS_PAGE_OFF] = "off",
+						NULL};
+
 static const struct conf_field server_fields[] = {
     {SERVER(CONF_STRING, name)},
     {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, mgmt_svc_replicas)},
     {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, access_points)},
     {CONF_PORT_KEY(struct server_conf, port)},
     {SERVER(CONF_STRING, control_iface)},
+    {SERVER(CONF_NUMBER, telemetry_port), .max = UINT16_MAX, .what = "a port"},
+    {SERVER(CONF_STRING, telemetry_iface)},
+    {SERVER(CONF_WORD, status_page), .words = status_page_words},
     {CONF_TRANSPORT_KEY(struct server_conf)},
     {SERVER(CONF_STRING, fault_path)},
     {SERVER(CONF_STRING, provider)},
@@ -95,7 +103,6 @@ static const struct conf_field server_fields[] = {
     {"socket_dir", CONF_UNUSED},
     {"support_config", CONF_UNUSED},
     {"system_ram_reserved", CONF_UNUSED},
-    {"telemetry_port", CONF_UNUSED},
     {0},
 };
 

@@ -69,6 +69,9 @@ struct conf_engine {
 	const char *cores; /* of the targets, "3,2,1", by pinning_plan(); or NULL */
 };
 
+/* Who may see it. */
+enum status_page { STATUS_PAGE_LOOPBACK, STATUS_PAGE_ANY, STATUS_PAGE_OFF };
+
 /* server_conf_load() sets name, port, client_lease_timeout and rebuild_delay if the file does not.
  */
 struct server_conf {
@@ -80,6 +83,9 @@ struct server_conf {
 	unsigned access_points_count;
 	uint32_t *port;
 	char *control_iface;
+	uint32_t *telemetry_port; /* NULL or 0: none */
+	char *telemetry_iface;    /* NULL: control_iface */
+	int status_page;          /* enum status_page */
 	struct conf_transport *transport_config;
 	char *fault_path;
 	char *provider;

@@ -69,7 +69,7 @@ test_unused(void **state)
 	    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
 	    "nr_hugepages disable_hugepages allow_numa_imbalance "
 	    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
-	    "helper_log_file firmware_helper_log_file telemetry_port "
+	    "helper_log_file firmware_helper_log_file "
 	    "engines[0].nr_xs_helpers "
 	    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
 	    "engines[0].storage[0].scm_hugepages_disabled "

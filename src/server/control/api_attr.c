@@ -1,0 +1,77 @@
+/* Methods of the management API on the attributes of the system: {"attributes": {name: value}}. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "proto/opcodes.h"
+#include "server/control/api_internal.h"
+
+enum { ATTR_REQUEST_MAX = 32 << 10 };
+
+int
+do_system_get_attr(struct call *call)
+{
+	Mgmt__AttrReq req = MGMT__ATTR_REQ__INIT;
+	Mgmt__AttrRep *rep = NULL;
+	json_t *attrs;
+	int rc = ms_ask(call, OPC_MS_SYSTEM_GET_ATTR, &req.base, &mgmt__attr_rep__descriptor,
+			(ProtobufCMessage **)&rep, MS_QUERY_MS);
+
+	if (rc != 0)
+		return rc;
+	attrs = json_object();
+	for (size_t i = 0; i < rep->n_attrs; i++) {
+		const ProtobufCBinaryData *value = &rep->attrs[i]->value;
+
+		json_object_set_new(attrs, rep->attrs[i]->name,
+				    json_stringn((const char *)value->data, value->len));
+	}
+	mgmt__attr_rep__free_unpacked(rep, NULL);
+	call->response = json_pack("{s:o}", "attributes", attrs);
+	return 0;
+}
+
+/* An empty value deletes the attribute. */
+int
+do_system_set_attr(struct call *call)
+{
+	json_t *given = json_object_get(call->req, "attributes"), *value;
+	CLEANUP(freep)
+	Mgmt__Attr *attrs = calloc(json_object_size(given) + 1, sizeof(*attrs));
+	CLEANUP(freep)
+	Mgmt__Attr **list = calloc(json_object_size(given) + 1, sizeof(Mgmt__Attr *));
+	Mgmt__AttrReq req = MGMT__ATTR_REQ__INIT;
+	struct session *s = NULL;
+	const char *name;
+	int rc;
+
+	if (attrs == NULL || list == NULL)
+		return -DER_NOMEM;
+	req.attrs = list;
+	json_object_foreach(given, name, value)
+	{
+		Mgmt__Attr *attr = &attrs[req.n_attrs];
+
+		if (name[0] == '\0' || !json_is_string(value))
+			return fail(call, -DER_INVAL,
+				    "an attribute needs a name, and text as its value");
+		mgmt__attr__init(attr);
+		attr->name = (char *)name;
+		attr->value.data = (uint8_t *)json_string_value(value);
+		attr->value.len = json_string_length(value);
+		list[req.n_attrs++] = attr;
+	}
+	if (mgmt__attr_req__get_packed_size(&req) > ATTR_REQUEST_MAX)
+		return fail(call, -DER_INVAL,
+			    "the attributes of one command may have at most %d KiB",
+			    ATTR_REQUEST_MAX >> 10);
+	rc = call_session(call, &s);
+	if (rc != 0)
+		return rc;
+	req.id = session_cmd_id(s);
+	rc = session_call(s, OPC_MS_SYSTEM_SET_ATTR, &req.base, NULL, NULL, MS_CHANGE_MS);
+	call_session_end(call, s);
+	return rc;
+}

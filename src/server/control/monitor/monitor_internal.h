@@ -1,0 +1,103 @@
+/* What the files of the monitor share. */
+#ifndef SERVER_CONTROL_MONITOR_INTERNAL_H
+#define SERVER_CONTROL_MONITOR_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "proto/metrics.pb-c.h"
+#include "proto/op_stats.h"
+#include "server/control/api_internal.h"
+
+/* --- ask.c --- */
+
+struct engine_answer {
+	char uri[RPC_URI_MAX]; /* "": it is not asked */
+	bool silent;           /* it was asked, and did not answer */
+	Met__Reply *reply;     /* or NULL */
+};
+
+/* One question to many engines, on threads of its own. */
+enum { ASK_THREAD_MAX = 16 };
+struct engine_round {
+	struct net *net;
+	bool summary;
+	struct engine_answer *answers;
+	uint32_t nr;
+	/* private */
+	_Atomic uint32_t next;
+	uint64_t deadline_ms;
+	uint32_t thread_nr;
+	pthread_t threads[ASK_THREAD_MAX];
+};
+void round_begin(struct engine_round *round);
+void round_wait(struct engine_round *round);
+/* Frees the replies. */
+void round_fini(struct engine_round *round);
+void ops_of_msg(Met__Ops *const *msgs, size_t nr, struct op_stats ret[OP_KIND_NR]);
+
+/* NULL if the management service does not answer soon. */
+Mgmt__PoolListRep *ask_pool_list(struct api *api);
+/* The pools of the list that are ready and answer soon. The array ends with NULL. */
+Mgmt__PoolQueryRep **ask_pools(struct api *api, const Mgmt__PoolListRep *list, bool space);
+void pools_free(Mgmt__PoolQueryRep **pools);
+/* The answer of the method system-query. */
+json_t *ask_system(struct api *api);
+
+uint64_t clock_ms(clockid_t clock);
+const char *text_at(const json_t *object, const char *key); /* "" if absent */
+static inline json_int_t
+number_at(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+static inline bool
+flag_at(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}
+
+/* --- exporter.c --- */
+
+/* What a scrape remembers for the time in which the management service is down. */
+struct exporter {
+	pthread_mutex_t lock;
+	json_t *labels; /* of the pools, by uuid */
+};
+int exporter_write(struct exporter *exporter, struct api *api, FILE *out);
+
+/* --- rates.c --- */
+
+struct rates {
+	uint64_t sampled_ms;       /* monotonic */
+	struct rank_counts *ranks; /* as of then, ordered by rank */
+	uint32_t rank_nr;
+	json_t *history; /* points of the plots, the oldest first */
+};
+/* Takes a sample. ranks: the page's objects, in the order of the answers; they get their rates. */
+void rates_sample(struct rates *rates, json_t *ranks, const struct engine_answer *answers);
+void rates_fini(struct rates *rates);
+
+/* --- events.c --- */
+
+/* Adds the new events of this server and of the engines to *events, the newest first. */
+void events_update(json_t **events, const json_t *ranks, const struct engine_answer *answers);
+
+/* --- problems.c --- */
+
+/* [{severity, text, command}] for a status document, the worst first. */
+json_t *problems_find(const json_t *status);
+
+/* --- status.c --- */
+
+struct status {
+	pthread_mutex_t lock; /* held while the system is asked: viewers share one round */
+	char *text;           /* the last document */
+	uint64_t made_ms;     /* monotonic */
+	struct rates rates;
+	json_t *events;
+};
+int status_write(struct status *status, struct api *api, FILE *out);
+void status_fini(struct status *status);
+
+#endif

@@ -1,0 +1,280 @@
+// Draws status.json every two seconds while the page is visible. Whatever comes from the server
+// enters the document as a text node, never as markup.
+"use strict";
+
+const POLL_MS = 2000;
+const TIMEOUT_MS = 7000;
+const GAP_MS = 15000; // points further apart are not connected
+const MANY_RANKS = 24; // beyond it, healthy ranks get small tiles
+
+// --- elements and numbers ---
+
+function el(tag, classes, ...children) {
+  const node = document.createElement(tag);
+  node.className = classes;
+  node.append(...children.filter((child) => child !== null));
+  return node;
+}
+
+function svg(tag, attributes, ...children) {
+  const node = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  node.append(...children);
+  return node;
+}
+
+// An unchanged part is left alone, so that a selection in it survives.
+function show(id, ...children) {
+  const old = document.getElementById(id);
+  const fresh = old.cloneNode(false);
+  fresh.append(...children);
+  if (!fresh.isEqualNode(old)) old.replaceChildren(...fresh.childNodes);
+}
+
+function scaled(value, units) {
+  let unit = 0;
+  for (; value >= 999.5 && unit < units.length - 1; unit++) value /= 1000;
+  return `${Number(value.toPrecision(value < 1 ? 1 : 3))}${units[unit]}`;
+}
+const bytes = (value) => scaled(value, [" B", " kB", " MB", " GB", " TB", " PB", " EB"]);
+const count = (value) => scaled(value, ["", " k", " M", " G"]);
+const latency = (ns) => scaled(ns, [" ns", " µs", " ms", " s"]);
+const percent = (part) => `${Math.max(0, Math.floor(part * 100))} %`;
+const plural = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
+const clock = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
+
+function duration(seconds) {
+  if (seconds < 90) return `${seconds} s`;
+  const minutes = Math.round(seconds / 60);
+  return minutes < 90 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+// --- health ---
+
+function drawHealth(problems, summary) {
+  const tone = problems.length > 0 ? problems[0].severity : "good";
+  const verdicts = { critical: "The system needs attention now", warning: "The system needs attention" };
+  const verdict = problems[0]?.verdict ?? verdicts[tone] ?? "The system is healthy";
+  document.getElementById("health").className = `card ${tone}`;
+  document.title = `${verdict} · DAOS`;
+  show("verdict", verdict);
+  show("summary", summary);
+  show("problems", ...problems.map((problem) => el("li", problem.severity,
+    el("span", "badge", problem.severity),
+    el("p", "", problem.text),
+    problem.command ? el("code", "", problem.command) : null)));
+}
+
+function summaryOf(status) {
+  if (!status.service_up) return "Only the engines of this server are known";
+  const serving = status.ranks.filter((rank) => toneOfRank(rank) === "good").length;
+  const pools = status.pools ? ` · ${plural(status.pools.length, "pool")}` : "";
+  return `${serving} of ${plural(status.ranks.length, "rank")} in service${pools}`;
+}
+
+// --- plots ---
+
+const PLOTS = [
+  { title: "Requests", key: "requests", format: (value) => `${count(value)}/s`, least: 10 },
+  { title: "Bandwidth", key: "bytes", format: (value) => `${bytes(value)}/s`, least: 1e4 },
+  { title: "Latency", note: "median; dashed: 99th percentile", key: "p50_ns", tail: "p99_ns", format: latency },
+];
+const SIDES = ["read", "write"];
+
+// Latencies differ by orders of magnitude, so their axis is logarithmic.
+function axisOf(plot, values) {
+  if (plot.tail) {
+    const exponents = values.length > 0 ? values.map((value) => Math.log10(Math.max(value, 1e3))) : [4, 6];
+    const low = Math.floor(Math.min(...exponents));
+    const step = Math.max(1, Math.ceil((Math.max(...exponents) - low) / 2));
+    return {
+      ticks: [0, 1, 2].map((i) => 10 ** (low + i * step)),
+      place: (value) => (Math.log10(Math.max(value, 1e3)) - low) / (2 * step),
+    };
+  }
+  const most = Math.max(plot.least, ...values);
+  const power = 10 ** Math.floor(Math.log10(most));
+  const top = [1, 2, 3, 4, 6, 8, 10].find((factor) => factor * power >= most) * power;
+  return { ticks: [0, top / 2, top], place: (value) => value / top };
+}
+
+function pathOf(history, valueOf, x, y) {
+  let path = "";
+  let last = null;
+  for (const point of history) {
+    const value = valueOf(point);
+    if (value !== null) {
+      const at = `${x(point.time_ms).toFixed(1)} ${y(value).toFixed(1)}`;
+      path += last !== null && point.time_ms - last <= GAP_MS ? `L${at}` : `M${at}l0 0`;
+    }
+    last = value === null ? null : point.time_ms;
+  }
+  return path;
+}
+
+function chart(plot, status, width) {
+  const [left, top, bottom] = [66, 8, 120];
+  const age = status.time_ms - (status.history[0]?.time_ms ?? status.time_ms);
+  const minutes = [1, 2, 5].find((most) => age <= most * 60000) ?? 5;
+  const keys = plot.tail ? [plot.tail, plot.key] : [plot.key];
+  const values = status.history.flatMap((point) => SIDES.flatMap((side) => keys.map((key) => point[side][key])));
+  const axis = axisOf(plot, values.filter((value) => value !== null));
+  const x = (ms) => width - 2 - (status.time_ms - ms) / (minutes * 60000) * (width - 2 - left);
+  const y = (value) => bottom - axis.place(value) * (bottom - top);
+  return svg("svg", { role: "img", "aria-label": `${plot.title} over the last ${plural(minutes, "minute")}` },
+    ...axis.ticks.flatMap((tick) => [
+      svg("line", { x1: left, x2: width, y1: y(tick), y2: y(tick) }),
+      svg("text", { x: left - 6, y: y(tick) + 4, "text-anchor": "end" }, tick === 0 ? "0" : plot.format(tick))]),
+    svg("text", { x: left, y: bottom + 16 }, `${minutes} min ago`),
+    svg("text", { x: width, y: bottom + 16, "text-anchor": "end" }, "now"),
+    ...keys.flatMap((key) => SIDES.map((side) => svg("path", {
+      class: key === plot.tail ? `${side} tail` : side,
+      d: pathOf(status.history, (point) => point[side][key], x, y),
+    }))));
+}
+
+function drawPlots(status) {
+  const last = status.history.at(-1);
+  const now = last && status.time_ms - last.time_ms <= GAP_MS ? last : null;
+  const cards = PLOTS.map((plot) => el("div", "card",
+    el("div", "row", el("h2", "", plot.title), el("span", "dim", plot.note ?? "")),
+    el("div", "legend", ...SIDES.map((side) => {
+      const value = now?.[side][plot.key] ?? null;
+      return el("span", side, `${side} `, el("b", "", value === null ? "–" : plot.format(value)));
+    }))));
+  document.getElementById("plots").replaceChildren(...cards);
+  cards.forEach((card, i) => card.append(chart(PLOTS[i], status, card.lastChild.clientWidth)));
+}
+
+// --- pools ---
+
+function meter(tone, title, text, part, fullest) {
+  const fill = (classes, width) => {
+    const node = el("div", classes);
+    node.style.width = `${Math.min(100, Math.max(0, width * 100)).toFixed(1)}%`;
+    return node;
+  };
+  return el("div", `meter ${tone}`,
+    el("div", "row", el("span", "", title), el("span", "dim", text)),
+    el("div", "bar", fill("fullest", fullest), fill("", part)));
+}
+
+function tierMeter(tier) {
+  const tone = tier.fullest >= 0.99 ? "critical" : tier.fullest >= 0.9 ? "warning" : "good";
+  const used = tier.size - tier.free;
+  return meter(tone, `${tier.name === "scm" ? "Metadata" : "Bulk"}: ${bytes(used)} of ${bytes(tier.size)}`,
+    `emptiest target ${percent(tier.emptiest)}, fullest ${percent(tier.fullest)}`, used / tier.size, tier.fullest);
+}
+
+function rebuildMeter(rebuild) {
+  if (rebuild.state === "idle") return null;
+  const copied = `${bytes(rebuild.bytes)} in ${plural(rebuild.objects, "object")}`;
+  if (rebuild.state !== "busy") return el("p", "meter dim", `Rebuild ${rebuild.state}: ${copied} copied`);
+  const known = rebuild.seconds_left > 0;
+  return meter("notice", `Rebuild: ${known ? `about ${duration(rebuild.seconds_left)} left` : "time left not known yet"}`,
+    `${copied} after ${duration(rebuild.seconds)}`, known ? rebuild.seconds / (rebuild.seconds + rebuild.seconds_left) : 0, 0);
+}
+
+function poolCard(pool) {
+  const busy = pool.rebuild.state === "busy";
+  const [tone, state] = pool.degraded ? ["warning", "degraded"] : busy ? ["notice", "rebuilding"] : ["good", "normal"];
+  const name = el("h3", "", pool.label, " ",
+    el("span", "dim", `${pool.targets - pool.disabled_targets} of ${plural(pool.targets, "target")} on ${plural(pool.ranks, "rank")}`));
+  name.title = pool.uuid;
+  return el("div", "pool", el("div", "row", name, el("span", `badge ${tone}`, state)),
+    ...pool.tiers.map(tierMeter), rebuildMeter(pool.rebuild));
+}
+
+function drawPools(pools) {
+  if (pools?.length > 0) show("pools", ...pools.map(poolCard));
+  else show("pools", el("p", "none dim", pools ? "There is no pool yet. Create one with dmg pool create." : "The pools are not known."));
+}
+
+// --- ranks ---
+
+function stateOfRank(rank) {
+  if (rank.device_fault) return "device fault";
+  if (rank.silent && rank.state === "joined") return "no answer";
+  return { awaitformat: "not formatted", adminexcluded: "excluded by admin" }[rank.state] ?? rank.state;
+}
+
+function toneOfRank(rank) {
+  return { joined: "good", starting: "notice", ready: "notice" }[stateOfRank(rank)] ?? "critical";
+}
+
+function rankTile(rank, place) {
+  const role = rank.leader ? " · leader" : rank.replica ? " · replica" : "";
+  const tile = el("div", `rank ${toneOfRank(rank)}`,
+    el("div", "row", el("b", "", el("span", "word", "Rank "), `${rank.rank}`), el("span", "state", stateOfRank(rank))),
+    el("div", "dim", place + role),
+    el("div", "dim", rank.reason || (rank.rates ? `${count(rank.rates.requests)}/s · ${bytes(rank.rates.bytes)}/s` : "–")));
+  tile.title = `${rank.fault_domain}, server ${rank.server}, ${plural(rank.targets, "target")}`;
+  return tile;
+}
+
+// Ranks are grouped by their domain's parent, such as the rack. Each tile names the last level.
+function drawRanks(ranks) {
+  const groups = new Map();
+  for (const rank of ranks) {
+    const cut = rank.fault_domain.lastIndexOf("/");
+    const [group, place] = cut > 0 ? [rank.fault_domain.slice(0, cut), rank.fault_domain.slice(cut + 1)] : [rank.fault_domain, ""];
+    if (!groups.has(group)) groups.set(group, []);
+    groups.get(group).push(rankTile(rank, place || plural(rank.targets, "target")));
+  }
+  document.getElementById("ranks").className = ranks.length > MANY_RANKS ? "many" : "";
+  show("ranks", ...[...groups.keys()].sort(new Intl.Collator([], { numeric: true }).compare).map((group) =>
+    el("div", "domain", el("h3", "dim", group), el("div", "tiles", ...groups.get(group)))));
+}
+
+// --- events ---
+
+// The logs name a pool by its uuid, or by the first part of that.
+function drawEvents(status) {
+  const labels = new Map((status.pools ?? []).map((pool) => [pool.uuid.slice(0, 8), pool.label]));
+  const named = (text) => text.replace(/\bpool ([0-9a-f]{8})(-[0-9a-f-]{27})?/g,
+    (whole, id) => (labels.has(id) ? `pool ${labels.get(id)}` : whole));
+  const day = (ms) => new Date(ms).toLocaleDateString();
+  show("events", ...status.events.map((event) => el("tr", event.severity,
+    el("td", "", (day(event.time_ms) === day(status.time_ms) ? "" : `${day(event.time_ms)} `) + clock(event.time_ms)),
+    el("td", "", event.source),
+    el("td", "", named(event.text)))));
+}
+
+// --- polling ---
+
+let shown = null;
+
+function draw(status) {
+  shown = status;
+  show("system", status.system);
+  show("source", `${status.server} · version ${status.version} · ${clock(status.time_ms)}`);
+  document.getElementById("details").className = "";
+  drawHealth(status.problems, summaryOf(status));
+  drawPlots(status);
+  drawPools(status.pools);
+  drawRanks(status.ranks);
+  drawEvents(status);
+}
+
+function drawNoAnswer() {
+  document.getElementById("details").className = "stale";
+  drawHealth([{
+    severity: "critical",
+    verdict: "The server does not answer",
+    text: "Check that daos_server is running, or open the page of another server.",
+    command: "dmg system query",
+  }], shown ? `The figures below are from ${clock(shown.time_ms)}` : "");
+}
+
+async function poll() {
+  if (!document.hidden || shown === null) {
+    const status = await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) })
+      .then((response) => response.json()).catch(() => null);
+    if (status) draw(status);
+    else drawNoAnswer();
+  }
+  setTimeout(poll, POLL_MS);
+}
+
+window.addEventListener("resize", () => shown && drawPlots(shown));
+poll();

@@ -1,0 +1,201 @@
+/* The document behind the status page, /status.json. README.md lists its members. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <daos_errno.h>
+#include <daos_pool.h>
+
+#include "base/cleanup.h"
+#include "base/err.h"
+#include "client/cmdline/cli.h"
+#include "server/control/monitor/monitor_internal.h"
+
+enum { FRESH_MS = 1000 };
+
+static bool
+is_listed(const json_t *numbers, json_int_t number)
+{
+	for (size_t i = 0; i < json_array_size(numbers); i++)
+		if (json_integer_value(json_array_get(numbers, i)) == number)
+			return true;
+	return false;
+}
+
+/* --- ranks --- */
+
+/* A rank that the service has given up may run, and can tell that its device has failed. */
+static bool
+may_run(const json_t *member)
+{
+	static const char *const states[] = {"joined", "ready", "unresponsive", "excluded"};
+
+	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+		if (strcmp(text_at(member, "state"), states[i]) == 0)
+			return true;
+	return false;
+}
+
+static json_t *
+rank_json(const json_t *system, const json_t *member, const struct engine_answer *answer)
+{
+	const Met__Reply *reply = answer->reply;
+	json_int_t rank = number_at(member, "rank"), lost_nr = 0, failed_nr = 0;
+	json_int_t context_nr = number_at(member, "fabric_contexts");
+	json_int_t target_nr = context_nr > 0 ? context_nr - 1 : 0;
+
+	for (size_t t = 0; reply != NULL && t < reply->n_targets; t++) {
+		bool failed = false;
+
+		for (size_t s = 0; s < reply->targets[t]->n_shards; s++)
+			failed |= reply->targets[t]->shards[s]->failed;
+		failed_nr += failed;
+		lost_nr += (json_int_t)reply->targets[t]->csum_lost;
+		target_nr = (json_int_t)reply->n_targets;
+	}
+	return json_pack(
+	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I}", "rank", rank, "state",
+	    text_at(member, "state"), "reason", text_at(member, "info"), "server",
+	    text_at(member, "addr"), "fault_domain", text_at(member, "fault_domain"), "targets",
+	    target_nr, "replica", is_listed(json_object_get(system, "replicas"), rank), "leader",
+	    number_at(system, "leader") == rank, "silent", answer->silent, "device_fault",
+	    reply != NULL && reply->withdrawn, "failed_targets", failed_nr, "lost_values", lost_nr);
+}
+
+/* --- pools --- */
+
+static void
+tier_add(json_t *tiers, const char *name, const Mgmt__TierSpace *tier)
+{
+	/* Ranks that do not answer are in neither sum, so this is the size of one target. */
+	double target_bytes = tier != NULL && tier->free > 0
+				  ? (double)tier->total * (double)tier->mean / (double)tier->free
+				  : 0;
+
+	if (tier == NULL || tier->total == 0)
+		return;
+	json_array_append_new(
+	    tiers,
+	    json_pack("{s:s,s:I,s:I,s:f,s:f}", "name", name, "size", (json_int_t)tier->total,
+		      "free", (json_int_t)tier->free, "fullest",
+		      target_bytes > 0 ? 1 - (double)tier->min / target_bytes : 1.0, "emptiest",
+		      target_bytes > 0 ? 1 - (double)tier->max / target_bytes : 1.0));
+}
+
+static json_t *
+rebuild_json(const Mgmt__PoolQueryRep *p)
+{
+	const char *state = p->rebuild_status != 0                ? "failed"
+			    : p->rebuild_stopped                  ? "stopped"
+			    : p->rebuild_state == DRS_IN_PROGRESS ? "busy"
+			    : p->rebuild_state == DRS_COMPLETED   ? "done"
+								  : "idle";
+
+	return json_pack("{s:s,s:s,s:I,s:I,s:I,s:I,s:o}", "state", state, "error",
+			 p->rebuild_status != 0 ? err_name(p->rebuild_status) : "", "objects",
+			 (json_int_t)p->rebuild_objs, "bytes", (json_int_t)p->rebuild_bytes,
+			 "seconds", (json_int_t)p->rebuild_seconds, "seconds_left",
+			 (json_int_t)p->rebuild_seconds_left, "waits_for",
+			 cli_json_ranks(p->rebuild_waits_for, p->n_rebuild_waits_for));
+}
+
+static json_t *
+pool_json(const Mgmt__PoolQueryRep *p)
+{
+	json_t *tiers = json_array();
+	char uuid[37];
+
+	uuid_text(&p->info->uuid, uuid);
+	tier_add(tiers, "scm", p->scm);
+	tier_add(tiers, "nvme", p->nvme);
+	return json_pack("{s:o,s:s,s:I,s:I,s:I,s:b,s:o,s:o,s:o}", "label",
+			 cli_json_text(p->info->label[0] != '\0' ? p->info->label : uuid), "uuid",
+			 uuid, "ranks", (json_int_t)p->rank_nr, "targets", (json_int_t)p->target_nr,
+			 "disabled_targets", (json_int_t)p->disabled_nr, "degraded", p->degraded,
+			 "disabled_ranks", cli_json_ranks(p->disabled_ranks, p->n_disabled_ranks),
+			 "tiers", tiers, "rebuild", rebuild_json(p));
+}
+
+/* JSON's null if they are not known. */
+static json_t *
+pools_json(struct api *api)
+{
+	Mgmt__PoolListRep *list = ask_pool_list(api);
+	Mgmt__PoolQueryRep **pools = list != NULL ? ask_pools(api, list, true) : NULL;
+	json_t *array = pools != NULL ? json_array() : json_null();
+
+	for (size_t i = 0; pools != NULL && pools[i] != NULL; i++)
+		json_array_append_new(array, pool_json(pools[i]));
+	pools_free(pools);
+	protobuf_c_message_free_unpacked((ProtobufCMessage *)list, NULL);
+	return array;
+}
+
+/* --- the document --- */
+
+static char *
+document_make(struct status *status, struct api *api)
+{
+	json_auto_t *system = ask_system(api);
+	const json_t *members = json_object_get(system, "members");
+	struct engine_round round = {
+	    .net = api->c.net, .summary = true, .nr = json_array_size(members)};
+	CLEANUP(freep)
+	struct engine_answer *answers = calloc(round.nr + 1, sizeof(*answers));
+	bool service_up = flag_at(system, "service_up");
+	json_auto_t *doc = NULL;
+	json_t *ranks, *pools;
+
+	if (system == NULL || answers == NULL)
+		return NULL;
+	round.answers = answers;
+	for (uint32_t i = 0; i < round.nr; i++)
+		if (may_run(json_array_get(members, i)))
+			snprintf(answers[i].uri, RPC_URI_MAX, "%s",
+				 text_at(json_array_get(members, i), "fabric_uri"));
+	round_begin(&round);
+	pools = service_up ? pools_json(api) : json_null();
+	round_wait(&round);
+	ranks = json_array();
+	for (uint32_t i = 0; i < round.nr; i++)
+		json_array_append_new(ranks,
+				      rank_json(system, json_array_get(members, i), &answers[i]));
+	rates_sample(&status->rates, ranks, answers);
+	events_update(&status->events, ranks, answers);
+	round_fini(&round);
+	doc = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o,s:o,s:O,s:O}", "system", api->c.conf->name,
+			"server", api->c.control_addr, "version", DAOS_VERSION_STR, "time_ms",
+			(json_int_t)clock_ms(CLOCK_REALTIME), "service_up", service_up, "ranks",
+			ranks, "pools", pools, "history", status->rates.history, "events",
+			status->events);
+	if (json_object_set_new(doc, "problems", problems_find(doc)) != 0)
+		return NULL;
+	return json_dumps(doc, JSON_COMPACT | JSON_REAL_PRECISION(5));
+}
+
+int
+status_write(struct status *status, struct api *api, FILE *out)
+{
+	int rc = 0;
+
+	pthread_mutex_lock(&status->lock);
+	if (status->text == NULL || clock_ms(CLOCK_MONOTONIC) - status->made_ms >= FRESH_MS) {
+		free(status->text);
+		status->text = document_make(status, api);
+		status->made_ms = clock_ms(CLOCK_MONOTONIC);
+	}
+	if (status->text != NULL)
+		fputs(status->text, out);
+	else
+		rc = -DER_NOMEM;
+	pthread_mutex_unlock(&status->lock);
+	return rc;
+}
+
+void
+status_fini(struct status *status)
+{
+	free(status->text);
+	rates_fini(&status->rates);
+	json_decref(status->events);
+}
