@@ -87,6 +87,44 @@ extern const struct cli_cmd dmg_rebuild_cmds[];
 		"wait", 'w', NULL, "show the rebuild's progress until it has ended", false         \
 	}
 
+#define DMG_OPT_FORCE_STOP                                                                         \
+	{                                                                                          \
+		.name = "force", .letter = 'f', .help = "stop in any phase",                       \
+		.no_effect = "a rebuild can always be stopped"                                     \
+	}
+
+/* --- pool.c --- */
+extern const struct cli_opt dmg_pool_list_opts[];
+int run_pool_list(struct cli *cli);
+
+/* --- server.c --- */
+int run_server_version(struct cli *cli);
+
+/* --- system_meta.c, system_pools.c --- */
+int run_system_get_attr(struct cli *cli);
+int run_system_set_attr(struct cli *cli);
+int run_system_del_attr(struct cli *cli);
+int run_system_get_prop(struct cli *cli);
+int run_system_set_prop(struct cli *cli);
+int run_system_cleanup(struct cli *cli);
+extern const struct cli_cmd dmg_system_rebuild_cmds[];
+
+/* --- inapplicable.c --- */
+int run_pool_upgrade(struct cli *cli);
+int run_system_erase(struct cli *cli);
+int run_nvme_rebind(struct cli *cli);
+int run_nvme_add_device(struct cli *cli);
+extern const struct cli_opt dmg_nvme_rebind_opts[];
+extern const struct cli_opt dmg_nvme_add_opts[];
+extern const struct cli_cmd dmg_check_cmds[];
+extern const struct cli_cmd dmg_led_cmds[];
+extern const struct cli_cmd dmg_replace_cmds[];
+extern const struct cli_cmd dmg_self_heal_cmds[];
+extern const struct cli_cmd dmg_set_cmds[];
+
+extern const struct cli_cmd dmg_server_cmds[];
+extern const struct cli_cmd dmg_support_cmds[];
+extern const struct cli_cmd dmg_telemetry_cmds[];
 extern const struct cli_cmd dmg_config_cmds[];
 extern const struct cli_cmd dmg_network_cmds[];
 extern const struct cli_cmd dmg_cont_cmds[];

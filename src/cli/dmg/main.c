@@ -1,5 +1,4 @@
-/* dmg: the administrator's command line. It talks to daos_server's management API and to nothing
- * else. */
+/* dmg: the administrator's command line. It talks only to daos_server. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -98,12 +97,20 @@ static const struct cli_opt global_opts[] = {
     {0},
 };
 static const struct cli_cmd cmds[] = {
+    {"check", NULL, "the system checker of DAOS, which does not exist here", NULL, NULL,
+     dmg_check_cmds, NULL, 0, 0},
     {"config", "cfg", "configuration of the servers", NULL, NULL, dmg_config_cmds, NULL, 0, 0},
     {"container", "cont", "containers of any pool", NULL, NULL, dmg_cont_cmds, NULL, 0, 0},
     {"network", "net", "network of the servers", NULL, NULL, dmg_network_cmds, NULL, 0, 0},
     {"pool", NULL, "create, destroy and look at pools", NULL, NULL, dmg_pool_cmds, NULL, 0, 0},
+    {"server", "srv", "the running servers", NULL, NULL, dmg_server_cmds, NULL, 0, 0},
+    {"server-version", NULL, "print the version of the server", NULL, NULL, NULL,
+     run_server_version, 0, 0},
     {"storage", "sto", "storage of the servers", NULL, NULL, dmg_storage_cmds, NULL, 0, 0},
+    {"support", "supp", "material for a bug report", NULL, NULL, dmg_support_cmds, NULL, 0, 0},
     {"system", "sys", "the system and its ranks", NULL, NULL, dmg_system_cmds, NULL, 0, 0},
+    {"telemetry", "telem", "metrics, and their monitoring", NULL, NULL, dmg_telemetry_cmds, NULL, 0,
+     0},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},
 };

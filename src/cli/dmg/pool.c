@@ -491,8 +491,8 @@ is_rebuilt(const json_t *pool)
 	return state[0] != '\0' && strcmp(state, "idle") != 0 && strcmp(state, "done") != 0;
 }
 
-static int
-run_list(struct cli *cli)
+int
+run_pool_list(struct cli *cli)
 {
 	json_t *rep = NULL, *pool, *pools;
 	size_t i = 0;
@@ -565,7 +565,7 @@ static const struct cli_opt destroy_opts[] = {
     {"force", 'f', NULL, "although it is in use", false},
     {0},
 };
-static const struct cli_opt list_opts[] = {
+const struct cli_opt dmg_pool_list_opts[] = {
     {"verbose", 'v', NULL, "UUIDs, replicas, tiers", false},
     {"no-query", 'n', NULL, "do not ask the pools for their space", false},
     {"rebuild-only", 'r', NULL, "only pools that are being rebuilt", false},
@@ -641,7 +641,7 @@ const struct cli_cmd dmg_pool_cmds[] = {
      1},
     {"get-prop", NULL, "properties", POOL_ARG " [name[,name...]]", NULL, NULL, run_pool_get_prop, 1,
      2},
-    {"list", "ls", "the pools of the system", NULL, list_opts, NULL, run_list, 0, 0},
+    {"list", "ls", "the pools of the system", NULL, dmg_pool_list_opts, NULL, run_pool_list, 0, 0},
     {"overwrite-acl", NULL, "replace the access control list", POOL_ARG, overwrite_acl_opts, NULL,
      run_pool_overwrite_acl, 1, 1},
     {"query", NULL, "health and space of a pool", "<pool label or UUID>", query_opts, NULL,
@@ -656,5 +656,7 @@ const struct cli_cmd dmg_pool_cmds[] = {
      run_pool_set_prop, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", POOL_ARG,
      update_acl_opts, NULL, run_pool_update_acl, 1, 1},
+    {"upgrade", NULL, "not needed: engines read all earlier formats", POOL_ARG, NULL, NULL,
+     run_pool_upgrade, 1, 1},
     {0},
 };

@@ -369,7 +369,14 @@ static const struct cli_cmd query_cmds[] = {
 const struct cli_cmd dmg_storage_cmds[] = {
     {"format", NULL, "format storage that is not formatted and start its engines", NULL,
      format_opts, NULL, run_format, 0, 0},
+    {"led", NULL, "the LEDs of devices", NULL, NULL, dmg_led_cmds, NULL, 0, 0},
+    {"nvme-add-device", NULL, "refused: add an engine instead", NULL, dmg_nvme_add_opts, NULL,
+     run_nvme_add_device, 0, 0},
+    {"nvme-rebind", NULL, "refused: the kernel drives the devices", NULL, dmg_nvme_rebind_opts,
+     NULL, run_nvme_rebind, 0, 0},
     {"query", NULL, "what the servers have", NULL, NULL, query_cmds, NULL, 0, 0},
+    {"replace", NULL, "replace a device", NULL, NULL, dmg_replace_cmds, NULL, 0, 0},
     {"scan", NULL, "the devices of the servers", NULL, scan_opts, NULL, run_storage_scan, 0, 0},
+    {"set", NULL, "the state of a device", NULL, NULL, dmg_set_cmds, NULL, 0, 0},
     {0},
 };

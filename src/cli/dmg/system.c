@@ -393,10 +393,23 @@ add_addr(json_t *addrs, const char *addr)
 	json_array_append_new(addrs, json_string(addr));
 }
 
+static void
+addrs_print(FILE *out, const char *title, const json_t *addrs)
+{
+	fputs(title, out);
+	for (size_t i = 0; i < json_array_size(addrs); i++)
+		fprintf(out, "%s%s", i == 0 ? "" : ",",
+			json_string_value(json_array_get(addrs, i)));
+	fputc('\n', out);
+}
+
 static int
 run_leader(struct cli *cli)
 {
-	json_t *rep = NULL, *members, *replicas, *addrs, *m;
+	json_auto_t *rep = NULL;
+	json_auto_t *addrs = json_array();
+	json_auto_t *down = json_array();
+	json_t *m, *replica;
 	const char *leader = "";
 	size_t i, j;
 	int rc;
@@ -404,28 +417,26 @@ run_leader(struct cli *cli)
 	rc = dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system leader-query failed", &rep);
 	if (rc != 0)
 		return rc;
-	members = json_object_get(rep, "members");
-	replicas = json_object_get(rep, "replicas");
-	addrs = json_array();
-	fprintf(cli_out(cli), "Current Leader: ");
-	json_array_foreach(members, i, m)
+	json_array_foreach(json_object_get(rep, "members"), i, m)
 	{
-		if ((json_int_t)json_u64(m, "rank") ==
-		    json_integer_value(json_object_get(rep, "leader")))
+		if (json_equal(json_object_get(m, "rank"), json_object_get(rep, "leader")))
 			leader = json_str(m, "addr");
-		for (j = 0; j < json_array_size(replicas); j++)
-			if (json_u64(m, "rank") ==
-			    (uint64_t)json_integer_value(json_array_get(replicas, j)))
-				add_addr(addrs, json_str(m, "addr"));
+		json_array_foreach(json_object_get(rep, "replicas"), j, replica)
+		{
+			if (!json_equal(json_object_get(m, "rank"), replica))
+				continue;
+			add_addr(addrs, json_str(m, "addr"));
+			if (strcmp(json_str(m, "state"), "joined") != 0)
+				add_addr(down, json_str(m, "addr"));
+		}
 	}
-	fprintf(cli_out(cli), "%s\n   Replica Set: ", leader);
-	for (i = 0; i < json_array_size(addrs); i++)
-		fprintf(cli_out(cli), "%s%s", i == 0 ? "" : ",",
-			json_string_value(json_array_get(addrs, i)));
-	fprintf(cli_out(cli), "\n  Unresponsive Replicas: \n");
-	cli_respond(cli, json_pack("{s:s,s:o,s:n}", "current_leader", leader, "replicas", addrs,
-				   "down_replicas"));
-	json_decref(rep);
+	if (!cli_flag(cli, "down-replicas")) {
+		fprintf(cli_out(cli), "Current Leader: %s\n", leader);
+		addrs_print(cli_out(cli), "   Replica Set: ", addrs);
+	}
+	addrs_print(cli_out(cli), "  Unresponsive Replicas: ", down);
+	cli_respond(cli, json_pack("{s:s,s:O,s:O?}", "current_leader", leader, "replicas", addrs,
+				   "down_replicas", json_array_size(down) > 0 ? down : NULL));
 	return 0;
 }
 
@@ -472,17 +483,43 @@ static const struct cli_opt pools_opts[] = {
     DMG_OPT_WAIT,
     {0},
 };
+static const struct cli_opt leader_opts[] = {
+    {"down-replicas", 'N', NULL, "only the servers whose replicas are down", false},
+    {0},
+};
+static const struct cli_opt cleanup_opts[] = {
+    {"verbose", 'v', NULL, "the number of handles for each pool", false},
+    {0},
+};
 const struct cli_cmd dmg_system_cmds[] = {
+    {"cleanup", NULL, "close all handles that were opened on a client machine", "<machine>",
+     cleanup_opts, NULL, run_system_cleanup, 1, 1},
     {"clear-exclude", NULL, "let excluded ranks join again", NULL, exclude_opts, NULL,
      run_clear_exclude, 0, 0},
+    {"del-attr", NULL, "delete attributes of the system", "<name[,name...]>", NULL, NULL,
+     run_system_del_attr, 1, 1},
     {"drain", NULL, "drain ranks in every pool", NULL, pools_opts, NULL, run_drain, 0, 0},
+    {"erase", NULL, "refused: empty the storage instead", NULL, NULL, NULL, run_system_erase, 0, 0},
     {"exclude", NULL, "take ranks out of service, and keep them from joining", NULL, exclude_opts,
      NULL, run_exclude, 0, 0},
-    {"leader-query", NULL, "where the management service's leader is", NULL, NULL, NULL, run_leader,
+    {"get-attr", NULL, "attributes of the system", "[name[,name...]]", NULL, NULL,
+     run_system_get_attr, 0, 1},
+    {"get-prop", NULL, "properties of the system", "[name[,name...]]", NULL, NULL,
+     run_system_get_prop, 0, 1},
+    {"leader-query", NULL, "where the management service's leader is", NULL, leader_opts, NULL,
+     run_leader, 0, 0},
+    {"list-pools", NULL, "the same as 'pool list'", NULL, dmg_pool_list_opts, NULL, run_pool_list,
      0, 0},
     {"query", NULL, "state of the ranks", NULL, query_opts, NULL, run_query, 0, 0},
+    {"rebuild", NULL, "start or stop the rebuilds of all pools", NULL, NULL,
+     dmg_system_rebuild_cmds, NULL, 0, 0},
     {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
      run_reintegrate, 0, 0},
+    {"self-heal", NULL, "the policy for failed ranks", NULL, NULL, dmg_self_heal_cmds, NULL, 0, 0},
+    {"set-attr", NULL, "set attributes of the system", "<name:value[,name:value...]>", NULL, NULL,
+     run_system_set_attr, 1, 1},
+    {"set-prop", NULL, "refused for new values: pools have these properties",
+     "<name:value[,name:value...]>", NULL, NULL, run_system_set_prop, 1, 1},
     {"start", NULL, "start stopped ranks", NULL, start_opts, NULL, run_start, 0, 0},
     {"stop", NULL, "stop ranks in an orderly way", NULL, stop_opts, NULL, run_stop, 0, 0},
     {0},

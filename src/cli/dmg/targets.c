@@ -292,10 +292,11 @@ run_rebuild_stop(struct cli *cli)
 }
 
 static const struct cli_opt start_opts[] = {DMG_OPT_WAIT, {0}};
+static const struct cli_opt stop_opts[] = {DMG_OPT_FORCE_STOP, {0}};
 const struct cli_cmd dmg_rebuild_cmds[] = {
     {"start", NULL, "rebuild the ranks that are down now, or resume a stopped or failed rebuild",
      "<pool label or UUID>", start_opts, NULL, run_rebuild_start, 1, 1},
-    {"stop", NULL, "pause the rebuild until it is started again", "<pool label or UUID>", NULL,
+    {"stop", NULL, "pause the rebuild until it is started again", "<pool label or UUID>", stop_opts,
      NULL, run_rebuild_stop, 1, 1},
     {0},
 };

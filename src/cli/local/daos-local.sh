@@ -216,11 +216,13 @@ write_config() {
 	local n=${ranks:-4} control_port=${port:-10001} i
 	# One of 127 blocks below 32768, from where on the kernel gives ports to anybody's connections; 31416 by default.
 	local base_port=$((20016 + (control_port + 19) % 127 * 100))
+	local telemetry_port=$((control_port == 10001 ? 9191 : base_port + 99)) # no engine takes that one
 	{
 		cat <<YAML
 name: daos_server
 mgmt_svc_replicas: [localhost]
 port: $control_port
+telemetry_port: $telemetry_port
 provider: ofi+tcp
 socket_dir: $dir/run
 control_log_file: $log/daos_server.log
@@ -374,3 +376,4 @@ The system is up. What you can do next:
 $(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
 Logs: $log
 TXT
+sed -n 's|^telemetry_port: *\([1-9][0-9]*\).*|Status page and metrics: http://localhost:\1/|p' "$dir/etc/daos_server.yml"

@@ -1,0 +1,23 @@
+/* Which lines of a log `dmg support collect-log` keeps: those of a period, and never a private key.
+ */
+#ifndef CLI_DMG_LOG_FILTER_H
+#define CLI_DMG_LOG_FILTER_H
+
+#include <stdio.h>
+
+#include "client/cmdline/cli.h"
+
+/* Copy it for each log. */
+struct log_filter {
+	uint32_t from, to; /* MMDDhhmmss; a period may span the new year */
+	bool by_day;       /* else only hhmmss count */
+	bool outside;      /* the last line with a time was; lines without one follow it */
+	bool in_key;
+};
+
+/* From --start-date, --end-date, --log-start-time and --log-end-time. */
+int log_filter_init(struct cli *cli, struct log_filter *ret_filter);
+/* text: the next whole lines. */
+void log_filter_write(struct log_filter *filter, const char *text, FILE *out);
+
+#endif
