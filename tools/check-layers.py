@@ -22,7 +22,7 @@ FORBIDDEN = [
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
 # the edge itself, and what the simulator does not run
-UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent)?\.c|server/(agent|control)/|cli/|posix/|client/(gurt|common)/)"
+UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent)?\.c|server/(agent|control)/|cli/|posix/|client/(control|gurt|common)/)"
                          r"|/(test|fuzz)_")
 
 

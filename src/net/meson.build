@@ -1,6 +1,7 @@
 # Loaded when first used (see fabric/ofi_provider.c): only its headers are needed here.
 libfabric_dep = dependency('libfabric', version: '>= 1.17').partial_dependency(
   compile_args: true, includes: true)
+openssl_crypto_dep = dependency('libcrypto')
 dl_dep = cc.find_library('dl', required: false)
 
 net_src = files(
@@ -13,27 +14,30 @@ net_src = files(
   'fabric/ofi_provider.c',
   'fabric/tcp_bound.c',
   'fabric/tcp_conn.c',
+  'fabric/tcp_identity.c',
   'fabric/tcp_mem.c',
   'fabric/tcp_rma.c',
   'fabric/tcp_rx.c',
   'fabric/tcp_sock.c',
   'fabric/tcp_tx.c',
+  'rpc/key.c',
   'rpc/rpc_bulk.c',
   'rpc/rpc_call.c',
   'rpc/rpc_ep.c',
   'rpc/rpc_parts.c',
   'rpc/rpc_peer.c',
   'rpc/rpc_serve.c',
+  'rpc/rpc_trust.c',
   'rpc/wire.c',
 )
 net_lib = static_library('net', net_src,
   include_directories: inc,
-  dependencies: [runtime_dep, libfabric_dep],
+  dependencies: [runtime_dep, libfabric_dep, openssl_crypto_dep],
   pic: true)
 net_dep = declare_dependency(
   link_with: net_lib,
   include_directories: inc,
-  dependencies: [runtime_dep, dl_dep])
+  dependencies: [runtime_dep, dl_dep, openssl_crypto_dep])
 
 
 test('rpc_sim',
@@ -44,6 +48,9 @@ test('fabric_tcp',
   suite: 'net')
 test('rpc_many',
   executable('test_rpc_many', 'rpc/test_rpc_many.c', dependencies: [net_dep, cmocka_dep]),
+  suite: 'net')
+test('rpc_trust',
+  executable('test_rpc_trust', 'rpc/test_rpc_trust.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 test('rpc_wire',
   executable('test_wire', 'rpc/test_wire.c', dependencies: [net_dep, cmocka_dep]),

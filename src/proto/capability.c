@@ -36,6 +36,16 @@ cap_sign(const uint8_t *body, const uint8_t key[CAP_KEY_BYTES], uint8_t ret_sig[
 }
 
 int
+cap_key_derive(const struct mac_key *system, const uint8_t stored[CAP_KEY_BYTES],
+	       uint8_t ret_key[CAP_KEY_BYTES])
+{
+	if (system != NULL)
+		return key_mac(system, "capability", stored, CAP_KEY_BYTES, ret_key);
+	memcpy(ret_key, stored, CAP_KEY_BYTES);
+	return 0;
+}
+
+int
 cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES], uint8_t out[CAP_BYTES])
 {
 	uint64_t num[3] = {htole64(cap->rights), htole64(cap->expires_ms),

@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <uuid/uuid.h>
 
+#include "net/rpc/key.h"
+
 enum {
 	CAP_VERSION = 3,
 	CAP_KEY_BYTES = 32,
@@ -28,7 +30,7 @@ struct capability {
 	uuid_t handle;
 	uint64_t rights;
 	uint64_t expires_ms; /* unix ms */
-	uint64_t generation; /* revocation generation of the container */
+	uint64_t generation; /* version of the system when it was issued */
 	/* container properties that engines need to store what is written */
 	uint32_t csum_type;  /* cksum: DAOS_PROP_CO_CSUM_* */
 	uint32_t csum_chunk; /* cksum_size, bytes */
@@ -37,6 +39,10 @@ struct capability {
 			   */
 	uint32_t ec_cell; /* ec_cell_sz; 0: the default */
 };
+/* The key that signs capabilities. A secure system derives it from the stored one, which it sends
+ * to its engines unencrypted. system NULL: the system is insecure. */
+int cap_key_derive(const struct mac_key *system, const uint8_t stored[CAP_KEY_BYTES],
+		   uint8_t ret_key[CAP_KEY_BYTES]);
 /* 0, or -DER_MISC when the cryptographic library fails (out is all zeros then). */
 int cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES],
 	       uint8_t out[CAP_BYTES]);

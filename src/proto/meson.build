@@ -1,6 +1,5 @@
 protoc_c = find_program('protoc-c')
 protobuf_c_dep = dependency('libprotobuf-c')
-openssl_crypto_dep = dependency('libcrypto')
 
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
@@ -22,7 +21,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   pic: true)
 
 proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
-  'op_stats.c', proto_gen_headers,
+  'credential.c', 'op_stats.c', 'senders.c', proto_gen_headers,
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep],
   pic: true)
@@ -31,7 +30,7 @@ proto_dep = declare_dependency(
   link_with: [proto_lib, proto_gen_lib],
   include_directories: inc,
   sources: proto_gen_headers,
-  dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep])
+  dependencies: [base_dep, net_dep, protobuf_c_dep, openssl_crypto_dep])
 
 test('obj_proto', executable('test_obj_proto', 'test_obj_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
@@ -45,6 +44,8 @@ test('tx_proto', executable('test_tx_proto', 'test_tx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('op_stats', executable('test_op_stats', 'test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+test('senders', executable('test_senders', 'test_senders.c', dependencies: [proto_dep, cmocka_dep]),
+  args: files('opcodes.h'), suite: 'proto')
 test('capability', executable('test_capability', 'test_capability.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 

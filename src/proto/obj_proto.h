@@ -13,8 +13,9 @@
  * What an engine answers (RPC status) beside the result of the operation itself. Every reply
  * carries the engine's map version and clock in its header.
  *
- * -DER_NO_HDL: only the capability's id was sent: send it whole. It was sent whole: expired, or the
- * pool or container is gone: ask the management service for a new one (OPC_MS_CONT_RENEW).
+ * -DER_NO_HDL: only the capability's id was sent: send it whole. It was sent whole: expired or
+ * revoked, or the pool or container is gone: ask the management service for a new one
+ * (OPC_MS_CONT_RENEW).
  *
  * -DER_NO_PERM: the capability is forged, or does not cover this operation.
  *

@@ -4,7 +4,7 @@
  * Tag 0 of a rank is its system xstream (management service replicas, pool control); tags 1..n are
  * its targets 0..n-1. Control bodies are protobuf messages of proto/mgmt.proto and
  * proto/engine.proto; object bodies use the compact codec of proto/obj_proto.h. Opcodes are never
- * reused.
+ * reused. Each needs a row in senders.c.
  */
 #ifndef PROTO_OPCODES_H
 #define PROTO_OPCODES_H
@@ -42,6 +42,8 @@ enum proto_opc {
 	OPC_MS_POOL_TARGETS, /* exclude, drain, reintegrate, extend */
 	OPC_MS_SYSTEM_EXCLUDE,
 
+	OPC_MS_POOL_RANK_SPACE = 0x01c1, /* the reply is that of OPC_ENG_POOL_QUERY */
+
 	OPC_MS_CONT_CREATE = 0x0201,
 	OPC_MS_CONT_DESTROY,
 	OPC_MS_CONT_OPEN,
@@ -77,6 +79,8 @@ enum proto_opc {
 
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */
+
+	OPC_ENG_REVOKE = 0x0351, /* Mgmt__Revocation */
 
 	/* probes: any tag of any rank */
 	OPC_ENG_ECHO = 0x0361,    /* the reply is the request */

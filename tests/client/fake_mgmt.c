@@ -1,6 +1,8 @@
 /*
  * The management service of the fake system: the pool, containers, their properties and attributes.
  */
+#include <daos_security.h>
+
 #include "fake_internal.h"
 
 static void
@@ -314,6 +316,7 @@ h_cont_open(struct rpc_in *in, void *arg)
 		rep.capability.data = cap;
 		rep.capability.len = sizeof(cap);
 		rep.cap_expire_ms = CAP_LIFE_MS;
+		rep.rights = DAOS_ACL_PERM_CONT_ALL;
 		reply_msg(in, fake, 0, &rep.base);
 	}
 	mgmt__cont_open_req__free_unpacked(req, NULL);

@@ -11,7 +11,7 @@ mnt=$work/mnt                                    # container "home" of pool "tan
 prefix=$shared/out                               # a copy of out/
 helpers=$shared/helpers                          # a copy of this directory
 tree=$shared/tree small_tree=$shared/small_tree # generated: 800 files with 6 MiB, and 40 files
-user1=user1 user2=user2 home1=$work/user1 home2=$work/user2
+user1=user1 user2=user2 user3=user3 home1=$work/user1 home2=$work/user2 home3=$work/user3
 export PATH=$prefix/bin:$PATH DAOS_AGENT_DRPC_DIR=$work/sys/run/agent
 
 # --- how a file declares its tests ---
@@ -49,7 +49,8 @@ run_as() { # run_as USER COMMAND...: in a clean environment
 }
 as_user() { run_as "$user1" "$@"; }
 as_other_user() { run_as "$user2" "$@"; }
-allow_users() { # allow_users POOL: both users may connect and create containers
+as_third_user() { run_as "$user3" "$@"; }
+allow_users() { # allow_users POOL: the first two users may connect and create containers
 	dmg pool update-acl "$1" -e "A::$user1@:rw"
 	dmg pool update-acl "$1" -e "A::$user2@:rw"
 }

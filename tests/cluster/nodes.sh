@@ -69,7 +69,7 @@ log_of() { echo "$work/sys/log/$1.$2.log"; } # log_of NODE PROGRAM
 start_server() { # start_server NODE OPTION...: returns once it answers
 	local said deadline=$((SECONDS + 60))
 	launch "$1" daos_server start "${@:2}"
-	until said=$(on "$1" dmg -i -l localhost system query 2>&1); do
+	until said=$(on "$1" sh -c 'dmg -l localhost system query || dmg -i -l localhost system query' 2>&1); do
 		{ kill -0 $! && [ $SECONDS -lt $deadline ]; } || { echo "$said"; cat "$(log_of "$1" daos_server)"; return 1; }
 		sleep 0.05
 	done
@@ -101,9 +101,11 @@ manual_file() { # manual_file server|agent|control
 	awk -v first="# /etc/daos/daos_$1.yml" '/^## / { here = $0 == "## Set up several servers" }
 		/^```/ { inside = 0 } here && index($0, first) == 1 { inside = 1 } inside' "$root/docs/servers.md"
 }
-configure_site() { # configure_site SED-SCRIPT NODE...: the manual's files, edited
+configure_site() { # configure_site SED-SCRIPT NODE...: the manual's files, edited, and certificates
 	local node file
+	daos_server generate-certs --dir "$work/certs" >/dev/null
 	for node in "${@:2}"; do
+		on "$node" cp -a "$work/certs" /etc/daos
 		for file in server agent control; do manual_file $file | sed -e "$1" | configure "$node" $file; done
 	done
 }

@@ -85,6 +85,7 @@ prepare() { # build, and put what the tests need where ordinary users can read i
 		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&
 		cp -a "$root/out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
+		ninja -C "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
 		{ grep -rlIZF "$root/out" "$shared/out" || true; } | xargs -0r sed -i "s|$root/out|$shared/out|g" &&
 		python3 "$here/make_tree.py" "$shared/tree" 800 && python3 "$here/make_tree.py" "$shared/small_tree" 40 &&
 		chmod -R a+rX "$shared"

@@ -12,22 +12,22 @@ limit_s=$((${DAOS_TEST_LONG:-0} ? 3600 : 900)) # for one test; it only ends a te
 
 fuse_mounts() { awk '$3 ~ /^fuse(\.|$)/ { print $2 }' /proc/mounts; }
 
-# Gives this mount namespace a /dev/fuse that everyone may open, and two more users. The machine's own files stay as they are.
+# Gives this mount namespace a /dev/fuse that everyone may open, and three more users. The machine's own files stay as they are.
 add_users() {
 	local private=$shared/$file.private name id=60000 m
 	# The namespace began with copies of all mounts. A copy would keep another system's dfuse alive after its unmount.
 	for m in $(fuse_mounts); do [[ $root/ = "$m"/* ]] || umount --lazy --no-canonicalize "$m"; done
 	mkdir "$private" && mount -t tmpfs -o mode=755 tmpfs "$private" && cp /etc/passwd /etc/group "$private" &&
 		mknod -m 666 "$private/fuse" c 10 229 || return
-	for name in "$user1" "$user2"; do
+	for name in "$user1" "$user2" "$user3"; do
 		while getent passwd $((++id)) || getent group $id; do :; done >/dev/null
 		sed -i "/^$name:/d" "$private/passwd" "$private/group"
 		echo "$name:x:$id:$id::$work/$name:/bin/bash" >>"$private/passwd"
 		echo "$name:x:$id:" >>"$private/group"
 	done
 	mount --bind "$private/fuse" /dev/fuse && mount --bind "$private/passwd" /etc/passwd && mount --bind "$private/group" /etc/group &&
-		umount "$private" && rmdir "$private" &&
-		install -d -o "$user1" -g "$user1" "$home1" && install -d -o "$user2" -g "$user2" "$home2"
+		umount "$private" && rmdir "$private" || return
+	for name in "$user1" "$user2" "$user3"; do install -d -o "$name" -g "$name" "$work/$name"; done
 }
 
 failed=0 isolated=0

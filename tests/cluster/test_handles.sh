@@ -52,7 +52,9 @@ agent_stop() { # with SIGTERM, so that it removes what it has in /dev/shm
 
 pool_of_caller() {
 	need_users
-	local own=(dmg -o "$work/sys/etc/daos_control.yml")
+	local own=(dmg -o "$work/own.yml")
+	install -m 400 -o "$user1" "$work/sys/etc/certs/admin.key" "$home1" # an administrator who is not root
+	sed "s|key: .*|key: $home1/admin.key|" "$work/sys/etc/daos_control.yml" >"$work/own.yml"
 	as_user "${own[@]}" pool create --size=512MiB mine
 	dmg pool get-acl mine | tee acl
 	grep -qx "# Owner: $user1@" acl

@@ -120,7 +120,6 @@ state_fill(struct state *st)
 	state_pool_set_label(st, pool, "tank");
 	cont = state_cont_new(pool, cont_uuid);
 	cont->oid_next = 4096;
-	cont->generation = 3;
 	cont->open_hlc = 800;
 	cont->modify_hlc = 900;
 	check_rc(blob_set(&cont->attrs, packed, sizeof(packed)), 0);
@@ -162,7 +161,7 @@ state_look(const struct state *st)
 	check(state_rank(st, 1) != NULL && state_rank(st, 1)->incarnation == 78);
 	check(pool != NULL && pool->target_nr == 2 && pool->targets[1].rank == 1);
 	check(pool->map_version == 4 && pool->handle_nr == 1);
-	check(cont != NULL && cont->oid_next == 4096 && cont->generation == 3);
+	check(cont != NULL && cont->oid_next == 4096);
 	check(st->tomb_nr == 1 && state_session(st, client) != NULL);
 	check(state_session(st, client)->result_nr == 1);
 	return 0;

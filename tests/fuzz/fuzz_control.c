@@ -8,6 +8,8 @@
  * afterwards it still answers a ping, and started again it comes back: a request that is accepted
  * goes to the service's log, and what a replica cannot read there would keep it from ever starting.
  *
+ * The system is secure. A user sends each request first, and then the administrator.
+ *
  * Input: requests {operation 2, length 2, body}.
  *
  * With FUZZ_RUNS_MAIN: a program that tries pseudo-random inputs (fuzz_control_runs [NUMBER
@@ -27,6 +29,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/senders.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "tests/fuzz/fuzz_msg.h"
 #include "tests/fuzz/fuzz_runs.h"
@@ -53,6 +56,7 @@ static const struct {
     {OPC_ENG_POOL_DESTROY, &eng__pool_destroy_req__descriptor},
     {OPC_ENG_POOL_QUERY, &eng__pool_query_req__descriptor},
     {OPC_ENG_CONT_DESTROY, &eng__cont_destroy_req__descriptor},
+    {OPC_ENG_REVOKE, &mgmt__revocation__descriptor},
     {OPC_ENG_MAP_PUSH, &eng__map_push_req__descriptor},
     {OPC_ENG_STOP, &eng__stop_req__descriptor},
     {OPC_ENG_START_MS, &eng__start_ms_req__descriptor},
@@ -126,7 +130,7 @@ static void
 open_system(struct sc *sc)
 {
 	const struct sc_conf conf = {
-	    .seed = 1, .engine_nr = 1, .target_nr = TARGET_NR, .client_nr = 1};
+	    .seed = 1, .engine_nr = 1, .target_nr = TARGET_NR, .client_nr = 1, .secure = true};
 	static const char *const names[] = {"a", "b"};
 	const void *const values[] = {"1", "22"};
 	const size_t sizes[] = {1, 2};
@@ -161,6 +165,8 @@ ask_all(struct sc *sc)
 	int snaps = 0;
 
 	SC_RC(daos_pool_query(cl->poh, NULL, &pool_info, NULL, NULL));
+	SC_RC(daos_pool_query_target(cl->poh, 0, 0, &(daos_target_info_t){0}, NULL));
+	SC_RC(daos_mgmt_list_pools(NULL, &nr, NULL, NULL));
 	SC_RC(daos_pool_get_attr(cl->poh, 1, names, (void *const *)values, &size, NULL));
 	SC_RC(daos_pool_list_attr(cl->poh, NULL, &list, NULL));
 	SC_RC(daos_pool_del_attr(cl->poh, 1, names, NULL));
@@ -184,7 +190,7 @@ ask_all(struct sc *sc)
 
 	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL));
 	SC_RC(daos_cont_create_with_label(poh, "shed", NULL, NULL, NULL));
-	SC_RC(daos_cont_open(poh, "shed", DAOS_COO_RW, &coh, NULL, NULL));
+	SC_RC(daos_cont_open(poh, "shed", DAOS_COO_EX, &coh, NULL, NULL));
 	SC_RC(daos_cont_close(coh, NULL));
 	SC_RC(daos_cont_destroy(poh, "shed", 0, NULL));
 	SC_RC(daos_pool_disconnect(poh, NULL));
@@ -378,7 +384,7 @@ next_req(const uint8_t *data, size_t size, struct req *ret_req)
 }
 
 static int co_fn
-ask(struct sc *sc, struct rpc_peer *peer, const struct req *req)
+ask(struct sc *sc, struct rpc_ep *ep, struct rpc_peer *peer, const struct req *req)
 {
 	struct iovec iov = {.iov_base = req->body, .iov_len = req->len};
 	struct rpc_call call = {
@@ -387,10 +393,28 @@ ask(struct sc *sc, struct rpc_peer *peer, const struct req *req)
 	    .body_nr = req->len > 0,
 	    .deadline_ns = xs_now_ns(sc->admin_xs) + CALL_NS,
 	};
-	int rc = rpc_call_send(sc->admin_ep, peer, &call);
+	int rc = rpc_call_send(ep, peer, &call);
 
 	rpc_call_fini(&call);
 	return rc != 0 ? rc : call.status;
+}
+
+/* Without a key: its credentials and handles are checked, and it may not send what is for members.
+ */
+static void co_fn
+ask_as_user(struct sc *sc, const struct req *req)
+{
+	struct rpc_ep_conf conf = {.xs = sc->admin_xs, .net = sc->clients[0].net};
+	struct rpc_peer *peer;
+	struct rpc_ep *ep;
+	int rc;
+
+	SC_RC(rpc_ep_open(&conf, &ep));
+	SC_RC(rpc_peer_get(ep, sc->nodes[0].uri, &peer));
+	rc = ask(sc, ep, peer, req);
+	SC_CHECK(sender_least_role(req->opc) == RPC_ANYONE || rc == -DER_NO_PERM);
+	rpc_peer_put(peer);
+	rpc_ep_close(ep);
 }
 
 static int co_fn
@@ -407,9 +431,10 @@ ask_input(struct sc *sc, void *arg)
 		if (desc_of(req.opc) == NULL)
 			continue;
 		in->replica_lost = in->replica_lost || req.opc == OPC_ENG_START_MS;
-		ask(sc, peer, &req);
+		ask_as_user(sc, &req);
+		ask(sc, sc->admin_ep, peer, &req);
 	}
-	SC_RC(ask(sc, peer, &ping));
+	SC_RC(ask(sc, sc->admin_ep, peer, &ping));
 	rpc_peer_put(peer);
 	return 0;
 }

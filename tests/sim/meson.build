@@ -25,6 +25,8 @@ test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', depe
 test('sim_leases',
   executable('test_sim_leases', 'scenarios/test_leases.c', 'harness/nodes.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),
@@ -140,6 +142,9 @@ test('sim_storm_moves', test_sim_storm,
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 test('sim_storm_lost', test_sim_storm,
   args: ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', sim_plain ? '14' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# Every request between engines waits for, and carries, a proof of the system key.
+test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first', '400', '--runs', sim_plain ? '48' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {

@@ -45,7 +45,6 @@ node_start(struct cluster *c, uint32_t i)
 	    .ms_uris = uris,
 	    .ms_uri_nr = 1,
 	    .bootstrap = i == 0,
-	    .insecure = true,
 	    .scm_bytes = c->conf.disk_bytes / 4,
 	    .nvme_bytes = c->conf.disk_bytes / 2,
 	    .first_core = -1,

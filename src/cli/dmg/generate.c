@@ -10,6 +10,7 @@
 
 #include <daos_errno.h>
 
+#include "client/control/http.h"
 #include "cli/dmg/dmg.h"
 #include "client/control/hostlist.h"
 
@@ -148,7 +149,8 @@ file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t
 		control[0] != '\0' ? control : json_str(p->interfaces[0], "Device"),
 		json_str(p->interfaces[0], "Provider"));
 	free(list);
-	fprintf(out, "transport_config:\n  allow_insecure: true\nengines:\n");
+	fprintf(out, "transport_config:\n  allow_insecure: %s\nengines:\n",
+		http_has_certs() ? "false" : "true");
 	for (uint32_t i = 0; i < p->engine_nr; i++) {
 		fprintf(out,
 			"- targets: %u\n  pinned_numa_node: %u\n  fabric_iface: %s\n"

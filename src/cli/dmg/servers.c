@@ -6,7 +6,7 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/control/conf.h"
+#include "client/control/certs.h"
 #include "client/control/hostlist.h"
 
 /* Read once for the whole command, so that each warning appears once. */
@@ -37,18 +37,19 @@ conf_read(struct cli *cli)
 
 	if (path == NULL) {
 		path = CONF_DIR_DEFAULT "/daos_control.yml";
-		if (access(path, F_OK) != 0) {
-			if (cli_flag(cli, "insecure"))
-				return 0;
-			return cli_fail(
-			    cli, -DER_NONEXIST,
-			    "%s: no such file; name one with -o, or use -i for the local server",
-			    path);
-		}
+		if (access(path, F_OK) != 0 && !cli_flag(cli, "insecure") &&
+		    access(CERTS_DIR_DEFAULT, F_OK) != 0)
+			return cli_fail(cli, -DER_NONEXIST,
+					"%s: no such file; name one with -o, or use -i for a local "
+					"server without certificates",
+					path);
+		if (access(path, F_OK) != 0)
+			path = "/dev/null"; /* the defaults */
 	}
 	rc = conf_control_load(path, cli_flag(cli, "insecure"), &site.conf, err);
 	if (rc != 0)
 		return cli_fail(cli, rc, "%s", err);
+	http_use_certs(site.conf->transport_config);
 	warnings_print();
 	return 0;
 }

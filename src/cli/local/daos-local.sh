@@ -13,6 +13,7 @@
 #   --mount DIR   mount there (default: where it was last; at first /tmp/daos/tank/home)
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
+#   --insecure    create the system without certificates; any user can then administer it
 #   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated
 #
 # A later start finds the system as it was left: same ranks, same files.
@@ -24,9 +25,9 @@ prefix=${bin%/*}
 default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/local")
 ranks="" dir=$default_dir action=""
 pool=tank cont=home mnt="" port=""
-stride=4 size="" sources=()
+stride=4 size="" insecure=false sources=()
 
-usage() { sed -n '2,18s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,19s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: daos-local: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -54,6 +55,7 @@ while [ $# -gt 0 ]; do
 		sources+=("$(realpath -- "$2")")
 		shift
 		;;
+	--insecure) insecure=true ;;
 	-h | --help) usage; exit 0 ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	start | stop | remove | status | env | check)
@@ -84,7 +86,7 @@ where="" # the option that finds this system again
 
 export PATH=$bin:$PATH
 export DAOS_AGENT_DRPC_DIR=$dir/run/agent
-log=$dir/log
+log=$dir/log certs=$dir/etc/certs
 server_pid_file=$dir/run/daos_server.pid
 agent_pid_file=$dir/run/daos_agent.pid
 
@@ -212,6 +214,11 @@ for program in daos_server:daos-server daos_agent:daos-client dfuse:daos-client 
 done
 
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
+transport_config() { # transport_config ROLE
+	echo "transport_config:"
+	echo "  allow_insecure: $insecure"
+	$insecure || printf '  %s\n' "ca_cert: $certs/daosCA.crt" "cert: $certs/$1.crt" "key: $certs/$1.key"
+}
 write_config() {
 	local n=${ranks:-4} control_port=${port:-10001} i
 	# One of 127 blocks below 32768, from where on the kernel gives ports to anybody's connections; 31416 by default.
@@ -226,8 +233,7 @@ telemetry_port: $telemetry_port
 provider: ofi+tcp
 socket_dir: $dir/run
 control_log_file: $log/daos_server.log
-transport_config:
-  allow_insecure: true
+$(transport_config server)
 engines:
 YAML
 		for ((i = 0; i < n; i++)); do
@@ -251,15 +257,13 @@ access_points: [localhost]
 port: $control_port
 runtime_dir: $dir/run/agent
 log_file: $log/daos_agent.log
-transport_config:
-  allow_insecure: true
+$(transport_config agent)
 YAML
 	cat >"$dir/etc/daos_control.yml" <<YAML
 name: daos_server
 port: $control_port
 hostlist: [localhost]
-transport_config:
-  allow_insecure: true
+$(transport_config admin)
 YAML
 }
 mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directories in $dir"
@@ -272,6 +276,14 @@ if [ -n "$ranks" ] && [ "$(grep -c '^- targets' "$dir/etc/daos_server.yml")" != 
 	die "$dir holds a system of $(grep -c '^- targets' "$dir/etc/daos_server.yml") ranks; use --dir for another one, or delete this one first"
 elif [ -n "$port" ] && [ "$port" != "$has_port" ]; then
 	die "$dir holds a system with port $has_port; use --dir for another one, or delete this one first"
+fi
+if grep -qiE '^ +allow_insecure: *(true|yes|on)' "$dir/etc/daos_server.yml"; then
+	say "this system has no certificates: every user of this machine can administer it and read its data (see daos_server(8))"
+elif $insecure; then
+	die "$dir holds a system with certificates; use --dir for another one, or leave out --insecure"
+elif grep -qF "$certs/" "$dir/etc/daos_server.yml"; then # also renews those that expire soon
+	daos_server generate-certs --dir "$certs" >"$log/daos-local.log" 2>&1 ||
+		die "cannot generate the certificates" "$log/daos-local.log"
 fi
 n=$(grep -c '^- targets' "$dir/etc/daos_server.yml")
 dmg() { command dmg -o "$dir/etc/daos_control.yml" "$@"; }

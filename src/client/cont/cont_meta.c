@@ -20,6 +20,23 @@
 
 /* --- query --- */
 
+/* Without the right to get properties, the service sends only those that a client needs. */
+static bool
+props_withheld(const struct cont *cont, const daos_prop_t *prop, const Mgmt__ContQueryRep *rep)
+{
+	if ((cont->rights & DAOS_ACL_PERM_GET_PROP) != 0)
+		return false;
+	for (uint32_t i = 0; i < prop->dpp_nr; i++) {
+		bool sent = false;
+
+		for (size_t k = 0; k < rep->n_props; k++)
+			sent |= rep->props[k]->type == prop->dpp_entries[i].dpe_type;
+		if (!sent)
+			return true;
+	}
+	return prop->dpp_nr == 0;
+}
+
 static int co_fn
 cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t *prop)
 {
@@ -35,6 +52,8 @@ cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t
 		return rc;
 	if (info != NULL && rep->info == NULL)
 		rc = -DER_PROTO;
+	if (rc == 0 && prop != NULL && props_withheld(cont, prop, rep))
+		rc = -DER_NO_PERM;
 	if (rc == 0 && prop != NULL)
 		rc = prop_from_msgs(prop, rep->props, rep->n_props, 0);
 	if (rc == 0 && info != NULL)

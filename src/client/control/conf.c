@@ -1,29 +1,50 @@
 /* What the configuration files have in common, and daos_control.yml: see conf.h. */
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <daos_errno.h>
 
+#include "client/control/certs.h"
 #include "client/control/conf.h"
 
 const struct conf_field conf_transport_fields[] = {
     {CONF_KEY(CONF_BOOL, struct conf_transport, allow_insecure)},
-    {"ca_cert", CONF_UNUSED},
-    {"cert", CONF_UNUSED},
-    {"key", CONF_UNUSED},
-    {"client_cert_dir", CONF_UNUSED},
+    {CONF_KEY(CONF_STRING, struct conf_transport, ca_cert)},
+    {CONF_KEY(CONF_STRING, struct conf_transport, cert)},
+    {CONF_KEY(CONF_STRING, struct conf_transport, key)},
+    {CONF_KEY(CONF_STRING, struct conf_transport, client_cert_dir)},
     {0},
 };
 
 int
-conf_transport_check(const struct conf_file *file, const struct conf_transport *t,
-		     char err[CONF_ERR_LEN])
+conf_transport_settle(struct conf_file *file, struct conf_transport **t, bool insecure,
+		      enum cert_role role, char err[CONF_ERR_LEN])
 {
-	if (t != NULL && t->allow_insecure == CONF_TRUE)
+	struct conf_transport *files = *t != NULL ? *t : conf_alloc(file, sizeof(*files));
+
+	*t = NULL;
+	snprintf(err, CONF_ERR_LEN, "out of memory");
+	if (files == NULL)
+		return -DER_NOMEM;
+	if (insecure || files->allow_insecure == CONF_TRUE) {
+		if (files->ca_cert != NULL || files->cert != NULL || files->key != NULL ||
+		    files->client_cert_dir != NULL)
+			conf_warn(file, "transport_config", "insecure mode uses none of its files");
 		return 0;
-	conf_bad(err, file, "transport_config",
-		 "certificates are not supported yet; set 'allow_insecure: true' to run without "
-		 "them on a trusted network");
-	return -DER_NOSYS;
+	}
+	if (files->client_cert_dir != NULL && role != CERT_SERVER)
+		conf_warn(file, "transport_config.client_cert_dir", "only daos_server uses it");
+	if (files->ca_cert == NULL)
+		files->ca_cert = conf_printf(file, CERTS_DIR_DEFAULT "/" CERTS_CA_NAME ".crt");
+	if (files->cert == NULL)
+		files->cert = conf_printf(file, CERTS_DIR_DEFAULT "/%s.crt", cert_role_name(role));
+	if (files->key == NULL)
+		files->key = conf_printf(file, CERTS_DIR_DEFAULT "/%s.key", cert_role_name(role));
+	if (files->ca_cert == NULL || files->cert == NULL || files->key == NULL)
+		return -DER_NOMEM;
+	*t = files;
+	return certs_check(files, role, time(NULL), err);
 }
 
 bool
@@ -65,7 +86,7 @@ conf_control_load(const char *path, bool insecure, struct conf_control **ret_con
 	if (rc != 0)
 		return rc;
 	conf->file = file;
-	rc = insecure ? 0 : conf_transport_check(file, conf->transport_config, err);
+	rc = conf_transport_settle(file, &conf->transport_config, insecure, CERT_ADMIN, err);
 	if (rc != 0)
 		conf_free(file);
 	else

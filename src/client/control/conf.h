@@ -93,11 +93,22 @@ const char *conf_warning(const struct conf_file *file, uint32_t idx);
 
 struct conf_transport {
 	enum conf_bool allow_insecure;
+	char *ca_cert;
+	char *cert;
+	char *key;
+	char *client_cert_dir; /* NULL: every agent's certificate from the CA counts */
 };
+enum cert_role { CERT_SERVER = 1, CERT_AGENT = 2, CERT_ADMIN = 4 };
+#define CONF_INSECURE_WARNING                                                                      \
+	"insecure mode: no certificates are used, so whoever reaches this system can administer "  \
+	"it and act as any user; docs/security.md says how to secure it"
+
 extern const struct conf_field conf_transport_fields[];
-/* Certificates are not supported yet: anything but allow_insecure: true is refused, and says so. */
-int conf_transport_check(const struct conf_file *file, const struct conf_transport *t,
-			 char err[CONF_ERR_LEN]);
+/* Fill in the defaults for a program with this role, and check its certificates (certs.h). *t may
+ * be NULL before. Afterwards it is NULL exactly if the program runs without certificates. insecure:
+ * the command line says so. */
+int conf_transport_settle(struct conf_file *file, struct conf_transport **t, bool insecure,
+			  enum cert_role role, char err[CONF_ERR_LEN]);
 
 /* System names: 1 to 15 letters, digits, '.', '_', '-'. */
 bool conf_system_name_ok(const char *name);

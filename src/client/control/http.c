@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <curl/curl.h>
+#include <openssl/crypto.h>
 
 #include <daos_errno.h>
 
@@ -14,6 +16,20 @@
 #include "client/control/http.h"
 
 enum { CALLS_MAX = 256 }; /* at a time */
+
+static const struct conf_transport *certs; /* NULL: plain HTTP */
+
+void
+http_use_certs(const struct conf_transport *files)
+{
+	certs = files;
+}
+
+bool
+http_has_certs(void)
+{
+	return certs != NULL;
+}
 
 struct body {
 	char *data;
@@ -50,6 +66,10 @@ curl_to_der(CURLcode code)
 		return -DER_UNREACH;
 	case CURLE_OUT_OF_MEMORY:
 		return -DER_NOMEM;
+	case CURLE_PEER_FAILED_VERIFICATION:
+	case CURLE_SSL_CERTPROBLEM:
+	case CURLE_SSL_CACERT_BADFILE:
+		return -DER_BAD_CERT;
 	default:
 		return -DER_PROTO;
 	}
@@ -59,11 +79,31 @@ curl_to_der(CURLcode code)
 struct transfer {
 	CURL *curl;
 	struct curl_slist *headers;
+	struct curl_slist *route;
+	char detail[CURL_ERROR_SIZE];
 	char where[HOST_TEXT_LEN];
 	char url[HOST_TEXT_LEN + 128];
 	struct body body;
 	long code;
 };
+
+/* The certificate of every server has the name "server", whatever its host is called. */
+static bool
+transfer_secure(struct transfer *t, const char *method)
+{
+	char route[HOST_TEXT_LEN + 16];
+
+	snprintf(route, sizeof(route), "server::%s", t->where);
+	snprintf(t->url, sizeof(t->url), "https://server/v1/%s", method);
+	t->route = curl_slist_append(NULL, route);
+	curl_easy_setopt(t->curl, CURLOPT_CAPATH, NULL); /* not the machine's own CAs */
+	return t->route != NULL &&
+	       curl_easy_setopt(t->curl, CURLOPT_CONNECT_TO, t->route) == CURLE_OK &&
+	       curl_easy_setopt(t->curl, CURLOPT_SSLVERSION, CURL_SSLVERSION_TLSv1_2) == CURLE_OK &&
+	       curl_easy_setopt(t->curl, CURLOPT_CAINFO, certs->ca_cert) == CURLE_OK &&
+	       curl_easy_setopt(t->curl, CURLOPT_SSLCERT, certs->cert) == CURLE_OK &&
+	       curl_easy_setopt(t->curl, CURLOPT_SSLKEY, certs->key) == CURLE_OK;
+}
 
 /* post: NULL for GET. */
 static int
@@ -79,11 +119,14 @@ transfer_init(struct transfer *t, const char *host, uint16_t port, const char *m
 	host_join(name, port, t->where);
 	snprintf(t->url, sizeof(t->url), "http://%s/v1/%s", t->where, method);
 	t->curl = curl_easy_init();
-	if (t->curl == NULL) {
+	if (t->curl == NULL || (certs != NULL && !transfer_secure(t, method))) {
+		curl_slist_free_all(t->route);
+		curl_easy_cleanup(t->curl);
 		snprintf(err, HTTP_ERR_LEN, "out of memory");
 		return -DER_NOMEM;
 	}
 	curl_easy_setopt(t->curl, CURLOPT_URL, t->url);
+	curl_easy_setopt(t->curl, CURLOPT_ERRORBUFFER, t->detail);
 	curl_easy_setopt(t->curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(t->curl, CURLOPT_PROXY, "");
 	curl_easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, "http,https");
@@ -103,6 +146,35 @@ transfer_init(struct transfer *t, const char *host, uint16_t port, const char *m
 	return 0;
 }
 
+static void
+failure_explain(const struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
+{
+	const char *hint = "";
+
+	if (code == CURLE_COULDNT_CONNECT) {
+		snprintf(err, HTTP_ERR_LEN, "%s: no daos_server answers there (connection refused)",
+			 t->where);
+		return;
+	}
+	if (certs != NULL && curl_to_der(code) == -DER_BAD_CERT) {
+		snprintf(
+		    err, HTTP_ERR_LEN,
+		    "%.80s: %.120s with the CA %.120s; both sides need valid certificates from one "
+		    "run of daos_server generate-certs",
+		    t->where, t->detail, certs->ca_cert);
+		return;
+	}
+	if (code == CURLE_SSL_CONNECT_ERROR)
+		hint = "; either that server runs with allow_insecure, or its certificate is from "
+		       "another CA";
+	else if (certs == NULL && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR ||
+				   code == CURLE_UNSUPPORTED_PROTOCOL))
+		hint =
+		    "; if that server uses certificates, name yours in transport_config, without "
+		    "allow_insecure and -i";
+	snprintf(err, HTTP_ERR_LEN, "%s: %s%s", t->where, curl_easy_strerror(code), hint);
+}
+
 /* Leaves t->body to the caller. */
 static int
 transfer_end(struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
@@ -110,11 +182,9 @@ transfer_end(struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
 	if (code == CURLE_OK)
 		curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &t->code);
 	else
-		snprintf(err, HTTP_ERR_LEN, "%s: %s", t->where,
-			 code == CURLE_COULDNT_CONNECT
-			     ? "no daos_server answers there (connection refused)"
-			     : curl_easy_strerror(code));
-	log_debug("%s: %s, HTTP %ld", t->url, curl_easy_strerror(code), t->code);
+		failure_explain(t, code, err);
+	log_debug("%s %s: %s, HTTP %ld", t->where, t->url, curl_easy_strerror(code), t->code);
+	curl_slist_free_all(t->route);
 	curl_slist_free_all(t->headers);
 	curl_easy_cleanup(t->curl);
 	t->curl = NULL;
@@ -212,15 +282,47 @@ http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const
 	free(post);
 }
 
+static size_t
+header_take(char *line, size_t size, size_t nmemb, void *arg)
+{
+	static const char name[] = HTTP_KEY_HEADER ":";
+	size_t len = size * nmemb;
+	struct mac_key *key = arg;
+	unsigned char *bytes;
+	char text[128], *end;
+	uint64_t expires_s;
+	long got = 0;
+
+	if (len < sizeof(name) || len >= sizeof(text) ||
+	    strncasecmp(line, name, sizeof(name) - 1) != 0)
+		return len;
+	memcpy(text, line, len);
+	text[len] = '\0';
+	text[strcspn(text, "\r\n")] = '\0';
+	expires_s = strtoull(text + sizeof(name) - 1, &end, 10);
+	bytes = *end == ':' ? OPENSSL_hexstr2buf(end + 1, &got) : NULL;
+	if (bytes != NULL && got == MAC_KEY_BYTES) {
+		key->expires_s = expires_s;
+		memcpy(key->bytes, bytes, MAC_KEY_BYTES);
+	}
+	OPENSSL_free(bytes);
+	return len;
+}
+
 int
 http_get_raw(const char *host, uint16_t port_default, const char *method, uint32_t timeout_ms,
-	     uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
+	     uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key, char err[HTTP_ERR_LEN])
 {
 	struct transfer t = {0};
 	int rc;
 
 	err[0] = '\0';
 	rc = transfer_init(&t, host, port_default, method, NULL, timeout_ms, err);
+	if (rc == 0 && ret_key != NULL) {
+		ret_key->expires_s = 0;
+		curl_easy_setopt(t.curl, CURLOPT_HEADERFUNCTION, header_take);
+		curl_easy_setopt(t.curl, CURLOPT_HEADERDATA, ret_key);
+	}
 	if (rc == 0)
 		rc = transfer_end(&t, curl_easy_perform(t.curl), err);
 	if (rc == 0 && t.code != 200) {

@@ -12,13 +12,23 @@
 #include <stdint.h>
 #include <jansson.h>
 
+#include "client/control/conf.h"
+#include "net/rpc/key.h"
+
 enum { HTTP_ERR_LEN = 512, HTTP_BODY_MAX = 64 << 20 };
+
+/* In the answer to an agent: "EXPIRES_S:HEX", its struct mac_key. */
+#define HTTP_KEY_HEADER "Daos-Agent-Key"
+
+/* All later calls of this process use HTTPS with these files, which must stay; NULL: plain HTTP. */
+void http_use_certs(const struct conf_transport *files);
+bool http_has_certs(void);
 
 /* The call to one server. */
 struct http_answer {
 	const char *host; /* set by the caller: as host_split() takes it */
 	/* 0, the answer's status, or -DER_UNREACH (no connection), -DER_TIMEDOUT, -DER_PROTO (not
-	 * our protocol). Unless it is 0, err says in one line what happened. */
+	 * our protocol), -DER_BAD_CERT. Unless it is 0, err says in one line what happened. */
 	int rc;
 	json_t *response; /* with rc 0: a new reference, which may be to JSON's null */
 	char system[32];  /* that the server belongs to; "" if it did not say */
@@ -30,8 +40,10 @@ struct http_answer {
 void http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
 	       const json_t *req, uint32_t timeout_ms);
 
-/* GET of raw bytes (the attach info for agents): *ret_buf malloced. */
+/* GET of raw bytes (the attach info for agents): *ret_buf malloced. ret_key may be NULL; its
+ * expires_s is 0 if the server sent no key. */
 int http_get_raw(const char *host, uint16_t port_default, const char *method, uint32_t timeout_ms,
-		 uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
+		 uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
+		 char err[HTTP_ERR_LEN]);
 
 #endif

@@ -26,7 +26,7 @@ test_good(void **state)
 	assert_int_equal(*c->port, 10002);
 	assert_int_equal(c->hostlist_count, 2);
 	assert_string_equal(c->hostlist[1], "b:1");
-	assert_int_equal(conf_transport_check(c->file, c->transport_config, err), 0);
+	assert_null(c->transport_config);
 	conf_free(c->file);
 }
 
@@ -48,18 +48,17 @@ test_as_people_write(void **state)
 	char err[CONF_ERR_LEN];
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-		if (load(texts[i], &c, err) != 0)
+		if (conf_control_load(conf_test_file(texts[i]), false, &c, err) != 0)
 			fail_msg("%zu: %s", i, err);
 		assert_int_equal(*c->port, 7);
 		assert_int_equal(c->hostlist_count, 2);
 		assert_string_equal(c->hostlist[1], "a02");
-		assert_int_equal(c->transport_config->allow_insecure, CONF_TRUE);
+		assert_null(c->transport_config);
 		assert_null(conf_warning(c->file, 0));
 		conf_free(c->file);
 	}
 	assert_int_equal(load("# nothing but comments\n", &c, err), 0);
 	assert_null(c->port);
-	assert_int_equal(conf_transport_check(c->file, c->transport_config, err), -DER_NOSYS);
 	conf_free(c->file);
 }
 
@@ -73,8 +72,9 @@ test_warnings(void **state)
 			 0);
 	assert_int_equal(*c->port, 5);
 	assert_non_null(strstr(conf_warning(c->file, 0), "line 1: key 'port': '5m' is read as 5"));
-	assert_non_null(strstr(conf_warning(c->file, 1), "line 3: key 'transport_config.cert'"));
-	assert_non_null(strstr(conf_warning(c->file, 2), "line 5: a second YAML document"));
+	assert_non_null(strstr(conf_warning(c->file, 1), "line 5: a second YAML document"));
+	assert_non_null(
+	    strstr(conf_warning(c->file, 2), "line 2: key 'transport_config': insecure"));
 	assert_null(conf_warning(c->file, 3));
 	conf_free(c->file);
 }

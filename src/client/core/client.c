@@ -29,6 +29,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/credential.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"
 
@@ -57,6 +58,7 @@ struct client {
 	bool is_static; /* was given the addresses, asks no agent */
 	char *system;   /* NULL = any */
 	char *user, *group;
+	const struct mac_key *agent_key;
 	Mgmt__AttachInfoRep *info;
 	uint32_t uri_nr;
 	char *uris[CLIENT_URI_MAX];
@@ -196,6 +198,7 @@ client_set_static(struct client *client, const struct client_conf *conf)
 	int rc;
 
 	client->is_static = true;
+	client->agent_key = conf->agent_key;
 	rc = dup_opt(conf->system, &client->system);
 	if (rc == 0)
 		rc = dup_opt(conf->user, &client->user);
@@ -585,6 +588,7 @@ client_own_credential(struct client *client, Mgmt__Credential **ret_cred)
 	struct passwd pw, *pwp = NULL;
 	struct group gr, *grp = NULL;
 	char pbuf[4096], gbuf[4096], host[256] = "";
+	uint8_t *sig = NULL;
 
 	if (cred == NULL)
 		return -DER_NOMEM;
@@ -602,7 +606,11 @@ client_own_credential(struct client *client, Mgmt__Credential **ret_cred)
 			  : principal_of(grp != NULL ? gr.gr_name : NULL, cred->gid);
 	cred->machine = mem_strdup(host);
 	cred->made_s = env_real_ns(client->env) / 1000000000ull;
-	if (cred->user == NULL || cred->group == NULL || cred->machine == NULL) {
+	if (client->agent_key != NULL)
+		sig = cred->signature.data = mem_alloc(MAC_BYTES);
+	if (cred->user == NULL || cred->group == NULL || cred->machine == NULL ||
+	    (client->agent_key != NULL &&
+	     (sig == NULL || credential_sign(cred, client->agent_key, sig) != 0))) {
 		mgmt__credential__free_unpacked(cred, NULL);
 		return -DER_NOMEM;
 	}

@@ -46,6 +46,8 @@ struct client_conf {
 	const char *system; /* with ms_uris: its name; NULL = any */
 	const char *user;   /* with ms_uris: who asks, "name@"; NULL = the process' user */
 	const char *group;
+	const struct mac_key
+	    *agent_key; /* with ms_uris: signs the credential; not owned; or NULL */
 	const struct hold_ops *hold_ops; /* with ms_uris: NULL = handles have no lease */
 	void *hold_arg;
 };

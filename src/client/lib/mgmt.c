@@ -15,6 +15,7 @@
 struct list_pools_args {
 	daos_size_t *npools;
 	daos_mgmt_pool_info_t *pools;
+	Mgmt__Credential *cred;
 };
 
 static void
@@ -55,8 +56,10 @@ list_pools_op(struct op *op, void *arg)
 	daos_size_t i;
 	int rc;
 
+	req.cred = args->cred;
 	rc = op_ms_call(op, OPC_MS_POOL_LIST, &req.base, &mgmt__pool_list_rep__descriptor,
 			(ProtobufCMessage **)&rep);
+	mgmt__credential__free_unpacked(args->cred, NULL);
 	if (rc != 0)
 		return rc;
 	*args->npools = rep->n_pools;
@@ -84,5 +87,12 @@ daos_mgmt_list_pools(const char *group, daos_size_t *npools, daos_mgmt_pool_info
 	if (npools == NULL)
 		return -DER_INVAL;
 	rc = client_attach(client, group);
-	return rc != 0 ? rc : op_run(ev, list_pools_op, &args, sizeof(args));
+	if (rc == 0)
+		rc = client_credential(client, &args.cred);
+	if (rc != 0)
+		return rc;
+	rc = op_run(ev, list_pools_op, &args, sizeof(args));
+	if (rc != 0 && ev != NULL)
+		mgmt__credential__free_unpacked(args.cred, NULL);
+	return rc;
 }

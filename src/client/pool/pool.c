@@ -110,6 +110,7 @@ pool_fetch_map(struct op *op, struct pool *pool, uint32_t known_ver)
 	int rc;
 
 	req.pool = msg_uuid(pool->uuid);
+	req.pool_handle = msg_uuid(pool->handle);
 	req.known_version = known_ver;
 	rc = op_ms_call_until(op, OPC_MS_POOL_MAP_GET, &req.base,
 			      &mgmt__pool_map_get_rep__descriptor, (ProtobufCMessage **)&rep,

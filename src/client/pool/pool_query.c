@@ -126,6 +126,7 @@ pool_query(struct op *op, struct pool *pool, d_rank_list_t **ranks, daos_pool_in
 	int rc;
 
 	req.pool = pool->uuid_str;
+	req.pool_handle = msg_uuid(pool->handle);
 	req.mask = bits;
 	if (ranks != NULL && (bits & (DPI_ENGINES_DISABLED | DPI_ENGINES_DEAD)) == 0)
 		req.mask |= DPI_ENGINES_ENABLED;
@@ -205,43 +206,30 @@ target_state(uint32_t state)
 	}
 }
 
-/* Space of a target, from its engine. */
 static int co_fn
 target_space(struct op *op, struct pool *pool, const struct map_rank *rank, uint32_t index,
 	     struct daos_space *space)
 {
-	Eng__PoolQueryReq req = ENG__POOL_QUERY_REQ__INIT;
+	Mgmt__PoolRankSpaceReq req = MGMT__POOL_RANK_SPACE_REQ__INIT;
 	Eng__PoolQueryRep *rep;
-	uint8_t body[64];
-	struct iovec iov = {.iov_base = body};
-	struct rpc_call call = {.opc = OPC_ENG_POOL_QUERY, .body = &iov, .body_nr = 1};
-	struct rpc_peer *peer;
-	size_t i;
 	int rc;
 
-	req.pool = msg_uuid(pool->uuid);
-	iov.iov_len = eng__pool_query_req__pack(&req, body);
-	rc = ctx_peer(op->ctx, rank->rank, rank->uri, 0, &peer);
-	if (rc == 0)
-		rc = op_rpc(op, peer, &call);
+	req.pool_handle = msg_uuid(pool->handle);
+	req.rank = rank->rank;
+	rc = op_ms_call(op, OPC_MS_POOL_RANK_SPACE, &req.base, &eng__pool_query_rep__descriptor,
+			(ProtobufCMessage **)&rep);
 	if (rc != 0)
 		return rc;
-	rc = call.status;
-	if (rc == 0) {
-		rep = eng__pool_query_rep__unpack(NULL, call.reply_len, call.reply);
-		rc = rep == NULL ? -DER_PROTO : 0;
-		for (i = 0; rc == 0 && i < rep->n_targets; i++) {
-			if (rep->targets[i]->index != index)
-				continue;
-			space->s_total[DAOS_MEDIA_SCM] = rep->targets[i]->scm_total;
-			space->s_free[DAOS_MEDIA_SCM] = rep->targets[i]->scm_free;
-			space->s_total[DAOS_MEDIA_NVME] = rep->targets[i]->nvme_total;
-			space->s_free[DAOS_MEDIA_NVME] = rep->targets[i]->nvme_free;
-		}
-		eng__pool_query_rep__free_unpacked(rep, NULL);
+	for (size_t i = 0; i < rep->n_targets; i++) {
+		if (rep->targets[i]->index != index)
+			continue;
+		space->s_total[DAOS_MEDIA_SCM] = rep->targets[i]->scm_total;
+		space->s_free[DAOS_MEDIA_SCM] = rep->targets[i]->scm_free;
+		space->s_total[DAOS_MEDIA_NVME] = rep->targets[i]->nvme_total;
+		space->s_free[DAOS_MEDIA_NVME] = rep->targets[i]->nvme_free;
 	}
-	rpc_call_fini(&call);
-	return rc;
+	eng__pool_query_rep__free_unpacked(rep, NULL);
+	return 0;
 }
 
 static int co_fn

@@ -36,6 +36,13 @@ net_close(struct net *net)
 		net->ops->close(net);
 }
 
+void
+net_set_key(struct net *net, const struct mac_key *key)
+{
+	net->has_key = key != NULL;
+	net->key = key != NULL ? *key : (struct mac_key){0};
+}
+
 const char *
 net_provider(const struct net *net)
 {

@@ -24,6 +24,7 @@
 #include <daos_errno.h>
 
 #include "base/list.h"
+#include "net/rpc/key.h"
 #include "runtime/xs.h"
 
 enum {
@@ -103,7 +104,9 @@ struct fab_rma {
 struct fab_ep_conf {
 	struct xs *xs;
 	uint16_t port; /* 0 = any */
-	bool bounded;  /* it keeps to net_conf.conn_max, where the network can */
+	/* It only calls others. Where the network can, it keeps to net_conf.conn_max, takes
+	 * messages only over connections that it has made, and nobody else can use its address. */
+	bool bounded;
 	const struct fab_events *events;
 	void *arg;
 };
@@ -116,6 +119,8 @@ struct net_ops {
 struct net {
 	const struct net_ops *ops;
 	char provider[48];
+	bool has_key; /* net_set_key() */
+	struct mac_key key;
 };
 
 struct fab_ops {
@@ -136,6 +141,10 @@ struct fab_ops {
 	void (*mr_close)(struct fab_ep *ep, struct fab_mr *mr);
 	int (*rma)(struct fab_ep *ep, struct fab_peer *peer, struct fab_rma *op);
 	int (*rma_cancel)(struct fab_ep *ep, struct fab_rma *op); /* NULL: cannot */
+	/* These three are NULL where a network has no connections of its own. */
+	const char *(*sender)(struct fab_ep *ep);
+	void (*sender_proven)(struct fab_ep *ep);
+	void (*peer_admit)(struct fab_ep *ep, struct fab_peer *peer);
 };
 struct fab_ep {
 	const struct fab_ops *ops;
@@ -205,6 +214,30 @@ fab_peer_renew(struct fab_ep *ep, struct fab_peer *peer)
 {
 	if (ep->ops->peer_renew != NULL)
 		ep->ops->peer_renew(ep, peer);
+}
+
+/* During recv(): the URI under which the sender is to be answered. NULL: the network cannot tell.
+ */
+static inline const char *
+fab_sender(struct fab_ep *ep)
+{
+	return ep->ops->sender != NULL ? ep->ops->sender(ep) : NULL;
+}
+
+/* During recv(): the sender is who it claims to be, so its connection may carry messages to it. */
+static inline void
+fab_sender_proven(struct fab_ep *ep)
+{
+	if (ep->ops->sender_proven != NULL)
+		ep->ops->sender_proven(ep);
+}
+
+/* The peer has shown some right: its connection is not closed to make room for strangers. */
+static inline void
+fab_peer_admit(struct fab_ep *ep, struct fab_peer *peer)
+{
+	if (ep->ops->peer_admit != NULL)
+		ep->ops->peer_admit(ep, peer);
 }
 
 /* A message buffer of at least cap bytes (cap <= FAB_MSG_MAX); NULL without memory. */

@@ -10,7 +10,8 @@
  *
  * Messages to a peer leave on one connection, the peer's "tx"; an answer to a transfer leaves on
  * the connection its request came on. Whoever sends first connects; when both do so at the same
- * time there are two connections and each side sends on its own.
+ * time there are two connections and each side sends on its own. tcp_identity.c says when an
+ * accepted connection may be the "tx".
  */
 #include <errno.h>
 #include <stdio.h>
@@ -103,7 +104,7 @@ tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 	struct tcp_conn *conn;
 	int rc;
 
-	rc = tcp_peer_conn(ep, peer, &conn);
+	rc = tcp_peer_conn(ep, peer, false, &conn);
 	if (rc != 0)
 		return rc;
 	tcp_item_init(item, ITEM_MSG);
@@ -124,13 +125,15 @@ tcp_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_p
 	struct tcp_conn *conn;
 	union ip_addr sin;
 	struct hnode *n;
+	uint64_t token;
 
-	if (ip_parse_uri(uri, &sin) != 0)
+	if (tcp_uri_parse(uri, &sin, &token) != 0)
 		return -DER_INVAL;
 	peer = mem_new(struct fab_peer);
 	if (peer == NULL)
 		return -DER_NOMEM;
 	peer->sin = sin;
+	peer->token = token;
 	peer->arg = peer_arg;
 	peer->probe_fd = -1;
 	list_init(&peer->lost_link);
@@ -138,11 +141,10 @@ tcp_peer_open(struct fab_ep *base, const char *uri, void *peer_arg, struct fab_p
 	/* It may have come to us first. */
 	for (n = htable_first(&ep->by_sin, ip_hash(&sin)); n != NULL; n = htable_next(n)) {
 		conn = container_of(n, struct tcp_conn, node);
-		if (!ip_same(&conn->sin, &sin))
+		if (!tcp_conn_is_of(conn, peer))
 			continue;
 		conn->peer = peer;
-		if (peer->tx == NULL)
-			peer->tx = conn;
+		tcp_conn_offer(conn);
 	}
 	*ret_peer = peer;
 	return 0;
@@ -157,7 +159,7 @@ peer_conns_close(struct tcp_ep *ep, struct fab_peer *peer)
 	for (n = htable_first(&ep->by_sin, ip_hash(&peer->sin)); n != NULL; n = next) {
 		next = htable_next(n);
 		conn = container_of(n, struct tcp_conn, node);
-		if (ip_same(&conn->sin, &peer->sin))
+		if (tcp_conn_is_of(conn, peer))
 			tcp_conn_close(conn, false);
 	}
 }
@@ -278,6 +280,9 @@ static const struct fab_ops tcp_ops = {
     .mr_close = tcp_mr_close,
     .rma = tcp_rma,
     .rma_cancel = tcp_rma_cancel,
+    .sender = tcp_sender,
+    .sender_proven = tcp_sender_proven,
+    .peer_admit = tcp_peer_admit,
 };
 
 static int
@@ -315,6 +320,9 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.revokes = true;
 	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
 	ep->fork_gen = fork_gen();
+	ep->is_client = conf->bounded;
+	if (ep->is_client)
+		env_rand_fill(xs_env(conf->xs), ep->secret, sizeof(ep->secret));
 	if (conf->bounded && net->budget.max != 0) {
 		ep->budget = &net->budget;
 		atomic_fetch_add(&ep->budget->ep_nr, 1);

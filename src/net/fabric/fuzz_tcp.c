@@ -218,7 +218,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (conn == NULL)
 		abort();
 	if ((data[0] & 1) != 0)
-		tcp_conn_identify(conn, &sin);
+		tcp_conn_identify(conn, &sin, 0);
 	fuzz_stream(f, conn, data, size);
 	close(fds[1]);
 	return 0;

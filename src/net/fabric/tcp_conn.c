@@ -1,6 +1,5 @@
 /*
- * Connections of the TCP fabric: made, accepted, known by the address that the other end listens
- * on, closed.
+ * Connections of the TCP fabric: made, accepted, closed.
  *
  * Closing a connection only marks it and ends everything that waits for it; it is freed at the end
  * of the poll, so callbacks may break any connection at any time.
@@ -62,8 +61,7 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 	}
 	if (conn->known)
 		htable_remove(&ep->by_sin, &conn->node);
-	else
-		ep->stranger_nr--;
+	tcp_conn_admit(conn);
 	if (peer == NULL)
 		return;
 	if (peer->tx == conn)
@@ -132,69 +130,33 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 	list_init(&conn->txq);
 	list_init(&conn->rmas);
 	list_push_back(&ep->conns, &conn->link);
-	ep->stranger_nr++;
+	conn->stranger = accepted;
+	ep->stranger_nr += accepted;
 	tcp_conn_count(ep, 1);
 	return conn;
-}
-
-static struct fab_peer *
-peer_find(const struct tcp_ep *ep, const union ip_addr *sin)
-{
-	struct fab_peer *peer;
-	struct hnode *n;
-
-	for (n = htable_first(&ep->peers, ip_hash(sin)); n != NULL; n = htable_next(n)) {
-		peer = container_of(n, struct fab_peer, node);
-		if (ip_same(&peer->sin, sin))
-			return peer;
-	}
-	return NULL;
-}
-
-/* It is known now who is at the other end. */
-void
-tcp_conn_identify(struct tcp_conn *conn, const union ip_addr *sin)
-{
-	struct tcp_ep *ep = conn->ep;
-	struct tcp_conn *old;
-	struct hnode *n, *next;
-
-	/* Who connects again has lost its earlier connection, perhaps with its life. */
-	for (n = htable_first(&ep->by_sin, ip_hash(sin)); conn->accepted && n != NULL; n = next) {
-		next = htable_next(n);
-		old = container_of(n, struct tcp_conn, node);
-		if (old->accepted && ip_same(&old->sin, sin))
-			tcp_conn_close(old, true);
-	}
-	conn->sin = *sin;
-	conn->known = true;
-	ep->stranger_nr--;
-	htable_insert(&ep->by_sin, &conn->node, ip_hash(sin));
-	conn->peer = peer_find(ep, sin);
-	/* Ours may never come about: a firewall can let a client call and not be called. */
-	if (conn->peer != NULL && (conn->peer->tx == NULL || conn->peer->tx->connecting))
-		conn->peer->tx = conn;
 }
 
 static int
 hello_push(struct tcp_conn *conn)
 {
+	uint32_t len = TCP_HELLO + (conn->ep->is_client ? TCP_SECRET : 0);
 	struct tcp_item *item = tcp_conn_answer(conn);
 
 	if (item == NULL)
 		return -DER_NOMEM;
-	tcp_head_put(item, BLOCK_HELLO, TCP_HELLO);
+	tcp_head_put(item, BLOCK_HELLO, len);
 	put64(item->head + 8, TCP_MAGIC);
 	put32(item->head + 16, ip_port(&conn->ep->sin) | (uint32_t)TCP_VERSION << 16);
 	put32(item->head + 20, 0);
-	item->head_len = TCP_HEAD + TCP_HELLO;
+	memcpy(item->head + TCP_HEAD + TCP_HELLO, conn->ep->secret, TCP_SECRET);
+	item->head_len = TCP_HEAD + len;
 	tcp_conn_push(conn, item);
 	return 0;
 }
 
 /* The connection messages to the peer leave on, made if there is none. */
 int
-tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_conn)
+tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_conn **ret_conn)
 {
 	struct tcp_conn *conn;
 	struct hnode *n;
@@ -205,9 +167,12 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_co
 	for (n = htable_first(&ep->by_sin, ip_hash(&peer->sin)); peer->tx == NULL && n != NULL;
 	     n = htable_next(n)) {
 		conn = container_of(n, struct tcp_conn, node);
-		if (ip_same(&conn->sin, &peer->sin))
-			peer->tx = conn;
+		if (conn->peer == peer)
+			tcp_conn_offer(conn);
 	}
+	/* Another user may listen on the port of a client that has ended. */
+	if (peer->token != 0 && !reads && (peer->tx == NULL || !peer->tx->accepted))
+		return -DER_UNREACH;
 	*ret_conn = peer->tx;
 	if (peer->tx != NULL)
 		return 0;
@@ -220,7 +185,7 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_co
 	conn = tcp_conn_new(ep, fd, false);
 	if (conn == NULL)
 		return -DER_NOMEM;
-	tcp_conn_identify(conn, &peer->sin);
+	tcp_conn_identify(conn, &peer->sin, peer->token);
 	rc = hello_push(conn);
 	if (rc != 0)
 		return rc;
@@ -265,7 +230,7 @@ tcp_accept_again(struct xs_timer *t)
 	tcp_listen_watch(t->arg, true);
 }
 
-/* Make room among those that never said who they are. */
+/* Make room among those that have shown no right. */
 static void
 strangers_trim(struct tcp_ep *ep)
 {
@@ -276,7 +241,7 @@ strangers_trim(struct tcp_ep *ep)
 		return;
 	list_for_each (pos, &ep->conns) {
 		conn = list_entry(pos, struct tcp_conn, link);
-		if (!conn->known) {
+		if (conn->stranger) {
 			tcp_conn_close(conn, false);
 			return;
 		}

@@ -18,7 +18,7 @@
  *	   u64 zero, or a code: the payload is void
  *
  * HELLO: first on each connection, from who made it: u64 magic, u16 port it listens on, u16
- * version, u32 zero.
+ * version, u32 zero. A client adds its secret (tcp_identity.c).
  *
  * MSG: the payload is a message.
  *
@@ -55,6 +55,7 @@ enum {
 	TCP_HEAD_LONG = 32,
 	TCP_TRAILER = 8,
 	TCP_HELLO = 16,
+	TCP_SECRET = 16,
 	TCP_WANT = 8,
 	TCP_RMA_MAX = 64 << 20, /* bytes of one transfer */
 	TCP_RX_BLOCK = 64 * 1024,
@@ -70,7 +71,7 @@ enum {
 	TCP_TX_KEEP_LARGE = 16,
 	TCP_ANSWER_KEEP = 64,
 	TCP_EVENTS = 64,
-	TCP_STRANGERS = 256, /* connections that have not said who they are */
+	TCP_STRANGERS = 256, /* accepted connections that have shown no right */
 };
 
 enum block_type {
@@ -171,7 +172,11 @@ struct tcp_conn {
 	bool connecting;
 	bool accepted;
 	bool known;            /* HELLO has been sent or received */
+	bool stranger;         /* counts in ep->stranger_nr */
+	bool trusted;          /* it does lead to the owner of its address */
 	bool pollout;          /* EPOLLOUT is asked for */
+	uint64_t token;        /* of a client at the other end, else 0 */
+	char uri[FAB_URI_MAX]; /* of sin and token */
 	union ip_addr sin;     /* the listening address of the other end; valid if known */
 	struct fab_peer *peer; /* NULL: nobody has opened that address */
 	struct list txq;
@@ -199,6 +204,7 @@ struct tcp_conn {
 struct fab_peer {
 	struct hnode node; /* ep->peers */
 	union ip_addr sin;
+	uint64_t token;
 	void *arg;
 	struct tcp_conn *tx; /* messages leave here, NULL = not connected */
 	int probe_fd;
@@ -234,7 +240,10 @@ struct tcp_ep {
 	uint64_t next_id;
 	uint64_t next_key;
 	uint32_t stranger_nr;
-	struct tcp_budget *budget; /* NULL: not bounded */
+	bool is_client; /* fab_ep_conf.bounded */
+	uint8_t secret[TCP_SECRET];
+	struct tcp_conn *receiving; /* during recv() */
+	struct tcp_budget *budget;  /* NULL: not bounded */
 	uint32_t conn_nr;
 	uint64_t full_ns; /* the last turn in which no connection was idle */
 	bool accept_off;  /* out of descriptors: the timer takes it up again */
@@ -337,12 +346,25 @@ void tcp_dead_free(struct tcp_ep *ep);
 void tcp_conn_bad(struct tcp_conn *conn, const char *what);
 uint32_t tcp_lost_report(struct tcp_ep *ep);
 struct tcp_conn *tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted);
-void tcp_conn_identify(struct tcp_conn *conn, const union ip_addr *sin);
-int tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, struct tcp_conn **ret_conn);
+/* reads: the connection is only to read the peer's memory. */
+int tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_conn **ret_conn);
 void tcp_conn_connected(struct tcp_conn *conn);
 void tcp_listen_watch(struct tcp_ep *ep, bool on);
 void tcp_accept_again(struct xs_timer *t);
 uint32_t tcp_accept(struct tcp_ep *ep);
+
+/* tcp_identity.c */
+uint64_t tcp_token_of(const uint8_t secret[TCP_SECRET]);
+int tcp_uri_parse(const char *uri, union ip_addr *ret_sin, uint64_t *ret_token);
+/* It is known now whom the other end claims to be. */
+void tcp_conn_identify(struct tcp_conn *conn, const union ip_addr *sin, uint64_t token);
+bool tcp_conn_is_of(const struct tcp_conn *conn, const struct fab_peer *peer);
+/* Make it the peer's "tx" if it is fit for that and better than the present one. */
+void tcp_conn_offer(struct tcp_conn *conn);
+void tcp_conn_admit(struct tcp_conn *conn);
+const char *tcp_sender(struct fab_ep *base);
+void tcp_sender_proven(struct fab_ep *base);
+void tcp_peer_admit(struct fab_ep *base, struct fab_peer *peer);
 
 /* tcp_bound.c */
 /* Close idle connections as the budget demands. False: there is no room for a new one. */

@@ -41,7 +41,7 @@ tcp_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *op)
 
 	if (len == 0 || len > TCP_RMA_MAX)
 		return -DER_INVAL;
-	rc = tcp_peer_conn(ep, peer, &conn);
+	rc = tcp_peer_conn(ep, peer, !op->put, &conn);
 	if (rc != 0)
 		return rc;
 	tcp_item_init(&p->item, ITEM_RMA);
@@ -190,6 +190,7 @@ tcp_read_serve(struct tcp_conn *conn, uint64_t id, uint64_t key, uint64_t addr, 
 		item->piece = (struct iovec){.iov_base = mr->buf + addr, .iov_len = want};
 		item->trail_len = TCP_TRAILER;
 		list_push_back(&mr->items, &item->mr_link);
+		tcp_conn_admit(conn);
 	}
 	tcp_conn_push(conn, item);
 }

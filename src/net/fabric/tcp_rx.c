@@ -28,16 +28,19 @@ hello_take(struct tcp_conn *conn)
 {
 	union ip_addr sin;
 	uint32_t word = get32(conn->head + 16);
+	bool has_secret = get32(conn->head + 4) > TCP_HELLO;
 
 	if (conn->known || get64(conn->head + 8) != TCP_MAGIC || word >> 16 != TCP_VERSION ||
 	    (word & 0xffff) == 0 || get32(conn->head + 20) != 0 ||
+	    (has_secret && conn->ep->is_client) ||
 	    tcp_sock_peer(conn->fd, &conn->ep->sin, &sin) != 0) {
 		tcp_conn_bad(conn, "not one of ours");
 		return;
 	}
 	ip_set_port(&sin, (uint16_t)word);
 	tcp_sock_known(conn->fd, &conn->ep->sin, &sin);
-	tcp_conn_identify(conn, &sin);
+	tcp_conn_identify(conn, &sin,
+			  has_secret ? tcp_token_of(conn->head + TCP_HEAD + TCP_HELLO) : 0);
 	rx_head_next(conn);
 }
 
@@ -113,7 +116,7 @@ head_len(const uint8_t *head)
 
 	switch (get32(head)) {
 	case BLOCK_HELLO:
-		return len == TCP_HELLO ? TCP_HEAD + TCP_HELLO : 0;
+		return len == TCP_HELLO || len == TCP_HELLO + TCP_SECRET ? TCP_HEAD + len : 0;
 	case BLOCK_MSG:
 		return len > 0 && len <= FAB_MSG_MAX ? TCP_HEAD : 0;
 	case BLOCK_READ:
@@ -146,6 +149,10 @@ head_take(struct tcp_conn *conn)
 		hello_take(conn);
 		break;
 	case BLOCK_MSG:
+		if (conn->ep->is_client && conn->accepted) {
+			tcp_conn_bad(conn, "a message to a client that did not call");
+			return;
+		}
 		conn->rx = RX_MSG;
 		conn->msg_len = len;
 		conn->msg_nr = 0;
@@ -197,7 +204,9 @@ msg_deliver(struct tcp_conn *conn, struct fab_rx *rx, const uint8_t *msg, uint32
 	struct fab_ep *base = &conn->ep->base;
 
 	rx_head_next(conn);
+	conn->ep->receiving = conn;
 	base->events->recv(base->arg, rx, msg, len);
+	conn->ep->receiving = NULL;
 }
 
 static void

@@ -50,6 +50,7 @@ on_recv(void *arg, struct fab_rx *rx, const uint8_t *msg, uint32_t len)
 {
 	struct end *e = arg;
 
+	fab_sender_proven(e->ep);
 	e->recv_nr++;
 	e->last = msg[0];
 }

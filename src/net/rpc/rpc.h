@@ -23,6 +23,7 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
+#include "net/rpc/key.h"
 #include "runtime/co.h"
 #include "runtime/xs.h"
 
@@ -55,6 +56,9 @@ struct net_conf {
 int net_open_fabric(const struct net_conf *conf, struct net **ret_net);
 void net_close(struct net *net);
 const char *net_provider(const struct net *net);
+/* Endpoints that are opened afterwards prove this key to those they call, and ask for proofs from
+ * those who call them. NULL: no key. */
+void net_set_key(struct net *net, const struct mac_key *key);
 
 /* Is it up, with an IP address that other hosts can use? */
 bool net_interface_usable(const char *interface);
@@ -75,6 +79,12 @@ void sim_net_destroy(struct sim_net *sn);
 int net_open_sim(struct sim_net *sn, uint32_t node, struct net **ret_net);
 
 /* --- endpoint --------------------------------------------------------------------------------- */
+/* What a sender has proved. To an endpoint without a key, everybody is a member. */
+enum rpc_role {
+	RPC_ANYONE,
+	RPC_AGENT,  /* it has an agent's key */
+	RPC_MEMBER, /* it has the system key */
+};
 struct rpc_ep;
 struct rpc_ep_conf {
 	struct xs *xs;
@@ -83,6 +93,9 @@ struct rpc_ep_conf {
 	bool accept_calls; /* false: a client: only replies and bulk arrive; requests are refused */
 	uint32_t stream_nr_max; /* bound on handler coroutines at a time, 0 = default (4096); beyond
 				   it: -DER_AGAIN */
+	/* The least enum rpc_role that may send an opcode; others get -DER_NO_PERM. Negative: the
+	 * opcode cannot be registered. NULL: anyone may send any. */
+	int (*least_role)(uint32_t opc);
 };
 int rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep);
 /* Ends every outstanding call with -DER_CANCELED, refuses new ones, waits for handlers to finish.
@@ -93,6 +106,8 @@ void co_fn rpc_ep_close(struct rpc_ep *ep);
 void rpc_ep_drop(struct rpc_ep *ep);
 /* This endpoint's own address, e.g. "ofi+net://127.0.0.1:31416". */
 const char *rpc_ep_uri(const struct rpc_ep *ep);
+/* NULL: it has none, as in an insecure system. */
+const struct mac_key *rpc_ep_key(const struct rpc_ep *ep);
 struct rpc_ep_stats {
 	uint64_t packet_out_nr;
 	uint64_t packet_in_nr;
@@ -113,6 +128,9 @@ struct rpc_peer;
 int rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer);
 void rpc_peer_put(struct rpc_peer *peer);
 const char *rpc_peer_uri(const struct rpc_peer *peer);
+/* A handler has found that the peer has some right. An endpoint keeps only a few hundred peers that
+ * have shown none, and closes the connections of the oldest. */
+void rpc_peer_admit(struct rpc_peer *peer);
 
 /* --- bulk ------------------------------------------------------------------------------------- */
 enum rpc_bulk_access {
@@ -182,6 +200,7 @@ struct rpc_in { /* a request being handled */
 	const uint8_t *body;
 	uint32_t body_len;
 	struct rpc_peer *peer; /* where the reply and bulk go */
+	enum rpc_role role;    /* of the sender */
 	uint64_t deadline_ns;  /* the caller waits no longer than this (monotonic) */
 	void *priv;            /* the handler's */
 };

@@ -304,6 +304,31 @@ call_settle(struct rpc_ep *ep, struct rpc_peer *peer, uint64_t id, uint64_t seq)
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
+/* A request may hold secrets, and counts as proved only if it names the peer's incarnation. */
+static void co_fn
+call_greet(struct rpc_call_state *st)
+{
+	while (!st->done && !rpc_trust_may_call(st->peer)) {
+		rpc_peer_greet(st->peer);
+		st->greeting = true;
+		co_park();
+		st->greeting = false;
+	}
+}
+
+void
+rpc_calls_resume(struct rpc_peer *peer)
+{
+	struct list *pos;
+
+	list_for_each (pos, &peer->calls) {
+		struct rpc_call_state *st = list_entry(pos, struct rpc_call_state, peer_link);
+
+		if (st->greeting)
+			co_wake(st->waiter);
+	}
+}
+
 /* Queue the request, waiting for room while the peer is slow. */
 static int co_fn
 call_queue(struct rpc_call_state *st, const struct rpc_call *call, uint32_t body_len)
@@ -321,6 +346,9 @@ call_queue(struct rpc_call_state *st, const struct rpc_call *call, uint32_t body
 	int rc;
 
 	for (;;) {
+		call_greet(st);
+		if (st->done)
+			return st->rc;
 		now = xs_now_ns(st->ep->xs);
 		if (now >= st->deadline_ns)
 			return -DER_TIMEDOUT;
@@ -347,6 +375,8 @@ call_run(struct rpc_call_state *st, uint32_t body_len)
 		return rc;
 	st->seq = ++ep->call_seq;
 	st->waiter = co_self();
+	st->peer->admitted = true;
+	rpc_stranger_forget(st->peer);
 	st->sent_ns = xs_now_ns(ep->xs);
 	/* On the list from the start: a peer found dead meanwhile ends this call too. */
 	list_push_back(&st->peer->calls, &st->peer_link);

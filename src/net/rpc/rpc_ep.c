@@ -85,30 +85,20 @@ ep_tick(struct xs_timer *t)
 
 /* --- receiving -------------------------------------------------------------------------------- */
 
-/* Who sent this packet; NULL when it is to be dropped. The result is referenced. */
+/* Who sent this packet, referenced. The fabric's word counts over the packet's own. */
 static struct rpc_peer *
 packet_peer(struct rpc_ep *ep, const struct wire_pkt *pkt)
 {
-	char addr[WIRE_ADDR_MAX + 1];
-	struct rpc_peer *peer = rpc_peer_by_inc(ep, pkt->src_inc);
+	const char *sender = fab_sender(ep->fab);
+	char claimed[WIRE_ADDR_MAX + 1];
+	struct rpc_peer *peer;
 
-	if (peer != NULL) {
-		rpc_peer_hold(peer);
-		return peer;
+	if (sender == NULL) {
+		memcpy(claimed, pkt->addr, pkt->addr_len);
+		claimed[pkt->addr_len] = 0;
+		sender = claimed;
 	}
-	memcpy(addr, pkt->addr, pkt->addr_len);
-	addr[pkt->addr_len] = 0;
-	if (rpc_peer_get(ep, addr, &peer) != 0) {
-		ep->stats.malformed_nr++;
-		return NULL;
-	}
-	if (pkt->src_inc == peer->old_inc) {
-		ep->stats.stale_nr++;
-		rpc_peer_put(peer);
-		return NULL;
-	}
-	rpc_peer_set_inc(peer, pkt->src_inc);
-	return peer;
+	return rpc_peer_get(ep, sender, &peer) == 0 ? peer : NULL;
 }
 
 void
@@ -137,11 +127,12 @@ ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 }
 
 static void
-frame_take(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx)
+frame_take(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role role,
+	   struct fab_rx *rx)
 {
 	switch (frame->type) {
 	case WIRE_REQUEST:
-		rpc_serve_request(peer, frame, rx);
+		rpc_serve_request(peer, frame, role, rx);
 		break;
 	case WIRE_REPLY:
 	case WIRE_PART:
@@ -160,6 +151,7 @@ frame_take(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx 
 		rpc_call_cancelled(peer, frame->id);
 		break;
 	case WIRE_RESET: /* the packet's incarnation said it all */
+	case WIRE_PROOF:
 	case WIRE_TYPE_END:
 		break;
 	}
@@ -170,10 +162,20 @@ packet_take(struct rpc_ep *ep, struct rpc_peer *peer, struct wire_pkt *pkt, stru
 {
 	static const struct wire_frame reset = {.type = WIRE_RESET};
 	struct wire_frame frame;
-	bool known;
+	bool greeted = rpc_trust_may_call(peer), known;
+	enum rpc_role role;
 	int rc;
 
+	if (!rpc_trust_packet(peer, pkt, &role)) {
+		ep->stats.stale_nr++;
+		return;
+	}
+	if (pkt->src_inc != peer->inc)
+		rpc_peer_set_inc(peer, pkt->src_inc);
 	rpc_peer_heard(peer);
+	rpc_stranger_note(peer);
+	if (!greeted)
+		rpc_calls_resume(peer);
 	if (pkt->dst_inc != 0 && pkt->dst_inc != ep->inc) {
 		ep->stats.stale_nr++;
 		(void)rpc_peer_queue(peer, &reset, NULL, 0);
@@ -181,7 +183,7 @@ packet_take(struct rpc_ep *ep, struct rpc_peer *peer, struct wire_pkt *pkt, stru
 	}
 	while ((rc = wire_frame_next(pkt, &frame, &known)) > 0) {
 		ep->stats.frame_in_nr++;
-		frame_take(peer, &frame, rx);
+		frame_take(peer, &frame, role, rx);
 	}
 	if (rc == 0)
 		return;
@@ -205,8 +207,10 @@ ep_recv(void *arg, struct fab_rx *rx, const uint8_t *msg, uint32_t len)
 		return;
 	}
 	peer = packet_peer(ep, &pkt);
-	if (peer == NULL)
+	if (peer == NULL) {
+		ep->stats.malformed_nr++;
 		return;
+	}
 	packet_take(ep, peer, &pkt, rx);
 	rpc_peer_put(peer);
 }
@@ -259,11 +263,14 @@ rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep)
 	ep->xs = conf->xs;
 	ep->net = conf->net;
 	ep->accept_calls = conf->accept_calls;
+	ep->has_key = conf->net->has_key;
+	ep->key = conf->net->key;
+	ep->least_role = conf->least_role;
 	ep->stream_nr_max = conf->stream_nr_max != 0 ? conf->stream_nr_max : RPC_STREAM_NR_DEFAULT;
 	ep->slot_free = UINT32_MAX;
 	ep->fork_gen = fork_gen();
 	htable_init(&ep->by_uri);
-	htable_init(&ep->by_inc);
+	list_init(&ep->strangers);
 	list_init(&ep->peers);
 	list_init(&ep->active);
 	list_init(&ep->dirty);
@@ -281,7 +288,6 @@ rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep)
 	rc = fab_ep_open(conf->net, &fab_conf, &ep->fab);
 	if (rc != 0) {
 		htable_fini(&ep->by_uri);
-		htable_fini(&ep->by_inc);
 		free(ep);
 		return rc;
 	}
@@ -328,7 +334,6 @@ ep_free(struct rpc_ep *ep)
 	rpc_peers_close(ep);
 	fab_ep_close(ep->fab);
 	htable_fini(&ep->by_uri);
-	htable_fini(&ep->by_inc);
 	free(ep);
 }
 

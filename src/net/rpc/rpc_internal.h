@@ -7,6 +7,7 @@
  *	rpc_serve.c  requests this side handles
  *	rpc_parts.c  replies in several frames
  *	rpc_bulk.c   registered memory and transfers
+ *	rpc_trust.c  proofs of a key; the bound on peers that have shown no right
  */
 #ifndef NET_RPC_INTERNAL_H
 #define NET_RPC_INTERNAL_H
@@ -29,6 +30,8 @@ enum {
 	RPC_PEER_TX_MAX = 8, /* messages to one peer that the fabric works on at a time */
 	RPC_PEER_QUEUE_MAX = 8 << 20,          /* bytes queued for one peer */
 	RPC_PEER_IDLE_MAX = 4096,              /* peers kept that nobody refers to */
+	RPC_STRANGER_MAX = 256,                /* peers that are not admitted */
+	RPC_STRANGER_QUEUE_MAX = 256 << 10,    /* bytes queued for one of them */
 	RPC_CALL_NR_MAX = 1 << WIRE_SLOT_BITS, /* calls under way of one endpoint */
 	RPC_STREAM_NR_DEFAULT = 4096,
 	RPC_PING_IDS = 256,
@@ -54,6 +57,14 @@ struct rpc_op {
 	rpc_handler_t handler;
 	void *arg;
 	bool once; /* rpc_register_once() */
+	enum rpc_role least_role;
+};
+
+struct rpc_proof {
+	uint64_t src_inc;
+	uint64_t dst_inc;
+	uint64_t key_id; /* key.expires_s */
+	uint8_t mac[WIRE_PROOF_BYTES];
 };
 
 struct rpc_slot {
@@ -74,8 +85,13 @@ struct rpc_ep {
 	const char *addr; /* uri without the provider */
 	uint32_t addr_len;
 
+	bool has_key;
+	struct mac_key key;
+	int (*least_role)(uint32_t opc);
+	struct list strangers; /* peers that are not admitted, oldest first */
+	uint32_t stranger_nr;
+
 	struct htable by_uri;
-	struct htable by_inc;
 	struct list peers;   /* all, least recently made idle first */
 	struct list active;  /* those the tick looks after */
 	struct list dirty;   /* with something to send at the end of this turn */
@@ -111,7 +127,7 @@ struct rpc_ep {
 
 /*
  * A peer. Invariants: txq non-empty or calls non-empty or unsettled_nr > 0 => on ep->active;
- * fab != NULL; in by_inc exactly when inc != 0.
+ * fab != NULL.
  */
 struct rpc_peer {
 	struct rpc_ep *ep; /* NULL after the endpoint was closed under a reference */
@@ -119,14 +135,19 @@ struct rpc_peer {
 	struct list active_link;
 	struct list dirty_link;
 	struct list blocked_link;
+	struct list stranger_link;
 	struct hnode uri_node;
-	struct hnode inc_node;
 	uint32_t ref;
 	char uri[RPC_URI_MAX];
 	struct fab_peer *fab;
 	uint64_t inc;     /* 0 = nothing heard yet */
 	uint64_t old_inc; /* the one before, whose stragglers are dropped */
 	bool doubt;       /* given up: whoever answers next may be another incarnation */
+
+	bool admitted;              /* this side has called it, or it has shown some right */
+	enum rpc_role role;         /* of its last packet */
+	struct rpc_proof proof_in;  /* the last valid one */
+	struct rpc_proof proof_out; /* the last one sent */
 
 	struct list txq; /* fab_tx not yet taken by the fabric; the last may still grow */
 	uint64_t txq_bytes;
@@ -166,6 +187,7 @@ struct rpc_call_state {
 	uint64_t deadline_ns;
 	int rc;
 	bool done;
+	bool greeting;           /* not sent before the peer has proved its key */
 	struct rpc_parts *parts; /* of a large reply, while they arrive */
 	struct fab_rx *rx;       /* holds the reply, or */
 	uint8_t *heap;           /* owns the reply, or neither: copy */
@@ -210,12 +232,16 @@ const uint8_t *rpc_body_keep(struct rpc_ep *ep, struct fab_rx *rx, const uint8_t
 void rpc_body_drop(struct rpc_ep *ep, struct fab_rx **rx, uint8_t **heap);
 
 /* --- rpc_peer.c ------------------------------------------------------------------------------- */
-struct rpc_peer *rpc_peer_by_inc(struct rpc_ep *ep, uint64_t inc);
+/* Its URI without the provider. */
+const char *rpc_peer_addr(const struct rpc_peer *peer);
+void rpc_peer_forget_seen(struct rpc_peer *peer);
 void rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc);
 void rpc_peer_hold(struct rpc_peer *peer);
 /* Queue a frame; body pieces are copied. */
 int rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 		   uint32_t body_nr);
+/* An empty ping, whose answer brings the peer's incarnation and proof. */
+void rpc_peer_greet(struct rpc_peer *peer);
 void rpc_peer_heard(struct rpc_peer *peer);
 /* Something went wrong on the way to the peer: find out now whether it is there. */
 void rpc_peer_suspect(struct rpc_peer *peer);
@@ -236,6 +262,8 @@ void rpc_peers_close(struct rpc_ep *ep);
 
 /* --- rpc_call.c ------------------------------------------------------------------------------- */
 void rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx);
+/* The peer has proved its key: send the calls that waited for that. */
+void rpc_calls_resume(struct rpc_peer *peer);
 void rpc_call_end(struct rpc_call_state *st, int rc);
 void rpc_call_unknown(struct rpc_peer *peer, uint64_t id);
 void rpc_call_cancelled(struct rpc_peer *peer, uint64_t id);
@@ -246,7 +274,8 @@ void rpc_calls_drop(struct rpc_ep *ep);
 void rpc_calls_fini(struct rpc_ep *ep);
 
 /* --- rpc_serve.c ------------------------------------------------------------------------------ */
-void rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx);
+void rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role role,
+		       struct fab_rx *rx);
 void rpc_serve_refuse(struct rpc_peer *peer, uint64_t id, int status);
 void rpc_serve_cancel(struct rpc_peer *peer, uint64_t id);
 bool rpc_serve_knows(const struct rpc_peer *peer, uint64_t id);
@@ -255,6 +284,18 @@ void rpc_serve_settle(struct rpc_in_state *is);
 void rpc_serve_close(struct rpc_ep *ep);
 void rpc_serve_drop(struct rpc_ep *ep);
 void rpc_serve_fini(struct rpc_ep *ep);
+
+/* --- rpc_trust.c ------------------------------------------------------------------------------ */
+/* False: drop the packet. Otherwise *ret_role counts for its requests. */
+bool rpc_trust_packet(struct rpc_peer *peer, const struct wire_pkt *pkt, enum rpc_role *ret_role);
+bool rpc_trust_may_call(const struct rpc_peer *peer);
+/* Do packets to the peer start with a proof? */
+bool rpc_trust_wants_proof(const struct rpc_peer *peer);
+/* Write that frame. */
+void rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf);
+/* A packet came from the peer. May give up another one that is not admitted. */
+void rpc_stranger_note(struct rpc_peer *peer);
+void rpc_stranger_forget(struct rpc_peer *peer);
 
 /* --- rpc_parts.c ------------------------------------------------------------------------------ */
 int rpc_parts_queue(struct rpc_peer *peer, const struct wire_frame *reply, const uint8_t *body);

@@ -72,8 +72,8 @@ peer_idle(const struct rpc_peer *peer)
 	       list_empty(&peer->txq) && list_empty(&peer->calls) && list_empty(&peer->ins);
 }
 
-static void
-peer_forget_seen(struct rpc_peer *peer)
+void
+rpc_peer_forget_seen(struct rpc_peer *peer)
 {
 	free(peer->seen);
 	peer->seen = NULL;
@@ -86,15 +86,14 @@ peer_unhash(struct rpc_peer *peer)
 	struct rpc_ep *ep = peer->ep;
 
 	htable_remove(&ep->by_uri, &peer->uri_node);
-	if (peer->inc != 0)
-		htable_remove(&ep->by_inc, &peer->inc_node);
+	rpc_stranger_forget(peer);
 	list_del(&peer->link);
 	list_del(&peer->active_link);
 	list_del(&peer->dirty_link);
 	list_del(&peer->blocked_link);
 	fab_peer_close(ep->fab, peer->fab);
 	peer->fab = NULL;
-	peer_forget_seen(peer);
+	rpc_peer_forget_seen(peer);
 	ep->peer_nr--;
 }
 
@@ -154,6 +153,7 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	list_init(&peer->active_link);
 	list_init(&peer->dirty_link);
 	list_init(&peer->blocked_link);
+	list_init(&peer->stranger_link);
 	list_init(&peer->txq);
 	list_init(&peer->calls);
 	list_init(&peer->ins);
@@ -168,6 +168,12 @@ const char *
 rpc_peer_uri(const struct rpc_peer *peer)
 {
 	return peer->uri;
+}
+
+const char *
+rpc_peer_addr(const struct rpc_peer *peer)
+{
+	return uri_addr(peer->uri);
 }
 
 void
@@ -192,20 +198,6 @@ rpc_peer_put(struct rpc_peer *peer)
 	list_push_back(&peer->ep->peers, &peer->link);
 }
 
-struct rpc_peer *
-rpc_peer_by_inc(struct rpc_ep *ep, uint64_t inc)
-{
-	struct rpc_peer *peer;
-	struct hnode *n;
-
-	for (n = htable_first(&ep->by_inc, hash_u64(inc)); n != NULL; n = htable_next(n)) {
-		peer = container_of(n, struct rpc_peer, inc_node);
-		if (peer->inc == inc)
-			return peer;
-	}
-	return NULL;
-}
-
 /*
  * Somebody new lives at the peer's address: calls made to the one before have lost their answer.
  * Those made while in doubt who would be there go on; if the old one got them after all, a ping
@@ -218,10 +210,9 @@ rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 	struct list *pos, *tmp;
 
 	if (peer->inc != 0) {
-		htable_remove(&peer->ep->by_inc, &peer->inc_node);
 		peer->old_inc = peer->inc;
 		fab_peer_renew(peer->ep->fab, peer->fab);
-		peer_forget_seen(peer);
+		rpc_peer_forget_seen(peer);
 		rpc_unsettled_clear(peer);
 		list_for_each_safe (pos, tmp, &peer->calls) {
 			st = list_entry(pos, struct rpc_call_state, peer_link);
@@ -230,7 +221,6 @@ rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 		}
 	}
 	peer->inc = inc;
-	htable_insert(&peer->ep->by_inc, &peer->inc_node, hash_u64(inc));
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
@@ -308,20 +298,31 @@ tx_done(struct fab_tx *tx, int rc)
 		rpc_ep_idle_check(ep);
 }
 
+/* NULL: the message has no room for a proof. */
+static uint8_t *
+tx_proof(const struct rpc_ep *ep, const struct fab_tx *tx)
+{
+	uint8_t *first = tx->buf + wire_pkt_size(ep->addr_len);
+
+	return first[0] == WIRE_PROOF ? first : NULL;
+}
+
 /* A message with room for a frame of that size: the one being gathered, or a new one. */
 static struct fab_tx *
 peer_tx(struct rpc_peer *peer, uint32_t size)
 {
 	struct rpc_ep *ep = peer->ep;
+	uint32_t proof = rpc_trust_wants_proof(peer) ? wire_frame_size(WIRE_PROOF_BYTES) : 0;
 	struct fab_tx *tx;
 	uint32_t need;
 
 	if (!list_empty(&peer->txq)) {
 		tx = list_entry(peer->txq.prev, struct fab_tx, link);
-		if (size <= tx->cap - tx->len && tx->frame_nr < UINT16_MAX)
+		if (size <= tx->cap - tx->len && tx->frame_nr < UINT16_MAX &&
+		    (proof == 0 || tx_proof(ep, tx) != NULL))
 			return tx;
 	}
-	need = wire_pkt_size(ep->addr_len) + size;
+	need = wire_pkt_size(ep->addr_len) + proof + size;
 	if (need <= RPC_TX_SMALL && list_empty(&peer->txq))
 		need = RPC_TX_SMALL;
 	else
@@ -331,6 +332,13 @@ peer_tx(struct rpc_peer *peer, uint32_t size)
 		return NULL;
 	tx->len = wire_pkt_encode(tx->buf, ep->inc, peer->inc, ep->addr, ep->addr_len);
 	tx->frame_nr = 0;
+	if (proof != 0) { /* filled in when the message leaves */
+		wire_frame_encode(
+		    tx->buf + tx->len,
+		    &(struct wire_frame){.type = WIRE_PROOF, .body_len = WIRE_PROOF_BYTES});
+		tx->len += proof;
+		tx->frame_nr++;
+	}
 	tx->since_ns = xs_now_ns(ep->xs);
 	tx->done = tx_done;
 	tx->arg = peer;
@@ -348,7 +356,7 @@ rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const stru
 	uint8_t *p;
 	uint32_t i;
 
-	if (peer->txq_bytes + size > RPC_PEER_QUEUE_MAX)
+	if (peer->txq_bytes + size > (peer->admitted ? RPC_PEER_QUEUE_MAX : RPC_STRANGER_QUEUE_MAX))
 		return -DER_AGAIN;
 	tx = peer_tx(peer, size);
 	if (tx == NULL)
@@ -408,6 +416,8 @@ peer_flush(struct rpc_peer *peer)
 	while (!list_empty(&peer->txq) && peer->tx_nr < RPC_PEER_TX_MAX) {
 		tx = list_first(&peer->txq, struct fab_tx, link);
 		tx_age(tx, now, wire_pkt_size(ep->addr_len));
+		if (tx_proof(ep, tx) != NULL)
+			rpc_trust_prove(peer, peer->doubt ? 0 : peer->inc, tx_proof(ep, tx));
 		wire_pkt_finish(tx->buf, tx->frame_nr, tx->len, peer->doubt ? 0 : peer->inc);
 		rc = fab_send(ep->fab, peer->fab, tx);
 		if (rc == -DER_BUSY && peer->blocked_ns != 0) {
@@ -467,6 +477,15 @@ rpc_peers_retry(struct rpc_ep *ep)
 /* --- liveness --------------------------------------------------------------------------------- */
 
 void
+rpc_peer_greet(struct rpc_peer *peer)
+{
+	struct wire_frame frame = {.type = WIRE_PING, .id = ++peer->ping_seq};
+
+	/* If it is lost, the pings for the waiting calls take its place. */
+	(void)rpc_peer_queue(peer, &frame, NULL, 0);
+}
+
+void
 rpc_peer_heard(struct rpc_peer *peer)
 {
 	peer->heard_ns = xs_now_ns(peer->ep->xs);
@@ -524,7 +543,8 @@ peer_ping(struct rpc_peer *peer, uint64_t now)
 		if (nr == RPC_PING_IDS ||
 		    (!peer->ping_now && now - st->sent_ns < RPC_PING_FIRST_NS))
 			break;
-		ids[nr++] = htole64(st->id);
+		if (!st->greeting)
+			ids[nr++] = htole64(st->id);
 	}
 	body.iov_base = ids;
 	body.iov_len = nr * sizeof(ids[0]);

@@ -25,10 +25,16 @@
 static int
 op_set(struct rpc_ep *ep, uint32_t opc, struct rpc_op op)
 {
+	int role = ep->least_role != NULL ? ep->least_role(opc) : RPC_ANYONE;
 	struct rpc_op *page;
 
 	if (opc >= RPC_OPC_PAGES * RPC_OPC_PAGE || op.handler == NULL)
 		return -DER_INVAL;
+	if (role < 0) {
+		log_crit("opcode %#x has no row in the table of senders", opc);
+		return -DER_INVAL;
+	}
+	op.least_role = role;
 	page = ep->ops[opc / RPC_OPC_PAGE];
 	if (page == NULL) {
 		page = mem_calloc(RPC_OPC_PAGE, sizeof(*page));
@@ -219,7 +225,7 @@ seen_note(struct rpc_peer *peer, uint64_t id)
 
 static int
 serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_frame *frame,
-	    struct fab_rx *rx)
+	    enum rpc_role role, struct fab_rx *rx)
 {
 	struct rpc_ep *ep = peer->ep;
 	struct rpc_in_state *is;
@@ -233,6 +239,8 @@ serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_fr
 		return -DER_PROTO;
 	if (op == NULL)
 		return -DER_UNREG;
+	if (role < op->least_role)
+		return -DER_NO_PERM;
 	if (ep->stream_nr >= ep->stream_nr_max)
 		return -DER_AGAIN;
 	is = in_get(ep);
@@ -242,6 +250,7 @@ serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_fr
 	is->once = op->once;
 	is->in.ep = ep;
 	is->in.peer = peer;
+	is->in.role = role;
 	is->in.opc = frame->opc_status;
 	is->in.map_ver = frame->map_ver;
 	is->in.hlc = frame->hlc;
@@ -261,13 +270,14 @@ serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_fr
 }
 
 void
-rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx)
+rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role role,
+		  struct fab_rx *rx)
 {
 	const struct rpc_op *op = op_find(peer->ep, frame->opc_status);
 	int rc = op != NULL && op->once ? seen_note(peer, frame->id) : 0;
 
 	if (rc == 0)
-		rc = serve_start(peer, op, frame, rx);
+		rc = serve_start(peer, op, frame, role, rx);
 	if (rc == -DER_ALREADY)
 		peer->ep->stats.stale_nr++;
 	else if (rc != 0)

@@ -154,6 +154,8 @@ frame_ok(const struct wire_frame *f)
 		return f->id != 0 && f->body_len == 0;
 	case WIRE_RESET:
 		return f->body_len == 0;
+	case WIRE_PROOF:
+		return f->body_len == WIRE_PROOF_BYTES;
 	default:
 		return false;
 	}

@@ -39,6 +39,7 @@ enum {
 	WIRE_ADDR_MAX = 95,
 	WIRE_IDS_MAX = 512, /* ids in one ping or pong */
 	WIRE_SLOT_BITS = 16,
+	WIRE_PROOF_BYTES = 16,
 };
 
 enum wire_type {
@@ -52,6 +53,9 @@ enum wire_type {
 	/* As WIRE_REPLY, for a piece of a large one. Body: u32 length of the whole, u32 its
 	 * CRC-32C, u32 index of the piece, the piece. */
 	WIRE_PART,
+	/* First in a packet between endpoints with keys (rpc_trust.c). id: key.expires_s. Body:
+	 * WIRE_PROOF_BYTES. */
+	WIRE_PROOF,
 	WIRE_TYPE_END,
 };
 

@@ -161,8 +161,7 @@ static void
 handle(struct agent *agent, struct client *c, const Agent__Request *req)
 {
 	char err[HTTP_ERR_LEN + 64] = "";
-	struct ucred peer;
-	socklen_t peer_len = sizeof(peer);
+	struct mac_key key;
 	uint8_t *buf = NULL;
 	size_t len = 0;
 	int rc;
@@ -189,11 +188,11 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 		handle_hold(agent, c, req);
 		break;
 	case AGENT_CREDENTIAL:
-		if (getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len) != 0)
-			rc = -DER_NO_PERM;
-		else
-			rc = agent_credential_pack(peer.uid, peer.gid, &buf, &len);
-		answer(c, rc, rc == 0 ? "" : "cannot name the caller", buf, len);
+		rc = attach_key(agent->attach, &key, err);
+		if (rc == 0)
+			rc = credential_make(c->fd, key.expires_s != 0 ? &key : NULL, &buf, &len,
+					     err);
+		answer(c, rc, err, buf, len);
 		free(buf);
 		break;
 	default:

@@ -23,7 +23,6 @@ enum {
 	AGENT_CLIENT_MAX = 1024,  /* connections at a time; more wait in the listen queue */
 	AGENT_IDLE_MS = 30000,    /* a client that says nothing for so long is disconnected */
 	AGENT_FETCH_MS = 3000,    /* for asking one daos_server */
-	AGENT_GROUP_MAX = 256,    /* supplementary groups named in a credential */
 };
 
 struct agent_device_conf {
@@ -44,7 +43,7 @@ struct agent_conf {
 	char *runtime_dir;
 	char *log_file;
 	char *control_log_mask;
-	struct conf_transport *transport_config;
+	struct conf_transport *transport_config; /* NULL: insecure */
 	enum conf_bool disable_caching;
 	uint32_t *cache_expiration; /* minutes, as documented for the agent */
 	struct agent_node_conf *fabric_ifaces;
@@ -70,8 +69,5 @@ int agent_create(const struct agent_conf *conf, const char *runtime_dir, struct 
 /* Serve until stop_fd becomes readable. */
 int agent_serve(struct agent *agent, int stop_fd);
 void agent_destroy(struct agent *agent); /* removes the socket */
-
-/* Packed Mgmt__Credential of a process with these ids; malloced. */
-int agent_credential_pack(uid_t uid, gid_t gid, uint8_t **ret_buf, size_t *ret_len);
 
 #endif

@@ -85,9 +85,10 @@ agent_conf_load(const char *path, bool insecure, struct agent_conf **ret_conf,
 		conf->access_points_count = 1;
 	}
 	interfaces_check(conf);
-	rc = insecure ? 0 : conf_transport_check(file, conf->transport_config, err);
+	rc = conf_name_check(file, conf->name, err);
 	if (rc == 0)
-		rc = conf_name_check(file, conf->name, err);
+		rc =
+		    conf_transport_settle(file, &conf->transport_config, insecure, CERT_AGENT, err);
 	if (rc != 0)
 		conf_free(file);
 	else

@@ -26,6 +26,15 @@ int attach_create(const struct agent_conf *conf, const char *system, struct atta
 void attach_destroy(struct attach *attach);
 /* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
+/* The key that came with it, asked for in the same way. Its expires_s is 0 in an insecure system.
+ */
+int attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN]);
+
+/* --- credential.c --- */
+
+/* The packed Mgmt__Credential of the socket's peer, malloced. key NULL: it is not signed. */
+int credential_make(int fd, const struct mac_key *key, uint8_t **ret_buf, size_t *ret_len,
+		    char err[HTTP_ERR_LEN]);
 
 /* --- nics.c: which interface a client gets; for one thread --- */
 

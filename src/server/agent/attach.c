@@ -9,12 +9,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/control/certs.h"
 #include "client/control/hostlist.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 
 struct attach {
 	const char *system;
+	const struct conf_transport *certs; /* NULL: insecure */
 	char **hosts;
 	uint32_t host_nr;
 	uint16_t port;
@@ -23,6 +25,7 @@ struct attach {
 	pthread_mutex_t lock; /* all below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
 	size_t info_len;
+	struct mac_key key;
 	uint64_t asked_at_ms;
 };
 
@@ -40,6 +43,9 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 		snprintf(err, HTTP_ERR_LEN, "it serves system '%.32s', not '%s'", rep->system,
 			 attach->system);
 		rc = -DER_MISMATCH;
+	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
+		snprintf(err, HTTP_ERR_LEN, "no rank has joined yet");
+		rc = -DER_NO_SERVICE;
 	}
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
 	return rc;
@@ -47,7 +53,8 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 
 /* Ask the access points in turn. After a failure err says why the last one did not do. */
 static int
-info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
+info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
+	   char err[HTTP_ERR_LEN])
 {
 	int rc = -DER_NONEXIST;
 
@@ -57,7 +64,11 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char
 		size_t len = 0;
 
 		rc = http_get_raw(attach->hosts[i], attach->port, "attach-info", AGENT_FETCH_MS,
-				  &buf, &len, err);
+				  &buf, &len, ret_key, err);
+		if (rc == 0 && (ret_key->expires_s != 0) != (attach->certs != NULL)) {
+			snprintf(err, HTTP_ERR_LEN, "the agent's key in the answer is wrong");
+			rc = -DER_PROTO;
+		}
 		if (rc == 0)
 			rc = info_check(attach, buf, len, err);
 		if (rc == 0) {
@@ -69,7 +80,8 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char
 		log_every(5000, LOG_LVL_WARN, "access point %s: %s", attach->hosts[i], err);
 	}
 	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
-	return rc == -DER_NO_SERVICE ? rc : -DER_UNREACH;
+	return rc == -DER_NO_SERVICE || rc == -DER_BAD_CERT || rc == -DER_NO_PERM ? rc
+										  : -DER_UNREACH;
 }
 
 static int
@@ -77,18 +89,24 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 {
 	uint8_t *buf = NULL;
 	size_t len = 0;
+	struct mac_key key;
 	int rc;
 
 	pthread_mutex_unlock(&attach->lock);
-	rc = info_fetch(attach, &buf, &len, err);
+	rc = info_fetch(attach, &buf, &len, &key, err);
 	pthread_mutex_lock(&attach->lock);
 	/* Also without an answer: else each process of a job would wait for the next attempt. */
 	attach->asked_at_ms = agent_now_ms();
+	if (rc == -DER_NO_PERM) { /* the system has refused this agent */
+		free(attach->info);
+		attach->info = NULL;
+	}
 	if (rc != 0) /* an old answer is better than none: ranks keep their addresses */
 		return attach->info != NULL && attach->cache_ms != 0 ? 0 : rc;
 	free(attach->info);
 	attach->info = buf;
 	attach->info_len = len;
+	attach->key = key;
 	return 0;
 }
 
@@ -110,6 +128,25 @@ attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[H
 }
 
 int
+attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN])
+{
+	uint64_t now_s = (uint64_t)time(NULL);
+	int rc = 0;
+
+	ret_key->expires_s = 0;
+	if (attach->certs == NULL)
+		return 0;
+	pthread_mutex_lock(&attach->lock);
+	if (attach->info == NULL || agent_now_ms() - attach->asked_at_ms >= attach->cache_ms)
+		rc = refresh_locked(attach, err);
+	*ret_key = attach->key;
+	pthread_mutex_unlock(&attach->lock);
+	if (rc == 0 && ret_key->expires_s <= now_s)
+		rc = certs_check(attach->certs, CERT_AGENT, (int64_t)now_s, err);
+	return rc;
+}
+
+int
 attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach)
 {
 	struct attach *attach = mem_new(struct attach);
@@ -118,6 +155,7 @@ attach_create(const struct agent_conf *conf, const char *system, struct attach *
 		return -DER_NOMEM;
 	pthread_mutex_init(&attach->lock, NULL);
 	attach->system = system;
+	attach->certs = conf->transport_config;
 	attach->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;
 	attach->cache_ms = AGENT_CACHE_MS_DEFAULT;
 	if (conf->cache_expiration != NULL && *conf->cache_expiration != 0)

@@ -41,8 +41,23 @@ struct keeper {
 
 /* --- for the lease --- */
 
-static int
-network_open(struct keeper *k, const Mgmt__AttachInfoRep *info)
+/* An endpoint keeps its key, and a renewed certificate brings another. */
+static void co_fn
+key_use(struct keeper *k, const struct mac_key *key)
+{
+	const struct mac_key *old = k->ep != NULL ? rpc_ep_key(k->ep) : NULL;
+
+	net_set_key(k->net, key->expires_s != 0 ? key : NULL);
+	if (old == NULL || memcmp(old->bytes, key->bytes, MAC_KEY_BYTES) == 0)
+		return;
+	ms_conn_destroy(k->conn);
+	k->conn = NULL;
+	rpc_ep_close(k->ep);
+	k->ep = NULL;
+}
+
+static int co_fn
+network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac_key *key)
 {
 	struct net_conf conf = {
 	    .interface = getenv("D_INTERFACE"),
@@ -55,6 +70,8 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info)
 
 	if (k->net == NULL)
 		rc = net_open_fabric(&conf, &k->net);
+	if (rc == 0)
+		key_use(k, key);
 	if (rc == 0 && k->ep == NULL)
 		rc = rpc_ep_open(&(struct rpc_ep_conf){.xs = k->xs, .net = k->net}, &k->ep);
 	if (rc != 0)
@@ -92,9 +109,12 @@ keeper_connect(void *arg, struct ms_conn **ret_conn)
 	Mgmt__AttachInfoRep *info;
 	char err[HTTP_ERR_LEN];
 	size_t len = 0;
+	struct mac_key key;
 	int rc;
 
 	rc = attach_get(k->attach, &buf, &len, err);
+	if (rc == 0)
+		rc = attach_key(k->attach, &key, err);
 	if (rc != 0) { /* the engines may be there without the access points */
 		*ret_conn = k->conn;
 		return k->conn != NULL ? 0 : rc;
@@ -102,7 +122,7 @@ keeper_connect(void *arg, struct ms_conn **ret_conn)
 	info = mgmt__attach_info_rep__unpack(NULL, len, buf);
 	if (info == NULL)
 		return -DER_NOMEM;
-	rc = info->n_ranks > 0 ? network_open(k, info) : -DER_NO_SERVICE;
+	rc = info->n_ranks > 0 ? network_open(k, info, &key) : -DER_NO_SERVICE;
 	if (rc == 0)
 		rc = conn_make(k, info);
 	if (rc == 0)

@@ -44,6 +44,7 @@ conf_read(struct cli *cli, struct agent_conf **ret_conf)
 		conf_free(conf->file);
 		return rc;
 	}
+	http_use_certs(conf->transport_config);
 	*ret_conf = conf;
 	return 0;
 }
@@ -111,8 +112,8 @@ run_start(struct cli *cli)
 		goto out;
 	}
 	log_note("daos_agent " DAOS_VERSION_STR " serves %s/daos_agent.sock", dir);
-	if (cli_flag(cli, "insecure") || conf->transport_config->allow_insecure == CONF_TRUE)
-		log_warn("insecure mode: nothing is signed or encrypted");
+	if (conf->transport_config == NULL)
+		log_warn(CONF_INSECURE_WARNING);
 	for (uint32_t i = 0; (warning = conf_warning(conf->file, i)) != NULL; i++)
 		log_warn("%s", warning);
 	host_notify_ready();
@@ -145,7 +146,7 @@ run_dump(struct cli *cli)
 	for (a = 0; a < conf->access_points_count && rc != 0; a++)
 		rc = http_get_raw(conf->access_points[a],
 				  conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT,
-				  "attach-info", AGENT_FETCH_MS, &buf, &len, err);
+				  "attach-info", AGENT_FETCH_MS, &buf, &len, NULL, err);
 	conf_free(conf->file);
 	if (rc != 0)
 		return cli_fail(cli, rc, "failed to get the attach info: %s", err);

@@ -34,6 +34,7 @@ struct cap_ent {
 	uint8_t id[16];
 	uint64_t rights;
 	uint64_t expires_ms;
+	uint64_t generation;
 	struct cont_shard *cont; /* referenced */
 };
 
@@ -71,6 +72,7 @@ cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools)
 	htable_init(&tab->conts);
 	htable_init(&tab->caps);
 	htable_init(&tab->dead);
+	cont_revoked_init(&tab->revoked);
 	cont_snaps_init(tab);
 	list_init(&tab->caps_by_age);
 	list_init(&tab->dead_by_age);
@@ -290,6 +292,22 @@ cont_tab_set_key(struct cont_tab *tab, const uint8_t key[CAP_KEY_BYTES])
 	tab->has_key = true;
 }
 
+int
+cont_tab_revoke(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont, uint64_t version,
+		uint64_t now_ms)
+{
+	struct list *l, *tmp;
+
+	list_for_each_safe (l, tmp, &tab->caps_by_age) {
+		struct cap_ent *e = list_entry(l, struct cap_ent, age);
+
+		if (e->generation < version && uuid_compare(e->cont->pool->uuid, pool) == 0 &&
+		    (cont == NULL || uuid_compare(e->cont->uuid, cont) == 0))
+			cap_forget(tab, e);
+	}
+	return cont_revoked_add(&tab->revoked, pool, cont, version, now_ms);
+}
+
 void
 cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, bool rank_level,
 	   uint32_t ec_cell)
@@ -322,7 +340,8 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	rc = cap_decode(encoded, len, tab->key, &cap);
 	if (rc != 0)
 		return rc;
-	if (cap_expired(cap.expires_ms, now_ms) || dead_find(tab, cap.pool, cap.cont) != NULL)
+	if (cap_expired(cap.expires_ms, now_ms) || dead_find(tab, cap.pool, cap.cont) != NULL ||
+	    cap.generation < cont_revoked_below(&tab->revoked, cap.pool, cap.cont))
 		return -DER_NO_HDL;
 	rc = pool_shard_enter(tab->pools, cap.pool, &pool);
 	if (rc != 0)
@@ -343,6 +362,7 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	cap_id(encoded, e->id);
 	e->rights = cap.rights;
 	e->expires_ms = cap.expires_ms;
+	e->generation = cap.generation;
 	if (tab->cap_nr >= CONT_CAP_MAX)
 		cap_forget(tab, list_first(&tab->caps_by_age, struct cap_ent, age));
 	htable_insert(&tab->caps, &e->node, cap_hash(e->id));
@@ -652,5 +672,6 @@ cont_tab_fini(struct cont_tab *tab)
 	htable_fini(&tab->conts);
 	htable_fini(&tab->caps);
 	htable_fini(&tab->dead);
+	cont_revoked_fini(&tab->revoked);
 	cont_snaps_fini(tab);
 }

@@ -13,6 +13,7 @@
 #include "base/list.h"
 #include "proto/capability.h"
 #include "runtime/co.h"
+#include "server/cont/cont_revoked.h"
 #include "server/pool/pool_shard.h"
 
 enum {
@@ -29,6 +30,7 @@ struct cont_tab {
 	uint32_t cap_nr;
 	struct htable dead;
 	struct list dead_by_age;
+	struct cont_revoked revoked;
 	struct htable snaps; /* cont_snaps.c */
 	bool snaps_known;    /* every list of snapshots has come */
 	uint8_t key[CAP_KEY_BYTES];
@@ -80,6 +82,10 @@ void cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools);
 void cont_tab_fini(struct cont_tab *tab);
 /* The key that signs capabilities; a new one makes the engine forget those of the old one. */
 void cont_tab_set_key(struct cont_tab *tab, const uint8_t key[CAP_KEY_BYTES]);
+
+/* Refuse capabilities with a generation below version. cont NULL: in the whole pool. */
+int cont_tab_revoke(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont, uint64_t version,
+		    uint64_t now_ms);
 
 /*
  * Begin an operation: check the capability named by cap_id (or given whole) for the rights wanted,

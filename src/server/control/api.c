@@ -5,6 +5,7 @@
  * directories) is answered from the supervisor.
  */
 #define LOG_FACILITY "control"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,54 +17,60 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
 #include "server/control/api.h"
 #include "server/control/api_internal.h"
+#include "server/control/callers.h"
+#include "server/control/identity.h"
 
 enum {
 	REQUEST_MAX = 1 << 20, /* bytes of a request */
-	CONNECTION_MAX = 128,
-	MS_ATTACH_MS = 2500, /* the agent does not wait longer */
+	MS_ATTACH_MS = 2500,   /* the agent does not wait longer */
 };
 
 static const struct method {
 	const char *name;
-	int (*fn)(struct call *call);
+	int (*fn)(struct call *call); /* NULL: the attach info, which is not JSON */
+	unsigned roles;               /* enum cert_role: who may call it */
 } methods[] = {
-    {"system-query", do_system_query},
-    {"system-stop", do_system_stop},
-    {"system-stopped", do_system_stopped},
-    {"server-engines", do_server_engines},
-    {"system-start", do_system_start},
-    {"storage-format", do_storage_format},
-    {"storage-usage", do_storage_usage},
-    {"storage-scan", do_storage_scan},
-    {"network-scan", do_network_scan},
-    {"storage-smd", do_storage_smd},
-    {"pool-create", do_pool_create},
-    {"pool-destroy", do_pool_destroy},
-    {"pool-list", do_pool_list},
-    {"pool-query", do_pool_query},
-    {"pool-get-prop", do_pool_get_prop},
-    {"pool-set-prop", do_pool_set_prop},
-    {"pool-get-acl", do_pool_get_acl},
-    {"pool-change-acl", do_pool_change_acl},
-    {"cont-set-owner", do_cont_set_owner},
-    {"pool-evict", do_pool_evict},
-    {"system-exclude", do_system_exclude},
-    {"pool-targets", do_pool_targets},
-    {"pool-query-targets", do_pool_query_targets},
-    {"system-get-attr", do_system_get_attr},
-    {"system-set-attr", do_system_set_attr},
-    {"server-version", do_server_version},
-    {"server-set-logmasks", do_server_set_logmasks},
-    {"support-files", do_support_files},
-    {"support-read", do_support_read},
+    {"attach-info", NULL, CERT_AGENT | CERT_ADMIN},
+    {"system-query", do_system_query, CERT_ADMIN},
+    {"system-stop", do_system_stop, CERT_ADMIN},
+    {"system-stopped", do_system_stopped, CERT_ADMIN},
+    {"server-engines", do_server_engines, CERT_SERVER},
+    {"system-start", do_system_start, CERT_ADMIN},
+    {"storage-format", do_storage_format, CERT_ADMIN},
+    {"storage-usage", do_storage_usage, CERT_ADMIN},
+    {"storage-scan", do_storage_scan, CERT_ADMIN},
+    {"network-scan", do_network_scan, CERT_ADMIN},
+    {"storage-smd", do_storage_smd, CERT_ADMIN},
+    {"pool-create", do_pool_create, CERT_ADMIN},
+    {"pool-destroy", do_pool_destroy, CERT_ADMIN},
+    {"pool-list", do_pool_list, CERT_ADMIN},
+    {"pool-query", do_pool_query, CERT_ADMIN},
+    {"pool-get-prop", do_pool_get_prop, CERT_ADMIN},
+    {"pool-set-prop", do_pool_set_prop, CERT_ADMIN},
+    {"pool-get-acl", do_pool_get_acl, CERT_ADMIN},
+    {"pool-change-acl", do_pool_change_acl, CERT_ADMIN},
+    {"cont-set-owner", do_cont_set_owner, CERT_ADMIN},
+    {"pool-evict", do_pool_evict, CERT_ADMIN},
+    {"system-exclude", do_system_exclude, CERT_ADMIN},
+    {"pool-targets", do_pool_targets, CERT_ADMIN},
+    {"pool-query-targets", do_pool_query_targets, CERT_ADMIN},
+    {"system-get-attr", do_system_get_attr, CERT_ADMIN},
+    {"system-set-attr", do_system_set_attr, CERT_ADMIN},
+    {"server-version", do_server_version, CERT_ADMIN},
+    {"server-set-logmasks", do_server_set_logmasks, CERT_ADMIN},
+    {"support-files", do_support_files, CERT_ADMIN},
+    {"support-read", do_support_read, CERT_ADMIN},
 };
 
+/* key: for an agent, or NULL. */
 static enum MHD_Result
-send_body(struct MHD_Connection *conn, unsigned code, const char *type, void *body, size_t len)
+send_body(struct MHD_Connection *conn, unsigned code, const char *type, void *body, size_t len,
+	  const struct mac_key *key)
 {
 	struct MHD_Response *r = MHD_create_response_from_buffer(len, body, MHD_RESPMEM_MUST_FREE);
 	enum MHD_Result res;
@@ -73,6 +80,14 @@ send_body(struct MHD_Connection *conn, unsigned code, const char *type, void *bo
 		return MHD_NO;
 	}
 	MHD_add_response_header(r, "Content-Type", type);
+	if (key != NULL) {
+		char text[32 + 2 * MAC_KEY_BYTES];
+		int at = snprintf(text, sizeof(text), "%" PRIu64 ":", key->expires_s);
+
+		for (size_t i = 0; i < MAC_KEY_BYTES; i++)
+			snprintf(text + at + 2 * i, 3, "%02x", key->bytes[i]);
+		MHD_add_response_header(r, HTTP_KEY_HEADER, text);
+	}
 	res = MHD_queue_response(conn, code, r);
 	MHD_destroy_response(r);
 	return res;
@@ -91,12 +106,15 @@ send_answer(const struct api *api, struct MHD_Connection *conn, unsigned code, i
 	json_decref(doc);
 	if (text == NULL)
 		return MHD_NO;
-	return send_body(conn, code, "application/json", text, strlen(text));
+	return send_body(conn, code, "application/json", text, strlen(text), NULL);
 }
 
 static enum MHD_Result
-serve_attach_info(struct api *api, struct MHD_Connection *conn)
+serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct caller *caller)
 {
+	const struct identity *id = api->c.conf->identity;
+	bool with_key = id != NULL && caller->roles == CERT_AGENT;
+	struct mac_key key;
 	struct call call = {.api = api};
 	Mgmt__AttachInfoReq req = MGMT__ATTACH_INFO_REQ__INIT;
 	Mgmt__AttachInfoRep *rep = NULL;
@@ -104,6 +122,8 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn)
 	size_t len;
 	int rc;
 
+	if (with_key && key_of_agent(&id->system_key, caller->expires_s, &key) != 0)
+		return MHD_NO;
 	rc = ms_ask(&call, OPC_MS_ATTACH_INFO, &req.base, &mgmt__attach_info_rep__descriptor,
 		    (ProtobufCMessage **)&rep, MS_ATTACH_MS);
 	if (rc != 0) {
@@ -116,17 +136,28 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn)
 	if (buf != NULL)
 		mgmt__attach_info_rep__pack(rep, buf);
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
-	return buf == NULL ? MHD_NO : send_body(conn, 200, "application/octet-stream", buf, len);
+	return buf == NULL ? MHD_NO
+			   : send_body(conn, 200, "application/octet-stream", buf, len,
+				       with_key ? &key : NULL);
 }
 
 struct upload {
+	struct caller caller;
+	const char *refusal; /* why the caller has no role, or NULL */
 	char *data;
 	size_t len;
 	bool too_large;
 };
 
 static enum MHD_Result
-serve_method(struct api *api, struct MHD_Connection *conn, const char *name,
+refuse(const struct api *api, struct MHD_Connection *conn, const char *why)
+{
+	log_every(1000, LOG_LVL_WARN, "a request is refused: %s", why);
+	return send_answer(api, conn, 403, -DER_NO_PERM, why, NULL);
+}
+
+static enum MHD_Result
+serve_method(struct api *api, struct MHD_Connection *conn, const char *verb, const char *name,
 	     const struct upload *up)
 {
 	struct call call = {.api = api};
@@ -141,6 +172,12 @@ serve_method(struct api *api, struct MHD_Connection *conn, const char *name,
 	if (i == sizeof(methods) / sizeof(methods[0]))
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such method",
 				   NULL);
+	if ((methods[i].roles & up->caller.roles) == 0)
+		return refuse(api, conn, "the role of this certificate may not call this method");
+	if (methods[i].fn == NULL && strcmp(verb, "GET") == 0)
+		return serve_attach_info(api, conn, &up->caller);
+	if (methods[i].fn == NULL || strcmp(verb, "POST") != 0)
+		return send_answer(api, conn, 405, -DER_INVAL, "methods are called by POST", NULL);
 	if (up->too_large)
 		return send_answer(api, conn, 413, -DER_INVAL, "the request is too large", NULL);
 	call.req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, &je);
@@ -170,11 +207,13 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 	static const char prefix[] = "/v1/";
 
 	if (up == NULL) {
-		*con_cls = calloc(1, sizeof(*up));
-		return *con_cls == NULL ? MHD_NO : MHD_YES;
+		*con_cls = up = calloc(1, sizeof(*up));
+		if (up != NULL)
+			up->refusal = caller_identify(api->c.conf, conn, &up->caller);
+		return up == NULL ? MHD_NO : MHD_YES;
 	}
 	if (*data_len > 0) {
-		char *more = up->len + *data_len > REQUEST_MAX
+		char *more = up->refusal != NULL || up->len + *data_len > REQUEST_MAX
 				 ? NULL
 				 : realloc(up->data, up->len + *data_len);
 
@@ -188,14 +227,12 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 		*data_len = 0;
 		return MHD_YES;
 	}
+	if (up->refusal != NULL)
+		return refuse(api, conn, up->refusal);
 	if (strncmp(url, prefix, sizeof(prefix) - 1) != 0)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such path",
 				   NULL);
-	if (strcmp(method, "GET") == 0 && strcmp(url, "/v1/attach-info") == 0)
-		return serve_attach_info(api, conn);
-	if (strcmp(method, "POST") != 0)
-		return send_answer(api, conn, 405, -DER_INVAL, "methods are called by POST", NULL);
-	return serve_method(api, conn, url + sizeof(prefix) - 1, up);
+	return serve_method(api, conn, method, url + sizeof(prefix) - 1, up);
 }
 
 static void
@@ -226,6 +263,29 @@ api_rank_died(struct api *api, uint32_t rank, uint64_t incarnation)
 			 ERR_P(rc));
 }
 
+static struct MHD_Daemon *
+daemon_start(struct api *api, int fd)
+{
+	const struct identity *id = api->c.conf->identity;
+	unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |
+			 MHD_USE_POLL | MHD_USE_ITC;
+	struct MHD_OptionItem tls[5] = {{MHD_OPTION_END, 0, NULL}};
+
+	if (id != NULL) {
+		flags |= MHD_USE_TLS;
+		tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, id->key_pem};
+		tls[1] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0, id->cert_pem};
+		tls[2] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_TRUST, 0, id->ca_pem};
+		tls[3] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_PRIORITIES, 0,
+						 "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"};
+	}
+	return MHD_start_daemon(flags, 0, NULL, NULL, on_request, api, MHD_OPTION_LISTEN_SOCKET, fd,
+				MHD_OPTION_CONNECTION_LIMIT, CALLERS_MAX,
+				MHD_OPTION_CONNECTION_TIMEOUT, 30u, MHD_OPTION_NOTIFY_COMPLETED,
+				on_done, NULL, MHD_OPTION_NOTIFY_CONNECTION, callers_notify, NULL,
+				MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+}
+
 int
 api_start(const struct api_conf *conf, struct api **ret_api)
 {
@@ -235,13 +295,7 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 		return -DER_NOMEM;
 	api->c = *conf;
 	for (uint32_t i = 0; i < conf->listeners->nr; i++) {
-		api->daemons[i] =
-		    MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD |
-					 MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL | MHD_USE_ITC,
-				     0, NULL, NULL, on_request, api, MHD_OPTION_LISTEN_SOCKET,
-				     conf->listeners->fds[i], MHD_OPTION_CONNECTION_LIMIT,
-				     CONNECTION_MAX, MHD_OPTION_CONNECTION_TIMEOUT, 30u,
-				     MHD_OPTION_NOTIFY_COMPLETED, on_done, NULL, MHD_OPTION_END);
+		api->daemons[i] = daemon_start(api, conf->listeners->fds[i]);
 		if (api->daemons[i] == NULL) {
 			api_stop(api);
 			return -DER_NOMEM;

@@ -1,7 +1,8 @@
 /*
- * The management API of daos_server: HTTP, POST /v1/<method> with a JSON object, answered by
+ * The management API of daos_server: HTTPS (HTTP in an insecure system), POST /v1/<method> with a
+ * JSON object, answered by
  * {"status": 0 | negative DER, "error": null | text, "response": ..., "system": name}; GET
- * /v1/attach-info gives agents raw bytes. Methods and what they answer are the table in api.c.
+ * /v1/attach-info gives agents raw bytes. The methods and who may call them are the table in api.c.
  */
 #ifndef SERVER_CONTROL_API_H
 #define SERVER_CONTROL_API_H

@@ -10,15 +10,20 @@
 #include <string.h>
 #include <sys/signalfd.h>
 #include <syslog.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
 #include "base/log.h"
 #include "client/cmdline/cli.h"
+#include "client/control/certs.h"
 #include "client/control/host.h"
+#include "client/control/http.h"
 #include "net/rpc/rpc.h"
 #include "server/control/api.h"
+#include "server/control/certgen.h"
+#include "server/control/identity.h"
 #include "server/control/listen.h"
 #include "server/control/monitor/monitor.h"
 #include "server/control/peers.h"
@@ -123,6 +128,8 @@ open_network(struct server *s)
 		rc = net_open_fabric(&nc, &s->net);
 		if (rc != 0)
 			listen_try_engine(conf, 0, s->err);
+		else if (conf->identity != NULL)
+			net_set_key(s->net, &conf->identity->system_key);
 	}
 	return rc;
 }
@@ -160,7 +167,8 @@ serve(struct server *s, bool auto_format, int stop_fd)
 		return rc;
 	log_note("daos_server " DAOS_VERSION_STR " serves %s, %u engines", ac.control_addr,
 		 sup_engine_nr(s->sup));
-	log_warn("insecure mode: nothing is signed or encrypted");
+	if (s->conf->identity == NULL)
+		log_warn(CONF_INSECURE_WARNING);
 	for (uint32_t i = 0; (warning = conf_warning(s->conf->file, i)) != NULL; i++)
 		log_warn("%s", warning);
 	host_notify_ready();
@@ -177,6 +185,7 @@ server_fini(struct server *s)
 	peers_destroy(s->peers);
 	sup_destroy(s->sup);
 	net_close(s->net);
+	identity_free(s->conf->identity);
 	conf_free(s->conf->file);
 }
 
@@ -253,7 +262,11 @@ run_start(struct cli *cli)
 	signal(SIGPIPE, SIG_IGN);
 	log_set_level(cli_flag(cli, "debug") ? LOG_LVL_DEBUG
 					     : LOG_LVL_NONE); /* s.err says it all */
+	http_use_certs(s.conf->transport_config);
 	rc = find_engine(&s);
+	if (rc == 0 && s.conf->transport_config != NULL)
+		rc =
+		    identity_load(s.conf->transport_config, s.conf->name, &s.conf->identity, s.err);
 	if (rc == 0)
 		rc = storage_attach(s.conf, s.err);
 	if (rc == 0)
@@ -266,6 +279,41 @@ run_start(struct cli *cli)
 		cli_fail(cli, rc, "%s", s.err[0] != '\0' ? s.err : "out of memory");
 	server_fini(&s);
 	return rc;
+}
+
+static int
+run_generate_certs(struct cli *cli)
+{
+	const char *dir = cli_value(cli, "dir");
+	struct certgen_conf conf = {
+	    .dir = dir != NULL ? dir : CERTS_DIR_DEFAULT,
+	    .now_s = time(NULL),
+	    .renew = cli_flag(cli, "renew"),
+	};
+	char err[CONF_ERR_LEN];
+	long days = CERTGEN_DAYS_DEFAULT;
+	json_t *report, *row;
+	size_t i;
+	int rc = number_opt(cli, "days", 1, CERTGEN_DAYS_MAX, &days);
+
+	if (rc != 0)
+		return rc;
+	conf.days = days;
+	report = json_array();
+	rc = certgen_run(&conf, report, err);
+	if (rc != 0) {
+		json_decref(report);
+		return cli_fail(cli, rc, "%s", err);
+	}
+	fprintf(cli_out(cli),
+		"Certificates in %s:\nFile       Expires    State\n----       -------    -----\n",
+		conf.dir);
+	json_array_foreach(report, i, row)
+	    fprintf(cli_out(cli), "%-10s %s %s\n", json_string_value(json_object_get(row, "file")),
+		    json_string_value(json_object_get(row, "expires")),
+		    json_is_true(json_object_get(row, "issued")) ? "new" : "kept");
+	cli_respond(cli, report);
+	return 0;
 }
 
 static int
@@ -312,6 +360,12 @@ static const struct cli_opt start_opts[] = {
      false},
     {0},
 };
+static const struct cli_opt certs_opts[] = {
+    {"dir", 0, "DIR", "where they are kept (default " CERTS_DIR_DEFAULT ")", false},
+    {"days", 0, "N", "how long new certificates are valid (default 1095)", false},
+    {"renew", 0, NULL, "issue all three again, for the same keys", false},
+    {0},
+};
 static const struct cli_opt scan_opts[] = {
     TOPO_OPT_PROVIDER,
     {.name = "config",
@@ -330,6 +384,8 @@ static const struct cli_cmd network_cmds[] = {
 static const struct cli_cmd cmds[] = {
     {"dump-topology", NULL, "cores and interfaces of each NUMA node", NULL, topo_dump_opts, NULL,
      topo_run_dump, 0, 0},
+    {"generate-certs", NULL, "create or renew the certificates of a system", NULL, certs_opts, NULL,
+     run_generate_certs, 0, 0},
     {"network", NULL, "the network of this machine", NULL, NULL, network_cmds, NULL, 0, 0},
     {"start", NULL, "start and supervise the engines of this server", NULL, start_opts, NULL,
      run_start, 0, 0},

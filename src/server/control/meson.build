@@ -1,10 +1,10 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
   store_low_dep, topo_dep, web_dep, client_metrics_dep, dependency('blkid'),
-  microhttpd_dep, jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
+  microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
 control_server_lib = static_library('control_server', 'server_conf.c', 'storage_conf.c',
-  'disks.c', 'listen.c', 'pinning.c', 'storage.c', 'storage_space.c', 'volume.c',
+  'callers.c', 'certgen.c', 'identity.c', 'disks.c', 'listen.c', 'pinning.c', 'storage.c', 'storage_space.c', 'volume.c',
   'peers.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
   'api_call.c', 'api_pool.c', 'api_system.c', 'api_targets.c', 'api_storage.c', 'api_prop.c',
   'api_attr.c', 'api_support.c', monitor_sources,
@@ -14,6 +14,8 @@ executable('daos_server', 'main.c',
   dependencies: control_server_deps,
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('supervise', executable('test_supervise', 'test_supervise.c',
+  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
+test('certs', executable('test_certs', 'test_certs.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
 test('server_conf', executable('test_server_conf', 'test_server_conf.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
+#include "server/control/identity.h"
 #include "server/control/peers.h"
 
 enum { ASK_MS = 1000, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 2000, QUIET_MS = 60000 };
@@ -37,6 +38,8 @@ static void
 answer_take(const struct peers *peers, const struct http_answer *a, struct peers_view *known)
 {
 	const json_t *uris = json_object_get(a->response, "uris");
+	const char *check = json_string_value(json_object_get(a->response, "key_check"));
+	const struct identity *id = peers->conf->identity;
 
 	if (a->rc != 0) {
 		log_every(QUIET_MS, LOG_LVL_NOTE, "server %s", a->err);
@@ -51,6 +54,14 @@ answer_take(const struct peers *peers, const struct http_answer *a, struct peers
 	}
 	if (json_is_true(json_object_get(a->response, "member")))
 		snprintf(known->member, sizeof(known->member), "%s", a->host);
+	if (id != NULL && (check == NULL || strcmp(check, id->key_check) != 0)) {
+		log_every(
+		    QUIET_MS, LOG_LVL_ERR,
+		    "%s: server %s has another key; copy the same server.key and server.crt to "
+		    "all servers",
+		    peers->conf->transport_config->key, a->host);
+		return;
+	}
 	/* two of each server, so that the list spans several */
 	for (size_t i = 0; i < 2 && known->nr < PEERS_URI_MAX; i++) {
 		const char *uri = json_string_value(json_array_get(uris, i));

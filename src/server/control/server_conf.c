@@ -298,8 +298,6 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 		rc = check_replicas(conf, err);
 	if (rc == 0)
 		rc = check_fault_path(conf, "fault_path", conf->fault_path, err);
-	if (rc == 0 && !over->insecure)
-		rc = conf_transport_check(conf->file, conf->transport_config, err);
 	if (rc == 0 && over->scm_mount != NULL && conf->engines_count != 1)
 		rc = conf_bad(
 		    err, conf->file, "engines",
@@ -307,6 +305,9 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 		    conf->engines_count);
 	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++)
 		rc = check_engine(conf, i, err);
+	if (rc == 0)
+		rc = conf_transport_settle(conf->file, &conf->transport_config, over->insecure,
+					   CERT_SERVER, err);
 	if (rc == 0 && over->scm_mount != NULL)
 		conf->engines[0].scm_dir = over->scm_mount;
 	if (conf->engines_count == 0)

@@ -83,10 +83,11 @@ struct server_conf {
 	unsigned access_points_count;
 	uint32_t *port;
 	char *control_iface;
-	uint32_t *telemetry_port; /* NULL or 0: none */
-	char *telemetry_iface;    /* NULL: control_iface */
-	int status_page;          /* enum status_page */
-	struct conf_transport *transport_config;
+	uint32_t *telemetry_port;                /* NULL or 0: none */
+	char *telemetry_iface;                   /* NULL: control_iface */
+	int status_page;                         /* enum status_page */
+	struct conf_transport *transport_config; /* NULL: the system is insecure */
+	struct identity *identity;               /* likewise; set by the server when it starts */
 	char *fault_path;
 	char *provider;
 	char *fabric_auth_key;

@@ -24,6 +24,7 @@
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/disks.h"
+#include "server/control/identity.h"
 #include "server/control/supervise.h"
 
 enum {
@@ -180,7 +181,10 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 	if (sup->children[idx].opts.replace)
 		arg_add(a, "--replace");
 	arg_add(a, "--rebuild-delay=%u", *sc->rebuild_delay);
-	arg_add(a, "--insecure"); /* server_conf_load() accepts nothing else yet */
+	if (sc->identity != NULL)
+		arg_add(a, "--key-fd=%d", ms_fd);
+	else
+		arg_add(a, "--insecure");
 	arg_add(a, "--client-lease=%u", *sc->client_lease_timeout);
 	if (e->first_core != NULL)
 		arg_add(a, "--first-core=%u", *e->first_core);
@@ -273,6 +277,7 @@ child_start(struct sup *sup, uint32_t idx)
 {
 	struct child *c = &sup->children[idx];
 	const struct conf_engine *e = c->conf;
+	const struct identity *id = sup->c.conf->identity;
 	struct args args = {0};
 	pid_t parent = getpid();
 	int fds[2], ms_fds[2];
@@ -292,6 +297,9 @@ child_start(struct sup *sup, uint32_t idx)
 		return;
 	}
 	fcntl(fds[0], F_SETFL, O_NONBLOCK);
+	/* The key goes ahead of the addresses. If this fails, the engine reports it. */
+	if (id != NULL && write(ms_fds[1], id->system_key.bytes, MAC_KEY_BYTES) != MAC_KEY_BYTES)
+		log_err("engine %u: cannot pass the system key: %s", idx, strerror(errno));
 	c->may_form = idx == 0 && may_form(sup);
 	pthread_mutex_lock(&sup->lock);
 	c->began_empty = !storage_formatted(e->scm_dir);

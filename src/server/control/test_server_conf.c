@@ -112,7 +112,7 @@ test_values(void **state)
 	    {"targets: 1", "targets: 0",
 	     "line 5: key 'engines[0].targets': '0' is not a number of targets from 1 to 128"},
 	    {"/mnt/0", "mnt/0", "line 8: key 'engines[0].storage[0].scm_mount': 'mnt/0' is not"},
-	    {"true", "false", "line 1: key 'transport_config': certificates"},
+	    {"true", "false\n  ca_cert: /absent/ca.crt", "/absent/ca.crt: no such file"},
 	    {"    scm_mount: /mnt/0\n", "",
 	     "line 7: key 'engines[0].storage[0].scm_mount': it is missing"},
 	    {"port: 10001\nengines:", "port: 10001\nport:",

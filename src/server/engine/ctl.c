@@ -382,6 +382,16 @@ cont_destroy(struct rpc_in *in, void *arg)
 		eng__cont_destroy_req__free_unpacked(req, NULL);
 }
 
+static void co_fn
+caps_revoke(struct rpc_in *in, void *arg)
+{
+	Mgmt__Revocation *req = request_of(in, &mgmt__revocation__descriptor);
+
+	engine_reply_msg(in, req != NULL ? engine_take_revoked(arg, &req, 1) : -DER_PROTO, NULL);
+	if (req != NULL)
+		mgmt__revocation__free_unpacked(req, NULL);
+}
+
 /* --- the rest --- */
 
 /* The engine could not apply this difference. */
@@ -476,6 +486,7 @@ engine_ctl_register(struct engine *e)
 	    {OPC_ENG_POOL_DESTROY, pool_destroy},
 	    {OPC_ENG_POOL_QUERY, pool_query},
 	    {OPC_ENG_CONT_DESTROY, cont_destroy},
+	    {OPC_ENG_REVOKE, caps_revoke},
 	    {OPC_ENG_MAP_PUSH, map_push},
 	    {OPC_ENG_STOP, stop},
 	    {OPC_ENG_PING, ping},

@@ -11,6 +11,7 @@
  */
 #define LOG_FACILITY "engine"
 
+#include "proto/senders.h"
 #include "server/engine/engine_internal.h"
 
 #include <stdlib.h>
@@ -190,6 +191,7 @@ sys_open(void *arg)
 	    .net = e->conf.net,
 	    .port = e->conf.port,
 	    .accept_calls = true,
+	    .least_role = sender_least_role,
 	};
 	int rc;
 

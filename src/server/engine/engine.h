@@ -13,11 +13,13 @@
  *	--rank N (wanted; absent = any)
  *	--scm DIR --scm-bytes N --nvme PATH (repeatable; absent = no second tier) --nvme-bytes N
  *--nvme-discard
- *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap --insecure
+ *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap
+ *	--key-fd FD, or --insecure
  *	--replace --rebuild-delay SECONDS
  *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
  *	--ms-fd FD --cores N,N,...
  *
+ * From the --key-fd descriptor, which may be the same as --ms-fd, it first reads the system key.
  * From the --ms-fd descriptor it reads more addresses like those of --ms, one on each line.
  *
  * On the status descriptor it writes lines: "uri URI" (tag 0) and "incarnation NUMBER" (which the
@@ -41,7 +43,7 @@ struct engine;
 
 struct engine_conf {
 	struct env *env;
-	struct net *net;
+	struct net *net;     /* with the system key, unless the system is insecure */
 	struct dev_dir *dir; /* SCM tier and logs; also the engine's superblock (identity, rank,
 				known replicas) */
 	struct dev_dir *bulk_dir; /* NVMe tier; NULL: none, unless nvme_bytes is set: then in dir */
@@ -57,8 +59,7 @@ struct engine_conf {
 	bool bootstrap; /* may form a new system */
 	bool replace;   /* empty storage takes the place of a rank that has lost its own */
 	uint32_t rebuild_delay_s; /* as in struct mgmt_conf */
-	bool insecure;
-	uint32_t node_lease_s; /* as in struct mgmt_conf */
+	uint32_t node_lease_s;    /* as in struct mgmt_conf */
 	/* Capacity of the tiers this rank offers; 0 = what the file systems have. */
 	uint64_t scm_bytes;
 	uint64_t nvme_bytes;

@@ -36,10 +36,15 @@ key_there(struct target *t, void *arg)
 static int co_fn
 take_key(struct engine *e, const ProtobufCBinaryData *key)
 {
-	if (key->len != CAP_KEY_BYTES ||
-	    (e->has_key && memcmp(e->cap_key, key->data, CAP_KEY_BYTES) == 0))
+	uint8_t derived[CAP_KEY_BYTES];
+	int rc;
+
+	if (key->len != CAP_KEY_BYTES)
 		return 0;
-	memcpy(e->cap_key, key->data, CAP_KEY_BYTES);
+	rc = cap_key_derive(rpc_ep_key(e->ep), key->data, derived);
+	if (rc != 0 || (e->has_key && memcmp(e->cap_key, derived, CAP_KEY_BYTES) == 0))
+		return rc;
+	memcpy(e->cap_key, derived, CAP_KEY_BYTES);
 	e->has_key = true;
 	return engine_each_target(e, key_there, e->cap_key);
 }
@@ -176,6 +181,29 @@ engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr)
 	return rc;
 }
 
+static int co_fn
+revoke_there(struct target *t, void *arg)
+{
+	const Mgmt__Revocation *m = arg;
+
+	return cont_tab_revoke(&t->conts, m->pool.data, m->cont.len != 0 ? m->cont.data : NULL,
+			       m->version, env_real_ns(xs_env(t->xs)) / 1000000);
+}
+
+int co_fn
+engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked, size_t nr)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < nr; i++) {
+		if (revoked[i]->pool.len != sizeof(uuid_t) ||
+		    (revoked[i]->cont.len != 0 && revoked[i]->cont.len != sizeof(uuid_t)))
+			return -DER_PROTO;
+		rc = engine_each_target(e, revoke_there, revoked[i]);
+	}
+	return rc;
+}
+
 static void
 take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 {
@@ -214,6 +242,8 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep)
 		rc = engine_take_maps(e, rep->maps, rep->n_maps);
 	if (rc == 0)
 		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
+	if (rc == 0)
+		rc = engine_take_revoked(e, rep->revoked, rep->n_revoked);
 	if (rc == 0) {
 		atomic_store(&e->rank, rep->rank);
 		e->sys_version = rep->sys_version;
@@ -311,6 +341,8 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		rc = engine_take_maps(e, rep->maps, rep->n_maps);
 	if (rc == 0)
 		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
+	if (rc == 0)
+		rc = engine_take_revoked(e, rep->revoked, rep->n_revoked);
 	if (rc == -DER_STALE)
 		e->sys_version = 0; /* the next answer has everything whole */
 	if (rc != 0)

@@ -347,7 +347,6 @@ mgmt_conf_of(struct engine *e)
 	    /* Storage that has joined a system never forms another one. */
 	    .bootstrap = e->conf.bootstrap && (e->sb == NULL || uuid_is_null(e->sb->system_uuid)),
 	    .rebuild_delay_s = e->conf.rebuild_delay_s,
-	    .insecure = e->conf.insecure,
 	    .node_lease_s = e->conf.node_lease_s,
 	    .hints = &e->hints,
 	};

@@ -49,6 +49,8 @@ struct options {
 	const char *uris[URI_MAX];
 	int status_fd;
 	int ms_fd;
+	int key_fd;
+	bool insecure;
 };
 
 struct process {
@@ -135,6 +137,7 @@ enum option_id {
 	OPT_LOG_MASK,
 	OPT_STATUS_FD,
 	OPT_MS_FD,
+	OPT_KEY_FD,
 	OPT_HELP,
 };
 
@@ -164,6 +167,7 @@ static const struct option long_options[] = {
     {"log-mask", required_argument, NULL, OPT_LOG_MASK},
     {"status-fd", required_argument, NULL, OPT_STATUS_FD},
     {"ms-fd", required_argument, NULL, OPT_MS_FD},
+    {"key-fd", required_argument, NULL, OPT_KEY_FD},
     {"help", no_argument, NULL, OPT_HELP},
     {NULL, 0, NULL, 0},
 };
@@ -188,7 +192,8 @@ usage(FILE *f)
 		   "  --control-addr H:P     its daos_server\n"
 		   "  --ms URI               a replica of the management service (repeatable)\n"
 		   "  --bootstrap            may form a new system\n"
-		   "  --insecure             no certificates\n"
+		   "  --key-fd FD            where to read the system key\n"
+		   "  --insecure             instead: trust every sender\n"
 		   "  --client-lease SECONDS until a silent client node loses its handles\n"
 		   "  --replace              empty storage takes the place of a lost rank\n"
 		   "  --rebuild-delay SECONDS until a rank that is away is rebuilt elsewhere\n"
@@ -258,6 +263,10 @@ option_number(int id, const char *text, struct options *o)
 	case OPT_MS_FD:
 		ok = number(text, INT_MAX, &v);
 		o->ms_fd = (int)v;
+		break;
+	case OPT_KEY_FD:
+		ok = number(text, INT_MAX, &v);
+		o->key_fd = (int)v;
 		break;
 	}
 	if (!ok)
@@ -333,7 +342,7 @@ option_set(int id, const char *text, struct options *o)
 		o->conf.replace = true;
 		return true;
 	case OPT_INSECURE:
-		o->conf.insecure = true;
+		o->insecure = true;
 		return true;
 	case OPT_LOG_FILE:
 		o->log_file = text;
@@ -365,6 +374,7 @@ options_parse(int argc, char **argv, struct options *o)
 		},
 	    .status_fd = -1,
 	    .ms_fd = -1,
+	    .key_fd = -1,
 	};
 	while ((id = getopt_long(argc, argv, "", long_options, NULL)) != -1) {
 		if (id == OPT_HELP) {
@@ -380,6 +390,10 @@ options_parse(int argc, char **argv, struct options *o)
 	}
 	if (o->scm_path == NULL) {
 		fprintf(stderr, "daos_engine: --scm is required\n");
+		return -1;
+	}
+	if (o->insecure == (o->key_fd >= 0)) {
+		fprintf(stderr, "daos_engine: give either --key-fd or --insecure\n");
 		return -1;
 	}
 	if ((uint32_t)o->conf.port + o->conf.target_nr > 65535) {
@@ -461,6 +475,19 @@ bulk_failed(struct process *p, const struct options *o, struct dev_dir **ret_dir
 	return failed(p, rc, "cannot open storage", path);
 }
 
+static int
+key_read(const struct options *o, struct net *net)
+{
+	struct mac_key key = {.expires_s = 0};
+
+	if (o->insecure)
+		return 0;
+	if (read(o->key_fd, key.bytes, sizeof(key.bytes)) != sizeof(key.bytes))
+		return -DER_INVAL;
+	net_set_key(net, &key);
+	return 0;
+}
+
 /* Hand the engine the addresses that arrive, until a signal does. Returns that signal. */
 static int
 follow_server(struct engine *engine, int ms_fd, const sigset_t *signals)
@@ -507,6 +534,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	bad =
 	    failed(p, net_open_fabric(&o->net, &net), "cannot use network provider",
 		   o->net.provider != NULL ? o->net.provider : "(default)") ||
+	    failed(p, key_read(o, net), "cannot read the system key from", "--key-fd") ||
 	    failed(p, dev_dir_open_files(o->scm_path, &scm), "cannot open storage", o->scm_path) ||
 	    bulk_failed(p, o, &nvme);
 	if (!bad) {

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
+#include "proto/senders.h"
 #include "server/engine/engine_internal.h"
 
 /* --- what the object service asks of the engine --- */
@@ -702,6 +703,7 @@ target_open(struct target *t)
 	    .net = t->engine->conf.net,
 	    .port = (uint16_t)(t->engine->conf.port + 1 + t->idx),
 	    .accept_calls = true,
+	    .least_role = sender_least_role,
 	};
 	int rc;
 

@@ -76,13 +76,22 @@ access_acl_check(const void *acl, size_t len)
 	return 0;
 }
 
-/* "name@" and "name@domain" are the same person: the domain means nothing. */
+/* Stored owners may have the form "name@domain@", which means "name@domain". */
+static size_t
+name_len(const char *name)
+{
+	size_t len = strlen(name);
+
+	return len > 0 && name[len - 1] == '@' ? len - 1 : len;
+}
+
+/* "name@", "name@a" and "name@b" are three different principals. */
 static bool
 same(const char *a, const char *b)
 {
-	size_t n = strcspn(a, "@");
+	size_t n = name_len(a);
 
-	return n == strcspn(b, "@") && strncmp(a, b, n) == 0 && n > 0;
+	return n == name_len(b) && strncmp(a, b, n) == 0 && n > 0;
 }
 
 static bool
@@ -172,7 +181,7 @@ access_is_owner(const struct blob *cont_props, const char *user)
 	if (rep == NULL)
 		return false;
 	owner = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_OWNER);
-	owns = owner != NULL && same(user, owner->str);
+	owns = owner != NULL && user != NULL && same(user, owner->str);
 	mgmt__prop_get_rep__free_unpacked(rep, NULL);
 	return owns;
 }

@@ -32,7 +32,6 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	must0(blob_set(&cont->props, a->cmd->blob.data, a->cmd->blob.len));
 	/* A copy of another container goes on behind the ids given out there. */
 	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
-	cont->generation = 1;
 	cont->modify_hlc = a->cmd->now_hlc;
 	must0(state_cont_link(cont));
 	state_cont_set_label(cont, a->cmd->name);
@@ -143,7 +142,6 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 	struct st_handle *h;
 	struct list *pos;
 	struct list *tmp;
-	bool evicted = false;
 	uuid_t uuid;
 	uuid_t up_uuid;
 
@@ -166,13 +164,11 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 	list_for_each_safe (pos, tmp, &cont->handles) {
 		struct st_handle *other = list_entry(pos, struct st_handle, link);
 
-		if (evict_all || (evict_mine && same_user(other, up))) {
+		if (evict_all || (evict_mine && same_user(other, up)))
 			state_handle_free(st, other);
-			evicted = true;
-		}
 	}
-	if (evicted)
-		cont->generation++;
+	if (a->cmd->revoke)
+		cont->revoked_at = ++st->sys_version;
 	h = must(state_handle_new(uuid));
 	h->pool = cont->pool;
 	h->cont = cont;

@@ -154,6 +154,7 @@ pool_die(struct state *st, struct st_pool *pool)
 	state_pool_set_label(st, pool, ""); /* keeps the text for listings */
 	must0(u32s_copy(&pool->pending, &pool->pending_nr, pool->ranks, pool->rank_nr));
 	pool->changed_at = ++st->sys_version;
+	pool->revoked_at = pool->changed_at;
 }
 
 int
@@ -237,6 +238,8 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 		if ((list_entry(pos, struct st_handle, link)->flags & DAOS_PC_EX) != 0)
 			return -DER_BUSY;
 	}
+	if (a->cmd->revoke)
+		pool->revoked_at = ++a->st->sys_version;
 	h = must(state_handle_new(uuid));
 	h->pool = pool;
 	h->flags = req->flags;
@@ -286,14 +289,8 @@ apply_pool_disconnect(struct ap *a)
 void
 ap_handle_evict(struct state *st, struct st_handle *h)
 {
-	while (!list_empty(&h->children)) {
-		struct st_handle *child = list_first(&h->children, struct st_handle, child_link);
-
-		child->cont->generation++;
-		state_handle_free(st, child);
-	}
-	if (h->cont != NULL)
-		h->cont->generation++;
+	while (!list_empty(&h->children))
+		state_handle_free(st, list_first(&h->children, struct st_handle, child_link));
 	state_handle_free(st, h);
 }
 
@@ -333,6 +330,8 @@ apply_pool_evict(struct ap *a)
 		}
 	}
 	REQ_FREE();
+	if (a->cmd->revoke)
+		pool->revoked_at = ++a->st->sys_version;
 	ap_reply_rep(a, nr, NULL);
 	return 0;
 }

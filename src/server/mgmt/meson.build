@@ -10,7 +10,7 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   c_args: ['-w'])
 
 mgmt_lib = static_library('mgmt',
-  'access.c', 'acl_change.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
+  'access.c', 'acl_change.c', 'admit.c', 'revoke.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
   'apply_node.c', 'lease.c', 'state_node.c', 'svc_node.c',
   'apply_move.c', 'rebuild.c', 'state_loss.c', 'state_move.c', 'svc_targets.c',
   'fanout.c', 'map_send.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',

@@ -49,6 +49,7 @@ const struct ms_row ms_rows[] = {
      MS_CHANGE},
     {OPC_MS_POOL_QUERY, &mgmt__pool_query_req__descriptor, svc_pool_query, MS_READ},
     {OPC_MS_POOL_MAP_GET, &mgmt__pool_map_get_req__descriptor, svc_pool_map_get, MS_READ},
+    {OPC_MS_POOL_RANK_SPACE, &mgmt__pool_rank_space_req__descriptor, svc_pool_rank_space, MS_READ},
     {OPC_MS_POOL_GET_PROP, &mgmt__prop_get_req__descriptor, svc_get_prop, MS_READ},
     {OPC_MS_POOL_SET_PROP, &mgmt__prop_set_req__descriptor, svc_set_prop, MS_CHANGE},
     {OPC_MS_POOL_ATTR_SET, &mgmt__attr_req__descriptor, svc_attr_set, MS_CHANGE},
@@ -331,7 +332,7 @@ reply_hint(struct mgmt *mgmt, struct rpc_in *in)
 
 /* A repetition of what the leader says about itself: did it lead all the time? */
 static int co_fn
-handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req)
+handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req, const struct rpc_in *in)
 {
 	int rc;
 
@@ -339,6 +340,14 @@ handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req)
 		return -DER_NOTLEADER;
 	if (!mgmt->st->inited)
 		return -DER_AGAIN;
+	rc = ms_admit(mgmt, req, in);
+	if (rc == -DER_NO_HDL) { /* a deposed leader may not know the handle */
+		if (ms_confirm(mgmt, false) != 0)
+			return -DER_NOTLEADER;
+		rc = ms_admit(mgmt, req, in);
+	}
+	if (rc != 0)
+		return rc;
 	if ((row->flags & MS_READ) != 0) {
 		rc = ms_confirm(mgmt, (row->flags & MS_LAZY) != 0);
 		if (rc != 0)
@@ -366,7 +375,8 @@ on_request(struct rpc_in *in, void *arg)
 	}
 	msg = protobuf_c_message_unpack(req.row->desc, NULL, in->body_len, in->body);
 	req.msg = msg;
-	rc = msg != NULL ? handle(mgmt, req.row, &req) : -DER_PROTO;
+	req.from_member = in->role == RPC_MEMBER;
+	rc = msg != NULL ? handle(mgmt, req.row, &req, in) : -DER_PROTO;
 	if (rc == -DER_NOTLEADER)
 		reply_hint(mgmt, in);
 	else

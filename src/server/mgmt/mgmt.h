@@ -30,7 +30,6 @@ struct mgmt_conf {
 	const char *provider;    /* told to clients in the attach info */
 	bool bootstrap;          /* form a new system when there is no state here (first engine of a
 				    new system only) */
-	bool insecure;           /* accept unsigned credentials */
 	uint32_t replica_max;    /* 0 = by itself: 1 up to two ranks, 3, then 5 */
 	uint32_t node_lease_s;   /* a client node may be silent for so long; 0 = for ever */
 	uint32_t rebuild_delay_s; /* until a rank that is away is replaced by others; 0 = never */

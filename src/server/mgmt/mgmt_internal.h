@@ -88,6 +88,7 @@ struct ms_req {
 	const void *msg;     /* unpacked, of row->desc */
 	const uint8_t *body; /* packed */
 	size_t body_len;
+	bool from_member; /* in an insecure system, every request is */
 	struct arena arena;
 	const ProtobufCMessage *reply; /* in the arena; NULL = none */
 };
@@ -173,6 +174,23 @@ uint32_t ms_leader_rank(const struct mgmt *mgmt); /* of this replica, that is */
 struct st_handle *ms_cont_handle(struct mgmt *mgmt, const ProtobufCBinaryData *handle);
 /* Uris of the replicas; strings and array in the arena. */
 int ms_replica_uris(struct mgmt *mgmt, struct arena *arena, char ***ret_uris, size_t *ret_nr);
+
+/* --- admit.c --------------------------------------------------------------------------------- */
+/* May the sender make this request at all? -DER_NO_PERM, -DER_NO_HDL. */
+int ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *in);
+/* Is the sender a member, or is the handle one of this pool? */
+bool ms_may_see_pool(struct mgmt *mgmt, const struct ms_req *req, const struct st_pool *pool,
+		     const ProtobufCBinaryData *handle);
+
+/* --- revoke.c -------------------------------------------------------------------------------- */
+/* After a command with `revoke`: returns when no engine accepts the old capabilities. cont NULL: of
+ * the whole pool. */
+int co_fn ms_revoke(struct mgmt *mgmt, const uuid_t pool, const uint8_t *cont);
+/* Wait until these ranks hold no lease from before since_ns. ranks may point into the state. */
+int co_fn ms_leases_outwait(struct mgmt *mgmt, const uint32_t *ranks, uint32_t nr,
+			    uint64_t since_ns);
+Mgmt__Revocation *ms_revocation_msg(struct arena *a, const struct st_pool *pool,
+				    const struct st_cont *cont, uint64_t version);
 
 /* --- fanout.c -------------------------------------------------------------------------------- */
 /* One request to the engine of a rank. rep_desc NULL: no reply body. */
@@ -300,6 +318,7 @@ int co_fn svc_system_stop(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_attach_info(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_set_attr(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_system_get_attr(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_pool_rank_space(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_create(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_destroy(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_list(struct mgmt *mgmt, struct ms_req *req);

@@ -155,6 +155,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	m.nvme_bytes = pool->nvme_bytes;
 	m.map_version = pool->map_version;
 	m.changed_at = pool->changed_at;
+	m.revoked_at = pool->revoked_at;
 	m.n_targets = pool->target_nr;
 	m.targets = tp;
 	m.n_ranks = pool->rank_nr;
@@ -202,7 +203,7 @@ put_cont(struct codec_wr *wr, const struct st_cont *cont)
 	set_blob(&m.losses, &cont->losses);
 	m.loss_ver = cont->loss_ver;
 	m.oid_next = cont->oid_next;
-	m.generation = cont->generation;
+	m.revoked_at = cont->revoked_at;
 	m.open_hlc = cont->open_hlc;
 	m.modify_hlc = cont->modify_hlc;
 	put(wr, SNAP_CONT, &m.base);
@@ -450,6 +451,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 	pool->nvme_bytes = m->nvme_bytes;
 	pool->map_version = m->map_version;
 	pool->changed_at = m->changed_at;
+	pool->revoked_at = m->revoked_at;
 	pool->create_seq = m->create_seq;
 	pool->target_id_next = m->target_id_next;
 	if (m->move != NULL)
@@ -516,7 +518,7 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	}
 	state_cont_set_label(cont, m->label);
 	cont->oid_next = m->oid_next;
-	cont->generation = m->generation;
+	cont->revoked_at = m->revoked_at;
 	cont->open_hlc = m->open_hlc;
 	cont->modify_hlc = m->modify_hlc;
 	cont->snaps_at = m->snaps_at;

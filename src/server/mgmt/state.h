@@ -148,6 +148,7 @@ struct st_pool {
 	uint64_t nvme_bytes;
 	uint32_t map_version;
 	uint64_t changed_at;       /* sys_version of the last change of its map */
+	uint64_t revoked_at;       /* the same, of the last revocation of all capabilities in it */
 	struct st_target *targets; /* by id */
 	uint32_t target_nr;
 	uint32_t target_id_next;
@@ -182,7 +183,7 @@ struct st_cont {
 	struct blob losses;  /* Mgmt.Losses, oldest first */
 	uint32_t loss_ver;   /* map version of the last one */
 	uint64_t oid_next;   /* next to be given out by alloc_oids */
-	uint64_t generation; /* of its capabilities */
+	uint64_t revoked_at; /* sys_version of the last revocation of its capabilities, or 0 */
 	uint64_t open_hlc;
 	uint64_t modify_hlc;
 	struct st_snap *snaps; /* by epoch */

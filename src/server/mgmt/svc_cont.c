@@ -65,10 +65,7 @@ perms_of(const struct st_cont *cont, const struct st_handle *pool_handle)
 {
 	struct access_who who = who_of(pool_handle);
 
-	/* Connected without a credential, which only an insecure system allows. */
-	if (pool_handle->user == NULL)
-		return DAOS_ACL_PERM_CONT_ALL;
-	return access_perms(&cont->props, true, &who);
+	return who.user != NULL ? access_perms(&cont->props, true, &who) : 0;
 }
 
 static Mgmt__ContInfo *
@@ -110,8 +107,10 @@ capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h, Protob
 	struct capability cap = {
 	    .rights = h->rights & (CAP_READ | CAP_WRITE),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
-	    .generation = h->cont->generation,
+	    .generation = mgmt->st->sys_version,
 	};
+	uint8_t key[CAP_KEY_BYTES];
+	int rc;
 
 	_Static_assert(CAP_READ == (int)DAOS_ACL_PERM_READ && CAP_WRITE == (int)DAOS_ACL_PERM_WRITE,
 		       "rights of handles and capabilities are the same bits");
@@ -123,7 +122,8 @@ capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h, Protob
 	ret->len = CAP_BYTES;
 	if (ret->data == NULL)
 		return -DER_NOMEM;
-	return cap_encode(&cap, mgmt->st->cap_key, ret->data);
+	rc = cap_key_derive(rpc_ep_key(mgmt->conf.ep), mgmt->st->cap_key, key);
+	return rc != 0 ? rc : cap_encode(&cap, key, ret->data);
 }
 
 /* --- create and destroy ---------------------------------------------------------------------- */
@@ -235,6 +235,23 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	return rc;
 }
 
+/* Ranks that do not answer now are asked again in the background. */
+static int co_fn
+destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
+{
+	uint64_t since_ns = xs_now_fresh_ns(mgmt->xs);
+	struct list *pos;
+
+	ms_cont_reap(mgmt, pool, cont);
+	list_for_each (pos, &mgmt->st->tombs) {
+		const struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
+
+		if (uuid_compare(tomb->cont, cont) == 0 && uuid_compare(tomb->pool, pool) == 0)
+			return ms_leases_outwait(mgmt, tomb->pending, tomb->pending_nr, since_ns);
+	}
+	return 0;
+}
+
 int co_fn
 svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -270,8 +287,7 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 	if (rc == 0) {
 		cmd_rep = ms__cmd_rep__unpack(NULL, rep.len, rep.data);
 		if (cmd_rep != NULL && cmd_rep->uuid.len == sizeof(uuid_t))
-			/* Ranks that do not answer now are asked again in the background. */
-			ms_cont_reap(mgmt, msg->pool.data, cmd_rep->uuid.data);
+			rc = destroyed_tell(mgmt, msg->pool.data, cmd_rep->uuid.data);
 		if (cmd_rep != NULL)
 			ms__cmd_rep__free_unpacked(cmd_rep, NULL);
 	}
@@ -301,7 +317,7 @@ open_rights(const struct st_cont *cont, const struct st_handle *ph, uint64_t fla
 		return -DER_INVAL;
 	if ((perms & read_any) == 0 || (mode != DAOS_COO_RO && (perms & write_any) == 0))
 		return -DER_NO_PERM;
-	if (mode == DAOS_COO_EX && ph->user != NULL && !access_is_owner(&cont->props, ph->user))
+	if (mode == DAOS_COO_EX && !access_is_owner(&cont->props, ph->user))
 		return -DER_NO_PERM;
 	*ret_rights = mode == DAOS_COO_RO ? perms & read_any : perms;
 	return 0;
@@ -316,14 +332,40 @@ is_unclean(const struct st_cont *cont)
 	return status.dcs_status == DAOS_PROP_CO_UNCLEAN;
 }
 
-/* Who may not see the access control list does not get it. */
+/* Any one of these rights shows the property. */
+static uint64_t
+rights_to_see(uint32_t type)
+{
+	switch (type) {
+	case DAOS_PROP_CO_ACL:
+		return DAOS_ACL_PERM_GET_ACL;
+	case DAOS_PROP_CO_OWNER:
+	case DAOS_PROP_CO_OWNER_GROUP:
+		return DAOS_ACL_PERM_GET_ACL | DAOS_ACL_PERM_GET_PROP;
+	/* A client needs these to use the container at all. */
+	case DAOS_PROP_CO_LABEL:
+	case DAOS_PROP_CO_STATUS:
+	case DAOS_PROP_CO_LAYOUT_TYPE:
+	case DAOS_PROP_CO_LAYOUT_VER:
+	case DAOS_PROP_CO_ROOTS:
+	case DAOS_PROP_CO_REDUN_FAC:
+	case DAOS_PROP_CO_REDUN_LVL:
+	case DAOS_PROP_CO_CSUM:
+	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
+	case DAOS_PROP_CO_EC_CELL_SZ:
+		return DAOS_ACL_PERM_CONT_ALL;
+	default:
+		return DAOS_ACL_PERM_GET_PROP;
+	}
+}
+
 void
 ms_props_hide(uint64_t rights, Mgmt__Prop **props, size_t *nr)
 {
 	size_t i, kept = 0;
 
 	for (i = 0; i < *nr; i++)
-		if (props[i]->type != DAOS_PROP_CO_ACL || (rights & DAOS_ACL_PERM_GET_ACL) != 0)
+		if ((rights & rights_to_see(props[i]->type)) != 0)
 			props[kept++] = props[i];
 	*nr = kept;
 }
@@ -386,7 +428,10 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.number = rights;
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
+	cmd.revoke = (msg->flags & (DAOS_COO_EX | DAOS_COO_EVICT)) != 0;
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
+	if (rc == 0 && cmd.revoke)
+		rc = ms_revoke(mgmt, msg->pool.data, uuid);
 	return rc != 0 ? rc : open_reply(mgmt, req, &msg->handle);
 }
 
@@ -501,6 +546,8 @@ svc_cont_list(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
+	if (!ms_may_see_pool(mgmt, req, pool, &msg->pool_handle))
+		return -DER_NO_HDL;
 	if (msg->after.len == sizeof(uuid_t)) {
 		pos = uvec_pos(&pool->conts, msg->after.data, &found);
 		if (found)

@@ -343,6 +343,7 @@ svc_pool_destroy(struct mgmt *mgmt, struct ms_req *req)
 	const Mgmt__PoolDestroyReq *msg = req->msg;
 	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
 	uuid_t uuid = {0};
+	uint64_t since_ns;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -359,13 +360,29 @@ svc_pool_destroy(struct mgmt *mgmt, struct ms_req *req)
 	if (rc != 0)
 		return rc;
 	/* Ranks that do not answer now are asked again in the background. */
+	since_ns = xs_now_fresh_ns(mgmt->xs);
 	ms_pool_finish(mgmt, uuid, NULL);
-	return 0;
+	pool = state_pool(mgmt->st, uuid);
+	return pool != NULL ? ms_leases_outwait(mgmt, pool->pending, pool->pending_nr, since_ns)
+			    : 0;
+}
+
+static uint64_t
+perms_of(const struct st_pool *pool, const Mgmt__Credential *cred)
+{
+	if (cred == NULL)
+		return 0;
+	return access_perms(&pool->props, false,
+			    &(struct access_who){.user = cred->user,
+						 .group = cred->group,
+						 .groups = cred->groups,
+						 .group_nr = (uint32_t)cred->n_groups});
 }
 
 int co_fn
 svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 {
+	const Mgmt__PoolListReq *msg = req->msg;
 	Mgmt__PoolListRep *rep = ms_new(req, Mgmt__PoolListRep, mgmt__pool_list_rep__init);
 	uint32_t i;
 
@@ -375,8 +392,12 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 	if (rep->pools == NULL)
 		return -DER_NOMEM;
 	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		rep->pools[i] = ms_pool_info_msg(mgmt, &req->arena, mgmt->st->pools.v[i]);
-		if (rep->pools[i] == NULL)
+		const struct st_pool *pool = mgmt->st->pools.v[i];
+
+		if (msg->cred != NULL && (perms_of(pool, msg->cred) & DAOS_ACL_PERM_READ) == 0)
+			continue;
+		rep->pools[rep->n_pools] = ms_pool_info_msg(mgmt, &req->arena, pool);
+		if (rep->pools[rep->n_pools] == NULL)
 			return -DER_NOMEM;
 		rep->n_pools++;
 	}
@@ -450,6 +471,38 @@ ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__Po
 	}
 	ms_answers_free(answers, asked);
 	return 0;
+}
+
+/* Engines cannot check a pool handle, so the service asks on the client's behalf. */
+int co_fn
+svc_pool_rank_space(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__PoolRankSpaceReq *msg = req->msg;
+	ProtobufCAllocator in_arena = {
+	    .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = &req->arena};
+	Eng__PoolQueryReq ask = ENG__POOL_QUERY_REQ__INIT;
+	const struct st_handle *h = NULL;
+	ProtobufCMessage *got;
+	uint8_t *packed;
+	uuid_t uuid;
+	int rc;
+
+	if (msg->pool_handle.len == sizeof(uuid_t))
+		h = state_handle(mgmt->st, msg->pool_handle.data);
+	if (h == NULL)
+		return -DER_NO_HDL;
+	uuid_copy(uuid, h->pool->uuid);
+	ask.pool = msg_uuid(uuid);
+	rc = ms_engine_call(mgmt, msg->rank, OPC_ENG_POOL_QUERY, &ask.base,
+			    &eng__pool_query_rep__descriptor, &got, MS_POOL_QUERY_CALL_MS);
+	if (rc != 0) /* other codes would make the client ask another replica */
+		return rc == -DER_NONEXIST || rc == -DER_NOMEM ? rc : -DER_UNREACH;
+	packed = arena_alloc(&req->arena, protobuf_c_message_get_packed_size(got) + 1);
+	if (packed != NULL)
+		req->reply = protobuf_c_message_unpack(
+		    got->descriptor, &in_arena, protobuf_c_message_pack(got, packed), packed);
+	protobuf_c_message_free_unpacked(got, NULL);
+	return req->reply != NULL ? 0 : -DER_NOMEM;
 }
 
 static bool
@@ -547,6 +600,8 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	if (pool == NULL)
 		return -DER_NONEXIST;
+	if (!ms_may_see_pool(mgmt, req, pool, &msg->pool_handle))
+		return -DER_NO_HDL;
 	uuid_copy(uuid, pool->uuid);
 	if ((msg->mask & DPI_SPACE) != 0 && pool->state == POOL_ST_READY) {
 		rc = ms_pool_space(mgmt, req, uuid, rep);
@@ -609,6 +664,8 @@ svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req)
 	pool = state_pool(mgmt->st, msg->pool.data);
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
+	if (!ms_may_see_pool(mgmt, req, pool, &msg->pool_handle))
+		return -DER_NO_HDL;
 	if (pool->map_version != msg->known_version) {
 		rep->map = ms_pool_map_since(mgmt, &req->arena, pool, msg->known_version);
 		if (rep->map == NULL)
@@ -622,31 +679,13 @@ svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req)
 
 /* What somebody with these permissions may do with these flags, or nothing. */
 static int
-connect_rights(const struct mgmt *mgmt, const struct st_pool *pool, const Mgmt__PoolConnectReq *msg,
-	       uint64_t *ret_rights)
+connect_rights(const struct st_pool *pool, const Mgmt__PoolConnectReq *msg, uint64_t *ret_rights)
 {
 	uint64_t mode = msg->flags & (DAOS_PC_RO | DAOS_PC_RW | DAOS_PC_EX);
-	uint64_t perms = DAOS_ACL_PERM_POOL_ALL;
+	uint64_t perms = perms_of(pool, msg->cred);
 
 	if (mode != DAOS_PC_RO && mode != DAOS_PC_RW && mode != DAOS_PC_EX)
 		return -DER_INVAL;
-	if (!mgmt->conf.insecure) {
-		/* Verification of signatures needs the site's certificates, which the service does
-		 * not have yet: nobody is let in rather than everybody. */
-		log_every(60000, LOG_LVL_ERR,
-			  "signed credentials cannot be verified yet: connections are refused");
-		return -DER_NO_PERM;
-	}
-	if (msg->cred != NULL) {
-		const struct access_who who = {
-		    .user = msg->cred->user,
-		    .group = msg->cred->group,
-		    .groups = msg->cred->groups,
-		    .group_nr = (uint32_t)msg->cred->n_groups,
-		};
-
-		perms = access_perms(&pool->props, false, &who);
-	}
 	if ((perms & DAOS_ACL_PERM_READ) == 0)
 		return -DER_NO_PERM;
 	if (mode != DAOS_PC_RO &&
@@ -693,7 +732,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
-	rc = connect_rights(mgmt, pool, msg, &rights);
+	rc = connect_rights(pool, msg, &rights);
 	if (rc != 0)
 		return rc;
 	uuid_copy(uuid, pool->uuid);
@@ -704,7 +743,10 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	cmd.number = rights;
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
+	cmd.revoke = (msg->flags & DAOS_PC_EX) != 0;
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
+	if (rc == 0 && cmd.revoke)
+		rc = ms_revoke(mgmt, uuid, NULL);
 	return rc != 0 ? rc : connect_reply(mgmt, req, msg->handle.data);
 }
 
@@ -728,6 +770,7 @@ svc_pool_evict(struct mgmt *mgmt, struct ms_req *req)
 	Mgmt__PoolEvictRep *rep = ms_new(req, Mgmt__PoolEvictRep, mgmt__pool_evict_rep__init);
 	uuid_t uuid;
 	Ms__Cmd cmd;
+	int rc;
 
 	if (rep == NULL)
 		return -DER_NOMEM;
@@ -741,5 +784,7 @@ svc_pool_evict(struct mgmt *mgmt, struct ms_req *req)
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	req->reply = &rep->base;
-	return ms_commit_number(mgmt, &cmd, &rep->handle_nr);
+	cmd.revoke = true; /* also without a handle: a closed one's capability lives on */
+	rc = ms_commit_number(mgmt, &cmd, &rep->handle_nr);
+	return rc != 0 ? rc : ms_revoke(mgmt, uuid, NULL);
 }

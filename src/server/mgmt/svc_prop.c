@@ -38,8 +38,8 @@ handle_of(struct mgmt *mgmt, const ProtobufCBinaryData *b, int *rc)
 }
 
 static int
-target_of(struct mgmt *mgmt, const char *pool, const char *cont, const ProtobufCBinaryData *ph,
-	  const ProtobufCBinaryData *ch, struct target *t)
+target_of(struct mgmt *mgmt, const struct ms_req *req, const char *pool, const char *cont,
+	  const ProtobufCBinaryData *ph, const ProtobufCBinaryData *ch, struct target *t)
 {
 	int rc = 0;
 
@@ -63,7 +63,7 @@ target_of(struct mgmt *mgmt, const char *pool, const char *cont, const ProtobufC
 		if (t->handle != NULL && (t->handle->pool != t->pool || t->handle->cont != NULL))
 			return -DER_NO_HDL;
 	}
-	return 0;
+	return t->handle != NULL || req->from_member ? 0 : -DER_NO_PERM;
 }
 
 static bool
@@ -92,7 +92,7 @@ svc_get_prop(struct mgmt *mgmt, struct ms_req *req)
 	struct target t;
 	int rc;
 
-	rc = target_of(mgmt, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, &t);
+	rc = target_of(mgmt, req, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, &t);
 	if (rc != 0)
 		return rc;
 	if (t.cont != NULL && !may(&t, DAOS_ACL_PERM_GET_PROP))
@@ -144,7 +144,7 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	size_t i;
 	int rc;
 
-	rc = target_of(mgmt, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, &t);
+	rc = target_of(mgmt, req, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, &t);
 	if (rc != 0)
 		return rc;
 	if (msg->n_props == 0)
@@ -247,9 +247,11 @@ svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only)
 }
 
 static int
-attr_target(struct mgmt *mgmt, const Mgmt__AttrReq *msg, struct target *t)
+attr_target(struct mgmt *mgmt, const struct ms_req *req, struct target *t)
 {
-	return target_of(mgmt, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, t);
+	const Mgmt__AttrReq *msg = req->msg;
+
+	return target_of(mgmt, req, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, t);
 }
 
 static int co_fn
@@ -263,7 +265,7 @@ attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 	size_t i;
 	int rc;
 
-	rc = attr_target(mgmt, msg, &t);
+	rc = attr_target(mgmt, req, &t);
 	if (rc != 0)
 		return rc;
 	if (!may_write_attrs(&t))
@@ -311,7 +313,7 @@ static int
 attr_read(struct mgmt *mgmt, struct ms_req *req, bool names_only)
 {
 	struct target t;
-	int rc = attr_target(mgmt, req->msg, &t);
+	int rc = attr_target(mgmt, req, &t);
 
 	if (rc != 0)
 		return rc;

@@ -66,6 +66,7 @@ struct news_item {
 	const struct st_pool *pool;
 	const struct st_tomb *tomb;
 	const struct st_cont *cont; /* its snapshots */
+	bool revoked;               /* instead: the revocation of the pool or container */
 };
 
 struct news {
@@ -75,6 +76,8 @@ struct news {
 	size_t dead_nr;
 	Mgmt__ContSnaps **snaps;
 	size_t snap_nr;
+	Mgmt__Revocation **revoked;
+	size_t revoked_nr;
 	uint64_t version; /* complete up to here */
 	bool more;
 };
@@ -92,7 +95,14 @@ static int
 news_take(struct mgmt *mgmt, struct arena *a, const struct news_item *item, uint64_t since,
 	  struct news *news, size_t *bytes)
 {
-	if (item->pool != NULL) {
+	if (item->revoked) {
+		Mgmt__Revocation *m = ms_revocation_msg(a, item->pool, item->cont, item->at);
+
+		if (m == NULL)
+			return -DER_NOMEM;
+		*bytes += mgmt__revocation__get_packed_size(m) + 8;
+		news->revoked[news->revoked_nr++] = m;
+	} else if (item->pool != NULL) {
 		Mgmt__PoolMap *map = ms_pool_map_since(mgmt, a, item->pool,
 						       ms_map_version_at(mgmt, item->pool, since));
 
@@ -146,7 +156,29 @@ snaps_news_nr(const struct state *st, uint64_t since)
 	return nr;
 }
 
-/* Maps of pools on the rank, destroyed containers and snapshots, changed after since. */
+/* Every rank hears of all, because it may enter the pool later. items NULL: only count them. */
+static size_t
+revoked_news(const struct state *st, uint64_t since, struct news_item *items)
+{
+	size_t nr = 0;
+
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+
+		for (uint32_t k = 0; k <= pool->conts.nr; k++) {
+			const struct st_cont *cont = k < pool->conts.nr ? pool->conts.v[k] : NULL;
+			uint64_t at = cont != NULL ? cont->revoked_at : pool->revoked_at;
+
+			if (at > since && items != NULL)
+				items[nr] = (struct news_item){
+				    .at = at, .pool = pool, .cont = cont, .revoked = true};
+			nr += at > since;
+		}
+	}
+	return nr;
+}
+
+/* Maps of pools on the rank, destroyed containers, snapshots and revocations after since. */
 static int
 news_of(struct mgmt *mgmt, struct arena *a, uint32_t rank, uint64_t since, struct news *news)
 {
@@ -154,7 +186,7 @@ news_of(struct mgmt *mgmt, struct arena *a, uint32_t rank, uint64_t since, struc
 	struct news_item *items;
 	struct list *pos;
 	size_t bytes = 0;
-	size_t nr = 0;
+	size_t nr;
 	size_t i;
 	uint32_t snap_nr;
 
@@ -165,12 +197,16 @@ news_of(struct mgmt *mgmt, struct arena *a, uint32_t rank, uint64_t since, struc
 	if (since > st->sys_version)
 		since = 0;
 	snap_nr = snaps_news_nr(st, since);
-	items = arena_alloc(a, (st->pools.nr + st->tomb_nr + snap_nr) * sizeof(*items));
+	nr = revoked_news(st, since, NULL);
+	items = arena_alloc(a, (st->pools.nr + st->tomb_nr + snap_nr + nr) * sizeof(*items));
+	news->revoked = arena_alloc(a, nr * sizeof(*news->revoked));
 	news->snaps = arena_alloc(a, snap_nr * sizeof(*news->snaps));
 	news->maps = arena_alloc(a, st->pools.nr * sizeof(*news->maps));
 	news->dead = arena_alloc(a, st->tomb_nr * sizeof(*news->dead));
-	if (items == NULL || news->snaps == NULL || news->maps == NULL || news->dead == NULL)
+	if (items == NULL || news->snaps == NULL || news->maps == NULL || news->dead == NULL ||
+	    news->revoked == NULL)
 		return -DER_NOMEM;
+	revoked_news(st, since, items);
 	for (i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
 
@@ -236,6 +272,8 @@ join_reply(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank)
 	rep->n_dead_conts = news.dead_nr;
 	rep->snaps = news.snaps;
 	rep->n_snaps = news.snap_nr;
+	rep->revoked = news.revoked;
+	rep->n_revoked = news.revoked_nr;
 	rep->sys_version = news.version;
 	rep->system_uuid = msg_uuid(arena_dup(&req->arena, mgmt->st->uuid, sizeof(uuid_t)));
 	if (rep->cap_key.data == NULL || rep->system_uuid.data == NULL)
@@ -398,6 +436,8 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	rep->n_dead_conts = news.dead_nr;
 	rep->snaps = news.snaps;
 	rep->n_snaps = news.snap_nr;
+	rep->revoked = news.revoked;
+	rep->n_revoked = news.revoked_nr;
 	rep->cap_key.data = arena_dup(&req->arena, mgmt->st->cap_key, CAP_KEY_BYTES);
 	rep->cap_key.len = rep->cap_key.data != NULL ? CAP_KEY_BYTES : 0;
 	return 0;

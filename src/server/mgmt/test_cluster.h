@@ -120,7 +120,6 @@ tc_mgmt_conf(struct tc_node *n)
 	    .dir = n->dir,
 	    .provider = "sim",
 	    .bootstrap = n->idx == 0 && !n->no_bootstrap,
-	    .insecure = true,
 	    .hints = &n->hints,
 	};
 }
@@ -593,6 +592,7 @@ static inline int
 tc_connect(struct tc *tc, const char *name, const void *handle, uint64_t flags)
 {
 	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
+	Mgmt__Credential cred = MGMT__CREDENTIAL__INIT;
 	Mgmt__PoolConnectRep *rep = NULL;
 	struct ms_cmd cmd;
 	int rc;
@@ -601,6 +601,8 @@ tc_connect(struct tc *tc, const char *name, const void *handle, uint64_t flags)
 	req.id = &cmd.id;
 	req.pool = (char *)name;
 	req.flags = flags;
+	cred.user = cred.group = "root@";
+	req.cred = &cred;
 	tc_bytes(&req.handle, handle);
 	rc = TC_CALL(tc, OPC_MS_POOL_CONNECT, &req, Mgmt__PoolConnectRep,
 		     &mgmt__pool_connect_rep__descriptor, &rep);

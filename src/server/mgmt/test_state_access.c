@@ -81,7 +81,9 @@ test_access(void **state)
 
 	assert_int_equal(perms_with(DAOS_ACL_OWNER, NULL, rw, false, &joe), pool_rw);
 	assert_int_equal(perms_with(DAOS_ACL_OWNER, NULL, rw, false, &ann), 0);
-	assert_int_equal(perms_with(DAOS_ACL_USER, "ann@", rw, false, &ann), pool_rw);
+	assert_int_equal(perms_with(DAOS_ACL_USER, "ann@there", rw, false, &ann), pool_rw);
+	assert_int_equal(perms_with(DAOS_ACL_USER, "ann@here", rw, false, &ann), 0);
+	assert_int_equal(perms_with(DAOS_ACL_USER, "ann@", rw, false, &ann), 0);
 	assert_int_equal(perms_with(DAOS_ACL_OWNER_GROUP, NULL, rw, false, &ann), pool_rw);
 	assert_int_equal(perms_with(DAOS_ACL_GROUP, "users@", rw, true, &ann), rw);
 	assert_int_equal(perms_with(DAOS_ACL_GROUP, "others@", rw, true, &ann), 0);

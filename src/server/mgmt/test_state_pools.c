@@ -64,9 +64,7 @@ test_conts(void **state)
 	assert_int_equal(cont_open(t, P1, C1, H1, O1, DAOS_COO_RW), 0);
 	assert_int_equal(cont_open(t, P1, C1, H1, O1, DAOS_COO_RW), 0);
 	assert_int_equal(cont_open(t, P1, C1, H1, O2, DAOS_COO_EX), -DER_BUSY);
-	assert_int_equal(cont->generation, 1);
 	assert_int_equal(cont_open(t, P1, C1, H1, O2, DAOS_COO_EX | DAOS_COO_EVICT_ALL), 0);
-	assert_int_equal(cont->generation, 2);
 	assert_null(state_handle(t->a, O1));
 	assert_int_equal(cont_open(t, P1, C1, H1, O1, DAOS_COO_RO), -DER_BUSY);
 	/* The same user's may go; another one's not. */

@@ -108,6 +108,7 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 		rc = -DER_SHUTDOWN;
 	if (rc != 0)
 		return rc;
+	rpc_peer_admit(in->peer);
 	if (!is_handed(in->opc))
 		(void)dtx_know(svc->dtx, cont); /* its losses; of_group() fails without them */
 	map_ver = cont->pool->map_ver;

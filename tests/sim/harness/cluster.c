@@ -86,7 +86,6 @@ sc_start(struct sc *sc, uint32_t node)
 	    .bootstrap = node == 0 && !n->replace,
 	    .replace = n->replace,
 	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
-	    .insecure = true,
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .scm_bytes = 256ull << 20,
 	    .nvme_bytes = 1ull << 30,
@@ -646,6 +645,7 @@ client_open(struct sc *sc, uint32_t idx)
 	SC_RC(net_open_sim(sc->sn, SC_CLIENT_NODE + idx, &c->net));
 	conf.env = sim_env_create(sc->sim, 0);
 	conf.net = c->net;
+	conf.agent_key = sc->conf.secure ? &sc->agent_key : NULL;
 	SC_RC(client_create(&conf, &c->client));
 }
 
@@ -740,6 +740,9 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 	SC_RC(sim_create(conf->seed, &sc->sim));
 	SC_RC(sim_net_create(sc->sim, &sc->sn));
 	sim_on_turn(sc->sim, around_turn, sc);
+	memcpy(sc->system_key.bytes, &conf->seed, sizeof(conf->seed));
+	if (conf->secure)
+		SC_RC(key_of_agent(&sc->system_key, UINT32_MAX, &sc->agent_key));
 	for (uint32_t i = 0; i < conf->engine_nr; i++) {
 		struct sc_node *n = &sc->nodes[i];
 		int64_t skew = 0;
@@ -752,12 +755,14 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 		n->env = sim_env_create(sc->sim, skew);
 		SC_CHECK(n->env != NULL);
 		SC_RC(net_open_sim(sc->sn, i, &n->net));
+		net_set_key(n->net, conf->secure ? &sc->system_key : NULL);
 		SC_RC(mem_disk_create(sc->sim, DISK_BYTES, &n->disk));
 		sc_start(sc, i);
 	}
 	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
 
 	SC_RC(net_open_sim(sc->sn, SC_ADMIN_NODE, &sc->admin_net));
+	net_set_key(sc->admin_net, conf->secure ? &sc->system_key : NULL);
 	xc.env = sim_env_create(sc->sim, 0);
 	SC_RC(xs_create(&xc, &sc->admin_xs));
 	SC_RC(xs_thread_start(sc->admin_xs));

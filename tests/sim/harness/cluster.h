@@ -65,12 +65,14 @@ struct sc_conf {
 	uint32_t node_lease_s;    /* of client nodes; 0 = they never expire */
 	uint32_t rebuild_delay_s; /* 0 = nothing is rebuilt unasked */
 	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
+	bool secure;              /* engines, the administrator and agents have keys */
 };
 
 struct sc {
 	struct sc_conf conf;
 	struct sim *sim;
 	struct sim_net *sn;
+	struct mac_key system_key, agent_key; /* if secure */
 	struct sc_node nodes[SC_ENGINES_MAX];
 	struct sc_client clients[SC_CLIENTS_MAX];
 	/* administrator */

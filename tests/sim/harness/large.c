@@ -70,7 +70,6 @@ real_start(struct large_server *s, struct env *env, const char *domain)
 	    .ms_uri_nr = 1,
 	    .bootstrap = s->idx == 0,
 	    .rebuild_delay_s = s->world->conf.rebuild_delay_s,
-	    .insecure = true,
 	    .scm_bytes = target_nr * LARGE_SCM_BYTES,
 	    .nvme_bytes = target_nr * LARGE_NVME_BYTES,
 	    .first_core = -1,

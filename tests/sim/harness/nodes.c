@@ -93,7 +93,9 @@ agent_begin(void *arg)
 	uint32_t uri_nr = engine_uris(node->sc, uris);
 
 	uuid_copy(conf.node, node->uuid);
+	net_set_key(node->net, node->sc->conf.secure ? &node->sc->agent_key : NULL);
 	SC_RC(rpc_ep_open(&(struct rpc_ep_conf){.xs = node->xs, .net = node->net}, &node->ep));
+	net_set_key(node->net, NULL); /* the node's processes share the network, but not the key */
 	SC_RC(ms_conn_create(node->ep, uris, uri_nr, &node->conn));
 	SC_RC(lease_start(&conf, &node->lease));
 	if (node->held_nr > 0)
@@ -208,6 +210,7 @@ process_start(struct process *p, struct node *node, bool leased)
 	    .ms_uri_nr = engine_uris(node->sc, uris),
 	    .user = "me@",
 	    .group = "us@",
+	    .agent_key = node->sc->conf.secure ? &node->sc->agent_key : NULL,
 	    .hold_ops = leased ? &ops : NULL,
 	    .hold_arg = node,
 	};

@@ -110,6 +110,8 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 		n += snprintf(buf + n, size - (size_t)n, " --shape %s", c->shape->name);
 	if (c->brief)
 		n += snprintf(buf + n, size - (size_t)n, " --brief");
+	if (c->secure)
+		n += snprintf(buf + n, size - (size_t)n, " --secure");
 	if (c->faults == 0)
 		return;
 	n += snprintf(buf + n, size - (size_t)n, " --faults ");
@@ -376,14 +378,23 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},  {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'}, {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'}, {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},  {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},        {"brief", no_argument, NULL, 'b'},
-	    {"trace", required_argument, NULL, 'T'}, {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},     {"list", no_argument, NULL, 'i'},
-	    {"no-traces", no_argument, NULL, 'N'},   {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},
+	    {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'},
+	    {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'},
+	    {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},
+	    {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},
+	    {"brief", no_argument, NULL, 'b'},
+	    {"trace", required_argument, NULL, 'T'},
+	    {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},
+	    {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},
+	    {"secure", no_argument, NULL, 'k'},
+	    {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -421,6 +432,9 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'b':
 			o->one.brief = true;
 			break;
+		case 'k':
+			o->one.secure = true;
+			break;
 		case 'T':
 			o->one.trace = optarg;
 			break;
@@ -439,7 +453,7 @@ options_parse(int argc, char **argv, struct options *o)
 		default:
 			fprintf(stderr,
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
-				"[--load NAME] [--shape NAME] [--faults A,B] [--brief]\n"
+				"[--load NAME] [--shape NAME] [--faults A,B] [--brief] [--secure]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
 				"[--seconds N] [--long] [--verbose] [--no-traces] [--list]\n",
 				argv[0]);

@@ -250,6 +250,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	    .target_nr = shape->engine_nr != 0 ? 1 : load->target_nr,
 	    .client_nr = load->client_nr,
 	    .skew_ns = 200 * SC_MS,
+	    .secure = conf->secure,
 	};
 	struct storm *st = calloc(1, sizeof(*st));
 	struct churn churn;

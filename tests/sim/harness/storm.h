@@ -114,6 +114,7 @@ struct storm_conf {
 	const struct shape *shape; /* NULL: that of the seed */
 	uint64_t faults;           /* 0: the seed takes some of the atlas */
 	bool brief;
+	bool secure;
 	const char *trace;                   /* file; NULL = none */
 	uint64_t trace_oid_lo, trace_oid_hi; /* not zero: only what concerns it, and faults */
 };

@@ -28,7 +28,8 @@ site_open(uint64_t seed, uint32_t lease_s)
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = 1,
 			       .client_nr = 1,
-			       .node_lease_s = lease_s};
+			       .node_lease_s = lease_s,
+			       .secure = seed % 2 == 1};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);

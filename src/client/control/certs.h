@@ -1,0 +1,38 @@
+/*
+ * The certificates of a system, in the form that DAOS sites use: one CA, and certificates whose
+ * common name is "server", "agent" or "admin".
+ */
+#ifndef CLIENT_CONTROL_CERTS_H
+#define CLIENT_CONTROL_CERTS_H
+
+#include <stdint.h>
+
+#include <openssl/x509.h>
+
+#include "client/control/conf.h"
+
+#define CERTS_DIR_DEFAULT CONF_DIR_DEFAULT "/certs"
+#define CERTS_CA_NAME     "daosCA"
+
+enum { CERTS_FILE_MAX = 256 << 10 };
+
+/* "server", "agent" or "admin". */
+const char *cert_role_name(enum cert_role role);
+/* 0: its common name is none of those. */
+enum cert_role cert_role_of(const X509 *cert);
+uint64_t cert_expires_s(const X509 *cert);
+
+/* These functions fail with -DER_NONEXIST, -DER_NO_PERM or -DER_BAD_CERT. err then has one line
+ * with the file, the cause and the remedy. */
+
+/* The text of a file; to be freed. */
+int certs_read_text(const char *path, char **ret_text, char err[CONF_ERR_LEN]);
+/* All certificates of a file, at least one; for certs_free(). */
+int certs_read(const char *path, STACK_OF(X509) * *ret_certs, char err[CONF_ERR_LEN]);
+void certs_free(STACK_OF(X509) * certs);
+int certs_read_key(const char *path, EVP_PKEY **ret_key, char err[CONF_ERR_LEN]);
+/* Can a program with this role work with these files at that time (unix seconds)? */
+int certs_check(const struct conf_transport *files, enum cert_role role, int64_t at_s,
+		char err[CONF_ERR_LEN]);
+
+#endif

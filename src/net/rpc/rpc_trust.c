@@ -1,0 +1,206 @@
+/*
+ * How far an endpoint trusts its peers: proofs of a key, and a bound on peers without any.
+ *
+ * Between two endpoints with keys, each packet starts with a proof. The proof is an HMAC of the
+ * addresses and incarnations of both ends, so whoever receives one cannot use it anywhere else. It
+ * does not cover the packet's contents, and so costs one comparison. A request counts as proved
+ * only if its packet names the receiver's incarnation; a caller learns that from a ping first.
+ */
+#define LOG_FACILITY "rpc"
+
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/crypto.h>
+
+#include "base/log.h"
+#include "net/rpc/rpc_internal.h"
+
+/* After so much silence, another process may have taken the address of a peer with a key. */
+#define ADDRESS_HELD_NS (10 * SEC)
+
+const struct mac_key *
+rpc_ep_key(const struct rpc_ep *ep)
+{
+	return ep->has_key ? &ep->key : NULL;
+}
+
+static enum rpc_role
+role_of_key(uint64_t key_id)
+{
+	return key_id == 0 ? RPC_MEMBER : RPC_AGENT;
+}
+
+/* --- proofs --- */
+
+/* Fills in proof->mac. False: this endpoint cannot derive the key that the proof names. */
+static bool
+proof_make(const struct rpc_ep *ep, const char *src, const char *dst, struct rpc_proof *proof)
+{
+	struct {
+		uint64_t src_inc, dst_inc;
+		char src[WIRE_ADDR_MAX + 1], dst[WIRE_ADDR_MAX + 1];
+	} ends = {.src_inc = htole64(proof->src_inc), .dst_inc = htole64(proof->dst_inc)};
+	uint8_t mac[MAC_BYTES];
+	struct mac_key key = ep->key;
+
+	if (proof->key_id != key.expires_s &&
+	    (key.expires_s != 0 || key_of_agent(&ep->key, proof->key_id, &key) != 0))
+		return false;
+	/* A client does not know the token behind its own address (fabric/tcp_identity.c). */
+	memcpy(ends.src, src, strcspn(src, "/"));
+	memcpy(ends.dst, dst, strcspn(dst, "/"));
+	if (key_mac(&key, "packet", &ends, sizeof(ends), mac) != 0)
+		return false;
+	memcpy(proof->mac, mac, sizeof(proof->mac));
+	return true;
+}
+
+static bool
+same_ends(const struct rpc_proof *a, const struct rpc_proof *b)
+{
+	return a->src_inc == b->src_inc && a->dst_inc == b->dst_inc && a->key_id == b->key_id;
+}
+
+bool
+rpc_trust_wants_proof(const struct rpc_peer *peer)
+{
+	return peer->ep->has_key && (peer->role != RPC_ANYONE || !list_empty(&peer->calls));
+}
+
+void
+rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf)
+{
+	const struct rpc_ep *ep = peer->ep;
+	struct rpc_proof proof = {
+	    .src_inc = ep->inc, .dst_inc = dst_inc, .key_id = ep->key.expires_s};
+	struct wire_frame frame = {.type = WIRE_PROOF, .body_len = WIRE_PROOF_BYTES};
+
+	/* An agent can check only what was made with its own key. */
+	if (peer->role == RPC_AGENT && list_empty(&peer->calls))
+		proof.key_id = peer->proof_in.key_id;
+	if (same_ends(&proof, &peer->proof_out))
+		proof = peer->proof_out;
+	else if (proof_make(ep, ep->addr, rpc_peer_addr(peer), &proof))
+		peer->proof_out = proof;
+	frame.id = proof.key_id;
+	memcpy(wire_frame_encode(frame_buf, &frame), proof.mac, sizeof(proof.mac));
+}
+
+/* The role that the packet's first frame proves, with the proof in *ret_proof. */
+static enum rpc_role
+packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *ret_proof)
+{
+	const struct rpc_ep *ep = peer->ep;
+	struct wire_frame frame;
+	bool known;
+
+	if (wire_frame_next(&pkt, &frame, &known) <= 0 || frame.type != WIRE_PROOF)
+		return RPC_ANYONE;
+	*ret_proof =
+	    (struct rpc_proof){.src_inc = pkt.src_inc, .dst_inc = pkt.dst_inc, .key_id = frame.id};
+	if (frame.id != 0 && frame.id <= env_real_ns(xs_env(ep->xs)) / SEC) {
+		log_every(60000, LOG_LVL_WARN, "the certificate of the agent at %s has expired",
+			  frame.id == ep->key.expires_s ? ep->fab->uri : peer->uri);
+		return RPC_ANYONE;
+	}
+	if (same_ends(ret_proof, &peer->proof_in))
+		*ret_proof = peer->proof_in;
+	else if (!proof_make(ep, rpc_peer_addr(peer), ep->addr, ret_proof))
+		return RPC_ANYONE;
+	if (CRYPTO_memcmp(ret_proof->mac, frame.body, WIRE_PROOF_BYTES) == 0)
+		return role_of_key(frame.id);
+	log_every(10000, LOG_LVL_WARN,
+		  "%s has another key; all servers of a system need the same server.key",
+		  peer->uri);
+	return RPC_ANYONE;
+}
+
+/* Could a packet with this role come from somebody who only claims the peer's address? */
+static bool
+is_impostor(const struct rpc_peer *peer, enum rpc_role role)
+{
+	const struct rpc_ep *ep = peer->ep;
+
+	if (!list_empty(&peer->calls) && role < role_of_key(ep->key.expires_s)) {
+		log_every(10000, LOG_LVL_WARN,
+			  "%s does not prove that it belongs to this system; check its "
+			  "transport_config",
+			  peer->uri);
+		return true;
+	}
+	return role < peer->role && xs_now_ns(ep->xs) - peer->heard_ns < ADDRESS_HELD_NS;
+}
+
+bool
+rpc_trust_packet(struct rpc_peer *peer, const struct wire_pkt *pkt, enum rpc_role *ret_role)
+{
+	struct rpc_ep *ep = peer->ep;
+	struct rpc_proof proof = peer->proof_in;
+	enum rpc_role role = ep->has_key ? packet_role(peer, *pkt, &proof) : RPC_MEMBER;
+
+	if (ep->has_key && is_impostor(peer, role))
+		return false;
+	/* A proof outweighs an incarnation that was claimed without one. */
+	if (pkt->src_inc == peer->old_inc && role <= peer->role)
+		return false;
+	peer->role = role;
+	peer->proof_in = proof;
+	if (ep->accept_calls && role == RPC_MEMBER)
+		fab_sender_proven(ep->fab);
+	if (ep->accept_calls && role != RPC_ANYONE)
+		rpc_peer_admit(peer);
+	*ret_role = !ep->has_key || pkt->dst_inc == ep->inc ? role : RPC_ANYONE;
+	return true;
+}
+
+bool
+rpc_trust_may_call(const struct rpc_peer *peer)
+{
+	const struct rpc_ep *ep = peer->ep;
+
+	return !ep->has_key || (!peer->doubt && peer->role >= role_of_key(ep->key.expires_s));
+}
+
+/* --- strangers --- */
+
+void
+rpc_stranger_forget(struct rpc_peer *peer)
+{
+	if (list_empty(&peer->stranger_link))
+		return;
+	list_del(&peer->stranger_link);
+	peer->ep->stranger_nr--;
+}
+
+void
+rpc_peer_admit(struct rpc_peer *peer)
+{
+	peer->admitted = true;
+	rpc_stranger_forget(peer);
+	fab_peer_admit(peer->ep->fab, peer->fab);
+}
+
+void
+rpc_stranger_note(struct rpc_peer *peer)
+{
+	struct rpc_ep *ep = peer->ep;
+	struct list *pos;
+
+	if (peer->admitted || !list_empty(&peer->stranger_link))
+		return;
+	list_push_back(&ep->strangers, &peer->stranger_link);
+	if (++ep->stranger_nr <= RPC_STRANGER_MAX)
+		return;
+	list_for_each (pos, &ep->strangers) {
+		struct rpc_peer *oldest = list_entry(pos, struct rpc_peer, stranger_link);
+
+		if (oldest->ref == 0) {
+			rpc_stranger_forget(oldest);
+			rpc_peer_fail(oldest);
+			rpc_peer_forget_seen(oldest);
+			return;
+		}
+	}
+}

@@ -1,0 +1,25 @@
+/* The revocations that a target knows. Each is kept until the capabilities that it ends have
+ * expired. */
+#ifndef SERVER_CONT_REVOKED_H
+#define SERVER_CONT_REVOKED_H
+
+#include <stdint.h>
+#include <uuid/uuid.h>
+
+#include "base/htable.h"
+#include "base/list.h"
+
+struct cont_revoked {
+	struct htable by_uuid;
+	struct list by_age;
+};
+
+void cont_revoked_init(struct cont_revoked *all);
+void cont_revoked_fini(struct cont_revoked *all);
+/* cont NULL: for all containers of the pool. now_ms: wall clock. */
+int cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *cont,
+		     uint64_t version, uint64_t now_ms);
+/* Capabilities of the container with a lower generation are revoked. */
+uint64_t cont_revoked_below(const struct cont_revoked *all, const uuid_t pool, const uuid_t cont);
+
+#endif

@@ -1,0 +1,158 @@
+/* Callers of the management API: see callers.h. GnuTLS verifies their certificates, because
+ * libmicrohttpd uses it. */
+#include <dirent.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+#include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
+
+#include "base/list.h"
+#include "base/mem.h"
+#include "client/control/certs.h"
+#include "server/control/callers.h"
+
+/* --- connections without a role --- */
+
+struct unknown {
+	struct list link;
+	int fd;
+};
+
+static struct {
+	pthread_mutex_t lock;
+	struct list all; /* oldest first */
+	uint32_t nr;
+} unknowns = {.lock = PTHREAD_MUTEX_INITIALIZER, .all = {&unknowns.all, &unknowns.all}};
+
+static void
+unknown_drop_locked(struct unknown *u)
+{
+	if (u == NULL || list_empty(&u->link))
+		return;
+	list_del(&u->link);
+	unknowns.nr--;
+}
+
+static void
+unknown_drop(struct unknown *u)
+{
+	pthread_mutex_lock(&unknowns.lock);
+	unknown_drop_locked(u);
+	pthread_mutex_unlock(&unknowns.lock);
+}
+
+/* libmicrohttpd closes a socket only after it has reported the end of the connection. */
+void
+callers_notify(void *arg, struct MHD_Connection *conn, void **context,
+	       enum MHD_ConnectionNotificationCode code)
+{
+	struct unknown *u;
+
+	if (code != MHD_CONNECTION_NOTIFY_STARTED) {
+		unknown_drop(*context);
+		free(*context);
+		return;
+	}
+	*context = u = mem_new(struct unknown);
+	if (u == NULL)
+		return;
+	u->fd = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+	pthread_mutex_lock(&unknowns.lock);
+	list_push_back(&unknowns.all, &u->link);
+	if (++unknowns.nr > CALLERS_UNKNOWN_MAX) {
+		u = list_first(&unknowns.all, struct unknown, link);
+		shutdown(u->fd, SHUT_RDWR);
+		unknown_drop_locked(u);
+	}
+	pthread_mutex_unlock(&unknowns.lock);
+}
+
+/* --- certificates --- */
+
+/* The directory is read for each request, so that a removed file counts at once. */
+static bool
+is_listed(const char *dir_path, const X509 *cert)
+{
+	DIR *dir = opendir(dir_path);
+	const struct dirent *e;
+	bool found = false;
+
+	while (!found && dir != NULL && (e = readdir(dir)) != NULL) {
+		char path[PATH_MAX], err[CONF_ERR_LEN];
+		STACK_OF(X509) *certs = NULL;
+
+		snprintf(path, sizeof(path), "%.3000s/%s", dir_path, e->d_name);
+		if (e->d_name[0] != '.' && certs_read(path, &certs, err) == 0)
+			found = X509_cmp(sk_X509_value(certs, 0), cert) == 0;
+		certs_free(certs);
+	}
+	if (dir != NULL)
+		closedir(dir);
+	return found;
+}
+
+static const char *
+role_find(const struct conf_transport *files, const gnutls_datum_t *der, struct caller *ret_caller)
+{
+	const unsigned char *pos = der->data;
+	X509 *cert = d2i_X509(NULL, &pos, der->size);
+	enum cert_role role = cert != NULL ? cert_role_of(cert) : 0;
+	const char *why = NULL;
+
+	if (role == 0)
+		why = "the common name of the certificate is not admin, agent or server";
+	else if (role == CERT_AGENT && files->client_cert_dir != NULL &&
+		 !is_listed(files->client_cert_dir, cert))
+		why =
+		    "the agent's certificate is not in the server's client_cert_dir; copy it there";
+	else
+		*ret_caller = (struct caller){.roles = role, .expires_s = cert_expires_s(cert)};
+	X509_free(cert);
+	return why;
+}
+
+static const char *
+session_check(const struct conf_transport *files, gnutls_session_t session,
+	      struct caller *ret_caller)
+{
+	gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
+					 .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT};
+	unsigned nr = 0, status = 0;
+	const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &nr);
+
+	if (chain == NULL || nr == 0)
+		return "the request came without a certificate";
+	if (gnutls_certificate_verify_peers(session, &purpose, 1, &status) != 0)
+		return "the certificate cannot be verified";
+	if ((status & (GNUTLS_CERT_EXPIRED | GNUTLS_CERT_NOT_ACTIVATED)) != 0)
+		return "the certificate has expired, or a clock is wrong; renew it with "
+		       "daos_server "
+		       "generate-certs";
+	if (status != 0)
+		return "the certificate is not a client certificate from this system's CA";
+	return role_find(files, &chain[0], ret_caller);
+}
+
+const char *
+caller_identify(const struct server_conf *conf, struct MHD_Connection *conn,
+		struct caller *ret_caller)
+{
+	const char *why = NULL;
+
+	*ret_caller = (struct caller){.roles = 0};
+	if (conf->identity == NULL)
+		ret_caller->roles = CERT_SERVER | CERT_AGENT | CERT_ADMIN;
+	else
+		why = session_check(
+		    conf->transport_config,
+		    MHD_get_connection_info(conn, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
+		    ret_caller);
+	if (why == NULL)
+		unknown_drop(MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+				 ->socket_context);
+	return why;
+}

@@ -1,0 +1,25 @@
+/* Generating the certificates of a system (client/control/certs.h). */
+#ifndef SERVER_CONTROL_CERTGEN_H
+#define SERVER_CONTROL_CERTGEN_H
+
+#include <jansson.h>
+
+#include "client/control/conf.h"
+
+enum { CERTGEN_DAYS_DEFAULT = 1095, CERTGEN_DAYS_MAX = 36500 };
+
+struct certgen_conf {
+	const char *dir;
+	int64_t now_s;
+	uint32_t days;
+	bool renew; /* also the certificates that are good */
+};
+
+/*
+ * Create the keys that are missing, and issue each certificate that is missing, wrong, or expires
+ * within 30 days. No key is ever replaced. Appends {"file", "expires", "issued"} to report for each
+ * certificate.
+ */
+int certgen_run(const struct certgen_conf *conf, json_t *report, char err[CONF_ERR_LEN]);
+
+#endif
