@@ -32,6 +32,7 @@
 
 #include <daos_errno.h>
 
+#include "base/compat.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -418,8 +419,9 @@ wait_events(struct xs *xs, uint64_t until_ns)
 		return 0;
 	ts.tv_sec = (time_t)((until_ns - now) / 1000000000ull);
 	ts.tv_nsec = (long)((until_ns - now) % 1000000000ull);
-	nr = epoll_pwait2(xs->epoll_fd, ev, EPOLL_BATCH, &ts, NULL);
-	if (nr < 0 && errno == ENOSYS) { /* before Linux 5.11: whole milliseconds, rounded up */
+	nr = (int)syscall(SYS_epoll_pwait2, xs->epoll_fd, ev, EPOLL_BATCH, &ts, NULL, 0);
+	/* Before Linux 5.11, or under an older seccomp filter: whole milliseconds, rounded up. */
+	if (nr < 0 && (errno == ENOSYS || errno == EPERM)) {
 		uint64_t ms = (until_ns - now + 999999) / 1000000;
 
 		nr = epoll_wait(xs->epoll_fd, ev, EPOLL_BATCH, ms > 60000 ? 60000 : (int)ms);

@@ -129,7 +129,11 @@ transfer_init(struct transfer *t, const char *host, uint16_t port, const char *m
 	curl_easy_setopt(t->curl, CURLOPT_ERRORBUFFER, t->detail);
 	curl_easy_setopt(t->curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(t->curl, CURLOPT_PROXY, "");
+#if LIBCURL_VERSION_NUM >= 0x075500
 	curl_easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+#else
+	curl_easy_setopt(t->curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+#endif
 	curl_easy_setopt(t->curl, CURLOPT_FORBID_REUSE, 1L);
 	curl_easy_setopt(t->curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
 	curl_easy_setopt(t->curl, CURLOPT_CONNECTTIMEOUT_MS,

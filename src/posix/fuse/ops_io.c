@@ -55,7 +55,9 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	tend_soon(d, false);
 	fi->direct_io = is_direct(n, fi->flags, delayed);
 	fi->keep_cache = 0;
+#if FUSE_MINOR_VERSION >= 11
 	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
+#endif
 	fi->fh = (uint64_t)(uintptr_t)h;
 	return 0;
 }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -406,14 +407,45 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 			init_amend(userdata, job->in, iov[1].iov_base);
 		job_insist(job);
 	}
-	return writev(fd, iov, nr);
+	return syscall(SYS_writev, fd, iov, nr);
 }
 
+#if FUSE_MINOR_VERSION >= 13
 static ssize_t
 request_read(int fd, void *buf, size_t len, void *userdata)
 {
 	return read(fd, buf, len);
 }
+
+static int
+replies_intercept(struct dfuse *d)
+{
+	static const struct fuse_custom_io io = {.read = request_read, .writev = reply_write};
+
+	return -fuse_session_custom_io(d->session, &io, fuse_session_fd(d->session));
+}
+#else
+/* An older libfuse has no hook. It calls writev(), and finds this program's before the C library's.
+ */
+static struct dfuse *intercepted;
+static int intercepted_fd = -1;
+
+__attribute__((visibility("default"))) ssize_t
+writev(int fd, const struct iovec *iov, int nr)
+{
+	if (intercepted != NULL && fd == intercepted_fd)
+		return reply_write(fd, (struct iovec *)iov, nr, intercepted);
+	return syscall(SYS_writev, fd, iov, nr);
+}
+
+static int
+replies_intercept(struct dfuse *d)
+{
+	intercepted = d;
+	intercepted_fd = fuse_session_fd(d->session);
+	return 0;
+}
+#endif
 
 /* --- threads --- */
 
@@ -550,11 +582,9 @@ server_run(struct server *s)
 int
 serve(struct dfuse *d)
 {
-	static const struct fuse_custom_io io = {.read = request_read, .writev = reply_write};
 	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default();
 	struct server *s = calloc(1, sizeof(*s) + nr * sizeof(s->workers[0]));
-	int rc = s == NULL ? ENOMEM
-			   : -fuse_session_custom_io(d->session, &io, fuse_session_fd(d->session));
+	int rc = s == NULL ? ENOMEM : replies_intercept(d);
 
 	if (rc != 0) {
 		free(s);

@@ -108,7 +108,7 @@ static bool
 dir_is(const struct dir *d, const struct name *n, uid_t euid, gid_t egid)
 {
 	return d != NULL && d->mount == n->mount && d->stx.stx_ino == n->stx.stx_ino &&
-	       d->stx.stx_mnt_id == n->stx.stx_mnt_id && d->stx.stx_mode == n->stx.stx_mode &&
+	       STX_MNT_ID(&d->stx) == STX_MNT_ID(&n->stx) && d->stx.stx_mode == n->stx.stx_mode &&
 	       d->stx.stx_uid == n->stx.stx_uid && d->stx.stx_gid == n->stx.stx_gid &&
 	       d->euid == euid && d->egid == egid && d->version == n->mount->shared->dir_version &&
 	       il_before(d->valid_ms, OBJECT_MS);

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <sched.h>
 
+#include "base/compat.h"
 #include "posix/intercept.h"
 #include "posix/preload/preload.h"
 

@@ -123,7 +123,7 @@ stat_work(struct name *n, void *arg)
 		st.st_nlink = 2 + subdir_nr;
 	statx_from_dfs(&st, obj->oid, n->mount->dev, stx);
 	stx->stx_mask |= n->stx.stx_mask & STATX_MNT_ID;
-	stx->stx_mnt_id = n->stx.stx_mnt_id;
+	STX_MNT_ID(stx) = STX_MNT_ID(&n->stx);
 	stx->stx_attributes_mask = n->stx.stx_attributes_mask;
 	libdfs.dfs_release(obj);
 	return err;
@@ -303,7 +303,7 @@ names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 	struct name from, to;
 
 	if (!name_locate(dir_fd, path, &from) || !name_locate(new_dir_fd, new_path, &to) ||
-	    from.mount != to.mount || from.stx.stx_mnt_id != to.stx.stx_mnt_id ||
+	    from.mount != to.mount || STX_MNT_ID(&from.stx) != STX_MNT_ID(&to.stx) ||
 	    !may_remove(&from) || !may_remove(&to) ||
 	    !name_run(&from, W_OK | X_OK, rename_work, &to, 0, ret))
 		return false;

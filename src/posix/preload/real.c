@@ -16,13 +16,28 @@ missing(void)
 	return -1;
 }
 
+/* Before 2.33, glibc exports these two only under other names. */
+static int
+kernel_fstatat(int dir_fd, const char *path, struct stat *buf, int flags)
+{
+	return (int)syscall(SYS_newfstatat, dir_fd, path, buf, flags);
+}
+
+static int
+kernel_mknodat(int dir_fd, const char *path, mode_t mode, dev_t dev)
+{
+	return (int)syscall(SYS_mknodat, dir_fd, path, mode, (unsigned int)dev);
+}
+
 void *
 real_resolve(enum real_function function)
 {
 	void *next = dlsym(RTLD_NEXT, names[function]);
 
 	if (next == NULL)
-		next = (void *)missing;
+		next = function == REAL_fstatat   ? (void *)kernel_fstatat
+		       : function == REAL_mknodat ? (void *)kernel_mknodat
+						  : (void *)missing;
 	atomic_store_explicit(&real_functions[function], next, memory_order_relaxed);
 	return next;
 }

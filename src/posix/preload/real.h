@@ -27,6 +27,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 _Static_assert(sizeof(off_t) == sizeof(long), "the *64 functions are the plain ones");
 
 /* clang-format off */

@@ -8,6 +8,7 @@
 
 #include <daos_errno.h>
 
+#include "base/compat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/control/hostlist.h"
@@ -108,7 +109,7 @@ pause_locked(struct peers *peers, uint32_t ms)
 	until.tv_nsec += ms * 1000000L;
 	until.tv_sec += until.tv_nsec / 1000000000;
 	until.tv_nsec %= 1000000000;
-	pthread_cond_clockwait(&peers->changed, &peers->lock, CLOCK_MONOTONIC, &until);
+	pthread_cond_timedwait(&peers->changed, &peers->lock, &until);
 }
 
 static void *
@@ -240,7 +241,7 @@ peers_create(const struct server_conf *conf, struct peers **ret_peers)
 	peers->conf = conf;
 	peers->listed = json_array();
 	pthread_mutex_init(&peers->lock, NULL);
-	pthread_cond_init(&peers->changed, NULL);
+	cond_init_monotonic(&peers->changed);
 	if (peers->listed == NULL || list_sort(peers) != 0 ||
 	    pthread_create(&peers->thread, NULL, search, peers) != 0) {
 		json_decref(peers->listed);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -10,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "base/cleanup.h"
 #include "server/control/volume.h"
 
@@ -127,8 +129,15 @@ volume_mount_ram(const char *dir, uint64_t bytes)
 bool
 volume_is_mounted_at(const char *dir)
 {
-	struct statx st;
+	char parent[PATH_MAX];
+	struct statx st, above;
 
-	return statx(AT_FDCWD, dir, 0, 0, &st) == 0 &&
-	       (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+	if (statx(AT_FDCWD, dir, 0, 0, &st) != 0)
+		return false;
+	if (st.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT)
+		return (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+	/* Linux before 5.8 does not tell. */
+	snprintf(parent, sizeof(parent), "%s/..", dir);
+	return statx(AT_FDCWD, parent, 0, 0, &above) == 0 &&
+	       (above.stx_dev_major != st.stx_dev_major || above.stx_dev_minor != st.stx_dev_minor);
 }

@@ -11,6 +11,10 @@
 
 #include "base/hash.h"
 
+#ifndef FUSE_SUPER_MAGIC
+#define FUSE_SUPER_MAGIC 0x65735546
+#endif
+
 #define DIRECT_PREFIX "daos://"
 
 /* Resolve the longest beginning of text that exists. *ret_rest is what follows it, or "". */

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/compat.h"
 #include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
@@ -489,7 +490,7 @@ watch(struct tree *t)
 		until.tv_nsec %= 1000000000;
 		pthread_mutex_lock(&t->lock);
 		if (!t->ended)
-			pthread_cond_clockwait(&t->end, &t->lock, CLOCK_MONOTONIC, &until);
+			pthread_cond_timedwait(&t->end, &t->lock, &until);
 		pthread_mutex_unlock(&t->lock);
 		if (tick == COUNT_AFTER_TICKS && t->copy->progress.out != NULL)
 			count(&totals);
@@ -506,13 +507,13 @@ tree_copy(struct copy *c, struct copy_top *top)
 	    .top_dir = {.pair = top->dir, .ref_nr = 1},
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	    .work = PTHREAD_COND_INITIALIZER,
-	    .end = PTHREAD_COND_INITIALIZER,
 	};
 	struct worker *workers = calloc(c->thread_nr, sizeof(*workers));
 	int rc =
 	    workers == NULL ? ENOMEM : top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
 	uint32_t started = 0;
 
+	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
 	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))
 		if ((rc = worker_start(&t, &workers[started])) == 0)
