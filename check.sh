@@ -162,13 +162,17 @@ in_tier=(--no-suite full)
 system_tier=()
 [ $full = 0 ] || system_tier=("--$tier")
 
+# Other releases of clang-format and of the linters give other results.
+on_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
 part_style() {
+	on_debian_12 || { count skip "style: runs on Debian 12 only"; return; }
 	say "style: layers, format"
 	step "style: layers" python3 tools/check-layers.py
 	step "style: format" tools/check-format.sh
 	step "style: the mutants fit the source" tests/mutants/run.py --all --check
 }
 part_lint() {
+	on_debian_12 || { count skip "lint: runs on Debian 12 only"; return; }
 	say "lint: new files"
 	compile gcc ninja build.ninja # for the compiler's flags
 	step lint tools/lint.py

@@ -15,6 +15,54 @@ project('daos', 'c',
 fs = import('fs')
 cc = meson.get_compiler('c')
 
+# Programs find their libraries, and job scripts name them, by these paths.
+foreach option, value : {'bindir': 'bin', 'libdir': 'lib64', 'datadir': 'share'}
+  if get_option(option) != value
+    error('--@0@ must be @1@, not @2@; choose the place with --prefix'.format(option, value, get_option(option)))
+  endif
+endforeach
+
+# Everything that is missing or too old is named at once: pkg-config name, oldest version, Debian package.
+needed = [
+  ['blkid', '2.32', 'libblkid-dev'],
+  ['fuse3', '3.10', 'libfuse3-dev'],
+  ['gnutls', '3.6', 'libgnutls28-dev'],
+  ['hwloc', '2.2', 'libhwloc-dev'],
+  ['jansson', '2.14', 'libjansson-dev'],
+  ['libcrypto', '3.0', 'libssl-dev'],
+  ['libcurl', '7.76', 'libcurl4-openssl-dev'],
+  ['libfabric', '1.17', 'libfabric-dev'],
+  ['libisal', '2.30', 'libisal-dev'],
+  ['libmicrohttpd', '0.9.72', 'libmicrohttpd-dev'],
+  ['libprotobuf-c', '1.3', 'libprotobuf-c-dev'],
+  ['liburing', '2.3', 'liburing-dev'],
+  ['libxxhash', '0.8', 'libxxhash-dev'],
+  ['raft', '0.15', 'libraft-dev'],
+  ['uuid', '2.32', 'uuid-dev'],
+  ['yaml-0.1', '0.2', 'libyaml-dev'],
+]
+if get_option('python')
+  needed += [['python3', '3.11', 'python3-dev']]
+endif
+if get_option('tests')
+  needed += [['cmocka', '1.1', 'libcmocka-dev']]
+endif
+lacking = []
+foreach row : needed
+  library = dependency(row[0], required: false, method: 'pkg-config')
+  if not library.found()
+    lacking += '@0@ is missing (Debian package @1@)'.format(row[0], row[2])
+  elif library.version().version_compare('< ' + row[1])
+    lacking += '@0@ is @1@, but must be @2@ or newer'.format(row[0], library.version(), row[1])
+  endif
+endforeach
+if not find_program('protoc-c', required: false).found()
+  lacking += 'protoc-c is missing (Debian package protobuf-c-compiler)'
+endif
+if lacking.length() > 0
+  error('; '.join(lacking) + '. Install or update these and try again; see docs/install.md.')
+endif
+
 add_project_arguments(
   '-D_GNU_SOURCE',
   '-DDAOS_VERSION_STR="@0@"'.format(meson.project_version()),
@@ -32,6 +80,11 @@ add_project_arguments(
 
 # Only gcc knows this one.
 add_project_arguments(cc.get_supported_arguments('-Wno-format-truncation'), language: 'c')
+
+# Without optimisation gcc takes every buffer whose address is passed as const for one that is read.
+if get_option('optimization') == '0'
+  add_project_arguments(cc.get_supported_arguments('-Wno-maybe-uninitialized'), language: 'c')
+endif
 
 # gcc clears and copies structs from about 80 bytes on with "rep stos" and "rep movs", which take 35 cycles to start and hold up
 # the reads that follow. Requests and their descriptors are such structs. Tuned for a newer processor it uses plain stores up to
@@ -55,7 +108,8 @@ unperturbed = 'MALLOC_PERTURB_=0'
 # that compute much themselves ask for searching_args.
 optimised = get_option('optimization') not in ['0', 'g', 'plain']
 searching_args = optimised ? ['-O' + {'none': '2'}.get(get_option('b_sanitize'), '1')] : []
-cmocka_dep = declare_dependency(dependencies: dependency('cmocka'),
+# Without tests, meson leaves out every target that depends on the disabler.
+cmocka_dep = declare_dependency(dependencies: get_option('tests') ? dependency('cmocka') : disabler(),
   compile_args: optimised ? ['-Og', '-g1'] : [],
   link_args: cc.get_supported_link_arguments('-fuse-ld=gold'))
 
@@ -63,10 +117,10 @@ inc = include_directories('src', 'include')
 
 subdir('include')
 subdir('src')
-subdir('tests')
 subdir('docs/man')
 subdir('examples')
-if fs.exists('bench/meson.build')
+if get_option('tests')
+  subdir('tests')
   subdir('bench')
 endif
 if get_option('fuzz')

@@ -6,6 +6,7 @@ subdir('dmg')
 subdir('metrics')
 subdir('scripts')
 subdir('local')
+subdir('site')
 if is_variable('libdaos_dep') and is_variable('libdfs_dep')
   subdir('daos')
 endif

@@ -20,14 +20,20 @@ if {[module-info mode load] && [is-loaded @other@]} {
 }
 
 setenv DAOS_PREFIX $prefix
-prepend-path PATH $prefix/bin
-prepend-path CPATH $prefix/include
-prepend-path LIBRARY_PATH $prefix/@libdir@
-prepend-path LD_LIBRARY_PATH $prefix/@libdir@
-prepend-path PYTHONPATH $prefix/@site_packages@
-prepend-path MANPATH $prefix/share/man
-# The empty entry keeps the system's manual pages.
-append-path MANPATH {}
+if {"@site_packages@" ne ""} {
+    prepend-path PYTHONPATH $prefix/@site_packages@
+}
+# The system's directories are searched anyway, and must not come before those of other modules.
+if {$prefix ne "/usr"} {
+    prepend-path PATH $prefix/bin
+    prepend-path CPATH $prefix/include
+    prepend-path LIBRARY_PATH $prefix/@libdir@
+    prepend-path LD_LIBRARY_PATH $prefix/@libdir@
+    prepend-path PKG_CONFIG_PATH $prefix/share/pkgconfig
+    prepend-path MANPATH $prefix/share/man
+    # The empty entry keeps the system's manual pages.
+    append-path MANPATH {}
+}
 
 # Unloading restores the earlier value, and must work even if the configuration has become unreadable.
 if {[module-info mode unload]} {

@@ -1,4 +1,8 @@
 # The package as it is installed into the prefix. pyproject.toml builds a wheel of the same files.
+if not get_option('python')
+  site_packages = ''
+  subdir_done()
+endif
 python_dep = dependency('python3', method: 'pkg-config')
 site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-packages'
 

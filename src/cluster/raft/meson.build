@@ -1,4 +1,4 @@
-raft_pkg = dependency('raft', version: '>= 0.15')
+raft_pkg = dependency('raft')
 # What the installed release has: see rlib.h.
 raft_args = []
 foreach feature, expression : {

@@ -1,0 +1,21 @@
+# Nothing here goes into /etc or the directories of systemd, so that installing again overwrites nothing that a site has edited.
+install_data('daos_server.yml', 'daos_agent.yml', 'daos_control.yml', install_dir: 'share/daos/config', install_mode: 'rw-r--r--')
+foreach unit : ['daos_server.service', 'daos_agent.service']
+  configure_file(input: unit + '.in', output: unit, configuration: paths, install_dir: 'share/daos/systemd', install_mode: 'rw-r--r--')
+endforeach
+
+foreach command : ['daos', 'dmg', 'daos_server', 'daos_agent', 'dfuse', 'daos-local']
+  install_data('completion.bash', rename: command, install_dir: 'share/bash-completion/completions', install_mode: 'rw-r--r--')
+endforeach
+
+# Every distribution searches share/pkgconfig, but Debian does not search lib64/pkgconfig.
+foreach name, about : {
+  'daos': ['pools, containers and objects', 'uuid', '-ldaos -ldaos_common -lgurt'],
+  'dfs': ['files and directories in a container', 'daos', '-ldfs'],
+  'duns': ['paths that lead to containers', 'daos', '-lduns'],
+}
+  configure_file(input: 'library.pc.in', output: name + '.pc', install_dir: 'share/pkgconfig', install_mode: 'rw-r--r--', configuration: {
+    'name': name, 'description': about[0], 'requires': about[1], 'libs': about[2],
+    'prefix': get_option('prefix').replace(' ', '\\ '), 'version': meson.project_version(),
+  })
+endforeach
