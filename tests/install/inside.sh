@@ -1,0 +1,108 @@
+#!/usr/bin/env bash
+# The steps of run.sh that run inside a bare system: inside STEP
+set -euo pipefail
+trap 'echo "failed at line $LINENO: $BASH_COMMAND" >&2' ERR
+set -E
+export DEBIAN_FRONTEND=noninteractive
+packages=(daos-client daos-server daos-dev python3-daos daos-examples)
+
+install() { apt-get install -y -qq --no-install-recommends "$@" >/tmp/apt.log 2>&1 || { tail /tmp/apt.log; return 1; }; }
+
+run_example() { # run_example PREFIX
+	[ "$EUID" != 0 ]
+	"$1/bin/daos-local" start --size 2GiB
+	eval "$("$1/bin/daos-local" env)"
+	"$1/share/daos/examples/job.sh"
+	LD_PRELOAD=$1/lib64/libpil4dfs.so cp /etc/os-release /tmp/daos/tank/home/kept
+	cmp /etc/os-release /tmp/daos/tank/home/kept
+}
+
+# --- packages ---
+
+install_packages() {
+	apt-get update -qq
+	install /srv/daos-{client,server}_*.deb # these two must bring all that they need
+	daos_server version
+	install /srv/{daos-dev,python3-daos,daos-examples}_*.deb
+}
+use_packages() {
+	run_example /usr
+	daos container create --type=PYTHON tank dicts
+	python3 -c 'import pydaos; assert pydaos.DCont("tank", "dicts").dict("d", {"a": "b"})["a"] == b"b"'
+	mpicc.mpich -o dfs_io /usr/share/daos/examples/dfs_io.c -ldfs -ldaos
+	ldd dfs_io | grep /usr/lib64/libdfs.so
+	bash -lec '. /usr/share/modules/init/bash; module load daos; [ "$DAOS_PREFIX" = /usr ]'
+	daos-local stop
+}
+start_unit() { # start_unit NAME: what systemd would do, as this system has none running
+	local unit=/lib/systemd/system/$1.service user kind directory
+	user=$(sed -n 's/^User=//p' "$unit")
+	for kind in State:/var/lib Runtime:/run Logs:/var/log; do
+		directory=$(sed -n "s/^${kind%:*}Directory=//p" "$unit")
+		[ -z "$directory" ] || command install -d -o "$user" -g "$user" "${kind#*:}/$directory"
+	done
+	setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs sh -c "exec $(sed -n 's/^ExecStart=//p' "$unit")" &
+}
+use_services() { # with the sample configuration
+	daos_server generate-certs
+	start_unit daos_server
+	start_unit daos_agent
+	for _ in $(seq 100); do dmg storage scan >/dev/null 2>&1 && break; sleep 0.2; done
+	dmg storage format
+	dmg pool create --size 1GiB --user user@ tank
+	runuser -u user -- daos container create --type=POSIX tank mine
+	# shellcheck disable=SC2046
+	kill $(jobs -p)
+	wait
+}
+remove_packages() {
+	local before
+	stored() { find /var/lib/daos_server /etc/daos/certs /home/user/.local -type f -printf '%p %s %T@ %u\n' | sort; }
+	install systemd
+	systemd-analyze verify --man=no /lib/systemd/system/daos_{server,agent}.service
+	before=$(stored)
+	grep -q engine0/scm/ <<<"$before"
+	apt-get purge -y -qq "${packages[@]}" >/tmp/apt.log 2>&1
+	[ -z "$(find /usr \( -name '*daos*' -o -name 'libpil4dfs*' \) -print | tee /dev/stderr)" ]
+	[ "$(stored)" = "$before" ]
+	install /srv/daos-{client,server}_*.deb
+}
+find_data() {
+	daos-local start
+	cmp /etc/os-release /tmp/daos/tank/home/kept
+	daos-local remove
+}
+
+# --- from a clone ---
+
+install_git() {
+	apt-get update -qq
+	install git
+}
+clone() {
+	git clone -q file:///srv/daos.git daos
+	if [ ! -e /usr/bin/meson ]; then # an ordinary user is told what to ask for, and nothing is built
+		daos/quickstart.sh 2>refusal && return 1
+		grep 'apt-get install .*libraft-dev' refusal
+		[ ! -e daos/build/quick ]
+	fi
+}
+install_dependencies() {
+	/home/user/daos/tools/install-packages.sh
+	! grep -q bookworm /etc/os-release || install environment-modules mpich libmpich-dev # for the example job
+}
+use_prefix() {
+	meson setup daos/build daos --prefix="$HOME/opt" -Dtests=false -Dwerror=false -Doptimization=0 >setup.log
+	meson install -C daos/build >install.log
+	rm -rf daos # the installation must not need its sources
+	run_example "$HOME/opt"
+	daos-local remove
+}
+unit_tests() {
+	cd daos
+	meson setup build/quick >setup.log
+	ninja -C build/quick
+	DAOS_TEST_BRIEF=1 meson test -C build/quick --no-suite sim --no-suite crash --no-suite full --timeout-multiplier 10 --print-errorlogs
+}
+
+"$1"

@@ -1,0 +1,128 @@
+#!/usr/bin/env bash
+# Install and run the committed state of this clone on other systems. Needs root and a network; each check takes 5 to 15 minutes.
+#
+#   tests/install/run.sh CHECK...
+#
+#   packages        build the Debian packages; use them in a bare Debian 12, then remove them
+#   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
+#   debian13        build in Debian 13 and run the unit tests
+#   old-libraries   build and run with glibc 2.28, libfuse 3.10 and curl 7.76 in $DAOS_TEST_OLD_LIBRARIES (docs/testing.md)
+#
+# The bare systems from debootstrap are kept in $DAOS_TEST_ROOTS (default: build/roots), and each check works on a copy.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+top=${here%/tests/install}
+roots=${DAOS_TEST_ROOTS:-$top/build/roots}
+die() { echo "ERROR: $1" >&2; exit 2; }
+
+new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user", this clone as /srv/daos.git, and inside.sh
+	if [ ! -d "$roots/$1" ]; then
+		command -v debootstrap >/dev/null || apt-get install -y debootstrap
+		mkdir -p "$roots"
+		rm -rf --one-file-system "$roots/$1.new"
+		debootstrap --variant=minbase "$1" "$roots/$1.new"
+		mv "$roots/$1.new" "$roots/$1"
+	fi
+	root=$roots/copy.$$
+	trap 'rm -rf --one-file-system "$root"' EXIT
+	cp -a "$roots/$1" "$root"
+	cp /etc/resolv.conf /etc/hosts "$root/etc"
+	cp "$here/inside.sh" "$root/usr/local/bin/inside"
+	git clone -q --bare --depth 1 "file://$top" "$root/srv/daos.git"
+	chroot "$root" sh -c 'useradd --create-home user && chown -R user /srv/daos.git'
+}
+
+# inside online|offline USER STEP: run a step of inside.sh. Its mounts and processes end with it. Offline it has its own loopback.
+inside() {
+	local -a network=()
+	[ "$1" = online ] || network=(--net)
+	echo "--- $3"
+	# shellcheck disable=SC2016
+	unshare --mount --pid --fork --uts "${network[@]}" bash -ec '
+		[ "$1" = online ] || { ip link set lo up; hostname localhost; }
+		mount --bind "$0" "$0"
+		cd "$0"
+		mount -t proc proc proc
+		mount -t sysfs -o ro sysfs sys
+		mount -t tmpfs -o mode=755 dev dev
+		cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} dev
+		mkdir -m 1777 dev/shm
+		mknod -m 666 dev/fuse c 10 229
+		chroot . runuser -l "$2" -s /bin/bash -c "inside $3"' "$root" "$@"
+}
+
+check_packages() {
+	"$top/tools/build-packages.sh"
+	new_root bookworm
+	cp "$top"/build/packages/*.deb "$root/srv"
+	inside online root install_packages
+	inside offline user use_packages
+	inside offline root use_services
+	inside online root remove_packages
+	inside offline user find_data
+}
+
+check_prefix() {
+	new_root bookworm
+	inside online root install_git
+	inside offline user clone
+	inside online root install_dependencies
+	inside offline user use_prefix
+}
+
+check_debian13() {
+	new_root trixie
+	inside online root install_git
+	inside offline user clone
+	inside online root install_dependencies
+	inside offline user unit_tests
+}
+
+check_old_libraries() {
+	local old=${DAOS_TEST_OLD_LIBRARIES:-} build=$top/build/old-libraries sysroot multiarch newest
+	sysroot=$(compgen -G "$old/*/sysroot") || die "set DAOS_TEST_OLD_LIBRARIES as docs/testing.md describes"
+	multiarch=$(gcc -print-multiarch)
+	mkdir -p "$build/"{pkgconfig,include}
+	# Only these come from there. The other libraries are this system's, so the programs run with its glibc.
+	ln -sfn "$old/include/curl" "$old/include/fuse3" "$build/include"
+	cp "$old"/lib/pkgconfig/{fuse3,libcurl}.pc "$build/pkgconfig"
+	sed -i "s|^includedir=.*|includedir=$build/include|; s|-L\${libdir} -l\([a-z0-9]*\)|\${libdir}/lib\1.so|; /\.private/d" "$build"/pkgconfig/*.pc
+	[ -f "$build/build.ninja" ] || PKG_CONFIG_PATH=$build/pkgconfig CC=gcc meson setup "$build" "$top" --prefix="$build/out" \
+		-Dtests=false -Doptimization=0 \
+		-Dc_args="--sysroot=$sysroot -idirafter /usr/include -idirafter /usr/include/$multiarch" \
+		-Dc_link_args="--sysroot=$sysroot -B$sysroot/usr/lib64 -L$sysroot/usr/lib64 -L$sysroot/lib64 -Wl,--allow-shlib-undefined"
+	ninja -C "$build" -k 0
+	meson install -C "$build" --quiet
+	newest=$(meson introspect "$build" --installed | python3 -c 'import json, sys; print(*json.load(sys.stdin), sep="\n")' |
+		{ xargs -d '\n' objdump -T 2>/dev/null || true; } | grep -o 'GLIBC_2[0-9.]*' | sort -V | tail -n 1)
+	echo "The newest version of glibc that an installed file needs: $newest"
+	[ -n "$newest" ] && printf '%s\n' "$newest" GLIBC_2.28 | sort -CV
+
+	# The interception library needs only the C library, so it can run under the old one.
+	echo '#include <sys/stat.h>
+		int main(int n, char **path) { struct stat s; return mknod(path[1], S_IFIFO, 0) || stat(path[1], &s) || !S_ISFIFO(s.st_mode); }' |
+		gcc -x c -o "$build/old_stat" --sysroot="$sysroot" -B"$sysroot/usr/lib64" -L"$sysroot/usr/lib64" -L"$sysroot/lib64" -
+	rm -f "$build/fifo"
+	LD_PRELOAD=$build/out/lib64/libpil4dfs.so "$sysroot"/lib64/ld-2.28.so --library-path "$sysroot/lib64" "$build/old_stat" "$build/fifo"
+
+	ln -sf "$old"/lib/lib{fuse3.so.3,curl.so.4} "$build/out/lib64"
+	ldd "$old"/lib/lib{fuse3.so.3,curl.so.4} | awk -v old="$old/" 'index($3, old) == 1 { print $3 }' | sort -u | xargs -r ln -sft "$build/out/lib64"
+	ldd "$build/out/bin/dfuse" | grep "$build/.*libfuse3"
+	ldd "$build/out/bin/dmg" | grep "$build/.*libcurl"
+	system=$(mktemp -d) command=$build/out/bin/daos-local
+	trap '"$command" remove --dir "$system/files"; rm -rf --one-file-system "$system"' EXIT
+	"$command" start --dir "$system/files" --mount "$system/mnt" --port "${DAOS_TEST_PORT:-12001}" --ranks 2 --size 1GiB --copy "$top/include"
+}
+
+[ $# -gt 0 ] || set -- --help
+for check in "$@"; do
+	case $check in
+	packages | prefix | debian13 | old-libraries) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	-h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "$0" ;;
+	*) die "no check is called '$check' (--help shows them)" ;;
+	esac
+done
+for check in "$@"; do
+	("check_${check//-/_}")
+	echo "ok $check"
+done
