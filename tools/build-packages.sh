@@ -14,7 +14,7 @@ tools/install-packages.sh --packaging
 source=build/packages/source
 mkdir -p $source
 find build/packages $source -mindepth 1 -maxdepth 1 ! -path $source ! -path $source/build -prune -exec rm -rf {} +
-cp -a debian docs examples include src meson.build meson_options.txt $source
+cp -a debian docs examples include src tests meson.build meson_options.txt $source
 (cd $source && dpkg-buildpackage --build=binary --no-sign --no-pre-clean)
 echo "The packages:"
 ls build/packages/*.deb

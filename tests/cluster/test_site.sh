@@ -18,7 +18,7 @@ offers() { # offers 'EXPECTED WORDS' WORD...: what Tab offers for the last word
 
 completion() {
 	offers container daos cont
-	offers create daos cont crea
+	offers "create create-snap" daos cont crea
 	offers --type daos -j container create tank --ty
 	offers create dmg -o file.yml pool crea
 	offers "" dmg pool create ""
