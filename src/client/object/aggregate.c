@@ -31,8 +31,8 @@ static int co_fn
 ask_target(void *arg, uint32_t i)
 {
 	const struct ask *ask = arg;
-	const struct map_target *t = pool_map_target(ask->map, i);
-	struct obj_target target = {.rank = t->rank, .index = t->index};
+	struct map_target t = pool_map_target(ask->map, i);
+	struct obj_target target = {.rank = t.rank, .index = t.index};
 	struct obj_rpc rpc = {
 	    .op = ask->op,
 	    .obj = ask->any,
@@ -43,7 +43,7 @@ ask_target(void *arg, uint32_t i)
 	    .reply = ask_reply,
 	};
 
-	if (!map_role_has_shards(t->role) || t->state == TGT_ST_DOWN)
+	if (!map_role_has_shards(t.role) || t.state == TGT_ST_DOWN)
 		return 0;
 	return obj_rpc_run(&rpc);
 }

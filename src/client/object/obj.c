@@ -244,13 +244,12 @@ layout_fill(const struct obj *obj, struct obj_layout *layout, uint32_t group)
 	if (rc != 0)
 		return rc;
 	for (uint32_t i = 0; i < size; i++) {
-		const struct map_target *target =
-		    pool_map_target_find(layout->map, shards[i].target_id);
+		struct map_target target = pool_map_target_find(layout->map, shards[i].target_id);
 		uint64_t place;
 
-		if (target == NULL)
+		if (target.id == MAP_NO_TARGET)
 			return -DER_NONEXIST;
-		place = PLACE_OF(target->rank, target->index);
+		place = PLACE_OF(target.rank, target.index);
 		if (shards[i].absent)
 			place |= PLACE_ABSENT | (shards[i].behind ? PLACE_BEHIND : 0);
 		atomic_store_explicit(&layout->places[group * size + i], place,

@@ -275,10 +275,10 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 		bool lost = false;
 
 		for (uint32_t k = 0; k < pool_map_target_nr(map); k++) {
-			const struct map_target *t = pool_map_target(map, k);
+			struct map_target t = pool_map_target(map, k);
 
 			lost = lost ||
-			       (t->rank == rank->rank && target_lost(t) && has_shards(t, cont));
+			       (t.rank == rank->rank && target_lost(&t) && has_shards(&t, cont));
 		}
 		nr += lost;
 	}
@@ -309,13 +309,13 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	if (scan->shares == NULL)
 		rc = -DER_NOMEM;
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		const struct map_target *t = pool_map_target(map, i);
+		struct map_target t = pool_map_target(map, i);
 		struct share *s = &scan->shares[scan->share_nr];
 
-		if (!has_shards(t, oit->cont) || (target_lost(t) && covered))
+		if (!has_shards(&t, oit->cont) || (target_lost(&t) && covered))
 			continue;
 		*s = (struct share){
-		    .target = {.rank = t->rank, .index = t->index},
+		    .target = {.rank = t.rank, .index = t.index},
 		    .after = after,
 		    .m = {.kind = OBJ_LIST_OBJ, .max_nr = share},
 		    .oids = mem_calloc(share, sizeof(*s->oids)),

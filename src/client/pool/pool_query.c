@@ -238,7 +238,7 @@ pool_target_op(struct op *op, void *arg)
 	struct target_args *args = arg;
 	struct client *client = op->ctx->client;
 	struct pool *pool = pool_hdl_get(client, args->poh);
-	const struct map_target *target = NULL;
+	struct map_target target = {.id = MAP_NO_TARGET};
 	const struct map_rank *rank;
 	struct pool_map *map;
 	uint32_t i;
@@ -248,21 +248,21 @@ pool_target_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	rc = pool_refresh(op, pool, atomic_load(&pool->map_ver));
 	map = pool_cur_map(pool);
-	for (i = 0; target == NULL && i < pool_map_target_nr(map); i++) {
-		const struct map_target *t = pool_map_target(map, i);
+	for (i = 0; target.id == MAP_NO_TARGET && i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
 
-		if (t->rank == args->rank && t->index == args->index)
+		if (t.rank == args->rank && t.index == args->index)
 			target = t;
 	}
 	rank = pool_map_rank_find(map, args->rank);
-	if (rc == 0 && (target == NULL || rank == NULL))
+	if (rc == 0 && (target.id == MAP_NO_TARGET || rank == NULL))
 		rc = -DER_NONEXIST;
 	if (rc == 0) {
 		memset(args->info, 0, sizeof(*args->info));
 		args->info->ta_state =
-		    target_state(map_state_shown(target->state, target->role, target->goal));
+		    target_state(map_state_shown(target.state, target.role, target.goal));
 		/* Of a target that is not in service only the state is known. */
-		if (target->state == TGT_ST_UPIN && target->role == TGT_ROLE_IN)
+		if (target.state == TGT_ST_UPIN && target.role == TGT_ROLE_IN)
 			rc = target_space(op, pool, rank, args->index, &args->info->ta_space);
 	}
 	pool_map_put(map);

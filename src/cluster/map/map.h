@@ -23,6 +23,7 @@
 struct pool_map;
 struct Mgmt__PoolMap; /* protobuf message */
 
+#define MAP_NO_TARGET UINT32_MAX
 struct map_target {
 	uint32_t id; /* stable in the pool */
 	uint32_t rank;
@@ -72,9 +73,9 @@ uint32_t pool_map_target_nr(const struct pool_map *map);
 uint32_t pool_map_target_active_nr(const struct pool_map *map); /* UPIN or DRAIN */
 uint32_t pool_map_rank_nr(const struct pool_map *map);
 uint32_t pool_map_domain_nr(const struct pool_map *map); /* with at least one active target */
-const struct map_target *pool_map_target(const struct pool_map *map,
-					 uint32_t idx); /* ordered by id */
-const struct map_target *pool_map_target_find(const struct pool_map *map, uint32_t id);
+/* By position, in the order of ids, or by id. The result's id is MAP_NO_TARGET if there is none. */
+struct map_target pool_map_target(const struct pool_map *map, uint32_t idx);
+struct map_target pool_map_target_find(const struct pool_map *map, uint32_t id);
 const struct map_rank *pool_map_rank(const struct pool_map *map, uint32_t idx);
 const struct map_rank *pool_map_rank_find(const struct pool_map *map, uint32_t rank);
 const struct map_move *pool_map_move(const struct pool_map *map);

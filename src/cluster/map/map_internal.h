@@ -8,14 +8,23 @@
 
 enum {
 	MAP_TARGET_ID_MAX = 1 << 20, /* ids are below it */
-	MAP_NO_TARGET = UINT32_MAX,
 };
+#define MAP_NO_RUN UINT32_MAX
 
 enum map_level { MAP_LVL_NODE, MAP_LVL_RANK, MAP_LVL_NR };
 
-/* The targets of one fault domain that are members, as indices into targets[]. */
+/* Targets of one rank with consecutive ids and indexes that are equal in everything else. */
+struct map_run {
+	struct map_target first;
+	uint32_t nr;
+	uint32_t first_idx; /* how many targets the earlier runs have */
+	uint32_t dom[MAP_LVL_NR];
+};
+
+/* The targets of one fault domain that are members, as indices into runs[]. */
 struct map_domain {
-	const uint32_t *members;
+	const uint32_t *runs;
+	uint32_t run_nr;
 	uint32_t member_nr;
 	uint64_t key; /* stable identity for hashing */
 };
@@ -34,7 +43,8 @@ struct pool_map {
 	struct map_move move;
 	struct pool_map *goal; /* owned; it has no packed message */
 
-	struct map_target *targets; /* by id */
+	struct map_run *runs; /* by id */
+	uint32_t run_nr;
 	uint32_t target_nr;
 	uint32_t member_nr;
 	uint32_t active_nr;
@@ -42,19 +52,25 @@ struct pool_map {
 	char **strings;         /* their uris, one per rank */
 	uint32_t rank_nr;
 
-	uint32_t *idx_of_id; /* target index or MAP_NO_TARGET (no member); id_nr entries */
+	uint32_t *run_of_id; /* index into runs[], or MAP_NO_RUN; id_nr entries */
 	uint32_t id_nr;
 	uint32_t slot_bits;
 	uint8_t sbox[256]; /* a fixed random permutation of the lowest min(slot_bits, 8) bits */
 
-	uint32_t *dom_of[MAP_LVL_NR]; /* by target index */
 	struct map_domain *doms[MAP_LVL_NR];
-	uint32_t *dom_members[MAP_LVL_NR]; /* storage of doms[].members */
-	uint32_t dom_nr[MAP_LVL_NR];       /* all domains, also those without a member */
+	uint32_t *dom_runs[MAP_LVL_NR]; /* storage of doms[].runs */
+	uint32_t dom_nr[MAP_LVL_NR];    /* all domains, also those without a member */
 	uint32_t member_dom_nr[MAP_LVL_NR];
 	uint32_t usable_dom_nr[MAP_LVL_NR];
 	uint32_t active_dom_nr;
 };
+
+/* The run of a target that exists. */
+static inline const struct map_run *
+map_run_of(const struct pool_map *map, uint32_t id)
+{
+	return &map->runs[map->run_of_id[id]];
+}
 
 static inline bool
 map_target_active(const struct map_target *t)

@@ -54,7 +54,7 @@ struct perm {
 struct placer {
 	const struct pool_map *map;
 	const struct oclass_shape *shape;
-	const uint32_t *dom_of;
+	enum map_level lvl;
 	const struct map_domain *doms;
 	uint32_t dom_nr;
 	struct perm perm;
@@ -125,15 +125,14 @@ given_up(const struct oclass_shape *shape, const struct map_target *t)
 }
 
 static inline bool
-usable(const struct placer *pl, uint32_t idx)
+usable(const struct placer *pl, const struct map_run *run)
 {
-	if (pl->replay && given_up(pl->shape, &pl->map->targets[idx]) &&
-	    pl->map->targets[idx].out_seq <= pl->seq)
+	if (pl->replay && given_up(pl->shape, &run->first) && run->first.out_seq <= pl->seq)
 		return false;
-	return !domain_used(pl, pl->dom_of[idx]);
+	return !domain_used(pl, run->dom[pl->lvl]);
 }
 
-/* Target index, or MAP_NO_TARGET when the walk gave up. */
+/* Target id, or MAP_NO_TARGET when the walk gave up. */
 static uint32_t
 walk(const struct placer *pl, uint32_t slot)
 {
@@ -141,16 +140,16 @@ walk(const struct placer *pl, uint32_t slot)
 	uint32_t hits = 0;
 
 	for (uint32_t step = 0; step < STEP_MAX; step++) {
-		uint32_t idx;
+		const struct map_run *run;
 
 		slot = perm_next(&pl->perm, slot);
-		if (slot >= map->id_nr)
+		if (slot >= map->id_nr || map->run_of_id[slot] == MAP_NO_RUN)
 			continue;
-		idx = map->idx_of_id[slot];
-		if (idx == MAP_NO_TARGET)
+		run = map_run_of(map, slot);
+		if (run->first.role == TGT_ROLE_NEW)
 			continue;
-		if (usable(pl, idx))
-			return idx;
+		if (usable(pl, run))
+			return slot;
 		/* Counted by membership alone, so that the loss of one target does not change the
 		 * walks of others. */
 		if (++hits == HIT_MAX)
@@ -177,13 +176,18 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 	uint32_t best = MAP_NO_TARGET;
 	uint64_t best_hash = 0;
 
-	for (uint32_t m = 0; m < dom->member_nr; m++) {
-		uint32_t idx = dom->members[m];
-		uint64_t h = hash_u64(key + pl->map->targets[idx].id);
+	for (uint32_t r = 0; r < dom->run_nr; r++) {
+		const struct map_run *run = &pl->map->runs[dom->runs[r]];
 
-		if (usable(pl, idx) && (best == MAP_NO_TARGET || h > best_hash)) {
-			best = idx;
-			best_hash = h;
+		if (!usable(pl, run))
+			continue;
+		for (uint32_t id = run->first.id; id < run->first.id + run->nr; id++) {
+			uint64_t h = hash_u64(key + id);
+
+			if (best == MAP_NO_TARGET || h > best_hash) {
+				best = id;
+				best_hash = h;
+			}
 		}
 	}
 	return best;
@@ -199,7 +203,7 @@ rendezvous(const struct placer *pl, uint32_t shard)
 	for (uint32_t d = 0; d < pl->dom_nr; d++) {
 		const struct map_domain *dom = &pl->doms[d];
 		uint64_t score;
-		uint32_t idx;
+		uint32_t id;
 
 		if (dom->member_nr == 0 || domain_used(pl, d))
 			continue;
@@ -208,10 +212,10 @@ rendezvous(const struct placer *pl, uint32_t shard)
 		if (best != MAP_NO_TARGET && (unsigned __int128)score * best_weight >=
 						 (unsigned __int128)best_score * dom->member_nr)
 			continue;
-		idx = rendezvous_in(pl, dom, key);
-		if (idx == MAP_NO_TARGET)
+		id = rendezvous_in(pl, dom, key);
+		if (id == MAP_NO_TARGET)
 			continue;
-		best = idx;
+		best = id;
 		best_score = score;
 		best_weight = dom->member_nr;
 	}
@@ -221,9 +225,9 @@ rendezvous(const struct placer *pl, uint32_t shard)
 static uint32_t
 find(const struct placer *pl, uint32_t slot, uint32_t shard)
 {
-	uint32_t idx = walk(pl, slot);
+	uint32_t id = walk(pl, slot);
 
-	return idx != MAP_NO_TARGET ? idx : rendezvous(pl, shard);
+	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
 /* Back at its place, and not whole yet. */
@@ -242,41 +246,41 @@ waited_for(const struct oclass_shape *shape, const struct map_target *t)
 	return t->state == TGT_ST_DOWN;
 }
 
-/* Replace members whose target was given up. members: target indices in shard order. ret_vacant:
+/* Replace members whose target was given up. members: target ids in shard order. ret_vacant:
  * those for which no domain is left. */
 static void
 replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_shard,
 	     bool *ret_vacant)
 {
-	const struct map_target *targets = pl->map->targets;
-
 	pl->replay = true;
 	for (;;) {
 		uint32_t next = nr;
-		uint32_t own, idx;
+		uint32_t own, id;
 
 		for (uint32_t i = 0; i < nr; i++) {
-			if (ret_vacant[i] || !given_up(pl->shape, &targets[members[i]]))
+			const struct map_target *t = &map_run_of(pl->map, members[i])->first;
+
+			if (ret_vacant[i] || !given_up(pl->shape, t))
 				continue;
-			if (next == nr ||
-			    targets[members[i]].out_seq < targets[members[next]].out_seq)
+			if (next == nr || t->out_seq < pl->seq) {
 				next = i;
+				pl->seq = t->out_seq;
+			}
 		}
 		if (next == nr)
 			break;
 		/* Each turn ends in a target that stays, none, or one that was lost later: this
 		 * comes to an end. */
-		pl->seq = targets[members[next]].out_seq;
 		own = pl->used[next];
 		pl->used[next] = UINT32_MAX; /* its own domain is free for it */
-		idx = find(pl, targets[members[next]].id, first_shard + next);
-		if (idx == MAP_NO_TARGET) {
+		id = find(pl, members[next], first_shard + next);
+		if (id == MAP_NO_TARGET) {
 			pl->used[next] = own;
 			ret_vacant[next] = true;
 			continue;
 		}
-		members[next] = idx;
-		pl->used[next] = pl->dom_of[idx];
+		members[next] = id;
+		pl->used[next] = map_run_of(pl->map, id)->dom[pl->lvl];
 	}
 }
 
@@ -296,7 +300,7 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 		return -DER_INVAL;
 	pl.map = map;
 	pl.shape = shape;
-	pl.dom_of = map->dom_of[lvl];
+	pl.lvl = lvl;
 	pl.doms = map->doms[lvl];
 	pl.dom_nr = map->dom_nr[lvl];
 	pl.seed = oid_hash(oid);
@@ -307,22 +311,22 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		uint32_t shard = first_shard + i;
-		uint32_t idx = find(&pl, shard & pl.perm.mask, shard);
+		uint32_t id = find(&pl, shard & pl.perm.mask, shard);
 
-		if (idx == MAP_NO_TARGET)
+		if (id == MAP_NO_TARGET)
 			return -DER_INVAL; /* fewer domains than members */
-		members[i] = idx;
-		pl.used[pl.used_nr++] = pl.dom_of[idx];
-		lost |= given_up(shape, &map->targets[idx]);
+		members[i] = id;
+		pl.used[pl.used_nr++] = map_run_of(map, id)->dom[lvl];
+		lost |= given_up(shape, &map_run_of(map, id)->first);
 	}
 	if (lost)
 		replace_lost(&pl, members, shape->group_size, first_shard, vacant);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
-		const struct map_target *t = &map->targets[members[i]];
+		const struct map_target *t = &map_run_of(map, members[i])->first;
 		bool absent = vacant[i] || waited_for(shape, t);
 
 		ret_shards[i] = (struct place_shard){
-		    .target_id = t->id,
+		    .target_id = members[i],
 		    .shard = first_shard + i,
 		    .absent = absent,
 		    .behind = absent && !vacant[i] && catching_up(t),

@@ -4,7 +4,8 @@
  * A map keeps the packed message it was made from, so that what this version of the program does
  * not know about is passed on. Fault domains are numbered in the order of their paths; a rank
  * without a path is a domain of its own. For both levels at which a container may ask for
- * separation (node and rank) the members of each domain are listed.
+ * separation (node and rank) the members of each domain are listed. Targets stay in the runs in
+ * which they came, so a map needs only four bytes for each target.
  */
 #include "cluster/map/map_internal.h"
 
@@ -26,15 +27,14 @@ map_free(struct pool_map *map)
 	for (uint32_t i = 0; map->strings != NULL && i < map->rank_nr; i++)
 		free(map->strings[i]);
 	for (int lvl = 0; lvl < MAP_LVL_NR; lvl++) {
-		free(map->dom_of[lvl]);
 		free(map->doms[lvl]);
-		free(map->dom_members[lvl]);
+		free(map->dom_runs[lvl]);
 	}
 	map_free(map->goal);
 	free(map->strings);
 	free(map->ranks);
-	free(map->targets);
-	free(map->idx_of_id);
+	free(map->runs);
+	free(map->run_of_id);
 	free(map->packed);
 	free(map);
 }
@@ -201,26 +201,19 @@ state_valid(uint32_t state)
 static int
 take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 {
-	uint64_t nr = 0;
-
-	for (size_t r = 0; r < msg->n_targets; r++)
-		nr += msg->targets[r]->more + 1ull;
-	if (nr > MAP_TARGET_ID_MAX)
-		return -DER_INVAL;
-	map->targets = mem_calloc(nr, sizeof(*map->targets));
-	if (map->targets == NULL)
+	map->runs = mem_calloc(msg->n_targets, sizeof(*map->runs));
+	if (map->runs == NULL)
 		return -DER_NOMEM;
 	for (size_t r = 0; r < msg->n_targets; r++) {
 		const Mgmt__Target *t = msg->targets[r];
-		uint32_t i = map->target_nr;
+		struct map_run *run = &map->runs[map->run_nr++];
 		const struct map_rank *rank = pool_map_rank_find(map, t->rank);
 
 		if (rank == NULL || (uint64_t)t->index + t->more >= rank->target_nr ||
 		    !state_valid(t->state) || t->role > TGT_ROLE_NEW || t->goal > TGT_ROLE_NEW ||
-		    (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX ||
-		    (i > 0 && t->id <= map->targets[i - 1].id))
+		    (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX || t->id < map->id_nr)
 			return -DER_INVAL;
-		map->targets[i] = (struct map_target){
+		run->first = (struct map_target){
 		    .id = t->id,
 		    .rank = t->rank,
 		    .index = t->index,
@@ -235,13 +228,12 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    .out_seq = t->out_seq,
 		    .goal = t->goal,
 		};
-		for (map->target_nr++; map->target_nr <= i + t->more; map->target_nr++) {
-			struct map_target *next = &map->targets[map->target_nr];
-
-			*next = next[-1];
-			next->id++;
-			next->index++;
-		}
+		run->nr = t->more + 1;
+		run->first_idx = map->target_nr;
+		run->dom[MAP_LVL_NODE] = rank->domain;
+		run->dom[MAP_LVL_RANK] = (uint32_t)(rank - map->ranks);
+		map->target_nr += run->nr;
+		map->id_nr = t->id + run->nr;
 	}
 	return 0;
 }
@@ -252,11 +244,11 @@ reach_goals(struct pool_map *map)
 {
 	uint32_t last_seq = 0;
 
-	for (uint32_t i = 0; i < map->target_nr; i++)
-		if (map->targets[i].out_seq > last_seq)
-			last_seq = map->targets[i].out_seq;
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		struct map_target *t = &map->targets[i];
+	for (uint32_t i = 0; i < map->run_nr; i++)
+		if (map->runs[i].first.out_seq > last_seq)
+			last_seq = map->runs[i].first.out_seq;
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		struct map_target *t = &map->runs[i].first;
 
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
 			t->out_seq = last_seq + 1;
@@ -286,14 +278,13 @@ check_places(const struct pool_map *map)
 	taken = mem_calloc(nr, 1);
 	if (taken == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		uint32_t rank_idx =
-		    (uint32_t)(pool_map_rank_find(map, map->targets[i].rank) - map->ranks);
-		uint8_t *place = &taken[first[rank_idx] + map->targets[i].index];
+	for (uint32_t r = 0; r < map->run_nr; r++) {
+		const struct map_run *run = &map->runs[r];
+		uint8_t *places = &taken[first[run->dom[MAP_LVL_RANK]] + run->first.index];
 
-		if (*place != 0)
+		if (memchr(places, 1, run->nr) != NULL)
 			return -DER_INVAL;
-		*place = 1;
+		memset(places, 1, run->nr);
 	}
 	return 0;
 }
@@ -304,42 +295,34 @@ static int
 list_members(struct pool_map *map, enum map_level lvl)
 {
 	struct map_domain *doms = map->doms[lvl];
+	uint32_t *runs = mem_calloc(map->run_nr, sizeof(uint32_t));
 	uint32_t off = 0;
-	uint32_t *members;
 
-	map->dom_of[lvl] = mem_calloc(map->target_nr, sizeof(uint32_t));
-	members = mem_calloc(map->target_nr, sizeof(uint32_t));
-	map->dom_members[lvl] = members;
-	if (map->dom_of[lvl] == NULL || members == NULL)
+	map->dom_runs[lvl] = runs;
+	if (runs == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		const struct map_target *t = &map->targets[i];
-		uint32_t dom = t->domain;
-
-		if (lvl == MAP_LVL_RANK)
-			dom = (uint32_t)(pool_map_rank_find(map, t->rank) - map->ranks);
-		map->dom_of[lvl][i] = dom;
-		if (t->role != TGT_ROLE_NEW)
-			doms[dom].member_nr++;
-	}
+	for (uint32_t r = 0; r < map->run_nr; r++)
+		doms[map->runs[r].dom[lvl]].run_nr += map->runs[r].first.role != TGT_ROLE_NEW;
 	for (uint32_t d = 0; d < map->dom_nr[lvl]; d++) {
-		doms[d].members = members + off;
-		off += doms[d].member_nr;
-		if (doms[d].member_nr > 0)
+		doms[d].runs = runs + off;
+		off += doms[d].run_nr;
+		if (doms[d].run_nr > 0)
 			map->member_dom_nr[lvl]++;
-		doms[d].member_nr = 0;
+		doms[d].run_nr = 0;
 	}
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		struct map_domain *dom = &doms[map->dom_of[lvl][i]];
+	for (uint32_t r = 0; r < map->run_nr; r++) {
+		struct map_domain *dom = &doms[map->runs[r].dom[lvl]];
 
-		if (map->targets[i].role != TGT_ROLE_NEW)
-			members[dom->members - members + dom->member_nr++] = i;
+		if (map->runs[r].first.role == TGT_ROLE_NEW)
+			continue;
+		runs[dom->runs - runs + dom->run_nr++] = r;
+		dom->member_nr += map->runs[r].nr;
 	}
 	for (uint32_t d = 0; d < map->dom_nr[lvl]; d++) {
 		bool usable = false;
 
-		for (uint32_t m = 0; m < doms[d].member_nr; m++)
-			usable |= map->targets[doms[d].members[m]].role == TGT_ROLE_IN;
+		for (uint32_t r = 0; r < doms[d].run_nr; r++)
+			usable |= map->runs[doms[d].runs[r]].first.role == TGT_ROLE_IN;
 		map->usable_dom_nr[lvl] += usable;
 	}
 	return 0;
@@ -357,11 +340,11 @@ slot_bits(const struct pool_map *map)
 	uint32_t first_nr = 0;
 	uint32_t bits = 0;
 
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		if (map->targets[i].in_ver <= 1)
-			first_nr = map->targets[i].id + 1;
-		if (map->targets[i].role != TGT_ROLE_NEW)
-			last_id = map->targets[i].id;
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		if (map->runs[i].first.in_ver <= 1)
+			first_nr = map->runs[i].first.id + map->runs[i].nr;
+		if (map->runs[i].first.role != TGT_ROLE_NEW)
+			last_id = map->runs[i].first.id + map->runs[i].nr - 1;
 	}
 	while ((1u << bits) < first_nr)
 		bits++;
@@ -388,25 +371,25 @@ make_sbox(struct pool_map *map)
 static int
 prepare(struct pool_map *map)
 {
-	uint32_t last_id = map->targets[map->target_nr - 1].id;
 	int rc;
 
 	map->slot_bits = slot_bits(map);
 	make_sbox(map);
 
-	map->id_nr = last_id + 1;
-	map->idx_of_id = mem_alloc(map->id_nr * sizeof(uint32_t));
-	if (map->idx_of_id == NULL)
+	map->run_of_id = mem_alloc(map->id_nr * sizeof(uint32_t));
+	if (map->run_of_id == NULL)
 		return -DER_NOMEM;
 	for (uint32_t id = 0; id < map->id_nr; id++)
-		map->idx_of_id[id] = MAP_NO_TARGET;
-	for (uint32_t i = 0; i < map->target_nr; i++) {
-		if (map->targets[i].role == TGT_ROLE_NEW)
-			continue;
-		map->idx_of_id[map->targets[i].id] = i;
-		map->member_nr++;
-		if (map_target_active(&map->targets[i]))
-			map->active_nr++;
+		map->run_of_id[id] = MAP_NO_RUN;
+	for (uint32_t r = 0; r < map->run_nr; r++) {
+		const struct map_run *run = &map->runs[r];
+
+		for (uint32_t i = 0; i < run->nr; i++)
+			map->run_of_id[run->first.id + i] = r;
+		if (run->first.role != TGT_ROLE_NEW)
+			map->member_nr += run->nr;
+		if (map_target_active(&run->first))
+			map->active_nr += run->nr;
 	}
 	for (int lvl = 0; lvl < MAP_LVL_NR; lvl++) {
 		rc = list_members(map, lvl);
@@ -416,8 +399,8 @@ prepare(struct pool_map *map)
 	for (uint32_t d = 0; d < map->dom_nr[MAP_LVL_NODE]; d++) {
 		const struct map_domain *dom = &map->doms[MAP_LVL_NODE][d];
 
-		for (uint32_t m = 0; m < dom->member_nr; m++) {
-			if (map_target_active(&map->targets[dom->members[m]])) {
+		for (uint32_t r = 0; r < dom->run_nr; r++) {
+			if (map_target_active(&map->runs[dom->runs[r]].first)) {
 				map->active_dom_nr++;
 				break;
 			}
@@ -460,8 +443,8 @@ layout_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map
 static bool
 has_goals(const struct pool_map *map)
 {
-	for (uint32_t i = 0; i < map->target_nr; i++)
-		if (map->targets[i].goal != map->targets[i].role)
+	for (uint32_t i = 0; i < map->run_nr; i++)
+		if (map->runs[i].first.goal != map->runs[i].first.role)
 			return true;
 	return false;
 }
@@ -611,28 +594,42 @@ pool_map_goal(const struct pool_map *map)
 	return map->goal;
 }
 
-const struct map_target *
-pool_map_target(const struct pool_map *map, uint32_t idx)
+static struct map_target
+run_target(const struct map_run *run, uint32_t i)
 {
-	return idx < map->target_nr ? &map->targets[idx] : NULL;
+	struct map_target t = run->first;
+
+	t.id += i;
+	t.index += i;
+	return t;
 }
 
-const struct map_target *
-pool_map_target_find(const struct pool_map *map, uint32_t id)
+struct map_target
+pool_map_target(const struct pool_map *map, uint32_t idx)
 {
-	uint32_t lo = 0, hi = map->target_nr;
+	uint32_t lo = 0, hi = map->run_nr;
 
-	if (id < map->id_nr && map->idx_of_id[id] != MAP_NO_TARGET)
-		return &map->targets[map->idx_of_id[id]];
-	while (lo < hi) { /* targets in role NEW */
+	if (idx >= map->target_nr)
+		return (struct map_target){.id = MAP_NO_TARGET};
+	if (map->id_nr == map->target_nr) /* the ids have no gaps */
+		return pool_map_target_find(map, idx);
+	while (hi - lo > 1) {
 		uint32_t mid = lo + (hi - lo) / 2;
 
-		if (map->targets[mid].id < id)
-			lo = mid + 1;
+		if (map->runs[mid].first_idx <= idx)
+			lo = mid;
 		else
 			hi = mid;
 	}
-	return lo < map->target_nr && map->targets[lo].id == id ? &map->targets[lo] : NULL;
+	return run_target(&map->runs[lo], idx - map->runs[lo].first_idx);
+}
+
+struct map_target
+pool_map_target_find(const struct pool_map *map, uint32_t id)
+{
+	if (id >= map->id_nr || map->run_of_id[id] == MAP_NO_RUN)
+		return (struct map_target){.id = MAP_NO_TARGET};
+	return run_target(map_run_of(map, id), id - map_run_of(map, id)->first.id);
 }
 
 const struct map_rank *

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/map.h"
+#include "cluster/map/map_msg.h"
 #include "cluster/map/map_testing.h"
 #include "proto/mgmt.pb-c.h"
 
@@ -46,15 +47,15 @@ test_round_trip(void **state)
 	assert_int_equal(pool_map_rank_nr(again), 6);
 	assert_int_equal(pool_map_domain_nr(again), 3);
 	assert_int_equal(pool_map_member_domain_nr(again, true), 6);
-	assert_int_equal(pool_map_target_find(again, 5)->state, TGT_ST_DOWN);
-	assert_int_equal(pool_map_target_find(again, 5)->fseq, 9);
-	assert_int_equal(pool_map_target_find(again, 5)->rank, 1);
-	assert_int_equal(pool_map_target_find(again, 5)->index, 1);
-	assert_int_equal(pool_map_target_find(again, 7)->role, TGT_ROLE_NEW);
-	assert_null(pool_map_target_find(again, 24));
+	assert_int_equal(pool_map_target_find(again, 5).state, TGT_ST_DOWN);
+	assert_int_equal(pool_map_target_find(again, 5).fseq, 9);
+	assert_int_equal(pool_map_target_find(again, 5).rank, 1);
+	assert_int_equal(pool_map_target_find(again, 5).index, 1);
+	assert_int_equal(pool_map_target_find(again, 7).role, TGT_ROLE_NEW);
+	assert_int_equal(pool_map_target_find(again, 24).id, MAP_NO_TARGET);
 	assert_string_equal(pool_map_rank_find(again, 3)->uri, "sim://3");
 	assert_null(pool_map_rank_find(again, 6));
-	assert_null(pool_map_target(again, 24));
+	assert_int_equal(pool_map_target(again, 24).id, MAP_NO_TARGET);
 	assert_null(pool_map_rank(again, 6));
 
 	/* every cut of the bytes is refused or consistent */
@@ -203,6 +204,81 @@ test_oclass(void **state)
 	test_map_fini(&tm);
 }
 
+static void
+runs_merge(Mgmt__PoolMap *msg)
+{
+	size_t nr = 1;
+
+	for (size_t i = 1; i < msg->n_targets; i++) {
+		if (map_run_extend(msg->targets[nr - 1], msg->targets[i]))
+			free(msg->targets[i]);
+		else
+			msg->targets[nr++] = msg->targets[i];
+	}
+	msg->n_targets = nr;
+}
+
+static void
+check_same_places(const struct pool_map *a, const struct pool_map *b, daos_oclass_id_t cid,
+		  bool rank_level)
+{
+	struct place_shard x[PLACE_SHARD_MAX], y[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	assert_int_equal(oclass_shape(a, cid, rank_level, &shape), 0);
+	for (daos_obj_id_t oid = {0}; oid.lo < 2000; oid.lo++) {
+		assert_int_equal(place_group(a, oid, &shape, 0, x), 0);
+		assert_int_equal(place_group(b, oid, &shape, 0, y), 0);
+		for (uint32_t m = 0; m < shape.group_size; m++)
+			assert_true(x[m].target_id == y[m].target_id && x[m].absent == y[m].absent);
+	}
+}
+
+/* The other tests give each target a run of its own. How targets are grouped changes nothing. */
+static void
+test_runs(void **state)
+{
+	static const uint32_t sizes[] = {8, 3, 5};
+	static const daos_oclass_id_t classes[] = {OC_S1, OC_RP_3G1, OC_EC_4P2G1};
+	struct pool_map *single, *runs;
+	struct test_map tm;
+
+	test_map_init(&tm, 7, 2, sizes, 3);
+	for (uint32_t id = 2; id < 5; id++) {
+		test_map_state(&tm, id, TGT_ST_DOWNOUT, 2);
+		test_map_state(&tm, id + 20, TGT_ST_NEW, 0);
+		test_map_state(&tm, id + 30, TGT_ST_DOWN, 3);
+		tm.msg->targets[id + 40]->goal = TGT_ROLE_OUT;
+	}
+	for (size_t i = 48; i < tm.msg->n_targets; i++)
+		tm.msg->targets[i]->id += 7; /* a gap */
+	single = test_map_make(&tm);
+	runs_merge(tm.msg);
+	assert_true(tm.msg->n_targets < 24);
+	runs = test_map_make(&tm);
+
+	assert_int_equal(pool_map_target_nr(runs), 80);
+	assert_int_equal(pool_map_member_nr(runs), 77);
+	assert_int_equal(pool_map_target_active_nr(runs), 71);
+	assert_int_equal(pool_map_target_find(runs, 50).id, MAP_NO_TARGET);
+	for (uint32_t i = 0; i < 80; i++) {
+		struct map_target a = pool_map_target(single, i), b = pool_map_target(runs, i);
+
+		assert_int_equal(b.id, i < 48 ? i : i + 7);
+		assert_true(a.rank == b.rank && a.index == b.index && a.state == b.state &&
+			    a.role == b.role && a.goal == b.goal);
+		assert_int_equal(pool_map_target_find(runs, b.id).index, a.index);
+	}
+	for (size_t i = 0; i < 2 * sizeof(classes) / sizeof(classes[0]); i++) {
+		check_same_places(single, runs, classes[i / 2], i % 2);
+		check_same_places(pool_map_goal(single), pool_map_goal(runs), classes[i / 2],
+				  i % 2);
+	}
+	pool_map_put(single);
+	pool_map_put(runs);
+	test_map_fini(&tm);
+}
+
 int
 main(void)
 {
@@ -210,6 +286,7 @@ main(void)
 	    cmocka_unit_test(test_round_trip),
 	    cmocka_unit_test(test_inconsistent),
 	    cmocka_unit_test(test_oclass),
+	    cmocka_unit_test(test_runs),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

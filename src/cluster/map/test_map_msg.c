@@ -69,11 +69,11 @@ expect(const struct pool_map *map, uint32_t version)
 	assert_int_equal(pool_map_move(map)->layout_ver, version);
 	assert_int_equal(pool_map_target_nr(map), TARGET_NR);
 	for (uint32_t i = 0; i < TARGET_NR; i++) {
-		const struct map_target *t = pool_map_target(map, i);
+		struct map_target t = pool_map_target(map, i);
 
-		assert_true(t->id == i && t->rank == i / EACH && t->index == i % EACH);
-		assert_int_equal(t->state, states[i]);
-		assert_string_equal(pool_map_rank(map, t->rank)->uri, uris[moved[t->rank] % 3]);
+		assert_true(t.id == i && t.rank == i / EACH && t.index == i % EACH);
+		assert_int_equal(t.state, states[i]);
+		assert_string_equal(pool_map_rank(map, t.rank)->uri, uris[moved[t.rank] % 3]);
 	}
 	message_make(&whole, version, 0); /* merging leaves no more runs than there must be */
 	assert_int_equal(pool_map_pack(map, &packed, &len), 0);

@@ -177,12 +177,12 @@ test_domains(void **state)
 				assert_int_equal(
 				    place_group(map, make_oid(n), &shape, group, shards), 0);
 				for (uint32_t i = 0; i < shape.group_size; i++) {
-					const struct map_target *t =
+					struct map_target t =
 					    pool_map_target_find(map, shards[i].target_id);
 
-					assert_int_equal(used[t->domain], 0);
-					used[t->domain] = 1;
-					assert_true(shards[i].absent || t->state == TGT_ST_UPIN);
+					assert_int_equal(used[t.domain], 0);
+					used[t.domain] = 1;
+					assert_true(shards[i].absent || t.state == TGT_ST_UPIN);
 				}
 			}
 			pool_map_put(map);
@@ -206,7 +206,7 @@ test_domains(void **state)
 
 			assert_int_equal(place_group(map, make_oid(n), &shape, n & 1, shards), 0);
 			for (uint32_t i = 0; i < 4; i++)
-				seen |= 1u << pool_map_target_find(map, shards[i].target_id)->rank;
+				seen |= 1u << pool_map_target_find(map, shards[i].target_id).rank;
 			assert_int_equal(seen, 15);
 		}
 		pool_map_put(map);
@@ -327,8 +327,8 @@ test_behind(void **state)
 		}
 	}
 	behind = test_map_make(&tm);
-	assert_int_equal(pool_map_target_find(behind, 7)->up_ver, 3);
-	assert_int_equal(pool_map_target_find(behind, 7)->lacks_from, 1000);
+	assert_int_equal(pool_map_target_find(behind, 7).up_ver, 3);
+	assert_int_equal(pool_map_target_find(behind, 7).lacks_from, 1000);
 	for (uint32_t n = 0; n < 1000; n++) {
 		uint32_t first = place_leader(make_oid(n), &rp, "key", 3), now;
 

@@ -57,17 +57,15 @@ place(const struct pool_map *map, const struct oclass_shape *shape, struct place
 	assert_int_equal(place_group(map, p->oid, shape, p->group, p->shards), 0);
 	assert_int_equal(place_group(map, p->oid, shape, p->group, again), 0);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
-		const struct map_target *t = pool_map_target_find(map, p->shards[i].target_id);
+		struct map_target t = pool_map_target_find(map, p->shards[i].target_id);
 
 		assert_int_equal(again[i].target_id, p->shards[i].target_id);
 		assert_int_equal(p->shards[i].shard, p->group * shape->group_size + i);
-		assert_non_null(t);
+		assert_int_equal(t.id, p->shards[i].target_id);
 		for (uint32_t j = 0; j < i; j++) {
-			const struct map_target *u =
-			    pool_map_target_find(map, p->shards[j].target_id);
+			struct map_target u = pool_map_target_find(map, p->shards[j].target_id);
 
-			assert_true(shape->rank_level ? t->rank != u->rank
-						      : t->domain != u->domain);
+			assert_true(shape->rank_level ? t.rank != u.rank : t.domain != u.domain);
 		}
 	}
 }

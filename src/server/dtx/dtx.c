@@ -44,15 +44,15 @@ dtx_self_of(struct dtx_svc *svc, struct pool_shard *pool, uint32_t *ret_up_ver)
 		pool->self_ver = pool->map_ver;
 		pool->self_state = DTX_SELF_LIVE;
 		for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-			const struct map_target *t = pool_map_target(map, i);
+			struct map_target t = pool_map_target(map, i);
 
-			if (!svc->ops->is_self(svc->ops_arg, t))
+			if (!svc->ops->is_self(svc->ops_arg, &t))
 				continue;
-			pool->self_id = t->id;
-			pool->self_up_ver = t->up_ver;
-			if (t->state == TGT_ST_UP && t->lacks_from != 0)
+			pool->self_id = t.id;
+			pool->self_up_ver = t.up_ver;
+			if (t.state == TGT_ST_UP && t.lacks_from != 0)
 				pool->self_state = DTX_SELF_BEHIND;
-			else if (t->state != TGT_ST_UPIN && t->state != TGT_ST_DRAIN)
+			else if (t.state != TGT_ST_UPIN && t.state != TGT_ST_DRAIN)
 				pool->self_state = DTX_SELF_AWAY;
 		}
 	}
@@ -77,9 +77,12 @@ bool
 dtx_is_self(const struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id)
 {
 	const struct pool_map *map = cont->pool->map;
-	const struct map_target *target = map == NULL ? NULL : pool_map_target_find(map, target_id);
+	struct map_target target;
 
-	return target != NULL && svc->ops->is_self(svc->ops_arg, target);
+	if (map == NULL)
+		return false;
+	target = pool_map_target_find(map, target_id);
+	return target.id != MAP_NO_TARGET && svc->ops->is_self(svc->ops_arg, &target);
 }
 
 int
@@ -87,7 +90,7 @@ dtx_peer(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	 struct rpc_peer **ret_peer)
 {
 	const struct pool_map *map = cont->pool->map;
-	const struct map_target *target;
+	struct map_target target;
 	const struct map_rank *rank;
 	char uri[RPC_URI_MAX];
 	int rc;
@@ -95,10 +98,10 @@ dtx_peer(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	if (map == NULL) /* restarted, and the map has not come yet */
 		return -DER_AGAIN;
 	target = pool_map_target_find(map, target_id);
-	rank = target == NULL ? NULL : pool_map_rank_find(map, target->rank);
+	rank = target.id == MAP_NO_TARGET ? NULL : pool_map_rank_find(map, target.rank);
 	if (rank == NULL)
 		return -DER_NONEXIST;
-	rc = rpc_uri_of_tag(rank->uri, target->index + 1, uri, sizeof(uri));
+	rc = rpc_uri_of_tag(rank->uri, target.index + 1, uri, sizeof(uri));
 	return rc != 0 ? rc : rpc_peer_get(svc->ep, uri, ret_peer);
 }
 

@@ -61,14 +61,14 @@ comes_later(const struct target *t, const struct pool_map *map)
 	uint32_t rank = atomic_load(&t->engine->rank), own_fseq = 0, last_fseq = 0;
 
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		const struct map_target *other = pool_map_target(map, i);
+		struct map_target other = pool_map_target(map, i);
 
-		if (other->rank != rank || other->state != TGT_ST_UP)
+		if (other.rank != rank || other.state != TGT_ST_UP)
 			continue;
-		if (other->index == t->idx)
-			own_fseq = other->fseq;
-		if (other->fseq > last_fseq)
-			last_fseq = other->fseq;
+		if (other.index == t->idx)
+			own_fseq = other.fseq;
+		if (other.fseq > last_fseq)
+			last_fseq = other.fseq;
 	}
 	return own_fseq < last_fseq;
 }

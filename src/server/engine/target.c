@@ -314,7 +314,7 @@ somebody_may_lack(const struct target *t, const struct pool_map *map)
 	if (xs_now_ns(t->xs) >= atomic_load(&t->engine->all_heard_ns) + AGG_SILENT_MS * 1000000ull)
 		return true;
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
-		if (pool_map_target(map, i)->lacks_unsure)
+		if (pool_map_target(map, i).lacks_unsure)
 			return true;
 	return false;
 }
@@ -361,10 +361,10 @@ agg_below(const struct target *t, const struct pool_shard *pool)
 	uint64_t below = hlc_from_ns(env_real_ns(xs_env(t->xs)) - AGG_SETTLED_MS * 1000000ull);
 
 	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++) {
-		const struct map_target *other = pool_map_target(pool->map, i);
+		struct map_target other = pool_map_target(pool->map, i);
 
-		if (other->lacks_from != 0 && other->lacks_from - 1 < below)
-			below = other->lacks_from - 1;
+		if (other.lacks_from != 0 && other.lacks_from - 1 < below)
+			below = other.lacks_from - 1;
 	}
 	if (is_rebuilt(pool) && pool_map_move(pool->map)->copied_to < below)
 		below = pool_map_move(pool->map)->copied_to;
@@ -375,7 +375,7 @@ static bool
 somebody_lacks(const struct pool_shard *pool)
 {
 	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++)
-		if (pool_map_target(pool->map, i)->lacks_from != 0)
+		if (pool_map_target(pool->map, i).lacks_from != 0)
 			return true;
 	return is_rebuilt(pool);
 }
@@ -652,10 +652,10 @@ static bool
 is_down_in(const struct target *t, const struct pool_map *map)
 {
 	for (uint32_t i = 0; map != NULL && i < pool_map_target_nr(map); i++) {
-		const struct map_target *other = pool_map_target(map, i);
+		struct map_target other = pool_map_target(map, i);
 
-		if (other->rank == atomic_load(&t->engine->rank) && other->index == t->idx)
-			return other->state == TGT_ST_DOWN;
+		if (other.rank == atomic_load(&t->engine->rank) && other.index == t->idx)
+			return other.state == TGT_ST_DOWN;
 	}
 	return false;
 }

@@ -127,7 +127,7 @@ int co_fn
 ask_next(struct ask *a)
 {
 	struct dtx_svc *svc = a->p->svc;
-	const struct map_target *t;
+	struct map_target t;
 	const struct map_rank *rank;
 	struct rpc_peer *peer;
 	char uri[RPC_URI_MAX];
@@ -137,10 +137,10 @@ ask_next(struct ask *a)
 	if (rc != 0 || over(a->p))
 		return rc != 0 ? rc : -DER_AGAIN;
 	t = pool_map_target_find(a->p->pool->map, a->target_id);
-	rank = t == NULL ? NULL : pool_map_rank_find(a->p->pool->map, t->rank);
+	rank = t.id == MAP_NO_TARGET ? NULL : pool_map_rank_find(a->p->pool->map, t.rank);
 	if (rank == NULL)
 		return -DER_NONEXIST;
-	rc = rpc_uri_of_tag(rank->uri, t->index + 1, uri, sizeof(uri));
+	rc = rpc_uri_of_tag(rank->uri, t.index + 1, uri, sizeof(uri));
 	if (rc == 0)
 		rc = rpc_peer_get(svc->ep, uri, &peer);
 	if (rc != 0)
@@ -197,10 +197,10 @@ each_cont(struct pass *p, catch_cont_fn *fn)
 	int rc = 0;
 
 	for (uint32_t i = 0; rc == 0 && !over(p) && i < pool_map_target_nr(p->pool->map); i++) {
-		const struct map_target *t = pool_map_target(p->pool->map, i);
+		struct map_target t = pool_map_target(p->pool->map, i);
 
-		if (is_source(p, t))
-			rc = source_conts(p, t->id, fn);
+		if (is_source(p, &t))
+			rc = source_conts(p, t.id, fn);
 	}
 	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
 }

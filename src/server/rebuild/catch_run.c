@@ -33,15 +33,15 @@ dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
 	uint32_t nr = pool_map_target_nr(pool->map), own_fseq = 0;
 
 	for (uint32_t i = 0; i < nr; i++) {
-		const struct map_target *t = pool_map_target(pool->map, i);
+		struct map_target t = pool_map_target(pool->map, i);
 
-		if (svc->ops->is_self(svc->ops_arg, t))
-			own_fseq = t->fseq;
+		if (svc->ops->is_self(svc->ops_arg, &t))
+			own_fseq = t.fseq;
 	}
 	for (uint32_t i = 0; i < nr; i++) {
-		const struct map_target *t = pool_map_target(pool->map, i);
+		struct map_target t = pool_map_target(pool->map, i);
 
-		if (t->lacks_from != 0 && t->fseq > own_fseq)
+		if (t.lacks_from != 0 && t.fseq > own_fseq)
 			return true;
 	}
 	return false;
@@ -54,10 +54,10 @@ pass_begin(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 	if (pool->map == NULL || dtx_self_of(svc, pool, &p->up_ver) != DTX_SELF_BEHIND)
 		return false;
 	for (uint32_t i = 0; i < pool_map_target_nr(pool->map); i++) {
-		const struct map_target *t = pool_map_target(pool->map, i);
+		struct map_target t = pool_map_target(pool->map, i);
 
-		if (svc->ops->is_self(svc->ops_arg, t))
-			p->lo = t->lacks_from - 1;
+		if (svc->ops->is_self(svc->ops_arg, &t))
+			p->lo = t.lacks_from - 1;
 	}
 	return true;
 }

@@ -293,7 +293,7 @@ static int co_fn
 takers_recall(struct source *s)
 {
 	const struct pool_map *map = s->p->pool->map;
-	uint32_t id_nr = pool_map_target(map, pool_map_target_nr(map) - 1)->id + 1, up_ver;
+	uint32_t id_nr = pool_map_target(map, pool_map_target_nr(map) - 1).id + 1, up_ver;
 	struct move_takers *takers = s->cont->takers;
 
 	dtx_self_of(s->p->svc, s->p->pool, &up_ver);
@@ -325,10 +325,10 @@ ids_offer(struct source *s)
 	int rc = 0;
 
 	for (uint32_t i = 0; rc == 0 && i < pool_map_target_nr(map); i++) {
-		const struct map_target *t = pool_map_target(map, i);
+		struct map_target t = pool_map_target(map, i);
 
-		if (s->cont->takers->by_id[t->id] || (all && t->goal == TGT_ROLE_IN))
-			rc = entry_add(s, t->id, 0);
+		if (s->cont->takers->by_id[t.id] || (all && t.goal == TGT_ROLE_IN))
+			rc = entry_add(s, t.id, 0);
 	}
 	return rc != 0 ? rc : page_offer(s);
 }

@@ -591,7 +591,7 @@ sc_members(struct sc *sc, daos_obj_id_t oid, const daos_key_t *dkey, uint32_t no
 	first = place_leader(oid, &shape, dkey->iov_buf, dkey->iov_len);
 	for (uint32_t i = 0; i < shape.group_size; i++) {
 		uint32_t id = members[place_turn(&shape, first, i)].target_id;
-		uint32_t rank = pool_map_target_find(map, id)->rank;
+		uint32_t rank = pool_map_target_find(map, id).rank;
 
 		for (nodes[i] = 0; sc->nodes[nodes[i]].rank != rank; nodes[i]++)
 			SC_CHECK(nodes[i] + 1 < sc->conf.engine_nr);

@@ -370,7 +370,7 @@ all_whole(const struct storm *st)
 			if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 				return false;
 			for (uint32_t i = 0; i < pool_map_target_nr(shard->map); i++)
-				if (pool_map_target(shard->map, i)->state != TGT_ST_UPIN)
+				if (pool_map_target(shard->map, i).state != TGT_ST_UPIN)
 					return false;
 		}
 	}
@@ -393,7 +393,7 @@ faults_down_nr(const struct storm *st)
 		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 			continue;
 		for (uint32_t i = 0; i < pool_map_target_nr(shard->map); i++)
-			nr += pool_map_target(shard->map, i)->state == TGT_ST_DOWN;
+			nr += pool_map_target(shard->map, i).state == TGT_ST_DOWN;
 		if (nr > most)
 			most = nr;
 	}
@@ -418,9 +418,9 @@ faults_owner_nr(const struct storm *st, uint32_t besides)
 	}
 	SC_CHECK(newest != NULL && newest->map != NULL);
 	for (uint32_t i = 0; i < pool_map_target_nr(newest->map); i++) {
-		const struct map_target *t = pool_map_target(newest->map, i);
+		struct map_target t = pool_map_target(newest->map, i);
 
-		nr += t->role == TGT_ROLE_IN && t->rank != st->sc.nodes[besides].rank;
+		nr += t.role == TGT_ROLE_IN && t.rank != st->sc.nodes[besides].rank;
 	}
 	return nr / st->sc.conf.target_nr;
 }
@@ -560,7 +560,7 @@ sees_no_lack(const struct storm *st, uint32_t idx)
 	shard = pool_shard_find(&e->targets[0].pools, uuid);
 	for (uint32_t i = 0;
 	     shard != NULL && shard->map != NULL && i < pool_map_target_nr(shard->map); i++)
-		if (pool_map_target(shard->map, i)->state != TGT_ST_UPIN)
+		if (pool_map_target(shard->map, i).state != TGT_ST_UPIN)
 			return false;
 	return true;
 }

@@ -127,7 +127,7 @@ parity_node(const struct stage *s, const struct obj *o)
 
 	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
 	SC_RC(place_group(map, o->oid, &shape, 0, shards));
-	return node_of(s, pool_map_target_find(map, shards[shape.data_nr].target_id)->rank);
+	return node_of(s, pool_map_target_find(map, shards[shape.data_nr].target_id).rank);
 }
 
 /* A stripe, or not quite all of it: then every member keeps that as it is. */

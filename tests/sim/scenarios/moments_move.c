@@ -212,7 +212,7 @@ many_io(struct stage *s, const struct pool_map *map, bool write)
 		do {
 			oid.lo++;
 			SC_RC(place_group(map, oid, &shape, 0, &shard));
-		} while (pool_map_target_find(map, shard.target_id)->rank != 3);
+		} while (pool_map_target_find(map, shard.target_id).rank != 3);
 		o.oid = oid;
 		sc_use(&s->sc, 1);
 		SC_RC(daos_obj_open(s->sc.clients[1].coh, o.oid, DAOS_OO_RW, &o.oh[1], NULL));

@@ -78,7 +78,7 @@ is_member(struct run *r, const struct pool_map *map, const struct place_shard *m
 	  uint32_t node)
 {
 	for (uint32_t i = 0; i < nr; i++)
-		if (pool_map_target_find(map, members[i].target_id)->rank == r->sc.nodes[node].rank)
+		if (pool_map_target_find(map, members[i].target_id).rank == r->sc.nodes[node].rank)
 			return true;
 	return false;
 }

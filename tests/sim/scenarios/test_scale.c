@@ -286,7 +286,7 @@ run_maps(struct large_conf *conf)
 	const Mgmt__PoolMap *last;
 	Mgmt__PoolQueryRep *rep;
 	struct pool_map *map;
-	size_t before;
+	size_t before, bytes;
 
 	conf->real_nr = REAL_NR;
 	system_form(conf);
@@ -312,8 +312,9 @@ run_maps(struct large_conf *conf)
 	report("a map", "MB on the wire", (double)mgmt__pool_map__get_packed_size(last) / 1e6);
 	before = mallinfo2().uordblks + mallinfo2().hblkhd;
 	LARGE_RC(pool_map_from_msg(last, &map));
-	report("a map", "MiB in a client",
-	       (double)(mallinfo2().uordblks + mallinfo2().hblkhd - before) / (1 << 20));
+	bytes = mallinfo2().uordblks + mallinfo2().hblkhd - before;
+	report("a map", "MiB in a client", (double)bytes / (1 << 20));
+	LARGE_CHECK(bytes <= 1 << 20);
 	LARGE_CHECK(pool_map_target_active_nr(map) == (conf->server_nr - 1) * conf->target_nr);
 }
 

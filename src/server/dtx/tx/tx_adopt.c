@@ -57,9 +57,9 @@ tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
 		return tx_who_at(who, 0);
 	/* there is no target with the number of one that keeps nothing */
 	for (uint32_t i = 0; (id = tx_who_at(who, i)) != PLACE_NONE; i++) {
-		const struct map_target *t = pool_map_target_find(cont->pool->map, id);
+		struct map_target t = pool_map_target_find(cont->pool->map, id);
 
-		if (t != NULL && lacks_nothing(t))
+		if (t.id != MAP_NO_TARGET && lacks_nothing(&t))
 			return id;
 	}
 	return PLACE_NONE;
@@ -129,14 +129,14 @@ fellows_make(struct orphan *o)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < words; i++) {
 		uint32_t id = tx_who_at(o->who, i);
-		const struct map_target *t;
+		struct map_target t;
 
 		if ((id & TX_WHO_OTHER) != 0 || fellow_find(o, id) != NULL)
 			continue;
 		t = pool_map_target_find(o->cont->pool->map, id);
-		if (t == NULL)
+		if (t.id == MAP_NO_TARGET)
 			return -DER_NONEXIST;
-		o->fellows[o->nr++] = (struct fellow){.o = o, .t = *t};
+		o->fellows[o->nr++] = (struct fellow){.o = o, .t = t};
 	}
 	return 0;
 }
@@ -219,9 +219,9 @@ fate_by(const struct orphan *o, const struct fellow *f, bool alone)
 static bool
 is_absent(const struct orphan *o, uint32_t id)
 {
-	const struct map_target *t = pool_map_target_find(o->cont->pool->map, id);
+	struct map_target t = pool_map_target_find(o->cont->pool->map, id);
 
-	return t == NULL || !lacks_nothing(t);
+	return t.id == MAP_NO_TARGET || !lacks_nothing(&t);
 }
 
 /* By the members of one group, from word *i on. */

@@ -167,7 +167,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 			continue;
 		if (cont->pool->map_ver != map_ver)
 			return -DER_AGAIN;
-		t = *pool_map_target_find(cont->pool->map, m->target_id);
+		t = pool_map_target_find(cont->pool->map, m->target_id);
 		if (!dtx_takes_part(m)) {
 			one = fate_without(&t, &o->ref);
 		} else {
