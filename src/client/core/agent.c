@@ -28,8 +28,9 @@
 enum {
 	AGENT_VERSION = 1,
 	AGENT_MSG_MAX = 16 * 1024 * 1024,
-	AGENT_TIMEOUT_S = 30, /* the agent may have to ask a server first */
-	HOLD_TIMEOUT_S = 5,   /* a handle works without the agent's answer too */
+	AGENT_TIMEOUT_MS = 30000, /* the agent may have to ask a server first */
+	HOLD_TIMEOUT_MS = 5000,   /* a handle works without the agent's answer too */
+	FRESH_TIMEOUT_MS = 100,   /* an event loop waits; the next question gets what came late */
 };
 
 int
@@ -109,7 +110,7 @@ read_all(int fd, void *buf, size_t len, int *passed_fd)
 
 /* The agent's answer to req, or the errno value of what went wrong on the way. */
 static int
-agent_exchange(const char *path, const Agent__Request *req, int timeout_s, int *passed_fd,
+agent_exchange(const char *path, const Agent__Request *req, int timeout_ms, int *passed_fd,
 	       Agent__Response **ret_rep)
 {
 	CLEANUP(close_fdp)
@@ -117,7 +118,7 @@ agent_exchange(const char *path, const Agent__Request *req, int timeout_s, int *
 	CLEANUP(freep)
 	uint8_t *buf = NULL;
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
-	struct timeval tv = {.tv_sec = timeout_s};
+	struct timeval tv = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000L};
 	size_t len = agent__request__get_packed_size(req);
 	uint32_t len_le = htole32((uint32_t)len);
 	int err;
@@ -173,7 +174,7 @@ agent_call(uint32_t method, const char *system, const ProtobufCMessageDescriptor
 	req.version = AGENT_VERSION;
 	req.method = method;
 	req.system = (char *)(system == NULL ? "" : system);
-	err = agent_exchange(path, &req, AGENT_TIMEOUT_S, NULL, &rep);
+	err = agent_exchange(path, &req, AGENT_TIMEOUT_MS, NULL, &rep);
 	if (err != 0) {
 		log_err("no answer from the agent at %s: %s. Is daos_agent running, and does "
 			"DAOS_AGENT_DRPC_DIR name its runtime_dir?",
@@ -200,6 +201,27 @@ agent_attach_info(const char *system, Mgmt__AttachInfoRep **ret_info)
 {
 	return agent_call(AGENT_ATTACH_INFO, system, &mgmt__attach_info_rep__descriptor,
 			  (ProtobufCMessage **)ret_info);
+}
+
+Mgmt__AttachInfoRep *
+agent_attach_info_fresh(const char *system)
+{
+	Agent__Request req = AGENT__REQUEST__INIT;
+	Mgmt__AttachInfoRep *info = NULL;
+	Agent__Response *rep = NULL;
+	char path[PATH_MAX];
+
+	req.version = AGENT_VERSION;
+	req.method = AGENT_ATTACH_INFO;
+	req.system = (char *)system;
+	req.fresh = true;
+	if (agent_socket_path(path, sizeof(path)) != 0 ||
+	    agent_exchange(path, &req, FRESH_TIMEOUT_MS, NULL, &rep) != 0)
+		return NULL;
+	if (rep->status == 0)
+		info = mgmt__attach_info_rep__unpack(NULL, rep->body.len, rep->body.data);
+	agent__response__free_unpacked(rep, NULL);
+	return info;
 }
 
 int
@@ -248,7 +270,7 @@ agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
 	req.version = AGENT_VERSION;
 	req.method = AGENT_HOLD;
 	req.handle = msg_uuid(handle);
-	err = agent_exchange(path, &req, HOLD_TIMEOUT_S, &fd, &rep);
+	err = agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
 	if (err == 0 && rep->status == 0)
 		err = hold_map(rep, fd, hold);
 	/* -DER_NOSYS comes from an agent of a release without leases */

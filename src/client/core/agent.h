@@ -21,6 +21,9 @@ int agent_socket_path(char *buf, size_t len);
  */
 int agent_attach_info(const char *system, Mgmt__AttachInfoRep **ret_info);
 int agent_credential(const char *system, Mgmt__Credential **ret_cred);
+/* For a client at whose addresses nobody answers. NULL, and no log line, without a prompt answer.
+ */
+Mgmt__AttachInfoRep *agent_attach_info_fresh(const char *system);
 
 /* Holds that the agent of this node watches. */
 extern const struct hold_ops agent_hold_ops;

@@ -35,6 +35,7 @@
 
 enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60, GONE_MIN_S = 5, GONE_MAX_S = 86400 };
 #define SAY_SILENT_NS 10000000000ull
+#define ASK_AGENT_NS  1000000000ull
 
 struct client {
 	struct env *env;
@@ -45,6 +46,7 @@ struct client {
 	uint64_t patience_ns;
 	struct ms_silence silence;
 	_Atomic uint64_t said_ns;    /* when the log last named who of the service is silent */
+	_Atomic uint64_t agent_ns;   /* when the agent was last asked for new addresses */
 	_Atomic uint64_t evicted_ns; /* when it last told of a handle that was evicted */
 	bool (*give_up)(void);       /* NULL: never */
 	struct handle_tbl *handles;
@@ -382,19 +384,19 @@ rank_of_uri(void *arg, const char *uri)
 }
 
 static bool
-may_say_again(const struct client *client, _Atomic uint64_t *said_ns)
+is_time_again(const struct client *client, _Atomic uint64_t *last_ns, uint64_t every_ns)
 {
 	uint64_t now = env_mono_ns(client->env);
-	uint64_t last = atomic_load(said_ns);
+	uint64_t last = atomic_load(last_ns);
 
-	return (last == 0 || now >= last + SAY_SILENT_NS) &&
-	       atomic_compare_exchange_strong(said_ns, &last, now);
+	return (last == 0 || now >= last + every_ns) &&
+	       atomic_compare_exchange_strong(last_ns, &last, now);
 }
 
 void
 client_say_evicted(struct client *client)
 {
-	if (may_say_again(client, &client->evicted_ns))
+	if (is_time_again(client, &client->evicted_ns, SAY_SILENT_NS))
 		log_err("a pool or container handle is no longer open: it was evicted, another "
 			"process closed it, or the lease of this node expired. Connect and open "
 			"again (dfuse: mount again)");
@@ -405,7 +407,7 @@ client_say_silent(struct client *client, const struct ms_conn *ms)
 {
 	char text[MS_MISSING_LEN];
 
-	if (!may_say_again(client, &client->said_ns))
+	if (!is_time_again(client, &client->said_ns, SAY_SILENT_NS))
 		return;
 	ms_conn_missing(ms, rank_of_uri, client, text);
 	log_write(LOG_LVL_ERR, "mgmt", __FILE__, __LINE__, __func__, "%s", text);
@@ -432,7 +434,7 @@ client_ask_ns(const struct client *client)
 /* --- attaching --- */
 
 static int
-client_take_info_locked(struct client *client, Mgmt__AttachInfoRep *info)
+client_learn_all_locked(struct client *client, const Mgmt__AttachInfoRep *info)
 {
 	size_t i, j;
 	int rc = 0;
@@ -445,6 +447,14 @@ client_take_info_locked(struct client *client, Mgmt__AttachInfoRep *info)
 							 info->ranks[i]->rank);
 	for (i = 0; rc == 0 && i < info->n_ranks; i++)
 		rc = client_learn_locked(client, info->ranks[i]->uri, info->ranks[i]->rank);
+	return rc;
+}
+
+static int
+client_take_info_locked(struct client *client, Mgmt__AttachInfoRep *info)
+{
+	int rc = client_learn_all_locked(client, info);
+
 	if (rc == 0 && client->uri_nr == 0) {
 		log_err("the agent knows no rank of system %s", info->system);
 		rc = -DER_NO_SERVICE;
@@ -656,6 +666,24 @@ client_net(struct client *client, struct net **ret_net)
 	return rc;
 }
 
+/* The ranks may have restarted at other addresses. Another thread may know those already. */
+static void
+service_lost(struct ms_conn *ms, void *arg)
+{
+	struct client *client = arg;
+	Mgmt__AttachInfoRep *info = NULL;
+
+	if (is_time_again(client, &client->agent_ns, ASK_AGENT_NS))
+		info = agent_attach_info_fresh(client->system);
+	pthread_mutex_lock(&client->lock);
+	if (info != NULL)
+		(void)client_learn_all_locked(client, info); /* the next round tries again */
+	ms_conn_set_uris(ms, (const char *const *)client->uris, client->uri_nr);
+	pthread_mutex_unlock(&client->lock);
+	if (info != NULL)
+		mgmt__attach_info_rep__free_unpacked(info, NULL);
+}
+
 int
 client_make_ms(struct client *client, struct rpc_ep *ep, struct ms_conn **ret_ms)
 {
@@ -668,6 +696,8 @@ client_make_ms(struct client *client, struct rpc_ep *ep, struct ms_conn **ret_ms
 	pthread_mutex_unlock(&client->lock);
 	if (rc == 0)
 		ms_conn_give_up_after(*ret_ms, &client->silence, client->patience_ns);
+	if (rc == 0 && !client->is_static)
+		ms_conn_on_lost(*ret_ms, service_lost, client);
 	return rc;
 }
 

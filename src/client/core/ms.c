@@ -62,6 +62,8 @@ struct ms_conn {
 	bool canceled;
 	struct ms_silence *silence; /* NULL: nobody gives up */
 	uint64_t give_up_ns;
+	void (*on_lost)(struct ms_conn *conn, void *arg);
+	void *lost_arg;
 };
 
 struct ms_attempt {
@@ -152,6 +154,29 @@ ms_conn_give_up_after(struct ms_conn *conn, struct ms_silence *silence, uint64_t
 {
 	conn->silence = silence;
 	conn->give_up_ns = ns;
+}
+
+void
+ms_conn_on_lost(struct ms_conn *conn, void (*fn)(struct ms_conn *conn, void *arg), void *arg)
+{
+	conn->on_lost = fn;
+	conn->lost_arg = arg;
+}
+
+/* If all addresses are silent, the service may have others now. Returns whether one was added. */
+static bool
+conn_look_elsewhere(struct ms_conn *conn)
+{
+	uint32_t nr = conn->addr_nr;
+
+	for (uint32_t i = 0; i < nr; i++)
+		if (!conn->addrs[i].silent)
+			return false;
+	if (conn->on_lost != NULL)
+		conn->on_lost(conn, conn->lost_arg);
+	if (conn->addr_nr > nr)
+		conn->next = nr;
+	return conn->addr_nr > nr;
 }
 
 /* An attempt at an address begins (rc 0) or has failed. */
@@ -492,6 +517,8 @@ ms_call_cancelable(struct ms_conn *conn, uint32_t opc, const ProtobufCMessage *r
 		if (hinted && conn->leader != idx && ++hop_nr < HOP_NR_MAX)
 			continue;
 		if (conn->leader == MS_NO_LEADER && tried_nr < conn->addr_nr)
+			continue;
+		if (conn_look_elsewhere(conn))
 			continue;
 		if (conn->silence != NULL && ms_silent_for(conn->silence, now, conn->give_up_ns))
 			return -DER_NO_SERVICE;

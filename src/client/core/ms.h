@@ -48,6 +48,8 @@ void ms_silence_over(struct ms_silence *silence);
 /* Calls end with -DER_NO_SERVICE when the service has been silent for so long and all addresses
  * were tried once more; without this they wait for ever. */
 void ms_conn_give_up_after(struct ms_conn *conn, struct ms_silence *silence, uint64_t ns);
+/* Call fn whenever no address has answered in a round. It may add some (ms_conn_set_uris()). */
+void ms_conn_on_lost(struct ms_conn *conn, void (*fn)(struct ms_conn *conn, void *arg), void *arg);
 /* For people, one sentence: which ranks of the service do not answer, and what to do. rank_of()
  * knows who is at an address, or says MGMT_RANK_NONE. */
 enum { MS_MISSING_LEN = 512 };

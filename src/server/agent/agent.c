@@ -178,6 +178,8 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 	}
 	switch (req->method) {
 	case AGENT_ATTACH_INFO:
+		if (req->fresh)
+			attach_doubt(agent->attach);
 		rc = attach_get(agent->attach, &buf, &len, err);
 		if (rc == 0)
 			nic_append(agent, c, &buf, &len);

@@ -14,6 +14,8 @@
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 
+enum { DOUBT_AGE_MS = 1000, DOUBT_PAUSE_FACTOR = 5 };
+
 struct attach {
 	const char *system;
 	const struct conf_transport *certs; /* NULL: insecure */
@@ -27,6 +29,8 @@ struct attach {
 	size_t info_len;
 	struct mac_key key;
 	uint64_t asked_at_ms;
+	uint64_t took_ms; /* the last question */
+	bool doubted;
 };
 
 static int
@@ -87,16 +91,19 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 static int
 refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 {
+	uint64_t begin_ms = agent_now_ms();
 	uint8_t *buf = NULL;
 	size_t len = 0;
 	struct mac_key key;
 	int rc;
 
+	attach->doubted = false;
 	pthread_mutex_unlock(&attach->lock);
 	rc = info_fetch(attach, &buf, &len, &key, err);
 	pthread_mutex_lock(&attach->lock);
 	/* Also without an answer: else each process of a job would wait for the next attempt. */
 	attach->asked_at_ms = agent_now_ms();
+	attach->took_ms = attach->asked_at_ms - begin_ms;
 	if (rc == -DER_NO_PERM) { /* the system has refused this agent */
 		free(attach->info);
 		attach->info = NULL;
@@ -110,13 +117,32 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	return 0;
 }
 
+static bool
+is_due_locked(const struct attach *attach)
+{
+	return attach->info == NULL || attach->doubted ||
+	       agent_now_ms() - attach->asked_at_ms >= attach->cache_ms;
+}
+
+/* The agent serves nobody while it asks, so silent servers make it wait longer between questions.
+ */
+void
+attach_doubt(struct attach *attach)
+{
+	pthread_mutex_lock(&attach->lock);
+	if (agent_now_ms() - attach->asked_at_ms >=
+	    DOUBT_AGE_MS + DOUBT_PAUSE_FACTOR * attach->took_ms)
+		attach->doubted = true;
+	pthread_mutex_unlock(&attach->lock);
+}
+
 int
 attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
 {
 	int rc = 0;
 
 	pthread_mutex_lock(&attach->lock);
-	if (attach->info == NULL || agent_now_ms() - attach->asked_at_ms >= attach->cache_ms)
+	if (is_due_locked(attach))
 		rc = refresh_locked(attach, err);
 	if (rc == 0) {
 		*ret_buf = mem_dup(attach->info, attach->info_len);
@@ -137,7 +163,7 @@ attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN
 	if (attach->certs == NULL)
 		return 0;
 	pthread_mutex_lock(&attach->lock);
-	if (attach->info == NULL || agent_now_ms() - attach->asked_at_ms >= attach->cache_ms)
+	if (is_due_locked(attach))
 		rc = refresh_locked(attach, err);
 	*ret_key = attach->key;
 	pthread_mutex_unlock(&attach->lock);

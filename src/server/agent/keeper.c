@@ -112,6 +112,8 @@ keeper_connect(void *arg, struct ms_conn **ret_conn)
 	struct mac_key key;
 	int rc;
 
+	if (k->conn != NULL) /* it has failed */
+		attach_doubt(k->attach);
 	rc = attach_get(k->attach, &buf, &len, err);
 	if (rc == 0)
 		rc = attach_key(k->attach, &key, err);
