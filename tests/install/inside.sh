@@ -89,7 +89,11 @@ clone() {
 }
 install_dependencies() {
 	/home/user/daos/tools/install-packages.sh
-	! grep -q bookworm /etc/os-release || install environment-modules mpich libmpich-dev # for the example job
+	if grep -q bookworm /etc/os-release; then
+		install environment-modules mpich libmpich-dev # for the example job
+	else
+		install g++ xz-utils # for the unit tests
+	fi
 }
 use_prefix() {
 	meson setup daos/build daos --prefix="$HOME/opt" -Dtests=false -Dwerror=false -Doptimization=0 >setup.log

@@ -131,6 +131,10 @@ environment_set(const char *name)
 		setenv("FI_CXI_MR_MATCH_EVENTS", "1", 0);
 		setenv("FI_CXI_OPTIMIZED_MRS", "0", 0);
 	}
+	/* Newer releases give each endpoint 1,024 buffers of this size, by default 16 MiB in all.
+	 * Messages arrive in our own buffers. */
+	if (strcmp(name, "net") == 0)
+		setenv("FI_TCP_MAX_RX_SIZE", "128", 0);
 	if (starts_with(name, "ucx+"))
 		setenv("UCX_TLS", name + strlen("ucx+"), 0);
 }
