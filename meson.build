@@ -108,8 +108,9 @@ unperturbed = 'MALLOC_PERTURB_=0'
 # that compute much themselves ask for searching_args.
 optimised = get_option('optimization') not in ['0', 'g', 'plain']
 searching_args = optimised ? ['-O' + {'none': '2'}.get(get_option('b_sanitize'), '1')] : []
-# Without tests, meson leaves out every target that depends on the disabler.
-cmocka_dep = declare_dependency(dependencies: get_option('tests') ? dependency('cmocka') : disabler(),
+# Without tests, meson leaves out every target that depends on one of these two.
+tests_only = get_option('tests') ? declare_dependency() : disabler()
+cmocka_dep = declare_dependency(dependencies: [tests_only, dependency('cmocka', required: false)],
   compile_args: optimised ? ['-Og', '-g1'] : [],
   link_args: cc.get_supported_link_arguments('-fuse-ld=gold'))
 

@@ -36,6 +36,10 @@ foreach dir, names : public_headers
   endforeach
 endforeach
 
+if not get_option('tests')
+  subdir_done()
+endif
+
 # Each header is compiled as the first and only one of a file, as C and, where there is a compiler,
 # as C++.
 have_cpp = add_languages('cpp', native: false, required: false)

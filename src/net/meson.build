@@ -60,11 +60,11 @@ test('rpc_wire',
 # libFuzzer programs (tests/fuzz/run.sh).
 test('fuzz_wire_corpus',
   executable('fuzz_wire_corpus', 'rpc/fuzz_wire.c',
-    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: net_dep),
+    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [net_dep, tests_only]),
   args: [meson.current_source_dir() / 'rpc' / 'corpus_wire'], suite: 'net')
 test('fuzz_tcp_corpus',
   executable('fuzz_tcp_corpus', 'fabric/fuzz_tcp.c',
-    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: net_dep),
+    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [net_dep, tests_only]),
   args: [meson.current_source_dir() / 'fabric' / 'corpus_tcp'], suite: 'net')
 if get_option('fuzz')
   fuzzers += executable('fuzz_wire', 'rpc/fuzz_wire.c', link_args: fuzz_args, dependencies: net_dep)

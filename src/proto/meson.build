@@ -51,7 +51,7 @@ test('capability', executable('test_capability', 'test_capability.c',
 
 # The fuzz target's body as an ordinary test over the kept corpus; with -Dfuzz=true also the libFuzzer program.
 fuzz_obj_proto_corpus = executable('fuzz_obj_proto_corpus', 'fuzz_obj_proto.c',
-  c_args: '-DFUZZ_CORPUS_MAIN', dependencies: proto_dep)
+  c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [proto_dep, tests_only])
 test('fuzz_obj_proto_corpus', fuzz_obj_proto_corpus,
   args: [meson.current_source_dir() / 'corpus_obj_proto'], suite: 'proto')
 if get_option('fuzz')

@@ -22,7 +22,7 @@ foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'store.c', 't
 endforeach
 dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   include_directories: [inc, memdaos_inc],
-  dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')])
+  dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), tests_only])
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared', 'open', 'links', 'layout']

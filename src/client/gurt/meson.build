@@ -41,5 +41,5 @@ endforeach
 # test_exports LIBRARY FILE; other libraries use it for their own check.
 test_exports = executable('test_exports', 'test_exports.c',
   include_directories: inc,
-  dependencies: cc.find_library('dl'))
+  dependencies: [cc.find_library('dl'), tests_only])
 test('gurt_exports', test_exports, args: ['libgurt', libgurt], suite: 'gurt')

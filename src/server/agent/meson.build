@@ -19,7 +19,7 @@ test('agent_holds', executable('test_agent_holds', 'test_holds.c',
   suite: 'server')
 fuzz_agent_deps = [proto_dep, client_control_dep, dependency('threads')]
 test('fuzz_agent_corpus', executable('fuzz_agent_corpus', 'fuzz_agent.c', c_args: '-DFUZZ_CORPUS_MAIN',
-  include_directories: inc, link_with: agent_lib, dependencies: fuzz_agent_deps),
+  include_directories: inc, link_with: agent_lib, dependencies: [fuzz_agent_deps, tests_only]),
   args: [meson.current_source_dir() / 'corpus_agent'], suite: 'server')
 if get_option('fuzz')
   fuzzers += executable('fuzz_agent', 'fuzz_agent.c', link_args: fuzz_args,
