@@ -38,6 +38,8 @@ export DEBIAN_FRONTEND=noninteractive
 for try in 1 2 3; do
 	if { apt-get update -q && apt-get install -y -q --no-install-recommends "${missing[@]}"; } >"$log" 2>&1; then
 		rm -f "$log"
+		# Without it, fusermount3 lets a user mount but not unmount. A system without systemd may lack it.
+		[ -e /etc/mtab ] || [ -L /etc/mtab ] || ln -s ../proc/self/mounts /etc/mtab
 		exit 0
 	fi
 	sleep $((try * 5))

@@ -212,6 +212,8 @@ check_start
 for program in daos_server:daos-server daos_agent:daos-client dfuse:daos-client fusermount3:fuse3; do
 	command -v "${program%:*}" >/dev/null || die "${program%:*} is not installed; it is in the package ${program#*:}"
 done
+[ "$EUID" = 0 ] || [ -e /etc/mtab ] ||
+	die "there is no /etc/mtab, so you could not unmount: as root run 'ln -s ../proc/self/mounts /etc/mtab'"
 
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
 transport_config() { # transport_config ROLE
