@@ -121,22 +121,29 @@ tick_event(struct rnode *node, struct rnode_ev *ev)
 		node->tick_cb(&node->io);
 }
 
+static uint64_t
+election_due_ns(const struct raft *raft)
+{
+	return (raft->election_timer_start + raft->follower_state.randomized_election_timeout) *
+	       1000000ull;
+}
+
+/* Is it a follower whose election timeout has not passed? */
+static bool
+has_heard(struct rnode *node)
+{
+	return node->raft.state == RAFT_FOLLOWER &&
+	       election_due_ns(&node->raft) > xs_now_fresh_ns(node->xs);
+}
+
 /* When libraft has something to do: a leader's next heartbeat; a follower's election, as long as it
  * hears nothing. */
 static uint64_t
 tick_due_ns(struct rnode *node)
 {
-	const struct raft *raft = &node->raft;
-	uint64_t now = xs_now_fresh_ns(node->xs);
-	uint64_t due = 0;
-
-	if (raft->state == RAFT_FOLLOWER)
-		due = (raft->election_timer_start +
-		       raft->follower_state.randomized_election_timeout) *
-		      1000000ull;
-	if (due <= now)
-		due = now + node->conf.heartbeat_ms * 1000000ull;
-	return due;
+	if (has_heard(node))
+		return election_due_ns(&node->raft);
+	return xs_now_fresh_ns(node->xs) + node->conf.heartbeat_ms * 1000000ull;
 }
 
 static void
@@ -151,8 +158,10 @@ tick_arm(struct rnode *node)
 		return;
 	}
 	due = tick_due_ns(node);
-	/* If it turns out to be later, that is seen to when the timer fires. */
-	if (node->tick.heap_idx == 0 || node->tick.at_ns > due)
+	/* A follower that hears its leader moves the timer on, and so is never woken by it. Other
+	 * timers are never postponed, or else steady traffic would put off a heartbeat for ever. */
+	if (node->tick.heap_idx == 0 || node->tick.at_ns > due ||
+	    (has_heard(node) && node->raft.transfer == NULL))
 		xs_timer_arm(node->xs, &node->tick, due);
 }
 
@@ -171,16 +180,10 @@ static void
 on_tick(struct xs_timer *t)
 {
 	struct rnode *node = t->arg;
-	const struct raft *raft = &node->raft;
-	bool heard =
-	    raft->state == RAFT_FOLLOWER &&
-	    (raft->election_timer_start + raft->follower_state.randomized_election_timeout) *
-		    1000000ull >
-		xs_now_fresh_ns(node->xs);
 
 	check_write(node);
 	/* a leader that was deposed while it handed over: libraft gives that up in a tick */
-	if ((!heard || node->raft.transfer != NULL) && !node->tick_queued) {
+	if ((!has_heard(node) || node->raft.transfer != NULL) && !node->tick_queued) {
 		node->tick_queued = true;
 		rnode_post(node, &node->tick_ev, tick_event);
 	}

@@ -99,6 +99,7 @@ struct engine {
 	uint32_t map_nr, map_cap;
 	uint64_t whole_to;   /* epoch: as told when it joins */
 	uint64_t ceiling_ns; /* when it was moved on last */
+	uint64_t periods_ns; /* life_next_period_ns() counts from it */
 	bool down;           /* a map has this rank as away */
 	bool has_peers;      /* one of its pools has other ranks */
 	bool withdrawn;      /* for a device: it neither joins nor sends heartbeats */

@@ -84,7 +84,7 @@ set_withdrawn(struct engine *e, bool yes)
 static void co_fn
 await_look(struct engine *e)
 {
-	life_sleep(e, xs_now_ns(e->sys) + LOOK_MS * 1000000ull);
+	life_sleep(e, life_next_period_ns(e, xs_now_ns(e->sys), LOOK_MS));
 }
 
 static void co_fn

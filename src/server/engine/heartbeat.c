@@ -404,6 +404,7 @@ cut_off(struct engine *e)
 void co_fn
 life_heartbeats(struct engine *e)
 {
+	e->periods_ns = xs_now_ns(e->sys);
 	while (in_service(e)) {
 		uint64_t begin = xs_now_ns(e->sys);
 
@@ -423,7 +424,7 @@ life_heartbeats(struct engine *e)
 		case BEAT_OK:
 		case BEAT_FAILED:
 			life_end_mgmt(e, true);
-			life_sleep(e, begin + HEARTBEAT_MS * 1000000ull);
+			life_sleep(e, life_next_period_ns(e, begin, HEARTBEAT_MS));
 			break;
 		}
 	}

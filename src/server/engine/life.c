@@ -18,6 +18,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 
+uint64_t
+life_next_period_ns(const struct engine *e, uint64_t now_ns, uint32_t period_ms)
+{
+	uint64_t period_ns = period_ms * 1000000ull;
+
+	return now_ns + period_ns - (now_ns - e->periods_ns) % period_ns;
+}
+
 void co_fn
 life_sleep(struct engine *e, uint64_t until_ns)
 {
