@@ -44,13 +44,15 @@ class System:
         self.size_gib = max(1, self.ranks * bdev_gib * 9 // 10)
         first = int(os.environ.get("DAOS_TEST_PORT", 15000))
         for base in range(first, first + 5000, 128):  # below the ports that the kernel gives to connections
-            ports = [base] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in (0, 1)]
+            ports = [base, base + 1] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in (0, 1)]
             if all(port_free(p) for p in ports):
                 break
         else:
             die("no free ports")
+        self.telemetry_port = base + 1
         common = f"name: daos_server\nport: {base}\ntransport_config:\n  allow_insecure: true\n"
         yml = common + (f"mgmt_svc_replicas: [localhost]\nprovider: ofi+tcp\nsocket_dir: {self.path('run')}\n"
+                        f"telemetry_port: {self.telemetry_port}\n"
                         f"control_log_file: {self.path('log', 'daos_server.log')}\nengines:\n")
         for i in range(self.ranks):
             yml += (f"- targets: 1\n  fault_path: /local/rank{i}\n  fabric_iface: lo\n"

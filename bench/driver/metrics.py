@@ -1,0 +1,72 @@
+"""What metrics cost: the CPU of small operations while they are on, and the time of a scrape."""
+import os
+import statistics
+import threading
+import time
+import urllib.request
+from typing import Any
+
+from .procs import Failed, call
+from .scale import WideEngine
+from .system import System
+from .table import Limit
+
+GROUP = "stack"
+PHASE = "fetch-16"  # the cheapest operation, so the one that counting slows most
+
+
+def scrape(system: System) -> bytes:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        with direct.open(f"http://localhost:{system.telemetry_port}/metrics", timeout=30) as answer:
+            return bytes(answer.read())
+    except OSError as error:
+        raise Failed(f"scrape: {error}") from error
+
+
+class Metrics:
+    def __init__(self, bench: Any) -> None:
+        self.bench = bench
+
+    def cpu_of_fetch(self, system: System, watched: bool) -> float:
+        """Watched: the client counts, and the server is scraped every second. Engines always count."""
+        done = threading.Event()
+
+        def keep_scraping() -> None:
+            while watched and not done.wait(1):
+                scrape(system)
+
+        scraper = threading.Thread(target=keep_scraping)
+        scraper.start()
+        try:
+            env = dict(system.env, D_CLIENT_METRICS_ENABLE=str(int(watched)))
+            argv = [self.bench.tool("obj_io"), system.POOL, system.CONT]
+            return float(self.bench.phases(argv, system.pids(), env)[PHASE].cpu)
+        finally:
+            done.set()
+            scraper.join()
+
+    def cost(self, system: System) -> None:
+        ratios = [self.cpu_of_fetch(system, True) / self.cpu_of_fetch(system, False) for _ in range(self.bench.args.repeat)]
+        self.bench.table.add(GROUP, "metrics: CPU of a 64 B fetch while watched", 100 * statistics.median(ratios), "%",
+                             Limit("unwatched", 100.0, True), None, 102.0)
+
+    def scrape_time(self) -> None:
+        system = WideEngine(self.bench.args.prefix, os.path.join(self.bench.scratch, "scraped"), 1)
+        self.bench.open_systems.append(system)
+        system.configure(3, 3)
+        system.start()
+        system.create()
+        call([self.bench.tool("obj_io"), "-t", "0.2", system.POOL, system.CONT], 300, env=system.env)  # fills the histograms
+        times = []
+        for _ in range(21):
+            begin = time.monotonic()
+            scrape(system)
+            times.append(time.monotonic() - begin)
+        self.bench.table.add(GROUP, "metrics: a scrape of 32 targets", 1000 * statistics.median(times), "ms",
+                             Limit("the goal", 50.0, True), None, 50.0)
+        system.stop()
+
+    def run(self, system: System) -> None:
+        self.bench.attempt(GROUP, "metrics: CPU", lambda: self.cost(system))
+        self.bench.attempt(GROUP, "metrics: a scrape", self.scrape_time)
