@@ -400,18 +400,19 @@ note_no_effect(const struct cli *cli)
 }
 
 static void
-help_opts(const struct cli_opt *opts, const char *title)
+help_opts(const struct cli *cli, const struct cli_opt *opts, const char *title)
 {
 	if (opts == NULL || opts->name == NULL)
 		return;
 	printf("\n%s:\n", title);
 	for (; opts->name != NULL; opts++) {
+		/* The letter may belong to another option here. */
+		bool letter = opts->letter != 0 && opt_lookup(cli, NULL, 0, opts->letter) == opts;
 		char left[64];
 
-		snprintf(left, sizeof(left), "%c%c%s --%s%s%s", opts->letter != 0 ? '-' : ' ',
-			 opts->letter != 0 ? opts->letter : ' ', opts->letter != 0 ? "," : " ",
-			 opts->name, opts->value != NULL ? "=" : "",
-			 opts->value != NULL ? opts->value : "");
+		snprintf(left, sizeof(left), "%c%c%s --%s%s%s", letter ? '-' : ' ',
+			 letter ? opts->letter : ' ', letter ? "," : " ", opts->name,
+			 opts->value != NULL ? "=" : "", opts->value != NULL ? opts->value : "");
 		printf("  %-34s %s%s\n", left, opts->help,
 		       opts->no_effect != NULL ? " (no effect)" : "");
 	}
@@ -434,10 +435,10 @@ help(const struct cli *cli)
 	if (cmd != NULL && cmd->run != NULL && cmd->args != NULL)
 		printf(" %s", cmd->args);
 	printf("\n\n%s\n", cmd == NULL ? cli->tool->help : cmd->help);
-	help_opts(cli->tool->opts, "Application Options");
-	help_opts(common_opts, "Help Options");
+	help_opts(cli, cli->tool->opts, "Application Options");
+	help_opts(cli, common_opts, "Help Options");
 	for (i = 0; i < cli->path_nr; i++)
-		help_opts(cli->path[i]->opts, "Command Options");
+		help_opts(cli, cli->path[i]->opts, "Command Options");
 	c = cmd_choices(cli);
 	if (c == NULL)
 		return;
