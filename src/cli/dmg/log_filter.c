@@ -83,7 +83,7 @@ log_filter_write(struct log_filter *filter, const char *text, FILE *out)
 		time_note(filter, text);
 		if (has(text, len, "-----BEGIN") && has(text, len, "PRIVATE KEY")) {
 			filter->in_key = true;
-			fputs("(a private key was left out)\n", out);
+			fputs(filter->outside ? "" : "(a private key was left out)\n", out);
 		}
 		if (!filter->in_key && !filter->outside)
 			fwrite(text, 1, len, out);

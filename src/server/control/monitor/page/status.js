@@ -86,10 +86,10 @@ function axisOf(plot, values) {
   if (plot.tail) {
     const exponents = values.length > 0 ? values.map((value) => Math.log10(Math.max(value, 1e3))) : [4, 6];
     const low = Math.floor(Math.min(...exponents));
-    const step = Math.max(1, Math.ceil((Math.max(...exponents) - low) / 2));
+    const decades = Math.max(1, Math.ceil(Math.max(...exponents) - low));
     return {
-      ticks: [0, 1, 2].map((i) => 10 ** (low + i * step)),
-      place: (value) => (Math.log10(Math.max(value, 1e3)) - low) / (2 * step),
+      ticks: Array.from({ length: decades + 1 }, (_, i) => 10 ** (low + i)),
+      place: (value) => (Math.log10(Math.max(value, 1e3)) - low) / decades,
     };
   }
   const most = Math.max(plot.least, ...values);
@@ -168,11 +168,11 @@ function tierMeter(tier) {
 
 function rebuildMeter(rebuild) {
   if (rebuild.state === "idle") return null;
-  const copied = `${bytes(rebuild.bytes)} in ${plural(rebuild.objects, "object")}`;
-  if (rebuild.state !== "busy") return el("p", "meter dim", `Rebuild ${rebuild.state}: ${copied} copied`);
+  const copied = `${bytes(rebuild.bytes)} copied`;
+  if (rebuild.state !== "busy") return el("p", "meter dim", `Rebuild ${rebuild.state}: ${copied}`);
   const known = rebuild.seconds_left > 0;
   return meter("notice", `Rebuild: ${known ? `about ${duration(rebuild.seconds_left)} left` : "time left not known yet"}`,
-    `${copied} after ${duration(rebuild.seconds)}`, known ? rebuild.seconds / (rebuild.seconds + rebuild.seconds_left) : 0, 0);
+    `${copied} in ${duration(rebuild.seconds)}`, known ? rebuild.seconds / (rebuild.seconds + rebuild.seconds_left) : 0, 0);
 }
 
 function poolCard(pool) {
