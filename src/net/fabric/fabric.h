@@ -129,6 +129,7 @@ struct fab_ops {
 			 struct fab_peer **ret_peer);
 	void (*peer_close)(struct fab_ep *ep, struct fab_peer *peer);
 	int (*peer_probe)(struct fab_ep *ep, struct fab_peer *peer);
+	bool (*peer_watched)(const struct fab_peer *peer); /* NULL: never */
 	int (*peer_reset)(struct fab_ep *ep, struct fab_peer *peer);
 	void (*peer_renew)(struct fab_ep *ep, struct fab_peer *peer); /* may be NULL */
 	struct fab_tx *(*tx_alloc)(struct fab_ep *ep, uint32_t cap);
@@ -194,6 +195,13 @@ static inline int
 fab_peer_probe(struct fab_ep *ep, struct fab_peer *peer)
 {
 	return ep->ops->peer_probe(ep, peer);
+}
+
+/* Would the end of the peer's process be reported now without a probe? */
+static inline bool
+fab_peer_watched(struct fab_ep *ep, const struct fab_peer *peer)
+{
+	return ep->ops->peer_watched != NULL && ep->ops->peer_watched(peer);
 }
 
 /*

@@ -183,11 +183,18 @@ tcp_peer_reset(struct fab_ep *base, struct fab_peer *peer)
 	return 0;
 }
 
+/* A connection that stands breaks when the process ends. */
+static bool
+tcp_peer_watched(const struct fab_peer *peer)
+{
+	return peer->tx != NULL && !peer->tx->connecting;
+}
+
 static int
 tcp_peer_probe(struct fab_ep *base, struct fab_peer *peer)
 {
-	/* A connection that stands breaks when the process ends. A probe needs room too. */
-	if (peer->tx != NULL ? !peer->tx->connecting : peer->waits_for_room) {
+	/* A probe needs room too. */
+	if (tcp_peer_watched(peer) || (peer->tx == NULL && peer->waits_for_room)) {
 		close_fdp(&peer->probe_fd);
 		return 0;
 	}
@@ -270,6 +277,7 @@ static const struct fab_ops tcp_ops = {
     .peer_open = tcp_peer_open,
     .peer_close = tcp_peer_close,
     .peer_probe = tcp_peer_probe,
+    .peer_watched = tcp_peer_watched,
     .peer_reset = tcp_peer_reset,
     .tx_alloc = tcp_tx_alloc,
     .tx_free = tcp_tx_free,

@@ -368,6 +368,7 @@ static int co_fn
 call_run(struct rpc_call_state *st, uint32_t body_len)
 {
 	struct rpc_ep *ep = st->ep;
+	uint64_t check_ns;
 	int rc;
 
 	rc = slot_take(ep, st);
@@ -381,9 +382,11 @@ call_run(struct rpc_call_state *st, uint32_t body_len)
 	/* On the list from the start: a peer found dead meanwhile ends this call too. */
 	list_push_back(&st->peer->calls, &st->peer_link);
 	rpc_peer_activate(st->peer);
-	rpc_ep_tick_by(ep, st->deadline_ns < st->sent_ns + RPC_PROBE_FIRST_NS
-			       ? st->deadline_ns
-			       : st->sent_ns + RPC_PROBE_FIRST_NS);
+	/* A peer that the transport watches needs no probe, so a heartbeat wakes no timer. */
+	check_ns = st->sent_ns + (st->peer->fab != NULL && fab_peer_watched(ep->fab, st->peer->fab)
+				      ? RPC_PING_FIRST_NS
+				      : RPC_PROBE_FIRST_NS);
+	rpc_ep_tick_by(ep, st->deadline_ns < check_ns ? st->deadline_ns : check_ns);
 	rc = call_queue(st, st->call, body_len);
 	if (rc != 0) {
 		rpc_call_end(st, rc);
