@@ -1,9 +1,9 @@
 """What metrics cost: the CPU of small operations while they are on, and the time of a scrape."""
+import http.client
 import os
 import statistics
 import threading
 import time
-import urllib.request
 from typing import Any
 
 from .procs import Failed, call
@@ -15,13 +15,17 @@ GROUP = "stack"
 PHASE = "fetch-16"  # the cheapest operation, so the one that counting slows most
 
 
-def scrape(system: System) -> bytes:
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+def scrape(system: System) -> None:
+    connection = http.client.HTTPConnection("127.0.0.1", system.telemetry_port, timeout=30)
     try:
-        with direct.open(f"http://localhost:{system.telemetry_port}/metrics", timeout=30) as answer:
-            return bytes(answer.read())
+        connection.request("GET", "/metrics")
+        text = connection.getresponse().read()
     except OSError as error:
         raise Failed(f"scrape: {error}") from error
+    finally:
+        connection.close()
+    if b"daos_target_requests_total{" not in text:
+        raise Failed("the scrape has no targets")
 
 
 class Metrics:
@@ -47,14 +51,17 @@ class Metrics:
             scraper.join()
 
     def cost(self, system: System) -> None:
-        ratios = [self.cpu_of_fetch(system, True) / self.cpu_of_fetch(system, False) for _ in range(self.bench.args.repeat)]
+        ratios = []
+        for turn in range(self.bench.args.repeat):
+            cpu = {watched: self.cpu_of_fetch(system, watched) for watched in (turn % 2 == 0, turn % 2 != 0)}
+            ratios.append(cpu[True] / cpu[False])
         self.bench.table.add(GROUP, "metrics: CPU of a 64 B fetch while watched", 100 * statistics.median(ratios), "%",
                              Limit("unwatched", 100.0, True), None, 102.0)
 
     def scrape_time(self) -> None:
         system = WideEngine(self.bench.args.prefix, os.path.join(self.bench.scratch, "scraped"), 1)
         self.bench.open_systems.append(system)
-        system.configure(3, 3)
+        system.configure(3, 4)
         system.start()
         system.create()
         call([self.bench.tool("obj_io"), "-t", "0.2", system.POOL, system.CONT], 300, env=system.env)  # fills the histograms
