@@ -186,6 +186,10 @@ config_write(FILE *out, const json_t *hosts, uint16_t port)
 
 	if (readlink("/proc/self/exe", self, sizeof(self) - 1) > 0)
 		rules = json_sprintf("%s/share/daos/monitoring/alerts.yml", dirname(dirname(self)));
+	if (rules != NULL && access(json_string_value(rules), F_OK) != 0)
+		fprintf(stderr,
+			"NOTE: dmg: there will be no alerts until you copy %s from a server\n",
+			json_string_value(rules));
 	for (size_t i = 0; i < json_array_size(hosts); i++) {
 		char name[HOST_NAME_LEN], target[HOST_TEXT_LEN];
 		uint16_t unused;
