@@ -308,8 +308,9 @@ takers_recall(struct source *s)
 	return s->p->lo == 0 ? 0 : scan(s, 0, false);
 }
 
-/* A request id does not name its object, and aggregation may have removed that. Then only sending
- * the ids everywhere is sure to reach the object's new owner, which a large pool cannot afford. */
+/* A request id does not name its object, which may be gone once any history has been dropped. Then
+ * only sending the ids everywhere is sure to reach its new owner, which a large pool cannot afford.
+ */
 static bool
 ids_go_to_all(const struct source *s)
 {

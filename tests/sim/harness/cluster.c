@@ -337,23 +337,24 @@ sc_pool_destroy_co(struct sc *sc, void *label)
 	return rc;
 }
 
-struct self_heal {
+struct pool_prop {
 	char *pool;
-	uint64_t policy;
+	uint32_t type;
+	uint64_t value;
 };
 
 static int co_fn
-self_heal_set(struct sc *sc, void *arg)
+pool_prop_set(struct sc *sc, void *arg)
 {
-	const struct self_heal *h = arg;
+	const struct pool_prop *h = arg;
 	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
 	Mgmt__Prop prop = MGMT__PROP__INIT, *ptr = &prop;
 	struct ms_cmd cmd;
 	int rc;
 
-	prop.type = DAOS_PROP_PO_SELF_HEAL;
+	prop.type = h->type;
 	prop.kind = PROP_KIND_NUM;
-	prop.num = h->policy;
+	prop.num = h->value;
 	ms_cmd_begin(sc->admin_ms, &cmd);
 	req.id = &cmd.id;
 	req.pool = h->pool;
@@ -366,12 +367,16 @@ self_heal_set(struct sc *sc, void *arg)
 }
 
 void
+sc_pool_set(struct sc *sc, const char *pool, uint32_t type, uint64_t value)
+{
+	SC_RC(sc_admin(sc, pool_prop_set, &(struct pool_prop){(char *)pool, type, value}));
+}
+
+void
 sc_let_go(struct sc *sc, const char *pool, bool yes)
 {
-	struct self_heal h = {(char *)pool,
-			      yes ? DAOS_SELF_HEAL_AUTO_EXCLUDE : DAOS_SELF_HEAL_AUTO_REBUILD};
-
-	SC_RC(sc_admin(sc, self_heal_set, &h));
+	sc_pool_set(sc, pool, DAOS_PROP_PO_SELF_HEAL,
+		    yes ? DAOS_SELF_HEAL_AUTO_EXCLUDE : DAOS_SELF_HEAL_AUTO_REBUILD);
 }
 
 struct whole_ask {

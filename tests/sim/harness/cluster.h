@@ -142,6 +142,8 @@ int sc_admin(struct sc *sc, int co_fn (*fn)(struct sc *sc, void *arg), void *arg
 int co_fn sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes,
 			    uint64_t nvme_bytes);
 int sc_pool_create(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes);
+/* Set a numeric property. */
+void sc_pool_set(struct sc *sc, const char *pool, uint32_t type, uint64_t value);
 /* With all that is in it; for sc_admin(), or in a coroutine of the administrator. */
 int co_fn sc_pool_destroy_co(struct sc *sc, void *label);
 /* sc_open(), three replicas of the management service, and a pool called "tank" with so much on

@@ -158,7 +158,13 @@ offers(const struct sim_net_msg *msg, void *arg)
 	return sc_msg_has(msg, OPC_MOVE_OFFER, 0);
 }
 
-/* Updates whose replies were lost are repeated at the new owners, who must know them. A source that
+static void co_fn
+inserter(void *obj)
+{
+	SC_RC(put(obj, 0, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, 2));
+}
+
+/* Inserts whose replies were lost are repeated at the new owners, who must know them. A source that
  * restarts before the last round has forgotten to whom it gave. */
 static void
 drained_repeated(uint64_t seed, bool restart)
@@ -167,13 +173,16 @@ drained_repeated(uint64_t seed, bool restart)
 	struct stage *s = stage_open(seed, ENGINE_NR, 0, classes, 1, 24);
 	uint32_t node = node_of(s, 3);
 
-	put_all(s, 0, 1);
-	spawn_writers(s, 2, false);
+	/* once a version is dropped, a small pool sends the ids to all targets */
+	sc_pool_set(&s->sc, "tank", DAOS_PROP_PO_RECLAIM, DAOS_RECLAIM_DISABLED);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_CHECK(get(&s->objs[i], 0, DAOS_TX_NONE) == 0); /* it is connected now */
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		sc_spawn(&s->sc, 0, inserter, &s->objs[i]);
 	cut_client(s, false, true);
 	sim_run_for(s->sc.sim, 100 * SC_MS);
 	cut_client(s, true, true);
 	expect_all(s, DAOS_TX_NONE, 2, "before the drain");
-	put_all(s, 1, 3);
 	sim_run_for(s->sc.sim, SC_SEC);
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node, false, 10 * SC_SEC));
 	if (restart) {
@@ -185,7 +194,7 @@ drained_repeated(uint64_t seed, bool restart)
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
 	cut_client(s, false, false);
 	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
-	expect_all(s, DAOS_TX_NONE, 3, "after the repetitions");
+	expect_all(s, DAOS_TX_NONE, 2, "after the repetitions");
 	stage_close(s);
 }
 
