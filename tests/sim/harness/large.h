@@ -108,6 +108,6 @@ Mgmt__PoolQueryRep *large_pool_query(struct large *w, const char *label);
 void large_light_start(struct large_server *s, struct env *env, const char *domain,
 		       const char *ms_uri);
 
-enum { LARGE_PORT = 31416, LARGE_SCM_BYTES = 16 << 20, LARGE_NVME_BYTES = 64 << 20 /* a target */ };
+enum { LARGE_PORT = 31416, LARGE_SCM_BYTES = 64 << 20, LARGE_NVME_BYTES = 64 << 20 /* a target */ };
 
 #endif
