@@ -40,7 +40,7 @@ _Atomic int log_max_level = LOG_LVL_ERR;
 
 static log_sink_fn sink_fn;
 static void *sink_ctx;
-static void (*tap_fn)(const struct log_rec *rec);
+static void (*_Atomic tap_fn)(const struct log_rec *rec);
 static _Atomic int sink_fd = STDERR_FILENO;
 static char program[32];
 static uint64_t (*_Atomic ult_fn)(void);

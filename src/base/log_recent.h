@@ -12,7 +12,7 @@ struct log_recent {
 	char text[244]; /* cut to fit */
 };
 
-/* Start keeping the messages that wanted() accepts. Call it before other threads log. */
+/* Start keeping the messages that wanted() accepts. Call it once, while nobody sets the mask. */
 void log_recent_keep(bool (*wanted)(const struct log_rec *rec));
 /* The oldest first; returns how many there are. */
 uint32_t log_recent_get(struct log_recent ret[LOG_RECENT_NR]);

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests server_metrics client_metrics system_commands log_masks collect_log
-full_tests agent_metrics telemetry_settings corruption_is_counted
+full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 
 conf=$work/sys/etc/daos_server.yml
 telemetry_port() { sed -n 's/^telemetry_port: //p' "$conf"; }
@@ -15,7 +15,7 @@ sum() { # sum METRIC [LABEL=VALUE]...: of the samples with these labels; PORT ch
 }
 http_status() { # http_status METHOD PATH [HOST_HEADER]
 	local fd status
-	exec {fd}<>"/dev/tcp/127.0.0.1/$(telemetry_port)"
+	exec {fd}<>"/dev/tcp/${ADDRESS:-127.0.0.1}/$(telemetry_port)"
 	printf '%s %s HTTP/1.0\r\nHost: %s\r\n\r\n' "$1" "$2" "${3:-localhost}" >&"$fd"
 	read -r _ status _ <&"$fd"
 	exec {fd}<&-
@@ -141,6 +141,9 @@ collect_log() {
 	echo '# fabric_auth_key: HIDDEN' >>"$conf"
 	dmg support collect-log -t "$work/all" -c "$work/extra" -z
 	not grep -r HIDDEN "$work/all"
+	dmg support collect-log -t "$work/keys" -c "$(dirname "$(find "$work/sys/etc" -name server.key)")"
+	find "$work/sys/etc" -name '*.key' -exec sed -n 2p {} \; | grep . >"$work/secrets"
+	not grep -rFf "$work/secrets" "$work/keys"
 	[ "$(ls "$work/all/extra")" = job.log ]
 	grep -x after "$all/daos_engine.2.log"
 	grep 'joined as rank' "$all/daos_server.log"
@@ -186,6 +189,24 @@ telemetry_settings() {
 	grep "key 'telemetry_port': cannot listen on port $port" "$work/sys/log/daos_server.log"
 	cp "$work/saved.yml" "$conf"
 	restart_with "$conf"
+}
+
+# A server without engines, in a network of its own with an address that is not loopback.
+page_stays_on_loopback() {
+	unshare --net true || skip "this machine does not allow a network namespace"
+	printf 'port: %d\ntelemetry_port: %d\ntelemetry_iface: near\n' "$port" $((port + 1)) >"$work/alone.yml"
+	export -f eventually http_status telemetry_port
+	# shellcheck disable=SC2016
+	conf=$work/alone.yml unshare --net bash -euc '
+		ip link add near type veth peer name far
+		ip address add 192.0.2.1/24 dev near
+		for link in lo near far; do ip link set $link up; done
+		daos_server start -i -o "$conf" &
+		eventually bash -c "http_status GET /metrics | grep 200"
+		[ "$(http_status GET /status.json)" = 200 ]
+		[ "$(ADDRESS=192.0.2.1 http_status GET /status.json) $(ADDRESS=192.0.2.1 http_status GET /metrics)" = "403 200" ]
+		kill $!
+		wait $!'
 }
 
 corruption_is_counted() {
