@@ -2,7 +2,8 @@
 # Metrics of servers and clients, and the commands of dmg for finding faults.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests server_metrics client_metrics system_commands log_masks collect_log
+default_tests server_metrics client_metrics collect_log
+full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 
 conf=$work/sys/etc/daos_server.yml
@@ -137,19 +138,22 @@ collect_log() {
 		tee "$work/extra/job.log" "$work/extra/admin.key" >>"$work/sys/log/engine2.log"
 	echo HIDDEN >"$work/extra/system.key"
 	ln -s system.key "$work/extra/link.log"
-	printf '01/02-03:04:05.00 old \xff\n  continued\n01/03-03:04:05.00 newer\n' >>"$work/sys/log/engine3.log"
 	echo '# fabric_auth_key: HIDDEN' >>"$conf"
 	dmg support collect-log -t "$work/all" -c "$work/extra" -z
 	not grep -r HIDDEN "$work/all"
-	dmg support collect-log -t "$work/keys" -c "$(dirname "$(find "$work/sys/etc" -name server.key)")"
-	find "$work/sys/etc" -name '*.key' -exec sed -n 2p {} \; | grep . >"$work/secrets"
-	not grep -rFf "$work/secrets" "$work/keys"
 	[ "$(ls "$work/all/extra")" = job.log ]
 	grep -x after "$all/daos_engine.2.log"
 	grep 'joined as rank' "$all/daos_server.log"
 	grep '^daos_engine_up' "$all/metrics.txt"
 	grep '"tank"' "$work/all/system/pool-list.json"
 	tar -xzOf "$work/all.tar.gz" all/localhost/daos_server.yml | grep -x "port: $port"
+}
+
+collect_log_options() {
+	dmg support collect-log -t "$work/keys" -c "$work/sys/etc/certs"
+	find "$work/sys/etc" -name '*.key' -exec sed -n 2p {} \; | grep . >"$work/secrets"
+	not grep -rFf "$work/secrets" "$work/keys"
+	printf '01/02-03:04:05.00 old \xff\n  continued\n01/03-03:04:05.00 newer\n' >>"$work/sys/log/engine3.log"
 	dmg support collect-log -t "$work/old" -e server -D 01-02 -F 01-02 -S 03:04:05 -E 03:04:05
 	[ "$(cat "$work"/old/*/*)" = "$(printf '01/02-03:04:05.00 old \\xff\n  continued')" ]
 	# a host that is down does not keep the others from being collected
