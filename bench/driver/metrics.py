@@ -6,10 +6,10 @@ import threading
 import time
 from typing import Any
 
-from .procs import Failed, call
+from .procs import Failed, Meter, call
 from .scale import WideEngine
 from .system import System
-from .table import Limit
+from .table import Limit, Sample
 
 GROUP = "stack"
 PHASE = "fetch-16"  # the cheapest operation, so the one that counting slows most
@@ -66,12 +66,14 @@ class Metrics:
         system.create()
         call([self.bench.tool("obj_io"), "-t", "0.2", system.POOL, system.CONT], 300, env=system.env)  # fills the histograms
         times = []
-        for _ in range(21):
+        meter = Meter(system.pids())
+        for _ in range(101):
             begin = time.monotonic()
             scrape(system)
             times.append(time.monotonic() - begin)
+        meter.stop()
         self.bench.table.add(GROUP, "metrics: a scrape of 32 targets", 1000 * statistics.median(times), "ms",
-                             Limit("the goal", 50.0, True), None, 50.0)
+                             Limit("the goal", 50.0, True), Sample(0, meter.own / len(times), meter.others()), 50.0)
         system.stop()
 
     def run(self, system: System) -> None:
