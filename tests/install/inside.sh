@@ -63,7 +63,7 @@ remove_packages() {
 	before=$(stored)
 	grep -q engine0/scm/ <<<"$before"
 	apt-get purge -y -qq "${packages[@]}" >/tmp/apt.log 2>&1
-	[ -z "$(find /usr \( -name '*daos*' -o -name 'libpil4dfs*' \) -print | tee /dev/stderr)" ]
+	if find /usr -name '*daos*' -o -name 'libpil4dfs*' | grep .; then false; fi
 	[ "$(stored)" = "$before" ]
 	install /srv/daos-{client,server}_*.deb
 }
