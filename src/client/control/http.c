@@ -99,7 +99,8 @@ transfer_secure(struct transfer *t, const char *method)
 	curl_easy_setopt(t->curl, CURLOPT_CAPATH, NULL); /* not the machine's own CAs */
 	return t->route != NULL &&
 	       curl_easy_setopt(t->curl, CURLOPT_CONNECT_TO, t->route) == CURLE_OK &&
-	       curl_easy_setopt(t->curl, CURLOPT_SSLVERSION, CURL_SSLVERSION_TLSv1_2) == CURLE_OK &&
+	       curl_easy_setopt(t->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) ==
+		   CURLE_OK &&
 	       curl_easy_setopt(t->curl, CURLOPT_CAINFO, certs->ca_cert) == CURLE_OK &&
 	       curl_easy_setopt(t->curl, CURLOPT_SSLCERT, certs->cert) == CURLE_OK &&
 	       curl_easy_setopt(t->curl, CURLOPT_SSLKEY, certs->key) == CURLE_OK;
