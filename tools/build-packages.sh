@@ -10,11 +10,11 @@ cd "$(dirname "$0")/.."
 command -v dpkg >/dev/null || { echo "ERROR: this system has no dpkg; docs/install.md describes meson install" >&2; exit 1; }
 tools/install-packages.sh --packaging
 
-# dpkg-buildpackage writes beside the source directory, so it gets a copy. Unchanged files keep their times, and so their objects.
+# dpkg-buildpackage writes beside the source directory, so it gets a copy.
 source=build/packages/source
+rm -rf build/packages
 mkdir -p $source
-find build/packages $source -mindepth 1 -maxdepth 1 ! -path $source ! -path $source/build -prune -exec rm -rf {} +
 cp -a debian docs examples include src tests meson.build meson_options.txt $source
-(cd $source && dpkg-buildpackage --build=binary --no-sign --no-pre-clean)
+(cd $source && dpkg-buildpackage --build=binary --no-sign)
 echo "The packages:"
 ls build/packages/*.deb
