@@ -525,7 +525,11 @@ propose_event(struct rnode *node, struct rnode_ev *ev)
 	p->req.data = p;
 	rv = raft_apply(&node->raft, &p->req, &buf, 1, propose_done);
 	if (rv != 0) {
-		raft_free(buf.base);
+		if (rv == RAFT_NOMEM && !RLIB_ACCEPTS_FAILURES)
+			rnode_fail(node,
+				   -DER_NOMEM); /* it may have freed the entry, and counts it */
+		else
+			raft_free(buf.base);
 		call_end(&p->call, rnode_err(rv));
 	}
 }

@@ -199,16 +199,21 @@ write_done(struct rnode *node, struct rnode_ev *ev)
 		snapshot_get_done(node, w);
 		break;
 	}
-	free(w);
+	raft_free(w);
 }
 
 static int
 write_push(struct rnode *node, const struct rnode_write *src)
 {
-	struct rnode_write *w = mem_dup(src, sizeof(*src));
+	struct rnode_write *w = raft_malloc(sizeof(*w));
 
-	if (w == NULL)
+	/* Newer releases of libraft recover from this no better than from a lack of their own
+	 * memory. */
+	if (w == NULL) {
+		rnode_fail(node, -DER_NOMEM);
 		return RAFT_NOMEM;
+	}
+	*w = *src;
 	if (w->kind == WRITE_APPEND || (w->kind == WRITE_SNAP_PUT && w->trailing == 0)) {
 		w->match_term = node->cur_term;
 		w->match_end = node->cur_end;
