@@ -6,6 +6,7 @@ import socket
 import subprocess
 import time
 
+from .link import LOOPBACK
 from .procs import Failed, call, children_of, die, last_lines, own_child
 
 
@@ -24,8 +25,9 @@ class System:
 
     POOL, CONT, RANKS = "bench", "home", 4
 
-    def __init__(self, prefix, directory, ranks=RANKS):
+    def __init__(self, prefix, directory, ranks=RANKS, secure=True, targets=1, link=LOOPBACK):
         self.prefix, self.dir, self.ranks = prefix, directory, ranks
+        self.secure, self.targets, self.link = secure, targets, link
         self.bin = os.path.join(prefix, "bin")
         self.procs = []  # (name, Popen), in the order of their start
         self.mounts = {}  # directory -> Popen
@@ -40,45 +42,56 @@ class System:
     def path(self, *parts):
         return os.path.join(self.dir, *parts)
 
+    def transport(self, role):
+        text = f"transport_config:\n  allow_insecure: {'false' if self.secure else 'true'}\n"
+        if self.secure:
+            certs = self.path("etc", "certs")
+            text += f"  ca_cert: {certs}/daosCA.crt\n  cert: {certs}/{role}.crt\n  key: {certs}/{role}.key\n"
+        return text
+
     def configure(self, scm_gib, bdev_gib):
         self.size_gib = max(1, self.ranks * bdev_gib * 9 // 10)
         first = int(os.environ.get("DAOS_TEST_PORT", 15000))
         for base in range(first, first + 5000, 128):  # below the ports that the kernel gives to connections
-            ports = [base, base + 1] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in (0, 1)]
+            ports = [base, base + 1] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in range(self.targets + 1)]
             if all(port_free(p) for p in ports):
                 break
         else:
             die("no free ports")
+        host = self.link.server_host
         self.telemetry_port = base + 1
-        common = f"name: daos_server\nport: {base}\ntransport_config:\n  allow_insecure: true\n"
-        yml = common + (f"mgmt_svc_replicas: [localhost]\nprovider: ofi+tcp\nsocket_dir: {self.path('run')}\n"
-                        f"telemetry_port: {self.telemetry_port}\n"
-                        f"control_log_file: {self.path('log', 'daos_server.log')}\nengines:\n")
+        common = f"name: daos_server\nport: {base}\n"
+        yml = common + self.transport("server") + (f"mgmt_svc_replicas: [{host}]\nprovider: ofi+tcp\nsocket_dir: {self.path('run')}\n"
+                                                   f"telemetry_port: {self.telemetry_port}\n"
+                                                   f"control_log_file: {self.path('log', 'daos_server.log')}\nengines:\n")
         for i in range(self.ranks):
-            yml += (f"- targets: 1\n  fault_path: /local/rank{i}\n  fabric_iface: lo\n"
+            yml += (f"- targets: {self.targets}\n  fault_path: /local/rank{i}\n  fabric_iface: {self.link.interface}\n"
                     f"  fabric_iface_port: {base + 8 + 4 * i}\n  log_file: {self.path('log', f'engine{i}.log')}\n"
                     f"  storage:\n  - class: file\n    scm_mount: {self.path('storage', f'engine{i}', 'scm')}\n"
                     f"    scm_size: {scm_gib}\n  - class: file\n"
                     f"    bdev_list: [{self.path('storage', f'engine{i}', 'nvme')}]\n    bdev_size: {bdev_gib}\n")
-        agent = common + (f"access_points: [localhost]\nruntime_dir: {self.path('agent')}\n"
-                          f"log_file: {self.path('log', 'daos_agent.log')}\n")
+        agent = common + self.transport("agent") + (f"access_points: [{host}]\nruntime_dir: {self.path('agent')}\n"
+                                                    f"log_file: {self.path('log', 'daos_agent.log')}\n")
         for name, text in (("daos_server", yml), ("daos_agent", agent),
-                           ("daos_control", common + "hostlist: [localhost]\n")):
+                           ("daos_control", common + self.transport("admin") + f"hostlist: [{host}]\n")):
             with open(self.path("etc", name + ".yml"), "w") as f:
                 f.write(text)
 
-    def spawn(self, name, argv):
+    def spawn(self, name, argv, side=None):
+        argv = (self.link.client if side is None else side) + argv
         with open(self.path("log", name + ".out"), "a") as out:
             return subprocess.Popen(argv, stdout=out, stderr=out, stdin=subprocess.DEVNULL, env=self.env,
                                     preexec_fn=own_child)
 
     def call(self, argv, timeout=60):
-        return call([os.path.join(self.bin, argv[0])] + argv[1:], timeout, env=self.env)
+        return call(self.link.client + [os.path.join(self.bin, argv[0])] + argv[1:], timeout, env=self.env)
 
     def start(self):
         """Servers and agent; returns when all ranks have joined."""
+        if self.secure:
+            self.call(["daos_server", "generate-certs", "--dir", self.path("etc", "certs")])
         server = self.spawn("daos_server", [os.path.join(self.bin, "daos_server"), "start", "-o",
-                                            self.path("etc", "daos_server.yml"), "--auto-format"])
+                                            self.path("etc", "daos_server.yml"), "--auto-format"], self.link.server)
         self.procs.append(("daos_server", server))
         agent = self.spawn("daos_agent", [os.path.join(self.bin, "daos_agent"), "-o", self.path("etc", "daos_agent.yml")])
         self.procs.append(("daos_agent", agent))

@@ -6,6 +6,7 @@ GROUPS = {
     "start": "from nothing to a mounted container, and a client's start",
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
+    "versus": "this build beside another commit, through libdfs on one target unless a row says otherwise",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
@@ -56,7 +57,7 @@ class Table:
         print(f"  {'':46} {'value':>11} {'unit':<8} {'ratio':>6}  {'of its limit':<44} {'CPU us/op':>9} {'client':>9} {'others':>6}  goal",
               flush=True)
 
-    def add(self, group, name, value, unit, limit, sample=None, goal=None):
+    def add(self, group, name, value, unit, limit, sample=None, goal=None, machine=None):
         cpu_us = sample.cpu * 1e6 if sample and sample.cpu is not None else None
         client_us = sample.extra.get("client_cpu", 0) * 1e6 or None if sample else None
         others = sample.others if sample else None
@@ -66,11 +67,14 @@ class Table:
         met = None if goal is None else value <= goal if limit.less else value >= goal
         self.rows.append({"group": group, "name": name, "value": value, "unit": unit, "limit": limit.value,
                           "limit_name": limit.name, "ratio": ratio, "cpu_us_per_op": cpu_us,
-                          "client_cpu_us_per_op": client_us, "others": others, "goal": goal, "goal_met": met})
+                          "client_cpu_us_per_op": client_us, "others": others, "goal": goal, "goal_met": met,
+                          "machine_limit": machine and machine.value, "machine_limit_name": machine and machine.name})
         self.head(group)
         said = ""
         if goal is not None:
             said = f"{'<=' if limit.less else '>='} {number(goal)} {'met' if met else 'MISSED'}"
+        if machine is not None:
+            said += f"  [{value / machine.value:.2f} of {machine.name}]"
         print(f"  {name:46} {number(value):>11} {unit:<8} {'-' if ratio is None else f'{ratio:.2f}':>6}  "
               f"{limit.name + ' (' + number(limit.value) + ')':<44} {number(cpu_us):>9} "
               f"{number(client_us):>9} {'-' if others is None else f'{others:.0%}':>6}  {said}", flush=True)

@@ -1,0 +1,65 @@
+"""Processes of dfs_io that run the same phase at the same time on one system."""
+import json
+import subprocess
+from typing import Any
+
+from .procs import Failed, Meter, own_child, wait_quiet
+from .system import System, end_process
+from .table import Sample
+
+UNTIL_DONE = 600.0  # seconds for a phase that ends by itself
+
+
+def client_env(system: System) -> dict[str, str]:
+    """A program with this environment uses the libraries of the system's own build."""
+    return dict(system.env, LD_LIBRARY_PATH=f"{system.prefix}/lib64")
+
+
+class Job:
+    def __init__(self, bench: Any, system: System, mib: int, process_nr: int = 1, cont: str = System.CONT) -> None:
+        self.bench, self.system = bench, system
+        self.procs: list[subprocess.Popen[str]] = []
+        for _ in range(process_nr):  # one after the other, because the first one fills the shared file
+            proc = subprocess.Popen([*system.link.client, bench.tool("dfs_io"), system.POOL, cont, str(mib)], text=True,
+                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=client_env(system), preexec_fn=own_child)
+            self.procs.append(proc)
+            self.ask([proc], "drop", 0)
+
+    def close(self) -> None:
+        for proc in self.procs:
+            assert proc.stdin is not None
+            proc.stdin.close()
+            end_process(proc, 10)
+
+    def pids(self) -> list[int]:
+        return self.system.pids() + [proc.pid for proc in self.procs]
+
+    @staticmethod
+    def ask(procs: list[subprocess.Popen[str]], phase: str, seconds: float) -> list[dict[str, float]]:
+        for proc in procs:
+            assert proc.stdin is not None
+            proc.stdin.write(f"{phase} {seconds}\n")
+            proc.stdin.flush()
+        lines = [proc.stdout.readline() for proc in procs if proc.stdout is not None]
+        if not all(lines):
+            raise Failed(f"dfs_io ended in phase {phase}")
+        return [json.loads(line) for line in lines]
+
+    def run(self, phase: str, seconds: float) -> Sample:
+        wait_quiet(self.bench.args.quiet)
+        meter = Meter(self.pids())
+        results = self.ask(self.procs, phase, seconds)
+        meter.stop()
+        ops = sum(result["ops"] for result in results)
+        if ops == 0:
+            raise Failed(f"dfs_io did nothing in phase {phase}")
+        return Sample(ops / max(result["wall_s"] for result in results), meter.own / ops, meter.others(),
+                      {"client_cpu": sum(result["cpu_s"] for result in results) / ops})
+
+    def sequence(self, phases: list[str]) -> dict[str, Sample]:
+        """A phase that undoes or reads what an earlier one has made runs to its end."""
+        samples = {}
+        for phase in phases:
+            undoes = phase.split("-")[0] in ("scan", "drop", "unlink")
+            samples[phase] = self.run(phase, UNTIL_DONE if undoes else self.bench.args.time)
+        return samples
