@@ -1,4 +1,5 @@
 """Running programs, and what processes take of CPU, memory and disks."""
+import contextlib
 import ctypes
 import os
 import resource
@@ -45,7 +46,8 @@ def call(argv, timeout=120, pids=None, **kw):
     try:
         out, err = proc.communicate(timeout=timeout)
     except BaseException as e:
-        os.killpg(proc.pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(proc.pid, signal.SIGKILL)
         proc.wait()
         if isinstance(e, subprocess.TimeoutExpired):
             raise Failed(f"{os.path.basename(argv[0])}: no end within {timeout} s") from None
@@ -81,14 +83,12 @@ def disk_core():
 
 
 def rss_bytes(pid):
+    """Without shared memory: in an engine, that is storage on tmpfs."""
     try:
         with open(f"/proc/{pid}/status") as f:
-            for line in f:
-                if line.startswith("VmRSS:"):
-                    return int(line.split()[1]) * 1024
+            return sum(int(line.split()[1]) for line in f if line.startswith(("RssAnon:", "RssFile:"))) * 1024
     except OSError:
-        pass
-    return 0
+        return 0
 
 
 def children_of(pid):

@@ -8,6 +8,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25 /* Linux 6.1 */
+#endif
+
 size_t
 vmem_page_bytes(void)
 {
@@ -80,6 +84,23 @@ vmem_map_aligned(size_t bytes)
 	return map_at_multiple(bytes, VMEM_HUGE_PAGE);
 }
 
+void *
+vmem_map_file(int fd, size_t bytes)
+{
+	void *mem = vmem_map_aligned(bytes);
+
+	if (mem == NULL)
+		return NULL;
+	if (mmap(mem, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
+		vmem_unmap(mem, bytes);
+		return NULL;
+	}
+	/* Users' data belongs in no core file, and a child must not keep the file open. */
+	advise(mem, whole_pages(bytes), MADV_DONTDUMP);
+	advise(mem, whole_pages(bytes), MADV_DONTFORK);
+	return mem;
+}
+
 void
 vmem_unmap(void *mem, size_t bytes)
 {
@@ -94,6 +115,12 @@ vmem_prefer_huge(void *mem, size_t bytes, bool huge)
 
 	if (len != 0)
 		advise((uint8_t *)mem + skip, len, huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+}
+
+bool
+vmem_make_huge(void *mem)
+{
+	return advise(mem, VMEM_HUGE_PAGE, MADV_COLLAPSE) == 0;
 }
 
 void

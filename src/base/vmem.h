@@ -1,5 +1,5 @@
 /*
- * Anonymous memory, on a machine with any page size. The kernel rounds the length of madvise() up
+ * Mapped memory, on a machine with any page size. The kernel rounds the length of madvise() up
  * to whole pages, so a caller that assumes 4 KiB destroys the neighbours of its range. These
  * functions take any range and never touch a byte outside it.
  *
@@ -19,11 +19,15 @@ size_t vmem_page_bytes(void);
 void *vmem_map(size_t bytes);
 /* The same, at a multiple of VMEM_HUGE_PAGE. */
 void *vmem_map_aligned(size_t bytes);
+/* A shared mapping of a whole file, at a multiple of VMEM_HUGE_PAGE. NULL: it failed. */
+void *vmem_map_file(int fd, size_t bytes);
 /* Accepts NULL. */
 void vmem_unmap(void *mem, size_t bytes);
 
 /* Asks for huge or for small pages, where whole pages lie in the range. */
 void vmem_prefer_huge(void *mem, size_t bytes, bool huge);
+/* Replaces the pages of one aligned VMEM_HUGE_PAGE by a huge one. False: the system cannot. */
+bool vmem_make_huge(void *mem);
 /* Zeroes the range, and gives the whole pages in it back to the system. */
 void vmem_clear(void *mem, size_t bytes);
 

@@ -5,6 +5,8 @@
  * or the kernel io_uring, the same calls go through the page cache or as plain system calls, with
  * the same promises.
  *
+ * A file on tmpfs is also mapped (dev.map), and gets huge pages where the kernel can give them.
+ *
  * A file is made under a name ending in '~', sized, filled with zeros if asked for, synced, and
  * then renamed: a name without '~' is always a complete device. Names with '~' are leftovers of a
  * crash and are removed when the directory is opened. The directory itself is locked by flock(), so
@@ -41,6 +43,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "runtime/uring.h"
 #include "runtime/xs.h"
 #include "store/dev/dev_internal.h"
@@ -205,6 +208,7 @@ file_close(struct dev *dev)
 {
 	struct file_dev *fdev = to_file(dev);
 
+	vmem_unmap(dev->map, dev->size_bytes);
 	close(fdev->fd);
 	free(fdev);
 }
@@ -241,13 +245,29 @@ open_direct(int dir_fd, const char *name, int flags, int *ret_fd)
 	return 0;
 }
 
+static bool
+is_in_memory(int fd)
+{
+	struct statfs fs;
+	struct stat st;
+
+	return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && fstatfs(fd, &fs) == 0 &&
+	       fs.f_type == TMPFS_MAGIC;
+}
+
+/* A store into a hole of a full tmpfs would end the process, so a thin file is not mapped. */
+static void
+map_if_in_memory(struct file_dev *fdev)
+{
+	if (fdev->in_memory && !fdev->dev.thin && fdev->dev.size_bytes > 0)
+		fdev->dev.map = vmem_map_file(fdev->fd, fdev->dev.size_bytes);
+}
+
 /* Takes fd over, also on failure. */
 static int
 file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file_dev **ret_fdev)
 {
 	struct file_dev *fdev = mem_new(struct file_dev);
-	struct statfs fs;
-	struct stat st;
 
 	if (fdev == NULL) {
 		close(fd);
@@ -259,8 +279,7 @@ file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file
 	fdev->xs = xs;
 	fdev->fd = fd;
 	fdev->uring = uring_probe(xs) == 0;
-	fdev->in_memory = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && fstatfs(fd, &fs) == 0 &&
-			  fs.f_type == TMPFS_MAGIC;
+	fdev->in_memory = is_in_memory(fd);
 	*ret_fdev = fdev;
 	return 0;
 }
@@ -323,6 +342,8 @@ dir_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only, s
 		rc = lock_file(fdev, LOCK_EX);
 	else if (fdir->read_only && !fdir->unlocked)
 		rc = lock_file(fdev, LOCK_SH);
+	if (rc == 0 && !read_only)
+		map_if_in_memory(fdev);
 	if (rc != 0)
 		dev_close(&fdev->dev);
 	else
@@ -351,10 +372,33 @@ fill_zero(struct file_dev *fdev)
 	return rc;
 }
 
+/*
+ * Best effort, and independent of how the tmpfs is mounted. It takes half the time of small pages,
+ * and spares the first access to each block its page fault.
+ */
+static void
+take_huge_pages(int fd, uint64_t size)
+{
+	struct statvfs fs;
+	uint8_t *mem;
+
+	if (fstatvfs(fd, &fs) != 0 || size > (uint64_t)fs.f_bavail * fs.f_frsize ||
+	    ftruncate(fd, size) != 0)
+		return;
+	mem = vmem_map_file(fd, size);
+	/* The kernel collapses no range that is empty. */
+	for (uint64_t off = 0; mem != NULL && off + VMEM_HUGE_PAGE <= size; off += VMEM_HUGE_PAGE)
+		if (fallocate(fd, 0, off, DEV_BLOCK) != 0 || !vmem_make_huge(mem + off))
+			break;
+	vmem_unmap(mem, size);
+}
+
 /* Reserve the space; a file system that cannot gets a sparse file. */
 static int
 set_size(int fd, uint64_t size)
 {
+	if (is_in_memory(fd))
+		take_huge_pages(fd, size);
 	if (fallocate(fd, 0, 0, size) == 0)
 		return 0;
 	if (errno != EOPNOTSUPP)
@@ -381,8 +425,10 @@ create_tmp(struct file_dir *fdir, struct xs *xs, const char *name, const char *t
 	if (rc != 0)
 		return rc;
 	rc = lock_file(fdev, LOCK_EX);
-	if (rc == 0 && zeroed)
+	if (rc == 0 && zeroed && !fdev->in_memory)
 		rc = fill_zero(fdev);
+	if (rc == 0)
+		map_if_in_memory(fdev);
 	if (rc == 0 && fsync(fd) != 0)
 		rc = err_from_errno(errno);
 	if (rc != 0)

@@ -233,6 +233,15 @@ view_free(struct data_view *view)
 	memset(view, 0, sizeof(*view));
 }
 
+static bool
+view_fits(const struct data *d, uint64_t blk, uint32_t blk_nr)
+{
+	uint64_t dev_blk_nr = d->dev->size_bytes / SPACE_BLOCK;
+
+	return blk_nr > 0 && blk_nr <= DATA_VIEW_BLOCKS_MAX && blk <= dev_blk_nr &&
+	       blk_nr <= dev_blk_nr - blk;
+}
+
 /* Claims blk_nr blocks and makes an empty view of them. */
 static int co_fn
 view_init(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
@@ -241,8 +250,7 @@ view_init(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
 	int rc;
 
 	memset(view, 0, sizeof(*view));
-	if (blk_nr == 0 || blk_nr > DATA_VIEW_BLOCKS_MAX ||
-	    (blk + blk_nr) * SPACE_BLOCK > d->dev->size_bytes)
+	if (!view_fits(d, blk, blk_nr))
 		return -DER_INVAL;
 	view->d = d;
 	view->blk = blk;
@@ -252,6 +260,22 @@ view_init(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
 	if (rc != 0)
 		view_free(view);
 	return rc;
+}
+
+static int
+view_map(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
+{
+	memset(view, 0, sizeof(*view));
+	if (!view_fits(d, blk, blk_nr))
+		return -DER_INVAL;
+	view->d = d;
+	view->blk = blk;
+	view->blk_nr = blk_nr;
+	view->iov_nr = 1;
+	view->iov = view->iov_inl;
+	view->iov[0] = (struct iovec){.iov_base = d->dev->map + blk * SPACE_BLOCK,
+				      .iov_len = (size_t)blk_nr * SPACE_BLOCK};
+	return 0;
 }
 
 /* All frames are there: describe them in segments. */
@@ -286,6 +310,10 @@ data_view_put(struct data_view *view)
 
 	if (d == NULL)
 		return;
+	if (d->conf.mapped) {
+		view->d = NULL;
+		return;
+	}
 	for (i = 0; i < view->blk_nr; i++)
 		unpin(d, view->frame[i]);
 	unclaim(d, view->blk_nr);
@@ -298,6 +326,8 @@ data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view 
 	uint32_t i;
 	int rc;
 
+	if (d->conf.mapped)
+		return view_map(d, blk, blk_nr, view);
 	rc = view_init(d, blk, blk_nr, view);
 	if (rc != 0)
 		return rc;
@@ -464,6 +494,8 @@ data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 	uint32_t nr;
 	int rc;
 
+	if (d->conf.mapped)
+		return view_map(d, blk, blk_nr, view);
 	rc = view_init(d, blk, blk_nr, view);
 	if (rc != 0)
 		return rc;
@@ -487,6 +519,8 @@ data_prefetch(const struct data *d, uint64_t blk)
 {
 	uint32_t f = *bucket(d, blk);
 
+	if (d->conf.mapped)
+		__builtin_prefetch(d->dev->map + blk * SPACE_BLOCK);
 	if (f == FRAME_NONE)
 		return;
 	__builtin_prefetch(&d->frames[f], 1);
@@ -507,6 +541,8 @@ data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 {
 	uint32_t i;
 
+	if (d->conf.mapped)
+		return view_map(d, blk, blk_nr, view) == 0;
 	if (!claim_is_free(d, blk_nr) || view_init(d, blk, blk_nr, view) != 0)
 		return false;
 	for (i = 0; i < blk_nr && (view->frame[i] = frame_ready(d, blk + i)) != FRAME_NONE; i++)
@@ -708,6 +744,7 @@ retry_due(struct xs_timer *t)
 void
 data_view_write_start(struct data_view *view, struct data_write *w)
 {
+	assert(!view->d->conf.mapped);
 	w->view = view;
 	view->d->stats.write_req_nr++;
 	enqueue(view->d, w);
@@ -730,6 +767,8 @@ data_view_write(struct data_view *view)
 {
 	struct waiting_write ww = {.w.done = wake_waiting};
 
+	if (view->d->conf.mapped)
+		return 0;
 	co_future_init(&ww.done);
 	data_view_write_start(view, &ww.w);
 	return co_future_wait(&ww.done, 0);
@@ -856,7 +895,7 @@ unwanted_flush(struct data *d)
 void
 data_unwanted(struct data *d, uint64_t blk, uint64_t blk_nr)
 {
-	for (uint64_t i = 0; i < blk_nr; i++) {
+	for (uint64_t i = 0; !d->conf.mapped && i < blk_nr; i++) {
 		d->unwanted[d->unwanted_nr++] = blk + i;
 		if (d->unwanted_nr == UNWANTED_MAX)
 			unwanted_flush(d);
@@ -906,7 +945,7 @@ data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data)
 	if (d->conf.merge_max_bytes == 0)
 		d->conf.merge_max_bytes = MERGE_DEFAULT;
 	d->dev = dev;
-	if (cache < CACHE_MIN)
+	if (cache < CACHE_MIN || conf->mapped) /* mapped: it stays empty */
 		cache = CACHE_MIN;
 	if (cache > (uint64_t)(FRAME_NONE / OVERDRAFT) * SPACE_BLOCK)
 		cache = (uint64_t)(FRAME_NONE / OVERDRAFT) * SPACE_BLOCK;

@@ -17,6 +17,9 @@
  * turn. They are durable when the call returns. The cache is bounded (CLOCK) and gives its memory
  * back when unused for a while. Blocks are not protected against concurrent writes to the same
  * block: space.h never hands one out twice while it is in use.
+ *
+ * With data_conf.mapped there is no cache: a view is the device's own memory. Its reader must keep
+ * the blocks from being reused (space_pin()), and nothing is ever trusted.
  */
 #ifndef STORE_DATA_H
 #define STORE_DATA_H
@@ -38,6 +41,7 @@ struct data_conf {
 	uint64_t cache_bytes; /* bound of cached and pinned memory; 0 = 64 MiB; at least 4 MiB */
 	uint32_t idle_ms;     /* memory is given back after this long without use; 0 = 10000 */
 	uint32_t merge_max_bytes; /* largest merged write; 0 = 1 MiB */
+	bool mapped;              /* use dev.map; data_view_write_start() is then not available */
 };
 
 int data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data);

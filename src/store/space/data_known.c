@@ -62,6 +62,8 @@ data_is_trusted(const struct data *d, uint64_t off, uint64_t len)
 bool
 data_view_is_trusted(const struct data_view *view, uint64_t off, uint64_t len)
 {
+	if (view->d->conf.mapped)
+		return false;
 	for (uint64_t end = off + len; off < end; off = next_block(off))
 		if (!part_is_trusted(known_in(view, off), part_of(off, end - off)))
 			return false;
@@ -71,6 +73,8 @@ data_view_is_trusted(const struct data_view *view, uint64_t off, uint64_t len)
 void
 data_view_trust(struct data_view *view, uint64_t off, uint64_t len)
 {
+	if (view->d->conf.mapped)
+		return;
 	for (uint64_t end = off + len; off < end; off = next_block(off)) {
 		struct frame_known *k = known_in(view, off);
 		struct part p = part_of(off, end - off);

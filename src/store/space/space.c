@@ -72,11 +72,27 @@ prove_later(struct space *space)
 		xs_timer_arm(xs, &space->prove_timer, xs_now_ns(xs) + PROVE_MS * 1000000ull);
 }
 
+static struct space_pin *
+pin_of(const struct space *space, const struct free_batch *batch)
+{
+	struct list *pos;
+
+	list_for_each (pos, &space->pins) {
+		struct space_pin *pin = list_entry(pos, struct space_pin, link);
+
+		for (const struct space_ext *ext = batch->ext; ext < batch->ext + batch->nr; ext++)
+			if (ext->blk < pin->end && pin->first < ext->blk + ext->blk_nr)
+				return pin;
+	}
+	return NULL;
+}
+
 static void
 release_ready(struct space *space)
 {
 	const struct space_hold *oldest = list_first(&space->holds, struct space_hold, link);
 	struct free_batch *batch;
+	struct space_pin *pin;
 
 	while ((batch = list_first(&space->batches, struct free_batch, link)) != NULL) {
 		if (batch->stamp == 0 || (oldest != NULL && oldest->seq < batch->stamp))
@@ -85,7 +101,13 @@ release_ready(struct space *space)
 			prove_later(space);
 			break;
 		}
-		batch_release(space, batch);
+		pin = pin_of(space, batch);
+		if (pin == NULL) {
+			batch_release(space, batch);
+		} else {
+			list_del(&batch->link);
+			list_push_back(&pin->batches, &batch->link);
+		}
 	}
 }
 
@@ -157,6 +179,25 @@ void
 space_release(struct space *space, struct space_hold *hold)
 {
 	list_del(&hold->link);
+	release_ready(space);
+}
+
+void
+space_pin(struct space *space, struct space_pin *pin)
+{
+	list_init(&pin->batches);
+	list_push_back(&space->pins, &pin->link);
+}
+
+void
+space_unpin(struct space *space, struct space_pin *pin)
+{
+	list_del(&pin->link);
+	if (list_empty(&pin->batches))
+		return;
+	/* They are older than all others. */
+	list_splice_back(&pin->batches, &space->batches);
+	list_splice_back(&space->batches, &pin->batches);
 	release_ready(space);
 }
 
@@ -415,6 +456,7 @@ space_open(struct heap *heap, uint64_t root_off, struct dev *dev, struct space *
 		return -DER_NOMEM;
 	space->heap = heap;
 	list_init(&space->holds);
+	list_init(&space->pins);
 	list_init(&space->batches);
 	xs_timer_init(&space->prove_timer, prove_due, space);
 	space->prove_cb.fn = proved;
@@ -450,7 +492,7 @@ space_close(struct space *space)
 
 	if (space == NULL)
 		return;
-	assert(list_empty(&space->holds) && !space->hooked);
+	assert(list_empty(&space->holds) && list_empty(&space->pins) && !space->hooked);
 	space->closing = true;
 	xs_timer_cancel(&space->prove_timer);
 	while (space->proving)

@@ -90,6 +90,16 @@ struct space_hold {
 void space_hold(struct space *space, struct space_hold *hold);
 void space_release(struct space *space, struct space_hold *hold);
 
+/* A reader that uses the blocks themselves pins them instead: for any time, because only what is
+ * freed between first and end waits for it. */
+struct space_pin {
+	struct list link;
+	uint64_t first, end;
+	struct list batches; /* private */
+};
+void space_pin(struct space *space, struct space_pin *pin);
+void space_unpin(struct space *space, struct space_pin *pin);
+
 struct space_stats {
 	uint64_t total_blk;
 	uint64_t used_blk;     /* published */

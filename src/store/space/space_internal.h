@@ -23,7 +23,7 @@ struct group {
 /* Extents freed by one transaction. */
 struct free_batch {
 	struct durable_cb cb;
-	struct list link; /* space.batches */
+	struct list link; /* space.batches, or those of a pin */
 	struct space *space;
 	uint64_t stamp;   /* 0: not durable yet */
 	uint64_t dep_lsn; /* must be proven before the blocks are written again */
@@ -80,6 +80,7 @@ struct space {
 	uint64_t scattered_nr;
 
 	struct list holds;   /* space_hold, by seq */
+	struct list pins;
 	struct list batches; /* free_batch, by lsn */
 	struct xs_timer prove_timer;
 	struct durable_cb prove_cb;

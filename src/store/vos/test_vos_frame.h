@@ -2,6 +2,8 @@
 #ifndef STORE_TEST_VOS_FRAME_H
 #define STORE_TEST_VOS_FRAME_H
 
+#include <unistd.h>
+
 #include "store/vos/test_vos_util.h"
 #include "store/vos/vos_internal.h"
 
@@ -54,6 +56,31 @@ run_with_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_t nvme_
 	tpool_init(&w.t, scm_bytes, nvme_bytes);
 	tpool_run(&w.t, with_pool_main, &w);
 	tpool_fini(&w.t);
+}
+
+static inline int
+destroy_pool(void *arg)
+{
+	struct tpool *t = arg;
+
+	return vos_pool_destroy(t->dir, t->xs, t->conf.name);
+}
+
+/* The same on tmpfs, where the data device is mapped. */
+static inline void
+run_with_mapped_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	char path[] = "/dev/shm/daos-test-vos.XXXXXX";
+	struct with_pool w = {.fn = fn};
+
+	tpool_init(&w.t, scm_bytes, nvme_bytes);
+	dev_dir_close(w.t.dir);
+	assert_non_null(mkdtemp(path));
+	assert_int_equal(dev_dir_open_files(path, &w.t.dir), 0);
+	tpool_run(&w.t, with_pool_main, &w);
+	tpool_run(&w.t, destroy_pool, &w.t);
+	tpool_fini(&w.t);
+	assert_int_equal(rmdir(path), 0);
 }
 
 /* Groups of tests; each returns how many failed. */

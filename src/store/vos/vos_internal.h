@@ -109,6 +109,7 @@ struct vos_pool {
 	uint64_t df_off;
 	uint64_t max_epoch; /* ever committed */
 	uint32_t data_thresh;
+	bool mapped;  /* views are the data device's own memory */
 	bool overlap; /* small data are written beside the log record that names them */
 	/* extents that aggregation merged since the pool was opened, and what it copied for that */
 	uint64_t merged_nr;

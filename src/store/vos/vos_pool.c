@@ -320,7 +320,8 @@ open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 			conf->discard ? pool->dev_data : NULL, &pool->space);
 	if (rc != 0)
 		return rc;
-	pool->overlap = !conf->discard && !pool->dev_data->thin;
+	pool->mapped = dc.mapped = !conf->discard && pool->dev_data->map != NULL;
+	pool->overlap = !conf->discard && !pool->dev_data->thin && !pool->mapped;
 	if (conf->discard_ms != 0)
 		space_discard_conf(pool->space, conf->discard_ms, VOS_DISCARD_RATE);
 	/* zeros would take what the file is not meant to hold */

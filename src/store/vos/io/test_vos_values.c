@@ -52,6 +52,7 @@ static void
 test_singles(void **state)
 {
 	run_with_pool(singles, 32 << 20, 64 << 20);
+	run_with_mapped_pool(singles, 32 << 20, 64 << 20);
 }
 
 /* Of some values only a part is kept here. late: as an intent, which a restart survives. */
@@ -304,6 +305,7 @@ static void
 test_arrays(void **state)
 {
 	run_with_pool(arrays, 32 << 20, 64 << 20);
+	run_with_mapped_pool(arrays, 32 << 20, 64 << 20);
 }
 
 /* --- conditions --- */
@@ -471,14 +473,57 @@ test_history(void **state)
 	run_with_pool(history, 16 << 20, 16 << 20);
 }
 
+/* A reader keeps its bytes while they are overwritten and freed, and holds up no other space. */
+static int
+slow_reader(struct with_pool *w)
+{
+	static uint8_t buf[1 << 20];
+	struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 7);
+	daos_recx_t recx = {.rx_nr = sizeof(buf)};
+	daos_key_t dkey = skey("d");
+	daos_iod_t iod = {
+	    .iod_name = skey("a"), .iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
+	struct vos_io io = {.oid = oid, .epoch = 1, .dkey = &dkey, .iods = &iod, .iod_nr = 1};
+	const struct iovec *iov;
+	struct vos_fetch *f;
+	uint32_t nr;
+
+	check(w->t.pool->mapped);
+	for (uint64_t epoch = 1; epoch <= 99; epoch += 2) { /* six times the device */
+		memset(buf, (int)epoch, sizeof(buf));
+		check_rc(tput(w->cont, oid, epoch, 0, dkey, "a", &recx, 1, buf, sizeof(buf), NULL),
+			 0);
+		if (epoch == 1)
+			check_rc(vos_fetch_begin(w->cont, &io, 0, &f), 0);
+		for (bool more = true; more;)
+			check_rc(vos_aggregate(w->cont, epoch + 1, NULL, 0, 0, &more), 0);
+	}
+	iov = vos_fetch_iov(f, 0, &nr);
+	memset(buf, 1, sizeof(buf));
+	check(nr == 1 && iov->iov_len == sizeof(buf) &&
+	      memcmp(iov->iov_base, buf, sizeof(buf)) == 0);
+	vos_fetch_end(f);
+	check_rc(reopen(w), 0);
+	check(tget(w->cont, oid, 200, 0, dkey, "a", &recx, buf, sizeof(buf), NULL) == sizeof(buf));
+	check(buf[0] == 99 && memcmp(buf, buf + 1, sizeof(buf) - 1) == 0);
+	return 0;
+}
+
+static void
+test_slow_reader(void **state)
+{
+	run_with_mapped_pool(slow_reader, 16 << 20, 8 << 20);
+}
+
 int
 values_tests(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_singles),    cmocka_unit_test(test_parts),
-	    cmocka_unit_test(test_bad_args),   cmocka_unit_test(test_too_long),
-	    cmocka_unit_test(test_arrays),     cmocka_unit_test(test_overtaken),
-	    cmocka_unit_test(test_conditions), cmocka_unit_test(test_history),
+	    cmocka_unit_test(test_singles),     cmocka_unit_test(test_parts),
+	    cmocka_unit_test(test_bad_args),    cmocka_unit_test(test_too_long),
+	    cmocka_unit_test(test_arrays),      cmocka_unit_test(test_overtaken),
+	    cmocka_unit_test(test_conditions),  cmocka_unit_test(test_history),
+	    cmocka_unit_test(test_slow_reader),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,8 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_fetch.h"
 
+#include <sys/param.h>
+
 #include "base/log.h"
 #include "store/vos/dtx/vos_order.h"
 
@@ -69,6 +71,7 @@ fetch_alloc(struct vos_cont *cont)
 	f->out_due = false;
 	f->reread = false;
 	f->noting = false;
+	f->pinned = false;
 	f->view_nr = 0;
 	return f;
 }
@@ -90,6 +93,9 @@ views_put(struct vos_fetch *f)
 		data_view_put(&f->views[i].view);
 	}
 	f->view_nr = 0;
+	if (f->pinned)
+		space_unpin(f->cont->pool->space, &f->pin);
+	f->pinned = false;
 }
 
 static void
@@ -683,10 +689,23 @@ views_add(struct vos_fetch *f, const struct fetch_piece *piece)
 	}
 }
 
+static void
+views_pin(struct vos_fetch *f)
+{
+	f->pin.first = UINT64_MAX;
+	f->pin.end = 0;
+	for (const struct fetch_view *v = f->views; v < f->views + f->view_nr; v++) {
+		f->pin.first = MIN(f->pin.first, v->off / SPACE_BLOCK);
+		f->pin.end = MAX(f->pin.end, v->off / SPACE_BLOCK + view_blocks(v));
+	}
+	space_pin(f->cont->pool->space, &f->pin);
+	f->pinned = true;
+}
+
 static int
 views_make(struct vos_fetch *f)
 {
-	bool own = f->nvme_bytes > VOS_VIEWED_MAX;
+	bool own = f->nvme_bytes > VOS_VIEWED_MAX && !f->cont->pool->mapped;
 	uint32_t i, nr = 0;
 
 	for (i = 0; i < f->piece_nr; i++)
@@ -697,6 +716,8 @@ views_make(struct vos_fetch *f)
 	for (i = 0; i < f->piece_nr; i++)
 		if (f->pieces[i].kind == FETCH_NVME)
 			views_add(f, &f->pieces[i]);
+	if (f->cont->pool->mapped)
+		views_pin(f);
 	for (i = 0; own && i < nr; i++) {
 		f->views[i].own = mem_alloc(f->views[i].len);
 		if (f->views[i].own == NULL)
@@ -976,7 +997,7 @@ vos_fetch_begin(struct vos_cont *cont, const struct vos_io *io, uint32_t flags,
 	f->io = *io;
 	f->flags = flags;
 	f->distrust = (flags & VOS_FETCH_DISTRUST) != 0;
-	f->hopeful = !f->distrust;
+	f->hopeful = !f->distrust && !cont->pool->mapped;
 	rc = fetch_check(f);
 	if (rc == 0)
 		rc = fetch_run(f);

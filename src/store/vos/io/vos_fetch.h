@@ -96,6 +96,8 @@ struct vos_fetch {
 	uint32_t iod_cap, buf_cap, sums_cap, out_cap;
 	uint32_t piece_nr, piece_cap;
 	uint32_t view_nr, view_cap, view_next;
+	bool pinned;
+	struct space_pin pin; /* of the views, if the pool is mapped */
 	uint32_t found_view; /* by the last search, and where it begins in the stream */
 	uint64_t found_pos;
 	uint32_t iov_nr, iov_cap;

@@ -40,7 +40,7 @@ write_data(struct vos_update *up)
 	uint32_t i;
 	int rc = 0, rc2;
 
-	if (up->view_nr == 0)
+	if (up->view_nr == 0 || up->cont->pool->mapped)
 		return 0;
 	if (up->view_nr == 1)
 		return view_write(&up->views[0]);
