@@ -16,6 +16,10 @@
  * sleep, and wake each other at 24 us a wake, find out together) adds a little and a long one takes
  * it again. So a busy exchange spins, and an engine with nothing but its heartbeats, or a loop that
  * waits for a slow disk, sleeps at once instead of burning 50 us each time.
+ *
+ * A spin yields the core. A program that computes there keeps it for a whole time slice, whereas a
+ * loop that wakes from sleep gets it back at once. After such a yield the loop does not spin for a
+ * while.
  */
 #define LOG_FACILITY "rt"
 
@@ -28,6 +32,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -495,6 +500,27 @@ xs_stop_asked(void *arg)
 	return take_stop(arg);
 }
 
+static bool
+may_spin(const struct xs *xs)
+{
+	return xs->spin_credit >= XS_SPIN_MIN && xs->now_ns - xs->last_progress_ns < xs->spin_ns &&
+	       xs->now_ns >= xs->crowded_until_ns;
+}
+
+/* Whoever we wait for may want this very core: a spin that kept it made round trips on one core
+ * last 97 us instead of 15. */
+static void
+spin_once(struct xs *xs)
+{
+	uint64_t before = xs->now_ns, away;
+
+	sched_yield();
+	away = xs_now_fresh_ns(xs) - before;
+	if (away > XS_CROWDED_NS)
+		xs->crowded_until_ns =
+		    xs->now_ns + MIN(away * XS_CROWDED_FACTOR, XS_CROWDED_MAX_NS);
+}
+
 static int
 xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 {
@@ -515,11 +541,8 @@ xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 			spun = false;
 			continue;
 		}
-		if (xs->spin_credit >= XS_SPIN_MIN &&
-		    xs->now_ns - xs->last_progress_ns < xs->spin_ns) {
-			/* Whoever we wait for may want this very core: a spin that kept it
-			 * made round trips on one core last 97 us instead of 15. */
-			sched_yield();
+		if (may_spin(xs)) {
+			spin_once(xs);
 			spun = true;
 			continue;
 		}
