@@ -17,6 +17,7 @@ net_src = files(
   'fabric/tcp_identity.c',
   'fabric/tcp_mem.c',
   'fabric/tcp_rma.c',
+  'fabric/tcp_ring.c',
   'fabric/tcp_rx.c',
   'fabric/tcp_sock.c',
   'fabric/tcp_tx.c',

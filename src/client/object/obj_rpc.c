@@ -154,6 +154,7 @@ body_build(struct attempt *at, void *buf, struct iovec *iov, uint32_t *ret_nr)
 	head_fill(at, &head);
 	codec_wr_init_fixed(&w, buf, CTX_BUF_BYTES);
 	r->tail_nr = 0;
+	r->bulk = NULL;
 	r->mismatch = false;
 	rc = r->build(r, &head, &w);
 	if (rc == 0)
@@ -190,6 +191,7 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	rc = body_build(at, buf, iov, &call.body_nr);
 	if (rc != 0)
 		return rc;
+	call.bulk = r->bulk;
 	if (r->change)
 		at->ident->open = true;
 	rc = op_rpc(r->op, peer, &call);

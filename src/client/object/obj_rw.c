@@ -83,7 +83,7 @@ rw_arrived(void *arg, const void *buf, size_t len)
 static int
 rw_bulk_create(struct rw *rw)
 {
-	uint32_t access = rw->rpc.change ? RPC_BULK_READ : RPC_BULK_WRITE, nr;
+	uint32_t access = rw->rpc.change ? RPC_BULK_READ : RPC_BULK_WRITE | RPC_BULK_COUNTED, nr;
 	const struct iovec *iov = rw_iov(rw, &nr);
 	CLEANUP(freep)
 	struct iovec *more = NULL;
@@ -167,6 +167,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		rc = rw_bulk_create(rw);
 		if (rc != 0)
 			return rc;
+		r->bulk = rw->bulk;
 		desc = rpc_bulk_describe(rw->bulk);
 		m.rw_flags |= OBJ_RW_BULK;
 		m.bulk = desc.bytes;

@@ -78,6 +78,7 @@ enum fab_access {
 struct fab_mr {
 	uint64_t key;
 	uint64_t addr;
+	uint64_t written; /* bytes that peers have put there, if fab_ep.ordered */
 	/* For the owner to set: told of each piece that a peer wrote, when it is there. Must not
 	 * call the fabric. A network that does not see what peers write tells nothing. */
 	void (*wrote)(void *arg, const void *buf, size_t len);
@@ -90,6 +91,8 @@ struct fab_mr {
 struct fab_rma {
 	struct list link; /* for the owner */
 	bool put;
+	/* Only if fab_ep.ordered: the put is done when the bytes have left, and may yet be lost. */
+	bool unconfirmed;
 	uint32_t iov_nr;
 	struct iovec iov[FAB_RMA_IOV_MAX];
 	uint64_t key;
@@ -154,6 +157,7 @@ struct fab_ep {
 	void *arg;
 	bool revokes; /* fab_mr_close() ends the transfers that have begun, too */
 	bool pins;    /* an adapter serves reads: late ones are harmless even of freed memory */
+	bool ordered; /* a message normally arrives after the puts before it */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	char uri[FAB_URI_MAX];
 };

@@ -153,6 +153,13 @@ struct flight {
 	uint32_t to_port;
 	struct fab_rx *rx;   /* a message, or */
 	struct fab_rma *rma; /* a transfer */
+	bool unconfirmed;    /* rma is a struct loose_put, and its sender has gone on */
+};
+
+/* The copy of an unconfirmed put that is on its way. */
+struct loose_put {
+	struct fab_rma op;
+	uint8_t bytes[];
 };
 
 /* An operation that has ended, to be reported from the loop: lives in the operation's priv. */
@@ -306,6 +313,18 @@ op_end(struct sim_ep *ep, struct fab_tx *tx, struct fab_rma *rma, int rc)
 	sim_notify(ep->base.xs);
 }
 
+/* Frees the flight of a transfer. from: its sender, if that is still there. */
+static void
+rma_end(struct flight *f, struct sim_ep *from, int rc)
+{
+	if (f->unconfirmed)
+		free(f->rma);
+	else if (from != NULL)
+		op_end(from, NULL, f->rma, rc);
+	list_del(&f->link);
+	free(f);
+}
+
 /* End a flight early. */
 static void
 flight_drop(struct flight *f)
@@ -313,9 +332,11 @@ flight_drop(struct flight *f)
 	struct sim_ep *from = ep_by_serial(f->sn, f->from);
 
 	sim_event_cancel(f->sn->sim, &f->event);
+	if (f->rma != NULL) {
+		rma_end(f, from, -DER_UNREACH);
+		return;
+	}
 	list_del(&f->link);
-	if (f->rma != NULL && from != NULL)
-		op_end(from, NULL, f->rma, -DER_UNREACH);
 	free(f->rx);
 	free(f);
 }
@@ -440,8 +461,10 @@ rma_flip(struct sim_net *sn, const struct sim_ep *to, const struct fab_rma *op)
 static void
 rma_tell(const struct sim_ep *to, const struct fab_rma *op)
 {
-	const struct sim_mr *mr = mr_find(to, op->key);
+	struct sim_mr *mr = mr_find(to, op->key);
 
+	if (op->put)
+		mr->mr.written += iov_total(op->iov, (int)op->iov_nr);
 	if (op->put && mr->mr.wrote != NULL)
 		mr->mr.wrote(mr->mr.arg, mr->buf + op->addr, iov_total(op->iov, (int)op->iov_nr));
 }
@@ -453,16 +476,17 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 	const struct sim_link *back = link_of(f->sn, f->to_node, f->from_node);
 	struct sim_net *sn = f->sn;
 	struct sim_ep *from;
-	int rc;
+	int rc = 0;
 
 	if (there->cut || back->cut || sim_chance(sn->sim, there->loss)) {
-		sim_event_at(sn->sim, &f->event, sim_now_ns(sn->sim) + RMA_RETRY_NS);
+		if (f->unconfirmed)
+			rma_end(f, NULL, 0);
+		else
+			sim_event_at(sn->sim, &f->event, sim_now_ns(sn->sim) + RMA_RETRY_NS);
 		return;
 	}
 	from = ep_by_serial(sn, f->from);
-	if (from != NULL && to != NULL && rma_late(to, f->rma)) {
-		op_end(from, NULL, f->rma, 0);
-	} else if (from != NULL) {
+	if (from != NULL && (to == NULL || !rma_late(to, f->rma))) {
 		rc = to != NULL ? rma_copy(to, f->rma) : -DER_UNREACH;
 		if (rc == 0) {
 			sn->stats.rma_nr++;
@@ -475,10 +499,8 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 			rma_tell(to, f->rma);
 		if (rc != 0)
 			sn->stats.rma_refused_nr++;
-		op_end(from, NULL, f->rma, rc);
 	}
-	list_del(&f->link);
-	free(f);
+	rma_end(f, from, rc);
 }
 
 static void
@@ -812,6 +834,24 @@ sim_mr_close(struct fab_ep *fep, struct fab_mr *fmr)
 }
 
 static int
+loose_put_start(struct fab_peer *peer, struct fab_rma *op, uint32_t len)
+{
+	struct loose_put *put = mem_alloc(sizeof(*put) + len);
+	struct flight *f = put != NULL ? flight_start(peer, len, NULL, &put->op) : NULL;
+
+	if (f == NULL) {
+		free(put);
+		return -DER_NOMEM;
+	}
+	iov_to_buf(op->iov, (int)op->iov_nr, 0, put->bytes, len);
+	put->op = (struct fab_rma){
+	    .put = true, .iov_nr = 1, .iov = {{put->bytes, len}}, .key = op->key, .addr = op->addr};
+	f->unconfirmed = true;
+	op_end(peer->ep, NULL, op, 0);
+	return 0;
+}
+
+static int
 sim_rma(struct fab_ep *fep, struct fab_peer *peer, struct fab_rma *op)
 {
 	struct sim_ep *ep = container_of(fep, struct sim_ep, base);
@@ -820,10 +860,13 @@ sim_rma(struct fab_ep *fep, struct fab_peer *peer, struct fab_rma *op)
 
 	if (rc != 0)
 		return rc;
-	if (flight_start(peer, (uint32_t)len, NULL, op) == NULL)
-		return -DER_NOMEM;
-	conn_use(peer);
-	return 0;
+	if (op->unconfirmed)
+		rc = loose_put_start(peer, op, (uint32_t)len);
+	else if (flight_start(peer, (uint32_t)len, NULL, op) == NULL)
+		rc = -DER_NOMEM;
+	if (rc == 0)
+		conn_use(peer);
+	return rc;
 }
 
 static int
@@ -1035,7 +1078,7 @@ sim_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	htable_init(&ep->mrs);
 	kind =
 	    sn->kind_set ? sn->kind : (enum sim_net_kind)sim_rand_below(sn->sim, SIM_NET_KIND_NR);
-	ep->base.revokes = kind == SIM_NET_REVOKES;
+	ep->base.ordered = ep->base.revokes = kind == SIM_NET_REVOKES;
 	ep->base.pins = kind == SIM_NET_PINS;
 	ep->base.rma_iov_max = RMA_IOV_MAX;
 	ep->src.fd = -1;

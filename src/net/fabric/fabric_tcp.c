@@ -27,7 +27,7 @@
 #include "base/mem.h"
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/ip.h"
-#include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
 #include "net/rpc/rpc.h"
 #include "runtime/fork_gen.h"
@@ -53,8 +53,12 @@ conn_event(struct tcp_conn *conn, uint32_t events)
 			tcp_conn_connected(conn);
 		return 1;
 	}
-	if ((events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0)
-		nr += tcp_conn_read(conn);
+	if ((events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0) {
+		if (conn->rx_shared)
+			tcp_ring_woken(conn);
+		else
+			nr += tcp_conn_read(conn);
+	}
 	if ((events & EPOLLOUT) != 0 && !conn->closed) {
 		tcp_conn_flush(conn);
 		nr++;
@@ -62,23 +66,41 @@ conn_event(struct tcp_conn *conn, uint32_t events)
 	return nr;
 }
 
+/* That costs a system call, which is as much as a whole exchange over a ring. */
 static uint32_t
-tcp_poll(struct xs_source *src)
+sockets_poll(struct tcp_ep *ep)
 {
+	uint64_t now = xs_now_ns(ep->base.xs);
 	struct epoll_event events[TCP_EVENTS];
-	struct tcp_ep *ep = src->arg;
-	uint32_t nr;
+	uint32_t nr = 0;
 	int i, n;
 
-	nr = tcp_flush(ep);
-	nr += tcp_ended_report(ep);
-	n = epoll_wait(src->fd, events, TCP_EVENTS, 0);
+	if (!list_empty(&ep->awake) && now - ep->epoll_ns < TCP_EPOLL_GAP_NS &&
+	    now - ep->socket_event_ns > TCP_QUIET_NS)
+		return 0;
+	n = epoll_wait(ep->src.fd, events, TCP_EVENTS, 0);
+	ep->epoll_ns = now;
+	if (n > 0)
+		ep->socket_event_ns = now;
 	for (i = 0; i < n; i++) {
 		if (events[i].data.ptr == NULL)
 			nr += tcp_accept(ep);
 		else
 			nr += conn_event(events[i].data.ptr, events[i].events);
 	}
+	return nr;
+}
+
+static uint32_t
+tcp_poll(struct xs_source *src)
+{
+	struct tcp_ep *ep = src->arg;
+	uint32_t nr;
+
+	nr = tcp_flush(ep);
+	nr += tcp_ended_report(ep);
+	nr += sockets_poll(ep);
+	nr += tcp_rings_poll(ep);
 	nr += tcp_flush(ep);
 	nr += tcp_ended_report(ep);
 	nr += tcp_lost_report(ep);
@@ -91,7 +113,8 @@ tcp_prepare_sleep(struct xs_source *src)
 {
 	struct tcp_ep *ep = src->arg;
 
-	return list_empty(&ep->ended) && list_empty(&ep->flush) && list_empty(&ep->lost);
+	return list_empty(&ep->ended) && list_empty(&ep->flush) && list_empty(&ep->lost) &&
+	       tcp_rings_sleep(ep);
 }
 
 /* --- peers and messages ---------------------------------------------------------------------- */
@@ -326,6 +349,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.events = conf->events;
 	ep->base.arg = conf->arg;
 	ep->base.revokes = true;
+	ep->base.ordered = true;
 	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
 	ep->fork_gen = fork_gen();
 	ep->is_client = conf->bounded;
@@ -347,6 +371,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	list_init(&ep->flush);
 	list_init(&ep->ended);
 	list_init(&ep->lost);
+	list_init(&ep->awake);
 	list_init(&ep->rx_pool);
 	list_init(&ep->tx_small);
 	list_init(&ep->tx_large);

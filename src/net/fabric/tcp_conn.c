@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "net/fabric/ip.h"
 #include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
 #include "runtime/fork_gen.h"
 
@@ -43,6 +44,7 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 		(void)shutdown(conn->fd, SHUT_RDWR);
 	}
 	close(conn->fd);
+	tcp_ring_free(conn);
 	tcp_conn_count(ep, -1);
 	list_del(&conn->link);
 	list_push_back(&ep->dead, &conn->link);
@@ -125,6 +127,7 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 	conn->ep = ep;
 	conn->fd = fd;
 	conn->accepted = accepted;
+	conn->local = tcp_sock_is_local(fd);
 	list_init(&conn->flush_link);
 	list_init(&conn->mr_link);
 	list_init(&conn->txq);

@@ -28,7 +28,9 @@
  *
  * WRITE: the payload is bytes for (key, address).
  *
- * DONE: answers WRITE: a status.
+ * DONE: answers WRITE, unless its id is 0: a status.
+ *
+ * SWITCH: no payload. The stream goes on in shared memory (tcp_ring.h).
  */
 #ifndef NET_FABRIC_TCP_INTERNAL_H
 #define NET_FABRIC_TCP_INTERNAL_H
@@ -71,6 +73,10 @@ enum {
 	TCP_TX_KEEP_LARGE = 16,
 	TCP_ANSWER_KEEP = 64,
 	TCP_EVENTS = 64,
+	/* While rings are polled, sockets that have been quiet for long are looked at less often.
+	 */
+	TCP_QUIET_NS = 300000,
+	TCP_EPOLL_GAP_NS = 20000,
 	TCP_STRANGERS = 256, /* accepted connections that have shown no right */
 };
 
@@ -81,6 +87,7 @@ enum block_type {
 	BLOCK_DATA,
 	BLOCK_WRITE,
 	BLOCK_DONE,
+	BLOCK_SWITCH,
 	BLOCK_END,
 };
 
@@ -183,6 +190,12 @@ struct tcp_conn {
 	uint32_t answer_nr; /* ITEM_ANSWER in it */
 	struct list rmas;
 
+	bool local;                /* fd is a Unix socket */
+	bool rx_shared, tx_shared; /* that direction goes through the rings */
+	struct tcp_rings *rings;
+	uint32_t read_nr; /* of the socket, since reads_since_ns */
+	uint64_t reads_since_ns;
+
 	enum rx_state rx;
 	uint8_t head[TCP_HEAD_LONG + TCP_HELLO];
 	uint32_t head_nr; /* bytes of it read */
@@ -233,6 +246,10 @@ struct tcp_ep {
 	struct list flush; /* connections with something new to send */
 	struct list ended; /* struct tcp_end */
 	struct list lost;  /* peers */
+	struct list awake; /* rings that are polled */
+	uint32_t ring_nr;  /* created here */
+	uint64_t epoll_ns;
+	uint64_t socket_event_ns;
 	struct htable peers;
 	struct htable by_sin; /* connections, newest first */
 	struct htable mrs;

@@ -49,7 +49,8 @@ tcp_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *op)
 	p->conn = conn;
 	p->state = RMA_QUEUED;
 	if (op->put) {
-		tcp_head_put_long(&p->item, BLOCK_WRITE, (uint32_t)len, p->id, op->key, op->addr);
+		tcp_head_put_long(&p->item, BLOCK_WRITE, (uint32_t)len, op->unconfirmed ? 0 : p->id,
+				  op->key, op->addr);
 		p->item.more = op->iov;
 		p->item.more_nr = (uint8_t)op->iov_nr;
 		p->item.trail_len = TCP_TRAILER;

@@ -7,13 +7,12 @@
  */
 #include <errno.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/uio.h>
 
 #include <daos_errno.h>
 
 #include "base/iov.h"
-#include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
 
 static void
@@ -127,6 +126,8 @@ head_len(const uint8_t *head)
 		return len > 0 && len <= TCP_RMA_MAX ? TCP_HEAD_LONG : 0;
 	case BLOCK_DONE:
 		return len == 0 ? TCP_HEAD_LONG : 0;
+	case BLOCK_SWITCH:
+		return len == 0 ? TCP_HEAD : 0;
 	default:
 		return 0;
 	}
@@ -172,6 +173,10 @@ head_take(struct tcp_conn *conn)
 		break;
 	case BLOCK_WRITE:
 		write_begin(conn, len);
+		break;
+	case BLOCK_SWITCH:
+		rx_head_next(conn);
+		tcp_ring_switch_received(conn);
 		break;
 	default:
 		done_take(conn);
@@ -293,9 +298,11 @@ trailer_take(struct tcp_conn *conn)
 			tcp_rma_end(conn->ep, op, is_void ? -DER_CANCELED : 0);
 		return;
 	}
+	if (conn->rx_mr != NULL && !is_void)
+		conn->rx_mr->mr.written += get32(conn->head + 4);
 	list_del(&conn->mr_link);
 	conn->rx_mr = NULL;
-	if (!is_void)
+	if (!is_void && id != 0)
 		tcp_write_answer(conn, id, conn->rx_rc);
 }
 
@@ -311,13 +318,14 @@ trailer_read(struct tcp_conn *conn, const uint8_t *p, size_t n)
 	return m;
 }
 
-/* Take bytes apart. */
+/* Take bytes apart. Those behind SWITCH were only meant to wake this side. */
 static void
 conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n)
 {
+	bool shared = conn->rx_shared;
 	size_t m = 0;
 
-	while (n > 0 && !conn->closed) {
+	while (n > 0 && !conn->closed && conn->rx_shared == shared) {
 		switch (conn->rx) {
 		case RX_HEAD:
 			m = head_read(conn, p, n);
@@ -394,14 +402,13 @@ tcp_conn_read(struct tcp_conn *conn)
 
 	while (total < TCP_TURN && !conn->closed && block_ready(conn->ep)) {
 		nr = rx_gather(conn, iov, &direct);
-		got = nr == 1 ? recv(conn->fd, iov[0].iov_base, iov[0].iov_len, 0)
-			      : readv(conn->fd, iov, (int)nr);
+		got = tcp_stream_read(conn, iov, nr);
 		if (got < 0 && errno == EINTR)
 			continue;
 		if (got < 0 && errno == EAGAIN)
 			break;
 		reads++;
-		if (got <= 0) {
+		if (got <= 0 || conn->closed) {
 			tcp_conn_close(conn, true);
 			break;
 		}

@@ -46,8 +46,8 @@ tune_local(int fd)
 	(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 }
 
-static bool
-is_local(int fd)
+bool
+tcp_sock_is_local(int fd)
 {
 	int domain = 0;
 	socklen_t len = sizeof(domain);
@@ -60,7 +60,7 @@ tcp_sock_known(int fd, const union ip_addr *own, const union ip_addr *there)
 {
 	/* Within a host there is nothing to be polite to: congestion control that paces (BBR) costs
 	 * a third of the throughput there. */
-	if (ip_same_host(own, there) && !is_local(fd))
+	if (ip_same_host(own, there) && !tcp_sock_is_local(fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 }
 
@@ -141,7 +141,7 @@ tcp_sock_accept(int listen_fd)
 
 	if (fd < 0)
 		return -errno;
-	if (is_local(fd))
+	if (tcp_sock_is_local(fd))
 		tune_local(fd);
 	else
 		tune(fd);

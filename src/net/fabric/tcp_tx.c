@@ -4,9 +4,8 @@
  */
 #include <errno.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
-#include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_ring.h"
 
 static const uint8_t zeros[16 * 1024];
 
@@ -122,6 +121,12 @@ item_advance(struct tcp_item *item, size_t *n)
 	return item->head_off == item->head_len && item->trail_off == item->trail_len;
 }
 
+static bool
+is_switch(const struct tcp_item *item)
+{
+	return item->head[0] == BLOCK_SWITCH;
+}
+
 static void
 item_sent(struct tcp_conn *conn, struct tcp_item *item)
 {
@@ -132,8 +137,12 @@ item_sent(struct tcp_conn *conn, struct tcp_item *item)
 		break;
 	case ITEM_RMA:
 		((struct tcp_rma_priv *)item)->state = RMA_WAITING;
+		if (rma_of_item(item)->unconfirmed)
+			tcp_rma_end(conn->ep, rma_of_item(item), 0);
 		break;
 	case ITEM_ANSWER:
+		if (is_switch(item))
+			tcp_ring_switch_sent(conn);
 		conn->answer_nr--;
 		tcp_item_put(conn->ep, item);
 		break;
@@ -144,7 +153,7 @@ void
 tcp_conn_flush(struct tcp_conn *conn)
 {
 	struct iovec iov[TCP_TX_IOV];
-	struct msghdr msg = {.msg_iov = iov};
+	uint32_t nr;
 	struct tcp_item *item;
 	struct list *pos;
 	size_t total = 0;
@@ -159,20 +168,21 @@ tcp_conn_flush(struct tcp_conn *conn)
 			conn_flush_later(conn);
 			return;
 		}
-		msg.msg_iovlen = 0;
+		nr = 0;
 		list_for_each (pos, &conn->txq) {
 			item = list_entry(pos, struct tcp_item, link);
-			if (msg.msg_iovlen + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV)
+			if (nr + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV)
 				break;
-			msg.msg_iovlen += item_gather(item, iov + msg.msg_iovlen,
-						      TCP_TX_IOV - (uint32_t)msg.msg_iovlen);
+			nr += item_gather(item, iov + nr, TCP_TX_IOV - nr);
+			if (is_switch(item))
+				break;
 		}
-		sent = sendmsg(conn->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
+		sent = tcp_stream_write(conn, iov, nr);
 		if (sent < 0 && errno == EINTR)
 			continue;
 		if (sent < 0) {
 			if (errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM)
-				tcp_conn_pollout(conn, true);
+				tcp_conn_pollout(conn, !conn->tx_shared);
 			else
 				tcp_conn_close(conn, true);
 			return;

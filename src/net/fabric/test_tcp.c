@@ -1,10 +1,11 @@
-/* The TCP fabric by itself, over both kinds of sockets: transfers taken back or revoked in the
- * middle, broken connections. */
+/* The TCP fabric by itself, over both kinds of sockets and over shared memory: transfers taken back
+ * or revoked in the middle, broken connections. */
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -16,6 +17,7 @@
 
 #include "base/log.h"
 #include "net/fabric/fabric.h"
+#include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
 #include "net/rpc/rpc.h"
 
@@ -45,12 +47,15 @@ struct pair {
 	int op_rc;
 };
 
+static bool anonymous; /* senders show no right */
+
 static void
 on_recv(void *arg, struct fab_rx *rx, const uint8_t *msg, uint32_t len)
 {
 	struct end *e = arg;
 
-	fab_sender_proven(e->ep);
+	if (!anonymous)
+		fab_sender_proven(e->ep);
 	e->recv_nr++;
 	e->last = msg[0];
 }
@@ -119,6 +124,29 @@ message(struct pair *p, struct end *from, struct end *to, uint8_t what)
 
 static bool no_local; /* TCP on one host, too */
 
+static bool shared; /* a pair starts with rings */
+
+static struct tcp_conn *
+conn_of(const struct end *e)
+{
+	return list_first(&tcp_ep(e->ep)->conns, struct tcp_conn, link);
+}
+
+static bool
+is_shared(const struct end *e)
+{
+	return conn_of(e)->rx_shared && conn_of(e)->tx_shared;
+}
+
+static void
+keep_busy(struct pair *p)
+{
+	for (int i = 0; i < 4 * TCP_RING_BUSY; i++) {
+		message(p, &p->a, &p->b, (uint8_t)i);
+		message(p, &p->b, &p->a, (uint8_t)~i);
+	}
+}
+
 static struct net *
 net_new(void)
 {
@@ -154,6 +182,10 @@ pair_open(struct pair *p)
 	    fab_mr_open(p->b.ep, p->b_mem, SIZE, FAB_REMOTE_READ | FAB_REMOTE_WRITE, &p->mr), 0);
 	message(p, &p->a, &p->b, 1);
 	message(p, &p->b, &p->a, 2);
+	if (!shared)
+		return;
+	keep_busy(p);
+	assert_true(is_shared(&p->a) && is_shared(&p->b));
 }
 
 /* Both directions still work, over the connection there was. */
@@ -251,6 +283,28 @@ test_move(void **state)
 	wait_op(&p, -DER_CANCELED);
 	move(&p, false, SIZE - 10, 10);
 	wait_op(&p, 0);
+	pair_close(&p, false);
+}
+
+/* A message behind an unconfirmed put finds its bytes there, and counted. */
+static void
+test_unconfirmed(void **state)
+{
+	struct pair p;
+
+	pair_open(&p);
+	p.op = (struct fab_rma){.put = true,
+				.unconfirmed = true,
+				.iov_nr = 1,
+				.iov = {{p.a_mem, SIZE}},
+				.key = p.mr->key,
+				.done = on_moved,
+				.arg = &p};
+	assert_int_equal(fab_rma(p.a.ep, p.a.peer, &p.op), 0);
+	wait_op(&p, 0);
+	message(&p, &p.a, &p.b, 7);
+	assert_int_equal(p.mr->written, SIZE);
+	assert_memory_equal(p.a_mem, p.b_mem, SIZE);
 	pair_close(&p, false);
 }
 
@@ -565,6 +619,113 @@ test_toward(void **state)
 	pair_close(&p, false);
 }
 
+/* Only a local connection that has shown some right gets rings, also in the middle of a transfer.
+ */
+static void
+test_switch(void **state)
+{
+	struct pair p;
+
+	anonymous = true;
+	pair_open(&p);
+	keep_busy(&p);
+	assert_int_equal(tcp_ep(p.a.ep)->ring_nr + tcp_ep(p.b.ep)->ring_nr, 0);
+	pair_close(&p, false);
+	anonymous = false;
+	for (int put = 0; put < 2; put++) {
+		pair_open(&p);
+		for (int i = 0; i < TCP_RING_BUSY + 4; i++) {
+			memset(p.a_mem, i, 3 << 20);
+			move(&p, put, 0, 3 << 20);
+			wait_op(&p, 0);
+			assert_memory_equal(p.a_mem, p.b_mem, 3 << 20);
+		}
+		assert_int_equal(is_shared(&p.a) && is_shared(&p.b), !no_local);
+		pair_close(&p, false);
+	}
+}
+
+static void
+step_end(struct end *e)
+{
+	struct xs_source *src = &tcp_ep(e->ep)->src;
+
+	if (!src->prepare_sleep(src) ||
+	    poll(&(struct pollfd){.fd = src->fd, .events = POLLIN}, 1, 0) == 1)
+		src->poll(src);
+}
+
+/* Both ends sleep whenever they may, and run only when their descriptor says so. */
+static void
+test_sleepers(void **state)
+{
+	uint64_t rnd = 1;
+	struct pair p;
+
+	pair_open(&p);
+	for (int i = 0; i < 200; i++) {
+		size_t len = 3 + (rnd >> 33) % (i % 2 == 0 ? 100 : 3 * TCP_RING_BYTES);
+
+		memset(p.a_mem, i, len);
+		move(&p, i % 3 == 0, 0, len);
+		for (int steps = 0; !p.op_ended; steps++) {
+			assert_true(steps < 10000);
+			rnd = rnd * 6364136223846793005ull + 1442695040888963407ull;
+			step_end(rnd >> 63 ? &p.a : &p.b);
+		}
+		assert_int_equal(p.op_rc, 0);
+		assert_memory_equal(p.a_mem, p.b_mem, len);
+	}
+	pair_close(&p, false);
+}
+
+/* A message that was sent before the connection ended still arrives. */
+static void
+test_last_words(void **state)
+{
+	struct fab_tx *tx;
+	struct pair p;
+
+	pair_open(&p);
+	step_end(&p.b);
+	tx = fab_tx_alloc(p.a.ep, 1);
+	tx->buf[0] = 77;
+	tx->len = 1;
+	tx->done = on_sent;
+	tx->arg = &p.a;
+	assert_int_equal(fab_send(p.a.ep, p.a.peer, tx), 0);
+	assert_int_equal(fab_peer_reset(p.a.ep, p.a.peer), 0);
+	settle(&p);
+	assert_int_equal(p.b.last, 77);
+	assert_int_equal(p.b.lost_nr, 1);
+	pair_close(&p, true);
+}
+
+/* Garbage in the shared memory costs that connection and no more. */
+static void
+test_garbage(void **state)
+{
+	char line[256];
+	uint8_t *first = NULL, *end = NULL;
+	struct pair p;
+	FILE *maps;
+
+	pair_open(&p);
+	maps = fopen("/proc/self/maps", "r");
+	while (fgets(line, sizeof(line), maps) != NULL)
+		if (strstr(line, "daos-ring") != NULL)
+			sscanf(line, "%p-%p", (void **)&first, (void **)&end);
+	fclose(maps);
+	assert_non_null(first);
+	memset(first, 0x5a, end - first);
+	settle(&p);
+	assert_int_equal(p.a.lost_nr, 1);
+	assert_int_equal(p.b.lost_nr, 1);
+	assert_int_equal(tcp_ep(p.b.ep)->ring_nr, 0);
+	message(&p, &p.a, &p.b, 9);
+	pair_close(&p, true);
+}
+
 int
 main(void)
 {
@@ -575,12 +736,22 @@ main(void)
 	    cmocka_unit_test(test_lost),        cmocka_unit_test(test_mixed),
 	    cmocka_unit_test(test_taken),       cmocka_unit_test(test_toward),
 	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_borrowed),
+	    cmocka_unit_test(test_switch),      cmocka_unit_test(test_unconfirmed),
 	};
-
+	const struct CMUnitTest ring_tests[] = {
+	    cmocka_unit_test(test_move),        cmocka_unit_test(test_pieces),
+	    cmocka_unit_test(test_revoke),      cmocka_unit_test(test_cancel),
+	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
+	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_sleepers),
+	    cmocka_unit_test(test_last_words),  cmocka_unit_test(test_garbage),
+	};
 	int rc;
 
 	log_set_level(LOG_LVL_CRIT);
 	rc = cmocka_run_group_tests_name("local sockets", tests, NULL, NULL);
+	shared = true;
+	rc += cmocka_run_group_tests_name("shared memory", ring_tests, NULL, NULL);
+	shared = false;
 	no_local = true;
 	return rc + cmocka_run_group_tests_name("TCP", tests, NULL, NULL);
 }

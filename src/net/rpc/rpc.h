@@ -136,6 +136,9 @@ void rpc_peer_admit(struct rpc_peer *peer);
 enum rpc_bulk_access {
 	RPC_BULK_READ = 1,  /* the peer may read it (writes by the application) */
 	RPC_BULK_WRITE = 2, /* the peer may write it */
+	/* It is for one call, which names it in rpc_call.bulk. The server then need not wait for
+	 * its pushes to arrive before it replies: the caller counts what has come. */
+	RPC_BULK_COUNTED = 16,
 };
 struct rpc_bulk; /* local registered memory */
 /* What travels: produced by rpc_bulk_describe(), opaque bytes inside a body. */
@@ -176,6 +179,7 @@ struct rpc_call {
 	const struct iovec *body; /* pieces of the request body, copied or sent before return */
 	uint32_t body_nr;
 	uint64_t deadline_ns; /* monotonic; 0 = RPC_DEADLINE_DEFAULT_MS from now */
+	const struct rpc_bulk *bulk; /* with RPC_BULK_COUNTED, or NULL */
 	/* out */
 	int status; /* the handler's code, valid when rpc_call_send returned 0 */
 	uint32_t reply_map_ver;

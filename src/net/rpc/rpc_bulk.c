@@ -130,6 +130,8 @@ bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 	struct remote_seg segs[RPC_BULK_SEG_MAX];
 	struct remote_guard guard = {0};
 
+	if (!fab->ordered)
+		access &= ~(uint32_t)RPC_BULK_COUNTED;
 	if (fab->revokes || (fab->pins && access == RPC_BULK_READ))
 		access |= BULK_SHAREABLE;
 	if (!fab->revokes && (access & RPC_BULK_READ)) {
@@ -172,10 +174,10 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 {
 	struct iovec segs[RPC_BULK_SEG_MAX];
 	struct rpc_bulk *bulk;
-	uint32_t i, nr;
+	uint32_t i, nr, rights = access & (RPC_BULK_READ | RPC_BULK_WRITE);
 	int rc = 0;
 
-	if (access == 0 || (access & ~(uint32_t)(RPC_BULK_READ | RPC_BULK_WRITE)) != 0)
+	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)
 		return -DER_CANCELED;
@@ -189,7 +191,7 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	bulk->seq = ep->call_seq;
 	list_push_back(&ep->bulks, &bulk->link);
 	for (i = 0; i < nr && rc == 0; i++) {
-		rc = fab_mr_open(ep->fab, segs[i].iov_base, segs[i].iov_len, access, &bulk->mr[i]);
+		rc = fab_mr_open(ep->fab, segs[i].iov_base, segs[i].iov_len, rights, &bulk->mr[i]);
 		if (rc == 0)
 			bulk->mr_nr++;
 	}
@@ -210,6 +212,16 @@ rpc_bulk_watch(struct rpc_bulk *bulk, void (*fn)(void *arg, const void *buf, siz
 		bulk->mr[i]->arg = arg;
 		bulk->mr[i]->wrote = fn;
 	}
+}
+
+uint64_t
+rpc_bulk_written(const struct rpc_bulk *bulk)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = 0; bulk != NULL && i < bulk->mr_nr; i++)
+		bytes += bulk->mr[i]->written;
+	return bytes;
 }
 
 static void
@@ -458,6 +470,7 @@ op_fill(struct xfer *x, struct fab_rma *op)
 	if (piece > x->left)
 		piece = x->left;
 	op->put = x->put;
+	op->unconfirmed = x->put && (x->remote.access & RPC_BULK_COUNTED) && x->ep->fab->ordered;
 	op->key = x->remote.seg.key;
 	op->addr = x->remote.seg.addr;
 	op->done = op_done;
@@ -470,6 +483,8 @@ op_fill(struct xfer *x, struct fab_rma *op)
 	}
 	remote_skip(&x->remote, len);
 	x->left -= len;
+	if (op->unconfirmed)
+		x->is->pushed += (uint32_t)len;
 }
 
 /* Give the fabric what it takes. -DER_AGAIN: it wants no more at present. */

@@ -196,6 +196,10 @@ rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab
 		return;
 	}
 	call = st->call;
+	if (frame->pushed != 0 && frame->pushed != (uint32_t)rpc_bulk_written(call->bulk)) {
+		rpc_call_end(st, -DER_UNREACH); /* the data was lost with an earlier connection */
+		return;
+	}
 	rc = reply_keep(st, frame, rx);
 	if (rc != 0) {
 		if (rc != -DER_INPROGRESS)

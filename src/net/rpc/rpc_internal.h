@@ -205,6 +205,7 @@ struct rpc_in_state {
 	bool cancel_ack;   /* tell it when the last transfer is over */
 	uint32_t rma_nr;   /* pieces of transfers under way */
 	struct list xfers; /* its transfers, see rpc_bulk.c */
+	uint32_t pushed;   /* bytes that nobody has confirmed */
 	uint32_t reply_map_ver;
 	uint64_t reply_hlc;
 	struct fab_rx *rx;
@@ -306,6 +307,8 @@ int rpc_parts_add(struct rpc_parts **so_far, const struct wire_frame *frame, uin
 void rpc_parts_destroy(struct rpc_parts *parts);
 
 /* --- rpc_bulk.c ------------------------------------------------------------------------------- */
+/* Bytes that peers have written; bulk may be NULL. */
+uint64_t rpc_bulk_written(const struct rpc_bulk *bulk);
 void rpc_bulks_fini(struct rpc_ep *ep);
 /* End the transfers made for a request with rc. */
 void rpc_bulk_wake(struct rpc_in_state *is, int rc);

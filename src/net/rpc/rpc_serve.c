@@ -126,6 +126,7 @@ reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t b
 	    .opc_status = (uint32_t)status,
 	    .map_ver = is->reply_map_ver,
 	    .hlc = is->reply_hlc,
+	    .pushed = status == 0 ? is->pushed : 0,
 	};
 	is->replied = true;
 	reply_send(in->peer, &frame, body, body_nr);

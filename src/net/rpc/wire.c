@@ -181,9 +181,12 @@ wire_frame_next(struct wire_pkt *pkt, struct wire_frame *ret_frame, bool *ret_kn
 	ret_frame->map_ver = get32(p + 20);
 	ret_frame->hlc = get64(p + 24);
 	ret_frame->left_ms = get32(p + 32);
+	ret_frame->pushed = get32(p + 36);
 	ret_frame->body = p + WIRE_FRAME_HDR;
 	*ret_known = ret_frame->type == WIRE_REQUEST && ret_frame->id != 0;
-	if (p[1] != 0 || get16(p + 2) != 0 || get32(p + 36) != 0)
+	if (p[1] != 0 || get16(p + 2) != 0 ||
+	    (ret_frame->pushed != 0 && ret_frame->type != WIRE_REPLY &&
+	     ret_frame->type != WIRE_PART))
 		goto bad;
 	if (ret_frame->body_len > left - WIRE_FRAME_HDR)
 		goto bad;
@@ -252,7 +255,7 @@ wire_frame_encode(void *buf, const struct wire_frame *frame)
 	put32(p + 20, frame->map_ver);
 	put64(p + 24, frame->hlc);
 	put32(p + 32, frame->left_ms);
-	put32(p + 36, 0);
+	put32(p + 36, frame->pushed);
 	return p + WIRE_FRAME_HDR;
 }
 

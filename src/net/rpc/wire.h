@@ -15,7 +15,7 @@
  *	28 u32 CRC-32C of the packet, these four		24 u64 hybrid clock
  *	   bytes taken as zero
  *	32 addr_len bytes: sender's address		32 u32 milliseconds left until the deadline
- *	   without "provider://"			36 u32 reserved, zero
+ *	   without "provider://"			36 u32 reply: unconfirmed bytes pushed
  *	   zeros up to a multiple of 8			40 body_len bytes, zeros up to a multiple of
  *8
  *
@@ -77,6 +77,7 @@ struct wire_frame {
 	uint32_t map_ver;
 	uint64_t hlc;
 	uint32_t left_ms;
+	uint32_t pushed;
 	const uint8_t *body;
 };
 
