@@ -2,7 +2,7 @@
 import contextlib
 import os
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .procs import call
 
@@ -13,6 +13,7 @@ class Link:
     server_host: str
     server: list[str]  # a command that starts with these words runs on the servers' side
     client: list[str]
+    used_ports: set[int] = field(default_factory=set)
 
 
 LOOPBACK = Link("lo", "localhost", [], [])

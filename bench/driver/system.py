@@ -54,15 +54,17 @@ class System:
         first = int(os.environ.get("DAOS_TEST_PORT", 15000))
         for base in range(first, first + 5000, 128):  # below the ports that the kernel gives to connections
             ports = [base, base + 1] + [base + 8 + 4 * i + k for i in range(self.ranks) for k in range(self.targets + 1)]
-            if all(port_free(p) for p in ports):
+            if base not in self.link.used_ports and all(port_free(p) for p in ports):
                 break
         else:
             die("no free ports")
+        if self.link is not LOOPBACK:  # port_free() cannot see into a namespace
+            self.link.used_ports.add(base)
         host = self.link.server_host
         self.telemetry_port = base + 1
         common = f"name: daos_server\nport: {base}\n"
         yml = common + self.transport("server") + (f"mgmt_svc_replicas: [{host}]\nprovider: ofi+tcp\nsocket_dir: {self.path('run')}\n"
-                                                   f"telemetry_port: {self.telemetry_port}\n"
+                                                   f"control_iface: {self.link.interface}\ntelemetry_port: {self.telemetry_port}\n"
                                                    f"control_log_file: {self.path('log', 'daos_server.log')}\nengines:\n")
         for i in range(self.ranks):
             yml += (f"- targets: {self.targets}\n  fault_path: /local/rank{i}\n  fabric_iface: {self.link.interface}\n"
