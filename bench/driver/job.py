@@ -1,4 +1,4 @@
-"""Processes of dfs_io that run the same phase at the same time on one system."""
+"""Processes of dfs_io or obj_tx that run the same phase at the same time on one system."""
 import json
 import subprocess
 from typing import Any
@@ -16,14 +16,19 @@ def client_env(system: System) -> dict[str, str]:
 
 
 class Job:
-    def __init__(self, bench: Any, system: System, mib: int, process_nr: int = 1, cont: str = System.CONT) -> None:
+    def __init__(self, bench: Any, system: System, argv: list[str], first_phase: str, process_nr: int = 1) -> None:
         self.bench, self.system = bench, system
         self.procs: list[subprocess.Popen[str]] = []
         for _ in range(process_nr):  # one after the other, because the first one fills the shared file
-            proc = subprocess.Popen([*system.link.client, bench.tool("dfs_io"), system.POOL, cont, str(mib)], text=True,
+            proc = subprocess.Popen([*system.link.client, bench.tool(argv[0]), *argv[1:]], text=True,
                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=client_env(system), preexec_fn=own_child)
             self.procs.append(proc)
-            self.ask([proc], "drop", 0)
+            self.tell([proc], first_phase, 0)
+            self.answers([proc], first_phase)
+
+    @classmethod
+    def of_files(cls, bench: Any, system: System, mib: int, process_nr: int = 1, cont: str = System.CONT) -> "Job":
+        return cls(bench, system, ["dfs_io", system.POOL, cont, str(mib)], "drop", process_nr)
 
     def close(self) -> None:
         for proc in self.procs:
@@ -35,24 +40,28 @@ class Job:
         return self.system.pids() + [proc.pid for proc in self.procs]
 
     @staticmethod
-    def ask(procs: list[subprocess.Popen[str]], phase: str, seconds: float) -> list[dict[str, float]]:
+    def tell(procs: list[subprocess.Popen[str]], phase: str, seconds: float) -> None:
         for proc in procs:
             assert proc.stdin is not None
             proc.stdin.write(f"{phase} {seconds}\n")
             proc.stdin.flush()
+
+    @staticmethod
+    def answers(procs: list[subprocess.Popen[str]], phase: str) -> list[dict[str, float]]:
         lines = [proc.stdout.readline() for proc in procs if proc.stdout is not None]
         if not all(lines):
-            raise Failed(f"dfs_io ended in phase {phase}")
+            raise Failed(f"a client ended in phase {phase}")
         return [json.loads(line) for line in lines]
 
-    def run(self, phase: str, seconds: float) -> Sample:
-        wait_quiet(self.bench.args.quiet)
+    def run(self, phase: str, seconds: float, wait: bool = True) -> Sample:
+        wait_quiet(self.bench.args.quiet if wait else 0)
         meter = Meter(self.pids())
-        results = self.ask(self.procs, phase, seconds)
+        self.tell(self.procs, phase, seconds)
+        results = self.answers(self.procs, phase)
         meter.stop()
         ops = sum(result["ops"] for result in results)
         if ops == 0:
-            raise Failed(f"dfs_io did nothing in phase {phase}")
+            raise Failed(f"the clients did nothing in phase {phase}")
         return Sample(ops / max(result["wall_s"] for result in results), meter.own / ops, meter.others(),
                       {"client_cpu": sum(result["cpu_s"] for result in results) / ops})
 

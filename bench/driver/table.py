@@ -7,6 +7,7 @@ GROUPS = {
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
     "versus": "this build beside another commit, through libdfs on one target unless a row says otherwise",
+    "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",

@@ -135,7 +135,7 @@ class Versus:
     def libdfs(self, setting: str, systems: tuple[System, System], goal_of: Callable[[Row], float | None],
                names: tuple[str, ...] = tuple(MEASUREMENTS)) -> None:
         with contextlib.ExitStack() as stack:
-            ours, theirs = (stack.enter_context(contextlib.closing(Job(self.bench, system, FILE_MIB))) for system in systems)
+            ours, theirs = (stack.enter_context(contextlib.closing(Job.of_files(self.bench, system, FILE_MIB))) for system in systems)
 
             def measure(phases: list[str], rows: list[Row]) -> None:
                 runs = self.turns(lambda: ours.sequence(phases), lambda: theirs.sequence(phases))
