@@ -643,6 +643,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		flags |= VOS_FETCH_NEED_RECX;
 	if ((m->rw_flags & OBJ_RW_SUMS) && !(m->rw_flags & OBJ_RW_SIZE_ONLY))
 		flags |= VOS_FETCH_NEED_SUMS;
+	if (in->opc == OPC_OBJ_FETCH)
+		flags |= VOS_FETCH_READER_CHECKS;
 	if (m->rw_flags & OBJ_RW_DISTRUST)
 		flags |= VOS_FETCH_DISTRUST;
 	if (m->rw_flags & OBJ_RW_PART)

@@ -21,6 +21,7 @@
 #include <stdlib.h>
 
 #include "store/vos/dtx/vos_order.h"
+#include "store/vos/index/vos_resume.h"
 
 enum {
 	STEP_VERS = 256, /* versions looked at in one transaction, about */
@@ -233,6 +234,7 @@ struct since {
 	const struct vos_order *order;
 	struct vos_part *part;
 	uint32_t nr, cap;
+	struct vos_resume resume;
 };
 
 /* Records [a, b), merged with what is before if nothing tells them apart. */
@@ -300,12 +302,15 @@ since_array(struct since *s, const struct vos_krec *k, struct vos_ord hidden)
 	struct vos_seg seg;
 	int rc;
 
+	if (s->resume.from.idx > pos)
+		pos = s->resume.from.idx;
 	rc = vos_seg_iter_init(&it, s->cont->pool->heap, k);
 	if (rc == 0)
 		rc = vos_seg_iter_from(&it, pos);
 	while (rc == 0 && pos < end) {
 		uint64_t a, b;
 
+		s->resume.reached.idx = pos;
 		rc = vos_seg_iter_get(&it, &seg);
 		if (rc != 0 || seg.start >= end)
 			break;
@@ -366,9 +371,11 @@ since_look(struct since *s)
 	if (rc != 0)
 		return rc;
 	if (off[2] != 0 && k.child != 0)
-		return since_array(s, &k, hidden); /* -DER_INVAL: a single value */
-	return part_add(s, s->range->recx.rx_idx, s->range->recx.rx_idx + s->range->recx.rx_nr,
-			hidden.epoch, 0, true);
+		rc = since_array(s, &k, hidden); /* -DER_INVAL: a single value */
+	else
+		rc = part_add(s, s->range->recx.rx_idx,
+			      s->range->recx.rx_idx + s->range->recx.rx_nr, hidden.epoch, 0, true);
+	return rc == PARTS_FULL ? 0 : rc;
 }
 
 /* Fills s->part, which is the caller's also on errors. */
@@ -386,9 +393,7 @@ since_run(struct since *s)
 	s->cont->refs++;
 	do
 		rc = since_look(s);
-	while (heap_retry(heap, &rc));
-	if (rc == PARTS_FULL)
-		rc = 0;
+	while (vos_resume_retry(heap, &s->resume, &rc));
 	return vos_call_end(s->cont, rc);
 }
 

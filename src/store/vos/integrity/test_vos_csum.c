@@ -1051,6 +1051,38 @@ test_args(void **state)
 	run(args, &c);
 }
 
+/* A chunk that small writes have cut into a thousand pieces is read and compared once. */
+static int
+combed(void *arg)
+{
+	struct cs *c = arg;
+	struct vos_csum_stats stats;
+	struct vos_pool *pool;
+
+	check_rc(cs_open(c), 0);
+	check_rc(put(c, 0, 65536), 0);
+	for (uint32_t at = 1; at < 65536; at += 32)
+		check_rc(put(c, at, 1), 0);
+	/* Without the verification of cs_reopen(), so that the lookup misses its pages. */
+	vos_cont_close(c->cont);
+	vos_pool_close(c->t.pool);
+	check_rc(vos_pool_open(c->t.dir, c->t.xs, &c->t.conf, &c->t.pool), 0);
+	pool = c->t.pool;
+	check_rc(vos_cont_open(pool, uuid, &c->cont), 0);
+	check(get(c, 0, 65536) == 65536 && memcmp(c->got, c->want, 65536) == 0);
+	vos_pool_csum_stats(pool, &stats);
+	/* The small values are compared in every pass of the lookup. */
+	check(stats.checked_bytes >= 65536 && stats.checked_bytes < 2 * 65536);
+	return cs_close(c);
+}
+
+static void
+test_combed(void **state)
+{
+	run(combed,
+	    &(struct cs){.conf = {.csum_type = DAOS_PROP_CO_CSUM_CRC32, .csum_chunk = 32768}});
+}
+
 int
 main(void)
 {
@@ -1060,7 +1092,7 @@ main(void)
 	    cmocka_unit_test(test_flips_other), cmocka_unit_test(test_trust),
 	    cmocka_unit_test(test_large),       cmocka_unit_test(test_merge),
 	    cmocka_unit_test(test_scrub_all),   cmocka_unit_test(test_evicted),
-	    cmocka_unit_test(test_args),
+	    cmocka_unit_test(test_args),        cmocka_unit_test(test_combed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

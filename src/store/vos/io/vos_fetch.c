@@ -209,7 +209,7 @@ vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_of
 		data_prefetch(f->cont->pool->data, read_off / SPACE_BLOCK);
 	f->nvme_bytes += read_len;
 	/* one run, both of what is wanted and of what is read? */
-	if (last != NULL && last->off + last->len == off && read_off == off &&
+	if (last != NULL && last->off + last->len == off && read_off == off && last->read_len > 0 &&
 	    last->read_off + last->read_len == off) {
 		last->len += len;
 		last->read_len += read_len;
@@ -222,6 +222,16 @@ vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_of
 	f->pieces[f->piece_nr - 1].read_len = read_len;
 	f->nvme_pieces++;
 	return 0;
+}
+
+int
+vos_fetch_nvme_of(struct vos_fetch *f, uint32_t owner, uint64_t off, uint64_t len)
+{
+	int rc = piece_new(f, FETCH_NVME, off, len);
+
+	if (rc == 0)
+		f->pieces[f->piece_nr - 1].owner = owner;
+	return rc;
 }
 
 static int
@@ -422,6 +432,7 @@ fetch_segments(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struc
 	if (rc == -DER_NONEXIST)
 		rc = vos_seg_iter_seek(&it, BTREE_GT, pos);
 	while (rc == 0 && pos < end) {
+		f->resume.reached.idx = pos;
 		rc = vos_seg_iter_get(&it, &seg);
 		if (rc != 0)
 			break;
@@ -456,6 +467,11 @@ fetch_extent(struct vos_fetch *f, uint32_t iod, uint32_t recx_idx, const struct 
 
 	if (end < pos)
 		return -DER_INVAL;
+	if (++f->extent_nr < f->resume.from.extent)
+		return 0;
+	if (f->extent_nr == f->resume.from.extent)
+		pos = f->resume.from.idx;
+	f->resume.reached = (struct vos_walk_pos){f->extent_nr, pos};
 	/* Mostly one segment has it all, and a cursor would cost more than everything else. */
 	rc = vos_seg_near(heap, akey, pos, vos_leaf_again(heap, &f->found, akey, pos), &seg);
 	if (rc == 0 && seg.start <= pos && pos < end && end - seg.start <= seg.df.len)
@@ -602,6 +618,8 @@ fetch_lookup(struct vos_fetch *f)
 	f->nvme_bytes = 0;
 	f->nvme_pieces = 0;
 	f->check_nr = 0;
+	f->extent_nr = 0;
+	memset(f->chunks, 0, sizeof(f->chunks));
 	f->hoped = false;
 	f->reuse_nr = 0;
 	f->sums_bytes = 0;
@@ -623,7 +641,10 @@ fetch_lookup(struct vos_fetch *f)
 		rc = vos_krec_get(heap, obj, VOS_KEY_OBJ, &k);
 		if (rc != 0)
 			return rc;
-		saw_key(f, &k);
+		/* Every write of the object changes its record, but only a punch concerns this
+		 * dkey. */
+		if (k.punch != 0)
+			saw_key(f, &k);
 		rc = vos_hidden(heap, &k, f->io.epoch, hidden, &hidden);
 		if (rc != 0)
 			return rc;
@@ -677,10 +698,11 @@ views_of(const struct fetch_piece *piece)
 }
 
 static void
-views_add(struct vos_fetch *f, const struct fetch_piece *piece)
+views_add(struct vos_fetch *f, struct fetch_piece *piece)
 {
 	uint64_t off = piece->read_off, end = off + piece->read_len, next;
 
+	piece->view_first = f->view_nr;
 	for (; off < end; off = next) {
 		next = off / SPACE_BLOCK * SPACE_BLOCK + VOS_VIEWED_MAX;
 		if (next > end)
@@ -821,22 +843,21 @@ vos_fetch_iov_view(struct vos_fetch *f, const struct fetch_view *v, uint64_t ski
 	return 0;
 }
 
-/* What is wanted of a piece, from its views, which begin at *v. */
+/* What is wanted of a piece, from its own views or its owner's. */
 static int
-iov_add_piece(struct vos_fetch *f, const struct fetch_piece *piece, const struct fetch_view **v)
+iov_add_piece(struct vos_fetch *f, const struct fetch_piece *piece)
 {
-	uint64_t skip = piece->off - piece->read_off, left = piece->len, n;
-	uint32_t k;
+	const struct fetch_piece *owner = piece->read_len > 0 ? piece : &f->pieces[piece->owner];
+	uint64_t skip = piece->off - owner->read_off, left = piece->len, n;
 	int rc = 0;
 
-	for (k = views_of(piece); rc == 0 && k > 0; k--, (*v)++) {
-		if (skip >= (*v)->len) {
-			skip -= (*v)->len;
+	for (const struct fetch_view *v = &f->views[owner->view_first]; rc == 0 && left > 0; v++) {
+		if (skip >= v->len) {
+			skip -= v->len;
 			continue;
 		}
-		n = (*v)->len - skip < left ? (*v)->len - skip : left;
-		if (n != 0)
-			rc = vos_fetch_iov_view(f, *v, skip, n);
+		n = MIN(v->len - skip, left);
+		rc = vos_fetch_iov_view(f, v, skip, n);
 		skip = 0;
 		left -= n;
 	}
@@ -846,7 +867,6 @@ iov_add_piece(struct vos_fetch *f, const struct fetch_piece *piece, const struct
 static int
 iovs_build(struct vos_fetch *f)
 {
-	const struct fetch_view *v = f->views;
 	uint32_t i, j;
 	int rc = 0;
 
@@ -863,7 +883,7 @@ iovs_build(struct vos_fetch *f)
 			else if (piece->kind == FETCH_BUF)
 				rc = iov_add(f, f->buf + piece->off, piece->len);
 			else if (piece->kind == FETCH_NVME)
-				rc = iov_add_piece(f, piece, &v);
+				rc = iov_add_piece(f, piece);
 		}
 		fi->iov_nr = f->iov_nr - fi->iov_first;
 	}
@@ -918,9 +938,10 @@ fetch_load(struct vos_fetch *f)
 	struct space_hold hold;
 	int rc, rc2;
 
+	f->resume = (struct vos_resume){0};
 	do
 		rc = fetch_lookup(f);
-	while (heap_retry(pool->heap, &rc));
+	while (vos_resume_retry(pool->heap, &f->resume, &rc));
 	if (rc != 0) {
 		rc2 = heap_wait_durable(pool->heap, heap_seen_lsn(pool->heap));
 		return rc2 != 0 ? rc2 : rc;

@@ -4,6 +4,7 @@
 #define STORE_VOS_FETCH_H
 
 #include "store/vos/index/vos_early.h"
+#include "store/vos/index/vos_resume.h"
 
 enum {
 	IOD_INL = 2,
@@ -13,6 +14,7 @@ enum {
 	BUF_INL = 4096,
 	CHECK_INL = 16,
 	SUMS_INL = 64,
+	CHUNKS_KNOWN = 4,
 };
 
 struct fetch_iod {
@@ -36,6 +38,15 @@ struct fetch_piece {
 	/* NVME: what is read, at least the part wanted; more where it is to be compared with
 	 * checksums of whole chunks. */
 	uint64_t read_off, read_len;
+	uint32_t owner; /* NVME with read_len 0: the earlier piece that reads these bytes too */
+	uint32_t view_first; /* NVME with read_len > 0 */
+};
+
+/* Chunks that an earlier piece reads and compares whole. Small writes can cut one chunk into
+ * thousands of pieces, which must not read it again each. */
+struct fetch_chunk {
+	uint64_t dev_off, len; /* len 0: none */
+	uint32_t piece, check;
 };
 
 struct fetch_view {
@@ -108,6 +119,9 @@ struct vos_fetch {
 	uint64_t sums_bytes;
 	uint64_t nvme_bytes; /* read */
 	uint32_t nvme_pieces;
+	struct vos_resume resume;
+	uint32_t extent_nr;                      /* that this lookup has begun */
+	struct fetch_chunk chunks[CHUNKS_KNOWN]; /* the last one used first */
 	bool hopeful;  /* checksums of blocks may be left aside ... */
 	bool hoped;    /* ... and some were */
 	bool distrust; /* check also what cache memory says has been checked */
@@ -142,6 +156,8 @@ vos_fetch_grow(struct vos_fetch *f, void *list, const void *inl, uint32_t *cap, 
  * stream. */
 int vos_fetch_nvme(struct vos_fetch *f, uint64_t off, uint64_t len, uint64_t read_off,
 		   uint64_t read_len);
+/* The same for bytes that the piece `owner` reads already. */
+int vos_fetch_nvme_of(struct vos_fetch *f, uint32_t owner, uint64_t off, uint64_t len);
 /* Append [skip, skip + left) of a view to the segments. */
 int vos_fetch_iov_view(struct vos_fetch *f, const struct fetch_view *v, uint64_t skip,
 		       uint64_t left);

@@ -197,12 +197,57 @@ hope(struct vos_fetch *f, const struct vos_seg *seg, const struct vos_ver_df *ve
 	return vos_fetch_nvme(f, off, len, off, len);
 }
 
+/* Moves the entry for these bytes to the front. False: there was none, and it is new. */
+static bool
+chunk_find(struct vos_fetch *f, uint64_t dev_off, uint64_t len)
+{
+	struct fetch_chunk chunk = {.dev_off = dev_off, .len = len};
+	uint32_t i = 0;
+	bool found;
+
+	while (!(found = f->chunks[i].dev_off == dev_off && f->chunks[i].len == len) &&
+	       i < CHUNKS_KNOWN - 1)
+		i++;
+	if (found)
+		chunk = f->chunks[i];
+	memmove(f->chunks + 1, f->chunks, i * sizeof(chunk));
+	f->chunks[0] = chunk;
+	return found;
+}
+
+/* The bytes wanted are at off; all that the check covers is read, once for all pieces in it. */
+static int
+whole_add(struct vos_fetch *f, const struct fetch_check *check, const struct cover *c, uint64_t off)
+{
+	struct fetch_chunk *chunk = &f->chunks[0];
+	int rc;
+
+	if (chunk_find(f, c->addr, check->cover_len)) {
+		f->checks[chunk->check].at = f->checks[chunk->check].cover_at;
+		f->checks[chunk->check].len = check->cover_len;
+		return vos_fetch_nvme_of(f, chunk->piece, off, check->len);
+	}
+	rc = check_note(f, check, c->sum, c->sum_nr * f->cont->csum.len);
+	if (rc == 0)
+		rc = vos_fetch_nvme(f, off, check->len, c->addr, check->cover_len);
+	chunk->check = f->check_nr - 1;
+	chunk->piece = f->piece_nr - 1;
+	return rc;
+}
+
+static bool
+reader_checks(const struct vos_fetch *f)
+{
+	return (f->flags & VOS_FETCH_READER_CHECKS) && f->cont->pool->mapped && !f->distrust;
+}
+
 int
 vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct vos_seg *seg,
 		  const struct vos_ver_df *ver, uint64_t lo, uint64_t hi, const void **ret_data)
 {
 	struct heap *heap = f->cont->pool->heap;
 	uint64_t recs = csum_chunk_recs(f->cont->csum_chunk, ver->rec_size), skip;
+	uint32_t reuse_nr = f->reuse_nr;
 	struct fetch_check check;
 	const uint8_t *p = NULL;
 	struct vos_sums sums;
@@ -227,6 +272,10 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 		rc = reuse_find(f, iod, recx, recs, &c, lo, hi);
 	if (rc != 0)
 		return rc;
+	if (span.kind == VOS_VER_NVME && f->reuse_nr > reuse_nr &&
+	    f->reuse[reuse_nr].nr == c.sum_nr && reader_checks(f))
+		return vos_fetch_nvme(f, c.addr, c.nr * ver->rec_size, c.addr,
+				      c.nr * ver->rec_size);
 	skip = (lo - c.idx) * ver->rec_size;
 	if (span.kind == VOS_VER_INLINE) {
 		rc = cover_inline(f, iod, ver, &c, &p);
@@ -248,12 +297,10 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	check.at = f->nvme_bytes + (check.whole ? skip : 0);
 	check.cover_at = f->nvme_bytes;
 	check.cover_len = c.nr * ver->rec_size;
+	if (check.whole)
+		return whole_add(f, &check, &c, c.addr + skip);
 	rc = check_note(f, &check, c.sum, c.sum_nr * f->cont->csum.len);
-	if (rc != 0)
-		return rc;
-	if (!check.whole)
-		return vos_fetch_nvme(f, c.addr + skip, check.len, c.addr + skip, check.len);
-	return vos_fetch_nvme(f, c.addr + skip, check.len, c.addr, check.cover_len);
+	return rc != 0 ? rc : vos_fetch_nvme(f, c.addr + skip, check.len, c.addr + skip, check.len);
 }
 
 static int
