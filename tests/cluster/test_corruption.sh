@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests flipped
-full_tests scrubbed flipped_coded flipped_coded_twice flipped_metadata
+full_tests scrubbed flipped_coded flipped_coded_twice flipped_metadata flipped_in_memory
 long_tests flipped_twice
 
 flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P engines, of groups of K + P; all is read right and made good
@@ -164,3 +164,33 @@ flipped_metadata() { # under load bits change in small files on the metadata tie
 }
 
 flipped_twice() { flip_under_load rot4 RP_3G1 1 2; }
+
+flipped_in_memory() { # storage on tmpfs is mapped: it survives killed engines, and a changed byte is never returned
+	local ram=$work/ram m=$work/ram-mount
+	in_memory() { daos-local "$1" --dir "$ram/sys" "${@:2}"; }
+	change() { # change N: line 2000 of the first N copies
+		grep -obUaH 'line 02000 of' "$ram"/sys/storage/engine*/nvme/*.data | head -n "$1" | while IFS=: read -r file at _; do
+			printf L | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
+		done
+	}
+	copies() { [ "$(cat "$ram"/sys/storage/engine*/nvme/*.data | grep -oa 'line 02000 of' | wc -l)" -ge "$1" ]; }
+	mkdir -p "$ram" "$m"
+	mount -t tmpfs -o size=2g ram "$ram" || skip "cannot mount a tmpfs"
+	trap 'fusermount3 -uz "$work/ram-mount" || true; daos-local remove --dir "$work/ram/sys"; umount "$work/ram"' EXIT
+	in_memory start --mount "$ram/home" --port $((port + 1)) --ranks 2 --size 512MiB
+	export DAOS_AGENT_DRPC_DIR=$ram/sys/run/agent
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 tank two
+	dfuse -m "$m" --pool tank --cont two --disable-caching
+	seq -f 'line %05g of a file in memory' 0 60000 >"$work/lines"
+	dd if="$work/lines" of="$m/file" bs=1M
+	# shellcheck disable=SC2046
+	kill -KILL $(ps -o pid= --ppid "$(cat "$ram/sys/run/daos_server.pid")")
+	dd if="$m/file" bs=1M | cmp - "$work/lines"
+	whole tank
+	copies 2
+	change 2
+	not dd if="$m/file" of=/dev/null bs=1M count=1
+	not dd if="$m/file" of=/dev/null bs=100 skip=600 count=1
+	dd if="$m/file" bs=1M skip=1 | cmp - <(tail -c +1048577 "$work/lines")
+	grep 'checksum mismatch' "$ram"/sys/log/engine*.log
+}
