@@ -2,11 +2,13 @@
  * Preloaded into all processes of a system: counts their sendmsg() calls and the bytes of these, in
  * the file that BENCH_SENDS names. The kernel keeps no such figures for local sockets.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -41,4 +43,14 @@ sendmsg(int fd, const struct msghdr *msg, int flags)
 		atomic_fetch_add_explicit(&sent->bytes, n, memory_order_relaxed);
 	}
 	return n;
+}
+
+/* Bytes that go through shared memory could not be counted. */
+__attribute__((visibility("default"))) int
+memfd_create(const char *name, unsigned int flags)
+{
+	if (strcmp(name, "daos-ring") != 0)
+		return (int)syscall(SYS_memfd_create, name, flags);
+	errno = ENOSYS;
+	return -1;
 }

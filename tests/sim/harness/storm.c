@@ -88,6 +88,9 @@ make_good(struct storm *st)
 		now = stores_repairs(&st->sc).found_nr;
 		SC_CHECK(++nr < SCRUB_NR);
 	} while (st->old ? st->rotten != 0 && nr < 4 : now != found);
+	/* A pass that began late in that time reaches the parity only at the end of its period. */
+	if (st->stripes && stores_compared(&st->sc, &bad) == compared)
+		sim_run_for(st->sc.sim, SCRUB_SEC * SC_SEC);
 	stores_scrub(&st->sc, 0);
 	SC_CHECK(st->flip_nr != 0 || st->spoilt || now == 0);
 	compared = stores_compared(&st->sc, &bad) - compared;
