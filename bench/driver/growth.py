@@ -96,7 +96,8 @@ class Growth:
                 Job.answers(writer.procs, "write")
                 return sample
             versus = Versus(self.bench, GROUP, "alone")
-            runs = versus.turns(lambda: {phase: beside(phase) for phase in ("read", "transact")}, lambda: reader.sequence(["read", "transact"]))
+            phases = ["read", "transact"]
+            runs = versus.turns(lambda: {phase: beside(phase) for phase in phases}, lambda: reader.sequence(phases))
             versus.add("beside a writer: read", runs, "read", None)
             versus.add("beside a writer: read in a transaction", runs, "transact", 0.5)
 
@@ -113,7 +114,8 @@ class Growth:
             alone = median([measure() for _ in range(self.bench.args.repeat)])
             with busy_cores():
                 beside = median([measure() for _ in range(self.bench.args.repeat)])
-        self.bench.table.add(GROUP, "cp -a beside programs on all cores", beside.rate, "op/s", Limit("alone", alone.rate), None, 0.4 * alone.rate)
+        self.bench.table.add(GROUP, "cp -a beside programs on all cores", beside.rate, "op/s", Limit("alone", alone.rate), None,
+                             0.4 * alone.rate)
 
     def run(self) -> None:
         for measure in self.processes, self.targets, self.data, self.pieces, self.transactions, self.crowded:

@@ -32,4 +32,4 @@ def namespaces() -> Iterator[Link]:
             for interface in "lo", "fabric":
                 call(["ip", "-n", name, "link", "set", interface, "up"])
         # Unlike "ip netns exec", nsenter keeps the mounts shared, so a dfuse mount is visible outside.
-        yield Link("fabric", "10.77.0.1", *(["nsenter", f"--net=/run/netns/{name}"] for name in names))
+        yield Link("fabric", "10.77.0.1", ["nsenter", f"--net=/run/netns/{server}"], ["nsenter", f"--net=/run/netns/{client}"])

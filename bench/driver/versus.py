@@ -167,7 +167,8 @@ class Versus:
                 shape, "ior", ["-w", "-r", "-o", "/ior", *options], r"^(write|read) +([\d.]+) ", MIB))
         for shape, options in MDTEST_SHAPES.items():
             self.bench.attempt(self.group, f"{setting}: {shape}", lambda shape=shape, options=options: measure(
-                shape, "mdtest", ["-F", "-n", "10000", "-d", "/mdtest", *options], r"^ +File (creation|stat|read|removal) +:? *([\d.]+)", 0))
+                shape, "mdtest", ["-F", "-n", "10000", "-d", "/mdtest", *options],
+                r"^ +File (creation|stat|read|removal) +:? *([\d.]+)", 0))
 
     def setting(self, name: str, other_prefix: str, parent: str, link: Link) -> None:
         with running(self.bench.args.prefix, parent, link=link) as ours, running(other_prefix, parent, secure=False, link=link) as theirs:

@@ -178,7 +178,7 @@ struct rpc_call {
 	uint64_t hlc;             /* sender's hybrid clock, 0 = none */
 	const struct iovec *body; /* pieces of the request body, copied or sent before return */
 	uint32_t body_nr;
-	uint64_t deadline_ns; /* monotonic; 0 = RPC_DEADLINE_DEFAULT_MS from now */
+	uint64_t deadline_ns;        /* monotonic; 0 = RPC_DEADLINE_DEFAULT_MS from now */
 	const struct rpc_bulk *bulk; /* with RPC_BULK_COUNTED, or NULL */
 	/* out */
 	int status; /* the handler's code, valid when rpc_call_send returned 0 */

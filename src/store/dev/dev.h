@@ -50,7 +50,7 @@ struct dev_ops {
 struct dev {
 	const struct dev_ops *ops;
 	uint64_t size_bytes;
-	bool thin;     /* not all of it is backed: a write may give -DER_NOSPACE */
+	bool thin; /* not all of it is backed: a write may give -DER_NOSPACE */
 	/* Not NULL: the device is memory, and these are its bytes. A store there is as durable as a
 	 * synchronous write, but a crash may tear it at any byte. Not for use after a discard. */
 	uint8_t *map;

@@ -79,7 +79,7 @@ struct space {
 	uint64_t margin_blk;
 	uint64_t scattered_nr;
 
-	struct list holds;   /* space_hold, by seq */
+	struct list holds; /* space_hold, by seq */
 	struct list pins;
 	struct list batches; /* free_batch, by lsn */
 	struct xs_timer prove_timer;

@@ -109,7 +109,7 @@ struct vos_fetch {
 	uint32_t view_nr, view_cap, view_next;
 	bool pinned;
 	struct space_pin pin; /* of the views, if the pool is mapped */
-	uint32_t found_view; /* by the last search, and where it begins in the stream */
+	uint32_t found_view;  /* by the last search, and where it begins in the stream */
 	uint64_t found_pos;
 	uint32_t iov_nr, iov_cap;
 	uint32_t recx_nr, recx_cap;
@@ -122,8 +122,8 @@ struct vos_fetch {
 	struct vos_resume resume;
 	uint32_t extent_nr;                      /* that this lookup has begun */
 	struct fetch_chunk chunks[CHUNKS_KNOWN]; /* the last one used first */
-	bool hopeful;  /* checksums of blocks may be left aside ... */
-	bool hoped;    /* ... and some were */
+	bool hopeful;                            /* checksums of blocks may be left aside ... */
+	bool hoped;                              /* ... and some were */
 	bool distrust; /* check also what cache memory says has been checked */
 	bool reread;   /* a mismatch was seen and the blocks are read from the device again */
 	bool noting;   /* a read has failed: all that is read gets a fetch_check */
