@@ -2,9 +2,12 @@
  * service (log, term and vote, a snapshot of the state). */
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
 #include "server/engine/superblock.h"
+#include "server/mgmt/mscmd.pb-c.h"
+#include "server/mgmt/snapshot_format.h"
 #include "server/mgmt/state.h"
 #include "tests/formats/sample.h"
 
@@ -288,10 +291,49 @@ entries_check(const struct raft_entry *entries, size_t nr, raft_index start)
 	return 0;
 }
 
+/* A container of the first samples has a field that is no longer written: its generation. */
+static void
+drop_generation(struct codec_wr *wr, const void *record, size_t len)
+{
+	Ms__SnapCont *cont = ms__snap_cont__unpack(NULL, len, record);
+	uint32_t unknown_nr = cont->base.n_unknown_fields;
+	uint8_t *buf = malloc(len);
+
+	if (unknown_nr == 1 && cont->base.unknown_fields[0].tag == 7)
+		cont->base.n_unknown_fields = 0;
+	codec_wr_blob(wr, buf, ms__snap_cont__pack(cont, buf));
+	cont->base.n_unknown_fields = unknown_nr;
+	ms__snap_cont__free_unpacked(cont, NULL);
+	free(buf);
+}
+
+static void
+snapshot_as_of_today(struct codec_wr *wr, const struct raft_buffer *stored)
+{
+	struct codec_rd rd;
+
+	codec_rd_init(&rd, stored->base, stored->len);
+	while (rd.err == 0 && codec_rd_left(&rd) > 0) {
+		uint8_t kind = codec_rd_u8(&rd);
+		const void *record;
+		size_t len;
+
+		codec_wr_u8(wr, kind);
+		if (codec_rd_left(&rd) == 0)
+			break;
+		record = codec_rd_blob(&rd, stored->len, &len);
+		if (kind == SNAP_CONT)
+			drop_generation(wr, record, len);
+		else
+			codec_wr_blob(wr, record, len);
+	}
+}
+
 /* The state in the snapshot is what was put in, and gives the very bytes again. */
 static int
 snapshot_check(const struct raft_snapshot *snap)
 {
+	struct codec_wr want;
 	struct state *st;
 	size_t len;
 	void *buf;
@@ -301,7 +343,10 @@ snapshot_check(const struct raft_snapshot *snap)
 	check_rc(state_restore(snap->bufs[0].base, snap->bufs[0].len, &st), 0);
 	check_rc(state_look(st), 0);
 	check_rc(state_snapshot(st, &buf, &len), 0);
-	check(len == snap->bufs[0].len && memcmp(buf, snap->bufs[0].base, len) == 0);
+	codec_wr_init(&want, snap->bufs[0].len);
+	snapshot_as_of_today(&want, &snap->bufs[0]);
+	check(len == want.len && memcmp(buf, want.base, len) == 0);
+	codec_wr_fini(&want);
 	free(buf);
 	state_destroy(st);
 	return 0;

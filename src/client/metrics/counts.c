@@ -15,7 +15,7 @@
 
 #include "base/log.h"
 #include "client/metrics/counts.h"
-#include "client/metrics/counts_format.h"
+#include "client/metrics/counts_layout.h"
 #include "runtime/xs.h"
 
 struct counts *_Atomic counts_own;

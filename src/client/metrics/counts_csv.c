@@ -14,7 +14,7 @@
 #include <uuid/uuid.h>
 
 #include "base/cleanup.h"
-#include "client/metrics/counts_format.h"
+#include "client/metrics/counts_layout.h"
 
 static void
 field_write(FILE *out, const char *text)

@@ -18,7 +18,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
-#include "client/metrics/counts_format.h"
+#include "client/metrics/counts_layout.h"
 #include "runtime/xs.h"
 
 struct counts *

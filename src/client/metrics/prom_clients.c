@@ -5,7 +5,7 @@
 
 #include <daos_errno.h>
 
-#include "client/metrics/counts_format.h"
+#include "client/metrics/counts_layout.h"
 #include "client/metrics/prom.h"
 
 /* Any user can create files; a daemon that reads them must not grow without bound. */

@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "client/metrics/counts_format.h"
+#include "client/metrics/counts_layout.h"
 #include "server/agent/exporter.h"
 
 enum { RETAIN_DEFAULT_S = 60 };

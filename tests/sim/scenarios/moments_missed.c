@@ -227,7 +227,7 @@ scene_much(uint64_t seed)
 
 /* --- a value that goes while it is given --- */
 
-enum { LONG_REC = 2 << 20, TWIN_NR = 2, ASKED_NR = 16 };
+enum { LONG_REC = 8 << 20, TWIN_NR = 2 };
 
 /* The same records of two arrays, or of one of them; no buffer: they are punched. */
 static int
@@ -255,11 +255,13 @@ twins_io(const struct obj *o, bool write, uint32_t first, uint32_t nr, uint8_t *
 		   : daos_obj_fetch(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, nr, iods, sgls, NULL, NULL);
 }
 
-static bool
-count_asked(const struct sim_net_msg *msg, void *arg)
+static uint64_t
+bytes_moved(const struct stage *s)
 {
-	*(uint32_t *)arg += catches_up(msg, NULL);
-	return false;
+	struct sim_net_stats stats;
+
+	sim_net_stats(s->sc.sn, &stats);
+	return stats.rma_bytes;
 }
 
 /* Two arrays were written at once, and each takes many answers. The first one to be given is
@@ -270,20 +272,22 @@ scene_midst(uint64_t seed)
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
 	struct stage *s = stage_open(seed, 3, 1, classes, 1, TWIN_NR);
 	uint8_t *buf = malloc(LONG_REC);
-	uint32_t asked_nr = 0;
+	struct sim_link slow = sim_link_default;
+	uint64_t before;
 
 	SC_CHECK(buf != NULL);
 	memset(buf, 7, LONG_REC);
 	leave(s);
 	for (uint32_t i = 0; i < TWIN_NR; i++)
 		SC_RC(twins_io(&s->objs[i], true, 0, TWIN_NR, buf));
-	sim_net_lose_if(s->sc.sn, count_asked, &asked_nr);
+	slow.bytes_per_us = 200; /* the punches take less time than an answer */
+	SC_RC(sim_net_set_link(s->sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &slow));
+	before = bytes_moved(s);
 	sc_start(&s->sc, AWAY);
-	for (uint32_t n = 0; asked_nr < ASKED_NR; n++) {
+	for (uint32_t n = 0; bytes_moved(s) - before < 1 << 20; n++) {
 		SC_CHECK(n < 1000000);
 		sim_run_for(s->sc.sim, SC_MS / 20);
 	}
-	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	for (uint32_t i = 0; i < TWIN_NR; i++)
 		SC_RC(twins_io(&s->objs[i], true, i, 1, NULL));
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));

@@ -2,8 +2,8 @@
  * The file in which a client process counts its requests. Only programs on the same machine read
  * it, so it has the machine's byte order. It is not kept across a reboot.
  */
-#ifndef CLIENT_METRICS_COUNTS_FORMAT_H
-#define CLIENT_METRICS_COUNTS_FORMAT_H
+#ifndef CLIENT_METRICS_COUNTS_LAYOUT_H
+#define CLIENT_METRICS_COUNTS_LAYOUT_H
 
 #include <stdbool.h>
 #include <stdint.h>
