@@ -89,7 +89,7 @@ device_guards() {
 	make_device a 100M
 	make_device b 200M
 	configure_tiers srv1 "$scm" "{class: kdev, bdev_list: [$a, $work/absent]}"
-	fails_with "line 11: key 'engines[0].storage[1].bdev_list': $work/absent: No such file" on srv1 daos_server start
+	fails_with "line 9: key 'engines[0].storage[1].bdev_list': $work/absent: No such file" on srv1 daos_server start
 	configure_tiers srv1 "$scm" "{class: kdev, bdev_list: [$a, $a]}"
 	fails_with "$a is named for the second time" on srv1 daos_server start
 	configure_tiers srv1 "$scm" "{class: file, bdev_list: [$a]}"
@@ -226,7 +226,7 @@ generated_file() {
 	fake_nvme srv1 1 0000:81:00.0 1 "$b"
 	configure_site 's/srv\[1-2\]/srv1/' srv1
 	echo "# nothing yet" | configure srv1 server
-	start_server srv1 --insecure
+	start_server srv1
 	says "0 B (0 modules) 419 MB (2 controllers)" on srv1 dmg -l localhost storage scan
 	on srv1 dmg -l localhost storage scan -v | grep -E '^0000:81:00.0 +Test SSD +1.0 +1 +210 MB +no'
 	on srv1 dmg -l localhost network scan | grep -A 5 "NUMA Socket 1" | grep -E 'ofi\+tcp +eth4'

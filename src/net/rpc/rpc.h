@@ -220,6 +220,8 @@ int rpc_register_once(struct rpc_ep *ep, uint32_t opc, rpc_handler_t handler, vo
 void rpc_reply(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr);
 /* The same for a body of up to RPC_REPLY_MAX bytes. The caller gets it like any other. */
 void rpc_reply_large(struct rpc_in *in, int status, const void *body, size_t len);
+/* False: so much is queued for the caller that a reply of this size would be dropped now. */
+bool rpc_reply_has_room(const struct rpc_in *in, uint32_t body_len);
 void rpc_reply_set(struct rpc_in *in, uint32_t map_ver,
 		   uint64_t hlc); /* header fields of the reply, before rpc_reply */
 

@@ -238,6 +238,7 @@ const char *rpc_peer_addr(const struct rpc_peer *peer);
 void rpc_peer_forget_seen(struct rpc_peer *peer);
 void rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc);
 void rpc_peer_hold(struct rpc_peer *peer);
+bool rpc_peer_has_room(const struct rpc_peer *peer, uint32_t body_len);
 /* Queue a frame; body pieces are copied. */
 int rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 		   uint32_t body_nr);

@@ -347,6 +347,13 @@ peer_tx(struct rpc_peer *peer, uint32_t size)
 	return tx;
 }
 
+bool
+rpc_peer_has_room(const struct rpc_peer *peer, uint32_t body_len)
+{
+	return peer->txq_bytes + wire_frame_size(body_len) <=
+	       (peer->admitted ? RPC_PEER_QUEUE_MAX : RPC_STRANGER_QUEUE_MAX);
+}
+
 int
 rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 	       uint32_t body_nr)
@@ -356,7 +363,7 @@ rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const stru
 	uint8_t *p;
 	uint32_t i;
 
-	if (peer->txq_bytes + size > (peer->admitted ? RPC_PEER_QUEUE_MAX : RPC_STRANGER_QUEUE_MAX))
+	if (!rpc_peer_has_room(peer, frame->body_len))
 		return -DER_AGAIN;
 	tx = peer_tx(peer, size);
 	if (tx == NULL)

@@ -95,6 +95,12 @@ rpc_serve_refuse(struct rpc_peer *peer, uint64_t id, int status)
 	reply_send(peer, &frame, NULL, 0);
 }
 
+bool
+rpc_reply_has_room(const struct rpc_in *in, uint32_t body_len)
+{
+	return rpc_peer_has_room(in->peer, body_len);
+}
+
 void
 rpc_reply_set(struct rpc_in *in, uint32_t map_ver, uint64_t hlc)
 {

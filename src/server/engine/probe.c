@@ -4,11 +4,16 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
-static void
+/* A caller without rights has a short queue. One that does not read is not waited for long. */
+enum { ROOM_WAIT_NS = 100000, ROOM_WAIT_NR = 2000 };
+
+static void co_fn
 echo(struct rpc_in *in, void *arg)
 {
 	const struct iovec body = {.iov_base = (void *)in->body, .iov_len = in->body_len};
 
+	for (uint32_t i = 0; i < ROOM_WAIT_NR && !rpc_reply_has_room(in, in->body_len); i++)
+		co_sleep_ns(ROOM_WAIT_NS);
 	rpc_reply(in, 0, &body, 1);
 }
 

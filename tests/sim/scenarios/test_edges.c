@@ -343,8 +343,9 @@ reader_has_data(const struct sim_net_msg *msg, void *arg)
 {
 	const struct world *w = arg;
 
-	return w->buf[0] == 'a' &&
-	       (msg->to_node == SC_CLIENT_NODE || msg->from_node == SC_CLIENT_NODE);
+	/* The answer may leave before the data has arrived. */
+	return msg->to_node == SC_CLIENT_NODE ||
+	       (w->buf[0] == 'a' && msg->from_node == SC_CLIENT_NODE);
 }
 
 /* While the first client reads, and messages are lost as lose() says, the second one punches. */
