@@ -18,8 +18,8 @@
  * waits for a slow disk, sleeps at once instead of burning 50 us each time.
  *
  * A spin yields the core. A program that computes there keeps it for a whole time slice, whereas a
- * loop that wakes from sleep gets it back at once. After such a yield the loop does not spin for a
- * while.
+ * loop that wakes from sleep gets it back at once. After two such yields close together, the
+ * loop does not spin for a while.
  */
 #define LOG_FACILITY "rt"
 
@@ -516,9 +516,14 @@ spin_once(struct xs *xs)
 
 	sched_yield();
 	away = xs_now_fresh_ns(xs) - before;
-	if (away > XS_CROWDED_NS)
+	if (away <= XS_CROWDED_NS) {
+		xs->suspicion -= xs->suspicion > 0;
+		return;
+	}
+	if (xs->suspicion > 0)
 		xs->crowded_until_ns =
 		    xs->now_ns + MIN(away * XS_CROWDED_FACTOR, XS_CROWDED_MAX_NS);
+	xs->suspicion = XS_CROWDED_YIELDS;
 }
 
 static int

@@ -67,8 +67,9 @@ enum {
 	XS_STACK_TRIM = 16, /* of the others, released per sleep */
 	XS_SPIN_FULL = 16,  /* credit for spinning: top of xs.c */
 	XS_SPIN_MIN = 4,
-	XS_SPIN_DEFAULT = 50,          /* us */
-	XS_CROWDED_NS = 700000,        /* a yield this long has cost a time slice */
+	XS_SPIN_DEFAULT = 50,   /* us */
+	XS_CROWDED_NS = 700000, /* a yield this long has cost a time slice */
+	XS_CROWDED_YIELDS = 32,
 	XS_CROWDED_FACTOR = 50,        /* no spinning for so many times that ... */
 	XS_CROWDED_MAX_NS = 500000000, /* ... but for no longer than this */
 };
@@ -90,6 +91,7 @@ struct xs {
 	struct sim *sim;
 	bool in_turn;
 	uint32_t spin_credit;
+	uint32_t suspicion; /* short yields until the last long one is forgotten */
 	uint64_t spin_ns;
 	uint64_t crowded_until_ns; /* no spinning before then */
 	struct co_ctx loop_ctx;

@@ -483,6 +483,11 @@ batch_write(struct wal *wal, struct wal_batch *batch)
 
 	wal->stats.write_nr++;
 	wal->stats.written_bytes += len;
+	if (wal->dev->map != NULL) { /* its checksum shows a tear at any byte */
+		memcpy(wal->dev->map + base + off, batch->buf, first);
+		memcpy(wal->dev->map + base, batch->buf + first, len - first);
+		return 0;
+	}
 	rc = dev_write(wal->dev, base + off, batch->buf, first, DEV_WRITE_SYNC);
 	if (rc == 0 && first < len)
 		rc = dev_write(wal->dev, base, batch->buf + first, len - first, DEV_WRITE_SYNC);
