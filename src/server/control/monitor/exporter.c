@@ -425,7 +425,7 @@ exporter_write(struct exporter *exporter, struct api *api, FILE *out)
 	for (uint32_t i = 0; i < round.nr; i++) {
 		sup_snapshot(api->c.sup, i, &s->engines[i]);
 		if (s->engines[i].pid != 0)
-			snprintf(s->answers[i].uri, RPC_URI_MAX, "%s", s->engines[i].uri);
+			memcpy(s->answers[i].uri, s->engines[i].uri, sizeof(s->answers[i].uri));
 	}
 	round_begin(&round);
 	list = ask_pool_list(api);
