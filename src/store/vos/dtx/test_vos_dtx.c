@@ -1103,6 +1103,35 @@ test_destroy(void **state)
 	run(test_destroy_main, 16 << 20, 0);
 }
 
+/* The records between the extents of one intent can be read, up to their very ends. */
+static int
+test_gap_main(void *arg)
+{
+	struct fix *f = arg;
+	daos_recx_t recxs[] = {{.rx_idx = 0, .rx_nr = 10}, {.rx_idx = 12, .rx_nr = 10}};
+	daos_key_t dkey = skey("d");
+	daos_iod_t iod = {
+	    .iod_name = skey("a"), .iod_type = DAOS_IOD_ARRAY, .iod_nr = 2, .iod_recxs = recxs};
+	struct vos_io io = {.oid = f->oid, .epoch = 1, .dkey = &dkey, .iods = &iod, .iod_nr = 1};
+	struct vos_op op = {.kind = VOS_OP_UPDATE};
+	struct vos_conflict c;
+
+	check_rc(vos_update_begin(f->cont, &io, &op.up), 0);
+	check_rc(vos_dtx_prepare(f->cont, REF(1, 1, 100), 1, NULL, 0, &op, 1, &c), 0);
+	vos_update_cancel(op.up);
+	check_rc(get_at(f, 100, "d", "a", 9), -DER_INPROGRESS);
+	check_rc(get_at(f, 100, "d", "a", 10), 0);
+	check_rc(get_at(f, 100, "d", "a", 11), 0);
+	check_rc(get_at(f, 100, "d", "a", 12), -DER_INPROGRESS);
+	return vos_dtx_abort(f->cont, REF(1, 1, 0));
+}
+
+static void
+test_gap(void **state)
+{
+	run(test_gap_main, 16 << 20, 0);
+}
+
 int
 main(void)
 {
@@ -1113,7 +1142,7 @@ main(void)
 	    cmocka_unit_test(test_late),       cmocka_unit_test(test_again),
 	    cmocka_unit_test(test_resize),     cmocka_unit_test(test_would),
 	    cmocka_unit_test(test_led),        cmocka_unit_test(test_refused),
-	    cmocka_unit_test(test_many),
+	    cmocka_unit_test(test_many),       cmocka_unit_test(test_gap),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
