@@ -23,7 +23,8 @@ install_packages() {
 	apt-get update -qq
 	install /srv/daos-{client,server}_*.deb # these two must bring all that they need
 	daos_server version
-	install /srv/{daos-dev,python3-daos,daos-examples}_*.deb
+	install /srv/{daos-dev,python3-daos,daos-examples}_*.deb systemd
+	systemd-analyze verify --man=no /lib/systemd/system/daos_{server,agent}.service
 }
 use_packages() {
 	run_example /usr
@@ -34,32 +35,32 @@ use_packages() {
 	bash -lec '. /usr/share/modules/init/bash; module load daos; [ "$DAOS_PREFIX" = /usr ]'
 	daos-local stop
 }
-start_unit() { # start_unit NAME: what systemd would do, as this system has none running
-	local unit=/lib/systemd/system/$1.service user kind directory
-	user=$(sed -n 's/^User=//p' "$unit")
-	for kind in State:/var/lib Runtime:/run Logs:/var/log; do
-		directory=$(sed -n "s/^${kind%:*}Directory=//p" "$unit")
-		[ -z "$directory" ] || command install -d -o "$user" -g "$user" "${kind#*:}/$directory"
-	done
-	setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs sh -c "exec $(sed -n 's/^ExecStart=//p' "$unit")" &
-}
-use_services() { # with the sample configuration
+as_user() { runuser -u user -- "$@"; }
+restarted() { [ "$(systemctl show --value -p NRestarts "$1")" = 1 ] && systemctl -q is-active "$1"; }
+use_services() { # with the sample configuration, as docs/install.md describes it
+	local unit
+	trap 'journalctl -n 40 -u daos_server -u daos_agent' EXIT
 	daos_server generate-certs
-	start_unit daos_server
-	start_unit daos_agent
-	for _ in $(seq 100); do dmg storage scan >/dev/null 2>&1 && break; sleep 0.2; done
+	systemctl enable --now daos_server daos_agent
 	dmg storage format
 	dmg pool create --size 1GiB --user user@ tank
-	runuser -u user -- daos container create --type=POSIX tank mine
-	# shellcheck disable=SC2046
-	kill $(jobs -p)
-	wait
+	as_user daos container create --type=POSIX tank mine
+	as_user daos container set-attr tank mine kept:yes
+	for unit in daos_server daos_agent; do
+		systemctl kill --kill-whom=main --signal=KILL $unit
+		for _ in $(seq 300); do restarted $unit && break; sleep 0.2; done
+		restarted $unit
+		as_user daos container get-attr tank mine kept | grep yes
+	done
+	systemctl stop daos_server daos_agent
+	[ "$(systemctl show --value -p Result daos_server daos_agent | xargs)" = "success success" ]
+	systemctl start daos_server daos_agent
+	as_user daos container get-attr tank mine kept | grep yes
+	trap - EXIT
 }
 remove_packages() {
 	local before
 	stored() { find /var/lib/daos_server /etc/daos/certs /home/user/.local -type f -printf '%p %s %T@ %u\n' | sort; }
-	install systemd
-	systemd-analyze verify --man=no /lib/systemd/system/daos_{server,agent}.service
 	before=$(stored)
 	grep -q engine0/scm/ <<<"$before"
 	apt-get purge -y -qq "${packages[@]}" >/tmp/apt.log 2>&1

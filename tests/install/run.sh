@@ -32,23 +32,52 @@ new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user"
 	chroot "$root" sh -c 'useradd --create-home user && chown -R user /srv/daos.git'
 }
 
-# inside online|offline USER STEP: run a step of inside.sh. Its mounts and processes end with it. Offline it has its own loopback.
-inside() {
+# enter online|offline COMMAND...: run it in the root, as process 1. Its mounts and processes end with it. Offline it has its own loopback.
+enter() {
 	local -a network=()
 	[ "$1" = online ] || network=(--net)
-	echo "--- $3"
 	# shellcheck disable=SC2016
-	unshare --mount --pid --fork --uts "${network[@]}" bash -ec '
+	unshare --mount --pid --fork --uts --ipc --cgroup "${network[@]}" bash -ec '
 		[ "$1" = online ] || { ip link set lo up; hostname localhost; }
 		mount --bind "$0" "$0"
 		cd "$0"
 		mount -t proc proc proc
+		mount --bind -o ro proc/sys proc/sys
 		mount -t sysfs -o ro sysfs sys
 		mount -t tmpfs -o mode=755 dev dev
 		cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} dev
 		mkdir -m 1777 dev/shm
 		mknod -m 666 dev/fuse c 10 229
-		chroot . runuser -l "$2" -s /bin/bash -c "inside $3"' "$root" "$@"
+		exec chroot . "${@:2}"' "$root" "$@"
+}
+
+inside() { # inside online|offline USER STEP: run a step of inside.sh
+	echo "--- $3"
+	enter "$1" runuser -l "$2" -s /bin/bash -c "inside $3"
+}
+
+booted() { # booted STEP: boot the root with systemd, offline and in a control group of its own, and run the step as a service
+	local cgroup status=0
+	echo "--- $1"
+	cgroup=$(findmnt -nft cgroup2 -o TARGET)$(sed -n 's/^0:://p' /proc/self/cgroup)/daos-test.$$
+	cat >"$root/etc/systemd/system/step.service" <<-EOF
+		[Unit]
+		SuccessAction=exit
+		FailureAction=exit
+		[Service]
+		Type=oneshot
+		ExecStart=inside $1
+		StandardOutput=truncate:/srv/step.log
+		TimeoutStartSec=600
+	EOF
+	mkdir "$cgroup"
+	(
+		echo $BASHPID >"$cgroup/cgroup.procs"
+		enter offline sh -c 'mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec env -i container=test /lib/systemd/systemd --unit=step.service'
+	) || status=$?
+	find "$cgroup" -depth -type d -delete
+	cat "$root/srv/step.log"
+	return $status
 }
 
 check_packages() {
@@ -57,7 +86,7 @@ check_packages() {
 	cp "$top"/build/packages/*.deb "$root/srv"
 	inside online root install_packages
 	inside offline user use_packages
-	inside offline root use_services
+	booted use_services
 	inside online root remove_packages
 	inside offline user find_data
 }
