@@ -8,6 +8,7 @@ import fcntl
 import mmap
 import multiprocessing
 import os
+import random
 import shutil
 import signal
 import socket
@@ -353,6 +354,19 @@ def ranks_share_a_new_file(a, b):
     assert on_both(a, b, work, 2) == [(1, 1)] * 2
 
 
+def large_and_small_writes_fill_a_new_file(a, b):
+    rng, model, end = random.Random(1), bytearray(6 << 20), 0
+    with open(f"{a}/f", "wb", buffering=0) as f:
+        for _ in range(60):
+            data = rng.randbytes(rng.choice((1, 5000, 70000, 700000, 1 << 20)))
+            at = rng.choice((end, max(end - 3000, 0), rng.randrange(5) << 20, rng.randrange(5 << 20))) % (5 << 20)
+            end = at + os.pwrite(f.fileno(), data, at)
+            model[at:end] = data
+        f.truncate(len(model))
+    with open(f"{b}/f", "rb") as f:
+        assert f.read() == model
+
+
 def mappings_reach_the_other_node(a, b):
     write(f"{a}/f", "." * 5000)
     with open(f"{a}/f", "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
@@ -367,7 +381,7 @@ for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_rep
              new_files_get_the_present_group, links_and_directories_keep_their_identity, open_files_outlive_their_names,
              appends_at_once, locks_guard_a_counter, waiting_for_a_lock_ends, hard_links_are_one_file, special_files,
              acls_are_inherited_and_enforced, times_stay, holes_are_found, ranks_share_a_new_file,
-             mappings_reach_the_other_node):
+             large_and_small_writes_fill_a_new_file, mappings_reach_the_other_node):
     if sys.argv[3:] and case.__name__ not in sys.argv[3:]:
         continue
     print(case.__name__, flush=True)

@@ -28,8 +28,9 @@ enum {
 struct batch {
 	struct list link; /* of the flying ones */
 	struct delay *delay;
-	char *data; /* the ranges, one after the other */
-	size_t bytes, room;
+	char *data;                  /* the ranges, one after the other */
+	struct request_buffer *held; /* data points into this; NULL: data is the batch's own */
+	size_t bytes, room;          /* never more than batch_bytes */
 	uint64_t began_ns;
 	off_t low, high; /* around all ranges */
 	uint32_t nr, range_room;
@@ -91,7 +92,10 @@ batch_free_locked(struct dfuse *d, struct batch *b)
 	if (b == NULL)
 		return;
 	d->delayed_bytes -= b->room;
-	free(b->data);
+	if (b->held != NULL)
+		request_release(b->held);
+	else
+		free(b->data);
 	free(b->ranges);
 	free(b);
 }
@@ -179,26 +183,42 @@ flying_meets(const struct delay *dl, off_t off, off_t end)
 }
 
 static bool
-batch_reserve(struct dfuse *d, struct batch *b, size_t size, size_t full_bytes)
+batch_reserve_range(struct batch *b)
 {
-	size_t room = MAX(b->room, BATCH_MIN_BYTES);
-	void *more;
+	daos_range_t *more;
 
-	if (b->ranges == NULL || b->nr == b->range_room) {
-		more = reallocarray(b->ranges, 2 * b->nr + 1, sizeof(*b->ranges));
-		if (more == NULL)
-			return false;
-		b->ranges = more;
-		b->range_room = 2 * b->nr + 1;
-	}
-	while (room < b->bytes + size)
-		room = room < DFS_SMALL_MAX ? 2 * room : MAX(full_bytes, b->bytes + size);
-	more = room == b->room ? b->data : realloc(b->data, room);
+	if (b->ranges != NULL && b->nr < b->range_room)
+		return true;
+	more = reallocarray(b->ranges, 2 * b->nr + 1, sizeof(*b->ranges));
 	if (more == NULL)
 		return false;
+	b->ranges = more;
+	b->range_room = 2 * b->nr + 1;
+	return true;
+}
+
+/* A batch that begins with a large write uses that request's buffer, and copies nothing. */
+static bool
+batch_append(struct dfuse *d, struct batch *b, const char *data, size_t size, size_t full_bytes)
+{
+	size_t room = MAX(b->room, BATCH_MIN_BYTES);
+	char *more;
+
+	if (b->room == 0 && (b->held = request_hold(data, size, full_bytes)) != NULL) {
+		more = (char *)data;
+		room = full_bytes;
+	} else {
+		while (room < b->bytes + size)
+			room = room < DFS_SMALL_MAX ? 2 * room : full_bytes;
+		more = room == b->room ? b->data : realloc(b->data, room);
+		if (more == NULL)
+			return false;
+		memcpy(more + b->bytes, data, size);
+	}
 	d->delayed_bytes += room - b->room;
 	b->data = more;
 	b->room = room;
+	b->bytes += size;
 	return true;
 }
 
@@ -210,15 +230,14 @@ batch_add_locked(struct delay *dl, const char *data, size_t size, off_t off)
 
 	if (b == NULL && (b = dl->filling = malloc(sizeof(*b))) != NULL)
 		*b = (struct batch){.delay = dl, .low = off, .began_ns = dfuse_now_ns()};
-	if (b == NULL || !batch_reserve(dl->node->vol->d, b, size, dl->batch_bytes))
+	if (b == NULL || !batch_reserve_range(b) ||
+	    !batch_append(dl->node->vol->d, b, data, size, dl->batch_bytes))
 		return ENOMEM;
 	last = b->nr > 0 ? &b->ranges[b->nr - 1] : NULL;
 	if (last != NULL && last->rg_idx + last->rg_len == (daos_off_t)off)
 		last->rg_len += size;
 	else
 		b->ranges[b->nr++] = (daos_range_t){.rg_idx = off, .rg_len = size};
-	memcpy(b->data + b->bytes, data, size);
-	b->bytes += size;
 	b->low = MIN(b->low, off);
 	b->high = MAX(b->high, off + (off_t)size);
 	if (b->nr == RANGES_MAX || (b->nr == 1 && b->high % dl->batch_bytes == 0))

@@ -277,6 +277,12 @@ int job_await(const void *key);
 void job_wake(const void *key);
 /* The body of the running job's request, as the kernel sent it. */
 const void *request_body(void);
+/*
+ * Keep the end of the running job's request, size bytes at data, until request_release(). The
+ * caller may then write room bytes at data. NULL: the data is elsewhere, or has no such room.
+ */
+struct request_buffer *request_hold(const char *data, size_t size, size_t room);
+void request_release(struct request_buffer *buffer);
 uint64_t request_began_ns(void);
 /* From here on the request must be finished, whoever waits. */
 void request_insist(void);

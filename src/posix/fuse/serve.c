@@ -21,17 +21,23 @@
 enum {
 	BUF_BYTES = DFUSE_MAX_IO + 4096,
 	COPY_MAX = 64 << 10, /* a smaller request leaves the large buffer to the next one */
-	SPARE_MAX = 8,
-	JOBS_MAX = 8192,   /* of one thread; further requests wait in the kernel */
-	BACKLOG_NR = 16,   /* requests in a row that were waiting already */
-	CALM_MS = 100,     /* without such a backlog, a further thread leaves */
-	AWAIT_NS = 200000, /* between two looks at what another thread is doing */
+	SPARE_MAX = 16,      /* a stream with write-behind uses nine */
+	JOBS_MAX = 8192,     /* of one thread; further requests wait in the kernel */
+	BACKLOG_NR = 16,     /* requests in a row that were waiting already */
+	CALM_MS = 100,       /* without such a backlog, a further thread leaves */
+	AWAIT_NS = 200000,   /* between two looks at what another thread is doing */
 	WATCH_MS = 1000,
 	END_MS = 5000, /* jobs get this long to finish at the end, before they are cancelled */
 };
 
 /* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
 #define DIRECT_IO_ALLOW_MMAP (1U << 4)
+
+/* Requests are read into these. */
+struct request_buffer {
+	_Atomic uint64_t holder_nr;
+	char bytes[BUF_BYTES];
+};
 
 struct job {
 	struct list link; /* of its worker's jobs */
@@ -42,9 +48,10 @@ struct job {
 	void (*fn)(void *arg); /* NULL: it serves a request */
 	void *arg;
 	struct fuse_in_header *in;
+	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
 	uint64_t began_ns;
 	pid_t pid; /* the thread that waits; 0: none, or none that matters */
-	bool given_up, large;
+	bool given_up;
 };
 
 struct worker {
@@ -58,7 +65,7 @@ struct worker {
 	uint32_t job_nr, run_nr;
 	bool watching; /* the job that looks after waiting programs exists */
 	uint64_t backlog_ns;
-	void *spares[SPARE_MAX];
+	struct request_buffer *spares[SPARE_MAX];
 	uint32_t spare_nr;
 };
 
@@ -177,13 +184,30 @@ job_wake(const void *key)
 	worker_wake(job_self()->worker, key);
 }
 
-static void
-buffer_put(struct worker *w, void *buf)
+struct request_buffer *
+request_hold(const char *data, size_t size, size_t room)
 {
+	const struct job *job = job_self();
+	struct request_buffer *buffer = job->buffer;
+
+	if (buffer == NULL || data + size != buffer->bytes + job->in->len ||
+	    job->in->len - size + room > BUF_BYTES)
+		return NULL;
+	atomic_fetch_add(&buffer->holder_nr, 1);
+	return buffer;
+}
+
+void
+request_release(struct request_buffer *buffer)
+{
+	struct worker *w = job_self()->worker;
+
+	if (buffer == NULL || atomic_fetch_sub(&buffer->holder_nr, 1) > 1)
+		return;
 	if (w->spare_nr < SPARE_MAX)
-		w->spares[w->spare_nr++] = buf;
+		w->spares[w->spare_nr++] = buffer;
 	else
-		free(buf);
+		free(buffer);
 }
 
 static void
@@ -223,8 +247,7 @@ request_run(struct job *job)
 		reply_raw(d->server, job->in, refusal);
 	else
 		fuse_session_process_buf(d->session, &buf);
-	if (job->large)
-		buffer_put(job->worker, job->in);
+	request_release(job->buffer);
 }
 
 static int
@@ -306,19 +329,21 @@ callers_watch(void *arg)
 
 /* --- reading requests --- */
 
-/* in is the worker's top spare buffer. */
+/* buffer is the worker's top spare one. */
 static void
-request_start(struct worker *w, struct fuse_in_header *in)
+request_start(struct worker *w, struct request_buffer *buffer)
 {
+	struct fuse_in_header *in = (struct fuse_in_header *)buffer->bytes;
 	bool large = in->len > COPY_MAX;
 	struct job *job = malloc(sizeof(*job) + (large ? 0 : in->len));
 
 	if (job != NULL) {
 		*job = (struct job){.in = large ? in : memcpy(job + 1, in, in->len),
+				    .buffer = large ? buffer : NULL,
 				    .began_ns = dfuse_now_ns(),
-				    .pid = (pid_t)in->pid,
-				    .large = large};
+				    .pid = (pid_t)in->pid};
 	}
+	atomic_init(&buffer->holder_nr, 1);
 	if (job == NULL || job_spawn(w, job) != 0) {
 		reply_raw(w->d->server, in, ENOMEM);
 		return;
@@ -353,11 +378,11 @@ device_poll(void *arg)
 	if (atomic_load(&s->ending) || w->job_nr >= JOBS_MAX ||
 	    (w != s->workers && dfuse_now_ns() - w->backlog_ns > CALM_MS * MS_NS))
 		return -1;
-	if (w->spare_nr == 0 && (w->spares[0] = malloc(BUF_BYTES)) != NULL)
+	if (w->spare_nr == 0 && (w->spares[0] = malloc(sizeof(**w->spares))) != NULL)
 		w->spare_nr = 1;
 	if (w->spare_nr == 0)
 		return -1;
-	len = read(s->fd, w->spares[w->spare_nr - 1], BUF_BYTES);
+	len = read(s->fd, w->spares[w->spare_nr - 1]->bytes, BUF_BYTES);
 	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
 		request_start(w, w->spares[w->spare_nr - 1]);
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
