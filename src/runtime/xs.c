@@ -19,7 +19,8 @@
  *
  * A spin yields the core. A program that computes there keeps it for a whole time slice, whereas a
  * loop that wakes from sleep gets it back at once. After two such yields close together, the
- * loop does not spin for a while.
+ * loop does not spin for a while. That pause is short at first, because the other program may have
+ * run only briefly, and grows each time that the loop finds it still there.
  */
 #define LOG_FACILITY "rt"
 
@@ -520,9 +521,13 @@ spin_once(struct xs *xs)
 		xs->suspicion -= xs->suspicion > 0;
 		return;
 	}
-	if (xs->suspicion > 0)
+	if (xs->suspicion > 0) {
+		if (xs->now_ns - xs->crowded_until_ns > XS_CROWDED_MAX_NS)
+			xs->crowded_factor = 0;
+		xs->crowded_factor = MIN(4 * xs->crowded_factor + 1, XS_CROWDED_FACTOR);
 		xs->crowded_until_ns =
-		    xs->now_ns + MIN(away * XS_CROWDED_FACTOR, XS_CROWDED_MAX_NS);
+		    xs->now_ns + MIN(away * xs->crowded_factor, XS_CROWDED_MAX_NS);
+	}
 	xs->suspicion = XS_CROWDED_YIELDS;
 }
 

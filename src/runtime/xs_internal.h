@@ -70,7 +70,7 @@ enum {
 	XS_SPIN_DEFAULT = 50,   /* us */
 	XS_CROWDED_NS = 700000, /* a yield this long has cost a time slice */
 	XS_CROWDED_YIELDS = 32,
-	XS_CROWDED_FACTOR = 50,        /* no spinning for so many times that ... */
+	XS_CROWDED_FACTOR = 50,        /* no spinning for up to so many times that ... */
 	XS_CROWDED_MAX_NS = 500000000, /* ... but for no longer than this */
 };
 
@@ -94,6 +94,7 @@ struct xs {
 	uint32_t suspicion; /* short yields until the last long one is forgotten */
 	uint64_t spin_ns;
 	uint64_t crowded_until_ns; /* no spinning before then */
+	uint32_t crowded_factor;   /* that pause, divided by the yield that caused it */
 	struct co_ctx loop_ctx;
 
 	/* Coroutines. */
