@@ -7,8 +7,8 @@
 #include "cluster/raft/rlog.h"
 #include "server/engine/superblock.h"
 #include "server/mgmt/mscmd.pb-c.h"
-#include "server/mgmt/snapshot_format.h"
-#include "server/mgmt/state.h"
+#include "server/mgmt/state/snapshot_format.h"
+#include "server/mgmt/state/state.h"
 #include "tests/formats/sample.h"
 
 static const char system_name[] = "sample_system";

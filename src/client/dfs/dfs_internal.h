@@ -46,7 +46,7 @@ int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
 /* Can files of this class be made in the container? Else EINVAL. */
 int class_usable(daos_handle_t coh, daos_oclass_id_t cid);
 /* EINVAL: objects of this class survive less than the container promises. Servers rely on it that
- * libdfs makes no such objects (server/mgmt/away.c). */
+ * libdfs makes no such objects (server/mgmt/state/away.c). */
 int class_allowed(dfs_t *dfs, daos_oclass_id_t cid);
 bool class_is_ec(daos_oclass_id_t cid);
 uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */

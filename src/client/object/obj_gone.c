@@ -8,8 +8,8 @@
  *	  that are back, but lack changes, count as gone: they would get these from the ones
  *	  that are away;
  *	- it is a change, and a member that it concerns is gone, but in service by the map: more
- *	  are away than the pool's containers are made to survive (server/mgmt/away.c). Likewise
- *	  a read that those who are left have put off for some seconds: it has met such a change;
+ *	  are away than the pool's containers are made to survive (server/mgmt/state/away.c).
+ *Likewise a read that those who are left have put off for some seconds: it has met such a change;
  *	- it has been repeated for as long as a rank is silent before it is gone, and some rank of
  *	  the pool is: what it meets may be of a transaction that only that one can decide;
  *	- it is a read that has been repeated for as long, and found something damaged, while a

@@ -10,12 +10,12 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   c_args: ['-w'])
 
 mgmt_lib = static_library('mgmt',
-  'access.c', 'acl_change.c', 'admit.c', 'revoke.c', 'apply.c', 'apply_sys.c', 'apply_attr.c', 'apply_pool.c', 'apply_cont.c', 'away.c',
-  'apply_node.c', 'lease.c', 'state_node.c', 'svc_node.c',
-  'apply_move.c', 'rebuild.c', 'state_loss.c', 'state_move.c', 'svc_targets.c',
-  'fanout.c', 'map_send.c', 'members.c', 'mgmt.c', 'poolop.c', 'prop.c',
-  'snapshot.c', 'state.c', 'state_snap.c', 'svc_cont.c', 'svc_pool.c', 'svc_prop.c', 'svc_snap.c',
-  'svc_sys.c', 'watch.c',
+  'state/access.c', 'state/acl_change.c', 'requests/admit.c', 'requests/revoke.c', 'apply/apply.c', 'apply/apply_sys.c', 'apply/apply_attr.c', 'apply/apply_pool.c', 'apply/apply_cont.c', 'state/away.c',
+  'apply/apply_node.c', 'leader/lease.c', 'state/state_node.c', 'requests/svc_node.c',
+  'apply/apply_move.c', 'leader/rebuild.c', 'state/state_loss.c', 'state/state_move.c', 'requests/svc_targets.c',
+  'leader/fanout.c', 'requests/map_send.c', 'leader/members.c', 'mgmt.c', 'leader/poolop.c', 'state/prop.c',
+  'state/snapshot.c', 'state/state.c', 'state/state_snap.c', 'requests/svc_cont.c', 'requests/svc_pool.c', 'requests/svc_prop.c', 'requests/svc_snap.c',
+  'requests/svc_sys.c', 'leader/watch.c',
   ms_cmd_gen[1],
   include_directories: inc,
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
@@ -28,6 +28,6 @@ mgmt_dep = declare_dependency(
 
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
-test('mgmt_state', executable('test_mgmt_state', 'test_state.c', 'test_state_pools.c', 'test_state_ranks.c',
-  'test_state_log.c', 'test_state_access.c', 'test_state_nodes.c',
+test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
+  'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')

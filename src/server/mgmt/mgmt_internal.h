@@ -11,8 +11,8 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
-#include "server/mgmt/prop.h"
-#include "server/mgmt/state.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state.h"
 
 enum {
 	MS_REPLY_MAX = 40 << 10,   /* bytes of lists in one reply; more comes in pages */

@@ -1,7 +1,7 @@
 /* The service with one replica and with three, over cardboard engines, in the simulator. */
 #include "server/mgmt/test_cluster.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/prop.h"
+#include "server/mgmt/state/prop.h"
 
 static const uint8_t ph[16] = {1};
 static const uint8_t ch[16] = {2};

@@ -1,0 +1,156 @@
+/*
+ * The commands of the state machine, one function each, and what they share. Private to apply*.c.
+ */
+#ifndef SERVER_MGMT_APPLY_H
+#define SERVER_MGMT_APPLY_H
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/mgmt/mscmd.pb-c.h"
+#include "server/mgmt/state/state.h"
+
+/* A command being applied. */
+struct ap {
+	struct state *st;
+	const Ms__Cmd *cmd;
+	uint8_t *reply; /* packed, malloced */
+	size_t reply_len;
+};
+
+static inline void *
+must(void *p)
+{
+	if (p == NULL) {
+		log_crit("no memory to apply a committed command");
+		abort();
+	}
+	return p;
+}
+
+static inline void
+must0(int rc)
+{
+	if (rc == -DER_NOMEM)
+		must(NULL);
+}
+
+static inline void
+replace_str(char **dst, const char *src)
+{
+	free(*dst);
+	*dst = must(mem_strdup(src != NULL ? src : ""));
+}
+
+static inline bool
+uuid_of(const ProtobufCBinaryData *b, uuid_t ret_uuid)
+{
+	if (b->len != sizeof(uuid_t))
+		return false;
+	memcpy(ret_uuid, b->data, sizeof(uuid_t));
+	return true;
+}
+
+static inline struct st_pool *
+pool_of(struct ap *a)
+{
+	uuid_t uuid;
+
+	return uuid_of(&a->cmd->pool, uuid) ? state_pool(a->st, uuid) : NULL;
+}
+
+static inline struct st_cont *
+cont_of(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	uuid_t uuid;
+
+	return pool != NULL && uuid_of(&a->cmd->cont, uuid) ? state_cont(pool, uuid) : NULL;
+}
+
+/* Requests inside commands were packed by a leader: not understanding one is a fault of ours. */
+#define REQ(type, name)                                                                            \
+	type *req = (type *)protobuf_c_message_unpack(&name##__descriptor, NULL, a->cmd->req.len,  \
+						      a->cmd->req.data);                           \
+	if (req == NULL)                                                                           \
+	return -DER_PROTO
+#define REQ_FREE() protobuf_c_message_free_unpacked(&req->base, NULL)
+
+/* --- apply.c --- */
+
+void ap_reply_msg(struct ap *a, const ProtobufCMessage *msg);
+void ap_reply_rep(struct ap *a, uint64_t number, const uint8_t *uuid);
+/* Of a pool or a container; changes of an access control list are applied to the present one. */
+int ap_props_set(struct blob *props, const Mgmt__PropSetReq *req);
+
+/* --- apply_sys.c --- */
+
+int apply_init(struct ap *a);
+int apply_join(struct ap *a);
+int apply_rank_state(struct ap *a);
+int apply_rank_down(struct ap *a);
+int apply_caught_up(struct ap *a);
+int apply_target_anew(struct ap *a);
+int apply_replica_add(struct ap *a);
+int apply_replica_del(struct ap *a);
+int apply_sys_changed(struct ap *a);
+
+/* --- apply_attr.c --- */
+
+int apply_sys_attr_set(struct ap *a);
+int apply_pool_attr_set(struct ap *a);
+int apply_pool_attr_del(struct ap *a);
+int apply_cont_attr_set(struct ap *a);
+int apply_cont_attr_del(struct ap *a);
+
+/* --- apply_pool.c --- */
+
+int apply_pool_begin(struct ap *a);
+int apply_pool_ready(struct ap *a);
+int apply_pool_failed(struct ap *a);
+int apply_pool_destroy(struct ap *a);
+int apply_pool_reaped(struct ap *a);
+int apply_pool_connect(struct ap *a);
+int apply_pool_disconnect(struct ap *a);
+int apply_pool_evict(struct ap *a);
+int apply_pool_prop_set(struct ap *a);
+/* Close a handle against its owner's will; a pool handle with the container handles it opened. */
+void ap_handle_evict(struct state *st, struct st_handle *h);
+
+/* --- apply_node.c --- */
+
+/* A new handle is held by the node that the command names, if it names one. */
+void ap_handle_lease(struct ap *a, struct st_handle *h);
+int apply_node_hold(struct ap *a);
+int apply_node_expire(struct ap *a);
+/* Those whose orphan_seq is at most number. */
+int apply_orphans_close(struct ap *a);
+
+/* --- apply_move.c --- */
+
+int apply_pool_targets(struct ap *a);
+/* Those that went DOWN at number (wall clock, ms) or before. */
+int apply_targets_leave(struct ap *a);
+int apply_move_step(struct ap *a);
+/* state: the target's index; number: the epoch from which it lacks changes. */
+int apply_target_failed(struct ap *a);
+
+/* --- apply_cont.c --- */
+
+int apply_cont_create(struct ap *a);
+int apply_cont_destroy(struct ap *a);
+int apply_cont_reaped(struct ap *a);
+/* Graves that no rank needs and whose capabilities have expired: died before number. */
+int apply_cont_forget(struct ap *a);
+int apply_cont_open(struct ap *a);
+int apply_cont_close(struct ap *a);
+int apply_cont_prop_set(struct ap *a);
+int apply_cont_alloc_oids(struct ap *a);
+int apply_cont_snap_create(struct ap *a);
+int apply_cont_snap_destroy(struct ap *a);
+
+#endif

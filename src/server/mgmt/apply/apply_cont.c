@@ -1,0 +1,317 @@
+/*
+ * Commands that change containers: their creation and destruction, handles, properties, object ids,
+ * snapshots. The rules of apply.c hold.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <string.h>
+
+#include <daos_cont.h>
+#include <daos_errno.h>
+#include <daos_prop.h>
+
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/apply/apply.h"
+
+/* --- containers ------------------------------------------------------------------------------ */
+
+static int
+cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
+{
+	struct st_cont *cont;
+	uuid_t uuid;
+
+	if (!uuid_of(&req->uuid, uuid) || uuid_is_null(uuid))
+		return -DER_INVAL;
+	if (state_cont(pool, uuid) != NULL)
+		return -DER_EXIST;
+	/* The label: the leader took it out of the properties. */
+	if (a->cmd->name[0] != '\0' && state_cont_by_label(pool, a->cmd->name) != NULL)
+		return -DER_EXIST;
+	cont = must(state_cont_new(pool, uuid));
+	must0(blob_set(&cont->props, a->cmd->blob.data, a->cmd->blob.len));
+	/* A copy of another container goes on behind the ids given out there. */
+	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
+	cont->modify_hlc = a->cmd->now_hlc;
+	must0(state_cont_link(cont));
+	state_cont_set_label(cont, a->cmd->name);
+	return 0;
+}
+
+int
+apply_cont_create(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	int rc;
+
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	REQ(Mgmt__ContCreateReq, mgmt__cont_create_req);
+	rc = cont_create(a, pool, req);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_cont_destroy(struct ap *a)
+{
+	struct state *st = a->st;
+	struct st_cont *cont = cont_of(a);
+	struct st_tomb *tomb;
+	bool force;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	REQ(Mgmt__ContDestroyReq, mgmt__cont_destroy_req);
+	force = req->force;
+	REQ_FREE();
+	if (cont->handle_nr > 0 && !force)
+		return -DER_BUSY;
+	tomb = must(mem_new(struct st_tomb));
+	uuid_copy(tomb->pool, cont->pool->uuid);
+	uuid_copy(tomb->cont, cont->uuid);
+	tomb->died_ms = a->cmd->now_ms;
+	tomb->changed_at = ++st->sys_version;
+	must0(u32s_copy(&tomb->pending, &tomb->pending_nr, cont->pool->ranks, cont->pool->rank_nr));
+	list_push_back(&st->tombs, &tomb->link);
+	st->tomb_nr++;
+	ap_reply_rep(a, 0, cont->uuid);
+	state_cont_free(st, cont);
+	return 0;
+}
+
+static struct st_tomb *
+tomb_of(struct ap *a)
+{
+	struct list *pos;
+
+	list_for_each (pos, &a->st->tombs) {
+		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
+
+		if (a->cmd->cont.len == sizeof(uuid_t) &&
+		    memcmp(tomb->cont, a->cmd->cont.data, sizeof(uuid_t)) == 0)
+			return tomb;
+	}
+	return NULL;
+}
+
+int
+apply_cont_reaped(struct ap *a)
+{
+	struct st_tomb *tomb = tomb_of(a);
+	size_t i;
+
+	if (tomb == NULL)
+		return 0;
+	for (i = 0; i < a->cmd->n_ranks; i++)
+		u32s_remove(tomb->pending, &tomb->pending_nr, a->cmd->ranks[i]);
+	return 0;
+}
+
+int
+apply_cont_forget(struct ap *a)
+{
+	struct list *pos;
+	struct list *tmp;
+
+	list_for_each_safe (pos, tmp, &a->st->tombs) {
+		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
+
+		if (tomb->pending_nr == 0 && tomb->died_ms < a->cmd->number)
+			state_tomb_free(a->st, tomb);
+	}
+	return 0;
+}
+
+static bool
+same_user(const struct st_handle *x, const struct st_handle *y)
+{
+	const char *u = x->up != NULL ? x->up->user : NULL;
+	const char *v = y != NULL ? y->user : NULL;
+
+	return u != NULL && v != NULL && strcmp(u, v) == 0;
+}
+
+static int
+cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
+{
+	struct state *st = a->st;
+	bool evict_all = (req->flags & DAOS_COO_EVICT_ALL) != 0;
+	bool evict_mine = (req->flags & DAOS_COO_EVICT) != 0;
+	struct st_handle *up = NULL;
+	struct st_handle *h;
+	struct list *pos;
+	struct list *tmp;
+	uuid_t uuid;
+	uuid_t up_uuid;
+
+	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
+		return -DER_INVAL;
+	if (uuid_of(&req->pool_handle, up_uuid))
+		up = state_handle(st, up_uuid);
+	if (up == NULL || up->pool != cont->pool || up->cont != NULL)
+		return -DER_NO_HDL;
+	h = state_handle(st, uuid);
+	if (h != NULL)
+		return h->cont == cont ? 0 : -DER_EXIST;
+	list_for_each (pos, &cont->handles) {
+		const struct st_handle *other = list_entry(pos, struct st_handle, link);
+		bool goes = evict_all || (evict_mine && same_user(other, up));
+
+		if (!goes && ((req->flags | other->flags) & DAOS_COO_EX) != 0)
+			return -DER_BUSY;
+	}
+	list_for_each_safe (pos, tmp, &cont->handles) {
+		struct st_handle *other = list_entry(pos, struct st_handle, link);
+
+		if (evict_all || (evict_mine && same_user(other, up)))
+			state_handle_free(st, other);
+	}
+	if (a->cmd->revoke)
+		cont->revoked_at = ++st->sys_version;
+	h = must(state_handle_new(uuid));
+	h->pool = cont->pool;
+	h->cont = cont;
+	h->up = up;
+	h->flags = req->flags;
+	h->rights = a->cmd->number;
+	h->opened_ms = a->cmd->now_ms;
+	state_handle_link(st, h);
+	ap_handle_lease(a, h);
+	if ((req->flags & DAOS_COO_RO_MDSTATS) == 0)
+		cont->open_hlc = a->cmd->now_hlc;
+	return 0;
+}
+
+int
+apply_cont_open(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	REQ(Mgmt__ContOpenReq, mgmt__cont_open_req);
+	rc = cont_open(a, cont, req);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_cont_close(struct ap *a)
+{
+	struct st_handle *h;
+	uuid_t uuid;
+
+	if (!uuid_of(&a->cmd->handle, uuid))
+		return -DER_INVAL;
+	h = state_handle(a->st, uuid);
+	if (h == NULL)
+		return 0; /* gone already */
+	if (h->cont == NULL)
+		return -DER_NO_HDL;
+	if ((h->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 && (h->flags & DAOS_COO_RO_MDSTATS) == 0)
+		h->cont->modify_hlc = a->cmd->now_hlc;
+	state_handle_free(a->st, h);
+	return 0;
+}
+
+static int
+cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
+{
+	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_CO_LABEL);
+	int rc;
+
+	if (label != NULL) {
+		const struct st_cont *other = state_cont_by_label(cont->pool, label->str);
+
+		if (other != NULL && other != cont)
+			return -DER_EXIST;
+	}
+	rc = ap_props_set(&cont->props, req);
+	if (rc == 0 && label != NULL)
+		state_cont_set_label(
+		    cont, strcmp(label->str, DAOS_PROP_CO_LABEL_DEFAULT) != 0 ? label->str : "");
+	if (rc == 0)
+		cont->modify_hlc = a->cmd->now_hlc;
+	return rc;
+}
+
+int
+apply_cont_prop_set(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
+	rc = cont_prop_set(a, cont, req);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_cont_alloc_oids(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	Mgmt__ContAllocOidsRep rep = MGMT__CONT_ALLOC_OIDS_REP__INIT;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	if (a->cmd->number == 0)
+		return -DER_INVAL;
+	if (cont->oid_next > UINT64_MAX - a->cmd->number)
+		return -DER_NOSPACE;
+	rep.first = cont->oid_next;
+	cont->oid_next += a->cmd->number;
+	ap_reply_msg(a, &rep.base);
+	return 0;
+}
+
+/* --- snapshots ------------------------------------------------------------------------------- */
+
+int
+apply_cont_snap_create(struct ap *a)
+{
+	Mgmt__ContSnapCreateRep rep = MGMT__CONT_SNAP_CREATE_REP__INIT;
+	struct st_cont *cont = cont_of(a);
+	int rc;
+
+	if (a->cmd->rc != 0)
+		return a->cmd->rc; /* it could not be taken: what its creator hears */
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	rc = state_snap_add(cont, a->cmd->number, a->cmd->name,
+			    prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0));
+	must0(rc);
+	if (rc != 0)
+		return rc;
+	cont->snaps_at = ++a->st->sys_version;
+	cont->modify_hlc = a->cmd->now_hlc;
+	rep.epoch = a->cmd->number;
+	ap_reply_msg(a, &rep.base);
+	return 0;
+}
+
+int
+apply_cont_snap_destroy(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	uint32_t nr;
+	uint64_t lo;
+	uint64_t hi;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	REQ(Mgmt__ContSnapDestroyReq, mgmt__cont_snap_destroy_req);
+	lo = req->lo;
+	hi = req->hi;
+	REQ_FREE();
+	nr = state_snap_del(cont, lo, hi);
+	if (nr == 0)
+		return lo == hi ? -DER_NONEXIST : 0;
+	cont->snaps_at = ++a->st->sys_version;
+	cont->modify_hlc = a->cmd->now_hlc;
+	return 0;
+}

@@ -1,0 +1,253 @@
+/*
+ * Commands that take targets out of a pool, bring them in, and step a rebuild. The rules of apply.c
+ * hold.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/state_move.h"
+
+static struct st_pool *
+ready_pool_of(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+
+	return pool != NULL && pool->state == POOL_ST_READY ? pool : NULL;
+}
+
+/* --- what an administrator asks for --- */
+
+static void
+replan(struct state *st, struct st_pool *pool)
+{
+	state_map_changed(st, pool);
+	pool->move.status = 0;
+	state_move_plan(st, pool, false);
+}
+
+static int
+retire(struct state *st, struct st_pool *pool, const struct target_set *set, bool yes)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (target_set_has(set, &pool->targets[i]))
+			pool->targets[i].retire = yes;
+	replan(st, pool);
+	return 0;
+}
+
+/* A target that cannot answer, and that has not been given up yet. */
+static bool
+is_dead(const struct st_target *t)
+{
+	return (t->state == TGT_ST_DOWN || t->failed) && t->role <= TGT_ROLE_EXCLUDED &&
+	       t->leave != TGT_ROLE_OUT;
+}
+
+static bool
+is_marked(const struct st_target *t)
+{
+	return t->marked;
+}
+
+/* Targets that work are drained; the others are given up. cmd->ranks have no lease any more. */
+static int
+exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool force)
+{
+	struct target_set dead = {.only = is_marked};
+	bool any = false;
+	int rc = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+		bool gone = u32s_has(a->cmd->ranks, (uint32_t)a->cmd->n_ranks, t->rank);
+
+		t->marked =
+		    target_set_has(set, t) && (is_dead(t) || (gone && t->state != TGT_ST_DOWN));
+		any |= t->marked;
+	}
+	if (any && !force && state_loss_hits(a->st, pool, &dead) != NULL)
+		rc = -DER_RF;
+	else if (any)
+		state_targets_abandon(a->st, pool, &dead);
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		pool->targets[i].marked = false;
+	return rc != 0 ? rc : retire(a->st, pool, set, true);
+}
+
+static void
+rank_add(struct st_pool *pool, const struct st_rank *rank)
+{
+	uint32_t pos = pool->rank_nr;
+
+	pool->ranks = must(mem_realloc(pool->ranks, ++pool->rank_nr, sizeof(*pool->ranks)));
+	for (; pos > 0 && pool->ranks[pos - 1] > rank->rank; pos--)
+		pool->ranks[pos] = pool->ranks[pos - 1];
+	pool->ranks[pos] = rank->rank;
+	pool->targets = must(
+	    mem_realloc(pool->targets, pool->target_nr + rank->target_nr, sizeof(*pool->targets)));
+	for (uint32_t i = 0; i < rank->target_nr; i++)
+		pool->targets[pool->target_nr++] = (struct st_target){
+		    .id = pool->target_id_next++,
+		    .rank = rank->rank,
+		    .index = i,
+		    .state = TGT_ST_UPIN,
+		    .in_ver = pool->map_version + 1,
+		    .role = TGT_ROLE_NEW,
+		    .goal = TGT_ROLE_NEW,
+		    .blank = true,
+		};
+}
+
+static int
+extend(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	for (uint32_t i = 0; i < set->rank_nr; i++)
+		if (state_rank(st, set->ranks[i]) == NULL)
+			return -DER_NONEXIST;
+	for (uint32_t i = 0; i < set->rank_nr; i++)
+		if (!u32s_has(pool->ranks, pool->rank_nr, set->ranks[i]))
+			rank_add(pool, state_rank(st, set->ranks[i]));
+	return retire(st, pool, set, false);
+}
+
+/* Engines may format the shards that they cannot open; they ask again with the next settings. */
+static int
+replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (target_set_has(set, t) && t->failed) {
+			t->blank = true;
+			nr++;
+		}
+	}
+	if (nr > 0)
+		pool->changed_at = ++a->st->sys_version;
+	ap_reply_rep(a, nr, NULL);
+	return 0;
+}
+
+static int
+rebuild_stop(struct state *st, struct st_pool *pool, bool stop)
+{
+	pool->move.stopped = stop;
+	replan(st, pool);
+	return 0;
+}
+
+static int
+pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req)
+{
+	struct target_set set = {.ranks = req->ranks,
+				 .rank_nr = (uint32_t)req->n_ranks,
+				 .indexes = req->indexes,
+				 .index_nr = (uint32_t)req->n_indexes};
+
+	switch (req->op) {
+	case TARGETS_EXCLUDE:
+		return exclude(a, pool, &set, req->force);
+	case TARGETS_DRAIN:
+		return retire(a->st, pool, &set, true);
+	case TARGETS_REINTEGRATE:
+		return retire(a->st, pool, &set, false);
+	case TARGETS_EXTEND:
+		return extend(a->st, pool, &set);
+	case TARGETS_REPLACE:
+		return replace(a, pool, &set);
+	case TARGETS_REBUILD_START:
+		return rebuild_stop(a->st, pool, false);
+	case TARGETS_REBUILD_STOP:
+		return rebuild_stop(a->st, pool, true);
+	default:
+		return -DER_INVAL;
+	}
+}
+
+int
+apply_pool_targets(struct ap *a)
+{
+	struct st_pool *pool = ready_pool_of(a);
+	int rc;
+
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	REQ(Mgmt__PoolTargetsReq, mgmt__pool_targets_req);
+	rc = pool_targets(a, pool, req);
+	REQ_FREE();
+	return rc;
+}
+
+/* --- what the service does by itself --- */
+
+int
+apply_targets_leave(struct ap *a)
+{
+	struct target_set overdue = {.only = is_marked};
+	struct st_pool *pool = ready_pool_of(a);
+	bool any = false;
+
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	if (!state_may_leave(a->st, pool))
+		return -DER_RF;
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		t->marked = st_target_waited_for(t) && t->down_ms <= a->cmd->number;
+		any |= t->marked;
+	}
+	if (any)
+		state_targets_leave(a->st, pool, &overdue);
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		pool->targets[i].marked = false;
+	return any ? 0 : -DER_ALREADY;
+}
+
+int
+apply_move_step(struct ap *a)
+{
+	struct st_pool *pool = ready_pool_of(a);
+	const Ms__MoveStep *step = a->cmd->step;
+
+	if (pool == NULL || step == NULL)
+		return -DER_NONEXIST;
+	if (step->map_version != pool->map_version)
+		return -DER_STALE; /* the targets have done their part of another map */
+	if (a->cmd->rc != 0) {
+		state_move_fail(a->st, pool, a->cmd->rc);
+		return 0;
+	}
+	if (step->bytes >= pool->move.bytes) { /* an engine that restarts forgets its counts */
+		pool->move.obj_nr = step->obj_nr;
+		pool->move.rec_nr = step->rec_nr;
+		pool->move.bytes = step->bytes;
+	}
+	state_move_step(a->st, pool, step->phase, step->copied_to);
+	return 0;
+}
+
+int
+apply_target_failed(struct ap *a)
+{
+	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
+	struct st_pool *pool = ready_pool_of(a);
+	uint32_t index = a->cmd->state;
+	struct target_set set = {
+	    .ranks = &a->cmd->rank, .rank_nr = 1, .indexes = &index, .index_nr = 1};
+	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, index) : NULL;
+
+	if (rank == NULL || t == NULL)
+		return -DER_NONEXIST;
+	if (rank->incarnation != a->cmd->incarnation)
+		return -DER_STALE;
+	if (!t->blank) {
+		state_target_failed(a->st, pool, t, a->cmd->number);
+		return -DER_BUSY;
+	}
+	state_targets_wiped(a->st, pool, &set);
+	ap_reply_rep(a, pool->map_version, NULL);
+	return 0;
+}

@@ -1,0 +1,372 @@
+/*
+ * Commands that change pools: their creation and destruction, handles, properties. The rules of
+ * apply.c hold.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <string.h>
+
+#include <daos_errno.h>
+#include <daos_pool.h>
+#include <daos_prop.h>
+
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/apply/apply.h"
+
+static bool
+same_command(const struct st_pool *pool, const Ms__Cmd *cmd)
+{
+	return cmd->client.len == sizeof(uuid_t) && cmd->seq == pool->create_seq && cmd->seq != 0 &&
+	       memcmp(pool->create_client, cmd->client.data, sizeof(uuid_t)) == 0;
+}
+
+static int
+pool_fits(struct state *st, const Ms__Cmd *cmd, const Mgmt__PoolCreateReq *req)
+{
+	size_t i;
+
+	for (i = 0; i < cmd->n_ranks; i++) {
+		const struct st_rank *rank = state_rank(st, cmd->ranks[i]);
+		uint64_t scm;
+		uint64_t nvme;
+
+		if (rank == NULL)
+			return -DER_NONEXIST;
+		state_rank_used(st, rank->rank, NULL, &scm, &nvme);
+		if (scm > rank->scm_total || req->scm_bytes > rank->scm_total - scm ||
+		    nvme > rank->nvme_total || req->nvme_bytes > rank->nvme_total - nvme)
+			return -DER_NOSPACE;
+	}
+	return 0;
+}
+
+static int
+pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
+{
+	const Ms__Cmd *cmd = a->cmd;
+	struct state *st = a->st;
+	struct st_pool *pool;
+	uint32_t nr = 0;
+	uuid_t uuid;
+	size_t i;
+	int rc;
+
+	if (!uuid_of(&req->uuid, uuid) || cmd->n_ranks == 0)
+		return -DER_INVAL;
+	for (i = 0; i < st->pools.nr; i++) {
+		pool = st->pools.v[i];
+		if (same_command(pool, cmd)) {
+			ap_reply_rep(a, 0, pool->uuid);
+			return pool->state == POOL_ST_READY ? 0 : -DER_INPROGRESS;
+		}
+	}
+	if (state_pool(st, uuid) != NULL)
+		return -DER_EXIST;
+	if (req->label[0] != '\0' && state_pool_by_label(st, req->label) != NULL)
+		return -DER_EXIST;
+	rc = pool_fits(st, cmd, req);
+	if (rc != 0)
+		return rc;
+
+	pool = must(state_pool_new(uuid));
+	must0(u32s_copy(&pool->ranks, &pool->rank_nr, cmd->ranks, cmd->n_ranks));
+	for (i = 0; i < pool->rank_nr; i++)
+		nr += state_rank(st, pool->ranks[i])->target_nr;
+	pool->targets = must(mem_calloc(nr, sizeof(*pool->targets)));
+	for (i = 0; i < pool->rank_nr; i++) {
+		uint32_t t;
+
+		for (t = 0; t < state_rank(st, pool->ranks[i])->target_nr; t++) {
+			pool->targets[pool->target_nr++] = (struct st_target){
+			    .id = pool->target_id_next++,
+			    .rank = pool->ranks[i],
+			    .index = t,
+			    .state = TGT_ST_UPIN,
+			    .in_ver = 1,
+			};
+		}
+	}
+	pool->state = POOL_ST_CREATING;
+	pool->map_version = 1;
+	pool->scm_bytes = req->scm_bytes;
+	pool->nvme_bytes = req->nvme_bytes;
+	must0(blob_set(&pool->props, cmd->blob.data, cmd->blob.len));
+	if (cmd->client.len == sizeof(uuid_t)) {
+		memcpy(pool->create_client, cmd->client.data, sizeof(uuid_t));
+		pool->create_seq = cmd->seq;
+	}
+	must0(state_pool_link(st, pool));
+	state_pool_set_label(st, pool, req->label);
+	ap_reply_rep(a, 0, pool->uuid);
+	return 0;
+}
+
+int
+apply_pool_begin(struct ap *a)
+{
+	int rc;
+
+	REQ(Mgmt__PoolCreateReq, mgmt__pool_create_req);
+	rc = pool_begin(a, req);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_pool_ready(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	if (pool->state == POOL_ST_CREATING) {
+		pool->state = POOL_ST_READY;
+		pool->changed_at = ++a->st->sys_version;
+	}
+	ap_reply_rep(a, 0, pool->uuid);
+	return pool->state == POOL_ST_READY ? 0 : -DER_CANCELED;
+}
+
+static void
+tombs_of_pool_free(struct state *st, const uuid_t uuid)
+{
+	struct list *pos;
+	struct list *tmp;
+
+	list_for_each_safe (pos, tmp, &st->tombs) {
+		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
+
+		if (uuid_compare(tomb->pool, uuid) == 0)
+			state_tomb_free(st, tomb);
+	}
+}
+
+/* From here on nobody can open it; the ranks in pending still have to give its space back. */
+static void
+pool_die(struct state *st, struct st_pool *pool)
+{
+	pool->state = POOL_ST_DESTROYING;
+	while (pool->conts.nr > 0)
+		state_cont_free(st, pool->conts.v[pool->conts.nr - 1]);
+	while (!list_empty(&pool->handles))
+		state_handle_free(st, list_first(&pool->handles, struct st_handle, link));
+	tombs_of_pool_free(st, pool->uuid);
+	state_pool_set_label(st, pool, ""); /* keeps the text for listings */
+	must0(u32s_copy(&pool->pending, &pool->pending_nr, pool->ranks, pool->rank_nr));
+	pool->changed_at = ++st->sys_version;
+	pool->revoked_at = pool->changed_at;
+}
+
+int
+apply_pool_failed(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+
+	if (pool != NULL && pool->state == POOL_ST_CREATING)
+		pool_die(a->st, pool);
+	return a->cmd->rc; /* what the creator hears */
+}
+
+int
+apply_pool_destroy(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	int rc = 0;
+
+	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
+		return -DER_NONEXIST;
+	REQ(Mgmt__PoolDestroyReq, mgmt__pool_destroy_req);
+	if (pool->state == POOL_ST_CREATING)
+		rc = -DER_BUSY;
+	else if (pool->handle_nr > 0 && !req->force)
+		rc = -DER_BUSY;
+	else if (pool->conts.nr > 0 && !req->recursive)
+		rc = -DER_BUSY;
+	else
+		pool_die(a->st, pool);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_pool_reaped(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	size_t i;
+
+	if (pool == NULL || pool->state != POOL_ST_DESTROYING)
+		return 0;
+	for (i = 0; i < a->cmd->n_ranks; i++)
+		u32s_remove(pool->pending, &pool->pending_nr, a->cmd->ranks[i]);
+	if (pool->pending_nr == 0)
+		state_pool_free(a->st, pool);
+	return 0;
+}
+
+static void
+ap_handle_take_cred(struct st_handle *h, const Mgmt__Credential *cred)
+{
+	size_t i;
+
+	if (cred == NULL)
+		return;
+	replace_str(&h->user, cred->user);
+	replace_str(&h->group, cred->group);
+	replace_str(&h->machine, cred->machine);
+	if (cred->n_groups == 0)
+		return;
+	h->groups = must(mem_calloc(cred->n_groups, sizeof(*h->groups)));
+	for (i = 0; i < cred->n_groups; i++)
+		replace_str(&h->groups[h->group_nr++], cred->groups[i]);
+}
+
+static int
+pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req)
+{
+	struct st_handle *h;
+	struct list *pos;
+	uuid_t uuid;
+
+	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
+		return -DER_INVAL;
+	h = state_handle(a->st, uuid);
+	if (h != NULL)
+		return h->pool == pool && h->cont == NULL ? 0 : -DER_EXIST;
+	if ((req->flags & DAOS_PC_EX) != 0 && pool->handle_nr > 0)
+		return -DER_BUSY;
+	list_for_each (pos, &pool->handles) {
+		if ((list_entry(pos, struct st_handle, link)->flags & DAOS_PC_EX) != 0)
+			return -DER_BUSY;
+	}
+	if (a->cmd->revoke)
+		pool->revoked_at = ++a->st->sys_version;
+	h = must(state_handle_new(uuid));
+	h->pool = pool;
+	h->flags = req->flags;
+	h->rights = a->cmd->number;
+	h->opened_ms = a->cmd->now_ms;
+	ap_handle_take_cred(h, req->cred);
+	state_handle_link(a->st, h);
+	ap_handle_lease(a, h);
+	return 0;
+}
+
+int
+apply_pool_connect(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	int rc;
+
+	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
+		return -DER_NONEXIST;
+	if (pool->state == POOL_ST_CREATING)
+		return -DER_BUSY;
+	REQ(Mgmt__PoolConnectReq, mgmt__pool_connect_req);
+	rc = pool_connect(a, pool, req);
+	REQ_FREE();
+	return rc;
+}
+
+int
+apply_pool_disconnect(struct ap *a)
+{
+	struct st_handle *h;
+	uuid_t uuid;
+
+	if (!uuid_of(&a->cmd->handle, uuid))
+		return -DER_INVAL;
+	h = state_handle(a->st, uuid);
+	if (h == NULL)
+		return 0; /* gone already */
+	if (h->cont != NULL)
+		return -DER_NO_HDL;
+	if (!list_empty(&h->children))
+		return -DER_BUSY;
+	state_handle_free(a->st, h);
+	return 0;
+}
+
+void
+ap_handle_evict(struct state *st, struct st_handle *h)
+{
+	while (!list_empty(&h->children))
+		state_handle_free(st, list_first(&h->children, struct st_handle, child_link));
+	state_handle_free(st, h);
+}
+
+static bool
+evict_matches(const struct st_handle *h, const Mgmt__PoolEvictReq *req)
+{
+	size_t i;
+
+	if (req->machine != NULL && req->machine[0] != '\0')
+		return h->machine != NULL && strcmp(h->machine, req->machine) == 0;
+	if (req->n_handles == 0)
+		return true;
+	for (i = 0; i < req->n_handles; i++)
+		if (req->handles[i].len == sizeof(uuid_t) &&
+		    memcmp(req->handles[i].data, h->uuid, sizeof(uuid_t)) == 0)
+			return true;
+	return false;
+}
+
+int
+apply_pool_evict(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	struct list *pos;
+	struct list *tmp;
+	uint64_t nr = 0;
+
+	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
+		return -DER_NONEXIST;
+	REQ(Mgmt__PoolEvictReq, mgmt__pool_evict_req);
+	list_for_each_safe (pos, tmp, &pool->handles) {
+		struct st_handle *h = list_entry(pos, struct st_handle, link);
+
+		if (evict_matches(h, req)) {
+			ap_handle_evict(a->st, h);
+			nr++;
+		}
+	}
+	REQ_FREE();
+	if (a->cmd->revoke)
+		pool->revoked_at = ++a->st->sys_version;
+	ap_reply_rep(a, nr, NULL);
+	return 0;
+}
+
+static int
+pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
+{
+	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_PO_LABEL);
+	int rc;
+
+	if (label != NULL) {
+		const struct st_pool *other = state_pool_by_label(a->st, label->str);
+
+		if (other != NULL && other != pool)
+			return -DER_EXIST;
+	}
+	rc = ap_props_set(&pool->props, req);
+	if (rc == 0 && label != NULL)
+		state_pool_set_label(a->st, pool, label->str);
+	/* what engines need to know goes to them like a new map */
+	if (rc == 0 && prop_for_engines(req->props, req->n_props))
+		pool->changed_at = ++a->st->sys_version;
+	return rc;
+}
+
+int
+apply_pool_prop_set(struct ap *a)
+{
+	struct st_pool *pool = pool_of(a);
+	int rc;
+
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
+	rc = pool_prop_set(a, pool, req);
+	REQ_FREE();
+	return rc;
+}

@@ -1,0 +1,456 @@
+/*
+ * The leader's part in rebuilds: it stops waiting for targets that have been DOWN for
+ * rebuild_delay, and drives each pool's rebuild through its phases.
+ *
+ * A pool's driver is a coroutine that polls the engines. When all targets have done their part of
+ * the current map version, it commits the next phase. The polls are also the barrier at the start
+ * of a round of copying, so the targets need not ask each other. The driver keeps nothing that
+ * matters: a new leader starts its own, which goes on with the phase in the map.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+enum {
+	POLL_MIN_MS = 10, /* after a new map; it grows with the time that the phase has taken */
+	POLL_MAX_MS = 500,
+	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
+	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
+};
+#define NS_PER_MS 1000000ull
+
+struct driver {
+	struct list link; /* mgmt->drivers */
+	struct mgmt *mgmt;
+	uuid_t pool;
+	uint64_t epoch;     /* of the leadership */
+	uint32_t map_ver;   /* whose phase is under way, */
+	uint64_t since_ns;  /* since then */
+	uint64_t round_ms;  /* how long the last round of copying took; 0: there was none */
+	uint64_t switch_ms; /* how long the last round may take */
+	uint32_t start_ver; /* all targets were ready for the round of this map version */
+	uint64_t start_clock;
+	uint32_t begin_ver; /* of the rebuild that the following is about */
+	struct ms_progress progress;
+};
+
+/* What the targets say about one map version. */
+struct poll {
+	bool all_ready, all_done;
+	uint64_t ready_clock; /* the highest */
+	int rc;               /* of one that has failed */
+	uint64_t copied_to;   /* 0: not known */
+	struct ms_progress progress;
+	uint64_t used_bytes; /* of the targets in role IN that answered, */
+	uint32_t used_nr;    /* which are so many */
+};
+
+static struct driver *
+driver_find(struct mgmt *mgmt, const uuid_t pool)
+{
+	struct list *l;
+
+	list_for_each (l, &mgmt->drivers) {
+		struct driver *d = list_entry(l, struct driver, link);
+
+		if (uuid_compare(d->pool, pool) == 0)
+			return d;
+	}
+	return NULL;
+}
+
+struct ms_progress
+ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	const struct driver *d = driver_find(mgmt, pool->uuid);
+
+	if (d != NULL && d->begin_ver == pool->move.begin_ver &&
+	    d->progress.bytes >= pool->move.bytes)
+		return d->progress;
+	return (struct ms_progress){
+	    .obj_nr = pool->move.obj_nr, .rec_nr = pool->move.rec_nr, .bytes = pool->move.bytes};
+}
+
+/* --- polling --- */
+
+static bool
+needs_storage(const struct st_target *t)
+{
+	return t->blank && !t->failed && t->state != TGT_ST_DOWN;
+}
+
+static bool
+needs_driver(const struct st_pool *pool)
+{
+	uint32_t phase = state_move_phase(pool);
+
+	for (uint32_t i = 0; phase == MOVE_WAIT && i < pool->target_nr; i++)
+		if (needs_storage(&pool->targets[i]))
+			return true;
+	return phase != MOVE_NONE && phase != MOVE_WAIT;
+}
+
+static const struct st_pool *
+driven(const struct driver *d)
+{
+	const struct mgmt *mgmt = d->mgmt;
+	const struct st_pool *pool = state_pool(mgmt->st, d->pool);
+
+	if (mgmt->stopping || !mgmt->leading || mgmt->epoch != d->epoch)
+		return NULL;
+	return pool != NULL && pool->state == POOL_ST_READY && needs_driver(pool) ? pool : NULL;
+}
+
+static const Eng__TargetSpace *
+answer_of(const struct ms_answer *answers, uint32_t nr, const struct st_target *t)
+{
+	for (uint32_t i = 0; i < nr; i++) {
+		const Eng__PoolQueryRep *rep = (const Eng__PoolQueryRep *)answers[i].rep;
+
+		for (size_t k = 0; rep != NULL && answers[i].rank == t->rank && k < rep->n_targets;
+		     k++)
+			if (rep->targets[k]->index == t->index)
+				return rep->targets[k];
+	}
+	return NULL;
+}
+
+static void
+poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *t,
+	 const Eng__TargetSpace *says)
+{
+	bool done = says != NULL && says->move_done_ver == pool->map_version;
+
+	if (t->state == TGT_ST_UPIN && !t->failed) {
+		poll->all_ready &= says != NULL && says->move_ready_ver == pool->map_version;
+		poll->all_done &= done;
+	}
+	if (says == NULL)
+		return;
+	if (says->move_ready_clock > poll->ready_clock)
+		poll->ready_clock = says->move_ready_clock;
+	if (done && says->move_rc != 0)
+		poll->rc = says->move_rc;
+	if (t->state == TGT_ST_UPIN && t->role <= TGT_ROLE_EXCLUDED &&
+	    says->map_clock < poll->copied_to)
+		poll->copied_to = says->map_clock;
+	if (says->move_begin_ver == pool->move.begin_ver) {
+		poll->progress.obj_nr += says->move_objs;
+		poll->progress.rec_nr += says->move_recs;
+		poll->progress.bytes += says->move_bytes;
+	}
+	if (t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN) {
+		poll->used_bytes +=
+		    says->scm_total - says->scm_free + says->nvme_total - says->nvme_free;
+		poll->used_nr++;
+	}
+}
+
+/* A rank that is new to the pool, or whose storage was replaced, gets its part of the pool. */
+static void co_fn
+give_storage(struct driver *d, uint32_t rank_nr)
+{
+	struct mgmt *mgmt = d->mgmt;
+	const struct st_pool *pool = driven(d);
+	const struct st_target *t = pool != NULL ? state_target(pool, rank_nr, 0) : NULL;
+	Eng__PoolCreateReq msg = ENG__POOL_CREATE_REQ__INIT;
+	int rc;
+
+	if (t == NULL || !needs_storage(t))
+		return;
+	ms_pool_create_msg(mgmt, pool, &msg);
+	msg.pool = msg_uuid(d->pool);
+	msg.sys_version = pool->changed_at;
+	rc = ms_engine_call(mgmt, rank_nr, OPC_ENG_POOL_CREATE, &msg.base, NULL, NULL,
+			    MS_POOL_CREATE_CALL_MS);
+	if (rc != 0 && rc != -DER_AGAIN)
+		log_every(60000, LOG_LVL_ERR,
+			  "rank %u cannot create its part of pool " UUID_F ": " ERR_F, rank_nr,
+			  UUID_P(d->pool), ERR_P(rc));
+}
+
+static bool
+has_no_map(const struct ms_answer *answer)
+{
+	const Eng__PoolQueryRep *rep = (const Eng__PoolQueryRep *)answer->rep;
+
+	return rep != NULL && rep->n_targets > 0 && rep->targets[0]->map_version == 0;
+}
+
+/* False: the map has changed meanwhile, or there was no memory. */
+static bool co_fn
+poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll)
+{
+	struct ms_answer *answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
+	Eng__PoolQueryReq msg = ENG__POOL_QUERY_REQ__INIT;
+	bool valid, spread = false;
+	uint32_t nr = 0;
+
+	if (answers == NULL)
+		return false;
+	for (uint32_t i = 0; i < pool->rank_nr; i++)
+		if (!ms_rank_gone(d->mgmt, pool->ranks[i]))
+			answers[nr++].rank = pool->ranks[i];
+	msg.pool = msg_uuid(d->pool);
+	msg.move_start_ver = d->start_ver;
+	msg.move_start_clock = d->start_clock;
+	ms_fanout(d->mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
+		  nr, MS_POOL_QUERY_CALL_MS);
+	pool = driven(d);
+	valid = pool != NULL && pool->map_version == d->map_ver;
+	*ret_poll = (struct poll){.all_ready = true, .all_done = true, .copied_to = UINT64_MAX};
+	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
+		poll_add(ret_poll, pool, &pool->targets[i],
+			 answer_of(answers, nr, &pool->targets[i]));
+	for (uint32_t i = 0; valid && i < nr; i++) {
+		if (answers[i].rc == -DER_NONEXIST)
+			give_storage(d, answers[i].rank);
+		spread |= has_no_map(&answers[i]);
+	}
+	if (spread)
+		ms_map_spread(d->mgmt, d->pool);
+	ms_answers_free(answers, nr);
+	return valid;
+}
+
+/* As if each target that comes or goes held as much as the others do on average. */
+static uint64_t
+bytes_expected(const struct st_pool *pool, const struct poll *poll)
+{
+	uint32_t going = 0, coming = 0, blank = 0;
+	uint64_t mean = poll->used_nr != 0 ? poll->used_bytes / poll->used_nr : 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		going += t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN;
+		coming += t->role != TGT_ROLE_IN && t->goal == TGT_ROLE_IN;
+		blank += t->role == TGT_ROLE_IN && t->blank;
+	}
+	return mean * (going + blank) + poll->used_bytes / (poll->used_nr + coming + 1) * coming;
+}
+
+/* --- phases --- */
+
+static void co_fn
+step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
+{
+	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
+	Ms__Cmd cmd;
+
+	msg.map_version = d->map_ver;
+	msg.phase = next;
+	msg.copied_to = copied_to;
+	msg.obj_nr = d->progress.obj_nr;
+	msg.rec_nr = d->progress.rec_nr;
+	msg.bytes = d->progress.bytes;
+	ms_cmd_start(d->mgmt, &cmd, MS_CMD_MOVE_STEP);
+	cmd.pool = msg_uuid(d->pool);
+	cmd.step = &msg;
+	cmd.rc = failed;
+	if (ms_commit(d->mgmt, &cmd, NULL) != 0)
+		return;
+	ms_map_spread(d->mgmt, d->pool);
+	if (failed != 0)
+		log_err("pool " UUID_F ": the rebuild has failed: " ERR_F, UUID_P(d->pool),
+			ERR_P(failed));
+	else if (next == MOVE_NONE)
+		log_note("pool " UUID_F ": the rebuild has ended, %llu bytes were copied",
+			 UUID_P(d->pool), (unsigned long long)msg.bytes);
+}
+
+/* Rounds follow each other while they get shorter; the last one blocks the groups that move. */
+static void co_fn
+round_ended(struct driver *d, const struct poll *poll, uint64_t took_ms)
+{
+	bool shrinks = d->round_ms == 0 || took_ms < d->round_ms * 3 / 4;
+	bool last = poll->copied_to != 0 && (took_ms <= SHORT_ROUND_MS || !shrinks);
+
+	d->round_ms = took_ms + 1;
+	if (d->switch_ms < 2 * took_ms && last)
+		d->switch_ms = 2 * took_ms;
+	step(d, last ? MOVE_SWITCH : MOVE_COPY, poll->copied_to, 0);
+}
+
+static void co_fn
+advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
+{
+	uint64_t took_ms = (xs_now_fresh_ns(d->mgmt->xs) - d->since_ns) / NS_PER_MS;
+	uint32_t phase = state_move_phase(pool);
+
+	if (phase == MOVE_WAIT)
+		return;
+	if (poll->rc != 0) {
+		step(d, phase, 0, poll->rc);
+	} else if (!poll->all_done && phase == MOVE_SWITCH && took_ms > d->switch_ms) {
+		d->switch_ms *= 2;
+		step(d, MOVE_COPY, 0, 0);
+	} else if (poll->all_done && phase == MOVE_PURGE) {
+		step(d, state_move_has_goal(pool) ? MOVE_COPY : MOVE_NONE, 0, 0);
+	} else if (poll->all_done && phase == MOVE_COPY) {
+		round_ended(d, poll, took_ms);
+	} else if (poll->all_done) {
+		step(d, MOVE_PURGE, 0, 0);
+	}
+}
+
+/* Returns whether the targets wait for the next poll. */
+static bool co_fn
+drive_once(struct driver *d, const struct st_pool *pool)
+{
+	struct poll poll;
+	uint64_t total;
+
+	if (d->begin_ver != pool->move.begin_ver) {
+		d->begin_ver = pool->move.begin_ver;
+		d->progress = (struct ms_progress){0};
+		d->round_ms = 0;
+		d->switch_ms = SWITCH_MS;
+	}
+	if (d->map_ver != pool->map_version) {
+		d->map_ver = pool->map_version;
+		d->since_ns = xs_now_fresh_ns(d->mgmt->xs);
+	}
+	if (!poll_targets(d, pool, &poll))
+		return false;
+	pool = driven(d);
+	if (pool == NULL || pool->map_version != d->map_ver)
+		return false;
+	total =
+	    d->progress.total_bytes != 0 ? d->progress.total_bytes : bytes_expected(pool, &poll);
+	d->progress = poll.progress;
+	d->progress.total_bytes = total;
+	if (poll.all_ready && !poll.all_done && d->start_ver != d->map_ver) {
+		d->start_ver = d->map_ver;
+		d->start_clock = poll.ready_clock;
+		return true;
+	}
+	advance(d, pool, &poll);
+	return false;
+}
+
+static void co_fn
+drive(void *arg)
+{
+	struct driver *d = arg;
+	struct mgmt *mgmt = d->mgmt;
+	const struct st_pool *pool;
+
+	while ((pool = driven(d)) != NULL) {
+		uint64_t ms;
+
+		if (drive_once(d, pool))
+			continue;
+		pool = driven(d);
+		ms = pool != NULL && pool->map_version == d->map_ver
+			 ? (xs_now_fresh_ns(mgmt->xs) - d->since_ns) / NS_PER_MS / 8
+			 : 0;
+		co_sleep_ns((ms < POLL_MIN_MS   ? POLL_MIN_MS
+			     : ms > POLL_MAX_MS ? POLL_MAX_MS
+						: ms) *
+			    NS_PER_MS);
+	}
+	list_del(&d->link);
+	free(d);
+	ms_leave(mgmt);
+}
+
+static void
+driver_start(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	struct driver *d = mem_new(struct driver);
+
+	if (d == NULL)
+		return; /* the next look tries again */
+	*d = (struct driver){.mgmt = mgmt, .epoch = mgmt->epoch};
+	uuid_copy(d->pool, pool->uuid);
+	list_push_back(&mgmt->drivers, &d->link);
+	if (ms_spawn(mgmt, drive, d) != 0) {
+		list_del(&d->link);
+		free(d);
+	}
+}
+
+/* --- targets that stay away --- */
+
+static bool
+has_overdue(const struct st_pool *pool, uint64_t down_by_ms)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (st_target_waited_for(&pool->targets[i]) &&
+		    pool->targets[i].down_ms <= down_by_ms)
+			return true;
+	return false;
+}
+
+int co_fn
+ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
+{
+	uuid_t uuid;
+	Ms__Cmd cmd;
+	int rc;
+
+	if (!has_overdue(pool, down_by_ms))
+		return -DER_ALREADY;
+	if (!state_may_leave(mgmt->st, pool))
+		return -DER_RF;
+	uuid_copy(uuid, pool->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
+	cmd.pool = msg_uuid(uuid);
+	cmd.number = down_by_ms;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0) {
+		log_note("pool " UUID_F ": targets that are down are rebuilt elsewhere",
+			 UUID_P(uuid));
+		ms_map_spread(mgmt, uuid);
+	}
+	return rc;
+}
+
+static bool
+heals_itself(const struct st_pool *pool)
+{
+	uint64_t flags =
+	    prop_num(&pool->props, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_REBUILD);
+
+	return (flags & DAOS_SELF_HEAL_AUTO_REBUILD) != 0 &&
+	       (flags & DAOS_SELF_HEAL_DELAY_REBUILD) == 0;
+}
+
+bool
+ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns)
+{
+	uint64_t delay_ns = mgmt->conf.rebuild_delay_s * 1000 * NS_PER_MS;
+
+	/* After a restart of the whole system every rank gets the full time to come back. */
+	if (since_ns < mgmt->lead_since_ns)
+		since_ns = mgmt->lead_since_ns;
+	return delay_ns != 0 && xs_now_fresh_ns(mgmt->xs) - since_ns >= delay_ns;
+}
+
+void co_fn
+ms_rebuilds_look(struct mgmt *mgmt)
+{
+	/* The array may change under a commit: a pool that is passed over gets its turn next time.
+	 */
+	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
+		const struct st_pool *pool = mgmt->st->pools.v[i];
+		uint64_t down_by_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS -
+				      mgmt->conf.rebuild_delay_s * 1000ull;
+
+		if (pool->state != POOL_ST_READY)
+			continue;
+		if (needs_driver(pool) && driver_find(mgmt, pool->uuid) == NULL)
+			driver_start(mgmt, pool);
+		if (has_overdue(pool, down_by_ms) && ms_rebuild_due(mgmt, 0) &&
+		    heals_itself(pool) && ms_targets_leave(mgmt, pool, down_by_ms) == 0)
+			i = UINT32_MAX; /* from the beginning, to start its driver */
+	}
+}

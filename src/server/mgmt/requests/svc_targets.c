@@ -1,0 +1,366 @@
+/*
+ * An administrator's requests about the targets of a pool: exclude, drain, reintegrate, extend,
+ * replace, and starting or stopping a rebuild. A refusal is an answer with a line for people.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <daos_errno.h>
+
+#include "base/bytes.h"
+#include "proto/msg.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+enum {
+	REASON_BYTES = 320,
+	QUIET_MS = 3 * HEARTBEAT_MS, /* a rank that has been silent for so long may be gone */
+	QUIET_PAUSE_MS = 100,
+};
+
+struct change {
+	struct mgmt *mgmt;
+	struct ms_req *req;
+	const Mgmt__PoolTargetsReq *msg;
+	uuid_t uuid;
+	struct target_set set;
+	char *reason;
+};
+
+static int __attribute__((format(printf, 3, 4)))
+refuse(struct change *c, int rc, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(c->reason, REASON_BYTES, fmt, ap);
+	va_end(ap);
+	return rc;
+}
+
+static const struct st_pool *
+pool_of(const struct change *c)
+{
+	const struct st_pool *pool = state_pool(c->mgmt->st, c->uuid);
+
+	return pool != NULL && pool->state == POOL_ST_READY ? pool : NULL;
+}
+
+/* --- checks --- */
+
+static int
+check_members(struct change *c, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
+		uint32_t rank = c->set.ranks[i];
+
+		if (!u32s_has(pool->ranks, pool->rank_nr, rank))
+			return refuse(c, -DER_NONEXIST, "rank %u has no targets in this pool",
+				      rank);
+		for (uint32_t k = 0; k < c->set.index_nr; k++)
+			if (state_target(pool, rank, c->set.indexes[k]) == NULL)
+				return refuse(c, -DER_NONEXIST, "rank %u has no target %u", rank,
+					      c->set.indexes[k]);
+	}
+	return 0;
+}
+
+/* Drain, reintegration and extension need the set, and may need any target that has shards. */
+static int
+check_running(struct change *c, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		bool stuck = t->role == TGT_ROLE_EXCLUDED ||
+			     (t->role == TGT_ROLE_IN && pool->move.status != 0);
+
+		if (t->state != TGT_ST_DOWN || !(stuck || target_set_has(&c->set, t)))
+			continue;
+		return refuse(
+		    c, -DER_UNREACH,
+		    "rank %u is down; start it, replace its storage with 'dmg storage format "
+		    "--replace', or give it up with 'dmg pool exclude'",
+		    t->rank);
+	}
+	return 0;
+}
+
+static int
+check_new_ranks(struct change *c, const struct st_pool *pool)
+{
+	const struct state *st = c->mgmt->st;
+	uint32_t target_nr = state_rank(st, pool->ranks[0])->target_nr;
+	char needs[BYTES_STR_LEN], has[BYTES_STR_LEN];
+
+	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
+		const struct st_rank *rank = state_rank(st, c->set.ranks[i]);
+		const struct st_target *t = state_target(pool, c->set.ranks[i], 0);
+		uint64_t scm, nvme;
+
+		if (rank == NULL || !ms_rank_alive(c->mgmt, rank))
+			return refuse(c, -DER_UNREACH,
+				      "rank %u is not a running member of the system",
+				      c->set.ranks[i]);
+		if (t != NULL && t->role != TGT_ROLE_NEW)
+			return refuse(c, -DER_ALREADY, "rank %u is in this pool already",
+				      rank->rank);
+		if (rank->target_nr != target_nr)
+			return refuse(c, -DER_INVAL,
+				      "rank %u has %u targets, the pool's ranks have %u",
+				      rank->rank, rank->target_nr, target_nr);
+		state_rank_used(st, rank->rank, pool, &scm, &nvme);
+		scm = rank->scm_total > scm ? rank->scm_total - scm : 0;
+		nvme = rank->nvme_total > nvme ? rank->nvme_total - nvme : 0;
+		if (scm < pool->scm_bytes || nvme < pool->nvme_bytes)
+			return refuse(c, -DER_NOSPACE,
+				      "the pool needs %s of the %s tier, rank %u has %s free",
+				      bytes_fmt_dec(scm < pool->scm_bytes ? pool->scm_bytes
+									  : pool->nvme_bytes,
+						    needs),
+				      scm < pool->scm_bytes ? "SCM" : "NVMe", rank->rank,
+				      bytes_fmt_dec(scm < pool->scm_bytes ? scm : nvme, has));
+	}
+	return 0;
+}
+
+/* Will the target keep shards after this change? */
+static bool
+stays(const struct change *c, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && !t->retire && t->leave == 0 && !target_set_has(&c->set, t);
+}
+
+static int
+check_ranks_left(struct change *c, const struct st_pool *pool)
+{
+	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
+	uint64_t rd_fac = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		if (stays(c, &pool->targets[i]) && pool->targets[i].rank != last_rank) {
+			last_rank = pool->targets[i].rank;
+			left++;
+		}
+	}
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+
+		rd_fac = fac > rd_fac ? fac : rd_fac;
+	}
+	if (left == 0)
+		return refuse(c, -DER_DOMAIN, "no rank would be left in the pool");
+	if (left <= rd_fac && !c->msg->force)
+		return refuse(c, -DER_DOMAIN, "%u ranks would be left, and rd_fac %u needs %u",
+			      left, (unsigned)rd_fac, (unsigned)rd_fac + 1);
+	return 0;
+}
+
+/* Targets that do not answer are taken to hold as much as the others. */
+static int
+check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *tier,
+	   uint64_t rank_bytes, const char *name)
+{
+	uint64_t size = rank_bytes / state_rank(c->mgmt->st, pool->ranks[0])->target_nr;
+	char used_text[BYTES_STR_LEN], room_text[BYTES_STR_LEN];
+	uint64_t before = 0, after = 0, used;
+
+	if (tier == NULL || tier->total == 0)
+		return 0;
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		before += pool->targets[i].role == TGT_ROLE_IN ? size : 0;
+		after += stays(c, &pool->targets[i]) ? size : 0;
+	}
+	used =
+	    (uint64_t)((double)(tier->total - tier->free) / (double)tier->total * (double)before);
+	if (used <= after)
+		return 0;
+	return refuse(
+	    c, -DER_NOSPACE,
+	    "the pool holds %s in its %s tier, and the targets that stay have room for %s",
+	    bytes_fmt_dec(used, used_text), name, bytes_fmt_dec(after, room_text));
+}
+
+static int co_fn
+check_room(struct change *c)
+{
+	Mgmt__PoolQueryRep space = MGMT__POOL_QUERY_REP__INIT;
+	const struct st_pool *pool;
+	int rc = c->msg->force ? 0 : ms_pool_space(c->mgmt, c->req, c->uuid, &space);
+
+	pool = pool_of(c);
+	if (rc != 0 || pool == NULL)
+		return rc != 0 ? rc : -DER_NONEXIST;
+	rc = check_ranks_left(c, pool);
+	if (rc == 0 && !c->msg->force)
+		rc = check_tier(c, pool, space.scm, pool->scm_bytes, "SCM");
+	if (rc == 0 && !c->msg->force)
+		rc = check_tier(c, pool, space.nvme, pool->nvme_bytes, "NVMe");
+	return rc;
+}
+
+static int co_fn
+check(struct change *c, const struct st_pool *pool)
+{
+	uint32_t op = c->msg->op;
+	int rc;
+
+	if (op == TARGETS_REBUILD_START || op == TARGETS_REBUILD_STOP)
+		return 0;
+	if (c->set.rank_nr == 0)
+		return refuse(c, -DER_INVAL, "no ranks are named");
+	if (op == TARGETS_REPLACE)
+		return 0;
+	rc = op == TARGETS_EXTEND ? check_new_ranks(c, pool) : check_members(c, pool);
+	if (rc == 0 && op != TARGETS_EXCLUDE)
+		rc = check_running(c, pool);
+	if (rc == 0 && (op == TARGETS_EXCLUDE || op == TARGETS_DRAIN))
+		rc = check_room(c);
+	return rc;
+}
+
+/* --- committing --- */
+
+/* Is it open whether a rank of the set still works? */
+static bool
+any_in_doubt(struct change *c)
+{
+	uint64_t now = xs_now_fresh_ns(c->mgmt->xs);
+
+	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
+		const struct beat *b = ms_beat(c->mgmt, c->set.ranks[i], false);
+		const struct st_rank *rank = state_rank(c->mgmt->st, c->set.ranks[i]);
+
+		if (b != NULL && rank != NULL && !ms_rank_gone(c->mgmt, rank->rank) &&
+		    (rank->state != SYS_ST_JOINED || b->died_ns != 0 || b->seen_ns == 0 ||
+		     now - b->heard_ns > QUIET_MS * 1000000ull))
+			return true;
+	}
+	return false;
+}
+
+static void
+set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
+{
+	for (size_t i = 0; i < cmd->n_ranks; i++) {
+		struct beat *b = ms_beat(mgmt, cmd->ranks[i], false);
+
+		if (b != NULL)
+			b->going = going;
+	}
+}
+
+/* The ranks of the set that have no lease. As in watch.c, they get none until the command is
+ * applied. */
+static int co_fn
+find_gone(struct change *c, Ms__Cmd *cmd)
+{
+	for (uint32_t ms = 0; ms < MS_SILENT_MS && any_in_doubt(c); ms += QUIET_PAUSE_MS)
+		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
+	cmd->ranks = arena_alloc(&c->req->arena, c->set.rank_nr * sizeof(*cmd->ranks));
+	if (cmd->ranks == NULL)
+		return -DER_NOMEM;
+	ms_look_again(c->mgmt);
+	for (uint32_t i = 0; i < c->set.rank_nr; i++)
+		if (ms_rank_gone(c->mgmt, c->set.ranks[i]))
+			cmd->ranks[cmd->n_ranks++] = c->set.ranks[i];
+	return 0;
+}
+
+static int
+refuse_loss(struct change *c)
+{
+	const struct st_pool *pool = pool_of(c);
+	const struct st_cont *cont =
+	    pool != NULL ? state_loss_hits(c->mgmt->st, pool, &c->set) : NULL;
+	char uuid[37];
+
+	if (cont == NULL)
+		return -DER_RF;
+	uuid_unparse_lower(cont->uuid, uuid);
+	return refuse(
+	    c, -DER_RF,
+	    "container %s has rd_fac %u and would lose data; bring the ranks back, or give "
+	    "that data up with --force",
+	    cont->label[0] != '\0' ? cont->label : uuid,
+	    (unsigned)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0));
+}
+
+static int co_fn
+commit(struct change *c, Mgmt__PoolTargetsRep *rep)
+{
+	struct blob reply = {0};
+	Ms__CmdRep *counted;
+	Ms__Cmd cmd;
+	int rc;
+
+	ms_cmd_start(c->mgmt, &cmd, MS_CMD_POOL_TARGETS);
+	ms_cmd_ident(&cmd, c->msg->id);
+	cmd.pool = msg_uuid(c->uuid);
+	cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)c->req->body, .len = c->req->body_len};
+	rc = c->msg->op == TARGETS_EXCLUDE ? find_gone(c, &cmd) : 0;
+	if (rc != 0)
+		return rc;
+	set_going(c->mgmt, &cmd, true);
+	rc = ms_commit(c->mgmt, &cmd, &reply);
+	set_going(c->mgmt, &cmd, false);
+	counted = rc == 0 ? ms__cmd_rep__unpack(NULL, reply.len, reply.data) : NULL;
+	if (counted != NULL) {
+		rep->replaced_nr = (uint32_t)counted->number;
+		ms__cmd_rep__free_unpacked(counted, NULL);
+	}
+	blob_fini(&reply);
+	if (rc == 0)
+		ms_map_spread(c->mgmt, c->uuid);
+	return rc == -DER_RF ? refuse_loss(c) : rc;
+}
+
+/* `rebuild start` does not wait for rebuild_delay, nor for the pool's self_heal. */
+static int co_fn
+leave_now(struct change *c)
+{
+	const struct st_pool *pool = pool_of(c);
+	int rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
+
+	if (rc == -DER_RF)
+		return refuse(
+		    c, rc,
+		    "too many ranks are down to rebuild them without a loss; bring them back, "
+		    "or give them up with 'dmg pool exclude --force'");
+	return rc == -DER_ALREADY ? 0 : rc;
+}
+
+int co_fn
+svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__PoolTargetsReq *msg = req->msg;
+	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
+	Mgmt__PoolTargetsRep *rep = ms_new(req, Mgmt__PoolTargetsRep, mgmt__pool_targets_rep__init);
+	struct change c = {
+	    .mgmt = mgmt,
+	    .req = req,
+	    .msg = msg,
+	    .set = {msg->ranks, (uint32_t)msg->n_ranks, msg->indexes, (uint32_t)msg->n_indexes},
+	    .reason = arena_alloc(&req->arena, REASON_BYTES),
+	};
+	int rc;
+
+	if (rep == NULL || c.reason == NULL)
+		return -DER_NOMEM;
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	uuid_copy(c.uuid, pool->uuid);
+	rc = state_result_known(mgmt->st, msg->id) ? 0 : check(&c, pool);
+	if (rc == 0)
+		rc = commit(&c, rep);
+	if (rc == 0 && msg->op == TARGETS_REBUILD_START)
+		rc = leave_now(&c);
+	if (rc != 0 && c.reason[0] == '\0')
+		return rc;
+	rep->status = rc;
+	rep->reason = c.reason;
+	req->reply = &rep->base;
+	return 0;
+}

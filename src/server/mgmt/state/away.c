@@ -1,0 +1,420 @@
+/*
+ * Ranks that are away, in the maps of their pools: UPIN -> DOWN -> UP -> UPIN.
+ *
+ * DOWN: the rank's storage is not given up, its shards are missing; groups that have other members
+ * go on without it. The map keeps from when on it may lack changes. UP: it is back, takes part in
+ * changes, and fetches what it missed; a rank that goes away again before it has everything is DOWN
+ * as of the first time.
+ *
+ * Who went first catches up last, and from those who went later. So it never lacks less than they
+ * do: what they take from a third in another form, it must fetch in that form too.
+ *
+ * Never more of a pool than its containers are made to survive (at least one: classes with copies
+ * may be used in any container), and never the last one. Counted are fault domains, or ranks where
+ * there are hardly any domains (all on one machine). What is beyond that waits for its owner, and
+ * so does everything in pools whose property self_heal does not say "exclude".
+ *
+ * A target that has lost its part of a pool goes from UPIN to UP at once, and lacks everything.
+ * That is for pools in which everything has copies, while no other rank is DOWN. Others that are UP
+ * may be waiting for what its damage hides; so if every container bears all of them and this one,
+ * it goes too, as if it had gone first: they do not wait for it then, but it waits for them.
+ * Should its rank go DOWN meanwhile, the other targets there went later, and it waits for these
+ * too: so a rank that has caught up speaks for those of its targets that went last.
+ *
+ * A target whose engine cannot open its shard is DOWN by itself (failed) while its rank runs. A
+ * target whose role is not IN is in no redundancy group: it comes and goes without lacking
+ * anything.
+ */
+#include <string.h>
+
+#include <daos_errno.h>
+#include <daos_prop.h>
+
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_move.h"
+
+enum { DOMAINS_MIN = 3 };
+
+static bool
+target_behind(const struct st_target *t)
+{
+	return t->state == TGT_ST_UP;
+}
+
+static bool
+target_away(const struct st_target *t)
+{
+	return st_target_away(t);
+}
+
+static bool
+rank_has(const struct st_pool *pool, uint32_t rank, bool (*test)(const struct st_target *t))
+{
+	uint32_t i;
+
+	for (i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].rank == rank && test(&pool->targets[i]))
+			return true;
+	return false;
+}
+
+/* DOWN with its rank. */
+static bool
+target_down(const struct st_target *t)
+{
+	return t->state == TGT_ST_DOWN && !t->failed;
+}
+
+static bool
+target_member(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN;
+}
+
+static bool
+target_in(const struct st_target *t)
+{
+	return t->state == TGT_ST_UPIN && target_member(t);
+}
+
+static bool
+target_may_go(const struct st_target *t)
+{
+	return t->state == TGT_ST_UPIN || target_behind(t);
+}
+
+uint64_t
+state_pool_tolerated(const struct st_pool *pool)
+{
+	uint64_t most = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
+	uint32_t i;
+
+	if (most < 1)
+		most = 1;
+	for (i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+
+		if (fac > most)
+			most = fac;
+	}
+	return most;
+}
+
+static bool
+same_unit(const struct st_rank *a, const struct st_rank *b, bool by_domain)
+{
+	return a == b || (by_domain && strcmp(a->fault_domain, b->fault_domain) == 0);
+}
+
+/* Distinct units among the pool's ranks that pass the test, and rank besides. */
+static uint32_t
+units(const struct state *st, const struct st_pool *pool, bool (*test)(const struct st_target *t),
+      uint32_t besides, bool by_domain)
+{
+	uint32_t nr = 0;
+	uint32_t i;
+	uint32_t k;
+
+	for (i = 0; i < pool->rank_nr; i++) {
+		const struct st_rank *a = state_rank(st, pool->ranks[i]);
+
+		if (a == NULL || (a->rank != besides && !rank_has(pool, a->rank, test)))
+			continue;
+		for (k = 0; k < i; k++) {
+			const struct st_rank *b = state_rank(st, pool->ranks[k]);
+
+			if (b != NULL && same_unit(a, b, by_domain) &&
+			    (b->rank == besides || rank_has(pool, b->rank, test)))
+				break;
+		}
+		nr += k == i;
+	}
+	return nr;
+}
+
+static bool
+excludes(const struct st_pool *pool)
+{
+	return (prop_num(&pool->props, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_EXCLUDE) &
+		DAOS_SELF_HEAL_AUTO_EXCLUDE) != 0;
+}
+
+static bool
+may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
+{
+	bool by_domain;
+	uint32_t all;
+	uint32_t away;
+
+	if (pool->state != POOL_ST_READY || !rank_has(pool, rank, target_may_go))
+		return false;
+	if (!rank_has(pool, rank, target_member))
+		return true;
+	if (!excludes(pool))
+		return false;
+	by_domain = units(st, pool, target_member, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
+	all = units(st, pool, target_member, MGMT_RANK_NONE, by_domain);
+	away = units(st, pool, target_away, rank, by_domain);
+	return away < all && away <= state_pool_tolerated(pool);
+}
+
+bool
+state_rank_may_go(const struct state *st, uint32_t rank)
+{
+	uint32_t i;
+
+	for (i = 0; i < st->pools.nr; i++)
+		if (may_go(st, st->pools.v[i], rank))
+			return true;
+	return false;
+}
+
+/* All who went before that target lack what it lacks. Who is catching up begins again. */
+static void
+share_lack(struct st_pool *pool, const struct st_target *later)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
+			continue;
+		t->lacks_from = later->lacks_from;
+		/* a rank tells of all of its targets at once */
+		for (uint32_t k = 0; k < pool->target_nr; k++)
+			if (pool->targets[k].rank == t->rank && target_behind(&pool->targets[k]))
+				pool->targets[k].up_ver = pool->map_version;
+	}
+}
+
+static void
+go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint64_t lacks_from,
+	bool unsure)
+{
+	if (target_in(t)) {
+		t->fseq = pool->map_version;
+		t->lacks_from = lacks_from != 0 ? lacks_from : 1;
+		t->lacks_unsure = unsure;
+		share_lack(pool, t);
+	}
+	t->state = TGT_ST_DOWN;
+	t->down_ms = st->now_ms;
+}
+
+uint32_t
+state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure)
+{
+	uint32_t nr = 0;
+	uint32_t i;
+	uint32_t k;
+
+	for (i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+
+		if (!may_go(st, pool, rank->rank))
+			continue;
+		pool->map_version++;
+		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
+		nr++;
+		for (k = 0; k < pool->target_nr; k++) {
+			struct st_target *t = &pool->targets[k];
+
+			if (t->rank == rank->rank && target_may_go(t))
+				go_down(st, pool, t, lacks_from, unsure);
+		}
+		state_move_plan(st, pool, false);
+	}
+	return nr;
+}
+
+bool
+state_target_may_fail(const struct state *st, const struct st_pool *pool, const struct st_target *t)
+{
+	return !t->failed || (target_may_go(t) && may_go(st, pool, t->rank));
+}
+
+void
+state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
+		    uint64_t lacks_from)
+{
+	if (!state_target_may_fail(st, pool, t))
+		return;
+	state_map_changed(st, pool);
+	t->failed = true;
+	if (target_may_go(t) && may_go(st, pool, t->rank))
+		go_down(st, pool, t, lacks_from, false);
+	state_move_plan(st, pool, false);
+}
+
+void
+state_rank_restarted(struct state *st, const struct st_rank *rank)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+		bool any = false;
+
+		for (uint32_t k = 0; k < pool->target_nr; k++) {
+			struct st_target *t = &pool->targets[k];
+
+			if (t->rank != rank->rank || !t->failed)
+				continue;
+			t->failed = t->blank = false;
+			any = true;
+		}
+		if (any) {
+			state_map_changed(st, pool);
+			state_move_plan(st, pool, false);
+		}
+	}
+}
+
+uint32_t
+state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
+{
+	uint32_t nr = 0;
+	uint32_t i;
+	uint32_t k;
+
+	for (i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+		bool was_left = false;
+
+		if (!rank_has(pool, rank->rank, target_down))
+			continue;
+		pool->map_version++;
+		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
+		nr++;
+		for (k = 0; k < pool->target_nr; k++) {
+			struct st_target *t = &pool->targets[k];
+
+			if (t->rank != rank->rank || !target_down(t))
+				continue;
+			if (t->lacks_unsure && whole_to < t->lacks_from) {
+				t->lacks_from = whole_to != 0 ? whole_to : 1;
+				share_lack(pool, t);
+			}
+			t->lacks_unsure = false;
+			t->up_ver = pool->map_version;
+			t->state = target_member(t) ? TGT_ST_UP : TGT_ST_UPIN;
+			was_left |= t->leave != 0;
+			t->leave = 0;
+		}
+		/* A rank reports all of its targets that resync at once. */
+		for (k = 0; k < pool->target_nr; k++)
+			if (pool->targets[k].rank == rank->rank && target_behind(&pool->targets[k]))
+				pool->targets[k].up_ver = pool->map_version;
+		if (was_left) {
+			pool->move.status = 0;
+			state_unclean_clear(pool);
+		}
+		/* New owners have fetched from others what this rank would give in another form. */
+		state_move_plan(st, pool, was_left && state_move_has_goal(pool));
+	}
+	return nr;
+}
+
+bool
+state_rank_is_down(const struct state *st, uint32_t rank)
+{
+	uint32_t i;
+
+	for (i = 0; i < st->pools.nr; i++)
+		if (rank_has(st->pools.v[i], rank, target_down))
+			return true;
+	return false;
+}
+
+bool
+state_rank_is_in(const struct state *st, uint32_t rank)
+{
+	uint32_t i;
+
+	for (i = 0; i < st->pools.nr; i++)
+		if (rank_has(st->pools.v[i], rank, target_in))
+			return true;
+	return false;
+}
+
+/* How many ranks may be lost, whatever they hold. Clients keep to a container's rd_fac. */
+static uint64_t
+borne(const struct st_pool *pool)
+{
+	uint64_t least = pool->conts.nr == 0 ? 1 : UINT64_MAX;
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+
+		if (fac < least)
+			least = fac;
+	}
+	return least;
+}
+
+int
+state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
+		      uint32_t index)
+{
+	if (!excludes(pool) || borne(pool) == 0 || pool->rank_nr < 2)
+		return -DER_NO_PERM;
+	if (pool->state != POOL_ST_READY || units(st, pool, target_away, rank, false) > borne(pool))
+		return -DER_BUSY;
+	/* What is DOWN comes back with all it has, this one does not. */
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->rank != rank ? target_away(t) && !target_behind(t)
+				    : t->index == index && (!target_may_go(t) || !target_member(t)))
+			return -DER_BUSY;
+	}
+	return 0;
+}
+
+int
+state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t index)
+{
+	struct target_set set = {.ranks = &rank, .rank_nr = 1, .indexes = &index, .index_nr = 1};
+	int rc = state_target_may_anew(st, pool, rank, index);
+
+	if (rc == 0)
+		state_targets_wiped(st, pool, &set);
+	return rc;
+}
+
+int
+state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
+{
+	uint32_t nr = 0, last_fseq = 0;
+	uint32_t i;
+
+	for (i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->rank != rank || (t->state == TGT_ST_DOWN && t->failed))
+			continue;
+		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
+			return -DER_STALE;
+		nr += target_away(t);
+		if (target_away(t) && t->fseq > last_fseq)
+			last_fseq = t->fseq;
+	}
+	if (nr == 0)
+		return 0; /* a repetition */
+	pool->map_version++;
+	pool->changed_at = ++st->sys_version;
+	for (i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (t->rank != rank || !target_behind(t))
+			continue;
+		if (t->fseq < last_fseq) {
+			t->up_ver = pool->map_version; /* a repetition does not speak for it */
+			continue;
+		}
+		t->state = TGT_ST_UPIN;
+		t->lacks_from = 0;
+		t->blank = false;
+	}
+	state_move_plan(st, pool, false);
+	return 0;
+}

@@ -1,0 +1,373 @@
+/*
+ * Targets whose data the pool no longer counts on, and what that means for its containers.
+ *
+ * Of the members of a group that are away, the last one to go has every change (away.c). So the
+ * loss of a target takes with it what those that went before it cannot supply. If a container's
+ * rd_fac covers them all, the target simply counts as the first one to have gone, and lacks
+ * everything. If not, the container is UNCLEAN, and keeps the pool map of that moment: with it,
+ * engines refuse exactly the groups that were lost, wherever these are placed later.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <daos_prop.h>
+
+#include "proto/msg.h"
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/arena.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_move.h"
+
+/* --- who is lost --- */
+
+struct loss {
+	const struct target_set *set;
+	bool has_shards;    /* some target of the set has any */
+	uint32_t last_fseq; /* at which the last of them went */
+};
+
+static struct loss
+loss_of(const struct st_pool *pool, const struct target_set *set)
+{
+	struct loss loss = {.set = set};
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		uint32_t fseq = st_target_away(t) ? t->fseq : UINT32_MAX;
+
+		if (!target_set_has(set, t))
+			continue;
+		loss.has_shards |= t->role <= TGT_ROLE_EXCLUDED;
+		if (t->role == TGT_ROLE_IN && fseq > loss.last_fseq)
+			loss.last_fseq = fseq;
+	}
+	return loss;
+}
+
+/* Is it missing from its redundancy groups? */
+static bool
+counts(const struct loss *loss, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN &&
+	       (target_set_has(loss->set, t) || (st_target_away(t) && t->fseq <= loss->last_fseq));
+}
+
+static bool
+same_domain(const struct state *st, uint32_t a, uint32_t b, bool rank_level)
+{
+	const char *path = state_rank(st, a)->fault_domain;
+
+	return a == b || (!rank_level && path[0] != '\0' &&
+			  strcmp(path, state_rank(st, b)->fault_domain) == 0);
+}
+
+static uint32_t
+domains_lost(const struct state *st, const struct st_pool *pool, const struct loss *loss,
+	     bool rank_level)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		uint32_t k = 0;
+
+		if (!counts(loss, t))
+			continue;
+		while (k < i && !(counts(loss, &pool->targets[k]) &&
+				  same_domain(st, t->rank, pool->targets[k].rank, rank_level)))
+			k++;
+		nr += k == i;
+	}
+	return nr;
+}
+
+static uint64_t
+rd_fac(const struct st_cont *cont)
+{
+	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+}
+
+/* Every class with redundancy tolerates one failure, also where rd_fac is 0. */
+static bool
+redundancy_covers(const struct state *st, const struct st_cont *cont, const struct loss *loss)
+{
+	bool rank_level =
+	    prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
+	uint32_t nr = domains_lost(st, cont->pool, loss, rank_level);
+
+	return nr <= 1 || nr <= rd_fac(cont);
+}
+
+static bool
+hits(const struct state *st, const struct st_cont *cont, const struct loss *loss)
+{
+	return loss->has_shards && (rd_fac(cont) == 0 || !redundancy_covers(st, cont, loss));
+}
+
+const struct st_cont *
+state_loss_hits(const struct state *st, const struct st_pool *pool, const struct target_set *set)
+{
+	struct loss loss = loss_of(pool, set);
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (hits(st, pool->conts.v[i], &loss))
+			return pool->conts.v[i];
+	return NULL;
+}
+
+bool
+state_may_leave(const struct state *st, const struct st_pool *pool)
+{
+	struct target_set away = {.only = st_target_away};
+	struct loss loss = loss_of(pool, &away);
+	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (!redundancy_covers(st, pool->conts.v[i], &loss))
+			return false;
+	/* the targets of a rank are adjacent */
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->role == TGT_ROLE_IN && t->state != TGT_ST_DOWN && t->rank != last_rank) {
+			last_rank = t->rank;
+			left++;
+		}
+	}
+	return left > state_pool_tolerated(pool);
+}
+
+/* --- the status of containers --- */
+
+static struct daos_co_status
+status_of(const struct st_cont *cont)
+{
+	struct daos_co_status status;
+
+	daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);
+	return status;
+}
+
+static void
+status_set(struct st_cont *cont, uint32_t status)
+{
+	must0(prop_set_num(&cont->props, DAOS_PROP_CO_STATUS,
+			   DAOS_PROP_CO_STATUS_VAL(status, 0, cont->pool->map_version)));
+}
+
+void
+state_unclean_clear(struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].leave == TGT_ROLE_EXCLUDED)
+			return;
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+		struct daos_co_status status = status_of(cont);
+
+		if (status.dcs_status == DAOS_PROP_CO_UNCLEAN && status.dcs_pm_ver > cont->loss_ver)
+			status_set(cont, DAOS_PROP_CO_HEALTHY);
+	}
+}
+
+/* --- the record of a loss --- */
+
+/* The layout of this moment. The set is DOWN in it, and those that went before are UP. */
+static Mgmt__PoolMap *
+loss_map(struct arena *a, const struct state *st, const struct st_pool *pool,
+	 const struct loss *loss)
+{
+	Mgmt__PoolMap *map = must(arena_alloc(a, sizeof(*map)));
+
+	mgmt__pool_map__init(map);
+	map->pool_uuid = msg_uuid(pool->uuid);
+	map->version = pool->map_version;
+	map->targets = must(arena_alloc(a, pool->target_nr * sizeof(Mgmt__Target *)));
+	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		Mgmt__Target *m = must(arena_alloc(a, sizeof(*m)));
+
+		mgmt__target__init(m);
+		m->id = t->id;
+		m->rank = t->rank;
+		m->index = t->index;
+		m->in_ver = t->in_ver;
+		m->role = m->goal = t->role;
+		m->out_seq = t->out_seq;
+		m->state = counts(loss, t) ? TGT_ST_UP : TGT_ST_UPIN;
+		if (target_set_has(loss->set, t))
+			m->state = TGT_ST_DOWN;
+		map->targets[map->n_targets++] = m;
+	}
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		const struct st_rank *rank = state_rank(st, pool->ranks[i]);
+		Mgmt__Rank *m = must(arena_alloc(a, sizeof(*m)));
+
+		mgmt__rank__init(m);
+		m->rank = rank->rank;
+		m->target_nr = rank->target_nr;
+		m->fault_domain = rank->fault_domain;
+		map->ranks[map->n_ranks++] = m;
+	}
+	return map;
+}
+
+/* Packed messages of one repeated field can be concatenated. */
+static void
+loss_append(struct st_cont *cont, Mgmt__PoolMap *map)
+{
+	bool posix =
+	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
+	Mgmt__Loss loss = MGMT__LOSS__INIT, *one = &loss;
+	Mgmt__Losses list = MGMT__LOSSES__INIT;
+	struct blob *all = &cont->losses;
+
+	loss.map = map;
+	/* libdfs takes the low word of every new id from the service; other programs need not. */
+	loss.oid_from = posix ? cont->oid_next : UINT64_MAX;
+	list.losses = &one;
+	list.n_losses = 1;
+	all->data =
+	    must(mem_realloc(all->data, all->len + mgmt__losses__get_packed_size(&list), 1));
+	all->len += mgmt__losses__pack(&list, all->data + all->len);
+	cont->loss_ver = map->version;
+}
+
+static void
+loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	struct loss loss = loss_of(pool, set);
+	Mgmt__PoolMap *map = NULL;
+	struct arena arena = {0};
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		if (!hits(st, cont, &loss))
+			continue;
+		if (map == NULL)
+			map = loss_map(&arena, st, pool, &loss);
+		loss_append(cont, map);
+		status_set(cont, DAOS_PROP_CO_UNCLEAN);
+		pool->move.loss_ver = pool->map_version;
+	}
+	arena_fini(&arena);
+}
+
+/* --- what becomes of the targets --- */
+
+/* Empty targets of one rank go together, so that they resync side by side. */
+static bool
+goes_first(const struct target_set *set, const struct st_target *t)
+{
+	return target_set_has(set, t) || t->leave != 0 ||
+	       (t->blank && u32s_has(set->ranks, set->rank_nr, t->rank));
+}
+
+/*
+ * The set, and all targets that are no longer waited for, count as the first to have gone: nobody
+ * who resyncs waits for them. For that they must lack everything, because whoever went first
+ * fetches from those that went later.
+ */
+static void
+go_first(struct st_pool *pool, const struct target_set *set)
+{
+	uint32_t fseq = pool->map_version;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (st_target_away(t) && !goes_first(set, t) && t->fseq <= fseq)
+			fseq = t->fseq > 0 ? t->fseq - 1 : 0;
+	}
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!st_target_away(t) || !goes_first(set, t))
+			continue;
+		t->fseq = fseq;
+		t->lacks_from = 1;
+		t->lacks_unsure = false;
+	}
+}
+
+static bool
+others_away(const struct st_pool *pool, const struct target_set *set)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (st_target_away(&pool->targets[i]) && !target_set_has(set, &pool->targets[i]))
+			return true;
+	return false;
+}
+
+void
+state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	uint32_t role = TGT_ROLE_OUT;
+
+	state_map_changed(st, pool);
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		if (rd_fac(cont) != 0)
+			continue;
+		role = TGT_ROLE_EXCLUDED;
+		if (status_of(cont).dcs_status == DAOS_PROP_CO_HEALTHY)
+			status_set(cont, DAOS_PROP_CO_UNCLEAN);
+	}
+	/* Otherwise a target that returns in time still needs only what it missed. */
+	if (others_away(pool, set))
+		go_first(pool, set);
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (target_set_has(set, &pool->targets[i]))
+			pool->targets[i].leave = role;
+	pool->move.status = 0;
+	state_move_plan(st, pool, true);
+}
+
+void
+state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	state_map_changed(st, pool);
+	loss_record(st, pool, set);
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!target_set_has(set, t))
+			continue;
+		t->state = TGT_ST_DOWN;
+		t->leave = TGT_ROLE_OUT;
+		t->retire = true;
+	}
+	go_first(pool, set);
+	pool->move.status = 0;
+	state_move_plan(st, pool, true);
+}
+
+void
+state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	state_map_changed(st, pool);
+	loss_record(st, pool, set);
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!target_set_has(set, t))
+			continue;
+		t->state = t->role == TGT_ROLE_IN ? TGT_ST_UP : TGT_ST_UPIN;
+		t->leave = 0;
+		t->failed = false;
+		t->blank = true;
+	}
+	go_first(pool, set);
+	/* A rank reports all of its targets that resync at once. */
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (u32s_has(set->ranks, set->rank_nr, t->rank) &&
+		    (t->state == TGT_ST_UP || t->blank))
+			t->up_ver = pool->map_version;
+	}
+	pool->move.status = 0;
+	state_move_plan(st, pool, true);
+}

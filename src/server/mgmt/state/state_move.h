@@ -1,0 +1,76 @@
+/*
+ * Rebuilds and losses in the state of the management service. Like state.h, all of this is pure.
+ * server/rebuild/README.md describes the protocol.
+ */
+#ifndef MGMT_STATE_MOVE_H
+#define MGMT_STATE_MOVE_H
+
+#include "server/mgmt/state/state.h"
+
+/* Some targets of a pool: those of the listed ranks with the listed indexes. An empty list stands
+ * for all. */
+struct target_set {
+	const uint32_t *ranks;
+	uint32_t rank_nr;
+	const uint32_t *indexes;
+	uint32_t index_nr;
+	bool (*only)(const struct st_target *t); /* NULL, or a further condition */
+};
+
+static inline bool
+target_set_has(const struct target_set *set, const struct st_target *t)
+{
+	return (set->rank_nr == 0 || u32s_has(set->ranks, set->rank_nr, t->rank)) &&
+	       (set->index_nr == 0 || u32s_has(set->indexes, set->index_nr, t->index)) &&
+	       (set->only == NULL || set->only(t));
+}
+
+/* Do the redundancy groups of this target have to do without it? */
+static inline bool
+st_target_away(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->state != TGT_ST_UPIN;
+}
+
+/* Is it DOWN, with shards that wait for its return? */
+static inline bool
+st_target_waited_for(const struct st_target *t)
+{
+	return t->state == TGT_ST_DOWN && t->role <= TGT_ROLE_EXCLUDED && t->leave == 0;
+}
+
+/* --- state_move.c --- */
+
+/* Begin a new version of the pool's map. */
+void state_map_changed(struct state *st, struct st_pool *pool);
+/* Choose the goals after a target has changed, within the same map version. restart: what was
+ * copied so far does not count. */
+void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
+bool state_move_has_goal(const struct st_pool *pool);
+/* The phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
+uint32_t state_move_phase(const struct st_pool *pool);
+/* A target that the rebuild waits for, or NULL. */
+const struct st_target *state_move_waits_for(const struct st_pool *pool);
+/* All targets have ended the present phase; next follows. After MOVE_SWITCH, MOVE_PURGE gives the
+ * shards to their new owners. */
+void state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
+/* A target cannot do its part, for this reason: the rebuild ends. */
+void state_move_fail(struct state *st, struct st_pool *pool, int rc);
+
+/* --- state_loss.c --- */
+
+/* The first container whose rd_fac does not cover the loss of the set, or NULL. */
+const struct st_cont *state_loss_hits(const struct state *st, const struct st_pool *pool,
+				      const struct target_set *set);
+/* May the targets that are DOWN be rebuilt elsewhere without giving up any data? */
+bool state_may_leave(const struct state *st, const struct st_pool *pool);
+/* Stop waiting for the set, whose targets are DOWN. What has no redundancy stays on them. */
+void state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set);
+/* Give up the set with all that it stores. Its targets cannot answer any more. */
+void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set);
+/* The targets of the set begin again with empty storage. */
+void state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set);
+/* Containers that are UNCLEAN only because targets were excluded are HEALTHY when all are back. */
+void state_unclean_clear(struct st_pool *pool);
+
+#endif
