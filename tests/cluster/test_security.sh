@@ -83,7 +83,7 @@ no_rights() {
 	local names pool cont
 	echo "for nobody else" >"$mnt/secret"
 	system_state >before
-	read -ra names <<<"$(sed -n 's/^    {"\([a-z-]*\)", .*CERT_.*/\1/p' "$root/src/server/control/api.c" | xargs)"
+	read -ra names <<<"$(sed -n 's/^    {"\([a-z-]*\)", .*CERT_.*/\1/p' "$root/src/server/control/api/api.c" | xargs)"
 	[ ${#names[@]} -gt 20 ]
 
 	fails "$certs/admin.key: permission denied" as_third_user dmg -o "$work/sys/etc/daos_control.yml" pool destroy tank

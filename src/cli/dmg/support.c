@@ -2,7 +2,7 @@
  * dmg support collect-log: the logs, configurations and state of all servers, in one folder.
  *
  * Everything comes over the management API, and the servers decide which files there are
- * (server/control/api_support.c). What cannot be collected is reported, and the rest goes on.
+ * (server/control/api/api_support.c). What cannot be collected is reported, and the rest goes on.
  */
 #include <dirent.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #define SERVER_CONTROL_LISTEN_H
 
 #include "client/control/listeners.h"
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 /* Listen on the addresses of control_iface, if there is one, and on loopback. Only a failure of the
  * first address is an error; the others give warnings. */

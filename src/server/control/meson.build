@@ -3,11 +3,11 @@ control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control
   store_low_dep, topo_dep, web_dep, client_metrics_dep, dependency('blkid'),
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
-control_server_lib = static_library('control_server', 'server_conf.c', 'storage_conf.c',
-  'callers.c', 'certgen.c', 'identity.c', 'disks.c', 'listen.c', 'pinning.c', 'storage.c', 'storage_space.c', 'volume.c',
-  'peers.c', 'supervise.c', 'session.c', 'smd.c', 'api.c',
-  'api_call.c', 'api_pool.c', 'api_system.c', 'api_targets.c', 'api_storage.c', 'api_prop.c',
-  'api_attr.c', 'api_support.c', monitor_sources,
+control_server_lib = static_library('control_server', 'config/server_conf.c', 'config/storage_conf.c',
+  'api/callers.c', 'certs/certgen.c', 'certs/identity.c', 'storage/disks.c', 'listen.c', 'pinning.c', 'storage/storage.c', 'storage/storage_space.c', 'storage/volume.c',
+  'peers.c', 'supervise.c', 'api/session.c', 'storage/smd.c', 'api/api.c',
+  'api/api_call.c', 'api/api_pool.c', 'api/api_system.c', 'api/api_targets.c', 'api/api_storage.c', 'api/api_prop.c',
+  'api/api_attr.c', 'api/api_support.c', monitor_sources,
   include_directories: inc, dependencies: control_server_deps)
 executable('daos_server', 'main.c',
   include_directories: inc, link_with: control_server_lib,
@@ -15,9 +15,9 @@ executable('daos_server', 'main.c',
   install: true, install_rpath: '$ORIGIN/../lib64')
 test('supervise', executable('test_supervise', 'test_supervise.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
-test('certs', executable('test_certs', 'test_certs.c',
+test('certs', executable('test_certs', 'certs/test_certs.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
-test('server_conf', executable('test_server_conf', 'test_server_conf.c',
+test('server_conf', executable('test_server_conf', 'config/test_server_conf.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
   suite: 'server')
 test('problems', executable('test_problems', 'monitor/test_problems.c',

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
-#include "server/control/identity.h"
+#include "server/control/certs/identity.h"
 #include "server/control/peers.h"
 
 enum { ASK_MS = 1000, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 2000, QUIET_MS = 60000 };

@@ -14,7 +14,7 @@
 
 #include "client/control/hostlist.h"
 #include "net/rpc/rpc.h"
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 enum { PEERS_URI_MAX = 16 };
 

@@ -2,7 +2,7 @@
 #ifndef SERVER_CONTROL_PINNING_H
 #define SERVER_CONTROL_PINNING_H
 
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 /* Set the cores of the engines with pinned_numa_node. What this machine cannot do gives warnings.
  */

@@ -23,8 +23,8 @@
 #include "base/log.h"
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
-#include "server/control/disks.h"
-#include "server/control/identity.h"
+#include "server/control/storage/disks.h"
+#include "server/control/certs/identity.h"
 #include "server/control/supervise.h"
 
 enum {

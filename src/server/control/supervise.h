@@ -21,8 +21,8 @@
 #include <stdint.h>
 
 #include "server/control/peers.h"
-#include "server/control/server_conf.h"
-#include "server/control/storage.h"
+#include "server/control/config/server_conf.h"
+#include "server/control/storage/storage.h"
 
 struct sup;
 

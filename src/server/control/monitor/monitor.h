@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "server/control/api.h"
+#include "server/control/api/api.h"
 
 struct monitor;
 

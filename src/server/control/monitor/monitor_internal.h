@@ -7,7 +7,7 @@
 
 #include "proto/metrics.pb-c.h"
 #include "proto/op_stats.h"
-#include "server/control/api_internal.h"
+#include "server/control/api/api_internal.h"
 
 /* --- ask.c --- */
 

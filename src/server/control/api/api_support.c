@@ -20,7 +20,7 @@
 #include "proto/metrics.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
+#include "server/control/api/api_internal.h"
 #include "server/control/monitor/monitor.h"
 
 enum { PIECE_BYTES = 4 << 20 };

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/control/disks.h"
+#include "server/control/storage/disks.h"
 
 enum { VALUE_LEN = 256, SECTOR_BYTES = 512 };
 

@@ -11,7 +11,7 @@
 
 #include "server/control/listen.h"
 #include "server/control/peers.h"
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 #include "server/control/supervise.h"
 
 struct api;

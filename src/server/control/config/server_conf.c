@@ -12,7 +12,7 @@
 
 #include "client/control/hostlist.h"
 #include "proto/mgmt_defs.h"
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 enum { FABRIC_PORT_DEFAULT = 31416, CORE_MAX = 65535, KEY_LEN = 64 };
 

@@ -14,8 +14,8 @@
 #include <daos_errno.h>
 
 #include "client/control/certs.h"
-#include "server/control/certgen.h"
-#include "server/control/identity.h"
+#include "server/control/certs/certgen.h"
+#include "server/control/certs/identity.h"
 
 enum { NOW_S = 1800000000, DAY_S = 86400 }; /* 2027-01-15 */
 

@@ -15,8 +15,8 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
-#include "server/control/session.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/api/session.h"
 
 /* Per target: what store/vos takes. */
 enum { SCM_MIN_MIB = 4, NVME_MIN_MIB = 1 };

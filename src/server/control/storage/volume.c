@@ -13,7 +13,7 @@
 
 #include "base/compat.h"
 #include "base/cleanup.h"
-#include "server/control/volume.h"
+#include "server/control/storage/volume.h"
 
 #define LABEL "daos_scm"
 

@@ -14,9 +14,9 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "client/control/host.h"
-#include "server/control/disks.h"
-#include "server/control/storage.h"
-#include "server/control/volume.h"
+#include "server/control/storage/disks.h"
+#include "server/control/storage/storage.h"
+#include "server/control/storage/volume.h"
 #include "store/dev/block.h"
 
 #define SET_FILE ".bdev_set" /* in the metadata tier: the 16 bytes of the set */

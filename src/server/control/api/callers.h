@@ -5,7 +5,7 @@
 
 #include <microhttpd.h>
 
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 enum {
 	CALLERS_MAX = 512,         /* connections to one address of the server */

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <uuid/uuid.h>
 
-#include "server/control/smd.h"
-#include "server/control/storage.h"
+#include "server/control/storage/smd.h"
+#include "server/control/storage/storage.h"
 
 enum { UUID_TEXT = 36 };
 

@@ -13,7 +13,7 @@
 #include "proto/engine.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
+#include "server/control/api/api_internal.h"
 
 static const char *const op_names[] = {
     [TARGETS_EXCLUDE] = "exclude",           [TARGETS_DRAIN] = "drain",

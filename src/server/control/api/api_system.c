@@ -18,8 +18,8 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
-#include "server/control/identity.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/certs/identity.h"
 
 static const char *
 state_name(uint32_t state)

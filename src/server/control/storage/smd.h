@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 /* Append each directory or device to devices, and one object for each pool with files there to
  * pools: uuid, rank, tgt_ids and blobs (inode numbers in the same order; 0 on a device). uuid: of

@@ -16,8 +16,8 @@
 #include "base/err.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
-#include "server/control/api_internal.h"
-#include "server/control/session.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/api/session.h"
 
 int
 fail(struct call *call, int rc, const char *fmt, ...)

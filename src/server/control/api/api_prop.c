@@ -13,7 +13,7 @@
 #include "client/cmdline/cli.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
+#include "server/control/api/api_internal.h"
 
 /* Without the name of the command: dmg says it. */
 static int

@@ -7,8 +7,8 @@
 #include <daos_security.h>
 
 #include "proto/mgmt.pb-c.h"
-#include "server/control/api.h"
-#include "server/control/session.h"
+#include "server/control/api/api.h"
+#include "server/control/api/session.h"
 
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */

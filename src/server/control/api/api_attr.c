@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
+#include "server/control/api/api_internal.h"
 
 enum { ATTR_REQUEST_MAX = 32 << 10 };
 

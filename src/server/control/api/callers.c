@@ -13,7 +13,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "client/control/certs.h"
-#include "server/control/callers.h"
+#include "server/control/api/callers.h"
 
 /* --- connections without a role --- */
 

@@ -8,7 +8,7 @@
 
 #include "net/rpc/rpc.h"
 #include "runtime/xs.h"
-#include "server/control/session.h"
+#include "server/control/api/session.h"
 
 #define GIVE_UP_NS 60000000000ull
 

@@ -20,10 +20,10 @@
 #include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
-#include "server/control/api.h"
-#include "server/control/api_internal.h"
-#include "server/control/callers.h"
-#include "server/control/identity.h"
+#include "server/control/api/api.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/api/callers.h"
+#include "server/control/certs/identity.h"
 
 enum {
 	REQUEST_MAX = 1 << 20, /* bytes of a request */

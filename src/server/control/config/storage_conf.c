@@ -4,8 +4,8 @@
 
 #include <daos_errno.h>
 
-#include "server/control/disks.h"
-#include "server/control/server_conf.h"
+#include "server/control/storage/disks.h"
+#include "server/control/config/server_conf.h"
 
 #define GIB                  (1ull << 30)
 #define TIER(_type, _member) CONF_KEY(_type, struct conf_storage, _member)

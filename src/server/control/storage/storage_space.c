@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "server/control/disks.h"
-#include "server/control/storage.h"
+#include "server/control/storage/disks.h"
+#include "server/control/storage/storage.h"
 #include "store/dev/block.h"
 
 #define MIB (1ull << 20)

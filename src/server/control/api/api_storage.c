@@ -13,9 +13,9 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
-#include "server/control/api_internal.h"
-#include "server/control/disks.h"
-#include "server/control/smd.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/storage/disks.h"
+#include "server/control/storage/smd.h"
 #include "server/topo/topo.h"
 
 /* Let the running ranks of this server format the parts of pools that they cannot open. */

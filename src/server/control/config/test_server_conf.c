@@ -2,7 +2,7 @@
 #include <daos_errno.h>
 
 #include "client/control/conf_testing.h"
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 
 static int
 load(const char *text, struct server_conf **ret, char err[CONF_ERR_LEN])

@@ -8,7 +8,7 @@
 #ifndef SERVER_CONTROL_STORAGE_H
 #define SERVER_CONTROL_STORAGE_H
 
-#include "server/control/server_conf.h"
+#include "server/control/config/server_conf.h"
 #include "store/dev/dev.h"
 
 /* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
