@@ -36,9 +36,9 @@ FC = "../server/object/obj_fence.c"
 OS = "../server/object/obj_svc.c"
 PG = "../client/pool/gone.c"
 OG = "../client/object/obj_gone.c"
-FR = "../client/dfs/remove.c"
-FM = "../client/dfs/move.c"
-FE = "../client/dfs/entry.c"
+FR = "../client/dfs/names/remove.c"
+FM = "../client/dfs/names/move.c"
+FE = "../client/dfs/names/entry.c"
 
 MOMENTS = "tests/sim/test_sim_moments"
 STORM = ["--jobs", "1", "--no-traces"]

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
-#include "client/dfs/check.h"
+#include "client/dfs/check/check.h"
 #include "client/dfs/dfs_ext.h"
 
 static int

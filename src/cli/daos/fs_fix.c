@@ -6,7 +6,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/fix.h"
+#include "client/dfs/check/fix.h"
 
 static int
 open_exclusively(struct cli *cli, struct target *t)

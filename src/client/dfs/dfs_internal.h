@@ -6,7 +6,7 @@
 #define DFS_INTERNAL_H
 
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/entry.h"
+#include "client/dfs/names/entry.h"
 
 static inline struct slot
 slot_in(const struct dfs_inode *dir, const char *name)

@@ -1,11 +1,17 @@
-dfs_sources = files('acl.c', 'attr.c', 'class.c', 'connect.c', 'cont.c', 'dir.c', 'edit.c', 'entry.c', 'fork.c',
-  'inode.c', 'io.c', 'jobs.c', 'lock.c', 'lookup.c', 'mount.c', 'move.c', 'obj.c', 'open.c', 'orphan.c', 'place.c',
-  'remove.c', 'seek.c', 'size.c', 'small.c', 'stat.c', 'superblock.c', 'sys.c', 'times.c', 'tx.c', 'unsupported.c',
-  'upgrade.c', 'users.c', 'xattr.c')
+dfs_sources = files(
+  'sys.c', 'unsupported.c',
+  'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
+  'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
+  'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
+  'mount/upgrade.c',
+  'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
+  'names/open.c', 'names/place.c', 'names/remove.c', 'names/tx.c',
+  'share/lock.c', 'share/orphan.c', 'share/users.c',
+)
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
-libdfs = shared_library('dfs', dfs_sources, 'check.c', 'fix.c',
+libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c',
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
@@ -25,12 +31,11 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), tests_only])
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
-foreach t : ['mount', 'names', 'move', 'file', 'dir', 'attr', 'xattr', 'sys', 'shared', 'open', 'links', 'layout']
-  if fs.exists('test_' + t + '.c')
-    exe = executable('test_dfs_' + t, 'test_' + t + '.c', dependencies: dfs_test_dep)
-    test('dfs_' + t, exe, suite: 'dfs')
-    test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
-  endif
+foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
+    'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
+  exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
+  test('dfs_' + t, exe, suite: 'dfs')
+  test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
 endforeach
 test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',
   dependencies: dfs_test_dep), suite: 'dfs')

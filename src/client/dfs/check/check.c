@@ -16,7 +16,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/check.h"
+#include "client/dfs/check/check.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { ENTRY_PAGE = 128, OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42 };

@@ -9,7 +9,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 static int
 stamped_fn(struct edit *ed, void *arg)

@@ -10,7 +10,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 

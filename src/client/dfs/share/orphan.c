@@ -11,7 +11,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 enum { SWEEP_PAGE = 64, KEY_BYTES = 48 };
 

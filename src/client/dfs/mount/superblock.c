@@ -9,7 +9,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 #define SB_DKEY "DFS_SB_METADATA"
 

@@ -15,7 +15,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 enum { STEPS_MAX = 1000, OID_BYTES = 16 };
 

@@ -8,7 +8,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 static int
 root_oids(daos_handle_t coh, daos_oclass_id_t dir_class, daos_obj_id_t *super, daos_obj_id_t *root)

@@ -1,5 +1,5 @@
 /* Containers of layout 3, and their upgrade. */
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 #include "client/dfs/test_dfs.h"
 
 static void

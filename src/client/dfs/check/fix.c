@@ -1,12 +1,12 @@
 /* Repairing the superblock, the root's entry, and the type or chunk size of another entry. */
-#include "client/dfs/fix.h"
+#include "client/dfs/check/fix.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include <daos/common.h>
 
-#include "client/dfs/mount.h"
+#include "client/dfs/mount/mount.h"
 
 enum {
 	INODE_HEAD_BYTES = 44, /* from the mode to the chunk size */
