@@ -65,6 +65,7 @@ mount_on() { # mount_on NODE POOL CONTAINER [OPTION...]: at /srv/CONTAINER on th
 		sleep 0.02
 	done
 }
+# shellcheck disable=SC2120 # the options may be absent
 make_containers() { # pool tank with the containers rp (two replicas) and ec (2+1), mounted on c1 and c2
 	local node
 	dmg pool create --size=1GiB --tier-ratio=20,80 "$@" tank
