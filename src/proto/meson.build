@@ -21,9 +21,9 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   pic: true)
 
 proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
-  'credential.c', 'op_stats.c', 'senders.c', proto_gen_headers,
+  'credential.c', 'feature.c', 'op_stats.c', 'senders.c', proto_gen_headers,
   include_directories: inc,
-  dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep],
+  dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],
   pic: true)
 
 proto_dep = declare_dependency(

@@ -25,6 +25,9 @@ enum proto_opc {
 	OPC_MS_NODE_RENEW,  /* the lease of a client node */
 	OPC_MS_NODE_HOLD,   /* which handles it holds */
 
+	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
+	OPC_MS_UPGRADE = 0x0140,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,

@@ -221,6 +221,7 @@ run_sign(char *user, long age_s)
 	memcpy(key.bytes, bytes, MAC_KEY_BYTES);
 	OPENSSL_free(bytes);
 	cred.user = user;
+	cred.agent = release_own();
 	cred.made_s = (uint64_t)(time(NULL) - age_s);
 	must(credential_sign(&cred, &key, sig) == 0, "cannot sign");
 	return fwrite(buf, mgmt__credential__pack(&cred, buf), 1, stdout) != 1;

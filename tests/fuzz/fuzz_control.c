@@ -25,6 +25,7 @@
 #include "client/lib/for_dfs.h"
 #include "base/log.h"
 #include "net/rpc/wire.h"
+#include "proto/feature.h"
 #include "proto/engine.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -250,6 +251,7 @@ ask_rest(struct sc *sc)
 	    anew.incarnation = engine_incarnation(sc->nodes[0].engine);
 	join.control_addr = "host1:10001";
 	join.scm_total = join.nvme_total = 1 << 30;
+	join.release = beat.release = release_own();
 	remember_msg(OPC_MS_JOIN, &join.base);
 	remember_msg(OPC_MS_HEARTBEAT, &beat.base);
 	query.ranks = "0-3,7";

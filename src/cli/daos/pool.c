@@ -8,6 +8,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/pool/pool_text.h"
+#include "proto/feature.h"
 
 static json_t *
 tier_json(const daos_pool_info_t *info, int media, const char *name)
@@ -62,6 +63,8 @@ info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enable
 {
 	const struct daos_prop_entry *label = daos_prop_entry_get(prop, DAOS_PROP_PO_LABEL);
 	const struct daos_prop_entry *svc = daos_prop_entry_get(prop, DAOS_PROP_PO_SVC_LIST);
+	const struct daos_prop_entry *layout =
+	    daos_prop_entry_get(prop, DAOS_PROP_PO_GLOBAL_VERSION);
 	const daos_pool_info_t *info = &t->pool_info;
 	const struct daos_rebuild_status *rs = &info->pi_rebuild_st;
 	char uuid[37];
@@ -96,8 +99,9 @@ info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enable
 	json_object_set_new(o, "disabled_ranks", rank_list_json(disabled));
 	if (dead->rl_nr > 0)
 		json_object_set_new(o, "dead_ranks", rank_list_json(dead));
-	json_object_set_new(o, "pool_layout_ver", json_integer(1));
-	json_object_set_new(o, "upgrade_layout_ver", json_integer(1));
+	json_object_set_new(o, "pool_layout_ver", json_integer((json_int_t)layout->dpe_val));
+	json_object_set_new(o, "upgrade_layout_ver",
+			    json_integer(features_layout(features_supported())));
 	json_object_set_new(o, "mem_file_bytes",
 			    json_integer(info->pi_space.ps_space.s_total[DAOS_MEDIA_SCM]));
 	json_object_set_new(o, "md_on_ssd_active", json_false());
@@ -122,13 +126,14 @@ int
 pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled, json_t **ret_pool)
 {
 	d_rank_list_t *enabled = NULL, *disabled = NULL, *dead = NULL;
-	daos_prop_t *prop = daos_prop_alloc(2);
+	daos_prop_t *prop = daos_prop_alloc(3);
 	int rc;
 
 	if (prop == NULL)
 		return cli_fail(cli, -DER_NOMEM, "out of memory");
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_PO_SVC_LIST;
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_PO_LABEL;
+	prop->dpp_entries[2].dpe_type = DAOS_PROP_PO_GLOBAL_VERSION;
 	t->pool_info.pi_bits = DPI_REBUILD_STATUS | DPI_ENGINES_DISABLED | (space ? DPI_SPACE : 0);
 	rc = daos_pool_query(t->poh, &disabled, &t->pool_info, prop, NULL);
 	if (rc != 0)

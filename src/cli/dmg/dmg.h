@@ -109,8 +109,13 @@ int run_system_set_prop(struct cli *cli);
 int run_system_cleanup(struct cli *cli);
 extern const struct cli_cmd dmg_system_rebuild_cmds[];
 
-/* --- inapplicable.c --- */
+/* --- upgrade.c --- */
+/* Ask the servers for the release of those members whose release the service does not know. */
+void dmg_releases_add(struct cli *cli, json_t *members);
 int run_pool_upgrade(struct cli *cli);
+int run_system_upgrade(struct cli *cli);
+
+/* --- inapplicable.c --- */
 int run_system_erase(struct cli *cli);
 int run_nvme_rebind(struct cli *cli);
 int run_nvme_add_device(struct cli *cli);

@@ -17,22 +17,6 @@
 
 /* --- goals that always hold --- */
 
-int
-run_pool_upgrade(struct cli *cli)
-{
-	json_auto_t *rep = NULL;
-	int rc = dmg_call(cli, "pool-query",
-			  json_pack("{s:s,s:b}", "pool", cli_arg(cli, 0), "health_only", 1),
-			  DMG_QUERY_MS, NULL, &rep);
-
-	if (rc == 0)
-		fprintf(
-		    cli_out(cli),
-		    "Pool %s needs no upgrade: engines read the formats of all earlier releases\n",
-		    json_str(rep, "label"));
-	return rc;
-}
-
 static int
 run_self_heal_eval(struct cli *cli)
 {

@@ -656,7 +656,7 @@ const struct cli_cmd dmg_pool_cmds[] = {
      run_pool_set_prop, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", POOL_ARG,
      update_acl_opts, NULL, run_pool_update_acl, 1, 1},
-    {"upgrade", NULL, "not needed: engines read all earlier formats", POOL_ARG, NULL, NULL,
-     run_pool_upgrade, 1, 1},
+    {"upgrade", NULL, "enable the features of the installed release; there is no way back",
+     POOL_ARG, NULL, NULL, run_pool_upgrade, 1, 1},
     {0},
 };

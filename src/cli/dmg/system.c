@@ -226,9 +226,9 @@ cells_result(const json_t *m, const char **out)
 static void
 print_members(struct cli *cli, const json_t *members)
 {
-	static const char *const titles[] = {"Rank",         "UUID",  "Control Address",
-					     "Fault Domain", "State", "Reason"};
-	struct cli_table *t = cli_table_create(titles, 6);
+	static const char *const titles[] = {"Rank",  "UUID",    "Control Address", "Fault Domain",
+					     "State", "Release", "Reason"};
+	struct cli_table *t = cli_table_create(titles, 7);
 	size_t i;
 
 	for (i = 0; i < json_array_size(members); i++) {
@@ -239,6 +239,8 @@ print_members(struct cli *cli, const json_t *members)
 				     json_str(m, "addr"),
 				     json_str(m, "fault_domain"),
 				     state_title(json_str(m, "state")),
+				     json_str(m, "release")[0] != '\0' ? json_str(m, "release")
+								       : "unknown",
 				     json_str(m, "info")};
 
 		snprintf(rank, sizeof(rank), "%u", (unsigned)json_u64(m, "rank"));
@@ -279,6 +281,8 @@ run_query(struct cli *cli)
 	members = json_object_get(rep, "members");
 	members_filter(cli, members, v, nr);
 	free(v);
+	if (cli_flag(cli, "verbose"))
+		dmg_releases_add(cli, members);
 	if (json_array_size(members) == 0)
 		fprintf(cli_out(cli), "Query matches no ranks in system\n");
 	else if (cli_flag(cli, "verbose"))
@@ -448,7 +452,7 @@ run_leader(struct cli *cli)
 static const struct cli_opt query_opts[] = {
     {"ranks", 'r', "RANKS", "only these, as in 0-3,7", false},
     RANK_HOSTS_OPT,
-    {"verbose", 'v', NULL, "one row per rank with its address and fault domain", false},
+    {"verbose", 'v', NULL, "one row per rank with its address, fault domain and release", false},
     {"not-ok", 0, NULL, "only ranks that are not joined", false},
     {"with-states", 0, "STATES", "only ranks in these states", false},
     {0},
@@ -522,5 +526,7 @@ const struct cli_cmd dmg_system_cmds[] = {
      "<name:value[,name:value...]>", NULL, NULL, run_system_set_prop, 1, 1},
     {"start", NULL, "start stopped ranks", NULL, start_opts, NULL, run_start, 0, 0},
     {"stop", NULL, "stop ranks in an orderly way", NULL, stop_opts, NULL, run_stop, 0, 0},
+    {"upgrade", NULL, "enable the features of the installed release; there is no way back", NULL,
+     NULL, NULL, run_system_upgrade, 0, 0},
     {0},
 };

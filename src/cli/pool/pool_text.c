@@ -115,6 +115,12 @@ health_print(FILE *out, const json_t *pool, bool show_enabled)
 		json_is_true(json_object_get(rb, "degraded")) ? "degraded" : "normal");
 }
 
+static bool
+needs_upgrade(const json_t *pool)
+{
+	return u64(pool, "pool_layout_ver") < u64(pool, "upgrade_layout_ver");
+}
+
 void
 pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 {
@@ -128,7 +134,7 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 		(unsigned long long)u64(pool, "disabled_targets"),
 		(unsigned long long)u64(pool, "svc_ldr"), (unsigned long long)u64(pool, "version"),
 		str(pool, "state"));
-	if (u64(pool, "pool_layout_ver") != u64(pool, "upgrade_layout_ver"))
+	if (needs_upgrade(pool))
 		fprintf(out,
 			"Pool layout out of date (%llu < %llu) -- see `dmg pool upgrade` for "
 			"details.\n",
@@ -230,15 +236,18 @@ void
 pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 {
 	static const char *const brief_titles[] = {"Pool", "State"};
-	static const char *const titles[] = {"Pool", "Size",      "State",
-					     "Used", "Imbalance", "Disabled"};
+	static const char *const titles[] = {"Pool",      "Size",     "State",         "Used",
+					     "Imbalance", "Disabled", "UpgradeNeeded?"};
 	static const char *const verbose_titles[] = {
 	    "Label",    "UUID",           "State",        "SvcReps",   "SCM Size",
 	    "SCM Used", "SCM Imbalance",  "NVME Size",    "NVME Used", "NVME Imbalance",
 	    "Disabled", "UpgradeNeeded?", "Rebuild State"};
+	bool upgrades = false;
 	struct cli_table *t;
 	size_t i, j;
 
+	for (i = 0; i < json_array_size(pools); i++)
+		upgrades |= needs_upgrade(json_array_get(pools, i));
 	if (json_array_size(pools) == 0) {
 		fprintf(cli_out(cli), "No pools in system\n");
 		return;
@@ -246,13 +255,15 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 	if (verbose)
 		t = cli_table_create(verbose_titles, 13);
 	else
-		t = brief ? cli_table_create(brief_titles, 2) : cli_table_create(titles, 6);
+		t = brief ? cli_table_create(brief_titles, 2)
+			  : cli_table_create(titles, upgrades ? 7 : 6);
 	for (i = 0; i < json_array_size(pools); i++) {
 		const json_t *pool = json_array_get(pools, i);
 		const char *name =
 		    str(pool, "label")[0] != '\0' ? str(pool, "label") : str(pool, "uuid");
 		struct cells c = {0};
 		const char *row[13];
+		char upgrade[32];
 
 		if (verbose)
 			row_verbose(pool, &c);
@@ -263,7 +274,9 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 		row[0] = name;
 		for (j = 1; j < 11; j++)
 			row[j] = c.text[j];
-		row[11] = "None";
+		snprintf(upgrade, sizeof(upgrade), "%u->%u", (unsigned)u64(pool, "pool_layout_ver"),
+			 (unsigned)u64(pool, "upgrade_layout_ver"));
+		row[verbose ? 11 : 6] = needs_upgrade(pool) ? upgrade : "None";
 		row[12] = c.text[11];
 		cli_table_row(t, row);
 	}

@@ -23,6 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "runtime/fork_gen.h"
@@ -404,6 +405,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	req.handle = msg_uuid(args->handle);
 	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
+	req.release = release_own();
 	rc = op_ms_call(op, OPC_MS_CONT_OPEN, &req.base, &mgmt__cont_open_rep__descriptor,
 			(ProtobufCMessage **)&rep);
 	if (rc != 0)

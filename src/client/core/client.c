@@ -30,6 +30,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/credential.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"
 
@@ -615,10 +616,14 @@ client_own_credential(struct client *client, Mgmt__Credential **ret_cred)
 			  ? mem_strdup(client->group)
 			  : principal_of(grp != NULL ? gr.gr_name : NULL, cred->gid);
 	cred->machine = mem_strdup(host);
+	cred->agent = mem_dup(release_own(), sizeof(*cred->agent));
+	if (cred->agent != NULL)
+		cred->agent->name = NULL; /* it would be freed with the credential */
 	cred->made_s = env_real_ns(client->env) / 1000000000ull;
 	if (client->agent_key != NULL)
 		sig = cred->signature.data = mem_alloc(MAC_BYTES);
 	if (cred->user == NULL || cred->group == NULL || cred->machine == NULL ||
+	    cred->agent == NULL ||
 	    (client->agent_key != NULL &&
 	     (sig == NULL || credential_sign(cred, client->agent_key, sig) != 0))) {
 		mgmt__credential__free_unpacked(cred, NULL);

@@ -335,6 +335,14 @@ status_is_elsewhere(int status)
 	}
 }
 
+/* An address does not know the opcode. Was that the leader, or have all said so repeatedly? */
+static bool
+leader_is_older(const struct ms_conn *conn, uint32_t idx, uint32_t opc, struct ms_handle *handle)
+{
+	return opc > OPC_MS_NODE_HOLD && opc < OPC_MS_POOL_CREATE &&
+	       (conn->leader == idx || ++handle->unknown_nr > 4 * conn->addr_nr);
+}
+
 /* One attempt at one address. True when *ret_rc is the outcome of the whole call. */
 static bool co_fn
 ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *body,
@@ -377,6 +385,9 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 		rc = call->status;
 		conn_note(conn, rc);
 		*ret_hinted = conn_take_hint(conn, call);
+	} else if (call->status == -DER_UNREG && leader_is_older(conn, idx, opc, handle)) {
+		rc = -DER_NOTSUPPORTED;
+		final = true;
 	} else if (status_is_elsewhere(call->status)) {
 		rc = call->status;
 		conn_note(conn, rc);

@@ -74,6 +74,7 @@ int co_fn ms_call(struct ms_conn *conn, uint32_t opc, const ProtobufCMessage *re
 struct ms_handle {
 	struct list link; /* the caller's */
 	bool canceled;
+	uint32_t unknown_nr;   /* answers that the opcode is unknown */
 	struct rpc_call *call; /* the attempt under way */
 	struct co_waitq pause;
 };

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 
@@ -265,8 +266,14 @@ pool_connect_op(struct op *op, void *arg)
 	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	req.cred = args->cred;
+	req.release = release_own();
 	rc = op_ms_cmd(op, OPC_MS_POOL_CONNECT, &req.base, &req.id,
 		       &mgmt__pool_connect_rep__descriptor, (ProtobufCMessage **)&rep);
+	if (rc == -DER_NOTSUPPORTED)
+		log_err("pool %s needs features that this client (release " RELEASE_NAME
+			") or its agent (release %s) lacks; install the release of the servers, "
+			"and restart daos_agent",
+			args->name, release_name(args->cred->agent));
 	mgmt__credential__free_unpacked(args->cred, NULL);
 	if (rc == 0) {
 		rc = pool_connected(op, args, rep);

@@ -68,6 +68,7 @@ struct pool_map *pool_map_get(struct pool_map *map);
 void pool_map_put(struct pool_map *map);
 
 uint32_t pool_map_version(const struct pool_map *map);
+uint64_t pool_map_features(const struct pool_map *map); /* enabled: proto/feature.h */
 void pool_map_uuid(const struct pool_map *map, uuid_t ret_uuid);
 uint32_t pool_map_target_nr(const struct pool_map *map);
 uint32_t pool_map_target_active_nr(const struct pool_map *map); /* UPIN or DRAIN */

@@ -41,6 +41,7 @@ struct pool_map {
 	uint8_t *packed; /* the message it came from */
 	size_t packed_len;
 	struct map_move move;
+	uint64_t features;
 	struct pool_map *goal; /* owned; it has no packed message */
 
 	struct map_run *runs; /* by id */

@@ -467,6 +467,7 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .layout_ver = msg->layout_ver,
 	    .loss_ver = msg->loss_ver,
 	};
+	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);
 	map->packed = mem_alloc(map->packed_len);
 	if (map->packed == NULL)
@@ -532,6 +533,12 @@ uint32_t
 pool_map_version(const struct pool_map *map)
 {
 	return map->version;
+}
+
+uint64_t
+pool_map_features(const struct pool_map *map)
+{
+	return map->features;
 }
 
 void

@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "proto/credential.h"
+#include "proto/feature.h"
 #include "server/agent/agent_internal.h"
 
 enum { RECORD_BYTES_FIRST = 16 << 10, RECORD_BYTES_MAX = 256 << 20, GROUP_NR_MAX = 1 << 17 };
@@ -195,6 +196,7 @@ credential_make(int fd, const struct mac_key *key, uint8_t **ret_buf, size_t *re
 		    w.cred.uid, CREDENTIAL_BYTES_MAX >> 10);
 	gethostname(host, sizeof(host) - 1);
 	w.cred.machine = host;
+	w.cred.agent = release_own();
 	w.cred.made_s = (uint64_t)time(NULL);
 	if (rc == 0 && key != NULL)
 		rc = credential_sign(&w.cred, key, sig);

@@ -6,6 +6,7 @@
 
 #include "client/core/ms.h"
 #include "proto/engine.pb-c.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/engine/engine.h"
 #include "server/engine/superblock.h"
@@ -86,6 +87,7 @@ struct engine {
 	_Atomic bool ceiling_asked; /* a renewal is under way */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
+	_Atomic uint64_t features; /* engine_features() */
 
 	/* system xstream only */
 	struct superblock *sb;
@@ -119,6 +121,13 @@ struct engine {
 	struct co_waitq helper_idle;
 	bool stopping;
 };
+
+/* Those that are enabled in the system. The superblock has them before any xstream sees them. */
+static inline uint64_t
+engine_features(const struct engine *e)
+{
+	return atomic_load_explicit(&e->features, memory_order_relaxed);
+}
 
 /* --- target.c --- */
 int target_open(struct target *t); /* on its xstream */

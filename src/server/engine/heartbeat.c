@@ -214,6 +214,21 @@ take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
 }
 
+/* From this write on, a release that lacks one of them refuses the storage. */
+static int co_fn
+take_features(struct engine *e, uint64_t features)
+{
+	int rc;
+
+	if ((features & ~engine_features(e)) == 0)
+		return 0;
+	e->sb->features |= features;
+	rc = sb_write(e->sb);
+	if (rc == 0)
+		atomic_store(&e->features, e->sb->features);
+	return rc;
+}
+
 /* --- join --- */
 
 static int co_fn
@@ -234,6 +249,8 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep)
 	}
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	rc = changed ? sb_write(e->sb) : 0;
+	if (rc == 0)
+		rc = take_features(e, rep->features);
 	if (rc == 0)
 		rc = take_key(e, &rep->cap_key);
 	if (rc == 0)
@@ -267,6 +284,7 @@ join_once(struct engine *e)
 	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
 	req.incarnation = e->incarnation;
 	req.whole_to = e->whole_to;
+	req.release = release_own();
 	if (!uuid_is_null(e->sb->system_uuid))
 		req.system_uuid = msg_uuid(e->sb->system_uuid);
 	req.replace = e->conf.replace && e->sb->rank == MGMT_RANK_NONE;
@@ -334,7 +352,9 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 
 	if (rep->rejoin)
 		return BEAT_REJOIN;
-	rc = take_key(e, &rep->cap_key);
+	rc = take_features(e, rep->features);
+	if (rc == 0)
+		rc = take_key(e, &rep->cap_key);
 	if (rc == 0)
 		rc = engine_take_dead(e, rep->dead_conts, rep->n_dead_conts);
 	if (rc == 0)
@@ -375,6 +395,7 @@ beat_once(struct engine *e)
 	req.rank = e->sb->rank;
 	req.incarnation = e->incarnation;
 	req.sys_version = e->sys_version;
+	req.release = release_own();
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
 		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);

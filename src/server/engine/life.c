@@ -104,11 +104,17 @@ open_superblock(struct engine *e)
 	int rc;
 
 	rc = sb_open(e->dir, e->sys, &sb, &is_new);
+	if (rc == -DER_DF_INCOMPT) {
+		life_fail(e, "storage was upgraded by a later release than " RELEASE_NAME
+			     "; install that release again");
+		return rc;
+	}
 	if (rc != 0) {
 		life_fail(e, "superblock of the engine cannot be read: %s (%d)", err_text(rc), rc);
 		return rc;
 	}
 	e->sb = sb;
+	atomic_store(&e->features, sb->features);
 	if (is_new && !e->conf.replace && has_pool_files(e)) {
 		await_format(
 		    e, "storage has files of pools, but no superblock; mount all of it, or give "
@@ -155,6 +161,12 @@ life_refused(struct engine *e, int rc)
 		life_fail(e,
 			  "storage belongs to another system of the same name; to reuse it, empty "
 			  "its directories and run 'dmg storage format'");
+		life_tell_state(e, SYS_ST_ERRORED);
+		return true;
+	}
+	if (rc == -DER_NOTSUPPORTED) {
+		life_fail(e, "the system has features that release " RELEASE_NAME
+			     " lacks; install the release that 'dmg system query -v' shows");
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}

@@ -4,9 +4,9 @@ if not is_variable('mgmt_dep')
 endif
 
 superblock_lib = static_library('superblock', 'superblock.c', include_directories: inc,
-  dependencies: [base_dep, runtime_dep, store_low_dep, dependency('uuid')], pic: true)
+  dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')], pic: true)
 superblock_dep = declare_dependency(link_with: superblock_lib, include_directories: inc,
-  dependencies: [base_dep, runtime_dep, store_low_dep, dependency('uuid')])
+  dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')])
 
 engine_lib = static_library('engine',
   'engine.c', 'life.c', 'maps.c', 'clock.c', 'heartbeat.c', 'health.c', 'ask.c', 'ctl.c', 'probe.c', 'metrics.c', 'snap.c', 'target.c', 'scrub.c',

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/xs.h"
 #include "server/engine/superblock_format.h"
@@ -43,10 +44,12 @@ body_encode(const struct superblock *sb, struct codec_wr *wr)
 	codec_wr_varint(wr, sb->uri_nr);
 	for (uint32_t i = 0; i < sb->uri_nr; i++)
 		codec_wr_str(wr, sb->uris[i]);
+	if (sb->features != 0)
+		codec_wr_u64(wr, sb->features);
 }
 
 static int
-body_decode(struct superblock *sb, const uint8_t *buf, size_t len)
+body_decode(struct superblock *sb, uint32_t version, const uint8_t *buf, size_t len)
 {
 	struct codec_rd rd;
 	uint32_t pool_nr;
@@ -74,6 +77,10 @@ body_decode(struct superblock *sb, const uint8_t *buf, size_t len)
 	sb->uri_nr = (uint32_t)codec_rd_varint_max(&rd, SB_URI_MAX);
 	for (uint32_t i = 0; i < sb->uri_nr; i++)
 		codec_rd_str(&rd, sb->uris[i], sizeof(sb->uris[i]));
+	if (version > SB_PLAIN)
+		sb->features = codec_rd_u64(&rd);
+	if ((sb->features & ~features_supported()) != 0)
+		return -DER_DF_INCOMPT;
 	return codec_rd_end(&rd) != 0 ? -DER_CSUM : 0;
 }
 
@@ -126,7 +133,7 @@ slot_write(struct superblock *sb, uint8_t *buf)
 		return -DER_NOSPACE;
 	codec_wr_init_fixed(&head, buf, SB_HEAD_BYTES);
 	codec_wr_u64(&head, SB_MAGIC);
-	codec_wr_u32(&head, SB_VERSION);
+	codec_wr_u32(&head, sb->features != 0 ? SB_VERSION : SB_PLAIN);
 	codec_wr_u32(&head, 0);
 	codec_wr_u64(&head, sb->seq + 1);
 	codec_wr_u32(&head, (uint32_t)body.len);
@@ -178,14 +185,15 @@ sb_load(struct superblock *sb, bool *ret_new)
 			*ret_new = true;
 		else
 			rc = -DER_CSUM;
-	} else if (rc == 0 && slots[best].version != SB_VERSION) {
+	} else if (rc == 0 &&
+		   (slots[best].version < SB_PLAIN || slots[best].version > SB_VERSION)) {
 		rc = -DER_DF_INCOMPT;
 	} else if (rc == 0) {
 		const uint8_t *body = buf + best * SB_SLOT_BYTES + SB_HEAD_BYTES;
 		uint8_t *other = buf + !best * SB_SLOT_BYTES;
 
 		sb->seq = slots[best].seq;
-		rc = body_decode(sb, body, slots[best].body_len);
+		rc = body_decode(sb, slots[best].version, body, slots[best].body_len);
 		if (rc == 0 &&
 		    (!slots[!best].valid || slots[!best].body_len != slots[best].body_len ||
 		     memcmp(other + SB_HEAD_BYTES, body, slots[best].body_len) != 0))

@@ -38,6 +38,7 @@ struct superblock {
 	uint32_t pool_nr;
 	char uris[SB_URI_MAX][RPC_URI_MAX]; /* replicas of the management service */
 	uint32_t uri_nr;
+	uint64_t features; /* of the system (proto/feature.h) */
 	/* state */
 	struct dev *dev;
 	uint64_t seq;

@@ -18,6 +18,7 @@ mgmt_lib = static_library('mgmt',
   'apply/apply_node.c',
   'apply/apply_pool.c',
   'apply/apply_sys.c',
+  'apply/apply_upgrade.c',
   'leader/fanout.c',
   'leader/lease.c',
   'leader/members.c',
@@ -34,6 +35,7 @@ mgmt_lib = static_library('mgmt',
   'requests/svc_snap.c',
   'requests/svc_sys.c',
   'requests/svc_targets.c',
+  'requests/svc_upgrade.c',
   'state/access.c',
   'state/acl_change.c',
   'state/away.c',
@@ -55,6 +57,8 @@ mgmt_dep = declare_dependency(
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
 
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
+  dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
+test('mgmt_upgrade', executable('test_mgmt_upgrade', 'test_upgrade.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c',

@@ -30,6 +30,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_HEARTBEAT, &mgmt__heartbeat_req__descriptor, svc_heartbeat, MS_READ | MS_LAZY},
     {OPC_MS_SYSTEM_QUERY, &mgmt__system_query_req__descriptor, svc_system_query, MS_READ},
     {OPC_MS_SYSTEM_STOP, &mgmt__system_stop_req__descriptor, svc_system_stop, MS_CHANGE},
+    {OPC_MS_UPGRADE, &mgmt__upgrade_req__descriptor, svc_upgrade, MS_READ},
     {OPC_MS_ATTACH_INFO, &mgmt__attach_info_req__descriptor, svc_attach_info, MS_READ},
     {OPC_MS_SYSTEM_SET_ATTR, &mgmt__attr_req__descriptor, svc_system_set_attr, MS_CHANGE},
     {OPC_MS_SYSTEM_GET_ATTR, &mgmt__attr_req__descriptor, svc_system_get_attr, MS_READ},
@@ -353,7 +354,7 @@ handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req, const st
 		if (rc != 0)
 			return -DER_NOTLEADER;
 	}
-	rc = row->fn(mgmt, req);
+	rc = (row->feature & ~mgmt->st->features) == 0 ? row->fn(mgmt, req) : -DER_NOTSUPPORTED;
 	if (rc != 0 && rc != -DER_NOTLEADER && (row->flags & MS_CHANGE) != 0 &&
 	    ms_confirm(mgmt, false) != 0)
 		rc = -DER_NOTLEADER;
@@ -405,6 +406,7 @@ form_system(struct mgmt *mgmt)
 	cmd.blob.data = key;
 	cmd.blob.len = sizeof(key);
 	cmd.name = mgmt->system_name;
+	cmd.features = features_supported() & ~mgmt->conf.features_held_back;
 	cmd.user = (char *)rpc_ep_uri(mgmt->conf.ep);
 	cmd.number = rnode_id(rdb_node(mgmt->rdb));
 	rc = ms_commit(mgmt, &cmd, NULL);

@@ -38,6 +38,7 @@ struct mgmt_conf {
 	/* Raft's timers; 0 = default. */
 	uint32_t election_ms;
 	uint32_t heartbeat_ms;
+	uint64_t features_held_back; /* for tests: a new system starts without these */
 };
 /*
  * Start the replica. -DER_NONEXIST: no state and bootstrap is false (the engine is not a replica

@@ -47,10 +47,12 @@ struct beat {
 	uint64_t heard_ns; /* 0 = not since this replica leads */
 	uint64_t scm_free;
 	uint64_t nvme_free;
-	uint64_t seen_ns;      /* as heard_ns, but 0 until it was really heard of */
-	uint64_t seen_hlc;     /* the same moment */
-	uint64_t died_ns;      /* its process is known to have ended; 0 = no */
-	uint64_t incarnation;  /* ... this one, the last that was heard of */
+	uint64_t features;              /* of its release */
+	char release[RELEASE_NAME_LEN]; /* "": not heard yet */
+	uint64_t seen_ns;               /* as heard_ns, but 0 until it was really heard of */
+	uint64_t seen_hlc;              /* the same moment */
+	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
+	uint64_t incarnation;           /* ... this one, the last that was heard of */
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
 	bool going;            /* about to be put DOWN: it gets no lease */
 };
@@ -78,6 +80,7 @@ struct ms_row {
 	const ProtobufCMessageDescriptor *desc;
 	ms_handler fn;
 	uint32_t flags;
+	uint64_t feature; /* without it in the system the answer is -DER_NOTSUPPORTED; 0: none */
 };
 extern const struct ms_row ms_rows[];
 extern const uint32_t ms_row_nr;
@@ -135,6 +138,7 @@ struct mgmt {
 	uint64_t silent_at_ns; /* when silent_since_ns was found; 0 = not since then */
 	uint64_t silent_since_ns;
 	bool kicked;
+	uint32_t upgrade_nr; /* upgrades of pools under way */
 	struct beat *beats;
 	uint32_t beat_nr;
 	struct list ops;         /* pool_op */
@@ -181,6 +185,15 @@ int ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *i
 /* Is the sender a member, or is the handle one of this pool? */
 bool ms_may_see_pool(struct mgmt *mgmt, const struct ms_req *req, const struct st_pool *pool,
 		     const ProtobufCBinaryData *handle);
+
+/* --- svc_upgrade.c --------------------------------------------------------------------------- */
+void ms_release_heard(struct beat *b, const Mgmt__Release *release);
+/* -DER_NOTSUPPORTED, and a line in the log, if the program lacks a feature that is enabled. */
+int ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg);
+/* The same for a client or its agent. The caller must propose its command without yielding. */
+int ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool,
+			    const char *program, const char *machine, const Mgmt__Release *release);
+int co_fn svc_upgrade(struct mgmt *mgmt, struct ms_req *req);
 
 /* --- revoke.c -------------------------------------------------------------------------------- */
 /* After a command with `revoke`: returns when no engine accepts the old capabilities. cont NULL: of

@@ -27,6 +27,7 @@
 #include "net/rpc/rpc.h"
 #include "proto/capability.h"
 #include "proto/engine.pb-c.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -79,6 +80,8 @@ struct tc_node {
 	int fail_create; /* answer to the next creation of a pool */
 	bool hang_create, hang_destroy;
 	bool no_bootstrap;
+	bool old;    /* it states no release */
+	int join_rc; /* the last answer */
 };
 
 struct tc {
@@ -92,8 +95,11 @@ struct tc {
 	struct xs *xs;
 	struct rpc_ep *ep;
 	struct ms_conn *ms;
+	bool old_client; /* it states no release */
 	void (*body)(struct tc *tc);
 };
+
+static uint64_t tc_features_held_back;
 
 static inline uint64_t
 tc_rnd(void *arg)
@@ -121,6 +127,7 @@ tc_mgmt_conf(struct tc_node *n)
 	    .provider = "sim",
 	    .bootstrap = n->idx == 0 && !n->no_bootstrap,
 	    .hints = &n->hints,
+	    .features_held_back = tc_features_held_back,
 	};
 }
 
@@ -303,7 +310,9 @@ tc_join(struct tc_node *n)
 	req.control_addr = ctl;
 	req.scm_total = n->scm_total;
 	req.nvme_total = 100 * TC_GIB;
+	req.release = n->old ? NULL : release_own();
 	rc = ms_call(n->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &msg, 0);
+	n->join_rc = rc;
 	if (rc == 0) {
 		Mgmt__JoinRep *rep = (Mgmt__JoinRep *)msg;
 
@@ -330,6 +339,7 @@ tc_beat(struct tc_node *n, bool *ret_rejoin)
 	req.incarnation = n->incarnation;
 	req.scm_free = 1;
 	req.sys_version = n->sys_version;
+	req.release = n->old ? NULL : release_own();
 	rc = ms_call(n->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &msg,
 		     xs_now_fresh_ns(n->xs) + 2000000000ull);
 	if (rc == 0) {
@@ -604,6 +614,7 @@ tc_connect(struct tc *tc, const char *name, const void *handle, uint64_t flags)
 	cred.user = cred.group = "root@";
 	req.cred = &cred;
 	tc_bytes(&req.handle, handle);
+	req.release = cred.agent = tc->old_client ? NULL : release_own();
 	rc = TC_CALL(tc, OPC_MS_POOL_CONNECT, &req, Mgmt__PoolConnectRep,
 		     &mgmt__pool_connect_rep__descriptor, &rep);
 	ms_cmd_end(&cmd);
@@ -680,6 +691,7 @@ tc_cont_open(struct tc *tc, const uuid_t pool, const void *ph, const char *name,
 	req.cont = (char *)name;
 	req.flags = flags;
 	tc_bytes(&req.handle, handle);
+	req.release = tc->old_client ? NULL : release_own();
 	rc = TC_CALL(tc, OPC_MS_CONT_OPEN, &req, Mgmt__ContOpenRep,
 		     &mgmt__cont_open_rep__descriptor, &rep);
 	ms_cmd_end(&cmd);

@@ -2,6 +2,7 @@
 #include "large.h"
 
 #include "cluster/map/map_msg.h"
+#include "proto/feature.h"
 #include "proto/engine.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -80,6 +81,7 @@ join(struct large_server *s, const char *domain)
 	req.incarnation = 1;
 	req.scm_total = (uint64_t)req.target_nr * LARGE_SCM_BYTES;
 	req.nvme_total = (uint64_t)req.target_nr * LARGE_NVME_BYTES;
+	req.release = release_own();
 	LARGE_RC(ms_call(s->ms, OPC_MS_JOIN, &req.base, NULL, NULL, 0));
 	s->joined = true;
 	s->world->joined_nr++;
@@ -100,6 +102,7 @@ life(void *arg)
 	    .xs = s->xs, .net = s->net, .port = LARGE_PORT, .accept_calls = true};
 	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
 
+	req.release = release_own();
 	LARGE_RC(rpc_ep_open(&conf, &s->ep));
 	LARGE_RC(rpc_register(s->ep, OPC_ENG_MAP_PUSH, on_map_push, s));
 	LARGE_RC(rpc_register(s->ep, OPC_ENG_POOL_CREATE, on_pool_create, s));

@@ -14,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/api/api_internal.h"
@@ -33,6 +34,12 @@ fail(struct call *call, int rc, const char *fmt, ...)
 int
 fail_der(struct call *call, int rc, const char *what)
 {
+	if (rc == -DER_NOTSUPPORTED)
+		return fail(
+		    call, rc,
+		    "%s: the system has not been upgraded yet; install release " RELEASE_NAME
+		    " on every server, and run 'dmg system upgrade': %s(%d)",
+		    what, err_name(rc), rc);
 	return fail(call, rc, "%s: %s(%d): %s%s%s", what, err_name(rc), rc, err_text(rc),
 		    call->missing[0] != '\0' ? "; " : "", call->missing);
 }
@@ -162,6 +169,12 @@ fail_pool(struct call *call, int rc, const char *verb, const char *pool)
 	if (rc == -DER_NONEXIST)
 		return fail(call, -DER_MISC, "unable to find pool service with %s \"%s\"",
 			    uuid_parse(pool, uuid) == 0 ? "uuid" : "label", pool);
+	if (rc == -DER_NOTSUPPORTED)
+		return fail(call, rc,
+			    "pool %s failed: the pool has not been upgraded yet; install "
+			    "release " RELEASE_NAME
+			    " everywhere, and run 'dmg pool upgrade %s': %s(%d)",
+			    verb, pool, err_name(rc), rc);
 	snprintf(what, sizeof(what), "pool %s failed", verb);
 	return fail_der(call, rc, what);
 }

@@ -89,6 +89,11 @@ int do_server_engines(struct call *call);
 int do_system_exclude(struct call *call);
 int do_system_start(struct call *call);
 
+/* --- api_upgrade.c --- */
+/* An array of their names. */
+json_t *features_json(uint64_t features);
+int do_upgrade(struct call *call);
+
 /* --- api_attr.c --- */
 int do_system_get_attr(struct call *call);
 int do_system_set_attr(struct call *call);

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -108,6 +109,16 @@ rebuild_json(const Mgmt__PoolQueryRep *rep)
 }
 
 static json_t *
+layout_add(json_t *pool, const Mgmt__PoolInfo *info)
+{
+	json_object_set_new(pool, "pool_layout_ver", json_integer(features_layout(info->features)));
+	json_object_set_new(pool, "upgrade_layout_ver",
+			    json_integer(features_layout(features_supported())));
+	json_object_set_new(pool, "features", features_json(info->features));
+	return pool;
+}
+
+static json_t *
 pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 {
 	uint32_t state = rep->info->state == POOL_ST_READY && rep->disabled_nr > 0
@@ -137,8 +148,7 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 	json_object_set_new(o, "disabled_ranks",
 			    ranks_json(rep->disabled_ranks, rep->n_disabled_ranks));
 	json_object_set_new(o, "dead_ranks", ranks_json(rep->dead_ranks, rep->n_dead_ranks));
-	json_object_set_new(o, "pool_layout_ver", json_integer(1));
-	json_object_set_new(o, "upgrade_layout_ver", json_integer(1));
+	layout_add(o, rep->info);
 	json_object_set_new(o, "mem_file_bytes",
 			    json_integer(rep->scm == NULL ? 0 : rep->scm->total));
 	json_object_set_new(o, "md_on_ssd_active", json_false());
@@ -221,7 +231,7 @@ do_pool_list(struct call *call)
 		uuid_text(&info->uuid, uuid);
 		if (bool_of(call, "no_query") || info->state != POOL_ST_READY ||
 		    pool_query(call, s, uuid, true, &one) != 0)
-			one = pool_brief(info);
+			one = layout_add(pool_brief(info), info);
 		json_array_append_new(pools, one);
 	}
 	call_session_end(call, s);

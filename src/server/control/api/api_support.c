@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "client/cmdline/cli.h"
+#include "proto/feature.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -28,8 +29,8 @@ enum { PIECE_BYTES = 4 << 20 };
 int
 do_server_version(struct call *call)
 {
-	call->response =
-	    json_pack("{s:s,s:s}", "version", DAOS_VERSION_STR, "system", call->api->c.conf->name);
+	call->response = json_pack("{s:s,s:s,s:s}", "version", DAOS_VERSION_STR, "release",
+				   RELEASE_NAME, "system", call->api->c.conf->name);
 	return 0;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "net/rpc/rpc.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -135,6 +136,8 @@ members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 		    members, member_json(r->rank, uuid, r->control_addr, r->fault_domain,
 					 state_name(known ? e.state : r->state), r->uri,
 					 r->target_nr + 1, r->incarnation, known ? e.error : ""));
+		json_object_set_new(json_array_get(members, i), "release",
+				    json_string(r->state == SYS_ST_JOINED ? r->release : ""));
 	}
 	return members;
 }

@@ -99,6 +99,11 @@ int apply_replica_add(struct ap *a);
 int apply_replica_del(struct ap *a);
 int apply_sys_changed(struct ap *a);
 
+/* --- apply_upgrade.c --- */
+
+int apply_sys_upgrade(struct ap *a);
+int apply_pool_upgrade(struct ap *a);
+
 /* --- apply_attr.c --- */
 
 int apply_sys_attr_set(struct ap *a);

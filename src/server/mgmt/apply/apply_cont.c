@@ -176,6 +176,7 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 	h->flags = req->flags;
 	h->rights = a->cmd->number;
 	h->opened_ms = a->cmd->now_ms;
+	h->features = a->cmd->features;
 	state_handle_link(st, h);
 	ap_handle_lease(a, h);
 	if ((req->flags & DAOS_COO_RO_MDSTATS) == 0)

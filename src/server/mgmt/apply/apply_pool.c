@@ -88,6 +88,7 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 	}
 	pool->state = POOL_ST_CREATING;
 	pool->map_version = 1;
+	pool->features = cmd->features;
 	pool->scm_bytes = req->scm_bytes;
 	pool->nvme_bytes = req->nvme_bytes;
 	must0(blob_set(&pool->props, cmd->blob.data, cmd->blob.len));
@@ -245,6 +246,7 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	h->flags = req->flags;
 	h->rights = a->cmd->number;
 	h->opened_ms = a->cmd->now_ms;
+	h->features = a->cmd->features;
 	ap_handle_take_cred(h, req->cred);
 	state_handle_link(a->st, h);
 	ap_handle_lease(a, h);

@@ -25,6 +25,7 @@ apply_init(struct ap *a)
 	replace_str(&st->boot_uri, a->cmd->user);
 	st->boot_raft_id = a->cmd->number;
 	st->sys_version = 1;
+	st->features = a->cmd->features;
 	st->inited = true;
 	return 0;
 }

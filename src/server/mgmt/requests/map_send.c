@@ -120,6 +120,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->settings = set;
 	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	m->version = pool->map_version;
+	m->features = pool->features;
 	m->move_phase = state_move_phase(pool);
 	m->copied_to = pool->move.copied_to;
 	m->move_begin_ver = pool->move.begin_ver;

@@ -417,6 +417,8 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	if (is_unclean(cont) && (msg->flags & DAOS_COO_FORCE) == 0)
 		return -DER_RF;
 	rc = open_rights(cont, ph, msg->flags, &rights);
+	if (rc == 0)
+		rc = ms_release_check_client(mgmt, ph->pool, "a client", ph->machine, msg->release);
 	if (rc != 0)
 		return rc;
 	uuid_copy(uuid, cont->uuid);
@@ -429,6 +431,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & (DAOS_COO_EX | DAOS_COO_EVICT)) != 0;
+	cmd.features = release_features(msg->release);
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
 	if (rc == 0 && cmd.revoke)
 		rc = ms_revoke(mgmt, msg->pool.data, uuid);

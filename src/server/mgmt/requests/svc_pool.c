@@ -39,6 +39,7 @@ ms_pool_info_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 	m->label = arena_str(a, pool->label);
 	m->state = pool->state;
 	m->map_version = pool->map_version;
+	m->features = pool->features;
 	if (m->uuid.data == NULL || m->label == NULL ||
 	    ms_replica_ranks(mgmt, a, &m->svc_ranks, &m->n_svc_ranks) != 0)
 		return NULL;
@@ -93,6 +94,9 @@ ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *
 			continue;
 		if (cont != NULL)
 			p->num = prop_num_done(p);
+		if (p->type == DAOS_PROP_PO_GLOBAL_VERSION ||
+		    p->type == DAOS_PROP_CO_GLOBAL_VERSION)
+			p->num = features_layout(pool->features);
 		/* the next one that is free */
 		if (cont != NULL && p->type == DAOS_PROP_CO_ALLOCED_OID && cont->oid_next > 1)
 			p->num = cont->oid_next;
@@ -281,6 +285,7 @@ svc_pool_create(struct mgmt *mgmt, struct ms_req *req)
 	int rc;
 
 	ms_cmd_start(mgmt, &cmd, MS_CMD_POOL_BEGIN);
+	cmd.features = mgmt->st->features & features_of(FEATURE_OF_POOL);
 	ms_cmd_ident(&cmd, msg.id);
 	if (msg.uuid.len == 0) {
 		env_rand_fill(xs_env(mgmt->xs), uuid, sizeof(uuid));
@@ -733,6 +738,12 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	rc = connect_rights(pool, msg, &rights);
+	if (rc == 0)
+		rc = ms_release_check_client(mgmt, pool, "a client", msg->cred->machine,
+					     msg->release);
+	if (rc == 0)
+		rc = ms_release_check_client(mgmt, pool, "the agent", msg->cred->machine,
+					     msg->cred->agent);
 	if (rc != 0)
 		return rc;
 	uuid_copy(uuid, pool->uuid);
@@ -744,6 +755,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & DAOS_PC_EX) != 0;
+	cmd.features = release_features(msg->release) & release_features(msg->cred->agent);
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
 	if (rc == 0 && cmd.revoke)
 		rc = ms_revoke(mgmt, uuid, NULL);

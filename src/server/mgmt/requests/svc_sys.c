@@ -51,10 +51,11 @@ ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank)
 	if (b != NULL) {
 		m->scm_free = b->scm_free;
 		m->nvme_free = b->nvme_free;
+		m->release = arena_str(a, b->release);
 	}
 	m->ms_replica = rank->raft_id != 0;
 	if (m->uuid.data == NULL || m->uri == NULL || m->fault_domain == NULL ||
-	    m->control_addr == NULL)
+	    m->control_addr == NULL || m->release == NULL)
 		return NULL;
 	return m;
 }
@@ -264,6 +265,7 @@ join_reply(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank)
 	if (rc != 0)
 		return rc;
 	rep->rank = rank->rank;
+	rep->features = mgmt->st->features;
 	rep->cap_key.data = arena_dup(&req->arena, mgmt->st->cap_key, CAP_KEY_BYTES);
 	rep->cap_key.len = CAP_KEY_BYTES;
 	rep->maps = news.maps;
@@ -329,6 +331,9 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->system_uuid.len == sizeof(uuid_t) &&
 	    uuid_compare(msg->system_uuid.data, mgmt->st->uuid) != 0)
 		return -DER_BAD_TARGET;
+	rc = ms_release_check_engine(mgmt, msg);
+	if (rc != 0)
+		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
 	if (rank == NULL) {
 		rc = check_newcomer(mgmt, msg, &rank);
@@ -367,6 +372,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	b = ms_beat(mgmt, rank->rank, true);
 	if (b != NULL) {
 		ms_heard(mgmt, b);
+		ms_release_heard(b, msg->release);
 		if (b->incarnation != rank->incarnation)
 			b->died_ns = 0;
 		b->incarnation = rank->incarnation;
@@ -398,7 +404,8 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	/* one that was taken off while it joined, or was heard, comes back by joining again */
 	if (rank == NULL || rank->incarnation != msg->incarnation ||
 	    rank->state == SYS_ST_ADMIN_EXCLUDED || rank->state == SYS_ST_EXCLUDED ||
-	    state_rank_is_down(mgmt->st, rank->rank)) {
+	    state_rank_is_down(mgmt->st, rank->rank) ||
+	    (mgmt->st->features & ~release_features(msg->release)) != 0) {
 		rep->rejoin = true;
 		return 0;
 	}
@@ -414,10 +421,12 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	b->incarnation = rank->incarnation;
 	b->scm_free = msg->scm_free;
 	b->nvme_free = msg->nvme_free;
+	ms_release_heard(b, msg->release);
 	if (!was_alive)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
 	rep->lease_ms = LEASE_MS;
+	rep->features = mgmt->st->features;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
 	rep->silent_s = ms_silent_s(mgmt);
 	rep->sys_version = mgmt->st->sys_version;
@@ -536,6 +545,8 @@ svc_system_query(struct mgmt *mgmt, struct ms_req *req)
 	}
 	rep->leader_rank = ms_leader_rank(mgmt);
 	rep->name = mgmt->st->name;
+	rep->release = release_own();
+	rep->features = mgmt->st->features;
 	rc = ms_replica_ranks(mgmt, &req->arena, &rep->replica_ranks, &rep->n_replica_ranks);
 	req->reply = &rep->base;
 	return rc;

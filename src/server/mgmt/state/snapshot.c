@@ -50,7 +50,8 @@ put_system(struct codec_wr *wr, const struct state *st)
 {
 	Ms__SnapSystem m = MS__SNAP_SYSTEM__INIT;
 
-	m.version = SNAP_VERSION;
+	m.version = st->features != 0 ? SNAP_VERSION : SNAP_PLAIN;
+	m.features = st->features;
 	if (st->inited) {
 		set_bytes(&m.uuid, st->uuid, sizeof(uuid_t));
 		set_bytes(&m.cap_key, st->cap_key, sizeof(st->cap_key));
@@ -154,6 +155,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	m.scm_bytes = pool->scm_bytes;
 	m.nvme_bytes = pool->nvme_bytes;
 	m.map_version = pool->map_version;
+	m.features = pool->features;
 	m.changed_at = pool->changed_at;
 	m.revoked_at = pool->revoked_at;
 	m.n_targets = pool->target_nr;
@@ -226,6 +228,7 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 	m.flags = h->flags;
 	m.rights = h->rights;
 	m.opened_ms = h->opened_ms;
+	m.features = h->features;
 	if (h->user != NULL) {
 		m.user = h->user;
 		m.group = h->group;
@@ -357,8 +360,10 @@ get_uuid(const ProtobufCBinaryData *b, uuid_t ret_uuid)
 static int
 get_system(struct state *st, const Ms__SnapSystem *m)
 {
-	if (m->version != SNAP_VERSION)
+	if (m->version < SNAP_PLAIN || m->version > SNAP_VERSION ||
+	    (m->features & ~features_supported()) != 0)
 		return -DER_DF_INCOMPT;
+	st->features = m->features;
 	st->sys_version = m->sys_version;
 	st->raft_id_next = m->raft_id_next;
 	st->boot_raft_id = m->boot_raft_id;
@@ -450,6 +455,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 	pool->scm_bytes = m->scm_bytes;
 	pool->nvme_bytes = m->nvme_bytes;
 	pool->map_version = m->map_version;
+	pool->features = m->features;
 	pool->changed_at = m->changed_at;
 	pool->revoked_at = m->revoked_at;
 	pool->create_seq = m->create_seq;
@@ -574,6 +580,7 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 	h->flags = m->flags;
 	h->rights = m->rights;
 	h->opened_ms = m->opened_ms;
+	h->features = m->features;
 	state_handle_link(st, h);
 	rc = get_handle_nodes(st, h, m);
 	if (rc != 0 || h->cont != NULL || m->user[0] == '\0')

@@ -12,7 +12,8 @@
 #define MGMT_SNAPSHOT_FORMAT_H
 
 enum {
-	SNAP_VERSION = 1,
+	SNAP_VERSION = 2, /* the system has features, which release 750b0af9 must not ignore */
+	SNAP_PLAIN = 1,   /* the version of a system without features */
 	SNAP_RECORD_MAX = 64 << 20,
 };
 

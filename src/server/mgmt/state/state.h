@@ -16,6 +16,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "proto/capability.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 
@@ -30,6 +31,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_RANK_DOWN = 8,
 		   MS_CMD_CAUGHT_UP = 9,
 		   MS_CMD_TARGET_ANEW = 10,
+		   MS_CMD_SYS_UPGRADE = 11,
 		   MS_CMD_TARGET_FAILED = 16,
 		   MS_CMD_TARGETS_LEAVE = 17,
 		   MS_CMD_MOVE_STEP = 18,
@@ -46,6 +48,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_POOL_ATTR_SET = 29,
 		   MS_CMD_POOL_ATTR_DEL = 30,
 		   MS_CMD_POOL_TARGETS = 31,
+		   MS_CMD_POOL_UPGRADE = 32,
 
 		   MS_CMD_CONT_CREATE = 40,
 		   MS_CMD_CONT_DESTROY = 41,
@@ -147,6 +150,7 @@ struct st_pool {
 	uint64_t scm_bytes; /* per rank */
 	uint64_t nvme_bytes;
 	uint32_t map_version;
+	uint64_t features;         /* that are enabled (proto/feature.h) */
 	uint64_t changed_at;       /* sys_version of the last change of its map */
 	uint64_t revoked_at;       /* the same, of the last revocation of all capabilities in it */
 	struct st_target *targets; /* by id */
@@ -206,7 +210,8 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	uint64_t flags;
 	uint64_t rights; /* DAOS_ACL_PERM_* */
 	uint64_t opened_ms;
-	char *user; /* pool handles only */
+	uint64_t features; /* of its client; may be missing (requests/svc_upgrade.c) */
+	char *user;        /* pool handles only */
 	char *group;
 	char **groups;
 	uint32_t group_nr;
@@ -256,6 +261,7 @@ struct state {
 	char *name;
 	uint8_t cap_key[CAP_KEY_BYTES];
 	uint64_t sys_version; /* raised by every change that ranks must hear of */
+	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
 	uint64_t raft_id_next;
 	uint64_t boot_raft_id; /* of the first replica, whose rank becomes known when it joins */
 	char *boot_uri;

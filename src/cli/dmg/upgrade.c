@@ -1,0 +1,102 @@
+/* dmg system upgrade and dmg pool upgrade: enabling the features of the installed release. */
+#include <daos_errno.h>
+
+#include "cli/dmg/dmg.h"
+#include "proto/feature.h"
+
+enum { VERSION_MS = 3000 };
+
+void
+dmg_releases_add(struct cli *cli, json_t *members)
+{
+	json_auto_t *releases = json_object(), *hosts = json_array();
+	struct dmg_answers answers = {0};
+	json_t *m;
+	size_t i;
+
+	json_array_foreach(members, i, m)
+	{
+		const char *addr = json_str(m, "addr");
+
+		if (json_str(m, "release")[0] == '\0' && json_object_get(releases, addr) == NULL &&
+		    json_object_set_new(releases, addr, json_string("")) == 0)
+			json_array_append(hosts, json_object_get(m, "addr"));
+	}
+	if (json_array_size(hosts) == 0)
+		return;
+	dmg_call_all(cli, hosts, "server-version", NULL, VERSION_MS, &answers);
+	for (i = 0; i < answers.nr; i++) {
+		const struct http_answer *a = &answers.all[i];
+		const char *name = json_str(a->response, "release");
+
+		if (a->rc == 0)
+			json_object_set_new(releases, a->host,
+					    json_string(name[0] != '\0' ? name : RELEASE_UNNAMED));
+	}
+	dmg_answers_free(&answers);
+	json_array_foreach(members, i, m)
+	{
+		if (json_str(m, "release")[0] == '\0')
+			json_object_set(m, "release",
+					json_object_get(releases, json_str(m, "addr")));
+	}
+}
+
+static bool
+gained(const json_t *rep, const char *key)
+{
+	return json_array_size(json_object_get(rep, key)) > 0;
+}
+
+static void
+print_system_upgraded(struct cli *cli, const json_t *rep)
+{
+	fprintf(cli_out(cli),
+		"System upgraded to release %s; its servers cannot go back to an earlier one\n",
+		json_str(rep, "release"));
+}
+
+int
+run_pool_upgrade(struct cli *cli)
+{
+	const char *pool = cli_arg(cli, 0);
+	json_t *rep = NULL, *name;
+	size_t i;
+	int rc;
+
+	if (pool[0] == '\0')
+		return cli_fail(cli, -DER_INVAL, "name the pool by its label or UUID");
+	rc = dmg_call(cli, "upgrade", json_pack("{s:s}", "pool", pool), DMG_CHANGE_MS, NULL, &rep);
+	if (rc != 0)
+		return rc;
+	if (gained(rep, "system_features_enabled"))
+		print_system_upgraded(cli, rep);
+	if (gained(rep, "pool_features_enabled")) {
+		fprintf(cli_out(cli), "Pool-upgrade command succeeded; pool %s now has", pool);
+		json_array_foreach(json_object_get(rep, "pool_features_enabled"), i, name)
+		    fprintf(cli_out(cli), "%s %s", i > 0 ? "," : ":", json_string_value(name));
+		fprintf(cli_out(cli), "\n");
+	} else {
+		fprintf(cli_out(cli), "Pool %s needs no upgrade\n", pool);
+	}
+	cli_respond(cli, rep);
+	return 0;
+}
+
+int
+run_system_upgrade(struct cli *cli)
+{
+	json_t *rep = NULL;
+	int rc = dmg_call(cli, "upgrade", NULL, DMG_CHANGE_MS, NULL, &rep);
+
+	if (rc != 0)
+		return rc;
+	if (gained(rep, "system_features_enabled")) {
+		print_system_upgraded(cli, rep);
+		fprintf(cli_out(cli), "'dmg pool list' shows the pools that can be upgraded\n");
+	} else {
+		fprintf(cli_out(cli), "The system needs no upgrade\n");
+	}
+	cli_respond(cli, rep);
+	return 0;
+}

@@ -1,0 +1,110 @@
+/* The table of features, and what a program says about its release: see feature.h. */
+#include "proto/feature.h"
+
+#include <ctype.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+const struct feature feature_rows[] = {
+    {FEAT_NEGOTIATION, "negotiation", FEATURE_OF_SYSTEM},
+
+    {FEAT_FENCING, "fencing", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
+
+    {0},
+};
+
+uint64_t
+features_of(uint32_t scope)
+{
+	uint64_t features = 0;
+
+	for (const struct feature *f = feature_rows; f->bit != 0; f++)
+		if ((f->scope & scope) != 0)
+			features |= f->bit;
+	return features;
+}
+
+uint64_t
+features_supported(void)
+{
+	return features_of(FEATURE_OF_SYSTEM | FEATURE_OF_POOL);
+}
+
+uint32_t
+features_layout(uint64_t features)
+{
+	uint32_t latest = 1, complete = UINT32_MAX;
+
+	for (const struct feature *f = feature_rows; f->bit != 0; f++) {
+		if ((f->scope & FEATURE_OF_POOL) == 0)
+			continue;
+		if (f->layout > latest)
+			latest = f->layout;
+		if ((features & f->bit) == 0 && f->layout - 1 < complete)
+			complete = f->layout - 1;
+	}
+	return complete < latest ? complete : latest;
+}
+
+const char *
+features_text(uint64_t features, char text[FEATURES_TEXT_LEN])
+{
+	size_t len = 0;
+
+	text[0] = '\0';
+	for (unsigned i = 0; i < 64 && len < FEATURES_TEXT_LEN; i++) {
+		const struct feature *f = feature_rows;
+		const char *sep = len > 0 ? ", " : "";
+
+		if ((features >> i & 1) == 0)
+			continue;
+		while (f->bit != 0 && f->bit != 1ull << i)
+			f++;
+		if (f->bit != 0)
+			len += snprintf(text + len, FEATURES_TEXT_LEN - len, "%s%s", sep, f->name);
+		else
+			len +=
+			    snprintf(text + len, FEATURES_TEXT_LEN - len, "%sfeature %u", sep, i);
+	}
+	return text;
+}
+
+static Mgmt__Release own = MGMT__RELEASE__INIT;
+
+static void
+own_init(void)
+{
+	own.name = RELEASE_NAME;
+	own.features = features_supported();
+}
+
+Mgmt__Release *
+release_own(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	pthread_once(&once, own_init);
+	return &own;
+}
+
+uint64_t
+release_features(const Mgmt__Release *release)
+{
+	return release != NULL ? release->features : 0;
+}
+
+const char *
+release_name(const Mgmt__Release *release)
+{
+	size_t len = 0;
+
+	if (release == NULL)
+		return RELEASE_UNNAMED;
+	if (release->name == NULL)
+		return RELEASE_NAME; /* a client that needs no agent */
+	while (len < RELEASE_NAME_LEN - 1 && isascii(release->name[len]) &&
+	       isgraph(release->name[len]))
+		len++;
+	return len > 0 && release->name[len] == '\0' ? release->name : "unknown";
+}

@@ -1,0 +1,55 @@
+/* The method of the management API that enables the features of this release. */
+#define LOG_FACILITY "control"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "proto/feature.h"
+#include "proto/opcodes.h"
+#include "server/control/api/api_internal.h"
+
+json_t *
+features_json(uint64_t features)
+{
+	char text[FEATURES_TEXT_LEN];
+	json_t *names = json_array();
+
+	for (uint64_t bit = 1; bit != 0; bit <<= 1)
+		if ((features & bit) != 0)
+			json_array_append_new(names, json_string(features_text(bit, text)));
+	return names;
+}
+
+int
+do_upgrade(struct call *call)
+{
+	Mgmt__UpgradeReq req = MGMT__UPGRADE_REQ__INIT;
+	Mgmt__UpgradeRep *rep = NULL;
+	const char *what;
+	int rc;
+
+	req.pool = (char *)str_of(call, "pool");
+	what = req.pool[0] != '\0' ? "pool" : "system";
+	rc = ms_ask(call, OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor,
+		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	if (rc == -DER_NOTSUPPORTED)
+		return fail(call, -DER_BUSY,
+			    "%s upgrade failed: the leader of the management service runs "
+			    "release " RELEASE_UNNAMED "; install release " RELEASE_NAME
+			    " on every server first ('dmg system query -v' shows them)",
+			    what);
+	if (rc != 0 && req.pool[0] != '\0')
+		return fail_pool(call, rc, "upgrade", req.pool);
+	if (rc != 0)
+		return call->error[0] != '\0' ? rc : fail_der(call, rc, "system upgrade failed");
+	if (rep->status != 0)
+		rc = fail(call, rep->status, "%s upgrade failed: %s: %s(%d)", what, rep->reason,
+			  err_name(rep->status), rep->status);
+	else
+		call->response =
+		    json_pack("{s:s,s:o,s:o}", "release", release_name(rep->release),
+			      "system_features_enabled", features_json(rep->system_gained),
+			      "pool_features_enabled", features_json(rep->pool_gained));
+	mgmt__upgrade_rep__free_unpacked(rep, NULL);
+	return rc;
+}

@@ -1,0 +1,266 @@
+/*
+ * Enabling features (proto/feature.h), and refusing programs that lack an enabled one.
+ *
+ * Ranks state their release in every join and heartbeat, and only the leader remembers it. The
+ * replicated state cannot hold it, because a replica of release 750b0af9 would drop it. An upgrade
+ * therefore needs every rank to be running, unless an administrator has excluded it.
+ *
+ * A handle records the features of its client. A replica that has once run the earlier release may
+ * lack that record, and then takes the client for an old one. Replicas can differ in this, so the
+ * leader decides before it commits, and no command depends on the record.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "proto/feature.h"
+#include "proto/msg.h"
+#include "server/mgmt/mgmt_internal.h"
+
+enum {
+	REASON_LEN = 900,
+	NAMED_MAX = 8, /* ranks or clients in one refusal */
+	NAME_LEN = 80,
+};
+
+/* --- programs that lack a feature --- */
+
+void
+ms_release_heard(struct beat *b, const Mgmt__Release *release)
+{
+	b->features = release_features(release);
+	snprintf(b->release, sizeof(b->release), "%s", release_name(release));
+}
+
+int
+ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg)
+{
+	uint64_t lacking = mgmt->st->features & ~release_features(msg->release);
+	char text[FEATURES_TEXT_LEN];
+
+	if (lacking == 0)
+		return 0;
+	log_every(10000, LOG_LVL_ERR,
+		  "the engine at %s may not join: its release %s lacks features of this system "
+		  "(%s). Install release " RELEASE_NAME " there",
+		  msg->uri, release_name(msg->release), features_text(lacking, text));
+	return -DER_NOTSUPPORTED;
+}
+
+int
+ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool, const char *program,
+			const char *machine, const Mgmt__Release *release)
+{
+	uint64_t lacking = features_of(FEATURE_OF_CLIENTS) & ~release_features(release);
+	char text[FEATURES_TEXT_LEN];
+
+	if ((lacking & pool->features) != 0) {
+		log_every(1000, LOG_LVL_ERR,
+			  "pool %s refuses %s on %s: its release %s lacks %s. Install "
+			  "release " RELEASE_NAME " there",
+			  pool->label, program, machine != NULL ? machine : "an unnamed machine",
+			  release_name(release), features_text(lacking & pool->features, text));
+		return -DER_NOTSUPPORTED;
+	}
+	return lacking != 0 && mgmt->upgrade_nr > 0 ? -DER_AGAIN : 0;
+}
+
+/* --- refusals --- */
+
+/* Up to NAMED_MAX different names, separated by commas. */
+struct names {
+	char v[NAMED_MAX][NAME_LEN];
+	uint32_t nr;
+	bool more;
+};
+
+static void __attribute__((format(printf, 2, 3))) names_add(struct names *n, const char *fmt, ...)
+{
+	char name[NAME_LEN];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(name, sizeof(name), fmt, ap);
+	va_end(ap);
+	for (uint32_t i = 0; i < n->nr; i++)
+		if (strcmp(n->v[i], name) == 0)
+			return;
+	if (n->nr < NAMED_MAX)
+		memcpy(n->v[n->nr++], name, sizeof(name));
+	else
+		n->more = true;
+}
+
+/* Returns whether there was a name to refuse for. */
+static bool
+refuse(Mgmt__UpgradeRep *rep, const struct names *n, const char *before, const char *after)
+{
+	size_t len;
+
+	if (n->nr == 0)
+		return false;
+	len = snprintf(rep->reason, REASON_LEN, "%s", before);
+	for (uint32_t i = 0; i < n->nr && len < REASON_LEN; i++)
+		len += snprintf(rep->reason + len, REASON_LEN - len, "%s%s", i > 0 ? ", " : "",
+				n->v[i]);
+	if (len < REASON_LEN)
+		snprintf(rep->reason + len, REASON_LEN - len, "%s%s", n->more ? " and others" : "",
+			 after);
+	rep->status = -DER_BUSY;
+	return true;
+}
+
+static bool
+ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
+{
+	struct names old = {0}, away = {0};
+
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[i];
+		const struct beat *b = ms_beat(mgmt, rank->rank, false);
+
+		/* Its next join is checked. A replica could lead without joining. */
+		if (rank->state == SYS_ST_ADMIN_EXCLUDED && rank->raft_id == 0)
+			continue;
+		if (!ms_rank_alive(mgmt, rank) || b->seen_ns == 0)
+			names_add(&away, "%u", rank->rank);
+		else if ((features_supported() & ~b->features) != 0)
+			names_add(&old, "rank %u (%s)", rank->rank, b->release);
+	}
+	return refuse(rep, &old, "an older release runs on ",
+		      "; install release " RELEASE_NAME " there and restart daos_server") ||
+	       refuse(rep, &away,
+		      "the release of these ranks is not known, as they are not joined: ",
+		      "; start them. If one is lost, run 'dmg system exclude' and wait until its "
+		      "replica of the management service has moved");
+}
+
+static void
+old_clients_add(struct names *n, const struct list *handles)
+{
+	const struct list *pos;
+
+	list_for_each (pos, handles) {
+		const struct st_handle *h = list_entry(pos, struct st_handle, link);
+		const struct st_handle *named = h->up != NULL ? h->up : h;
+
+		if ((features_of(FEATURE_OF_CLIENTS) & ~h->features) == 0)
+			continue;
+		if (named->user != NULL)
+			names_add(n, "%s%s", named->user, named->machine);
+		else
+			names_add(n, "an unnamed client");
+	}
+}
+
+static bool
+clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
+{
+	struct names old = {0};
+
+	old_clients_add(&old, &pool->handles);
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		old_clients_add(&old, &((const struct st_cont *)pool->conts.v[i])->handles);
+	return refuse(rep, &old, "these clients connected with an older release: ",
+		      "; install release " RELEASE_NAME
+		      " there, restart daos_agent and mount again, "
+		      "or close their handles with 'dmg pool evict'");
+}
+
+/* --- upgrades --- */
+
+static int co_fn
+system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
+{
+	char text[FEATURES_TEXT_LEN];
+	Ms__Cmd cmd;
+	int rc;
+
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_UPGRADE);
+	cmd.features = features_supported() & ~mgmt->st->features;
+	if (cmd.features == 0)
+		return 0;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc != 0)
+		return rc;
+	rep->system_gained = cmd.features;
+	log_note("the system was upgraded to release " RELEASE_NAME ": %s",
+		 features_text(cmd.features, text));
+	return 0;
+}
+
+/* Old clients wait meanwhile (ms_release_check_client()). */
+static int co_fn
+pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
+{
+	char text[FEATURES_TEXT_LEN];
+	uint64_t epoch = mgmt->epoch;
+	const struct st_pool *pool;
+	Ms__Cmd cmd;
+	int rc;
+
+	/* Any command will do: afterwards all handles that were being opened are in the state. */
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_CHANGED);
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc != 0)
+		return rc;
+	pool = state_pool(mgmt->st, uuid);
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	if ((mgmt->st->features != features_supported() && ranks_refuse(mgmt, rep)) ||
+	    clients_refuse(pool, rep))
+		return 0;
+	rep->pool_gained = features_of(FEATURE_OF_POOL) & ~pool->features;
+	rc = system_upgrade(mgmt, rep);
+	if (rc != 0 || mgmt->epoch != epoch)
+		return rc != 0 ? rc : -DER_AGAIN;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_POOL_UPGRADE);
+	cmd.pool = msg_uuid(uuid);
+	cmd.features = rep->pool_gained;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc != 0)
+		return rc;
+	log_note("pool " UUID_F " was upgraded: %s", UUID_P(uuid),
+		 features_text(cmd.features, text));
+	ms_map_spread(mgmt, uuid);
+	return 0;
+}
+
+int co_fn
+svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__UpgradeReq *msg = req->msg;
+	Mgmt__UpgradeRep *rep = ms_new(req, Mgmt__UpgradeRep, mgmt__upgrade_rep__init);
+	const struct st_pool *pool;
+	uuid_t uuid;
+	int rc;
+
+	if (rep == NULL || (rep->reason = arena_alloc(&req->arena, REASON_LEN)) == NULL)
+		return -DER_NOMEM;
+	rep->reason[0] = '\0';
+	rep->release = release_own();
+	req->reply = &rep->base;
+	/* A new leader needs a moment to hear from every rank. */
+	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns < LEASE_MS * 1000000ull &&
+	    mgmt->st->features != features_supported())
+		return -DER_AGAIN;
+	if (msg->pool[0] == '\0')
+		return mgmt->st->features == features_supported() || ranks_refuse(mgmt, rep)
+			   ? 0
+			   : system_upgrade(mgmt, rep);
+	pool = state_pool_by_name(mgmt->st, msg->pool);
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	if ((features_of(FEATURE_OF_POOL) & ~pool->features) == 0)
+		return 0;
+	uuid_copy(uuid, pool->uuid);
+	mgmt->upgrade_nr++;
+	rc = pool_upgrade(mgmt, uuid, rep);
+	mgmt->upgrade_nr--;
+	return rc;
+}
