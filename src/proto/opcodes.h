@@ -28,6 +28,9 @@ enum proto_opc {
 	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
 	OPC_MS_UPGRADE = 0x0140,
 
+	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
+	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,

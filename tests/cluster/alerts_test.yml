@@ -7,6 +7,7 @@ tests:
   - {series: 'daos_target_size_bytes{pool="p",tier="nvme"}', values: 0x5}
   - {series: 'daos_target_free_bytes{pool="p",tier="nvme"}', values: 0x5}
   - {series: 'daos_checksum_errors_total{rank="0"}', values: 7x5}
+  - {series: 'daos_health_finding{kind="targets_unused",severity="notice"}', values: 1x5}
   - {series: 'daos_mgmt_up{instance="a"}', values: 1x5}
   - {series: 'daos_mgmt_up{instance="b"}', values: 0x5}
   promql_expr_test:
@@ -20,6 +21,9 @@ tests:
   - {series: 'daos_engine_device_fault{rank="0"}', values: 1x5}
   - {series: 'daos_rank_up{rank="0",instance="a"}', values: 0x5}
   - {series: 'daos_rank_up{rank="0",instance="b"}', values: 0x5}
+  - {series: 'daos_health_finding{kind="certificate_ends",severity="warning",instance="a"}', values: 1x5}
+  - {series: 'daos_health_finding{kind="certificate_ends",severity="warning",instance="b"}', values: 1x5}
+  - {series: 'daos_health_finding{kind="pool_degraded",severity="warning"}', values: 1x5}
   - {series: daos_mgmt_up, values: 0x5}
   - {series: 'daos_pool_degraded{pool="p"}', values: 1x5}
   - {series: 'daos_pool_rebuild_failed{pool="p"}', values: 1x5}
@@ -32,4 +36,4 @@ tests:
   promql_expr_test:
   - expr: count(ALERTS{alertstate="firing"})
     eval_time: 5m
-    exp_samples: [{labels: "{}", value: 12}]
+    exp_samples: [{labels: "{}", value: 13}]

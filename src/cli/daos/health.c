@@ -8,6 +8,8 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/pool/pool_text.h"
+#include "client/health/show.h"
+#include "client/lib/health.h"
 
 enum { MORE_POOLS = 16 }; /* room for pools that are created between two calls */
 
@@ -211,41 +213,81 @@ text_of(const json_t *o, const char *key)
 	return text != NULL ? text : "";
 }
 
+/* rep: NULL if the service has not judged. */
+static bool
+is_troubled(const Health__Reply *rep, const json_t *pool)
+{
+	for (size_t i = 0; rep != NULL && i < rep->n_troubled_pools; i++)
+		if (strcmp(rep->troubled_pools[i], text_of(pool, "uuid")) == 0)
+			return true;
+	return false;
+}
+
+static bool
+is_named(const Health__Reply *rep, const json_t *pool, const json_t *cont)
+{
+	for (size_t i = 0; rep != NULL && i < rep->n_findings; i++) {
+		const Health__Finding *f = rep->findings[i];
+
+		if (f->severity >= HEALTH_WARNING &&
+		    (strcmp(f->pool, text_of(pool, "label")) == 0 ||
+		     strcmp(f->pool, text_of(pool, "uuid")) == 0) &&
+		    (strcmp(f->container, text_of(cont, "label")) == 0 ||
+		     strcmp(f->container, text_of(cont, "uuid")) == 0))
+			return true;
+	}
+	return false;
+}
+
 /* Returns how many of the pool and its containers are not healthy. */
 static uint32_t
-health_print(FILE *out, const json_t *pool)
+health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
 {
 	const json_t *rebuild = json_object_get(pool, "rebuild");
 	const json_t *conts = json_object_get(pool, "containers");
 	bool degraded = json_is_true(json_object_get(rebuild, "degraded"));
+	const char *state = is_troubled(rep, pool) ? "needs attention" : "healthy";
 	uint32_t bad_nr = degraded;
 
 	fprintf(out, "Pool %s: %s, rebuild %s\n", text_of(pool, "label"),
-		degraded ? "degraded" : "healthy", text_of(rebuild, "derived_state"));
+		degraded ? "degraded" : state, text_of(rebuild, "derived_state"));
 	for (size_t i = 0; i < json_array_size(conts); i++) {
 		const json_t *cont = json_array_get(conts, i);
+		bool unclean = strcmp(text_of(cont, "health"), "UNCLEAN") == 0;
 
 		fprintf(out, "  Container %s: %s\n", text_of(cont, "label"),
-			text_of(cont, "health"));
-		bad_nr += strcmp(text_of(cont, "health"), "UNCLEAN") == 0;
+			!unclean && is_named(rep, pool, cont) ? "needs attention"
+							      : text_of(cont, "health"));
+		bad_nr += unclean;
 	}
 	return bad_nr;
 }
 
+/* The findings come first, because they may say why a pool cannot be opened. */
 static int
 run_health_check(struct cli *cli)
 {
-	json_t *pools = json_array();
+	json_auto_t *pools = json_array();
+	json_auto_t *findings = NULL;
+	Health__Reply *rep = NULL;
 	uint32_t bad_nr = 0;
-	int rc = pools_query(cli, false, conts_add, pools);
+	int rc = dc_mgmt_health(cli_value(cli, "sys-name"), &rep);
 
+	if (rc != 0 && rc != -DER_UNREG)
+		return cli_fail_der(cli, rc, "failed to check the health of the system");
+	findings = rc == 0 ? findings_json(rep->findings, rep->n_findings)
+			   : json_pack("[o]", finding_json(&health_old_leader));
+	findings_print(cli_out(cli), findings);
+	fflush(cli_out(cli));
+	rc = pools_query(cli, false, conts_add, pools);
 	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++)
-		bad_nr += health_print(cli_out(cli), json_array_get(pools, i));
+		bad_nr += health_print(cli_out(cli), rep, json_array_get(pools, i));
 	if (rc == 0 && json_array_size(pools) == 0)
 		fprintf(cli_out(cli), "No pools in system\n");
 	if (rc == 0)
-		cli_respond(cli, json_pack("{s:O,s:b}", "pools", pools, "healthy", bad_nr == 0));
-	json_decref(pools);
+		cli_respond(cli, json_pack("{s:O,s:O,s:b}", "pools", pools, "findings", findings,
+					   "healthy", bad_nr == 0 && findings_healthy(findings)));
+	protobuf_c_message_free_unpacked((ProtobufCMessage *)rep, NULL);
 	return rc;
 }
 
@@ -267,8 +309,8 @@ static const struct cli_opt net_test_opts[] = {
     {0},
 };
 const struct cli_cmd daos_health_cmds[] = {
-    {"check", NULL, "health of the pools and containers that you may use", NULL, check_opts, NULL,
-     run_health_check, 0, 0},
+    {"check", NULL, "health of the system, and of the pools and containers that you may use", NULL,
+     check_opts, NULL, run_health_check, 0, 0},
     {"net-test", NULL, "measure round trips to the ranks", NULL, net_test_opts, NULL, run_net_test,
      0, 0},
     {0},

@@ -7,6 +7,7 @@
 
 #include "cli/dmg/dmg.h"
 #include "client/control/hostlist.h"
+#include "client/health/show.h"
 
 static const struct {
 	const char *word;  /* in JSON */
@@ -267,7 +268,8 @@ run_query(struct cli *cli)
 		return rc;
 	v = json_ranks(ranks, &nr);
 	text = cli_ranks_text(v, nr, false);
-	rc = dmg_call(cli, "system-query", json_pack("{s:s}", "ranks", text == NULL ? "" : text),
+	rc = dmg_call(cli, "system-query",
+		      json_pack("{s:s,s:b}", "ranks", text == NULL ? "" : text, "health", 1),
 		      DMG_QUERY_MS, "system query failed", &rep);
 	free(text);
 	json_decref(ranks);
@@ -289,6 +291,10 @@ run_query(struct cli *cli)
 		print_members(cli, members);
 	else
 		print_grouped(cli, members, titles, 2, cells_state);
+	/* Not among the tables, which scripts read. */
+	fflush(cli_out(cli));
+	if (!cli_json(cli))
+		findings_print(stderr, json_object_get(rep, "findings"));
 	json_object_del(rep, "replicas");
 	json_object_del(rep, "leader");
 	json_object_del(rep, "service_up");

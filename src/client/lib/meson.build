@@ -53,6 +53,7 @@ client_sources = files(
   '../tx/tx_query.c',
   '../tx/tx_rw.c',
   '../tx/tx_snap.c',
+  'health.c',
   'init.c',
   'mgmt.c',
   'nosys.c',

@@ -1,5 +1,6 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
+  client_health_dep, declare_dependency(link_with: findings_lib),
   store_low_dep, topo_dep, web_dep, client_metrics_dep, dependency('blkid'),
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
@@ -24,6 +25,8 @@ control_server_lib = static_library('control_server',
   'certs/identity.c',
   'config/server_conf.c',
   'config/storage_conf.c',
+  'health/report.c',
+  'health/verdict.c',
   'storage/disks.c',
   'storage/smd.c',
   'storage/storage.c',
@@ -42,6 +45,6 @@ test('certs', executable('test_certs', 'certs/test_certs.c',
 test('server_conf', executable('test_server_conf', 'config/test_server_conf.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
   suite: 'server')
-test('problems', executable('test_problems', 'monitor/test_problems.c',
+test('verdict', executable('test_verdict', 'health/test_verdict.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
   suite: 'server')

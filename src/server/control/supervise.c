@@ -62,6 +62,7 @@ struct sup {
 	struct sup_conf c;
 	pthread_mutex_t lock;
 	int wake_fd;
+	int changed_fd;
 	struct child *children;
 	uint32_t nr;
 	uint32_t telling_nr; /* threads in on_died(); under the lock */
@@ -751,6 +752,7 @@ sup_run(struct sup *sup, int stop_fd)
 	while (!stop) {
 		start_due(sup);
 		search_for_waiting(sup);
+		(void)eventfd_write(sup->changed_fd, 1);
 		watch(sup, stop_fd, chld_fd, next_timeout(sup), &stop);
 	}
 	sup->stopping = true;
@@ -785,8 +787,9 @@ sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 	sup->nr = conf->conf->engines_count;
 	sup->children = calloc(sup->nr + 1, sizeof(*sup->children));
 	sup->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	sup->changed_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	pthread_mutex_init(&sup->lock, NULL);
-	if (sup->children == NULL || sup->wake_fd < 0) {
+	if (sup->children == NULL || sup->wake_fd < 0 || sup->changed_fd < 0) {
 		sup_destroy(sup);
 		return -DER_NOMEM;
 	}
@@ -809,6 +812,7 @@ sup_destroy(struct sup *sup)
 		return;
 	if (sup->wake_fd >= 0)
 		close(sup->wake_fd);
+	close_fdp(&sup->changed_fd);
 	pthread_mutex_destroy(&sup->lock);
 	free(sup->children);
 	free(sup);
@@ -818,6 +822,12 @@ uint32_t
 sup_engine_nr(const struct sup *sup)
 {
 	return sup->nr;
+}
+
+int
+sup_changed_fd(const struct sup *sup)
+{
+	return sup->changed_fd;
 }
 
 void

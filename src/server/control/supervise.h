@@ -54,6 +54,8 @@ int sup_run(struct sup *sup, int stop_fd);
 
 /* --- any thread --- */
 uint32_t sup_engine_nr(const struct sup *sup);
+/* An eventfd that counts when a snapshot may have changed; for one reader. */
+int sup_changed_fd(const struct sup *sup);
 void sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine);
 /* Does an engine have storage that has joined a system, or of which that is not known yet? */
 bool sup_is_member(struct sup *sup);

@@ -150,17 +150,18 @@ summarize(struct target_copy *targets, struct summary *sum, Met__Reply *rep)
 }
 
 static int
-metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets, bool summary)
+metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
+	      const Met__Request *req)
 {
 	CLEANUP(freep)
 	Met__Target **list = mem_calloc(e->target_nr, sizeof(Met__Target *));
 	CLEANUP(freep)
-	struct summary *sum = summary ? mem_new(struct summary) : NULL;
+	struct summary *sum = req->summary ? mem_new(struct summary) : NULL;
 	CLEANUP(freep)
 	uint8_t *buf = NULL;
 	Met__Reply rep = MET__REPLY__INIT;
 
-	if (list == NULL || (summary && sum == NULL))
+	if (list == NULL || (req->summary && sum == NULL))
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < e->target_nr; i++)
 		list[i] = &targets[i].msg;
@@ -171,8 +172,11 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets, 
 	rep.ms_replica = e->mgmt != NULL;
 	if (e->sb != NULL)
 		engine_space(e, &rep.scm_total, &rep.scm_free, &rep.nvme_total, &rep.nvme_free);
-	if (summary)
+	if (req->summary)
 		summarize(targets, sum, &rep);
+	for (uint32_t t = 0; req->brief && t < e->target_nr; t++)
+		for (size_t s = 0; s < list[t]->n_shards; s++)
+			list[t]->shards[s]->n_ops = 0;
 	buf = mem_alloc(met__reply__get_packed_size(&rep) + 1);
 	if (buf == NULL)
 		return -DER_NOMEM;
@@ -181,7 +185,7 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets, 
 }
 
 static int co_fn
-metrics_run(struct engine *e, struct rpc_in *in, bool summary)
+metrics_run(struct engine *e, struct rpc_in *in, const Met__Request *req)
 {
 	struct target_copy *targets = mem_calloc(e->target_nr, sizeof(*targets));
 	int rc;
@@ -190,7 +194,7 @@ metrics_run(struct engine *e, struct rpc_in *in, bool summary)
 		return -DER_NOMEM;
 	rc = engine_each_target(e, target_copy, targets);
 	if (rc == 0)
-		rc = metrics_reply(e, in, targets, summary);
+		rc = metrics_reply(e, in, targets, req);
 	for (uint32_t i = 0; i < e->target_nr; i++) {
 		free(targets[i].shards);
 		free(targets[i].msg.shards);
@@ -206,7 +210,7 @@ metrics_handle(struct rpc_in *in, void *arg)
 	int rc = req != NULL ? engine_helper_begin(arg) : -DER_PROTO;
 
 	if (rc == 0) {
-		rc = metrics_run(arg, in, req->summary);
+		rc = metrics_run(arg, in, req);
 		engine_helper_end(arg);
 	}
 	if (rc != 0)

@@ -9,6 +9,8 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   dependencies: protobuf_c_dep,
   c_args: ['-w'])
 
+findings_lib = static_library('findings', 'health/findings.c', include_directories: inc, dependencies: proto_dep)
+
 mgmt_lib = static_library('mgmt',
   'mgmt.c',
   'apply/apply.c',
@@ -19,6 +21,13 @@ mgmt_lib = static_library('mgmt',
   'apply/apply_pool.c',
   'apply/apply_sys.c',
   'apply/apply_upgrade.c',
+  'health/certificates.c',
+  'health/devices.c',
+  'health/judge.c',
+  'health/pools.c',
+  'health/ranks.c',
+  'health/sources.c',
+  'health/space.c',
   'leader/fanout.c',
   'leader/lease.c',
   'leader/members.c',
@@ -51,7 +60,7 @@ mgmt_lib = static_library('mgmt',
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
 
 mgmt_dep = declare_dependency(
-  link_with: [mgmt_lib, ms_cmd_lib],
+  link_with: [mgmt_lib, ms_cmd_lib, findings_lib],
   include_directories: inc,
   sources: ms_cmd_gen[1],
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])

@@ -20,6 +20,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/health.pb-c.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 
@@ -34,6 +35,9 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_ATTACH_INFO, &mgmt__attach_info_req__descriptor, svc_attach_info, MS_READ},
     {OPC_MS_SYSTEM_SET_ATTR, &mgmt__attr_req__descriptor, svc_system_set_attr, MS_CHANGE},
     {OPC_MS_SYSTEM_GET_ATTR, &mgmt__attr_req__descriptor, svc_system_get_attr, MS_READ},
+    {OPC_MS_HEALTH, &health__request__descriptor, svc_health, MS_READ},
+    {OPC_MS_SERVER_REPORT, &health__server_report__descriptor, svc_server_report,
+     MS_READ | MS_LAZY},
 
     {OPC_MS_CAUGHT_UP, &mgmt__caught_up_req__descriptor, svc_caught_up, MS_CHANGE},
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
@@ -545,6 +549,7 @@ mgmt_free(struct mgmt *mgmt)
 	free(mgmt->beats);
 	ms_map_logs_forget(mgmt);
 	ms_leases_forget(mgmt);
+	ms_health_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);
 	free(mgmt);

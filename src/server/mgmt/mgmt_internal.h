@@ -151,6 +151,7 @@ struct mgmt {
 	struct co_mutex members_lock;
 	struct map_log *map_logs; /* map_send.c */
 	uint64_t map_logs_epoch;
+	struct health_sources *health; /* health/sources.c */
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
 };
@@ -276,6 +277,11 @@ bool ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns);
  * -DER_RF: the pool cannot do without them. */
 int co_fn ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms);
 struct ms_progress ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool);
+
+/* --- health/ --------------------------------------------------------------------------------- */
+int co_fn svc_health(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_server_report(struct mgmt *mgmt, struct ms_req *req);
+void ms_health_forget(struct mgmt *mgmt);
 
 /* --- members.c ------------------------------------------------------------------------------- */
 void co_fn ms_members_look_after(struct mgmt *mgmt);

@@ -24,6 +24,7 @@
 #include "server/control/api/api_internal.h"
 #include "server/control/api/callers.h"
 #include "server/control/certs/identity.h"
+#include "server/control/health/health.h"
 
 enum {
 	REQUEST_MAX = 1 << 20, /* bytes of a request */
@@ -230,6 +231,7 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 	}
 	if (up->refusal != NULL)
 		return refuse(api, conn, up->refusal);
+	reporter_saw(api->reporter, up->caller.roles, up->caller.expires_s);
 	if (strncmp(url, prefix, sizeof(prefix) - 1) != 0)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such path",
 				   NULL);
@@ -295,6 +297,10 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 	if (api == NULL)
 		return -DER_NOMEM;
 	api->c = *conf;
+	if (reporter_start(api) != 0) {
+		api_stop(api);
+		return -DER_NOMEM;
+	}
 	for (uint32_t i = 0; i < conf->listeners->nr; i++) {
 		api->daemons[i] = daemon_start(api, conf->listeners->fds[i]);
 		if (api->daemons[i] == NULL) {
@@ -313,5 +319,6 @@ api_stop(struct api *api)
 		return;
 	for (uint32_t i = 0; i < LISTENERS_MAX && api->daemons[i] != NULL; i++)
 		MHD_stop_daemon(api->daemons[i]);
+	reporter_stop(api->reporter);
 	free(api);
 }

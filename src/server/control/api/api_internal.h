@@ -20,6 +20,7 @@ enum {
 struct api {
 	struct api_conf c;
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
+	struct reporter *reporter; /* health/report.c */
 };
 
 /* One request on its way through a method. */

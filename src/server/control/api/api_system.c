@@ -21,27 +21,7 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/certs/identity.h"
-
-static const char *
-state_name(uint32_t state)
-{
-	static const char *const names[] = {
-	    [SYS_ST_UNKNOWN] = "unknown",
-	    [SYS_ST_AWAIT_FORMAT] = "awaitformat",
-	    [SYS_ST_STARTING] = "starting",
-	    [SYS_ST_READY] = "ready",
-	    [SYS_ST_JOINED] = "joined",
-	    [SYS_ST_STOPPING] = "stopping",
-	    [SYS_ST_STOPPED] = "stopped",
-	    [SYS_ST_EXCLUDED] = "excluded",
-	    [SYS_ST_ERRORED] = "errored",
-	    [SYS_ST_UNRESPONSIVE] = "unresponsive",
-	    [SYS_ST_ADMIN_EXCLUDED] = "adminexcluded",
-	};
-
-	return state < sizeof(names) / sizeof(names[0]) && names[state] != NULL ? names[state]
-										: "unknown";
-}
+#include "server/control/health/health.h"
 
 static json_t *
 member_json(uint32_t rank, const char *uuid, const char *addr, const char *domain,
@@ -114,7 +94,7 @@ members_local(struct call *call)
 		    members, member_json(e.rank == MGMT_RANK_NONE ? i : e.rank,
 					 "00000000-0000-0000-0000-000000000000",
 					 api->c.control_addr, api->c.conf->engines[i].domain,
-					 state_name(e.state), e.uri, 0, 0, e.error));
+					 rank_state_name(e.state), e.uri, 0, 0, e.error));
 	}
 	return members;
 }
@@ -134,7 +114,7 @@ members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 		uuid_text(&r->uuid, uuid);
 		json_array_append_new(
 		    members, member_json(r->rank, uuid, r->control_addr, r->fault_domain,
-					 state_name(known ? e.state : r->state), r->uri,
+					 rank_state_name(known ? e.state : r->state), r->uri,
 					 r->target_nr + 1, r->incarnation, known ? e.error : ""));
 		json_object_set_new(json_array_get(members, i), "release",
 				    json_string(r->state == SYS_ST_JOINED ? r->release : ""));
@@ -183,6 +163,7 @@ do_system_query(struct call *call)
 {
 	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
 	Mgmt__SystemQueryRep *rep = NULL;
+	struct session *s = NULL;
 	json_t *members;
 	json_t *replicas = json_array();
 	char provider[32] = "";
@@ -191,9 +172,13 @@ do_system_query(struct call *call)
 	int rc;
 
 	req.ranks = (char *)str_of(call, "ranks");
-	rc = ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_SHORT_MS);
+	rc = call_session(call, &s);
+	if (rc == 0)
+		rc = session_call(s, OPC_MS_SYSTEM_QUERY, &req.base,
+				  &mgmt__system_query_rep__descriptor, (ProtobufCMessage **)&rep,
+				  MS_SHORT_MS);
 	if (rc == -DER_INVAL) {
+		call_session_end(call, s);
 		json_decref(replicas);
 		return fail(call, rc, "'%s' is not a list of ranks", req.ranks);
 	}
@@ -215,6 +200,9 @@ do_system_query(struct call *call)
 	    "sys_self_heal_policy", "exclude;pool_exclude;pool_rebuild", "replicas", replicas,
 	    "leader", leader == MGMT_RANK_NONE ? (json_int_t)-1 : (json_int_t)leader, "service_up",
 	    rc == 0, "servers", peers_servers(call->api->c.peers));
+	if (bool_of(call, "health"))
+		verdict_add(call->api, rc == 0 ? s : NULL, call->response);
+	call_session_end(call, s);
 	return 0;
 }
 
@@ -251,7 +239,7 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 		    results,
 		    json_pack("{s:s,s:I,s:s,s:b,s:s,s:s}", "addr", call->api->c.control_addr,
 			      "rank", (json_int_t)e.rank, "action", action, "errored", failed,
-			      "msg", failed ? e.error : "", "state", state_name(e.state)));
+			      "msg", failed ? e.error : "", "state", rank_state_name(e.state)));
 	}
 	return results;
 }

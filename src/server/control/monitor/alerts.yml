@@ -9,6 +9,13 @@ groups:
     annotations:
       summary: "daos_server on {{ $labels.instance }} does not answer."
       description: "Check the machine, and start daos_server."
+  # The findings of the management service, but for those that have an alert of their own below.
+  - alert: DaosHealth
+    expr: max by (job, kind, severity, pool, container, text, command) (daos_health_finding{severity!="notice", kind!~"rank_silent|rank_stopped|device_fault|target_failed|data_lost|pool_degraded|pool_full|rebuild_failed"})
+    for: 10s
+    annotations:
+      summary: "{{ $labels.text }}"
+      description: "{{ with $labels.command }}Run '{{ . }}'. {{ end }}'dmg system query' shows all findings."
   - alert: DaosEngineDown
     expr: daos_engine_up == 0
     labels: {severity: critical}

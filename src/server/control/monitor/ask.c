@@ -173,7 +173,8 @@ pools_free(Mgmt__PoolQueryRep **pools)
 json_t *
 ask_system(struct api *api)
 {
-	struct call call = {.api = api};
+	json_auto_t *req = json_pack("{s:b}", "health", 1);
+	struct call call = {.api = api, .req = req};
 
 	(void)do_system_query(&call);
 	return call.response;

@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 #include <daos_pool.h>
 
+#include "client/health/show.h"
 #include "client/metrics/prom.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/monitor/monitor_internal.h"
@@ -316,6 +317,27 @@ ranks_write(FILE *out, const json_t *system)
 }
 
 static void
+findings_write(FILE *out, const json_t *findings)
+{
+	static const char *const keys[] = {"kind",      "severity", "pool",
+					   "container", "text",     "command"};
+	static const char name[] = "daos_health_finding";
+
+	prom_metric(out, "daos_healthy",
+		    "1 if no finding about the system is a warning or critical.");
+	prom_sample(out, "daos_healthy", NULL, findings_healthy(findings));
+	prom_metric(out, name, "1 for each finding about the health of the system.");
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const json_t *finding = json_array_get(findings, i);
+		struct prom_labels labels = {0};
+
+		for (size_t k = 0; k < COUNT(keys); k++)
+			prom_label(&labels, keys[k], text_at(finding, keys[k]));
+		prom_sample(out, name, &labels, 1);
+	}
+}
+
+static void
 pools_write(FILE *out, Mgmt__PoolQueryRep *const *pools)
 {
 	static const char *const metrics[][2] = {
@@ -379,6 +401,7 @@ system_write(const struct scrape *s, struct api *api, const Mgmt__PoolListRep *l
 		return;
 	system = ask_system(api);
 	ranks_write(s->out, system);
+	findings_write(s->out, json_object_get(system, "findings"));
 	pools = ask_pools(api, list, false);
 	pools_write(s->out, pools);
 	pools_free(pools);

@@ -41,7 +41,7 @@ Mgmt__PoolListRep *ask_pool_list(struct api *api);
 /* The pools of the list that are ready and answer soon. The array ends with NULL. */
 Mgmt__PoolQueryRep **ask_pools(struct api *api, const Mgmt__PoolListRep *list, bool space);
 void pools_free(Mgmt__PoolQueryRep **pools);
-/* The answer of the method system-query. */
+/* The answer of the method system-query, with the findings. */
 json_t *ask_system(struct api *api);
 
 uint64_t clock_ms(clockid_t clock);
@@ -82,11 +82,6 @@ void rates_fini(struct rates *rates);
 
 /* Adds the new events of this server and of the engines to *events, the newest first. */
 void events_update(json_t **events, const json_t *ranks, const struct engine_answer *answers);
-
-/* --- problems.c --- */
-
-/* [{severity, text, command}] for a status document, the worst first. */
-json_t *problems_find(const json_t *status);
 
 /* --- status.c --- */
 

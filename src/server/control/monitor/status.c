@@ -168,7 +168,7 @@ document_make(struct status *status, struct api *api)
 			(json_int_t)clock_ms(CLOCK_REALTIME), "service_up", service_up, "ranks",
 			ranks, "pools", pools, "history", status->rates.history, "events",
 			status->events);
-	if (json_object_set_new(doc, "problems", problems_find(doc)) != 0)
+	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)
 		return NULL;
 	return json_dumps(doc, JSON_COMPACT | JSON_REAL_PRECISION(5));
 }

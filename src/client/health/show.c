@@ -1,0 +1,69 @@
+/* Findings as JSON and as text: see show.h. */
+#include "client/health/show.h"
+
+#include <string.h>
+
+#include "client/cmdline/cli.h"
+
+const Health__Finding health_old_leader = {
+    .kind = "old_leader",
+    .severity = HEALTH_NOTICE,
+    .text = "The leader of the management service runs an older release. Until it is upgraded, "
+	    "only the states of ranks and the redundancy of pools are checked.",
+};
+
+static json_t *
+text_or_null(const char *text)
+{
+	return text != NULL && text[0] != '\0' ? cli_json_text(text) : json_null();
+}
+
+json_t *
+finding_json(const Health__Finding *f)
+{
+	return json_pack("{s:o,s:s,s:o,s:o,s:o,s:o,s:o}", "kind", cli_json_text(f->kind),
+			 "severity", health_severity_name(f->severity), "ranks",
+			 cli_json_ranks(f->ranks, (uint32_t)f->n_ranks), "pool",
+			 text_or_null(f->pool), "container", text_or_null(f->container), "text",
+			 cli_json_text(f->text), "command", text_or_null(f->command));
+}
+
+json_t *
+findings_json(Health__Finding *const *findings, size_t nr)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < nr; i++)
+		json_array_append_new(list, finding_json(findings[i]));
+	return list;
+}
+
+static const char *
+member(const json_t *findings, size_t idx, const char *key)
+{
+	const char *text = json_string_value(json_object_get(json_array_get(findings, idx), key));
+
+	return text != NULL ? text : "";
+}
+
+bool
+findings_healthy(const json_t *findings)
+{
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		if (strcmp(member(findings, i, "severity"), "notice") != 0)
+			return false;
+	return true;
+}
+
+void
+findings_print(FILE *out, const json_t *findings)
+{
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const char *command = member(findings, i, "command");
+
+		fprintf(out, "%s: %s\n", member(findings, i, "severity"),
+			member(findings, i, "text"));
+		if (command[0] != '\0')
+			fprintf(out, "  Run: %s\n", command);
+	}
+}

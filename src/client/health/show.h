@@ -1,0 +1,21 @@
+/* Findings about the system's health, for scripts and for people. */
+#ifndef CLIENT_HEALTH_SHOW_H
+#define CLIENT_HEALTH_SHOW_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "proto/health_defs.h"
+
+/* What an asker says if the leader answers -DER_UNREG. */
+extern const Health__Finding health_old_leader;
+
+/* {kind, severity, ranks, pool, container, text, command}; a string that is absent is null. */
+json_t *finding_json(const Health__Finding *finding);
+json_t *findings_json(Health__Finding *const *findings, size_t nr);
+/* Are they all notices? */
+bool findings_healthy(const json_t *findings);
+void findings_print(FILE *out, const json_t *findings);
+
+#endif

@@ -1,0 +1,12 @@
+/* The health of the system: for `daos health check`, exported by libdaos. */
+#ifndef CLIENT_LIB_HEALTH_H
+#define CLIENT_LIB_HEALTH_H
+
+#include "proto/health_defs.h"
+
+/* The caller frees *ret_reply with protobuf_c_message_free_unpacked(). -DER_UNREG: the leader of
+ * the management service runs a release that cannot tell. */
+__attribute__((visibility("default"))) int dc_mgmt_health(const char *sys,
+							  Health__Reply **ret_reply);
+
+#endif

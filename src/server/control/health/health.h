@@ -1,0 +1,37 @@
+/* A server's part in the system's health: see server/mgmt/health/README.md. */
+#ifndef SERVER_CONTROL_HEALTH_H
+#define SERVER_CONTROL_HEALTH_H
+
+#include "proto/health_defs.h"
+#include "server/control/api/api_internal.h"
+
+/* --- report.c: what this server tells the management service --- */
+
+enum { REPORT_CERT_NR = 4 };
+/* The message, with the memory that it refers to. */
+struct report {
+	Health__ServerReport msg;
+	struct sup_engine known[SERVER_ENGINE_MAX];
+	Health__EndedEngine engines[SERVER_ENGINE_MAX], *engine_list[SERVER_ENGINE_MAX];
+	Health__Certificate certs[REPORT_CERT_NR], *cert_list[REPORT_CERT_NR];
+};
+void report_make(struct api *api, struct report *ret_report);
+
+/* Starts the thread that sends the reports, as api->reporter. */
+int reporter_start(struct api *api);
+/* Accepts NULL. */
+void reporter_stop(struct reporter *reporter);
+/* A caller has shown a certificate of this role (enum cert_role). For any thread. */
+void reporter_saw(struct reporter *reporter, unsigned role, uint64_t expires_s);
+
+/* --- verdict.c: what it shows --- */
+
+/* enum sys_rank_state in JSON, as in "joined". */
+const char *rank_state_name(uint32_t state);
+/* Adds "findings" and "healthy" to an answer of system-query, and brings the states and reasons of
+ * its members into line. s: the session in which the service answered, or NULL. */
+void verdict_add(struct api *api, struct session *s, json_t *system);
+/* The findings without a judgement. rc: why there is none. pools: as in ask_pools(), or NULL. */
+json_t *verdict_of_own(const json_t *system, int rc, Mgmt__PoolQueryRep *const *pools);
+
+#endif

@@ -1,0 +1,187 @@
+/*
+ * The findings that this server shows. They are those of the management service. If that does not
+ * judge, the server says so, and adds what the states of the ranks tell.
+ */
+#include <daos_errno.h>
+
+#include "client/cmdline/cli.h"
+#include "client/health/show.h"
+#include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
+#include "server/control/health/health.h"
+#include "server/control/monitor/monitor_internal.h"
+#include "server/mgmt/health/findings.h"
+
+enum { JUDGE_MS = 5000 };
+
+static const char *const state_names[] = {
+    [SYS_ST_UNKNOWN] = "unknown",
+    [SYS_ST_AWAIT_FORMAT] = "awaitformat",
+    [SYS_ST_STARTING] = "starting",
+    [SYS_ST_READY] = "ready",
+    [SYS_ST_JOINED] = "joined",
+    [SYS_ST_STOPPING] = "stopping",
+    [SYS_ST_STOPPED] = "stopped",
+    [SYS_ST_EXCLUDED] = "excluded",
+    [SYS_ST_ERRORED] = "errored",
+    [SYS_ST_UNRESPONSIVE] = "unresponsive",
+    [SYS_ST_ADMIN_EXCLUDED] = "adminexcluded",
+};
+#define STATE_NR (sizeof(state_names) / sizeof(state_names[0]))
+
+const char *
+rank_state_name(uint32_t state)
+{
+	return state_names[state < STATE_NR ? state : SYS_ST_UNKNOWN];
+}
+
+static uint32_t
+state_of(const json_t *member)
+{
+	uint32_t state = STATE_NR - 1;
+
+	while (state > 0 && strcmp(text_at(member, "state"), state_names[state]) != 0)
+		state--;
+	return state;
+}
+
+/* --- without a judgement --- */
+
+static void
+members_judge(struct findings *f, const json_t *members)
+{
+	size_t nr = json_array_size(members);
+	Health__RankState *states = arena_alloc(f->arena, nr * sizeof(*states));
+	Health__RankState **list = arena_alloc(f->arena, nr * sizeof(Health__RankState *));
+
+	if (states == NULL || list == NULL)
+		return;
+	for (size_t i = 0; i < nr; i++) {
+		states[i].rank = (uint32_t)number_at(json_array_get(members, i), "rank");
+		states[i].state = state_of(json_array_get(members, i));
+		list[i] = &states[i];
+	}
+	findings_add_states(f, list, nr);
+}
+
+static bool
+all_empty(const json_t *members)
+{
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (state_of(json_array_get(members, i)) != SYS_ST_AWAIT_FORMAT)
+			return false;
+	return json_array_size(members) > 0;
+}
+
+static void
+pool_judge(struct findings *f, const Mgmt__PoolQueryRep *pool)
+{
+	char uuid[37], *name = pool->info->label[0] != '\0' ? pool->info->label : uuid;
+
+	uuid_text(&pool->info->uuid, uuid);
+	if (pool->degraded)
+		findings_add(f, &(Health__Finding){
+				    .kind = "pool_degraded",
+				    .severity = HEALTH_WARNING,
+				    .pool = name,
+				    .text = findings_text(f, "Pool %s is degraded.", name),
+				    .command = findings_text(f, "dmg pool query %s", uuid),
+				});
+}
+
+json_t *
+verdict_of_own(const json_t *system, int rc, Mgmt__PoolQueryRep *const *pools)
+{
+	static const Health__Finding empty = {
+	    .kind = "server_empty",
+	    .severity = HEALTH_CRITICAL,
+	    .text = "The storage of this server is empty. Mount it, or format it if it is meant to "
+		    "be new.",
+	    .command = "dmg storage format"};
+	static const Health__Finding down = {
+	    .kind = "service_down",
+	    .severity = HEALTH_CRITICAL,
+	    .text =
+		"The management service does not answer. Without a majority of its replicas, no "
+		"engine serves I/O.",
+	    .command = "dmg system start"};
+	static const Health__Finding late = {
+	    .kind = "service_slow",
+	    .severity = HEALTH_WARNING,
+	    .text = "The management service has not judged the system's health in time.",
+	    .command = "dmg system query"};
+	const json_t *members = json_object_get(system, "members");
+	bool up = flag_at(system, "service_up");
+	struct arena arena = {0};
+	struct findings f = {.arena = &arena};
+	json_t *list;
+
+	if (!up && all_empty(members)) {
+		findings_add(&f, &empty);
+	} else {
+		findings_add(&f, !up ? &down : rc == -DER_UNREG ? &health_old_leader : &late);
+		members_judge(&f, members);
+	}
+	for (size_t i = 0; pools != NULL && pools[i] != NULL; i++)
+		pool_judge(&f, pools[i]);
+	list = findings_json(f.list, f.nr);
+	arena_fini(&arena);
+	return list;
+}
+
+static json_t *
+judge_here(struct api *api, const json_t *system, int rc)
+{
+	Mgmt__PoolListRep *list = rc == -DER_UNREG ? ask_pool_list(api) : NULL;
+	Mgmt__PoolQueryRep **pools = list != NULL ? ask_pools(api, list, false) : NULL;
+	json_t *findings = verdict_of_own(system, rc, pools);
+
+	pools_free(pools);
+	protobuf_c_message_free_unpacked((ProtobufCMessage *)list, NULL);
+	return findings;
+}
+
+/* --- with one --- */
+
+static void
+members_update(json_t *members, const Health__Reply *rep)
+{
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		json_t *member = json_array_get(members, i);
+
+		for (size_t k = 0; k < rep->n_ranks; k++) {
+			if (rep->ranks[k]->rank != number_at(member, "rank"))
+				continue;
+			json_object_set_new(member, "state",
+					    json_string(rank_state_name(rep->ranks[k]->state)));
+			json_object_set_new(member, "info", cli_json_text(rep->ranks[k]->reason));
+		}
+	}
+}
+
+void
+verdict_add(struct api *api, struct session *s, json_t *system)
+{
+	struct report *report = s != NULL ? mem_new(struct report) : NULL;
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep = NULL;
+	json_t *findings;
+	int rc = -DER_UNREACH;
+
+	if (report != NULL) {
+		report_make(api, report);
+		req.report = &report->msg;
+		rc = session_call(s, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
+				  (ProtobufCMessage **)&rep, JUDGE_MS);
+		free(report);
+	}
+	if (rc == 0) {
+		members_update(json_object_get(system, "members"), rep);
+		findings = findings_json(rep->findings, rep->n_findings);
+		health__reply__free_unpacked(rep, NULL);
+	} else {
+		findings = judge_here(api, system, rc);
+	}
+	json_object_set_new(system, "healthy", json_boolean(findings_healthy(findings)));
+	json_object_set_new(system, "findings", findings);
+}

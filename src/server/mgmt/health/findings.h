@@ -1,0 +1,37 @@
+/*
+ * A list of findings. It needs nothing of the management service, so daos_server can also make one
+ * while the service does not answer.
+ */
+#ifndef MGMT_HEALTH_FINDINGS_H
+#define MGMT_HEALTH_FINDINGS_H
+
+#include <stdbool.h>
+
+#include "proto/health_defs.h"
+#include "server/mgmt/arena.h"
+
+enum { FINDINGS_MAX = 1024 }; /* of each severity; more are dropped */
+
+/* Start with zeros and an arena, which holds all of the memory. */
+struct findings {
+	struct arena *arena;
+	Health__Finding **list; /* the worst first, and otherwise in the order of arrival */
+	size_t nr, cap;
+	bool failed; /* memory has run out, so the list is incomplete */
+};
+
+/* The strings are copied; they may be NULL. */
+void findings_add(struct findings *f, const Health__Finding *finding);
+
+/* These texts live in the arena. Without memory they are "", and the list has failed. */
+char *findings_text(struct findings *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* "0-2,5" of ascending ranks. */
+char *findings_ranks(struct findings *f, const uint32_t *ranks, size_t nr);
+/* "Rank 1 ONE" or "Ranks 1-2 MANY". */
+char *findings_of_ranks(struct findings *f, const uint32_t *ranks, size_t nr, const char *one,
+			const char *many);
+
+/* The findings for ranks in these states. */
+void findings_add_states(struct findings *f, Health__RankState *const *states, size_t nr);
+
+#endif

@@ -1,0 +1,88 @@
+/* What the functions that judge the system's health work with. README.md says how to add one. */
+#ifndef MGMT_HEALTH_H
+#define MGMT_HEALTH_H
+
+#include "proto/metrics.pb-c.h"
+#include "server/mgmt/health/findings.h"
+#include "server/mgmt/mgmt_internal.h"
+
+/* What is known of one rank. */
+struct health_rank {
+	const struct st_rank *rank;
+	const Met__Reply *engine; /* what it has just answered, or NULL */
+	uint32_t state;           /* enum sys_rank_state; SYS_ST_JOINED: it sends heartbeats */
+	const char *reason;       /* for the state, or NULL */
+	bool explained;           /* a finding says why it does not serve */
+};
+
+/* One judgement. Nothing yields while it is made, so pointers into the state stay valid. */
+struct health {
+	struct mgmt *mgmt;
+	const struct state *st;
+	struct findings *findings;
+	struct health_rank *ranks;    /* in the order of st->ranks */
+	const struct st_pool **pools; /* those that are ready, and that the caller may read */
+	uint32_t pool_nr;
+	bool *troubled;    /* for each of pools */
+	uint32_t *scratch; /* room for st->rank_nr ranks, for any function */
+};
+
+struct finding {
+	const char *kind;
+	Health__Severity severity;
+	const uint32_t *ranks; /* ascending */
+	uint32_t rank_nr;
+	/* The ranks are out of service for this cause. They are not also reported as silent or
+	 * failed, and dmg shows the text as the reason for their state. */
+	bool explains_ranks;
+	const struct st_pool *pool; /* or NULL */
+	const struct st_cont *cont; /* or NULL; it implies its pool */
+	const char *text;
+	const char *command; /* or NULL */
+};
+
+/* --- judge.c --- */
+void health_add(struct health *h, const struct finding *finding);
+#define health_text(h, ...) findings_text((h)->findings, __VA_ARGS__)
+/* "0-2,5" */
+#define health_ranks_text(h, ranks, nr) findings_ranks((h)->findings, ranks, nr)
+/* Adds one finding for all ranks that pass the test, if there are any. Its text is "Rank 1 ONE" or
+ * "Ranks 1-2 MANY". The ranks are appended to a command that ends with '='. */
+void health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
+		      struct finding finding, const char *one, const char *many);
+/* NULL: there is no such rank. */
+struct health_rank *health_rank(const struct health *h, uint32_t rank);
+/* What a command takes for it: the label, or else the uuid. */
+const char *health_pool_name(struct health *h, const struct st_pool *pool);
+const char *health_cont_name(struct health *h, const struct st_cont *cont);
+
+/* --- sources.c --- */
+/* Asks the engines. Requests that arrive meanwhile share the answers. */
+int co_fn health_survey(struct mgmt *mgmt);
+/* Fills in h->ranks from the state, the heartbeats, the survey and the servers' reports. */
+void health_ranks_fill(struct health *h);
+int health_report_take(struct mgmt *mgmt, const Health__ServerReport *report);
+/* The current report with this index; NULL after the last one. */
+const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
+
+/* --- the kinds of findings, in the order of the table in judge.c --- */
+
+/* devices.c */
+void health_device_faults(struct health *h);
+void health_failed_targets(struct health *h);
+void health_lost_values(struct health *h);
+
+/* ranks.c */
+void health_rank_states(struct health *h);
+
+/* pools.c */
+void health_rebuild(struct health *h, const struct st_pool *pool);
+void health_unclean(struct health *h, const struct st_pool *pool);
+
+/* space.c */
+void health_space(struct health *h, const struct st_pool *pool);
+
+/* certificates.c */
+void health_certificates(struct health *h);
+
+#endif

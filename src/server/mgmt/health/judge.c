@@ -1,0 +1,222 @@
+/* The request for the system's health: the table of the functions that judge it, and the answer. */
+#include <daos_errno.h>
+
+#include "server/mgmt/health/health.h"
+
+/* Functions that explain why a rank is out of service come before health_rank_states(). */
+static void (*const system_kinds[])(struct health *h) = {
+    health_device_faults,
+
+    health_rank_states,
+
+    health_failed_targets, health_lost_values, health_certificates,
+};
+
+static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
+    health_rebuild,
+    health_unclean,
+    health_space,
+};
+
+struct health_rank *
+health_rank(const struct health *h, uint32_t rank)
+{
+	uint32_t lo = 0, hi = h->st->rank_nr;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (h->ranks[mid].rank->rank < rank)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo < h->st->rank_nr && h->ranks[lo].rank->rank == rank ? &h->ranks[lo] : NULL;
+}
+
+static char *
+uuid_text(struct health *h, const uuid_t uuid)
+{
+	char text[37];
+
+	uuid_unparse_lower(uuid, text);
+	return health_text(h, "%s", text);
+}
+
+/* A command would take a label that begins with '-' for an option. */
+static const char *
+name_of(struct health *h, const char *label, const uuid_t uuid)
+{
+	return label[0] != '\0' && label[0] != '-' ? label : uuid_text(h, uuid);
+}
+
+const char *
+health_pool_name(struct health *h, const struct st_pool *pool)
+{
+	return name_of(h, pool->label, pool->uuid);
+}
+
+const char *
+health_cont_name(struct health *h, const struct st_cont *cont)
+{
+	return name_of(h, cont->labeled ? cont->label : "", cont->uuid);
+}
+
+static bool
+concerns(const struct finding *finding, const struct st_pool *pool)
+{
+	if (finding->cont != NULL || finding->pool != NULL)
+		return (finding->cont != NULL ? finding->cont->pool : finding->pool) == pool;
+	for (uint32_t i = 0; i < finding->rank_nr; i++)
+		if (u32s_has(pool->ranks, pool->rank_nr, finding->ranks[i]))
+			return true;
+	return false;
+}
+
+void
+health_add(struct health *h, const struct finding *finding)
+{
+	const struct st_pool *pool = finding->cont != NULL ? finding->cont->pool : finding->pool;
+	bool visible = pool == NULL;
+
+	for (uint32_t i = 0; i < h->pool_nr; i++) {
+		visible |= h->pools[i] == pool;
+		if (finding->severity >= HEALTH_WARNING && concerns(finding, h->pools[i]))
+			h->troubled[i] = true;
+	}
+	if (!visible)
+		return;
+	for (uint32_t i = 0; finding->explains_ranks && i < finding->rank_nr; i++) {
+		struct health_rank *r = health_rank(h, finding->ranks[i]);
+
+		if (r != NULL && r->reason == NULL)
+			r->reason = health_text(h, "%s", finding->text);
+		if (r != NULL)
+			r->explained = true;
+	}
+	findings_add(h->findings,
+		     &(Health__Finding){
+			 .kind = (char *)finding->kind,
+			 .severity = finding->severity,
+			 .ranks = (uint32_t *)finding->ranks,
+			 .n_ranks = finding->rank_nr,
+			 .pool = pool != NULL ? (char *)health_pool_name(h, pool) : NULL,
+			 .container = finding->cont != NULL
+					  ? (char *)health_cont_name(h, finding->cont)
+					  : NULL,
+			 .text = (char *)finding->text,
+			 .command = (char *)finding->command,
+		     });
+}
+
+void
+health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
+		 struct finding finding, const char *one, const char *many)
+{
+	const char *command = finding.command;
+
+	finding.ranks = h->scratch;
+	finding.rank_nr = 0;
+	for (uint32_t i = 0; i < h->st->rank_nr; i++)
+		if (test(&h->ranks[i]))
+			h->scratch[finding.rank_nr++] = h->ranks[i].rank->rank;
+	if (finding.rank_nr == 0)
+		return;
+	finding.text = findings_of_ranks(h->findings, finding.ranks, finding.rank_nr, one, many);
+	if (command != NULL && command[strlen(command) - 1] == '=')
+		finding.command = health_text(h, "%s%s", command,
+					      health_ranks_text(h, finding.ranks, finding.rank_nr));
+	health_add(h, &finding);
+}
+
+static bool
+may_read(const struct st_pool *pool, const Mgmt__Credential *cred)
+{
+	return cred == NULL ||
+	       (access_perms(&pool->props, false,
+			     &(struct access_who){.user = cred->user,
+						  .group = cred->group,
+						  .groups = cred->groups,
+						  .group_nr = (uint32_t)cred->n_groups}) &
+		DAOS_ACL_PERM_READ) != 0;
+}
+
+static int
+health_begin(struct health *h, const Mgmt__Credential *cred)
+{
+	struct arena *a = h->findings->arena;
+
+	h->ranks = arena_alloc(a, h->st->rank_nr * sizeof(*h->ranks));
+	h->scratch = arena_alloc(a, h->st->rank_nr * sizeof(*h->scratch));
+	h->pools = arena_alloc(a, h->st->pools.nr * sizeof(struct st_pool *));
+	h->troubled = arena_alloc(a, h->st->pools.nr * sizeof(*h->troubled));
+	if (h->ranks == NULL || h->scratch == NULL || h->pools == NULL || h->troubled == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < h->st->pools.nr; i++) {
+		const struct st_pool *pool = h->st->pools.v[i];
+
+		if (pool->state == POOL_ST_READY && may_read(pool, cred))
+			h->pools[h->pool_nr++] = pool;
+	}
+	health_ranks_fill(h);
+	return 0;
+}
+
+static int
+reply_make(struct health *h, struct ms_req *req)
+{
+	Health__Reply *rep = ms_new(req, Health__Reply, health__reply__init);
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	rep->findings = h->findings->list;
+	rep->n_findings = h->findings->nr;
+	rep->ranks = arena_alloc(&req->arena, h->st->rank_nr * sizeof(Health__RankState *));
+	rep->troubled_pools = arena_alloc(&req->arena, h->pool_nr * sizeof(char *));
+	if (rep->ranks == NULL || rep->troubled_pools == NULL)
+		return -DER_NOMEM;
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		Health__RankState *m;
+
+		if (r->state == SYS_ST_JOINED && r->reason == NULL)
+			continue;
+		m = ms_new(req, Health__RankState, health__rank_state__init);
+		if (m == NULL)
+			return -DER_NOMEM;
+		m->rank = r->rank->rank;
+		m->state = r->state;
+		m->reason = health_text(h, "%s", r->reason != NULL ? r->reason : "");
+		rep->ranks[rep->n_ranks++] = m;
+	}
+	for (uint32_t i = 0; i < h->pool_nr; i++)
+		if (h->troubled[i])
+			rep->troubled_pools[rep->n_troubled_pools++] =
+			    uuid_text(h, h->pools[i]->uuid);
+	req->reply = &rep->base;
+	return h->findings->failed ? -DER_NOMEM : 0;
+}
+
+int co_fn
+svc_health(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Health__Request *msg = req->msg;
+	struct findings findings = {.arena = &req->arena};
+	struct health h = {.mgmt = mgmt, .findings = &findings};
+	int rc = health_survey(mgmt);
+
+	if (rc == 0 && !mgmt->leading)
+		rc = -DER_NOTLEADER;
+	if (rc == 0 && msg->report != NULL && req->from_member)
+		rc = health_report_take(mgmt, msg->report);
+	h.st = mgmt->st;
+	if (rc == 0)
+		rc = health_begin(&h, msg->cred);
+	if (rc != 0)
+		return rc;
+	for (size_t k = 0; k < sizeof(system_kinds) / sizeof(system_kinds[0]); k++)
+		system_kinds[k](&h);
+	for (uint32_t i = 0; i < h.pool_nr; i++)
+		for (size_t k = 0; k < sizeof(pool_kinds) / sizeof(pool_kinds[0]); k++)
+			pool_kinds[k](&h, h.pools[i]);
+	return reply_make(&h, req);
+}

@@ -1,0 +1,137 @@
+/* The redundancy of a pool, its rebuild, and containers that have lost data. */
+#include "base/err.h"
+#include "server/mgmt/health/health.h"
+#include "server/mgmt/state/state_move.h"
+
+static bool
+serves(const struct health *h, uint32_t rank)
+{
+	const struct health_rank *r = health_rank(h, rank);
+
+	return r != NULL && r->state == SYS_ST_JOINED;
+}
+
+static bool
+is_degraded(const struct health *h, const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->role == TGT_ROLE_IN &&
+		    (t->state != TGT_ST_UPIN || t->failed || !serves(h, t->rank)))
+			return true;
+	return false;
+}
+
+static bool
+is_busy(const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].state == TGT_ST_UP)
+			return true;
+	return state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
+}
+
+/* Ranks that run well, and that the pool does without. */
+static void
+unused_targets(struct health *h, const struct st_pool *pool)
+{
+	const char *name = health_pool_name(h, pool), *list;
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		bool unused = false;
+
+		for (uint32_t k = 0; k < pool->target_nr; k++)
+			unused |= pool->targets[k].rank == pool->ranks[i] &&
+				  pool->targets[k].role != TGT_ROLE_IN && !pool->targets[k].failed;
+		if (unused && serves(h, pool->ranks[i]))
+			h->scratch[nr++] = pool->ranks[i];
+	}
+	if (nr == 0)
+		return;
+	list = health_ranks_text(h, h->scratch, nr);
+	health_add(
+	    h, &(struct finding){
+		   .kind = "targets_unused",
+		   .severity = HEALTH_NOTICE,
+		   .pool = pool,
+		   .ranks = h->scratch,
+		   .rank_nr = nr,
+		   .text = health_text(h, "Pool %s has excluded or drained targets on rank%s %s.",
+				       name, nr > 1 ? "s" : "", list),
+		   .command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name, list),
+	       });
+}
+
+void
+health_rebuild(struct health *h, const struct st_pool *pool)
+{
+	const struct st_target *awaited = state_move_waits_for(pool);
+	const char *name = health_pool_name(h, pool);
+	struct finding f = {.severity = HEALTH_WARNING, .pool = pool};
+	bool degraded = is_degraded(h, pool), busy = is_busy(pool);
+
+	if (pool->move.status != 0) {
+		f.kind = "rebuild_failed";
+		f.severity = HEALTH_CRITICAL;
+		f.text = health_text(
+		    h,
+		    "The rebuild of pool %s has failed with %s. Fix the cause, and then resume it.",
+		    name, err_name(pool->move.status));
+		f.command = health_text(h, "dmg pool rebuild start %s", name);
+	} else if (pool->move.stopped) {
+		f.kind = "rebuild_stopped";
+		f.text = health_text(h, "The rebuild of pool %s is stopped.", name);
+		f.command = health_text(h, "dmg pool rebuild start %s", name);
+	} else if (busy && awaited != NULL && awaited->state != TGT_ST_UP) {
+		f.kind = "rebuild_waits";
+		f.ranks = &awaited->rank;
+		f.rank_nr = 1;
+		f.text = health_text(h, "The rebuild of pool %s waits for rank %u.", name,
+				     awaited->rank);
+		f.command = health_text(h, "dmg system start --ranks=%u", awaited->rank);
+	} else if (busy) {
+		f.kind = degraded ? "pool_degraded" : "pool_rebuilding";
+		f.severity = degraded ? HEALTH_WARNING : HEALTH_NOTICE;
+		f.text = health_text(h, "Pool %s is %srebuilding. No command is needed.", name,
+				     degraded ? "degraded and " : "");
+	} else if (degraded) {
+		f.kind = "pool_degraded";
+		f.text = health_text(
+		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
+		    name);
+	} else {
+		unused_targets(h, pool);
+		return;
+	}
+	health_add(h, &f);
+}
+
+void
+health_unclean(struct health *h, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		const char *pool_name, *name;
+		struct daos_co_status status;
+
+		daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);
+		if (status.dcs_status != DAOS_PROP_CO_UNCLEAN)
+			continue;
+		pool_name = health_pool_name(h, pool);
+		name = health_cont_name(h, cont);
+		health_add(
+		    h, &(struct finding){
+			   .kind = "container_unclean",
+			   .severity = HEALTH_CRITICAL,
+			   .cont = cont,
+			   .text = health_text(
+			       h,
+			       "Container %s of pool %s is UNCLEAN: some of its data is on "
+			       "targets that have left the pool. Bring their ranks back, or "
+			       "accept the loss.",
+			       name, pool_name),
+			   .command = health_text(h, "daos container set-prop %s %s status:HEALTHY",
+						  pool_name, name),
+		       });
+	}
+}

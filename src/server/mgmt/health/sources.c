@@ -1,0 +1,227 @@
+/*
+ * What the leader knows besides its state: the engines' answers, for which it asks when somebody
+ * wants a judgement, and the reports that servers send while they have something to report.
+ */
+#include <daos_errno.h>
+
+#include "proto/opcodes.h"
+#include "server/mgmt/health/health.h"
+
+enum {
+	SURVEY_MS = 700,
+	/* An engine that misses the survey is only slow if it has sent a heartbeat within this. */
+	SLOW_MS = 2 * HEARTBEAT_MS,
+	REPORT_LIFE_MS = 3 * HEALTH_REPORT_MS,
+	REPORTS_MAX = 65536,
+};
+
+struct report {
+	Health__ServerReport *msg;
+	uint64_t came_ns;
+};
+
+struct health_sources {
+	struct co_mutex survey_lock;
+	uint64_t survey_nr;        /* that have ended */
+	struct ms_answer *answers; /* by rank */
+	uint32_t answer_nr;
+	struct report *reports;
+	uint32_t report_nr;
+};
+
+static struct health_sources *
+sources_of(struct mgmt *mgmt)
+{
+	if (mgmt->health == NULL) {
+		mgmt->health = mem_new(struct health_sources);
+		if (mgmt->health != NULL)
+			co_mutex_init(&mgmt->health->survey_lock);
+	}
+	return mgmt->health;
+}
+
+void
+ms_health_forget(struct mgmt *mgmt)
+{
+	struct health_sources *s = mgmt->health;
+
+	if (s == NULL)
+		return;
+	ms_answers_free(s->answers, s->answer_nr);
+	for (uint32_t i = 0; i < s->report_nr; i++)
+		health__server_report__free_unpacked(s->reports[i].msg, NULL);
+	free(s->reports);
+	free(s);
+}
+
+/* --- engines --- */
+
+/* A rank that is out of service may run, and can tell why. */
+static int co_fn
+survey_run(struct mgmt *mgmt, struct health_sources *s)
+{
+	struct ms_answer *answers = mem_calloc(mgmt->st->rank_nr + 1, sizeof(*answers));
+	Met__Request msg = MET__REQUEST__INIT;
+	uint32_t nr = mgmt->st->rank_nr;
+
+	if (answers == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < nr; i++)
+		answers[i].rank = mgmt->st->ranks[i]->rank;
+	msg.brief = true;
+	(void)ms_fanout(mgmt, OPC_ENG_METRICS, &msg.base, &met__reply__descriptor, answers, nr,
+			SURVEY_MS);
+	ms_answers_free(s->answers, s->answer_nr);
+	s->answers = answers;
+	s->answer_nr = nr;
+	s->survey_nr++;
+	return 0;
+}
+
+int co_fn
+health_survey(struct mgmt *mgmt)
+{
+	struct health_sources *s = sources_of(mgmt);
+	uint64_t before;
+	int rc = 0;
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	before = s->survey_nr;
+	co_mutex_lock(&s->survey_lock);
+	if (s->survey_nr == before)
+		rc = survey_run(mgmt, s);
+	co_mutex_unlock(&s->survey_lock);
+	return rc;
+}
+
+/* --- servers --- */
+
+static void
+reports_prune(struct mgmt *mgmt, const char *replaced_addr)
+{
+	struct health_sources *s = mgmt->health;
+	uint64_t now = xs_now_fresh_ns(mgmt->xs);
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < s->report_nr; i++) {
+		struct report *r = &s->reports[i];
+
+		if (now - r->came_ns < REPORT_LIFE_MS * 1000000ull &&
+		    (replaced_addr == NULL || strcmp(r->msg->control_addr, replaced_addr) != 0))
+			s->reports[kept++] = *r;
+		else
+			health__server_report__free_unpacked(r->msg, NULL);
+	}
+	s->report_nr = kept;
+}
+
+static Health__ServerReport *
+report_copy(const Health__ServerReport *report)
+{
+	uint8_t *packed = mem_alloc(health__server_report__get_packed_size(report) + 1);
+	Health__ServerReport *copy = NULL;
+
+	if (packed != NULL)
+		copy = health__server_report__unpack(
+		    NULL, health__server_report__pack(report, packed), packed);
+	free(packed);
+	return copy;
+}
+
+int
+health_report_take(struct mgmt *mgmt, const Health__ServerReport *report)
+{
+	struct health_sources *s = sources_of(mgmt);
+	struct report *grown;
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	reports_prune(mgmt, report->control_addr);
+	if (report->n_engines + report->n_certificates == 0 || s->report_nr == REPORTS_MAX)
+		return 0;
+	grown = mem_realloc(s->reports, s->report_nr + 1, sizeof(*grown));
+	if (grown == NULL)
+		return -DER_NOMEM;
+	s->reports = grown;
+	grown[s->report_nr] = (struct report){report_copy(report), xs_now_fresh_ns(mgmt->xs)};
+	if (grown[s->report_nr].msg == NULL)
+		return -DER_NOMEM;
+	s->report_nr++;
+	return 0;
+}
+
+const Health__ServerReport *
+health_report(const struct health *h, uint32_t idx)
+{
+	const struct health_sources *s = h->mgmt->health;
+
+	return idx < s->report_nr ? s->reports[idx].msg : NULL;
+}
+
+int co_fn
+svc_server_report(struct mgmt *mgmt, struct ms_req *req)
+{
+	return health_report_take(mgmt, req->msg);
+}
+
+/* --- all of it, by rank --- */
+
+/* An engine that has not run since its server started has not told its rank. */
+static bool
+is_engine_of(const Health__ServerReport *report, const Health__EndedEngine *engine,
+	     const struct st_rank *rank)
+{
+	const char *port = strrchr(rank->uri, ':');
+
+	return engine->rank == rank->rank ||
+	       (strcmp(rank->control_addr, report->control_addr) == 0 && port != NULL &&
+		strtoul(port + 1, NULL, 10) == engine->port);
+}
+
+static void
+rank_take_reports(const struct health *h, struct health_rank *r)
+{
+	const Health__ServerReport *report;
+
+	for (uint32_t i = 0; (report = health_report(h, i)) != NULL; i++) {
+		for (size_t e = 0; e < report->n_engines; e++) {
+			if (!is_engine_of(report, report->engines[e], r->rank))
+				continue;
+			r->state = report->engines[e]->state;
+			r->reason = report->engines[e]->reason;
+		}
+	}
+}
+
+static bool
+is_silent(struct mgmt *mgmt, const struct health_rank *r)
+{
+	const struct beat *b = ms_beat(mgmt, r->rank->rank, false);
+
+	if (!ms_rank_alive(mgmt, r->rank) || ms_rank_gone(mgmt, r->rank->rank))
+		return true;
+	return r->engine == NULL && (b->died_ns != 0 || b->seen_ns == 0 ||
+				     xs_now_fresh_ns(mgmt->xs) - b->seen_ns > SLOW_MS * 1000000ull);
+}
+
+void
+health_ranks_fill(struct health *h)
+{
+	const struct health_sources *s = h->mgmt->health;
+	uint32_t at = 0;
+
+	reports_prune(h->mgmt, NULL);
+	for (uint32_t i = 0; i < h->st->rank_nr; i++) {
+		struct health_rank *r = &h->ranks[i];
+
+		r->rank = h->st->ranks[i];
+		r->state = r->rank->state;
+		if (at < s->answer_nr && s->answers[at].rank == r->rank->rank)
+			r->engine = (const Met__Reply *)s->answers[at++].rep;
+		if (r->state == SYS_ST_JOINED && is_silent(h->mgmt, r))
+			r->state = SYS_ST_UNRESPONSIVE;
+		if (r->state != SYS_ST_JOINED)
+			rank_take_reports(h, r);
+	}
+}
