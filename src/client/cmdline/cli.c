@@ -4,8 +4,9 @@
  * One pass over the arguments: a word that is an option is looked up in the options of the command
  * path found so far and in the tool's own; a word that is not selects a sub-command while a group
  * is current, and is a positional afterwards. "--" ends option parsing. An option may stand before
- * its command: options unknown so far are kept and resolved when the command is known, which needs
- * to know whether they take a value: the whole tree is searched for their name then.
+ * its command, so the tree below is searched for one that is unknown so far. If several commands
+ * have that name or letter and the first is the wrong one, the line is parsed again as that of each
+ * command in turn.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -20,6 +21,7 @@
 enum {
 	GIVEN_MAX = 256,
 	ARG_MAX_NR = 256,
+	DEPTH_MAX = 8,
 };
 
 struct given {
@@ -29,8 +31,10 @@ struct given {
 
 struct cli {
 	const struct cli_tool *tool;
-	const struct cli_cmd *path[8];
+	const struct cli_cmd *path[DEPTH_MAX];
 	uint32_t path_nr;
+	const struct cli_cmd *guess[DEPTH_MAX]; /* the path that the line is taken to have */
+	uint32_t guess_nr;
 	struct given given[GIVEN_MAX];
 	uint32_t given_nr;
 	const char *args[ARG_MAX_NR];
@@ -92,7 +96,9 @@ opt_lookup(const struct cli *cli, const char *name, size_t len, char letter)
 	opt = opt_find(cli->tool->opts, name, len, letter);
 	if (opt == NULL)
 		opt = opt_find(common_opts, name, len, letter);
-	if (opt == NULL && (cli->path_nr == 0 || cli->path[cli->path_nr - 1]->run == NULL))
+	for (i = cli->guess_nr; opt == NULL && i > cli->path_nr; i--)
+		opt = opt_find(cli->guess[i - 1]->opts, name, len, letter);
+	if (opt == NULL && cli->guess_nr == 0 && (cli->path_nr == 0 || cli->path[cli->path_nr - 1]->run == NULL))
 		opt = opt_find_below(cli->path_nr == 0 ? cli->tool->cmds
 						       : cli->path[cli->path_nr - 1]->subs,
 				     name, len, letter);
@@ -323,6 +329,8 @@ parse(struct cli *cli, int argc, char **argv)
 	int rc = 0;
 	int i;
 
+	cli->path_nr = cli->given_nr = cli->arg_nr = 0;
+	cli->json = cli->help = cli->failed = false;
 	for (i = 1; i < argc && rc == 0; i++) {
 		const char *w = argv[i];
 
@@ -336,6 +344,44 @@ parse(struct cli *cli, int argc, char **argv)
 			rc = parse_word(cli, w);
 	}
 	return rc;
+}
+
+/* The first option that was given and is not one of the command, or NULL. */
+static const struct cli_opt *
+opt_foreign(const struct cli *cli)
+{
+	for (uint32_t i = 0; i < cli->given_nr; i++) {
+		const struct cli_opt *o = cli->given[i].opt;
+
+		if (!is_global(cli, o) && opt_lookup(cli, o->name, strlen(o->name), 0) != o)
+			return o;
+	}
+	return NULL;
+}
+
+/* Is the line that of one of these commands, or of one below them? */
+static bool
+parse_as_one_of(struct cli *cli, const struct cli_cmd *cmds, uint32_t depth, int argc, char **argv)
+{
+	for (; cmds != NULL && cmds->name != NULL; cmds++) {
+		cli->guess[depth] = cmds;
+		cli->guess_nr = depth + 1;
+		if (cmds->run == NULL ? parse_as_one_of(cli, cmds->subs, depth + 1, argc, argv)
+				      : parse(cli, argc, argv) == 0 && cmd_current(cli) == cmds)
+			return true;
+	}
+	return false;
+}
+
+static int
+parse_line(struct cli *cli, int argc, char **argv)
+{
+	if (parse(cli, argc, argv) == 0 && opt_foreign(cli) == NULL)
+		return 0;
+	if (parse_as_one_of(cli, cli->tool->cmds, 0, argc, argv))
+		return 0;
+	cli->guess_nr = 0;
+	return parse(cli, argc, argv);
 }
 
 /* Positionals beside options that replace some of them: one of the two would be ignored. */
@@ -363,19 +409,15 @@ static int
 check(struct cli *cli)
 {
 	const struct cli_cmd *cmd = cmd_current(cli);
+	const struct cli_opt *foreign = opt_foreign(cli);
 	char text[1024];
-	uint32_t i;
 
 	if (cmd == NULL || cmd->run == NULL) {
 		choices_text(cmd_choices(cli), text, sizeof(text));
 		return cli_fail(cli, 0, "Please specify one command of: %s", text);
 	}
-	for (i = 0; i < cli->given_nr; i++) {
-		const struct cli_opt *o = cli->given[i].opt;
-
-		if (!is_global(cli, o) && opt_lookup(cli, o->name, strlen(o->name), 0) != o)
-			return cli_fail(cli, 0, "unknown flag `%s'", o->name);
-	}
+	if (foreign != NULL)
+		return cli_fail(cli, 0, "unknown flag `%s'", foreign->name);
 	if (cli->arg_nr < cmd->args_min)
 		return cli_fail(cli, 0, "missing argument: %s takes %s", cmd->name,
 				cmd->args == NULL ? "none" : cmd->args);
@@ -460,7 +502,7 @@ report(struct cli *cli)
 		json_object_set_new(doc, "response",
 				    cli->response != NULL ? cli->response : json_null());
 		json_object_set_new(doc, "error",
-				    cli->failed ? json_string(cli->error == NULL ? "" : cli->error)
+				    cli->failed ? cli_json_text(cli->error)
 						: json_null());
 		json_object_set_new(doc, "status", json_integer(cli->failed ? cli->status : 0));
 		json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
@@ -489,7 +531,7 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 	}
 	cli->tool = tool;
 	cli->out = stdout;
-	rc = parse(cli, argc, argv);
+	rc = parse_line(cli, argc, argv);
 	if (rc == 0 && cli->path_nr == 0 && tool->default_cmd != NULL && !cli->help)
 		rc = parse_word(cli, tool->default_cmd);
 	if (rc == 0 && cli->help) {

@@ -50,7 +50,14 @@ static const struct cli_opt create_opts[] = {
     {.name = "old", .value = "N", .help = "older", .no_effect = "it is new"},
     {0},
 };
+/* The same names and letters as those of create, with other meanings. */
+static const struct cli_opt list_opts[] = {
+    {"size", 'z', NULL, "show it", false},
+    {"view", 'v', "NAME", "which", false},
+    {0},
+};
 static const struct cli_cmd pool_cmds[] = {
+    {"list", NULL, "show them", NULL, list_opts, NULL, run_create, 0, 0},
     {"create", "new", "make one", "LABEL", create_opts, NULL, run_create, 1, 2},
     {0},
 };
@@ -98,7 +105,7 @@ test_forms(void **state)
 	static const char *const lines[] = {
 	    "pool create --size=5 a", "pool create a --size 5", "p new -z5 a",
 	    "pool --size=5 create a", "--size 5 pool create a", "pool create -z=5 -- a",
-	    "pool create a -z 5",
+	    "pool create a -z 5",     "-v -z 5 pool create a",  "pool -vz5 create a",
 	};
 	size_t i;
 
@@ -131,6 +138,8 @@ test_errors(void **state)
 	    "pool create a b c",
 	    "pool create a --nosuch",
 	    "pool create a -q",
+	    "--view=x pool create a",
+	    "-v pool list",
 	    "pool create a --size",
 	    "pool create a --verbose=1",
 	    "pool create --path=/x a b",
