@@ -175,21 +175,53 @@ list_add(struct daos_acl **acl, struct daos_ace *ace)
 	return daos_acl_add_ace(acl, ace) == 0 ? NULL : "the list becomes too long";
 }
 
+enum { LINE_BYTES_MAX = 1 << 20, FILE_BYTES_MAX = 2 << 20 };
+
+/* What is wrong with the next line, or NULL. A device or a pipe may have no end. */
+static const char *
+line_read(FILE *in, char line[LINE_BYTES_MAX], size_t *total_bytes)
+{
+	size_t len = 0;
+	int c;
+
+	while ((c = getc_unlocked(in)) != EOF) {
+		if (c == '\0')
+			return "it has a zero byte; save the file as UTF-8 text";
+		if (++*total_bytes > FILE_BYTES_MAX)
+			return "the file is larger than 2 MiB";
+		if (c == '\n')
+			break;
+		if (len == LINE_BYTES_MAX - 1)
+			return "it is too long";
+		line[len++] = (char)c;
+	}
+	line[len] = '\0';
+	return NULL;
+}
+
 int
 acl_lines_parse(FILE *in, const char *name, enum acl_of of, struct daos_acl **ret_acl,
 		char err[ACL_ERR_LEN])
 {
 	struct daos_acl *acl = daos_acl_create(NULL, 0);
-	char *line = NULL, why[ACL_ERR_LEN];
+	char *line = malloc(LINE_BYTES_MAX), why[ACL_ERR_LEN];
 	const char *fault = NULL;
-	size_t cap = 0, nr = 0;
+	size_t total_bytes = 0, nr = 0;
 	uint32_t line_nr = 0;
-	int rc = acl != NULL ? 0 : -DER_NOMEM;
+	int rc = acl != NULL && line != NULL ? 0 : -DER_NOMEM;
 
-	while (rc == 0 && getline(&line, &cap, in) >= 0) {
+	while (rc == 0 && !feof(in) && !ferror(in)) {
 		struct daos_ace *ace = NULL;
-		char *text = entry_of_line(line, ++line_nr == 1);
+		char *text;
 
+		line_nr++;
+		fault = line_read(in, line, &total_bytes);
+		if (fault != NULL) {
+			snprintf(err, ACL_ERR_LEN, "ACL file '%s', line %u: %s", name, line_nr, fault);
+			rc = -DER_INVAL;
+			break;
+		}
+		text = entry_of_line(line, line_nr == 1);
 		if (text[0] == '\0')
 			continue;
 		fault = acl_entry_parse(text, of, &ace, why);

@@ -156,6 +156,37 @@ test_limits(void **state)
 	free(text);
 }
 
+static ssize_t
+repeat_byte(void *cookie, char *buf, size_t len)
+{
+	memset(buf, *(const char *)cookie, len);
+	return (ssize_t)len;
+}
+
+static void
+test_endless(void **state)
+{
+	static const struct {
+		char byte;
+		const char *err;
+	} rows[] = {
+	    {'\0', "ACL file 'f', line 1: it has a zero byte; save the file as UTF-8 text"},
+	    {'#', "ACL file 'f', line 1: it is too long"},
+	    {'\n', "ACL file 'f', line 2097153: the file is larger than 2 MiB"},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		FILE *in = fopencookie((void *)&rows[i].byte, "r",
+				       (cookie_io_functions_t){.read = repeat_byte});
+		struct daos_acl *acl = NULL;
+		char err[ACL_ERR_LEN];
+
+		assert_int_equal(acl_lines_parse(in, "f", ACL_OF_POOL, &acl, err), -DER_INVAL);
+		assert_string_equal(err, rows[i].err);
+		fclose(in);
+	}
+}
+
 int
 main(void)
 {
@@ -164,6 +195,7 @@ main(void)
 	    cmocka_unit_test(test_wrong),
 	    cmocka_unit_test(test_comments),
 	    cmocka_unit_test(test_limits),
+	    cmocka_unit_test(test_endless),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
