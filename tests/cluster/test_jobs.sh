@@ -97,7 +97,7 @@ modules() {
 }
 
 job_nodes() { # with each remote shell: every node once, the arguments unchanged, and a failure noticed
-	local shell text=$'it\'s "%h" 100% $HOME `id` \\n * ;\n&'
+	local shell node text=$'it\'s "%h" 100% $HOME `id` \\n * ;\n&'
 	fake_ssh
 	printf '\xef\xbb\xbfa.invalid\r\n\r\n# comment\r\nb.invalid slots=2\r\na.invalid' >nodes
 	printf 'a.invalid\ndown.invalid\n' >broken
@@ -119,6 +119,14 @@ job_nodes() { # with each remote shell: every node once, the arguments unchanged
 	chmod +x bin/scontrol
 	[ "$(SLURM_JOB_NODELIST='n[1-2].invalid' job-nodes.sh printenv NODE | sort | xargs)" = "n1.invalid n2.invalid" ]
 	[ "$(job-nodes.sh echo here)" = here ]
+	# One node: from a login node, and from that node under several of its names.
+	printf '#!/bin/sh\n[ "$2" != alias.invalid ] || echo 127.0.1.1 STREAM\n' >bin/getent
+	chmod +x bin/getent
+	[ "$(SLURM_JOB_NODELIST=a.invalid job-nodes.sh printenv NODE)" = a.invalid ]
+	[ "$(SLURM_JOB_NODELIST=a.invalid SLURMD_NODENAME=a.invalid NODE=here job-nodes.sh printenv NODE)" = here ]
+	for node in "$HOSTNAME" "${HOSTNAME^^}.site.invalid" localhost alias.invalid; do
+		[ "$(PBS_NODEFILE=<(printf '%s\n' "$node" "$node") NODE=here job-nodes.sh printenv NODE)" = here ]
+	done
 	refuses "cannot expand" env SLURM_JOB_NODELIST='n[1' job-nodes.sh true
 	refuses "cannot read PBS_NODEFILE" env PBS_NODEFILE=nosuch job-nodes.sh true
 	refuses "clush, pdsh or ssh" env PBS_NODEFILE=nodes DAOS_REMOTE_SHELL=rsh job-nodes.sh true

@@ -101,7 +101,10 @@ launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after th
 	echo $! >"$1"
 	while [ -e "/proc/$!/exe" ] && ! running "$1" "$3"; do sleep 0.01; done
 }
-mounted() { grep -qsF " ${1// /\\040} fuse" /proc/mounts; }
+mounted() {
+	local listed=${1//\\/\\134}
+	grep -qsF " ${listed// /\\040} fuse" /proc/mounts
+}
 ours() { # is the dfuse there this system's? One that has ended is nobody's
 	local p
 	while read -r p; do
@@ -148,6 +151,12 @@ creatable() { # creatable DIR: is it, or the nearest directory above it that exi
 	[ -d "$at" ] && [ -w "$at" ]
 }
 check_start() { # what can be known before anything is started
+	local path
+	for path in "$dir" "$mnt"; do # YAML holds only UTF-8, and the records of this script are lines
+		if [[ $path = *[[:cntrl:]]* ]] || ! iconv -f UTF-8 -t UTF-16 <<<"$path" >/dev/null 2>&1; then
+			die "$(printf %q "$path") has a control character or is not UTF-8; choose another directory"
+		fi
+	done
 	check_fuse
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
 	# "remove" deletes what is there
@@ -216,10 +225,14 @@ done
 	die "there is no /etc/mtab, so you could not unmount: as root run 'ln -s ../proc/self/mounts /etc/mtab'"
 
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
+yaml() { # yaml PATH: as a value, in quotes if it needs them
+	local LC_ALL=C quote="'"
+	if [[ $1 = *[^[:alnum:]_./+-]* ]]; then echo "'${1//$quote/$quote$quote}'"; else echo "$1"; fi
+}
 transport_config() { # transport_config ROLE
 	echo "transport_config:"
 	echo "  allow_insecure: $insecure"
-	$insecure || printf '  %s\n' "ca_cert: $certs/daosCA.crt" "cert: $certs/$1.crt" "key: $certs/$1.key"
+	$insecure || printf '  %s\n' "ca_cert: $(yaml "$certs/daosCA.crt")" "cert: $(yaml "$certs/$1.crt")" "key: $(yaml "$certs/$1.key")"
 }
 write_config() {
 	local n=${ranks:-4} control_port=${port:-10001} i
@@ -233,8 +246,8 @@ mgmt_svc_replicas: [localhost]
 port: $control_port
 telemetry_port: $telemetry_port
 provider: ofi+tcp
-socket_dir: $dir/run
-control_log_file: $log/daos_server.log
+socket_dir: $(yaml "$dir/run")
+control_log_file: $(yaml "$log/daos_server.log")
 $(transport_config server)
 engines:
 YAML
@@ -244,12 +257,12 @@ YAML
   fault_path: /local/rank$i
   fabric_iface: lo
   fabric_iface_port: $((base_port + i * stride))
-  log_file: $log/engine$i.log
+  log_file: $(yaml "$log/engine$i.log")
   storage:
   - class: file
-    scm_mount: $dir/storage/engine$i/scm
+    scm_mount: $(yaml "$dir/storage/engine$i/scm")
   - class: file
-    bdev_list: [$dir/storage/engine$i/nvme]
+    bdev_list: [$(yaml "$dir/storage/engine$i/nvme")]
 YAML
 		done
 	} >"$dir/etc/daos_server.yml"
@@ -257,8 +270,8 @@ YAML
 name: daos_server
 access_points: [localhost]
 port: $control_port
-runtime_dir: $dir/run/agent
-log_file: $log/daos_agent.log
+runtime_dir: $(yaml "$dir/run/agent")
+log_file: $(yaml "$log/daos_agent.log")
 $(transport_config agent)
 YAML
 	cat >"$dir/etc/daos_control.yml" <<YAML
@@ -283,7 +296,7 @@ if grep -qiE '^ +allow_insecure: *(true|yes|on)' "$dir/etc/daos_server.yml"; the
 	say "this system has no certificates: every user of this machine can administer it and read its data (see daos_server(8))"
 elif $insecure; then
 	die "$dir holds a system with certificates; use --dir for another one, or leave out --insecure"
-elif grep -qF "$certs/" "$dir/etc/daos_server.yml"; then # also renews those that expire soon
+elif grep -qF -e "$certs/" -e "$(yaml "$certs/server.crt")" "$dir/etc/daos_server.yml"; then # also renews those that expire soon
 	daos_server generate-certs --dir "$certs" >"$log/daos-local.log" 2>&1 ||
 		die "cannot generate the certificates" "$log/daos-local.log"
 fi
@@ -375,18 +388,19 @@ else
 fi
 echo
 daos pool query "$pool" || die "cannot query pool $pool"
+q() { printf %q "$1"; }
 cat <<TXT
 
 The system is up. What you can do next:
-  cp -r SOMETHING $mnt/                          use it as any file system
-  export PATH=$prefix/bin:\$PATH
-  export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR
-  module use $prefix/share/modulefiles; module load daos   the same, by a module
-  dmg -o $dir/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
+  cp -r SOMETHING $(q "$mnt")/                          use it as any file system
+  export PATH=$(q "$prefix")/bin:\$PATH
+  export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
+  module use $(q "$prefix")/share/modulefiles; module load daos   the same, by a module
+  dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
-  LD_PRELOAD=$prefix/lib64/libpil4dfs.so PROGRAM   run a program on the fast path
-  dmg -o $dir/etc/daos_control.yml system query   state of the ranks
+  LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so PROGRAM   run a program on the fast path
+  dmg -o $(q "$dir")/etc/daos_control.yml system query   state of the ranks
 $(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
 Logs: $log
 TXT

@@ -40,7 +40,7 @@ fi
 dir=$(LC_ALL=C sed -nE 's/^\xef\xbb\xbf//; s/[[:space:]]+$//; /^runtime_dir *:/ {
 	s/^[^:]*:[[:space:]]*//; t value; :value
 	s/^"([^"]*)".*/\1/p; t
-	s/^'\''([^'\'']*)'\''.*/\1/p; t
+	/^'\''/ { s/^'\''(([^'\'']|'\'\'')*)'\''.*/\1/; s/'\'\''/'\''/g; p; b; }
 	s/(^|[[:space:]]+)#.*//; p
 }' "${config:-/dev/null}")
 printf '%s\n' "${dir:-/var/run/daos_agent}"

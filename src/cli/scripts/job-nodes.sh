@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Run a command on every node of the job: job-nodes.sh COMMAND [ARGUMENT...]
-# PBS_NODEFILE or SLURM_JOB_NODELIST names the nodes; clush, pdsh or ssh reaches them. Without a job, or with one node, the
-# command runs here. Exit status 0 if it was 0 everywhere.
+# PBS_NODEFILE or SLURM_JOB_NODELIST names the nodes; clush, pdsh or ssh reaches them. Without a job, or if its only node is
+# this machine, the command runs here. Exit status 0 if it was 0 everywhere.
 set -uo pipefail
 die() { echo "ERROR: job-nodes.sh: $1" >&2; exit 1; }
 usage() { echo "Usage: job-nodes.sh COMMAND [ARGUMENT...]"; }
@@ -24,14 +24,24 @@ mapfile -t nodes < <(tr '\r' '\n' <<<"${list#$'\xef\xbb\xbf'}" | awk '$1 != "" &
 for node in "${nodes[@]}"; do
 	[[ $node =~ ^[[:alnum:]_][[:alnum:]_.:@-]*$ ]] || die "'$node' in $origin is not a host name"
 done
-[ ${#nodes[@]} -gt 1 ] || exec "$@"
+is_here() { # is_here NODE: by one of this machine's names, or by an address that it has
+	local name=${1,,} own=${HOSTNAME,,} address
+	case ${name%%.*} in localhost | "${own%%.*}") return 0 ;; esac
+	[ "$1" != "${SLURMD_NODENAME:-}" ] || return 0
+	own=" $(hostname -I 2>/dev/null) ::1 "
+	while read -r address _; do
+		[[ $address != 127.* && $own != *" $address "* ]] || return 0
+	done < <(getent ahosts "$1" 2>/dev/null)
+	return 1
+}
+if [ ${#nodes[@]} -eq 0 ] || { [ ${#nodes[@]} -eq 1 ] && is_here "${nodes[0]}"; }; then exec "$@"; fi
 
 shell=${DAOS_REMOTE_SHELL:-}
 if [ -z "$shell" ]; then
 	for shell in clush pdsh ssh; do command -v $shell >/dev/null && break; done
 fi
 [[ $shell =~ ^(clush|pdsh|ssh)$ ]] || die "DAOS_REMOTE_SHELL is '$shell'; it must be clush, pdsh or ssh"
-command -v "$shell" >/dev/null || die "the job has ${#nodes[@]} nodes, but $shell is not in PATH; install clush, pdsh or ssh"
+command -v "$shell" >/dev/null || die "the job has other nodes than this one, but $shell is not in PATH; install clush, pdsh or ssh"
 
 # The client's settings go along, and the job's id, by which the epilogue recognizes the job's dfuse.
 words=(env)

@@ -50,7 +50,8 @@ share() {
 
 [ $shared = 0 ] || share "$(dirname -- "$dir")" 1777
 real=$(realpath -m -- "$dir")
-if entry=$(grep -sF " ${real// /\\040} fuse" /proc/mounts); then
+listed=${real//\\/\\134}
+if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 	[[ $entry =~ user_id=([0-9]+) ]] && [ "${BASH_REMATCH[1]}" != "$EUID" ] &&
 		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
 	die "$dir is mounted already; fusermount3 -u unmounts it"
