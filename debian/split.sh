@@ -13,9 +13,10 @@ write() { # write FILE LINE
 	echo "$2" >"$1"
 }
 
-mkdir -p etc/daos lib/systemd/system usr/share/modules/modulefiles
+mkdir -p etc/daos etc/logrotate.d lib/systemd/system usr/share/modules/modulefiles
 cp usr/share/daos/config/*.yml etc/daos
 mv usr/share/daos/systemd/* lib/systemd/system
+mv usr/share/daos/logrotate/* etc/logrotate.d
 ln -s ../../modulefiles/daos ../../modulefiles/daos_perf usr/share/modules/modulefiles
 # Job scripts name the libraries in /usr/lib64, where Debian's loader and Python do not look.
 write etc/ld.so.conf.d/daos.conf /usr/lib64

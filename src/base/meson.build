@@ -13,6 +13,7 @@ base_src = files(
   'htable.c',
   'iov.c',
   'log.c',
+  'log_file.c',
   'log_recent.c',
   'mem.c',
   'vmem.c',

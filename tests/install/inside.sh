@@ -52,6 +52,9 @@ use_services() { # with the sample configuration, as docs/install.md describes i
 		restarted $unit
 		as_user daos container get-attr tank mine kept | grep yes
 	done
+	systemctl reload daos_server daos_agent
+	test -f /etc/logrotate.d/daos_server -a -f /etc/logrotate.d/daos_agent
+	as_user daos container get-attr tank mine kept | grep yes
 	systemctl stop daos_server daos_agent
 	[ "$(systemctl show --value -p Result daos_server daos_agent | xargs)" = "success success" ]
 	systemctl start daos_server daos_agent

@@ -217,7 +217,8 @@ acl_lines_parse(FILE *in, const char *name, enum acl_of of, struct daos_acl **re
 		line_nr++;
 		fault = line_read(in, line, &total_bytes);
 		if (fault != NULL) {
-			snprintf(err, ACL_ERR_LEN, "ACL file '%s', line %u: %s", name, line_nr, fault);
+			snprintf(err, ACL_ERR_LEN, "ACL file '%s', line %u: %s", name, line_nr,
+				 fault);
 			rc = -DER_INVAL;
 			break;
 		}

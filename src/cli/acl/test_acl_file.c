@@ -191,10 +191,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_right),
-	    cmocka_unit_test(test_wrong),
-	    cmocka_unit_test(test_comments),
-	    cmocka_unit_test(test_limits),
+	    cmocka_unit_test(test_right),    cmocka_unit_test(test_wrong),
+	    cmocka_unit_test(test_comments), cmocka_unit_test(test_limits),
 	    cmocka_unit_test(test_endless),
 	};
 

@@ -3,6 +3,9 @@ install_data('daos_server.yml', 'daos_agent.yml', 'daos_control.yml', install_di
 foreach unit : ['daos_server.service', 'daos_agent.service']
   configure_file(input: unit + '.in', output: unit, configuration: paths, install_dir: 'share/daos/systemd', install_mode: 'rw-r--r--')
 endforeach
+foreach daemon : ['daos_server', 'daos_agent']
+  install_data(daemon + '.logrotate', rename: daemon, install_dir: 'share/daos/logrotate', install_mode: 'rw-r--r--')
+endforeach
 
 foreach command : ['daos', 'dmg', 'daos_server', 'daos_agent', 'dfuse', 'daos-local']
   install_data('completion.bash', rename: command, install_dir: 'share/bash-completion/completions', install_mode: 'rw-r--r--')

@@ -98,7 +98,8 @@ opt_lookup(const struct cli *cli, const char *name, size_t len, char letter)
 		opt = opt_find(common_opts, name, len, letter);
 	for (i = cli->guess_nr; opt == NULL && i > cli->path_nr; i--)
 		opt = opt_find(cli->guess[i - 1]->opts, name, len, letter);
-	if (opt == NULL && cli->guess_nr == 0 && (cli->path_nr == 0 || cli->path[cli->path_nr - 1]->run == NULL))
+	if (opt == NULL && cli->guess_nr == 0 &&
+	    (cli->path_nr == 0 || cli->path[cli->path_nr - 1]->run == NULL))
 		opt = opt_find_below(cli->path_nr == 0 ? cli->tool->cmds
 						       : cli->path[cli->path_nr - 1]->subs,
 				     name, len, letter);
@@ -502,8 +503,7 @@ report(struct cli *cli)
 		json_object_set_new(doc, "response",
 				    cli->response != NULL ? cli->response : json_null());
 		json_object_set_new(doc, "error",
-				    cli->failed ? cli_json_text(cli->error)
-						: json_null());
+				    cli->failed ? cli_json_text(cli->error) : json_null());
 		json_object_set_new(doc, "status", json_integer(cli->failed ? cli->status : 0));
 		json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
 		printf("\n");

@@ -10,6 +10,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include <daos_errno.h>
 
@@ -224,14 +225,19 @@ chain_check(const struct conf_transport *files, STACK_OF(X509) * cas, STACK_OF(X
 }
 
 static int
-pair_check(const struct conf_transport *files, const X509 *cert, const EVP_PKEY *key,
-	   enum cert_role role, char err[CONF_ERR_LEN])
+pair_check(const struct conf_transport *files, X509 *cert, const EVP_PKEY *key, enum cert_role role,
+	   char err[CONF_ERR_LEN])
 {
+	bool serves = role == CERT_SERVER;
 	char cause[200];
 
 	if (cert_role_of(cert) != role)
 		snprintf(cause, sizeof(cause), "the certificate's common name is not '%s'",
 			 cert_role_name(role));
+	else if ((X509_get_extended_key_usage(cert) &
+		  (serves ? XKU_SSL_SERVER : XKU_SSL_CLIENT | XKU_ANYEKU)) == 0)
+		snprintf(cause, sizeof(cause), "the certificate's extended key usage lacks %s",
+			 serves ? "serverAuth" : "clientAuth");
 	else if (X509_check_private_key(cert, key) != 1)
 		snprintf(cause, sizeof(cause), "the certificate does not match the key %.150s",
 			 files->key);

@@ -1,10 +1,12 @@
 /* See host.h. */
 #define LOG_FACILITY "control"
 #include <errno.h>
+#include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -51,4 +53,25 @@ host_notify_ready(void)
 		   offsetof(struct sockaddr_un, sun_path) + strlen(path)) < 0)
 		log_warn("cannot notify %s: %s", path, strerror(errno));
 	close(fd);
+}
+
+int
+host_signals_open(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+bool
+host_signal_stops(int fd)
+{
+	struct signalfd_siginfo info;
+
+	return read(fd, &info, sizeof(info)) != sizeof(info) || info.ssi_signo != SIGHUP;
 }

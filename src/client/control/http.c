@@ -8,10 +8,12 @@
 #include <strings.h>
 #include <curl/curl.h>
 #include <openssl/crypto.h>
+#include <openssl/ssl.h>
 
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "client/control/certs.h"
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
 
@@ -87,7 +89,25 @@ struct transfer {
 	long code;
 };
 
-/* The certificate of every server has the name "server", whatever its host is called. */
+/* The common name "server" identifies a server, whatever host names its certificate has too. */
+static int
+server_verify(X509_STORE_CTX *store, void *arg)
+{
+	if (X509_verify_cert(store) != 1)
+		return 0;
+	if (cert_role_of(X509_STORE_CTX_get0_cert(store)) == CERT_SERVER)
+		return 1;
+	X509_STORE_CTX_set_error(store, X509_V_ERR_HOSTNAME_MISMATCH);
+	return 0;
+}
+
+static CURLcode
+tls_prepare(CURL *curl, void *ssl_ctx, void *arg)
+{
+	SSL_CTX_set_cert_verify_callback(ssl_ctx, server_verify, NULL);
+	return CURLE_OK;
+}
+
 static bool
 transfer_secure(struct transfer *t, const char *method)
 {
@@ -97,6 +117,10 @@ transfer_secure(struct transfer *t, const char *method)
 	snprintf(t->url, sizeof(t->url), "https://server/v1/%s", method);
 	t->route = curl_slist_append(NULL, route);
 	curl_easy_setopt(t->curl, CURLOPT_CAPATH, NULL); /* not the machine's own CAs */
+	/* A curl with another TLS library can only demand "server" among the host names. */
+	if (strncmp(curl_version_info(CURLVERSION_NOW)->ssl_version, "OpenSSL", 7) == 0 &&
+	    curl_easy_setopt(t->curl, CURLOPT_SSL_CTX_FUNCTION, tls_prepare) == CURLE_OK)
+		curl_easy_setopt(t->curl, CURLOPT_SSL_VERIFYHOST, 0L);
 	return t->route != NULL &&
 	       curl_easy_setopt(t->curl, CURLOPT_CONNECT_TO, t->route) == CURLE_OK &&
 	       curl_easy_setopt(t->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) ==

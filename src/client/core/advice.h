@@ -19,6 +19,10 @@ agent_advice(int der)
 		       "runtime_dir?";
 	case -DER_UNREACH:
 		return "; is daos_server running where access_points of daos_agent.yml say?";
+	case -DER_BAD_CERT:
+		return "; the certificate of daos_agent has expired, or it or the server's is "
+		       "wrong: "
+		       "the agent's log names the file";
 	case -DER_NO_SERVICE:
 		return "; the management service does not answer: `dmg system query` shows its "
 		       "ranks, `dmg system start` starts them";

@@ -303,6 +303,12 @@ agent_serve(struct agent *agent, int stop_fd)
 	}
 }
 
+void
+agent_reload(struct agent *agent)
+{
+	attach_reload(agent->attach);
+}
+
 /* --- life --- */
 
 static int

@@ -68,6 +68,8 @@ int agent_create(const struct agent_conf *conf, const char *runtime_dir, struct 
 		 char err[CONF_ERR_LEN]);
 /* Serve until stop_fd becomes readable. */
 int agent_serve(struct agent *agent, int stop_fd);
+/* Check the certificates, log what is wrong with them, and use them for the next client. */
+void agent_reload(struct agent *agent);
 void agent_destroy(struct agent *agent); /* removes the socket */
 
 #endif

@@ -26,6 +26,8 @@ int attach_create(const struct agent_conf *conf, const char *system, struct atta
 void attach_destroy(struct attach *attach);
 /* The cached addresses do not answer: let them expire early. */
 void attach_doubt(struct attach *attach);
+/* As agent_reload(). */
+void attach_reload(struct attach *attach);
 /* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
 /* The key that came with it, asked for in the same way. Its expires_s is 0 in an insecure system.

@@ -58,7 +58,7 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 /* Ask the access points in turn. After a failure err says why the last one did not do. */
 static int
 info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
-	   char err[HTTP_ERR_LEN])
+	   bool *ret_refused, char err[HTTP_ERR_LEN])
 {
 	int rc = -DER_NONEXIST;
 
@@ -83,6 +83,13 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 		free(buf);
 		log_every(5000, LOG_LVL_WARN, "access point %s: %s", attach->hosts[i], err);
 	}
+	*ret_refused = rc == -DER_NO_PERM;
+	/* A server says less about a bad certificate than its files do. */
+	if (attach->certs != NULL && rc != -DER_NO_SERVICE &&
+	    certs_check(attach->certs, CERT_AGENT, time(NULL), err) != 0) {
+		log_every(5000, LOG_LVL_ERR, "%s", err);
+		return -DER_BAD_CERT;
+	}
 	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
 	return rc == -DER_NO_SERVICE || rc == -DER_BAD_CERT || rc == -DER_NO_PERM ? rc
 										  : -DER_UNREACH;
@@ -94,17 +101,18 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	uint64_t begin_ms = agent_now_ms();
 	uint8_t *buf = NULL;
 	size_t len = 0;
+	bool refused = false; /* by the system */
 	struct mac_key key;
 	int rc;
 
 	attach->doubted = false;
 	pthread_mutex_unlock(&attach->lock);
-	rc = info_fetch(attach, &buf, &len, &key, err);
+	rc = info_fetch(attach, &buf, &len, &key, &refused, err);
 	pthread_mutex_lock(&attach->lock);
 	/* Also without an answer: else each process of a job would wait for the next attempt. */
 	attach->asked_at_ms = agent_now_ms();
 	attach->took_ms = attach->asked_at_ms - begin_ms;
-	if (rc == -DER_NO_PERM) { /* the system has refused this agent */
+	if (refused) {
 		free(attach->info);
 		attach->info = NULL;
 	}
@@ -120,7 +128,10 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 static bool
 is_due_locked(const struct attach *attach)
 {
+	/* The key expires with the certificate, which may have been renewed since. */
 	return attach->info == NULL || attach->doubted ||
+	       (attach->certs != NULL && attach->key.expires_s <= (uint64_t)time(NULL) &&
+		agent_now_ms() - attach->asked_at_ms >= DOUBT_AGE_MS) ||
 	       agent_now_ms() - attach->asked_at_ms >= attach->cache_ms;
 }
 
@@ -133,6 +144,20 @@ attach_doubt(struct attach *attach)
 	if (agent_now_ms() - attach->asked_at_ms >=
 	    DOUBT_AGE_MS + DOUBT_PAUSE_FACTOR * attach->took_ms)
 		attach->doubted = true;
+	pthread_mutex_unlock(&attach->lock);
+}
+
+void
+attach_reload(struct attach *attach)
+{
+	char err[CONF_ERR_LEN];
+
+	if (attach->certs != NULL && certs_check(attach->certs, CERT_AGENT, time(NULL), err) != 0) {
+		log_err("%s", err);
+		return;
+	}
+	pthread_mutex_lock(&attach->lock);
+	attach->doubted = true;
 	pthread_mutex_unlock(&attach->lock);
 }
 

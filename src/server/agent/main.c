@@ -1,12 +1,9 @@
 /* daos_agent: the command line around agent.c. */
 #define LOG_FACILITY "agent"
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -14,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/log_file.h"
 #include "client/cmdline/cli.h"
 #include "client/control/conf.h"
 #include "client/control/host.h"
@@ -69,8 +67,7 @@ run_start(struct cli *cli)
 	struct exporter exporter = {0};
 	const char *dir, *log_file, *warning;
 	char err[CONF_ERR_LEN] = "out of memory";
-	sigset_t set;
-	int stop_fd;
+	int signal_fd = host_signals_open();
 	int rc;
 
 	log_set_level(LOG_LVL_NOTE);
@@ -85,22 +82,12 @@ run_start(struct cli *cli)
 	log_file = cli_value(cli, "logfile");
 	if (log_file == NULL)
 		log_file = conf->log_file;
-	if (log_file != NULL) {
-		int fd = open(log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-
-		if (fd < 0) {
-			rc = cli_fail(cli, -DER_NO_PERM, "log file %s: %s", log_file,
-				      strerror(errno));
-			goto out;
-		}
-		log_set_fd(fd);
+	rc = log_file != NULL ? log_file_open(log_file) : 0;
+	if (rc != 0) {
+		rc = cli_fail(cli, -DER_NO_PERM, "log file %s: %s", log_file, strerror(-rc));
+		goto out;
 	}
 	files_limit_raise();
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
 	rc = agent_create(conf, dir, &agent, err);
 	if (rc == 0) {
 		rc = exporter_start(&exporter, conf, err);
@@ -117,7 +104,10 @@ run_start(struct cli *cli)
 	for (uint32_t i = 0; (warning = conf_warning(conf->file, i)) != NULL; i++)
 		log_warn("%s", warning);
 	host_notify_ready();
-	rc = agent_serve(agent, stop_fd);
+	while ((rc = agent_serve(agent, signal_fd)) == 0 && !host_signal_stops(signal_fd)) {
+		log_file_reopen();
+		agent_reload(agent);
+	}
 	exporter_stop(&exporter);
 	agent_destroy(agent);
 	log_note("daos_agent ends");

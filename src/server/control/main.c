@@ -1,14 +1,11 @@
 /* daos_server: reads its configuration, supervises the engines, serves the management API. */
 #define LOG_FACILITY "control"
-#include <errno.h>
-#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/signalfd.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -16,6 +13,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/log_file.h"
 #include "client/cmdline/cli.h"
 #include "client/control/certs.h"
 #include "client/control/host.h"
@@ -32,6 +30,8 @@
 #include "server/control/supervise.h"
 #include "server/topo/topo.h"
 
+enum { SELF_CALL_MS = 5000 };
+
 struct server {
 	struct server_conf *conf;
 	struct listeners listeners;
@@ -40,6 +40,7 @@ struct server {
 	struct sup *sup;
 	struct api *api;
 	struct monitor *monitor; /* NULL without a telemetry port */
+	int signal_fd;
 	char engine_path[PATH_MAX];
 	char err[CONF_ERR_LEN];
 };
@@ -60,7 +61,7 @@ log_to_syslog(void *ctx, const struct log_rec *rec)
 static int
 start_logging(struct server *s, bool debug, bool to_syslog)
 {
-	int fd;
+	int rc;
 
 	log_set_level(LOG_LVL_NOTE);
 	if (s->conf->control_log_mask != NULL && log_set_mask(s->conf->control_log_mask) != 0)
@@ -75,13 +76,12 @@ start_logging(struct server *s, bool debug, bool to_syslog)
 	}
 	if (s->conf->control_log_file == NULL)
 		return 0;
-	fd = open(s->conf->control_log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-	if (fd < 0) {
+	rc = log_file_open(s->conf->control_log_file);
+	if (rc != 0) {
 		conf_bad(s->err, s->conf->file, "control_log_file", "%s: %s",
-			 s->conf->control_log_file, strerror(errno));
+			 s->conf->control_log_file, strerror(-rc));
 		return -DER_NO_PERM;
 	}
-	log_set_fd(fd);
 	return 0;
 }
 
@@ -111,6 +111,55 @@ on_died(uint32_t rank, uint64_t incarnation, void *arg)
 	api_rank_died(s->api, rank, incarnation);
 }
 
+/* Call this server as the others would, so that whatever they would refuse is found here. */
+static int
+certs_try(struct server *s)
+{
+	struct http_answer a = {.host = s->listeners.control_addr};
+
+	if (s->conf->identity == NULL)
+		return 0;
+	http_call(&a, 1, *s->conf->port, "server-engines", NULL, SELF_CALL_MS);
+	json_decref(a.response);
+	if (a.rc != -DER_BAD_CERT && a.rc != -DER_NO_PERM && a.rc != -DER_PROTO)
+		return 0;
+	snprintf(s->err, sizeof(s->err),
+		 "%.150s: other programs would refuse this certificate: %.300s",
+		 s->conf->transport_config->cert, a.err);
+	return -DER_BAD_CERT;
+}
+
+static void
+certs_reload(struct server *s)
+{
+	const struct server_conf *conf = s->conf;
+	int rc = identity_reload(conf->identity, conf->transport_config, conf->name, s->err);
+
+	if (rc > 0 && certs_try(s) != 0) {
+		identity_revert(conf->identity);
+		rc = -DER_BAD_CERT;
+	}
+	if (rc < 0)
+		log_err("the server keeps its old certificates: %s", s->err);
+	else if (rc > 0)
+		log_note("certificates reloaded");
+	s->err[0] = '\0';
+}
+
+static bool
+on_signal(void *arg)
+{
+	struct server *s = arg;
+
+	if (host_signal_stops(s->signal_fd))
+		return true;
+	log_file_reopen();
+	sup_reopen_logs(s->sup);
+	if (s->conf->identity != NULL)
+		certs_reload(s);
+	return false;
+}
+
 /* Everything that can be wrong with the network is found before storage is formatted. A formatted
  * engine tries again by itself, because its last process may still be ending. */
 static int
@@ -135,7 +184,7 @@ open_network(struct server *s)
 }
 
 static int
-serve(struct server *s, bool auto_format, int stop_fd)
+serve(struct server *s, bool auto_format)
 {
 	struct sup_conf sc = {
 	    .conf = s->conf,
@@ -143,6 +192,7 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	    .control_addr = s->listeners.control_addr,
 	    .auto_format = auto_format,
 	    .on_died = on_died,
+	    .on_signal = on_signal,
 	    .cb_arg = s,
 	};
 	struct api_conf ac = {
@@ -162,6 +212,8 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	if (rc == 0)
 		rc = api_start(&ac, &s->api);
 	if (rc == 0)
+		rc = certs_try(s);
+	if (rc == 0)
 		rc = monitor_start(s->api, &s->monitor, s->err);
 	if (rc != 0)
 		return rc;
@@ -172,7 +224,7 @@ serve(struct server *s, bool auto_format, int stop_fd)
 	for (uint32_t i = 0; (warning = conf_warning(s->conf->file, i)) != NULL; i++)
 		log_warn("%s", warning);
 	host_notify_ready();
-	rc = sup_run(s->sup, stop_fd);
+	rc = sup_run(s->sup, s->signal_fd);
 	log_note("daos_server ends");
 	return rc;
 }
@@ -240,7 +292,6 @@ run_start(struct cli *cli)
 {
 	struct server s = {0};
 	sigset_t set;
-	int stop_fd;
 	int rc;
 
 	if (cli_flag(cli, "ignore-config"))
@@ -252,13 +303,10 @@ run_start(struct cli *cli)
 		return rc;
 	s.err[0] = '\0';
 	/* before any thread exists, so that all of them inherit it */
+	s.signal_fd = host_signals_open();
 	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGCHLD);
 	sigprocmask(SIG_BLOCK, &set, NULL);
-	sigdelset(&set, SIGCHLD);
-	stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
 	signal(SIGPIPE, SIG_IGN);
 	log_set_level(cli_flag(cli, "debug") ? LOG_LVL_DEBUG
 					     : LOG_LVL_NONE); /* s.err says it all */
@@ -274,7 +322,7 @@ run_start(struct cli *cli)
 	if (rc == 0)
 		rc = start_logging(&s, cli_flag(cli, "debug"), cli_flag(cli, "syslog"));
 	if (rc == 0)
-		rc = serve(&s, cli_flag(cli, "auto-format"), stop_fd);
+		rc = serve(&s, cli_flag(cli, "auto-format"));
 	if (rc != 0)
 		cli_fail(cli, rc, "%s", s.err[0] != '\0' ? s.err : "out of memory");
 	server_fini(&s);

@@ -204,14 +204,15 @@ static void
 child_exec(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, char **argv, pid_t parent)
 {
 	const struct conf_engine *e = &sup->c.conf->engines[idx];
-	sigset_t none;
+	sigset_t blocked;
 	unsigned i;
 
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
 	if (getppid() != parent)
 		_exit(1);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigemptyset(&blocked);
+	sigaddset(&blocked, SIGHUP); /* it would end an engine that has not got to its main() yet */
+	sigprocmask(SIG_SETMASK, &blocked, NULL);
 	fcntl(status_fd, F_SETFD, 0);
 	fcntl(ms_fd, F_SETFD, 0);
 	if (e->fabric_auth_key != NULL)
@@ -700,7 +701,7 @@ watch(struct sup *sup, int stop_fd, int chld_fd, int timeout, bool *ret_stop)
 	if (poll(fds, 3 + sup->nr, timeout) < 0)
 		return;
 	if (fds[0].revents != 0)
-		*ret_stop = true;
+		*ret_stop = sup->c.on_signal == NULL || sup->c.on_signal(sup->c.cb_arg);
 	if (fds[2].revents != 0 && read(sup->wake_fd, sink, sizeof(sink[0])) < 0)
 		log_debug("wake: %s", strerror(errno));
 	for (i = 0; i < sup->nr; i++)
@@ -735,6 +736,12 @@ signal_all(struct sup *sup, int sig)
 	for (i = 0; i < sup->nr; i++)
 		if (sup->children[i].pub.pid != 0)
 			kill(sup->children[i].pub.pid, sig);
+}
+
+void
+sup_reopen_logs(struct sup *sup)
+{
+	signal_all(sup, SIGHUP);
 }
 
 int

@@ -44,6 +44,8 @@ struct sup_conf {
 	/* The process of a rank that had joined ended unasked. Called on a thread of its own, which
 	 * holds up nothing but the return of sup_run(). */
 	void (*on_died)(uint32_t rank, uint64_t incarnation, void *arg);
+	/* stop_fd of sup_run() is readable. False: go on. NULL: it always means stop. */
+	bool (*on_signal)(void *arg);
 	void *cb_arg;
 };
 int sup_create(const struct sup_conf *conf, struct sup **ret_sup);
@@ -51,6 +53,8 @@ void sup_destroy(struct sup *sup);
 
 /* Start what should run, then watch until stop_fd is readable; then end every engine and return. */
 int sup_run(struct sup *sup, int stop_fd);
+/* Have the engines reopen their log files. For on_signal(). */
+void sup_reopen_logs(struct sup *sup);
 
 /* --- any thread --- */
 uint32_t sup_engine_nr(const struct sup *sup);

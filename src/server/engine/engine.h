@@ -27,7 +27,7 @@
  * enum sys_rank_state; RANK 4294967295 while unknown) at every change, "stop" when the management
  * service asked it to stop (then it ends with status 0), "error TEXT" before it ends because of
  * one; "state" says AWAIT_FORMAT after that if only 'dmg storage format' can help. SIGTERM ends it
- *cleanly with status 0.
+ * cleanly with status 0, and SIGHUP reopens its log file.
  */
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H

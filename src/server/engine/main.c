@@ -29,6 +29,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/log_file.h"
 #include "base/log_recent.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
@@ -422,7 +423,7 @@ is_event(const struct log_rec *rec)
 static int
 log_setup(const struct options *o)
 {
-	int fd, rc;
+	int rc;
 
 	log_set_program("daos_engine");
 	log_recent_keep(is_event);
@@ -434,11 +435,8 @@ log_setup(const struct options *o)
 	}
 	if (o->log_file == NULL)
 		return 0;
-	fd = open(o->log_file, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
-	if (fd < 0)
-		return err_from_errno(-errno);
-	log_set_fd(fd);
-	return 0;
+	rc = log_file_open(o->log_file);
+	return rc != 0 ? err_from_errno(rc) : 0;
 }
 
 /* Whether what failed is an error of ours to be reported: prints, tells, counts. */
@@ -500,7 +498,7 @@ follow_server(struct engine *engine, int ms_fd, const sigset_t *signals)
 	size_t len = 0;
 	int sig;
 
-	while (fds[0].fd >= 0 && fds[0].revents == 0) {
+	while (fds[0].fd >= 0 && (fds[0].revents == 0 || fds[1].revents != 0)) {
 		if (poll(fds, 2, -1) <= 0 || fds[1].revents == 0)
 			continue;
 		if (read(ms_fd, uri + len, 1) != 1)
@@ -554,7 +552,8 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		log_note("engine at %s, %u targets", engine_uri(engine), o->conf.target_nr);
 		status(p, "uri %s", engine_uri(engine));
 		status(p, "incarnation %" PRIu64, engine_incarnation(engine));
-		sig = follow_server(engine, o->ms_fd, signals);
+		while ((sig = follow_server(engine, o->ms_fd, signals)) == SIGHUP)
+			log_file_reopen();
 		log_note("stopping (%s)", strsignal(sig));
 		engine_stop(engine);
 	}
@@ -594,6 +593,7 @@ main(int argc, char **argv)
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGINT);
+	sigaddset(&signals, SIGHUP);
 	pthread_sigmask(SIG_BLOCK, &signals, NULL);
 	signal(SIGPIPE, SIG_IGN);
 	descriptors_allow();

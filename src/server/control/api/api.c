@@ -17,6 +17,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "client/cmdline/cli.h"
 #include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
@@ -101,7 +102,7 @@ send_answer(const struct api *api, struct MHD_Connection *conn, unsigned code, i
 {
 	json_t *doc =
 	    json_pack("{s:i,s:o,s:o,s:s}", "status", status, "error",
-		      status == 0 ? json_null() : json_string(error), "response",
+		      status == 0 ? json_null() : cli_json_text(error), "response",
 		      response == NULL ? json_null() : response, "system", api->c.conf->name);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
@@ -276,16 +277,17 @@ daemon_start(struct api *api, int fd)
 
 	if (id != NULL) {
 		flags |= MHD_USE_TLS;
-		tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, id->key_pem};
-		tls[1] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0, id->cert_pem};
-		tls[2] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_TRUST, 0, id->ca_pem};
+		tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, id->newest->key_pem};
+		tls[1] =
+		    (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0, id->newest->cert_pem};
+		tls[2] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_TRUST, 0, id->newest->ca_pem};
 		tls[3] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_PRIORITIES, 0,
 						 "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"};
 	}
 	return MHD_start_daemon(flags, 0, NULL, NULL, on_request, api, MHD_OPTION_LISTEN_SOCKET, fd,
 				MHD_OPTION_CONNECTION_LIMIT, CALLERS_MAX,
 				MHD_OPTION_CONNECTION_TIMEOUT, 30u, MHD_OPTION_NOTIFY_COMPLETED,
-				on_done, NULL, MHD_OPTION_NOTIFY_CONNECTION, callers_notify, NULL,
+				on_done, NULL, MHD_OPTION_NOTIFY_CONNECTION, callers_notify, id,
 				MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 

@@ -14,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "client/cmdline/cli.h"
 #include "net/rpc/rpc.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
@@ -38,11 +39,12 @@ member_json(uint32_t rank, const char *uuid, const char *addr, const char *domai
 	snprintf(full, sizeof(full), "%s.%09ldZ", when, now.tv_nsec);
 	/* a random number of 64 bits; JSON has room for 63, which tell as much */
 	incarnation &= INT64_MAX;
-	return json_pack("{s:s,s:s,s:s,s:I,s:I,s:s,s:s,s:n,s:I,s:n,s:s,s:s}", "addr", addr, "state",
+	return json_pack("{s:s,s:s,s:s,s:I,s:I,s:s,s:s,s:n,s:I,s:n,s:o,s:s}", "addr", addr, "state",
 			 state, "fault_domain", domain, "rank", (json_int_t)rank, "incarnation",
 			 (json_int_t)incarnation, "uuid", uuid, "fabric_uri", uri,
 			 "secondary_fabric_uris", "fabric_contexts", (json_int_t)contexts,
-			 "secondary_fabric_contexts", "info", info, "last_update", full);
+			 "secondary_fabric_contexts", "info", cli_json_text(info), "last_update",
+			 full);
 }
 
 static bool
@@ -235,11 +237,12 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 			snprintf(e.error, sizeof(e.error),
 				 "storage is empty or incomplete; mount it, or run 'dmg storage "
 				 "format --replace'");
-		json_array_append_new(
-		    results,
-		    json_pack("{s:s,s:I,s:s,s:b,s:s,s:s}", "addr", call->api->c.control_addr,
-			      "rank", (json_int_t)e.rank, "action", action, "errored", failed,
-			      "msg", failed ? e.error : "", "state", rank_state_name(e.state)));
+		json_array_append_new(results,
+				      json_pack("{s:s,s:I,s:s,s:b,s:o,s:s}", "addr",
+						call->api->c.control_addr, "rank",
+						(json_int_t)e.rank, "action", action, "errored",
+						failed, "msg", cli_json_text(failed ? e.error : ""),
+						"state", rank_state_name(e.state)));
 	}
 	return results;
 }

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "client/control/certs.h"
 #include "server/control/api/callers.h"
+#include "server/control/certs/identity.h"
 
 /* --- connections without a role --- */
 
@@ -50,6 +51,7 @@ void
 callers_notify(void *arg, struct MHD_Connection *conn, void **context,
 	       enum MHD_ConnectionNotificationCode code)
 {
+	const struct identity *id = arg;
 	struct unknown *u;
 
 	if (code != MHD_CONNECTION_NOTIFY_STARTED) {
@@ -57,6 +59,12 @@ callers_notify(void *arg, struct MHD_Connection *conn, void **context,
 		free(*context);
 		return;
 	}
+	/* libmicrohttpd has given it the certificates of the start; the handshake is still to come.
+	 */
+	if (id != NULL)
+		gnutls_credentials_set(
+		    MHD_get_connection_info(conn, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
+		    GNUTLS_CRD_CERTIFICATE, id->current->credentials);
 	*context = u = mem_new(struct unknown);
 	if (u == NULL)
 		return;
@@ -121,6 +129,7 @@ session_check(const struct conf_transport *files, gnutls_session_t session,
 {
 	gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
 					 .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT};
+	struct caller as_server = {.roles = 0};
 	unsigned nr = 0, status = 0;
 	const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &nr);
 
@@ -128,6 +137,10 @@ session_check(const struct conf_transport *files, gnutls_session_t session,
 		return "the request came without a certificate";
 	if (gnutls_certificate_verify_peers(session, &purpose, 1, &status) != 0)
 		return "the certificate cannot be verified";
+	/* A site's CA may have issued the servers' certificate for serving only. */
+	if (status == (GNUTLS_CERT_INVALID | GNUTLS_CERT_PURPOSE_MISMATCH) &&
+	    role_find(files, &chain[0], &as_server) == NULL && as_server.roles == CERT_SERVER)
+		status = 0;
 	if ((status & (GNUTLS_CERT_EXPIRED | GNUTLS_CERT_NOT_ACTIVATED)) != 0)
 		return "the certificate has expired, or a clock is wrong; renew it with "
 		       "daos_server "

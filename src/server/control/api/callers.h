@@ -17,7 +17,7 @@ struct caller {
 	uint64_t expires_s; /* of its certificate */
 };
 
-/* For MHD_OPTION_NOTIFY_CONNECTION. */
+/* For MHD_OPTION_NOTIFY_CONNECTION. arg: the struct identity, or NULL. */
 void callers_notify(void *arg, struct MHD_Connection *conn, void **context,
 		    enum MHD_ConnectionNotificationCode code);
 /* NULL, or why the caller has no role. */

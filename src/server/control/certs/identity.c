@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include <openssl/kdf.h>
 
@@ -51,18 +52,73 @@ keys_load(struct identity *id, const char *path, const char *system, char err[CO
 	return rc;
 }
 
+static void
+files_free(struct identity_files *f)
+{
+	if (f == NULL)
+		return;
+	if (f->credentials != NULL)
+		gnutls_certificate_free_credentials(f->credentials);
+	free(f->ca_pem);
+	free(f->cert_pem);
+	free(f->key_pem);
+	free(f);
+}
+
+static int
+credentials_make(struct identity_files *f, const char *path, char err[CONF_ERR_LEN])
+{
+	gnutls_datum_t ca = {(unsigned char *)f->ca_pem, (unsigned)strlen(f->ca_pem)};
+	gnutls_datum_t cert = {(unsigned char *)f->cert_pem, (unsigned)strlen(f->cert_pem)};
+	gnutls_datum_t key = {(unsigned char *)f->key_pem, (unsigned)strlen(f->key_pem)};
+	int rv = gnutls_certificate_allocate_credentials(&f->credentials);
+
+	if (rv >= 0)
+		rv =
+		    gnutls_certificate_set_x509_trust_mem(f->credentials, &ca, GNUTLS_X509_FMT_PEM);
+	if (rv >= 0)
+		rv = gnutls_certificate_set_x509_key_mem(f->credentials, &cert, &key,
+							 GNUTLS_X509_FMT_PEM);
+	if (rv >= 0)
+		return 0;
+	snprintf(err, CONF_ERR_LEN, "%.300s: GnuTLS cannot use it: %.150s", path,
+		 gnutls_strerror(rv));
+	return -DER_BAD_CERT;
+}
+
+/* 0 if they are the current ones. Otherwise 1, and they have become that. */
+static int
+files_take(struct identity *id, const struct conf_transport *files, char err[CONF_ERR_LEN])
+{
+	const struct identity_files *old = id->current;
+	struct identity_files *f = mem_new(struct identity_files);
+	int rc = f != NULL ? certs_read_text(files->ca_cert, &f->ca_pem, err) : -DER_NOMEM;
+
+	if (rc == 0)
+		rc = certs_read_text(files->cert, &f->cert_pem, err);
+	if (rc == 0)
+		rc = certs_read_text(files->key, &f->key_pem, err);
+	if (rc == 0)
+		rc = credentials_make(f, files->cert, err);
+	if (rc != 0 || (old != NULL && strcmp(old->ca_pem, f->ca_pem) == 0 &&
+			strcmp(old->cert_pem, f->cert_pem) == 0)) {
+		files_free(f);
+		return rc;
+	}
+	f->older = id->newest;
+	id->previous = old;
+	id->current = id->newest = f;
+	return 1;
+}
+
 int
 identity_load(const struct conf_transport *files, const char *system, struct identity **ret_id,
 	      char err[CONF_ERR_LEN])
 {
 	struct identity *id = mem_new(struct identity);
-	int rc = id != NULL ? certs_read_text(files->ca_cert, &id->ca_pem, err) : -DER_NOMEM;
+	int rc = id != NULL ? files_take(id, files, err) : -DER_NOMEM;
 
-	if (rc == 0)
-		rc = certs_read_text(files->cert, &id->cert_pem, err);
-	if (rc == 0)
-		rc = certs_read_text(files->key, &id->key_pem, err);
-	if (rc == 0)
+	if (rc >= 0)
 		rc = keys_load(id, files->key, system, err);
 	if (rc != 0)
 		identity_free(id);
@@ -71,13 +127,40 @@ identity_load(const struct conf_transport *files, const char *system, struct ide
 	return rc;
 }
 
+int
+identity_reload(struct identity *id, const struct conf_transport *files, const char *system,
+		char err[CONF_ERR_LEN])
+{
+	struct identity now = {.newest = NULL};
+	int rc = certs_check(files, CERT_SERVER, time(NULL), err);
+
+	if (rc == 0)
+		rc = keys_load(&now, files->key, system, err);
+	if (rc == 0 && strcmp(now.key_check, id->key_check) != 0) {
+		snprintf(
+		    err, CONF_ERR_LEN,
+		    "%.300s: this is another key; put the old one back, or stop the system and "
+		    "start all servers with the new one",
+		    files->key);
+		rc = -DER_BAD_CERT;
+	}
+	return rc != 0 ? rc : files_take(id, files, err);
+}
+
+void
+identity_revert(struct identity *id)
+{
+	id->current = id->previous;
+}
+
 void
 identity_free(struct identity *id)
 {
-	if (id == NULL)
-		return;
-	free(id->ca_pem);
-	free(id->cert_pem);
-	free(id->key_pem);
+	while (id != NULL && id->newest != NULL) {
+		struct identity_files *f = id->newest;
+
+		id->newest = f->older;
+		files_free(f);
+	}
 	free(id);
 }

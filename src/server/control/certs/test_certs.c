@@ -78,6 +78,7 @@ test_renewal_keeps_the_keys(void **state)
 	assert_memory_equal(key.bytes, first.bytes, MAC_KEY_BYTES);
 	key = system_key(&server, "two");
 	assert_memory_not_equal(key.bytes, first.bytes, MAC_KEY_BYTES);
+	other.cert = "a/agent.crt";
 	other.key = "a/agent.key";
 	key = system_key(&other, "one");
 	assert_memory_not_equal(key.bytes, first.bytes, MAC_KEY_BYTES);

@@ -133,8 +133,8 @@ report_make(struct api *api, struct report *report)
 	}
 	if (id == NULL)
 		return;
-	cert_add(report, "CA", pem_expires_s(id->ca_pem, true));
-	cert_add(report, "server", pem_expires_s(id->cert_pem, false));
+	cert_add(report, "CA", pem_expires_s(id->current->ca_pem, true));
+	cert_add(report, "server", pem_expires_s(id->current->cert_pem, false));
 	cert_add(report, "agent", seen_expires_s(api->reporter, &api->reporter->agent));
 	cert_add(report, "admin", seen_expires_s(api->reporter, &api->reporter->admin));
 }
