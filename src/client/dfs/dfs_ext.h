@@ -32,6 +32,21 @@ struct dfs_upgrade {
 /* Bring a container that is open exclusively to the present layout. It may be repeated. */
 int dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u);
 
+/* --- permissions --- */
+
+/*
+ * From now on the calls on this mount check the permissions of the calling thread, as the kernel
+ * would, and what they create gets the owner, group and mode that the kernel would give it. A
+ * lookup checks the access that its flags ask for, so O_PATH is the way to name a file.
+ */
+void dfs_check_permissions(dfs_t *dfs);
+/* dfs_connect() for such a mount. It needs only read access to the pool, and shares no handles. */
+int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
+/* EACCES unless the thread has this access (R_OK, W_OK, X_OK). real: with the ids of access(). */
+int dfs_permits(dfs_obj_t *obj, int access, bool real);
+/* A further flag of dfs_osetattr(): both times are the present one, which any writer may set. */
+#define DFS_SET_ATTR_NOW (1 << 20)
+
 /* --- creating --- */
 
 struct dfs_owner {

@@ -76,6 +76,7 @@ struct dfs {
 	int amode;          /* O_RDONLY or O_RDWR */
 	bool balanced;      /* every change of a name is a transaction */
 	bool serves, helps; /* dfs_serve(), dfs_help() */
+	bool checks;        /* dfs_check_permissions() */
 	uint16_t layout;
 	daos_epoch_t epoch; /* of a snapshot: coh is a view of our own; 0 = none */
 	dfs_attr_t attr;

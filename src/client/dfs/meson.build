@@ -1,6 +1,7 @@
 dfs_sources = files(
   'sys.c', 'unsupported.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
+  'attr/caller.c', 'attr/permit.c',
   'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
   'mount/upgrade.c',
@@ -32,7 +33,7 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
-    'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
+    'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
   exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
   test('dfs_' + t, exe, suite: 'dfs')
   test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')

@@ -1,12 +1,23 @@
 /*
  * POSIX ACLs as Linux passes them in extended attributes: a version of 4 bytes, then entries of a
- * tag (2), permissions (2) and an id (4), little-endian. The kernel enforces them; libdfs keeps
- * them in step with the mode and hands them down to new files.
+ * tag (2), permissions (2) and an id (4), little-endian. libdfs keeps them in step with the mode
+ * and hands them down to new files. The kernel enforces them on a mount, and permit.c elsewhere.
  */
+#include <endian.h>
+#include <string.h>
+
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
-enum { HEAD_BYTES = 4, ENTRY_BYTES = 8, PERM_OFF = 2, ACL_VERSION = 2 };
-enum { TAG_OWNER = 1, TAG_GROUP_OWNER = 4, TAG_MASK = 16, TAG_OTHER = 32 };
+enum { HEAD_BYTES = 4, ENTRY_BYTES = 8, PERM_OFF = 2, ID_OFF = 4, ACL_VERSION = 2 };
+enum {
+	TAG_OWNER = 1,
+	TAG_USER = 2,
+	TAG_GROUP_OWNER = 4,
+	TAG_GROUP = 8,
+	TAG_MASK = 16,
+	TAG_OTHER = 32
+};
 
 /* The offset of the first entry with this tag, or 0. */
 static size_t
@@ -69,4 +80,35 @@ acl_from_mode(void *acl, size_t len, mode_t mode)
 {
 	for (int digit = 0; digit < 3; digit++)
 		((uint8_t *)acl)[digit_off(acl, len, digit)] = mode >> 3 * digit & 7;
+}
+
+static uint32_t
+entry_id(const uint8_t *entry)
+{
+	uint32_t id;
+
+	memcpy(&id, entry + ID_OFF, sizeof(id));
+	return le32toh(id);
+}
+
+/* The algorithm is that of acl(5). One entry must grant all that is asked. */
+bool
+acl_grants(const void *acl, size_t len, gid_t file_gid, int access, bool real)
+{
+	const uint8_t *p = acl, mask = p[digit_off(p, len, 1)];
+	bool in_a_group = false, by_group = false;
+	uid_t uid = caller_uid(real);
+
+	for (const uint8_t *e = p + HEAD_BYTES; e < p + len; e += ENTRY_BYTES) {
+		bool grants = (access & ~(e[PERM_OFF] & mask)) == 0;
+
+		if (e[0] == TAG_USER && entry_id(e) == uid)
+			return grants;
+		if ((e[0] == TAG_GROUP_OWNER || e[0] == TAG_GROUP) &&
+		    caller_in_group(e[0] == TAG_GROUP ? entry_id(e) : file_gid, real)) {
+			in_a_group = true;
+			by_group |= grants;
+		}
+	}
+	return in_a_group ? by_group : (access & ~p[digit_off(p, len, 0)]) == 0;
 }

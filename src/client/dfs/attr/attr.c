@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum {
@@ -131,9 +132,11 @@ dfs_osetattr(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf, int flags)
 	int rc;
 
 	if (dfs == NULL || obj == NULL || stbuf == NULL ||
-	    (flags & ~(ENTRY_ATTRS | DFS_SET_ATTR_SIZE)) != 0)
+	    (flags & ~(ENTRY_ATTRS | DFS_SET_ATTR_SIZE | DFS_SET_ATTR_NOW)) != 0)
 		return EINVAL;
 	rc = writable(dfs);
+	if (rc == 0)
+		rc = may_set_attrs(dfs, obj, stbuf, &flags);
 	if (rc == 0 && (flags & DFS_SET_ATTR_SIZE) != 0) {
 		if (!S_ISREG(obj->mode))
 			return S_ISDIR(obj->mode) ? EISDIR : EINVAL;
@@ -190,7 +193,9 @@ set_by_name(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool follow, struct
 		rc = target_of(dfs, parent, name, follow, &obj, &own);
 	if (rc != 0)
 		return rc;
-	rc = change(dfs, obj, st, flags, false);
+	rc = may_set_attrs(dfs, obj, st, &flags);
+	if (rc == 0)
+		rc = change(dfs, obj, st, flags, false);
 	if (rc == 0 && own == NULL && obj != dfs->root)
 		obj->mode = inode_entry(obj->inode).mode;
 	if (own != NULL)
@@ -224,21 +229,6 @@ dfs_chown(dfs_t *dfs, dfs_obj_t *parent, const char *name, uid_t uid, gid_t gid,
 	return set_by_name(dfs, parent, name, (flags & O_NOFOLLOW) == 0, &st, set);
 }
 
-static bool
-in_group(gid_t gid)
-{
-	gid_t groups[1024];
-	int nr, i;
-
-	if (gid == getgid())
-		return true;
-	nr = getgroups(1024, groups);
-	for (i = 0; i < nr; i++)
-		if (groups[i] == gid)
-			return true;
-	return false;
-}
-
 int
 dfs_access(dfs_t *dfs, dfs_obj_t *parent, const char *name, int mask)
 {
@@ -266,7 +256,7 @@ dfs_access(dfs_t *dfs, dfs_obj_t *parent, const char *name, int mask)
 	if (e.uid == getuid())
 		bits = e.mode >> 6;
 	else
-		bits = in_group(e.gid) ? e.mode >> 3 : e.mode;
+		bits = caller_in_group(e.gid, true) ? e.mode >> 3 : e.mode;
 	return ((mode_t)mask & ~bits & 7) == 0 ? 0 : EACCES;
 }
 
@@ -300,6 +290,8 @@ set_default(dfs_t *dfs, dfs_obj_t *obj, const daos_oclass_id_t *cid, const daos_
 	if (!S_ISDIR(obj->mode))
 		return ENOTSUP;
 	rc = writable(dfs);
+	if (rc == 0)
+		rc = may_set_defaults(dfs, obj->inode);
 	return rc == 0 ? inode_edit(dfs, obj->inode, 0, defaults_fn, &d) : rc;
 }
 

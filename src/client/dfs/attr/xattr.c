@@ -6,22 +6,24 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), PROBE_BYTES = 1024 };
 
 static int
-akey_make(dfs_t *dfs, dfs_obj_t *obj, const char *name, char akey[AKEY_BYTES])
+akey_make(dfs_t *dfs, dfs_obj_t *obj, const char *name, int access, char akey[AKEY_BYTES])
 {
 	if (dfs == NULL || obj == NULL || name == NULL || name[0] == '\0')
 		return EINVAL;
 	if (strlen(name) > DFS_MAX_XATTR_NAME)
 		return ENAMETOOLONG;
 	snprintf(akey, AKEY_BYTES, XATTR_PREFIX "%s", name);
-	return 0;
+	return may_use_xattr(dfs, obj->inode, name, access);
 }
 
 struct setting {
@@ -61,6 +63,8 @@ set_fn(struct edit *ed, void *arg)
 	}
 	if (s->is_access)
 		e->mode = (e->mode & ~(mode_t)0777) | s->mode;
+	if (s->is_access && (e->mode & S_ISGID) != 0 && !may_keep_setgid(ed->dfs, e->gid))
+		e->mode &= ~(mode_t)S_ISGID;
 	if (s->is_default)
 		e->flags = s->value.len > 0 ? e->flags | E_DEFAULT_ACL : e->flags & ~E_DEFAULT_ACL;
 	e->ctime = ed->now;
@@ -100,7 +104,7 @@ dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, da
 		return EINVAL;
 	rc = dfs == NULL ? EINVAL : writable(dfs);
 	if (rc == 0)
-		rc = akey_make(dfs, obj, name, akey);
+		rc = akey_make(dfs, obj, name, W_OK, akey);
 	if (rc == 0)
 		rc = acl_prepare(obj, name, value, size, &s);
 	if (rc != 0)
@@ -123,7 +127,7 @@ dfs_removexattr(dfs_t *dfs, dfs_obj_t *obj, const char *name)
 	int rc = dfs == NULL ? EINVAL : writable(dfs);
 
 	if (rc == 0)
-		rc = akey_make(dfs, obj, name, akey);
+		rc = akey_make(dfs, obj, name, W_OK, akey);
 	if (rc != 0)
 		return rc;
 	s.is_default = strcmp(name, ACL_DEFAULT) == 0;
@@ -145,7 +149,7 @@ dfs_getxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, void *value, daos_siz
 	char akey[AKEY_BYTES];
 	struct dfs_entry e;
 	daos_size_t room;
-	int rc = size == NULL ? EINVAL : akey_make(dfs, obj, name, akey);
+	int rc = size == NULL ? EINVAL : akey_make(dfs, obj, name, R_OK, akey);
 
 	if (rc != 0)
 		return rc;

@@ -16,6 +16,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/dfs_internal.h"
 
@@ -527,6 +528,8 @@ dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name)
 	struct dfs_entry e;
 	int rc = name_prepare(dfs, &parent, name);
 
+	if (rc == 0)
+		rc = may_remove(dfs, parent->inode, name);
 	if (rc == 0)
 		rc = entry_read(slot_in(parent->inode, name), DAOS_TX_NONE, NULL, &e);
 	if (rc != 0)

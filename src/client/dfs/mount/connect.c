@@ -10,12 +10,15 @@
 
 #include "client/dfs/dfs_internal.h"
 
+enum { CONNECT_ALONE = 1 << 30 }; /* beside the flags of open() */
+
 struct dfs_connection {
 	struct dfs_connection *next;
 	char pool[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char sys[DAOS_SYS_NAME_MAX + 1];
 	int amode;
+	bool alone;       /* of dfs_connect_checked(): nobody else gets it */
 	uint64_t process; /* that made it: it ends when that one is done with it */
 	daos_handle_t poh, coh;
 	uint32_t refs;
@@ -48,8 +51,9 @@ connection_unlink_locked(struct dfs_connection *c)
 static bool
 same(const struct dfs_connection *c, const char *pool, const char *sys, const char *cont, int amode)
 {
-	return c->amode == amode && strcmp(c->pool, pool) == 0 && strcmp(c->cont, cont) == 0 &&
-	       strcmp(c->sys, sys == NULL ? "" : sys) == 0 && c->process == this_process();
+	return !c->alone && c->amode == amode && strcmp(c->pool, pool) == 0 &&
+	       strcmp(c->cont, cont) == 0 && strcmp(c->sys, sys == NULL ? "" : sys) == 0 &&
+	       c->process == this_process();
 }
 
 static int
@@ -70,10 +74,10 @@ cont_open_or_create(struct dfs_connection *c, int flags, dfs_attr_t *attr)
 static int
 connection_open(struct dfs_connection *c, const char *sys, int flags, dfs_attr_t *attr)
 {
-	unsigned mode = c->amode == O_RDONLY && (flags & O_CREAT) == 0 ? DAOS_PC_RO : DAOS_PC_RW;
+	bool reads = c->alone || (c->amode == O_RDONLY && (flags & O_CREAT) == 0);
 	int rc;
 
-	rc = daos_pool_connect(c->pool, sys, mode, &c->poh, NULL, NULL);
+	rc = daos_pool_connect(c->pool, sys, reads ? DAOS_PC_RO : DAOS_PC_RW, &c->poh, NULL, NULL);
 	if (rc != 0)
 		return daos_der2errno(rc);
 	rc = cont_open_or_create(c, flags, attr);
@@ -91,7 +95,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	struct dfs_connection *c;
 	int rc;
 
-	for (c = connections; c != NULL; c = c->next) {
+	for (c = connections; c != NULL && (flags & CONNECT_ALONE) == 0; c = c->next) {
 		if (same(c, pool, sys, cont, amode)) {
 			c->refs++;
 			*ret = c;
@@ -105,6 +109,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	snprintf(c->cont, sizeof(c->cont), "%s", cont);
 	snprintf(c->sys, sizeof(c->sys), "%s", sys == NULL ? "" : sys);
 	c->amode = amode;
+	c->alone = (flags & CONNECT_ALONE) != 0;
 	c->process = this_process();
 	c->refs = 1;
 	rc = connection_open(c, sys, flags, attr);
@@ -167,7 +172,18 @@ int
 dfs_connect(const char *pool, const char *sys, const char *cont, int flags, dfs_attr_t *attr,
 	    dfs_t **dfs)
 {
-	return connect_any(pool, sys, cont, flags, attr, false, 0, NULL, dfs);
+	return connect_any(pool, sys, cont, flags & ~CONNECT_ALONE, attr, false, 0, NULL, dfs);
+}
+
+/* A connection that was evicted would otherwise serve the next mount too. */
+int
+dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs)
+{
+	int rc = connect_any(pool, NULL, cont, access | CONNECT_ALONE, NULL, false, 0, NULL, dfs);
+
+	if (rc == 0)
+		dfs_check_permissions(*dfs);
+	return rc;
 }
 
 int

@@ -5,6 +5,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum {
@@ -78,6 +79,8 @@ dfs_iterate(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, siz
 	int rc;
 
 	rc = dir_check(dfs, obj);
+	if (rc == 0)
+		rc = may_list(dfs, obj, false);
 	if (rc != 0)
 		return rc;
 	if (anchor == NULL || nr == NULL || *nr == 0 || size < DFS_MAX_NAME + 1)
@@ -290,9 +293,9 @@ int
 dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 		    struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs)
 {
-	int lost;
+	int lost, rc = may_list(dfs, obj, objs != NULL);
 
-	return list(dfs, obj, anchor, nr, dirs, entries, objs, &lost);
+	return rc == 0 ? list(dfs, obj, anchor, nr, dirs, entries, objs, &lost) : rc;
 }
 
 int
@@ -305,6 +308,9 @@ dfs_readdirplus(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 
 	if (stbufs == NULL || nr == NULL)
 		return EINVAL;
+	rc = may_list(dfs, obj, true);
+	if (rc != 0)
+		return rc;
 	objs = calloc((size_t)*nr + 1, sizeof(dfs_obj_t *));
 	rc = objs == NULL ? ENOMEM : list(dfs, obj, anchor, nr, dirs, NULL, objs, &lost);
 	for (uint32_t i = 0; rc == 0 && i < *nr; i++) {

@@ -9,6 +9,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 /*
@@ -123,10 +124,10 @@ walk(struct walk *w, int flags)
 		memcpy(name, p, len);
 		name[len] = '\0';
 		p += len;
-		if (strcmp(name, "..") == 0)
-			rc = walk_up(w);
-		else if (strcmp(name, ".") != 0)
+		if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
 			rc = walk_name(w, name, flags, &p);
+		else if ((rc = may_access(w->dfs, w->at, X_OK)) == 0 && name[1] == '.')
+			rc = walk_up(w);
 	}
 	return rc == 0 && !w->read ? inode_read(w->dfs, w->at, DAOS_TX_NONE, NULL, &w->e, NULL)
 				   : rc;
@@ -145,6 +146,8 @@ lookup_once(dfs_t *dfs, const dfs_obj_t *start, const char *path, int flags, dfs
 	}
 	if (rc == 0)
 		rc = walk(&w, flags);
+	if (rc == 0)
+		rc = may_open(dfs, w.at, flags);
 	if (rc == 0)
 		rc = obj_opened(dfs, w.at, &w.e, w.body, flags, obj);
 	else

@@ -9,6 +9,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16 };
@@ -315,6 +316,9 @@ dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_paren
 		return rc;
 	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
 		return EINVAL;
+	rc = may_rename(dfs, parent->inode, name, new_parent->inode, new_name, flags);
+	if (rc != 0)
+		return rc;
 	m = malloc(sizeof(*m));
 	if (m == NULL)
 		return ENOMEM;
@@ -429,6 +433,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 
 	if (rc == 0)
 		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
+	if (rc == 0)
+		rc = may_link(dfs, obj->inode, parent->inode, name);
 	if (rc != 0)
 		return rc;
 	l.to.dir = parent->inode;

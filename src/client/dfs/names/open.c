@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 /* Something new, with all that its entry will hold. */
@@ -263,8 +264,10 @@ static int
 create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj = NULL;
-	int rc = entry_prepare(dfs, c);
+	int rc = may_create(dfs, c->dir, c->name, &c->what);
 
+	if (rc == 0)
+		rc = entry_prepare(dfs, c);
 	if (rc == 0 && ret_obj != NULL)
 		rc = obj_of_new(dfs, c, flags, &obj);
 	if (rc == 0 && obj != NULL && S_ISREG(c->e.mode))
@@ -307,6 +310,8 @@ open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, 
 			break;
 		rc = type_check(&e, mode);
 		if (rc == 0)
+			rc = may_open(dfs, inode, flags);
+		if (rc == 0)
 			rc = obj_opened(dfs, inode, &e, body, flags, obj);
 		else
 			inode_put(dfs, inode);
@@ -316,9 +321,11 @@ open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, 
 }
 
 static struct dfs_owner
-own_identity(void)
+own_identity(const dfs_t *dfs)
 {
-	return (struct dfs_owner){.uid = geteuid(), .gid = getegid()};
+	return (struct dfs_owner){.uid = geteuid(),
+				  .gid = getegid(),
+				  .umask = dfs != NULL && dfs->checks ? caller_umask() : 0};
 }
 
 int
@@ -343,7 +350,7 @@ dfs_open(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags
 	for (;;) {
 		if ((flags & O_CREAT) != 0) {
 			struct creation c = {
-			    .what = {.mode = mode, .owner = own_identity(), .target = value},
+			    .what = {.mode = mode, .owner = own_identity(dfs), .target = value},
 			    .cid = cid,
 			    .chunk = chunk_size,
 			    .dir = parent->inode,
@@ -405,7 +412,7 @@ dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct 
 int
 dfs_mkdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, daos_oclass_id_t cid)
 {
-	struct creation c = {.what = {.mode = S_IFDIR | (mode & 07777), .owner = own_identity()},
+	struct creation c = {.what = {.mode = S_IFDIR | (mode & 07777), .owner = own_identity(dfs)},
 			     .cid = cid,
 			     .name = name};
 	int rc = name_prepare(dfs, &parent, name);

@@ -12,9 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/mount/mount.h"
 
 enum { STEPS_MAX = 1000, OID_BYTES = 16 };
@@ -281,8 +283,10 @@ inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, uint8_t *body,
 {
 	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
 	daos_obj_id_t missed = {0};
-	int rc;
+	int rc = may_access(dfs, dir, X_OK);
 
+	if (rc != 0)
+		return rc;
 	for (;;) {
 		seen.began_ns = mono_ns();
 		rc = entry_read(slot_in(dir, name), DAOS_TX_NONE,

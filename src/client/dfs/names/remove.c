@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64 };
@@ -284,15 +285,19 @@ static int remove_tree(dfs_t *dfs, struct removal *r, bool force, uint32_t depth
 
 /* Remove everything in a directory, some names at a time. */
 static int
-remove_children(dfs_t *dfs, const struct dfs_entry *e, uint32_t depth)
+remove_children(dfs_t *dfs, const struct removal *of, uint32_t depth)
 {
+	const struct sighting seen = {.at = AT_NAME, .dir = of->dir, .name = of->name};
+	const struct dfs_entry *e = &of->e;
 	struct names n = {.v = malloc(BATCH * sizeof(*n.v))};
 	struct dfs_inode *inode;
 	dfs_obj_t *dir = NULL;
 	int rc = n.v == NULL ? ENOMEM : inode_get(dfs, e->oid, e->mode, &inode);
 
-	if (rc == 0)
-		rc = obj_new(dfs, inode, O_RDWR, &dir);
+	if (rc == 0) {
+		inode_note(dfs, inode, e, NULL, &seen);
+		rc = obj_new(dfs, inode, O_RDWR | O_PATH, &dir);
+	}
 	while (rc == 0) {
 		daos_anchor_t anchor = {0};
 
@@ -327,8 +332,11 @@ remove_tree(dfs_t *dfs, struct removal *r, bool force, uint32_t depth)
 
 	if (depth > TREE_DEPTH_MAX)
 		return ELOOP;
+	rc = may_remove(dfs, r->dir, r->name);
+	if (rc != 0)
+		return rc;
 	while ((rc = remove_name(dfs, r)) == ENOTEMPTY && force) {
-		rc = remove_children(dfs, &r->e, depth);
+		rc = remove_children(dfs, r, depth);
 		if (rc != 0)
 			return rc;
 	}

@@ -1,0 +1,47 @@
+/*
+ * The permission checks of a mount that has them (dfs_check_permissions()). On any other mount all
+ * of these return 0 and change nothing. Results are errno values.
+ */
+#ifndef CLIENT_DFS_PERMIT_H
+#define CLIENT_DFS_PERMIT_H
+
+#include "client/dfs/dfs_internal.h"
+
+/* --- caller.c: the calling thread, as the kernel's file systems see it --- */
+
+/* real: the ids that access() uses, not the file system ids. */
+uid_t caller_uid(bool real);
+gid_t caller_gid(bool real);
+bool caller_in_group(gid_t gid, bool real);
+/* capability: CAP_FOWNER, for example. */
+bool caller_capable(int capability, bool real);
+mode_t caller_umask(void);
+
+/* --- acl.c --- */
+
+/* Does an access ACL grant this (R_OK, W_OK, X_OK) to a caller who is not the file's owner? */
+bool acl_grants(const void *acl, size_t len, gid_t file_gid, int access, bool real);
+
+/* --- permit.c --- */
+
+int may_access(dfs_t *dfs, struct dfs_inode *inode, int access);
+/* flags: those of open(). */
+int may_open(dfs_t *dfs, struct dfs_inode *inode, int flags);
+/* A directory that was opened with O_PATH is checked when it is listed. */
+int may_list(dfs_t *dfs, dfs_obj_t *dir, bool with_attrs);
+/* This also gives the new entry its owner, its group and its set-group-id bit. */
+int may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *what);
+int may_link(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
+int may_remove(dfs_t *dfs, struct dfs_inode *dir, const char *name);
+int may_rename(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_inode *new_dir,
+	       const char *new_name, unsigned int flags);
+/* flags: those of dfs_osetattr(). The caller's rights may add to them, and take bits from the mode.
+ */
+int may_set_attrs(dfs_t *dfs, dfs_obj_t *obj, struct stat *st, int *flags);
+int may_set_defaults(dfs_t *dfs, struct dfs_inode *dir);
+/* access: R_OK or W_OK. */
+int may_use_xattr(dfs_t *dfs, struct dfs_inode *inode, const char *name, int access);
+/* Does a file of this group keep its set-group-id bit when the caller sets its permissions? */
+bool may_keep_setgid(const dfs_t *dfs, gid_t gid);
+
+#endif
