@@ -97,9 +97,9 @@ connect_locked(void)
 	report_begin();
 	if (!libdfs_agent_check("", FAILS) || !libdfs_load(FAILS))
 		return ENOTCONN;
-	err = libdfs.dfs_connect(pool, NULL, cont, O_RDWR, NULL, &dfs);
+	err = libdfs.dfs_connect_checked(pool, cont, O_RDWR, &dfs);
 	if (err == EPERM || err == EACCES)
-		err = libdfs.dfs_connect(pool, NULL, cont, O_RDONLY, NULL, &dfs);
+		err = libdfs.dfs_connect_checked(pool, cont, O_RDONLY, &dfs);
 	if (err == 0) {
 		connection = dfs;
 		return 0;

@@ -1,7 +1,7 @@
 /*
  * libpil4dfs without a mount: D_IL_POOL and D_IL_CONTAINER name a container, which appears at
- * D_IL_MOUNT_POINT. There is no kernel to fall back on, so the library resolves paths and checks
- * permissions itself, and what it does not implement fails with ENOTSUP.
+ * D_IL_MOUNT_POINT. There is no kernel to fall back on, so the library resolves paths itself and
+ * libdfs checks the permissions. What the library does not implement fails with ENOTSUP.
  *
  * A descriptor is a sealed, write-only memory file that holds a description of the open file. It
  * carries the file position and survives dup(), fork() and exec(); a call that no wrapper sees
@@ -19,7 +19,7 @@ struct target {
 	struct dfs_entry dir_entry;
 	char name[NAME_MAX + 1];
 	dfs_obj_t *obj;         /* NULL: the name does not exist */
-	struct dfs_entry entry; /* its mode and owner; for a descriptor only the type */
+	struct dfs_entry entry; /* for a descriptor only the type */
 	bool wants_dir;         /* the path ends with a slash */
 	struct file *file;      /* for a descriptor; obj is then the file's */
 	char path[PATH_MAX];    /* absolute, without links */
@@ -73,8 +73,6 @@ int target_find(struct call *c, struct target *ret_t);
 /* Set t->obj, which only names a file, and t->entry from t->dir and t->name. */
 int target_lookup(struct target *t);
 void target_close(struct target *t);
-/* EACCES unless the entry's mode grants this (R_OK, W_OK, X_OK). */
-int entry_permits(const struct dfs_entry *e, int access);
 /* The working directory if it is in the container. */
 bool cwd_inside(char path[PATH_MAX]);
 int work_chdir(struct target *t, struct call *c);

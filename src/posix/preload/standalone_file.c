@@ -118,8 +118,8 @@ open_existing(struct target *t, int flags)
 		return EISDIR;
 	if (writes && t->dfs->amode == O_RDONLY)
 		return EROFS;
-	err = entry_permits(&t->entry,
-			    ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0));
+	err = libdfs.dfs_permits(
+	    t->obj, ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0), false);
 	if (err == 0 && (flags & O_TRUNC) != 0)
 		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
 	return err;
@@ -186,6 +186,18 @@ io_check(const struct file *f, bool write)
 	return S_ISDIR(f->obj->mode) ? EISDIR : 0;
 }
 
+/* libdfs leaves the bits to a privileged writer. */
+static int
+set_id_clear(const struct file *f)
+{
+	struct dfs_known known;
+
+	libdfs.dfs_obj_known(f->obj, &known);
+	if ((known.e.mode & (S_ISUID | S_ISGID)) == 0)
+		return 0;
+	return libdfs.dfs_osetattr(f->obj->dfs, f->obj, &(struct stat){0}, DFS_SET_ATTR_KILL_SUID);
+}
+
 bool
 standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, bool write,
 	      ssize_t *ret)
@@ -198,6 +210,8 @@ standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t
 
 	if (err == 0 && len < 0)
 		err = EFAULT;
+	if (err == 0 && write && len > 0)
+		err = set_id_clear(f);
 	*ret = -err;
 	if (err != 0 || len == 0)
 		return true;

@@ -1,4 +1,4 @@
-/* Names and attributes without a mount, with the checks that the kernel would make. */
+/* Names and attributes without a mount. */
 #include <string.h>
 
 #include "posix/preload/standalone.h"
@@ -36,29 +36,14 @@ work_stat(struct target *t, struct call *c)
 	return err;
 }
 
-/* A descriptor's target knows its owner and mode only after this. */
-static int
-entry_complete(struct target *t)
-{
-	struct stat st;
-	int err = t->file != NULL ? target_stat(t, &st) : 0;
-
-	if (t->file != NULL && err == 0) {
-		t->entry.mode = st.st_mode;
-		t->entry.uid = st.st_uid;
-		t->entry.gid = st.st_gid;
-	}
-	return err;
-}
-
 int
 work_access(struct target *t, struct call *c)
 {
-	int err = (c->mode & ~7U) != 0 ? EINVAL : entry_complete(t);
-
-	if (err == 0 && (c->mode & W_OK) != 0 && t->dfs->amode == O_RDONLY)
-		err = EROFS;
-	return err == 0 ? entry_permits(&t->entry, (int)c->mode) : err;
+	if ((c->mode & ~7U) != 0)
+		return EINVAL;
+	if ((c->mode & W_OK) != 0 && t->dfs->amode == O_RDONLY)
+		return EROFS;
+	return libdfs.dfs_permits(t->obj, (int)c->mode, (c->flags & AT_EACCESS) == 0);
 }
 
 int
@@ -104,39 +89,15 @@ work_statfs(struct target *t, struct call *c)
 
 /* --- names --- */
 
-static int
-may_change_dir(const struct target *t)
-{
-	if (t->dfs->amode == O_RDONLY)
-		return EROFS;
-	return entry_permits(&t->dir_entry, W_OK | X_OK);
-}
-
-static int
-may_remove(const struct target *t)
-{
-	uid_t uid = geteuid();
-	int err = t->dir == NULL ? EBUSY : may_change_dir(t);
-
-	if (err == 0 && t->obj != NULL && (t->dir_entry.mode & S_ISVTX) != 0 && uid != 0 &&
-	    uid != t->dir_entry.uid && uid != t->entry.uid)
-		return EPERM;
-	return err;
-}
-
 int
 target_create(struct target *t, mode_t mode, const char *link)
 {
-	struct dfs_new what = names_new(t->dir_entry.mode, t->dir_entry.gid, mode);
+	struct dfs_new what = {.mode = mode, .owner.umask = process_umask, .target = link};
 	struct stat st;
-	int err = may_change_dir(t);
+	int err = libdfs.dfs_create_as(t->dfs, t->dir, t->name, &what, &t->obj, &st);
 
-	what.target = link;
 	if (err == 0)
-		err = libdfs.dfs_create_as(t->dfs, t->dir, t->name, &what, &t->obj, &st);
-	if (err == 0)
-		t->entry =
-		    (struct dfs_entry){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
+		t->entry = (struct dfs_entry){.mode = st.st_mode};
 	return err;
 }
 
@@ -157,14 +118,10 @@ work_unlink(struct target *t, struct call *c)
 {
 	bool wants_dir = (c->flags & AT_REMOVEDIR) != 0;
 	struct dfs_entry e;
-	int err;
 
 	count(wants_dir ? COUNT_RMDIR : COUNT_UNLINK);
-	if (wants_dir != S_ISDIR(t->entry.mode))
-		return wants_dir ? ENOTDIR : EISDIR;
-	err = may_remove(t);
-	if (err != 0)
-		return err;
+	if (t->dir == NULL)
+		return wants_dir ? EBUSY : EISDIR;
 	if (wants_dir)
 		return libdfs.dfs_rmdir(t->dfs, t->dir, t->name, &e.oid);
 	return libdfs.dfs_unlink(t->dfs, t->dir, t->name, t->entry.flags != E_PLAIN_SMALL, &e);
@@ -174,7 +131,6 @@ static int
 move(const struct target *from, const struct target *to, unsigned int flags)
 {
 	struct dfs_entry e[2];
-	int err;
 
 	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
 		return EINVAL;
@@ -184,12 +140,9 @@ move(const struct target *from, const struct target *to, unsigned int flags)
 		return EEXIST;
 	if (to->wants_dir && !S_ISDIR(from->entry.mode))
 		return ENOTDIR;
-	err = may_remove(from);
-	if (err == 0)
-		err = may_remove(to);
-	return err == 0 ? libdfs.dfs_rename(from->dfs, from->dir, from->name, to->dir, to->name,
-					    flags, e)
-			: err;
+	if (from->dir == NULL || to->dir == NULL)
+		return EBUSY;
+	return libdfs.dfs_rename(from->dfs, from->dir, from->name, to->dir, to->name, flags, e);
 }
 
 int
@@ -208,14 +161,6 @@ work_rename(struct target *t, struct call *c)
 /* --- attributes --- */
 
 static int
-owner_only(struct target *t)
-{
-	int err = entry_complete(t);
-
-	return err == 0 && geteuid() != 0 && geteuid() != t->entry.uid ? EPERM : err;
-}
-
-static int
 attrs_set(const struct target *t, struct stat *st, int which)
 {
 	int err = libdfs.dfs_osetattr(t->dfs, t->obj, st, which);
@@ -227,9 +172,8 @@ int
 work_chmod(struct target *t, struct call *c)
 {
 	struct stat st = {.st_mode = c->mode & 07777};
-	int err = S_ISLNK(t->entry.mode) ? ENOTSUP : owner_only(t);
 
-	return err == 0 ? attrs_set(t, &st, DFS_SET_ATTR_MODE) : err;
+	return S_ISLNK(t->entry.mode) ? ENOTSUP : attrs_set(t, &st, DFS_SET_ATTR_MODE);
 }
 
 int
@@ -238,19 +182,8 @@ work_chown(struct target *t, struct call *c)
 	struct stat st = {.st_uid = (uid_t)c->numbers[0], .st_gid = (gid_t)c->numbers[1]};
 	int which = (st.st_uid != (uid_t)-1 ? DFS_SET_ATTR_UID : 0) |
 		    (st.st_gid != (gid_t)-1 ? DFS_SET_ATTR_GID : 0);
-	int err = which == 0 ? 0 : owner_only(t);
 
-	if (err != 0 || which == 0)
-		return err;
-	if (geteuid() != 0 && (which & DFS_SET_ATTR_UID) != 0 && st.st_uid != t->entry.uid)
-		return EPERM;
-	if (geteuid() != 0 && (which & DFS_SET_ATTR_GID) != 0 && st.st_gid != t->entry.gid &&
-	    st.st_gid != getegid() && !group_member(st.st_gid))
-		return EPERM;
-	st.st_mode = t->entry.mode & 01777;
-	if (S_ISREG(t->entry.mode) && (t->entry.mode & (S_ISUID | S_ISGID)) != 0)
-		which |= DFS_SET_ATTR_MODE;
-	return attrs_set(t, &st, which);
+	return which == 0 ? 0 : attrs_set(t, &st, which);
 }
 
 int
@@ -260,10 +193,10 @@ work_utimens(struct target *t, struct call *c)
 	const struct timespec *times = c->in != NULL ? c->in : both_now;
 	struct stat st = {0};
 	struct timespec *to[2] = {&st.st_atim, &st.st_mtim};
-	int err = owner_only(t), which = 0;
+	int err = 0, which = 0;
 
-	if (err == EPERM && times[0].tv_nsec == UTIME_NOW && times[1].tv_nsec == UTIME_NOW)
-		err = entry_permits(&t->entry, W_OK);
+	if (times[0].tv_nsec == UTIME_NOW && times[1].tv_nsec == UTIME_NOW)
+		which = DFS_SET_ATTR_NOW;
 	for (int i = 0; err == 0 && i < 2; i++) {
 		*to[i] = times[i];
 		if (times[i].tv_nsec == UTIME_OMIT)
@@ -283,7 +216,7 @@ work_truncate(struct target *t, struct call *c)
 	int err = 0;
 
 	if (t->file == NULL)
-		err = S_ISDIR(t->entry.mode) ? EISDIR : entry_permits(&t->entry, W_OK);
+		err = S_ISDIR(t->entry.mode) ? EISDIR : 0;
 	else if ((t->file->flags & O_ACCMODE) == O_RDONLY)
 		err = EINVAL;
 	if (err == 0 && c->numbers[0] < 0)

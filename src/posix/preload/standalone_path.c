@@ -11,21 +11,6 @@
 #define DELETED  " (deleted)"
 enum { CWD_RANDOM_LEN = 6 };
 
-int
-entry_permits(const struct dfs_entry *e, int access)
-{
-	uid_t uid = geteuid();
-	mode_t bits = e->mode;
-
-	if (uid == 0)
-		bits = S_ISDIR(e->mode) || (e->mode & 0111) != 0 ? 7 : R_OK | W_OK;
-	else if (uid == e->uid)
-		bits >>= 6;
-	else if (e->gid == getegid() || group_member(e->gid))
-		bits >>= 3;
-	return ((mode_t)access & ~bits & 7) == 0 ? 0 : EACCES;
-}
-
 /* --- the working directory --- */
 
 /*
@@ -58,8 +43,8 @@ work_chdir(struct target *t, struct call *c)
 	const size_t top_len = strlen(path);
 	int err = S_ISDIR(t->entry.mode) ? 0 : ENOTDIR;
 
-	if (err == 0 && t->file == NULL)
-		err = entry_permits(&t->entry, X_OK);
+	if (err == 0)
+		err = libdfs.dfs_permits(t->obj, X_OK, false);
 	if (err == 0 && top_len + strlen(t->path) + strlen(DELETED) >= PATH_MAX)
 		err = ENAMETOOLONG;
 	if (err != 0 || REAL(mkdtemp)(path) == NULL)
@@ -139,15 +124,13 @@ static int
 walk_root(struct walk *w)
 {
 	struct target *t = w->t;
-	struct stat st;
 	int err = standalone_connect(&t->dfs);
 
 	w->entered = true;
 	if (err == 0)
-		err = libdfs.dfs_lookup(t->dfs, "/", O_RDWR, &t->obj, NULL, &st);
+		err = libdfs.dfs_lookup(t->dfs, "/", O_RDWR | O_PATH, &t->obj, NULL, NULL);
 	if (err == 0)
-		t->entry = (struct dfs_entry){
-		    .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .oid = t->obj->oid};
+		t->entry = (struct dfs_entry){.mode = t->obj->mode, .oid = t->obj->oid};
 	return err;
 }
 
@@ -169,10 +152,8 @@ static int
 walk_child(struct walk *w)
 {
 	struct target *t = w->t;
-	int err = entry_permits(&t->entry, X_OK);
+	int err;
 
-	if (err != 0)
-		return err;
 	if (t->dir != NULL)
 		libdfs.dfs_release(t->dir);
 	t->dir = t->obj;
@@ -233,6 +214,9 @@ walk_step(struct walk *w)
 	memcpy(t->name, w->next, len);
 	t->name[len] = '\0';
 	w->next += len;
+	if (inside && len <= 2 && strspn(t->name, ".") == len &&
+	    (err = libdfs.dfs_permits(t->obj, X_OK, false)) != 0)
+		return err;
 	if (strcmp(t->name, "..") == 0)
 		return walk_up(w);
 	if (strcmp(t->name, ".") == 0) {
@@ -264,11 +248,9 @@ walk_from_file(struct walk *w, const struct file *f)
 	err = libdfs.dfs_obj_global2local(t->dfs, O_RDWR, global, &t->obj);
 	if (err != 0)
 		return err;
-	t->entry = (struct dfs_entry){.mode = t->obj->mode, .uid = geteuid(), .oid = t->obj->oid};
-	/* A directory that was removed since it was opened is known by the mode it had then. */
-	if (libdfs.dfs_ostat(t->dfs, t->obj, &st) == 0)
-		t->entry = (struct dfs_entry){
-		    .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .oid = t->obj->oid};
+	t->entry = (struct dfs_entry){.mode = t->obj->mode, .oid = t->obj->oid};
+	/* The permission checks need the present mode. A removed directory keeps the one it had. */
+	libdfs.dfs_ostat(t->dfs, t->obj, &st);
 	return 0;
 }
 
