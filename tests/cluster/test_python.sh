@@ -2,7 +2,7 @@
 # pydaos, as an ordinary user who has loaded the module. The programs are in python/.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests python_dicts python_files
+default_tests python_dicts python_files python_shared
 full_tests python_pandas python_torch python_ranks python_distributed python_wheel python_full_pool
 
 setup() {
@@ -31,6 +31,16 @@ python_dicts() { with_pydaos python3 "$helpers/python/dicts.py"; }
 python_files() { with_mount python3 "$helpers/python/files.py"; }
 python_torch() { with_mount python3 "$helpers/python/torch_io.py" Training Datasets Checkpoints; }
 python_full_pool() { with_mount python3 "$helpers/python/torch_io.py" FullPool; } # the last one: space returns only later
+
+python_shared() { # the third user may only read the pool
+	need_users
+	dmg pool update-acl tank -e "A::$user3@:r"
+	for name in files dicts; do as_user daos container update-acl tank $name -e "A::$user3@:rwt"; done
+	with_mount bash -ec 'cd "$MOUNT"; chmod 755 .; mkdir -m 3777 shared; cd shared; mkdir -m 700 closed
+		for name in public private by_acl closed/f; do echo $name >$name; done
+		chmod 600 private by_acl; setfacl -m "u:$1:r" by_acl' - "$user3"
+	user1=$user3 with_pydaos python3 "$helpers/python/shared.py"
+}
 
 python_pandas() {
 	with_pydaos python3 -c '

@@ -6,6 +6,11 @@
 #include <daos/common.h>
 #include <daos_fs.h>
 
+/* libdfs exports these for the project's other programs (client/dfs/dfs_ext.h). */
+int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
+int dfs_permits(dfs_obj_t *obj, int access, bool real);
+
+#define ACL_ACCESS  "system.posix_acl_access"
 #define MOUNT       "pydaos.mount"
 #define FILE_OR_DIR "pydaos.file"
 
@@ -79,13 +84,39 @@ mount_connect(PyObject *module, PyObject *args)
 
 	if (!PyArg_ParseTuple(args, "ssp", &pool, &cont, &writable))
 		return NULL;
-	WITHOUT_GIL(rc = dfs_connect(pool, NULL, cont, writable ? O_RDWR : O_RDONLY, NULL, &dfs));
+	WITHOUT_GIL(rc = dfs_connect_checked(pool, cont, writable ? O_RDWR : O_RDONLY, &dfs));
 	if (rc != 0)
 		return raise_errno(rc);
 	capsule = PyCapsule_New(dfs, MOUNT, mount_free);
 	if (capsule == NULL)
 		dfs_disconnect(dfs);
 	return capsule;
+}
+
+/* The management service knows whether the container's handle is still open. */
+static int
+handle_query(dfs_t *dfs)
+{
+	daos_handle_t coh;
+	int rc;
+
+	if (dfs_cont_get(dfs, &coh) != 0)
+		return 0;
+	rc = daos_cont_query(coh, &(daos_cont_info_t){0}, NULL, NULL);
+	dfs_cont_put(dfs, coh);
+	return rc;
+}
+
+static PyObject *
+mount_evicted(PyObject *module, PyObject *handle)
+{
+	dfs_t *dfs = PyCapsule_GetPointer(handle, MOUNT);
+	int rc;
+
+	if (dfs == NULL)
+		return NULL;
+	WITHOUT_GIL(rc = handle_query(dfs));
+	return PyBool_FromLong(rc == -DER_NO_HDL);
 }
 
 /* --- names --- */
@@ -124,6 +155,71 @@ file_create(PyObject *module, PyObject *args)
 	WITHOUT_GIL(rc = dfs_open(dir->dfs, dir->obj, name, mode, O_RDWR | O_CREAT | O_EXCL, class,
 				  chunk_bytes, NULL, &obj));
 	return rc != 0 ? raise_errno(rc) : file_wrap(dir->mount, obj);
+}
+
+static PyObject *
+file_require(PyObject *module, PyObject *args)
+{
+	struct file *file;
+	int access, rc;
+
+	if (!PyArg_ParseTuple(args, "O&i", as_file, &file, &access))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_permits(file->obj, access, false));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
+}
+
+/* A file without an ACL takes away the one that its successor has inherited. */
+static int
+acl_copy(const struct file *from, const struct file *to)
+{
+	daos_size_t len = DFS_MAX_XATTR_LEN;
+	void *acl = malloc(len);
+	int rc = acl == NULL ? ENOMEM : dfs_getxattr(from->dfs, from->obj, ACL_ACCESS, acl, &len);
+
+	if (rc == 0)
+		rc = dfs_setxattr(to->dfs, to->obj, ACL_ACCESS, acl, len, 0);
+	else if (rc == ENODATA)
+		rc = dfs_removexattr(to->dfs, to->obj, ACL_ACCESS);
+	free(acl);
+	return rc == ENODATA ? 0 : rc;
+}
+
+/* A writer who may not give the file away stays its owner. */
+static int
+attr_copy(const struct file *to, struct stat st, int which)
+{
+	int rc = dfs_osetattr(to->dfs, to->obj, &st, which);
+
+	return rc == EPERM && which != DFS_SET_ATTR_MODE ? 0 : rc;
+}
+
+static int
+permissions_copy(const struct file *from, const struct file *to)
+{
+	struct stat old;
+	int rc = dfs_ostat(from->dfs, from->obj, &old);
+
+	old.st_mode &= 0777;
+	if (rc == 0)
+		rc = attr_copy(to, old, DFS_SET_ATTR_GID);
+	if (rc == 0)
+		rc = acl_copy(from, to);
+	if (rc == 0)
+		rc = attr_copy(to, old, DFS_SET_ATTR_MODE);
+	return rc == 0 ? attr_copy(to, old, DFS_SET_ATTR_UID) : rc;
+}
+
+static PyObject *
+file_copy_permissions(PyObject *module, PyObject *args)
+{
+	struct file *from, *to;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&O&", as_file, &from, as_file, &to))
+		return NULL;
+	WITHOUT_GIL(rc = permissions_copy(from, to));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
 static PyObject *
@@ -368,10 +464,19 @@ files_read(PyObject *module, PyObject *args)
 }
 
 PyMethodDef file_methods[] = {
-    {"connect", mount_connect, METH_VARARGS}, {"lookup", file_lookup, METH_VARARGS},
-    {"create", file_create, METH_VARARGS},    {"remove", file_remove, METH_VARARGS},
-    {"move", file_move, METH_VARARGS},        {"stat", file_stat, METH_VARARGS},
-    {"size", file_size, METH_VARARGS},        {"list_dir", dir_list, METH_VARARGS},
-    {"read", file_read, METH_VARARGS},        {"write", file_write, METH_VARARGS},
-    {"read_files", files_read, METH_VARARGS}, {NULL},
+    {"connect", mount_connect, METH_VARARGS},
+    {"lookup", file_lookup, METH_VARARGS},
+    {"create", file_create, METH_VARARGS},
+    {"remove", file_remove, METH_VARARGS},
+    {"move", file_move, METH_VARARGS},
+    {"stat", file_stat, METH_VARARGS},
+    {"size", file_size, METH_VARARGS},
+    {"list_dir", dir_list, METH_VARARGS},
+    {"read", file_read, METH_VARARGS},
+    {"write", file_write, METH_VARARGS},
+    {"read_files", files_read, METH_VARARGS},
+    {"evicted", mount_evicted, METH_O},
+    {"require", file_require, METH_VARARGS},
+    {"copy_permissions", file_copy_permissions, METH_VARARGS},
+    {NULL},
 };

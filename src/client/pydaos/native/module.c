@@ -139,6 +139,7 @@ add_constants(PyObject *module)
 	       PyModule_AddIntMacro(module, DAOS_COND_KEY_INSERT) ||
 	       PyModule_AddIntMacro(module, DAOS_COND_KEY_REMOVE) ||
 	       PyModule_AddIntMacro(module, DER_INVAL) ||
+	       PyModule_AddIntMacro(module, DER_NO_HDL) ||
 	       PyModule_AddIntMacro(module, DER_NONEXIST);
 }
 

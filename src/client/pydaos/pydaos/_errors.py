@@ -3,6 +3,8 @@ from typing import Any
 
 from . import _native
 
+EVICTED = "The connection was evicted, or its container was destroyed; close it and connect again"
+
 
 class DaosErrorCode:
     """A negative DER code (`err`), with its `name` and `message`."""
@@ -21,7 +23,7 @@ class PyDError(Exception):
     def __init__(self, message: str, rc: int) -> None:
         super().__init__(message, rc)
         self.error = DaosErrorCode(rc)
-        self.message = f"{message}: {self.error}"
+        self.message = f"{message}: {self.error}" + (f". {EVICTED}" if rc == -_native.DER_NO_HDL else "")
 
     def __str__(self) -> str:
         return self.message

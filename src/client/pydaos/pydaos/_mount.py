@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
 from . import _native
-from ._errors import require_names
+from ._errors import EVICTED, require_names
 
 LIST_BATCH = 128
 _CONNECT_HINTS = {
@@ -18,6 +18,8 @@ _CONNECT_HINTS = {
     errno.EINVAL: "the label is invalid, or the container was not created with --type=POSIX",
     errno.EPERM: "the ACL of the pool or container does not allow this access",
 }
+# These errors are answers about a path. Any other may be what libdfs makes of an eviction.
+_ANSWERS = {errno.ENOENT, errno.EEXIST, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.EACCES, errno.ELOOP, errno.ENOSPC, errno.ETIMEDOUT}
 
 
 class Stat(NamedTuple):
@@ -56,6 +58,9 @@ class Mount:
         return f"daos://{self.pool}/{self.cont}{path}"
 
     def error(self, number: int, path: str) -> OSError:
+        handle = self._handle
+        if number == errno.ECONNABORTED or (number not in _ANSWERS and handle is not None and _native.evicted(handle)):
+            return OSError(errno.ECONNABORTED, EVICTED, self.url(path))
         return OSError(number, os.strerror(number), self.url(path))
 
     @contextmanager
@@ -65,16 +70,16 @@ class Mount:
         except OSError as error:
             raise self.error(error.errno, path) from None
 
-    def lookup(self, path: str, flags: int = 0) -> tuple[_native.File, int]:
-        """The open object and its mode."""
+    def lookup(self, path: str, flags: int = os.O_PATH) -> tuple[_native.File, int]:
+        """The object and its mode. The flags are those of `os.open`, and the user needs the permissions that they ask for."""
         handle = self._handle
         if handle is None:
             raise ValueError(f"the connection to daos://{self.pool}/{self.cont} is closed")
         with self.naming(path):
-            return _native.lookup(handle, os.fsencode(path), flags | (os.O_RDWR if self.writable else os.O_RDONLY))
+            return _native.lookup(handle, os.fsencode(path), flags)
 
     def open_file(self, path: str) -> _native.File:
-        file, mode = self.lookup(path)
+        file, mode = self.lookup(path, os.O_RDONLY)
         if stat.S_ISDIR(mode):
             raise self.error(errno.EISDIR, path)
         return file
@@ -106,18 +111,18 @@ class Mount:
             try:
                 return path, self.stat(path)
             except OSError as error:
-                if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL):
+                if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL, errno.EACCES):
                     raise
         return path, own
 
     def is_link(self, path: str) -> bool:
-        return stat.S_ISLNK(self.lookup(path, os.O_NOFOLLOW)[1])
+        return stat.S_ISLNK(self.lookup(path, os.O_PATH | os.O_NOFOLLOW)[1])
 
     def mkdir(self, path: str) -> None:
         if path == "/":
             raise self.error(errno.EEXIST, path)
         with self.naming(path):
-            _native.create(*self.place(path), stat.S_IFDIR | 0o755, 0, 0)
+            _native.create(*self.place(path), stat.S_IFDIR | 0o777, 0, 0)
 
     def makedirs(self, path: str) -> None:
         """Other processes may create the same directories at the same time."""
@@ -138,4 +143,5 @@ class Mount:
         try:
             _native.move(*self.place(path), *self.place(new_path))
         except OSError as error:
-            raise OSError(error.errno, error.strerror, self.url(path), None, self.url(new_path)) from None
+            named = self.error(error.errno, path)
+            raise OSError(named.errno, named.strerror, named.filename, None, self.url(new_path)) from None

@@ -14,6 +14,7 @@ DAOS_COO_EX: int
 DAOS_COND_KEY_INSERT: int
 DAOS_COND_KEY_REMOVE: int
 DER_INVAL: int
+DER_NO_HDL: int
 DER_NONEXIST: int
 
 class DerError(Exception): ...  # its one argument is a negative DER code
@@ -25,8 +26,11 @@ def class_id(name: str) -> int: ...  # 0: there is no such class
 def resolve_path(path: bytes) -> tuple[str, str]: ...  # pool, container
 
 def connect(pool: str, cont: str, writable: bool) -> Mount: ...
+def evicted(mount: Mount) -> bool: ...
 def lookup(mount: Mount, path: bytes, flags: int) -> tuple[File, int]: ...  # with its mode
 def create(directory: File, name: bytes, mode: int, class_id: int, chunk_bytes: int) -> File: ...  # exclusive
+def require(file: File, access: int) -> None: ...  # os.R_OK, os.W_OK or os.X_OK
+def copy_permissions(old: File, new: File) -> None: ...  # mode and ACL; group and owner where the user may
 def remove(directory: File, name: bytes, recursive: bool) -> None: ...
 def move(directory: File, name: bytes, new_directory: File, new_name: bytes) -> None: ...
 def stat(file: File) -> _Stat: ...

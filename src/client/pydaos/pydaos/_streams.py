@@ -27,7 +27,7 @@ PARTIAL_NAME = re.compile(r"\.pydaos-[0-9a-f]{16}\.partial")
 class Options:
     """How a file is created, and how its data is transferred."""
 
-    mode: int = 0o644
+    mode: int = 0o666  # less the umask
     open_flags: int = os.O_CREAT
     class_id: int = 0
     file_chunk_bytes: int = 0
@@ -133,24 +133,38 @@ class WriteBuffer(io.BufferedIOBase):
         self._stored_bytes = self._gathered_bytes = 0
         self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
         self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
-        self._check_target()
+        old = self._check_target()
+        mode = options.mode if old is None else options.mode & 0o700
         directory, self._final_name = mount.place(path)
         with mount.naming(path):
-            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(options.mode),
-                                                   options.class_id, options.file_chunk_bytes)
+            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode), options.class_id, options.file_chunk_bytes)
+            try:
+                if old is not None:
+                    with suppress(FileNotFoundError):  # another writer has just replaced it
+                        _native.copy_permissions(old, self._open[1])
+            except BaseException:
+                self.discard()
+                raise
 
-    def _check_target(self) -> None:
-        """Fail before the data is written, not at the rename."""
+    def _check_target(self) -> _native.File | None:
+        """Fail before the data is written, not at the rename. Returns the file that will be replaced, which the user must be able to write."""
         try:
-            mode = self._mount.lookup(self._path, os.O_NOFOLLOW)[1]
+            old, mode = self._mount.lookup(self._path, os.O_PATH | os.O_NOFOLLOW)
         except FileNotFoundError:
             if self._options.open_flags & os.O_CREAT:
-                return
+                return None
             raise
         if stat.S_ISDIR(mode):
             raise self._mount.error(errno.EISDIR, self._path)
         if self._options.open_flags & os.O_EXCL:
             raise self._mount.error(errno.EEXIST, self._path)
+        with suppress(FileNotFoundError), self._mount.naming(self._path):
+            if stat.S_ISLNK(mode):
+                old, mode = self._mount.lookup(self._path)
+            if stat.S_ISREG(mode):
+                _native.require(old, os.W_OK)
+                return old
+        return None
 
     def _opened(self) -> tuple[_native.File, _native.File]:
         handles = self._open

@@ -17,6 +17,8 @@ from ._streams import GATHER_BYTES, BufferedReader, Options, WriteBuffer
 
 __all__ = ["DaosFileSystem"]
 
+_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG, errno.EINVAL)  # no file can be at such a path
+
 
 class _File(WriteBuffer):
     """fsspec's users expect a file to be saved when it is dropped. In a transaction, `commit()` gives the file its name."""
@@ -71,6 +73,36 @@ class DaosFileSystem(AbstractFileSystem):
         mount, inner = self._locate(path)
         return _info(mount, inner, mount.stat(inner))
 
+    def _type(self, path: str) -> str | None:
+        """None if there is no such file. fsspec's own methods would take any error, an eviction too, for that."""
+        try:
+            return str(self.info(path)["type"])
+        except ValueError:
+            return None
+        except OSError as error:
+            if error.errno in _ABSENT:
+                return None
+            raise
+
+    def exists(self, path: str, **kwargs: Any) -> bool:
+        return self._type(path) is not None
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path) == "directory"
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def walk(self, path: str, *args: Any, **kwargs: Any) -> Iterator[Any]:
+        """Like `os.walk`, this leaves out directories that the user may not read. Other errors are raised."""
+        listed = False
+        for level in super().walk(path, *args, **kwargs):
+            listed = True
+            yield level
+        with suppress(PermissionError, FileNotFoundError):
+            if not listed and self.isdir(path):
+                self.ls(path)  # raises the error that fsspec has dropped
+
     def modified(self, path: str) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
 
@@ -97,7 +129,7 @@ class DaosFileSystem(AbstractFileSystem):
 
     def rmdir(self, path: str) -> None:
         mount, inner = self._locate(path, writable=True)
-        if not stat.S_ISDIR(mount.lookup(inner, os.O_NOFOLLOW)[1]):
+        if not stat.S_ISDIR(mount.lookup(inner, os.O_PATH | os.O_NOFOLLOW)[1]):
             raise mount.error(errno.ENOTDIR, inner)
         mount.remove(inner)
 
@@ -146,11 +178,7 @@ class DaosFileSystem(AbstractFileSystem):
             raise ValueError(f"cannot open daos://{path} in mode {mode!r}; use r, w, x or a")
         mount, inner = self._locate(path, writable=True)
         mount.makedirs(os.path.dirname(inner))
-        try:
-            permissions = mount.lookup(inner)[1]
-        except FileNotFoundError:
-            permissions = Options.mode
-        file = _File(mount, inner, Options(permissions, os.O_CREAT | (os.O_EXCL if mode == "xb" else 0)))
+        file = _File(mount, inner, Options(open_flags=os.O_CREAT | (os.O_EXCL if mode == "xb" else 0)))
         file.autocommit = autocommit
         if mode == "ab":
             try:

@@ -17,7 +17,7 @@ class Checkpoint:
     Args:
         pool, cont: labels or UUIDs.
         prefix: the directory of relative file names.
-        mode: the permissions of new files.
+        mode: the permissions of new files, less the umask. A file that is replaced keeps its own.
         open_flags: with `os.O_EXCL` the file must be new, and without `os.O_CREAT` it must exist. `os.O_RDONLY` only reads.
         class_name: the object class of new files, such as "OC_EC_2P1GX". The default is the directory's.
         file_chunk_size: the DFS chunk size of new files in bytes. 0 is the directory's.
