@@ -2,7 +2,7 @@
 # daos filesystem copy and daos container clone, as an ordinary user.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests copy_round_trip copy_refused clone_posix
+default_tests copy_round_trip copy_refused copy_shared clone_posix
 full_tests copy_again copy_goes_on copy_mounts copy_props copy_owners copy_killed copy_resumed copy_no_space
 full_tests clone_any_type clone_killed
 
@@ -107,6 +107,34 @@ copy_refused() {
 	refused '--dst is required' copy -s "$src"
 	refused '--threads' copy -s "$src" -d "$home1/new" --threads 0
 	not test -e "$home1/new"
+}
+
+copy_shared() { # the modes hold for another user, who needs only to read the pool
+	need_users
+	local at=(tank shared --dfs-path)
+	as_user sh -ec "cd $home1; mkdir -p seed/closed seed/drop; cd seed; chmod 700 closed; chmod 1777 drop
+		for name in public private by_acl closed/f drop/f; do echo \$name >\$name; done
+		chmod 600 private by_acl; setfacl -m u:$user3:r by_acl"
+	copy -s "$home1/seed" -d daos://tank/shared
+	dmg pool update-acl tank -e "A::$user3@:r"
+	as_user daos container update-acl tank shared -e "A::$user3@:rwdtTaA"
+	not as_third_user daos filesystem copy -s daos://tank/shared/seed -d "$home3" 2>said
+	[ "$(grep -c 'Permission denied' said)" = 2 ]
+	[ "$(cd "$home3/seed" && find . -type f | sort | xargs)" = "./by_acl ./drop/f ./public" ]
+	as_third_user sh -c "echo other >$home3/f"
+	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/public
+	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/f
+	as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/own
+	refused 'not permitted' as_third_user daos filesystem chmod "${at[@]}" /seed/private --mode 644
+	refused 'denied' as_third_user daos filesystem set-attr "${at[@]}" /seed --chunk-size 2MiB
+	as_third_user daos filesystem chmod "${at[@]}" /seed/drop/own --mode 600
+	as_third_user daos container set-attr tank shared a:b
+	as_third_user daos container set-prop tank shared label:shared
+	as_third_user daos container create-snap tank shared
+	as_third_user daos container update-acl tank shared -e "A::$user3@:rwtaA"
+	refused DER_NO_PERM as_third_user daos container destroy tank shared
+	as_third_user daos container update-acl tank shared -e "A::$user3@:rd"
+	as_third_user daos container destroy tank shared
 }
 
 copy_goes_on() { # and the same command then completes the copy

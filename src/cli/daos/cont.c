@@ -419,7 +419,7 @@ run_destroy(struct cli *cli)
 
 	rc = target_cont(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO, 0);
 	if (rc == 0 && path != NULL) {
 		rc = duns_destroy_path(t.poh, path);
 		if (rc != 0)
@@ -551,7 +551,7 @@ run_set_prop(struct cli *cli)
 	rc = text == NULL ? cli_fail(cli, 0, "no property is given (key:val)")
 			  : cont_props_parse(cli, text, true, &prop);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW | DAOS_COO_FORCE);
 	if (rc == 0) {
@@ -583,7 +583,7 @@ with_attrs(struct cli *cli,
 
 	rc = target_cont(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, flags == DAOS_COO_RO ? DAOS_PC_RO : DAOS_PC_RW, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &t, flags | DAOS_COO_FORCE);
 	if (rc == 0) {

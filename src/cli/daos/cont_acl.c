@@ -11,7 +11,7 @@ acl_open(struct cli *cli, struct target *t, unsigned flags)
 	int rc = target_cont(cli, t);
 
 	if (rc == 0)
-		rc = target_connect(cli, t, flags == DAOS_COO_RO ? DAOS_PC_RO : DAOS_PC_RW, 0);
+		rc = target_connect(cli, t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, t, flags | DAOS_COO_FORCE);
 	return rc;

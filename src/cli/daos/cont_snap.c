@@ -34,7 +34,7 @@ open_cont(struct cli *cli, struct target *t, bool change)
 	int rc = target_cont(cli, t);
 
 	if (rc == 0)
-		rc = target_connect(cli, t, change ? DAOS_PC_RW : DAOS_PC_RO, 0);
+		rc = target_connect(cli, t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, t,
 				 (change ? DAOS_COO_RW : DAOS_COO_RO | DAOS_COO_RO_MDSTATS) |

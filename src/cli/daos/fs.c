@@ -51,12 +51,15 @@ fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags)
 	if (rc == 0)
 		rc = fs_path(cli, f);
 	if (rc == 0)
-		rc = target_connect(cli, &f->t, write ? DAOS_PC_RW : DAOS_PC_RO, 0);
+		rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &f->t, flags);
 	if (rc != 0)
 		return rc;
 	rc = dfs_mount_as_made(f->t.poh, f->t.coh, write ? O_RDWR : O_RDONLY, &f->dfs);
+	/* The container's owner repairs it with an exclusive handle, whatever the modes are. */
+	if (rc == 0 && flags != DAOS_COO_EX)
+		dfs_check_permissions(f->dfs);
 	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to mount container %s", f->t.cont);
 }
 
@@ -67,7 +70,8 @@ fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name
 	int rc;
 
 	*slash = '\0';
-	rc = dfs_lookup(f->dfs, f->path[0] != '\0' ? f->path : "/", O_RDWR, ret_dir, NULL, NULL);
+	rc = dfs_lookup(f->dfs, f->path[0] != '\0' ? f->path : "/", O_RDWR | O_PATH, ret_dir, NULL,
+			NULL);
 	*slash = '/';
 	*ret_name = slash + 1;
 	return rc;
@@ -104,7 +108,7 @@ run_get_attr(struct cli *cli)
 	rc = fs_target_open(cli, &f, DAOS_COO_RO);
 	if (rc != 0)
 		goto out;
-	rc = dfs_lookup(f.dfs, f.path, O_RDONLY | O_NOFOLLOW, &obj, &mode, NULL);
+	rc = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &obj, &mode, NULL);
 	if (rc == 0)
 		rc = dfs_obj_get_info(f.dfs, obj, &info);
 	if (rc != 0) {
@@ -148,7 +152,7 @@ create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t
 	int rc = fs_target_parent(f, &parent, &name);
 
 	if (rc == 0)
-		rc = dfs_open(f->dfs, parent, name, S_IFREG | 0644, O_CREAT | O_EXCL | O_RDWR, cid,
+		rc = dfs_open(f->dfs, parent, name, S_IFREG | 0666, O_CREAT | O_EXCL | O_RDWR, cid,
 			      chunk, NULL, &obj);
 	if (obj != NULL)
 		dfs_release(obj);
@@ -189,7 +193,7 @@ run_set_attr(struct cli *cli)
 	rc = fs_target_open(cli, &f, DAOS_COO_RW);
 	if (rc != 0)
 		goto out;
-	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, &mode, NULL);
+	rc = dfs_lookup(f.dfs, f.path, O_RDWR | O_PATH, &obj, &mode, NULL);
 	if (rc == ENOENT) {
 		rc = create_file(cli, &f, cid, chunk);
 		if (rc == 0)
@@ -226,7 +230,7 @@ reset(struct cli *cli, bool class, bool chunk)
 
 	if (rc != 0)
 		goto out;
-	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, &mode, NULL);
+	rc = dfs_lookup(f.dfs, f.path, O_RDWR | O_PATH, &obj, &mode, NULL);
 	if (rc == 0 && !S_ISDIR(mode))
 		rc = ENOTDIR;
 	if (rc == 0 && class)
@@ -280,7 +284,7 @@ run_chmod(struct cli *cli)
 	rc = fs_target_open(cli, &f, DAOS_COO_RW);
 	if (rc != 0)
 		goto out;
-	rc = dfs_lookup(f.dfs, f.path, O_RDWR, &obj, NULL, NULL);
+	rc = dfs_lookup(f.dfs, f.path, O_RDWR | O_PATH, &obj, NULL, NULL);
 	if (rc == 0) {
 		rc = dfs_osetattr(f.dfs, obj, &(struct stat){.st_mode = mode}, DFS_SET_ATTR_MODE);
 		dfs_release(obj);

@@ -113,11 +113,15 @@ target_cont(struct cli *cli, struct target *t)
 int
 target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_bits)
 {
+	const char *sys = cli_value(cli, "sys-name");
+	const bool either = flags == (DAOS_PC_RW | DAOS_PC_RO);
 	int rc;
 
 	t->pool_info.pi_bits = info_bits;
-	rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), flags, &t->poh, &t->pool_info,
+	rc = daos_pool_connect(t->pool, sys, either ? DAOS_PC_RW : flags, &t->poh, &t->pool_info,
 			       NULL);
+	if (rc == -DER_NO_PERM && either)
+		rc = daos_pool_connect(t->pool, sys, DAOS_PC_RO, &t->poh, &t->pool_info, NULL);
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to connect to pool");
 	t->connected = true;

@@ -1,9 +1,8 @@
-/* A POSIX container, through libdfs. */
+/* A POSIX container, through libdfs. For a copy, libdfs checks permissions and sets owners. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/daos/mover/fs.h"
 #include "client/dfs/dfs_ext.h"
@@ -27,23 +26,23 @@ static int
 container_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 {
 	dfs_obj_t *obj;
-	int rc = dfs_lookup(fs->dfs, path, fs->access, &obj, NULL, NULL);
+	int rc = dfs_lookup(fs->dfs, path, fs->access | O_PATH, &obj, NULL, NULL);
 
 	return rc != 0 ? rc : opened(fs, obj, S_IFDIR, ret);
 }
 
+/* libdfs checks the access that the flags ask for. */
 static int
-lookup(const struct fs_node *dir, const char *name, dfs_obj_t **ret)
+lookup(const struct fs_node *dir, const char *name, int flags, dfs_obj_t **ret)
 {
-	return dfs_lookup_rel(dir->fs->dfs, dir->obj, name, dir->fs->access | O_NOFOLLOW, ret, NULL,
-			      NULL);
+	return dfs_lookup_rel(dir->fs->dfs, dir->obj, name, flags | O_NOFOLLOW, ret, NULL, NULL);
 }
 
 static int
 container_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
 {
 	dfs_obj_t *obj;
-	int rc = lookup(dir, name, &obj);
+	int rc = lookup(dir, name, flags == O_DIRECTORY ? dir->fs->access | O_PATH : flags, &obj);
 
 	return rc != 0 ? rc : opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
 }
@@ -51,9 +50,10 @@ container_open(const struct fs_node *dir, const char *name, int flags, struct fs
 static int
 container_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
 {
+	const struct dfs_new what = {.mode = type | (type == S_IFDIR ? 0700 : 0600)};
+	struct stat made;
 	dfs_obj_t *obj;
-	int rc = dfs_open(dir->fs->dfs, dir->obj, name, type | (type == S_IFDIR ? 0700 : 0600),
-			  O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL, &obj);
+	int rc = dfs_create_as(dir->fs->dfs, dir->obj, name, &what, &obj, &made);
 
 	return rc != 0 ? rc : opened(dir->fs, obj, type, ret);
 }
@@ -62,10 +62,8 @@ static int
 container_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
 			 const char *target)
 {
-	const struct dfs_new what = {.mode = (st->st_mode & S_IFMT) | 0600,
-				     .owner = {.uid = geteuid(), .gid = getegid()},
-				     .target = target,
-				     .device = st->st_rdev};
+	const struct dfs_new what = {
+	    .mode = (st->st_mode & S_IFMT) | 0600, .target = target, .device = st->st_rdev};
 	struct stat made;
 	dfs_obj_t *obj;
 	int rc = dfs_create_as(dir->fs->dfs, dir->obj, name, &what, &obj, &made);
@@ -113,7 +111,7 @@ container_set_attr(const struct fs_node *node, const char *name, const struct st
 {
 	dfs_obj_t *obj = node->obj;
 	struct stat in_out = *st;
-	int rc = name != NULL ? lookup(node, name, &obj) : 0;
+	int rc = name != NULL ? lookup(node, name, node->fs->access | O_PATH, &obj) : 0;
 
 	if (rc != 0)
 		return rc;
@@ -132,7 +130,7 @@ container_read_link(const struct fs_node *dir, const char *name, char target[PAT
 {
 	daos_size_t size = PATH_MAX;
 	dfs_obj_t *obj;
-	int rc = lookup(dir, name, &obj);
+	int rc = lookup(dir, name, O_RDONLY, &obj);
 
 	if (rc != 0)
 		return rc;

@@ -10,6 +10,7 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
+#include "client/dfs/dfs_ext.h"
 
 #ifndef FUSE_SUPER_MAGIC
 #define FUSE_SUPER_MAGIC 0x65735546
@@ -117,6 +118,16 @@ use_kernel(struct side *s)
 	return 0;
 }
 
+static int
+mount_checked(struct cli *cli, struct side *s, int access)
+{
+	int rc = side_mount(cli, s, access, 0);
+
+	if (rc == 0)
+		dfs_check_permissions(s->fs.dfs);
+	return rc;
+}
+
 /*
  * A path in a mount goes through libdfs where that gives the same result. A read-only mount may
  * show a snapshot, and the mount of another user may give access that the container's ACL does not.
@@ -142,7 +153,7 @@ side_open(struct cli *cli, struct side *s, bool write)
 				    &t->cont_info, NULL);
 	t->opened = rc == 0;
 	if (rc == 0)
-		return side_mount(cli, s, write ? O_RDWR : O_RDONLY, 0);
+		return mount_checked(cli, s, write ? O_RDWR : O_RDONLY);
 	if (s->in_mount)
 		return use_kernel(s);
 	if (!t->connected)
@@ -177,7 +188,7 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	if (t->cont[0] == '\0')
 		snprintf(t->cont, sizeof(t->cont), "%s", uuid_text);
 	fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
-	return side_mount(cli, s, O_RDWR, 0);
+	return mount_checked(cli, s, O_RDWR);
 }
 
 static int

@@ -27,7 +27,7 @@ int side_resolve(struct cli *cli, const char *opt, struct side *s);
 int side_open(struct cli *cli, struct side *s, bool write);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
 int side_create(struct cli *cli, struct side *s, const json_t *settings);
-/* The open container as a file system; epoch 0: not a snapshot. */
+/* The open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
 void side_unmount(struct side *s);
 void side_close(struct side *s);

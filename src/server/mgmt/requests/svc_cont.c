@@ -252,6 +252,17 @@ destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 	return 0;
 }
 
+/* A read-only handle destroys nothing, unless the pool's ACL gives its user no other kind. */
+static bool
+is_read_only_by_choice(const struct st_handle *ph)
+{
+	struct access_who who = who_of(ph);
+
+	return (ph->flags & (DAOS_PC_RW | DAOS_PC_EX)) == 0 &&
+	       (who.user == NULL || (access_perms(&ph->pool->props, false, &who) &
+				     (DAOS_ACL_PERM_CREATE_CONT | DAOS_ACL_PERM_DEL_CONT)) != 0);
+}
+
 int co_fn
 svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -268,7 +279,7 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	cont = state_cont_by_name(ph->pool, msg->cont);
 	if (cont != NULL) {
-		if ((ph->flags & (DAOS_PC_RW | DAOS_PC_EX)) == 0)
+		if (is_read_only_by_choice(ph))
 			return -DER_NO_PERM;
 		if ((ph->rights & DAOS_ACL_PERM_DEL_CONT) == 0 &&
 		    (perms_of(cont, ph) & DAOS_ACL_PERM_DEL_CONT) == 0)
