@@ -48,6 +48,8 @@ extern const struct feature feature_rows[]; /* ends with bit 0 */
 #define RELEASE_NAME DAOS_VERSION_STR "-3"
 /* The only release that speaks today's protocol and does not state its name. */
 #define RELEASE_UNNAMED "750b0af9"
+/* The one before it, which works with no other release. */
+#define RELEASE_FIRST "384feaa"
 
 enum {
 	RELEASE_NAME_LEN = 32,

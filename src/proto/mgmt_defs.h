@@ -72,6 +72,10 @@ enum {
 	NODE_HANDLES_PAGE = 2048, /* handles in one message */
 };
 
+/* While the system has this attribute, a rebuild waits at least ROLLING_RESTART_S for a rank. */
+#define ROLLING_RESTART_ATTR "rolling_restart"
+enum { ROLLING_RESTART_S = 600 };
+
 #define MGMT_RANK_NONE UINT32_MAX
 #define LEASE_MS       3000
 #define HEARTBEAT_MS   500

@@ -109,6 +109,10 @@ int run_system_set_prop(struct cli *cli);
 int run_system_cleanup(struct cli *cli);
 extern const struct cli_cmd dmg_system_rebuild_cmds[];
 
+/* --- restart.c --- */
+/* ranks NULL: all. */
+int dmg_restart_rolling(struct cli *cli, const json_t *ranks);
+
 /* --- upgrade.c --- */
 /* Ask the servers for the release of those members whose release the service does not know. */
 void dmg_releases_add(struct cli *cli, json_t *members);

@@ -345,6 +345,34 @@ run_start(struct cli *cli)
 }
 
 static int
+call_restart(struct cli *cli, json_t *req, json_t **ret)
+{
+	json_auto_t *stopped = NULL;
+	int rc = dmg_ranks_stop(cli, json_incref(req), &stopped);
+
+	if (rc == 0)
+		return dmg_ranks_start(cli, req, ret);
+	json_decref(req);
+	return rc;
+}
+
+static int
+run_restart(struct cli *cli)
+{
+	json_auto_t *ranks = NULL;
+	int rc;
+
+	if (!cli_flag(cli, "rolling") && !cli_flag(cli, "force"))
+		return cli_fail(cli, -DER_INVAL,
+				"add --rolling to keep the system serving, or --force to restart the "
+				"ranks all at once");
+	if (!cli_flag(cli, "rolling"))
+		return run_change(cli, call_restart, json_object());
+	rc = ranks_wanted(cli, &ranks);
+	return rc != 0 ? rc : dmg_restart_rolling(cli, ranks);
+}
+
+static int
 call_exclude(struct cli *cli, json_t *req, json_t **ret)
 {
 	bool clear = json_object_get(req, "clear") != NULL;
@@ -482,6 +510,13 @@ static const struct cli_opt stop_opts[] = {
     {"force", 0, NULL, "do not wait for requests under way", false},
     {0},
 };
+static const struct cli_opt restart_opts[] = {
+    {"rolling", 0, NULL, "one fault domain after the other, each time with full redundancy", false},
+    {"ranks", 'r', "RANKS", "only these, as in 0-3,7", false},
+    RANK_HOSTS_OPT,
+    {"force", 0, NULL, "although I/O pauses meanwhile", false},
+    {0},
+};
 static const struct cli_opt exclude_opts[] = {
     {"ranks", 'r', "RANKS", "as in 0-3,7", false},
     RANK_HOSTS_OPT,
@@ -525,6 +560,7 @@ const struct cli_cmd dmg_system_cmds[] = {
      dmg_system_rebuild_cmds, NULL, 0, 0},
     {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
      run_reintegrate, 0, 0},
+    {"restart", NULL, "stop ranks and start them again", NULL, restart_opts, NULL, run_restart, 0, 0},
     {"self-heal", NULL, "the policy for failed ranks", NULL, NULL, dmg_self_heal_cmds, NULL, 0, 0},
     {"set-attr", NULL, "set attributes of the system", "<name:value[,name:value...]>", NULL, NULL,
      run_system_set_attr, 1, 1},

@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/agent.pb-c.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 
@@ -273,8 +274,13 @@ agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
 	err = agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
 	if (err == 0 && rep->status == 0)
 		err = hold_map(rep, fd, hold);
-	/* -DER_NOSYS comes from an agent of a release without leases */
-	if (err != 0 || (rep->status != 0 && rep->status != -DER_NOSYS))
+	if (err == 0 && rep->status == -DER_NOSYS)
+		log_every(60000, LOG_LVL_ERR,
+			  "the agent at %s is of release " RELEASE_FIRST ", with which "
+			  "release " RELEASE_NAME " cannot work; upgrade and restart the agent and "
+			  "the servers",
+			  path);
+	else if (err != 0 || rep->status != 0)
 		log_warn("the agent at %s does not watch a handle of this process: %s", path,
 			 err != 0 ? strerror(err) : rep->error);
 	if (rep != NULL)

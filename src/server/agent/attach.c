@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "client/control/certs.h"
 #include "client/control/hostlist.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 
@@ -33,8 +34,21 @@ struct attach {
 	bool doubted;
 };
 
+/* The first release has no certificates, and lacks this method. */
+static bool
+is_first_release(const struct attach *attach, const char *host)
+{
+	struct http_answer a = {.host = host};
+
+	if (attach->certs != NULL)
+		return false;
+	http_call(&a, 1, attach->port, "server-version", NULL, AGENT_FETCH_MS);
+	json_decref(a.response);
+	return a.rc == -DER_NOSYS;
+}
+
 static int
-info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
+info_check(const struct attach *attach, const char *host, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
 	int rc = 0;
@@ -50,6 +64,11 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
 		snprintf(err, HTTP_ERR_LEN, "no rank has joined yet");
 		rc = -DER_NO_SERVICE;
+	} else if (rep->release == NULL && is_first_release(attach, host)) {
+		snprintf(err, HTTP_ERR_LEN,
+			 "the servers run release " RELEASE_FIRST ", with which release " RELEASE_NAME
+			 " cannot work; upgrade the servers");
+		rc = -DER_NOTSUPPORTED;
 	}
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
 	return rc;
@@ -74,7 +93,7 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 			rc = -DER_PROTO;
 		}
 		if (rc == 0)
-			rc = info_check(attach, buf, len, err);
+			rc = info_check(attach, attach->hosts[i], buf, len, err);
 		if (rc == 0) {
 			*ret_buf = buf;
 			*ret_len = len;
@@ -91,7 +110,7 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 		return -DER_BAD_CERT;
 	}
 	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
-	return rc == -DER_NO_SERVICE || rc == -DER_BAD_CERT || rc == -DER_NO_PERM ? rc
+	return rc == -DER_NO_SERVICE || rc == -DER_NOTSUPPORTED || rc == -DER_BAD_CERT || rc == -DER_NO_PERM ? rc
 										  : -DER_UNREACH;
 }
 

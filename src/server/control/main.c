@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/signalfd.h>
+#include <sys/auxv.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -451,5 +453,13 @@ static const struct cli_tool tool = {
 int
 main(int argc, char **argv)
 {
-	return cli_main(&tool, argc, argv);
+	int status = cli_main(&tool, argc, argv);
+
+	if (!api_restart_asked())
+		return status;
+	/* By the path that started it, where a later release may be installed now. The process id
+	 * stays, so a service manager notices nothing. */
+	execv((const char *)getauxval(AT_EXECFN), argv); /* NOLINT(performance-no-int-to-ptr) */
+	perror("ERROR: daos_server: cannot restart");
+	return 1;
 }

@@ -43,6 +43,8 @@ static const struct method {
     {"system-stopped", do_system_stopped, CERT_ADMIN},
     {"server-engines", do_server_engines, CERT_SERVER},
     {"system-start", do_system_start, CERT_ADMIN},
+    {"restart-plan", do_restart_plan, CERT_ADMIN},
+    {"server-restart", do_server_restart, CERT_ADMIN},
     {"upgrade", do_upgrade, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},
     {"storage-usage", do_storage_usage, CERT_ADMIN},

@@ -27,6 +27,8 @@ struct api_conf {
 };
 int api_start(const struct api_conf *conf, struct api **ret_api);
 void api_stop(struct api *api);
+/* Has the server ended because dmg wants it to start again? */
+bool api_restart_asked(void);
 
 /* Tell the management service that the process of a rank has ended; waits for the answer, for a
  * few seconds at most. */

@@ -90,6 +90,10 @@ int do_server_engines(struct call *call);
 int do_system_exclude(struct call *call);
 int do_system_start(struct call *call);
 
+/* --- api_restart.c --- */
+int do_restart_plan(struct call *call);
+int do_server_restart(struct call *call);
+
 /* --- api_upgrade.c --- */
 /* An array of their names. */
 json_t *features_json(uint64_t features);

@@ -424,10 +424,27 @@ heals_itself(const struct st_pool *pool)
 	       (flags & DAOS_SELF_HEAL_DELAY_REBUILD) == 0;
 }
 
+static uint64_t
+delay_s(const struct mgmt *mgmt)
+{
+	Mgmt__AttrRep *attrs;
+	uint64_t delay = mgmt->conf.rebuild_delay_s;
+
+	if (delay == 0 || delay >= ROLLING_RESTART_S || mgmt->st->attrs.len == 0)
+		return delay;
+	attrs = mgmt__attr_rep__unpack(NULL, mgmt->st->attrs.len, mgmt->st->attrs.data);
+	if (attrs == NULL)
+		return ROLLING_RESTART_S;
+	if (attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL)
+		delay = ROLLING_RESTART_S;
+	mgmt__attr_rep__free_unpacked(attrs, NULL);
+	return delay;
+}
+
 bool
 ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns)
 {
-	uint64_t delay_ns = mgmt->conf.rebuild_delay_s * 1000 * NS_PER_MS;
+	uint64_t delay_ns = delay_s(mgmt) * 1000 * NS_PER_MS;
 
 	/* After a restart of the whole system every rank gets the full time to come back. */
 	if (since_ns < mgmt->lead_since_ns)
@@ -443,7 +460,7 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
 		uint64_t down_by_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS -
-				      mgmt->conf.rebuild_delay_s * 1000ull;
+				      delay_s(mgmt) * 1000;
 
 		if (pool->state != POOL_ST_READY)
 			continue;

@@ -737,6 +737,11 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
+	if (msg->release == NULL && msg->node.len == 0 && msg->cred != NULL)
+		log_every(60000, LOG_LVL_WARN,
+			  "a client on %s has no agent's lease. If it is of release " RELEASE_FIRST
+			  ", it cannot work with release " RELEASE_NAME "; upgrade it",
+			  msg->cred->machine);
 	rc = connect_rights(pool, msg, &rights);
 	if (rc == 0)
 		rc = ms_release_check_client(mgmt, pool, "a client", msg->cred->machine,

@@ -581,6 +581,7 @@ svc_attach_info(struct mgmt *mgmt, struct ms_req *req)
 	}
 	rep->system = mgmt->st->name;
 	rep->provider = mgmt->provider;
+	rep->release = release_own();
 	rep->sys_version = mgmt->st->sys_version;
 	rc = ms_replica_ranks(mgmt, &req->arena, &rep->replica_ranks, &rep->n_replica_ranks);
 	/* The leader first: clients ask in this order, and another replica may be silent. */

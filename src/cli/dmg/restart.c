@@ -1,0 +1,433 @@
+/*
+ * dmg system restart --rolling: the steps that daos_server has planned, one after the other.
+ *
+ * A step waits until every pool has its full redundancy, stops its ranks, and starts them again. If
+ * it stops all ranks of a server, it restarts that daos_server too, which then runs the installed
+ * release and reads its configuration again.
+ *
+ * The system attribute ROLLING_RESTART_ATTR names the ranks of the present step. While it exists the
+ * management service puts off rebuilds. After a crash of dmg it tells the next run what to start.
+ */
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "cli/dmg/dmg.h"
+#include "proto/mgmt_defs.h"
+
+enum {
+	POLL_MS = 100,
+	PROGRESS_S = 10,
+	SERVER_S = 60, /* for daos_server to answer again */
+	STUCK_S = 15,  /* for a degraded pool to begin its resync */
+	NAMED_MAX = 10,
+};
+
+struct restart {
+	struct cli *cli;
+	json_t *plan;
+	json_t *results;
+	bool marked; /* the attribute exists */
+};
+
+static volatile sig_atomic_t interrupted;
+
+static void
+on_interrupt(int signo)
+{
+	interrupted = 1;
+}
+
+static double
+now_s(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+}
+
+/* Sleeps once. Returns true whenever PROGRESS_S have passed since *said_s. */
+static bool
+poll_pause(struct restart *r, double *said_s)
+{
+	fflush(cli_out(r->cli));
+	usleep(POLL_MS * 1000);
+	if (now_s() - *said_s < PROGRESS_S)
+		return false;
+	*said_s = now_s();
+	return true;
+}
+
+/* To be freed. */
+static char *
+ranks_text(const json_t *ranks)
+{
+	uint32_t nr;
+	CLEANUP(freep)
+	uint32_t *v = json_ranks(ranks, &nr);
+	char *text = cli_ranks_text(v, nr, false);
+
+	if (text == NULL)
+		abort();
+	return text;
+}
+
+static bool
+in_ranks(const json_t *ranks, const json_t *member)
+{
+	for (size_t i = 0; i < json_array_size(ranks); i++)
+		if (json_equal(json_array_get(ranks, i), json_object_get(member, "rank")))
+			return true;
+	return false;
+}
+
+/* One question to one server. It reports nothing. */
+static int
+ask_host(struct restart *r, const char *host, const char *method, json_t **ret)
+{
+	json_auto_t *hosts = json_pack("[s]", host);
+	struct dmg_answers answers;
+	int rc = dmg_call_all(r->cli, hosts, method, NULL, DMG_QUERY_MS, &answers);
+
+	if (rc == 0)
+		rc = answers.all[0].rc;
+	if (rc == 0 && ret != NULL)
+		*ret = json_incref(answers.all[0].response);
+	dmg_answers_free(&answers);
+	return rc;
+}
+
+/* ranks "": removes the attribute. */
+static int
+mark(struct restart *r, const char *ranks)
+{
+	json_auto_t *rep = NULL;
+	int rc = dmg_call(r->cli, "system-set-attr",
+			  json_pack("{s:{s:s}}", "attributes", ROLLING_RESTART_ATTR, ranks),
+			  DMG_CHANGE_MS, "system restart failed", &rep);
+
+	if (rc == 0)
+		r->marked = ranks[0] != '\0';
+	return rc;
+}
+
+/* --- waiting --- */
+
+static const json_t *
+pool_not_whole(const json_t *pools)
+{
+	for (size_t i = 0; i < json_array_size(pools); i++) {
+		const json_t *rebuild = json_object_get(json_array_get(pools, i), "rebuild");
+		bool ready = strcmp(json_str(json_array_get(pools, i), "state"), "Ready") == 0;
+
+		/* A pool that could not be queried has no such object. */
+		if (json_is_object(rebuild) ? json_is_true(json_object_get(rebuild, "degraded")) ||
+						  strcmp(json_str(rebuild, "state"), "busy") == 0
+					    : ready)
+			return json_array_get(pools, i);
+	}
+	return NULL;
+}
+
+static bool
+is_healing(const json_t *pool)
+{
+	const json_t *rebuild = json_object_get(pool, "rebuild");
+
+	return strcmp(json_str(rebuild, "derived_state"), "busy") == 0 &&
+	       json_array_size(json_object_get(rebuild, "waits_for_ranks")) == 0;
+}
+
+static int
+wait_for_redundancy(struct restart *r)
+{
+	double healed_s = now_s(), said_s = healed_s;
+
+	while (!interrupted) {
+		json_auto_t *rep = NULL;
+		const json_t *pool;
+		const char *name;
+		int rc = dmg_call(r->cli, "pool-list", NULL, DMG_QUERY_MS, "system restart failed",
+				  &rep);
+
+		if (rc != 0)
+			return rc;
+		pool = pool_not_whole(json_object_get(rep, "pools"));
+		if (pool == NULL)
+			return 0;
+		name = json_str(pool, json_str(pool, "label")[0] != '\0' ? "label" : "uuid");
+		if (is_healing(pool))
+			healed_s = now_s();
+		if (now_s() - healed_s > STUCK_S)
+			return cli_fail(r->cli, -DER_BUSY,
+					"pool %s lacks redundancy and is not regaining it; mend what "
+					"'dmg pool query %s' shows, and run this command again",
+					name, name);
+		if (poll_pause(r, &said_s))
+			fprintf(cli_out(r->cli), "  waiting for the full redundancy of pool %s\n",
+				name);
+	}
+	return cli_fail(r->cli, -DER_OP_CANCELED, "interrupted; every rank is running");
+}
+
+/* A rank that has failed since the plan was made is trouble, even if no pool misses it. */
+static int
+members_get(struct restart *r, json_t **ret_system)
+{
+	json_t *m;
+	size_t i;
+	int rc = dmg_call(r->cli, "system-query", NULL, DMG_QUERY_MS, "system restart failed",
+			  ret_system);
+
+	if (rc != 0)
+		return rc;
+	json_array_foreach(json_object_get(*ret_system, "members"), i, m)
+	{
+		const json_t *step;
+		size_t k;
+
+		if (strcmp(json_str(m, "state"), "joined") == 0)
+			continue;
+		json_array_foreach(json_object_get(r->plan, "steps"), k, step)
+		{
+			if (in_ranks(json_object_get(step, "ranks"), m))
+				return cli_fail(r->cli, -DER_BUSY,
+						"rank %u is %s; start it, and run this command again",
+						(unsigned)json_u64(m, "rank"), json_str(m, "state"));
+		}
+	}
+	return 0;
+}
+
+/* 1: not yet. Only the rank's own server knows why an engine has given up. */
+static int
+rank_look(struct restart *r, const json_t *before, double waited_s)
+{
+	unsigned rank = (unsigned)json_u64(before, "rank");
+	const char *host = json_str(before, "addr");
+	json_auto_t *rep = NULL;
+	json_t *m;
+	size_t i;
+
+	if (ask_host(r, host, "system-query", &rep) != 0)
+		return waited_s < SERVER_S
+			   ? 1
+			   : cli_fail(r->cli, -DER_UNREACH,
+				      "daos_server at %s has not come back; see its log", host);
+	json_array_foreach(json_object_get(rep, "members"), i, m)
+	{
+		const char *state = json_str(m, "state");
+
+		if (json_u64(m, "rank") != rank)
+			continue;
+		if (strcmp(state, "joined") == 0)
+			return 0;
+		if (strcmp(state, "errored") == 0 || strcmp(state, "awaitformat") == 0)
+			return cli_fail(r->cli, -DER_UNREACH, "rank %u has not come back: %s", rank,
+					json_str(m, "info"));
+	}
+	return waited_s < ROLLING_RESTART_S
+		   ? 1
+		   : cli_fail(r->cli, -DER_TIMEDOUT,
+			      "rank %u has not joined in %d s; see the logs on %s", rank,
+			      ROLLING_RESTART_S, host);
+}
+
+static int
+wait_for_ranks(struct restart *r, const json_t *members, const json_t *ranks)
+{
+	double begin_s = now_s(), said_s = begin_s;
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < json_array_size(members); i++) {
+		const json_t *m = json_array_get(members, i);
+
+		while (in_ranks(ranks, m) && (rc = rank_look(r, m, now_s() - begin_s)) == 1)
+			if (poll_pause(r, &said_s))
+				fprintf(cli_out(r->cli), "  waiting for rank %u to join\n",
+					(unsigned)json_u64(m, "rank"));
+	}
+	return rc;
+}
+
+/* --- steps --- */
+
+/* Restarts each daos_server whose engines are all stopped. Returns the ranks of the others. */
+static json_t *
+servers_restart(struct restart *r, const json_t *members, const json_t *ranks)
+{
+	json_auto_t *restarted = json_object();
+	json_t *left = json_array(), *m;
+	size_t i;
+
+	json_array_foreach(members, i, m)
+	{
+		const char *host = json_str(m, "addr");
+
+		if (!in_ranks(ranks, m))
+			continue;
+		if (json_object_get(restarted, host) == NULL) {
+			int rc = ask_host(r, host, "server-restart", NULL);
+
+			json_object_set_new(restarted, host, json_boolean(rc == 0));
+			if (rc != 0)
+				fprintf(cli_out(r->cli), "  daos_server at %s keeps running%s\n", host,
+					rc == -DER_BUSY ? " for its other engines" : "");
+		}
+		if (json_is_false(json_object_get(restarted, host)))
+			json_array_append(left, json_object_get(m, "rank"));
+	}
+	return left;
+}
+
+static int
+ranks_change(struct restart *r, int (*change)(struct cli *cli, json_t *req, json_t **ret),
+	     const json_t *ranks)
+{
+	json_auto_t *rep = NULL;
+
+	return json_array_size(ranks) > 0 ? change(r->cli, json_pack("{s:O}", "ranks", ranks), &rep)
+					  : 0;
+}
+
+static int
+step_run(struct restart *r, json_t *step)
+{
+	const json_t *ranks = json_object_get(step, "ranks"), *members;
+	json_auto_t *system = NULL, *left = NULL;
+	CLEANUP(freep)
+	char *text = ranks_text(ranks);
+	double begin_s = now_s();
+	int rc = members_get(r, &system);
+
+	if (rc == 0)
+		rc = mark(r, text);
+	if (rc != 0)
+		return rc;
+	members = json_object_get(system, "members");
+	fprintf(cli_out(r->cli), "[%zu/%zu] %s: restarting %s %s\n", json_array_size(r->results) + 1,
+		json_array_size(json_object_get(r->plan, "steps")), json_str(step, "fault_domain"),
+		json_array_size(ranks) > 1 ? "ranks" : "rank", text);
+	fflush(cli_out(r->cli));
+	rc = ranks_change(r, dmg_ranks_stop, ranks);
+	if (rc != 0)
+		return rc;
+	left = servers_restart(r, members, ranks);
+	rc = ranks_change(r, dmg_ranks_start, left);
+	if (rc == 0)
+		rc = wait_for_ranks(r, members, ranks);
+	if (rc == 0)
+		rc = wait_for_redundancy(r);
+	if (rc != 0)
+		return rc;
+	fprintf(cli_out(r->cli), "  done in %.1f s\n", now_s() - begin_s);
+	json_object_set_new(step, "seconds", json_real(now_s() - begin_s));
+	json_array_append(r->results, step);
+	return 0;
+}
+
+/* Start the ranks that a killed run has left stopped. */
+static int
+resume(struct restart *r)
+{
+	json_auto_t *rep = NULL, *ranks = NULL;
+	CLEANUP(freep)
+	uint32_t *v = NULL;
+	const char *text;
+	uint32_t nr;
+	int rc = dmg_call(r->cli, "system-get-attr", NULL, DMG_QUERY_MS, "system restart failed",
+			  &rep);
+
+	text = json_str(json_object_get(rep, "attributes"), ROLLING_RESTART_ATTR);
+	r->marked = text[0] != '\0';
+	if (!r->marked || cli_ranks_parse(text, &v, &nr) != 0)
+		return rc;
+	fprintf(cli_out(r->cli), "An earlier restart ended at ranks %s; starting them\n", text);
+	ranks = cli_json_ranks(v, nr);
+	return ranks_change(r, dmg_ranks_start, ranks);
+}
+
+static int
+pauses_check(struct restart *r)
+{
+	const json_t *pauses = json_object_get(r->plan, "pauses");
+	size_t nr = json_array_size(pauses), len = 0;
+	char text[2048] = "";
+
+	for (size_t i = 0; i < nr && i < NAMED_MAX && len < sizeof(text); i++)
+		len += snprintf(text + len, sizeof(text) - len, "%s%s", i > 0 ? ", " : "",
+				json_string_value(json_array_get(pauses, i)));
+	if (nr > NAMED_MAX && len < sizeof(text))
+		snprintf(text + len, sizeof(text) - len, " and %zu more, which -j lists",
+			 nr - NAMED_MAX);
+	if (nr > 0 && !cli_flag(r->cli, "force"))
+		return cli_fail(r->cli, -DER_BUSY,
+				"while a rank restarts, I/O would pause in %s; add --force to accept "
+				"that",
+				text);
+	if (nr > 0)
+		fprintf(cli_out(r->cli), "While a rank restarts, I/O pauses in %s\n", text);
+	return 0;
+}
+
+static int
+run_steps(struct restart *r, const json_t *ranks)
+{
+	const json_t *steps, *skipped;
+	int rc = resume(r);
+
+	if (rc == 0)
+		rc = dmg_call(r->cli, "restart-plan", json_pack("{s:O*}", "ranks", ranks),
+			      DMG_CHANGE_MS, NULL, &r->plan);
+	if (rc == 0)
+		rc = pauses_check(r);
+	if (rc != 0)
+		return rc;
+	steps = json_object_get(r->plan, "steps");
+	skipped = json_object_get(r->plan, "skipped_ranks");
+	if (json_array_size(steps) == 0)
+		return cli_fail(r->cli, -DER_NONEXIST,
+				"none of these ranks is running; 'dmg system start' starts them");
+	if (json_array_size(skipped) > 0) {
+		CLEANUP(freep)
+		char *text = ranks_text(skipped);
+
+		fprintf(cli_out(r->cli), "Leaving out the ranks that are not joined: %s\n", text);
+	}
+	rc = wait_for_redundancy(r);
+	for (size_t i = 0; rc == 0 && i < json_array_size(steps); i++)
+		rc = step_run(r, json_array_get(steps, i));
+	if (rc == 0)
+		fprintf(cli_out(r->cli), "Rolling restart complete\n");
+	return rc;
+}
+
+int
+dmg_restart_rolling(struct cli *cli, const json_t *ranks)
+{
+	struct restart r = {.cli = cli, .results = json_array()};
+	/* The first signal lets the stopped ranks start again; a second one ends dmg. */
+	struct sigaction sa = {.sa_handler = on_interrupt, .sa_flags = SA_RESETHAND | SA_RESTART};
+	int rc;
+
+	sigaction(SIGINT, &sa, NULL);
+	sigaction(SIGTERM, &sa, NULL);
+	sigaction(SIGHUP, &sa, NULL);
+	rc = run_steps(&r, ranks);
+	if (r.marked) {
+		int unmarked = mark(&r, "");
+
+		rc = rc != 0 ? rc : unmarked;
+	}
+	cli_respond(cli, json_pack("{s:o,s:O?,s:O?}", "results", r.results, "pauses",
+				   json_object_get(r.plan, "pauses"), "skipped_ranks",
+				   json_object_get(r.plan, "skipped_ranks")));
+	json_decref(r.plan);
+	return rc;
+}
