@@ -1,6 +1,5 @@
 """This build beside another commit, or a secure system beside an insecure one. The two take turns in every measurement."""
 import contextlib
-import json
 import os
 import random
 import re
@@ -62,20 +61,8 @@ MDTEST_SHAPES = {"mdtest-easy": ["-u", "-L"], "mdtest-hard": ["-w", "3901", "-e"
 
 def build_commit(commit: str) -> str:
     """Build a commit under build/versus, once, and return its prefix."""
-    name = call(["git", "-C", str(PROJECT), "rev-parse", "--verify", "--short=12", f"{commit}^{{commit}}"]).strip()
-    top = PROJECT / "build" / "versus" / name
-    if not (top / "out" / "bin" / "daos_server").exists():
-        print(f"building {commit} in {top}", flush=True)
-        shutil.rmtree(top, ignore_errors=True)
-        (top / "source").mkdir(parents=True)
-        call(["git", "-C", str(PROJECT), "archive", f"--output={top}/source.tar", name])
-        call(["tar", "-xf", "source.tar", "-C", "source"], cwd=top)
-        call(["meson", "setup", "build", "source", f"--prefix={top}/out", "--buildtype=release"], cwd=top)
-        targets = json.loads(call(["meson", "introspect", "build", "--targets"], cwd=top))
-        files = [os.path.relpath(file, top / "build") for target in targets if target["installed"] for file in target["filename"]]
-        call(["ninja", "-C", "build", *files], 3600, cwd=top)
-        call(["meson", "install", "-C", "build", "--no-rebuild", "--quiet"], cwd=top)
-    return str(top / "out")
+    print(f"building {commit}, unless build/versus has it", flush=True)
+    return call([str(PROJECT / "tools" / "build-commit.sh"), commit], 3600).splitlines()[-1]
 
 
 @contextlib.contextmanager

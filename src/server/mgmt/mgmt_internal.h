@@ -271,6 +271,8 @@ struct ms_progress {
 };
 /* Leader's background: rebuilds begin when they are due, and each has a driver. */
 void co_fn ms_rebuilds_look(struct mgmt *mgmt);
+/* Is dmg restarting the ranks one after the other? That lengthens rebuild_delay. */
+bool ms_rolling_restart(const struct mgmt *mgmt);
 /* Has rebuild_delay passed since then (monotonic), under this leader? */
 bool ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns);
 /* Stop waiting for the targets that went DOWN by then (wall clock). -DER_ALREADY: there are none;

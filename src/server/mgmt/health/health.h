@@ -85,4 +85,9 @@ void health_space(struct health *h, const struct st_pool *pool);
 /* certificates.c */
 void health_certificates(struct health *h);
 
+/* upgrades.c */
+void health_system_upgrade(struct health *h);
+void health_pool_upgrade(struct health *h, const struct st_pool *pool);
+void health_rolling_restart(struct health *h);
+
 #endif

@@ -10,12 +10,15 @@ static void (*const system_kinds[])(struct health *h) = {
     health_rank_states,
 
     health_failed_targets, health_lost_values, health_certificates,
+
+    health_system_upgrade, health_rolling_restart,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
     health_rebuild,
     health_unclean,
     health_space,
+    health_pool_upgrade,
 };
 
 struct health_rank *

@@ -424,21 +424,23 @@ heals_itself(const struct st_pool *pool)
 	       (flags & DAOS_SELF_HEAL_DELAY_REBUILD) == 0;
 }
 
+bool
+ms_rolling_restart(const struct mgmt *mgmt)
+{
+	Mgmt__AttrRep *attrs = mgmt__attr_rep__unpack(NULL, mgmt->st->attrs.len, mgmt->st->attrs.data);
+	bool found = attrs != NULL && attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL;
+
+	if (attrs != NULL)
+		mgmt__attr_rep__free_unpacked(attrs, NULL);
+	return found;
+}
+
 static uint64_t
 delay_s(const struct mgmt *mgmt)
 {
-	Mgmt__AttrRep *attrs;
 	uint64_t delay = mgmt->conf.rebuild_delay_s;
 
-	if (delay == 0 || delay >= ROLLING_RESTART_S || mgmt->st->attrs.len == 0)
-		return delay;
-	attrs = mgmt__attr_rep__unpack(NULL, mgmt->st->attrs.len, mgmt->st->attrs.data);
-	if (attrs == NULL)
-		return ROLLING_RESTART_S;
-	if (attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL)
-		delay = ROLLING_RESTART_S;
-	mgmt__attr_rep__free_unpacked(attrs, NULL);
-	return delay;
+	return delay != 0 && delay < ROLLING_RESTART_S && ms_rolling_restart(mgmt) ? ROLLING_RESTART_S : delay;
 }
 
 bool

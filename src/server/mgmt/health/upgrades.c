@@ -1,0 +1,72 @@
+/* Findings about an upgrade that is not complete (proto/feature.h). */
+#include "proto/mgmt_defs.h"
+#include "server/mgmt/health/health.h"
+
+void
+health_system_upgrade(struct health *h)
+{
+	uint32_t nr = 0;
+
+	if (h->st->features == features_supported())
+		return;
+	for (uint32_t i = 0; i < h->st->rank_nr; i++) {
+		const struct beat *b = ms_beat(h->mgmt, h->ranks[i].rank->rank, false);
+
+		if (h->ranks[i].state == SYS_ST_JOINED && b != NULL && b->release[0] != '\0' &&
+		    (features_supported() & ~b->features) != 0)
+			h->scratch[nr++] = h->ranks[i].rank->rank;
+	}
+	health_add(h, &(struct finding){
+			  .kind = "system_not_upgraded",
+			  .severity = HEALTH_NOTICE,
+			  .ranks = h->scratch,
+			  .rank_nr = nr,
+			  .text = nr == 0 ? "The system does not use the features of "
+					    "release " RELEASE_NAME " yet."
+					  : health_text(h,
+							"An older release than " RELEASE_NAME
+							" runs on %s %s. Upgrade those servers, and "
+							"then the system.",
+							nr > 1 ? "ranks" : "rank",
+							health_ranks_text(h, h->scratch, nr)),
+			  .command = "dmg system upgrade",
+		      });
+}
+
+void
+health_pool_upgrade(struct health *h, const struct st_pool *pool)
+{
+	uint64_t lacking = features_of(FEATURE_OF_POOL) & ~pool->features;
+	bool unsafe = (lacking & FEAT_FENCING) != 0;
+	char text[FEATURES_TEXT_LEN];
+	const char *name;
+
+	if (lacking == 0)
+		return;
+	name = health_pool_name(h, pool);
+	health_add(h, &(struct finding){
+			  .kind = "pool_not_upgraded",
+			  .severity = unsafe ? HEALTH_WARNING : HEALTH_NOTICE,
+			  .pool = pool,
+			  .text = health_text(h, "Pool %s lacks %s.%s", name,
+					      features_text(lacking, text),
+					      unsafe ? " A client node that pauses or is cut off can "
+						       "overwrite what others have written."
+						     : ""),
+			  .command = health_text(h, "dmg pool upgrade %s", name),
+		      });
+}
+
+void
+health_rolling_restart(struct health *h)
+{
+	if (!ms_rolling_restart(h->mgmt))
+		return;
+	health_add(h, &(struct finding){
+			  .kind = "rolling_restart",
+			  .severity = HEALTH_NOTICE,
+			  .text = "A rolling restart puts off rebuilds for ten minutes. If its dmg has "
+				  "been killed, run it again.",
+			  .command = "dmg system restart --rolling",
+		      });
+}

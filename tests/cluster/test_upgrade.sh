@@ -1,0 +1,141 @@
+# shellcheck shell=bash
+# Rolling restarts, and the upgrade of a running system from the last release.
+. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+
+default_tests rolling_restart
+full_tests restart_meets_trouble upgrade_while_running
+
+last_release=750b0af9
+
+incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
+never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild.state == "idle"'; }
+releases_are() { [ "$(dmg -j system query -v | jq -r '[.response.members[].release] | join(" ")')" = "$*" ]; }
+has_finding() { dmg -j system query | jq -e --arg kind "$1" 'any(..; .kind? == $kind)' >/dev/null; }
+all_whole() { dmg -j pool list | jq -e 'all(.response.pools[].rebuild; .degraded == false and .state != "busy")' >/dev/null; }
+
+rolling_restart() {
+	local before
+	server_yml="rebuild_delay: 1"
+	start_cluster 3
+	make_containers
+	fails_with "add --rolling" dmg system restart
+	fails_with "not a member" dmg system restart --rolling --ranks=7
+	before=$(incarnations)
+	on c1 daos container create --type=POSIX tank plain
+	fails_with "container tank/plain (its rd_fac is 0)" dmg system restart --rolling
+	[ "$(incarnations)" = "$before" ]
+	on c1 daos container destroy tank plain
+
+	on s2 sed -i 's/^telemetry_port: .*/telemetry_port: 9292/' /etc/daos/daos_server.yml
+	start_writers
+	says "[3/3]" dmg system restart --rolling
+	stop_writers
+	[ -z "$(comm -12 <(incarnations) <(echo "$before"))" ]
+	[ -n "$(on s2 ss -Hltn 'sport = 9292')" ] # daos_server has read its file again
+	never_rebuilt
+	not has_finding rolling_restart
+}
+
+restart_meets_trouble() {
+	local before
+	server_yml="rebuild_delay: 1"
+	start_cluster 4
+	make_containers
+
+	# What a killed dmg leaves behind: no rebuild begins, and the next run starts the rank.
+	dmg system set-attr rolling_restart:3
+	dmg system stop --ranks=3
+	eventually redundancy_is tank degraded
+	sleep 5
+	never_rebuilt
+	has_finding rolling_restart
+	says "An earlier restart ended at ranks 3" dmg system restart --rolling --ranks=3
+	not has_finding rolling_restart
+
+	# An engine that does not come back ends the restart before the next one is stopped.
+	dmg pool set-prop tank self_heal:exclude
+	before=$(incarnations)
+	for node in s2 s3 s4; do on "$node" sed -i 's/targets: 1/targets: 2/' /etc/daos/daos_server.yml; done
+	fails_with "has not come back" dmg system restart --rolling --ranks=1-3
+	joined adm 3
+	[ "$(comm -12 <(incarnations) <(echo "$before") | wc -l)" -ge 3 ]
+	fails_with "lacks redundancy" dmg system restart --rolling --force
+	joined adm 3
+}
+
+replace_server() { # replace_server NODE PREFIX, as in the manual
+	stop_server "$1"
+	PATH=$2/bin:$PATH launch "$1" daos_server start
+	eventually joined adm 5
+	eventually all_whole
+}
+replace_client() { # replace_client NODE PREFIX
+	local cont agent
+	agent=$(cat "$nodes/$1.daos_agent.pid")
+	for cont in rp ec; do on "$1" fusermount3 -u "/srv/$cont"; done
+	kill "$agent"
+	wait "$agent"
+	PATH=$2/bin:$PATH start_agent "$1"
+	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont --disable-caching; done
+}
+checksums() { on "$1" sh -c 'cd /srv && find rp ec -type f | sort | xargs md5sum'; }
+
+upgrade_while_running() {
+	local old=${DAOS_TEST_LAST_RELEASE:-} new node sums
+	[ -n "$old" ] || old=$("$root/tools/build-commit.sh" $last_release) || { [ $? = 77 ] && skip "this clone lacks $last_release"; }
+	PATH=$old/bin:$PATH start_cluster 5
+	PATH=$old/bin:$PATH make_containers
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	releases_are $last_release{,,,,}
+
+	for node in s4 s1; do replace_server $node "$prefix"; done
+	new=$(dmg -j system query -v | jq -r '.response.members[0].release')
+	releases_are "$new" $last_release $last_release "$new" $last_release
+	fails_with $last_release dmg system upgrade
+	for node in s2 s3; do replace_server $node "$prefix"; done
+	fails_with "rank 4 ($last_release)" dmg pool upgrade tank
+	fails_with "dmg pool upgrade tank" dmg pool resize tank --size=2GiB
+	replace_server s5 "$prefix"
+	says "1->2" dmg pool list
+	has_finding pool_not_upgraded
+
+	replace_server s1 "$old"
+	releases_are $last_release "$new"{,,,}
+	replace_server s1 "$prefix"
+	fails_with "root@c1, root@c2" dmg pool upgrade tank
+
+	# Mounts of both releases work together. The pool is then upgraded under the new ones.
+	stop_writers
+	sums=$(checksums c1)
+	replace_client c1 "$prefix"
+	[ "$(checksums c1)" = "$sums" ]
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	on c2 flock /srv/rp/lock sh -c "! nsenter --target $(cat "$nodes/c1.pid") --mount flock -n /srv/rp/lock true"
+	on c1 flock /srv/rp/lock sh -c "! nsenter --target $(cat "$nodes/c2.pid") --mount flock -n /srv/rp/lock true"
+	says "System upgraded" dmg system upgrade
+	fails_with "release: root@c2;" dmg pool upgrade tank
+	stop_writers
+	replace_client c2 "$prefix"
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	on c1 flock /srv/rp/lock sh -c 'touch locked; until [ -e upgraded ]; do sleep 0.1; done' &
+	eventually test -e "$work/locked"
+	eventually says fencing dmg pool upgrade tank
+	not on c2 flock -n /srv/rp/lock true
+	touch "$work/upgraded"
+	wait $!
+	on c2 flock /srv/rp/lock true
+	says "needs no upgrade" dmg pool upgrade tank
+	not says UpgradeNeeded dmg pool list
+	not has_finding pool_not_upgraded
+	dmg system restart --rolling
+	stop_writers
+	[ "$(checksums c2 | grep -cFx "$sums")" = "$(wc -l <<<"$sums")" ]
+
+	# There is no way back now, and both releases are named.
+	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
+	for node in s{1..5}; do cat "$(log_of $node daos_server)"; done | grep "a client on c1: .*$last_release.*$new"
+	stop_server s5
+	PATH=$old/bin:$PATH launch s5 daos_server start
+	eventually says Errored dmg -l s5 system query
+	replace_server s5 "$prefix"
+}
