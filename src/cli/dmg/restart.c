@@ -5,8 +5,9 @@
  * it stops all ranks of a server, it restarts that daos_server too, which then runs the installed
  * release and reads its configuration again.
  *
- * The system attribute ROLLING_RESTART_ATTR names the ranks of the present step. While it exists the
- * management service puts off rebuilds. After a crash of dmg it tells the next run what to start.
+ * The system attribute ROLLING_RESTART_ATTR names the ranks of the present step. While it exists
+ * the management service puts off rebuilds. After a crash of dmg it tells the next run what to
+ * start.
  */
 #include <signal.h>
 #include <stdlib.h>
@@ -165,10 +166,11 @@ wait_for_redundancy(struct restart *r)
 		if (is_healing(pool))
 			healed_s = now_s();
 		if (now_s() - healed_s > STUCK_S)
-			return cli_fail(r->cli, -DER_BUSY,
-					"pool %s lacks redundancy and is not regaining it; mend what "
-					"'dmg pool query %s' shows, and run this command again",
-					name, name);
+			return cli_fail(
+			    r->cli, -DER_BUSY,
+			    "pool %s lacks redundancy and is not regaining it; mend what "
+			    "'dmg pool query %s' shows, and run this command again",
+			    name, name);
 		if (poll_pause(r, &said_s))
 			fprintf(cli_out(r->cli), "  waiting for the full redundancy of pool %s\n",
 				name);
@@ -197,9 +199,10 @@ members_get(struct restart *r, json_t **ret_system)
 		json_array_foreach(json_object_get(r->plan, "steps"), k, step)
 		{
 			if (in_ranks(json_object_get(step, "ranks"), m))
-				return cli_fail(r->cli, -DER_BUSY,
-						"rank %u is %s; start it, and run this command again",
-						(unsigned)json_u64(m, "rank"), json_str(m, "state"));
+				return cli_fail(
+				    r->cli, -DER_BUSY,
+				    "rank %u is %s; start it, and run this command again",
+				    (unsigned)json_u64(m, "rank"), json_str(m, "state"));
 		}
 	}
 	return 0;
@@ -277,8 +280,8 @@ servers_restart(struct restart *r, const json_t *members, const json_t *ranks)
 
 			json_object_set_new(restarted, host, json_boolean(rc == 0));
 			if (rc != 0)
-				fprintf(cli_out(r->cli), "  daos_server at %s keeps running%s\n", host,
-					rc == -DER_BUSY ? " for its other engines" : "");
+				fprintf(cli_out(r->cli), "  daos_server at %s keeps running%s\n",
+					host, rc == -DER_BUSY ? " for its other engines" : "");
 		}
 		if (json_is_false(json_object_get(restarted, host)))
 			json_array_append(left, json_object_get(m, "rank"));
@@ -311,9 +314,10 @@ step_run(struct restart *r, json_t *step)
 	if (rc != 0)
 		return rc;
 	members = json_object_get(system, "members");
-	fprintf(cli_out(r->cli), "[%zu/%zu] %s: restarting %s %s\n", json_array_size(r->results) + 1,
-		json_array_size(json_object_get(r->plan, "steps")), json_str(step, "fault_domain"),
-		json_array_size(ranks) > 1 ? "ranks" : "rank", text);
+	fprintf(cli_out(r->cli), "[%zu/%zu] %s: restarting %s %s\n",
+		json_array_size(r->results) + 1, json_array_size(json_object_get(r->plan, "steps")),
+		json_str(step, "fault_domain"), json_array_size(ranks) > 1 ? "ranks" : "rank",
+		text);
 	fflush(cli_out(r->cli));
 	rc = ranks_change(r, dmg_ranks_stop, ranks);
 	if (rc != 0)
@@ -341,8 +345,8 @@ resume(struct restart *r)
 	uint32_t *v = NULL;
 	const char *text;
 	uint32_t nr;
-	int rc = dmg_call(r->cli, "system-get-attr", NULL, DMG_QUERY_MS, "system restart failed",
-			  &rep);
+	int rc =
+	    dmg_call(r->cli, "system-get-attr", NULL, DMG_QUERY_MS, "system restart failed", &rep);
 
 	text = json_str(json_object_get(rep, "attributes"), ROLLING_RESTART_ATTR);
 	r->marked = text[0] != '\0';
@@ -367,10 +371,11 @@ pauses_check(struct restart *r)
 		snprintf(text + len, sizeof(text) - len, " and %zu more, which -j lists",
 			 nr - NAMED_MAX);
 	if (nr > 0 && !cli_flag(r->cli, "force"))
-		return cli_fail(r->cli, -DER_BUSY,
-				"while a rank restarts, I/O would pause in %s; add --force to accept "
-				"that",
-				text);
+		return cli_fail(
+		    r->cli, -DER_BUSY,
+		    "while a rank restarts, I/O would pause in %s; add --force to accept "
+		    "that",
+		    text);
 	if (nr > 0)
 		fprintf(cli_out(r->cli), "While a rank restarts, I/O pauses in %s\n", text);
 	return 0;

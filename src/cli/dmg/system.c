@@ -363,9 +363,10 @@ run_restart(struct cli *cli)
 	int rc;
 
 	if (!cli_flag(cli, "rolling") && !cli_flag(cli, "force"))
-		return cli_fail(cli, -DER_INVAL,
-				"add --rolling to keep the system serving, or --force to restart the "
-				"ranks all at once");
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "add --rolling to keep the system serving, or --force to restart the "
+		    "ranks all at once");
 	if (!cli_flag(cli, "rolling"))
 		return run_change(cli, call_restart, json_object());
 	rc = ranks_wanted(cli, &ranks);
@@ -560,7 +561,8 @@ const struct cli_cmd dmg_system_cmds[] = {
      dmg_system_rebuild_cmds, NULL, 0, 0},
     {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
      run_reintegrate, 0, 0},
-    {"restart", NULL, "stop ranks and start them again", NULL, restart_opts, NULL, run_restart, 0, 0},
+    {"restart", NULL, "stop ranks and start them again", NULL, restart_opts, NULL, run_restart, 0,
+     0},
     {"self-heal", NULL, "the policy for failed ranks", NULL, NULL, dmg_self_heal_cmds, NULL, 0, 0},
     {"set-attr", NULL, "set attributes of the system", "<name:value[,name:value...]>", NULL, NULL,
      run_system_set_attr, 1, 1},

@@ -48,7 +48,8 @@ is_first_release(const struct attach *attach, const char *host)
 }
 
 static int
-info_check(const struct attach *attach, const char *host, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
+info_check(const struct attach *attach, const char *host, const uint8_t *buf, size_t len,
+	   char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
 	int rc = 0;
@@ -66,8 +67,8 @@ info_check(const struct attach *attach, const char *host, const uint8_t *buf, si
 		rc = -DER_NO_SERVICE;
 	} else if (rep->release == NULL && is_first_release(attach, host)) {
 		snprintf(err, HTTP_ERR_LEN,
-			 "the servers run release " RELEASE_FIRST ", with which release " RELEASE_NAME
-			 " cannot work; upgrade the servers");
+			 "the servers run release " RELEASE_FIRST
+			 ", with which release " RELEASE_NAME " cannot work; upgrade the servers");
 		rc = -DER_NOTSUPPORTED;
 	}
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
@@ -110,8 +111,10 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 		return -DER_BAD_CERT;
 	}
 	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
-	return rc == -DER_NO_SERVICE || rc == -DER_NOTSUPPORTED || rc == -DER_BAD_CERT || rc == -DER_NO_PERM ? rc
-										  : -DER_UNREACH;
+	return rc == -DER_NO_SERVICE || rc == -DER_NOTSUPPORTED || rc == -DER_BAD_CERT ||
+		       rc == -DER_NO_PERM
+		   ? rc
+		   : -DER_UNREACH;
 }
 
 static int

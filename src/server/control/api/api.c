@@ -251,6 +251,7 @@ on_done(void *arg, struct MHD_Connection *conn, void **con_cls,
 		free(up->data);
 	free(up);
 	*con_cls = NULL;
+	restart_if_asked();
 }
 
 void

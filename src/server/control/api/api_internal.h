@@ -93,6 +93,8 @@ int do_system_start(struct call *call);
 /* --- api_restart.c --- */
 int do_restart_plan(struct call *call);
 int do_server_restart(struct call *call);
+/* On a connection's thread, when its answer has been sent. */
+void restart_if_asked(void);
 
 /* --- api_upgrade.c --- */
 /* An array of their names. */

@@ -70,7 +70,8 @@ domains_count(const struct plan *p, const uint32_t *ranks, size_t nr, size_t *re
 
 		if (!has(ranks, nr, r->rank))
 			continue;
-		count = json_integer_value(json_object_get(counts, r->fault_domain)) + restarts(p, r);
+		count =
+		    json_integer_value(json_object_get(counts, r->fault_domain)) + restarts(p, r);
 		json_object_set_new(counts, r->fault_domain, json_integer(count));
 		if (count > *ret_most)
 			*ret_most = count;
@@ -140,9 +141,9 @@ check_containers(struct plan *p, char *pool, const char *name, bool several_at_o
 			uuid_parse(uuid, last);
 			req.after = msg_uuid(last);
 			if (cont->redun_fac == 0)
-				json_array_append_new(p->pauses,
-						      json_sprintf("container %s/%s (its rd_fac is 0)", name,
-								   name_of(cont->label, uuid)));
+				json_array_append_new(
+				    p->pauses, json_sprintf("container %s/%s (its rd_fac is 0)",
+							    name, name_of(cont->label, uuid)));
 			else if (several_at_once && !p->rank_by_rank)
 				rc = check_level(p, pool, uuid);
 		}
@@ -165,8 +166,9 @@ check_pool(struct plan *p, const Mgmt__PoolInfo *info)
 
 	uuid_text(&info->uuid, uuid);
 	req.pool = uuid;
-	rc = session_call(p->session, OPC_MS_POOL_QUERY, &req.base,
-			  &mgmt__pool_query_rep__descriptor, (ProtobufCMessage **)&rep, MS_QUERY_MS);
+	rc =
+	    session_call(p->session, OPC_MS_POOL_QUERY, &req.base,
+			 &mgmt__pool_query_rep__descriptor, (ProtobufCMessage **)&rep, MS_QUERY_MS);
 	if (rc != 0)
 		return rc;
 	domains_count(p, rep->enabled_ranks, rep->n_enabled_ranks, &domain_nr, &most);
@@ -186,8 +188,9 @@ check_pools(struct plan *p)
 {
 	Mgmt__PoolListReq req = MGMT__POOL_LIST_REQ__INIT;
 	Mgmt__PoolListRep *rep = NULL;
-	int rc = session_call(p->session, OPC_MS_POOL_LIST, &req.base,
-			      &mgmt__pool_list_rep__descriptor, (ProtobufCMessage **)&rep, MS_QUERY_MS);
+	int rc =
+	    session_call(p->session, OPC_MS_POOL_LIST, &req.base, &mgmt__pool_list_rep__descriptor,
+			 (ProtobufCMessage **)&rep, MS_QUERY_MS);
 
 	if (rc != 0)
 		return rc;
@@ -215,7 +218,8 @@ check_service(struct plan *p)
 	p->rank_by_rank |= most > 1 && most > spare;
 	if (most > 0 && spare < 1)
 		json_array_append_new(
-		    p->pauses, json_string("all pools (the management service has no replica to spare)"));
+		    p->pauses,
+		    json_string("all pools (the management service has no replica to spare)"));
 }
 
 /* --- steps --- */
@@ -233,8 +237,8 @@ steps_json(const struct plan *p)
 		if (!restarts(p, r))
 			continue;
 		if (step == NULL) {
-			step = json_pack("{s:o,s:[]}", "fault_domain", cli_json_text(r->fault_domain),
-					 "ranks");
+			step = json_pack("{s:o,s:[]}", "fault_domain",
+					 cli_json_text(r->fault_domain), "ranks");
 			json_object_set(by_domain, r->fault_domain, step);
 			json_array_append_new(steps, step);
 		}
@@ -267,7 +271,8 @@ plan_make(struct plan *p)
 	for (size_t i = 0; i < p->system->n_ranks; i++)
 		known_nr += is_asked(p, p->system->ranks[i]);
 	if (known_nr < p->rank_nr)
-		return fail(p->call, -DER_NONEXIST, "a rank in the list is not a member of the system");
+		return fail(p->call, -DER_NONEXIST,
+			    "a rank in the list is not a member of the system");
 	check_service(p);
 	rc = check_pools(p);
 	if (rc != 0)
@@ -295,19 +300,26 @@ do_restart_plan(struct call *call)
 		mgmt__system_query_rep__free_unpacked(p.system, NULL);
 	json_decref(p.pauses);
 	free(p.ranks);
-	return rc == 0 || call->error[0] != '\0' ? rc
-						 : fail_der(call, rc, "system restart failed");
+	return rc == 0 || call->error[0] != '\0' ? rc : fail_der(call, rc, "system restart failed");
 }
 
 /* --- daos_server itself --- */
 
 /* main() reads it when everything else has been freed. */
 static atomic_bool restart_asked;
+static _Thread_local bool asked_here;
 
 bool
 api_restart_asked(void)
 {
 	return restart_asked;
+}
+
+void
+restart_if_asked(void)
+{
+	if (asked_here && !atomic_exchange(&restart_asked, true))
+		kill(getpid(), SIGTERM);
 }
 
 int
@@ -321,7 +333,6 @@ do_server_restart(struct call *call)
 			return fail(call, -DER_BUSY, "an engine of this server is running");
 	}
 	log_note("daos_server restarts, as dmg has asked");
-	restart_asked = true;
-	kill(getpid(), SIGTERM);
+	asked_here = true;
 	return 0;
 }

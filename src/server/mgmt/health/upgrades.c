@@ -16,21 +16,22 @@ health_system_upgrade(struct health *h)
 		    (features_supported() & ~b->features) != 0)
 			h->scratch[nr++] = h->ranks[i].rank->rank;
 	}
-	health_add(h, &(struct finding){
-			  .kind = "system_not_upgraded",
-			  .severity = HEALTH_NOTICE,
-			  .ranks = h->scratch,
-			  .rank_nr = nr,
-			  .text = nr == 0 ? "The system does not use the features of "
-					    "release " RELEASE_NAME " yet."
-					  : health_text(h,
-							"An older release than " RELEASE_NAME
-							" runs on %s %s. Upgrade those servers, and "
-							"then the system.",
-							nr > 1 ? "ranks" : "rank",
-							health_ranks_text(h, h->scratch, nr)),
-			  .command = "dmg system upgrade",
-		      });
+	health_add(h,
+		   &(struct finding){
+		       .kind = "system_not_upgraded",
+		       .severity = HEALTH_NOTICE,
+		       .ranks = h->scratch,
+		       .rank_nr = nr,
+		       .text = nr == 0 ? "The system does not use the features of "
+					 "release " RELEASE_NAME " yet."
+				       : health_text(h,
+						     "An older release than " RELEASE_NAME
+						     " runs on %s %s. Upgrade those servers, and "
+						     "then the system.",
+						     nr > 1 ? "ranks" : "rank",
+						     health_ranks_text(h, h->scratch, nr)),
+		       .command = "dmg system upgrade",
+		   });
 }
 
 void
@@ -44,17 +45,17 @@ health_pool_upgrade(struct health *h, const struct st_pool *pool)
 	if (lacking == 0)
 		return;
 	name = health_pool_name(h, pool);
-	health_add(h, &(struct finding){
-			  .kind = "pool_not_upgraded",
-			  .severity = unsafe ? HEALTH_WARNING : HEALTH_NOTICE,
-			  .pool = pool,
-			  .text = health_text(h, "Pool %s lacks %s.%s", name,
-					      features_text(lacking, text),
-					      unsafe ? " A client node that pauses or is cut off can "
-						       "overwrite what others have written."
-						     : ""),
-			  .command = health_text(h, "dmg pool upgrade %s", name),
-		      });
+	health_add(
+	    h, &(struct finding){
+		   .kind = "pool_not_upgraded",
+		   .severity = unsafe ? HEALTH_WARNING : HEALTH_NOTICE,
+		   .pool = pool,
+		   .text = health_text(h, "Pool %s lacks %s.%s", name, features_text(lacking, text),
+				       unsafe ? " A client node that pauses or is cut off can "
+						"overwrite what others have written."
+					      : ""),
+		   .command = health_text(h, "dmg pool upgrade %s", name),
+	       });
 }
 
 void
@@ -65,8 +66,9 @@ health_rolling_restart(struct health *h)
 	health_add(h, &(struct finding){
 			  .kind = "rolling_restart",
 			  .severity = HEALTH_NOTICE,
-			  .text = "A rolling restart puts off rebuilds for ten minutes. If its dmg has "
-				  "been killed, run it again.",
+			  .text =
+			      "A rolling restart puts off rebuilds for ten minutes. If its dmg has "
+			      "been killed, run it again.",
 			  .command = "dmg system restart --rolling",
 		      });
 }

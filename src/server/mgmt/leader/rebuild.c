@@ -427,8 +427,10 @@ heals_itself(const struct st_pool *pool)
 bool
 ms_rolling_restart(const struct mgmt *mgmt)
 {
-	Mgmt__AttrRep *attrs = mgmt__attr_rep__unpack(NULL, mgmt->st->attrs.len, mgmt->st->attrs.data);
-	bool found = attrs != NULL && attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL;
+	Mgmt__AttrRep *attrs =
+	    mgmt__attr_rep__unpack(NULL, mgmt->st->attrs.len, mgmt->st->attrs.data);
+	bool found =
+	    attrs != NULL && attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL;
 
 	if (attrs != NULL)
 		mgmt__attr_rep__free_unpacked(attrs, NULL);
@@ -440,7 +442,9 @@ delay_s(const struct mgmt *mgmt)
 {
 	uint64_t delay = mgmt->conf.rebuild_delay_s;
 
-	return delay != 0 && delay < ROLLING_RESTART_S && ms_rolling_restart(mgmt) ? ROLLING_RESTART_S : delay;
+	return delay != 0 && delay < ROLLING_RESTART_S && ms_rolling_restart(mgmt)
+		   ? ROLLING_RESTART_S
+		   : delay;
 }
 
 bool
@@ -461,8 +465,8 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	 */
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
-		uint64_t down_by_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS -
-				      delay_s(mgmt) * 1000;
+		uint64_t down_by_ms =
+		    env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS - delay_s(mgmt) * 1000;
 
 		if (pool->state != POOL_ST_READY)
 			continue;
