@@ -94,7 +94,7 @@ class CFlags:
         return self.by_file.get(path) or [*next(beside, []), *self.common]
 
 
-def includer(name: str) -> str:
+def includer(name: str, preferred: list[str]) -> str:
     """A C file that includes this header, which may not compile alone. Otherwise the file itself."""
     queue = [name]
     for file in queue:
@@ -103,19 +103,23 @@ def includer(name: str) -> str:
         spellings = [arg for text in (file.removeprefix("src/"), file.removeprefix("tests/"), file) for arg in ("-e", f'#include "{text}"')]
         found = subprocess.run(["git", "grep", "--untracked", "-lzF", *spellings, "--", "*.[ch]"], stdout=subprocess.PIPE, text=True)
         beside = [str(p) for p in Path(file).parent.glob("*.[ch]") if f'#include "{Path(file).name}"' in p.read_text(errors="replace")]
-        queue += [other for other in sorted(beside + found.stdout.split("\0")) if other and other not in queue]
+        others = sorted(beside + found.stdout.split("\0"), key=lambda other: (other not in preferred, other))
+        queue += [other for other in others if other and other not in queue]
     return name
 
 
-def commands(files: list[str], build: Path) -> list[list[str]]:
+def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
     c, python, shell = ([name for name in files if language(name) == wanted] for wanted in ("c", "python", "shell"))
     result = []
     if c:
         flags = CFlags(build)
-        for name in sorted(c, key=os.path.getsize, reverse=True):
-            unit, only = includer(name), []
-            if unit != name:  # report what is found in the header, and nothing else
-                only = ["--header-filter=.*", f"--line-filter={json.dumps([{'name': name}])}", "--checks=-clang-analyzer-*"]
+        by_unit: dict[str, list[str]] = {}  # one run for a C file and the headers that it includes
+        for name in c:
+            by_unit.setdefault(includer(name, files), []).append(name)
+        for unit in sorted(by_unit, key=os.path.getsize, reverse=True):
+            only = ["--header-filter=.*", f"--line-filter={json.dumps([{'name': name} for name in by_unit[unit]])}"]
+            if not analyzer or unit not in by_unit[unit]:
+                only.append("--checks=-clang-analyzer-*")
             result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *only, unit, "--", *TIDY_FLAGS, *flags.of(unit)])
     if python:
         result.append(["flake8", *python])
@@ -143,6 +147,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=Path, default=ROOT / "build/quick", help="the build directory (default: build/quick)")
     parser.add_argument("--list", action="store_true", help="print the files, and lint nothing")
+    parser.add_argument("--no-analyzer", action="store_true", help="omit clang's static analyzer, which takes two thirds of the time")
     parser.add_argument("files", nargs="*", type=Path, help="lint these, whether they are old or new")
     args = parser.parse_args()
     build = args.build.resolve()
@@ -157,7 +162,7 @@ def main() -> int:
         return 0
     failed = 0
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for text in pool.map(findings, commands(files, build)):
+        for text in pool.map(findings, commands(files, build, not args.no_analyzer)):
             print(text, end="", flush=True)
             failed += bool(text)
     print(f"lint: {len(files)} files, {'see the findings above' if failed else 'no findings'}")

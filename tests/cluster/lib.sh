@@ -58,9 +58,13 @@ allow_users() { # allow_users POOL: the first two users may connect and create c
 # --- the system ---
 
 qs() { "$root/quickstart.sh" --dir "$work/sys" --mount "$mnt" --port "$port" "$@"; }
-start_system() { qs --ranks 4 --size 4GiB --no-copy; }
+start_system() {
+	qs --ranks 4 --size 4GiB --no-copy
+	eventually has_replicas 3 # or a test might stop the only one
+}
 dmg() { command dmg -o "$work/sys/etc/daos_control.yml" "$@"; }
 engines() { ps -o pid= --ppid "$(cat "$work/sys/run/daos_server.pid")"; }
+engine_process() { pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$1( |\$)"; }
 signal_engines() { # signal_engines SIGNAL: all that run; waits for one if the server is just restarting them
 	local pids
 	pids=$(eventually engines)
@@ -87,6 +91,20 @@ whole() { # whole POOL: wait until every engine is there and has what it missed
 	cat "$work/query"
 	return 1
 }
+has_replicas() { # has_replicas N: at least so many replicas of the management service vote
+	[ "$(dmg -j pool query tank | jq '.response.svc_reps | length')" -ge "$1" ]
+}
+health_says() { { daos health check || true; } | grep -- "$1"; }
+telemetry_port() { sed -n 's/^telemetry_port: //p' "$work/sys/etc/daos_server.yml"; }
+has_event() { # has_event PATTERN: among the recent events of the status page
+	python3 -c 'import json, sys, urllib.request
+page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1])
+print(*(event["text"] for event in json.load(page)["events"]), sep="\n")' "http://127.0.0.1:$(telemetry_port)/status.json" | grep -- "$1"
+}
+metric() { # metric NAME [PATTERN]: the sum of its samples, or of those whose labels match; 0 if there are none
+	dmg telemetry metrics query -p "$(telemetry_port)" -m "$1" |
+		awk -v pattern="${2:-}" '/^ +(Counter|Gauge) / && $0 ~ pattern { sum += $NF } END { printf "%.0f\n", sum }'
+}
 dispensable() { # all engines, first those without which the management service has a majority: one with a replica, and all without
 	local i with=() others=()
 	for i in "$work"/sys/storage/engine*; do
@@ -110,7 +128,7 @@ without() { # without still|stopped 'ENGINE...' COMMAND...: while these stand st
 	echo "$(date +%T) $how: engines $2"
 	no_rebuilds
 	for i in $2; do
-		pids+=("$(pgrep -P "$(cat "$work/sys/run/daos_server.pid")" -f -- "--fault-domain=/local/rank$i( |\$)")")
+		pids+=("$(engine_process "$i")")
 	done
 	if [ "$how" = still ]; then
 		kill -STOP "${pids[@]}"

@@ -7,10 +7,19 @@ full_tests scrubbed flipped_coded flipped_coded_twice flipped_metadata flipped_i
 long_tests flipped_twice
 
 flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P engines, of groups of K + P; all is read right and made good
-	local pool=$1 class=$2 k=$3 p=$4 m=$work/$1 log=$work/sys/log seconds=4 uuid lost_before group victims rounds flips load line sum i n
+	local pool=$1 class=$2 k=$3 p=$4 m=$work/$1 seconds=4 uuid group victims rounds flips load line sum i n
 	[ "${DAOS_TEST_LONG:-0}" = 0 ] || seconds=30
-	lost() { cat "$log"/engine*.log | grep -cE 'no other copy to repair|no undamaged copy|are lost, more than' || true; }
-	bad() { cat "$log"/engine*.log | grep -c 'checksum mismatch when scrubbed' || true; }
+	passed() { # passed ENGINE N: its scrubbing has ended N passes
+		[ "$(metric daos_scrub_passes_total "rank=$(ranks_of "$1"),.*pool=${pool}[)]")" -ge "$2" ]
+	}
+	scrub_once() { # each victim ends the pass that is under way, and one more
+		local passes victim
+		for victim in "${victims[@]}"; do
+			passes=$(metric daos_scrub_passes_total "rank=$(ranks_of "$victim"),.*pool=${pool}[)]")
+			eventually passed "$victim" $((passes + 2))
+		done
+	}
+	bad() { metric daos_scrub_errors_total "pool=${pool}[,)]"; }
 	forget() { for i in "${victims[@]}"; do without stopped "$i" true; whole "$pool"; done; } # or reads would come from their caches
 	stripes() { fio --name=k --rw=write --bs=$((k * 65536)) --size=$(($1 * k * 65536)) --verify=crc32c --verify_state_save=0 "${@:2}"; }
 	same() {
@@ -28,7 +37,6 @@ flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P 
 		--dir-oclass="RP_$((p + 1))G1" "$pool" c
 	mkdir -p "$m"
 	dfuse -m "$m" --pool "$pool" --cont c --disable-caching
-	lost_before=$(lost) # by tests before this one, in pools without copies
 
 	# a stripe is a chunk, and is written at once: nothing is merged or folded, so it stays where it is
 	rm -f "$work/known"
@@ -54,11 +62,14 @@ flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P 
 	python3 "$root/tests/cluster/flips.py" check "$work/sys" "$uuid" "$work/flips"
 	for i in $(seq 30); do # until passes find nothing more
 		n=$(bad)
-		sleep 4
+		scrub_once
 		[ "$(bad)" -ne "$n" ] || break
 	done
-	grep -ho 'checksum mismatch when [a-z]*\|damaged, [a-z ]*' "$log"/engine*.log | sort | uniq -c
 	[ "$(bad)" -eq "$n" ]
+	for i in "${victims[@]}"; do # they count from their last start
+		[ "$(metric daos_checksum_repairs_total "rank=$(ranks_of "$i")[,)]")" -gt 0 ]
+		[ "$(metric daos_checksum_losses_total "rank=$(ranks_of "$i")[,)]")" -eq 0 ]
+	done
 	dmg pool set-prop "$pool" scrub:off
 
 	forget
@@ -72,7 +83,6 @@ flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P 
 		without stopped "$i" same
 		whole "$pool"
 	done
-	[ "$(lost)" -eq "$lost_before" ]
 	unmount "$m"
 	dmg pool destroy --recursive "$pool"
 }

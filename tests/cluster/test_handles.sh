@@ -181,7 +181,7 @@ dead_node() {
 	kill -KILL "$agent"
 	end dead
 	eventually as_user daos container destroy tank dead
-	grep 'has not renewed its lease for 5 s' "$work"/sys/log/engine*.log
+	eventually has_event 'has not renewed its lease for 5 s'
 	has_handles silent 1
 	stores silent DER_SUCCESS
 	agent_start fourth

@@ -7,7 +7,6 @@ full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 
 conf=$work/sys/etc/daos_server.yml
-telemetry_port() { sed -n 's/^telemetry_port: //p' "$conf"; }
 sum() { # sum METRIC [LABEL=VALUE]...: of the samples with these labels; PORT chooses another port
 	local rows label
 	rows=$(dmg telemetry metrics query -p "${PORT:-$(telemetry_port)}" -m "$1" | grep -E '^ +(Counter|Gauge|Sample Count) ')

@@ -20,7 +20,7 @@ kill_all_engines() { # kill -9 of every engine during a copy: it finishes, and n
 	done
 	wait $pid
 	diff -r --no-dereference "$tree" "$mnt/killed"
-	grep -hm 1 'recovered in [0-9]* ms, from [0-9]* KiB of its log' "$work"/sys/log/engine*.log
+	[ "$(metric daos_engine_restarts_total)" -ge 4 ]
 }
 
 kill_system() { # kill -9 of server and engines during a copy: the files are sound before and after recovery
@@ -48,17 +48,15 @@ kill_system() { # kill -9 of server and engines during a copy: the files are sou
 }
 
 killed_engine_noticed() { # an engine that is killed and not restarted at once is off the map before its lease has run out
-	local conf=$work/sys/etc/daos_server.yml leader log rank
+	local conf=$work/sys/etc/daos_server.yml leader engine=0
 	qs --stop
 	echo 'engine_auto_restart_min_delay: 10' >>"$conf"
 	qs --no-copy
 	whole tank
-	leader=$(daos pool query tank | grep -o 'leader=[0-9]*') # an election would take its own time
-	log=$(grep -L "joined as rank ${leader#*=}\$" "$work"/sys/log/engine*.log | head -n 1)
-	kill -9 "$(pgrep -f -- "--log-file=$log")"
-	until daos pool query tank | grep -q 'disabled=1'; do sleep 0.05; done
-	rank=$(sed -n 's/.*joined as rank //p' "$log" | tail -n 1)
-	eventually grep "rank $rank is away: .*its process has ended" "$work"/sys/log/engine*.log
+	leader=$(dmg -j pool query tank | jq .response.svc_ldr)
+	[ "$(ranks_of 0)" != "$leader" ] || engine=1 # an election would take its own time
+	kill -9 "$(engine_process $engine)"
+	eventually has_event "rank $(ranks_of $engine) is .*its process has ended"
 	sed -i '$d' "$conf"
 	qs --stop
 	qs --no-copy

@@ -63,11 +63,8 @@ wipe() { # wipe ENGINE...: stops them and empties their storage
 rank_nr() { cat "$work/rank_nr"; }
 members() { dmg -j system query | grep -c "\"state\": \"$1\""; }
 all_joined() { [ "$(members joined)" = "$(rank_nr)" ]; }
-five_replicas() { # of the management service, by the logs
-	local added removed
-	added=$(cat "$work"/sys/log/engine*.log | grep -c 'is a replica now')
-	removed=$(cat "$work"/sys/log/engine*.log | grep -c 'replica .* is removed' || true)
-	[ $((1 + added - removed)) -ge 5 ]
+five_replicas() { # of the management service; one whose storage was wiped is listed until the leader has removed it
+	has_replicas 5 && [ "$(dirname "$storage"/engine*/scm/ms* | sort -u | wc -l)" -ge 5 ]
 }
 
 missing_file() { # a target without its data file answers nothing until it is replaced, and then gets its data back
@@ -82,7 +79,7 @@ missing_file() { # a target without its data file answers nothing until it is re
 	intact partial RP_3G1
 	shows partial 'Data redundancy: degraded'
 	dmg pool query-targets partial --rank="$rank" | grep 'state down'
-	grep -q "storage format --replace" "$work/sys/log/engine3.log"
+	eventually health_says "storage format --replace"
 	dmg storage format --replace | grep 'formatted 1 damaged targets'
 	whole partial
 	without stopped '4 5' intact partial RP_3G1

@@ -81,7 +81,7 @@ wiped_first_server() {
 	make_nodes srv1 srv2
 	configure_site '' srv1 srv2
 	start_server srv1 --auto-format
-	eventually grep -q "storage is empty, and srv2 does not answer" "$(log_of srv1 daos_server)"
+	eventually says "storage is empty, and srv2 does not answer" on srv1 dmg -l srv1 system query -v
 	start_server srv2 --auto-format
 	eventually joined srv1 2
 	on srv1 dmg system stop

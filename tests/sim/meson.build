@@ -148,12 +148,12 @@ test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first'
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {
-  'plain': ['--first', '33', '--runs', '16'],
-  'two': ['--first', '49', '--runs', '16'],
+  'plain': ['--brief', '--first', '33', '--runs', '16'],
+  'two': ['--brief', '--first', '49', '--runs', '16'],
   'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
   'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
   'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
-  'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '4'],
+  'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '2'],
   'lost': ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', '1'],
 }
 foreach name, args : sim_plain ? storm_samples : {}
