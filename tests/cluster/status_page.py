@@ -83,7 +83,7 @@ def rules_and_panels_name_real_metrics():
 def a_stopped_rank():
     dmg("system", "stop", "--ranks=3")
     await_all(page_stopped=page_says("Rank 3 is stopped"), alert_stopped=lambda: engines_down() == ["3"])
-    await_all(page_degraded=page_says("Pool tank is degraded"), event=lambda: "rank 3 is away" in page.texts("#events")[0])
+    await_all(page_degraded=page_says("Pool tank is degraded"), event=lambda: "rank 3 is down" in page.texts("#events")[0])
     dmg(*page.texts("#problems code")[0].split()[1:])
     await_health()
 

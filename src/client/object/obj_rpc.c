@@ -22,6 +22,9 @@
 enum {
 	BACKOFF_MIN_MS = 5,
 	BACKOFF_MAX_MS = 1000,
+	/* For as long as it may take to mark a rank down, the pause stays shorter. */
+	FAILOVER_MS = 6000,
+	BACKOFF_FAILOVER_MS = 320,
 	WAIT_LOG_FIRST_MS = 2000,
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
@@ -403,7 +406,8 @@ attempt_pause(struct attempt *at, int rc)
 			  (double)(now - at->begin_ns) / 1e9, ERR_P(rc));
 		at->log_ns = now + WAIT_LOG_NEXT_MS * 1000000ull;
 	}
-	if (at->backoff_ms < BACKOFF_MAX_MS)
+	if (at->backoff_ms <
+	    (now - at->begin_ns < FAILOVER_MS * 1000000ull ? BACKOFF_FAILOVER_MS : BACKOFF_MAX_MS))
 		at->backoff_ms *= 2;
 	return op_sleep(r->op, ns / 2 + env_rand_below(xs_env(xs), ns / 2 + 1));
 }
@@ -498,7 +502,7 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 		if (rc2 != 0)
 			return rc2;
 		/* With a new map there is a new place to try at once. */
-		if (rc == -DER_STALE && atomic_load(&r->obj->cont->pool->map_ver) > at->map_ver)
+		if (atomic_load(&r->obj->cont->pool->map_ver) > at->map_ver)
 			return 0;
 		return attempt_pause(at, rc);
 	default:

@@ -767,32 +767,6 @@ close_event(struct rnode *node, struct rnode_ev *ev)
 	call_end(container_of(ev, struct call, ev), 0);
 }
 
-struct transfer {
-	struct call call;
-	struct raft_transfer req;
-};
-
-static void
-transfer_done(struct raft_transfer *req)
-{
-	struct transfer *t = req->data;
-
-	call_end(&t->call, 0);
-}
-
-static void
-transfer_event(struct rnode *node, struct rnode_ev *ev)
-{
-	struct transfer *t = container_of(ev, struct transfer, call.ev);
-	int rv = RAFT_NOTLEADER;
-
-	t->req.data = t;
-	if (!node->closing && node->ready && node->raft.leader_state.promotee_id == 0)
-		rv = raft_transfer(&node->raft, &t->req, 0, transfer_done);
-	if (rv != 0)
-		call_end(&t->call, rnode_err(rv));
-}
-
 static void
 node_free(struct rnode *node)
 {
@@ -811,18 +785,10 @@ node_free(struct rnode *node)
 void co_fn
 rnode_stop_begin(struct rnode *node)
 {
-	struct transfer t = {0};
 	struct call c = {0};
 
-	if (node->ready && !is_alone(node)) {
-		/* 0.22 waits without end for a successor that has died. Closing ends the request.
-		 */
-		t.call.node = node;
-		co_future_init(&t.call.done);
-		rnode_post(node, &t.call.ev, transfer_event);
-		co_future_wait(&t.call.done,
-			       xs_now_fresh_ns(node->xs) + 2000000ull * node->conf.election_ms);
-	}
+	if (!is_alone(node))
+		rnode_hand_over(node, 0);
 	call_run(node, &c, close_event);
 }
 
@@ -870,6 +836,7 @@ rnode_start(const struct rnode_conf *conf, struct rnode **ret_node)
 	co_waitq_init(&node->writer_wq);
 	co_waitq_init(&node->idle_wq);
 	co_waitq_init(&node->ack_wq);
+	co_waitq_init(&node->transfer.wq);
 	co_future_init(&node->loop_done);
 	xs_timer_init(&node->tick, on_tick, node);
 	rnode_io_init(node);

@@ -69,6 +69,10 @@ int co_fn rnode_format(struct xs *xs, struct dev_dir *dir, const char *prefix,
 int co_fn rnode_peek(struct xs *xs, struct dev_dir *dir, const char *prefix, uint64_t *ret_id);
 /* -DER_NONEXIST: not formatted. */
 int co_fn rnode_start(const struct rnode_conf *conf, struct rnode **ret_node);
+/* A leader asks this voter (0: any) to take over, and waits for two election timeouts at most. */
+void co_fn rnode_hand_over(struct rnode *node, uint64_t id);
+/* The process of this replica has ended. If it was the leader, an election begins at once. */
+void rnode_peer_died(struct rnode *node, uint64_t id);
 /* Hands leadership over if it can and ends every call under way with -DER_NOTLEADER, as every later
  * one; the node stays valid. */
 void co_fn rnode_stop_begin(struct rnode *node);

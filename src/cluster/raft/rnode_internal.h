@@ -171,6 +171,15 @@ struct rnode {
 	bool changing; /* a change of members is under way */
 	uint64_t epoch;
 	struct co_waitq ack_wq;
+	struct { /* rnode_handover.c */
+		struct rnode_ev ev;
+		struct raft_transfer req;
+		uint64_t to;
+		bool busy;
+		struct co_waitq wq;
+	} transfer;
+	struct rnode_ev died_ev;
+	uint64_t died_id; /* not 0 while died_ev is queued */
 };
 
 /* rnode.c */

@@ -46,6 +46,8 @@ enum {
 #define RPC_PING_FIRST_NS  (250 * MSEC)
 #define RPC_PING_EVERY_NS  (1 * SEC)
 #define RPC_PING_DEAD_NS   (3 * SEC)
+#define RPC_HASTY_FOR_NS   (2500 * MSEC)
+#define RPC_HASTY_DEAD_NS  (150 * MSEC)
 #define RPC_BLOCKED_NS     (1 * SEC)
 #define RPC_RETRY_MIN_NS   (100000ull)
 #define RPC_RETRY_MAX_NS   (10 * MSEC)
@@ -164,6 +166,7 @@ struct rpc_peer {
 	uint64_t heard_ns;       /* last time anything came from it */
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */
+	uint64_t given_up_ns;    /* first time for its silence since it was last heard, 0 = none */
 	uint64_t ping_seq;
 	bool ping_now;     /* something looks wrong: do not wait for the usual time */
 	uint64_t probe_ns; /* next probe, 0 = not in a quiet period */

@@ -14,7 +14,9 @@
  *    that the peer does not know: their request or reply was lost with a connection, they end with
  *    -DER_UNREACH instead of waiting for their deadline;
  *  - a peer from which nothing comes for 3 s after a ping is given up;
- *  - so is one that cannot be connected to for 1 s.
+ *  - in the 2.5 s after that, it gets only 0.4 s for each new call. Its callers would else wait for
+ *    another 3 s, just when a new pool map is due;
+ *  - a peer that cannot be connected to for 1 s is given up too.
  * A packet from a new incarnation ends all calls to the old one.
  */
 #define LOG_FACILITY "rpc"
@@ -496,6 +498,7 @@ void
 rpc_peer_heard(struct rpc_peer *peer)
 {
 	peer->heard_ns = xs_now_ns(peer->ep->xs);
+	peer->given_up_ns = 0;
 	peer->ping_silent_ns = 0;
 	peer->probe_ns = 0;
 	peer->doubt = false;
@@ -600,6 +603,8 @@ peer_probe(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 static bool
 peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 {
+	bool hasty = peer->given_up_ns != 0 && now - peer->given_up_ns < RPC_HASTY_FOR_NS;
+	uint64_t dead_ns = hasty ? RPC_HASTY_DEAD_NS : RPC_PING_DEAD_NS;
 	struct rpc_call_state *oldest;
 	uint64_t quiet_ns;
 	uint64_t ping_ns;
@@ -613,16 +618,19 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 		*next = earlier(*next, quiet_ns + RPC_PROBE_FIRST_NS);
 	}
 	if (peer->ping_silent_ns != 0) {
-		if (now - peer->ping_silent_ns >= RPC_PING_DEAD_NS)
+		if (now - peer->ping_silent_ns >= dead_ns) {
+			if (peer->given_up_ns == 0)
+				peer->given_up_ns = now;
 			return true;
-		*next = earlier(*next, peer->ping_silent_ns + RPC_PING_DEAD_NS);
+		}
+		*next = earlier(*next, peer->ping_silent_ns + dead_ns);
 	}
 	ping_ns = oldest->sent_ns + RPC_PING_FIRST_NS;
-	if (ping_ns < peer->ping_ns + RPC_PING_EVERY_NS)
+	if (ping_ns < peer->ping_ns + RPC_PING_EVERY_NS && !(hasty && peer->ping_silent_ns == 0))
 		ping_ns = peer->ping_ns + RPC_PING_EVERY_NS;
 	if (peer->ping_now || now >= ping_ns) {
 		peer_ping(peer, now);
-		ping_ns = now + RPC_PING_EVERY_NS;
+		ping_ns = now + earlier(RPC_PING_EVERY_NS, dead_ns);
 	}
 	*next = earlier(*next, ping_ns);
 	return false;

@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
-#include "server/engine/engine_internal.h"
+#include "server/engine/life.h"
 #include "server/rebuild/move.h"
 
 enum {
@@ -428,7 +428,7 @@ map_push(struct rpc_in *in, void *arg)
 		eng__map_push_req__free_unpacked(req, NULL);
 }
 
-static void
+static void co_fn
 stop(struct rpc_in *in, void *arg)
 {
 	Eng__StopReq *req = request_of(in, &eng__stop_req__descriptor);
@@ -439,7 +439,9 @@ stop(struct rpc_in *in, void *arg)
 	if (req == NULL)
 		return;
 	force = req->force;
+	e->end_planned |= req->service_stops;
 	eng__stop_req__free_unpacked(req, NULL);
+	life_hand_over(e);
 	if (e->conf.on_stop != NULL)
 		e->conf.on_stop(force, e->conf.cb_arg);
 }

@@ -86,6 +86,8 @@ struct engine_conf {
  * the engine. Not from inside a coroutine.
  */
 int engine_start(const struct engine_conf *conf, struct engine **ret_engine);
+/* Before a planned engine_stop(): the other ranks take over at once. Not from inside a coroutine. */
+void engine_hand_over(struct engine *engine);
 /* Finishes requests under way (or ends them when their edges failed), closes pools, joins the
  * threads. */
 void engine_stop(struct engine *engine);

@@ -105,6 +105,9 @@ struct engine {
 	bool down;           /* a map has this rank as away */
 	bool has_peers;      /* one of its pools has other ranks */
 	bool withdrawn;      /* for a device: it neither joins nor sends heartbeats */
+	bool end_planned;    /* it hands over, or the whole service stops */
+	bool left;           /* it has handed over, and takes no lease any more */
+	bool service_needs_server; /* as the last heartbeat's answer said */
 	bool snaps_complete; /* the targets know all snapshots */
 	uint64_t hold_ns;    /* monotonic: last step of taking a snapshot; 0 = no hold is left */
 	uint8_t cap_key[CAP_KEY_BYTES];

@@ -299,11 +299,11 @@ join_once(struct engine *e)
 	return rc;
 }
 
-/* Waits while the engine is withdrawn. False: it is stopping. */
+/* Waits while the engine is withdrawn, or has handed over. False: it is stopping. */
 static bool co_fn
 in_service(struct engine *e)
 {
-	while (e->withdrawn && !e->stopping)
+	while ((e->withdrawn || e->left) && !e->stopping)
 		life_sleep(e, xs_now_ns(e->sys) + HEARTBEAT_MS * 1000000ull);
 	return !e->stopping;
 }
@@ -377,7 +377,8 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		return BEAT_FAILED;
 	silent_ns = rep->silent_s * 1000000000ull;
 	atomic_store(&e->all_heard_ns, silent_ns < sent_ns ? sent_ns - silent_ns : 0);
-	if (!e->stopping)
+	e->service_needs_server = rep->needs_server;
+	if (!e->stopping && !e->left)
 		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
 	return BEAT_OK;
 }
@@ -395,6 +396,7 @@ beat_once(struct engine *e)
 	req.rank = e->sb->rank;
 	req.incarnation = e->incarnation;
 	req.sys_version = e->sys_version;
+	req.no_lease = atomic_load(&e->lease_until_ns) <= sent_ns;
 	req.release = release_own();
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,

@@ -30,6 +30,9 @@ int co_fn life_set_clock(struct engine *e);
 /* For engine_helper(): sets e->withdrawn while a device hangs or keeps failing. */
 void co_fn life_watch_devices(void *arg);
 
+/* --- handover.c --- */
+void co_fn life_hand_over(struct engine *e);
+
 /* --- heartbeat.c --- */
 
 bool co_fn life_join(struct engine *e);

@@ -555,6 +555,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		while ((sig = follow_server(engine, o->ms_fd, signals)) == SIGHUP)
 			log_file_reopen();
 		log_note("stopping (%s)", strsignal(sig));
+		engine_hand_over(engine);
 		engine_stop(engine);
 	}
 	dev_dir_close(nvme);

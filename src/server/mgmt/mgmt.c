@@ -335,12 +335,23 @@ reply_hint(struct mgmt *mgmt, struct rpc_in *in)
 	arena_fini(&arena);
 }
 
+/* Writers may be waiting for an engine that has no lease. */
+static bool
+may_wait(const struct ms_req *req)
+{
+	return (req->row->flags & MS_LAZY) != 0 &&
+	       !(req->row->opc == OPC_MS_HEARTBEAT &&
+		 ((const Mgmt__HeartbeatReq *)req->msg)->no_lease);
+}
+
 /* A repetition of what the leader says about itself: did it lead all the time? */
 static int co_fn
 handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req, const struct rpc_in *in)
 {
 	int rc;
 
+	if (!mgmt->leading && row->opc == OPC_MS_RANK_DIED)
+		ms_follower_hears_of_end(mgmt, req->msg);
 	if (!mgmt->leading || mgmt->failed_rc != 0)
 		return -DER_NOTLEADER;
 	if (!mgmt->st->inited)
@@ -354,7 +365,7 @@ handle(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req, const st
 	if (rc != 0)
 		return rc;
 	if ((row->flags & MS_READ) != 0) {
-		rc = ms_confirm(mgmt, (row->flags & MS_LAZY) != 0);
+		rc = ms_confirm(mgmt, may_wait(req));
 		if (rc != 0)
 			return -DER_NOTLEADER;
 	}

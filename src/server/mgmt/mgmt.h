@@ -54,6 +54,8 @@ int co_fn mgmt_start_member(const struct mgmt_conf *conf, uint64_t raft_id,
 			    struct mgmt **ret_mgmt);
 /* Hands leadership over if possible. Afterwards OPC_MS_* is answered from the hints. */
 void co_fn mgmt_stop(struct mgmt *mgmt);
+/* A leader passes the leadership to another replica, and goes on as a follower. True: it has. */
+bool co_fn mgmt_hand_over(struct mgmt *mgmt);
 bool mgmt_is_leader(const struct mgmt *mgmt);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
 /* The replica ended by itself (its disk failed): stop it. */

@@ -34,8 +34,6 @@ enum {
 	/* After the last word from a rank it has no lease any more, its clock being a little slow.
 	 */
 	MS_GONE_MS = LEASE_MS + LEASE_MS / 10,
-	/* A rank whose process ended is given this long to be back: its supervisor restarts it. */
-	MS_DIED_MS = 1500,
 	/* Attempts at changes that a rank took no part in began at most this long before the
 	 * service heard of it last (server/dtx: DTX_AGE_MS), clocks that differ included. */
 	MS_LACKS_MS = 20000,
@@ -54,6 +52,7 @@ struct beat {
 	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
 	uint64_t incarnation;           /* ... this one, the last that was heard of */
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
+	bool left;                      /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
 };
 
@@ -252,6 +251,14 @@ uint32_t ms_silent_s(struct mgmt *mgmt);
 void ms_map_spread(struct mgmt *mgmt, const uuid_t pool);
 /* The same for all pools that a rank has targets in. */
 void ms_maps_spread(struct mgmt *mgmt, uint32_t rank);
+
+/* --- handover.c ------------------------------------------------------------------------------ */
+/* Would the service lose its majority if the server of this rank stopped? */
+bool ms_needs_server_of(const struct mgmt *mgmt, const struct st_rank *rank);
+/* Has an administrator stopped so many replicas that no majority is left? */
+bool ms_has_stopped_majority(const struct mgmt *mgmt);
+/* A report that is meant for the leader may be about the leader. */
+void ms_follower_hears_of_end(struct mgmt *mgmt, const Mgmt__RankDiedReq *msg);
 
 /* --- lease.c --------------------------------------------------------------------------------- */
 /* Leader's background: leases of client nodes expire, orphaned handles are closed. */

@@ -2,11 +2,10 @@
  * Ranks that are gone, as the leader sees them.
  *
  * A rank may be put DOWN only when it cannot answer a client any more: its lease has run out, which
- * is MS_GONE_MS after it was last heard of, or its supervisor has reaped its process. In the second
- * case it gets a moment to be back, because supervisors restart what they reap, and a map that
- * changes costs everybody more than waiting that long. From the moment it is decided until the
- * command was applied or failed, the rank's heartbeats and joins are sent away: an answer would
- * extend its lease without telling it of the map that is about to be made.
+ * is MS_GONE_MS after it was last heard of, or it is known to have ended (handover.c). From the
+ * moment it is decided until the command was applied or failed, the rank's heartbeats and joins are
+ * sent away: an answer would extend its lease without telling it of the map that is about to be
+ * made.
  *
  * A new leader does not know when it heard of a rank last: it waits as if that had been the moment
  * it began to lead, and says with the command that the epoch from which the rank lacks changes is
@@ -161,9 +160,8 @@ static uint64_t
 gone_at(const struct beat *b)
 {
 	uint64_t silent = b->heard_ns + MS_GONE_MS * 1000000ull;
-	uint64_t died = b->died_ns + MS_DIED_MS * 1000000ull;
 
-	return b->died_ns != 0 && died < silent ? died : silent;
+	return b->died_ns != 0 && b->died_ns < silent ? b->died_ns : silent;
 }
 
 bool
@@ -172,6 +170,14 @@ ms_rank_gone(struct mgmt *mgmt, uint32_t rank)
 	const struct beat *b = ms_beat(mgmt, rank, false);
 
 	return b != NULL && b->heard_ns != 0 && gone_at(b) <= xs_now_fresh_ns(mgmt->xs);
+}
+
+static const char *
+cause_of(const struct beat *b)
+{
+	if (b->died_ns == 0)
+		return "its lease has expired";
+	return b->left ? "it was stopped" : "its process has ended";
 }
 
 static int co_fn
@@ -183,7 +189,7 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 	uint64_t back = (uint64_t)MS_LACKS_MS * 1000000 * HLC_UNITS_PER_NS;
 	uint64_t since;
 	uint64_t changed = 0;
-	bool reaped = gone_at(b) < b->heard_ns + MS_GONE_MS * 1000000ull;
+	const char *cause = cause_of(b);
 	Ms__Cmd cmd;
 	int rc;
 
@@ -206,8 +212,8 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 		b->going = false;
 	if (rc != 0)
 		return rc;
-	log_note("rank %u is away: DOWN in the maps of %lu pools; %s", rank, (unsigned long)changed,
-		 reaped ? "its process has ended" : "its lease has expired");
+	log_note("rank %u is down in %lu pool%s: %s", rank, (unsigned long)changed,
+		 changed == 1 ? "" : "s", cause);
 	if (changed != 0)
 		ms_maps_spread(mgmt, rank);
 	return 0;
@@ -267,33 +273,6 @@ ms_watch(void *arg)
 }
 
 /* --- requests -------------------------------------------------------------------------------- */
-
-int co_fn
-svc_rank_died(struct mgmt *mgmt, struct ms_req *req)
-{
-	const Mgmt__RankDiedReq *msg = req->msg;
-	const struct st_rank *rank;
-	struct beat *b;
-	int rc = ms_confirm(mgmt, false);
-
-	if (rc != 0)
-		return -DER_NOTLEADER;
-	rank = state_rank(mgmt->st, msg->rank);
-	if (rank == NULL)
-		return -DER_NONEXIST;
-	b = ms_beat(mgmt, rank->rank, true);
-	if (b == NULL)
-		return -DER_NOMEM;
-	/* Another process of the rank may have joined already. */
-	if (rank->incarnation == msg->incarnation && b->died_ns == 0) {
-		b->died_ns = xs_now_fresh_ns(mgmt->xs);
-		if (b->heard_ns == 0)
-			b->heard_ns = b->died_ns;
-		log_note("rank %u: its process has ended", rank->rank);
-		co_waitq_wake_all(&mgmt->watch_wq);
-	}
-	return 0;
-}
 
 /* Nothing was decided without the target's word while it counted as working. */
 static int co_fn
@@ -355,7 +334,7 @@ svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 			 : ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
 		return rc;
-	log_note("rank %u, target %u: its part of a pool is lost, and fetched anew", msg->rank,
+	log_note("rank %u, target %u: its part of a pool is lost, and is rebuilt", msg->rank,
 		 msg->index);
 	ms_map_spread(mgmt, pool);
 	rep->map_version = (uint32_t)version;
@@ -381,7 +360,7 @@ svc_caught_up(struct mgmt *mgmt, struct ms_req *req)
 	cmd.number = msg->up_ver;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
-		log_note("rank %u has caught up", msg->rank);
+		log_note("rank %u has finished its resync", msg->rank);
 		ms_map_spread(mgmt, pool);
 	}
 	return rc;

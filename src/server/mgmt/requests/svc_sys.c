@@ -426,6 +426,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
 	rep->lease_ms = LEASE_MS;
+	rep->needs_server = ms_needs_server_of(mgmt, rank);
 	rep->features = mgmt->st->features;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
 	rep->silent_s = ms_silent_s(mgmt);
@@ -616,6 +617,7 @@ stop_ranks(void *arg)
 	Eng__StopReq msg = ENG__STOP_REQ__INIT;
 
 	msg.force = s->force;
+	msg.service_stops = ms_has_stopped_majority(mgmt);
 	ms_fanout(mgmt, OPC_ENG_STOP, &msg.base, NULL, s->answers, s->nr, MS_ENGINE_CALL_MS);
 	if (s->self_too)
 		ms_engine_call(mgmt, s->self, OPC_ENG_STOP, &msg.base, NULL, NULL,
