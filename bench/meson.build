@@ -13,6 +13,7 @@ executable('dfs_stream', 'dfs_stream.c', 'phase.c', include_directories: inc, de
 executable('intercept_dfs', 'intercept_io.c', 'intercept_dfs.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('intercept_posix', 'intercept_io.c', 'intercept_posix.c', 'phase.c')
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('obj_pause', 'obj_pause.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_tx', 'obj_tx.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('vos_bench', 'vos_bench.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)

@@ -15,6 +15,7 @@ GROUPS = {
     "scale": "thousands of targets in the simulator, and the memory of a real engine with 32",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
     "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",
+    "failover": "the longest pause of a writer on three replicas while one of five servers fails",
 }
 
 

@@ -1,0 +1,126 @@
+"""How long a writer on three replicas pauses when one of five servers fails, and when it returns."""
+import json
+import os
+import random
+import signal
+import subprocess
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from .cluster import CLIENT, FABRIC_PORT, Cluster, wait_for
+from .procs import Failed, own_child
+from .system import end_process
+from .table import Limit
+
+GROUP, POOL, CONT, SERVER_NR = "failover", "bench", "replicas", 5
+WRITES_AFTER = 100  # a fault has taken its full effect when so many writes have passed since
+RETURN_GOAL_S = 1.0
+
+
+@dataclass
+class Fault:
+    name: str
+    strike: Callable[[int], object]
+    mend: Callable[[int], object]
+    goal_s: float
+    leader_goal_s: float
+
+
+class Failover:
+    def __init__(self, bench: Any) -> None:
+        self.bench = bench
+        self.cluster = Cluster(bench.args.prefix, os.path.join(bench.scratch, GROUP), SERVER_NR)
+        self.writer: subprocess.Popen[str] | None = None
+
+    def faults(self) -> list[Fault]:
+        c = self.cluster
+
+        def restart(rank: int) -> None:
+            c.procs[f"s{rank}"].wait()
+            c.start_server(rank)
+
+        def both_ways(rank: int, match: str = "") -> None:
+            c.lose(f"iifname s{rank} {match}", f"oifname s{rank} {match}")
+
+        def part(rank: int) -> None:
+            other = next(r for r in range(SERVER_NR - 1, -1, -1) if r not in (rank, c.leader()))
+            c.lose(f"iifname s{rank} oifname s{other}", f"iifname s{other} oifname s{rank}")
+
+        def heal(_rank: int) -> None:
+            c.heal()
+
+        return [
+            Fault("dmg system stop", lambda r: c.dmg("system", "stop", f"--ranks={r}"),
+                  lambda r: c.dmg("system", "start", f"--ranks={r}"), 0.2, 0.2),
+            Fault("SIGTERM to the server", lambda r: c.procs[f"s{r}"].terminate(), restart, 0.2, 0.2),
+            Fault("engine killed", lambda r: c.signal_engine(r, signal.SIGKILL), lambda r: None, 0.3, 1),
+            Fault("server killed", lambda r: c.signal_machine(r, signal.SIGKILL), restart, 4, 5.5),
+            Fault("server frozen", lambda r: c.signal_machine(r, signal.SIGSTOP),
+                  lambda r: c.signal_machine(r, signal.SIGCONT), 4, 5.5),
+            Fault("server cut off", both_ways, heal, 4, 5.5),
+            Fault("two servers parted", part, heal, 15, 15),
+            Fault("large frames lost", lambda r: both_ways(r, "meta length gt 1200"), heal, 15, 15),
+            Fault("a target's port blocked", lambda r: c.lose(f"oifname s{r} tcp dport {FABRIC_PORT + 1}"), heal, 15, 15),
+        ]
+
+    def longest_write(self, least_writes: int) -> float:
+        """Since the last call, and until so many more writes have ended."""
+        assert self.writer and self.writer.stdout and self.writer.stderr
+        longest, writes = 0.0, -1
+        while writes < least_writes:
+            print(file=self.writer.stdin, flush=True)
+            line = self.writer.stdout.readline()
+            if not line:
+                raise Failed(self.writer.stderr.read().strip()[-300:] or "the writer ended")
+            report = json.loads(line)
+            longest = max(longest, report["longest_s"])
+            writes = 0 if writes < 0 else writes + report["writes"]
+            time.sleep(0.1)
+        return longest
+
+    def once(self, fault: Fault, of_leader: bool) -> tuple[float, float, float]:
+        """The longest write before the fault, during it, and when the server returns."""
+        leader = self.cluster.leader()
+        rank = leader if of_leader else random.choice([r for r in range(SERVER_NR) if r != leader])
+        self.longest_write(0)
+        time.sleep(1 + random.random() / 2)  # at any moment between two heartbeats
+        before = self.longest_write(0)
+        fault.strike(rank)
+        try:
+            during = self.longest_write(WRITES_AFTER)
+        finally:
+            fault.mend(rank)
+        wait_for("the return of the server", self.cluster.is_healthy)
+        return before, during, self.longest_write(WRITES_AFTER)
+
+    def measure(self, fault: Fault, of_leader: bool, name: str) -> None:
+        before, during, back = map(max, zip(*(self.once(fault, of_leader) for _ in range(self.bench.args.repeat))))
+        limit = Limit("the longest write without a fault", before, less=True)
+        self.bench.table.add(GROUP, name, during, "s", limit, goal=fault.leader_goal_s if of_leader else fault.goal_s)
+        self.bench.table.add(GROUP, name + ", return", back, "s", limit, goal=RETURN_GOAL_S)
+
+    def start(self) -> None:
+        c = self.cluster
+        c.start()
+        c.dmg("pool", "create", "--size=3GiB", "--tier-ratio=10,90", "--properties=self_heal:exclude", POOL)
+        c.call("daos", "container", "create", "--properties=rd_fac:1", POOL, CONT)
+        self.writer = subprocess.Popen(c.inside(CLIENT) + [self.bench.tool("obj_pause"), POOL, CONT], stdin=subprocess.PIPE,
+                                       stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                                       env=dict(c.env, D_LOG_FILE=c.path("writer.log")), preexec_fn=own_child)
+        self.longest_write(WRITES_AFTER)
+
+    def run(self) -> None:
+        try:
+            self.start()
+            for fault in self.faults():
+                for of_leader in False, True:
+                    name = fault.name + (", the leader" if of_leader else "")
+                    self.bench.attempt(GROUP, name, lambda f=fault, lead=of_leader, n=name: self.measure(f, lead, n))
+        except Failed as e:
+            self.bench.table.fail(GROUP, "five servers", e)
+        finally:
+            if self.writer:
+                end_process(self.writer, 1)
+            self.cluster.stop()
