@@ -83,7 +83,8 @@ main(int argc, char **argv)
 	for (int i = 0; i < OBJECT_NR; i++) {
 		daos_obj_id_t oid = {.lo = 1 + (uint64_t)i};
 
-		check(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0, 0), "id");
+		check(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0, 0),
+		      "id");
 		check(daos_obj_open(coh, oid, DAOS_OO_RW, &oh[i], NULL), "object");
 	}
 	write_until_end_of_input(oh);

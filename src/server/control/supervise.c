@@ -65,6 +65,8 @@ struct sup {
 	int changed_fd;
 	struct child *children;
 	uint32_t nr;
+	char replicas[SUP_REPLICA_MAX][RPC_URI_MAX]; /* under the lock */
+	uint32_t replica_nr;
 	uint32_t telling_nr; /* threads in on_died(); under the lock */
 	bool stopping;
 };
@@ -345,6 +347,14 @@ status_line(struct sup *sup, struct child *c, const char *line)
 	pthread_mutex_lock(&sup->lock);
 	if (strncmp(line, "uri ", 4) == 0) {
 		snprintf(c->pub.uri, sizeof(c->pub.uri), "%s", line + 4);
+	} else if (strncmp(line, "replica ", 8) == 0) {
+		char *uri;
+		unsigned long at = strtoul(line + 8, &uri, 10);
+
+		if (at < SUP_REPLICA_MAX && *uri == ' ') {
+			snprintf(sup->replicas[at], RPC_URI_MAX, "%s", uri + 1);
+			sup->replica_nr = (uint32_t)at + 1;
+		}
 	} else if (strncmp(line, "incarnation ", 12) == 0) {
 		c->incarnation = strtoull(line + 12, NULL, 10);
 	} else if (sscanf(line, "state %u %u", &state, &rank) == 2) {
@@ -845,6 +855,18 @@ sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine)
 	if (sup->children[idx].want_start)
 		ret_engine->state = SYS_ST_STARTING;
 	pthread_mutex_unlock(&sup->lock);
+}
+
+uint32_t
+sup_replicas(struct sup *sup, char ret_uris[SUP_REPLICA_MAX][RPC_URI_MAX])
+{
+	uint32_t nr;
+
+	pthread_mutex_lock(&sup->lock);
+	nr = sup->replica_nr;
+	memcpy(ret_uris, sup->replicas, sizeof(sup->replicas));
+	pthread_mutex_unlock(&sup->lock);
+	return nr;
 }
 
 bool

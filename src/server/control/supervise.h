@@ -61,6 +61,9 @@ uint32_t sup_engine_nr(const struct sup *sup);
 /* An eventfd that counts when a snapshot may have changed; for one reader. */
 int sup_changed_fd(const struct sup *sup);
 void sup_snapshot(struct sup *sup, uint32_t idx, struct sup_engine *ret_engine);
+/* The addresses of the service's replicas, as an engine has named them last. Returns how many. */
+enum { SUP_REPLICA_MAX = 16 };
+uint32_t sup_replicas(struct sup *sup, char ret_uris[SUP_REPLICA_MAX][RPC_URI_MAX]);
 /* Does an engine have storage that has joined a system, or of which that is not known yet? */
 bool sup_is_member(struct sup *sup);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */

@@ -22,7 +22,8 @@
  * From the --key-fd descriptor, which may be the same as --ms-fd, it first reads the system key.
  * From the --ms-fd descriptor it reads more addresses like those of --ms, one on each line.
  *
- * On the status descriptor it writes lines: "uri URI" (tag 0) and "incarnation NUMBER" (which the
+ * On the status descriptor it writes lines: "replica INDEX URI" for each replica of the service,
+ * "uri URI" (tag 0) and "incarnation NUMBER" (which the
  * management service tells this process by), once, when it listens, "state STATE RANK" (numbers:
  * enum sys_rank_state; RANK 4294967295 while unknown) at every change, "stop" when the management
  * service asked it to stop (then it ends with status 0), "error TEXT" before it ends because of
@@ -73,6 +74,9 @@ struct engine_conf {
 	/* Told of progress: state is enum sys_rank_state; NULL = not wanted. Called on the system
 	 * xstream. */
 	void (*on_state)(uint32_t state, uint32_t rank, void *arg);
+	/* The addresses of the management service's replicas, at each join and change; may be NULL.
+	 */
+	void (*on_replicas)(char *const *uris, size_t nr, void *arg);
 	/* The management service asked this engine to stop. */
 	void (*on_stop)(bool force, void *arg);
 	/* The engine cannot go on (storage of another system, say); one line for people. It stays
@@ -86,7 +90,8 @@ struct engine_conf {
  * the engine. Not from inside a coroutine.
  */
 int engine_start(const struct engine_conf *conf, struct engine **ret_engine);
-/* Before a planned engine_stop(): the other ranks take over at once. Not from inside a coroutine. */
+/* Before a planned engine_stop(): the other ranks take over at once. Not from inside a coroutine.
+ */
 void engine_hand_over(struct engine *engine);
 /* Finishes requests under way (or ends them when their edges failed), closes pools, joins the
  * threads. */

@@ -99,17 +99,17 @@ struct engine {
 	uint64_t sys_version;
 	struct pool_map **maps; /* maps.c */
 	uint32_t map_nr, map_cap;
-	uint64_t whole_to;   /* epoch: as told when it joins */
-	uint64_t ceiling_ns; /* when it was moved on last */
-	uint64_t periods_ns; /* life_next_period_ns() counts from it */
-	bool down;           /* a map has this rank as away */
-	bool has_peers;      /* one of its pools has other ranks */
-	bool withdrawn;      /* for a device: it neither joins nor sends heartbeats */
-	bool end_planned;    /* it hands over, or the whole service stops */
-	bool left;           /* it has handed over, and takes no lease any more */
+	uint64_t whole_to;         /* epoch: as told when it joins */
+	uint64_t ceiling_ns;       /* when it was moved on last */
+	uint64_t periods_ns;       /* life_next_period_ns() counts from it */
+	bool down;                 /* a map has this rank as away */
+	bool has_peers;            /* one of its pools has other ranks */
+	bool withdrawn;            /* for a device: it neither joins nor sends heartbeats */
+	bool end_planned;          /* it hands over, or the whole service stops */
+	bool left;                 /* it has handed over, and takes no lease any more */
 	bool service_needs_server; /* as the last heartbeat's answer said */
-	bool snaps_complete; /* the targets know all snapshots */
-	uint64_t hold_ns;    /* monotonic: last step of taking a snapshot; 0 = no hold is left */
+	bool snaps_complete;       /* the targets know all snapshots */
+	uint64_t hold_ns; /* monotonic: last step of taking a snapshot; 0 = no hold is left */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */

@@ -211,6 +211,8 @@ take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 		return;
 	if (sb_set_uris(e->sb, uris, nr))
 		*ret_changed = true;
+	if (e->conf.on_replicas != NULL && (*ret_changed || atomic_load(&e->lease_until_ns) == 0))
+		e->conf.on_replicas(uris, nr, e->conf.cb_arg);
 	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
 }
 

@@ -89,6 +89,13 @@ on_state(uint32_t state, uint32_t rank, void *arg)
 }
 
 static void
+on_replicas(char *const *uris, size_t nr, void *arg)
+{
+	for (size_t i = 0; i < nr; i++)
+		status(arg, "replica %zu %s", i, uris[i]);
+}
+
+static void
 on_stop(bool force, void *arg)
 {
 	struct process *p = arg;
@@ -542,6 +549,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.dir = scm;
 		o->conf.bulk_dir = nvme;
 		o->conf.on_state = on_state;
+		o->conf.on_replicas = on_replicas;
 		o->conf.on_stop = on_stop;
 		o->conf.on_error = on_error;
 		o->conf.cb_arg = p;

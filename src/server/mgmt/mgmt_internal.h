@@ -52,7 +52,7 @@ struct beat {
 	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
 	uint64_t incarnation;           /* ... this one, the last that was heard of */
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
-	bool left;                      /* with died_ns: it was stopped, and has said so itself */
+	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
 };
 

@@ -884,8 +884,8 @@ is_down(struct tc *tc, const uuid_t pool, uint32_t rank)
 	return nr != 0;
 }
 
-/* It goes before its lease has run out, but not if it is back soon; a report that names another
- * process than the one that joined last changes nothing. */
+/* It goes at once, and a leader is replaced before any election timeout. A report that names
+ * another process than the one that joined last changes nothing. */
 static void
 body_died(struct tc *tc)
 {
@@ -907,9 +907,7 @@ body_died(struct tc *tc)
 
 	tc_crash(tc, n->idx);
 	tell_died(tc, n->rank, n->incarnation);
-	co_sleep_ns(1000000000);
-	assert_false(is_down(tc, pool, n->rank));
-	co_sleep_ns(1000000000);
+	co_sleep_ns(50000000);
 	assert_true(is_down(tc, pool, n->rank));
 	tc_up(tc, n->idx);
 	co_sleep_ns(1000000000);
@@ -917,9 +915,29 @@ body_died(struct tc *tc)
 }
 
 static void
+body_leader_died(struct tc *tc)
+{
+	struct tc_node *n;
+	uint64_t died_ns;
+	uuid_t pool;
+
+	tc_settle(tc, 3, 3);
+	assert_int_equal(tc_pool_create(tc, "tank", TC_GIB, pool), 0);
+	n = &tc->nodes[leader_node(tc)];
+	tc_crash(tc, n->idx);
+	died_ns = xs_now_ns(co_xs());
+	tell_died(tc, n->rank, n->incarnation);
+	co_sleep_ns(50000000);
+	assert_true(is_down(tc, pool, n->rank));
+	assert_true(xs_now_ns(co_xs()) - died_ns < 300000000);
+	tc_up(tc, n->idx);
+}
+
+static void
 test_died(void **state)
 {
 	tc_run(seed_of(23), 3, body_died);
+	tc_run(seed_of(23), 3, body_leader_died);
 }
 
 /* --- nonsense ------------------------------------------------------------------------------- */

@@ -254,6 +254,25 @@ on_done(void *arg, struct MHD_Connection *conn, void **con_cls,
 	restart_if_asked();
 }
 
+/* Writers wait for this report, and asking the other servers for addresses would delay it. */
+static int
+tell_known_replicas(struct api *api, const Mgmt__RankDiedReq *req)
+{
+	char known[SUP_REPLICA_MAX][RPC_URI_MAX];
+	uint32_t nr = sup_replicas(api->c.sup, known);
+	const char *uris[SUP_REPLICA_MAX];
+	struct session *s = NULL;
+	int rc;
+
+	for (uint32_t i = 0; i < nr; i++)
+		uris[i] = known[i];
+	rc = nr > 0 ? session_open(api->c.net, uris, nr, &s) : -DER_UNREACH;
+	if (rc == 0)
+		rc = session_call(s, OPC_MS_RANK_DIED, &req->base, NULL, NULL, MS_SHORT_MS);
+	session_close(s);
+	return rc;
+}
+
 void
 api_rank_died(struct api *api, uint32_t rank, uint64_t incarnation)
 {
@@ -263,8 +282,10 @@ api_rank_died(struct api *api, uint32_t rank, uint64_t incarnation)
 
 	req.rank = rank;
 	req.incarnation = incarnation;
+	if (tell_known_replicas(api, &req) == 0)
+		return;
 	/* long enough for an election: the rank may have led the service */
-	rc = ms_ask(&call, OPC_MS_RANK_DIED, &req.base, NULL, NULL, MS_QUERY_MS);
+	rc = ms_ask(&call, OPC_MS_RANK_DIED, &req.base, NULL, NULL, MS_QUERY_MS - MS_SHORT_MS);
 	if (rc != 0)
 		log_note("the management service was not told that rank %u died: " ERR_F, rank,
 			 ERR_P(rc));
