@@ -19,6 +19,8 @@
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
  *		AKEY lies below the last DKEY, values below the last AKEY.
+ *	HEADS	the same, and
+ *		  HEAD, HEAD_SINGLE: as RECX and SINGLE with op 0, without data
  *
  * OPC_MOVE_OFFER: struct move_offer. The reply has only a status. 0: the future owner has stored
  * all of it durably. -DER_INPROGRESS: it is copying, ask again. -DER_AGAIN: it has not begun.
@@ -41,6 +43,7 @@ enum catch_verb {
 	CATCH_IDS,       /* identities of operations */
 	CATCH_WAS,       /* was a value written at lo, of which something is left? (found) */
 	CATCH_SETTLE,    /* have everything up to lo decided, and folds of the object */
+	CATCH_HEADS,     /* as CATCH_PULL, but without the data; needs FEAT_PARTIAL_REBUILD */
 	CATCH_VERB_END,
 };
 enum catch_rec {
@@ -53,6 +56,8 @@ enum catch_rec {
 	CATCH_PART,
 	CATCH_LOST,
 	CATCH_LOST_SINGLE,
+	CATCH_HEAD,
+	CATCH_HEAD_SINGLE,
 };
 enum { CATCH_POS_MAX = 512, CATCH_BULK_DESC_MAX = 1024, CATCH_KEYS_MAX = 16 * 1024 };
 
@@ -94,6 +99,14 @@ struct move_offer {
 	uint32_t objs_len;
 	bool busy; /* clients are using the source */
 };
+
+/* A measure of the time that copying takes, from the space that it takes in the two tiers. A byte
+ * of the metadata tier stands for keys and small values, which are copied one by one. */
+static inline uint64_t
+move_work(uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	return 32 * scm_bytes + nvme_bytes;
+}
 
 void move_offer_encode(struct codec_wr *w, const struct move_offer *m);
 int move_offer_decode(const uint8_t *buf, size_t len, struct move_offer *ret_m);

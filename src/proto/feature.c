@@ -11,6 +11,10 @@ const struct feature feature_rows[] = {
 
     {FEAT_FENCING, "fencing", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
 
+    {FEAT_PARTIAL_REBUILD, "partial rebuild", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
+    {FEAT_POOL_RESIZE, "resize", FEATURE_OF_POOL, 2},
+    {FEAT_RANK_REMOVAL, "rank removal", FEATURE_OF_SYSTEM},
+
     {0},
 };
 

@@ -30,6 +30,10 @@
 
 #define FEAT_FENCING (1ull << 4) /* engines refuse the updates of a fenced client */
 
+#define FEAT_PARTIAL_REBUILD (1ull << 24) /* the role PARTIAL, vacant members, CATCH_HEADS */
+#define FEAT_POOL_RESIZE     (1ull << 25) /* heaps that have grown */
+#define FEAT_RANK_REMOVAL    (1ull << 26) /* SYS_ST_REMOVED */
+
 enum feature_scope {
 	FEATURE_OF_SYSTEM = 1,  /* enabled by dmg system upgrade */
 	FEATURE_OF_POOL = 2,    /* enabled by dmg pool upgrade */

@@ -14,6 +14,7 @@ enum sys_rank_state { /* of a rank in the system, as shown by dmg */
 		      SYS_ST_ERRORED = 8,
 		      SYS_ST_UNRESPONSIVE = 9,
 		      SYS_ST_ADMIN_EXCLUDED = 10,
+		      SYS_ST_REMOVED = 11, /* for good; only pool maps still name it */
 };
 enum pool_state {
 	POOL_ST_CREATING = 0,
@@ -29,12 +30,13 @@ enum target_state { /* of a target in a pool map */
 		    TGT_ST_DOWNOUT = 16,
 		    TGT_ST_DRAIN = 32,
 };
-/* Which shards placement gives a target. Stored; the first three are ordered by how many. */
+/* Which shards placement gives a target. Stored. */
 enum target_role {
 	TGT_ROLE_IN = 0,
 	TGT_ROLE_EXCLUDED = 1, /* only those of classes without redundancy */
 	TGT_ROLE_OUT = 2,      /* none any more */
 	TGT_ROLE_NEW = 3,      /* none yet */
+	TGT_ROLE_PARTIAL = 4,  /* only those that their groups cannot do without */
 };
 /* What the targets of a pool do for its rebuild (server/rebuild/README.md). Stored. */
 enum move_phase {

@@ -31,6 +31,9 @@ enum proto_opc {
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
 
+	OPC_MS_POOL_RESIZE = 0x0130,
+	OPC_MS_SYSTEM_REMOVE = 0x0131,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,
@@ -82,6 +85,8 @@ enum proto_opc {
 	OPC_ENG_STOP,
 	OPC_ENG_PING,
 	OPC_ENG_START_MS, /* become a management service replica */
+
+	OPC_ENG_POOL_RESIZE = 0x0330,
 
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */

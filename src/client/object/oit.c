@@ -257,11 +257,20 @@ target_lost(const struct map_target *t)
 	return t->state == TGT_ST_DOWN || t->lacks_from != 0;
 }
 
+/* May it have groups that cannot do without any further member? */
+static bool
+has_partial_groups(const struct pool_map *map, const struct cont *cont)
+{
+	return cont->redun_fac <
+	       pool_map_move(map)->partial_fac[cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK];
+}
+
 /* An excluded target keeps only objects without redundancy. */
 static bool
-has_shards(const struct map_target *t, const struct cont *cont)
+has_shards(const struct pool_map *map, const struct map_target *t, const struct cont *cont)
 {
-	return t->role == TGT_ROLE_IN || (t->role == TGT_ROLE_EXCLUDED && cont->redun_fac == 0);
+	return t->role == TGT_ROLE_IN || (map_role_keeps(t->role) && cont->redun_fac == 0) ||
+	       (t->role == TGT_ROLE_PARTIAL && has_partial_groups(map, cont));
 }
 
 /* Are the targets that are lost within what the container survives? */
@@ -278,11 +287,11 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 			struct map_target t = pool_map_target(map, k);
 
 			lost = lost ||
-			       (t.rank == rank->rank && target_lost(&t) && has_shards(&t, cont));
+			       (t.rank == rank->rank && target_lost(&t) && has_shards(map, &t, cont));
 		}
 		nr += lost;
 	}
-	return nr <= cont->redun_fac;
+	return nr <= (has_partial_groups(map, cont) ? 0 : cont->redun_fac);
 }
 
 static void
@@ -312,7 +321,7 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 		struct map_target t = pool_map_target(map, i);
 		struct share *s = &scan->shares[scan->share_nr];
 
-		if (!has_shards(&t, oit->cont) || (target_lost(&t) && covered))
+		if (!has_shards(map, &t, oit->cont) || (target_lost(&t) && covered))
 			continue;
 		*s = (struct share){
 		    .target = {.rank = t.rank, .index = t.index},

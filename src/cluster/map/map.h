@@ -36,7 +36,8 @@ struct map_target {
 	uint64_t lacks_from; /* DOWN, UP: as in Mgmt.Target */
 	bool lacks_unsure;
 	uint32_t role;    /* enum target_role: which shards placement gives it */
-	uint32_t out_seq; /* EXCLUDED, OUT: targets left the layout in this order */
+	uint32_t out_seq; /* EXCLUDED, OUT, PARTIAL: targets left the layout in this order */
+	uint32_t in_seq;  /* as in Mgmt.Target */
 	uint32_t goal;    /* its role when the rebuild ends */
 };
 /* Where a rebuild stands (server/rebuild/README.md). */
@@ -46,6 +47,10 @@ struct map_move {
 	uint32_t begin_ver;  /* map version at which the last rebuild began */
 	uint32_t layout_ver; /* map version at which shards last changed owners; 0: never */
 	uint32_t loss_ver;   /* map version of the last loss of data; 0: none */
+	/* Groups may have so many members, also where fewer fault domains are left. */
+	uint32_t width;
+	/* By rank_level: containers whose rd_fac is lower may have shards on PARTIAL targets. */
+	uint32_t partial_fac[2];
 };
 struct map_rank {
 	uint32_t rank;
@@ -88,7 +93,14 @@ const struct pool_map *pool_map_goal(const struct pool_map *map);
 static inline bool
 map_role_has_shards(uint32_t role)
 {
-	return role == TGT_ROLE_IN || role == TGT_ROLE_EXCLUDED;
+	return role == TGT_ROLE_IN || role == TGT_ROLE_EXCLUDED || role == TGT_ROLE_PARTIAL;
+}
+
+/* Has it left the layout, but for shards that nobody else could supply? */
+static inline bool
+map_role_keeps(uint32_t role)
+{
+	return role == TGT_ROLE_EXCLUDED || role == TGT_ROLE_PARTIAL;
 }
 
 /* The state that users see, which combines availability and role. */
@@ -127,8 +139,11 @@ int oclass_max_groups(const struct pool_map *map, daos_oclass_id_t cid, bool ran
 /* Targets that belong to the pool in whatever role but NEW, and the fault domains they are in. */
 uint32_t pool_map_member_nr(const struct pool_map *map);
 uint32_t pool_map_member_domain_nr(const struct pool_map *map, bool rank_level);
-/* Fault domains with a target in role IN: no redundancy group can be wider. */
+/* Fault domains with a target in role IN: a wider redundancy group has vacant members. */
 uint32_t pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level);
+/* How many more of domain_nr fault domains can fail under every class that tolerates at least so
+ * many failures and has at most `width` members? */
+uint32_t oclass_margin(uint32_t tolerated, uint32_t width, uint32_t domain_nr);
 
 /* --- placement --- */
 enum { PLACE_SHARD_MAX = 128 + 8 };
@@ -140,6 +155,8 @@ struct place_shard {
 	/* absent too: its owner is back, takes part in changes, and fetches what it missed; until
 	 * it has all of it, it neither leads nor is read. */
 	bool behind;
+	/* absent too: nobody owns it, and nobody is waited for. target_id is its last owner. */
+	bool vacant;
 };
 /* Members of one group, in shard order. */
 int place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,

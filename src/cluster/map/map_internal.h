@@ -43,6 +43,10 @@ struct pool_map {
 	struct map_move move;
 	uint64_t features;
 	struct pool_map *goal; /* owned; it has no packed message */
+	/* The layout without the targets whose in_seq is join_seq or more (place.c, "Extensions").
+	 * Owned; NULL if no target that left before them keeps any shards. */
+	struct pool_map *before;
+	uint32_t join_seq;
 
 	struct map_run *runs; /* by id */
 	uint32_t run_nr;

@@ -15,3 +15,5 @@ test('place', executable('test_place', 'test_place.c', 'map_testing.c',
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place_random', executable('test_place_random', 'test_place_random.c', 'map_testing.c',
   dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+test('place_partial', executable('test_place_partial', 'test_place_partial.c', 'map_testing.c',
+  dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -8,8 +8,7 @@
  *
  * What must fit is counted over the members of the pool in whatever state, so that a class that was
  * valid when an object was created stays valid while targets are down. Only the width of a group
- * is limited by the targets that have left: a rebuild never lets so many leave that a stored object
- * has no place.
+ * is limited by the targets that have left, unless a rebuild has found wider objects.
  */
 #include "cluster/map/map_internal.h"
 
@@ -68,6 +67,22 @@ max_u32(uint32_t a, uint32_t b)
 	return a > b ? a : b;
 }
 
+uint32_t
+oclass_margin(uint32_t tolerated, uint32_t width, uint32_t domain_nr)
+{
+	uint32_t margin = tolerated;
+
+	for (size_t i = 0; i < sizeof(reduns) / sizeof(reduns[0]); i++) {
+		const struct redun *r = &reduns[i];
+		uint32_t left = domain_nr > r->data_nr ? domain_nr - r->data_nr : 0;
+
+		if (redun_tolerance(r) >= tolerated && redun_size(r) <= width &&
+		    redun_size(r) > domain_nr && left < margin)
+			margin = left;
+	}
+	return margin;
+}
+
 /*
  * Fault domains to keep free. The reserve grows in steps with the number of domains; where a step
  * would make layouts smaller than they are right below it, the reserve of the step below stays.
@@ -118,7 +133,8 @@ shape_of(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 
 	if (r == NULL || group_nr == 0 || group_nr > MAX_NUM_GROUPS)
 		return -DER_INVAL;
-	if (redun_size(r) > pool_map_usable_domain_nr(map, rank_level))
+	if (redun_size(r) > max_u32(pool_map_usable_domain_nr(map, rank_level), map->move.width) ||
+	    redun_size(r) > pool_map_member_domain_nr(map, rank_level))
 		return -DER_INVAL;
 	*ret_shape = (struct oclass_shape){
 	    .group_nr = group_nr,

@@ -27,7 +27,17 @@
  * same walk and rendezvous, outside the domains of all other members. Role EXCLUDED does that for
  * redundant classes only, because nobody else could supply the data of the others. The departures
  * are replayed in their order (out_seq), each with the targets that were left at its time, so that
- * a later one does not change what was chosen at an earlier one.
+ * a later one does not change what was chosen at an earlier one. A member for which no domain is
+ * left is vacant.
+ *
+ * Groups that cannot be rebuilt. If more members leave at once than the group can do without, none
+ * is replaced. The first to have failed (fseq) become vacant, as many as the class tolerates. The
+ * others stay on their targets, which must have the role PARTIAL. The group has taken no write
+ * since the first of those failed, so they are up to date whenever they return.
+ *
+ * Extensions. A shard that stays on a target that has left cannot move to a new target either. A
+ * group with such a shard therefore keeps the layout from before the extension (map->before). For
+ * all other groups the earlier departures count as final.
  */
 #include "cluster/map/map_internal.h"
 
@@ -117,17 +127,19 @@ domain_used(const struct placer *pl, uint32_t dom)
 	return false;
 }
 
-/* Do the shards of this class leave the target? */
+/* Do the shards of this class leave the target, if their group can do without them? */
 static inline bool
-given_up(const struct oclass_shape *shape, const struct map_target *t)
+given_up(const struct placer *pl, const struct map_target *t)
 {
-	return t->role == TGT_ROLE_OUT || (t->role == TGT_ROLE_EXCLUDED && shape->group_size > 1);
+	return t->role == TGT_ROLE_OUT ||
+	       (map_role_keeps(t->role) &&
+		(pl->shape->group_size > 1 || t->out_seq < pl->map->join_seq));
 }
 
 static inline bool
 usable(const struct placer *pl, const struct map_run *run)
 {
-	if (pl->replay && given_up(pl->shape, &run->first) && run->first.out_seq <= pl->seq)
+	if (pl->replay && given_up(pl, &run->first) && run->first.out_seq <= pl->seq)
 		return false;
 	return !domain_used(pl, run->dom[pl->lvl]);
 }
@@ -246,29 +258,99 @@ waited_for(const struct oclass_shape *shape, const struct map_target *t)
 	return t->state == TGT_ST_DOWN;
 }
 
-/* Replace members whose target was given up. members: target ids in shard order. ret_vacant:
- * those for which no domain is left. */
-static void
-replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_shard,
-	     bool *ret_vacant)
+static uint32_t
+tolerated(const struct oclass_shape *shape)
 {
+	return shape->parity_nr > 0 ? shape->parity_nr : shape->group_size - 1;
+}
+
+/* What has become of a member whose target has left. */
+enum fate { FATE_OPEN, FATE_VACANT, FATE_KEPT };
+
+/* The member's target, if that has left and the member is still to be replaced. */
+static const struct map_target *
+leaver(const struct placer *pl, const uint32_t *members, const uint8_t *fates, uint32_t i)
+{
+	const struct map_target *t = &map_run_of(pl->map, members[i])->first;
+
+	return fates[i] == FATE_OPEN && given_up(pl, t) ? t : NULL;
+}
+
+/* The same for the departure that is being replayed. */
+static const struct map_target *
+leaver_now(const struct placer *pl, const uint32_t *members, const uint8_t *fates, uint32_t i)
+{
+	const struct map_target *t = leaver(pl, members, fates, i);
+
+	return t != NULL && t->out_seq == pl->seq ? t : NULL;
+}
+
+/* Targets that were given up count as the first of those with the same fseq. */
+static uint64_t
+failure_order(const struct map_target *t, uint32_t member)
+{
+	return (uint64_t)t->fseq << 32 | (uint32_t)(t->role == TGT_ROLE_PARTIAL) << 31 | member;
+}
+
+/* If the group cannot do without the members that leave now, decide their fates and return true.
+ * A group that needs a target that was given up is lost, and is placed as an empty one. */
+static bool
+keep_needed(const struct placer *pl, const uint32_t *members, uint8_t *fates)
+{
+	uint32_t nr = pl->shape->group_size, vacant_nr = 0;
+	uint8_t after[PLACE_SHARD_MAX];
+	bool needed = false;
+
+	for (uint32_t i = 0; i < nr; i++)
+		vacant_nr += fates[i] == FATE_VACANT;
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct map_target *t = leaver_now(pl, members, fates, i);
+		uint32_t gone_nr = vacant_nr;
+
+		after[i] = fates[i];
+		if (t == NULL)
+			continue;
+		for (uint32_t k = 0; k < nr; k++) {
+			const struct map_target *other = leaver_now(pl, members, fates, k);
+
+			gone_nr += other != NULL && failure_order(other, k) < failure_order(t, i);
+		}
+		after[i] = gone_nr < tolerated(pl->shape) ? FATE_VACANT : FATE_KEPT;
+		if (after[i] == FATE_KEPT && t->role != TGT_ROLE_PARTIAL)
+			return false;
+		needed |= after[i] == FATE_KEPT;
+	}
+	if (needed)
+		memcpy(fates, after, nr);
+	return needed;
+}
+
+/* Replace members whose target was given up. members: target ids in shard order. */
+static void
+replace_lost(struct placer *pl, uint32_t *members, uint32_t first_shard, uint8_t *fates)
+{
+	uint32_t nr = pl->shape->group_size, judged_seq = pl->map->join_seq;
+
 	pl->replay = true;
 	for (;;) {
 		uint32_t next = nr;
 		uint32_t own, id;
 
 		for (uint32_t i = 0; i < nr; i++) {
-			const struct map_target *t = &map_run_of(pl->map, members[i])->first;
+			const struct map_target *t = leaver(pl, members, fates, i);
 
-			if (ret_vacant[i] || !given_up(pl->shape, t))
-				continue;
-			if (next == nr || t->out_seq < pl->seq) {
+			if (t != NULL && (next == nr || t->out_seq < pl->seq)) {
 				next = i;
 				pl->seq = t->out_seq;
 			}
 		}
 		if (next == nr)
 			break;
+		if (pl->seq > judged_seq) {
+			judged_seq = pl->seq;
+			if (keep_needed(pl, members, fates))
+				continue;
+		}
 		/* Each turn ends in a target that stays, none, or one that was lost later: this
 		 * comes to an end. */
 		own = pl->used[next];
@@ -276,7 +358,7 @@ replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_s
 		id = find(pl, members[next], first_shard + next);
 		if (id == MAP_NO_TARGET) {
 			pl->used[next] = own;
-			ret_vacant[next] = true;
+			fates[next] = FATE_VACANT;
 			continue;
 		}
 		members[next] = id;
@@ -284,20 +366,19 @@ replace_lost(struct placer *pl, uint32_t *members, uint32_t nr, uint32_t first_s
 	}
 }
 
-int
-place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
-	    uint32_t group, struct place_shard *ret_shards)
+/* In this one layout. *ret_kept_seq: the first departure after which a member stayed on its target,
+ * or UINT32_MAX. */
+static int
+place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
+	 uint32_t group, struct place_shard *ret_shards, uint32_t *ret_kept_seq)
 {
 	enum map_level lvl = shape->rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
 	uint32_t first_shard = group * shape->group_size;
 	uint32_t members[PLACE_SHARD_MAX];
-	bool vacant[PLACE_SHARD_MAX] = {0};
+	uint8_t fates[PLACE_SHARD_MAX] = {FATE_OPEN};
 	bool lost = false;
 	struct placer pl;
 
-	if (group >= shape->group_nr || shape->group_size == 0 ||
-	    shape->group_size > PLACE_SHARD_MAX)
-		return -DER_INVAL;
 	pl.map = map;
 	pl.shape = shape;
 	pl.lvl = lvl;
@@ -317,22 +398,44 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 			return -DER_INVAL; /* fewer domains than members */
 		members[i] = id;
 		pl.used[pl.used_nr++] = map_run_of(map, id)->dom[lvl];
-		lost |= given_up(shape, &map_run_of(map, id)->first);
+		lost |= given_up(&pl, &map_run_of(map, id)->first);
 	}
 	if (lost)
-		replace_lost(&pl, members, shape->group_size, first_shard, vacant);
+		replace_lost(&pl, members, first_shard, fates);
+	*ret_kept_seq = UINT32_MAX;
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct map_target *t = &map_run_of(map, members[i])->first;
-		bool absent = vacant[i] || waited_for(shape, t);
+		bool vacant = fates[i] == FATE_VACANT, absent = vacant || waited_for(shape, t);
 
+		if (!vacant && map_role_keeps(t->role) && t->out_seq < *ret_kept_seq)
+			*ret_kept_seq = t->out_seq;
 		ret_shards[i] = (struct place_shard){
 		    .target_id = members[i],
 		    .shard = first_shard + i,
 		    .absent = absent,
-		    .behind = absent && !vacant[i] && catching_up(t),
+		    .behind = absent && !vacant && catching_up(t),
+		    .vacant = vacant,
 		};
 	}
 	return 0;
+}
+
+int
+place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
+	    uint32_t group, struct place_shard *ret_shards)
+{
+	const struct pool_map *layout = map;
+	uint32_t kept_seq;
+
+	if (group >= shape->group_nr || shape->group_size == 0 ||
+	    shape->group_size > PLACE_SHARD_MAX)
+		return -DER_INVAL;
+	/* The oldest layout that keeps a shard of the group counts. */
+	for (const struct pool_map *m = map; m->before != NULL; m = m->before)
+		if (place_in(m->before, oid, shape, group, ret_shards, &kept_seq) == 0 &&
+		    kept_seq < m->join_seq)
+			layout = m->before;
+	return place_in(layout, oid, shape, group, ret_shards, &kept_seq);
 }
 
 uint32_t
@@ -386,12 +489,11 @@ place_turn(const struct oclass_shape *shape, uint32_t first, uint32_t i)
 bool
 place_goes_on(const struct oclass_shape *shape, const struct place_shard *members)
 {
-	uint32_t most = shape->parity_nr > 0 ? shape->parity_nr : shape->group_size - 1;
 	uint32_t absent_nr = 0;
 
 	for (uint32_t i = 0; i < shape->group_size; i++)
 		absent_nr += members[i].absent;
-	return absent_nr <= most;
+	return absent_nr <= tolerated(shape);
 }
 
 uint32_t

@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -31,6 +32,7 @@ map_free(struct pool_map *map)
 		free(map->dom_runs[lvl]);
 	}
 	map_free(map->goal);
+	map_free(map->before);
 	free(map->strings);
 	free(map->ranks);
 	free(map->runs);
@@ -210,7 +212,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		const struct map_rank *rank = pool_map_rank_find(map, t->rank);
 
 		if (rank == NULL || (uint64_t)t->index + t->more >= rank->target_nr ||
-		    !state_valid(t->state) || t->role > TGT_ROLE_NEW || t->goal > TGT_ROLE_NEW ||
+		    !state_valid(t->state) || t->role > TGT_ROLE_PARTIAL || t->goal > TGT_ROLE_PARTIAL ||
 		    (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX || t->id < map->id_nr)
 			return -DER_INVAL;
 		run->first = (struct map_target){
@@ -226,6 +228,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    .domain = rank->domain,
 		    .role = t->role,
 		    .out_seq = t->out_seq,
+		    .in_seq = t->in_seq,
 		    .goal = t->goal,
 		};
 		run->nr = t->more + 1;
@@ -238,22 +241,49 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 	return 0;
 }
 
-/* Give every target its goal as its role. Those that leave do so after all that left before. */
+/* Give every target its goal as its role. Those that leave do so after all that left or entered
+ * before, and new ones enter after that. */
 static void
 reach_goals(struct pool_map *map)
 {
 	uint32_t last_seq = 0;
+	bool kept = false;
 
-	for (uint32_t i = 0; i < map->run_nr; i++)
-		if (map->runs[i].first.out_seq > last_seq)
-			last_seq = map->runs[i].first.out_seq;
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		const struct map_target *t = &map->runs[i].first;
+
+		last_seq = MAX(last_seq, MAX(t->out_seq, t->in_seq));
+		kept |= map_role_keeps(t->goal);
+	}
 	for (uint32_t i = 0; i < map->run_nr; i++) {
 		struct map_target *t = &map->runs[i].first;
 
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
 			t->out_seq = last_seq + 1;
+		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
+			t->in_seq = last_seq + 2;
 		t->role = t->goal;
 	}
+}
+
+/* Make new again what entered at below_seq or later. Returns the last in_seq of the others, or 0 if
+ * no target that left before it keeps any shards. */
+static uint32_t
+undo_entries(struct pool_map *map, uint32_t below_seq)
+{
+	uint32_t join_seq = 0, kept_seq = UINT32_MAX;
+
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		struct map_target *t = &map->runs[i].first;
+
+		if (t->in_seq >= below_seq)
+			t->role = TGT_ROLE_NEW;
+		else
+			join_seq = MAX(join_seq, t->in_seq);
+		if (map_role_keeps(t->role))
+			kept_seq = MIN(kept_seq, t->out_seq);
+	}
+	return kept_seq < join_seq ? join_seq : 0;
 }
 
 /* No place of a rank may hold two targets. */
@@ -410,7 +440,8 @@ prepare(struct pool_map *map)
 }
 
 static int
-layout_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map)
+layout_create(const Mgmt__PoolMap *msg, bool of_goals, uint32_t below_seq,
+	      struct pool_map **ret_map)
 {
 	CLEANUP(map_freep)
 	struct pool_map *map = NULL;
@@ -433,10 +464,23 @@ layout_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map
 		rc = check_places(map);
 	if (rc == 0 && of_goals)
 		reach_goals(map);
-	if (rc == 0)
+	if (rc == 0) {
+		map->join_seq = undo_entries(map, below_seq);
 		rc = prepare(map);
+	}
 	if (rc == 0)
 		*ret_map = steal_ptr(map);
+	return rc;
+}
+
+/* With the layouts before it. */
+static int
+layouts_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map)
+{
+	int rc = layout_create(msg, of_goals, UINT32_MAX, ret_map);
+
+	for (struct pool_map *map = *ret_map; rc == 0 && map->join_seq != 0; map = map->before)
+		rc = layout_create(msg, of_goals, map->join_seq, &map->before);
 	return rc;
 }
 
@@ -454,10 +498,10 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 {
 	CLEANUP(map_freep)
 	struct pool_map *map = NULL;
-	int rc = layout_create(msg, false, &map);
+	int rc = layouts_create(msg, false, &map);
 
 	if (rc == 0 && has_goals(map))
-		rc = layout_create(msg, true, &map->goal);
+		rc = layouts_create(msg, true, &map->goal);
 	if (rc != 0)
 		return rc;
 	map->move = (struct map_move){
@@ -466,6 +510,8 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .begin_ver = msg->move_begin_ver,
 	    .layout_ver = msg->layout_ver,
 	    .loss_ver = msg->loss_ver,
+	    .width = msg->width,
+	    .partial_fac = {msg->partial_node_fac, msg->partial_rank_fac},
 	};
 	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);

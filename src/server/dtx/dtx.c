@@ -19,6 +19,18 @@ dtx_redundant(daos_obj_id_t oid)
 }
 
 int
+dtx_place(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
+	  uint32_t group, struct place_shard *ret_members)
+{
+	int rc = place_group(map, oid, shape, group, ret_members);
+
+	for (uint32_t m = 0; rc == 0 && m < shape->group_size; m++)
+		if (ret_members[m].vacant)
+			ret_members[m].target_id = MAP_NO_TARGET;
+	return rc;
+}
+
+int
 dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	     struct dtx_group *ret_group)
 {
@@ -32,7 +44,7 @@ dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	if (rc != 0)
 		return rc;
 	g->first = shard / g->shape.group_size * g->shape.group_size;
-	return place_group(map, oid, &g->shape, shard / g->shape.group_size, g->members);
+	return dtx_place(map, oid, &g->shape, shard / g->shape.group_size, g->members);
 }
 
 enum dtx_self

@@ -51,7 +51,7 @@ struct dtx_stats {
 };
 struct vos_cont;
 struct vos_io;
-enum { DTX_COMPUTED = 1 };
+enum { DTX_COMPUTED = 1, DTX_THERE = 2 };
 struct dtx_svc {
 	struct xs *xs;
 	struct rpc_ep *ep;
@@ -73,7 +73,7 @@ struct dtx_svc {
 	 * bytes as a whole, have what it keeps of them computed and entered. For an object that
 	 * stands beside another one (vos_anew_begin()) only what can be had at once, with
 	 * DTX_COMPUTED if that were cells of stripes: they count if the parity is still in force
-	 * afterwards. */
+	 * afterwards. DTX_THERE: it had those cells already. */
 	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io);
 	void *compute_arg;
 	bool map_changed;  /* since catching up was thought about last */

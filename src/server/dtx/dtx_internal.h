@@ -41,6 +41,9 @@ struct dtx_group {
 	uint32_t first; /* shard number of member 0 */
 	struct place_shard members[PLACE_SHARD_MAX];
 };
+/* place_group(), but a vacant member has no target id: its last owner is no member any more. */
+int dtx_place(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
+	      uint32_t group, struct place_shard *ret_members);
 int dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		 struct dtx_group *ret_group);
 /* The member that leads changes of the dkey (NULL: of the whole object) by this map, or PLACE_NONE;

@@ -112,7 +112,7 @@ is_lost(const struct ec_bound *b, int rc, uint32_t *lost_nr)
 	if (is_over(b) || dtx_others_first(b->svc->dtx, b->cont->pool))
 		return false;
 	/* The shard's present owner still has it, and the others can be repaired from that. */
-	if (b->coming && (b->away & 1u << b->g.me) == 0)
+	if (b->coming && (b->away & 1u << b->g.me) == 0 && !ec_needs_owner(b))
 		return false;
 	vos_cont_conf_get(b->g.vos, &conf);
 	return rc == -DER_DATA_LOSS && ++*lost_nr == LOST_MAX &&
@@ -151,6 +151,12 @@ cell_get(const struct cell *c, uint8_t *buf, bool *ret_released)
 	};
 	int rc;
 
+	if (ec_needs_owner(c->b)) {
+		rc = c->b->g.ops->read(c->b->g.arg, me, &c->key, &c->at.recx, x.parity, x.rec_size,
+				       buf);
+		*ret_released = rc == -DER_NONEXIST;
+		return rc == 0 ? 0 : rc == -DER_CSUM ? -DER_DATA_LOSS : -DER_AGAIN;
+	}
 	cells[me] = buf;
 	rc = ec_gather(&x, 1u << me, cells);
 	*ret_released = x.missing != 0;
@@ -193,7 +199,7 @@ cell_catch(const struct cell *c)
 	int rc = vos_written_at(c->b->g.vos, &c->at, c->io->epoch, &blind);
 
 	if (rc != -DER_NONEXIST)
-		return rc; /* it came with the change */
+		return rc == 0 ? DTX_THERE : rc; /* it came with the change, or was copied before */
 	buf = mem_alloc(len);
 	if (buf == NULL)
 		return -DER_NOMEM;
@@ -242,7 +248,7 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 	struct ec_bound *b = mem_new(struct ec_bound);
 	int rc = b == NULL ? -DER_NOMEM : ec_bind_fetching(svc, cont, &io->oid, b);
 	uint64_t last = recx->rx_idx + recx->rx_nr - 1, end = 0, stripe = 0;
-	bool computed = false;
+	bool computed = false, there = true;
 
 	if (rc == 0 && (iod->iod_size == 0 || recx->rx_idx < EC_PARITY_BIT || last < recx->rx_idx))
 		rc = -DER_PROTO;
@@ -264,10 +270,11 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 				: ec_cell_recx(&b->g.l, c.stripe, b->g.me);
 		rc = cell_catch(&c);
 		computed = computed || rc == DTX_COMPUTED;
-		rc = rc == DTX_COMPUTED ? 0 : rc;
+		there = there && rc == DTX_THERE;
+		rc = rc > 0 ? 0 : rc;
 	}
 	free(b);
-	return rc == 0 && computed ? DTX_COMPUTED : rc;
+	return rc != 0 ? rc : computed ? DTX_COMPUTED : there ? DTX_THERE : 0;
 }
 
 static int co_fn

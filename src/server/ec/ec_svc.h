@@ -61,6 +61,15 @@ struct ec_bound {
 	bool coming;          /* this target is only the future owner of the shard */
 	uint64_t deadline_ns; /* of what is asked of others */
 };
+
+/* Are so many members away that a future owner can get its cells only from the present one? */
+static inline bool
+ec_needs_owner(const struct ec_bound *b)
+{
+	return b->coming && (b->away & 1u << b->g.me) == 0 &&
+	       (uint32_t)__builtin_popcount(b->away) >= b->g.l.p;
+}
+
 /*
  * The group of a shard, which is here and keeps parity. The caller has entered the container and
  * stays as long as the group is used. -DER_INVAL: no such shard; -DER_AGAIN: no map, or not known

@@ -291,6 +291,10 @@ space_there(struct target *t, void *arg)
 	space->move_objs = shard->move.obj_nr;
 	space->move_recs = shard->move.rec_nr;
 	space->move_bytes = shard->move.bytes;
+	space->move_width = shard->move.width;
+	space->move_counted = shard->move.counted;
+	space->move_work = shard->move.work;
+	space->move_work_done = shard->move.work_done;
 	pool_shard_leave(shard);
 	space->index = t->idx;
 	space->scm_total = vs.scm_total;

@@ -274,12 +274,14 @@ void ms_leases_forget(struct mgmt *mgmt);
 /* --- rebuild.c ------------------------------------------------------------------------------- */
 struct ms_progress {
 	uint64_t obj_nr, rec_nr, bytes;
-	uint64_t total_bytes; /* an estimate; 0: there is none */
+	uint32_t seconds_left; /* an estimate; 0: there is none */
 };
 /* Leader's background: rebuilds begin when they are due, and each has a driver. */
 void co_fn ms_rebuilds_look(struct mgmt *mgmt);
 /* Is dmg restarting the ranks one after the other? That lengthens rebuild_delay. */
 bool ms_rolling_restart(const struct mgmt *mgmt);
+/* Does its self_heal start a rebuild without a command? */
+bool ms_heals_itself(const struct st_pool *pool);
 /* Has rebuild_delay passed since then (monotonic), under this leader? */
 bool ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns);
 /* Stop waiting for the targets that went DOWN by then (wall clock). -DER_ALREADY: there are none;

@@ -403,6 +403,8 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	if (shard->map == NULL ||
 	    pool_map_move(shard->map)->begin_ver != pool_map_move(map)->begin_ver)
 		shard->move = (struct move_stats){0};
+	shard->move.counted = false;
+	shard->move.work_done = 0;
 	shard->plain_old_nr += shard->plain_nr;
 	shard->plain_nr = 0;
 	pool_map_put(shard->map);

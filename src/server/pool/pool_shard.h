@@ -105,6 +105,11 @@ struct move_stats {
 	uint32_t done_ver;              /* it has done its part of the phase of this map version */
 	int rc;                         /* not 0: why it cannot, by that version */
 	uint64_t obj_nr, rec_nr, bytes; /* copied to it since the rebuild began */
+	uint32_t width; /* of its widest group that the goal has too few fault domains for */
+	/* By this map version, in units of move_work(): */
+	bool counted;       /* it knows ... */
+	uint64_t work;      /* ... how much it will give in the first round */
+	uint64_t work_done; /* what it has copied, or has found that it had */
 };
 
 struct pool_shard {

@@ -59,6 +59,8 @@ struct catch_walk {
 	struct codec_wr *w;
 	uint64_t room; /* bytes of the stream */
 	struct catch_pos pos;
+	bool heads;          /* CATCH_HEADS */
+	uint64_t head_bytes; /* of the values whose heads are in the stream */
 	bool more;
 	bool gave;     /* the stream has data */
 	bool left_out; /* parity that is not in force */
@@ -103,7 +105,10 @@ struct catch_into {
 	bool from_others; /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
 	uint64_t rec_nr;         /* out: values that were entered */
+	uint64_t work;           /* out: move_work() of all values, also of those that were here */
 };
+/* CATCH_MISSING: the stream has the head of a value that is not here. */
+enum { CATCH_MISSING = 1 };
 int co_fn catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len);
 /* Punches of an object itself. */
 int co_fn catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const daos_key_t *dkey,
@@ -129,6 +134,7 @@ struct pass {
 	struct co_mutex *throttle;   /* not NULL: it gives way to clients */
 	uint64_t source_busy_ns;     /* until then a source counts as used by clients */
 	struct move_stats *stats;    /* what it has copied is added here */
+	uint64_t work;               /* move_count_cont() */
 	char at[80];                 /* for the log: the step, or the object that failed */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */

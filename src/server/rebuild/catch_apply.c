@@ -13,6 +13,8 @@
 
 #include "server/rebuild/catch.h"
 
+enum { INDEX_BYTES = 256 }; /* about what the index takes for a value and its keys */
+
 /* What comes was done elsewhere, perhaps before a snapshot that is there already, or below what was
  * aggregated here. */
 static const struct vos_order blind = {.flags =
@@ -101,7 +103,14 @@ is_key(enum catch_rec rec)
 static bool
 is_single(enum catch_rec rec)
 {
-	return rec == CATCH_SINGLE || rec == CATCH_PART || rec == CATCH_LOST_SINGLE;
+	return rec == CATCH_SINGLE || rec == CATCH_PART || rec == CATCH_LOST_SINGLE ||
+	       rec == CATCH_HEAD_SINGLE;
+}
+
+static bool
+is_head(enum catch_rec rec)
+{
+	return rec == CATCH_HEAD || rec == CATCH_HEAD_SINGLE;
 }
 
 static bool
@@ -149,6 +158,8 @@ value_read(struct reader *r, struct change *c)
 		return 0;
 	if (__builtin_mul_overflow(c->size, c->recx.rx_nr, &c->len))
 		return -DER_PROTO;
+	if (is_head(c->rec))
+		return c->len == 0 || c->epoch == 0 ? -DER_PROTO : 0;
 	if (is_lost(c->rec))
 		return c->len == 0 || c->len > CATCH_BUF_MAX ? -DER_PROTO : 0;
 	c->data = codec_rd_ref(&r->rd, c->len);
@@ -164,7 +175,7 @@ change_read(struct reader *r, struct change *c)
 	if (is_key(c->rec))
 		rc = key_read(r, c);
 	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) ||
-		 c->rec == CATCH_RECX || c->rec == CATCH_HELD)
+		 is_head(c->rec) || c->rec == CATCH_RECX || c->rec == CATCH_HELD)
 		rc = value_read(r, c);
 	return rc == 0 && r->rd.err != 0 ? -DER_PROTO : rc;
 }
@@ -337,10 +348,72 @@ apply_computed(struct apply *a, const struct vos_io *io)
 	co_sem_get(&a->into->budget->stripes);
 	rc = svc->compute(svc->compute_arg, a->into->cont, io);
 	co_sem_put(&a->into->budget->stripes);
-	if (rc >= 0 && io->iods->iod_recxs != NULL)
+	if (rc >= 0 && rc != DTX_THERE && io->iods->iod_recxs != NULL)
 		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
-	return rc == DTX_COMPUTED ? 0 : rc;
+	return rc > 0 ? 0 : rc;
+}
+
+static int co_fn
+single_is_here(struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_fetch *f;
+	int rc = vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY,
+				 &f);
+
+	if (rc != 0)
+		return rc;
+	rc = vos_fetch_size(f, 0) == io->iods->iod_size ? 0 : -DER_NONEXIST;
+	vos_fetch_end(f);
+	return rc;
+}
+
+/* A version may have been entered in pieces. */
+static int co_fn
+extent_is_here(struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_range left = {.oid = io->oid,
+				 .dkey = io->dkey,
+				 .akey = &io->iods->iod_name,
+				 .recx = *io->iods->iod_recxs};
+
+	while (left.recx.rx_nr > 0) {
+		struct vos_part part;
+		int rc = vos_first_at(vos, &left, io->epoch, &blind, &part);
+
+		if (rc != 0)
+			return rc;
+		if (part.hole || part.recx.rx_idx != left.recx.rx_idx ||
+		    part.rec_size != io->iods->iod_size)
+			return -DER_NONEXIST;
+		left.recx.rx_idx += part.recx.rx_nr;
+		left.recx.rx_nr -= part.recx.rx_nr;
+	}
+	return 0;
+}
+
+/* Whatever keeps the value from being found, copying it is right. */
+static int co_fn
+apply_head(const struct apply *a, const struct change *c, const struct vos_io *io)
+{
+	int rc = is_single(c->rec) ? single_is_here(a->into->vos, io)
+				   : extent_is_here(a->into->vos, io);
+
+	return rc == 0 ? 0 : CATCH_MISSING;
+}
+
+static uint64_t
+work_of(const struct catch_into *into, const struct change *c)
+{
+	const struct pool_shard *pool = into->cont->pool;
+	uint64_t len = c->size * c->recx.rx_nr;
+
+	if (c->rec == CATCH_PART && into->coded.l.p > 0)
+		len /= into->coded.l.k;
+	if (pool->conf.nvme_bytes == 0 || pool->settings.data_thresh == 0 ||
+	    len < pool->settings.data_thresh)
+		return move_work(INDEX_BYTES + len, 0);
+	return move_work(INDEX_BYTES, len);
 }
 
 static int co_fn
@@ -365,6 +438,8 @@ apply_value(struct apply *a, struct change *c)
 	};
 	struct vos_range parity;
 
+	if (is_head(c->rec))
+		return apply_head(a, c, &io);
 	if (is_computed(c->rec))
 		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
 	if (lost && vos_anew_is(&io.oid))
@@ -391,7 +466,8 @@ run_apply(struct apply *a, bool alone)
 					 c.punch_nr);
 		} else if (rc == 0) {
 			rc = apply_value(a, &c);
-			into->rec_nr += rc == 0;
+			into->rec_nr += rc == 0 && !is_head(c.rec);
+			into->work += rc == 0 ? work_of(into, &c) : 0;
 			/* What was removed makes room, and may be told of later. */
 			if (rc == -DER_NOSPACE && alone && !vos_anew_is(&into->oid)) {
 				into->full = true;

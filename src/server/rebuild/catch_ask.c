@@ -149,7 +149,7 @@ ask_next(struct ask *a)
 	rpc_peer_put(peer);
 	if (rc == 0 && over(a->p))
 		rc = -DER_AGAIN;
-	if (rc == 0 && a->more && a->m.verb == CATCH_PULL)
+	if (rc == 0 && a->more && (a->m.verb == CATCH_PULL || a->m.verb == CATCH_HEADS))
 		a->need = need > CATCH_BUF_BYTES ? need : CATCH_BUF_BYTES;
 	return rc;
 }

@@ -8,6 +8,7 @@
  *	parity to parity	copies and holes as they are; parity, too, is computed
  *	data to parity	everything, as copies: nobody who holds parity is left, so all data
  *			members together have everything, and the group folds it later
+ *	data to the same	in a rebuild of a group without parity: what the present owner keeps
  *	single values	from those who know of all: members with parity, and one with data. Whole
  *			ones as they are, to those who keep them; of large ones each member's part
  *			is computed. That a value was removed everybody is told, for who was away
@@ -41,7 +42,7 @@ single_share(const struct catch_walk *walk, const struct vos_change *ch, const d
 	const struct catch_coded *c = &walk->coded;
 	uint32_t one = ec_single_member(walk->oid.id, &c->l, dkey->iov_buf, dkey->iov_len);
 
-	if (!ec_is_parity(&c->l, c->from) && c->from != one)
+	if (!ec_is_parity(&c->l, c->from) && c->from != one && c->from != c->to)
 		return SHARE_NONE;
 	if (ch->punched)
 		return SHARE_ALL;

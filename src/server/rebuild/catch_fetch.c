@@ -6,8 +6,11 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
+
+enum { HEADS_TRIES = 4 };
 
 /* --- objects --- */
 
@@ -18,12 +21,14 @@ struct fetch {
 	struct vos_oid from, to;
 	uint32_t member; /* of the group: this target */
 	bool computed;   /* as in struct catch_into */
+	uint32_t heads_left; /* it asks for heads first until so many more answers had gaps */
 };
 
 static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
 
-/* The next answer, entered. In a rebuild a stripe that it names may be overwritten before it is
- * computed; the same question then brings what replaced it. */
+/* The next answer, entered. If it had only heads, and a value is missing here, the same question is
+ * asked for the data. In a rebuild a stripe that it names may be overwritten before it is computed;
+ * the same question then brings what replaced it. */
 static int co_fn
 fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 {
@@ -31,6 +36,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 	uint8_t pos[CATCH_POS_MAX];
 
 	memcpy(pos, a->pos, pos_len);
+	a->m.verb = f->heads_left > 0 ? CATCH_HEADS : CATCH_PULL;
 	for (uint32_t n = 0;; n++) {
 		int rc = ask_next(a);
 
@@ -39,13 +45,21 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 		if (a->found)
 			f->p->source_busy_ns =
 			    xs_now_ns(f->p->svc->xs) + CATCH_BUSY_MS * 1000000ull;
+		into->work = 0;
 		rc = catch_apply(into, a->buf, a->len);
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
 			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
 				       f->to.shard);
-		if (rc != -DER_FETCH_AGAIN || f->p->wants == NULL || n == CATCH_REASKS)
+		if (rc == CATCH_MISSING && a->m.verb != CATCH_HEADS)
+			return -DER_PROTO;
+		if (rc == CATCH_MISSING) {
+			f->heads_left--;
+			a->m.verb = CATCH_PULL;
+		} else if (rc != -DER_FETCH_AGAIN || f->p->wants == NULL || n >= CATCH_REASKS) {
+			if (a->m.verb == CATCH_HEADS)
+				f->heads_left = HEADS_TRIES;
 			return rc;
-		if (n > 0) { /* or the whole object was punched */
+		} else if (n > 0) { /* or the whole object was punched */
 			co_sleep_ns(CATCH_REASK_MS * 1000000ull);
 			rc = fetch_punches(f, into->vos);
 			if (rc != 0)
@@ -55,6 +69,31 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 		a->m.pos_len = pos_len;
 		a->need = a->size;
 	}
+}
+
+static int
+stop_at_first(const struct vos_change *ch, void *arg)
+{
+	*(bool *)arg = true;
+	return 1;
+}
+
+/* Has an earlier attempt at the same copy left something here? */
+static bool co_fn
+was_begun(const struct fetch *f, struct vos_cont *vos)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes q = {
+	    .kind = VOS_LIST_DKEY, .oid = f->to, .lo = f->p->lo, .hi = UINT64_MAX, .order = &blind};
+	const struct pool_map *map = f->p->pool->map;
+	struct vos_anchor anchor = {0};
+	bool found = false;
+
+	/* In a resync of recent writes and in the last round, the further request costs more. */
+	if (f->p->stats != &f->p->pool->move || pool_map_move(map)->phase == MOVE_SWITCH ||
+	    (pool_map_features(map) & FEAT_PARTIAL_REBUILD) == 0)
+		return false;
+	return vos_changes(vos, &q, &anchor, stop_at_first, &found) == 0 && found;
 }
 
 static bool
@@ -96,6 +135,7 @@ fetch_obj(struct fetch *f)
 				  .was_there =
 				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
 	struct move_stats *stats = f->p->stats;
+	bool copied = false;
 	struct ask a;
 	int rc = cont_vos(f->cont, true, &into.vos);
 
@@ -103,6 +143,7 @@ fetch_obj(struct fetch *f)
 		rc = catch_coded_init(&into.coded, f->cont, f->from.id, f->from.shard, f->member);
 	if (rc != 0)
 		return rc;
+	f->heads_left = was_begun(f, into.vos) ? HEADS_TRIES : 0;
 	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
 	a.m.oid = f->from.id;
 	a.m.shard = f->from.shard;
@@ -117,8 +158,11 @@ fetch_obj(struct fetch *f)
 		into.from_others = false;
 		if (rc == 0) /* nobody reads here yet */
 			rc = vos_cont_set_exact_from(into.vos, a.exact_from);
-		if (rc == 0 && stats != NULL)
+		if (rc == 0 && stats != NULL) {
 			stats->bytes += a.len + into.computed_bytes;
+			stats->work_done += into.work;
+		}
+		copied |= a.m.verb == CATCH_PULL;
 		into.computed_bytes = 0;
 	} while (rc == 0 && a.more);
 	ask_fini(&a);
@@ -131,7 +175,7 @@ fetch_obj(struct fetch *f)
 			  err_name(rc != 0 ? rc : -DER_NOSPACE));
 	if (rc != 0)
 		snprintf(f->p->at, sizeof(f->p->at), SHARD_F, SHARD_P(f->to.id, f->to.shard));
-	if (rc == 0 && stats != NULL) {
+	if (rc == 0 && stats != NULL && copied) {
 		stats->obj_nr +=
 		    f->p->wants == NULL || f->p->lo == 0; /* once, not in every round */
 		stats->rec_nr += into.rec_nr;

@@ -253,6 +253,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 	    .lo = g->m->lo,
 	    .w = &g->w,
 	    .room = g->room,
+	    .heads = g->m->verb == CATCH_HEADS,
 	};
 	int rc = dtx_know(g->svc, cont);
 
@@ -262,7 +263,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		return rc;
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
-	if (g->room > CATCH_BUF_BYTES && codec_wr_ref(&g->w, g->room) != NULL)
+	if (g->room > CATCH_BUF_BYTES && !k.heads && codec_wr_ref(&g->w, g->room) != NULL)
 		g->w.len = 0; /* it will be full: growing in steps would copy it */
 	rc = catch_walk(&k);
 	if (rc == -DER_CSUM)

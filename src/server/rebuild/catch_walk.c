@@ -238,6 +238,16 @@ value_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 	}
 	if (!ch->single && k->pos.epoch == ch->at.epoch && k->pos.idx == idx && k->pos.done_nr < nr)
 		done = k->pos.done_nr;
+	/* Another version of the same epoch could pass for one with a higher op. */
+	if (k->heads && ch->at.op == 0 && ch->rec_size != 0) {
+		if (room == 0 || k->head_bytes >= CATCH_UNCUT_BYTES)
+			return 0;
+		k->head_bytes += (nr - done) * ch->rec_size;
+		k->pos.epoch = 0;
+		*ret_full = false;
+		value_head(k, ch->single ? CATCH_HEAD_SINGLE : CATCH_HEAD, ch, idx + done, nr - done);
+		return codec_wr_err(k->w);
+	}
 	fit = ch->rec_size == 0 ? nr : room / ch->rec_size;
 	if (fit == 0) {
 		k->need = ch->rec_size + CATCH_BUF_BYTES;

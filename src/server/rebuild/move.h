@@ -31,7 +31,7 @@ move_since(const struct cont_shard *cont, uint32_t map_ver)
 struct dtx_group;
 int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 		   struct dtx_group *ret_group, uint32_t *ret_member);
-/* -DER_DOMAIN: the goal has too few fault domains for it. */
+/* -DER_DOMAIN: the goal has no fault domain for a member that the group has now. */
 int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		    struct place_shard *ret_members);
 
@@ -52,6 +52,8 @@ int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t s
 struct pass;
 struct vos_cont;
 int co_fn move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
+/* Add to p->work an estimate of what the first round will offer of the container. */
+int co_fn move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
 
 /* --- move_take.c: the future owner --- */
 

@@ -5,6 +5,7 @@
  */
 #include "server/rebuild/move.h"
 
+#include "proto/feature.h"
 #include "proto/obj_groups.h"
 #include "server/rebuild/catch.h"
 
@@ -31,21 +32,30 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 {
 	const struct pool_map *goal = pool_map_goal(cont->pool->map);
 	const struct oclass_shape *shape = &now->shape;
+	uint32_t absent_nr = 0, vacant_nr = 0;
+	int rc = dtx_place(goal, oid, shape, now->first / shape->group_size, ret_members);
 
-	if (shape->group_size > pool_map_usable_domain_nr(goal, shape->rank_level))
-		return -DER_DOMAIN;
-	return place_group(goal, oid, shape, now->first / shape->group_size, ret_members);
+	for (uint32_t m = 0; rc == 0 && m < shape->group_size; m++) {
+		absent_nr += now->members[m].absent;
+		vacant_nr += ret_members[m].vacant;
+	}
+	if ((pool_map_features(cont->pool->map) & FEAT_PARTIAL_REBUILD) == 0)
+		absent_nr = 0;
+	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
 }
 
-/* The present owner gives if it can. Of coded data only members with parity know every change. */
+/* The present owner gives if it can. Of coded data only members with parity know every change, so
+ * they give if there are any. */
 static uint32_t
 giver_of(const struct dtx_group *g, uint32_t member)
 {
 	bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;
+	uint32_t giver;
 
 	if (knows_all && !g->members[member].absent)
 		return member;
-	return catch_giver_after(g, member, member);
+	giver = catch_giver_after(g, member, member);
+	return giver == PLACE_NONE && !g->members[member].absent ? member : giver;
 }
 
 int
@@ -138,7 +148,7 @@ lost_in(const struct cont_loss *loss, daos_obj_id_t oid, uint32_t shard, bool ra
 		return false;
 	/* Members that were only behind come back with what they have. */
 	for (uint32_t m = 0; m < shape.group_size; m++)
-		hit |= members[m].absent && !members[m].behind;
+		hit |= members[m].absent && !members[m].behind && !members[m].vacant;
 	return hit && !place_goes_on(&shape, members);
 }
 

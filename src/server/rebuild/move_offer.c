@@ -36,12 +36,15 @@ struct entry {
 	uint32_t off, len; /* in the page */
 };
 
+enum scan_goal { SCAN_TAKERS, SCAN_COUNT, SCAN_OFFER }; /* each includes the note of the takers */
+
 struct source {
 	struct pass *p;
 	struct cont_shard *cont;
 	struct vos_cont *vos;
 	uint32_t self_id;
-	bool offers;      /* the scan does more than note the takers */
+	enum scan_goal goal;
+	uint64_t stored_nr, given_nr; /* SCAN_COUNT: shards here, and entries to be offered */
 	uint32_t seen_nr; /* since the last yield */
 	struct codec_wr page;
 	struct entry *entries;
@@ -235,6 +238,17 @@ object_add(struct source *s, uint32_t taker, const struct vos_change *ch)
 	return rc;
 }
 
+/* The pool must go on allowing a class that is too wide for the goal. */
+static void
+width_note(struct pool_shard *pool, const struct oclass_shape *shape)
+{
+	const struct pool_map *goal = pool_map_goal(pool->map);
+
+	if (shape->group_size > pool_map_usable_domain_nr(goal, shape->rank_level) &&
+	    shape->group_size > pool->move.width)
+		pool->move.width = shape->group_size;
+}
+
 static int
 object_see(const struct vos_change *ch, void *arg)
 {
@@ -246,34 +260,37 @@ object_see(const struct vos_change *ch, void *arg)
 
 	if (s->seen_nr++ == SCAN_NR || s->page.len >= PAGE_BYTES)
 		return 1;
+	s->stored_nr++;
 	if (move_group_now(s->cont, &ch->oid, &now, &member) != 0 ||
 	    now.members[member].target_id != s->self_id)
 		return 0;
+	width_note(s->p->pool, &now.shape);
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
-		if (goal[m].target_id == now.members[m].target_id)
+		if (goal[m].vacant || goal[m].target_id == now.members[m].target_id)
 			continue;
 		rc = move_check_loss(s->cont, ch->oid.id, now.first);
 		if (rc != 0)
 			return rc == -DER_DATA_LOSS ? 0 : rc;
 		s->cont->takers->by_id[goal[m].target_id] = true;
-		rc = s->offers ? move_gives(&now, member, m) : 0;
+		rc = s->goal != SCAN_TAKERS ? move_gives(&now, member, m) : 0;
+		s->given_nr += rc > 0;
 		if (rc > 0)
-			rc = object_add(s, goal[m].target_id, ch);
+			rc = s->goal == SCAN_OFFER ? object_add(s, goal[m].target_id, ch) : 0;
 	}
 	return rc;
 }
 
 /* Look at the objects that changed after lo. */
 static int co_fn
-scan(struct source *s, uint64_t lo, bool offers)
+scan(struct source *s, uint64_t lo, enum scan_goal goal)
 {
 	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
 	struct vos_changes q = {.kind = VOS_LIST_OBJ, .lo = lo, .hi = UINT64_MAX, .order = &blind};
 	struct vos_anchor anchor = {0};
 	int rc = 0;
 
-	s->offers = offers;
+	s->goal = goal;
 	while (rc == 0 && anchor.state != 2) {
 		s->seen_nr = 0;
 		rc = interrupted(s);
@@ -305,7 +322,7 @@ takers_recall(struct source *s)
 	if (takers == NULL)
 		return -DER_NOMEM;
 	takers->id_nr = id_nr;
-	return s->p->lo == 0 ? 0 : scan(s, 0, false);
+	return s->p->lo == 0 ? 0 : scan(s, 0, SCAN_TAKERS);
 }
 
 /* A request id does not name its object, which may be gone once any history has been dropped. Then
@@ -334,6 +351,25 @@ ids_offer(struct source *s)
 	return rc != 0 ? rc : page_offer(s);
 }
 
+/* The store does not know the size of an object, so all count as equal. */
+int co_fn
+move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+{
+	struct source s = {.p = p, .cont = cont, .vos = vos, .self_id = p->pool->self_id};
+	struct vos_cont_space space;
+	int rc = interrupted(&s);
+
+	if (rc == 0)
+		rc = takers_recall(&s);
+	if (rc == 0)
+		rc = scan(&s, 0, SCAN_COUNT);
+	if (rc != 0 || s.given_nr == 0)
+		return rc;
+	vos_cont_space(vos, &space);
+	p->work += move_work(space.scm_used, space.nvme_used) / s.stored_nr * s.given_nr;
+	return 0;
+}
+
 int co_fn
 move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
@@ -346,7 +382,7 @@ move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	codec_wr_init(&s.page, CATCH_BUF_MAX);
 	rc = takers_recall(&s);
 	if (rc == 0)
-		rc = scan(&s, p->lo, true);
+		rc = scan(&s, p->lo, SCAN_OFFER);
 	if (rc == 0)
 		cont->takers->map_ver = p->map_ver;
 	if (rc == 0 && pool_map_move(p->pool->map)->phase == MOVE_SWITCH)

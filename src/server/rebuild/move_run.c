@@ -3,7 +3,7 @@
  * once for each map version, and notes that version for the management service, which polls it.
  * A round of copying has two steps. The target gets ready, and waits until a poll says that all
  * are. Then it offers its shards to their future owners. Nothing of this is stored: after a restart
- * the target does the current phase again.
+ * the target does the current phase again, and the future owners skip what they have.
  */
 #define LOG_FACILITY "rebuild"
 
@@ -68,13 +68,21 @@ struct strays {
 	struct vos_oid v[STRAY_NR];
 };
 
+/* Nobody decides the intents of a group that does not go on. Such a group does not move either,
+ * until a later rebuild, which begins with a purge. */
 static int
 stray_intent(const struct vos_dtx_info *info, void *arg)
 {
 	struct strays *s = arg;
 
-	for (uint32_t i = 0; i < info->key_nr; i++)
-		s->nr += move_is_stray(s->p->svc, s->cont, &info->keys[i].oid);
+	for (uint32_t i = 0; i < info->key_nr; i++) {
+		struct dtx_group now;
+		uint32_t member;
+
+		s->nr += move_is_stray(s->p->svc, s->cont, &info->keys[i].oid) &&
+			 move_group_now(s->cont, &info->keys[i].oid, &now, &member) == 0 &&
+			 place_goes_on(&now.shape, now.members);
+	}
 	return s->nr > 0 ? 1 : 0;
 }
 
@@ -177,6 +185,19 @@ get_ready(struct pass *p)
 	return 0;
 }
 
+/* For the estimate of the time left. */
+static int co_fn
+count(struct pass *p)
+{
+	int rc = each_own_cont(p, move_count_cont);
+
+	if (rc == 0 && !outdated(p)) {
+		p->pool->move.work = p->work;
+		p->pool->move.counted = true;
+	}
+	return rc;
+}
+
 static int co_fn
 copy(struct pass *p)
 {
@@ -188,6 +209,8 @@ copy(struct pass *p)
 	/* A new owner needs a clock above everything that was read from the former owners. */
 	if (move->phase == MOVE_SWITCH)
 		rc = p->svc->ops->floor(p->svc->ops_arg, p->pool->move.start_clock);
+	if (rc == 0 && p->lo == 0 && !p->pool->move.counted)
+		rc = count(p);
 	if (rc == 0)
 		rc = each_own_cont(p, move_offer_cont);
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;

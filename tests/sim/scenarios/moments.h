@@ -33,6 +33,10 @@ struct stage *stage_open(uint64_t seed, uint32_t engine_nr, uint64_t losses,
 struct stage *stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses,
 			      const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr,
 			      uint64_t nvme_bytes);
+/* The same in any cluster with CLIENT_NR clients. */
+struct stage *stage_open_conf(const struct sc_conf *conf, uint64_t losses,
+			      const daos_oclass_id_t *classes, uint32_t class_nr, uint32_t obj_nr,
+			      uint64_t nvme_bytes);
 void stage_close(struct stage *s);
 /* Of that only what the clients do. */
 void stage_leave(struct stage *s);
@@ -130,6 +134,13 @@ void scene_drained_parts(uint64_t seed);
 void scene_drained_repeated(uint64_t seed);
 void scene_drained_many(uint64_t seed);
 void scene_wiped(uint64_t seed);
+
+/* moments_partial.c */
+void scene_partial(uint64_t seed);
+void scene_partial_returning(uint64_t seed);
+void scene_extended_without(uint64_t seed);
+void scene_narrow(uint64_t seed);
+void scene_resumed(uint64_t seed);
 
 /* moments_large.c */
 void scene_too_wide(uint64_t seed);

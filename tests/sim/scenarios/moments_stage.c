@@ -106,10 +106,18 @@ stage_open_with(uint64_t seed, uint32_t engine_nr, uint64_t losses, const daos_o
 {
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = engine_nr, .target_nr = 1, .client_nr = CLIENT_NR};
+
+	return stage_open_conf(&conf, losses, classes, class_nr, obj_nr, nvme_bytes);
+}
+
+struct stage *
+stage_open_conf(const struct sc_conf *conf, uint64_t losses, const daos_oclass_id_t *classes,
+		uint32_t class_nr, uint32_t obj_nr, uint64_t nvme_bytes)
+{
 	struct stage *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
-	sc_open_tank(&s->sc, &conf, SCM_BYTES, nvme_bytes);
+	sc_open_tank(&s->sc, conf, SCM_BYTES, nvme_bytes);
 	connect(s, losses);
 	s->obj_nr = obj_nr;
 	for (uint32_t i = 0; i < obj_nr; i++) {

@@ -161,7 +161,7 @@ static int
 group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t nr)
 {
 	const struct oclass_shape *shape = &p->group.shape;
-	uint32_t lead = nr > 0 ? ids[0] : PLACE_NONE;
+	uint32_t lead = nr > 0 ? ids[0] : PLACE_NONE, bears = shape->parity_nr;
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct place_shard *m = turn_of(p, i);
@@ -172,11 +172,13 @@ group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t 
 	for (uint32_t i = 0; shape->parity_nr > 0 && i < shape->group_size; i++) {
 		const struct place_shard *m = &p->group.members[i];
 
-		if (!keeps_part(p, m))
+		if (m->vacant)
+			bears--;
+		else if (!keeps_part(p, m))
 			ids[nr++] = TX_WHO_OTHER | m->target_id;
 	}
 	if (shape->parity_nr > 0)
-		ids[nr++] = TX_WHO_BEARS | shape->parity_nr;
+		ids[nr++] = TX_WHO_BEARS | bears;
 	return who_add(plan, ids, nr);
 }
 

@@ -39,7 +39,7 @@ retire(struct state *st, struct st_pool *pool, const struct target_set *set, boo
 static bool
 is_dead(const struct st_target *t)
 {
-	return (t->state == TGT_ST_DOWN || t->failed) && t->role <= TGT_ROLE_EXCLUDED &&
+	return (t->state == TGT_ST_DOWN || t->failed) && map_role_has_shards(t->role) &&
 	       t->leave != TGT_ROLE_OUT;
 }
 
@@ -225,6 +225,8 @@ apply_move_step(struct ap *a)
 		pool->move.rec_nr = step->rec_nr;
 		pool->move.bytes = step->bytes;
 	}
+	if (step->width > pool->move.goal_width && (pool->features & FEAT_PARTIAL_REBUILD) != 0)
+		pool->move.goal_width = step->width;
 	state_move_step(a->st, pool, step->phase, step->copied_to);
 	return 0;
 }

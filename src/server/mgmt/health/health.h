@@ -79,6 +79,13 @@ void health_rank_states(struct health *h);
 void health_rebuild(struct health *h, const struct st_pool *pool);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
+/* redundancy.c */
+/* Each adds a finding if it can say why nothing moves, and returns whether it has. */
+bool health_rebuild_delayed(struct health *h, const struct st_pool *pool);
+bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
+void health_unreadable(struct health *h, const struct st_pool *pool);
+void health_too_wide(struct health *h, const struct st_pool *pool);
+
 /* space.c */
 void health_space(struct health *h, const struct st_pool *pool);
 

@@ -94,13 +94,14 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.severity = degraded ? HEALTH_WARNING : HEALTH_NOTICE;
 		f.text = health_text(h, "Pool %s is %srebuilding. No command is needed.", name,
 				     degraded ? "degraded and " : "");
-	} else if (degraded) {
+	} else if (degraded && !health_rebuild_delayed(h, pool)) {
 		f.kind = "pool_degraded";
 		f.text = health_text(
 		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
 		    name);
 	} else {
-		unused_targets(h, pool);
+		if (!degraded && !health_rebuild_stranded(h, pool))
+			unused_targets(h, pool);
 		return;
 	}
 	health_add(h, &f);

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/catch_proto.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
@@ -23,8 +24,16 @@ enum {
 	POLL_MAX_MS = 500,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
+	RATE_MIN_MS = 2000,    /* of copying, before the time left is estimated */
+	RATE_MS = 15000,       /* the rate is that of the last one to two such periods */
 };
 #define NS_PER_MS 1000000ull
+
+/* How much work was done at a moment. */
+struct sample {
+	uint64_t ns; /* 0: none */
+	uint64_t work;
+};
 
 struct driver {
 	struct list link; /* mgmt->drivers */
@@ -39,6 +48,8 @@ struct driver {
 	uint64_t start_clock;
 	uint32_t begin_ver; /* of the rebuild that the following is about */
 	struct ms_progress progress;
+	uint32_t width;
+	struct sample older, newer; /* by this map version */
 };
 
 /* What the targets say about one map version. */
@@ -48,8 +59,11 @@ struct poll {
 	int rc;               /* of one that has failed */
 	uint64_t copied_to;   /* 0: not known */
 	struct ms_progress progress;
-	uint64_t used_bytes; /* of the targets in role IN that answered, */
-	uint32_t used_nr;    /* which are so many */
+	uint32_t width;
+	bool all_counted;         /* the sources have said what the first round will copy: */
+	uint64_t work, work_done; /* in units of move_work() */
+	uint64_t stored_work;     /* of the targets in role IN that answered, */
+	uint32_t stored_nr;       /* which are so many */
 };
 
 static struct driver *
@@ -70,12 +84,13 @@ struct ms_progress
 ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
 {
 	const struct driver *d = driver_find(mgmt, pool->uuid);
-
-	if (d != NULL && d->begin_ver == pool->move.begin_ver &&
-	    d->progress.bytes >= pool->move.bytes)
-		return d->progress;
-	return (struct ms_progress){
+	struct ms_progress done = {
 	    .obj_nr = pool->move.obj_nr, .rec_nr = pool->move.rec_nr, .bytes = pool->move.bytes};
+
+	if (d != NULL && d->begin_ver == pool->move.begin_ver && d->progress.bytes >= done.bytes)
+		done = d->progress;
+	done.seconds_left = d != NULL && d->map_ver == pool->map_version ? d->progress.seconds_left : 0;
+	return done;
 }
 
 /* --- polling --- */
@@ -131,6 +146,8 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 	if (t->state == TGT_ST_UPIN && !t->failed) {
 		poll->all_ready &= says != NULL && says->move_ready_ver == pool->map_version;
 		poll->all_done &= done;
+		poll->all_counted &=
+		    says != NULL && says->map_version == pool->map_version && says->move_counted;
 	}
 	if (says == NULL)
 		return;
@@ -138,18 +155,24 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 		poll->ready_clock = says->move_ready_clock;
 	if (done && says->move_rc != 0)
 		poll->rc = says->move_rc;
-	if (t->state == TGT_ST_UPIN && t->role <= TGT_ROLE_EXCLUDED &&
+	if (t->state == TGT_ST_UPIN && map_role_has_shards(t->role) &&
 	    says->map_clock < poll->copied_to)
 		poll->copied_to = says->map_clock;
 	if (says->move_begin_ver == pool->move.begin_ver) {
 		poll->progress.obj_nr += says->move_objs;
 		poll->progress.rec_nr += says->move_recs;
 		poll->progress.bytes += says->move_bytes;
+		if (says->move_width > poll->width)
+			poll->width = says->move_width;
+	}
+	if (says->map_version == pool->map_version) {
+		poll->work += says->move_counted ? says->move_work : 0;
+		poll->work_done += says->move_work_done;
 	}
 	if (t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN) {
-		poll->used_bytes +=
-		    says->scm_total - says->scm_free + says->nvme_total - says->nvme_free;
-		poll->used_nr++;
+		poll->stored_work +=
+		    move_work(says->scm_total - says->scm_free, says->nvme_total - says->nvme_free);
+		poll->stored_nr++;
 	}
 }
 
@@ -205,7 +228,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		  nr, MS_POOL_QUERY_CALL_MS);
 	pool = driven(d);
 	valid = pool != NULL && pool->map_version == d->map_ver;
-	*ret_poll = (struct poll){.all_ready = true, .all_done = true, .copied_to = UINT64_MAX};
+	*ret_poll = (struct poll){.all_ready = true, .all_done = true, .all_counted = true, .copied_to = UINT64_MAX};
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
@@ -220,21 +243,42 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 	return valid;
 }
 
-/* As if each target that comes or goes held as much as the others do on average. */
+/* --- the time left --- */
+
+/* Of the first round, or of the resync of empty targets, which are taken to get as much as the
+ * others have on average. 0: not known. */
 static uint64_t
-bytes_expected(const struct st_pool *pool, const struct poll *poll)
+work_expected(const struct st_pool *pool, const struct poll *poll)
 {
-	uint32_t going = 0, coming = 0, blank = 0;
-	uint64_t mean = poll->used_nr != 0 ? poll->used_bytes / poll->used_nr : 0;
+	uint32_t blank_nr = 0;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		const struct st_target *t = &pool->targets[i];
+	if (state_move_phase(pool) == MOVE_COPY)
+		return poll->all_counted ? poll->work : 0;
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		blank_nr += pool->targets[i].state == TGT_ST_UP && pool->targets[i].blank;
+	return poll->stored_nr != 0 ? poll->stored_work / poll->stored_nr * blank_nr : 0;
+}
 
-		going += t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN;
-		coming += t->role != TGT_ROLE_IN && t->goal == TGT_ROLE_IN;
-		blank += t->role == TGT_ROLE_IN && t->blank;
+/* By the recent rate, so that neither waiting nor skipping copied data counts for long. */
+static uint32_t
+seconds_left(struct driver *d, uint64_t work, uint64_t done)
+{
+	struct sample now = {xs_now_fresh_ns(d->mgmt->xs), done};
+	double left;
+
+	if (done == 0 || work == 0)
+		return 0;
+	if (d->newer.ns == 0 || done < d->newer.work)
+		d->older = d->newer = now;
+	if (now.ns - d->newer.ns >= RATE_MS * NS_PER_MS) {
+		d->older = d->newer;
+		d->newer = now;
 	}
-	return mean * (going + blank) + poll->used_bytes / (poll->used_nr + coming + 1) * coming;
+	if (done >= work || done == d->older.work || now.ns - d->older.ns < RATE_MIN_MS * NS_PER_MS)
+		return 0;
+	left = (double)(work - done) / (double)(done - d->older.work) *
+	       (double)(now.ns - d->older.ns) / 1e9;
+	return left < INT32_MAX ? 1 + (uint32_t)left : 0;
 }
 
 /* --- phases --- */
@@ -251,6 +295,7 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 	msg.obj_nr = d->progress.obj_nr;
 	msg.rec_nr = d->progress.rec_nr;
 	msg.bytes = d->progress.bytes;
+	msg.width = d->width;
 	ms_cmd_start(d->mgmt, &cmd, MS_CMD_MOVE_STEP);
 	cmd.pool = msg_uuid(d->pool);
 	cmd.step = &msg;
@@ -306,7 +351,6 @@ static bool co_fn
 drive_once(struct driver *d, const struct st_pool *pool)
 {
 	struct poll poll;
-	uint64_t total;
 
 	if (d->begin_ver != pool->move.begin_ver) {
 		d->begin_ver = pool->move.begin_ver;
@@ -317,16 +361,17 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	if (d->map_ver != pool->map_version) {
 		d->map_ver = pool->map_version;
 		d->since_ns = xs_now_fresh_ns(d->mgmt->xs);
+		d->newer.ns = 0;
+		d->progress.seconds_left = 0;
 	}
 	if (!poll_targets(d, pool, &poll))
 		return false;
 	pool = driven(d);
 	if (pool == NULL || pool->map_version != d->map_ver)
 		return false;
-	total =
-	    d->progress.total_bytes != 0 ? d->progress.total_bytes : bytes_expected(pool, &poll);
 	d->progress = poll.progress;
-	d->progress.total_bytes = total;
+	d->progress.seconds_left = seconds_left(d, work_expected(pool, &poll), poll.work_done);
+	d->width = poll.width;
 	if (poll.all_ready && !poll.all_done && d->start_ver != d->map_ver) {
 		d->start_ver = d->map_ver;
 		d->start_clock = poll.ready_clock;
@@ -414,8 +459,8 @@ ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by
 	return rc;
 }
 
-static bool
-heals_itself(const struct st_pool *pool)
+bool
+ms_heals_itself(const struct st_pool *pool)
 {
 	uint64_t flags =
 	    prop_num(&pool->props, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_REBUILD);
@@ -473,7 +518,7 @@ ms_rebuilds_look(struct mgmt *mgmt)
 		if (needs_driver(pool) && driver_find(mgmt, pool->uuid) == NULL)
 			driver_start(mgmt, pool);
 		if (has_overdue(pool, down_by_ms) && ms_rebuild_due(mgmt, 0) &&
-		    heals_itself(pool) && ms_targets_leave(mgmt, pool, down_by_ms) == 0)
+		    ms_heals_itself(pool) && ms_targets_leave(mgmt, pool, down_by_ms) == 0)
 			i = UINT32_MAX; /* from the beginning, to start its driver */
 	}
 }

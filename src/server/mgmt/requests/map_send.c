@@ -61,6 +61,7 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->up_ver = t->up_ver;
 	m->role = t->role;
 	m->out_seq = t->out_seq;
+	m->in_seq = t->in_seq;
 	m->goal = t->goal;
 	m->failed = t->failed;
 }
@@ -126,6 +127,9 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->move_begin_ver = pool->move.begin_ver;
 	m->layout_ver = pool->move.layout_ver;
 	m->loss_ver = pool->move.loss_ver;
+	m->width = pool->move.width;
+	m->partial_node_fac = pool->move.partial_fac[false];
+	m->partial_rank_fac = pool->move.partial_fac[true];
 	return m->pool_uuid.data != NULL ? m : NULL;
 }
 

@@ -533,6 +533,7 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 				 (t->state != TGT_ST_UPIN || t->failed ||
 				  u32s_has(rep->dead_ranks, (uint32_t)rep->n_dead_ranks, t->rank));
 	}
+	rep->degraded |= state_pool_incomplete(mgmt->st, pool);
 	rep->rebuild_state = pool->move.begin_ver != 0 ? DRS_COMPLETED : DRS_NOT_STARTED;
 	rep->rebuild_status = pool->move.status;
 	rep->rebuild_objs = done.obj_nr;
@@ -544,10 +545,7 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	rep->rebuild_state = DRS_IN_PROGRESS;
 	if (pool->move.phase != MOVE_NONE && now_ms > pool->move.begin_ms)
 		rep->rebuild_seconds = (uint32_t)((now_ms - pool->move.begin_ms) / 1000);
-	if (done.bytes > 0 && done.total_bytes > done.bytes)
-		rep->rebuild_seconds_left =
-		    1 + (uint32_t)((double)rep->rebuild_seconds *
-				   (double)(done.total_bytes - done.bytes) / (double)done.bytes);
+	rep->rebuild_seconds_left = done.seconds_left;
 	if (missing == NULL || missing->state == TGT_ST_UP)
 		return 0;
 	rep->rebuild_waits_for = arena_dup(a, &missing->rank, sizeof(missing->rank));

@@ -67,14 +67,21 @@ check_members(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Drain, reintegration and extension need the set, and may need any target that has shards. */
+/* Is it an extension that does not wait for the ranks that are down? */
+static bool
+extends_anyway(const struct change *c, const struct st_pool *pool)
+{
+	return c->msg->op == TARGETS_EXTEND && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
+}
+
+/* A move needs the set, and may need any target that has shards. */
 static int
 check_running(struct change *c, const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
-		bool stuck = t->role == TGT_ROLE_EXCLUDED ||
-			     (t->role == TGT_ROLE_IN && pool->move.status != 0);
+		bool stuck = !extends_anyway(c, pool) && (map_role_keeps(t->role) ||
+			     (t->role == TGT_ROLE_IN && pool->move.status != 0));
 
 		if (t->state != TGT_ST_DOWN || !(stuck || target_set_has(&c->set, t)))
 			continue;
@@ -223,15 +230,15 @@ check(struct change *c, const struct st_pool *pool)
 
 /* --- committing --- */
 
-/* Is it open whether a rank of the set still works? */
+/* Is it open whether one of these ranks still works? */
 static bool
-any_in_doubt(struct change *c)
+any_in_doubt(struct change *c, const uint32_t *ranks, uint32_t nr)
 {
 	uint64_t now = xs_now_fresh_ns(c->mgmt->xs);
 
-	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
-		const struct beat *b = ms_beat(c->mgmt, c->set.ranks[i], false);
-		const struct st_rank *rank = state_rank(c->mgmt->st, c->set.ranks[i]);
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct beat *b = ms_beat(c->mgmt, ranks[i], false);
+		const struct st_rank *rank = state_rank(c->mgmt->st, ranks[i]);
 
 		if (b != NULL && rank != NULL && !ms_rank_gone(c->mgmt, rank->rank) &&
 		    (rank->state != SYS_ST_JOINED || b->died_ns != 0 || b->seen_ns == 0 ||
@@ -257,7 +264,7 @@ set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
 static int co_fn
 find_gone(struct change *c, Ms__Cmd *cmd)
 {
-	for (uint32_t ms = 0; ms < MS_SILENT_MS && any_in_doubt(c); ms += QUIET_PAUSE_MS)
+	for (uint32_t ms = 0; ms < MS_SILENT_MS && any_in_doubt(c, c->set.ranks, c->set.rank_nr); ms += QUIET_PAUSE_MS)
 		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
 	cmd->ranks = arena_alloc(&c->req->arena, c->set.rank_nr * sizeof(*cmd->ranks));
 	if (cmd->ranks == NULL)
@@ -322,14 +329,46 @@ static int co_fn
 leave_now(struct change *c)
 {
 	const struct st_pool *pool = pool_of(c);
+	bool partly = pool != NULL && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
 	int rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
 
 	if (rc == -DER_RF)
 		return refuse(
 		    c, rc,
-		    "too many ranks are down to rebuild them without a loss; bring them back, "
-		    "or give them up with 'dmg pool exclude --force'");
+		    "too many ranks are down to rebuild them; bring them back, %s, "
+		    "or give them up with 'dmg pool exclude --force'",
+		    partly ? "add others with 'dmg pool extend'" : "run 'dmg pool upgrade'");
 	return rc == -DER_ALREADY ? 0 : rc;
+}
+
+/* Is a rank of the pool about to be marked down? */
+static bool
+any_going(struct change *c, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->rank_nr; i++)
+		if (ms_rank_gone(c->mgmt, pool->ranks[i]) &&
+		    state_rank_may_go(c->mgmt->st, pool->ranks[i]))
+			return true;
+	return any_in_doubt(c, pool->ranks, pool->rank_nr);
+}
+
+/* An extension rebuilds the ranks that are down at that moment. It waits for those that the pool
+ * cannot do without, and for those that fail later. */
+static int co_fn
+extend_without_absent(struct change *c)
+{
+	const struct st_pool *pool = pool_of(c);
+	int rc;
+
+	if (pool == NULL || !extends_anyway(c, pool))
+		return 0;
+	for (uint32_t ms = 0; pool != NULL && ms < MS_SILENT_MS && any_going(c, pool);
+	     ms += QUIET_PAUSE_MS) {
+		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
+		pool = pool_of(c);
+	}
+	rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
+	return rc == -DER_ALREADY || rc == -DER_RF ? 0 : rc;
 }
 
 int co_fn
@@ -357,6 +396,8 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		rc = commit(&c, rep);
 	if (rc == 0 && msg->op == TARGETS_REBUILD_START)
 		rc = leave_now(&c);
+	if (rc == 0)
+		rc = extend_without_absent(&c);
 	if (rc != 0 && c.reason[0] == '\0')
 		return rc;
 	rep->status = rc;

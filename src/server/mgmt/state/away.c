@@ -337,7 +337,7 @@ state_rank_is_in(const struct state *st, uint32_t rank)
 
 /* How many ranks may be lost, whatever they hold. Clients keep to a container's rd_fac. */
 static uint64_t
-borne(const struct st_pool *pool)
+borne(const struct state *st, const struct st_pool *pool)
 {
 	uint64_t least = pool->conts.nr == 0 ? 1 : UINT64_MAX;
 
@@ -345,6 +345,8 @@ borne(const struct st_pool *pool)
 		const struct st_cont *cont = pool->conts.v[i];
 		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 
+		if (fac != 0)
+			fac = state_cont_margin(st, cont);
 		if (fac < least)
 			least = fac;
 	}
@@ -355,9 +357,9 @@ int
 state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
 		      uint32_t index)
 {
-	if (!excludes(pool) || borne(pool) == 0 || pool->rank_nr < 2)
+	if (!excludes(pool) || borne(st, pool) == 0 || pool->rank_nr < 2)
 		return -DER_NO_PERM;
-	if (pool->state != POOL_ST_READY || units(st, pool, target_away, rank, false) > borne(pool))
+	if (pool->state != POOL_ST_READY || units(st, pool, target_away, rank, false) > borne(st, pool))
 		return -DER_BUSY;
 	/* What is DOWN comes back with all it has, this one does not. */
 	for (uint32_t i = 0; i < pool->target_nr; i++) {

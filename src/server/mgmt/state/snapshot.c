@@ -107,6 +107,10 @@ move_msg(const struct st_move *move)
 	m.begin_ms = move->begin_ms;
 	m.layout_ver = move->layout_ver;
 	m.loss_ver = move->loss_ver;
+	m.width = move->width;
+	m.goal_width = move->goal_width;
+	m.partial_node_fac = move->partial_fac[false];
+	m.partial_rank_fac = move->partial_fac[true];
 	m.stopped = move->stopped;
 	m.status = move->status;
 	m.obj_nr = move->obj_nr;
@@ -141,6 +145,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].up_ver = pool->targets[i].up_ver;
 		t[i].role = pool->targets[i].role;
 		t[i].out_seq = pool->targets[i].out_seq;
+		t[i].in_seq = pool->targets[i].in_seq;
 		t[i].goal = pool->targets[i].goal;
 		t[i].leave = pool->targets[i].leave;
 		t[i].retire = pool->targets[i].retire;
@@ -423,6 +428,9 @@ move_of(const Ms__SnapMove *m)
 	    .begin_ver = m->begin_ver,
 	    .begin_ms = m->begin_ms,
 	    .layout_ver = m->layout_ver,
+	    .width = m->width,
+	    .goal_width = m->goal_width,
+	    .partial_fac = {m->partial_node_fac, m->partial_rank_fac},
 	    .loss_ver = m->loss_ver,
 	    .stopped = m->stopped,
 	    .status = m->status,
@@ -480,6 +488,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .up_ver = m->targets[i]->up_ver,
 		    .role = m->targets[i]->role,
 		    .out_seq = m->targets[i]->out_seq,
+		    .in_seq = m->targets[i]->in_seq,
 		    .goal = m->targets[i]->goal,
 		    .leave = m->targets[i]->leave,
 		    .retire = m->targets[i]->retire,

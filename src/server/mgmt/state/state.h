@@ -65,6 +65,9 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_NODE_EXPIRE = 61,
 		   MS_CMD_ORPHANS_CLOSE = 62,
 
+		   MS_CMD_POOL_RESIZE = 110,
+		   MS_CMD_RANK_REMOVE = 111,
+
 		   MS_CMD_CONT_SNAP_CREATE = 140,
 		   MS_CMD_CONT_SNAP_DESTROY = 141,
 };
@@ -117,11 +120,12 @@ struct st_target {
 	bool lacks_unsure;   /* an estimate: the rank knows better when it comes back */
 	uint32_t up_ver;
 	uint64_t down_ms; /* wall clock: when it went DOWN last */
-	uint32_t role;    /* enum target_role; with out_seq and goal as in Mgmt.Target */
+	uint32_t role;    /* enum target_role; with the next three as in Mgmt.Target */
 	uint32_t out_seq;
+	uint32_t in_seq;
 	uint32_t goal;
 	uint32_t
-	    leave;   /* DOWN: not 0 when it is no longer waited for; the role that it is to get */
+	    leave;   /* away: not 0 when it is no longer waited for; the role that it is to get */
 	bool retire; /* an administrator wants it out of the layout */
 	bool failed; /* as in Mgmt.Target */
 	bool blank;  /* nothing that it stores counts, so its storage may be formatted */
@@ -131,10 +135,13 @@ struct st_target {
 /* The rebuild of a pool that is under way, or the last one. */
 struct st_move {
 	uint32_t phase;     /* enum move_phase, never MOVE_WAIT */
-	uint64_t copied_to; /* these four as in struct map_move */
+	uint64_t copied_to; /* these six as in struct map_move */
 	uint32_t begin_ver;
 	uint32_t layout_ver;
 	uint32_t loss_ver;
+	uint32_t width;
+	uint32_t partial_fac[2];
+	uint32_t goal_width; /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms; /* wall clock */
 	bool stopped;      /* by an administrator */
 	int status;        /* not 0: it has failed, and no other begins until something changes */

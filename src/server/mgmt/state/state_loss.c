@@ -6,8 +6,13 @@
  * rd_fac covers them all, the target simply counts as the first one to have gone, and lacks
  * everything. If not, the container is UNCLEAN, and keeps the pool map of that moment: with it,
  * engines refuse exactly the groups that were lost, wherever these are placed later.
+ *
+ * A rebuild that gives nothing up can leave groups incomplete (cluster/map/place.c). A container
+ * that may have such groups survives fewer losses than its rd_fac says: state_cont_margin().
  */
 #define LOG_FACILITY "mgmt"
+
+#include <sys/param.h>
 
 #include <daos_prop.h>
 
@@ -21,7 +26,6 @@
 
 struct loss {
 	const struct target_set *set;
-	bool has_shards;    /* some target of the set has any */
 	uint32_t last_fseq; /* at which the last of them went */
 };
 
@@ -36,7 +40,6 @@ loss_of(const struct st_pool *pool, const struct target_set *set)
 
 		if (!target_set_has(set, t))
 			continue;
-		loss.has_shards |= t->role <= TGT_ROLE_EXCLUDED;
 		if (t->role == TGT_ROLE_IN && fseq > loss.last_fseq)
 			loss.last_fseq = fseq;
 	}
@@ -45,8 +48,10 @@ loss_of(const struct st_pool *pool, const struct target_set *set)
 
 /* Is it missing from its redundancy groups? */
 static bool
-counts(const struct loss *loss, const struct st_target *t)
+counts(const void *arg, const struct st_target *t)
 {
+	const struct loss *loss = arg;
+
 	return t->role == TGT_ROLE_IN &&
 	       (target_set_has(loss->set, t) || (st_target_away(t) && t->fseq <= loss->last_fseq));
 }
@@ -60,19 +65,23 @@ same_domain(const struct state *st, uint32_t a, uint32_t b, bool rank_level)
 			  strcmp(path, state_rank(st, b)->fault_domain) == 0);
 }
 
+/* The fault domains that have a target which passes the test, or `enough` if there are more. */
 static uint32_t
-domains_lost(const struct state *st, const struct st_pool *pool, const struct loss *loss,
-	     bool rank_level)
+domains_with(const struct state *st, const struct st_pool *pool, bool rank_level,
+	     bool (*test)(const void *arg, const struct st_target *t), const void *arg,
+	     uint32_t enough)
 {
-	uint32_t nr = 0;
+	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	/* the targets of a rank are adjacent */
+	for (uint32_t i = 0; i < pool->target_nr && nr < enough; i++) {
 		const struct st_target *t = &pool->targets[i];
 		uint32_t k = 0;
 
-		if (!counts(loss, t))
+		if (t->rank == last_rank || !test(arg, t))
 			continue;
-		while (k < i && !(counts(loss, &pool->targets[k]) &&
+		last_rank = t->rank;
+		while (k < i && !(test(arg, &pool->targets[k]) &&
 				  same_domain(st, t->rank, pool->targets[k].rank, rank_level)))
 			k++;
 		nr += k == i;
@@ -86,21 +95,128 @@ rd_fac(const struct st_cont *cont)
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 }
 
-/* Every class with redundancy tolerates one failure, also where rd_fac is 0. */
 static bool
-redundancy_covers(const struct state *st, const struct st_cont *cont, const struct loss *loss)
+is_rank_level(const struct st_cont *cont)
 {
-	bool rank_level =
-	    prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
-	uint32_t nr = domains_lost(st, cont->pool, loss, rank_level);
+	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
+}
 
-	return nr <= 1 || nr <= rd_fac(cont);
+/* Every class with redundancy tolerates one failure, also where rd_fac is 0. */
+static uint32_t
+tolerated(const struct st_cont *cont)
+{
+	return (uint32_t)MAX(rd_fac(cont), 1);
+}
+
+static bool
+is_in(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN;
+}
+
+/* Of groups that the last rebuild has completed as far as fault domains were left. */
+static uint32_t
+margin_of(const struct state *st, const struct st_pool *pool, uint32_t fac, bool rank_level)
+{
+	uint32_t width = pool->move.width;
+
+	return oclass_margin(fac, width, domains_with(st, pool, rank_level, is_in, NULL, width));
+}
+
+static bool
+has_partial_groups(const struct st_cont *cont)
+{
+	const struct st_pool *pool = cont->pool;
+
+	if (tolerated(cont) >= pool->move.partial_fac[is_rank_level(cont)])
+		return false;
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].role == TGT_ROLE_PARTIAL)
+			return true;
+	return false;
+}
+
+uint32_t
+state_cont_margin(const struct state *st, const struct st_cont *cont)
+{
+	return has_partial_groups(cont)
+		   ? 0
+		   : margin_of(st, cont->pool, tolerated(cont), is_rank_level(cont));
+}
+
+/* Has it left before this PARTIAL target, or with it but without having failed later? */
+static bool
+went_before(const void *arg, const struct st_target *other)
+{
+	const struct st_target *t = arg;
+
+	return other->role != TGT_ROLE_IN && other->out_seq == t->out_seq && other->fseq <= t->fseq;
+}
+
+bool
+state_target_keeps(const struct state *st, const struct st_cont *cont, const struct st_target *t)
+{
+	const struct st_pool *pool = cont->pool;
+	bool rank_level = is_rank_level(cont);
+
+	if (!map_role_keeps(t->role) || rd_fac(cont) == 0)
+		return map_role_keeps(t->role);
+	if (t->role != TGT_ROLE_PARTIAL || !has_partial_groups(cont))
+		return false;
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		if (pool->targets[i].role == TGT_ROLE_PARTIAL &&
+		    pool->targets[i].out_seq < t->out_seq)
+			return true;
+	/* The groups go on without the first members that failed. */
+	return domains_with(st, pool, rank_level, went_before, t, UINT32_MAX) >
+	       margin_of(st, pool, tolerated(cont), rank_level);
+}
+
+bool
+state_pool_narrow(const struct state *st, const struct st_pool *pool)
+{
+	bool by_node = false;
+
+	if (pool->move.width == 0)
+		return false;
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		by_node |= !is_rank_level(pool->conts.v[i]);
+	return pool->conts.nr > 0 &&
+	       pool->move.width > domains_with(st, pool, !by_node, is_in, NULL, pool->move.width);
+}
+
+bool
+state_pool_incomplete(const struct state *st, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (rd_fac(pool->conts.v[i]) != 0 && has_partial_groups(pool->conts.v[i]))
+			return true;
+	return state_pool_narrow(st, pool);
+}
+
+bool
+state_cont_bears(const struct state *st, const struct st_cont *cont,
+		 bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+{
+	uint32_t margin = state_cont_margin(st, cont);
+
+	return domains_with(st, cont->pool, is_rank_level(cont), test, arg, margin + 1) <= margin;
 }
 
 static bool
 hits(const struct state *st, const struct st_cont *cont, const struct loss *loss)
 {
-	return loss->has_shards && (rd_fac(cont) == 0 || !redundancy_covers(st, cont, loss));
+	const struct st_pool *pool = cont->pool;
+	bool member = false;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (!target_set_has(loss->set, t))
+			continue;
+		if (state_target_keeps(st, cont, t))
+			return true;
+		member |= t->role == TGT_ROLE_IN;
+	}
+	return member && (rd_fac(cont) == 0 || !state_cont_bears(st, cont, counts, loss));
 }
 
 const struct st_cont *
@@ -114,26 +230,53 @@ state_loss_hits(const struct state *st, const struct st_pool *pool, const struct
 	return NULL;
 }
 
+static bool
+is_away(const void *arg, const struct st_target *t)
+{
+	return st_target_away(t);
+}
+
+/* Can every container do without the targets that are away? */
+static bool
+all_bear_away(const struct state *st, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (!state_cont_bears(st, pool->conts.v[i], is_away, NULL))
+			return false;
+	return true;
+}
+
+/* With no more ranks than this, no container could get all of its redundancy back. */
+static uint64_t
+least_tolerated(const struct st_pool *pool)
+{
+	uint64_t least = state_pool_tolerated(pool);
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (rd_fac(pool->conts.v[i]) != 0)
+			least = MIN(least, rd_fac(pool->conts.v[i]));
+	return least;
+}
+
 bool
 state_may_leave(const struct state *st, const struct st_pool *pool)
 {
-	struct target_set away = {.only = st_target_away};
-	struct loss loss = loss_of(pool, &away);
+	bool partly = (pool->features & FEAT_PARTIAL_REBUILD) != 0, grows = false;
 	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (!redundancy_covers(st, pool->conts.v[i], &loss))
-			return false;
 	/* the targets of a rank are adjacent */
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 
+		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 		if (t->role == TGT_ROLE_IN && t->state != TGT_ST_DOWN && t->rank != last_rank) {
 			last_rank = t->rank;
 			left++;
 		}
 	}
-	return left > state_pool_tolerated(pool);
+	if (partly)
+		return left > least_tolerated(pool) || (grows && left > 0);
+	return left > state_pool_tolerated(pool) && all_bear_away(st, pool);
 }
 
 /* --- the status of containers --- */
@@ -158,7 +301,7 @@ void
 state_unclean_clear(struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (pool->targets[i].leave == TGT_ROLE_EXCLUDED)
+		if (map_role_keeps(pool->targets[i].leave) && pool->targets[i].state == TGT_ST_DOWN)
 			return;
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
@@ -181,6 +324,7 @@ loss_map(struct arena *a, const struct state *st, const struct st_pool *pool,
 	mgmt__pool_map__init(map);
 	map->pool_uuid = msg_uuid(pool->uuid);
 	map->version = pool->map_version;
+	map->width = pool->move.width;
 	map->targets = must(arena_alloc(a, pool->target_nr * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
@@ -194,6 +338,9 @@ loss_map(struct arena *a, const struct state *st, const struct st_pool *pool,
 		m->in_ver = t->in_ver;
 		m->role = m->goal = t->role;
 		m->out_seq = t->out_seq;
+		m->in_seq = t->in_seq;
+		if ((pool->features & FEAT_PARTIAL_REBUILD) != 0)
+			m->fseq = t->fseq;
 		m->state = counts(loss, t) ? TGT_ST_UP : TGT_ST_UPIN;
 		if (target_set_has(loss->set, t))
 			m->state = TGT_ST_DOWN;
@@ -260,14 +407,14 @@ loss_record(const struct state *st, struct st_pool *pool, const struct target_se
 static bool
 goes_first(const struct target_set *set, const struct st_target *t)
 {
-	return target_set_has(set, t) || t->leave != 0 ||
+	return target_set_has(set, t) || (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL) ||
 	       (t->blank && u32s_has(set->ranks, set->rank_nr, t->rank));
 }
 
 /*
  * The set, and all targets that are no longer waited for, count as the first to have gone: nobody
  * who resyncs waits for them. For that they must lack everything, because whoever went first
- * fetches from those that went later.
+ * fetches from those that went later. Targets that leave as PARTIAL keep their places in the order.
  */
 static void
 go_first(struct st_pool *pool, const struct target_set *set)
@@ -300,6 +447,17 @@ others_away(const struct st_pool *pool, const struct target_set *set)
 	return false;
 }
 
+/* Note the least rd_fac with which all groups can do without the targets that are away. */
+static void
+partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
+{
+	uint32_t nr = domains_with(st, pool, rank_level, is_away, NULL, UINT32_MAX), fac = nr;
+
+	while (fac <= DAOS_PROP_CO_REDUN_RF4 && margin_of(st, pool, fac, rank_level) < nr)
+		fac++;
+	pool->move.partial_fac[rank_level] = MAX(pool->move.partial_fac[rank_level], fac);
+}
+
 void
 state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set)
 {
@@ -315,12 +473,17 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		if (status_of(cont).dcs_status == DAOS_PROP_CO_HEALTHY)
 			status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
-	/* Otherwise a target that returns in time still needs only what it missed. */
-	if (others_away(pool, set))
+	if (!all_bear_away(st, pool)) {
+		role = TGT_ROLE_PARTIAL;
+		partial_note(st, pool, false);
+		partial_note(st, pool, true);
+	} else if (others_away(pool, set)) {
+		/* Otherwise a target that returns in time still needs only what it missed. */
 		go_first(pool, set);
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (target_set_has(set, &pool->targets[i]))
-			pool->targets[i].leave = role;
+	}
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (target_set_has(set, t))
+			t->leave = t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role;
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
 }

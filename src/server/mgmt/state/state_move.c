@@ -3,9 +3,12 @@
  *
  * No command sets a goal. Commands record what is wanted of a target (leave, retire), and
  * state_move_plan() derives the goals from that. Targets that are DOWN and no longer waited for
- * come first, and alone: then only their own shards move, and each of those has a giver. Drain,
- * reintegration and extension may move any shard, so they need every target that has shards.
+ * come first: each shard that moves then has a giver. Drain and reintegration may move any shard,
+ * so they need every target that has shards. An extension does not, because placement leaves the
+ * groups alone that cannot move.
  */
+#include <sys/param.h>
+
 #include "server/mgmt/state/state_move.h"
 
 void
@@ -27,14 +30,14 @@ any_target(const struct st_pool *pool, bool (*test)(const struct st_target *t))
 static bool
 is_leaving(const struct st_target *t)
 {
-	return t->leave > t->role;
+	return t->role == TGT_ROLE_IN ? t->leave != 0
+				      : map_role_keeps(t->role) && t->leave == TGT_ROLE_OUT;
 }
 
-/* It has shards of which there is no other copy, and cannot give them. */
 static bool
-is_stranded(const struct st_target *t)
+is_partial(const struct st_target *t)
 {
-	return t->role == TGT_ROLE_EXCLUDED && t->state == TGT_ST_DOWN;
+	return t->role == TGT_ROLE_PARTIAL || t->leave == TGT_ROLE_PARTIAL;
 }
 
 static bool
@@ -57,19 +60,39 @@ wished_role(const struct st_target *t)
 	return t->state == TGT_ST_UPIN && !t->failed ? TGT_ROLE_IN : t->role;
 }
 
+/* A target cannot finish its resync before all that failed after it have returned. If one of those
+ * leaves with its place in that order, the target leaves too, or the rebuild would wait for it. */
+static void
+leave_along(struct st_pool *pool)
+{
+	uint32_t last_fseq = 0;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
+			last_fseq = MAX(last_fseq, t->fseq);
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->state != TGT_ST_DOWN)
+			t->leave = st_target_away(t) && t->fseq < last_fseq ? TGT_ROLE_PARTIAL : 0;
+}
+
 void
 state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
+	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there;
 	struct st_move *move = &pool->move;
-	bool urgent = any_target(pool, is_leaving), stranded = any_target(pool, is_stranded);
 
+	leave_along(pool);
+	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
+	if (!any_target(pool, is_partial))
+		move->partial_fac[false] = move->partial_fac[true] = 0;
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 		uint32_t goal = t->role;
 
 		if (move->status == 0 && is_leaving(t))
 			goal = t->leave;
-		else if (move->status == 0 && !urgent && !stranded)
+		else if (move->status == 0 &&
+			 (all_there || (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
 		restart |= goal != t->goal;
 		t->goal = goal;
@@ -77,6 +100,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 	if (restart) {
 		move->phase = MOVE_PURGE;
 		move->copied_to = 0;
+		move->goal_width = 0;
 		move->begin_ver = pool->map_version;
 		move->begin_ms = st->now_ms;
 		move->obj_nr = move->rec_nr = move->bytes = 0;
@@ -90,7 +114,7 @@ state_move_waits_for(const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
-		bool needed = t->role <= TGT_ROLE_EXCLUDED || t->goal == TGT_ROLE_IN;
+		bool needed = map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN;
 
 		if (needed && t->leave == 0 && (t->state != TGT_ST_UPIN || t->failed))
 			return t;
@@ -107,23 +131,47 @@ state_move_phase(const struct st_pool *pool)
 									: pool->move.phase;
 }
 
-/* As cluster/map has computed the goal: those that leave do so after all that left before. */
+/* No source has seen a group whose members all are away. It is at most as wide as they are many. */
+static uint32_t
+unseen_width(const struct st_pool *pool)
+{
+	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		bool away = t->goal == TGT_ROLE_PARTIAL || (t->role == TGT_ROLE_IN && is_leaving(t));
+
+		if (away && t->rank != last_rank) {
+			last_rank = t->rank;
+			nr++;
+		}
+	}
+	return MAX(nr, pool->move.width);
+}
+
+/* As cluster/map has computed the goal: those that leave do so after all that left or entered
+ * before, and new ones enter after that. */
 static void
 reach_goals(struct st_pool *pool)
 {
+	bool kept = false, partial = false;
 	uint32_t last_seq = 0;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (pool->targets[i].out_seq > last_seq)
-			last_seq = pool->targets[i].out_seq;
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		struct st_target *t = &pool->targets[i];
-
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		last_seq = MAX(last_seq, MAX(t->out_seq, t->in_seq));
+		kept |= map_role_keeps(t->goal);
+		partial |= t->goal == TGT_ROLE_PARTIAL;
+	}
+	pool->move.width = MAX(pool->move.goal_width, partial ? unseen_width(pool) : 0);
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
 			t->out_seq = last_seq + 1;
 			t->lacks_from = 0; /* nobody keeps history for it any longer */
 			t->lacks_unsure = false;
+			if (t->state == TGT_ST_UP)
+				t->state = TGT_ST_UPIN;
 		}
+		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
+			t->in_seq = last_seq + 2;
 		t->role = t->goal;
 	}
 	pool->move.layout_ver = pool->map_version;

@@ -5,6 +5,7 @@
 #ifndef MGMT_STATE_MOVE_H
 #define MGMT_STATE_MOVE_H
 
+#include "cluster/map/map.h"
 #include "server/mgmt/state/state.h"
 
 /* Some targets of a pool: those of the listed ranks with the listed indexes. An empty list stands
@@ -36,7 +37,14 @@ st_target_away(const struct st_target *t)
 static inline bool
 st_target_waited_for(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN && t->role <= TGT_ROLE_EXCLUDED && t->leave == 0;
+	return t->state == TGT_ST_DOWN && map_role_has_shards(t->role) && t->leave == 0;
+}
+
+/* It has left the layout with shards of which there is no other copy, and cannot give them. */
+static inline bool
+st_target_stranded(const struct st_target *t)
+{
+	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
 
 /* --- state_move.c --- */
@@ -62,9 +70,22 @@ void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 /* The first container whose rd_fac does not cover the loss of the set, or NULL. */
 const struct st_cont *state_loss_hits(const struct state *st, const struct st_pool *pool,
 				      const struct target_set *set);
+/* How many fault domains the container can lose, besides those that have left the layout. A class
+ * with redundancy tolerates one failure, also where rd_fac is 0. */
+uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
+/* May the container have shards on this target, which has left the layout? */
+bool state_target_keeps(const struct state *st, const struct st_cont *cont,
+			const struct st_target *t);
+/* Does that margin cover the targets that pass the test? */
+bool state_cont_bears(const struct state *st, const struct st_cont *cont,
+		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
+/* Does the pool have objects that are wider than the fault domains that are left? */
+bool state_pool_narrow(const struct state *st, const struct st_pool *pool);
+/* Has a rebuild left groups of containers with redundancy as they were, or without a member? */
+bool state_pool_incomplete(const struct state *st, const struct st_pool *pool);
 /* May the targets that are DOWN be rebuilt elsewhere without giving up any data? */
 bool state_may_leave(const struct state *st, const struct st_pool *pool);
-/* Stop waiting for the set, whose targets are DOWN. What has no redundancy stays on them. */
+/* Stop waiting for the set, whose targets are DOWN. What cannot be rebuilt stays on them. */
 void state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Give up the set with all that it stores. Its targets cannot answer any more. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set);

@@ -1,0 +1,199 @@
+/* What a rebuild cannot mend: why it does not begin, and the data that stays out of reach. */
+#include "server/mgmt/health/health.h"
+#include "server/mgmt/state/state_move.h"
+
+typedef bool target_test(const struct health *h, const struct st_cont *cont,
+			 const struct st_target *t);
+
+/* The ranks with a target that passes the test, ascending in h->scratch. Returns how many. */
+static uint32_t
+ranks_with(struct health *h, const struct st_pool *pool, const struct st_cont *cont,
+	   target_test *test)
+{
+	uint32_t nr = 0;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		uint32_t pos = nr;
+
+		if (!test(h, cont, t) || u32s_has(h->scratch, nr, t->rank))
+			continue;
+		for (nr++; pos > 0 && h->scratch[pos - 1] > t->rank; pos--)
+			h->scratch[pos] = h->scratch[pos - 1];
+		h->scratch[pos] = t->rank;
+	}
+	return nr;
+}
+
+static uint64_t
+rd_fac(const struct st_cont *cont)
+{
+	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+}
+
+/* --- why nothing moves --- */
+
+static bool
+is_waited_for(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return st_target_waited_for(t) && t->role == TGT_ROLE_IN;
+}
+
+bool
+health_rebuild_delayed(struct health *h, const struct st_pool *pool)
+{
+	struct finding f = {.kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool};
+	const char *name = health_pool_name(h, pool), *list, *why;
+
+	f.rank_nr = ranks_with(h, pool, NULL, is_waited_for);
+	if (f.rank_nr == 0)
+		return false;
+	f.ranks = h->scratch;
+	list = health_ranks_text(h, f.ranks, f.rank_nr);
+	f.command = health_text(h, "dmg pool rebuild start %s", name);
+	if (!state_may_leave(h->st, pool) && (pool->features & FEAT_PARTIAL_REBUILD) == 0) {
+		why = "too many ranks are down for its layout version. Start them, or upgrade the "
+		      "pool";
+		f.command = health_text(h, "dmg system start --ranks=%s", list);
+	} else if (!state_may_leave(h->st, pool)) {
+		why = "too few ranks are left to take the data. Start the others, or add some";
+		f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
+	} else if (!ms_heals_itself(pool)) {
+		why = "the pool's self_heal does not include rebuild";
+	} else if (h->mgmt->conf.rebuild_delay_s == 0) {
+		why = "rebuild_delay is 0";
+	} else {
+		why = health_text(h, "a rank has %u s to return (rebuild_delay)",
+				  (unsigned)h->mgmt->conf.rebuild_delay_s);
+	}
+	f.text = health_text(h, "Pool %s is degraded without rank%s %s. Its rebuild waits because %s.",
+			     name, f.rank_nr > 1 ? "s" : "", list, why);
+	health_add(h, &f);
+	return true;
+}
+
+static bool
+is_stranded(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return st_target_stranded(t);
+}
+
+/* Does a drain or a reintegration wait? */
+static bool
+wants_to_move(const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->state == TGT_ST_UPIN && !t->failed && t->role != TGT_ROLE_NEW &&
+		    t->role != (t->retire ? TGT_ROLE_OUT : TGT_ROLE_IN))
+			return true;
+	return false;
+}
+
+bool
+health_rebuild_stranded(struct health *h, const struct st_pool *pool)
+{
+	struct finding f = {.kind = "rebuild_waits", .severity = HEALTH_WARNING, .pool = pool};
+	const char *name = health_pool_name(h, pool), *list;
+
+	f.rank_nr = ranks_with(h, pool, NULL, is_stranded);
+	if (f.rank_nr == 0 || !wants_to_move(pool))
+		return false;
+	f.ranks = h->scratch;
+	list = health_ranks_text(h, f.ranks, f.rank_nr);
+	f.text = health_text(h,
+			     "Pool %s cannot drain or reintegrate ranks while the only copy of some "
+			     "data may be on rank%s %s. Bring that data back, or give it up with 'dmg "
+			     "pool exclude --force'.",
+			     name, f.rank_nr > 1 ? "s" : "", list);
+	f.command = health_text(h, "dmg system start --ranks=%s", list);
+	health_add(h, &f);
+	return true;
+}
+
+/* --- containers --- */
+
+static bool
+is_silent(const struct health *h, const struct st_target *t)
+{
+	const struct health_rank *r = health_rank(h, t->rank);
+
+	return t->state == TGT_ST_DOWN || t->failed || r == NULL || r->state != SYS_ST_JOINED;
+}
+
+static bool
+keeps_out_of_reach(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return t->leave != TGT_ROLE_OUT && is_silent(h, t) && state_target_keeps(h->st, cont, t);
+}
+
+static bool
+is_out_of_reach(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN ? t->leave != TGT_ROLE_OUT && is_silent(h, t)
+				      : keeps_out_of_reach(h, cont, t);
+}
+
+/* Also a rank that the pool has not marked down, because too many others are. */
+static bool
+is_missing(const void *h, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && (t->state != TGT_ST_UPIN || is_silent(h, t));
+}
+
+static void
+cont_judge(struct health *h, const struct st_cont *cont)
+{
+	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont, .ranks = h->scratch};
+	const char *list, *names;
+
+	if (rd_fac(cont) == 0 || !state_cont_bears(h->st, cont, is_missing, h))
+		f.rank_nr = ranks_with(h, cont->pool, cont, is_out_of_reach);
+	else
+		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);
+	if (f.rank_nr == 0)
+		return;
+	list = health_ranks_text(h, f.ranks, f.rank_nr);
+	names = health_text(h, "Container %s of pool %s", health_cont_name(h, cont),
+			    health_pool_name(h, cont->pool));
+	f.kind = rd_fac(cont) == 0 ? "container_unprotected" : "container_unreadable";
+	f.text = health_text(
+	    h, "%s %s: what it has on rank%s %s may not be readable until %s back. Nothing is given up.",
+	    names,
+	    rd_fac(cont) == 0 ? "has data without redundancy"
+			      : health_text(h, "has lost more than its rd_fac of %u covers",
+					    (unsigned)rd_fac(cont)),
+	    f.rank_nr > 1 ? "s" : "", list, f.rank_nr > 1 ? "they are" : "that is");
+	f.command = health_text(h, "dmg system start --ranks=%s", list);
+	health_add(h, &f);
+}
+
+void
+health_unreadable(struct health *h, const struct st_pool *pool)
+{
+	bool any = false;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		any |= map_role_has_shards(t->role) && is_silent(h, t);
+	for (uint32_t i = 0; any && i < pool->conts.nr; i++)
+		cont_judge(h, pool->conts.v[i]);
+}
+
+void
+health_too_wide(struct health *h, const struct st_pool *pool)
+{
+	const char *name;
+
+	if (!state_pool_narrow(h->st, pool))
+		return;
+	name = health_pool_name(h, pool);
+	health_add(h, &(struct finding){
+			  .kind = "pool_too_narrow",
+			  .severity = HEALTH_WARNING,
+			  .pool = pool,
+			  .text = health_text(h,
+					      "Pool %s has objects that need %u fault domains, and "
+					      "fewer are left. Those objects stay degraded until you "
+					      "reintegrate or add ranks.",
+					      name, pool->move.width),
+			  .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
+		      });
+}
