@@ -286,8 +286,8 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 		for (uint32_t k = 0; k < pool_map_target_nr(map); k++) {
 			struct map_target t = pool_map_target(map, k);
 
-			lost = lost ||
-			       (t.rank == rank->rank && target_lost(&t) && has_shards(map, &t, cont));
+			lost = lost || (t.rank == rank->rank && target_lost(&t) &&
+					has_shards(map, &t, cont));
 		}
 		nr += lost;
 	}

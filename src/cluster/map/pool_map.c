@@ -212,8 +212,9 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		const struct map_rank *rank = pool_map_rank_find(map, t->rank);
 
 		if (rank == NULL || (uint64_t)t->index + t->more >= rank->target_nr ||
-		    !state_valid(t->state) || t->role > TGT_ROLE_PARTIAL || t->goal > TGT_ROLE_PARTIAL ||
-		    (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX || t->id < map->id_nr)
+		    !state_valid(t->state) || t->role > TGT_ROLE_PARTIAL ||
+		    t->goal > TGT_ROLE_PARTIAL || (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX ||
+		    t->id < map->id_nr)
 			return -DER_INVAL;
 		run->first = (struct map_target){
 		    .id = t->id,

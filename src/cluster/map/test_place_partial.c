@@ -84,7 +84,8 @@ check_group(struct history *h, const struct pool_map *map, daos_obj_id_t oid,
 			first_kept = t.fseq;
 		for (uint32_t k = 0; k < m && !then[m].vacant; k++)
 			assert_true(then[k].vacant ||
-				    pool_map_target_find(goal, then[k].target_id).domain != t.domain);
+				    pool_map_target_find(goal, then[k].target_id).domain !=
+					t.domain);
 	}
 	if (place_goes_on(shape, now)) {
 		/* It is complete as far as there are fault domains, and waits for nobody. */
@@ -95,7 +96,8 @@ check_group(struct history *h, const struct pool_map *map, daos_obj_id_t oid,
 	}
 	/* Nothing moves, and the members that are waited for have every write. */
 	for (uint32_t m = 0, owned_nr = 0; m < size; m++) {
-		assert_true(then[m].vacant || (!now[m].vacant && then[m].target_id == now[m].target_id));
+		assert_true(then[m].vacant ||
+			    (!now[m].vacant && then[m].target_id == now[m].target_id));
 		owned_nr += !then[m].vacant;
 		assert_true(m + 1 < size || owned_nr == shape->data_nr);
 	}

@@ -174,8 +174,8 @@ change_read(struct reader *r, struct change *c)
 	*c = (struct change){.rec = codec_rd_u8(&r->rd), .recx.rx_nr = 1};
 	if (is_key(c->rec))
 		rc = key_read(r, c);
-	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) ||
-		 is_head(c->rec) || c->rec == CATCH_RECX || c->rec == CATCH_HELD)
+	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) || is_head(c->rec) ||
+		 c->rec == CATCH_RECX || c->rec == CATCH_HELD)
 		rc = value_read(r, c);
 	return rc == 0 && r->rd.err != 0 ? -DER_PROTO : rc;
 }
@@ -358,8 +358,8 @@ static int co_fn
 single_is_here(struct vos_cont *vos, const struct vos_io *io)
 {
 	struct vos_fetch *f;
-	int rc = vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY,
-				 &f);
+	int rc =
+	    vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY, &f);
 
 	if (rc != 0)
 		return rc;
@@ -396,8 +396,8 @@ extent_is_here(struct vos_cont *vos, const struct vos_io *io)
 static int co_fn
 apply_head(const struct apply *a, const struct change *c, const struct vos_io *io)
 {
-	int rc = is_single(c->rec) ? single_is_here(a->into->vos, io)
-				   : extent_is_here(a->into->vos, io);
+	int rc =
+	    is_single(c->rec) ? single_is_here(a->into->vos, io) : extent_is_here(a->into->vos, io);
 
 	return rc == 0 ? 0 : CATCH_MISSING;
 }

@@ -19,8 +19,8 @@ struct fetch {
 	struct cont_shard *cont;
 	uint32_t target_id;
 	struct vos_oid from, to;
-	uint32_t member; /* of the group: this target */
-	bool computed;   /* as in struct catch_into */
+	uint32_t member;     /* of the group: this target */
+	bool computed;       /* as in struct catch_into */
 	uint32_t heads_left; /* it asks for heads first until so many more answers had gaps */
 };
 

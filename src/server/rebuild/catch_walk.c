@@ -245,7 +245,8 @@ value_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 		k->head_bytes += (nr - done) * ch->rec_size;
 		k->pos.epoch = 0;
 		*ret_full = false;
-		value_head(k, ch->single ? CATCH_HEAD_SINGLE : CATCH_HEAD, ch, idx + done, nr - done);
+		value_head(k, ch->single ? CATCH_HEAD_SINGLE : CATCH_HEAD, ch, idx + done,
+			   nr - done);
 		return codec_wr_err(k->w);
 	}
 	fit = ch->rec_size == 0 ? nr : room / ch->rec_size;

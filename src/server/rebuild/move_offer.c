@@ -45,7 +45,7 @@ struct source {
 	uint32_t self_id;
 	enum scan_goal goal;
 	uint64_t stored_nr, given_nr; /* SCAN_COUNT: shards here, and entries to be offered */
-	uint32_t seen_nr; /* since the last yield */
+	uint32_t seen_nr;             /* since the last yield */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;

@@ -98,6 +98,7 @@ void scene_retyped(uint64_t seed);
 void scene_held_back(uint64_t seed);
 void scene_much(uint64_t seed);
 void scene_midst(uint64_t seed);
+void scene_midst_drained(uint64_t seed);
 void scene_combed(uint64_t seed);
 
 /* moments_coded.c */
@@ -126,6 +127,7 @@ void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
 void scene_unreadable(uint64_t seed);
+void scene_uncomputable(uint64_t seed);
 
 /* moments_move.c */
 void scene_drained_untold(uint64_t seed);

@@ -116,9 +116,9 @@ scene_mutual(uint64_t seed)
 	stage_close(s);
 }
 
-/* The engine that has the parity of a coded object. */
+/* The engine that has a member of an object's first group. */
 static uint32_t
-parity_node(const struct stage *s, const struct obj *o)
+member_node(const struct stage *s, const struct obj *o, uint32_t member)
 {
 	struct hnode *n = pool_tab_first(&s->sc.nodes[0].engine->targets[0].pools);
 	const struct pool_map *map = container_of(n, struct pool_shard, node)->map;
@@ -127,7 +127,7 @@ parity_node(const struct stage *s, const struct obj *o)
 
 	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
 	SC_RC(place_group(map, o->oid, &shape, 0, shards));
-	return node_of(s, pool_map_target_find(map, shards[shape.data_nr].target_id).rank);
+	return node_of(s, pool_map_target_find(map, shards[member].target_id).rank);
 }
 
 /* A stripe, or not quite all of it: then every member keeps that as it is. */
@@ -167,7 +167,7 @@ scene_needed(uint64_t seed)
 	struct stage *s = stage_open(seed, 3, 1, classes, 1, 48);
 
 	for (uint32_t i = 0; i < s->obj_nr; i++)
-		if (parity_node(s, &s->objs[i]) == PARITY)
+		if (member_node(s, &s->objs[i], 2) == PARITY)
 			chosen[nr++] = &s->objs[i];
 	SC_CHECK(nr > 0);
 	sc_use(&s->sc, 0);
@@ -218,5 +218,44 @@ scene_unreadable(uint64_t seed)
 		}
 		mem_disk_mute(disk, NULL);
 	}
+	stage_close(s);
+}
+
+static void co_fn
+first_cell_reader(void *arg)
+{
+	static uint8_t buf[CELL_REC];
+
+	memset(buf, 0, sizeof(buf));
+	SC_RC(cells_io(arg, 0, DAOS_TX_NONE, false, 0, sizeof(buf), buf));
+	SC_CHECK(buf[0] == 7 && memcmp(buf, buf + 1, sizeof(buf) - 1) == 0);
+}
+
+/* A read turns to the parity member while its data member restarts. The parity member cannot
+ * compute the cell, because the other data member cannot read its own. The read must turn back. */
+void
+scene_uncomputable(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	static uint8_t buf[2 * CELL_REC];
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	uint32_t owner = member_node(s, s->objs, 0), other = member_node(s, s->objs, 1);
+
+	memset(buf, 7, sizeof(buf));
+	SC_RC(cells_io(s->objs, 0, DAOS_TX_NONE, true, 0, sizeof(buf), buf));
+	sim_run_for(s->sc.sim, 100 * SC_SEC);
+	sc_let_go(&s->sc, "tank", false); /* no new map starts the read again */
+	sc_stop(&s->sc, other);           /* nothing stays in memory */
+	sc_start(&s->sc, other);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_stop(&s->sc, owner);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	mem_disk_mute(s->sc.nodes[other].disk, ".data");
+	sc_spawn(&s->sc, 0, first_cell_reader, s->objs);
+	SC_CHECK(!sc_join(&s->sc, 200 * SC_MS));
+	sc_start(&s->sc, owner);
+	SC_CHECK(sc_join(&s->sc, 30 * SC_SEC));
+	mem_disk_mute(s->sc.nodes[other].disk, NULL);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
 	stage_close(s);
 }

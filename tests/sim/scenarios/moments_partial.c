@@ -239,7 +239,8 @@ scene_partial_returning(uint64_t seed)
 	expect_mended_or_unavailable(s, 0);
 	SC_CHECK(use_available(s, 0, 4, "after the rebuild") > 0);
 	/* Only the later one has anything that would be lost. */
-	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << 5, false, 20 * SC_SEC) == -DER_RF);
+	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << 5, false, 20 * SC_SEC) ==
+		 -DER_RF);
 	take_down(s, 4);
 	ask(s, TARGETS_EXCLUDE, 1u << 4, false);
 	bring_back(s, 5);
@@ -269,7 +270,8 @@ scene_extended_without(uint64_t seed)
 		await_rebuilt(s);
 		SC_CHECK(shard_of(s, node)->move.obj_nr > 0);
 		expect_mended_or_unavailable(s, 0);
-		SC_CHECK(waiting > 0 && use_available(s, 0, node, "after the extension") == waiting);
+		SC_CHECK(waiting > 0 &&
+			 use_available(s, 0, node, "after the extension") == waiting);
 	}
 	bring_back(s, 4);
 	if (seed % 2 == 0)
@@ -278,9 +280,9 @@ scene_extended_without(uint64_t seed)
 	stage_close(s);
 }
 
-/* Objects as wide as the pool lose members for good, and stay degraded while the others are rebuilt.
- * New engines and the old ones then fill the gaps, and take members from groups that have none to
- * spare. */
+/* Objects as wide as the pool lose members for good, and stay degraded while the others are
+ * rebuilt. New engines and the old ones then fill the gaps, and take members from groups that have
+ * none to spare. */
 void
 scene_narrow(uint64_t seed)
 {
@@ -292,7 +294,8 @@ scene_narrow(uint64_t seed)
 	use_available(s, 0, 1, "at first");
 	for (uint32_t lost = 1; lost <= 2; lost++) {
 		take_down(s, 3 + lost);
-		ask(s, lost == 1 ? TARGETS_REBUILD_START : TARGETS_EXCLUDE, 1u << (3 + lost), false);
+		ask(s, lost == 1 ? TARGETS_REBUILD_START : TARGETS_EXCLUDE, 1u << (3 + lost),
+		    false);
 		await_rebuilt(s);
 		for (uint32_t i = 0; i < s->obj_nr; i++) {
 			bool goes_on;
@@ -306,7 +309,8 @@ scene_narrow(uint64_t seed)
 	/* rd_fac no longer covers the loss of another engine. */
 	bring_back(s, 5);
 	take_down(s, 3);
-	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << 3, false, 20 * SC_SEC) == -DER_RF);
+	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << 3, false, 20 * SC_SEC) ==
+		 -DER_RF);
 	bring_back(s, 3);
 	await_rebuilt(s);
 	ask(s, TARGETS_EXTEND, 1u << 6, false);
@@ -355,8 +359,8 @@ big_io(struct stage *s, bool write)
 	}
 }
 
-/* The source of a few large objects restarts when half of each is copied. The rest follows, and what
- * was overwritten meanwhile, but not the first half again. */
+/* The source of a few large objects restarts when half of each is copied. The rest follows, and
+ * what was overwritten meanwhile, but not the first half again. */
 void
 scene_resumed(uint64_t seed)
 {

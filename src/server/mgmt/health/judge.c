@@ -15,12 +15,8 @@ static void (*const system_kinds[])(struct health *h) = {
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
-    health_rebuild,
-    health_unreadable,
-    health_too_wide,
-    health_unclean,
-    health_space,
-    health_pool_upgrade,
+    health_rebuild, health_unreadable, health_too_wide,
+    health_unclean, health_space,      health_pool_upgrade,
 };
 
 struct health_rank *

@@ -65,8 +65,9 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 		why = health_text(h, "a rank has %u s to return (rebuild_delay)",
 				  (unsigned)h->mgmt->conf.rebuild_delay_s);
 	}
-	f.text = health_text(h, "Pool %s is degraded without rank%s %s. Its rebuild waits because %s.",
-			     name, f.rank_nr > 1 ? "s" : "", list, why);
+	f.text =
+	    health_text(h, "Pool %s is degraded without rank%s %s. Its rebuild waits because %s.",
+			name, f.rank_nr > 1 ? "s" : "", list, why);
 	health_add(h, &f);
 	return true;
 }
@@ -99,11 +100,12 @@ health_rebuild_stranded(struct health *h, const struct st_pool *pool)
 		return false;
 	f.ranks = h->scratch;
 	list = health_ranks_text(h, f.ranks, f.rank_nr);
-	f.text = health_text(h,
-			     "Pool %s cannot drain or reintegrate ranks while the only copy of some "
-			     "data may be on rank%s %s. Bring that data back, or give it up with 'dmg "
-			     "pool exclude --force'.",
-			     name, f.rank_nr > 1 ? "s" : "", list);
+	f.text =
+	    health_text(h,
+			"Pool %s cannot drain or reintegrate ranks while the only copy of some "
+			"data may be on rank%s %s. Bring that data back, or give it up with 'dmg "
+			"pool exclude --force'.",
+			name, f.rank_nr > 1 ? "s" : "", list);
 	f.command = health_text(h, "dmg system start --ranks=%s", list);
 	health_add(h, &f);
 	return true;
@@ -156,7 +158,9 @@ cont_judge(struct health *h, const struct st_cont *cont)
 			    health_pool_name(h, cont->pool));
 	f.kind = rd_fac(cont) == 0 ? "container_unprotected" : "container_unreadable";
 	f.text = health_text(
-	    h, "%s %s: what it has on rank%s %s may not be readable until %s back. Nothing is given up.",
+	    h,
+	    "%s %s: what it has on rank%s %s may not be readable until %s back. Nothing is given "
+	    "up.",
 	    names,
 	    rd_fac(cont) == 0 ? "has data without redundancy"
 			      : health_text(h, "has lost more than its rd_fac of %u covers",
@@ -185,15 +189,16 @@ health_too_wide(struct health *h, const struct st_pool *pool)
 	if (!state_pool_narrow(h->st, pool))
 		return;
 	name = health_pool_name(h, pool);
-	health_add(h, &(struct finding){
-			  .kind = "pool_too_narrow",
-			  .severity = HEALTH_WARNING,
-			  .pool = pool,
-			  .text = health_text(h,
-					      "Pool %s has objects that need %u fault domains, and "
-					      "fewer are left. Those objects stay degraded until you "
-					      "reintegrate or add ranks.",
-					      name, pool->move.width),
-			  .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
-		      });
+	health_add(h,
+		   &(struct finding){
+		       .kind = "pool_too_narrow",
+		       .severity = HEALTH_WARNING,
+		       .pool = pool,
+		       .text = health_text(h,
+					   "Pool %s has objects that need %u fault domains, and "
+					   "fewer are left. Those objects stay degraded until you "
+					   "reintegrate or add ranks.",
+					   name, pool->move.width),
+		       .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
+		   });
 }

@@ -89,7 +89,8 @@ ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
 
 	if (d != NULL && d->begin_ver == pool->move.begin_ver && d->progress.bytes >= done.bytes)
 		done = d->progress;
-	done.seconds_left = d != NULL && d->map_ver == pool->map_version ? d->progress.seconds_left : 0;
+	done.seconds_left =
+	    d != NULL && d->map_ver == pool->map_version ? d->progress.seconds_left : 0;
 	return done;
 }
 
@@ -228,7 +229,8 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		  nr, MS_POOL_QUERY_CALL_MS);
 	pool = driven(d);
 	valid = pool != NULL && pool->map_version == d->map_ver;
-	*ret_poll = (struct poll){.all_ready = true, .all_done = true, .all_counted = true, .copied_to = UINT64_MAX};
+	*ret_poll = (struct poll){
+	    .all_ready = true, .all_done = true, .all_counted = true, .copied_to = UINT64_MAX};
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));

@@ -80,8 +80,9 @@ check_running(struct change *c, const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
-		bool stuck = !extends_anyway(c, pool) && (map_role_keeps(t->role) ||
-			     (t->role == TGT_ROLE_IN && pool->move.status != 0));
+		bool stuck =
+		    !extends_anyway(c, pool) &&
+		    (map_role_keeps(t->role) || (t->role == TGT_ROLE_IN && pool->move.status != 0));
 
 		if (t->state != TGT_ST_DOWN || !(stuck || target_set_has(&c->set, t)))
 			continue;
@@ -264,7 +265,8 @@ set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
 static int co_fn
 find_gone(struct change *c, Ms__Cmd *cmd)
 {
-	for (uint32_t ms = 0; ms < MS_SILENT_MS && any_in_doubt(c, c->set.ranks, c->set.rank_nr); ms += QUIET_PAUSE_MS)
+	for (uint32_t ms = 0; ms < MS_SILENT_MS && any_in_doubt(c, c->set.ranks, c->set.rank_nr);
+	     ms += QUIET_PAUSE_MS)
 		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
 	cmd->ranks = arena_alloc(&c->req->arena, c->set.rank_nr * sizeof(*cmd->ranks));
 	if (cmd->ranks == NULL)
@@ -333,11 +335,11 @@ leave_now(struct change *c)
 	int rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
 
 	if (rc == -DER_RF)
-		return refuse(
-		    c, rc,
-		    "too many ranks are down to rebuild them; bring them back, %s, "
-		    "or give them up with 'dmg pool exclude --force'",
-		    partly ? "add others with 'dmg pool extend'" : "run 'dmg pool upgrade'");
+		return refuse(c, rc,
+			      "too many ranks are down to rebuild them; bring them back, %s, "
+			      "or give them up with 'dmg pool exclude --force'",
+			      partly ? "add others with 'dmg pool extend'"
+				     : "run 'dmg pool upgrade'");
 	return rc == -DER_ALREADY ? 0 : rc;
 }
 

@@ -359,7 +359,8 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 {
 	if (!excludes(pool) || borne(st, pool) == 0 || pool->rank_nr < 2)
 		return -DER_NO_PERM;
-	if (pool->state != POOL_ST_READY || units(st, pool, target_away, rank, false) > borne(st, pool))
+	if (pool->state != POOL_ST_READY ||
+	    units(st, pool, target_away, rank, false) > borne(st, pool))
 		return -DER_BUSY;
 	/* What is DOWN comes back with all it has, this one does not. */
 	for (uint32_t i = 0; i < pool->target_nr; i++) {

@@ -138,7 +138,8 @@ unseen_width(const struct st_pool *pool)
 	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		bool away = t->goal == TGT_ROLE_PARTIAL || (t->role == TGT_ROLE_IN && is_leaving(t));
+		bool away =
+		    t->goal == TGT_ROLE_PARTIAL || (t->role == TGT_ROLE_IN && is_leaving(t));
 
 		if (away && t->rank != last_rank) {
 			last_rank = t->rank;
