@@ -55,6 +55,12 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_REBUILD_START = 6,
 		  TARGETS_REBUILD_STOP = 7,
 };
+/* What an engine is to do with storage that is older than what its rank has had. */
+enum outdated_verdict {
+	OUTDATED_WAIT = 0,
+	OUTDATED_DISCARD = 1, /* everything with redundancy; the pool maps say that it lacks that */
+	OUTDATED_KEEP = 2,    /* an administrator has accepted it */
+};
 enum { REBUILD_DELAY_DEFAULT_S = 60, REBUILD_DELAY_MAX_S = 30 * 86400 };
 enum prop_kind { PROP_KIND_NUM = 1, PROP_KIND_STR = 2, PROP_KIND_BLOB = 3 };
 /* What a property that is an ACL does to the one that is there. */

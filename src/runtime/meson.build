@@ -6,6 +6,7 @@ runtime_src = files(
   'co_switch.c',
   'env.c',
   'sim.c',
+  'system_clock.c',
   'timer.c',
   'uring.c',
   'xs.c',

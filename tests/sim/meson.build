@@ -1,5 +1,5 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/findings.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -75,6 +75,7 @@ test('sim_moments',
   executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c', 'scenarios/moments_move.c',
     'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
     'scenarios/moments_parity.c', 'scenarios/moments_partial.c', 'scenarios/moments_stage.c',
+    'scenarios/moments_clock.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',

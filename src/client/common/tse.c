@@ -31,6 +31,8 @@
 #include <daos/common.h>
 #include <daos/tse.h>
 
+#include "base/compat.h"
+
 enum task_state {
 	TASK_INIT,
 	TASK_WAIT,
@@ -245,11 +247,7 @@ tse_sched_init(tse_sched_t *sched, tse_sched_comp_cb_t comp_cb, void *udata)
 	rc = D_MUTEX_INIT(&s->lock, NULL);
 	if (rc != 0)
 		return rc;
-	rc = D_COND_INIT(&s->done_cond, NULL);
-	if (rc != 0) {
-		pthread_mutex_destroy(&s->lock);
-		return rc;
-	}
+	cond_init_monotonic(&s->done_cond);
 	s->live = true;
 	sched->ds_udata = udata;
 	if (comp_cb != NULL) {
@@ -794,7 +792,7 @@ sched_wait_a_little(struct sched *s)
 {
 	struct timespec until;
 
-	clock_gettime(CLOCK_REALTIME, &until);
+	clock_gettime(CLOCK_MONOTONIC, &until);
 	d_timeinc_ms(&until, 1);
 	pthread_mutex_lock(&s->lock);
 	if (s->task_nr > 0 && d_list_empty(&s->ready))

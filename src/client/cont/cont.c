@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "client/cont/cont.h"
+#include "client/core/clock.h"
 #include "client/core/locks.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/prop_msg.h"
@@ -135,6 +136,7 @@ cap_fetch(struct op *op, struct cont *cont, uint64_t deadline_ns)
 {
 	Mgmt__ContRenewReq req = MGMT__CONT_RENEW_REQ__INIT;
 	Mgmt__ContRenewRep *rep = NULL;
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	int rc;
 
 	req.pool = msg_uuid(cont->pool->uuid);
@@ -144,6 +146,7 @@ cap_fetch(struct op *op, struct cont *cont, uint64_t deadline_ns)
 	if (rc != 0)
 		return rc;
 	rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
+	client_time_heard(cont->client, rep->time, sent_ns);
 	mgmt__cont_renew_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -397,6 +400,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	struct cont *cont = NULL;
 	Mgmt__ContOpenReq req = MGMT__CONT_OPEN_REQ__INIT;
 	Mgmt__ContOpenRep *rep = NULL;
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	int rc;
 
 	req.pool = msg_uuid(pool->uuid);
@@ -424,6 +428,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 			cont_info_from_msg(rep->info, args->info);
 		rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
 	}
+	client_time_heard(op->ctx->client, rep->time, sent_ns);
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);
 	if (rc == 0)
 		rc = cont_publish(cont, args->coh);

@@ -26,6 +26,9 @@ agent_advice(int der)
 	case -DER_NO_SERVICE:
 		return "; the management service does not answer: `dmg system query` shows its "
 		       "ranks, `dmg system start` starts them";
+	case -DER_HLC_SYNC:
+		return "; the clock of this node differs from the servers' clocks by more than 5 "
+		       "minutes: synchronize it with NTP";
 	default:
 		return "";
 	}

@@ -23,6 +23,7 @@
 
 #include "client/core/client.h"
 #include "client/core/client_internal.h"
+#include "client/core/clock.h"
 #include "client/core/agent.h"
 #include "client/core/locks.h"
 #include "base/cleanup.h"
@@ -54,6 +55,7 @@ struct client {
 	const struct hold_ops *hold_ops; /* NULL: handles have no lease */
 	void *hold_arg;
 	_Atomic uint64_t hlc;
+	struct client_time time;
 	uint32_t life; /* client_life() */
 
 	pthread_mutex_t lock; /* all below */
@@ -326,6 +328,12 @@ struct handle_tbl *
 client_handles(struct client *client)
 {
 	return client->handles;
+}
+
+struct client_time *
+client_time(struct client *client)
+{
+	return &client->time;
 }
 
 uint64_t

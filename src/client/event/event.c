@@ -29,6 +29,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/core/clock.h"
 #include "runtime/fork_gen.h"
 
 #define EV_MAGIC 0xdae0e4e27d005eedull
@@ -409,14 +410,13 @@ dc_given_up(void)
 uint64_t
 dc_clock_ns(bool wall)
 {
-	const struct client *client = client_default();
-	struct env real, *env = &real;
+	struct client *client = client_default();
+	struct env real;
 
 	if (client != NULL)
-		env = client_env(client);
-	else
-		env_init_real(&real);
-	return wall ? env_real_ns(env) : env_mono_ns(env);
+		return wall ? client_time_ns(client) : env_mono_ns(client_env(client));
+	env_init_real(&real);
+	return wall ? env_real_ns(&real) : env_mono_ns(&real);
 }
 
 int

@@ -9,6 +9,7 @@ client_sources = files(
   '../cont/cont_snap.c',
   '../core/agent.c',
   '../core/client.c',
+  '../core/clock.c',
   '../core/ctx.c',
   '../core/handle.c',
   '../core/locks.c',

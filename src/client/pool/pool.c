@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/core/clock.h"
 #include "client/core/locks.h"
 #include "client/event/event.h"
 #include "client/pool/pool.h"
@@ -259,6 +260,7 @@ pool_connect_op(struct op *op, void *arg)
 	struct connect_args *args = arg;
 	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
 	Mgmt__PoolConnectRep *rep = NULL;
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	int rc;
 
 	req.pool = args->name;
@@ -276,6 +278,7 @@ pool_connect_op(struct op *op, void *arg)
 			args->name, release_name(args->cred->agent));
 	mgmt__credential__free_unpacked(args->cred, NULL);
 	if (rc == 0) {
+		client_time_heard(op->ctx->client, rep->time, sent_ns);
 		rc = pool_connected(op, args, rep);
 		/* or the pool would stay busy */
 		if (rc != 0 && rep->map != NULL && rep->map->pool_uuid.len == sizeof(uuid_t))

@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "net/rpc/rpc_internal.h"
+#include "runtime/system_clock.h"
 
 /* After so much silence, another process may have taken the address of a peer with a key. */
 #define ADDRESS_HELD_NS (10 * SEC)
@@ -100,7 +101,9 @@ packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *
 		return RPC_ANYONE;
 	*ret_proof =
 	    (struct rpc_proof){.src_inc = pkt.src_inc, .dst_inc = pkt.dst_inc, .key_id = frame.id};
-	if (frame.id != 0 && frame.id <= env_real_ns(xs_env(ep->xs)) / SEC) {
+	/* Either of an engine's clocks may be far ahead. */
+	if (frame.id != 0 && frame.id <= env_real_ns(xs_env(ep->xs)) / SEC &&
+	    frame.id <= env_machine_ns(xs_env(ep->xs)) / SEC) {
 		log_every(60000, LOG_LVL_WARN, "the certificate of the agent at %s has expired",
 			  frame.id == ep->key.expires_s ? ep->fab->uri : peer->uri);
 		return RPC_ANYONE;

@@ -268,7 +268,7 @@ piece_put_locked(struct delay *dl, const char *data, size_t size, off_t off)
 static void
 modified_locked(struct delay *dl)
 {
-	clock_gettime(CLOCK_REALTIME, &dl->st.st_mtim);
+	dl->st.st_mtim = dfuse_file_time();
 	dl->st.st_ctim = dl->st.st_mtim;
 	dl->flags &= ~DFS_SET_ATTR_MTIME;
 	dl->written_ns = dfuse_now_ns();
@@ -377,7 +377,7 @@ delay_setattr(struct node *n, const struct stat *st, int flags)
 		dl->st.st_gid = (flags & DFS_SET_ATTR_GID) != 0 ? st->st_gid : dl->st.st_gid;
 		dl->st.st_atim = (flags & DFS_SET_ATTR_ATIME) != 0 ? st->st_atim : dl->st.st_atim;
 		dl->st.st_mtim = (flags & DFS_SET_ATTR_MTIME) != 0 ? st->st_mtim : dl->st.st_mtim;
-		clock_gettime(CLOCK_REALTIME, &dl->st.st_ctim);
+		dl->st.st_ctim = dfuse_file_time();
 		dl->flags |= flags & ~DFS_SET_ATTR_KILL_SUID;
 	}
 	dfuse_unlock(n->vol->d);

@@ -212,6 +212,8 @@ reply_rc(fuse_req_t req, int rc)
 /* --- node.c --- */
 
 uint64_t dfuse_now_ns(void);
+/* The present, as libdfs would store it in a file's times. */
+struct timespec dfuse_file_time(void);
 int node_table_init(struct dfuse *d);
 void node_table_fini(struct dfuse *d);
 /* The node of an object, with one more reference. It takes obj, which must only name the object. */

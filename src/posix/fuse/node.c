@@ -7,6 +7,14 @@
 
 enum { BUCKETS_MIN = 1024 };
 
+struct timespec
+dfuse_file_time(void)
+{
+	uint64_t ns = dc_clock_ns(true);
+
+	return (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
+}
+
 uint64_t
 dfuse_now_ns(void)
 {

@@ -280,12 +280,11 @@ flags_of(struct node *n, int to_set, struct stat *st)
 	};
 	const struct fuse_setattr_in *in = request_body();
 	bool kill = (in->valid & FATTR_KILL_SUIDGID) != 0;
-	struct timespec now;
+	struct timespec now = dfuse_file_time();
 	int flags = 0;
 
 	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
 		flags |= (to_set & pairs[i][0]) != 0 ? pairs[i][1] : 0;
-	clock_gettime(CLOCK_REALTIME, &now);
 	if ((to_set & FUSE_SET_ATTR_ATIME_NOW) != 0)
 		st->st_atim = now;
 	if ((to_set & FUSE_SET_ATTR_MTIME_NOW) != 0)

@@ -149,6 +149,7 @@ engine_free(struct engine *e)
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);
 	free((char *)e->conf.control_addr);
+	system_clock_fini(&e->clock);
 	free(e->targets);
 	free(e);
 }
@@ -343,7 +344,8 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	e = mem_new(struct engine);
 	if (e == NULL)
 		return -DER_NOMEM;
-	e->env = conf->env;
+	system_clock_init(&e->clock, conf->env);
+	e->env = &e->clock.env;
 	e->dir = conf->dir;
 	atomic_init(&e->rank, MGMT_RANK_NONE);
 	e->ceiling_msg.fn = engine_ceiling_msg;

@@ -8,6 +8,7 @@
 #include "proto/engine.pb-c.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
+#include "runtime/system_clock.h"
 #include "server/engine/engine.h"
 #include "server/engine/superblock.h"
 #include "server/mgmt/mgmt.h"
@@ -71,7 +72,8 @@ enum { ENGINE_DESTROYED_NR = 64 };
 struct engine {
 	struct engine_conf conf; /* its strings are copies */
 	char **uris;             /* conf.ms_uris */
-	struct env *env;
+	struct system_clock clock;
+	struct env *env; /* that of the clock */
 	struct dev_dir *dir; /* both tiers: conf.dir, or a directory that routes to conf.bulk_dir */
 	struct dev_dir *tiers; /* to be closed, or NULL */
 	struct xs *sys;
@@ -84,6 +86,7 @@ struct engine {
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	_Atomic uint64_t all_heard_ns;   /* then nobody was silent but who is away by the maps */
 	_Atomic uint64_t epoch_ceiling;
+	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked; /* a renewal is under way */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
@@ -110,6 +113,8 @@ struct engine {
 	bool service_needs_server; /* as the last heartbeat's answer said */
 	bool snaps_complete;       /* the targets know all snapshots */
 	uint64_t hold_ns; /* monotonic: last step of taking a snapshot; 0 = no hold is left */
+	uint64_t stored_to;  /* epoch: the highest that its pools had at the start */
+	bool time_is_final;  /* the system time will not go back, so the ceiling may follow it */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */
@@ -158,6 +163,9 @@ void co_fn engine_life(void *arg);
 /* Persist a higher ceiling; on the system xstream. */
 int co_fn engine_ceiling_raise(struct engine *e, uint64_t epoch);
 void engine_ceiling_msg(struct xs_msg *msg);
+/* hlc_recv() on a target. A stamp that is too far ahead waits for the engine's next heartbeat,
+ * because the system time may have made a step. -DER_AGAIN: that got no answer. */
+int co_fn target_clock_recv(struct target *t, uint64_t stamp);
 /* Take over what the management service told. */
 /* Something changed that aggregation should look at. */
 void target_agg_wake(struct target *t);

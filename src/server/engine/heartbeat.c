@@ -234,13 +234,14 @@ take_features(struct engine *e, uint64_t features)
 /* --- join --- */
 
 static int co_fn
-take_join(struct engine *e, const Mgmt__JoinRep *rep)
+take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 {
 	bool changed = false;
 	int rc;
 
 	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
 		return -DER_PROTO;
+	life_take_time(e, rep->time, sent_ns);
 	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
 		uuid_copy(e->sb->system_uuid, rep->system_uuid.data);
 		changed = true;
@@ -276,6 +277,8 @@ join_once(struct engine *e)
 	enum { JOIN_MS = 30000 }; /* then it looks whether the service waits for its replica */
 	uint64_t scm_free, nvme_free;
 	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
+	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
+	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	int rc;
 
@@ -286,6 +289,8 @@ join_once(struct engine *e)
 	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
 	req.incarnation = e->incarnation;
 	req.whole_to = e->whole_to;
+	life_clock_report(e, &clock);
+	req.clock = &clock;
 	req.release = release_own();
 	if (!uuid_is_null(e->sb->system_uuid))
 		req.system_uuid = msg_uuid(e->sb->system_uuid);
@@ -295,7 +300,7 @@ join_once(struct engine *e)
 	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
 		     xs_now_ns(e->sys) + JOIN_MS * 1000000ull);
 	if (rc == 0)
-		rc = take_join(e, (const Mgmt__JoinRep *)rep);
+		rc = take_join(e, (const Mgmt__JoinRep *)rep, sent_ns);
 	if (rep != NULL)
 		protobuf_c_message_free_unpacked(rep, NULL);
 	return rc;
@@ -354,6 +359,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 
 	if (rep->rejoin)
 		return BEAT_REJOIN;
+	life_take_time(e, rep->time, sent_ns);
 	rc = take_features(e, rep->features);
 	if (rc == 0)
 		rc = take_key(e, &rep->cap_key);
@@ -390,6 +396,7 @@ beat_once(struct engine *e)
 {
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
 	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
+	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	uint64_t scm_total, nvme_total;
 	enum beat beat;
@@ -399,6 +406,8 @@ beat_once(struct engine *e)
 	req.incarnation = e->incarnation;
 	req.sys_version = e->sys_version;
 	req.no_lease = atomic_load(&e->lease_until_ns) <= sent_ns;
+	life_clock_report(e, &clock);
+	req.clock = &clock;
 	req.release = release_own();
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
@@ -419,11 +428,10 @@ static void
 cut_off(struct engine *e)
 {
 	uint64_t now = xs_now_ns(e->sys), until = atomic_exchange(&e->lease_until_ns, 0);
-	uint64_t ago_ms = until < now ? (now - until) / 1000000 : 0;
+	uint64_t ago_ms = (until < now ? (now - until) / 1000000 : 0) + LEASE_MS + WHOLE_BEFORE_MS;
 
 	if (until != 0)
-		e->whole_to = life_epoch_before(hlc_from_ns(env_real_ns(e->env)),
-						ago_ms + LEASE_MS + WHOLE_BEFORE_MS);
+		e->whole_to = life_epoch_before(hlc_from_ns(env_unstepped_ns(e->env, ago_ms)), ago_ms);
 }
 
 void co_fn
@@ -437,7 +445,7 @@ life_heartbeats(struct engine *e)
 			cut_off(e);
 			return;
 		}
-		if (begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
+		if (e->time_is_final && begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
 		    begin < atomic_load(&e->lease_until_ns))
 			engine_ceiling_raise(e, 0);
 		switch (beat_once(e)) {

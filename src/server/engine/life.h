@@ -25,6 +25,11 @@ void co_fn life_revive_mgmt(struct engine *e);
 
 uint64_t life_epoch_before(uint64_t epoch, uint64_t ms);
 int co_fn life_set_clock(struct engine *e);
+/* After the pools are open. */
+int co_fn life_note_stored(struct engine *e);
+void life_clock_report(struct engine *e, Mgmt__ClockReport *ret_report);
+/* The service has answered a request that left at sent_ns. time is NULL if its release has none. */
+void life_take_time(struct engine *e, const Mgmt__SystemTime *time, uint64_t sent_ns);
 
 /* --- health.c --- */
 /* For engine_helper(): sets e->withdrawn while a device hangs or keeps failing. */

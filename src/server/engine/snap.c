@@ -125,7 +125,7 @@ close_there(struct target *t, const struct step *s)
 	struct cont_shard *cont;
 	int rc;
 
-	rc = hlc_recv(&t->objs.hlc, env_real_ns(xs_env(t->xs)), req->epoch);
+	rc = target_clock_recv(t, req->epoch);
 	if (rc == 0)
 		rc = clock_raise(t, req->epoch);
 	if (rc == 0)

@@ -137,12 +137,9 @@ ms_kick(struct mgmt *mgmt)
 void
 ms_cmd_start(struct mgmt *mgmt, Ms__Cmd *cmd, uint32_t kind)
 {
-	uint64_t now_ns = env_real_ns(xs_env(mgmt->xs));
-
 	ms__cmd__init(cmd);
 	cmd->kind = kind;
-	cmd->now_ms = now_ns / 1000000;
-	cmd->now_hlc = hlc_now(&mgmt->hlc, now_ns);
+	ms_clock_stamp(mgmt, cmd);
 }
 
 void

@@ -9,6 +9,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "runtime/xs.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/leader/clock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
@@ -54,6 +55,7 @@ struct beat {
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
+	struct rank_clock clock;
 };
 
 /* Creation or removal of a pool under way here; those who repeat the request wait for it. */
@@ -128,6 +130,7 @@ struct mgmt {
 	uint64_t looked_ns;     /* when it was last looked who is silent */
 	uint64_t grow_after_ns; /* not before: the last attempt failed */
 	struct hlc hlc;
+	struct ms_clock clock;
 	struct ms_bound *bound;
 	uint32_t busy_nr; /* coroutines that use this struct */
 	struct co_waitq idle_wq;

@@ -24,6 +24,21 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/rebuild/move.h"
 
+/* Take note of a stamp. If it is far ahead, the engine finds out whether its own time is behind. */
+static int co_fn
+stamp_recv(struct obj_svc *svc, uint64_t now_ns, uint64_t stamp)
+{
+	int rc = hlc_recv(&svc->hlc, now_ns, stamp);
+
+	if (rc == 0)
+		return 0;
+	rc = svc->dtx->ops->clock(svc->dtx->ops_arg, stamp);
+	if (rc == -DER_HLC_SYNC)
+		log_every(10000, LOG_LVL_WARN,
+			  "a request has an epoch more than a second ahead of the system time");
+	return rc == 0 && !svc->ops->may_serve(svc->ops_arg) ? -DER_AGAIN : rc;
+}
+
 /* A read at E keeps later changes above E, also those after a restart. */
 static int co_fn
 obj_read_floor(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns)
@@ -32,7 +47,7 @@ obj_read_floor(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns
 
 	if (head->epoch >= OBJ_EPOCH_NOW || head->epoch == 0)
 		return 0;
-	rc = hlc_recv(&svc->hlc, now_ns, head->epoch);
+	rc = stamp_recv(svc, now_ns, head->epoch);
 	return rc != 0 ? rc : svc->ops->epoch_reserve(svc->ops_arg, head->epoch);
 }
 
@@ -95,12 +110,9 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	rpc_reply_set(in, 0, svc->hlc.last);
 	if (!svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;
-	rc = hlc_recv(&svc->hlc, now_ns, in->hlc);
-	if (rc != 0) {
-		log_every(10000, LOG_LVL_WARN,
-			  "a client's clock is more than a second ahead of ours");
+	rc = stamp_recv(svc, now_ns, in->hlc);
+	if (rc != 0)
 		return rc;
-	}
 	rc = cont_enter(svc->conts, head->cap_id, head->cap, head->cap_len, rights,
 			now_ns / 1000000, &cont);
 	/* What has copies goes on with the others, or waits until our devices work again. */
@@ -150,7 +162,7 @@ obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool, cons
 	rpc_reply_set(in, 0, svc->hlc.last);
 	if (!svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;
-	rc = hlc_recv(&svc->hlc, now_ns, in->hlc);
+	rc = stamp_recv(svc, now_ns, in->hlc);
 	if (rc == 0)
 		rc = cont_enter_known(svc->conts, pool, uuid, &cont);
 	if (rc != 0)

@@ -84,7 +84,7 @@ trace_line_add_self(void)
 	const struct sc *sc = tr.sc;
 
 	for (uint32_t i = 0; xs != NULL && i < sc->conf.engine_nr; i++) {
-		if (sc->nodes[i].env == xs_env(xs)) {
+		if (sc->nodes[i].env->rand_ctx == xs_env(xs)->rand_ctx) {
 			trace_line_add("%u:%s", i, xs_name(xs));
 			return;
 		}

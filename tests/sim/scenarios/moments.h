@@ -92,6 +92,15 @@ void scene_ahead(uint64_t seed);
 void scene_late_data(uint64_t seed);
 void scene_stale_intent(uint64_t seed);
 
+/* moments_clock.c */
+void scene_one_clock(uint64_t seed);
+void scene_all_clocks(uint64_t seed);
+void scene_wrong_at_start(uint64_t seed);
+void scene_first_server_ahead(uint64_t seed);
+void scene_future_stored(uint64_t seed);
+void scene_step_then_silent(uint64_t seed);
+void scene_client_clock(uint64_t seed);
+
 /* moments_missed.c */
 void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);

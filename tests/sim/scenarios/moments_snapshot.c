@@ -56,6 +56,16 @@ lone_close(struct obj *o, daos_handle_t th)
 	stage_close(o->s);
 }
 
+/* Until its next heartbeat, the engine's time is as far ahead as others would still accept. */
+static void
+time_ahead(struct sc_node *node)
+{
+	struct system_clock *clock = &node->engine->clock;
+
+	sim_env_skew(node->env, 900 * SC_MS);
+	system_clock_set(clock, env_machine_ns(&clock->env));
+}
+
 /* Its clock is ahead, and it is asked when it has just started again: it knows neither its pools
  * nor its epochs yet. */
 void
@@ -64,7 +74,7 @@ scene_just_started(uint64_t seed)
 	uint32_t node;
 	struct obj *o = lone_open(seed, &node);
 
-	sim_env_skew(o->s->sc.nodes[node].env, 200 * SC_MS);
+	time_ahead(&o->s->sc.nodes[node]);
 	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2)); /* no other engine hears of its epoch */
 	sc_crash(&o->s->sc, node);
 	sc_start(&o->s->sc, node);
@@ -81,7 +91,8 @@ scene_ahead(uint64_t seed)
 	daos_handle_t th;
 
 	cut_engine(o->s, node, true);
-	sim_env_skew(sc->nodes[node].env, 900 * SC_MS);
+	sim_run_for(sc->sim, 10 * SC_MS); /* for an answer that was under way */
+	time_ahead(&sc->nodes[node]);
 	sim_run_for(sc->sim, atomic_load(&sc->nodes[node].engine->lease_until_ns) -
 				 sim_now_ns(sc->sim) - 50 * SC_MS);
 	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2));

@@ -100,12 +100,13 @@ static const apply_fn apply_fns[] = {
 };
 
 static void
-sessions_trim(struct state *st)
+sessions_trim(struct state *st, bool by_age)
 {
 	struct st_session *s;
 
 	while ((s = list_first(&st->session_lru, struct st_session, link)) != NULL &&
-	       (st->session_nr > ST_SESSION_MAX || s->last_ms + ST_SESSION_LIFE_MS < st->now_ms))
+	       (st->session_nr > ST_SESSION_MAX ||
+		(by_age && s->last_ms + ST_SESSION_LIFE_MS < st->now_ms)))
 		state_session_free(st, s);
 }
 
@@ -169,7 +170,7 @@ state_apply(struct state *st, const void *buf, size_t len, void **ret_reply, siz
 	}
 	if (cmd->now_ms > st->now_ms)
 		st->now_ms = cmd->now_ms;
-	sessions_trim(st);
+	sessions_trim(st, !cmd->after_step);
 	if (!st->inited && cmd->kind != MS_CMD_INIT)
 		rc = -DER_UNINIT;
 	else

@@ -89,6 +89,9 @@ void health_too_wide(struct health *h, const struct st_pool *pool);
 /* space.c */
 void health_space(struct health *h, const struct st_pool *pool);
 
+/* clocks.c */
+void health_clocks(struct health *h);
+
 /* certificates.c */
 void health_certificates(struct health *h);
 

@@ -12,6 +12,7 @@ static void (*const system_kinds[])(struct health *h) = {
     health_failed_targets, health_lost_values,     health_certificates,
 
     health_system_upgrade, health_rolling_restart,
+    health_clocks,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {

@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
+#include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
 
 enum { PUSH_MS = 2000 };
@@ -31,7 +32,7 @@ ms_heard(struct mgmt *mgmt, struct beat *b)
 {
 	b->heard_ns = xs_now_fresh_ns(mgmt->xs);
 	b->seen_ns = b->heard_ns;
-	b->seen_hlc = hlc_from_ns(env_real_ns(xs_env(mgmt->xs)));
+	b->seen_hlc = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS));
 }
 
 /* The first of those moments when a rank was heard of last that is still counted on. */
@@ -185,7 +186,6 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 {
 	const struct st_rank *r = state_rank(mgmt->st, rank);
 	struct beat *b = ms_beat(mgmt, rank, false);
-	uint64_t now_hlc = hlc_from_ns(env_real_ns(xs_env(mgmt->xs)));
 	uint64_t back = (uint64_t)MS_LACKS_MS * 1000000 * HLC_UNITS_PER_NS;
 	uint64_t since;
 	uint64_t changed = 0;
@@ -198,7 +198,7 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 	} else {
 		uint64_t led = xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns;
 
-		since = now_hlc - led * HLC_UNITS_PER_NS;
+		since = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
 	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_DOWN);
 	cmd.rank = rank;
@@ -292,7 +292,7 @@ target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_v
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
 	cmd.state = msg->index;
-	cmd.number = hlc_from_ns(env_real_ns(xs_env(mgmt->xs)) - MS_LACKS_MS * 1000000ull);
+	cmd.number = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS) - MS_LACKS_MS * 1000000ull);
 	rc = ms_commit_number(mgmt, &cmd, ret_version);
 	if (rc == -DER_BUSY) {
 		log_warn("rank %u, target %u: its part of pool " UUID_F " cannot be opened",

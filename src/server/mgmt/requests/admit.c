@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "proto/credential.h"
 #include "proto/senders.h"
+#include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
 
 /* NULL: the request has no such field. */
@@ -22,15 +23,34 @@ field_of(const struct ms_req *req, const char *name)
 	return field != NULL ? (const char *)req->msg + field->offset : NULL;
 }
 
+/* While clocks are being set, a client may have that of most servers, of this one, or the time that
+ * they all had before. -DER_HLC_SYNC: it has none of them, and nothing else is wrong. */
+static int
+credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const char **ret_why)
+{
+	const struct mac_key *key = rpc_ep_key(mgmt->conf.ep);
+	const uint64_t sec = 1000000000, agreed_s = ms_agreed_ns(mgmt) / sec;
+	int rc = credential_verify(cred, key, agreed_s, ret_why);
+	const char *why;
+
+	if (rc != -DER_NO_PERM || cred == NULL || cred->key_expires_s <= agreed_s ||
+	    credential_verify(cred, key, cred->made_s, &why) != 0)
+		return rc;
+	if (credential_verify(cred, key, env_machine_ns(xs_env(mgmt->xs)) / sec, &why) == 0 ||
+	    credential_verify(cred, key, env_real_ns(xs_env(mgmt->xs)) / sec, &why) == 0)
+		return 0;
+	ms_client_clock_heard(mgmt, cred);
+	return -DER_HLC_SYNC;
+}
+
 static int
 credential_check(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_peer *peer)
 {
 	Mgmt__Credential *const *cred = field_of(req, "cred");
 	const char *why = "";
-	int rc = credential_verify(cred != NULL ? *cred : NULL, rpc_ep_key(mgmt->conf.ep),
-				   env_real_ns(xs_env(mgmt->xs)) / 1000000000, &why);
+	int rc = credential_check_at_any(mgmt, cred != NULL ? *cred : NULL, &why);
 
-	if (rc == -DER_NO_PERM)
+	if (rc == -DER_NO_PERM || rc == -DER_HLC_SYNC)
 		log_every(1000, LOG_LVL_WARN, "the credential from %s is refused: %s",
 			  rpc_peer_uri(peer), why);
 	return rc;

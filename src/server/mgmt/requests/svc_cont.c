@@ -397,6 +397,7 @@ open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *han
 	if (rep->info == NULL)
 		return -DER_NOMEM;
 	rep->cap_expire_ms = CAP_LIFE_MS;
+	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->rights = h->rights;
 	rc = capability(mgmt, a, h, &rep->capability);
 	if (rc == 0)
@@ -473,6 +474,7 @@ svc_cont_renew(struct mgmt *mgmt, struct ms_req *req)
 	if (h == NULL)
 		return -DER_NO_HDL;
 	rep->cap_expire_ms = CAP_LIFE_MS;
+	rep->time = ms_time_msg(mgmt, &req->arena);
 	req->reply = &rep->base;
 	return capability(mgmt, &req->arena, h, &rep->capability);
 }

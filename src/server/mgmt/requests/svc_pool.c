@@ -714,6 +714,7 @@ connect_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t handle)
 		return -DER_NO_HDL;
 	rep->map = ms_pool_map_msg(mgmt, a, h->pool);
 	rep->info = ms_pool_info_msg(mgmt, a, h->pool);
+	rep->time = ms_time_msg(mgmt, a);
 	rep->rights = h->rights;
 	req->reply = &rep->base;
 	if (rep->map == NULL || rep->info == NULL)
@@ -740,6 +741,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 			  "a client on %s has no agent's lease. If it is of release " RELEASE_FIRST
 			  ", it cannot work with release " RELEASE_NAME "; upgrade it",
 			  msg->cred->machine);
+	ms_client_clock_heard(mgmt, msg->cred);
 	rc = connect_rights(pool, msg, &rights);
 	if (rc == 0)
 		rc = ms_release_check_client(mgmt, pool, "a client", msg->cred->machine,

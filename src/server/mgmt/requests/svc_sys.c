@@ -265,6 +265,7 @@ join_reply(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank)
 	if (rc != 0)
 		return rc;
 	rep->rank = rank->rank;
+	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->features = mgmt->st->features;
 	rep->cap_key.data = arena_dup(&req->arena, mgmt->st->cap_key, CAP_KEY_BYTES);
 	rep->cap_key.len = CAP_KEY_BYTES;
@@ -379,6 +380,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		if (lost_raft_id != 0)
 			b->lost_raft_id = lost_raft_id;
 	}
+	ms_clock_heard(mgmt, rank->rank, msg->clock, true);
 	log_info("rank %u joined: %s", rank->rank, rank->uri);
 	rc = join_reply(mgmt, req, rank);
 	if (was_down || msg->replace)
@@ -425,6 +427,10 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	if (!was_alive)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
+	ms_clock_heard(mgmt, rank->rank, msg->clock, false);
+	if (!ms_clock_serves(mgmt))
+		return -DER_AGAIN;
+	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->lease_ms = LEASE_MS;
 	rep->needs_server = ms_needs_server_of(mgmt, rank);
 	rep->features = mgmt->st->features;

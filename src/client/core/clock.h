@@ -1,0 +1,28 @@
+/*
+ * The time that a client stores, as in the times of files. It is the node's own while that is near
+ * the system time, and otherwise the system time, so that a wrong clock does not reach other nodes.
+ */
+#ifndef CLIENT_CLOCK_H
+#define CLIENT_CLOCK_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+#include "proto/mgmt.pb-c.h"
+
+/* Any thread may use it. Start with zeros. */
+struct client_time {
+	_Atomic uint64_t offset_ns; /* of the system time to the monotonic clock; 0: not known */
+	_Atomic uint64_t told_ns;   /* monotonic: when the log last said that the clock is wrong */
+};
+
+struct client;
+struct client_time *client_time(struct client *client);
+
+/* The management service has answered a request that left at sent_ns (monotonic). time may be
+ * NULL. */
+void client_time_heard(struct client *client, const Mgmt__SystemTime *time, uint64_t sent_ns);
+/* In ns since 1970. */
+uint64_t client_time_ns(struct client *client);
+
+#endif
