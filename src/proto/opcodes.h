@@ -26,6 +26,7 @@ enum proto_opc {
 	OPC_MS_NODE_HOLD,   /* which handles it holds */
 
 	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
+	OPC_MS_STORAGE_ACCEPT = 0x0118,
 	OPC_MS_UPGRADE = 0x0140,
 
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */

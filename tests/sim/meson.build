@@ -75,7 +75,7 @@ test('sim_moments',
   executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c', 'scenarios/moments_move.c',
     'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
     'scenarios/moments_parity.c', 'scenarios/moments_partial.c', 'scenarios/moments_stage.c',
-    'scenarios/moments_clock.c',
+    'scenarios/moments_clock.c', 'scenarios/moments_past.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',
@@ -103,7 +103,7 @@ opc_names = custom_target('opc_names',
   command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 
 test_sim_storm = executable('test_sim_storm',
-  'workloads/churn.c', 'harness/faults.c', 'workloads/hoard.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
+  'workloads/churn.c', 'harness/faults.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
   'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', 'workloads/workload.c', opc_names,
   c_args: searching_args, link_with: sim_dfs_lib,
@@ -144,6 +144,13 @@ test('sim_storm_moves', test_sim_storm,
 test('sim_storm_lost', test_sim_storm,
   args: ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', sim_plain ? '14' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# Clocks that step, and disks from the past, beside faults that leave I/O and health something to prove.
+test('sim_storm_clocks', test_sim_storm,
+  args: ['--faults', 'clock-step,rough,slow-disk', '--runs', sim_plain ? '16' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+test('sim_storm_past', test_sim_storm,
+  args: ['--faults', 'past,clock-step,rough,slow-disk', '--shape', 'one', '--runs', sim_plain ? '16' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # Every request between engines waits for, and carries, a proof of the system key.
 test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first', '400', '--runs', sim_plain ? '48' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
@@ -151,6 +158,7 @@ test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first'
 storm_samples = {
   'plain': ['--brief', '--first', '33', '--runs', '16'],
   'two': ['--brief', '--first', '49', '--runs', '16'],
+  'past': ['--faults', 'past,clock-step,rough', '--shape', 'one', '--load', 'slots', '--runs', '1'],
   'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
   'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
   'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],

@@ -374,6 +374,19 @@ run_restart(struct cli *cli)
 }
 
 static int
+call_accept_storage(struct cli *cli, json_t *req, json_t **ret)
+{
+	return dmg_call(cli, "system-accept-storage", req, DMG_CHANGE_MS,
+			"system accept-storage failed", ret);
+}
+
+static int
+run_accept_storage(struct cli *cli)
+{
+	return run_change(cli, call_accept_storage, json_object());
+}
+
+static int
 call_exclude(struct cli *cli, json_t *req, json_t **ret)
 {
 	bool clear = json_object_get(req, "clear") != NULL;
@@ -538,6 +551,8 @@ static const struct cli_opt cleanup_opts[] = {
     {0},
 };
 const struct cli_cmd dmg_system_cmds[] = {
+    {"accept-storage", NULL, "go on with restored storage, although newer data is lost", NULL,
+     exclude_opts, NULL, run_accept_storage, 0, 0},
     {"cleanup", NULL, "close all handles that were opened on a client machine", "<machine>",
      cleanup_opts, NULL, run_system_cleanup, 1, 1},
     {"clear-exclude", NULL, "let excluded ranks join again", NULL, exclude_opts, NULL,

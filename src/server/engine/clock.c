@@ -70,7 +70,9 @@ life_set_clock(struct engine *e)
 	not_before(e, stored_ns(e));
 	atomic_store(&e->epoch_ceiling, ceiling);
 	/* It was there when it moved the ceiling. */
-	e->whole_to = life_epoch_before(ceiling, CEILING_AHEAD_MS + WHOLE_BEFORE_MS);
+	if (e->sb->whole_to == 0)
+		e->sb->whole_to = life_epoch_before(ceiling, CEILING_AHEAD_MS + WHOLE_BEFORE_MS);
+	e->whole_to = e->sb->whole_to;
 	return engine_each_target(e, floor_there, &ceiling);
 }
 
@@ -171,32 +173,68 @@ target_clock_recv(struct target *t, uint64_t stamp)
 	}
 }
 
+/* Until when it has missed nothing, if it has a lease now. */
+uint64_t
+engine_whole_to(const struct engine *e)
+{
+	return life_epoch_before(hlc_from_ns(env_unstepped_ns(e->env, WHOLE_BEFORE_MS)),
+				 WHOLE_BEFORE_MS);
+}
+
+static int co_fn
+ceiling_store_locked(struct engine *e, uint64_t ceiling)
+{
+	uint64_t stored = e->sb->epoch_ceiling;
+	int rc;
+
+	if (xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns))
+		e->sb->whole_to = engine_whole_to(e);
+	e->sb->epoch_ceiling = ceiling;
+	rc = sb_write(e->sb);
+	if (rc != 0) {
+		e->sb->epoch_ceiling = stored;
+		return rc;
+	}
+	atomic_store(&e->epoch_ceiling, ceiling);
+	e->ceiling_ns = xs_now_ns(e->sys);
+	return 0;
+}
+
 int co_fn
 engine_ceiling_raise(struct engine *e, uint64_t epoch)
 {
 	uint64_t clock, want, was;
+	bool marks;
 	int rc = 0;
 
 	co_mutex_lock(&e->ceiling_ops);
 	was = atomic_load(&e->epoch_ceiling);
 	clock = hlc_from_ns(env_real_ns(e->env));
 	want = (epoch > clock ? epoch : clock) + ms_to_hlc(CEILING_AHEAD_MS);
-	if (e->sb == NULL) {
+	/* A mark is above the ceiling of every copy that was made before the write. */
+	marks = (engine_features(e) & FEAT_STORAGE_MARKS) != 0 && atomic_exchange(&e->wrote, false);
+	if (e->sb == NULL)
 		rc = -DER_SHUTDOWN;
-	} else if (epoch > was || want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2) {
-		uint64_t stored = e->sb->epoch_ceiling;
-
-		e->sb->epoch_ceiling = want;
-		rc = sb_write(e->sb);
-		if (rc == 0) {
-			atomic_store(&e->epoch_ceiling, want);
-			e->ceiling_ns = xs_now_ns(e->sys);
-		} else {
-			e->sb->epoch_ceiling = stored;
-		}
-	}
+	else if (marks || epoch > was || want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
+		rc = ceiling_store_locked(e, want > was ? want : was + 1);
+	if (marks && rc == 0)
+		e->mark = atomic_load(&e->epoch_ceiling);
+	else if (marks)
+		atomic_store(&e->wrote, true);
 	co_mutex_unlock(&e->ceiling_ops);
 	return rc;
+}
+
+int co_fn
+life_ceiling_restore(struct engine *e, uint64_t mark)
+{
+	int rc;
+
+	co_mutex_lock(&e->ceiling_ops);
+	rc = ceiling_store_locked(e, mark);
+	co_mutex_unlock(&e->ceiling_ops);
+	e->mark = e->first_mark = 0; /* as in a new run */
+	return rc != 0 ? rc : engine_each_target(e, floor_there, &mark);
 }
 
 static void co_fn

@@ -16,6 +16,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/life.h"
 #include "server/rebuild/move.h"
@@ -213,8 +214,8 @@ pool_create(struct rpc_in *in, void *arg)
 		eng__pool_create_req__free_unpacked(req, NULL);
 }
 
-static int co_fn
-pool_destroy_locked(struct engine *e, const uuid_t uuid)
+int co_fn
+engine_pool_destroy_locked(struct engine *e, const uuid_t uuid)
 {
 	const struct sb_pool *have = sb_pool_find(e->sb, uuid);
 	struct pool_work w = {0};
@@ -248,7 +249,7 @@ pool_destroy(struct rpc_in *in, void *arg)
 		co_mutex_lock(&e->pool_ops);
 		rc = pools_ready(e, in->deadline_ns);
 		if (rc == 0)
-			rc = pool_destroy_locked(e, req->pool.data);
+			rc = engine_pool_destroy_locked(e, req->pool.data);
 		co_mutex_unlock(&e->pool_ops);
 		log_note("pool destroyed: " ERR_F, ERR_P(rc));
 	}
@@ -454,10 +455,19 @@ static void
 ping(struct rpc_in *in, void *arg)
 {
 	Eng__PingRep rep = ENG__PING_REP__INIT;
+	uint32_t ranks[SB_MARK_MAX];
+	uint64_t marks[SB_MARK_MAX];
 	struct engine *e = arg;
 
 	rep.rank = atomic_load(&e->rank);
 	rep.incarnation = e->incarnation;
+	for (uint32_t i = 0; e->sb != NULL && i < e->sb->mark_nr; i++) {
+		ranks[rep.n_mark_ranks++] = e->sb->marks[i].rank;
+		marks[rep.n_marks++] = e->sb->marks[i].mark;
+		rep.system_uuid = msg_uuid(e->sb->system_uuid);
+	}
+	rep.mark_ranks = ranks;
+	rep.marks = marks;
 	/* A no has the replica removed: not while it is still to be started, or was ended in order.
 	 */
 	rep.ms_replica = e->mgmt != NULL || !e->ms_tried || e->stopping;

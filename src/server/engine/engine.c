@@ -267,8 +267,10 @@ stop_sys(struct engine *e, bool life)
 {
 	bool whole = atomic_load(&e->lease_until_ns) > xs_now_fresh_ns(e->sys);
 	uint64_t highest = hlc_from_ns(env_real_ns(e->env));
+	uint64_t whole_to = engine_whole_to(e);
 
 	e->stopping = true;
+	atomic_store(&e->ending, true);
 	atomic_store(&e->lease_until_ns, 0);
 	if (e->ms != NULL)
 		ms_conn_cancel(e->ms);
@@ -292,10 +294,14 @@ stop_sys(struct engine *e, bool life)
 	}
 	/* The next start need not wait for the clock. It takes the ceiling for the time until which
 	 * nothing was missed: without a lease that stays as it is. */
-	if (whole && e->sb != NULL && e->sb->seq > 0 && highest < e->sb->epoch_ceiling) {
-		e->sb->epoch_ceiling = highest;
-		sb_write(e->sb); /* if it fails the next start waits a little */
-	}
+	whole = whole && e->sb != NULL && e->sb->seq > 0;
+	if (whole && highest < e->sb->epoch_ceiling)
+		e->sb->epoch_ceiling = highest > e->mark ? highest : e->mark;
+	if (whole)
+		e->sb->whole_to = whole_to;
+	/* This also stores the newest marks. If it fails, the next start waits a little. */
+	if (whole || e->mark != 0)
+		sb_write(e->sb);
 	sb_close(e->sb);
 	e->sb = NULL;
 }

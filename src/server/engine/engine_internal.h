@@ -88,6 +88,8 @@ struct engine {
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked; /* a renewal is under way */
+	_Atomic bool wrote; /* since the last mark */
+	_Atomic bool ending; /* as stopping */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
 	_Atomic uint64_t features; /* engine_features() */
@@ -115,6 +117,11 @@ struct engine {
 	uint64_t hold_ns; /* monotonic: last step of taking a snapshot; 0 = no hold is left */
 	uint64_t stored_to;  /* epoch: the highest that its pools had at the start */
 	bool time_is_final;  /* the system time will not go back, so the ceiling may follow it */
+	/* marks.c */
+	uint64_t mark, first_mark; /* of this run; 0: none yet */
+	uint64_t marked_version;   /* sys_version at the last mark */
+	uint64_t outdated_mark;    /* the service has said that the storage is older than this */
+	bool replica_outdated;     /* so the one that is stored here was not started */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */
@@ -163,6 +170,7 @@ void co_fn engine_life(void *arg);
 /* Persist a higher ceiling; on the system xstream. */
 int co_fn engine_ceiling_raise(struct engine *e, uint64_t epoch);
 void engine_ceiling_msg(struct xs_msg *msg);
+uint64_t engine_whole_to(const struct engine *e);
 /* hlc_recv() on a target. A stamp that is too far ahead waits for the engine's next heartbeat,
  * because the system time may have made a step. -DER_AGAIN: that got no answer. */
 int co_fn target_clock_recv(struct target *t, uint64_t stamp);
@@ -205,6 +213,8 @@ void engine_space(struct engine *e, uint64_t *scm_total, uint64_t *scm_free, uin
 
 /* --- ctl.c: requests of the management service --- */
 int engine_ctl_register(struct engine *e);
+/* The caller holds pool_ops. */
+int co_fn engine_pool_destroy_locked(struct engine *e, const uuid_t uuid);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
 
 /* --- metrics.c: requests of daos_server --- */

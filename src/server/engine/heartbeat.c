@@ -233,12 +233,18 @@ take_features(struct engine *e, uint64_t features)
 
 /* --- join --- */
 
+enum { JOIN_AT_ONCE = 1, JOIN_LATER = 2 }; /* results: the storage is outdated */
+
 static int co_fn
 take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 {
 	bool changed = false;
 	int rc;
 
+	if (rep->outdated != NULL) {
+		rc = life_outdated(e, rep->outdated);
+		return rc == 0 ? JOIN_AT_ONCE : JOIN_LATER;
+	}
 	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
 		return -DER_PROTO;
 	life_take_time(e, rep->time, sent_ns);
@@ -252,6 +258,8 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 	}
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	rc = changed ? sb_write(e->sb) : 0;
+	if (rc == 0)
+		rc = life_drop_outdated_replica(e);
 	if (rc == 0)
 		rc = take_features(e, rep->features);
 	if (rc == 0)
@@ -278,6 +286,7 @@ join_once(struct engine *e)
 	uint64_t scm_free, nvme_free;
 	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
+	Mgmt__StorageReport storage;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	int rc;
@@ -291,6 +300,8 @@ join_once(struct engine *e)
 	req.whole_to = e->whole_to;
 	life_clock_report(e, &clock);
 	req.clock = &clock;
+	life_storage_report(e, &storage);
+	req.storage = &storage;
 	req.release = release_own();
 	if (!uuid_is_null(e->sb->system_uuid))
 		req.system_uuid = msg_uuid(e->sb->system_uuid);
@@ -330,6 +341,10 @@ life_join(struct engine *e)
 			e->down = false; /* its maps have the rank back */
 			return true;
 		}
+		if (rc == JOIN_LATER)
+			life_sleep(e, xs_now_ns(e->sys) + HEARTBEAT_MS * 1000000ull);
+		if (rc > 0)
+			continue;
 		if (life_refused(e, rc))
 			return false;
 		if (!e->stopping)
@@ -360,6 +375,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	if (rep->rejoin)
 		return BEAT_REJOIN;
 	life_take_time(e, rep->time, sent_ns);
+	life_take_marks(e, rep->marks);
 	rc = take_features(e, rep->features);
 	if (rc == 0)
 		rc = take_key(e, &rep->cap_key);
@@ -396,6 +412,7 @@ beat_once(struct engine *e)
 {
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
 	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
+	Mgmt__StorageReport storage;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	uint64_t scm_total, nvme_total;
@@ -408,6 +425,8 @@ beat_once(struct engine *e)
 	req.no_lease = atomic_load(&e->lease_until_ns) <= sent_ns;
 	life_clock_report(e, &clock);
 	req.clock = &clock;
+	life_storage_report(e, &storage);
+	req.storage = &storage;
 	req.release = release_own();
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
@@ -448,6 +467,7 @@ life_heartbeats(struct engine *e)
 		if (e->time_is_final && begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
 		    begin < atomic_load(&e->lease_until_ns))
 			engine_ceiling_raise(e, 0);
+		life_mark(e);
 		switch (beat_once(e)) {
 		case BEAT_MORE:
 			continue;

@@ -386,12 +386,23 @@ static int co_fn
 start_mgmt(struct engine *e)
 {
 	struct mgmt_conf mc;
+	bool outdated;
 	int rc;
 
 	e->hints = (struct mgmt_hints){.replica_uri = hint_uri, .arg = e};
 	mc = mgmt_conf_of(e);
 	co_mutex_lock(&e->ms_start);
+	outdated = life_replica_is_outdated(e);
 	rc = mgmt_start(&mc, &e->mgmt);
+	/* A replica that an administrator has made the only one is right by that decision. */
+	if (rc == 0 && outdated && !mgmt_is_alone(e->mgmt)) {
+		log_crit("the replica of the management service stored here is older than the others "
+			 "know it; it does not vote, and they replace it. If they have no majority, "
+			 "put the newer storage back, or run 'daos_server ms recover' where it is");
+		mgmt_stop(e->mgmt);
+		e->replica_outdated = true;
+		rc = -DER_NONEXIST;
+	}
 	if (rc != 0)
 		e->mgmt = NULL;
 	e->ms_tried = true;
@@ -440,6 +451,19 @@ life_revive_mgmt(struct engine *e)
 		revive_later(e);
 	}
 	co_mutex_unlock(&e->ms_start);
+}
+
+int co_fn
+life_drop_outdated_replica(struct engine *e)
+{
+	int rc = 0;
+
+	co_mutex_lock(&e->ms_start);
+	if (e->replica_outdated && e->mgmt == NULL)
+		rc = mgmt_erase(e->conf.dir);
+	e->replica_outdated &= rc != 0;
+	co_mutex_unlock(&e->ms_start);
+	return rc;
 }
 
 void co_fn

@@ -20,6 +20,8 @@ void co_fn life_end_mgmt(struct engine *e, bool only_failed);
 /* The service does not answer: start one that failed again, from what it has stored. A service that
  * has its majority would replace it. */
 void co_fn life_revive_mgmt(struct engine *e);
+/* Erase the replica if it was not started for being outdated. */
+int co_fn life_drop_outdated_replica(struct engine *e);
 
 /* --- clock.c --- */
 
@@ -30,6 +32,23 @@ int co_fn life_note_stored(struct engine *e);
 void life_clock_report(struct engine *e, Mgmt__ClockReport *ret_report);
 /* The service has answered a request that left at sent_ns. time is NULL if its release has none. */
 void life_take_time(struct engine *e, const Mgmt__SystemTime *time, uint64_t sent_ns);
+
+/* The storage counts as recent as this mark again. */
+int co_fn life_ceiling_restore(struct engine *e, uint64_t mark);
+
+/* --- marks.c --- */
+
+/* Before a heartbeat: make a mark if something was written. */
+void co_fn life_mark(struct engine *e);
+void life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report);
+void life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks); /* may be NULL */
+/* Does the engine of another replica know that this rank has had newer storage? */
+bool co_fn life_replica_is_outdated(struct engine *e);
+
+/* --- outdated.c --- */
+
+/* The answer to a join. 0: join again at once; -DER_AGAIN: after a pause. */
+int co_fn life_outdated(struct engine *e, const Mgmt__Outdated *outdated);
 
 /* --- health.c --- */
 /* For engine_helper(): sets e->withdrawn while a device hangs or keeps failing. */

@@ -26,6 +26,30 @@
 /* --- encoding --- */
 
 static void
+marks_encode(const struct superblock *sb, struct codec_wr *wr)
+{
+	codec_wr_u64(wr, sb->whole_to);
+	codec_wr_u64(wr, sb->recorded);
+	codec_wr_varint(wr, sb->mark_nr);
+	for (uint32_t i = 0; i < sb->mark_nr; i++) {
+		codec_wr_u32(wr, sb->marks[i].rank);
+		codec_wr_u64(wr, sb->marks[i].mark);
+	}
+}
+
+static void
+marks_decode(struct superblock *sb, struct codec_rd *rd)
+{
+	sb->whole_to = codec_rd_u64(rd);
+	sb->recorded = codec_rd_u64(rd);
+	sb->mark_nr = (uint32_t)codec_rd_varint_max(rd, SB_MARK_MAX);
+	for (uint32_t i = 0; i < sb->mark_nr; i++) {
+		sb->marks[i].rank = codec_rd_u32(rd);
+		sb->marks[i].mark = codec_rd_u64(rd);
+	}
+}
+
+static void
 body_encode(const struct superblock *sb, struct codec_wr *wr)
 {
 	codec_wr_uuid(wr, sb->uuid);
@@ -46,6 +70,8 @@ body_encode(const struct superblock *sb, struct codec_wr *wr)
 		codec_wr_str(wr, sb->uris[i]);
 	if (sb->features != 0)
 		codec_wr_u64(wr, sb->features);
+	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
+		marks_encode(sb, wr);
 }
 
 static int
@@ -81,6 +107,8 @@ body_decode(struct superblock *sb, uint32_t version, const uint8_t *buf, size_t 
 		sb->features = codec_rd_u64(&rd);
 	if ((sb->features & ~features_supported()) != 0)
 		return -DER_DF_INCOMPT;
+	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
+		marks_decode(sb, &rd);
 	return codec_rd_end(&rd) != 0 ? -DER_CSUM : 0;
 }
 

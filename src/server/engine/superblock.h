@@ -16,6 +16,7 @@
 enum {
 	SB_POOL_MAX = 1024,
 	SB_URI_MAX = 16,
+	SB_MARK_MAX = 16,
 	SB_NAME_MAX = 64,
 };
 #define SB_DEV_NAME "engine.sb"
@@ -25,6 +26,10 @@ struct sb_pool { /* sizes per target */
 	uint64_t scm_bytes;
 	uint64_t nvme_bytes;
 	uint32_t data_thresh;
+};
+struct sb_mark {
+	uint32_t rank;
+	uint64_t mark;
 };
 struct superblock {
 	/* content */
@@ -39,6 +44,11 @@ struct superblock {
 	char uris[SB_URI_MAX][RPC_URI_MAX]; /* replicas of the management service */
 	uint32_t uri_nr;
 	uint64_t features; /* of the system (proto/feature.h) */
+	/* stored only with FEAT_STORAGE_MARKS (marks.c) */
+	uint64_t whole_to; /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
+	uint64_t recorded; /* as in Mgmt.StorageReport */
+	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
+	uint32_t mark_nr;
 	/* state */
 	struct dev *dev;
 	uint64_t seq;

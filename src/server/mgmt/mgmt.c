@@ -32,6 +32,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SYSTEM_QUERY, &mgmt__system_query_req__descriptor, svc_system_query, MS_READ},
     {OPC_MS_SYSTEM_STOP, &mgmt__system_stop_req__descriptor, svc_system_stop, MS_CHANGE},
     {OPC_MS_UPGRADE, &mgmt__upgrade_req__descriptor, svc_upgrade, MS_READ},
+    {OPC_MS_STORAGE_ACCEPT, &mgmt__storage_accept_req__descriptor, svc_storage_accept, MS_READ,
+     FEAT_STORAGE_MARKS},
     {OPC_MS_ATTACH_INFO, &mgmt__attach_info_req__descriptor, svc_attach_info, MS_READ},
     {OPC_MS_SYSTEM_SET_ATTR, &mgmt__attr_req__descriptor, svc_system_set_attr, MS_CHANGE},
     {OPC_MS_SYSTEM_GET_ATTR, &mgmt__attr_req__descriptor, svc_system_get_attr, MS_READ},
@@ -710,6 +712,22 @@ bool
 mgmt_is_leader(const struct mgmt *mgmt)
 {
 	return mgmt->leading;
+}
+
+bool
+mgmt_is_alone(const struct mgmt *mgmt)
+{
+	struct rnode_server servers[RNODE_SERVERS_MAX];
+
+	return rnode_servers(rdb_node(mgmt->rdb), servers) == 1;
+}
+
+int co_fn
+mgmt_erase(struct dev_dir *dir)
+{
+	int rc = dir->ops->unlink(dir, MS_PREFIX ".meta"); /* a new replica removes the rest */
+
+	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
 uint64_t

@@ -57,6 +57,10 @@ void co_fn mgmt_stop(struct mgmt *mgmt);
 /* A leader passes the leadership to another replica, and goes on as a follower. True: it has. */
 bool co_fn mgmt_hand_over(struct mgmt *mgmt);
 bool mgmt_is_leader(const struct mgmt *mgmt);
+/* Is it the only replica, as far as it knows? */
+bool mgmt_is_alone(const struct mgmt *mgmt);
+/* The replica that is stored here, and does not run, never starts again. */
+int co_fn mgmt_erase(struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
 /* The replica ended by itself (its disk failed): stop it. */
 bool mgmt_failed(const struct mgmt *mgmt);

@@ -10,6 +10,7 @@
 #include "runtime/xs.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/leader/clock.h"
+#include "server/mgmt/leader/marks.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
@@ -56,6 +57,7 @@ struct beat {
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
 	struct rank_clock clock;
+	struct rank_storage storage;
 };
 
 /* Creation or removal of a pool under way here; those who repeat the request wait for it. */
@@ -131,6 +133,7 @@ struct mgmt {
 	uint64_t grow_after_ns; /* not before: the last attempt failed */
 	struct hlc hlc;
 	struct ms_clock clock;
+	struct ms_marks marks;
 	struct ms_bound *bound;
 	uint32_t busy_nr; /* coroutines that use this struct */
 	struct co_waitq idle_wq;

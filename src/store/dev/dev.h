@@ -130,6 +130,8 @@ void dev_dir_close(struct dev_dir *dir);
 struct mem_disk;
 struct sim;
 int mem_disk_create(struct sim *sim, uint64_t capacity_bytes, struct mem_disk **ret_disk);
+/* What a snapshot of the disk holds: all that is durable at this moment. */
+int mem_disk_copy(struct mem_disk *disk, struct mem_disk **ret_copy);
 void mem_disk_destroy(struct mem_disk *disk);
 int mem_disk_open(struct mem_disk *disk, struct dev_dir **ret_dir);
 /* Power off now: every call from here on returns -DER_SHUTDOWN, nothing more reaches the disk. */

@@ -768,6 +768,34 @@ mem_disk_create(struct sim *sim, uint64_t capacity_bytes, struct mem_disk **ret_
 	return 0;
 }
 
+int
+mem_disk_copy(struct mem_disk *disk, struct mem_disk **ret_copy)
+{
+	struct mem_disk *copy;
+	struct list *pos;
+	int rc = mem_disk_create(disk->sim, disk->capacity_bytes, &copy);
+
+	if (rc != 0)
+		return rc;
+	list_for_each (pos, &disk->files) {
+		const struct mem_file *from = list_entry(pos, struct mem_file, link);
+		struct mem_file *to = file_new(from->name, from->size_bytes);
+
+		if (to == NULL) {
+			mem_disk_destroy(copy);
+			return -DER_NOMEM;
+		}
+		image_copy(to->safe, 0, from->safe, 0, from->size_bytes);
+		image_copy(to->now, 0, from->safe, 0, from->size_bytes);
+		memcpy(to->touched, from->touched, words_of(to) * sizeof(*to->touched));
+		file_insert(copy, to);
+	}
+	copy->used_bytes = disk->used_bytes;
+	copy->thin = disk->thin;
+	*ret_copy = copy;
+	return 0;
+}
+
 void
 mem_disk_destroy(struct mem_disk *disk)
 {

@@ -152,6 +152,14 @@ sc_wipe(struct sc *sc, uint32_t node)
 	n->replace = true;
 }
 
+void
+sc_restore(struct sc *sc, uint32_t node, struct mem_disk *copy)
+{
+	SC_CHECK(sc->nodes[node].engine == NULL);
+	mem_disk_destroy(sc->nodes[node].disk);
+	sc->nodes[node].disk = copy;
+}
+
 static bool
 starves(void *arg)
 {

@@ -102,6 +102,8 @@ void sc_stop(struct sc *sc, uint32_t node);
 void sc_crash(struct sc *sc, uint32_t node);
 /* An engine that is down gets an empty disk. */
 void sc_wipe(struct sc *sc, uint32_t node);
+/* It gets this disk instead of its own, as from mem_disk_copy(). */
+void sc_restore(struct sc *sc, uint32_t node, struct mem_disk *copy);
 /* From now on the targets of that engine do not get one in so many pieces of memory. One engine at
  * a time; 0: all have enough. */
 void sc_starve(struct sc *sc, uint32_t node, uint32_t one_in);

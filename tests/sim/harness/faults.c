@@ -353,9 +353,8 @@ flip(struct storm *st)
 	mem_disk_rest(st->sc.nodes[idx].disk);
 }
 
-/* Everybody is there, and lacks nothing. */
-static bool
-all_whole(const struct storm *st)
+bool
+faults_all_whole(const struct storm *st)
 {
 	uuid_t uuid;
 
@@ -478,7 +477,7 @@ rot_index(struct storm *st)
 
 	if (st->rotten == 0)
 		pick(st, &idx);
-	if (st->spoilt || !all_whole(st) || mem_disk_stopped(st->sc.nodes[idx].disk) ||
+	if (st->spoilt || !faults_all_whole(st) || mem_disk_stopped(st->sc.nodes[idx].disk) ||
 	    st->thaw_ns[idx] != 0)
 		return;
 	st->rotten = idx + 1;
@@ -499,7 +498,7 @@ rot_common(struct storm *st)
 	uint32_t idx, other;
 
 	pick(st, &idx);
-	if (st->shape.rd_fac == 0 || st->spoilt || !all_whole(st))
+	if (st->shape.rd_fac == 0 || st->spoilt || !faults_all_whole(st))
 		return;
 	if (pick(st, &other) != &st->sc.nodes[idx] && storm_roll(st, 2) == 0 &&
 	    storm_service_bears(st, other))
@@ -597,7 +596,7 @@ clock_jump(struct storm *st)
 	int64_t skew = (int64_t)storm_roll(st, 400 * SC_MS) - (int64_t)(200 * SC_MS);
 
 	trace_note(st, "the clock of engine %u jumps to %+ld ms", idx, (long)(skew / 1000000));
-	sim_env_skew(n->env, skew);
+	sim_env_skew(n->env, st->time.skews[idx] + skew);
 }
 
 const struct fault fault_atlas[] = {
@@ -657,6 +656,15 @@ const struct fault fault_atlas[] = {
      "within 15 s or, if the faults end first, after the rebuild; not beside faults that keep as "
      "many others away as rd_fac",
      lost_disk, FAULT_COPIES | FAULT_NAME | FAULT_MOVES | FAULT_ANEW},
+    {"clock-step",
+     "the wall clock of one engine, of all engines or of a client steps by 5 s to 20 years, either "
+     "way, for 5 to 20 s or, of all engines, for good; beside mild faults alone, I/O returns and "
+     "health tells of it meanwhile",
+     clock_step, FAULT_MILD},
+    {"past",
+     "shapes with rd_fac: an engine comes back with a copy of its disk that is at least 4 s old, "
+     "when nobody is away; I/O returns and health tells of it meanwhile; only beside mild faults",
+     storage_past, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -759,7 +767,8 @@ faults_look_after(struct storm *st)
 		if (over(st, &st->write_ns[i]))
 			mem_disk_break(n->disk, NULL, 0);
 	}
-	if (st->rot_ns != 0 && sim_now_ns(st->sc.sim) >= st->rot_ns && all_whole(st)) {
+	faults_time_look_after(st);
+	if (st->rot_ns != 0 && sim_now_ns(st->sc.sim) >= st->rot_ns && faults_all_whole(st)) {
 		st->rot_ns = 0;
 		rot(st);
 	}
@@ -775,6 +784,7 @@ void
 faults_end(struct storm *st)
 {
 	trace_note(st, "faults end");
+	faults_time_end(st);
 	set_links(st, sim_link_default);
 	sim_event_cancel(st->sc.sim, &st->fed);
 	sc_starve(&st->sc, 0, 0);

@@ -27,6 +27,7 @@
 #include <daos_prop.h>
 
 #include "cluster.h"
+#include "faults_time.h"
 #include "hoard.h"
 #include "proto/mgmt_defs.h"
 
@@ -105,6 +106,7 @@ struct storm {
 	bool healed;       /* redundancy came back while that engine stayed away */
 	bool brief;
 	uint32_t strike_nr;
+	struct storm_time time;
 	uint64_t several_ns; /* for so long several engines were DOWN while faults struck */
 };
 
@@ -212,6 +214,8 @@ bool faults_move(uint64_t named);
 void faults_begin(struct storm *st);
 /* What ends by itself: to be called again and again while faults strike. */
 void faults_look_after(struct storm *st);
+/* Everybody is there, and lacks nothing. */
+bool faults_all_whole(const struct storm *st);
 /* The most engines that a map of the workload's pool, on one that runs, has as DOWN. */
 uint32_t faults_down_nr(const struct storm *st);
 /* The engines other than `besides` that have shards by the newest map of the workload's pool. */

@@ -101,6 +101,16 @@ void scene_future_stored(uint64_t seed);
 void scene_step_then_silent(uint64_t seed);
 void scene_client_clock(uint64_t seed);
 
+/* moments_past.c */
+void scene_restored(uint64_t seed);
+void scene_reverted(uint64_t seed);
+void scene_restored_pools(uint64_t seed);
+void scene_two_restored(uint64_t seed);
+void scene_restored_beside_down(uint64_t seed);
+void scene_restored_replica(uint64_t seed);
+void scene_restored_service(uint64_t seed);
+void scene_restored_whole(uint64_t seed);
+
 /* moments_missed.c */
 void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);

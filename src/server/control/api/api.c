@@ -62,6 +62,7 @@ static const struct method {
     {"cont-set-owner", do_cont_set_owner, CERT_ADMIN},
     {"pool-evict", do_pool_evict, CERT_ADMIN},
     {"system-exclude", do_system_exclude, CERT_ADMIN},
+    {"system-accept-storage", do_system_accept_storage, CERT_ADMIN},
     {"pool-targets", do_pool_targets, CERT_ADMIN},
     {"pool-query-targets", do_pool_query_targets, CERT_ADMIN},
     {"system-get-attr", do_system_get_attr, CERT_ADMIN},

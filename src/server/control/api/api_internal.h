@@ -88,6 +88,7 @@ int do_system_stop(struct call *call);
 int do_system_stopped(struct call *call);
 int do_server_engines(struct call *call);
 int do_system_exclude(struct call *call);
+int do_system_accept_storage(struct call *call);
 int do_system_start(struct call *call);
 
 /* --- api_restart.c --- */

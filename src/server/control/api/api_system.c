@@ -323,6 +323,33 @@ do_system_start(struct call *call)
 }
 
 int
+do_system_accept_storage(struct call *call)
+{
+	Mgmt__StorageAcceptReq req = MGMT__STORAGE_ACCEPT_REQ__INIT;
+	json_t *results;
+	int rc;
+
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
+	if (req.n_ranks == 0) {
+		free(req.ranks);
+		return fail(call, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
+	}
+	rc = ms_ask(call, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, MS_CHANGE_MS);
+	if (rc == -DER_NONEXIST)
+		rc = fail(call, rc, "a rank in the list is not a member of the system");
+	else if (rc != 0 && call->error[0] == '\0')
+		rc = fail_der(call, rc, "system accept-storage failed");
+	results = json_array();
+	for (size_t i = 0; i < req.n_ranks; i++)
+		json_array_append_new(results, json_pack("{s:I,s:s,s:b,s:s}", "rank",
+							 (json_int_t)req.ranks[i], "action",
+							 "accept-storage", "errored", 0, "msg", ""));
+	call->response = json_pack("{s:o}", "results", results);
+	free(req.ranks);
+	return rc;
+}
+
+int
 do_system_exclude(struct call *call)
 {
 	Mgmt__SystemExcludeReq req = MGMT__SYSTEM_EXCLUDE_REQ__INIT;

@@ -95,6 +95,9 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_NODE_HOLD] = apply_node_hold,
     [MS_CMD_NODE_EXPIRE] = apply_node_expire,
     [MS_CMD_ORPHANS_CLOSE] = apply_orphans_close,
+    [MS_CMD_STORAGE_MARKS] = apply_storage_marks,
+    [MS_CMD_STORAGE_OUTDATED] = apply_storage_outdated,
+    [MS_CMD_STORAGE_ACCEPT] = apply_storage_accept,
     [MS_CMD_CONT_SNAP_CREATE] = apply_cont_snap_create,
     [MS_CMD_CONT_SNAP_DESTROY] = apply_cont_snap_destroy,
 };

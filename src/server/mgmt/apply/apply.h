@@ -104,6 +104,12 @@ int apply_sys_changed(struct ap *a);
 int apply_sys_upgrade(struct ap *a);
 int apply_pool_upgrade(struct ap *a);
 
+/* --- apply_marks.c --- */
+
+int apply_storage_marks(struct ap *a);
+int apply_storage_outdated(struct ap *a);
+int apply_storage_accept(struct ap *a);
+
 /* --- apply_attr.c --- */
 
 int apply_sys_attr_set(struct ap *a);

@@ -89,6 +89,10 @@ void health_too_wide(struct health *h, const struct st_pool *pool);
 /* space.c */
 void health_space(struct health *h, const struct st_pool *pool);
 
+/* storage_age.c */
+void health_storage_ages(struct health *h);
+void health_older_data(struct health *h, const struct st_pool *pool);
+
 /* clocks.c */
 void health_clocks(struct health *h);
 

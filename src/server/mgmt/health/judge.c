@@ -7,6 +7,8 @@
 static void (*const system_kinds[])(struct health *h) = {
     health_device_faults,
 
+    health_storage_ages,
+
     health_rank_states,
 
     health_failed_targets, health_lost_values,     health_certificates,
@@ -18,6 +20,7 @@ static void (*const system_kinds[])(struct health *h) = {
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
     health_rebuild, health_unreadable, health_too_wide,
     health_unclean, health_space,      health_pool_upgrade,
+    health_older_data,
 };
 
 struct health_rank *

@@ -322,6 +322,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_rank *rank;
 	struct beat *b;
 	uint64_t lost_raft_id = 0;
+	bool is_known;
 	bool was_down;
 	Ms__Cmd cmd;
 	int rc;
@@ -336,7 +337,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (rc != 0)
 		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
-	if (rank == NULL) {
+	is_known = rank != NULL;
+	if (!is_known) {
 		rc = check_newcomer(mgmt, msg, &rank);
 		if (rc != 0)
 			return rc;
@@ -344,6 +346,9 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	}
 	if (rank != NULL && rank->state == SYS_ST_ADMIN_EXCLUDED)
 		return -DER_EXCLUDED;
+	rc = is_known ? ms_marks_join(mgmt, req, rank->rank) : 0;
+	if (rc != 0)
+		return rc < 0 ? rc : 0;
 	if (rank != NULL && ms_snap_blocks(mgmt, rank->rank, true))
 		return -DER_AGAIN;
 	b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
@@ -368,6 +373,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
 	if (rank == NULL)
 		return -DER_NONEXIST;
+	if (!is_known)
+		ms_marks_forget(mgmt, rank->rank);
 	if (ms_snap_blocks(mgmt, rank->rank, true)) /* begun meanwhile */
 		return -DER_AGAIN;
 	b = ms_beat(mgmt, rank->rank, true);
@@ -393,6 +400,7 @@ int co_fn
 svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__HeartbeatReq *msg = req->msg;
+	int marks_rc = ms_marks_beat(mgmt, msg);
 	const struct st_rank *rank = state_rank(mgmt->st, msg->rank);
 	Mgmt__HeartbeatRep *rep = ms_new(req, Mgmt__HeartbeatRep, mgmt__heartbeat_rep__init);
 	struct news news;
@@ -403,8 +411,10 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	if (rep == NULL)
 		return -DER_NOMEM;
 	req->reply = &rep->base;
+	if (marks_rc != 0 && marks_rc != -DER_STALE)
+		return marks_rc;
 	/* one that was taken off while it joined, or was heard, comes back by joining again */
-	if (rank == NULL || rank->incarnation != msg->incarnation ||
+	if (marks_rc != 0 || rank == NULL || rank->incarnation != msg->incarnation ||
 	    rank->state == SYS_ST_ADMIN_EXCLUDED || rank->state == SYS_ST_EXCLUDED ||
 	    state_rank_is_down(mgmt->st, rank->rank) ||
 	    (mgmt->st->features & ~release_features(msg->release)) != 0) {
@@ -428,8 +438,9 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
 	ms_clock_heard(mgmt, rank->rank, msg->clock, false);
-	if (!ms_clock_serves(mgmt))
+	if (!ms_marks_serve(mgmt) || !ms_clock_serves(mgmt))
 		return -DER_AGAIN;
+	rep->marks = ms_marks_msg(mgmt, &req->arena, rank->rank);
 	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->lease_ms = LEASE_MS;
 	rep->needs_server = ms_needs_server_of(mgmt, rank);
@@ -661,6 +672,7 @@ int co_fn
 svc_system_stop(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__SystemStopReq *msg = req->msg;
+	int marks_rc = ms_marks_record(mgmt); /* afterwards there may be no majority */
 	uint32_t *ranks = arena_alloc(&req->arena, mgmt->st->rank_nr * sizeof(*ranks));
 	struct stop *s;
 	uint32_t nr = 0;
@@ -668,6 +680,8 @@ svc_system_stop(struct mgmt *mgmt, struct ms_req *req)
 	Ms__Cmd cmd;
 	int rc;
 
+	if (marks_rc != 0)
+		return marks_rc;
 	for (i = 0; i < msg->n_ranks; i++)
 		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;

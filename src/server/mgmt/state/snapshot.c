@@ -92,6 +92,8 @@ put_rank(struct codec_wr *wr, const struct st_rank *rank)
 	}
 	m.info.len = mgmt__rank__pack(&info, m.info.data);
 	m.raft_id = rank->raft_id;
+	m.mark = rank->mark;
+	m.mark_flags = rank->mark_flags;
 	put(wr, SNAP_RANK, &m.base);
 	free(m.info.data);
 }
@@ -210,6 +212,8 @@ put_cont(struct codec_wr *wr, const struct st_cont *cont)
 	set_blob(&m.losses, &cont->losses);
 	m.loss_ver = cont->loss_ver;
 	m.oid_next = cont->oid_next;
+	m.older_epoch = cont->older_epoch;
+	m.older_rank = cont->older_rank;
 	m.revoked_at = cont->revoked_at;
 	m.open_hlc = cont->open_hlc;
 	m.modify_hlc = cont->modify_hlc;
@@ -403,6 +407,8 @@ get_rank(struct state *st, const Ms__SnapRank *m)
 	rank->scm_total = info->scm_total;
 	rank->nvme_total = info->nvme_total;
 	rank->raft_id = m->raft_id;
+	rank->mark = m->mark;
+	rank->mark_flags = m->mark_flags;
 	rank->uri = mem_strdup(info->uri);
 	rank->fault_domain = mem_strdup(info->fault_domain);
 	rank->control_addr = mem_strdup(info->control_addr);
@@ -533,6 +539,8 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	}
 	state_cont_set_label(cont, m->label);
 	cont->oid_next = m->oid_next;
+	cont->older_epoch = m->older_epoch;
+	cont->older_rank = m->older_rank;
 	cont->revoked_at = m->revoked_at;
 	cont->open_hlc = m->open_hlc;
 	cont->modify_hlc = m->modify_hlc;

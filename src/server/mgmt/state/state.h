@@ -67,6 +67,9 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 
 		   MS_CMD_POOL_RESIZE = 110,
 		   MS_CMD_RANK_REMOVE = 111,
+		   MS_CMD_STORAGE_MARKS = 80,
+		   MS_CMD_STORAGE_OUTDATED = 81,
+		   MS_CMD_STORAGE_ACCEPT = 82,
 
 		   MS_CMD_CONT_SNAP_CREATE = 140,
 		   MS_CMD_CONT_SNAP_DESTROY = 141,
@@ -95,6 +98,13 @@ struct uvec {
 	uint32_t cap;
 };
 
+/* What was decided about a rank's storage. They hold until its next mark. Stored. */
+enum mark_flags {
+	MARK_DISCARDING = 1,   /* it is outdated, and its engine may have begun to discard it */
+	MARK_ACCEPTED = 2,     /* it may join although it is outdated */
+	MARK_MAY_BE_NEWER = 4, /* it may join although it knows of a later state of the service */
+};
+
 struct st_rank {
 	uint32_t rank;
 	uuid_t uuid; /* of its storage */
@@ -107,6 +117,8 @@ struct st_rank {
 	uint64_t scm_total;
 	uint64_t nvme_total;
 	uint64_t raft_id; /* 0: no replica here */
+	uint64_t mark; /* storage with a lower epoch ceiling is outdated (leader/marks.c) */
+	uint32_t mark_flags;
 };
 
 struct st_target {
@@ -197,6 +209,9 @@ struct st_cont {
 	uint64_t revoked_at; /* sys_version of the last revocation of its capabilities, or 0 */
 	uint64_t open_hlc;
 	uint64_t modify_hlc;
+	/* Not 0: what it has without redundancy on older_rank went back to this epoch. */
+	uint64_t older_epoch;
+	uint32_t older_rank;
 	struct st_snap *snaps; /* by epoch */
 	uint32_t snap_nr;
 	uint64_t snaps_at;   /* sys_version of their last change; 0 = never had one */

@@ -534,3 +534,40 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
 }
+
+bool
+state_loss_covered(const struct state *st, const struct st_pool *pool, const struct target_set *set,
+		   bool with_behind)
+{
+	struct loss loss = loss_of(pool, set);
+
+	for (uint32_t i = 0; with_behind && i < pool->target_nr; i++)
+		with_behind = !st_target_away(&pool->targets[i]) || pool->targets[i].lacks_from > 1 ||
+			      target_set_has(set, &pool->targets[i]);
+	if (with_behind)
+		loss.last_fseq = 0;
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (!redundancy_covers(st, pool->conts.v[i], &loss))
+			return false;
+	return true;
+}
+
+void
+state_targets_outdated(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	state_map_changed(st, pool);
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target *t = &pool->targets[i];
+
+		if (!target_set_has(set, t))
+			continue;
+		if (t->state != TGT_ST_DOWN)
+			t->down_ms = st->now_ms;
+		t->state = TGT_ST_DOWN;
+		t->failed = false;
+		t->blank = true;
+	}
+	go_first(pool, set);
+	pool->move.status = 0;
+	state_move_plan(st, pool, true);
+}

@@ -1,0 +1,158 @@
+/*
+ * The engine's part in detecting storage from the past (server/mgmt/leader/marks.c): it makes and
+ * reports its marks.
+ *
+ * A replica of the management service must not vote with an outdated log, and it would vote before
+ * any leader can judge it. So every engine also stores the marks of the ranks that have a replica,
+ * and an engine asks the other replicas' engines before it starts its own.
+ */
+#define LOG_FACILITY "engine"
+
+#include "server/engine/life.h"
+
+#include <string.h>
+
+#include "base/log.h"
+#include "proto/opcodes.h"
+
+enum { ASK_PEER_MS = 500 };
+
+static bool
+has_marks(const struct engine *e)
+{
+	return (engine_features(e) & FEAT_STORAGE_MARKS) != 0;
+}
+
+void co_fn
+life_mark(struct engine *e)
+{
+	if (!has_marks(e) || !e->time_is_final)
+		return;
+	/* A new map may tell of a resync or a rebuild that has stored something here. */
+	if (e->mark == 0 || e->marked_version != e->sys_version)
+		atomic_store(&e->wrote, true);
+	e->marked_version = e->sys_version;
+	if (e->mark == 0)
+		(void)engine_ceiling_raise(e, 0);
+	else if (atomic_load(&e->wrote) && !atomic_exchange(&e->ceiling_asked, true))
+		xs_post(e->sys, &e->ceiling_msg);
+	if (e->first_mark == 0)
+		e->first_mark = e->mark;
+}
+
+void
+life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report)
+{
+	mgmt__storage_report__init(ret_report);
+	ret_report->ceiling = atomic_load(&e->epoch_ceiling);
+	ret_report->mark = e->mark;
+	ret_report->recorded = e->sb->recorded;
+	ret_report->record_now = e->sb->recorded < e->first_mark;
+	ret_report->outdated = e->outdated_mark;
+}
+
+/* They are stored with the next ceiling. */
+void
+life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks)
+{
+	struct superblock *sb = e->sb;
+	struct sb_mark all[SB_MARK_MAX];
+	uint32_t nr = 0;
+
+	if (marks == NULL)
+		return;
+	if (marks->recorded > sb->recorded)
+		sb->recorded = marks->recorded;
+	for (; nr < SB_MARK_MAX && nr < marks->n_ranks && nr < marks->n_marks; nr++) {
+		all[nr] = (struct sb_mark){.rank = marks->ranks[nr], .mark = marks->marks[nr]};
+		for (uint32_t i = 0; i < sb->mark_nr; i++)
+			if (sb->marks[i].rank == all[nr].rank && sb->marks[i].mark > all[nr].mark)
+				all[nr].mark = sb->marks[i].mark;
+	}
+	memcpy(sb->marks, all, nr * sizeof(*all));
+	sb->mark_nr = nr;
+}
+
+struct peer_ask {
+	struct engine *e;
+	const char *uri;
+	bool objects;
+};
+
+static bool
+objects(const struct superblock *sb, const Eng__PingRep *rep)
+{
+	if (rep->system_uuid.len != sizeof(uuid_t) ||
+	    uuid_compare(rep->system_uuid.data, sb->system_uuid) != 0)
+		return false;
+	for (size_t i = 0; i < rep->n_mark_ranks && i < rep->n_marks; i++)
+		if (rep->mark_ranks[i] == sb->rank && rep->marks[i] > sb->epoch_ceiling)
+			return true;
+	return false;
+}
+
+static int co_fn
+peer_ask_run(void *arg)
+{
+	struct peer_ask *ask = arg;
+	struct rpc_call call = {.opc = OPC_ENG_PING,
+				.deadline_ns = xs_now_ns(ask->e->sys) + ASK_PEER_MS * 1000000ull};
+	Eng__PingRep *rep = NULL;
+	struct rpc_peer *peer;
+
+	if (rpc_peer_get(ask->e->ep, ask->uri, &peer) != 0)
+		return 0;
+	if (rpc_call_send(ask->e->ep, peer, &call) == 0 && call.status == 0)
+		rep = eng__ping_rep__unpack(NULL, call.reply_len, call.reply);
+	if (rep != NULL) {
+		ask->objects = objects(ask->e->sb, rep);
+		eng__ping_rep__free_unpacked(rep, NULL);
+	}
+	rpc_call_fini(&call);
+	rpc_peer_put(peer);
+	return 0;
+}
+
+static bool
+has_replica(const struct superblock *sb)
+{
+	for (uint32_t i = 0; i < sb->mark_nr; i++)
+		if (sb->marks[i].rank == sb->rank)
+			return true;
+	/* The copy may be from before its first marks. */
+	return sb->mark_nr == 0;
+}
+
+static bool
+is_asked(const struct engine *e, const struct peer_ask *asks, uint32_t nr, const char *uri)
+{
+	for (uint32_t i = 0; i < nr; i++)
+		if (strcmp(asks[i].uri, uri) == 0)
+			return true;
+	return strcmp(uri, e->uri) == 0;
+}
+
+/* The copy may not know all replicas yet, so it also asks the configured addresses. */
+bool co_fn
+life_replica_is_outdated(struct engine *e)
+{
+	struct peer_ask asks[SB_URI_MAX];
+	struct co_group group;
+	const char *uri;
+	uint32_t nr = 0;
+	bool any = false;
+
+	if (!has_marks(e) || !has_replica(e->sb))
+		return false;
+	co_group_init(&group);
+	for (uint32_t i = 0; nr < SB_URI_MAX && (uri = e->hints.replica_uri(i, e)) != NULL; i++) {
+		if (is_asked(e, asks, nr, uri))
+			continue;
+		asks[nr] = (struct peer_ask){.e = e, .uri = uri};
+		(void)co_group_spawn(&group, peer_ask_run, &asks[nr++]);
+	}
+	(void)co_group_join(&group);
+	for (uint32_t i = 0; i < nr; i++)
+		any |= asks[i].objects;
+	return any;
+}

@@ -1,0 +1,216 @@
+/*
+ * What an engine does with storage from the past, before it joins.
+ *
+ * A resync of what it has missed would not do: the other ranks have long dropped the record of what
+ * they deleted. So the engine discards every shard that has redundancy, and the pools and containers
+ * that no longer exist. The resync then copies everything. Data without redundancy stays.
+ *
+ * The ceiling is raised last. Until then the service recognizes the storage again after a crash.
+ */
+#define LOG_FACILITY "engine"
+
+#include "server/engine/life.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/rebuild/catch.h"
+
+enum { BATCH_NR = 256 }; /* intents or objects between two yields */
+
+struct batch {
+	uint32_t seen_nr, nr;
+	union {
+		struct vos_dtx_ref refs[BATCH_NR];
+		struct vos_oid oids[BATCH_NR];
+	};
+};
+
+static int
+intent_add(const struct vos_dtx_info *info, void *arg)
+{
+	struct batch *b = arg;
+	bool redundant = false;
+
+	if (b->nr == BATCH_NR)
+		return 1;
+	for (uint32_t i = 0; i < info->key_nr; i++)
+		redundant |= dtx_redundant(info->keys[i].oid.id);
+	if (redundant)
+		b->refs[b->nr++] = info->ref;
+	return 0;
+}
+
+/* One that is committed later would bring old data back. The resync has those that count. */
+static int co_fn
+intents_abort(struct vos_cont *vos, struct batch *b)
+{
+	struct vos_dtx_id after = {{0}};
+	int rc;
+
+	do {
+		b->nr = 0;
+		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, intent_add, b);
+		for (uint32_t i = 0; rc == 0 && i < b->nr; i++)
+			rc = vos_dtx_abort(vos, &b->refs[i]);
+	} while (rc == 0 && b->nr == BATCH_NR);
+	return rc;
+}
+
+static int
+object_add(const struct vos_change *ch, void *arg)
+{
+	struct batch *b = arg;
+
+	if (b->seen_nr++ == BATCH_NR)
+		return 1;
+	if (dtx_redundant(ch->oid.id))
+		b->oids[b->nr++] = ch->oid;
+	return 0;
+}
+
+static int co_fn
+objects_drop(struct target *t, struct vos_cont *vos, struct batch *b)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	struct vos_anchor anchor = {0};
+	int rc = 0;
+
+	while (rc == 0 && anchor.state != 2) {
+		b->seen_nr = b->nr = 0;
+		rc = atomic_load(&t->engine->ending) ? -DER_SHUTDOWN
+						     : vos_changes(vos, &all, &anchor, object_add, b);
+		for (uint32_t i = 0; rc == 0 && i < b->nr; i++)
+			rc = vos_obj_drop(vos, &b->oids[i]);
+		co_yield();
+	}
+	return rc;
+}
+
+/* The container's mutex keeps aggregation out. */
+static int co_fn
+cont_discard(struct target *t, struct cont_shard *cont)
+{
+	struct batch *b = mem_new(struct batch);
+	struct vos_cont *vos = NULL;
+	int rc = b != NULL ? cont_vos(cont, false, &vos) : -DER_NOMEM;
+
+	if (rc == 0 && vos != NULL)
+		rc = intents_abort(vos, b);
+	if (rc == 0 && vos != NULL) {
+		co_mutex_lock(&cont->opening);
+		rc = objects_drop(t, vos, b);
+		if (rc == 0)
+			rc = vos_aggregate_again(vos);
+		co_mutex_unlock(&cont->opening);
+	}
+	if (rc == 0 && vos != NULL)
+		rc = vos_dtx_sync(vos);
+	free(b);
+	return rc;
+}
+
+static int co_fn
+cont_discard_or_destroy(struct target *t, const uuid_t pool, const uuid_t uuid)
+{
+	struct cont_shard *cont;
+	struct cont_conf conf;
+	int rc = target_cont_conf(t, pool, uuid, &conf);
+
+	if (rc == -DER_NO_HDL)
+		return cont_tab_destroy(&t->conts, pool, uuid, env_real_ns(t->engine->env) / 1000000);
+	if (rc == 0)
+		rc = cont_enter_known(&t->conts, pool, uuid, &cont);
+	if (rc != 0)
+		return rc;
+	rc = cont_discard(t, cont);
+	cont_leave(cont);
+	return rc;
+}
+
+static int co_fn
+discard_there(struct target *t, void *arg)
+{
+	const uint8_t *uuid = arg;
+	struct pool_shard *shard = pool_shard_find(&t->pools, uuid);
+	struct catch_conts conts = {0};
+	int rc;
+
+	/* The map lets a shard that cannot be opened start empty. */
+	if (shard == NULL || shard->state == POOL_SHARD_FAILED)
+		return 0;
+	rc = pool_shard_reenter(shard);
+	if (rc != 0)
+		return rc;
+	rc = vos_cont_list(shard->vos, catch_conts_add, &conts);
+	for (uint32_t i = 0; rc == 0 && i < conts.nr; i++)
+		rc = cont_discard_or_destroy(t, uuid, conts.v[i]);
+	pool_shard_leave(shard);
+	free(conts.v);
+	return rc;
+}
+
+static bool
+pool_exists(const Mgmt__Outdated *outdated, const uuid_t uuid)
+{
+	for (size_t i = 0; i < outdated->n_pools; i++)
+		if (outdated->pools[i].len == sizeof(uuid_t) &&
+		    uuid_compare(outdated->pools[i].data, uuid) == 0)
+			return true;
+	return false;
+}
+
+static int co_fn
+discard(struct engine *e, const Mgmt__Outdated *outdated)
+{
+	int rc = 0;
+
+	co_mutex_lock(&e->pool_ops);
+	/* Backwards, because the last pool takes the place of one that is destroyed. */
+	for (uint32_t i = e->sb->pool_nr; rc == 0 && i-- > 0;) {
+		uuid_t uuid;
+
+		uuid_copy(uuid, e->sb->pools[i].uuid);
+		rc = pool_exists(outdated, uuid) ? engine_each_target(e, discard_there, uuid)
+						 : engine_pool_destroy_locked(e, uuid);
+	}
+	co_mutex_unlock(&e->pool_ops);
+	return rc;
+}
+
+int co_fn
+life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
+{
+	int rc = 0;
+
+	if (outdated->mark <= atomic_load(&e->epoch_ceiling))
+		return -DER_PROTO;
+	if (outdated->mark != e->outdated_mark) {
+		log_err("the storage of this engine is older than what its rank has stored since; it "
+			"does not serve before it is resynced, see 'dmg system query'");
+		e->outdated_mark = outdated->mark;
+		return 0;
+	}
+	if (outdated->verdict == OUTDATED_DISCARD)
+		rc = discard(e, outdated);
+	else if (outdated->verdict != OUTDATED_KEEP)
+		return -DER_AGAIN;
+	if (rc == 0)
+		rc = life_drop_outdated_replica(e);
+	if (rc == 0)
+		rc = life_ceiling_restore(e, outdated->mark);
+	if (rc == 0)
+		log_note(outdated->verdict == OUTDATED_KEEP
+			     ? "an administrator has accepted the older storage as it is"
+			     : "the older redundant data is discarded");
+	else if (!e->stopping)
+		log_every(10000, LOG_LVL_ERR, "the older data cannot be discarded yet: " ERR_F,
+			  ERR_P(rc));
+	return rc == 0 ? 0 : -DER_AGAIN;
+}

@@ -1,0 +1,90 @@
+/* Commands about the age of the ranks' storage (leader/marks.c). The rules of apply.c hold. */
+#define LOG_FACILITY "mgmt"
+
+#include <daos_errno.h>
+
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_move.h"
+
+/* A higher mark comes from an engine that has joined, so whatever was decided is done. */
+int
+apply_storage_marks(struct ap *a)
+{
+	for (size_t i = 0; i < a->cmd->n_ranks && i < a->cmd->n_marks; i++) {
+		struct st_rank *rank = state_rank(a->st, a->cmd->ranks[i]);
+
+		if (rank == NULL || a->cmd->marks[i] <= rank->mark)
+			continue;
+		rank->mark = a->cmd->marks[i];
+		rank->mark_flags = 0;
+	}
+	return 0;
+}
+
+/* The command's rank, with the command's mark. */
+static struct st_rank *
+rank_marked(struct ap *a)
+{
+	struct st_rank *rank = a->cmd->n_marks == 1 ? state_rank(a->st, a->cmd->rank) : NULL;
+
+	if (rank != NULL && a->cmd->marks[0] > rank->mark)
+		rank->mark = a->cmd->marks[0];
+	return rank;
+}
+
+static void
+conts_older(struct st_pool *pool, uint32_t rank, uint64_t epoch)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 ||
+		    (cont->older_epoch != 0 && cont->older_epoch < epoch))
+			continue;
+		cont->older_epoch = epoch;
+		cont->older_rank = rank;
+	}
+}
+
+int
+apply_storage_outdated(struct ap *a)
+{
+	struct st_rank *rank = rank_marked(a);
+	struct target_set set = {.ranks = &a->cmd->rank, .rank_nr = 1};
+
+	if (rank == NULL)
+		return -DER_NONEXIST;
+	rank->mark_flags |= MARK_DISCARDING;
+	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
+		struct st_pool *pool = a->st->pools.v[i];
+
+		if (pool->state == POOL_ST_DESTROYING ||
+		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
+			continue;
+		state_targets_outdated(a->st, pool, &set);
+		conts_older(pool, rank->rank, a->cmd->number != 0 ? a->cmd->number : 1);
+	}
+	return 0;
+}
+
+int
+apply_storage_accept(struct ap *a)
+{
+	struct st_rank *rank = rank_marked(a);
+
+	if (rank == NULL)
+		return -DER_NONEXIST;
+	rank->mark_flags |= a->cmd->state;
+	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
+		struct st_pool *pool = a->st->pools.v[i];
+
+		for (uint32_t k = 0; k < pool->conts.nr; k++) {
+			struct st_cont *cont = pool->conts.v[k];
+
+			if (cont->older_rank == rank->rank)
+				cont->older_epoch = cont->older_rank = 0;
+		}
+	}
+	return 0;
+}

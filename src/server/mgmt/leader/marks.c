@@ -1,0 +1,407 @@
+/*
+ * Storage from the past: a reverted virtual machine, a restored backup.
+ *
+ * After every write an engine raises its stored epoch ceiling, and reports that *mark* with its next
+ * heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the rank's
+ * highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS while
+ * they change, and the first one of each run of an engine before it grants a lease.
+ *
+ * A rank with such storage does not join. It goes through these steps, and a crash repeats them:
+ *
+ *	1. The leader names the mark, and the engine confirms it. A late copy of an old request thus
+ *	   changes nothing.
+ *	2. When the other ranks are known to have all redundant data, the leader records that the rank
+ *	   lacks everything.
+ *	3. The engine discards its redundant data, raises its ceiling to the mark, and joins.
+ *
+ * The check also works the other way round. Each engine stores the highest of its marks that the
+ * service has logged. If the log lacks that one, the service is from the past, and so may be the
+ * data next to its replicas. The leader then grants no lease until an administrator decides.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+enum { RECORD_EVERY_MS = 2000 };
+
+static bool
+is_enabled(const struct mgmt *mgmt)
+{
+	return (mgmt->st->features & FEAT_STORAGE_MARKS) != 0;
+}
+
+/* NULL: there is no memory, or without `make` nothing is known. */
+static struct rank_storage *
+storage_of(struct mgmt *mgmt, uint32_t rank, bool make)
+{
+	struct beat *b = ms_beat(mgmt, rank, make);
+
+	if (mgmt->marks.epoch != mgmt->epoch) {
+		mgmt->marks = (struct ms_marks){.epoch = mgmt->epoch};
+		for (uint32_t i = 0; i < mgmt->beat_nr; i++)
+			mgmt->beats[i].storage = (struct rank_storage){0};
+	}
+	return b != NULL ? &b->storage : NULL;
+}
+
+static uint64_t
+mark_of(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	const struct rank_storage *s = storage_of(mgmt, rank->rank, false);
+
+	return s != NULL && s->mark > rank->mark ? s->mark : rank->mark;
+}
+
+enum storage_age
+ms_storage_age(struct mgmt *mgmt, uint32_t rank_nr)
+{
+	const struct rank_storage *s = storage_of(mgmt, rank_nr, false);
+	const struct st_rank *rank = state_rank(mgmt->st, rank_nr);
+
+	if (s == NULL || rank == NULL || rank->state == SYS_ST_ADMIN_EXCLUDED ||
+	    (s->age == STORAGE_NEWER && (rank->mark_flags & MARK_MAY_BE_NEWER) != 0))
+		return STORAGE_UNKNOWN;
+	return s->age;
+}
+
+static enum storage_age
+judge(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__StorageReport *report)
+{
+	if (report->ceiling < mark_of(mgmt, rank))
+		return STORAGE_OUTDATED;
+	if (report->recorded <= rank->mark || (rank->mark_flags & MARK_MAY_BE_NEWER) != 0)
+		return STORAGE_CURRENT;
+	log_every(60000, LOG_LVL_CRIT,
+		  "the management service is older than the storage of rank %u, so no rank serves; "
+		  "see 'dmg system query'",
+		  rank->rank);
+	mgmt->marks.any_newer = true;
+	return STORAGE_NEWER;
+}
+
+bool
+ms_marks_serve(struct mgmt *mgmt)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; mgmt->marks.any_newer && !any && i < mgmt->st->rank_nr; i++)
+		any = ms_storage_age(mgmt, mgmt->st->ranks[i]->rank) == STORAGE_NEWER;
+	mgmt->marks.any_newer = any;
+	return !any;
+}
+
+/* A rank that is newer than the service is not silent, and must not be marked down. */
+static int
+turn_away_newer(struct mgmt *mgmt, uint32_t rank)
+{
+	ms_heard(mgmt, ms_beat(mgmt, rank, false));
+	return -DER_AGAIN;
+}
+
+/* --- recording --- */
+
+static int co_fn
+marks_commit(struct mgmt *mgmt, uint32_t *ranks, uint64_t *marks, uint32_t nr)
+{
+	Ms__Cmd cmd;
+
+	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_MARKS);
+	cmd.ranks = ranks;
+	cmd.marks = marks;
+	cmd.n_ranks = cmd.n_marks = nr;
+	return ms_commit(mgmt, &cmd, NULL);
+}
+
+int co_fn
+ms_marks_record(struct mgmt *mgmt)
+{
+	uint32_t *ranks = mem_calloc(mgmt->st->rank_nr + 1, sizeof(*ranks)), nr = 0;
+	uint64_t *marks = mem_calloc(mgmt->st->rank_nr + 1, sizeof(*marks));
+	int rc = ranks != NULL && marks != NULL ? 0 : -DER_NOMEM;
+
+	for (uint32_t i = 0; rc == 0 && i < mgmt->st->rank_nr; i++) {
+		ranks[nr] = mgmt->st->ranks[i]->rank;
+		marks[nr] = mark_of(mgmt, mgmt->st->ranks[i]);
+		nr += marks[nr] > mgmt->st->ranks[i]->mark;
+	}
+	if (rc == 0 && nr > 0)
+		rc = marks_commit(mgmt, ranks, marks, nr);
+	mgmt->marks.unrecorded |= rc != 0;
+	free(ranks);
+	free(marks);
+	return rc;
+}
+
+static void co_fn
+record_run(void *arg)
+{
+	(void)ms_marks_record(arg);
+	ms_leave(arg);
+}
+
+static void
+record_if_due(struct mgmt *mgmt)
+{
+	uint64_t now = xs_now_ns(mgmt->xs);
+
+	if (!mgmt->marks.unrecorded || now - mgmt->marks.recorded_ns < RECORD_EVERY_MS * 1000000ull)
+		return;
+	mgmt->marks.recorded_ns = now;
+	mgmt->marks.unrecorded = ms_spawn(mgmt, record_run, mgmt) != 0;
+}
+
+int co_fn
+ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
+{
+	const struct st_rank *rank = state_rank(mgmt->st, msg->rank);
+	const Mgmt__StorageReport *report = msg->storage;
+	struct rank_storage *s;
+	enum storage_age age;
+
+	if (!is_enabled(mgmt) || report == NULL || rank == NULL ||
+	    rank->incarnation != msg->incarnation || rank->state == SYS_ST_ADMIN_EXCLUDED)
+		return 0;
+	s = storage_of(mgmt, rank->rank, true);
+	if (s == NULL)
+		return -DER_NOMEM;
+	age = judge(mgmt, rank, report);
+	/* It was reverted with its memory, or this heartbeat was overtaken. Its join tells. */
+	if (age == STORAGE_OUTDATED)
+		return -DER_STALE;
+	s->age = age;
+	if (age == STORAGE_NEWER)
+		return turn_away_newer(mgmt, rank->rank);
+	if (report->mark > s->mark) {
+		s->mark = report->mark;
+		mgmt->marks.unrecorded = true;
+	}
+	if (report->record_now && report->mark > rank->mark)
+		return marks_commit(mgmt, &(uint32_t){msg->rank}, &(uint64_t){report->mark}, 1);
+	record_if_due(mgmt);
+	return 0;
+}
+
+Mgmt__StorageMarks *
+ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank_nr)
+{
+	struct {
+		Mgmt__StorageMarks msg;
+		uint32_t ranks[RNODE_SERVERS_MAX];
+		uint64_t marks[RNODE_SERVERS_MAX];
+	} *m = is_enabled(mgmt) ? arena_alloc(a, sizeof(*m)) : NULL;
+	size_t nr = 0;
+
+	if (m == NULL)
+		return NULL;
+	mgmt__storage_marks__init(&m->msg);
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[i];
+
+		if (rank->rank == rank_nr)
+			m->msg.recorded = rank->mark;
+		if (rank->raft_id == 0 || nr == RNODE_SERVERS_MAX)
+			continue;
+		m->ranks[nr] = rank->rank;
+		m->marks[nr++] = mark_of(mgmt, rank);
+	}
+	m->msg.ranks = m->ranks;
+	m->msg.marks = m->marks;
+	m->msg.n_ranks = m->msg.n_marks = nr;
+	return &m->msg;
+}
+
+void
+ms_marks_forget(struct mgmt *mgmt, uint32_t rank)
+{
+	struct rank_storage *s = storage_of(mgmt, rank, false);
+
+	if (s != NULL)
+		*s = (struct rank_storage){0};
+}
+
+/* --- outdated storage --- */
+
+/* A rank that is silent may come back with outdated storage too. */
+static bool
+is_trusted(struct mgmt *mgmt, uint32_t rank)
+{
+	const struct st_rank *r = state_rank(mgmt->st, rank);
+
+	return r != NULL && ms_storage_age(mgmt, rank) == STORAGE_CURRENT && ms_rank_alive(mgmt, r);
+}
+
+const struct st_pool *
+ms_storage_needed_by(struct mgmt *mgmt, uint32_t rank, bool with_behind)
+{
+	const struct state *st = mgmt->st;
+	uint32_t flags = state_rank(st, rank)->mark_flags;
+	uint32_t *doubtful = mem_calloc(st->rank_nr, sizeof(*doubtful));
+	struct target_set set = {.ranks = doubtful};
+	const struct st_pool *needs = NULL;
+
+	for (uint32_t i = 0; doubtful != NULL && i < st->rank_nr; i++)
+		if (st->ranks[i]->rank == rank || !is_trusted(mgmt, st->ranks[i]->rank))
+			doubtful[set.rank_nr++] = st->ranks[i]->rank;
+	for (uint32_t i = 0; (flags & MARK_DISCARDING) == 0 && needs == NULL && i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+
+		if (pool->state == POOL_ST_READY && u32s_has(pool->ranks, pool->rank_nr, rank) &&
+		    (doubtful == NULL ||
+		     !state_loss_covered(st, pool, &set, with_behind)))
+			needs = pool;
+	}
+	free(doubtful);
+	return needs;
+}
+
+static int
+pools_list(struct mgmt *mgmt, struct arena *a, Mgmt__Outdated *out)
+{
+	out->pools = arena_alloc(a, mgmt->st->pools.nr * sizeof(*out->pools));
+	if (out->pools == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
+		const struct st_pool *pool = mgmt->st->pools.v[i];
+
+		out->pools[out->n_pools] = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
+		if (out->pools[out->n_pools++].data == NULL)
+			return -DER_NOMEM;
+	}
+	return 0;
+}
+
+/* The engine has confirmed the mark. */
+static int co_fn
+decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__Outdated *out)
+{
+	const Mgmt__JoinReq *msg = req->msg;
+	uint32_t rank_nr = rank->rank;
+	bool accepted = (rank->mark_flags & MARK_ACCEPTED) != 0;
+	struct beat *b = ms_beat(mgmt, rank_nr, false);
+	Ms__Cmd cmd;
+	int rc;
+
+	/* Another process has its address, so the last one has ended. The sooner the rank is down,
+	 * the fewer others go down before it and then depend on it. */
+	if (rank->incarnation != msg->incarnation && strcmp(rank->uri, msg->uri) == 0 &&
+	    b->died_ns == 0) {
+		b->died_ns = xs_now_fresh_ns(mgmt->xs);
+		ms_kick(mgmt);
+	}
+	if (ms_storage_needed_by(mgmt, rank_nr, accepted) != NULL) {
+		if (!accepted)
+			return 0;
+		out->verdict = OUTDATED_KEEP;
+		return ms_confirm(mgmt, false) == 0 ? 0 : -DER_NOTLEADER;
+	}
+	/* The engine with the newer storage may be running elsewhere. */
+	if (rank->incarnation != msg->incarnation && !ms_rank_gone(mgmt, rank_nr))
+		return 0;
+	b->lost_raft_id = rank->raft_id;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
+	cmd.rank = rank_nr;
+	cmd.number = msg->storage->ceiling;
+	cmd.marks = &out->mark;
+	cmd.n_marks = 1;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc != 0)
+		return rc;
+	log_warn("rank %u has returned with older storage, and is resynced from the other ranks",
+		 rank_nr);
+	ms_maps_spread(mgmt, rank_nr);
+	ms_kick(mgmt);
+	out->verdict = OUTDATED_DISCARD;
+	return pools_list(mgmt, &req->arena, out);
+}
+
+static int co_fn
+answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank)
+{
+	const Mgmt__StorageReport *report = ((const Mgmt__JoinReq *)req->msg)->storage;
+	Mgmt__JoinRep *rep = ms_new(req, Mgmt__JoinRep, mgmt__join_rep__init);
+	Mgmt__Outdated *out = ms_new(req, Mgmt__Outdated, mgmt__outdated__init);
+	struct rank_storage *s = storage_of(mgmt, rank->rank, false);
+
+	if (rep == NULL || out == NULL)
+		return -DER_NOMEM;
+	rep->rank = MGMT_RANK_NONE;
+	rep->outdated = out;
+	req->reply = &rep->base;
+	out->mark = mark_of(mgmt, rank);
+	if (report->outdated != out->mark)
+		return 0;
+	s->age = STORAGE_OUTDATED;
+	s->ceiling = report->ceiling;
+	return decide(mgmt, req, rank, out);
+}
+
+int co_fn
+ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
+{
+	const Mgmt__JoinReq *msg = req->msg;
+	const struct st_rank *rank = state_rank(mgmt->st, rank_nr);
+	struct rank_storage *s;
+	enum storage_age age;
+	int rc;
+
+	if (!is_enabled(mgmt) || msg->storage == NULL)
+		return 0;
+	s = storage_of(mgmt, rank_nr, true);
+	if (s == NULL)
+		return -DER_NOMEM;
+	age = judge(mgmt, rank, msg->storage);
+	if (age != STORAGE_OUTDATED) {
+		s->age = age;
+		return age == STORAGE_NEWER ? turn_away_newer(mgmt, rank_nr) : 0;
+	}
+	rc = answer_outdated(mgmt, req, rank);
+	return rc != 0 ? rc : 1;
+}
+
+/* --- an administrator's decision --- */
+
+static int co_fn
+accept_one(struct mgmt *mgmt, uint32_t rank_nr)
+{
+	const struct st_rank *rank = state_rank(mgmt->st, rank_nr);
+	enum storage_age age = ms_storage_age(mgmt, rank_nr);
+	uint64_t mark;
+	Ms__Cmd cmd;
+
+	if (rank == NULL)
+		return -DER_NONEXIST;
+	mark = mark_of(mgmt, rank);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_ACCEPT);
+	cmd.rank = rank_nr;
+	cmd.marks = &mark;
+	cmd.n_marks = 1;
+	cmd.state = age == STORAGE_OUTDATED ? MARK_ACCEPTED
+		    : age == STORAGE_NEWER  ? MARK_MAY_BE_NEWER
+					    : 0;
+	if (cmd.state != 0)
+		log_warn("an administrator has accepted the storage of rank %u", rank_nr);
+	return ms_commit(mgmt, &cmd, NULL);
+}
+
+int co_fn
+svc_storage_accept(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__StorageAcceptReq *msg = req->msg;
+	int rc = 0;
+
+	for (size_t i = 0; i < msg->n_ranks; i++)
+		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
+			return -DER_NONEXIST;
+	for (size_t i = 0; rc == 0 && i < msg->n_ranks; i++)
+		rc = accept_one(mgmt, msg->ranks[i]);
+	return rc;
+}

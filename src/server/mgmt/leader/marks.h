@@ -1,0 +1,57 @@
+/* Storage from the past, as the leader detects it (marks.c). */
+#ifndef MGMT_LEADER_MARKS_H
+#define MGMT_LEADER_MARKS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/mgmt.pb-c.h"
+#include "runtime/co.h"
+#include "server/mgmt/arena.h"
+
+enum storage_age {
+	STORAGE_UNKNOWN,  /* the rank has not reported to this leader */
+	STORAGE_CURRENT,  /* as far as anybody can tell */
+	STORAGE_OUTDATED, /* older than what the rank has had */
+	STORAGE_NEWER,    /* it knows of a later state of the service than this one */
+};
+
+/* What a rank has said of its storage. */
+struct rank_storage {
+	uint64_t mark; /* the highest; the log may not have it yet */
+	enum storage_age age;
+	uint64_t ceiling; /* of outdated storage */
+};
+
+struct ms_marks {
+	uint64_t epoch;       /* of the leadership that the rest is about */
+	uint64_t recorded_ns; /* monotonic: when the marks were last put into the log */
+	bool unrecorded;      /* some rank has reported a mark since */
+	bool any_newer;       /* some rank may be STORAGE_NEWER */
+};
+
+struct mgmt;
+struct ms_req;
+struct st_pool;
+
+/* Before a rank joins with the storage that it has had. 1: it does not, and req has the answer.
+ * Yields only if the result is not 0. */
+int co_fn ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank);
+/* The rank has joined with other storage than before, or for the first time. */
+void ms_marks_forget(struct mgmt *mgmt, uint32_t rank);
+/* Before a heartbeat is handled. -DER_STALE: the rank must join again. */
+int co_fn ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg);
+/* May an engine get a lease? Not while the state of the service seems to be from the past. */
+bool ms_marks_serve(struct mgmt *mgmt);
+/* For the answer to a heartbeat; it may be NULL. */
+Mgmt__StorageMarks *ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank);
+/* Put the marks that ranks have reported into the log now. */
+int co_fn ms_marks_record(struct mgmt *mgmt);
+/* STORAGE_NEWER only as long as that keeps the system from serving. */
+enum storage_age ms_storage_age(struct mgmt *mgmt, uint32_t rank);
+/* A pool whose other ranks may not have all the redundant data of this rank, or NULL.
+ * with_behind: a rank that has only missed the latest writes is good enough. */
+const struct st_pool *ms_storage_needed_by(struct mgmt *mgmt, uint32_t rank, bool with_behind);
+int co_fn svc_storage_accept(struct mgmt *mgmt, struct ms_req *req);
+
+#endif

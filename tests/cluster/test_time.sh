@@ -1,0 +1,102 @@
+# shellcheck shell=bash
+# Clocks that are wrong, and storage that goes back in time. libfaketime moves the clocks of single processes.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+full_tests server_clock all_server_clocks client_clock restored_storage
+
+faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+fake_env=(LD_PRELOAD="$faketime" FAKETIME_CACHE_DURATION=1 DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1)
+copies=$work/copies
+
+setup() {
+	local i
+	start_system
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 tank copies
+	[ -f "$faketime" ] || return 0
+	qs --stop
+	for i in 0 1 2 3; do
+		echo +0 >"$work/clock$i"
+		sed -i "s|^  fault_path: /local/rank$i\$|&\n  env_vars: [$(printf '%s, ' "${fake_env[@]}")FAKETIME_TIMESTAMP_FILE=$work/clock$i]|" \
+			"$work/sys/etc/daos_server.yml"
+	done
+	start_system
+}
+
+need_faketime() { [ -f "$faketime" ] || skip "libfaketime is not installed"; }
+set_clocks() { # set_clocks SECONDS ENGINE...
+	local i
+	for i in "${@:2}"; do echo "$1" >"$work/clock$i"; done
+}
+has_finding() { dmg -j system query | jq -e "any(.response.findings[]; .kind == \"$1\" and (${2:-true}))" >/dev/null; }
+is_healthy() { dmg -j system query | jq -e .response.healthy >/dev/null; }
+is_recent() { # is_recent FILE: its time is that of this machine
+	local age=$(($(date +%s) - $(stat -c %Y "$1")))
+	[ "${age#-}" -lt 600 ]
+}
+stores() { # stores NAME: a tree and a large file, which gets the right time
+	cp -r "$small_tree" "$mnt/$1"
+	head -c 3000000 /dev/urandom >"$mnt/$1.large"
+	diff -r --no-dereference "$small_tree" "$mnt/$1"
+	is_recent "$mnt/$1.large"
+}
+mount_copies() {
+	mkdir -p "$copies"
+	dfuse -m "$copies" --pool tank --cont copies --disable-caching
+}
+
+server_clock() { # the rank is named, and even its data without redundancy stays in use
+	local step
+	need_faketime
+	for step in +3600 -3600; do
+		set_clocks $step 3
+		eventually has_finding clock_wrong ".ranks == [$(ranks_of 3)]"
+		stores "one$step"
+		set_clocks +0 3
+		eventually is_healthy
+	done
+}
+
+all_server_clocks() { # a step back; the system would follow a step forward after 30 s
+	need_faketime
+	set_clocks -86400 0 1 2 3
+	eventually has_finding system_time_differs
+	stores all
+	set_clocks +0 0 1 2 3
+	eventually is_healthy
+}
+
+client_clock() { # the program is told, and its files get the right time
+	need_faketime
+	head -c 100 /dev/urandom >"$work/small"
+	env "${fake_env[@]}" FAKETIME=+86400 daos filesystem copy --src "$work/small" --dst daos://tank/home/ 2>"$work/said"
+	grep 'the clock of this node is 86400 s ahead' "$work/said"
+	[ $(($(stat -c %Z "$mnt/small") - $(date +%s))) -lt 600 ]
+}
+
+restored_storage() { # of an engine with a replica of the management service
+	local engine rank dir
+	read -r engine _ < <(dispensable)
+	rank=$(ranks_of "$engine") dir=$work/sys/storage/engine$engine
+	mount_copies
+	cp -r "$small_tree" "$copies/removed"
+	without stopped "$engine" cp -a --sparse=always "$dir" "$work/backup"
+	whole tank
+	rm -r "$copies/removed"
+	cp -r "$small_tree" "$copies/new"
+	dmg system stop --ranks="$rank"
+	rm -r "$dir"
+	mv "$work/backup" "$dir"
+	dmg system start --ranks="$rank"
+	whole tank
+	eventually has_replicas 3
+	health_says "Container home of pool tank may have older data"
+	not has_finding data_older '.container == "copies"'
+	dmg system accept-storage --ranks="$rank"
+	eventually is_healthy
+	for engine in 0 1 2 3; do
+		without stopped $engine diff -r --no-dereference "$small_tree" "$copies/new"
+		whole tank
+	done
+	[ "$(ls "$copies")" = new ]
+	unmount "$copies"
+}

@@ -1,0 +1,324 @@
+/* Scenes: an engine comes back with an older copy of its storage. */
+#include "findings.h"
+#include "moments.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+
+enum { OBJ_NR = 32 };
+
+static const daos_oclass_id_t redundant[] = {OC_RP_2G1, OC_EC_2P1G1};
+
+static struct mem_disk *
+copy_of(struct stage *s, uint32_t node)
+{
+	struct mem_disk *copy;
+
+	SC_RC(mem_disk_copy(s->sc.nodes[node].disk, &copy));
+	return copy;
+}
+
+static struct mem_disk *
+copy_while_stopped(struct stage *s, uint32_t node)
+{
+	struct mem_disk *copy;
+
+	sc_stop(&s->sc, node);
+	copy = copy_of(s, node);
+	sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	return copy;
+}
+
+static void
+revert(struct stage *s, uint32_t node, struct mem_disk *copy)
+{
+	sc_crash(&s->sc, node);
+	sc_restore(&s->sc, node, copy);
+}
+
+static void
+punch(struct obj *o)
+{
+	sc_use(&o->s->sc, 0);
+	SC_RC(daos_obj_punch(o->oh[0], DAOS_TX_NONE, 0, NULL));
+}
+
+/* Each copy is read: everything is, without each of the engines in turn. */
+static void
+without_each(struct stage *s, void (*check)(struct stage *s))
+{
+	for (uint32_t node = 0; node < s->sc.conf.engine_nr; node++) {
+		SC_CHECK(sc_wait_replicas(&s->sc, 3, 60 * SC_SEC));
+		sc_stop(&s->sc, node);
+		check(s);
+		sc_start(&s->sc, node);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	}
+}
+
+static void
+expect_two(struct stage *s)
+{
+	expect_all(s, DAOS_TX_NONE, 2, "acknowledged after the copy");
+}
+
+static void
+expect_two_or_punched(struct stage *s)
+{
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		expect(&s->objs[i], DAOS_TX_NONE, i % 4 < 2 ? 2 : 0, "changed after the copy");
+}
+
+static int co_fn
+accept_run(struct sc *sc, void *arg)
+{
+	Mgmt__StorageAcceptReq req = MGMT__STORAGE_ACCEPT_REQ__INIT;
+
+	req.ranks = arg;
+	req.n_ranks = 1;
+	return ms_call(sc->admin_ms, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL,
+		       xs_now_ns(sc->admin_xs) + 10 * SC_SEC);
+}
+
+static void
+accept_storage(struct sc *sc, uint32_t node)
+{
+	SC_RC(sc_admin(sc, accept_run, &sc->nodes[node].rank));
+}
+
+static bool
+serves(struct sc *sc, uint32_t node)
+{
+	return atomic_load(&sc->nodes[node].engine->lease_until_ns) > sim_now_ns(sc->sim);
+}
+
+/* The others have long forgotten what was deleted since the copy. The engine also dies while it
+ * discards its data. */
+void
+scene_restored(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = (uint32_t)seed % 4;
+	struct mem_disk *copy;
+
+	put_all(s, 0, 1);
+	copy = copy_while_stopped(s, node);
+	put_all(s, 0, 2);
+	for (uint32_t i = 0; i < OBJ_NR; i++)
+		if (i % 4 >= 2)
+			punch(&s->objs[i]);
+	sim_run_for(sc->sim, 100 * SC_SEC);
+	revert(s, node, copy);
+	sc_start(sc, node);
+	SC_CHECK(sc_wait_finding(sc, "storage_outdated", node, true, 5 * SC_SEC));
+	mem_disk_stop_at(copy, mem_disk_writes(copy) + 1 + sim_rand_below(sc->sim, 8));
+	expect_two_or_punched(s);
+	sim_run_for(sc->sim, 2 * SC_SEC);
+	sc_crash(sc, node);
+	sc_start(sc, node);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	SC_CHECK(sc_wait_finding(sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));
+	without_each(s, expect_two_or_punched);
+	stage_close(s);
+}
+
+/* The copy is of a running engine, and only seconds old. What has no redundancy is kept. */
+void
+scene_reverted(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_S1};
+	struct stage *s = stage_open(seed, 3, 0, classes, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	for (uint32_t node = 0; node < 3; node++) {
+		struct mem_disk *copy;
+
+		put_all(s, 0, 1);
+		copy = copy_of(s, node);
+		put_all(s, 0, 2);
+		sim_run_for(sc->sim, 4 * SC_SEC);
+		revert(s, node, copy);
+		sc_start(sc, node);
+		SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+		for (struct obj *o = s->objs; o < s->objs + OBJ_NR; o++) {
+			uint32_t nodes[SC_ENGINES_MAX];
+			bool older = sc_members(sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] == node;
+
+			expect(o, DAOS_TX_NONE, older ? 1 : 2, "after the revert");
+		}
+		SC_CHECK(sc_finding_nr(sc, "data_older", SC_ANY_NODE) == 1);
+		accept_storage(sc, node);
+		SC_CHECK(sc_wait_finding(sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));
+		SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
+	}
+	stage_close(s);
+}
+
+/* The copy has a pool that is gone, and lacks a new one. */
+void
+scene_restored_pools(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 3);
+	struct mem_disk *copy;
+
+	SC_RC(sc_pool_create(sc, "old", 32 << 20, 0));
+	copy = copy_while_stopped(s, node);
+	SC_RC(sc_admin(sc, sc_pool_destroy_co, "old"));
+	SC_RC(sc_pool_create(sc, "new", 48 << 20, 0));
+	put_all(s, 0, 2);
+	revert(s, node, copy);
+	sc_start(sc, node);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	SC_CHECK(sc_wait_whole(sc, "new", 60 * SC_SEC));
+	SC_CHECK(sc->nodes[node].engine->sb->pool_nr == 2);
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
+/* More ranks than the redundancy covers. Neither serves and nothing is discarded, so one of them can
+ * still get its newer storage back. */
+void
+scene_two_restored(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 5, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t a, b;
+	struct mem_disk *old_a, *old_b, *new_a;
+
+	a = node_of(s, 3);
+	b = node_of(s, 4);
+	put_all(s, 0, 1);
+	old_a = copy_while_stopped(s, a);
+	old_b = copy_while_stopped(s, b);
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 2 * SC_SEC);
+	sc_stop(sc, a);
+	new_a = copy_of(s, a);
+	sc_restore(sc, a, old_a);
+	revert(s, b, old_b);
+	sc_start(sc, b);
+	sim_run_for(sc->sim, 500 * SC_MS);
+	sc_start(sc, a);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+	SC_CHECK(!serves(sc, a) && !serves(sc, b));
+	SC_CHECK(sc_finding_nr(sc, "storage_outdated", SC_ANY_NODE) == 2);
+	revert(s, a, new_a);
+	sc_start(sc, a);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	SC_CHECK(serves(sc, a));
+	accept_storage(sc, b); /* needed if the first one was marked down before it */
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
+/* The rank had the only copy of some writes, because another one was down. When an administrator
+ * accepts their loss, the other rank's data wins over the older copy. */
+void
+scene_restored_beside_down(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 5, 1, redundant, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 3), down = node_of(s, 4);
+	struct mem_disk *copy;
+
+	put_all(s, 0, 1);
+	copy = copy_while_stopped(s, node);
+	put_all(s, 0, 2);
+	sc_crash(sc, down);
+	SC_CHECK(sc_wait_one_lacks(sc, "tank", 20 * SC_SEC));
+	revert(s, node, copy);
+	sc_start(sc, node);
+	sc_start(sc, down);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+	SC_CHECK(!serves(sc, node) && sc_finding_nr(sc, "storage_outdated", node) == 1);
+	accept_storage(sc, node);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
+/* With the vote of the outdated replica, one that has missed a new pool would become the leader. */
+void
+scene_restored_replica(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 3, 1, redundant, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	struct mem_disk *copy = copy_while_stopped(s, 0);
+	struct sc_whole whole;
+
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 2 * SC_SEC);
+	SC_RC(sc_pool_create(sc, "gone", 32 << 20, 0));
+	sc_stop(sc, 1);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	sc_pool_set(sc, "gone", DAOS_PROP_PO_SPACE_RB, 1);
+	sc_crash(sc, 2);
+	revert(s, 0, copy);
+	sc_start(sc, 1);
+	sim_run_for(sc->sim, SC_SEC);
+	sc_start(sc, 0);
+	SC_CHECK(sc_ask_whole(sc, "tank", &whole) == -DER_TIMEDOUT);
+	sc_start(sc, 2);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	accept_storage(sc, 0); /* engine 1 was down while engine 0 had the newest data */
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
+/* The only replica of the service is on the restored rank. */
+void
+scene_restored_service(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = 2, .target_nr = 1, .client_nr = 1};
+	struct stage stage = {0}, *s = &stage;
+	struct sc *sc = &s->sc;
+	struct mem_disk *old, *new;
+
+	sc_open(sc, &conf);
+	SC_CHECK(sc_wait_joined(sc, 20 * SC_SEC));
+	SC_RC(sc_pool_create(sc, "tank", 32 << 20, 0));
+	old = copy_while_stopped(s, 0);
+	SC_RC(sc_pool_create(sc, "new", 32 << 20, 0));
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	sc_stop(sc, 0);
+	new = copy_of(s, 0);
+	sc_restore(sc, 0, old);
+	sc_start(sc, 0);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	SC_CHECK(!serves(sc, 0) && !serves(sc, 1));
+	SC_CHECK(sc_finding_nr(sc, "service_outdated", 1) == 1);
+	revert(s, 0, new);
+	sc_start(sc, 0);
+	SC_CHECK(sc_wait_whole(sc, "new", 60 * SC_SEC));
+	sc_close(sc);
+}
+
+void
+scene_restored_whole(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	struct mem_disk *copies[4];
+
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, sim_rand_below(sc->sim, 3 * SC_SEC));
+	for (uint32_t i = 0; i < 4; i++)
+		copies[i] = copy_of(s, i);
+	put_all(s, 0, 3);
+	sim_run_for(sc->sim, 20 * SC_SEC);
+	for (uint32_t i = 0; i < 4; i++)
+		revert(s, i, copies[i]);
+	for (uint32_t i = 0; i < 4; i++)
+		sc_start(sc, i);
+	SC_CHECK(sc_wait_whole(sc, "tank", 20 * SC_SEC));
+	SC_CHECK(sc_finding_nr(sc, NULL, SC_ANY_NODE) == 0);
+	expect_two(s);
+	stage_close(s);
+}
