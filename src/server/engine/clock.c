@@ -104,7 +104,8 @@ life_clock_report(struct engine *e, Mgmt__ClockReport *ret_report)
 	mgmt__clock_report__init(ret_report);
 	ret_report->wall_ns = env_machine_ns(e->env);
 	ret_report->stored_ns = stored_ns(e);
-	if (xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns))
+	ret_report->has_lease = xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns);
+	if (e->clock.mode != SYSTEM_CLOCK_UNSET)
 		ret_report->time_ns = system_clock_ns(&e->clock);
 }
 

@@ -103,12 +103,21 @@ step_check(struct storm *st)
 
 /* --- disks --- */
 
+static bool
+is_told(void *arg)
+{
+	const struct engine *e = arg;
+
+	return e->outdated_mark != 0;
+}
+
 /* The first strike makes the copy, and a later one brings it back. */
 void
 storage_past(struct storm *st)
 {
 	struct storm_time *t = &st->time;
 	struct sc *sc = &st->sc;
+	struct sc_whole whole;
 
 	if (st->shape.rd_fac == 0)
 		return;
@@ -128,7 +137,12 @@ storage_past(struct storm *st)
 	sc_restore(sc, t->copied, t->copy);
 	t->copy = NULL;
 	sc_start(sc, t->copied);
-	SC_CHECK(sc_wait_finding(sc, "storage_outdated", t->copied, true, PROBE_SEC * SC_SEC));
+	SC_RC(sim_run_until(sc->sim, is_told, sc->nodes[t->copied].engine,
+			    sim_now_ns(sc->sim) + PROBE_SEC * SC_SEC));
+	sim_run_for(sc->sim, 20 * SC_MS); /* it confirms that */
+	if (sc_finding_nr(sc, NULL, SC_ANY_NODE) == 0)
+		SC_CHECK(sc_ask_whole(sc, "tank", &whole) == 0 && whole.yes &&
+			 sc->nodes[t->copied].state == SYS_ST_JOINED);
 	probe(st);
 }
 

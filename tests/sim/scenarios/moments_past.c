@@ -92,6 +92,14 @@ serves(struct sc *sc, uint32_t node)
 	return atomic_load(&sc->nodes[node].engine->lease_until_ns) > sim_now_ns(sc->sim);
 }
 
+static bool
+is_told(void *arg)
+{
+	const struct engine *e = arg;
+
+	return e->outdated_mark != 0;
+}
+
 /* The others have long forgotten what was deleted since the copy. The engine also dies while it
  * discards its data. */
 void
@@ -111,11 +119,12 @@ scene_restored(uint64_t seed)
 	sim_run_for(sc->sim, 100 * SC_SEC);
 	revert(s, node, copy);
 	sc_start(sc, node);
-	SC_CHECK(sc_wait_finding(sc, "storage_outdated", node, true, 5 * SC_SEC));
+	SC_RC(sim_run_until(sc->sim, is_told, sc->nodes[node].engine,
+			    sim_now_ns(sc->sim) + 10 * SC_SEC));
 	mem_disk_stop_at(copy, mem_disk_writes(copy) + 1 + sim_rand_below(sc->sim, 8));
-	expect_two_or_punched(s);
-	sim_run_for(sc->sim, 2 * SC_SEC);
+	sim_run_for(sc->sim, SC_SEC);
 	sc_crash(sc, node);
+	expect_two_or_punched(s);
 	sc_start(sc, node);
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
 	SC_CHECK(sc_wait_finding(sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));

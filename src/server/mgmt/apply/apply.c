@@ -102,14 +102,28 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_CONT_SNAP_DESTROY] = apply_cont_snap_destroy,
 };
 
+/* A long gap between two commands may be a step of the system time, across which a client still
+ * repeats a request. So only a part of it counts towards the age of the sessions. */
 static void
-sessions_trim(struct state *st, bool by_age)
+time_advance(struct state *st, uint64_t now_ms)
+{
+	enum { GAP_MAX_MS = ST_SESSION_LIFE_MS / 6 };
+	struct list *pos;
+
+	if ((st->features & FEAT_SYSTEM_TIME) != 0 && now_ms - st->now_ms > GAP_MAX_MS)
+		list_for_each (pos, &st->session_lru)
+			list_entry(pos, struct st_session, link)->last_ms +=
+			    now_ms - st->now_ms - GAP_MAX_MS;
+	st->now_ms = now_ms;
+}
+
+static void
+sessions_trim(struct state *st)
 {
 	struct st_session *s;
 
 	while ((s = list_first(&st->session_lru, struct st_session, link)) != NULL &&
-	       (st->session_nr > ST_SESSION_MAX ||
-		(by_age && s->last_ms + ST_SESSION_LIFE_MS < st->now_ms)))
+	       (st->session_nr > ST_SESSION_MAX || s->last_ms + ST_SESSION_LIFE_MS < st->now_ms))
 		state_session_free(st, s);
 }
 
@@ -172,8 +186,8 @@ state_apply(struct state *st, const void *buf, size_t len, void **ret_reply, siz
 		return -DER_PROTO;
 	}
 	if (cmd->now_ms > st->now_ms)
-		st->now_ms = cmd->now_ms;
-	sessions_trim(st, !cmd->after_step);
+		time_advance(st, cmd->now_ms);
+	sessions_trim(st);
 	if (!st->inited && cmd->kind != MS_CMD_INIT)
 		rc = -DER_UNINIT;
 	else

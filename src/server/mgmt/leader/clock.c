@@ -10,8 +10,8 @@
  *   by mistake cannot be undone.
  * - It steps forward at once to any time that an engine has stored or is giving out.
  *
- * A leader that has just started has only the time of its storage. It sets its clock when two
- * servers agree, and grants no lease for up to SET_WAIT_MS until then. A system without pools has
+ * A leader that has just started has only the time of its storage. It sets its clock from an engine
+ * that has kept running, or when two servers agree. It grants no lease for up to SET_WAIT_MS until then. A system without pools has
  * no epochs to protect, and its time follows the agreed clock in both directions.
  */
 #define LOG_FACILITY "mgmt"
@@ -205,6 +205,9 @@ steer(struct mgmt *mgmt)
 		system_clock_set(clock, system_clock_ns(clock) - (-behind < slew ? -behind : slew));
 	} else if (c->behind_since_ns == 0 || clock->mode == SYSTEM_CLOCK_UNSET ||
 		   now - (int64_t)c->behind_since_ns >= STEP_AFTER_MS * MS) {
+		/* After a pause of the system, this may have been a step of the clocks too. */
+		if (is_unused(mgmt))
+			system_clock_step(clock, agreed);
 		forward_to(mgmt, agreed, "to the clocks of most servers");
 	}
 	system_clock_set_mode(clock, SYSTEM_CLOCK_SET);
@@ -240,6 +243,21 @@ has_been_wrong(const struct rank_clock *c)
 	return c->wrong_since_ns != 0 && c->at_ns - c->wrong_since_ns >= WRONG_FOR_MS * MS;
 }
 
+/* The engine has its time from an earlier leader, and this one has not or has missed a step. An
+ * engine without a lease may instead have missed that the time has been running slow. */
+static void
+time_take(struct mgmt *mgmt, const Mgmt__ClockReport *report)
+{
+	struct system_clock *clock = clock_of(mgmt);
+
+	if (clock->mode == SYSTEM_CLOCK_UNSET) {
+		forward_to(mgmt, report->time_ns, "to the time of a rank");
+		system_clock_set_mode(clock, SYSTEM_CLOCK_SET);
+	} else if (report->has_lease && report->time_ns > system_clock_ns(clock) + HLC_AHEAD_MAX_NS) {
+		forward_to(mgmt, report->time_ns, "to the time of a rank");
+	}
+}
+
 void
 ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report, bool joining)
 {
@@ -261,10 +279,9 @@ ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report
 		if (report->stored_ns > system_clock_ns(clock) + (joining ? 0 : STORED_AHEAD_MS * MS))
 			forward_to(mgmt, report->stored_ns, "to epochs that a rank has stored");
 	}
-	/* The last leader has made a step that this one has missed. */
-	if (report != NULL && !is_provisional(mgmt) && report->time_ns < WALL_MAX_NS &&
-	    report->time_ns > system_clock_ns(clock) + HLC_AHEAD_MAX_NS)
-		forward_to(mgmt, report->time_ns, "to the time of a rank");
+	if (report != NULL && report->time_ns != 0 && report->time_ns < WALL_MAX_NS &&
+	    !is_provisional(mgmt) && !joining)
+		time_take(mgmt, report);
 	/* A join may have waited long for a leader, so its wall clock is of no use. */
 	if (joining)
 		return;
@@ -327,7 +344,6 @@ void
 ms_clock_stamp(struct mgmt *mgmt, Ms__Cmd *cmd)
 {
 	struct system_clock *clock = clock_of(mgmt);
-	struct clock_step steps[SYSTEM_CLOCK_STEPS];
 	uint64_t now;
 
 	if (clock != NULL)
@@ -340,8 +356,6 @@ ms_clock_stamp(struct mgmt *mgmt, Ms__Cmd *cmd)
 	now = env_real_ns(xs_env(mgmt->xs));
 	cmd->now_ms = now / MS;
 	cmd->now_hlc = hlc_now(&mgmt->hlc, now);
-	cmd->after_step = clock != NULL && (mgmt->st->features & FEAT_SYSTEM_TIME) != 0 &&
-			  system_clock_steps(clock, STEPS_TOLD_MS, steps) > 0;
 }
 
 void
