@@ -33,8 +33,8 @@
 #define FEAT_PARTIAL_REBUILD (1ull << 24) /* the role PARTIAL, vacant members, CATCH_HEADS */
 #define FEAT_POOL_RESIZE     (1ull << 25) /* heaps that have grown */
 #define FEAT_RANK_REMOVAL    (1ull << 26) /* SYS_ST_REMOVED */
-#define FEAT_SYSTEM_TIME   (1ull << 12) /* a step of the system time ends no session */
-#define FEAT_STORAGE_MARKS (1ull << 13) /* the service and the superblock record storage marks */
+#define FEAT_SYSTEM_TIME     (1ull << 12) /* a step of the system time ends no session */
+#define FEAT_STORAGE_MARKS   (1ull << 13) /* the service and the superblock record storage marks */
 
 enum feature_scope {
 	FEATURE_OF_SYSTEM = 1,  /* enabled by dmg system upgrade */

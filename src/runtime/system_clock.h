@@ -4,8 +4,8 @@
  * (server/mgmt/leader/clock.c).
  *
  * A system clock wraps the machine's env in one of its own, whose env_real_ns() is the system time.
- * While the machine's clock is within SYSTEM_CLOCK_NEAR_MS of it, that is the machine's clock, which
- * is more precise than an offset that came in a message.
+ * While the machine's clock is within SYSTEM_CLOCK_NEAR_MS of it, that is the machine's clock,
+ * which is more precise than an offset that came in a message.
  *
  * Any thread may read a system clock. One thread changes it.
  */

@@ -570,7 +570,7 @@ MUTANTS = [
     ("older storage is resynced without being discarded", "../server/engine/outdated.c",
      "rc = vos_obj_drop(vos, &b->oids[i]);", "rc = 0;", "past"),
     ("older storage is discarded although a silent rank may be outdated too", "../server/mgmt/leader/marks.c",
-     " || !is_trusted(mgmt, st->ranks[i]->rank)", " || (false && !is_trusted(mgmt, st->ranks[i]->rank))", "past"),
+     "->judged_ns > since_ns;", "->judged_ns > since_ns / UINT64_MAX;", "past"),
     ("an outdated replica of the service votes", "../server/engine/life.c",
      "rc == 0 && outdated && ", "rc == 0 && outdated && false && ", "past"),
     ("a service from the past grants leases", "../server/mgmt/requests/svc_sys.c",

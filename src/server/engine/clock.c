@@ -1,8 +1,8 @@
 /*
  * The engine's time: its system clock, and the epoch ceiling.
  *
- * The system clock starts at the time that the storage shows, never at the machine's. Each answer of
- * the management service then sets it, before that answer grants a lease.
+ * The system clock starts at the time that the storage shows, never at the machine's. Each answer
+ * of the management service then sets it, before that answer grants a lease.
  *
  * No target gives out an epoch above the persisted ceiling, which is moved on in steps while
  * something is written. After a crash the ceiling bounds every epoch given out before: the new
@@ -216,7 +216,8 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 	marks = (engine_features(e) & FEAT_STORAGE_MARKS) != 0 && atomic_exchange(&e->wrote, false);
 	if (e->sb == NULL)
 		rc = -DER_SHUTDOWN;
-	else if (marks || epoch > was || want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
+	else if (marks || epoch > was ||
+		 want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
 		rc = ceiling_store_locked(e, want > was ? want : was + 1);
 	if (marks && rc == 0)
 		e->mark = atomic_load(&e->epoch_ceiling);

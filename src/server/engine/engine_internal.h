@@ -73,7 +73,7 @@ struct engine {
 	struct engine_conf conf; /* its strings are copies */
 	char **uris;             /* conf.ms_uris */
 	struct system_clock clock;
-	struct env *env; /* that of the clock */
+	struct env *env;     /* that of the clock */
 	struct dev_dir *dir; /* both tiers: conf.dir, or a directory that routes to conf.bulk_dir */
 	struct dev_dir *tiers; /* to be closed, or NULL */
 	struct xs *sys;
@@ -87,9 +87,9 @@ struct engine {
 	_Atomic uint64_t all_heard_ns;   /* then nobody was silent but who is away by the maps */
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
-	_Atomic bool ceiling_asked; /* a renewal is under way */
-	_Atomic bool wrote; /* since the last mark */
-	_Atomic bool ending; /* as stopping */
+	_Atomic bool ceiling_asked;     /* a renewal is under way */
+	_Atomic bool wrote;             /* since the last mark */
+	_Atomic bool ending;            /* as stopping */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
 	_Atomic uint64_t features; /* engine_features() */
@@ -114,9 +114,9 @@ struct engine {
 	bool left;                 /* it has handed over, and takes no lease any more */
 	bool service_needs_server; /* as the last heartbeat's answer said */
 	bool snaps_complete;       /* the targets know all snapshots */
-	uint64_t hold_ns; /* monotonic: last step of taking a snapshot; 0 = no hold is left */
-	uint64_t stored_to;  /* epoch: the highest that its pools had at the start */
-	bool time_is_final;  /* the system time will not go back, so the ceiling may follow it */
+	uint64_t hold_ns;   /* monotonic: last step of taking a snapshot; 0 = no hold is left */
+	uint64_t stored_to; /* epoch: the highest that its pools had at the start */
+	bool time_is_final; /* the system time will not go back, so the ceiling may follow it */
 	/* marks.c */
 	uint64_t mark, first_mark; /* of this run; 0: none yet */
 	uint64_t marked_version;   /* sys_version at the last mark */

@@ -450,7 +450,8 @@ cut_off(struct engine *e)
 	uint64_t ago_ms = (until < now ? (now - until) / 1000000 : 0) + LEASE_MS + WHOLE_BEFORE_MS;
 
 	if (until != 0)
-		e->whole_to = life_epoch_before(hlc_from_ns(env_unstepped_ns(e->env, ago_ms)), ago_ms);
+		e->whole_to =
+		    life_epoch_before(hlc_from_ns(env_unstepped_ns(e->env, ago_ms)), ago_ms);
 }
 
 void co_fn

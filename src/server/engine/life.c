@@ -396,9 +396,10 @@ start_mgmt(struct engine *e)
 	rc = mgmt_start(&mc, &e->mgmt);
 	/* A replica that an administrator has made the only one is right by that decision. */
 	if (rc == 0 && outdated && !mgmt_is_alone(e->mgmt)) {
-		log_crit("the replica of the management service stored here is older than the others "
-			 "know it; it does not vote, and they replace it. If they have no majority, "
-			 "put the newer storage back, or run 'daos_server ms recover' where it is");
+		log_crit(
+		    "the replica of the management service stored here is older than the others "
+		    "know it; it does not vote, and they replace it. If they have no majority, "
+		    "put the newer storage back, or run 'daos_server ms recover' where it is");
 		mgmt_stop(e->mgmt);
 		e->replica_outdated = true;
 		rc = -DER_NONEXIST;

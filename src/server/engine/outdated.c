@@ -2,8 +2,9 @@
  * What an engine does with storage from the past, before it joins.
  *
  * A resync of what it has missed would not do: the other ranks have long dropped the record of what
- * they deleted. So the engine discards every shard that has redundancy, and the pools and containers
- * that no longer exist. The resync then copies everything. Data without redundancy stays.
+ * they deleted. So the engine discards every shard that has redundancy, and the pools and
+ * containers that no longer exist. The resync then copies everything. Data without redundancy
+ * stays.
  *
  * The ceiling is raised last. Until then the service recognizes the storage again after a crash.
  */
@@ -84,8 +85,9 @@ objects_drop(struct target *t, struct vos_cont *vos, struct batch *b)
 
 	while (rc == 0 && anchor.state != 2) {
 		b->seen_nr = b->nr = 0;
-		rc = atomic_load(&t->engine->ending) ? -DER_SHUTDOWN
-						     : vos_changes(vos, &all, &anchor, object_add, b);
+		rc = atomic_load(&t->engine->ending)
+			 ? -DER_SHUTDOWN
+			 : vos_changes(vos, &all, &anchor, object_add, b);
 		for (uint32_t i = 0; rc == 0 && i < b->nr; i++)
 			rc = vos_obj_drop(vos, &b->oids[i]);
 		co_yield();
@@ -124,7 +126,8 @@ cont_discard_or_destroy(struct target *t, const uuid_t pool, const uuid_t uuid)
 	int rc = target_cont_conf(t, pool, uuid, &conf);
 
 	if (rc == -DER_NO_HDL)
-		return cont_tab_destroy(&t->conts, pool, uuid, env_real_ns(t->engine->env) / 1000000);
+		return cont_tab_destroy(&t->conts, pool, uuid,
+					env_real_ns(t->engine->env) / 1000000);
 	if (rc == 0)
 		rc = cont_enter_known(&t->conts, pool, uuid, &cont);
 	if (rc != 0)
@@ -192,8 +195,9 @@ life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
 	if (outdated->mark <= atomic_load(&e->epoch_ceiling))
 		return -DER_PROTO;
 	if (outdated->mark != e->outdated_mark) {
-		log_err("the storage of this engine is older than what its rank has stored since; it "
-			"does not serve before it is resynced, see 'dmg system query'");
+		log_err(
+		    "the storage of this engine is older than what its rank has stored since; it "
+		    "does not serve before it is resynced, see 'dmg system query'");
 		e->outdated_mark = outdated->mark;
 		return 0;
 	}

@@ -45,8 +45,8 @@ struct superblock {
 	uint32_t uri_nr;
 	uint64_t features; /* of the system (proto/feature.h) */
 	/* stored only with FEAT_STORAGE_MARKS (marks.c) */
-	uint64_t whole_to; /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
-	uint64_t recorded; /* as in Mgmt.StorageReport */
+	uint64_t whole_to;                 /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
+	uint64_t recorded;                 /* as in Mgmt.StorageReport */
 	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
 	uint32_t mark_nr;
 	/* state */

@@ -358,7 +358,8 @@ is_rebuilt(const struct pool_shard *pool)
 static uint64_t
 agg_below(const struct target *t, const struct pool_shard *pool)
 {
-	uint64_t below = hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) - AGG_SETTLED_MS * 1000000ull);
+	uint64_t below = hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) -
+				     AGG_SETTLED_MS * 1000000ull);
 
 	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++) {
 		struct map_target other = pool_map_target(pool->map, i);

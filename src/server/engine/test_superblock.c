@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "proto/feature.h"
 #include "runtime/xs.h"
 #include "server/engine/superblock.h"
 #include "server/engine/superblock_format.h"
@@ -64,6 +65,12 @@ round_trip(void *arg)
 	sb_pool_del(sb, pool.uuid);
 	assert_true(sb_set_uris(sb, uris, 3));
 	assert_false(sb_set_uris(sb, uris, 3));
+	sb->features = FEAT_NEGOTIATION | FEAT_STORAGE_MARKS;
+	sb->whole_to = 11;
+	sb->recorded = 12;
+	sb->marks[0] = (struct sb_mark){.rank = 0, .mark = 13};
+	sb->marks[1] = (struct sb_mark){.rank = 5, .mark = 1ull << 61};
+	sb->mark_nr = 2;
 	assert_int_equal(sb_write(sb), 0);
 	sb_close(sb);
 
@@ -78,6 +85,8 @@ round_trip(void *arg)
 	assert_int_equal(sb_pool_find(sb, pool.uuid)->nvme_bytes, 40000000);
 	assert_int_equal(sb->uri_nr, 2);
 	assert_string_equal(sb->uris[1], "sim://2");
+	assert_true(sb->whole_to == 11 && sb->recorded == 12 && sb->mark_nr == 2);
+	assert_true(sb->marks[1].rank == 5 && sb->marks[1].mark == 1ull << 61);
 	sb_close(sb);
 	dev_dir_close(dir);
 	return 0;

@@ -28,8 +28,8 @@ probe(struct storm *st)
 		daos_handle_t oh;
 
 		sc_use(&st->sc, 0);
-		SC_RC(daos_obj_generate_oid(st->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, class,
-					    0, 0));
+		SC_RC(daos_obj_generate_oid(st->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
+					    class, 0, 0));
 		SC_RC(daos_obj_open(st->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
 		sc_value_init(&v, &word, sizeof(word));
 		SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
@@ -47,10 +47,9 @@ static void
 skew_set(struct storm *st, int64_t step)
 {
 	struct storm_time *t = &st->time;
-	const struct sc_client *c =
-	    t->stepped != SC_ANY_NODE && t->stepped >= SC_CLIENT_NODE
-		? &st->sc.clients[t->stepped - SC_CLIENT_NODE]
-		: NULL;
+	const struct sc_client *c = t->stepped != SC_ANY_NODE && t->stepped >= SC_CLIENT_NODE
+					? &st->sc.clients[t->stepped - SC_CLIENT_NODE]
+					: NULL;
 
 	if (c != NULL && c->client != NULL)
 		sim_env_skew(client_env(c->client), step);

@@ -92,8 +92,8 @@ scene_one_clock(uint64_t seed)
 	stage_close(s);
 }
 
-/* A short step leaves no trace. The system follows one that lasts, and is slow until the clocks have
- * caught up when they are set back. */
+/* A short step leaves no trace. The system follows one that lasts, and is slow until the clocks
+ * have caught up when they are set back. */
 void
 scene_all_clocks(uint64_t seed)
 {

@@ -154,7 +154,8 @@ scene_reverted(uint64_t seed)
 		SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
 		for (struct obj *o = s->objs; o < s->objs + OBJ_NR; o++) {
 			uint32_t nodes[SC_ENGINES_MAX];
-			bool older = sc_members(sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] == node;
+			bool older =
+			    sc_members(sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] == node;
 
 			expect(o, DAOS_TX_NONE, older ? 1 : 2, "after the revert");
 		}
@@ -189,8 +190,8 @@ scene_restored_pools(uint64_t seed)
 	stage_close(s);
 }
 
-/* More ranks than the redundancy covers. Neither serves and nothing is discarded, so one of them can
- * still get its newer storage back. */
+/* More ranks than the redundancy covers. Neither serves and nothing is discarded, so one of them
+ * can still get its newer storage back. */
 void
 scene_two_restored(uint64_t seed)
 {

@@ -341,9 +341,9 @@ do_system_accept_storage(struct call *call)
 		rc = fail_der(call, rc, "system accept-storage failed");
 	results = json_array();
 	for (size_t i = 0; i < req.n_ranks; i++)
-		json_array_append_new(results, json_pack("{s:I,s:s,s:b,s:s}", "rank",
-							 (json_int_t)req.ranks[i], "action",
-							 "accept-storage", "errored", 0, "msg", ""));
+		json_array_append_new(
+		    results, json_pack("{s:I,s:s,s:b,s:s}", "rank", (json_int_t)req.ranks[i],
+				       "action", "accept-storage", "errored", 0, "msg", ""));
 	call->response = json_pack("{s:o}", "results", results);
 	free(req.ranks);
 	return rc;

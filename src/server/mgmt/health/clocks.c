@@ -15,7 +15,8 @@ about(struct health *h, int64_t ms)
 
 	while (units[i].s > 1 && llabs(ms) < units[i].s * 1750)
 		i++;
-	return health_text(h, "about %lld %s", (llabs(ms) / units[i].s + 500) / 1000, units[i].name);
+	return health_text(h, "about %lld %s", (llabs(ms) / units[i].s + 500) / 1000,
+			   units[i].name);
 }
 
 static const char *

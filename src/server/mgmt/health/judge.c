@@ -13,14 +13,12 @@ static void (*const system_kinds[])(struct health *h) = {
 
     health_failed_targets, health_lost_values,     health_certificates,
 
-    health_system_upgrade, health_rolling_restart,
-    health_clocks,
+    health_system_upgrade, health_rolling_restart, health_clocks,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
-    health_rebuild, health_unreadable, health_too_wide,
-    health_unclean, health_space,      health_pool_upgrade,
-    health_older_data,
+    health_rebuild, health_unreadable,   health_too_wide,   health_unclean,
+    health_space,   health_pool_upgrade, health_older_data,
 };
 
 struct health_rank *

@@ -11,8 +11,9 @@
  * - It steps forward at once to any time that an engine has stored or is giving out.
  *
  * A leader that has just started has only the time of its storage. It sets its clock from an engine
- * that has kept running, or when two servers agree. It grants no lease for up to SET_WAIT_MS until then. A system without pools has
- * no epochs to protect, and its time follows the agreed clock in both directions.
+ * that has kept running, or when two servers agree. It grants no lease for up to SET_WAIT_MS until
+ * then. A system without pools has no epochs to protect, and its time follows the agreed clock in
+ * both directions.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -253,7 +254,8 @@ time_take(struct mgmt *mgmt, const Mgmt__ClockReport *report)
 	if (clock->mode == SYSTEM_CLOCK_UNSET) {
 		forward_to(mgmt, report->time_ns, "to the time of a rank");
 		system_clock_set_mode(clock, SYSTEM_CLOCK_SET);
-	} else if (report->has_lease && report->time_ns > system_clock_ns(clock) + HLC_AHEAD_MAX_NS) {
+	} else if (report->has_lease &&
+		   report->time_ns > system_clock_ns(clock) + HLC_AHEAD_MAX_NS) {
 		forward_to(mgmt, report->time_ns, "to the time of a rank");
 	}
 }
@@ -276,7 +278,8 @@ ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report
 		wall_ns = HLC_EPOCH_NS;
 	if (report != NULL && report->stored_ns < WALL_MAX_NS) {
 		b->clock.stored_ns = report->stored_ns;
-		if (report->stored_ns > system_clock_ns(clock) + (joining ? 0 : STORED_AHEAD_MS * MS))
+		if (report->stored_ns >
+		    system_clock_ns(clock) + (joining ? 0 : STORED_AHEAD_MS * MS))
 			forward_to(mgmt, report->stored_ns, "to epochs that a rank has stored");
 	}
 	if (report != NULL && report->time_ns != 0 && report->time_ns < WALL_MAX_NS &&

@@ -1,17 +1,17 @@
 /*
  * Storage from the past: a reverted virtual machine, a restored backup.
  *
- * After every write an engine raises its stored epoch ceiling, and reports that *mark* with its next
- * heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the rank's
- * highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS while
- * they change, and the first one of each run of an engine before it grants a lease.
+ * After every write an engine raises its stored epoch ceiling, and reports that *mark* with its
+ *next heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the
+ *rank's highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS
+ *while they change, and the first one of each run of an engine before it grants a lease.
  *
  * A rank with such storage does not join. It goes through these steps, and a crash repeats them:
  *
  *	1. The leader names the mark, and the engine confirms it. A late copy of an old request thus
  *	   changes nothing.
- *	2. When the other ranks are known to have all redundant data, the leader records that the rank
- *	   lacks everything.
+ *	2. When the other ranks are known to have all redundant data, the leader records that the
+ *rank lacks everything.
  *	3. The engine discards its redundant data, raises its ceiling to the mark, and joins.
  *
  * The check also works the other way round. Each engine stores the highest of its marks that the
@@ -178,6 +178,7 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (age == STORAGE_OUTDATED)
 		return -DER_STALE;
 	s->age = age;
+	s->judged_ns = xs_now_fresh_ns(mgmt->xs);
 	if (age == STORAGE_NEWER)
 		return turn_away_newer(mgmt, rank->rank);
 	if (report->mark > s->mark) {
@@ -230,13 +231,14 @@ ms_marks_forget(struct mgmt *mgmt, uint32_t rank)
 
 /* --- outdated storage --- */
 
-/* A rank that is silent may come back with outdated storage too. */
+/* A rank that is silent, or has not been heard since the other one returned, may have been restored
+ * with it. */
 static bool
-is_trusted(struct mgmt *mgmt, uint32_t rank)
+is_trusted(struct mgmt *mgmt, const struct st_rank *rank, uint64_t since_ns)
 {
-	const struct st_rank *r = state_rank(mgmt->st, rank);
-
-	return r != NULL && ms_storage_age(mgmt, rank) == STORAGE_CURRENT && ms_rank_alive(mgmt, r);
+	return ms_storage_age(mgmt, rank->rank) == STORAGE_CURRENT && ms_rank_alive(mgmt, rank) &&
+	       !ms_rank_gone(mgmt, rank->rank) &&
+	       storage_of(mgmt, rank->rank, false)->judged_ns > since_ns;
 }
 
 const struct st_pool *
@@ -244,19 +246,20 @@ ms_storage_needed_by(struct mgmt *mgmt, uint32_t rank, bool with_behind)
 {
 	const struct state *st = mgmt->st;
 	uint32_t flags = state_rank(st, rank)->mark_flags;
+	uint64_t since_ns = storage_of(mgmt, rank, false)->judged_ns;
 	uint32_t *doubtful = mem_calloc(st->rank_nr, sizeof(*doubtful));
 	struct target_set set = {.ranks = doubtful};
 	const struct st_pool *needs = NULL;
 
 	for (uint32_t i = 0; doubtful != NULL && i < st->rank_nr; i++)
-		if (st->ranks[i]->rank == rank || !is_trusted(mgmt, st->ranks[i]->rank))
+		if (st->ranks[i]->rank == rank || !is_trusted(mgmt, st->ranks[i], since_ns))
 			doubtful[set.rank_nr++] = st->ranks[i]->rank;
-	for (uint32_t i = 0; (flags & MARK_DISCARDING) == 0 && needs == NULL && i < st->pools.nr; i++) {
+	for (uint32_t i = 0; (flags & MARK_DISCARDING) == 0 && needs == NULL && i < st->pools.nr;
+	     i++) {
 		const struct st_pool *pool = st->pools.v[i];
 
 		if (pool->state == POOL_ST_READY && u32s_has(pool->ranks, pool->rank_nr, rank) &&
-		    (doubtful == NULL ||
-		     !state_loss_covered(st, pool, &set, with_behind)))
+		    (doubtful == NULL || !state_loss_covered(st, pool, rank, &set, with_behind)))
 			needs = pool;
 	}
 	free(doubtful);
@@ -339,6 +342,8 @@ answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	out->mark = mark_of(mgmt, rank);
 	if (report->outdated != out->mark)
 		return 0;
+	if (s->age != STORAGE_OUTDATED)
+		s->judged_ns = xs_now_fresh_ns(mgmt->xs);
 	s->age = STORAGE_OUTDATED;
 	s->ceiling = report->ceiling;
 	return decide(mgmt, req, rank, out);

@@ -20,7 +20,8 @@ enum storage_age {
 struct rank_storage {
 	uint64_t mark; /* the highest; the log may not have it yet */
 	enum storage_age age;
-	uint64_t ceiling; /* of outdated storage */
+	uint64_t judged_ns; /* monotonic: its last heartbeat, or since when it is outdated */
+	uint64_t ceiling;   /* of outdated storage */
 };
 
 struct ms_marks {
@@ -49,7 +50,7 @@ Mgmt__StorageMarks *ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t ra
 int co_fn ms_marks_record(struct mgmt *mgmt);
 /* STORAGE_NEWER only as long as that keeps the system from serving. */
 enum storage_age ms_storage_age(struct mgmt *mgmt, uint32_t rank);
-/* A pool whose other ranks may not have all the redundant data of this rank, or NULL.
+/* A pool whose other ranks may not have all the redundant data of this outdated rank, or NULL.
  * with_behind: a rank that has only missed the latest writes is good enough. */
 const struct st_pool *ms_storage_needed_by(struct mgmt *mgmt, uint32_t rank, bool with_behind);
 int co_fn svc_storage_accept(struct mgmt *mgmt, struct ms_req *req);

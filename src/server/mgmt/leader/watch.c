@@ -198,7 +198,8 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 	} else {
 		uint64_t led = xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns;
 
-		since = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
+		since = hlc_from_ns(
+		    env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
 	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_DOWN);
 	cmd.rank = rank;
@@ -292,7 +293,8 @@ target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_v
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
 	cmd.state = msg->index;
-	cmd.number = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS) - MS_LACKS_MS * 1000000ull);
+	cmd.number =
+	    hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS) - MS_LACKS_MS * 1000000ull);
 	rc = ms_commit_number(mgmt, &cmd, ret_version);
 	if (rc == -DER_BUSY) {
 		log_warn("rank %u, target %u: its part of pool " UUID_F " cannot be opened",

@@ -117,7 +117,7 @@ struct st_rank {
 	uint64_t scm_total;
 	uint64_t nvme_total;
 	uint64_t raft_id; /* 0: no replica here */
-	uint64_t mark; /* storage with a lower epoch ceiling is outdated (leader/marks.c) */
+	uint64_t mark;    /* storage with a lower epoch ceiling is outdated (leader/marks.c) */
 	uint32_t mark_flags;
 };
 

@@ -536,18 +536,23 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 }
 
 bool
-state_loss_covered(const struct state *st, const struct st_pool *pool, const struct target_set *set,
-		   bool with_behind)
+state_loss_covered(const struct state *st, const struct st_pool *pool, uint32_t rank,
+		   const struct target_set *set, bool with_behind)
 {
 	struct loss loss = loss_of(pool, set);
+	bool member = false, partial = false;
 
-	for (uint32_t i = 0; with_behind && i < pool->target_nr; i++)
-		with_behind = !st_target_away(&pool->targets[i]) || pool->targets[i].lacks_from > 1 ||
-			      target_set_has(set, &pool->targets[i]);
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		member |= t->rank == rank && t->role == TGT_ROLE_IN;
+		partial |= t->rank == rank && t->role == TGT_ROLE_PARTIAL;
+		if (st_target_away(t) && t->lacks_from <= 1 && !target_set_has(set, t))
+			with_behind = false; /* that one has nothing */
+	}
 	if (with_behind)
 		loss.last_fseq = 0;
 	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (!redundancy_covers(st, pool->conts.v[i], &loss))
+		if ((member && !state_cont_bears(st, pool->conts.v[i], counts, &loss)) ||
+		    (partial && has_partial_groups(pool->conts.v[i])))
 			return false;
 	return true;
 }

@@ -91,9 +91,9 @@ void state_targets_leave(struct state *st, struct st_pool *pool, const struct ta
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set);
 /* The targets of the set begin again with empty storage. */
 void state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set);
-/* Do the other targets have everything with redundancy that the set has? with_behind: or at least an
- * older state of it, because they were down. */
-bool state_loss_covered(const struct state *st, const struct st_pool *pool,
+/* Do the targets outside the set have everything with redundancy that this rank of the set has?
+ * with_behind: or at least an older state of it, because they were down. */
+bool state_loss_covered(const struct state *st, const struct st_pool *pool, uint32_t rank,
 			const struct target_set *set, bool with_behind);
 /* The targets of the set are DOWN and lack everything. They keep what has no redundancy. */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct target_set *set);
