@@ -444,4 +444,9 @@ void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
  */
 int dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len);
 
+/* --- setgid.c --- */
+
+/* The caller is about to set an access ACL. Returns an errno value. */
+int setgid_before_acl(fuse_req_t req, struct node *n);
+
 #endif

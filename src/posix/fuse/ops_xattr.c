@@ -51,7 +51,7 @@ static void
 reply_changed(fuse_req_t req, struct node *n, const char *name, int rc)
 {
 	node_changed(n);
-	if (rc == 0 && strcmp(name, ACL_DEFAULT) == 0)
+	if (rc == 0 && is_acl(name) && S_ISDIR(n->obj->mode))
 		bypass_dirs_changed(n->vol->d);
 	/* The directory leads to another container now, or no longer does. */
 	if (rc == 0 && S_ISDIR(n->obj->mode) && strcmp(name, DUNS_XATTR_NAME) == 0)
@@ -86,7 +86,9 @@ op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value,
 		fuse_reply_err(req, is_storable(name) ? EPERM : ENOTSUP);
 		return;
 	}
-	if (!delay_acl(n, name, value, size)) {
+	if (strcmp(name, ACL_ACCESS) == 0)
+		rc = setgid_before_acl(req, n);
+	if (rc == 0 && !delay_acl(n, name, value, size)) {
 		rc = is_acl(name) ? delay_end(n) : 0;
 		if (rc == 0)
 			rc = dfs_setxattr(n->vol->dfs, n->obj, name, value, size, flags);

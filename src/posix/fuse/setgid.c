@@ -1,0 +1,62 @@
+/*
+ * The set-group-id bit and ACLs. Setting an ACL is a change of the mode, so it clears the bit of a
+ * file in whose group the caller is not. The kernel says when, but only in a form of the request
+ * that libfuse 3.14 cannot parse.
+ */
+#include <linux/capability.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "posix/fuse/dfuse.h"
+
+static bool
+in_group(fuse_req_t req, gid_t gid)
+{
+	int room = fuse_req_getgroups(req, 0, NULL), nr;
+	gid_t *groups = room > 0 ? calloc(room, sizeof(*groups)) : NULL;
+	bool found = gid == fuse_req_ctx(req)->gid;
+
+	nr = groups != NULL ? fuse_req_getgroups(req, room, groups) : 0;
+	for (int i = 0; i < MIN(nr, room); i++)
+		found |= groups[i] == gid;
+	free(groups);
+	return found;
+}
+
+/* The root of a user namespace has capabilities, but not over these files. */
+static bool
+is_privileged(fuse_req_t req)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	unsigned long long set = ~0ULL;
+	char path[32], line[256];
+	FILE *status;
+
+	if (ctx->uid != 0)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/status", ctx->pid);
+	status = fopen(path, "re");
+	while (status != NULL && fgets(line, sizeof(line), status) != NULL)
+		if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0)
+			set = strtoull(line + strlen("CapEff:"), NULL, 16);
+	if (status != NULL)
+		fclose(status);
+	return (set >> CAP_FSETID & 1) != 0;
+}
+
+int
+setgid_before_acl(fuse_req_t req, struct node *n)
+{
+	struct stat st;
+	int rc;
+
+	dfs_stat_known(n->obj, &st);
+	delay_stat(n, &st);
+	if ((st.st_mode & S_ISGID) == 0 || in_group(req, st.st_gid) || is_privileged(req))
+		return 0;
+	rc = delay_end(n);
+	st.st_mode &= ~(mode_t)S_ISGID;
+	return rc == 0 ? dfs_osetattr(n->vol->dfs, n->obj, &st, DFS_SET_ATTR_MODE) : rc;
+}
