@@ -29,11 +29,24 @@ kernel_mknodat(int dir_fd, const char *path, mode_t mode, dev_t dev)
 	return (int)syscall(SYS_mknodat, dir_fd, path, mode, (unsigned int)dev);
 }
 
+/* Before glibc 2.36, dlsym() finds the oldest version of a symbol. Of the wrapped functions only
+ * realpath() has two, and the old one refuses to allocate the result. */
+static void *
+realpath_newest(void *found)
+{
+	void *newest = dlvsym(RTLD_NEXT, "realpath", "GLIBC_2.3");
+
+	return newest != NULL && found == dlvsym(RTLD_NEXT, "realpath", "GLIBC_2.2.5") ? newest
+										       : found;
+}
+
 void *
 real_resolve(enum real_function function)
 {
 	void *next = dlsym(RTLD_NEXT, names[function]);
 
+	if (function == REAL_realpath)
+		next = realpath_newest(next);
 	if (next == NULL)
 		next = function == REAL_fstatat   ? (void *)kernel_fstatat
 		       : function == REAL_mknodat ? (void *)kernel_mknodat
