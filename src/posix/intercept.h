@@ -20,7 +20,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 2,
+	IL_VERSION = 3,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -78,9 +78,12 @@ struct il_object {
 /* A file that a library has open. The record is stable while any handle of the file is open. */
 struct il_file {
 	_Atomic uint64_t ino;
-	_Atomic uint32_t flags;   /* written by dfuse alone */
-	_Atomic uint32_t version; /* either side increments it after a change of the data */
-	_Atomic bool written;     /* a library sets it after a write, and dfuse clears it */
+	_Atomic uint32_t flags;     /* written by dfuse alone */
+	_Atomic uint32_t version;   /* either side increments it after a change of the data */
+	_Atomic bool written;       /* a library sets it after a write, and dfuse clears it */
+	_Atomic bool contended;     /* for file positions (preload/position.c), like moves */
+	_Atomic uint16_t writer_nr; /* direct writes under way; dfuse may reset it */
+	_Atomic uint32_t moves;
 };
 
 enum {
@@ -105,6 +108,7 @@ struct il_name {
 /* A name that a library has created, removed or replaced. */
 struct il_change {
 	daos_obj_id_t dir;
+	daos_obj_id_t unlinked;  /* the file that had the name, if it has had others; else zero */
 	bool of_dir;             /* it is the name of a directory */
 	bool vacated;            /* which was removed */
 	bool orphaned;           /* a file may be left to free */

@@ -2,9 +2,9 @@
 # libpil4dfs and libioil, for a user who is not root, on a redundant container.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests il_system_calls il_random_calls il_programs il_reports il_untouched il_no_mount il_space_freed il_two_mounts \
+default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_no_mount il_space_freed il_two_mounts \
 	il_bad_input il_read_only il_mount_dies
-full_tests il_random_calls_long il_programs_ioil il_uncached il_servers_silent
+full_tests il_random_calls_long il_same_calls_long il_programs_ioil il_uncached il_servers_silent
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -20,8 +20,8 @@ setup() {
 	allow_users tank
 	as_user daos container create --type=POSIX --properties=rd_fac:1 tank il
 	user_mount "$place" il
-	for program in descriptors kernel_paths; do
-		gcc -D_GNU_SOURCE -D_FORTIFY_SOURCE=2 -O1 -g -pthread -o "$work/$program" "$sources/$program.c" -luring
+	for program in descriptors kernel_paths same_calls; do
+		gcc -D_GNU_SOURCE -D_FORTIFY_SOURCE=2 -O1 -g -pthread -Wl,-z,now -o "$work/$program" "$sources/$program.c" -luring
 	done
 	make -s -j2 -f "$sources/streams.mk" VPATH="$sources"
 }
@@ -60,6 +60,30 @@ il_random_calls() {
 il_random_calls_long() {
 	need_users
 	for seed in 3 4 5 6; do random_calls "$pil4dfs" "$seed" 10000; done
+}
+same_calls() { # same_calls LIBRARY STEPS 'SEED...' [OPTION-OF-DFUSE]: as root, on a mount for all users
+	local seed library
+	mkdir -p "$work/for_all"
+	dfuse -m "$work/for_all" --pool tank --cont home --multi-user "${@:4}"
+	for seed in $3; do
+		for library in "" "$1"; do
+			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" "$work/same_calls" "$seed" "$2" >"calls${library##*/}" ||
+				{ tail "calls${library##*/}"; return 1; }
+		done
+		diff calls "calls${1##*/}" | head -n 10
+	done
+	unmount "$work/for_all"
+}
+il_same_calls() {
+	need_users
+	same_calls "$pil4dfs" 1500 2
+}
+il_same_calls_long() {
+	need_users
+	same_calls "$pil4dfs" 3000 "$(seq 3 $((${DAOS_TEST_LONG:-0} ? 100 : 6)))"
+	same_calls "$pil4dfs" 2000 101 --disable-caching
+	same_calls "$pil4dfs" 2000 102 --enable-wb-cache
+	same_calls "$ioil" 2000 103
 }
 same_as_on_mount() { # same_as_on_mount LIBRARY
 	[ -s programs.want ] || under "" "$sources/programs.sh" "$small_tree" >programs.want 2>&1
@@ -126,6 +150,12 @@ il_no_mount() {
 	[ "$(unmounted il bash -c "cd none/calls && $work/streams-c && $work/streams-fortran" | xargs)" = "1250025000 1250025000" ]
 	[ "$(unmounted il tail -n 1 none/calls/fortran.txt)" = end ]
 	[ ! -e "$home1/none" ]
+	unmounted il bash -c "cd none/calls && $work/descriptors shared_reads small_stack cancelled late_size_limit"
+	as_user sh -c "cd $place && chmod 755 . && echo text >by_acl && chmod 600 by_acl && cp -p by_acl private && setfacl -m u:$user3:r by_acl"
+	as_user daos container update-acl tank il -e "A::$user3@:rwt"
+	dmg pool update-acl tank -e "A::$user3@:r"
+	[ "$(user1=$user3 unmounted il cat none/by_acl)" = text ]
+	user1=$user3 not unmounted il cat none/private
 	# A mount at that place serves all calls.
 	as_user env LD_PRELOAD="$pil4dfs" D_IL_MOUNT_POINT="$place" D_IL_POOL=tank D_IL_CONTAINER=il flock "$place/a/b/lines" true
 }

@@ -19,6 +19,9 @@ static void
 file_free_locked(struct bypass *b, struct il_file *file)
 {
 	atomic_store(&file->ino, 0);
+	atomic_store(&file->contended, false);
+	atomic_store(&file->writer_nr, 0);
+	atomic_store(&file->moves, 0);
 	b->free_files[b->free_nr++] = (uint32_t)(file - b->shared->files);
 }
 
@@ -115,15 +118,31 @@ bypass_release(struct handle *h)
 	bypass_busy(n, -1);
 }
 
+/* A page from before a direct write would show zeros where that write makes the file grow. A writer
+ * that takes too long may have died; if not, it repeats its write through the kernel. */
+static void
+writers_await(struct il_file *file)
+{
+	enum { PAUSE_NS = 100000, PATIENCE_NS = 1000000000 };
+
+	while (file != NULL && file->writer_nr > 0 && job_wait(file, PAUSE_NS) == 0)
+		if (dfuse_now_ns() - request_began_ns() > PATIENCE_NS)
+			atomic_store(&file->writer_nr, 0);
+}
+
 void
 bypass_page_io(struct node *n)
 {
-	bypass_writes_note(n);
+	struct il_file *file;
+
 	dfuse_lock(n->vol->d);
 	n->paged = true;
 	n->opened->bypass.page_io_nr++;
 	publish_locked(n);
+	file = n->opened->bypass.file;
 	dfuse_unlock(n->vol->d);
+	writers_await(file);
+	bypass_writes_note(n);
 }
 
 void
@@ -267,7 +286,7 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 
 	if (ours && cmd == IL_IOC_ADOPT)
 		ioctl_adopt(req, handle_of(fi));
-	else if (ours && cmd == IL_IOC_DISOWN)
+	else if ((flags & FUSE_IOCTL_DIR) == 0 && cmd == IL_IOC_DISOWN) /* by any user */
 		ioctl_disown(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_WRITE)
 		ioctl_write(req, handle_of(fi));

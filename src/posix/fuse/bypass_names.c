@@ -110,6 +110,19 @@ struct changes {
 	struct il_change changes[2];
 };
 
+/* The kernel may know the file by another name. */
+static void
+link_count_drop(struct dfuse *d, daos_obj_id_t oid)
+{
+	struct node *n = daos_obj_id_is_nil(oid) ? NULL : node_by_oid(d->home, oid);
+
+	if (n == NULL)
+		return;
+	node_changed(n);
+	node_attrs_drop(n);
+	node_forget(n, 1);
+}
+
 static void
 change_apply(struct dfuse *d, const struct il_change *c)
 {
@@ -138,8 +151,10 @@ changes_send(struct dfuse *d, struct notice *notice)
 {
 	struct changes *c = (struct changes *)notice;
 
-	for (uint32_t i = 0; i < c->nr; i++)
+	for (uint32_t i = 0; i < c->nr; i++) {
 		change_apply(d, &c->changes[i]);
+		link_count_drop(d, c->changes[i].unlinked);
+	}
 	fuse_reply_buf(notice->req, NULL, 0);
 }
 
@@ -162,6 +177,8 @@ change_finish(struct dfuse *d, const struct il_change *c)
 	tend_dir(dir);
 	dfuse_lock(d);
 	dir->echo = !c->of_dir;
+	if (c->of_dir && dir->nlink > 1)
+		dir->nlink = 0; /* the subdirectories have to be counted again */
 	dfuse_unlock(d);
 	node_forget(dir, 1);
 }

@@ -43,7 +43,7 @@ static int
 announce(struct creation *c)
 {
 	const struct name *n = c->name;
-	struct dfs_new what = names_new(n->stx.stx_mode, n->stx.stx_gid, S_IFREG | c->mode);
+	struct dfs_new what = names_new(n, S_IFREG | c->mode);
 	struct il_mailbox *mailbox;
 	d_iov_t global;
 	struct stat st;
@@ -104,7 +104,7 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 
 	/* A name that has led to a file probably still does. */
 	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
-	    !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
+	    umasks_differ || !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
 		return false;
 	c = (struct creation){.name = &n,
 			      .dir_fd = dir_fd,

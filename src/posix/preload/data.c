@@ -2,10 +2,11 @@
  * Reads and writes.
  *
  * The file position stays the kernel's, so that dup(), fork() and exec() share it as they should.
- * A call reserves its range with one lseek(), which is atomic and does not reach dfuse, and gives
- * back what it did not use.
+ * A write reserves its range with one lseek(), which is atomic and does not reach dfuse. For reads,
+ * see position.c.
  */
 #include <limits.h>
+#include <sys/resource.h>
 
 #include "posix/preload/preload.h"
 
@@ -33,18 +34,21 @@ vector_check(const struct iovec *iov, int iov_nr, bool write)
 }
 
 int
-vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool write,
-	  size_t *ret_bytes)
+vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool write,
+	  size_t *inout_bytes)
 {
+	const size_t most = *inout_bytes;
+	dfs_t *dfs = obj->dfs;
 	d_iov_t few[STACK_IOV_NR];
 	d_sg_list_t sgl = {.sg_iovs = iov_nr <= STACK_IOV_NR ? few : calloc(iov_nr, sizeof(*few))};
 	daos_size_t bytes = 0;
 	int err;
 
+	*inout_bytes = 0;
 	if (sgl.sg_iovs == NULL)
 		return ENOMEM;
 	for (int i = 0; i < iov_nr; i++) {
-		size_t room = CALL_BYTES_MAX - bytes;
+		size_t room = most - bytes;
 		size_t len = iov[i].iov_len < room ? iov[i].iov_len : room;
 
 		if (len > 0)
@@ -59,7 +63,7 @@ vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t
 		err = libdfs.dfs_read(dfs, obj, &sgl, *off, &bytes, NULL);
 	if (sgl.sg_iovs != few)
 		free(sgl.sg_iovs);
-	*ret_bytes = err == 0 ? bytes : 0;
+	*inout_bytes = err == 0 ? bytes : 0;
 	return err;
 }
 
@@ -73,12 +77,29 @@ mount_decides(int *err)
 	return *err != EINTR && !guard_waited();
 }
 
+uint64_t
+size_limit(void)
+{
+	struct rlimit limit;
+
+	return getrlimit(RLIMIT_FSIZE, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+static bool
+kernel_uses(const struct file *f)
+{
+	return (f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) != 0;
+}
+
+/* The kernel enforces a limit on the size of files, with a signal. */
 static bool
 may_write(const struct file *f, int fd)
 {
+	if (size_limit() != RLIM_INFINITY)
+		return false;
 	if ((f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) == IL_FILE_CACHED)
 		ioctl(fd, IL_IOC_WRITE);
-	return (f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) == 0;
+	return !kernel_uses(f);
 }
 
 /* The flags are read at every call: a process that shares the descriptor may change them. */
@@ -101,79 +122,136 @@ may_bypass(struct file *f, int fd, int flags, bool write)
 	return write ? may_write(f, fd) : (f->shared->flags & IL_FILE_KERNEL_READS) == 0;
 }
 
-static int
-direct_write(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t off,
-	     size_t *ret_bytes)
-{
-	int err = vector_io(f->mount->dfs, f->obj, iov, iov_nr, &off, true, ret_bytes);
+/* A read or a write. */
+struct io {
+	int fd, flags;
+	const struct iovec *iov;
+	int iov_nr;
+	off_t at;
+	bool write;
+	size_t bytes; /* as many as are asked for, and then as many as were moved */
+	bool done;
+	ssize_t ret;
+};
 
+static void
+writer_leave(struct il_file *file)
+{
+	uint16_t nr = file->writer_nr;
+
+	while (nr > 0 && !atomic_compare_exchange_weak(&file->writer_nr, &nr, nr - 1))
+		;
+}
+
+static int
+direct_write(struct file *f, struct io *io)
+{
+	const off_t len = (off_t)io->bytes;
+	off_t off = -1;
+	int err;
+
+	/* dfuse sets a flag and then waits for the writers, so one of the two sees the other. */
+	f->shared->writer_nr++;
+	if (!kernel_uses(f))
+		off = io->at == AT_POSITION ? REAL(lseek)(io->fd, len, SEEK_CUR) - len : io->at;
+	if (off < 0 || off > LONG_MAX - len) {
+		writer_leave(f->shared);
+		return PASS;
+	}
+	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
 	f->shared->version++;
 	if (err != ESTALE) /* else dfuse's copy of a removed small file is still right */
 		f->shared->written = true;
+	writer_leave(f->shared);
 	/* The kernel has begun to use the file meanwhile, and may have read the old bytes. Writing
 	 * the new ones through it corrects its pages and its size. */
-	if (err == 0 && (f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) != 0)
-		REAL(pwritev)(fd, iov, iov_nr, off);
+	if (err == 0 && kernel_uses(f))
+		REAL(pwritev)(io->fd, io->iov, io->iov_nr, off);
+	if (err != 0 && io->at == AT_POSITION)
+		REAL(lseek)(io->fd, -len, SEEK_CUR);
 	return err;
 }
 
 static int
-direct_read(struct file *f, int flags, const struct iovec *iov, int iov_nr, off_t off,
-	    size_t *ret_bytes)
+read_at(struct file *f, struct io *io, off_t off)
 {
 	int err = 0;
 
-	*ret_bytes = 0;
-	if (iov_nr > 1 || (flags & O_DIRECT) != 0 ||
-	    !read_ahead(f, iov->iov_base, iov->iov_len, off, ret_bytes))
+	if (off < 0 || off > LONG_MAX - (off_t)io->bytes)
+		return PASS;
+	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
+	    !read_ahead(f, io->iov->iov_base, io->bytes, off, &io->bytes))
 		err = guard_waited()
 			  ? EIO /* the read-ahead has waited in vain */
-			  : vector_io(f->mount->dfs, f->obj, iov, iov_nr, &off, false, ret_bytes);
-	f->read_end = off + (off_t)*ret_bytes;
+			  : vector_io(f->obj, io->iov, io->iov_nr, &off, false, &io->bytes);
+	f->read_end = off + (off_t)io->bytes;
+	return err;
+}
+
+static int
+direct_read(struct file *f, struct io *io)
+{
+	const size_t len = io->bytes;
+	struct position from;
+	off_t off, taken;
+	int err;
+
+	if (io->at != AT_POSITION)
+		return read_at(f, io, io->at);
+	do {
+		from = position_get(f, io->fd);
+		io->bytes = len;
+		err = read_at(f, io, from.off);
+		if (err != 0 || io->bytes == 0)
+			return err;
+		off = position_advance(f, io->fd, from, io->bytes);
+	} while (off < 0);
+	if (off == from.off)
+		return 0;
+	/* The call has taken other bytes than it has read. */
+	taken = (off_t)io->bytes;
+	err = read_at(f, io, off);
+	if (err != 0 || (off_t)io->bytes < taken)
+		REAL(lseek)(io->fd, (err == 0 ? (off_t)io->bytes : 0) - taken, SEEK_CUR);
 	return err;
 }
 
 static bool
-mounted_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, bool write,
-	   ssize_t *ret)
+mounted_io(struct file *f, struct io *io)
 {
-	ssize_t len = vector_check(iov, iov_nr, write);
-	int flags = REAL(fcntl)(fd, F_GETFL);
-	size_t bytes;
-	off_t off = at;
+	ssize_t len = vector_check(io->iov, io->iov_nr, io->write);
 	int err;
 
-	if (len <= 0 || !may_bypass(f, fd, flags, write))
+	io->flags = REAL(fcntl)(io->fd, F_GETFL);
+	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write))
 		return false;
-	if (at == AT_POSITION)
-		off = REAL(lseek)(fd, len, SEEK_CUR) - len;
-	if (off < 0 || off > LONG_MAX - len)
+	io->bytes = len;
+	err = io->write ? direct_write(f, io) : direct_read(f, io);
+	if (err == PASS || (err != 0 && mount_decides(&err)))
 		return false;
-	err = write ? direct_write(f, fd, iov, iov_nr, off, &bytes)
-		    : direct_read(f, flags, iov, iov_nr, off, &bytes);
-	if (at == AT_POSITION && (ssize_t)bytes < len)
-		REAL(lseek)(fd, (ssize_t)bytes - len, SEEK_CUR);
-	if (err != 0 && mount_decides(&err))
-		return false;
-	*ret = err == 0 ? (ssize_t)bytes : -err;
+	io->ret = err == 0 ? (ssize_t)io->bytes : -err;
 	return true;
+}
+
+static void
+io_run(struct file *f, void *arg)
+{
+	struct io *io = arg;
+
+	io->done = f->mount != NULL
+		       ? mounted_io(f, io)
+		       : standalone_io(f, io->fd, io->iov, io->iov_nr, io->at, io->write, &io->ret);
+	if (io->done && io->ret >= 0)
+		count_io(io->write, io->ret);
 }
 
 bool
 data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret)
 {
-	struct guard g;
-	struct file *f = file_enter(fd, &g);
-	bool done;
+	struct io io = {.fd = fd, .iov = iov, .iov_nr = iov_nr, .at = off, .write = write};
 
-	if (f == NULL)
+	if (!file_run(fd, io_run, &io) || !io.done)
 		return false;
-	done = f->mount != NULL ? mounted_io(f, fd, iov, iov_nr, off, write, ret)
-				: standalone_io(f, fd, iov, iov_nr, off, write, ret);
-	if (done && *ret >= 0)
-		count_io(write, *ret);
-	file_leave(f, &g);
-	if (done && *ret < 0)
-		*ret = result_of((int)-*ret);
-	return done;
+	*ret = io.ret < 0 ? result_of((int)-io.ret) : io.ret;
+	return true;
 }

@@ -91,13 +91,19 @@ fd_table_ref(int fd)
 	return is_file(f) ? f : NULL;
 }
 
+struct replacement {
+	entry_t *entry;
+	struct file *f;
+};
+
 static void
-replace_guarded(entry_t *entry, struct file *f)
+replace_guarded(void *arg)
 {
+	const struct replacement *r = arg;
 	struct file *old;
 
 	pthread_mutex_lock(&ref_lock);
-	old = atomic_exchange(entry, f);
+	old = atomic_exchange(r->entry, r->f);
 	pthread_mutex_unlock(&ref_lock);
 	if (is_file(old))
 		file_put(old);
@@ -108,7 +114,6 @@ fd_table_set(int fd, struct file *f)
 {
 	entry_t *entry = entry_of(fd, f != FD_UNKNOWN);
 	struct file *old;
-	struct guard g;
 
 	if (entry == NULL) {
 		if (is_file(f))
@@ -123,12 +128,10 @@ fd_table_set(int fd, struct file *f)
 		if (atomic_compare_exchange_weak(entry, &old, f))
 			return;
 	/* Where no guard can be had, the file stays until its next use finds it stale. */
-	if (guard_current != NULL) {
-		replace_guarded(entry, f);
-	} else if (guard_enter(&g)) {
-		replace_guarded(entry, f);
-		guard_leave(&g);
-	}
+	if (guard_current != NULL)
+		replace_guarded(&(struct replacement){entry, f});
+	else
+		guard_run(replace_guarded, &(struct replacement){entry, f});
 }
 
 void

@@ -3,7 +3,6 @@
  * library adopts it: it learns the file's object from dfuse, and does its reads and writes.
  */
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/sysmacros.h>
 
 #include "posix/preload/preload.h"
@@ -51,15 +50,6 @@ file_put(struct file *f)
 	free(f);
 }
 
-/* The kernel enforces a limit on the size of files, with a signal. */
-static bool
-size_limited(void)
-{
-	struct rlimit limit;
-
-	return getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY;
-}
-
 /* answer: what dfuse said when the file was opened, or NULL. */
 static struct file *
 adopt(int fd, const struct statx *stx, const struct il_object *answer)
@@ -74,7 +64,7 @@ adopt(int fd, const struct statx *stx, const struct il_object *answer)
 		f->object = *answer;
 	else if (ioctl(fd, IL_IOC_ADOPT, &f->object) != 0)
 		f->object.ino = 0;
-	if (f->object.ino == f->ino && f->object.file_idx < IL_FILE_NR && !size_limited()) {
+	if (f->object.ino == f->ino && f->object.file_idx < IL_FILE_NR) {
 		f->shared = &m->shared->files[f->object.file_idx];
 		return f;
 	}
@@ -91,53 +81,71 @@ is_current(const struct file *f, const struct statx *stx)
 	       (f->mount == NULL || (mount_alive(f->mount) && f->shared->ino == f->ino));
 }
 
-static struct file *
-file_enter_as(int fd, struct guard *g, const struct il_object *answer, bool opened)
-{
+/* A call on a descriptor. */
+struct use {
+	int fd;
+	bool opened; /* just now, so the table's entry is that of another file */
+	const struct il_object *answer;
+	void (*work)(struct file *f, void *arg);
+	void *arg;
 	struct statx stx;
-	struct file *f;
+	bool found;
+};
 
-	if (guard_current != NULL || fd < 0 || !identify(fd, "", &stx))
-		return NULL;
-	if (!S_ISREG(stx.stx_mode) || (!mount_possible(dev_of(&stx)) && !standalone_configured())) {
-		if (fd_table_get(fd) != FD_HIDDEN)
-			fd_table_set(fd, FD_OTHER);
-		return NULL;
-	}
-	if (!guard_enter(g))
-		return NULL;
-	f = opened ? NULL : fd_table_ref(fd);
-	if (f != NULL && is_current(f, &stx))
+/* The file has a reference. */
+static struct file *
+use_file(const struct use *u)
+{
+	struct file *f = u->opened ? NULL : fd_table_ref(u->fd);
+
+	if (f != NULL && is_current(f, &u->stx))
 		return f;
 	if (f != NULL)
 		file_put(f);
-	f = standalone_file(fd, &stx);
-	if (f == NULL && mount_possible(dev_of(&stx)))
-		f = adopt(fd, &stx, answer);
+	f = standalone_file(u->fd, &u->stx);
+	if (f == NULL && mount_possible(dev_of(&u->stx)))
+		f = adopt(u->fd, &u->stx, u->answer);
 	if (f != NULL)
 		f->refs++;
-	fd_table_set(fd, f != NULL ? f : FD_OTHER);
-	if (f == NULL)
-		guard_leave(g);
+	fd_table_set(u->fd, f != NULL ? f : FD_OTHER);
 	return f;
 }
 
-struct file *
-file_enter(int fd, struct guard *g)
+static void
+use_guarded(void *arg)
+{
+	struct use *u = arg;
+	struct file *f = use_file(u);
+
+	u->found = f != NULL;
+	if (f != NULL && u->work != NULL)
+		u->work(f, u->arg);
+	if (f != NULL)
+		file_put(f);
+}
+
+static bool
+use_run(struct use *u)
+{
+	if (guard_current != NULL || u->fd < 0 || !identify(u->fd, "", &u->stx))
+		return false;
+	if (S_ISREG(u->stx.stx_mode) &&
+	    (mount_possible(dev_of(&u->stx)) || standalone_configured()))
+		return guard_run(use_guarded, u) && u->found;
+	if (fd_table_get(u->fd) != FD_HIDDEN)
+		fd_table_set(u->fd, FD_OTHER);
+	return false;
+}
+
+bool
+file_run(int fd, void (*work)(struct file *f, void *arg), void *arg)
 {
 	const struct file *known = fd_table_get(fd);
 
 	/* Without a mount a stale FD_OTHER would make calls fail. */
 	if ((known == FD_OTHER && !standalone_configured()) || known == FD_HIDDEN)
-		return NULL;
-	return file_enter_as(fd, g, NULL, false);
-}
-
-void
-file_leave(struct file *f, struct guard *g)
-{
-	file_put(f);
-	guard_leave(g);
+		return false;
+	return use_run(&(struct use){.fd = fd, .work = work, .arg = arg});
 }
 
 /* A profiler knows a file from the call that opened it, and records the name given there. */
@@ -198,16 +206,12 @@ file_disown(int fd)
 {
 	int saved_errno = errno;
 	struct statx stx;
-	struct guard g;
 
 	if (fd < 0 || !identify(fd, "", &stx) || !S_ISREG(stx.stx_mode) ||
 	    !mount_possible(dev_of(&stx)))
 		return;
-	if (mount_known(dev_of(&stx)) == NULL && guard_enter(&g)) {
-		mount_find(dev_of(&stx), (struct spot){.fd = fd});
-		guard_leave(&g);
-	}
-	if (mount_known(dev_of(&stx)) != NULL && ioctl(fd, IL_IOC_DISOWN) == 0)
+	mount_find(dev_of(&stx), (struct spot){.fd = fd});
+	if (mount_met(dev_of(&stx)) && ioctl(fd, IL_IOC_DISOWN) == 0)
 		file_refresh(fd);
 	errno = saved_errno;
 }
@@ -247,8 +251,6 @@ opening_end(struct opening *o, int fd)
 {
 	struct il_object answer;
 	bool answered = false;
-	struct guard g;
-	struct file *f;
 
 	for (uint32_t i = 0; i < o->nr; i++) {
 		const struct il_mailbox *mailbox = o->mailboxes[i];
@@ -265,11 +267,8 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
-	f = file_enter_as(fd, &g, answered ? &answer : NULL, true);
-	if (f != NULL) {
+	if (use_run(&(struct use){.fd = fd, .opened = true, .answer = answered ? &answer : NULL}))
 		count(COUNT_OPEN);
-		file_leave(f, &g);
-	}
 }
 
 int

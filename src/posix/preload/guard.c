@@ -48,34 +48,32 @@ guard_own_process(void)
 }
 
 bool
-guard_enter(struct guard *g)
+guard_run(void (*work)(void *arg), void *arg)
 {
+	struct guard g;
+	bool runs;
+
 	/* Without a mount there is no other way than libdfs. */
 	if (guard_current != NULL || (kernel_only_depth > 0 && !standalone_configured()) || shut ||
 	    !guard_own_process())
 		return false;
-	g->saved_errno = errno;
-	g->began_ms = il_now_ms();
-	pthread_sigmask(SIG_BLOCK, &deferred, &g->mask);
-	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &g->cancel_state);
-	guard_current = g;
+	g.saved_errno = errno;
+	g.began_ms = il_now_ms();
+	pthread_sigmask(SIG_BLOCK, &deferred, &g.mask);
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &g.cancel_state);
+	guard_current = &g;
 	inside_nr++;
 	if (!hidden_intact())
 		shut = true;
-	if (!shut)
-		return true;
-	guard_leave(g);
-	return false;
-}
-
-void
-guard_leave(struct guard *g)
-{
+	runs = !shut;
+	if (runs)
+		stack_run(work, arg);
 	inside_nr--;
 	guard_current = NULL;
-	pthread_setcancelstate(g->cancel_state, NULL);
-	pthread_sigmask(SIG_SETMASK, &g->mask, NULL);
-	errno = g->saved_errno;
+	pthread_setcancelstate(g.cancel_state, NULL);
+	pthread_sigmask(SIG_SETMASK, &g.mask, NULL);
+	errno = g.saved_errno;
+	return runs;
 }
 
 void

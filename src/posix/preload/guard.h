@@ -2,8 +2,8 @@
  * The conditions under which a thread may run libdfs in place of a system call.
  *
  * A system call is not interrupted by handlers, is safe in a handler and after vfork(), and uses
- * no descriptors of the program. The guard gives the same to the library's work, or refuses, and
- * then the call goes to the kernel.
+ * neither descriptors nor stack of the program. The guard gives the same to the library's work, or
+ * refuses, and then the call goes to the kernel.
  */
 #ifndef POSIX_PRELOAD_GUARD_H
 #define POSIX_PRELOAD_GUARD_H
@@ -30,9 +30,9 @@ extern THREAD_LOCAL struct guard *guard_current;
 extern THREAD_LOCAL int kernel_only_depth;
 
 void guard_init(void);
-bool guard_enter(struct guard *g);
-/* Restores errno, and runs the handlers of the signals that arrived meanwhile. */
-void guard_leave(struct guard *g);
+/* Call work(arg) in a guard; false if that is refused. Keeps errno. The handlers of the signals
+ * that arrive meanwhile run afterwards. */
+bool guard_run(void (*work)(void *arg), void *arg);
 /* False in a child of vfork(), which has its parent's memory but descriptors of its own. */
 bool guard_own_process(void);
 /* Refuse all further work, and wait until no other thread is in a guard. */
@@ -45,11 +45,17 @@ bool guard_waited(void);
 bool memory_readable(const void *buf, size_t len);
 bool memory_writable(void *buf, size_t len);
 
+/* --- stack.c --- */
+
+void stack_run(void (*work)(void *arg), void *arg);
+
 /* --- hidden.c: the descriptors of libdaos, which the program must not notice --- */
 
 void hidden_init(void);
 /* A copy of fd among them, which lasts across fork(); -1 if that fails. */
 int hidden_copy(int fd);
+/* Open a file for reading as one of them; -1 if that fails. */
+int hidden_open(const char *path);
 /* False once the program has closed them with a system call of its own. */
 bool hidden_intact(void);
 /* In a child of fork(): close those of the parent's connections. */

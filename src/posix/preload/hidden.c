@@ -16,7 +16,8 @@
 enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64 };
 
 static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct rlimit program_limit; /* while limit_lock is held */
+static struct rlimit program_limit; /* while limit_lock is held, */
+static bool is_raised;              /* and whether it has been replaced */
 static _Atomic int lowest = INT_MAX, highest = -1;
 static _Atomic int witness = -1; /* one of them that stays open */
 static _Atomic int lasting = -1; /* that of hidden_copy() */
@@ -31,12 +32,12 @@ limit_raise(void)
 	getrlimit(RLIMIT_NOFILE, &program_limit);
 	raised = program_limit;
 	raised.rlim_cur = raised.rlim_max < ROOM_MAX ? raised.rlim_max : ROOM_MAX;
+	is_raised = program_limit.rlim_cur <= BASE_MAX &&
+		    raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
+		    setrlimit(RLIMIT_NOFILE, &raised) == 0;
 	if (program_limit.rlim_cur > BASE_MAX)
 		return BASE_MAX;
-	if (raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
-	    setrlimit(RLIMIT_NOFILE, &raised) == 0)
-		return (int)program_limit.rlim_cur;
-	return (int)program_limit.rlim_cur / 4 * 3;
+	return (int)(is_raised ? program_limit.rlim_cur : program_limit.rlim_cur / 4 * 3);
 }
 
 static void
@@ -44,7 +45,7 @@ limit_restore(void)
 {
 	int saved_errno = errno;
 
-	if (program_limit.rlim_cur <= BASE_MAX)
+	if (is_raised)
 		setrlimit(RLIMIT_NOFILE, &program_limit);
 	pthread_mutex_unlock(&limit_lock);
 	errno = saved_errno;
@@ -111,6 +112,14 @@ hidden_copy(int fd)
 		lasting = mark_locked(copy);
 	limit_restore();
 	return copy;
+}
+
+int
+hidden_open(const char *path)
+{
+	int base = limit_raise();
+
+	return hide(REAL(openat)(AT_FDCWD, path, O_RDONLY | O_CLOEXEC), base);
 }
 
 static int

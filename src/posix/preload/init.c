@@ -41,12 +41,7 @@ init(void)
 	pthread_atfork(NULL, NULL, forked);
 	on_exit(at_exit, NULL);
 	/* The standard streams may have been redirected into a container. */
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-		struct guard g;
-		struct file *f = file_enter(fd, &g);
-
-		if (f != NULL)
-			file_leave(f, &g);
-	}
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		file_run(fd, NULL, NULL);
 	errno = saved_errno;
 }

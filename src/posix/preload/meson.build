@@ -7,13 +7,13 @@ preload_deps = [dependency('uuid').partial_dependency(compile_args: true), depen
 
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   preload_common = static_library('preload', 'data.c', 'fd_table.c', 'files.c', 'guard.c', 'hidden.c',
-    'init.c', 'libdfs.c', 'mounts.c', 'read_ahead.c', 'real.c', 'report.c', 'signals.c', 'streams.c',
-    'wrap_data.c', 'wrap_open.c',
+    'init.c', 'libdfs.c', 'mounts.c', 'position.c', 'read_ahead.c', 'real.c', 'report.c', 'signals.c',
+    'stack.c', 'streams.c', 'wrap_data.c', 'wrap_open.c',
     include_directories: inc, c_args: preload_args, dependencies: preload_deps, pic: true)
 
   foreach name, sources : {
     'ioil': ['ioil.c'],
-    'pil4dfs': ['pil4dfs.c', 'create.c', 'dirs.c', 'names.c', 'standalone.c', 'standalone_dir.c', 'standalone_file.c',
+    'pil4dfs': ['pil4dfs.c', 'covered.c', 'create.c', 'dirs.c', 'names.c', 'standalone.c', 'standalone_dir.c', 'standalone_file.c',
       'standalone_names.c', 'standalone_path.c', 'wrap_attrs.c', 'wrap_names.c', 'wrap_stat.c',
       'wrap_unsupported.c'],
   }

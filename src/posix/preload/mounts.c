@@ -1,9 +1,10 @@
 /*
  * The dfuse mounts that the process meets, found by their device numbers, and the requests to
- * their daemons. The library reads no mount table and keeps no descriptor on a mount.
+ * their daemons. The library keeps no descriptor on a mount.
  */
 #include <linux/futex.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/shm.h>
 #include <sys/sysmacros.h>
 
@@ -54,6 +55,20 @@ mount_known(dev_t dev)
 	struct mount *m = mount_listed(dev);
 
 	return m != NULL && mount_alive(m) ? m : NULL;
+}
+
+bool
+mount_met(dev_t dev)
+{
+	return mount_listed(dev) != NULL;
+}
+
+/* With an invalid id, setfsuid() and setfsgid() only return the present one. */
+bool
+mount_same_user(const struct mount *m)
+{
+	return m->same_ids && (uid_t)setfsuid((uid_t)-1) == m->info.uid &&
+	       (gid_t)setfsgid((gid_t)-1) == m->info.gid;
 }
 
 ssize_t
@@ -127,7 +142,8 @@ mount_add(dev_t dev, const struct il_mount *info)
 	m->info = *info;
 	m->info.path[sizeof(m->info.path) - 1] = '\0';
 	m->info.agent_dir[sizeof(m->info.agent_dir) - 1] = '\0';
-	m->same_ids = info->uid == geteuid() && info->gid == getegid();
+	m->same_ids = true;
+	m->same_ids = mount_same_user(m);
 	if (info->refusal == IL_ALLOWED)
 		m->shared = shared_attach(info);
 	if (!mount_publish(m)) {
@@ -165,17 +181,35 @@ mount_probe(dev_t dev, struct spot spot, const struct mount *ended)
 		foreign[minor(dev) / 64] |= 1ULL << minor(dev) % 64;
 }
 
+struct search {
+	dev_t dev;
+	struct spot spot;
+	struct mount *ended;
+};
+
+static void
+search_run(void *arg)
+{
+	struct search *s = arg;
+
+	if (s->ended != NULL && atomic_exchange(&s->ended->retired, true))
+		s->ended = NULL;
+	if (mount_possible(s->dev))
+		mount_probe(s->dev, s->spot, s->ended);
+}
+
 struct mount *
 mount_find(dev_t dev, struct spot spot)
 {
 	struct mount *m = mount_listed(dev);
+	struct search s = {.dev = dev, .spot = spot, .ended = m};
 
 	if (m != NULL && (m->shared == NULL || mount_alive(m)))
 		return m->shared != NULL ? m : NULL;
-	if (m != NULL && atomic_exchange(&m->retired, true))
-		m = NULL;
-	if (mount_possible(dev))
-		mount_probe(dev, spot, m);
+	if (guard_current != NULL)
+		search_run(&s);
+	else
+		guard_run(search_run, &s);
 	return mount_known(dev);
 }
 

@@ -5,24 +5,48 @@
 #include "posix/preload/names.h"
 
 _Atomic mode_t process_umask;
+_Atomic bool umasks_differ;
+
+struct name_work {
+	struct name *name;
+	int access, expected;
+	int (*work)(struct name *n, void *arg);
+	void *arg;
+	int err;
+};
+
+static void
+name_guarded(void *arg)
+{
+	struct name_work *w = arg;
+
+	w->err = name_open(w->name, w->access) ? w->work(w->name, w->arg) : PASS;
+	if (w->err > 0 && w->err != w->expected && mount_decides(&w->err))
+		w->err = PASS;
+	name_close(w->name);
+}
 
 bool
 name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
 	 int expected, int *ret)
 {
-	struct guard g;
-	int err;
+	struct name_work w = {
+	    .name = n, .access = access, .expected = expected, .work = work, .arg = arg};
 
-	if (!guard_enter(&g))
+	if (!guard_run(name_guarded, &w) || w.err == PASS)
 		return false;
-	err = name_open(n, access) ? work(n, arg) : PASS;
-	if (err > 0 && err != expected && mount_decides(&err))
-		err = PASS;
-	name_close(n);
-	guard_leave(&g);
-	if (err != PASS)
-		*ret = result_of(err);
-	return err != PASS;
+	*ret = result_of(w.err);
+	return true;
+}
+
+/* dfuse has just confirmed the directory's inode. The kernel's copy may be older. */
+static struct dfs_entry
+parent_entry(const struct name *n)
+{
+	struct dfs_known known;
+
+	libdfs.dfs_obj_known(n->parent, &known);
+	return known.e;
 }
 
 struct il_change
@@ -145,13 +169,14 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 /* --- mkdir --- */
 
 struct dfs_new
-names_new(mode_t dir_mode, gid_t dir_gid, mode_t mode)
+names_new(const struct name *n, mode_t mode)
 {
-	bool inherits = (dir_mode & S_ISGID) != 0;
+	const struct dfs_entry dir = parent_entry(n);
+	bool inherits = (dir.mode & S_ISGID) != 0;
 
 	return (struct dfs_new){.mode = mode | (inherits && S_ISDIR(mode) ? S_ISGID : 0),
-				.owner = {.uid = geteuid(),
-					  .gid = inherits ? dir_gid : getegid(),
+				.owner = {.uid = n->mount->info.uid,
+					  .gid = inherits ? dir.gid : n->mount->info.gid,
 					  .umask = process_umask}};
 }
 
@@ -159,7 +184,7 @@ static int
 mkdir_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
-	struct dfs_new what = names_new(n->stx.stx_mode, n->stx.stx_gid, *(mode_t *)arg);
+	struct dfs_new what = names_new(n, *(mode_t *)arg);
 	struct stat st;
 	dfs_obj_t *obj;
 	int err = libdfs.dfs_create_as(n->dfs, n->parent, n->last, &what, &obj, &st);
@@ -178,7 +203,7 @@ names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 	mode_t dir_mode = S_IFDIR | (mode & 01777);
 	struct name n;
 
-	if (!name_locate(dir_fd, path, &n) ||
+	if (umasks_differ || !name_locate(dir_fd, path, &n) ||
 	    il_before(n.mount->shared->vacated_ms, IL_VACATED_MS) ||
 	    !name_run(&n, W_OK | X_OK, mkdir_work, &dir_mode, EEXIST, ret))
 		return false;
@@ -198,7 +223,18 @@ name_forget(const struct name *n)
 static bool
 may_remove(const struct name *n)
 {
-	return (n->stx.stx_mode & S_ISVTX) == 0 || n->stx.stx_uid == geteuid();
+	const struct dfs_entry dir = parent_entry(n);
+
+	return (dir.mode & S_ISVTX) == 0 || dir.uid == n->mount->info.uid;
+}
+
+/* e has lost the name. */
+static void
+change_drops(struct il_change *change, const struct dfs_entry *e)
+{
+	change->orphaned = S_ISREG(e->mode);
+	if (e->mode != 0 && (e->flags & E_LINK) != 0)
+		change->unlinked = e->oid;
 }
 
 /* dfuse keeps a file that is open here, so it has to be the one that removes the name. */
@@ -217,6 +253,8 @@ unlink_work(struct name *n, void *arg)
 	struct dfs_entry e = {.flags = E_PLAIN_SMALL};
 	int err;
 
+	if (!may_remove(n))
+		return PASS;
 	if (daos_obj_id_is_nil(n->known.oid))
 		err = open_here(n, &e);
 	else
@@ -226,7 +264,7 @@ unlink_work(struct name *n, void *arg)
 	if (err != 0)
 		return err;
 	name_forget(n);
-	change.orphaned = S_ISREG(e.mode);
+	change_drops(&change, &e);
 	mount_changed(n->mount, n->spot, &change, 1);
 	return 0;
 }
@@ -237,7 +275,7 @@ rmdir_work(struct name *n, void *arg)
 {
 	struct il_change change = change_of(n);
 	struct dfs_entry e;
-	int err = open_here(n, &e);
+	int err = may_remove(n) ? open_here(n, &e) : PASS;
 
 	if (err == 0 && !S_ISDIR(e.mode))
 		return PASS;
@@ -255,7 +293,7 @@ names_unlink(int dir_fd, const char *path, int flags, int *ret)
 	bool is_dir = flags == AT_REMOVEDIR;
 	struct name n;
 
-	if ((flags != 0 && !is_dir) || !name_locate(dir_fd, path, &n) || !may_remove(&n) ||
+	if ((flags != 0 && !is_dir) || !name_locate(dir_fd, path, &n) ||
 	    (is_dir && name_cached(&n)) ||
 	    !name_run(&n, W_OK | X_OK, is_dir ? rmdir_work : unlink_work, NULL, ENOENT, ret))
 		return false;
@@ -269,7 +307,7 @@ move(struct name *from, const struct name *to)
 {
 	struct il_change changes[2] = {change_of(from), change_of(to)};
 	struct dfs_entry e[2];
-	int err = open_here(from, e);
+	int err = may_remove(from) && may_remove(to) ? open_here(from, e) : PASS;
 
 	if (err == 0 && (!S_ISREG(e->mode) || e->nlink > 1))
 		return PASS;
@@ -282,7 +320,7 @@ move(struct name *from, const struct name *to)
 		return err;
 	name_forget(from);
 	name_forget(to);
-	changes[1].orphaned = S_ISREG(e[1].mode);
+	change_drops(&changes[1], &e[1]);
 	mount_changed(from->mount, from->spot, changes, 2);
 	return 0;
 }
@@ -304,7 +342,6 @@ names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 
 	if (!name_locate(dir_fd, path, &from) || !name_locate(new_dir_fd, new_path, &to) ||
 	    from.mount != to.mount || STX_MNT_ID(&from.stx) != STX_MNT_ID(&to.stx) ||
-	    !may_remove(&from) || !may_remove(&to) ||
 	    !name_run(&from, W_OK | X_OK, rename_work, &to, 0, ret))
 		return false;
 	count(COUNT_RENAME);

@@ -11,6 +11,9 @@
 
 struct dir;
 
+/* The name is on the caller's stack, so directories with longer paths are left to the kernel. */
+enum { DIR_PATH_BYTES = 768 };
+
 /* A path, as a directory and a name in it. */
 struct name {
 	struct spot spot; /* the directory */
@@ -22,7 +25,7 @@ struct name {
 	struct dir *dir;      /* between name_open() and name_close() */
 	dfs_t *dfs;
 	dfs_obj_t *parent;
-	char path[PATH_MAX];
+	char path[DIR_PATH_BYTES];
 };
 
 /* --- dirs.c --- */
@@ -36,27 +39,32 @@ bool name_cached(const struct name *n);
 bool name_open(struct name *n, int access);
 void name_close(struct name *n);
 
+/* --- covered.c --- */
+
+void covered_init(void);
+/* In a guard. May something be mounted on the name? *ret_version changes with the mount table. */
+bool name_covered(const struct name *n, uint32_t *ret_version);
+
 /* --- create.c --- */
 
 bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
 
 /* --- names.c --- */
 
-/* From the work on a name: it did nothing, and the kernel is to do the call. */
-enum { PASS = -1 };
 /* Do work on a name in a guard. expected: the one error that is surely the mount's answer too. */
 bool name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
 	      int expected, int *ret);
 struct il_change change_of(const struct name *n);
 
 extern _Atomic mode_t process_umask;
+extern _Atomic bool umasks_differ; /* threads have their own, which only the kernel knows */
 
 bool names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *ret);
 bool names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret);
 bool names_unlink(int dir_fd, const char *path, int flags, int *ret);
 bool names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path, int *ret);
-/* A new entry of this process, in a directory with this mode and group. */
-struct dfs_new names_new(mode_t dir_mode, gid_t dir_gid, mode_t mode);
+/* A new entry of this process under an open name. */
+struct dfs_new names_new(const struct name *n, mode_t mode);
 /* What the mount shows for an object of which libdfs said st. */
 void statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx *ret_stx);
 

@@ -26,6 +26,7 @@ library_init(void)
 	process_umask = REAL(umask)(0);
 	REAL(umask)(process_umask);
 	dirs_init();
+	covered_init();
 	standalone_init();
 }
 
@@ -35,11 +36,24 @@ library_exit(void)
 	standalone_exit();
 }
 
+static _Atomic bool unshared;
+
+/* After this call, a thread may have a umask of its own. */
+static int
+wrap_unshare(int flags)
+{
+	if ((flags & (CLONE_FS | CLONE_NEWNS)) != 0)
+		unshared = true;
+	return REAL(unshare)(flags);
+}
+WRAP(unshare, wrap_unshare);
+
 static mode_t
 wrap_umask(mode_t mask)
 {
-	if (guard_own_process())
-		process_umask = mask & 0777;
+	if (guard_own_process() && atomic_exchange(&process_umask, mask & 0777) != (mask & 0777) &&
+	    unshared)
+		umasks_differ = true;
 	return REAL(umask)(mask);
 }
 WRAP(umask, wrap_umask);

@@ -46,6 +46,9 @@ struct spot {
 	const char *path; /* "" is fd */
 };
 
+/* From the library's work: it did nothing, and the kernel is to do the call. */
+enum { PASS = -1 };
+
 static inline int
 result_of(int err)
 {
@@ -75,7 +78,6 @@ bool standalone_stream(const char *path, const char *mode, FILE **stream);
 bool standalone_seek(int fd, off_t off, int whence, off_t *ret);
 /* Is the descriptor one of those without a mount? Then errno is ENOTSUP. */
 bool standalone_refuses(int fd);
-/* The last reference to such a file is gone. Called in a guard. */
 
 /* --- report.c --- */
 
@@ -134,9 +136,8 @@ bool identify(int dir_fd, const char *path, struct statx *ret_stx);
 dev_t dev_of(const struct statx *stx);
 struct file *file_new(const struct statx *stx);
 void file_put(struct file *f);
-/* If the library does the I/O of fd: enter the guard and return the file, for file_leave(). */
-struct file *file_enter(int fd, struct guard *g);
-void file_leave(struct file *f, struct guard *g);
+/* If the library does the I/O of fd, call work in a guard. work may be NULL. */
+bool file_run(int fd, void (*work)(struct file *f, void *arg), void *arg);
 /* NULL if that fails. */
 dfs_obj_t *object_open(dfs_t *dfs, struct il_object *object);
 /* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
@@ -166,8 +167,12 @@ int open_adopted(int dir_fd, const char *path, int flags, mode_t mode);
 bool mount_possible(dev_t dev);
 /* The mount that may be bypassed on this device, or NULL; without asking. */
 struct mount *mount_known(dev_t dev);
-/* The same, but a new device is asked at spot. Call in a guard. */
+/* The same, but a new device is asked at spot. */
 struct mount *mount_find(dev_t dev, struct spot spot);
+/* Has the process met a dfuse on this device, whether or not it may bypass that? */
+bool mount_met(dev_t dev);
+/* Is the thread still the user, with the group, as whom the process met the mount? */
+bool mount_same_user(const struct mount *m);
 struct mount *mount_first(void);
 bool mount_alive(const struct mount *m);
 /* The process's connection to the mount's container, or NULL. Call in a guard. */
@@ -186,11 +191,26 @@ void mount_changed(struct mount *m, struct spot spot, const struct il_change *ch
 bool data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret);
 /* The bytes of a vector that the kernel would take as it is, or -1. */
 ssize_t vector_check(const struct iovec *iov, int iov_nr, bool write);
-/* dfs_read() or dfs_write(). Returns an errno value. */
-int vector_io(dfs_t *dfs, dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off,
-	      bool write, size_t *ret_bytes);
+/* dfs_read() or dfs_write() of at most *bytes, which becomes the count. Returns an errno value. */
+int vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool write,
+	      size_t *bytes);
+/* The process's RLIMIT_FSIZE, which it may change at any time. */
+uint64_t size_limit(void);
 /* After a failure of libdfs: true if the mount should decide instead; else *err is the call's. */
 bool mount_decides(int *err);
+
+/* --- position.c. Call these in a guard. --- */
+
+struct position {
+	off_t off; /* negative: the kernel has to do the read */
+	uint32_t moves;
+};
+struct position position_get(const struct file *f, int fd);
+/* Advance past len bytes, and return where they begin. That is from.off unless the kernel has moved
+ * the position at this moment. Negative: nothing was done, and the read has to begin again. */
+off_t position_advance(struct file *f, int fd, struct position from, size_t len);
+/* The same without a mount. False: the position is no longer from, and has not been moved. */
+bool position_advance_alone(int fd, off_t from, size_t len);
 
 /* --- read_ahead.c --- */
 

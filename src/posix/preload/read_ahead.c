@@ -81,7 +81,8 @@ window_fill(struct window *w, struct file *f, off_t off, size_t len)
 	w->version = f->shared->version;
 	w->valid_ms = il_now_ms() + f->mount->info.data_ms;
 	iov = (struct iovec){.iov_base = w->buf, .iov_len = w->asked};
-	if (vector_io(f->mount->dfs, f->obj, &iov, 1, &off, false, &w->len) != 0)
+	w->len = w->asked;
+	if (vector_io(f->obj, &iov, 1, &off, false, &w->len) != 0)
 		return false;
 	w->file_id = f->id;
 	return true;

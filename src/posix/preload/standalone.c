@@ -127,18 +127,20 @@ standalone_connect(dfs_t **ret_dfs)
 }
 
 /* A child may go on using the handles; the agent closes them when the last process has ended. */
-void
-standalone_exit(void)
+static void
+disconnect(void *arg)
 {
-	struct guard g;
-
-	if (connection == NULL || !guard_enter(&g))
-		return;
 	fd_table_forget(0, INT_MAX);
 	guard_shut();
 	if (!shared_by_fork)
 		libdfs.dfs_disconnect(connection);
-	guard_leave(&g);
+}
+
+void
+standalone_exit(void)
+{
+	if (connection != NULL)
+		guard_run(disconnect, NULL);
 }
 
 static int
@@ -165,27 +167,30 @@ second_only(struct call *c)
 	return err == 0 ? EXDEV : err;
 }
 
+static void
+call_guarded(void *arg)
+{
+	struct call *c = arg;
+	struct target t;
+
+	c->result = 0;
+	c->err = target_find(c, &t);
+	if (c->err == 0)
+		c->err = call_work(c, &t);
+	else if (c->err == TARGET_OUTSIDE && c->second != NULL)
+		c->err = second_only(c);
+	target_close(&t);
+}
+
 bool
 standalone_call(struct call *c)
 {
-	struct target t;
-	struct guard g;
-	int err;
-
 	if (!standalone_configured() || (c->path != NULL && !memory_readable(c->path, 1)) ||
-	    !guard_enter(&g))
+	    !guard_run(call_guarded, c))
 		return false;
-	c->result = 0;
-	err = target_find(c, &t);
-	if (err == 0)
-		err = call_work(c, &t);
-	else if (err == TARGET_OUTSIDE && c->second != NULL)
-		err = second_only(c);
-	target_close(&t);
-	guard_leave(&g);
-	if (err > 0)
-		c->result = result_of(err);
-	return err != TARGET_OUTSIDE;
+	if (c->err > 0)
+		c->result = result_of(c->err);
+	return c->err != TARGET_OUTSIDE;
 }
 
 bool

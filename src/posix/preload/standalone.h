@@ -40,6 +40,7 @@ struct call {
 	void *out;
 	struct call *second; /* the other path of a rename or link */
 	ssize_t result;
+	int err;         /* only for standalone_call() */
 	char *rewritten; /* path, if that leads through the container and out again */
 };
 
@@ -73,15 +74,18 @@ int target_find(struct call *c, struct target *ret_t);
 /* Set t->obj, which only names a file, and t->entry from t->dir and t->name. */
 int target_lookup(struct target *t);
 void target_close(struct target *t);
-/* The working directory if it is in the container. */
-bool cwd_inside(char path[PATH_MAX]);
+/* The working directory, from malloc(), if it is in the container. Else NULL. */
+char *cwd_inside(void);
 int work_chdir(struct target *t, struct call *c);
-int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes */
+int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes, or NULL for malloc() */
 
 /* --- standalone_file.c --- */
 
 int work_open(struct target *t, struct call *c);  /* numbers[0]: the flags; mode */
 int work_flags(struct target *t, struct call *c); /* F_GETFL */
+
+/* A file would grow beyond size_limit(). Sends the signal, and returns EFBIG. */
+int size_exceeded(void);
 
 /* --- standalone_names.c --- */
 

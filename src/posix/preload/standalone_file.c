@@ -1,12 +1,14 @@
 /* Open files without a mount: their descriptors, data and streams. */
+#include <stddef.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "posix/preload/standalone.h"
 
 #define DESCRIPTION_MAGIC (0xda05f11e00000000ULL | IL_VERSION)
 enum { SEALS = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE };
 
-/* The contents of a descriptor's memory file. */
+/* The contents of a descriptor's memory file, which ends with the path. */
 struct description {
 	uint64_t magic;
 	int flags;
@@ -27,11 +29,12 @@ reopen(int fd, int flags)
 static int
 descriptor_create(const struct description *d, int *ret_fd)
 {
+	const ssize_t len = (ssize_t)(offsetof(struct description, path) + strlen(d->path) + 1);
 	int fd = memfd_create("pil4dfs", MFD_CLOEXEC | MFD_ALLOW_SEALING), own = -1, err = 0;
 
 	if (fd < 0)
 		return errno;
-	if (REAL(write)(fd, d, sizeof(*d)) == sizeof(*d) && REAL(fchmod)(fd, 0600) == 0 &&
+	if (REAL(write)(fd, d, len) == len && REAL(fchmod)(fd, 0600) == 0 &&
 	    REAL(fcntl)(fd, F_ADD_SEALS, SEALS) == 0)
 		own = reopen(fd, O_WRONLY | (d->flags & (O_APPEND | O_NONBLOCK)));
 	if (own < 0 || REAL(dup3)(own, fd, d->flags & O_CLOEXEC) < 0)
@@ -52,7 +55,8 @@ description_read(int fd, struct description *d)
 
 	if (own < 0)
 		return false;
-	found = REAL(read)(own, d, sizeof(*d)) == sizeof(*d) && d->magic == DESCRIPTION_MAGIC;
+	found = REAL(read)(own, d, sizeof(*d)) > (ssize_t)offsetof(struct description, path) &&
+		d->magic == DESCRIPTION_MAGIC;
 	REAL(close)(own);
 	d->path[sizeof(d->path) - 1] = '\0';
 	return found;
@@ -198,40 +202,87 @@ set_id_clear(const struct file *f)
 	return libdfs.dfs_osetattr(f->obj->dfs, f->obj, &(struct stat){0}, DFS_SET_ATTR_KILL_SUID);
 }
 
+int
+size_exceeded(void)
+{
+	raise(SIGXFSZ);
+	return EFBIG;
+}
+
+/* Shorten a write at off to the limit on the size of files. */
+static int
+write_limit(const struct file *f, int fd, off_t off, size_t *bytes)
+{
+	const uint64_t limit = size_limit();
+	daos_size_t begin = off;
+	int err = 0;
+
+	if (limit == RLIM_INFINITY)
+		return 0;
+	if (off == AT_END)
+		err = libdfs.dfs_get_size(f->obj->dfs, f->obj, &begin);
+	else if (off == AT_POSITION)
+		begin = REAL(lseek)(fd, 0, SEEK_CUR);
+	if (err != 0 || begin >= limit)
+		return err != 0 ? err : size_exceeded();
+	if (*bytes > limit - begin)
+		*bytes = limit - begin;
+	return 0;
+}
+
+static int
+file_write(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, size_t *bytes)
+{
+	off_t off = (REAL(fcntl)(fd, F_GETFL) & O_APPEND) != 0 ? AT_END : at, len;
+	int err = write_limit(f, fd, off, bytes);
+	bool reserves = off == AT_POSITION;
+
+	if (err == 0)
+		err = set_id_clear(f);
+	if (err != 0)
+		return err;
+	len = (off_t)*bytes;
+	if (reserves && (off = REAL(lseek)(fd, len, SEEK_CUR) - len) < 0)
+		return EINVAL;
+	if (off > LONG_MAX - len)
+		return EINVAL;
+	err = vector_io(f->obj, iov, iov_nr, &off, true, bytes);
+	if (err != 0 && reserves)
+		REAL(lseek)(fd, -len, SEEK_CUR);
+	else if (err == 0 && !reserves && at == AT_POSITION)
+		REAL(lseek)(fd, off + len, SEEK_SET);
+	return err;
+}
+
+static int
+file_read(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, size_t *bytes)
+{
+	const size_t len = *bytes;
+	off_t off;
+	int err;
+
+	do {
+		off = at == AT_POSITION ? REAL(lseek)(fd, 0, SEEK_CUR) : at;
+		if (off < 0 || off > LONG_MAX - (off_t)len)
+			return EINVAL;
+		*bytes = len;
+		err = vector_io(f->obj, iov, iov_nr, &off, false, bytes);
+	} while (at == AT_POSITION && *bytes > 0 && !position_advance_alone(fd, off, *bytes));
+	return err;
+}
+
 bool
 standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at, bool write,
 	      ssize_t *ret)
 {
 	ssize_t len = vector_check(iov, iov_nr, write);
-	bool append = write && (REAL(fcntl)(fd, F_GETFL) & O_APPEND) != 0;
 	int err = io_check(f, write);
-	size_t bytes = 0;
-	off_t off = at;
+	size_t bytes = len;
 
 	if (err == 0 && len < 0)
 		err = EFAULT;
-	if (err == 0 && write && len > 0)
-		err = set_id_clear(f);
-	*ret = -err;
-	if (err != 0 || len == 0)
-		return true;
-	if (append) {
-		off = AT_END;
-		err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, &off, true, &bytes);
-		if (err == 0 && at == AT_POSITION)
-			REAL(lseek)(fd, off + (off_t)bytes, SEEK_SET);
-		*ret = err == 0 ? (ssize_t)bytes : -err;
-		return true;
-	}
-	if (at == AT_POSITION)
-		off = REAL(lseek)(fd, len, SEEK_CUR) - len;
-	if (off < 0 || off > LONG_MAX - len) {
-		*ret = -EINVAL;
-		return true;
-	}
-	err = vector_io(f->obj->dfs, f->obj, iov, iov_nr, &off, write, &bytes);
-	if (at == AT_POSITION && (ssize_t)bytes < len)
-		REAL(lseek)(fd, (ssize_t)bytes - len, SEEK_CUR);
+	if (err == 0 && len > 0)
+		err = (write ? file_write : file_read)(f, fd, iov, iov_nr, at, &bytes);
 	*ret = err == 0 ? (ssize_t)bytes : -err;
 	return true;
 }

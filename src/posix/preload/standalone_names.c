@@ -213,6 +213,7 @@ work_utimens(struct target *t, struct call *c)
 int
 work_truncate(struct target *t, struct call *c)
 {
+	daos_size_t size = 0;
 	int err = 0;
 
 	if (t->file == NULL)
@@ -221,6 +222,9 @@ work_truncate(struct target *t, struct call *c)
 		err = EINVAL;
 	if (err == 0 && c->numbers[0] < 0)
 		err = EINVAL;
+	if (err == 0 && (uint64_t)c->numbers[0] > size_limit() &&
+	    (libdfs.dfs_get_size(t->dfs, t->obj, &size) != 0 || size < (uint64_t)c->numbers[0]))
+		err = size_exceeded();
 	return err == 0 ? attrs_set(t, &(struct stat){.st_size = c->numbers[0]}, DFS_SET_ATTR_SIZE)
 			: err;
 }

@@ -18,8 +18,8 @@ enum { CWD_RANDOM_LEN = 6 };
  * whose former path ends with the path in the container. Children inherit that, also across
  * exec(), and relative paths in calls that no wrapper sees lead nowhere.
  */
-bool
-cwd_inside(char path[PATH_MAX])
+static bool
+cwd_read(char path[PATH_MAX])
 {
 	ssize_t len = REAL(readlinkat)(AT_FDCWD, "/proc/thread-self/cwd", path, PATH_MAX - 1);
 	const ssize_t deleted_len = strlen(DELETED);
@@ -34,6 +34,17 @@ cwd_inside(char path[PATH_MAX])
 	inside += strlen(CWD_MARK) + CWD_RANDOM_LEN;
 	memmove(path, inside, strlen(inside) + 1);
 	return true;
+}
+
+char *
+cwd_inside(void)
+{
+	char *path = malloc(PATH_MAX);
+
+	if (path != NULL && cwd_read(path))
+		return path;
+	free(path);
+	return NULL;
 }
 
 int
@@ -65,8 +76,8 @@ work_chdir(struct target *t, struct call *c)
 int
 work_realpath(struct target *t, struct call *c)
 {
-	memcpy(c->out, t->path, strlen(t->path) + 1);
-	return 0;
+	c->out = c->out == NULL ? strdup(t->path) : memcpy(c->out, t->path, strlen(t->path) + 1);
+	return c->out == NULL ? ENOMEM : 0;
 }
 
 /* --- the walk --- */
@@ -262,7 +273,7 @@ walk_from_kernel(struct walk *w, int dir_fd)
 	ssize_t len;
 
 	if (dir_fd == AT_FDCWD && REAL(getcwd)(start, PATH_MAX) == NULL) {
-		w->entered = cwd_inside(start);
+		w->entered = cwd_read(start);
 		if (!w->entered)
 			return TARGET_OUTSIDE;
 	} else if (dir_fd != AT_FDCWD) {

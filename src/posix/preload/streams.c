@@ -12,11 +12,18 @@
 
 #include "posix/preload/preload.h"
 
-enum { TABLE_ENTRY_NR = 21 };
+enum { TABLE_ENTRY_NR = 21, NOT_CANCELLED = 2 /* in _flags2, after the letter c of fopen() */ };
 
 static ssize_t (*next_read)(FILE *stream, void *buf, ssize_t len);
 static ssize_t (*next_write)(FILE *stream, const void *buf, ssize_t len);
 static off_t (*next_seek)(FILE *stream, off_t off, int whence);
+
+static void
+cancel_point(const FILE *stream)
+{
+	if ((stream->_flags2 & NOT_CANCELLED) == 0)
+		pthread_testcancel();
+}
 
 static ssize_t
 stream_read(FILE *stream, void *buf, ssize_t len)
@@ -24,6 +31,7 @@ stream_read(FILE *stream, void *buf, ssize_t len)
 	struct iovec iov = {.iov_base = buf, .iov_len = len};
 	ssize_t ret;
 
+	cancel_point(stream);
 	return data_io(stream->_fileno, &iov, 1, AT_POSITION, false, &ret)
 		   ? ret
 		   : next_read(stream, buf, len);
@@ -38,6 +46,7 @@ stream_write(FILE *stream, const void *buf, ssize_t len)
 	while (done < len) {
 		struct iovec iov = {.iov_base = (char *)buf + done, .iov_len = len - done};
 
+		cancel_point(stream);
 		if (!data_io(stream->_fileno, &iov, 1, AT_POSITION, true, &ret))
 			return done + next_write(stream, iov.iov_base, len - done);
 		if (ret < 0) {

@@ -1,4 +1,4 @@
-/* The wrappers of the calls that move data. */
+/* The wrappers of the calls that move data. Reads and writes are cancellation points. */
 #include "posix/preload/preload.h"
 
 static bool
@@ -6,6 +6,7 @@ buffer_io(int fd, const void *buf, size_t len, off_t off, bool write, ssize_t *r
 {
 	struct iovec iov = {.iov_base = (void *)buf, .iov_len = len};
 
+	pthread_testcancel();
 	return data_io(fd, &iov, 1, off, write, ret);
 }
 
@@ -15,6 +16,7 @@ vector_call(int fd, const struct iovec *iov, int nr, off_t off, bool write, ssiz
 {
 	if (guard_current != NULL || (fd_table_get(fd) == FD_OTHER && !standalone_configured()))
 		return false;
+	pthread_testcancel();
 	return nr >= 0 && nr <= IOV_MAX && memory_readable(iov, nr * sizeof(*iov)) &&
 	       data_io(fd, iov, nr, off, write, ret);
 }

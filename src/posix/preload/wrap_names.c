@@ -244,14 +244,11 @@ WRAP(__readlink_chk, wrap_readlink_chk);
 static char *
 wrap_realpath(const char *path, char *buf)
 {
-	char own[PATH_MAX];
-	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_realpath, .out = buf ? buf : own};
+	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_realpath, .out = buf};
 
 	if (!standalone_call(&c))
 		return REAL(realpath)(c.path, buf);
-	if (c.result != 0)
-		return NULL;
-	return buf != NULL ? buf : strdup(own);
+	return c.result == 0 ? c.out : NULL;
 }
 WRAP(realpath, wrap_realpath);
 
@@ -289,14 +286,10 @@ wrap_fchdir(int fd)
 WRAP(fchdir, wrap_fchdir);
 
 static char *
-wrap_getcwd(char *buf, size_t len)
+path_give(const char *path, char *buf, size_t len)
 {
-	char path[PATH_MAX];
-	size_t bytes;
+	size_t bytes = strlen(path) + 1;
 
-	if (!standalone_configured() || !cwd_inside(path))
-		return REAL(getcwd)(buf, len);
-	bytes = strlen(path) + 1;
 	if (buf == NULL && len == 0)
 		len = bytes;
 	if (len < bytes) {
@@ -306,6 +299,18 @@ wrap_getcwd(char *buf, size_t len)
 	if (buf == NULL)
 		buf = malloc(len);
 	return buf == NULL ? NULL : memcpy(buf, path, bytes);
+}
+
+static char *
+wrap_getcwd(char *buf, size_t len)
+{
+	char *path = standalone_configured() ? cwd_inside() : NULL;
+
+	if (path == NULL)
+		return REAL(getcwd)(buf, len);
+	buf = path_give(path, buf, len);
+	free(path);
+	return buf;
 }
 WRAP(getcwd, wrap_getcwd);
 

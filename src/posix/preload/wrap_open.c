@@ -10,6 +10,7 @@ open_any(int dir_fd, const char *path, int flags, mode_t mode)
 {
 	int fd;
 
+	pthread_testcancel();
 	if (guard_current == NULL && library_open(dir_fd, path, flags, mode, &fd))
 		return fd;
 	return open_adopted(dir_fd, path, flags, mode);

@@ -58,6 +58,7 @@ wrap_fstatat(int dir_fd, const char *path, struct stat *buf, int flags)
 			     .st_nlink = stx.stx_nlink,
 			     .st_uid = stx.stx_uid,
 			     .st_gid = stx.stx_gid,
+			     .st_rdev = makedev(stx.stx_rdev_major, stx.stx_rdev_minor),
 			     .st_size = (off_t)stx.stx_size,
 			     .st_blksize = stx.stx_blksize,
 			     .st_blocks = (blkcnt_t)stx.stx_blocks,

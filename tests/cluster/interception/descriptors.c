@@ -1,9 +1,12 @@
 /* Descriptors, processes, threads and signals behave under the libraries as on the mount. */
+#include <limits.h>
 #include <pthread.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -98,6 +101,98 @@ concurrent_writers(void)
 		pthread_join(threads[i], NULL);
 	}
 	check_records("f");
+}
+
+/* Readers that share a position and wait at the end of a growing file get each record once. */
+static void
+shared_reads(void)
+{
+	struct {
+		_Atomic int seen[RECORD_NR];
+	} *taken =
+	    mmap(NULL, sizeof(*taken), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	int to = create("f"), from = open("f", O_RDONLY), record;
+	pid_t pids[WRITER_NR];
+
+	for (int i = 0; i < WRITER_NR; i++) {
+		pids[i] = fork();
+		while (pids[i] == 0) {
+			if (read(from, &record, sizeof(record)) != sizeof(record))
+				sched_yield();
+			else if (record < 0)
+				_exit(0);
+			else
+				taken->seen[record]++;
+		}
+	}
+	for (int i = 0; i < RECORD_NR + 2 * WRITER_NR; i++) {
+		record = i < RECORD_NR ? i : -1;
+		CHECK(write(to, &record, sizeof(record)) == sizeof(record));
+	}
+	for (int i = 0; i < WRITER_NR; i++)
+		reap(pids[i]);
+	for (int i = 0; i < RECORD_NR; i++)
+		CHECK(taken->seen[i] == 1);
+}
+
+/* The thread keeps half of its stack for itself. */
+static void *
+work_on_names(void *arg)
+{
+	volatile char own[6000] = "";
+	int fd = create("f");
+	struct stat st;
+
+	put(fd, "a");
+	CHECK(close(fd) == 0 && mkdir("d", 0755) == 0 && rename("f", "d/g") == 0);
+	CHECK(stat("d/g", &st) == 0 && st.st_size == 1 && unlink("d/g") == 0 && own[0] == 0);
+	return NULL;
+}
+
+static void
+small_stack(void)
+{
+	pthread_attr_t attr;
+	pthread_t thread;
+
+	pthread_attr_init(&attr);
+	CHECK(pthread_attr_setstacksize(&attr, PTHREAD_STACK_MIN) == 0);
+	CHECK(pthread_create(&thread, &attr, work_on_names, NULL) == 0);
+	CHECK(pthread_join(thread, NULL) == 0);
+}
+
+static void *
+write_cancelled(void *arg)
+{
+	pthread_cancel(pthread_self());
+	put(*(int *)arg, "a");
+	return NULL;
+}
+
+static void
+cancelled(void)
+{
+	int fd = create("f");
+	pthread_t thread;
+	void *value;
+
+	CHECK(pthread_create(&thread, NULL, write_cancelled, &fd) == 0);
+	CHECK(pthread_join(thread, &value) == 0 && value == PTHREAD_CANCELED);
+	CHECK(lseek(fd, 0, SEEK_END) == 0);
+}
+
+static void
+late_size_limit(void)
+{
+	int fd = create("f");
+
+	put(fd, "a");
+	signal(SIGXFSZ, SIG_IGN);
+	CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){3, 3}) == 0);
+	CHECK(write(fd, "bcd", 3) == 2);
+	FAILS(write(fd, "d", 1), EFBIG);
+	FAILS(ftruncate(fd, 4), EFBIG);
+	_exit(0);
 }
 
 static void
@@ -399,6 +494,10 @@ main(int argc, char **argv)
 	static const struct test tests[] = {
 	    {"shared_offsets", shared_offsets},
 	    {"concurrent_writers", concurrent_writers},
+	    {"shared_reads", shared_reads},
+	    {"small_stack", small_stack},
+	    {"cancelled", cancelled},
+	    {"late_size_limit", late_size_limit},
 	    {"append", append},
 	    {"spawned_children", spawned_children},
 	    {"passed_over_socket", passed_over_socket},

@@ -1,0 +1,135 @@
+/*
+ * Names on which something is mounted. The library works on a path's last name without the kernel,
+ * so it would reach the file below such a mount.
+ *
+ * The library keeps the last names of all mount points, as bits by their hash, and leaves those
+ * names to the kernel in every directory. One poll() tells whether the mount table has changed.
+ */
+#include <poll.h>
+#include <string.h>
+
+#include "posix/preload/names.h"
+
+enum { BIT_NR = 1 << 16, ID_FIELD = 0, POINT_FIELD = 4, ESCAPE_LEN = 3 };
+
+/* The lock is taken only in a guard. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static int table_fd = -1;
+static uint32_t version;
+static uint64_t last_missing_id; /* a mount that the table lacked although it was just read */
+static uint64_t name_bits[BIT_NR / 64], id_bits[BIT_NR / 64];
+
+static void
+fork_prepare(void)
+{
+	pthread_mutex_lock(&lock);
+}
+
+static void
+fork_parent(void)
+{
+	pthread_mutex_unlock(&lock);
+}
+
+/* The child closes the descriptor with the other hidden ones. */
+static void
+fork_child(void)
+{
+	table_fd = -1;
+	pthread_mutex_unlock(&lock);
+}
+
+void
+covered_init(void)
+{
+	pthread_atfork(fork_prepare, fork_parent, fork_child);
+}
+
+static void
+bit_set(uint64_t *bits, uint64_t nr)
+{
+	bits[nr % BIT_NR / 64] |= 1ULL << nr % 64;
+}
+
+static bool
+bit_test(const uint64_t *bits, uint64_t nr)
+{
+	return (bits[nr % BIT_NR / 64] >> nr % 64 & 1) != 0;
+}
+
+static uint64_t
+name_bit(const char *name)
+{
+	return il_name_hash(0, name) >> 32;
+}
+
+/* Where the reading of a line of mountinfo stands. */
+struct line {
+	uint32_t field, len;
+	uint32_t escape_left; /* octal digits */
+	char word[NAME_MAX + 2];
+};
+
+static void
+line_take(struct line *l, char c)
+{
+	if (c == ' ' || c == '\n') {
+		l->word[l->len] = '\0';
+		if (l->field == ID_FIELD)
+			bit_set(id_bits, strtoull(l->word, NULL, 10));
+		else if (l->field == POINT_FIELD)
+			bit_set(name_bits, name_bit(l->word));
+		l->field = c == '\n' ? 0 : l->field + 1;
+		l->len = l->escape_left = 0;
+	} else if (c == '/') {
+		l->len = 0;
+	} else if (l->escape_left > 0) {
+		l->word[l->len - 1] = (char)(l->word[l->len - 1] * 8 + c - '0');
+		l->escape_left--;
+	} else if (l->len <= NAME_MAX) {
+		l->escape_left = c == '\\' ? ESCAPE_LEN : 0;
+		l->word[l->len++] = (char)(c == '\\' ? 0 : c);
+	}
+}
+
+/* The table is opened anew, because the thread may be in another mount namespace by now. */
+static void
+table_read_locked(void)
+{
+	struct line line = {0};
+	ssize_t len = -1;
+	char buf[4096];
+
+	if (table_fd >= 0)
+		close(table_fd);
+	table_fd = hidden_open("/proc/thread-self/mountinfo");
+	version++;
+	memset(name_bits, 0, sizeof(name_bits));
+	memset(id_bits, 0, sizeof(id_bits));
+	while (table_fd >= 0 && (len = REAL(read)(table_fd, buf, sizeof(buf))) > 0)
+		for (ssize_t i = 0; i < len; i++)
+			line_take(&line, buf[i]);
+	if (len < 0)
+		memset(name_bits, 0xff, sizeof(name_bits));
+}
+
+bool
+name_covered(const struct name *n, uint32_t *ret_version)
+{
+	const uint64_t id = STX_MNT_ID(&n->stx); /* 0 before Linux 5.8 */
+	struct pollfd change = {.events = POLLPRI};
+	bool listed;
+
+	pthread_mutex_lock(&lock);
+	change.fd = table_fd;
+	if (table_fd < 0 || poll(&change, 1, 0) != 0 ||
+	    (id != 0 && id != last_missing_id && !bit_test(id_bits, id)))
+		table_read_locked();
+	listed = id == 0 || bit_test(id_bits, id);
+	if (!listed)
+		last_missing_id = id;
+	listed = listed && !bit_test(name_bits, name_bit(n->last));
+	*ret_version = version;
+	pthread_mutex_unlock(&lock);
+	return !listed;
+}
