@@ -13,7 +13,8 @@
  * reply to the third is the replica's term (u64).
  *
  * Envelope: version u8, group 16 bytes, from u64, to u64, sender's durable term u64, its address
- * (string), number of messages (varint), messages.
+ * (string), number of messages (varint), messages. One without messages that is to 0 is a greeting,
+ * which any replica answers.
  */
 #ifndef RCODEC_H
 #define RCODEC_H

@@ -112,6 +112,10 @@ int co_fn rnode_propose(struct rnode *node, const void *buf, size_t len, void **
  */
 int co_fn rnode_confirm(struct rnode *node, bool lazy, uint64_t deadline_ns);
 
+/* Another replica may be at this address now. If so, the two learn each other's addresses, in the
+ * background. */
+void rnode_greet(struct rnode *node, const char *uri);
+
 /* Membership, one change at a time: -DER_BUSY. Leader only. */
 int co_fn rnode_add(struct rnode *node, uint64_t id, const char *uri); /* as a spare */
 int co_fn rnode_promote(struct rnode *node, uint64_t id); /* to voter, when it caught up */

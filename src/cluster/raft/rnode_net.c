@@ -209,6 +209,28 @@ defer(struct rnode *node, uint64_t from, const struct raft_message *msg)
 	node->deferred_nr++;
 }
 
+static bool
+is_member(const struct rnode *node, uint64_t id)
+{
+	for (unsigned i = 0; i < node->raft.configuration.n; i++)
+		if (node->raft.configuration.servers[i].id == id)
+			return true;
+	return false;
+}
+
+/* The sender of an envelope is at the address that it names. */
+static struct rnode_peer *
+peer_heard(struct rnode *node, const struct rcodec_env *env)
+{
+	struct rnode_peer *peer = rnode_peer_of(node, env->from, env->addr);
+
+	if (peer != NULL && strcmp(peer->uri, env->addr) != 0) {
+		log_note("replica %llu is now at %s", (unsigned long long)env->from, env->addr);
+		strcpy(peer->uri, env->addr);
+	}
+	return peer;
+}
+
 static int
 handle_messages(struct rnode *node, struct rnode_in *in)
 {
@@ -222,19 +244,22 @@ handle_messages(struct rnode *node, struct rnode_in *in)
 	rc = rcodec_env_get(&rd, &env);
 	if (rc != 0)
 		return rc;
-	if (!same_group(node, env.group) || env.to != rlog_ident(node->log)->id ||
-	    env.from == env.to)
+	if (!same_group(node, env.group) || env.from == rnode_id(node))
+		return -DER_NOTREPLICA;
+	if (env.to == 0 && env.msg_nr == 0 && in->waiting) { /* rnode_greet() */
+		if (is_member(node, env.from))
+			peer_heard(node, &env);
+		in->asker = env.from;
+		return codec_rd_end(&rd);
+	}
+	if (env.to != rnode_id(node))
 		return -DER_NOTREPLICA;
 	if (in->sent_ns != 0 && env.from != in->from)
 		return -DER_PROTO;
 	in->asker = env.from;
-	peer = rnode_peer_of(node, env.from, env.addr);
+	peer = peer_heard(node, &env);
 	if (peer == NULL)
 		return -DER_NOMEM;
-	if (strcmp(peer->uri, env.addr) != 0) {
-		log_note("replica %llu is now at %s", (unsigned long long)env.from, env.addr);
-		strcpy(peer->uri, env.addr);
-	}
 	for (i = 0; i < env.msg_nr; i++) {
 		struct raft_message msg;
 
@@ -701,6 +726,84 @@ rnode_net_kick_confirm(struct rnode *node)
 		peer->confirming = true;
 		node->coroutine_nr++;
 	}
+}
+
+/* --- replicas at other addresses ------------------------------------------------------------- */
+
+static void
+greeting_answered(struct rnode *node, const struct rpc_call *call)
+{
+	struct rcodec_env env;
+	struct codec_rd rd;
+
+	codec_rd_init(&rd, call->reply, call->reply_len);
+	if (!node->closing && codec_rd_u8(&rd) == RCODEC_INLINE && rcodec_env_get(&rd, &env) == 0 &&
+	    same_group(node, env.group) && env.from != rnode_id(node) && is_member(node, env.from))
+		peer_heard(node, &env);
+}
+
+/* arg is a peer with id 0, which is in the list only so that its call can be cancelled. */
+static void co_fn
+greet(void *arg)
+{
+	struct rnode_peer *stranger = arg;
+	struct rnode *node = stranger->node;
+	struct rpc_call call = {0};
+	struct rcodec_env env;
+	struct codec_wr body;
+	struct iovec iov;
+
+	env_of(node, 0, 0, &env);
+	codec_wr_init(&body, RPC_INLINE_MAX);
+	codec_wr_u8(&body, RCODEC_INLINE);
+	rcodec_env_put(&body, &env);
+	iov = (struct iovec){.iov_base = body.base, .iov_len = body.len};
+	if (!node->closing && codec_wr_err(&body) == 0 &&
+	    call_peer(node, stranger, &stranger->send_call, &iov, RNODE_CALL_MS, &call) == 0)
+		greeting_answered(node, &call);
+	rpc_call_fini(&call);
+	codec_wr_fini(&body);
+	list_del(&stranger->link);
+	free(stranger);
+	rnode_coroutine_end(node);
+}
+
+static bool
+is_known_address(const struct rnode *node, const char *uri)
+{
+	struct rnode_server servers[RNODE_SERVERS_MAX];
+	uint32_t nr = rnode_servers(node, servers);
+	struct list *pos;
+
+	for (uint32_t i = 0; i < nr; i++)
+		if (strcmp(servers[i].uri, uri) == 0)
+			return true;
+	list_for_each (pos, &node->peers) {
+		const struct rnode_peer *peer = list_entry(pos, struct rnode_peer, link);
+
+		if (peer->id == 0 && strcmp(peer->uri, uri) == 0)
+			return true;
+	}
+	return false;
+}
+
+void
+rnode_greet(struct rnode *node, const char *uri)
+{
+	struct rnode_peer *stranger;
+
+	if (node->closing || node->raft.configuration.n < 2 || strlen(uri) >= RPC_URI_MAX ||
+	    is_known_address(node, uri) || (stranger = mem_new(struct rnode_peer)) == NULL)
+		return;
+	stranger->node = node;
+	strcpy(stranger->uri, uri);
+	list_init(&stranger->queue);
+	if (co_spawn(node->xs, greet, stranger) != 0) {
+		free(stranger);
+		return;
+	}
+	list_push_back(&node->peers, &stranger->link);
+	node->coroutine_nr++;
 }
 
 /* --- start and stop -------------------------------------------------------------------------- */

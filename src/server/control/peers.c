@@ -16,29 +16,166 @@
 #include "server/control/certs/identity.h"
 #include "server/control/peers.h"
 
-enum { ASK_MS = 1000, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 2000, QUIET_MS = 60000 };
+enum {
+	ASK_MS = 1000,
+	PAUSE_MIN_MS = 50,
+	PAUSE_MAX_MS = 500,
+	PAUSE_CROWDED_MS = 4000,
+	CROWD_NR = 32, /* callers at which a server asks them to call less often */
+	LISTEN_MS = ASK_MS + PAUSE_MAX_MS + 100,
+	CALLER_FRESH_MS = 3 * PAUSE_CROWDED_MS,
+	CALLERS_KEPT = 4096,
+	QUIET_MS = 60000,
+};
 
 struct peers {
 	const struct server_conf *conf;
 	json_t *listed; /* mgmt_svc_replicas without this server */
 	bool first;
+	bool alone; /* nothing in the configuration suggests other servers */
+	uint64_t since_ms;
+	json_t *(*describe)(void *arg);
+	void *describe_arg;
 	pthread_t thread;
 
 	pthread_mutex_t lock; /* all below */
 	pthread_cond_t changed;
 	json_t *servers;
+	json_t *callers; /* by address: the last question of each that belongs to a system */
 	struct peers_view known;
+	bool crowded;
 	bool ending;
 	void (*found)(const struct peers_view *view, void *arg);
 	void *found_arg;
 };
+
+static uint64_t
+now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
+}
+
+/* Add up to max_nr of a JSON array to a list of PEERS_URI_MAX addresses. */
+static void
+uris_add(char list[][RPC_URI_MAX], uint32_t *nr, const json_t *uris, size_t max_nr)
+{
+	for (size_t i = 0; i < json_array_size(uris) && i < max_nr && *nr < PEERS_URI_MAX; i++) {
+		const char *uri = json_string_value(json_array_get(uris, i));
+		uint32_t k = 0;
+
+		while (uri != NULL && k < *nr && strcmp(list[k], uri) != 0)
+			k++;
+		if (uri != NULL && k == *nr)
+			snprintf(list[(*nr)++], RPC_URI_MAX, "%s", uri);
+	}
+}
+
+/* Two engines of each server, so that the list spans several, and all replicas. */
+static void
+engines_add(struct peers_view *view, const json_t *server)
+{
+	uris_add(view->uris, &view->nr, json_object_get(server, "uris"), 2);
+	uris_add(view->replicas, &view->replica_nr, json_object_get(server, "replicas"), SIZE_MAX);
+}
+
+static json_t *
+self_of(const struct peers *peers)
+{
+	const struct identity *id = peers->conf->identity;
+	json_t *self = peers->describe != NULL ? peers->describe(peers->describe_arg) : json_object();
+
+	json_object_set_new(self, "system", json_string(peers->conf->name));
+	json_object_set_new(self, "key_check", json_string(id != NULL ? id->key_check : ""));
+	return self;
+}
+
+/* --- being asked --- */
+
+/* Returns how many have called lately. */
+static uint32_t
+callers_add_locked(const struct peers *peers, struct peers_view *view)
+{
+	uint32_t fresh_nr = 0;
+	const char *addr;
+	json_t *caller;
+
+	json_object_foreach(peers->callers, addr, caller)
+	{
+		uint64_t at_ms = json_integer_value(json_object_get(caller, "at_ms"));
+
+		if (view->member[0] == '\0')
+			snprintf(view->member, sizeof(view->member), "%s", addr);
+		if (now_ms() - at_ms > CALLER_FRESH_MS)
+			continue;
+		engines_add(view, caller);
+		fresh_nr++;
+	}
+	return fresh_nr;
+}
+
+static void
+caller_note_locked(struct peers *peers, const json_t *self, const json_t *question)
+{
+	const char *addr = json_string_value(json_object_get(question, "addr"));
+	json_t *caller;
+
+	if (addr == NULL ||
+	    json_equal(json_object_get(question, "addr"), json_object_get(self, "addr")) ||
+	    !json_equal(json_object_get(question, "system"), json_object_get(self, "system")))
+		return;
+	json_object_del(peers->callers, addr);
+	if (!json_is_true(json_object_get(question, "member")) ||
+	    json_object_size(peers->callers) >= CALLERS_KEPT)
+		return;
+	caller = json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
+		     ? json_deep_copy(question)
+		     : json_object();
+	json_object_set_new(caller, "at_ms", json_integer((json_int_t)now_ms()));
+	json_object_set_new(peers->callers, addr, caller);
+}
+
+json_t *
+peers_answer(struct peers *peers, const json_t *question)
+{
+	json_t *self = self_of(peers), *replicas = json_array();
+	struct peers_view view = {.nr = 0};
+	bool crowded;
+
+	engines_add(&view, self);
+	pthread_mutex_lock(&peers->lock);
+	caller_note_locked(peers, self, question);
+	crowded = callers_add_locked(peers, &view) >= CROWD_NR;
+	pthread_mutex_unlock(&peers->lock);
+	for (uint32_t i = 0; i < view.replica_nr; i++)
+		json_array_append_new(replicas, json_string(view.replicas[i]));
+	json_object_set_new(self, "replicas", replicas);
+	json_object_set_new(self, "crowded", json_boolean(crowded));
+	return self;
+}
+
+void
+peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg)
+{
+	peers->describe = describe;
+	peers->describe_arg = arg;
+}
+
+uint32_t
+peers_listen_ms(const struct peers *peers)
+{
+	uint64_t age_ms = now_ms() - peers->since_ms;
+
+	return peers->alone || age_ms >= LISTEN_MS ? 0 : (uint32_t)(LISTEN_MS - age_ms);
+}
 
 /* --- asking --- */
 
 static void
 answer_take(const struct peers *peers, const struct http_answer *a, struct peers_view *known)
 {
-	const json_t *uris = json_object_get(a->response, "uris");
 	const char *check = json_string_value(json_object_get(a->response, "key_check"));
 	const struct identity *id = peers->conf->identity;
 
@@ -63,13 +200,7 @@ answer_take(const struct peers *peers, const struct http_answer *a, struct peers
 		    peers->conf->transport_config->key, a->host);
 		return;
 	}
-	/* two of each server, so that the list spans several */
-	for (size_t i = 0; i < 2 && known->nr < PEERS_URI_MAX; i++) {
-		const char *uri = json_string_value(json_array_get(uris, i));
-
-		if (uri != NULL)
-			snprintf(known->uris[known->nr++], RPC_URI_MAX, "%s", uri);
-	}
+	engines_add(known, a->response);
 }
 
 void
@@ -78,6 +209,8 @@ peers_ask(struct peers *peers)
 	json_t *hosts = json_deep_copy(peers->listed), *servers = peers_servers(peers);
 	struct peers_view known = {.nr = 0};
 	struct http_answer *answers;
+	json_t *self = self_of(peers);
+	bool crowded = false;
 	size_t nr;
 
 	json_array_extend(hosts, servers);
@@ -87,15 +220,19 @@ peers_ask(struct peers *peers)
 	if (answers != NULL) {
 		for (size_t i = 0; i < nr; i++)
 			answers[i].host = json_string_value(json_array_get(hosts, i));
-		http_call(answers, nr, *peers->conf->port, "server-engines", NULL, ASK_MS);
+		http_call(answers, nr, *peers->conf->port, "server-engines", self, ASK_MS);
 		for (size_t i = 0; i < nr; i++) {
 			answer_take(peers, &answers[i], &known);
+			crowded |= json_is_true(json_object_get(answers[i].response, "crowded"));
 			json_decref(answers[i].response);
 		}
-		pthread_mutex_lock(&peers->lock);
-		peers->known = known;
-		pthread_mutex_unlock(&peers->lock);
 	}
+	uris_add(known.replicas, &known.replica_nr, json_object_get(self, "replicas"), SIZE_MAX);
+	pthread_mutex_lock(&peers->lock);
+	peers->known = known;
+	peers->crowded = crowded;
+	pthread_mutex_unlock(&peers->lock);
+	json_decref(self);
 	free(answers);
 	json_decref(hosts);
 }
@@ -132,11 +269,11 @@ search(void *arg)
 		pthread_mutex_unlock(&peers->lock);
 		peers_ask(peers);
 		peers_view(peers, &known);
-		if (known.nr > 0)
+		if (known.nr + known.replica_nr > 0)
 			found(&known, found_arg);
 		pthread_mutex_lock(&peers->lock);
 		if (!peers->ending)
-			pause_locked(peers, pause_ms);
+			pause_locked(peers, peers->crowded ? PAUSE_CROWDED_MS : pause_ms);
 		pause_ms = pause_ms * 2 < PAUSE_MAX_MS ? pause_ms * 2 : PAUSE_MAX_MS;
 	}
 	pthread_mutex_unlock(&peers->lock);
@@ -168,6 +305,7 @@ peers_view(struct peers *peers, struct peers_view *ret_view)
 {
 	pthread_mutex_lock(&peers->lock);
 	*ret_view = peers->known;
+	callers_add_locked(peers, ret_view);
 	pthread_mutex_unlock(&peers->lock);
 }
 
@@ -222,6 +360,8 @@ list_sort(struct peers *peers)
 		if (relations[i] == THIS_HOST_AND_PORT)
 			self = THIS_HOST_AND_PORT;
 	}
+	peers->alone = conf->control_iface == NULL && nr <= 1 &&
+		       (nr == 0 || strchr(conf->mgmt_svc_replicas[0], ':') == NULL);
 	peers->first = nr == 0 || relations[0] == self;
 	for (unsigned i = 0; i < nr; i++)
 		if (relations[i] != self)
@@ -239,12 +379,15 @@ peers_create(const struct server_conf *conf, struct peers **ret_peers)
 	if (peers == NULL)
 		return -DER_NOMEM;
 	peers->conf = conf;
+	peers->since_ms = now_ms();
 	peers->listed = json_array();
+	peers->callers = json_object();
 	pthread_mutex_init(&peers->lock, NULL);
 	cond_init_monotonic(&peers->changed);
 	if (peers->listed == NULL || list_sort(peers) != 0 ||
 	    pthread_create(&peers->thread, NULL, search, peers) != 0) {
 		json_decref(peers->listed);
+		json_decref(peers->callers);
 		free(peers);
 		return -DER_NOMEM;
 	}
@@ -264,5 +407,6 @@ peers_destroy(struct peers *peers)
 	pthread_join(peers->thread, NULL);
 	json_decref(peers->listed);
 	json_decref(peers->servers);
+	json_decref(peers->callers);
 	free(peers);
 }

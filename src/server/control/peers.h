@@ -3,6 +3,10 @@
  * those that the management service named last. They tell whether a system exists, and at which
  * addresses engines of it run. Any such engine knows where the management service is.
  *
+ * A server that asks also tells about itself. The listed servers thus learn of those that no list
+ * names, and pass on where their replicas are. That is how replicas find each other after a move,
+ * and how a first server with empty storage learns that a system exists.
+ *
  * All functions are for any thread.
  */
 #ifndef SERVER_CONTROL_PEERS_H
@@ -23,6 +27,8 @@ struct peers;
 struct peers_view {
 	char uris[PEERS_URI_MAX][RPC_URI_MAX]; /* of running engines that have a rank */
 	uint32_t nr;
+	char replicas[PEERS_URI_MAX][RPC_URI_MAX]; /* of those with a replica, ours included */
+	uint32_t replica_nr;
 	char member[HOST_TEXT_LEN]; /* one whose storage belongs to a system, or "" */
 	char silent[HOST_TEXT_LEN]; /* one that did not answer, or "" */
 };
@@ -36,6 +42,15 @@ bool peers_first(const struct peers *peers);
 /* Ask all of them now, for a second at most. */
 void peers_ask(struct peers *peers);
 void peers_view(struct peers *peers, struct peers_view *ret_view);
+
+/* For how long others may still call before their silence means that there are none. */
+uint32_t peers_listen_ms(const struct peers *peers);
+
+/* What this server is, for both its questions and its answers: addr, member, uris and replicas.
+ * The function returns a new reference. */
+void peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg);
+/* The answer to a question of another server. */
+json_t *peers_answer(struct peers *peers, const json_t *question);
 
 /* Keep asking, on a thread of its own, and call found() there whenever engines are known. With
  * found NULL it stops; a call that is under way may still finish. */

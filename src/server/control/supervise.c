@@ -54,6 +54,7 @@ struct child {
 	bool may_format; /* under the lock: by an administrator, until the engine has joined */
 	struct format_opts opts; /* likewise */
 	bool began_empty;        /* under the lock: the storage of the process */
+	bool searching;          /* under the lock: it has joined, and lost the service */
 	bool may_form;           /* the process may form a new system */
 	uint32_t end_state;      /* not 0: the process has said that a restart would not help */
 };
@@ -105,6 +106,16 @@ may_form(const struct sup *sup)
 			return false;
 	peers_view(sup->c.peers, &others);
 	return peers_first(sup->c.peers) && others.nr == 0;
+}
+
+/* Have all other servers said that they have no system? */
+static bool
+is_alone(const struct sup *sup)
+{
+	struct peers_view others;
+
+	peers_view(sup->c.peers, &others);
+	return others.member[0] == '\0' && others.silent[0] == '\0';
 }
 
 /* --- starting --- */
@@ -304,8 +315,9 @@ child_start(struct sup *sup, uint32_t idx)
 	/* The key goes ahead of the addresses. If this fails, the engine reports it. */
 	if (id != NULL && write(ms_fds[1], id->system_key.bytes, MAC_KEY_BYTES) != MAC_KEY_BYTES)
 		log_err("engine %u: cannot pass the system key: %s", idx, strerror(errno));
-	c->may_form = idx == 0 && may_form(sup);
+	c->may_form = idx == 0 && may_form(sup) && (!storage_formatted(e->scm_dir) || is_alone(sup));
 	pthread_mutex_lock(&sup->lock);
+	c->searching = false;
 	c->began_empty = !storage_formatted(e->scm_dir);
 	args_fill(sup, idx, fds[1], ms_fds[0], &args);
 	pthread_mutex_unlock(&sup->lock);
@@ -371,6 +383,8 @@ status_line(struct sup *sup, struct child *c, const char *line)
 		if (rank != MGMT_RANK_NONE &&
 		    (state == SYS_ST_JOINED || c->pub.rank == MGMT_RANK_NONE))
 			c->pub.rank = rank;
+	} else if (strncmp(line, "search ", 7) == 0) {
+		c->searching = line[7] == '1';
 	} else if (strcmp(line, "stop") == 0) {
 		c->stop_asked = true;
 		c->pub.state = SYS_ST_STOPPING;
@@ -595,6 +609,25 @@ held_by_others(struct sup *sup, struct child *c, bool allowed)
 	return true;
 }
 
+/* Before the first engine may form a system, the other servers are asked, and those that no list
+ * names get the time to call. That includes storage that was formatted to join, and never did. */
+static bool
+listens_first(struct sup *sup, struct child *c)
+{
+	uint32_t wait_ms = peers_listen_ms(sup->c.peers);
+
+	if (c != sup->children || !peers_first(sup->c.peers) ||
+	    (storage_formatted(c->conf->scm_dir) &&
+	     (c->pub.rank != MGMT_RANK_NONE || storage_has_replica(c->conf->scm_dir))))
+		return false;
+	if (wait_ms > 0 && may_form(sup)) {
+		c->start_at_ms = now_ms() + wait_ms;
+		return true;
+	}
+	peers_ask(sup->c.peers);
+	return false;
+}
+
 /* Storage is formatted only on request. --auto-format does not cover a new device of a formatted
  * engine, which may be another disk that has taken the name of the right one. */
 static bool
@@ -612,12 +645,9 @@ awaits_format(struct sup *sup, uint32_t idx)
 	if (state == STORAGE_INCOMPLETE && !allowed)
 		await_format(sup, c, why);
 	if (state != STORAGE_EMPTY)
-		return state == STORAGE_INCOMPLETE && !allowed;
-	if (allowed || sup->c.auto_format) {
-		if (idx == 0 && peers_first(sup->c.peers))
-			peers_ask(sup->c.peers);
-		return held_by_others(sup, c, allowed);
-	}
+		return (state == STORAGE_INCOMPLETE && !allowed) || listens_first(sup, c);
+	if (allowed || sup->c.auto_format)
+		return listens_first(sup, c) || held_by_others(sup, c, allowed);
 	c->start_at_ms = 0;
 	state_set(sup, c, SYS_ST_AWAIT_FORMAT);
 	log_note("engine %u: %s is not formatted; waiting for 'dmg storage format'", idx,
@@ -651,26 +681,35 @@ start_due(struct sup *sup)
 	}
 }
 
+/* An engine that is ready and has not joined may not know where the management service is. */
+static bool
+is_searching(const struct child *c)
+{
+	return c->ms_fd >= 0 && (c->pub.state == SYS_ST_READY || c->searching);
+}
+
 static void
 offer_uris(const struct peers_view *found, void *arg)
 {
 	struct sup *sup = arg;
 
 	pthread_mutex_lock(&sup->lock);
-	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
-		for (uint32_t i = 0; c->pub.state == SYS_ST_READY && i < found->nr; i++)
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++) {
+		for (uint32_t i = 0; is_searching(c) && i < found->replica_nr; i++)
+			dprintf(c->ms_fd, "%s\n", found->replicas[i]);
+		for (uint32_t i = 0; is_searching(c) && i < found->nr; i++)
 			dprintf(c->ms_fd, "%s\n", found->uris[i]);
+	}
 	pthread_mutex_unlock(&sup->lock);
 }
 
-/* An engine that is ready and has not joined may not know where the management service is. */
 static void
 search_for_waiting(struct sup *sup)
 {
 	bool waiting = false;
 
 	for (uint32_t i = 0; i < sup->nr; i++)
-		waiting |= sup->children[i].pub.state == SYS_ST_READY;
+		waiting |= is_searching(&sup->children[i]);
 	peers_search(sup->c.peers, waiting ? offer_uris : NULL, sup);
 }
 
@@ -792,6 +831,26 @@ sup_run(struct sup *sup, int stop_fd)
 
 /* --- life --- */
 
+static json_t *
+describe(void *arg)
+{
+	struct sup *sup = arg;
+	json_t *uris = json_array(), *replicas = json_array();
+
+	for (uint32_t i = 0; i < sup->nr; i++) {
+		struct sup_engine e;
+
+		sup_snapshot(sup, i, &e);
+		if (e.rank == MGMT_RANK_NONE || e.pid == 0 || e.uri[0] == '\0')
+			continue;
+		json_array_append_new(uris, json_string(e.uri));
+		if (storage_has_replica(sup->children[i].conf->scm_dir))
+			json_array_append_new(replicas, json_string(e.uri));
+	}
+	return json_pack("{s:s,s:b,s:o,s:o}", "addr", sup->c.control_addr, "member",
+			 sup_is_member(sup), "uris", uris, "replicas", replicas);
+}
+
 int
 sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 {
@@ -818,6 +877,7 @@ sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 		sup->children[i].pub.rank = MGMT_RANK_NONE;
 		sup->children[i].pub.state = SYS_ST_STARTING;
 	}
+	peers_on_describe(conf->peers, describe, sup);
 	*ret_sup = sup;
 	return 0;
 }

@@ -401,6 +401,7 @@ learn_there(void *arg)
 
 	if (e->ms == NULL)
 		return 0;
+	mgmt_greet(e->mgmt, l->uri);
 	known = ms_conn_uri_nr(e->ms);
 	ms_conn_set_uris(e->ms, &l->uri, 1);
 	if (ms_conn_uri_nr(e->ms) > known)

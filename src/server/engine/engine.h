@@ -25,7 +25,8 @@
  * On the status descriptor it writes lines: "replica INDEX URI" for each replica of the service,
  * "uri URI" (tag 0) and "incarnation NUMBER" (which the
  * management service tells this process by), once, when it listens, "state STATE RANK" (numbers:
- * enum sys_rank_state; RANK 4294967295 while unknown) at every change, "stop" when the management
+ * enum sys_rank_state; RANK 4294967295 while unknown) at every change, "search 1" and
+ * "search 0" when it has lost and found the management service after joining, "stop" when the
  * service asked it to stop (then it ends with status 0), "error TEXT" before it ends because of
  * one; "state" says AWAIT_FORMAT after that if only 'dmg storage format' can help. SIGTERM ends it
  * cleanly with status 0, and SIGHUP reopens its log file.
@@ -82,6 +83,8 @@ struct engine_conf {
 	/* The engine cannot go on (storage of another system, say); one line for people. It stays
 	 * as it is until engine_stop(). */
 	void (*on_error)(const char *text, void *arg);
+	/* It has not been able to reach the management service for a while, or can again. */
+	void (*on_search)(bool searching, void *arg);
 	void *cb_arg;
 };
 /*
@@ -96,8 +99,8 @@ void engine_hand_over(struct engine *engine);
 /* Finishes requests under way (or ends them when their edges failed), closes pools, joins the
  * threads. */
 void engine_stop(struct engine *engine);
-/* One more address like those of ms_uris, for an engine that is READY. Not from inside a coroutine.
- */
+/* One more address like those of ms_uris, for an engine that is READY or searching. Not from
+ * inside a coroutine. */
 void engine_learn_uri(struct engine *engine, const char *uri);
 const char *engine_uri(const struct engine *engine); /* tag 0 */
 uint64_t engine_incarnation(const struct engine *engine);

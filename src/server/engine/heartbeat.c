@@ -214,6 +214,17 @@ take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 	if (e->conf.on_replicas != NULL && (*ret_changed || atomic_load(&e->lease_until_ns) == 0))
 		e->conf.on_replicas(uris, nr, e->conf.cb_arg);
 	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
+	for (size_t i = 0; i < nr; i++)
+		mgmt_greet(e->mgmt, uris[i]);
+}
+
+/* The service may be at other addresses now, which daos_server can find. */
+static void
+search_set(struct engine *e, bool searching)
+{
+	if (e->searching != searching && e->conf.on_search != NULL && !e->stopping)
+		e->conf.on_search(searching, e->conf.cb_arg);
+	e->searching = searching;
 }
 
 /* From this write on, a release that lacks one of them refuses the storage. */
@@ -431,6 +442,7 @@ beat_once(struct engine *e)
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
 		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);
+	search_set(e, rc != 0);
 	if (rc != 0) {
 		log_every(10000, LOG_LVL_WARN, "no answer to the heartbeat: " ERR_F, ERR_P(rc));
 		life_revive_mgmt(e);

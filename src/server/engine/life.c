@@ -515,8 +515,10 @@ connect_ms(struct engine *e)
 
 	if (e->mgmt != NULL)
 		uris[nr++] = e->uri;
-	for (uint32_t i = 0; i < e->sb->uri_nr; i++)
+	for (uint32_t i = 0; i < e->sb->uri_nr; i++) {
 		uris[nr++] = e->sb->uris[i];
+		mgmt_greet(e->mgmt, e->sb->uris[i]);
+	}
 	rc = ms_conn_create(e->ep, uris, nr, &e->ms);
 	if (rc != 0) {
 		e->ms = NULL;

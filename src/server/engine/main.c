@@ -96,6 +96,12 @@ on_replicas(char *const *uris, size_t nr, void *arg)
 }
 
 static void
+on_search(bool searching, void *arg)
+{
+	status(arg, "search %d", searching);
+}
+
+static void
 on_stop(bool force, void *arg)
 {
 	struct process *p = arg;
@@ -550,6 +556,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.bulk_dir = nvme;
 		o->conf.on_state = on_state;
 		o->conf.on_replicas = on_replicas;
+		o->conf.on_search = on_search;
 		o->conf.on_stop = on_stop;
 		o->conf.on_error = on_error;
 		o->conf.cb_arg = p;

@@ -298,9 +298,12 @@ ms_replica_uris(struct mgmt *mgmt, struct arena *arena, char ***ret_uris, size_t
 	if (uris == NULL)
 		return -DER_NOMEM;
 	for (i = 0; i < nr; i++) {
+		const struct st_rank *rank = state_rank_by_raft_id(mgmt->st, servers[i].id);
+
 		if (servers[i].role != RNODE_VOTER)
 			continue;
-		uris[*ret_nr] = arena_str(arena, servers[i].uri);
+		/* The rank's address changes with sys_version, so that all engines hear of it. */
+		uris[*ret_nr] = arena_str(arena, rank != NULL ? rank->uri : servers[i].uri);
 		if (uris[*ret_nr] == NULL)
 			return -DER_NOMEM;
 		(*ret_nr)++;
@@ -734,6 +737,13 @@ uint64_t
 mgmt_raft_id(const struct mgmt *mgmt)
 {
 	return rnode_id(rdb_node(mgmt->rdb));
+}
+
+void
+mgmt_greet(struct mgmt *mgmt, const char *uri)
+{
+	if (mgmt != NULL)
+		rnode_greet(rdb_node(mgmt->rdb), uri);
 }
 
 bool

@@ -62,6 +62,8 @@ bool mgmt_is_alone(const struct mgmt *mgmt);
 /* The replica that is stored here, and does not run, never starts again. */
 int co_fn mgmt_erase(struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
+/* Another replica may have moved to this address. mgmt may be NULL. */
+void mgmt_greet(struct mgmt *mgmt, const char *uri);
 /* The replica ended by itself (its disk failed): stop it. */
 bool mgmt_failed(const struct mgmt *mgmt);
 

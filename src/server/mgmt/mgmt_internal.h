@@ -201,6 +201,13 @@ int ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool,
 			    const char *program, const char *machine, const Mgmt__Release *release);
 int co_fn svc_upgrade(struct mgmt *mgmt, struct ms_req *req);
 
+/* --- moved.c --------------------------------------------------------------------------------- */
+/* The join request as it is to be committed. rank: the one that joins, or NULL for a new one. */
+int ms_join_body(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
+		 ProtobufCBinaryData *ret_body);
+/* Would requests for another rank arrive at this one? */
+bool ms_address_taken(const struct mgmt *mgmt, const struct st_rank *rank);
+
 /* --- revoke.c -------------------------------------------------------------------------------- */
 /* After a command with `revoke`: returns when no engine accepts the old capabilities. cont NULL: of
  * the whole pool. */

@@ -21,7 +21,6 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
-#include "server/control/certs/identity.h"
 #include "server/control/health/health.h"
 
 static json_t *
@@ -145,18 +144,7 @@ servers_remember(struct peers *peers, const Mgmt__SystemQueryRep *rep)
 int
 do_server_engines(struct call *call)
 {
-	const struct identity *id = call->api->c.conf->identity;
-	json_t *uris = json_array();
-
-	for (uint32_t i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
-		struct sup_engine e;
-
-		sup_snapshot(call->api->c.sup, i, &e);
-		if (e.rank != MGMT_RANK_NONE && e.pid != 0 && e.uri[0] != '\0')
-			json_array_append_new(uris, json_string(e.uri));
-	}
-	call->response = json_pack("{s:b,s:o,s:s}", "member", sup_is_member(call->api->c.sup),
-				   "uris", uris, "key_check", id != NULL ? id->key_check : "");
+	call->response = peers_answer(call->api->c.peers, call->req);
 	return 0;
 }
 

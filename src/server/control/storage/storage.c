@@ -37,6 +37,15 @@ storage_formatted(const char *dir)
 	return found;
 }
 
+bool
+storage_has_replica(const char *dir)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/ms.meta", dir);
+	return access(path, F_OK) == 0;
+}
+
 /* --- the set --- */
 
 /* Zero if there is none. */

@@ -16,6 +16,8 @@ int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
 
 /* Has an engine stored anything in this directory? */
 bool storage_formatted(const char *dir);
+/* Is a replica of the management service among it? */
+bool storage_has_replica(const char *dir);
 
 enum storage_state {
 	STORAGE_READY,

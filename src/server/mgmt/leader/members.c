@@ -115,7 +115,9 @@ candidate(struct mgmt *mgmt)
 	for (i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
 
-		if (rank->raft_id != 0 || !ms_rank_alive(mgmt, rank))
+		/* Until a rank has been heard, another engine may be at its address. */
+		if (rank->raft_id != 0 || !ms_rank_alive(mgmt, rank) ||
+		    ms_beat(mgmt, rank->rank, false)->seen_ns == 0)
 			continue;
 		if (!domain_used(mgmt, rank->fault_domain))
 			return rank;

@@ -354,12 +354,14 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
 	if (b != NULL && b->going)
 		return -DER_AGAIN;
+	if (rank != NULL && rank->incarnation == msg->incarnation && ms_address_taken(mgmt, rank))
+		return -DER_AGAIN;
 	was_down = rank != NULL && state_rank_is_down(mgmt->st, rank->rank);
 	if (was_down || join_is_news(rank, msg)) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
-		cmd.req.data = (uint8_t *)req->body;
-		cmd.req.len = req->body_len;
-		rc = ms_commit(mgmt, &cmd, NULL);
+		rc = ms_join_body(mgmt, req, rank, &cmd.req);
+		if (rc == 0)
+			rc = ms_commit(mgmt, &cmd, NULL);
 		if (rc != 0) {
 			log_warn("%s may not join as rank %d: " ERR_F, msg->uri, (int)msg->rank,
 				 ERR_P(rc));
@@ -375,6 +377,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (!is_known)
 		ms_marks_forget(mgmt, rank->rank);
+	if (ms_address_taken(mgmt, rank)) /* its address is on record, so that two can swap theirs */
+		return -DER_AGAIN;
 	if (ms_snap_blocks(mgmt, rank->rank, true)) /* begun meanwhile */
 		return -DER_AGAIN;
 	b = ms_beat(mgmt, rank->rank, true);
