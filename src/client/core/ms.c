@@ -533,8 +533,10 @@ ms_call_cancelable(struct ms_conn *conn, uint32_t opc, const ProtobufCMessage *r
 			   attempt_deadline(conn, opc, round, deadline_ns), handle, &rc, &hinted))
 			return rc;
 		now = xs_now_ns(co_xs());
-		if (deadline_ns != 0 && now >= deadline_ns)
+		if (deadline_ns != 0 && now >= deadline_ns) {
+			conn_look_elsewhere(conn); /* a round may take longer than any one call */
 			return -DER_TIMEDOUT;
+		}
 		if (hinted && conn->leader != idx && ++hop_nr < HOP_NR_MAX)
 			continue;
 		if (conn->leader == MS_NO_LEADER && tried_nr < conn->addr_nr)

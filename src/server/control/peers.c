@@ -85,7 +85,8 @@ static json_t *
 self_of(const struct peers *peers)
 {
 	const struct identity *id = peers->conf->identity;
-	json_t *self = peers->describe != NULL ? peers->describe(peers->describe_arg) : json_object();
+	json_t *self =
+	    peers->describe != NULL ? peers->describe(peers->describe_arg) : json_object();
 
 	json_object_set_new(self, "system", json_string(peers->conf->name));
 	json_object_set_new(self, "key_check", json_string(id != NULL ? id->key_check : ""));
@@ -130,9 +131,10 @@ caller_note_locked(struct peers *peers, const json_t *self, const json_t *questi
 	if (!json_is_true(json_object_get(question, "member")) ||
 	    json_object_size(peers->callers) >= CALLERS_KEPT)
 		return;
-	caller = json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
-		     ? json_deep_copy(question)
-		     : json_object();
+	caller =
+	    json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
+		? json_deep_copy(question)
+		: json_object();
 	json_object_set_new(caller, "at_ms", json_integer((json_int_t)now_ms()));
 	json_object_set_new(peers->callers, addr, caller);
 }

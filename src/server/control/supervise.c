@@ -315,7 +315,8 @@ child_start(struct sup *sup, uint32_t idx)
 	/* The key goes ahead of the addresses. If this fails, the engine reports it. */
 	if (id != NULL && write(ms_fds[1], id->system_key.bytes, MAC_KEY_BYTES) != MAC_KEY_BYTES)
 		log_err("engine %u: cannot pass the system key: %s", idx, strerror(errno));
-	c->may_form = idx == 0 && may_form(sup) && (!storage_formatted(e->scm_dir) || is_alone(sup));
+	c->may_form =
+	    idx == 0 && may_form(sup) && (!storage_formatted(e->scm_dir) || is_alone(sup));
 	pthread_mutex_lock(&sup->lock);
 	c->searching = false;
 	c->began_empty = !storage_formatted(e->scm_dir);

@@ -377,7 +377,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (!is_known)
 		ms_marks_forget(mgmt, rank->rank);
-	if (ms_address_taken(mgmt, rank)) /* its address is on record, so that two can swap theirs */
+	if (ms_address_taken(mgmt,
+			     rank)) /* its address is on record, so that two can swap theirs */
 		return -DER_AGAIN;
 	if (ms_snap_blocks(mgmt, rank->rank, true)) /* begun meanwhile */
 		return -DER_AGAIN;
