@@ -84,6 +84,8 @@ enum {
 #define ROLLING_RESTART_ATTR "rolling_restart"
 enum { ROLLING_RESTART_S = 600 };
 
+enum { UNREACHED_MAX = 16 }; /* in one heartbeat, which must stay smaller than a frame */
+
 #define MGMT_RANK_NONE UINT32_MAX
 #define LEASE_MS       3000
 #define HEARTBEAT_MS   500

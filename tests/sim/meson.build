@@ -1,5 +1,5 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/findings.c', 'harness/stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -19,6 +19,8 @@ test('sim_disks',
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_devices',
   executable('test_sim_devices', 'scenarios/test_devices.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
@@ -103,7 +105,7 @@ opc_names = custom_target('opc_names',
   command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 
 test_sim_storm = executable('test_sim_storm',
-  'workloads/churn.c', 'harness/faults.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
+  'workloads/churn.c', 'harness/faults.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
   'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', 'workloads/workload.c', opc_names,
   c_args: searching_args, link_with: sim_dfs_lib,

@@ -232,10 +232,26 @@ sim_net_cut(struct sim_net *sn, uint32_t from, uint32_t to, bool cut)
 	return sim_net_set_link(sn, from, to, &link);
 }
 
+int
+sim_net_narrow(struct sim_net *sn, uint32_t from, uint32_t to, uint32_t max_bytes)
+{
+	struct sim_link link = *link_of(sn, from, to);
+
+	link.max_bytes = max_bytes;
+	return sim_net_set_link(sn, from, to, &link);
+}
+
+static bool
+too_large(const struct sim_link *link, uint64_t bytes)
+{
+	return link->max_bytes != 0 && bytes > link->max_bytes;
+}
+
 static int
 link_mend(struct hnode *n, void *arg)
 {
 	container_of(n, struct link_node, node)->link.cut = false;
+	container_of(n, struct link_node, node)->link.max_bytes = 0;
 	return 0;
 }
 
@@ -250,6 +266,7 @@ void
 sim_net_heal(struct sim_net *sn)
 {
 	sn->link.cut = false;
+	sn->link.max_bytes = 0;
 	(void)htable_walk(&sn->links, link_mend, NULL);
 }
 
@@ -478,7 +495,9 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 	struct sim_ep *from;
 	int rc = 0;
 
-	if (there->cut || back->cut || sim_chance(sn->sim, there->loss)) {
+	if (there->cut || back->cut ||
+	    too_large(f->rma->put ? there : back, iov_total(f->rma->iov, (int)f->rma->iov_nr)) ||
+	    sim_chance(sn->sim, there->loss)) {
 		if (f->unconfirmed)
 			rma_end(f, NULL, 0);
 		else
@@ -764,7 +783,7 @@ sim_send(struct fab_ep *fep, struct fab_peer *peer, struct fab_tx *tx)
 	msg.event = SIM_NET_SENT;
 	tell_message(ep->sn, &msg);
 	if ((ep->sn->lose_if != NULL && ep->sn->lose_if(&msg, ep->sn->lose_if_arg)) ||
-	    (link->loss > 0 && sim_chance(ep->sn->sim, link->loss))) {
+	    too_large(link, tx->len) || (link->loss > 0 && sim_chance(ep->sn->sim, link->loss))) {
 		ep->sn->stats.lost_nr++;
 		msg.event = SIM_NET_LOST;
 		tell_message(ep->sn, &msg);

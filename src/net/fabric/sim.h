@@ -28,6 +28,7 @@ struct sim_link {
 	double reorder;        /* … may be overtaken by later ones */
 	uint64_t reorder_ns;   /* and is late by at most this */
 	bool cut;              /* nothing passes */
+	uint32_t max_bytes;    /* larger messages vanish, and larger transfers wait; 0 = no limit */
 	double flip;           /* chance that one bit of a message or transfer arrives wrong */
 };
 extern const struct sim_link sim_link_default;
@@ -37,7 +38,9 @@ extern const struct sim_link sim_link_default;
 int sim_net_set_link(struct sim_net *sn, uint32_t from, uint32_t to, const struct sim_link *link);
 /* Cut or mend one direction, leaving the rest of the link as it is. */
 int sim_net_cut(struct sim_net *sn, uint32_t from, uint32_t to, bool cut);
-/* Mend every link. Loss, delays and so on stay. */
+/* The same for its max_bytes. */
+int sim_net_narrow(struct sim_net *sn, uint32_t from, uint32_t to, uint32_t max_bytes);
+/* Mend every link that is cut or narrow. Loss, delays and so on stay. */
 void sim_net_heal(struct sim_net *sn);
 
 /*

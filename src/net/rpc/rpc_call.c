@@ -159,6 +159,8 @@ rpc_call_end(struct rpc_call_state *st, int rc)
 		return;
 	slot_give(st->ep, st->id);
 	list_del(&st->peer_link);
+	if (rc == -DER_UNREACH || rc == -DER_TIMEDOUT)
+		rpc_peer_doubted(st->peer);
 	st->rc = rc;
 	st->done = true;
 	co_wake(st->waiter);

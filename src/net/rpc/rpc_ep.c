@@ -107,9 +107,23 @@ rpc_ep_set_stuck(struct rpc_ep *ep, bool stuck)
 	ep->stuck = stuck;
 }
 
+void
+rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag)
+{
+	ep->stuck_flag = flag;
+}
+
+void
+rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg)
+{
+	ep->on_doubt = fn;
+	ep->doubt_arg = arg;
+}
+
 static void
 ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 {
+	bool stuck = peer->ep->stuck || (peer->ep->stuck_flag != NULL && *peer->ep->stuck_flag);
 	struct wire_frame pong = {.type = WIRE_PONG, .id = ping->id};
 	uint64_t ids[WIRE_IDS_MAX];
 	struct iovec body = {.iov_base = ids};
@@ -118,7 +132,7 @@ ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 
 	for (i = 0; i < ping->body_len / 8; i++) {
 		id = wire_frame_id_at(ping, i);
-		if (peer->ep->stuck || !rpc_serve_knows(peer, id))
+		if (stuck || !rpc_serve_knows(peer, id))
 			ids[nr++] = htole64(id);
 	}
 	body.iov_len = nr * sizeof(ids[0]);

@@ -82,7 +82,10 @@ struct rpc_ep {
 	uint64_t inc; /* this endpoint's incarnation */
 	bool accept_calls;
 	bool closing;
-	bool stuck; /* rpc_stuck.h */
+	bool stuck; /* rpc_stuck.h, like the next three */
+	const _Atomic bool *stuck_flag;
+	void (*on_doubt)(const char *uri, void *arg);
+	void *doubt_arg;
 	uint32_t fork_gen;
 	const char *addr; /* uri without the provider */
 	uint32_t addr_len;
@@ -247,6 +250,7 @@ int rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const 
 		   uint32_t body_nr);
 /* An empty ping, whose answer brings the peer's incarnation and proof. */
 void rpc_peer_greet(struct rpc_peer *peer);
+void rpc_peer_doubted(const struct rpc_peer *peer);
 void rpc_peer_heard(struct rpc_peer *peer);
 /* Something went wrong on the way to the peer: find out now whether it is there. */
 void rpc_peer_suspect(struct rpc_peer *peer);

@@ -495,6 +495,13 @@ rpc_peer_greet(struct rpc_peer *peer)
 }
 
 void
+rpc_peer_doubted(const struct rpc_peer *peer)
+{
+	if (peer->ep->on_doubt != NULL)
+		peer->ep->on_doubt(peer->uri, peer->ep->doubt_arg);
+}
+
+void
 rpc_peer_heard(struct rpc_peer *peer)
 {
 	peer->heard_ns = xs_now_ns(peer->ep->xs);
@@ -629,6 +636,8 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 	if (ping_ns < peer->ping_ns + RPC_PING_EVERY_NS && !(hasty && peer->ping_silent_ns == 0))
 		ping_ns = peer->ping_ns + RPC_PING_EVERY_NS;
 	if (peer->ping_now || now >= ping_ns) {
+		if (now - oldest->sent_ns >= RPC_PING_EVERY_NS)
+			rpc_peer_doubted(peer);
 		peer_ping(peer, now);
 		ping_ns = now + earlier(RPC_PING_EVERY_NS, dead_ns);
 	}

@@ -7,5 +7,11 @@
 /* While this is set, the endpoint tells callers who ping that their requests are lost. Their calls
  * then fail with -DER_UNREACH, and the handlers go on. */
 void rpc_ep_set_stuck(struct rpc_ep *ep, bool stuck);
+/* The same while *flag is set, which any thread may do. */
+void rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag);
+
+/* The caller's side. fn is told of a peer when a call to it has ended without a reply, and each
+ * second while one waits. fn must not call anything here. */
+void rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg);
 
 #endif

@@ -67,7 +67,7 @@ struct target {
 	struct co_future agg_done;
 };
 
-enum { ENGINE_DESTROYED_NR = 64 };
+enum { ENGINE_DESTROYED_NR = 64, ENGINE_DOUBT_NR = 16 };
 
 struct engine {
 	struct engine_conf conf; /* its strings are copies */
@@ -92,7 +92,9 @@ struct engine {
 	_Atomic bool ending;            /* as stopping */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
-	_Atomic uint64_t features; /* engine_features() */
+	_Atomic bool barred;                      /* by the service, for failing probes */
+	_Atomic uint64_t doubts[ENGINE_DOUBT_NR]; /* written by targets: whom reach.c is to probe */
+	_Atomic uint64_t features;                /* engine_features() */
 
 	/* system xstream only */
 	struct superblock *sb;
@@ -100,6 +102,8 @@ struct engine {
 	struct mgmt *mgmt;       /* NULL: no replica here */
 	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */
 	struct mgmt_hints hints; /* where else to ask */
+	struct reach *reach;
+	uint64_t bar_id; /* while it is barred: as in Mgmt.JoinReq */
 	uint64_t incarnation;
 	uint64_t sys_version;
 	struct pool_map **maps; /* maps.c */
@@ -148,6 +152,9 @@ engine_features(const struct engine *e)
 /* --- target.c --- */
 int target_open(struct target *t); /* on its xstream */
 int co_fn target_close(struct target *t);
+
+/* --- reach.c --- */
+void target_reach_open(struct target *t);
 
 /* --- scrub.c --- */
 /* A pool was opened or its settings changed: begin scrubbing if they ask for it. */

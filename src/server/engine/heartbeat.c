@@ -317,10 +317,13 @@ join_once(struct engine *e)
 	if (!uuid_is_null(e->sb->system_uuid))
 		req.system_uuid = msg_uuid(e->sb->system_uuid);
 	req.replace = e->conf.replace && e->sb->rank == MGMT_RANK_NONE;
+	req.n_unreached = life_reach_report(e, &req.unreached);
+	req.bar_id = e->bar_id;
 	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
 	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
 	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
 		     xs_now_ns(e->sys) + JOIN_MS * 1000000ull);
+	life_reach_joined(e, rc);
 	if (rc == 0)
 		rc = take_join(e, (const Mgmt__JoinRep *)rep, sent_ns);
 	if (rep != NULL)
@@ -358,7 +361,12 @@ life_join(struct engine *e)
 			continue;
 		if (life_refused(e, rc))
 			return false;
-		if (!e->stopping)
+		if (rc == -DER_OOG)
+			log_every(
+			    60000, LOG_LVL_ERR,
+			    "this rank is out of service, because other ranks cannot work with "
+			    "it; 'dmg system query' says why");
+		else if (!e->stopping)
 			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
 				  ERR_P(rc));
 		life_revive_mgmt(e);
@@ -383,6 +391,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	bool changed = false;
 	int rc;
 
+	life_reach_take(e, rep);
 	if (rep->rejoin)
 		return BEAT_REJOIN;
 	life_take_time(e, rep->time, sent_ns);
@@ -433,6 +442,7 @@ beat_once(struct engine *e)
 	req.rank = e->sb->rank;
 	req.incarnation = e->incarnation;
 	req.sys_version = e->sys_version;
+	req.n_unreached = life_reach_report(e, &req.unreached);
 	req.no_lease = atomic_load(&e->lease_until_ns) <= sent_ns;
 	life_clock_report(e, &clock);
 	req.clock = &clock;

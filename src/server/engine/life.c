@@ -552,6 +552,8 @@ boot(struct engine *e)
 		rc = life_note_stored(e);
 	if (rc == 0)
 		rc = engine_helper(e, life_watch_devices, e);
+	if (rc == 0)
+		rc = life_reach_start(e);
 	if (rc != 0)
 		life_fail(e, "the engine cannot start: %s (%d)", err_text(rc), rc);
 	return rc;

@@ -57,6 +57,14 @@ void co_fn life_watch_devices(void *arg);
 /* --- handover.c --- */
 void co_fn life_hand_over(struct engine *e);
 
+/* --- reach.c --- */
+int life_reach_start(struct engine *e);
+/* The probes that fail, for a heartbeat or a join. The list is valid until the next call. */
+size_t life_reach_report(struct engine *e, Mgmt__Unreached ***ret_list);
+void life_reach_take(struct engine *e, const Mgmt__HeartbeatRep *rep);
+/* An attempt to join has ended with rc. */
+void life_reach_joined(struct engine *e, int rc);
+
 /* --- heartbeat.c --- */
 
 bool co_fn life_join(struct engine *e);

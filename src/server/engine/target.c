@@ -722,6 +722,7 @@ target_open(struct target *t)
 		t->ep = NULL;
 		return rc;
 	}
+	target_reach_open(t);
 	rc = dtx_svc_init(&t->dtx, t->ep, t->xs, &t->conts, &dtx_ops, t);
 	if (rc == 0)
 		rc = obj_svc_init(&t->objs, t->ep, &t->conts, &t->dtx, &svc_ops, t);

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "proto/health.pb-c.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
 
 #define MS_PREFIX "ms"
@@ -442,6 +443,7 @@ beats_reset(struct mgmt *mgmt)
 	mgmt->lead_since_ns = now;
 	mgmt->looked_ns = now;
 	mgmt->silent_at_ns = 0;
+	(void)ms_reach(mgmt); /* forgets the bars of an earlier leadership */
 	for (i = 0; i < mgmt->beat_nr; i++) {
 		struct beat *b = &mgmt->beats[i];
 
@@ -559,6 +561,7 @@ mgmt_free(struct mgmt *mgmt)
 {
 	state_destroy(mgmt->st);
 	free(mgmt->bound);
+	ms_reach_forget(mgmt);
 	free(mgmt->beats);
 	ms_map_logs_forget(mgmt);
 	ms_leases_forget(mgmt);

@@ -54,6 +54,8 @@ struct beat {
 	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
 	uint64_t incarnation;           /* ... this one, the last that was heard of */
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
+	bool barred;           /* it gets no lease (leader/reach.c) */
+	bool yielded;          /* barred, and it has ended its lease itself */
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
 	struct rank_clock clock;
@@ -156,6 +158,7 @@ struct mgmt {
 	struct co_mutex members_lock;
 	struct map_log *map_logs; /* map_send.c */
 	uint64_t map_logs_epoch;
+	struct reach *reach;           /* leader/reach.h */
 	struct health_sources *health; /* health/sources.c */
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */

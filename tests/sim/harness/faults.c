@@ -149,6 +149,8 @@ stop_in_order(struct storm *st)
 	freeze(st, idx, false);
 	trace_note(st, "engine %u is stopped", idx);
 	mem_disk_stop_at(st->sc.nodes[idx].disk, 0);
+	if (storm_roll(st, 2) == 0)
+		engine_hand_over(st->sc.nodes[idx].engine);
 	sc_stop(&st->sc, idx);
 	SC_CHECK(sim_now_ns(st->sc.sim) - begin_ns < STOP_SEC * SC_SEC);
 	st->restart_ns[idx] = sim_now_ns(st->sc.sim) + storm_roll(st, 2 * SC_SEC);
@@ -204,6 +206,28 @@ cut_both_ways(struct storm *st)
 	SC_RC(sim_net_cut(st->sc.sn, idx, other, true));
 	SC_RC(sim_net_cut(st->sc.sn, other, idx, true));
 	cut_for_a_while(st);
+}
+
+/* Long enough for the service to take a rank out. */
+static void
+spoil_link(struct storm *st, void (*begin)(struct storm *st))
+{
+	if (st->mend_ns != 0)
+		return;
+	begin(st);
+	st->mend_ns = sim_now_ns(st->sc.sim) + storm_roll(st, 12 * SC_SEC);
+}
+
+static void
+sever(struct storm *st)
+{
+	spoil_link(st, lasting_one_way);
+}
+
+static void
+narrow(struct storm *st)
+{
+	spoil_link(st, lasting_narrow);
 }
 
 /* One engine sees nobody, but for one other or a client now and then. */
@@ -665,6 +689,12 @@ const struct fault fault_atlas[] = {
      "shapes with rd_fac: an engine comes back with a copy of its disk that is at least 4 s old, "
      "when nobody is away; I/O returns and health tells of it meanwhile; only beside mild faults",
      storage_past, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+    {"severed", "one direction between two engines, for up to 12 s or until I/O has returned",
+     sever, 0},
+    {"narrow",
+     "messages and transfers above 1.4 to 9 kB are lost between two engines, or on all links of "
+     "one, for up to 12 s or until I/O has returned",
+     narrow, 0},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 

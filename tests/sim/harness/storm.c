@@ -285,6 +285,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, st->copies ? storm_class(st, OC_RP_2GX) : OC_SX,
 			    st->one_tier ? SMALL_VALUE / 2 : SMALL_VALUE);
+	lasting_check(st);
 	churn_begin(&churn, &st->sc, st->anew ? shape->rd_fac : 0);
 
 	storm_rages(st);

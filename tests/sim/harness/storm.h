@@ -1,7 +1,7 @@
 /*
  * A storm: one cluster, one workload, the faults of one seed, then calm, and what must hold then.
  *
- *	1. the cluster starts, the workload opens
+ *	1. the cluster starts, the workload opens; one fault may last until I/O returns (lasting.c)
  *	2. for STORM_SEC of virtual time it works while faults strike
  *	3. faults end: every operation must end, every engine be back, no space stay reserved; after
  *	   rebuilds redundancy must be back, even without an engine that has lost its disk; the
@@ -222,6 +222,12 @@ uint32_t faults_down_nr(const struct storm *st);
 uint32_t faults_owner_nr(const struct storm *st, uint32_t besides);
 /* All of it ends now. Only an engine that is without a disk stays away. */
 void faults_end(struct storm *st);
+
+/* --- lasting.c --- */
+/* One fault that lasts until I/O has returned, if the storm has such a kind. */
+void lasting_check(struct storm *st);
+void lasting_one_way(struct storm *st);
+void lasting_narrow(struct storm *st);
 
 /* --- trace.c --- */
 void trace_begin(struct storm *st, const struct storm_conf *conf);

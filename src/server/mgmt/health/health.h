@@ -75,6 +75,9 @@ void health_lost_values(struct health *h);
 /* ranks.c */
 void health_rank_states(struct health *h);
 
+/* reach.c */
+void health_reach(struct health *h);
+
 /* pools.c */
 void health_rebuild(struct health *h, const struct st_pool *pool);
 void health_unclean(struct health *h, const struct st_pool *pool);

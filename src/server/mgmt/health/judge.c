@@ -5,7 +5,7 @@
 
 /* Functions that explain why a rank is out of service come before health_rank_states(). */
 static void (*const system_kinds[])(struct health *h) = {
-    health_device_faults,
+    health_device_faults,  health_reach,
 
     health_storage_ages,
 

@@ -23,7 +23,7 @@
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "runtime/system_clock.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/reach.h"
 
 enum { PUSH_MS = 2000 };
 
@@ -162,6 +162,8 @@ gone_at(const struct beat *b)
 {
 	uint64_t silent = b->heard_ns + MS_GONE_MS * 1000000ull;
 
+	if (b->yielded)
+		return 0;
 	return b->died_ns != 0 && b->died_ns < silent ? b->died_ns : silent;
 }
 
@@ -177,7 +179,7 @@ static const char *
 cause_of(const struct beat *b)
 {
 	if (b->died_ns == 0)
-		return "its lease has expired";
+		return b->barred ? "other ranks cannot work with it" : "its lease has expired";
 	return b->left ? "it was stopped" : "its process has ended";
 }
 
@@ -248,6 +250,8 @@ look(struct mgmt *mgmt, uint64_t *ret_next)
 			return rc != 0 ? rc : 1;
 		}
 	}
+	if (ms_reach_look(mgmt) && *ret_next > now + HEARTBEAT_MS * 1000000ull)
+		*ret_next = now + HEARTBEAT_MS * 1000000ull;
 	ms_rebuilds_look(mgmt);
 	return 0;
 }

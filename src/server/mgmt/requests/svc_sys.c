@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
 
@@ -349,6 +350,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	rc = is_known ? ms_marks_join(mgmt, req, rank->rank) : 0;
 	if (rc != 0)
 		return rc < 0 ? rc : 0;
+	if (rank != NULL && ms_reach_join(mgmt, rank->rank, msg) != 0)
+		return -DER_OOG;
 	if (rank != NULL && ms_snap_blocks(mgmt, rank->rank, true))
 		return -DER_AGAIN;
 	b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
@@ -426,6 +429,8 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		rep->rejoin = true;
 		return 0;
 	}
+	if (ms_reach_heartbeat(mgmt, msg, rep))
+		return 0;
 	if (ms_snap_blocks(mgmt, rank->rank, false))
 		return -DER_AGAIN;
 	was_alive = ms_rank_alive(mgmt, rank);
@@ -447,6 +452,8 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_AGAIN;
 	rep->marks = ms_marks_msg(mgmt, &req->arena, rank->rank);
 	rep->time = ms_time_msg(mgmt, &req->arena);
+	if (ms_reach_grant(mgmt, req, rep) != 0)
+		return -DER_NOMEM;
 	rep->lease_ms = LEASE_MS;
 	rep->needs_server = ms_needs_server_of(mgmt, rank);
 	rep->features = mgmt->st->features;

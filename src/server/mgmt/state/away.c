@@ -107,10 +107,11 @@ same_unit(const struct st_rank *a, const struct st_rank *b, bool by_domain)
 	return a == b || (by_domain && strcmp(a->fault_domain, b->fault_domain) == 0);
 }
 
-/* Distinct units among the pool's ranks that pass the test, and rank besides. */
+/* Distinct units among the pool's ranks that pass the test, and these ranks besides. */
 static uint32_t
-units(const struct state *st, const struct st_pool *pool, bool (*test)(const struct st_target *t),
-      uint32_t besides, bool by_domain)
+units_with(const struct state *st, const struct st_pool *pool,
+	   bool (*test)(const struct st_target *t), const uint32_t *besides, uint32_t besides_nr,
+	   bool by_domain)
 {
 	uint32_t nr = 0;
 	uint32_t i;
@@ -119,18 +120,27 @@ units(const struct state *st, const struct st_pool *pool, bool (*test)(const str
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *a = state_rank(st, pool->ranks[i]);
 
-		if (a == NULL || (a->rank != besides && !rank_has(pool, a->rank, test)))
+		if (a == NULL ||
+		    (!u32s_has(besides, besides_nr, a->rank) && !rank_has(pool, a->rank, test)))
 			continue;
 		for (k = 0; k < i; k++) {
 			const struct st_rank *b = state_rank(st, pool->ranks[k]);
 
 			if (b != NULL && same_unit(a, b, by_domain) &&
-			    (b->rank == besides || rank_has(pool, b->rank, test)))
+			    (u32s_has(besides, besides_nr, b->rank) ||
+			     rank_has(pool, b->rank, test)))
 				break;
 		}
 		nr += k == i;
 	}
 	return nr;
+}
+
+static uint32_t
+units(const struct state *st, const struct st_pool *pool, bool (*test)(const struct st_target *t),
+      uint32_t besides, bool by_domain)
+{
+	return units_with(st, pool, test, &besides, 1, by_domain);
 }
 
 static bool
@@ -141,22 +151,50 @@ excludes(const struct st_pool *pool)
 }
 
 static bool
-may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
+can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
+	       uint32_t nr)
 {
 	bool by_domain;
 	uint32_t all;
 	uint32_t away;
 
-	if (pool->state != POOL_ST_READY || !rank_has(pool, rank, target_may_go))
-		return false;
-	if (!rank_has(pool, rank, target_member))
-		return true;
 	if (!excludes(pool))
 		return false;
 	by_domain = units(st, pool, target_member, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
 	all = units(st, pool, target_member, MGMT_RANK_NONE, by_domain);
-	away = units(st, pool, target_away, rank, by_domain);
+	away = units_with(st, pool, target_away, ranks, nr, by_domain);
 	return away < all && away <= state_pool_tolerated(pool);
+}
+
+static bool
+may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
+{
+	if (pool->state != POOL_ST_READY || !rank_has(pool, rank, target_may_go))
+		return false;
+	return !rank_has(pool, rank, target_member) || can_do_without(st, pool, &rank, 1);
+}
+
+bool
+state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
+{
+	enum { MOST = 256 };
+
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+		uint32_t needed[MOST], needed_nr = 0;
+
+		for (uint32_t k = 0; pool->state == POOL_ST_READY && k < nr; k++) {
+			if (!rank_has(pool, ranks[k], target_may_go) ||
+			    !rank_has(pool, ranks[k], target_member))
+				continue;
+			if (needed_nr == MOST)
+				return false;
+			needed[needed_nr++] = ranks[k];
+		}
+		if (needed_nr > 0 && !can_do_without(st, pool, needed, needed_nr))
+			return false;
+	}
+	return true;
 }
 
 bool

@@ -342,6 +342,8 @@ void state_rank_used(const struct state *st, uint32_t rank, const struct st_pool
 uint64_t state_pool_tolerated(const struct st_pool *pool);
 /* May this rank be put DOWN in some pool in which it is not DOWN yet? */
 bool state_rank_may_go(const struct state *st, uint32_t rank);
+/* May every pool that counts on some of these ranks put all of them DOWN? */
+bool state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr);
 /* Put it DOWN wherever that may be; it lacks changes from this epoch on. Returns how many maps
  * changed. */
 uint32_t state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from,

@@ -1,0 +1,142 @@
+/* Ranks that cannot reach each other, and ranks that are out of service for that. */
+#include "server/mgmt/health/health.h"
+
+#include "server/mgmt/leader/reach.h"
+
+/* What the reports say about one rank. */
+struct symptoms {
+	uint32_t other_nr; /* the ranks at the other ends of its faults, in h->scratch */
+	uint32_t large_nr, fault_nr;
+	uint32_t target; /* that the others cannot reach */
+	bool reports;    /* it cannot reach some others itself */
+	bool unleased;
+};
+
+static int
+number_cmp(const void *a, const void *b)
+{
+	return *(const uint32_t *)a < *(const uint32_t *)b ? -1 : 1;
+}
+
+static struct symptoms
+symptoms_of(struct health *h, const struct reach *reach, uint32_t rank)
+{
+	struct symptoms s = {0};
+
+	for (const struct reach_rank *r = reach->ranks; r < reach->ranks + reach->nr; r++) {
+		s.unleased |= r->rank == rank && r->unleased_ns != 0;
+		for (const struct reach_fault *f = r->faults; f < r->faults + r->fault_nr; f++) {
+			uint32_t other = r->rank == rank ? f->rank : r->rank;
+
+			if ((r->rank != rank && f->rank != rank) || f->failing_s < REACH_FAULT_S ||
+			    !ms_reach_in_service(h->mgmt, other))
+				continue;
+			if (!u32s_has(h->scratch, s.other_nr, other))
+				h->scratch[s.other_nr++] = other;
+			s.fault_nr++;
+			s.large_nr += f->only_large;
+			s.reports |= r->rank == rank;
+			s.target = r->rank == rank ? s.target : f->target;
+		}
+	}
+	qsort(h->scratch, s.other_nr, sizeof(*h->scratch), number_cmp);
+	return s;
+}
+
+/* Fills in the kind and the command. Returns the cause and the remedy. */
+static const char *
+diagnose(struct health *h, uint32_t rank, const struct symptoms *s, struct finding *f)
+{
+	const char *others = health_text(h, "rank%s %s", s->other_nr > 1 ? "s" : "",
+					 health_ranks_text(h, h->scratch, s->other_nr));
+
+	if (s->other_nr == 0 && s->unleased) {
+		f->kind = "rank_not_serving";
+		f->command = "dmg support collect-log";
+		return health_text(
+		    h,
+		    "Rank %u sends heartbeats, but does not take its lease. Check its "
+		    "log, and the network from the leader of the service to it.",
+		    rank);
+	}
+	if (s->other_nr == 0) {
+		f->kind = "rank_on_probation";
+		return health_text(h, "Rank %u could not work with other ranks a moment ago.",
+				   rank);
+	}
+	if (s->large_nr > 0) {
+		f->kind = "large_frames_lost";
+		f->command = health_text(h, "daos health net-test --ranks=%u --size=48KiB", rank);
+		return health_text(
+		    h,
+		    "Large messages between rank %u and %s are lost. Set the same MTU "
+		    "on their interfaces and on the switches between them.",
+		    rank, others);
+	}
+	if (!s->reports && s->other_nr > 1) {
+		f->kind = "rank_not_serving";
+		f->command = health_text(h, "dmg system restart --force --ranks=%u", rank);
+		return health_text(
+		    h,
+		    "Rank %u sends heartbeats, but its target %u does not answer %s. "
+		    "Check its firewall and its log, or restart it.",
+		    rank, s->target, others);
+	}
+	f->kind = "ranks_unreachable";
+	return health_text(h,
+			   "Rank %u and %s cannot reach each other. Check the cables, switches, "
+			   "routes and firewalls between their servers.",
+			   rank, others);
+}
+
+static void
+rank_judge(struct health *h, uint32_t rank, struct finding f, const char *consequence)
+{
+	struct symptoms s = symptoms_of(h, ms_reach(h->mgmt), rank);
+
+	f.text = health_text(h, "%s %s", diagnose(h, rank, &s, &f), consequence);
+	f.ranks = &rank;
+	f.rank_nr = 1;
+	health_add(h, &f);
+}
+
+void
+health_reach(struct health *h)
+{
+	const struct reach *reach = ms_reach(h->mgmt);
+	struct reach_choice all, urgent;
+
+	if (reach == NULL)
+		return;
+	for (const struct reach_rank *r = reach->ranks; r < reach->ranks + reach->nr; r++) {
+		struct health_rank *known = health_rank(h, r->rank);
+
+		/* One that does not even try to join is silent, or stopped. */
+		if (known == NULL || !ms_reach_wants_in(h->mgmt, r))
+			continue;
+		if (known->state == SYS_ST_JOINED || known->state == SYS_ST_UNRESPONSIVE)
+			known->state = SYS_ST_EXCLUDED;
+		rank_judge(h, r->rank,
+			   (struct finding){.severity = HEALTH_WARNING, .explains_ranks = true},
+			   health_text(h,
+				       "Rank %u is out of service until the fault has been gone "
+				       "for %u s.",
+				       r->rank, r->hold_ms / 1000));
+	}
+	if (ms_reach_choose(h->mgmt, true, &all) != 0 ||
+	    ms_reach_choose(h->mgmt, false, &urgent) != 0) {
+		h->findings->failed = true;
+		return;
+	}
+	for (uint32_t i = 0; i < all.nr; i++) {
+		bool holds_up = u32s_has(urgent.ranks, urgent.nr, all.ranks[i]);
+
+		rank_judge(
+		    h, all.ranks[i],
+		    (struct finding){.severity = holds_up ? HEALTH_CRITICAL : HEALTH_WARNING},
+		    !holds_up        ? "No request needs this link at present."
+		    : urgent.allowed ? "Requests wait until a rank is taken out of service."
+				     : "Requests wait, because a pool cannot do without "
+				       "another rank.");
+	}
+}

@@ -1,0 +1,81 @@
+/* Ranks that send heartbeats, and cannot reach each other or cannot serve. reach.c has the rules.
+ */
+#ifndef MGMT_LEADER_REACH_H
+#define MGMT_LEADER_REACH_H
+
+#include "server/mgmt/mgmt_internal.h"
+
+enum {
+	REACH_FAULT_S = 2, /* of failing probes: a fault; less is a suspicion */
+	/* The leader acts on a fault when it has known it for so long. By then the other ranks have
+	 * probed both ends, and a rank that has died has lost its lease. */
+	REACH_RIPE_MS = 4000,
+	REACH_COVER_MAX = 64,
+};
+
+/* A target that a rank cannot reach. */
+struct reach_fault {
+	uint32_t rank, target;
+	uint32_t failing_s;
+	bool only_large, in_use;
+	uint64_t known_ns; /* since then the leader has known it, and both ranks were in service */
+};
+
+/* A rank with something to remember. */
+struct reach_rank {
+	uint32_t rank;
+	uint64_t heard_ns; /* its last heartbeat or attempt to join */
+	uint32_t fault_nr;
+	struct reach_fault faults[UNREACHED_MAX];
+	/* Since then it has been granted leases, and says that it has none; 0 = no. */
+	uint64_t unleased_ns;
+	uint64_t granted_ns;       /* the last of these */
+	uint64_t unleased_version; /* of the system, as it knew it then */
+	uint64_t bar_id;           /* 0: it is not barred */
+	uint64_t bar_ns;           /* when it was barred, or last let in; 0 = never */
+	uint64_t quiet_ns;         /* barred: since then it has had no fault */
+	uint32_t hold_ms;          /* for how long that must last */
+};
+
+/* What this leader knows. Nothing of it is replicated. */
+struct reach {
+	uint64_t epoch;
+	struct reach_rank *ranks;
+	uint32_t nr;
+	struct {
+		uint32_t rank, target;
+	} suspects[UNREACHED_MAX];
+	uint32_t suspect_nr;
+	uint64_t refused_ns; /* when the faults last needed more ranks than the pools can spare */
+	uint64_t handed_ns;  /* the last attempt to pass the leadership on */
+};
+
+/* --- reach.c --- */
+
+/* NULL: there is nothing to know. */
+struct reach *ms_reach(struct mgmt *mgmt);
+bool ms_reach_in_service(struct mgmt *mgmt, uint32_t rank);
+/* Is it barred, and does it still try to join? r may be NULL. */
+bool ms_reach_wants_in(struct mgmt *mgmt, const struct reach_rank *r);
+/* A heartbeat has come. True: the rank is barred, and rep says so. */
+bool ms_reach_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg, Mgmt__HeartbeatRep *rep);
+/* The answer grants a lease. */
+int ms_reach_grant(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep);
+/* -DER_OOG: the rank is barred. */
+int ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg);
+/* Leader's background. False: there is nothing to watch until a report wakes it. */
+bool co_fn ms_reach_look(struct mgmt *mgmt);
+void ms_reach_forget(struct mgmt *mgmt);
+
+/* --- reach_choose.c --- */
+
+struct reach_choice {
+	uint32_t ranks[REACH_COVER_MAX]; /* without these no fault is left */
+	uint32_t nr;
+	bool ripe;    /* one of the faults is */
+	bool allowed; /* all pools can do without all of these ranks */
+};
+/* all: also for the faults that hold up no request. After an error the choice is empty. */
+int ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *ret_choice);
+
+#endif

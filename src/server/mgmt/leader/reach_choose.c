@@ -1,0 +1,212 @@
+/*
+ * The fewest ranks without which no fault is left. The faults are the edges of a graph, and these
+ * ranks are a vertex cover of it. The choice is greedy: it takes the rank with the most faults
+ * until none is left, and then drops those that later ones have made needless. That is exact for
+ * what one link, one rank or one server causes.
+ */
+#include "server/mgmt/leader/reach.h"
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+
+struct vertex {
+	const struct st_rank *rank;
+	uint32_t degree;   /* of its edges that are not covered */
+	uint32_t accusers; /* ranks that cannot reach it */
+	bool may_go, chosen;
+};
+
+/* a == b: the rank cannot take its lease. */
+struct edge {
+	struct vertex *a, *b;
+	bool in_use, ripe;
+};
+
+struct graph {
+	struct mgmt *mgmt;
+	struct vertex *vertices; /* one for each rank */
+	struct edge *edges;
+	uint32_t edge_nr;
+};
+
+static int
+rank_cmp(const void *key, const void *element)
+{
+	uint32_t a = *(const uint32_t *)key, b = ((const struct vertex *)element)->rank->rank;
+
+	return a < b ? -1 : a > b;
+}
+
+static void
+edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
+{
+	size_t nr = g->mgmt->st->rank_nr;
+	struct vertex *a = bsearch(&from, g->vertices, nr, sizeof(*a), rank_cmp);
+	struct vertex *b = bsearch(&to, g->vertices, nr, sizeof(*b), rank_cmp);
+	struct edge *e = g->edges;
+
+	if (a == NULL || b == NULL || !ms_reach_in_service(g->mgmt, from) ||
+	    !ms_reach_in_service(g->mgmt, to))
+		return;
+	b->accusers++;
+	while (e < g->edges + g->edge_nr && !(e->a == b && e->b == a))
+		e++;
+	if (e == g->edges + g->edge_nr) {
+		g->edges[g->edge_nr++] = (struct edge){.a = a, .b = b};
+		a->degree++;
+		b->degree += a != b;
+	}
+	e->in_use |= in_use;
+	e->ripe |= ripe;
+}
+
+static void
+edges_add(struct graph *g, const struct reach_rank *r)
+{
+	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), ripe_ns = REACH_RIPE_MS * 1000000ull;
+	uint64_t fault_ns = REACH_FAULT_S * 1000000000ull;
+
+	for (const struct reach_fault *f = r->faults; f < r->faults + r->fault_nr; f++)
+		if (f->failing_s >= REACH_FAULT_S)
+			edge_add(g, r->rank, f->rank, f->in_use, now - f->known_ns >= ripe_ns);
+	if (r->unleased_ns != 0 && r->granted_ns >= r->unleased_ns + fault_ns)
+		edge_add(g, r->rank, r->rank, true,
+			 r->granted_ns - r->unleased_ns >= fault_ns + ripe_ns);
+}
+
+/* One link that no request needs is not worth the redundancy that a rank provides. A rank with
+ * several faults probably fails its clients too. */
+static void
+drop_harmless(struct graph *g)
+{
+	uint32_t kept = 0;
+
+	for (const struct edge *e = g->edges; e < g->edges + g->edge_nr; e++)
+		if (e->in_use || e->a->degree > 1 || e->b->degree > 1)
+			g->edges[kept++] = *e;
+	g->edge_nr = kept;
+}
+
+/* Compared member by member; the greater goes first. */
+enum { MERIT_NR = 7 };
+static void
+merits_of(struct graph *g, const struct vertex *v, uint32_t ret_merits[MERIT_NR])
+{
+	const uint32_t merits[MERIT_NR] = {
+	    v->may_go,
+	    v->degree,
+	    !state_rank_is_in(g->mgmt->st, v->rank->rank), /* it resyncs, so nothing is lost */
+	    v->accusers,
+	    v->rank->rank != ms_leader_rank(g->mgmt),
+	    v->rank->raft_id == 0,
+	    v->rank->rank,
+	};
+
+	memcpy(ret_merits, merits, sizeof(merits));
+}
+
+/* NULL: all edges are covered. */
+static struct vertex *
+next_vertex(struct graph *g)
+{
+	uint32_t nr = g->mgmt->st->rank_nr, best_merits[MERIT_NR] = {0}, merits[MERIT_NR], m;
+	struct vertex *best = NULL;
+
+	for (uint32_t i = 0; i < nr; i++)
+		g->vertices[i].degree = 0;
+	for (const struct edge *e = g->edges; e < g->edges + g->edge_nr; e++) {
+		if (e->a->chosen || e->b->chosen)
+			continue;
+		e->a->degree++;
+		e->b->degree += e->a != e->b;
+	}
+	for (struct vertex *v = g->vertices; v < g->vertices + nr; v++) {
+		if (v->degree == 0)
+			continue;
+		merits_of(g, v, merits);
+		for (m = 0; m < MERIT_NR - 1 && merits[m] == best_merits[m]; m++)
+			;
+		if (best == NULL || merits[m] > best_merits[m]) {
+			best = v;
+			memcpy(best_merits, merits, sizeof(merits));
+		}
+	}
+	return best;
+}
+
+static bool
+is_needed(const struct graph *g, const struct vertex *v)
+{
+	for (const struct edge *e = g->edges; e < g->edges + g->edge_nr; e++)
+		if ((e->a == v && (e->b == v || !e->b->chosen)) || (e->b == v && !e->a->chosen))
+			return true;
+	return false;
+}
+
+/* False: it takes too many. */
+static bool
+cover(struct graph *g, struct reach_choice *choice)
+{
+	struct vertex *chosen[REACH_COVER_MAX], *v;
+	uint32_t nr = 0;
+
+	for (v = g->vertices; v < g->vertices + g->mgmt->st->rank_nr; v++)
+		v->may_go = v->degree > 0 && state_ranks_may_go(g->mgmt->st, &v->rank->rank, 1);
+	while ((v = next_vertex(g)) != NULL && nr < REACH_COVER_MAX) {
+		v->chosen = true;
+		chosen[nr++] = v;
+	}
+	for (uint32_t i = 0; i < nr; i++) {
+		chosen[i]->chosen = is_needed(g, chosen[i]);
+		if (chosen[i]->chosen)
+			choice->ranks[choice->nr++] = chosen[i]->rank->rank;
+	}
+	return v == NULL;
+}
+
+/* Ranks that are barred may not be down yet. */
+static bool
+is_allowed(struct mgmt *mgmt, const struct reach *reach, const struct reach_choice *choice)
+{
+	CLEANUP(freep)
+	uint32_t *ranks = mem_calloc(choice->nr + reach->nr + 1, sizeof(*ranks));
+	uint32_t nr = choice->nr;
+
+	if (ranks == NULL)
+		return false;
+	memcpy(ranks, choice->ranks, nr * sizeof(*ranks));
+	for (uint32_t i = 0; i < reach->nr; i++)
+		if (reach->ranks[i].bar_id != 0)
+			ranks[nr++] = reach->ranks[i].rank;
+	return state_ranks_may_go(mgmt->st, ranks, nr);
+}
+
+int
+ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *choice)
+{
+	const struct reach *reach = ms_reach(mgmt);
+	CLEANUP(freep)
+	struct vertex *vertices = NULL;
+	CLEANUP(freep)
+	struct edge *edges = NULL;
+	struct graph g = {.mgmt = mgmt};
+
+	*choice = (struct reach_choice){.nr = 0};
+	if (reach == NULL || reach->nr == 0)
+		return 0;
+	g.vertices = vertices = mem_calloc(mgmt->st->rank_nr, sizeof(*vertices));
+	g.edges = edges = mem_calloc((size_t)reach->nr * (UNREACHED_MAX + 1), sizeof(*edges));
+	if (vertices == NULL || edges == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++)
+		vertices[i].rank = mgmt->st->ranks[i];
+	for (uint32_t i = 0; i < reach->nr; i++)
+		edges_add(&g, &reach->ranks[i]);
+	if (!all)
+		drop_harmless(&g);
+	for (uint32_t i = 0; i < g.edge_nr; i++)
+		choice->ripe |= edges[i].ripe;
+	choice->allowed = g.edge_nr > 0 && cover(&g, choice) && is_allowed(mgmt, reach, choice);
+	return 0;
+}

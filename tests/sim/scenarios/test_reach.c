@@ -1,0 +1,269 @@
+/*
+ * Ranks that stop, fall silent, or send heartbeats and cannot work with the others: how long a
+ * writer pauses in virtual time, which ranks the service takes out, and what health says.
+ *
+ *	test_sim_reach [SCENE...]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
+ */
+#include <stdlib.h>
+
+#include "proto/mgmt_defs.h"
+#include "server/engine/engine_internal.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "service.h"
+
+enum { ENGINE_NR = 5, SCM_BYTES = 24 << 20, NVME_BYTES = 64 << 20, FAULT_SEC = 15, FRAME = 1500 };
+
+struct run {
+	struct sc sc;
+	struct sc_writer writer;
+};
+
+static uint32_t
+leader_of(const struct run *r)
+{
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		const struct engine *e = r->sc.nodes[i].engine;
+
+		if (e != NULL && e->mgmt != NULL && mgmt_is_leader(e->mgmt))
+			return i;
+	}
+	sc_fail(__FILE__, __LINE__, "nobody leads");
+}
+
+/* The nth engine after the leader. */
+static uint32_t
+other(const struct run *r, uint32_t nth)
+{
+	return (leader_of(r) + nth) % ENGINE_NR;
+}
+
+static const struct state *
+state_of(const struct run *r)
+{
+	return r->sc.nodes[leader_of(r)].engine->mgmt->st;
+}
+
+static uint32_t
+map_version(const struct run *r)
+{
+	return state_pool_by_label(state_of(r), "tank")->map_version;
+}
+
+/* As a mask of engines. */
+static uint32_t
+down(const struct run *r)
+{
+	uint32_t mask = 0;
+
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		mask |= (uint32_t)state_rank_is_down(state_of(r), r->sc.nodes[i].rank) << i;
+	return mask;
+}
+
+static struct run *
+begin(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = ENGINE_NR,
+			       .target_nr = 2,
+			       .client_nr = 1,
+			       .secure = seed % 4 < 2};
+	struct run *r = calloc(1, sizeof(*r));
+
+	SC_CHECK(r != NULL);
+	sc_open_tank(&r->sc, &conf, SCM_BYTES, NVME_BYTES);
+	sc_connect(&r->sc, "tank", "home", NULL);
+	r->writer = (struct sc_writer){.sc = &r->sc, .class = OC_RP_3G1};
+	(void)sc_write_all_over(&r->writer);
+	sim_run_for(r->sc.sim, 3 * SC_SEC + sim_rand_below(r->sc.sim, 2 * SC_SEC));
+	SC_CHECK(!sc_health_finds(&r->sc, NULL));
+	return r;
+}
+
+/* No command is needed when a fault has gone. */
+static void
+end(struct run *r)
+{
+	sim_net_heal(r->sc.sn);
+	SC_CHECK(sc_write_all_over(&r->writer) < 4 * SC_SEC);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 30 * SC_SEC));
+	sim_run_for(r->sc.sim, 5 * SC_SEC);
+	SC_CHECK(!sc_health_finds(&r->sc, NULL));
+	sc_disconnect(&r->sc);
+	sc_close(&r->sc);
+	free(r);
+}
+
+static void
+part(struct run *r, uint32_t a, uint32_t b)
+{
+	SC_RC(sim_net_cut(r->sc.sn, a, b, true));
+	SC_RC(sim_net_cut(r->sc.sn, b, a, true));
+}
+
+/* One of these engines (a mask) is taken out, and stays out. */
+static void
+check_taken_out(struct run *r, uint32_t engines, const char *kind)
+{
+	uint32_t version;
+
+	(void)sc_check_service_returns(&r->writer, FAULT_SEC * SC_SEC);
+	sim_run_for(r->sc.sim, 5 * SC_SEC);
+	SC_CHECK(__builtin_popcount(down(r)) == 1 && (down(r) & engines) != 0);
+	version = map_version(r);
+	sim_run_for(r->sc.sim, 30 * SC_SEC);
+	SC_CHECK(map_version(r) == version && sc_health_finds(&r->sc, kind));
+}
+
+/* --- faults that heartbeats do not show --- */
+
+static int co_fn
+pass_leadership(void *arg)
+{
+	return mgmt_hand_over(((struct engine *)arg)->mgmt);
+}
+
+/* A new leader keeps the rank out too. */
+static void
+parted(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t a = other(r, 1), b = other(r, 2 + seed % 3), version;
+	struct engine *leader = r->sc.nodes[leader_of(r)].engine;
+
+	part(r, a, b);
+	check_taken_out(r, 1u << a | 1u << b, "ranks_unreachable");
+	version = map_version(r);
+	SC_CHECK(xs_call(leader->sys, pass_leadership, leader) == 1);
+	sim_run_for(r->sc.sim, 30 * SC_SEC);
+	SC_CHECK(map_version(r) == version);
+	end(r);
+}
+
+/* With odd seeds it is the leader, which must pass the leadership on. */
+static void
+large_frames(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t bad = other(r, seed % 2 == 1 ? 0 : 1 + seed / 2 % 4);
+
+	for (uint32_t i = 0; i <= ENGINE_NR; i++) {
+		uint32_t node = i < ENGINE_NR ? i : SC_CLIENT_NODE;
+
+		SC_RC(sim_net_narrow(r->sc.sn, bad, node, node != bad ? FRAME : 0));
+		SC_RC(sim_net_narrow(r->sc.sn, node, bad, node != bad ? FRAME : 0));
+	}
+	check_taken_out(r, 1u << bad, "large_frames_lost");
+	SC_CHECK(leader_of(r) != bad);
+	end(r);
+}
+
+static void
+hung_target(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t bad = other(r, 1 + seed % 4);
+	struct xs *xs = r->sc.nodes[bad].engine->targets[seed % 2].xs;
+
+	sim_freeze(xs, true);
+	check_taken_out(r, 1u << bad, "rank_not_serving");
+	sim_freeze(xs, false);
+	end(r);
+}
+
+/* Its heartbeats arrive, and the answers do not. */
+static void
+no_lease(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t bad = other(r, 1 + seed % 4);
+
+	SC_RC(sim_net_cut(r->sc.sn, leader_of(r), bad, true));
+	check_taken_out(r, 1u << bad, NULL);
+	end(r);
+}
+
+/* No request needs the link, so all ranks stay. */
+static void
+idle_link(uint64_t seed)
+{
+	struct run *r = begin(seed);
+
+	part(r, other(r, 1), other(r, 2 + seed % 3));
+	sim_run_for(r->sc.sim, 30 * SC_SEC);
+	SC_CHECK(down(r) == 0 && sc_health_finds(&r->sc, "ranks_unreachable"));
+	end(r);
+}
+
+/* It would take two ranks, and the pool can do without one: taking one out would only harm. */
+static void
+beyond_redundancy(uint64_t seed)
+{
+	struct run *r = begin(seed);
+
+	part(r, other(r, 1), other(r, 2));
+	part(r, other(r, 2), other(r, 3));
+	part(r, other(r, 3), other(r, 1));
+	sim_run_for(r->sc.sim, 12 * SC_SEC);
+	for (uint32_t i = 0; i < 20; i++) {
+		sim_run_for(r->sc.sim, SC_SEC);
+		SC_CHECK(down(r) == 0 && sc_health_finds(&r->sc, "ranks_unreachable"));
+		for (uint32_t n = 0; n < ENGINE_NR; n++)
+			SC_CHECK(!atomic_load(&r->sc.nodes[n].engine->barred));
+	}
+	end(r);
+}
+
+/* --- ranks that end --- */
+
+static void
+planned_stop(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t idx = other(r, seed % 2 == 1 ? 0 : 1 + seed / 2 % 4);
+	const struct engine *e = r->sc.nodes[idx].engine;
+
+	engine_hand_over(r->sc.nodes[idx].engine);
+	SC_CHECK(atomic_load(&e->lease_until_ns) == 0);
+	sc_stop(&r->sc, idx);
+	SC_CHECK(sc_write_all_over(&r->writer) < 200 * SC_MS);
+	SC_CHECK(down(r) == 1u << idx && leader_of(r) != idx);
+	SC_CHECK(!state_target(state_pool_by_label(state_of(r), "tank"), r->sc.nodes[idx].rank, 0)
+		      ->lacks_unsure);
+	sc_start(&r->sc, idx);
+	for (uint32_t i = 0; i < 3; i++)
+		SC_CHECK(sc_write_all_over(&r->writer) < 200 * SC_MS);
+	end(r);
+}
+
+static void
+cut_off(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t idx = other(r, seed % 2 == 1 ? 0 : 1 + seed / 2 % 4);
+
+	for (uint32_t i = 0; i <= ENGINE_NR; i++)
+		if (i != idx)
+			part(r, idx, i < ENGINE_NR ? i : SC_CLIENT_NODE);
+	SC_CHECK(sc_write_all_over(&r->writer) < (seed % 2 == 1 ? 5500 : 4000) * SC_MS);
+	end(r);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"parted", parted},
+	    {"large-frames", large_frames},
+	    {"hung-target", hung_target},
+	    {"no-lease", no_lease},
+	    {"idle-link", idle_link},
+	    {"beyond-redundancy", beyond_redundancy},
+	    {"planned-stop", planned_stop},
+	    {"cut-off", cut_off},
+	    {0},
+	};
+
+	sc_run_scenes(argc, argv, 4, scenes);
+	return 0;
+}
