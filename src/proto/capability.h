@@ -23,6 +23,7 @@ enum {
 enum cap_rights {
 	CAP_READ = 1,
 	CAP_WRITE = 2,
+	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
 };
 struct capability {
 	uuid_t pool;

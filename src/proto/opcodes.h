@@ -25,6 +25,10 @@ enum proto_opc {
 	OPC_MS_NODE_RENEW,  /* the lease of a client node */
 	OPC_MS_NODE_HOLD,   /* which handles it holds */
 
+	OPC_MS_SESSION_OPEN = 0x0110, /* proto/session.h */
+	OPC_MS_SESSION_RENEW,
+	OPC_MS_SESSION_FENCE,
+
 	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
 	OPC_MS_STORAGE_ACCEPT = 0x0118,
 	OPC_MS_UPGRADE = 0x0140,

@@ -5,7 +5,8 @@
  * ten minutes. The operation that first finds its half life over renews it on the way, within a
  * short deadline; when the service does not answer, the old one is still good for the other half.
  * An operation also renews it when the agent has found that the service does not know the handle.
- * If the service confirms that, all further operations fail.
+ * If the service confirms that, the client opens the handle again (pool/resume.c). After an eviction
+ * that fails, and so do all further operations.
  */
 #define LOG_FACILITY "cont"
 
@@ -18,6 +19,7 @@
 #include "client/cont/cont_internal.h"
 #include "client/core/prop_msg.h"
 #include "client/event/event.h"
+#include "client/lib/for_dfs.h"
 #include "client/pool/pool_internal.h"
 #include "base/cleanup.h"
 #include "base/codec.h"
@@ -50,6 +52,7 @@ cont_unref(struct cont *cont)
 	if (cont == NULL || atomic_fetch_sub_explicit(&cont->refs, 1, memory_order_acq_rel) != 1)
 		return;
 	client_hold_drop(cont->client, &cont->hold);
+	client_hold_drop(cont->client, &cont->session.hold);
 	pool_unref(cont->pool);
 	free(cont);
 }
@@ -112,6 +115,79 @@ cont_publish(struct cont *cont, daos_handle_t *coh)
 	return rc;
 }
 
+/* --- requests --- */
+
+static int co_fn
+cont_resume(struct op *op, struct cont *cont, uint64_t deadline_ns)
+{
+	Mgmt__ContOpenReq req = MGMT__CONT_OPEN_REQ__INIT;
+	int rc = pool_resume(op, cont->pool, deadline_ns);
+
+	if (rc != 0)
+		return rc;
+	req.pool = msg_uuid(cont->pool->uuid);
+	req.pool_handle = msg_uuid(cont->pool->handle);
+	req.cont = cont->uuid_str;
+	req.handle = msg_uuid(cont->handle);
+	req.node = hold_node(&cont->hold);
+	req.flags = (cont->open_flags & ~(uint64_t)DAOS_COO_EVICT) | DAOS_COO_FORCE;
+	req.release = release_own();
+	req.resume = true;
+	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_CONT_OPEN,
+						      .msg = &req.base,
+						      .deadline_ns = deadline_ns});
+	if (rc == 0)
+		log_every(10000, LOG_LVL_WARN,
+			  "the lease of this node had expired; container %s is open again",
+			  cont->uuid_str);
+	return rc == -DER_NO_PERM || rc == -DER_NONEXIST ? -DER_NO_HDL : rc;
+}
+
+static bool
+cont_evicted(struct cont *cont)
+{
+	bool evicted;
+
+	pthread_mutex_lock(cont->lock);
+	evicted = cont->evicted;
+	pthread_mutex_unlock(cont->lock);
+	return evicted;
+}
+
+int co_fn
+cont_request(struct op *op, struct cont *cont, const struct ms_request *r)
+{
+	int rc = ms_request_send(op, r);
+
+	if (rc != -DER_NO_HDL)
+		return rc;
+	if (!cont_evicted(cont) && (cont->open_flags & DAOS_COO_EX) == 0)
+		rc = cont_resume(op, cont, r->deadline_ns);
+	if (rc == 0)
+		return ms_request_send(op, r);
+	if (rc == -DER_NO_HDL) {
+		pthread_mutex_lock(cont->lock);
+		cont->evicted = true;
+		pthread_mutex_unlock(cont->lock);
+		client_say_evicted(cont->client);
+	}
+	return rc;
+}
+
+bool
+dc_cont_evicted(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	bool evicted;
+
+	if (cont == NULL)
+		return false;
+	evicted = cont_evicted(cont) || atomic_load(&cont->pool->evicted);
+	cont_hdl_put(client, coh);
+	return evicted;
+}
+
 /* --- capability --- */
 
 static int
@@ -141,8 +217,7 @@ cap_fetch(struct op *op, struct cont *cont, uint64_t deadline_ns)
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	rc = op_ms_call_until(op, OPC_MS_CONT_RENEW, &req.base, &mgmt__cont_renew_rep__descriptor,
-			      (ProtobufCMessage **)&rep, deadline_ns);
+	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_RENEW, .msg = &req.base, .rep_desc = &mgmt__cont_renew_rep__descriptor, .ret_rep = &rep, .deadline_ns = deadline_ns});
 	if (rc != 0)
 		return rc;
 	rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
@@ -157,8 +232,10 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 	uint64_t now = xs_now_ns(op->ctx->xs);
 	uint8_t doubts = hold_doubts(&cont->hold);
 	bool renew;
-	int rc;
+	int rc = 0;
 
+	if (session_bound() != 0)
+		return session_get_cap(op, cont, session_bound(), ret_cap);
 	pthread_mutex_lock(cont->lock);
 	renew = (now >= cont->cap_renew_ns || doubts != cont->doubts_seen) &&
 		cont->renewing_gen != fork_gen() && !cont->evicted;
@@ -173,7 +250,6 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 	pthread_mutex_lock(cont->lock);
 	if (renew) {
 		cont->renewing_gen = 0;
-		cont->evicted = rc == -DER_NO_HDL;
 		if (rc != 0)
 			cont->cap_renew_ns = now + RENEW_AGAIN_MS * 1000000ull;
 	}
@@ -191,6 +267,8 @@ cont_renew_cap(struct op *op, struct cont *cont, uint64_t renewed_nr)
 {
 	bool changed;
 
+	if (session_bound() != 0)
+		return session_renew_cap(op, cont, session_bound(), renewed_nr);
 	pthread_mutex_lock(cont->lock);
 	changed = cont->cap_renewed_nr != renewed_nr;
 	pthread_mutex_unlock(cont->lock);
@@ -220,7 +298,7 @@ cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 	req.uuid = msg_uuid(uuid);
 	req.props = args->props;
 	req.n_props = args->prop_nr;
-	rc = op_ms_cmd(op, OPC_MS_CONT_CREATE, &req.base, &req.id, NULL, NULL);
+	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_CREATE, .msg = &req.base, .id = &req.id});
 	if (rc == 0 && args->uuid != NULL)
 		uuid_copy(*args->uuid, uuid);
 	return rc;
@@ -337,7 +415,7 @@ cont_destroy_op(struct op *op, void *arg)
 	req.pool_handle = msg_uuid(pool->handle);
 	req.cont = args->name;
 	req.force = args->force;
-	rc = op_ms_cmd(op, OPC_MS_CONT_DESTROY, &req.base, &req.id, NULL, NULL);
+	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_DESTROY, .msg = &req.base, .id = &req.id});
 	pool_hdl_put(op->ctx->client, args->poh);
 	return rc;
 }
@@ -410,8 +488,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	req.release = release_own();
-	rc = op_ms_call(op, OPC_MS_CONT_OPEN, &req.base, &mgmt__cont_open_rep__descriptor,
-			(ProtobufCMessage **)&rep);
+	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_OPEN, .msg = &req.base, .rep_desc = &mgmt__cont_open_rep__descriptor, .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (rep->info == NULL || rep->info->uuid.len != sizeof(uuid_t))
@@ -421,7 +498,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	if (rc == 0) {
 		uuid_copy(cont->handle, args->handle);
 		cont->hold = hold_steal(&args->hold);
-		cont->flags = args->flags;
+		cont->flags = cont->open_flags = args->flags;
 		cont->rights = rep->rights;
 		cont_take_props(cont, rep->props, rep->n_props);
 		if (args->info != NULL)
@@ -587,7 +664,7 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	if (rc != 0)
 		return rc;
 	codec_rd_uuid(&rd, cont->handle);
-	cont->flags = codec_rd_u64(&rd);
+	cont->flags = cont->open_flags = codec_rd_u64(&rd);
 	cont->rights = codec_rd_u64(&rd);
 	cont->redun_fac = codec_rd_u32(&rd);
 	cont->redun_lvl = codec_rd_u32(&rd);

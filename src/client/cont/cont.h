@@ -11,6 +11,25 @@
 #include "client/pool/pool.h"
 #include "proto/capability.h"
 
+/* A copy of the capability as it is now. */
+struct cont_cap {
+	uint8_t cap[CAP_BYTES];
+	uint32_t len;
+	uint8_t id[16];
+	uint64_t renewed_nr;
+};
+
+/* The session of this process in a container (session.c). */
+struct cont_session {
+	uint64_t id; /* 0: none is open */
+	struct hold hold;
+	struct cont_cap cap;
+	uint64_t renew_ns;    /* of the capability; monotonic, as are the others */
+	uint64_t sure_ns;     /* until then, the node's silence lets nobody fence it */
+	uint64_t asked_ns;    /* when the service or the agent last had no good news */
+	uint32_t opening_gen; /* fork_gen() of the process that is opening one; 0 = none is */
+};
+
 struct cont {
 	struct client *client;
 	_Atomic uint32_t refs;
@@ -20,6 +39,7 @@ struct cont {
 	uuid_t handle;
 	struct hold hold;
 	uint64_t flags; /* DAOS_COO_* */
+	uint64_t open_flags; /* of the handle; a view has other flags */
 	uint64_t rights;
 	uint32_t life; /* client_life() at its making */
 	bool from_global;
@@ -40,7 +60,8 @@ struct cont {
 	uint64_t cap_renewed_nr; /* how often: tells whether it changed meanwhile */
 	uint32_t renewing_gen;   /* fork_gen() of the process that is renewing it; 0 = none is */
 	uint8_t doubts_seen;     /* hold_doubts() at the last renewal */
-	bool evicted;            /* the service has said that the handle is not open */
+	bool evicted;            /* the handle is closed, and cannot be opened again */
+	struct cont_session session;
 };
 
 /*
@@ -56,18 +77,17 @@ void cont_unref(struct cont *cont);
 struct cont *cont_hdl_get(struct client *client, daos_handle_t coh);
 void cont_hdl_put(struct client *client, daos_handle_t coh);
 
+/* As pool_request(), for a request that names the container handle. */
+int co_fn cont_request(struct op *op, struct cont *cont, const struct ms_request *r);
+/* End the sessions of all clients, whose locks and delayed writes are then lost. */
+int co_fn cont_sessions_end(struct op *op, struct cont *cont);
+
 /* Is there a snapshot of this epoch? -DER_NONEXIST. */
 int co_fn cont_snap_find(struct op *op, struct cont *cont, uint64_t epoch);
 
-/* A copy of the capability as it is now. */
-struct cont_cap {
-	uint8_t cap[CAP_BYTES];
-	uint32_t len;
-	uint8_t id[16];
-	uint64_t renewed_nr;
-};
 /* Renews a capability whose half life is over or that the agent doubts, unless somebody is at it.
- * -DER_NO_HDL: the handle was evicted. */
+ * -DER_NO_HDL: the handle was evicted. An operation that is bound to a session gets the capability
+ * of that, or -DER_EVICTED if it has ended. */
 int co_fn cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap);
 /* The engines refuse the capability that was copied with this renewed_nr: get another. */
 int co_fn cont_renew_cap(struct op *op, struct cont *cont, uint64_t renewed_nr);

@@ -4,9 +4,22 @@
 
 #include <daos_types.h>
 
+#include "client/cont/cont.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 
 void cont_info_from_msg(const Mgmt__ContInfo *msg, daos_cont_info_t *info);
+
+/* The session that the running operation is bound to, or 0. */
+static inline uint64_t
+session_bound(void)
+{
+	const struct op *outermost = co_local();
+
+	return outermost != NULL ? outermost->session : 0;
+}
+/* As cont_get_cap() and cont_renew_cap(). */
+int co_fn session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *ret_cap);
+int co_fn session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewed_nr);
 
 #endif

@@ -46,8 +46,7 @@ cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	rc = op_ms_call(op, OPC_MS_CONT_QUERY, &req.base, &mgmt__cont_query_rep__descriptor,
-			(ProtobufCMessage **)&rep);
+	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_QUERY, .msg = &req.base, .rep_desc = &mgmt__cont_query_rep__descriptor, .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (info != NULL && rep->info == NULL)
@@ -104,7 +103,7 @@ cont_set_props(struct op *op, struct cont *cont, Mgmt__Prop **props, size_t nr)
 	req.cont_handle = msg_uuid(cont->handle);
 	req.props = props;
 	req.n_props = nr;
-	rc = op_ms_cmd(op, OPC_MS_CONT_SET_PROP, &req.base, &req.id, NULL, NULL);
+	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_SET_PROP, .msg = &req.base, .id = &req.id});
 	return rc;
 }
 
@@ -456,8 +455,7 @@ cont_alloc_oids_op(struct op *op, void *arg)
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
 	req.nr = args->nr;
-	rc = op_ms_cmd(op, OPC_MS_CONT_ALLOC_OIDS, &req.base, &req.id,
-		       &mgmt__cont_alloc_oids_rep__descriptor, (ProtobufCMessage **)&rep);
+	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_ALLOC_OIDS, .msg = &req.base, .id = &req.id, .rep_desc = &mgmt__cont_alloc_oids_rep__descriptor, .ret_rep = &rep});
 	if (rc == 0) {
 		*args->first = rep->first;
 		mgmt__cont_alloc_oids_rep__free_unpacked(rep, NULL);

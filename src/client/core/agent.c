@@ -32,6 +32,7 @@ enum {
 	AGENT_TIMEOUT_MS = 30000, /* the agent may have to ask a server first */
 	HOLD_TIMEOUT_MS = 5000,   /* a handle works without the agent's answer too */
 	FRESH_TIMEOUT_MS = 100,   /* an event loop waits; the next question gets what came late */
+	TRY_TIMEOUT_MS = 250,     /* likewise */
 };
 
 int
@@ -232,6 +233,25 @@ agent_credential(const char *system, Mgmt__Credential **ret_cred)
 			  (ProtobufCMessage **)ret_cred);
 }
 
+int
+agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
+{
+	Agent__Request req = AGENT__REQUEST__INIT;
+	Agent__Response *rep = NULL;
+	char path[PATH_MAX];
+
+	req.version = AGENT_VERSION;
+	req.method = AGENT_CREDENTIAL;
+	req.system = (char *)(system == NULL ? "" : system);
+	if (agent_socket_path(path, sizeof(path)) != 0 ||
+	    agent_exchange(path, &req, TRY_TIMEOUT_MS, NULL, &rep) != 0)
+		return -DER_AGENT_COMM;
+	*ret_cred =
+	    rep->status == 0 ? mgmt__credential__unpack(NULL, rep->body.len, rep->body.data) : NULL;
+	agent__response__free_unpacked(rep, NULL);
+	return *ret_cred != NULL ? 0 : -DER_AGENT_COMM;
+}
+
 /* --- holds --- */
 
 /* The mapping keeps the file open and locked after the descriptor is closed. */
@@ -257,7 +277,7 @@ hold_map(const Agent__Response *rep, int fd, struct hold *hold)
 }
 
 static void
-agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
+hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 {
 	CLEANUP(close_fdp)
 	int fd = -1;
@@ -271,7 +291,7 @@ agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
 	req.version = AGENT_VERSION;
 	req.method = AGENT_HOLD;
 	req.handle = msg_uuid(handle);
-	err = agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
+	err = agent_exchange(path, &req, only_try ? TRY_TIMEOUT_MS : HOLD_TIMEOUT_MS, &fd, &rep);
 	if (err == 0 && rep->status == 0)
 		err = hold_map(rep, fd, hold);
 	if (err == 0 && rep->status == -DER_NOSYS)
@@ -280,11 +300,23 @@ agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
 			  "release " RELEASE_NAME " cannot work; upgrade and restart the agent and "
 			  "the servers",
 			  path);
-	else if (err != 0 || rep->status != 0)
+	else if (!only_try && (err != 0 || rep->status != 0))
 		log_warn("the agent at %s does not watch a handle of this process: %s", path,
 			 err != 0 ? strerror(err) : rep->error);
 	if (rep != NULL)
 		agent__response__free_unpacked(rep, NULL);
+}
+
+static void
+agent_hold_take(void *arg, const uuid_t handle, struct hold *hold)
+{
+	hold_ask(handle, false, hold);
+}
+
+static void
+agent_hold_try(void *arg, const uuid_t handle, struct hold *hold)
+{
+	hold_ask(handle, true, hold);
 }
 
 static void
@@ -293,4 +325,4 @@ agent_hold_drop(void *arg, struct hold *hold)
 	munmap((void *)hold->doubts, 1);
 }
 
-const struct hold_ops agent_hold_ops = {.take = agent_hold_take, .drop = agent_hold_drop};
+const struct hold_ops agent_hold_ops = {.take = agent_hold_take, .try_take = agent_hold_try, .drop = agent_hold_drop};

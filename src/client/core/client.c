@@ -407,8 +407,8 @@ client_say_evicted(struct client *client)
 {
 	if (is_time_again(client, &client->evicted_ns, SAY_SILENT_NS))
 		log_err("a pool or container handle is no longer open: it was evicted, another "
-			"process closed it, or the lease of this node expired. Connect and open "
-			"again (dfuse: mount again)");
+			"process closed it, or an expired lease has closed it for good. Connect and "
+			"open again (dfuse: mount again)");
 }
 
 void
@@ -655,6 +655,24 @@ client_hold_take(struct client *client, const uuid_t handle, struct hold *ret_ho
 	*ret_hold = (struct hold){0};
 	if (client->hold_ops != NULL)
 		client->hold_ops->take(client->hold_arg, handle, ret_hold);
+}
+
+int
+client_try_credential(struct client *client, Mgmt__Credential **ret_cred)
+{
+	if (client->is_static)
+		return client_own_credential(client, ret_cred);
+	return agent_try_credential(client->system, ret_cred);
+}
+
+int
+client_try_hold(struct client *client, const uuid_t handle, struct hold *ret_hold)
+{
+	*ret_hold = (struct hold){0};
+	if (client->hold_ops == NULL)
+		return 0;
+	client->hold_ops->try_take(client->hold_arg, handle, ret_hold);
+	return ret_hold->doubts != NULL ? 0 : -DER_AGENT_COMM;
 }
 
 void

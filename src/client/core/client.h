@@ -88,6 +88,12 @@ int client_credential(struct client *client, Mgmt__Credential **ret_cred);
 /* Tell this node that the process has a handle, before it is opened. Blocking. If that fails the
  * hold is empty, and the handle works without it. */
 void client_hold_take(struct client *client, const uuid_t handle, struct hold *ret_hold);
+/* The same two for coroutines, whose event loop waits for a fraction of a second at most. They log
+ * nothing. -DER_AGENT_COMM: the agent does not answer. */
+int client_try_credential(struct client *client, Mgmt__Credential **ret_cred);
+int client_try_hold(struct client *client, const uuid_t handle, struct hold *ret_hold);
+/* In the log, every ten seconds at most: the service does not know a handle, and what to do. */
+void client_say_evicted(struct client *client);
 /* An empty hold is fine. */
 void client_hold_drop(struct client *client, struct hold *hold);
 /* Where a rank is, learned from maps: it is, or knows, a replica of the management service. */
@@ -194,6 +200,7 @@ struct op {
 	void *args;
 	uint64_t deadline_ns; /* monotonic, 0 = none: where the user asked for one */
 	uint64_t epoch;       /* reads are done at it; 0 = the latest */
+	uint64_t session;     /* of an outermost operation: dc_session_bind() */
 	struct tx *tx;        /* client/tx: what it is part of, or NULL; */
 	daos_handle_t tx_pin; /* pinned by this handle until the end */
 	int rc;

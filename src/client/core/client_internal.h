@@ -10,8 +10,6 @@ int client_net(struct client *client, struct net **ret_net);
 int client_make_ms(struct client *client, struct rpc_ep *ep, struct ms_conn **ret_ms);
 /* In the log, every ten seconds at most: who of the service does not answer, and what to do. */
 void client_say_silent(struct client *client, const struct ms_conn *ms);
-/* In the log, as rarely: the service does not know a handle of ours, and what to do. */
-void client_say_evicted(struct client *client);
 void client_ctx_link(struct client *client, struct ctx *ctx);
 void client_ctx_unlink(struct client *client, struct ctx *ctx);
 /* The context of events without a queue. */

@@ -724,8 +724,6 @@ op_ms_call_until(struct op *op, uint32_t opc, const ProtobufCMessage *req,
 	list_del(&handle.link);
 	if (rc == -DER_NO_SERVICE || (rc == -DER_TIMEDOUT && deadline_ns == op->deadline_ns))
 		client_say_silent(op->ctx->client, ms);
-	if (rc == -DER_NO_HDL)
-		client_say_evicted(op->ctx->client);
 	return rc == -DER_CANCELED && handle.canceled ? -DER_OP_CANCELED : rc;
 }
 

@@ -22,6 +22,7 @@ struct hold {
 /* The agent, or its twin in the simulator. take() leaves the hold empty if it fails. */
 struct hold_ops {
 	void (*take)(void *arg, const uuid_t handle, struct hold *hold);
+	void (*try_take)(void *arg, const uuid_t handle, struct hold *hold); /* it hardly waits */
 	void (*drop)(void *arg, struct hold *hold);
 };
 

@@ -63,6 +63,27 @@ int dc_cont_token(daos_handle_t coh, uint64_t *ret_token);
 /* For how long the node behind a token has not renewed its lease. */
 #define DC_CLIENT_ENDED UINT32_MAX
 int dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
+/* Has the handle turned out to be closed for good? It makes no request. */
+bool dc_cont_evicted(daos_handle_t coh);
+
+/*
+ * Sessions (proto/session.h). A session's id is a token too. In a pool without FEAT_FENCING these
+ * functions use dc_cont_token() instead, which never ends and cannot be fenced.
+ */
+/* A session that nobody can fence for its silence at this moment; opened if there is none.
+ * -DER_AGAIN: the node's agent does not renew its lease. */
+int dc_session_get(daos_handle_t coh, uint64_t *ret_token);
+/* Is a session of this process known to have ended? With ask, the service is asked if the node may
+ * have been silent. That takes a second at most. */
+bool dc_session_ended(daos_handle_t coh, uint64_t token, bool ask);
+/* Inside a job: from now on it reads and writes objects under this session, or with 0 under none.
+ * Those calls fail with -DER_EVICTED once the session is fenced. Returns the former session. */
+uint64_t dc_session_bind(uint64_t token);
+/* Run fn as a job that is bound to the session. */
+int dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg);
+/* Returns when no engine executes an update of the session any more. -DER_BUSY: its node renews
+ * the lease, and force is false. */
+int dc_session_fence(daos_handle_t coh, uint64_t token, bool force);
 
 /* daos_array_stat() that also gives an upper bound of the number of chunks that hold data. */
 int dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,

@@ -383,6 +383,20 @@ objects_each(struct roll *r, op_part_fn_t fn)
 	return rc;
 }
 
+/* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
+ * kind may have a holder afterwards, even if the rollback fails half way. */
+static int co_fn
+restore_all(struct roll *r)
+{
+	int rc = cont_sessions_end(r->op, r->cont), rc2;
+
+	if (rc != 0)
+		return rc;
+	rc = objects_each(r, batch_restore);
+	rc2 = cont_sessions_end(r->op, r->cont);
+	return rc != 0 ? rc : rc2;
+}
+
 struct rollback_args {
 	daos_handle_t coh;
 	daos_epoch_t epoch;
@@ -406,7 +420,7 @@ rollback_op(struct op *op, void *arg)
 		rc = objects_each(&r, batch_count);
 	r.tally->count.counted = true;
 	if (rc == 0)
-		rc = objects_each(&r, batch_restore);
+		rc = restore_all(&r);
 	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
 }

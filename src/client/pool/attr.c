@@ -54,6 +54,12 @@ req_fill(const struct attr_target *t, Mgmt__AttrReq *req)
 	}
 }
 
+static int co_fn
+target_request(struct op *op, const struct attr_target *t, const struct ms_request *r)
+{
+	return t->cont != NULL ? cont_request(op, t->cont, r) : pool_request(op, t->pool, r);
+}
+
 static int
 names_check(const struct attr_args *args)
 {
@@ -105,10 +111,9 @@ attr_call(struct op *op, const struct attr_args *args, uint32_t pool_opc, uint32
 	req.attrs = ptrs;
 	opc = t.cont != NULL ? cont_opc : pool_opc;
 	if (ret_rep == NULL)
-		rc = op_ms_cmd(op, opc, &req.base, &req.id, NULL, NULL);
+		rc = target_request(op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .id = &req.id});
 	else
-		rc = op_ms_call(op, opc, &req.base, &mgmt__attr_rep__descriptor,
-				(ProtobufCMessage **)ret_rep);
+		rc = target_request(op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .rep_desc = &mgmt__attr_rep__descriptor, .ret_rep = ret_rep});
 	target_put(&t);
 	return rc;
 }

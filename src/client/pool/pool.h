@@ -24,6 +24,7 @@ struct pool {
 	uint32_t svc_leader;
 	uint32_t life;    /* client_life() at its making */
 	bool from_global; /* came by global2local: the connection is somebody else's to end */
+	_Atomic bool evicted; /* the handle is closed, and cannot be opened again */
 
 	pthread_mutex_t *lock; /* shared (locks.h); map */
 	struct pool_map *map;
@@ -51,6 +52,25 @@ struct pool_map *pool_cur_map(struct pool *pool);
  * time, one request is made.
  */
 int co_fn pool_refresh(struct op *op, struct pool *pool, uint32_t known_ver);
+
+uint64_t pool_features(struct pool *pool);
+
+/* --- requests that name a handle (resume.c) --- */
+
+/* A request to the management service. */
+struct ms_request {
+	uint32_t opc;
+	const ProtobufCMessage *msg;
+	Mgmt__CmdId **id; /* of a command: a field of msg; else NULL */
+	const ProtobufCMessageDescriptor *rep_desc;
+	void *ret_rep;        /* the address of a pointer to that message */
+	uint64_t deadline_ns; /* of a request that is no command; 0: that of the operation */
+};
+int co_fn ms_request_send(struct op *op, const struct ms_request *r);
+/* If the pool handle was closed because the node's lease expired, this opens it again first. */
+int co_fn pool_request(struct op *op, struct pool *pool, const struct ms_request *r);
+/* Open the handle again, if it is closed. -DER_NO_HDL: it is closed for good. */
+int co_fn pool_resume(struct op *op, struct pool *pool, uint64_t deadline_ns);
 
 /* --- ranks that are gone for long enough that nobody waits for them (gone.c) --- */
 

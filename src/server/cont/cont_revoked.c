@@ -14,6 +14,7 @@ enum { KEEP_MS = 2 * CAP_LIFE_MS };
 struct scope {
 	uuid_t pool;
 	uuid_t cont; /* zero: all */
+	uint64_t session; /* 0: all */
 };
 
 struct entry {
@@ -25,9 +26,9 @@ struct entry {
 };
 
 static struct scope
-scope_of(const uuid_t pool, const uint8_t *cont)
+scope_of(const uuid_t pool, const uint8_t *cont, uint64_t session)
 {
-	struct scope scope = {.cont = {0}};
+	struct scope scope = {.session = session};
 
 	uuid_copy(scope.pool, pool);
 	if (cont != NULL)
@@ -75,10 +76,10 @@ cont_revoked_fini(struct cont_revoked *all)
 }
 
 int
-cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *cont, uint64_t version,
-		 uint64_t now_ms)
+cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *cont, uint64_t session,
+		 uint64_t version, uint64_t now_ms)
 {
-	struct scope scope = scope_of(pool, cont);
+	struct scope scope = scope_of(pool, cont, session);
 	struct entry *e;
 
 	expire(all, now_ms);
@@ -102,9 +103,16 @@ cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *con
 uint64_t
 cont_revoked_below(const struct cont_revoked *all, const uuid_t pool, const uuid_t cont)
 {
-	const struct entry *of_pool = entry_find(all, scope_of(pool, NULL));
-	const struct entry *of_cont = entry_find(all, scope_of(pool, cont));
+	const struct entry *of_pool = entry_find(all, scope_of(pool, NULL, 0));
+	const struct entry *of_cont = entry_find(all, scope_of(pool, cont, 0));
 	uint64_t version = of_pool != NULL ? of_pool->version : 0;
 
 	return of_cont != NULL && of_cont->version > version ? of_cont->version : version;
+}
+
+bool
+cont_revoked_session(const struct cont_revoked *all, const uuid_t pool, const uuid_t cont,
+		     uint64_t session)
+{
+	return session != 0 && entry_find(all, scope_of(pool, cont, session)) != NULL;
 }

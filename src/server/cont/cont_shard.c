@@ -26,6 +26,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/session.h"
 #include "runtime/xs.h"
 
 struct cap_ent {
@@ -35,6 +36,7 @@ struct cap_ent {
 	uint64_t rights;
 	uint64_t expires_ms;
 	uint64_t generation;
+	uint64_t session; /* 0: of a container handle */
 	struct cont_shard *cont; /* referenced */
 };
 
@@ -76,6 +78,7 @@ cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools)
 	cont_snaps_init(tab);
 	list_init(&tab->caps_by_age);
 	list_init(&tab->dead_by_age);
+	list_init(&tab->session_updates);
 }
 
 /* --- destroyed containers --- */
@@ -305,7 +308,20 @@ cont_tab_revoke(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont, ui
 		    (cont == NULL || uuid_compare(e->cont->uuid, cont) == 0))
 			cap_forget(tab, e);
 	}
-	return cont_revoked_add(&tab->revoked, pool, cont, version, now_ms);
+	return cont_revoked_add(&tab->revoked, pool, cont, 0, version, now_ms);
+}
+
+int
+cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t session,
+	       uint64_t now_ms)
+{
+	int rc = cont_revoked_add(&tab->revoked, pool, cont, session, 0, now_ms);
+	const struct list *pos;
+
+	list_for_each (pos, &tab->session_updates)
+		if (rc == 0 && list_entry(pos, const struct cont_update, link)->session == session)
+			rc = -DER_BUSY;
+	return rc;
 }
 
 void
@@ -363,6 +379,7 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	e->rights = cap.rights;
 	e->expires_ms = cap.expires_ms;
 	e->generation = cap.generation;
+	e->session = (cap.rights & CAP_SESSION) != 0 ? session_of_uuid(cap.handle) : 0;
 	if (tab->cap_nr >= CONT_CAP_MAX)
 		cap_forget(tab, list_first(&tab->caps_by_age, struct cap_ent, age));
 	htable_insert(&tab->caps, &e->node, cap_hash(e->id));
@@ -374,7 +391,7 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 
 int
 cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint32_t cap_len,
-	   uint64_t rights, uint64_t now_ms, struct cont_shard **ret_cont)
+	   uint64_t rights, uint64_t now_ms, struct cont_update *update, struct cont_shard **ret_cont)
 {
 	struct cap_ent *e = cap_find(tab, id);
 	int rc;
@@ -394,7 +411,8 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 				return rc;
 		}
 	}
-	if (cap_expired(e->expires_ms, now_ms)) {
+	if (cap_expired(e->expires_ms, now_ms) ||
+	    cont_revoked_session(&tab->revoked, e->cont->pool->uuid, e->cont->uuid, e->session)) {
 		cap_forget(tab, e);
 		return -DER_NO_HDL;
 	}
@@ -405,6 +423,10 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 	rc = pool_shard_reenter(e->cont->pool);
 	if (rc != 0)
 		return rc;
+	if (update != NULL && e->session != 0) {
+		update->session = e->session;
+		list_push_back(&tab->session_updates, &update->link);
+	}
 	e->cont->refs++;
 	*ret_cont = e->cont;
 	return 0;

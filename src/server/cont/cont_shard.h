@@ -31,6 +31,7 @@ struct cont_tab {
 	struct htable dead;
 	struct list dead_by_age;
 	struct cont_revoked revoked;
+	struct list session_updates; /* cont_update */
 	struct htable snaps; /* cont_snaps.c */
 	bool snaps_known;    /* every list of snapshots has come */
 	uint8_t key[CAP_KEY_BYTES];
@@ -38,6 +39,12 @@ struct cont_tab {
 	/* Called, when set, for a container that was found to have intents. */
 	void (*intents_found)(void *arg);
 	void *intents_arg;
+};
+
+/* An update of a session, from the check of its capability until its handler ends. */
+struct cont_update {
+	struct list link; /* empty: it is not of a session */
+	uint64_t session;
 };
 
 /* A moment at which the pool lost more targets than the container's rd_fac covers. */
@@ -87,13 +94,18 @@ void cont_tab_set_key(struct cont_tab *tab, const uint8_t key[CAP_KEY_BYTES]);
 int cont_tab_revoke(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont, uint64_t version,
 		    uint64_t now_ms);
 
+/* Refuse the capabilities of a session. -DER_BUSY: some of its updates are still under way. */
+int cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t session,
+		   uint64_t now_ms);
+
 /*
  * Begin an operation: check the capability named by cap_id (or given whole) for the rights wanted,
  * enter the pool. On 0 the caller ends with cont_leave(). now_ms: wall clock. Codes as in
- * proto/obj_proto.h: -DER_NO_HDL, -DER_NO_PERM, -DER_AGAIN.
+ * proto/obj_proto.h: -DER_NO_HDL, -DER_NO_PERM, -DER_AGAIN. update: NULL for a read; else the
+ * caller unlinks it at the end.
  */
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
-	       uint64_t rights, uint64_t now_ms, struct cont_shard **ret_cont);
+	       uint64_t rights, uint64_t now_ms, struct cont_update *update, struct cont_shard **ret_cont);
 void cont_leave(struct cont_shard *cont);
 /* It, or its pool, is on the way out: long work in the background should leave. */
 static inline bool

@@ -188,6 +188,7 @@ void target_agg_wake(struct target *t);
 /* -DER_STALE: one is a difference to a map that the engine lacks. */
 int co_fn engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr);
 int co_fn engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr);
+/* -DER_BUSY: all are taken, but a fenced session still has updates under way here. */
 int co_fn engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked, size_t nr);
 /* Ask for a newer map of a pool. */
 void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known);

@@ -181,27 +181,42 @@ engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr)
 	return rc;
 }
 
+struct revoking {
+	const Mgmt__Revocation *msg;
+	_Atomic bool busy;
+};
+
 static int co_fn
 revoke_there(struct target *t, void *arg)
 {
-	const Mgmt__Revocation *m = arg;
+	struct revoking *r = arg;
+	const Mgmt__Revocation *m = r->msg;
+	uint64_t now_ms = env_real_ns(xs_env(t->xs)) / 1000000;
+	const uint8_t *cont = m->cont.len != 0 ? m->cont.data : NULL;
+	int rc;
 
-	return cont_tab_revoke(&t->conts, m->pool.data, m->cont.len != 0 ? m->cont.data : NULL,
-			       m->version, env_real_ns(xs_env(t->xs)) / 1000000);
+	if (m->session == 0 || cont == NULL)
+		return cont_tab_revoke(&t->conts, m->pool.data, cont, m->version, now_ms);
+	rc = cont_tab_fence(&t->conts, m->pool.data, cont, m->session, now_ms);
+	if (rc == -DER_BUSY)
+		atomic_store(&r->busy, true);
+	return rc == -DER_BUSY ? 0 : rc;
 }
 
 int co_fn
 engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked, size_t nr)
 {
+	struct revoking r = {0};
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < nr; i++) {
 		if (revoked[i]->pool.len != sizeof(uuid_t) ||
 		    (revoked[i]->cont.len != 0 && revoked[i]->cont.len != sizeof(uuid_t)))
 			return -DER_PROTO;
-		rc = engine_each_target(e, revoke_there, revoked[i]);
+		r.msg = revoked[i];
+		rc = engine_each_target(e, revoke_there, &r);
 	}
-	return rc;
+	return rc == 0 && atomic_load(&r.busy) ? -DER_BUSY : rc;
 }
 
 static void
@@ -388,7 +403,7 @@ static enum beat co_fn
 take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 {
 	uint64_t lease_ms = rep->lease_ms < LEASE_MS ? rep->lease_ms : LEASE_MS, silent_ns;
-	bool changed = false;
+	bool changed = false, draining;
 	int rc;
 
 	life_reach_take(e, rep);
@@ -407,6 +422,12 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		rc = engine_take_snaps(e, rep->snaps, rep->n_snaps);
 	if (rc == 0)
 		rc = engine_take_revoked(e, rep->revoked, rep->n_revoked);
+	/* The service may count an engine without a lease as done with a fence. One with a lease is
+	 * asked, and hears of the fence again until the session's updates have ended. */
+	draining = rc == -DER_BUSY && !rep->more &&
+		   xs_now_fresh_ns(e->sys) < atomic_load(&e->lease_until_ns);
+	if (draining)
+		rc = 0;
 	if (rc == -DER_STALE)
 		e->sys_version = 0; /* the next answer has everything whole */
 	if (rc != 0)
@@ -414,7 +435,8 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	if (changed)
 		sb_write(e->sb); /* only a help for the next start */
-	e->sys_version = rep->sys_version;
+	if (!draining)
+		e->sys_version = rep->sys_version;
 	if (rep->more)
 		return BEAT_MORE;
 	if (engine_snaps_current(e, sent_ns, rep->snap_busy) != 0)

@@ -48,6 +48,9 @@ const struct ms_row ms_rows[] = {
 
     {OPC_MS_NODE_RENEW, &mgmt__node_renew_req__descriptor, svc_node_renew, MS_READ | MS_LAZY},
     {OPC_MS_NODE_HOLD, &mgmt__node_hold_req__descriptor, svc_node_hold, MS_READ},
+    {OPC_MS_SESSION_OPEN, &mgmt__session_req__descriptor, svc_session_open, MS_CHANGE},
+    {OPC_MS_SESSION_RENEW, &mgmt__session_req__descriptor, svc_session_renew, MS_READ},
+    {OPC_MS_SESSION_FENCE, &mgmt__session_fence_req__descriptor, svc_session_fence, MS_READ},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
@@ -484,6 +487,7 @@ lead(void *arg)
 			} else if (mgmt->st->inited) {
 				ms_members_look_after(mgmt);
 				ms_reap(mgmt);
+				ms_ended_forget(mgmt);
 			}
 		}
 		if (!mgmt->kicked && !mgmt->stopping)
@@ -589,6 +593,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	list_init(&mgmt->ops);
 	list_init(&mgmt->drivers);
 	list_init(&mgmt->long_calls);
+	list_init(&mgmt->fences_spreading);
 	list_init(&mgmt->snap_ops);
 	co_waitq_init(&mgmt->snap_wq);
 	mgmt->system_name =

@@ -162,6 +162,7 @@ struct mgmt {
 	struct health_sources *health; /* health/sources.c */
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
+	struct list fences_spreading; /* svc_session.c */
 };
 
 /* --- mgmt.c ---------------------------------------------------------------------------------- */
@@ -286,6 +287,21 @@ uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
 /* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */
 int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *node);
 void ms_leases_forget(struct mgmt *mgmt);
+/* For how long the node of a session has been silent; UINT32_MAX for NULL. */
+uint32_t ms_session_silence(struct mgmt *mgmt, const struct st_handle *session);
+const char *ms_session_machine(struct mgmt *mgmt, const struct st_handle *session);
+
+/* --- svc_session.c --------------------------------------------------------------------------- */
+struct st_fence;
+int co_fn svc_session_open(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_session_renew(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_session_fence(struct mgmt *mgmt, struct ms_req *req);
+Mgmt__Revocation *ms_fence_msg(struct arena *a, const struct st_fence *fence);
+/* Leader's background: forget fences whose capabilities have expired, and old lapsed handles. */
+void co_fn ms_ended_forget(struct mgmt *mgmt);
+/* A new capability of a container handle or a session (svc_cont.c). */
+int ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
+		  ProtobufCBinaryData *ret);
 
 /* --- rebuild.c ------------------------------------------------------------------------------- */
 struct ms_progress {

@@ -9,10 +9,12 @@ void
 obj_count_handle(struct rpc_in *in, void *arg)
 {
 	const struct obj_handler *handler = arg;
-	uint64_t begin_ns = xs_now_ns(handler->svc->xs);
+	struct obj_frame frame = {.begin_ns = xs_now_ns(handler->svc->xs)};
 
-	in->priv = &begin_ns;
+	list_init(&frame.update.link);
+	in->priv = &frame;
 	handler->fn(in, handler->svc);
+	list_del(&frame.update.link);
 	in->priv = NULL;
 }
 
@@ -31,7 +33,7 @@ obj_count_reply(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard 
 		stats->retry_nr++;
 		return;
 	}
-	ns = xs_now_fresh_ns(svc->xs) - *(const uint64_t *)in->priv;
+	ns = xs_now_fresh_ns(svc->xs) - ((const struct obj_frame *)in->priv)->begin_ns;
 	stats->error_nr += result == OP_FAILED;
 	stats->sum_ns += ns;
 	stats->buckets[op_bucket_of(ns)]++;

@@ -10,6 +10,12 @@
 #include "server/object/obj_svc.h"
 #include "store/vos/vos.h"
 
+/* What a request has while its handler runs: rpc_in.priv. */
+struct obj_frame {
+	uint64_t begin_ns;
+	struct cont_update update;
+};
+
 /*
  * The beginning of every request: may we serve, is its clock sane, is the capability good for
  * `rights`, is the map current. On 0 the caller ends with cont_leave(). Sets the header of the

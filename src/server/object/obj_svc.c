@@ -103,6 +103,7 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
       bool of_object, struct cont_shard **ret_cont)
 {
 	uint64_t now_ns = env_real_ns(xs_env(svc->xs));
+	struct obj_frame *frame = in->priv;
 	struct cont_shard *cont;
 	uint32_t map_ver;
 	int rc;
@@ -114,7 +115,7 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	if (rc != 0)
 		return rc;
 	rc = cont_enter(svc->conts, head->cap_id, head->cap, head->cap_len, rights,
-			now_ns / 1000000, &cont);
+			now_ns / 1000000, (rights & CAP_WRITE) != 0 ? &frame->update : NULL, &cont);
 	/* What has copies goes on with the others, or waits until our devices work again. */
 	if (rc == -DER_IO && dtx_redundant(head->oid))
 		rc = -DER_SHUTDOWN;

@@ -189,6 +189,13 @@ hold_take(void *arg, const uuid_t handle, struct hold *hold)
 }
 
 static void
+hold_try(void *arg, const uuid_t handle, struct hold *hold)
+{
+	if (((const struct node *)arg)->lease != NULL)
+		hold_take(arg, handle, hold);
+}
+
+static void
 hold_drop(void *arg, struct hold *hold)
 {
 	struct node *node = arg;
@@ -201,7 +208,7 @@ hold_drop(void *arg, struct hold *hold)
 void
 process_start(struct process *p, struct node *node, bool leased)
 {
-	static const struct hold_ops ops = {.take = hold_take, .drop = hold_drop};
+	static const struct hold_ops ops = {.take = hold_take, .try_take = hold_try, .drop = hold_drop};
 	const char *uris[SC_ENGINES_MAX];
 	struct client_conf conf = {
 	    .env = node->env,

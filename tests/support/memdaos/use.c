@@ -119,3 +119,34 @@ dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms)
 	pthread_mutex_unlock(&mem.lock);
 	return 0;
 }
+
+bool
+dc_cont_evicted(daos_handle_t coh)
+{
+	return false;
+}
+
+/* As in a pool without fencing, a session is its container handle. */
+int
+dc_session_get(daos_handle_t coh, uint64_t *ret_token)
+{
+	return dc_cont_token(coh, ret_token);
+}
+
+bool
+dc_session_ended(daos_handle_t coh, uint64_t token, bool ask)
+{
+	return false;
+}
+
+int
+dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg)
+{
+	return fn(arg);
+}
+
+int
+dc_session_fence(daos_handle_t coh, uint64_t token, bool force)
+{
+	return 0;
+}

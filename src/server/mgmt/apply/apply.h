@@ -140,6 +140,26 @@ int apply_node_hold(struct ap *a);
 int apply_node_expire(struct ap *a);
 /* Those whose orphan_seq is at most number. */
 int apply_orphans_close(struct ap *a);
+/* May this user open the handle again? -DER_NO_HDL unless it was closed by the expiry of a lease.
+ * cont is NULL for a pool handle. */
+int ap_handle_may_resume(const struct state *st, const uuid_t uuid, const struct st_pool *pool,
+			 const struct st_cont *cont, const char *user);
+void ap_handle_resumed(struct state *st, const uuid_t uuid);
+/* An eviction also ends the handles that could have been opened again. user NULL: of all users. */
+void ap_lapsed_evict_pool(struct state *st, const struct st_pool *pool,
+			  const Mgmt__PoolEvictReq *req);
+void ap_lapsed_evict_cont(struct state *st, const struct st_cont *cont, const char *user);
+
+/* --- apply_session.c --- */
+
+/* handle: that of the container; number: the session. */
+int apply_session_open(struct ap *a);
+/* handle: the uuid of the session. */
+int apply_session_fence(struct ap *a);
+int apply_fence_confirmed(struct ap *a);
+int apply_sessions_end(struct ap *a);
+/* The sessions that ended before number, and the handles that lapsed before lapsed_before_ms. */
+int apply_ended_forget(struct ap *a);
 
 /* --- apply_move.c --- */
 

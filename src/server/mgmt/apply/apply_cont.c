@@ -151,9 +151,11 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 		up = state_handle(st, up_uuid);
 	if (up == NULL || up->pool != cont->pool || up->cont != NULL)
 		return -DER_NO_HDL;
-	h = state_handle(st, uuid);
+	h = state_handle_or_session(st, uuid);
 	if (h != NULL)
 		return h->cont == cont ? 0 : -DER_EXIST;
+	if (req->resume && ap_handle_may_resume(st, uuid, cont->pool, cont, up->user) != 0)
+		return -DER_NO_HDL;
 	list_for_each (pos, &cont->handles) {
 		const struct st_handle *other = list_entry(pos, struct st_handle, link);
 		bool goes = evict_all || (evict_mine && same_user(other, up));
@@ -167,6 +169,10 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 		if (evict_all || (evict_mine && same_user(other, up)))
 			state_handle_free(st, other);
 	}
+	if (evict_all || (evict_mine && up->user != NULL))
+		ap_lapsed_evict_cont(st, cont, evict_all ? NULL : up->user);
+	if (req->resume)
+		ap_handle_resumed(st, uuid);
 	if (a->cmd->revoke)
 		cont->revoked_at = ++st->sys_version;
 	h = must(state_handle_new(uuid));

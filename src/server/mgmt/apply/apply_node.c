@@ -1,9 +1,13 @@
 /* Commands about client nodes and the handles that they hold. The rules of apply.c hold. */
 #define LOG_FACILITY "mgmt"
 
+#include <daos_cont.h>
 #include <daos_errno.h>
+#include <daos_pool.h>
 
+#include "proto/feature.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/state_fence.h"
 
 void
 ap_handle_lease(struct ap *a, struct st_handle *h)
@@ -31,7 +35,7 @@ apply_node_hold(struct ap *a)
 			must0(state_handle_hold(st, h, node));
 	}
 	for (size_t off = 0; off + sizeof(uuid_t) <= req->release.len; off += sizeof(uuid_t)) {
-		struct st_handle *h = state_handle(st, req->release.data + off);
+		struct st_handle *h = state_handle_or_session(st, req->release.data + off);
 
 		if (h != NULL && state_handle_held_by(h, node))
 			state_handle_release(st, h, state_node(st, node));
@@ -48,9 +52,47 @@ apply_node_expire(struct ap *a)
 
 	if (!uuid_of(&a->cmd->node, uuid))
 		return -DER_INVAL;
-	while ((node = state_node(a->st, uuid)) != NULL)
-		state_handle_release(a->st, node->handles.v[node->handles.nr - 1], node);
+	while ((node = state_node(a->st, uuid)) != NULL) {
+		struct st_handle *h = node->handles.v[node->handles.nr - 1];
+
+		h->lapsed = (h->pool->features & FEAT_FENCING) != 0;
+		state_handle_release(a->st, h, node);
+	}
 	return 0;
+}
+
+/* An exclusive handle is not remembered, because others may use its object from now on. */
+static void
+lapsed_note(struct state *st, const struct st_handle *h)
+{
+	const struct st_handle *ph = h->cont != NULL ? h->up : h;
+	struct st_lapsed l = {.closed_ms = st->now_ms};
+
+	if (ph == NULL || ph->user == NULL || st->lapsed.nr >= ST_LAPSED_MAX ||
+	    (h->flags & (h->cont != NULL ? DAOS_COO_EX : DAOS_PC_EX)) != 0 ||
+	    state_lapsed(st, h->uuid) != NULL)
+		return;
+	uuid_copy(l.uuid, h->uuid);
+	uuid_copy(l.pool, h->pool->uuid);
+	if (h->cont != NULL)
+		uuid_copy(l.cont, h->cont->uuid);
+	uuid_copy(l.pool_handle, ph->uuid);
+	l.user = ph->user;
+	l.machine = ph->machine;
+	must0(state_lapsed_add(st, &l));
+}
+
+static void
+orphan_note(struct state *st, const struct st_handle *h)
+{
+	const struct list *pos;
+
+	if (!h->lapsed)
+		return;
+	lapsed_note(st, h);
+	if (h->cont == NULL)
+		list_for_each (pos, &h->children)
+			lapsed_note(st, list_entry(pos, const struct st_handle, child_link));
 }
 
 int
@@ -65,6 +107,7 @@ apply_orphans_close(struct ap *a)
 	list_for_each_safe (pos, tmp, &a->st->orphans) {
 		if (list_entry(pos, struct st_handle, orphan_link)->orphan_seq > a->cmd->number)
 			continue;
+		orphan_note(a->st, list_entry(pos, struct st_handle, orphan_link));
 		list_del(pos);
 		list_push_back(&due, pos);
 		nr++;
@@ -73,4 +116,76 @@ apply_orphans_close(struct ap *a)
 		ap_handle_evict(a->st, list_first(&due, struct st_handle, orphan_link));
 	ap_reply_rep(a, nr, NULL);
 	return 0;
+}
+
+/* --- handles that were closed by the expiry of a lease --- */
+
+int
+ap_handle_may_resume(const struct state *st, const uuid_t uuid, const struct st_pool *pool,
+		     const struct st_cont *cont, const char *user)
+{
+	const struct st_lapsed *l = state_lapsed(st, uuid);
+
+	if (l == NULL || user == NULL || strcmp(l->user, user) != 0 ||
+	    uuid_compare(l->pool, pool->uuid) != 0)
+		return -DER_NO_HDL;
+	if (cont == NULL)
+		return uuid_is_null(l->cont) ? 0 : -DER_NO_HDL;
+	return uuid_compare(l->cont, cont->uuid) == 0 ? 0 : -DER_NO_HDL;
+}
+
+static bool
+is_handle(const struct st_lapsed *l, const void *uuid)
+{
+	return uuid_compare(l->uuid, uuid) == 0;
+}
+
+void
+ap_handle_resumed(struct state *st, const uuid_t uuid)
+{
+	state_lapsed_drop(st, is_handle, uuid);
+}
+
+struct eviction {
+	const struct st_pool *pool;
+	const Mgmt__PoolEvictReq *req;
+	const struct st_cont *cont;
+	const char *user;
+};
+
+static bool
+leaves_pool(const struct st_lapsed *l, const void *arg)
+{
+	const struct eviction *e = arg;
+
+	if (uuid_compare(l->pool, e->pool->uuid) != 0)
+		return false;
+	if (e->req->machine[0] != '\0')
+		return strcmp(l->machine, e->req->machine) == 0;
+	for (size_t i = 0; i < e->req->n_handles; i++)
+		if (e->req->handles[i].len == sizeof(uuid_t) &&
+		    uuid_compare(e->req->handles[i].data, l->pool_handle) == 0)
+			return true;
+	return e->req->n_handles == 0;
+}
+
+void
+ap_lapsed_evict_pool(struct state *st, const struct st_pool *pool, const Mgmt__PoolEvictReq *req)
+{
+	state_lapsed_drop(st, leaves_pool, &(struct eviction){.pool = pool, .req = req});
+}
+
+static bool
+leaves_cont(const struct st_lapsed *l, const void *arg)
+{
+	const struct eviction *e = arg;
+
+	return uuid_compare(l->cont, e->cont->uuid) == 0 &&
+	       (e->user == NULL || strcmp(l->user, e->user) == 0);
+}
+
+void
+ap_lapsed_evict_cont(struct state *st, const struct st_cont *cont, const char *user)
+{
+	state_lapsed_drop(st, leaves_cont, &(struct eviction){.cont = cont, .user = user});
 }

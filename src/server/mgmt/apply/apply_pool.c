@@ -230,9 +230,12 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 
 	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
 		return -DER_INVAL;
-	h = state_handle(a->st, uuid);
+	h = state_handle_or_session(a->st, uuid);
 	if (h != NULL)
 		return h->pool == pool && h->cont == NULL ? 0 : -DER_EXIST;
+	if (req->resume && (req->cred == NULL ||
+			    ap_handle_may_resume(a->st, uuid, pool, NULL, req->cred->user) != 0))
+		return -DER_NO_HDL;
 	if ((req->flags & DAOS_PC_EX) != 0 && pool->handle_nr > 0)
 		return -DER_BUSY;
 	list_for_each (pos, &pool->handles) {
@@ -241,6 +244,8 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	}
 	if (a->cmd->revoke)
 		pool->revoked_at = ++a->st->sys_version;
+	if (req->resume)
+		ap_handle_resumed(a->st, uuid);
 	h = must(state_handle_new(uuid));
 	h->pool = pool;
 	h->flags = req->flags;
@@ -331,6 +336,7 @@ apply_pool_evict(struct ap *a)
 			nr++;
 		}
 	}
+	ap_lapsed_evict_pool(a->st, pool, req);
 	REQ_FREE();
 	if (a->cmd->revoke)
 		pool->revoked_at = ++a->st->sys_version;

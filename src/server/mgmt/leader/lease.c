@@ -16,8 +16,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/session.h"
 #include "proto/use_proto.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_fence.h"
 
 enum {
 	TICK_MS = 500,
@@ -110,10 +112,39 @@ ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *n
 }
 
 static uint32_t
+node_silence(struct mgmt *mgmt, const struct st_node *node)
+{
+	const struct node_lease *lease = lease_get(mgmt, node->uuid);
+
+	if (lease == NULL || lease->silent_ms < 0)
+		return 0;
+	return lease->silent_ms < INT32_MAX ? (uint32_t)lease->silent_ms : INT32_MAX;
+}
+
+uint32_t
+ms_session_silence(struct mgmt *mgmt, const struct st_handle *session)
+{
+	if (session == NULL)
+		return UINT32_MAX;
+	return session->nodes.nr > 0 ? node_silence(mgmt, session->nodes.v[0]) : 0;
+}
+
+const char *
+ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
+{
+	const struct st_node *node = session->nodes.nr > 0 ? session->nodes.v[0] : NULL;
+	const struct node_lease *lease = node != NULL ? lease_get(mgmt, node->uuid) : NULL;
+
+	return lease != NULL && lease->machine[0] != '\0' ? lease->machine : "name unknown";
+}
+
+static uint32_t
 client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token)
 {
 	const struct list *pos;
 
+	if (token_is_session(token))
+		return ms_session_silence(mgmt, state_cont_session(mgmt->st, cont, token));
 	list_for_each (pos, &cont->handles) {
 		const struct st_handle *h = list_entry(pos, struct st_handle, link);
 		uint64_t plain = client_token(h->uuid, NULL);
@@ -124,15 +155,9 @@ client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token)
 			return 0;
 		for (uint32_t i = 0; i < h->nodes.nr; i++) {
 			const struct st_node *node = h->nodes.v[i];
-			const struct node_lease *lease;
 
-			if (client_token(h->uuid, node->uuid) != token)
-				continue;
-			lease = lease_get(mgmt, node->uuid);
-			if (lease == NULL || lease->silent_ms < 0)
-				return 0;
-			return lease->silent_ms < INT32_MAX ? (uint32_t)lease->silent_ms
-							    : INT32_MAX;
+			if (client_token(h->uuid, node->uuid) == token)
+				return node_silence(mgmt, node);
 		}
 	}
 	return UINT32_MAX;

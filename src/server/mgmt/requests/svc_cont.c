@@ -101,11 +101,11 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
 }
 
-static int
-capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h, ProtobufCBinaryData *ret)
+int
+ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h, ProtobufCBinaryData *ret)
 {
 	struct capability cap = {
-	    .rights = h->rights & (CAP_READ | CAP_WRITE),
+	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};
@@ -399,7 +399,7 @@ open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *han
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->rights = h->rights;
-	rc = capability(mgmt, a, h, &rep->capability);
+	rc = ms_capability(mgmt, a, h, &rep->capability);
 	if (rc == 0)
 		rc = ms_props_msg(a, h->pool, h->cont, &rep->props, &rep->n_props);
 	if (rc == 0)
@@ -476,7 +476,7 @@ svc_cont_renew(struct mgmt *mgmt, struct ms_req *req)
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->time = ms_time_msg(mgmt, &req->arena);
 	req->reply = &rep->base;
-	return capability(mgmt, &req->arena, h, &rep->capability);
+	return ms_capability(mgmt, &req->arena, h, &rep->capability);
 }
 
 /* One loss in each answer: each has a whole pool map. */

@@ -55,7 +55,7 @@ hold_changes(const struct state *st, const Mgmt__NodeHoldReq *msg)
 			return true;
 	}
 	for (size_t off = 0; off < msg->release.len; off += sizeof(uuid_t)) {
-		const struct st_handle *h = state_handle(st, msg->release.data + off);
+		const struct st_handle *h = state_handle_or_session(st, msg->release.data + off);
 
 		if (h != NULL && state_handle_held_by(h, msg->node.data))
 			return true;
@@ -79,7 +79,7 @@ svc_node_hold(struct mgmt *mgmt, struct ms_req *req)
 	if (rep->unknown.data == NULL)
 		return -DER_NOMEM;
 	for (size_t off = 0; off < msg->hold.len; off += sizeof(uuid_t)) {
-		if (state_handle(mgmt->st, msg->hold.data + off) != NULL)
+		if (state_handle_or_session(mgmt->st, msg->hold.data + off) != NULL)
 			continue;
 		uuid_copy(rep->unknown.data + rep->unknown.len, msg->hold.data + off);
 		rep->unknown.len += sizeof(uuid_t);

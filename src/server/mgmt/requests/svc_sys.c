@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/state_move.h"
 
 enum { TARGETS_MAX = 1024 }; /* of a rank; configurations allow fewer */
@@ -69,6 +70,7 @@ struct news_item {
 	const struct st_tomb *tomb;
 	const struct st_cont *cont; /* its snapshots */
 	bool revoked;               /* instead: the revocation of the pool or container */
+	const struct st_fence *fence; /* with revoked: that of a session */
 };
 
 struct news {
@@ -98,7 +100,7 @@ news_take(struct mgmt *mgmt, struct arena *a, const struct news_item *item, uint
 	  struct news *news, size_t *bytes)
 {
 	if (item->revoked) {
-		Mgmt__Revocation *m = ms_revocation_msg(a, item->pool, item->cont, item->at);
+		Mgmt__Revocation *m = item->fence != NULL ? ms_fence_msg(a, item->fence) : ms_revocation_msg(a, item->pool, item->cont, item->at);
 
 		if (m == NULL)
 			return -DER_NOMEM;
@@ -176,6 +178,14 @@ revoked_news(const struct state *st, uint64_t since, struct news_item *items)
 				    .at = at, .pool = pool, .cont = cont, .revoked = true};
 			nr += at > since;
 		}
+	}
+	for (uint32_t i = 0; i < st->fences.nr; i++) {
+		const struct st_fence *fence = st->fences.v[i];
+
+		if (fence->fenced_at > since && items != NULL)
+			items[nr] = (struct news_item){
+			    .at = fence->fenced_at, .fence = fence, .revoked = true};
+		nr += fence->fenced_at > since;
 	}
 	return nr;
 }

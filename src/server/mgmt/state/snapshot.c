@@ -16,6 +16,7 @@
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
+#include "server/mgmt/state/state_fence.h"
 
 /* --- writing --------------------------------------------------------------------------------- */
 
@@ -246,6 +247,8 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 	m.n_groups = h->group_nr;
 	m.groups = h->groups;
 	m.orphan_seq = h->orphan_seq;
+	m.is_session = h->is_session;
+	m.lapsed = h->lapsed;
 	m.nodes.len = h->nodes.nr * sizeof(uuid_t);
 	m.nodes.data = mem_alloc(m.nodes.len + 1);
 	if (m.nodes.data == NULL) {
@@ -318,6 +321,21 @@ out:
 	free(rp);
 }
 
+static void
+put_ended(struct codec_wr *wr, const struct state *st)
+{
+	for (uint32_t i = 0; i < st->fences.nr; i++) {
+		Ms__SnapFence m = state_fence_msg(st->fences.v[i]);
+
+		put(wr, SNAP_FENCE, &m.base);
+	}
+	for (uint32_t i = 0; i < st->lapsed.nr; i++) {
+		Ms__SnapLapsed m = state_lapsed_msg(st->lapsed.v[i]);
+
+		put(wr, SNAP_LAPSED, &m.base);
+	}
+}
+
 int
 state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 {
@@ -341,12 +359,14 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 
 			put_cont(&wr, cont);
 			put_handles(&wr, &cont->handles);
+			put_handles(&wr, &cont->sessions);
 		}
 	}
 	list_for_each (pos, &st->tombs)
 		put_tomb(&wr, list_entry(pos, struct st_tomb, link));
 	list_for_each (pos, &st->session_lru)
 		put_session(&wr, list_entry(pos, struct st_session, link));
+	put_ended(&wr, st);
 	codec_wr_u8(&wr, SNAP_END);
 	rc = codec_wr_err(&wr);
 	if (rc == 0)
@@ -583,7 +603,7 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 	size_t i;
 	int rc;
 
-	if (!get_uuid(&m->uuid, uuid) || state_handle(st, uuid) != NULL)
+	if (!get_uuid(&m->uuid, uuid) || state_handle_or_session(st, uuid) != NULL)
 		return -DER_PROTO;
 	h = state_handle_new(uuid);
 	if (h == NULL)
@@ -594,6 +614,10 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 		goto bad;
 	if (get_uuid(&m->pool_handle, up))
 		h->up = state_handle(st, up);
+	if (m->is_session && (h->up == NULL || h->cont == NULL || h->up->cont != h->cont))
+		goto bad;
+	h->is_session = m->is_session;
+	h->lapsed = m->lapsed;
 	h->flags = m->flags;
 	h->rights = m->rights;
 	h->opened_ms = m->opened_ms;
@@ -674,6 +698,8 @@ static const struct {
     [SNAP_HANDLE] = {&ms__snap_handle__descriptor, (get_fn)get_handle},
     [SNAP_TOMB] = {&ms__snap_tomb__descriptor, (get_fn)get_tomb},
     [SNAP_SESSION] = {&ms__snap_session__descriptor, (get_fn)get_session},
+    [SNAP_FENCE] = {&ms__snap_fence__descriptor, (get_fn)state_fence_restore},
+    [SNAP_LAPSED] = {&ms__snap_lapsed__descriptor, (get_fn)state_lapsed_restore},
 };
 
 int

@@ -25,6 +25,8 @@ enum snap_kind {
 	SNAP_HANDLE = 5,
 	SNAP_TOMB = 6,
 	SNAP_SESSION = 7,
+	SNAP_FENCE = 70,
+	SNAP_LAPSED = 71,
 	SNAP_END = 255,
 };
 

@@ -4,6 +4,7 @@
  * in tables. Everything a record owns goes with it: a pool takes its containers and handles along.
  */
 #include "server/mgmt/state/state.h"
+#include "server/mgmt/state/state_fence.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -183,7 +184,10 @@ void
 state_handle_link(struct state *st, struct st_handle *h)
 {
 	htable_insert(&st->handles, &h->node, uuid_hash(h->uuid));
-	if (h->cont != NULL) {
+	if (h->is_session) {
+		list_push_back(&h->cont->sessions, &h->link);
+		list_push_back(&h->up->children, &h->child_link);
+	} else if (h->cont != NULL) {
 		list_push_back(&h->cont->handles, &h->link);
 		h->cont->handle_nr++;
 		if (h->up != NULL)
@@ -204,13 +208,17 @@ state_handle_free(struct state *st, struct st_handle *h)
 
 		list_del(&child->child_link);
 		child->up = NULL;
+		if (child->is_session)
+			state_handle_free(st, child);
 	}
 	state_handle_unlease(st, h);
 	if (!list_empty(&h->link)) {
 		htable_remove(&st->handles, &h->node);
 		list_del(&h->link);
 		list_del(&h->child_link);
-		if (h->cont != NULL)
+		if (h->is_session)
+			state_fence_note_end(st, h);
+		else if (h->cont != NULL)
 			h->cont->handle_nr--;
 		else
 			h->pool->handle_nr--;
@@ -226,6 +234,14 @@ state_handle_free(struct state *st, struct st_handle *h)
 
 struct st_handle *
 state_handle(const struct state *st, const uuid_t uuid)
+{
+	struct st_handle *h = state_handle_or_session(st, uuid);
+
+	return h != NULL && !h->is_session ? h : NULL;
+}
+
+struct st_handle *
+state_handle_or_session(const struct state *st, const uuid_t uuid)
 {
 	struct hnode *n;
 
@@ -250,6 +266,7 @@ state_cont_new(struct st_pool *pool, const uuid_t uuid)
 	uuid_copy(cont->uuid, uuid);
 	cont->pool = pool;
 	list_init(&cont->handles);
+	list_init(&cont->sessions);
 	return cont;
 }
 
@@ -636,6 +653,7 @@ state_destroy(struct state *st)
 	free(st->ranks);
 	free(st->pools.v);
 	free(st->nodes.v);
+	state_ended_fini(st);
 	free(st->name);
 	free(st->boot_uri);
 	blob_fini(&st->attrs);

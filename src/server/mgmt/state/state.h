@@ -65,6 +65,12 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_NODE_EXPIRE = 61,
 		   MS_CMD_ORPHANS_CLOSE = 62,
 
+		   MS_CMD_SESSION_OPEN = 70,
+		   MS_CMD_SESSION_FENCE = 71,
+		   MS_CMD_FENCE_CONFIRMED = 72,
+		   MS_CMD_SESSIONS_END = 73,
+		   MS_CMD_ENDED_FORGET = 74,
+
 		   MS_CMD_POOL_RESIZE = 110,
 		   MS_CMD_RANK_REMOVE = 111,
 		   MS_CMD_STORAGE_MARKS = 80,
@@ -215,6 +221,7 @@ struct st_cont {
 	struct st_snap *snaps; /* by epoch */
 	uint32_t snap_nr;
 	uint64_t snaps_at;   /* sys_version of their last change; 0 = never had one */
+	struct list sessions; /* st_handle.link */
 	struct list handles; /* st_handle.link */
 	uint32_t handle_nr;
 };
@@ -242,6 +249,8 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	struct uvec nodes;   /* st_node */
 	uint64_t orphan_seq; /* state.orphan_seq when the last node released it; 0 = no orphan */
 	struct list orphan_link; /* state.orphans */
+	bool lapsed;             /* a node has lost it because the node's lease expired */
+	bool is_session;         /* state_fence.h; up is then a container handle */
 };
 
 /* A client node. The record exists while the node holds at least one handle. */
@@ -299,6 +308,8 @@ struct state {
 	struct uvec nodes;     /* st_node */
 	struct list orphans;   /* st_handle.orphan_link, in no order */
 	uint64_t orphan_seq;   /* how often a handle became an orphan */
+	struct uvec fences;    /* st_fence */
+	struct uvec lapsed;    /* st_lapsed */
 	struct list tombs;
 	uint32_t tomb_nr;
 	struct htable sessions;
@@ -330,6 +341,7 @@ struct st_cont *state_cont(const struct st_pool *pool, const uuid_t uuid);
 struct st_cont *state_cont_by_label(const struct st_pool *pool, const char *label);
 struct st_cont *state_cont_by_name(const struct st_pool *pool, const char *name);
 struct st_handle *state_handle(const struct state *st, const uuid_t uuid);
+struct st_handle *state_handle_or_session(const struct state *st, const uuid_t uuid);
 struct st_target *state_target(const struct st_pool *pool, uint32_t rank, uint32_t index);
 /* Was the command with this identity applied before? id may be NULL. */
 bool state_result_known(const struct state *st, const Mgmt__CmdId *id);
@@ -378,7 +390,8 @@ bool state_handle_leased(const struct st_handle *h);
 bool state_handle_held_by(const struct st_handle *h, const uuid_t node);
 /* The node holds the handle, which is no orphan any more. -DER_NOMEM. */
 int state_handle_hold(struct state *st, struct st_handle *h, const uuid_t node);
-/* If this was the last node that held it, the handle becomes an orphan. May free the node. */
+/* If this was the last node that held it, the handle becomes an orphan. May free the node, and
+ * frees a session. */
 void state_handle_release(struct state *st, struct st_handle *h, struct st_node *node);
 /* For state_handle_free(): no node holds it, and it is no orphan. */
 void state_handle_unlease(struct state *st, struct st_handle *h);

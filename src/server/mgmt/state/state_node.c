@@ -88,6 +88,10 @@ state_handle_release(struct state *st, struct st_handle *h, struct st_node *node
 	hold_remove(st, h, node);
 	if (h->nodes.nr > 0)
 		return;
+	if (h->is_session) { /* no other node can have imported it */
+		state_handle_free(st, h);
+		return;
+	}
 	h->orphan_seq = ++st->orphan_seq;
 	list_push_back(&st->orphans, &h->orphan_link);
 }

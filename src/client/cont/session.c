@@ -1,0 +1,334 @@
+/*
+ * The client's side of sessions (proto/session.h, client/lib/for_dfs.h).
+ *
+ * A container handle has at most one session in a process. It is opened when the process first
+ * wants to hold something, and stays open. It has a hold of its own, so it ends with the process
+ * even if others share the handle. The agent's lease keeps it alive, and the client asks the
+ * service only before it grants something new or when an engine refuses the capability.
+ */
+#define LOG_FACILITY "cont"
+
+#include <string.h>
+
+#include "base/err.h"
+#include "client/cont/cont_internal.h"
+#include "client/event/event.h"
+#include "client/lib/for_dfs.h"
+#include "proto/feature.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "proto/session.h"
+#include "runtime/fork_gen.h"
+
+#define MS 1000000ull
+
+enum {
+	MARGIN_MS = 1000,  /* the service counts silence in ticks */
+	BRIEF_MS = 1000,   /* for a request that is not urgent */
+	AGAIN_MS = 10000,  /* after a renewal of the capability has failed */
+	ASK_AGAIN_MS = 500, /* while the agent is silent */
+	OPENING_MS = 2,
+};
+
+static int
+answer_note_locked(struct cont_session *s, const Mgmt__SessionRep *rep, uint64_t sent_ns)
+{
+	uint64_t silent_ms = (uint64_t)rep->silent_ms + MARGIN_MS;
+
+	if (rep->capability.len != CAP_BYTES)
+		return -DER_PROTO;
+	memcpy(s->cap.cap, rep->capability.data, CAP_BYTES);
+	s->cap.len = CAP_BYTES;
+	cap_id(s->cap.cap, s->cap.id);
+	s->cap.renewed_nr++;
+	s->renew_ns = sent_ns + rep->cap_expire_ms * MS / 2;
+	if (silent_ms < SESSION_SILENT_MS)
+		s->sure_ns = sent_ns + (SESSION_SILENT_MS - silent_ms) * MS;
+	return 0;
+}
+
+/* -DER_EVICTED: the session has ended. */
+static int co_fn
+session_renew(struct op *op, struct cont *cont, uint64_t id, uint64_t deadline_ns)
+{
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
+	Mgmt__SessionReq req = MGMT__SESSION_REQ__INIT;
+	struct cont_session *s = &cont->session;
+	Mgmt__SessionRep *rep = NULL;
+	struct hold hold = {0};
+	int rc;
+
+	req.cont_handle = msg_uuid(cont->handle);
+	req.session = id;
+	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_SESSION_RENEW,
+						      .msg = &req.base,
+						      .rep_desc = &mgmt__session_rep__descriptor,
+						      .ret_rep = &rep,
+						      .deadline_ns = deadline_ns});
+	pthread_mutex_lock(cont->lock);
+	if (s->id == id && (rc == -DER_NONEXIST || rc == -DER_NO_HDL)) {
+		hold = hold_steal(&s->hold);
+		s->id = s->asked_ns = 0;
+	}
+	if (s->id != id) {
+		rc = -DER_EVICTED;
+	} else {
+		rc = rc == 0 ? answer_note_locked(s, rep, sent_ns) : rc;
+		s->asked_ns = xs_now_ns(op->ctx->xs);
+	}
+	pthread_mutex_unlock(cont->lock);
+	client_hold_drop(cont->client, &hold);
+	if (rep != NULL)
+		mgmt__session_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+/* --- the capability --- */
+
+int co_fn
+session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *ret_cap)
+{
+	struct cont_session *s = &cont->session;
+	uint64_t now_ns = xs_now_ns(op->ctx->xs);
+	bool due, open;
+
+	pthread_mutex_lock(cont->lock);
+	due = s->id == id && now_ns >= s->renew_ns;
+	if (due)
+		s->renew_ns = now_ns + AGAIN_MS * MS;
+	pthread_mutex_unlock(cont->lock);
+	if (due)
+		(void)session_renew(op, cont, id, now_ns + BRIEF_MS * MS);
+	pthread_mutex_lock(cont->lock);
+	open = s->id == id;
+	*ret_cap = s->cap;
+	pthread_mutex_unlock(cont->lock);
+	return open ? 0 : -DER_EVICTED;
+}
+
+int co_fn
+session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewed_nr)
+{
+	bool changed;
+
+	pthread_mutex_lock(cont->lock);
+	changed = cont->session.id != id || cont->session.cap.renewed_nr != renewed_nr;
+	pthread_mutex_unlock(cont->lock);
+	return changed ? 0 : session_renew(op, cont, id, 0);
+}
+
+/* --- opening --- */
+
+/* The hold comes first, as for a handle. If the request fails, the agent ends what it has opened. */
+static int co_fn
+session_open(struct op *op, struct cont *cont)
+{
+	struct cont_session fresh = {.id = session_of_random(env_rand_u64(client_env(cont->client)))};
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
+	Mgmt__SessionReq req = MGMT__SESSION_REQ__INIT;
+	Mgmt__SessionRep *rep = NULL;
+	uuid_t uuid;
+	int rc;
+
+	session_uuid(cont->uuid, fresh.id, uuid);
+	rc = client_try_hold(cont->client, uuid, &fresh.hold) == 0 ? 0 : -DER_AGAIN;
+	req.cont_handle = msg_uuid(cont->handle);
+	req.session = fresh.id;
+	req.node = hold_node(&fresh.hold);
+	if (rc == 0)
+		rc = cont_request(op, cont,
+				  &(struct ms_request){.opc = OPC_MS_SESSION_OPEN,
+						       .msg = &req.base,
+						       .rep_desc = &mgmt__session_rep__descriptor,
+						       .ret_rep = &rep});
+	pthread_mutex_lock(cont->lock);
+	if (rc == 0)
+		rc = answer_note_locked(&fresh, rep, sent_ns);
+	if (rc == 0)
+		cont->session = fresh;
+	else if (rc == -DER_AGAIN)
+		cont->session.asked_ns = xs_now_fresh_ns(op->ctx->xs);
+	cont->session.opening_gen = 0;
+	pthread_mutex_unlock(cont->lock);
+	if (rc != 0)
+		client_hold_drop(cont->client, &fresh.hold);
+	if (rep != NULL)
+		mgmt__session_rep__free_unpacked(rep, NULL);
+	return rc == -DER_NONEXIST ? -DER_AGAIN : rc;
+}
+
+static bool
+asked_lately(const struct cont_session *s, uint64_t now_ns)
+{
+	return s->asked_ns != 0 && now_ns < s->asked_ns + ASK_AGAIN_MS * MS;
+}
+
+static int co_fn
+session_get(struct op *op, struct cont *cont, uint64_t *ret_id)
+{
+	struct cont_session *s = &cont->session;
+	int rc = 0;
+
+	while (rc == 0 || rc == -DER_EVICTED) {
+		uint64_t now_ns = xs_now_fresh_ns(op->ctx->xs), id;
+		bool sure, silent, opens;
+
+		pthread_mutex_lock(cont->lock);
+		id = s->id;
+		sure = id != 0 && now_ns < s->sure_ns;
+		silent = asked_lately(s, now_ns);
+		opens = id == 0 && !silent && s->opening_gen != fork_gen();
+		if (opens)
+			s->opening_gen = fork_gen();
+		pthread_mutex_unlock(cont->lock);
+		*ret_id = id;
+		if (sure || silent)
+			return sure ? 0 : -DER_AGAIN;
+		if (id != 0)
+			rc = session_renew(op, cont, id, 0);
+		else
+			rc = opens ? session_open(op, cont) : op_sleep(op, OPENING_MS * MS);
+	}
+	return rc;
+}
+
+static int co_fn
+session_check(struct op *op, struct cont *cont, uint64_t id)
+{
+	struct cont_session *s = &cont->session;
+	uint64_t now_ns = xs_now_fresh_ns(op->ctx->xs);
+	bool open, ask;
+
+	pthread_mutex_lock(cont->lock);
+	open = s->id == id;
+	ask = open && now_ns >= s->sure_ns && !asked_lately(s, now_ns);
+	pthread_mutex_unlock(cont->lock);
+	if (ask)
+		open = session_renew(op, cont, id, now_ns + BRIEF_MS * MS) != -DER_EVICTED;
+	return open ? 0 : -DER_EVICTED;
+}
+
+/* --- fences --- */
+
+static int co_fn
+session_fence(struct op *op, struct cont *cont, uint64_t id, bool force)
+{
+	Mgmt__SessionFenceReq req = MGMT__SESSION_FENCE_REQ__INIT;
+
+	req.cont_handle = msg_uuid(cont->handle);
+	req.session = id;
+	req.force = force;
+	return cont_request(op, cont,
+			    &(struct ms_request){.opc = OPC_MS_SESSION_FENCE, .msg = &req.base});
+}
+
+int co_fn
+cont_sessions_end(struct op *op, struct cont *cont)
+{
+	return (pool_features(cont->pool) & FEAT_FENCING) != 0 ? session_fence(op, cont, 0, true)
+							       : 0;
+}
+
+/* --- for libdfs and dfuse --- */
+
+struct asking {
+	enum { ASK_GET, ASK_CHECK, ASK_FENCE } what;
+	daos_handle_t coh;
+	uint64_t token;
+	bool force;
+};
+
+static int co_fn
+ask_op(struct op *op, void *arg)
+{
+	struct asking *a = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, a->coh);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	if (a->what == ASK_FENCE)
+		rc = session_fence(op, cont, a->token, a->force);
+	else if (a->what == ASK_CHECK)
+		rc = session_check(op, cont, a->token);
+	else if ((pool_features(cont->pool) & FEAT_FENCING) != 0)
+		rc = session_get(op, cont, &a->token);
+	else
+		rc = dc_cont_token(a->coh, &a->token);
+	cont_hdl_put(op->ctx->client, a->coh);
+	return rc;
+}
+
+int
+dc_session_get(daos_handle_t coh, uint64_t *ret_token)
+{
+	struct asking a = {.what = ASK_GET, .coh = coh};
+	int rc = op_run(NULL, ask_op, &a, sizeof(a));
+
+	if (rc == 0)
+		*ret_token = a.token;
+	return rc;
+}
+
+bool
+dc_session_ended(daos_handle_t coh, uint64_t token, bool ask)
+{
+	struct asking a = {.what = ASK_CHECK, .coh = coh, .token = token};
+	struct client *client = client_default();
+	struct cont *cont;
+	bool ended;
+
+	if (!token_is_session(token))
+		return false;
+	if (ask)
+		return op_run(NULL, ask_op, &a, sizeof(a)) == -DER_EVICTED;
+	cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	if (cont == NULL)
+		return true;
+	pthread_mutex_lock(cont->lock);
+	ended = cont->session.id != token;
+	pthread_mutex_unlock(cont->lock);
+	cont_hdl_put(client, coh);
+	return ended;
+}
+
+int
+dc_session_fence(daos_handle_t coh, uint64_t token, bool force)
+{
+	struct asking a = {.what = ASK_FENCE, .coh = coh, .token = token, .force = force};
+
+	return token_is_session(token) ? op_run(NULL, ask_op, &a, sizeof(a)) : 0;
+}
+
+uint64_t
+dc_session_bind(uint64_t token)
+{
+	struct op *outermost = co_local();
+	uint64_t was = outermost->session;
+
+	outermost->session = token_is_session(token) ? token : 0;
+	return was;
+}
+
+struct bound {
+	uint64_t token;
+	dc_job_fn_t fn;
+	void *arg;
+};
+
+static int
+bound_run(void *arg)
+{
+	const struct bound *b = arg;
+	uint64_t was = dc_session_bind(b->token);
+	int rc = b->fn(b->arg);
+
+	dc_session_bind(was);
+	return rc;
+}
+
+int
+dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg)
+{
+	return dc_job_launch(NULL, bound_run, &(struct bound){.token = token, .fn = fn, .arg = arg});
+}

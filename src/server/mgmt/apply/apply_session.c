@@ -1,0 +1,90 @@
+/* Commands about sessions and their fences. The rules of apply.c hold. */
+#define LOG_FACILITY "mgmt"
+
+#include <daos_errno.h>
+
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/state_fence.h"
+#include "proto/session.h"
+
+int
+apply_session_open(struct ap *a)
+{
+	struct st_fence fence = {0};
+	struct st_handle *up, *h;
+	uuid_t uuid;
+
+	up = uuid_of(&a->cmd->handle, uuid) ? state_handle(a->st, uuid) : NULL;
+	if (up == NULL || up->cont == NULL)
+		return -DER_NO_HDL;
+	session_uuid(up->cont->uuid, a->cmd->number, fence.uuid);
+	h = state_handle_or_session(a->st, fence.uuid);
+	if (h != NULL)
+		return h->up == up ? 0 : -DER_EXIST;
+	if (state_fence(a->st, fence.uuid) != NULL)
+		return -DER_NONEXIST; /* a late copy of the request must not revive it */
+	uuid_copy(fence.pool, up->pool->uuid);
+	uuid_copy(fence.cont, up->cont->uuid);
+	must0(state_fence_add(a->st, &fence));
+	h = must(state_handle_new(fence.uuid));
+	h->is_session = true;
+	h->pool = up->pool;
+	h->cont = up->cont;
+	h->up = up;
+	h->rights = up->rights;
+	h->opened_ms = a->cmd->now_ms;
+	state_handle_link(a->st, h);
+	ap_handle_lease(a, h);
+	return 0;
+}
+
+static struct st_fence *
+fence_of(struct ap *a)
+{
+	uuid_t uuid;
+
+	return uuid_of(&a->cmd->handle, uuid) ? state_fence(a->st, uuid) : NULL;
+}
+
+int
+apply_session_fence(struct ap *a)
+{
+	struct st_fence *fence = fence_of(a);
+
+	if (fence == NULL || fence->fenced_at != 0)
+		return 0;
+	if (!fence->ended)
+		state_handle_free(a->st, state_handle_or_session(a->st, fence->uuid));
+	fence->fenced_at = ++a->st->sys_version;
+	return 0;
+}
+
+int
+apply_fence_confirmed(struct ap *a)
+{
+	struct st_fence *fence = fence_of(a);
+
+	if (fence != NULL && fence->fenced_at != 0)
+		fence->confirmed = true;
+	return 0;
+}
+
+int
+apply_sessions_end(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	while (!list_empty(&cont->sessions))
+		state_handle_free(a->st, list_first(&cont->sessions, struct st_handle, link));
+	cont->revoked_at = ++a->st->sys_version;
+	return 0;
+}
+
+int
+apply_ended_forget(struct ap *a)
+{
+	state_ended_forget(a->st, a->cmd->number, a->cmd->lapsed_before_ms);
+	return 0;
+}

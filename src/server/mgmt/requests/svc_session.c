@@ -1,0 +1,269 @@
+/*
+ * Requests about sessions (proto/session.h).
+ *
+ * A fence takes two commands. The first ends the session and raises the system's version, so that
+ * every later lease of an engine comes with the fence. The leader then asks the pool's engines until
+ * each has confirmed or has lost its lease. The second command records that, so the next client that
+ * meets the session costs no request to an engine.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "proto/session.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_fence.h"
+
+enum {
+	ASK_MS = 500, /* one request to an engine */
+	PAUSE_MS = 20,
+	ATTEMPT_MS = 5000, /* then the client repeats its request */
+	LAPSED_LIFE_DAYS = 30,
+};
+
+/* A fence that the leader is sending to the engines. */
+struct spreading {
+	struct list link; /* mgmt->fences_spreading */
+	const uint8_t *uuid;
+};
+
+static int
+cont_handle_get(struct mgmt *mgmt, const ProtobufCBinaryData *handle, struct st_handle **ret_h)
+{
+	*ret_h = ms_cont_handle(mgmt, handle);
+	if (*ret_h == NULL)
+		return -DER_NO_HDL;
+	return ((*ret_h)->pool->features & FEAT_FENCING) != 0 ? 0 : -DER_NOTSUPPORTED;
+}
+
+int co_fn
+svc_session_renew(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__SessionReq *msg = req->msg;
+	Mgmt__SessionRep *rep = ms_new(req, Mgmt__SessionRep, mgmt__session_rep__init);
+	const struct st_handle *session;
+	struct st_handle *h;
+	int rc = cont_handle_get(mgmt, &msg->cont_handle, &h);
+
+	if (rc != 0)
+		return rc;
+	if (rep == NULL)
+		return -DER_NOMEM;
+	session = state_cont_session(mgmt->st, h->cont, msg->session);
+	if (session == NULL || session->up != h)
+		return -DER_NONEXIST;
+	rep->cap_expire_ms = CAP_LIFE_MS;
+	rep->silent_ms = ms_session_silence(mgmt, session);
+	req->reply = &rep->base;
+	return ms_capability(mgmt, &req->arena, session, &rep->capability);
+}
+
+int co_fn
+svc_session_open(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__SessionReq *msg = req->msg;
+	struct st_handle *h;
+	Ms__Cmd cmd;
+	int rc = cont_handle_get(mgmt, &msg->cont_handle, &h);
+
+	if (rc != 0)
+		return rc;
+	if (!token_is_session(msg->session))
+		return -DER_INVAL;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSION_OPEN);
+	cmd.handle = msg->cont_handle;
+	cmd.number = msg->session;
+	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
+	return rc != 0 ? rc : svc_session_renew(mgmt, req);
+}
+
+/* --- fences --- */
+
+static void
+fence_describe(const struct st_fence *fence, Mgmt__Revocation *m)
+{
+	mgmt__revocation__init(m);
+	m->pool = msg_uuid(fence->pool);
+	m->cont = msg_uuid(fence->cont);
+	m->version = fence->fenced_at;
+	m->session = session_of_uuid(fence->uuid);
+}
+
+Mgmt__Revocation *
+ms_fence_msg(struct arena *a, const struct st_fence *fence)
+{
+	const struct st_fence *copy = arena_dup(a, fence, sizeof(*fence));
+	Mgmt__Revocation *m = arena_alloc(a, sizeof(*m));
+
+	if (copy == NULL || m == NULL)
+		return NULL;
+	fence_describe(copy, m);
+	return m;
+}
+
+/* Keep the ranks that may still execute an update of the session. */
+static uint32_t
+ranks_left(struct mgmt *mgmt, struct ms_answer *answers, uint32_t nr)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < nr; i++)
+		if (answers[i].rc != 0 && !ms_rank_gone(mgmt, answers[i].rank))
+			answers[kept++] = answers[i];
+	return kept;
+}
+
+static int co_fn
+engines_confirm(struct mgmt *mgmt, const struct st_fence *fence, uint64_t until_ns)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, fence->pool);
+	uint32_t nr = pool != NULL ? pool->rank_nr : 0;
+	uint64_t epoch = mgmt->epoch;
+	CLEANUP(freep)
+	struct ms_answer *answers = mem_calloc(nr + 1, sizeof(*answers));
+	Mgmt__Revocation msg;
+
+	if (answers == NULL)
+		return -DER_AGAIN;
+	for (uint32_t i = 0; i < nr; i++)
+		answers[i] = (struct ms_answer){.rank = pool->ranks[i], .rc = -DER_AGAIN};
+	fence_describe(fence, &msg);
+	for (uint32_t round = 0; (nr = ranks_left(mgmt, answers, nr)) > 0; round++) {
+		if (mgmt->stopping || xs_now_fresh_ns(mgmt->xs) >= until_ns)
+			return -DER_AGAIN;
+		if (round > 0)
+			co_sleep_ns(PAUSE_MS * 1000000ull);
+		(void)ms_fanout(mgmt, OPC_ENG_REVOKE, &msg.base, NULL, answers, nr, ASK_MS);
+	}
+	/* Only a leader that was never replaced knows which ranks have no lease. */
+	return mgmt->leading && mgmt->epoch == epoch ? 0 : -DER_NOTLEADER;
+}
+
+static int co_fn
+fence_commit(struct mgmt *mgmt, uint32_t kind, const uuid_t uuid)
+{
+	Ms__Cmd cmd;
+
+	ms_cmd_start(mgmt, &cmd, kind);
+	cmd.handle = msg_uuid(uuid);
+	return ms_commit(mgmt, &cmd, NULL);
+}
+
+static int co_fn
+fence_spread(struct mgmt *mgmt, const uuid_t uuid, uint64_t until_ns)
+{
+	const struct st_fence *stored = state_fence(mgmt->st, uuid);
+	struct st_fence fence;
+	int rc = stored->fenced_at == 0 ? fence_commit(mgmt, MS_CMD_SESSION_FENCE, uuid) : 0;
+
+	stored = state_fence(mgmt->st, uuid);
+	if (rc != 0 || stored == NULL)
+		return rc;
+	fence = *stored;
+	rc = engines_confirm(mgmt, &fence, until_ns);
+	return rc != 0 ? rc : fence_commit(mgmt, MS_CMD_FENCE_CONFIRMED, uuid);
+}
+
+static bool
+is_spreading(const struct mgmt *mgmt, const uuid_t uuid)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &mgmt->fences_spreading)
+		if (uuid_compare(list_entry(pos, const struct spreading, link)->uuid, uuid) == 0)
+			return true;
+	return false;
+}
+
+/* Many clients may wait for one lock. The first one's request does the work. */
+static int co_fn
+session_fence(struct mgmt *mgmt, const uuid_t uuid)
+{
+	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * 1000000ull;
+	struct spreading mine = {.uuid = uuid};
+	const struct st_fence *fence;
+	int rc;
+
+	while (is_spreading(mgmt, uuid)) {
+		if (xs_now_fresh_ns(mgmt->xs) >= until_ns)
+			return -DER_AGAIN;
+		co_sleep_ns(PAUSE_MS * 1000000ull);
+	}
+	fence = state_fence(mgmt->st, uuid);
+	if (fence == NULL || fence->confirmed)
+		return 0;
+	list_push_back(&mgmt->fences_spreading, &mine.link);
+	rc = fence_spread(mgmt, uuid, until_ns);
+	list_del(&mine.link);
+	return rc;
+}
+
+static int co_fn
+sessions_end(struct mgmt *mgmt, const struct st_cont *cont)
+{
+	uuid_t pool_uuid, cont_uuid;
+	Ms__Cmd cmd;
+	int rc;
+
+	if (list_empty(&cont->sessions))
+		return 0;
+	uuid_copy(pool_uuid, cont->pool->uuid);
+	uuid_copy(cont_uuid, cont->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);
+	cmd.pool = msg_uuid(pool_uuid);
+	cmd.cont = msg_uuid(cont_uuid);
+	rc = ms_commit(mgmt, &cmd, NULL);
+	return rc != 0 ? rc : ms_revoke(mgmt, pool_uuid, cont_uuid);
+}
+
+int co_fn
+svc_session_fence(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__SessionFenceReq *msg = req->msg;
+	const struct st_handle *session;
+	const struct st_fence *fence;
+	struct st_handle *h;
+	uuid_t uuid;
+	int rc = cont_handle_get(mgmt, &msg->cont_handle, &h);
+
+	if (rc != 0)
+		return rc;
+	if ((h->rights & CAP_WRITE) == 0)
+		return -DER_NO_PERM;
+	if (msg->session == 0)
+		return sessions_end(mgmt, h->cont);
+	session_uuid(h->cont->uuid, msg->session, uuid);
+	fence = state_fence(mgmt->st, uuid);
+	/* A copy of a container has the locks of the original, whose sessions cannot write it. */
+	if (fence == NULL || uuid_compare(fence->cont, h->cont->uuid) != 0 ||
+	    uuid_compare(fence->pool, h->pool->uuid) != 0)
+		return 0;
+	session = state_cont_session(mgmt->st, h->cont, msg->session);
+	if (!msg->force && ms_session_silence(mgmt, session) < SESSION_SILENT_MS)
+		return -DER_BUSY;
+	if (session != NULL)
+		log_note("client node %s does not answer, and is fenced in container " UUID_F
+			 " because another client wants its locks or files",
+			 ms_session_machine(mgmt, session), UUID_P(h->cont->uuid));
+	return session_fence(mgmt, uuid);
+}
+
+void co_fn
+ms_ended_forget(struct mgmt *mgmt)
+{
+	const uint64_t lapsed_life_ms = LAPSED_LIFE_DAYS * 86400000ull;
+	Ms__Cmd cmd;
+
+	ms_cmd_start(mgmt, &cmd, MS_CMD_ENDED_FORGET);
+	cmd.number = cmd.now_ms > MS_TOMB_LIFE_MS ? cmd.now_ms - MS_TOMB_LIFE_MS : 0;
+	cmd.lapsed_before_ms = cmd.now_ms > lapsed_life_ms ? cmd.now_ms - lapsed_life_ms : 0;
+	if (state_ended_due(mgmt->st, cmd.number, cmd.lapsed_before_ms))
+		(void)ms_commit(mgmt, &cmd, NULL);
+}

@@ -1,0 +1,223 @@
+/* The records of state_fence.h. Both lists are sorted by uuid, so every replica has one order. */
+#include "server/mgmt/state/state_fence.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "proto/session.h"
+
+static void *
+record_find(const struct uvec *v, const uuid_t uuid)
+{
+	bool found;
+	uint32_t pos = uvec_pos(v, uuid, &found);
+
+	return found ? v->v[pos] : NULL;
+}
+
+struct st_handle *
+state_cont_session(const struct state *st, const struct st_cont *cont, uint64_t session)
+{
+	struct st_handle *h;
+	uuid_t uuid;
+
+	session_uuid(cont->uuid, session, uuid);
+	h = state_handle_or_session(st, uuid);
+	return h != NULL && h->is_session && h->cont == cont ? h : NULL;
+}
+
+struct st_fence *
+state_fence(const struct state *st, const uuid_t uuid)
+{
+	return record_find(&st->fences, uuid);
+}
+
+struct st_lapsed *
+state_lapsed(const struct state *st, const uuid_t uuid)
+{
+	return record_find(&st->lapsed, uuid);
+}
+
+int
+state_fence_add(struct state *st, const struct st_fence *fence)
+{
+	struct st_fence *copy = mem_dup(fence, sizeof(*fence));
+	int rc = copy == NULL ? -DER_NOMEM : uvec_insert(&st->fences, copy);
+
+	if (rc != 0)
+		free(copy);
+	return rc;
+}
+
+static void
+lapsed_free(struct st_lapsed *l)
+{
+	free(l->user);
+	free(l->machine);
+	free(l);
+}
+
+int
+state_lapsed_add(struct state *st, const struct st_lapsed *lapsed)
+{
+	struct st_lapsed *copy = mem_dup(lapsed, sizeof(*lapsed));
+	int rc;
+
+	if (copy == NULL)
+		return -DER_NOMEM;
+	copy->user = mem_strdup(lapsed->user);
+	copy->machine = mem_strdup(lapsed->machine);
+	rc = copy->user == NULL || copy->machine == NULL ? -DER_NOMEM
+							 : uvec_insert(&st->lapsed, copy);
+	if (rc != 0)
+		lapsed_free(copy);
+	return rc;
+}
+
+void
+state_fence_note_end(struct state *st, const struct st_handle *session)
+{
+	struct st_fence *fence = state_fence(st, session->uuid);
+
+	if (fence == NULL)
+		return;
+	fence->ended = true;
+	fence->ended_ms = st->now_ms;
+}
+
+/* --- forgetting --- */
+
+void
+state_lapsed_drop(struct state *st, bool (*match)(const struct st_lapsed *l, const void *arg),
+		  const void *arg)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < st->lapsed.nr; i++) {
+		if (match(st->lapsed.v[i], arg))
+			lapsed_free(st->lapsed.v[i]);
+		else
+			st->lapsed.v[kept++] = st->lapsed.v[i];
+	}
+	st->lapsed.nr = kept;
+}
+
+static bool
+closed_before(const struct st_lapsed *l, const void *arg)
+{
+	return l->closed_ms < *(const uint64_t *)arg;
+}
+
+static bool
+ended_before(const struct st_fence *fence, uint64_t ms)
+{
+	return fence->ended && fence->ended_ms < ms;
+}
+
+void
+state_ended_forget(struct state *st, uint64_t sessions_ms, uint64_t handles_ms)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < st->fences.nr; i++) {
+		if (ended_before(st->fences.v[i], sessions_ms))
+			free(st->fences.v[i]);
+		else
+			st->fences.v[kept++] = st->fences.v[i];
+	}
+	st->fences.nr = kept;
+	state_lapsed_drop(st, closed_before, &handles_ms);
+}
+
+bool
+state_ended_due(const struct state *st, uint64_t sessions_ms, uint64_t handles_ms)
+{
+	for (uint32_t i = 0; i < st->fences.nr; i++)
+		if (ended_before(st->fences.v[i], sessions_ms))
+			return true;
+	for (uint32_t i = 0; i < st->lapsed.nr; i++)
+		if (closed_before(st->lapsed.v[i], &handles_ms))
+			return true;
+	return false;
+}
+
+void
+state_ended_fini(struct state *st)
+{
+	for (uint32_t i = 0; i < st->fences.nr; i++)
+		free(st->fences.v[i]);
+	for (uint32_t i = 0; i < st->lapsed.nr; i++)
+		lapsed_free(st->lapsed.v[i]);
+	free(st->fences.v);
+	free(st->lapsed.v);
+}
+
+/* --- snapshots --- */
+
+Ms__SnapFence
+state_fence_msg(const struct st_fence *fence)
+{
+	Ms__SnapFence m = MS__SNAP_FENCE__INIT;
+
+	m.uuid = msg_uuid(fence->uuid);
+	m.pool = msg_uuid(fence->pool);
+	m.cont = msg_uuid(fence->cont);
+	m.ended = fence->ended;
+	m.ended_ms = fence->ended_ms;
+	m.fenced_at = fence->fenced_at;
+	m.confirmed = fence->confirmed;
+	return m;
+}
+
+Ms__SnapLapsed
+state_lapsed_msg(const struct st_lapsed *lapsed)
+{
+	Ms__SnapLapsed m = MS__SNAP_LAPSED__INIT;
+
+	m.uuid = msg_uuid(lapsed->uuid);
+	m.pool = msg_uuid(lapsed->pool);
+	m.cont = msg_uuid(lapsed->cont);
+	m.pool_handle = msg_uuid(lapsed->pool_handle);
+	m.user = lapsed->user;
+	m.machine = lapsed->machine;
+	m.closed_ms = lapsed->closed_ms;
+	return m;
+}
+
+static bool
+uuid_read(const ProtobufCBinaryData *b, uuid_t ret_uuid)
+{
+	if (b->len == sizeof(uuid_t))
+		uuid_copy(ret_uuid, b->data);
+	return b->len == sizeof(uuid_t);
+}
+
+int
+state_fence_restore(struct state *st, const Ms__SnapFence *m)
+{
+	struct st_fence fence = {.ended = m->ended,
+				 .ended_ms = m->ended_ms,
+				 .fenced_at = m->fenced_at,
+				 .confirmed = m->confirmed};
+
+	if (!uuid_read(&m->uuid, fence.uuid) || !uuid_read(&m->pool, fence.pool) ||
+	    !uuid_read(&m->cont, fence.cont) || state_fence(st, fence.uuid) != NULL)
+		return -DER_PROTO;
+	return state_fence_add(st, &fence);
+}
+
+int
+state_lapsed_restore(struct state *st, const Ms__SnapLapsed *m)
+{
+	struct st_lapsed l = {.user = m->user, .machine = m->machine, .closed_ms = m->closed_ms};
+
+	if (!uuid_read(&m->uuid, l.uuid) || !uuid_read(&m->pool, l.pool) ||
+	    !uuid_read(&m->cont, l.cont) || !uuid_read(&m->pool_handle, l.pool_handle) ||
+	    state_lapsed(st, l.uuid) != NULL)
+		return -DER_PROTO;
+	return state_lapsed_add(st, &l);
+}
