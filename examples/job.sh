@@ -37,7 +37,7 @@ else
 fi
 
 # Write-behind speeds up the programs that write through the mount.
-launch-dfuse.sh "$DAOS_POOL:$DAOS_CONT" --enable-wb-cache
+launch-dfuse.sh "$DAOS_POOL:$DAOS_CONT" --enable-wb-cache --hard
 trap 'clean-dfuse.sh "$DAOS_POOL:$DAOS_CONT" || exit 1' EXIT
 trap 'exit 1' INT TERM
 run=$(mktemp -d "/tmp/$DAOS_POOL/$DAOS_CONT/run.XXXXXX")

@@ -63,6 +63,7 @@ struct il_mount {
 	uint32_t attr_ms;    /* how long the kernel keeps attributes */
 	uint32_t missing_ms; /* how long it remembers that a name does not exist */
 	uint32_t data_ms;    /* how long it serves data without asking again */
+	uint32_t hard;       /* calls wait for absent servers without limit */
 	uint64_t cookie;
 	char agent_dir[256];
 	char path[PATH_MAX];
@@ -84,6 +85,9 @@ struct il_file {
 	_Atomic bool contended;     /* for file positions (preload/position.c), like moves */
 	_Atomic uint16_t writer_nr; /* direct writes under way; dfuse may reset it */
 	_Atomic uint32_t moves;
+	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library
+	 * reads it before the flags. */
+	_Atomic uint64_t session;
 };
 
 enum {
@@ -140,6 +144,8 @@ struct il_shared {
 	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
 	/* Until then, only dfuse knows whether a new directory has to wait for its name. */
 	_Atomic uint32_t vacated_ms;
+	/* While the mount holds locks, dfuse has to check who removes or replaces a file. */
+	_Atomic bool holds_locks;
 	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];

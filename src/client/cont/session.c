@@ -90,15 +90,21 @@ session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *
 {
 	struct cont_session *s = &cont->session;
 	uint64_t now_ns = xs_now_ns(op->ctx->xs);
-	bool due, open;
+	bool joined, due, open;
+	int rc = 0;
 
 	pthread_mutex_lock(cont->lock);
+	joined = s->id == id && s->cap.len == 0;
 	due = s->id == id && now_ns >= s->renew_ns;
 	if (due)
 		s->renew_ns = now_ns + AGAIN_MS * MS;
 	pthread_mutex_unlock(cont->lock);
-	if (due)
+	if (joined)
+		rc = session_renew(op, cont, id, 0);
+	else if (due)
 		(void)session_renew(op, cont, id, now_ns + BRIEF_MS * MS);
+	if (rc != 0)
+		return rc;
 	pthread_mutex_lock(cont->lock);
 	open = s->id == id;
 	*ret_cap = s->cap;
@@ -267,6 +273,37 @@ dc_session_get(daos_handle_t coh, uint64_t *ret_token)
 
 	if (rc == 0)
 		*ret_token = a.token;
+	return rc;
+}
+
+bool
+dc_cont_has_sessions(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	bool has = cont != NULL && (pool_features(cont->pool) & FEAT_FENCING) != 0;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return has;
+}
+
+int
+dc_session_join(daos_handle_t coh, uint64_t token)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	int rc = 0;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	pthread_mutex_lock(cont->lock);
+	if (cont->session.hold.doubts != NULL)
+		rc = -DER_BUSY; /* it has one of its own */
+	else if (cont->session.id != token && token_is_session(token))
+		cont->session = (struct cont_session){.id = token};
+	pthread_mutex_unlock(cont->lock);
+	cont_hdl_put(client, coh);
 	return rc;
 }
 

@@ -367,6 +367,23 @@ client_patience_ns(const struct client *client)
 	return client->patience_ns;
 }
 
+void
+client_wait_without_limit(struct client *client)
+{
+	struct list *pos;
+
+	pthread_mutex_lock(&client->lock);
+	client->op_timeout_ns = 0;
+	client->patience_ns = UINT64_MAX;
+	list_for_each (pos, &client->ctxs) {
+		struct ctx *ctx = list_entry(pos, struct ctx, link);
+
+		if (ctx->ms != NULL)
+			ms_conn_give_up_after(ctx->ms, &client->silence, client->patience_ns);
+	}
+	pthread_mutex_unlock(&client->lock);
+}
+
 bool
 client_service_gone(const struct client *client)
 {

@@ -70,6 +70,8 @@ uint64_t client_op_timeout_ns(const struct client *client);
  * $DAOS_SILENCE_TIMEOUT (a minute by default), or $DAOS_OP_TIMEOUT if that is longer; UINT64_MAX:
  * never, with 0 there. */
 uint64_t client_patience_ns(const struct client *client);
+/* From now on as with DAOS_OP_TIMEOUT=0. */
+void client_wait_without_limit(struct client *client);
 /* Has the management service been silent for so long, whoever asked? */
 bool client_service_gone(const struct client *client);
 /* An engine answered a request for data: it has a lease, so the service is there. */

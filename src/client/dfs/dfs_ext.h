@@ -60,7 +60,7 @@ struct dfs_new {
 	struct dfs_owner owner;
 	const char *target; /* of a symbolic link */
 	dev_t device;
-	bool delayed; /* a file whose writes this mount will delay until dfs_delay_end() */
+	uint64_t delayer; /* not 0: the session in which it delays writes until dfs_delay_end() */
 };
 
 /* Create a name exclusively. A regular file is open afterwards. */
@@ -155,7 +155,8 @@ int dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t 
  */
 #define DFS_SET_ATTR_KILL_SUID (1 << 16)
 /* Write, set attributes as dfs_osetattr() does but for the size, and tell other clients that this
- * mount delays no more writes. For a small file that takes one request. iod may be empty. */
+ * mount delays no more writes. For a small file that takes one request. iod may be empty.
+ * The ctime becomes that of stbuf if that is later than the stored one. */
 int dfs_delay_end(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl,
 		  const struct stat *stbuf, int flags);
 
@@ -166,13 +167,20 @@ struct dfs_range_lock {
 	uint32_t pid;
 	bool exclusive;
 	bool is_flock; /* flock() and fcntl() locks do not meet */
+	bool closing;  /* its descriptor may have been closed; the holder will soon know */
 };
-/* Replace all locks that this mount holds on an open file. EAGAIN: wanted, which is among them,
- * conflicts with a lock of another mount. wanted is NULL if locks are only given up. */
-int dfs_locks_set(dfs_obj_t *obj, const struct dfs_range_lock *locks, uint32_t nr,
-		  const struct dfs_range_lock *wanted);
+struct dfs_locks {
+	uint64_t session; /* dc_session_get() */
+	const struct dfs_range_lock *v;
+	uint32_t nr;
+};
+/* Replace all locks that this mount holds on an open file in a session. wanted is the new one among
+ * them, or NULL if locks are only given up. EAGAIN and *ret_other: it conflicts with a lock of
+ * another mount. The holder of a lock sends its reads and writes under that session. */
+int dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_range_lock *wanted,
+		  struct dfs_range_lock *ret_other);
 /* EAGAIN and *ret_other if wanted conflicts with a lock of another mount. */
-int dfs_lock_test(dfs_obj_t *obj, const struct dfs_range_lock *wanted,
+int dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  struct dfs_range_lock *ret_other);
 
 static inline bool

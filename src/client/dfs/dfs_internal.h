@@ -7,11 +7,19 @@
 
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/entry.h"
+#include "proto/watch.h"
 
 static inline struct slot
 slot_in(const struct dfs_inode *dir, const char *name)
 {
 	return (struct slot){.oh = dir->oh, .key = name};
+}
+
+/* For entry_more.watch. A mount of a snapshot has no use for one. */
+static inline uint64_t
+mount_watch(const dfs_t *dfs, uint64_t kind)
+{
+	return dfs->epoch != 0 ? 0 : watch_flags(kind, (uint32_t)dfs->id | 1);
 }
 
 int name_check(const char *name, size_t *ret_len); /* EINVAL, ENAMETOOLONG */
@@ -136,12 +144,16 @@ struct edit {
 enum edit_flags {
 	EDIT_BODY = 1 << 0,
 	EDIT_FRESH = 1 << 1, /* do not try with the remembered inode first */
+	EDIT_AT_ONCE = 1 << 2, /* do not wait for delayed writes */
 };
 /* Results of an edit function besides 0 and errno values. */
 enum {
 	EDIT_NOTHING = -1, /* nothing has to change; inode_edit() returns 0 */
 	EDIT_ARRAY = -2,   /* the data is in the array, or has to move there; returned as it is */
 };
+/* EEXIST: the file may have watchers that OBJ_UNWATCHED at its present place does not find. */
+int file_unwatched(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
+		   enum place_kind at);
 /* Apply fn to the inode and store the result, again and again until nothing came in between. */
 int inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	       int (*fn)(struct edit *ed, void *arg), void *arg);
@@ -158,6 +170,8 @@ int file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_oth
 int file_register_new(dfs_t *dfs, struct dfs_inode *inode);
 /* After a lookup: register, and wait for the delayed writes of another mount. */
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
+/* Before a change: wait for the delayed writes of another mount, if it may have any. */
+int file_recall(dfs_t *dfs, struct dfs_inode *inode);
 /* The handle of an entered file's array. */
 int file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
@@ -166,6 +180,8 @@ bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
 
 /* Free an orphan unless somebody has it open. */
 void orphan_try(dfs_t *dfs, const struct dfs_entry *e);
+/* May it have users that are yet to register? Then nobody frees it. */
+bool orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms);
 /* Try that for all orphans. With force they are freed in any case. */
 int orphans_sweep(dfs_t *dfs, bool force);
 /* Free the objects of a file that could not become an orphan. */

@@ -35,6 +35,7 @@ enum entry_flags {
 	E_STAMPED = 1 << 8,     /* a directory whose side object has the time of its last change */
 	E_SETTLED = 1 << 9,     /* mtime holds, whatever epochs the array has */
 	E_DELAYED = 1 << 10,    /* the client delayer may have writes that are not stored yet */
+	E_WATCHED = 1 << 11,    /* it has changed while it was small, and perhaps open elsewhere */
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
 };
@@ -56,7 +57,7 @@ struct dfs_entry {
 	 */
 	uint64_t obj_hlc;
 	uint64_t serial;  /* grows with every change */
-	uint64_t delayer; /* dc_cont_token() */
+	uint64_t delayer; /* dc_session_get() */
 };
 
 enum {
@@ -65,8 +66,8 @@ enum {
 	/* A client may rely on a directory's name for this long after it has read the entry. */
 	DFS_DIR_NAME_MS = 20,
 	DFS_USE_RENEW_MS = 4000,
-	/* A client whose node has been silent for this long loses its locks and delayed writes. */
-	DFS_SILENT_MS = 7000,
+	/* An orphan with E_WATCHED is kept for this long, so that its users can register. */
+	DFS_WATCHED_MS = 10000,
 };
 
 #define MS_NS 1000000ULL
@@ -100,6 +101,7 @@ struct dfs {
 	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
 	_Atomic bool swept;          /* this mount has looked for orphans */
 	_Atomic bool orphans_wait;   /* it knows of one that it could not free */
+	_Atomic uint64_t swept_ns;   /* when it last looked */
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
@@ -135,6 +137,7 @@ struct dfs_open {
 	_Atomic uint64_t renew_ns;   /* when to renew the registration; 0: there is none */
 	_Atomic uint64_t wrote_ns;   /* wall clock of the last write that is not settled; 0: none */
 	uint64_t user, user_process; /* the registration's id, 0 if none, and whose it is */
+	uint64_t watch_ns;           /* when to renew the watch of a small file */
 	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
 	uint64_t copy_serial;
 	uint32_t copy_len;

@@ -208,3 +208,10 @@ dc_random(void)
 	env_init_real(&real);
 	return env_rand_u64(&real);
 }
+
+void
+dc_wait_without_limit(void)
+{
+	if (client_default() != NULL)
+		client_wait_without_limit(client_default());
+}

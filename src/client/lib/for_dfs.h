@@ -42,6 +42,8 @@ int dc_sleep(uint64_t ns);
  * readable, until poll() returns a negative value. It returns how much work it found. */
 int dc_job_watch(int fd, int (*poll)(void *arg), void *arg);
 uint64_t dc_random(void);
+/* From now on the process waits for absent servers until they are back. */
+void dc_wait_without_limit(void);
 
 /* The users of an array object (server/object/obj_users.c). */
 struct dc_use {
@@ -70,10 +72,13 @@ bool dc_cont_evicted(daos_handle_t coh);
  * Sessions (proto/session.h). A session's id is a token too. In a pool without FEAT_FENCING these
  * functions use dc_cont_token() instead, which never ends and cannot be fenced.
  */
+bool dc_cont_has_sessions(daos_handle_t coh);
 /* A session that nobody can fence for its silence at this moment; opened if there is none.
  * -DER_AGAIN: the node's agent does not renew its lease. */
 int dc_session_get(daos_handle_t coh, uint64_t *ret_token);
-/* Is a session of this process known to have ended? With ask, the service is asked if the node may
+/* Use the session of another process, from which this one has imported the container handle. */
+int dc_session_join(daos_handle_t coh, uint64_t token);
+/* Is this no longer the session of this process? With ask, the service is asked if the node may
  * have been silent. That takes a second at most. */
 bool dc_session_ended(daos_handle_t coh, uint64_t token, bool ask);
 /* Inside a job: from now on it reads and writes objects under this session, or with 0 under none.

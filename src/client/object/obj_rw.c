@@ -25,7 +25,9 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
+#include "proto/watch.h"
 
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
@@ -566,7 +568,7 @@ static int
 args_check(struct op *op, const struct obj *obj, const struct rw_args *args)
 {
 	const uint64_t allowed =
-	    DAOS_COND_MASK |
+	    DAOS_COND_MASK | (daos_handle_is_inval(args->th) ? watch_part(args->flags) : 0) |
 	    (args->change && daos_handle_is_inval(args->th) ? DAOS_COND_NOT_PUNCHED : 0);
 	uint32_t i;
 	int rc;
@@ -944,6 +946,15 @@ rw_io_run(struct op *op, struct obj *obj, const struct rw_args *args, struct obj
 	return rw_large(op, obj, args, io);
 }
 
+static uint64_t
+flags_to_send(const struct obj *obj, uint64_t flags)
+{
+	if (watch_part(flags) == 0 ||
+	    (!obj_is_ec(obj) && (pool_features(obj->cont->pool) & FEAT_FENCING) != 0))
+		return flags;
+	return flags & ~watch_part(flags);
+}
+
 static int co_fn
 rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 {
@@ -954,7 +965,7 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	struct sgl_vec vec;
 	struct fetch_out out = {.sgls = args->sgls, .ioms = args->ioms};
 	struct obj_io io = {
-	    .flags = args->flags,
+	    .flags = flags_to_send(obj, args->flags),
 	    .dkey = args->dkey,
 	    .iod_nr = args->nr,
 	    .iods = args->iods,

@@ -98,6 +98,7 @@ pool_set_map(struct pool *pool, struct pool_map *map)
 		old = pool->map;
 		pool->map = map;
 		atomic_store(&pool->map_ver, pool_map_version(map));
+		atomic_store(&pool->features, pool_map_features(map));
 	}
 	pthread_mutex_unlock(pool->lock);
 	pool_map_put(old);

@@ -29,6 +29,7 @@ struct pool {
 	pthread_mutex_t *lock; /* shared (locks.h); map */
 	struct pool_map *map;
 	_Atomic uint32_t map_ver;
+	_Atomic uint64_t features;   /* of that map */
 	_Atomic uint64_t refresh_ns; /* when somebody began to fetch a newer map; 0: nobody is */
 
 	/* Under the lock: ranks that are gone, by what the service said last, and when that was;
@@ -53,7 +54,12 @@ struct pool_map *pool_cur_map(struct pool *pool);
  */
 int co_fn pool_refresh(struct op *op, struct pool *pool, uint32_t known_ver);
 
-uint64_t pool_features(struct pool *pool);
+
+static inline uint64_t
+pool_features(const struct pool *pool)
+{
+	return atomic_load_explicit(&pool->features, memory_order_relaxed);
+}
 
 /* --- requests that name a handle (resume.c) --- */
 

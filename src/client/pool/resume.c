@@ -16,16 +16,6 @@
 
 enum { AGENT_PAUSE_MS = 500 };
 
-uint64_t
-pool_features(struct pool *pool)
-{
-	struct pool_map *map = pool_cur_map(pool);
-	uint64_t features = pool_map_features(map);
-
-	pool_map_put(map);
-	return features;
-}
-
 int co_fn
 ms_request_send(struct op *op, const struct ms_request *r)
 {

@@ -189,6 +189,7 @@ reply_mount(fuse_req_t req, size_t size)
 	    .gid = fuse_req_ctx(req)->gid,
 	    .attr_ms = to_ms(d->home->cache.attr),
 	    .missing_ms = to_ms(d->home->cache.negative),
+	    .hard = d->conf.hard,
 	    .data_ms = d->home->cache.pages ? to_ms(d->home->cache.attr) : 0,
 	};
 

@@ -79,6 +79,11 @@ void bypass_release(struct handle *h);
 void bypass_page_io(struct node *n);
 /* Call after the data or the mode of a node has changed. */
 void bypass_node_changed_locked(struct node *n);
+/* Call after the mount's holders have changed, or its handles that have lost something. */
+void bypass_holders_changed_locked(struct dfuse *d);
+void bypass_losses_changed_locked(struct dfuse *d);
+/* Call after the session of the node's locks has changed. */
+void bypass_locks_changed_locked(const struct node *n);
 /* Tell libdfs if libraries have written the file since the last call. */
 void bypass_writes_note(struct node *n);
 /* How long the kernel may keep attributes that the servers were asked for at asked_ns. */

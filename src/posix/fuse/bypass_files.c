@@ -39,7 +39,32 @@ publish_locked(const struct node *n)
 		flags |= IL_FILE_KERNEL_WRITES;
 	if (b->kernel_writer_nr > 0)
 		flags |= IL_FILE_KERNEL_READS;
+	if (n->vol->d->lost_nr > 0)
+		flags |= IL_FILE_KERNEL_WRITES | (n->opened->lost_nr > 0 ? IL_FILE_KERNEL_READS : 0);
 	atomic_store(&b->file->flags, flags);
+	atomic_store(&b->file->session, n->opened->lock_session);
+}
+
+void
+bypass_locks_changed_locked(const struct node *n)
+{
+	publish_locked(n);
+}
+
+void
+bypass_holders_changed_locked(struct dfuse *d)
+{
+	if (d->bypass.shared != NULL)
+		atomic_store(&d->bypass.shared->holds_locks, d->holder_nr > 0);
+}
+
+void
+bypass_losses_changed_locked(struct dfuse *d)
+{
+	struct list *pos;
+
+	list_for_each (pos, &d->handles)
+		publish_locked(list_entry(pos, struct handle, link)->node);
 }
 
 /* Add a handle to the node's counts (delta 1), or take it away (-1). */
@@ -170,6 +195,9 @@ bypass_attr_timeout_locked(const struct node *n, uint64_t asked_ns)
 	enum { CREATE_NS = 10000000 }; /* about as long as a library's create may still take */
 	double timeout = n->vol->cache.attr;
 
+	/* The kernel then asks before each read, which a handle that has lost its lock refuses. */
+	if (n->opened != NULL && n->opened->lost_nr > 0)
+		return 0;
 	if (!S_ISDIR(n->mode))
 		return (n->opened != NULL && n->opened->bypass.written) || asked_ns <= n->direct_ns
 			   ? 0

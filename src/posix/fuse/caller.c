@@ -1,7 +1,9 @@
-/* Whether a program still waits for its request, from its pending signals. */
+/* What /proc tells of the program behind a request. */
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/syscall.h>
 
 #include "posix/fuse/dfuse.h"
 
@@ -35,4 +37,68 @@ caller_has_left(pid_t pid, uint64_t began_ns)
 	fclose(f);
 	return (pending & SIGNAL_BIT(SIGKILL)) != 0 || ((pending & ~blocked & SIGNALS_END) != 0 &&
 							dfuse_now_ns() - began_ns > SIGNAL_WAIT_NS);
+}
+
+/* --- processes --- */
+
+enum { RELATIVE_NR = 256 };
+
+struct relative {
+	pid_t tid, process, parent;
+	uint64_t read_ns;
+};
+
+static struct relative
+relative_read(pid_t tid)
+{
+	struct relative r = {.tid = tid, .read_ns = dfuse_now_ns()};
+	char path[32], line[256];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/status", tid);
+	f = fopen(path, "re");
+	while (f != NULL && fgets(line, sizeof(line), f) != NULL &&
+	       sscanf(line, "PPid: %d", &r.parent) != 1)
+		sscanf(line, "Tgid: %d", &r.process);
+	if (f != NULL)
+		fclose(f);
+	return r;
+}
+
+uint32_t
+caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
+{
+	static _Thread_local struct relative known[RELATIVE_NR];
+	uint64_t now_ns = dfuse_now_ns();
+	uint32_t nr = 0;
+
+	while (tid > 1 && nr < LINEAGE_MAX) {
+		struct relative *r = &known[(uint32_t)tid % RELATIVE_NR];
+
+		if (r->tid != tid || now_ns > r->read_ns + SECOND_NS)
+			*r = relative_read(tid);
+		ret_pids[nr++] = r->process != 0 ? r->process : tid;
+		tid = r->parent;
+	}
+	return nr;
+}
+
+/* FUSE sends both kinds of lock alike. Only those who may trace a thread see its system call. */
+enum lock_call
+caller_lock_call(pid_t tid)
+{
+	char path[32], line[256] = "";
+	unsigned long command;
+	long number;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/syscall", tid);
+	f = fopen(path, "re");
+	if (f != NULL && fgets(line, sizeof(line), f) == NULL)
+		line[0] = '\0';
+	if (f != NULL)
+		fclose(f);
+	if (sscanf(line, "%ld %*x %lx", &number, &command) == 2 && number == SYS_fcntl)
+		return command == F_OFD_SETLKW ? CALL_OF_DESCRIPTION : CALL_OF_PROCESS;
+	return line[0] == 'r' ? CALL_RUNNING : CALL_UNKNOWN;
 }

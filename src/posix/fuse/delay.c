@@ -4,7 +4,7 @@
  * A mount delays writes and attribute changes only for a file that it has created, and only until
  * it is closed or another client opens it. The file's entry says so, and the other client waits
  * (file_opened() in libdfs). Writes collect in a batch of exact byte ranges. A full batch is
- * written by a job of its own. No two batches overlap, so their order does not matter.
+ * written by a job of its own, under the session that the entry names. No two batches overlap, so their order does not matter.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -41,6 +41,7 @@ struct batch {
 struct delay {
 	struct node *node; /* counted as open */
 	dfs_obj_t *obj;
+	uint64_t session;
 	size_t batch_bytes; /* a batch ends at a multiple of this: the chunk size, if that is
 			       sensible */
 	struct batch *filling;
@@ -48,8 +49,8 @@ struct delay {
 	uint32_t flying_nr;
 	uint32_t writer_nr; /* writes that have put only a part of their data so far */
 	bool ending, ended;
-	bool small; /* nothing has been sent, and everything fits the entry */
 	uint64_t written_ns, written_bytes;
+	uint64_t timed_ns; /* the written_ns whose time is stored */
 	struct stat st; /* the size, the times, and the attributes that flags names */
 	int flags;      /* DFS_SET_ATTR_*: what has been set */
 };
@@ -117,6 +118,22 @@ error_note_locked(const struct node *n, int rc)
 		n->opened->write_error = rc == ECANCELED ? EIO : rc;
 }
 
+bool
+delay_pending_locked(const struct node *n, uint64_t session)
+{
+	const struct delay *dl = delay_locked(n);
+
+	return dl != NULL && dl->session == session &&
+	       (dl->filling != NULL || dl->flying_nr > 0 || dl->flags != 0);
+}
+
+/* The error for the next program that asks. The handles that have lost writes keep their own. */
+static int
+error_of(const struct delay *dl, int rc)
+{
+	return rc != 0 && session_lost(dl->node->vol, dl->session, false) ? 0 : rc;
+}
+
 static void
 batch_write(void *arg)
 {
@@ -129,7 +146,8 @@ batch_write(void *arg)
 	int rc;
 
 	batch_lists(b, &iod, &sgl, &iov);
-	rc = dfs_writex(n->vol->dfs, dl->obj, &iod, &sgl, NULL);
+	dc_session_bind(dl->session);
+	rc = error_of(dl, dfs_writex(n->vol->dfs, dl->obj, &iod, &sgl, NULL));
 	dfuse_lock(n->vol->d);
 	error_note_locked(n, rc);
 	list_del(&b->link);
@@ -147,7 +165,6 @@ launch_locked(struct delay *dl)
 	if (b == NULL)
 		return;
 	dl->filling = NULL;
-	dl->small = false;
 	if (job_start(batch_write, b) != 0) {
 		error_note_locked(dl->node, ENOMEM);
 		batch_free_locked(dl->node->vol->d, b);
@@ -340,15 +357,16 @@ delay_drain(struct node *n)
 }
 
 int
-delay_error(struct node *n)
+delay_error(struct handle *h)
 {
+	struct node *n = h->node;
 	int rc;
 
 	dfuse_lock(n->vol->d);
 	rc = n->opened->write_error;
 	n->opened->write_error = 0;
 	dfuse_unlock(n->vol->d);
-	return rc;
+	return h->holder.loss == LOST_WRITES ? EIO : rc;
 }
 
 /* --- attributes --- */
@@ -429,6 +447,7 @@ end_locked(struct delay *dl)
 {
 	struct node *n = dl->node;
 	int flags, rc = 0;
+	uint64_t bound;
 	d_sg_list_t sgl;
 	dfs_iod_t iod;
 	d_iov_t iov;
@@ -438,13 +457,13 @@ end_locked(struct delay *dl)
 	while (dl->writer_nr > 0 || dl->flying_nr > 0)
 		if (wait_locked(n) != 0)
 			request_insist();
-	/* A small file keeps the time of its last write, which programs have seen, at no cost. */
-	flags = dl->flags;
-	if (dl->small && dl->filling != NULL && dl->st.st_size <= DFS_SMALL_MAX)
-		flags |= DFS_SET_ATTR_MTIME;
+	/* The file keeps the time of its last write, which programs have seen. */
+	flags = dl->flags | (dl->written_ns != dl->timed_ns ? DFS_SET_ATTR_MTIME : 0);
 	batch_lists(dl->filling, &iod, &sgl, &iov);
 	dfuse_unlock(n->vol->d);
-	rc = dfs_delay_end(n->vol->dfs, dl->obj, &iod, &sgl, &dl->st, flags);
+	bound = dc_session_bind(dl->session);
+	rc = error_of(dl, dfs_delay_end(n->vol->dfs, dl->obj, &iod, &sgl, &dl->st, flags));
+	dc_session_bind(bound);
 	node_changed(n);
 	node_attrs_drop(n);
 	dfuse_lock(n->vol->d);
@@ -466,6 +485,32 @@ seems_done(const struct delay *dl)
 	return dl->flags != 0 || (dl->filling != NULL && dl->st.st_size <= (off_t)dl->batch_bytes);
 }
 
+/* After a close, other nodes see the time of the last write, although the delay goes on. It counts
+ * as a writer meanwhile, so that the delay does not end. */
+static void
+time_store_locked(struct node *n)
+{
+	struct delay *dl = delay_locked(n);
+	uint64_t written_ns, bound;
+	struct stat st;
+	int rc;
+
+	if (dl == NULL || dl->ending || dl->filling != NULL || dl->written_ns == dl->timed_ns)
+		return;
+	st = dl->st;
+	written_ns = dl->written_ns;
+	dl->writer_nr++;
+	dfuse_unlock(n->vol->d);
+	bound = dc_session_bind(dl->session);
+	rc = dfs_osetattr(n->vol->dfs, dl->obj, &(struct stat){.st_mtim = st.st_mtim}, DFS_SET_ATTR_MTIME);
+	dc_session_bind(bound);
+	dfuse_lock(n->vol->d);
+	if (rc == 0)
+		dl->timed_ns = written_ns;
+	if (--dl->writer_nr == 0 && dl->ending)
+		job_wake(&n->opened);
+}
+
 static int
 end_or_drain(struct node *n, enum ending when)
 {
@@ -479,6 +524,8 @@ end_or_drain(struct node *n, enum ending when)
 		rc = end_locked(dl);
 	else if (dl != NULL)
 		rc = drain_locked(n);
+	if (rc == 0 && when == END_IF_DONE)
+		time_store_locked(n);
 	dfuse_unlock(n->vol->d);
 	return rc;
 }
@@ -501,6 +548,21 @@ delay_sync(struct node *n)
 	return end_or_drain(n, END_FOR_ATTRS);
 }
 
+void
+delay_check(struct node *n)
+{
+	uint64_t session = 0;
+
+	if (!n->vol->cache.write_behind)
+		return;
+	dfuse_lock(n->vol->d);
+	if (delay_locked(n) != NULL)
+		session = delay_locked(n)->session;
+	dfuse_unlock(n->vol->d);
+	if (session_lost(n->vol, session, true))
+		delay_end(n);
+}
+
 /* Returns how long to wait until the next round, or 0 if the delay has ended. */
 static uint64_t
 watch_round(struct delay *dl, bool look)
@@ -514,7 +576,8 @@ watch_round(struct delay *dl, bool look)
 	if (look && dl->filling != NULL && now_ns - dl->filling->began_ns > IDLE_MS * MS_NS)
 		launch_locked(dl);
 	dfuse_unlock(d);
-	if (look && (serve_ending(d) || dfs_obj_renew(dl->obj, &others) != 0 || others))
+	if (look && (serve_ending(d) || session_lost(dl->node->vol, dl->session, true) ||
+		     dfs_obj_renew(dl->obj, &others) != 0 || others))
 		delay_end(dl->node);
 	dfuse_lock(d);
 	pause_ms = now_ns - dl->written_ns > IDLE_MS * MS_NS && !dl->ending ? IDLE_MS : WATCH_MS;
@@ -540,17 +603,19 @@ watch(void *arg)
 	node_close(n);
 }
 
-bool
+uint64_t
 delay_wanted(struct volume *vol, int flags)
 {
+	uint64_t session;
 	bool room;
 
-	if (!vol->cache.write_behind || (flags & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
-		return false;
+	if (!vol->cache.write_behind || (flags & (O_SYNC | O_DSYNC | O_DIRECT)) != 0 ||
+	    vol->dfs->amode == O_RDONLY)
+		return 0;
 	dfuse_lock(vol->d);
 	room = vol->d->delay_nr < FILES_MAX;
 	dfuse_unlock(vol->d);
-	return room;
+	return room && dc_session_get(vol->coh, &session) == 0 ? session : 0;
 }
 
 void
@@ -559,11 +624,13 @@ delay_begin(struct handle *h)
 	struct node *n = h->node;
 	struct delay *dl = calloc(1, sizeof(*dl));
 	dfs_t *dfs = n->vol->dfs;
+	struct dfs_known known;
 
+	dfs_obj_known(h->obj, &known);
 	if (dl != NULL && dfs_dup(dfs, h->obj, O_RDWR, &dl->obj) == 0) {
 		dl->node = n;
-		dl->small = true;
-		dl->written_ns = dfuse_now_ns();
+		dl->session = known.e.delayer;
+		dl->written_ns = dl->timed_ns = dfuse_now_ns();
 		list_init(&dl->flying);
 		dfs_stat_known(h->obj, &dl->st);
 		dl->batch_bytes =

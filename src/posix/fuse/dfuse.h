@@ -30,6 +30,8 @@ enum {
 	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
 	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
 	WALKER_NR = 1024,
+	HOLDER_BUCKET_NR = 64,
+	LINEAGE_MAX = 8,
 };
 
 #define SECOND_NS 1000000000ULL
@@ -52,6 +54,7 @@ struct dfuse_conf {
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
 	bool disable_caching, local_locks;
+	bool hard; /* calls wait for absent servers without limit */
 	enum { WB_AS_CONTAINER, WB_ON, WB_OFF } write_behind;
 };
 
@@ -79,6 +82,9 @@ struct opened {
 	struct delay *delay; /* NULL: writes go to the servers at once */
 	struct locks *locks; /* NULL: there have been none */
 	int write_error;     /* of a delayed write, until a program has been told */
+	int page_error;      /* of the last mapped page that could not be written */
+	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
+	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
 	struct bypass_file bypass;
 };
 
@@ -117,6 +123,20 @@ struct node {
 	};
 };
 
+enum loss { LOST_NOTHING, LOST_LOCKS, LOST_WRITES };
+
+/* What a handle holds in a session, or has lost with it (session.c). Under the mount's lock. */
+struct holder {
+	struct list link; /* of the mount's holders, while it has locks or has lost them */
+	uint64_t session; /* of its locks */
+	pid_t pid;        /* the process that took them */
+	uint64_t since_ns; /* when it did, by the wall clock */
+	uint64_t lost_ns;
+	_Atomic enum loss loss;
+	bool told; /* a request on it has failed for that */
+	bool keeps; /* for locks.c, while it replaces the locks of the file */
+};
+
 /* An open file, as the kernel's fh. */
 struct handle {
 	struct list link; /* of the mount's handles */
@@ -126,7 +146,12 @@ struct handle {
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool delays; /* it has created a file with write-behind */
 	_Atomic bool has_read;
+	uint64_t opened_ns;
+	uint64_t checked_ns; /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns; /* when a descriptor of it was last closed */
+	uint32_t pin_nr;     /* requests that were answered early and still use it */
+	struct holder holder;
+	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	struct ahead *ahead;
 	off_t read_end;   /* of the last read */
 	size_t run_bytes; /* read in sequence up to there */
@@ -154,6 +179,9 @@ struct dfuse {
 	struct node **buckets, **name_buckets;
 	size_t bucket_nr, node_nr;
 	struct list volumes, handles, lock_waiters;
+	struct list holders[HOLDER_BUCKET_NR]; /* by process */
+	_Atomic uint32_t holder_nr;
+	_Atomic uint32_t lost_nr; /* handles that have lost something */
 	uint32_t volume_nr;               /* ever opened */
 	struct walker walkers[WALKER_NR]; /* by thread id */
 	size_t delayed_bytes, ahead_bytes;
@@ -277,6 +305,10 @@ int job_wait(const void *key, uint64_t ns);
 /* The same for something that a job of any thread will end soon. */
 int job_await(const void *key);
 void job_wake(const void *key);
+/* The same for a thread that runs no jobs: it passes job_worker() of the waiting job, which waits
+ * for that key. */
+void *job_worker(void);
+void job_kick(void *worker);
 /* The body of the running job's request, as the kernel sent it. */
 const void *request_body(void);
 /*
@@ -293,6 +325,28 @@ void request_insist(void);
 
 /* Has the thread that waits for a request since began_ns been killed, or asked to end? */
 bool caller_has_left(pid_t pid, uint64_t began_ns);
+/* The process of a thread, and then its ancestors. Returns how many it has found. */
+uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
+/* What a thread waits for that has sent a request for a lock. */
+enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
+enum lock_call caller_lock_call(pid_t tid);
+
+/* --- session.c: what the mount holds, and what it has lost --- */
+
+/* The handle has locks in this session now, or with 0 none. */
+void holder_set_locked(struct handle *h, uint64_t session, pid_t pid);
+/* The handle ends. */
+void holder_end_locked(struct handle *h);
+/* Has the session ended? Then the handles that held something in it fail from now on. ask: as in
+ * dc_session_ended(). */
+bool session_lost(struct volume *vol, uint64_t session, bool ask);
+/* Notice that without a request. */
+void sessions_tend(struct dfuse *d);
+/* The open file that a request names, or NULL. */
+struct handle *request_handle(const struct fuse_in_header *in);
+/* Before a request is served: returns its error, or binds its job to *ret_session if that is not 0.
+ */
+int session_admit(struct dfuse *d, const struct fuse_in_header *in, uint64_t *ret_session);
 
 /* --- tend.c: what has to be done now and then --- */
 
@@ -325,10 +379,14 @@ bool pages_still_good(struct node *n);
 
 /* --- delay.c: write-behind --- */
 
-/* May a file that is created with these flags have its writes delayed? */
-bool delay_wanted(struct volume *vol, int flags);
+/* The session in which a file that is created with these flags has its writes delayed, or 0. */
+uint64_t delay_wanted(struct volume *vol, int flags);
 /* Begin for a new file that libdfs has marked as delayed. */
 void delay_begin(struct handle *h);
+/* End the delay if its session has ended. */
+void delay_check(struct node *n);
+/* Does the node have changes of this session that are not stored yet? */
+bool delay_pending_locked(const struct node *n, uint64_t session);
 /* These return false if the node delays nothing. */
 bool delay_write(struct node *n, const void *data, size_t size, off_t *off, bool append,
 		 int *ret_rc);
@@ -342,8 +400,8 @@ int delay_end(struct node *n);
 int delay_flush(struct node *n);
 /* fsync(): likewise. */
 int delay_sync(struct node *n);
-/* The error of a delayed write, once. */
-int delay_error(struct node *n);
+/* The error of a delayed write, once; always if the handle has lost its writes. */
+int delay_error(struct handle *h);
 /* The size has been changed on the servers. */
 void delay_resized(struct node *n, off_t size, bool only_up);
 

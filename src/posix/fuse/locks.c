@@ -4,6 +4,10 @@
  * dfuse keeps the locks of its own programs, and settles conflicts among them by itself. It stores
  * the distinct ones through libdfs, where other mounts meet them. A request that has to wait tries
  * again when a lock here is released, and otherwise after a pause that grows.
+ *
+ * The locks of an open file description end with its last descriptor, but the kernel says so only
+ * after close() has returned. So every close marks them as closing, and a request that meets the
+ * mark waits. The mark goes with the lock, or after CLOSING_MS if the description is still open.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -11,27 +15,32 @@
 #include <sys/file.h>
 #include <sys/param.h>
 
+#include <daos/common.h>
+
 #include "posix/fuse/dfuse.h"
 
 enum {
 	PAUSE_MIN_NS = 500000,
 	PAUSE_MAX_NS = 100000000,
-	/* The kernel ends a closed file's locks in the background, so a refusal waits for that. */
-	CLOSING_MS = 500,
-	FLOCK_PATIENCE_MS = 10,
+	CLOSING_MS = 200,
+	CLOSING_PATIENCE_MS = 2000, /* of a request that must not block */
+	UNMAP_PATIENCE_MS = 10,     /* a description may also end with its last mapping, unmarked */
+	SILENT_PATIENCE_MS = 5000,  /* for the node's agent to renew its lease */
 	CHAIN_MAX = 16, /* owners in a deadlock that is detected */
 };
 
 struct lock {
 	struct dfs_range_lock range;
 	uint64_t owner;
-	const struct handle *handle;
+	struct handle *handle;
 };
 
 /* Whoever has set busy may read and change the rest. */
 struct locks {
 	bool busy;     /* under the mount's lock */
 	bool unstored; /* the servers may have other locks of this mount than these */
+	bool tended;   /* a job looks after the marks and after unstored */
+	uint64_t session;
 	uint32_t nr;
 	struct lock *v;
 };
@@ -39,6 +48,7 @@ struct locks {
 struct waiter {
 	struct list link;
 	uint64_t owner, blocker;
+	pid_t tid, pid;
 };
 
 void
@@ -47,6 +57,43 @@ locks_free(struct locks *locks)
 	if (locks != NULL)
 		free(locks->v);
 	free(locks);
+}
+
+/* It takes next. */
+static void
+locks_replace(struct node *n, struct locks *locks, const struct locks *next)
+{
+	dfuse_lock(n->vol->d);
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		if (l->handle != NULL)
+			l->handle->holder.keeps = false;
+	for (const struct lock *l = next->v; l < next->v + next->nr; l++) {
+		if (l->handle == NULL)
+			continue;
+		l->handle->holder.keeps = true;
+		holder_set_locked(l->handle, locks->session, (pid_t)l->range.pid);
+	}
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		if (l->handle != NULL && !l->handle->holder.keeps)
+			holder_set_locked(l->handle, 0, 0);
+	n->opened->lock_session = next->nr > 0 ? locks->session : 0;
+	bypass_locks_changed_locked(n);
+	dfuse_unlock(n->vol->d);
+	free(locks->v);
+	locks->v = next->v;
+	locks->nr = next->nr;
+	job_wake(locks);
+}
+
+/* The stored locks of a session that has ended stay until somebody fences it. */
+static bool
+locks_forget_lost(struct node *n, struct locks *locks)
+{
+	if ((locks->nr == 0 && !locks->unstored) || !session_lost(n->vol, locks->session, false))
+		return false;
+	locks_replace(n, locks, &(struct locks){0});
+	locks->unstored = false;
+	return true;
 }
 
 static int
@@ -67,6 +114,8 @@ locks_enter(struct node *n, struct locks **ret_locks)
 	if (rc == 0 && *ret_locks != NULL)
 		(*ret_locks)->busy = true;
 	dfuse_unlock(d);
+	if (rc == 0 && *ret_locks != NULL)
+		locks_forget_lost(n, *ret_locks);
 	return rc == 0 && *ret_locks == NULL ? ENOLCK : rc;
 }
 
@@ -139,7 +188,8 @@ range_cmp(const void *p, const void *q)
 		return a->first < b->first ? -1 : 1;
 	if (a->last != b->last)
 		return a->last < b->last ? -1 : 1;
-	return (2 * a->exclusive + a->is_flock) - (2 * b->exclusive + b->is_flock);
+	return (4 * a->closing + 2 * a->exclusive + a->is_flock) -
+	       (4 * b->closing + 2 * b->exclusive + b->is_flock);
 }
 
 /* Sorted, and each only once. NULL without memory. */
@@ -163,7 +213,7 @@ distinct(const struct locks *locks, uint32_t *ret_nr)
 /* Make the servers have next instead of locks. wanted NULL: next only has less. */
 static int
 store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
-      const struct dfs_range_lock *wanted)
+      const struct dfs_range_lock *wanted, struct dfs_range_lock *ret_other)
 {
 	uint32_t old_nr, nr;
 	struct dfs_range_lock *old = distinct(locks, &old_nr), *v = distinct(next, &nr);
@@ -173,7 +223,7 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 	for (uint32_t i = 0; same && i < nr; i++)
 		same = range_cmp(&old[i], &v[i]) == 0;
 	if (rc == 0 && !same && obj->dfs->amode != O_RDONLY) {
-		rc = dfs_locks_set(obj, v, nr, wanted);
+		rc = dfs_locks_set(obj, &(struct dfs_locks){locks->session, v, nr}, wanted, ret_other);
 		locks->unstored = rc == EAGAIN ? locks->unstored : rc != 0;
 	}
 	free(old);
@@ -181,99 +231,174 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 	return rc;
 }
 
-struct repair {
+struct tending {
 	struct node *node;
 	dfs_obj_t *obj;
+	struct locks *locks;
 };
+
+/* Returns whether there is more to do. */
+static bool
+tend_round(struct tending *t, struct locks *locks)
+{
+	struct locks next = {.v = calloc(locks->nr + 1, sizeof(*next.v)), .nr = locks->nr};
+	uint64_t now_ns = dfuse_now_ns();
+	bool marked = false;
+	int rc;
+
+	if (next.v == NULL)
+		return true;
+	dfuse_lock(t->node->vol->d);
+	for (uint32_t i = 0; i < next.nr; i++) {
+		struct lock *l = memcpy(&next.v[i], &locks->v[i], sizeof(*l));
+
+		l->range.closing &=
+		    l->handle != NULL && l->handle->flushed_ns + CLOSING_MS * MS_NS > now_ns;
+		marked |= l->range.closing;
+	}
+	dfuse_unlock(t->node->vol->d);
+	rc = store(t->obj, locks, &next, NULL, NULL);
+	free(locks->v);
+	locks->v = next.v;
+	return !locks_forget_lost(t->node, locks) &&
+	       (rc == 0 ? marked : rc != ESTALE && rc != EINVAL);
+}
 
 /* Other mounts would wait for ever for a lock whose release has not reached the servers. */
 static void
-repair(void *arg)
+tend(void *arg)
 {
-	struct repair *r = arg;
+	struct tending *t = arg;
+	uint64_t pause_ns = CLOSING_MS * MS_NS / 4;
 	struct locks *locks;
-	int rc = EIO;
+	bool more = true;
 
-	while (rc != 0 && rc != ESTALE && rc != EINVAL && job_wait(r, SECOND_NS) == 0 &&
-	       !serve_ending(r->node->vol->d) && locks_enter(r->node, &locks) == 0) {
-		rc = store(r->obj, locks, locks, NULL);
-		locks_leave(r->node, locks);
+	while (more && job_wait(&t->locks->tended, pause_ns) == 0 &&
+	       !serve_ending(t->node->vol->d) && locks_enter(t->node, &locks) == 0) {
+		more = locks->tended = tend_round(t, locks);
+		if (locks->unstored)
+			pause_ns = SECOND_NS;
+		locks_leave(t->node, locks);
 	}
-	dfs_release(r->obj);
-	node_close(r->node);
-	free(r);
+	dfs_release(t->obj);
+	node_close(t->node);
+	free(t);
 }
 
 static void
-repair_start(struct handle *h)
+tend_start(struct handle *h, struct locks *locks)
 {
-	struct repair *r = malloc(sizeof(*r));
+	struct tending *t = locks->tended ? NULL : malloc(sizeof(*t));
 
-	if (r != NULL && dfs_dup(h->obj->dfs, h->obj, O_RDWR, &r->obj) == 0) {
-		r->node = h->node;
-		if (job_start(repair, r) == 0) {
+	if (t != NULL && dfs_dup(h->obj->dfs, h->obj, O_RDWR, &t->obj) == 0) {
+		t->node = h->node;
+		t->locks = locks;
+		locks->tended = job_start(tend, t) == 0;
+		if (locks->tended) {
 			node_open(h->node);
 			return;
 		}
-		dfs_release(r->obj);
+		dfs_release(t->obj);
 	}
-	free(r);
+	free(t);
 }
 
-/* It takes next. A release holds here even if the servers cannot be told yet. */
+/* It takes next. A release holds here even if the servers cannot be told yet. ESHUTDOWN: the
+ * session has ended. */
 static int
 locks_change(struct handle *h, struct locks *locks, struct locks *next,
-	     const struct dfs_range_lock *wanted)
+	     const struct dfs_range_lock *wanted, struct dfs_range_lock *ret_other)
 {
-	bool was_unstored = locks->unstored;
-	int rc = store(h->obj, locks, next, wanted);
+	int rc = store(h->obj, locks, next, wanted, ret_other);
 
-	if (locks->unstored && !was_unstored)
-		repair_start(h);
+	if (rc != 0 && locks_forget_lost(h->node, locks)) {
+		free(next->v);
+		return ESHUTDOWN;
+	}
+	if (locks->unstored)
+		tend_start(h, locks);
 	if (rc != 0 && wanted != NULL) {
 		free(next->v);
 		return rc;
 	}
-	free(locks->v);
-	locks->v = next->v;
-	locks->nr = next->nr;
-	job_wake(locks);
+	locks_replace(h->node, locks, next);
+	if (locks->nr == 0 && !locks->unstored)
+		job_wake(&locks->tended);
 	return 0;
 }
 
 /* --- releasing --- */
 
+/* Would the owner give up an exclusive lock by this change? */
+static bool
+ends_exclusive(struct handle *h, const struct lock *change)
+{
+	struct locks *locks;
+	bool ends = false;
+
+	if (locks_enter(h->node, &locks) != 0)
+		return true;
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		ends |= l->owner == change->owner && l->range.exclusive &&
+			dfs_locks_conflict(&l->range, &change->range);
+	locks_leave(h->node, locks);
+	return ends;
+}
+
+static int
+pages_write(struct node *n)
+{
+	bool dirty;
+	int rc;
+
+	dfuse_lock(n->vol->d);
+	dirty = n->paged && n->opened->bypass.kernel_writer_nr > 0;
+	n->opened->page_error = 0;
+	dfuse_unlock(n->vol->d);
+	rc = dirty ? notify_flush(n) : 0;
+	dfuse_lock(n->vol->d);
+	rc = rc != 0 ? rc : n->opened->page_error;
+	dfuse_unlock(n->vol->d);
+	return rc;
+}
+
 /* What was written under a lock is there for its next holder. */
 static int
-writes_publish(struct handle *h)
+writes_publish(struct handle *h, bool pages)
 {
+	int rc = pages ? pages_write(h->node) : 0;
+
+	if (rc == 0)
+		rc = delay_end(h->node);
 	bypass_writes_note(h->node);
-	return dfs_obj_flush(h->obj);
+	return rc == 0 ? dfs_obj_flush(h->obj) : rc;
 }
 
 static int
 release(struct handle *h, const struct lock *range)
 {
 	struct locks *locks, next;
-	int rc = delay_end(h->node);
+	int rc;
 
 	request_insist();
-	if (rc == 0)
-		rc = writes_publish(h);
+	rc = writes_publish(h, ends_exclusive(h, range));
 	if (locks_enter(h->node, &locks) != 0)
 		return ENOLCK;
 	if (locks_after(locks, *range, false, &next) == 0)
-		locks_change(h, locks, &next, NULL);
+		locks_change(h, locks, &next, NULL, NULL);
 	else
 		rc = ENOLCK;
 	locks_leave(h->node, locks);
-	return rc == 0 ? delay_error(h->node) : rc;
+	if (h->holder.loss != LOST_NOTHING)
+		return EIO;
+	return rc == 0 ? delay_error(h) : rc;
 }
 
 void
 locks_drop(struct handle *h, const uint64_t *owner)
 {
 	struct locks *locks, next = {0};
+	bool marks = false;
 
 	dfuse_lock(h->node->vol->d);
 	locks = h->node->opened->locks;
@@ -290,13 +415,16 @@ locks_drop(struct handle *h, const uint64_t *owner)
 		bool ends =
 		    owner != NULL ? l->owner == *owner && !l->range.is_flock : l->handle == h;
 
-		if (next.v != NULL && !ends)
-			next.v[next.nr++] = *l;
+		if (next.v != NULL && !ends) {
+			next.v[next.nr] = *l;
+			next.v[next.nr++].range.closing |= l->handle == h;
+			marks |= l->handle == h;
+		}
 		if (owner == NULL && ends)
 			l->handle = NULL;
 	}
-	if (next.v != NULL)
-		locks_change(h, locks, &next, NULL);
+	if (next.v != NULL && locks_change(h, locks, &next, NULL, NULL) == 0 && marks)
+		tend_start(h, locks);
 	locks_leave(h->node, locks);
 }
 
@@ -305,71 +433,111 @@ locks_drop(struct handle *h, const uint64_t *owner)
 /* What has refused a lock. */
 struct refusal {
 	const struct locks *locks;
-	bool local;
-	uint64_t owner;     /* local: the blocker's */
-	uint64_t closed_ns; /* local: when a descriptor of the blocker's file was closed */
+	enum { BY_NODE, BY_PROGRAM, BY_SILENCE } by; /* another node; a program here; no session */
+	uint64_t owner;                              /* of that program's lock */
+	struct dfs_range_lock other;
 };
+
+/* A mount that cannot write keeps its locks to itself, and needs no session. */
+static int
+session_of(struct volume *vol, uint64_t *ret_session)
+{
+	*ret_session = 0;
+	return vol->dfs->amode == O_RDONLY ? 0
+					   : daos_der2errno(dc_session_get(vol->coh, ret_session));
+}
 
 static int
 take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 {
 	const struct lock *blocker;
 	struct locks *locks, next;
-	int rc = locks_enter(h->node, &locks);
+	uint64_t session;
+	int rc = session_of(h->node->vol, &session);
 
+	*r = (struct refusal){.by = BY_SILENCE};
+	if (rc == 0)
+		rc = locks_enter(h->node, &locks);
 	if (rc != 0)
 		return rc;
+	if (locks->nr == 0 && !locks->unstored)
+		locks->session = session;
 	blocker = blocker_of(locks, wanted);
-	*r = (struct refusal){.locks = locks, .local = blocker != NULL};
-	if (blocker != NULL) {
+	*r = (struct refusal){.locks = locks, .by = blocker != NULL ? BY_PROGRAM : BY_NODE};
+	if (h->holder.loss != LOST_NOTHING) {
+		rc = EIO;
+	} else if (blocker != NULL) {
 		r->owner = blocker->owner;
-		dfuse_lock(h->node->vol->d);
-		r->closed_ns = blocker->handle != NULL ? blocker->handle->flushed_ns : 0;
-		dfuse_unlock(h->node->vol->d);
+		r->other = blocker->range;
 		rc = EAGAIN;
 	} else if ((rc = locks_after(locks, *wanted, true, &next)) == 0) {
-		rc = locks_change(h, locks, &next, &wanted->range);
+		rc = locks_change(h, locks, &next, &wanted->range, &r->other);
 	}
 	locks_leave(h->node, locks);
-	return rc;
+	if (rc == ESHUTDOWN)
+		r->by = BY_SILENCE; /* a new session will do, unless this handle had a lock */
+	return rc == ESHUTDOWN ? EAGAIN : rc;
 }
 
-static bool
-deadlocks_locked(const struct dfuse *d, const struct waiter *me)
+/* The waiters of the cycle that me would close; 0 if there is none. */
+static uint32_t
+cycle_locked(const struct dfuse *d, const struct waiter *me, struct waiter cycle[CHAIN_MAX])
 {
-	uint64_t owner = me->blocker;
+	uint32_t nr = 1;
 
-	for (int step = 0; step < CHAIN_MAX && owner != me->owner; step++) {
+	for (cycle[0] = *me; cycle[nr - 1].blocker != me->owner; nr++) {
 		const struct waiter *next = NULL;
 		const struct list *pos;
 
 		list_for_each (pos, &d->lock_waiters)
-			if (list_entry(pos, struct waiter, link)->owner == owner)
+			if (list_entry(pos, struct waiter, link)->owner == cycle[nr - 1].blocker)
 				next = list_entry(pos, struct waiter, link);
-		if (next == NULL)
-			return false;
-		owner = next->blocker;
+		if (next == NULL || nr == CHAIN_MAX)
+			return 0;
+		cycle[nr] = *next;
 	}
-	return owner == me->owner;
+	return nr;
+}
+
+/* Any thread may release the lock of an open file description, so only processes deadlock. Where
+ * the kind is unknown, two owners within one process are descriptions. */
+static bool
+is_deadlock(const struct waiter *cycle, uint32_t nr)
+{
+	for (uint32_t i = 0; i < nr; i++) {
+		enum lock_call call = caller_lock_call(cycle[i].tid);
+
+		if (call == CALL_RUNNING || call == CALL_OF_DESCRIPTION)
+			return false;
+		for (uint32_t k = 0; k < i; k++)
+			if (cycle[k].pid == cycle[i].pid)
+				return false;
+	}
+	return nr > 0;
 }
 
 /* Deadlocks are found among the programs of one mount. */
 static int
 wait_for(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uint64_t pause_ns)
 {
-	struct waiter me = {.owner = wanted->owner, .blocker = r->owner};
+	struct waiter cycle[CHAIN_MAX], me = {.owner = wanted->owner,
+					      .blocker = r->owner,
+					      .tid = fuse_req_ctx(req)->pid,
+					      .pid = (pid_t)wanted->range.pid};
 	struct dfuse *d = dfuse_of(req);
-	int rc = 0;
+	uint32_t cycle_nr = 0;
+	int rc;
 
 	list_init(&me.link);
 	dfuse_lock(d);
-	if (r->local && !wanted->range.is_flock && deadlocks_locked(d, &me))
-		rc = EDEADLK;
-	else if (r->local && !wanted->range.is_flock)
+	if (r->by == BY_PROGRAM && !wanted->range.is_flock) {
+		cycle_nr = cycle_locked(d, &me, cycle);
 		list_push_back(&d->lock_waiters, &me.link);
+	}
 	dfuse_unlock(d);
-	if (rc == 0)
-		rc = job_wait(r->locks, pause_ns / 2 + dc_random() % (pause_ns / 2));
+	rc = is_deadlock(cycle, cycle_nr)
+		 ? EDEADLK
+		 : job_wait(r->locks, pause_ns / 2 + dc_random() % (pause_ns / 2));
 	dfuse_lock(d);
 	list_del(&me.link);
 	dfuse_unlock(d);
@@ -378,15 +546,31 @@ wait_for(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uin
 		   : rc;
 }
 
+/* Is the refusal about to end, so that even a request that must not block waits? */
 static bool
-may_be_closing(const struct lock *wanted, const struct refusal *r)
+is_passing(const struct lock *wanted, const struct refusal *r)
 {
-	uint64_t now_ns = dfuse_now_ns();
+	uint64_t waited_ms = (dfuse_now_ns() - request_began_ns()) / MS_NS;
 
-	if (r->local)
-		return r->closed_ns != 0 && now_ns - r->closed_ns < CLOSING_MS * MS_NS &&
-		       now_ns - request_began_ns() < CLOSING_MS * MS_NS / 10;
-	return wanted->range.is_flock && now_ns - request_began_ns() < FLOCK_PATIENCE_MS * MS_NS;
+	if (r->by == BY_SILENCE)
+		return waited_ms < SILENT_PATIENCE_MS;
+	if (r->other.closing)
+		return waited_ms < CLOSING_PATIENCE_MS;
+	return r->by == BY_NODE && wanted->range.is_flock && waited_ms < UNMAP_PATIENCE_MS;
+}
+
+static void
+silence_tell(const struct dfuse *d)
+{
+	static _Atomic uint64_t told_ns;
+	uint64_t now_ns = dfuse_now_ns(), last_ns = atomic_load(&told_ns);
+
+	if (now_ns - request_began_ns() >= SILENT_PATIENCE_MS * MS_NS &&
+	    (last_ns == 0 || now_ns - last_ns > 60 * SECOND_NS) &&
+	    atomic_compare_exchange_strong(&told_ns, &last_ns, now_ns))
+		D_ERROR("%s: no lock can be granted, because daos_agent does not renew the lease of "
+			"this node; check that it runs and reaches the servers\n",
+			d->conf.mountpoint);
 }
 
 static int
@@ -394,39 +578,87 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 {
 	uint64_t pause_ns = PAUSE_MIN_NS;
 	struct refusal r = {0};
-	int rc = delay_end(h->node);
+	bool released = false;
+	int rc = !wanted->range.exclusive && ends_exclusive(h, wanted) ? writes_publish(h, true)
+								       : delay_end(h->node);
 
 	while (rc == 0 && (rc = take_once(h, wanted, &r)) == EAGAIN) {
 		/* flock() gives up the old lock before it asks for the new one. */
-		if (wanted->range.is_flock && pause_ns == PAUSE_MIN_NS)
-			release(h, wanted);
-		if (!sleep && !may_be_closing(wanted, &r))
-			break;
-		rc = sleep ? wait_for(req, wanted, &r, pause_ns) : job_wait(r.locks, pause_ns);
+		if (wanted->range.is_flock && r.by != BY_SILENCE && !released) {
+			released = true;
+			if (h->holder.session != 0 || h->obj->dfs->amode == O_RDONLY)
+				release(h, wanted);
+		}
+		if (h->holder.loss != LOST_NOTHING)
+			return EIO;
+		if (!sleep && !is_passing(wanted, &r))
+			rc = r.by == BY_SILENCE ? ENOLCK : EAGAIN;
+		else
+			rc = sleep ? wait_for(req, wanted, &r, pause_ns) : job_wait(r.locks, pause_ns);
+		if (r.by == BY_SILENCE)
+			silence_tell(dfuse_of(req));
 		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
 	}
 	return rc;
 }
 
-/* The holder of a lock sees what the last one wrote. */
+static void
+name_drop(struct node *n, daos_obj_id_t parent, const char *name)
+{
+	struct node *dir = node_by_oid(n->vol, parent);
+
+	if (dir == NULL)
+		return;
+	bypass_name_cached(dir, name, NULL, 0);
+	notify_entry(dir, name);
+	node_forget(dir, 1);
+}
+
+/* A program that has waited for a lock file checks whether that still has its name. Returns whether
+ * the kernel may have one that has gone. */
+static bool
+names_drop(struct handle *h)
+{
+	struct node *n = h->node;
+	char name[DFS_MAX_NAME + 1];
+	struct dfs_known known;
+	bool strayed;
+
+	dfs_obj_known(n->obj, &known);
+	dfuse_lock(n->vol->d);
+	strayed = known.strayed_ns > h->checked_ns;
+	h->checked_ns = known.strayed_ns;
+	dfuse_unlock(n->vol->d);
+	if (!strayed)
+		return false;
+	if (h->name != NULL)
+		name_drop(n, h->name->parent, h->name->text);
+	if (known.gone && node_parent_id(n, name) != 0)
+		name_drop(n, known.parent, name);
+	return true;
+}
+
+/* The holder of a lock sees what the last one wrote, and what became of the name. */
 static void
 reply_taken(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
-	bool paged;
+	bool good, queued;
 	struct stat st;
 
 	request_insist();
-	if (dfs_ostat(n->vol->dfs, h->obj, &st) == 0 && pages_still_good(n)) {
+	good = dfs_ostat(n->vol->dfs, h->obj, &st) == 0 && pages_still_good(n);
+	queued = names_drop(h);
+	if (good && !queued) {
 		node_attrs_check(n);
 		fuse_reply_err(req, 0);
 		return;
 	}
 	node_changed(n);
 	dfuse_lock(n->vol->d);
-	paged = n->paged && n->vol->cache.pages;
+	queued |= n->paged;
 	dfuse_unlock(n->vol->d);
-	if (paged) {
+	if (queued) {
 		notify_pages(n, req);
 	} else {
 		node_attrs_drop(n);
@@ -472,33 +704,53 @@ op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
 	    lock_of(fi, &(struct flock){.l_type = (op & LOCK_EX) != 0 ? F_WRLCK : F_RDLCK});
 
 	l.range.is_flock = true;
+	l.range.pid = ((const struct fuse_lk_in *)request_body())->lk.pid;
 	lock_set(req, handle_of(fi), &l, (op & LOCK_UN) != 0, (op & LOCK_NB) == 0);
+}
+
+/* EAGAIN and r->other if the lock could not be taken. */
+static int
+test_once(struct handle *h, const struct lock *wanted, struct refusal *r)
+{
+	const struct lock *blocker;
+	struct locks *locks;
+	uint64_t session;
+	int rc = locks_enter(h->node, &locks);
+
+	if (rc != 0)
+		return rc;
+	blocker = blocker_of(locks, wanted);
+	*r = (struct refusal){.locks = locks, .by = blocker != NULL ? BY_PROGRAM : BY_NODE};
+	if (blocker != NULL)
+		r->other = blocker->range;
+	session = locks->session;
+	locks_leave(h->node, locks);
+	if (blocker != NULL)
+		return EAGAIN;
+	rc = dfs_lock_test(h->obj, session, &wanted->range, &r->other);
+	r->other.pid = 0; /* another node's means nothing here */
+	return rc;
 }
 
 void
 op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
 {
 	struct lock wanted = lock_of(fi, lock);
-	struct handle *h = handle_of(fi);
-	struct dfs_range_lock other = {0};
-	const struct lock *blocker;
-	struct locks *locks;
-	int rc = locks_enter(h->node, &locks);
+	const struct dfs_range_lock *other;
+	uint64_t pause_ns = PAUSE_MIN_NS;
+	struct refusal r = {0};
+	int rc;
 
-	if (rc == 0) {
-		blocker = blocker_of(locks, &wanted);
-		if (blocker != NULL)
-			other = blocker->range;
-		locks_leave(h->node, locks);
-		rc = blocker != NULL ? EAGAIN : dfs_lock_test(h->obj, &wanted.range, &other);
-		other.pid = blocker != NULL ? other.pid : 0; /* another node's means nothing here */
-	}
+	while ((rc = test_once(handle_of(fi), &wanted, &r)) == EAGAIN && is_passing(&wanted, &r) &&
+	       (rc = job_wait(r.locks, pause_ns)) == 0)
+		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
+	other = &r.other;
 	if (rc == EAGAIN)
 		*lock = (struct flock){
-		    .l_type = other.exclusive ? F_WRLCK : F_RDLCK,
-		    .l_start = (off_t)other.first,
-		    .l_len = other.last == INT64_MAX ? 0 : (off_t)(other.last - other.first + 1),
-		    .l_pid = (pid_t)other.pid};
+		    .l_type = other->exclusive ? F_WRLCK : F_RDLCK,
+		    .l_start = (off_t)other->first,
+		    .l_len = other->last == INT64_MAX ? 0 : (off_t)(other->last - other->first + 1),
+		    .l_pid = (pid_t)other->pid};
 	else
 		lock->l_type = F_UNLCK;
 	if (rc == 0 || rc == EAGAIN)

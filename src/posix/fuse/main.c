@@ -36,6 +36,7 @@ enum opt {
 	OPT_SNAP_EPOCH,
 	OPT_DUMP_HANDLES,
 	OPT_READ_HANDLES,
+	OPT_HARD,
 };
 
 static const struct option options[] = {
@@ -55,6 +56,7 @@ static const struct option options[] = {
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
+    {"hard", no_argument, NULL, OPT_HARD},
     {"snap", required_argument, NULL, OPT_SNAP},
     {"snap-epoch", required_argument, NULL, OPT_SNAP_EPOCH},
     {"dump-handles", required_argument, NULL, OPT_DUMP_HANDLES},
@@ -91,11 +93,12 @@ usage(FILE *out)
 	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --read-only          mount read-only\n"
+	    "     --hard               wait for absent servers without limit; signals interrupt\n"
 	    "     --snap=NAME          mount a snapshot (read-only)\n"
 	    "     --snap-epoch=EPOCH   the same, by its epoch\n"
 	    "     --dump-handles=FILE  save the pool and container handles for other nodes\n"
 	    "     --read-handles=FILE  mount with saved handles, while their dfuse runs\n"
-	    "  -o OPTS                 mount options: ro, multi_user, pool=, container=\n"
+	    "  -o OPTS                 mount options: ro, hard, multi_user, pool=, container=\n"
 	    "  -v --version            print the version\n"
 	    "  -h --help               show this help\n"
 	    "\n"
@@ -124,6 +127,8 @@ mount_opts(struct dfuse_conf *c, char *text)
 			c->read_only = true;
 		else if (strcmp(w, "multi_user") == 0 || strcmp(w, "multi-user") == 0)
 			c->multi_user = true;
+		else if (strcmp(w, "hard") == 0)
+			c->hard = true;
 		else if (strncmp(w, "pool=", 5) == 0)
 			c->pool = w + 5;
 		else if (strncmp(w, "container=", 10) == 0)
@@ -239,6 +244,9 @@ parse(int argc, char **argv, struct dfuse_conf *c)
 			break;
 		case OPT_READ_ONLY:
 			c->read_only = true;
+			break;
+		case OPT_HARD:
+			c->hard = true;
 			break;
 		case OPT_SNAP:
 			if (optarg[0] == '\0')

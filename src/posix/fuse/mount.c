@@ -132,6 +132,7 @@ handles_close(struct dfuse *d)
 		list_del(&h->link);
 		ahead_end(h);
 		dfs_release(h->obj);
+		free(h->name);
 		free(h);
 	}
 }
@@ -153,10 +154,14 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	list_init(&d->volumes);
 	list_init(&d->handles);
 	list_init(&d->lock_waiters);
+	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
+		list_init(&d->holders[i]);
 	bypass_init(d);
 	rc = node_table_init(d);
 	if (rc == 0)
 		rc = volume_home(d, err, err_len);
+	if (rc == 0 && conf->hard)
+		dc_wait_without_limit();
 	if (rc == 0 && !conf->foreground && chdir("/") != 0)
 		rc = errno;
 	if (rc == 0)

@@ -4,6 +4,7 @@
  * Such a notification waits for the lock of a directory or a page, and the holder of that lock may
  * be waiting for dfuse. A thread that serves no requests therefore sends them.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,6 +102,68 @@ notify_pages(struct node *n, fuse_req_t req)
 		notify(n->vol->d, &drop->notice);
 	} else if (req != NULL) {
 		fuse_reply_err(req, ENOMEM);
+	}
+}
+
+/* Both are under the notifier's lock. */
+struct flush_wait {
+	void *worker;
+	bool done;
+};
+struct flush {
+	struct notice notice;
+	fuse_ino_t id;
+	struct flush_wait *wait; /* NULL: the mount is ending, and nobody waits */
+};
+
+static void
+flush_send(struct dfuse *d, struct notice *notice)
+{
+	const struct flush *flush = (struct flush *)notice;
+
+	fuse_lowlevel_notify_inval_inode(d->session, flush->id, 0, 0);
+	pthread_mutex_lock(&d->notifier.lock);
+	if (flush->wait != NULL) {
+		flush->wait->done = true;
+		job_kick(flush->wait->worker);
+	}
+	pthread_mutex_unlock(&d->notifier.lock);
+}
+
+/* FUSE has no other way to ask for dirty pages than to drop them. */
+int
+notify_flush(struct node *n)
+{
+	struct flush_wait wait = {.worker = job_worker()};
+	struct flush *flush = malloc(sizeof(*flush));
+	struct dfuse *d = n->vol->d;
+	bool over = false;
+
+	if (flush == NULL)
+		return ENOMEM;
+	*flush = (struct flush){.notice.send = flush_send, .id = node_id(n), .wait = &wait};
+	notify(d, &flush->notice);
+	while (!over) {
+		if (job_wait(wait.worker, SECOND_NS) != 0)
+			request_insist();
+		pthread_mutex_lock(&d->notifier.lock);
+		over = wait.done || serve_ending(d);
+		if (over && !wait.done)
+			flush->wait = NULL;
+		pthread_mutex_unlock(&d->notifier.lock);
+	}
+	return wait.done ? 0 : EIO;
+}
+
+void
+notify_entry(struct node *dir, const char *name)
+{
+	struct drop *drop = malloc(sizeof(*drop));
+
+	if (drop != NULL) {
+		*drop = (struct drop){.notice.send = drop_send, .id = node_id(dir)};
+		snprintf(drop->name, sizeof(drop->name), "%s", name);
+		notify(dir->vol->d, &drop->notice);
 	}
 }
 

@@ -29,6 +29,10 @@ void notifier_stop(struct dfuse *d);
 void notify(struct dfuse *d, struct notice *notice);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
 void notify_pages(struct node *n, fuse_req_t req);
+/* In a job: the same, and wait until the kernel has written the dirty pages among them. */
+int notify_flush(struct node *n);
+/* Make the kernel forget a name. Notifications are sent in order. */
+void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */
 void notify_name(struct node *n);
 

@@ -31,6 +31,26 @@ is_direct(const struct node *n, int flags, bool delayed)
 	return delayed && write_only && n->vol->d->direct_maps;
 }
 
+/* A later lock has to drop that name from the kernel's cache, if it has gone by then. */
+static struct dir_name *
+name_remember(struct node *n)
+{
+	const struct dfuse_conf *conf = &n->vol->d->conf;
+	char text[DFS_MAX_NAME + 1];
+	struct dir_name *name;
+	dfs_obj_t *dir;
+
+	if (conf->local_locks || conf->read_only || dfs_obj_parent(n->obj, &dir, text) != 0)
+		return NULL;
+	name = malloc(sizeof(*name) + strlen(text) + 1);
+	if (name != NULL) {
+		name->parent = dir->oid;
+		memcpy(name->text, text, strlen(text) + 1);
+	}
+	dfs_release(dir);
+	return name;
+}
+
 int
 handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed)
 {
@@ -43,7 +63,8 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		dfs_release(obj);
 		return ENOMEM;
 	}
-	*h = (struct handle){.node = n, .obj = obj, .flags = fi->flags};
+	*h = (struct handle){.node = n, .obj = obj, .flags = fi->flags, .opened_ns = dfuse_now_ns(), .name = name_remember(n)};
+	list_init(&h->holder.link);
 	if (delayed)
 		delay_begin(h);
 	else if (opener != NULL || (fi->flags & (O_SYNC | O_DIRECT)) != 0)
@@ -69,6 +90,14 @@ handle_release(struct handle *h)
 	struct dfuse *d = n->vol->d;
 	struct dfs_known known;
 
+	dfuse_lock(d);
+	while (h->pin_nr > 0) {
+		dfuse_unlock(d);
+		if (job_wait(h, SECOND_NS) != 0)
+			request_insist();
+		dfuse_lock(d);
+	}
+	dfuse_unlock(d);
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
 	locks_drop(h, NULL);
@@ -77,11 +106,13 @@ handle_release(struct handle *h)
 	bypass_release(h);
 	dfuse_lock(d);
 	list_del(&h->link);
+	holder_end_locked(h);
 	dfuse_unlock(d);
 	dfs_obj_known(h->obj, &known);
 	dfs_release(h->obj);
 	if (known.gone)
 		tend_soon(d, true);
+	free(h->name);
 	free(h);
 	node_close(n);
 }
@@ -117,6 +148,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	dfs_obj_t *obj;
 	int rc = EROFS;
 
+	delay_check(n);
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
 		rc = open_revalidate(req, n, fi->flags, &obj);
 	if (rc == 0 && truncates && (rc = open_truncate(n, obj)) != 0)
@@ -139,7 +171,7 @@ writes_finish(struct handle *h, int rc)
 {
 	bypass_writes_note(h->node);
 	if (rc == 0)
-		rc = delay_error(h->node);
+		rc = delay_error(h);
 	return rc == 0 ? dfs_obj_flush(h->obj) : rc;
 }
 
@@ -158,10 +190,10 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 void
 op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-	struct node *n = handle_of(fi)->node;
-	int rc = delay_sync(n);
+	struct handle *h = handle_of(fi);
+	int rc = delay_sync(h->node);
 
-	reply_rc(req, rc != 0 ? rc : delay_error(n));
+	reply_rc(req, rc != 0 ? rc : delay_error(h));
 }
 
 void
@@ -191,6 +223,8 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc = delay_drain(h->node);
 
+	if (h->holder.loss != LOST_NOTHING)
+		rc = EIO;
 	bypass_page_io(h->node);
 	if (rc == 0 && ahead_read(req, h, size, off))
 		return;
@@ -221,6 +255,15 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	return rc;
 }
 
+/* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. */
+static void
+pages_failed(struct node *n, int rc)
+{
+	dfuse_lock(n->vol->d);
+	n->opened->page_error = rc;
+	dfuse_unlock(n->vol->d);
+}
+
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -234,8 +277,14 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	off_t at = off;
 
 	bypass_page_io(n);
-	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc))
+	delay_check(n);
+	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc) &&
+	    h->holder.loss == LOST_NOTHING)
 		rc = write_now(h, data, size, &at, append);
+	if (h->holder.loss != LOST_NOTHING)
+		rc = EIO;
+	if (rc != 0 && fi->writepage)
+		pages_failed(n, rc);
 	node_changed(n);
 	if (rc != 0) {
 		reply_rc(req, rc);

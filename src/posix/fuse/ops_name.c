@@ -212,6 +212,8 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 		dfs_release(*ret_obj);
 	else if (S_ISDIR(what->mode))
 		(*ret_node)->nlink = 2;
+	else
+		node_changed(*ret_node);
 	return rc;
 }
 
@@ -358,17 +360,17 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	if (bypass_create(req, dir, name, fi))
 		return;
 	do {
-		what.delayed = bypass_opener(req) == NULL && delay_wanted(dir->vol, fi->flags);
+		what.delayer = bypass_opener(req) == NULL ? delay_wanted(dir->vol, fi->flags) : 0;
 		rc = make(req, dir, name, &what, &n, &obj);
 		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
 			break;
-		what.delayed = false;
+		what.delayer = 0;
 		rc = create_existing(req, dir, name, fi->flags, &n, &obj);
 	} while (rc == ENOENT);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
-		reply_created(req, dir, name, n, obj, fi, what.delayed, true);
+		reply_created(req, dir, name, n, obj, fi, what.delayer != 0, true);
 }
 
 /* --- removing and renaming --- */

@@ -285,6 +285,18 @@ parent_revalidate(fuse_req_t req, struct node *n)
 	return rc;
 }
 
+/* A lookup does not watch a small file, and libdfs would read only one with data again. */
+static bool
+just_read(fuse_req_t req, struct node *n)
+{
+	struct dfs_known known;
+
+	if (!bypass_looked_up(req, n))
+		return false;
+	dfs_obj_known(n->obj, &known);
+	return (known.e.flags & E_SMALL) == 0;
+}
+
 int
 open_revalidate(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
 {
@@ -295,7 +307,7 @@ open_revalidate(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
 	if (rc != 0)
 		return rc;
 	rc = dfs_reopen(
-	    n->obj, !ask || bypass_looked_up(req, n) ? DFS_REOPEN_KNOWN : DFS_REOPEN_READ, ret_obj);
+	    n->obj, !ask || just_read(req, n) ? DFS_REOPEN_KNOWN : DFS_REOPEN_READ, ret_obj);
 	if (rc != 0)
 		return rc == ENOENT ? stale_once(req, n, ENOENT) : rc;
 	node_attrs_check(n);

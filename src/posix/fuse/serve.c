@@ -52,6 +52,9 @@ struct job {
 	uint64_t began_ns;
 	pid_t pid; /* the thread that waits; 0: none, or none that matters */
 	bool given_up;
+	bool answered;
+	bool left_behind; /* its program was answered early, and it holds what its request names */
+	uint64_t session; /* that its request is bound to */
 };
 
 struct worker {
@@ -184,6 +187,18 @@ job_wake(const void *key)
 	worker_wake(job_self()->worker, key);
 }
 
+void *
+job_worker(void)
+{
+	return job_self()->worker;
+}
+
+void
+job_kick(void *worker)
+{
+	worker_kick(worker);
+}
+
 struct request_buffer *
 request_hold(const char *data, size_t size, size_t room)
 {
@@ -236,6 +251,26 @@ frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
 	}
 }
 
+/* The kernel may forget the nodes of a request, and release its handle, once it has the answer. */
+static void
+request_pin(struct dfuse *d, const struct fuse_in_header *in, bool pin)
+{
+	bool renames = in->opcode == FUSE_RENAME || in->opcode == FUSE_RENAME2;
+	uint64_t ids[] = {in->nodeid, renames ? ((const struct fuse_rename_in *)(in + 1))->newdir : 0};
+	struct handle *h = request_handle(in);
+
+	dfuse_lock(d);
+	if (h != NULL)
+		h->pin_nr += pin ? 1 : -1;
+	dfuse_unlock(d);
+	for (int i = 0; i < 2 && ids[i] != 0; i++) {
+		if (pin)
+			node_ref(node_of(d, ids[i]));
+		else
+			node_forget(node_of(d, ids[i]), 1);
+	}
+}
+
 static void
 request_run(struct job *job)
 {
@@ -243,10 +278,15 @@ request_run(struct job *job)
 	struct fuse_buf buf = {.mem = job->in, .size = job->in->len};
 	int refusal = frame_refusal(d, job->in);
 
+	if (refusal == 0)
+		refusal = session_admit(d, job->in, &job->session);
 	if (refusal != 0)
 		reply_raw(d->server, job->in, refusal);
 	else
 		fuse_session_process_buf(d->session, &buf);
+	job->answered = true;
+	if (job->left_behind)
+		request_pin(d, job->in, false);
 	request_release(job->buffer);
 }
 
@@ -297,6 +337,26 @@ job_start(void (*fn)(void *arg), void *arg)
 	return job_start_on(job_self()->worker, fn, arg);
 }
 
+/* On a hard mount, a request that must be finished may take for ever. It goes on without its
+ * program. Returns whether that still waits. */
+static bool
+insisting_watch(struct job *job, uint64_t now_ns)
+{
+	struct dfuse *d = job->worker->d;
+
+	if (!d->conf.hard || job->in == NULL || job->in->pid == 0 || job->answered ||
+	    job->left_behind || job->in->opcode == FUSE_RELEASE || job->in->opcode == FUSE_IOCTL ||
+	    job->in->opcode == FUSE_FORGET || job->in->nodeid == 0)
+		return false;
+	if (now_ns - job->began_ns < WATCH_MS * MS_NS ||
+	    !caller_has_left((pid_t)job->in->pid, job->began_ns))
+		return true;
+	request_pin(d, job->in, true);
+	job->left_behind = true;
+	reply_raw(d->server, job->in, EINTR);
+	return false;
+}
+
 /*
  * With servers away a request may wait for ever, and its program with it: not even SIGKILL ends one
  * before it has its answer. This job cancels the requests of programs that no longer wait.
@@ -315,7 +375,7 @@ callers_watch(void *arg)
 		list_for_each (pos, &w->jobs) {
 			struct job *job = list_entry(pos, struct job, link);
 
-			any |= job->pid != 0;
+			any |= job->pid != 0 || insisting_watch(job, now_ns);
 			if (job->pid == 0 || job->given_up ||
 			    now_ns - job->began_ns < WATCH_MS * MS_NS / 2)
 				continue;
@@ -417,6 +477,23 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	}
 }
 
+/* The descriptors that have lost their locks fail before their program hears of the first error.
+ * libdfs reports an evicted handle as EINVAL, which tells a program nothing. */
+static int
+error_amend(struct dfuse *d, const struct job *job, int err)
+{
+	struct volume *vol;
+
+	if (job->given_up)
+		return EINTR;
+	if (job->in->nodeid == 0 || (job->session == 0 && err != EINVAL && err != EIO))
+		return err;
+	vol = node_of(d, job->in->nodeid)->vol;
+	if (session_lost(vol, job->session, false))
+		return EIO;
+	return (err == EINVAL || err == EIO) && dc_cont_evicted(vol->coh) ? ESHUTDOWN : err;
+}
+
 /* All that libfuse sends passes here. What a job does after its reply is not given up. */
 static ssize_t
 reply_write(int fd, struct iovec *iov, int nr, void *userdata)
@@ -425,8 +502,10 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	struct job *job = job_self();
 
 	if (job != NULL && job->in != NULL && out->unique == job->in->unique) {
-		if (job->given_up && out->error != 0)
-			out->error = -EINTR;
+		if (out->error != 0)
+			out->error = -error_amend(userdata, job, -out->error);
+		dc_session_bind(0);
+		job->answered = true;
 		if (job->in->opcode == FUSE_INIT && nr == 2 &&
 		    iov[1].iov_len >= sizeof(struct fuse_init_out))
 			init_amend(userdata, job->in, iov[1].iov_base);

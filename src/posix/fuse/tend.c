@@ -1,5 +1,5 @@
 /*
- * What has to be done now and then: renewing the registrations of open files, freeing files that
+ * What has to be done now and then: noticing lost locks, renewing the registrations of open files, freeing files that
  * had to wait for their last user, and storing the times of directories. The jobs exist only while
  * there is such work.
  */
@@ -109,6 +109,7 @@ tend(void *arg)
 			sweep_in = pause = 1;
 		d->sweep_due = false;
 		dfuse_unlock(d);
+		sessions_tend(d);
 		renew_all(d);
 		if (sweep_in > 0 && --sweep_in == 0 && sweep_all(d)) {
 			pause = 2 * pause < SWEEP_TICKS_MAX ? 2 * pause : SWEEP_TICKS_MAX;

@@ -216,17 +216,46 @@ direct_read(struct file *f, struct io *io)
 	return err;
 }
 
+struct direct {
+	struct file *f;
+	struct io *io;
+	int err; /* may be PASS */
+};
+
+static int
+direct_run(void *arg)
+{
+	struct direct *d = arg;
+
+	d->err = d->io->write ? direct_write(d->f, d->io) : direct_read(d->f, d->io);
+	return 0;
+}
+
+/* The engines refuse the I/O of a locked file once the mount's session is fenced. */
+static int
+direct_in(uint64_t session, struct file *f, struct io *io)
+{
+	struct direct d = {f, io, EIO};
+
+	if (session == 0)
+		direct_run(&d);
+	else if (libdfs.dc_session_join(f->mount->dfs->coh, session) == 0)
+		libdfs.dc_session_run(session, direct_run, &d);
+	return d.err;
+}
+
 static bool
 mounted_io(struct file *f, struct io *io)
 {
 	ssize_t len = vector_check(io->iov, io->iov_nr, io->write);
+	uint64_t session = f->shared->session;
 	int err;
 
 	io->flags = REAL(fcntl)(io->fd, F_GETFL);
 	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write))
 		return false;
 	io->bytes = len;
-	err = io->write ? direct_write(f, io) : direct_read(f, io);
+	err = direct_in(session, f, io);
 	if (err == PASS || (err != 0 && mount_decides(&err)))
 		return false;
 	io->ret = err == 0 ? (ssize_t)io->bytes : -err;

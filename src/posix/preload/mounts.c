@@ -250,6 +250,8 @@ mount_connect(const struct mount *m, struct spot spot)
 	if (!libdfs_agent_check(m->info.agent_dir, USING_MOUNT) || !libdfs_load(USING_MOUNT))
 		return NULL;
 	buf = malloc(IL_HANDLE_BYTES);
+	if (m->info.hard)
+		libdfs.dc_wait_without_limit();
 	problem = buf == NULL ? strerror(ENOMEM) : handles_import(spot, buf, &dfs);
 	free(buf);
 	if (problem != NULL)

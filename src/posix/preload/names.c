@@ -225,7 +225,8 @@ may_remove(const struct name *n)
 {
 	const struct dfs_entry dir = parent_entry(n);
 
-	return (dir.mode & S_ISVTX) == 0 || dir.uid == n->mount->info.uid;
+	return !n->mount->shared->holds_locks &&
+	       ((dir.mode & S_ISVTX) == 0 || dir.uid == n->mount->info.uid);
 }
 
 /* e has lost the name. */

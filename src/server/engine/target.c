@@ -767,6 +767,7 @@ target_close(struct target *t)
 	ec_svc_fini(&t->ec); /* a fold is a change that dtx carries */
 	dtx_svc_fini(&t->dtx);
 	obj_users_fini(&t->objs.users);
+	free(t->objs.watches);
 	t->ep = NULL;
 	while ((n = pool_tab_first(&t->pools)) != NULL) {
 		uuid_t uuid;

@@ -109,6 +109,18 @@ void obj_fence_handle(struct rpc_in *in, void *arg);
 int co_fn obj_seen_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			 const struct obj_head *head, const daos_key_t *dkey, uint64_t epoch);
 
+/* --- watches (obj_watch.c) --- */
+
+/* Does the request have OBJ_UNWATCHED, and may somebody else be watching? */
+bool obj_watch_refuses(struct obj_svc *svc, const struct cont_shard *cont,
+		       const struct obj_head *head, const daos_key_t *dkey);
+/* Before a fetch, from which it removes the flags. -DER_EXIST: it is refused. */
+int co_fn obj_watch_fetch(struct obj_svc *svc, const struct rpc_in *in,
+			  const struct cont_shard *cont, struct obj_rw *m);
+/* After an update that has succeeded. */
+void obj_watch_inserted(struct obj_svc *svc, const struct rpc_in *in, const struct cont_shard *cont,
+			const struct obj_rw *m);
+
 /* --- sets of groups (obj_groups.c) --- */
 
 void obj_group_tab_init(struct obj_group_tab *tab);

@@ -227,8 +227,10 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		pool_plain_end((*ret_cont)->pool, map_ver);
 	if (rc == -DER_NOSPACE)
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
-	if (rc == 0)
+	if (rc == 0) {
 		obj_count_bytes(in, *ret_cont, bytes);
+		obj_watch_inserted(svc, in, *ret_cont, m);
+	}
 	return rc;
 }
 
@@ -727,6 +729,8 @@ obj_fetch_handle(struct rpc_in *in, void *arg)
 	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
+	if (rc == 0 && m.head.flags != 0)
+		rc = obj_watch_fetch(svc, in, cont, &m);
 	if (rc == 0)
 		rc = obj_read_begin(svc, in, cont, &m.head, &m.dkey, only_akey(&m));
 	if (rc == 0)

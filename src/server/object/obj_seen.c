@@ -68,7 +68,7 @@ obj_seen_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 	holds = same(f, &head->seen);
 	vos_fetch_end(f);
 	if (holds)
-		return 0;
+		return obj_watch_refuses(svc, cont, head, dkey) ? -DER_EXIST : 0;
 	/* It may be this very change that has changed it, and its answer was lost. */
 	rc = vos_dtx_status(vos, &self, &info);
 	if (rc != 0)

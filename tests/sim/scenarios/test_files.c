@@ -203,6 +203,23 @@ appends(uint64_t seed)
 
 static const struct dfs_range_lock whole = {.last = UINT64_MAX, .exclusive = true};
 
+static uint64_t
+session_of(const dfs_t *dfs)
+{
+	uint64_t session;
+
+	SC_RC(dc_session_get(dfs->coh, &session));
+	return session;
+}
+
+static int
+whole_set(dfs_obj_t *file, bool take)
+{
+	const struct dfs_locks locks = {session_of(file->dfs), &whole, take};
+
+	return dfs_locks_set(file, &locks, take ? &whole : NULL, NULL);
+}
+
 static void co_fn
 counter(void *arg)
 {
@@ -210,7 +227,7 @@ counter(void *arg)
 	struct site *s = a->site;
 
 	while (!s->stop) {
-		int rc = dfs_locks_set(a->file, &whole, 1, &whole);
+		int rc = whole_set(a->file, true);
 		uint32_t count;
 
 		if (rc != EAGAIN) {
@@ -223,7 +240,7 @@ counter(void *arg)
 			OK(transfer(a->file, &count, sizeof(count), 0, true));
 			a->done_nr++;
 			s->holder_nr--;
-			OK(dfs_locks_set(a->file, NULL, 0, NULL));
+			OK(whole_set(a->file, false));
 		}
 		co_sleep_ns(roll(s, 300 * SC_MS));
 	}
@@ -296,14 +313,14 @@ holder_dies(uint64_t seed)
 
 	victim_start(s, &v);
 	OK(dfs_lookup(v.dfs, "/f", O_RDWR, &v.file, NULL, NULL));
-	OK(dfs_locks_set(v.file, &whole, 1, &whole));
+	OK(whole_set(v.file, true));
 	for (int i = 0; i < 3; i++) {
 		sim_run_for(s->sc.sim, roll(s, 100 * SC_SEC));
 		engine_fails(s);
-		SC_CHECK(dfs_locks_set(observer(s)->file, &whole, 1, &whole) == EAGAIN);
+		SC_CHECK(whole_set(observer(s)->file, true) == EAGAIN);
 	}
 	died_ns = victim_dies(s, &v);
-	while ((rc = dfs_locks_set(observer(s)->file, &whole, 1, &whole)) == EAGAIN) {
+	while ((rc = whole_set(observer(s)->file, true)) == EAGAIN) {
 		SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS);
 		sim_run_for(s->sc.sim, 100 * SC_MS);
 	}
@@ -315,7 +332,7 @@ holder_dies(uint64_t seed)
 static void
 delayer_dies(uint64_t seed)
 {
-	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayed = true};
+	struct dfs_new what = {.mode = S_IFREG | 0644};
 	struct site *s = site_open(seed);
 	uint64_t died_ns;
 	struct victim v;
@@ -324,6 +341,7 @@ delayer_dies(uint64_t seed)
 	bool others;
 
 	victim_start(s, &v);
+	what.delayer = session_of(v.dfs);
 	OK(dfs_create_as(v.dfs, NULL, "new", &what, &v.file, &st));
 	OK(dfs_obj_renew(v.file, &others));
 	died_ns = victim_dies(s, &v);

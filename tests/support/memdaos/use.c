@@ -127,6 +127,12 @@ dc_cont_evicted(daos_handle_t coh)
 }
 
 /* As in a pool without fencing, a session is its container handle. */
+bool
+dc_cont_has_sessions(daos_handle_t coh)
+{
+	return false;
+}
+
 int
 dc_session_get(daos_handle_t coh, uint64_t *ret_token)
 {

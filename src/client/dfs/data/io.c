@@ -205,6 +205,15 @@ io_async(dfs_obj_t *obj, const struct io *from, daos_event_t *ev)
 	return daos_der2errno(rc);
 }
 
+/* A call during which the node was away may have met a file that others have freed meanwhile. */
+static bool
+is_overdue(const dfs_obj_t *obj)
+{
+	uint64_t renew_ns = atomic_load(&obj->inode->open->renew_ns);
+
+	return obj->is_user && renew_ns != 0 && mono_ns() > renew_ns;
+}
+
 static int
 io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 {
@@ -217,6 +226,8 @@ io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 		return io_async(obj, io, ev);
 	rc = array_ready(obj, io->write, &oh) ? daos_der2errno(array_io(oh, io, NULL))
 					      : io_steps(io);
+	if (rc == 0 && is_overdue(obj))
+		rc = file_register(obj->dfs, obj->inode, false, NULL);
 	if (rc == 0 && io->read_size != NULL)
 		*io->read_size = io->iod.arr_nr_read;
 	return rc;
@@ -373,11 +384,17 @@ static int
 delay_end_fn(struct edit *ed, void *arg)
 {
 	const struct ending *end = arg;
+	struct timespec ctime = ed->e.ctime;
 	int rc = end->in_array ? 0 : small_put(ed, &end->iod, end->sgl);
 
 	ed->e.flags &= ~E_DELAYED;
 	ed->e.delayer = 0;
-	return rc == 0 && end->flags != 0 ? attrs_apply(ed, end->st, end->flags, end->epoch) : rc;
+	if (rc != 0 || end->flags == 0)
+		return rc;
+	rc = attrs_apply(ed, end->st, end->flags, end->epoch);
+	if (time_after(end->st->st_ctim, ctime))
+		ed->e.ctime = end->st->st_ctim;
+	return rc;
 }
 
 static int

@@ -278,6 +278,33 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 }
 
 static int
+watched_fn(struct edit *ed, void *arg)
+{
+	if ((ed->e.flags & E_WATCHED) != 0)
+		return EDIT_NOTHING;
+	ed->e.flags |= E_WATCHED;
+	return 0;
+}
+
+/* A transaction cannot ask for watchers. Those who open the file after it find the array. */
+static int
+promoted(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct entry_more ask = {.watch = mount_watch(dfs, OBJ_UNWATCHED)};
+	struct dfs_entry e;
+	struct place p;
+	int rc = inode_read(dfs, inode, DAOS_TX_NONE, &ask, &e, &p);
+
+	if (rc == 0) {
+		rc = file_unwatched(dfs, inode, &e, p.at);
+		place_put(dfs, &p);
+	}
+	if (rc == EEXIST)
+		rc = inode_edit(dfs, inode, EDIT_FRESH, watched_fn, NULL);
+	return rc == ENOSPC ? 0 : rc;
+}
+
+static int
 promote(dfs_t *dfs, struct dfs_inode *inode)
 {
 	for (uint32_t flags = 0;; flags = EDIT_FRESH) {
@@ -287,7 +314,9 @@ promote(dfs_t *dfs, struct dfs_inode *inode)
 		if (rc != EDIT_ARRAY || !has_data)
 			return rc == EDIT_ARRAY ? 0 : rc;
 		rc = promote_data(dfs, inode);
-		if (rc != 0 && rc != ENOENT) /* the next round revives a file that is gone */
+		if (rc == 0)
+			rc = promoted(dfs, inode);
+		if (rc != ENOENT) /* the next round revives a file that is gone */
 			return rc;
 	}
 }

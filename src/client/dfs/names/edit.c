@@ -88,6 +88,55 @@ load_stored(struct editor *r)
 	return rc == ENOENT && S_ISREG(r->inode->type) ? revive(r) : rc;
 }
 
+/* Would a mount that has the small file open, and only a copy of it, miss this change? */
+static bool
+outdates_copies(const struct edit *ed, const struct dfs_entry *old)
+{
+	return (old->flags & (E_SMALL | E_WATCHED)) == E_SMALL &&
+	       (ed->more.from != ed->more.to || (ed->e.flags & E_SMALL) == 0);
+}
+
+/* Its watchers know an orphan by the name that it had. EEXIST: there may be some. */
+static int
+orphan_unwatched(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct entry_more ask = {.watch = mount_watch(dfs, OBJ_UNWATCHED)};
+	char name[DFS_MAX_NAME + 1];
+	struct dfs_inode *dir = inode_parent(inode, name);
+	struct dfs_entry e;
+	int rc = dir != NULL ? entry_read(slot_in(dir, name), DAOS_TX_NONE, &ask, &e) : EEXIST;
+
+	inode_put(dfs, dir);
+	return rc == 0 || rc == ENOENT ? 0 : EEXIST;
+}
+
+int
+file_unwatched(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, enum place_kind at)
+{
+	if ((at == AT_NAME && (e->flags & E_SIDE) == 0) || !dc_cont_has_sessions(dfs->coh))
+		return 0;
+	return at == AT_ORPHAN ? orphan_unwatched(dfs, inode) : EEXIST;
+}
+
+static int
+replace(struct editor *r, const struct dfs_entry *old)
+{
+	struct edit *ed = &r->ed;
+	int rc;
+
+	if (!outdates_copies(ed, old))
+		return entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+	ed->more.watch = r->place.at == AT_NAME ? mount_watch(ed->dfs, OBJ_UNWATCHED) : 0;
+	rc = file_unwatched(ed->dfs, r->inode, old, r->place.at);
+	if (rc == 0)
+		rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+	if (rc != EEXIST)
+		return rc;
+	ed->more.watch = 0;
+	ed->e.flags |= E_WATCHED;
+	return entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+}
+
 static int
 store(struct editor *r, const struct dfs_entry *old)
 {
@@ -101,7 +150,7 @@ store(struct editor *r, const struct dfs_entry *old)
 	int rc;
 
 	entry_advance(&ed->e);
-	rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+	rc = replace(r, old);
 	if (rc == 0)
 		inode_note(ed->dfs, r->inode, &ed->e, old, &seen);
 	ed->conflict_nr += rc == ENOENT && ed->fresh;
@@ -140,8 +189,10 @@ inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	   int (*fn)(struct edit *ed, void *arg), void *arg)
 {
 	struct editor r = {.ed = {.dfs = dfs, .fresh = (flags & EDIT_FRESH) != 0}, .inode = inode};
-	int rc;
+	int rc = (flags & EDIT_AT_ONCE) == 0 ? file_recall(dfs, inode) : 0;
 
+	if (rc != 0)
+		return rc;
 	if ((flags & EDIT_BODY) != 0) {
 		r.body = malloc(DFS_SMALL_MAX);
 		if (r.body == NULL)

@@ -28,6 +28,7 @@ struct entry_more {
 	uint8_t *body;
 	uint32_t from, to;
 	bool cut; /* remove those bytes instead */
+	uint64_t watch; /* flags of proto/watch.h; only outside transactions */
 	uint32_t value_nr;
 	struct value values[2];
 };
@@ -45,7 +46,7 @@ int entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct 
 /* Outside a transaction: EEXIST, and ENOENT if the directory was removed. */
 int entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 		 const struct entry_more *more);
-/* Outside a transaction: ENOENT unless the stored inode is still old. */
+/* Outside a transaction: ENOENT unless the stored inode is still old; EEXIST for OBJ_UNWATCHED. */
 int entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		  const struct dfs_entry *e, const struct entry_more *more);
 /* Outside a transaction: ENOENT unless the stored inode is old or, with old NULL, E_PLAIN_SMALL. */

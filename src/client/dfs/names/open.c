@@ -104,10 +104,10 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	else if (dfs->layout >= 4 &&
 		 class_failures(daos_obj_id2class(c->dir->oid)) >= class_failures(own))
 		e->flags |= E_SMALL;
-	if (!c->what.delayed)
-		return 0;
-	e->flags |= E_DELAYED;
-	return daos_der2errno(dc_cont_token(dfs->coh, &e->delayer));
+	e->delayer = c->what.delayer;
+	if (e->delayer != 0)
+		e->flags |= E_DELAYED;
+	return 0;
 }
 
 static int
@@ -223,6 +223,9 @@ insert(dfs_t *dfs, struct creation *c)
 
 	if (S_ISDIR(c->e.mode) || S_ISLNK(c->e.mode))
 		name_vacated_wait(dfs, c->dir, c->name);
+	/* A helper's file is open in its dfuse, which watches it soon. */
+	if ((c->e.flags & E_SMALL) != 0)
+		c->more.watch = dfs->helps ? OBJ_WATCH : mount_watch(dfs, OBJ_WATCH);
 	rc = dfs->balanced ? tx_run(dfs, insert_fn, c) : insert_relaxed(dfs, c);
 	if (rc == 0)
 		dir_stamp(dfs, c->dir);
@@ -271,7 +274,7 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 	if (rc == 0 && ret_obj != NULL)
 		rc = obj_of_new(dfs, c, flags, &obj);
 	if (rc == 0 && obj != NULL && S_ISREG(c->e.mode))
-		rc = file_begin(obj, c->what.delayed);
+		rc = file_begin(obj, c->what.delayer != 0);
 	if (rc == 0)
 		rc = insert(dfs, c);
 	creation_fini(c);

@@ -219,14 +219,17 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 	struct search s = {
 	    .dfs = dfs, .inode = inode, .th = th, .more = more, .p = ret_p != NULL ? ret_p : &own};
 	struct sighting seen = {.body = more != NULL ? more->body : NULL};
+	struct entry_more asked = more != NULL ? *more : (struct entry_more){0};
 	int rc = place_last(dfs, inode, s.p);
 
 	if (rc != 0)
 		return rc;
+	if (asked.body != NULL && file_has_users(dfs, inode->oid))
+		asked.watch = mount_watch(dfs, OBJ_WATCH);
 	rc = SEARCH_ON;
 	for (uint32_t step = 0; rc == SEARCH_ON && step < STEPS_MAX; step++) {
 		seen.began_ns = mono_ns();
-		rc = search_step(&s, more != NULL ? *more : (struct entry_more){0});
+		rc = search_step(&s, asked);
 	}
 	free(s.own_body);
 	if (rc == ENOENT && is_unplaced(inode))
@@ -282,6 +285,7 @@ inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, uint8_t *body,
 	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
 {
 	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
+	struct entry_more more = {.body = body, .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
 	daos_obj_id_t missed = {0};
 	int rc = may_access(dfs, dir, X_OK);
 
@@ -289,8 +293,7 @@ inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, uint8_t *body,
 		return rc;
 	for (;;) {
 		seen.began_ns = mono_ns();
-		rc = entry_read(slot_in(dir, name), DAOS_TX_NONE,
-				&(struct entry_more){.body = body}, ret_e);
+		rc = entry_read(slot_in(dir, name), DAOS_TX_NONE, &more, ret_e);
 		if (rc != 0)
 			return rc;
 		if (same_oid(ret_e->oid, missed))

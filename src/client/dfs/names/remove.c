@@ -90,7 +90,7 @@ static bool
 becomes_orphan(dfs_t *dfs, const struct dfs_entry *e)
 {
 	return S_ISREG(e->mode) &&
-	       ((e->flags & (E_SMALL | E_LOCKS)) != E_SMALL || file_has_users(dfs, e->oid));
+	       ((e->flags & (E_SMALL | E_LOCKS | E_WATCHED)) != E_SMALL || file_has_users(dfs, e->oid));
 }
 
 static int

@@ -3,8 +3,8 @@
  *
  * The locks of a file are a value in its inode's entry, changed by compare and swap. They therefore
  * follow the file through renames, and survive the failures that its directory survives. A lock
- * names its holder's container handle and node. A client that meets a lock asks the management
- * service whether the holder is alive, and removes all of its locks if not.
+ * names its holder's session. A client that meets a lock asks the management service whether the
+ * holder is alive. If not, it has the session fenced, and then removes all of its locks.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -13,12 +13,13 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "proto/session.h"
 
-enum { LOCKS_MAX = 16384, RECORD_EXCLUSIVE = 1, RECORD_FLOCK = 2 };
+enum { LOCKS_MAX = 16384, RECORD_EXCLUSIVE = 1, RECORD_FLOCK = 2, RECORD_CLOSING = 4 };
 
 /* As stored, little-endian. */
 struct record {
-	uint64_t client; /* dc_cont_token() */
+	uint64_t client; /* dc_session_get() */
 	uint64_t mount;
 	uint64_t first, last;
 	uint32_t pid, flags;
@@ -32,7 +33,8 @@ lock_of(const struct record *r)
 				       .last = le64toh(r->last),
 				       .pid = le32toh(r->pid),
 				       .exclusive = (le32toh(r->flags) & RECORD_EXCLUSIVE) != 0,
-				       .is_flock = (le32toh(r->flags) & RECORD_FLOCK) != 0};
+				       .is_flock = (le32toh(r->flags) & RECORD_FLOCK) != 0,
+ .closing = (le32toh(r->flags) & RECORD_CLOSING) != 0};
 }
 
 static struct record
@@ -44,42 +46,49 @@ record_of(const struct dfs_range_lock *l, uint64_t client, uint64_t mount)
 			       .last = htole64(l->last),
 			       .pid = htole32(l->pid),
 			       .flags = htole32((l->exclusive ? RECORD_EXCLUSIVE : 0) |
-						(l->is_flock ? RECORD_FLOCK : 0))};
+						(l->is_flock ? RECORD_FLOCK : 0) | (l->closing ? RECORD_CLOSING : 0))};
 }
 
 struct locking {
-	const struct dfs_range_lock *locks, *wanted;
-	uint32_t nr;
-	uint64_t client;
-	struct record *records; /* those of other mounts, then this mount's */
+	dfs_obj_t *obj;
+	struct dfs_locks own;
+	const struct dfs_range_lock *wanted;
+	bool takes;             /* else it only asks, and fences nobody */
+	struct record *records; /* those of other holders, then this one's */
 	uint32_t record_nr;
 	struct dfs_range_lock other; /* the lock that is in the way */
 };
 
+/* mount NULL: those of all mounts. */
 static void
-records_drop(struct locking *l, bool (*match)(const struct record *r, uint64_t id), uint64_t id)
+records_drop(struct locking *l, uint64_t client, const uint64_t *mount)
 {
 	uint32_t kept = 0;
 
-	for (uint32_t i = 0; i < l->record_nr; i++)
-		if (!match(&l->records[i], id))
-			l->records[kept++] = l->records[i];
+	for (const struct record *r = l->records; r != NULL && r < l->records + l->record_nr; r++)
+		if (le64toh(r->client) != client || (mount != NULL && le64toh(r->mount) != *mount))
+			l->records[kept++] = *r;
 	l->record_nr = kept;
 }
 
-static bool
-of_mount(const struct record *r, uint64_t id)
+/* EAGAIN: the holder is alive. */
+static int
+holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
 {
-	return le64toh(r->mount) == id;
+	uint32_t silent_ms = 0;
+	int rc = daos_der2errno(dc_cont_silence(dfs->coh, client, &silent_ms));
+
+	if (rc == 0 && silent_ms < SESSION_SILENT_MS)
+		return EAGAIN;
+	if (rc == 0 && l->takes)
+		rc = daos_der2errno(dc_session_fence(dfs->coh, client, false));
+	if (rc == 0)
+		records_drop(l, client, NULL);
+	return rc == EBUSY ? EAGAIN : rc;
 }
 
-static bool
-of_client(const struct record *r, uint64_t id)
-{
-	return le64toh(r->client) == id;
-}
-
-/* Read the locks of other mounts. EAGAIN: a live one holds a lock that conflicts with l->wanted. */
+/* Read the locks of others, among whom are this mount's former sessions. EAGAIN: a live one holds a
+ * lock that conflicts with l->wanted. */
 static int
 others_read(dfs_t *dfs, const struct dfs_entry *e, struct slot s, struct locking *l)
 {
@@ -89,18 +98,14 @@ others_read(dfs_t *dfs, const struct dfs_entry *e, struct slot s, struct locking
 	free(l->records);
 	l->records = v.buf;
 	l->record_nr = rc == 0 ? v.len / sizeof(struct record) : 0;
-	records_drop(l, of_mount, dfs->id);
+	records_drop(l, l->own.session, &dfs->id);
 	for (uint32_t i = 0; rc == 0 && l->wanted != NULL && i < l->record_nr;) {
 		uint64_t client = le64toh(l->records[i].client);
-		uint32_t silent_ms = 0;
 
 		l->other = lock_of(&l->records[i++]);
 		if (!dfs_locks_conflict(&l->other, l->wanted))
 			continue;
-		rc = daos_der2errno(dc_cont_silence(dfs->coh, client, &silent_ms));
-		if (rc == 0 && silent_ms < DFS_SILENT_MS)
-			rc = EAGAIN;
-		records_drop(l, of_client, client);
+		rc = holder_remove(dfs, l, client);
 		i = 0;
 	}
 	return rc;
@@ -115,47 +120,58 @@ set_fn(struct edit *ed, void *arg)
 
 	if (rc != 0)
 		return rc;
-	if (l->wanted != NULL && l->record_nr + l->nr > LOCKS_MAX)
+	if (l->wanted != NULL && l->record_nr + l->own.nr > LOCKS_MAX)
 		return ENOLCK;
-	if (l->nr == 0 && (ed->e.flags & E_LOCKS) == 0)
+	if (l->own.nr == 0 && (ed->e.flags & E_LOCKS) == 0)
 		return EDIT_NOTHING;
-	all = reallocarray(l->records, l->record_nr + l->nr + 1, sizeof(*all));
+	all = reallocarray(l->records, l->record_nr + l->own.nr + 1, sizeof(*all));
 	if (all == NULL)
 		return ENOLCK;
 	l->records = all;
-	for (uint32_t i = 0; i < l->nr; i++)
-		all[l->record_nr++] = record_of(&l->locks[i], l->client, ed->dfs->id);
+	for (uint32_t i = 0; i < l->own.nr; i++)
+		all[l->record_nr++] = record_of(&l->own.v[i], l->own.session, ed->dfs->id);
 	ed->more.values[0] = (struct value){LOCKS_AKEY, all, l->record_nr * sizeof(*all)};
 	ed->more.value_nr = 1;
 	ed->e.flags = l->record_nr > 0 ? ed->e.flags | E_LOCKS : ed->e.flags & ~E_LOCKS;
 	return 0;
 }
 
-int
-dfs_locks_set(dfs_obj_t *obj, const struct dfs_range_lock *locks, uint32_t nr,
-	      const struct dfs_range_lock *wanted)
+static int
+set_bound(void *arg)
 {
-	struct locking l = {.locks = locks, .nr = nr, .wanted = wanted};
-	dfs_t *dfs = obj->dfs;
-	int rc = daos_der2errno(dc_cont_token(dfs->coh, &l.client));
+	struct locking *l = arg;
 
-	/* A locked file must outlive its name, or a second locker would not meet the first. */
-	if (rc == 0 && wanted != NULL)
-		rc = file_register(dfs, obj->inode, true, NULL);
-	if (rc == 0)
-		rc = inode_edit(dfs, obj->inode, 0, set_fn, &l);
-	free(l.records);
-	return rc == ENOSPC ? ENOLCK : rc;
+	return inode_edit(l->obj->dfs, l->obj->inode, 0, set_fn, l);
 }
 
 int
-dfs_lock_test(dfs_obj_t *obj, const struct dfs_range_lock *wanted, struct dfs_range_lock *ret_other)
+dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_range_lock *wanted,
+	      struct dfs_range_lock *ret_other)
 {
-	struct locking l = {.wanted = wanted};
+	struct locking l = {.obj = obj, .own = *locks, .wanted = wanted, .takes = true};
+	/* A locked file must outlive its name, or a second locker would not meet the first. */
+	int rc = wanted != NULL ? file_register(obj->dfs, obj->inode, true, NULL) : 0;
+
+	if (rc == 0)
+		rc = dc_session_run(locks->session, set_bound, &l);
+	free(l.records);
+	if (ret_other != NULL)
+		*ret_other = l.other;
+	return rc == ENOSPC || rc < 0 ? ENOLCK : rc;
+}
+
+int
+dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
+	      struct dfs_range_lock *ret_other)
+{
+	struct locking l = {.own.session = session, .wanted = wanted};
 	struct dfs_entry e;
 	struct place p;
-	int rc = inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, NULL, &e, &p);
+	int rc;
 
+	if (obj->dfs->epoch != 0)
+		return 0; /* nobody holds what a snapshot has stored */
+	rc = inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, NULL, &e, &p);
 	if (rc != 0)
 		return rc == ENOENT ? 0 : rc;
 	rc = others_read(obj->dfs, &e, p.slot, &l);

@@ -89,6 +89,25 @@ freeing_of(const dfs_t *dfs, daos_obj_id_t oid)
 	    .coh = dfs->coh, .super = dfs->super_oid, .oid = oid, .recorded = true};
 }
 
+/* Its ctime is that of the removal or later, by the clock of another node. */
+bool
+orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms)
+{
+	int64_t age_ns = (int64_t)(dc_clock_ns(true) - ns_of_time(e->ctime));
+
+	return (e->flags & E_WATCHED) != 0 &&
+	       (uint64_t)llabs(age_ns) < (DFS_WATCHED_MS - margin_ms) * MS_NS;
+}
+
+/* A program that has no timer looks again when it removes another file. */
+static bool
+sweep_is_due(dfs_t *dfs)
+{
+	return !atomic_exchange(&dfs->swept, true) ||
+	       (!dfs->helps && atomic_load(&dfs->orphans_wait) &&
+		mono_ns() - atomic_load(&dfs->swept_ns) > DFS_WATCHED_MS * MS_NS);
+}
+
 void
 orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -97,10 +116,11 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 	if (dfs->serves) {
 		f.ask = true;
 		atomic_store(&dfs->orphans_wait, true);
-		free_later(&f);
-	} else if (!atomic_exchange(&dfs->swept, true)) {
+		if (!orphan_is_fresh(e, 0))
+			free_later(&f);
+	} else if (sweep_is_due(dfs)) {
 		orphans_sweep(dfs, false);
-	} else if (dc_obj_may_free(dfs->coh, e->oid) == 0) {
+	} else if (!orphan_is_fresh(e, 0) && dc_obj_may_free(dfs->coh, e->oid) == 0) {
 		free_later(&f); /* the punch leaves before the caller returns */
 	} else {
 		atomic_store(&dfs->orphans_wait, true);
@@ -138,7 +158,7 @@ sweep_one(void *arg, uint32_t i)
 		return 0;
 	f = freeing_of(s->dfs, e.oid);
 	f.ask = !s->force;
-	if (file_has_users(s->dfs, e.oid) || free_now(&f) != 0)
+	if ((!s->force && orphan_is_fresh(&e, 0)) || file_has_users(s->dfs, e.oid) || free_now(&f) != 0)
 		s->waiting = true;
 	return 0;
 }
@@ -157,6 +177,7 @@ orphans_sweep(dfs_t *dfs, bool force)
 	s->dfs = dfs;
 	s->force = force;
 	atomic_store(&dfs->orphans_wait, false);
+	atomic_store(&dfs->swept_ns, mono_ns());
 	d_iov_set(&akey, INODE_AKEY, strlen(INODE_AKEY));
 	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = SWEEP_PAGE;

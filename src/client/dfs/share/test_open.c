@@ -179,13 +179,22 @@ test_remove_from_full_pool(void **state)
 	nothing_left();
 }
 
+static uint64_t
+session_of(const dfs_t *dfs)
+{
+	uint64_t session;
+
+	ok(dc_session_get(dfs->coh, &session));
+	return session;
+}
+
 static int
 lock(dfs_obj_t *obj, uint64_t first, uint64_t last, bool exclusive)
 {
 	const struct dfs_range_lock l = {
 	    .first = first, .last = last, .exclusive = exclusive, .pid = 7};
 
-	return dfs_locks_set(obj, &l, 1, &l);
+	return dfs_locks_set(obj, &(struct dfs_locks){session_of(obj->dfs), &l, 1}, &l, NULL);
 }
 
 static void
@@ -202,16 +211,16 @@ test_locks(void **state)
 	rc_is(lock(mine, 19, 19, true), EAGAIN);
 	rc_is(lock(theirs, 50, 50, true), EAGAIN);
 	ok(lock(mine, 20, 29, true));
-	rc_is(dfs_lock_test(mine, &wanted, &found), EAGAIN);
+	rc_is(dfs_lock_test(mine, session_of(t_dfs), &wanted, &found), EAGAIN);
 	assert_true(found.first == 10 && found.last == 19 && found.pid == 7 && !found.exclusive);
 	wanted.is_flock = true;
-	ok(dfs_lock_test(mine, &wanted, &found));
+	ok(dfs_lock_test(mine, session_of(t_dfs), &wanted, &found));
 	/* They hold under another name, and without one. */
 	ok(dfs_move(t_dfs, NULL, "f", NULL, "g", NULL));
 	rc_is(lock(theirs, 25, 25, false), EAGAIN);
 	ok(dfs_remove(t_dfs, NULL, "g", false, NULL));
 	rc_is(lock(theirs, 25, 25, false), EAGAIN);
-	ok(dfs_locks_set(mine, NULL, 0, NULL));
+	ok(dfs_locks_set(mine, &(struct dfs_locks){session_of(t_dfs)}, NULL, NULL));
 	ok(lock(theirs, 0, 100, true));
 	rc_is(lock(mine, 0, 0, false), EAGAIN);
 	other_dies(theirs);
@@ -243,7 +252,7 @@ delay_end_hook(enum mem_op op, void *arg)
 static void
 test_delayed_writes(void **state)
 {
-	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayed = true};
+	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayer = session_of(other)};
 	struct stat st;
 	int reads = 3;
 
@@ -263,7 +272,7 @@ test_delayed_writes(void **state)
 static void
 test_requests_of_a_small_file(void **state)
 {
-	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayed = true};
+	const struct dfs_new what = {.mode = S_IFREG | 0644, .delayer = session_of(t_dfs)};
 	daos_range_t rg = {.rg_len = 4};
 	dfs_obj_t *f, *opened;
 	daos_size_t got;

@@ -2,8 +2,9 @@
  * Open files.
  *
  * A mount registers as a user of each open file whose data is in an array
- * (server/object/obj_users.c), and the file is not freed while it has users. A small file needs no
- * registration, because the mount keeps a copy of it (revive() in edit.c).
+ * (server/object/obj_users.c), and the file is not freed while it has users. Of a small file the
+ * mount keeps a copy instead (revive() in edit.c), and watches the entry. A writer that meets the
+ * watch sets E_WATCHED. Such a file outlives its name for long enough that the mount can register.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -11,12 +12,16 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "proto/session.h"
 
 enum {
 	WAIT_MIN_NS = 1000000,
 	WAIT_MAX_NS = 50000000,
-	ALIVE_CHECK_MS = 1000,
-	UNCLAIMED_MS = 5000, /* a mount that delays writes registers well before this */
+	ALIVE_CHECK_MS = 500,
+	NOTICE_MS = 1200,    /* a mount that delays writes notices another user within this */
+	UNCLAIMED_MS = 7000, /* and it registers well before this */
+	FIRST_WATCH_MS = 1000,
+	FRESH_MARGIN_MS = 1000,
 };
 
 int
@@ -30,6 +35,8 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		if (inode->open != NULL && inode->e.body_len == 0 &&
 		    (inode->e.flags & E_SMALL) != 0)
 			inode->open->copy_serial = inode->e.serial;
+		if (inode->open != NULL)
+			inode->open->watch_ns = mono_ns() + FIRST_WATCH_MS * MS_NS;
 	}
 	o = inode->open;
 	if (o != NULL) {
@@ -137,7 +144,7 @@ doubt_resolve(dfs_t *dfs, struct dfs_inode *inode, bool orphan_is_lost)
 	struct dfs_entry e;
 	int rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
 
-	if (rc == ENOENT || (rc == 0 && e.nlink == 0 && orphan_is_lost)) {
+	if (rc == ENOENT || (rc == 0 && e.nlink == 0 && orphan_is_lost && !orphan_is_fresh(&e, FRESH_MARGIN_MS))) {
 		dfs_lock(DFS_LOCK_INODES);
 		inode->open->lost = true;
 		dfs_unlock(DFS_LOCK_INODES);
@@ -159,7 +166,7 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 	small = (inode->e.flags & E_SMALL) != 0;
 	renew_ns = atomic_load(&o->renew_ns);
 	due = o->user_nr > 0 && dfs->epoch == 0 && (ret_others != NULL || now_ns >= renew_ns) &&
-	      (force || !small || o->shared || o->user != 0 || inode->at == AT_ORPHAN);
+	      (force || !small || (inode->e.flags & E_WATCHED) != 0 || o->shared || o->user != 0 || inode->at == AT_ORPHAN);
 	if (due && o->user == 0) {
 		o->user = dc_random() | 1;
 		o->user_process = this_process();
@@ -172,6 +179,7 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 		return lost ? ESTALE : 0;
 	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, sure_ns, &use);
 	/* A target that is away cannot allow anybody to free the file either. */
+	use.others |= rc == -DER_UNREACH;
 	rc = rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
 	if (rc == 0 && !small && !is_new && (use.freed || use.new_map))
 		rc = doubt_resolve(dfs, inode, use.freed || renew_ns == 0);
@@ -207,60 +215,111 @@ delay_break_fn(struct edit *ed, void *arg)
 }
 
 struct waiting {
-	uint64_t pause_ns, checked_ns, claimed_ns;
+	uint64_t pause_ns, began_ns, checked_ns, claimed_ns;
 	uint8_t *body;
 };
 
-/* One round. *ret_over: the other mount is dead, or does not have the file open. */
+/*
+ * Take the file from a mount that is dead, or does not have it open. EBUSY: wait for it instead. A
+ * mount without an agent may still store its writes, so it gets the time to notice this one. A
+ * mount that cannot write takes nothing, and only stops waiting.
+ */
 static int
-delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_entry *e,
-	   bool *ret_over)
+delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, uint64_t delayer)
 {
+	uint64_t now_ns = mono_ns();
+	bool unclaimed = now_ns - w->claimed_ns >= UNCLAIMED_MS * MS_NS;
 	uint32_t silent_ms = 0;
-	bool others = false;
+	int rc = 0;
+
+	if (!unclaimed && now_ns - w->checked_ns >= ALIVE_CHECK_MS * MS_NS) {
+		w->checked_ns = now_ns;
+		rc = daos_der2errno(dc_cont_silence(dfs->coh, delayer, &silent_ms));
+	}
+	if (rc != 0)
+		return rc;
+	if (!unclaimed && silent_ms != DC_CLIENT_ENDED &&
+	    (silent_ms < SESSION_SILENT_MS || now_ns - w->began_ns < NOTICE_MS * MS_NS))
+		return EBUSY;
+	if (dfs->amode == O_RDONLY)
+		return 0;
+	if (dc_session_ended(dfs->coh, delayer, false)) /* it is not this process's own */
+		rc = daos_der2errno(dc_session_fence(dfs->coh, delayer, unclaimed));
+	if (rc == 0)
+		inode_edit(dfs, inode, EDIT_AT_ONCE, delay_break_fn, &delayer);
+	return rc;
+}
+
+/* One round. EBUSY: another is needed. */
+static int
+delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_entry *e)
+{
+	bool others = false, broken;
 	int rc = file_register(dfs, inode, true, &others);
 
 	if (others)
 		w->claimed_ns = mono_ns();
-	if (rc == 0 && mono_ns() - w->checked_ns >= ALIVE_CHECK_MS * MS_NS) {
-		w->checked_ns = mono_ns();
-		rc = daos_der2errno(dc_cont_silence(dfs->coh, e->delayer, &silent_ms));
-	}
-	*ret_over = silent_ms >= DFS_SILENT_MS || mono_ns() - w->claimed_ns >= UNCLAIMED_MS * MS_NS;
-	if (rc == 0 && !*ret_over)
+	if (rc == 0)
+		rc = delay_break(dfs, inode, w, e->delayer);
+	broken = rc == 0;
+	if (rc == EBUSY)
 		rc = daos_der2errno(dc_sleep(w->pause_ns));
 	if (w->pause_ns < WAIT_MAX_NS)
 		w->pause_ns *= 2;
-	if (rc == 0 && !*ret_over)
+	if (rc == 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = w->body}, e,
 				NULL);
-	return rc;
+	return rc == 0 && !broken && (e->flags & E_DELAYED) != 0 ? EBUSY : rc;
+}
+
+static bool
+is_delayed_elsewhere(const dfs_t *dfs, const struct dfs_inode *inode, struct dfs_entry *ret_e)
+{
+	bool delayed;
+
+	if (!S_ISREG(inode->type) || dfs->epoch != 0)
+		return false;
+	dfs_lock(DFS_LOCK_INODES);
+	*ret_e = inode->e;
+	delayed = (ret_e->flags & E_DELAYED) != 0 && (inode->open == NULL || !inode->open->delaying);
+	dfs_unlock(DFS_LOCK_INODES);
+	return delayed;
 }
 
 int
 file_opened(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct waiting w = {.pause_ns = WAIT_MIN_NS};
-	bool over = false, waits;
 	struct dfs_entry e;
-	int rc = 0;
+	int rc = EBUSY;
 
-	dfs_lock(DFS_LOCK_INODES);
-	e = inode->e;
-	waits = (e.flags & E_DELAYED) != 0 && !inode->open->delaying && dfs->epoch == 0;
-	dfs_unlock(DFS_LOCK_INODES);
-	if (!waits)
+	if (!is_delayed_elsewhere(dfs, inode, &e))
 		return file_register(dfs, inode, false, NULL);
-	w.claimed_ns = mono_ns();
+	w.began_ns = w.claimed_ns = mono_ns();
 	w.body = malloc(DFS_SMALL_MAX);
 	if (w.body == NULL)
 		return ENOMEM;
-	while (rc == 0 && !over && (e.flags & E_DELAYED) != 0)
-		rc = delay_wait(dfs, inode, &w, &e, &over);
+	while (rc == EBUSY)
+		rc = delay_wait(dfs, inode, &w, &e);
 	free(w.body);
-	if (rc == 0 && over && dfs->amode != O_RDONLY)
-		inode_edit(dfs, inode, 0, delay_break_fn, &e.delayer);
 	return rc;
+}
+
+/* A file has E_DELAYED only from its creation on, so a remembered inode without it is right. */
+int
+file_recall(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_entry e;
+	int rc;
+
+	if (!is_delayed_elsewhere(dfs, inode, &e))
+		return 0;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	if (rc == 0 && (e.flags & E_DELAYED) != 0 && (rc = file_enter(dfs, inode, true)) == 0) {
+		rc = file_opened(dfs, inode);
+		file_leave(dfs, inode, true);
+	}
+	return rc == ENOENT || rc == ESTALE ? 0 : rc;
 }
 
 /* --- for dfuse --- */
@@ -333,8 +392,30 @@ dfs_obj_share(dfs_obj_t *obj)
 	dfs_unlock(DFS_LOCK_INODES);
 }
 
+/* Reading the entry renews the watch, and shows whether it is time to register. */
+static void
+watch_renew(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = inode->open;
+	struct entry_more more = {0};
+	uint64_t now_ns = mono_ns();
+	struct dfs_entry e;
+	bool due;
+
+	dfs_lock(DFS_LOCK_INODES);
+	due = now_ns >= o->watch_ns && (inode->e.flags & (E_SMALL | E_WATCHED)) == E_SMALL &&
+	      !inode->gone && inode->at != AT_ORPHAN && !o->delaying && dfs->epoch == 0;
+	if (due)
+		o->watch_ns = now_ns + DFS_USE_RENEW_MS * MS_NS;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (due && (more.body = malloc(DFS_SMALL_MAX)) != NULL)
+		inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
+	free(more.body);
+}
+
 int
 dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 {
+	watch_renew(obj->dfs, obj->inode);
 	return file_register(obj->dfs, obj->inode, ret_others != NULL, ret_others);
 }

@@ -1,0 +1,388 @@
+/*
+ * What the mount holds in its session (proto/session.h), and what becomes of it after a fence.
+ *
+ * A request is bound to the session if it uses a handle with a lock, or if it is a change by the
+ * process that took a lock or by a descendant of that. The engines refuse such a request after the
+ * fence, however late it arrives. Other requests rely on no lock, and are never refused.
+ *
+ * A handle that has lost a lock or delayed writes fails until it is closed. Its process does not
+ * know of the loss at first, and a lock often protects other files too, such as SQLite's journal.
+ * So until that close, the process cannot change a file that somebody else has changed since the
+ * lock was taken.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <syslog.h>
+
+#include <daos/common.h>
+
+#include "posix/fuse/dfuse.h"
+
+enum { NAME_BYTES = DFS_MAX_NAME + 1, TENDED_MAX = 16 };
+
+static bool
+can_write(const struct handle *h)
+{
+	return (h->flags & O_ACCMODE) != O_RDONLY;
+}
+
+static struct list *
+bucket_of(struct dfuse *d, pid_t pid)
+{
+	return &d->holders[(uint32_t)pid % HOLDER_BUCKET_NR];
+}
+
+static void
+holder_unlink_locked(struct handle *h)
+{
+	struct dfuse *d = h->node->vol->d;
+
+	if (list_empty(&h->holder.link))
+		return;
+	list_del(&h->holder.link);
+	d->holder_nr--;
+	bypass_holders_changed_locked(d);
+}
+
+void
+holder_set_locked(struct handle *h, uint64_t session, pid_t pid)
+{
+	struct holder *o = &h->holder;
+	struct dfuse *d = h->node->vol->d;
+
+	if (o->loss != LOST_NOTHING || (o->session == session && o->pid == pid))
+		return;
+	holder_unlink_locked(h);
+	if (o->session == 0)
+		o->since_ns = dc_clock_ns(true);
+	o->session = session;
+	o->pid = pid;
+	if (session == 0)
+		return;
+	list_push_back(bucket_of(d, pid), &o->link);
+	d->holder_nr++;
+	bypass_holders_changed_locked(d);
+}
+
+void
+holder_end_locked(struct handle *h)
+{
+	struct opened *opened = h->node->opened;
+	struct dfuse *d = h->node->vol->d;
+
+	holder_unlink_locked(h);
+	if (h->holder.loss == LOST_NOTHING)
+		return;
+	opened->lost_nr--;
+	opened->lost_writer_nr -= can_write(h);
+	d->lost_nr--;
+	bypass_losses_changed_locked(d);
+}
+
+/* --- losing --- */
+
+static enum loss
+loss_locked(const struct handle *h, uint64_t session)
+{
+	if ((can_write(h) || h->delays) && delay_pending_locked(h->node, session))
+		return LOST_WRITES;
+	return h->holder.session == session ? LOST_LOCKS : LOST_NOTHING;
+}
+
+/* The kernel drops the pages, and dfuse refuses the dirty ones among them. */
+static void
+lose_locked(struct handle *h, enum loss loss)
+{
+	struct node *n = h->node;
+
+	h->holder.loss = loss;
+	h->holder.lost_ns = n->changed_ns = dfuse_now_ns();
+	n->data_ns = 0;
+	n->opened->lost_nr++;
+	n->opened->lost_writer_nr += can_write(h);
+	n->vol->d->lost_nr++;
+	notify_pages(n, NULL);
+}
+
+static void
+loss_tell(struct volume *vol, const uint32_t nr[], const char *name)
+{
+	char line[PATH_MAX + 1024];
+
+	snprintf(line, sizeof(line),
+		 "%s: the session of this node has ended, because %s. Descriptors that lost their "
+		 "locks: %u; that lost delayed writes: %u; the first is of file '%s'. They give EIO "
+		 "until they are closed; run their programs again",
+		 vol->d->conf.mountpoint,
+		 dc_cont_evicted(vol->coh)
+		     ? "the mount was evicted"
+		     : "the node or its daos_agent was silent and another node fenced it, its lease "
+		       "expired, or the container was rolled back",
+		 nr[LOST_LOCKS], nr[LOST_WRITES], name);
+	D_ERROR("%s\n", line);
+	if (!vol->d->conf.foreground) /* it may have no log */
+		syslog(LOG_ERR | LOG_DAEMON, "%s", line);
+}
+
+bool
+session_lost(struct volume *vol, uint64_t session, bool ask)
+{
+	uint32_t nr[] = {[LOST_LOCKS] = 0, [LOST_WRITES] = 0};
+	char name[NAME_BYTES] = "";
+	struct node *first = NULL;
+	struct list *pos;
+
+	if (session == 0 || !dc_session_ended(vol->coh, session, ask))
+		return false;
+	dfuse_lock(vol->d);
+	list_for_each (pos, &vol->d->handles) {
+		struct handle *h = list_entry(pos, struct handle, link);
+		enum loss loss = h->node->vol == vol ? loss_locked(h, session) : LOST_NOTHING;
+
+		if (loss == LOST_NOTHING || h->holder.loss != LOST_NOTHING)
+			continue;
+		lose_locked(h, loss);
+		nr[loss]++;
+		if (first == NULL)
+			(first = h->node)->refs++;
+	}
+	if (first != NULL)
+		bypass_losses_changed_locked(vol->d);
+	dfuse_unlock(vol->d);
+	if (first != NULL) {
+		node_parent_id(first, name);
+		loss_tell(vol, nr, name);
+		node_forget(first, 1);
+	}
+	return true;
+}
+
+/* A volume has one live session, so one of its holders stands for all. */
+void
+sessions_tend(struct dfuse *d)
+{
+	struct volume *vols[TENDED_MAX];
+	uint64_t sessions[TENDED_MAX];
+	uint32_t nr = 0;
+	struct list *pos;
+
+	dfuse_lock(d);
+	for (uint32_t b = 0; d->holder_nr > 0 && b < HOLDER_BUCKET_NR; b++) {
+		list_for_each (pos, &d->holders[b]) {
+			const struct handle *h = list_entry(pos, struct handle, holder.link);
+			uint32_t i = 0;
+
+			while (i < nr && sessions[i] != h->holder.session)
+				i++;
+			if (i < nr || nr == TENDED_MAX || h->holder.loss != LOST_NOTHING)
+				continue;
+			sessions[nr] = h->holder.session;
+			(vols[nr++] = h->node->vol)->refs++;
+		}
+	}
+	dfuse_unlock(d);
+	for (uint32_t i = 0; i < nr; i++) {
+		session_lost(vols[i], sessions[i], true);
+		volume_put(vols[i]);
+	}
+}
+
+/* --- requests --- */
+
+static struct handle *
+handle_at(uint64_t fh)
+{
+	return handle_of(&(struct fuse_file_info){.fh = fh});
+}
+
+struct handle *
+request_handle(const struct fuse_in_header *in)
+{
+	const struct fuse_getattr_in *get = (const void *)(in + 1);
+	const struct fuse_setattr_in *set = (const void *)(in + 1);
+
+	switch (in->opcode) {
+	case FUSE_READ:
+	case FUSE_WRITE:
+	case FUSE_FLUSH:
+	case FUSE_FSYNC:
+	case FUSE_FALLOCATE:
+	case FUSE_LSEEK:
+	case FUSE_GETLK:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+		return handle_at(*(const uint64_t *)(in + 1)); /* each of them begins with it */
+	case FUSE_GETATTR:
+		return (get->getattr_flags & FUSE_GETATTR_FH) != 0 ? handle_at(get->fh) : NULL;
+	case FUSE_SETATTR:
+		return (set->valid & FATTR_FH) != 0 ? handle_at(set->fh) : NULL;
+	default:
+		return NULL;
+	}
+}
+
+struct request {
+	const struct fuse_in_header *in;
+	struct node *node;
+	struct handle *handle; /* or NULL */
+	bool changes;
+	bool of_pages;     /* the kernel writes a mapping back, through any handle */
+	struct node *dir;  /* not NULL: it removes or replaces this name, and not the node */
+	const char *name;
+	uint32_t pid_nr;
+	pid_t pids[LINEAGE_MAX];
+};
+
+static struct request
+request_of(struct dfuse *d, const struct fuse_in_header *in)
+{
+	struct request r = {.in = in, .node = node_of(d, in->nodeid), .handle = request_handle(in)};
+	const char *body = (const char *)(in + 1);
+
+	switch (in->opcode) {
+	case FUSE_WRITE:
+		r.of_pages =
+		    (((const struct fuse_write_in *)body)->write_flags & FUSE_WRITE_CACHE) != 0;
+		r.changes = !r.of_pages;
+		break;
+	case FUSE_FALLOCATE:
+	case FUSE_SETATTR:
+		r.changes = true;
+		break;
+	case FUSE_OPEN:
+		r.changes = (((const struct fuse_open_in *)body)->flags & O_TRUNC) != 0;
+		break;
+	case FUSE_UNLINK:
+		r.dir = r.node;
+		r.name = body;
+		break;
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+		r.dir = node_of(d, ((const struct fuse_rename_in *)body)->newdir);
+		r.name = body + (in->opcode == FUSE_RENAME ? sizeof(struct fuse_rename_in)
+							   : sizeof(struct fuse_rename2_in));
+		r.name += strlen(r.name) + 1;
+		break;
+	default:
+		break;
+	}
+	r.changes |= r.dir != NULL && r.dir->vol == r.node->vol;
+	return r;
+}
+
+/* What the requester holds, or has lost. */
+struct standing {
+	uint64_t session;           /* of a lock that it is believed to hold */
+	uint64_t since_ns, lost_ns; /* of one that it has lost; 0: none */
+	bool same_file;             /* that was a lock of the request's file */
+	bool refused;
+};
+
+static void
+standing_add(struct standing *s, const struct request *r, const struct handle *h)
+{
+	const struct holder *o = &h->holder;
+
+	if (h->node->vol != r->node->vol)
+		return;
+	if (o->loss == LOST_NOTHING) {
+		s->session = o->session;
+		return;
+	}
+	s->since_ns = o->since_ns;
+	s->lost_ns = o->lost_ns;
+	s->same_file |= h->node == r->node && o->told;
+	s->refused |= h->node == r->node && r->handle != NULL && r->handle->opened_ns < o->lost_ns;
+}
+
+static struct standing
+standing_of(const struct request *r)
+{
+	struct dfuse *d = r->node->vol->d;
+	struct handle *h = r->handle;
+	struct standing s = {0};
+	struct list *pos;
+
+	dfuse_lock(d);
+	if (r->of_pages) {
+		s.refused = r->node->opened->lost_writer_nr > 0;
+		s.session = r->node->opened->lock_session;
+	} else if (h != NULL && h->holder.loss != LOST_NOTHING) {
+		s.refused = h->holder.told = true;
+	} else if (h != NULL && h->holder.session != 0) {
+		s.session = h->holder.session;
+	} else {
+		for (uint32_t i = 0; i < r->pid_nr; i++)
+			list_for_each (pos, bucket_of(d, r->pids[i]))
+				if (list_entry(pos, struct handle, holder.link)->holder.pid ==
+				    r->pids[i])
+					standing_add(&s, r, list_entry(pos, struct handle, holder.link));
+	}
+	dfuse_unlock(d);
+	return s;
+}
+
+/* n may be NULL. What this mount has changed after the loss has passed this check already. */
+static bool
+changed_by_others(struct node *n, const struct stat *st, const struct standing *s)
+{
+	uint64_t own_ns = 0, ctime_ns = ns_of_time(st->st_ctim);
+	bool own = false;
+
+	if (n != NULL) {
+		dfuse_lock(n->vol->d);
+		own_ns = n->changed_ns;
+		own = own_ns > s->lost_ns ||
+		      (n->opened != NULL && (n->opened->delay != NULL || n->opened->bypass.written));
+		dfuse_unlock(n->vol->d);
+	}
+	if (own || ctime_ns <= s->since_ns)
+		return false;
+	return own_ns == 0 || ctime_ns > dc_clock_ns(true) - (dfuse_now_ns() - own_ns);
+}
+
+static bool
+harms_others(const struct request *r, const struct standing *s)
+{
+	dfs_t *dfs = r->node->vol->dfs;
+	struct node *n;
+	dfs_obj_t *obj;
+	struct stat st;
+	bool harms;
+
+	if (r->dir == NULL)
+		return S_ISREG(r->node->obj->mode) && dfs_ostat(dfs, r->node->obj, &st) == 0 &&
+		       changed_by_others(r->node, &st, s);
+	if (dfs_lookup_rel(dfs, r->dir->obj, r->name, O_PATH | O_NOFOLLOW, &obj, NULL, &st) != 0)
+		return false;
+	n = node_by_oid(r->node->vol, obj->oid);
+	harms = changed_by_others(n, &st, s);
+	if (n != NULL)
+		node_forget(n, 1);
+	dfs_release(obj);
+	return harms;
+}
+
+int
+session_admit(struct dfuse *d, const struct fuse_in_header *in, uint64_t *ret_session)
+{
+	struct standing s;
+	struct request r;
+
+	if ((d->holder_nr == 0 && d->lost_nr == 0) || in->nodeid == 0 || in->opcode == FUSE_FLUSH)
+		return 0;
+	r = request_of(d, in);
+	if (r.handle == NULL && !r.changes)
+		return 0;
+	if (r.changes)
+		r.pid_nr = caller_lineage((pid_t)in->pid, r.pids);
+	s = standing_of(&r);
+	if (!s.refused && session_lost(r.node->vol, s.session, true))
+		s = standing_of(&r);
+	if (s.refused || (s.session == 0 && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
+		return EIO;
+	*ret_session = s.session;
+	dc_session_bind(s.session);
+	return 0;
+}

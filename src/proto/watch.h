@@ -1,0 +1,38 @@
+/*
+ * Watches: how the writer of a dkey learns that another client has read it, at no cost to either.
+ * server/object/obj_watch.c keeps them, and libdfs uses them for small files that are open.
+ *
+ * These are further flags of a fetch or an update, outside transactions and erasure-coded objects.
+ * Their upper half names the caller. In a pool without FEAT_FENCING the client drops them.
+ */
+#ifndef PROTO_WATCH_H
+#define PROTO_WATCH_H
+
+#include <stdint.h>
+
+/* A fetch: the caller watches the dkey. An insert: it is the only one, unless its number is 0. */
+#define OBJ_WATCH (1ull << 28)
+/* A fetch, or an update with a condition on a value: -DER_EXIST if another may be watching. */
+#define OBJ_UNWATCHED (1ull << 29)
+
+enum {
+	/* A watch holds for this long in any case, and then until the target needs its room. */
+	WATCH_SURE_MS = 15000,
+};
+
+static inline uint64_t
+watch_flags(uint64_t kind, uint32_t caller)
+{
+	return kind | (uint64_t)caller << 32;
+}
+
+/* The flags that belong to watches. */
+static inline uint64_t
+watch_part(uint64_t flags)
+{
+	const uint64_t kinds = OBJ_WATCH | OBJ_UNWATCHED;
+
+	return (flags & kinds) != 0 ? flags & watch_flags(kinds, UINT32_MAX) : 0;
+}
+
+#endif
