@@ -98,6 +98,11 @@ test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', 'harness/nodes.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
+test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', 'harness/nodes.c', link_with: sim_dfs_lib,
+  dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_sessions', test_sim_sessions, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_sessions_many', test_sim_sessions, args: ['random_faults'], env: {'SIM_RUNS': '500'},
+  suite: ['sim', 'full', 'bulk'], timeout: 3600)
 
 # The names of opcodes for traces: rows made of the one list that there is.
 opc_names = custom_target('opc_names',
@@ -185,4 +190,6 @@ test_sim_scale = executable('test_sim_scale', 'scenarios/test_scale.c', 'harness
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
+test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'sim', timeout: 600)
+test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite: ['sim', 'full', 'bulk'], timeout: 1200)

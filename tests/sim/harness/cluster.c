@@ -733,7 +733,7 @@ around_turn(struct xs *xs, void *arg)
 		client_set_default(sc->in_use);
 		return;
 	}
-	for (uint32_t i = 0; i < sc->conf.client_nr; i++) {
+	for (uint32_t i = 0; i < SC_CLIENTS_MAX; i++) { /* also those of process_spawn() */
 		const struct sc_client *c = &sc->clients[i];
 
 		if (c->ctx != NULL && c->ctx->xs == xs)

@@ -117,6 +117,23 @@ large_lose(struct large *w, uint32_t server)
 /* --- clients --- */
 
 static void
+silent_take(void *arg, const uuid_t handle, struct hold *hold)
+{
+	static const _Atomic uint8_t no_doubts;
+	uint32_t node[4] = {(uint32_t)(uintptr_t)arg, 4, 5, 6};
+
+	memcpy(hold->node, node, sizeof(hold->node));
+	hold->doubts = &no_doubts;
+}
+
+static void
+silent_drop(void *arg, struct hold *hold)
+{
+}
+
+static const struct hold_ops silent_ops = {.take = silent_take, .try_take = silent_take, .drop = silent_drop};
+
+static void
 client_start(struct large *w, uint32_t idx)
 {
 	struct large_client *c = &w->clients[idx];
@@ -131,6 +148,8 @@ client_start(struct large *w, uint32_t idx)
 			 LARGE_PORT);
 		list[conf.ms_uri_nr] = uris[conf.ms_uri_nr];
 	}
+	conf.hold_ops = w->conf.silent_nodes ? &silent_ops : NULL;
+	conf.hold_arg = (void *)(uintptr_t)idx;
 	LARGE_RC(net_open_sim(w->sn, CLIENT_NODE + idx, &conf.net));
 	LARGE_RC(client_create(&conf, &c->client));
 	LARGE_RC(client_thread_ctx(c->client, &ctx));

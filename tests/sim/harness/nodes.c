@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/core/client_internal.h"
 #include "nodes.h"
 
 static uint32_t
@@ -222,7 +223,7 @@ process_start(struct process *p, struct node *node, bool leased)
 	    .hold_arg = node,
 	};
 
-	*p = (struct process){.sc = node->sc};
+	*p = (struct process){.sc = node->sc, .node_idx = node->id - SC_CLIENT_NODE};
 	SC_RC(client_create(&conf, &p->client));
 	process_use(p);
 }
@@ -235,10 +236,28 @@ process_use(struct process *p)
 }
 
 void
+process_spawn(struct process *p, void co_fn (*fn)(void *arg), void *arg)
+{
+	p->sc->clients[p->node_idx].client = p->client;
+	sc_spawn(p->sc, p->node_idx, fn, arg);
+}
+
+void
+process_pause(struct process *p, bool paused)
+{
+	sim_freeze(p->sc->clients[p->node_idx].ctx->xs, paused);
+}
+
+void
 process_kill(struct process *p)
 {
+	struct sc_client *programs = &p->sc->clients[p->node_idx];
 	struct client *client = p->client;
 
+	if (programs->client == client) {
+		xs_thread_join(programs->ctx->xs);
+		*programs = (struct sc_client){0};
+	}
 	p->client = NULL;
 	process_use(p);
 	client_destroy(client);

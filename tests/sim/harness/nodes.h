@@ -46,12 +46,17 @@ void node_cut(struct node *node, bool cut);
 struct process {
 	struct sc *sc;
 	struct client *client; /* NULL: killed */
+	uint32_t node_idx;
 	daos_handle_t poh, coh;
 };
 /* leased false: a client that knows nothing of leases. The process is in use afterwards. */
 void process_start(struct process *p, struct node *node, bool leased);
 /* Make it the one behind the public functions. */
 void process_use(struct process *p);
+/* As sc_spawn(). Only one process of a node may have programs, and they end before it is killed. */
+void process_spawn(struct process *p, void co_fn (*fn)(void *arg), void *arg);
+/* Stop its programs where they are, or let them go on. */
+void process_pause(struct process *p, bool paused);
 /* It closes nothing. */
 void process_kill(struct process *p);
 

@@ -208,10 +208,12 @@ dead_node(uint64_t seed)
 	SC_CHECK(handle_count(s) == 1);
 	check_kept(&b);
 
-	/* It was only cut off: its process learns of it long before the capability ends. */
+	/* It was only cut off: its process opens its handles again. */
 	node_cut(s->nodes[0], false);
 	wait_ns(s, 15 * SC_SEC);
-	SC_CHECK(store(&a) == -DER_NO_HDL && store(&a) == -DER_NO_HDL);
+	SC_RC(store(&a));
+	check_kept(&a);
+	SC_CHECK(handle_count(s) == 2);
 	SC_RC(daos_cont_close(a.coh, NULL));
 	SC_RC(daos_pool_disconnect(a.poh, NULL));
 	process_kill(&a);

@@ -5,7 +5,9 @@
  *	                                  rebuilt, then three more are lost
  *	maps SERVERS TARGETS              how a change of the map reaches light servers
  *	stat SERVERS TARGETS              the requests for stat() of a small file
+ *	lock SERVERS TARGETS 2            how long a client waits for the lock of a dead node
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <string.h>
@@ -17,6 +19,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "client/dfs/dfs_internal.h"
 #include "cluster/map/map.h"
 #include "large.h"
 #include "server/engine/engine_internal.h"
@@ -340,13 +343,55 @@ run_stat(struct large_conf *conf)
 	report("stat", "requests", (double)(world.traffic.client_request_nr - before));
 }
 
+/* --- a dead node's lock --- */
+
+static dfs_obj_t *
+lock_file_open(uint32_t client)
+{
+	daos_handle_t pool;
+	dfs_obj_t *file;
+
+	large_use(&world, client);
+	LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+	if (client == 0)
+		LARGE_RC(dfs_cont_create_with_label(pool, "plain", NULL, NULL, NULL, NULL));
+	LARGE_RC(dfs_open(mounted(pool, "plain"), NULL, "lock", S_IFREG | 0644, O_RDWR | O_CREAT, 0,
+			  0, NULL, &file));
+	return file;
+}
+
+static void
+run_lock(struct large_conf *conf)
+{
+	static const struct dfs_range_lock whole = {.last = UINT64_MAX, .exclusive = true};
+	struct dfs_locks locks = {.v = &whole, .nr = 1};
+	dfs_obj_t *file;
+	int rc;
+
+	LARGE_CHECK(conf->client_nr == 2);
+	conf->silent_nodes = true;
+	system_form(conf);
+	large_settle(&world);
+	for (uint32_t client = 0; client < 2; client++) {
+		file = lock_file_open(client);
+		LARGE_RC(dc_session_get(file->dfs->coh, &locks.session));
+		rc = dfs_locks_set(file, &locks, &whole, NULL);
+		LARGE_CHECK(rc == (client == 0 ? 0 : EAGAIN));
+	}
+	step_end("a node takes a lock and dies");
+	while ((rc = dfs_locks_set(file, &locks, &whole, NULL)) == EAGAIN)
+		sim_run_for(world.sim, 100000000);
+	LARGE_CHECK(rc == 0 && sim_now_ns(world.sim) - step_began_ns < 10000000000);
+	step_end("another waits for the lock");
+}
+
 int
 main(int argc, char **argv)
 {
 	struct large_conf conf = {.client_nr = argc > 4 ? strtoul(argv[4], NULL, 10) : 1};
 
 	if (argc < 4) {
-		fprintf(stderr, "usage: %s job|maps|stat SERVERS TARGETS [CLIENTS]\n", argv[0]);
+		fprintf(stderr, "usage: %s job|maps|stat|lock SERVERS TARGETS [CLIENTS]\n", argv[0]);
 		return 2;
 	}
 	conf.server_nr = conf.real_nr = strtoul(argv[2], NULL, 10);
@@ -358,6 +403,8 @@ main(int argc, char **argv)
 		run_job(&conf);
 	else if (strcmp(argv[1], "maps") == 0)
 		run_maps(&conf);
+	else if (strcmp(argv[1], "lock") == 0)
+		run_lock(&conf);
 	else
 		run_stat(&conf);
 	_exit(0); /* taking thousands of xstreams down would prove nothing new */
