@@ -81,10 +81,11 @@ struct il_file {
 	_Atomic uint64_t ino;
 	_Atomic uint32_t flags;     /* written by dfuse alone */
 	_Atomic uint32_t version;   /* either side increments it after a change of the data */
-	_Atomic bool written;       /* a library sets it after a write, and dfuse clears it */
 	_Atomic bool contended;     /* for file positions (preload/position.c), like moves */
 	_Atomic uint16_t writer_nr; /* direct writes under way; dfuse may reset it */
 	_Atomic uint32_t moves;
+	/* Wall clock: a library sets it after a write, and dfuse clears it. */
+	_Atomic uint64_t written_ns;
 	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library
 	 * reads it before the flags. */
 	_Atomic uint64_t session;

@@ -375,13 +375,77 @@ def mappings_reach_the_other_node(a, b):
     assert read(f"{b}/f")[4093:4099] == ".here."
 
 
+def locks_carry_mapped_pages(a, b):
+    def work(directory, side, i, barrier):
+        with open(f"{directory}/count", "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
+            barrier.wait()
+            for _ in range(10):
+                fcntl.flock(f, fcntl.LOCK_EX)
+                m[0] += 1
+                fcntl.flock(f, fcntl.LOCK_UN)
+        return 0
+
+    write(f"{a}/count", "\0")
+    on_both(a, b, work, 1)
+    assert read(f"{b}/count") == chr(20)
+
+
+def locks_end_with_the_last_close(a, b):
+    write(f"{a}/f", "")
+    for lock in (fcntl.flock, ofd_lock) * 5:
+        with open(f"{a}/f", "r+") as mine, open(f"{b}/f", "r+") as other:
+            lock(mine, fcntl.LOCK_EX)
+            mine.close()
+            lock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    with open(f"{a}/f") as mine, open(f"{b}/f") as other:
+        fcntl.flock(mine, fcntl.LOCK_EX)
+        os.close(os.dup(mine.fileno()))
+        assert fails(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EAGAIN
+
+
+def lock_drops_the_cached_name(a, b):
+    write(f"{a}/lock", "")
+    with open(f"{b}/lock") as f:
+        os.stat(f"{b}/lock")
+        os.unlink(f"{a}/lock")
+        fcntl.flock(f, fcntl.LOCK_EX)
+        assert not os.path.exists(f"{b}/lock")
+
+
+def small_open_file_grows_and_goes(a, b):
+    more = os.urandom(1 << 20)
+    write(f"{a}/f", "small")
+    with open(f"{b}/f", "rb", buffering=0) as f:
+        write(f"{a}/f", more, "ab")
+        os.unlink(f"{a}/f")
+        fcntl.flock(f, fcntl.LOCK_SH)
+        assert f.read() == b"small" + more
+
+
+def changes_of_a_new_file_stand(a, b):
+    with open(f"{a}/f", "wb", buffering=0) as f:
+        f.write(b"written")
+        os.chmod(f"{b}/f", 0o600)
+        os.truncate(f"{b}/f", 5)
+        os.utime(f"{b}/f", (1e9, 1e9))
+    st = fresh_stat(f"{b}/f")
+    assert (st.st_mode & 0o777, st.st_mtime, read(f"{b}/f")) == (0o600, 1e9, "writt")
+    with open(f"{a}/g", "wb", buffering=0) as f:
+        f.write(b"written")
+        written = time.time()
+        time.sleep(0.2)
+    assert fresh_stat(f"{b}/g").st_mtime < written + 0.1
+
+
 for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_replaced_directory,
              removed_file_reopens_by_its_descriptor, appends_in_turns,
              open_checks_the_present_mode, create_respects_the_winner, one_rename_wins, fallocate_keeps_data,
              new_files_get_the_present_group, links_and_directories_keep_their_identity, open_files_outlive_their_names,
              appends_at_once, locks_guard_a_counter, waiting_for_a_lock_ends, hard_links_are_one_file, special_files,
              acls_are_inherited_and_enforced, times_stay, holes_are_found, ranks_share_a_new_file,
-             large_and_small_writes_fill_a_new_file, mappings_reach_the_other_node):
+             large_and_small_writes_fill_a_new_file, mappings_reach_the_other_node, locks_carry_mapped_pages,
+             locks_end_with_the_last_close, lock_drops_the_cached_name, small_open_file_grows_and_goes,
+             changes_of_a_new_file_stand):
     if sys.argv[3:] and case.__name__ not in sys.argv[3:]:
         continue
     print(case.__name__, flush=True)

@@ -5,8 +5,8 @@
  * ten minutes. The operation that first finds its half life over renews it on the way, within a
  * short deadline; when the service does not answer, the old one is still good for the other half.
  * An operation also renews it when the agent has found that the service does not know the handle.
- * If the service confirms that, the client opens the handle again (pool/resume.c). After an eviction
- * that fails, and so do all further operations.
+ * If the service confirms that, the client opens the handle again (pool/resume.c). After an
+ * eviction that fails, and so do all further operations.
  */
 #define LOG_FACILITY "cont"
 
@@ -217,7 +217,12 @@ cap_fetch(struct op *op, struct cont *cont, uint64_t deadline_ns)
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_RENEW, .msg = &req.base, .rep_desc = &mgmt__cont_renew_rep__descriptor, .ret_rep = &rep, .deadline_ns = deadline_ns});
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_RENEW,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__cont_renew_rep__descriptor,
+					       .ret_rep = &rep,
+					       .deadline_ns = deadline_ns});
 	if (rc != 0)
 		return rc;
 	rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
@@ -298,7 +303,9 @@ cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 	req.uuid = msg_uuid(uuid);
 	req.props = args->props;
 	req.n_props = args->prop_nr;
-	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_CREATE, .msg = &req.base, .id = &req.id});
+	rc = pool_request(
+	    op, pool,
+	    &(struct ms_request){.opc = OPC_MS_CONT_CREATE, .msg = &req.base, .id = &req.id});
 	if (rc == 0 && args->uuid != NULL)
 		uuid_copy(*args->uuid, uuid);
 	return rc;
@@ -415,7 +422,9 @@ cont_destroy_op(struct op *op, void *arg)
 	req.pool_handle = msg_uuid(pool->handle);
 	req.cont = args->name;
 	req.force = args->force;
-	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_DESTROY, .msg = &req.base, .id = &req.id});
+	rc = pool_request(
+	    op, pool,
+	    &(struct ms_request){.opc = OPC_MS_CONT_DESTROY, .msg = &req.base, .id = &req.id});
 	pool_hdl_put(op->ctx->client, args->poh);
 	return rc;
 }
@@ -488,7 +497,11 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	req.release = release_own();
-	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_OPEN, .msg = &req.base, .rep_desc = &mgmt__cont_open_rep__descriptor, .ret_rep = &rep});
+	rc = pool_request(op, pool,
+			  &(struct ms_request){.opc = OPC_MS_CONT_OPEN,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__cont_open_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (rep->info == NULL || rep->info->uuid.len != sizeof(uuid_t))

@@ -38,7 +38,7 @@ struct cont {
 	char uuid_str[DAOS_UUID_STR_SIZE];
 	uuid_t handle;
 	struct hold hold;
-	uint64_t flags; /* DAOS_COO_* */
+	uint64_t flags;      /* DAOS_COO_* */
 	uint64_t open_flags; /* of the handle; a view has other flags */
 	uint64_t rights;
 	uint32_t life; /* client_life() at its making */

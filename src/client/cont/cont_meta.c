@@ -46,7 +46,11 @@ cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_QUERY, .msg = &req.base, .rep_desc = &mgmt__cont_query_rep__descriptor, .ret_rep = &rep});
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_QUERY,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__cont_query_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (info != NULL && rep->info == NULL)
@@ -103,7 +107,9 @@ cont_set_props(struct op *op, struct cont *cont, Mgmt__Prop **props, size_t nr)
 	req.cont_handle = msg_uuid(cont->handle);
 	req.props = props;
 	req.n_props = nr;
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_SET_PROP, .msg = &req.base, .id = &req.id});
+	rc = cont_request(
+	    op, cont,
+	    &(struct ms_request){.opc = OPC_MS_CONT_SET_PROP, .msg = &req.base, .id = &req.id});
 	return rc;
 }
 
@@ -455,7 +461,12 @@ cont_alloc_oids_op(struct op *op, void *arg)
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
 	req.nr = args->nr;
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_ALLOC_OIDS, .msg = &req.base, .id = &req.id, .rep_desc = &mgmt__cont_alloc_oids_rep__descriptor, .ret_rep = &rep});
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_ALLOC_OIDS,
+					       .msg = &req.base,
+					       .id = &req.id,
+					       .rep_desc = &mgmt__cont_alloc_oids_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc == 0) {
 		*args->first = rep->first;
 		mgmt__cont_alloc_oids_rep__free_unpacked(rep, NULL);

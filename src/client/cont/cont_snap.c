@@ -36,7 +36,12 @@ snap_create(struct op *op, struct cont *cont, struct snap_create_args *args)
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
 	req.name = args->name;
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_SNAP_CREATE, .msg = &req.base, .id = &req.id, .rep_desc = &mgmt__cont_snap_create_rep__descriptor, .ret_rep = &rep});
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_SNAP_CREATE,
+					       .msg = &req.base,
+					       .id = &req.id,
+					       .rep_desc = &mgmt__cont_snap_create_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	*args->epoch = rep->epoch;
@@ -102,7 +107,12 @@ snap_each(struct op *op, struct cont *cont, snap_fn fn, void *arg)
 		req.pool = msg_uuid(cont->pool->uuid);
 		req.cont_handle = msg_uuid(cont->handle);
 		req.after = after;
-		rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_SNAP_LIST, .msg = &req.base, .rep_desc = &mgmt__cont_snap_list_rep__descriptor, .ret_rep = &rep});
+		rc = cont_request(
+		    op, cont,
+		    &(struct ms_request){.opc = OPC_MS_CONT_SNAP_LIST,
+					 .msg = &req.base,
+					 .rep_desc = &mgmt__cont_snap_list_rep__descriptor,
+					 .ret_rep = &rep});
 		if (rc != 0)
 			break;
 		for (size_t i = 0; rc == 0 && i < rep->n_snaps; i++) {
@@ -201,7 +211,9 @@ snap_destroy_op(struct op *op, void *arg)
 	req.cont_handle = msg_uuid(cont->handle);
 	req.lo = args->epr.epr_lo;
 	req.hi = args->epr.epr_hi;
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_SNAP_DESTROY, .msg = &req.base, .id = &req.id});
+	rc = cont_request(
+	    op, cont,
+	    &(struct ms_request){.opc = OPC_MS_CONT_SNAP_DESTROY, .msg = &req.base, .id = &req.id});
 	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
 }

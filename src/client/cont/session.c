@@ -23,9 +23,9 @@
 #define MS 1000000ull
 
 enum {
-	MARGIN_MS = 1000,  /* the service counts silence in ticks */
-	BRIEF_MS = 1000,   /* for a request that is not urgent */
-	AGAIN_MS = 10000,  /* after a renewal of the capability has failed */
+	MARGIN_MS = 1000,   /* the service counts silence in ticks */
+	BRIEF_MS = 1000,    /* for a request that is not urgent */
+	AGAIN_MS = 10000,   /* after a renewal of the capability has failed */
 	ASK_AGAIN_MS = 500, /* while the agent is silent */
 	OPENING_MS = 2,
 };
@@ -125,11 +125,13 @@ session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewe
 
 /* --- opening --- */
 
-/* The hold comes first, as for a handle. If the request fails, the agent ends what it has opened. */
+/* The hold comes first, as for a handle. If the request fails, the agent ends what it has opened.
+ */
 static int co_fn
 session_open(struct op *op, struct cont *cont)
 {
-	struct cont_session fresh = {.id = session_of_random(env_rand_u64(client_env(cont->client)))};
+	struct cont_session fresh = {.id =
+					 session_of_random(env_rand_u64(client_env(cont->client)))};
 	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	Mgmt__SessionReq req = MGMT__SESSION_REQ__INIT;
 	Mgmt__SessionRep *rep = NULL;
@@ -367,5 +369,6 @@ bound_run(void *arg)
 int
 dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg)
 {
-	return dc_job_launch(NULL, bound_run, &(struct bound){.token = token, .fn = fn, .arg = arg});
+	return dc_job_launch(NULL, bound_run,
+			     &(struct bound){.token = token, .fn = fn, .arg = arg});
 }

@@ -325,4 +325,5 @@ agent_hold_drop(void *arg, struct hold *hold)
 	munmap((void *)hold->doubts, 1);
 }
 
-const struct hold_ops agent_hold_ops = {.take = agent_hold_take, .try_take = agent_hold_try, .drop = agent_hold_drop};
+const struct hold_ops agent_hold_ops = {
+    .take = agent_hold_take, .try_take = agent_hold_try, .drop = agent_hold_drop};

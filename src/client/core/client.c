@@ -423,9 +423,10 @@ void
 client_say_evicted(struct client *client)
 {
 	if (is_time_again(client, &client->evicted_ns, SAY_SILENT_NS))
-		log_err("a pool or container handle is no longer open: it was evicted, another "
-			"process closed it, or an expired lease has closed it for good. Connect and "
-			"open again (dfuse: mount again)");
+		log_err(
+		    "a pool or container handle is no longer open: it was evicted, another "
+		    "process closed it, or an expired lease has closed it for good. Connect and "
+		    "open again (dfuse: mount again)");
 }
 
 void

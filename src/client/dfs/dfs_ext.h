@@ -118,7 +118,7 @@ int dfs_obj_parent(dfs_obj_t *obj, dfs_obj_t **ret_parent, char name[DFS_MAX_NAM
 int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
 /* Such a process uses an open file, and has written it. */
 void dfs_obj_share(dfs_obj_t *obj);
-void dfs_obj_written(dfs_obj_t *obj);
+void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);
 /* Is an access ACL no more than these permission bits? */
 bool dfs_acl_is_mode(const void *acl, size_t len, mode_t *ret_mode);
 
@@ -177,8 +177,8 @@ struct dfs_locks {
 /* Replace all locks that this mount holds on an open file in a session. wanted is the new one among
  * them, or NULL if locks are only given up. EAGAIN and *ret_other: it conflicts with a lock of
  * another mount. The holder of a lock sends its reads and writes under that session. */
-int dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_range_lock *wanted,
-		  struct dfs_range_lock *ret_other);
+int dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks,
+		  const struct dfs_range_lock *wanted, struct dfs_range_lock *ret_other);
 /* EAGAIN and *ret_other if wanted conflicts with a lock of another mount. */
 int dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  struct dfs_range_lock *ret_other);

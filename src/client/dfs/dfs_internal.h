@@ -143,7 +143,7 @@ struct edit {
 };
 enum edit_flags {
 	EDIT_BODY = 1 << 0,
-	EDIT_FRESH = 1 << 1, /* do not try with the remembered inode first */
+	EDIT_FRESH = 1 << 1,   /* do not try with the remembered inode first */
 	EDIT_AT_ONCE = 1 << 2, /* do not wait for delayed writes */
 };
 /* Results of an edit function besides 0 and errno values. */

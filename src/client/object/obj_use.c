@@ -34,7 +34,11 @@ silence_get(struct op *op, struct cont *cont, struct use_clients *clients, uint3
 	req.cont_handle = msg_uuid(cont->handle);
 	req.tokens = clients->tokens;
 	req.n_tokens = clients->nr;
-	rc = cont_request(op, cont, &(struct ms_request){.opc = OPC_MS_CONT_CLIENTS, .msg = &req.base, .rep_desc = &mgmt__cont_clients_rep__descriptor, .ret_rep = &rep});
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_CLIENTS,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__cont_clients_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (rep->n_silent_ms != clients->nr)

@@ -111,9 +111,14 @@ attr_call(struct op *op, const struct attr_args *args, uint32_t pool_opc, uint32
 	req.attrs = ptrs;
 	opc = t.cont != NULL ? cont_opc : pool_opc;
 	if (ret_rep == NULL)
-		rc = target_request(op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .id = &req.id});
+		rc = target_request(
+		    op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .id = &req.id});
 	else
-		rc = target_request(op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .rep_desc = &mgmt__attr_rep__descriptor, .ret_rep = ret_rep});
+		rc = target_request(op, &t,
+				    &(struct ms_request){.opc = opc,
+							 .msg = &req.base,
+							 .rep_desc = &mgmt__attr_rep__descriptor,
+							 .ret_rep = ret_rep});
 	target_put(&t);
 	return rc;
 }

@@ -22,8 +22,8 @@ struct pool {
 	uint64_t flags; /* DAOS_PC_* */
 	uint64_t rights;
 	uint32_t svc_leader;
-	uint32_t life;    /* client_life() at its making */
-	bool from_global; /* came by global2local: the connection is somebody else's to end */
+	uint32_t life;        /* client_life() at its making */
+	bool from_global;     /* came by global2local: the connection is somebody else's to end */
 	_Atomic bool evicted; /* the handle is closed, and cannot be opened again */
 
 	pthread_mutex_t *lock; /* shared (locks.h); map */
@@ -53,7 +53,6 @@ struct pool_map *pool_cur_map(struct pool *pool);
  * time, one request is made.
  */
 int co_fn pool_refresh(struct op *op, struct pool *pool, uint32_t known_ver);
-
 
 static inline uint64_t
 pool_features(const struct pool *pool)

@@ -130,7 +130,11 @@ pool_query(struct op *op, struct pool *pool, d_rank_list_t **ranks, daos_pool_in
 	req.mask = bits;
 	if (ranks != NULL && (bits & (DPI_ENGINES_DISABLED | DPI_ENGINES_DEAD)) == 0)
 		req.mask |= DPI_ENGINES_ENABLED;
-	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_POOL_QUERY, .msg = &req.base, .rep_desc = &mgmt__pool_query_rep__descriptor, .ret_rep = &rep});
+	rc = pool_request(op, pool,
+			  &(struct ms_request){.opc = OPC_MS_POOL_QUERY,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__pool_query_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	if (prop != NULL)
@@ -215,7 +219,11 @@ target_space(struct op *op, struct pool *pool, const struct map_rank *rank, uint
 
 	req.pool_handle = msg_uuid(pool->handle);
 	req.rank = rank->rank;
-	rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_POOL_RANK_SPACE, .msg = &req.base, .rep_desc = &eng__pool_query_rep__descriptor, .ret_rep = &rep});
+	rc = pool_request(op, pool,
+			  &(struct ms_request){.opc = OPC_MS_POOL_RANK_SPACE,
+					       .msg = &req.base,
+					       .rep_desc = &eng__pool_query_rep__descriptor,
+					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
 	for (size_t i = 0; i < rep->n_targets; i++) {
@@ -386,7 +394,11 @@ list_walk(struct op *op, struct pool *pool, const struct list_args *args, uint64
 		Mgmt__ContListRep *rep = NULL;
 		size_t i;
 
-		rc = pool_request(op, pool, &(struct ms_request){.opc = OPC_MS_CONT_LIST, .msg = &req.base, .rep_desc = &mgmt__cont_list_rep__descriptor, .ret_rep = &rep});
+		rc = pool_request(op, pool,
+				  &(struct ms_request){.opc = OPC_MS_CONT_LIST,
+						       .msg = &req.base,
+						       .rep_desc = &mgmt__cont_list_rep__descriptor,
+						       .ret_rep = &rep});
 		if (rc != 0)
 			break;
 		for (i = 0; i < rep->n_conts; i++) {

@@ -36,9 +36,10 @@ credential_await(struct op *op, uint64_t deadline_ns, Mgmt__Credential **ret_cre
 	while ((rc = client_try_credential(client, ret_cred)) == -DER_AGENT_COMM) {
 		uint64_t now_ns = xs_now_fresh_ns(op->ctx->xs);
 
-		log_every(60000, LOG_LVL_ERR,
-			  "a handle of this process is closed, and daos_agent does not answer; start "
-			  "it, so that the handle can be opened again");
+		log_every(
+		    60000, LOG_LVL_ERR,
+		    "a handle of this process is closed, and daos_agent does not answer; start "
+		    "it, so that the handle can be opened again");
 		if (deadline_ns != 0 && now_ns + AGENT_PAUSE_MS * 1000000ull >= deadline_ns)
 			return -DER_TIMEDOUT;
 		if (now_ns - begin_ns >= client_patience_ns(client))

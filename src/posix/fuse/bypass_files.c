@@ -40,7 +40,8 @@ publish_locked(const struct node *n)
 	if (b->kernel_writer_nr > 0)
 		flags |= IL_FILE_KERNEL_READS;
 	if (n->vol->d->lost_nr > 0)
-		flags |= IL_FILE_KERNEL_WRITES | (n->opened->lost_nr > 0 ? IL_FILE_KERNEL_READS : 0);
+		flags |=
+		    IL_FILE_KERNEL_WRITES | (n->opened->lost_nr > 0 ? IL_FILE_KERNEL_READS : 0);
 	atomic_store(&b->file->flags, flags);
 	atomic_store(&b->file->session, n->opened->lock_session);
 }
@@ -90,7 +91,7 @@ adopt_locked(struct handle *h, struct il_object *object)
 	if (h->user == HANDLE_DISOWNED || h->node->opened->delay != NULL)
 		return false;
 	if (b->file == NULL && (b->file = file_alloc_locked(mount)) != NULL)
-		atomic_store(&b->file->written, false);
+		atomic_store(&b->file->written_ns, 0);
 	if (b->file == NULL)
 		return false;
 	count_locked(h, -1);
@@ -182,10 +183,13 @@ bypass_node_changed_locked(struct node *n)
 void
 bypass_writes_note(struct node *n)
 {
+	uint64_t written_ns = 0;
+
 	dfuse_lock(n->vol->d);
-	if (n->opened != NULL && n->opened->bypass.file != NULL &&
-	    atomic_exchange(&n->opened->bypass.file->written, false))
-		dfs_obj_written(n->obj);
+	if (n->opened != NULL && n->opened->bypass.file != NULL)
+		written_ns = atomic_exchange(&n->opened->bypass.file->written_ns, 0);
+	if (written_ns != 0)
+		dfs_obj_written(n->obj, written_ns);
 	dfuse_unlock(n->vol->d);
 }
 

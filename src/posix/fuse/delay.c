@@ -4,7 +4,8 @@
  * A mount delays writes and attribute changes only for a file that it has created, and only until
  * it is closed or another client opens it. The file's entry says so, and the other client waits
  * (file_opened() in libdfs). Writes collect in a batch of exact byte ranges. A full batch is
- * written by a job of its own, under the session that the entry names. No two batches overlap, so their order does not matter.
+ * written by a job of its own, under the session that the entry names. No two batches overlap, so
+ * their order does not matter.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -51,8 +52,8 @@ struct delay {
 	bool ending, ended;
 	uint64_t written_ns, written_bytes;
 	uint64_t timed_ns; /* the written_ns whose time is stored */
-	struct stat st; /* the size, the times, and the attributes that flags names */
-	int flags;      /* DFS_SET_ATTR_*: what has been set */
+	struct stat st;    /* the size, the times, and the attributes that flags names */
+	int flags;         /* DFS_SET_ATTR_*: what has been set */
 };
 
 static struct delay *
@@ -502,7 +503,8 @@ time_store_locked(struct node *n)
 	dl->writer_nr++;
 	dfuse_unlock(n->vol->d);
 	bound = dc_session_bind(dl->session);
-	rc = dfs_osetattr(n->vol->dfs, dl->obj, &(struct stat){.st_mtim = st.st_mtim}, DFS_SET_ATTR_MTIME);
+	rc = dfs_osetattr(n->vol->dfs, dl->obj, &(struct stat){.st_mtim = st.st_mtim},
+			  DFS_SET_ATTR_MTIME);
 	dc_session_bind(bound);
 	dfuse_lock(n->vol->d);
 	if (rc == 0)

@@ -79,10 +79,10 @@ struct volume {
 /* What a node has only while it is open. */
 struct opened {
 	uint32_t handle_nr;
-	struct delay *delay; /* NULL: writes go to the servers at once */
-	struct locks *locks; /* NULL: there have been none */
-	int write_error;     /* of a delayed write, until a program has been told */
-	int page_error;      /* of the last mapped page that could not be written */
+	struct delay *delay;   /* NULL: writes go to the servers at once */
+	struct locks *locks;   /* NULL: there have been none */
+	int write_error;       /* of a delayed write, until a program has been told */
+	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
 	struct bypass_file bypass;
@@ -127,13 +127,13 @@ enum loss { LOST_NOTHING, LOST_LOCKS, LOST_WRITES };
 
 /* What a handle holds in a session, or has lost with it (session.c). Under the mount's lock. */
 struct holder {
-	struct list link; /* of the mount's holders, while it has locks or has lost them */
-	uint64_t session; /* of its locks */
-	pid_t pid;        /* the process that took them */
+	struct list link;  /* of the mount's holders, while it has locks or has lost them */
+	uint64_t session;  /* of its locks */
+	pid_t pid;         /* the process that took them */
 	uint64_t since_ns; /* when it did, by the wall clock */
 	uint64_t lost_ns;
 	_Atomic enum loss loss;
-	bool told; /* a request on it has failed for that */
+	bool told;  /* a request on it has failed for that */
 	bool keeps; /* for locks.c, while it replaces the locks of the file */
 };
 
@@ -181,7 +181,7 @@ struct dfuse {
 	struct list volumes, handles, lock_waiters;
 	struct list holders[HOLDER_BUCKET_NR]; /* by process */
 	_Atomic uint32_t holder_nr;
-	_Atomic uint32_t lost_nr; /* handles that have lost something */
+	_Atomic uint32_t lost_nr;         /* handles that have lost something */
 	uint32_t volume_nr;               /* ever opened */
 	struct walker walkers[WALKER_NR]; /* by thread id */
 	size_t delayed_bytes, ahead_bytes;

@@ -26,7 +26,7 @@ enum {
 	CLOSING_PATIENCE_MS = 2000, /* of a request that must not block */
 	UNMAP_PATIENCE_MS = 10,     /* a description may also end with its last mapping, unmarked */
 	SILENT_PATIENCE_MS = 5000,  /* for the node's agent to renew its lease */
-	CHAIN_MAX = 16, /* owners in a deadlock that is detected */
+	CHAIN_MAX = 16,             /* owners in a deadlock that is detected */
 };
 
 struct lock {
@@ -223,7 +223,8 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 	for (uint32_t i = 0; same && i < nr; i++)
 		same = range_cmp(&old[i], &v[i]) == 0;
 	if (rc == 0 && !same && obj->dfs->amode != O_RDONLY) {
-		rc = dfs_locks_set(obj, &(struct dfs_locks){locks->session, v, nr}, wanted, ret_other);
+		rc = dfs_locks_set(obj, &(struct dfs_locks){locks->session, v, nr}, wanted,
+				   ret_other);
 		locks->unstored = rc == EAGAIN ? locks->unstored : rc != 0;
 	}
 	free(old);
@@ -568,9 +569,10 @@ silence_tell(const struct dfuse *d)
 	if (now_ns - request_began_ns() >= SILENT_PATIENCE_MS * MS_NS &&
 	    (last_ns == 0 || now_ns - last_ns > 60 * SECOND_NS) &&
 	    atomic_compare_exchange_strong(&told_ns, &last_ns, now_ns))
-		D_ERROR("%s: no lock can be granted, because daos_agent does not renew the lease of "
-			"this node; check that it runs and reaches the servers\n",
-			d->conf.mountpoint);
+		D_ERROR(
+		    "%s: no lock can be granted, because daos_agent does not renew the lease of "
+		    "this node; check that it runs and reaches the servers\n",
+		    d->conf.mountpoint);
 }
 
 static int
@@ -594,7 +596,8 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 		if (!sleep && !is_passing(wanted, &r))
 			rc = r.by == BY_SILENCE ? ENOLCK : EAGAIN;
 		else
-			rc = sleep ? wait_for(req, wanted, &r, pause_ns) : job_wait(r.locks, pause_ns);
+			rc = sleep ? wait_for(req, wanted, &r, pause_ns)
+				   : job_wait(r.locks, pause_ns);
 		if (r.by == BY_SILENCE)
 			silence_tell(dfuse_of(req));
 		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);

@@ -63,7 +63,11 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		dfs_release(obj);
 		return ENOMEM;
 	}
-	*h = (struct handle){.node = n, .obj = obj, .flags = fi->flags, .opened_ns = dfuse_now_ns(), .name = name_remember(n)};
+	*h = (struct handle){.node = n,
+			     .obj = obj,
+			     .flags = fi->flags,
+			     .opened_ns = dfuse_now_ns(),
+			     .name = name_remember(n)};
 	list_init(&h->holder.link);
 	if (delayed)
 		delay_begin(h);

@@ -306,8 +306,8 @@ open_revalidate(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
 
 	if (rc != 0)
 		return rc;
-	rc = dfs_reopen(
-	    n->obj, !ask || just_read(req, n) ? DFS_REOPEN_KNOWN : DFS_REOPEN_READ, ret_obj);
+	rc = dfs_reopen(n->obj, !ask || just_read(req, n) ? DFS_REOPEN_KNOWN : DFS_REOPEN_READ,
+			ret_obj);
 	if (rc != 0)
 		return rc == ENOENT ? stale_once(req, n, ENOENT) : rc;
 	node_attrs_check(n);

@@ -256,7 +256,8 @@ static void
 request_pin(struct dfuse *d, const struct fuse_in_header *in, bool pin)
 {
 	bool renames = in->opcode == FUSE_RENAME || in->opcode == FUSE_RENAME2;
-	uint64_t ids[] = {in->nodeid, renames ? ((const struct fuse_rename_in *)(in + 1))->newdir : 0};
+	uint64_t ids[] = {in->nodeid,
+			  renames ? ((const struct fuse_rename_in *)(in + 1))->newdir : 0};
 	struct handle *h = request_handle(in);
 
 	dfuse_lock(d);

@@ -110,16 +110,17 @@ loss_tell(struct volume *vol, const uint32_t nr[], const char *name)
 {
 	char line[PATH_MAX + 1024];
 
-	snprintf(line, sizeof(line),
-		 "%s: the session of this node has ended, because %s. Descriptors that lost their "
-		 "locks: %u; that lost delayed writes: %u; the first is of file '%s'. They give EIO "
-		 "until they are closed; run their programs again",
-		 vol->d->conf.mountpoint,
-		 dc_cont_evicted(vol->coh)
-		     ? "the mount was evicted"
-		     : "the node or its daos_agent was silent and another node fenced it, its lease "
-		       "expired, or the container was rolled back",
-		 nr[LOST_LOCKS], nr[LOST_WRITES], name);
+	snprintf(
+	    line, sizeof(line),
+	    "%s: the session of this node has ended, because %s. Descriptors that lost their "
+	    "locks: %u; that lost delayed writes: %u; the first is of file '%s'. They give EIO "
+	    "until they are closed; run their programs again",
+	    vol->d->conf.mountpoint,
+	    dc_cont_evicted(vol->coh)
+		? "the mount was evicted"
+		: "the node or its daos_agent was silent and another node fenced it, its lease "
+		  "expired, or the container was rolled back",
+	    nr[LOST_LOCKS], nr[LOST_WRITES], name);
 	D_ERROR("%s\n", line);
 	if (!vol->d->conf.foreground) /* it may have no log */
 		syslog(LOG_ERR | LOG_DAEMON, "%s", line);
@@ -227,8 +228,8 @@ struct request {
 	struct node *node;
 	struct handle *handle; /* or NULL */
 	bool changes;
-	bool of_pages;     /* the kernel writes a mapping back, through any handle */
-	struct node *dir;  /* not NULL: it removes or replaces this name, and not the node */
+	bool of_pages;    /* the kernel writes a mapping back, through any handle */
+	struct node *dir; /* not NULL: it removes or replaces this name, and not the node */
 	const char *name;
 	uint32_t pid_nr;
 	pid_t pids[LINEAGE_MAX];
@@ -317,7 +318,8 @@ standing_of(const struct request *r)
 			list_for_each (pos, bucket_of(d, r->pids[i]))
 				if (list_entry(pos, struct handle, holder.link)->holder.pid ==
 				    r->pids[i])
-					standing_add(&s, r, list_entry(pos, struct handle, holder.link));
+					standing_add(&s, r,
+						     list_entry(pos, struct handle, holder.link));
 	}
 	dfuse_unlock(d);
 	return s;
@@ -333,8 +335,9 @@ changed_by_others(struct node *n, const struct stat *st, const struct standing *
 	if (n != NULL) {
 		dfuse_lock(n->vol->d);
 		own_ns = n->changed_ns;
-		own = own_ns > s->lost_ns ||
-		      (n->opened != NULL && (n->opened->delay != NULL || n->opened->bypass.written));
+		own =
+		    own_ns > s->lost_ns ||
+		    (n->opened != NULL && (n->opened->delay != NULL || n->opened->bypass.written));
 		dfuse_unlock(n->vol->d);
 	}
 	if (own || ctime_ns <= s->since_ns)

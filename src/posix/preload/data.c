@@ -7,6 +7,7 @@
  */
 #include <limits.h>
 #include <sys/resource.h>
+#include <time.h>
 
 #include "posix/preload/preload.h"
 
@@ -122,6 +123,15 @@ may_bypass(struct file *f, int fd, int flags, bool write)
 	return write ? may_write(f, fd) : (f->shared->flags & IL_FILE_KERNEL_READS) == 0;
 }
 
+static uint64_t
+wall_ns(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
 /* A read or a write. */
 struct io {
 	int fd, flags;
@@ -161,7 +171,7 @@ direct_write(struct file *f, struct io *io)
 	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
 	f->shared->version++;
 	if (err != ESTALE) /* else dfuse's copy of a removed small file is still right */
-		f->shared->written = true;
+		f->shared->written_ns = wall_ns();
 	writer_leave(f->shared);
 	/* The kernel has begun to use the file meanwhile, and may have read the old bytes. Writing
 	 * the new ones through it corrects its pages and its size. */

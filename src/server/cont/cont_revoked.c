@@ -13,7 +13,7 @@ enum { KEEP_MS = 2 * CAP_LIFE_MS };
 
 struct scope {
 	uuid_t pool;
-	uuid_t cont; /* zero: all */
+	uuid_t cont;      /* zero: all */
 	uint64_t session; /* 0: all */
 };
 

@@ -36,7 +36,7 @@ struct cap_ent {
 	uint64_t rights;
 	uint64_t expires_ms;
 	uint64_t generation;
-	uint64_t session; /* 0: of a container handle */
+	uint64_t session;        /* 0: of a container handle */
 	struct cont_shard *cont; /* referenced */
 };
 
@@ -391,7 +391,8 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 
 int
 cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint32_t cap_len,
-	   uint64_t rights, uint64_t now_ms, struct cont_update *update, struct cont_shard **ret_cont)
+	   uint64_t rights, uint64_t now_ms, struct cont_update *update,
+	   struct cont_shard **ret_cont)
 {
 	struct cap_ent *e = cap_find(tab, id);
 	int rc;

@@ -32,8 +32,8 @@ struct cont_tab {
 	struct list dead_by_age;
 	struct cont_revoked revoked;
 	struct list session_updates; /* cont_update */
-	struct htable snaps; /* cont_snaps.c */
-	bool snaps_known;    /* every list of snapshots has come */
+	struct htable snaps;         /* cont_snaps.c */
+	bool snaps_known;            /* every list of snapshots has come */
 	uint8_t key[CAP_KEY_BYTES];
 	bool has_key;
 	/* Called, when set, for a container that was found to have intents. */
@@ -105,7 +105,8 @@ int cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, u
  * caller unlinks it at the end.
  */
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
-	       uint64_t rights, uint64_t now_ms, struct cont_update *update, struct cont_shard **ret_cont);
+	       uint64_t rights, uint64_t now_ms, struct cont_update *update,
+	       struct cont_shard **ret_cont);
 void cont_leave(struct cont_shard *cont);
 /* It, or its pool, is on the way out: long work in the background should leave. */
 static inline bool

@@ -88,7 +88,7 @@ struct obj_svc {
 	struct obj_repair repair;
 	struct obj_users users;
 	struct obj_watch_bucket *watches; /* obj_watch.c; NULL until the first; to be freed */
-	struct ec_svc *ec; /* erasure-coded ones */
+	struct ec_svc *ec;                /* erasure-coded ones */
 	struct obj_svc_stats stats;
 	struct obj_handler handlers[OBJ_HANDLER_MAX];
 };

@@ -112,7 +112,8 @@ void
 obj_watch_inserted(struct obj_svc *svc, const struct rpc_in *in, const struct cont_shard *cont,
 		   const struct obj_rw *m)
 {
-	uint32_t begin_ms = (uint32_t)(((const struct obj_frame *)in->priv)->begin_ns / 1000000) | 1;
+	uint32_t begin_ms =
+	    (uint32_t)(((const struct obj_frame *)in->priv)->begin_ns / 1000000) | 1;
 	struct watch *w;
 	struct lookup l;
 

@@ -131,7 +131,8 @@ silent_drop(void *arg, struct hold *hold)
 {
 }
 
-static const struct hold_ops silent_ops = {.take = silent_take, .try_take = silent_take, .drop = silent_drop};
+static const struct hold_ops silent_ops = {
+    .take = silent_take, .try_take = silent_take, .drop = silent_drop};
 
 static void
 client_start(struct large *w, uint32_t idx)

@@ -70,7 +70,8 @@ struct large_conf {
 	uint32_t target_nr; /* of each server */
 	uint32_t client_nr;
 	uint32_t rebuild_delay_s;
-	bool silent_nodes; /* each client has a node of its own, whose agent never renews the lease */
+	bool silent_nodes; /* each client has a node of its own, whose agent never renews the lease
+			    */
 };
 
 struct large {

@@ -209,7 +209,8 @@ hold_drop(void *arg, struct hold *hold)
 void
 process_start(struct process *p, struct node *node, bool leased)
 {
-	static const struct hold_ops ops = {.take = hold_take, .try_take = hold_try, .drop = hold_drop};
+	static const struct hold_ops ops = {
+	    .take = hold_take, .try_take = hold_try, .drop = hold_drop};
 	const char *uris[SC_ENGINES_MAX];
 	struct client_conf conf = {
 	    .env = node->env,

@@ -212,8 +212,8 @@ dead_node(uint64_t seed)
 	node_cut(s->nodes[0], false);
 	wait_ns(s, 15 * SC_SEC);
 	SC_RC(store(&a));
-	check_kept(&a);
 	SC_CHECK(handle_count(s) == 2);
+	check_kept(&a);
 	SC_RC(daos_cont_close(a.coh, NULL));
 	SC_RC(daos_pool_disconnect(a.poh, NULL));
 	process_kill(&a);
@@ -222,6 +222,27 @@ dead_node(uint64_t seed)
 	SC_RC(store(&a));
 	process_kill(&a);
 	process_kill(&b);
+	site_close(s);
+}
+
+/* An exclusive handle is not opened again. Its process learns that long before the capability ends.
+ */
+static void
+exclusive_expires(uint64_t seed)
+{
+	struct site *s = site_open(seed, LEASE_S);
+	struct process a;
+
+	process_start(&a, s->nodes[0], true);
+	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &a.poh, NULL, NULL));
+	SC_RC(daos_cont_create_with_label(a.poh, "own", NULL, NULL, NULL));
+	SC_RC(daos_cont_open(a.poh, "own", DAOS_COO_EX, &a.coh, NULL, NULL));
+	node_cut(s->nodes[0], true);
+	wait_ns(s, EXPIRED_NS);
+	node_cut(s->nodes[0], false);
+	wait_ns(s, 15 * SC_SEC);
+	SC_CHECK(store(&a) == -DER_NO_HDL && store(&a) == -DER_NO_HDL);
+	process_kill(&a);
 	site_close(s);
 }
 
@@ -456,6 +477,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"killed", killed},
 						 {"silent", silent},
 						 {"dead_node", dead_node},
+						 {"exclusive_expires", exclusive_expires},
 						 {"no_expiry", no_expiry},
 						 {"shared", shared},
 						 {"unleased", unleased},

@@ -391,7 +391,8 @@ main(int argc, char **argv)
 	struct large_conf conf = {.client_nr = argc > 4 ? strtoul(argv[4], NULL, 10) : 1};
 
 	if (argc < 4) {
-		fprintf(stderr, "usage: %s job|maps|stat|lock SERVERS TARGETS [CLIENTS]\n", argv[0]);
+		fprintf(stderr, "usage: %s job|maps|stat|lock SERVERS TARGETS [CLIENTS]\n",
+			argv[0]);
 		return 2;
 	}
 	conf.server_nr = conf.real_nr = strtoul(argv[2], NULL, 10);

@@ -77,7 +77,8 @@ transfer_run(void *arg)
 static int
 tally_write(uint64_t session, dfs_obj_t *file, daos_off_t offset, struct tally tally)
 {
-	return dc_session_run(session, transfer_run, &(struct transfer){file, &tally, offset, true});
+	return dc_session_run(session, transfer_run,
+			      &(struct transfer){file, &tally, offset, true});
 }
 
 static int
@@ -165,7 +166,8 @@ lock_set(struct worker *w, uint64_t session, bool take)
 
 /* --- a counter under a lock --- */
 
-/* Count up a few times. Any call may fail, but what succeeds must be as if nobody else were there. */
+/* Count up a few times. Any call may fail, but what succeeds must be as if nobody else were there.
+ */
 static int co_fn
 turn_run(struct worker *w, uint64_t session)
 {
@@ -200,7 +202,8 @@ counter(void *arg)
 	uint64_t session;
 
 	for (; !w->site->stop; co_sleep_ns(roll(w->site, 500 * SC_MS))) {
-		if (dc_session_get(w->process.coh, &session) != 0 || lock_set(w, session, true) != 0)
+		if (dc_session_get(w->process.coh, &session) != 0 ||
+		    lock_set(w, session, true) != 0)
 			continue;
 		w->turn_nr += turn_run(w, session) == 0;
 		while (lock_set(w, session, false) != 0 &&
@@ -227,7 +230,8 @@ draft_store(void *arg)
 	d_iov_t iov;
 
 	d_iov_set(&iov, &text, sizeof(text));
-	return dfs_delay_end(file->dfs, file, &(dfs_iod_t){1, &(daos_range_t){.rg_len = sizeof(text)}},
+	return dfs_delay_end(file->dfs, file,
+			     &(dfs_iod_t){1, &(daos_range_t){.rg_len = sizeof(text)}},
 			     &(d_sg_list_t){1, 0, &iov}, &(struct stat){0}, 0);
 }
 
@@ -265,7 +269,8 @@ draft_replace(struct worker *w, uint32_t nr)
 	char name[16];
 
 	draft_name(nr, name);
-	if (s->drafts[nr] != DRAFT_MADE || dfs_lookup_rel(w->dfs, NULL, name, O_RDWR, &file, NULL, NULL) != 0)
+	if (s->drafts[nr] != DRAFT_MADE ||
+	    dfs_lookup_rel(w->dfs, NULL, name, O_RDWR, &file, NULL, NULL) != 0)
 		return;
 	if (tally_write(0, file, 0, second_text) == 0)
 		s->drafts[nr] = DRAFT_REPLACED;

@@ -244,10 +244,10 @@ dfs_obj_flush(dfs_obj_t *obj)
 }
 
 void
-dfs_obj_written(dfs_obj_t *obj)
+dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns)
 {
-	if (file_settles(obj->dfs, obj->oid))
-		atomic_store(&obj->inode->open->wrote_ns, dc_clock_ns(true));
+	if (file_settles(obj->dfs, obj->oid) && wall_ns > atomic_load(&obj->inode->open->wrote_ns))
+		atomic_store(&obj->inode->open->wrote_ns, wall_ns);
 	dfs_lock(DFS_LOCK_INODES);
 	obj->inode->open->copy_serial = 0;
 	dfs_unlock(DFS_LOCK_INODES);

@@ -205,7 +205,8 @@ entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_
 	int rc;
 
 	request_init(&r, s, NULL, more);
-	rc = daos_obj_fetch(s.oh, th, watch_of(more, th), &r.dkey, r.nr, r.iods, r.sgls, NULL, NULL);
+	rc =
+	    daos_obj_fetch(s.oh, th, watch_of(more, th), &r.dkey, r.nr, r.iods, r.sgls, NULL, NULL);
 	if (rc != 0 && rc != -DER_REC2BIG)
 		return daos_der2errno(rc);
 	for (uint32_t i = 0; more != NULL && i < more->value_nr; i++)
@@ -226,7 +227,8 @@ entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 	struct request r;
 
 	request_init(&r, s, e, more);
-	return daos_der2errno(daos_obj_update(s.oh, th, cond | watch_of(more, th), &r.dkey, r.nr, r.iods, r.sgls, NULL));
+	return daos_der2errno(daos_obj_update(s.oh, th, cond | watch_of(more, th), &r.dkey, r.nr,
+					      r.iods, r.sgls, NULL));
 }
 
 /* The bytes of the inode that a change depends on. */
@@ -262,8 +264,8 @@ entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		return entry_insert(s, th, e, more);
 	request_init(&r, s, e, more);
 	bytes = condition_init(&c, old);
-	return daos_der2errno(dc_obj_update_seen(s.oh, DAOS_COND_DKEY_UPDATE | watch_of(more, th), &r.dkey, r.nr, r.iods,
-						 r.sgls, &c.iod, bytes));
+	return daos_der2errno(dc_obj_update_seen(s.oh, DAOS_COND_DKEY_UPDATE | watch_of(more, th),
+						 &r.dkey, r.nr, r.iods, r.sgls, &c.iod, bytes));
 }
 
 int

@@ -27,7 +27,7 @@ struct entry_more {
 	/* To read: room for DFS_SMALL_MAX bytes. To write: bytes from .. to of it. May be NULL. */
 	uint8_t *body;
 	uint32_t from, to;
-	bool cut; /* remove those bytes instead */
+	bool cut;       /* remove those bytes instead */
 	uint64_t watch; /* flags of proto/watch.h; only outside transactions */
 	uint32_t value_nr;
 	struct value values[2];

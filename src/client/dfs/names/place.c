@@ -285,7 +285,8 @@ inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, uint8_t *body,
 	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
 {
 	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
-	struct entry_more more = {.body = body, .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
+	struct entry_more more = {.body = body,
+				  .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
 	daos_obj_id_t missed = {0};
 	int rc = may_access(dfs, dir, X_OK);
 

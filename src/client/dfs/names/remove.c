@@ -89,8 +89,8 @@ name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name)
 static bool
 becomes_orphan(dfs_t *dfs, const struct dfs_entry *e)
 {
-	return S_ISREG(e->mode) &&
-	       ((e->flags & (E_SMALL | E_LOCKS | E_WATCHED)) != E_SMALL || file_has_users(dfs, e->oid));
+	return S_ISREG(e->mode) && ((e->flags & (E_SMALL | E_LOCKS | E_WATCHED)) != E_SMALL ||
+				    file_has_users(dfs, e->oid));
 }
 
 static int

@@ -34,7 +34,7 @@ lock_of(const struct record *r)
 				       .pid = le32toh(r->pid),
 				       .exclusive = (le32toh(r->flags) & RECORD_EXCLUSIVE) != 0,
 				       .is_flock = (le32toh(r->flags) & RECORD_FLOCK) != 0,
- .closing = (le32toh(r->flags) & RECORD_CLOSING) != 0};
+				       .closing = (le32toh(r->flags) & RECORD_CLOSING) != 0};
 }
 
 static struct record
@@ -46,7 +46,8 @@ record_of(const struct dfs_range_lock *l, uint64_t client, uint64_t mount)
 			       .last = htole64(l->last),
 			       .pid = htole32(l->pid),
 			       .flags = htole32((l->exclusive ? RECORD_EXCLUSIVE : 0) |
-						(l->is_flock ? RECORD_FLOCK : 0) | (l->closing ? RECORD_CLOSING : 0))};
+						(l->is_flock ? RECORD_FLOCK : 0) |
+						(l->closing ? RECORD_CLOSING : 0))};
 }
 
 struct locking {

@@ -158,7 +158,8 @@ sweep_one(void *arg, uint32_t i)
 		return 0;
 	f = freeing_of(s->dfs, e.oid);
 	f.ask = !s->force;
-	if ((!s->force && orphan_is_fresh(&e, 0)) || file_has_users(s->dfs, e.oid) || free_now(&f) != 0)
+	if ((!s->force && orphan_is_fresh(&e, 0)) || file_has_users(s->dfs, e.oid) ||
+	    free_now(&f) != 0)
 		s->waiting = true;
 	return 0;
 }

@@ -144,7 +144,8 @@ doubt_resolve(dfs_t *dfs, struct dfs_inode *inode, bool orphan_is_lost)
 	struct dfs_entry e;
 	int rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
 
-	if (rc == ENOENT || (rc == 0 && e.nlink == 0 && orphan_is_lost && !orphan_is_fresh(&e, FRESH_MARGIN_MS))) {
+	if (rc == ENOENT ||
+	    (rc == 0 && e.nlink == 0 && orphan_is_lost && !orphan_is_fresh(&e, FRESH_MARGIN_MS))) {
 		dfs_lock(DFS_LOCK_INODES);
 		inode->open->lost = true;
 		dfs_unlock(DFS_LOCK_INODES);
@@ -166,7 +167,8 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 	small = (inode->e.flags & E_SMALL) != 0;
 	renew_ns = atomic_load(&o->renew_ns);
 	due = o->user_nr > 0 && dfs->epoch == 0 && (ret_others != NULL || now_ns >= renew_ns) &&
-	      (force || !small || (inode->e.flags & E_WATCHED) != 0 || o->shared || o->user != 0 || inode->at == AT_ORPHAN);
+	      (force || !small || (inode->e.flags & E_WATCHED) != 0 || o->shared || o->user != 0 ||
+	       inode->at == AT_ORPHAN);
 	if (due && o->user == 0) {
 		o->user = dc_random() | 1;
 		o->user_process = this_process();
@@ -281,7 +283,8 @@ is_delayed_elsewhere(const dfs_t *dfs, const struct dfs_inode *inode, struct dfs
 		return false;
 	dfs_lock(DFS_LOCK_INODES);
 	*ret_e = inode->e;
-	delayed = (ret_e->flags & E_DELAYED) != 0 && (inode->open == NULL || !inode->open->delaying);
+	delayed =
+	    (ret_e->flags & E_DELAYED) != 0 && (inode->open == NULL || !inode->open->delaying);
 	dfs_unlock(DFS_LOCK_INODES);
 	return delayed;
 }

@@ -102,7 +102,8 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 }
 
 int
-ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h, ProtobufCBinaryData *ret)
+ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
+	      ProtobufCBinaryData *ret)
 {
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0),

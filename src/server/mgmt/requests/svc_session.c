@@ -2,9 +2,9 @@
  * Requests about sessions (proto/session.h).
  *
  * A fence takes two commands. The first ends the session and raises the system's version, so that
- * every later lease of an engine comes with the fence. The leader then asks the pool's engines until
- * each has confirmed or has lost its lease. The second command records that, so the next client that
- * meets the session costs no request to an engine.
+ * every later lease of an engine comes with the fence. The leader then asks the pool's engines
+ * until each has confirmed or has lost its lease. The second command records that, so the next
+ * client that meets the session costs no request to an engine.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -68,8 +68,8 @@ struct news_item {
 	uint64_t at;
 	const struct st_pool *pool;
 	const struct st_tomb *tomb;
-	const struct st_cont *cont; /* its snapshots */
-	bool revoked;               /* instead: the revocation of the pool or container */
+	const struct st_cont *cont;   /* its snapshots */
+	bool revoked;                 /* instead: the revocation of the pool or container */
 	const struct st_fence *fence; /* with revoked: that of a session */
 };
 
@@ -100,7 +100,9 @@ news_take(struct mgmt *mgmt, struct arena *a, const struct news_item *item, uint
 	  struct news *news, size_t *bytes)
 {
 	if (item->revoked) {
-		Mgmt__Revocation *m = item->fence != NULL ? ms_fence_msg(a, item->fence) : ms_revocation_msg(a, item->pool, item->cont, item->at);
+		Mgmt__Revocation *m = item->fence != NULL
+					  ? ms_fence_msg(a, item->fence)
+					  : ms_revocation_msg(a, item->pool, item->cont, item->at);
 
 		if (m == NULL)
 			return -DER_NOMEM;

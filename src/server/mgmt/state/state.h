@@ -220,9 +220,9 @@ struct st_cont {
 	uint32_t older_rank;
 	struct st_snap *snaps; /* by epoch */
 	uint32_t snap_nr;
-	uint64_t snaps_at;   /* sys_version of their last change; 0 = never had one */
+	uint64_t snaps_at;    /* sys_version of their last change; 0 = never had one */
 	struct list sessions; /* st_handle.link */
-	struct list handles; /* st_handle.link */
+	struct list handles;  /* st_handle.link */
 	uint32_t handle_nr;
 };
 

@@ -1,4 +1,6 @@
 /* Client nodes hold handles; a handle that none holds is an orphan until it is closed. */
+#include "proto/session.h"
+#include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/test_state.h"
 
 static const uint8_t N1[16] = {0x51};
@@ -141,6 +143,43 @@ test_destroyed_pool(void **state)
 	assert_true(list_empty(&t->a->orphans));
 }
 
+/* A session ends with its node's lease, is fenced when wanted, and is forgotten later. */
+static void
+test_session(void **state)
+{
+	const uint64_t session = session_of_random(0x1234);
+	struct twin *t = *state;
+	Ms__Cmd open, cmd;
+	uuid_t uuid;
+
+	leased(t);
+	session_uuid(C1, session, uuid);
+	start(&open, t, MS_CMD_SESSION_OPEN);
+	bytes16(&open.handle, CH);
+	bytes16(&open.node, N2);
+	open.number = session;
+	commit(t, &open);
+	assert_non_null(state_handle_or_session(t->b, uuid));
+	assert_null(state_handle(t->b, uuid));
+	expire(t, N2);
+	close_orphans(t, UINT64_MAX);
+	assert_true(state_fence(t->b, uuid)->ended);
+	assert_int_equal(state_fence(t->b, uuid)->fenced_at, 0);
+	assert_int_equal(apply(t, &open, NULL), -DER_NONEXIST);
+
+	start(&cmd, t, MS_CMD_SESSION_FENCE);
+	bytes16(&cmd.handle, uuid);
+	commit(t, &cmd);
+	assert_int_equal(state_fence(t->b, uuid)->fenced_at, t->b->sys_version);
+	start(&cmd, t, MS_CMD_ENDED_FORGET);
+	cmd.number = state_fence(t->b, uuid)->ended_ms - 1;
+	commit(t, &cmd);
+	assert_non_null(state_fence(t->b, uuid));
+	cmd.number += 2;
+	commit(t, &cmd);
+	assert_null(state_fence(t->b, uuid));
+}
+
 int
 nodes_tests(void)
 {
@@ -149,6 +188,7 @@ nodes_tests(void)
 	    cmocka_unit_test_setup_teardown(test_held_again, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_without_lease, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_destroyed_pool, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_session, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
