@@ -522,7 +522,7 @@ MUTANTS = [
      "nr > 0 && !all->as_replicas)", "nr > 0)", "parity-late"),
     ("who went first lacks less than who went later", "../server/mgmt/state/away.c", "t->lacks_from = later->lacks_from;", "", "overtaken"),
     ("who stops without a lease forgets until when it had everything", "../server/engine/engine.c",
-     "if (whole && e->sb != NULL &&", "if ((highest = whole ? highest : e->targets[0].objs.hlc.last, true) && e->sb != NULL &&", "alone"),
+     "if (whole)\n\t\te->sb->whole_to = whole_to;", "if (e->sb != NULL)\n\t\te->sb->whole_to = whole ? whole_to : 2;", "alone"),
     ("what one device cannot read is an error of the program", "../client/object/obj_rpc.c",
      "rc == -DER_IO && !r->change", "rc == -DER_IO && r->change", "unreadable"),
     ("blocks that cannot be read belong to no value", "vos/io/vos_fetch_unreadable.c",

@@ -114,16 +114,6 @@ peer_ask_run(void *arg)
 }
 
 static bool
-has_replica(const struct superblock *sb)
-{
-	for (uint32_t i = 0; i < sb->mark_nr; i++)
-		if (sb->marks[i].rank == sb->rank)
-			return true;
-	/* The copy may be from before its first marks. */
-	return sb->mark_nr == 0;
-}
-
-static bool
 is_asked(const struct engine *e, const struct peer_ask *asks, uint32_t nr, const char *uri)
 {
 	for (uint32_t i = 0; i < nr; i++)
@@ -142,7 +132,7 @@ life_replica_is_outdated(struct engine *e)
 	uint32_t nr = 0;
 	bool any = false;
 
-	if (!has_marks(e) || !has_replica(e->sb))
+	if (!has_marks(e) || !mgmt_is_stored(e->sys, e->conf.dir))
 		return false;
 	co_group_init(&group);
 	for (uint32_t i = 0; nr < SB_URI_MAX && (uri = e->hints.replica_uri(i, e)) != NULL; i++) {

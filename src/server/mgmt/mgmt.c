@@ -733,6 +733,14 @@ mgmt_is_alone(const struct mgmt *mgmt)
 	return rnode_servers(rdb_node(mgmt->rdb), servers) == 1;
 }
 
+bool co_fn
+mgmt_is_stored(struct xs *xs, struct dev_dir *dir)
+{
+	uint64_t id;
+
+	return rnode_peek(xs, dir, MS_PREFIX, &id) == 0;
+}
+
 int co_fn
 mgmt_erase(struct dev_dir *dir)
 {

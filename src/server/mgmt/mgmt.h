@@ -59,6 +59,8 @@ bool co_fn mgmt_hand_over(struct mgmt *mgmt);
 bool mgmt_is_leader(const struct mgmt *mgmt);
 /* Is it the only replica, as far as it knows? */
 bool mgmt_is_alone(const struct mgmt *mgmt);
+/* Is there a replica to start? */
+bool co_fn mgmt_is_stored(struct xs *xs, struct dev_dir *dir);
 /* The replica that is stored here, and does not run, never starts again. */
 int co_fn mgmt_erase(struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);

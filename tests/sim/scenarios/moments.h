@@ -104,6 +104,7 @@ void scene_client_clock(uint64_t seed);
 /* moments_past.c */
 void scene_restored(uint64_t seed);
 void scene_reverted(uint64_t seed);
+void scene_reverted_running(uint64_t seed);
 void scene_restored_pools(uint64_t seed);
 void scene_two_restored(uint64_t seed);
 void scene_restored_beside_down(uint64_t seed);

@@ -198,6 +198,14 @@ store_future(struct stage *s, uint32_t node, uint32_t value)
 	sim_net_heal(s->sc.sn);
 }
 
+static bool
+leader_has_stepped(void *arg)
+{
+	struct stage *s = arg;
+
+	return env_real_ns(s->sc.nodes[node_of(s, 0)].engine->env) > true_ns(&s->sc) + HOUR / 2;
+}
+
 void
 scene_future_stored(uint64_t seed)
 {
@@ -209,7 +217,10 @@ scene_future_stored(uint64_t seed)
 	put_all(s, 0, 1);
 	store_future(s, node, 2);
 	sc_start(sc, node);
-	SC_CHECK(sc_wait_joined(sc, 20 * SC_SEC));
+	/* The others have not heard of the step yet, and the client brings them a later epoch. */
+	SC_RC(sim_run_until(sc->sim, leader_has_stepped, s, sim_now_ns(sc->sim) + 20 * SC_SEC));
+	for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++)
+		SC_RC(put(o, 0, DAOS_TX_NONE, 0, 3));
 	work_for(s, 2 * SC_SEC);
 	expect_time(sc, HOUR - 2 * SEC, HOUR + SEC);
 	SC_CHECK(sc_finding_nr(sc, "system_time_differs", SC_ANY_NODE) == 1);

@@ -167,6 +167,28 @@ scene_reverted(uint64_t seed)
 	stage_close(s);
 }
 
+/* A virtual machine is reverted with its memory, so the engine does not start anew. Here only its
+ * ceiling goes back. */
+void
+scene_reverted_running(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	struct engine *e = sc->nodes[seed % 4].engine;
+	uint64_t ceiling;
+
+	put_all(s, 0, 1);
+	ceiling = e->sb->epoch_ceiling;
+	sim_run_for(sc->sim, SC_SEC);
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 4 * SC_SEC);
+	e->epoch_ceiling = e->sb->epoch_ceiling = e->sb->recorded = e->mark = ceiling;
+	SC_RC(sim_run_until(sc->sim, is_told, e, sim_now_ns(sc->sim) + SC_SEC));
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
 /* The copy has a pool that is gone, and lacks a new one. */
 void
 scene_restored_pools(uint64_t seed)

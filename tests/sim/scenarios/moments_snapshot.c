@@ -5,9 +5,10 @@
 #include "moments.h"
 #include "server/engine/engine_internal.h"
 
-/* An object without copies on the last rank, which has no replica of the management service. */
+/* An object without copies on this rank. Of the four, only the last has no replica of the management
+ * service. */
 static struct obj *
-lone_open(uint64_t seed, uint32_t *ret_node)
+lone_open(uint64_t seed, uint32_t rank, uint32_t *ret_node)
 {
 	static const daos_oclass_id_t classes[] = {OC_S1};
 	struct stage *s = stage_open(seed, 4, 0, classes, 1, OBJ_MAX);
@@ -15,7 +16,7 @@ lone_open(uint64_t seed, uint32_t *ret_node)
 	struct obj *o = s->objs;
 	struct sc_value v;
 
-	*ret_node = node_of(s, 3);
+	*ret_node = node_of(s, rank);
 	sc_value_init(&v, NULL, 0);
 	while (sc_members(&s->sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] != *ret_node)
 		SC_CHECK(++o < s->objs + s->obj_nr);
@@ -67,18 +68,23 @@ time_ahead(struct sc_node *node)
 }
 
 /* Its clock is ahead, and it is asked when it has just started again: it knows neither its pools
- * nor its epochs yet. */
+ * nor its epochs yet. It opens its pools late, because it first waits for a silent engine's word on
+ * its replica. */
 void
 scene_just_started(uint64_t seed)
 {
 	uint32_t node;
-	struct obj *o = lone_open(seed, &node);
+	struct obj *o = lone_open(seed, 2, &node);
+	daos_handle_t th;
 
 	time_ahead(&o->s->sc.nodes[node]);
 	SC_RC(put(o, 0, DAOS_TX_NONE, 0, 2)); /* no other engine hears of its epoch */
 	sc_crash(&o->s->sc, node);
+	SC_RC(sim_net_cut(o->s->sc.sn, node_of(o->s, 3), node, true));
 	sc_start(&o->s->sc, node);
-	lone_close(o, snapshot_take(o->s));
+	th = snapshot_take(o->s);
+	sim_net_heal(o->s->sc.sn);
+	lone_close(o, th);
 }
 
 /* Its clock is far ahead, it takes a change at the end of its lease, and is left out. */
@@ -86,7 +92,7 @@ void
 scene_ahead(uint64_t seed)
 {
 	uint32_t node;
-	struct obj *o = lone_open(seed, &node);
+	struct obj *o = lone_open(seed, 3, &node);
 	struct sc *sc = &o->s->sc;
 	daos_handle_t th;
 
@@ -120,7 +126,7 @@ scene_late_data(uint64_t seed)
 {
 	static uint8_t bytes[LATE_BYTES];
 	uint32_t node;
-	struct obj *o = lone_open(seed, &node);
+	struct obj *o = lone_open(seed, 3, &node);
 	struct sc *sc = &o->s->sc;
 	struct xs *xs = sc->nodes[node].engine->targets[0].xs;
 	daos_handle_t th;

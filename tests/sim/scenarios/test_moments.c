@@ -61,6 +61,7 @@ static const struct sc_scene scenes[] = {
     {"client-clock", scene_client_clock},
     {"restored", scene_restored},
     {"reverted", scene_reverted},
+    {"reverted-running", scene_reverted_running},
     {"restored-pools", scene_restored_pools},
     {"two-restored", scene_two_restored},
     {"restored-beside-down", scene_restored_beside_down},

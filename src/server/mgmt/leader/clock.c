@@ -206,9 +206,6 @@ steer(struct mgmt *mgmt)
 		system_clock_set(clock, system_clock_ns(clock) - (-behind < slew ? -behind : slew));
 	} else if (c->behind_since_ns == 0 || clock->mode == SYSTEM_CLOCK_UNSET ||
 		   now - (int64_t)c->behind_since_ns >= STEP_AFTER_MS * MS) {
-		/* After a pause of the system, this may have been a step of the clocks too. */
-		if (is_unused(mgmt))
-			system_clock_step(clock, agreed);
 		forward_to(mgmt, agreed, "to the clocks of most servers");
 	}
 	system_clock_set_mode(clock, SYSTEM_CLOCK_SET);
