@@ -352,7 +352,7 @@ cont_snaps_hold(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint
 	struct snaps *s;
 
 	/* What is kept from now on must be so after a crash, too. */
-	if (!tab->snaps_known || (is_shut(tab, pool) && pool_tab_counted_on(tab->pools, pool)))
+	if (is_shut(tab, pool) && pool_tab_counted_on(tab->pools, pool))
 		return -DER_AGAIN;
 	s = snaps_get(tab, pool, cont);
 	if (s == NULL)

@@ -23,7 +23,8 @@ uint64_t cont_snaps_next(const struct cont_shard *cont, uint64_t epoch);
 /* May there be one that its store does not know yet? */
 bool cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos);
 
-/* Keep all history from `from` on, durably, for the snapshot that attempt `id` is about. */
+/* Keep all history from `from` on, durably, for the snapshot that attempt `id` is about. The
+ * engine has a lease, and so knows all snapshots. */
 int co_fn cont_snaps_hold(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t id,
 			  uint64_t from);
 /* The snapshot will be at epoch: no change comes at or below it any more. -DER_NONEXIST: there is

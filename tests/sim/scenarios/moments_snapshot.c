@@ -5,8 +5,8 @@
 #include "moments.h"
 #include "server/engine/engine_internal.h"
 
-/* An object without copies on this rank. Of the four, only the last has no replica of the management
- * service. */
+/* An object without copies on this rank. Of the four, only the last has no replica of the
+ * management service. */
 static struct obj *
 lone_open(uint64_t seed, uint32_t rank, uint32_t *ret_node)
 {
