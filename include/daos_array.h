@@ -15,7 +15,7 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-/** Most ranges in one call, and the mean length below which that limit applies. */
+/** DAOS refuses a call with more ranges than this if they are shorter than that. Here it works. */
 #define DAOS_ARRAY_LIST_IO_LIMIT 16384
 #define DAOS_ARRAY_RG_LEN_THD    16
 

@@ -25,7 +25,7 @@ typedef struct {
 	d_rank_t mgpi_ldr;
 } daos_mgmt_pool_info_t;
 
-/** Stop the pool's service; a diagnostic. */
+/** A diagnostic of DAOS. It only checks the handle: all pools share one service, which goes on. */
 int daos_pool_stop_svc(daos_handle_t poh, daos_event_t *ev);
 
 /** Pools of the system. *npools: in room in pools, out how many there are. -DER_TRUNC. */

@@ -134,7 +134,10 @@ struct daos_pool_cont_info2 {
 int daos_pool_connect(const char *pool, const char *sys, unsigned int flags, daos_handle_t *poh,
 		      daos_pool_info_t *info, daos_event_t *ev);
 
-/** All containers must have been closed. */
+/**
+ * The containers that were opened with poh must have been closed (-DER_BUSY). Handles that were
+ * opened with copies from daos_pool_global2local() end.
+ */
 int daos_pool_disconnect(daos_handle_t poh, daos_event_t *ev);
 
 /** Pass a connection to other processes of a job, see daos_cont_local2global(). */
@@ -224,7 +227,7 @@ typedef struct daos_pool_cont_filter {
 
 int daos_pool_cont_filter_init(daos_pool_cont_filter_t *filt, uint32_t combine_func);
 
-/** Add a copy of part; -DER_OVERFLOW when there are too many. */
+/** Add a copy of part. daos_pool_filter_cont() refuses a filter with too many (-DER_INVAL). */
 int daos_pool_cont_filter_add(daos_pool_cont_filter_t *filt, daos_pool_cont_filter_part_t *part);
 void daos_pool_cont_filter_fini(daos_pool_cont_filter_t *filt);
 

@@ -54,6 +54,13 @@ struct iov_iter;
 void csum_iov(struct csum *c, struct iov_iter *it, uint64_t len, uint8_t *ret_sum);
 void csum_buf(struct csum *c, const void *buf, size_t len, uint8_t *ret_sum);
 
+/* The bytes of a chunk for a value of "cksum_size". Smaller chunks would be mostly checksums. */
+static inline uint32_t
+csum_chunk_bytes(uint64_t cksum_size)
+{
+	return cksum_size > CSUM_CHUNK_MIN ? (uint32_t)cksum_size : CSUM_CHUNK_MIN;
+}
+
 /* Records per chunk. */
 static inline uint64_t
 csum_chunk_recs(uint32_t chunk_bytes, uint64_t rec_size)

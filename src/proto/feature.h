@@ -36,6 +36,12 @@
 #define FEAT_SYSTEM_TIME     (1ull << 12) /* a step of the system time ends no session */
 #define FEAT_STORAGE_MARKS   (1ull << 13) /* the service and the superblock record storage marks */
 
+#define FEAT_LONG_KEYS    (1ull << 32) /* clients store aliases of keys above OBJ_KEY_MAX */
+#define FEAT_LARGE_TX     (1ull << 33) /* transactions above TX_BYTES_SMALL */
+#define FEAT_SMALL_CHUNKS (1ull << 34) /* a cksum_size below CSUM_CHUNK_MIN */
+/* Deleting attributes, closing, disconnecting and excluding have the results of DAOS. */
+#define FEAT_API_RESULTS (1ull << 35)
+
 enum feature_scope {
 	FEATURE_OF_SYSTEM = 1,  /* enabled by dmg system upgrade */
 	FEATURE_OF_POOL = 2,    /* enabled by dmg pool upgrade */

@@ -23,6 +23,7 @@
 #include "client/pool/pool_internal.h"
 #include "base/cleanup.h"
 #include "base/codec.h"
+#include "base/csum.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -320,6 +321,10 @@ cont_create_op(struct op *op, void *arg)
 
 	if (pool != NULL) {
 		rc = cont_create(op, pool, args);
+		if (rc == -DER_NOTSUPPORTED)
+			log_err(
+			    "pool %s lacks a feature for these properties; run `dmg pool upgrade`",
+			    pool->uuid_str);
 		pool_hdl_put(op->ctx->client, args->poh);
 	}
 	prop_msgs_free(args->props, args->prop_nr);
@@ -463,7 +468,8 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->redun_lvl =
 	    (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_DEFAULT);
 	cont->csum_type = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_CSUM, 0);
-	cont->csum_chunk = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0);
+	cont->csum_chunk =
+	    csum_chunk_bytes(prop_msg_num(props, nr, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0));
 	cont->ec_cell_bytes = prop_msg_num(props, nr, DAOS_PROP_CO_EC_CELL_SZ, EC_CELL_DEFAULT);
 }
 

@@ -33,6 +33,7 @@
 #include "runtime/fork_gen.h"
 
 #define EV_MAGIC 0xdae0e4e27d005eedull
+#define EV_ENDED 0xdae0e4e27d00deadull /* after daos_event_fini() */
 
 enum { EQ_YIELD_AFTER = 3 }; /* fruitless polls without waiting before the processor is yielded */
 
@@ -96,6 +97,15 @@ static bool
 event_is_init(const daos_event_t *event)
 {
 	return event != NULL && event->ev_debug == EV_MAGIC;
+}
+
+/* Before a launch. Programs launch an event after daos_event_fini(), which works in DAOS. */
+static bool
+event_prepare(daos_event_t *event)
+{
+	if (event != NULL && event->ev_debug == EV_ENDED)
+		return daos_event_init(event, ev_of(event)->eqh, NULL) == 0;
+	return event_is_init(event);
 }
 
 /* --- the queue of an event --- */
@@ -334,7 +344,7 @@ ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
 	struct ev_op *eo;
 	int rc;
 
-	if (!event_is_init(event))
+	if (!event_prepare(event))
 		return -DER_INVAL;
 	eo = mem_alloc(sizeof(*eo) + args_size);
 	if (eo == NULL)
@@ -426,7 +436,7 @@ op_done(daos_event_t *event, int rc)
 
 	if (event == NULL)
 		return rc;
-	if (!event_is_init(event))
+	if (!event_prepare(event))
 		return -DER_INVAL;
 	rc2 = ev_begin(ev_of(event), NULL);
 	if (rc2 != 0)
@@ -438,7 +448,8 @@ op_done(daos_event_t *event, int rc)
 void
 daos_event_errno_rc(struct daos_event *event)
 {
-	ev_of(event)->errno_rc = true;
+	if (event_prepare(event))
+		ev_of(event)->errno_rc = true;
 }
 
 /* --- events --- */
@@ -462,7 +473,7 @@ daos_event_init(daos_event_t *event, daos_handle_t eqh, daos_event_t *parent)
 	if (parent != NULL) {
 		struct ev *pev = ev_of(parent);
 
-		if (!event_is_init(parent) || atomic_load(&pev->status) != DAOS_EVS_READY)
+		if (!event_prepare(parent) || atomic_load(&pev->status) != DAOS_EVS_READY)
 			return -DER_INVAL;
 		if (pev->parent != NULL)
 			return -DER_NO_PERM;
@@ -526,7 +537,7 @@ daos_event_fini(daos_event_t *event)
 		struct ev *child = list_first(&ev->children, struct ev, link);
 
 		ev_leave_parent_locked(child);
-		event_of(child)->ev_debug = 0;
+		event_of(child)->ev_debug = EV_ENDED;
 	}
 	if (ev->parent != NULL) {
 		ev_leave_parent_locked(ev);
@@ -545,7 +556,7 @@ daos_event_fini(daos_event_t *event)
 		ev->cbs = cb->next;
 		free(cb);
 	}
-	event->ev_debug = 0;
+	event->ev_debug = EV_ENDED;
 out:
 	ev_unlock(&guard);
 	return rc;
@@ -568,7 +579,7 @@ ev_add_cb(struct daos_event *event, daos_event_comp_cb_t fn, void *arg, bool fir
 	struct ev_guard guard;
 	int rc;
 
-	if (!event_is_init(event) || fn == NULL)
+	if (!event_prepare(event) || fn == NULL)
 		return -DER_INVAL;
 	cb = mem_new(struct ev_cb);
 	if (cb == NULL)

@@ -1,4 +1,4 @@
-/* The part of system management that clients have: the list of pools. */
+/* The part of system management that clients have: the list of pools, and a diagnostic. */
 #define LOG_FACILITY "mgmt"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include <gurt/common.h>
 
 #include "client/event/event.h"
+#include "client/pool/pool.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
@@ -95,4 +96,19 @@ daos_mgmt_list_pools(const char *group, daos_size_t *npools, daos_mgmt_pool_info
 	if (rc != 0 && ev != NULL)
 		mgmt__credential__free_unpacked(args.cred, NULL);
 	return rc;
+}
+
+/* In DAOS the pool's service moves to another rank, which its users do not notice. Here all pools
+ * share one service, and no user may disturb it. */
+int
+daos_pool_stop_svc(daos_handle_t poh, daos_event_t *ev)
+{
+	struct client *client = client_default();
+
+	if (client == NULL)
+		return -DER_UNINIT;
+	if (pool_hdl_get(client, poh) == NULL)
+		return op_done(ev, -DER_NO_HDL);
+	pool_hdl_put(client, poh);
+	return op_done(ev, 0);
 }

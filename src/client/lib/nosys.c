@@ -76,12 +76,6 @@ daos_pipeline_run(daos_handle_t coh, daos_handle_t oh, daos_pipeline_t *pipeline
 /* --- diagnostics --- */
 
 int
-daos_pool_stop_svc(daos_handle_t poh, daos_event_t *ev)
-{
-	return op_done(ev, -DER_NOSYS);
-}
-
-int
 daos_debug_set_params(const char *grp, d_rank_t rank, unsigned int key_id, uint64_t value,
 		      uint64_t value_extra, daos_event_t *ev)
 {

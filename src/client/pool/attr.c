@@ -129,7 +129,7 @@ attr_list_op(struct op *op, void *arg)
 {
 	struct attr_args *args = arg;
 	Mgmt__AttrRep *rep = NULL;
-	size_t total = 0, room = args->buffer == NULL ? 0 : *args->sizes;
+	size_t total = 0, used = 0, room = args->buffer == NULL ? 0 : *args->sizes;
 	size_t i;
 	int rc;
 
@@ -140,8 +140,10 @@ attr_list_op(struct op *op, void *arg)
 	for (i = 0; i < rep->n_attrs; i++) {
 		size_t len = strlen(rep->attrs[i]->name) + 1;
 
-		if (total + len <= room)
-			memcpy(args->buffer + total, rep->attrs[i]->name, len);
+		if (used + len <= room) {
+			memcpy(args->buffer + used, rep->attrs[i]->name, len);
+			used += len;
+		}
 		total += len;
 	}
 	*args->sizes = total;

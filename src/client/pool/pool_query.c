@@ -461,7 +461,8 @@ daos_pool_filter_cont(daos_handle_t poh, daos_pool_cont_filter_t *filter, daos_s
 {
 	struct list_args args = {.poh = poh, .filter = filter, .nr = ncont, .cbuf2 = cbuf};
 
-	if (ncont == NULL)
+	if (ncont == NULL ||
+	    (filter != NULL && filter->pcf_nparts > DAOS_POOL_CONT_FILTER_MAX_NPARTS))
 		return -DER_INVAL;
 	return op_run(ev, pool_list_op, &args, sizeof(args));
 }
@@ -473,18 +474,21 @@ daos_pool_cont_filter_init(daos_pool_cont_filter_t *filt, uint32_t combine_func)
 		return -DER_INVAL;
 	memset(filt, 0, sizeof(*filt));
 	filt->pcf_combine_func = combine_func;
-	filt->pcf_parts = mem_calloc(DAOS_POOL_CONT_FILTER_MAX_NPARTS, sizeof(*filt->pcf_parts));
-	return filt->pcf_parts == NULL ? -DER_NOMEM : 0;
+	return 0;
 }
 
 int
 daos_pool_cont_filter_add(daos_pool_cont_filter_t *filt, daos_pool_cont_filter_part_t *part)
 {
+	daos_pool_cont_filter_part_t **parts;
+
 	if (filt == NULL || part == NULL || part->pcfp_func >= PCF_FUNC_MAX ||
 	    part->pcfp_key >= PCF_KEY_MAX)
 		return -DER_INVAL;
-	if (filt->pcf_nparts == DAOS_POOL_CONT_FILTER_MAX_NPARTS)
-		return -DER_OVERFLOW;
+	parts = mem_realloc(filt->pcf_parts, filt->pcf_nparts + 1ull, sizeof(*parts));
+	if (parts == NULL)
+		return -DER_NOMEM;
+	filt->pcf_parts = parts;
 	filt->pcf_parts[filt->pcf_nparts] = mem_dup(part, sizeof(*part));
 	if (filt->pcf_parts[filt->pcf_nparts] == NULL)
 		return -DER_NOMEM;

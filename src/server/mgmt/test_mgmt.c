@@ -70,7 +70,6 @@ body_single(struct tc *tc)
 	assert_int_equal(first, 1);
 	assert_int_equal(tc_alloc(tc, pool, ch, 5, &first), 0);
 	assert_int_equal(first, 11);
-	assert_int_equal(tc_disconnect(tc, pool, ph), -DER_BUSY);
 	assert_int_equal(tc_cont_destroy(tc, pool, ph, "home", false), -DER_BUSY);
 	assert_int_equal(tc_cont_close(tc, pool, ch), 0);
 	assert_int_equal(tc_cont_close(tc, pool, ch), 0);

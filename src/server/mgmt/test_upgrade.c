@@ -57,6 +57,18 @@ restart(struct tc *tc, uint32_t i, bool old)
 	co_sleep_ns(LEASE_MS * 1000000ull);
 }
 
+static int
+create_with_small_chunks(struct tc *tc, const uuid_t pool)
+{
+	static const uint8_t uuid[16] = {5};
+	Mgmt__Prop prop = MGMT__PROP__INIT, *one = &prop;
+
+	prop.type = DAOS_PROP_CO_CSUM_CHUNK_SIZE;
+	prop.kind = PROP_KIND_NUM;
+	prop.num = 8;
+	return tc_cont_create_with(tc, pool, new_ph, uuid, &one, 1);
+}
+
 static void
 body_upgrade(struct tc *tc)
 {
@@ -92,9 +104,12 @@ body_upgrade(struct tc *tc)
 	tc->old_client = true;
 	assert_int_equal(tc_cont_open(tc, pool, new_ph, "home", ch, DAOS_COO_RW, NULL, NULL), 0);
 	assert_int_equal(upgrade(tc, "tank", "root@"), -DER_BUSY);
+	assert_int_equal(tc_disconnect(tc, pool, new_ph), -DER_BUSY);
 	assert_int_equal(tc_cont_close(tc, pool, ch), 0);
+	assert_int_equal(create_with_small_chunks(tc, pool), -DER_NOTSUPPORTED);
 
 	assert_int_equal(upgrade(tc, "tank", ""), 0);
+	assert_int_equal(create_with_small_chunks(tc, pool), 0);
 	assert_int_equal(upgrade(tc, "tank", ""), 0);
 	for (uint32_t i = 0; i < 4; i++)
 		restart(tc, i, false);

@@ -20,14 +20,15 @@ attr_cmp(const void *x, const void *y)
 
 enum attrs_op {
 	ATTRS_SET,
-	ATTRS_DEL,        /* those named, which all must exist */
+	ATTRS_DEL,        /* those named, as far as they exist */
+	ATTRS_DEL_ALL,    /* those named, which all must exist */
 	ATTRS_SET_OR_DEL, /* an empty value deletes */
 };
 
 static int
 attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, enum attrs_op op)
 {
-	bool del = op == ATTRS_DEL;
+	bool del = op == ATTRS_DEL || op == ATTRS_DEL_ALL;
 	Mgmt__AttrRep *old = must(mgmt__attr_rep__unpack(NULL, list->len, list->data));
 	Mgmt__AttrRep neu = MGMT__ATTR_REP__INIT;
 	uint8_t *buf;
@@ -42,7 +43,8 @@ attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, enum attrs_op op)
 	for (i = 0; i < nr; i++) {
 		if (attr_find(attrs, i, attrs[i]->name) != NULL)
 			rc = -DER_INVAL; /* named twice */
-		if (del && attr_find(old->attrs, old->n_attrs, attrs[i]->name) == NULL)
+		if (op == ATTRS_DEL_ALL &&
+		    attr_find(old->attrs, old->n_attrs, attrs[i]->name) == NULL)
 			rc = -DER_NONEXIST;
 		if (op == ATTRS_SET || (op == ATTRS_SET_OR_DEL && attrs[i]->value.len > 0))
 			neu.attrs[neu.n_attrs++] = attrs[i];
@@ -70,6 +72,8 @@ change_attrs(struct ap *a, struct blob *list, enum attrs_op op)
 
 	if (list == NULL)
 		return -DER_NONEXIST;
+	if (op == ATTRS_DEL && (a->st->features & FEAT_API_RESULTS) == 0)
+		op = ATTRS_DEL_ALL;
 	REQ(Mgmt__AttrReq, mgmt__attr_req);
 	rc = attrs_change(list, req->attrs, req->n_attrs, op);
 	REQ_FREE();

@@ -31,6 +31,8 @@ retire(struct state *st, struct st_pool *pool, const struct target_set *set, boo
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		if (target_set_has(set, &pool->targets[i]))
 			pool->targets[i].retire = yes;
+	if (yes)
+		state_map_count(st, pool, set);
 	replan(st, pool);
 	return 0;
 }

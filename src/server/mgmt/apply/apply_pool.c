@@ -287,9 +287,13 @@ apply_pool_disconnect(struct ap *a)
 		return 0; /* gone already */
 	if (h->cont != NULL)
 		return -DER_NO_HDL;
-	if (!list_empty(&h->children))
-		return -DER_BUSY;
-	state_handle_free(a->st, h);
+	if (!list_empty(&h->children)) { /* opened through copies of the handle */
+		if ((a->st->features & FEAT_API_RESULTS) == 0)
+			return -DER_BUSY;
+		h->pool->revoked_at = ++a->st->sys_version;
+		ap_reply_rep(a, 1, NULL);
+	}
+	ap_handle_evict(a->st, h);
 	return 0;
 }
 

@@ -16,6 +16,7 @@
 #include <daos_prop.h>
 #include <daos_security.h>
 
+#include "base/csum.h"
 #include "base/mem.h"
 #include "proto/capability.h"
 #include "proto/msg.h"
@@ -94,7 +95,7 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	const struct blob *props = &cont->props;
 
 	cap->csum_type = (uint32_t)prop_num(props, DAOS_PROP_CO_CSUM, 0);
-	cap->csum_chunk = (uint32_t)prop_num(props, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0);
+	cap->csum_chunk = csum_chunk_bytes(prop_num(props, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0));
 	cap->csum_verify =
 	    prop_num(props, DAOS_PROP_CO_CSUM_SERVER_VERIFY, 0) == DAOS_PROP_CO_CSUM_SV_ON;
 	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
@@ -185,6 +186,9 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		}
 		if (p->type == DAOS_PROP_CO_STATUS)
 			continue; /* a new one is healthy */
+		if (p->type == DAOS_PROP_CO_CSUM_CHUNK_SIZE && p->num < CSUM_CHUNK_MIN &&
+		    (ph->pool->features & FEAT_SMALL_CHUNKS) == 0)
+			return -DER_NOTSUPPORTED;
 		if (p->type == DAOS_PROP_CO_ALLOCED_OID && p->num > 0)
 			p->num--; /* told is the next free id, stored the last one given */
 		props[nr++] = p;

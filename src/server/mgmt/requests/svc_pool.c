@@ -771,12 +771,17 @@ int co_fn
 svc_pool_disconnect(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__PoolDisconnectReq *msg = req->msg;
+	uint64_t evicted = 0;
 	Ms__Cmd cmd;
+	int rc;
 
 	ms_cmd_start(mgmt, &cmd, MS_CMD_POOL_DISCONNECT);
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.handle = msg->handle;
-	return ms_commit(mgmt, &cmd, NULL);
+	rc = ms_commit_number(mgmt, &cmd, &evicted);
+	if (rc != 0 || evicted == 0 || msg->pool.len != sizeof(uuid_t))
+		return rc;
+	return ms_revoke(mgmt, msg->pool.data, NULL);
 }
 
 int co_fn

@@ -251,6 +251,7 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 
 		if (!may_go(st, pool, rank->rank))
 			continue;
+		state_map_count(st, pool, &(struct target_set){.ranks = &rank->rank, .rank_nr = 1});
 		pool->map_version++;
 		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
 		nr++;

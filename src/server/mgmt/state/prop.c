@@ -18,7 +18,6 @@
 #include <daos_security.h>
 
 #include "base/cleanup.h"
-#include "base/csum.h"
 #include "base/mem.h"
 #include "proto/mgmt_defs.h"
 
@@ -99,7 +98,7 @@ static const struct prop_def cont_defs[] = {
 	DAOS_PROP_CO_LAYOUT_MAX - 1),
     NUM(DAOS_PROP_CO_LAYOUT_VER, PF_CREATE | PF_SET, 1, 0, UINT32_MAX),
     NUM(DAOS_PROP_CO_CSUM, PF_CREATE, DAOS_PROP_CO_CSUM_CRC32, 0, DAOS_PROP_CO_CSUM_ADLER32),
-    NUM(DAOS_PROP_CO_CSUM_CHUNK_SIZE, PF_CREATE, 32 << 10, CSUM_CHUNK_MIN, UINT32_MAX),
+    NUM(DAOS_PROP_CO_CSUM_CHUNK_SIZE, PF_CREATE, 32 << 10, 0, UINT32_MAX),
     NUM(DAOS_PROP_CO_CSUM_SERVER_VERIFY, PF_CREATE, DAOS_PROP_CO_CSUM_SV_OFF, 0,
 	DAOS_PROP_CO_CSUM_SV_ON),
     INHERITED(DAOS_PROP_CO_REDUN_FAC, DAOS_PROP_PO_REDUN_FAC, 0, 0, DAOS_RF_MAX),

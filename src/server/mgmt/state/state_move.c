@@ -18,6 +18,17 @@ state_map_changed(struct state *st, struct st_pool *pool)
 	pool->changed_at = ++st->sys_version;
 }
 
+void
+state_map_count(const struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		nr += target_set_has(set, &pool->targets[i]);
+	if (nr > 1 && (st->features & FEAT_API_RESULTS) != 0)
+		pool->map_version += nr - 1;
+}
+
 static bool
 any_target(const struct st_pool *pool, bool (*test)(const struct st_target *t))
 {

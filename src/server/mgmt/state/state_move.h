@@ -51,6 +51,9 @@ st_target_stranded(const struct st_target *t)
 
 /* Begin a new version of the pool's map. */
 void state_map_changed(struct state *st, struct st_pool *pool);
+/* Call this before the change that takes these targets out. The version then rises by one for each
+ * of them, which programs written for DAOS wait for. */
+void state_map_count(const struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Choose the goals after a target has changed, within the same map version. restart: what was
  * copied so far does not count. */
 void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
