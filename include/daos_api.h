@@ -6,7 +6,7 @@
  * operations again.
  *
  * A transaction takes at most 4096 changes and, unless it only reads, 16384 different reads
- * (-DER_OVERFLOW), and 8 MiB of keys, data and checksums (-DER_REC2BIG). What goes into the
+ * (-DER_OVERFLOW), and 64 MiB of keys, data and checksums (-DER_REC2BIG). What goes into the
  * metadata tier of one target, about 1 MiB at most, the commit finds out (-DER_REC2BIG): values
  * below the pool's data_thresh, and for each change some hundred bytes, for one of an erasure-coded
  * array 750.
@@ -45,7 +45,10 @@ int daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_even
  */
 int daos_tx_commit(daos_handle_t th, daos_event_t *ev);
 
-/** A read-only view of the container at a snapshot's epoch. */
+/**
+ * A read-only view of the container at the epoch of a snapshot, or of a transaction that committed
+ * in the last 10 s. An epoch that has not come yet shows the latest state.
+ */
 int daos_tx_open_snap(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *th, daos_event_t *ev);
 int daos_tx_abort(daos_handle_t th, daos_event_t *ev);
 int daos_tx_close(daos_handle_t th, daos_event_t *ev);

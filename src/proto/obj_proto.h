@@ -95,7 +95,8 @@ struct obj_head {
 	uint64_t epoch; /* fetch, list, query: read at, UINT64_MAX latest; updates: 0 (the engine
 			   chooses) */
 	uint64_t flags; /* DAOS_COND_* */
-	bool view;      /* a read: more will come at this epoch, whatever is written meanwhile */
+	bool view; /* a read or a commit: reads may come at its epoch, whatever is written meanwhile
+		    */
 	struct obj_seen seen;
 	uint64_t client[2]; /* operation identity, 0 when not recorded */
 	uint64_t seq;

@@ -16,5 +16,24 @@ void idiom_query_finds_nothing(void **state);
 void idiom_empty_extents(void **state);
 void idiom_long_vectors(void **state);
 void idiom_many_ranges(void **state);
+/* results.c */
+void result_hole_at_end(void **state);
+void result_no_buffers(void **state);
+void result_small_chunks(void **state);
+void result_attributes(void **state);
+void result_recent_epochs(void **state);
+void result_large_transaction(void **state);
+void result_largest_transactions(void **state);
+void result_disconnect_beside_copy(void **state);
+void result_event_after_fini(void **state);
+void result_long_filter(void **state);
+void result_close_time(void **state);
+void result_stop_service(void **state);
+/* long_keys.c */
+void long_keys_everywhere(void **state);
+void long_keys_in_the_past(void **state);
+void long_keys_of_values(void **state);
+/* The keys can be listed after lose_rank() has stopped an engine. */
+void long_keys_survive(void (*lose_rank)(void));
 
 #endif

@@ -1,5 +1,5 @@
 if is_variable('cluster_dep')
-  test_api = executable('test_api', 'test_api.c', 'idioms.c', 'vectors.c',
+  test_api = executable('test_api', 'test_api.c', 'idioms.c', 'long_keys.c', 'results.c', 'vectors.c',
     link_with: client_scenes_lib,
     dependencies: [cluster_dep, cmocka_dep])
   foreach seed : ['1', '2', '3']
@@ -15,7 +15,7 @@ if is_variable('cluster_dep')
 endif
 
 if is_variable('cluster_dep') and is_variable('dfs_sources')
-  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', objects: dfs_objects,
+  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', objects: libdfs.extract_all_objects(recursive: false),
     dependencies: [cluster_dep, cmocka_dep])
   foreach seed : ['1', '2']
     test('api_dfs_' + seed, test_api_dfs, args: seed, suite: seed == '1' ? 'api' : ['api', 'full'], timeout: 120)

@@ -310,6 +310,28 @@ test_kill_under_load(void **state)
 	assert_int_equal(daos_obj_close(oh, NULL), 0);
 }
 
+/* Programs wait until the map's version has risen by the number of targets that went. */
+static void
+lose_rank(void)
+{
+	daos_pool_info_t before = {0}, now = {0};
+
+	assert_int_equal(daos_pool_query(scene.poh, NULL, &before, NULL, NULL), 0);
+	cluster_kill(&cluster, ENGINE_NR - 1);
+	for (int s = 0; s < 60 && now.pi_ndisabled == 0; s++) {
+		cluster_sleep_ms(&cluster, 1000);
+		assert_int_equal(daos_pool_query(scene.poh, NULL, &now, NULL, NULL), 0);
+	}
+	assert_int_equal(now.pi_ndisabled, TARGET_NR);
+	assert_true(now.pi_map_ver >= before.pi_map_ver + TARGET_NR);
+}
+
+static void
+test_rank_down(void **state)
+{
+	long_keys_survive(lose_rank);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -323,15 +345,31 @@ main(int argc, char **argv)
 	    cmocka_unit_test(idiom_size_guessed_large),  cmocka_unit_test(idiom_chosen_uuid),
 	    cmocka_unit_test(idiom_query_finds_nothing), cmocka_unit_test(idiom_empty_extents),
 	};
+	const struct CMUnitTest results[] = {
+	    cmocka_unit_test(result_hole_at_end),
+	    cmocka_unit_test(result_no_buffers),
+	    cmocka_unit_test(result_small_chunks),
+	    cmocka_unit_test(result_attributes),
+	    cmocka_unit_test(result_recent_epochs),
+	    cmocka_unit_test(result_large_transaction),
+	    cmocka_unit_test(result_disconnect_beside_copy),
+	    cmocka_unit_test(result_event_after_fini),
+	    cmocka_unit_test(result_long_filter),
+	    cmocka_unit_test(result_close_time),
+	    cmocka_unit_test(result_stop_service),
+	    cmocka_unit_test(long_keys_everywhere),
+	    cmocka_unit_test(long_keys_in_the_past),
+	    cmocka_unit_test(long_keys_of_values),
+	};
 	const struct CMUnitTest vectors[] = {
+	    cmocka_unit_test(result_largest_transactions),
 	    cmocka_unit_test(idiom_long_vectors),
 	    cmocka_unit_test(idiom_many_ranges),
 	};
 	const struct CMUnitTest faults[] = {
-	    cmocka_unit_test(test_kill_each),
-	    cmocka_unit_test(test_lossy),
-	    cmocka_unit_test(test_seen),
-	    cmocka_unit_test(test_kill_under_load),
+	    cmocka_unit_test(test_kill_each), cmocka_unit_test(test_lossy),
+	    cmocka_unit_test(test_seen),      cmocka_unit_test(test_kill_under_load),
+	    cmocka_unit_test(test_rank_down),
 	};
 	int rc;
 
@@ -341,6 +379,8 @@ main(int argc, char **argv)
 	rc = cmocka_run_group_tests(scenes, start, stop);
 	if (rc == 0)
 		rc = cmocka_run_group_tests(idioms, start, stop);
+	if (rc == 0)
+		rc = cmocka_run_group_tests(results, start, stop);
 	if (rc == 0 && seed == 2) /* the full tier */
 		rc = cmocka_run_group_tests(vectors, start, stop);
 	if (rc == 0 && seed != 0)

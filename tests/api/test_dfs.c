@@ -345,6 +345,58 @@ test_snapshot(void **state)
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }
 
+/* A file that has its own object is relinked after its entry is lost. A small one was in the entry.
+ */
+static void
+test_relink(void **state)
+{
+	static char data[40000];
+	static const size_t sizes[] = {100, sizeof(data)};
+	char names[][2] = {"s", "l"};
+	daos_anchor_t anchor = {0};
+	daos_handle_t coh, oh;
+	struct dirent ents[2];
+	struct stat stats[2];
+	daos_obj_id_t root;
+	uint32_t nr = 2;
+	dfs_obj_t *obj;
+	dfs_t *dfs;
+
+	assert_int_equal(dfs_cont_create_with_label(poh, "relink", NULL, NULL, &coh, &dfs), 0);
+	assert_int_equal(dfs_lookup(dfs, "/", O_RDONLY, &obj, NULL, NULL), 0);
+	assert_int_equal(dfs_obj2id(obj, &root), 0);
+	assert_int_equal(dfs_release(obj), 0);
+	assert_int_equal(daos_obj_open(coh, root, DAOS_OO_RW, &oh, NULL), 0);
+	for (int i = 0; i < 2; i++) {
+		d_iov_t iov, dkey;
+		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+		d_iov_set(&iov, data, sizes[i]);
+		d_iov_set(&dkey, names[i], 1);
+		assert_int_equal(dfs_open(dfs, NULL, names[i], S_IFREG | 0600, O_RDWR | O_CREAT, 0,
+					  0, NULL, &obj),
+				 0);
+		assert_int_equal(dfs_write(dfs, obj, &sgl, 0, NULL), 0);
+		assert_int_equal(dfs_release(obj), 0);
+		assert_int_equal(
+		    daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL), 0);
+	}
+	assert_int_equal(daos_obj_close(oh, NULL), 0);
+	assert_int_equal(dfs_umount(dfs), 0);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
+
+	assert_int_equal(dfs_cont_check(poh, "relink", DFS_CHECK_RELINK, "found"), 0);
+	assert_int_equal(daos_cont_open(poh, "relink", DAOS_COO_RO, &coh, NULL, NULL), 0);
+	assert_int_equal(dfs_mount(poh, coh, O_RDONLY, &dfs), 0);
+	assert_int_equal(dfs_lookup(dfs, "/lost+found/found", O_RDONLY, &obj, NULL, NULL), 0);
+	assert_int_equal(dfs_readdirplus(dfs, obj, &anchor, &nr, ents, stats), 0);
+	assert_int_equal(nr, 1);
+	assert_int_equal(stats[0].st_size, sizeof(data));
+	assert_int_equal(dfs_release(obj), 0);
+	assert_int_equal(dfs_umount(dfs), 0);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -352,6 +404,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_power),         cmocka_unit_test(test_snapshot),
 	    cmocka_unit_test(test_lossy),         cmocka_unit_test(test_hints),
 	    cmocka_unit_test(test_destroy_event), cmocka_unit_test(test_size_in_callback),
+	    cmocka_unit_test(test_relink),
 	};
 
 	if (argc > 1)

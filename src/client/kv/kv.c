@@ -10,6 +10,8 @@
 
 #include "client/event/event.h"
 #include "client/object/obj.h"
+#include "client/object/obj_alias.h"
+#include "base/cleanup.h"
 #include "base/err.h"
 
 static char kv_akey[] = "0";
@@ -76,20 +78,25 @@ struct kv_args {
 	void *buf;
 };
 
-static int
-kv_key(const struct obj *obj, const struct kv_args *args, daos_key_t *ret_dkey)
+static int co_fn
+kv_key(struct aliases *aliases, const struct kv_args *args, daos_key_t *ret_dkey)
 {
+	daos_key_t key, *dkey = &key;
 	size_t len;
+	int rc;
 
 	if (args->key == NULL)
 		return -DER_INVAL;
-	len = daos_is_dkey_uint64(obj->oid) ? sizeof(uint64_t) : strlen(args->key);
+	len = daos_is_dkey_uint64(aliases->obj->oid) ? sizeof(uint64_t) : strlen(args->key);
 	if (len == 0)
 		return -DER_INVAL;
-	if (len > OBJ_KEY_MAX)
+	if (len > KEY_LONG_MAX)
 		return -DER_KEY2BIG;
-	d_iov_set(ret_dkey, (void *)args->key, len);
-	return 0;
+	d_iov_set(&key, (void *)args->key, len);
+	rc = alias_dkeys(aliases, &dkey, 1);
+	if (rc == 0)
+		*ret_dkey = *dkey;
+	return rc;
 }
 
 static void
@@ -127,6 +134,8 @@ kv_put_empty(struct op *op, struct obj *obj, uint64_t flags, daos_key_t *dkey)
 static int co_fn
 kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 {
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj, .store = true};
 	struct iovec iov = {.iov_base = args->buf, .iov_len = args->size};
 	uint64_t size = args->size;
 	daos_key_t dkey;
@@ -142,7 +151,7 @@ kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 
 	rc = obj_check_writable(obj);
 	if (rc == 0)
-		rc = kv_key(obj, args, &dkey);
+		rc = kv_key(&aliases, args, &dkey);
 	if (rc != 0)
 		return rc;
 	if (size == 0)
@@ -154,6 +163,8 @@ kv_put_run(struct op *op, struct obj *obj, const struct kv_args *args)
 static int co_fn
 kv_get_run(struct op *op, struct obj *obj, const struct kv_args *args)
 {
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	uint64_t given = args->buf == NULL ? 0 : *args->ret_size;
 	uint64_t room = given < OBJ_IO_BYTES_MAX ? given : OBJ_IO_BYTES_MAX; /* no value has more */
 	struct iovec iov = {.iov_base = args->buf, .iov_len = room};
@@ -169,7 +180,7 @@ kv_get_run(struct op *op, struct obj *obj, const struct kv_args *args)
 			    .size_only = room == 0};
 	int rc;
 
-	rc = kv_key(obj, args, &dkey);
+	rc = kv_key(&aliases, args, &dkey);
 	if (rc != 0)
 		return rc;
 	kv_iod(&iod, DAOS_REC_ANY);
@@ -182,12 +193,14 @@ kv_get_run(struct op *op, struct obj *obj, const struct kv_args *args)
 static int co_fn
 kv_remove_run(struct op *op, struct obj *obj, const struct kv_args *args)
 {
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	daos_key_t dkey;
 	int rc;
 
 	rc = obj_check_writable(obj);
 	if (rc == 0 && args->key != NULL)
-		rc = kv_key(obj, args, &dkey);
+		rc = kv_key(&aliases, args, &dkey);
 	if (rc != 0)
 		return rc;
 	return obj_punch(op, obj, args->flags, args->key == NULL ? NULL : &dkey, 0, NULL);
@@ -294,7 +307,8 @@ kv_list_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	rc = tx_join(op, obj->cont, args->th, false);
 	if (rc == 0)
-		rc = obj_list_keys(op, obj, NULL, args->nr, args->kds, args->sgl, args->anchor);
+		rc =
+		    obj_list_full_keys(op, obj, NULL, args->nr, args->kds, args->sgl, args->anchor);
 	handle_put(client_handles(op->ctx->client), args->oh);
 	return rc;
 }

@@ -45,6 +45,9 @@ uint64_t dc_random(void);
 /* From now on the process waits for absent servers until they are back. */
 void dc_wait_without_limit(void);
 
+/* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
+#define DC_TF_NO_HISTORY (1ull << 62)
+
 /* The users of an array object (server/object/obj_users.c). */
 struct dc_use {
 	bool others;  /* other users exist */

@@ -14,6 +14,7 @@
 #include "client/common/oclass.h"
 #include "client/core/locks.h"
 #include "client/event/event.h"
+#include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
 #include "client/object/obj_shards.h"
@@ -347,7 +348,7 @@ check_key(const daos_key_t *key, bool integer)
 {
 	if (key == NULL || key->iov_buf == NULL || key->iov_len == 0)
 		return -DER_INVAL;
-	if (key->iov_len > OBJ_KEY_MAX)
+	if (key->iov_len > KEY_LONG_MAX)
 		return -DER_KEY2BIG;
 	return integer && key->iov_len != sizeof(uint64_t) ? -DER_INVAL : 0;
 }

@@ -6,7 +6,8 @@
 #include "client/object/obj_layout.h"
 
 enum {
-	OBJ_PAR_MAX = 32, /* requests of one operation to different shards at a time */
+	OBJ_PAR_MAX = 32,       /* requests of one operation to different shards at a time */
+	INLINE_RECX_MAX = 1024, /* with more extents the description in a reply needs the room */
 };
 
 /*
@@ -72,7 +73,7 @@ struct obj_full {
 };
 bool co_fn obj_full_again(struct op *op, struct obj_full *full, int rc);
 
-/* What the caller of dc_obj_update_seen() saw (obj_rw.c); iod NULL: no such condition. */
+/* What the caller of dc_obj_update_seen() saw (obj_rw_call.c); iod NULL: no such condition. */
 int obj_seen_make(const struct obj *obj, const daos_iod_t *iod, const void *bytes,
 		  struct obj_seen *ret_seen);
 
@@ -87,6 +88,8 @@ int co_fn obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off);
 bool obj_group_lost(struct obj *obj, uint32_t group, bool all, uint32_t among,
 		    const struct pool_gone *gone);
 
+/* Its extents and single values together. */
+uint32_t obj_io_recx_nr(const struct obj_io *io);
 /* One update or fetch as one request (obj_rw.c). */
 int co_fn obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change);
 
@@ -156,6 +159,8 @@ void obj_groups_forget(struct obj *obj, uint64_t proof);
 
 /* An id of a class whose groups are counted (oid.c). */
 daos_obj_id_t oid_make(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo);
+/* The class of one group of replicas that survives so many failures, or as many as any does. */
+daos_oclass_id_t oid_class_bearing(uint32_t failure_nr);
 /* Group of a dkey. */
 uint32_t obj_group_of(const struct obj *obj, const daos_key_t *dkey);
 /* The member of a group that orders the changes of a dkey (NULL: of the whole group). */

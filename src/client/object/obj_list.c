@@ -21,8 +21,10 @@
 #include <string.h>
 
 #include "client/event/event.h"
+#include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/iov.h"
 #include "proto/opcodes.h"
@@ -425,6 +427,8 @@ recx_op(struct op *op, void *arg)
 {
 	struct recx_args *args = arg;
 	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
 
 	if (obj == NULL)
@@ -434,6 +438,8 @@ recx_op(struct op *op, void *arg)
 		rc = obj_check_dkey(obj, args->dkey);
 	if (rc == 0)
 		rc = obj_check_akey(obj, args->akey);
+	if (rc == 0)
+		rc = alias_pair(&aliases, &args->dkey, &args->akey);
 	if (rc == 0)
 		rc = tx_rw_of(op) != NULL ? recx_tx(op, obj, args) : recx_walk(op, obj, args);
 	if (tx_rw_of(op) != NULL)
@@ -481,6 +487,8 @@ keys_op(struct op *op, void *arg)
 {
 	struct keys_args *args = arg;
 	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
 
 	if (obj == NULL)
@@ -488,13 +496,15 @@ keys_op(struct op *op, void *arg)
 	rc = tx_join(op, obj->cont, args->th, false);
 	if (rc == 0 && args->dkey != NULL)
 		rc = obj_check_dkey(obj, args->dkey);
+	if (rc == 0)
+		rc = alias_pair(&aliases, &args->dkey, NULL);
 	if (rc == 0 && args->sink.akey != NULL)
 		rc = obj->ec.p > 0 ? -DER_NOSYS
 				   : keys_list(op, obj, NULL, args->nr, args->kds, args->sgl,
 					       args->anchor, args->sink);
 	else if (rc == 0)
-		rc = obj_list_keys(op, obj, args->dkey, args->nr, args->kds, args->sgl,
-				   args->anchor);
+		rc = obj_list_full_keys(op, obj, args->dkey, args->nr, args->kds, args->sgl,
+					args->anchor);
 	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
@@ -551,8 +561,8 @@ dc_obj_list_values(daos_handle_t oh, uint32_t *nr, daos_key_desc_t *kds, d_sg_li
 struct seek_args {
 	daos_handle_t oh;
 	daos_handle_t th;
-	const daos_key_t *dkey;
-	const daos_key_t *akey; /* NULL: of the dkey among the others */
+	daos_key_t *dkey;
+	daos_key_t *akey; /* NULL: of the dkey among the others */
 	daos_anchor_t *anchor;
 };
 
@@ -618,6 +628,8 @@ seek_op(struct op *op, void *arg)
 {
 	struct seek_args *args = arg;
 	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
 
 	if (obj == NULL)
@@ -627,6 +639,8 @@ seek_op(struct op *op, void *arg)
 		rc = obj_check_dkey(obj, args->dkey);
 	if (rc == 0 && args->akey != NULL)
 		rc = obj_check_akey(obj, args->akey);
+	if (rc == 0)
+		rc = alias_pair(&aliases, &args->dkey, &args->akey);
 	if (rc == 0)
 		rc = seek_run(op, obj, args);
 	obj_hdl_put(op->ctx->client, args->oh);

@@ -8,8 +8,10 @@
 #define LOG_FACILITY "object"
 
 #include "client/event/event.h"
+#include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "proto/opcodes.h"
 
@@ -325,11 +327,17 @@ punch_op(struct op *op, void *arg)
 {
 	struct punch_args *args = arg;
 	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
 
 	if (obj == NULL)
 		return -DER_NO_HDL;
 	rc = punch_check(op, obj, args);
+	if (rc == 0)
+		rc = alias_dkeys(&aliases, &args->dkeys, args->dkey_nr);
+	if (rc == 0)
+		rc = alias_akeys(&aliases, &args->akeys, args->akey_nr);
 	if (rc != 0)
 		;
 	else if (args->seen != NULL)

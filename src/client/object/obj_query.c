@@ -11,8 +11,10 @@
 #include <string.h>
 
 #include "client/event/event.h"
+#include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "proto/opcodes.h"
@@ -308,11 +310,15 @@ key_put_u64(daos_key_t *key, uint64_t v, bool found)
 static int co_fn
 query_run(struct op *op, struct obj *obj, const struct query_args *args)
 {
+	CLEANUP(aliases_fini)
+	struct aliases aliases = {.op = op, .obj = obj};
+	daos_key_t *dkey = args->flags & DAOS_GET_DKEY ? NULL : args->dkey;
+	daos_key_t *akey = names_akey(args->flags) ? args->akey : NULL;
 	struct obj_found found;
-	int rc;
+	int rc = alias_pair(&aliases, &dkey, &akey);
 
-	rc = obj_query(op, obj, args->flags, args->flags & DAOS_GET_DKEY ? NULL : args->dkey,
-		       names_akey(args->flags) ? args->akey : NULL, &found);
+	if (rc == 0)
+		rc = obj_query(op, obj, args->flags, dkey, akey, &found);
 	if (rc != 0)
 		return rc;
 	if (!found.found)

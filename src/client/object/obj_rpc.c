@@ -41,6 +41,7 @@ layout_putp(struct obj_layout **layout)
 /* What to do about the result of an attempt. */
 enum verdict {
 	V_FINAL,
+	V_NOW,     /* repeat at once */
 	V_AGAIN,   /* pause, repeat */
 	V_REFRESH, /* get a new map, repeat */
 	V_CAP,     /* the engine wants to see the capability */
@@ -109,6 +110,7 @@ struct attempt {
 	uint32_t skip;   /* reads: members, counted from the leader, not to be asked now */
 	bool joint;      /* reads: all with parity are away: one with data asks the others */
 	bool send_cap;
+	bool latest; /* reads: their epoch has not come yet, so the latest state is asked for */
 	uint32_t damage_nr;  /* times in a row: of a change; of reads from one member */
 	uint64_t damaged;    /* reads: a bit for each member whose copy is damaged */
 	struct cont_cap cap; /* as sent */
@@ -132,7 +134,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->oid = r->obj->oid;
 	head->shard = r->group * r->obj->shape.group_size + at->member;
 	if (!r->change)
-		head->epoch = tx_read_epoch(r->op, r->obj->cont);
+		head->epoch = at->latest ? DAOS_EPOCH_MAX : tx_read_epoch(r->op, r->obj->cont);
 	head->view = r->op->tx != NULL && r->op->tx->view;
 	head->flags = r->flags;
 	head->seen = r->seen;
@@ -180,6 +182,25 @@ reads_past(const struct obj_rpc *r)
 	return !r->change && tx_read_epoch(r->op, r->obj->cont) < OBJ_EPOCH_NOW;
 }
 
+/*
+ * An engine refuses an epoch that is far ahead of its clock. As long as that clock is below the
+ * epoch, the latest state is the state at the epoch, and reading it moves no clock. True: ask again
+ * in the other way.
+ */
+static bool
+future_switch(struct attempt *at, const struct rpc_call *call)
+{
+	const struct op *op = at->r->op;
+
+	if (op->tx == NULL || op->tx->kind != TX_SNAP || !reads_past(at->r))
+		return false;
+	if (at->latest ? call->reply_hlc < op->epoch
+		       : call->status != -DER_HLC_SYNC || call->reply_hlc >= op->epoch)
+		return false;
+	at->latest = !at->latest;
+	return true;
+}
+
 /* Send once. *ret_verdict says what the result means. */
 static int co_fn
 attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict *ret_verdict)
@@ -214,8 +235,10 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	/* A server that cannot compute what a member has: wait for the member. */
 	if (rc == -DER_NOSYS && r->lost != 0)
 		*ret_verdict = V_REFRESH;
-	if (rc == -DER_TX_RESTART && (r->op->tx != NULL || reads_past(r)))
+	if (rc == -DER_TX_RESTART && !at->latest && (r->op->tx != NULL || reads_past(r)))
 		*ret_verdict = V_FINAL; /* somebody else's to repeat, at another epoch */
+	if (future_switch(at, &call))
+		*ret_verdict = V_NOW;
 	if (*ret_verdict == V_FINAL)
 		client_service_there(r->op->ctx->client);
 	if (r->change && *ret_verdict == V_FINAL)
@@ -469,6 +492,8 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	struct obj_rpc *r = at->r;
 	int rc2;
 
+	if (verdict == V_NOW)
+		return 0;
 	if (verdict == V_DAMAGE)
 		return attempt_damaged(at);
 	at->put_off |= verdict == V_AGAIN;

@@ -29,6 +29,17 @@ oid_make(enum daos_otype_t type, daos_oclass_id_t class, uint64_t lo)
 	};
 }
 
+daos_oclass_id_t
+oid_class_bearing(uint32_t failure_nr)
+{
+	static const daos_oclass_id_t classes[] = {
+	    OC_S1, OC_RP_2G1, OC_RP_3G1, OC_RP_4G1, OC_RP_5G1, OC_RP_6G1,
+	};
+	uint32_t nr = sizeof(classes) / sizeof(classes[0]);
+
+	return classes[failure_nr < nr ? failure_nr : nr - 1];
+}
+
 /* Targets to leave out of the count, from the environment; 0 = by the rule. */
 static uint32_t
 gx_reserved(void)

@@ -14,7 +14,7 @@
  * others have what they had. Otherwise the listing waits for them, like any read.
  *
  * Markers are the values of an object of the container, one key per marked id, whose own id is made
- * of the epoch; ids of that kind are not listed.
+ * of the epoch; ids of that kind are not listed, nor are those of long keys (obj_alias.c).
  */
 #define LOG_FACILITY "object"
 
@@ -100,18 +100,6 @@ oit_put(struct client *client, daos_handle_t oh)
 	handle_put(client_handles(client), oh);
 }
 
-/* As safe as the container's data. */
-static daos_oclass_id_t
-marks_class(const struct cont *cont)
-{
-	static const daos_oclass_id_t classes[] = {
-	    OC_S1, OC_RP_2G1, OC_RP_3G1, OC_RP_4G1, OC_RP_5G1, OC_RP_6G1,
-	};
-	uint32_t nr = sizeof(classes) / sizeof(classes[0]);
-
-	return classes[cont->redun_fac < nr ? cont->redun_fac : nr - 1];
-}
-
 int
 oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 {
@@ -125,8 +113,9 @@ oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 	oit->epoch = epoch;
 	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
 	if (rc == 0)
-		rc = obj_open(cont, oid_make(DAOS_OT_OIT_V2, marks_class(cont), epoch), DAOS_OO_RW,
-			      &oit->marks);
+		rc = obj_open(cont,
+			      oid_make(DAOS_OT_OIT_V2, oid_class_bearing(cont->redun_fac), epoch),
+			      DAOS_OO_RW, &oit->marks);
 	if (rc == 0)
 		*ret_oit = oit;
 	else

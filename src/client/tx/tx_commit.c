@@ -12,9 +12,11 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/lib/for_dfs.h"
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 struct commit {
@@ -164,7 +166,9 @@ list_make(struct commit *cm)
 	struct list *l;
 	int rc = 0;
 
-	codec_wr_init(&cm->list, TX_BYTES_MAX);
+	codec_wr_init(&cm->list, (pool_features(cm->rw->tx.cont->pool) & FEAT_LARGE_TX)
+				     ? TX_BYTES_MAX
+				     : TX_BYTES_SMALL);
 	cm->op_nr = 0;
 	for (l = cm->rw->changes.next; rc == 0 && l != &cm->rw->changes; l = l->next) {
 		const struct tx_change *c = list_entry(l, struct tx_change, link);
@@ -192,6 +196,7 @@ commit_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .list_len = (uint32_t)cm->list.len,
 	};
 
+	m.head.view = (cm->rw->flags & DC_TF_NO_HISTORY) == 0;
 	r->data_bytes = cm->list.len;
 	cm->iov = (struct iovec){.iov_base = cm->list.base, .iov_len = cm->list.len};
 	if (cm->list.len > TX_LIST_INLINE_MAX) {

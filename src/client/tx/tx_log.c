@@ -16,6 +16,7 @@
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "proto/feature.h"
 
 enum { ENTRY_BYTES = 128 }; /* of a change or a read in the message, beside keys and data */
 
@@ -109,6 +110,18 @@ too_much(int rc, uint32_t limit, const char *what)
 	return rc;
 }
 
+/* rc if the message has no room for so many more bytes. */
+static int
+bytes_room(const struct tx_rw *rw, uint64_t bytes, int rc)
+{
+	if (bytes > TX_BYTES_MAX || rw->bytes + bytes > TX_BYTES_MAX)
+		return too_much(rc, TX_BYTES_MAX, "bytes");
+	if (rw->bytes + bytes > TX_BYTES_SMALL &&
+	    (pool_features(rw->tx.cont->pool) & FEAT_LARGE_TX) == 0)
+		return too_much(rc, TX_BYTES_SMALL, "bytes before `dmg pool upgrade`");
+	return 0;
+}
+
 static int
 change_enter(struct tx_rw *rw, struct tx_change *c, struct obj *obj, uint64_t bytes)
 {
@@ -124,9 +137,7 @@ change_room(const struct tx_rw *rw, uint64_t bytes)
 {
 	if (rw->change_nr >= TX_OPS_MAX)
 		return too_much(-DER_OVERFLOW, TX_OPS_MAX, "changes");
-	if (bytes > TX_BYTES_MAX || rw->bytes + bytes > TX_BYTES_MAX)
-		return too_much(-DER_REC2BIG, TX_BYTES_MAX, "bytes");
-	return 0;
+	return bytes_room(rw, bytes, -DER_REC2BIG);
 }
 
 int
@@ -318,8 +329,8 @@ tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_
 	akey_len = akey != NULL ? akey->iov_len : 0;
 	if (rw->read_nr >= TX_READS_MAX)
 		return too_much(-DER_OVERFLOW, TX_READS_MAX, "reads, unless it is DAOS_TF_RDONLY");
-	if (rw->bytes + dkey_len + akey_len + ENTRY_BYTES > TX_BYTES_MAX)
-		return too_much(-DER_OVERFLOW, TX_BYTES_MAX, "bytes");
+	if (bytes_room(rw, dkey_len + akey_len + ENTRY_BYTES, -DER_OVERFLOW) != 0)
+		return -DER_OVERFLOW;
 	rec = mem_alloc(sizeof(*rec) + dkey_len + akey_len);
 	if (rec == NULL)
 		return -DER_NOMEM;

@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "client/event/event.h"
+#include "client/lib/for_dfs.h"
 #include "client/tx/tx_rw.h"
 
 enum { BACKOFF_MAX_MS = 64 };
@@ -87,7 +88,7 @@ daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_event_t 
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	if (th == NULL || (flags & ~(uint64_t)(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY)) != 0)
+	if (th == NULL || (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY)) != 0)
 		return -DER_INVAL;
 	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)

@@ -25,6 +25,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/ec/ec_svc.h"
@@ -292,8 +293,8 @@ part_of(const struct change *c, uint32_t shard)
 }
 
 static int co_fn
-work_update(struct rpc_in *in, struct change *c, struct vos_cont *vos, const struct vos_oid *oid,
-	    struct vos_op *op)
+work_update(const struct tx_list *l, struct rpc_in *in, struct change *c, struct vos_cont *vos,
+	    const struct vos_oid *oid, struct vos_op *op)
 {
 	struct obj_ec_part *part = c->parts != NULL ? part_of(c, oid->shard) : NULL;
 	int rc = 0;
@@ -306,6 +307,7 @@ work_update(struct rpc_in *in, struct change *c, struct vos_cont *vos, const str
 	    .iods = c->rw.iods,
 	    .iod_nr = c->rw.iod_nr,
 	    .sums = c->sums.iods,
+	    .uncached = l->m->list_len > TX_BYTES_SMALL,
 	};
 	if (part != NULL) {
 		c->io.hold = obj_hold_of(obj_ec_hold(c->parts, member_of(c, oid->shard)));
@@ -334,7 +336,7 @@ work_change(struct work *w, struct tx_list *l, struct rpc_in *in, struct vos_con
 	op->op_nr = l->ops[i].number;
 	op->oid = oid;
 	if (l->ops[i].kind == TX_OP_UPDATE)
-		return work_update(in, c, vos, &oid, op);
+		return work_update(l, in, c, vos, &oid, op);
 	op->kind = VOS_OP_PUNCH;
 	op->dkey = c->punch.has_dkey ? &c->punch.dkey : NULL;
 	op->akeys = c->punch.akeys;
@@ -363,6 +365,14 @@ proofs_check(struct obj_svc *svc, const struct tx_list *l)
 		if (l->ops[i].kind == TX_OP_UPDATE && !obj_groups_proven(svc, &l->changes[i].rw))
 			return -DER_EP_OLD;
 	return 0;
+}
+
+/* The program may read at the epoch of its commit, after later writes. */
+static void co_fn
+history_keep(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head)
+{
+	if (head->view && cont_snaps_view(cont, head->epoch))
+		svc->ops->wrote(svc->ops_arg, cont); /* so that aggregation looks after it */
 }
 
 /* What is kept of stripes is folded by the one who leads its key. */
@@ -573,8 +583,10 @@ commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 	struct work w;
 	int rc = commit_work(cm, false, &w);
 
-	if (rc == 0)
+	if (rc == 0) {
+		history_keep(cm->svc, tx->c.cont, head);
 		rc = proofs_check(cm->svc, &cm->list);
+	}
 	if (rc == 0) {
 		struct tx_keep k = {
 		    .head = head,
@@ -751,6 +763,8 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	rc = list_get(svc, &list, in, m, cont, false);
 	if (rc == 0)
 		rc = prepare_work(&work, &list, in, cont);
+	if (rc == 0 && work.op_nr > 0)
+		history_keep(svc, cont, &m->head);
 	if (rc == 0)
 		rc = proofs_check(svc, &list);
 	if (rc == 0)

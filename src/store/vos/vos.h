@@ -281,6 +281,8 @@ struct vos_io {
 	 * it is stored as a damaged value, and reported as one: repairs may find them later.
 	 * -DER_INVAL: there are no checksums. */
 	bool lost;
+	/* updates: one of many that are held at a time, and together too large for the cache */
+	bool uncached;
 	const struct vos_order *order; /* NULL = plain */
 };
 

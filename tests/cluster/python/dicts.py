@@ -38,7 +38,7 @@ class Dicts(unittest.TestCase):
     def test_bulk(self):
         rng = random.Random(1)
         pairs = {f"key{i}": rng.randbytes(rng.randrange(1, 200)) for i in range(1100)}
-        pairs |= {"large": rng.randbytes(3 << 20), "k" * 16384: b"longest key"}
+        pairs |= {"large": rng.randbytes(3 << 20), "k" * (1 << 20): b"longest key"}
         d = self.cont.dict(self.name, pairs, cid="OC_RP_2G1")
         self.assertEqual(d.dump(), pairs)
         self.assertEqual(d.bget({"key7": None, "large": None, "none": 1}, value_size=1),
@@ -65,7 +65,7 @@ class Dicts(unittest.TestCase):
         d = self.cont.dict(self.name)
         for error, key, value in ((TypeError, 1, "v"), (TypeError, "k", 1), (ValueError, "", "v"), (ValueError, "a\0b", "v")):
             self.assertRaises(error, d.bput, {"good": "v", key: value})
-        self.fails("DER_KEY2BIG", self.name, d.put, "k" * 16385, "v")
+        self.fails("DER_KEY2BIG", self.name, d.put, "k" * ((1 << 20) + 1), "v")
         self.assertEqual(d, {})
         self.cont.close()
         self.assertRaisesRegex(ValueError, "closed", d.get, "k")

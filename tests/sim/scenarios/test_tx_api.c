@@ -868,9 +868,9 @@ scene_large(struct stage *s)
 	SC_RC(daos_tx_close(th, NULL));
 	data[5] ^= 1;
 	get_big(s->oh[0][1], NONE, "copy", data, 1000);
-	huge = calloc(1, 9 << 20);
+	huge = calloc(1, 64 << 20);
 	th = tx_open(s, 0, 0);
-	RC_IS(put_big(s->oh[0][0], th, "huge", huge, 9 << 20), -DER_REC2BIG);
+	RC_IS(put_big(s->oh[0][0], th, "huge", huge, 64 << 20), -DER_REC2BIG);
 	SC_RC(put(s->oh[0][0], th, 0, "small", "a", "goes on"));
 	SC_RC(daos_tx_commit(th, NULL));
 	SC_RC(daos_tx_close(th, NULL));

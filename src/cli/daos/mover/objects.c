@@ -12,7 +12,7 @@
 enum {
 	OID_PAGE = 256,
 	KEY_PAGE = 128,
-	KEY_PAGE_BYTES = 32 << 10, /* more than the longest key */
+	KEY_PAGE_BYTES = 32 << 10, /* unless one key needs more */
 	RECX_PAGE = 256,
 	PIECE_BYTES = 2 << 20, /* of an array, copied at once */
 	LANE_NR = 24,
@@ -36,7 +36,7 @@ struct keys {
 	daos_key_t *dkey; /* NULL: the keys are dkeys */
 	daos_key_t keys[KEY_PAGE];
 	daos_key_desc_t kds[KEY_PAGE];
-	char buf[KEY_PAGE_BYTES];
+	d_iov_t buf;
 };
 
 /* --- values --- */
@@ -146,16 +146,25 @@ static int
 keys_list(struct keys *k, daos_anchor_t *anchor, uint32_t *nr)
 {
 	const struct object *obj = k->obj;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	char *at = k->buf;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &k->buf};
+	size_t need = KEY_PAGE_BYTES;
+	char *at;
 	int rc;
 
-	d_iov_set(&iov, k->buf, sizeof(k->buf));
-	rc = k->dkey == NULL
-		 ? daos_obj_list_dkey(obj->src, obj->all->th, nr, k->kds, &sgl, anchor, NULL)
-		 : daos_obj_list_akey(obj->src, obj->all->th, k->dkey, nr, k->kds, &sgl, anchor,
-				      NULL);
+	do {
+		if (k->buf.iov_buf_len < need) {
+			free(k->buf.iov_buf);
+			d_iov_set(&k->buf, malloc(need), need);
+		}
+		if (k->buf.iov_buf == NULL)
+			return -DER_NOMEM;
+		rc = k->dkey == NULL ? daos_obj_list_dkey(obj->src, obj->all->th, nr, k->kds, &sgl,
+							  anchor, NULL)
+				     : daos_obj_list_akey(obj->src, obj->all->th, k->dkey, nr,
+							  k->kds, &sgl, anchor, NULL);
+		need = rc == -DER_KEY2BIG ? k->kds[0].kd_key_len : 0;
+	} while (need > k->buf.iov_buf_len);
+	at = k->buf.iov_buf;
 	for (uint32_t i = 0; rc == 0 && i < *nr; at += k->kds[i++].kd_key_len)
 		d_iov_set(&k->keys[i], at, k->kds[i].kd_key_len);
 	return rc;
@@ -172,6 +181,7 @@ keys_copy(const struct object *obj, daos_key_t *dkey)
 		return -DER_NOMEM;
 	k->obj = obj;
 	k->dkey = dkey;
+	k->buf = (d_iov_t){0};
 	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = KEY_PAGE;
 
@@ -180,6 +190,7 @@ keys_copy(const struct object *obj, daos_key_t *dkey)
 			rc = lanes_run(nr, dkey == NULL ? LANE_NR / obj->all->busy_nr : 1, key_copy,
 				       k);
 	}
+	free(k->buf.iov_buf);
 	free(k);
 	return rc;
 }

@@ -12,6 +12,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/lib/for_dfs.h"
 
 /* Refused because of what is there, or is not? */
 static bool
@@ -29,7 +30,7 @@ run_once(dfs_t *dfs, tx_fn_t fn, void *arg, bool *ret_refused)
 	int rc;
 
 	*ret_refused = false;
-	rc = daos_der2errno(daos_tx_open(dfs->coh, &th, 0, NULL));
+	rc = daos_der2errno(daos_tx_open(dfs->coh, &th, DC_TF_NO_HISTORY, NULL));
 	if (rc != 0)
 		return rc;
 	/* Who makes us begin again has done its own work: of all together one always gets on. */

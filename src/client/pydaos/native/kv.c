@@ -7,7 +7,7 @@
 enum {
 	KV_IN_FLIGHT = 32,
 	KEY_PAGE_NR = 512,
-	KEY_PAGE_BYTES = 64 * 1024, /* more than the longest key */
+	KEY_PAGE_BYTES = 1024 * 1024, /* the longest key; untouched memory costs nothing */
 	OID_PAGE_NR = 128,
 	GET_TRIES = 16, /* for a value that keeps growing while it is read */
 };

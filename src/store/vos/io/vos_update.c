@@ -363,7 +363,7 @@ static int co_fn
 view_get(struct vos_update *up, struct update_view *v, uint64_t blk, uint32_t blk_nr)
 {
 	*v = (struct update_view){.ext = {.blk = blk, .blk_nr = blk_nr}, .up = up};
-	if (up->nvme_bytes > VOS_VIEWED_MAX && !up->cont->pool->mapped) {
+	if ((up->nvme_bytes > VOS_VIEWED_MAX || up->io.uncached) && !up->cont->pool->mapped) {
 		v->own = mem_alloc((size_t)blk_nr * SPACE_BLOCK);
 		return v->own == NULL ? -DER_NOMEM : 0;
 	}

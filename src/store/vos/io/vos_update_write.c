@@ -76,7 +76,7 @@ bool
 vos_update_overlaps(const struct vos_update *up)
 {
 	return up->cont->pool->overlap && !up->written && up->view_nr > 0 &&
-	       up->nvme_bytes <= OVERLAP_MAX;
+	       up->nvme_bytes <= OVERLAP_MAX && !up->io.uncached;
 }
 
 void
