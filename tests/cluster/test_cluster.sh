@@ -2,7 +2,7 @@
 # Five servers and two client nodes.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests server_cut_off
+full_tests server_cut_off servers_parted large_frames_lost
 
 server_cut_off() { # writers go on without an error while one server is cut off, and while another one is dead
 	start_cluster 5
@@ -19,3 +19,22 @@ server_cut_off() { # writers go on without an error while one server is cut off,
 	eventually redundancy_is tank normal
 	stop_writers
 }
+
+has_finding() { dmg -j system query | jq -e "any(.response.findings[]; .kind == \"$1\" and ($2))"; } # has_finding KIND CONDITION
+is_healthy() { dmg -j system query | jq -e .response.healthy; }
+lasting_fault() { # lasting_fault KIND RANK-CONDITION COMMAND...: writers end without an error while it lasts, and the rank returns by itself
+	start_cluster 5
+	make_containers
+	start_writers
+	"${@:3}"
+	eventually redundancy_is tank degraded
+	has_finding "$1" ".ranks[0] | $2"
+	on c1 daos health check | grep '^warning: .* is out of service'
+	stop_writers
+	on c2 dd if=/dev/urandom of=/srv/ec/during bs=1M count=8 conv=fsync
+	[ "$(dmg -j system query | jq -c '[.response.members[].state | select(. != "joined")]')" = '["excluded"]' ]
+	heal
+	eventually is_healthy
+}
+servers_parted() { lasting_fault ranks_unreachable '. >= 3' cut_links s4 s5; }
+large_frames_lost() { lasting_fault large_frames_lost '. == 0' drop_large s1 1200; }

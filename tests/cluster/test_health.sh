@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests one_judgement
+full_tests certificates_end
 
 # The kinds, ranks and commands of the findings in a command's JSON.
 findings() {
@@ -22,5 +23,21 @@ one_judgement() {
 	dmg support collect-log -t "$work/collected"
 	grep -rh '^daos_health_finding{kind="rank_stopped",severity="warning"' "$work/collected"
 	dmg system start --ranks=3
+	eventually judged True
+}
+
+renew_for() { # renew_for DAYS
+	daos_server generate-certs --dir "$work/sys/etc/certs" --renew --days "$1"
+	kill -HUP "$(cat "$work/sys/run/daos_server.pid")"
+}
+warns_of() { daos health check | grep -E "^warning: The $1 certificate of .* expires on $(date -ud '+20 days' +%F)"; }
+
+certificates_end() {
+	renew_for 20
+	dmg system query
+	eventually warns_of server
+	eventually warns_of admin
+	eventually warns_of agent
+	renew_for 40
 	eventually judged True
 }

@@ -2,7 +2,7 @@
 # Metrics of servers and clients, and the commands of dmg for finding faults.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests server_metrics client_metrics collect_log
+default_tests server_metrics idle_connections client_metrics collect_log
 full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 
@@ -52,6 +52,16 @@ server_metrics() {
 	one_error "not found" dmg telemetry metrics query -p "$(telemetry_port)" -m nosuch
 	[ "$(http_status GET /) $(http_status POST /) $(http_status GET /../etc/passwd)" = "200 405 404" ]
 	[ "$(http_status GET /status.json site.invalid) $(http_status GET /metrics site.invalid)" = "403 200" ]
+}
+
+idle_connections() { # many more than the port takes, of which some have sent half a request
+	local i fd telemetry
+	telemetry=$(telemetry_port)
+	for i in $(seq 400); do
+		exec {fd}<>"/dev/tcp/127.0.0.1/$telemetry"
+		[ $((i % 2)) = 0 ] || printf 'GET /metrics HTTP/1.1\r\n' >&"$fd"
+	done
+	[ "$(http_status GET /metrics)" = 200 ]
 }
 
 client_metrics() {

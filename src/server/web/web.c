@@ -8,12 +8,14 @@
 #include <daos_errno.h>
 
 #include "client/control/listeners.h"
+#include "server/web/idle.h"
 #include "server/web/web.h"
 
-enum { CONNECTION_MAX = 32, CONNECTION_IDLE_S = 30 };
+enum { CONNECTION_MAX = 256, IDLE_MAX = 64, CONNECTION_IDLE_S = 30 };
 
 struct web {
 	struct web_conf conf;
+	struct idle_conns idle; /* those for which no page is being made */
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
 };
 
@@ -75,7 +77,9 @@ page_serve(const struct web *web, const struct web_page *page, struct MHD_Connec
 
 	if (out == NULL)
 		return MHD_NO;
+	idle_conn_busy(conn);
 	rc = page->write(web->conf.arg, page, out);
+	idle_conn_done(conn);
 	if (ferror(out))
 		rc = -DER_NOMEM;
 	if (fclose(out) == 0 && rc == 0)
@@ -141,13 +145,15 @@ web_start(const struct web_conf *conf, struct web **ret_web, char err[CONF_ERR_L
 	if (web == NULL)
 		return -DER_NOMEM;
 	web->conf = *conf;
+	idle_conns_init(&web->idle, IDLE_MAX);
 	for (uint32_t i = 0; i < listeners.nr; i++) {
 		web->daemons[i] = MHD_start_daemon(
 		    MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
 			MHD_USE_ITC,
 		    0, NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, listeners.fds[i],
 		    MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTION_MAX,
-		    MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CONNECTION_IDLE_S, MHD_OPTION_END);
+		    MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CONNECTION_IDLE_S,
+		    MHD_OPTION_NOTIFY_CONNECTION, idle_conns_notify, &web->idle, MHD_OPTION_END);
 		if (web->daemons[i] == NULL) {
 			web_stop(web);
 			return -DER_NOMEM;

@@ -235,7 +235,7 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 	}
 	if (up->refusal != NULL)
 		return refuse(api, conn, up->refusal);
-	reporter_saw(api->reporter, up->caller.roles, up->caller.expires_s);
+	reporter_saw(api->reporter, &up->caller);
 	if (strncmp(url, prefix, sizeof(prefix) - 1) != 0)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such path",
 				   NULL);
@@ -292,6 +292,17 @@ api_rank_died(struct api *api, uint32_t rank, uint64_t incarnation)
 			 ERR_P(rc));
 }
 
+static void
+on_connection(void *arg, struct MHD_Connection *conn, void **context,
+	      enum MHD_ConnectionNotificationCode code)
+{
+	struct api *api = arg;
+
+	if (code == MHD_CONNECTION_NOTIFY_STARTED)
+		caller_connects(api->c.conf, conn);
+	idle_conns_notify(&api->unknown, conn, context, code);
+}
+
 static struct MHD_Daemon *
 daemon_start(struct api *api, int fd)
 {
@@ -312,7 +323,7 @@ daemon_start(struct api *api, int fd)
 	return MHD_start_daemon(flags, 0, NULL, NULL, on_request, api, MHD_OPTION_LISTEN_SOCKET, fd,
 				MHD_OPTION_CONNECTION_LIMIT, CALLERS_MAX,
 				MHD_OPTION_CONNECTION_TIMEOUT, 30u, MHD_OPTION_NOTIFY_COMPLETED,
-				on_done, NULL, MHD_OPTION_NOTIFY_CONNECTION, callers_notify, id,
+				on_done, NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, api,
 				MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
@@ -324,6 +335,7 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 	if (api == NULL)
 		return -DER_NOMEM;
 	api->c = *conf;
+	idle_conns_init(&api->unknown, CALLERS_UNKNOWN_MAX);
 	if (reporter_start(api) != 0) {
 		api_stop(api);
 		return -DER_NOMEM;

@@ -9,6 +9,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "server/control/api/api.h"
 #include "server/control/api/session.h"
+#include "server/web/idle.h"
 
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */
@@ -20,6 +21,7 @@ enum {
 struct api {
 	struct api_conf c;
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
+	struct idle_conns unknown; /* connections that have shown no role */
 	struct reporter *reporter; /* health/report.c */
 };
 

@@ -2,84 +2,27 @@
  * libmicrohttpd uses it. */
 #include <dirent.h>
 #include <limits.h>
-#include <pthread.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 
-#include "base/list.h"
-#include "base/mem.h"
 #include "client/control/certs.h"
 #include "server/control/api/callers.h"
+#include "server/web/idle.h"
 #include "server/control/certs/identity.h"
 
-/* --- connections without a role --- */
-
-struct unknown {
-	struct list link;
-	int fd;
-};
-
-static struct {
-	pthread_mutex_t lock;
-	struct list all; /* oldest first */
-	uint32_t nr;
-} unknowns = {.lock = PTHREAD_MUTEX_INITIALIZER, .all = {&unknowns.all, &unknowns.all}};
-
-static void
-unknown_drop_locked(struct unknown *u)
-{
-	if (u == NULL || list_empty(&u->link))
-		return;
-	list_del(&u->link);
-	unknowns.nr--;
-}
-
-static void
-unknown_drop(struct unknown *u)
-{
-	pthread_mutex_lock(&unknowns.lock);
-	unknown_drop_locked(u);
-	pthread_mutex_unlock(&unknowns.lock);
-}
-
-/* libmicrohttpd closes a socket only after it has reported the end of the connection. */
+/* libmicrohttpd has given it the certificates of the start; the handshake is still to come. */
 void
-callers_notify(void *arg, struct MHD_Connection *conn, void **context,
-	       enum MHD_ConnectionNotificationCode code)
+caller_connects(const struct server_conf *conf, struct MHD_Connection *conn)
 {
-	const struct identity *id = arg;
-	struct unknown *u;
-
-	if (code != MHD_CONNECTION_NOTIFY_STARTED) {
-		unknown_drop(*context);
-		free(*context);
-		return;
-	}
-	/* libmicrohttpd has given it the certificates of the start; the handshake is still to come.
-	 */
-	if (id != NULL)
+	if (conf->identity != NULL)
 		gnutls_credentials_set(
 		    MHD_get_connection_info(conn, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
-		    GNUTLS_CRD_CERTIFICATE, id->current->credentials);
-	*context = u = mem_new(struct unknown);
-	if (u == NULL)
-		return;
-	u->fd = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-	pthread_mutex_lock(&unknowns.lock);
-	list_push_back(&unknowns.all, &u->link);
-	if (++unknowns.nr > CALLERS_UNKNOWN_MAX) {
-		u = list_first(&unknowns.all, struct unknown, link);
-		shutdown(u->fd, SHUT_RDWR);
-		unknown_drop_locked(u);
-	}
-	pthread_mutex_unlock(&unknowns.lock);
+		    GNUTLS_CRD_CERTIFICATE, conf->identity->current->credentials);
 }
-
-/* --- certificates --- */
 
 /* The directory is read for each request, so that a removed file counts at once. */
 static bool
@@ -165,7 +108,10 @@ caller_identify(const struct server_conf *conf, struct MHD_Connection *conn,
 		    MHD_get_connection_info(conn, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
 		    ret_caller);
 	if (why == NULL)
-		unknown_drop(MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
-				 ->socket_context);
+		idle_conn_busy(conn);
+	(void)getnameinfo(
+	    MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr,
+	    sizeof(struct sockaddr_in6), ret_caller->addr, sizeof(ret_caller->addr), NULL, 0,
+	    NI_NUMERICHOST);
 	return why;
 }

@@ -4,6 +4,7 @@
 
 #include "proto/health_defs.h"
 #include "server/control/api/api_internal.h"
+#include "server/control/api/callers.h"
 
 /* --- report.c: what this server tells the management service --- */
 
@@ -14,6 +15,7 @@ struct report {
 	struct sup_engine known[SERVER_ENGINE_MAX];
 	Health__EndedEngine engines[SERVER_ENGINE_MAX], *engine_list[SERVER_ENGINE_MAX];
 	Health__Certificate certs[REPORT_CERT_NR], *cert_list[REPORT_CERT_NR];
+	struct caller callers[REPORT_CERT_NR];
 };
 void report_make(struct api *api, struct report *ret_report);
 
@@ -21,8 +23,8 @@ void report_make(struct api *api, struct report *ret_report);
 int reporter_start(struct api *api);
 /* Accepts NULL. */
 void reporter_stop(struct reporter *reporter);
-/* A caller has shown a certificate of this role (enum cert_role). For any thread. */
-void reporter_saw(struct reporter *reporter, unsigned role, uint64_t expires_s);
+/* A caller has shown its certificate. For any thread. */
+void reporter_saw(struct reporter *reporter, const struct caller *caller);
 
 /* --- verdict.c: what it shows --- */
 

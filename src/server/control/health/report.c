@@ -26,9 +26,11 @@ enum {
 	SEEN_S = 3600, /* a caller's certificate is reported for so long after it was shown */
 };
 
+/* The last caller of a role whose certificate ends soon. */
 struct seen {
-	uint64_t expires_s; /* 0: none that ends soon */
+	struct caller caller; /* expires_s 0: none */
 	uint64_t at_s;
+	const void *own; /* the server's certificates at that time; a renewal replaces all */
 };
 
 struct reporter {
@@ -48,33 +50,37 @@ ends_soon(uint64_t expires_s)
 }
 
 void
-reporter_saw(struct reporter *r, unsigned role, uint64_t expires_s)
+reporter_saw(struct reporter *r, const struct caller *caller)
 {
-	struct seen *seen = role == CERT_AGENT ? &r->agent : role == CERT_ADMIN ? &r->admin : NULL;
-	bool news;
+	struct seen *seen = caller->roles == CERT_AGENT   ? &r->agent
+			    : caller->roles == CERT_ADMIN ? &r->admin
+							  : NULL;
+	bool soon = ends_soon(caller->expires_s), news = false;
 
-	/* An administrator has one certificate, so the newer one has replaced the older. */
-	if (seen == NULL || (role == CERT_AGENT && !ends_soon(expires_s)))
+	if (seen == NULL)
 		return;
 	pthread_mutex_lock(&r->lock);
-	news = ends_soon(seen->expires_s) != ends_soon(expires_s);
-	*seen = (struct seen){expires_s, (uint64_t)time(NULL)};
+	if (soon || strcmp(seen->caller.addr, caller->addr) == 0) {
+		news = ends_soon(seen->caller.expires_s) != soon;
+		*seen = (struct seen){*caller, (uint64_t)time(NULL), r->api->c.conf->identity->current};
+	}
 	pthread_mutex_unlock(&r->lock);
 	if (news)
 		(void)eventfd_write(r->wake_fd, 1);
 }
 
-static uint64_t
-seen_expires_s(struct reporter *r, struct seen *seen)
+static struct caller
+seen_caller(struct reporter *r, struct seen *seen)
 {
-	uint64_t expires_s;
+	struct caller caller;
 
 	pthread_mutex_lock(&r->lock);
-	if ((uint64_t)time(NULL) > seen->at_s + SEEN_S)
-		seen->expires_s = 0;
-	expires_s = seen->expires_s;
+	if ((uint64_t)time(NULL) > seen->at_s + SEEN_S ||
+	    seen->own != r->api->c.conf->identity->current)
+		seen->caller.expires_s = 0;
+	caller = seen->caller;
 	pthread_mutex_unlock(&r->lock);
-	return expires_s;
+	return caller;
 }
 
 /* A file may hold an old and a new CA, and then the one that lasts longer counts. */
@@ -96,15 +102,18 @@ pem_expires_s(const char *pem, bool longest)
 }
 
 static void
-cert_add(struct report *report, const char *name, uint64_t expires_s)
+cert_add(struct report *report, const char *name, struct caller holder)
 {
-	Health__Certificate *cert = &report->certs[report->msg.n_certificates];
+	size_t idx = report->msg.n_certificates;
+	Health__Certificate *cert = &report->certs[idx];
 
-	if (!ends_soon(expires_s))
+	if (!ends_soon(holder.expires_s))
 		return;
+	report->callers[idx] = holder;
 	health__certificate__init(cert);
 	cert->name = (char *)name;
-	cert->expires_s = expires_s;
+	cert->expires_s = holder.expires_s;
+	cert->node = report->callers[idx].addr;
 	report->cert_list[report->msg.n_certificates++] = cert;
 }
 
@@ -133,10 +142,10 @@ report_make(struct api *api, struct report *report)
 	}
 	if (id == NULL)
 		return;
-	cert_add(report, "CA", pem_expires_s(id->current->ca_pem, true));
-	cert_add(report, "server", pem_expires_s(id->current->cert_pem, false));
-	cert_add(report, "agent", seen_expires_s(api->reporter, &api->reporter->agent));
-	cert_add(report, "admin", seen_expires_s(api->reporter, &api->reporter->admin));
+	cert_add(report, "CA", (struct caller){.expires_s = pem_expires_s(id->current->ca_pem, true)});
+	cert_add(report, "server", (struct caller){.expires_s = pem_expires_s(id->current->cert_pem, false)});
+	cert_add(report, "agent", seen_caller(api->reporter, &api->reporter->agent));
+	cert_add(report, "admin", seen_caller(api->reporter, &api->reporter->admin));
 }
 
 static void

@@ -6,11 +6,11 @@
 enum { DAY_S = 86400, CRITICAL_DAYS = 3 };
 
 static void
-certificate_judge(struct health *h, const char *name, const char *relation)
+certificate_judge(struct health *h, const char *name)
 {
 	uint64_t now_s = env_real_ns(xs_env(h->mgmt->xs)) / 1000000000, first_s = UINT64_MAX;
 	const Health__ServerReport *report;
-	const char *server = NULL;
+	const char *server = NULL, *node = "";
 	struct tm tm;
 	char day[32];
 
@@ -21,8 +21,10 @@ certificate_judge(struct health *h, const char *name, const char *relation)
 			if (strcmp(cert->name, name) != 0 || cert->expires_s > first_s)
 				continue;
 			if (cert->expires_s < first_s || server == NULL ||
-			    strcmp(report->control_addr, server) < 0)
+			    strcmp(report->control_addr, server) < 0) {
 				server = report->control_addr;
+				node = cert->node;
+			}
 			first_s = cert->expires_s;
 		}
 	}
@@ -36,8 +38,8 @@ certificate_judge(struct health *h, const char *name, const char *relation)
 										 : HEALTH_WARNING,
 		   .text = health_text(h,
 				       "The %s certificate %s %s %s on %s. Renew the certificates, "
-				       "and copy them to all machines.",
-				       name, relation, server,
+				       "copy them to all machines, and send SIGHUP to the daemons.",
+				       name, node[0] != '\0' ? "of node" : "of server", node[0] != '\0' ? node : server,
 				       first_s < now_s ? "expired" : "expires", day),
 		   .command = "daos_server generate-certs --renew",
 	       });
@@ -46,8 +48,8 @@ certificate_judge(struct health *h, const char *name, const char *relation)
 void
 health_certificates(struct health *h)
 {
-	certificate_judge(h, "CA", "of server");
-	certificate_judge(h, "server", "of server");
-	certificate_judge(h, "agent", "that was shown to server");
-	certificate_judge(h, "admin", "that was shown to server");
+	certificate_judge(h, "CA");
+	certificate_judge(h, "server");
+	certificate_judge(h, "agent");
+	certificate_judge(h, "admin");
 }
