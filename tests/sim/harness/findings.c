@@ -38,6 +38,12 @@ ask(struct sc *sc, void *arg)
 	return rc;
 }
 
+int co_fn
+sc_finding_nr_co(struct sc *sc, const char *kind, uint32_t node)
+{
+	return ask(sc, &(struct question){kind, node});
+}
+
 int
 sc_finding_nr(struct sc *sc, const char *kind, uint32_t node)
 {

@@ -9,6 +9,8 @@
 /* How many warnings or worse there are. kind: NULL for all. node: one that they must name, or
  * SC_ANY_NODE. An error if the service does not answer within 5 s. */
 int sc_finding_nr(struct sc *sc, const char *kind, uint32_t node);
+/* The same in a coroutine of the administrator. */
+int co_fn sc_finding_nr_co(struct sc *sc, const char *kind, uint32_t node);
 /* Until there is such a finding, or none. False after limit_ns. */
 bool sc_wait_finding(struct sc *sc, const char *kind, uint32_t node, bool wanted,
 		     uint64_t limit_ns);

@@ -3,43 +3,18 @@
 
 #include <string.h>
 
-#include "proto/health_defs.h"
-#include "proto/opcodes.h"
+#include "findings.h"
 
 enum {
 	VALUE_BYTES = 12 << 10, /* more than any frame */
 	FIRST_OID = 0x7e000000, /* no workload gets that far */
 	QUICK_MS = 500,
 	PACE_MS = 10,
-	ASK_MS = 3000,
 	ASK_AGAIN_MS = 500,
 	GIVE_UP_SEC = 60,
 };
 
 /* --- health --- */
-
-static int co_fn
-finds(struct sc *sc, void *kind)
-{
-	Health__Request req = HEALTH__REQUEST__INIT;
-	Health__Reply *rep = NULL;
-	bool found = false;
-
-	if (ms_call(sc->admin_ms, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
-		    (ProtobufCMessage **)&rep, xs_now_ns(sc->admin_xs) + ASK_MS * SC_MS) != 0)
-		return kind == NULL;
-	for (size_t i = 0; i < rep->n_findings; i++)
-		found |= rep->findings[i]->severity >= HEALTH_WARNING &&
-			 (kind == NULL || strcmp(rep->findings[i]->kind, kind) == 0);
-	health__reply__free_unpacked(rep, NULL);
-	return found;
-}
-
-bool
-sc_health_finds(struct sc *sc, const char *kind)
-{
-	return sc_admin(sc, finds, (void *)kind) != 0;
-}
 
 struct operator_watch {
 	struct sc *sc;
@@ -56,7 +31,7 @@ watch_health(void *arg)
 	while (!o->enough) {
 		uint64_t asked_ns = sim_now_ns(o->sc->sim);
 
-		o->alarmed = finds(o->sc, NULL) != 0;
+		o->alarmed = sc_finding_nr_co(o->sc, NULL, SC_ANY_NODE) != 0;
 		if (!o->alarmed)
 			o->healthy_ns = asked_ns;
 		co_sleep_ns(ASK_AGAIN_MS * SC_MS);

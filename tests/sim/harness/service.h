@@ -5,10 +5,6 @@
 
 #include "cluster.h"
 
-/* Is there a warning or worse of this kind (NULL: of any kind)? A service that does not answer
- * counts as one of any kind. */
-bool sc_health_finds(struct sc *sc, const char *kind);
-
 /* A writer on the first client's container, with objects of a redundant class on all engines. */
 struct sc_writer {
 	struct sc *sc;

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "findings.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
@@ -60,6 +61,12 @@ down(const struct run *r)
 	return mask;
 }
 
+static bool
+health_finds(struct run *r, const char *kind)
+{
+	return sc_finding_nr(&r->sc, kind, SC_ANY_NODE) > 0;
+}
+
 static struct run *
 begin(uint64_t seed)
 {
@@ -76,7 +83,7 @@ begin(uint64_t seed)
 	r->writer = (struct sc_writer){.sc = &r->sc, .class = OC_RP_3G1};
 	(void)sc_write_all_over(&r->writer);
 	sim_run_for(r->sc.sim, 3 * SC_SEC + sim_rand_below(r->sc.sim, 2 * SC_SEC));
-	SC_CHECK(!sc_health_finds(&r->sc, NULL));
+	SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == 0);
 	return r;
 }
 
@@ -88,7 +95,7 @@ end(struct run *r)
 	SC_CHECK(sc_write_all_over(&r->writer) < 4 * SC_SEC);
 	SC_CHECK(sc_wait_whole(&r->sc, "tank", 30 * SC_SEC));
 	sim_run_for(r->sc.sim, 5 * SC_SEC);
-	SC_CHECK(!sc_health_finds(&r->sc, NULL));
+	SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == 0);
 	sc_disconnect(&r->sc);
 	sc_close(&r->sc);
 	free(r);
@@ -112,7 +119,7 @@ check_taken_out(struct run *r, uint32_t engines, const char *kind)
 	SC_CHECK(__builtin_popcount(down(r)) == 1 && (down(r) & engines) != 0);
 	version = map_version(r);
 	sim_run_for(r->sc.sim, 30 * SC_SEC);
-	SC_CHECK(map_version(r) == version && sc_health_finds(&r->sc, kind));
+	SC_CHECK(map_version(r) == version && health_finds(r, kind));
 }
 
 /* --- faults that heartbeats do not show --- */
@@ -191,7 +198,7 @@ idle_link(uint64_t seed)
 
 	part(r, other(r, 1), other(r, 2 + seed % 3));
 	sim_run_for(r->sc.sim, 30 * SC_SEC);
-	SC_CHECK(down(r) == 0 && sc_health_finds(&r->sc, "ranks_unreachable"));
+	SC_CHECK(down(r) == 0 && health_finds(r, "ranks_unreachable"));
 	end(r);
 }
 
@@ -207,7 +214,7 @@ beyond_redundancy(uint64_t seed)
 	sim_run_for(r->sc.sim, 12 * SC_SEC);
 	for (uint32_t i = 0; i < 20; i++) {
 		sim_run_for(r->sc.sim, SC_SEC);
-		SC_CHECK(down(r) == 0 && sc_health_finds(&r->sc, "ranks_unreachable"));
+		SC_CHECK(down(r) == 0 && health_finds(r, "ranks_unreachable"));
 		for (uint32_t n = 0; n < ENGINE_NR; n++)
 			SC_CHECK(!atomic_load(&r->sc.nodes[n].engine->barred));
 	}

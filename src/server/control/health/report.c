@@ -62,7 +62,8 @@ reporter_saw(struct reporter *r, const struct caller *caller)
 	pthread_mutex_lock(&r->lock);
 	if (soon || strcmp(seen->caller.addr, caller->addr) == 0) {
 		news = ends_soon(seen->caller.expires_s) != soon;
-		*seen = (struct seen){*caller, (uint64_t)time(NULL), r->api->c.conf->identity->current};
+		*seen =
+		    (struct seen){*caller, (uint64_t)time(NULL), r->api->c.conf->identity->current};
 	}
 	pthread_mutex_unlock(&r->lock);
 	if (news)
@@ -142,8 +143,10 @@ report_make(struct api *api, struct report *report)
 	}
 	if (id == NULL)
 		return;
-	cert_add(report, "CA", (struct caller){.expires_s = pem_expires_s(id->current->ca_pem, true)});
-	cert_add(report, "server", (struct caller){.expires_s = pem_expires_s(id->current->cert_pem, false)});
+	cert_add(report, "CA",
+		 (struct caller){.expires_s = pem_expires_s(id->current->ca_pem, true)});
+	cert_add(report, "server",
+		 (struct caller){.expires_s = pem_expires_s(id->current->cert_pem, false)});
 	cert_add(report, "agent", seen_caller(api->reporter, &api->reporter->agent));
 	cert_add(report, "admin", seen_caller(api->reporter, &api->reporter->admin));
 }

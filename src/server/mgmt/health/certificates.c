@@ -39,7 +39,8 @@ certificate_judge(struct health *h, const char *name)
 		   .text = health_text(h,
 				       "The %s certificate %s %s %s on %s. Renew the certificates, "
 				       "copy them to all machines, and send SIGHUP to the daemons.",
-				       name, node[0] != '\0' ? "of node" : "of server", node[0] != '\0' ? node : server,
+				       name, node[0] != '\0' ? "of node" : "of server",
+				       node[0] != '\0' ? node : server,
 				       first_s < now_s ? "expired" : "expires", day),
 		   .command = "daos_server generate-certs --renew",
 	       });
