@@ -22,6 +22,8 @@ const struct feature feature_rows[] = {
     {FEAT_SMALL_CHUNKS, "small cksum_size", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_API_RESULTS, "API results", FEATURE_OF_SYSTEM},
 
+    {FEAT_TARGET_OUT, "single-devices", FEATURE_OF_SYSTEM},
+
     {0},
 };
 

@@ -42,6 +42,8 @@
 /* Deleting attributes, closing, disconnecting and excluding have the results of DAOS. */
 #define FEAT_API_RESULTS (1ull << 35)
 
+#define FEAT_TARGET_OUT (1ull << 16) /* a target leaves and returns alone, for its device */
+
 enum feature_scope {
 	FEATURE_OF_SYSTEM = 1,  /* enabled by dmg system upgrade */
 	FEATURE_OF_POOL = 2,    /* enabled by dmg pool upgrade */

@@ -33,6 +33,8 @@ enum proto_opc {
 	OPC_MS_STORAGE_ACCEPT = 0x0118,
 	OPC_MS_UPGRADE = 0x0140,
 
+	OPC_MS_TARGET_OUT = 0x0120, /* the device of a target has failed, or works again */
+
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
 
@@ -92,6 +94,8 @@ enum proto_opc {
 	OPC_ENG_START_MS, /* become a management service replica */
 
 	OPC_ENG_POOL_RESIZE = 0x0330,
+
+	OPC_ENG_DEVICE = 0x0320, /* from its daos_server: detach or attach a device */
 
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */

@@ -7,7 +7,7 @@ foreach d : ['dev', 'wal', 'heap', 'tree', 'space']
   endif
 endforeach
 store_low_lib = static_library('store_low', store_low_src,
-  include_directories: inc, dependencies: [runtime_dep])
+  include_directories: inc, dependencies: [runtime_dep, dependency('blkid')])
 store_low_dep = declare_dependency(link_with: store_low_lib,
   include_directories: inc, dependencies: [runtime_dep])
 foreach name, srcs : store_tests

@@ -32,7 +32,8 @@ skip() {          # skip REASON: ends the test
 	exit 77
 }
 eventually() { # eventually COMMAND...: repeats it until it succeeds, for at least two minutes
-	for _ in $(seq 1200); do
+	local give_up_at=$((SECONDS + 120))
+	while [ $SECONDS -le $give_up_at ]; do
 		if "$@"; then return 0; fi
 		sleep 0.1
 	done

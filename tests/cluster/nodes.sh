@@ -60,6 +60,19 @@ make_nodes() { # make_nodes NAME...
 	done
 }
 
+make_device() { # make_device VARIABLE SIZE: the kernel detaches it when the test's processes have ended
+	local device file
+	file=$(mktemp "$nodes/device.XXXXXX")
+	truncate -s "$2" "$file"
+	device=$(losetup --find --show "$file") || skip "this machine does not allow loop devices"
+	# shellcheck disable=SC2217 # it only holds the device open
+	sleep infinity <"$device" &
+	until [ "$(readlink "/proc/$!/fd/0")" = "$device" ]; do sleep 0.01; done
+	losetup --detach "$device"
+	printf -v "$1" %s "$device"
+}
+file_of() { losetup --noheadings --output BACK-FILE "$1"; } # of such a device
+
 configure() { on "$1" tee "/etc/daos/daos_$2.yml" >/dev/null; } # configure NODE server|agent|control <FILE
 launch() { # launch NODE PROGRAM ARGUMENT...: in the background, with its output in the log that log_of names
 	nsenter --target "$(cat "$nodes/$1.pid")" --net --uts --mount env -u DAOS_AGENT_DRPC_DIR "${@:2}" >>"$(log_of "$1" "$2")" 2>&1 &

@@ -52,7 +52,7 @@ dmg pool create small --size=1% --tier-ratio=50,50
 dmg pool create x
 dmg pool destroy nosuch
 dmg pool query nosuch
-dmg storage query list-devices --health
+dmg storage set nvme-faulty --force
 dmg storage query list-pools --rank x
 dmg system query --ranks=x
 dmg system stop --rank-hosts=192.0.2.1

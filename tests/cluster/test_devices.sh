@@ -6,17 +6,6 @@ full_tests three_servers_job device_guards replaced_device mounted_tiers generat
 
 setup() { :; }
 
-make_device() { # make_device VARIABLE SIZE: the kernel detaches it when the test's processes have ended
-	local device file
-	file=$(mktemp "$nodes/device.XXXXXX")
-	truncate -s "$2" "$file"
-	device=$(losetup --find --show "$file") || skip "this machine does not allow loop devices"
-	# shellcheck disable=SC2217 # it only holds the device open
-	sleep infinity <"$device" &
-	until [ "$(readlink "/proc/$!/fd/0")" = "$device" ]; do sleep 0.01; done
-	losetup --detach "$device"
-	printf -v "$1" %s "$device"
-}
 configure_tiers() { # configure_tiers NODE TIER...: a system of this server alone, with four targets
 	configure_site 's/srv\[1-2\]/srv1/; s/targets: 2/targets: 4/; /^  - class/,$d' "$1"
 	printf '  - %s\n' "${@:2}" | on "$1" tee -a /etc/daos/daos_server.yml >/dev/null
@@ -145,7 +134,7 @@ replaced_device() {
 	stop_server srv2
 	on srv2 sed -i "s|$b]|$new]|" /etc/daos/daos_server.yml
 	start_server srv2 --auto-format
-	eventually says "$new is not a device of this engine" on srv2 dmg -l srv2 system query -v
+	eventually says "State:NEW" on srv1 dmg -l srv2 storage query list-devices
 	on srv1 dmg -l srv2 storage format
 	eventually says "formatted 1 damaged targets" on srv1 dmg -l srv2 storage format --replace
 	eventually says "disabled=0" on srv1 dmg pool query tank

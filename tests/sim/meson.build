@@ -1,5 +1,5 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -110,7 +110,7 @@ opc_names = custom_target('opc_names',
   command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 
 test_sim_storm = executable('test_sim_storm',
-  'workloads/churn.c', 'harness/faults.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
+  'workloads/churn.c', 'harness/faults.c', 'harness/faults_drive.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
   'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', 'workloads/workload.c', opc_names,
   c_args: searching_args, link_with: sim_dfs_lib,
@@ -158,6 +158,10 @@ test('sim_storm_clocks', test_sim_storm,
 test('sim_storm_past', test_sim_storm,
   args: ['--faults', 'past,clock-step,rough,slow-disk', '--shape', 'one', '--runs', sim_plain ? '16' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# One drive is dead or slow, beside other faults.
+drive_faults = 'dead-drive,slow-drive,power,absence,cut,rough,bad-disk'
+test('sim_storm_drives', test_sim_storm, args: ['--faults', drive_faults, '--runs', sim_plain ? '64' : '2'],
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # Every request between engines waits for, and carries, a proof of the system key.
 test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first', '400', '--runs', sim_plain ? '48' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
@@ -170,6 +174,7 @@ storm_samples = {
   'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
   'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
   'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '2'],
+  'drives': ['--brief', '--faults', 'dead-drive,slow-drive,power', '--shape', 'two', '--first', '2', '--runs', '2'],
   'lost': ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', '1'],
 }
 foreach name, args : sim_plain ? storm_samples : {}

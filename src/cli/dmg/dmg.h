@@ -119,6 +119,10 @@ void dmg_releases_add(struct cli *cli, json_t *members);
 int run_pool_upgrade(struct cli *cli);
 int run_system_upgrade(struct cli *cli);
 
+/* --- devices.c --- */
+extern const struct cli_cmd dmg_replace_cmds[];
+extern const struct cli_cmd dmg_set_cmds[];
+
 /* --- inapplicable.c --- */
 int run_system_erase(struct cli *cli);
 int run_nvme_rebind(struct cli *cli);
@@ -127,9 +131,7 @@ extern const struct cli_opt dmg_nvme_rebind_opts[];
 extern const struct cli_opt dmg_nvme_add_opts[];
 extern const struct cli_cmd dmg_check_cmds[];
 extern const struct cli_cmd dmg_led_cmds[];
-extern const struct cli_cmd dmg_replace_cmds[];
 extern const struct cli_cmd dmg_self_heal_cmds[];
-extern const struct cli_cmd dmg_set_cmds[];
 
 extern const struct cli_cmd dmg_server_cmds[];
 extern const struct cli_cmd dmg_support_cmds[];

@@ -111,24 +111,6 @@ run_nvme_add_device(struct cli *cli)
 			"daos_server.yml, and then run 'dmg pool extend'");
 }
 
-static int
-run_replace_nvme(struct cli *cli)
-{
-	return cli_fail(cli, -DER_NOTSUPPORTED,
-			"a running engine cannot change devices; stop the rank, exchange the "
-			"device, start the rank and run 'dmg storage format --replace'");
-}
-
-static int
-run_nvme_faulty(struct cli *cli)
-{
-	return cli_fail(cli, -DER_NOTSUPPORTED,
-			"devices have no faulty mark, because an engine leaves service by itself "
-			"when one fails; "
-			"to give up a device's targets now, run 'dmg pool exclude' with --ranks "
-			"and --target-idx");
-}
-
 static const struct cli_opt identify_opts[] = {VALUE("timeout", 0), FLAG("reset", 0), {0}};
 const struct cli_cmd dmg_led_cmds[] = {
     {"check", NULL, "refused: use ledctl", "[ids]", NULL, NULL, run_led, 0, 1},
@@ -138,17 +120,3 @@ const struct cli_cmd dmg_led_cmds[] = {
 const struct cli_opt dmg_nvme_rebind_opts[] = {VALUE("pci-address", 'a'), {0}};
 const struct cli_opt dmg_nvme_add_opts[] = {
     VALUE("pci-address", 'a'), VALUE("engine-index", 'e'), VALUE("tier-index", 't'), {0}};
-static const struct cli_opt replace_opts[] = {
-    VALUE("host", 'l'), VALUE("old-uuid", 0), VALUE("new-uuid", 0), {0}};
-const struct cli_cmd dmg_replace_cmds[] = {
-    {"nvme", NULL, "refused: use 'storage format --replace'", NULL, replace_opts, NULL,
-     run_replace_nvme, 0, 0},
-    {0},
-};
-static const struct cli_opt faulty_opts[] = {
-    VALUE("host", 'l'), VALUE("uuid", 'u'), FLAG("force", 'f'), {0}};
-const struct cli_cmd dmg_set_cmds[] = {
-    {"nvme-faulty", NULL, "refused: use 'pool exclude'", NULL, faulty_opts, NULL, run_nvme_faulty,
-     0, 0},
-    {0},
-};

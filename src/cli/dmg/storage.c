@@ -118,6 +118,7 @@ struct smd_filter {
 	uint32_t rank_nr;
 	const char *uuid; /* NULL: all */
 	bool evicted;
+	bool health; /* is to be shown */
 };
 
 static bool
@@ -148,6 +149,25 @@ print_numbers(FILE *out, const char *name, const json_t *a)
 	fprintf(out, "]");
 }
 
+static void
+print_health(FILE *out, const json_t *health)
+{
+	char read[BYTES_STR_LEN], written[BYTES_STR_LEN];
+
+	if (health == NULL) {
+		fprintf(out, "      Health Stats Unavailable\n");
+		return;
+	}
+	fprintf(out,
+		"      Health Stats:\n        Read Errors:%llu\n        Write Errors:%llu\n"
+		"        Checksum Errors:%llu\n        Data Read:%s\n        Data Written:%s\n",
+		(unsigned long long)json_u64(health, "bio_read_errs"),
+		(unsigned long long)json_u64(health, "bio_write_errs"),
+		(unsigned long long)json_u64(health, "checksum_errs"),
+		bytes_fmt_dec(json_u64(health, "read_bytes"), read),
+		bytes_fmt_dec(json_u64(health, "written_bytes"), written));
+}
+
 static json_t *
 smd_devices(FILE *out, const json_t *rep, const struct smd_filter *f)
 {
@@ -169,6 +189,10 @@ smd_devices(FILE *out, const json_t *rep, const struct smd_filter *f)
 		fprintf(out, " Rank:%" JSON_INTEGER_FORMAT " State:%s LED:%s\n",
 			json_integer_value(json_object_get(o, "rank")),
 			json_str(ctrlr, "dev_state"), json_str(ctrlr, "led_state"));
+		if (f->health)
+			print_health(out, json_object_get(ctrlr, "health_stats"));
+		else
+			json_object_del(ctrlr, "health_stats");
 	}
 	if (json_array_size(kept) > 0)
 		return kept;
@@ -225,6 +249,7 @@ smd_query(struct cli *cli, bool devices)
 	int rc = 0;
 
 	f.evicted = devices && cli_flag(cli, "show-evicted");
+	f.health = devices && cli_flag(cli, "health");
 	if (ranks != NULL && cli_ranks_parse(ranks, &f.ranks, &f.rank_nr) != 0)
 		rc = cli_fail(cli, -DER_INVAL, "--rank: '%s' is not a rank", ranks);
 	if (rc == 0)
@@ -260,10 +285,6 @@ smd_query(struct cli *cli, bool devices)
 static int
 run_list_devices(struct cli *cli)
 {
-	if (cli_flag(cli, "health"))
-		return cli_fail(
-		    cli, -DER_NOTSUPPORTED,
-		    "--health: the kernel drives the devices; use its tools on the server");
 	return smd_query(cli, true);
 }
 
@@ -279,6 +300,9 @@ format_print(FILE *out, const char *host, const json_t *rep)
 	if (json_u64(rep, "engines") > 0)
 		fprintf(out, "%s: formatted the storage of %u engines\n", host,
 			(unsigned)json_u64(rep, "engines"));
+	if (json_u64(rep, "devices") > 0)
+		fprintf(out, "%s: formatted %u new devices\n", host,
+			(unsigned)json_u64(rep, "devices"));
 	if (json_u64(rep, "pool_targets") > 0)
 		fprintf(out, "%s: formatted %u damaged targets of pools\n", host,
 			(unsigned)json_u64(rep, "pool_targets"));
@@ -347,7 +371,7 @@ static const struct cli_opt usage_opts[] = {
 };
 static const struct cli_opt device_opts[] = {
     {"rank", 'r', "RANK", "only those of these ranks", false},
-    {"health", 'b', NULL, "include device health", false},
+    {"health", 'b', NULL, "with the errors and bytes that the engine has counted", false},
     {"uuid", 'u', "UUID", "only this device", false},
     {"show-evicted", 'e', NULL, "only evicted devices", false},
     {0},

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
+#include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/certs/identity.h"
 #include "server/control/supervise.h"
@@ -52,11 +53,12 @@ struct child {
 	bool stop_asked; /* by the management service */
 	bool want_start; /* under the lock */
 	bool may_format; /* under the lock: by an administrator, until the engine has joined */
-	struct format_opts opts; /* likewise */
-	bool began_empty;        /* under the lock: the storage of the process */
-	bool searching;          /* under the lock: it has joined, and lost the service */
-	bool may_form;           /* the process may form a new system */
-	uint32_t end_state;      /* not 0: the process has said that a restart would not help */
+	struct format_opts opts;        /* likewise */
+	bool began_empty;               /* under the lock: the storage of the process */
+	bool searching;                 /* under the lock: it has joined, and lost the service */
+	bool detached[SERVER_BULK_MAX]; /* the devices that the process starts without */
+	bool may_form;                  /* the process may form a new system */
+	uint32_t end_state; /* not 0: the process has said that a restart would not help */
 };
 
 struct sup {
@@ -173,7 +175,7 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		char path[PATH_MAX];
 
 		disks_path("/sys", e->bulk[i].name, path);
-		arg_add(a, "--nvme=%s", path);
+		arg_add(a, "--nvme%s=%s", sup->children[idx].detached[i] ? "-detached" : "", path);
 	}
 	if (e->nvme_bytes != 0)
 		arg_add(a, "--nvme-bytes=%llu", (unsigned long long)e->nvme_bytes);
@@ -277,9 +279,15 @@ storage_prepare(struct sup *sup, struct child *c)
 		return false;
 	}
 	for (unsigned i = 0; i < e->bulk_nr; i++) {
-		int rc = e->bulk[i].device ? 0 : host_dir_make(e->bulk[i].name, 0700);
+		int rc = 0;
 
-		if (rc != 0) {
+		c->detached[i] = !bulk_usable(e, i, why);
+		if (c->detached[i])
+			log_err("engine %u starts without a device: %s",
+				(unsigned)(c - sup->children), why);
+		else if (!e->bulk[i].device)
+			rc = host_dir_make(e->bulk[i].name, 0700);
+		if (rc != 0 && rc != -EIO) {
 			failed_to_start(sup, c, e->bulk[i].name, -rc);
 			return false;
 		}

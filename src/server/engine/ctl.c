@@ -19,6 +19,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/life.h"
+#include "server/engine/devices.h"
 #include "server/rebuild/move.h"
 
 enum {
@@ -516,5 +517,7 @@ engine_ctl_register(struct engine *e)
 		rc = engine_probe_register(e->ep);
 	if (rc == 0)
 		rc = engine_metrics_register(e);
+	if (rc == 0)
+		rc = engine_devices_register(e);
 	return rc != 0 ? rc : engine_snap_register(e);
 }

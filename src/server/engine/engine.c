@@ -12,7 +12,7 @@
 #define LOG_FACILITY "engine"
 
 #include "proto/senders.h"
-#include "server/engine/engine_internal.h"
+#include "server/engine/devices.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -146,6 +146,7 @@ engine_free(struct engine *e)
 		free(e->uris[i]);
 	free(e->uris);
 	engine_maps_fini(e);
+	engine_devices_fini(e);
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);
 	free((char *)e->conf.control_addr);
@@ -362,6 +363,8 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	co_waitq_init(&e->helper_idle);
 	co_future_init(&e->life_done);
 	rc = copy_conf(e, conf);
+	if (rc == 0)
+		rc = engine_devices_init(e);
 	if (rc == 0 && conf->bulk_dir != NULL) {
 		rc = dev_dir_tiers(conf->dir, conf->bulk_dir, &e->tiers);
 		e->dir = e->tiers;

@@ -12,7 +12,7 @@
  *	--name SYSTEM --provider P --interface IF --port N --targets N
  *	--rank N (wanted; absent = any)
  *	--scm DIR --scm-bytes N --nvme PATH (repeatable; absent = no second tier) --nvme-bytes N
- *--nvme-discard
+ *	--nvme-discard --nvme-detached NAME (in the place of a --nvme that is not to be opened)
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap
  *	--key-fd FD, or --insecure
  *	--replace --rebuild-delay SECONDS
@@ -49,6 +49,9 @@ struct engine_conf {
 	struct dev_dir *dir; /* SCM tier and logs; also the engine's superblock (identity, rank,
 				known replicas) */
 	struct dev_dir *bulk_dir; /* NVMe tier; NULL: none, unless nvme_bytes is set: then in dir */
+	/* Not 0: bulk_dir is a spread of so many parts, which can be exchanged. Their names: */
+	uint32_t device_nr;
+	const char *const *device_paths; /* read only by engine_start() */
 	const char *system_name;
 	uint16_t port; /* tag 0; tag t at port + t */
 	uint32_t target_nr;

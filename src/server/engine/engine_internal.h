@@ -46,12 +46,13 @@ struct target {
 	uint32_t idx;
 	struct xs *xs;
 	struct rpc_ep *ep;
-	struct dev_watch watch; /* of the devices of its pools */
-	struct {                /* what health.c saw there last; system xstream only */
-		uint64_t oldest;
-		uint32_t same_nr; /* looks in a row */
+	struct dev_watch watch;          /* of the devices of its pools */
+	struct dev_watch_stats replaced; /* of its bulk tier, when it got a new device */
+	struct tier_seen {               /* what health.c saw there last; system xstream only */
+		uint64_t oldest, quick_nr, slow_nr;
+		uint32_t same_nr, sluggish_nr; /* looks in a row */
 		uint32_t failing_nr;
-	} seen;
+	} seen[DEV_TIER_NR];
 	struct pool_tab pools;
 	struct cont_tab conts;
 	struct obj_svc objs;
@@ -134,8 +135,10 @@ struct engine {
 	uint64_t destroyed_nr;
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
-	bool ms_tried;        /* to start a replica that is stored here */
-	struct co_waitq wake; /* woken when stopping, and by a new address of the service */
+	struct co_mutex device_ops; /* one change of a device at a time */
+	char **device_paths;        /* conf.device_nr of them */
+	bool ms_tried;              /* to start a replica that is stored here */
+	struct co_waitq wake;       /* woken when stopping, and by a new address of the service */
 	struct co_future life_done;
 	uint32_t helper_nr; /* short coroutines under way */
 	struct co_waitq helper_idle;

@@ -1,10 +1,10 @@
 /*
- * An engine whose device hangs or keeps failing stops its heartbeats.
+ * Looking for devices that hang, are too slow, or keep failing.
  *
- * Its lease then expires, and the system treats it like an engine that has died: the pools go on
- * without it, and rebuild its data after rebuild_delay. It joins again when the device works.
- * Taking out only the target would not be safe for a hang, because requests that are stuck in the
- * device may still end and be answered; without a lease they are not.
+ * The targets of such a device take their shards out of service, as they do by themselves when a
+ * write stops the store (server/pool). A system that has not been upgraded cannot take a target in
+ * again, so there the whole engine withdraws: it stops its heartbeats, and joins again when the
+ * device works.
  */
 #define LOG_FACILITY "engine"
 
@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "net/rpc/rpc_stuck.h"
+#include "proto/feature.h"
 
 enum {
 	LOOK_MS = 2000,
@@ -25,20 +26,81 @@ enum {
 	RELAPSE_MS = 600000,
 };
 
-/* What is wrong with a device of the target, or NULL. */
+/* What is wrong with the tier's device, or NULL. */
+static const char *
+tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
+{
+	struct tier_seen now = {
+	    .oldest = atomic_load(&tier->oldest),
+	    .quick_nr = atomic_load(&tier->quick_nr),
+	    .slow_nr = atomic_load(&tier->slow_nr),
+	    .failing_nr = atomic_load(&tier->failing_nr),
+	};
+	bool unreadable = now.failing_nr != seen->failing_nr;
+
+	if (now.oldest != 0 && now.oldest == seen->oldest)
+		now.same_nr = seen->same_nr + 1;
+	/* One quick request clears it: a device that is merely busy serves some at once. */
+	if (now.quick_nr == seen->quick_nr && (now.same_nr > 0 || now.slow_nr != seen->slow_nr))
+		now.sluggish_nr = seen->sluggish_nr + 1;
+	else if (now.quick_nr == seen->quick_nr && seen->sluggish_nr > 0)
+		now.sluggish_nr = seen->sluggish_nr - (now.oldest == 0);
+	*seen = now;
+	if (now.same_nr >= HANG_LOOK_NR)
+		return "hangs";
+	if (now.sluggish_nr >= HANG_LOOK_NR)
+		return "is too slow";
+	return unreadable ? "keeps failing" : NULL;
+}
+
+/* --- one target --- */
+
+struct take_out {
+	struct target *target;
+	enum dev_tier tier;
+};
+
+static int co_fn
+take_out_there(void *arg)
+{
+	const struct take_out *out = arg;
+
+	out->target->watch.blamed = out->tier;
+	pool_tab_take_out(&out->target->pools, out->tier == DEV_TIER_BULK);
+	return 0;
+}
+
+static void co_fn
+take_out_troubled(struct target *t)
+{
+	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
+		const char *trouble = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+
+		/* Without other ranks nobody takes over, and errors serve programs better. */
+		if (trouble == NULL || !t->engine->has_peers)
+			continue;
+		log_every(60000, LOG_LVL_ERR, "the %s device of target %u %s",
+			  tier == DEV_TIER_BULK ? "bulk" : "metadata", t->idx, trouble);
+		/* Without io_uring the target's thread hangs with the device, and this call too. */
+		t->engine->withdrawn = true;
+		(void)xs_call_remote(t->xs, take_out_there, &(struct take_out){t, tier});
+		t->engine->withdrawn = false;
+	}
+}
+
+/* --- the whole engine --- */
+
 static const char *
 target_look(struct target *t)
 {
-	uint64_t oldest = atomic_load(&t->watch.oldest);
-	uint32_t failing_nr = atomic_load(&t->watch.failing_nr);
-	bool unreadable = failing_nr != t->seen.failing_nr;
+	const char *trouble = atomic_load(&t->pools.failing_nr) > 0 ? "keeps failing" : NULL;
 
-	t->seen.same_nr = oldest != 0 && oldest == t->seen.oldest ? t->seen.same_nr + 1 : 0;
-	t->seen.oldest = oldest;
-	t->seen.failing_nr = failing_nr;
-	if (t->seen.same_nr >= HANG_LOOK_NR)
-		return "hangs";
-	return unreadable || atomic_load(&t->pools.failing_nr) > 0 ? "keeps failing" : NULL;
+	for (int tier = 0; tier < DEV_TIER_NR; tier++) {
+		const char *found = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+
+		trouble = found != NULL ? found : trouble;
+	}
+	return trouble;
 }
 
 static const char *
@@ -62,7 +124,8 @@ static bool
 any_request_waits(const struct engine *e)
 {
 	for (uint32_t i = 0; i < e->target_nr; i++)
-		if (e->targets[i].seen.oldest != 0 && e->targets[i].seen.same_nr > 0)
+		if (e->targets[i].seen[DEV_TIER_META].same_nr > 0 ||
+		    e->targets[i].seen[DEV_TIER_BULK].same_nr > 0)
 			return true;
 	return false;
 }
@@ -113,9 +176,11 @@ life_watch_devices(void *arg)
 	uint32_t away_ms = 0, idx = 0;
 
 	for (await_look(e); !e->stopping; await_look(e)) {
-		const char *trouble = look(e, &idx);
+		bool alone = (engine_features(e) & FEAT_TARGET_OUT) != 0;
+		const char *trouble = alone ? NULL : look(e, &idx);
 
-		/* Without other ranks nobody takes over, and errors serve programs better. */
+		for (uint32_t i = 0; alone && i < e->target_nr; i++)
+			take_out_troubled(&e->targets[i]);
 		if (trouble == NULL || !e->has_peers)
 			continue;
 		if (back_ns == 0 || xs_now_ns(e->sys) - back_ns > RELAPSE_MS * 1000000ull)

@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/engine/devices.h"
 
 enum {
 	RETRY_MS = 1000,
@@ -470,6 +471,7 @@ beat_once(struct engine *e)
 	req.clock = &clock;
 	life_storage_report(e, &storage);
 	req.storage = &storage;
+	req.device_failed = engine_device_failed(e);
 	req.release = release_own();
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,

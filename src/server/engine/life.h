@@ -51,7 +51,7 @@ bool co_fn life_replica_is_outdated(struct engine *e);
 int co_fn life_outdated(struct engine *e, const Mgmt__Outdated *outdated);
 
 /* --- health.c --- */
-/* For engine_helper(): sets e->withdrawn while a device hangs or keeps failing. */
+/* For engine_helper(): takes targets out of service whose device hangs or keeps failing. */
 void co_fn life_watch_devices(void *arg);
 
 /* --- handover.c --- */

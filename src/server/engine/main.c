@@ -33,7 +33,7 @@
 #include "base/log_recent.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
-#include "store/dev/block.h"
+#include "store/dev/spread.h"
 
 enum { URI_MAX = 64, BULK_MAX = 128, TARGETS_MAX = 1024 };
 
@@ -42,6 +42,7 @@ struct options {
 	struct net_conf net;
 	const char *scm_path;
 	const char *nvme_paths[BULK_MAX];
+	bool nvme_detached[BULK_MAX];
 	uint32_t nvme_nr;
 	int cores[TARGETS_MAX];
 	uint32_t core_nr;
@@ -135,6 +136,7 @@ enum option_id {
 	OPT_SCM,
 	OPT_SCM_BYTES,
 	OPT_NVME,
+	OPT_NVME_DETACHED,
 	OPT_NVME_BYTES,
 	OPT_NVME_DISCARD,
 	OPT_FAULT_DOMAIN,
@@ -165,6 +167,7 @@ static const struct option long_options[] = {
     {"scm", required_argument, NULL, OPT_SCM},
     {"scm-bytes", required_argument, NULL, OPT_SCM_BYTES},
     {"nvme", required_argument, NULL, OPT_NVME},
+    {"nvme-detached", required_argument, NULL, OPT_NVME_DETACHED},
     {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
     {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
     {"fault-domain", required_argument, NULL, OPT_FAULT_DOMAIN},
@@ -200,6 +203,7 @@ usage(FILE *f)
 		   "  --scm DIR              directory of metadata and small values\n"
 		   "  --scm-bytes N          capacity offered; default: that of the file system\n"
 		   "  --nvme PATH            directory or device of bulk data (repeatable)\n"
+		   "  --nvme-detached NAME   in the place of one that is not to be opened\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
 		   "  --fault-domain /PATH   where this rank is\n"
@@ -325,10 +329,12 @@ option_set(int id, const char *text, struct options *o)
 		o->scm_path = text;
 		return true;
 	case OPT_NVME:
+	case OPT_NVME_DETACHED:
 		if (o->nvme_nr == BULK_MAX) {
 			fprintf(stderr, "daos_engine: more than %d --nvme\n", BULK_MAX);
 			return false;
 		}
+		o->nvme_detached[o->nvme_nr] = id == OPT_NVME_DETACHED;
 		o->nvme_paths[o->nvme_nr++] = text;
 		return true;
 	case OPT_CORES:
@@ -475,14 +481,25 @@ memory_share(uint32_t target_nr)
 	return share > least ? share : least;
 }
 
+/* A device with I/O errors stays detached, and the engine serves with the others. */
 static bool
 bulk_failed(struct process *p, const struct options *o, struct dev_dir **ret_dir)
 {
 	const char *path = "";
-	int rc = o->nvme_nr == 0 ? 0
-				 : dev_dir_open_spread(o->nvme_paths, o->nvme_nr, o->conf.target_nr,
-						       false, ret_dir, &path);
+	int rc = o->nvme_nr == 0 ? 0 : dev_spread_create(o->nvme_nr, o->conf.target_nr, ret_dir);
 
+	for (uint32_t i = 0; rc == 0 && i < o->nvme_nr; i++) {
+		struct dev_dir *part = NULL;
+
+		path = o->nvme_paths[i];
+		rc = o->nvme_detached[i] ? -DER_IO : dev_dir_open_part(path, false, &part);
+		if (rc == 0)
+			dev_spread_attach(*ret_dir, i, part);
+		if (rc == -DER_IO) {
+			log_err("the engine starts without device %s", path);
+			rc = 0;
+		}
+	}
 	return failed(p, rc, "cannot open storage", path);
 }
 
@@ -554,6 +571,8 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.net = net;
 		o->conf.dir = scm;
 		o->conf.bulk_dir = nvme;
+		o->conf.device_nr = o->nvme_nr;
+		o->conf.device_paths = o->nvme_paths;
 		o->conf.on_state = on_state;
 		o->conf.on_replicas = on_replicas;
 		o->conf.on_search = on_search;

@@ -16,7 +16,7 @@
 #include "proto/metrics.pb-c.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/engine/engine_internal.h"
+#include "server/engine/devices.h"
 
 /* The counters of all kinds, with the messages that refer to them. */
 struct ops_copy {
@@ -112,11 +112,7 @@ target_copy(struct target *t, void *arg)
 	copy->msg.csum_wire = repair->wire_nr;
 	copy->msg.csum_repaired = repair->repaired_nr;
 	copy->msg.csum_lost = repair->lost_nr;
-	copy->msg.device_errors = t->watch.stats.error_nr;
-	copy->msg.device_reads = t->watch.stats.read_nr;
-	copy->msg.device_read_bytes = t->watch.stats.read_bytes;
-	copy->msg.device_writes = t->watch.stats.write_nr;
-	copy->msg.device_write_bytes = t->watch.stats.write_bytes;
+	target_devices_describe(t, &copy->msg);
 	copy->msg.refused = t->objs.stats.refused_nr;
 	copy->msg.tx_aborts = t->dtx.stats.abort_nr;
 	return 0;
@@ -169,6 +165,8 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	rep.n_targets = e->target_nr;
 	rep.serving = xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns);
 	rep.withdrawn = e->withdrawn;
+	rep.devices = e->device_paths;
+	rep.n_devices = e->conf.device_nr;
 	rep.ms_replica = e->mgmt != NULL;
 	if (e->sb != NULL)
 		engine_space(e, &rep.scm_total, &rep.scm_free, &rep.nvme_total, &rep.nvme_free);

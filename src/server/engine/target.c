@@ -23,8 +23,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
+#include "net/rpc/rpc_stuck.h"
+#include "proto/feature.h"
 #include "proto/senders.h"
-#include "server/engine/engine_internal.h"
+#include "server/engine/devices.h"
 
 /* --- what the object service asks of the engine --- */
 
@@ -33,8 +35,9 @@ svc_may_serve(void *arg)
 {
 	struct target *t = arg;
 
-	return xs_now_ns(t->xs) <
-	       atomic_load_explicit(&t->engine->lease_until_ns, memory_order_relaxed);
+	return t->pools.stuck_nr == 0 &&
+	       xs_now_ns(t->xs) <
+		   atomic_load_explicit(&t->engine->lease_until_ns, memory_order_relaxed);
 }
 
 static bool
@@ -671,12 +674,52 @@ shard_failed(struct pool_shard *shard, void *arg)
 	return rc;
 }
 
+static bool
+shard_may_go_alone(void *arg)
+{
+	const struct target *t = arg;
+
+	return (engine_features(t->engine) & FEAT_TARGET_OUT) != 0;
+}
+
+static void co_fn
+shard_out(struct pool_shard *shard, void *arg)
+{
+	(void)target_tell_out(arg, shard, false);
+}
+
+static int co_fn
+shard_in(struct pool_shard *shard, void *arg)
+{
+	return target_tell_out(arg, shard, true);
+}
+
+static bool
+shard_is_down(const struct pool_shard *shard, void *arg)
+{
+	return is_down_in(arg, shard->map);
+}
+
+static void
+shards_stuck(bool yes, void *arg)
+{
+	const struct target *t = arg;
+
+	if (t->ep != NULL)
+		rpc_ep_set_stuck(t->ep, yes);
+}
+
 static const struct pool_return_ops return_ops = {
     .let_go = shard_let_go,
     .read_floor = shard_read_floor,
     .back = shard_back,
     .anew = shard_anew,
     .failed = shard_failed,
+    .may_go_alone = shard_may_go_alone,
+    .out = shard_out,
+    .in = shard_in,
+    .is_down = shard_is_down,
+    .stuck = shards_stuck,
 };
 
 /* --- damaged values --- */

@@ -45,6 +45,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CAUGHT_UP, &mgmt__caught_up_req__descriptor, svc_caught_up, MS_CHANGE},
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
     {OPC_MS_TARGET_ANEW, &mgmt__target_anew_req__descriptor, svc_target_anew, MS_CHANGE},
+    {OPC_MS_TARGET_OUT, &mgmt__target_out_req__descriptor, svc_target_out, MS_CHANGE,
+     FEAT_TARGET_OUT},
 
     {OPC_MS_NODE_RENEW, &mgmt__node_renew_req__descriptor, svc_node_renew, MS_READ | MS_LAZY},
     {OPC_MS_NODE_HOLD, &mgmt__node_hold_req__descriptor, svc_node_hold, MS_READ},

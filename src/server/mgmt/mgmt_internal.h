@@ -47,6 +47,7 @@ struct beat {
 	uint64_t heard_ns; /* 0 = not since this replica leads */
 	uint64_t scm_free;
 	uint64_t nvme_free;
+	bool device_failed;
 	uint64_t features;              /* of its release */
 	char release[RELEASE_NAME_LEN]; /* "": not heard yet */
 	uint64_t seen_ns;               /* as heard_ns, but 0 until it was really heard of */
@@ -369,6 +370,8 @@ int svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only
 /* --- handlers (svc_*.c) ---------------------------------------------------------------------- */
 int co_fn svc_caught_up(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_target_anew(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_target_out(struct mgmt *mgmt, struct ms_req *req); /* svc_device.c */
+bool ms_device_failed(struct mgmt *mgmt, uint32_t rank);
 int co_fn svc_rank_died(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_node_renew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_node_hold(struct mgmt *mgmt, struct ms_req *req);

@@ -41,6 +41,17 @@ bool co_fn pool_shard_pause(struct pool_shard *shard);
 /* It was opened again, and serves. lost_ns: since when it did not. */
 void pool_shard_back(struct pool_shard *shard, uint64_t lost_ns);
 
+/* --- pool_out.c --- */
+
+/* It is LOST. If that is for a device and lasts, have the pool go on without it. */
+void pool_out_begin(struct pool_shard *shard);
+/* Nobody is inside any more. */
+void pool_out_drained(struct pool_shard *shard);
+/* Must it stay away for now, even if its device works? */
+bool pool_out_holds(const struct pool_shard *shard);
+/* The attempts to open it have ended. works: returns when it may serve, or is being closed. */
+void co_fn pool_out_end(struct pool_shard *shard, bool works);
+
 /* --- pool_anew.c --- */
 
 /* It cannot be opened: shard->open_rc. If that is damage, have it made anew when the others have

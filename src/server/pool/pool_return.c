@@ -5,7 +5,8 @@
  * the log, the pages and the data hold is whole all the same, as after a crash. So the shard is
  * treated as if its engine had crashed, without the engine: those inside end with errors, the VOS
  * pool is closed, and opened again after a pause, which recovers it. It serves when something could
- * be written to each of its devices. Until then every attempt is followed by a longer pause.
+ * be written to each of its devices. Until then every attempt is followed by a longer pause,
+ * and the pool goes on without it (pool_out.c).
  *
  * What survives, other than after a crash, is what this process knows beside VOS: pool map,
  * snapshots, clock. Read timestamps do not: all epochs up to the clock's count as read.
@@ -19,6 +20,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "runtime/xs.h"
+#include "store/dev/watch.h"
 
 /* Errors of devices, and what an administrator changes without stopping the engine. Damage does not
  * pass; -DER_SHUTDOWN means that the engine itself is at its end. */
@@ -44,10 +46,20 @@ static int co_fn
 shard_try(struct pool_shard *shard)
 {
 	int rc = pool_shard_reopen(shard);
+	uint64_t begin_ns = xs_now_ns(shard->tab->xs);
 
 	/* After want of memory the devices need not prove anything: a full one can be read. */
 	if (rc == 0 && shard->open_rc != -DER_NOMEM)
 		rc = vos_pool_probe(shard->vos);
+	/* A slow device is better than none only while the pool counts on it. */
+	if (rc == 0 && shard->written_off &&
+	    xs_now_ns(shard->tab->xs) - begin_ns > DEV_WATCH_SLOW_MS * 1000000ull)
+		rc = -DER_IO;
+	/* A file system that has failed may also be read-only, or gone. */
+	if (shard->open_rc == -DER_IO && (rc == -DER_NO_PERM || rc == -DER_MISC))
+		rc = -DER_IO;
+	if (rc == 0 && shard->out.overtaken)
+		rc = -DER_IO;
 	if (rc != 0 && rc != -DER_NOMEM)
 		shard->open_rc = rc;
 	if (rc != 0)
@@ -60,9 +72,11 @@ pool_shard_pause(struct pool_shard *shard)
 {
 	uint64_t until = xs_now_ns(shard->tab->xs) + shard->pause_ms * 1000000ull;
 
-	while (shard->state != POOL_SHARD_CLOSING && xs_now_ns(shard->tab->xs) < until)
+	while (shard->state != POOL_SHARD_CLOSING && !shard->hurried &&
+	       xs_now_ns(shard->tab->xs) < until)
 		co_waitq_wait(&shard->changed, until);
-	shard->pause_ms = pool_pause_after(shard->pause_ms);
+	shard->pause_ms = shard->hurried ? POOL_PAUSE_MIN_MS : pool_pause_after(shard->pause_ms);
+	shard->hurried = false;
 	return shard->state != POOL_SHARD_CLOSING;
 }
 
@@ -91,9 +105,12 @@ try_until_back(struct pool_shard *shard)
 			failing = true;
 			atomic_fetch_add(&shard->tab->failing_nr, 1);
 		}
+		pool_out_begin(shard);
 		if (!pool_shard_pause(shard))
 			break;
-		rc = shard_try(shard);
+		shard->out.overtaken = false;
+		if (!pool_out_holds(shard))
+			rc = shard_try(shard);
 	}
 	atomic_fetch_sub(&shard->tab->failing_nr, failing);
 	return rc;
@@ -109,15 +126,19 @@ return_run(void *arg)
 
 	while (shard->user_nr > 0)
 		co_waitq_wait(&shard->idle, 0);
+	pool_out_drained(shard);
 	tab->return_ops->let_go(shard, tab->return_arg);
 	pool_shard_vos_close(shard);
 	if (shard->open_rc != -DER_CSUM || !pool_shard_give_up(shard))
 		rc = try_until_back(shard);
+	pool_out_end(shard, rc == 0);
 	shard->returning = false;
 	if (shard->state == POOL_SHARD_LOST && rc == 0)
 		pool_shard_back(shard, lost_ns);
 	else if (shard->state == POOL_SHARD_LOST)
 		pool_shard_failed(shard, rc);
+	if (shard->state == POOL_SHARD_OPEN && shard->out.overtaken)
+		pool_shard_lost(shard, -DER_IO);
 	co_waitq_wake_all(&shard->idle);
 	pool_shard_put(shard);
 }
@@ -136,6 +157,8 @@ pool_shard_take_out(struct pool_shard *shard, int rc)
 	if (shard->pause_ms == 0 ||
 	    xs_now_ns(tab->xs) - shard->back_ns > POOL_STEADY_MS * 1000000ull)
 		shard->pause_ms = POOL_PAUSE_MIN_MS;
+	shard->out.overtaken = false;
+	pool_out_begin(shard);
 	co_waitq_wake_all(&shard->changed);
 	return true;
 }

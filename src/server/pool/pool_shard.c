@@ -224,6 +224,7 @@ pool_shard_opened(struct pool_shard *shard)
 	shard->state = POOL_SHARD_OPEN;
 	shard->doubted = false;
 	shard->written_off = false;
+	shard->out.reported = false;
 	vos_pool_on_damage(shard->vos, pool_shard_damaged, shard);
 	vos_pool_on_failure(shard->vos, device_failed, shard);
 }
@@ -410,6 +411,11 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	pool_map_put(shard->map);
 	shard->map = pool_map_get(map);
 	shard->map_ver = pool_map_version(map);
+	/* Or the other targets of the rank would end its resync for it. */
+	if (shard->written_off || shard->out.reported)
+		shard->written_off = tab->return_ops->is_down(shard, tab->return_arg);
+	if (shard->out.reporting)
+		co_waitq_wake_all(&shard->changed);
 }
 
 bool

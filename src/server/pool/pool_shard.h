@@ -52,6 +52,16 @@ struct pool_return_ops {
 	/* It cannot be opened, and the pool shall go on without it; sets written_off once it does.
 	 * 0: as above, because an administrator has given up what it had. */
 	int co_fn (*failed)(struct pool_shard *shard, void *arg);
+	/* Can the system take a target out for its device, and in again? */
+	bool (*may_go_alone)(void *arg);
+	/* Ask for that. Only 0 from in() is sure: the shard then has a map by which it may serve.
+	 */
+	void co_fn (*out)(struct pool_shard *shard, void *arg);
+	int co_fn (*in)(struct pool_shard *shard, void *arg);
+	/* Is the target DOWN in the shard's map? */
+	bool (*is_down)(const struct pool_shard *shard, void *arg);
+	/* stuck_nr has left or reached zero. */
+	void (*stuck)(bool yes, void *arg);
 };
 
 struct pool_tab {
@@ -66,6 +76,8 @@ struct pool_tab {
 	const struct pool_return_ops *return_ops;
 	void *return_arg;
 	_Atomic uint32_t failing_nr; /* shards whose devices keep failing; any thread may read it */
+	_Atomic uint32_t lost_nr;    /* likewise, from their first failure on */
+	uint32_t stuck_nr;           /* shards with requests that do not end: no shard may answer */
 };
 
 /* What the pool's properties say to its shards. */
@@ -112,6 +124,19 @@ struct move_stats {
 	uint64_t work_done; /* what it has copied, or has found that it had */
 };
 
+/* A shard that is lost for its device; kept by pool_out.c. Times are monotonic. */
+struct shard_out {
+	uint64_t lost_ns;
+	bool urgent;    /* there is no hope that it comes back at once */
+	bool overtaken; /* it was taken out again during this attempt to open it */
+	bool reporting; /* a coroutine is at it, */
+	bool ended;     /* and is to end */
+	bool reported;  /* since it served last */
+	bool stuck;     /* it counts in stuck_nr */
+	uint32_t away_ms;
+	uint64_t away_until_ns; /* if it is DOWN, it does not come back earlier */
+};
+
 struct pool_shard {
 	struct hnode node;
 	struct pool_tab *tab;
@@ -127,8 +152,10 @@ struct pool_shard {
 	bool returning;    /* a coroutine is at it; FAILED: it may still come back */
 	uint32_t pause_ms; /* before the next attempt */
 	uint64_t back_ns;  /* when it came back last; monotonic */
+	bool hurried;      /* the next attempt is not to wait */
+	struct shard_out out;
 	/* pool_anew.c */
-	bool written_off;     /* FAILED, and DOWN by its map */
+	bool written_off;     /* FAILED or LOST, and DOWN by its map */
 	bool damage_met;      /* since it was examined */
 	bool examining;       /* a coroutine is at it */
 	bool doubted;         /* it may be made anew: what its damage refuses can be done then */
@@ -208,6 +235,10 @@ void pool_plain_end(struct pool_shard *shard, uint32_t map_ver);
 void pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock);
 void pool_tab_set_settings(struct pool_tab *tab, const uuid_t uuid,
 			   const struct pool_settings *settings);
+/* A device hangs, is slow, cannot be read or is detached: the shards are lost until it works. */
+void pool_tab_take_out(struct pool_tab *tab, bool bulk_only);
+/* A device was attached: the shards that are lost try at once. */
+void pool_tab_retry(struct pool_tab *tab);
 /* Is the pool here, and has the pool not been told to go on without this shard? */
 bool pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid);
 /* Some shard of the table, NULL when it is empty. */

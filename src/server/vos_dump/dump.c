@@ -18,7 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "server/vos_dump/dump.h"
-#include "store/dev/block.h"
+#include "store/dev/spread.h"
 
 /* --- targets of a directory ------------------------------------------------------------------ */
 

@@ -86,7 +86,8 @@ transfer(struct block_dev *b, bool write, uint64_t off, const struct iovec *iov,
 		rc = write ? b->whole->ops->writev(b->whole, at, part, nr, flags)
 			   : b->whole->ops->readv(b->whole, at, part, nr);
 	}
-	return rc;
+	/* The kernel sets the size of a drive that is gone to zero, so writes give ENOSPC. */
+	return rc == -DER_NOSPACE ? -DER_IO : rc;
 }
 
 static int co_fn
@@ -382,24 +383,88 @@ device_open(const char *path, bool read_only, int *ret_fd, uint64_t *ret_unit_nr
 }
 
 int
-dev_block_format(const char *path, const uuid_t set)
+dev_block_format(const char *path, const struct dev_block_id *id)
 {
 	CLEANUP(close_fdp)
 	int fd = -1;
 	struct block_extent labels = {.nr = BLOCK_LABEL_UNITS};
-	struct block_label label = {.seq = 0};
-	int rc = device_open(path, false, &fd, &label.unit_nr);
+	struct block_label label = {.seq = (uint64_t)id->generation << BLOCK_GENERATION_SHIFT,
+				    .used_nr = BLOCK_LABEL_UNITS};
+	int rc = dev_signatures_wipe(path);
 
+	if (rc == 0)
+		rc = device_open(path, false, &fd, &label.unit_nr);
 	if (rc == 0 && label.unit_nr < DEV_BLOCK_DEVICE_MIN / BLOCK_UNIT_BYTES)
 		rc = -DER_NOSPACE;
 	if (rc == 0) /* so that no copy of an old label, with its higher sequence, is left */
 		rc = extents_zero(fd, &(struct block_file){.extents = &labels, .extent_nr = 1});
-	memcpy(label.set, set, sizeof(label.set));
+	memcpy(label.set, id->set, sizeof(label.set));
 	return rc != 0 ? rc : block_label_write(fd, &label);
 }
 
+static bool
+outside_label(const struct dev_signature *sig, void *arg)
+{
+	return !block_label_covers(arg, sig->off, false);
+}
+
+/* Users may store anything, such as disk images, and it stays when their pool is destroyed. */
+static bool
+outside_files(const struct dev_signature *sig, void *arg)
+{
+	return !block_label_covers(arg, sig->off, true);
+}
+
+void
+dev_block_look(const char *path, struct dev_block_info *ret_info)
+{
+	CLEANUP(close_fdp)
+	int fd = -1;
+	struct block_label label = {.seq = 0};
+	struct dev_signature sig;
+	uint64_t unit_nr = 0;
+	bool both;
+	int rc = device_open(path, true, &fd, &unit_nr);
+
+	if (rc == 0)
+		rc = block_label_read(fd, &label, &both);
+	*ret_info = (struct dev_block_info){
+	    .label_rc = rc == 0 && unit_nr < label.unit_nr ? -DER_DF_INVAL : rc,
+	    .id.generation = label.seq >> BLOCK_GENERATION_SHIFT,
+	    .has_files = label.file_nr > 0,
+	};
+	memcpy(ret_info->id.set, label.set, sizeof(label.set));
+	rc = dev_signature_find(path, outside_label, &label, &sig);
+	if (rc == 1) {
+		strcpy(ret_info->any, sig.type);
+		rc = dev_signature_find(path, outside_files, &label, &sig);
+	}
+	if (rc == 1)
+		strcpy(ret_info->foreign, sig.type);
+	ret_info->probed = rc >= 0;
+	block_label_fini(&label);
+}
+
+/* A copy of our label survives much of what others do to a disk, so it does not prove that the disk
+ * is still ours. An unreadable block elsewhere does not stop a device whose label is intact. */
+static int
+claim(const char *path, struct block_label *label, int fd, bool both)
+{
+	struct dev_signature sig;
+	int rc = dev_signature_find(path, outside_files, label, &sig);
+
+	if (rc == 1) {
+		log_err("%s now holds %s, so nothing is written to it", path, sig.type);
+		return -DER_EXIST;
+	}
+	if (both || rc != 0)
+		return both ? 0 : rc;
+	log_warn("%s: a copy of the label is damaged or old, and is written again", path);
+	return block_label_write(fd, label);
+}
+
 int
-dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir, uuid_t ret_set)
+dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir)
 {
 	struct block_dir *d = mem_new(struct block_dir);
 	uint64_t unit_nr = 0;
@@ -417,16 +482,12 @@ dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir, u
 		log_err("%s is smaller than when it was formatted", path);
 		rc = -DER_DF_INVAL;
 	}
-	if (rc == 0 && !both && !read_only) {
-		log_warn("%s: a copy of the label is damaged or old, and is written again", path);
-		rc = block_label_write(d->fd, &d->label);
-	}
+	if (rc == 0 && !read_only)
+		rc = claim(path, &d->label, d->fd, both);
 	if (rc != 0) {
 		dir_close(&d->dir);
 		return rc;
 	}
-	if (ret_set != NULL)
-		memcpy(ret_set, d->label.set, sizeof(d->label.set));
 	*ret_dir = &d->dir;
 	return 0;
 }

@@ -1,31 +1,42 @@
-/* The bulk tier on block devices, and on several of them. */
+/* The bulk tier on block devices. */
 #ifndef STORE_DEV_BLOCK_H
 #define STORE_DEV_BLOCK_H
 
 #include <uuid/uuid.h>
 
 #include "store/dev/dev.h"
+#include "store/dev/signature.h"
 
 enum { DEV_BLOCK_DEVICE_MIN = 16 << 20 /* bytes */ };
 
-/* Write a label without files, whatever the device holds. The devices of one engine get the same
- * set. -DER_BUSY: it is mounted or open; -DER_NOSPACE: it is too small. */
-int dev_block_format(const char *path, const uuid_t set);
+struct dev_block_id {
+	uuid_t set;          /* the same on all devices of one engine */
+	uint32_t generation; /* higher than that of the device that this one replaces */
+};
+
+/* Write a label without files, and erase whatever signature the device has. -DER_BUSY: it is
+ * mounted or open; -DER_NOSPACE: it is too small. */
+int dev_block_format(const char *path, const struct dev_block_id *id);
+
+struct dev_block_info {
+	int label_rc; /* as of dev_dir_open_block() */
+	struct dev_block_id id;
+	bool has_files;
+	/* Somebody else has written this signature. "": nobody. */
+	char foreign[DEV_SIGNATURE_LEN];
+	/* The same, or a signature that may be part of what a user has stored in a file. */
+	char any[DEV_SIGNATURE_LEN];
+	bool probed; /* false: a read failed, so these two may lack something */
+};
+/* Changes nothing, and works while an engine has the device open. */
+void dev_block_look(const char *path, struct dev_block_info *ret_info);
 
 /*
  * A dev_dir on a formatted block device, or on a regular file in its place. Thread-safe. A new file
  * holds whatever the device held, unless it is zeroed. read_only: for looking, also while an engine
- * has it open. -DER_UNINIT: it has no label; -DER_CSUM; -DER_DF_INCOMPT; -DER_BUSY. ret_set may be
- * NULL.
+ * has it open. -DER_UNINIT: it has no label; -DER_EXIST: it has a foreign signature; -DER_CSUM;
+ * -DER_DF_INCOMPT; -DER_BUSY.
  */
-int dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir, uuid_t ret_set);
-
-/*
- * Directories and block devices as one dev_dir. It creates the files of target t, which are named
- * *.t.*, on number t % nr, and finds a file on any of them. Its space is what all targets can take
- * in equal parts. After a failure *ret_failed is the path that could not be opened.
- */
-int dev_dir_open_spread(const char *const *paths, uint32_t nr, uint32_t target_nr, bool read_only,
-			struct dev_dir **ret_dir, const char **ret_failed);
+int dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir);
 
 #endif

@@ -3,11 +3,17 @@
  * bytes (base/codec.h). Space is counted in units of BLOCK_UNIT_BYTES from the start of the device.
  *
  *	device:	unit 0 and unit 1 hold the label, each a whole copy | the files' units
- *	label:	magic 8 | version 4 | crc32c 4 | seq 8 | body length 4 | body
+ *	label:	magic 8 | version 4 | crc32c 4 | seq 8 | body length 4 | body | trailer
  *	body:	set 16 | v units of the device | v file_nr, and for each file:
  *		name str | v size in bytes | v extent_nr, (v first unit, v units) each
+ *	trailer: used units 8 | crc32c 4
  *
- * The checksum covers everything behind it up to the end of the body. Files are in name order.
+ * The first checksum covers everything behind it up to the end of the body. The second covers the
+ * first one and all that lies between them. Files are in name order. The upper half of seq is the
+ *generation.
+ *
+ * No file has ever had a unit at or above "used units". Release 750b0af9 neither reads nor writes
+ * the trailer; without a valid one, all units count as used.
  */
 #ifndef STORE_DEV_BLOCK_FORMAT_H
 #define STORE_DEV_BLOCK_FORMAT_H
@@ -21,6 +27,8 @@ enum {
 	BLOCK_CRC_AT = 12,
 	BLOCK_CRC_FROM = 16, /* first byte covered */
 	BLOCK_HEAD_BYTES = 28,
+	BLOCK_TRAILER_BYTES = 12,
+	BLOCK_GENERATION_SHIFT = 32,
 };
 
 #endif

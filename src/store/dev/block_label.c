@@ -46,6 +46,9 @@ block_label_insert(struct block_label *label, const struct block_file *file)
 		label->files[i] = label->files[i - 1];
 	label->files[i] = *file;
 	label->file_nr++;
+	for (const struct block_extent *x = file->extents; x < file->extents + file->extent_nr; x++)
+		if (x->start + x->nr > label->used_nr)
+			label->used_nr = x->start + x->nr;
 	return 0;
 }
 
@@ -78,6 +81,16 @@ block_label_free_units(const struct block_label *label)
 	for (uint32_t i = 0; i < label->file_nr; i++)
 		nr -= units_for(label->files[i].size_bytes);
 	return nr;
+}
+
+bool
+block_label_covers(const struct block_label *label, uint64_t off, bool files)
+{
+	uint64_t unit = off / BLOCK_UNIT_BYTES;
+
+	if (unit < BLOCK_LABEL_UNITS)
+		return off % BLOCK_UNIT_BYTES < label->copy_bytes[unit];
+	return files && unit < label->used_nr;
 }
 
 static int
@@ -210,12 +223,30 @@ body_decode(struct block_label *label, struct codec_rd *rd)
 
 /* --- the two copies --- */
 
+/* It begins at byte `at` of the copy. Returns its length, or 0 if it is not valid. */
+static uint32_t
+trailer_read(const uint8_t *buf, uint32_t at, struct block_label *label)
+{
+	struct codec_rd rd;
+
+	if (at <= BLOCK_UNIT_BYTES - BLOCK_TRAILER_BYTES) {
+		codec_rd_init(&rd, buf + at, BLOCK_TRAILER_BYTES);
+		label->used_nr = codec_rd_u64(&rd);
+		if (codec_rd_u32(&rd) == crc32c(0, buf + BLOCK_CRC_AT, at + 8 - BLOCK_CRC_AT) &&
+		    label->used_nr >= BLOCK_LABEL_UNITS)
+			return BLOCK_TRAILER_BYTES;
+	}
+	label->used_nr = label->unit_nr;
+	return 0;
+}
+
 static int
-copy_read(int fd, int idx, uint8_t *buf, struct block_label *label)
+copy_read(int fd, int idx, uint8_t *buf, struct block_label *label, uint32_t *ret_bytes)
 {
 	ssize_t n = pread(fd, buf, BLOCK_UNIT_BYTES, (off_t)idx * BLOCK_UNIT_BYTES);
 	uint32_t version, crc, len;
 	struct codec_rd rd;
+	int rc;
 
 	if (n < 0)
 		return -DER_IO;
@@ -232,7 +263,11 @@ copy_read(int fd, int idx, uint8_t *buf, struct block_label *label)
 	if (version != BLOCK_VERSION)
 		return -DER_DF_INCOMPT;
 	codec_rd_init(&rd, buf + BLOCK_HEAD_BYTES, len);
-	return body_decode(label, &rd);
+	rc = body_decode(label, &rd);
+	len += BLOCK_HEAD_BYTES;
+	if (rc == 0)
+		*ret_bytes = len + trailer_read(buf, len, label);
+	return rc;
 }
 
 int
@@ -240,17 +275,19 @@ block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
 {
 	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
 	struct block_label copies[2] = {{.seq = 0}, {.seq = 0}};
+	uint32_t bytes[2] = {0};
 	int rcs[2], best;
 
 	if (buf == NULL)
 		return -DER_NOMEM;
 	for (int i = 0; i < 2; i++)
-		rcs[i] = copy_read(fd, i, buf, &copies[i]);
+		rcs[i] = copy_read(fd, i, buf, &copies[i], &bytes[i]);
 	dev_buf_free(buf, BLOCK_UNIT_BYTES);
 	best = rcs[0] == -DER_UNINIT ||
 	       (rcs[1] == 0 && (rcs[0] != 0 || copies[1].seq > copies[0].seq));
 	*ret_both = rcs[0] == 0 && rcs[1] == 0 && copies[0].seq == copies[1].seq;
 	block_label_fini(&copies[!best]);
+	memcpy(copies[best].copy_bytes, bytes, sizeof(bytes));
 	if (rcs[best] == 0)
 		*ret_label = copies[best];
 	else
@@ -262,14 +299,15 @@ int
 block_label_write(int fd, struct block_label *label)
 {
 	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
-	struct codec_wr head, body;
+	struct codec_wr head, body, trailer;
 	ssize_t len;
 	int rc;
 
 	if (buf == NULL)
 		return -DER_NOMEM;
 	memset(buf, 0, BLOCK_UNIT_BYTES);
-	codec_wr_init_fixed(&body, buf + BLOCK_HEAD_BYTES, BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES);
+	codec_wr_init_fixed(&body, buf + BLOCK_HEAD_BYTES,
+			    BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES - BLOCK_TRAILER_BYTES);
 	body_encode(label, &body);
 	rc = codec_wr_err(&body) != 0 ? -DER_NOSPACE : 0;
 	codec_wr_init_fixed(&head, buf, BLOCK_HEAD_BYTES);
@@ -281,7 +319,11 @@ block_label_write(int fd, struct block_label *label)
 	codec_wr_patch_u32(
 	    &head, BLOCK_CRC_AT,
 	    crc32c(0, buf + BLOCK_CRC_FROM, BLOCK_HEAD_BYTES - BLOCK_CRC_FROM + body.len));
-	len = (BLOCK_HEAD_BYTES + body.len + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
+	len = BLOCK_HEAD_BYTES + body.len;
+	codec_wr_init_fixed(&trailer, buf + len, BLOCK_TRAILER_BYTES);
+	codec_wr_u64(&trailer, label->used_nr);
+	codec_wr_u32(&trailer, crc32c(0, buf + BLOCK_CRC_AT, len + 8 - BLOCK_CRC_AT));
+	len = (len + BLOCK_TRAILER_BYTES + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
 	for (off_t i = 0; rc == 0 && i < 2; i++)
 		if (pwrite(fd, buf, len, i * BLOCK_UNIT_BYTES) != len || fdatasync(fd) != 0)
 			rc = -DER_IO;

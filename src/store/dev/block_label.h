@@ -22,8 +22,10 @@ struct block_label {
 	uuid_t set;
 	uint64_t seq;
 	uint64_t unit_nr;
+	uint64_t used_nr;         /* units from here on have never been in a file */
 	struct block_file *files; /* in name order */
 	uint32_t file_nr, file_cap;
+	uint32_t copy_bytes[2]; /* when it was read: the length of each copy; 0 = not valid */
 };
 
 /* The newest valid copy; *ret_both: the other is equal to it. -DER_UNINIT: the device has no label;
@@ -38,6 +40,8 @@ struct block_file *block_label_find(const struct block_label *label, const char 
 uint64_t block_label_free_units(const struct block_label *label);
 /* Give a file of this size its extents, which the caller frees. -DER_NOSPACE. */
 int block_label_allocate(const struct block_label *label, struct block_file *file);
+/* Did we, or a user of our files, write the byte at this offset? files false: we alone. */
+bool block_label_covers(const struct block_label *label, uint64_t off, bool files);
 /* Takes the file's extents over. */
 int block_label_insert(struct block_label *label, const struct block_file *file);
 /* Returns the file with its extents. Inserting it again cannot fail. */

@@ -117,8 +117,10 @@ int dev_dir_open_files_ro(const char *path, bool unlocked, struct dev_dir **ret_
 int dev_dir_overlay(struct dev_dir *lower, struct dev_dir **ret_dir);
 /* Bytes of memory that changes take so far. */
 uint64_t dev_overlay_bytes(const struct dev_dir *dir);
-/* The two tiers of an engine as one directory: devices named *.data are in nvme, all others in scm.
- * Both stay the caller's and must outlive it. */
+/* Devices named *.data are in the bulk tier, and all others in the metadata tier. */
+enum dev_tier { DEV_TIER_META, DEV_TIER_BULK, DEV_TIER_NR };
+enum dev_tier dev_tier_of(const char *name);
+/* The two tiers of an engine as one directory. Both stay the caller's and must outlive it. */
 int dev_dir_tiers(struct dev_dir *scm, struct dev_dir *nvme, struct dev_dir **ret_dir);
 void dev_dir_close(struct dev_dir *dir);
 
@@ -169,6 +171,12 @@ uint64_t mem_disk_backed(struct mem_disk *disk, const char *name);
 void mem_disk_break(struct mem_disk *disk, const char *part, int rc);
 /* The same for reads, which fail with -DER_IO. Nothing is lost by that. */
 void mem_disk_mute(struct mem_disk *disk, const char *part);
+/* From now on, until part is NULL: requests to devices with part in their name take about so long.
+ * Those that are under way end within a second after that. */
+void mem_disk_slow(struct mem_disk *disk, const char *part, uint64_t ns);
+/* Devices with part in their name are gone, and the faults above end. -DER_BUSY: one is open, and
+ * nothing has changed. */
+int mem_disk_replace(struct mem_disk *disk, const char *part);
 /* Set latencies (ns) used under a simulator. */
 void mem_disk_latency(struct mem_disk *disk, uint64_t read_ns, uint64_t write_ns, uint64_t sync_ns);
 

@@ -75,6 +75,8 @@ struct mem_disk {
 	char broken[32];     /* devices with this in their name cannot be written; empty: none */
 	int broken_rc;
 	char mute[32]; /* the same: cannot be read */
+	char slow[32]; /* the same: each request takes slow_ns */
+	uint64_t slow_ns;
 	uint64_t read_ns, write_ns, sync_ns;
 };
 
@@ -131,6 +133,23 @@ count_read(struct mem_disk *disk, const struct mem_file *file)
 	if (disk->fail_read > 0 && --disk->fail_read == 0)
 		return -DER_IO;
 	return disk->mute[0] != '\0' && strstr(file->name, disk->mute) != NULL ? -DER_IO : 0;
+}
+
+static bool
+is_slow(const struct mem_disk *disk, const struct mem_file *file)
+{
+	return disk->slow[0] != '\0' && !disk->stopped && strstr(file->name, disk->slow) != NULL;
+}
+
+static void co_fn
+take_time(const struct mem_dev *md, uint64_t ns)
+{
+	const uint64_t step_ns = 500000000;
+	const struct mem_disk *disk = md->disk;
+
+	for (uint64_t done = 0; is_slow(disk, md->file) && done < disk->slow_ns; done += step_ns)
+		sim_delay(disk->sim, step_ns);
+	sim_delay(disk->sim, ns);
 }
 
 /* --- images ---------------------------------------------------------------------------------- */
@@ -302,7 +321,7 @@ mem_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 	pthread_mutex_lock(&disk->lock);
 	rc = count_read(disk, md->file);
 	pthread_mutex_unlock(&disk->lock);
-	sim_delay(disk->sim, disk->read_ns);
+	take_time(md, disk->read_ns);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&disk->lock);
@@ -345,7 +364,7 @@ mem_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, u
 			rc = -DER_NOMEM;
 	}
 	pthread_mutex_unlock(&disk->lock);
-	sim_delay(disk->sim, disk->write_ns);
+	take_time(md, disk->write_ns);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&disk->lock);
@@ -378,7 +397,7 @@ mem_sync(struct dev *dev)
 	rc = count_dev_write(disk, md->file, false);
 	upto = disk->done_seq;
 	pthread_mutex_unlock(&disk->lock);
-	sim_delay(disk->sim, disk->sync_ns);
+	take_time(md, disk->sync_ns);
 	pthread_mutex_lock(&disk->lock);
 	if (disk->stopped)
 		rc = -DER_SHUTDOWN;
@@ -431,7 +450,7 @@ mem_discard(struct dev *dev, uint64_t off, uint64_t len)
 	was_on = !disk->stopped;
 	rc = count_dev_write(disk, md->file, false);
 	pthread_mutex_unlock(&disk->lock);
-	sim_delay(disk->sim, disk->sync_ns);
+	take_time(md, disk->sync_ns);
 	pthread_mutex_lock(&disk->lock);
 	if (was_on && disk->stopped)
 		punch(md->file, off, len / 2 / DEV_SECTOR * DEV_SECTOR);
@@ -1008,4 +1027,39 @@ mem_disk_latency(struct mem_disk *disk, uint64_t read_ns, uint64_t write_ns, uin
 	disk->read_ns = read_ns;
 	disk->write_ns = write_ns;
 	disk->sync_ns = sync_ns;
+}
+
+void
+mem_disk_slow(struct mem_disk *disk, const char *part, uint64_t ns)
+{
+	pthread_mutex_lock(&disk->lock);
+	snprintf(disk->slow, sizeof(disk->slow), "%s", part != NULL ? part : "");
+	disk->slow_ns = ns;
+	pthread_mutex_unlock(&disk->lock);
+}
+
+int
+mem_disk_replace(struct mem_disk *disk, const char *part)
+{
+	struct list *pos, *tmp;
+	bool busy = false;
+
+	pthread_mutex_lock(&disk->lock);
+	list_for_each (pos, &disk->files) {
+		const struct mem_file *file = list_entry(pos, struct mem_file, link);
+
+		busy |= file->open_nr > 0 && strstr(file->name, part) != NULL;
+	}
+	list_for_each_safe (pos, tmp, &disk->files) {
+		struct mem_file *file = list_entry(pos, struct mem_file, link);
+
+		if (!busy && strstr(file->name, part) != NULL) {
+			disk->used_bytes -= file->size_bytes;
+			file_free(file);
+		}
+	}
+	if (!busy)
+		disk->broken[0] = disk->mute[0] = disk->slow[0] = '\0';
+	pthread_mutex_unlock(&disk->lock);
+	return busy ? -DER_BUSY : 0;
 }

@@ -1,21 +1,41 @@
-/* Several directories or block devices as one dev_dir: see block.h. */
+/* Several directories or block devices as one dev_dir: see spread.h. */
+#include "store/dev/spread.h"
+
 #include <assert.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "runtime/xs.h"
 #include "store/dev/block.h"
 #include "store/dev/dev_internal.h"
 
+enum { DETACH_POLL_NS = 10000000 };
+
+struct part {
+	struct dev_dir *dir; /* NULL: absent */
+	uint32_t user_nr;    /* calls under way */
+};
+
 struct spread {
 	struct dev_dir dir;
+	pthread_mutex_t lock; /* of the parts; never held across a call to one */
 	uint32_t target_nr;
 	uint32_t nr;
-	struct dev_dir *parts[];
+	struct part parts[];
+};
+
+/* A part that cannot be closed until use_end(). */
+struct use {
+	struct spread *s;
+	uint32_t idx;
+	struct dev_dir *dir; /* NULL: it is absent */
 };
 
 static struct spread *
@@ -24,100 +44,154 @@ to_spread(struct dev_dir *dir)
 	return container_of(dir, struct spread, dir);
 }
 
+static struct use
+use_begin(struct spread *s, uint32_t idx)
+{
+	struct use use = {.s = s, .idx = idx};
+
+	pthread_mutex_lock(&s->lock);
+	use.dir = s->parts[idx].dir;
+	s->parts[idx].user_nr += use.dir != NULL;
+	pthread_mutex_unlock(&s->lock);
+	return use;
+}
+
+static void
+use_end(struct use *use)
+{
+	pthread_mutex_lock(&use->s->lock);
+	use->s->parts[use->idx].user_nr -= use->dir != NULL;
+	pthread_mutex_unlock(&use->s->lock);
+}
+
+/* --- files --- */
+
 static int
 is_named(const char *name, uint64_t size, void *arg)
 {
 	return strcmp(name, arg) == 0;
 }
 
-/* Where the file is, or would be created. */
-static int co_fn
-part_of(struct dev_dir *dir, const char *name, struct dev_dir **ret_part)
+static bool co_fn
+holds(const struct use *use, const char *name)
 {
-	const struct spread *s = to_spread(dir);
+	return use->dir != NULL && use->dir->ops->list(use->dir, is_named, (void *)name) == 1;
+}
+
+/* Where the file is, or would be created. Its own part is asked first, because others may hang. */
+static struct use co_fn
+part_of(struct dev_dir *dir, const char *name)
+{
+	struct spread *s = to_spread(dir);
 	const char *dot = strchr(name, '.');
+	uint32_t own;
 
 	assert(s->nr > 0);
-	for (uint32_t i = 0; i < s->nr; i++) {
-		int rc = s->parts[i]->ops->list(s->parts[i], is_named, (void *)name);
+	own = dot != NULL ? strtoul(dot + 1, NULL, 10) % s->nr : 0;
+	for (uint32_t i = 0; s->nr > 1 && i < s->nr; i++) {
+		struct use use = use_begin(s, (own + i) % s->nr);
 
-		*ret_part = s->parts[i];
-		if (rc != 0)
-			return rc < 0 ? rc : 0;
+		if (holds(&use, name))
+			return use;
+		use_end(&use);
 	}
-	*ret_part = s->parts[dot != NULL ? strtoul(dot + 1, NULL, 10) % s->nr : 0];
-	return 0;
+	return use_begin(s, own);
 }
 
 static int co_fn
 spread_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size, bool zeroed,
 	      struct dev **ret_dev)
 {
-	struct dev_dir *part;
-	int rc = part_of(dir, name, &part);
+	CLEANUP(use_end)
+	struct use part = part_of(dir, name);
 
-	return rc != 0 ? rc : part->ops->create(part, xs, name, size, zeroed, ret_dev);
+	return part.dir == NULL ? -DER_IO
+				: part.dir->ops->create(part.dir, xs, name, size, zeroed, ret_dev);
 }
 
 static int co_fn
 spread_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only,
 	    struct dev **ret_dev)
 {
-	struct dev_dir *part;
-	int rc = part_of(dir, name, &part);
+	CLEANUP(use_end)
+	struct use part = part_of(dir, name);
 
-	return rc != 0 ? rc : part->ops->open(part, xs, name, read_only, ret_dev);
+	return part.dir == NULL ? -DER_IO
+				: part.dir->ops->open(part.dir, xs, name, read_only, ret_dev);
 }
 
 static int co_fn
 spread_unlink(struct dev_dir *dir, const char *name)
 {
-	struct dev_dir *part;
-	int rc = part_of(dir, name, &part);
+	CLEANUP(use_end)
+	struct use part = part_of(dir, name);
 
-	return rc != 0 ? rc : part->ops->unlink(part, name);
+	return part.dir == NULL ? -DER_NONEXIST : part.dir->ops->unlink(part.dir, name);
 }
 
 /* A file stays on its part, and so can replace only a file of that part. */
 static int co_fn
 spread_rename(struct dev_dir *dir, const char *from, const char *to)
 {
-	struct dev_dir *part, *other;
-	int rc = part_of(dir, from, &part);
+	CLEANUP(use_end)
+	struct use part = part_of(dir, from);
+	CLEANUP(use_end)
+	struct use other = part_of(dir, to);
 
-	if (rc == 0)
-		rc = part_of(dir, to, &other);
-	if (rc == 0 && other != part && other->ops->list(other, is_named, (void *)to) != 0)
-		rc = -DER_EXIST;
-	return rc != 0 ? rc : part->ops->rename(part, from, to);
+	if (part.dir == NULL)
+		return -DER_IO;
+	if (other.idx != part.idx && holds(&other, to))
+		return -DER_EXIST;
+	return part.dir->ops->rename(part.dir, from, to);
 }
 
 static int co_fn
 spread_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
-	return dev_dirs_list(to_spread(dir)->parts, to_spread(dir)->nr, fn, arg);
+	struct spread *s = to_spread(dir);
+	CLEANUP(freep)
+	struct use *uses = mem_calloc(s->nr, sizeof(*uses));
+	CLEANUP(freep)
+	struct dev_dir **dirs = mem_calloc(s->nr, sizeof(struct dev_dir *));
+	uint32_t nr = 0;
+	int rc;
+
+	if (uses == NULL || dirs == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < s->nr; i++) {
+		uses[nr] = use_begin(s, i);
+		dirs[nr] = uses[nr].dir;
+		nr += dirs[nr] != NULL;
+	}
+	rc = dev_dirs_list(dirs, nr, fn, arg);
+	while (nr > 0)
+		use_end(&uses[--nr]);
+	return rc;
 }
 
 static int
 spread_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 {
-	const struct spread *s = to_spread(dir);
+	struct spread *s = to_spread(dir);
 	uint64_t each_free = UINT64_MAX, each_total = UINT64_MAX;
 
 	for (uint32_t i = 0; i < s->nr && i < s->target_nr; i++) {
 		uint32_t targets = s->target_nr / s->nr + (i < s->target_nr % s->nr);
+		CLEANUP(use_end)
+		struct use part = use_begin(s, i);
 		uint64_t free_bytes, total;
-		int rc = s->parts[i]->ops->space(s->parts[i], &free_bytes, &total);
 
-		if (rc != 0)
-			return rc;
+		if (part.dir == NULL || part.dir->ops->space(part.dir, &free_bytes, &total) != 0) {
+			each_free = 0;
+			continue;
+		}
 		if (free_bytes / targets < each_free)
 			each_free = free_bytes / targets;
 		if (total / targets < each_total)
 			each_total = total / targets;
 	}
 	*ret_free = each_free * s->target_nr;
-	*ret_total = each_total * s->target_nr;
+	*ret_total = each_total != UINT64_MAX ? each_total * s->target_nr : 0;
 	return 0;
 }
 
@@ -127,7 +201,8 @@ spread_close(struct dev_dir *dir)
 	struct spread *s = to_spread(dir);
 
 	while (s->nr > 0)
-		dev_dir_close(s->parts[--s->nr]);
+		dev_dir_close(s->parts[--s->nr].dir);
+	pthread_mutex_destroy(&s->lock);
 	free(s);
 }
 
@@ -141,13 +216,67 @@ static const struct dev_dir_ops spread_ops = {
     .close = spread_close,
 };
 
-static int
-part_open(const char *path, bool read_only, struct dev_dir **ret_dir)
+/* --- parts --- */
+
+int
+dev_spread_create(uint32_t nr, uint32_t target_nr, struct dev_dir **ret_dir)
+{
+	struct spread *s = mem_calloc(1, sizeof(*s) + nr * sizeof(struct part));
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	s->dir.ops = &spread_ops;
+	pthread_mutex_init(&s->lock, NULL);
+	s->target_nr = target_nr;
+	s->nr = nr;
+	*ret_dir = &s->dir;
+	return 0;
+}
+
+void
+dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part)
+{
+	struct spread *s = to_spread(dir);
+
+	pthread_mutex_lock(&s->lock);
+	assert(s->parts[idx].dir == NULL);
+	s->parts[idx].dir = part;
+	pthread_mutex_unlock(&s->lock);
+}
+
+void co_fn
+dev_spread_detach(struct dev_dir *dir, uint32_t idx)
+{
+	struct spread *s = to_spread(dir);
+	struct dev_dir *part;
+
+	pthread_mutex_lock(&s->lock);
+	part = steal_ptr(s->parts[idx].dir);
+	while (part != NULL && s->parts[idx].user_nr > 0) {
+		pthread_mutex_unlock(&s->lock);
+		co_sleep_ns(DETACH_POLL_NS);
+		pthread_mutex_lock(&s->lock);
+	}
+	pthread_mutex_unlock(&s->lock);
+	dev_dir_close(part);
+}
+
+bool
+dev_spread_has(struct dev_dir *dir, uint32_t idx)
+{
+	CLEANUP(use_end)
+	struct use part = use_begin(to_spread(dir), idx);
+
+	return part.dir != NULL;
+}
+
+int
+dev_dir_open_part(const char *path, bool read_only, struct dev_dir **ret_dir)
 {
 	struct stat st;
 
 	if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
-		return dev_dir_open_block(path, read_only, ret_dir, NULL);
+		return dev_dir_open_block(path, read_only, ret_dir);
 	return read_only ? dev_dir_open_files_ro(path, true, ret_dir)
 			 : dev_dir_open_files(path, ret_dir);
 }
@@ -156,25 +285,20 @@ int
 dev_dir_open_spread(const char *const *paths, uint32_t nr, uint32_t target_nr, bool read_only,
 		    struct dev_dir **ret_dir, const char **ret_failed)
 {
-	struct spread *s;
+	struct dev_dir *dir;
+	int rc = dev_spread_create(nr, target_nr, &dir);
 
 	*ret_failed = paths[0];
-	if (nr == 1)
-		return part_open(paths[0], read_only, ret_dir);
-	s = mem_calloc(1, sizeof(*s) + nr * sizeof(struct dev_dir *));
-	if (s == NULL)
-		return -DER_NOMEM;
-	s->dir.ops = &spread_ops;
-	s->target_nr = target_nr;
-	for (; s->nr < nr; s->nr++) {
-		int rc = part_open(paths[s->nr], read_only, &s->parts[s->nr]);
-
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = 0; i < nr; i++) {
+		rc = dev_dir_open_part(paths[i], read_only, &to_spread(dir)->parts[i].dir);
 		if (rc != 0) {
-			*ret_failed = paths[s->nr];
-			spread_close(&s->dir);
+			*ret_failed = paths[i];
+			spread_close(dir);
 			return rc;
 		}
 	}
-	*ret_dir = &s->dir;
+	*ret_dir = dir;
 	return 0;
 }

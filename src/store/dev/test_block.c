@@ -14,10 +14,11 @@
 #include "base/log.h"
 #include "runtime/xs.h"
 #include "store/dev/block.h"
+#include "store/dev/spread.h"
 
 #define MIB (1ull << 20)
 
-static const uuid_t set = {1, 2, 3};
+static const struct dev_block_id id = {.set = {1, 2, 3}, .generation = 7};
 static char paths[2][32];
 static struct env env;
 static struct xs *xs;
@@ -32,7 +33,7 @@ setup(void **state)
 
 		assert_int_equal(ftruncate(fd, 18 * MIB), 0);
 		close(fd);
-		assert_int_equal(dev_block_format(paths[i], set), 0);
+		assert_int_equal(dev_block_format(paths[i], &id), 0);
 	}
 	return 0;
 }
@@ -48,10 +49,12 @@ static struct dev_dir *
 opened(void)
 {
 	struct dev_dir *dir;
-	uuid_t found;
+	struct dev_block_info info;
 
-	assert_int_equal(dev_dir_open_block(paths[0], false, &dir, found), 0);
-	assert_memory_equal(found, set, sizeof(set));
+	dev_block_look(paths[0], &info);
+	assert_memory_equal(&info.id, &id, sizeof(id));
+	assert_string_equal(info.foreign, "");
+	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), 0);
 	return dir;
 }
 
@@ -115,7 +118,7 @@ scattered(void *arg)
 	struct dev_dir *dir = opened(), *second;
 	struct dev *dev;
 
-	assert_int_equal(dev_dir_open_block(paths[0], false, &second, NULL), -DER_BUSY);
+	assert_int_equal(dev_dir_open_block(paths[0], false, &second), -DER_BUSY);
 	make(dir, "c", 4, 1);
 	make(dir, "b", 5, 2);
 	make(dir, "a", 4, 3);
@@ -164,9 +167,9 @@ damaged(void *arg)
 	}
 	overwrite(30, "rot");
 	overwrite(MIB, "no magic");
-	assert_int_equal(dev_dir_open_block(paths[0], true, &dir, NULL), -DER_CSUM);
+	assert_int_equal(dev_dir_open_block(paths[0], true, &dir), -DER_CSUM);
 	overwrite(0, "no magic");
-	assert_int_equal(dev_dir_open_block(paths[0], true, &dir, NULL), -DER_UNINIT);
+	assert_int_equal(dev_dir_open_block(paths[0], true, &dir), -DER_UNINIT);
 	return 0;
 }
 
@@ -219,6 +222,108 @@ spread(void *arg)
 }
 
 static void
+put(uint64_t off, const void *bytes, size_t len)
+{
+	int fd = open(paths[0], O_WRONLY);
+
+	assert_int_equal(pwrite(fd, bytes, len, off), len);
+	close(fd);
+}
+
+/* The device is refused, and no byte of its labels changes. */
+static void
+expect_foreign(const char *type)
+{
+	uint8_t *before = malloc(2 * MIB), *after = malloc(2 * MIB);
+	int fd = open(paths[0], O_RDONLY);
+	struct dev_block_info info;
+	struct dev_dir *dir;
+
+	assert_int_equal(pread(fd, before, 2 * MIB, 0), 2 * MIB);
+	dev_block_look(paths[0], &info);
+	assert_int_equal(info.label_rc, 0);
+	assert_string_equal(info.foreign, type);
+	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), -DER_EXIST);
+	assert_int_equal(pread(fd, after, 2 * MIB, 0), 2 * MIB);
+	assert_memory_equal(before, after, 2 * MIB);
+	close(fd);
+	free(before);
+	free(after);
+	assert_int_equal(dev_block_format(paths[0], &id), 0);
+	dev_block_look(paths[0], &info);
+	assert_string_equal(info.any, "");
+}
+
+/* The superblock of Linux RAID 0.90 is 64 KiB before the end. */
+static void
+put_raid(void)
+{
+	put(18 * MIB - 65536, (uint32_t[1024]){0xa92b4efc, 0, 90}, 4096);
+}
+
+static int
+taken_over(void *arg)
+{
+	put(446, (uint8_t[66]){[4] = 0x83, [9] = 8, [13] = 8, [64] = 0x55, 0xaa}, 66);
+	expect_foreign("a partition table"); /* beside two valid labels */
+	put(0, (uint8_t[1024]){0}, 1024);
+	put(1024, (uint32_t[]){1, 4000}, 8);
+	put(4086, "SWAPSPACE2", 10);
+	expect_foreign("swap"); /* in place of the first */
+	put_raid();
+	expect_foreign("linux_raid_member");
+	return 0;
+}
+
+/* What users have stored looks like a signature, also after its file is gone. */
+static int
+disk_image(void *arg)
+{
+	struct dev_dir *dir = opened();
+	struct dev_block_info info;
+
+	make(dir, "a", 16, 1);
+	dev_dir_close(dir);
+	put_raid();
+	dir = opened();
+	assert_int_equal(dir->ops->unlink(dir, "a"), 0);
+	dev_dir_close(dir);
+	dev_dir_close(opened());
+	dev_block_look(paths[0], &info);
+	assert_string_equal(info.any, "linux_raid_member");
+
+	/* A label of release 750b0af9 does not say what files have used. */
+	assert_int_equal(dev_block_format(paths[0], &id), 0);
+	put_raid();
+	for (int copy = 0; copy < 2; copy++)
+		put(copy * MIB + 28 + 18, (uint8_t[12]){0}, 12);
+	dev_dir_close(opened());
+	return 0;
+}
+
+static int
+detached(void *arg)
+{
+	const char *both[] = {paths[0], paths[1]}, *failed;
+	struct dev_dir *dir, *part;
+	struct dev *dev;
+
+	assert_int_equal(dev_dir_open_spread(both, 2, 2, false, &dir, &failed), 0);
+	make(dir, "p.0.data", 3, 0);
+	make(dir, "p.1.data", 3, 1);
+	dev_spread_detach(dir, 1);
+	expect(dir, "p.0.data:3 ", 0);
+	check(dir, "p.0.data", 0);
+	assert_int_equal(dir->ops->open(dir, xs, "p.1.data", false, &dev), -DER_IO);
+	assert_int_equal(dir->ops->create(dir, xs, "q.1.data", MIB, false, &dev), -DER_IO);
+	assert_int_equal(dev_dir_open_part(paths[1], false, &part), 0);
+	dev_spread_attach(dir, 1, part);
+	check(dir, "p.1.data", 1);
+	dev_dir_close(dir);
+	return 0;
+}
+
+static void
 run(void **state)
 {
 	assert_int_equal(xs_call(xs, (int (*)(void *)) * state, NULL), 0);
@@ -232,6 +337,9 @@ main(void)
 	    {"damaged", run, setup, teardown, damaged},
 	    {"stored_sample", run, setup, teardown, stored_sample},
 	    {"spread", run, setup, teardown, spread},
+	    {"taken_over", run, setup, teardown, taken_over},
+	    {"disk_image", run, setup, teardown, disk_image},
+	    {"detached", run, setup, teardown, detached},
 	};
 
 	log_set_level(LOG_LVL_ERR);

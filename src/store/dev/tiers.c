@@ -25,15 +25,18 @@ tier(struct dev_dir *dir)
 	return container_of(dir, struct tier_dir, dir);
 }
 
+enum dev_tier
+dev_tier_of(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot != NULL && strcmp(dot, ".data") == 0 ? DEV_TIER_BULK : DEV_TIER_META;
+}
+
 static struct dev_dir *
 route(struct dev_dir *dir, const char *name)
 {
-	static const char suffix[] = ".data";
-	size_t len = strlen(name);
-
-	if (len >= sizeof(suffix) - 1 && strcmp(name + len - (sizeof(suffix) - 1), suffix) == 0)
-		return tier(dir)->nvme;
-	return tier(dir)->scm;
+	return dev_tier_of(name) == DEV_TIER_BULK ? tier(dir)->nvme : tier(dir)->scm;
 }
 
 static int co_fn

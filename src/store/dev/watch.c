@@ -11,17 +11,25 @@
 #include "base/mem.h"
 #include "runtime/xs.h"
 
+/* Requests that have failed in a row. */
+struct failures {
+	uint32_t nr;
+	uint64_t first_ns;
+};
+
 struct watched {
 	struct dev dev;
 	struct dev *lower;
 	struct dev_watch *watch;
-	uint32_t failed_nr; /* reads in a row */
-	uint64_t failed_ns; /* the first of them */
+	struct dev_watch_tier *tier;
+	struct failures reads, writes;
 };
 
 struct request {
-	struct list link; /* watch->requests */
+	struct list link; /* tier->requests */
 	uint64_t serial;
+	uint64_t begin_ns;
+	bool read;
 };
 
 static struct watched *
@@ -31,11 +39,11 @@ watched(struct dev *dev)
 }
 
 static void
-publish_oldest(struct dev_watch *watch)
+publish_oldest(struct dev_watch_tier *tier)
 {
-	const struct request *first = list_first(&watch->requests, struct request, link);
+	const struct request *first = list_first(&tier->requests, struct request, link);
 
-	atomic_store_explicit(&watch->oldest, first != NULL ? first->serial : 0,
+	atomic_store_explicit(&tier->oldest, first != NULL ? first->serial : 0,
 			      memory_order_relaxed);
 }
 
@@ -43,36 +51,54 @@ publish_oldest(struct dev_watch *watch)
 static struct dev *
 request_begin(struct dev *dev, struct request *req)
 {
-	struct dev_watch *watch = watched(dev)->watch;
+	struct watched *w = watched(dev);
 
-	req->serial = ++watch->serial;
-	list_push_back(&watch->requests, &req->link);
-	publish_oldest(watch);
-	return watched(dev)->lower;
+	*req = (struct request){.serial = ++w->watch->serial, .begin_ns = xs_now_ns(w->watch->xs)};
+	list_push_back(&w->tier->requests, &req->link);
+	publish_oldest(w->tier);
+	return w->lower;
 }
 
 static int
 request_end(struct dev *dev, struct request *req, int rc)
 {
+	struct watched *w = watched(dev);
+	struct dev_watch_tier *tier = w->tier;
+	bool slow = xs_now_ns(w->watch->xs) - req->begin_ns > DEV_WATCH_SLOW_MS * 1000000ull;
+	_Atomic uint64_t *ended = slow ? &tier->slow_nr : &tier->quick_nr;
+
 	list_del(&req->link);
-	watched(dev)->watch->stats.error_nr += rc == -DER_IO;
-	publish_oldest(watched(dev)->watch);
+	publish_oldest(tier);
+	/* There is one writer, so the sum need not be atomic. */
+	atomic_store_explicit(ended, atomic_load_explicit(ended, memory_order_relaxed) + 1,
+			      memory_order_relaxed);
+	if (rc == -DER_IO) {
+		tier->stats.read_error_nr += req->read;
+		tier->stats.write_error_nr += !req->read;
+		w->watch->blamed = dev_tier_of(dev->name);
+	}
 	return rc;
 }
 
 /* A single bad block does not count: dev_read_block() reads its neighbours in between. */
 static void
-read_failed(struct watched *w)
+count_failures(struct watched *w, struct failures *f, int rc, uint32_t least_nr, uint32_t least_ms)
 {
-	uint64_t now = xs_now_ns(w->watch->xs);
+	uint64_t now;
 
-	if (w->failed_nr++ == 0)
-		w->failed_ns = now;
-	if (w->failed_nr < DEV_WATCH_FAIL_NR || now - w->failed_ns < DEV_WATCH_FAIL_MS * 1000000ull)
+	if (rc != -DER_IO) {
+		f->nr = 0;
 		return;
-	log_err("%s: the last %u reads have failed", w->dev.name, w->failed_nr);
-	w->failed_nr = 0;
-	atomic_fetch_add(&w->watch->failing_nr, 1);
+	}
+	now = xs_now_ns(w->watch->xs);
+	if (f->nr++ == 0)
+		f->first_ns = now;
+	if (f->nr < least_nr || now - f->first_ns < least_ms * 1000000ull)
+		return;
+	log_err("%s: the last %u %s have failed", w->dev.name, f->nr,
+		f == &w->reads ? "reads" : "writes");
+	f->nr = 0;
+	atomic_fetch_add(&w->tier->failing_nr, 1);
 }
 
 static int co_fn
@@ -82,12 +108,11 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	struct dev *lower = request_begin(dev, &req);
 	int rc = lower->ops->readv(lower, off, iov, iov_nr);
 
-	watched(dev)->watch->stats.read_nr++;
-	watched(dev)->watch->stats.read_bytes += iov_total(iov, iov_nr);
-	if (rc == -DER_IO)
-		read_failed(watched(dev));
-	else
-		watched(dev)->failed_nr = 0;
+	req.read = true;
+	watched(dev)->tier->stats.read_nr++;
+	watched(dev)->tier->stats.read_bytes += iov_total(iov, iov_nr);
+	count_failures(watched(dev), &watched(dev)->reads, rc, DEV_WATCH_FAIL_NR,
+		       DEV_WATCH_FAIL_MS);
 	return request_end(dev, &req, rc);
 }
 
@@ -96,10 +121,13 @@ watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_n
 {
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
+	int rc = lower->ops->writev(lower, off, iov, iov_nr, flags);
 
-	watched(dev)->watch->stats.write_nr++;
-	watched(dev)->watch->stats.write_bytes += iov_total(iov, iov_nr);
-	return request_end(dev, &req, lower->ops->writev(lower, off, iov, iov_nr, flags));
+	watched(dev)->tier->stats.write_nr++;
+	watched(dev)->tier->stats.write_bytes += iov_total(iov, iov_nr);
+	count_failures(watched(dev), &watched(dev)->writes, rc, DEV_WATCH_WRITE_FAIL_NR,
+		       DEV_WATCH_WRITE_FAIL_MS);
+	return request_end(dev, &req, rc);
 }
 
 static int co_fn
@@ -143,7 +171,7 @@ watch_of(struct dev_dir *dir)
 
 /* Takes over w, whose lower device was opened with the result rc. */
 static int
-wrap(struct dev_dir *dir, struct watched *w, int rc, struct dev **ret_dev)
+wrap(struct dev_dir *dir, const char *name, struct watched *w, int rc, struct dev **ret_dev)
 {
 	static const struct dev_ops ops = {
 	    .readv = watched_readv,
@@ -155,12 +183,14 @@ wrap(struct dev_dir *dir, struct watched *w, int rc, struct dev **ret_dev)
 	};
 
 	if (rc != 0) {
+		watch_of(dir)->blamed = dev_tier_of(name);
 		free(w);
 		return rc;
 	}
 	w->dev = *w->lower;
 	w->dev.ops = &ops;
 	w->watch = watch_of(dir);
+	w->tier = &w->watch->tiers[dev_tier_of(name)];
 	*ret_dev = &w->dev;
 	return 0;
 }
@@ -174,7 +204,8 @@ watch_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size
 
 	if (w == NULL)
 		return -DER_NOMEM;
-	return wrap(dir, w, lower->ops->create(lower, xs, name, size, zeroed, &w->lower), ret_dev);
+	return wrap(dir, name, w, lower->ops->create(lower, xs, name, size, zeroed, &w->lower),
+		    ret_dev);
 }
 
 static int co_fn
@@ -186,7 +217,7 @@ watch_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only,
 
 	if (w == NULL)
 		return -DER_NOMEM;
-	return wrap(dir, w, lower->ops->open(lower, xs, name, read_only, &w->lower), ret_dev);
+	return wrap(dir, name, w, lower->ops->open(lower, xs, name, read_only, &w->lower), ret_dev);
 }
 
 static int co_fn
@@ -234,5 +265,6 @@ dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs)
 	};
 
 	*watch = (struct dev_watch){.dir.ops = &ops, .lower = lower, .xs = xs};
-	list_init(&watch->requests);
+	for (int i = 0; i < DEV_TIER_NR; i++)
+		list_init(&watch->tiers[i].requests);
 }

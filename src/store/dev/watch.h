@@ -1,6 +1,6 @@
 /*
- * A directory that watches the devices opened through it, for requests that never end and for
- * reads that keep failing. Failed writes need no watch, because they stop the store at once.
+ * A directory that watches the devices opened through it, for requests that are slow or never end,
+ * and for those that keep failing.
  */
 #ifndef STORE_DEV_WATCH_H
 #define STORE_DEV_WATCH_H
@@ -14,25 +14,34 @@ enum {
 	/* A device keeps failing if it refuses so many reads in a row, over at least this time. */
 	DEV_WATCH_FAIL_NR = 16,
 	DEV_WATCH_FAIL_MS = 6000,
+	/* The same for writes. Updates wait meanwhile, whereas reads go to another member. */
+	DEV_WATCH_WRITE_FAIL_NR = 3,
+	DEV_WATCH_WRITE_FAIL_MS = 500,
+	DEV_WATCH_SLOW_MS = 1000, /* a request that takes longer is slow */
 };
 
-/* Of all its devices together. */
 struct dev_watch_stats {
-	uint64_t read_nr, read_bytes;
-	uint64_t write_nr, write_bytes;
-	uint64_t error_nr;
+	uint64_t read_nr, read_bytes, read_error_nr;
+	uint64_t write_nr, write_bytes, write_error_nr; /* the errors include those of syncs */
 };
 
-/* Belongs to one xstream. Other threads may read the atomic fields. */
+/* The devices of one tier together. Other threads may read the atomic fields. */
+struct dev_watch_tier {
+	struct list requests; /* under way, the oldest first */
+	struct dev_watch_stats stats;
+	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
+	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
+	_Atomic uint64_t quick_nr, slow_nr; /* requests that have ended */
+};
+
+/* Belongs to one xstream. */
 struct dev_watch {
 	struct dev_dir dir; /* what is to be used in place of lower; needs no close */
 	struct dev_dir *lower;
 	struct xs *xs;
-	struct list requests; /* under way, the oldest first */
 	uint64_t serial;
-	struct dev_watch_stats stats;
-	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
-	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
+	struct dev_watch_tier tiers[DEV_TIER_NR];
+	enum dev_tier blamed; /* the last one that had an error */
 };
 
 /* lower stays the caller's, and must outlive all devices that are opened through the watch. */

@@ -695,6 +695,13 @@ const struct fault fault_atlas[] = {
      "messages and transfers above 1.4 to 9 kB are lost between two engines, or on all links of "
      "one, for up to 12 s or until I/O has returned",
      narrow, 0},
+    {"dead-drive",
+     "the bulk device of one target fails for good, once, when nobody is away and nothing rots; "
+     "other "
+     "faults pause until the pool goes on without it",
+     fault_dead_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+    {"slow-drive", "the same, but each request takes seconds, or hangs; not beside \"stop\"",
+     fault_slow_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 
@@ -808,6 +815,7 @@ faults_look_after(struct storm *st)
 		trace_note(st, "links are mended");
 		sim_net_heal(st->sc.sn);
 	}
+	faults_drive_keep(st);
 }
 
 void
@@ -832,4 +840,5 @@ faults_end(struct storm *st)
 		if (n->engine == NULL && !(i + 1 == st->wiped && n->start_nr == st->wiped_at))
 			sc_start(&st->sc, i);
 	}
+	faults_drive_keep(st);
 }

@@ -294,6 +294,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 
 	SC_CHECK(load->drain(st->ld, 120 * SC_SEC));
 	SC_CHECK(sc_join(&st->sc, 120 * SC_SEC));
+	faults_drive_end(st);
 	if (faults_move(conf->faults))
 		end_rebuilds(st);
 	SC_CHECK(sc_wait_whole(&st->sc, "tank", 120 * SC_SEC));
@@ -316,14 +317,17 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	}
 
 	load->report(st->ld, words, sizeof(words));
-	snprintf(ret_result->text, sizeof(ret_result->text),
-		 "%s%s, %s, %u faults, %u bits rotted, %.1f s without several, %u times full, %u "
-		 "pools and %u "
-		 "containers made and removed, %u not "
-		 "made, %" PRIu64 " s",
-		 shape->name, st->healed ? ", healed without an engine" : "", words, st->strike_nr,
-		 st->flip_nr, (double)st->several_ns / SC_SEC, full_nr, churn.removed_nr,
-		 churn.cont_nr, churn.failed_nr, (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
+	snprintf(
+	    ret_result->text, sizeof(ret_result->text),
+	    "%s%s%s%s, %s, %u faults, %u bits rotted, %.1f s without several, %u times full, %u "
+	    "pools and %u "
+	    "containers made and removed, %u not "
+	    "made, %" PRIu64 " s",
+	    shape->name, st->healed ? ", healed without an engine" : "",
+	    st->drive_end != NULL ? ", a drive " : "", st->drive_end != NULL ? st->drive_end : "",
+	    words, st->strike_nr, st->flip_nr, (double)st->several_ns / SC_SEC, full_nr,
+	    churn.removed_nr, churn.cont_nr, churn.failed_nr,
+	    (uint64_t)(sim_now_ns(st->sc.sim) / SC_SEC));
 	load->close(st->ld);
 	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);
 	ret_result->sim_ns = sim_now_ns(st->sc.sim);

@@ -27,6 +27,7 @@
 #include <daos_prop.h>
 
 #include "cluster.h"
+#include "drives.h"
 #include "faults_time.h"
 #include "hoard.h"
 #include "proto/mgmt_defs.h"
@@ -104,6 +105,10 @@ struct storm {
 	uint32_t wiped;    /* 1 + the engine that has lost its disk last; 0 = none */
 	uint32_t wiped_at; /* its start_nr at that time */
 	bool healed;       /* redundancy came back while that engine stayed away */
+	struct drive drive;
+	enum drive_fault drive_fault;
+	uint32_t drive_start_nr; /* of its engine when it failed */
+	const char *drive_end;   /* what became of it; NULL: none has failed */
 	bool brief;
 	uint32_t strike_nr;
 	struct storm_time time;
@@ -228,6 +233,14 @@ void faults_end(struct storm *st);
 void lasting_check(struct storm *st);
 void lasting_one_way(struct storm *st);
 void lasting_narrow(struct storm *st);
+
+/* --- faults_drive.c --- */
+void fault_dead_drive(struct storm *st);
+void fault_slow_drive(struct storm *st);
+/* After other faults of disks have ended, or an engine has started. */
+void faults_drive_keep(struct storm *st);
+/* When the workload is at rest: what must hold without the drive. Then it works, or is replaced. */
+void faults_drive_end(struct storm *st);
 
 /* --- trace.c --- */
 void trace_begin(struct storm *st, const struct storm_conf *conf);

@@ -1,12 +1,16 @@
 /*
- * A device that hangs or keeps failing, under load: its engine is taken out, writes go on, its data
- * is rebuilt elsewhere, and it returns when the device works.
+ * A device that hangs, is slow or keeps failing, under load: its targets are taken out, writes go
+ *on, their data is rebuilt elsewhere, and they return when the device works or is replaced.
  *
  *	test_sim_devices [SCENE...]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
  */
 #include <stdlib.h>
 
+#include "drives.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "stores.h"
 #include "workload.h"
 
 enum {
@@ -22,6 +26,8 @@ struct run {
 	struct sc sc;
 	struct wl wl;
 	struct mem_disk *disk; /* the bad one */
+	struct drive drive;    /* the last target of its engine */
+	char pool[37];
 };
 
 static void
@@ -37,27 +43,38 @@ work(struct run *r, uint32_t sec)
 
 /* With odd seeds the bad disk is that of the leader of the management service. */
 static struct run *
-begin(uint64_t seed)
+begin_with(uint64_t seed, uint32_t target_nr, uint32_t rebuild_delay_s)
 {
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
-			       .target_nr = 1,
+			       .target_nr = target_nr,
 			       .client_nr = 2,
-			       .rebuild_delay_s = REBUILD_DELAY_SEC};
+			       .rebuild_delay_s = rebuild_delay_s};
 	struct run *r = calloc(1, sizeof(*r));
+	daos_prop_t *prop = daos_prop_alloc(1);
 
-	SC_CHECK(r != NULL);
+	SC_CHECK(r != NULL && prop != NULL);
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	prop->dpp_entries[0].dpe_val = target_nr > 1;
 	sc_open_tank(&r->sc, &conf, SCM_BYTES, NVME_BYTES);
-	wl_open(&r->wl, &r->sc, "tank", NULL, true);
-	work(r, 10);
+	wl_open(&r->wl, &r->sc, "tank", prop, true);
+	daos_prop_free(prop);
+	stores_pool(&r->sc, 0, r->pool);
+	work(r, target_nr > 1 ? 2 : 10);
 	for (uint32_t i = 0; i < ENGINE_NR; i++) {
 		const struct mgmt *mgmt = r->sc.nodes[i].engine->mgmt;
 
 		if ((mgmt != NULL && mgmt_is_leader(mgmt)) == (seed % 2 == 1))
-			r->disk = r->sc.nodes[i].disk;
+			r->drive = (struct drive){.node = i, .target = target_nr - 1};
 	}
-	SC_CHECK(r->disk != NULL);
+	r->disk = r->sc.nodes[r->drive.node].disk;
 	return r;
+}
+
+static struct run *
+begin(uint64_t seed)
+{
+	return begin_with(seed, 1, REBUILD_DELAY_SEC);
 }
 
 static bool
@@ -145,11 +162,91 @@ hangs(uint64_t seed)
 	end(r);
 }
 
+/* One of two drives: only its target goes, writes go on, and the engine keeps its lease. */
+static struct run *
+one_goes(uint64_t seed, enum drive_fault fault)
+{
+	struct run *r = begin_with(seed, 2, 0);
+
+	SC_CHECK(!drive_is_reported(&r->sc));
+	drive_set(&r->sc, r->drive, fault);
+	await_out(r);
+	work(r, 2);
+	SC_CHECK(wl_drain(&r->wl, 30 * SC_SEC));
+	SC_CHECK(is_out(r) && drive_is_reported(&r->sc));
+	SC_CHECK(sc_wait_joined(&r->sc, SC_MS));
+	return r;
+}
+
+static void
+one_is_back(struct run *r)
+{
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 60 * SC_SEC));
+	SC_CHECK(!drive_is_reported(&r->sc));
+	wl_verify_without(&r->wl, "tank");
+	end(r);
+}
+
+static void
+one_replaced(uint64_t seed)
+{
+	struct run *r = one_goes(seed, DRIVE_DEAD);
+
+	drive_replace(&r->sc, r->drive, r->pool);
+	one_is_back(r);
+}
+
+/* It does not return while it is slow. */
+static void
+one_slow(uint64_t seed)
+{
+	struct run *r = one_goes(seed, DRIVE_SLOW);
+
+	for (uint32_t sec = 0; sec < 60; sec++) {
+		sim_run_for(r->sc.sim, SC_SEC);
+		SC_CHECK(is_out(r));
+	}
+	drive_set(&r->sc, r->drive, DRIVE_WORKS);
+	one_is_back(r);
+}
+
+static int co_fn
+report_again(struct sc *sc, void *arg)
+{
+	return ms_call(sc->admin_ms, OPC_MS_TARGET_OUT, arg, NULL, NULL,
+		       xs_now_ns(sc->admin_xs) + 10 * SC_SEC);
+}
+
+/* A report of the failure arrives when the target serves again. */
+static void
+one_reported_late(uint64_t seed)
+{
+	struct run *r = one_goes(seed, DRIVE_DEAD);
+	const struct pool_shard *shard = drive_shard(&r->sc, r->drive, r->pool);
+	Mgmt__TargetOutReq req = MGMT__TARGET_OUT_REQ__INIT;
+
+	req.rank = r->sc.nodes[r->drive.node].rank;
+	req.incarnation = engine_incarnation(r->sc.nodes[r->drive.node].engine);
+	req.pool = msg_uuid(shard->uuid);
+	req.index = r->drive.target;
+	req.map_version = shard->map_ver;
+	drive_set(&r->sc, r->drive, DRIVE_WORKS);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 60 * SC_SEC));
+	SC_RC(sc_admin(&r->sc, report_again, &req.base));
+	SC_CHECK(!is_out(r));
+	one_is_back(r);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"writes", writes_fail}, {"reads", reads_fail}, {"hangs", hangs}, {0}};
+	static const struct sc_scene scenes[] = {{"writes", writes_fail},
+						 {"reads", reads_fail},
+						 {"hangs", hangs},
+						 {"replaced", one_replaced},
+						 {"slow", one_slow},
+						 {"late", one_reported_late},
+						 {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

@@ -51,6 +51,8 @@ static const struct method {
     {"storage-scan", do_storage_scan, CERT_ADMIN},
     {"network-scan", do_network_scan, CERT_ADMIN},
     {"storage-smd", do_storage_smd, CERT_ADMIN},
+    {"storage-set-faulty", do_storage_set_faulty, CERT_ADMIN},
+    {"storage-replace", do_storage_replace, CERT_ADMIN},
     {"pool-create", do_pool_create, CERT_ADMIN},
     {"pool-destroy", do_pool_destroy, CERT_ADMIN},
     {"pool-list", do_pool_list, CERT_ADMIN},

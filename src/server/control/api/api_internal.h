@@ -121,7 +121,19 @@ int do_storage_format(struct call *call);
 int do_storage_scan(struct call *call);
 int do_network_scan(struct call *call);
 int do_storage_usage(struct call *call);
+/* Let the request's targets format what they cannot open, in every pool. Adds them to *nr. */
+int pools_replace(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *nr);
+
+/* --- api_devices.c --- */
 /* Devices of the NVMe tier here, and the pools on them. */
 int do_storage_smd(struct call *call);
+int do_storage_set_faulty(struct call *call);
+int do_storage_replace(struct call *call);
+struct formatted {
+	uint32_t device_nr;
+	uint32_t target_nr; /* of pools */
+};
+/* Format and attach the new devices of the engines that run, and add them to *done. */
+int devices_format(struct call *call, struct format_opts opts, struct formatted *done);
 
 #endif

@@ -15,19 +15,37 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/storage/disks.h"
-#include "server/control/storage/smd.h"
 #include "server/topo/topo.h"
+
+int
+pools_replace(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *nr)
+{
+	Mgmt__PoolListReq list_req = MGMT__POOL_LIST_REQ__INIT;
+	Mgmt__PoolTargetsReq one = *req;
+	Mgmt__PoolListRep *list = NULL;
+	char uuid[37];
+	int rc = ms_ask(call, OPC_MS_POOL_LIST, &list_req.base, &mgmt__pool_list_rep__descriptor,
+			(ProtobufCMessage **)&list, MS_QUERY_MS);
+
+	if (rc != 0)
+		return fail_der(call, rc, "storage format failed");
+	one.op = TARGETS_REPLACE;
+	one.pool = uuid;
+	for (size_t i = 0; rc == 0 && i < list->n_pools; i++) {
+		uuid_text(&list->pools[i]->uuid, uuid);
+		if (list->pools[i]->state == POOL_ST_READY)
+			rc = targets_change(call, &one, nr);
+	}
+	mgmt__pool_list_rep__free_unpacked(list, NULL);
+	return rc;
+}
 
 /* Let the running ranks of this server format the parts of pools that they cannot open. */
 static int
-replace_failed(struct call *call, uint32_t *ret_nr)
+replace_failed(struct call *call, uint32_t *nr)
 {
-	Mgmt__PoolListReq list_req = MGMT__POOL_LIST_REQ__INIT;
 	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
 	uint32_t ranks[SERVER_ENGINE_MAX];
-	Mgmt__PoolListRep *list = NULL;
-	char uuid[37];
-	int rc;
 
 	for (uint32_t i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
 		struct sup_engine e;
@@ -36,22 +54,25 @@ replace_failed(struct call *call, uint32_t *ret_nr)
 		if (e.state == SYS_ST_JOINED)
 			ranks[req.n_ranks++] = e.rank;
 	}
-	if (req.n_ranks == 0)
-		return 0;
-	rc = ms_ask(call, OPC_MS_POOL_LIST, &list_req.base, &mgmt__pool_list_rep__descriptor,
-		    (ProtobufCMessage **)&list, MS_QUERY_MS);
-	if (rc != 0)
-		return fail_der(call, rc, "storage format failed");
-	req.op = TARGETS_REPLACE;
 	req.ranks = ranks;
-	req.pool = uuid;
-	for (size_t i = 0; rc == 0 && i < list->n_pools; i++) {
-		uuid_text(&list->pools[i]->uuid, uuid);
-		if (list->pools[i]->state == POOL_ST_READY)
-			rc = targets_change(call, &req, ret_nr);
+	return req.n_ranks > 0 ? pools_replace(call, &req, nr) : 0;
+}
+
+/* An engine that is just starting may turn out to have a new device. */
+static void
+await_started(struct sup *sup)
+{
+	enum { PAUSE_MS = 50, WAIT_MS = 10000 };
+	uint32_t ms = 0;
+
+	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
+		struct sup_engine e;
+
+		for (sup_snapshot(sup, i, &e);
+		     e.state == SYS_ST_STARTING && e.pid != 0 && ms < WAIT_MS;
+		     sup_snapshot(sup, i, &e), ms += PAUSE_MS)
+			usleep(PAUSE_MS * 1000);
 	}
-	mgmt__pool_list_rep__free_unpacked(list, NULL);
-	return rc;
 }
 
 /* The first server may be formatting at this moment. If it is not, waiting to join is in vain. */
@@ -76,19 +97,24 @@ do_storage_format(struct call *call)
 {
 	struct sup *sup = call->api->c.sup;
 	bool replace = bool_of(call, "replace");
-	uint32_t target_nr = 0, waiting_nr = 0;
+	struct format_opts opts = {bool_of(call, "force"), replace};
+	struct formatted done = {0};
+	uint32_t waiting_nr = 0;
 	char err[CONF_ERR_LEN];
-	int nr;
-	int rc = replace ? replace_failed(call, &target_nr) : 0;
+	int nr, rc;
 
+	await_started(sup);
+	rc = devices_format(call, opts, &done);
+	if (rc == 0 && replace)
+		rc = replace_failed(call, &done.target_nr);
 	if (rc != 0)
 		return rc;
 	if (sup_engine_nr(sup) == 0)
 		return fail(call, -DER_NONEXIST, "the configuration of this server has no engines");
-	nr = sup_format(sup, (struct format_opts){bool_of(call, "force"), replace}, err);
+	nr = sup_format(sup, opts, err);
 	if (nr < 0)
 		return fail(call, nr, "%s", err);
-	if (nr == 0 && target_nr == 0)
+	if (nr == 0 && done.target_nr == 0 && done.device_nr == 0)
 		return fail(call, -DER_ALREADY,
 			    replace ? "no storage of this server is empty or damaged"
 				    : "storage format invoked on a running system");
@@ -103,9 +129,10 @@ do_storage_format(struct call *call)
 			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
 		waiting_nr += e.state == SYS_ST_STARTING || e.state == SYS_ST_READY;
 	}
-	call->response = json_pack("{s:s,s:I,s:I,s:I}", "host", call->api->c.control_addr,
-				   "engines", (json_int_t)nr, "pool_targets", (json_int_t)target_nr,
-				   "waiting", (json_int_t)waiting_nr);
+	call->response =
+	    json_pack("{s:s,s:I,s:I,s:I,s:I}", "host", call->api->c.control_addr, "engines",
+		      (json_int_t)nr, "pool_targets", (json_int_t)done.target_nr, "devices",
+		      (json_int_t)done.device_nr, "waiting", (json_int_t)waiting_nr);
 	return 0;
 }
 
@@ -161,48 +188,5 @@ do_network_scan(struct call *call)
 	call->response = json_pack("{s:o,s:s,s:s,s:i,s:s?}", "HostFabric", fabric, "HostSet",
 				   call->api->c.control_addr, "name", conf->name, "port",
 				   (int)*conf->port, "control_iface", conf->control_iface);
-	return 0;
-}
-
-/* Uuid of a rank's storage; "" while the service cannot be asked. */
-static void
-storage_uuid(const Mgmt__SystemQueryRep *rep, uint32_t rank, char uuid[37])
-{
-	size_t r;
-
-	uuid[0] = '\0';
-	for (r = 0; rep != NULL && r < rep->n_ranks; r++)
-		if (rep->ranks[r]->rank == rank)
-			uuid_text(&rep->ranks[r]->uuid, uuid);
-}
-
-int
-do_storage_smd(struct call *call)
-{
-	struct api *api = call->api;
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *rep = NULL;
-	json_t *devices = json_array(), *pools = json_array();
-	uint32_t i;
-
-	req.ranks = "";
-	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
-		rep = NULL;
-	for (i = 0; i < sup_engine_nr(api->c.sup); i++) {
-		const struct conf_engine *ce = &api->c.conf->engines[i];
-		struct sup_engine e;
-		char uuid[37];
-		int64_t rank;
-
-		sup_snapshot(api->c.sup, i, &e);
-		rank = e.rank == MGMT_RANK_NONE ? -1 : (int64_t)e.rank;
-		storage_uuid(rep, e.rank, uuid);
-		smd_engine(ce, uuid, rank, devices, pools);
-	}
-	if (rep != NULL)
-		mgmt__system_query_rep__free_unpacked(rep, NULL);
-	call->response = json_pack("{s:s,s:o,s:o}", "host", api->c.control_addr, "devices", devices,
-				   "pools", pools);
 	return 0;
 }

@@ -31,8 +31,9 @@ enum storage_class { STORAGE_RAM, STORAGE_DCPM, STORAGE_NVME, STORAGE_FILE, STOR
 
 /* A directory or device of the bulk tier. */
 struct conf_bulk {
-	const char *name; /* a path, or the PCI address of an NVMe device */
-	const char *key;  /* where the file names it */
+	/* A path, or the PCI address of an NVMe device. Replacing the device may change it. */
+	const char *_Atomic name;
+	const char *key; /* where the file names it */
 	bool device;
 };
 

@@ -51,7 +51,7 @@ pool_get(json_t *pools, const char *uuid, int64_t rank)
 }
 
 struct listing {
-	const struct conf_bulk *bulk;
+	const char *name;
 	int64_t rank;
 	json_t *pools;
 };
@@ -68,7 +68,7 @@ shard_add(const char *name, uint64_t size, void *arg)
 
 	if (!shard_name(name, uuid, &target))
 		return 0;
-	snprintf(path, sizeof(path), "%s/%s", l->bulk->name, name);
+	snprintf(path, sizeof(path), "%s/%s", l->name, name);
 	pool = pool_get(l->pools, uuid, l->rank);
 	targets = json_object_get(pool, "tgt_ids");
 	while (at < json_array_size(targets) &&
@@ -80,44 +80,25 @@ shard_add(const char *name, uint64_t size, void *arg)
 	return 0;
 }
 
-/* The first device has the uuid of the engine's storage, and the others differ in its last byte. */
-static void
-device_uuid(const char *engine, unsigned idx, char text[UUID_TEXT + 1])
+json_t *
+smd_device(const struct conf_engine *e, const struct smd_device *d, json_t *pools)
 {
-	uuid_t uuid;
+	struct dev_dir *dir = d->state == NULL ? storage_bulk_open(d->name) : NULL;
+	struct listing l = {d->name, d->rank, pools};
+	json_t *targets = json_array();
+	uint64_t total = 0, avail = 0;
+	const char *state = d->state != NULL ? d->state : "UNPLUGGED";
 
-	text[0] = '\0';
-	if (uuid_parse(engine, uuid) != 0)
-		return;
-	uuid[sizeof(uuid) - 1] += idx;
-	uuid_unparse_lower(uuid, text);
-}
-
-void
-smd_engine(const struct conf_engine *e, const char *uuid, int64_t rank, json_t *devices,
-	   json_t *pools)
-{
-	for (unsigned i = 0; i < e->bulk_nr; i++) {
-		struct dev_dir *dir = storage_bulk_open(&e->bulk[i]);
-		struct listing l = {&e->bulk[i], rank, pools};
-		json_t *targets = json_array();
-		uint64_t total = 0, avail = 0;
-		char own[UUID_TEXT + 1];
-		bool there = dir != NULL && dir->ops->space(dir, &avail, &total) == 0;
-
-		if (there)
-			dir->ops->list(dir, shard_add, &l);
-		dev_dir_close(dir);
-		for (uint32_t t = i; t < *e->targets; t += e->bulk_nr)
-			json_array_append_new(targets, json_integer(t));
-		device_uuid(uuid, i, own);
-		json_array_append_new(
-		    devices,
-		    json_pack("{s:s,s:o,s:I,s:I,s:I,s:s,s:b,s:I,s:{s:s,s:s,s:s}}", "uuid", own,
-			      "tgt_ids", targets, "rank", (json_int_t)rank, "total_bytes",
-			      (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles", "data",
-			      "has_sys_xs", 0, "ctrlr_namespace_id", (json_int_t)0, "ctrlr",
-			      "pci_addr", e->bulk[i].name, "dev_state",
-			      there ? "NORMAL" : "UNPLUGGED", "led_state", "NA"));
+	if (dir != NULL && dir->ops->space(dir, &avail, &total) == 0) {
+		state = "NORMAL";
+		dir->ops->list(dir, shard_add, &l);
 	}
+	dev_dir_close(dir);
+	for (uint32_t t = d->first_target; t < *e->targets; t += e->bulk_nr)
+		json_array_append_new(targets, json_integer(t));
+	return json_pack("{s:s,s:o,s:I,s:I,s:I,s:s,s:b,s:I,s:{s:s,s:s,s:s}}", "uuid", d->uuid,
+			 "tgt_ids", targets, "rank", (json_int_t)d->rank, "total_bytes",
+			 (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles", "data",
+			 "has_sys_xs", 0, "ctrlr_namespace_id", (json_int_t)0, "ctrlr", "pci_addr",
+			 d->name, "dev_state", state, "led_state", "NA");
 }

@@ -6,10 +6,15 @@
 
 #include "server/control/config/server_conf.h"
 
-/* Append each directory or device to devices, and one object for each pool with files there to
- * pools: uuid, rank, tgt_ids and blobs (inode numbers in the same order; 0 on a device). uuid: of
- * the engine's storage, or "". */
-void smd_engine(const struct conf_engine *e, const char *uuid, int64_t rank, json_t *devices,
-		json_t *pools);
+struct smd_device {
+	const char *uuid;
+	const char *name;
+	int64_t rank;
+	const char *state;     /* NULL: it is in use. Only then it is read */
+	uint32_t first_target; /* UINT32_MAX: it has none */
+};
+/* Describe it, and add to pools one object for each pool with files there: uuid, rank, tgt_ids and
+ * blobs (inode numbers in the same order; 0 on a block device). */
+json_t *smd_device(const struct conf_engine *e, const struct smd_device *d, json_t *pools);
 
 #endif

@@ -14,14 +14,12 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "client/control/host.h"
+#include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
-#include "server/control/storage/storage.h"
+#include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
-#include "store/dev/block.h"
 
 #define SET_FILE ".bdev_set" /* in the metadata tier: the 16 bytes of the set */
-
-#define refuse(err, rc, ...) (snprintf(err, CONF_ERR_LEN, __VA_ARGS__), rc)
 
 bool
 storage_formatted(const char *dir)
@@ -83,25 +81,9 @@ set_get_or_make(const struct conf_engine *e, uuid_t set, char err[CONF_ERR_LEN])
 
 /* --- devices --- */
 
-struct device {
-	const char *name; /* as configured */
-	char path[PATH_MAX];
-	dev_t number;
-	int label_rc; /* of dev_dir_open_block() */
-	uuid_t set;
-	bool has_files;
-};
-
-static int
-any_file(const char *name, uint64_t size, void *arg)
-{
-	return 1;
-}
-
-static int
+int
 device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
 {
-	struct dev_dir *dir;
 	struct stat st;
 
 	*d = (struct device){.name = name};
@@ -118,43 +100,29 @@ device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
 			      "%.200s is not a block device; a directory needs 'class: file'",
 			      d->path);
 	d->number = st.st_rdev;
-	d->label_rc = dev_dir_open_block(d->path, true, &dir, d->set);
-	if (d->label_rc == 0) {
-		d->has_files = dir->ops->list(dir, any_file, NULL) != 0;
-		dev_dir_close(dir);
-	}
+	dev_block_look(d->path, &d->info);
 	return 0;
 }
 
-static bool
+bool
 device_is_of(const struct device *d, const struct conf_engine *e)
 {
 	uuid_t set;
 
 	set_read(e, set);
-	return d->label_rc == 0 && uuid_compare(d->set, set) == 0;
+	return d->info.label_rc == 0 && uuid_compare(d->info.id.set, set) == 0;
 }
 
 enum storage_state
 storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN])
 {
-	struct device d;
-
 	if (!storage_formatted(e->scm_dir))
 		return STORAGE_EMPTY;
-	for (const struct conf_bulk *b = e->bulk; b < e->bulk + e->bulk_nr; b++) {
-		if (!b->device)
-			continue;
-		if (device_look(b->name, &d, why) != 0)
-			return STORAGE_INCOMPLETE;
-		if (!device_is_of(&d, e))
-			return refuse(
-			    why, STORAGE_INCOMPLETE,
-			    "%.200s is not a device of this engine; correct 'bdev_list', or run "
-			    "'dmg storage format' if it is a new one",
-			    b->name);
-	}
-	return STORAGE_READY;
+	/* Only a running engine can take a faulty device back. */
+	for (unsigned i = 0; i < e->bulk_nr; i++)
+		if (bulk_usable(e, i, why) || bulk_mark(e, i).faulty)
+			return STORAGE_READY;
+	return e->bulk_nr == 0 ? STORAGE_READY : STORAGE_INCOMPLETE;
 }
 
 /* --- formatting --- */
@@ -166,12 +134,11 @@ scm_needs_mount(const struct conf_engine *e)
 	return !storage_formatted(e->scm_dir) && !volume_is_mounted_at(e->scm_dir);
 }
 
-static int
-may_overwrite(const struct server_conf *conf, const struct conf_engine *e, const struct device *d,
-	      struct format_opts opts, char err[CONF_ERR_LEN])
+int
+device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,
+		     const struct device *d, struct format_opts opts, char err[CONF_ERR_LEN])
 {
 	bool orphaned = opts.replace && !storage_formatted(e->scm_dir);
-	struct volume_info info = {.ours = false};
 	int rc;
 
 	for (const struct conf_engine *o = conf->engines; o < conf->engines + conf->engines_count;
@@ -181,21 +148,22 @@ may_overwrite(const struct server_conf *conf, const struct conf_engine *e, const
 				      "%.200s holds the data of engine %d; correct 'bdev_list'",
 				      d->name, (int)(o - conf->engines));
 	rc = volume_idle(d->path);
-	if (rc == 0 && d->label_rc == -DER_UNINIT)
-		rc = volume_probe(d->path, &info);
 	if (rc != 0)
 		return refuse(err, err_from_errno(-rc), "%.200s: %s", d->name,
 			      rc == -EBUSY ? "it is mounted or in use" : strerror(-rc));
 	if (opts.force)
 		return 0;
-	if (info.type[0] != '\0')
+	if (d->info.any[0] != '\0')
 		return refuse(err, -DER_EXIST, "%.200s holds %s; to overwrite it, add --force",
-			      d->name, info.type);
-	if (d->label_rc != 0 && d->label_rc != -DER_UNINIT)
+			      d->name, d->info.foreign[0] != '\0' ? d->info.foreign : d->info.any);
+	if (!d->info.probed)
+		return refuse(err, -DER_EXIST,
+			      "%.200s cannot be read whole; to overwrite it, add --force", d->name);
+	if (d->info.label_rc != 0 && d->info.label_rc != -DER_UNINIT)
 		return refuse(err, -DER_EXIST,
 			      "%.200s cannot be read: %s; to overwrite it, add --force", d->name,
-			      err_text(d->label_rc));
-	if (d->has_files && !orphaned)
+			      err_text(d->info.label_rc));
+	if (d->info.has_files && !orphaned)
 		return refuse(
 		    err, -DER_EXIST,
 		    "%.200s holds data of pools, whose metadata is not in %.100s; mount that, or "
@@ -211,9 +179,9 @@ bulk_check(const struct server_conf *conf, const struct conf_engine *e, const st
 {
 	int rc = b->device ? device_look(b->name, d, err) : 0;
 
-	*ret_needed =
-	    rc == 0 && b->device && !(storage_formatted(e->scm_dir) && device_is_of(d, e));
-	return *ret_needed ? may_overwrite(conf, e, d, opts, err) : rc;
+	*ret_needed = rc == 0 && b->device &&
+		      !(storage_formatted(e->scm_dir) && bulk_is_own(e, b - e->bulk, d, err));
+	return *ret_needed ? device_may_overwrite(conf, e, d, opts, err) : rc;
 }
 
 int
@@ -227,7 +195,7 @@ storage_format_check(const struct server_conf *conf, const struct conf_engine *e
 	if (e->scm_device != NULL && scm_needs_mount(e)) {
 		rc = device_look(e->scm_device, &d, err);
 		if (rc == 0)
-			rc = may_overwrite(conf, e, &d, opts, err);
+			rc = device_may_overwrite(conf, e, &d, opts, err);
 	}
 	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++)
 		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
@@ -275,17 +243,16 @@ scm_format(const struct conf_engine *e, char err[CONF_ERR_LEN])
 	return 0;
 }
 
-static int
-device_format(const struct conf_engine *e, const struct device *d, char err[CONF_ERR_LEN])
+int
+device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
+	      char err[CONF_ERR_LEN])
 {
-	uuid_t set;
-	int rc = set_get_or_make(e, set, err);
+	struct dev_block_id id = {.generation = generation};
+	int rc = set_get_or_make(e, id.set, err);
 
 	if (rc != 0)
 		return rc;
-	rc = d->label_rc == 0 ? 0 : err_from_errno(-volume_wipe(d->path));
-	if (rc == 0)
-		rc = dev_block_format(d->path, set);
+	rc = dev_block_format(d->path, &id);
 	if (rc != 0)
 		return refuse(err, rc, "cannot format %.200s: %s", d->name,
 			      rc == -DER_NOSPACE ? "it is smaller than 16 MiB" : err_text(rc));
@@ -297,17 +264,23 @@ int
 storage_format(const struct server_conf *conf, const struct conf_engine *e, struct format_opts opts,
 	       char err[CONF_ERR_LEN])
 {
+	bool anew = !storage_formatted(e->scm_dir);
 	int rc = storage_format_check(conf, e, opts, err);
 
 	if (rc == 0)
 		rc = scm_format(e, err);
+	if (rc == 0 && anew)
+		bulk_marks_forget(e);
 	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++) {
+		struct bulk_mark mark = {.generation = anew ? 0 : bulk_next_generation(e, i)};
 		struct device d;
 		bool needed;
 
 		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
 		if (rc == 0 && needed)
-			rc = device_format(e, &d, err);
+			rc = device_format(e, &d, mark.generation, err);
+		if (rc == 0 && needed && !anew)
+			rc = bulk_mark_set(e, i, mark, err);
 	}
 	return rc;
 }
@@ -337,7 +310,6 @@ static int
 scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 	   char err[CONF_ERR_LEN])
 {
-	struct volume_info info;
 	char why[CONF_ERR_LEN];
 	struct device d;
 	int rc;
@@ -359,7 +331,7 @@ scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 		return 0;
 	}
 	rc = seen_add(conf, seen, &d, e->scm_key, err);
-	if (rc == 0 && scm_needs_mount(e) && volume_probe(d.path, &info) == 0 && info.ours &&
+	if (rc == 0 && scm_needs_mount(e) && volume_is_ours(d.path) &&
 	    scm_mount(e, d.path, why) != 0)
 		rc = conf_bad(err, conf->file, e->scm_key, "%s", why);
 	return rc;
@@ -397,6 +369,8 @@ storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN])
 		rc = scm_attach(conf, e, &seen, err);
 		for (unsigned k = 0; rc == 0 && k < e->bulk_nr; k++)
 			rc = bulk_attach(conf, e, &e->bulk[k], &seen, err);
+		if (rc == 0)
+			bulk_sort(e);
 	}
 	return rc;
 }

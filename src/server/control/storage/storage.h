@@ -20,9 +20,9 @@ bool storage_formatted(const char *dir);
 bool storage_has_replica(const char *dir);
 
 enum storage_state {
-	STORAGE_READY,
+	STORAGE_READY,      /* though the engine may have to do without some devices (bulk.h) */
 	STORAGE_EMPTY,      /* the metadata tier is */
-	STORAGE_INCOMPLETE, /* a device of the bulk tier is missing, blank, or another one */
+	STORAGE_INCOMPLETE, /* all devices of the bulk tier are missing, blank, or other ones */
 };
 /* why: set for STORAGE_INCOMPLETE. */
 enum storage_state storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN]);
@@ -41,7 +41,7 @@ int storage_format(const struct server_conf *conf, const struct conf_engine *e,
 /* --- storage_space.c --- */
 
 /* One part of the bulk tier, for looking. NULL if it cannot be opened. */
-struct dev_dir *storage_bulk_open(const struct conf_bulk *bulk);
+struct dev_dir *storage_bulk_open(const char *name);
 
 struct tier_space {
 	uint64_t total_bytes;

@@ -4,12 +4,13 @@
  * The numbers come from the storage itself, so they are current and need no running engine. Tiers
  * without a configured size that share a file system each count an equal part of it.
  */
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage.h"
-#include "store/dev/block.h"
+#include "store/dev/spread.h"
 
 #define MIB (1ull << 20)
 
@@ -32,16 +33,13 @@ minus(uint64_t a, uint64_t b)
 }
 
 struct dev_dir *
-storage_bulk_open(const struct conf_bulk *bulk)
+storage_bulk_open(const char *name)
 {
 	char path[PATH_MAX];
-	const char *one = path, *failed;
 	struct dev_dir *dir;
 
-	if (!disks_path("/sys", bulk->name, path) ||
-	    dev_dir_open_spread(&one, 1, 1, true, &dir, &failed) != 0)
-		return NULL;
-	return dir;
+	return disks_path("/sys", name, path) && dev_dir_open_part(path, true, &dir) == 0 ? dir
+											  : NULL;
 }
 
 static uint32_t
@@ -92,7 +90,7 @@ part_space(const struct server_conf *conf, const struct conf_bulk *part, bool si
 	   struct taken *taken)
 {
 	uint32_t share_nr = part->device || sized ? 1 : sharing_nr(conf, part->name);
-	struct dev_dir *dir = storage_bulk_open(part);
+	struct dev_dir *dir = storage_bulk_open(part->name);
 	struct tier_space s = {0};
 
 	if (dir == NULL)

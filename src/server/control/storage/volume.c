@@ -1,5 +1,4 @@
 /* File systems on block devices: see volume.h. */
-#include <blkid.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -14,51 +13,32 @@
 #include "base/compat.h"
 #include "base/cleanup.h"
 #include "server/control/storage/volume.h"
+#include "store/dev/signature.h"
 
 #define LABEL "daos_scm"
 
 enum { MOUNT_FLAGS = MS_NOATIME | MS_NODEV | MS_NOSUID };
 
-static blkid_probe
-probe_open(int fd)
+static bool
+is_ours(const struct dev_signature *sig, void *arg)
 {
-	blkid_probe probe = blkid_new_probe();
-
-	if (probe == NULL || blkid_probe_set_device(probe, fd, 0, 0) != 0) {
-		blkid_free_probe(probe);
-		return NULL;
-	}
-	blkid_probe_set_superblocks_flags(probe, BLKID_SUBLKS_TYPE | BLKID_SUBLKS_LABEL |
-						     BLKID_SUBLKS_MAGIC | BLKID_SUBLKS_BADCSUM);
-	blkid_probe_enable_partitions(probe, 1);
-	blkid_probe_set_partitions_flags(probe, BLKID_PARTS_MAGIC | BLKID_PARTS_FORCE_GPT);
-	return probe;
+	return strcmp(sig->type, "ext4") == 0 && strcmp(sig->label, LABEL) == 0;
 }
 
-int
-volume_probe(const char *device, struct volume_info *ret_info)
+/* An ext4 begins with its own metadata. Farther in, files may hold anything. */
+static bool
+is_foreign(const struct dev_signature *sig, void *arg)
 {
-	CLEANUP(close_fdp)
-	int fd = open(device, O_RDONLY | O_CLOEXEC);
-	const char *type = NULL, *label = NULL;
-	blkid_probe probe;
-	int rc;
+	return sig->off < 1 << 20 && !is_ours(sig, NULL);
+}
 
-	if (fd < 0)
-		return -errno;
-	probe = probe_open(fd);
-	rc = probe != NULL ? blkid_do_probe(probe) : -1;
-	*ret_info = (struct volume_info){.ours = false};
-	if (rc == 0 && blkid_probe_lookup_value(probe, "TYPE", &type, NULL) == 0) {
-		blkid_probe_lookup_value(probe, "LABEL", &label, NULL);
-		snprintf(ret_info->type, sizeof(ret_info->type), "%s", type);
-		ret_info->ours =
-		    strcmp(type, "ext4") == 0 && label != NULL && strcmp(label, LABEL) == 0;
-	} else if (rc == 0) {
-		snprintf(ret_info->type, sizeof(ret_info->type), "a partition table");
-	}
-	blkid_free_probe(probe);
-	return rc < 0 ? -EIO : 0;
+bool
+volume_is_ours(const char *device)
+{
+	struct dev_signature sig;
+
+	return dev_signature_find(device, is_ours, NULL, &sig) == 1 &&
+	       dev_signature_find(device, is_foreign, NULL, &sig) != 1;
 }
 
 int
@@ -71,30 +51,12 @@ volume_idle(const char *device)
 }
 
 int
-volume_wipe(const char *device)
-{
-	CLEANUP(close_fdp)
-	int fd = open(device, O_RDWR | O_EXCL | O_CLOEXEC);
-	blkid_probe probe;
-	int rc;
-
-	if (fd < 0)
-		return -errno;
-	probe = probe_open(fd);
-	rc = probe != NULL ? 0 : -EIO;
-	while (rc == 0 && blkid_do_probe(probe) == 0)
-		rc = blkid_do_wipe(probe, 0) == 0 ? 0 : -EIO;
-	blkid_free_probe(probe);
-	return rc;
-}
-
-int
 volume_create(const char *device)
 {
 	/* Few, large files. mkfs.ext4 is in /sbin, which a PATH often lacks. */
 	const char *argv[] = {"mkfs.ext4", "-q", "-F",  "-m0",  "-N",
 			      "65536",     "-L", LABEL, device, NULL};
-	int status, rc = volume_wipe(device);
+	int status, rc = dev_signatures_wipe(device) == 0 ? 0 : -EIO;
 	pid_t pid;
 
 	if (rc != 0)

@@ -5,16 +5,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct volume_info {
-	char type[64]; /* of a file system, a partition table, a RAID member...; "": nothing is
-			  there */
-	bool ours;     /* volume_create() made it */
-};
-int volume_probe(const char *device, struct volume_info *ret_info);
+/* Did volume_create() make it, and has nobody else written a signature since? */
+bool volume_is_ours(const char *device);
 /* 0, or -EBUSY if it is mounted or open exclusively. */
 int volume_idle(const char *device);
-/* Remove every signature that volume_probe() would find. */
-int volume_wipe(const char *device);
 /* Overwrite the device with an empty ext4. */
 int volume_create(const char *device);
 int volume_mount(const char *device, const char *dir);

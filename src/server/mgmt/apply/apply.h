@@ -170,6 +170,12 @@ int apply_move_step(struct ap *a);
 /* state: the target's index; number: the epoch from which it lacks changes. */
 int apply_target_failed(struct ap *a);
 
+/* --- apply_device.c --- */
+
+/* As apply_target_failed(). Both answer with the version of the pool's map. */
+int apply_target_out(struct ap *a);
+int apply_target_back(struct ap *a);
+
 /* --- apply_cont.c --- */
 
 int apply_cont_create(struct ap *a);

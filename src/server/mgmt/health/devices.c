@@ -20,12 +20,73 @@ health_device_faults(struct health *h)
 	    "have devices that hang or keep failing. To replace the devices, stop the ranks.");
 }
 
+static void
+device_judge(struct health *h, struct health_rank *r, size_t device, size_t device_nr)
+{
+	const Met__Reply *engine = r->engine;
+	const char *targets = "";
+
+	for (size_t t = device; t < engine->n_targets; t += device_nr)
+		if (engine->targets[t]->bulk_failed)
+			targets = health_text(h, "%s%s%zu", targets, targets[0] ? "," : "", t);
+	if (targets[0] == '\0')
+		return;
+	health_add(
+	    h,
+	    &(struct finding){
+		.kind = "device_failed",
+		.severity = HEALTH_WARNING,
+		.ranks = &r->rank->rank,
+		.rank_nr = 1,
+		.text = health_text(
+		    h,
+		    "Device %s of rank %u is missing, faulty or too slow, so these targets "
+		    "are out of service: %s. Find it with 'dmg storage query "
+		    "list-devices --health', and replace it.",
+		    engine->n_devices > 0 ? engine->devices[device] : "0", r->rank->rank, targets),
+		.command = health_text(
+		    h, "dmg storage replace nvme --host=%s --old-uuid=OLD --new-uuid=NEW",
+		    r->rank->control_addr),
+	    });
+}
+
+static bool
+has_failed_metadata(const struct health_rank *r)
+{
+	for (size_t t = 0; r->engine != NULL && !r->explained && t < r->engine->n_targets; t++)
+		if (r->engine->targets[t]->meta_failed)
+			return true;
+	return false;
+}
+
+void
+health_failed_devices(struct health *h)
+{
+	for (struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		size_t nr =
+		    r->engine != NULL && r->engine->n_devices > 0 ? r->engine->n_devices : 1;
+
+		for (size_t i = 0; r->engine != NULL && i < nr; i++)
+			device_judge(h, r, i, nr);
+	}
+	health_add_ranks(h, has_failed_metadata,
+			 (struct finding){.kind = "metadata_device_failed",
+					  .severity = HEALTH_WARNING,
+					  .command = "dmg system stop --ranks="},
+			 "has a metadata tier that fails or is too slow. To replace its device, "
+			 "stop the rank.",
+			 "have metadata tiers that fail or are too slow. To replace their devices, "
+			 "stop the ranks.");
+}
+
 static bool
 has_failed_target(const struct health_rank *r)
 {
 	for (size_t t = 0; r->engine != NULL && !r->explained && t < r->engine->n_targets; t++)
 		for (size_t s = 0; s < r->engine->targets[t]->n_shards; s++)
-			if (r->engine->targets[t]->shards[s]->failed)
+			if (r->engine->targets[t]->shards[s]->failed &&
+			    !r->engine->targets[t]->bulk_failed &&
+			    !r->engine->targets[t]->meta_failed)
 				return true;
 	return false;
 }

@@ -69,6 +69,7 @@ const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
 
 /* devices.c */
 void health_device_faults(struct health *h);
+void health_failed_devices(struct health *h);
 void health_failed_targets(struct health *h);
 void health_lost_values(struct health *h);
 

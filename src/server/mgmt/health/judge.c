@@ -11,6 +11,8 @@ static void (*const system_kinds[])(struct health *h) = {
 
     health_rank_states,
 
+    health_failed_devices,
+
     health_failed_targets, health_lost_values,     health_certificates,
 
     health_system_upgrade, health_rolling_restart, health_clocks,

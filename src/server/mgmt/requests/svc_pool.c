@@ -144,8 +144,9 @@ choose_ranks(struct mgmt *mgmt, struct arena *a, const Mgmt__PoolCreateReq *msg,
 	for (i = 0; i < st->rank_nr; i++) {
 		const struct st_rank *rank = st->ranks[i];
 
-		if (msg->n_ranks != 0 ? u32s_has(msg->ranks, (uint32_t)msg->n_ranks, rank->rank)
-				      : ms_rank_alive(mgmt, rank))
+		if (msg->n_ranks != 0
+			? u32s_has(msg->ranks, (uint32_t)msg->n_ranks, rank->rank)
+			: ms_rank_alive(mgmt, rank) && !ms_device_failed(mgmt, rank->rank))
 			ranks[(*ret_nr)++] = rank->rank;
 	}
 	*ret_ranks = ranks;

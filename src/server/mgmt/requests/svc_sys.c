@@ -455,6 +455,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	b->incarnation = rank->incarnation;
 	b->scm_free = msg->scm_free;
 	b->nvme_free = msg->nvme_free;
+	b->device_failed = msg->device_failed;
 	ms_release_heard(b, msg->release);
 	if (!was_alive)
 		ms_kick(mgmt);

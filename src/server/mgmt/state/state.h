@@ -36,6 +36,9 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_TARGETS_LEAVE = 17,
 		   MS_CMD_MOVE_STEP = 18,
 
+		   MS_CMD_TARGET_OUT = 90,
+		   MS_CMD_TARGET_BACK = 91,
+
 		   MS_CMD_POOL_BEGIN = 20,
 		   MS_CMD_POOL_READY = 21,
 		   MS_CMD_POOL_FAILED = 22,

@@ -1,0 +1,39 @@
+/* What storage.c and bulk.c share. */
+#ifndef SERVER_CONTROL_STORAGE_INTERNAL_H
+#define SERVER_CONTROL_STORAGE_INTERNAL_H
+
+#include <limits.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+#include "server/control/storage/storage.h"
+#include "store/dev/block.h"
+
+#define refuse(err, rc, ...) (snprintf(err, CONF_ERR_LEN, __VA_ARGS__), rc)
+
+struct device {
+	const char *name; /* as configured */
+	char path[PATH_MAX];
+	dev_t number;
+	struct dev_block_info info;
+};
+
+/* --- storage.c --- */
+int device_look(const char *name, struct device *d, char err[CONF_ERR_LEN]);
+/* Does it have the label of this engine? */
+bool device_is_of(const struct device *d, const struct conf_engine *e);
+int device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,
+			 const struct device *d, struct format_opts opts, char err[CONF_ERR_LEN]);
+int device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
+		  char err[CONF_ERR_LEN]);
+
+/* --- bulk.c --- */
+/* Is it the device that belongs at this place? If not, why says what it is. */
+bool bulk_is_own(const struct conf_engine *e, unsigned idx, const struct device *d,
+		 char why[CONF_ERR_LEN]);
+/* Put the devices at the places that they had, whatever their names are now. */
+void bulk_sort(struct conf_engine *e);
+/* The engine begins anew. */
+void bulk_marks_forget(const struct conf_engine *e);
+
+#endif

@@ -1,0 +1,255 @@
+/*
+ * The devices of the bulk tier, which daos_server detaches and attaches while the engine runs.
+ * Target t has its data on device t % device_nr. The targets of a device that is not attached are
+ * out of service like those of one that fails (server/pool).
+ */
+#define LOG_FACILITY "engine"
+
+#include "server/engine/devices.h"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/feature.h"
+#include "proto/opcodes.h"
+#include "store/dev/spread.h"
+
+enum {
+	CLOSE_MS = 10000, /* for the targets to close their files */
+	CLOSE_POLL_MS = 20,
+};
+
+int
+engine_devices_init(struct engine *e)
+{
+	if (e->conf.device_nr == 0)
+		return 0;
+	e->device_paths = mem_calloc(e->conf.device_nr, sizeof(char *));
+	for (uint32_t i = 0; e->device_paths != NULL && i < e->conf.device_nr; i++) {
+		e->device_paths[i] = mem_strdup(e->conf.device_paths[i]);
+		if (e->device_paths[i] == NULL)
+			return -DER_NOMEM;
+	}
+	return e->device_paths != NULL ? 0 : -DER_NOMEM;
+}
+
+void
+engine_devices_fini(struct engine *e)
+{
+	for (uint32_t i = 0; e->device_paths != NULL && i < e->conf.device_nr; i++)
+		free(e->device_paths[i]);
+	free(e->device_paths);
+}
+
+static bool
+is_detached(const struct target *t)
+{
+	const struct engine_conf *conf = &t->engine->conf;
+
+	return conf->device_nr > 0 && !dev_spread_has(conf->bulk_dir, t->idx % conf->device_nr);
+}
+
+bool
+engine_device_failed(const struct engine *e)
+{
+	for (uint32_t i = 0; i < e->target_nr; i++)
+		if (is_detached(&e->targets[i]) || atomic_load(&e->targets[i].pools.lost_nr) > 0)
+			return true;
+	return false;
+}
+
+void
+target_devices_describe(struct target *t, Met__Target *msg)
+{
+	const struct dev_watch_stats *meta = &t->watch.tiers[DEV_TIER_META].stats;
+	const struct dev_watch_stats *bulk = &t->watch.tiers[DEV_TIER_BULK].stats;
+	bool lost = atomic_load(&t->pools.lost_nr) > 0;
+
+	msg->device_errors =
+	    meta->read_error_nr + meta->write_error_nr + bulk->read_error_nr + bulk->write_error_nr;
+	msg->device_reads = meta->read_nr + bulk->read_nr;
+	msg->device_read_bytes = meta->read_bytes + bulk->read_bytes;
+	msg->device_writes = meta->write_nr + bulk->write_nr;
+	msg->device_write_bytes = meta->write_bytes + bulk->write_bytes;
+	msg->bulk_read_bytes = bulk->read_bytes - t->replaced.read_bytes;
+	msg->bulk_write_bytes = bulk->write_bytes - t->replaced.write_bytes;
+	msg->bulk_read_errors = bulk->read_error_nr - t->replaced.read_error_nr;
+	msg->bulk_write_errors = bulk->write_error_nr - t->replaced.write_error_nr;
+	msg->bulk_detached = is_detached(t);
+	msg->bulk_failed = msg->bulk_detached || (lost && t->watch.blamed == DEV_TIER_BULK);
+	msg->meta_failed = lost && t->watch.blamed == DEV_TIER_META && !msg->bulk_detached;
+}
+
+/* --- detaching --- */
+
+static bool
+is_on(const struct target *t, const Eng__DeviceReq *req)
+{
+	return t->idx % t->engine->conf.device_nr == req->index;
+}
+
+static void
+note_open(struct pool_shard *shard, void *arg)
+{
+	*(bool *)arg |= shard->conf.nvme_bytes > 0 &&
+			(shard->vos != NULL || shard->state == POOL_SHARD_OPENING);
+}
+
+/* A shard that was just being opened is taken out at a later look. */
+static int co_fn
+let_go_there(struct target *t, void *arg)
+{
+	for (uint32_t ms = 0; is_on(t, arg); ms += CLOSE_POLL_MS) {
+		bool open = false;
+
+		t->watch.blamed = DEV_TIER_BULK;
+		pool_tab_take_out(&t->pools, true);
+		pool_tab_walk(&t->pools, note_open, &open);
+		if (!open)
+			break;
+		if (ms >= CLOSE_MS)
+			return -DER_BUSY;
+		co_sleep_ns(CLOSE_POLL_MS * 1000000ull);
+	}
+	return 0;
+}
+
+static int co_fn
+detach(struct engine *e, Eng__DeviceReq *req)
+{
+	if (dev_spread_has(e->conf.bulk_dir, req->index)) {
+		if (req->works && (engine_features(e) & FEAT_TARGET_OUT) == 0)
+			return -DER_NOTSUPPORTED;
+		log_warn("device %s is detached", e->device_paths[req->index]);
+		dev_spread_detach(e->conf.bulk_dir, req->index);
+	}
+	return engine_each_target(e, let_go_there, req);
+}
+
+/* --- attaching --- */
+
+static int co_fn
+retry_there(struct target *t, void *arg)
+{
+	const Eng__DeviceReq *req = arg;
+
+	if (is_on(t, req) && req->is_new)
+		t->replaced = t->watch.tiers[DEV_TIER_BULK].stats;
+	if (is_on(t, req))
+		pool_tab_retry(&t->pools);
+	return 0;
+}
+
+static bool
+has_room(const struct engine *e, uint32_t index, struct dev_dir *part)
+{
+	uint64_t needed = 0, free_bytes, total;
+
+	for (uint32_t t = index; e->sb != NULL && t < e->target_nr; t += e->conf.device_nr)
+		for (uint32_t i = 0; i < e->sb->pool_nr; i++)
+			needed += e->sb->pools[i].nvme_bytes;
+	return part->ops->space(part, &free_bytes, &total) == 0 && free_bytes >= needed;
+}
+
+static int co_fn
+attach(struct engine *e, Eng__DeviceReq *req)
+{
+	struct dev_dir *part = NULL;
+	char *path;
+	int rc;
+
+	if (dev_spread_has(e->conf.bulk_dir, req->index))
+		return -DER_EXIST;
+	path = mem_strdup(req->path);
+	rc = path != NULL ? dev_dir_open_part(path, false, &part) : -DER_NOMEM;
+	if (rc == 0 && req->is_new && !has_room(e, req->index, part)) {
+		dev_dir_close(part);
+		rc = -DER_NOSPACE;
+	}
+	if (rc != 0) {
+		log_err("cannot attach %s: " ERR_F, req->path, ERR_P(rc));
+		free(path);
+		return rc;
+	}
+	free(e->device_paths[req->index]);
+	e->device_paths[req->index] = path;
+	dev_spread_attach(e->conf.bulk_dir, req->index, part);
+	log_note("device %s is attached", path);
+	return engine_each_target(e, retry_there, req);
+}
+
+static void co_fn
+device_handle(struct rpc_in *in, void *arg)
+{
+	Eng__DeviceReq *req = eng__device_req__unpack(NULL, in->body_len, in->body);
+	struct engine *e = arg;
+	int rc =
+	    req != NULL && req->index < e->conf.device_nr ? engine_helper_begin(e) : -DER_PROTO;
+
+	if (rc == 0) {
+		co_mutex_lock(&e->device_ops);
+		rc = req->path[0] != '\0' ? attach(e, req) : detach(e, req);
+		co_mutex_unlock(&e->device_ops);
+		engine_helper_end(e);
+	}
+	engine_reply_msg(in, rc, NULL);
+	if (req != NULL)
+		eng__device_req__free_unpacked(req, NULL);
+}
+
+int
+engine_devices_register(struct engine *e)
+{
+	co_mutex_init(&e->device_ops);
+	return rpc_register(e->ep, OPC_ENG_DEVICE, device_handle, e);
+}
+
+/* --- what a shard tells the management service --- */
+
+struct telling {
+	struct engine *engine;
+	Mgmt__TargetOutReq req;
+	uint32_t version;
+};
+
+static int co_fn
+tell_service(void *arg)
+{
+	struct telling *tell = arg;
+	struct engine *e = tell->engine;
+	ProtobufCMessage *rep = NULL;
+	int rc = engine_helper_begin(e);
+
+	if (rc != 0)
+		return rc;
+	tell->req.incarnation = e->incarnation;
+	rc = e->ms == NULL ? -DER_AGAIN
+			   : ms_call(e->ms, OPC_MS_TARGET_OUT, &tell->req.base,
+				     &mgmt__target_out_rep__descriptor, &rep,
+				     xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+	if (rc == 0) {
+		tell->version = ((const Mgmt__TargetOutRep *)rep)->map_version;
+		protobuf_c_message_free_unpacked(rep, NULL);
+	}
+	if (rc == 0 && tell->version > tell->req.map_version)
+		engine_refresh_map(e, tell->req.pool.data, tell->req.map_version);
+	engine_helper_end(e);
+	return rc;
+}
+
+int co_fn
+target_tell_out(struct target *t, struct pool_shard *shard, bool back)
+{
+	struct telling tell = {.engine = t->engine, .req = MGMT__TARGET_OUT_REQ__INIT};
+	int rc;
+
+	tell.req.rank = atomic_load(&t->engine->rank);
+	tell.req.pool = (ProtobufCBinaryData){.data = shard->uuid, .len = sizeof(uuid_t)};
+	tell.req.index = t->idx;
+	tell.req.map_version = shard->map_ver;
+	tell.req.back = back;
+	rc = xs_call_remote(t->engine->sys, tell_service, &tell);
+	return rc == 0 && shard->map_ver < tell.version ? -DER_AGAIN : rc;
+}

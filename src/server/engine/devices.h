@@ -1,0 +1,20 @@
+/* The engine's devices: devices.c. */
+#ifndef SERVER_ENGINE_DEVICES_H
+#define SERVER_ENGINE_DEVICES_H
+
+#include "proto/metrics.pb-c.h"
+#include "server/engine/engine_internal.h"
+
+int engine_devices_init(struct engine *e);
+void engine_devices_fini(struct engine *e);
+int engine_devices_register(struct engine *e);
+/* Is a device detached, or a shard out of service for one? */
+bool engine_device_failed(const struct engine *e);
+
+/* The rest runs on the target's xstream. */
+void target_devices_describe(struct target *t, Met__Target *msg);
+/* Tell the management service that the shard's device has failed, or that it works again. 0: the
+ * shard has the resulting map. */
+int co_fn target_tell_out(struct target *t, struct pool_shard *shard, bool back);
+
+#endif

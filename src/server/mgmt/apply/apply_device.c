@@ -1,0 +1,73 @@
+/*
+ * Targets that leave a pool's map alone because their device has failed, and return to it, while
+ * their rank runs. The rules of apply.c hold.
+ *
+ * A return raises the target's up_ver. A report that was made with an older map is then void: it
+ * may have been delayed, and would mark a target DOWN that serves.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/state_move.h"
+
+/* A rank that is DOWN joins again first, because that says from when its targets lack changes. */
+static int
+target_of(struct ap *a, struct st_pool **ret_pool, struct st_target **ret_target)
+{
+	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
+	struct st_pool *pool = pool_of(a);
+	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, a->cmd->state) : NULL;
+
+	if (rank == NULL || t == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	if (rank->incarnation != a->cmd->incarnation)
+		return -DER_STALE;
+	if (rank->state != SYS_ST_JOINED || state_rank_is_down(a->st, rank->rank))
+		return -DER_BUSY;
+	*ret_pool = pool;
+	*ret_target = t;
+	return 0;
+}
+
+int
+apply_target_out(struct ap *a)
+{
+	struct st_pool *pool = NULL;
+	struct st_target *t = NULL;
+	int rc = target_of(a, &pool, &t);
+
+	if (rc != 0)
+		return rc;
+	if (a->cmd->known_map_version >= t->up_ver) {
+		if (!t->failed)
+			t->blank = false; /* from now on it means an administrator's consent */
+		state_target_failed(a->st, pool, t, a->cmd->number);
+	}
+	ap_reply_rep(a, pool->map_version, NULL);
+	return 0;
+}
+
+int
+apply_target_back(struct ap *a)
+{
+	struct st_pool *pool = NULL;
+	struct st_target *t = NULL;
+	int rc = target_of(a, &pool, &t);
+
+	if (rc != 0)
+		return rc;
+	t->blank = t->blank && !t->failed;
+	t->failed = false;
+	if (t->state == TGT_ST_DOWN) {
+		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
+	} else {
+		state_map_changed(a->st, pool);
+		/* A rank reports all of its targets that resync at once. */
+		for (struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+			if (o == t || (o->rank == t->rank && o->state == TGT_ST_UP))
+				o->up_ver = pool->map_version;
+		state_move_plan(a->st, pool, false);
+	}
+	ap_reply_rep(a, pool->map_version, NULL);
+	return 0;
+}

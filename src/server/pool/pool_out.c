@@ -1,0 +1,214 @@
+/*
+ * Shards whose device stays out of order.
+ *
+ * No update of a group commits while one of its members is lost. So a shard that has not come back
+ * within a moment has its target marked DOWN in the pool's map, and the pool goes on without it.
+ * The engine and its other targets are not affected.
+ *
+ * Such a target holds its engine's lease, and may not know the new map. It is therefore reported
+ * only while it can answer nobody: either its shard is empty of requests, or these are stuck in a
+ * device and the whole target has stopped serving. Once it has been reported, whatever the answer,
+ * it serves again only by a map that says that it is back. That map also voids every report that
+ * is still on its way.
+ */
+#define LOG_FACILITY "pool"
+
+#include "server/pool/pool_internal.h"
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "runtime/xs.h"
+
+enum {
+	GRACE_MS = 1000, /* three attempts to open it again */
+	STUCK_MS = 5000, /* requests may wait for a silent peer for some seconds */
+	URGENT_STUCK_MS = 1000,
+	LOOK_MS = 50,
+	ASK_MAX_MS = 2000,
+	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
+	AWAY_MIN_MS = 10000,
+	AWAY_MAX_MS = 3600000,
+	RELAPSE_MS = 600000,
+};
+#define NS_PER_MS 1000000ull
+
+static bool
+is_lost(const struct pool_shard *shard)
+{
+	return shard->state == POOL_SHARD_LOST;
+}
+
+/* --- requests that are stuck --- */
+
+static void
+become_stuck(struct pool_shard *shard)
+{
+	struct pool_tab *tab = shard->tab;
+
+	shard->out.stuck = true;
+	if (tab->stuck_nr++ > 0)
+		return;
+	log_err("target %u has requests that do not end, and serves no pool until they do",
+		tab->target_idx);
+	tab->return_ops->stuck(true, tab->return_arg);
+	pool_tab_take_out(tab, false);
+}
+
+void
+pool_out_drained(struct pool_shard *shard)
+{
+	struct pool_tab *tab = shard->tab;
+
+	if (shard->out.stuck && --tab->stuck_nr == 0)
+		tab->return_ops->stuck(false, tab->return_arg);
+	shard->out.stuck = false;
+}
+
+/* --- going out --- */
+
+static void
+hold_away(struct pool_shard *shard)
+{
+	struct shard_out *out = &shard->out;
+	uint64_t now = xs_now_ns(shard->tab->xs);
+
+	if (out->away_ms == 0 || now - shard->back_ns > RELAPSE_MS * NS_PER_MS)
+		out->away_ms = AWAY_MIN_MS;
+	else
+		out->away_ms = out->away_ms < AWAY_MAX_MS / 2 ? 2 * out->away_ms : AWAY_MAX_MS;
+	out->away_until_ns = now + out->away_ms * NS_PER_MS;
+}
+
+static void co_fn
+report(struct pool_shard *shard)
+{
+	struct pool_tab *tab = shard->tab;
+
+	if (!shard->out.reported)
+		hold_away(shard);
+	shard->out.reported = true;
+	tab->return_ops->out(shard, tab->return_arg);
+	shard->written_off = tab->return_ops->is_down(shard, tab->return_arg);
+}
+
+/* Returns when to look again; 0: when the map has changed. */
+static uint64_t co_fn
+look(struct pool_shard *shard, uint32_t *ask_ms)
+{
+	const struct pool_tab *tab = shard->tab;
+	const struct shard_out *out = &shard->out;
+	uint64_t now = xs_now_ns(tab->xs), since = out->lost_ns;
+
+	if (shard->written_off)
+		return 0;
+	if (!out->urgent && now < since + GRACE_MS * NS_PER_MS)
+		return since + GRACE_MS * NS_PER_MS;
+	if (shard->open_rc != -DER_IO || !tab->return_ops->may_go_alone(tab->return_arg))
+		return now + ASK_MAX_MS * NS_PER_MS;
+	if (shard->user_nr > 0 && !out->stuck) {
+		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)
+			return now + LOOK_MS * NS_PER_MS;
+		become_stuck(shard);
+	}
+	if (shard->map != NULL)
+		report(shard);
+	*ask_ms = *ask_ms < ASK_MAX_MS / 2 ? 2 * *ask_ms : ASK_MAX_MS;
+	return xs_now_ns(tab->xs) + *ask_ms * NS_PER_MS;
+}
+
+static void co_fn
+report_run(void *arg)
+{
+	struct pool_shard *shard = arg;
+	uint32_t ask_ms = LOOK_MS;
+
+	atomic_fetch_add(&shard->tab->lost_nr, 1);
+	while (is_lost(shard) && !shard->out.ended) {
+		uint64_t until = look(shard, &ask_ms);
+
+		if (is_lost(shard) && !shard->out.ended)
+			co_waitq_wait(&shard->changed, until);
+	}
+	atomic_fetch_sub(&shard->tab->lost_nr, 1);
+	shard->out.reporting = false;
+	co_waitq_wake_all(&shard->idle);
+}
+
+void
+pool_out_begin(struct pool_shard *shard)
+{
+	struct shard_out *out = &shard->out;
+
+	if (out->reporting || shard->open_rc != -DER_IO)
+		return;
+	out->lost_ns = xs_now_ns(shard->tab->xs);
+	out->reporting = co_spawn(shard->tab->xs, report_run, shard) == 0;
+}
+
+static void
+take_out_one(struct pool_shard *shard, void *arg)
+{
+	bool bulk_only = *(const bool *)arg;
+
+	if (bulk_only && shard->conf.nvme_bytes == 0)
+		return;
+	if (shard->state == POOL_SHARD_OPEN && !pool_shard_lost(shard, -DER_IO))
+		return;
+	if (is_lost(shard) && shard->open_rc == -DER_NOSPACE)
+		shard->open_rc = -DER_IO;
+	if (is_lost(shard)) {
+		if (!shard->out.ended)
+			pool_out_begin(shard);
+		shard->out.urgent = shard->out.overtaken = true;
+		co_waitq_wake_all(&shard->changed);
+	}
+}
+
+void
+pool_tab_take_out(struct pool_tab *tab, bool bulk_only)
+{
+	pool_tab_walk(tab, take_out_one, &bulk_only);
+}
+
+/* --- coming back --- */
+
+bool
+pool_out_holds(const struct pool_shard *shard)
+{
+	return shard->tab->stuck_nr > 0 ||
+	       (shard->written_off && xs_now_ns(shard->tab->xs) < shard->out.away_until_ns);
+}
+
+static void
+retry_one(struct pool_shard *shard, void *arg)
+{
+	if (!is_lost(shard))
+		return;
+	shard->out.away_ms = 0;
+	shard->out.away_until_ns = 0;
+	shard->hurried = true;
+	co_waitq_wake_all(&shard->changed);
+}
+
+void
+pool_tab_retry(struct pool_tab *tab)
+{
+	pool_tab_walk(tab, retry_one, NULL);
+}
+
+void co_fn
+pool_out_end(struct pool_shard *shard, bool works)
+{
+	const struct pool_tab *tab = shard->tab;
+	struct shard_out *out = &shard->out;
+
+	out->ended = true;
+	co_waitq_wake_all(&shard->changed);
+	while (out->reporting)
+		co_waitq_wait(&shard->idle, 0);
+	while (works && out->reported && is_lost(shard) &&
+	       tab->return_ops->in(shard, tab->return_arg) != 0 && is_lost(shard))
+		co_waitq_wait(&shard->changed, xs_now_ns(tab->xs) + GRACE_MS * NS_PER_MS);
+	out->ended = out->urgent = false;
+}

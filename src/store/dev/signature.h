@@ -1,0 +1,22 @@
+/* What libblkid recognizes on a device: file systems, partition tables, RAID members and so on. */
+#ifndef STORE_DEV_SIGNATURE_H
+#define STORE_DEV_SIGNATURE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { DEV_SIGNATURE_LEN = 64 };
+
+struct dev_signature {
+	char type[DEV_SIGNATURE_LEN]; /* "ext4", "a partition table" */
+	char label[DEV_SIGNATURE_LEN];
+	uint64_t off; /* of its magic number */
+};
+
+/* The first signature that passes the test. Returns 1, 0 if there is none, or an error. */
+int dev_signature_find(const char *path, bool (*test)(const struct dev_signature *sig, void *arg),
+		       void *arg, struct dev_signature *ret_sig);
+/* Erase them all. -DER_BUSY: the device is mounted or open exclusively. */
+int dev_signatures_wipe(const char *path);
+
+#endif

@@ -1,0 +1,159 @@
+# shellcheck shell=bash
+# One drive of an engine fails, is marked as faulty, is replaced, or becomes somebody else's. The drives are loop devices.
+. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+
+default_tests drive_replaced
+full_tests drive_marked_faulty drive_taken_over directory_replaced
+
+target_nr=2
+
+start_with() { # start_with CLASS FIRST SECOND: three servers, of which s3 has these two; the containers are mounted
+	on s3 sed -i "/scm_mount/{n;s/file/$1/}; s|bdev_list:.*|bdev_list: [$2, $3]|" /etc/daos/daos_server.yml
+	format_cluster
+	dmg pool create --scm-size=64MiB --nvme-size=300MiB tank
+	on c1 daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2GX tank rp
+	on c1 daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=EC_2P1GX tank ec
+	mount_on c1 tank rp --disable-caching
+	mount_on c2 tank ec --disable-caching
+	head -c 20000000 /dev/urandom >"$work/large"
+	on c1 cp "$work/large" /srv/rp
+	on c2 cp "$work/large" /srv/ec
+}
+start_with_drives() { # sets a and b
+	make_cluster 3
+	make_device a 200M
+	make_device b 200M
+	start_with kdev "$a" "$b"
+}
+pull() { # pull DEVICE: the kernel sets its size to zero, as for a drive that is gone
+	truncate -s 0 "$(file_of "$1")"
+	losetup --set-capacity "$1"
+}
+drive() { # drive NAME STATE [FIELD]: prints its uuid, or that field; fails if s3 lists no such device
+	dmg -j -l s3 storage query list-devices --health | jq -er --arg name "$1" --arg state "$2" \
+		".response.host_storage_map[].storage.smd_info.devices[] | select(.ctrlr.pci_addr == \$name and .ctrlr.dev_state == \$state) | .${3:-uuid}"
+}
+disabled() { [ "$(dmg -j pool query tank | jq .response.disabled_targets)" = "$1" ]; }
+all_back() { disabled 0 && redundancy_is tank normal; }
+finding() { { on c1 daos health check || true; } | grep -- "$1"; }
+only_s3_has_it() { # the files are whole without s2, so s3 has all that it should
+	dmg system stop --ranks=1
+	on c1 cmp "$work/large" /srv/rp/large
+	on c2 cmp "$work/large" /srv/ec/large
+}
+
+drive_replaced() { # under verifying writers, without a restart
+	local a b new engine old
+	start_with_drives
+	make_device new 200M
+	engine=$(engine_pid s3) old=$(drive "$b" NORMAL)
+	start_writers
+	pull "$b"
+	eventually disabled 1
+	rank_is 2 joined
+	finding "Device $b of rank 2 .* out of service: 1\."
+	drive "$a" NORMAL
+	[ "$(drive "$b" EVICTED 'ctrlr.health_stats | .bio_read_errs + .bio_write_errs')" -gt 0 ]
+	on c1 cp "$work/large" /srv/rp/meanwhile
+	[ "$(dmg -j pool create --scm-size=64MiB --nvme-size=64MiB other | jq -c .response.tgt_ranks)" = "[0,1]" ]
+
+	on s3 sed -i "s|$b]|$new]|" /etc/daos/daos_server.yml
+	dmg storage replace nvme --host=s3 --old-uuid="$old" --new-uuid="$(drive "$new" NEW)"
+	eventually all_back
+	stop_writers
+	[ "$(engine_pid s3)" = "$engine" ]
+	[ "$(drive "$new" NORMAL)" != "$old" ]
+	not finding Device
+	only_s3_has_it
+	on c1 cmp "$work/large" /srv/rp/meanwhile
+}
+
+drive_marked_faulty() {
+	local a b small new uuid
+	start_with_drives
+	make_device small 100M
+	make_device new 200M
+	uuid=$(drive "$a" NORMAL)
+	fails_with "is in service" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
+	fails_with "no device in use has the uuid" dmg storage set nvme-faulty -f -u nothing
+	fails_with "consent not given" dmg storage set nvme-faulty -u "$uuid"
+	start_writers
+	echo yes | dmg storage set nvme-faulty -u "$uuid"
+	eventually disabled 1
+	says "$uuid" dmg storage query list-devices --show-evicted
+	on c1 daos container create tank brief
+	on c1 daos container create-snap tank rp
+	on c1 daos container destroy tank brief
+
+	stop_server s3 # the mark stays with the device, also if the names change places
+	on s3 sed -i "s|$a, $b|$b, $a|" /etc/daos/daos_server.yml
+	start_server s3
+	eventually rank_is 2 joined
+	eventually disabled 1
+	[ "$(drive "$a" EVICTED)" = "$uuid" ]
+	dmg storage replace nvme -l s3 --old-uuid="$uuid" --new-uuid="$uuid"
+	eventually all_back
+
+	dmg storage set nvme-faulty -f -u "$uuid"
+	on s3 sed -i "s|$a]|$small]|" /etc/daos/daos_server.yml
+	fails_with "too small" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$small" NEW)"
+	mkfs.ext4 -q "$new"
+	on s3 sed -i "s|$small]|$new]|" /etc/daos/daos_server.yml
+	fails_with "holds ext4" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$new" NEW)"
+	wipefs -aq "$new"
+	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$new" NEW)"
+	eventually all_back
+
+	stop_server s3 # the old drive turns up again
+	on s3 sed -i "s|$new]|$a]|" /etc/daos/daos_server.yml
+	start_server s3
+	eventually rank_is 2 joined
+	eventually disabled 1
+	on s3 sed -i "s|$a]|$new]|" /etc/daos/daos_server.yml
+	uuid=$(drive "$a" EVICTED)
+	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
+	eventually all_back
+	stop_writers
+	only_s3_has_it
+}
+
+drive_taken_over() { # no start and no format writes to a drive that has since got a file system
+	local a b
+	start_with_drives
+	stop_server s3
+	mkfs.ext4 -qF -b 4096 -E nodiscard "$b"
+	cksum "$b" >"$work/sum"
+	start_server s3
+	eventually rank_is 2 joined
+	eventually disabled 1
+	fails_with "$b holds ext4; to overwrite it, add --force" dmg -l s3 storage format --replace
+	cksum "$b" | cmp - "$work/sum"
+	says "formatted 1 damaged targets" dmg -l s3 storage format --replace --force
+	not blkid -p "$b"
+	eventually all_back
+	only_s3_has_it
+
+	stop_server s3 # with none of its drives left, the engine does not start
+	mkswap -q "$a"
+	mkswap -q "$b"
+	cksum "$a" "$b" >"$work/sum"
+	start_server s3 --auto-format
+	eventually says "holds swap, and is left as it is" on s3 dmg -l s3 system query -v
+	cksum "$a" "$b" | cmp - "$work/sum"
+}
+
+directory_replaced() {
+	local uuid
+	make_cluster 3
+	on s3 sh -ec 'mkdir /srv/a /srv/b; mount -t tmpfs -o size=200m old /srv/b'
+	start_with file /srv/a /srv/b
+	start_writers
+	uuid=$(drive /srv/b NORMAL)
+	dmg storage set nvme-faulty -f -u "$uuid"
+	on s3 sh -ec 'umount /srv/b; mount -t tmpfs -o size=200m new /srv/b'
+	fails_with "the new device at /srv/b has the uuid" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
+	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive /srv/b NEW)"
+	eventually all_back
+	stop_writers
+	only_s3_has_it
+}
