@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
+#include "findings.h"
 #include "server/engine/engine_internal.h"
-#include "service.h"
 
 enum { SLOW_SEC = 3, HANG_SEC = 3600, REPLACE_SEC = 120, POLL_MS = 200 };
 
@@ -34,7 +34,7 @@ drive_shard(struct sc *sc, struct drive d, const char *pool)
 bool
 drive_is_reported(struct sc *sc)
 {
-	return sc_health_finds(sc, "device_failed");
+	return sc_finding_nr(sc, "device_failed", SC_ANY_NODE) > 0;
 }
 
 static int

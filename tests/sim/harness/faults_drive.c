@@ -11,6 +11,7 @@ enum {
 	TURN_MS = 10,
 	CALM_SEC = 20, /* for earlier faults to end */
 	OUT_SEC = 20,  /* a hang is noticed after 14 s */
+	UNUSED_SEC = 3,
 	WRITE_ERRORS_MAX = 10,
 };
 
@@ -40,24 +41,38 @@ is_out(struct storm *st)
 	return shard != NULL && shard->written_off;
 }
 
-/* A workload may write too little to the drive for anybody to notice. */
-static void
-unnoticed(struct storm *st, uint64_t errors_before)
+static const struct target *
+target_of(const struct storm *st)
 {
-	const struct target *t = &st->sc.nodes[st->drive.node].engine->targets[st->drive.target];
+	return &st->sc.nodes[st->drive.node].engine->targets[st->drive.target];
+}
 
-	SC_CHECK(t->seen[DEV_TIER_BULK].same_nr < (OUT_SEC - 2) / 2);
-	SC_CHECK(t->watch.tiers[DEV_TIER_BULK].stats.write_error_nr - errors_before <
-		 WRITE_ERRORS_MAX);
-	trace_note(st, "the drive works again, unnoticed");
-	st->drive_fault = DRIVE_WORKS;
-	drive_set(&st->sc, st->drive, DRIVE_WORKS);
+/* A workload may write too little to the drive for anybody to notice. */
+static bool
+await_out(struct storm *st)
+{
+	const struct dev_watch_tier *tier = &target_of(st)->watch.tiers[DEV_TIER_BULK];
+	struct dev_watch_stats before = tier->stats;
+	uint64_t begin = sim_now_ns(st->sc.sim);
+
+	while (!is_out(st)) {
+		bool unused = tier->stats.write_nr == before.write_nr && tier->oldest == 0;
+
+		if (sim_now_ns(st->sc.sim) - begin > (unused ? UNUSED_SEC : OUT_SEC) * SC_SEC) {
+			SC_CHECK(target_of(st)->seen[DEV_TIER_BULK].same_nr < (OUT_SEC - 2) / 2);
+			SC_CHECK(tier->stats.write_error_nr - before.write_error_nr <
+				 WRITE_ERRORS_MAX);
+			return false;
+		}
+		turn(st);
+	}
+	return true;
 }
 
 static void
 strike(struct storm *st, enum drive_fault fault)
 {
-	uint64_t until = sim_now_ns(st->sc.sim) + CALM_SEC * SC_SEC, errors;
+	uint64_t until = sim_now_ns(st->sc.sim) + CALM_SEC * SC_SEC;
 	struct drive *d = &st->drive;
 
 	if (st->drive_fault != DRIVE_WORKS || st->rotten != 0 || !st->load->spare(st->ld))
@@ -69,21 +84,18 @@ strike(struct storm *st, enum drive_fault fault)
 			return;
 	d->node = (uint32_t)storm_roll(st, st->sc.conf.engine_nr);
 	d->target = (uint32_t)storm_roll(st, st->sc.conf.target_nr);
-	errors = st->sc.nodes[d->node]
-		     .engine->targets[d->target]
-		     .watch.tiers[DEV_TIER_BULK]
-		     .stats.write_error_nr;
 	trace_note(st, "the drive of engine %u, target %u %s", d->node, d->target,
 		   fault == DRIVE_DEAD   ? "is dead"
 		   : fault == DRIVE_SLOW ? "is slow"
 					 : "hangs");
 	st->drive_fault = fault;
 	st->drive_start_nr = st->sc.nodes[d->node].start_nr;
-	until = sim_now_ns(st->sc.sim) + OUT_SEC * SC_SEC;
-	while (!is_out(st) && sim_now_ns(st->sc.sim) < until)
-		turn(st);
-	if (!is_out(st))
-		unnoticed(st, errors);
+	drive_set(&st->sc, *d, fault);
+	if (await_out(st))
+		return;
+	trace_note(st, "the drive works again, unnoticed");
+	st->drive_fault = DRIVE_WORKS;
+	drive_set(&st->sc, *d, DRIVE_WORKS);
 }
 
 void

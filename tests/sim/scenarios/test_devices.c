@@ -164,9 +164,9 @@ hangs(uint64_t seed)
 
 /* One of two drives: only its target goes, writes go on, and the engine keeps its lease. */
 static struct run *
-one_goes(uint64_t seed, enum drive_fault fault)
+one_goes(uint64_t seed, enum drive_fault fault, uint32_t rebuild_delay_s)
 {
-	struct run *r = begin_with(seed, 2, 0);
+	struct run *r = begin_with(seed, 2, rebuild_delay_s);
 
 	SC_CHECK(!drive_is_reported(&r->sc));
 	drive_set(&r->sc, r->drive, fault);
@@ -190,9 +190,21 @@ one_is_back(struct run *r)
 static void
 one_replaced(uint64_t seed)
 {
-	struct run *r = one_goes(seed, DRIVE_DEAD);
+	struct run *r = one_goes(seed, DRIVE_DEAD, 0);
 
 	drive_replace(&r->sc, r->drive, r->pool);
+	one_is_back(r);
+}
+
+/* The new drive comes when the pool has been rebuilt without the target. */
+static void
+one_rebuilt(uint64_t seed)
+{
+	struct run *r = one_goes(seed, DRIVE_HANGS, REBUILD_DELAY_SEC);
+
+	await_rebuilt(r);
+	drive_replace(&r->sc, r->drive, r->pool);
+	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 60 * SC_SEC));
 	one_is_back(r);
 }
 
@@ -200,7 +212,7 @@ one_replaced(uint64_t seed)
 static void
 one_slow(uint64_t seed)
 {
-	struct run *r = one_goes(seed, DRIVE_SLOW);
+	struct run *r = one_goes(seed, DRIVE_SLOW, 0);
 
 	for (uint32_t sec = 0; sec < 60; sec++) {
 		sim_run_for(r->sc.sim, SC_SEC);
@@ -221,7 +233,7 @@ report_again(struct sc *sc, void *arg)
 static void
 one_reported_late(uint64_t seed)
 {
-	struct run *r = one_goes(seed, DRIVE_DEAD);
+	struct run *r = one_goes(seed, DRIVE_DEAD, 0);
 	const struct pool_shard *shard = drive_shard(&r->sc, r->drive, r->pool);
 	Mgmt__TargetOutReq req = MGMT__TARGET_OUT_REQ__INIT;
 
@@ -244,6 +256,7 @@ main(int argc, char **argv)
 						 {"reads", reads_fail},
 						 {"hangs", hangs},
 						 {"replaced", one_replaced},
+						 {"rebuilt", one_rebuilt},
 						 {"slow", one_slow},
 						 {"late", one_reported_late},
 						 {0}};
