@@ -2,7 +2,7 @@
 # Servers with block devices, several NUMA nodes and several interfaces. All devices are loop devices that the test makes.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-full_tests three_servers_job device_guards replaced_device mounted_tiers generated_file client_interfaces
+full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces
 
 setup() { :; }
 
@@ -113,6 +113,29 @@ device_guards() {
 	mv "$nodes/srv1/srv/daos" "$nodes/srv1/srv/unmounted"
 	start_server srv1 --auto-format
 	fails_with "holds data of pools, whose metadata is not in /srv/daos/scm" on srv1 dmg storage format
+}
+
+resized_pool() { # another pool lies behind it on the devices, and its metadata is on tmpfs
+	local a b
+	make_nodes srv1
+	make_device a 300M
+	make_device b 300M
+	configure_tiers srv1 '{class: ram, scm_mount: /srv/daos/scm, scm_size: 1}' "{class: kdev, bdev_list: [$a, $b]}"
+	start_server srv1
+	on srv1 dmg storage format
+	fill --scm-size=64MiB --nvme-size=64MiB
+	on srv1 dmg pool create --scm-size=16MiB --nvme-size=100MiB behind
+	not on srv1 dmg pool resize tank --nvme-size=550MiB 2>"$work/said"
+	grep 'more of NVMe, and rank 0 has' "$work/said"
+	on srv1 dmg pool resize tank --scm-size=128MiB --nvme-size=400MiB
+	on srv1 daos container create --type=POSIX --file-oclass=SX tank more
+	head -c 300000000 /dev/urandom >"$work/large"
+	on srv1 daos filesystem copy --src="$work/large" --dst=daos://tank/more
+	on srv1 dmg system stop
+	on srv1 dmg system start
+	verify srv1 tank files
+	on srv1 daos filesystem copy --src=daos://tank/more/large --dst="$work/back"
+	cmp "$work/large" "$work/back"
 }
 
 replaced_device() {

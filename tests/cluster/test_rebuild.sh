@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests missing_file first_rank_wiped leaked
-full_tests two_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
+full_tests two_down beside_unprotected too_wide extended_while_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
 
 storage=$work/sys/storage
 
@@ -113,6 +113,54 @@ two_down() { # the management service bears what rd_fac promises
 	without stopped '0 1' mounted two RP_3G1 cp -r "$work/files" "$work/m/more"
 	whole two
 	dmg pool destroy --recursive --force two
+}
+
+beside_unprotected() { # two ranks fail at once: what can bear that is rebuilt, and the rest waits for them
+	dmg pool create --size=1GiB mixed
+	fill mixed RP_3GX 2
+	fill mixed RP_2G1 1
+	fill mixed S1 0
+	eventually five_replicas
+	dmg system stop --force --ranks=5,6
+	eventually shows mixed 'Rebuild done'
+	eventually health_says 'Container RP_2G1 of pool mixed has lost more than its rd_fac of 1 covers'
+	health_says 'Container S1 of pool mixed has data without redundancy'
+	dmg system stop --force --ranks=4
+	intact mixed RP_3GX
+	dmg system start --ranks=4-6
+	dmg pool reintegrate mixed --ranks=4-6 --wait
+	whole mixed
+	intact mixed RP_3GX RP_2G1 S1
+	dmg pool destroy --recursive --force mixed
+}
+
+too_wide() { # objects that need all ranks stay degraded, and hold up no others
+	dmg pool create --size=1GiB --ranks=0-5 narrow
+	fill narrow EC_4P2G1 2
+	fill narrow RP_2G1 1
+	dmg system stop --force --ranks=5
+	eventually shows narrow 'Rebuild done'
+	grep 'Data redundancy: degraded' "$work/query"
+	health_says 'dmg pool extend narrow'
+	dmg pool extend narrow --ranks=6 --wait
+	rebuilt narrow
+	dmg system stop --force --ranks=4
+	intact narrow EC_4P2G1 RP_2G1
+	dmg system start --ranks=4-5
+	dmg pool destroy --recursive --force narrow
+}
+
+extended_while_down() {
+	dmg pool create --size=1GiB --ranks=0-4 --properties=self_heal:exclude wider
+	fill wider RP_2GX 1
+	fill wider S1 0
+	dmg system stop --force --ranks=4
+	dmg pool extend wider --ranks=5-6 --wait
+	intact wider RP_2GX
+	dmg system start --ranks=4
+	dmg pool reintegrate wider --ranks=4 --wait
+	intact wider RP_2GX S1
+	dmg pool destroy --recursive --force wider
 }
 
 damaged_by_default() { # a container with default properties gives no wrong bytes

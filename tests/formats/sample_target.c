@@ -246,6 +246,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_cont_create(pool, history), 0);
 	check_rc(fill_one(pool, history, fill_history), 0);
 	vos_pool_close(pool);
+	conf.grow = true;
+	conf.scm_bytes += SCM / 4;
+	conf.nvme_bytes += NVME / 2;
 	check_rc(vos_pool_open(dir, xs, &conf, &pool), 0);
 	check_rc(vos_cont_create_with(pool, summed, &cc), 0);
 	check_rc(vos_cont_create(pool, gone), 0);

@@ -76,7 +76,7 @@ test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', depe
 test('sim_moments',
   executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c', 'scenarios/moments_move.c',
     'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
-    'scenarios/moments_parity.c', 'scenarios/moments_partial.c', 'scenarios/moments_stage.c',
+    'scenarios/moments_parity.c', 'scenarios/moments_partial.c', 'scenarios/moments_size.c', 'scenarios/moments_stage.c',
     'scenarios/moments_clock.c', 'scenarios/moments_past.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)

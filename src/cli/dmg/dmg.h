@@ -81,6 +81,8 @@ int run_pool_extend(struct cli *cli);
 int run_pool_query_targets(struct cli *cli);
 /* For every pool that has the ranks. ranks: taken. */
 int dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks);
+/* ranks: taken. */
+int dmg_ranks_remove(struct cli *cli, json_t *ranks);
 extern const struct cli_cmd dmg_rebuild_cmds[];
 #define DMG_OPT_WAIT                                                                               \
 	{                                                                                          \

@@ -1,4 +1,4 @@
-/* dmg pool: create, destroy, evict, list, query; the table of its verbs. */
+/* dmg pool: create, resize, destroy, evict, list, query; the table of its verbs. */
 #include <grp.h>
 #include <inttypes.h>
 #include <math.h>
@@ -542,6 +542,73 @@ run_query(struct cli *cli)
 	return 0;
 }
 
+/* --- resize --- */
+
+static int
+resize_request(struct cli *cli, json_t *req)
+{
+	static const char *const sizes[][2] = {
+	    {"size", "total_bytes"}, {"scm-size", "scm_bytes"}, {"nvme-size", "nvme_bytes"}};
+	const char *ratio_text = cli_value(cli, "tier-ratio");
+	bool total = cli_value(cli, "size") != NULL;
+	double ratio = 0;
+	int rc = 0;
+
+	if (total == (cli_value(cli, "scm-size") != NULL || cli_value(cli, "nvme-size") != NULL))
+		return cli_fail(cli, -DER_INVAL,
+				"give either --size, or --scm-size, --nvme-size or both");
+	if (ratio_text != NULL && !total)
+		return cli_fail(cli, -DER_INVAL, "--tier-ratio needs --size");
+	for (size_t i = 0; rc == 0 && i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+		uint64_t bytes;
+
+		rc = size_opt(cli, sizes[i][0], &bytes);
+		if (rc == 0 && bytes == 0 && cli_value(cli, sizes[i][0]) != NULL)
+			rc = cli_fail(cli, -DER_INVAL, "--%s: a pool cannot shrink to 0",
+				      sizes[i][0]);
+		json_object_set_new(
+		    req, sizes[i][1],
+		    json_integer(bytes < INT64_MAX ? (json_int_t)bytes : INT64_MAX));
+	}
+	if (rc == 0 && ratio_text != NULL)
+		rc = ratio_parse(cli, ratio_text, &ratio);
+	if (rc == 0 && ratio_text != NULL && !(ratio > 0))
+		rc = cli_fail(cli, -DER_INVAL, "--tier-ratio: the SCM tier cannot shrink to 0");
+	json_object_set_new(req, "scm_ratio", json_real(ratio));
+	return rc;
+}
+
+static int
+run_resize(struct cli *cli)
+{
+	json_auto_t *req = json_pack("{s:s}", "pool", cli_arg(cli, 0));
+	char text[3][BYTES_STR_LEN], *later_text;
+	uint32_t *later, later_nr = 0;
+	const json_t *tiers;
+	json_t *rep = NULL;
+	int rc = resize_request(cli, req);
+
+	if (rc == 0)
+		rc = dmg_call(cli, "pool-resize", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+	if (rc != 0)
+		return rc;
+	tiers = json_object_get(rep, "tier_bytes");
+	fprintf(cli_out(cli), "Pool %s has %s: %s of SCM and %s of NVMe on each rank\n",
+		cli_arg(cli, 0), bytes_fmt_dec(json_u64(rep, "total_bytes"), text[0]),
+		bytes_fmt_dec(json_integer_value(json_array_get(tiers, 0)), text[1]),
+		bytes_fmt_dec(json_integer_value(json_array_get(tiers, 1)), text[2]));
+	later = json_ranks(json_object_get(rep, "later_ranks"), &later_nr);
+	later_text = later_nr > 0 ? cli_ranks_text(later, later_nr, false) : NULL;
+	if (later_text != NULL)
+		fprintf(cli_out(cli), "Ranks that grow when they are back: %s\n", later_text);
+	free(later_text);
+	free(later);
+	cli_respond(cli, rep);
+	return 0;
+}
+
+/* --- verbs --- */
+
 static const struct cli_opt create_opts[] = {
     {"size", 'z', "SIZE", "whole pool, as in 50GB, or percent of what is free", false},
     {"tier-ratio", 't', "A,B", "how --size is split over the tiers (default 6,94)", false},
@@ -558,6 +625,13 @@ static const struct cli_opt create_opts[] = {
     {"user", 'u', "NAME@", "owner (default: the caller)", false},
     {"group", 'g', "NAME@", "owner group (default: the caller's)", false},
     {"acl-file", 'a', "FILE", "access control list", false},
+    {0},
+};
+static const struct cli_opt resize_opts[] = {
+    {"size", 'z', "SIZE", "new size of the whole pool, as in 80GB", false},
+    {"tier-ratio", 't', "A,B", "how --size is split over the tiers (default: as now)", false},
+    {"scm-size", 's', "SIZE", "new size of the SCM tier, per engine", false},
+    {"nvme-size", 'n', "SIZE", "new size of the NVMe tier, per engine", false},
     {0},
 };
 static const struct cli_opt destroy_opts[] = {
@@ -652,6 +726,8 @@ const struct cli_cmd dmg_pool_cmds[] = {
      0},
     {"reintegrate", "reint", "take excluded or drained ranks back", POOL_ARG, reintegrate_opts,
      NULL, run_pool_reintegrate, 1, 1},
+    {"resize", NULL, "make a pool larger on the ranks that it has", POOL_ARG, resize_opts, NULL,
+     run_resize, 1, 1},
     {"set-prop", NULL, "change properties", POOL_ARG " <name:value[,name:value...]>", NULL, NULL,
      run_pool_set_prop, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", POOL_ARG,

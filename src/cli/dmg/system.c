@@ -430,6 +430,17 @@ run_reintegrate(struct cli *cli)
 	return run_on_pools(cli, "reintegrate");
 }
 
+static int
+run_remove(struct cli *cli)
+{
+	json_t *ranks = NULL;
+	int rc = ranks_wanted(cli, &ranks);
+
+	if (rc == 0 && ranks == NULL)
+		rc = cli_fail(cli, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
+	return rc != 0 ? rc : dmg_ranks_remove(cli, ranks);
+}
+
 /* Ranks of one server have one address. */
 static void
 add_addr(json_t *addrs, const char *addr)
@@ -542,6 +553,12 @@ static const struct cli_opt pools_opts[] = {
     DMG_OPT_WAIT,
     {0},
 };
+static const struct cli_opt remove_opts[] = {
+    {"ranks", 'r', "RANKS", "as in 0-3,7", false},
+    RANK_HOSTS_OPT,
+    {"force", 'f', NULL, "although data on ranks that are down is lost, or may not fit", false},
+    {0},
+};
 static const struct cli_opt leader_opts[] = {
     {"down-replicas", 'N', NULL, "only the servers whose replicas are down", false},
     {0},
@@ -576,6 +593,8 @@ const struct cli_cmd dmg_system_cmds[] = {
      dmg_system_rebuild_cmds, NULL, 0, 0},
     {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
      run_reintegrate, 0, 0},
+    {"remove", NULL, "retire drained or lost ranks for good", NULL, remove_opts, NULL, run_remove,
+     0, 0},
     {"restart", NULL, "stop ranks and start them again", NULL, restart_opts, NULL, run_restart, 0,
      0},
     {"self-heal", NULL, "the policy for failed ranks", NULL, NULL, dmg_self_heal_cmds, NULL, 0, 0},

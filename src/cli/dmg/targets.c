@@ -1,4 +1,4 @@
-/* dmg pool exclude, drain, reintegrate, extend, rebuild and query-targets. */
+/* dmg pool exclude, drain, reintegrate, extend, rebuild and query-targets; dmg system remove. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -59,9 +59,9 @@ rebuild_look(struct cli *cli, const char *pool, bool print)
 }
 
 static int
-wait_if_asked(struct cli *cli, const char *pool)
+rebuild_await(struct cli *cli, const char *pool)
 {
-	int rc = cli_flag(cli, "wait");
+	int rc = 1;
 
 	for (uint32_t ms = 0; rc == 1; ms += WAIT_POLL_MS) {
 		rc = rebuild_look(cli, pool, ms % WAIT_PRINT_MS == 0);
@@ -69,6 +69,12 @@ wait_if_asked(struct cli *cli, const char *pool)
 			usleep(WAIT_POLL_MS * 1000);
 	}
 	return rc;
+}
+
+static int
+wait_if_asked(struct cli *cli, const char *pool)
+{
+	return cli_flag(cli, "wait") ? rebuild_await(cli, pool) : 0;
 }
 
 /* req: taken. Adds a result for each of its ranks. */
@@ -234,6 +240,51 @@ dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 	json_decref(list);
 	json_decref(ranks);
 	return rc;
+}
+
+static int
+exclude_lost(struct cli *cli, const char *pool, json_t *ranks)
+{
+	json_auto_t *results = json_array();
+	int rc = change(cli,
+			json_pack("{s:s,s:s,s:O,s:b}", "pool", pool, "op", "exclude", "ranks",
+				  ranks, "force", cli_flag(cli, "force")),
+			results);
+
+	if (rc != 0)
+		return rc;
+	fprintf(cli_out(cli), "Pool %s rebuilds the data of the ranks that are down\n", pool);
+	return rebuild_await(cli, pool);
+}
+
+int
+dmg_ranks_remove(struct cli *cli, json_t *ranks)
+{
+	json_auto_t *req = json_pack("{s:o}", "ranks", ranks);
+	uint32_t *removed, nr = 0;
+	char *text;
+
+	for (bool done = false; !done;) {
+		json_auto_t *rep = NULL;
+		int rc =
+		    dmg_call(cli, "system-remove", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+		const char *pool = json_str(rep, "pool");
+
+		done = pool[0] == '\0';
+		if (rc == 0 && !done)
+			rc = exclude_lost(cli, pool, json_object_get(rep, "lost_ranks"));
+		if (rc != 0)
+			return rc;
+		json_object_set_new(req, "excluded_in", json_string(pool));
+	}
+	removed = json_ranks(ranks, &nr);
+	text = cli_ranks_text(removed, nr, false);
+	fprintf(cli_out(cli), "Removed from the system: rank%s %s\n", nr > 1 ? "s" : "",
+		text != NULL ? text : "");
+	free(text);
+	free(removed);
+	cli_respond(cli, json_pack("{s:O}", "removed_ranks", ranks));
+	return 0;
 }
 
 int

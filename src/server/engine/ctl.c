@@ -259,6 +259,139 @@ pool_destroy(struct rpc_in *in, void *arg)
 		eng__pool_destroy_req__free_unpacked(req, NULL);
 }
 
+/* --- growing --- */
+
+static int co_fn
+reserve_there(struct target *t, void *arg)
+{
+	const struct sb_pool *size = arg;
+
+	return pool_shard_reserve(&t->pools, size->uuid, size->scm_bytes, size->nvme_bytes);
+}
+
+static int co_fn
+grow_there(struct target *t, void *arg)
+{
+	const struct sb_pool *size = arg;
+
+	return pool_shard_grow(&t->pools, size->uuid, size->scm_bytes, size->nvme_bytes);
+}
+
+/* What an earlier attempt has reserved is given back first, or it would count twice. */
+static int co_fn
+pool_reserve(struct engine *e, struct sb_pool have, struct sb_pool want)
+{
+	struct sb_pool more = {.scm_bytes = want.scm_bytes - have.scm_bytes,
+			       .nvme_bytes = want.nvme_bytes - have.nvme_bytes};
+	int rc = engine_each_target(e, reserve_there, &have);
+
+	if (rc != 0 || more.scm_bytes + more.nvme_bytes == 0)
+		return rc;
+	rc = check_room(e, &more);
+	if (rc == 0)
+		rc = engine_each_target(e, reserve_there, &want);
+	if (rc != 0)
+		engine_each_target(e, reserve_there, &have);
+	return rc;
+}
+
+/* The superblock comes first: after a crash the shards grow when they are opened. */
+static int co_fn
+pool_grow(struct engine *e, struct sb_pool have, struct sb_pool want)
+{
+	int rc = 0;
+
+	if (want.scm_bytes > have.scm_bytes || want.nvme_bytes > have.nvme_bytes) {
+		*sb_pool_find(e->sb, want.uuid) = want;
+		rc = sb_write(e->sb);
+		if (rc != 0)
+			*sb_pool_find(e->sb, want.uuid) = have;
+	}
+	return rc != 0 ? rc : engine_each_target(e, grow_there, &want);
+}
+
+/* No tier shrinks. An engine that does not have the pool has nothing to do. */
+static int co_fn
+pool_resize_to(struct engine *e, struct sb_pool want, bool only_reserve, uint64_t deadline_ns)
+{
+	const struct sb_pool *have;
+	int rc;
+
+	co_mutex_lock(&e->pool_ops);
+	rc = pools_ready(e, deadline_ns);
+	have = rc == 0 ? sb_pool_find(e->sb, want.uuid) : NULL;
+	if (have != NULL) {
+		want.data_thresh = have->data_thresh;
+		if (want.scm_bytes < have->scm_bytes)
+			want.scm_bytes = have->scm_bytes;
+		if (want.nvme_bytes < have->nvme_bytes)
+			want.nvme_bytes = have->nvme_bytes;
+		rc = only_reserve ? pool_reserve(e, *have, want) : pool_grow(e, *have, want);
+	}
+	co_mutex_unlock(&e->pool_ops);
+	return rc;
+}
+
+static void co_fn
+pool_resize(struct rpc_in *in, void *arg)
+{
+	Eng__PoolResizeReq *req = request_of(in, &eng__pool_resize_req__descriptor);
+	int rc = -DER_PROTO;
+
+	if (req != NULL && is_uuid(&req->pool)) {
+		struct sb_pool want = {.scm_bytes = req->scm_bytes, .nvme_bytes = req->nvme_bytes};
+
+		uuid_copy(want.uuid, req->pool.data);
+		rc = pool_resize_to(arg, want, req->only_reserve, in->deadline_ns);
+	}
+	engine_reply_msg(in, rc, NULL);
+	if (req != NULL)
+		eng__pool_resize_req__free_unpacked(req, NULL);
+}
+
+struct late_growth {
+	struct engine *e;
+	struct sb_pool want;
+};
+
+static void co_fn
+late_growth_run(void *arg)
+{
+	struct late_growth *g = arg;
+	int rc = pool_resize_to(g->e, g->want, false, 0);
+	char text[37];
+
+	uuid_unparse_lower(g->want.uuid, text);
+	if (rc != 0 && rc != -DER_AGAIN && rc != -DER_SHUTDOWN)
+		log_err("pool %s cannot grow: " ERR_F "; make room, and repeat 'dmg pool resize'",
+			text, ERR_P(rc));
+	engine_helper_end(g->e);
+	free(g);
+}
+
+int
+engine_take_sizes(struct engine *e, const uuid_t pool, uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	const struct sb_pool *have = e->sb != NULL ? sb_pool_find(e->sb, pool) : NULL;
+	struct late_growth *g;
+	int rc;
+
+	if (have == NULL || (have->scm_bytes >= scm_bytes && have->nvme_bytes >= nvme_bytes))
+		return 0;
+	g = mem_new(struct late_growth);
+	if (g == NULL)
+		return -DER_NOMEM;
+	*g = (struct late_growth){.e = e, .want = *have};
+	g->want.scm_bytes = scm_bytes;
+	g->want.nvme_bytes = nvme_bytes;
+	rc = engine_helper(e, late_growth_run, g);
+	if (rc != 0)
+		free(g);
+	return rc;
+}
+
+/* --- queries --- */
+
 #define NOT_TOLD UINT32_MAX
 
 static int co_fn
@@ -501,6 +634,7 @@ engine_ctl_register(struct engine *e)
 	} rows[] = {
 	    {OPC_ENG_POOL_CREATE, pool_create},
 	    {OPC_ENG_POOL_DESTROY, pool_destroy},
+	    {OPC_ENG_POOL_RESIZE, pool_resize},
 	    {OPC_ENG_POOL_QUERY, pool_query},
 	    {OPC_ENG_CONT_DESTROY, cont_destroy},
 	    {OPC_ENG_REVOKE, caps_revoke},

@@ -227,6 +227,8 @@ void engine_space(struct engine *e, uint64_t *scm_total, uint64_t *scm_free, uin
 int engine_ctl_register(struct engine *e);
 /* The caller holds pool_ops. */
 int co_fn engine_pool_destroy_locked(struct engine *e, const uuid_t uuid);
+/* The pool has these sizes on each target. If it is smaller here, it grows in the background. */
+int engine_take_sizes(struct engine *e, const uuid_t pool, uint64_t scm_bytes, uint64_t nvme_bytes);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
 
 /* --- metrics.c: requests of daos_server --- */

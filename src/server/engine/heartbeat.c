@@ -78,6 +78,7 @@ static int co_fn
 take_settings(struct engine *e, const Mgmt__PoolMap *msg)
 {
 	struct new_settings n;
+	int rc;
 
 	if (msg->settings == NULL || msg->pool_uuid.len != sizeof(uuid_t))
 		return 0;
@@ -93,7 +94,8 @@ take_settings(struct engine *e, const Mgmt__PoolMap *msg)
 	    .checkpoint_freq = msg->settings->checkpoint_freq,
 	    .checkpoint_thresh = msg->settings->checkpoint_thresh,
 	};
-	return engine_each_target(e, settings_there, &n);
+	rc = engine_take_sizes(e, n.pool, msg->settings->scm_bytes, msg->settings->nvme_bytes);
+	return rc != 0 ? rc : engine_each_target(e, settings_there, &n);
 }
 
 static bool

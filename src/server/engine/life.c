@@ -164,6 +164,13 @@ life_refused(struct engine *e, int rc)
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}
+	if (rc == -DER_OOG) {
+		life_fail(e,
+			  "this rank was removed from the system; to join as a new one, empty its "
+			  "directories, set no 'rank', and run 'dmg storage format'");
+		life_tell_state(e, SYS_ST_ERRORED);
+		return true;
+	}
 	if (rc == -DER_NOTSUPPORTED) {
 		life_fail(e, "the system has features that release " RELEASE_NAME
 			     " lacks; install the release that 'dmg system query -v' shows");

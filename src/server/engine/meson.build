@@ -29,3 +29,5 @@ test('superblock', executable('test_superblock', 'test_superblock.c',
 test('engine', executable('test_engine', 'test_engine.c', 'test_engine_io.c', 'test_engine_pools.c',
   'test_engine_scrub.c', 'test_engine_start.c', 'test_engine_lost.c', 'engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
+test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
+  dependencies: [engine_dep, cmocka_dep]), suite: 'server')

@@ -78,7 +78,8 @@ shard_copy(struct pool_shard *shard, void *arg)
 	memcpy(copy->ops.stats, shard->ops, sizeof(shard->ops));
 	msg->pool = msg_uuid(copy->pool);
 	msg->open = shard->state == POOL_SHARD_OPEN;
-	msg->failed = shard->state == POOL_SHARD_FAILED || shard->state == POOL_SHARD_LOST;
+	msg->failed = shard->state == POOL_SHARD_FAILED ||
+		      (shard->state == POOL_SHARD_LOST && !pool_shard_grows(shard));
 	if (msg->open)
 		vos_pool_space(shard->vos, &space);
 	msg->scm_total = space.scm_total;

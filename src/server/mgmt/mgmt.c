@@ -72,6 +72,9 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_POOL_EVICT, &mgmt__pool_evict_req__descriptor, svc_pool_evict, MS_CHANGE},
     {OPC_MS_SYSTEM_EXCLUDE, &mgmt__system_exclude_req__descriptor, svc_system_exclude, MS_READ},
     {OPC_MS_POOL_TARGETS, &mgmt__pool_targets_req__descriptor, svc_pool_targets, MS_READ},
+    {OPC_MS_POOL_RESIZE, &mgmt__pool_resize_req__descriptor, svc_pool_resize, MS_READ},
+    {OPC_MS_SYSTEM_REMOVE, &mgmt__system_remove_req__descriptor, svc_system_remove, MS_READ,
+     FEAT_RANK_REMOVAL},
 
     {OPC_MS_CONT_CREATE, &mgmt__cont_create_req__descriptor, svc_cont_create, MS_CHANGE},
     {OPC_MS_CONT_DESTROY, &mgmt__cont_destroy_req__descriptor, svc_cont_destroy, MS_CHANGE},

@@ -59,6 +59,7 @@ struct beat {
 	bool yielded;          /* barred, and it has ended its lease itself */
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
+	uint32_t removal_nr;   /* requests to remove it that wait for its replica to go */
 	struct rank_clock clock;
 	struct rank_storage storage;
 };
@@ -252,6 +253,8 @@ void co_fn ms_pools_resume(struct mgmt *mgmt);
 void co_fn ms_reap(struct mgmt *mgmt);
 /* What each rank is asked to create of a pool. It points into the state. */
 void ms_pool_create_msg(struct mgmt *mgmt, const struct st_pool *pool, Eng__PoolCreateReq *msg);
+/* Is it the answer of an engine that may just be starting again? */
+bool ms_is_passing(int rc);
 int co_fn ms_map_push(struct mgmt *mgmt, const uuid_t uuid);
 int co_fn ms_cont_reap(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
 
@@ -329,6 +332,8 @@ void ms_health_forget(struct mgmt *mgmt);
 
 /* --- members.c ------------------------------------------------------------------------------- */
 void co_fn ms_members_look_after(struct mgmt *mgmt);
+/* Is the rank about to be removed from the system? */
+bool ms_rank_leaves(struct mgmt *mgmt, const struct st_rank *rank);
 
 /* --- svc_snap.c ------------------------------------------------------------------------------ */
 /* Must this rank not be given a lease now, because it would miss a snapshot that is being taken?
@@ -393,6 +398,8 @@ int co_fn svc_pool_query(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_evict(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_pool_targets(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_pool_resize(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_system_remove(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_create(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_open(struct mgmt *mgmt, struct ms_req *req);

@@ -14,6 +14,8 @@ enum {
 static inline uint32_t
 pool_pause_after(uint32_t pause_ms)
 {
+	if (pause_ms == 0)
+		return POOL_PAUSE_MIN_MS;
 	return pause_ms < POOL_PAUSE_MAX_MS / 2 ? 2 * pause_ms : POOL_PAUSE_MAX_MS;
 }
 

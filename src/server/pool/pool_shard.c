@@ -174,6 +174,9 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 	char name[SHARD_NAME_LEN];
 	struct vos_pool_conf vc = {
 	    .name = name,
+	    .scm_bytes = conf->scm_bytes,
+	    .nvme_bytes = conf->nvme_bytes,
+	    .grow = true,
 	    .data_thresh = conf->data_thresh,
 	    .cache_bytes = conf->cache_bytes,
 	    .scm_cache_bytes = conf->scm_cache_bytes,
@@ -341,8 +344,8 @@ pool_shard_reenter(struct pool_shard *shard)
 			return -DER_IO;
 		return shard->open_rc == -DER_SHUTDOWN ? -DER_AGAIN : shard->open_rc;
 	case POOL_SHARD_LOST:
-		if (shard->open_rc == -DER_CSUM)
-			return -DER_AGAIN; /* it is being made anew */
+		if (shard->open_rc == -DER_CSUM || pool_shard_grows(shard))
+			return -DER_AGAIN; /* it is being made anew, or larger */
 		return shard->open_rc == -DER_NOMEM ? -DER_NOMEM : -DER_IO;
 	case POOL_SHARD_CLOSING:
 	default:

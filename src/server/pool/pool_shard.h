@@ -211,6 +211,15 @@ int co_fn pool_shard_open(struct pool_tab *tab, const uuid_t uuid,
  */
 int co_fn pool_shard_close(struct pool_tab *tab, const uuid_t uuid,
 			   void (*before_close)(struct pool_shard *, void *), void *arg);
+/* Make its devices so large, but no smaller than what it uses. 0 also when it is not open. */
+int co_fn pool_shard_reserve(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes,
+			     uint64_t nvme_bytes);
+/* Close it, and open it again with these sizes, unless it has them. -DER_AGAIN: it is not open, and
+ * grows when it is opened. After another error it serves with its old size. */
+int co_fn pool_shard_grow(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes,
+			  uint64_t nvme_bytes);
+/* Is it LOST only for that? */
+bool pool_shard_grows(const struct pool_shard *shard);
 /* Remove the storage of a shard that is not in the table. 0 when there is none. */
 int co_fn pool_shard_unlink(struct pool_tab *tab, const uuid_t uuid);
 

@@ -1,8 +1,8 @@
 /*
  * A dev_dir on a block device: see block.h.
  *
- * A label at the start of the device names the files and their extents. A file keeps its extents
- * for life, so I/O needs no lock: it is I/O on the whole device at a translated offset.
+ * A label at the start of the device names the files and their extents. Extents are added or cut
+ * only at a file's end, so I/O needs no lock: it is I/O on the whole device at a translated offset.
  */
 #define LOG_FACILITY "dev"
 #include <errno.h>
@@ -308,6 +308,41 @@ dir_unlink(struct dev_dir *dir, const char *name)
 	return dir_rename(dir, name, NULL);
 }
 
+/* If the label cannot be written, the file stays as it was. */
+static int
+resize_locked(struct block_dir *d, struct block_file *f, uint64_t size)
+{
+	struct block_file was = *f;
+	int rc = block_label_resized(&d->label, &was, size, f);
+
+	if (rc != 0)
+		return rc;
+	rc = block_label_write(d->fd, &d->label);
+	free(rc == 0 ? was.extents : f->extents);
+	if (rc != 0)
+		*f = was;
+	return rc;
+}
+
+static int co_fn
+dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	struct block_dir *d = to_dir(dir);
+	struct block_file *f;
+	int rc = 0;
+
+	if (d->read_only)
+		return -DER_NO_PERM;
+	pthread_mutex_lock(&d->lock);
+	f = block_label_find(&d->label, name);
+	if (f == NULL)
+		rc = -DER_NONEXIST;
+	else if (f->size_bytes != size)
+		rc = resize_locked(d, f, size);
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
 static int co_fn
 dir_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
@@ -355,6 +390,7 @@ static const struct dev_dir_ops block_dir_ops = {
     .open = dir_open,
     .unlink = dir_unlink,
     .rename = dir_rename,
+    .resize = dir_resize,
     .list = dir_list,
     .space = dir_space,
     .close = dir_close,

@@ -159,6 +159,50 @@ block_label_allocate(const struct block_label *label, struct block_file *file)
 	return 0;
 }
 
+/* Append as much of the extents as *left units allow. */
+static void
+extents_take(struct block_file *to, const struct block_file *from, uint64_t *left)
+{
+	for (uint32_t i = 0; i<from->extent_nr && * left> 0; i++) {
+		struct block_extent x = from->extents[i];
+		struct block_extent *last =
+		    to->extent_nr > 0 ? &to->extents[to->extent_nr - 1] : NULL;
+
+		x.nr = x.nr < *left ? x.nr : *left;
+		*left -= x.nr;
+		if (last != NULL && last->start + last->nr == x.start)
+			last->nr += x.nr;
+		else
+			to->extents[to->extent_nr++] = x;
+	}
+}
+
+int
+block_label_resized(struct block_label *label, const struct block_file *file, uint64_t size,
+		    struct block_file *ret_file)
+{
+	uint64_t has = units_for(file->size_bytes), left = units_for(size);
+	struct block_file more = {.size_bytes = left > has ? (left - has) * BLOCK_UNIT_BYTES : 0};
+	struct block_file f = *file;
+	int rc = more.size_bytes > 0 ? block_label_allocate(label, &more) : 0;
+
+	if (rc != 0)
+		return rc;
+	f.size_bytes = size;
+	f.extent_nr = 0;
+	f.extents = mem_calloc(file->extent_nr + more.extent_nr, sizeof(*f.extents));
+	if (f.extents != NULL) {
+		extents_take(&f, file, &left);
+		extents_take(&f, &more, &left);
+		*ret_file = f;
+	}
+	for (uint32_t i = 0; i < more.extent_nr; i++)
+		if (more.extents[i].start + more.extents[i].nr > label->used_nr)
+			label->used_nr = more.extents[i].start + more.extents[i].nr;
+	free(more.extents);
+	return f.extents != NULL ? 0 : -DER_NOMEM;
+}
+
 /* --- encoding --- */
 
 static void

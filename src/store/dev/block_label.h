@@ -42,6 +42,10 @@ uint64_t block_label_free_units(const struct block_label *label);
 int block_label_allocate(const struct block_label *label, struct block_file *file);
 /* Did we, or a user of our files, write the byte at this offset? files false: we alone. */
 bool block_label_covers(const struct block_label *label, uint64_t off, bool files);
+/* The file of the label as it would be with this size; the caller frees its extents. After an error
+ * *ret_file is unchanged. -DER_NOSPACE. */
+int block_label_resized(struct block_label *label, const struct block_file *file, uint64_t size,
+			struct block_file *ret_file);
 /* Takes the file's extents over. */
 int block_label_insert(struct block_label *label, const struct block_file *file);
 /* Returns the file with its extents. Inserting it again cannot fail. */

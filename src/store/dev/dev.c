@@ -163,6 +163,14 @@ dev_closep(struct dev **dev)
 	*dev = NULL;
 }
 
+int co_fn
+dev_dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	if (!dev_name_ok(name) || size == 0 || size % DEV_BLOCK != 0)
+		return -DER_INVAL;
+	return dir->ops->resize != NULL ? dir->ops->resize(dir, name, size) : -DER_NOTSUPPORTED;
+}
+
 void
 dev_dir_close(struct dev_dir *dir)
 {

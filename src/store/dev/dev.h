@@ -89,6 +89,8 @@ struct dev_dir_ops {
 	int co_fn (*unlink)(struct dev_dir *dir, const char *name);
 	/* Atomically replace: rename(from, to), durable on return. */
 	int co_fn (*rename)(struct dev_dir *dir, const char *from, const char *to);
+	/* See dev_dir_resize(). May be NULL. */
+	int co_fn (*resize)(struct dev_dir *dir, const char *name, uint64_t size);
 	/* Call fn for each name in byte order; stops at the first non-zero result, returns it. */
 	int co_fn (*list)(struct dev_dir *dir,
 			  int (*fn)(const char *name, uint64_t size, void *arg), void *arg);
@@ -99,6 +101,10 @@ struct dev_dir_ops {
 struct dev_dir {
 	const struct dev_dir_ops *ops;
 };
+/* Change the size of a device, durably; added space is reserved, and its content is undefined. It
+ * may be open: that dev keeps its size_bytes, and must not touch what is cut off. After an error or
+ * a crash the size is the old or the new one. -DER_NONEXIST, -DER_NOSPACE, -DER_NOTSUPPORTED. */
+int co_fn dev_dir_resize(struct dev_dir *dir, const char *name, uint64_t size);
 /* A directory of ordinary files (created with mode 0700 if missing), io_uring direct I/O with a
  * buffered fallback where the file system has no direct I/O. Locked against a second opener:
  * -DER_BUSY. Thread-safe: shared by xstreams. */

@@ -50,6 +50,7 @@
 
 enum {
 	ZERO_CHUNK = 1 << 20,
+	RESERVE_STEP = 1 << 30,
 	INLINE_MAX = 64 << 10, /* bytes; a longer transfer would hold up the xstream */
 	LOCK_TRIES = 2000,
 	LOCK_PAUSE_NS = 5000000,
@@ -476,6 +477,54 @@ dir_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size, 
 	return rc;
 }
 
+/* --- resizing --- */
+
+/* Behind the end of the file, so that a crash leaves no hole in it. */
+static int co_fn
+reserve_more(int fd, uint64_t from, uint64_t to)
+{
+	uint64_t step = is_in_memory(fd) ? VMEM_HUGE_PAGE : RESERVE_STEP;
+
+	for (uint64_t off = from; off < to; off += step) {
+		if (fallocate(fd, FALLOC_FL_KEEP_SIZE, off, to - off < step ? to - off : step) != 0)
+			return errno == EOPNOTSUPP ? 0 : err_from_errno(errno);
+		co_yield();
+	}
+	return 0;
+}
+
+static void co_fn
+make_huge(int fd, uint64_t from, uint64_t to)
+{
+	uint8_t *mem = vmem_map_file(fd, to);
+	uint64_t off = (from + VMEM_HUGE_PAGE - 1) / VMEM_HUGE_PAGE * VMEM_HUGE_PAGE;
+
+	for (; mem != NULL && off + VMEM_HUGE_PAGE <= to && vmem_make_huge(mem + off);
+	     off += VMEM_HUGE_PAGE)
+		co_yield();
+	vmem_unmap(mem, to);
+}
+
+static int co_fn
+dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	CLEANUP(close_fdp)
+	int fd = -1;
+	struct stat st;
+	int rc =
+	    to_dir(dir)->read_only ? -DER_NO_PERM : open_direct(to_dir(dir)->fd, name, O_RDWR, &fd);
+
+	if (rc != 0 || fstat(fd, &st) != 0)
+		return rc != 0 ? rc : err_from_errno(errno);
+	rc = reserve_more(fd, st.st_size, size);
+	/* Also to the same size: that frees what was reserved behind the end. */
+	if (ftruncate(fd, rc == 0 ? (off_t)size : st.st_size) != 0 || fsync(fd) != 0)
+		return rc != 0 ? rc : err_from_errno(errno);
+	if (rc == 0 && is_in_memory(fd))
+		make_huge(fd, st.st_size, size);
+	return rc;
+}
+
 /* --- the directory --------------------------------------------------------------------------- */
 
 static int co_fn
@@ -574,6 +623,7 @@ static const struct dev_dir_ops file_dir_ops = {
     .open = dir_open,
     .unlink = dir_unlink,
     .rename = dir_rename,
+    .resize = dir_resize,
     .list = dir_list,
     .space = dir_space,
     .close = dir_close,

@@ -699,6 +699,69 @@ mem_dir_rename(struct dev_dir *dir, const char *from, const char *to)
 	return rc;
 }
 
+static void
+image_resize(struct image **img, uint64_t from, uint64_t to)
+{
+	struct image *resized = image_create(to);
+
+	image_copy(resized, 0, *img, 0, from < to ? from : to);
+	image_destroy(*img);
+	*img = resized;
+}
+
+static void
+bits_grow(uint64_t **bits, uint64_t from_words, uint64_t to_words)
+{
+	uint64_t *grown = calloc(to_words, sizeof(*grown));
+
+	if (grown == NULL)
+		abort(); /* as for images */
+	memcpy(grown, *bits, from_words * sizeof(*grown));
+	free(*bits);
+	*bits = grown;
+}
+
+static void
+file_resize(struct mem_file *file, uint64_t size)
+{
+	uint64_t was = file->size_bytes, words = words_of(file);
+
+	if (size < was)
+		punch(file, size, was - size);
+	file->size_bytes = size;
+	image_resize(&file->now, was, size);
+	image_resize(&file->safe, was, size);
+	if (words_of(file) <= words)
+		return;
+	bits_grow(&file->touched, words, words_of(file));
+	bits_grow(&file->young, words, words_of(file));
+	bits_grow(&file->spoilt, words, words_of(file));
+}
+
+static int co_fn
+mem_dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	struct mem_disk *disk = dir_disk(dir);
+	struct mem_file *file;
+	int rc;
+
+	pthread_mutex_lock(&disk->lock);
+	file = file_find(disk, name);
+	rc = file != NULL || disk->stopped ? count_write(disk) : -DER_NONEXIST;
+	if (rc == 0 && file != NULL) {
+		uint64_t others = disk->used_bytes - file->size_bytes;
+
+		rc = size > disk->capacity_bytes - others ? -DER_NOSPACE : 0;
+		if (rc == 0) {
+			file_resize(file, size);
+			disk->used_bytes = others + size;
+		}
+	}
+	pthread_mutex_unlock(&disk->lock);
+	sim_delay(disk->sim, disk->sync_ns);
+	return rc;
+}
+
 static int co_fn
 mem_dir_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
@@ -764,6 +827,7 @@ static const struct dev_dir_ops mem_dir_ops = {
     .open = mem_dir_open,
     .unlink = mem_dir_unlink,
     .rename = mem_dir_rename,
+    .resize = mem_dir_resize,
     .list = mem_dir_list,
     .space = mem_dir_space,
     .close = mem_dir_close,

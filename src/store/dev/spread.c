@@ -146,6 +146,15 @@ spread_rename(struct dev_dir *dir, const char *from, const char *to)
 }
 
 static int co_fn
+spread_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	CLEANUP(use_end)
+	struct use part = part_of(dir, name);
+
+	return part.dir == NULL ? -DER_IO : dev_dir_resize(part.dir, name, size);
+}
+
+static int co_fn
 spread_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
 	struct spread *s = to_spread(dir);
@@ -211,6 +220,7 @@ static const struct dev_dir_ops spread_ops = {
     .open = spread_open,
     .unlink = spread_unlink,
     .rename = spread_rename,
+    .resize = spread_resize,
     .list = spread_list,
     .space = spread_space,
     .close = spread_close,

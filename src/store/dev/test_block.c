@@ -221,6 +221,32 @@ spread(void *arg)
 	return 0;
 }
 
+static int
+resized(void *arg)
+{
+	struct dev_dir *dir = opened();
+	struct dev *dev;
+
+	make(dir, "a", 4, 1);
+	make(dir, "b", 5, 2);
+	assert_int_equal(dev_dir_resize(dir, "c", MIB), -DER_NONEXIST);
+	assert_int_equal(dev_dir_resize(dir, "a", 12 * MIB), -DER_NOSPACE);
+	assert_int_equal(dev_dir_resize(dir, "a", 7 * MIB), 0);
+	assert_int_equal(dev_dir_resize(dir, "a", 4 * MIB), 0);
+	check(dir, "a", 1);
+	assert_int_equal(dev_dir_resize(dir, "a", 10 * MIB), 0);
+	assert_int_equal(dir->ops->open(dir, xs, "a", false, &dev), 0);
+	pattern(dev, 3, true);
+	dev_dir_close(dir);
+
+	dir = opened();
+	expect(dir, "a:10 b:5 ", 1);
+	check(dir, "a", 3);
+	check(dir, "b", 2);
+	dev_dir_close(dir);
+	return 0;
+}
+
 static void
 put(uint64_t off, const void *bytes, size_t len)
 {
@@ -334,6 +360,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    {"scattered", run, setup, teardown, scattered},
+	    {"resized", run, setup, teardown, resized},
 	    {"damaged", run, setup, teardown, damaged},
 	    {"stored_sample", run, setup, teardown, stored_sample},
 	    {"spread", run, setup, teardown, spread},

@@ -75,6 +75,12 @@ tier_rename(struct dev_dir *dir, const char *from, const char *to_name)
 	return to->ops->rename(to, from, to_name);
 }
 
+static int co_fn
+tier_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	return dev_dir_resize(route(dir, name), name, size);
+}
+
 struct names {
 	struct name {
 		char text[64];
@@ -152,6 +158,7 @@ dev_dir_tiers(struct dev_dir *scm, struct dev_dir *nvme, struct dev_dir **ret_di
 	    .open = tier_open,
 	    .unlink = tier_unlink,
 	    .rename = tier_rename,
+	    .resize = tier_resize,
 	    .list = tier_list,
 	    .space = tier_space,
 	    .close = tier_close,

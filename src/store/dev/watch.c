@@ -237,6 +237,12 @@ watch_rename(struct dev_dir *dir, const char *from, const char *to)
 }
 
 static int co_fn
+watch_resize(struct dev_dir *dir, const char *name, uint64_t size)
+{
+	return dev_dir_resize(watch_of(dir)->lower, name, size);
+}
+
+static int co_fn
 watch_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
 	struct dev_dir *lower = watch_of(dir)->lower;
@@ -260,6 +266,7 @@ dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs)
 	    .open = watch_open,
 	    .unlink = watch_unlink,
 	    .rename = watch_rename,
+	    .resize = watch_resize,
 	    .list = watch_list,
 	    .space = watch_space,
 	};

@@ -38,7 +38,7 @@ super_init(const struct heap_conf *conf, uint64_t dev_bytes, struct heap_super_d
 
 	memset(super, 0, sizeof(*super));
 	super->magic = HEAP_SUPER_MAGIC;
-	super->version = HEAP_VERSION;
+	super->version = HEAP_VERSION_CREATED;
 	env_rand_fill(xs_env(conf->xs), super->id, sizeof(super->id));
 	super->dw_blk = 2;
 	super->dw_nr = HEAP_DW_NR;
@@ -56,11 +56,17 @@ super_ok(const struct heap_super_df *super, uint64_t dev_bytes)
 {
 	uint64_t blk_nr = dev_bytes / DEV_BLOCK;
 
-	return super->dw_blk == 2 && super->dw_nr == HEAP_DW_NR &&
-	       super->sum_blk == super->dw_blk + 1 + super->dw_nr && super->sum_nr > 0 &&
-	       super->sum_nr < blk_nr && super->page_blk == super->sum_blk + super->sum_nr &&
-	       super->page_nr >= 16 && super->page_nr <= blk_nr - super->page_blk &&
-	       super->page_nr <= super->sum_nr * HEAP_SUM_PER_BLK && super->page_nr < PAGE_NONE;
+	uint64_t first_blk = 2 + 1 + HEAP_DW_NR;
+
+	if (super->dw_blk != 2 || super->dw_nr != HEAP_DW_NR || super->sum_nr >= blk_nr ||
+	    super->page_blk >= blk_nr || super->page_nr < 16 || super->page_nr >= PAGE_NONE ||
+	    super->page_nr > super->sum_nr * HEAP_SUM_PER_BLK ||
+	    super->page_nr > blk_nr - super->page_blk)
+		return false;
+	if (super->version == HEAP_VERSION_CREATED)
+		return super->sum_blk == first_blk && super->page_blk == first_blk + super->sum_nr;
+	return super->page_blk > first_blk && super->sum_blk == super->page_blk + super->page_nr &&
+	       super->sum_nr <= blk_nr - super->sum_blk;
 }
 
 /* The first of the two copies that is whole. */
@@ -71,7 +77,7 @@ super_choose(const uint8_t *copies, uint64_t dev_bytes, struct heap_super_df *re
 		memcpy(ret_super, copies + i * DEV_BLOCK, sizeof(*ret_super));
 		if (ret_super->magic != HEAP_SUPER_MAGIC || ret_super->crc != super_crc(ret_super))
 			continue;
-		if (ret_super->version != HEAP_VERSION)
+		if (ret_super->version < HEAP_VERSION_CREATED || ret_super->version > HEAP_VERSION)
 			return -DER_DF_INCOMPT;
 		return super_ok(ret_super, dev_bytes) ? 0 : -DER_DF_INVAL;
 	}
@@ -93,12 +99,13 @@ super_read(struct heap *heap, bool opening)
 		rc = super_choose(buf, heap->pages->size_bytes, &heap->super);
 	for (i = 0; rc == 0 && i < 2; i++) {
 		uint8_t *copy = buf + i * DEV_BLOCK;
-		/* the power failed while the heap was made */
-		bool blank = ((struct heap_super_df *)copy)->magic == 0;
+		const struct heap_super_df *other = (const struct heap_super_df *)copy;
+		/* the power failed while the heap was made, or while it grew */
+		bool behind = other->magic == 0 || other->crc == super_crc(other);
 
 		if (memcmp(copy, super, sizeof(*super)) == 0)
 			continue;
-		log_at(blank ? LOG_LVL_INFO : LOG_LVL_ERR,
+		log_at(behind ? LOG_LVL_INFO : LOG_LVL_ERR,
 		       "%s: copy %d of the super block is damaged%s", heap->pages->name, i,
 		       heap->conf.read_only ? "" : "; it is written again");
 		if (heap->conf.read_only)
@@ -167,8 +174,8 @@ write_empty(struct dev *pages, const struct heap_super_df *super, uint8_t *blk)
 	return rc;
 }
 
-static int co_fn
-write_super(struct dev *pages, struct heap_super_df *super, uint8_t *blk)
+int co_fn
+heap_super_write(struct dev *pages, struct heap_super_df *super, uint8_t *blk)
 {
 	int i, rc = 0;
 
@@ -198,7 +205,7 @@ heap_create(const struct heap_conf *conf, struct dev *pages, struct dev *log)
 		rc = wal_format(log, super.id);
 	/* Last: what bears a super block is complete. */
 	if (rc == 0)
-		rc = write_super(pages, &super, blk);
+		rc = heap_super_write(pages, &super, blk);
 	dev_buf_free(blk, DEV_BLOCK);
 	return rc;
 }

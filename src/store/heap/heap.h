@@ -113,6 +113,17 @@ int co_fn heap_open(const struct heap_conf *conf, struct dev *pages, struct dev 
  */
 void co_fn heap_close(struct heap *heap, bool checkpoint);
 
+/* How much of its device of pages the heap uses. */
+uint64_t heap_dev_bytes(const struct heap *heap);
+/* Would it gain from a device of this size? It needs about 0.6 % more than it uses. */
+bool heap_can_grow(const struct heap *heap, uint64_t dev_bytes);
+/*
+ * Use so much of the device from the next open on; heap_can_grow() must say yes. Nobody else may
+ * use the heap meanwhile, and afterwards it can only be closed, whatever the result. After an error
+ * or a crash it has its old size or the new one.
+ */
+int co_fn heap_grow(struct heap *heap, uint64_t dev_bytes);
+
 /* Offset of the user's root area: HEAP_ROOT_BYTES, zero after heap_create(). */
 uint64_t heap_root(const struct heap *heap);
 

@@ -126,7 +126,7 @@ heap_alloc_geometry(uint64_t region_bytes, struct heap_df *ret_df)
 	uint64_t nr = (region_bytes - HEAP_PAGE) / per_slab + 1;
 	struct heap_df df = {
 	    .magic = HEAP_DF_MAGIC,
-	    .version = HEAP_VERSION,
+	    .version = HEAP_VERSION_CREATED,
 	    .slab_bytes = SLAB_BYTES,
 	    .desc_off = HEAP_PAGE,
 	};
@@ -261,7 +261,7 @@ heap_alloc_avoid(struct heap *heap, uint64_t off)
 	uint64_t page = off / HEAP_PAGE * HEAP_PAGE, idx;
 
 	static_assert(sizeof(struct slab_df) == 8, "each");
-	if (off >= a->slab_off) {
+	if (off >= a->slab_off && off < slab_at(a, a->slab_nr)) {
 		avoid_slab(a, (off - a->slab_off) / SLAB_BYTES, false);
 		return;
 	}
@@ -308,6 +308,22 @@ index_slabs(struct heap *heap)
 	return 0;
 }
 
+/* The tables and the slabs follow each other in the region. */
+static bool
+geometry_ok(const struct heap *heap, const struct heap_df *df)
+{
+	uint64_t maps_end = df->map_off + df->slab_nr * SLAB_MAP_BYTES;
+	uint64_t slabs_end = df->slab_off + df->slab_nr * SLAB_BYTES;
+
+	if (df->slab_nr == 0 || df->slab_nr > SLAB_NONE / 2 ||
+	    df->map_off < df->desc_off + df->slab_nr * sizeof(struct slab_df))
+		return false;
+	if (heap->super.version == HEAP_VERSION_CREATED)
+		return df->desc_off == HEAP_PAGE && maps_end <= df->slab_off &&
+		       slabs_end <= heap->region.size;
+	return slabs_end <= df->desc_off && maps_end <= heap->region.size;
+}
+
 int co_fn
 heap_alloc_load(struct heap *heap)
 {
@@ -320,11 +336,13 @@ heap_alloc_load(struct heap *heap)
 	if (rc != 0)
 		return rc;
 	memcpy(&df, heap->region.base, sizeof(df));
-	if (df.magic != HEAP_DF_MAGIC || df.version != HEAP_VERSION ||
-	    df.slab_bytes != SLAB_BYTES || df.slab_nr == 0 || df.slab_nr > SLAB_NONE / 2 ||
-	    df.slab_off + df.slab_nr * SLAB_BYTES > heap->region.size || df.desc_off != HEAP_PAGE ||
-	    df.map_off < df.desc_off + df.slab_nr * sizeof(struct slab_df) ||
-	    df.slab_off < df.map_off + df.slab_nr * SLAB_MAP_BYTES)
+	if (heap->super.version != HEAP_VERSION_CREATED) {
+		df.desc_off = heap->super.desc_off;
+		df.map_off = heap->super.map_off;
+		df.slab_nr = heap->super.slab_nr;
+	}
+	if (df.magic != HEAP_DF_MAGIC || df.version != HEAP_VERSION_CREATED ||
+	    df.slab_bytes != SLAB_BYTES || !geometry_ok(heap, &df))
 		return -DER_DF_INVAL;
 	a->desc_off = df.desc_off;
 	a->map_off = df.map_off;
@@ -914,10 +932,10 @@ heap_alloc_verify(struct heap *heap, bool (*is_used)(void *arg, uint64_t off, ui
 
 	/* The persistent maps; no yield from then on, so that all is of one moment. */
 	do {
-		rc = heap_fault(heap, a->desc_off, a->slab_off - a->desc_off);
+		rc = heap_fault(heap, a->desc_off, map_at(a, a->slab_nr) - a->desc_off);
 		if (rc != 0)
 			return rc;
-	} while (heap_try(heap, a->desc_off, a->slab_off - a->desc_off) == NULL);
+	} while (heap_try(heap, a->desc_off, map_at(a, a->slab_nr) - a->desc_off) == NULL);
 	for (idx = 0; idx < a->slab_nr; idx++)
 		verify_slab(&v, idx);
 	verify_lists(&v);

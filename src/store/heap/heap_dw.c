@@ -119,16 +119,26 @@ dw_header(const struct heap *heap, const uint8_t *buf, struct heap_dw_df *ret_hd
 	       ret_hdr->nr != 0 && ret_hdr->nr <= HEAP_DW_NR && ret_hdr->crc == dw_crc(buf);
 }
 
+static bool
+is_page(const struct heap *heap, uint64_t blk)
+{
+	return blk - heap->super.page_blk < heap->super.page_nr;
+}
+
+static bool
+is_sum(const struct heap *heap, uint64_t blk)
+{
+	return blk - heap->super.sum_blk < heap->super.sum_nr;
+}
+
 /* Whether all of its images were written. */
 static bool
 dw_whole(const struct heap *heap, const struct heap_dw_df *hdr, const uint8_t *images)
 {
-	uint64_t end = heap->super.page_blk + heap->super.page_nr;
-
 	for (uint32_t i = 0; i < hdr->nr; i++) {
 		const uint8_t *image = images + (uint64_t)i * DEV_BLOCK;
 
-		if (hdr->ent[i].blk < heap->super.sum_blk || hdr->ent[i].blk >= end ||
+		if (!(is_page(heap, hdr->ent[i].blk) || is_sum(heap, hdr->ent[i].blk)) ||
 		    hdr->ent[i].crc != crc32c(0, image, DEV_BLOCK))
 			return false;
 	}
@@ -141,7 +151,7 @@ adopt_image(struct heap *heap, uint32_t blk, const uint8_t *image)
 {
 	uint32_t idx;
 
-	if (blk < heap->super.page_blk) {
+	if (is_sum(heap, blk)) {
 		struct heap_sum_df *sum = dev_buf_alloc(DEV_BLOCK);
 
 		if (sum == NULL)

@@ -3,7 +3,7 @@
  *
  * Device of pages, in blocks of 4096 bytes:
  *
- *	0, 1		super block, twice the same, never changed after creation
+ *	0, 1		super block, twice the same, changed only when the heap grows
  *	dw_blk ...	double-write area: a header block and dw_nr image blocks
  *	sum_blk ...	checksum table: sum_nr blocks
  *	page_blk ...	page_nr pages: the region, offset 0 at page 0
@@ -17,6 +17,10 @@
  *
  * A slab is free, cut into equal objects of one size class, or part of a large object that takes
  * one or more whole slabs.
+ *
+ * A heap that has grown (version 4) keeps page_blk and slab_off. Its descriptors and maps follow
+ * the slabs, and its checksum table follows the pages. The super block says where they are, in
+ * place of heap_df. The first places of the three tables are unused.
  */
 #ifndef STORE_HEAP_FORMAT_H
 #define STORE_HEAP_FORMAT_H
@@ -34,7 +38,8 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "stored structs are use
 #define HEAP_DF_MAGIC    0x4e4f494745524448ull /* "HDREGION" */
 
 enum {
-	HEAP_VERSION = 3,
+	HEAP_VERSION = 4,
+	HEAP_VERSION_CREATED = 3, /* of a super block until the heap grows, and of every heap_df */
 	HEAP_ROOT_OFF = 256,
 	HEAP_DW_NR = 256,        /* image blocks */
 	HEAP_SUM_PER_BLK = 1020, /* pages covered by one block of the checksum table */
@@ -55,7 +60,10 @@ struct heap_super_df {
 	uint64_t sum_nr;
 	uint64_t page_blk;
 	uint64_t page_nr;
-	uint8_t reserved[48];
+	uint64_t desc_off; /* these three are 0 in version 3 */
+	uint64_t map_off;
+	uint64_t slab_nr;
+	uint8_t reserved[24];
 };
 static_assert(sizeof(struct heap_super_df) == 128, "format");
 

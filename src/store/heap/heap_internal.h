@@ -251,6 +251,8 @@ int heap_tx_add_fresh(struct heap_tx *tx, uint64_t off, uint32_t len);
 /* heap.c: the copies of the super block on the device against the one in memory; a copy that
  * differs is rotten, and written again. */
 int co_fn heap_super_compare(struct heap *heap);
+/* Sets its checksum, and writes one copy after the other. blk: a buffer of one block. */
+int co_fn heap_super_write(struct dev *pages, struct heap_super_df *super, uint8_t *blk);
 
 /* heap_alloc.c */
 void heap_alloc_geometry(uint64_t region_bytes, struct heap_df *ret_df);

@@ -406,6 +406,44 @@ space_create(struct heap *heap, uint64_t root_off, uint64_t first_byte, uint64_t
 	return rc == 0 ? heap_wait_durable(heap, lsn) : rc;
 }
 
+uint64_t
+space_grow_log_bytes(uint64_t bytes)
+{
+	return (bytes / SPACE_BLOCK / SPACE_GROUP_BLKS + 1) * sizeof(struct space_group_df) + 4096;
+}
+
+/* A map has no bits set behind the last block, so only the table changes. */
+int
+space_grow(struct heap_tx *tx, uint64_t root_off, uint64_t bytes)
+{
+	struct heap *heap = heap_tx_heap(tx);
+	const struct space_df *old = heap_try(heap, root_off, sizeof(*old));
+	uint64_t blk_nr = bytes / SPACE_BLOCK;
+	uint64_t group_nr = (blk_nr + SPACE_GROUP_BLKS - 1) / SPACE_GROUP_BLKS;
+	const struct space_group_df *table;
+	struct space_df df;
+	int rc;
+
+	if (old == NULL)
+		return HEAP_MISS;
+	if (blk_nr <= old->blk_nr || group_nr > HEAP_ALLOC_MAX / sizeof(*table))
+		return -DER_INVAL;
+	if (old->magic == 0)
+		return format_tx(tx, &(struct format){.root_off = root_off, .bytes = bytes});
+	df = *old;
+	df.blk_nr = blk_nr;
+	df.group_nr = (uint32_t)group_nr;
+	table = heap_try(heap, old->table, old->group_nr * sizeof(*table));
+	if (table == NULL)
+		return HEAP_MISS;
+	rc = heap_alloc(tx, df.group_nr * sizeof(*table), 0, &df.table);
+	if (rc != 0)
+		return rc;
+	memcpy(heap_ptr(heap, df.table), table, old->group_nr * sizeof(*table));
+	rc = heap_free(tx, old->table);
+	return rc == 0 ? heap_tx_write(tx, root_off, &df, sizeof(df)) : rc;
+}
+
 static int
 check_df(const struct space_df *df)
 {

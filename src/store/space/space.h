@@ -49,6 +49,10 @@ struct space_root_df {
  * a multiple of SPACE_BLOCK, the end is rounded down. Allocates the block map in the heap in
  * several transactions, the last one of which fills the root. */
 int co_fn space_create(struct heap *heap, uint64_t root_off, uint64_t first_byte, uint64_t bytes);
+/* While it is not open: manage so many bytes from now on, which must be more. A root of zeros is
+ * formatted. The transaction needs space_grow_log_bytes() of the log. HEAP_MISS, -DER_NOSPACE. */
+int space_grow(struct heap_tx *tx, uint64_t root_off, uint64_t bytes);
+uint64_t space_grow_log_bytes(uint64_t bytes);
 /* dev: where freed blocks are to be discarded, in the background; NULL: the device keeps them. */
 int co_fn space_open(struct heap *heap, uint64_t root_off, struct dev *dev,
 		     struct space **ret_space);

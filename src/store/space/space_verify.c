@@ -48,14 +48,11 @@ verify_group(struct space *space, uint32_t g, const uint64_t *map, uint32_t used
 	v->used_blk += used;
 }
 
+/* v NULL: only see that all maps are in memory. */
 static int
 verify_all(struct space *space, struct verify *v)
 {
-	uint32_t g;
-
-	v->bad_nr = 0;
-	v->used_blk = 0;
-	for (g = 0; g < space->df.group_nr; g++) {
+	for (uint32_t g = 0; g < space->df.group_nr; g++) {
 		const struct space_group_df *df =
 		    heap_try(space->heap, space_group_df_at(space, g), sizeof(*df));
 		const uint64_t *map;
@@ -67,7 +64,8 @@ verify_all(struct space *space, struct verify *v)
 		map = heap_try(space->heap, df->map, SPACE_MAP_BYTES);
 		if (map == NULL)
 			return HEAP_MISS;
-		verify_group(space, g, map, df->used_nr, v);
+		if (v != NULL)
+			verify_group(space, g, map, df->used_nr, v);
 	}
 	return 0;
 }
@@ -79,9 +77,12 @@ space_verify(struct space *space, bool (*is_used)(void *arg, uint64_t blk, uint3
 	struct verify v = {.is_used = is_used, .arg = arg};
 	int rc;
 
+	/* The caller may count the runs, so none must be reported twice. */
 	do
-		rc = verify_all(space, &v);
+		rc = verify_all(space, NULL);
 	while (heap_retry(space->heap, &rc));
+	if (rc == 0)
+		rc = verify_all(space, &v);
 	if (rc != 0)
 		return rc;
 	if (v.used_blk != space->used_blk) {

@@ -41,6 +41,8 @@ test('vos_anew', executable('test_vos_anew', 'integrity/test_vos_anew.c', includ
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_grow', executable('test_vos_grow', 'test_vos_grow.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_merge', executable('test_vos_merge', 'aggregate/test_vos_merge.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_inspect', executable('test_vos_inspect', 'integrity/test_vos_inspect.c', include_directories: inc,

@@ -38,6 +38,8 @@ struct vos_pool_conf {
 	uint64_t wal_bytes;   /* 0 = default */
 	uint32_t data_thresh; /* see vos_pool_set_data_thresh() */
 	uint64_t cache_bytes; /* bound of the read cache over the NVMe tier; 0 = default */
+	/* open: if the pool is smaller than scm_bytes or nvme_bytes, it grows where it can */
+	bool grow;
 	/* open: bound of the heap kept in memory; 0 = all of it */
 	uint64_t scm_cache_bytes;
 	/* open: change no byte of the devices; what the log holds is replayed in memory only, what
@@ -62,6 +64,10 @@ int co_fn vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_poo
 			struct vos_pool **ret_pool);
 /* Checkpoints and closes. All containers must be closed. */
 void co_fn vos_pool_close(struct vos_pool *pool);
+/* Make its devices so large, but never smaller than what it uses. It grows into them when it is
+ * opened with these sizes and `grow`. -DER_NOSPACE. */
+int co_fn vos_pool_reserve(struct vos_pool *pool, uint64_t scm_bytes, uint64_t nvme_bytes);
+bool vos_pool_is_smaller(const struct vos_pool *pool, uint64_t scm_bytes, uint64_t nvme_bytes);
 int co_fn vos_pool_destroy(struct dev_dir *dir, struct xs *xs, const char *name);
 /*
  * fn is told, once, when a write to a device failed that cannot be taken back: from then on there

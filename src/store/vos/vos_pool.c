@@ -383,8 +383,9 @@ open_devs(struct vos_pool *pool)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
+/* The devices, the heap and the root record. */
 static int co_fn
-open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
+open_heap(struct vos_pool *pool, const struct vos_pool_conf *conf)
 {
 	struct heap_conf hc = {
 	    .dep_check = dep_check,
@@ -408,7 +409,149 @@ open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
 		return rc;
 	heap_pin(pool->heap, pool->df_off, sizeof(*pool->df));
 	pool->df = heap_ptr(pool->heap, pool->df_off);
-	rc = root_check(pool);
+	return root_check(pool);
+}
+
+/* Undo open_heap, whatever it reached. */
+static void co_fn
+close_heap(struct vos_pool *pool, bool checkpoint)
+{
+	if (pool->df != NULL)
+		heap_unpin(pool->heap, pool->df_off, sizeof(*pool->df));
+	heap_close(pool->heap, checkpoint);
+	dev_close(pool->dev_data);
+	dev_close(pool->dev_wal);
+	dev_close(pool->dev_heap);
+	pool->df = NULL;
+	pool->heap = NULL;
+	pool->dev_data = pool->dev_wal = pool->dev_heap = NULL;
+	pool->failed_rc = 0;
+}
+
+/* --- growing ---
+ *
+ * First the devices become larger, which changes nothing else. Then the heap grows, and last one
+ * transaction records the sizes. After a crash the next open does what is left.
+ */
+
+static uint64_t
+at_least(uint64_t bytes, uint64_t least)
+{
+	return bytes > least ? round_blocks(bytes) : least;
+}
+
+static int co_fn
+reserve_data(struct vos_pool *pool, uint64_t bytes)
+{
+	CLEANUP(dev_closep)
+	struct dev *dev = NULL;
+	char name[DEV_NAME_MAX + 1];
+	int rc = dev_name(pool->name, "data", name);
+
+	if (rc != 0 || bytes == 0)
+		return rc != 0 ? rc : unlink_if_there(pool->dir, pool->name, "data");
+	rc = dev_dir_resize(pool->dir, name, bytes);
+	if (rc == -DER_NONEXIST && pool->df->nvme_bytes == 0)
+		rc = pool->dir->ops->create(pool->dir, pool->xs, name, bytes, false, &dev);
+	return rc;
+}
+
+int co_fn
+vos_pool_reserve(struct vos_pool *pool, uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	uint64_t scm_used = at_least(heap_dev_bytes(pool->heap), pool->df->scm_bytes);
+	char name[DEV_NAME_MAX + 1];
+	int rc = dev_name(pool->name, "heap", name);
+
+	if (rc == 0)
+		rc = dev_dir_resize(pool->dir, name, at_least(scm_bytes, scm_used));
+	return rc != 0 ? rc : reserve_data(pool, at_least(nvme_bytes, pool->df->nvme_bytes));
+}
+
+bool
+vos_pool_is_smaller(const struct vos_pool *pool, uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	return pool->df->scm_bytes < round_blocks(scm_bytes) ||
+	       pool->df->nvme_bytes < round_blocks(nvme_bytes);
+}
+
+struct sizes {
+	struct vos_pool *pool;
+	uint64_t scm_bytes, nvme_bytes;
+};
+
+static int
+root_grow(struct heap_tx *tx, void *arg)
+{
+	const struct sizes *s = arg;
+	struct vos_pool *pool = s->pool;
+	int rc = heap_tx_add(tx, pool->df_off, sizeof(*pool->df));
+
+	if (rc == 0 && s->nvme_bytes > pool->df->nvme_bytes)
+		rc = space_grow(tx, pool->df_off + offsetof(struct vos_pool_df, space),
+				s->nvme_bytes);
+	if (rc != 0)
+		return rc;
+	pool->df->scm_bytes = s->scm_bytes;
+	pool->df->nvme_bytes = s->nvme_bytes;
+	pool->df->csum = vos_root_csum(pool->df);
+	return 0;
+}
+
+static uint64_t
+data_dev_bytes(const struct vos_pool *pool)
+{
+	return pool->dev_data != NULL ? pool->dev_data->size_bytes : 0;
+}
+
+static int co_fn
+reopen_heap(struct vos_pool *pool, const struct vos_pool_conf *conf)
+{
+	close_heap(pool, false);
+	return open_heap(pool, conf);
+}
+
+/* A pool that cannot grow stays as it is. An error means that it is not open any more. */
+static int co_fn
+grow(struct vos_pool *pool, const struct vos_pool_conf *conf)
+{
+	struct sizes s = {pool, at_least(conf->scm_bytes, pool->df->scm_bytes),
+			  at_least(conf->nvme_bytes, pool->df->nvme_bytes)};
+	bool smaller = vos_pool_is_smaller(pool, s.scm_bytes, s.nvme_bytes);
+	uint64_t lsn = 0;
+	int why = 0, rc = 0;
+
+	/* Filling it up would hide the damage that open_data() reports. */
+	if (data_dev_bytes(pool) < pool->df->nvme_bytes)
+		return 0;
+	if (pool->dev_heap->size_bytes != s.scm_bytes || data_dev_bytes(pool) != s.nvme_bytes) {
+		why = vos_pool_reserve(pool, s.scm_bytes, s.nvme_bytes);
+		rc = reopen_heap(pool, conf);
+	}
+	if (rc == 0 && why == 0 && smaller && heap_can_grow(pool->heap, s.scm_bytes)) {
+		why = heap_grow(pool->heap, s.scm_bytes);
+		rc = reopen_heap(pool, conf);
+	}
+	if (rc == 0 && why == 0 && smaller)
+		why = heap_tx_run(pool->heap, space_grow_log_bytes(s.nvme_bytes), 0,
+				  HEAP_RESV_RECLAIM, root_grow, &s, &lsn);
+	if (rc == 0 && why == 0)
+		why = heap_wait_durable(pool->heap, lsn);
+	if (why != 0)
+		log_err("pool %s: cannot grow to %lu + %lu bytes: " ERR_F, pool->name,
+			(unsigned long)s.scm_bytes, (unsigned long)s.nvme_bytes, ERR_P(why));
+	return rc;
+}
+
+/* --- open and close --- */
+
+static int co_fn
+open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
+{
+	int rc = open_heap(pool, conf);
+
+	if (rc == 0 && conf->grow && !pool->read_only)
+		rc = grow(pool, conf);
 	/* a program that does not know what may be written from now on must not open it any more */
 	if (rc == 0 && !pool->read_only && pool->df->version != VOS_FORMAT_VERSION)
 		rc = heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, root_renew, pool, NULL);
@@ -425,12 +568,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 {
 	data_close(pool->data);
 	space_close(pool->space);
-	if (pool->df != NULL)
-		heap_unpin(pool->heap, pool->df_off, sizeof(*pool->df));
-	heap_close(pool->heap, checkpoint);
-	dev_close(pool->dev_data);
-	dev_close(pool->dev_wal);
-	dev_close(pool->dev_heap);
+	close_heap(pool, checkpoint);
 	vos_anchor_pool_fini(pool);
 	vos_ts_fini(pool);
 	vos_refusal_fini(pool);

@@ -86,6 +86,10 @@ void scene_knocked(uint64_t seed);
 void scene_giver(uint64_t seed);
 void scene_garbled(uint64_t seed);
 
+/* moments_size.c */
+void scene_grown(uint64_t seed);
+void scene_removed(uint64_t seed);
+
 /* moments_snapshot.c */
 void scene_just_started(uint64_t seed);
 void scene_ahead(uint64_t seed);
@@ -118,7 +122,6 @@ void scene_retyped(uint64_t seed);
 void scene_held_back(uint64_t seed);
 void scene_much(uint64_t seed);
 void scene_midst(uint64_t seed);
-void scene_midst_drained(uint64_t seed);
 void scene_combed(uint64_t seed);
 
 /* moments_coded.c */

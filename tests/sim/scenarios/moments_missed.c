@@ -265,64 +265,6 @@ bytes_moved(const struct stage *s)
 	return stats.rma_bytes;
 }
 
-/* The engine that has taken a part of an array, or NULL. */
-static struct engine *
-taker_of(struct stage *s)
-{
-	for (uint32_t node = 0; node < 3; node++) {
-		struct engine *e = s->sc.nodes[node].engine;
-		struct hnode *pool = pool_tab_first(&e->targets[0].pools);
-
-		if (container_of(pool, struct pool_shard, node)->move.bytes >= 1 << 20)
-			return e;
-	}
-	return NULL;
-}
-
-static bool
-has_taken_a_part(void *stage)
-{
-	return taker_of(stage) != NULL;
-}
-
-/* As scene_midst(), in a drain. Its future owner takes no part in writes, and can stand still.
- * Nothing says which array is given first, so each of them is punched in one run. */
-static void
-midst_drained(uint64_t seed, uint32_t punched)
-{
-	static const daos_oclass_id_t classes[] = {OC_S1};
-	struct stage *s = stage_open(seed, 3, 0, classes, 1, 1);
-	uint32_t nodes[SC_ENGINES_MAX];
-	uint8_t *buf = malloc(LONG_REC);
-	struct engine *taker;
-	struct sc_value v;
-
-	SC_CHECK(buf != NULL);
-	memset(buf, 7, LONG_REC);
-	SC_RC(twins_io(s->objs, true, 0, TWIN_NR, buf));
-	sc_value_init(&v, buf, 0);
-	sc_members(&s->sc, s->objs[0].oid, &v.dkey, nodes);
-	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << nodes[0], false, 10 * SC_SEC));
-	SC_RC(sim_run_until(s->sc.sim, has_taken_a_part, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
-	taker = taker_of(s);
-	sim_freeze(taker->targets[0].xs, true);
-	SC_RC(twins_io(s->objs, true, punched, 1, NULL));
-	sim_freeze(taker->targets[0].xs, false);
-	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
-	memset(buf, 0, LONG_REC);
-	SC_RC(twins_io(s->objs, false, 1 - punched, 1, buf));
-	SC_CHECK(memchr(buf, 0, LONG_REC) == NULL);
-	free(buf);
-	stage_close(s);
-}
-
-void
-scene_midst_drained(uint64_t seed)
-{
-	for (uint32_t punched = 0; punched < TWIN_NR; punched++)
-		midst_drained(seed, punched);
-}
-
 /* Two arrays were written at once, and each takes many answers. The first one to be given is
  * punched in the middle of that: of the other one nothing is left out. */
 void

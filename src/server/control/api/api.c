@@ -66,6 +66,8 @@ static const struct method {
     {"system-exclude", do_system_exclude, CERT_ADMIN},
     {"system-accept-storage", do_system_accept_storage, CERT_ADMIN},
     {"pool-targets", do_pool_targets, CERT_ADMIN},
+    {"pool-resize", do_pool_resize, CERT_ADMIN},
+    {"system-remove", do_system_remove, CERT_ADMIN},
     {"pool-query-targets", do_pool_query_targets, CERT_ADMIN},
     {"system-get-attr", do_system_get_attr, CERT_ADMIN},
     {"system-set-attr", do_system_set_attr, CERT_ADMIN},

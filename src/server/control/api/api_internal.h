@@ -62,12 +62,14 @@ int do_pool_query(struct call *call);
 int do_pool_list(struct call *call);
 int do_pool_create(struct call *call);
 int do_pool_destroy(struct call *call);
+int do_pool_resize(struct call *call);
 int do_pool_evict(struct call *call);
 
 /* --- api_targets.c --- */
 /* Sets the request's id. Adds the targets that were replaced to *replaced_nr. */
 int targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr);
 int do_pool_targets(struct call *call);
+int do_system_remove(struct call *call);
 int do_pool_query_targets(struct call *call);
 
 /* --- api_prop.c --- */

@@ -1,4 +1,4 @@
-/* Methods of the management API on pools: create, destroy, evict, list, query. */
+/* Methods of the management API on pools: create, resize, destroy, evict, list, query. */
 #define LOG_FACILITY "control"
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -424,6 +424,37 @@ do_pool_create(struct call *call)
 	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
 	mgmt__pool_create_rep__free_unpacked(rep, NULL);
 	return 0;
+}
+
+int
+do_pool_resize(struct call *call)
+{
+	Mgmt__PoolResizeReq req = MGMT__POOL_RESIZE_REQ__INIT;
+	Mgmt__PoolResizeRep *rep = NULL;
+	int rc;
+
+	req.pool = (char *)str_of(call, "pool");
+	req.total_bytes = u64_of(call, "total_bytes");
+	req.scm_ratio = json_number_value(json_object_get(call->req, "scm_ratio"));
+	req.scm_bytes = u64_of(call, "scm_bytes");
+	req.nvme_bytes = u64_of(call, "nvme_bytes");
+	rc = ms_ask(call, OPC_MS_POOL_RESIZE, &req.base, &mgmt__pool_resize_rep__descriptor,
+		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	if (rc != 0)
+		return fail_pool(call, rc, "resize", req.pool);
+	if (rep->status != 0) {
+		rc = fail(call, rep->status, "pool resize failed: %s: %s(%d)", rep->reason,
+			  err_name(rep->status), rep->status);
+	} else {
+		log_note("pool %s was resized", req.pool);
+		call->response =
+		    json_pack("{s:[I,I],s:I,s:o}", "tier_bytes", (json_int_t)rep->scm_bytes,
+			      (json_int_t)rep->nvme_bytes, "total_bytes",
+			      (json_int_t)((rep->scm_bytes + rep->nvme_bytes) * rep->rank_nr),
+			      "later_ranks", ranks_json(rep->later_ranks, rep->n_later_ranks));
+	}
+	mgmt__pool_resize_rep__free_unpacked(rep, NULL);
+	return rc;
 }
 
 int

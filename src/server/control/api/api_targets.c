@@ -1,5 +1,5 @@
-/* Methods of the management API on the targets of a pool: changing their roles, and their states.
- */
+/* Methods of the management API on the targets of a pool: changing their roles, their states, and
+ * removing ranks that have none in use. */
 #define LOG_FACILITY "control"
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,6 +66,36 @@ do_pool_targets(struct call *call)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	free(req.ranks);
 	free(req.indexes);
+	return rc;
+}
+
+/* A response with a pool: nothing was removed, and the caller may exclude the lost ranks there.
+ * It then asks again, and names that pool in excluded_in. */
+int
+do_system_remove(struct call *call)
+{
+	Mgmt__SystemRemoveReq req = MGMT__SYSTEM_REMOVE_REQ__INIT;
+	Mgmt__SystemRemoveRep *rep = NULL;
+	json_t *lost;
+	int rc;
+
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
+	rc = ms_ask(call, OPC_MS_SYSTEM_REMOVE, &req.base, &mgmt__system_remove_rep__descriptor,
+		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	free(req.ranks);
+	if (rc != 0)
+		return fail_der(call, rc, "system remove failed");
+	if (rep->status != 0 &&
+	    (rep->pool[0] == '\0' || strcmp(rep->pool, str_of(call, "excluded_in")) == 0)) {
+		rc = fail(call, rep->status, "system remove failed: %s: %s(%d)", rep->reason,
+			  err_name(rep->status), rep->status);
+	} else {
+		lost = json_array();
+		for (size_t i = 0; i < rep->n_lost_ranks; i++)
+			json_array_append_new(lost, json_integer(rep->lost_ranks[i]));
+		call->response = json_pack("{s:s,s:o}", "pool", rep->pool, "lost_ranks", lost);
+	}
+	mgmt__system_remove_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 

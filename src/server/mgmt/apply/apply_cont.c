@@ -73,6 +73,7 @@ apply_cont_destroy(struct ap *a)
 	tomb->died_ms = a->cmd->now_ms;
 	tomb->changed_at = ++st->sys_version;
 	must0(u32s_copy(&tomb->pending, &tomb->pending_nr, cont->pool->ranks, cont->pool->rank_nr));
+	state_drop_removed(a->st, tomb->pending, &tomb->pending_nr);
 	list_push_back(&st->tombs, &tomb->link);
 	st->tomb_nr++;
 	ap_reply_rep(a, 0, cont->uuid);

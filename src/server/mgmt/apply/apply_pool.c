@@ -26,7 +26,7 @@ pool_fits(struct state *st, const Ms__Cmd *cmd, const Mgmt__PoolCreateReq *req)
 	size_t i;
 
 	for (i = 0; i < cmd->n_ranks; i++) {
-		const struct st_rank *rank = state_rank(st, cmd->ranks[i]);
+		const struct st_rank *rank = state_member(st, cmd->ranks[i]);
 		uint64_t scm;
 		uint64_t nvme;
 
@@ -154,6 +154,7 @@ pool_die(struct state *st, struct st_pool *pool)
 	tombs_of_pool_free(st, pool->uuid);
 	state_pool_set_label(st, pool, ""); /* keeps the text for listings */
 	must0(u32s_copy(&pool->pending, &pool->pending_nr, pool->ranks, pool->rank_nr));
+	state_drop_removed(st, pool->pending, &pool->pending_nr);
 	pool->changed_at = ++st->sys_version;
 	pool->revoked_at = pool->changed_at;
 }
@@ -202,6 +203,32 @@ apply_pool_reaped(struct ap *a)
 	if (pool->pending_nr == 0)
 		state_pool_free(a->st, pool);
 	return 0;
+}
+
+static int
+pool_resize(struct state *st, struct st_pool *pool, const Mgmt__PoolResizeReq *req)
+{
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	if (req->scm_bytes < pool->scm_bytes || req->nvme_bytes < pool->nvme_bytes)
+		return -DER_BUSY; /* another request has come between */
+	if (state_pool_outgrows(st, pool, req->scm_bytes, req->nvme_bytes) != NULL)
+		return -DER_NOSPACE;
+	pool->scm_bytes = req->scm_bytes;
+	pool->nvme_bytes = req->nvme_bytes;
+	pool->changed_at = ++st->sys_version;
+	return 0;
+}
+
+int
+apply_pool_resize(struct ap *a)
+{
+	int rc;
+
+	REQ(Mgmt__PoolResizeReq, mgmt__pool_resize_req);
+	rc = pool_resize(a->st, pool_of(a), req);
+	REQ_FREE();
+	return rc;
 }
 
 static void

@@ -62,6 +62,8 @@ join_check(const struct state *st, const Mgmt__JoinReq *req, const struct st_ran
 	if (req->uuid.len != sizeof(uuid_t) || req->uri == NULL || req->uri[0] == '\0' ||
 	    req->target_nr == 0)
 		return -DER_INVAL;
+	if (known != NULL && known->state == SYS_ST_REMOVED)
+		return -DER_OOG;
 	if (known != NULL && known->state == SYS_ST_ADMIN_EXCLUDED)
 		return -DER_EXCLUDED;
 	/* Pools count on the number of targets. */
@@ -157,7 +159,7 @@ apply_rank_state(struct ap *a)
 	size_t i;
 
 	for (i = 0; i < a->cmd->n_ranks; i++) {
-		struct st_rank *rank = state_rank(a->st, a->cmd->ranks[i]);
+		struct st_rank *rank = state_member(a->st, a->cmd->ranks[i]);
 		bool excluded = rank != NULL && rank->state == SYS_ST_ADMIN_EXCLUDED;
 
 		/* Only SYS_ST_EXCLUDED ends an administrator's exclusion, and it changes nothing
@@ -165,6 +167,57 @@ apply_rank_state(struct ap *a)
 		if (rank != NULL && excluded == (a->cmd->state == SYS_ST_EXCLUDED))
 			rank->state = a->cmd->state;
 	}
+	return 0;
+}
+
+static bool
+rank_is_needed(const struct state *st, const struct st_rank *rank)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++)
+		if (state_pool_needs(st->pools.v[i], rank->rank))
+			return true;
+	return rank->raft_id != 0;
+}
+
+/* Nobody waits any more for removed ranks to give space back. */
+static void
+forget_pending(struct state *st)
+{
+	struct list *pos;
+
+	list_for_each (pos, &st->tombs) {
+		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
+
+		state_drop_removed(st, tomb->pending, &tomb->pending_nr);
+	}
+	for (uint32_t i = st->pools.nr; i-- > 0;) {
+		struct st_pool *pool = st->pools.v[i];
+
+		state_drop_removed(st, pool->pending, &pool->pending_nr);
+		if (pool->state == POOL_ST_DESTROYING && pool->pending_nr == 0)
+			state_pool_free(st, pool);
+	}
+}
+
+int
+apply_rank_remove(struct ap *a)
+{
+	for (size_t i = 0; i < a->cmd->n_ranks; i++) {
+		const struct st_rank *rank = state_member(a->st, a->cmd->ranks[i]);
+
+		if (rank != NULL && rank_is_needed(a->st, rank))
+			return -DER_BUSY;
+	}
+	for (size_t i = 0; i < a->cmd->n_ranks; i++) {
+		struct st_rank *rank = state_member(a->st, a->cmd->ranks[i]);
+
+		if (rank == NULL)
+			continue;
+		state_rank_down(a->st, rank, a->cmd->now_hlc, false);
+		must0(state_rank_remove(a->st, rank));
+	}
+	forget_pending(a->st);
+	a->st->sys_version++;
 	return 0;
 }
 
@@ -213,7 +266,7 @@ apply_target_anew(struct ap *a)
 int
 apply_replica_add(struct ap *a)
 {
-	struct st_rank *rank = state_rank(a->st, a->cmd->rank);
+	struct st_rank *rank = state_member(a->st, a->cmd->rank);
 
 	if (rank == NULL)
 		return -DER_NONEXIST;

@@ -24,7 +24,7 @@ static bool
 is_long(uint32_t opc)
 {
 	return opc == OPC_ENG_POOL_CREATE || opc == OPC_ENG_POOL_DESTROY ||
-	       opc == OPC_ENG_CONT_DESTROY;
+	       opc == OPC_ENG_POOL_RESIZE || opc == OPC_ENG_CONT_DESTROY;
 }
 
 static int co_fn

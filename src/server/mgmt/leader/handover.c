@@ -62,7 +62,8 @@ successor(struct mgmt *mgmt)
 		bool elsewhere = rank != NULL && !same_server(rank, self);
 
 		if (rank == NULL || rank == self || servers[i].role != RNODE_VOTER ||
-		    !ms_rank_alive(mgmt, rank) || ms_rank_gone(mgmt, rank->rank) ||
+		    ms_rank_leaves(mgmt, rank) || !ms_rank_alive(mgmt, rank) ||
+		    ms_rank_gone(mgmt, rank->rank) ||
 		    now - servers[i].ack_ns > RNODE_ELECTION_MS * 1000000ull)
 			continue;
 		if (elsewhere != best_elsewhere ? !elsewhere : servers[i].ack_ns < best_ack_ns)

@@ -8,7 +8,8 @@
  * A replica whose engine is alive but which does not answer as a replica has lost its disk, or its
  * engine could not use what was on it: it is removed and the rank may get a new one under a new id.
  * A replica whose rank has been gone for rebuild_delay is removed if another rank can take its
- * place.
+ * place. So is that of a rank which leaves the system, after another has been added if one is
+ * wanted.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -33,9 +34,23 @@ server_find(const struct rnode_server *servers, uint32_t nr, uint64_t id)
 	return NULL;
 }
 
+bool
+ms_rank_leaves(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	const struct beat *b = ms_beat(mgmt, rank->rank, false);
+
+	return b != NULL && b->removal_nr > 0;
+}
+
+static bool
+stays_joined(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	return rank->state == SYS_ST_JOINED && !ms_rank_leaves(mgmt, rank);
+}
+
 /* How many fault domains the joined ranks are in, and how many ranks that is. */
 static uint32_t
-domains(const struct mgmt *mgmt, uint32_t *ret_ranks)
+domains(struct mgmt *mgmt, uint32_t *ret_ranks)
 {
 	const struct state *st = mgmt->st;
 	uint32_t nr = 0;
@@ -44,11 +59,11 @@ domains(const struct mgmt *mgmt, uint32_t *ret_ranks)
 
 	*ret_ranks = 0;
 	for (i = 0; i < st->rank_nr; i++) {
-		if (st->ranks[i]->state != SYS_ST_JOINED)
+		if (!stays_joined(mgmt, st->ranks[i]))
 			continue;
 		(*ret_ranks)++;
 		for (k = 0; k < i; k++)
-			if (st->ranks[k]->state == SYS_ST_JOINED &&
+			if (stays_joined(mgmt, st->ranks[k]) &&
 			    strcmp(st->ranks[k]->fault_domain, st->ranks[i]->fault_domain) == 0)
 				break;
 		if (k == i)
@@ -77,7 +92,7 @@ failures_to_survive(const struct state *st)
 }
 
 static uint32_t
-wanted(const struct mgmt *mgmt)
+wanted(struct mgmt *mgmt)
 {
 	uint32_t ranks;
 	uint32_t doms = domains(mgmt, &ranks);
@@ -117,7 +132,7 @@ candidate(struct mgmt *mgmt)
 
 		/* Until a rank has been heard, another engine may be at its address. */
 		if (rank->raft_id != 0 || !ms_rank_alive(mgmt, rank) ||
-		    ms_beat(mgmt, rank->rank, false)->seen_ns == 0)
+		    ms_rank_leaves(mgmt, rank) || ms_beat(mgmt, rank->rank, false)->seen_ns == 0)
 			continue;
 		if (!domain_used(mgmt, rank->fault_domain))
 			return rank;
@@ -249,6 +264,41 @@ was_replaced(struct mgmt *mgmt, const struct st_rank *rank)
 	return b != NULL && b->lost_raft_id == rank->raft_id;
 }
 
+/* A step for ranks that leave the system. Those that are down go first and the leader last, and
+ * none unless the majority of the rest runs. */
+static int co_fn
+step_leavers(struct mgmt *mgmt)
+{
+	const struct st_rank *next = NULL;
+	uint32_t all = 0, running = 0, staying = 0, self = ms_leader_rank(mgmt);
+	bool next_runs = true;
+
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[i];
+		bool runs = ms_rank_alive(mgmt, rank) && !ms_rank_gone(mgmt, rank->rank);
+
+		if (rank->raft_id == 0)
+			continue;
+		all++;
+		running += runs;
+		if (!ms_rank_leaves(mgmt, rank)) {
+			staying++;
+		} else if (next == NULL || next->rank == self || !runs) {
+			next = rank;
+			next_runs = runs;
+		}
+	}
+	if (next == NULL)
+		return -DER_NONEXIST;
+	if (next_runs && staying < wanted(mgmt) && candidate(mgmt) != NULL)
+		return grow(mgmt);
+	if (2 * (running - next_runs) <= all - 1)
+		return -DER_NONEXIST;
+	if (next->rank == self)
+		return mgmt_hand_over(mgmt) ? 0 : -DER_AGAIN;
+	return drop(mgmt, next->raft_id);
+}
+
 /* One step; 0 when there was one and it worked, -DER_NONEXIST when there is nothing to do. */
 static int co_fn
 step(struct mgmt *mgmt)
@@ -297,7 +347,7 @@ step(struct mgmt *mgmt)
 			    xs_now_fresh_ns(mgmt->xs) + MS_GROW_AGAIN_MS * 1000000ull;
 		return rc;
 	}
-	return -DER_NONEXIST;
+	return step_leavers(mgmt);
 }
 
 void co_fn

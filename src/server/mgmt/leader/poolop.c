@@ -50,9 +50,8 @@ answers_of(const uint32_t *ranks, uint32_t nr)
 	return answers;
 }
 
-/* An engine that is just being started again deserves a moment. */
-static bool
-is_passing(int rc)
+bool
+ms_is_passing(int rc)
 {
 	return rc == -DER_UNREACH || rc == -DER_TIMEDOUT || rc == -DER_SHUTDOWN ||
 	       rc == -DER_UNREG || rc == -DER_NOREPLY;
@@ -73,7 +72,7 @@ worst(struct ms_answer *answers, uint32_t nr, uint32_t *ret_left)
 			one = answers[i].rc = 0;
 		if (one == 0)
 			continue;
-		if (rc == 0 || is_passing(rc) || one == -DER_NOSPACE)
+		if (rc == 0 || ms_is_passing(rc) || one == -DER_NOSPACE)
 			rc = one;
 		if (i != left) {
 			struct ms_answer tmp = answers[left];
@@ -127,7 +126,7 @@ parts_create(struct mgmt *mgmt, const uuid_t uuid)
 		ms_fanout(mgmt, OPC_ENG_POOL_CREATE, &msg.base, NULL, answers, nr,
 			  MS_POOL_CREATE_CALL_MS);
 		rc = worst(answers, nr, &left);
-		if (rc == 0 || !is_passing(rc) || !mgmt->leading || mgmt->stopping ||
+		if (rc == 0 || !ms_is_passing(rc) || !mgmt->leading || mgmt->stopping ||
 		    xs_now_fresh_ns(mgmt->xs) >= give_up_ns)
 			break;
 		co_sleep_ns(MS_POOL_CREATE_PAUSE_MS * 1000000ull);

@@ -172,7 +172,9 @@ ms_rank_gone(struct mgmt *mgmt, uint32_t rank)
 {
 	const struct beat *b = ms_beat(mgmt, rank, false);
 
-	return b != NULL && b->heard_ns != 0 && gone_at(b) <= xs_now_fresh_ns(mgmt->xs);
+	if (b == NULL || b->heard_ns == 0)
+		return state_rank_is_removed(mgmt->st, rank);
+	return gone_at(b) <= xs_now_fresh_ns(mgmt->xs);
 }
 
 static const char *

@@ -118,6 +118,10 @@ header_msg(struct arena *a, const struct st_pool *pool)
 						  DAOS_PROP_PO_CHECKPOINT_FREQ_DEFAULT);
 	set->checkpoint_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_THRESH,
 						    DAOS_PROP_PO_CHECKPOINT_THRESH_DEFAULT);
+	if (pool->target_nr > 0) {
+		set->scm_bytes = pool->scm_bytes * pool->rank_nr / pool->target_nr;
+		set->nvme_bytes = pool->nvme_bytes * pool->rank_nr / pool->target_nr;
+	}
 	m->settings = set;
 	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	m->version = pool->map_version;

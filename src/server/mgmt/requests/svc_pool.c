@@ -134,7 +134,7 @@ choose_ranks(struct mgmt *mgmt, struct arena *a, const Mgmt__PoolCreateReq *msg,
 	if (ranks == NULL)
 		return -DER_NOMEM;
 	for (i = 0; i < msg->n_ranks; i++) {
-		const struct st_rank *rank = state_rank(st, msg->ranks[i]);
+		const struct st_rank *rank = state_member(st, msg->ranks[i]);
 
 		if (rank == NULL)
 			return -DER_NONEXIST;
@@ -565,11 +565,12 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 	rep->dead_ranks = arena_alloc(a, pool->rank_nr * sizeof(uint32_t));
 	if (rep->enabled_ranks == NULL || rep->disabled_ranks == NULL || rep->dead_ranks == NULL)
 		return -DER_NOMEM;
-	rep->target_nr = pool->target_nr;
-	rep->rank_nr = pool->rank_nr;
 	for (k = 0; k < pool->target_nr; k++) {
 		const struct st_target *t = &pool->targets[k];
 
+		if (state_rank_is_removed(mgmt->st, t->rank))
+			continue;
+		rep->target_nr++;
 		rep->active_target_nr += t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN;
 		rep->disabled_nr += is_disabled(t);
 	}
@@ -577,6 +578,9 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
 		bool disabled = false;
 
+		if (state_rank_is_removed(mgmt->st, pool->ranks[i]))
+			continue;
+		rep->rank_nr++;
 		for (k = 0; k < pool->target_nr; k++)
 			if (pool->targets[k].rank == pool->ranks[i] &&
 			    is_disabled(&pool->targets[k]))

@@ -141,7 +141,7 @@ step_all(struct mgmt *mgmt, struct snap_op *op, uint32_t step, uint64_t epoch, u
 	msg.step = step;
 	msg.epoch = epoch;
 	for (uint32_t i = 0; i < op->rank_nr; i++) {
-		if (op->absent[i])
+		if (op->absent[i] || state_rank_is_removed(mgmt->st, op->ranks[i]))
 			continue;
 		idx[nr] = i;
 		answers[nr++].rank = op->ranks[i];

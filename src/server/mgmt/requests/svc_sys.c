@@ -350,6 +350,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (rc != 0)
 		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
+	if (state_rank_is_removed(mgmt->st, rank != NULL ? rank->rank : msg->rank))
+		return -DER_OOG;
 	is_known = rank != NULL;
 	if (!is_known) {
 		rc = check_newcomer(mgmt, msg, &rank);
@@ -421,7 +423,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__HeartbeatReq *msg = req->msg;
 	int marks_rc = ms_marks_beat(mgmt, msg);
-	const struct st_rank *rank = state_rank(mgmt->st, msg->rank);
+	const struct st_rank *rank = state_member(mgmt->st, msg->rank);
 	Mgmt__HeartbeatRep *rep = ms_new(req, Mgmt__HeartbeatRep, mgmt__heartbeat_rep__init);
 	struct news news;
 	struct beat *b;
@@ -684,7 +686,7 @@ svc_system_exclude(struct mgmt *mgmt, struct ms_req *req)
 	Ms__Cmd cmd;
 
 	for (size_t i = 0; i < msg->n_ranks; i++)
-		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
+		if (state_member(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_STATE);
 	cmd.ranks = msg->ranks;
@@ -708,7 +710,7 @@ svc_system_stop(struct mgmt *mgmt, struct ms_req *req)
 	if (marks_rc != 0)
 		return marks_rc;
 	for (i = 0; i < msg->n_ranks; i++)
-		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
+		if (state_member(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;
 	s = mem_new(struct stop);
 	if (ranks == NULL || s == NULL) {

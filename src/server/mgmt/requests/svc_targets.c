@@ -56,6 +56,9 @@ check_members(struct change *c, const struct st_pool *pool)
 	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
 		uint32_t rank = c->set.ranks[i];
 
+		if (state_rank_is_removed(c->mgmt->st, rank))
+			return refuse(c, -DER_NONEXIST, "rank %u was removed from the system",
+				      rank);
 		if (!u32s_has(pool->ranks, pool->rank_nr, rank))
 			return refuse(c, -DER_NONEXIST, "rank %u has no targets in this pool",
 				      rank);

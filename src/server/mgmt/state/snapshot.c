@@ -349,6 +349,8 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 	put_system(&wr, st);
 	for (i = 0; i < st->rank_nr; i++)
 		put_rank(&wr, st->ranks[i]);
+	for (i = 0; i < st->removed_nr; i++)
+		put_rank(&wr, st->removed[i]);
 	for (i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
 

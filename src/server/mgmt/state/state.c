@@ -438,41 +438,104 @@ state_rank_free(struct st_rank *rank)
 	free(rank);
 }
 
-int
-state_rank_add(struct state *st, struct st_rank *rank)
+static int
+ranks_insert(struct st_rank ***ranks, uint32_t *nr, struct st_rank *rank)
 {
-	struct st_rank **p = mem_realloc(st->ranks, st->rank_nr + 1, sizeof(*p));
-	uint32_t pos = st->rank_nr;
+	struct st_rank **p = mem_realloc(*ranks, *nr + 1, sizeof(*p));
+	uint32_t pos = *nr;
 
 	if (p == NULL)
 		return -DER_NOMEM;
-	st->ranks = p;
+	*ranks = p;
 	while (pos > 0 && p[pos - 1]->rank > rank->rank) {
 		p[pos] = p[pos - 1];
 		pos--;
 	}
 	p[pos] = rank;
-	st->rank_nr++;
+	(*nr)++;
 	return 0;
 }
 
-struct st_rank *
-state_rank(const struct state *st, uint32_t rank)
+int
+state_rank_add(struct state *st, struct st_rank *rank)
+{
+	return rank->state == SYS_ST_REMOVED ? ranks_insert(&st->removed, &st->removed_nr, rank)
+					     : ranks_insert(&st->ranks, &st->rank_nr, rank);
+}
+
+int
+state_rank_remove(struct state *st, struct st_rank *rank)
+{
+	int rc = ranks_insert(&st->removed, &st->removed_nr, rank);
+	uint32_t nr = 0;
+
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = 0; i < st->rank_nr; i++)
+		if (st->ranks[i] != rank)
+			st->ranks[nr++] = st->ranks[i];
+	st->rank_nr = nr;
+	rank->state = SYS_ST_REMOVED;
+	return 0;
+}
+
+static struct st_rank *
+ranks_find(struct st_rank *const *ranks, uint32_t nr, uint32_t rank)
 {
 	uint32_t lo = 0;
-	uint32_t hi = st->rank_nr;
+	uint32_t hi = nr;
 
 	while (lo < hi) {
 		uint32_t mid = lo + (hi - lo) / 2;
 
-		if (st->ranks[mid]->rank == rank)
-			return st->ranks[mid];
-		if (st->ranks[mid]->rank < rank)
+		if (ranks[mid]->rank == rank)
+			return ranks[mid];
+		if (ranks[mid]->rank < rank)
 			lo = mid + 1;
 		else
 			hi = mid;
 	}
 	return NULL;
+}
+
+struct st_rank *
+state_rank(const struct state *st, uint32_t rank)
+{
+	struct st_rank *found = state_member(st, rank);
+
+	return found != NULL ? found : ranks_find(st->removed, st->removed_nr, rank);
+}
+
+struct st_rank *
+state_member(const struct state *st, uint32_t rank)
+{
+	return ranks_find(st->ranks, st->rank_nr, rank);
+}
+
+bool
+state_rank_is_removed(const struct state *st, uint32_t rank)
+{
+	return ranks_find(st->removed, st->removed_nr, rank) != NULL;
+}
+
+void
+state_drop_removed(const struct state *st, uint32_t *ranks, uint32_t *nr)
+{
+	for (uint32_t i = 0; i < st->removed_nr; i++)
+		u32s_remove(ranks, nr, st->removed[i]->rank);
+}
+
+bool
+state_pool_needs(const struct st_pool *pool, uint32_t rank)
+{
+	if (pool->state != POOL_ST_READY)
+		return pool->state == POOL_ST_CREATING &&
+		       u32s_has(pool->ranks, pool->rank_nr, rank);
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->rank == rank &&
+		    (t->goal != t->role || (t->role != TGT_ROLE_OUT && t->role != TGT_ROLE_NEW)))
+			return true;
+	return false;
 }
 
 struct st_rank *
@@ -483,6 +546,9 @@ state_rank_by_uuid(const struct state *st, const uuid_t uuid)
 	for (i = 0; i < st->rank_nr; i++)
 		if (uuid_compare(st->ranks[i]->uuid, uuid) == 0)
 			return st->ranks[i];
+	for (i = 0; i < st->removed_nr; i++)
+		if (uuid_compare(st->removed[i]->uuid, uuid) == 0)
+			return st->removed[i];
 	return NULL;
 }
 
@@ -516,6 +582,24 @@ state_rank_used(const struct state *st, uint32_t rank, const struct st_pool *exc
 		*ret_scm += pool->scm_bytes;
 		*ret_nvme += pool->nvme_bytes;
 	}
+}
+
+const struct st_rank *
+state_pool_outgrows(const struct state *st, const struct st_pool *pool, uint64_t scm_bytes,
+		    uint64_t nvme_bytes)
+{
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		const struct st_rank *rank = state_member(st, pool->ranks[i]);
+		uint64_t scm, nvme;
+
+		if (rank == NULL)
+			continue;
+		state_rank_used(st, rank->rank, pool, &scm, &nvme);
+		if ((scm_bytes > pool->scm_bytes && scm + scm_bytes > rank->scm_total) ||
+		    (nvme_bytes > pool->nvme_bytes && nvme + nvme_bytes > rank->nvme_total))
+			return rank;
+	}
+	return NULL;
 }
 
 /* --- destroyed containers -------------------------------------------------------------------- */
@@ -651,6 +735,9 @@ state_destroy(struct state *st)
 	for (i = 0; i < st->rank_nr; i++)
 		state_rank_free(st->ranks[i]);
 	free(st->ranks);
+	for (i = 0; i < st->removed_nr; i++)
+		state_rank_free(st->removed[i]);
+	free(st->removed);
 	free(st->pools.v);
 	free(st->nodes.v);
 	state_ended_fini(st);

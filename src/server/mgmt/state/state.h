@@ -304,6 +304,10 @@ struct state {
 
 	struct st_rank **ranks; /* by number; no gaps in the array, but in the numbers */
 	uint32_t rank_nr;
+	/* Likewise, those in SYS_ST_REMOVED. The maps of pools still name them, and their numbers
+	 * and storage stay refused, so they are found by number and by uuid. */
+	struct st_rank **removed;
+	uint32_t removed_nr;
 
 	struct uvec pools;
 	struct htable pool_labels;
@@ -331,6 +335,14 @@ int state_restore(const void *buf, size_t len, struct state **ret_st);
 
 /* --- looking things up; NULL when there is none ---------------------------------------------- */
 struct st_rank *state_rank(const struct state *st, uint32_t rank);
+/* The same, but NULL for one that was removed. */
+struct st_rank *state_member(const struct state *st, uint32_t rank);
+bool state_rank_is_removed(const struct state *st, uint32_t rank);
+int state_rank_remove(struct state *st, struct st_rank *rank);
+/* Take the removed ones out of a list. */
+void state_drop_removed(const struct state *st, uint32_t *ranks, uint32_t *nr);
+/* Does the pool have shards on the rank, or is it about to? */
+bool state_pool_needs(const struct st_pool *pool, uint32_t rank);
 struct st_rank *state_rank_by_uuid(const struct state *st, const uuid_t uuid);
 /* The rank that an engine with empty storage stands in for: the one that it asks to be, or else the
  * one that had its address. */
@@ -351,6 +363,9 @@ bool state_result_known(const struct state *st, const Mgmt__CmdId *id);
 /* Bytes of pools on a rank, besides except. */
 void state_rank_used(const struct state *st, uint32_t rank, const struct st_pool *except,
 		     uint64_t *ret_scm, uint64_t *ret_nvme);
+/* A rank that has no room for the pool at these sizes, or NULL. */
+const struct st_rank *state_pool_outgrows(const struct state *st, const struct st_pool *pool,
+					  uint64_t scm_bytes, uint64_t nvme_bytes);
 
 /* --- ranks that are away (away.c) ------------------------------------------------------------ */
 /* How many fault domains of the pool may be away: the largest rd_fac in it, and at least 1. */

@@ -1,0 +1,259 @@
+/*
+ * Removing ranks from the system. No pool may have shards on them. Their replicas of the service go
+ * first (members.c), then one command removes them, and last their engines are stopped. Each step
+ * looks at what is, so the request can be repeated.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <daos_errno.h>
+
+#include "base/bytes.h"
+#include "base/log.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/mgmt/mgmt_internal.h"
+
+enum { REASON_BYTES = 320, REPLICAS_WAIT_MS = 20000, LOOK_MS = 100 };
+
+struct removal {
+	struct mgmt *mgmt;
+	struct arena *arena;
+	Mgmt__SystemRemoveRep *rep;
+	uint32_t *ranks; /* those of the request that are still members */
+	uint32_t rank_nr;
+};
+
+static int __attribute__((format(printf, 3, 4)))
+refuse(struct removal *r, int rc, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(r->rep->reason, REASON_BYTES, fmt, ap);
+	va_end(ap);
+	return rc;
+}
+
+static bool
+runs(struct mgmt *mgmt, uint32_t rank)
+{
+	return ms_rank_alive(mgmt, state_rank(mgmt->st, rank)) && !ms_rank_gone(mgmt, rank);
+}
+
+/* --- checks --- */
+
+static int
+check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
+{
+	const struct state *st = r->mgmt->st;
+
+	for (size_t i = 0; i < msg->n_ranks; i++) {
+		uint32_t rank = msg->ranks[i];
+
+		if (state_rank(st, rank) == NULL)
+			return refuse(r, -DER_NONEXIST, "rank %u is not a member of the system",
+				      rank);
+		if (state_member(st, rank) != NULL && !u32s_has(r->ranks, r->rank_nr, rank))
+			r->ranks[r->rank_nr++] = rank;
+	}
+	for (uint32_t i = 0; i < st->rank_nr; i++)
+		if (runs(r->mgmt, st->ranks[i]->rank) &&
+		    !u32s_has(r->ranks, r->rank_nr, st->ranks[i]->rank))
+			return 0;
+	return refuse(r, -DER_INVAL, "no running rank would be left of %u", st->rank_nr);
+}
+
+/* In the request's memory; NULL when there is none. */
+static char *
+pool_name(struct removal *r, const struct st_pool *pool)
+{
+	char uuid[37];
+
+	uuid_unparse_lower(pool->uuid, uuid);
+	return arena_str(r->arena, pool->label[0] != '\0' ? pool->label : uuid);
+}
+
+static int co_fn
+refuse_undrained(struct removal *r, const struct st_pool *pool, uint32_t rank)
+{
+	Eng__PoolQueryReq ask = ENG__POOL_QUERY_REQ__INIT;
+	const char *name = pool_name(r, pool);
+	char text[BYTES_STR_LEN] = "data";
+	ProtobufCMessage *got = NULL;
+	uint64_t used = 0;
+	uuid_t uuid;
+
+	if (name == NULL)
+		return -DER_NOMEM;
+	uuid_copy(uuid, pool->uuid);
+	ask.pool = msg_uuid(uuid);
+	if (ms_engine_call(r->mgmt, rank, OPC_ENG_POOL_QUERY, &ask.base,
+			   &eng__pool_query_rep__descriptor, &got, MS_POOL_QUERY_CALL_MS) == 0) {
+		const Eng__PoolQueryRep *space = (const Eng__PoolQueryRep *)got;
+
+		for (size_t i = 0; i < space->n_targets; i++) {
+			const Eng__TargetSpace *t = space->targets[i];
+
+			used += t->scm_total - t->scm_free + t->nvme_total - t->nvme_free;
+		}
+		bytes_fmt_dec(used, text);
+		protobuf_c_message_free_unpacked(got, NULL);
+	}
+	return refuse(r, -DER_BUSY,
+		      "rank %u holds %s of pool %s; run 'dmg system drain --ranks=%u --wait' first",
+		      rank, text, name, rank);
+}
+
+/* The ranks that do not run are for the caller to exclude, one pool at a time. */
+static int co_fn
+check_pools(struct removal *r)
+{
+	const struct state *st = r->mgmt->st;
+	const struct st_pool *first = NULL;
+	Mgmt__SystemRemoveRep *rep = r->rep;
+
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+
+		for (const uint32_t *rank = r->ranks; rank < r->ranks + r->rank_nr; rank++) {
+			if (!state_pool_needs(pool, *rank))
+				continue;
+			if (runs(r->mgmt, *rank))
+				return refuse_undrained(r, pool, *rank);
+			first = first != NULL ? first : pool;
+			if (pool == first)
+				rep->lost_ranks[rep->n_lost_ranks++] = *rank;
+		}
+	}
+	if (first == NULL)
+		return 0;
+	rep->pool = pool_name(r, first);
+	if (rep->pool == NULL)
+		return -DER_NOMEM;
+	return refuse(r, -DER_BUSY, "pool %s still has data on rank %u; see 'dmg pool query %s'",
+		      rep->pool, rep->lost_ranks[0], rep->pool);
+}
+
+/* --- removing --- */
+
+static const struct st_rank *
+with_replica(const struct removal *r)
+{
+	for (uint32_t i = 0; i < r->rank_nr; i++) {
+		const struct st_rank *rank = state_rank(r->mgmt->st, r->ranks[i]);
+
+		if (rank->raft_id != 0)
+			return rank;
+	}
+	return NULL;
+}
+
+static int
+refuse_replica(struct removal *r, uint32_t rank)
+{
+	const struct state *st = r->mgmt->st;
+	uint32_t others = 0, running = 0;
+
+	for (uint32_t i = 0; i < st->rank_nr; i++) {
+		bool other = st->ranks[i]->raft_id != 0 && st->ranks[i]->rank != rank;
+
+		others += other;
+		running += other && runs(r->mgmt, st->ranks[i]->rank);
+	}
+	return refuse(
+	    r, -DER_BUSY,
+	    "the management service needs its replica on rank %u: %u of the %u others run; "
+	    "start or remove the rest first",
+	    rank, running, others);
+}
+
+static int co_fn
+remove_members(struct removal *r)
+{
+	struct mgmt *mgmt = r->mgmt;
+	Ms__Cmd cmd;
+
+	for (uint32_t ms = 0; with_replica(r) != NULL; ms += LOOK_MS) {
+		if (!mgmt->leading || mgmt->stopping)
+			return -DER_NOTLEADER;
+		if (ms >= REPLICAS_WAIT_MS)
+			return refuse_replica(r, with_replica(r)->rank);
+		ms_kick(mgmt);
+		co_sleep_ns(LOOK_MS * 1000000ull);
+	}
+	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_REMOVE);
+	cmd.ranks = r->ranks;
+	cmd.n_ranks = r->rank_nr;
+	return ms_commit(mgmt, &cmd, NULL);
+}
+
+static void
+mark_leaving(struct removal *r, bool yes)
+{
+	for (uint32_t i = 0; i < r->rank_nr; i++) {
+		struct beat *b = ms_beat(r->mgmt, r->ranks[i], yes);
+
+		if (b != NULL && (yes || b->removal_nr > 0))
+			b->removal_nr += yes ? 1 : -1;
+	}
+}
+
+/* An engine that misses this ends when its next heartbeat is refused. */
+static int co_fn
+remove_and_stop(struct removal *r)
+{
+	struct ms_answer *answers = arena_alloc(r->arena, r->rank_nr * sizeof(*answers));
+	Eng__StopReq stop = ENG__STOP_REQ__INIT;
+	uint32_t nr = 0;
+	int rc;
+
+	if (answers == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < r->rank_nr; i++)
+		if (!ms_rank_gone(r->mgmt, r->ranks[i]))
+			answers[nr++].rank = r->ranks[i];
+	mark_leaving(r, true);
+	rc = remove_members(r);
+	mark_leaving(r, false);
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = 0; i < r->rank_nr; i++) {
+		log_note("rank %u is removed from the system", r->ranks[i]);
+		ms_maps_spread(r->mgmt, r->ranks[i]);
+	}
+	ms_fanout(r->mgmt, OPC_ENG_STOP, &stop.base, NULL, answers, nr, MS_ENGINE_CALL_MS);
+	return 0;
+}
+
+int co_fn
+svc_system_remove(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__SystemRemoveReq *msg = req->msg;
+	Mgmt__SystemRemoveRep *rep =
+	    ms_new(req, Mgmt__SystemRemoveRep, mgmt__system_remove_rep__init);
+	struct removal r = {.mgmt = mgmt, .arena = &req->arena, .rep = rep};
+	int rc;
+
+	if (msg->n_ranks == 0)
+		return -DER_INVAL;
+	if (rep == NULL)
+		return -DER_NOMEM;
+	rep->reason = arena_alloc(r.arena, REASON_BYTES);
+	rep->lost_ranks = arena_alloc(r.arena, msg->n_ranks * sizeof(*rep->lost_ranks));
+	r.ranks = arena_alloc(r.arena, msg->n_ranks * sizeof(*r.ranks));
+	if (rep->reason == NULL || rep->lost_ranks == NULL || r.ranks == NULL)
+		return -DER_NOMEM;
+	rc = check_members(&r, msg);
+	if (rc == 0)
+		rc = check_pools(&r);
+	if (rc == 0 && r.rank_nr > 0)
+		rc = remove_and_stop(&r);
+	if (rc != 0 && rep->reason[0] == '\0')
+		return rc;
+	rep->status = rc;
+	req->reply = &rep->base;
+	return 0;
+}

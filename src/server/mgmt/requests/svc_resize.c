@@ -1,0 +1,287 @@
+/*
+ * Growing a pool. The running ranks reserve the space; if one cannot, all give it back and nothing
+ * has changed. Then the new sizes are committed, and the ranks grow into the space. A rank that
+ * misses this request finds the sizes in the pool's settings, so nothing is left for a new leader
+ * to finish. A repeated request finds the sizes in place, and only asks the ranks again.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <daos_errno.h>
+
+#include "base/bytes.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/mgmt/mgmt_internal.h"
+
+enum { REASON_BYTES = 320, SIZE_UNIT = 1 << 20 };
+/* Of a target; the store addresses no more. */
+#define SCM_MAX  (1ull << 40)
+#define NVME_MAX (1ull << 43)
+
+struct resize {
+	struct mgmt *mgmt;
+	struct arena *arena;
+	Mgmt__PoolResizeRep *rep; /* has the new sizes */
+	uuid_t uuid;
+	uint32_t target_nr;         /* of a rank */
+	uint64_t scm_was, nvme_was; /* likewise */
+	struct ms_answer *answers;  /* one for each rank of the pool */
+	uint32_t answer_nr;
+};
+
+static int __attribute__((format(printf, 3, 4)))
+refuse(struct resize *r, int rc, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(r->rep->reason, REASON_BYTES, fmt, ap);
+	va_end(ap);
+	return rc;
+}
+
+/* --- sizes --- */
+
+/* Those that hold the pool's data, or are about to. */
+static uint32_t
+ranks_in(const struct st_pool *pool)
+{
+	uint32_t nr = 0, last = MGMT_RANK_NONE;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (t->goal == TGT_ROLE_IN && t->rank != last) {
+			last = t->rank;
+			nr++;
+		}
+	}
+	return nr > 0 ? nr : pool->rank_nr;
+}
+
+/* Without a ratio only the increase is split, so that rounding shrinks no tier. Less than a unit
+ * for each tier is what rounding leaves, and no increase: the request can be repeated. */
+static int
+split_total(struct resize *r, uint64_t total, double ratio, uint64_t unit)
+{
+	uint64_t each = total / r->rep->rank_nr, was = r->scm_was + r->nvme_was, more;
+	char text[2][BYTES_STR_LEN];
+
+	if (each < was)
+		return refuse(
+		    r, -DER_INVAL, "a pool cannot shrink: it has %s, and %s were asked for",
+		    bytes_fmt_dec(was * r->rep->rank_nr, text[0]), bytes_fmt_dec(total, text[1]));
+	if (ratio != 0) {
+		r->rep->scm_bytes = (uint64_t)((double)each * ratio);
+		r->rep->nvme_bytes = each > r->rep->scm_bytes ? each - r->rep->scm_bytes : 0;
+	} else if (each - was >= 2 * unit) {
+		more = (uint64_t)((double)(each - was) * ((double)r->nvme_was / (double)was));
+		r->rep->nvme_bytes += more;
+		r->rep->scm_bytes += each - was - more;
+	}
+	return 0;
+}
+
+static int
+check_tier(struct resize *r, const char *name, uint64_t was, uint64_t wanted, uint64_t max)
+{
+	char text[2][BYTES_STR_LEN];
+
+	if (wanted < was)
+		return refuse(r, -DER_INVAL,
+			      "a tier cannot shrink: each rank has %s of %s, and would get %s",
+			      bytes_fmt_dec(was, text[0]), name, bytes_fmt_dec(wanted, text[1]));
+	if (wanted > was && wanted / r->target_nr > max)
+		return refuse(r, -DER_INVAL, "a target can have %s of %s, and would get %s",
+			      bytes_fmt_dec(max, text[0]), name,
+			      bytes_fmt_dec(wanted / r->target_nr, text[1]));
+	return 0;
+}
+
+static int
+choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
+{
+	uint64_t unit = (uint64_t)r->target_nr * SIZE_UNIT;
+	Mgmt__PoolResizeRep *rep = r->rep;
+	int rc = 0;
+
+	if ((msg->total_bytes != 0) == (msg->scm_bytes != 0 || msg->nvme_bytes != 0) ||
+	    !(msg->scm_ratio >= 0 && msg->scm_ratio <= 1))
+		return refuse(r, -DER_INVAL, "give either the total size or sizes of tiers");
+	rep->scm_bytes = msg->scm_bytes != 0 ? msg->scm_bytes : r->scm_was;
+	rep->nvme_bytes = msg->nvme_bytes != 0 ? msg->nvme_bytes : r->nvme_was;
+	if (msg->total_bytes != 0)
+		rc = split_total(r, msg->total_bytes, msg->scm_ratio, unit);
+	rep->scm_bytes -= rep->scm_bytes % unit;
+	rep->nvme_bytes -= rep->nvme_bytes % unit;
+	if (rc == 0)
+		rc = check_tier(r, "SCM", r->scm_was, rep->scm_bytes, SCM_MAX);
+	return rc != 0 ? rc : check_tier(r, "NVMe", r->nvme_was, rep->nvme_bytes, NVME_MAX);
+}
+
+/* What the other pools leave, or less if the rank has said so. */
+static uint64_t
+tier_free(uint64_t total, uint64_t used, const uint64_t *told)
+{
+	uint64_t left = total > used ? total - used : 0;
+
+	return told != NULL && *told < left ? *told : left;
+}
+
+static int
+refuse_room(struct resize *r, const struct st_rank *rank)
+{
+	const struct beat *b =
+	    ms_rank_alive(r->mgmt, rank) ? ms_beat(r->mgmt, rank->rank, false) : NULL;
+	uint64_t scm_more = r->rep->scm_bytes - r->scm_was;
+	uint64_t nvme_more = r->rep->nvme_bytes - r->nvme_was;
+	char text[4][BYTES_STR_LEN];
+	uint64_t scm, nvme;
+
+	state_rank_used(r->mgmt->st, rank->rank, NULL, &scm, &nvme);
+	scm = tier_free(rank->scm_total, scm, b != NULL ? &b->scm_free : NULL);
+	nvme = tier_free(rank->nvme_total, nvme, b != NULL ? &b->nvme_free : NULL);
+	return refuse(
+	    r, -DER_NOSPACE,
+	    "each rank needs %s more of SCM and %s more of NVMe, and rank %u has %s and %s "
+	    "free%s",
+	    bytes_fmt_dec(scm_more, text[0]), bytes_fmt_dec(nvme_more, text[1]), rank->rank,
+	    bytes_fmt_dec(scm, text[2]), bytes_fmt_dec(nvme, text[3]),
+	    scm_more > scm || nvme_more > nvme ? "" : ", but its tiers share that space");
+}
+
+/* --- the ranks --- */
+
+static void co_fn
+ranks_ask(struct resize *r, uint64_t scm_bytes, uint64_t nvme_bytes, bool only_reserve)
+{
+	Eng__PoolResizeReq msg = ENG__POOL_RESIZE_REQ__INIT;
+
+	msg.pool = msg_uuid(r->uuid);
+	msg.scm_bytes = scm_bytes / r->target_nr;
+	msg.nvme_bytes = nvme_bytes / r->target_nr;
+	msg.only_reserve = only_reserve;
+	ms_fanout(r->mgmt, OPC_ENG_POOL_RESIZE, &msg.base, NULL, r->answers, r->answer_nr,
+		  MS_POOL_CREATE_CALL_MS);
+}
+
+/* The first rank that could not, for a reason that does not pass. */
+static const struct ms_answer *
+first_failure(const struct resize *r)
+{
+	for (const struct ms_answer *a = r->answers; a < r->answers + r->answer_nr; a++)
+		if (a->rc != 0 && a->rc != -DER_AGAIN && !ms_is_passing(a->rc))
+			return a;
+	return NULL;
+}
+
+static int co_fn
+commit(struct resize *r)
+{
+	Mgmt__PoolResizeReq sizes = MGMT__POOL_RESIZE_REQ__INIT;
+	Ms__Cmd cmd;
+
+	sizes.scm_bytes = r->rep->scm_bytes;
+	sizes.nvme_bytes = r->rep->nvme_bytes;
+	ms_cmd_start(r->mgmt, &cmd, MS_CMD_POOL_RESIZE);
+	cmd.pool = msg_uuid(r->uuid);
+	cmd.req.data = arena_alloc(r->arena, mgmt__pool_resize_req__get_packed_size(&sizes));
+	if (cmd.req.data == NULL)
+		return -DER_NOMEM;
+	cmd.req.len = mgmt__pool_resize_req__pack(&sizes, cmd.req.data);
+	return ms_commit(r->mgmt, &cmd, NULL);
+}
+
+static int co_fn
+reserve_and_commit(struct resize *r)
+{
+	const struct ms_answer *failed;
+	int rc;
+
+	ranks_ask(r, r->rep->scm_bytes, r->rep->nvme_bytes, true);
+	failed = first_failure(r);
+	if (failed == NULL)
+		rc = commit(r);
+	else if (failed->rc == -DER_NOSPACE)
+		rc = refuse_room(r, state_rank(r->mgmt->st, failed->rank));
+	else
+		rc = refuse(r, failed->rc, "rank %u cannot reserve the space", failed->rank);
+	if (rc != 0 && rc != -DER_NOTLEADER)
+		ranks_ask(r, r->scm_was, r->nvme_was, true);
+	return rc;
+}
+
+static int co_fn
+grow(struct resize *r)
+{
+	Mgmt__PoolResizeRep *rep = r->rep;
+	const struct ms_answer *failed;
+
+	ranks_ask(r, rep->scm_bytes, rep->nvme_bytes, false);
+	failed = first_failure(r);
+	if (failed != NULL)
+		return refuse(r, failed->rc,
+			      "rank %u keeps its old size, and its log says why; mend that, and "
+			      "repeat this command",
+			      failed->rank);
+	for (const struct ms_answer *a = r->answers; a < r->answers + r->answer_nr; a++)
+		if (a->rc != 0)
+			rep->later_ranks[rep->n_later_ranks++] = a->rank;
+	return 0;
+}
+
+static int co_fn
+resize(struct resize *r, const struct st_pool *pool, const Mgmt__PoolResizeReq *msg)
+{
+	Mgmt__PoolResizeRep *rep = r->rep;
+	const struct st_rank *rank;
+	int rc = choose_sizes(r, msg);
+
+	if (rc != 0)
+		return rc;
+	rank = state_pool_outgrows(r->mgmt->st, pool, rep->scm_bytes, rep->nvme_bytes);
+	if (rank != NULL)
+		return refuse_room(r, rank);
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		rank = state_rank(r->mgmt->st, pool->ranks[i]);
+		if (ms_rank_alive(r->mgmt, rank))
+			r->answers[r->answer_nr++].rank = rank->rank;
+		else if (rank->state != SYS_ST_REMOVED)
+			rep->later_ranks[rep->n_later_ranks++] = rank->rank;
+	}
+	if (rep->scm_bytes > r->scm_was || rep->nvme_bytes > r->nvme_was)
+		rc = reserve_and_commit(r);
+	return rc != 0 ? rc : grow(r);
+}
+
+int co_fn
+svc_pool_resize(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__PoolResizeReq *msg = req->msg;
+	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
+	Mgmt__PoolResizeRep *rep = ms_new(req, Mgmt__PoolResizeRep, mgmt__pool_resize_rep__init);
+	struct resize r = {.mgmt = mgmt, .arena = &req->arena, .rep = rep};
+
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	if ((pool->features & FEAT_POOL_RESIZE) == 0)
+		return -DER_NOTSUPPORTED;
+	if (rep == NULL)
+		return -DER_NOMEM;
+	rep->reason = arena_alloc(r.arena, REASON_BYTES);
+	rep->later_ranks = arena_alloc(r.arena, pool->rank_nr * sizeof(*rep->later_ranks));
+	r.answers = arena_alloc(r.arena, pool->rank_nr * sizeof(*r.answers));
+	if (rep->reason == NULL || rep->later_ranks == NULL || r.answers == NULL)
+		return -DER_NOMEM;
+	uuid_copy(r.uuid, pool->uuid);
+	r.target_nr = pool->target_nr / pool->rank_nr;
+	r.scm_was = pool->scm_bytes;
+	r.nvme_was = pool->nvme_bytes;
+	rep->rank_nr = ranks_in(pool);
+	rep->status = resize(&r, pool, msg);
+	if (rep->status != 0 && rep->reason[0] == '\0')
+		return rep->status;
+	req->reply = &rep->base;
+	return 0;
+}

@@ -1,0 +1,81 @@
+/*
+ * Shards that grow. Their devices become larger while they serve. VOS takes the new space when it
+ * is opened, so the shard then goes the way of one whose device has failed (pool_return.c), and
+ * requests are told to try again meanwhile.
+ */
+#define LOG_FACILITY "pool"
+
+#include "server/pool/pool_internal.h"
+
+#include <daos_errno.h>
+
+#include "runtime/xs.h"
+
+#define GROW_WAIT_NS (60 * 1000000000ull)
+
+int co_fn
+pool_shard_reserve(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	struct pool_shard *shard;
+	int rc;
+
+	if (pool_shard_enter(tab, uuid, &shard) != 0)
+		return 0;
+	rc = vos_pool_reserve(shard->vos, scm_bytes, nvme_bytes);
+	pool_shard_leave(shard);
+	return rc;
+}
+
+bool
+pool_shard_grows(const struct pool_shard *shard)
+{
+	return shard->state == POOL_SHARD_LOST && shard->open_rc == -DER_AGAIN;
+}
+
+/* -DER_NOSPACE: it is open, and smaller than it should be. */
+static int
+outcome(const struct pool_shard *shard)
+{
+	if (shard->state != POOL_SHARD_OPEN)
+		return -DER_AGAIN;
+	return vos_pool_is_smaller(shard->vos, shard->conf.scm_bytes, shard->conf.nvme_bytes)
+		   ? -DER_NOSPACE
+		   : 0;
+}
+
+static int co_fn
+grow(struct pool_shard *shard)
+{
+	uint64_t until;
+	int rc = outcome(shard);
+
+	if (rc != -DER_NOSPACE)
+		return rc;
+	rc = pool_shard_reserve(shard->tab, shard->uuid, shard->conf.scm_bytes,
+				shard->conf.nvme_bytes);
+	if (rc != 0)
+		return rc;
+	if (shard->state != POOL_SHARD_OPEN || !pool_shard_take_out(shard, -DER_AGAIN))
+		return -DER_AGAIN;
+	shard->pause_ms = 0;
+	until = xs_now_ns(shard->tab->xs) + GROW_WAIT_NS;
+	while (pool_shard_grows(shard) && xs_now_ns(shard->tab->xs) < until)
+		co_waitq_wait(&shard->idle, until);
+	return outcome(shard);
+}
+
+int co_fn
+pool_shard_grow(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	struct pool_shard *shard = pool_shard_find(tab, uuid);
+	int rc;
+
+	if (shard == NULL)
+		return -DER_AGAIN;
+	shard->conf.scm_bytes = scm_bytes;
+	shard->conf.nvme_bytes = nvme_bytes;
+	pool_shard_ref(shard);
+	rc = grow(shard);
+	pool_shard_put(shard);
+	return rc;
+}

@@ -1,0 +1,86 @@
+/* The walk that gives an object answer by answer, while the object changes in between. */
+#include "server/rebuild/catch.h"
+#include "store/vos/test_vos_frame.h"
+
+enum { ARRAY_BYTES = 4 * CATCH_BULK_BYTES, WRITTEN = 10, PUNCHED = 20 };
+
+static const char *const akeys[] = {"a", "b"};
+
+/* One answer; returns its length. */
+static int64_t co_fn
+answer(struct with_pool *w, struct vos_oid oid, struct catch_pos *pos, bool *ret_more)
+{
+	struct codec_wr wr;
+	struct catch_walk k = {
+	    .vos = w->cont, .oid = oid, .w = &wr, .room = CATCH_BULK_BYTES, .pos = *pos};
+	int64_t len;
+
+	codec_wr_init(&wr, 0);
+	len = catch_walk(&k);
+	if (len == 0)
+		len = (int64_t)wr.len;
+	codec_wr_fini(&wr);
+	*pos = k.pos;
+	*ret_more = k.more;
+	return len;
+}
+
+/* Two arrays have the same records at the same epoch. One of them is gone after the first answer,
+ * which a repair allows, since it does not hold aggregation back. *ret_rest: what follows. */
+static int co_fn
+rest_without(struct with_pool *w, uint32_t gone, int64_t *ret_rest)
+{
+	static uint8_t data[ARRAY_BYTES];
+	struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 1);
+	daos_recx_t recx = {.rx_nr = ARRAY_BYTES};
+	daos_key_t dkey = skey("d"), akey = skey(akeys[gone]);
+	struct catch_pos pos = {0};
+	bool more = false;
+
+	for (uint32_t i = 0; i < 2; i++)
+		check_rc(tput(w->cont, oid, WRITTEN, 0, dkey, akeys[i], &recx, 1, data, ARRAY_BYTES,
+			      NULL),
+			 0);
+	check(answer(w, oid, &pos, &more) > 0 && more);
+	check_rc(vos_punch(w->cont, &oid, PUNCHED, 0, &dkey, &akey, 1, NULL), 0);
+	for (bool left = true; left;)
+		check_rc(vos_aggregate(w->cont, PUNCHED + 1, NULL, 0, 1000000, &left), 0);
+	for (*ret_rest = 0; more;) {
+		int64_t len = answer(w, oid, &pos, &more);
+
+		check(len >= 0);
+		*ret_rest += len;
+	}
+	return 0;
+}
+
+static int64_t rests[2];
+
+static int co_fn
+without_a(struct with_pool *w)
+{
+	return rest_without(w, 0, &rests[0]);
+}
+
+static int co_fn
+without_b(struct with_pool *w)
+{
+	return rest_without(w, 1, &rests[1]);
+}
+
+/* Nothing says which array comes first. When that one goes, all of the other is still to come. */
+static void
+test_array_goes_while_given(void **state)
+{
+	run_with_pool(without_a, 16 << 20, 16 * ARRAY_BYTES);
+	run_with_pool(without_b, 16 << 20, 16 * ARRAY_BYTES);
+	assert_true(rests[0] >= ARRAY_BYTES || rests[1] >= ARRAY_BYTES);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {cmocka_unit_test(test_array_goes_while_given)};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
