@@ -340,6 +340,8 @@ void holder_end_locked(struct handle *h);
 /* Has the session ended? Then the handles that held something in it fail from now on. ask: as in
  * dc_session_ended(). */
 bool session_lost(struct volume *vol, uint64_t session, bool ask);
+/* One line for the log, and in the background also for syslog, because there may be no log. */
+void user_tell(const struct dfuse *d, const char *text);
 /* Notice that without a request. */
 void sessions_tend(struct dfuse *d);
 /* The open file that a request names, or NULL. */

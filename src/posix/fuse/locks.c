@@ -569,10 +569,9 @@ silence_tell(const struct dfuse *d)
 	if (now_ns - request_began_ns() >= SILENT_PATIENCE_MS * MS_NS &&
 	    (last_ns == 0 || now_ns - last_ns > 60 * SECOND_NS) &&
 	    atomic_compare_exchange_strong(&told_ns, &last_ns, now_ns))
-		D_ERROR(
-		    "%s: no lock can be granted, because daos_agent does not renew the lease of "
-		    "this node; check that it runs and reaches the servers\n",
-		    d->conf.mountpoint);
+		user_tell(d,
+			  "no lock can be granted, because daos_agent does not renew the lease of "
+			  "this node; check that it runs and reaches the servers");
 }
 
 static int

@@ -12,6 +12,7 @@
  */
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <syslog.h>
 
@@ -105,25 +106,33 @@ lose_locked(struct handle *h, enum loss loss)
 	notify_pages(n, NULL);
 }
 
+void
+user_tell(const struct dfuse *d, const char *text)
+{
+	if (getenv("D_LOG_FILE") != NULL)
+		D_ERROR("%s: %s\n", d->conf.mountpoint, text);
+	else if (d->conf.foreground)
+		fprintf(stderr, "dfuse: %s: %s\n", d->conf.mountpoint, text);
+	if (!d->conf.foreground)
+		syslog(LOG_ERR | LOG_DAEMON, "%s: %s", d->conf.mountpoint, text);
+}
+
 static void
 loss_tell(struct volume *vol, const uint32_t nr[], const char *name)
 {
-	char line[PATH_MAX + 1024];
+	char text[1024];
 
 	snprintf(
-	    line, sizeof(line),
-	    "%s: the session of this node has ended, because %s. Descriptors that lost their "
+	    text, sizeof(text),
+	    "the session of this node has ended, because %s. Descriptors that lost their "
 	    "locks: %u; that lost delayed writes: %u; the first is of file '%s'. They give EIO "
 	    "until they are closed; run their programs again",
-	    vol->d->conf.mountpoint,
 	    dc_cont_evicted(vol->coh)
 		? "the mount was evicted"
 		: "the node or its daos_agent was silent and another node fenced it, its lease "
 		  "expired, or the container was rolled back",
 	    nr[LOST_LOCKS], nr[LOST_WRITES], name);
-	D_ERROR("%s\n", line);
-	if (!vol->d->conf.foreground) /* it may have no log */
-		syslog(LOG_ERR | LOG_DAEMON, "%s", line);
+	user_tell(vol->d, text);
 }
 
 bool
