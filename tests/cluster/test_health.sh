@@ -14,11 +14,12 @@ print(answer["healthy"], *("%s %s %s;" % (f["kind"], f["ranks"], f["command"]) f
 judged() { [ "$(findings dmg -j system query)" = "$1" ] && [ "$(findings daos -j health check)" = "$1" ]; }
 
 one_judgement() {
+	local start='dmg system start --ranks=3'
 	eventually judged True
 	no_rebuilds
 	dmg system stop --ranks=3
-	eventually judged 'False rank_stopped [3] dmg system start --ranks=3; pool_degraded [] None;'
-	daos health check | grep -x 'warning: Rank 3 is stopped.'
+	eventually judged "False container_unprotected [3] $start; rank_stopped [3] $start; pool_degraded [3] dmg pool rebuild start tank;"
+	health_says '^warning: Rank 3 is stopped.$'
 	dmg system query 2>&1 >/dev/null | grep -x '  Run: dmg system start --ranks=3'
 	dmg support collect-log -t "$work/collected"
 	grep -rh '^daos_health_finding{kind="rank_stopped",severity="warning"' "$work/collected"

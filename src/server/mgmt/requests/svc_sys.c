@@ -351,7 +351,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
 	if (state_rank_is_removed(mgmt->st, rank != NULL ? rank->rank : msg->rank))
-		return -DER_OOG;
+		return -DER_EVICTED;
 	is_known = rank != NULL;
 	if (!is_known) {
 		rc = check_newcomer(mgmt, msg, &rank);
