@@ -33,6 +33,7 @@ void result_stop_service(void **state);
 void long_keys_everywhere(void **state);
 void long_keys_in_the_past(void **state);
 void long_keys_of_values(void **state);
+void long_keys_format(void **state);
 /* The keys can be listed after lose_rank() has stopped an engine. */
 void long_keys_survive(void (*lose_rank)(void));
 

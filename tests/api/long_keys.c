@@ -10,6 +10,8 @@
 
 #include "support/scenes.h"
 
+#include "client/event/event.h"
+#include "client/object/obj.h"
 #include "idioms.h"
 
 #define ok(call) assert_int_equal(call, 0)
@@ -242,6 +244,61 @@ long_keys_of_values(void **state)
 	ok(daos_kv_close(oh, NULL));
 	free(listed);
 	keys_free();
+}
+
+struct stored {
+	daos_handle_t oh;
+	char dkey[64];
+	daos_key_desc_t kd;
+};
+
+static int co_fn
+stored_list(struct op *op, void *arg)
+{
+	struct stored *s = arg;
+	struct obj *obj = obj_hdl_get(op->ctx->client, s->oh);
+	daos_anchor_t anchor = {0};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	uint32_t nr = 1;
+	int rc;
+
+	d_iov_set(&iov, s->dkey, sizeof(s->dkey));
+	rc = obj_list_keys(op, obj, NULL, &nr, &s->kd, &sgl, &anchor);
+	obj_hdl_put(op->ctx->client, s->oh);
+	return rc;
+}
+
+/* Stored data depends on these bytes. A program's key with the same bytes is another key. */
+void
+long_keys_format(void **state)
+{
+	static char alias[] = "\0long\x01\x9c\x5e\xd3\x27\xb8\x41\xfa\x6d\x12\xe5\x20\x4e\0\0"
+			      "\xf6\x00\x1f\xb5\x57\x5a\x58\xe6\xcb\xdc\x83\x8b\x04\x3a\x30\xbd"
+			      "\xda\xbd\x1b\xa2\x89\xb9\xbb\x64\x8e\x3f\x20\xff\x5f\x3d\x2d\xf9";
+	static char key[20001], back[20000];
+	struct stored s = {.oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1)};
+	daos_obj_id_t oid = {.lo = 0xe6585a57b51f00f6};
+	struct scene_io o;
+	daos_handle_t oh;
+
+	memset(key, 'k', sizeof(back));
+	scene_one_single(&o, key, "a", "v", 1);
+	ok(scene_put(s.oh, &o, 0));
+	ok(op_run(NULL, stored_list, &s, sizeof(s)));
+	assert_int_equal(s.kd.kd_key_len, sizeof(alias) - 1);
+	assert_memory_equal(s.dkey, alias, sizeof(alias) - 1);
+	d_iov_set(&o.dkey, alias, sizeof(alias) - 1);
+	ok(scene_put(s.oh, &o, DAOS_COND_DKEY_INSERT));
+	ok(daos_obj_close(s.oh, NULL));
+
+	ok(daos_obj_generate_oid(scene.coh, &oid, DAOS_OT_OIT, OC_S1, 0, 0));
+	ok(daos_obj_open(scene.coh, oid, DAOS_OO_RO, &oh, NULL));
+	scene_one_array(&o, "", "k", 0, back, sizeof(back));
+	d_iov_set(&o.dkey, alias + 20, 32);
+	ok(scene_get(oh, &o, 0));
+	assert_memory_equal(back, key, sizeof(back));
+	ok(daos_obj_close(oh, NULL));
 }
 
 void

@@ -360,6 +360,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(long_keys_everywhere),
 	    cmocka_unit_test(long_keys_in_the_past),
 	    cmocka_unit_test(long_keys_of_values),
+	    cmocka_unit_test(long_keys_format),
 	};
 	const struct CMUnitTest vectors[] = {
 	    cmocka_unit_test(result_largest_transactions),
