@@ -174,6 +174,9 @@ def xattrs():
     assert os.getxattr("x2", "user.one") == b"1" * 1000
     os.removexattr("x2", "user.one")
     assert os.listxattr("x2") == ["user.empty"]
+    os.setxattr("x2", "plain", b"no namespace")
+    assert os.getxattr("x2", "plain") == b"no namespace" and "plain" in os.listxattr("x2")
+    os.removexattr("x2", "plain")
 
 
 def unlinked():

@@ -17,12 +17,12 @@ is_label(const char *name)
 	return strncmp(name, "security.", 9) == 0 && strcmp(name, "security.capability") != 0;
 }
 
-/* The kernel's other kinds are not ours to give meaning to. */
+/* Other namespaces belong to the kernel or to other file systems. As in DAOS, a name needs none. */
 static bool
 is_storable(const char *name)
 {
 	return strncmp(name, "user.", 5) == 0 || strncmp(name, "trusted.", 8) == 0 ||
-	       is_acl(name) || is_label(name);
+	       is_acl(name) || is_label(name) || strchr(name, '.') == NULL;
 }
 
 static bool

@@ -73,7 +73,8 @@ xattr_travels(const char *name)
 		if (strcmp(name, local[i]) == 0)
 			return false;
 	return has_prefix(name, "user.") || has_prefix(name, "trusted.") ||
-	       has_prefix(name, "security.") || has_prefix(name, "system.posix_acl_");
+	       has_prefix(name, "security.") || has_prefix(name, "system.posix_acl_") ||
+	       strchr(name, '.') == NULL;
 }
 
 static int
