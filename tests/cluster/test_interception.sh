@@ -2,7 +2,7 @@
 # libpil4dfs and libioil, for a user who is not root, on a redundant container.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_no_mount il_space_freed il_two_mounts \
+default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
 	il_bad_input il_read_only il_mount_dies
 full_tests il_random_calls_long il_same_calls_long il_programs_ioil il_uncached il_servers_silent
 
@@ -158,6 +158,33 @@ il_no_mount() {
 	user1=$user3 not unmounted il cat none/private
 	# A mount at that place serves all calls.
 	as_user env LD_PRELOAD="$pil4dfs" D_IL_MOUNT_POINT="$place" D_IL_POOL=tank D_IL_CONTAINER=il flock "$place/a/b/lines" true
+}
+il_fs_type() { # example_programs in test_jobs.sh has a caller that must not see it
+	need_users
+	local by_fd='import ctypes, os
+open("f", "w").close()
+answer = (ctypes.c_long * 32)()
+assert ctypes.CDLL(None).fstatfs(os.open("f", os.O_PATH), answer) == 0
+print(f"{answer[0]:x}")'
+	[ "$(under "$pil4dfs" stat -f -c %t . "$home1" | xargs)" = "da05ad10 $(stat -f -c %t "$home1")" ]
+	[ "$(under "$pil4dfs" /usr/bin/python3 -c "$by_fd")" = da05ad10 ]
+	[ "$(under "$ioil" stat -f -c %t .)" = 65735546 ]
+	[ "$(unmounted il stat -f -c %t none)" = da05ad10 ]
+	# A stand-in for a ROMIO that has the DAOS driver.
+	gcc -x c -o "$work/romio" - <<<'#include <stdio.h>
+#include <sys/vfs.h>
+int main(void) { struct statfs st; return statfs(".", &st) || !printf("ROMIO_FSTYPE_FORCE romio_daos_chunk_size %lx", st.f_type); }'
+	[[ $(under "$pil4dfs" "$work/romio") = *da05ad10 ]]
+}
+il_exec() { # without a mount, a program with an environment of its own still finds the container
+	need_users
+	local run='import os, subprocess, sys
+subprocess.run(["/bin/cat", sys.argv[1]], env={}, check=True)
+os.execve(os.open("/bin/cat", os.O_RDONLY), ["cat", sys.argv[1]], {"LD_PRELOAD": "libm.so.6"})'
+	as_user tee "$place/for-child" <<<found
+	[ "$(unmounted il env -i cat "$home1/none/for-child")" = found ]
+	[ "$(unmounted il /usr/bin/python3 -c "$run" "$home1/none/for-child" | xargs)" = "found found" ]
+	[ -z "$(under "$pil4dfs" env -i /usr/bin/env)" ]
 }
 free_mib() { daos -j pool query tank | python3 -c 'import json, sys
 print(sum(t["free"] for t in json.load(sys.stdin)["response"]["tier_stats"]) >> 20)'; }

@@ -28,6 +28,7 @@ library_init(void)
 	dirs_init();
 	covered_init();
 	standalone_init();
+	exec_init();
 }
 
 void

@@ -52,8 +52,18 @@ call_fini(struct call *c)
 }
 #define CALL __attribute__((cleanup(call_fini))) struct call
 
-#define STANDALONE_DEV   0xda05 /* st_dev */
-#define STANDALONE_MAGIC DAOS_SUPER_MAGIC
+#define STANDALONE_DEV 0xda05 /* st_dev */
+
+/* --- fs_type.c --- */
+
+/* The f_type of a container for the code at caller. */
+long fs_type_for(void *caller);
+/* Set that type in the kernel's answer if path, or fd if path is NULL, is on a mount of dfuse. */
+void fs_type_of_mount(int fd, const char *path, struct statfs *buf, void *caller);
+
+/* --- wrap_exec.c --- */
+
+void exec_init(void);
 
 /* --- standalone.c --- */
 

@@ -73,7 +73,7 @@ work_statfs(struct target *t, struct call *c)
 		return EIO;
 	tier = space->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
 	*(struct statfs *)c->out = (struct statfs){
-	    .f_type = STANDALONE_MAGIC,
+	    .f_type = DAOS_SUPER_MAGIC,
 	    .f_bsize = BLOCK_BYTES,
 	    .f_frsize = BLOCK_BYTES,
 	    .f_blocks = space->s_total[tier] / BLOCK_BYTES,

@@ -155,11 +155,25 @@ WRAP(euidaccess, wrap_euidaccess);
 WRAP(eaccess, wrap_euidaccess);
 
 static int
+statfs_any(struct call *c, struct statfs *buf, void *caller)
+{
+	if (standalone_call(c)) {
+		if (c->result == 0)
+			buf->f_type = fs_type_for(caller);
+		return (int)c->result;
+	}
+	if ((c->path != NULL ? REAL(statfs)(c->path, buf) : REAL(fstatfs)(c->fd, buf)) != 0)
+		return -1;
+	fs_type_of_mount(c->fd, c->path, buf, caller);
+	return 0;
+}
+
+static int
 wrap_statfs(const char *path, struct statfs *buf)
 {
 	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_statfs, .out = buf};
 
-	return standalone_call(&c) ? (int)c.result : REAL(statfs)(c.path, buf);
+	return path == NULL ? result_of(EFAULT) : statfs_any(&c, buf, __builtin_return_address(0));
 }
 WRAP(statfs, wrap_statfs);
 WRAP(statfs64, wrap_statfs);
@@ -169,7 +183,7 @@ wrap_fstatfs(int fd, struct statfs *buf)
 {
 	struct call c = {.fd = fd, .work = work_statfs, .out = buf};
 
-	return standalone_call(&c) ? (int)c.result : REAL(fstatfs)(fd, buf);
+	return statfs_any(&c, buf, __builtin_return_address(0));
 }
 WRAP(fstatfs, wrap_fstatfs);
 WRAP(fstatfs64, wrap_fstatfs);

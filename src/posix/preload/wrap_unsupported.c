@@ -126,15 +126,6 @@ wrap_mkfifo(const char *path, mode_t mode)
 }
 WRAP(mkfifo, wrap_mkfifo);
 
-static int
-wrap_execve(const char *path, char *const argv[], char *const envp[])
-{
-	CALL c = {.fd = AT_FDCWD, .path = path};
-
-	return standalone_call(&c) ? -1 : REAL(execve)(c.path, argv, envp);
-}
-WRAP(execve, wrap_execve);
-
 /* --- extended attributes: each call by path, by path without following a link, and by fd --- */
 
 #define UNPACK(...) __VA_ARGS__

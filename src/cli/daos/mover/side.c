@@ -82,7 +82,8 @@ local_resolve(struct side *s)
 	if (rc != 0)
 		return rc;
 	s->exists = rest[0] == '\0';
-	if (statfs(real, &st) == 0 && st.f_type == FUSE_SUPER_MAGIC) {
+	if (statfs(real, &st) == 0 &&
+	    (st.f_type == FUSE_SUPER_MAGIC || st.f_type == DAOS_SUPER_MAGIC)) {
 		s->in_mount = true;
 		s->read_only = (st.f_flags & ST_RDONLY) != 0;
 	}
