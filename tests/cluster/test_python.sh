@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests python_dicts python_files python_shared
-full_tests python_pandas python_torch python_ranks python_distributed python_wheel python_full_pool
+full_tests python_pandas python_torch python_ranks python_distributed python_arrays python_wheel python_full_pool
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
@@ -60,6 +60,12 @@ python_distributed() { # DAOS_TEST_TORCH2 may name another interpreter, because 
 	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
 	"$python" -c 'import torch.distributed.checkpoint' 2>/dev/null || skip "$python has no torch.distributed.checkpoint"
 	with_mount env GLOO_SOCKET_IFNAME=lo "$python" "$helpers/python/sharded.py"
+}
+
+python_arrays() { # with the other interpreter too, which has a newer fsspec
+	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
+	"$python" -c 'import xarray, distributed, h5netcdf, h5py, scipy' 2>/dev/null || skip "$python lacks xarray, Dask, h5netcdf or SciPy"
+	with_mount sh -ec 'rm -rf "$MOUNT"/__main__.Files.*; "$0" "$1/arrays.py"; "$0" "$1/files.py"' "$python" "$helpers/python"
 }
 
 python_wheel() {

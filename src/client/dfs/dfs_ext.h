@@ -86,6 +86,9 @@ int dfs_rmdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t *re
  * one, with mode 0 for nothing. */
 int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	       const char *new_name, unsigned int flags, struct dfs_entry ret_e[2]);
+/* The same with RENAME_NOREPLACE, for callers that have only the public headers. */
+int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		       const char *new_name);
 /* dfs_readdirplus() that gives objects, which only name their files, or just entries. Either array
  * may be NULL. dfs_stat_known() is up to date for the objects. An object is NULL if its
  * inode or size could not be read. */

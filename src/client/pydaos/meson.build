@@ -6,7 +6,7 @@ endif
 python_dep = dependency('python3', method: 'pkg-config')
 site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-packages'
 
-shared_module('_native.abi3', 'native/module.c', 'native/files.c', 'native/kv.c',
+shared_module('_native.abi3', 'native/module.c', 'native/files.c', 'native/kv.c', 'native/system.c',
   name_prefix: '',
   dependencies: [python_dep.partial_dependency(compile_args: true), libdfs_dep, libduns_dep],
   override_options: ['b_lundef=false'],

@@ -11,8 +11,9 @@ if not (prefix / "include/daos_fs.h").exists():
 
 setup(
     ext_modules=[Extension(
-        "pydaos._native", ["native/module.c", "native/files.c", "native/kv.c"], depends=["native/native.h"], py_limited_api=True,
+        "pydaos._native", ["native/module.c", "native/files.c", "native/kv.c", "native/system.c"], depends=["native/native.h"],
+        py_limited_api=True,
         include_dirs=[f"{prefix}/include"], library_dirs=[f"{prefix}/lib64"], runtime_library_dirs=[f"{prefix}/lib64"],
-        libraries=["dfs", "duns", "daos", "daos_common", "gurt"], extra_compile_args=["-fvisibility=hidden"])],
+        libraries=["dfs", "duns", "daos", "daos_common", "gurt", "uuid"], extra_compile_args=["-fvisibility=hidden"])],
     options={"bdist_wheel": {"py_limited_api": "cp311"}},
 )

@@ -5,6 +5,9 @@ import os
 import pathlib
 import pickle
 import random
+import subprocess
+import sys
+import tempfile
 import unittest
 from unittest import mock
 
@@ -50,7 +53,7 @@ class Files(unittest.TestCase):
         with fsspec.open(url, "r", encoding="utf-8") as file:
             self.assertEqual(list(file), ["één\n", "two\n"])
         self.assertRaises(FileExistsError, self.fs.open, url, "xb")
-        self.assertRaisesRegex(ValueError, "mode", self.fs.open, url, "r+b")
+        self.assertRaisesRegex(ValueError, "mode", self.fs.open, url, "qb")
 
     def test_permissions_are_kept(self):
         self.fs.pipe(f"{self.top}/f", b"old")
@@ -74,6 +77,92 @@ class Files(unittest.TestCase):
             self.fs.pipe(path, b"new")
             self.assertEqual(self.fs.cat(path), b"old")
         self.assertEqual((os.listdir(self.mounted), self.fs.cat(path)), (["f"], b"new"))
+
+    def test_exception_behind_wrappers(self):
+        url = f"daos://{self.top}/f"
+        self.fs.pipe(url, b"old")
+        for number, opener in enumerate((lambda: fsspec.open(url, "wb"), lambda: fsspec.open(url, "w"), lambda: self.fs.open(url, "a"),
+                                         lambda: fsspec.open(url, "wt", compression="gzip"),
+                                         lambda: self.fs.open(url, "wb", compression="gzip"))):
+            with self.subTest(number):
+                with self.assertRaises(ZeroDivisionError), opener() as file:
+                    file.write("half" if hasattr(file, "encoding") else b"half")
+                    1 / 0
+                del file
+                self.assertEqual((os.listdir(self.mounted), self.fs.cat(url)), (["f"], b"old"))
+        file = self.fs.open(url, "w")
+        try:
+            1 / 0
+        except ZeroDivisionError:  # a handler may complete a file, or write a new one
+            file.write("completed")
+            file.close()
+            with fsspec.open(url, "a") as file:
+                file.write(" twice")
+        self.assertEqual(self.fs.cat(url), b"completed twice")
+
+    def test_exclusive(self):
+        first, second = (self.fs.open(f"{self.top}/f", "xb") for _ in range(2))
+        first.write(b"first")
+        second.write(b"second")
+        first.close()
+        self.assertRaises(FileExistsError, second.close)
+        self.assertEqual((os.listdir(self.mounted), self.fs.cat(f"{self.top}/f")), (["f"], b"first"))
+
+    def test_seeking_writer(self):
+        rng = random.Random(2)
+        self.assertRaises(FileNotFoundError, self.fs.open, f"{self.top}/f", "r+b")
+        with tempfile.TemporaryFile(buffering=0) as local:
+            for mode in "wb", "r+b":
+                local.seek(0)
+                with self.fs.open(f"{self.top}/f", mode) as file:
+                    for _ in range(60):
+                        size = rng.choice((0, 7, 40000, 9 * MIB if rng.random() < 0.2 else 100))
+                        call, *args = rng.choice((("write", rng.randbytes(size)), ("write", b"x"), ("read", size), ("seek", size),
+                                                  ("seek", size, os.SEEK_END), ("truncate", size), ("tell",)))
+                        self.assertTrue(getattr(file, call)(*args) == getattr(local, call)(*args), call)
+                local.seek(0)
+                self.assertTrue(self.fs.cat(f"{self.top}/f") == local.read())
+
+    def test_pickled_files(self):
+        path = f"{self.top}/f"
+        self.fs.pipe(path, b"0123456789")
+        for options in {}, {"cache_type": "readahead"}:
+            with self.fs.open(path, **options) as file:
+                file.read(4)
+                pickled = pickle.dumps(file)
+            self.assertEqual(pickle.loads(pickled).read(), b"456789")
+        self.fs.pipe(path, b"9876543210")
+        self.assertRaisesRegex(OSError, "Stale", pickle.loads, pickled)
+        with self.fs.open(path, "wb") as file:
+            self.assertRaises(TypeError, pickle.dumps, file)
+
+    def test_caches(self):
+        data = random.Random(3).randbytes(6 * MIB)
+        self.fs.pipe(f"{self.top}/f", data)
+        for cache in "blockcache", "filecache", "simplecache":
+            with self.subTest(cache), tempfile.TemporaryDirectory() as storage:
+                for start in 5 * MIB - 3, 0:
+                    with fsspec.open(f"{cache}::daos://{self.top}/f", **{cache: {"cache_storage": storage}}) as file:
+                        file.seek(start)
+                        self.assertEqual(file.read(1000), data[start:start + 1000])
+
+    def test_pools_and_containers(self):
+        self.fs.pipe(f"{self.top}/f", b"x")
+        self.assertEqual(self.fs.ls("", detail=False), ["tank"])
+        self.assertEqual(self.fs.ls("daos://tank/", detail=False), ["tank/dicts", "tank/files", "tank/home"])
+        self.assertEqual((self.fs.isdir("tank"), self.fs.exists("nopool")), (True, False))
+        self.assertEqual(self.fs.glob(f"tank/*/{self.id()}/f"), [f"{self.top}/f"])
+
+    def test_error_is_not_absence(self):
+        self.fs.pipe(f"{self.top}/d/f", b"x")
+        os.symlink("/etc/passwd", self.mounted / "outside")
+        self.assertFalse(self.fs.exists(f"{self.top}/outside"))
+        self.assertRaisesRegex(OSError, "type=POSIX", self.fs.exists, "tank/dicts/f")
+        with mock.patch("pydaos._native.list_dir", side_effect=[OSError(errno.EIO, ""), []]):
+            self.assertRaisesRegex(OSError, "Input/output", self.fs.find, self.top)
+        without_agent = subprocess.run([sys.executable, "-c", "import fsspec; fsspec.filesystem('daos').exists('tank/files')"],
+                                       env=os.environ | {"DAOS_AGENT_DRPC_DIR": str(self.mounted)}, capture_output=True, text=True)
+        self.assertIn("check that daos_agent", without_agent.stderr)
 
     def test_replaced_while_read(self):
         self.fs.pipe(f"{self.top}/f", b"old")
@@ -101,6 +190,7 @@ class Files(unittest.TestCase):
                          [(f"{top}/a/b", "directory"), (f"{top}/a/link", "directory"), (f"{top}/a/y.txt", "file")])
         self.assertEqual((fs.size(f"{top}/a/y.txt"), fs.glob(f"{top}/a/*.txt")), (2, [f"{top}/a/y.txt"]))
         self.assertAlmostEqual(fs.modified(f"{top}/a/y.txt").timestamp(), (self.mounted / "a/y.txt").stat().st_mtime, 3)
+        self.assertAlmostEqual(fs.created(f"{top}/a/y.txt").timestamp(), (self.mounted / "a/y.txt").stat().st_ctime, 3)
         fs.mv(f"{top}/a", f"{top}/c", recursive=True)
         fs.copy(f"{top}/c/y.txt", f"{top}/y.txt")
         self.assertRaises(OSError, fs.rm, f"{top}/c")
@@ -125,7 +215,7 @@ class Files(unittest.TestCase):
                 self.fs.open(path, mode)
             self.assertEqual(caught.exception.filename, f"daos://{path}")
         self.assertRaises(PermissionError, self.fs.ls, "tank/home")  # root's
-        self.assertRaisesRegex(OSError, "POOL/CONTAINER", self.fs.ls, "tank")
+        self.assertRaisesRegex(OSError, "POOL/CONTAINER", self.fs.open, "tank")
         self.assertRaises(NotADirectoryError, self.fs.rmdir, f"{self.top}/f")
         self.assertRaises(OSError, self.fs.rm, "tank/files", recursive=True)
         self.assertRaises(ValueError, self.fs.open, f"{self.top}/a\0b")

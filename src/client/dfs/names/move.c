@@ -347,6 +347,15 @@ dfs_move(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 }
 
 int
+dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		   const char *new_name)
+{
+	struct dfs_entry e[2];
+
+	return dfs_rename(dfs, parent, name, new_parent, new_name, RENAME_NOREPLACE, e);
+}
+
+int
 dfs_exchange(dfs_t *dfs, dfs_obj_t *parent1, const char *name1, dfs_obj_t *parent2,
 	     const char *name2)
 {

@@ -8,6 +8,8 @@
 
 /* libdfs exports these for the project's other programs (client/dfs/dfs_ext.h). */
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
+int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		       const char *new_name);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
 
 #define ACL_ACCESS  "system.posix_acl_access"
@@ -240,22 +242,28 @@ file_move(PyObject *module, PyObject *args)
 {
 	const char *name, *new_name;
 	struct file *dir, *new_dir;
-	int rc;
+	int exclusive = false, rc;
 
-	if (!PyArg_ParseTuple(args, "O&yO&y", as_file, &dir, &name, as_file, &new_dir, &new_name))
+	if (!PyArg_ParseTuple(args, "O&yO&y|p", as_file, &dir, &name, as_file, &new_dir, &new_name,
+			      &exclusive))
 		return NULL;
 	if (dir->dfs != new_dir->dfs)
 		return raise_errno(EXDEV);
-	WITHOUT_GIL(rc = dfs_move(dir->dfs, dir->obj, name, new_dir->obj, new_name, NULL));
+	if (exclusive)
+		WITHOUT_GIL(
+		    rc = dfs_move_exclusive(dir->dfs, dir->obj, name, new_dir->obj, new_name));
+	else
+		WITHOUT_GIL(rc = dfs_move(dir->dfs, dir->obj, name, new_dir->obj, new_name, NULL));
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
 static PyObject *
 stat_tuple(const struct stat *st)
 {
-	return Py_BuildValue("ILdII", st->st_mode, (long long)st->st_size,
+	return Py_BuildValue("ILdIId", st->st_mode, (long long)st->st_size,
 			     (double)st->st_mtim.tv_sec + (double)st->st_mtim.tv_nsec / 1e9,
-			     st->st_uid, st->st_gid);
+			     st->st_uid, st->st_gid,
+			     (double)st->st_ctim.tv_sec + (double)st->st_ctim.tv_nsec / 1e9);
 }
 
 static PyObject *
@@ -283,6 +291,19 @@ file_size(PyObject *module, PyObject *args)
 		return NULL;
 	WITHOUT_GIL(rc = dfs_get_size(file->dfs, file->obj, &size));
 	return rc != 0 ? raise_errno(rc) : PyLong_FromUnsignedLongLong(size);
+}
+
+static PyObject *
+file_truncate(PyObject *module, PyObject *args)
+{
+	struct file *file;
+	long long size;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&L", as_file, &file, &size))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_punch(file->dfs, file->obj, size, DFS_MAX_FSIZE));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
 static int
@@ -471,6 +492,7 @@ PyMethodDef file_methods[] = {
     {"move", file_move, METH_VARARGS},
     {"stat", file_stat, METH_VARARGS},
     {"size", file_size, METH_VARARGS},
+    {"truncate", file_truncate, METH_VARARGS},
     {"list_dir", dir_list, METH_VARARGS},
     {"read", file_read, METH_VARARGS},
     {"write", file_write, METH_VARARGS},

@@ -24,6 +24,7 @@ enum { IN_FLIGHT_MAX = 256 };
 
 extern PyMethodDef file_methods[];
 extern PyMethodDef kv_methods[];
+extern PyMethodDef system_methods[];
 
 /* These set an exception and return NULL: OSError for an errno value, DerError for a DER code. */
 PyObject *raise_errno(int err);

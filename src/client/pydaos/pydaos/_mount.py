@@ -28,11 +28,25 @@ class Stat(NamedTuple):
     mtime: float
     uid: int
     gid: int
+    ctime: float
 
 
 def absolute(*parts: str | os.PathLike[str]) -> str:
     """Join the parts to a path from the container's root. As in `os.path.join`, an absolute part replaces those before it."""
     return "/" + posixpath.normpath(posixpath.join("/", *parts)).lstrip("/")
+
+
+def _connect_error(error: OSError, url: str) -> OSError:
+    hint = _CONNECT_HINTS.get(error.errno, "check that daos_agent and the servers run, and DAOS_AGENT_DRPC_DIR")
+    return OSError(error.errno, f"{error.strerror} ({hint})", url)
+
+
+def list_names(pool: str) -> list[str]:
+    """The containers of a pool, or the pools if `pool` is empty; sorted."""
+    try:
+        return sorted(_native.list_conts(pool) if pool else _native.list_pools())
+    except OSError as error:
+        raise _connect_error(error, f"daos://{pool}") from None
 
 
 class Mount:
@@ -44,8 +58,7 @@ class Mount:
         try:
             self._handle: _native.Mount | None = _native.connect(pool, cont, writable)
         except OSError as error:
-            hint = _CONNECT_HINTS.get(error.errno, "check that daos_agent and the servers run, and DAOS_AGENT_DRPC_DIR")
-            raise OSError(error.errno, f"{error.strerror} ({hint})", f"daos://{pool}/{cont}") from None
+            raise _connect_error(error, f"daos://{pool}/{cont}") from None
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Mount, (self.pool, self.cont, self.writable)

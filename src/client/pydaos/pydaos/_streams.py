@@ -35,7 +35,7 @@ class Options:
     in_flight: int = 4
 
 
-def _bytes_of(data: Any) -> memoryview:
+def bytes_of(data: Any) -> memoryview:
     view = memoryview(data)
     return view.cast("B") if view.nbytes else memoryview(bytearray())
 
@@ -60,6 +60,11 @@ class Reader(io.RawIOBase):
             raise ValueError(f"{self.name} is closed")
         return file
 
+    def version(self) -> tuple[int, float]:
+        """The size and the time of the last change, by which another process can recognize these contents."""
+        with self._mount.naming(self._path):
+            return self.size, _native.stat(self._opened())[2]
+
     def readable(self) -> bool:
         return True
 
@@ -76,7 +81,7 @@ class Reader(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         file = self._opened()
-        view = _bytes_of(buffer)[:max(self.size - self._position, 0)]
+        view = bytes_of(buffer)[:max(self.size - self._position, 0)]
         with self._mount.naming(self._path):
             for begin in range(0, len(view), CALL_BYTES):
                 part = view[begin:begin + CALL_BYTES]
@@ -196,6 +201,16 @@ class WriteBuffer(io.BufferedIOBase):
         self._store(memoryview(self._gathered)[:self._gathered_bytes], behind_bytes)
         self._gathered_bytes = 0
 
+    def _store_rest(self) -> None:
+        self._store_gathered(0)
+        if self._behind is not None:
+            self._behind.wait()
+
+    def _fail(self, failure: BaseException) -> None:
+        """The contents are unknown now, so the file must never get its name."""
+        self.discard()
+        self._failure = failure
+
     def _write_some(self, data: memoryview) -> int:
         """Large pieces go out from the caller's buffer. Only their ends, and small pieces, are copied."""
         if self._gathered_bytes == 0 and len(data) >= GATHER_BYTES:
@@ -212,13 +227,12 @@ class WriteBuffer(io.BufferedIOBase):
     def write(self, data: Any) -> int:
         """Append `data`. The caller may change its buffer as soon as this returns."""
         self._opened()
-        view, done = _bytes_of(data), 0
+        view, done = bytes_of(data), 0
         try:
             while done < len(view):
                 done += self._write_some(view[done:])
         except BaseException as failure:
-            self.discard()
-            self._failure = failure
+            self._fail(failure)
             raise
         return done
 
@@ -236,12 +250,10 @@ class WriteBuffer(io.BufferedIOBase):
         if self._open is None:
             return
         try:
-            self._store_gathered(0)
-            if self._behind is not None:
-                self._behind.wait()
+            self._store_rest()
             directory = self._opened()[0]
             with self._mount.naming(self._path):
-                _native.move(directory, self._partial_name, directory, self._final_name)
+                _native.move(directory, self._partial_name, directory, self._final_name, bool(self._options.open_flags & os.O_EXCL))
             self._open = None
         finally:
             self.discard()

@@ -12,35 +12,23 @@ from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import Mount, Stat, absolute
-from ._streams import GATHER_BYTES, BufferedReader, Options, WriteBuffer
+from ._mount import Mount, Stat, absolute, list_names
+from ._streams import GATHER_BYTES, BufferedReader, Options, Reader
+from ._url_files import CachedFile, ReadFile, WriteFile
 
 __all__ = ["DaosFileSystem"]
 
-_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG, errno.EINVAL)  # no file can be at such a path
-
-
-class _File(WriteBuffer):
-    """fsspec's users expect a file to be saved when it is dropped. In a transaction, `commit()` gives the file its name."""
-
-    autocommit = True
-
-    def close(self) -> None:
-        if self.autocommit:
-            super().close()
-
-    def commit(self) -> None:
-        super().close()
-
-    def __del__(self) -> None:
-        if self._open is not None and self._pid == os.getpid():
-            self.close()
-            self.discard()
+_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
 
 
 def _info(mount: Mount, path: str, st: Stat) -> dict[str, Any]:
     kind = "directory" if stat.S_ISDIR(st.mode) else "file" if stat.S_ISREG(st.mode) else "link"
-    return {"name": f"{mount.pool}/{mount.cont}{path}".rstrip("/"), "type": kind, **st._asdict()}
+    return {"name": f"{mount.pool}/{mount.cont}{path}".rstrip("/"), "type": kind, "created": st.ctime, **st._asdict()}
+
+
+def _upper_info(name: str) -> dict[str, Any]:
+    """Of the system, a pool, or a container that is not open."""
+    return {"name": name, "type": "directory", "size": 0}
 
 
 class DaosFileSystem(AbstractFileSystem):
@@ -59,9 +47,13 @@ class DaosFileSystem(AbstractFileSystem):
         """Disconnect from all containers. The next operation connects again."""
         self._mounts = {}
 
+    def _split(self, url: str) -> list[str]:
+        """Pool, container and path, each of which may be empty."""
+        return (self._strip_protocol(url).lstrip("/").split("/", 2) + ["", ""])[:3]
+
     def _locate(self, url: str, writable: bool = False) -> tuple[Mount, str]:
         """Reading has a read-only connection of its own, so it needs no permission to write."""
-        pool, cont, path = (self._strip_protocol(url).lstrip("/").split("/", 2) + ["", ""])[:3]
+        pool, cont, path = self._split(url)
         if not pool or not cont:
             raise OSError(errno.EINVAL, "A path must have the form daos://POOL/CONTAINER/PATH", url)
         mounts, key = self._mounts, (pool, cont, writable)
@@ -70,6 +62,10 @@ class DaosFileSystem(AbstractFileSystem):
         return mounts[key], absolute(path)
 
     def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
+        pool, cont, rest = self._split(path)
+        if not cont and not rest:
+            list_names(pool)
+            return _upper_info(pool)
         mount, inner = self._locate(path)
         return _info(mount, inner, mount.stat(inner))
 
@@ -80,9 +76,13 @@ class DaosFileSystem(AbstractFileSystem):
         except ValueError:
             return None
         except OSError as error:
-            if error.errno in _ABSENT:
+            if error.errno in _ABSENT or (error.errno == errno.EINVAL and self._is_link(path)):  # a link out of the container
                 return None
             raise
+
+    def _is_link(self, path: str) -> bool:
+        mount, inner = self._locate(path)
+        return mount.is_link(inner)
 
     def exists(self, path: str, **kwargs: Any) -> bool:
         return self._type(path) is not None
@@ -93,25 +93,56 @@ class DaosFileSystem(AbstractFileSystem):
     def isfile(self, path: str) -> bool:
         return self._type(path) == "file"
 
-    def walk(self, path: str, *args: Any, **kwargs: Any) -> Iterator[Any]:
-        """Like `os.walk`, this leaves out directories that the user may not read. Other errors are raised."""
-        listed = False
-        for level in super().walk(path, *args, **kwargs):
-            listed = True
+    def walk(self, path: str, maxdepth: int | None = None, topdown: bool = True, on_error: Any = "omit", **kwargs: Any) -> Iterator[Any]:
+        """This leaves out what is gone, directories that the user may not read, and containers of other types. It raises other errors."""
+        if maxdepth is not None and maxdepth < 1:
+            raise ValueError("maxdepth must be at least 1")
+        top = self._strip_protocol(path).lstrip("/")
+        return self._walk(top, top, maxdepth, topdown, on_error, kwargs.get("detail", False))
+
+    def _walk(self, top: str, path: str, maxdepth: int | None, topdown: bool, on_error: Any, detail: bool) -> Iterator[Any]:
+        try:
+            entries = self.ls(path)
+        except OSError as error:
+            other_type = error.errno == errno.EINVAL and path != top and path.count("/") == 1
+            if callable(on_error):
+                on_error(error)
+            elif on_error == "raise" or not (isinstance(error, PermissionError) or error.errno in _ABSENT or other_type):
+                raise
+            return
+        dirs = {os.path.basename(e["name"]): e for e in entries if e["type"] == "directory"}
+        files = {"" if e["name"] == path else os.path.basename(e["name"]): e for e in entries if e["type"] != "directory"}
+        level = (path, dirs, files) if detail else (path, list(dirs), list(files))
+        if topdown:
             yield level
-        with suppress(PermissionError, FileNotFoundError):
-            if not listed and self.isdir(path):
-                self.ls(path)  # raises the error that fsspec has dropped
+        for name in level[1] if maxdepth != 1 else ():
+            yield from self._walk(top, dirs[name]["name"], maxdepth and maxdepth - 1, topdown, on_error, detail)
+        if not topdown:
+            yield level
+
+    def _time(self, path: str, which: str) -> datetime.datetime:
+        mount, inner = self._locate(path)
+        return datetime.datetime.fromtimestamp(getattr(mount.stat(inner), which), datetime.timezone.utc)
 
     def modified(self, path: str) -> datetime.datetime:
-        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
+        return self._time(path, "mtime")
 
-    def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
+    def created(self, path: str) -> datetime.datetime:
+        """The time of the last change of the file or its attributes, as for local files. A container stores no time of creation."""
+        return self._time(path, "ctime")
+
+    def _entries(self, path: str) -> list[dict[str, Any]]:
+        pool, cont, rest = self._split(path)
+        if not cont and not rest:
+            return [_upper_info(f"{pool}/{name}".lstrip("/")) for name in list_names(pool)]
         mount, inner = self._locate(path)
         try:
-            entries = [_info(mount, *entry) for entry in mount.list_dir(inner)]
+            return [_info(mount, *entry) for entry in mount.list_dir(inner)]
         except NotADirectoryError:
-            entries = [self.info(path)]
+            return [self.info(path)]
+
+    def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
+        entries = self._entries(path)
         return entries if detail else [entry["name"] for entry in entries]
 
     def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
@@ -170,21 +201,32 @@ class DaosFileSystem(AbstractFileSystem):
         with self.open(path1, "rb") as source, self.open(path2, "wb") as target:
             shutil.copyfileobj(source, target, GATHER_BYTES)
 
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
+            file.write(value)
+
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None, autocommit: bool = True,
-              cache_options: Any = None, **kwargs: Any) -> BufferedReader | WriteBuffer:
-        if mode == "rb":
-            return BufferedReader(*self._locate(path))
-        if mode not in ("wb", "xb", "ab"):
+              cache_options: Any = None, **kwargs: Any) -> ReadFile | CachedFile | WriteFile:
+        kind = mode.replace("b", "")
+        if kind == "r" and "cache_type" in kwargs:
+            return CachedFile(self, path, Reader(*self._locate(path)), block_size=block_size or "default",
+                              cache_type=kwargs["cache_type"], cache_options=cache_options)
+        if kind == "r":
+            return ReadFile(self, path, *self._locate(path))
+        if kind not in ("w", "x", "a", "r+", "w+", "x+", "a+"):
             raise ValueError(f"cannot open daos://{path} in mode {mode!r}; use r, w, x or a")
         mount, inner = self._locate(path, writable=True)
-        mount.makedirs(os.path.dirname(inner))
-        file = _File(mount, inner, Options(open_flags=os.O_CREAT | (os.O_EXCL if mode == "xb" else 0)))
-        file.autocommit = autocommit
-        if mode == "ab":
-            try:
+        if kind != "r+":
+            mount.makedirs(os.path.dirname(inner))
+        file = WriteFile(mount, inner, Options(open_flags={"r": 0, "x": os.O_CREAT | os.O_EXCL}.get(kind[0], os.O_CREAT)))
+        try:
+            if kind[0] in "ra":
                 with suppress(FileNotFoundError), BufferedReader(mount, inner) as old:
                     shutil.copyfileobj(old, file, GATHER_BYTES)
-            except BaseException:
-                file.discard()
-                raise
+            if kind == "r+":
+                file.seek(0)
+        except BaseException:
+            file.discard()
+            raise
+        file.autocommit, file.appends = autocommit, kind[0] == "a"
         return file

@@ -1,0 +1,167 @@
+"""The open files of the fsspec file system."""
+from __future__ import annotations
+
+import dis
+import errno
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+from typing import Any
+
+from fsspec.spec import AbstractBufferedFile
+
+from . import _native
+from ._mount import Mount
+from ._streams import CALL_BYTES, BufferedReader, Options, Reader, WriteBuffer, bytes_of
+
+_WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
+
+
+def _reopen(fs: Any, path: str, version: tuple[int, float], position: int, options: dict[str, Any]) -> Any:
+    file = fs.open(path, "rb", **options)
+    if file.raw.version() != version:
+        file.close()
+        raise OSError(errno.ESTALE, os.strerror(errno.ESTALE), f"daos://{path}")
+    file.seek(position)
+    return file
+
+
+class ReadFile(BufferedReader):
+    """A pickled copy opens the file again, at the same position. That fails with ESTALE if the file has changed."""
+
+    raw: Reader
+
+    def __init__(self, fs: Any, path: str, mount: Mount, inner: str) -> None:
+        super().__init__(mount, inner)
+        self.fs, self.path = fs, path
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return _reopen, (self.fs, self.path, self.raw.version(), self.tell(), {})
+
+
+class CachedFile(AbstractBufferedFile):
+    """A file that reads through one of fsspec's caches, as `blockcache::` needs."""
+
+    def __init__(self, fs: Any, path: str, raw: Reader, **options: Any) -> None:
+        self.raw, self._options = raw, options
+        super().__init__(fs, path, "rb", size=raw.size, **options)
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        self.raw.seek(start)
+        return self.raw.load(end - start).getvalue()
+
+    def close(self) -> None:
+        super().close()
+        self.raw.close()
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return _reopen, (self.fs, self.path, self.raw.version(), self.tell(), self._options)
+
+
+def _with_block_fails() -> bool:
+    """Is a caller the `__exit__` of a block that an exception leaves?
+
+    Text wrappers, compressors and `fsspec.open()` call `close()` from there without passing the exception on. `sys.exc_info()`
+    alone would also be set in an `except` clause that completes the file.
+    """
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code.co_code[frame.f_lasti] != _WITH_EXCEPT_START:
+        frame = frame.f_back
+    return frame is not None
+
+
+class WriteFile(WriteBuffer):
+    """A `WriteBuffer` that can also seek, read and truncate, as the writers of HDF5 and NetCDF need.
+
+    fsspec's users expect a file to be saved when it is dropped. In a transaction, `commit()` gives the file its name.
+    """
+
+    autocommit = True
+    appends = False
+
+    def __init__(self, mount: Mount, path: str, options: Options) -> None:
+        self._handled = sys.exc_info()[1]  # the program may write this file because of that exception
+        self._bytes = 0  # the size
+        super().__init__(mount, path, options)
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    @contextmanager
+    def _settled(self) -> Iterator[_native.File]:
+        """The hidden file, with all that was written so far."""
+        file = self._opened()[1]
+        try:
+            self._store_rest()
+            with self._mount.naming(self._path):
+                yield file
+        except BaseException as failure:
+            self._fail(failure)
+            raise
+
+    def write(self, data: Any) -> int:
+        if self.appends:
+            self.seek(0, os.SEEK_END)
+        nr = super().write(data)
+        if nr > 0:
+            self._bytes = max(self._bytes, self.tell())
+        return nr
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        base = {os.SEEK_SET: 0, os.SEEK_CUR: self.tell(), os.SEEK_END: self._bytes}.get(whence)
+        if base is None or base + offset < 0:
+            raise self._mount.error(errno.EINVAL, self._path)
+        if base + offset != self.tell():
+            with self._settled():
+                self._stored_bytes = int(base + offset)
+        return self.tell()
+
+    def readinto(self, buffer: Any) -> int:
+        view = bytes_of(buffer)[:max(self._bytes - self.tell(), 0)]
+        with self._settled() as file:
+            for begin in range(0, len(view), CALL_BYTES):
+                part = view[begin:begin + CALL_BYTES]
+                if _native.read(file, part, self._stored_bytes, self._options.transfer_bytes, self._options.in_flight) < len(part):
+                    raise OSError(errno.ESTALE, "")
+                self._stored_bytes += len(part)
+        return len(view)
+
+    def read(self, size: int | None = -1) -> bytes:
+        left = max(self._bytes - self.tell(), 0)
+        data = bytearray(left if size is None or size < 0 else min(size, left))
+        self.readinto(data)
+        return bytes(data)
+
+    read1 = read
+
+    def truncate(self, size: int | None = None) -> int:
+        size = self.tell() if size is None else int(size)
+        if size < 0:
+            raise self._mount.error(errno.EINVAL, self._path)
+        if size != self._bytes:
+            with self._settled() as file:
+                _native.truncate(file, size)
+            self._bytes = size
+        return size
+
+    def close(self) -> None:
+        if sys.exc_info()[1] not in (None, self._handled) and _with_block_fails():
+            self.discard()
+        elif self.autocommit:
+            super().close()
+
+    def commit(self) -> None:
+        super().close()
+
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        raise TypeError(f"{self.name} is open for writing and cannot be pickled")
+
+    def __del__(self) -> None:
+        if self._open is not None and self._pid == os.getpid():
+            self.close()
+            self.discard()
