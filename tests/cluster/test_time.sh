@@ -2,7 +2,7 @@
 # Clocks that are wrong, and storage that goes back in time. libfaketime moves the clocks of single processes.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests server_clock all_server_clocks client_clock restored_storage
+full_tests server_clock all_server_clocks client_clock node_clock restored_storage
 
 faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
 fake_env=(LD_PRELOAD="$faketime" FAKETIME_CACHE_DURATION=1 DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1)
@@ -71,6 +71,26 @@ client_clock() { # the program is told, and its files get the right time
 	env "${fake_env[@]}" FAKETIME=+86400 daos filesystem copy --src "$work/small" --dst daos://tank/home/ 2>"$work/said"
 	grep 'the clock of this node is 86400 s ahead' "$work/said"
 	[ $(($(stat -c %Z "$mnt/small") - $(date +%s))) -lt 600 ]
+}
+
+node_clock() { # the node's credentials are out of time: it is told so, and health names it until it connects again
+	local dir=$work/agent2 agent
+	need_faketime
+	mkdir -p "$dir"
+	echo +3600 >"$dir.clock"
+	sed -E "s|^runtime_dir:.*|runtime_dir: $dir|; /^(log_file|telemetry)/d" "$work/sys/etc/daos_agent.yml" >"$dir.yml"
+	env "${fake_env[@]}" FAKETIME_TIMESTAMP_FILE="$dir.clock" daos_agent -o "$dir.yml" &
+	agent=$!
+	eventually test -S "$dir/daos_agent.sock"
+	not env DAOS_AGENT_DRPC_DIR="$dir" daos pool query tank 2>"$work/said"
+	grep 'DER_HLC_SYNC.*the clock of this node' "$work/said"
+	has_finding client_clock_wrong
+	stores beside
+	echo +0 >"$dir.clock"
+	eventually env DAOS_AGENT_DRPC_DIR="$dir" daos pool query tank
+	not has_finding client_clock_wrong
+	kill $agent
+	wait $agent
 }
 
 restored_storage() { # of an engine with a replica of the management service
