@@ -69,7 +69,7 @@ await_started(struct sup *sup)
 		struct sup_engine e;
 
 		for (sup_snapshot(sup, i, &e);
-		     e.state == SYS_ST_STARTING && e.pid != 0 && ms < WAIT_MS;
+		     e.state == SYS_ST_STARTING && ms < WAIT_MS;
 		     sup_snapshot(sup, i, &e), ms += PAUSE_MS)
 			usleep(PAUSE_MS * 1000);
 	}
