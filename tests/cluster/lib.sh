@@ -27,6 +27,17 @@ setup() { start_system; }
 # --- assertions ---
 
 not() { ! "$@"; } # `! command` alone does not fail a test
+# With -q or -m, grep leaves a pipe early. On a busy machine the writer then gets SIGPIPE, and pipefail fails the test.
+grep() {
+	local status=0 word operand_nr=0 previous=""
+	for word; do
+		if [[ $previous = -- || $previous = -e || ($word != -* && $previous != -[mABC]) ]]; then operand_nr=$((operand_nr + 1)); fi
+		previous=$word
+	done
+	command grep "$@" || status=$?
+	if [[ $operand_nr = 1 && " $* " != *" -r"* && -p /dev/stdin ]]; then cat >/dev/null; fi
+	return $status
+}
 skip() {          # skip REASON: ends the test
 	echo "$*"
 	exit 77

@@ -48,7 +48,7 @@ all=$(declared_tests) || die "a file of tests cannot be read"
 twice=$(cut -d ' ' -f 3 <<<"$all" | sort | uniq -d | xargs)
 [ -z "$twice" ] || die "more than one test is called: $twice"
 for name in "${names[@]}"; do
-	cut -d ' ' -f 1,3 <<<"$all" | grep -qwF -- "$name" || die "no test and no file is called '$name' (--long --list shows them)"
+	grep -qwF -- "$name" < <(cut -d ' ' -f 1,3 <<<"$all") || die "no test and no file is called '$name' (--long --list shows them)"
 done
 selected=$(awk -v tiers=" $tiers " -v names=" ${names[*]} " '
 	index(names, " " $3 " ") || (index(tiers, " " $2 " ") && (names == "  " || index(names, " " $1 " ")))' <<<"$all")

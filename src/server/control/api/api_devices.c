@@ -397,9 +397,9 @@ static int
 set_faulty(struct call *call)
 {
 	CLEANUP(rank_fini)
-	struct rank r = {.reply = NULL};
+	struct rank r = {.conf = call->api->c.conf->engines};
 	char err[CONF_ERR_LEN];
-	struct place p;
+	struct place p = {.idx = 0};
 	int rc = place_find(call, str_of(call, "uuid"), &r, &p);
 
 	if (rc != 0)
@@ -421,9 +421,9 @@ replace(struct call *call)
 {
 	const char *uuid = str_of(call, "new_uuid");
 	CLEANUP(rank_fini)
-	struct rank r = {.reply = NULL};
+	struct rank r = {.conf = call->api->c.conf->engines};
 	uint32_t wiped_nr = 0;
-	struct place p;
+	struct place p = {.idx = 0};
 	int rc = place_find(call, str_of(call, "old_uuid"), &r, &p);
 
 	if (rc != 0)

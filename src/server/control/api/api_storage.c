@@ -68,8 +68,7 @@ await_started(struct sup *sup)
 	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
 		struct sup_engine e;
 
-		for (sup_snapshot(sup, i, &e);
-		     e.state == SYS_ST_STARTING && ms < WAIT_MS;
+		for (sup_snapshot(sup, i, &e); e.state == SYS_ST_STARTING && ms < WAIT_MS;
 		     sup_snapshot(sup, i, &e), ms += PAUSE_MS)
 			usleep(PAUSE_MS * 1000);
 	}
