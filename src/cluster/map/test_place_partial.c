@@ -149,8 +149,10 @@ test_histories(void **state)
 	struct history h = {0};
 
 	for (uint32_t i = 0; i < HISTORY_NR; i++) {
-		h.target_nr = 1 + roll(&h, 3);
-		test_map_init(&h.tm, GROUP_MAX + roll(&h, 4), 1, &h.target_nr, 1);
+		uint32_t target_nr = 1 + roll(&h, 3);
+
+		h.target_nr = target_nr;
+		test_map_init(&h.tm, GROUP_MAX + roll(&h, 4), 1, &target_nr, 1);
 		h.tm.msg->width = GROUP_MAX;
 		for (uint32_t n = 0; n < STEP_NR; n++)
 			step(&h);
