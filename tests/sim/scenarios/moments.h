@@ -165,6 +165,7 @@ void scene_partial(uint64_t seed);
 void scene_partial_returning(uint64_t seed);
 void scene_extended_without(uint64_t seed);
 void scene_narrow(uint64_t seed);
+void scene_narrow_parts(uint64_t seed);
 void scene_resumed(uint64_t seed);
 
 /* moments_large.c */

@@ -324,6 +324,26 @@ scene_narrow(uint64_t seed)
 	stage_close(s);
 }
 
+/* Data members move while their group has no parity, so each must give its own part of a value. */
+void
+scene_narrow_parts(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	struct stage *s = stage_of(seed, 5, 2, 1, false, classes, 1);
+
+	use_available(s, 0, 1, "at first");
+	take_down(s, 2);
+	ask(s, TARGETS_REBUILD_START, 0, false);
+	await_rebuilt(s);
+	SC_CHECK(use_available(s, 0, 2, "in a narrow pool") == 0);
+	ask(s, TARGETS_EXTEND, 1u << 3 | 1u << 4, false);
+	await_rebuilt(s);
+	SC_CHECK(use_available(s, 0, 0, "after the extension") == 0);
+	bring_back(s, 2);
+	expect_whole(s, 0, 5);
+	stage_close(s);
+}
+
 /* --- a round that is interrupted --- */
 
 enum { BIG_NR = 4, BIG_BYTES = 24 << 20, PIECE_BYTES = 256 << 10 };

@@ -91,6 +91,7 @@ static const struct sc_scene scenes[] = {
     {"partial-returning", scene_partial_returning},
     {"extended-without", scene_extended_without},
     {"narrow", scene_narrow},
+    {"narrow-parts", scene_narrow_parts},
     {"resumed", scene_resumed},
     {"grown", scene_grown},
     {"removed", scene_removed},
