@@ -498,6 +498,39 @@ sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool fo
 	return sc_admin(sc, targets_ask, &ask);
 }
 
+struct resize_ask {
+	Mgmt__PoolResizeReq req;
+	uint64_t limit_ns;
+};
+
+static int co_fn
+resize_ask(struct sc *sc, void *arg)
+{
+	struct resize_ask *ask = arg;
+	ProtobufCMessage *msg = NULL;
+	int rc = ms_call(sc->admin_ms, OPC_MS_POOL_RESIZE, &ask->req.base,
+			 &mgmt__pool_resize_rep__descriptor, &msg,
+			 xs_now_ns(sc->admin_xs) + ask->limit_ns);
+
+	if (rc != 0)
+		return rc;
+	rc = ((Mgmt__PoolResizeRep *)msg)->status;
+	protobuf_c_message_free_unpacked(msg, NULL);
+	return rc;
+}
+
+int
+sc_resize(struct sc *sc, const char *pool, uint64_t scm_bytes, uint64_t nvme_bytes,
+	  uint64_t limit_ns)
+{
+	struct resize_ask ask = {MGMT__POOL_RESIZE_REQ__INIT, limit_ns};
+
+	ask.req.pool = (char *)pool;
+	ask.req.scm_bytes = scm_bytes;
+	ask.req.nvme_bytes = nvme_bytes;
+	return sc_admin(sc, resize_ask, &ask);
+}
+
 bool
 sc_wait_one_lacks(struct sc *sc, const char *pool, uint64_t limit_ns)
 {

@@ -129,6 +129,9 @@ bool sc_wait_rebuilt(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Ask for an enum targets_op on the engines of a mask; the service gets limit_ns to answer. */
 int sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool force,
 	       uint64_t limit_ns);
+/* Ask for these sizes of each rank's tiers. */
+int sc_resize(struct sc *sc, const char *pool, uint64_t scm_bytes, uint64_t nvme_bytes,
+	      uint64_t limit_ns);
 /* Until one target is known to be away, and the others lack nothing. */
 bool sc_wait_one_lacks(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Stripes that got parity in the background since the engines started. */

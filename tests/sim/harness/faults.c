@@ -569,6 +569,21 @@ extend(struct storm *st)
 		ask_for(st, "extend by", TARGETS_EXTEND, st->sc.conf.engine_nr - 1);
 }
 
+static void
+resize(struct storm *st)
+{
+	uint32_t target_nr = st->sc.conf.target_nr;
+	int rc;
+
+	if (st->small)
+		return; /* it is meant to be filled */
+	st->scm_bytes += storm_roll(st, 3) << 20;
+	st->nvme_bytes += storm_roll(st, 3) << 20;
+	rc = sc_resize(&st->sc, "tank", st->scm_bytes * target_nr, st->nvme_bytes * target_nr,
+		       ASK_MS * SC_MS);
+	trace_note(st, "resize: %d", rc);
+}
+
 /* Has the engine a map in which everybody has all of its data? */
 static bool
 sees_no_lack(const struct storm *st, uint32_t idx)
@@ -702,6 +717,7 @@ const struct fault fault_atlas[] = {
      fault_dead_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
     {"slow-drive", "the same, but each request takes seconds, or hangs; not beside \"stop\"",
      fault_slow_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+    {"resize", "the pool grows by a few MiB on each target", resize, FAULT_NAME},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);
 

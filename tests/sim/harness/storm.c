@@ -237,6 +237,8 @@ make_pool(struct storm *st)
 	uint64_t scm = st->small ? SMALL_SCM_BYTES : SCM_BYTES;
 	uint64_t nvme = st->one_tier ? 0 : st->small ? SMALL_NVME_BYTES : NVME_BYTES;
 
+	st->scm_bytes = scm;
+	st->nvme_bytes = nvme;
 	SC_RC(sc_pool_create(&st->sc, "tank", scm * st->sc.conf.target_nr,
 			     nvme * st->sc.conf.target_nr));
 	stores_pool(&st->sc, 0, st->pool);

@@ -73,6 +73,7 @@ const struct shape *shape_of_seed(uint64_t seed);
 struct churn;
 struct storm {
 	struct sc sc;
+	uint64_t scm_bytes, nvme_bytes; /* of each target's part of the pool, as last asked for */
 	const struct load *load;
 	void *ld;
 	struct shape shape;

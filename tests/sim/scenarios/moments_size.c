@@ -10,24 +10,10 @@ enum { NVME_BYTES = 8 << 20, CHUNK = 256 << 10, OBJ_NR = 24, ROUNDS = 4 };
 
 static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1};
 
-static int co_fn
-resize_co(struct sc *sc, void *nvme_bytes)
+static int
+resize(struct stage *s, uint64_t nvme_bytes)
 {
-	Mgmt__PoolResizeReq req = MGMT__POOL_RESIZE_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	int rc;
-
-	req.pool = "tank";
-	req.nvme_bytes = *(uint64_t *)nvme_bytes;
-	req.scm_bytes = req.nvme_bytes + (64 << 20);
-	rc =
-	    ms_call(sc->admin_ms, OPC_MS_POOL_RESIZE, &req.base, &mgmt__pool_resize_rep__descriptor,
-		    &msg, xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
-	if (rc != 0)
-		return rc;
-	rc = ((Mgmt__PoolResizeRep *)msg)->status;
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return rc;
+	return sc_resize(&s->sc, "tank", nvme_bytes + (64 << 20), nvme_bytes, 60 * SC_SEC);
 }
 
 static bool
@@ -95,7 +81,7 @@ grow_under_writers(struct stage *s, uint64_t size)
 		sc_spawn(&s->sc, 0, busy_writer, &busy[i]);
 	}
 	sim_run_for(s->sc.sim, 20 * SC_MS);
-	SC_RC(sc_admin(&s->sc, resize_co, &size));
+	SC_RC(resize(s, size));
 	for (uint32_t i = 0; i < WRITER_NR; i++)
 		busy[i].enough = true;
 	SC_CHECK(all_have(s, size) && sc_join(&s->sc, 30 * SC_SEC));
@@ -115,17 +101,17 @@ scene_grown(uint64_t seed)
 	uint32_t rec = 0, node = seed % 4;
 
 	fill(s, &rec);
-	SC_CHECK(sc_admin(&s->sc, resize_co, &size) == -DER_NOSPACE);
+	SC_CHECK(resize(s, size) == -DER_NOSPACE);
 	grow_under_writers(s, 2 * NVME_BYTES);
 	fill(s, &rec);
 	size = NVME_BYTES;
-	SC_CHECK(sc_admin(&s->sc, resize_co, &size) == -DER_INVAL);
+	SC_CHECK(resize(s, size) == -DER_INVAL);
 
 	sc_crash(&s->sc, node);
 	sim_run_for(s->sc.sim, 10 * SC_SEC);
 	put_all(s, 0, 7);
 	size = 3 * NVME_BYTES;
-	SC_RC(sc_admin(&s->sc, resize_co, &size));
+	SC_RC(resize(s, size));
 	sc_start(&s->sc, node);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC) && all_have(s, size));
 
@@ -134,11 +120,11 @@ scene_grown(uint64_t seed)
 
 		size += NVME_BYTES;
 		mem_disk_stop_at(disk, mem_disk_writes(disk) + 1 + (seed + 7 * round) % 28);
-		(void)sc_admin(&s->sc, resize_co, &size);
+		(void)resize(s, size);
 		sc_crash(&s->sc, node);
 		sc_start(&s->sc, node);
 		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
-		SC_RC(sc_admin(&s->sc, resize_co, &size));
+		SC_RC(resize(s, size));
 		SC_CHECK(all_have(s, size));
 	}
 	expect_all(s, DAOS_TX_NONE, 7, "after the crashes");
