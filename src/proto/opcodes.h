@@ -38,6 +38,8 @@ enum proto_opc {
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
 
+	OPC_MS_COPY_GET = 0x0138, /* proto/recovery.proto */
+
 	OPC_MS_POOL_RESIZE = 0x0130,
 	OPC_MS_SYSTEM_REMOVE = 0x0131,
 
@@ -96,6 +98,8 @@ enum proto_opc {
 	OPC_ENG_POOL_RESIZE = 0x0330,
 
 	OPC_ENG_DEVICE = 0x0320, /* from its daos_server: detach or attach a device */
+
+	OPC_ENG_COPY_DUE = 0x0338, /* proto/recovery.proto */
 
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */

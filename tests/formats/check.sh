@@ -21,6 +21,7 @@ for sample in "$here"/samples/*; do
 	rm -rf "$dir/scm"
 	mkdir "$dir/scm"
 	tar -xJf "$sample/files.tar.xz" -C "$dir/scm"
+	cp "$here"/recovery/* "$dir/scm"
 	(cd "$dir/scm" && sha256sum -- *) >"$dir/before"
 	"$vos_dump" verify "$dir/scm" || fail "$name does not verify; every release must read what an earlier one stored"
 	"$here/show.sh" "$vos_dump" "$dir/scm" >"$dir/shown"

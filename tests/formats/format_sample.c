@@ -47,12 +47,15 @@ run(void *arg)
 	    {"superblock", superblock_make, superblock_check},
 	    {"management service", service_make, service_check},
 	    {"target", target_make, target_check},
+	    {"backup and news", NULL, copies_check},
 	};
 	size_t i;
 	int bad = 0;
 
 	for (i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-		int rc = (j->make ? parts[i].make : parts[i].check)(j->dir, j->xs);
+		int co_fn (*fn)(struct dev_dir *, struct xs *) =
+		    j->make ? parts[i].make : parts[i].check;
+		int rc = fn == NULL ? 0 : fn(j->dir, j->xs);
 
 		if (rc == 0)
 			continue;

@@ -7,6 +7,7 @@
 #include "cluster/raft/rlog.h"
 #include "server/engine/superblock.h"
 #include "server/mgmt/mscmd.pb-c.h"
+#include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
 #include "tests/formats/sample.h"
@@ -373,5 +374,27 @@ service_check(struct dev_dir *dir, struct xs *xs)
 	entries_free(entries, nr);
 	check_rc(append(log, ENTRIES + 1, ENTRIES + 3, 3), 0);
 	rlog_close(log);
+	return 0;
+}
+
+/* --- the files in recovery/, which a real system wrote --------------------------------------- */
+
+int co_fn
+copies_check(struct dev_dir *dir, struct xs *xs)
+{
+	const struct st_pool *pool;
+	struct arena a = {0};
+	Rec__Image *image;
+	Rec__News *news;
+	struct state *st;
+
+	check_rc(sealed_read(&a, xs, dir, "backup", &rec__image__descriptor, &image), 0);
+	check_rc(image_state(image, &st), 0);
+	pool = state_pool_by_label(st, "tank");
+	check(pool != NULL && state_cont_by_label(pool, "plain") != NULL);
+	check_rc(sealed_read(&a, xs, dir, NEWS_FILE, &rec__news__descriptor, &news), 0);
+	check(news->n_maps == 1 && news->n_snaps == 1 && news->sys_version > image->sys_version);
+	state_destroy(st);
+	arena_fini(&a);
 	return 0;
 }

@@ -115,6 +115,9 @@ extern const struct cli_cmd dmg_system_rebuild_cmds[];
 /* ranks NULL: all. */
 int dmg_restart_rolling(struct cli *cli, const json_t *ranks);
 
+/* --- backup.c --- */
+int run_system_backup(struct cli *cli);
+
 /* --- upgrade.c --- */
 /* Ask the servers for the release of those members whose release the service does not know. */
 void dmg_releases_add(struct cli *cli, json_t *members);

@@ -567,7 +567,13 @@ static const struct cli_opt cleanup_opts[] = {
     {"verbose", 'v', NULL, "the number of handles for each pool", false},
     {0},
 };
+static const struct cli_opt backup_opts[] = {
+    {"path", 'p', "FILE", "the file, as for daos_server ms restore", false, 1},
+    {0},
+};
 const struct cli_cmd dmg_system_cmds[] = {
+    {"backup", NULL, "write the state of the management service to a file", "<file>", backup_opts,
+     NULL, run_system_backup, 0, 1},
     {"accept-storage", NULL, "go on with restored storage, although newer data is lost", NULL,
      exclude_opts, NULL, run_accept_storage, 0, 0},
     {"cleanup", NULL, "close all handles that were opened on a client machine", "<machine>",

@@ -37,10 +37,10 @@ if [ $print = config ]; then
 	[ -n "$config" ] || die "neither ${bin%/*}/etc/daos nor /etc/daos has a daos_agent.yml; see daos_agent(8)"
 	exec printf '%s\n' "$config"
 fi
-dir=$(LC_ALL=C sed -nE 's/^\xef\xbb\xbf//; s/[[:space:]]+$//; /^runtime_dir *:/ {
+dir=$(tr '\r' '\n' <"${config:-/dev/null}" | LC_ALL=C sed -nE 's/^\xef\xbb\xbf//; s/[[:space:]]+$//; /^runtime_dir *:/ {
 	s/^[^:]*:[[:space:]]*//; t value; :value
 	s/^"([^"]*)".*/\1/p; t
 	/^'\''/ { s/^'\''(([^'\'']|'\'\'')*)'\''.*/\1/; s/'\'\''/'\''/g; p; b; }
 	s/(^|[[:space:]]+)#.*//; p
-}' "${config:-/dev/null}")
+}')
 printf '%s\n' "${dir:-/var/run/daos_agent}"

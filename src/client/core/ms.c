@@ -108,6 +108,12 @@ ms_conn_set_uris(struct ms_conn *conn, const char *const *uris, uint32_t uri_nr)
 	return conn->addr_nr == 0 ? -DER_INVAL : 0;
 }
 
+void
+ms_conn_prefer(struct ms_conn *conn, const char *uri)
+{
+	conn->leader = conn_learn(conn, uri);
+}
+
 uint32_t
 ms_conn_uri_nr(const struct ms_conn *conn)
 {

@@ -32,6 +32,8 @@ void ms_conn_destroy(struct ms_conn *conn);
 void ms_conn_cancel(struct ms_conn *conn);
 /* Learn addresses; known ones stay. */
 int ms_conn_set_uris(struct ms_conn *conn, const char *const *uris, uint32_t uri_nr);
+/* Learn an address, and ask there next. */
+void ms_conn_prefer(struct ms_conn *conn, const char *uri);
 uint32_t ms_conn_uri_nr(const struct ms_conn *conn);
 /*
  * Since when the service does not answer; shared by the connections of a process, from any thread.

@@ -653,6 +653,12 @@ rnode_term(const struct rnode *node)
 }
 
 uint64_t
+rnode_applied(const struct rnode *node)
+{
+	return node->raft.last_applied;
+}
+
+uint64_t
 rnode_leader_id(const struct rnode *node)
 {
 	switch (node->closing ? RAFT_UNAVAILABLE : node->raft.state) {

@@ -67,6 +67,24 @@ int co_fn rnode_format(struct xs *xs, struct dev_dir *dir, const char *prefix,
 		       const uint8_t group[16], uint64_t id, const char *uri);
 /* Id of the replica whose data is here; -DER_NONEXIST: none. */
 int co_fn rnode_peek(struct xs *xs, struct dev_dir *dir, const char *prefix, uint64_t *ret_id);
+
+struct rnode_stored {
+	uint64_t id;
+	uint64_t term; /* of the last entry */
+	uint64_t index;
+};
+/* Give the state machine all that a stopped replica has stored, whether it was committed or not.
+ * This may repair the log; dev_dir_overlay() keeps that from the disk. Errors as rnode_start(). */
+int co_fn rnode_read(struct xs *xs, struct dev_dir *dir, const char *prefix,
+		     const struct rnode_fsm *fsm, struct rnode_stored *ret_stored);
+/* As rnode_format() with a uri, but the log begins with a snapshot of this state. */
+int co_fn rnode_format_from(struct xs *xs, struct dev_dir *dir, const char *prefix,
+			    const uint8_t group[16], const struct rnode_stored *stored,
+			    const char *uri, const void *state, size_t len);
+/* Delete a stopped replica that has seen a term, but not this one. -DER_NONEXIST: there is none. */
+int co_fn rnode_discard_before(struct xs *xs, struct dev_dir *dir, const char *prefix,
+			       uint64_t term);
+
 /* -DER_NONEXIST: not formatted. */
 int co_fn rnode_start(const struct rnode_conf *conf, struct rnode **ret_node);
 /* A leader asks this voter (0: any) to take over, and waits for two election timeouts at most. */
@@ -85,6 +103,8 @@ void rnode_group(const struct rnode *node, uint8_t ret_group[16]);
 /* Leader, and ready to serve. */
 bool rnode_is_leader(const struct rnode *node);
 uint64_t rnode_term(const struct rnode *node);
+/* The index of the last entry that the state machine has. */
+uint64_t rnode_applied(const struct rnode *node);
 /* 0 when nobody is known. */
 uint64_t rnode_leader_id(const struct rnode *node);
 

@@ -259,6 +259,16 @@ rdb_is_leader(const struct rdb *rdb)
 }
 
 int co_fn
+rdb_read(const struct rdb_conf *conf, struct rnode_stored *ret_stored)
+{
+	struct rdb rdb = {.conf = *conf};
+	struct rnode_fsm fsm = {
+	    .apply = sm_apply, .result_free = result_free, .restore = sm_restore, .arg = &rdb};
+
+	return rnode_read(conf->xs, conf->dir, conf->prefix, &fsm, ret_stored);
+}
+
+int co_fn
 rdb_open(const struct rdb_conf *conf, struct rdb **ret_rdb)
 {
 	struct rnode_conf nc = {

@@ -47,6 +47,8 @@ struct rdb_conf {
 
 /* rnode_format() makes the replica. */
 int co_fn rdb_open(const struct rdb_conf *conf, struct rdb **ret_rdb);
+/* rnode_read() of a replica that is not open. It needs xs, dir, prefix, apply and restore. */
+int co_fn rdb_read(const struct rdb_conf *conf, struct rnode_stored *ret_stored);
 void co_fn rdb_close(struct rdb *rdb);
 /* Status, membership. */
 struct rnode *rdb_node(struct rdb *rdb);

@@ -2,6 +2,7 @@
 #define LOG_FACILITY "control"
 #include <libgen.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,6 +28,8 @@
 #include "server/control/monitor/monitor.h"
 #include "server/control/peers.h"
 #include "server/control/pinning.h"
+#include "server/control/recovery/commands.h"
+#include "server/control/recovery/recover.h"
 #include "server/control/config/server_conf.h"
 #include "server/control/supervise.h"
 #include "server/topo/topo.h"
@@ -161,6 +164,16 @@ on_signal(void *arg)
 	return false;
 }
 
+/* True: the server is to stop. */
+static bool
+pause_briefly(void *arg)
+{
+	struct server *s = arg;
+
+	return poll(&(struct pollfd){.fd = s->signal_fd, .events = POLLIN}, 1, 500) > 0 &&
+	       on_signal(s);
+}
+
 /* Everything that can be wrong with the network is found before storage is formatted. A formatted
  * engine tries again by itself, because its last process may still be ending. */
 static int
@@ -225,7 +238,11 @@ serve(struct server *s, bool auto_format)
 	for (uint32_t i = 0; (warning = conf_warning(s->conf->file, i)) != NULL; i++)
 		log_warn("%s", warning);
 	host_notify_ready();
-	rc = sup_run(s->sup, s->signal_fd);
+	rc = recover_resume(s->conf, pause_briefly, s, s->err);
+	if (rc == 0)
+		rc = sup_run(s->sup, s->signal_fd);
+	else if (rc == -DER_CANCELED)
+		rc = 0;
 	log_note("daos_server ends");
 	return rc;
 }
@@ -435,6 +452,7 @@ static const struct cli_cmd cmds[] = {
      topo_run_dump, 0, 0},
     {"generate-certs", NULL, "create or renew the certificates of a system", NULL, certs_opts, NULL,
      run_generate_certs, 0, 0},
+    {"ms", NULL, "recover the management service", NULL, NULL, recovery_cmds, NULL, 0, 0},
     {"network", NULL, "the network of this machine", NULL, NULL, network_cmds, NULL, 0, 0},
     {"start", NULL, "start and supervise the engines of this server", NULL, start_opts, NULL,
      run_start, 0, 0},

@@ -653,5 +653,7 @@ engine_ctl_register(struct engine *e)
 		rc = engine_metrics_register(e);
 	if (rc == 0)
 		rc = engine_devices_register(e);
+	if (rc == 0)
+		rc = engine_copy_register(e);
 	return rc != 0 ? rc : engine_snap_register(e);
 }

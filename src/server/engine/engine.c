@@ -147,6 +147,7 @@ engine_free(struct engine *e)
 	free(e->uris);
 	engine_maps_fini(e);
 	engine_devices_fini(e);
+	engine_copy_fini(e);
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);
 	free((char *)e->conf.control_addr);
@@ -359,6 +360,7 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	co_mutex_init(&e->pool_ops);
 	co_mutex_init(&e->ceiling_ops);
 	co_mutex_init(&e->ms_start);
+	list_init(&e->copy.news);
 	co_waitq_init(&e->wake);
 	co_waitq_init(&e->helper_idle);
 	co_future_init(&e->life_done);

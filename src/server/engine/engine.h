@@ -61,8 +61,9 @@ struct engine_conf {
 	const char *control_addr;   /* host:port of the daos_server */
 	const char *const *ms_uris; /* where to find the management service the first time */
 	uint32_t ms_uri_nr;
-	bool bootstrap; /* may form a new system */
-	bool replace;   /* empty storage takes the place of a rank that has lost its own */
+	bool bootstrap;   /* may form a new system */
+	bool keep_copies; /* of the management service's state, for its recovery */
+	bool replace;     /* empty storage takes the place of a rank that has lost its own */
 	uint32_t rebuild_delay_s; /* as in struct mgmt_conf */
 	uint32_t node_lease_s;    /* as in struct mgmt_conf */
 	/* Capacity of the tiers this rank offers; 0 = what the file systems have. */

@@ -70,6 +70,16 @@ struct target {
 
 enum { ENGINE_DESTROYED_NR = 64, ENGINE_DOUBT_NR = 16 };
 
+/* Its copy of the management service's state (copy.c). */
+struct engine_copy {
+	uint64_t term, index;  /* of the stored image */
+	uint64_t version;      /* of the system, in that image */
+	uint64_t news_version; /* the highest in the stored news */
+	struct list news;      /* all that is newer than the image */
+	bool copy_due, news_due;
+	bool working;
+};
+
 struct engine {
 	struct engine_conf conf; /* its strings are copies */
 	char **uris;             /* conf.ms_uris */
@@ -135,6 +145,7 @@ struct engine {
 	uint64_t destroyed_nr;
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
+	struct engine_copy copy;
 	struct co_mutex device_ops; /* one change of a device at a time */
 	char **device_paths;        /* conf.device_nr of them */
 	bool ms_tried;              /* to start a replica that is stored here */
@@ -233,6 +244,20 @@ void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg
 
 /* --- metrics.c: requests of daos_server --- */
 int engine_metrics_register(struct engine *e);
+
+/* --- copy.c --- */
+int engine_copy_register(struct engine *e);
+void co_fn engine_copy_load(struct engine *e);
+void engine_copy_fini(struct engine *e);
+/* Store what is due, in the background. */
+void engine_copy_look(struct engine *e);
+/* The engine acts on this from now on. map is the whole of msg. */
+void engine_copy_note_map(struct engine *e, const Mgmt__PoolMap *msg, const struct pool_map *map);
+void engine_copy_note_snaps(struct engine *e, const Mgmt__ContSnaps *list);
+/* The highest version of the system that it has stored. */
+uint64_t engine_copy_version(const struct engine *e);
+/* Stop a replica of an earlier generation of the service; for_good: and delete it. */
+void co_fn engine_retire_replica(struct engine *e, uint64_t generation, bool for_good);
 
 /* --- maps.c --- */
 /* 0: the engine has no map of the pool. */

@@ -137,6 +137,7 @@ engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
 			continue;
 		}
 		if (rc == 0) {
+			engine_copy_note_map(e, maps[i], map);
 			rc = engine_each_target(e, map_there, map);
 			pool_map_put(map);
 		}
@@ -285,6 +286,7 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 		e->sb->rank = rep->rank;
 		changed = true;
 	}
+	engine_retire_replica(e, rep->generation, true);
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	rc = changed ? sb_write(e->sb) : 0;
 	if (rc == 0)
@@ -327,6 +329,7 @@ join_once(struct engine *e)
 	req.fault_domain = (char *)(e->conf.fault_domain != NULL ? e->conf.fault_domain : "");
 	req.incarnation = e->incarnation;
 	req.whole_to = e->whole_to;
+	req.known_version = engine_copy_version(e);
 	life_clock_report(e, &clock);
 	req.clock = &clock;
 	life_storage_report(e, &storage);
@@ -449,6 +452,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	e->service_needs_server = rep->needs_server;
 	if (!e->stopping && !e->left)
 		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
+	engine_copy_look(e);
 	return BEAT_OK;
 }
 

@@ -177,6 +177,14 @@ life_refused(struct engine *e, int rc)
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}
+	if (rc == -DER_NOTAPPLICABLE) {
+		life_fail(e,
+			  "storage is newer than the recovered management service; run 'dmg system "
+			  "stop' and recover again, or empty it and run 'dmg storage format "
+			  "--replace'");
+		life_tell_state(e, SYS_ST_ERRORED);
+		return true;
+	}
 	if (rc == -DER_EXIST && empty)
 		await_format(
 		    e, "storage is empty, but this engine was a rank of the system; mount its "
@@ -375,6 +383,7 @@ mgmt_conf_of(struct engine *e)
 	    .bootstrap = e->conf.bootstrap && (e->sb == NULL || uuid_is_null(e->sb->system_uuid)),
 	    .rebuild_delay_s = e->conf.rebuild_delay_s,
 	    .node_lease_s = e->conf.node_lease_s,
+	    .keep_copies = e->conf.keep_copies,
 	    .hints = &e->hints,
 	};
 
@@ -546,6 +555,7 @@ boot(struct engine *e)
 	rc = open_superblock(e);
 	if (rc != 0)
 		return rc; /* told already */
+	engine_copy_load(e);
 	rc = life_set_clock(e);
 	if (rc == 0)
 		rc = start_mgmt(e);

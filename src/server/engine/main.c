@@ -391,6 +391,7 @@ options_parse(int argc, char **argv, struct options *o)
 		    .target_nr = 1,
 		    .rank = MGMT_RANK_NONE,
 		    .first_core = -1,
+		    .keep_copies = true,
 		},
 	    .status_fd = -1,
 	    .ms_fd = -1,

@@ -64,6 +64,7 @@ engine_take_snaps(struct engine *e, Mgmt__ContSnaps *const *lists, size_t nr)
 	for (size_t i = 0; rc == 0 && i < nr; i++) {
 		if (lists[i]->pool.len != sizeof(uuid_t) || lists[i]->cont.len != sizeof(uuid_t))
 			return -DER_PROTO;
+		engine_copy_note_snaps(e, lists[i]);
 		rc = engine_each_target(e, list_there, lists[i]);
 	}
 	if (rc != 0)

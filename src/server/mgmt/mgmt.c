@@ -22,10 +22,9 @@
 #include "base/mem.h"
 #include "proto/health.pb-c.h"
 #include "proto/opcodes.h"
+#include "proto/recovery.pb-c.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
-
-#define MS_PREFIX "ms"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -35,6 +34,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_UPGRADE, &mgmt__upgrade_req__descriptor, svc_upgrade, MS_READ},
     {OPC_MS_STORAGE_ACCEPT, &mgmt__storage_accept_req__descriptor, svc_storage_accept, MS_READ,
      FEAT_STORAGE_MARKS},
+    {OPC_MS_COPY_GET, &rec__copy_get_req__descriptor, svc_copy_get, MS_READ},
     {OPC_MS_ATTACH_INFO, &mgmt__attach_info_req__descriptor, svc_attach_info, MS_READ},
     {OPC_MS_SYSTEM_SET_ATTR, &mgmt__attr_req__descriptor, svc_system_set_attr, MS_CHANGE},
     {OPC_MS_SYSTEM_GET_ATTR, &mgmt__attr_req__descriptor, svc_system_get_attr, MS_READ},
@@ -141,6 +141,7 @@ ms_kick(struct mgmt *mgmt)
 	co_waitq_wake_all(&mgmt->lead_wq);
 	co_waitq_wake_all(&mgmt->watch_wq);
 	co_waitq_wake_all(&mgmt->lease_wq);
+	co_waitq_wake_all(&mgmt->copies.wq);
 }
 
 /* --- commands -------------------------------------------------------------------------------- */
@@ -177,6 +178,7 @@ ms_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct blob *ret_rep)
 		return -DER_NOMEM;
 	ms__cmd__pack(cmd, buf);
 	rc = rdb_propose(mgmt->rdb, buf, len, &rep, &rep_len);
+	ms_copies_note(mgmt, cmd->kind);
 	free(buf);
 	if (ret_rep != NULL) {
 		ret_rep->data = rep;
@@ -484,6 +486,7 @@ lead(void *arg)
 				epoch = mgmt->epoch;
 				beats_reset(mgmt);
 				mgmt->watch_epoch = epoch;
+				co_waitq_wake_all(&mgmt->copies.wq);
 				co_waitq_wake_all(&mgmt->watch_wq);
 				if (!mgmt->st->inited && form_system(mgmt) != 0)
 					epoch = 0; /* again, if still leader */
@@ -573,6 +576,7 @@ mgmt_free(struct mgmt *mgmt)
 	ms_reach_forget(mgmt);
 	free(mgmt->beats);
 	ms_map_logs_forget(mgmt);
+	ms_copies_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
 	free(mgmt->system_name);
@@ -594,6 +598,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_waitq_init(&mgmt->lead_wq);
 	co_waitq_init(&mgmt->watch_wq);
 	co_waitq_init(&mgmt->lease_wq);
+	co_waitq_init(&mgmt->copies.wq);
 	co_mutex_init(&mgmt->members_lock);
 	list_init(&mgmt->ops);
 	list_init(&mgmt->drivers);
@@ -655,6 +660,10 @@ mgmt_run(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 		rc = ms_spawn(mgmt, ms_watch, mgmt);
 	if (rc == 0)
 		rc = ms_spawn(mgmt, ms_leases_watch, mgmt);
+	if (rc == 0 && conf->keep_copies)
+		rc = ms_spawn(mgmt, ms_copies_watch, mgmt);
+	if (rc == 0 && conf->keep_copies)
+		rc = ms_spawn(mgmt, ms_recovered_call_ranks, mgmt);
 	for (i = 0; rc == 0 && i < ms_row_nr; i++)
 		rc = rpc_register(conf->ep, ms_rows[i].opc, on_request, &mgmt->bound[i]);
 	if (rc != 0) {

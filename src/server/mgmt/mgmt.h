@@ -13,6 +13,8 @@
 #include "net/rpc/rpc.h"
 #include "store/dev/dev.h"
 
+#define MS_PREFIX "ms" /* of the names of a replica's devices */
+
 struct mgmt;
 
 /* Where an engine that is no replica sends those who ask: uris of replicas it knows, NULL ends. */
@@ -30,6 +32,7 @@ struct mgmt_conf {
 	const char *provider;    /* told to clients in the attach info */
 	bool bootstrap;          /* form a new system when there is no state here (first engine of a
 				    new system only) */
+	bool keep_copies;        /* as the leader, have the engines keep copies of the state */
 	uint32_t replica_max;    /* 0 = by itself: 1 up to two ranks, 3, then 5 */
 	uint32_t node_lease_s;   /* a client node may be silent for so long; 0 = for ever */
 	uint32_t rebuild_delay_s; /* until a rank that is away is replaced by others; 0 = never */
@@ -64,6 +67,8 @@ bool co_fn mgmt_is_stored(struct xs *xs, struct dev_dir *dir);
 /* The replica that is stored here, and does not run, never starts again. */
 int co_fn mgmt_erase(struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
+/* Is it a replica of a service that a recovery has replaced by this generation? */
+bool mgmt_is_before(const struct mgmt *mgmt, uint64_t generation);
 /* Another replica may have moved to this address. mgmt may be NULL. */
 void mgmt_greet(struct mgmt *mgmt, const char *uri);
 /* The replica ended by itself (its disk failed): stop it. */

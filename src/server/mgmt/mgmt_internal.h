@@ -54,6 +54,7 @@ struct beat {
 	uint64_t seen_hlc;              /* the same moment */
 	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
 	uint64_t incarnation;           /* ... this one, the last that was heard of */
+	uint64_t copy_index;            /* of the last image that it was told of */
 	uint64_t lost_raft_id; /* the replica that was on the storage which the rank has replaced */
 	bool barred;           /* it gets no lease (leader/reach.c) */
 	bool yielded;          /* barred, and it has ended its lease itself */
@@ -119,6 +120,21 @@ struct ms_bound { /* argument of a registered handler */
 	const struct ms_row *row;
 };
 
+/* What the leader gives the engines to keep (recovery/copies.c). */
+struct ms_image {
+	uint64_t term;
+	uint64_t index; /* 0: there is none */
+	struct blob sealed;
+};
+struct ms_copies {
+	struct ms_image images[2]; /* the newest first */
+	uint64_t epoch;            /* of the leadership that made them */
+	uint64_t sys_version;      /* of the newest */
+	uint32_t cursor;           /* the ranks take turns */
+	bool due;
+	struct co_waitq wq;
+};
+
 struct mgmt {
 	struct mgmt_conf conf;
 	struct xs *xs;
@@ -158,6 +174,7 @@ struct mgmt {
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
 	uint64_t snap_let_in_ns; /* until then it is their turn */
 	struct co_mutex members_lock;
+	struct ms_copies copies;
 	struct map_log *map_logs; /* map_send.c */
 	uint64_t map_logs_epoch;
 	struct reach *reach;           /* leader/reach.h */
@@ -206,6 +223,18 @@ int ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg);
 int ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool,
 			    const char *program, const char *machine, const Mgmt__Release *release);
 int co_fn svc_upgrade(struct mgmt *mgmt, struct ms_req *req);
+
+/* --- copies.c -------------------------------------------------------------------------------- */
+/* The leader's background: engines keep copies of the state; ranks learn of a recovery. */
+void co_fn ms_copies_watch(void *arg);
+void co_fn ms_recovered_call_ranks(void *arg);
+/* A command of this kind was committed. */
+void ms_copies_note(struct mgmt *mgmt, uint32_t kind);
+void ms_copies_forget(struct mgmt *mgmt);
+/* May a rank that knows this version of the system work with this service? If it is of a later
+ * generation, the replica fails. */
+int ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bool joining);
+int co_fn svc_copy_get(struct mgmt *mgmt, struct ms_req *req);
 
 /* --- moved.c --------------------------------------------------------------------------------- */
 /* The join request as it is to be committed. rank: the one that joins, or NULL for a new one. */

@@ -110,6 +110,11 @@ int do_upgrade(struct call *call);
 int do_system_get_attr(struct call *call);
 int do_system_set_attr(struct call *call);
 
+/* --- api_recovery.c --- */
+int do_system_backup(struct call *call);
+int do_ms_inventory(struct call *call);
+int do_ms_image(struct call *call);
+
 /* --- api_support.c --- */
 int do_server_version(struct call *call);
 int do_server_set_logmasks(struct call *call);

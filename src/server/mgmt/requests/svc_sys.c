@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/state_move.h"
 
@@ -278,6 +279,7 @@ join_reply(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank)
 	if (rc != 0)
 		return rc;
 	rep->rank = rank->rank;
+	rep->generation = generation_of(mgmt->st->sys_version);
 	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->features = mgmt->st->features;
 	rep->cap_key.data = arena_dup(&req->arena, mgmt->st->cap_key, CAP_KEY_BYTES);
@@ -347,6 +349,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	    uuid_compare(msg->system_uuid.data, mgmt->st->uuid) != 0)
 		return -DER_BAD_TARGET;
 	rc = ms_release_check_engine(mgmt, msg);
+	if (rc == 0)
+		rc = ms_generation_check(mgmt, msg->rank, msg->known_version, true);
 	if (rc != 0)
 		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
@@ -435,6 +439,9 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	if (marks_rc != 0 && marks_rc != -DER_STALE)
 		return marks_rc;
+	rc = ms_generation_check(mgmt, msg->rank, msg->sys_version, false);
+	if (rc != 0)
+		return rc;
 	/* one that was taken off while it joined, or was heard, comes back by joining again */
 	if (marks_rc != 0 || rank == NULL || rank->incarnation != msg->incarnation ||
 	    rank->state == SYS_ST_ADMIN_EXCLUDED || rank->state == SYS_ST_EXCLUDED ||

@@ -60,6 +60,7 @@ put_system(struct codec_wr *wr, const struct state *st)
 		m.boot_uri = st->boot_uri;
 	}
 	m.sys_version = st->sys_version;
+	m.recovered_version = st->recovered_version;
 	m.raft_id_next = st->raft_id_next;
 	m.boot_raft_id = st->boot_raft_id;
 	m.now_ms = st->now_ms;
@@ -396,6 +397,7 @@ get_system(struct state *st, const Ms__SnapSystem *m)
 		return -DER_DF_INCOMPT;
 	st->features = m->features;
 	st->sys_version = m->sys_version;
+	st->recovered_version = m->recovered_version;
 	st->raft_id_next = m->raft_id_next;
 	st->boot_raft_id = m->boot_raft_id;
 	st->now_ms = m->now_ms;

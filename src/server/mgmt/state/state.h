@@ -296,6 +296,7 @@ struct state {
 	uint8_t cap_key[CAP_KEY_BYTES];
 	uint64_t sys_version; /* raised by every change that ranks must hear of */
 	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
+	uint64_t recovered_version; /* the highest that the last recovery knew of; 0: none was */
 	uint64_t raft_id_next;
 	uint64_t boot_raft_id; /* of the first replica, whose rank becomes known when it joins */
 	char *boot_uri;

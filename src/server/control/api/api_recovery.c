@@ -1,0 +1,140 @@
+/* Methods of the management API for backups and for recovery (recovery/survey.h). */
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "client/control/base64.h"
+#include "client/control/http.h"
+#include "proto/feature.h"
+#include "proto/opcodes.h"
+#include "server/control/api/api_internal.h"
+#include "server/control/recovery/survey.h"
+
+enum { ANSWER_BYTES_MAX = HTTP_BODY_MAX / 4 * 3 - 4096 };
+
+static int
+respond_bytes(struct call *call, const struct blob *sealed)
+{
+	if (sealed->len > ANSWER_BYTES_MAX)
+		return fail(call, -DER_OVERFLOW, "the state has %zu MiB; at most %d can be sent",
+			    sealed->len >> 20, ANSWER_BYTES_MAX >> 20);
+	call->response = json_pack("{s:o}", "sealed", base64_json(sealed->data, sealed->len));
+	return call->response != NULL ? 0 : -DER_NOMEM;
+}
+
+static int
+respond_sealed(struct call *call, const ProtobufCMessage *msg)
+{
+	CLEANUP(blob_fini)
+	struct blob sealed = {0};
+	int rc = seal(msg, &sealed);
+
+	return rc != 0 ? rc : respond_bytes(call, &sealed);
+}
+
+static bool
+service_answers(struct call *call)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+
+	return ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, NULL, NULL, MS_SHORT_MS) == 0;
+}
+
+int
+do_ms_inventory(struct call *call)
+{
+	const struct server_conf *conf = call->api->c.conf;
+	Rec__Inventory inventory = REC__INVENTORY__INIT;
+	Rec__Holding *engines[SERVER_ENGINE_MAX];
+	CLEANUP(arena_fini)
+	struct arena arena = {0};
+	bool joined = false;
+
+	for (uint32_t i = 0; i < conf->engines_count; i++) {
+		Rec__Holding *h = engines[i] = holding_read(&arena, conf, i);
+		struct sup_engine e;
+
+		if (h == NULL)
+			return -DER_NOMEM;
+		sup_snapshot(call->api->c.sup, i, &e);
+		h->running = e.pid != 0;
+		joined |= e.state == SYS_ST_JOINED;
+		if (h->replica != NULL)
+			h->replica->state.len = 0;
+		if (h->copy != NULL)
+			h->copy->state.len = 0;
+	}
+	inventory.engines = engines;
+	inventory.n_engines = conf->engines_count;
+	inventory.service_up = joined && service_answers(call);
+	call->error[0] = '\0';
+	return respond_sealed(call, &inventory.base);
+}
+
+int
+do_ms_image(struct call *call)
+{
+	uint64_t engine = u64_of(call, "engine");
+	CLEANUP(arena_fini)
+	struct arena arena = {0};
+	const Rec__Image *image = NULL;
+	const Rec__Holding *h = engine < call->api->c.conf->engines_count
+				    ? holding_read(&arena, call->api->c.conf, (uint32_t)engine)
+				    : NULL;
+
+	if (h != NULL)
+		image = bool_of(call, "replica") ? h->replica : h->copy;
+	if (image == NULL)
+		return fail(call, -DER_NONEXIST, "this server does not have it");
+	return respond_sealed(call, &image->base);
+}
+
+static int
+page_ask(const Rec__CopyGetReq *req, Rec__CopyGetRep **ret_rep, void *call)
+{
+	return ms_ask(call, OPC_MS_COPY_GET, &req->base, &rec__copy_get_rep__descriptor,
+		      (ProtobufCMessage **)ret_rep, 2 * MS_QUERY_MS);
+}
+
+/* The backup is decoded once, so that a bad one shows now. */
+static int
+backup_describe(const struct blob *sealed, json_t *response)
+{
+	CLEANUP(arena_fini)
+	struct arena arena = {0};
+	struct state *st = NULL;
+	Rec__Image *image = NULL;
+	json_int_t cont_nr = 0;
+	char when[32];
+	int rc = unseal(&arena, sealed->data, sealed->len, &rec__image__descriptor, &image);
+
+	if (rc == 0)
+		rc = image_state(image, &st);
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = 0; i < st->pools.nr; i++)
+		cont_nr += ((const struct st_pool *)st->pools.v[i])->conts.nr;
+	rc = json_object_update_new(
+	    response, json_pack("{s:s,s:I,s:I,s:I}", "time", survey_time(image->time_ms, when),
+				"ranks", (json_int_t)st->rank_nr, "pools", (json_int_t)st->pools.nr,
+				"containers", cont_nr));
+	state_destroy(st);
+	return rc == 0 ? 0 : -DER_NOMEM;
+}
+
+int
+do_system_backup(struct call *call)
+{
+	CLEANUP(blob_fini)
+	struct blob sealed = {0};
+	int rc = image_fetch(true, page_ask, call, &sealed);
+
+	if (rc == -DER_NOTSUPPORTED || rc == -DER_UNREG)
+		return fail(
+		    call, -DER_BUSY,
+		    "system backup failed: the management service runs release " RELEASE_UNNAMED
+		    "; install release " RELEASE_NAME " on every server first");
+	if (rc != 0)
+		return call->error[0] != '\0' ? rc : fail_der(call, rc, "system backup failed");
+	rc = respond_bytes(call, &sealed);
+	return rc != 0 ? rc : backup_describe(&sealed, call->response);
+}

@@ -1,0 +1,9 @@
+/* daos_server ms: status, recover and restore. */
+#ifndef SERVER_CONTROL_RECOVERY_COMMANDS_H
+#define SERVER_CONTROL_RECOVERY_COMMANDS_H
+
+#include "client/cmdline/cli.h"
+
+extern const struct cli_cmd recovery_cmds[];
+
+#endif

@@ -1,0 +1,15 @@
+/* What the storage of this server's engines holds of the management service. For any thread. */
+#ifndef SERVER_CONTROL_HOLDING_H
+#define SERVER_CONTROL_HOLDING_H
+
+#include "server/control/config/server_conf.h"
+#include "server/mgmt/recovery/image.h"
+
+/* Run fn as a coroutine of a new event loop, and return its result. */
+int holding_run(int co_fn (*fn)(void *arg), void *arg);
+
+/* Read it without a change and without a lock, so the engine may be running. The images have their
+ * state. NULL: no memory. */
+Rec__Holding *holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine);
+
+#endif

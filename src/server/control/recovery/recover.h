@@ -1,0 +1,21 @@
+/* Recovering the management service on this server, whose engines are stopped. */
+#ifndef SERVER_CONTROL_RECOVER_H
+#define SERVER_CONTROL_RECOVER_H
+
+#include "server/control/recovery/survey.h"
+
+enum { RECOVER_WAIT_S = 20 };
+
+/*
+ * The source is s->given, or else the newest image of this server. *ret_report has "source",
+ * "source_time", "rank", "complete", and the arrays of lines "newer" and "warnings". If some
+ * servers were silent, the recovery is not complete until recover_resume().
+ */
+int recover_run(struct survey *s, bool force, json_t **ret_report);
+
+/* At the server's start: complete a recovery that was left, if there is one. It waits up to
+ * RECOVER_WAIT_S for silent servers, and returns -DER_CANCELED when pause() says true. */
+int recover_resume(const struct server_conf *conf, bool (*pause)(void *arg), void *arg,
+		   char err[CONF_ERR_LEN]);
+
+#endif

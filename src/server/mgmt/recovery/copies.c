@@ -1,0 +1,276 @@
+/*
+ * The leader's part in recovery: it has every engine keep a copy of the state, and keeps engines
+ * and services of different generations apart.
+ *
+ * After a change the leader makes an image and tells the ranks in turn, which then fetch it. It
+ * pauses in proportion to the bytes. In a small system all copies are thus current within 0.1 s.
+ * In a large one some are, and one current copy is enough.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/recovery/image.h"
+
+enum {
+	GATHER_MS = 10, /* changes come in groups */
+	PAUSE_MS = 100,
+	BYTES_PER_MS = 8 << 10,
+	ROUND_NR = 16, /* ranks */
+	TELL_MS = 1000,
+	PAGE_BYTES = 2 << 20,
+};
+
+/* --- images --- */
+
+/* Commands that change an image without raising sys_version, and that matter after a recovery. */
+static bool
+changes_image(uint32_t kind)
+{
+	switch (kind) {
+	case MS_CMD_JOIN:
+	case MS_CMD_RANK_STATE:
+	case MS_CMD_SYS_ATTR_SET:
+	case MS_CMD_POOL_BEGIN:
+	case MS_CMD_POOL_REAPED:
+	case MS_CMD_POOL_PROP_SET:
+	case MS_CMD_POOL_ATTR_SET:
+	case MS_CMD_POOL_ATTR_DEL:
+	case MS_CMD_CONT_CREATE:
+	case MS_CMD_CONT_PROP_SET:
+	case MS_CMD_CONT_ATTR_SET:
+	case MS_CMD_CONT_ATTR_DEL:
+	case MS_CMD_CONT_ALLOC_OIDS:
+		return true;
+	default:
+		return false;
+	}
+}
+
+void
+ms_copies_note(struct mgmt *mgmt, uint32_t kind)
+{
+	struct ms_copies *c = &mgmt->copies;
+
+	if (!changes_image(kind) && c->sys_version == mgmt->st->sys_version)
+		return;
+	c->due = true;
+	co_waitq_wake_all(&c->wq);
+}
+
+static int
+image_renew(struct mgmt *mgmt)
+{
+	const struct rnode *node = rdb_node(mgmt->rdb);
+	struct ms_copies *c = &mgmt->copies;
+	struct ms_image next = {.term = rnode_term(node), .index = rnode_applied(node)};
+	struct arena arena = {0};
+	Rec__Image *image;
+	int rc = 0;
+
+	if (next.index != c->images[0].index) {
+		rc = image_make(&arena, mgmt->st, next.term, next.index, &image);
+		if (rc == 0)
+			rc = seal(&image->base, &next.sealed);
+		arena_fini(&arena);
+		if (rc != 0)
+			return rc;
+		blob_fini(&c->images[1].sealed);
+		c->images[1] = c->images[0];
+		c->images[0] = next;
+	}
+	c->due = false;
+	c->sys_version = mgmt->st->sys_version;
+	return 0;
+}
+
+void
+ms_copies_forget(struct mgmt *mgmt)
+{
+	for (uint32_t i = 0; i < 2; i++) {
+		blob_fini(&mgmt->copies.images[i].sealed);
+		mgmt->copies.images[i].index = 0;
+	}
+}
+
+int co_fn
+svc_copy_get(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Rec__CopyGetReq *msg = req->msg;
+	Rec__CopyGetRep *rep = ms_new(req, Rec__CopyGetRep, rec__copy_get_rep__init);
+	const struct ms_image *image = &mgmt->copies.images[0];
+	int rc = rep != NULL ? 0 : -DER_NOMEM;
+
+	if (rc == 0 && msg->index == 0 && (msg->fresh || image->index == 0)) {
+		rc = image_renew(mgmt);
+		co_waitq_wake_all(&mgmt->copies.wq);
+	}
+	if (rc != 0)
+		return rc;
+	if (msg->index != 0 && msg->index != image->index)
+		image++;
+	if ((msg->index != 0 && msg->index != image->index) || msg->offset >= image->sealed.len)
+		return -DER_STALE;
+	rep->index = image->index;
+	rep->total_bytes = image->sealed.len;
+	rep->page.data = image->sealed.data + msg->offset;
+	rep->page.len = image->sealed.len - msg->offset;
+	if (rep->page.len > PAGE_BYTES)
+		rep->page.len = PAGE_BYTES;
+	req->reply = &rep->base;
+	return 0;
+}
+
+/* --- telling the ranks --- */
+
+static void co_fn
+tell(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers, uint32_t nr)
+{
+	Rec__CopyDueReq msg = REC__COPY_DUE_REQ__INIT;
+	uuid_t uuid;
+
+	uuid_copy(uuid, mgmt->st->uuid);
+	msg.system_uuid = msg_uuid(uuid);
+	msg.generation = generation_of(mgmt->st->sys_version);
+	msg.leader_uri = (char *)rpc_ep_uri(mgmt->conf.ep);
+	msg.term = image->term;
+	msg.index = image->index;
+	ms_fanout(mgmt, OPC_ENG_COPY_DUE, &msg.base, NULL, answers, nr, TELL_MS);
+}
+
+/* Returns how many ranks it has told, or tried to. */
+static uint32_t co_fn
+copies_round(struct mgmt *mgmt)
+{
+	struct ms_copies *c = &mgmt->copies;
+	struct ms_image image = c->images[0];
+	struct ms_answer answers[ROUND_NR];
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < mgmt->st->rank_nr && nr < ROUND_NR; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[c->cursor++ % mgmt->st->rank_nr];
+
+		if (ms_rank_alive(mgmt, rank) &&
+		    ms_beat(mgmt, rank->rank, false)->copy_index != image.index)
+			answers[nr++] = (struct ms_answer){.rank = rank->rank};
+	}
+	if (nr > 0)
+		tell(mgmt, &image, answers, nr);
+	for (uint32_t i = 0; i < nr; i++) {
+		struct beat *b = ms_beat(mgmt, answers[i].rank, false);
+
+		/* -DER_UNREG: release 750b0af9 keeps no copy */
+		if (b != NULL && (answers[i].rc == 0 || answers[i].rc == -DER_UNREG))
+			b->copy_index = image.index;
+	}
+	return nr;
+}
+
+static bool
+is_leading(const struct mgmt *mgmt)
+{
+	return mgmt->leading && !mgmt->stopping && mgmt->st->inited &&
+	       mgmt->watch_epoch == mgmt->epoch;
+}
+
+static void co_fn
+pause_for(struct mgmt *mgmt, uint64_t ms)
+{
+	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ms * 1000000;
+
+	while (!mgmt->stopping && xs_now_fresh_ns(mgmt->xs) < until_ns)
+		co_waitq_wait(&mgmt->copies.wq, until_ns);
+}
+
+void co_fn
+ms_copies_watch(void *arg)
+{
+	struct mgmt *mgmt = arg;
+	struct ms_copies *c = &mgmt->copies;
+
+	while (!mgmt->stopping) {
+		uint32_t nr = 0;
+
+		if (c->epoch != mgmt->epoch) {
+			c->epoch = mgmt->epoch;
+			c->due = true;
+			ms_copies_forget(mgmt);
+		}
+		if (is_leading(mgmt) && c->due)
+			pause_for(mgmt, GATHER_MS);
+		if (is_leading(mgmt) && (!c->due || image_renew(mgmt) == 0))
+			nr = copies_round(mgmt);
+		if (nr > 0 || (is_leading(mgmt) && c->due))
+			pause_for(mgmt, PAUSE_MS + nr * c->images[0].sealed.len / BYTES_PER_MS);
+		else if (!mgmt->stopping)
+			co_waitq_wait(&c->wq, 0);
+	}
+	ms_leave(mgmt);
+}
+
+/* --- generations --- */
+
+/* Ranks that have not joined since a recovery do not know where the service is. Some may be about
+ * to revive the old one. */
+void co_fn
+ms_recovered_call_ranks(void *arg)
+{
+	struct mgmt *mgmt = arg;
+
+	while (!mgmt->stopping) {
+		struct ms_answer *answers = NULL;
+		uint32_t nr = 0;
+
+		if (is_leading(mgmt) && generation_of(mgmt->st->sys_version) != 0)
+			answers = mem_calloc(mgmt->st->rank_nr, sizeof(*answers));
+		for (uint32_t i = 0; answers != NULL && i < mgmt->st->rank_nr; i++)
+			if (mgmt->st->ranks[i]->incarnation == 0)
+				answers[nr++].rank = mgmt->st->ranks[i]->rank;
+		if (nr > 0)
+			tell(mgmt, &(struct ms_image){0}, answers, nr);
+		free(answers);
+		if (nr > 0)
+			pause_for(mgmt, TELL_MS);
+		else if (!mgmt->stopping)
+			co_waitq_wait(&mgmt->copies.wq, 0);
+	}
+	ms_leave(mgmt);
+}
+
+int
+ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bool joining)
+{
+	const struct state *st = mgmt->st;
+
+	if (generation_of(known_version) > generation_of(st->sys_version)) {
+		log_crit("rank %u belongs to a service that was recovered elsewhere; this replica "
+			 "stops",
+			 rank);
+		mgmt->leading = false;
+		mgmt->failed_rc = -DER_STALE;
+		return -DER_NO_SERVICE;
+	}
+	if (!joining || generation_of(known_version) == generation_of(st->sys_version) ||
+	    st->recovered_version == 0 || known_version <= st->recovered_version)
+		return 0;
+	log_every(
+	    10000, LOG_LVL_ERR,
+	    "rank %u may not join: it knows changes that the recovery of this service did not",
+	    rank);
+	return -DER_NOTAPPLICABLE;
+}
+
+bool
+mgmt_is_before(const struct mgmt *mgmt, uint64_t generation)
+{
+	uint64_t term = rnode_term(rdb_node(mgmt->rdb));
+
+	return term != 0 && generation_of(term) < generation;
+}

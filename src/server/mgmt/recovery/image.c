@@ -1,0 +1,308 @@
+/* Images of the service's state: see image.h. */
+#include "server/mgmt/recovery/image.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/codec.h"
+#include "base/crc.h"
+#include "base/mem.h"
+#include "cluster/rdb/rdb.h"
+#include "proto/msg.h"
+#include "server/mgmt/mgmt.h"
+#include "server/mgmt/state/snapshot_format.h"
+
+#define SEALED_MAGIC 0x314b4142534f4144ull /* "DAOSBAK1" */
+
+enum { SEALED_VERSION = 1, SEALED_HEAD_BYTES = 24, IO_BYTES = 1 << 20, FETCH_TRIES = 4 };
+
+/* --- images --- */
+
+/* A recovery closes all handles, so nothing about clients is kept. */
+static bool
+is_of_clients(uint8_t kind)
+{
+	return kind == SNAP_HANDLE || kind == SNAP_SESSION || kind == SNAP_FENCE ||
+	       kind == SNAP_LAPSED;
+}
+
+static size_t
+clients_strip(uint8_t *buf, size_t len)
+{
+	struct codec_rd rd;
+	size_t kept = 0;
+
+	codec_rd_init(&rd, buf, len);
+	while (codec_rd_left(&rd) > 0 && rd.err == 0) {
+		const uint8_t *record = rd.p;
+		uint8_t kind = codec_rd_u8(&rd);
+		size_t n;
+
+		if (kind != SNAP_END)
+			codec_rd_blob(&rd, SNAP_RECORD_MAX, &n);
+		if (is_of_clients(kind))
+			continue;
+		memmove(buf + kept, record, (size_t)(rd.p - record));
+		kept += (size_t)(rd.p - record);
+	}
+	return kept;
+}
+
+int
+image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
+	   Rec__Image **ret_image)
+{
+	Rec__Image *image = arena_alloc(a, sizeof(*image));
+	CLEANUP(freep)
+	void *buf = NULL;
+	size_t len = 0;
+	int rc = image != NULL ? state_snapshot(st, &buf, &len) : -DER_NOMEM;
+
+	if (rc != 0)
+		return rc;
+	rec__image__init(image);
+	image->term = term;
+	image->index = index;
+	image->time_ms = st->now_ms;
+	image->sys_version = st->sys_version;
+	image->recovered_version = st->recovered_version;
+	image->system_uuid = msg_uuid(arena_dup(a, st->uuid, sizeof(uuid_t)));
+	image->state.len = clients_strip(buf, len);
+	image->state.data = arena_dup(a, buf, image->state.len);
+	if (image->system_uuid.data == NULL || image->state.data == NULL)
+		return -DER_NOMEM;
+	*ret_image = image;
+	return 0;
+}
+
+int
+image_state(const Rec__Image *image, struct state **ret_st)
+{
+	return state_restore(image->state.data, image->state.len, ret_st);
+}
+
+/* --- sealed messages --- */
+
+int
+seal(const ProtobufCMessage *msg, struct blob *ret_sealed)
+{
+	size_t len = protobuf_c_message_get_packed_size(msg);
+	uint8_t *buf = mem_alloc(SEALED_HEAD_BYTES + len);
+	struct codec_wr head;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	protobuf_c_message_pack(msg, buf + SEALED_HEAD_BYTES);
+	codec_wr_init_fixed(&head, buf, SEALED_HEAD_BYTES);
+	codec_wr_u64(&head, SEALED_MAGIC);
+	codec_wr_u32(&head, SEALED_VERSION);
+	codec_wr_u32(&head, crc32c(0, buf + SEALED_HEAD_BYTES, len));
+	codec_wr_u64(&head, len);
+	*ret_sealed = (struct blob){.data = buf, .len = SEALED_HEAD_BYTES + len};
+	return 0;
+}
+
+int
+unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageDescriptor *desc,
+       void *ret_msg)
+{
+	ProtobufCAllocator allocator = {arena_pb_alloc, arena_pb_free, a};
+	ProtobufCMessage *msg;
+	struct codec_rd rd;
+	uint32_t version, crc;
+	uint64_t msg_len;
+
+	codec_rd_init(&rd, buf, len);
+	if (codec_rd_u64(&rd) != SEALED_MAGIC)
+		return -DER_DF_INVAL;
+	version = codec_rd_u32(&rd);
+	crc = codec_rd_u32(&rd);
+	msg_len = codec_rd_u64(&rd);
+	if (rd.err == 0 && version > SEALED_VERSION)
+		return -DER_DF_INCOMPT;
+	if (rd.err != 0 || version == 0 || msg_len > codec_rd_left(&rd) ||
+	    crc != crc32c(0, rd.p, msg_len))
+		return -DER_CSUM;
+	msg = protobuf_c_message_unpack(desc, &allocator, msg_len, rd.p);
+	if (msg == NULL)
+		return -DER_CSUM;
+	memcpy(ret_msg, &msg, sizeof(ProtobufCMessage *));
+	return 0;
+}
+
+static int co_fn
+transfer(struct dev *dev, uint8_t *buf, size_t len, bool write)
+{
+	int rc = 0;
+
+	for (size_t off = 0; rc == 0 && off < len; off += IO_BYTES) {
+		size_t n = len - off < IO_BYTES ? len - off : IO_BYTES;
+
+		rc =
+		    write ? dev_write(dev, off, buf + off, n, 0) : dev_read(dev, off, buf + off, n);
+	}
+	return rc == 0 && write ? dev_sync(dev) : rc;
+}
+
+int co_fn
+sealed_write(struct xs *xs, struct dev_dir *dir, const char *name, const struct blob *sealed)
+{
+	size_t size = (sealed->len + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
+	uint8_t *buf = dev_buf_alloc(size);
+	struct dev *dev = NULL;
+	char temp[64];
+	int rc;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	memcpy(buf, sealed->data, sealed->len);
+	memset(buf + sealed->len, 0, size - sealed->len);
+	snprintf(temp, sizeof(temp), "%s.new", name);
+	rc = dir->ops->create(dir, xs, temp, size, false, &dev);
+	if (rc == -DER_EXIST && (rc = dir->ops->unlink(dir, temp)) == 0)
+		rc = dir->ops->create(dir, xs, temp, size, false, &dev);
+	if (rc == 0) {
+		rc = transfer(dev, buf, size, true);
+		dev_close(dev);
+	}
+	dev_buf_free(buf, size);
+	return rc != 0 ? rc : dir->ops->rename(dir, temp, name);
+}
+
+int co_fn
+sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *name,
+	    const ProtobufCMessageDescriptor *desc, void *ret_msg)
+{
+	CLEANUP(dev_closep)
+	struct dev *dev = NULL;
+	int rc = dir->ops->open(dir, xs, name, true, &dev);
+	uint8_t *buf;
+	size_t size;
+
+	if (rc != 0)
+		return rc;
+	size = dev->size_bytes / DEV_BLOCK * DEV_BLOCK;
+	if (size == 0 || size > SEALED_MAX)
+		return -DER_CSUM;
+	buf = dev_buf_alloc(size);
+	if (buf == NULL)
+		return -DER_NOMEM;
+	rc = transfer(dev, buf, size, false);
+	if (rc == 0)
+		rc = unseal(a, buf, size, desc, ret_msg);
+	dev_buf_free(buf, size);
+	return rc;
+}
+
+/* --- fetching --- */
+
+static int
+page_take(const Rec__CopyGetRep *rep, Rec__CopyGetReq *req, struct blob *sealed)
+{
+	if (req->offset == 0 && rep->total_bytes <= SEALED_MAX) {
+		blob_fini(sealed);
+		sealed->data = mem_alloc(rep->total_bytes + 1);
+		if (sealed->data == NULL)
+			return -DER_NOMEM;
+		sealed->len = rep->total_bytes;
+	}
+	if (rep->page.len == 0 || rep->page.len > sealed->len - req->offset)
+		return -DER_PROTO;
+	memcpy(sealed->data + req->offset, rep->page.data, rep->page.len);
+	req->index = rep->index;
+	req->offset += rep->page.len;
+	return 0;
+}
+
+int co_fn
+image_fetch(bool fresh,
+	    int co_fn (*ask)(const Rec__CopyGetReq *req, Rec__CopyGetRep **ret_rep, void *arg),
+	    void *arg, struct blob *ret_sealed)
+{
+	struct blob sealed = {0};
+	int rc = -DER_STALE;
+
+	/* The leader keeps only its last two images. */
+	for (uint32_t i = 0; rc == -DER_STALE && i < FETCH_TRIES; i++) {
+		Rec__CopyGetReq req = REC__COPY_GET_REQ__INIT;
+
+		req.fresh = fresh;
+		do {
+			Rec__CopyGetRep *rep = NULL;
+
+			rc = ask(&req, &rep, arg);
+			if (rc == 0) {
+				rc = page_take(rep, &req, &sealed);
+				rec__copy_get_rep__free_unpacked(rep, NULL);
+			}
+		} while (rc == 0 && req.offset < sealed.len);
+	}
+	if (rc == 0)
+		*ret_sealed = sealed;
+	else
+		blob_fini(&sealed);
+	return rc;
+}
+
+/* --- replicas --- */
+
+static int
+read_apply(void *arg, const void *cmd, size_t len, void **ret_reply, size_t *ret_len)
+{
+	return state_apply(*(struct state **)arg, cmd, len, ret_reply, ret_len);
+}
+
+static int
+read_restore(void *arg, const void *buf, size_t len)
+{
+	struct state **st = arg;
+
+	state_destroy(steal_ptr(*st));
+	return state_restore(buf, len, st);
+}
+
+int co_fn
+replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
+	     uint64_t *ret_raft_id)
+{
+	struct state *st = NULL;
+	struct rdb_conf conf = {
+	    .xs = xs,
+	    .dir = dir,
+	    .prefix = MS_PREFIX,
+	    .sm = {.apply = read_apply, .restore = read_restore, .arg = &st},
+	};
+	struct rnode_stored stored = {0};
+	int rc = state_create(&st);
+
+	if (rc == 0)
+		rc = rdb_read(&conf, &stored);
+	if (rc == 0)
+		rc = st->inited ? image_make(a, st, stored.term, stored.index, ret_image)
+				: -DER_NONEXIST;
+	if (rc == 0)
+		*ret_raft_id = stored.id;
+	state_destroy(st);
+	return rc;
+}
+
+int co_fn
+replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *image,
+	      const struct st_rank *rank)
+{
+	struct rnode_stored stored = {
+	    .id = rank->raft_id, .term = image->term, .index = image->index};
+
+	return rnode_format_from(xs, dir, MS_PREFIX, image->system_uuid.data, &stored, rank->uri,
+				 image->state.data, image->state.len);
+}
+
+int co_fn
+replica_retire(struct xs *xs, struct dev_dir *dir, uint64_t generation)
+{
+	return rnode_discard_before(xs, dir, MS_PREFIX, generation << GENERATION_SHIFT);
+}

@@ -1,0 +1,407 @@
+/* The state of a recovered service: see reconcile.h. */
+#include "server/mgmt/recovery/reconcile.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "cluster/map/map.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+/* Beyond the ids that were given out after the last copy. An inode number has only the low 32 bits
+ * of an id, so those move on too. */
+#define OID_LEAP ((1ull << 40) + (1ull << 24))
+
+enum { MAP_VERSION_LEAP = 1000, NAME_LEN = 2 * DAOS_PROP_MAX_LABEL_BUF_LEN + 2 };
+
+void
+note(const struct notes *notes, const char *fmt, ...)
+{
+	char line[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	notes->add(line, notes->arg);
+}
+
+static const char *
+name_of(const struct st_pool *pool, const struct st_cont *cont, char name[NAME_LEN])
+{
+	char uuid[37];
+	int len;
+
+	uuid_unparse_lower(pool->uuid, uuid);
+	len = snprintf(name, NAME_LEN, "%s", pool->label[0] != '\0' ? pool->label : uuid);
+	if (cont != NULL) {
+		uuid_unparse_lower(cont->uuid, uuid);
+		snprintf(name + len, NAME_LEN - len, "/%s",
+			 cont->label[0] != '\0' ? cont->label : uuid);
+	}
+	return name;
+}
+
+/* --- what engines heard after their copy --- */
+
+/* A map does not say what an administrator wants of a target, so that is concluded from it. */
+static struct st_target
+target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint64_t now_ms)
+{
+	const struct st_target *old = state_target(pool, run->rank, run->index + n);
+	struct st_target t = old != NULL ? *old : (struct st_target){.blank = true};
+
+	if (t.state != run->state)
+		t.down_ms = now_ms;
+	if (t.goal != run->goal || t.role != run->role)
+		t.retire = run->goal == TGT_ROLE_OUT && run->state == TGT_ST_UPIN;
+	if (run->state == TGT_ST_UPIN)
+		t.leave = 0;
+	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
+		t.leave = run->goal;
+	t.id = run->id + n;
+	t.rank = run->rank;
+	t.index = run->index + n;
+	t.state = run->state;
+	t.fseq = run->fseq;
+	t.in_ver = run->in_ver;
+	t.lacks_from = run->lacks_from;
+	t.lacks_unsure = run->lacks_unsure;
+	t.up_ver = run->up_ver;
+	t.role = run->role;
+	t.out_seq = run->out_seq;
+	t.in_seq = run->in_seq;
+	t.goal = run->goal;
+	t.failed = run->failed;
+	t.blank &= t.role != TGT_ROLE_IN || t.state != TGT_ST_UPIN;
+	return t;
+}
+
+static int
+rank_compare(const void *a, const void *b)
+{
+	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+static int
+members_take(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *map)
+{
+	struct st_target *targets;
+	uint32_t *ranks;
+	size_t nr = 0;
+
+	for (size_t i = 0; i < map->n_ranks; i++)
+		if (state_rank(st, map->ranks[i]->rank) == NULL)
+			return -DER_NONEXIST;
+	for (size_t i = 0; i < map->n_targets; i++)
+		nr += map->targets[i]->more + 1;
+	targets = mem_calloc(nr + 1, sizeof(*targets));
+	ranks = mem_calloc(map->n_ranks + 1, sizeof(*ranks));
+	if (targets == NULL || ranks == NULL) {
+		free(targets);
+		free(ranks);
+		return -DER_NOMEM;
+	}
+	nr = 0;
+	for (size_t i = 0; i < map->n_targets; i++)
+		for (uint32_t k = 0; k <= map->targets[i]->more; k++)
+			targets[nr++] = target_of(map->targets[i], k, pool, st->now_ms);
+	for (size_t i = 0; i < map->n_ranks; i++)
+		ranks[i] = map->ranks[i]->rank;
+	qsort(ranks, map->n_ranks, sizeof(*ranks), rank_compare);
+	free(pool->targets);
+	free(pool->ranks);
+	pool->targets = targets;
+	pool->target_nr = (uint32_t)nr;
+	pool->ranks = ranks;
+	pool->rank_nr = (uint32_t)map->n_ranks;
+	if (nr > 0 && targets[nr - 1].id >= pool->target_id_next)
+		pool->target_id_next = targets[nr - 1].id + 1;
+	return 0;
+}
+
+/* The record of what was lost is gone with the service. */
+static int
+losses_unknown(struct st_pool *pool, const struct notes *notes)
+{
+	char name[NAME_LEN];
+	int rc = 0;
+
+	note(notes,
+	     "pool %s: it has lost data, and no record says which; its containers are UNCLEAN",
+	     name_of(pool, NULL, name));
+	for (uint32_t i = 0; rc == 0 && i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		cont->loss_ver = pool->move.loss_ver;
+		rc = prop_set_num(&cont->props, DAOS_PROP_CO_STATUS,
+				  DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_UNCLEAN, 0, cont->loss_ver));
+	}
+	return rc;
+}
+
+static int
+map_take(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
+{
+	struct st_pool *pool = state_pool(st, map->pool_uuid.data);
+	bool lost;
+	int rc;
+
+	if (pool == NULL || pool->state == POOL_ST_DESTROYING ||
+	    map->version <= pool->map_version ||
+	    generation_of(map->settings->version) != generation_of(st->sys_version))
+		return 0;
+	rc = members_take(st, pool, map);
+	if (rc != 0)
+		return rc;
+	lost = map->loss_ver > pool->move.loss_ver;
+	pool->map_version = map->version;
+	pool->features |= map->features;
+	pool->move.layout_ver = map->layout_ver;
+	pool->move.loss_ver = map->loss_ver;
+	pool->move.width = map->width;
+	pool->move.partial_fac[false] = map->partial_node_fac;
+	pool->move.partial_fac[true] = map->partial_rank_fac;
+	pool->move.phase = MOVE_NONE;
+	state_move_plan(st, pool, map->move_phase != MOVE_NONE);
+	return lost ? losses_unknown(pool, notes) : 0;
+}
+
+/* Snapshots that were destroyed meanwhile stay, for their owners to destroy again. */
+static int
+snaps_take(struct state *st, const Mgmt__ContSnaps *list)
+{
+	const struct st_pool *pool = state_pool(st, list->pool.data);
+	struct st_cont *cont = pool != NULL ? state_cont(pool, list->cont.data) : NULL;
+	int rc = 0;
+
+	if (cont == NULL || list->version <= cont->snaps_at ||
+	    generation_of(list->version) != generation_of(st->sys_version))
+		return 0;
+	for (size_t i = 0; rc == 0 && i < list->n_epochs; i++)
+		if (cont->snap_nr == 0 || list->epochs[i] > cont->snaps[cont->snap_nr - 1].epoch)
+			rc = state_snap_add(cont, list->epochs[i], "", 0);
+	cont->snaps_at = list->version;
+	return rc;
+}
+
+static bool
+map_is_sound(const Mgmt__PoolMap *msg)
+{
+	struct pool_map *map;
+
+	if (msg == NULL || msg->settings == NULL || pool_map_from_msg(msg, &map) != 0)
+		return false;
+	pool_map_put(map);
+	return true;
+}
+
+int
+reconcile_news(struct state *st, const Rec__News *news, const struct notes *notes)
+{
+	struct arena arena = {0};
+	ProtobufCAllocator allocator = {arena_pb_alloc, arena_pb_free, &arena};
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < news->n_maps; i++) {
+		const Mgmt__PoolMap *map =
+		    mgmt__pool_map__unpack(&allocator, news->maps[i].len, news->maps[i].data);
+
+		rc = map_is_sound(map) ? map_take(st, map, notes) : -DER_PROTO;
+	}
+	for (size_t i = 0; rc == 0 && i < news->n_snaps; i++) {
+		const Mgmt__ContSnaps *list =
+		    mgmt__cont_snaps__unpack(&allocator, news->snaps[i].len, news->snaps[i].data);
+
+		rc = list != NULL && list->pool.len == sizeof(uuid_t) &&
+			     list->cont.len == sizeof(uuid_t)
+			 ? snaps_take(st, list)
+			 : -DER_PROTO;
+	}
+	arena_fini(&arena);
+	return rc;
+}
+
+void
+reconcile_counters(struct state *st, const struct state *other)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+		const struct st_pool *same = state_pool(other, pool->uuid);
+
+		if (same != NULL && same->map_version > pool->map_version)
+			pool->map_version = same->map_version;
+		for (uint32_t k = 0; same != NULL && k < pool->conts.nr; k++) {
+			struct st_cont *cont = pool->conts.v[k];
+			const struct st_cont *twin = state_cont(same, cont->uuid);
+
+			if (twin != NULL && twin->oid_next > cont->oid_next)
+				cont->oid_next = twin->oid_next;
+		}
+	}
+}
+
+/* --- the report --- */
+
+static bool
+blobs_differ(const struct blob *a, const struct blob *b)
+{
+	return a->len != b->len || (a->len > 0 && memcmp(a->data, b->data, a->len) != 0);
+}
+
+static void
+cont_compare(const struct st_cont *old, const struct st_cont *cont, const struct notes *notes)
+{
+	uint32_t common_nr = 0;
+	char name[NAME_LEN];
+
+	name_of(cont->pool, cont, name);
+	if (old == NULL) {
+		note(notes, "container %s: created", name);
+		return;
+	}
+	if (strcmp(old->label, cont->label) != 0 || blobs_differ(&old->props, &cont->props) ||
+	    blobs_differ(&old->attrs, &cont->attrs))
+		note(notes, "container %s: properties, ACL or attributes changed", name);
+	for (uint32_t i = 0; i < cont->snap_nr; i++)
+		for (uint32_t k = 0; k < old->snap_nr; k++)
+			common_nr += cont->snaps[i].epoch == old->snaps[k].epoch;
+	if (common_nr < cont->snap_nr || common_nr < old->snap_nr)
+		note(notes, "container %s: snapshots: %u created, %u destroyed", name,
+		     cont->snap_nr - common_nr, old->snap_nr - common_nr);
+	if (cont->oid_next > old->oid_next)
+		note(notes, "container %s: object ids given out: %" PRIu64, name,
+		     cont->oid_next - old->oid_next);
+}
+
+static void
+pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct notes *notes)
+{
+	char name[NAME_LEN];
+
+	name_of(pool, NULL, name);
+	if (old == NULL)
+		note(notes, "pool %s: created", name);
+	if (old != NULL && pool->map_version != old->map_version)
+		note(notes, "pool %s: map version %u instead of %u%s", name, pool->map_version,
+		     old->map_version,
+		     pool->move.layout_ver != old->move.layout_ver ? "; data has moved" : "");
+	if (old != NULL &&
+	    (pool->scm_bytes != old->scm_bytes || pool->nvme_bytes != old->nvme_bytes))
+		note(notes, "pool %s: resized", name);
+	if (old != NULL && pool->features != old->features)
+		note(notes, "pool %s: upgraded", name);
+	if (old != NULL &&
+	    (blobs_differ(&old->props, &pool->props) || blobs_differ(&old->attrs, &pool->attrs)))
+		note(notes, "pool %s: properties, ACL or attributes changed", name);
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		cont_compare(old != NULL ? state_cont(old, cont->uuid) : NULL, cont, notes);
+	}
+	for (uint32_t i = 0; old != NULL && i < old->conts.nr; i++) {
+		const struct st_cont *cont = old->conts.v[i];
+
+		if (state_cont(pool, cont->uuid) == NULL)
+			note(notes, "container %s: destroyed", name_of(old, cont, name));
+	}
+}
+
+static const struct st_pool *
+living_pool(const struct state *st, const uuid_t uuid)
+{
+	const struct st_pool *pool = state_pool(st, uuid);
+
+	return pool != NULL && pool->state != POOL_ST_DESTROYING ? pool : NULL;
+}
+
+void
+reconcile_compare(const struct state *source, const struct state *st, const struct notes *notes)
+{
+	char name[NAME_LEN];
+
+	if (st->features != source->features)
+		note(notes, "system: upgraded");
+	if (blobs_differ(&source->attrs, &st->attrs))
+		note(notes, "system: attributes changed");
+	for (uint32_t i = 0; i < st->rank_nr; i++) {
+		const struct st_rank *old = state_rank(source, st->ranks[i]->rank);
+
+		if (old == NULL || uuid_compare(old->uuid, st->ranks[i]->uuid) != 0)
+			note(notes, "rank %u: %s", st->ranks[i]->rank,
+			     old == NULL ? "joined" : "storage replaced");
+	}
+	for (uint32_t i = 0; i < source->rank_nr; i++)
+		if (state_rank(st, source->ranks[i]->rank) == NULL)
+			note(notes, "rank %u: removed", source->ranks[i]->rank);
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+
+		if (pool->state != POOL_ST_DESTROYING)
+			pool_compare(living_pool(source, pool->uuid), pool, notes);
+	}
+	for (uint32_t i = 0; i < source->pools.nr; i++) {
+		const struct st_pool *old = source->pools.v[i];
+
+		if (old->state != POOL_ST_DESTROYING && living_pool(st, old->uuid) == NULL)
+			note(notes, "pool %s: destroyed", name_of(old, NULL, name));
+	}
+}
+
+/* --- the new generation --- */
+
+void
+reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns)
+{
+	/* The epoch is an estimate, which the rank lowers if it returns with its storage. */
+	state_rank_down(st, rank, hlc_from_ns(now_ns - MS_LACKS_MS * 1000000ull), true);
+}
+
+static void
+pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebirth *r)
+{
+	/* It may have become ready and been written. A creation that fails would delete it. */
+	if (pool->state == POOL_ST_CREATING)
+		pool->state = POOL_ST_READY;
+	pool->map_version += MAP_VERSION_LEAP;
+	pool->changed_at = st->sys_version;
+	pool->move.stopped |= r->maps_doubtful;
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		cont->oid_next +=
+		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;
+		if (cont->snaps_at != 0)
+			cont->snaps_at = st->sys_version;
+	}
+}
+
+void
+reconcile_begin(struct state *st, const struct rebirth *r)
+{
+	st->recovered_version = r->known_version;
+	st->sys_version = r->generation << GENERATION_SHIFT;
+	st->boot_raft_id = r->raft_id;
+	st->boot_uri[0] = '\0';
+	/* That ends all capabilities, also those whose revocation the state does not know. */
+	memcpy(st->cap_key, r->cap_key, CAP_KEY_BYTES);
+	for (uint32_t i = 0; i < st->rank_nr; i++) {
+		struct st_rank *rank = st->ranks[i];
+
+		rank->raft_id = rank->rank == r->rank ? r->raft_id : 0;
+		rank->incarnation = 0;                 /* so a running engine must join again */
+		rank->mark_flags |= MARK_MAY_BE_NEWER; /* no image has the last marks */
+		if (rank->state == SYS_ST_JOINED)
+			rank->state = SYS_ST_STOPPED;
+	}
+	for (uint32_t i = 0; i < st->pools.nr; i++)
+		pool_begin_anew(st, st->pools.v[i], r);
+}

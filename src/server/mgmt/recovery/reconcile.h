@@ -1,0 +1,38 @@
+/* Turning a stored state into that of a recovered service. Like state.h, all of this is pure. */
+#ifndef MGMT_RECOVERY_RECONCILE_H
+#define MGMT_RECOVERY_RECONCILE_H
+
+#include "server/mgmt/recovery/image.h"
+
+/* Where lines for people go. */
+struct notes {
+	void (*add)(const char *line, void *arg);
+	void *arg;
+};
+void note(const struct notes *notes, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* Take over the maps and snapshots of an engine that are newer than the state's. -DER_NONEXIST: a
+ * map has a rank that the state lacks; -DER_PROTO; -DER_NOMEM. */
+int reconcile_news(struct state *st, const Rec__News *news, const struct notes *notes);
+/* Use no version of a map and no object id that the other state has used. */
+void reconcile_counters(struct state *st, const struct state *other);
+/* Say what has changed between the two. */
+void reconcile_compare(const struct state *source, const struct state *st,
+		       const struct notes *notes);
+
+/* The rank cannot be counted on. It goes down before any that only starts late, which would
+ * otherwise need it for a resync. now_ns: the wall clock. */
+void reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns);
+
+struct rebirth {
+	uint64_t generation;
+	uint64_t known_version; /* the highest that any engine has shown */
+	uint32_t rank;          /* of the only replica */
+	uint64_t raft_id;
+	uint8_t cap_key[CAP_KEY_BYTES];
+	bool maps_doubtful; /* no engine could confirm them, so no rebuild may delete by them */
+};
+/* The state comes from an image, and so has no handles. */
+void reconcile_begin(struct state *st, const struct rebirth *r);
+
+#endif
