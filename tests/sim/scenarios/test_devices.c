@@ -7,9 +7,11 @@
 #include <stdlib.h>
 
 #include "drives.h"
+#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "server/mgmt/mgmt_internal.h"
 #include "stores.h"
 #include "workload.h"
 
@@ -249,17 +251,34 @@ one_reported_late(uint64_t seed)
 	one_is_back(r);
 }
 
+/* Before the system is upgraded, the whole engine withdraws. */
+static void
+not_upgraded(uint64_t seed)
+{
+	struct run *r = begin(seed);
+
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		struct engine *e = r->sc.nodes[i].engine;
+
+		e->features = e->sb->features &= ~FEAT_TARGET_OUT;
+		if (e->mgmt != NULL)
+			e->mgmt->st->features &= ~FEAT_TARGET_OUT;
+	}
+	drive_set(&r->sc, r->drive, seed % 2 == 1 ? DRIVE_DEAD : DRIVE_HANGS);
+	await_out(r);
+	SC_CHECK(r->sc.nodes[r->drive.node].engine->withdrawn);
+	await_rebuilt(r);
+	drive_set(&r->sc, r->drive, DRIVE_WORKS);
+	end(r);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"writes", writes_fail},
-						 {"reads", reads_fail},
-						 {"hangs", hangs},
-						 {"replaced", one_replaced},
-						 {"rebuilt", one_rebuilt},
-						 {"slow", one_slow},
-						 {"late", one_reported_late},
-						 {0}};
+	static const struct sc_scene scenes[] = {
+	    {"writes", writes_fail},     {"reads", reads_fail},          {"hangs", hangs},
+	    {"replaced", one_replaced},  {"rebuilt", one_rebuilt},       {"slow", one_slow},
+	    {"late", one_reported_late}, {"not-upgraded", not_upgraded}, {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
