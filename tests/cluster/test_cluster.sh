@@ -2,7 +2,7 @@
 # Five servers and two client nodes.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests server_cut_off servers_parted large_frames_lost
+full_tests server_cut_off servers_parted large_frames_lost first_host_cut_off
 
 server_cut_off() { # writers go on without an error while one server is cut off, and while another one is dead
 	start_cluster 5
@@ -38,3 +38,10 @@ lasting_fault() { # lasting_fault KIND RANK-CONDITION COMMAND...: writers end wi
 }
 servers_parted() { lasting_fault ranks_unreachable '. >= 3' cut_links s4 s5; }
 large_frames_lost() { lasting_fault large_frames_lost '. == 0' drop_large s1 1200; }
+
+first_host_cut_off() { # dmg reaches it, and shows the judgement of the service all the same
+	start_cluster 5
+	cut_links s1 s2 s3 s4 s5
+	eventually has_finding rank_silent '.ranks == [0]'
+	not has_finding service_down true
+}

@@ -15,6 +15,7 @@ static struct {
 	json_t *hosts;             /* NULL: not read yet */
 	uint16_t port;
 	const char *answered; /* the last dmg_call() */
+	const char *first;    /* NULL, or whom dmg_call() asks before the others */
 	uint32_t warned_nr;
 	bool name_checked;
 } site;
@@ -113,6 +114,39 @@ name_check(const struct http_answer *a)
 	warnings_print();
 }
 
+static bool
+lacks_service(const struct http_answer *a)
+{
+	return json_is_false(json_object_get(a->response, "service_up"));
+}
+
+/* The server may only be cut off from the management service. One that reaches it takes its place,
+ * also for the later calls of this command. */
+static void
+ask_others(struct http_answer *a, const char *method, const json_t *req)
+{
+	enum { OTHER_NR = 4, OTHER_MS = 8000 };
+	struct http_answer others[OTHER_NR] = {{0}};
+	uint32_t nr = 0;
+
+	for (size_t i = 0; i < json_array_size(site.hosts) && nr < OTHER_NR; i++) {
+		others[nr].host = json_string_value(json_array_get(site.hosts, i));
+		nr += others[nr].host != a->host;
+	}
+	if (nr > 0)
+		http_call(others, nr, site.port, method, req, OTHER_MS);
+	for (uint32_t i = 0; i < nr; i++) {
+		if (lacks_service(a) && others[i].rc == 0 && !lacks_service(&others[i]) &&
+		    strcmp(others[i].system, a->system) == 0) {
+			json_decref(a->response);
+			*a = others[i];
+			site.first = a->host;
+		} else {
+			json_decref(others[i].response);
+		}
+	}
+}
+
 int
 dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, const char *what,
 	 json_t **ret)
@@ -120,7 +154,10 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 	struct http_answer a = {.rc = -DER_UNREACH};
 	int rc = site_read(cli);
 
-	/* Another server can do no better than one that has answered. */
+	if (site.first != NULL) {
+		a.host = site.first;
+		http_call(&a, 1, site.port, method, req, timeout_ms);
+	}
 	for (size_t i = 0; rc == 0 && i < json_array_size(site.hosts) &&
 			   (a.rc == -DER_UNREACH || a.rc == -DER_TIMEDOUT);
 	     i++) {
@@ -128,6 +165,8 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 		http_call(&a, 1, site.port, method, req, timeout_ms);
 		name_check(&a);
 	}
+	if (a.rc == 0 && lacks_service(&a))
+		ask_others(&a, method, req);
 	json_decref(req);
 	if (rc != 0)
 		return rc;
