@@ -53,6 +53,7 @@ round_nr(const struct sc *sc)
 {
 	uint32_t nr = 3 * sc->conf.engine_nr * sc->conf.engine_nr;
 
+	SC_CHECK(nr > 0);
 	return nr < 150 ? nr : 150;
 }
 

@@ -660,16 +660,18 @@ static void
 no_memory(struct run *r)
 {
 	SC_RC(op_write(r, ONE));
+	sc_let_go(&r->sc, "tank", false); /* or else it would be taken out */
 	sc_starve(&r->sc, r->second, 1);
 	sc_stop(&r->sc, r->second);
 	sc_start(&r->sc, r->second);
 	sim_run_for(r->sc.sim, SC_SEC);
 	sc_starve(&r->sc, r->second, 4);
-	sim_run_for(r->sc.sim, 3 * SC_SEC); /* until it has joined, groups may go on without it */
+	sim_run_for(r->sc.sim, 3 * SC_SEC); /* until it has joined */
 	expect_stuck(r, 60, -DER_NOMEM);
 	sc_starve(&r->sc, r->second, 1);
 	expect_stuck(r, 120, -DER_TIMEDOUT);
 	sc_starve(&r->sc, r->second, 0);
+	sc_let_go(&r->sc, "tank", true);
 	sim_run_for(r->sc.sim, 30 * SC_SEC); /* the longest pause between attempts to open it */
 	all_back(r);
 	for (uint32_t k = 0; k < OBJ_NR; k++) {

@@ -234,6 +234,8 @@ one_round(struct run *r, uint32_t away)
 	sim_net_lose_if(r->sc.sn, gets_lost, r);
 	if (r->lose_nr != 0 && roll(r, 2) == 0)
 		r->crash_ns += SC_MS * roll(r, SHORT_MS);
+	/* For a long cut the service would take out an engine, perhaps the other one. */
+	sc_let_go(&r->sc, "tank", !cut);
 	if (cut) {
 		SC_RC(sim_net_cut(r->sc.sn, deaf ? other : away, deaf ? away : other, true));
 		if (roll(r, 2) == 0)
@@ -255,6 +257,7 @@ one_round(struct run *r, uint32_t away)
 	sim_net_lose_if(r->sc.sn, NULL, NULL);
 	if (cut)
 		SC_RC(sim_net_cut(r->sc.sn, deaf ? other : away, deaf ? away : other, false));
+	sc_let_go(&r->sc, "tank", true);
 	sim_run_for(r->sc.sim, 8 * SC_SEC);
 	verify(r, true, "without an engine");
 	sc_start(&r->sc, away);

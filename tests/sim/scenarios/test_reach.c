@@ -178,6 +178,18 @@ hung_target(uint64_t seed)
 	end(r);
 }
 
+static void
+no_memory(uint64_t seed)
+{
+	struct run *r = begin(seed);
+	uint32_t bad = other(r, 1 + seed % 4);
+
+	sc_starve(&r->sc, bad, 1);
+	check_taken_out(r, 1u << bad, "rank_not_serving");
+	sc_starve(&r->sc, bad, 0);
+	end(r);
+}
+
 /* Its heartbeats arrive, and the answers do not. */
 static void
 no_lease(uint64_t seed)
@@ -263,6 +275,7 @@ main(int argc, char **argv)
 	    {"parted", parted},
 	    {"large-frames", large_frames},
 	    {"hung-target", hung_target},
+	    {"no-memory", no_memory},
 	    {"no-lease", no_lease},
 	    {"idle-link", idle_link},
 	    {"beyond-redundancy", beyond_redundancy},
