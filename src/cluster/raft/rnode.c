@@ -349,8 +349,9 @@ look_after(struct rnode *node)
 	if (node->raft.state == RAFT_UNAVAILABLE && !node->closing && node->failed_rc == 0)
 		node->failed_rc = -DER_IO;
 	if (node->failed_rc != 0 && !node->closing) {
-		log_crit("replica %llu is out: " ERR_F ", %s", (unsigned long long)rnode_id(node),
-			 ERR_P(node->failed_rc), raft_errmsg(&node->raft));
+		log_crit("replica %llu of the management service has failed: " ERR_F ", %s",
+			 (unsigned long long)rnode_id(node), ERR_P(node->failed_rc),
+			 raft_errmsg(&node->raft));
 		close_now(node);
 		if (node->conf.fsm.failed != NULL)
 			node->conf.fsm.failed(node->conf.fsm.arg, node->failed_rc);

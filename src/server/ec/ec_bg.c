@@ -556,8 +556,9 @@ fold_noted(struct ec_svc *svc, const struct ec_noted *e)
 	cont_leave(cont);
 	free(b);
 	if (rc != 0 && rc != -DER_AGAIN)
-		log_every(60000, LOG_LVL_WARN, "object %016lx.%016lx: not folded: " ERR_F,
-			  e->oid.hi, e->oid.lo, ERR_P(rc));
+		log_every(60000, LOG_LVL_WARN,
+			  "object %016lx.%016lx: EC aggregation has failed: " ERR_F, e->oid.hi,
+			  e->oid.lo, ERR_P(rc));
 	return rc == -DER_NONEXIST || rc == -DER_NO_HDL || rc == -DER_INVAL ? 0 : rc;
 }
 

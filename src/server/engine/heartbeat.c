@@ -388,7 +388,8 @@ life_join(struct engine *e)
 			    "this rank is out of service, because other ranks cannot work with "
 			    "it; 'dmg system query' says why");
 		else if (!e->stopping)
-			log_every(10000, LOG_LVL_ERR, "cannot join the system, trying on: " ERR_F,
+			log_every(10000, LOG_LVL_ERR,
+				  "this engine cannot join the system, and tries again: " ERR_F,
 				  ERR_P(rc));
 		life_revive_mgmt(e);
 		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);

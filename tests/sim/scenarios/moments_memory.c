@@ -79,7 +79,7 @@ scene_starved_space(uint64_t seed)
 	for (uint32_t i = 0; i < WRITES; i++)
 		SC_RC(cells_io(&s->objs[0], 0, DAOS_TX_NONE, true, i, 2 * CELL_REC, any_cells));
 	sim_run_for(s->sc.sim, 6 * SC_SEC); /* a checkpoint */
-	sc_let_go(&s->sc, "tank", false);    /* or else it would be taken out */
+	sc_let_go(&s->sc, "tank", false);   /* or else it would be taken out */
 	sc_starve(&s->sc, STARVED, 1);
 	sim_run_for(s->sc.sim, 90 * SC_SEC);
 	sc_starve(&s->sc, STARVED, 0);

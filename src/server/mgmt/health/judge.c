@@ -72,7 +72,7 @@ concerns(const struct finding *finding, const struct st_pool *pool)
 {
 	if (finding->cont != NULL || finding->pool != NULL)
 		return (finding->cont != NULL ? finding->cont->pool : finding->pool) == pool;
-	for (uint32_t i = 0; i < finding->rank_nr; i++)
+	for (uint32_t i = 0; pool != NULL && i < finding->rank_nr; i++)
 		if (u32s_has(pool->ranks, pool->rank_nr, finding->ranks[i]))
 			return true;
 	return false;
@@ -82,7 +82,7 @@ void
 health_add(struct health *h, const struct finding *finding)
 {
 	const struct st_pool *pool = finding->cont != NULL ? finding->cont->pool : finding->pool;
-	bool visible = pool == NULL;
+	bool visible = finding->cont == NULL && finding->pool == NULL;
 
 	for (uint32_t i = 0; i < h->pool_nr; i++) {
 		visible |= h->pools[i] == pool;
