@@ -63,7 +63,9 @@ check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 		if (runs(r->mgmt, st->ranks[i]->rank) &&
 		    !u32s_has(r->ranks, r->rank_nr, st->ranks[i]->rank))
 			return 0;
-	return refuse(r, -DER_INVAL, "no running rank would be left of %u", st->rank_nr);
+	return refuse(r, -DER_INVAL,
+		      "no running rank would be left: the system has %u, and %u would go",
+		      st->rank_nr, r->rank_nr);
 }
 
 /* In the request's memory; NULL when there is none. */
