@@ -10,9 +10,15 @@
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
+#include "server/mgmt/state/state_fence.h"
 #include "tests/formats/sample.h"
 
 static const char system_name[] = "sample_system";
+
+/* Samples with features have higher numbers here than the earlier ones, so that a check knows what
+ * to expect. */
+enum { PLAIN_CEILING = 1000, PLAIN_SYS_VERSION = 12 };
+#define SAMPLE_FEATURES (FEAT_NEGOTIATION | FEAT_FENCING | FEAT_STORAGE_MARKS)
 
 /* --- superblock ------------------------------------------------------------------------------ */
 
@@ -31,7 +37,11 @@ superblock_make(struct dev_dir *dir, struct xs *xs)
 	strcpy(sb->system_name, system_name);
 	sb->rank = 3;
 	sb->target_nr = 1;
-	sb->epoch_ceiling = 1000;
+	sb->epoch_ceiling = PLAIN_CEILING + 1;
+	sb->features = SAMPLE_FEATURES;
+	sb->whole_to = 700;
+	sb->recorded = 800;
+	sb->marks[sb->mark_nr++] = (struct sb_mark){.rank = 1, .mark = 900};
 	uuid_parse(SAMPLE_POOL, pool.uuid);
 	check_rc(sb_pool_add(sb, &pool), 0);
 	sb_set_uris(sb, uris, 2);
@@ -47,7 +57,14 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 	bool is_new;
 
 	check_rc(sb_open(dir, xs, &sb, &is_new), 0);
-	check(!is_new && sb->rank == 3 && sb->target_nr == 1 && sb->epoch_ceiling == 1000);
+	check(!is_new && sb->rank == 3 && sb->target_nr == 1);
+	if (sb->epoch_ceiling == PLAIN_CEILING) {
+		check(sb->features == 0 && sb->mark_nr == 0);
+	} else {
+		check(sb->epoch_ceiling == PLAIN_CEILING + 1 && sb->features == SAMPLE_FEATURES);
+		check(sb->whole_to == 700 && sb->recorded == 800);
+		check(sb->mark_nr == 1 && sb->marks[0].rank == 1 && sb->marks[0].mark == 900);
+	}
 	check(sb->uuid[0] == 0x11 && sb->system_uuid[15] == 0x22);
 	check(strcmp(sb->system_name, system_name) == 0);
 	check(sb->pool_nr == 1 && sb->pools[0].scm_bytes == 4 << 20 &&
@@ -78,6 +95,49 @@ rank_new(uint32_t nr)
 	return r;
 }
 
+static const uuid_t fenced_session = {0x8a, 4}, lapsed_handle = {0x9a, 5};
+
+static int
+features_fill(struct state *st, struct st_handle *h)
+{
+	struct st_fence fence = {
+	    .ended = true, .ended_ms = 997000, .fenced_at = 9, .confirmed = true};
+	struct st_lapsed lapsed = {.user = "user@", .machine = "host1", .closed_ms = 996000};
+
+	st->features = SAMPLE_FEATURES;
+	h->features = SAMPLE_FEATURES;
+	h->pool->features = FEAT_FENCING;
+	state_rank(st, 1)->mark = 900;
+	uuid_copy(fence.uuid, fenced_session);
+	uuid_copy(fence.pool, h->pool->uuid);
+	uuid_copy(fence.cont, state_cont_by_label(h->pool, "home")->uuid);
+	check_rc(state_fence_add(st, &fence), 0);
+	uuid_copy(lapsed.uuid, lapsed_handle);
+	uuid_copy(lapsed.pool, h->pool->uuid);
+	uuid_copy(lapsed.pool_handle, lapsed_handle);
+	check_rc(state_lapsed_add(st, &lapsed), 0);
+	return 0;
+}
+
+static int
+features_look(const struct state *st, const struct st_pool *pool)
+{
+	const struct st_fence *fence = state_fence(st, fenced_session);
+	const struct st_lapsed *lapsed = state_lapsed(st, lapsed_handle);
+
+	if (st->sys_version == PLAIN_SYS_VERSION) {
+		check(st->features == 0 && pool->features == 0 && fence == NULL);
+		return 0;
+	}
+	check(st->sys_version == PLAIN_SYS_VERSION + 1 && st->features == SAMPLE_FEATURES);
+	check(pool->features == FEAT_FENCING && state_rank(st, 1)->mark == 900);
+	check(list_first(&pool->handles, struct st_handle, link)->features == SAMPLE_FEATURES);
+	check(fence != NULL && fence->ended && fence->fenced_at == 9 && fence->confirmed);
+	check(lapsed != NULL && strcmp(lapsed->machine, "host1") == 0 &&
+	      lapsed->closed_ms == 996000);
+	return 0;
+}
+
 static int
 state_fill(struct state *st)
 {
@@ -95,7 +155,7 @@ state_fill(struct state *st)
 	st->name = mem_strdup(system_name);
 	st->boot_uri = mem_strdup("ofi+tcp://127.0.0.1:31416");
 	memset(st->cap_key, 0x33, sizeof(st->cap_key));
-	st->sys_version = 12;
+	st->sys_version = PLAIN_SYS_VERSION + 1;
 	st->raft_id_next = 2;
 	st->boot_raft_id = 1;
 	st->now_ms = 1000000;
@@ -151,7 +211,7 @@ state_fill(struct state *st)
 	session->low_seq = 4;
 	session->last_ms = 999500;
 	check_rc(state_session_add(session, 5, -DER_EXIST, packed, sizeof(packed)), 0);
-	return 0;
+	return features_fill(st, h);
 }
 
 static int
@@ -161,14 +221,14 @@ state_look(const struct state *st)
 	const struct st_cont *cont = pool == NULL ? NULL : state_cont_by_label(pool, "home");
 	uint8_t client[16] = {9, 9, 9};
 
-	check(st->inited && strcmp(st->name, system_name) == 0 && st->sys_version == 12);
+	check(st->inited && strcmp(st->name, system_name) == 0);
 	check(state_rank(st, 1) != NULL && state_rank(st, 1)->incarnation == 78);
 	check(pool != NULL && pool->target_nr == 2 && pool->targets[1].rank == 1);
 	check(pool->map_version == 4 && pool->handle_nr == 1);
 	check(cont != NULL && cont->oid_next == 4096);
 	check(st->tomb_nr == 1 && state_session(st, client) != NULL);
 	check(state_session(st, client)->result_nr == 1);
-	return 0;
+	return features_look(st, pool);
 }
 
 /* --- the replica's log ----------------------------------------------------------------------- */
