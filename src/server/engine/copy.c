@@ -22,7 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/recovery/image.h"
 
-enum { FETCH_MS = 5000, RETRY_MS = 2000 };
+enum { FETCH_MS = 5000, RETRY_MS = 2000, LOOK_MS = 50 };
 
 struct news_item {
 	struct list link;
@@ -163,7 +163,10 @@ copy_work(void *arg)
 				  "cannot keep a copy of the management service's state: " ERR_F,
 				  ERR_P(rc));
 		*due = true;
-		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
+		/* News does not wait for a copy that cannot be written. */
+		for (int ms = 0; ms < RETRY_MS && (due == &c->news_due || !c->news_due);
+		     ms += LOOK_MS)
+			life_sleep(e, xs_now_ns(e->sys) + LOOK_MS * 1000000ull);
 	}
 	c->working = false;
 	engine_helper_end(e);
