@@ -342,13 +342,21 @@ dc_given_up(void)
 	return false;
 }
 
+static _Atomic uint64_t paused_ns;
+
+void
+memdaos_pause(uint64_t ns)
+{
+	paused_ns += ns;
+}
+
 uint64_t
 dc_clock_ns(bool wall)
 {
 	struct timespec ts;
 
 	clock_gettime(wall ? CLOCK_REALTIME : CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
+	return ts.tv_sec * 1000000000ull + ts.tv_nsec + (wall ? 0 : paused_ns);
 }
 
 int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);

@@ -56,6 +56,9 @@ void memdaos_set_hook(memdaos_hook_t hook, void *arg);
 /* Operations with an event run when somebody polls. */
 void memdaos_set_deferred(bool on);
 
+/* The monotonic clock jumps, as for a node that was paused. */
+void memdaos_pause(uint64_t ns);
+
 /* Most keys of one page of a listing, 0: no limit; pages without a key in between. */
 void memdaos_set_page(uint32_t max_keys, bool empty_pages);
 

@@ -76,6 +76,8 @@ struct io {
 	dfs_t *dfs;
 	struct dfs_inode *inode; /* entered while a job runs */
 	bool write;
+	bool is_user;     /* of the file: it is registered */
+	daos_handle_t oh; /* of a job: the array, if no request has to come first */
 	daos_array_iod_t iod;
 	daos_range_t one; /* when the call has a single range */
 	daos_range_t *many;
@@ -125,15 +127,31 @@ io_steps(struct io *io)
 	return rc == ENOENT ? ESTALE : rc;
 }
 
+/* A call during which the node was away may have met a file that others have freed meanwhile. */
+static int
+io_confirm(const struct io *io)
+{
+	uint64_t renew_ns = atomic_load(&io->inode->open->renew_ns);
+
+	return io->is_user && renew_ns != 0 && mono_ns() > renew_ns
+		   ? file_register(io->dfs, io->inode, false, NULL)
+		   : 0;
+}
+
 /* An event carries a DER code, which libdaos turns into an errno value at the end. */
 static int
 io_job(void *arg)
 {
 	struct io *io = arg;
-	int rc = io_steps(io);
+	int der = io->oh.cookie != 0 ? array_io(io->oh, io, NULL) : 0;
+	int rc = io->oh.cookie != 0 ? 0 : io_steps(io);
 
+	if (rc == 0 && der == 0)
+		rc = io_confirm(io);
 	file_leave(io->dfs, io->inode, false);
 	io->inode = NULL;
+	if (der != 0)
+		return der;
 	return rc == ECANCELED ? -DER_OP_CANCELED : daos_errno2der(rc);
 }
 
@@ -192,7 +210,9 @@ io_async(dfs_obj_t *obj, const struct io *from, daos_event_t *ev)
 	daos_event_errno_rc(ev);
 	/* an event that could not be launched still has the callback, which will free what it
 	 * has, so from here on the memory is the event's; but nothing is told through it */
-	if (array_ready(obj, io->write, &oh)) {
+	if (array_ready(obj, io->write, &oh))
+		io->oh = oh;
+	if (io->oh.cookie != 0 && io->write) {
 		rc = array_io(oh, io, ev);
 	} else {
 		file_enter(obj->dfs, obj->inode, false);
@@ -205,15 +225,6 @@ io_async(dfs_obj_t *obj, const struct io *from, daos_event_t *ev)
 	return daos_der2errno(rc);
 }
 
-/* A call during which the node was away may have met a file that others have freed meanwhile. */
-static bool
-is_overdue(const dfs_obj_t *obj)
-{
-	uint64_t renew_ns = atomic_load(&obj->inode->open->renew_ns);
-
-	return obj->is_user && renew_ns != 0 && mono_ns() > renew_ns;
-}
-
 static int
 io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 {
@@ -222,12 +233,13 @@ io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 
 	io->dfs = obj->dfs;
 	io->inode = obj->inode;
+	io->is_user = obj->is_user;
 	if (ev != NULL)
 		return io_async(obj, io, ev);
 	rc = array_ready(obj, io->write, &oh) ? daos_der2errno(array_io(oh, io, NULL))
 					      : io_steps(io);
-	if (rc == 0 && is_overdue(obj))
-		rc = file_register(obj->dfs, obj->inode, false, NULL);
+	if (rc == 0)
+		rc = io_confirm(io);
 	if (rc == 0 && io->read_size != NULL)
 		*io->read_size = io->iod.arr_nr_read;
 	return rc;

@@ -314,6 +314,45 @@ teardown(void **state)
 	return t_teardown(state);
 }
 
+static int
+pause_in_read(enum mem_op op, void *arg)
+{
+	if (op == MEM_OP_ARRAY_READ)
+		memdaos_pause(60000000000ull);
+	return op == MEM_OP_USE ? -DER_IO : 0;
+}
+
+/* Others may have freed the file meanwhile, so the bytes count only if it can be claimed again. */
+static void
+test_paused_in_read(void **state)
+{
+	char buf[8];
+	daos_size_t got;
+	daos_event_t ev;
+	dfs_obj_t *obj;
+	bool done;
+
+	t_array_file(NULL, "f", "content");
+	obj = file_open(t_dfs, "/f");
+	ok(daos_event_init(&ev, DAOS_HDL_INVAL, NULL));
+	for (int async = 0; async < 2; async++) {
+		int rc;
+
+		holds(obj, "content", 1);
+		memdaos_set_hook(pause_in_read, NULL);
+		rc = io_buffer(t_dfs, obj, buf, sizeof(buf), 0, &got, false, async ? &ev : NULL);
+		if (async) {
+			ok(rc);
+			ok(daos_event_test(&ev, DAOS_EQ_WAIT, &done));
+			rc = ev.ev_error;
+		}
+		memdaos_set_hook(NULL, NULL);
+		assert_int_equal(rc, EIO);
+	}
+	ok(daos_event_fini(&ev));
+	ok(dfs_release(obj));
+}
+
 /* Each test runs on files in their entries, and on files in their arrays. */
 #define T(_f)                                                                                      \
 	{#_f, _f, setup, teardown, NULL},                                                          \
@@ -333,6 +372,7 @@ main(void)
 	    T(test_locks),
 	    T(test_delayed_writes),
 	    cmocka_unit_test_setup_teardown(test_requests_of_a_small_file, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_paused_in_read, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
