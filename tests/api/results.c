@@ -58,6 +58,7 @@ hole_at_end(daos_oclass_id_t class, size_t nr)
 {
 	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, class), th;
 	uint8_t *data = malloc(3 * nr);
+	struct scene_io all;
 
 	scene_fill(data, 3 * nr, 1);
 	ok(daos_tx_open(scene.coh, &th, 0, NULL));
@@ -65,6 +66,11 @@ hole_at_end(daos_oclass_id_t class, size_t nr)
 	ok(fetch_thrice(oh, th, 1, data, nr));
 	ok(daos_tx_commit(th, NULL));
 	ok(daos_tx_close(th, NULL));
+	scene_one_array(&all, "d", "a", 0, data, 3 * nr);
+	all.iod.iod_size = DAOS_REC_ANY;
+	all.recx.rx_nr = 1ull << 60;
+	ok(scene_get(oh, &all, 0));
+	assert_int_equal(all.iov.iov_len, 3 * nr);
 	put_records(oh, DAOS_TX_NONE, 3 * nr, data, 1); /* behind what is asked for */
 	ok(fetch_thrice(oh, DAOS_TX_NONE, 1, data, nr));
 	ok(fetch_thrice(oh, DAOS_TX_NONE, DAOS_REC_ANY, data, nr));

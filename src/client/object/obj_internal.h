@@ -132,6 +132,9 @@ int co_fn obj_list_keys_plain(struct op *op, struct obj *obj, const daos_key_t *
 int co_fn obj_list_recxs_plain(struct op *op, struct obj *obj, const daos_key_t *dkey,
 			       const daos_key_t *akey, daos_size_t *size, uint32_t *nr,
 			       daos_recx_t *recxs, daos_anchor_t *anchor);
+/* Does any record in the extents of an array exist? (obj_list.c) */
+int co_fn obj_has_records(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod,
+			  bool *ret_has);
 /* Groups, numbered from the home group on, that a listing is to walk. */
 void obj_anchor_range(const struct obj *obj, const daos_anchor_t *anchor, uint32_t *ret_first,
 		      uint32_t *ret_end);

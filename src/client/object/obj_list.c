@@ -423,6 +423,63 @@ recx_tx(struct op *op, struct obj *obj, struct recx_args *args)
 }
 
 static int co_fn
+recx_list(struct op *op, struct obj *obj, struct recx_args *args)
+{
+	struct tx_rw *rw = tx_rw_of(op);
+
+	return rw != NULL ? tx_result(rw, recx_tx(op, obj, args)) : recx_walk(op, obj, args);
+}
+
+static bool
+recx_meets(const daos_recx_t *a, const daos_iod_t *iod)
+{
+	for (const daos_recx_t *b = iod->iod_recxs; b < iod->iod_recxs + iod->iod_nr; b++)
+		if (b->rx_nr > 0 && a->rx_idx < b->rx_idx + b->rx_nr &&
+		    b->rx_idx < a->rx_idx + a->rx_nr)
+			return true;
+	return false;
+}
+
+/* A listing from the end costs as much as there is data. A fetch of an erasure-coded array would
+ * cost as much as there are cells in the extents. */
+int co_fn
+obj_has_records(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod, bool *ret_has)
+{
+	enum { PAGE = 128 };
+	daos_recx_t found[PAGE];
+	daos_anchor_t anchor = {0};
+	uint64_t lowest = UINT64_MAX;
+	bool has = false, below = false;
+	daos_size_t size;
+	uint32_t nr;
+	struct recx_args args = {.dkey = dkey,
+				 .akey = &iod->iod_name,
+				 .size = &size,
+				 .nr = &nr,
+				 .recxs = found,
+				 .anchor = &anchor,
+				 .descending = true};
+
+	for (uint32_t i = 0; i < iod->iod_nr; i++)
+		if (iod->iod_recxs[i].rx_idx < lowest)
+			lowest = iod->iod_recxs[i].rx_idx;
+	while (!has && !below && anchor.da_type != DAOS_ANCHOR_TYPE_EOF) {
+		int rc;
+
+		nr = PAGE;
+		rc = recx_list(op, obj, &args);
+		if (rc != 0)
+			return rc;
+		for (uint32_t i = 0; i < nr; i++) {
+			has |= recx_meets(&found[i], iod);
+			below |= found[i].rx_idx <= lowest;
+		}
+	}
+	*ret_has = has;
+	return 0;
+}
+
+static int co_fn
 recx_op(struct op *op, void *arg)
 {
 	struct recx_args *args = arg;
@@ -441,9 +498,7 @@ recx_op(struct op *op, void *arg)
 	if (rc == 0)
 		rc = alias_pair(&aliases, &args->dkey, &args->akey);
 	if (rc == 0)
-		rc = tx_rw_of(op) != NULL ? recx_tx(op, obj, args) : recx_walk(op, obj, args);
-	if (tx_rw_of(op) != NULL)
-		(void)tx_result(tx_rw_of(op), rc);
+		rc = recx_list(op, obj, args);
 	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }

@@ -531,7 +531,7 @@ iod_clip(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod, uint
 	 daos_recx_t *recxs)
 {
 	daos_iod_t rest = *iod;
-	struct rw_args ask = {.dkey = dkey, .nr = 1, .iods = &rest};
+	bool has = false;
 	uint32_t at = 0;
 	int rc;
 
@@ -548,8 +548,8 @@ iod_clip(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod, uint
 	rest.iod_nr = iod->iod_nr - at;
 	iod->iod_recxs = recxs;
 	iod->iod_nr = at + 1;
-	rc = rw_args_run(op, obj, &ask);
-	return rc == 0 && rest.iod_size != 0 ? -DER_REC2BIG : rc;
+	rc = obj_has_records(op, obj, dkey, &rest, &has);
+	return rc == 0 && has ? -DER_REC2BIG : rc;
 }
 
 /* Fetch again, now that the record sizes are known. A hole at the end needs no room. */

@@ -666,6 +666,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		if (rc == 0 && vos != NULL)
 			rc = vos_fetch_begin(vos, &io, flags, &f);
 	} while (obj_read_again(svc, cont, &ro, &rc));
+	if (rc == -DER_REC2BIG) /* too many checksums; there are no sizes to tell */
+		rc = -DER_OVERFLOW;
 	if (rc == 0)
 		rc = f != NULL ? fetch_describe(m, f, &out) : fetch_nothing(m, io.cond_flags, &out);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK) &&

@@ -145,7 +145,7 @@ unmarked_nr(struct world *w, daos_epoch_t epoch)
 
 /* --- fetches --- */
 
-/* Extents of more cells than a request holds are refused at once, with and without a member. */
+/* Extents of more cells than a request holds are answered at once, with and without a member. */
 static void
 huge_extent(struct world *w)
 {
@@ -154,8 +154,11 @@ huge_extent(struct world *w)
 	object_new(w, OC_EC_2P1G1);
 	put(w, 0, 2 * CELL, 'a');
 	sc_members(&w->sc, w->oid, &w->val.dkey, nodes);
+	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == 0 && got(w, 0, 2 * CELL, 'a'));
+	put(w, 1 << 19, 1, 'b'); /* beyond the buffer */
 	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_REC2BIG);
 	sc_stop(&w->sc, nodes[1]);
+	SC_CHECK(get(w, 1 << 19, DAOS_REC_ANY) == 0 && got(w, 0, 2 * CELL, 'a'));
 	SC_CHECK(get(w, 1ull << 62, DAOS_REC_ANY) == -DER_REC2BIG);
 	SC_CHECK(get(w, 1 << 20, DAOS_REC_ANY) == -DER_REC2BIG && w->val.iod.iod_size == 1);
 }
