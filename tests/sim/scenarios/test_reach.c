@@ -8,6 +8,7 @@
 
 #include "findings.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "service.h"
@@ -268,6 +269,29 @@ cut_off(uint64_t seed)
 	end(r);
 }
 
+/* --- health --- */
+
+static void
+unknown_opcode(struct rpc_in *in, void *arg)
+{
+	rpc_reply(in, -DER_UNREG, NULL, 0);
+}
+
+/* Who has just heard from a leader that cannot judge is told so, and does not search for another.
+ */
+static void
+old_leader(uint64_t seed)
+{
+	struct run *r = begin(seed);
+
+	SC_RC(rpc_register(r->sc.nodes[leader_of(r)].engine->ep, OPC_MS_HEALTH, unknown_opcode,
+			   NULL));
+	SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == -DER_UNREG);
+	sc_disconnect(&r->sc);
+	sc_close(&r->sc);
+	free(r);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -281,9 +305,10 @@ main(int argc, char **argv)
 	    {"beyond-redundancy", beyond_redundancy},
 	    {"planned-stop", planned_stop},
 	    {"cut-off", cut_off},
+	    {"old-leader", old_leader},
 	    {0},
 	};
 
-	sc_run_scenes(argc, argv, 4, scenes);
+	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
 }
