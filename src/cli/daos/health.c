@@ -273,7 +273,7 @@ run_health_check(struct cli *cli)
 	uint32_t bad_nr = 0;
 	int rc = dc_mgmt_health(cli_value(cli, "sys-name"), &rep);
 
-	if (rc != 0 && rc != -DER_UNREG)
+	if (rc != 0 && rc != -DER_NOTSUPPORTED)
 		return cli_fail_der(cli, rc, "failed to check the health of the system");
 	findings = rc == 0 ? findings_json(rep->findings, rep->n_findings)
 			   : json_pack("[o]", finding_json(&health_old_leader));

@@ -349,13 +349,6 @@ leader_is_older(const struct ms_conn *conn, uint32_t idx, uint32_t opc, struct m
 	       (conn->leader == idx || ++handle->unknown_nr > 4 * conn->addr_nr);
 }
 
-/* A leader of an older release does not know these, and their callers can do without. */
-static bool
-is_optional(uint32_t opc)
-{
-	return opc == OPC_MS_HEALTH || opc == OPC_MS_SERVER_REPORT;
-}
-
 /* One attempt at one address. True when *ret_rc is the outcome of the whole call. */
 static bool co_fn
 ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *body,
@@ -400,9 +393,6 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 		*ret_hinted = conn_take_hint(conn, call);
 	} else if (call->status == -DER_UNREG && leader_is_older(conn, idx, opc, handle)) {
 		rc = -DER_NOTSUPPORTED;
-		final = true;
-	} else if (call->status == -DER_UNREG && is_optional(opc) && conn->leader == idx) {
-		rc = call->status;
 		final = true;
 	} else if (status_is_elsewhere(call->status)) {
 		rc = call->status;

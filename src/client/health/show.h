@@ -8,7 +8,7 @@
 
 #include "proto/health_defs.h"
 
-/* What an asker says if the leader answers -DER_UNREG. */
+/* What an asker says if the leader answers -DER_NOTSUPPORTED. */
 extern const Health__Finding health_old_leader;
 
 /* {kind, severity, ranks, pool, container, text, command}; a string that is absent is null. */

@@ -9,7 +9,8 @@ struct health_args {
 	Health__Reply **ret_reply;
 };
 
-/* Any release lists the pools. That finds the leader, whose -DER_UNREG is then an answer. */
+/* Any release lists the pools. That finds the leader, so that an older one can be told from a
+ * follower. */
 static int co_fn
 health_op(struct op *op, void *arg)
 {

@@ -286,7 +286,7 @@ old_leader(uint64_t seed)
 
 	SC_RC(rpc_register(r->sc.nodes[leader_of(r)].engine->ep, OPC_MS_HEALTH, unknown_opcode,
 			   NULL));
-	SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == -DER_UNREG);
+	SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == -DER_NOTSUPPORTED);
 	sc_disconnect(&r->sc);
 	sc_close(&r->sc);
 	free(r);

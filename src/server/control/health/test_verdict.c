@@ -39,10 +39,10 @@ check(int rc, const char *states, const char *expected)
 static void
 test_an_old_leader_tells_the_states_of_ranks(void **state)
 {
-	check(-DER_UNREG, "joined", "old_leader ;");
-	check(-DER_UNREG, "joined stopped stopping joined stopped",
+	check(-DER_NOTSUPPORTED, "joined", "old_leader ;");
+	check(-DER_NOTSUPPORTED, "joined stopped stopping joined stopped",
 	      "rank_stopped dmg system start --ranks=1-2,4;old_leader ;");
-	check(-DER_UNREG, "ready unresponsive adminexcluded",
+	check(-DER_NOTSUPPORTED, "ready unresponsive adminexcluded",
 	      "rank_silent dmg system start --ranks=1;"
 	      "rank_excluded dmg system clear-exclude --ranks=2;old_leader ;rank_starting ;");
 }
@@ -58,7 +58,8 @@ static void
 test_only_a_new_server_is_told_to_format(void **state)
 {
 	check(-DER_UNREACH, "awaitformat", "server_empty dmg storage format;");
-	check(-DER_UNREG, "awaitformat", "rank_empty dmg storage format --replace;old_leader ;");
+	check(-DER_NOTSUPPORTED, "awaitformat",
+	      "rank_empty dmg storage format --replace;old_leader ;");
 }
 
 int

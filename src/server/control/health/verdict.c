@@ -119,7 +119,9 @@ verdict_of_own(const json_t *system, int rc, Mgmt__PoolQueryRep *const *pools)
 	if (!up && all_empty(members)) {
 		findings_add(&f, &empty);
 	} else {
-		findings_add(&f, !up ? &down : rc == -DER_UNREG ? &health_old_leader : &late);
+		findings_add(&f, !up                       ? &down
+				 : rc == -DER_NOTSUPPORTED ? &health_old_leader
+							   : &late);
 		members_judge(&f, members);
 	}
 	for (size_t i = 0; pools != NULL && pools[i] != NULL; i++)
@@ -132,7 +134,7 @@ verdict_of_own(const json_t *system, int rc, Mgmt__PoolQueryRep *const *pools)
 static json_t *
 judge_here(struct api *api, const json_t *system, int rc)
 {
-	Mgmt__PoolListRep *list = rc == -DER_UNREG ? ask_pool_list(api) : NULL;
+	Mgmt__PoolListRep *list = rc == -DER_NOTSUPPORTED ? ask_pool_list(api) : NULL;
 	Mgmt__PoolQueryRep **pools = list != NULL ? ask_pools(api, list, false) : NULL;
 	json_t *findings = verdict_of_own(system, rc, pools);
 
