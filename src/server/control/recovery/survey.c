@@ -251,7 +251,7 @@ survey_ask(struct survey *s)
 		json_auto_t *hosts = json_object();
 		int rc = 0;
 
-		if (newest.image != s->newest.image) {
+		if (newest.image != NULL && newest.image != s->newest.image) {
 			state_destroy(steal_ptr(s->st));
 			s->newest = newest;
 			rc = survey_state(s, &s->newest, &s->st);

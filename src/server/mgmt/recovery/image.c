@@ -210,7 +210,7 @@ page_take(const Rec__CopyGetRep *rep, Rec__CopyGetReq *req, struct blob *sealed)
 			return -DER_NOMEM;
 		sealed->len = rep->total_bytes;
 	}
-	if (rep->page.len == 0 || rep->page.len > sealed->len - req->offset)
+	if (sealed->data == NULL || rep->page.len == 0 || rep->page.len > sealed->len - req->offset)
 		return -DER_PROTO;
 	memcpy(sealed->data + req->offset, rep->page.data, rep->page.len);
 	req->index = rep->index;
