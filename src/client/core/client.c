@@ -849,6 +849,8 @@ thread_end(void *arg)
 	struct thread_ctx *tc = arg;
 	uint32_t i;
 
+	/* A cancellation that is still pending would end the thread with the lock held. */
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
 	pthread_mutex_lock(&live_lock);
 	for (i = 0; i < THREAD_CTX_NR; i++, tc++) {
 		if (tc->ctx != NULL && client_lives_locked(tc->client, tc->serial) &&
@@ -859,6 +861,12 @@ thread_end(void *arg)
 		tc->ctx = NULL;
 	}
 	pthread_mutex_unlock(&live_lock);
+}
+
+void
+client_thread_end(void)
+{
+	thread_end(thread_ctxs);
 }
 
 static void

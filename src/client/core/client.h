@@ -72,6 +72,8 @@ uint64_t client_op_timeout_ns(const struct client *client);
 uint64_t client_patience_ns(const struct client *client);
 /* From now on as with DAOS_OP_TIMEOUT=0. */
 void client_wait_without_limit(struct client *client);
+/* Give up the calling thread's contexts now, as its end would. */
+void client_thread_end(void);
 /* Has the management service been silent for so long, whoever asked? */
 bool client_service_gone(const struct client *client);
 /* An engine answered a request for data: it has a lease, so the service is there. */

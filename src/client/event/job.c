@@ -210,6 +210,12 @@ dc_random(void)
 }
 
 void
+dc_thread_end(void)
+{
+	client_thread_end();
+}
+
+void
 dc_wait_without_limit(void)
 {
 	if (client_default() != NULL)

@@ -44,6 +44,8 @@ int dc_job_watch(int fd, int (*poll)(void *arg), void *arg);
 uint64_t dc_random(void);
 /* From now on the process waits for absent servers until they are back. */
 void dc_wait_without_limit(void);
+/* The thread is ending. Finish its work now, instead of in a destructor of libdaos. */
+void dc_thread_end(void);
 
 /* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
 #define DC_TF_NO_HISTORY (1ull << 62)
