@@ -4,7 +4,7 @@
 
 default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
 	il_bad_input il_read_only il_mount_dies
-full_tests il_random_calls_long il_same_calls_long il_programs_ioil il_uncached il_servers_silent
+full_tests il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -84,6 +84,19 @@ il_same_calls_long() {
 	same_calls "$pil4dfs" 2000 101 --disable-caching
 	same_calls "$pil4dfs" 2000 102 --enable-wb-cache
 	same_calls "$ioil" 2000 103
+}
+il_same_calls_no_mount() { # the permission checks of libdfs agree with the kernel's
+	need_users
+	local seed
+	mkdir -p "$work/for_all"
+	dfuse -m "$work/for_all" --pool tank --cont home --multi-user
+	for seed in 1 2 3; do
+		mkdir "$work/for_all/"{kernel,library}$seed
+		env -C "$work/for_all/kernel$seed" "$work/same_calls" $seed 1500 --no-mount >calls
+		LD_PRELOAD=$pil4dfs D_IL_MOUNT_POINT=$work/none D_IL_POOL=tank D_IL_CONTAINER=home \
+			bash -c "cd $work/none/library$seed && exec $work/same_calls $seed 1500 --no-mount" | diff calls - | head -n 10
+	done
+	unmount "$work/for_all"
 }
 same_as_on_mount() { # same_as_on_mount LIBRARY
 	[ -s programs.want ] || under "" "$sources/programs.sh" "$small_tree" >programs.want 2>&1

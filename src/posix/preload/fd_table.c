@@ -91,6 +91,21 @@ fd_table_ref(int fd)
 	return is_file(f) ? f : NULL;
 }
 
+/* The caller may be libdaos, which closes a number that has a stale entry, and must not be entered
+ * again. */
+static THREAD_LOCAL struct file *replaced;
+
+void
+fd_table_release(void)
+{
+	while (replaced != NULL) {
+		struct file *f = replaced;
+
+		replaced = f->next;
+		file_put(f);
+	}
+}
+
 struct replacement {
 	entry_t *entry;
 	struct file *f;
@@ -105,8 +120,10 @@ replace_guarded(void *arg)
 	pthread_mutex_lock(&ref_lock);
 	old = atomic_exchange(r->entry, r->f);
 	pthread_mutex_unlock(&ref_lock);
-	if (is_file(old))
-		file_put(old);
+	if (is_file(old)) {
+		old->next = replaced;
+		replaced = old;
+	}
 }
 
 void

@@ -18,12 +18,30 @@ static _Atomic bool shut;
 static sigset_t deferred;
 static uintptr_t page_bytes;
 static bool can_populate;
+static pthread_key_t end_key;
+static THREAD_LOCAL bool end_key_set;
 
 static void
 forked(void)
 {
 	own_pid = getpid();
 	inside_nr = guard_current != NULL;
+}
+
+static void
+libdaos_leave(void *arg)
+{
+	if (libdfs.dc_thread_end != NULL)
+		libdfs.dc_thread_end();
+	end_key_set = false;
+}
+
+/* libdaos finishes a thread's requests when that ends, which needs a guard too. This key is older
+ * than its own, so this destructor runs first. */
+static void
+thread_ends(void *arg)
+{
+	guard_run(libdaos_leave, NULL);
 }
 
 void
@@ -37,6 +55,7 @@ guard_init(void)
 		sigdelset(&deferred, faults[i]);
 	page_bytes = (uintptr_t)getpagesize();
 	can_populate = madvise(NULL, 0, MADV_POPULATE_READ) == 0;
+	pthread_key_create(&end_key, thread_ends);
 	pthread_atfork(NULL, NULL, forked);
 	own_pid = getpid();
 }
@@ -45,6 +64,13 @@ bool
 guard_own_process(void)
 {
 	return own_pid == getpid();
+}
+
+static void
+work_run(void *arg)
+{
+	guard_current->work(arg);
+	fd_table_release();
 }
 
 bool
@@ -57,6 +83,7 @@ guard_run(void (*work)(void *arg), void *arg)
 	if (guard_current != NULL || (kernel_only_depth > 0 && !standalone_configured()) || shut ||
 	    !guard_own_process())
 		return false;
+	g.work = work;
 	g.saved_errno = errno;
 	g.began_ms = il_now_ms();
 	pthread_sigmask(SIG_BLOCK, &deferred, &g.mask);
@@ -66,8 +93,10 @@ guard_run(void (*work)(void *arg), void *arg)
 	if (!hidden_intact())
 		shut = true;
 	runs = !shut;
+	if (!end_key_set)
+		end_key_set = pthread_setspecific(end_key, &end_key) == 0;
 	if (runs)
-		stack_run(work, arg);
+		stack_run(work_run, arg);
 	inside_nr--;
 	guard_current = NULL;
 	pthread_setcancelstate(g.cancel_state, NULL);

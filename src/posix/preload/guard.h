@@ -18,6 +18,7 @@ struct guard {
 	int cancel_state;
 	int saved_errno;
 	uint64_t began_ms;
+	void (*work)(void *arg);
 };
 
 /* --- guard.c --- */

@@ -60,8 +60,11 @@ wrap_umask(mode_t mask)
 WRAP(umask, wrap_umask);
 
 bool
-library_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
+library_open(int dir_fd, const char *path, int given, mode_t mode, int *ret)
 {
+	const int path_flags =
+	    O_PATH | O_CLOEXEC | O_DIRECTORY | O_NOFOLLOW; /* others are ignored */
+	const int flags = (given & O_PATH) != 0 ? given & path_flags : given;
 	bool exclusive = (flags & (O_CREAT | O_EXCL)) == (O_CREAT | O_EXCL);
 	CALL c = {.fd = dir_fd,
 		  .path = path,

@@ -38,6 +38,7 @@ struct file {
 	_Atomic off_t read_end; /* where the last read ended */
 	int flags;              /* without a mount: those of open() */
 	char *path;             /* without a mount: where it was opened */
+	struct file *next;      /* among those that have left the table */
 };
 
 /* Where a system call's path or descriptor leads, for requests to dfuse. */
@@ -121,12 +122,14 @@ extern struct file fd_other, fd_hidden;
 
 void fd_table_init(void);
 struct file *fd_table_get(int fd);
-/* Takes the caller's reference to f. A file that is replaced is released, in a guard. */
+/* Takes the caller's reference to f. A file that is replaced waits for fd_table_release(). */
 void fd_table_set(int fd, struct file *f);
 /* The file in the table, with a reference, or NULL. Call in a guard. */
 struct file *fd_table_ref(int fd);
 /* The descriptors from first to last were closed or replaced. */
 void fd_table_forget(unsigned int first, unsigned int last);
+/* Release the files that this thread has replaced. Every guard ends with this. */
+void fd_table_release(void);
 int fd_table_highest(void);
 
 /* --- files.c --- */

@@ -131,6 +131,7 @@ static void
 disconnect(void *arg)
 {
 	fd_table_forget(0, INT_MAX);
+	fd_table_release();
 	guard_shut();
 	if (!shared_by_fork)
 		libdfs.dfs_disconnect(connection);

@@ -195,12 +195,11 @@ wrap_closedir(DIR *dir)
 	struct listing *l = listing_of(dir);
 	int fd = dir == NULL ? -1 : wrap_dirfd(dir);
 
-	if (l != NULL) {
-		free(l);
-		return close(fd);
-	}
 	if (fd >= 0)
 		fd_table_forget(fd, fd);
-	return REAL(closedir)(dir);
+	if (l == NULL)
+		return REAL(closedir)(dir);
+	free(l);
+	return (int)syscall(SYS_close, fd); /* close() would be a cancellation point */
 }
 WRAP(closedir, wrap_closedir);

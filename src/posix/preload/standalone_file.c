@@ -25,7 +25,8 @@ reopen(int fd, int flags)
 	return REAL(openat)(AT_FDCWD, path, flags | O_CLOEXEC);
 }
 
-/* The first descriptor gets the lowest free number, and keeps it. */
+/* The first descriptor gets the lowest free number, and keeps it. The description stays readable
+ * for a process that becomes another user. */
 static int
 descriptor_create(const struct description *d, int *ret_fd)
 {
@@ -34,7 +35,7 @@ descriptor_create(const struct description *d, int *ret_fd)
 
 	if (fd < 0)
 		return errno;
-	if (REAL(write)(fd, d, len) == len && REAL(fchmod)(fd, 0600) == 0 &&
+	if (REAL(write)(fd, d, len) == len && REAL(fchmod)(fd, 0644) == 0 &&
 	    REAL(fcntl)(fd, F_ADD_SEALS, SEALS) == 0)
 		own = reopen(fd, O_WRONLY | (d->flags & (O_APPEND | O_NONBLOCK)));
 	if (own < 0 || REAL(dup3)(own, fd, d->flags & O_CLOEXEC) < 0)

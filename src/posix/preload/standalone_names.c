@@ -28,8 +28,12 @@ int
 work_stat(struct target *t, struct call *c)
 {
 	struct stat st;
-	int err = target_stat(t, &st);
+	int err = target_stat(t, &st), subdir_nr = -1;
 
+	if (err == 0 && S_ISDIR(st.st_mode) && st.st_nlink != 0)
+		err = libdfs.dfs_subdirs_count(t->dfs, t->obj, &subdir_nr);
+	if (subdir_nr >= 0)
+		st.st_nlink = 2 + subdir_nr;
 	if (err == 0)
 		statx_from_dfs(&st, t->obj->oid, STANDALONE_DEV, c->out);
 	count(COUNT_STAT);
@@ -218,6 +222,8 @@ work_truncate(struct target *t, struct call *c)
 
 	if (t->file == NULL)
 		err = S_ISDIR(t->entry.mode) ? EISDIR : 0;
+	else if ((t->file->flags & O_PATH) != 0)
+		err = EBADF;
 	else if ((t->file->flags & O_ACCMODE) == O_RDONLY)
 		err = EINVAL;
 	if (err == 0 && c->numbers[0] < 0)

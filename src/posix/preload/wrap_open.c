@@ -175,12 +175,15 @@ wrap_closefrom(int first)
 }
 WRAP(closefrom, wrap_closefrom);
 
-/* The copy is adopted at its first use. */
+/* The copy is adopted at its first use. Without a mount it has to keep the file open from now on.
+ */
 static int
 duplicated(int fd)
 {
 	if (fd >= 0)
 		fd_table_forget(fd, fd);
+	if (fd >= 0 && standalone_configured())
+		file_run(fd, NULL, NULL);
 	return fd;
 }
 

@@ -12,6 +12,7 @@ wrap_fcntl(int fd, int command, ...)
 	struct call c = {.fd = fd, .work = work_flags};
 	va_list args;
 	void *arg;
+	int copy;
 
 	va_start(args, command);
 	arg = va_arg(args, void *);
@@ -19,6 +20,12 @@ wrap_fcntl(int fd, int command, ...)
 	switch (command) {
 	case F_GETFL:
 		return standalone_call(&c) ? (int)c.result : REAL(fcntl)(fd, command);
+	case F_DUPFD:
+	case F_DUPFD_CLOEXEC:
+		copy = REAL(fcntl)(fd, command, arg);
+		if (copy >= 0 && standalone_configured())
+			file_run(copy, NULL, NULL);
+		return copy;
 	case F_GETLK:
 	case F_SETLK:
 	case F_SETLKW:

@@ -1,11 +1,12 @@
 /*
- * same_calls SEED STEPS: a random program of several processes, for root, in an empty directory.
+ * same_calls SEED STEPS [--no-mount]: a random program of several processes, for root, in an empty
+ * directory.
  *
  * It prints the result of every call. The processes take turns in an order that the seed decides,
  * so the output must be the same on a mount and under an interception library. They share
  * descriptors, because a process is replaced now and then by the child of another. A call is made
  * through the C library, as a raw system call, on the smallest stack, or with a cancellation
- * pending.
+ * pending. --no-mount leaves out what libpil4dfs cannot do without a mount.
  */
 #include <dirent.h>
 #include <limits.h>
@@ -47,8 +48,8 @@ static struct {
 	char text[];
 } * all;
 
-static int top, self, slots[SLOT_NR] = {-1, -1, -1, -1};
-static bool raw;
+static int self, slots[SLOT_NR] = {-1, -1, -1, -1};
+static bool raw, no_mount;
 static char data[DATA_BYTES];
 
 static unsigned int
@@ -107,7 +108,13 @@ static int *
 any_slot(void)
 {
 	int idx = (int)below(SLOT_NR);
+	struct stat st;
 
+	/* Without a mount, a removed file lasts only for the process that opened it. */
+	if (no_mount && slots[idx] >= 0 && (fstat(slots[idx], &st) != 0 || st.st_nlink == 0)) {
+		syscall(SYS_close, slots[idx]);
+		slots[idx] = -1;
+	}
 	note(" #%d", idx);
 	return &slots[idx];
 }
@@ -170,7 +177,7 @@ do_open(void)
 {
 	const char *path = path_to("aaabbbccd");
 	int flags = (int)ONE_OF(O_RDWR, O_RDWR, O_RDWR, O_RDWR, O_RDONLY, O_WRONLY,
-				O_RDWR | O_APPEND, O_PATH);
+				O_RDWR | O_APPEND, no_mount ? O_RDWR : O_PATH);
 	int *slot = any_slot(), fd;
 	mode_t mode = any_mode();
 
@@ -231,7 +238,7 @@ do_seek(void)
 	int fd = *any_slot(), whence = (int)shown(ONE_OF(SEEK_SET, SEEK_SET, SEEK_CUR, SEEK_END));
 	struct stat st;
 
-	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
+	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (fcntl(fd, F_GETFL) & O_PATH) == 0)
 		result(lseek(fd, whence == SEEK_SET ? any_offset() : 0, whence));
 }
 
@@ -241,7 +248,7 @@ do_resize(void)
 	int fd = *any_slot();
 	off_t size = any_offset();
 
-	result(below(3) == 0 ? fallocate(fd, 0, size, 100) : ftruncate(fd, size));
+	result(below(3) == 0 && !no_mount ? fallocate(fd, 0, size, 100) : ftruncate(fd, size));
 }
 
 static void
@@ -279,8 +286,8 @@ do_drain(void)
 		_Atomic bool written;
 	} *taken =
 	    mmap(NULL, sizeof(*taken), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	int to = (int)result(openat(top, "queue", O_WRONLY | O_CREAT | O_EXCL, 0666));
-	int from = to < 0 ? -1 : openat(top, "queue", O_RDONLY);
+	int to = (int)result(open("queue", O_WRONLY | O_CREAT | O_EXCL, 0666));
+	int from = to < 0 ? -1 : open("queue", O_RDONLY);
 	pid_t readers[READER_NR];
 
 	for (int i = 0; from >= 0 && i < READER_NR; i++) {
@@ -308,7 +315,7 @@ do_drain(void)
 	munmap(taken, sizeof(*taken));
 	close(from);
 	close(to);
-	unlinkat(top, "queue", 0);
+	unlink("queue");
 }
 
 /* --- attributes --- */
@@ -416,14 +423,18 @@ do_rmdir(void)
 	result(CALL(unlinkat, AT_FDCWD, path_to("ddeea"), AT_REMOVEDIR));
 }
 
+/* If several errors apply, libdfs may choose another than the kernel. */
 static void
 do_rename(void)
 {
 	const char *names = below(5) == 0 ? "de" : "abc", *from = path_to(names),
 		   *to = path_to(names);
+	unsigned int flags = shown(ONE_OF(0, 0, 0, 0, RENAME_NOREPLACE, RENAME_EXCHANGE));
+	long rc = CALL(renameat2, AT_FDCWD, from, AT_FDCWD, to, flags);
 
-	result(CALL(renameat2, AT_FDCWD, from, AT_FDCWD, to,
-		    (unsigned int)shown(ONE_OF(0, 0, 0, 0, RENAME_NOREPLACE, RENAME_EXCHANGE))));
+	if (no_mount)
+		errno = EINVAL;
+	result(rc);
 }
 
 static void
@@ -439,7 +450,7 @@ do_special(void)
 {
 	const char *path = path_to("abc");
 
-	if (shown(below(2)))
+	if (shown(below(2)) || no_mount)
 		result(symlink(below(2) ? "a" : "b", path));
 	else
 		result(mknod(path, S_IFCHR | 0666, makedev(1, 3))); /* /dev/null */
@@ -533,13 +544,13 @@ do_fork(void)
 
 /* --- taking turns --- */
 
-enum where { ANY_THREAD, MAIN_THREAD };
+enum needs { NOTHING, MAIN_THREAD, MOUNT };
 
 static const struct call {
 	const char *name;
 	void (*run)(void);
 	unsigned int weight;
-	enum where where;
+	enum needs needs;
 } calls[] = {
     {"open", do_open, 60},
     {"close", do_close, 16},
@@ -549,23 +560,23 @@ static const struct call {
     {"seek", do_seek, 20},
     {"resize", do_resize, 8},
     {"set flags", do_set_flags, 2},
-    {"map", do_map, 3},
+    {"map", do_map, 3, MOUNT},
     {"drain", do_drain, 1, MAIN_THREAD},
     {"stat", do_stat, 70},
     {"fstat", do_fstat, 16},
     {"chmod", do_chmod, 10},
     {"chown", do_chown, 6},
     {"set time", do_set_time, 12},
-    {"set acl", do_set_acl, 4},
+    {"set acl", do_set_acl, 4, MOUNT},
     {"mkdir", do_mkdir, 20},
     {"unlink", do_unlink, 40},
     {"rmdir", do_rmdir, 12},
     {"rename", do_rename, 24},
-    {"link", do_link, 24},
+    {"link", do_link, 24, MOUNT},
     {"special", do_special, 8},
     {"list", do_list, 6},
-    {"bind", do_bind, 3},
-    {"unbind", do_unbind, 12},
+    {"bind", do_bind, 3, MOUNT},
+    {"unbind", do_unbind, 12, MOUNT},
     {"become", do_become, 16, MAIN_THREAD},
     {"umask", do_umask, 4},
     {"limit", do_limit, 5},
@@ -613,7 +624,9 @@ step(void)
 		total += calls[i].weight;
 	for (pick = below(total); pick >= call->weight; call++)
 		pick -= call->weight;
-	if (call->where == MAIN_THREAD)
+	if (call->needs == MOUNT && no_mount)
+		return;
+	if (call->needs == MAIN_THREAD || (way >= FIRST_RAW && no_mount))
 		way = WAY_NR;
 	raw = way >= FIRST_RAW && way <= LAST_RAW;
 	note("\n%ld: process %d: %s%s", all->step++, self,
@@ -656,13 +669,15 @@ world_make(void)
 
 	umask(0);
 	signal(SIGXFSZ, SIG_IGN);
+	CHECK(chmod(".", 0777) == 0);
+	if (no_mount)
+		return;
 	CHECK(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
-	CHECK(chmod(".", 0777) == 0 && mkdir("other", 0777) == 0);
+	CHECK(mkdir("other", 0777) == 0);
 	CHECK(mount("tmpfs", "other", "tmpfs", MS_NODEV, NULL) == 0);
 	fd = create("other/file");
 	put(fd, "of another file system");
 	close(fd);
-	top = open(".", O_PATH);
 }
 
 static void
@@ -673,7 +688,7 @@ interrupted(int sig)
 int
 main(int argc, char **argv)
 {
-	long step_nr = argc == 3 ? strtol(argv[2], NULL, 10) : 0;
+	long step_nr = argc >= 3 ? strtol(argv[2], NULL, 10) : 0;
 	pid_t group = 0;
 	int status = 0;
 
@@ -683,6 +698,7 @@ main(int argc, char **argv)
 	CHECK(all != MAP_FAILED && prctl(PR_SET_CHILD_SUBREAPER, 1) == 0);
 	all->random = strtoull(argv[1], NULL, 10);
 	all->step_nr = step_nr;
+	no_mount = argc > 3;
 	world_make();
 	note("seed %s", argv[1]);
 	for (self = 0; self < PROCESS_NR; self++)
