@@ -111,7 +111,7 @@ copy_refused() {
 
 copy_shared() { # the modes hold for another user, who needs only to read the pool
 	need_users
-	local at=(tank shared --dfs-path)
+	local inside=(tank shared --dfs-path)
 	as_user sh -ec "cd $home1; mkdir -p seed/closed seed/drop; cd seed; chmod 700 closed; chmod 1777 drop
 		for name in public private by_acl closed/f drop/f; do echo \$name >\$name; done
 		chmod 600 private by_acl; setfacl -m u:$user3:r by_acl"
@@ -125,9 +125,9 @@ copy_shared() { # the modes hold for another user, who needs only to read the po
 	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/public
 	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/f
 	as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/own
-	refused 'not permitted' as_third_user daos filesystem chmod "${at[@]}" /seed/private --mode 644
-	refused 'denied' as_third_user daos filesystem set-attr "${at[@]}" /seed --chunk-size 2MiB
-	as_third_user daos filesystem chmod "${at[@]}" /seed/drop/own --mode 600
+	refused 'not permitted' as_third_user daos filesystem chmod "${inside[@]}" /seed/private --mode 644
+	refused 'denied' as_third_user daos filesystem set-attr "${inside[@]}" /seed --chunk-size 2MiB
+	as_third_user daos filesystem chmod "${inside[@]}" /seed/drop/own --mode 600
 	as_third_user daos container set-attr tank shared a:b
 	as_third_user daos container set-prop tank shared label:shared
 	as_third_user daos container create-snap tank shared

@@ -19,7 +19,8 @@ _CONNECT_HINTS = {
     errno.EPERM: "the ACL of the pool or container does not allow this access",
 }
 # These errors are answers about a path. Any other may be what libdfs makes of an eviction.
-_ANSWERS = {errno.ENOENT, errno.EEXIST, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.EACCES, errno.ELOOP, errno.ENOSPC, errno.ETIMEDOUT}
+_ANSWERS = {errno.ENOENT, errno.EEXIST, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.EACCES, errno.ELOOP, errno.ENOSPC,
+            errno.ETIMEDOUT}
 
 
 class Stat(NamedTuple):

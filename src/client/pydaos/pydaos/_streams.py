@@ -142,7 +142,8 @@ class WriteBuffer(io.BufferedIOBase):
         mode = options.mode if old is None else options.mode & 0o700
         directory, self._final_name = mount.place(path)
         with mount.naming(path):
-            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode), options.class_id, options.file_chunk_bytes)
+            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
+                                                   options.class_id, options.file_chunk_bytes)
             try:
                 if old is not None:
                     with suppress(FileNotFoundError):  # another writer has just replaced it
@@ -152,7 +153,7 @@ class WriteBuffer(io.BufferedIOBase):
                 raise
 
     def _check_target(self) -> _native.File | None:
-        """Fail before the data is written, not at the rename. Returns the file that will be replaced, which the user must be able to write."""
+        """Fail before the data is written, not at the rename. Returns the file to replace, which must be writable."""
         try:
             old, mode = self._mount.lookup(self._path, os.O_PATH | os.O_NOFOLLOW)
         except FileNotFoundError:
