@@ -201,6 +201,19 @@ future_switch(struct attempt *at, const struct rpc_call *call)
 	return true;
 }
 
+/*
+ * A system that restarts while the servers' clocks are behind goes on from its last stored time. A
+ * client may have seen a time a few seconds later, and must wait until the system has reached it.
+ */
+static bool
+own_clock_refused(const struct attempt *at, const struct rpc_call *call)
+{
+	const struct obj_rpc *r = at->r;
+
+	return call->status == -DER_HLC_SYNC && call->hlc > call->reply_hlc &&
+	       (at->latest || !reads_past(r) || tx_read_epoch(r->op, r->obj->cont) <= call->hlc);
+}
+
 /* Send once. *ret_verdict says what the result means. */
 static int co_fn
 attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict *ret_verdict)
@@ -237,7 +250,9 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 		*ret_verdict = V_REFRESH;
 	if (rc == -DER_TX_RESTART && !at->latest && (r->op->tx != NULL || reads_past(r)))
 		*ret_verdict = V_FINAL; /* somebody else's to repeat, at another epoch */
-	if (future_switch(at, &call))
+	if (own_clock_refused(at, &call))
+		*ret_verdict = V_AGAIN;
+	else if (future_switch(at, &call))
 		*ret_verdict = V_NOW;
 	if (*ret_verdict == V_FINAL)
 		client_service_there(r->op->ctx->client);

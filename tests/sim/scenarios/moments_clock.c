@@ -276,5 +276,9 @@ scene_client_clock(uint64_t seed)
 		SC_CHECK(llabs((int64_t)(client_time_ns(client) - true_ns(&s->sc))) < SEC);
 		expect_time(&s->sc, 0, 0);
 	}
+	/* It has seen a time that the system, after a restart, has not reached again. */
+	client_hlc_note(client, hlc_from_ns(true_ns(&s->sc) + 8 * SEC));
+	put_all(s, 0, 2);
+	expect_all(s, DAOS_TX_NONE, 2, "after the system time has caught up");
 	stage_close(s);
 }
