@@ -129,12 +129,24 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 static int
 refusal_of(const struct sender_row *row, int variant)
 {
-	if (row->opc == OPC_MS_POOL_LIST && variant == OWN_CRED)
-		return 0; /* with an empty list */
+	if ((row->opc == OPC_MS_POOL_LIST || row->opc == OPC_MS_HEALTH) && variant == OWN_CRED)
+		return 0; /* without any pool */
+	if (row->sender == SENDER_CREDENTIAL && variant == EXPIRED_CRED)
+		return -DER_HLC_SYNC;
 	if (row->sender == SENDER_HANDLE ||
 	    (row->sender == SENDER_CAPABILITY && variant == NO_CRED))
 		return -DER_NO_HDL;
 	return -DER_NO_PERM;
+}
+
+/* Every user may see the health of the ranks, but only that of the pools that they may read. */
+static bool
+reveals(const struct rpc_call *call)
+{
+	if (call->opc != OPC_MS_HEALTH || call->status != 0)
+		return call->reply_len != 0;
+	return memmem(call->reply, call->reply_len, "tank", 4) != NULL ||
+	       memmem(call->reply, call->reply_len, o.pool, sizeof(uuid_t)) != NULL;
 }
 
 /* False: this endpoint does not serve the opcode, or not now. */
@@ -156,7 +168,7 @@ is_refused(const struct sender_row *row, int variant, const char *rank_uri, uint
 	     "an engine does not answer");
 	served =
 	    call.status != -DER_UNREG && call.status != -DER_NOTLEADER && call.status != -DER_AGAIN;
-	if (served && (call.status != refusal_of(row, variant) || call.reply_len != 0)) {
+	if (served && (call.status != refusal_of(row, variant) || reveals(&call))) {
 		fprintf(stderr, "outsider: %s to %s, variant %d: status %d with %u bytes\n",
 			row->name, uri, variant, call.status, call.reply_len);
 		exit(1);
