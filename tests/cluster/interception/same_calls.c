@@ -259,6 +259,17 @@ do_set_flags(void)
 	result(fcntl(fd, F_SETFL, O_NONBLOCK | (int)shown(ONE_OF(0, 0, O_APPEND))));
 }
 
+/* O_PATH does not keep a removed file, whose size is then the last that the mount has seen. */
+static int
+open_stat(int fd, struct stat *st)
+{
+	int rc = fstat(fd, st);
+
+	if (rc == 0 && st->st_nlink == 0 && (fcntl(fd, F_GETFL) & O_PATH) != 0)
+		st->st_size = st->st_mtime = 0;
+	return rc;
+}
+
 static void
 do_map(void)
 {
@@ -266,7 +277,7 @@ do_map(void)
 	struct stat st;
 	char *map;
 
-	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
+	if (open_stat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
 		return;
 	map = mmap(NULL, st.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	if (result(map == MAP_FAILED ? -1 : 0) != 0)
@@ -345,15 +356,9 @@ do_stat(void)
 static void
 do_fstat(void)
 {
-	int fd = *any_slot();
 	struct stat st;
-	long rc = fstat(fd, &st);
 
-	/* O_PATH does not keep a removed file, whose size is then the last that the mount has seen.
-	 */
-	if (rc == 0 && st.st_nlink == 0 && (fcntl(fd, F_GETFL) & O_PATH) != 0)
-		st.st_size = st.st_mtime = 0;
-	stat_note(rc, &st);
+	stat_note(open_stat(*any_slot(), &st), &st);
 }
 
 static void
