@@ -68,7 +68,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "A target of pool {{ $labels.pool }} has only {{ $value | humanizePercentage }} of its {{ $labels.tier }} tier free."
-      description: "Delete files, snapshots or containers, or add ranks with 'dmg pool extend'."
+      description: "Delete files, snapshots or containers, or enlarge the pool with 'dmg pool resize' or 'dmg pool extend'."
   - alert: DaosTargetFailed
     expr: daos_target_failed == 1
     for: 30s

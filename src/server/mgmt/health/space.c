@@ -39,9 +39,9 @@ tier_judge(struct health *h, const struct st_pool *pool, const char *tier, uint3
 		       .pool = pool,
 		       .text = health_text(h,
 					   "The %s tier of pool %s is %u %% full on one target. "
-					   "Delete files, snapshots or containers, or add ranks.",
+					   "Delete files, snapshots or containers, or enlarge the pool.",
 					   tier, name, pct),
-		       .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
+		       .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
 		   });
 }
 
