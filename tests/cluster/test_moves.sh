@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests ports_shifted
-full_tests servers_moved address_of_absent_rank wiped_beside_unlisted
+full_tests recovered_after_move servers_moved address_of_absent_rank wiped_beside_unlisted
 
 fill() { # files of many sizes in $work/in
 	local i
@@ -77,6 +77,36 @@ servers_moved() {
 	n=$(dmg -j system leader-query | jq -r '.response.current_leader' | grep -o '0\.10[1-5]')
 	kill_server "s${n#0.10}"
 	eventually dmg pool list --no-query
+}
+
+# The service loses its majority in a move. Its records have only the old addresses.
+recovered_after_move() {
+	local node
+	start_cluster 5
+	make_containers
+	fill
+	on c1 cp -r "$work/in" /srv/ec
+	dmg system stop
+	stop_servers "${servers[@]}"
+	for node in "${servers[@]}"; do
+		readdress "$node" "10.0.0.10${node#s}"
+		on "$node" sed -i 's/^mgmt_svc_replicas:.*/mgmt_svc_replicas: [10.0.0.101, 10.0.0.102]/' /etc/daos/daos_server.yml
+		[ "$node" = s1 ] || rm -f "$nodes/$node"/srv/daos/scm/ms.*
+		[ "$node" = s1 ] || launch "$node" daos_server start
+	done
+	all_answer() { on s1 daos_server ms -j status | jq -e '[.response.ranks[].engine] == ["stopped"] + [range(4) | "running"]'; }
+	eventually all_answer
+	says "is recovered" on s1 daos_server ms recover
+	launch s1 daos_server start
+	echo 'hostlist: ["10.0.0.[101-105]"]' | configure adm control
+	all_joined 5
+	echo 'access_points: [10.0.0.101]' | configure c2 agent
+	on c2 fusermount3 -uz /srv/ec
+	kill "$(cat "$nodes/c2.daos_agent.pid")"
+	wait "$(cat "$nodes/c2.daos_agent.pid")"
+	start_agent c2
+	mount_on c2 tank ec
+	on c2 diff -r --no-dereference "$work/in" /srv/ec/in
 }
 
 # Requests for the absent rank must not reach the one that has its address.

@@ -331,6 +331,21 @@ peers_servers(struct peers *peers)
 	return servers;
 }
 
+json_t *
+peers_callers(struct peers *peers)
+{
+	json_t *addrs = json_array(), *caller;
+	const char *addr;
+
+	pthread_mutex_lock(&peers->lock);
+	json_object_foreach(peers->callers, addr, caller)
+	{
+		json_array_append_new(addrs, json_string(addr));
+	}
+	pthread_mutex_unlock(&peers->lock);
+	return addrs;
+}
+
 /* --- life --- */
 
 enum relation { OTHER_HOST, THIS_HOST, THIS_HOST_AND_PORT };

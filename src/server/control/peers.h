@@ -60,5 +60,7 @@ void peers_search(struct peers *peers, void (*found)(const struct peers_view *vi
 /* The control addresses of all ranks' servers, as a JSON array. Both copy it. */
 void peers_set_servers(struct peers *peers, const json_t *servers);
 json_t *peers_servers(struct peers *peers);
+/* Likewise, those of the servers that have called this one. They are current after a move. */
+json_t *peers_callers(struct peers *peers);
 
 #endif

@@ -48,6 +48,7 @@ do_ms_inventory(struct call *call)
 	CLEANUP(arena_fini)
 	struct arena arena = {0};
 	bool joined = false;
+	int rc;
 
 	for (uint32_t i = 0; i < conf->engines_count; i++) {
 		Rec__Holding *h = engines[i] = holding_read(&arena, conf, i);
@@ -67,7 +68,10 @@ do_ms_inventory(struct call *call)
 	inventory.n_engines = conf->engines_count;
 	inventory.service_up = joined && service_answers(call);
 	call->error[0] = '\0';
-	return respond_sealed(call, &inventory.base);
+	rc = respond_sealed(call, &inventory.base);
+	if (rc == 0)
+		json_object_set_new(call->response, "callers", peers_callers(call->api->c.peers));
+	return rc;
 }
 
 int

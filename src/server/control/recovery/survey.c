@@ -73,9 +73,9 @@ survey_init(struct survey *s, const struct server_conf *conf)
 {
 	int rc = 0;
 
-	*s = (struct survey){.conf = conf, .asked = json_object(), .err = "out of memory"};
+	*s = (struct survey){.conf = conf, .asked = json_object(), .callers = json_array(), .err = "out of memory"};
 	s->local = arena_alloc(&s->arena, conf->engines_count * sizeof(Rec__Holding *));
-	if (s->local == NULL || s->asked == NULL)
+	if (s->local == NULL || s->asked == NULL || s->callers == NULL)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; rc >= 0 && i < conf->engines_count; i++) {
 		Rec__Holding *h = s->local[i] = holding_read(&s->arena, conf, i);
@@ -100,6 +100,7 @@ survey_fini(struct survey *s)
 {
 	state_destroy(s->st);
 	json_decref(s->asked);
+	json_decref(s->callers);
 	free(s->found);
 	arena_fini(&s->arena);
 }
@@ -197,6 +198,7 @@ inventory_take(struct survey *s, const struct http_answer *a)
 	if (host == NULL)
 		return -DER_NOMEM;
 	json_object_set_new(s->asked, host, rc == 0 ? json_true() : json_false());
+	json_array_extend(s->callers, json_object_get(a->response, "callers"));
 	for (size_t i = 0; rc == 0 && i < inventory->n_engines; i++) {
 		Rec__Holding *h = inventory->engines[i];
 		int ours;
@@ -239,7 +241,7 @@ hosts_ask(struct survey *s, json_t *hosts)
 static void
 host_add(const struct survey *s, json_t *hosts, const char *host)
 {
-	if (host[0] != '\0' && json_object_get(s->asked, host) == NULL)
+	if (host != NULL && host[0] != '\0' && json_object_get(s->asked, host) == NULL)
 		json_object_set_new(hosts, host, json_true());
 }
 
@@ -260,6 +262,9 @@ survey_ask(struct survey *s)
 			return rc;
 		for (unsigned i = 0; i < s->conf->mgmt_svc_replicas_count; i++)
 			host_add(s, hosts, s->conf->mgmt_svc_replicas[i]);
+		/* After a move the state has the old addresses. */
+		for (size_t i = 0; i < json_array_size(s->callers); i++)
+			host_add(s, hosts, json_string_value(json_array_get(s->callers, i)));
 		for (uint32_t i = 0; s->st != NULL && i < s->st->rank_nr; i++)
 			if (s->st->ranks[i]->state != SYS_ST_REMOVED)
 				host_add(s, hosts, s->st->ranks[i]->control_addr);
