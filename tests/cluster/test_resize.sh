@@ -118,8 +118,8 @@ ranks_removed() { # last, since they do not come back
 	daos container create-snap p c
 	unmount "$work/m"
 
-	dmg system stop
-	dmg system start || true # it also starts the engines of the removed ranks, which are refused
+	dmg -j system stop | jq -e '.response.results | length == 4'
+	dmg -j system start | jq -e '[.response.results[].errored] == [false, false, false, false]'
 	eventually calm
 	dfuse -m "$work/m" --pool p --cont c
 	end_pool

@@ -141,6 +141,26 @@ call_hosts_left(struct change *c, const char *method)
 	return rc;
 }
 
+/* The server of a removed rank may still run, and answers for it. */
+static void
+removed_drop(struct change *c)
+{
+	const json_t *members = json_object_get(c->system, "members");
+	size_t i = 0;
+
+	while (i < json_array_size(c->results)) {
+		uint64_t rank = json_u64(json_array_get(c->results, i), "rank");
+		size_t k = 0;
+
+		while (k < json_array_size(members) && json_u64(json_array_get(members, k), "rank") != rank)
+			k++;
+		if (k < json_array_size(members))
+			i++;
+		else
+			json_array_remove(c->results, i);
+	}
+}
+
 /* A wanted rank without a result is on a server that failed to answer. */
 static int
 finish(struct change *c, int rc, json_t **ret)
@@ -148,6 +168,8 @@ finish(struct change *c, int rc, json_t **ret)
 	const json_t *members = json_object_get(c->system, "members");
 	uint32_t missing = 0;
 
+	if (service_up(c) && json_object_get(c->req, "ranks") == NULL)
+		removed_drop(c);
 	for (size_t i = 0; rc == 0 && service_up(c) && i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
 		const char *why = json_str(c->asked, json_str(m, "addr"));
