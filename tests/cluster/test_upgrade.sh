@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble upgrade_while_running
+full_tests restart_meets_trouble restart_is_careful upgrade_while_running
 
 last_release=750b0af9
 
@@ -63,6 +63,38 @@ restart_meets_trouble() {
 	joined adm 3
 }
 
+restart_is_careful() {
+	local before first
+	start_cluster 3
+	make_containers
+
+	# A server that would not start again is not stopped.
+	before=$(incarnations)
+	on s2 sh -c 'echo "prot: 1" >>/etc/daos/daos_server.yml'
+	fails_with "unknown key 'prot'" dmg system restart --rolling --ranks=1
+	on s2 sed -i /^prot:/d /etc/daos/daos_server.yml
+	on s2 sh -c 'echo junk >/etc/daos/certs/server.crt'
+	fails_with "server.crt" dmg system restart --rolling --ranks=1
+	on s2 cp "$work/certs/server.crt" /etc/daos/certs/
+	says "is valid" on s2 daos_server start --check
+	[ "$(incarnations)" = "$before" ]
+
+	# Another run that is alive is left alone. One that is silent is replaced.
+	dmg system set-attr rolling_restart_run_x:0
+	(for ((n = 1; ; n++)); do
+		[ ! -e "$work/silent" ] || exit 0
+		dmg system set-attr "rolling_restart_run_x:$n"
+		sleep 0.5
+	done) &
+	first=$!
+	fails_with "another rolling restart is running" dmg system restart --rolling
+	[ "$(incarnations)" = "$before" ]
+	touch "$work/silent"
+	wait $first
+	dmg system restart --rolling --ranks=1
+	says "No system attributes" dmg system get-attr
+}
+
 replace_server() { # replace_server NODE PREFIX, as in the manual
 	stop_server "$1"
 	PATH=$2/bin:$PATH launch "$1" daos_server start
@@ -87,6 +119,7 @@ upgrade_while_running() {
 	PATH=$old/bin:$PATH make_containers
 	start_writers c1:rp c1:ec c2:rp c2:ec
 	releases_are $last_release{,,,,}
+	fails_with "runs an earlier release" dmg system restart --rolling
 
 	for node in s4 s1; do replace_server $node "$prefix"; done
 	new=$(dmg -j system query -v | jq -r '.response.members[0].release')
@@ -99,7 +132,11 @@ upgrade_while_running() {
 	says "1->2" dmg pool list
 	has_finding pool_not_upgraded
 
-	replace_server s1 "$old"
+	# A rolling restart goes back to the release that is installed.
+	ln -s "$prefix" "$work/installed"
+	replace_server s1 "$work/installed"
+	ln -sfn "$old" "$work/installed"
+	dmg system restart --rolling --ranks=0
 	releases_are $last_release "$new"{,,,}
 	replace_server s1 "$prefix"
 	fails_with "root@c1, root@c2" dmg pool upgrade tank

@@ -8,6 +8,10 @@
  * The system attribute ROLLING_RESTART_ATTR names the ranks of the present step. While it exists
  * the management service puts off rebuilds. After a crash of dmg it tells the next run what to
  * start.
+ *
+ * Two runs at once could stop two fault domains. So each run has an attribute of its own, and
+ * before each step it first writes that and then looks for those of others. Its value is a counter,
+ * by which a later run tells whether this one is alive.
  */
 #include <signal.h>
 #include <stdlib.h>
@@ -15,17 +19,24 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <uuid/uuid.h>
+
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
 #include "proto/mgmt_defs.h"
 
+#define RUN_ATTR_PREFIX ROLLING_RESTART_ATTR "_run_"
+
 enum {
 	POLL_MS = 100,
 	PROGRESS_S = 10,
 	SERVER_S = 60, /* for daos_server to answer again */
 	STUCK_S = 15,  /* for a degraded pool to begin its resync */
+	ALIVE_S = 3,   /* between two writes of a run that waits */
+	SILENT_S = 10, /* after which another run counts as killed */
+	FULL_PERCENT = 98,
 	NAMED_MAX = 10,
 };
 
@@ -33,7 +44,10 @@ struct restart {
 	struct cli *cli;
 	json_t *plan;
 	json_t *results;
-	bool marked; /* the attribute exists */
+	bool marked; /* the attribute exists, and this run is to remove it */
+	char run_attr[sizeof(RUN_ATTR_PREFIX) + UUID_STR_LEN];
+	unsigned alive_nr; /* writes of run_attr */
+	double alive_s;
 };
 
 static volatile sig_atomic_t interrupted;
@@ -104,18 +118,110 @@ ask_host(struct restart *r, const char *host, const char *method, json_t **ret)
 	return rc;
 }
 
-/* ranks "": removes the attribute. */
+/* value "": removes the attribute. */
+static int
+attr_set(struct restart *r, const char *name, const char *value)
+{
+	json_auto_t *rep = NULL;
+
+	return dmg_call(r->cli, "system-set-attr",
+			json_pack("{s:{s:s}}", "attributes", name, value), DMG_CHANGE_MS,
+			"system restart failed", &rep);
+}
+
 static int
 mark(struct restart *r, const char *ranks)
 {
-	json_auto_t *rep = NULL;
-	int rc = dmg_call(r->cli, "system-set-attr",
-			  json_pack("{s:{s:s}}", "attributes", ROLLING_RESTART_ATTR, ranks),
-			  DMG_CHANGE_MS, "system restart failed", &rep);
+	int rc = attr_set(r, ROLLING_RESTART_ATTR, ranks);
 
 	if (rc == 0)
 		r->marked = ranks[0] != '\0';
 	return rc;
+}
+
+/* --- one run at a time --- */
+
+/* Adds the attributes of other runs to an object. */
+static int
+other_runs_get(struct restart *r, json_t *runs)
+{
+	json_auto_t *rep = NULL;
+	const char *name;
+	json_t *value;
+	int rc =
+	    dmg_call(r->cli, "system-get-attr", NULL, DMG_QUERY_MS, "system restart failed", &rep);
+
+	json_object_foreach(json_object_get(rep, "attributes"), name, value)
+	{
+		if (strncmp(name, RUN_ATTR_PREFIX, strlen(RUN_ATTR_PREFIX)) == 0 &&
+		    strcmp(name, r->run_attr) != 0)
+			json_object_set(runs, name, value);
+	}
+	return rc;
+}
+
+static int
+fail_other_run(struct restart *r)
+{
+	r->marked = false;
+	return cli_fail(r->cli, -DER_BUSY,
+			"another rolling restart is running; wait until it has ended");
+}
+
+/* Show that this run is alive, and fail if there is another. */
+static int
+run_assert(struct restart *r)
+{
+	json_auto_t *runs = json_object();
+	char count[16];
+	int rc;
+
+	snprintf(count, sizeof(count), "%u", r->alive_nr + 1);
+	rc = attr_set(r, r->run_attr, count);
+	if (rc != 0)
+		return rc;
+	r->alive_nr++;
+	r->alive_s = now_s();
+	rc = other_runs_get(r, runs);
+	return rc == 0 && json_object_size(runs) > 0 ? fail_other_run(r) : rc;
+}
+
+/* Take the place of runs that were killed. One that was only slow ends before its next step. */
+static int
+run_begin(struct restart *r)
+{
+	json_auto_t *runs = json_object();
+	double begin_s = now_s();
+	const char *name;
+	json_t *value;
+	uuid_t uuid;
+	int rc;
+
+	uuid_generate(uuid);
+	strcpy(r->run_attr, RUN_ATTR_PREFIX);
+	uuid_unparse_lower(uuid, r->run_attr + strlen(RUN_ATTR_PREFIX));
+	rc = other_runs_get(r, runs);
+	if (json_object_size(runs) > 0)
+		fprintf(cli_out(r->cli), "Checking whether an earlier restart is still running\n");
+	fflush(cli_out(r->cli));
+	while (rc == 0 && json_object_size(runs) > 0 && now_s() - begin_s < SILENT_S) {
+		json_auto_t *later = json_object();
+
+		sleep(1);
+		if (interrupted)
+			return cli_fail(r->cli, -DER_OP_CANCELED, "interrupted");
+		rc = other_runs_get(r, later);
+		if (rc == 0 && json_object_size(later) == 0)
+			json_object_clear(runs);
+		else if (rc == 0 && !json_equal(runs, later))
+			return fail_other_run(r);
+	}
+	json_object_foreach(runs, name, value)
+	{
+		if (rc == 0)
+			rc = attr_set(r, name, "");
+	}
+	return rc != 0 ? rc : run_assert(r);
 }
 
 /* --- waiting --- */
@@ -145,6 +251,29 @@ is_healing(const json_t *pool)
 	       json_array_size(json_object_get(rebuild, "waits_for_ranks")) == 0;
 }
 
+/* A rank cannot resync while what it has missed finds no room. */
+static int
+waiting_print(struct restart *r, const char *pool)
+{
+	json_auto_t *rep = NULL;
+	bool full = false;
+	json_t *tier;
+	size_t i;
+	int rc = dmg_call(r->cli, "pool-query", json_pack("{s:s}", "pool", pool), DMG_QUERY_MS,
+			  "system restart failed", &rep);
+
+	if (rc != 0)
+		return rc;
+	json_array_foreach(json_object_get(rep, "tier_stats"), i, tier)
+	{
+		full |= json_u64(tier, "min") * json_u64(rep, "active_targets") <
+			json_u64(tier, "total") / 100 * (100 - FULL_PERCENT);
+	}
+	fprintf(cli_out(r->cli), "  waiting for the full redundancy of pool %s%s\n", pool,
+		full ? ", which has a full target; delete data, or run 'dmg pool resize'" : "");
+	return 0;
+}
+
 static int
 wait_for_redundancy(struct restart *r)
 {
@@ -172,8 +301,11 @@ wait_for_redundancy(struct restart *r)
 			    "'dmg pool query %s' shows, and run this command again",
 			    name, name);
 		if (poll_pause(r, &said_s))
-			fprintf(cli_out(r->cli), "  waiting for the full redundancy of pool %s\n",
-				name);
+			rc = waiting_print(r, name);
+		if (rc == 0 && now_s() - r->alive_s > ALIVE_S)
+			rc = run_assert(r);
+		if (rc != 0)
+			return rc;
 	}
 	return cli_fail(r->cli, -DER_OP_CANCELED, "interrupted; every rank is running");
 }
@@ -261,6 +393,35 @@ wait_for_ranks(struct restart *r, const json_t *members, const json_t *ranks)
 
 /* --- steps --- */
 
+/* A daos_server that fails to start again leaves its ranks down, so ask it before they stop. */
+static int
+servers_check(struct restart *r, const json_t *members, const json_t *ranks)
+{
+	json_auto_t *hosts = json_array(), *seen = json_object();
+	struct dmg_answers answers;
+	json_t *m;
+	size_t i;
+	int rc;
+
+	json_array_foreach(members, i, m)
+	{
+		const char *host = json_str(m, "addr");
+
+		if (in_ranks(ranks, m) && json_object_get(seen, host) == NULL &&
+		    json_object_set_new(seen, host, json_true()) == 0)
+			json_array_append_new(hosts, json_string(host));
+	}
+	rc = dmg_call_all(r->cli, hosts, "server-restart-check", NULL, DMG_QUERY_MS, &answers);
+	for (i = 0; rc == 0 && i < answers.nr; i++)
+		if (answers.all[i].rc == -DER_INVAL)
+			rc = cli_fail(
+			    r->cli, -DER_INVAL,
+			    "daos_server at %s would not start again, so it keeps running: %s",
+			    answers.all[i].host, answers.all[i].err);
+	dmg_answers_free(&answers);
+	return rc;
+}
+
 /* Restarts each daos_server whose engines are all stopped. Returns the ranks of the others. */
 static json_t *
 servers_restart(struct restart *r, const json_t *members, const json_t *ranks)
@@ -309,11 +470,15 @@ step_run(struct restart *r, json_t *step)
 	double begin_s = now_s();
 	int rc = members_get(r, &system);
 
+	members = json_object_get(system, "members");
+	if (rc == 0)
+		rc = servers_check(r, members, ranks);
+	if (rc == 0)
+		rc = run_assert(r);
 	if (rc == 0)
 		rc = mark(r, text);
 	if (rc != 0)
 		return rc;
-	members = json_object_get(system, "members");
 	fprintf(cli_out(r->cli), "[%zu/%zu] %s: restarting %s %s\n",
 		json_array_size(r->results) + 1, json_array_size(json_object_get(r->plan, "steps")),
 		json_str(step, "fault_domain"), json_array_size(ranks) > 1 ? "ranks" : "rank",
@@ -385,8 +550,10 @@ static int
 run_steps(struct restart *r, const json_t *ranks)
 {
 	const json_t *steps, *skipped;
-	int rc = resume(r);
+	int rc = run_begin(r);
 
+	if (rc == 0)
+		rc = resume(r);
 	if (rc == 0)
 		rc = dmg_call(r->cli, "restart-plan", json_pack("{s:O*}", "ranks", ranks),
 			      DMG_CHANGE_MS, NULL, &r->plan);
@@ -429,6 +596,11 @@ dmg_restart_rolling(struct cli *cli, const json_t *ranks)
 		int unmarked = mark(&r, "");
 
 		rc = rc != 0 ? rc : unmarked;
+	}
+	if (r.alive_nr > 0) {
+		int removed = attr_set(&r, r.run_attr, "");
+
+		rc = rc != 0 ? rc : removed;
 	}
 	cli_respond(cli, json_pack("{s:o,s:O?,s:O?}", "results", r.results, "pauses",
 				   json_object_get(r.plan, "pauses"), "skipped_ranks",

@@ -152,7 +152,8 @@ removed_drop(struct change *c)
 		uint64_t rank = json_u64(json_array_get(c->results, i), "rank");
 		size_t k = 0;
 
-		while (k < json_array_size(members) && json_u64(json_array_get(members, k), "rank") != rank)
+		while (k < json_array_size(members) &&
+		       json_u64(json_array_get(members, k), "rank") != rank)
 			k++;
 		if (k < json_array_size(members))
 			i++;

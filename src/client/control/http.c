@@ -239,7 +239,12 @@ answer_parse(const struct transfer *t, struct http_answer *a)
 	}
 	snprintf(a->system, sizeof(a->system), "%s", system != NULL ? system : "");
 	rc = json_integer_value(status);
-	if (rc != 0) {
+	if (rc == -DER_NOSYS && t->code == 404) {
+		snprintf(a->err, HTTP_ERR_LEN,
+			 "%s runs an earlier release, which lacks this command; install the new "
+			 "release there and restart daos_server",
+			 a->host);
+	} else if (rc != 0) {
 		snprintf(a->err, HTTP_ERR_LEN, "%s", text == NULL ? "no reason given" : text);
 	} else {
 		json_t *response = json_object_get(doc, "response");

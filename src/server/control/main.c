@@ -305,6 +305,26 @@ conf_read(struct cli *cli, struct server *s)
 	return rc != 0 ? cli_fail(cli, rc, "%s", s->err) : 0;
 }
 
+/* What a start would find wrong without touching the storage or the network. */
+static int
+start_check(struct cli *cli, struct server *s)
+{
+	int rc;
+
+	log_set_level(LOG_LVL_NONE);
+	rc = find_engine(s);
+	if (rc == 0 && s->conf->transport_config != NULL)
+		rc = identity_load(s->conf->transport_config, s->conf->name, &s->conf->identity,
+				   s->err);
+	if (rc != 0)
+		cli_fail(cli, rc, "%s", s->err);
+	else
+		fprintf(cli_out(cli), "The configuration is valid.\n");
+	identity_free(s->conf->identity);
+	conf_free(s->conf->file);
+	return rc;
+}
+
 static int
 run_start(struct cli *cli)
 {
@@ -320,6 +340,8 @@ run_start(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	s.err[0] = '\0';
+	if (cli_flag(cli, "check"))
+		return start_check(cli, &s);
 	/* before any thread exists, so that all of them inherit it */
 	s.signal_fd = host_signals_open();
 	sigemptyset(&set);
@@ -421,6 +443,7 @@ static const struct cli_opt start_opts[] = {
      .value = "N",
      .help = "helper threads of the engines",
      .no_effect = "engines have no helper threads"},
+    {"check", 0, NULL, "check the configuration and the certificates, and start nothing", false},
     {"insecure", 'i', NULL, "run without certificates", false},
     {"auto-format", 0, NULL, "format storage that is not formatted, without waiting for dmg",
      false},

@@ -47,6 +47,7 @@ static const struct method {
     {"system-backup", do_system_backup, CERT_ADMIN},
     {"system-start", do_system_start, CERT_ADMIN},
     {"restart-plan", do_restart_plan, CERT_ADMIN},
+    {"server-restart-check", do_server_restart_check, CERT_ADMIN},
     {"server-restart", do_server_restart, CERT_ADMIN},
     {"upgrade", do_upgrade, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},

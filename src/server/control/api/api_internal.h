@@ -97,6 +97,7 @@ int do_system_start(struct call *call);
 
 /* --- api_restart.c --- */
 int do_restart_plan(struct call *call);
+int do_server_restart_check(struct call *call);
 int do_server_restart(struct call *call);
 /* On a connection's thread, when its answer has been sent. */
 void restart_if_asked(void);

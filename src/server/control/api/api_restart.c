@@ -7,10 +7,16 @@
  * leadership moves once.
  */
 #define LOG_FACILITY "control"
+#include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -320,6 +326,62 @@ restart_if_asked(void)
 {
 	if (asked_here && !atomic_exchange(&restart_asked, true))
 		kill(getpid(), SIGTERM);
+}
+
+/* Start the installed program with the arguments of this one and --check. Returns an errno. */
+static int
+check_spawn(const char *program, int out_fd, pid_t *ret_pid)
+{
+	enum { ARG_MAX_NR = 64 };
+	char line[16384], *argv[ARG_MAX_NR + 2] = {0};
+	int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+	ssize_t len = fd >= 0 ? read(fd, line, sizeof(line) - 1) : -1;
+	int rc = errno;
+	posix_spawn_file_actions_t actions;
+	size_t nr = 0;
+
+	if (fd >= 0)
+		close(fd);
+	if (len < 0)
+		return rc;
+	line[len] = '\0';
+	for (char *arg = line; arg < line + len && nr < ARG_MAX_NR; arg += strlen(arg) + 1)
+		argv[nr++] = arg;
+	argv[nr] = (char *)"--check";
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, out_fd, STDOUT_FILENO);
+	posix_spawn_file_actions_adddup2(&actions, out_fd, STDERR_FILENO);
+	rc = posix_spawn(ret_pid, program, &actions, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return rc;
+}
+
+/* -DER_INVAL: it would not start. Only the installed release knows which keys it accepts. */
+int
+do_server_restart_check(struct call *call)
+{
+	static const char prefix[] = "ERROR: daos_server: ";
+	const char *program =
+	    (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
+	int fd = memfd_create("check", MFD_CLOEXEC), status = 0, rc;
+	char said[1024] = "", *why;
+	pid_t pid = 0;
+
+	if (fd < 0)
+		return -DER_NOMEM;
+	rc = check_spawn(program, fd, &pid);
+	if (rc == 0 && waitpid(pid, &status, 0) == pid && pread(fd, said, sizeof(said) - 1, 0) < 0)
+		said[0] = '\0';
+	close(fd);
+	if (rc != 0)
+		return fail(call, -DER_INVAL, "%s: %s", program, strerror(rc));
+	/* An earlier release refuses the option. */
+	if (status == 0 || strstr(said, "unknown flag `check'") != NULL)
+		return 0;
+	why = strstr(said, prefix);
+	why = why != NULL ? why + strlen(prefix) : said;
+	why[strcspn(why, "\n")] = '\0';
+	return fail(call, -DER_INVAL, "%s", why[0] != '\0' ? why : "the installed program fails");
 }
 
 int

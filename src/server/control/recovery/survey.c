@@ -73,7 +73,8 @@ survey_init(struct survey *s, const struct server_conf *conf)
 {
 	int rc = 0;
 
-	*s = (struct survey){.conf = conf, .asked = json_object(), .callers = json_array(), .err = "out of memory"};
+	*s = (struct survey){
+	    .conf = conf, .asked = json_object(), .callers = json_array(), .err = "out of memory"};
 	s->local = arena_alloc(&s->arena, conf->engines_count * sizeof(Rec__Holding *));
 	if (s->local == NULL || s->asked == NULL || s->callers == NULL)
 		return -DER_NOMEM;

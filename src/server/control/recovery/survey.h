@@ -29,7 +29,7 @@ struct survey {
 	struct found **found; /* the storage of this system's ranks */
 	uint32_t found_nr;
 	json_t *asked;           /* by host: whether it has answered */
-	json_t *callers; /* the hosts that have called those, as an array */
+	json_t *callers;         /* the hosts that have called those, as an array */
 	const char *service_at;  /* a server through which the service answers, or NULL */
 	struct candidate newest; /* image NULL: there is none */
 	struct state *st;        /* of newest */
@@ -38,7 +38,8 @@ struct survey {
 
 /* Read this server's storage. The survey is for survey_fini() whatever the result. */
 int survey_init(struct survey *s, const struct server_conf *conf);
-/* Ask the servers of the configuration, those that have called them, and those that the newest image names. */
+/* Ask the servers of the configuration, those that have called them, and those that the newest
+ * image names. */
 int survey_ask(struct survey *s);
 void survey_fini(struct survey *s);
 

@@ -32,17 +32,17 @@ tier_judge(struct health *h, const struct st_pool *pool, const char *tier, uint3
 
 	if (pct < WARNING_PCT)
 		return;
-	health_add(h,
-		   &(struct finding){
-		       .kind = "pool_full",
-		       .severity = pct >= CRITICAL_PCT ? HEALTH_CRITICAL : HEALTH_WARNING,
-		       .pool = pool,
-		       .text = health_text(h,
-					   "The %s tier of pool %s is %u %% full on one target. "
-					   "Delete files, snapshots or containers, or enlarge the pool.",
-					   tier, name, pct),
-		       .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
-		   });
+	health_add(h, &(struct finding){
+			  .kind = "pool_full",
+			  .severity = pct >= CRITICAL_PCT ? HEALTH_CRITICAL : HEALTH_WARNING,
+			  .pool = pool,
+			  .text = health_text(
+			      h,
+			      "The %s tier of pool %s is %u %% full on one target. "
+			      "Delete files, snapshots or containers, or enlarge the pool.",
+			      tier, name, pct),
+			  .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
+		      });
 }
 
 void
