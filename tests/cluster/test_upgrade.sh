@@ -79,6 +79,17 @@ restart_is_careful() {
 	says "is valid" on s2 daos_server start --check
 	[ "$(incarnations)" = "$before" ]
 
+	# dmg passes over a server that closes the connection, as one does while it stops.
+	on s1 python3 -c 'import socket
+s = socket.create_server(("10.0.0.1", 10009))
+for _ in range(2): s.accept()[0].close()' &
+	first=$!
+	closer_listens() { [ -n "$(on s1 ss -Hltn 'sport = 10009')" ]; }
+	eventually closer_listens
+	fails_with "is stopping" dmg -l s1:10009,s1:10008 pool list
+	says tank dmg -l s1:10009,s2 pool list
+	wait $first
+
 	# Another run that is alive is left alone. One that is silent is replaced.
 	dmg system set-attr rolling_restart_run_x:0
 	(for ((n = 1; ; n++)); do

@@ -147,24 +147,33 @@ ask_others(struct http_answer *a, const char *method, const json_t *req)
 	}
 }
 
+/* A server that is stopping breaks off the handshake. */
+static bool
+is_unanswered(const struct http_answer *a)
+{
+	return a->rc == -DER_UNREACH || a->rc == -DER_TIMEDOUT || a->handshake_failed;
+}
+
 int
 dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, const char *what,
 	 json_t **ret)
 {
-	struct http_answer a = {.rc = -DER_UNREACH};
+	struct http_answer a = {.rc = -DER_UNREACH}, refused = {0};
 	int rc = site_read(cli);
 
 	if (site.first != NULL) {
 		a.host = site.first;
 		http_call(&a, 1, site.port, method, req, timeout_ms);
 	}
-	for (size_t i = 0; rc == 0 && i < json_array_size(site.hosts) &&
-			   (a.rc == -DER_UNREACH || a.rc == -DER_TIMEDOUT);
-	     i++) {
+	for (size_t i = 0; rc == 0 && i < json_array_size(site.hosts) && is_unanswered(&a); i++) {
 		a.host = json_string_value(json_array_get(site.hosts, i));
 		http_call(&a, 1, site.port, method, req, timeout_ms);
 		name_check(&a);
+		if (a.handshake_failed && refused.rc == 0)
+			refused = a;
 	}
+	if (is_unanswered(&a) && refused.rc != 0)
+		a = refused;
 	if (a.rc == 0 && lacks_service(&a))
 		ask_others(&a, method, req);
 	json_decref(req);

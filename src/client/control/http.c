@@ -194,8 +194,8 @@ failure_explain(const struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
 		return;
 	}
 	if (code == CURLE_SSL_CONNECT_ERROR)
-		hint = "; either that server runs with allow_insecure, or its certificate is from "
-		       "another CA";
+		hint = "; that server is stopping, runs with allow_insecure, or has a certificate "
+		       "from another CA";
 	else if (certs == NULL && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR ||
 				   code == CURLE_UNSUPPORTED_PROTOCOL))
 		hint =
@@ -260,6 +260,7 @@ call_end(CURLM *multi, struct transfer *t, CURLcode code, struct http_answer *a)
 {
 	curl_multi_remove_handle(multi, t->curl);
 	a->rc = transfer_end(t, code, a->err);
+	a->handshake_failed = code == CURLE_SSL_CONNECT_ERROR;
 	if (a->rc == 0)
 		a->rc = answer_parse(t, a);
 	free(t->body.data);
