@@ -151,7 +151,7 @@ call_work(struct call *c, struct target *t)
 
 	if (t->obj == NULL && !c->creates)
 		return ENOENT;
-	if (t->obj != NULL && t->wants_dir && !S_ISDIR(t->entry.mode))
+	if (t->obj != NULL && t->wants_dir && !S_ISDIR(t->entry.mode) && c->work != work_make)
 		return ENOTDIR;
 	err = c->work != NULL ? c->work(t, c) : ENOTSUP;
 	return err == EPERM && t->dfs->amode == O_RDONLY ? EROFS : err;

@@ -33,6 +33,7 @@ struct call {
 	/* Returns an errno value. NULL: the call is not supported. */
 	int (*work)(struct target *t, struct call *c);
 	bool creates; /* the work is done even if the name does not exist */
+	bool of_name; /* it makes or removes the last name, so a slash after a link follows none */
 	/* Arguments and results, as the work takes them. */
 	mode_t mode;
 	int64_t numbers[2];

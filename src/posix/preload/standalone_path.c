@@ -86,6 +86,7 @@ work_realpath(struct target *t, struct call *c)
 struct walk {
 	struct target *t;
 	bool follow;  /* a link in the last place */
+	bool of_name; /* as in struct call */
 	bool entered; /* the kernel could not follow the path as it is */
 	int link_nr;
 	char rest[PATH_MAX];
@@ -210,6 +211,12 @@ walk_up(struct walk *w)
 	return walk_splice(w, parent);
 }
 
+static bool
+walk_follows(const struct walk *w)
+{
+	return w->follow || w->next[w->of_name ? strspn(w->next, "/") : 0] != '\0';
+}
+
 static int
 walk_step(struct walk *w)
 {
@@ -240,7 +247,7 @@ walk_step(struct walk *w)
 	if (!inside)
 		return is_inside(t->path) ? walk_root(w) : 0;
 	err = walk_child(w);
-	if (err == 0 && t->obj != NULL && S_ISLNK(t->entry.mode) && (w->follow || *w->next != '\0'))
+	if (err == 0 && t->obj != NULL && S_ISLNK(t->entry.mode) && walk_follows(w))
 		err = walk_link(w);
 	return err;
 }
@@ -338,7 +345,7 @@ int
 target_find(struct call *c, struct target *t)
 {
 	const char *path = c->path;
-	struct walk w = {.t = t, .follow = (c->flags & AT_SYMLINK_NOFOLLOW) == 0};
+	struct walk w = {.t = t, .follow = (c->flags & AT_SYMLINK_NOFOLLOW) == 0, .of_name = c->of_name};
 	int err;
 
 	t->dir = t->obj = NULL;

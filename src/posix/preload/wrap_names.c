@@ -10,6 +10,7 @@ wrap_mkdirat(int dir_fd, const char *path, mode_t mode)
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = AT_SYMLINK_NOFOLLOW,
+		  .of_name = true,
 		  .work = work_make,
 		  .creates = true,
 		  .mode = S_IFDIR | (mode & 01777)};
@@ -34,6 +35,7 @@ wrap_unlinkat(int dir_fd, const char *path, int flags)
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = (flags & AT_REMOVEDIR) | AT_SYMLINK_NOFOLLOW,
+		  .of_name = true,
 		  .work = work_unlink};
 	int ret;
 
@@ -71,10 +73,11 @@ static int
 wrap_renameat2(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 	       unsigned int flags)
 {
-	CALL to = {.fd = new_dir_fd, .path = new_path, .flags = AT_SYMLINK_NOFOLLOW};
+	CALL to = {.fd = new_dir_fd, .path = new_path, .flags = AT_SYMLINK_NOFOLLOW, .of_name = true};
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = AT_SYMLINK_NOFOLLOW,
+		  .of_name = true,
 		  .work = work_rename,
 		  .creates = true, /* an error in the second path comes first */
 		  .numbers = {flags},
@@ -187,6 +190,7 @@ wrap_symlinkat(const char *link, int dir_fd, const char *path)
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = AT_SYMLINK_NOFOLLOW,
+		  .of_name = true,
 		  .work = work_make,
 		  .creates = true,
 		  .mode = S_IFLNK | 0777,

@@ -103,6 +103,7 @@ wrap_mknodat(int dir_fd, const char *path, mode_t mode, dev_t dev)
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = AT_SYMLINK_NOFOLLOW,
+		  .of_name = true,
 		  .work = regular ? work_make : NULL,
 		  .creates = true,
 		  .mode = S_IFREG | mode};

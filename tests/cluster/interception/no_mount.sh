@@ -32,6 +32,15 @@ rm -r copy tree.tar
 [ "$(echo *)" = "b link" ]
 [ "$(stat -f -c %b .)" -gt 0 ]
 
+mkdir empty
+ln -s empty to_empty
+ln -s absent to_absent
+for call in 'rmdir("to_empty/")' 'rename("to_empty/", "other")' 'rename("b", "to_empty/")' 'mkdir("to_absent/")'; do
+	if /usr/bin/python3 -c "import os; os.$call" 2>/dev/null; then exit 1; fi
+done
+[ "$(echo *)" = "b empty link to_absent to_empty" ]
+rm -r empty to_empty to_absent
+
 chmod 400 b/lines
 if (echo more >>b/lines) 2>/dev/null; then exit 1; fi
 refused ln b/lines hard
