@@ -20,7 +20,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 3,
+	IL_VERSION = 4,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -147,6 +147,9 @@ struct il_shared {
 	_Atomic uint32_t vacated_ms;
 	/* While the mount holds locks, dfuse has to check who removes or replaces a file. */
 	_Atomic bool holds_locks;
+	/* Of the locks in the home container, or 0. A lock may protect any file, so every direct
+	 * write runs in it. */
+	_Atomic uint64_t lock_session;
 	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];

@@ -3,7 +3,7 @@
 # DAOS_TEST_SECONDS sets how long nodes_come_and_go does harm, and DAOS_TEST_SEED repeats its faults.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests nodes_come_and_go lock_is_lost lease_expires hard_mount_waits
+full_tests nodes_come_and_go lock_is_lost lock_protects_other_files lease_expires hard_mount_waits
 
 pid_of() { cat "$nodes/$1.$2.pid"; } # pid_of NODE PROGRAM: the one that was launched last
 kill_agent() {
@@ -98,6 +98,59 @@ lock_is_lost() { # only the descriptor with the lock fails, the node says so onc
 	fails_with "No locks available" on c1 flock -n /srv/home/f true
 	start_agent c1
 	on c1 flock /srv/home/f true
+}
+
+lock_protects_other_files() { # however a process came by the lock, and also if it writes before dfuse knows of the loss
+	local name holders=() pid
+	# shellcheck disable=SC2016
+	local pause='touch "$work/$1.locked"; until [ -e "$work/taken" ]; do sleep 0.1; done'
+	# shellcheck disable=SC2016
+	local -A scripts=(
+		[shell]='exec 9>$1.lock; flock 9; '$pause'; echo late >$1'
+		[subshell]='(flock 9; '$pause'; sed -i s/newer/late/ $1) 9>$1.lock'
+		[daemon]='exec 9>$1.lock; flock 9; ('$pause'; echo late >$1; touch "$work/daemon.ended") &'
+		[itself]='exec 9<$1; flock 9; '$pause'; echo late >$1'
+		[successor]='exec 9>$1.lock; flock 9; '$pause'; until [ -e "$work/successor.ended" ]; do sleep 0.1; done; echo late >$1'
+		[rename]='exec 9>$1.lock; flock 9; '$pause'; mv $1 $1.old'
+		[attribute]='exec 9>$1.lock; flock 9; '$pause'; setfattr -n user.late $1'
+		[library]='LD_PRELOAD=$library exec python3 -c "$writer" $1'
+		[bystander]='LD_PRELOAD=$library exec python3 -c "$writer" $1'
+	)
+	local writer='
+import fcntl, os, sys, time
+name, work = sys.argv[1], os.environ["work"]
+data = os.open(name, os.O_WRONLY)
+if name == "library":
+    fcntl.flock(os.open(name + ".lock", os.O_CREAT), fcntl.LOCK_EX)
+os.pwrite(data, b"first", 0)
+open(f"{work}/{name}.locked", "w").close()
+while not os.path.exists(work + "/taken"):
+    time.sleep(0.1)
+open(f"{work}/{name}.writes", "w").close()
+os.pwrite(data, b"later", 0)'
+	small_system
+	rm -f "$work"/*.{locked,writes,ended} "$work/taken"
+	for name in "${!scripts[@]}"; do
+		on c1 sh -c "echo first >/srv/home/$name"
+		on c1 env -C /srv/home work="$work" writer="$writer" library="$prefix/lib64/libpil4dfs.so" bash -c "${scripts[$name]}" - "$name" &
+		holders+=($!)
+		eventually test -e "$work/$name.locked"
+	done
+	kill -STOP "$(pid_of c1 dfuse)" "$(pid_of c1 daos_agent)"
+	for name in "${!scripts[@]}"; do on c2 flock "/srv/home/$name.lock" sh -c "echo newer >/srv/home/$name"; done
+	touch "$work/taken"
+	for name in library bystander; do eventually test -e "$work/$name.writes"; done
+	sleep 1
+	kill -CONT "$(pid_of c1 dfuse)" "$(pid_of c1 daos_agent)"
+	on c1 flock /srv/home/successor.lock sh -c 'echo newer >/srv/home/successor'
+	touch "$work/successor.ended"
+	for pid in "${holders[@]}"; do wait "$pid" || true; done
+	eventually test -e "$work/daemon.ended"
+	[ "$(on c2 cat /srv/home/bystander)" = later ]
+	unset 'scripts[bystander]'
+	not on c2 env -C /srv/home grep -v newer "${!scripts[@]}"
+	[ "$(on c2 env -C /srv/home cat "${!scripts[@]}" | wc -l)" = ${#scripts[@]} ]
+	[ -z "$(on c2 getfattr /srv/home/attribute)" ]
 }
 
 no_handles_but() { [ "$(on c2 daos -j container query tank home | jq .response.num_handles)" = "$1" ]; }

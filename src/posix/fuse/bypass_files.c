@@ -4,6 +4,7 @@
  */
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
 
@@ -55,8 +56,11 @@ bypass_locks_changed_locked(const struct node *n)
 void
 bypass_holders_changed_locked(struct dfuse *d)
 {
-	if (d->bypass.shared != NULL)
-		atomic_store(&d->bypass.shared->holds_locks, d->holder_nr > 0);
+	if (d->bypass.shared == NULL)
+		return;
+	atomic_store(&d->bypass.shared->holds_locks, d->holder_nr > 0);
+	atomic_store(&d->bypass.shared->lock_session,
+		     d->home->holder_nr > 0 ? d->home->lock_session : 0);
 }
 
 void
@@ -188,8 +192,13 @@ bypass_writes_note(struct node *n)
 	dfuse_lock(n->vol->d);
 	if (n->opened != NULL && n->opened->bypass.file != NULL)
 		written_ns = atomic_exchange(&n->opened->bypass.file->written_ns, 0);
-	if (written_ns != 0)
+	if (written_ns != 0) {
+		struct timespec now;
+
 		dfs_obj_written(n->obj, written_ns);
+		clock_gettime(CLOCK_REALTIME, &now);
+		n->own_ns = MAX(n->own_ns, dfuse_now_ns() + written_ns - ns_of_time(now));
+	}
 	dfuse_unlock(n->vol->d);
 }
 
@@ -282,7 +291,7 @@ caches_drop(fuse_req_t req, struct node *n)
 	dfuse_unlock(n->vol->d);
 	if (!paged) {
 		node_attrs_drop(n);
-		node_changed(n);
+		node_outdated(n);
 		fuse_reply_ioctl(req, 0, NULL, 0);
 		return;
 	}

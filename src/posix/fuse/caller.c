@@ -1,9 +1,13 @@
 /* What /proc tells of the program behind a request. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
 
@@ -41,7 +45,7 @@ caller_has_left(pid_t pid, uint64_t began_ns)
 
 /* --- processes --- */
 
-enum { RELATIVE_NR = 256 };
+enum { RELATIVE_NR = 256, INODE_LIST_NR = 64 };
 
 struct relative {
 	pid_t tid, process, parent;
@@ -81,6 +85,52 @@ caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
 		tid = r->parent;
 	}
 	return nr;
+}
+
+struct inode_list {
+	pid_t pid;
+	uint32_t nr;
+	uint64_t read_ns, inos[DESCRIPTOR_MAX];
+};
+
+/* A stat() of the descriptor might wait for its file system, which may be this one. */
+static void
+inodes_read(pid_t pid, struct inode_list *list)
+{
+	const struct dirent *e;
+	char text[256];
+	DIR *dir;
+
+	*list = (struct inode_list){.pid = pid, .read_ns = dfuse_now_ns()};
+	snprintf(text, sizeof(text), "/proc/%d/fdinfo", pid);
+	dir = opendir(text);
+	if (dir == NULL)
+		return;
+	for (int i = 0; i < DESCRIPTOR_MAX && (e = readdir(dir)) != NULL; i++) {
+		int fd = openat(dirfd(dir), e->d_name, O_RDONLY | O_CLOEXEC);
+		ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+		const char *field;
+
+		if (fd >= 0)
+			close(fd);
+		text[len > 0 ? len : 0] = '\0';
+		field = strstr(text, "\nino:");
+		if (field != NULL)
+			list->inos[list->nr++] = strtoull(field + strlen("\nino:"), NULL, 10);
+	}
+	closedir(dir);
+}
+
+uint32_t
+caller_inodes(pid_t pid, const uint64_t **ret_inos)
+{
+	static _Thread_local struct inode_list known[INODE_LIST_NR];
+	struct inode_list *list = &known[(uint32_t)pid % INODE_LIST_NR];
+
+	if (list->pid != pid || dfuse_now_ns() > list->read_ns + SECOND_NS)
+		inodes_read(pid, list);
+	*ret_inos = list->inos;
+	return list->nr;
 }
 
 /* FUSE sends both kinds of lock alike. Only those who may trace a thread see its system call. */

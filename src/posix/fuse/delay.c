@@ -465,7 +465,10 @@ end_locked(struct delay *dl)
 	bound = dc_session_bind(dl->session);
 	rc = error_of(dl, dfs_delay_end(n->vol->dfs, dl->obj, &iod, &sgl, &dl->st, flags));
 	dc_session_bind(bound);
-	node_changed(n);
+	if (dc_session_ended(n->vol->coh, dl->session, false))
+		node_outdated(n);
+	else
+		node_changed(n);
 	node_attrs_drop(n);
 	dfuse_lock(n->vol->d);
 	error_note_locked(n, rc);

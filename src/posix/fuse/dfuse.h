@@ -32,6 +32,7 @@ enum {
 	WALKER_NR = 1024,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 8,
+	DESCRIPTOR_MAX = 64, /* of one process that are examined */
 };
 
 #define SECOND_NS 1000000000ULL
@@ -74,6 +75,8 @@ struct volume {
 	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* user.daos of its root */
 	struct daos_space space;               /* of statfs, for a second; under the lock */
 	uint64_t space_ns;
+	uint32_t holder_nr;            /* under the lock */
+	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
 };
 
 /* What a node has only while it is open. */
@@ -108,9 +111,12 @@ struct node {
 	bool echo;     /* directories: the kernel has dropped the attributes after a change here */
 	bool stamping; /* directories: a job will store the time */
 	bool paged;    /* the kernel may hold pages */
-	uint64_t looked_ns;  /* when the kernel was last given its name */
-	uint64_t changed_ns; /* of the last change through this mount */
-	uint64_t direct_ns;  /* when a library last stopped writing it, or created a file in it */
+	uint64_t looked_ns; /* when the kernel was last given its name */
+	uint64_t
+	    changed_ns; /* of the last change through this mount, or when caches were dropped */
+	uint64_t
+	    own_ns; /* of the last change that a holder of locks may take for its own; 0: none */
+	uint64_t direct_ns; /* when a library last stopped writing it, or created a file in it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, data_ns;
@@ -125,16 +131,34 @@ struct node {
 
 enum loss { LOST_NOTHING, LOST_LOCKS, LOST_WRITES };
 
+/* How the processes that have a handle are recognized. */
+enum holder_by {
+	BY_LOCKER,     /* the process that took the lock */
+	BY_OPENER,     /* the one that opened the file for it, as a shell does for flock(1) */
+	BY_DESCRIPTOR, /* the inode number, once a lock has outlasted the close of a descriptor */
+	HOLDER_KEY_NR,
+};
+
+struct holder_key {
+	struct list link; /* of the mount's holders, while the handle has locks or has lost them */
+	struct handle *handle; /* NULL: not linked */
+	uint64_t value;
+};
+
 /* What a handle holds in a session, or has lost with it (session.c). Under the mount's lock. */
 struct holder {
-	struct list link;  /* of the mount's holders, while it has locks or has lost them */
+	struct holder_key keys[HOLDER_KEY_NR];
 	uint64_t session;  /* of its locks */
-	pid_t pid;         /* the process that took them */
-	uint64_t since_ns; /* when it did, by the wall clock */
+	uint64_t since_ns; /* when it took them, by the wall clock */
 	uint64_t lost_ns;
 	_Atomic enum loss loss;
 	bool told;  /* a request on it has failed for that */
 	bool keeps; /* for locks.c, while it replaces the locks of the file */
+};
+
+struct admission {
+	uint64_t session; /* that the request is bound to, or 0 */
+	bool bystander;   /* it changes something, and others than its process have lost locks */
 };
 
 /* An open file, as the kernel's fh. */
@@ -146,6 +170,7 @@ struct handle {
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool delays; /* it has created a file with write-behind */
 	_Atomic bool has_read;
+	pid_t opener; /* the thread */
 	uint64_t opened_ns;
 	uint64_t checked_ns; /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns; /* when a descriptor of it was last closed */
@@ -179,8 +204,9 @@ struct dfuse {
 	struct node **buckets, **name_buckets;
 	size_t bucket_nr, node_nr;
 	struct list volumes, handles, lock_waiters;
-	struct list holders[HOLDER_BUCKET_NR]; /* by process */
+	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
+	_Atomic uint32_t inherited_nr;    /* holders with the key BY_DESCRIPTOR */
 	_Atomic uint32_t lost_nr;         /* handles that have lost something */
 	uint32_t volume_nr;               /* ever opened */
 	struct walker walkers[WALKER_NR]; /* by thread id */
@@ -264,6 +290,8 @@ int node_open(struct node *n);
 void node_close(struct node *n);
 /* Call after a change through this mount, before it is acknowledged. */
 void node_changed(struct node *n);
+/* What is cached of it may be old, but this mount has changed nothing. */
+void node_outdated(struct node *n);
 /* The inode number shown to programs. */
 ino_t node_ino(const struct node *n);
 /* The kernel's id of the directory that n was last seen in, and the name there; 0 if it has none.
@@ -318,6 +346,8 @@ const void *request_body(void);
 struct request_buffer *request_hold(const char *data, size_t size, size_t room);
 void request_release(struct request_buffer *buffer);
 uint64_t request_began_ns(void);
+/* What session_admit() has found for the running request. NULL outside of one. */
+const struct admission *request_admission(void);
 /* From here on the request must be finished, whoever waits. */
 void request_insist(void);
 
@@ -327,6 +357,9 @@ void request_insist(void);
 bool caller_has_left(pid_t pid, uint64_t began_ns);
 /* The process of a thread, and then its ancestors. Returns how many it has found. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
+/* The inode numbers of the first descriptors of a process, on any file system. They may be a second
+ * old, and are valid until the next call. There are none before Linux 5.14. */
+uint32_t caller_inodes(pid_t pid, const uint64_t **ret_inos);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);
@@ -335,6 +368,10 @@ enum lock_call caller_lock_call(pid_t tid);
 
 /* The handle has locks in this session now, or with 0 none. */
 void holder_set_locked(struct handle *h, uint64_t session, pid_t pid);
+/* The process pid has taken a lock that belongs to the open file description. */
+void holder_add_opener(struct handle *h, pid_t pid);
+/* A lock of the handle has outlasted the close of a descriptor. */
+void holder_inherited(struct handle *h);
 /* The handle ends. */
 void holder_end_locked(struct handle *h);
 /* Has the session ended? Then the handles that held something in it fail from now on. ask: as in
@@ -346,9 +383,11 @@ void user_tell(const struct dfuse *d, const char *text);
 void sessions_tend(struct dfuse *d);
 /* The open file that a request names, or NULL. */
 struct handle *request_handle(const struct fuse_in_header *in);
-/* Before a request is served: returns its error, or binds its job to *ret_session if that is not 0.
- */
-int session_admit(struct dfuse *d, const struct fuse_in_header *in, uint64_t *ret_session);
+/* Before a request is served: returns its error, or binds its job to the session. */
+int session_admit(struct dfuse *d, const struct fuse_in_header *in,
+		  struct admission *ret_admission);
+/* Set n->own_ns after a change. */
+void session_note_change(struct node *n);
 
 /* --- tend.c: what has to be done now and then --- */
 

@@ -424,8 +424,10 @@ locks_drop(struct handle *h, const uint64_t *owner)
 		if (owner == NULL && ends)
 			l->handle = NULL;
 	}
-	if (next.v != NULL && locks_change(h, locks, &next, NULL, NULL) == 0 && marks)
+	if (next.v != NULL && locks_change(h, locks, &next, NULL, NULL) == 0 && marks) {
+		holder_inherited(h);
 		tend_start(h, locks);
+	}
 	locks_leave(h->node, locks);
 }
 
@@ -457,6 +459,9 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	int rc = session_of(h->node->vol, &session);
 
 	*r = (struct refusal){.by = BY_SILENCE};
+	if (rc == 0 &&
+	    session != h->node->vol->lock_session) /* before the libraries use the new one */
+		session_lost(h->node->vol, h->node->vol->lock_session, false);
 	if (rc == 0)
 		rc = locks_enter(h->node, &locks);
 	if (rc != 0)
@@ -656,7 +661,7 @@ reply_taken(fuse_req_t req, struct handle *h)
 		fuse_reply_err(req, 0);
 		return;
 	}
-	node_changed(n);
+	node_outdated(n);
 	dfuse_lock(n->vol->d);
 	queued |= n->paged;
 	dfuse_unlock(n->vol->d);
@@ -673,6 +678,8 @@ lock_set(fuse_req_t req, struct handle *h, const struct lock *l, bool unlock, bo
 {
 	int rc = unlock ? release(h, l) : take(req, h, l, sleep);
 
+	if (rc == 0 && !unlock && l->range.is_flock)
+		holder_add_opener(h, (pid_t)l->range.pid);
 	if (rc == 0 && !unlock)
 		reply_taken(req, h);
 	else

@@ -366,7 +366,7 @@ node_close(struct node *n)
 }
 
 void
-node_changed(struct node *n)
+node_outdated(struct node *n)
 {
 	uint64_t now_ns = dfuse_now_ns();
 
@@ -374,6 +374,13 @@ node_changed(struct node *n)
 	n->changed_ns = now_ns;
 	bypass_node_changed_locked(n);
 	dfuse_unlock(n->vol->d);
+}
+
+void
+node_changed(struct node *n)
+{
+	session_note_change(n);
+	node_outdated(n);
 }
 
 fuse_ino_t

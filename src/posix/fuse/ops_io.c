@@ -66,9 +66,9 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	*h = (struct handle){.node = n,
 			     .obj = obj,
 			     .flags = fi->flags,
+			     .opener = fuse_req_ctx(req)->pid,
 			     .opened_ns = dfuse_now_ns(),
 			     .name = name_remember(n)};
-	list_init(&h->holder.link);
 	if (delayed)
 		delay_begin(h);
 	else if (opener != NULL || (fi->flags & (O_SYNC | O_DIRECT)) != 0)

@@ -54,7 +54,7 @@ struct job {
 	bool given_up;
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
-	uint64_t session; /* that its request is bound to */
+	struct admission admission;
 };
 
 struct worker {
@@ -131,6 +131,14 @@ uint64_t
 request_began_ns(void)
 {
 	return job_self()->began_ns;
+}
+
+const struct admission *
+request_admission(void)
+{
+	const struct job *job = job_self();
+
+	return job != NULL && job->in != NULL ? &job->admission : NULL;
 }
 
 static void
@@ -280,7 +288,7 @@ request_run(struct job *job)
 	int refusal = frame_refusal(d, job->in);
 
 	if (refusal == 0)
-		refusal = session_admit(d, job->in, &job->session);
+		refusal = session_admit(d, job->in, &job->admission);
 	if (refusal != 0)
 		reply_raw(d->server, job->in, refusal);
 	else
@@ -487,10 +495,10 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 
 	if (job->given_up)
 		return EINTR;
-	if (job->in->nodeid == 0 || (job->session == 0 && err != EINVAL && err != EIO))
+	if (job->in->nodeid == 0 || (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;
 	vol = node_of(d, job->in->nodeid)->vol;
-	if (session_lost(vol, job->session, false))
+	if (session_lost(vol, job->admission.session, false))
 		return EIO;
 	return (err == EINVAL || err == EIO) && dc_cont_evicted(vol->coh) ? ESHUTDOWN : err;
 }

@@ -1,9 +1,10 @@
 /*
  * What the mount holds in its session (proto/session.h), and what becomes of it after a fence.
  *
- * A request is bound to the session if it uses a handle with a lock, or if it is a change by the
- * process that took a lock or by a descendant of that. The engines refuse such a request after the
- * fence, however late it arrives. Other requests rely on no lock, and are never refused.
+ * A request is bound to the session if it uses a handle with a lock, or if it is a change by a
+ * process that has such a handle (enum holder_by) or by a descendant of that. The engines refuse
+ * such a request after the fence, however late it arrives. Other requests rely on no lock, and are
+ * never refused.
  *
  * A handle that has lost a lock or delayed writes fails until it is closed. Its process does not
  * know of the loss at first, and a lock often protects other files too, such as SQLite's journal.
@@ -14,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <syslog.h>
 
 #include <daos/common.h>
@@ -29,9 +31,34 @@ can_write(const struct handle *h)
 }
 
 static struct list *
-bucket_of(struct dfuse *d, pid_t pid)
+bucket_of(struct dfuse *d, uint64_t value)
 {
-	return &d->holders[(uint32_t)pid % HOLDER_BUCKET_NR];
+	return &d->holders[value % HOLDER_BUCKET_NR];
+}
+
+static void
+key_unlink_locked(struct holder_key *key)
+{
+	if (key->handle != NULL)
+		list_del(&key->link);
+	key->handle = NULL;
+}
+
+static void
+key_set_locked(struct handle *h, enum holder_by by, uint64_t value)
+{
+	struct holder_key *key = &h->holder.keys[by];
+
+	key_unlink_locked(key);
+	key->handle = h;
+	key->value = value;
+	list_push_back(bucket_of(h->node->vol->d, value), &key->link);
+}
+
+static bool
+has_key(const struct handle *h, enum holder_by by)
+{
+	return h->holder.keys[by].handle != NULL;
 }
 
 static void
@@ -39,31 +66,64 @@ holder_unlink_locked(struct handle *h)
 {
 	struct dfuse *d = h->node->vol->d;
 
-	if (list_empty(&h->holder.link))
+	if (!has_key(h, BY_LOCKER))
 		return;
-	list_del(&h->holder.link);
+	d->inherited_nr -= has_key(h, BY_DESCRIPTOR);
+	for (int by = 0; by < HOLDER_KEY_NR; by++)
+		key_unlink_locked(&h->holder.keys[by]);
 	d->holder_nr--;
+	h->node->vol->holder_nr--;
 	bypass_holders_changed_locked(d);
 }
 
 void
 holder_set_locked(struct handle *h, uint64_t session, pid_t pid)
 {
+	struct volume *vol = h->node->vol;
 	struct holder *o = &h->holder;
-	struct dfuse *d = h->node->vol->d;
 
-	if (o->loss != LOST_NOTHING || (o->session == session && o->pid == pid))
+	if (o->loss != LOST_NOTHING)
 		return;
-	holder_unlink_locked(h);
 	if (o->session == 0)
 		o->since_ns = dc_clock_ns(true);
 	o->session = session;
-	o->pid = pid;
-	if (session == 0)
+	if (session == 0) {
+		holder_unlink_locked(h);
 		return;
-	list_push_back(bucket_of(d, pid), &o->link);
-	d->holder_nr++;
-	bypass_holders_changed_locked(d);
+	}
+	if (!has_key(h, BY_LOCKER)) {
+		vol->d->holder_nr++;
+		vol->holder_nr++;
+		vol->lock_session = session;
+		bypass_holders_changed_locked(vol->d);
+	}
+	key_set_locked(h, BY_LOCKER, (uint64_t)pid);
+}
+
+void
+holder_add_opener(struct handle *h, pid_t pid)
+{
+	pid_t pids[LINEAGE_MAX];
+
+	if (h->opener == pid || caller_lineage(h->opener, pids) == 0 || pids[0] == pid)
+		return;
+	dfuse_lock(h->node->vol->d);
+	if (has_key(h, BY_LOCKER))
+		key_set_locked(h, BY_OPENER, (uint64_t)pids[0]);
+	dfuse_unlock(h->node->vol->d);
+}
+
+void
+holder_inherited(struct handle *h)
+{
+	struct dfuse *d = h->node->vol->d;
+
+	dfuse_lock(d);
+	if (has_key(h, BY_LOCKER) && !has_key(h, BY_DESCRIPTOR)) {
+		key_set_locked(h, BY_DESCRIPTOR, node_ino(h->node));
+		d->inherited_nr++;
+	}
+	dfuse_unlock(d);
 }
 
 void
@@ -180,7 +240,7 @@ sessions_tend(struct dfuse *d)
 	dfuse_lock(d);
 	for (uint32_t b = 0; d->holder_nr > 0 && b < HOLDER_BUCKET_NR; b++) {
 		list_for_each (pos, &d->holders[b]) {
-			const struct handle *h = list_entry(pos, struct handle, holder.link);
+			const struct handle *h = list_entry(pos, struct holder_key, link)->handle;
 			uint32_t i = 0;
 
 			while (i < nr && sessions[i] != h->holder.session)
@@ -238,8 +298,9 @@ struct request {
 	struct handle *handle; /* or NULL */
 	bool changes;
 	bool of_pages;    /* the kernel writes a mapping back, through any handle */
-	struct node *dir; /* not NULL: it removes or replaces this name, and not the node */
-	const char *name;
+	const char *name; /* not NULL: it removes this name from the node, which is a directory */
+	struct node *new_dir; /* not NULL: it also replaces new_name there */
+	const char *new_name;
 	uint32_t pid_nr;
 	pid_t pids[LINEAGE_MAX];
 };
@@ -258,26 +319,27 @@ request_of(struct dfuse *d, const struct fuse_in_header *in)
 		break;
 	case FUSE_FALLOCATE:
 	case FUSE_SETATTR:
+	case FUSE_SETXATTR:
+	case FUSE_REMOVEXATTR:
 		r.changes = true;
 		break;
 	case FUSE_OPEN:
 		r.changes = (((const struct fuse_open_in *)body)->flags & O_TRUNC) != 0;
 		break;
 	case FUSE_UNLINK:
-		r.dir = r.node;
 		r.name = body;
 		break;
 	case FUSE_RENAME:
 	case FUSE_RENAME2:
-		r.dir = node_of(d, ((const struct fuse_rename_in *)body)->newdir);
+		r.new_dir = node_of(d, ((const struct fuse_rename_in *)body)->newdir);
 		r.name = body + (in->opcode == FUSE_RENAME ? sizeof(struct fuse_rename_in)
 							   : sizeof(struct fuse_rename2_in));
-		r.name += strlen(r.name) + 1;
+		r.new_name = r.name + strlen(r.name) + 1;
 		break;
 	default:
 		break;
 	}
-	r.changes |= r.dir != NULL && r.dir->vol == r.node->vol;
+	r.changes |= r.name != NULL && (r.new_dir == NULL || r.new_dir->vol == r.node->vol);
 	return r;
 }
 
@@ -306,13 +368,73 @@ standing_add(struct standing *s, const struct request *r, const struct handle *h
 	s->refused |= h->node == r->node && r->handle != NULL && r->handle->opened_ns < o->lost_ns;
 }
 
+/* /proc does not tell which handle a descriptor belongs to. Has the requester or an ancestor opened
+ * the file of h another time? */
+static bool
+has_own_handle_locked(const struct request *r, const struct handle *h)
+{
+	const struct list *pos;
+
+	if (h->node->opened->handle_nr == 1)
+		return false;
+	list_for_each (pos, &h->node->vol->d->handles) {
+		const struct handle *other = list_entry(pos, struct handle, link);
+
+		if (other->node != h->node || other->holder.loss != LOST_NOTHING)
+			continue;
+		if (other->opener == (pid_t)r->in->pid)
+			return true;
+		for (uint32_t i = 0; i < r->pid_nr; i++)
+			if (other->opener == r->pids[i])
+				return true;
+	}
+	return false;
+}
+
+/* Add the holders that have this process id, or with by_descriptor this inode number. */
+static void
+standing_find_locked(struct standing *s, const struct request *r, uint64_t value,
+		     bool by_descriptor)
+{
+	const struct list *pos;
+
+	list_for_each (pos, bucket_of(r->node->vol->d, value)) {
+		const struct holder_key *key = list_entry(pos, struct holder_key, link);
+		const struct handle *h = key->handle;
+
+		if (key->value != value || by_descriptor != (key == &h->holder.keys[BY_DESCRIPTOR]))
+			continue;
+		if (!by_descriptor || h->holder.loss == LOST_NOTHING ||
+		    !has_own_handle_locked(r, h))
+			standing_add(s, r, h);
+	}
+}
+
+/* A daemon, for one, keeps the lock of a parent that has ended. */
+static void
+standing_inherit(struct standing *s, const struct request *r)
+{
+	struct dfuse *d = r->node->vol->d;
+
+	for (uint32_t i = 0; i < r->pid_nr; i++) {
+		const uint64_t *inos;
+		uint32_t nr = caller_inodes(r->pids[i], &inos);
+
+		dfuse_lock(d);
+		for (uint32_t k = 0; k < nr; k++)
+			standing_find_locked(s, r, inos[k], true);
+		dfuse_unlock(d);
+	}
+	if (s->lost_ns != 0) /* a descriptor does not prove that the process has a newer lock */
+		s->session = 0;
+}
+
 static struct standing
 standing_of(const struct request *r)
 {
 	struct dfuse *d = r->node->vol->d;
 	struct handle *h = r->handle;
 	struct standing s = {0};
-	struct list *pos;
 
 	dfuse_lock(d);
 	if (r->of_pages) {
@@ -324,17 +446,31 @@ standing_of(const struct request *r)
 		s.session = h->holder.session;
 	} else {
 		for (uint32_t i = 0; i < r->pid_nr; i++)
-			list_for_each (pos, bucket_of(d, r->pids[i]))
-				if (list_entry(pos, struct handle, holder.link)->holder.pid ==
-				    r->pids[i])
-					standing_add(&s, r,
-						     list_entry(pos, struct handle, holder.link));
+			standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
 	}
 	dfuse_unlock(d);
+	if (!s.refused && s.session == 0 && d->inherited_nr > 0)
+		standing_inherit(&s, r);
 	return s;
 }
 
-/* n may be NULL. What this mount has changed after the loss has passed this check already. */
+/* A refused change was not made. A late reply may have waited while another node made its own. */
+void
+session_note_change(struct node *n)
+{
+	const struct admission *a = request_admission();
+	uint64_t ns = dfuse_now_ns();
+
+	if (a != NULL && dc_session_ended(n->vol->coh, a->session, false))
+		return;
+	if (a != NULL)
+		ns = a->bystander ? 0 : MIN(ns, request_began_ns() + SECOND_NS);
+	dfuse_lock(n->vol->d);
+	n->own_ns = ns;
+	dfuse_unlock(n->vol->d);
+}
+
+/* n may be NULL. What the process has changed after the loss has passed this check already. */
 static bool
 changed_by_others(struct node *n, const struct stat *st, const struct standing *s)
 {
@@ -342,42 +478,53 @@ changed_by_others(struct node *n, const struct stat *st, const struct standing *
 	bool own = false;
 
 	if (n != NULL) {
+		bypass_writes_note(n);
 		dfuse_lock(n->vol->d);
-		own_ns = n->changed_ns;
-		own =
-		    own_ns > s->lost_ns ||
-		    (n->opened != NULL && (n->opened->delay != NULL || n->opened->bypass.written));
+		own_ns = n->own_ns;
+		own = own_ns > s->lost_ns ||
+		      (own_ns != 0 && n->opened != NULL && n->opened->delay != NULL);
 		dfuse_unlock(n->vol->d);
 	}
 	if (own || ctime_ns <= s->since_ns)
 		return false;
-	return own_ns == 0 || ctime_ns > dc_clock_ns(true) - (dfuse_now_ns() - own_ns);
+	return own_ns == 0 || ctime_ns > dc_clock_ns(true) - (dfuse_now_ns() - own_ns) + MS_NS;
+}
+
+/* moves: the request only renames it, which does no harm to the files in a directory. */
+static bool
+name_changed_by_others(struct node *dir, const char *name, bool moves, const struct standing *s)
+{
+	struct node *n;
+	dfs_obj_t *obj;
+	struct stat st;
+	bool changed;
+
+	if (dfs_lookup_rel(dir->vol->dfs, dir->obj, name, O_PATH | O_NOFOLLOW, &obj, NULL, &st) !=
+	    0)
+		return false;
+	n = node_by_oid(dir->vol, obj->oid);
+	changed = !(moves && S_ISDIR(st.st_mode)) && changed_by_others(n, &st, s);
+	if (n != NULL)
+		node_forget(n, 1);
+	dfs_release(obj);
+	return changed;
 }
 
 static bool
 harms_others(const struct request *r, const struct standing *s)
 {
-	dfs_t *dfs = r->node->vol->dfs;
-	struct node *n;
-	dfs_obj_t *obj;
 	struct stat st;
-	bool harms;
 
-	if (r->dir == NULL)
-		return S_ISREG(r->node->obj->mode) && dfs_ostat(dfs, r->node->obj, &st) == 0 &&
+	if (r->name == NULL)
+		return S_ISREG(r->node->obj->mode) &&
+		       dfs_ostat(r->node->vol->dfs, r->node->obj, &st) == 0 &&
 		       changed_by_others(r->node, &st, s);
-	if (dfs_lookup_rel(dfs, r->dir->obj, r->name, O_PATH | O_NOFOLLOW, &obj, NULL, &st) != 0)
-		return false;
-	n = node_by_oid(r->node->vol, obj->oid);
-	harms = changed_by_others(n, &st, s);
-	if (n != NULL)
-		node_forget(n, 1);
-	dfs_release(obj);
-	return harms;
+	return name_changed_by_others(r->node, r->name, r->new_dir != NULL, s) ||
+	       (r->new_dir != NULL && name_changed_by_others(r->new_dir, r->new_name, false, s));
 }
 
 int
-session_admit(struct dfuse *d, const struct fuse_in_header *in, uint64_t *ret_session)
+session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission *ret_admission)
 {
 	struct standing s;
 	struct request r;
@@ -394,7 +541,9 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, uint64_t *ret_se
 		s = standing_of(&r);
 	if (s.refused || (s.session == 0 && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
 		return EIO;
-	*ret_session = s.session;
+	*ret_admission = (struct admission){.session = s.session,
+					    .bystander = (r.changes || r.of_pages) &&
+							 d->lost_nr > 0 && s.lost_ns == 0};
 	dc_session_bind(s.session);
 	return 0;
 }

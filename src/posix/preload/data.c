@@ -139,7 +139,8 @@ struct io {
 	int iov_nr;
 	off_t at;
 	bool write;
-	size_t bytes; /* as many as are asked for, and then as many as were moved */
+	uint64_t session; /* in which it runs, or 0 */
+	size_t bytes;     /* as many as are asked for, and then as many as were moved */
 	bool done;
 	ssize_t ret;
 };
@@ -151,6 +152,12 @@ writer_leave(struct il_file *file)
 
 	while (nr > 0 && !atomic_compare_exchange_weak(&file->writer_nr, &nr, nr - 1))
 		;
+}
+
+static bool
+is_fenced(const struct file *f, const struct io *io)
+{
+	return libdfs.dc_session_ended(f->mount->dfs->coh, io->session, false);
 }
 
 static int
@@ -170,7 +177,8 @@ direct_write(struct file *f, struct io *io)
 	}
 	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
 	f->shared->version++;
-	if (err != ESTALE) /* else dfuse's copy of a removed small file is still right */
+	/* After ESTALE, dfuse's copy of a removed small file is still right. */
+	if (err == 0 || (err != ESTALE && !is_fenced(f, io)))
 		f->shared->written_ns = wall_ns();
 	writer_leave(f->shared);
 	/* The kernel has begun to use the file meanwhile, and may have read the old bytes. Writing
@@ -241,7 +249,7 @@ direct_run(void *arg)
 	return 0;
 }
 
-/* The engines refuse the I/O of a locked file once the mount's session is fenced. */
+/* The engines refuse the I/O once the mount's session is fenced. */
 static int
 direct_in(uint64_t session, struct file *f, struct io *io)
 {
@@ -259,13 +267,18 @@ mounted_io(struct file *f, struct io *io)
 {
 	ssize_t len = vector_check(io->iov, io->iov_nr, io->write);
 	uint64_t session = f->shared->session;
+	bool as_precaution = session == 0 && io->write;
 	int err;
 
+	io->session = as_precaution ? f->mount->shared->lock_session : session;
 	io->flags = REAL(fcntl)(io->fd, F_GETFL);
 	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write))
 		return false;
 	io->bytes = len;
-	err = direct_in(session, f, io);
+	err = direct_in(io->session, f, io);
+	/* Only dfuse knows whether this process has lost a lock with the session. */
+	if (err != 0 && as_precaution && is_fenced(f, io))
+		return false;
 	if (err == PASS || (err != 0 && mount_decides(&err)))
 		return false;
 	io->ret = err == 0 ? (ssize_t)io->bytes : -err;

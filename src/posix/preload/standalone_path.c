@@ -345,7 +345,8 @@ int
 target_find(struct call *c, struct target *t)
 {
 	const char *path = c->path;
-	struct walk w = {.t = t, .follow = (c->flags & AT_SYMLINK_NOFOLLOW) == 0, .of_name = c->of_name};
+	struct walk w = {
+	    .t = t, .follow = (c->flags & AT_SYMLINK_NOFOLLOW) == 0, .of_name = c->of_name};
 	int err;
 
 	t->dir = t->obj = NULL;

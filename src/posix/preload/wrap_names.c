@@ -73,7 +73,8 @@ static int
 wrap_renameat2(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 	       unsigned int flags)
 {
-	CALL to = {.fd = new_dir_fd, .path = new_path, .flags = AT_SYMLINK_NOFOLLOW, .of_name = true};
+	CALL to = {
+	    .fd = new_dir_fd, .path = new_path, .flags = AT_SYMLINK_NOFOLLOW, .of_name = true};
 	CALL c = {.fd = dir_fd,
 		  .path = path,
 		  .flags = AT_SYMLINK_NOFOLLOW,
