@@ -164,6 +164,7 @@ il_no_mount() {
 	[ "$(unmounted il tail -n 1 none/calls/fortran.txt)" = end ]
 	[ ! -e "$home1/none" ]
 	unmounted il bash -c "cd none/calls && $work/descriptors shared_reads small_stack cancelled late_size_limit"
+	unmounted il /usr/bin/python3 "$sources/inherited.py" none/calls
 	as_user sh -c "cd $place && chmod 755 . && echo text >by_acl && chmod 600 by_acl && cp -p by_acl private && setfacl -m u:$user3:r by_acl"
 	as_user daos container update-acl tank il -e "A::$user3@:rwt"
 	dmg pool update-acl tank -e "A::$user3@:r"

@@ -292,6 +292,8 @@ int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);
 
 /* A number that none of the processes has from which this one was forked; never 0. */
 uint64_t this_process(void);
+/* Did this_process() return that before a fork? It makes no system call. */
+bool is_of_a_parent(uint64_t process);
 /* The locks of the library, in the order of taking. Not before daos_init(). */
 enum dfs_lock {
 	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */

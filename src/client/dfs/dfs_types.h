@@ -134,10 +134,11 @@ struct dfs_open {
 	_Atomic bool exported;  /* other processes may write through this mount's registration */
 	_Atomic bool settled;   /* as E_SETTLED */
 	_Atomic uint64_t array; /* the cookie of the array's handle, once the data is there */
-	_Atomic uint64_t renew_ns;   /* when to renew the registration; 0: there is none */
-	_Atomic uint64_t wrote_ns;   /* wall clock of the last write that is not settled; 0: none */
-	uint64_t user, user_process; /* the registration's id, 0 if none, and whose it is */
-	uint64_t watch_ns;           /* when to renew the watch of a small file */
+	_Atomic uint64_t renew_ns; /* when to renew the registration; 0: there is none */
+	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
+	uint64_t user;             /* the registration's id, 0 if none, */
+	_Atomic uint64_t user_process; /* and whose it is */
+	uint64_t watch_ns;             /* when to renew the watch of a small file */
 	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
 	uint64_t copy_serial;
 	uint32_t copy_len;

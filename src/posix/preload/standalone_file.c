@@ -65,20 +65,21 @@ description_read(int fd, struct description *d)
 
 /* Without a dfuse, the process itself has to keep its open files from being freed. */
 static dfs_obj_t *
-object_keep(dfs_obj_t *obj)
+object_keep(dfs_obj_t *obj, enum dfs_reopen how)
 {
 	dfs_obj_t *kept;
 
-	if (obj == NULL || !S_ISREG(obj->mode) || obj->is_user ||
-	    libdfs.dfs_reopen(obj, DFS_REOPEN_KNOWN, &kept) != 0)
+	if (obj == NULL || !S_ISREG(obj->mode) || obj->is_user)
 		return obj;
+	if (libdfs.dfs_reopen(obj, how, &kept) != 0)
+		kept = NULL;
 	libdfs.dfs_release(obj);
 	return kept;
 }
 
-/* f->obj is NULL if the container cannot be reached. */
-struct file *
-standalone_file(int fd, const struct statx *stx)
+/* f->obj is NULL if the container cannot be reached, or the file is gone. */
+static struct file *
+file_of(int fd, const struct statx *stx, enum dfs_reopen how)
 {
 	struct file *f = standalone_configured() ? fd_table_ref(fd) : NULL;
 	struct description d;
@@ -97,10 +98,17 @@ standalone_file(int fd, const struct statx *stx)
 	f->object = d.object;
 	f->path = strdup(d.path);
 	if (f->path != NULL && standalone_connect(&dfs) == 0)
-		f->obj = object_keep(object_open(dfs, &f->object));
+		f->obj = object_keep(object_open(dfs, &f->object), how);
 	f->refs++;
 	fd_table_set(fd, f);
 	return f;
+}
+
+/* An inherited descriptor describes the file as it was at the open. */
+struct file *
+standalone_file(int fd, const struct statx *stx)
+{
+	return file_of(fd, stx, DFS_REOPEN_READ);
 }
 
 static int
@@ -162,7 +170,7 @@ work_open(struct target *t, struct call *c)
 	if (err != 0)
 		return err;
 	/* From here on the file is open. */
-	f = identify(fd, "", &stx) ? standalone_file(fd, &stx) : NULL;
+	f = identify(fd, "", &stx) ? file_of(fd, &stx, DFS_REOPEN_KNOWN) : NULL;
 	if (f != NULL)
 		file_put(f);
 	count(COUNT_OPEN);

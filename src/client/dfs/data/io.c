@@ -48,7 +48,8 @@ array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
 
 	ret_oh->cookie = atomic_load(&o->array);
 	if (ret_oh->cookie == 0 || (write && atomic_load(&o->settled)) ||
-	    (obj->is_user && obj->dfs->epoch == 0 && mono_ns() >= renew_ns))
+	    (obj->is_user && obj->dfs->epoch == 0 &&
+	     (mono_ns() >= renew_ns || is_of_a_parent(o->user_process))))
 		return false;
 	if (write)
 		wrote(obj->dfs, obj->inode);

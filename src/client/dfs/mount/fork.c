@@ -53,6 +53,12 @@ this_process(void)
 	return (uint64_t)fork_nr << 32 | (uint32_t)getpid();
 }
 
+bool
+is_of_a_parent(uint64_t process)
+{
+	return process >> 32 != fork_nr;
+}
+
 void
 dfs_lock(enum dfs_lock lock)
 {

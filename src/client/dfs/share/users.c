@@ -164,6 +164,12 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 	int rc;
 
 	dfs_lock(DFS_LOCK_INODES);
+	/* The parent may end its registration at any time, so a child of fork() makes its own. */
+	if (o->user != 0 && is_of_a_parent(o->user_process)) {
+		o->user = 0;
+		if (atomic_load(&o->renew_ns) > now_ns)
+			atomic_store(&o->renew_ns, now_ns);
+	}
 	small = (inode->e.flags & E_SMALL) != 0;
 	renew_ns = atomic_load(&o->renew_ns);
 	due = o->user_nr > 0 && dfs->epoch == 0 && (ret_others != NULL || now_ns >= renew_ns) &&
