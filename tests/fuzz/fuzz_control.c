@@ -27,9 +27,11 @@
 #include "net/rpc/wire.h"
 #include "proto/feature.h"
 #include "proto/engine.pb-c.h"
+#include "proto/health.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/recovery.pb-c.h"
 #include "proto/senders.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "tests/fuzz/fuzz_msg.h"
@@ -319,6 +321,58 @@ ask_rest(struct sc *sc)
 	remember_msg(OPC_ENG_SNAP_SET, &snap_set.base);
 }
 
+/* Of sessions, health, devices, and the upkeep of a system. */
+static void
+ask_upkeep(struct sc *sc)
+{
+	Mgmt__SessionReq session = MGMT__SESSION_REQ__INIT;
+	Mgmt__SessionFenceReq fence = MGMT__SESSION_FENCE_REQ__INIT;
+	Mgmt__UpgradeReq upgrade = MGMT__UPGRADE_REQ__INIT;
+	Mgmt__StorageAcceptReq accept = MGMT__STORAGE_ACCEPT_REQ__INIT;
+	Mgmt__TargetOutReq out = MGMT__TARGET_OUT_REQ__INIT;
+	Mgmt__PoolResizeReq resize = MGMT__POOL_RESIZE_REQ__INIT;
+	Mgmt__SystemRemoveReq remove = MGMT__SYSTEM_REMOVE_REQ__INIT;
+	Health__ServerReport report = HEALTH__SERVER_REPORT__INIT;
+	Health__Request health = HEALTH__REQUEST__INIT;
+	Rec__CopyGetReq copy = REC__COPY_GET_REQ__INIT;
+	Mgmt__ContQueryReq *query = NULL;
+	uint8_t node[16] = {7};
+	uint32_t rank = 0;
+
+	for (uint32_t i = 0; query == NULL && i < seen_nr; i++)
+		if (seen[i].opc == OPC_MS_CONT_QUERY)
+			query = mgmt__cont_query_req__unpack(NULL, seen[i].len, seen[i].body);
+	SC_CHECK(query != NULL);
+	session.cont_handle = fence.cont_handle = query->cont_handle;
+	session.session = fence.session = 0x123456789;
+	session.node = msg_uuid(node);
+	fence.force = true;
+	remember_msg(OPC_MS_SESSION_OPEN, &session.base);
+	remember_msg(OPC_MS_SESSION_RENEW, &session.base);
+	remember_msg(OPC_MS_SESSION_FENCE, &fence.base);
+
+	report.control_addr = "host1:10001";
+	health.report = &report;
+	remember_msg(OPC_MS_SERVER_REPORT, &report.base);
+	remember_msg(OPC_MS_HEALTH, &health.base);
+	out.incarnation = engine_incarnation(sc->nodes[0].engine);
+	out.pool = query->pool;
+	out.map_version = 1;
+	remember_msg(OPC_MS_TARGET_OUT, &out.base);
+
+	upgrade.pool = resize.pool = "tank";
+	remember_msg(OPC_MS_UPGRADE, &upgrade.base);
+	resize.scm_bytes = (32ull << 20) * TARGET_NR;
+	remember_msg(OPC_MS_POOL_RESIZE, &resize.base);
+	accept.ranks = remove.ranks = &rank;
+	accept.n_ranks = remove.n_ranks = 1;
+	remember_msg(OPC_MS_STORAGE_ACCEPT, &accept.base);
+	remember_msg(OPC_MS_SYSTEM_REMOVE, &remove.base);
+	copy.fresh = true;
+	remember_msg(OPC_MS_COPY_GET, &copy.base);
+	mgmt__cont_query_req__free_unpacked(query, NULL);
+}
+
 /* Requests of the same form as another one. */
 static void
 remember_like(uint32_t opc, uint32_t like)
@@ -350,6 +404,7 @@ begin(void)
 	open_system(&sc);
 	ask_all(&sc);
 	ask_rest(&sc);
+	ask_upkeep(&sc);
 	sim_net_on_message(sc.sn, NULL, NULL);
 	remember_like(OPC_MS_CONT_RENEW, OPC_MS_CONT_QUERY);
 	remember_like(OPC_MS_CONT_GET_PROP, OPC_MS_POOL_GET_PROP);
