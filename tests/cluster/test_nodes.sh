@@ -111,6 +111,7 @@ lock_protects_other_files() { # however a process came by the lock, and also if 
 		[daemon]='exec 9>$1.lock; flock 9; ('$pause'; echo late >$1; touch "$work/daemon.ended") &'
 		[itself]='exec 9<$1; flock 9; '$pause'; echo late >$1'
 		[successor]='exec 9>$1.lock; flock 9; '$pause'; until [ -e "$work/successor.ended" ]; do sleep 0.1; done; echo late >$1'
+		[relock]='exec 9>$1.lock; flock 9; '$pause'; until [ -e "$work/successor.ended" ]; do sleep 0.1; done; exec 8>$1.second; flock 8; echo late >$1'
 		[rename]='exec 9>$1.lock; flock 9; '$pause'; mv $1 $1.old'
 		[attribute]='exec 9>$1.lock; flock 9; '$pause'; setfattr -n user.late $1'
 		[library]='LD_PRELOAD=$library exec python3 -c "$writer" $1'

@@ -9,7 +9,7 @@
  * A handle that has lost a lock or delayed writes fails until it is closed. Its process does not
  * know of the loss at first, and a lock often protects other files too, such as SQLite's journal.
  * So until that close, the process cannot change a file that somebody else has changed since the
- * lock was taken.
+ * lock was taken. A newer lock exempts only the file that it locks.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -348,6 +348,7 @@ struct standing {
 	uint64_t session;           /* of a lock that it is believed to hold */
 	uint64_t since_ns, lost_ns; /* of one that it has lost; 0: none */
 	bool same_file;             /* that was a lock of the request's file */
+	bool locked;                /* it holds a lock of the request's file */
 	bool refused;
 };
 
@@ -360,10 +361,11 @@ standing_add(struct standing *s, const struct request *r, const struct handle *h
 		return;
 	if (o->loss == LOST_NOTHING) {
 		s->session = o->session;
+		s->locked |= h->node == r->node;
 		return;
 	}
-	s->since_ns = o->since_ns;
-	s->lost_ns = o->lost_ns;
+	s->since_ns = s->lost_ns == 0 ? o->since_ns : MIN(s->since_ns, o->since_ns);
+	s->lost_ns = MAX(s->lost_ns, o->lost_ns);
 	s->same_file |= h->node == r->node && o->told;
 	s->refused |= h->node == r->node && r->handle != NULL && r->handle->opened_ns < o->lost_ns;
 }
@@ -415,6 +417,7 @@ static void
 standing_inherit(struct standing *s, const struct request *r)
 {
 	struct dfuse *d = r->node->vol->d;
+	const struct standing own = *s;
 
 	for (uint32_t i = 0; i < r->pid_nr; i++) {
 		const uint64_t *inos;
@@ -425,8 +428,11 @@ standing_inherit(struct standing *s, const struct request *r)
 			standing_find_locked(s, r, inos[k], true);
 		dfuse_unlock(d);
 	}
-	if (s->lost_ns != 0) /* a descriptor does not prove that the process has a newer lock */
-		s->session = 0;
+	/* A descriptor does not prove that the process has a newer lock. */
+	if (s->lost_ns != 0 || own.session != 0) {
+		s->session = own.session;
+		s->locked = own.locked;
+	}
 }
 
 static struct standing
@@ -444,12 +450,13 @@ standing_of(const struct request *r)
 		s.refused = h->holder.told = true;
 	} else if (h != NULL && h->holder.session != 0) {
 		s.session = h->holder.session;
+		s.locked = true;
 	} else {
 		for (uint32_t i = 0; i < r->pid_nr; i++)
 			standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
 	}
 	dfuse_unlock(d);
-	if (!s.refused && s.session == 0 && d->inherited_nr > 0)
+	if (!s.refused && !s.locked && (s.session == 0 || d->lost_nr > 0) && d->inherited_nr > 0)
 		standing_inherit(&s, r);
 	return s;
 }
@@ -539,7 +546,7 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	s = standing_of(&r);
 	if (!s.refused && session_lost(r.node->vol, s.session, true))
 		s = standing_of(&r);
-	if (s.refused || (s.session == 0 && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
+	if (s.refused || (!s.locked && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
 		return EIO;
 	*ret_admission = (struct admission){.session = s.session,
 					    .bystander = (r.changes || r.of_pages) &&
