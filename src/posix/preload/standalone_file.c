@@ -1,7 +1,10 @@
 /* Open files without a mount: their descriptors, data and streams. */
+#include <linux/capability.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 
 #include "posix/preload/standalone.h"
 
@@ -111,6 +114,19 @@ standalone_file(int fd, const struct statx *stx)
 	return file_of(fd, stx, DFS_REOPEN_READ);
 }
 
+/* EPERM unless the thread owns the file or has CAP_FOWNER. An invalid id only asks for the present one. */
+static int
+owner_check(const struct dfs_entry *e)
+{
+	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3] = {0};
+
+	if (e->uid == (uid_t)setfsuid((uid_t)-1))
+		return 0;
+	syscall(SYS_capget, &head, caps);
+	return (caps[CAP_TO_INDEX(CAP_FOWNER)].effective & CAP_TO_MASK(CAP_FOWNER)) != 0 ? 0 : EPERM;
+}
+
 static int
 open_existing(struct target *t, int flags)
 {
@@ -133,6 +149,8 @@ open_existing(struct target *t, int flags)
 		return EROFS;
 	err = libdfs.dfs_permits(
 	    t->obj, ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0), false);
+	if (err == 0 && (flags & O_NOATIME) != 0)
+		err = owner_check(&t->entry);
 	if (err == 0 && (flags & O_TRUNC) != 0)
 		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
 	return err;
