@@ -4,7 +4,7 @@
 
 default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
 	il_bad_input il_read_only il_mount_dies
-full_tests il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
+full_tests il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -170,8 +170,28 @@ il_no_mount() {
 	dmg pool update-acl tank -e "A::$user3@:r"
 	[ "$(user1=$user3 unmounted il cat none/by_acl)" = text ]
 	user1=$user3 not unmounted il cat none/private
+	[ "$(unmounted il dd if=none/by_acl iflag=noatime status=none)" = text ]
+	[[ $(user1=$user3 unmounted il dd if=none/by_acl iflag=noatime 2>&1) = *"not permitted"* ]]
 	# A mount at that place serves all calls.
 	as_user env LD_PRELOAD="$pil4dfs" D_IL_MOUNT_POINT="$place" D_IL_POOL=tank D_IL_CONTAINER=il flock "$place/a/b/lines" true
+}
+il_rollback() { # open files that a rollback removes, through dfuse, both libraries, and libdfs without a mount
+	need_users
+	local at=$home1/rolled pids=() pid name
+	holder() { "${@:2}" /usr/bin/python3 "$sources/rolled_back.py" "$dir/$1" "$home1/rolled.$1" "$home1/rolled.done" & pids+=($!); }
+	as_user daos container create --type=POSIX tank rolled
+	user_mount "$at" rolled
+	for name in kernel ioil pil4dfs alone; do as_user sh -c "mkdir $at/$name && printf old | tee $at/$name/kept >$at/$name/grown"; done
+	as_user daos container create-snap tank rolled --snap=then
+	dir=$at holder kernel as_user
+	dir=$at holder ioil as_user env LD_PRELOAD="$ioil"
+	dir=$at holder pil4dfs as_user env LD_PRELOAD="$pil4dfs"
+	dir=none holder alone unmounted rolled
+	for name in kernel ioil pil4dfs alone; do eventually as_user test -e "$home1/rolled.$name"; done
+	as_user daos container rollback tank rolled --snap=then
+	as_user touch "$home1/rolled.done"
+	for pid in "${pids[@]}"; do wait "$pid"; done
+	as_user fusermount3 -u "$at"
 }
 il_fs_type() { # example_programs in test_jobs.sh has a caller that must not see it
 	need_users

@@ -7,7 +7,7 @@ dfs_sources = files(
   'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
   'names/open.c', 'names/place.c', 'names/remove.c', 'names/tx.c',
-  'share/lock.c', 'share/orphan.c', 'share/users.c',
+  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/users.c',
 )
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools

@@ -14,6 +14,7 @@
 #define LOG_FACILITY "object"
 #include "client/object/rollback.h"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,13 +31,15 @@
 enum {
 	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
 	OID_PAGE = 128,
-	NOW = 0, /* as an epoch */
+	NOW = 0,          /* as an epoch */
+	NOTICE_MS = 4000, /* DFS_USE_RENEW_MS */
 };
 
 struct tally {
 	struct rollback_count count;
 	rollback_tell_t tell; /* NULL: nobody asks */
 	void *arg;
+	daos_obj_id_t super; /* the object that may be the superblock of a POSIX container, or 0 */
 };
 
 struct roll {
@@ -327,6 +330,9 @@ batch_restore(struct op *op, uint32_t i, void *arg)
 	struct roll r = roll_by(op, b->r);
 	int rc = object_restore(&r, b->v[i].oid, b->v[i].then, b->v[i].now);
 
+	if (b->v[i].oid.lo == 0 && (b->v[i].oid.hi & UINT32_MAX) == 0 &&
+	    daos_obj_id2type(b->v[i].oid) == DAOS_OT_MULTI_HASHED)
+		r.tally->super = b->v[i].oid;
 	advance(r.tally, rc == 0, 0);
 	return rc;
 }
@@ -383,6 +389,33 @@ objects_each(struct roll *r, op_part_fn_t fn)
 	return rc;
 }
 
+/*
+ * In a POSIX container, leave the time in the superblock, and wait until every mount has to look at
+ * its open files again (client/dfs/share/rollback.c). The time is the middle of that wait, so that
+ * the clocks of the nodes may differ either way.
+ */
+static int co_fn
+mounts_tell(struct roll *r)
+{
+	daos_key_t dkey, akey;
+	struct obj_place at = {NULL, &dkey, &akey};
+	struct obj_value magic = {0};
+	uint64_t time_ns = htole64(dc_clock_ns(true) + NOTICE_MS / 2 * 1000000ULL);
+	int rc = obj_open_any(r->cont, r->tally->super, DAOS_OO_RW, &at.obj);
+
+	if (rc != 0)
+		return rc;
+	d_iov_set(&dkey, "DFS_SB_METADATA", strlen("DFS_SB_METADATA"));
+	d_iov_set(&akey, "DFS_MAGIC", strlen("DFS_MAGIC"));
+	rc = obj_value_get(r->op, &at, NOW, &magic);
+	free(magic.array.recx);
+	d_iov_set(&akey, "DFS_ROLLBACK", strlen("DFS_ROLLBACK"));
+	if (rc == 0 && magic.single > 0)
+		rc = single_write(r, &at, &time_ns, sizeof(time_ns));
+	obj_unref(at.obj);
+	return rc == 0 && magic.single > 0 ? op_sleep(r->op, NOTICE_MS * 1000000ULL) : rc;
+}
+
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
  * kind may have a holder afterwards, even if the rollback fails half way. */
 static int co_fn
@@ -394,6 +427,8 @@ restore_all(struct roll *r)
 		return rc;
 	rc = objects_each(r, batch_restore);
 	rc2 = cont_sessions_end(r->op, r->cont);
+	if (rc2 == 0 && r->tally->super.hi != 0)
+		rc2 = mounts_tell(r);
 	return rc != 0 ? rc : rc2;
 }
 

@@ -114,7 +114,8 @@ standalone_file(int fd, const struct statx *stx)
 	return file_of(fd, stx, DFS_REOPEN_READ);
 }
 
-/* EPERM unless the thread owns the file or has CAP_FOWNER. An invalid id only asks for the present one. */
+/* EPERM unless the thread owns the file or has CAP_FOWNER. An invalid id only asks for the present
+ * one. */
 static int
 owner_check(const struct dfs_entry *e)
 {
@@ -124,7 +125,8 @@ owner_check(const struct dfs_entry *e)
 	if (e->uid == (uid_t)setfsuid((uid_t)-1))
 		return 0;
 	syscall(SYS_capget, &head, caps);
-	return (caps[CAP_TO_INDEX(CAP_FOWNER)].effective & CAP_TO_MASK(CAP_FOWNER)) != 0 ? 0 : EPERM;
+	return (caps[CAP_TO_INDEX(CAP_FOWNER)].effective & CAP_TO_MASK(CAP_FOWNER)) != 0 ? 0
+											 : EPERM;
 }
 
 static int

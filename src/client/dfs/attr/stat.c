@@ -5,6 +5,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/rollback.h"
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 
@@ -210,6 +211,9 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 	if (dfs == NULL || obj == NULL || stbuf == NULL)
 		return EINVAL;
 	rc = inode_refresh(dfs, obj->inode, NULL);
+	if (rc == ENOENT && S_ISREG(obj->mode) && (obj->is_open || file_has_users(dfs, obj->oid)) &&
+	    file_rolled_back(dfs, obj->inode) == ESTALE)
+		return ESTALE;
 	if (rc == ENOENT && obj->is_open && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = 0;
 	if (rc == 0)

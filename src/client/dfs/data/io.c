@@ -39,6 +39,22 @@ wrote(const dfs_t *dfs, const struct dfs_inode *inode)
 		atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
 }
 
+/* A rollback may have removed the file, or moved its data back into the entry. */
+static bool
+array_in_doubt(const dfs_obj_t *obj)
+{
+	const struct dfs_inode *inode = obj->inode;
+	uint64_t now_ns = mono_ns();
+	bool doubt;
+
+	dfs_lock(DFS_LOCK_INODES);
+	doubt =
+	    (inode->e.flags & E_SMALL) != 0 ||
+	    (inode->open->user_nr == 0 && obj->dfs->epoch == 0 && now_ns >= inode->open->watch_ns);
+	dfs_unlock(DFS_LOCK_INODES);
+	return doubt;
+}
+
 /* The array's handle, if no request has to come before the I/O. */
 static bool
 array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
@@ -47,7 +63,7 @@ array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
 	uint64_t renew_ns = atomic_load(&o->renew_ns);
 
 	ret_oh->cookie = atomic_load(&o->array);
-	if (ret_oh->cookie == 0 || (write && atomic_load(&o->settled)) ||
+	if (ret_oh->cookie == 0 || (write && atomic_load(&o->settled)) || array_in_doubt(obj) ||
 	    (obj->is_user && obj->dfs->epoch == 0 &&
 	     (mono_ns() >= renew_ns || is_of_a_parent(o->user_process))))
 		return false;
@@ -63,6 +79,8 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 
 	if (rc == 0)
 		rc = file_register(dfs, inode, false, NULL);
+	if (rc == 0 && write) /* the renewal may have found it small again, after a rollback */
+		rc = small_promote(dfs, inode);
 	if (rc == 0 && write)
 		rc = file_unsettle(dfs, inode);
 	if (rc == 0)
@@ -112,6 +130,8 @@ io_steps(struct io *io)
 	daos_handle_t oh;
 	int rc = ranges_check(io, &bytes);
 
+	if (rc == 0 && bytes != 0 && (inode_entry(io->inode).flags & E_SMALL) == 0)
+		rc = file_register(io->dfs, io->inode, false, NULL);
 	if (rc != 0 || bytes == 0)
 		return rc;
 	if ((inode_entry(io->inode).flags & E_SMALL) == 0)

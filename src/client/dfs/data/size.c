@@ -7,6 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/rollback.h"
 
 enum { TOUCH_CONFLICTS_MAX = 2, FOUND = -1 };
 
@@ -16,11 +17,14 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 	struct dfs_entry e = inode_entry(inode);
 	daos_handle_t oh;
 	struct stat st;
-	int rc = 0;
+	int rc = (e.flags & E_SMALL) == 0 ? file_register(dfs, inode, false, NULL) : 0;
 
-	if ((e.flags & E_SMALL) != 0)
+	e = inode_entry(inode);
+	if (rc == 0 && (e.flags & E_SMALL) != 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
-	if (rc != 0 && rc != ENOENT)
+	if (rc == ENOENT)
+		rc = file_rolled_back(dfs, inode);
+	if (rc != 0)
 		return rc;
 	if ((e.flags & E_SMALL) != 0) {
 		inode_stat(dfs, inode, &st);

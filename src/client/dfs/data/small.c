@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/rollback.h"
 
 /* Writers that meet this often in one write are better off with the array. */
 enum { CONFLICTS_MAX = 3 };
@@ -116,7 +117,7 @@ small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list
 		rc = EDIT_ARRAY;
 	else if (rc == 0)
 		len = e.body_len;
-	else if (rc == ENOENT)
+	else if (rc == ENOENT && (rc = file_rolled_back(dfs, inode)) == 0)
 		rc = small_copy(inode, more.body, &len, &serial) ? 0 : ESTALE;
 	if (rc == 0)
 		body_give(more.body, len, iod, sgl);

@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/rollback.h"
 
 enum { EDIT_AGAIN = -3, PAUSE_MIN_NS = 100000, PAUSE_DOUBLINGS = 9 };
 
@@ -62,6 +63,8 @@ revive(struct editor *r)
 		return ENOMEM;
 	if (dfs->helps || file_has_users(dfs, e.oid))
 		rc = small_copy(r->inode, more.body, &more.to, &serial) ? 0 : ESTALE;
+	if (rc == 0)
+		rc = file_rolled_back(dfs, r->inode);
 	if (rc == 0)
 		rc = file_register(dfs, r->inode, true, NULL);
 	if (rc == 0) {

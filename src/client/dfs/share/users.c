@@ -12,6 +12,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/rollback.h"
 #include "proto/session.h"
 
 enum {
@@ -35,7 +36,8 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		if (inode->open != NULL && inode->e.body_len == 0 &&
 		    (inode->e.flags & E_SMALL) != 0)
 			inode->open->copy_serial = inode->e.serial;
-		if (inode->open != NULL)
+		/* A library may get the file long after dfuse has opened it. */
+		if (inode->open != NULL && (user || !dfs->helps))
 			inode->open->watch_ns = mono_ns() + FIRST_WATCH_MS * MS_NS;
 	}
 	o = inode->open;
@@ -154,13 +156,26 @@ doubt_resolve(dfs_t *dfs, struct dfs_inode *inode, bool orphan_is_lost)
 	return rc;
 }
 
+/* Another process is the file's user, so no renewal would notice a rollback here. */
+static int
+unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
+{
+	int rc = file_confirm(dfs, inode);
+
+	dfs_lock(DFS_LOCK_INODES);
+	if (rc == 0)
+		inode->open->watch_ns = now_ns + DFS_USE_RENEW_MS * MS_NS;
+	dfs_unlock(DFS_LOCK_INODES);
+	return rc;
+}
+
 static int
 use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *ret_others)
 {
 	struct dfs_open *o = inode->open;
 	uint64_t now_ns = mono_ns(), renew_ns, sure_ns, user;
 	struct dc_use use = {0};
-	bool small, due, lost;
+	bool small, due, lost, unregistered;
 	int rc;
 
 	dfs_lock(DFS_LOCK_INODES);
@@ -182,7 +197,10 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 	user = o->user;
 	sure_ns = renew_ns == 0 ? inode->sure_ns : renew_ns - DFS_USE_RENEW_MS * MS_NS;
 	lost = o->lost;
+	unregistered = o->user_nr == 0 && !small && dfs->epoch == 0 && now_ns >= o->watch_ns;
 	dfs_unlock(DFS_LOCK_INODES);
+	if (!lost && unregistered)
+		return unregistered_confirm(dfs, inode, now_ns);
 	if (lost || !due)
 		return lost ? ESTALE : 0;
 	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, sure_ns, &use);
@@ -191,6 +209,8 @@ use_begin(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, bool *re
 	rc = rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
 	if (rc == 0 && !small && !is_new && (use.freed || use.new_map))
 		rc = doubt_resolve(dfs, inode, use.freed || renew_ns == 0);
+	else if (rc == 0 && !small && !is_new && renew_ns != 0)
+		rc = file_confirm(dfs, inode);
 	if (rc == 0)
 		atomic_store(&o->renew_ns, now_ns + DFS_USE_RENEW_MS * MS_NS);
 	if (ret_others != NULL)

@@ -1,0 +1,52 @@
+/*
+ * Open files that a rollback of the container has removed.
+ *
+ * A rollback frees files whether or not they have users. It leaves its time in the superblock,
+ * which tells such a file from a small one that was unlinked. It then waits for DFS_USE_RENEW_MS,
+ * within which every mount reads the inodes of its open files again (client/object/rollback.c).
+ */
+#include "client/dfs/share/rollback.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#define SUPER_DKEY    "DFS_SB_METADATA"
+#define ROLLBACK_AKEY "DFS_ROLLBACK"
+
+int
+file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
+{
+	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1, .iod_size = sizeof(uint64_t)};
+	uint64_t stored = 0, sure_ns;
+	d_iov_t dkey, iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	d_iov_set(&dkey, SUPER_DKEY, strlen(SUPER_DKEY));
+	d_iov_set(&iod.iod_name, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
+	d_iov_set(&iov, &stored, sizeof(stored));
+	rc = daos_obj_fetch(dfs->super_oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+	if (rc != 0 || iod.iod_size == 0)
+		return daos_der2errno(rc);
+	dfs_lock(DFS_LOCK_INODES);
+	sure_ns = inode->sure_ns;
+	dfs_unlock(DFS_LOCK_INODES);
+	/* dfuse decides for a library, which may have received the file after the rollback. */
+	if (sure_ns == 0 || (dfs->helps && !file_has_users(dfs, inode->oid)))
+		return ESTALE;
+	return le64toh(stored) > dc_clock_ns(true) - (mono_ns() - sure_ns) ? ESTALE : 0;
+}
+
+/* The data may be within reach while the directory is not, so other errors do not count. */
+int
+file_confirm(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_entry e;
+
+	if (inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL) != ENOENT)
+		return 0;
+	return file_rolled_back(dfs, inode) == ESTALE ? ESTALE : 0;
+}
