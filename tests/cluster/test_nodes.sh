@@ -66,7 +66,7 @@ nodes_come_and_go() { # nothing that was acknowledged is lost, and the same moun
 	while [ $SECONDS -lt $end ]; do
 		sleep $((2 + RANDOM % 4))
 		be_away c$((1 + RANDOM % 2)) "${ways[RANDOM % 3]}" $((RANDOM % 4 == 0 ? 20 : 2 + RANDOM % 12))
-		kill -0 "${workers[@]}"
+		for pid in "${workers[@]}"; do kill -0 "$pid"; done
 	done
 	rm -f "$work"/round.*.record
 	for node in c1 c2; do
