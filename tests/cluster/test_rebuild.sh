@@ -4,6 +4,7 @@
 
 default_tests missing_file first_rank_wiped leaked
 full_tests two_down beside_unprotected too_wide extended_while_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
+full_tests full_pool_resyncs
 
 storage=$work/sys/storage
 
@@ -384,4 +385,26 @@ foreign_storage() { # storage of another system is neither served nor changed
 	mv "$work/own" "$storage/engine5"
 	dmg system start --ranks="$rank"
 	all_joined
+}
+
+full_pool_resyncs() { # a rank that restarts does not store again the recent writes that it already holds
+	local group sum written
+	read -r -a group <<<"$(dispensable)"
+	dmg pool create --scm-size=64MiB --nvme-size=128MiB --ranks="$(ranks_of "${group[@]:0:2}")" filled
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 --dir-oclass=RP_2G1 filled c
+	dfuse -m "$work/m" --pool filled --cont c --disable-caching
+	not dd if=/dev/urandom of="$work/m/fill" bs=1M count=1024 iflag=fullblock 2>"$work/dd.err"
+	grep -q 'No space left on device' "$work/dd.err"
+	sum=$(cksum <"$work/m/fill")
+	unchanged() { [ "$(cksum <"$work/m/fill")" = "$sum" ]; }
+	without stopped "${group[0]}" true
+	whole filled
+	written=$(metric daos_device_written_bytes_total "rank=$(ranks_of "${group[0]}")[,)]") # since its start
+	echo "$written bytes were written for a file of $(stat -c %s "$work/m/fill")"
+	[ "$written" -gt 0 ]
+	[ "$written" -lt $(($(stat -c %s "$work/m/fill") / 4)) ]
+	without stopped "${group[1]}" unchanged
+	whole filled
+	unmount "$work/m"
+	dmg pool destroy --recursive filled
 }

@@ -78,9 +78,10 @@ stop_at_first(const struct vos_change *ch, void *arg)
 	return 1;
 }
 
-/* Has an earlier attempt at the same copy left something here? */
+/* May some of the versions to copy be here already? An earlier attempt at the same copy leaves
+ * some, and a resync starts at an epoch from before the target went down. */
 static bool co_fn
-was_begun(const struct fetch *f, struct vos_cont *vos)
+holds_some(const struct fetch *f, const struct catch_into *into)
 {
 	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
 	struct vos_changes q = {
@@ -89,11 +90,16 @@ was_begun(const struct fetch *f, struct vos_cont *vos)
 	struct vos_anchor anchor = {0};
 	bool found = false;
 
-	/* In a resync of recent writes and in the last round, the further request costs more. */
-	if (f->p->stats != &f->p->pool->move || pool_map_move(map)->phase == MOVE_SWITCH ||
-	    (pool_map_features(map) & FEAT_PARTIAL_REBUILD) == 0)
+	if (f->p->stats == NULL || (pool_map_features(map) & FEAT_PARTIAL_REBUILD) == 0)
 		return false;
-	return vos_changes(vos, &q, &anchor, stop_at_first, &found) == 0 && found;
+	/* In the last round, the further request costs more. */
+	if (f->p->wants != NULL && pool_map_move(map)->phase == MOVE_SWITCH)
+		return false;
+	/* A replica that a returning parity member receives can also remove parity (apply_copy()).
+	 */
+	if (into->was_there && into->coded.l.p > 0 && ec_is_parity(&into->coded.l, into->coded.to))
+		return false;
+	return vos_changes(into->vos, &q, &anchor, stop_at_first, &found) == 0 && found;
 }
 
 static bool
@@ -143,7 +149,7 @@ fetch_obj(struct fetch *f)
 		rc = catch_coded_init(&into.coded, f->cont, f->from.id, f->from.shard, f->member);
 	if (rc != 0)
 		return rc;
-	f->heads_left = was_begun(f, into.vos) ? HEADS_TRIES : 0;
+	f->heads_left = holds_some(f, &into) ? HEADS_TRIES : 0;
 	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
 	a.m.oid = f->from.id;
 	a.m.shard = f->from.shard;
