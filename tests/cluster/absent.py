@@ -39,6 +39,10 @@ def linger():
     time.sleep(random.uniform(0, 0.3))
 
 
+def descriptor_of(path):
+    return next(int(fd) for fd in os.listdir("/proc/self/fd") if os.readlink(f"/proc/self/fd/{fd}") == path)
+
+
 def insert(top, node, nr):
     db = sqlite3.connect(f"{top}/db", timeout=1, isolation_level=None)
     try:
@@ -48,8 +52,12 @@ def insert(top, node, nr):
         linger()
         db.execute("COMMIT")
         record("sqlite", node, f"{node}-{nr}")
-    except sqlite3.OperationalError as e:  # other errors mean damage
+    except sqlite3.OperationalError as e:
         print(e, flush=True)
+    except sqlite3.DatabaseError:
+        # SQLite also says "malformed" when a read fails with EIO. If its descriptor can read, the damage is real.
+        os.pread(descriptor_of(f"{top}/db"), 1, 0)
+        raise
     finally:
         db.close()
 
