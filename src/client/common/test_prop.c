@@ -154,7 +154,7 @@ test_from_str(void **state)
 	assert_int_equal(daos_prop_from_str(str, strlen(str), &prop), 0);
 	assert_int_equal(num_of(prop, DAOS_PROP_CO_EC_CELL_SZ), 131072);
 	assert_int_equal(num_of(prop, DAOS_PROP_CO_CSUM_CHUNK_SIZE), 1);
-	assert_false(daos_prop_valid(prop, false, true));
+	assert_true(daos_prop_valid(prop, false, true));
 	daos_prop_free(prop);
 	for (i = 0; i < ARRAY_SIZE(bad); i++)
 		assert_int_equal(daos_prop_from_str(bad[i], strlen(bad[i]), &prop), -DER_INVAL);
