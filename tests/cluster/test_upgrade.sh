@@ -181,7 +181,7 @@ upgrade_while_running() {
 
 	# There is no way back now, and both releases are named.
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
-	for node in s{1..5}; do cat "$(log_of $node daos_server)"; done | grep "a client on c1: .*$last_release.*$new"
+	for node in s{1..5}; do cat "$(log_of "$node" daos_server)"; done | grep "a client on c1: .*$last_release.*$new"
 	stop_server s5
 	PATH=$old/bin:$PATH launch s5 daos_server start
 	eventually says Errored dmg -l s5 system query
