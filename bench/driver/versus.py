@@ -93,6 +93,7 @@ class Versus:
     def __init__(self, bench: Any, group: str, other_name: str) -> None:
         self.bench, self.group, self.other_name = bench, group, other_name
         self.has_goals = other_name.startswith(GOALS_COMMIT)
+        self.other_secure = not self.has_goals  # the first release has no certificates
 
     def turns(self, ours: Callable[[], Samples], theirs: Callable[[], Samples]) -> list[tuple[Samples, Samples]]:
         runs = []
@@ -158,7 +159,8 @@ class Versus:
                 r"^ +File (creation|stat|read|removal) +:? *([\d.]+)", 0))
 
     def setting(self, name: str, other_prefix: str, parent: str, link: Link) -> None:
-        with running(self.bench.args.prefix, parent, link=link) as ours, running(other_prefix, parent, secure=False, link=link) as theirs:
+        with running(self.bench.args.prefix, parent, link=link) as ours, \
+                running(other_prefix, parent, secure=self.other_secure, link=link) as theirs:
             self.libdfs(name, (ours, theirs), lambda row: row.goal if name == "memory" and self.has_goals else None)
             if self.bench.args.ior:
                 self.io500(name, (ours, theirs))
@@ -186,7 +188,7 @@ class Versus:
 
     def replicas(self, other_prefix: str) -> None:
         with running(self.bench.args.prefix, self.bench.scratch, "cksum:off,rd_fac:2", 3) as ours, \
-                running(other_prefix, self.bench.scratch, "cksum:off,rd_fac:2", 3, secure=False) as theirs:
+                running(other_prefix, self.bench.scratch, "cksum:off,rd_fac:2", 3, secure=self.other_secure) as theirs:
             mounts = ours.mount("m", "--enable-wb-cache"), theirs.mount("m")
             runs = self.turns(lambda: self.through_mount(ours, mounts[0]), lambda: self.through_mount(theirs, mounts[1]))
             self.bench.profiled("3 replicas", [*ours.pids(), os.getpid()], lambda: self.through_mount(ours, mounts[0]))
