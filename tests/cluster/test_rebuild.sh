@@ -94,7 +94,8 @@ first_rank_wiped() { # empty storage forms no second system and joins as no new 
 	fill wiped EC_4P2G1 2
 	unmount "$mnt"
 	wipe 0
-	dmg system start --ranks="$(ranks_of 0)" | grep 'storage format --replace'
+	not dmg system start --ranks="$(ranks_of 0)" >"$work/said"
+	grep 'storage format --replace' "$work/said"
 	dmg system query -v | grep 'AwaitFormat.*was a rank of the system'
 	not dmg storage format 2>"$work/said"
 	grep -- --replace "$work/said"
@@ -376,7 +377,8 @@ foreign_storage() { # storage of another system is neither served nor changed
 	dmg system stop --ranks="$rank"
 	mv "$storage/engine5" "$work/own"
 	cp -r "$other/storage/engine1" "$storage/engine5"
-	dmg system start --ranks="$rank" | grep 'another system'
+	not dmg system start --ranks="$rank" >"$work/said"
+	grep 'another system' "$work/said"
 	dmg system query -v | grep "^$rank .*Errored.*another system"
 	not dmg storage format --replace
 	[ "$(members '.*')" = "$(rank_nr)" ]

@@ -2,7 +2,7 @@
 # Clocks that are wrong, and storage that goes back in time. libfaketime moves the clocks of single processes.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests server_clock all_server_clocks client_clock node_clock restored_storage
+full_tests server_clock all_server_clocks client_clock node_clock restored_storage restored_files
 
 faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
 fake_env=(LD_PRELOAD="$faketime" FAKETIME_CACHE_DURATION=1 DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1)
@@ -119,4 +119,34 @@ restored_storage() { # of an engine with a replica of the management service
 	done
 	[ "$(ls "$copies")" = new ]
 	unmount "$copies"
+}
+
+restored_files() { # single files of a pool beside the engine's other, current ones
+	local engine rank dir pool files file other
+	read -r engine _ < <(dispensable)
+	rank=$(ranks_of "$engine") dir=$work/sys/storage/engine$engine
+	dmg pool create --size=2G partly
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 partly copies
+	pool=$(dmg -j pool query partly | jq -r .response.uuid)
+	mkdir -p "$copies"
+	dfuse -m "$copies" --pool partly --cont copies --disable-caching
+	for files in '*.data' '*.heap' '*'; do
+		rm -rf "$work/backup" "$work/files"
+		mkdir "$work/backup" "$work/files"
+		without stopped "$engine" find "$dir" -name "$pool.$files" -exec cp --parents --sparse=always -t "$work/backup" {} +
+		whole partly
+		for file in $(seq 20); do head -c 100000 /dev/urandom >"$work/files/$file"; done
+		cp "$work/files"/* "$copies"
+		dmg system stop --ranks="$rank"
+		cp -r --sparse=always "$work/backup$dir" "${dir%/*}"
+		dmg system start --ranks="$rank"
+		whole partly
+		for other in $(dispensable); do
+			[ "$other" != "$engine" ] || continue
+			without stopped "$other" diff -r "$work/files" "$copies"
+			whole partly
+		done
+	done
+	unmount "$copies"
+	dmg pool destroy --force --recursive partly
 }

@@ -6,6 +6,7 @@
 
 #include <daos_prop.h>
 
+#include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/vos.h"
 #include "tests/formats/sample.h"
 
@@ -239,12 +240,14 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	    .name = SAMPLE_TARGET, .scm_bytes = SCM, .nvme_bytes = NVME, .wal_bytes = WAL};
 	struct vos_cont_conf cc = {.csum_type = DAOS_PROP_CO_CSUM_CRC32, .csum_chunk = 4096};
 	struct vos_pool *pool;
+	bool behind;
 
 	uuid_parse(SAMPLE_POOL, conf.pool_uuid);
 	check_rc(vos_pool_create(dir, xs, &conf), 0);
 	check_rc(vos_pool_open(dir, xs, &conf, &pool), 0);
 	check_rc(vos_cont_create(pool, history), 0);
 	check_rc(fill_one(pool, history, fill_history), 0);
+	check_rc(vos_pool_stamp(pool, 1000, &conf.stamp, &behind), 0);
 	vos_pool_close(pool);
 	conf.grow = true;
 	conf.scm_bytes += SCM / 4;

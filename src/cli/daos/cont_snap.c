@@ -433,7 +433,7 @@ check_one(struct pass *p, daos_obj_id_t oid)
 		p->inconsistent_nr++;
 	} else if (rc == -DER_UNREACH) {
 		return cli_fail(p->cli, rc,
-				"failed to check object %s: one of its ranks is away; `daos object "
+				"failed to check object %s: one of its ranks is down; `daos object "
 				"query` names them, `dmg system query` shows which",
 				text);
 	} else if (rc != 0) {

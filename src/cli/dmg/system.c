@@ -303,6 +303,19 @@ run_query(struct cli *cli)
 	return 0;
 }
 
+static int
+fail_for_results(struct cli *cli, const json_t *results)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < json_array_size(results); i++)
+		nr += json_is_true(json_object_get(json_array_get(results, i), "errored"));
+	if (nr == 0)
+		return 0;
+	return cli_fail(cli, -DER_MISC, "%zu of %zu ranks failed; their results say why", nr,
+			json_array_size(results));
+}
+
 /* req: what the method takes besides the ranks. */
 static int
 run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **ret), json_t *req)
@@ -328,6 +341,8 @@ run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **r
 		fprintf(cli_out(cli), "No results returned\n");
 	else
 		print_grouped(cli, results, titles, 3, cells_result);
+	if (rc == 0)
+		rc = fail_for_results(cli, results);
 	cli_respond(cli, rep);
 	return rc;
 }

@@ -98,7 +98,7 @@ obj_group_lost(struct obj *obj, uint32_t group, bool all, uint32_t among,
 	if (left < obj->shape.data_nr)
 		say_gone(obj, gone, "has lost more members than it bears", missing, missing_nr);
 	else if (all && counted_on)
-		say_gone(obj, gone, "cannot go on, more ranks are away than the pool bears",
+		say_gone(obj, gone, "cannot go on, more ranks are down than the pool tolerates",
 			 missing, missing_nr);
 	else
 		return false;

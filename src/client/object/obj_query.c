@@ -138,7 +138,7 @@ query_coded(struct query_all *all, struct query *q)
 		if (rc != -DER_UNREACH)
 			return rc;
 		log_every(60000, LOG_LVL_ERR,
-			  "object %016lx.%016lx: size: waits for ranks that are away",
+			  "object %016lx.%016lx: size: waits for ranks that are down",
 			  all->obj->oid.hi, all->obj->oid.lo);
 		rc = pool_refresh(all->op, pool, map_ver);
 		if (rc == 0)

@@ -199,6 +199,9 @@ int co_fn target_clock_recv(struct target *t, uint64_t stamp);
 /* Take over what the management service told. */
 /* Something changed that aggregation should look at. */
 void target_agg_wake(struct target *t);
+/* For struct pool_return_ops (marks.c). */
+bool target_may_stamp(void *arg);
+void target_stamped(const struct pool_shard *shard, void *arg);
 /* -DER_STALE: one is a difference to a map that the engine lacks. */
 int co_fn engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr);
 int co_fn engine_take_dead(struct engine *e, const ProtobufCBinaryData *dead, size_t nr);

@@ -270,7 +270,18 @@ remove_leftovers(struct engine *e)
 struct open_pools {
 	const struct sb_pool *pools;
 	uint32_t nr;
+	const struct sb_stamp *stamps;
+	uint32_t stamp_nr;
 };
+
+static uint64_t
+stamp_of(const struct open_pools *op, const uuid_t pool, uint32_t target)
+{
+	for (uint32_t i = 0; i < op->stamp_nr; i++)
+		if (op->stamps[i].target == target && uuid_compare(op->stamps[i].pool, pool) == 0)
+			return op->stamps[i].stamp;
+	return 0;
+}
 
 /* A shard that does not open is reported and answers with its error; the others serve. But without
  * memory even for its entry in the table the target would deny that the pool exists. */
@@ -305,6 +316,7 @@ open_pools_there(struct target *t, void *arg)
 		    .scm_cache_bytes = t->engine->conf.scm_cache_bytes,
 		    .discard = t->engine->conf.nvme_discard,
 		    .read_floor = atomic_load(&t->engine->epoch_ceiling),
+		    .stamp = stamp_of(op, op->pools[i].uuid, t->idx),
 		};
 		int rc = open_shard(t, op->pools[i].uuid, &conf);
 
@@ -319,10 +331,18 @@ open_pools(struct engine *e)
 {
 	struct open_pools op = {.pools = e->sb->pools, .nr = e->sb->pool_nr};
 	uint64_t begin = xs_now_ns(e->sys);
+	/* A copy, because the shards that are open send new stamps. */
+	struct sb_stamp *stamps = mem_calloc(e->sb->stamp_nr + 1, sizeof(*stamps));
 	int rc;
 
+	if (stamps == NULL)
+		return -DER_NOMEM;
+	for (; op.stamp_nr < e->sb->stamp_nr; op.stamp_nr++)
+		stamps[op.stamp_nr] = e->sb->stamps[op.stamp_nr];
+	op.stamps = stamps;
 	/* No control request changes the list before the engine has joined. */
 	rc = engine_each_target(e, open_pools_there, &op);
+	free(stamps);
 	if (rc == 0 && op.nr > 0)
 		log_note("%u pools opened in %lu ms", op.nr,
 			 (unsigned long)((xs_now_ns(e->sys) - begin) / 1000000));

@@ -214,7 +214,7 @@ usage(FILE *f)
 		   "  --insecure             instead: trust every sender\n"
 		   "  --client-lease SECONDS until a silent client node loses its handles\n"
 		   "  --replace              empty storage takes the place of a lost rank\n"
-		   "  --rebuild-delay SECONDS until a rank that is away is rebuilt elsewhere\n"
+		   "  --rebuild-delay SECONDS until a rank that is down is rebuilt elsewhere\n"
 		   "  --first-core N         pin targets from this core on\n"
 		   "  --cores N,N,...        or each target to one of these\n"
 		   "  --log-file FILE        --log-mask MASK\n"

@@ -10,9 +10,11 @@
 
 #include "server/engine/life.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "proto/opcodes.h"
 
 enum { ASK_PEER_MS = 500 };
@@ -71,6 +73,46 @@ life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks)
 	}
 	memcpy(sb->marks, all, nr * sizeof(*all));
 	sb->mark_nr = nr;
+}
+
+bool
+target_may_stamp(void *arg)
+{
+	const struct target *t = arg;
+
+	return has_marks(t->engine);
+}
+
+struct stamp_msg {
+	struct xs_msg msg;
+	struct engine *e;
+	struct sb_stamp stamp;
+};
+
+/* The superblock stores it with the next mark. */
+static void
+stamp_arrived(struct xs_msg *msg)
+{
+	struct stamp_msg *m = container_of(msg, struct stamp_msg, msg);
+
+	if (m->e->sb != NULL && sb_stamp_set(m->e->sb, &m->stamp) == 0)
+		atomic_store(&m->e->wrote, true);
+	free(m);
+}
+
+void
+target_stamped(const struct pool_shard *shard, void *arg)
+{
+	const struct target *t = arg;
+	struct stamp_msg *m = t->stopping ? NULL : mem_new(struct stamp_msg);
+
+	if (m == NULL)
+		return;
+	m->msg.fn = stamp_arrived;
+	m->e = t->engine;
+	m->stamp = (struct sb_stamp){.target = t->idx, .stamp = shard->conf.stamp};
+	uuid_copy(m->stamp.pool, shard->uuid);
+	xs_post(t->engine->sys, &m->msg);
 }
 
 struct peer_ask {

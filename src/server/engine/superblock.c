@@ -50,6 +50,34 @@ marks_decode(struct superblock *sb, struct codec_rd *rd)
 }
 
 static void
+stamps_encode(const struct superblock *sb, struct codec_wr *wr)
+{
+	enum { END = SB_SLOT_BYTES - SB_HEAD_BYTES - 3 * 10 }; /* three varints fit before it */
+
+	for (uint32_t i = 0; i < sb->stamp_nr && wr->len <= END; i++) {
+		codec_wr_varint(wr, sb_pool_find((void *)sb, sb->stamps[i].pool) - sb->pools);
+		codec_wr_varint(wr, sb->stamps[i].target);
+		codec_wr_varint(wr, sb->stamps[i].stamp);
+	}
+}
+
+static int
+stamps_decode(struct superblock *sb, struct codec_rd *rd)
+{
+	int rc = 0;
+
+	while (rc == 0 && rd->err == 0 && codec_rd_left(rd) > 0 && sb->pool_nr > 0) {
+		struct sb_stamp stamp;
+
+		uuid_copy(stamp.pool, sb->pools[codec_rd_varint_max(rd, sb->pool_nr - 1)].uuid);
+		stamp.target = (uint32_t)codec_rd_varint_max(rd, sb->target_nr);
+		stamp.stamp = codec_rd_varint(rd);
+		rc = sb_stamp_set(sb, &stamp);
+	}
+	return rc;
+}
+
+static void
 body_encode(const struct superblock *sb, struct codec_wr *wr)
 {
 	codec_wr_uuid(wr, sb->uuid);
@@ -72,6 +100,7 @@ body_encode(const struct superblock *sb, struct codec_wr *wr)
 		codec_wr_u64(wr, sb->features);
 	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
 		marks_encode(sb, wr);
+	stamps_encode(sb, wr);
 }
 
 static int
@@ -109,6 +138,8 @@ body_decode(struct superblock *sb, uint32_t version, const uint8_t *buf, size_t 
 		return -DER_DF_INCOMPT;
 	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
 		marks_decode(sb, &rd);
+	if ((sb->features & FEAT_STORAGE_MARKS) != 0 && stamps_decode(sb, &rd) != 0)
+		return -DER_NOMEM;
 	return codec_rd_end(&rd) != 0 ? -DER_CSUM : 0;
 }
 
@@ -289,6 +320,7 @@ sb_close(struct superblock *sb)
 		return;
 	dev_close(sb->dev);
 	free(sb->pools);
+	free(sb->stamps);
 	free(sb);
 }
 
@@ -329,8 +361,33 @@ sb_pool_del(struct superblock *sb, const uuid_t uuid)
 {
 	struct sb_pool *p = sb_pool_find(sb, uuid);
 
+	for (uint32_t i = sb->stamp_nr; i-- > 0;)
+		if (uuid_compare(sb->stamps[i].pool, uuid) == 0)
+			sb->stamps[i] = sb->stamps[--sb->stamp_nr];
 	if (p != NULL)
 		*p = sb->pools[--sb->pool_nr];
+}
+
+int
+sb_stamp_set(struct superblock *sb, const struct sb_stamp *stamp)
+{
+	struct sb_stamp *all = sb->stamps;
+	uint32_t i = 0;
+
+	if ((sb->features & FEAT_STORAGE_MARKS) == 0 || sb_pool_find(sb, stamp->pool) == NULL)
+		return 0;
+	while (i < sb->stamp_nr &&
+	       (all[i].target != stamp->target || uuid_compare(all[i].pool, stamp->pool) != 0))
+		i++;
+	if (i == sb->stamp_nr) {
+		all = mem_realloc(all, i + 1, sizeof(*all));
+		if (all == NULL)
+			return -DER_NOMEM;
+		sb->stamps = all;
+		sb->stamp_nr++;
+	}
+	all[i] = *stamp;
+	return 0;
 }
 
 bool

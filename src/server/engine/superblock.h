@@ -31,6 +31,11 @@ struct sb_mark {
 	uint32_t rank;
 	uint64_t mark;
 };
+struct sb_stamp { /* of a pool's shard (server/pool/pool_stamp.c) */
+	uuid_t pool;
+	uint32_t target;
+	uint64_t stamp;
+};
 struct superblock {
 	/* content */
 	uuid_t uuid;        /* identity of this storage */
@@ -49,6 +54,8 @@ struct superblock {
 	uint64_t recorded;                 /* as in Mgmt.StorageReport */
 	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
 	uint32_t mark_nr;
+	struct sb_stamp *stamps;
+	uint32_t stamp_nr;
 	/* state */
 	struct dev *dev;
 	uint64_t seq;
@@ -70,6 +77,8 @@ struct sb_pool *sb_pool_find(struct superblock *sb, const uuid_t uuid);
 /* In memory only. -DER_EXIST, -DER_NOSPACE. */
 int sb_pool_add(struct superblock *sb, const struct sb_pool *pool);
 void sb_pool_del(struct superblock *sb, const uuid_t uuid);
+/* In memory only. A stamp for a pool that is not there is ignored. -DER_NOMEM. */
+int sb_stamp_set(struct superblock *sb, const struct sb_stamp *stamp);
 /* Replace the list; true when it changed. Addresses that are too long are left out. */
 bool sb_set_uris(struct superblock *sb, char *const *uris, size_t nr);
 

@@ -720,6 +720,8 @@ static const struct pool_return_ops return_ops = {
     .in = shard_in,
     .is_down = shard_is_down,
     .stuck = shards_stuck,
+    .may_stamp = target_may_stamp,
+    .stamped = target_stamped,
 };
 
 /* --- damaged values --- */

@@ -46,7 +46,7 @@ begin_anew(struct pool_shard *shard)
 		if (rc == 0)
 			rc = pool_shard_reopen(shard);
 		if (rc != 0)
-			log_every(60000, LOG_LVL_ERR, "a shard cannot be made anew: " ERR_F,
+			log_every(60000, LOG_LVL_ERR, "a shard cannot be created again: " ERR_F,
 				  ERR_P(rc));
 	} while (rc != 0 && pool_shard_pause(shard));
 	return rc;
@@ -72,7 +72,7 @@ ask_anew(struct pool_shard *shard)
 		    600000, LOG_LVL_ERR,
 		    "pool %s: a file of target %u is %s; put it back and restart the engine, or "
 		    "give up what the target stored with 'dmg storage format --replace'",
-		    text, tab->target_idx, shard->open_rc == -DER_NONEXIST ? "missing" : "damaged");
+		    text, tab->target_idx, shard->open_rc == -DER_NONEXIST ? "missing" : "damaged, or from another time");
 	return rc;
 }
 
@@ -170,15 +170,15 @@ examine(struct pool_shard *shard)
 		return 0;
 	uuid_unparse_lower(shard->uuid, text);
 	if (rc == 0 && pool_shard_take_out(shard, -DER_CSUM)) {
-		log_err(DAMAGED "it is fetched anew from the others", text, tab->target_idx);
+		log_err(DAMAGED "it is resynced from the other ranks", text, tab->target_idx);
 		return 0;
 	}
 	log_every(
 	    60000, LOG_LVL_ERR, DAMAGED "%s", text, tab->target_idx,
 	    rc == -DER_NO_PERM
-		? "it is not made anew, because a container has rd_fac 0 or the pool's "
+		? "it is not resynced, because a container has rd_fac 0 or the pool's "
 		  "self_heal lacks \"exclude\": copy what can be read to another pool"
-		: "it is made anew when the management service answers and other ranks are back");
+		: "it is resynced when the management service answers and other ranks are back");
 	return rc == -DER_NO_PERM ? 0 : -DER_AGAIN;
 }
 

@@ -43,6 +43,11 @@ bool co_fn pool_shard_pause(struct pool_shard *shard);
 /* It was opened again, and serves. lost_ns: since when it did not. */
 void pool_shard_back(struct pool_shard *shard, uint64_t lost_ns);
 
+/* --- pool_stamp.c --- */
+
+/* Stamp it after the delay, and from then on whenever it has changed. */
+void pool_stamp_begin(struct pool_shard *shard, uint32_t delay_ms);
+
 /* --- pool_out.c --- */
 
 /* It is LOST. If that is for a device and lasts, have the pool go on without it. */

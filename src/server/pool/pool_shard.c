@@ -182,6 +182,7 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 	    .scm_cache_bytes = conf->scm_cache_bytes,
 	    .ts_floor = conf->read_floor,
 	    .discard = conf->discard,
+	    .stamp = conf->stamp,
 	};
 	int rc;
 
@@ -230,6 +231,7 @@ pool_shard_opened(struct pool_shard *shard)
 	shard->out.reported = false;
 	vos_pool_on_damage(shard->vos, pool_shard_damaged, shard);
 	vos_pool_on_failure(shard->vos, device_failed, shard);
+	pool_stamp_begin(shard, 0);
 }
 
 int co_fn
@@ -241,6 +243,7 @@ pool_shard_format(struct pool_tab *tab, const uuid_t uuid, const struct pool_sha
 	    .scm_bytes = conf->scm_bytes,
 	    .nvme_bytes = conf->nvme_bytes,
 	    .data_thresh = conf->data_thresh,
+	    .stamp = conf->stamp,
 	};
 	int rc;
 

@@ -34,6 +34,7 @@ struct pool_shard_conf {
 	uint64_t cache_bytes;     /* 0 = VOS's default */
 	uint64_t scm_cache_bytes; /* open: bound of metadata in memory; 0 = none */
 	uint64_t read_floor;      /* open: no read before was at an epoch above it */
+	uint64_t stamp;           /* the last one (pool_stamp.c): older files do not open */
 	bool discard;             /* open: freed space of the NVMe tier is given back */
 };
 
@@ -62,6 +63,10 @@ struct pool_return_ops {
 	bool (*is_down)(const struct pool_shard *shard, void *arg);
 	/* stuck_nr has left or reached zero. */
 	void (*stuck)(bool yes, void *arg);
+	/* Does the system have stamps? */
+	bool (*may_stamp)(void *arg);
+	/* The shard's conf has a new stamp, which its next open must get. Must not yield. */
+	void (*stamped)(const struct pool_shard *shard, void *arg);
 };
 
 struct pool_tab {
@@ -154,6 +159,7 @@ struct pool_shard {
 	uint64_t back_ns;  /* when it came back last; monotonic */
 	bool hurried;      /* the next attempt is not to wait */
 	struct shard_out out;
+	uint64_t stamp_due_ns; /* monotonic */
 	/* pool_anew.c */
 	bool written_off;     /* FAILED or LOST, and DOWN by its map */
 	bool damage_met;      /* since it was examined */

@@ -235,7 +235,7 @@ mend_object(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_oid *
 		cont->pool->folded_ver = 0;
 		co_waitq_wake_all(&svc->catch_wake);
 	}
-	log_warn("object %016lx.%016lx shard %u: index damaged, made anew from %s", oid->id.hi,
+	log_warn("object %016lx.%016lx shard %u: index damaged, rebuilt from %s", oid->id.hi,
 		 oid->id.lo, oid->shard, g->shape.parity_nr > 0 ? "the others" : "another copy");
 	svc->stats.anew_nr++;
 	return MADE_ANEW;
@@ -324,7 +324,7 @@ settle(struct dtx_svc *svc, struct dtx_mend *it, int rc)
 		return;
 	}
 	if (rc != 0 && rc != -DER_NO_HDL)
-		log_err("object %016lx.%016lx shard %u: index damaged, and not made anew: " ERR_F,
+		log_err("object %016lx.%016lx shard %u: index damaged, and not rebuilt: " ERR_F,
 			it->oid.id.hi, it->oid.id.lo, it->oid.shard, ERR_P(rc));
 	it->resting = true;
 	it->due_ns = xs_now_ns(svc->xs) + MEND_REST_MS * 1000000ull;

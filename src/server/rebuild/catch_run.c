@@ -94,7 +94,7 @@ pass_run(struct pass *p)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));
 		if (rc != 0)
 			return rc;
-		log_note("caught up: %lu objects, %lu bytes in %lu ms", p->stats->obj_nr,
+		log_note("resynced: %lu objects, %lu bytes in %lu ms", p->stats->obj_nr,
 			 p->stats->bytes, (xs_now_ns(p->svc->xs) - begin) / 1000000);
 		p->pool->caught_ver = p->up_ver;
 	}
@@ -111,13 +111,13 @@ pass_failed(const struct pass *p, int rc, bool late)
 	uuid_unparse_lower(p->pool->uuid, pool);
 	if (rc == -DER_TX_RESTART)
 		log_every(60000, LOG_LVL_ERR,
-			  "pool %s: cannot catch up: what is missed since %lx is not kept any more",
+			  "pool %s: cannot resync: the other ranks no longer keep the changes since %lx",
 			  pool, p->lo);
 	else if (rc == -DER_NOSPACE)
 		log_every(60000, LOG_LVL_WARN,
-			  "pool %s: cannot catch up: what is missed finds no room here", pool);
+			  "pool %s: cannot resync: this target is full", pool);
 	else if (late)
-		log_every(60000, LOG_LVL_WARN, "pool %s: still not caught up: %s: " ERR_F, pool,
+		log_every(60000, LOG_LVL_WARN, "pool %s: the resync is still incomplete: %s: " ERR_F, pool,
 			  p->at, ERR_P(rc));
 	else
 		log_debug("pool %s: not caught up yet: %s: " ERR_F, pool, p->at, ERR_P(rc));

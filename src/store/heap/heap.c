@@ -258,6 +258,7 @@ recover(struct heap *heap, struct dev *log)
 	    .read_only = heap->conf.read_only,
 	    .replay = heap_replay,
 	    .check = heap_replay_check,
+	    .accept = heap_dw_accept_log,
 	    .pressure = log_pressure,
 	    .failed = log_failed,
 	    .arg = heap,

@@ -89,6 +89,7 @@ heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr
 	    .id = heap->super.id[0],
 	    .seq = ++heap->dw_seq,
 	    .nr = nr,
+	    .log_lsn = wal_durable_lsn(heap->wal),
 	};
 	uint8_t *images = buf + DEV_BLOCK;
 	uint32_t i;
@@ -105,7 +106,10 @@ heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr
 	memcpy(buf, &hdr, sizeof(hdr));
 	rc = dev_write(heap->pages, heap->super.dw_blk * DEV_BLOCK, buf,
 		       (size_t)(nr + 1) * DEV_BLOCK, DEV_WRITE_SYNC);
-	return rc == 0 ? place_images(heap, images, blks, nr) : rc;
+	if (rc != 0)
+		return rc;
+	wal_set_note(heap->wal, hdr.seq);
+	return place_images(heap, images, blks, nr);
 }
 
 /* --- recovery --- */
@@ -194,7 +198,6 @@ dw_restore(struct heap *heap, const struct heap_dw_df *hdr, const uint8_t *image
 
 	if (!dw_whole(heap, hdr, images))
 		return 0;
-	heap->dw_seq = hdr->seq;
 	for (uint32_t i = 0; rc == 0 && i < hdr->nr; i++)
 		rc = restore_image(heap, hdr->ent[i].blk, images + (uint64_t)i * DEV_BLOCK, now);
 	if (rc == 0 && heap->stats.torn_page_nr > 0) {
@@ -231,8 +234,26 @@ heap_dw_recover(struct heap *heap)
 	if (block == NULL)
 		return -DER_NOMEM;
 	rc = dev_read(heap->pages, heap->super.dw_blk * DEV_BLOCK, block, DEV_BLOCK);
-	if (rc == 0 && dw_header(heap, block, &hdr))
+	heap->dw_found = rc == 0 && dw_header(heap, block, &hdr);
+	if (heap->dw_found) {
+		heap->dw_seq = hdr.seq;
+		heap->dw_log_lsn = hdr.log_lsn;
 		rc = dw_recover_group(heap, &hdr, block);
+	}
 	dev_buf_free(block, DEV_BLOCK);
 	return rc;
+}
+
+int
+heap_dw_accept_log(void *arg, uint64_t note, uint64_t end_lsn)
+{
+	struct heap *heap = arg;
+
+	if (!heap->dw_found)
+		heap->dw_seq = note;
+	if (heap->dw_seq >= note && heap->dw_log_lsn <= end_lsn)
+		return 0;
+	log_err("%s is %s than its write-ahead log", heap->pages->name,
+		heap->dw_seq < note ? "older" : "newer");
+	return -DER_CSUM;
 }

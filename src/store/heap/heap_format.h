@@ -71,13 +71,14 @@ static_assert(sizeof(struct heap_super_df) == 128, "format");
 struct heap_dw_df {
 	uint64_t magic;
 	uint64_t id;
-	uint64_t seq;
+	uint64_t seq; /* the log notes it with its tail */
 	uint32_t nr;
 	uint32_t crc; /* crc32c of the block with crc = 0 */
 	struct heap_dw_ent_df {
 		uint32_t blk; /* where the image belongs, in blocks of the device */
 		uint32_t crc; /* of the image */
 	} ent[HEAP_DW_NR];
+	uint64_t log_lsn; /* the log was durable up to here; 0 = unknown */
 };
 static_assert(sizeof(struct heap_dw_df) <= DEV_BLOCK, "format");
 

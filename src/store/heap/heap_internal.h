@@ -163,6 +163,11 @@ struct heap {
 	bool stopping;
 	uint64_t ckpt_started, ckpt_done;
 	uint64_t dw_seq;
+	uint64_t dw_log_lsn; /* of the header that the open found */
+	bool dw_found;
+	uint64_t change_nr;
+	void (*change_fn)(void *arg);
+	void *change_arg;
 
 	void (*damage_fn)(void *arg); /* NULL: nobody is told */
 	void *damage_arg;
@@ -291,6 +296,8 @@ struct heap_dw_image {
 int co_fn heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr);
 /* Repeat the last such write if it was cut short. */
 int co_fn heap_dw_recover(struct heap *heap);
+/* For wal_conf.accept: -DER_CSUM if the pages or the log are an older copy than the other. */
+int heap_dw_accept_log(void *arg, uint64_t note, uint64_t end_lsn);
 
 /* heap_replay.c: wal_conf.replay */
 int co_fn heap_replay(void *arg, const struct wal_replay_batch *batches, uint32_t batch_nr);

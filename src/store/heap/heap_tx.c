@@ -462,6 +462,30 @@ commit_record(struct heap_tx *tx)
 }
 
 void
+heap_on_change(struct heap *heap, void (*fn)(void *arg), void *arg)
+{
+	heap->change_fn = fn;
+	heap->change_arg = arg;
+}
+
+uint64_t
+heap_change_nr(const struct heap *heap)
+{
+	return heap->change_nr;
+}
+
+static void
+tell_change(struct heap *heap)
+{
+	void (*fn)(void *arg) = heap->change_fn;
+
+	heap->change_nr++;
+	heap->change_fn = NULL;
+	if (fn != NULL)
+		fn(heap->change_arg);
+}
+
+void
 heap_tx_commit(struct heap_tx *tx, uint64_t *ret_lsn)
 {
 	struct heap *heap = tx->heap;
@@ -470,8 +494,10 @@ heap_tx_commit(struct heap_tx *tx, uint64_t *ret_lsn)
 
 	assert(tx->open && (tx->dep_nr == 0 || tx->range_nr > 0));
 	heap_alloc_settle(tx);
-	if (tx->range_nr > 0)
+	if (tx->range_nr > 0) {
 		lsn = commit_record(tx);
+		tell_change(heap);
+	}
 	heap->stats.tx_nr++;
 	run_hooks(tx, true, lsn);
 	if (tx->dep_nr > 0)

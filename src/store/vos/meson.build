@@ -10,7 +10,7 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'aggregate/vos_merge_data.c', 'aggregate/vos_merge_plan.c', 'aggregate/vos_reclaim.c', 'aggregate/vos_trim.c',
   'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_value.c',
   'integrity/vos_anew.c', 'integrity/vos_common.c', 'integrity/vos_csum.c', 'integrity/vos_inspect.c',
-  'integrity/vos_repair.c', 'integrity/vos_scrub.c', 'integrity/vos_verify.c',
+  'integrity/vos_repair.c', 'integrity/vos_scrub.c', 'integrity/vos_stamp.c', 'integrity/vos_verify.c',
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
@@ -38,6 +38,8 @@ test('vos_repair', executable('test_vos_repair', 'integrity/test_vos_repair.c', 
 test('vos_damage', executable('test_vos_damage', 'integrity/test_vos_damage.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_anew', executable('test_vos_anew', 'integrity/test_vos_anew.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_stamp', executable('test_vos_stamp', 'integrity/test_vos_stamp.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

@@ -54,6 +54,7 @@ struct vos_pool_conf {
 	/* open: no read timestamp from before is above this (the clock's ceiling) */
 	uint64_t ts_floor;
 	uint32_t ts_entries; /* open: read timestamps remembered; 0 = default 4096 */
+	uint64_t stamp;      /* create: its first stamp; open: the least (integrity/vos_stamp.h) */
 	bool debug_shadow;   /* open: check every transaction against a replayed image (tests) */
 };
 int co_fn vos_pool_create(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *conf);

@@ -8,6 +8,7 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_anchor.h"
 #include "store/vos/dtx/vos_ts.h"
+#include "store/vos/integrity/vos_stamp.h"
 
 #include "base/crc.h"
 #include "base/err.h"
@@ -90,7 +91,7 @@ root_init(struct heap_tx *tx, void *arg)
 	df->nvme_bytes = round_blocks(conf->nvme_bytes);
 	df->next_cont_id = 1;
 	df->csum = vos_root_csum(df);
-	return 0;
+	return vos_stamp_init(tx, conf->stamp);
 }
 
 /* Format the devices: space first, the root record last. */
@@ -325,9 +326,8 @@ open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	if (conf->discard_ms != 0)
 		space_discard_conf(pool->space, conf->discard_ms, VOS_DISCARD_RATE);
 	/* zeros would take what the file is not meant to hold */
-	return data_open(&dc,
-			 pool->overlap ? space_prime(pool->space, pool->dev_data) : pool->dev_data,
-			 &pool->data);
+	pool->dev_writes = pool->overlap ? space_prime(pool->space, pool->dev_data) : pool->dev_data;
+	return data_open(&dc, pool->dev_writes, &pool->data);
 }
 
 /* Does what a record depends on stand in its blocks? */
@@ -557,6 +557,8 @@ open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
 		rc = heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, root_renew, pool, NULL);
 	if (rc == 0 && pool->df->nvme_bytes != 0)
 		rc = open_data(pool, conf);
+	if (rc == 0)
+		rc = vos_stamp_check(pool, conf->stamp);
 	if (rc == 0)
 		rc = vos_max_epoch_load(pool);
 	return rc;

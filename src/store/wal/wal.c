@@ -651,6 +651,7 @@ write_super(struct wal *wal, uint64_t tail_lsn, uint32_t tail_inc)
 	    .tail_lsn = tail_lsn,
 	    .inc = wal->inc,
 	    .tail_inc = tail_inc,
+	    .tail_note = wal->note,
 	};
 	int rc = write_supers(wal->dev, &super);
 
@@ -707,6 +708,7 @@ wal_open(const struct wal_conf *conf, struct dev *dev, struct wal **ret_wal)
 	wal->inc = super.inc;
 	wal->tail_inc = super.tail_inc;
 	wal->tail_lsn = super.tail_lsn;
+	wal->note = super.tail_note;
 	list_init(&wal->batches);
 	list_init(&wal->cbs);
 	list_init(&wal->space_waiters);
@@ -714,6 +716,8 @@ wal_open(const struct wal_conf *conf, struct dev *dev, struct wal **ret_wal)
 	xs_timer_init(&wal->linger, linger_due, wal);
 	co_group_init(&wal->writers);
 	rc = wal_replay(wal);
+	if (rc == 0 && conf->accept != NULL)
+		rc = conf->accept(conf->arg, wal->note, wal->end_lsn);
 	if (rc == 0 && !conf->read_only) {
 		wal->inc++;
 		/* what a killed predecessor had under way may be there without being durable */
@@ -748,6 +752,12 @@ wal_close(struct wal *wal)
 	while (wal->sleeper_nr > 0)
 		co_yield();
 	wal_free(wal);
+}
+
+void
+wal_set_note(struct wal *wal, uint64_t note)
+{
+	wal->note = note;
 }
 
 int co_fn

@@ -50,6 +50,9 @@ struct wal_conf {
 	 * -DER_CSUM the log ends in front of that batch. Other errors end the open. NULL: nothing
 	 * is ever held. */
 	int co_fn (*check)(void *arg, const struct wal_replay_batch *batch);
+	/* Called when the log has been read, before anything is written. An error ends the open.
+	 * May be NULL. */
+	int (*accept)(void *arg, uint64_t note, uint64_t end_lsn);
 	/* Somebody waits for space or the fill mark is passed: make the tail move. Must not yield.
 	 */
 	void (*pressure)(void *arg);
@@ -122,6 +125,8 @@ void wal_release(struct wal *wal, uint64_t lsn, int rc);
  */
 uint64_t wal_proven_lsn(const struct wal *wal);
 
+/* A number that is stored with the next tail. It says where the part before the tail has gone. */
+void wal_set_note(struct wal *wal, uint64_t note);
 /* Everything below lsn (a value of wal_open_lsn() at some time, all before it durable) is in place
  * elsewhere: durable on return, the space is free. */
 int co_fn wal_trim(struct wal *wal, uint64_t lsn);

@@ -41,7 +41,8 @@ struct wal_super_df {
 	uint64_t tail_lsn; /* replay starts here: a batch start, or the end of the log */
 	uint32_t inc;      /* incarnation: one more with every open for writing */
 	uint32_t tail_inc; /* a batch at or after the tail has at least this incarnation */
-	uint8_t reserved[64];
+	uint64_t tail_note; /* of the log's user: see wal_set_note(); 0 = none */
+	uint8_t reserved[56];
 };
 static_assert(sizeof(struct wal_super_df) == 128, "format");
 

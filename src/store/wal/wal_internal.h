@@ -51,6 +51,7 @@ struct wal {
 	uint64_t super_seq;
 	uint32_t inc;
 	uint32_t tail_inc;
+	uint64_t note;
 	uint64_t inc_lsn; /* where this incarnation's batches begin */
 	uint64_t tail_lsn;
 	uint64_t end_lsn; /* start of the next batch to be opened */

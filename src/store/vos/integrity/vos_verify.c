@@ -10,6 +10,7 @@
 #include "store/vos/dtx/vos_dtx.h"
 
 #include "base/log.h"
+#include "store/vos/integrity/vos_stamp.h"
 
 enum { VERIFY_TRIES = 32 };
 
@@ -736,6 +737,8 @@ add_own(void *arg, uint64_t off)
 static int
 verify_walk(struct verify *v)
 {
+	uint64_t stamp_blk;
+	uint32_t stamp_nr = vos_stamp_blocks(v->pool, &stamp_blk);
 	int rc;
 
 	v->objs.nr = 0;
@@ -743,6 +746,8 @@ verify_walk(struct verify *v)
 	v->exts.nr = 0;
 	v->account_nr = 0;
 	rc = v->pool->space != NULL ? space_own_objects(v->pool->space, add_own, v) : 0;
+	if (rc == 0 && stamp_nr > 0)
+		rc = saw_run(v, stamp_blk, stamp_nr);
 	if (rc == 0)
 		rc = verify_conts(v);
 	return rc != 0 ? rc : no_double_use(v);

@@ -1,0 +1,72 @@
+/*
+ * Stamping shards (store/vos/integrity/vos_stamp.h), so that a file that was restored alone is
+ * recognized. A shard is stamped when it is opened, a second after it has changed, and when it is
+ * closed before that second has passed. The engine keeps the stamps in its superblock.
+ */
+#define LOG_FACILITY "pool"
+
+#include "server/pool/pool_internal.h"
+
+#include "base/err.h"
+#include "base/log.h"
+#include "runtime/env.h"
+#include "runtime/xs.h"
+#include "store/vos/integrity/vos_stamp.h"
+
+enum { STAMP_DELAY_MS = 1000 };
+
+/* Returns whether another stamp is due. The time keeps apart two copies that have both run. */
+static bool co_fn
+stamp(struct pool_shard *shard)
+{
+	const struct pool_tab *tab = shard->tab;
+	uint64_t now_ms = env_real_ns(xs_env(tab->xs)) / 1000000, stamp;
+	bool behind;
+	int rc;
+
+	if (!tab->return_ops->may_stamp(tab->return_arg))
+		return false;
+	rc = vos_pool_stamp(shard->vos, now_ms, &stamp, &behind);
+	if (rc != 0) {
+		log_debug("a shard cannot be stamped: " ERR_F, ERR_P(rc));
+		return false;
+	}
+	shard->conf.stamp = stamp;
+	tab->return_ops->stamped(shard, tab->return_arg);
+	return behind;
+}
+
+static void
+changed(void *arg)
+{
+	pool_stamp_begin(arg, STAMP_DELAY_MS);
+}
+
+static void co_fn
+stamp_run(void *arg)
+{
+	struct pool_shard *shard = arg;
+	struct xs *xs = shard->tab->xs;
+	bool again;
+
+	do {
+		while (shard->state == POOL_SHARD_OPEN && xs_now_ns(xs) < shard->stamp_due_ns)
+			co_waitq_wait(&shard->changed, shard->stamp_due_ns);
+		again = shard->state != POOL_SHARD_LOST && stamp(shard);
+		shard->stamp_due_ns = xs_now_ns(xs) + STAMP_DELAY_MS * 1000000ull;
+	} while (again && shard->state == POOL_SHARD_OPEN);
+	vos_pool_on_change(shard->vos, changed, shard);
+	pool_shard_leave(shard);
+}
+
+void
+pool_stamp_begin(struct pool_shard *shard, uint32_t delay_ms)
+{
+	if (shard->tab->return_ops == NULL || pool_shard_reenter(shard) != 0)
+		return;
+	shard->stamp_due_ns = xs_now_ns(shard->tab->xs) + delay_ms * 1000000ull;
+	if (co_spawn(shard->tab->xs, stamp_run, shard) == 0)
+		return;
+	vos_pool_on_change(shard->vos, changed, shard);
+	pool_shard_leave(shard);
+}

@@ -1,0 +1,29 @@
+/*
+ * Stamps show whether the files of a pool are from the same moment, and how recent that is.
+ *
+ * The owner stamps the pool soon after it has changed, and keeps the result elsewhere.
+ * vos_pool_open() fails with -DER_CSUM if the data device has another stamp than the heap, or if
+ * the stamp is below vos_pool_conf.stamp.
+ */
+#ifndef STORE_VOS_STAMP_H
+#define STORE_VOS_STAMP_H
+
+#include "store/vos/vos.h"
+
+/* Stores a higher stamp, which is at least `least`, durably. One call runs at a time.
+ * *ret_behind: something else has changed meanwhile, which this stamp may not cover. */
+int co_fn vos_pool_stamp(struct vos_pool *pool, uint64_t least, uint64_t *ret_stamp,
+			 bool *ret_behind);
+/* fn is called once, at the next change. It must not yield or use the pool. */
+void vos_pool_on_change(struct vos_pool *pool, void (*fn)(void *arg), void *arg);
+
+/* --- for the other files of VOS --- */
+
+struct heap_tx;
+/* In the transaction that makes the root record. */
+int vos_stamp_init(struct heap_tx *tx, uint64_t stamp);
+int co_fn vos_stamp_check(struct vos_pool *pool, uint64_t least);
+/* Returns the number of blocks that the stamp takes. */
+uint32_t vos_stamp_blocks(const struct vos_pool *pool, uint64_t *ret_blk);
+
+#endif
