@@ -5,7 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 name=$(git rev-parse --quiet --verify --short=12 "${1:?usage: build-commit.sh COMMIT}^{commit}") ||
 	{ echo "build-commit.sh: this clone has no commit $1" >&2; exit 77; }
-top=$PWD/build/versus/$name
+mkdir -p build/versus
+top=$(realpath build/versus)/$name
 if [ ! -e "$top/installed" ]; then
 	echo "building $1 in $top" >&2
 	rm -rf "$top"

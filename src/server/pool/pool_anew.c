@@ -72,7 +72,8 @@ ask_anew(struct pool_shard *shard)
 		    600000, LOG_LVL_ERR,
 		    "pool %s: a file of target %u is %s; put it back and restart the engine, or "
 		    "give up what the target stored with 'dmg storage format --replace'",
-		    text, tab->target_idx, shard->open_rc == -DER_NONEXIST ? "missing" : "damaged, or from another time");
+		    text, tab->target_idx,
+		    shard->open_rc == -DER_NONEXIST ? "missing" : "damaged, or from another time");
 	return rc;
 }
 

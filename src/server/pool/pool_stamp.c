@@ -9,7 +9,6 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "runtime/env.h"
 #include "runtime/xs.h"
 #include "store/vos/integrity/vos_stamp.h"
 

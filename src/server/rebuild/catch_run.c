@@ -110,15 +110,16 @@ pass_failed(const struct pass *p, int rc, bool late)
 
 	uuid_unparse_lower(p->pool->uuid, pool);
 	if (rc == -DER_TX_RESTART)
-		log_every(60000, LOG_LVL_ERR,
-			  "pool %s: cannot resync: the other ranks no longer keep the changes since %lx",
-			  pool, p->lo);
+		log_every(
+		    60000, LOG_LVL_ERR,
+		    "pool %s: cannot resync: the other ranks no longer keep the changes since %lx",
+		    pool, p->lo);
 	else if (rc == -DER_NOSPACE)
-		log_every(60000, LOG_LVL_WARN,
-			  "pool %s: cannot resync: this target is full", pool);
+		log_every(60000, LOG_LVL_WARN, "pool %s: cannot resync: this target is full", pool);
 	else if (late)
-		log_every(60000, LOG_LVL_WARN, "pool %s: the resync is still incomplete: %s: " ERR_F, pool,
-			  p->at, ERR_P(rc));
+		log_every(60000, LOG_LVL_WARN,
+			  "pool %s: the resync is still incomplete: %s: " ERR_F, pool, p->at,
+			  ERR_P(rc));
 	else
 		log_debug("pool %s: not caught up yet: %s: " ERR_F, pool, p->at, ERR_P(rc));
 }

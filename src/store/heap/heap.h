@@ -349,7 +349,8 @@ int co_fn heap_wait_durable(struct heap *heap, uint64_t lsn);
  * heap failed or is being closed (rc != 0). Runs at once when already durable. Callbacks fire in
  * lsn order and must be registered in lsn order (the hook of a commit is the place). */
 void heap_on_durable(struct heap *heap, struct durable_cb *cb, uint64_t lsn);
-/* fn is called once, by the next commit that changes something. Must not yield, nor use the heap. */
+/* fn is called once, by the next commit that changes something. Must not yield, nor use the heap.
+ */
 void heap_on_change(struct heap *heap, void (*fn)(void *arg), void *arg);
 /* The number of such commits since the heap was opened. */
 uint64_t heap_change_nr(const struct heap *heap);

@@ -101,7 +101,7 @@ struct vos_pool {
 	struct xs *xs;
 	struct dev *dev_heap;
 	struct dev *dev_wal;
-	struct dev *dev_data; /* NULL without an NVMe tier, so are space and data */
+	struct dev *dev_data;   /* NULL without an NVMe tier, so are space and data */
 	struct dev *dev_writes; /* all writes to dev_data go through it */
 	uint32_t stamp_slot;    /* the block that has the heap's stamp */
 	struct heap *heap;

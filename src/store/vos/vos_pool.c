@@ -326,7 +326,8 @@ open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	if (conf->discard_ms != 0)
 		space_discard_conf(pool->space, conf->discard_ms, VOS_DISCARD_RATE);
 	/* zeros would take what the file is not meant to hold */
-	pool->dev_writes = pool->overlap ? space_prime(pool->space, pool->dev_data) : pool->dev_data;
+	pool->dev_writes =
+	    pool->overlap ? space_prime(pool->space, pool->dev_data) : pool->dev_data;
 	return data_open(&dc, pool->dev_writes, &pool->data);
 }
 
@@ -708,10 +709,13 @@ vos_pool_space(struct vos_pool *pool, struct vos_space *ret_space)
 {
 	struct heap_stats hs;
 	struct space_stats ss = {0};
+	uint64_t blk, stamp_blk_nr = vos_stamp_blocks(pool, &blk);
 
 	heap_stats(pool->heap, &hs);
 	if (pool->space != NULL)
 		space_stats(pool->space, &ss);
+	ss.total_blk -= stamp_blk_nr;
+	ss.used_blk -= stamp_blk_nr;
 	*ret_space = (struct vos_space){
 	    .scm_total = hs.room_bytes,
 	    .scm_free = hs.room_free_bytes,

@@ -38,9 +38,9 @@ struct wal_super_df {
 	uint64_t id[2]; /* ties the log to its heap */
 	uint64_t seq;   /* one more with every write of a super block */
 	uint64_t ring_bytes;
-	uint64_t tail_lsn; /* replay starts here: a batch start, or the end of the log */
-	uint32_t inc;      /* incarnation: one more with every open for writing */
-	uint32_t tail_inc; /* a batch at or after the tail has at least this incarnation */
+	uint64_t tail_lsn;  /* replay starts here: a batch start, or the end of the log */
+	uint32_t inc;       /* incarnation: one more with every open for writing */
+	uint32_t tail_inc;  /* a batch at or after the tail has at least this incarnation */
 	uint64_t tail_note; /* of the log's user: see wal_set_note(); 0 = none */
 	uint8_t reserved[56];
 };

@@ -126,7 +126,8 @@ block_write(struct stamping *s, uint32_t slot)
 		return -DER_NOMEM;
 	memset(buf, 0, DEV_BLOCK);
 	memcpy(buf, &head, sizeof(head));
-	rc = dev_write(s->pool->dev_writes, block_off(&s->df, slot), buf, DEV_BLOCK, DEV_WRITE_SYNC);
+	rc =
+	    dev_write(s->pool->dev_writes, block_off(&s->df, slot), buf, DEV_BLOCK, DEV_WRITE_SYNC);
 	dev_buf_free(buf, DEV_BLOCK);
 	return rc;
 }
