@@ -9,6 +9,7 @@
 #   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
 #   ./quickstart.sh --no-copy   without the first run's work through the mount and under libpil4dfs.so
 #   ./quickstart.sh --insecure  create the system without certificates; any user can then administer it
+#   ./quickstart.sh --encrypt   create the system with encrypted storage and fabric
 #   ./quickstart.sh --stop      unmount and stop; everything stored stays
 #   ./quickstart.sh --clean     stop and delete everything stored
 #
@@ -19,7 +20,7 @@ source_command=$here/src/cli/local/daos-local.sh # all but "start" works without
 
 dir=$here/local action=start options=() copy=(--copy "$here/src" --copy "$here/include")
 
-usage() { sed -n '2,15p' "$0" | sed 's/^# \{0,1\}//'; }
+usage() { sed -n '2,16p' "$0" | sed 's/^# \{0,1\}//'; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: quickstart: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -38,7 +39,7 @@ while [ $# -gt 0 ]; do
 	--ranks | --mount | --port | --size) options+=("$1" "${2:-}"); shift ;;
 	--dir) dir=${2:-}; shift ;;
 	--no-copy) copy=() ;;
-	--insecure) options+=("$1") ;;
+	--insecure | --encrypt) options+=("$1") ;;
 	--stop) [ $action = remove ] || action=stop ;;
 	--clean) action=remove ;;
 	-h | --help) usage; exit 0 ;;

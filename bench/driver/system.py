@@ -25,9 +25,10 @@ class System:
 
     POOL, CONT, RANKS = "bench", "home", 4
 
-    def __init__(self, prefix, directory, ranks=RANKS, secure=True, targets=1, link=LOOPBACK):
+    def __init__(self, prefix, directory, ranks=RANKS, secure=True, targets=1, link=LOOPBACK, encrypt_storage=False):
         self.prefix, self.dir, self.ranks = prefix, directory, ranks
         self.secure, self.targets, self.link = secure, targets, link
+        self.encrypt_storage = encrypt_storage
         self.bin = os.path.join(prefix, "bin")
         self.procs = []  # (name, Popen), in the order of their start
         self.mounts = {}  # directory -> Popen
@@ -72,6 +73,10 @@ class System:
                     f"  storage:\n  - class: file\n    scm_mount: {self.path('storage', f'engine{i}', 'scm')}\n"
                     f"    scm_size: {scm_gib}\n  - class: file\n"
                     f"    bdev_list: [{self.path('storage', f'engine{i}', 'nvme')}]\n    bdev_size: {bdev_gib}\n")
+        if self.encrypt_storage:
+            with open(os.open(self.path("etc", "storage.key"), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
+                f.write(os.urandom(32).hex())
+            yml += f"encryption_key_file: {self.path('etc', 'storage.key')}\n"
         agent = common + self.transport("agent") + (f"access_points: [{host}]\nruntime_dir: {self.path('agent')}\n"
                                                     f"log_file: {self.path('log', 'daos_agent.log')}\n")
         for name, text in (("daos_server", yml), ("daos_agent", agent),

@@ -1,15 +1,15 @@
-# Storage: devices, log, heap, tree and space make store_low_dep, on which vos builds.
+# Storage: devices, encryption, log, heap, tree and space make store_low_dep, on which vos builds.
 store_low_src = []
 store_tests = {}
-foreach d : ['dev', 'wal', 'heap', 'tree', 'space']
+foreach d : ['dev', 'crypt', 'wal', 'heap', 'tree', 'space']
   if fs.exists(d / 'meson.build')
     subdir(d)
   endif
 endforeach
 store_low_lib = static_library('store_low', store_low_src,
-  include_directories: inc, dependencies: [runtime_dep, dependency('blkid')])
+  include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
 store_low_dep = declare_dependency(link_with: store_low_lib,
-  include_directories: inc, dependencies: [runtime_dep])
+  include_directories: inc, dependencies: [runtime_dep, dependency('uuid')])
 foreach name, srcs : store_tests
   program = executable('test_' + name, srcs, include_directories: inc, dependencies: [store_low_dep, cmocka_dep])
   test(name, program, suite: 'store', timeout: 120)

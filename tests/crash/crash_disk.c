@@ -15,6 +15,7 @@
 #include "runtime/sim.h"
 #include "runtime/xs.h"
 #include "tests/crash/crash_disk_internal.h"
+#include "tests/crash/fixed_keyring.h"
 
 enum {
 	READ_NS = 80000,
@@ -658,6 +659,14 @@ crash_keep_memory(void)
 	prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }
 
+static struct keyring *ring; /* NULL: the files are plain */
+
+void
+crash_encrypt(void)
+{
+	ring = fixed_keyring();
+}
+
 struct crash_disk *
 crash_disk_create(void)
 {
@@ -684,18 +693,33 @@ crash_disk_destroy(struct crash_disk *disk)
 	for (i = 0; i < disk->undo_cap; i++)
 		free(disk->undo[i]);
 	free(disk->undo);
+	dev_dir_close(disk->plain);
 	free(disk);
 }
 
-struct dev_dir *
-crash_disk_open(struct crash_disk *disk, struct sim *delays)
+static struct dev_dir *
+plain_open(struct crash_disk *disk)
 {
 	struct cdir *cd = must(calloc(1, sizeof(*cd)));
 
 	cd->dir.ops = &cdir_ops;
 	cd->disk = disk;
-	disk->sim = delays;
 	return &cd->dir;
+}
+
+struct dev_dir *
+crash_disk_open(struct crash_disk *disk, struct sim *delays)
+{
+	struct dev_dir *dir;
+
+	disk->sim = delays;
+	if (ring == NULL)
+		return plain_open(disk);
+	if (disk->plain == NULL)
+		disk->plain = plain_open(disk);
+	if (dev_dir_crypt(disk->plain, ring, &dir) != 0)
+		abort();
+	return dir;
 }
 
 void

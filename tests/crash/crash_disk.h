@@ -33,6 +33,9 @@ struct crash_replay;
  * pages cleared for caches that hold a few blocks. */
 void crash_keep_memory(void);
 
+/* From now on, every directory that crash_disk_open() gives encrypts its files. */
+void crash_encrypt(void);
+
 struct crash_disk *crash_disk_create(void);
 void crash_disk_destroy(struct crash_disk *disk);
 /* delays: NULL = no I/O takes time. */

@@ -32,6 +32,7 @@ struct undo {
 };
 
 struct crash_disk {
+	struct dev_dir *plain; /* under the directories that encrypt, or NULL */
 	struct list files;
 	uint32_t next_fid;
 	struct undo **undo;

@@ -323,6 +323,7 @@ usage(void)
 	       "disk\n"
 	       "operation fails in turn (--point: this one); --places: one for each place in the "
 	       "code.\n"
+	       "--encrypt: on encrypted storage.\n"
 	       "DAOS_TEST_LONG=1: ten times the states, DAOS_TEST_BRIEF=1: a twentieth.\n\n");
 	for (sc = crash_scenarios; sc->name != NULL; sc++)
 		printf("  %-10s %s\n", sc->name, sc->what);
@@ -356,6 +357,11 @@ main(int argc, char **argv)
 		if (strcmp(argv[i], "--help") == 0) {
 			usage();
 			return 0;
+		}
+		if (strcmp(argv[i], "--encrypt") == 0) {
+			crash_encrypt();
+			argv[i] = "-";
+			continue;
 		}
 		if (strcmp(argv[i], "--faults") == 0 || strcmp(argv[i], "--places") == 0) {
 			faults = true;

@@ -34,6 +34,7 @@
 #include "runtime/xs.h"
 #include "store/vos/vos_internal.h"
 #include "store/vos/model/vos_model.h"
+#include "tests/crash/fixed_keyring.h"
 
 enum {
 	WORKERS = 4,
@@ -65,6 +66,7 @@ struct run {
 	struct xs *xs;
 	struct mem_disk *disk;
 	struct dev_dir *dir;
+	struct dev_dir *plain; /* under dir, if that encrypts */
 	struct vos_pool_conf conf;
 	struct vos_pool *pool;
 	struct vos_cont *cont;
@@ -355,6 +357,16 @@ work(struct run *r, uint32_t ops_each)
 	co_group_join(&group);
 }
 
+static struct keyring *ring; /* NULL: the files are plain */
+
+static int
+dir_open(struct run *r)
+{
+	int rc = mem_disk_open(r->disk, ring != NULL ? &r->plain : &r->dir);
+
+	return rc != 0 || ring == NULL ? rc : dev_dir_crypt(r->plain, ring, &r->dir);
+}
+
 static void co_fn
 shut(struct run *r)
 {
@@ -364,7 +376,8 @@ shut(struct run *r)
 		vos_pool_close(r->pool);
 	r->pool = NULL;
 	dev_dir_close(r->dir);
-	r->dir = NULL;
+	dev_dir_close(r->plain);
+	r->dir = r->plain = NULL;
 }
 
 static int
@@ -373,7 +386,7 @@ scenario(void *arg)
 	struct run *r = arg;
 	int rc;
 
-	rc = mem_disk_open(r->disk, &r->dir);
+	rc = dir_open(r);
 	if (rc == 0)
 		rc = vos_pool_create(r->dir, r->xs, &r->conf);
 	if (rc == 0) {
@@ -546,7 +559,7 @@ recover(void *arg)
 	struct run *r = arg;
 	int rc;
 
-	rc = mem_disk_open(r->disk, &r->dir);
+	rc = dir_open(r);
 	if (rc == 0)
 		rc = vos_pool_open(r->dir, r->xs, &r->conf, &r->pool);
 	if (rc == -DER_NONEXIST && !r->pool_there) {
@@ -713,13 +726,15 @@ test_io_errors(void **state)
 }
 
 int
-main(void)
+main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_crash_points),
 	    cmocka_unit_test(test_io_errors),
 	};
 
+	if (argc > 1 && strcmp(argv[1], "--encrypt") == 0)
+		ring = fixed_keyring();
 	log_set_level(LOG_LVL_NONE); /* every crash is an error for those who meet it */
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

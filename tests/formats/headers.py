@@ -19,6 +19,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 LIST = os.path.join(HERE, "headers.txt")
+OWN_SAMPLE = {"src/store/crypt/crypt_format.h"}  # in encrypted/
 
 
 def read(path):
@@ -61,7 +62,7 @@ def main():
                   "tests/formats/add_sample.sh BUILDDIR. If not, run tests/formats/headers.py update --same-bytes")
         return 1 if changed else 0
     if sys.argv[1:] == ["versions"]:
-        print(*sorted(f"{os.path.basename(p)} {new[p][0]}" for p in new), sep="\n")
+        print(*sorted(f"{os.path.basename(p)} {new[p][0]}" for p in new if p not in OWN_SAMPLE), sep="\n")
         return 0
     if sys.argv[1:2] == ["update"]:
         if "--same-bytes" not in sys.argv:

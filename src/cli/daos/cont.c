@@ -306,6 +306,23 @@ create_props(struct cli *cli, const char *label, uint64_t layout, daos_prop_t **
 	return props_add(cli, ret, extra);
 }
 
+static bool
+asks_encryption(daos_prop_t *prop)
+{
+	const struct daos_prop_entry *e =
+	    prop != NULL ? daos_prop_entry_get(prop, DAOS_PROP_CO_ENCRYPT) : NULL;
+
+	return e != NULL && e->dpe_val != DAOS_PROP_CO_ENCRYPT_OFF;
+}
+
+static int
+fail_unencrypted(struct cli *cli)
+{
+	return cli_fail(cli, -DER_NOTSUPPORTED,
+			"failed to create container: not every rank is known to encrypt its "
+			"storage; 'dmg system query -v' shows which do");
+}
+
 static int
 create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *attr,
 	       daos_prop_t *prop)
@@ -316,6 +333,8 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 	if (layout == DAOS_PROP_CO_LAYOUT_POSIX) {
 		attr->da_props = prop;
 		rc = dfs_cont_create(t->poh, &uuid, attr, NULL, NULL);
+		if (rc == ENOTSUP && asks_encryption(prop))
+			return fail_unencrypted(cli);
 		if (rc == EEXIST)
 			return cli_fail_der(cli, -DER_EXIST, "failed to create container");
 		if (rc == EINVAL)
@@ -324,6 +343,8 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 			return cli_fail_errno(cli, rc, "failed to create container");
 	} else {
 		rc = daos_cont_create(t->poh, &uuid, prop, NULL);
+		if (rc == -DER_NOTSUPPORTED && asks_encryption(prop))
+			return fail_unencrypted(cli);
 		if (rc != 0)
 			return cli_fail_der(cli, rc, "failed to create container");
 	}

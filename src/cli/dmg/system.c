@@ -224,17 +224,31 @@ cells_result(const json_t *m, const char **out)
 	out[1] = json_is_true(json_object_get(m, "errored")) ? json_str(m, "msg") : "OK";
 }
 
+static const char *
+encryption_text(const json_t *member, char text[48])
+{
+	const json_t *what = json_object_get(member, "encryption");
+	bool fabric = json_is_true(json_object_get(what, "fabric"));
+
+	if (!json_is_object(what))
+		return "unknown";
+	if (!json_is_true(json_object_get(what, "storage")))
+		return fabric ? "fabric" : "none";
+	snprintf(text, 48, "storage:%.8s%s", json_str(what, "key_id"), fabric ? ",fabric" : "");
+	return text;
+}
+
 static void
 print_members(struct cli *cli, const json_t *members)
 {
 	static const char *const titles[] = {"Rank",  "UUID",    "Control Address", "Fault Domain",
-					     "State", "Release", "Reason"};
-	struct cli_table *t = cli_table_create(titles, 7);
+					     "State", "Release", "Encryption", "Reason"};
+	struct cli_table *t = cli_table_create(titles, 8);
 	size_t i;
 
 	for (i = 0; i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
-		char rank[16];
+		char rank[16], encryption[48];
 		const char *row[] = {rank,
 				     json_str(m, "uuid"),
 				     json_str(m, "addr"),
@@ -242,6 +256,7 @@ print_members(struct cli *cli, const json_t *members)
 				     state_title(json_str(m, "state")),
 				     json_str(m, "release")[0] != '\0' ? json_str(m, "release")
 								       : "unknown",
+				     encryption_text(m, encryption),
 				     json_str(m, "info")};
 
 		snprintf(rank, sizeof(rank), "%u", (unsigned)json_u64(m, "rank"));

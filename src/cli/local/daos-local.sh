@@ -14,6 +14,7 @@
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
 #   --insecure    create the system without certificates; any user can then administer it
+#   --encrypt     create the system with encrypted storage and fabric; the key is DIR/etc/storage.key
 #   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated
 #
 # A later start finds the system as it was left: same ranks, same files.
@@ -25,9 +26,9 @@ prefix=${bin%/*}
 default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/local")
 ranks="" dir=$default_dir action=""
 pool=tank cont=home mnt="" port=""
-stride=4 size="" insecure=false sources=()
+stride=4 size="" insecure=false encrypt=false sources=()
 
-usage() { sed -n '2,19s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,20s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: daos-local: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -56,6 +57,7 @@ while [ $# -gt 0 ]; do
 		shift
 		;;
 	--insecure) insecure=true ;;
+	--encrypt) encrypt=true ;;
 	-h | --help) usage; exit 0 ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	start | stop | remove | status | env | check)
@@ -67,6 +69,9 @@ while [ $# -gt 0 ]; do
 	shift
 done
 [ -n "$action" ] || die "give a command: start, stop, remove, status, env or check (--help describes them)"
+if $encrypt && $insecure; then
+	die "--encrypt needs certificates, so leave out --insecure"
+fi
 if [ -n "$ranks" ] && ! [[ $ranks =~ ^[1-9][0-9]?$ && $ranks -le 20 ]]; then
 	die "--ranks takes 1 to 20, not '$ranks'"
 fi
@@ -86,15 +91,15 @@ where="" # the option that finds this system again
 
 export PATH=$bin:$PATH
 export DAOS_AGENT_DRPC_DIR=$dir/run/agent
-log=$dir/log certs=$dir/etc/certs
+log=$dir/log certs=$dir/etc/certs storage_key=$dir/etc/storage.key
 server_pid_file=$dir/run/daos_server.pid
 agent_pid_file=$dir/run/daos_agent.pid
 
 running() { # running PIDFILE PROGRAM: is the process of the pid file that program?
 	local pid
-	# one that has ended, but that nobody has asked for its status, still has a comm, but no exe
+	# one that has ended, but that nobody has asked for its status, still has a comm
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
-		[ -e "/proc/$pid/exe" ]
+		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status"
 }
 launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
 	setsid "${@:3}" >"$2" 2>&1 </dev/null &
@@ -249,8 +254,9 @@ provider: ofi+tcp
 socket_dir: $(yaml "$dir/run")
 control_log_file: $(yaml "$log/daos_server.log")
 $(transport_config server)
-engines:
 YAML
+		! $encrypt || echo "encryption_key_file: $(yaml "$storage_key")"
+		echo engines:
 		for ((i = 0; i < n; i++)); do
 			cat <<YAML
 - targets: 1
@@ -283,8 +289,17 @@ YAML
 }
 mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directories in $dir"
 # as long as nothing is stored, ranks and port may still be chosen
+has_key() { grep -qsE '^[ -]*encryption_key_(file|command):' "$dir/etc/daos_server.yml"; }
 if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
+	! has_key || encrypt=true
 	write_config
+	if $encrypt && [ ! -s "$storage_key" ]; then
+		(umask 077 && od -An -N32 -tx1 -w32 /dev/urandom | tr -d ' ' >"$storage_key" && sync "$storage_key" "$dir/etc") ||
+			die "cannot write $storage_key"
+	fi
+fi
+if $encrypt && ! has_key; then
+	die "$dir holds a system that is not encrypted; use --dir for another one, or leave out --encrypt"
 fi
 has_port=$(sed -n 's/^port: *//p' "$dir/etc/daos_server.yml")
 if [ -n "$ranks" ] && [ "$(grep -c '^- targets' "$dir/etc/daos_server.yml")" != "$ranks" ]; then
@@ -316,6 +331,9 @@ if mounted "$mnt" && [ ! -e "$dir/run/mountpoint" ]; then
 	die "$mnt is mounted already, perhaps by another system: stop that one, or choose another place with --mount"
 fi
 if ! running "$server_pid_file" daos_server; then
+	if has_key || compgen -G "$dir/storage/*/scm/engine.keys" >/dev/null; then
+		said=$(daos_server start --check -o "$dir/etc/daos_server.yml" 2>&1) || die "${said#ERROR: daos_server: }"
+	fi
 	say "starting $n ranks"
 	launch "$server_pid_file" "$log/daos_server.out" daos_server start -o "$dir/etc/daos_server.yml" --auto-format
 elif dmg -j system query 2>/dev/null | grep -q '"state": "stopped"'; then

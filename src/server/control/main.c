@@ -31,6 +31,7 @@
 #include "server/control/recovery/commands.h"
 #include "server/control/recovery/recover.h"
 #include "server/control/config/server_conf.h"
+#include "server/control/storage/keys.h"
 #include "server/control/supervise.h"
 #include "server/topo/topo.h"
 
@@ -305,7 +306,7 @@ conf_read(struct cli *cli, struct server *s)
 	return rc != 0 ? cli_fail(cli, rc, "%s", s->err) : 0;
 }
 
-/* What a start would find wrong without touching the storage or the network. */
+/* What a start would find wrong without changing the storage or using the network. */
 static int
 start_check(struct cli *cli, struct server *s)
 {
@@ -316,6 +317,8 @@ start_check(struct cli *cli, struct server *s)
 	if (rc == 0 && s->conf->transport_config != NULL)
 		rc = identity_load(s->conf->transport_config, s->conf->name, &s->conf->identity,
 				   s->err);
+	if (rc == 0)
+		rc = keys_check(s->conf, s->err);
 	if (rc != 0)
 		cli_fail(cli, rc, "%s", s->err);
 	else
@@ -443,7 +446,7 @@ static const struct cli_opt start_opts[] = {
      .value = "N",
      .help = "helper threads of the engines",
      .no_effect = "engines have no helper threads"},
-    {"check", 0, NULL, "check the configuration and the certificates, and start nothing", false},
+    {"check", 0, NULL, "check the configuration, certificates and keys, and start nothing", false},
     {"insecure", 'i', NULL, "run without certificates", false},
     {"auto-format", 0, NULL, "format storage that is not formatted, without waiting for dmg",
      false},

@@ -201,6 +201,10 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		arg_add(a, "--key-fd=%d", ms_fd);
 	else
 		arg_add(a, "--insecure");
+	if (e->keys.file != NULL)
+		arg_add(a, "--encryption-key-file=%s", e->keys.file);
+	if (e->keys.command != NULL)
+		arg_add(a, "--encryption-key-command");
 	arg_add(a, "--client-lease=%u", *sc->client_lease_timeout);
 	if (e->first_core != NULL)
 		arg_add(a, "--first-core=%u", *e->first_core);
@@ -232,6 +236,8 @@ child_exec(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, char *
 	fcntl(ms_fd, F_SETFD, 0);
 	if (e->fabric_auth_key != NULL)
 		setenv("D_PROVIDER_AUTH_KEY", e->fabric_auth_key, 1);
+	if (e->keys.command != NULL)
+		setenv("DAOS_KEY_COMMAND", e->keys.command, 1);
 	for (i = 0; i < e->env_vars_count; i++)
 		putenv(e->env_vars[i]);
 	execv(sup->c.engine_path, argv);

@@ -20,6 +20,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/life.h"
 #include "server/engine/devices.h"
+#include "server/engine/keys.h"
 #include "server/rebuild/move.h"
 
 enum {
@@ -125,6 +126,15 @@ destroy_there(struct target *t, void *arg)
 	return pool_shard_unlink(&t->pools, w->uuid);
 }
 
+static int co_fn
+destroy_files_and_key(struct engine *e, struct pool_work *w)
+{
+	int rc = engine_each_target(e, destroy_there, w);
+	int key_rc = engine_pool_key_destroy(e, w->uuid);
+
+	return rc != 0 ? rc : key_rc;
+}
+
 static int
 check_room(struct engine *e, const struct sb_pool *pool)
 {
@@ -172,7 +182,9 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 	if (rc != 0)
 		return rc;
 	uuid_copy(w.uuid, pool->uuid);
-	rc = engine_each_target(e, create_there, &w);
+	rc = engine_pool_key_create(e, pool->uuid);
+	if (rc == 0)
+		rc = engine_each_target(e, create_there, &w);
 	if (rc == 0) {
 		rc = sb_pool_add(e->sb, pool);
 		if (rc == 0)
@@ -181,7 +193,7 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 			sb_pool_del(e->sb, pool->uuid);
 	}
 	if (rc != 0)
-		engine_each_target(e, destroy_there, &w);
+		destroy_files_and_key(e, &w);
 	return rc;
 }
 
@@ -236,7 +248,7 @@ engine_pool_destroy_locked(struct engine *e, const uuid_t uuid)
 	}
 	uuid_copy(w.uuid, uuid);
 	engine_map_forget(e, uuid);
-	return engine_each_target(e, destroy_there, &w);
+	return destroy_files_and_key(e, &w);
 }
 
 static void co_fn

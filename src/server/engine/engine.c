@@ -13,6 +13,7 @@
 
 #include "proto/senders.h"
 #include "server/engine/devices.h"
+#include "server/engine/keys.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -140,6 +141,7 @@ copy_conf(struct engine *e, const struct engine_conf *conf)
 static void
 engine_free(struct engine *e)
 {
+	engine_keys_fini(e);
 	if (e->tiers != NULL)
 		dev_dir_close(e->tiers);
 	for (uint32_t i = 0; i < e->conf.ms_uri_nr; i++)
@@ -371,6 +373,8 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 		rc = dev_dir_tiers(conf->dir, conf->bulk_dir, &e->tiers);
 		e->dir = e->tiers;
 	}
+	if (rc == 0)
+		rc = engine_keys_init(e);
 	if (rc == 0)
 		rc = make_xs(e, "sys", -1, &e->sys);
 	if (rc != 0) {

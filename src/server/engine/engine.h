@@ -15,6 +15,7 @@
  *	--nvme-discard --nvme-detached NAME (in the place of a --nvme that is not to be opened)
  *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap
  *	--key-fd FD, or --insecure
+ *	--encryption-key-file FILE, or --encryption-key-command (it is in $DAOS_KEY_COMMAND)
  *	--replace --rebuild-delay SECONDS
  *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
  *	--ms-fd FD --cores N,N,...
@@ -42,6 +43,7 @@
 #include "store/dev/dev.h"
 
 struct engine;
+struct master_keys;
 
 struct engine_conf {
 	struct env *env;
@@ -52,6 +54,8 @@ struct engine_conf {
 	/* Not 0: bulk_dir is a spread of so many parts, which can be exchanged. Their names: */
 	uint32_t device_nr;
 	const char *const *device_paths; /* read only by engine_start() */
+	/* NULL or empty: the storage is plain. Read only by engine_start(). */
+	const struct master_keys *master_keys;
 	const char *system_name;
 	uint16_t port; /* tag 0; tag t at port + t */
 	uint32_t target_nr;

@@ -21,6 +21,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/devices.h"
+#include "server/engine/keys.h"
 
 enum {
 	RETRY_MS = 1000,
@@ -318,6 +319,7 @@ join_once(struct engine *e)
 	Mgmt__JoinReq req = MGMT__JOIN_REQ__INIT;
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
 	Mgmt__StorageReport storage;
+	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	int rc;
@@ -335,6 +337,7 @@ join_once(struct engine *e)
 	life_storage_report(e, &storage);
 	req.storage = &storage;
 	req.release = release_own();
+	req.encryption = engine_encryption(e, &encryption);
 	if (!uuid_is_null(e->sb->system_uuid))
 		req.system_uuid = msg_uuid(e->sb->system_uuid);
 	req.replace = e->conf.replace && e->sb->rank == MGMT_RANK_NONE;
@@ -463,6 +466,7 @@ beat_once(struct engine *e)
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
 	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
 	Mgmt__StorageReport storage;
+	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
 	uint64_t scm_total, nvme_total;
@@ -480,6 +484,7 @@ beat_once(struct engine *e)
 	req.storage = &storage;
 	req.device_failed = engine_device_failed(e);
 	req.release = release_own();
+	req.encryption = engine_encryption(e, &encryption);
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
 		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);

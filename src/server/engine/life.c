@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/engine/keys.h"
 
 uint64_t
 life_next_period_ns(const struct engine *e, uint64_t now_ns, uint32_t period_ms)
@@ -65,6 +66,7 @@ static void co_fn
 await_format(struct engine *e, const char *why)
 {
 	(void)e->dir->ops->unlink(e->dir, SB_DEV_NAME);
+	engine_keys_erase(e);
 	life_fail(e, "%s", why);
 	life_tell_state(e, SYS_ST_AWAIT_FORMAT);
 }
@@ -189,6 +191,9 @@ life_refused(struct engine *e, int rc)
 		await_format(
 		    e, "storage is empty, but this engine was a rank of the system; mount its "
 		       "storage, or run 'dmg storage format --replace'");
+	else if (rc == -DER_NO_CERT && empty)
+		await_format(e, "containers of this system demand encryption; set "
+				"encryption_key_file, restart daos_server, and format again");
 	else if (rc == -DER_NONEXIST && empty && e->conf.replace)
 		await_format(
 		    e, "no rank had this engine's address; set its 'rank' in daos_server.yml, "
@@ -572,7 +577,11 @@ boot(struct engine *e)
 	int rc;
 
 	life_tell_state(e, SYS_ST_STARTING);
-	rc = open_superblock(e);
+	rc = engine_keys_open(e);
+	if (rc == 0)
+		rc = open_superblock(e);
+	if (rc == 0)
+		rc = engine_keys_check(e);
 	if (rc != 0)
 		return rc; /* told already */
 	engine_copy_load(e);
@@ -583,8 +592,10 @@ boot(struct engine *e)
 		rc = connect_ms(e);
 	if (rc == 0) {
 		remove_leftovers(e);
-		rc = open_pools(e);
+		rc = engine_keys_prune(e);
 	}
+	if (rc == 0)
+		rc = open_pools(e);
 	if (rc == 0)
 		rc = life_note_stored(e);
 	if (rc == 0)

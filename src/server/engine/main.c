@@ -33,6 +33,7 @@
 #include "base/log_recent.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
+#include "store/crypt/crypt.h"
 #include "store/dev/spread.h"
 
 enum { URI_MAX = 64, BULK_MAX = 128, TARGETS_MAX = 1024 };
@@ -53,6 +54,8 @@ struct options {
 	int ms_fd;
 	int key_fd;
 	bool insecure;
+	struct key_source key_source;
+	struct master_keys master_keys;
 };
 
 struct process {
@@ -154,6 +157,8 @@ enum option_id {
 	OPT_STATUS_FD,
 	OPT_MS_FD,
 	OPT_KEY_FD,
+	OPT_KEY_FILE,
+	OPT_KEY_COMMAND,
 	OPT_HELP,
 };
 
@@ -185,6 +190,8 @@ static const struct option long_options[] = {
     {"status-fd", required_argument, NULL, OPT_STATUS_FD},
     {"ms-fd", required_argument, NULL, OPT_MS_FD},
     {"key-fd", required_argument, NULL, OPT_KEY_FD},
+    {"encryption-key-file", required_argument, NULL, OPT_KEY_FILE},
+    {"encryption-key-command", no_argument, NULL, OPT_KEY_COMMAND},
     {"help", no_argument, NULL, OPT_HELP},
     {NULL, 0, NULL, 0},
 };
@@ -212,6 +219,8 @@ usage(FILE *f)
 		   "  --bootstrap            may form a new system\n"
 		   "  --key-fd FD            where to read the system key\n"
 		   "  --insecure             instead: trust every sender\n"
+		   "  --encryption-key-file FILE  the master keys of the storage\n"
+		   "  --encryption-key-command    instead: $DAOS_KEY_COMMAND prints them\n"
 		   "  --client-lease SECONDS until a silent client node loses its handles\n"
 		   "  --replace              empty storage takes the place of a lost rank\n"
 		   "  --rebuild-delay SECONDS until a rank that is down is rebuilt elsewhere\n"
@@ -363,6 +372,13 @@ option_set(int id, const char *text, struct options *o)
 		return true;
 	case OPT_INSECURE:
 		o->insecure = true;
+		return true;
+	case OPT_KEY_FILE:
+		o->key_source = (struct key_source){.file = text};
+		return true;
+	case OPT_KEY_COMMAND:
+		text = getenv("DAOS_KEY_COMMAND"); /* other users can read a command line */
+		o->key_source = (struct key_source){.command = text != NULL ? text : ""};
 		return true;
 	case OPT_LOG_FILE:
 		o->log_file = text;
@@ -517,6 +533,22 @@ key_read(const struct options *o, struct net *net)
 	return 0;
 }
 
+/* Before anything opens the storage for writing. Another start would fail in the same way. */
+static bool
+master_keys_failed(struct process *p, struct options *o)
+{
+	char err[CRYPT_ERR_LEN];
+
+	o->conf.master_keys = &o->master_keys;
+	if (master_keys_load(o->key_source, &o->master_keys, err) == 0 &&
+	    keyring_check(o->scm_path, &o->master_keys, err) == 0)
+		return false;
+	log_crit("%s", err);
+	on_state(SYS_ST_ERRORED, MGMT_RANK_NONE, p);
+	status(p, "error %s", err);
+	return true;
+}
+
 /* Hand the engine the addresses that arrive, until a signal does. Returns that signal. */
 static int
 follow_server(struct engine *engine, int ms_fd, const sigset_t *signals)
@@ -561,6 +593,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	env_init_real(&env);
 	snprintf(where, sizeof(where), "%u", o->conf.port);
 	bad =
+	    master_keys_failed(p, o) ||
 	    failed(p, net_open_fabric(&o->net, &net), "cannot use network provider",
 		   o->net.provider != NULL ? o->net.provider : "(default)") ||
 	    failed(p, key_read(o, net), "cannot read the system key from", "--key-fd") ||
@@ -583,6 +616,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		bad = failed(p, engine_start(&o->conf, &engine), "cannot start the engine at port",
 			     where);
 	}
+	master_keys_fini(&o->master_keys);
 	if (!bad) {
 		log_note("engine at %s, %u targets", engine_uri(engine), o->conf.target_nr);
 		status(p, "uri %s", engine_uri(engine));
@@ -626,6 +660,8 @@ main(int argc, char **argv)
 	p.status_fd = o.status_fd;
 	if (p.status_fd >= 0)
 		fcntl(p.status_fd, F_SETFD, FD_CLOEXEC);
+	if (o.ms_fd >= 0)
+		fcntl(o.ms_fd, F_SETFD, FD_CLOEXEC);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGINT);

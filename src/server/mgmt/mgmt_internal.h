@@ -61,6 +61,7 @@ struct beat {
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
 	bool going;            /* about to be put DOWN: it gets no lease */
 	uint32_t removal_nr;   /* requests to remove it that wait for its replica to go */
+	Mgmt__Encryption encryption; /* all zero: not heard yet */
 	struct rank_clock clock;
 	struct rank_storage storage;
 };
@@ -136,6 +137,8 @@ struct ms_copies {
 };
 
 struct mgmt {
+	/* Commands under way that exclude each other (encryption.c). */
+	uint32_t newcomer_nr, encrypted_create_nr;
 	struct mgmt_conf conf;
 	struct xs *xs;
 	char *system_name;
@@ -223,6 +226,14 @@ int ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg);
 int ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool,
 			    const char *program, const char *machine, const Mgmt__Release *release);
 int co_fn svc_upgrade(struct mgmt *mgmt, struct ms_req *req);
+
+/* --- encryption.c ---------------------------------------------------------------------------- */
+void ms_encryption_heard(struct beat *b, const Mgmt__Encryption *msg);
+Mgmt__Encryption *ms_encryption_msg(const struct beat *b, struct arena *a); /* NULL: not known */
+/* May this new storage join? -DER_NO_CERT: not without a key. */
+int ms_encryption_check_newcomer(struct mgmt *mgmt, const Mgmt__JoinReq *msg);
+/* May a container demand encryption? -DER_NOTSUPPORTED: a rank is not known to encrypt. */
+int ms_encryption_check_ranks(struct mgmt *mgmt);
 
 /* --- copies.c -------------------------------------------------------------------------------- */
 /* The leader's background: engines keep copies of the state; ranks learn of a recovery. */

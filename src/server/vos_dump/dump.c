@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "server/vos_dump/dump.h"
+#include "store/crypt/crypt.h"
 #include "store/dev/spread.h"
 
 /* --- targets of a directory ------------------------------------------------------------------ */
@@ -222,9 +223,13 @@ open_bulk(struct dump *d)
 static int
 open_dirs(struct dump *d)
 {
-	struct dev_dir *lower;
+	struct key_source keys = {cli_value(d->cli, "key-file"), cli_value(d->cli, "key-command")};
+	char why[CRYPT_ERR_LEN];
+	struct dev_dir **lower;
 	int rc;
 
+	if (keys.file != NULL && keys.command != NULL)
+		return cli_fail(d->cli, -DER_INVAL, "give either --key-file or --key-command");
 	rc = open_dir(d, d->path, &d->scm);
 	if (rc != 0)
 		return rc;
@@ -235,9 +240,16 @@ open_dirs(struct dump *d)
 			return rc;
 		rc = dev_dir_tiers(d->scm, d->nvme, &d->tiers);
 	}
-	lower = d->tiers != NULL ? d->tiers : d->scm;
-	if (rc == 0)
-		rc = dev_dir_overlay(lower, &d->dir);
+	if (rc != 0)
+		return cli_fail_der(d->cli, rc, "%s", d->path);
+	lower = d->tiers != NULL ? &d->tiers : &d->scm;
+	rc = dev_dir_unlock(lower, keys, why);
+	if (rc == -DER_BAD_CERT && !key_source_is_set(keys))
+		return cli_fail(d->cli, rc, "%s is encrypted; name its key with --key-file",
+				d->path);
+	if (rc != 0)
+		return cli_fail(d->cli, rc, "%s: %s", d->path, why);
+	rc = dev_dir_overlay(*lower, &d->dir);
 	return rc == 0 ? 0 : cli_fail_der(d->cli, rc, "%s", d->path);
 }
 

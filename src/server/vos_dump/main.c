@@ -35,6 +35,8 @@ run_wal(struct cli *cli)
 static const struct cli_opt global_opts[] = {
     {"nvme", 'n', "PATH",
      "a directory or device of the NVMe tier (default: DIR itself, or ../nvme)", true},
+    {"key-file", 'k', "FILE", "the master keys of encrypted storage", false},
+    {"key-command", 0, "COMMAND", "instead: a command that prints them", false},
     {"force-read", 'f', NULL, "look although an engine has the files open", false},
     {0},
 };

@@ -8,6 +8,7 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/recovery/survey.h"
+#include "server/control/storage/keys.h"
 
 enum { ANSWER_BYTES_MAX = HTTP_BODY_MAX / 4 * 3 - 4096 };
 
@@ -51,11 +52,15 @@ do_ms_inventory(struct call *call)
 	int rc;
 
 	for (uint32_t i = 0; i < conf->engines_count; i++) {
-		Rec__Holding *h = engines[i] = holding_read(&arena, conf, i);
+		char why[CONF_ERR_LEN];
+		Rec__Holding *h = engines[i] = holding_read(&arena, conf, i, why);
 		struct sup_engine e;
 
 		if (h == NULL)
 			return -DER_NOMEM;
+		/* The caller would take the storage for lost. */
+		if (h->status == -DER_BAD_CERT)
+			return fail(call, -DER_BUSY, "engine %u: %s", i, why);
 		sup_snapshot(call->api->c.sup, i, &e);
 		h->running = e.pid != 0;
 		joined |= e.state == SYS_ST_JOINED;
@@ -81,8 +86,9 @@ do_ms_image(struct call *call)
 	CLEANUP(arena_fini)
 	struct arena arena = {0};
 	const Rec__Image *image = NULL;
+	char why[CONF_ERR_LEN];
 	const Rec__Holding *h = engine < call->api->c.conf->engines_count
-				    ? holding_read(&arena, call->api->c.conf, (uint32_t)engine)
+				    ? holding_read(&arena, call->api->c.conf, (uint32_t)engine, why)
 				    : NULL;
 
 	if (h != NULL)
@@ -130,6 +136,9 @@ do_system_backup(struct call *call)
 {
 	CLEANUP(blob_fini)
 	struct blob sealed = {0};
+	json_auto_t *about = json_object();
+	char why[CONF_ERR_LEN];
+	uint32_t key_id = 0;
 	int rc = image_fetch(true, page_ask, call, &sealed);
 
 	if (rc == -DER_NOTSUPPORTED || rc == -DER_UNREG)
@@ -139,6 +148,13 @@ do_system_backup(struct call *call)
 		    "; install release " RELEASE_NAME " on every server first");
 	if (rc != 0)
 		return call->error[0] != '\0' ? rc : fail_der(call, rc, "system backup failed");
+	rc = backup_describe(&sealed, about);
+	if (rc != 0)
+		return rc;
+	rc = keys_encrypt_backup(call->api->c.conf, &sealed, &key_id, why);
+	if (rc < 0)
+		return fail(call, -DER_INVAL, "system backup failed: %s", why);
+	json_object_set_new(about, "key_id", rc > 0 ? json_sprintf("%08x", key_id) : json_null());
 	rc = respond_bytes(call, &sealed);
-	return rc != 0 ? rc : backup_describe(&sealed, call->response);
+	return rc == 0 && json_object_update(call->response, about) != 0 ? -DER_NOMEM : rc;
 }

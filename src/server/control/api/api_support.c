@@ -99,17 +99,31 @@ has_value(const char *line, const char *value)
 	return value != NULL && value[0] != '\0' && strstr(line, value) != NULL;
 }
 
+/* A command may hold a token, and may be folded over several lines. */
+static bool
+is_part_of(const char *line, const char *command)
+{
+	const char *text = line + strspn(line, " \t\"'");
+	size_t len = strlen(text);
+
+	while (len > 0 && strchr(" \t\r\n\"'\\", text[len - 1]) != NULL)
+		len--;
+	return command != NULL && len > 0 && memmem(command, strlen(command), text, len) != NULL;
+}
+
 /* The words also catch settings that were commented out. */
 static bool
 is_secret(const struct server_conf *conf, const char *line)
 {
 	static const char *const words[] = {"_key", "secret", "token", "passw"};
-	bool secret = has_value(line, conf->fabric_auth_key);
+	bool secret = has_value(line, conf->fabric_auth_key) ||
+		      is_part_of(line, conf->encryption_key_command);
 
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		secret |= strcasestr(line, words[i]) != NULL;
 	for (unsigned i = 0; i < conf->engines_count; i++)
-		secret |= has_value(line, conf->engines[i].fabric_auth_key);
+		secret |= has_value(line, conf->engines[i].fabric_auth_key) ||
+			  is_part_of(line, conf->engines[i].encryption_key_command);
 	return secret;
 }
 

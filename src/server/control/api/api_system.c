@@ -100,6 +100,17 @@ members_local(struct call *call)
 	return members;
 }
 
+/* JSON's null if it is not known. */
+static json_t *
+encryption_json(const Mgmt__Encryption *msg)
+{
+	if (msg == NULL)
+		return json_null();
+	return json_pack("{s:b,s:o,s:b}", "storage", msg->storage, "key_id",
+			 msg->storage ? json_sprintf("%08x", msg->key_id) : json_null(), "fabric",
+			 msg->fabric);
+}
+
 static json_t *
 members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 {
@@ -119,6 +130,8 @@ members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 					 r->target_nr + 1, r->incarnation, known ? e.error : ""));
 		json_object_set_new(json_array_get(members, i), "release",
 				    json_string(r->state == SYS_ST_JOINED ? r->release : ""));
+		json_object_set_new(json_array_get(members, i), "encryption",
+				    encryption_json(r->encryption));
 	}
 	return members;
 }

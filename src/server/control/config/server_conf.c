@@ -30,6 +30,8 @@ static const struct conf_field engine_fields[] = {
     {ENGINE(CONF_STRING, fault_path)},
     {ENGINE(CONF_STRING, provider)},
     {ENGINE(CONF_STRING, fabric_auth_key)},
+    {ENGINE(CONF_STRING, encryption_key_file)},
+    {ENGINE(CONF_STRING, encryption_key_command)},
     {ENGINE(CONF_STRING, log_mask)},
     {ENGINE(CONF_STRING, log_file)},
     {CONF_LIST_KEY(CONF_STRINGS, struct conf_engine, env_vars)},
@@ -67,6 +69,8 @@ static const struct conf_field server_fields[] = {
     {SERVER(CONF_STRING, fault_path)},
     {SERVER(CONF_STRING, provider)},
     {SERVER(CONF_STRING, fabric_auth_key)},
+    {SERVER(CONF_STRING, encryption_key_file)},
+    {SERVER(CONF_STRING, encryption_key_command)},
     {SERVER(CONF_STRING, control_log_mask)},
     {SERVER(CONF_STRING, control_log_file)},
     {SERVER(CONF_BOOL, disable_engine_auto_restart)},
@@ -138,6 +142,10 @@ engine_complete(struct server_conf *conf, struct conf_engine *e,
 		e->provider = conf->provider;
 	if (e->fabric_auth_key == NULL)
 		e->fabric_auth_key = conf->fabric_auth_key;
+	e->keys = (struct key_source){e->encryption_key_file, e->encryption_key_command};
+	if (!key_source_is_set(e->keys))
+		e->keys =
+		    (struct key_source){conf->encryption_key_file, conf->encryption_key_command};
 	return e->domain != NULL &&
 	       (over->targets == 0 || number_set(conf, &e->targets, over->targets)) &&
 	       (over->first_core == NULL || number_set(conf, &e->first_core, *over->first_core)) &&
@@ -232,6 +240,18 @@ check_auth_key(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 }
 
 static int
+check_key_source(const struct server_conf *conf, const char *key, const char *file,
+		 const char *command, char err[CONF_ERR_LEN])
+{
+	if (file != NULL && command != NULL)
+		return conf_bad(err, conf->file, key, "give either this or 'encryption_key_command'");
+	/* The value is not shown, because it may be the key itself. */
+	if (file != NULL && file[0] != '/')
+		return conf_bad(err, conf->file, key, "it must be the absolute path of a file");
+	return 0;
+}
+
+static int
 check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 {
 	const struct conf_engine *e = &conf->engines[idx];
@@ -240,6 +260,9 @@ check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 
 	if (rc == 0)
 		rc = check_auth_key(conf, idx, err);
+	if (rc == 0)
+		rc = check_key_source(conf, engine_key(key, idx, "encryption_key_file"),
+				      e->encryption_key_file, e->encryption_key_command, err);
 	if (rc == 0)
 		rc = storage_conf_check(conf, idx, err);
 	if (rc == 0)
@@ -298,6 +321,9 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 		rc = check_replicas(conf, err);
 	if (rc == 0)
 		rc = check_fault_path(conf, "fault_path", conf->fault_path, err);
+	if (rc == 0)
+		rc = check_key_source(conf, "encryption_key_file", conf->encryption_key_file,
+				      conf->encryption_key_command, err);
 	if (rc == 0 && over->scm_mount != NULL && conf->engines_count != 1)
 		rc = conf_bad(
 		    err, conf->file, "engines",

@@ -7,6 +7,7 @@
 
 #include "client/control/conf.h"
 #include "net/rpc/rpc.h"
+#include "store/crypt/crypt.h"
 
 enum {
 	SERVER_ENGINE_MAX = 64,  /* engines of one server */
@@ -49,6 +50,8 @@ struct conf_engine {
 	char *fault_path;
 	char *provider;
 	char *fabric_auth_key;
+	char *encryption_key_file;
+	char *encryption_key_command;
 	char *log_mask;
 	char *log_file;
 	char **env_vars;
@@ -66,6 +69,7 @@ struct conf_engine {
 	unsigned bulk_nr; /* 0: no second tier */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
+	struct key_source keys; /* its own, or else the server's */
 	const char *domain;
 	const char *cores; /* of the targets, "3,2,1", by pinning_plan(); or NULL */
 };
@@ -92,6 +96,8 @@ struct server_conf {
 	char *fault_path;
 	char *provider;
 	char *fabric_auth_key;
+	char *encryption_key_file;
+	char *encryption_key_command;
 	char *control_log_mask;
 	char *control_log_file;
 	enum conf_bool disable_engine_auto_restart;

@@ -54,12 +54,13 @@ rank_json(const json_t *system, const json_t *member, const struct engine_answer
 		target_nr = (json_int_t)reply->n_targets;
 	}
 	return json_pack(
-	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I}", "rank", rank, "state",
+	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I,s:O?}", "rank", rank, "state",
 	    text_at(member, "state"), "reason", text_at(member, "info"), "server",
 	    text_at(member, "addr"), "fault_domain", text_at(member, "fault_domain"), "targets",
 	    target_nr, "replica", is_listed(json_object_get(system, "replicas"), rank), "leader",
 	    number_at(system, "leader") == rank, "silent", answer->silent, "device_fault",
-	    reply != NULL && reply->withdrawn, "failed_targets", failed_nr, "lost_values", lost_nr);
+	    reply != NULL && reply->withdrawn, "failed_targets", failed_nr, "lost_values", lost_nr,
+	    "encryption", json_object_get(member, "encryption"));
 }
 
 /* --- pools --- */

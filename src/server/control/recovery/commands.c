@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "client/control/http.h"
 #include "server/control/recovery/recover.h"
+#include "server/control/storage/keys.h"
 #include "server/control/storage/storage.h"
 
 enum { LINES_SHOWN = 100 };
@@ -215,21 +216,26 @@ backup_read(struct survey *s, const char *path)
 {
 	CLEANUP(close_fdp)
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	CLEANUP(freep)
-	uint8_t *buf = NULL;
+	CLEANUP(blob_fini)
+	struct blob file = {0};
+	char why[CONF_ERR_LEN];
 	struct stat st;
 	int rc = -DER_DF_INVAL;
 
 	if (fd < 0 || fstat(fd, &st) != 0)
 		return survey_fail(s, -DER_NONEXIST, "%s: %s", path, strerror(errno));
 	if (S_ISREG(st.st_mode) && st.st_size <= SEALED_MAX) {
-		buf = malloc((size_t)st.st_size + 1);
-		if (buf == NULL)
+		file = (struct blob){.data = malloc((size_t)st.st_size + 1), .len = st.st_size};
+		if (file.data == NULL)
 			return -DER_NOMEM;
-		if (read(fd, buf, (size_t)st.st_size) != st.st_size)
+		if (read(fd, file.data, file.len) != st.st_size)
 			return survey_fail(s, -DER_IO, "%s: it cannot be read", path);
-		rc = unseal(&s->arena, buf, (size_t)st.st_size, &rec__image__descriptor, &s->given);
+		rc = keys_decrypt_backup(s->conf, &file, why);
+		if (rc == -DER_BAD_CERT)
+			return survey_fail(s, rc, "%s: %s", path, why);
 	}
+	if (rc == 0)
+		rc = unseal(&s->arena, file.data, file.len, &rec__image__descriptor, &s->given);
 	if (rc == 0)
 		return 0;
 	return survey_fail(s, rc, "%s: %s", path,

@@ -108,7 +108,8 @@ read_once(void *arg)
 }
 
 Rec__Holding *
-holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine)
+holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine,
+	     char why[CONF_ERR_LEN])
 {
 	struct reading r = {.arena = a, .path = conf->engines[engine].scm_dir};
 	int rc;
@@ -122,6 +123,11 @@ holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine)
 	rc = dev_dir_open_files_ro(r.path, true, &r.lower);
 	if (rc != 0) {
 		r.h->status = rc == -DER_NONEXIST ? 0 : rc;
+		return r.h;
+	}
+	if (dev_dir_unlock(&r.lower, conf->engines[engine].keys, why) != 0) {
+		r.h->status = -DER_BAD_CERT;
+		dev_dir_close(r.lower);
 		return r.h;
 	}
 	for (uint32_t i = 0; i < READ_TRIES && (i == 0 || rc != 0 || r.h->replica_damaged); i++)

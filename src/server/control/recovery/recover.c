@@ -66,12 +66,16 @@ dirs_lock(struct recovery *r)
 	for (uint32_t i = 0; i < conf->engines_count; i++) {
 		const char *path = conf->engines[i].scm_dir;
 		int rc = r->s->local[i]->uuid.len != 0 ? dev_dir_open_files(path, &r->dirs[i]) : 0;
+		char why[CRYPT_ERR_LEN];
 
 		if (rc == -DER_BUSY)
 			return survey_fail(
 			    r->s, rc, "an engine is using %s; stop daos_server here first", path);
 		if (rc != 0)
 			return survey_fail(r->s, rc, "%s: %s", path, err_text(rc));
+		rc = r->dirs[i] != NULL ? dev_dir_unlock(&r->dirs[i], conf->engines[i].keys, why) : 0;
+		if (rc != 0)
+			return survey_fail(r->s, rc, "%s: %s", path, why);
 	}
 	return 0;
 }

@@ -79,10 +79,13 @@ survey_init(struct survey *s, const struct server_conf *conf)
 	if (s->local == NULL || s->asked == NULL || s->callers == NULL)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; rc >= 0 && i < conf->engines_count; i++) {
-		Rec__Holding *h = s->local[i] = holding_read(&s->arena, conf, i);
+		char why[CONF_ERR_LEN];
+		Rec__Holding *h = s->local[i] = holding_read(&s->arena, conf, i, why);
 
 		if (h == NULL)
 			return -DER_NOMEM;
+		if (h->status == -DER_BAD_CERT)
+			return survey_fail(s, h->status, "%s: %s", conf->engines[i].scm_dir, why);
 		if (h->status == -DER_NO_PERM || h->status == -DER_DF_INCOMPT)
 			return survey_fail(
 			    s, h->status, "%s: %s", conf->engines[i].scm_dir,

@@ -189,6 +189,8 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		if (p->type == DAOS_PROP_CO_CSUM_CHUNK_SIZE && p->num < CSUM_CHUNK_MIN &&
 		    (ph->pool->features & FEAT_SMALL_CHUNKS) == 0)
 			return -DER_NOTSUPPORTED;
+		if (p->type == DAOS_PROP_CO_ENCRYPT && p->num != DAOS_PROP_CO_ENCRYPT_OFF)
+			p->num = PROP_ENCRYPT_KEPT;
 		if (p->type == DAOS_PROP_CO_ALLOCED_OID && p->num > 0)
 			p->num--; /* told is the next free id, stored the last one given */
 		props[nr++] = p;
@@ -217,6 +219,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_handle *ph = pool_handle_of(mgmt, &msg->pool, &msg->pool_handle);
 	struct blob props = {0};
 	const char *label;
+	bool encrypted;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -225,6 +228,9 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	if ((ph->rights & DAOS_ACL_PERM_CREATE_CONT) == 0)
 		return -DER_NO_PERM;
 	rc = create_props(&req->arena, msg, ph, &label, &props);
+	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
+	if (encrypted)
+		rc = ms_encryption_check_ranks(mgmt);
 	if (rc == 0) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CREATE);
 		ms_cmd_ident(&cmd, msg->id);
@@ -234,7 +240,9 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		cmd.blob.len = props.len;
 		cmd.req.data = (uint8_t *)req->body;
 		cmd.req.len = req->body_len;
+		mgmt->encrypted_create_nr += encrypted;
 		rc = ms_commit(mgmt, &cmd, NULL);
+		mgmt->encrypted_create_nr -= encrypted;
 	}
 	blob_fini(&props);
 	return rc;

@@ -55,6 +55,7 @@ ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank)
 		m->scm_free = b->scm_free;
 		m->nvme_free = b->nvme_free;
 		m->release = arena_str(a, b->release);
+		m->encryption = ms_encryption_msg(b, a);
 	}
 	m->ms_replica = rank->raft_id != 0;
 	if (m->uuid.data == NULL || m->uri == NULL || m->fault_domain == NULL ||
@@ -358,7 +359,9 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_EVICTED;
 	is_known = rank != NULL;
 	if (!is_known) {
-		rc = check_newcomer(mgmt, msg, &rank);
+		rc = ms_encryption_check_newcomer(mgmt, msg);
+		if (rc == 0)
+			rc = check_newcomer(mgmt, msg, &rank);
 		if (rc != 0)
 			return rc;
 		lost_raft_id = rank != NULL ? rank->raft_id : 0;
@@ -381,8 +384,10 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (was_down || join_is_news(rank, msg)) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
 		rc = ms_join_body(mgmt, req, rank, &cmd.req);
+		mgmt->newcomer_nr += !is_known;
 		if (rc == 0)
 			rc = ms_commit(mgmt, &cmd, NULL);
+		mgmt->newcomer_nr -= !is_known;
 		if (rc != 0) {
 			log_warn("%s may not join as rank %d: " ERR_F, msg->uri, (int)msg->rank,
 				 ERR_P(rc));
@@ -407,6 +412,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (b != NULL) {
 		ms_heard(mgmt, b);
 		ms_release_heard(b, msg->release);
+		ms_encryption_heard(b, msg->encryption);
 		if (b->incarnation != rank->incarnation)
 			b->died_ns = 0;
 		b->incarnation = rank->incarnation;
@@ -466,6 +472,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	b->nvme_free = msg->nvme_free;
 	b->device_failed = msg->device_failed;
 	ms_release_heard(b, msg->release);
+	ms_encryption_heard(b, msg->encryption);
 	if (!was_alive)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */

@@ -200,7 +200,8 @@ prop_check(const Mgmt__Prop *prop, bool is_cont, enum prop_when when)
 
 	if (def == NULL || def->kind != prop->kind)
 		return -DER_INVAL;
-	if ((def->flags & PF_UNDONE) && prop->num != def->def)
+	if ((def->flags & PF_UNDONE) && prop->num != def->def &&
+	    !(prop->type == DAOS_PROP_CO_ENCRYPT && prop->num == DAOS_PROP_CO_ENCRYPT_AES_XTS256))
 		return -DER_NOTSUPPORTED;
 	if ((def->flags & (when == PROP_AT_CREATE ? PF_CREATE : PF_SET)) == 0)
 		return -DER_INVAL;
@@ -230,6 +231,8 @@ prop_num_done(const Mgmt__Prop *prop)
 {
 	const struct prop_def *def = def_find(prop->type, true);
 
+	if (prop->type == DAOS_PROP_CO_ENCRYPT && prop->num == PROP_ENCRYPT_KEPT)
+		return DAOS_PROP_CO_ENCRYPT_AES_XTS256;
 	return def != NULL && (def->flags & PF_UNDONE) ? def->def : prop->num;
 }
 

@@ -23,6 +23,8 @@ int prop_check(const Mgmt__Prop *prop, bool is_cont, enum prop_when when);
 int prop_check_all(Mgmt__Prop *const *props, size_t nr, bool is_cont, enum prop_when when);
 /* A container's value as it is told: older versions stored what nothing did. */
 uint64_t prop_num_done(const Mgmt__Prop *prop);
+/* How encryption:aes-xts256 is stored. The first release stored the plain value and ignored it. */
+#define PROP_ENCRYPT_KEPT (1ull << 32 | DAOS_PROP_CO_ENCRYPT_AES_XTS256)
 
 /*
  * The full list of a new pool or container: defaults, then what is given. For a container, from

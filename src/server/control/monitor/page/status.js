@@ -226,6 +226,15 @@ function drawRanks(ranks) {
     el("div", "domain", el("h3", "dim", group), el("div", "tiles", ...groups.get(group)))));
 }
 
+function drawEncryption(ranks) {
+  const known = ranks.filter((rank) => rank.encryption);
+  const extent = (part) => {
+    const nr = known.filter((rank) => rank.encryption[part]).length;
+    return nr === 0 ? "not encrypted" : nr === ranks.length ? "encrypted" : `encrypted on ${nr} of ${ranks.length} ranks`;
+  };
+  show("encryption", known.length > 0 ? `Storage: ${extent("storage")} · Fabric: ${extent("fabric")}` : "");
+}
+
 // --- events ---
 
 // The logs name a pool by its uuid, or by the first part of that.
@@ -253,6 +262,7 @@ function draw(status) {
   drawPlots(status);
   drawPools(status.pools);
   drawRanks(status.ranks);
+  drawEncryption(status.ranks);
   drawEvents(status);
 }
 

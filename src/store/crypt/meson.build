@@ -1,0 +1,2 @@
+store_low_src += files('crypt_dev.c', 'envelope.c', 'keyring.c', 'master.c')
+store_tests += {'crypt': files('test_crypt.c')}
