@@ -86,7 +86,8 @@ run_system_backup(struct cli *cli)
 		(unsigned long long)json_u64(rep, "pools"),
 		(unsigned long long)json_u64(rep, "containers"));
 	if (json_is_string(json_object_get(rep, "key_id")))
-		fprintf(cli_out(cli), "It is encrypted with key %s; keep that key as long as the file.\n",
+		fprintf(cli_out(cli),
+			"It is encrypted with key %s; keep that key as long as the file.\n",
 			json_str(rep, "key_id"));
 	json_object_del(rep, "sealed");
 	json_object_set_new(rep, "path", cli_json_text(given));

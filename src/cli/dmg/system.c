@@ -242,7 +242,7 @@ static void
 print_members(struct cli *cli, const json_t *members)
 {
 	static const char *const titles[] = {"Rank",  "UUID",    "Control Address", "Fault Domain",
-					     "State", "Release", "Encryption", "Reason"};
+					     "State", "Release", "Encryption",      "Reason"};
 	struct cli_table *t = cli_table_create(titles, 8);
 	size_t i;
 

@@ -86,7 +86,7 @@ struct engine {
 	struct system_clock clock;
 	struct env *env;     /* that of the clock */
 	struct dev_dir *dir; /* both tiers: conf.dir, or a directory that routes to conf.bulk_dir */
-	struct dev_dir *tiers; /* to be closed, or NULL */
+	struct dev_dir *tiers;    /* to be closed, or NULL */
 	struct engine_keys *keys; /* NULL: the storage is plain */
 	struct xs *sys;
 	struct rpc_ep *ep;

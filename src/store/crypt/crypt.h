@@ -103,8 +103,8 @@ int keyring_check(const char *path, const struct master_keys *keys, char err[CRY
 
 /* --- encrypted devices (crypt_dev.c) --- */
 
-/* lower and ring stay the caller's, and must outlive the result. Thread-safe if lower is. Opening or
- * creating a file whose key is not in the ring gives -DER_BAD_CERT. */
+/* lower and ring stay the caller's, and must outlive the result. Thread-safe if lower is. Opening
+ * or creating a file whose key is not in the ring gives -DER_BAD_CERT. */
 int dev_dir_crypt(struct dev_dir *lower, struct keyring *ring, struct dev_dir **ret_dir);
 /*
  * For tools. If *dir has a key ring, load the master keys and replace *dir by a directory that

@@ -34,8 +34,8 @@ struct keyring {
 	struct xs *xs;
 	struct dev_dir *dir;
 	uint64_t seq;
-	uint32_t first_slot; /* to be written first, because the other is known to be whole */
-	bool stale;          /* a slot differs from memory, or is under an earlier master key */
+	uint32_t first_slot;  /* to be written first, because the other is known to be whole */
+	bool stale;           /* a slot differs from memory, or is under an earlier master key */
 	pthread_mutex_t lock; /* of what follows, for changes and for other threads */
 	bool has_key;
 	uint8_t key[CRYPT_KEY_BYTES];
@@ -268,19 +268,22 @@ unopened(const struct keyring *ring, const struct slot slots[SLOT_NR], char err[
 	const struct slot *s = &slots[slots[0].rc == -DER_CSUM || slots[1].rc == -DER_BAD_CERT];
 
 	if (s->rc == -DER_BAD_CERT && ring->masters.nr == 0)
-		return crypt_fail(err, s->rc,
-				  "storage is encrypted with key %08x, and no key is given; name it "
-				  "in encryption_key_file",
-				  s->key_id);
+		return crypt_fail(
+		    err, s->rc,
+		    "storage is encrypted with key %08x, and no key is given; name it "
+		    "in encryption_key_file",
+		    s->key_id);
 	if (s->rc == -DER_BAD_CERT)
-		return crypt_fail(err, s->rc,
-				  "wrong key: storage is encrypted with key %08x, not with %08x; add "
-				  "the right key to the list",
-				  s->key_id, keyring_key_id(ring));
+		return crypt_fail(
+		    err, s->rc,
+		    "wrong key: storage is encrypted with key %08x, not with %08x; add "
+		    "the right key to the list",
+		    s->key_id, keyring_key_id(ring));
 	if (s->rc == -DER_DF_INCOMPT)
 		return crypt_fail(err, s->rc,
 				  "a later release wrote " KEYRING_FILE "; install that release");
-	return crypt_fail(err, s->rc, "neither copy of the keys in " KEYRING_FILE " can be read: %s",
+	return crypt_fail(err, s->rc,
+			  "neither copy of the keys in " KEYRING_FILE " can be read: %s",
 			  s->rc == -DER_CSUM ? "the file is damaged" : err_text(s->rc));
 }
 
@@ -414,7 +417,8 @@ keyring_read(struct dev_dir *dir, struct key_source source, struct keyring **ret
 
 	*ret_ring = NULL;
 	if (rc <= 0)
-		return rc == 0 ? 0 : crypt_fail(err, rc, "cannot list the storage: %s", err_text(rc));
+		return rc == 0 ? 0
+			       : crypt_fail(err, rc, "cannot list the storage: %s", err_text(rc));
 	rc = master_keys_load(source, &keys, err);
 	return rc != 0 ? rc : read_with(dir, &keys, ret_ring, err);
 }

@@ -40,8 +40,8 @@ keys_of(const char *text)
 static void
 test_parse(void **state)
 {
-	static const char *const same[] = {
-	    KEY_A "\n", KEY_A_64, "\xef\xbb\xbf" KEY_A "\r\n", "# new\r\r\t" KEY_A_64 " # 2027\n\n"};
+	static const char *const same[] = {KEY_A "\n", KEY_A_64, "\xef\xbb\xbf" KEY_A "\r\n",
+					   "# new\r\r\t" KEY_A_64 " # 2027\n\n"};
 	static const char *const bad[][2] = {
 	    {"", "there is no key"},
 	    {"# " KEY_A, "there is no key"},
@@ -363,7 +363,8 @@ key_changes(void *arg)
 	for (int i = 0; i < 4 * TEAR_NR; i++) {
 		check_rc(populate(w), 0);
 		for (int attempt = 0; attempt < 2; attempt++) {
-			mem_disk_stop_at(w->disk, mem_disk_writes(w->disk) + 1 + (i >> attempt & 1));
+			mem_disk_stop_at(w->disk,
+					 mem_disk_writes(w->disk) + 1 + (i >> attempt & 1));
 			cut_nr += start(w, KEY_B "\n" KEY_A) != 0;
 			power_cycle(w);
 		}
@@ -456,22 +457,23 @@ in_world(void **state)
 	dev_buf_free(w.buf, FILE_BYTES);
 }
 
-#define WORLD_TEST(fn) {#fn, in_world, NULL, NULL, &(int (*)(void *)){fn}}
+#define WORLD_TEST(fn)                                                                             \
+	{                                                                                          \
+#fn, in_world, NULL, NULL, &(int (*)(void *))                                      \
+		{                                                                                  \
+			fn                                                                         \
+		}                                                                                  \
+	}
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_parse),
-	    cmocka_unit_test(test_sources),
-	    cmocka_unit_test(test_envelope),
-	    WORLD_TEST(files),
-	    WORLD_TEST(torn_writes),
-	    WORLD_TEST(wrong_keys),
-	    WORLD_TEST(key_changes),
-	    WORLD_TEST(ring_changes),
-	    WORLD_TEST(destroyed_keys),
-	    WORLD_TEST(full_ring),
+	    cmocka_unit_test(test_parse),    cmocka_unit_test(test_sources),
+	    cmocka_unit_test(test_envelope), WORLD_TEST(files),
+	    WORLD_TEST(torn_writes),         WORLD_TEST(wrong_keys),
+	    WORLD_TEST(key_changes),         WORLD_TEST(ring_changes),
+	    WORLD_TEST(destroyed_keys),      WORLD_TEST(full_ring),
 	};
 
 	log_set_level(LOG_LVL_NONE);

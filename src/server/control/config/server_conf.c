@@ -244,7 +244,8 @@ check_key_source(const struct server_conf *conf, const char *key, const char *fi
 		 const char *command, char err[CONF_ERR_LEN])
 {
 	if (file != NULL && command != NULL)
-		return conf_bad(err, conf->file, key, "give either this or 'encryption_key_command'");
+		return conf_bad(err, conf->file, key,
+				"give either this or 'encryption_key_command'");
 	/* The value is not shown, because it may be the key itself. */
 	if (file != NULL && file[0] != '/')
 		return conf_bad(err, conf->file, key, "it must be the absolute path of a file");

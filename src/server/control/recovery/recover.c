@@ -73,7 +73,8 @@ dirs_lock(struct recovery *r)
 			    r->s, rc, "an engine is using %s; stop daos_server here first", path);
 		if (rc != 0)
 			return survey_fail(r->s, rc, "%s: %s", path, err_text(rc));
-		rc = r->dirs[i] != NULL ? dev_dir_unlock(&r->dirs[i], conf->engines[i].keys, why) : 0;
+		rc = r->dirs[i] != NULL ? dev_dir_unlock(&r->dirs[i], conf->engines[i].keys, why)
+					: 0;
 		if (rc != 0)
 			return survey_fail(r->s, rc, "%s: %s", path, why);
 	}

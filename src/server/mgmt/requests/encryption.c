@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "base/log.h"
 #include "server/mgmt/mgmt_internal.h"
 
 void
