@@ -281,8 +281,8 @@ typedef struct dfs_pipeline dfs_pipeline_t;
 
 enum {
 	DFS_FILTER_NAME = (1 << 1),         /* dp_name matches */
-	DFS_FILTER_NEWER = (1 << 2),        /* modified after dp_newer */
-	DFS_FILTER_INCLUDE_DIRS = (1 << 3), /* directories pass in any case */
+	DFS_FILTER_NEWER = (1 << 2),        /* the stored ctime is after dp_newer */
+	DFS_FILTER_INCLUDE_DIRS = (1 << 3), /* test directories too; without it they all pass */
 };
 
 typedef struct {

@@ -25,6 +25,15 @@ enum cap_rights {
 	CAP_WRITE = 2,
 	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
 };
+/* The upper half of the rights is a hash of the user's name, by which targets share their time. It
+ * is 0 if the service has not stated it. */
+enum { CAP_USER_SHIFT = 32 };
+static inline uint32_t
+cap_user(uint64_t rights)
+{
+	return (uint32_t)(rights >> CAP_USER_SHIFT);
+}
+
 struct capability {
 	uuid_t pool;
 	uuid_t cont;

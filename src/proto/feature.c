@@ -17,6 +17,8 @@ const struct feature feature_rows[] = {
     {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
 
+    {FEAT_PIPELINES, "pipelines", FEATURE_OF_POOL, 2},
+
     {FEAT_LONG_KEYS, "long keys", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_LARGE_TX, "large transactions", FEATURE_OF_POOL, 2},
     {FEAT_SMALL_CHUNKS, "small cksum_size", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},

@@ -36,6 +36,8 @@
 #define FEAT_SYSTEM_TIME     (1ull << 12) /* a step of the system time ends no session */
 #define FEAT_STORAGE_MARKS   (1ull << 13) /* the service and the superblock record storage marks */
 
+#define FEAT_PIPELINES (1ull << 47) /* OPC_OBJ_PIPELINE */
+
 #define FEAT_LONG_KEYS    (1ull << 32) /* clients store aliases of keys above OBJ_KEY_MAX */
 #define FEAT_LARGE_TX     (1ull << 33) /* transactions above TX_BYTES_SMALL */
 #define FEAT_SMALL_CHUNKS (1ull << 34) /* a cksum_size below CSUM_CHUNK_MIN */

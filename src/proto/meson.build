@@ -22,6 +22,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
 
 proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
   'credential.c', 'feature.c', 'op_stats.c', 'senders.c', proto_gen_headers,
+  'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],
   pic: true)
@@ -48,6 +49,8 @@ test('senders', executable('test_senders', 'test_senders.c', dependencies: [prot
   args: files('opcodes.h'), suite: 'proto')
 test('capability', executable('test_capability', 'test_capability.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+
+subdir('pipeline')
 
 # The fuzz target's body as an ordinary test over the kept corpus; with -Dfuzz=true also the libFuzzer program.
 fuzz_obj_proto_corpus = executable('fuzz_obj_proto_corpus', 'fuzz_obj_proto.c',

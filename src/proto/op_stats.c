@@ -15,6 +15,7 @@ op_kind_of(uint32_t opc)
 	case OPC_OBJ_PUNCH:
 		return OP_KIND_PUNCH;
 	case OPC_OBJ_LIST:
+	case OPC_OBJ_PIPELINE:
 		return OP_KIND_LIST;
 	case OPC_OBJ_QUERY_KEY:
 		return OP_KIND_QUERY;

@@ -125,6 +125,8 @@ enum proto_opc {
 	OPC_OBJ_AGGREGATE, /* struct obj_query: aggregate the container up to the head's epoch */
 	OPC_OBJ_USE,       /* proto/use_proto.h */
 
+	OPC_OBJ_PIPELINE = 0x0418, /* proto/pipeline/pipeline_proto.h */
+
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,
 	OPC_DTX_PUNCH,

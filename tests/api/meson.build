@@ -20,6 +20,8 @@ if is_variable('cluster_dep') and is_variable('dfs_sources')
   foreach seed : ['1', '2']
     test('api_dfs_' + seed, test_api_dfs, args: seed, suite: seed == '1' ? 'api' : ['api', 'full'], timeout: 120)
   endforeach
+  test('api_pipeline', executable('test_pipeline', 'test_pipeline.c', objects: libdfs.extract_all_objects(recursive: false),
+    link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep]), suite: 'api', timeout: 120)
   test('api_fork', executable('test_api_fork', 'test_fork.c', objects: dfs_objects,
     dependencies: [cluster_dep, cmocka_dep]), suite: 'api', timeout: 120, is_parallel: false)
 endif

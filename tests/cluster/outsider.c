@@ -19,6 +19,7 @@
 #include "client/core/agent.h"
 #include "proto/credential.h"
 #include "proto/opcodes.h"
+#include "proto/pipeline/pipeline_proto.h"
 #include "proto/senders.h"
 #include "proto/tx_proto.h"
 #include "proto/use_proto.h"
@@ -113,6 +114,8 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 		obj_punch_encode(w, &(struct obj_punch){.head = head});
 	else if (opc == OPC_OBJ_LIST)
 		obj_list_encode(w, &(struct obj_list){.head = head, .max_nr = 1});
+	else if (opc == OPC_OBJ_PIPELINE)
+		pipeline_req_encode(w, &(struct pipeline_req){.head = head});
 	else if (opc == OPC_OBJ_GROUPS)
 		obj_enter_encode(w, &(struct obj_enter){.head = head, .total = 2, .set.prefix = 1});
 	else if (opc == OPC_OBJ_USE)

@@ -14,6 +14,7 @@
 #include <daos_api.h>
 
 #include "client/array/array.h"
+#include "client/array/listed.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
 #include "client/tx/tx_rw.h"
@@ -274,6 +275,9 @@ array_get_size_op(struct op *op, void *arg)
 	rc = tx_join(op, array->obj->cont, args->th, false);
 	if (rc == 0)
 		rc = array_measure(op, array, &cells, &epoch, args->ret_chunk_nr);
+	if (rc == 0 && cells == 0 && epoch == 0 && (array->obj->mode & DC_OO_STORED_SIZE) == 0 &&
+	    tx_rw_of(op) == NULL)
+		rc = listed_size(array->obj->cont->uuid, array->obj->oid, &cells);
 	/* what a transaction puts together with its own changes comes without an epoch */
 	if (rc == 0 && args->stbuf != NULL && epoch == 0 && tx_rw_of(op) != NULL)
 		rc = array_max_epoch(op, array, &epoch);

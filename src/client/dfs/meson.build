@@ -1,5 +1,5 @@
 dfs_sources = files(
-  'sys.c', 'unsupported.c',
+  'sys.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/permit.c',
   'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
@@ -13,10 +13,11 @@ dfs_sources = files(
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c',
+  'find/filtered.c', 'find/pipeline.c', 'find/walk.c',
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
-dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without the checker
+dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/ and find/
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 

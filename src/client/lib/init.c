@@ -15,6 +15,7 @@
 #include <daos.h>
 #include <gurt/common.h>
 
+#include "client/array/listed.h"
 #include "client/core/client.h"
 #include "client/core/agent.h"
 #include "client/metrics/counts.h"
@@ -99,6 +100,7 @@ daos_fini(void)
 		rc = -DER_UNINIT;
 	} else if (--init_nr == 0) {
 		client_destroy(client_set_default(NULL));
+		listed_forget_all();
 		counts_dump();
 	}
 	pthread_mutex_unlock(&init_lock);

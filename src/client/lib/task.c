@@ -90,6 +90,7 @@ union task_args {
 	daos_kv_put_t kv_put;
 	daos_kv_remove_t kv_remove;
 	daos_kv_list_t kv_list;
+	daos_pipeline_run_t pipeline_run;
 };
 
 /* In the argument space of the task. */
@@ -427,6 +428,16 @@ call_kv(daos_opc_t opc, union task_args *a, daos_event_t *ev)
 	}
 }
 
+static int
+call_pipeline(daos_opc_t opc, union task_args *a, daos_event_t *ev)
+{
+	const daos_pipeline_run_t *p = &a->pipeline_run;
+
+	return daos_pipeline_run(DAOS_HDL_INVAL, p->oh, p->pipeline, p->th, p->flags, p->dkey,
+				 p->nr_iods, p->iods, p->anchor, p->nr_kds, p->kds, p->sgl_keys,
+				 p->sgl_recx, p->recx_size, p->sgl_agg, p->stats, ev);
+}
+
 typedef int (*task_call_fn_t)(daos_opc_t opc, union task_args *a, daos_event_t *ev);
 
 /* Opcodes by group; those that have moved out of their group stand first. */
@@ -449,6 +460,7 @@ call_of(daos_opc_t opc)
 	    {DAOS_OPC_OBJ_FETCH, DAOS_OPC_OBJ_LIST_RECX, call_obj},
 	    {DAOS_OPC_ARRAY_CREATE, DAOS_OPC_ARRAY_STAT, call_array},
 	    {DAOS_OPC_KV_OPEN, DAOS_OPC_KV_LIST, call_kv},
+	    {DAOS_OPC_PIPELINE_RUN, DAOS_OPC_PIPELINE_RUN, call_pipeline},
 	};
 	size_t i;
 

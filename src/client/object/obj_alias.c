@@ -56,6 +56,13 @@ alias_bytes(const struct obj *obj, bool of_dkey)
 	return lexical ? OBJ_KEY_MAX : TAIL_BYTES;
 }
 
+d_iov_t
+alias_mark(void)
+{
+	return (d_iov_t){
+	    .iov_buf = (void *)magic, .iov_buf_len = MAGIC_BYTES, .iov_len = MAGIC_BYTES};
+}
+
 /* NULL: the key is no alias. */
 static const uint8_t *
 tail_of(const uint8_t *key, size_t len, size_t alias_len)

@@ -28,6 +28,9 @@ int co_fn alias_iods(struct aliases *a, daos_iod_t **iods, uint32_t nr);
 /* One dkey and one akey. akey, *dkey and *akey may be NULL. */
 int co_fn alias_pair(struct aliases *a, daos_key_t **dkey, daos_key_t **akey);
 
+/* Bytes that every alias contains. */
+d_iov_t alias_mark(void);
+
 /* obj_list_keys() with the program's keys in place of their aliases. */
 int co_fn obj_list_full_keys(struct op *op, struct obj *obj, const daos_key_t *dkey, uint32_t *nr,
 			     daos_key_desc_t *kds, d_sg_list_t *sgl, daos_anchor_t *anchor);

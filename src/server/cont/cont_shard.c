@@ -433,6 +433,14 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 	return 0;
 }
 
+uint32_t
+cont_cap_user(struct cont_tab *tab, const uint8_t id[16])
+{
+	const struct cap_ent *e = cap_find(tab, id);
+
+	return e != NULL ? cap_user(e->rights) : 0;
+}
+
 int
 cont_enter_known(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid,
 		 struct cont_shard **ret_cont)

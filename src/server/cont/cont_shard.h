@@ -107,6 +107,8 @@ int cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, u
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
 	       uint64_t rights, uint64_t now_ms, struct cont_update *update,
 	       struct cont_shard **ret_cont);
+/* cap_user() of a capability that was verified here; else 0. */
+uint32_t cont_cap_user(struct cont_tab *tab, const uint8_t cap_id[16]);
 void cont_leave(struct cont_shard *cont);
 /* It, or its pool, is on the way out: long work in the background should leave. */
 static inline bool

@@ -1,6 +1,7 @@
 /*
  * Waiters stand in a queue; who gives back serves its head as long as it fits and wakes it with its
- * bytes already taken, so nobody who comes later can slip in between.
+ * bytes already taken, so nobody who comes later can slip in between. The queue is sorted by
+ * rounds, and a user has at most one waiter in each round.
  */
 #include "server/object/byte_sem.h"
 
@@ -11,6 +12,8 @@ struct waiter {
 	struct list link;
 	struct co *co;
 	uint64_t bytes;
+	uint32_t user;
+	uint64_t round;
 	bool served;
 };
 
@@ -19,19 +22,38 @@ byte_sem_init(struct byte_sem *s, uint64_t total)
 {
 	s->total = total;
 	s->free = total;
+	s->round = 0;
 	list_init(&s->waiters);
 }
 
-uint64_t co_fn
-byte_sem_get(struct byte_sem *s, uint64_t bytes)
+/* At the end of the round after the user's last one. The head is in the next round at the
+ * latest, so nobody passes it. */
+static void
+waiter_insert(struct byte_sem *s, struct waiter *w)
 {
-	struct waiter w = {.co = co_self(), .bytes = bytes < s->total ? bytes : s->total};
+	struct list *before = s->waiters.prev;
+
+	while (before != &s->waiters && list_entry(before, struct waiter, link)->user != w->user)
+		before = before->prev;
+	w->round =
+	    1 + (before != &s->waiters ? list_entry(before, struct waiter, link)->round : s->round);
+	while (before->next != &s->waiters &&
+	       list_entry(before->next, struct waiter, link)->round <= w->round)
+		before = before->next;
+	list_push_front(before, &w->link);
+}
+
+uint64_t co_fn
+byte_sem_get_for(struct byte_sem *s, uint64_t bytes, uint32_t user)
+{
+	struct waiter w = {
+	    .co = co_self(), .bytes = bytes < s->total ? bytes : s->total, .user = user};
 
 	if (list_empty(&s->waiters) && w.bytes <= s->free) {
 		s->free -= w.bytes;
 		return w.bytes;
 	}
-	list_push_back(&s->waiters, &w.link);
+	waiter_insert(s, &w);
 	while (!w.served)
 		co_park();
 	return w.bytes;
@@ -47,6 +69,7 @@ byte_sem_put(struct byte_sem *s, uint64_t taken)
 	while ((w = list_first(&s->waiters, struct waiter, link)) != NULL && w->bytes <= s->free) {
 		s->free -= w->bytes;
 		list_del(&w->link);
+		s->round = w->round;
 		w->served = true;
 		co_wake(w->co);
 	}

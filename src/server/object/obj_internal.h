@@ -13,8 +13,15 @@
 /* What a request has while its handler runs: rpc_in.priv. */
 struct obj_frame {
 	uint64_t begin_ns;
+	uint32_t user; /* cap_user(), from obj_begin() on */
 	struct cont_update update;
 };
+
+static inline uint32_t
+obj_user(const struct rpc_in *in)
+{
+	return ((const struct obj_frame *)in->priv)->user;
+}
 
 /*
  * The beginning of every request: may we serve, is its clock sane, is the capability good for
@@ -62,7 +69,7 @@ obj_oid(const struct obj_head *head)
 }
 
 /* Wait for one's turn to lead a change of a redundant object. -DER_AGAIN: too many do. */
-int co_fn obj_lead_enter(struct obj_svc *svc);
+int co_fn obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in);
 void obj_lead_leave(struct obj_svc *svc);
 /* A change is refused before anybody looked at its identity (for want of space): an earlier
  * attempt, whose answer was lost, may have been done. 0: it was; -DER_AGAIN: it is under way; else
@@ -339,6 +346,7 @@ void obj_update_handle(struct rpc_in *in, void *arg);
 void obj_fetch_handle(struct rpc_in *in, void *arg);
 void obj_punch_handle(struct rpc_in *in, void *arg);
 void obj_list_handle(struct rpc_in *in, void *arg);
+void obj_pipeline_handle(struct rpc_in *in, void *arg);
 void obj_anchor_handle(struct rpc_in *in, void *arg);
 void obj_query_handle(struct rpc_in *in, void *arg);
 

@@ -77,7 +77,7 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
 	if (rc == 0 && dtx_redundant(m->head.oid)) {
-		rc = obj_lead_enter(svc);
+		rc = obj_lead_enter(svc, in);
 		if (rc != 0)
 			return rc;
 		rc = obj_punch_lead(svc, in, m, *ret_cont, &rep->epoch);

@@ -208,12 +208,12 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (rc == 0 && !obj_groups_proven(svc, m)) /* before any data is moved */
 		rc = -DER_EP_OLD;
 	if (rc == 0 && redundant)
-		rc = obj_lead_enter(svc);
+		rc = obj_lead_enter(svc, in);
 	if (rc != 0)
 		return rc;
 	if (!redundant)
 		map_ver = pool_plain_begin((*ret_cont)->pool);
-	taken = byte_sem_get(&svc->bufs, bytes);
+	taken = byte_sem_get_for(&svc->bufs, bytes, obj_user(in));
 	if (obj_is_ec(m->head.oid))
 		rc = obj_ec_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
 	else if (redundant)
@@ -703,7 +703,7 @@ obj_fetch_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m
 		obj_reply(svc, in, cont, rc, NULL, 0);
 		return;
 	}
-	taken = byte_sem_get(&svc->bufs, bytes);
+	taken = byte_sem_get_for(&svc->bufs, bytes, obj_user(in));
 	if (m->rw_flags & OBJ_RW_RECONSTRUCT)
 		obj_ec_fetch_serve(svc, in, m, cont);
 	else

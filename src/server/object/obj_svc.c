@@ -102,12 +102,15 @@ static int co_fn
 begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
       bool of_object, struct cont_shard **ret_cont)
 {
-	uint64_t now_ns = env_real_ns(xs_env(svc->xs));
 	struct obj_frame *frame = in->priv;
 	struct cont_shard *cont;
+	uint64_t now_ns;
 	uint32_t map_ver;
 	int rc;
 
+	frame->user = cont_cap_user(svc->conts, head->cap_id);
+	obj_turns_wait(&svc->turns, frame->user);
+	now_ns = env_real_ns(xs_env(svc->xs));
 	rpc_reply_set(in, 0, svc->hlc.last);
 	if (!svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;
@@ -243,12 +246,12 @@ obj_read_now(struct obj_svc *svc, struct obj_head *head)
 }
 
 int co_fn
-obj_lead_enter(struct obj_svc *svc)
+obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in)
 {
 	if (svc->led_waiting_nr == OBJ_LED_WAITING_MAX)
 		return -DER_AGAIN;
 	svc->led_waiting_nr++;
-	(void)byte_sem_get(&svc->led, 1);
+	(void)byte_sem_get_for(&svc->led, 1, obj_user(in));
 	svc->led_waiting_nr--;
 	return 0;
 }
@@ -345,6 +348,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},     {OPC_OBJ_AGGREGATE, aggregate_handle},
 	    {OPC_OBJ_FENCE, obj_fence_handle},       {OPC_OBJ_USE, obj_use_handle},
 	    {OPC_OBJ_FETCH, obj_fetch_handle, true}, {OPC_OBJ_COPY, obj_copy_handle, true},
+	    {OPC_OBJ_PIPELINE, obj_pipeline_handle},
 	};
 	int rc = 0;
 
@@ -356,6 +360,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    .ops = ops,
 	    .ops_arg = ops_arg,
 	};
+	obj_turns_init(&svc->turns);
 	byte_sem_init(&svc->bufs, OBJ_BUF_BYTES);
 	byte_sem_init(&svc->led, OBJ_LED_MAX);
 	list_init(&svc->flights);

@@ -16,6 +16,7 @@
 #include "server/dtx/dtx.h"
 #include "server/object/byte_sem.h"
 #include "server/object/obj_repair.h"
+#include "server/object/obj_turns.h"
 #include "server/object/obj_users.h"
 
 enum {
@@ -65,7 +66,7 @@ struct obj_direct_slot {
 	uint64_t refuse_until_ns; /* as a member */
 };
 /* What is registered for an opcode, so that its requests are timed (obj_count.c). */
-enum { OBJ_HANDLER_MAX = 20 };
+enum { OBJ_HANDLER_MAX = 32 };
 struct obj_handler {
 	struct obj_svc *svc;
 	rpc_handler_t fn;
@@ -76,6 +77,7 @@ struct obj_svc {
 	const struct obj_svc_ops *ops;
 	void *ops_arg;
 	struct hlc hlc; /* epochs of this target */
+	struct obj_turns turns;
 	struct byte_sem bufs;
 	struct byte_sem led; /* counts changes of redundant objects that are led here */
 	uint32_t led_waiting_nr;

@@ -234,7 +234,7 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 
 	*l = (struct tx_list){.m = m, .cont = cont, .whole = whole};
 	obj_scratch_init(&l->scratch);
-	l->taken = byte_sem_get(sem, m->list_len * 2ull);
+	l->taken = byte_sem_get_for(sem, m->list_len * 2ull, obj_user(in));
 	l->sem = sem;
 	if (m->bulk != NULL || m->direct.nr > 0)
 		rc = list_pull(svc, l, in, &buf);

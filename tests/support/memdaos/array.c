@@ -152,7 +152,8 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 {
 	if (cell_size != 1 || chunk_size == 0 || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
 		return -DER_INVAL;
-	return mem_object_open(coh, DAOS_HTYPE_ARRAY, oid, mode, cell_size, chunk_size, oh);
+	return mem_object_open(coh, DAOS_HTYPE_ARRAY, oid, mode & (DAOS_OO_RO | DAOS_OO_RW),
+			       cell_size, chunk_size, oh);
 }
 
 int

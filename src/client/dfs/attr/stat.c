@@ -4,6 +4,7 @@
 
 #include <daos/common.h>
 
+#include "client/array/listed.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/share/rollback.h"
 
@@ -20,7 +21,8 @@ array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 {
 	uint64_t chunk_nr = 0;
 	daos_handle_t oh;
-	int rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
+	int rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE,
+					   DAOS_OO_RO | DC_OO_STORED_SIZE, 1,
 					   chunk_for_new(dfs, NULL, e->chunk_size), &oh, NULL);
 
 	if (rc != 0)

@@ -418,7 +418,6 @@ test_not_there(void **state)
 	rc_is(dfs_mount_snap(t_poh, t_coh, O_RDONLY, 0, NULL, &dfs), EINVAL);
 	rc_is(dfs_mount_snap(t_poh, t_coh, O_RDONLY, 0, "", &dfs), EINVAL);
 	rc_is(dfs_mount_snap(t_poh, t_coh, O_RDONLY, DAOS_EPOCH_MAX, NULL, &dfs), EINVAL);
-	rc_is(dfs_pipeline_destroy(NULL), ENOTSUP);
 }
 
 /* Parent and child would give the same id to their next files. */

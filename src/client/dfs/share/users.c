@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/array/listed.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/share/rollback.h"
 #include "proto/session.h"
@@ -129,7 +130,8 @@ file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	if (ret_oh->cookie != 0)
 		return 0;
 	rc = daos_array_open_with_attr(
-	    dfs->coh, inode->oid, DAOS_TX_NONE, dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW, 1,
+	    dfs->coh, inode->oid, DAOS_TX_NONE,
+	    (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) | DC_OO_STORED_SIZE, 1,
 	    chunk_for_new(dfs, NULL, inode_entry(inode).chunk_size), ret_oh, NULL);
 	if (rc == 0 &&
 	    !atomic_compare_exchange_strong(&inode->open->array, &none, ret_oh->cookie)) {

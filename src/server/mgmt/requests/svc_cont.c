@@ -17,6 +17,7 @@
 #include <daos_security.h>
 
 #include "base/csum.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "proto/capability.h"
 #include "proto/msg.h"
@@ -102,12 +103,26 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
 }
 
+/* For cap_user(). A handle that has lost its pool handle counts as a user of its own. */
+static uint64_t
+user_bits(const struct st_handle *h)
+{
+	uint32_t hash;
+
+	while (h->up != NULL)
+		h = h->up;
+	hash = (uint32_t)(h->user != NULL ? hash_bytes(h->user, strlen(h->user), 0)
+					  : hash_bytes(h->uuid, sizeof(uuid_t), 0));
+	return (uint64_t)(hash != 0 ? hash : 1) << CAP_USER_SHIFT;
+}
+
 int
 ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 	      ProtobufCBinaryData *ret)
 {
 	struct capability cap = {
-	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0),
+	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
+		      user_bits(h),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};

@@ -1,0 +1,26 @@
+/*
+ * The sizes of the files that dfs_readdir_with_filter() has returned. Programs such as pfind open
+ * those files as arrays and ask for their sizes, but a small file has its data in its directory.
+ */
+#ifndef CLIENT_ARRAY_LISTED_H
+#define CLIENT_ARRAY_LISTED_H
+
+#include <stdint.h>
+#include <uuid/uuid.h>
+
+#include <daos_types.h>
+
+/* A mode of libdfs's own arrays: their size is always what they store. */
+#define DC_OO_STORED_SIZE (1u << 30)
+
+/* For libdfs: these are the sizes of the files as long as their arrays have never been written. */
+__attribute__((visibility("default"))) int
+dc_array_listed(daos_handle_t coh, uint32_t nr, const daos_obj_id_t *oids, const uint32_t *sizes);
+
+/* The size of an array that was never written: 0 unless it was listed. -DER_NONEXIST: it may have
+ * been listed, and forgotten since. */
+int listed_size(const uuid_t cont, daos_obj_id_t oid, uint64_t *ret_size);
+/* At the last daos_fini(). */
+void listed_forget_all(void);
+
+#endif

@@ -1,0 +1,262 @@
+/* Conditions on entries as filters on the stored inode (FORMAT.md), and listings through them. */
+#include "client/dfs/find/filtered.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+#include <daos_pipeline.h>
+
+enum { PARTS_MAX = 1024, FLAGS_OFF = 88 };
+
+static char inode_akey[] = INODE_AKEY;
+
+/* An entry holds a field if its flags, under the mask, are these. */
+static const struct field_row {
+	uint8_t off, bytes;
+	uint32_t flags_mask, flags;
+} field_rows[DFS_FIELD_NR] = {
+    [DFS_FIELD_TYPE] = {0, 4},
+    [DFS_FIELD_MODE] = {0, 4, E_LINK},
+    [DFS_FIELD_UID] = {64, 4, E_LINK},
+    [DFS_FIELD_GID] = {68, 4, E_LINK},
+    [DFS_FIELD_SIZE] = {72, 8, E_PLAIN_SMALL | E_LINK, E_PLAIN_SMALL},
+    [DFS_FIELD_ATIME] = {96, 8, E_EXTENDED | E_LINK, E_EXTENDED},
+    [DFS_FIELD_MTIME] = {20, 8, E_PLAIN_SMALL | E_LINK, E_PLAIN_SMALL},
+    [DFS_FIELD_CTIME] = {28, 8, E_PLAIN_SMALL | E_LINK, E_PLAIN_SMALL},
+    [DFS_FIELD_STORED_CTIME] = {28, 8, E_LINK},
+};
+
+struct part {
+	daos_filter_part_t part;
+	d_iov_t constant;
+	union {
+		uint32_t u4;
+		int64_t i8;
+	} number;
+};
+
+struct entry_filter {
+	daos_pipeline_t pipeline;
+	daos_filter_t filter;
+	daos_filter_t *filters[1];
+	bool too_large;
+	daos_filter_part_t *list[PARTS_MAX];
+	struct part parts[PARTS_MAX + 1]; /* the last one takes what does not fit */
+};
+
+/* --- building the filter --- */
+
+static void
+text_set(d_iov_t *iov, const char *text)
+{
+	d_iov_set(iov, (void *)text, text != NULL ? strlen(text) : 0);
+}
+
+static struct part *
+part_add(struct entry_filter *f, const char *part_type, const char *data_type, uint32_t operand_nr)
+{
+	struct part *p = &f->parts[f->filter.num_parts];
+
+	if (f->filter.num_parts == PARTS_MAX)
+		f->too_large = true;
+	else
+		f->list[f->filter.num_parts++] = &p->part;
+	text_set(&p->part.part_type, part_type);
+	text_set(&p->part.data_type, data_type);
+	p->part.num_operands = operand_nr;
+	p->part.constant = &p->constant;
+	return p;
+}
+
+static const char *
+number_type(size_t bytes)
+{
+	return bytes == 4 ? "DAOS_FILTER_TYPE_UINTEGER4" : "DAOS_FILTER_TYPE_INTEGER8";
+}
+
+static void
+number_add(struct entry_filter *f, size_t bytes, int64_t value)
+{
+	struct part *p = part_add(f, "DAOS_FILTER_CONST", number_type(bytes), 0);
+
+	if (bytes == 4)
+		p->number.u4 = (uint32_t)value;
+	else
+		p->number.i8 = value;
+	d_iov_set(&p->constant, &p->number, bytes);
+	p->part.num_constants = 1;
+}
+
+static void
+comparison_add(struct entry_filter *f, enum dfs_cond_op op, size_t off, size_t bytes, uint32_t mask,
+	       int64_t value)
+{
+	static const char *const names[] = {
+	    [DFS_COND_EQ] = "DAOS_FILTER_FUNC_EQ",
+	    [DFS_COND_NE] = "DAOS_FILTER_FUNC_NE",
+	    [DFS_COND_LE] = "DAOS_FILTER_FUNC_LE",
+	    [DFS_COND_GE] = "DAOS_FILTER_FUNC_GE",
+	};
+	struct part *akey;
+
+	part_add(f, names[op], NULL, 2);
+	if (mask != 0)
+		part_add(f, "DAOS_FILTER_FUNC_BITAND", NULL, 2);
+	akey = part_add(f, "DAOS_FILTER_AKEY", number_type(bytes), 0);
+	text_set(&akey->part.akey, inode_akey);
+	akey->part.data_offset = off;
+	akey->part.data_len = bytes;
+	if (mask != 0)
+		number_add(f, bytes, mask);
+	number_add(f, bytes, value);
+}
+
+static void
+field_add(struct entry_filter *f, const struct dfs_cond *c)
+{
+	const struct field_row *row = &field_rows[c->field];
+
+	if (row->flags_mask != 0)
+		part_add(f, "DAOS_FILTER_FUNC_OR", NULL, 2);
+	comparison_add(f, c->op, row->off, row->bytes,
+		       c->field == DFS_FIELD_TYPE ? S_IFMT : c->mask, c->value);
+	if (row->flags_mask != 0)
+		comparison_add(f, DFS_COND_NE, FLAGS_OFF, 4, row->flags_mask, row->flags);
+}
+
+static void
+name_add(struct entry_filter *f, const struct dfs_cond *c)
+{
+	struct part *pattern;
+
+	if (c->op == DFS_COND_UNLIKE)
+		part_add(f, "DAOS_FILTER_FUNC_NOT", NULL, 1);
+	part_add(f, "DAOS_FILTER_FUNC_LIKE", NULL, 2);
+	part_add(f, "DAOS_FILTER_DKEY", "DAOS_FILTER_TYPE_BINARY", 0);
+	pattern = part_add(f, "DAOS_FILTER_CONST", "DAOS_FILTER_TYPE_BINARY", 0);
+	text_set(&pattern->constant, c->pattern);
+	pattern->part.num_constants = 1;
+}
+
+/* chain: the AND or OR, with the operation chain_op, of which c is an operand. NULL: none. */
+static void
+cond_add(struct entry_filter *f, const struct dfs_cond *c, struct part *chain,
+	 enum dfs_cond_op chain_op)
+{
+	if (f->too_large)
+		return;
+	if (c->op >= DFS_COND_EQ) {
+		field_add(f, c);
+	} else if (c->op >= DFS_COND_LIKE) {
+		name_add(f, c);
+	} else {
+		if (chain != NULL && c->op == chain_op)
+			chain->part.num_operands++;
+		else
+			chain = part_add(f,
+					 c->op == DFS_COND_AND ? "DAOS_FILTER_FUNC_AND"
+							       : "DAOS_FILTER_FUNC_OR",
+					 NULL, 2);
+		cond_add(f, c->a, chain, c->op);
+		cond_add(f, c->b, chain, c->op);
+	}
+}
+
+int
+entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f)
+{
+	const struct dfs_cond is_dir = {
+	    .op = DFS_COND_EQ, .field = DFS_FIELD_TYPE, .value = S_IFDIR};
+	const struct dfs_cond either = {.op = DFS_COND_OR, .a = &is_dir, .b = cond};
+	struct entry_filter *f = calloc(1, sizeof(*f));
+	int rc;
+
+	if (f == NULL)
+		return ENOMEM;
+	daos_pipeline_init(&f->pipeline);
+	text_set(&f->filter.filter_type, "DAOS_FILTER_CONDITION");
+	f->filter.parts = f->list;
+	f->filters[0] = &f->filter;
+	f->pipeline.filters = f->filters;
+	f->pipeline.num_filters = 1;
+	if (cond != NULL)
+		cond_add(f, with_dirs ? &either : cond, NULL, DFS_COND_AND);
+	rc = f->too_large ? -DER_INVAL : daos_pipeline_check(&f->pipeline);
+	if (rc != 0) {
+		free(f);
+		return rc == -DER_INVAL ? E2BIG : daos_der2errno(rc);
+	}
+	*ret_f = f;
+	return 0;
+}
+
+void
+entry_filter_destroy(struct entry_filter *f)
+{
+	free(f);
+}
+
+/* --- listing --- */
+
+/* A name without an inode was removed during the listing. */
+static int
+page_decode(struct filtered *p, uint32_t listed_nr)
+{
+	const uint8_t *inode = p->inodes[0];
+	const char *key = p->keys;
+	char *text = p->text;
+
+	for (uint32_t i = 0; i < listed_nr; key += p->kds[i++].kd_key_len) {
+		size_t len = p->kds[i].kd_key_len;
+
+		if (p->sizes[i] != 0 && len <= DFS_MAX_NAME) {
+			int rc = entry_decode(inode, &p->entries[p->nr]);
+
+			if (rc != 0)
+				return rc;
+			p->names[p->nr++] = memcpy(text, key, len);
+			text[len] = '\0';
+			text += len + 1;
+		}
+		inode += p->sizes[i] * DFS_INODE_BYTES;
+	}
+	return 0;
+}
+
+int
+filtered_read(dfs_t *dfs, const struct dfs_inode *dir, struct entry_filter *f,
+	      daos_anchor_t *anchor, uint32_t max, struct filtered *p)
+{
+	daos_recx_t recx = {.rx_nr = DFS_INODE_BYTES};
+	daos_iod_t iod = {
+	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &recx};
+	d_iov_t keys, inodes;
+	d_sg_list_t keys_sgl = {.sg_nr = 1, .sg_iovs = &keys};
+	d_sg_list_t inodes_sgl = {.sg_nr = 1, .sg_iovs = &inodes};
+	daos_pipeline_stats_t stats = {0};
+	uint32_t iod_nr = 1, nr = min(max, FILTERED_MAX);
+	int rc;
+
+	text_set(&iod.iod_name, inode_akey);
+	d_iov_set(&keys, p->keys, sizeof(p->keys));
+	d_iov_set(&inodes, p->inodes, sizeof(p->inodes));
+	p->nr = 0;
+	p->began_ns = mono_ns();
+	rc = daos_pipeline_run(dfs->coh, dir->oh, &f->pipeline, DAOS_TX_NONE, 0, NULL, &iod_nr,
+			       &iod, anchor, &nr, p->kds, &keys_sgl, &inodes_sgl, p->sizes, NULL,
+			       &stats, NULL);
+	p->scanned_nr = stats.nr_dkeys;
+	return rc != 0 ? daos_der2errno(rc) : page_decode(p, nr);
+}
+
+int
+filtered_inode(dfs_t *dfs, struct dfs_inode *dir, struct filtered *p, uint32_t i,
+	       struct dfs_inode **ret_inode)
+{
+	const struct sighting seen = {
+	    .at = AT_NAME, .dir = dir, .name = p->names[i], .began_ns = p->began_ns};
+
+	return inode_of_entry(dfs, &p->entries[i], &seen, NULL, ret_inode);
+}

@@ -1,0 +1,36 @@
+/* Listing a directory through a pipeline. Results are errno values. */
+#ifndef CLIENT_DFS_FILTERED_H
+#define CLIENT_DFS_FILTERED_H
+
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/find/find.h"
+
+/* A condition in the form of a pipeline. Threads may share it. */
+struct entry_filter;
+/* cond NULL: all entries pass. with_dirs: directories pass in any case. E2BIG: the condition is
+ * beyond the limits of a pipeline. */
+int entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f);
+void entry_filter_destroy(struct entry_filter *f); /* accepts NULL */
+
+enum { FILTERED_MAX = 256 };
+struct filtered {
+	uint32_t nr;
+	uint64_t scanned_nr;
+	uint64_t began_ns;
+	struct dfs_entry entries[FILTERED_MAX];
+	const char *names[FILTERED_MAX]; /* in text */
+	/* What the listing needs. */
+	daos_key_desc_t kds[FILTERED_MAX];
+	daos_size_t sizes[FILTERED_MAX];
+	uint8_t inodes[FILTERED_MAX][DFS_INODE_BYTES];
+	char keys[FILTERED_MAX * DFS_MAX_NAME];
+	char text[FILTERED_MAX * (DFS_MAX_NAME + 1)];
+};
+/* Read up to max entries that pass. There may be none before the end. */
+int filtered_read(dfs_t *dfs, const struct dfs_inode *dir, struct entry_filter *f,
+		  daos_anchor_t *anchor, uint32_t max, struct filtered *ret_page);
+/* The inode of the ith entry. The entry of a hard link becomes that of its inode. */
+int filtered_inode(dfs_t *dfs, struct dfs_inode *dir, struct filtered *page, uint32_t i,
+		   struct dfs_inode **ret_inode);
+
+#endif

@@ -1,0 +1,83 @@
+/*
+ * Searching a tree with the help of the servers, for `daos filesystem find` and `du`. Results are
+ * errno values.
+ */
+#ifndef CLIENT_DFS_FIND_H
+#define CLIENT_DFS_FIND_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/stat.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+/*
+ * A condition on a directory entry. The servers let an entry pass whenever it does not hold the
+ * field: a large file's size, for example, is in its array. So the caller has to test again.
+ */
+struct dfs_cond {
+	enum dfs_cond_op {
+		DFS_COND_AND,
+		DFS_COND_OR,
+		DFS_COND_LIKE, /* the name */
+		DFS_COND_UNLIKE,
+		DFS_COND_EQ, /* the field */
+		DFS_COND_NE,
+		DFS_COND_LE,
+		DFS_COND_GE,
+	} op;
+	const struct dfs_cond *a, *b;
+	const char *pattern; /* as for SQL's LIKE */
+	enum dfs_field {
+		DFS_FIELD_TYPE, /* the S_IFMT bits of the mode */
+		DFS_FIELD_MODE,
+		DFS_FIELD_UID,
+		DFS_FIELD_GID,
+		DFS_FIELD_SIZE,
+		DFS_FIELD_ATIME, /* times are whole seconds */
+		DFS_FIELD_MTIME,
+		DFS_FIELD_CTIME,
+		DFS_FIELD_STORED_CTIME, /* which a write to an array does not change */
+		DFS_FIELD_NR,
+	} field;
+	uint32_t mask; /* of a field of 4 bytes: only these bits count; 0: all */
+	int64_t value;
+};
+
+struct dfs_found {
+	const char *path; /* the walk's path, and the names below it */
+	const char *name; /* in path */
+	uint32_t depth;   /* 0: the top */
+	daos_obj_id_t oid;
+	struct stat st;
+	dfs_obj_t *parent; /* NULL for the top */
+	dfs_obj_t *obj;    /* of a directory, and of the top */
+	bool has_xattrs;   /* it may have some */
+	uint64_t *sum;     /* for the caller: a number of its directory; NULL for the top */
+	uint64_t own_sum;  /* of a directory: visit() may set what its number begins with */
+};
+
+enum dfs_walk_next { DFS_WALK_ON, DFS_WALK_PRUNE, DFS_WALK_STOP };
+
+struct dfs_walk {
+	const struct dfs_cond *cond; /* NULL: none. Directories are visited in any case. */
+	/* These cost a request for each large file or directory. Without them, the size and the
+	 * times in the stat of such an entry are wrong. */
+	bool measure_files, measure_dirs;
+	/* A directory comes before its entries. There is no other order. */
+	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
+	/* After all below a directory: only path, depth, sum and own_sum are set. May be NULL. */
+	void (*leave)(struct dfs_walk *w, const struct dfs_found *dir);
+	/* A part of the tree cannot be read. The walk goes on with the rest. */
+	void (*fail)(struct dfs_walk *w, const char *path, int rc);
+	void (*progress)(struct dfs_walk *w);
+	uint64_t scanned_nr; /* grows by the entries that were examined */
+};
+
+#pragma GCC visibility push(default)
+/* Visit top, which is called path, and all below it. Symbolic links are not followed. */
+int dfs_walk(dfs_t *dfs, dfs_obj_t *top, const char *path, struct dfs_walk *w);
+#pragma GCC visibility pop
+
+#endif
