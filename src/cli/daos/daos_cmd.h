@@ -130,6 +130,8 @@ struct fs_target {
 };
 /* flags: DAOS_COO_RO, _RW or _EX. */
 int fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags);
+/* The same for a target whose names are set. */
+int fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags);
 /* Open the directory of the path. */
 int fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name);
 void fs_target_close(struct fs_target *f);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/find/search.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/dfs_ext.h"
 
@@ -44,14 +45,19 @@ fs_path(struct cli *cli, struct fs_target *f)
 int
 fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags)
 {
-	const bool write = flags != DAOS_COO_RO;
-	int rc;
+	int rc = target_cont(cli, &f->t);
 
-	rc = target_cont(cli, &f->t);
 	if (rc == 0)
 		rc = fs_path(cli, f);
-	if (rc == 0)
-		rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
+	return rc != 0 ? rc : fs_target_mount(cli, f, flags);
+}
+
+int
+fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
+{
+	const bool write = flags != DAOS_COO_RO;
+	int rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
+
 	if (rc == 0)
 		rc = target_open(cli, &f->t, flags);
 	if (rc != 0)
@@ -400,8 +406,12 @@ const struct cli_cmd daos_fs_cmds[] = {
     {"chmod", NULL, "change the permissions of a path", FS_ARGS, chmod_opts, NULL, run_chmod, 0, 2},
     {"copy", NULL, "copy a file or a tree into, out of or between containers", NULL, copy_opts,
      NULL, run_fs_copy, 0, 0},
+    {"du", NULL, "the space of directories, counted with the servers' help", "[<path>...]", du_opts,
+     NULL, run_fs_du, 0, UINT32_MAX},
     {"evict", NULL, "make a mount drop what it has cached of a path", "<path>", NULL, NULL,
      run_fs_evict, 1, 1},
+    {"find", NULL, "search a tree on the servers", "[<path>...] [<expression>]", find_opts, NULL,
+     run_fs_find, 0, UINT32_MAX, find_words},
     {"fix-entry", NULL, "repair the type or chunk size of an entry", FS_ARGS, fix_entry_opts, NULL,
      run_fs_fix_entry, 0, 2},
     {"fix-root", NULL, "give the root directory its lost entry again", FS_ARGS, fix_root_opts, NULL,

@@ -65,6 +65,8 @@ run_walk(struct cli *cli, const char *verb, walk_fn *fn, uint64_t flags, const c
 	struct target t = {0};
 	int rc = target_cont(cli, &t);
 
+	if (fn == dfs_cont_scan && name == NULL && t.rel_path != NULL && t.rel_path[0] != '\0')
+		name = t.rel_path;
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	/* An errno would not say that the container is UNCLEAN. */

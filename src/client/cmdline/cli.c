@@ -43,6 +43,7 @@ struct cli {
 	bool help;
 	FILE *out;
 	json_t *response;
+	bool items_begun; /* the response is being printed */
 	char *error;
 	int status;
 	bool failed;
@@ -323,6 +324,19 @@ parse_word(struct cli *cli, const char *word)
 	return 0;
 }
 
+/* Is a word with dashes a part of the command's own language? */
+static bool
+is_own_word(const struct cli *cli, const char *w)
+{
+	const struct cli_cmd *cmd = cmd_current(cli);
+
+	if (cmd == NULL || cmd->words == NULL || w[0] != '-' || w[1] == '\0')
+		return false;
+	if (w[1] == '-')
+		return opt_lookup(cli, w + 2, strcspn(w + 2, "="), 0) == NULL;
+	return w[2] != '\0' || opt_lookup(cli, NULL, 0, w[1]) == NULL;
+}
+
 static int
 parse(struct cli *cli, int argc, char **argv)
 {
@@ -337,6 +351,8 @@ parse(struct cli *cli, int argc, char **argv)
 
 		if (!words_only && strcmp(w, "--") == 0)
 			words_only = true;
+		else if (is_own_word(cli, w))
+			rc = parse_word(cli, w);
 		else if (!words_only && w[0] == '-' && w[1] == '-')
 			rc = parse_long(cli, argv, argc, &i);
 		else if (!words_only && w[0] == '-' && w[1] != '\0')
@@ -478,6 +494,8 @@ help(const struct cli *cli)
 	if (cmd != NULL && cmd->run != NULL && cmd->args != NULL)
 		printf(" %s", cmd->args);
 	printf("\n\n%s\n", cmd == NULL ? cli->tool->help : cmd->help);
+	if (cmd != NULL && cmd->words != NULL)
+		printf("\n%s", cmd->words);
 	help_opts(cli, cli->tool->opts, "Application Options");
 	help_opts(cli, common_opts, "Help Options");
 	for (i = 0; i < cli->path_nr; i++)
@@ -494,10 +512,34 @@ help(const struct cli *cli)
 	}
 }
 
+void
+cli_respond_item(struct cli *cli, json_t *item)
+{
+	if (cli->json) {
+		fputs(cli->items_begun ? ",\n    " : "{\n  \"response\": [\n    ", stdout);
+		cli->items_begun = true;
+		json_dumpf(item != NULL ? item : json_null(), stdout, JSON_ENCODE_ANY);
+	}
+	json_decref(item);
+}
+
+static void
+items_end(const struct cli *cli)
+{
+	json_t *error = cli->failed ? cli_json_text(cli->error) : json_null();
+
+	fputs("\n  ],\n  \"error\": ", stdout);
+	json_dumpf(error, stdout, JSON_ENCODE_ANY);
+	printf(",\n  \"status\": %d\n}\n", cli->failed ? cli->status : 0);
+	json_decref(error);
+}
+
 static int
 report(struct cli *cli)
 {
-	if (cli->json) {
+	if (cli->items_begun)
+		items_end(cli);
+	if (cli->json && !cli->items_begun) {
 		json_t *doc = json_object();
 
 		json_object_set_new(doc, "response",

@@ -53,6 +53,9 @@ struct cli_cmd {
 	int (*run)(struct cli *cli); /* 0 or an error number the tool gave to cli_fail(); returns
 					cli_fail(...)'s value */
 	uint32_t args_min, args_max; /* how many positionals; more is an error */
+	/* Not NULL: a word with dashes that is no option is a positional. The help shows this text.
+	 */
+	const char *words;
 };
 
 struct cli_tool {
@@ -87,6 +90,9 @@ const struct cli_tool *cli_tool(const struct cli *cli);
 FILE *cli_out(struct cli *cli);
 /* The response of a -j run; takes the reference. May be given together with an error. */
 void cli_respond(struct cli *cli, json_t *response);
+/* Instead, for a response that is a long array: print its next item at once. Takes the reference.
+ */
+void cli_respond_item(struct cli *cli, json_t *item);
 /* Report a failure; der: negative DER number, or 0 when there is none (status -1025 in JSON). The
  * text does not end in a newline and is printed as "ERROR: tool: text". Returns der, or -1025 for
  * 0, so that commands can return it. */

@@ -1,0 +1,362 @@
+/* daos filesystem du: the space of a tree, as GNU du counts it on a mount. */
+#include <ctype.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/htable.h"
+#include "base/list.h"
+#include "cli/daos/find/search.h"
+
+enum { AMOUNT_TEXT = 32 };
+
+/* A file that has been counted, by its id and container; or an owner, by its uid alone. */
+struct item {
+	struct hnode node;
+	uint64_t key[3];
+	uint64_t amount, entry_nr;
+};
+
+struct du {
+	struct search s;
+	bool all, apparent, inodes, count_links, human, by_owner, excludes;
+	char line_end;
+	uint32_t max_depth;
+	uint64_t block_bytes;
+	const char *suffix; /* of a block size that was given without a number */
+	uint64_t total;
+	struct htable counted, owners;
+};
+
+const struct cli_opt du_opts[] = {
+    {"path", 'p', "PATH", "what to count, like a positional path", true},
+    {"summarize", 's', NULL, "only the total of each path"},
+    {"max-depth", 'd', "N", "only the totals down to N levels below each path"},
+    {"all", 'a', NULL, "files too, not only directories"},
+    {"total", 'c', NULL, "a grand total too"},
+    {"by-owner", 0, NULL, "the space and the entries of each user instead"},
+    {"human-readable", 'h', NULL, "sizes such as 1.5K and 23G"},
+    {"block-size", 'B', "SIZE", "the unit of the sizes (default: 1K)"},
+    {"kibibytes", 'k', NULL, "the same as --block-size=1K"},
+    {"mebibytes", 'm', NULL, "the same as --block-size=1M"},
+    {"bytes", 'b', NULL, "the same as --apparent-size --block-size=1"},
+    {"apparent-size", 0, NULL, "count the sizes of files, including their holes"},
+    {"inodes", 0, NULL, "count entries instead of space"},
+    {"count-links", 'l', NULL, "count a file once for each of its hard links"},
+    {"exclude", 0, "PATTERN", "leave out what matches", true},
+    {"one-file-system", 'x', NULL, "stay in the container, as without this option"},
+    {"null", '0', NULL, "end each line with a zero byte"},
+    {0},
+};
+
+/* --- tables --- */
+
+/* *ret_new: it was not there. NULL: no memory. */
+static struct item *
+item_get(struct htable *table, const uint64_t key[3], bool *ret_new)
+{
+	uint64_t hash = hash_bytes(key, 3 * sizeof(*key), 0);
+	struct item *item;
+
+	*ret_new = false;
+	for (struct hnode *n = htable_first(table, hash); n != NULL; n = htable_next(n)) {
+		item = container_of(n, struct item, node);
+		if (memcmp(item->key, key, sizeof(item->key)) == 0)
+			return item;
+	}
+	item = calloc(1, sizeof(*item));
+	if (item == NULL)
+		return NULL;
+	memcpy(item->key, key, sizeof(item->key));
+	htable_insert(table, &item->node, hash);
+	*ret_new = true;
+	return item;
+}
+
+static int
+item_free(struct hnode *n, void *table)
+{
+	htable_remove(table, n);
+	free(container_of(n, struct item, node));
+	return 0;
+}
+
+static void
+table_free(struct htable *table)
+{
+	htable_walk(table, item_free, table);
+	htable_fini(table);
+}
+
+/* --- printing --- */
+
+static uint64_t
+div_up(uint64_t n, uint64_t unit)
+{
+	return n / unit + (n % unit != 0);
+}
+
+/* Amounts are rounded up, and have one decimal below 10. */
+static void
+human_text(uint64_t amount, char text[AMOUNT_TEXT])
+{
+	const char *letter = "KMGTPE";
+	uint64_t unit = 1024, tenths;
+
+	if (amount < unit) {
+		snprintf(text, AMOUNT_TEXT, "%" PRIu64, amount);
+		return;
+	}
+	for (; letter[1] != '\0' && div_up(amount, unit) >= 1024; letter++)
+		unit *= 1024;
+	tenths = amount / unit * 10 + div_up(amount % unit * 10, unit);
+	if (tenths < 100)
+		snprintf(text, AMOUNT_TEXT, "%u.%u%c", (unsigned)tenths / 10, (unsigned)tenths % 10,
+			 *letter);
+	else
+		snprintf(text, AMOUNT_TEXT, "%" PRIu64 "%c", div_up(amount, unit), *letter);
+}
+
+static const char *
+amount_text(const struct du *k, uint64_t amount, char text[AMOUNT_TEXT])
+{
+	if (k->human)
+		human_text(amount, text);
+	else if (k->inodes)
+		snprintf(text, AMOUNT_TEXT, "%" PRIu64, amount);
+	else
+		snprintf(text, AMOUNT_TEXT, "%" PRIu64 "%s", div_up(amount, k->block_bytes),
+			 k->suffix);
+	return text;
+}
+
+/* path NULL: the grand total. */
+static void
+line_print(struct du *k, const char *path, uint64_t amount)
+{
+	char text[AMOUNT_TEXT];
+
+	if (cli_json(k->s.cli))
+		cli_respond_item(k->s.cli,
+				 json_pack("{s:o,s:I}", "path",
+					   path != NULL ? cli_json_text(path) : json_null(),
+					   k->inodes ? "inodes" : "bytes", (json_int_t)amount));
+	else
+		fprintf(search_out(&k->s), "%s\t%s%c", amount_text(k, amount, text),
+			path != NULL ? path : "total", k->line_end);
+}
+
+static int
+owner_collect(struct hnode *n, void *arg)
+{
+	struct item **next = arg;
+
+	*(*next)++ = *container_of(n, struct item, node);
+	return 0;
+}
+
+static int
+largest_first(const void *left, const void *right)
+{
+	const struct item *a = left, *b = right;
+
+	if (a->amount != b->amount)
+		return a->amount > b->amount ? -1 : 1;
+	return a->key[0] < b->key[0] ? -1 : a->key[0] > b->key[0];
+}
+
+static void
+owner_print(struct du *k, struct cli_table *table, const char *name, json_t *uid,
+	    const struct item *owner)
+{
+	char amount[AMOUNT_TEXT], entries[AMOUNT_TEXT];
+
+	snprintf(entries, sizeof(entries), "%" PRIu64, owner->entry_nr);
+	cli_table_row(table,
+		      (const char *[]){name, amount_text(k, owner->amount, amount), entries});
+	cli_respond_item(k->s.cli, json_pack("{s:o,s:o,s:I,s:I}", "user", cli_json_text(name),
+					     "uid", uid, "bytes", (json_int_t)owner->amount,
+					     "entries", (json_int_t)owner->entry_nr));
+}
+
+static int
+owners_print(struct du *k)
+{
+	static const char *const titles[] = {"User", "Size", "Entries"};
+	struct cli_table *table = cli_table_create(titles, 3);
+	size_t nr = htable_nr(&k->owners);
+	struct item *owners = calloc(nr + 1, sizeof(*owners)), *next = owners, total = {0};
+	int rc =
+	    owners != NULL && table != NULL ? 0 : cli_fail_der(k->s.cli, -DER_NOMEM, "du failed");
+
+	if (rc == 0) {
+		htable_walk(&k->owners, owner_collect, &next);
+		qsort(owners, nr, sizeof(*owners), largest_first);
+		for (size_t i = 0; i < nr; i++) {
+			owner_print(k, table, owner_name((uint32_t)owners[i].key[0], false),
+				    json_integer((json_int_t)owners[i].key[0]), &owners[i]);
+			total.amount += owners[i].amount;
+			total.entry_nr += owners[i].entry_nr;
+		}
+		if (cli_flag(k->s.cli, "total"))
+			owner_print(k, table, "total", json_null(), &total);
+		cli_table_print(table, search_out(&k->s), "");
+	}
+	cli_table_destroy(table);
+	free(owners);
+	return rc;
+}
+
+/* --- counting --- */
+
+/* A pattern may match from any name of the path on. */
+static bool
+is_excluded(const struct du *k, const char *path)
+{
+	const char *pattern;
+
+	for (uint32_t i = 0; (pattern = cli_value_nth(k->s.cli, "exclude", i)) != NULL; i++)
+		for (const char *p = path; *p != '\0'; p++)
+			if ((p == path || (p[-1] == '/' && *p != '/')) &&
+			    fnmatch(pattern, p, 0) == 0)
+				return true;
+	return false;
+}
+
+static void
+amount_end(struct du *k, const struct dfs_found *f, bool printed)
+{
+	*(f->sum != NULL ? f->sum : &k->total) += f->own_sum;
+	if (printed && f->depth <= k->max_depth && !k->by_owner)
+		line_print(k, f->path, f->own_sum);
+}
+
+static enum dfs_walk_next
+out_of_memory(struct du *k, const struct dfs_found *f)
+{
+	search_fail(&k->s, f->path, ENOMEM);
+	k->s.stopped = true;
+	return DFS_WALK_STOP;
+}
+
+/* Several paths may overlap, so with them every entry is remembered. */
+static enum dfs_walk_next
+visit(struct dfs_walk *w, struct dfs_found *f)
+{
+	struct du *k = container_of(w, struct du, s.walk);
+	bool is_dir = S_ISDIR(f->st.st_mode), is_new = true;
+
+	if (k->excludes && is_excluded(k, f->path))
+		return DFS_WALK_PRUNE;
+	if (!k->count_links && (k->s.path_nr > 1 || (!is_dir && f->st.st_nlink > 1)) &&
+	    item_get(&k->counted, (uint64_t[]){f->oid.hi, f->oid.lo, k->s.cont_id}, &is_new) ==
+		NULL)
+		return out_of_memory(k, f);
+	if (!is_new || search_leads_away(&k->s, f))
+		return DFS_WALK_PRUNE;
+	f->own_sum = k->inodes ? 1 : k->apparent ? f->st.st_size : f->st.st_blocks * 512;
+	if (k->by_owner) {
+		struct item *owner = item_get(&k->owners, (uint64_t[3]){f->st.st_uid}, &is_new);
+
+		if (owner == NULL)
+			return out_of_memory(k, f);
+		owner->amount += f->own_sum;
+		owner->entry_nr++;
+	}
+	if (!is_dir)
+		amount_end(k, f, k->all || f->depth == 0);
+	return DFS_WALK_ON;
+}
+
+static void
+leave(struct dfs_walk *w, const struct dfs_found *dir)
+{
+	amount_end(container_of(w, struct du, s.walk), dir, true);
+}
+
+/* --- options --- */
+
+/* As in GNU's tools: K and KiB are 1024 bytes, and KB is 1000. */
+static int
+block_size_parse(struct du *k, const char *text)
+{
+	static const char letters[] = "KMGTP";
+	const char *letter;
+	char *unit = (char *)text;
+	uint64_t n = isdigit((unsigned char)*text) ? strtoull(text, &unit, 10) : 1;
+	bool valid = n > 0 && n < INT64_MAX && *text != '\0';
+
+	k->suffix = unit == text ? text : "";
+	letter = *unit != '\0' ? strchr(letters, toupper((unsigned char)*unit)) : NULL;
+	if (letter != NULL) {
+		unit++;
+		for (const char *l = letters; l <= letter; l++)
+			valid &=
+			    !__builtin_mul_overflow(n, strcmp(unit, "B") == 0 ? 1000 : 1024, &n);
+		unit += strcmp(unit, "B") == 0 || strcmp(unit, "iB") == 0 ? strlen(unit) : 0;
+	}
+	k->block_bytes = n;
+	if (valid && *unit == '\0')
+		return 0;
+	return cli_fail(k->s.cli, -DER_INVAL,
+			"--block-size \"%s\": expected a size such as 512, 4K, M or 1GB", text);
+}
+
+static int
+options_take(struct du *k, struct cli *cli)
+{
+	const char *depth = cli_value(cli, "max-depth"), *size = cli_value(cli, "block-size"), *end;
+	uint64_t levels = cli_flag(cli, "summarize") ? 0 : UINT32_MAX;
+
+	k->all = cli_flag(cli, "all");
+	k->apparent = cli_flag(cli, "apparent-size") || cli_flag(cli, "bytes");
+	k->inodes = cli_flag(cli, "inodes");
+	k->count_links = cli_flag(cli, "count-links");
+	k->human = cli_flag(cli, "human-readable");
+	k->by_owner = cli_flag(cli, "by-owner");
+	k->excludes = cli_flag(cli, "exclude");
+	k->line_end = cli_flag(cli, "null") ? '\0' : '\n';
+	if (cli_flag(cli, "summarize") && (k->all || depth != NULL))
+		return cli_fail(cli, -DER_INVAL, "--summarize cannot be combined with --%s",
+				k->all ? "all" : "max-depth");
+	if (k->by_owner && (k->all || depth != NULL || k->inodes || k->line_end == '\0'))
+		return cli_fail(cli, -DER_INVAL,
+				"--by-owner prints one table, and cannot be combined with --all, "
+				"--max-depth, --inodes or --null");
+	if (depth != NULL && (!number_parse(depth, '\0', &levels, &end) || levels > UINT32_MAX))
+		return cli_fail(cli, -DER_INVAL, "--max-depth \"%s\": expected a number", depth);
+	k->max_depth = (uint32_t)levels;
+	if (size == NULL)
+		size = cli_flag(cli, "mebibytes")                              ? "1M"
+		       : cli_flag(cli, "bytes") && !cli_flag(cli, "kibibytes") ? "1"
+									       : "1K";
+	return block_size_parse(k, size);
+}
+
+int
+run_fs_du(struct cli *cli)
+{
+	struct du k = {.s = {.cli = cli, .walk = {.visit = visit, .leave = leave}}};
+	int rc = options_take(&k, cli);
+
+	if (rc != 0)
+		return rc;
+	k.s.walk.measure_files = !k.inodes;
+	htable_init(&k.counted);
+	htable_init(&k.owners);
+	cli_respond(cli, json_array());
+	rc = search_run(&k.s, cli_arg_nr(cli));
+	if (k.by_owner && htable_nr(&k.owners) > 0) {
+		int print_rc = owners_print(&k);
+
+		rc = rc != 0 ? rc : print_rc;
+	} else if (cli_flag(cli, "total")) {
+		line_print(&k, NULL, k.total);
+	}
+	table_free(&k.counted);
+	table_free(&k.owners);
+	return rc;
+}

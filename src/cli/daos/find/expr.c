@@ -1,0 +1,438 @@
+/* Parsing the expression of find. Each test on a number becomes a range. */
+#include "cli/daos/find/expr.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+struct parser {
+	struct cli *cli;
+	struct program *p;
+	uint32_t next; /* positional */
+	int64_t now_ns;
+	bool has_action;
+	int rc; /* the first error */
+};
+
+struct primary {
+	const char *name;
+	/* NULL: it has no argument. Otherwise it completes e, or returns what it expects. */
+	const char *(*take)(struct parser *k, const struct primary *row, const char *arg,
+			    struct expr *e);
+	enum expr_op op;
+	enum dfs_field field;
+	int64_t unit; /* of a time, in seconds. For a pattern, 1: any case. */
+};
+
+static struct expr *
+node(struct parser *k, enum expr_op op, const struct expr *a, const struct expr *b)
+{
+	struct expr *e = &k->p->nodes[k->p->node_nr];
+
+	if (k->p->node_nr < EXPR_NODES_MAX - 1)
+		k->p->node_nr++;
+	else if (k->rc == 0)
+		k->rc = cli_fail(k->cli, -DER_INVAL, "the expression is too long");
+	*e = (struct expr){.op = op, .a = a, .b = b};
+	return e;
+}
+
+/* --- arguments --- */
+
+/* [+-]N, and the text after it. */
+static const char *
+count_parse(const char *arg, char *ret_sign, int64_t *ret_n)
+{
+	char *end;
+
+	*ret_sign = *arg == '+' || *arg == '-' ? *arg++ : '\0';
+	errno = 0;
+	*ret_n = strtoll(arg, &end, 10);
+	return isdigit((unsigned char)*arg) && errno == 0 && *ret_n < INT64_MAX ? end : NULL;
+}
+
+/* The values that, rounded up to the unit, are more than, less than or exactly n units. */
+static bool
+range_of_count(struct expr *e, char sign, int64_t n, int64_t unit)
+{
+	int64_t top;
+
+	if (__builtin_mul_overflow(n, unit, &top))
+		return false;
+	e->lo = sign == '+' ? top + 1 : sign == '-' ? INT64_MIN : top - unit + 1;
+	e->hi = sign == '+' ? INT64_MAX : sign == '-' ? top - unit : top;
+	return true;
+}
+
+static const char *
+take_count(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	int64_t n;
+	char sign;
+	const char *end = count_parse(arg, &sign, &n);
+
+	return end != NULL && *end == '\0' && range_of_count(e, sign, n, 1) ? NULL : "N, +N or -N";
+}
+
+static const char *
+take_size(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	static const char letters[] = "cwbkMG";
+	static const int64_t units[] = {1, 2, 512, 1 << 10, 1 << 20, 1 << 30};
+	int64_t n;
+	char sign;
+	const char *end = count_parse(arg, &sign, &n);
+	const char *letter = end == NULL ? NULL : strchr(letters, *end != '\0' ? *end : 'b');
+
+	if (letter == NULL || strlen(end) > 1 ||
+	    !range_of_count(e, sign, n, units[letter - letters]))
+		return "N, +N or -N, with the unit c, w, b, k, M or G";
+	return NULL;
+}
+
+/* GNU find rounds an age down to days, but up to minutes. */
+static const char *
+take_age(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	char sign = *arg == '+' || *arg == '-' ? *arg++ : '\0', *end;
+	int64_t unit_ns = row->unit * SECOND_NS, at, oldest;
+	double n = strtod(arg, &end);
+
+	if ((!isdigit((unsigned char)*arg) && *arg != '.') || *end != '\0' || n * unit_ns > 9e18)
+		return "N, +N or -N, for less than 280 years";
+	at = k->now_ns - (int64_t)(n * unit_ns);
+	oldest = row->unit == 60 ? at : at - unit_ns;
+	e->lo = sign == '+' ? INT64_MIN : sign == '-' ? at + 1 : oldest + 1;
+	e->hi = sign == '+' ? oldest - 1 : sign == '-' ? INT64_MAX : oldest + unit_ns;
+	return NULL;
+}
+
+static const char *
+take_newer(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	struct stat st;
+
+	if (lstat(arg, &st) != 0)
+		return "a file that exists";
+	e->lo = st.st_mtim.tv_sec * SECOND_NS + st.st_mtim.tv_nsec + 1;
+	e->hi = INT64_MAX;
+	return NULL;
+}
+
+static const char *
+take_date(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	static const char *const formats[] = {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S",
+					      "%Y-%m-%dT%H:%M:%S", "@%s"};
+
+	for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+		struct tm tm = {.tm_isdst = -1};
+		const char *end = strptime(arg, formats[i], &tm);
+
+		if (end == NULL || *end != '\0' ||
+		    __builtin_mul_overflow(mktime(&tm), SECOND_NS, &e->lo))
+			continue;
+		e->lo++;
+		e->hi = INT64_MAX;
+		return NULL;
+	}
+	return "YYYY-MM-DD, 'YYYY-MM-DD HH:MM[:SS]' or @SECONDS";
+}
+
+static const char *
+take_owner(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	const struct passwd *pw = row->field == DFS_FIELD_UID ? getpwnam(arg) : NULL;
+	const struct group *gr = row->field == DFS_FIELD_GID ? getgrnam(arg) : NULL;
+
+	if (pw == NULL && gr == NULL)
+		return isdigit((unsigned char)*arg) && take_count(k, row, arg, e) == NULL
+			   ? NULL
+			   : "a name that this machine knows, or a number";
+	e->lo = e->hi = pw != NULL ? pw->pw_uid : gr->gr_gid;
+	return NULL;
+}
+
+static const char *
+take_type(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	static const char letters[] = "fdlpscb";
+	static const mode_t types[] = {S_IFREG,  S_IFDIR, S_IFLNK, S_IFIFO,
+				       S_IFSOCK, S_IFCHR, S_IFBLK};
+	const char *letter = *arg != '\0' ? strchr(letters, *arg) : NULL;
+	struct expr *first, *others;
+
+	if (letter == NULL || (arg[1] != '\0' && arg[1] != ',') || strlen(arg) > 16)
+		return "f, d, l, p, s, c or b, or several of them with commas";
+	e->lo = e->hi = types[letter - letters];
+	if (arg[1] == '\0')
+		return NULL;
+	first = node(k, EXPR_RANGE, NULL, NULL);
+	others = node(k, EXPR_RANGE, NULL, NULL);
+	*first = *others = *e;
+	*e = (struct expr){.op = EXPR_OR, .a = first, .b = others};
+	return take_type(k, row, arg + 2, others);
+}
+
+/* An octal mode, or clauses such as "ug+rw,o=r", applied to no permissions. -1: neither. */
+static long
+mode_parse(const char *p)
+{
+	static const char whos[] = "ugoa", perms[] = "rwxst";
+	static const long who_bits[] = {04700, 02070, 01007, 07777};
+	static const long perm_bits[] = {0444, 0222, 0111, 06000, 01000};
+	long mode = 0;
+
+	if (*p != '\0' && p[strspn(p, "01234567")] == '\0')
+		return strtol(p, NULL, 8) <= 07777 ? strtol(p, NULL, 8) : -1;
+	do {
+		long who = 0, bits = 0;
+		char op;
+
+		for (; *p != '\0' && strchr(whos, *p) != NULL; p++)
+			who |= who_bits[strchr(whos, *p) - whos];
+		op = *p++;
+		if (op != '+' && op != '=' && op != '-')
+			return -1;
+		for (; *p != '\0' && strchr(perms, *p) != NULL; p++)
+			bits |= perm_bits[strchr(perms, *p) - perms];
+		who = who != 0 ? who : 07777;
+		mode = op == '-' ? mode & ~(bits & who)
+				 : (op == '=' ? mode & ~who : mode) | (bits & who);
+	} while (*p++ == ',');
+	return p[-1] == '\0' ? mode : -1;
+}
+
+static const char *
+take_perm(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	char kind = *arg == '-' || *arg == '/' ? *arg++ : '\0';
+	long mode = mode_parse(arg);
+
+	if (mode < 0)
+		return "MODE, -MODE or /MODE, where MODE is like 644 or u+w";
+	e->mask = kind == '\0' ? 07777 : (uint32_t)mode;
+	e->lo = kind == '/' ? 1 : mode;
+	e->hi = kind == '/' ? INT64_MAX : mode;
+	if (e->mask == 0)
+		e->op = EXPR_TRUE;
+	return NULL;
+}
+
+static const char *
+take_pattern(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	e->text = arg;
+	e->any_case = row->unit != 0;
+	return NULL;
+}
+
+static const char *
+take_format(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	e->text = arg;
+	return format_check(arg, k->p) == NULL ? NULL
+					       : "only %p %P %f %h %d %y %s %b %k %m %n %u %g %U "
+						 "%G %A@ %C@ %T@ %% and \\n \\t \\0 \\\\";
+}
+
+static const char *
+take_depth(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	int64_t n;
+	char sign;
+	const char *end = count_parse(arg, &sign, &n);
+
+	if (end == NULL || *end != '\0' || sign != '\0' || n > INT32_MAX)
+		return "a number of levels";
+	*(row->unit != 0 ? &k->p->max_depth : &k->p->min_depth) = (uint32_t)n;
+	return NULL;
+}
+
+static const struct primary primaries[] = {
+    {"name", take_pattern, EXPR_NAME},
+    {"iname", take_pattern, EXPR_NAME, .unit = 1},
+    {"path", take_pattern, EXPR_PATH},
+    {"wholename", take_pattern, EXPR_PATH},
+    {"ipath", take_pattern, EXPR_PATH, .unit = 1},
+    {"type", take_type, EXPR_RANGE, DFS_FIELD_TYPE},
+    {"size", take_size, EXPR_RANGE, DFS_FIELD_SIZE},
+    {"perm", take_perm, EXPR_RANGE, DFS_FIELD_MODE},
+    {"user", take_owner, EXPR_RANGE, DFS_FIELD_UID},
+    {"group", take_owner, EXPR_RANGE, DFS_FIELD_GID},
+    {"uid", take_count, EXPR_RANGE, DFS_FIELD_UID},
+    {"gid", take_count, EXPR_RANGE, DFS_FIELD_GID},
+    {"atime", take_age, EXPR_RANGE, DFS_FIELD_ATIME, 86400},
+    {"ctime", take_age, EXPR_RANGE, DFS_FIELD_CTIME, 86400},
+    {"mtime", take_age, EXPR_RANGE, DFS_FIELD_MTIME, 86400},
+    {"amin", take_age, EXPR_RANGE, DFS_FIELD_ATIME, 60},
+    {"cmin", take_age, EXPR_RANGE, DFS_FIELD_CTIME, 60},
+    {"mmin", take_age, EXPR_RANGE, DFS_FIELD_MTIME, 60},
+    {"anewer", take_newer, EXPR_RANGE, DFS_FIELD_ATIME},
+    {"cnewer", take_newer, EXPR_RANGE, DFS_FIELD_CTIME},
+    {"newer", take_newer, EXPR_RANGE, DFS_FIELD_MTIME},
+    {"newerat", take_date, EXPR_RANGE, DFS_FIELD_ATIME},
+    {"newerct", take_date, EXPR_RANGE, DFS_FIELD_CTIME},
+    {"newermt", take_date, EXPR_RANGE, DFS_FIELD_MTIME},
+    {"links", take_count, EXPR_LINKS},
+    {"empty", NULL, EXPR_EMPTY},
+    {"true", NULL, EXPR_TRUE},
+    {"false", NULL, EXPR_FALSE},
+    {"xdev", NULL, EXPR_TRUE},
+    {"mount", NULL, EXPR_TRUE},
+    {"mindepth", take_depth, EXPR_TRUE},
+    {"maxdepth", take_depth, EXPR_TRUE, .unit = 1},
+    {"prune", NULL, EXPR_PRUNE},
+    {"print", NULL, EXPR_PRINT},
+    {"print0", NULL, EXPR_PRINT0},
+    {"printf", take_format, EXPR_PRINTF},
+    {"quit", NULL, EXPR_QUIT},
+    {0},
+};
+
+/* --- the grammar --- */
+
+bool
+expr_begins(const char *word)
+{
+	return (word[0] == '-' && word[1] != '\0') || strcmp(word, "(") == 0 ||
+	       strcmp(word, "!") == 0;
+}
+
+/* The next word, without the second dash of "--name". After an error, or at the end: "". */
+static const char *
+peek(const struct parser *k)
+{
+	const char *word = k->rc == 0 ? cli_arg(k->cli, k->next) : NULL;
+
+	return word == NULL ? "" : word + (strncmp(word, "--", 2) == 0);
+}
+
+static bool
+next_is(const struct parser *k, const char *word, const char *other)
+{
+	return strcmp(peek(k), word) == 0 || strcmp(peek(k), other) == 0;
+}
+
+static bool
+skip(struct parser *k, const char *word, const char *other)
+{
+	bool is = next_is(k, word, other);
+
+	k->next += is;
+	return is;
+}
+
+static void
+refuse_word(struct parser *k)
+{
+	const char *word = cli_arg(k->cli, k->next);
+
+	if (k->rc != 0)
+		return;
+	if (word == NULL)
+		k->rc = cli_fail(k->cli, -DER_INVAL, "the expression ends too early");
+	else if (next_is(k, "-exec", "-delete") || next_is(k, "-execdir", "-ls"))
+		k->rc = cli_fail(
+		    k->cli, -DER_INVAL,
+		    "%s is not supported; use -print0, and pipe the result to xargs -0", word);
+	else if (!expr_begins(word) && strcmp(word, ")") != 0)
+		k->rc =
+		    cli_fail(k->cli, -DER_INVAL,
+			     "\"%s\" is no test: paths come first, and patterns need quotes", word);
+	else
+		k->rc = cli_fail(k->cli, -DER_INVAL,
+				 "\"%s\" is not expected here; 'daos filesystem find --help' lists "
+				 "the tests",
+				 word);
+}
+
+static const struct expr *
+primary_parse(struct parser *k)
+{
+	const struct primary *row = primaries;
+	const char *word = peek(k), *arg, *expected;
+	struct expr *e;
+
+	while (row->name != NULL && (word[0] != '-' || strcmp(row->name, word + 1) != 0))
+		row++;
+	e = node(k, row->name != NULL ? row->op : EXPR_FALSE, NULL, NULL);
+	if (row->name == NULL) {
+		refuse_word(k);
+		return e;
+	}
+	k->next++;
+	e->field = row->field;
+	k->has_action |= e->op >= EXPR_PRINT && e->op != EXPR_QUIT;
+	k->p->uses_sizes |= e->op == EXPR_EMPTY || e->field == DFS_FIELD_SIZE;
+	k->p->uses_times |= e->field == DFS_FIELD_MTIME || e->field == DFS_FIELD_CTIME;
+	if (row->take == NULL)
+		return e;
+	arg = cli_arg(k->cli, k->next++);
+	expected = arg != NULL ? row->take(k, row, arg, e) : NULL;
+	if (arg == NULL)
+		k->rc = cli_fail(k->cli, -DER_INVAL, "%s needs an argument", word);
+	else if (expected != NULL)
+		k->rc = cli_fail(k->cli, -DER_INVAL, "%s \"%s\": expected %s", word, arg, expected);
+	return e;
+}
+
+static const struct expr *or_parse(struct parser *k);
+
+static const struct expr *
+factor_parse(struct parser *k)
+{
+	const struct expr *e;
+
+	if (skip(k, "!", "-not"))
+		return node(k, EXPR_NOT, factor_parse(k), NULL);
+	if (!skip(k, "(", "("))
+		return primary_parse(k);
+	e = or_parse(k);
+	if (!skip(k, ")", ")"))
+		refuse_word(k);
+	return e;
+}
+
+static const struct expr *
+and_parse(struct parser *k)
+{
+	const struct expr *e = factor_parse(k);
+
+	while (!next_is(k, "", ")") && !next_is(k, "-o", "-or")) {
+		skip(k, "-a", "-and");
+		e = node(k, EXPR_AND, e, factor_parse(k));
+	}
+	return e;
+}
+
+static const struct expr *
+or_parse(struct parser *k)
+{
+	const struct expr *e = and_parse(k);
+
+	while (skip(k, "-o", "-or"))
+		e = node(k, EXPR_OR, e, and_parse(k));
+	return e;
+}
+
+int
+expr_parse(struct cli *cli, uint32_t first, struct program *p)
+{
+	struct parser k = {.cli = cli, .p = p, .next = first};
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	k.now_ns = now.tv_sec * SECOND_NS + now.tv_nsec;
+	p->max_depth = UINT32_MAX;
+	p->root = first < cli_arg_nr(cli) ? or_parse(&k) : node(&k, EXPR_TRUE, NULL, NULL);
+	if (k.next < cli_arg_nr(cli))
+		refuse_word(&k);
+	if (!k.has_action)
+		p->root = node(&k, EXPR_AND, p->root, node(&k, EXPR_PRINT, NULL, NULL));
+	return k.rc;
+}

@@ -1,0 +1,72 @@
+/* The expression of `daos filesystem find`, in the language of GNU find. */
+#ifndef CLI_DAOS_EXPR_H
+#define CLI_DAOS_EXPR_H
+
+#include "cli/daos/find/search.h"
+
+enum { EXPR_NODES_MAX = 1024 };
+#define SECOND_NS 1000000000LL
+
+enum expr_op {
+	EXPR_AND,
+	EXPR_OR,
+	EXPR_NOT,
+	EXPR_TRUE,
+	EXPR_FALSE,
+	EXPR_NAME,
+	EXPR_PATH,
+	EXPR_RANGE, /* the field, under the mask, lies from lo to hi */
+	EXPR_LINKS, /* the same for the link count */
+	EXPR_EMPTY,
+	EXPR_PRUNE,
+	/* Actions. */
+	EXPR_PRINT,
+	EXPR_PRINT0,
+	EXPR_PRINTF,
+	EXPR_QUIT,
+};
+
+struct expr {
+	enum expr_op op;
+	const struct expr *a, *b;
+	const char *text; /* a pattern, or the format */
+	bool any_case;
+	enum dfs_field field;
+	uint32_t mask;  /* 0: all bits */
+	int64_t lo, hi; /* times are in nanoseconds */
+};
+
+struct program {
+	const struct expr *root;
+	uint32_t min_depth, max_depth;
+	bool uses_sizes, uses_times;
+	uint32_t node_nr;
+	struct expr nodes[EXPR_NODES_MAX];
+};
+
+/* Is the word the first of an expression, and no path? */
+bool expr_begins(const char *word);
+/* Parse the positionals from first on into p, which is zeroed. Errors are reported. */
+int expr_parse(struct cli *cli, uint32_t first, struct program *p);
+
+/* What the servers can test (cond.c). */
+struct conds {
+	uint32_t nr;
+	size_t text_len;
+	struct dfs_cond v[EXPR_NODES_MAX];
+	char text[4096];
+};
+/* A condition that every entry meets on which the program may act; NULL if there is none. It lies
+ * in mem, which is zeroed. */
+const struct dfs_cond *expr_cond(const struct program *p, struct conds *mem);
+
+/* -printf (format.c). Returns the first directive that is not known, or NULL. */
+const char *format_check(const char *format, struct program *p);
+/* top_len: of the path at which the walk began. */
+void format_print(FILE *out, const char *format, const struct dfs_found *f, size_t top_len);
+/* The letter of -type. */
+char type_letter(mode_t mode);
+/* The last name of a path, without the slashes after it. */
+const char *last_name(const char *path, char name[PATH_MAX]);
+
+#endif

@@ -1,0 +1,170 @@
+/* The paths of find and du: resolving them, walking them, and reporting what cannot be read. */
+#include "cli/daos/find/search.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <libgen.h>
+#include <locale.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/list.h"
+#include "client/dfs/dfs_ext.h"
+
+const char *
+owner_name(uint32_t id, bool group)
+{
+	static struct {
+		uint32_t id;
+		char name[64];
+	} known[2][16];
+	typeof(&known[0][0]) k = &known[group][id % 16];
+	const struct passwd *pw;
+	const struct group *gr;
+
+	if (k->name[0] != '\0' && k->id == id)
+		return k->name;
+	k->id = id;
+	pw = group ? NULL : getpwuid(id);
+	gr = group ? getgrgid(id) : NULL;
+	if (pw != NULL || gr != NULL)
+		snprintf(k->name, sizeof(k->name), "%s", pw != NULL ? pw->pw_name : gr->gr_name);
+	else
+		snprintf(k->name, sizeof(k->name), "%u", id);
+	return k->name;
+}
+
+FILE *
+search_out(struct search *s)
+{
+	if (s->progress.standing)
+		progress_clear(&s->progress);
+	return cli_out(s->cli);
+}
+
+void
+search_fail(struct search *s, const char *path, int rc)
+{
+	progress_clear(&s->progress);
+	fprintf(stderr, "daos: '%s': %s\n", path,
+		rc == ENODATA
+		    ? "not in a container; give a path in a mount, or daos://POOL/CONTAINER"
+		    : strerror(rc));
+	s->failed_nr++;
+}
+
+bool
+search_leads_away(struct search *s, const struct dfs_found *f)
+{
+	daos_size_t size = 0;
+
+	if (!f->has_xattrs || !S_ISDIR(f->st.st_mode) ||
+	    dfs_getxattr(s->dfs, f->obj, DUNS_XATTR_NAME, NULL, &size) != 0 || size == 0)
+		return false;
+	progress_clear(&s->progress);
+	fprintf(stderr, "NOTE: daos: '%s' leads to another container, which is left out\n",
+		f->path);
+	return true;
+}
+
+static void
+walk_fail(struct dfs_walk *w, const char *path, int rc)
+{
+	search_fail(container_of(w, struct search, walk), path, rc);
+}
+
+static void
+walk_progress(struct dfs_walk *w)
+{
+	struct search *s = container_of(w, struct search, walk);
+
+	progress_tell(&s->progress, (struct progress_count){.done = w->scanned_nr}, clock_now_ns());
+}
+
+/* A symbolic link at the end of the path is not followed. Returns an errno value. */
+static int
+path_resolve(const char *path, struct fs_target *f)
+{
+	char dir[PATH_MAX], name[PATH_MAX] = "";
+	struct duns_attr_t attr = {0};
+	struct stat st;
+	bool is_link = lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+	int rc;
+
+	if (snprintf(dir, sizeof(dir), "%s", path) >= (int)sizeof(dir))
+		return ENAMETOOLONG;
+	if (is_link)
+		strcpy(name, path);
+	rc = duns_resolve_path(is_link ? dirname(dir) : path, &attr);
+	if (rc != 0)
+		return rc;
+	snprintf(f->t.pool, sizeof(f->t.pool), "%s", attr.da_pool);
+	snprintf(f->t.cont, sizeof(f->t.cont), "%s", attr.da_cont);
+	if (snprintf(f->path, sizeof(f->path), "/%s%s%s",
+		     attr.da_rel_path != NULL ? attr.da_rel_path : "", is_link ? "/" : "",
+		     is_link ? basename(name) : "") >= (int)sizeof(f->path))
+		rc = ENAMETOOLONG;
+	duns_destroy_attr(&attr);
+	return rc == 0 && f->t.cont[0] == '\0' ? ENODATA : rc;
+}
+
+static int
+path_walk(struct search *s, const char *path)
+{
+	struct fs_target f = {0};
+	dfs_obj_t *top;
+	int rc = path_resolve(path, &f);
+
+	if (rc != 0) {
+		search_fail(s, path, rc);
+		return 0;
+	}
+	rc = fs_target_mount(s->cli, &f, DAOS_COO_RO);
+	if (rc == 0) {
+		int en = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
+
+		s->dfs = f.dfs;
+		s->cont_id = hash_bytes(f.t.cont_info.ci_uuid, sizeof(uuid_t), 0);
+		if (en == 0) {
+			en = dfs_walk(f.dfs, top, path, &s->walk);
+			dfs_release(top);
+		}
+		if (en != 0)
+			search_fail(s, path, en);
+	}
+	fs_target_close(&f);
+	return rc;
+}
+
+static const char *
+path_nth(const struct cli *cli, uint32_t arg_nr, uint32_t n)
+{
+	return n < arg_nr ? cli_arg(cli, n) : cli_value_nth(cli, "path", n - arg_nr);
+}
+
+int
+search_run(struct search *s, uint32_t arg_nr)
+{
+	int rc = 0;
+
+	setlocale(LC_CTYPE, ""); /* for patterns */
+	s->walk.fail = walk_fail;
+	s->walk.progress = walk_progress;
+	s->progress = progress_begin(s->cli, "searching", "entries");
+	while (path_nth(s->cli, arg_nr, s->path_nr) != NULL)
+		s->path_nr++;
+	if (s->path_nr == 0)
+		rc = path_walk(s, ".");
+	for (uint32_t i = 0; rc == 0 && i < s->path_nr && !s->stopped; i++)
+		rc = path_walk(s, path_nth(s->cli, arg_nr, i));
+	progress_clear(&s->progress);
+	if (rc == 0 && s->failed_nr > 0)
+		rc = cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read",
+			      (unsigned long long)s->failed_nr,
+			      s->failed_nr == 1 ? "path" : "paths");
+	if (rc == 0 && (fflush(stdout) != 0 || ferror(stdout)))
+		rc = cli_fail(s->cli, 0, "failed to write the result");
+	return rc;
+}

@@ -1,0 +1,35 @@
+/* What `daos filesystem find` and `du` share: walking the paths of the command line. */
+#ifndef CLI_DAOS_SEARCH_H
+#define CLI_DAOS_SEARCH_H
+
+#include "cli/daos/daos_cmd.h"
+#include "client/dfs/find/find.h"
+
+struct search {
+	struct cli *cli;
+	struct dfs_walk walk; /* the command sets cond, measure_*, visit and leave */
+	dfs_t *dfs;           /* of the path that is being walked */
+	uint64_t cont_id;     /* the same for all paths in one container */
+	bool stopped;         /* no further path is walked */
+	uint32_t path_nr;
+	uint64_t failed_nr;
+	struct progress progress;
+};
+
+/* Walk the first arg_nr positionals and each --path, or else the current directory. What cannot be
+ * read is reported at once, and fails the command at the end. */
+int search_run(struct search *s, uint32_t arg_nr);
+void search_fail(struct search *s, const char *path, int rc);
+/* Is it a link to another container? The user is told that the walk does not follow it. */
+bool search_leads_away(struct search *s, const struct dfs_found *f);
+/* Where the results go. */
+FILE *search_out(struct search *s);
+/* The name of a user or group, or its number. It lasts until the next call. */
+const char *owner_name(uint32_t id, bool group);
+
+extern const struct cli_opt find_opts[], du_opts[];
+extern const char find_words[];
+int run_fs_find(struct cli *cli);
+int run_fs_du(struct cli *cli);
+
+#endif
