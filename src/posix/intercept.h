@@ -20,7 +20,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 4,
+	IL_VERSION = 5,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -66,6 +66,7 @@ struct il_mount {
 	uint32_t hard;       /* calls wait for absent servers without limit */
 	uint64_t cookie;
 	char agent_dir[256];
+	char snapshots[NAME_MAX + 1]; /* a name that dfuse may show in every directory */
 	char path[PATH_MAX];
 };
 

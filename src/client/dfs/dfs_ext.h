@@ -40,7 +40,8 @@ int dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u
  * lookup checks the access that its flags ask for, so O_PATH is the way to name a file.
  */
 void dfs_check_permissions(dfs_t *dfs);
-/* dfs_connect() for such a mount. It needs only read access to the pool, and shares no handles. */
+/* dfs_connect() for such a mount. It needs only read access to the pool, and shares no handles.
+ * CONTAINER@SNAPSHOT as cont mounts that snapshot, whatever the access. */
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
 /* EACCES unless the thread has this access (R_OK, W_OK, X_OK). real: with the ids of access(). */
 int dfs_permits(dfs_obj_t *obj, int access, bool real);

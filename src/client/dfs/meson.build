@@ -4,7 +4,7 @@ dfs_sources = files(
   'attr/caller.c', 'attr/permit.c',
   'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
-  'mount/upgrade.c',
+  'mount/snapshots.c', 'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
   'names/open.c', 'names/place.c', 'names/remove.c', 'names/tx.c',
   'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/users.c',

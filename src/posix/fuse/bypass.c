@@ -8,6 +8,7 @@
 
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 enum { DAY_S = 86400 };
 
@@ -202,6 +203,7 @@ reply_mount(fuse_req_t req, size_t size)
 		mount.refusal = d->home->dfs != NULL ? IL_NOT_OWNER : IL_NO_CONTAINER;
 	}
 	snprintf(mount.path, sizeof(mount.path), "%s", d->conf.mountpoint);
+	snprintf(mount.snapshots, sizeof(mount.snapshots), "%s", catalog_dir_name(d->home));
 	reply_value(req, &mount, sizeof(mount), size);
 }
 

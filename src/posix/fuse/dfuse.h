@@ -77,6 +77,11 @@ struct volume {
 	uint64_t space_ns;
 	uint32_t holder_nr;            /* under the lock */
 	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
+
+	struct catalog *catalog;          /* of its snapshots; NULL: it shows none */
+	void (*free)(struct volume *vol); /* of one that borrows its handles, or NULL */
+	/* The time of the container's last rollback, and when that was read. */
+	uint64_t rollback_ns, rollback_read_ns;
 };
 
 /* What a node has only while it is open. */

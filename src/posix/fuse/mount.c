@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 /* Buffers of requests come and go all the time, and fresh memory costs page faults. */
 enum { MMAP_MIN_BYTES = 8 << 20, TRIM_MIN_BYTES = 32 << 20 };
@@ -68,10 +69,10 @@ static const struct fuse_lowlevel_ops dfuse_ops = {
     .flock = op_flock,
     .fallocate = op_fallocate,
     .ioctl = op_ioctl,
-    .opendir = op_opendir,
-    .readdir = op_readdir,
-    .readdirplus = op_readdirplus,
-    .releasedir = op_releasedir,
+    .opendir = any_opendir,
+    .readdir = any_readdir,
+    .readdirplus = any_readdirplus,
+    .releasedir = any_releasedir,
     .statfs = op_statfs,
     .setxattr = op_setxattr,
     .getxattr = op_getxattr,
@@ -172,6 +173,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		fuse_session_destroy(d->session);
 	bypass_fini(d);
 	handles_close(d);
+	snapdirs_fini(d);
 	node_table_fini(d);
 	daos_fini();
 	free(d);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 /* How long a file that a repeated path walk has found stays open for the request that follows. */
 enum { PARKED_MS = 200 };
@@ -100,7 +101,8 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		node_count(n);
 		reply_entry(req, dir, name, n);
 	} else if (rc == ENOENT && !pending) {
-		reply_none(req, dir, name);
+		if (!snapdir_reply(req, dir, name))
+			reply_none(req, dir, name);
 	} else {
 		reply_rc(req, rc);
 	}
@@ -123,6 +125,8 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	} else if (dir->obj != NULL) {
 		if (!bypass_lookup(req, dir, name))
 			lookup_in(req, dir, name);
+	} else if (snapdir_is(dir)) {
+		snapdir_lookup(req, dir, name);
 	} else if ((rc = volume_lookup(dir->vol, name, &n)) == 0) {
 		node_count(n);
 		reply_entry(req, dir, name, n);

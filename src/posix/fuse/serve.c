@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 enum {
 	BUF_BYTES = DFUSE_MAX_IO + 4096,
@@ -255,6 +256,8 @@ frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
 	default:
 		if (in->nodeid == 0 || node_of(d, in->nodeid)->obj != NULL)
 			return 0;
+		if (snapdir_is(node_of(d, in->nodeid)))
+			return snapdir_refusal(in);
 		return in->opcode == FUSE_GETXATTR ? ENODATA : ENOTSUP;
 	}
 }

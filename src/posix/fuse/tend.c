@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 enum { STAMP_MS = 50, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT_ONCE = 16 };
 
@@ -110,6 +111,7 @@ tend(void *arg)
 		d->sweep_due = false;
 		dfuse_unlock(d);
 		sessions_tend(d);
+		rollbacks_tend(d);
 		renew_all(d);
 		if (sweep_in > 0 && --sweep_in == 0 && sweep_all(d)) {
 			pause = 2 * pause < SWEEP_TICKS_MAX ? 2 * pause : SWEEP_TICKS_MAX;

@@ -12,6 +12,7 @@
 
 #include "client/core/advice.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/snapshots/snapshots.h"
 
 enum { INO_BITS_SHIFT = 52, ERR_BYTES = 256 };
 
@@ -42,6 +43,11 @@ volume_put(struct volume *vol)
 	dfuse_unlock(vol->d);
 	if (!last)
 		return;
+	if (vol->free != NULL) {
+		vol->free(vol);
+		return;
+	}
+	catalog_destroy(vol->catalog);
 	if (vol->dfs != NULL)
 		dfs_umount(vol->dfs);
 	if (daos_handle_is_valid(vol->coh))
@@ -126,7 +132,10 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 {
 	char pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
 	uuid_t pool_uuid, cont_uuid;
+	int rc = catalog_create(vol, err, err_len);
 
+	if (rc != 0)
+		return rc;
 	if (vol->dfs != NULL) {
 		dfs_serve(vol->dfs);
 		dc_cont_uuids(vol->coh, pool_uuid, cont_uuid);

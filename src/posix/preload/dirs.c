@@ -75,6 +75,8 @@ name_locate(int dir_fd, const char *path, struct name *n)
 	/* dfuse would not accept the changes of a process that has become another user. */
 	if (n->mount == NULL || !mount_same_user(n->mount))
 		return false;
+	if (strcmp(n->last, n->mount->info.snapshots) == 0)
+		return false;
 	n->hash = il_name_hash(n->stx.stx_ino, n->last);
 	n->known = *il_name_of(n->mount->shared, n->hash);
 	if (n->known.tag != (uint32_t)n->hash)

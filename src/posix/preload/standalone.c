@@ -7,7 +7,8 @@
 
 char standalone_root[PATH_MAX];
 
-static char pool[DAOS_PROP_LABEL_MAX_LEN + 2], cont[DAOS_PROP_LABEL_MAX_LEN + 2];
+static char pool[DAOS_PROP_LABEL_MAX_LEN + 2];
+static char cont[DAOS_PROP_LABEL_MAX_LEN + DAOS_SNAPSHOT_MAX_LEN + 2]; /* or CONTAINER@SNAPSHOT */
 static dfs_t *_Atomic connection;
 static _Atomic int connect_err;
 static bool shared_by_fork;

@@ -9,6 +9,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount/snapshots.h"
 
 enum { CONNECT_ALONE = 1 << 30 }; /* beside the flags of open() */
 
@@ -179,8 +180,17 @@ dfs_connect(const char *pool, const char *sys, const char *cont, int flags, dfs_
 int
 dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs)
 {
-	int rc = connect_any(pool, NULL, cont, access | CONNECT_ALONE, NULL, false, 0, NULL, dfs);
+	const char *mark = cont != NULL ? strchr(cont, DFS_SNAPSHOT_MARK) : NULL;
+	char label[DAOS_PROP_LABEL_MAX_LEN + 2]; /* one that is too long stays so */
+	int rc;
 
+	if (mark == NULL) {
+		rc = connect_any(pool, NULL, cont, access | CONNECT_ALONE, NULL, false, 0, NULL, dfs);
+	} else {
+		snprintf(label, sizeof(label), "%.*s", (int)(mark - cont), cont);
+		rc = connect_any(pool, NULL, label, O_RDONLY | CONNECT_ALONE, NULL, true, 0, mark + 1,
+				 dfs);
+	}
 	if (rc == 0)
 		dfs_check_permissions(*dfs);
 	return rc;

@@ -11,6 +11,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/mount/mount.h"
+#include "client/dfs/mount/snapshots.h"
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 
@@ -252,37 +253,6 @@ dfs_mount_as_made(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **ret_d
 	return rc == EPERM ? dfs_mount(poh, coh, flags | DFS_BALANCED, ret_dfs) : rc;
 }
 
-/* The epoch of a snapshot by its name. */
-static int
-snap_find(daos_handle_t coh, const char *name, daos_epoch_t *ret_epoch)
-{
-	daos_epoch_t *epochs = NULL;
-	char **names = NULL;
-	int nr = 0, room = 0, rc;
-
-	rc = daos_der2errno(daos_cont_list_snap(coh, &nr, NULL, NULL, NULL, NULL));
-	if (rc == 0 && nr > 0) {
-		room = nr;
-		epochs = calloc((size_t)nr, sizeof(*epochs));
-		names = calloc((size_t)nr, sizeof(*names));
-		rc = epochs == NULL || names == NULL
-			 ? ENOMEM
-			 : daos_der2errno(daos_cont_list_snap(coh, &nr, epochs, names, NULL, NULL));
-	}
-	if (rc == 0)
-		rc = ENOENT;
-	for (int i = 0; names != NULL && i < room; i++) {
-		if (rc == ENOENT && names[i] != NULL && strcmp(names[i], name) == 0) {
-			*ret_epoch = epochs[i];
-			rc = 0;
-		}
-		free(names[i]);
-	}
-	free(names);
-	free(epochs);
-	return rc;
-}
-
 int
 dfs_mount_snap(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch,
 	       const char *name, dfs_t **ret_dfs)
@@ -293,7 +263,7 @@ dfs_mount_snap(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epo
 	    (epoch == 0 && (name == NULL || name[0] == '\0')))
 		return EINVAL;
 	if (epoch == 0)
-		rc = snap_find(coh, name, &epoch);
+		rc = snapshot_find(coh, name, &epoch);
 	/* nothing changes there: every mode will do */
 	return rc != 0 ? rc : mount_at(poh, coh, O_RDONLY | DFS_BALANCED, epoch, ret_dfs);
 }

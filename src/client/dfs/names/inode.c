@@ -374,7 +374,8 @@ dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known)
 	*ret_known = (struct dfs_known){
 	    .e = inode->e,
 	    .version = (inode->e.flags & E_SMALL) != 0
-			   ? inode->e.serial
+			   /* a rollback lowers the serial number, so it can come twice */
+			   ? inode->e.serial * 31 + ns_of_time(inode->e.ctime)
 			   : (inode->measure.changed + inode->measure.size) * 31 +
 				 ns_of_time(inode->e.ctime),
 	    .sure_ns = inode->sure_ns,

@@ -13,14 +13,16 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/mount/snapshots.h"
+
 #define SUPER_DKEY    "DFS_SB_METADATA"
 #define ROLLBACK_AKEY "DFS_ROLLBACK"
 
 int
-file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
+dfs_rollback_time(dfs_t *dfs, uint64_t *ret_ns)
 {
 	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1, .iod_size = sizeof(uint64_t)};
-	uint64_t stored = 0, sure_ns;
+	uint64_t stored = 0;
 	d_iov_t dkey, iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc;
@@ -29,15 +31,34 @@ file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
 	d_iov_set(&iod.iod_name, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
 	d_iov_set(&iov, &stored, sizeof(stored));
 	rc = daos_obj_fetch(dfs->super_oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
-	if (rc != 0 || iod.iod_size == 0)
-		return daos_der2errno(rc);
+	*ret_ns = le64toh(stored);
+	return daos_der2errno(rc);
+}
+
+int
+file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
+{
+	uint64_t time_ns, sure_ns;
+	int rc = dfs_rollback_time(dfs, &time_ns);
+
+	if (rc != 0 || time_ns == 0)
+		return rc;
 	dfs_lock(DFS_LOCK_INODES);
 	sure_ns = inode->sure_ns;
 	dfs_unlock(DFS_LOCK_INODES);
 	/* dfuse decides for a library, which may have received the file after the rollback. */
 	if (sure_ns == 0 || (dfs->helps && !file_has_users(dfs, inode->oid)))
 		return ESTALE;
-	return le64toh(stored) > dc_clock_ns(true) - (mono_ns() - sure_ns) ? ESTALE : 0;
+	return time_ns > dc_clock_ns(true) - (mono_ns() - sure_ns) ? ESTALE : 0;
+}
+
+void
+dfs_obj_doubt(dfs_obj_t *obj)
+{
+	uint64_t now_ns = mono_ns();
+
+	if (obj->is_open && atomic_load(&obj->inode->open->renew_ns) > now_ns)
+		atomic_store(&obj->inode->open->renew_ns, now_ns);
 }
 
 /* The data may be within reach while the directory is not, so other errors do not count. */

@@ -14,7 +14,7 @@ from ._errors import EVICTED, require_names
 
 LIST_BATCH = 128
 _CONNECT_HINTS = {
-    errno.ENOENT: "there is no such pool or container",
+    errno.ENOENT: "there is no such pool, container or snapshot",
     errno.EINVAL: "the label is invalid, or the container was not created with --type=POSIX",
     errno.EPERM: "the ACL of the pool or container does not allow this access",
 }
@@ -51,7 +51,10 @@ def list_names(pool: str) -> list[str]:
 
 
 class Mount:
-    """Paths must come from `absolute()`. Every `OSError` has the URL of the path as its file name. A pickled copy connects anew."""
+    """Paths must come from `absolute()`. Every `OSError` has the URL of the path as its file name. A pickled copy connects anew.
+
+    A `cont` of the form `CONTAINER@SNAPSHOT` gives that snapshot, in which every change fails with EROFS.
+    """
 
     def __init__(self, pool: Any, cont: Any, writable: bool) -> None:
         require_names(pool, cont)
@@ -75,6 +78,8 @@ class Mount:
         handle = self._handle
         if number == errno.ECONNABORTED or (number not in _ANSWERS and handle is not None and _native.evicted(handle)):
             return OSError(errno.ECONNABORTED, EVICTED, self.url(path))
+        if number == errno.ERESTART and "@" in self.cont:
+            return OSError(errno.ESTALE, "The snapshot was destroyed", self.url(path))
         return OSError(number, os.strerror(number), self.url(path))
 
     @contextmanager

@@ -34,6 +34,8 @@ def _upper_info(name: str) -> dict[str, Any]:
 class DaosFileSystem(AbstractFileSystem):
     """All POSIX containers of the system. A path begins with a pool and a container, each a label or a UUID.
 
+    `daos://pool/container@snapshot/path` reads from a snapshot.
+
     A file that is written appears whole when it is closed, and missing directories are created for it.
     """
 

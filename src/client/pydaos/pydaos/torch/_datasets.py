@@ -105,7 +105,7 @@ class Dataset(_Files, torch.utils.data.Dataset):
     """A map-style dataset of all files below a directory of a POSIX container.
 
     Args:
-        pool, cont: labels or UUIDs.
+        pool, cont: labels or UUIDs. `CONTAINER@SNAPSHOT` reads the files as they were in that snapshot.
         path: the directory, from the container's root. The default is the root.
         transform_fn: makes a sample of the contents of a file, which it gets as a `bytearray`.
         readdir_batch_size: the entries per call when directories are listed.
