@@ -305,17 +305,45 @@ step_begin(struct progress *p, const char *what)
 
 static const char counting[] = "counting";
 
+struct rollback_watch {
+	struct progress progress;
+	struct rollback_count last;
+};
+
 static void
 rollback_tell(const struct rollback_count *c, void *arg)
 {
 	struct progress_count count = {.done = c->obj_nr};
-	struct progress *p = arg;
+	struct rollback_watch *w = arg;
+	struct progress *p = &w->progress;
 
+	w->last = *c;
 	if (c->counted && p->what == counting)
 		step_begin(p, "rolling back");
 	if (c->counted)
 		count = (struct progress_count){c->done_nr, c->obj_nr, c->bytes};
 	progress_tell(p, count, clock_now_ns());
+}
+
+static int
+rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_count *c)
+{
+	char needed[32], there[32];
+
+	if (c->counted)
+		return cli_fail_der(cli, rc,
+				    "failed to roll back container %s to the end; repeat the command",
+				    cont);
+	if (rc != -DER_NOSPACE)
+		return cli_fail_der(cli, rc, "failed to roll back container %s", cont);
+	bytes_fmt_bin(c->lack.bytes, needed);
+	bytes_fmt_bin(c->lack.free_bytes, there);
+	return cli_fail_der(cli, rc,
+			    "failed to roll back container %s, which is unchanged: the %s tier of "
+			    "rank %u, target %u needs up to %s and has %s free; delete files or "
+			    "snapshots, or enlarge the pool",
+			    cont, c->lack.bulk ? "bulk" : "metadata", c->lack.rank, c->lack.target,
+			    needed, there);
 }
 
 int
@@ -337,12 +365,12 @@ run_rollback(struct cli *cli)
 	if (rc == 0 && name != NULL)
 		rc = snap_by_name(cli, &t, name, &epoch);
 	if (rc == 0) {
-		struct progress progress = progress_begin(cli, counting, "objects");
+		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
 
-		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &progress);
-		progress_clear(&progress);
+		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &w);
+		progress_clear(&w.progress);
 		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to roll back container %s", t.cont);
+			rc = rollback_fail(cli, rc, t.cont, &w.last);
 	}
 	target_close(&t);
 	return rc;

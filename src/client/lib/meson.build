@@ -44,6 +44,7 @@ client_sources = files(
   '../object/oid.c',
   '../object/oit.c',
   '../object/rollback.c',
+  '../object/rollback_space.c',
   '../object/sgl.c',
   '../pipeline/compile.c',
   '../pipeline/run.c',

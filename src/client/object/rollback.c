@@ -10,6 +10,10 @@
  * looked at; of others the values of both times are compared, in pieces; objects and dkeys side by
  * side. A call that was interrupted is completed by the next one. It is not one atomic change: who
  * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
+ *
+ * A rollback that ran out of space would leave that mixture. So the same walk is first made without
+ * writing, to add up what each target needs (rollback_space.c). That walk reads no data, and takes
+ * all values of a changed object for different. Only if they would not fit does another one compare.
  */
 #define LOG_FACILITY "object"
 #include "client/object/rollback.h"
@@ -27,6 +31,7 @@
 #include "client/object/obj_internal.h"
 #include "client/object/obj_walk.h"
 #include "client/object/oit.h"
+#include "client/object/rollback_space.h"
 
 enum {
 	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
@@ -34,6 +39,9 @@ enum {
 	NOW = 0,          /* as an epoch */
 	NOTICE_MS = 4000, /* DFS_USE_RENEW_MS */
 };
+
+#define SUPER_DKEY    "DFS_SB_METADATA"
+#define ROLLBACK_AKEY "DFS_ROLLBACK"
 
 struct tally {
 	struct rollback_count count;
@@ -47,6 +55,8 @@ struct roll {
 	struct cont *cont;
 	uint64_t then; /* the snapshot */
 	struct tally *tally;
+	struct demand *demand; /* not NULL: changes are only added to this */
+	bool guesses;          /* with demand: values are not compared */
 };
 
 static void
@@ -58,7 +68,32 @@ advance(struct tally *t, uint64_t done_nr, uint64_t bytes)
 		t->tell(&t->count, t->arg);
 }
 
-/* --- single values --- */
+/* --- changes --- */
+
+static int co_fn
+records_write(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
+	      void *buf)
+{
+	if (r->demand != NULL)
+		return demand_records(r->demand, at, recx, rec_size);
+	return obj_array_rw(r->op, at, NOW, recx, rec_size, buf, true);
+}
+
+/* The akey; without one the dkey, and without that the object. */
+static int co_fn
+punch(struct roll *r, const struct obj_place *at)
+{
+	daos_key_t akey = at->akey != NULL ? *at->akey : (daos_key_t){0};
+
+	if (r->demand != NULL)
+		return at->dkey != NULL ? demand_value(r->demand, at, 0)
+					: demand_object_punch(r->demand, at->obj);
+	r->op->epoch = NOW;
+	if (at->akey != NULL)
+		return obj_punch(r->op, at->obj, 0, at->dkey, 1, &akey);
+	return at->dkey != NULL ? obj_punch_dkeys(r->op, at->obj, 0, 1, at->dkey)
+				: obj_punch(r->op, at->obj, 0, NULL, 0, NULL);
+}
 
 static int co_fn
 single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t size)
@@ -69,9 +104,20 @@ single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t siz
 	struct obj_io io = {
 	    .dkey = at->dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
 
+	if (r->demand != NULL)
+		return demand_value(r->demand, at, size);
 	r->op->epoch = NOW;
 	return obj_update(r->op, at->obj, &io);
 }
+
+/* Is there no need to read a value? differs: that is certain without it. */
+static bool
+only_adds_up(const struct roll *r, bool differs)
+{
+	return r->demand != NULL && (r->guesses || differs);
+}
+
+/* --- single values --- */
 
 /* Both sizes are known; there was one. */
 static int co_fn
@@ -141,7 +187,7 @@ piece_restore(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint
 		if (rc == 0 && memcmp(then, now, bytes) == 0)
 			return 0;
 	}
-	return rc != 0 ? rc : obj_array_rw(r->op, at, NOW, recx, rec_size, then, true);
+	return rc != 0 ? rc : records_write(r, at, recx, rec_size, then);
 }
 
 static int co_fn
@@ -159,14 +205,15 @@ array_restore(struct roll *r, const struct obj_place *at, const struct obj_exten
 			part = extents_next(now, &left, &in);
 			if (part.rx_nr > most)
 				part.rx_nr = most;
-			rc = piece_restore(r, at, part, then->rec_size, in);
+			rc = only_adds_up(r, !in) ? records_write(r, at, part, then->rec_size, NULL)
+						  : piece_restore(r, at, part, then->rec_size, in);
 		}
 	for (uint32_t i = 0; i < now->nr; i++)
 		for (left = now->recx[i]; rc == 0 && left.rx_nr > 0;
 		     left.rx_idx += part.rx_nr, left.rx_nr -= part.rx_nr) {
 			part = extents_next(then, &left, &in);
 			if (!in)
-				rc = obj_array_rw(r->op, at, NOW, part, 0, NULL, true);
+				rc = records_write(r, at, part, 0, NULL);
 		}
 	return rc;
 }
@@ -179,7 +226,6 @@ akey_restore(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_
 	struct roll *r = arg;
 	struct obj_place at = {obj, dkey, akey};
 	struct obj_value then = {0}, now = {0};
-	daos_key_t key = *akey;
 	int rc = obj_value_get(r->op, &at, r->then, &then);
 
 	if (rc == 0)
@@ -188,11 +234,12 @@ akey_restore(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_
 	 * shows; a single value stays one. */
 	if (rc == 0 && now.array.rec_size != then.array.rec_size &&
 	    (now.array.nr > 0 || obj_is_ec(obj))) {
-		r->op->epoch = NOW;
-		rc = obj_punch(r->op, obj, 0, dkey, 1, &key);
+		rc = punch(r, &at);
 		now.array.nr = 0;
 	}
-	if (rc == 0 && then.single > 0)
+	if (rc == 0 && then.single > 0 && only_adds_up(r, then.single != now.single))
+		rc = single_write(r, &at, NULL, then.single);
+	else if (rc == 0 && then.single > 0)
 		rc = single_restore(r, &at, then.single, now.single);
 	else if (rc == 0)
 		rc = array_restore(r, &at, &then.array, &now.array);
@@ -207,15 +254,13 @@ akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *
 {
 	struct roll *r = arg;
 	struct obj_place at = {obj, dkey, akey};
-	daos_key_t key = *akey;
 	struct obj_value then;
 	int rc = obj_value_get(r->op, &at, r->then, &then);
 
 	free(then.array.recx);
 	if (rc != 0 || then.single > 0 || then.array.nr > 0)
 		return rc;
-	r->op->epoch = NOW;
-	return obj_punch(r->op, obj, 0, dkey, 1, &key);
+	return punch(r, &at);
 }
 
 /* --- a dkey, an object --- */
@@ -224,7 +269,10 @@ akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *
 static struct roll
 roll_by(struct op *op, const struct roll *r)
 {
-	return (struct roll){.op = op, .cont = r->cont, .then = r->then, .tally = r->tally};
+	struct roll part = *r;
+
+	part.op = op;
+	return part;
 }
 
 static int co_fn
@@ -235,8 +283,7 @@ dkey_drop(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
 
 	if (rc != 0)
 		return rc < 0 ? rc : obj_akeys_each(op, obj, NOW, dkey, akey_drop, &r);
-	op->epoch = NOW;
-	return obj_punch_dkeys(op, obj, 0, 1, dkey);
+	return punch(&r, &(struct obj_place){obj, dkey, NULL});
 }
 
 static int co_fn
@@ -260,7 +307,7 @@ object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
 		return rc;
 	r->op->epoch = NOW;
 	if (!then) {
-		rc = obj_punch(r->op, obj, 0, NULL, 0, NULL);
+		rc = punch(r, &(struct obj_place){obj, NULL, NULL});
 	} else {
 		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
 		if (rc == 0 && (!now || found.max_epoch > r->then)) {
@@ -333,22 +380,13 @@ batch_restore(struct op *op, uint32_t i, void *arg)
 	if (b->v[i].oid.lo == 0 && (b->v[i].oid.hi & UINT32_MAX) == 0 &&
 	    daos_obj_id2type(b->v[i].oid) == DAOS_OT_MULTI_HASHED)
 		r.tally->super = b->v[i].oid;
-	advance(r.tally, rc == 0, 0);
+	r.tally->count.obj_nr += r.demand != NULL;
+	advance(r.tally, rc == 0 && r.demand == NULL, 0);
 	return rc;
 }
 
 static int co_fn
-batch_count(struct op *op, uint32_t i, void *arg)
-{
-	const struct batch *b = arg;
-
-	b->r->tally->count.obj_nr++;
-	advance(b->r->tally, 0, 0);
-	return 0;
-}
-
-static int co_fn
-walk_both(struct roll *r, struct walk *then, struct walk *now, op_part_fn_t fn)
+walk_both(struct roll *r, struct walk *then, struct walk *now)
 {
 	struct batch b = {.r = r};
 	uint32_t nr = OID_PAGE;
@@ -364,14 +402,14 @@ walk_both(struct roll *r, struct walk *then, struct walk *now, op_part_fn_t fn)
 				break;
 		}
 		if (rc == 0)
-			rc = op_in_parts(r->op, nr, fn, &b);
+			rc = op_in_parts(r->op, nr, batch_restore, &b);
 	}
 	return rc;
 }
 
-/* fn for each object of the snapshot or of now. */
+/* Each object of the snapshot or of now. */
 static int co_fn
-objects_each(struct roll *r, op_part_fn_t fn)
+objects_restore(struct roll *r)
 {
 	struct walk *w = mem_calloc(2, sizeof(*w));
 	int rc;
@@ -382,7 +420,7 @@ objects_each(struct roll *r, op_part_fn_t fn)
 	if (rc == 0)
 		rc = oit_create(r->cont, NOW, &w[1].oit);
 	if (rc == 0)
-		rc = walk_both(r, &w[0], &w[1], fn);
+		rc = walk_both(r, &w[0], &w[1]);
 	oit_destroy(w[0].oit);
 	oit_destroy(w[1].oit);
 	free(w);
@@ -405,15 +443,36 @@ mounts_tell(struct roll *r)
 
 	if (rc != 0)
 		return rc;
-	d_iov_set(&dkey, "DFS_SB_METADATA", strlen("DFS_SB_METADATA"));
+	d_iov_set(&dkey, SUPER_DKEY, strlen(SUPER_DKEY));
 	d_iov_set(&akey, "DFS_MAGIC", strlen("DFS_MAGIC"));
 	rc = obj_value_get(r->op, &at, NOW, &magic);
 	free(magic.array.recx);
-	d_iov_set(&akey, "DFS_ROLLBACK", strlen("DFS_ROLLBACK"));
+	d_iov_set(&akey, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
 	if (rc == 0 && magic.single > 0)
 		rc = single_write(r, &at, &time_ns, sizeof(time_ns));
 	obj_unref(at.obj);
-	return rc == 0 && magic.single > 0 ? op_sleep(r->op, NOTICE_MS * 1000000ULL) : rc;
+	if (rc != 0 || magic.single == 0 || r->demand != NULL)
+		return rc;
+	return op_sleep(r->op, NOTICE_MS * 1000000ULL);
+}
+
+/* -DER_NOSPACE, and the lack in the tally. It changes nothing. */
+static int co_fn
+space_check(struct roll r, bool guesses)
+{
+	int rc = demand_create(r.op, r.cont, &r.demand);
+
+	r.guesses = guesses;
+	r.tally->count = (struct rollback_count){0};
+	if (rc == 0)
+		rc = objects_restore(&r);
+	if (rc == 0 && r.tally->super.hi != 0)
+		rc = mounts_tell(&r);
+	if (rc == 0)
+		rc = demand_check(r.op, r.demand, &r.tally->count.lack);
+	demand_destroy(r.demand);
+	r.tally->count.bytes = 0;
+	return rc;
 }
 
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
@@ -425,7 +484,7 @@ restore_all(struct roll *r)
 
 	if (rc != 0)
 		return rc;
-	rc = objects_each(r, batch_restore);
+	rc = objects_restore(r);
 	rc2 = cont_sessions_end(r->op, r->cont);
 	if (rc2 == 0 && r->tally->super.hi != 0)
 		rc2 = mounts_tell(r);
@@ -451,9 +510,10 @@ rollback_op(struct op *op, void *arg)
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
-	if (rc == 0 && r.tally->tell != NULL)
-		rc = objects_each(&r, batch_count);
-	r.tally->count.counted = true;
+	if (rc == 0 && (rc = space_check(r, true)) == -DER_NOSPACE)
+		rc = space_check(r, false);
+	r.tally->count.counted = rc == 0;
+	advance(r.tally, 0, 0);
 	if (rc == 0)
 		rc = restore_all(&r);
 	cont_hdl_put(op->ctx->client, args->coh);

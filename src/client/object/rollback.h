@@ -4,11 +4,19 @@
 
 #include <daos_types.h>
 
+/* A target that has too little space for a rollback. */
+struct rollback_lack {
+	uint32_t rank, target;
+	bool bulk;                  /* the tier; else it is that of metadata */
+	uint64_t bytes, free_bytes; /* what the rollback may need, and what there is; 0: no lack */
+};
+
 struct rollback_count {
 	uint64_t obj_nr;  /* of the snapshot or of now; while they are counted, so far */
 	uint64_t done_nr; /* of these */
 	uint64_t bytes;   /* read of the snapshot */
-	bool counted;
+	bool counted;     /* from here on the container changes */
+	struct rollback_lack lack;
 };
 
 /* Called often, in the caller's thread; it must not call the library. */

@@ -1,0 +1,315 @@
+/*
+ * An upper bound of the space that a rollback takes on each target.
+ *
+ * Nothing that the rollback frees is deducted: a later snapshot, a transaction or a rank that is
+ * down may keep it. Targets that are out of service are left out, because they take no writes.
+ */
+#define LOG_FACILITY "object"
+#include "client/object/rollback_space.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "client/event/event.h"
+#include "client/object/obj_internal.h"
+#include "client/pool/pool_internal.h"
+#include "proto/engine.pb-c.h"
+#include "proto/mgmt_defs.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+
+enum {
+	BLOCK_BYTES = 4096,
+	HEAP_VALUE_MAX = 512 << 10, /* a larger value goes to the bulk tier in any case */
+	VERSION_BYTES = 512,        /* of the index, for a version with its keys */
+	PUNCH_BYTES = 128,
+	SUM_BYTES = 64,           /* of the longest checksum */
+	UNDERWAY_BYTES = 2 << 20, /* prepared updates hold metadata twice */
+	ASK_TRIES = 30,
+	ASK_PAUSE_MS = 500,
+};
+
+struct target_demand {
+	uint32_t rank, index;
+	uint64_t heap_bytes;
+	uint64_t large_bytes; /* for the bulk tier, if the pool has one */
+};
+
+struct demand {
+	struct pool *pool;
+	uint64_t sum_chunk; /* bytes under one checksum; 0: there are none */
+	uint64_t thresh;               /* values of this size go to the bulk tier; 0: none do */
+	struct target_demand *targets; /* by rank and index */
+	uint32_t nr, room;
+};
+
+int co_fn
+demand_create(struct op *op, struct cont *cont, struct demand **ret_demand)
+{
+	struct pool *pool = cont->pool;
+	struct daos_prop_entry e = {.dpe_type = DAOS_PROP_PO_DATA_THRESH};
+	int rc = pool_query(op, pool, NULL, NULL, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &e});
+
+	if (rc != 0)
+		return rc;
+	*ret_demand = mem_new(struct demand);
+	if (*ret_demand == NULL)
+		return -DER_NOMEM;
+	**ret_demand = (struct demand){.pool = pool, .sum_chunk = cont->csum_type != 0 ? cont->csum_chunk : 0, .thresh = e.dpe_val};
+	return 0;
+}
+
+void
+demand_destroy(struct demand *d)
+{
+	if (d != NULL)
+		free(d->targets);
+	free(d);
+}
+
+/* --- adding up --- */
+
+static struct target_demand *
+target_get(struct demand *d, const struct obj_target *t)
+{
+	uint32_t lo = 0, hi = d->nr;
+
+	while (lo < hi) {
+		uint32_t mid = lo + (hi - lo) / 2;
+		struct target_demand *at = &d->targets[mid];
+
+		if (at->rank == t->rank && at->index == t->index)
+			return at;
+		if (at->rank != t->rank ? at->rank < t->rank : at->index < t->index)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	if (d->nr == d->room) {
+		void *more = mem_realloc(d->targets, 2 * d->room + 16, sizeof(*d->targets));
+
+		if (more == NULL)
+			return NULL;
+		d->targets = more;
+		d->room = 2 * d->room + 16;
+	}
+	memmove(&d->targets[lo + 1], &d->targets[lo], (d->nr++ - lo) * sizeof(*d->targets));
+	d->targets[lo] = (struct target_demand){.rank = t->rank, .index = t->index};
+	return &d->targets[lo];
+}
+
+/* The heap rounds up to its sizes of objects. */
+static uint64_t
+in_heap(uint64_t bytes)
+{
+	return bytes + bytes / 4;
+}
+
+static void
+value_add(const struct demand *d, struct target_demand *t, uint64_t bytes)
+{
+	bool small = d->thresh == 0 || bytes < d->thresh;
+
+	t->heap_bytes += d->sum_chunk != 0 ? bytes / d->sum_chunk * SUM_BYTES : 0;
+	t->heap_bytes += small ? in_heap(bytes) : 0;
+	if (!small || bytes > HEAP_VALUE_MAX)
+		t->large_bytes += roundup(bytes, BLOCK_BYTES);
+}
+
+/* Of a coded array, a member keeps one cell of each whole stripe. A partial stripe goes to the
+ * parity members as it is, and EC aggregation may then add a cell of parity. */
+static void
+stripes_add(const struct demand *d, struct target_demand *t, const struct ec_layout *l,
+	    uint32_t member, daos_recx_t recx, uint64_t rec_size)
+{
+	uint64_t stripe_rec = ec_stripe_rec(l), at = recx.rx_idx, end = at + recx.rx_nr;
+
+	while (at < end) {
+		uint64_t begin = at - at % stripe_rec, stop = MIN(end, begin + stripe_rec);
+		uint64_t cell = begin + member * l->cell_rec;
+
+		t->heap_bytes += VERSION_BYTES;
+		if (ec_is_parity(l, member)) {
+			value_add(d, t, l->cell_rec * rec_size);
+			if (stop - at < stripe_rec)
+				value_add(d, t, (stop - at) * rec_size);
+		} else if (MAX(at, cell) < MIN(stop, cell + l->cell_rec)) {
+			value_add(d, t, (MIN(stop, cell + l->cell_rec) - MAX(at, cell)) * rec_size);
+		}
+		at = stop;
+	}
+}
+
+/* What one update or punch adds to each member of a group. */
+struct charge {
+	uint64_t index_bytes;
+	uint64_t bytes;   /* of a value that every member may get, or ... */
+	daos_recx_t recx; /* ... these records of a coded array */
+	uint64_t rec_size;
+};
+
+static int
+group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge *c)
+{
+	struct obj_layout *layout;
+	int rc = obj_layout_get(obj, &layout);
+
+	if (rc != 0)
+		return rc;
+	for (uint32_t member = 0; rc == 0 && member < obj->shape.group_size; member++) {
+		struct target_demand *t;
+		struct obj_target target;
+
+		rc = obj_layout_target(obj, layout, group, member, &target);
+		if (rc != 0 || (target.absent && !target.behind))
+			continue;
+		t = target_get(d, &target);
+		if (t == NULL) {
+			rc = -DER_NOMEM;
+			break;
+		}
+		t->heap_bytes += c->index_bytes;
+		value_add(d, t, c->bytes);
+		if (c->rec_size != 0)
+			stripes_add(d, t, &obj->ec, member, c->recx, c->rec_size);
+	}
+	obj_layout_put(layout);
+	return rc;
+}
+
+static uint64_t
+version_bytes(const struct obj_place *at)
+{
+	return VERSION_BYTES + in_heap(at->dkey->iov_len + at->akey->iov_len);
+}
+
+int
+demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size)
+{
+	struct charge c = {.index_bytes = version_bytes(at), .bytes = recx.rx_nr * rec_size};
+
+	if (obj_is_ec(at->obj) && rec_size != 0)
+		c = (struct charge){.index_bytes = c.index_bytes, .recx = recx, .rec_size = rec_size};
+	else if (obj_is_ec(at->obj))
+		c.bytes = 2 * at->obj->ec.cell_rec; /* new parity at both ends */
+	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);
+}
+
+int
+demand_value(struct demand *d, const struct obj_place *at, uint64_t bytes)
+{
+	struct charge c = {.index_bytes = bytes != 0 ? version_bytes(at) : PUNCH_BYTES,
+			   .bytes = bytes};
+
+	/* A part of a coded value may be small enough for the heap. */
+	if (obj_is_ec(at->obj) && bytes / at->obj->ec.k < d->thresh)
+		c.index_bytes += in_heap(bytes / at->obj->ec.k);
+	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);
+}
+
+/* Without redundancy only the groups in use are punched, and each of them has much more to free. */
+int
+demand_object_punch(struct demand *d, struct obj *obj)
+{
+	uint32_t nr = obj->shape.group_size > 1 ? obj->shape.group_nr : 1;
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		rc = group_add(d, obj, obj_group_at(obj, i),
+			       &(struct charge){.index_bytes = PUNCH_BYTES});
+	return rc;
+}
+
+/* --- comparing --- */
+
+static bool
+rank_is_down(struct pool *pool, uint32_t rank)
+{
+	struct pool_map *map = pool_cur_map(pool);
+	bool down = true;
+
+	for (uint32_t i = 0; down && i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		down = t.rank != rank || (t.state != TGT_ST_UPIN && t.state != TGT_ST_UP);
+	}
+	pool_map_put(map);
+	return down;
+}
+
+/* *ret_rep stays NULL if the rank has gone down meanwhile. */
+static int co_fn
+rank_ask(struct op *op, struct pool *pool, uint32_t rank, Eng__PoolQueryRep **ret_rep)
+{
+	Mgmt__PoolRankSpaceReq req = MGMT__POOL_RANK_SPACE_REQ__INIT;
+
+	req.pool_handle = msg_uuid(pool->handle);
+	req.rank = rank;
+	for (uint32_t try = 1;; try++) {
+		int rc = pool_request(op, pool,
+				      &(struct ms_request){.opc = OPC_MS_POOL_RANK_SPACE,
+							   .msg = &req.base,
+							   .rep_desc = &eng__pool_query_rep__descriptor,
+							   .ret_rep = ret_rep});
+
+		if (rc == 0 || rc == -DER_NOMEM || rc == -DER_NO_HDL || try == ASK_TRIES)
+			return rc;
+		rc = op_sleep(op, ASK_PAUSE_MS * 1000000ULL);
+		if (rc == 0)
+			rc = pool_refresh(op, pool, atomic_load(&pool->map_ver));
+		if (rc != 0 || rank_is_down(pool, rank))
+			return rc;
+	}
+}
+
+static void
+lack_note(struct rollback_lack *worst, const struct target_demand *t, bool bulk, uint64_t bytes,
+	  uint64_t free_bytes)
+{
+	if (bytes > free_bytes && bytes - free_bytes > worst->bytes - worst->free_bytes)
+		*worst = (struct rollback_lack){.rank = t->rank,
+						.target = t->index,
+						.bulk = bulk,
+						.bytes = bytes,
+						.free_bytes = free_bytes};
+}
+
+static void
+target_compare(const struct target_demand *t, const Eng__PoolQueryRep *rep,
+	       struct rollback_lack *worst)
+{
+	for (size_t i = 0; rep != NULL && i < rep->n_targets; i++) {
+		bool has_bulk = rep->targets[i]->nvme_total > 0;
+		uint64_t heap_bytes = t->heap_bytes + (has_bulk ? 0 : in_heap(t->large_bytes));
+
+		if (rep->targets[i]->index != t->index)
+			continue;
+		lack_note(worst, t, false, heap_bytes + MIN(heap_bytes, UNDERWAY_BYTES),
+			  rep->targets[i]->scm_free);
+		if (has_bulk)
+			lack_note(worst, t, true, t->large_bytes, rep->targets[i]->nvme_free);
+	}
+}
+
+int co_fn
+demand_check(struct op *op, const struct demand *d, struct rollback_lack *ret_lack)
+{
+	int rc = 0;
+
+	*ret_lack = (struct rollback_lack){0};
+	for (uint32_t i = 0; rc == 0 && i < d->nr;) {
+		uint32_t rank = d->targets[i].rank;
+		Eng__PoolQueryRep *rep = NULL;
+
+		rc = rank_ask(op, d->pool, rank, &rep);
+		for (; i < d->nr && d->targets[i].rank == rank; i++)
+			target_compare(&d->targets[i], rep, ret_lack);
+		if (rep != NULL)
+			eng__pool_query_rep__free_unpacked(rep, NULL);
+	}
+	return rc == 0 && ret_lack->bytes != 0 ? -DER_NOSPACE : rc;
+}

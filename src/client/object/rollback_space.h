@@ -1,0 +1,23 @@
+/* The space that a rollback will need on each target, added up before it changes anything. */
+#ifndef CLIENT_ROLLBACK_SPACE_H
+#define CLIENT_ROLLBACK_SPACE_H
+
+#include "client/object/obj_walk.h"
+#include "client/object/rollback.h"
+
+struct demand;
+
+int co_fn demand_create(struct op *op, struct cont *cont, struct demand **ret_demand);
+void demand_destroy(struct demand *demand);
+
+/* A write of these records; with rec_size 0 a punch of them. */
+int demand_records(struct demand *demand, const struct obj_place *at, daos_recx_t recx,
+		   uint64_t rec_size);
+/* A write of a single value; with bytes 0 a punch of the akey, or without one of the dkey. */
+int demand_value(struct demand *demand, const struct obj_place *at, uint64_t bytes);
+int demand_object_punch(struct demand *demand, struct obj *obj);
+
+/* -DER_NOSPACE and the largest lack, if some target has not that much free. */
+int co_fn demand_check(struct op *op, const struct demand *demand, struct rollback_lack *ret_lack);
+
+#endif
