@@ -18,6 +18,7 @@ const struct feature feature_rows[] = {
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
 
     {FEAT_PIPELINES, "pipelines", FEATURE_OF_POOL, 2},
+    {FEAT_SNAP_SCHEDULE, "snapshot schedules", FEATURE_OF_SYSTEM},
 
     {FEAT_LONG_KEYS, "long keys", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_LARGE_TX, "large transactions", FEATURE_OF_POOL, 2},

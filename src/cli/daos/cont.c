@@ -7,6 +7,7 @@
 #include "cli/acl/acl_file.h"
 #include "cli/daos/daos_cmd.h"
 #include "client/dfs/dfs_ext.h"
+#include "proto/snap_schedule.h"
 
 int run_list_containers(struct cli *cli);
 
@@ -531,9 +532,10 @@ run_get_prop(struct cli *cli)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc != 0)
 		goto out;
-	prop = daos_prop_alloc(DAOS_PROP_CO_NUM);
+	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 1);
 	for (type = DAOS_PROP_CO_MIN + 1; type < DAOS_PROP_CO_MAX; type++)
 		prop->dpp_entries[i++].dpe_type = type;
+	prop->dpp_entries[i++].dpe_type = PROP_CO_SNAP_SCHEDULE;
 	rc = daos_cont_query(t.coh, NULL, prop, NULL);
 	if (rc != 0) {
 		rc = cli_fail_der(cli, rc, "failed to get properties for container %s", t.cont);
@@ -578,8 +580,8 @@ run_set_prop(struct cli *cli)
 	if (rc == 0) {
 		rc = daos_cont_set_prop(t.coh, prop, NULL);
 		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to set properties on container %s",
-					  t.cont);
+			rc = cli_fail_der(cli, rc, "failed to set properties on container %s%s", t.cont,
+					  rc == -DER_NOTSUPPORTED ? " (the administrator has yet to run `dmg system upgrade`)" : "");
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

@@ -7,6 +7,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/props/props.h"
+#include "client/common/schedule_text.h"
 
 static const struct prop_row rows[] = {
     {DAOS_PROP_CO_ACL, "Access Control List", false},
@@ -35,6 +36,7 @@ static const struct prop_row rows[] = {
     {DAOS_PROP_CO_RP_PDA, "Performance domain affinity level of RP", false},
     {DAOS_PROP_CO_SCRUBBER_DISABLED, "Scrubber Disabled", false},
     {DAOS_PROP_CO_CSUM_SERVER_VERIFY, "Server Checksumming", false},
+    {PROP_CO_SNAP_SCHEDULE, "Snapshot Schedule", false},
     {DAOS_PROP_CO_STATUS, "Health", false},
 };
 static const struct prop_table table = {false, rows, sizeof(rows) / sizeof(rows[0])};
@@ -109,7 +111,10 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 		return e->dpe_str == NULL ? cli_fail(cli, -DER_NOMEM, "out of memory") : 0;
 	}
 	if (prop_num_parse(desc, value, strlen(value), &e->dpe_val) != 0)
-		return props_bad_value(cli, desc, value);
+		return desc->type != PROP_CO_SNAP_SCHEDULE
+			   ? props_bad_value(cli, desc, value)
+			   : cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"; " SCHEDULE_FORM,
+				      value, desc->name);
 	if (!prop_num_is_done(desc, e->dpe_val))
 		return cli_fail(cli, -DER_NOTSUPPORTED, "%s:%s is not supported", desc->name,
 				value);
@@ -257,7 +262,11 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		char *text = NULL;
 		json_t *v;
 
-		if (e == NULL || !daos_prop_is_set(e) || !props_wanted(&table, row, names))
+		if (e == NULL || !props_wanted(&table, row, names))
+			continue;
+		/* One that DAOS lacks is shown if it is set, or asked for by name. */
+		if (!daos_prop_is_set(e) &&
+		    (row->type < DAOS_PROP_CO_MAX || names == NULL || strstr(names, short_name) == NULL))
 			continue;
 		v = value_json(row, e, &text);
 		snprintf(name, sizeof(name), "%s (%s)", row->title, short_name);

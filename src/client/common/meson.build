@@ -1,7 +1,7 @@
 # Tables and pure functions that also the static parts of the client use. They depend on nothing.
 common_tables = static_library(
   'common_tables',
-  files('acl_eval.c', 'oclass.c', 'prop_desc.c'),
+  files('acl_eval.c', 'oclass.c', 'prop_desc.c', 'schedule_text.c'),
   include_directories: inc,
   pic: true)
 

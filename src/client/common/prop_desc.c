@@ -12,6 +12,8 @@
 
 #include "client/common/prop_desc.h"
 
+#include "client/common/schedule_text.h"
+
 #define KIB 1024ull
 #define MIB (1024ull * KIB)
 #define RW  (PROP_CREATE | PROP_SET)
@@ -187,6 +189,11 @@ static const struct prop_desc cont_descs[] = {
      .words = domain_words, .min = DAOS_PROP_PERF_DOMAIN_GROUP, .max = DAOS_PROP_PERF_DOMAIN_ROOT,
      .dflt = DAOS_PROP_CO_PERF_DOMAIN_DEFAULT},
 };
+
+/* Properties of containers that DAOS does not have. A query gives one only if it names it. */
+static const struct prop_desc own_descs[] = {
+    {.type = PROP_CO_SNAP_SCHEDULE, .name = "snap_schedule", .flags = RW, .max = UINT64_MAX},
+};
 /* clang-format on */
 
 #define ROW_NR(table) (sizeof(table) / sizeof((table)[0]))
@@ -208,6 +215,9 @@ prop_desc_of(uint32_t type)
 		return &pool_descs[type - DAOS_PROP_PO_MIN - 1];
 	if (type > DAOS_PROP_CO_MIN && type < DAOS_PROP_CO_MAX)
 		return &cont_descs[type - DAOS_PROP_CO_MIN - 1];
+	for (size_t i = 0; i < ROW_NR(own_descs); i++)
+		if (own_descs[i].type == type)
+			return &own_descs[i];
 	return NULL;
 }
 
@@ -229,6 +239,9 @@ prop_desc_named(bool pool, const char *name, size_t name_len)
 		if (text_eq(descs[i].name, name, name_len) ||
 		    text_eq(descs[i].old_name, name, name_len))
 			return &descs[i];
+	for (i = 0; !pool && i < ROW_NR(own_descs); i++)
+		if (text_eq(own_descs[i].name, name, name_len))
+			return &own_descs[i];
 	return NULL;
 }
 
@@ -315,6 +328,8 @@ prop_num_parse(const struct prop_desc *desc, const char *text, size_t text_len, 
 	char buf[32];
 	char *end;
 
+	if (desc->type == PROP_CO_SNAP_SCHEDULE)
+		return schedule_parse(text, text_len, ret_val);
 	if (desc->kind != PROP_NUM || text_len == 0 || text_len >= sizeof(buf))
 		return -DER_INVAL;
 	if (word != NULL) {
@@ -369,6 +384,8 @@ prop_num_print(const struct prop_desc *desc, uint64_t val, char *buf, size_t siz
 {
 	const struct prop_word *word;
 
+	if (desc->type == PROP_CO_SNAP_SCHEDULE)
+		return schedule_print(val, buf, size);
 	if (desc->flags & PROP_FLAGS)
 		return flags_print(desc, val, buf, size);
 	if (desc->words == status_words) {

@@ -406,6 +406,27 @@ test_cmd_parser(void **state)
 	assert_string_equal(commands, "l()x()");
 }
 
+static void
+test_schedules(void **state)
+{
+	static const char *const good[][2] = {{"24h+7d+4w", "24h+7d+4w"}, {"OFF", "off"},
+					      {"12M+5min", "5min+12m"},   {"1000h+1000d", "1000h+1000d"}};
+	static const char *const bad[] = {"", "24", "h", "0h", "24h+", "+24h", "24h7d", "1h+2h", "-1h",
+					  "1 h", "1y", "off+1h", "2001h", "1001h+1000d",
+					  "18446744073709551617h"};
+	const struct prop_desc *desc = prop_desc_named(false, "snap_schedule", 13);
+	uint64_t value;
+	char text[64];
+
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+		assert_int_equal(prop_num_parse(desc, good[i][0], strlen(good[i][0]), &value), 0);
+		prop_num_print(desc, value, text, sizeof(text));
+		assert_string_equal(text, good[i][1]);
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		assert_int_equal(prop_num_parse(desc, bad[i], strlen(bad[i]), &value), -DER_INVAL);
+}
+
 int
 main(void)
 {
@@ -414,6 +435,7 @@ main(void)
 	    cmocka_unit_test(test_from_str), cmocka_unit_test(test_lists),
 	    cmocka_unit_test(test_merge),    cmocka_unit_test(test_misc),
 	    cmocka_unit_test(test_errno),    cmocka_unit_test(test_cmd_parser),
+	    cmocka_unit_test(test_schedules),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -197,20 +197,31 @@ entry_set(struct daos_prop_entry *e, const Mgmt__Prop *msg)
 	}
 }
 
+/* A program that asks for all properties expects those of <daos_prop.h>. This returns the position
+ * of the first such one from i on. */
+static size_t
+next_public(Mgmt__Prop *const *msgs, size_t nr, size_t i)
+{
+	while (i < nr && msgs[i]->type >= DAOS_PROP_CO_MAX)
+		i++;
+	return i;
+}
+
 static int
 entries_fill(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr)
 {
 	bool any = prop->dpp_nr > 0 && prop->dpp_entries[0].dpe_type == 0;
+	size_t j, next = 0;
 	uint32_t i;
-	size_t j;
 	int rc;
 
 	for (i = 0; i < prop->dpp_nr; i++) {
 		struct daos_prop_entry *e = &prop->dpp_entries[i];
 
-		for (j = any ? i : 0; j < nr; j++)
+		for (j = any ? next_public(msgs, nr, next) : 0; j < nr; j++)
 			if (any || msgs[j]->type == e->dpe_type)
 				break;
+		next = j + 1;
 		if (j >= nr) {
 			e->dpe_flags |= DAOS_PROP_ENTRY_NOT_SET;
 			e->dpe_val = 0;
@@ -233,8 +244,8 @@ prop_from_msgs(daos_prop_t *prop, Mgmt__Prop *const *msgs, size_t nr, uint32_t o
 		prop->dpp_entries = mem_calloc(nr + 1, sizeof(*prop->dpp_entries));
 		if (prop->dpp_entries == NULL)
 			return -DER_NOMEM;
-		for (; prop->dpp_nr < nr; prop->dpp_nr++)
-			prop->dpp_entries[prop->dpp_nr].dpe_type = msgs[prop->dpp_nr]->type;
+		for (size_t i = 0; (i = next_public(msgs, nr, i)) < nr; i++)
+			prop->dpp_entries[prop->dpp_nr++].dpe_type = msgs[i]->type;
 		if (own_type != 0)
 			prop->dpp_entries[prop->dpp_nr++].dpe_type = own_type;
 	}

@@ -346,6 +346,24 @@ cont_snaps_complete(struct cont_tab *tab)
 /* --- a snapshot being taken --- */
 
 int co_fn
+cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid,
+			 uint64_t *ret_epoch)
+{
+	struct vos_cont *vos = NULL;
+	struct cont_shard *cont;
+	int rc = is_shut(tab, pool) ? -DER_NO_HDL : cont_enter_known(tab, pool, uuid, &cont);
+
+	*ret_epoch = 0;
+	if (rc == 0) {
+		rc = cont_vos(cont, false, &vos);
+		if (rc == 0 && vos != NULL)
+			*ret_epoch = vos_cont_newest(vos);
+		cont_leave(cont);
+	}
+	return rc == -DER_NO_HDL ? 0 : rc;
+}
+
+int co_fn
 cont_snaps_hold(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t id,
 		uint64_t from)
 {

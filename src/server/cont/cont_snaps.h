@@ -61,4 +61,8 @@ void cont_snaps_forget(struct cont_tab *tab, const uuid_t pool, const uint8_t *c
 void cont_snaps_init(struct cont_tab *tab);
 void cont_snaps_fini(struct cont_tab *tab);
 
+/* The epoch of the container's newest change on this target, or 0. */
+int co_fn cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t cont,
+				   uint64_t *ret_epoch);
+
 #endif

@@ -27,6 +27,7 @@ enum {
 	STEP_HOLD = 1,
 	STEP_CLOSE = 2,
 	STEP_RELEASE = 3,
+	STEP_NEWEST = 4,
 };
 
 /* --- lists --- */
@@ -150,6 +151,9 @@ step_there(struct target *t, void *arg)
 	int rc = 0;
 
 	switch (req->step) {
+	case STEP_NEWEST:
+		return cont_snaps_newest_change(&t->conts, req->pool.data, req->cont.data,
+						&s->clocks[t->idx]);
 	case STEP_HOLD:
 		rc = cont_snaps_hold(&t->conts, req->pool.data, req->cont.data, req->id,
 				     t->objs.hlc.last + 1);
@@ -183,7 +187,8 @@ step_run(struct engine *e, struct rpc_in *in, const Eng__SnapHoldReq *req, uint6
 	s.clocks = mem_calloc(e->target_nr, sizeof(*s.clocks));
 	if (s.clocks == NULL)
 		return -DER_NOMEM;
-	e->hold_ns = xs_now_ns(e->sys);
+	if (req->step != STEP_NEWEST)
+		e->hold_ns = xs_now_ns(e->sys);
 	rc = engine_each_target(e, step_there, &s);
 	*ret_clock = 0;
 	for (uint32_t i = 0; i < e->target_nr; i++)

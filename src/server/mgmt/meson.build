@@ -32,6 +32,7 @@ mgmt_lib = static_library('mgmt',
   'health/ranks.c',
   'health/reach.c',
   'health/redundancy.c',
+  'health/schedules.c',
   'health/sources.c',
   'health/space.c',
   'health/upgrades.c',
@@ -67,6 +68,8 @@ mgmt_lib = static_library('mgmt',
   'requests/svc_sys.c',
   'requests/svc_targets.c',
   'requests/svc_upgrade.c',
+  'schedule/periods.c',
+  'schedule/schedule.c',
   'state/access.c',
   'state/acl_change.c',
   'state/away.c',
@@ -90,6 +93,8 @@ mgmt_dep = declare_dependency(
 
 test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
+test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
+  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_upgrade', executable('test_mgmt_upgrade', 'test_upgrade.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',

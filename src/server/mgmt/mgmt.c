@@ -25,6 +25,7 @@
 #include "proto/recovery.pb-c.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/schedule/schedule.h"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -493,6 +494,7 @@ lead(void *arg)
 				else
 					ms_pools_resume(mgmt);
 			} else if (mgmt->st->inited) {
+				ms_schedules_look_after(mgmt);
 				ms_members_look_after(mgmt);
 				ms_reap(mgmt);
 				ms_ended_forget(mgmt);
@@ -577,6 +579,7 @@ mgmt_free(struct mgmt *mgmt)
 	free(mgmt->beats);
 	ms_map_logs_forget(mgmt);
 	ms_copies_forget(mgmt);
+	ms_schedules_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
 	free(mgmt->system_name);

@@ -745,6 +745,8 @@ void vos_cont_read_floor(struct vos_cont *cont, uint64_t epoch);
  * since. A copy is told of its origin's. */
 uint64_t vos_cont_exact_from(const struct vos_cont *cont);
 int co_fn vos_cont_set_exact_from(struct vos_cont *cont, uint64_t epoch);
+/* The highest epoch that was committed in the container, or 0. */
+uint64_t vos_cont_newest(const struct vos_cont *cont);
 /* Has everything here been aggregated, with nothing written since? (Also across restarts.) */
 bool vos_cont_settled(const struct vos_cont *cont);
 

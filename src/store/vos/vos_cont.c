@@ -626,6 +626,12 @@ vos_cont_set_exact_from(struct vos_cont *cont, uint64_t epoch)
 	return epoch <= cont->df->low_epoch ? 0 : vos_tx_run(&args);
 }
 
+uint64_t
+vos_cont_newest(const struct vos_cont *cont)
+{
+	return cont->df->max_epoch;
+}
+
 bool
 vos_cont_settled(const struct vos_cont *cont)
 {

@@ -190,6 +190,7 @@ int apply_cont_close(struct ap *a);
 int apply_cont_prop_set(struct ap *a);
 int apply_cont_alloc_oids(struct ap *a);
 int apply_cont_snap_create(struct ap *a);
+int apply_cont_snap_scheduled(struct ap *a);
 int apply_cont_snap_destroy(struct ap *a);
 
 #endif

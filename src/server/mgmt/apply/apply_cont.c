@@ -304,6 +304,23 @@ apply_cont_snap_create(struct ap *a)
 }
 
 int
+apply_cont_snap_scheduled(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	rc = state_snap_add_scheduled(cont, a->cmd->number, a->cmd->name,
+				      prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0),
+				      a->cmd->expired, a->cmd->n_expired);
+	must0(rc);
+	if (rc == 0)
+		cont->snaps_at = ++a->st->sys_version;
+	return rc;
+}
+
+int
 apply_cont_snap_destroy(struct ap *a)
 {
 	struct st_cont *cont = cont_of(a);

@@ -90,6 +90,9 @@ bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);
 
+/* schedules.c */
+void health_schedules(struct health *h, const struct st_pool *pool);
+
 /* space.c */
 void health_space(struct health *h, const struct st_pool *pool);
 

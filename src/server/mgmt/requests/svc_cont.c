@@ -23,6 +23,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/schedule/schedule.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
 
@@ -242,6 +243,8 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	if ((ph->rights & DAOS_ACL_PERM_CREATE_CONT) == 0)
 		return -DER_NO_PERM;
+	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
+		return -DER_NOTSUPPORTED;
 	rc = create_props(&req->arena, msg, ph, &label, &props);
 	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
 	if (encrypted)
@@ -259,6 +262,8 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		rc = ms_commit(mgmt, &cmd, NULL);
 		mgmt->encrypted_create_nr -= encrypted;
 	}
+	if (rc == 0 && msg->uuid.len == sizeof(uuid_t))
+		ms_schedule_changed(mgmt, msg->pool.data, msg->uuid.data, msg->props, msg->n_props);
 	blob_fini(&props);
 	return rc;
 }

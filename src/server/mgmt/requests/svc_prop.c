@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/schedule/schedule.h"
 
 struct target {
 	struct st_pool *pool;
@@ -126,6 +127,8 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 		if (msg->props[i]->type == DAOS_PROP_CO_OWNER ||
 		    msg->props[i]->type == DAOS_PROP_CO_OWNER_GROUP)
 			need = DAOS_ACL_PERM_SET_OWNER;
+		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE) /* it destroys snapshots */
+			need |= DAOS_ACL_PERM_WRITE;
 		if (!may(t, need))
 			return false;
 	}
@@ -154,6 +157,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if (!may_set(&t, msg))
 		return -DER_NO_PERM;
+	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
+		return -DER_NOTSUPPORTED;
 	/* Declared healthy: failures count from the present map on. */
 	copy.props = arena_alloc(&req->arena, msg->n_props * sizeof(*copy.props));
 	if (copy.props == NULL)
@@ -186,6 +191,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	mgmt__prop_set_req__pack(&copy, cmd.req.data);
 	rc = ms_commit(mgmt, &cmd, NULL);
+	if (t.cont != NULL)
+		ms_schedule_changed(mgmt, pool, cont, msg->props, msg->n_props);
 	/* those it does not reach learn of it with a heartbeat */
 	if (rc == 0 && t.cont == NULL && prop_for_engines(msg->props, msg->n_props))
 		ms_map_push(mgmt, pool);

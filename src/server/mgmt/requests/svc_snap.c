@@ -40,11 +40,13 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/schedule/schedule.h"
 
 enum {
 	STEP_HOLD = 1,
 	STEP_CLOSE = 2,
 	STEP_RELEASE = 3,
+	STEP_NEWEST = 4, /* no step of a snapshot: the engines tell the newest change instead of a clock */
 	STEP_CALL_MS = 4000,
 	STEP_PAUSE_MS = 50,
 	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
@@ -312,6 +314,21 @@ op_fini(struct snap_op *op)
 	free(op->absent);
 }
 
+static void
+op_end(struct mgmt *mgmt, struct snap_op *op)
+{
+	list_del(&op->link);
+	(void)letting_in(mgmt); /* their turn begins now, not with the next snapshot */
+	co_waitq_wake_all(&mgmt->snap_wq);
+}
+
+/* Is it certain that the snapshot has not been recorded, and will not be? */
+static bool
+is_refusal(int rc)
+{
+	return rc == -DER_EXIST || rc == -DER_NOSPACE || rc == -DER_INVAL || rc == -DER_NONEXIST;
+}
+
 /*
  * Record it, or (failed: an error) that it could not be taken. That too, because the command may be
  * a repetition of one that had succeeded, whose result then holds; and no late copy of this one may
@@ -344,8 +361,7 @@ record(struct mgmt *mgmt, const Mgmt__ContSnapCreateReq *msg, struct snap_op *op
 		/* a repetition: it was taken before */
 		if (rc == 0 && *ret_epoch != epoch)
 			(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
-	} else if (rc == -DER_EXIST || rc == -DER_NOSPACE || rc == -DER_INVAL ||
-		   rc == -DER_NONEXIST) {
+	} else if (is_refusal(rc)) {
 		(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
 	}
 	blob_fini(&rep);
@@ -382,14 +398,59 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		rc = take(mgmt, &op, &epoch);
 		if (rc != -DER_NOTLEADER && rc != -DER_AGAIN) /* a recorded result is final */
 			rc = record(mgmt, msg, &op, rc, epoch, &rep->epoch);
-		list_del(&op.link);
-		(void)letting_in(mgmt); /* their turn begins now, not with the next snapshot */
-		co_waitq_wake_all(&mgmt->snap_wq);
+		op_end(mgmt, &op);
 	}
 	if (rc == 0)
 		tell(mgmt, op.pool, op.cont);
 	op_fini(&op);
 	req->reply = &rep->base;
+	return rc;
+}
+
+static int
+op_init_own(struct mgmt *mgmt, struct snap_op *op, const uuid_t pool_uuid, const uuid_t uuid)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, pool_uuid);
+	const struct st_cont *cont = pool != NULL ? state_cont(pool, uuid) : NULL;
+
+	return cont != NULL ? op_init(mgmt, op, cont) : -DER_NONEXIST;
+}
+
+int co_fn
+ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, uint64_t *ret_epoch)
+{
+	struct snap_op op = {0};
+	int rc = op_init_own(mgmt, &op, pool, cont);
+
+	*ret_epoch = 0;
+	op.id = 1;
+	if (rc == 0)
+		rc = step_all(mgmt, &op, STEP_NEWEST, 0, ret_epoch);
+	op_fini(&op);
+	return rc;
+}
+
+int co_fn
+ms_snap_take(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, ms_snap_record_fn record_fn,
+	     void *arg)
+{
+	uint64_t epoch = 0, ignored = 0;
+	struct snap_op op = {0};
+	int rc;
+
+	while (being_taken(mgmt, cont) && !mgmt->stopping)
+		co_waitq_wait(&mgmt->snap_wq, 0);
+	rc = op_init_own(mgmt, &op, pool, cont);
+	if (rc == 0) {
+		list_push_back(&mgmt->snap_ops, &op.link);
+		rc = take(mgmt, &op, &epoch);
+		if (rc == 0 && is_refusal(rc = record_fn(mgmt, epoch, arg)))
+			(void)step_all(mgmt, &op, STEP_RELEASE, 0, &ignored);
+		op_end(mgmt, &op);
+	}
+	if (rc == 0)
+		tell(mgmt, op.pool, op.cont);
+	op_fini(&op);
 	return rc;
 }
 

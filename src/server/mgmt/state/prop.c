@@ -20,11 +20,13 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "proto/mgmt_defs.h"
+#include "proto/snap_schedule.h"
 
 enum {
 	PF_CREATE = 1, /* may be given at creation */
 	PF_SET = 2,    /* may be changed */
 	PF_UNDONE = 4, /* what it asks for does not exist: only the default is taken */
+	PF_RARE = 16,  /* it is stored only if it was given */
 };
 
 struct prop_def {
@@ -105,6 +107,7 @@ static const struct prop_def cont_defs[] = {
     NUM(DAOS_PROP_CO_REDUN_LVL, PF_CREATE, DAOS_PROP_CO_REDUN_DEFAULT, DAOS_PROP_CO_REDUN_MIN,
 	DAOS_PROP_CO_REDUN_NODE),
     NUM(DAOS_PROP_CO_SNAPSHOT_MAX, PF_CREATE | PF_SET, 0, 0, UINT32_MAX),
+    NUM(PROP_CO_SNAP_SCHEDULE, PF_CREATE | PF_SET | PF_RARE, 0, 0, UINT64_MAX),
     {.type = DAOS_PROP_CO_ACL, .kind = PROP_KIND_BLOB, .flags = PF_CREATE | PF_SET},
     NUM(DAOS_PROP_CO_COMPRESS, PF_CREATE | PF_UNDONE, DAOS_PROP_CO_COMPRESS_OFF, 0,
 	DAOS_PROP_CO_COMPRESS_DEFLATE4),
@@ -222,6 +225,8 @@ prop_check(const Mgmt__Prop *prop, bool is_cont, enum prop_when when)
 			return -DER_INVAL;
 		if (prop->type == DAOS_PROP_CO_STATUS)
 			return check_status(prop->num, when);
+		if (prop->type == PROP_CO_SNAP_SCHEDULE && !schedule_is_valid(prop->num))
+			return -DER_INVAL;
 		return 0;
 	}
 }
@@ -431,6 +436,8 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 
 		if (p == NULL && def->inherit != 0 && pool != NULL)
 			p = prop_find(pool->props, pool->n_props, def->inherit);
+		if (p == NULL && (def->flags & PF_RARE) != 0)
+			continue;
 		mgmt__prop__init(&made[all_nr]);
 		if (p != NULL)
 			made[all_nr] = *p;

@@ -200,6 +200,7 @@ put_cont(struct codec_wr *wr, const struct st_cont *cont)
 		ms__snap_snapshot__init(&s[i]);
 		s[i].epoch = cont->snaps[i].epoch;
 		s[i].name = cont->snaps[i].name;
+		s[i].scheduled = cont->snaps[i].scheduled;
 		sp[i] = &s[i];
 	}
 	m.snapshots = sp;
@@ -573,6 +574,7 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 		rc = state_snap_add(cont, m->snapshots[i]->epoch, m->snapshots[i]->name, 0);
 		if (rc != 0)
 			return rc;
+		cont->snaps[i].scheduled = m->snapshots[i]->scheduled;
 	}
 	cont->loss_ver = m->loss_ver;
 	rc = blob_set(&cont->props, m->props.data, m->props.len);

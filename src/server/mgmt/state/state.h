@@ -82,6 +82,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 
 		   MS_CMD_CONT_SNAP_CREATE = 140,
 		   MS_CMD_CONT_SNAP_DESTROY = 141,
+		   MS_CMD_CONT_SNAP_SCHEDULED = 215,
 };
 
 enum {
@@ -202,6 +203,7 @@ struct st_pool {
 struct st_snap {
 	uint64_t epoch;
 	char *name; /* "": none */
+	bool scheduled; /* a schedule has taken it, and may remove it */
 };
 
 struct st_cont {
@@ -435,6 +437,11 @@ void state_cont_set_label(struct st_cont *cont, const char *label);
 int state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit);
 /* Remove those in lo .. hi; returns how many. */
 uint32_t state_snap_del(struct st_cont *cont, uint64_t lo, uint64_t hi);
+/* state_snap_add() for a schedule. With the new one, the scheduled ones among expired go. */
+int state_snap_add_scheduled(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit,
+			     const uint64_t *expired, size_t expired_nr);
+/* Do so many leave no room for another? limit: max_snapshot. */
+bool state_snaps_full(uint32_t nr, uint64_t limit);
 void state_snaps_free(struct st_cont *cont);
 struct st_handle *state_handle_new(const uuid_t uuid);
 void state_handle_link(struct state *st, struct st_handle *h);

@@ -7,8 +7,14 @@
 #include "base/mem.h"
 #include "server/mgmt/state/state.h"
 
-int
-state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit)
+bool
+state_snaps_full(uint32_t nr, uint64_t limit)
+{
+	return nr >= ST_SNAP_MAX || (limit != 0 && nr >= limit);
+}
+
+static int
+snap_append(struct st_cont *cont, uint64_t epoch, const char *name, bool full)
 {
 	struct st_snap *snaps;
 	char *copy;
@@ -16,7 +22,7 @@ state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t 
 	if (epoch == 0 || epoch == UINT64_MAX ||
 	    (cont->snap_nr > 0 && epoch <= cont->snaps[cont->snap_nr - 1].epoch))
 		return -DER_INVAL;
-	if (cont->snap_nr >= ST_SNAP_MAX || (limit != 0 && cont->snap_nr >= limit))
+	if (full)
 		return -DER_NOSPACE;
 	for (uint32_t i = 0; name[0] != '\0' && i < cont->snap_nr; i++)
 		if (strcmp(cont->snaps[i].name, name) == 0)
@@ -29,6 +35,40 @@ state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t 
 	if (copy == NULL)
 		return -DER_NOMEM;
 	snaps[cont->snap_nr++] = (struct st_snap){.epoch = epoch, .name = copy};
+	return 0;
+}
+
+int
+state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit)
+{
+	return snap_append(cont, epoch, name, state_snaps_full(cont->snap_nr, limit));
+}
+
+static bool
+expires(const struct st_snap *snap, const uint64_t *expired, size_t expired_nr)
+{
+	for (size_t i = 0; snap->scheduled && i < expired_nr; i++)
+		if (expired[i] == snap->epoch)
+			return true;
+	return false;
+}
+
+int
+state_snap_add_scheduled(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit,
+			 const uint64_t *expired, size_t expired_nr)
+{
+	uint32_t left_nr = 0;
+	int rc;
+
+	for (uint32_t i = 0; i < cont->snap_nr; i++)
+		left_nr += !expires(&cont->snaps[i], expired, expired_nr);
+	rc = snap_append(cont, epoch, name, state_snaps_full(left_nr, limit));
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = cont->snap_nr; i-- > 0;)
+		if (expires(&cont->snaps[i], expired, expired_nr))
+			state_snap_del(cont, cont->snaps[i].epoch, cont->snaps[i].epoch);
+	cont->snaps[cont->snap_nr - 1].scheduled = true;
 	return 0;
 }
 

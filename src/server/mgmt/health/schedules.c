@@ -1,0 +1,38 @@
+/* Schedules whose snapshots are not being taken. */
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "server/mgmt/health/health.h"
+#include "server/mgmt/schedule/schedule.h"
+
+void
+health_schedules(struct health *h, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		int rc = ms_schedule_failure(h->mgmt, cont);
+		const char *pool_name, *name;
+
+		if (rc == 0)
+			continue;
+		pool_name = health_pool_name(h, pool);
+		name = health_cont_name(h, cont);
+		health_add(
+		    h, &(struct finding){
+			   .kind = "snapshot_overdue",
+			   .severity = HEALTH_WARNING,
+			   .cont = cont,
+			   .text = health_text(
+			       h, "Container %s of pool %s gets no scheduled snapshots, because %s.",
+			       name, pool_name,
+			       rc == -DER_OVERFLOW
+				   ? "it has as many snapshots as it may have. Destroy some, or "
+				     "shorten its snap_schedule"
+				   : "some of the pool's ranks cannot take part"),
+			   .command = rc == -DER_OVERFLOW
+					  ? health_text(h, "daos container list-snap %s %s",
+							pool_name, name)
+					  : "dmg system query",
+		       });
+	}
+}

@@ -1,0 +1,327 @@
+/*
+ * The leader has one plan for each container with a schedule, which says when to look at it next.
+ * Plans are not replicated: a new leader makes them from the properties, and looks at each at once.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/schedule/schedule.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "server/mgmt/schedule/periods.h"
+
+enum {
+	WORKER_MAX = 8,     /* containers at a time */
+	SPREAD_MAX_S = 600, /* a container is looked at up to this long after its period began, */
+	SPREAD_PART = 12,   /* and within this part of the period */
+	RETRY_S = 10,
+	FAILURES_TOLD = 6, /* in a row: enough to outlast the restart of a rank */
+};
+
+struct plan {
+	uuid_t cont; /* first: uvec */
+	uuid_t pool;
+	uint64_t made_s, due_s; /* by the system time */
+	uint32_t failure_nr;
+	int failure;
+	bool running; /* a worker has it, and only that one frees it */
+	bool changed; /* its schedule has, since the worker began */
+};
+
+struct schedules {
+	struct uvec plans;
+	uint64_t epoch; /* of the leadership for which the plans are complete */
+	uint32_t worker_nr;
+	uint32_t cursor; /* the plans take turns */
+};
+
+static uint64_t
+now_s(const struct mgmt *mgmt)
+{
+	return env_real_ns(xs_env(mgmt->xs)) / 1000000000;
+}
+
+static const struct st_cont *
+cont_of(const struct mgmt *mgmt, const struct plan *plan)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, plan->pool);
+
+	return pool != NULL && pool->state == POOL_ST_READY ? state_cont(pool, plan->cont) : NULL;
+}
+
+/* -DER_NONEXIST: the container is gone, or has no schedule. */
+static int
+schedule_of(const struct st_cont *cont, uint64_t *ret_schedule)
+{
+	Mgmt__PropGetRep *all = cont != NULL ? prop_unpack(&cont->props) : NULL;
+	const Mgmt__Prop *p;
+
+	if (all == NULL)
+		return cont != NULL ? -DER_NOMEM : -DER_NONEXIST;
+	p = prop_find(all->props, all->n_props, PROP_CO_SNAP_SCHEDULE);
+	*ret_schedule = p != NULL ? p->num : 0;
+	mgmt__prop_get_rep__free_unpacked(all, NULL);
+	return *ret_schedule != 0 ? 0 : -DER_NONEXIST;
+}
+
+/* --- one container --- */
+
+/* The command that adds the snapshot also removes those that expire, so none goes without a newer
+ * one. */
+static int co_fn
+record(struct mgmt *mgmt, uint64_t epoch, void *arg)
+{
+	struct plan *plan = arg;
+	const struct st_cont *cont = cont_of(mgmt, plan);
+	time_t time = (time_t)epoch_time_s(epoch);
+	uint64_t schedule = 0;
+	char name[64];
+	struct tm tm;
+	Ms__Cmd cmd;
+	int rc = schedule_of(cont, &schedule);
+
+	if (rc != 0)
+		return rc;
+	strftime(name, sizeof(name), "auto-%Y-%m-%dT%H%M%SZ", gmtime_r(&time, &tm));
+	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_SNAP_SCHEDULED);
+	cmd.pool = msg_uuid(plan->pool);
+	cmd.cont = msg_uuid(plan->cont);
+	cmd.number = epoch;
+	cmd.name = name;
+	cmd.expired = mem_calloc(cont->snap_nr + 1, sizeof(*cmd.expired));
+	if (cmd.expired == NULL)
+		return -DER_NOMEM;
+	cmd.n_expired = schedule_expired(cont, schedule, epoch, cmd.expired);
+	rc = ms_commit(mgmt, &cmd, NULL);
+	free(cmd.expired);
+	return rc;
+}
+
+/* -DER_OVERFLOW: the service would refuse the record, so the engines need not be troubled. */
+static int
+room_check(struct mgmt *mgmt, const struct st_cont *cont, uint64_t schedule)
+{
+	uint64_t *expired = mem_calloc(cont->snap_nr + 1, sizeof(*expired));
+	uint64_t limit = prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0);
+	uint64_t epoch = hlc_from_ns(env_real_ns(xs_env(mgmt->xs)));
+	uint32_t left_nr;
+
+	if (expired == NULL)
+		return -DER_NOMEM;
+	left_nr = cont->snap_nr - schedule_expired(cont, schedule, epoch, expired);
+	free(expired);
+	return state_snaps_full(left_nr, limit) ? -DER_OVERFLOW : 0;
+}
+
+/* Take the snapshot of this period, unless that exists or nothing has changed since the last one. */
+static int co_fn
+period_serve(struct mgmt *mgmt, struct plan *plan, uint64_t schedule, uint64_t time_s)
+{
+	uint64_t newest = schedule_newest(cont_of(mgmt, plan)), changed = 0;
+	int rc;
+
+	if (newest != 0 && epoch_time_s(newest) >= period_begin_s(schedule_unit(schedule), time_s))
+		return 0;
+	rc = ms_snap_newest_change(mgmt, plan->pool, plan->cont, &changed);
+	if (rc != 0 || changed <= newest)
+		return rc;
+	if (cont_of(mgmt, plan) == NULL)
+		return -DER_NONEXIST;
+	rc = room_check(mgmt, cont_of(mgmt, plan), schedule);
+	return rc != 0 ? rc : ms_snap_take(mgmt, plan->pool, plan->cont, record, plan);
+}
+
+static uint64_t
+next_due_s(const struct plan *plan, uint64_t schedule, uint64_t time_s)
+{
+	uint32_t unit = schedule_unit(schedule), random;
+	uint64_t end_s = period_end_s(unit, time_s);
+	uint64_t spread_s = (end_s - period_begin_s(unit, time_s)) / SPREAD_PART;
+
+	memcpy(&random, plan->cont, sizeof(random));
+	return end_s + random % (spread_s < SPREAD_MAX_S ? spread_s : SPREAD_MAX_S);
+}
+
+static void co_fn
+plan_run(struct mgmt *mgmt, struct plan *plan)
+{
+	uint64_t time_s = now_s(mgmt), schedule = 0;
+	int rc = schedule_of(cont_of(mgmt, plan), &schedule);
+
+	if (rc == -DER_NONEXIST) {
+		uvec_remove(&mgmt->schedules->plans, plan->cont);
+		free(plan);
+		return;
+	}
+	plan->running = true;
+	plan->changed = false;
+	if (rc == 0)
+		rc = period_serve(mgmt, plan, schedule, time_s);
+	plan->running = false;
+	plan->failure = rc;
+	plan->failure_nr = rc != 0 ? plan->failure_nr + 1 : 0;
+	plan->made_s = now_s(mgmt);
+	if (plan->changed)
+		plan->due_s = 0;
+	else
+		plan->due_s = rc == 0 ? next_due_s(plan, schedule, time_s) : plan->made_s + RETRY_S;
+	if (plan->failure_nr == FAILURES_TOLD)
+		log_warn("container " UUID_F ": its scheduled snapshot cannot be taken: " ERR_F,
+			 UUID_P(plan->cont), ERR_P(rc));
+}
+
+/* --- all containers --- */
+
+/* A plan is also due if the system time has gone back since it was made. */
+static struct plan *
+plan_due(struct mgmt *mgmt)
+{
+	struct schedules *s = mgmt->schedules;
+	uint64_t time_s = now_s(mgmt);
+
+	for (uint32_t i = 0; i < s->plans.nr; i++) {
+		uint32_t at = (s->cursor + i) % s->plans.nr;
+		struct plan *plan = s->plans.v[at];
+
+		if (!plan->running && (time_s >= plan->due_s || time_s < plan->made_s)) {
+			s->cursor = at;
+			return plan;
+		}
+	}
+	return NULL;
+}
+
+static void co_fn work(void *arg);
+
+static void
+worker_add(struct mgmt *mgmt)
+{
+	if (mgmt->schedules->worker_nr < WORKER_MAX && ms_spawn(mgmt, work, mgmt) == 0)
+		mgmt->schedules->worker_nr++;
+}
+
+static void co_fn
+work(void *arg)
+{
+	struct mgmt *mgmt = arg;
+	struct plan *plan;
+
+	while (mgmt->leading && !mgmt->stopping && (plan = plan_due(mgmt)) != NULL) {
+		worker_add(mgmt); /* it ends at once if nothing else is due */
+		plan_run(mgmt, plan);
+		co_yield();
+	}
+	mgmt->schedules->worker_nr--;
+	ms_leave(mgmt);
+}
+
+static struct plan *
+plan_find(const struct schedules *s, const uuid_t cont)
+{
+	bool found = false;
+	uint32_t at = s != NULL ? uvec_pos(&s->plans, cont, &found) : 0;
+
+	return found ? s->plans.v[at] : NULL;
+}
+
+static int
+plan_make_due(struct schedules *s, const uuid_t pool, const uuid_t cont)
+{
+	struct plan *plan = plan_find(s, cont);
+
+	if (plan != NULL) {
+		plan->due_s = 0;
+		plan->changed = true;
+		return 0;
+	}
+	plan = mem_new(struct plan);
+	if (plan == NULL)
+		return -DER_NOMEM;
+	uuid_copy(plan->cont, cont);
+	uuid_copy(plan->pool, pool);
+	if (uvec_insert(&s->plans, plan) == 0)
+		return 0;
+	free(plan);
+	return -DER_NOMEM;
+}
+
+static int
+plans_make(struct mgmt *mgmt)
+{
+	int rc = 0;
+
+	for (uint32_t p = 0; rc == 0 && p < mgmt->st->pools.nr; p++) {
+		const struct st_pool *pool = mgmt->st->pools.v[p];
+
+		for (uint32_t c = 0; rc == 0 && c < pool->conts.nr; c++) {
+			const struct st_cont *cont = pool->conts.v[c];
+			uint64_t schedule;
+
+			if (schedule_of(cont, &schedule) != -DER_NONEXIST)
+				rc = plan_make_due(mgmt->schedules, pool->uuid, cont->uuid);
+		}
+	}
+	return rc;
+}
+
+void
+ms_schedules_look_after(struct mgmt *mgmt)
+{
+	if (mgmt->schedules == NULL)
+		mgmt->schedules = mem_new(struct schedules);
+	if (mgmt->schedules == NULL)
+		return;
+	if (mgmt->schedules->epoch != mgmt->epoch && plans_make(mgmt) == 0)
+		mgmt->schedules->epoch = mgmt->epoch;
+	if (plan_due(mgmt) != NULL)
+		worker_add(mgmt);
+}
+
+bool
+ms_schedule_allowed(const struct mgmt *mgmt, Mgmt__Prop *const *props, size_t nr)
+{
+	return (mgmt->st->features & FEAT_SNAP_SCHEDULE) != 0 ||
+	       prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) == NULL;
+}
+
+void
+ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
+		    Mgmt__Prop *const *props, size_t nr)
+{
+	if (prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) == NULL)
+		return;
+	if (mgmt->schedules != NULL && plan_make_due(mgmt->schedules, pool, cont) != 0)
+		mgmt->schedules->epoch = 0;
+	ms_kick(mgmt);
+}
+
+int
+ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont)
+{
+	const struct plan *plan = plan_find(mgmt->schedules, cont->uuid);
+
+	return plan != NULL && (plan->failure == -DER_OVERFLOW || plan->failure_nr >= FAILURES_TOLD)
+		   ? plan->failure
+		   : 0;
+}
+
+void
+ms_schedules_forget(struct mgmt *mgmt)
+{
+	struct schedules *s = mgmt->schedules;
+
+	if (s == NULL)
+		return;
+	for (uint32_t i = 0; i < s->plans.nr; i++)
+		free(s->plans.v[i]);
+	free(s->plans.v);
+	free(s);
+}

@@ -1,0 +1,31 @@
+/* The leader takes the snapshots that the containers' schedules ask for. See README.md. */
+#ifndef MGMT_SCHEDULE_H
+#define MGMT_SCHEDULE_H
+
+#include "proto/snap_schedule.h"
+#include "server/mgmt/mgmt_internal.h"
+
+/* --- schedule.c --- */
+
+/* The leader's background: begin what is due. It does not yield. */
+void ms_schedules_look_after(struct mgmt *mgmt);
+/* False if these properties have a schedule, and the system has not been upgraded for that. */
+bool ms_schedule_allowed(const struct mgmt *mgmt, Mgmt__Prop *const *props, size_t nr);
+/* A command may have given the container these properties. */
+void ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
+			 Mgmt__Prop *const *props, size_t nr);
+/* Why the container has not got its snapshot, or 0. -DER_OVERFLOW: it has too many. */
+int ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont);
+void ms_schedules_forget(struct mgmt *mgmt);
+
+/* --- requests/svc_snap.c; these give -DER_NONEXIST if the container is gone --- */
+
+/* The epoch of the newest change on the ranks that serve, or 0. */
+int co_fn ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
+				uint64_t *ret_epoch);
+/* Take a snapshot that record() commits. */
+typedef int co_fn (*ms_snap_record_fn)(struct mgmt *mgmt, uint64_t epoch, void *arg);
+int co_fn ms_snap_take(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
+		       ms_snap_record_fn record, void *arg);
+
+#endif
