@@ -59,6 +59,11 @@ test('sim_ec_index',
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_schedule.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_rollback_space',
+  executable('test_sim_rollback_space', 'scenarios/snapshots/test_rollback_space.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_gone', executable('test_sim_gone', 'scenarios/test_gone.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_tx_api', executable('test_sim_tx_api', 'scenarios/test_tx_api.c', dependencies: sim_cluster_dep),

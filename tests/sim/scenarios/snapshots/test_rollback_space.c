@@ -1,0 +1,163 @@
+/*
+ * A rollback in a nearly full pool completes or changes nothing. Another container fills one tier,
+ * and gives back a little after each refusal, so the rollback runs with the least space that it
+ * accepts. The seed chooses the class, the tier and the changes.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+
+enum {
+	ENGINE_NR = 3,
+	DKEY_NR = 6,
+	ARRAY_BYTES = 600 << 10,
+	CHANGE_NR = 30,
+	FILL_KEYS_FREED = 6, /* after each refusal */
+};
+
+struct contents {
+	uint8_t bytes[DKEY_NR][ARRAY_BYTES];
+};
+
+struct world {
+	struct sc sc;
+	uint64_t rng;
+	daos_handle_t oh, fill_coh, fill_oh;
+	uint64_t fill_nr;
+	struct contents then, now, read;
+};
+
+static uint64_t
+draw(struct world *w, uint64_t below)
+{
+	w->rng = w->rng * 6364136223846793005ULL + 1442695040888963407ULL;
+	return (w->rng >> 33) % below;
+}
+
+static daos_handle_t
+object_open(daos_handle_t coh, daos_oclass_id_t class)
+{
+	daos_obj_id_t oid = {.lo = 7};
+	daos_handle_t oh;
+
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_DKEY_UINT64, class, 0, 0));
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	return oh;
+}
+
+static int
+array_io(daos_handle_t oh, uint64_t key, daos_recx_t recx, uint8_t *buf, bool write)
+{
+	struct sc_value v;
+
+	sc_value_init(&v, buf, recx.rx_nr);
+	d_iov_set(&v.dkey, &key, sizeof(key));
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_recxs = &recx;
+	return write ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+		     : daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+}
+
+static void
+dkey_punch(daos_handle_t oh, uint64_t key)
+{
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, &key, sizeof(key));
+	SC_RC(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL));
+}
+
+static void
+changes_make(struct world *w, uint32_t nr, uint64_t most_bytes)
+{
+	for (uint32_t i = 0; i < nr; i++) {
+		uint64_t key = draw(w, DKEY_NR), len = 1 + draw(w, most_bytes);
+		daos_recx_t recx = {draw(w, ARRAY_BYTES - len + 1), len};
+
+		memset(&w->now.bytes[key][recx.rx_idx], 1 + (int)draw(w, 255), len);
+		SC_RC(array_io(w->oh, key, recx, &w->now.bytes[key][recx.rx_idx], true));
+	}
+}
+
+static void
+contents_check(struct world *w, const struct contents *expected)
+{
+	memset(&w->read, 0, sizeof(w->read));
+	for (uint64_t key = 0; key < DKEY_NR; key++)
+		SC_RC(array_io(w->oh, key, (daos_recx_t){0, ARRAY_BYTES}, w->read.bytes[key], false));
+	SC_CHECK(memcmp(&w->read, expected, sizeof(*expected)) == 0);
+}
+
+/* Each key has the same on all ranks. Values below 4 KiB stay in the metadata tier. */
+static void
+fill(struct world *w, bool bulk)
+{
+	enum { PIECE_NR = 8, SMALL_BYTES = 3000, LARGE_BYTES = 32 << 10 };
+	daos_handle_t poh = w->sc.clients[0].poh;
+	int rc = 0;
+
+	SC_RC(daos_cont_create_with_label(poh, "fill", NULL, NULL, NULL));
+	SC_RC(daos_cont_open(poh, "fill", DAOS_COO_RW, &w->fill_coh, NULL, NULL));
+	w->fill_oh = object_open(w->fill_coh, OC_RP_3G1);
+	for (; rc == 0; w->fill_nr++)
+		for (uint64_t i = 0; rc == 0 && i < (bulk ? 1 : PIECE_NR); i++)
+			rc = array_io(w->fill_oh, w->fill_nr,
+				      (daos_recx_t){i << 20, bulk ? LARGE_BYTES : SMALL_BYTES},
+				      w->read.bytes[0], true);
+	SC_CHECK(rc == -DER_NOSPACE);
+}
+
+static void
+run(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_SX, OC_RP_2G1, OC_EC_2P1G1};
+	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
+	struct world *w = calloc(1, sizeof(*w));
+	bool bulk = seed % 2 == 0;
+	uint32_t refusal_nr = 0;
+	daos_epoch_t epoch;
+	daos_handle_t coh;
+	int rc;
+
+	SC_CHECK(w != NULL);
+	w->rng = seed;
+	sc_open_tank(&w->sc, &conf, 16 << 20, bulk ? 24 << 20 : 64 << 20);
+	sc_connect(&w->sc, "tank", "home", NULL);
+	coh = w->sc.clients[0].coh;
+	w->oh = object_open(coh, classes[seed % 3]);
+	changes_make(w, bulk ? CHANGE_NR : 10 * CHANGE_NR, bulk ? ARRAY_BYTES : 4000);
+	SC_RC(daos_cont_create_snap(coh, &epoch, NULL, NULL));
+	w->then = w->now;
+	for (uint64_t key = 0; key < DKEY_NR / 2; key++) {
+		dkey_punch(w->oh, key);
+		memset(w->now.bytes[key], 0, ARRAY_BYTES);
+	}
+	changes_make(w, CHANGE_NR, bulk ? ARRAY_BYTES / 20 : 4000);
+	fill(w, bulk);
+	while ((rc = daos_cont_rollback(coh, epoch, NULL)) == -DER_NOSPACE) {
+		contents_check(w, &w->now);
+		SC_CHECK(w->fill_nr >= FILL_KEYS_FREED);
+		for (uint32_t i = 0; i < FILL_KEYS_FREED; i++)
+			dkey_punch(w->fill_oh, --w->fill_nr);
+		sim_run_for(w->sc.sim, 100 * SC_MS);
+		refusal_nr++;
+	}
+	SC_RC(rc);
+	SC_CHECK(refusal_nr > 0);
+	contents_check(w, &w->then);
+	SC_RC(daos_obj_close(w->oh, NULL));
+	SC_RC(daos_obj_close(w->fill_oh, NULL));
+	SC_RC(daos_cont_close(w->fill_coh, NULL));
+	sc_disconnect(&w->sc);
+	sc_close(&w->sc);
+	free(w);
+}
+
+int
+main(void)
+{
+	sc_run_seeds("test_sim_rollback_space", 6, run);
+	return 0;
+}
