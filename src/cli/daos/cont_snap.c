@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "client/cmdline/progress.h"
 #include "client/object/rollback.h"

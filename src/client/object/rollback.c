@@ -36,6 +36,8 @@
 enum {
 	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
 	OID_PAGE = 128,
+	ROOM_PAUSE_MS = 100,
+	ROOM_TRIES = 300,
 	NOW = 0,          /* as an epoch */
 	NOTICE_MS = 4000, /* DFS_USE_RENEW_MS */
 };
@@ -57,6 +59,7 @@ struct roll {
 	struct tally *tally;
 	struct demand *demand; /* not NULL: changes are only added to this */
 	bool guesses;          /* with demand: values are not compared */
+	uint64_t added_to; /* with demand: the end of the last write to the present array */
 };
 
 static void
@@ -70,13 +73,32 @@ advance(struct tally *t, uint64_t done_nr, uint64_t bytes)
 
 /* --- changes --- */
 
+/* Updates under way and aggregation hold space for a while, so a refused change is repeated. */
+static bool co_fn
+room_awaited(struct roll *r, int *rc, uint32_t *try_nr)
+{
+	if (*rc != -DER_NOSPACE || ++*try_nr == ROOM_TRIES)
+		return false;
+	*rc = op_sleep(r->op, ROOM_PAUSE_MS * 1000000ULL);
+	return *rc == 0;
+}
+
 static int co_fn
 records_write(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
 	      void *buf)
 {
-	if (r->demand != NULL)
-		return demand_records(r->demand, at, recx, rec_size);
-	return obj_array_rw(r->op, at, NOW, recx, rec_size, buf, true);
+	uint64_t before = r->added_to;
+	uint32_t try_nr = 0;
+	int rc;
+
+	if (r->demand != NULL) {
+		r->added_to = recx.rx_idx + recx.rx_nr;
+		return demand_records(r->demand, at, recx, rec_size, before);
+	}
+	do
+		rc = obj_array_rw(r->op, at, NOW, recx, rec_size, buf, true);
+	while (room_awaited(r, &rc, &try_nr));
+	return rc;
 }
 
 /* The akey; without one the dkey, and without that the object. */
@@ -84,15 +106,22 @@ static int co_fn
 punch(struct roll *r, const struct obj_place *at)
 {
 	daos_key_t akey = at->akey != NULL ? *at->akey : (daos_key_t){0};
+	uint32_t try_nr = 0;
+	int rc;
 
 	if (r->demand != NULL)
 		return at->dkey != NULL ? demand_value(r->demand, at, 0)
 					: demand_object_punch(r->demand, at->obj);
 	r->op->epoch = NOW;
-	if (at->akey != NULL)
-		return obj_punch(r->op, at->obj, 0, at->dkey, 1, &akey);
-	return at->dkey != NULL ? obj_punch_dkeys(r->op, at->obj, 0, 1, at->dkey)
-				: obj_punch(r->op, at->obj, 0, NULL, 0, NULL);
+	do {
+		if (at->akey != NULL)
+			rc = obj_punch(r->op, at->obj, 0, at->dkey, 1, &akey);
+		else if (at->dkey != NULL)
+			rc = obj_punch_dkeys(r->op, at->obj, 0, 1, at->dkey);
+		else
+			rc = obj_punch(r->op, at->obj, 0, NULL, 0, NULL);
+	} while (room_awaited(r, &rc, &try_nr));
+	return rc;
 }
 
 static int co_fn
@@ -103,11 +132,16 @@ single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t siz
 	struct iovec iov = {.iov_base = buf, .iov_len = size};
 	struct obj_io io = {
 	    .dkey = at->dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
+	uint32_t try_nr = 0;
+	int rc;
 
 	if (r->demand != NULL)
 		return demand_value(r->demand, at, size);
 	r->op->epoch = NOW;
-	return obj_update(r->op, at->obj, &io);
+	do
+		rc = obj_update(r->op, at->obj, &io);
+	while (room_awaited(r, &rc, &try_nr));
+	return rc;
 }
 
 /* Is there no need to read a value? differs: that is certain without it. */
@@ -199,6 +233,7 @@ array_restore(struct roll *r, const struct obj_place *at, const struct obj_exten
 	bool in;
 	int rc = 0;
 
+	r->added_to = 0;
 	for (uint32_t i = 0; i < then->nr; i++)
 		for (left = then->recx[i]; rc == 0 && left.rx_nr > 0;
 		     left.rx_idx += part.rx_nr, left.rx_nr -= part.rx_nr) {

@@ -28,7 +28,7 @@ enum {
 	VERSION_BYTES = 512,        /* of the index, for a version with its keys */
 	PUNCH_BYTES = 128,
 	SUM_BYTES = 64,           /* of the longest checksum */
-	UNDERWAY_BYTES = 2 << 20, /* prepared updates hold metadata twice */
+	UNDERWAY_BYTES = 256 << 10, /* of the heap, which one update holds until its commit */
 	ASK_TRIES = 30,
 	ASK_PAUSE_MS = 500,
 };
@@ -120,13 +120,22 @@ value_add(const struct demand *d, struct target_demand *t, uint64_t bytes)
 		t->large_bytes += roundup(bytes, BLOCK_BYTES);
 }
 
+/* What one update or punch adds to each member of a group. */
+struct charge {
+	uint64_t index_bytes;
+	uint64_t bytes;   /* of a value that every member may get, or ... */
+	daos_recx_t recx; /* ... these records of a coded array */
+	uint64_t rec_size, before;
+};
+
 /* Of a coded array, a member keeps one cell of each whole stripe. A partial stripe goes to the
  * parity members as it is, and EC aggregation may then add a cell of parity. */
 static void
 stripes_add(const struct demand *d, struct target_demand *t, const struct ec_layout *l,
-	    uint32_t member, daos_recx_t recx, uint64_t rec_size)
+	    uint32_t member, const struct charge *c)
 {
-	uint64_t stripe_rec = ec_stripe_rec(l), at = recx.rx_idx, end = at + recx.rx_nr;
+	uint64_t stripe_rec = ec_stripe_rec(l), at = c->recx.rx_idx, end = at + c->recx.rx_nr;
+	uint64_t rec_size = c->rec_size;
 
 	while (at < end) {
 		uint64_t begin = at - at % stripe_rec, stop = MIN(end, begin + stripe_rec);
@@ -134,7 +143,8 @@ stripes_add(const struct demand *d, struct target_demand *t, const struct ec_lay
 
 		t->heap_bytes += VERSION_BYTES;
 		if (ec_is_parity(l, member)) {
-			value_add(d, t, l->cell_rec * rec_size);
+			if (c->before <= begin)
+				value_add(d, t, l->cell_rec * rec_size);
 			if (stop - at < stripe_rec)
 				value_add(d, t, (stop - at) * rec_size);
 		} else if (MAX(at, cell) < MIN(stop, cell + l->cell_rec)) {
@@ -143,14 +153,6 @@ stripes_add(const struct demand *d, struct target_demand *t, const struct ec_lay
 		at = stop;
 	}
 }
-
-/* What one update or punch adds to each member of a group. */
-struct charge {
-	uint64_t index_bytes;
-	uint64_t bytes;   /* of a value that every member may get, or ... */
-	daos_recx_t recx; /* ... these records of a coded array */
-	uint64_t rec_size;
-};
 
 static int
 group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge *c)
@@ -175,7 +177,7 @@ group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge
 		t->heap_bytes += c->index_bytes;
 		value_add(d, t, c->bytes);
 		if (c->rec_size != 0)
-			stripes_add(d, t, &obj->ec, member, c->recx, c->rec_size);
+			stripes_add(d, t, &obj->ec, member, c);
 	}
 	obj_layout_put(layout);
 	return rc;
@@ -188,12 +190,12 @@ version_bytes(const struct obj_place *at)
 }
 
 int
-demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size)
+demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size, uint64_t before)
 {
 	struct charge c = {.index_bytes = version_bytes(at), .bytes = recx.rx_nr * rec_size};
 
 	if (obj_is_ec(at->obj) && rec_size != 0)
-		c = (struct charge){.index_bytes = c.index_bytes, .recx = recx, .rec_size = rec_size};
+		c = (struct charge){.index_bytes = c.index_bytes, .recx = recx, .rec_size = rec_size, .before = before};
 	else if (obj_is_ec(at->obj))
 		c.bytes = 2 * at->obj->ec.cell_rec; /* new parity at both ends */
 	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);
@@ -288,7 +290,7 @@ target_compare(const struct target_demand *t, const Eng__PoolQueryRep *rep,
 
 		if (rep->targets[i]->index != t->index)
 			continue;
-		lack_note(worst, t, false, heap_bytes + MIN(heap_bytes, UNDERWAY_BYTES),
+		lack_note(worst, t, false, heap_bytes + UNDERWAY_BYTES,
 			  rep->targets[i]->scm_free);
 		if (has_bulk)
 			lack_note(worst, t, true, t->large_bytes, rep->targets[i]->nvme_free);

@@ -10,9 +10,10 @@ struct demand;
 int co_fn demand_create(struct op *op, struct cont *cont, struct demand **ret_demand);
 void demand_destroy(struct demand *demand);
 
-/* A write of these records; with rec_size 0 a punch of them. */
+/* A write of these records; with rec_size 0 a punch of them. before: where the last write to this
+ * array has ended, or 0. */
 int demand_records(struct demand *demand, const struct obj_place *at, daos_recx_t recx,
-		   uint64_t rec_size);
+		   uint64_t rec_size, uint64_t before);
 /* A write of a single value; with bytes 0 a punch of the akey, or without one of the dkey. */
 int demand_value(struct demand *demand, const struct obj_place *at, uint64_t bytes);
 int demand_object_punch(struct demand *demand, struct obj *obj);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/object/rollback.h"
 #include "cluster.h"
 
 enum {
@@ -94,19 +95,31 @@ contents_check(struct world *w, const struct contents *expected)
 static void
 fill(struct world *w, bool bulk)
 {
-	enum { PIECE_NR = 8, SMALL_BYTES = 3000, LARGE_BYTES = 32 << 10 };
+	enum { ROUND_NR = 30, PIECE_NR = 8, SMALL_BYTES = 3000, LARGE_BYTES = 32 << 10 };
 	daos_handle_t poh = w->sc.clients[0].poh;
-	int rc = 0;
 
 	SC_RC(daos_cont_create_with_label(poh, "fill", NULL, NULL, NULL));
 	SC_RC(daos_cont_open(poh, "fill", DAOS_COO_RW, &w->fill_coh, NULL, NULL));
 	w->fill_oh = object_open(w->fill_coh, OC_RP_3G1);
-	for (; rc == 0; w->fill_nr++)
+	/* Updates under way hold space for a moment, so it takes several rounds. */
+	for (uint32_t refusal_nr = 0; refusal_nr < ROUND_NR; w->fill_nr++) {
+		int rc = 0;
+
 		for (uint64_t i = 0; rc == 0 && i < (bulk ? 1 : PIECE_NR); i++)
 			rc = array_io(w->fill_oh, w->fill_nr,
 				      (daos_recx_t){i << 20, bulk ? LARGE_BYTES : SMALL_BYTES},
 				      w->read.bytes[0], true);
-	SC_CHECK(rc == -DER_NOSPACE);
+		SC_CHECK(rc == 0 || rc == -DER_NOSPACE);
+		refusal_nr += rc != 0;
+		if (rc != 0)
+			sim_run_for(w->sc.sim, 200 * SC_MS);
+	}
+}
+
+static void
+count_keep(const struct rollback_count *count, void *arg)
+{
+	*(struct rollback_count *)arg = *count;
 }
 
 static void
@@ -117,6 +130,7 @@ run(uint64_t seed)
 	struct world *w = calloc(1, sizeof(*w));
 	bool bulk = seed % 2 == 0;
 	uint32_t refusal_nr = 0;
+	struct rollback_count count;
 	daos_epoch_t epoch;
 	daos_handle_t coh;
 	int rc;
@@ -136,7 +150,8 @@ run(uint64_t seed)
 	}
 	changes_make(w, CHANGE_NR, bulk ? ARRAY_BYTES / 20 : 4000);
 	fill(w, bulk);
-	while ((rc = daos_cont_rollback(coh, epoch, NULL)) == -DER_NOSPACE) {
+	while ((rc = dc_cont_rollback(coh, epoch, count_keep, &count)) == -DER_NOSPACE) {
+		SC_CHECK(!count.counted && count.lack.bytes > count.lack.free_bytes);
 		contents_check(w, &w->now);
 		SC_CHECK(w->fill_nr >= FILL_KEYS_FREED);
 		for (uint32_t i = 0; i < FILL_KEYS_FREED; i++)
