@@ -545,6 +545,9 @@ rollback_op(struct op *op, void *arg)
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
+	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
+	if (r.tally->tell != NULL)
+		op->deadline_ns = 0;
 	if (rc == 0 && (rc = space_check(r, true)) == -DER_NOSPACE)
 		rc = space_check(r, false);
 	r.tally->count.counted = rc == 0;
