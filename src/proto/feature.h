@@ -36,7 +36,7 @@
 #define FEAT_SYSTEM_TIME     (1ull << 12) /* a step of the system time ends no session */
 #define FEAT_STORAGE_MARKS   (1ull << 13) /* the service and the superblock record storage marks */
 
-#define FEAT_PIPELINES (1ull << 47) /* OPC_OBJ_PIPELINE */
+#define FEAT_PIPELINES     (1ull << 47) /* OPC_OBJ_PIPELINE */
 #define FEAT_SNAP_SCHEDULE (1ull << 49) /* the service takes snapshots by a schedule */
 
 #define FEAT_LONG_KEYS    (1ull << 32) /* clients store aliases of keys above OBJ_KEY_MAX */

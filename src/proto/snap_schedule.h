@@ -8,7 +8,8 @@
 #include <daos_prop.h>
 
 /* DAOS has no such property, so its number lies beyond those of <daos_prop.h>. Its value has
- * SCHEDULE_COUNT_BITS for each unit, the shortest unit lowest; 0 is no schedule. Both are stored. */
+ * SCHEDULE_COUNT_BITS for each unit, the shortest unit lowest; 0 is no schedule. Both are stored.
+ */
 #define PROP_CO_SNAP_SCHEDULE (DAOS_PROP_CO_MIN + 50)
 
 enum schedule_unit {

@@ -580,8 +580,11 @@ run_set_prop(struct cli *cli)
 	if (rc == 0) {
 		rc = daos_cont_set_prop(t.coh, prop, NULL);
 		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to set properties on container %s%s", t.cont,
-					  rc == -DER_NOTSUPPORTED ? " (the administrator has yet to run `dmg system upgrade`)" : "");
+			rc = cli_fail_der(
+			    cli, rc, "failed to set properties on container %s%s", t.cont,
+			    rc == -DER_NOTSUPPORTED
+				? " (the administrator has yet to run `dmg system upgrade`)"
+				: "");
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

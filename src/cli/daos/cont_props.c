@@ -113,7 +113,8 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 	if (prop_num_parse(desc, value, strlen(value), &e->dpe_val) != 0)
 		return desc->type != PROP_CO_SNAP_SCHEDULE
 			   ? props_bad_value(cli, desc, value)
-			   : cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"; " SCHEDULE_FORM,
+			   : cli_fail(cli, 0,
+				      "invalid value \"%s\" for property \"%s\"; " SCHEDULE_FORM,
 				      value, desc->name);
 	if (!prop_num_is_done(desc, e->dpe_val))
 		return cli_fail(cli, -DER_NOTSUPPORTED, "%s:%s is not supported", desc->name,
@@ -265,8 +266,8 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		if (e == NULL || !props_wanted(&table, row, names))
 			continue;
 		/* One that DAOS lacks is shown if it is set, or asked for by name. */
-		if (!daos_prop_is_set(e) &&
-		    (row->type < DAOS_PROP_CO_MAX || names == NULL || strstr(names, short_name) == NULL))
+		if (!daos_prop_is_set(e) && (row->type < DAOS_PROP_CO_MAX || names == NULL ||
+					     strstr(names, short_name) == NULL))
 			continue;
 		v = value_json(row, e, &text);
 		snprintf(name, sizeof(name), "%s (%s)", row->title, short_name);

@@ -332,9 +332,9 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 	char needed[32], there[32];
 
 	if (c->counted)
-		return cli_fail_der(cli, rc,
-				    "failed to roll back container %s to the end; repeat the command",
-				    cont);
+		return cli_fail_der(
+		    cli, rc, "failed to roll back container %s to the end; repeat the command",
+		    cont);
 	if (rc != -DER_NOSPACE)
 		return cli_fail_der(cli, rc, "failed to roll back container %s", cont);
 	bytes_fmt_bin(c->lack.bytes, needed);

@@ -62,7 +62,8 @@ schedule_print(uint64_t schedule, char *buf, size_t size)
 
 	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++)
 		if (schedule_count(schedule, unit) != 0)
-			len += snprintf(text + len, sizeof(text) - len, "%s%u%s", len > 0 ? "+" : "",
-					schedule_count(schedule, unit), unit_names[unit]);
+			len +=
+			    snprintf(text + len, sizeof(text) - len, "%s%u%s", len > 0 ? "+" : "",
+				     schedule_count(schedule, unit), unit_names[unit]);
 	return snprintf(buf, size, "%s", text);
 }

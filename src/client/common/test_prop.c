@@ -409,11 +409,14 @@ test_cmd_parser(void **state)
 static void
 test_schedules(void **state)
 {
-	static const char *const good[][2] = {{"24h+7d+4w", "24h+7d+4w"}, {"OFF", "off"},
-					      {"12M+5min", "5min+12m"},   {"1000h+1000d", "1000h+1000d"}};
-	static const char *const bad[] = {"", "24", "h", "0h", "24h+", "+24h", "24h7d", "1h+2h", "-1h",
-					  "1 h", "1y", "off+1h", "2001h", "1001h+1000d",
-					  "18446744073709551617h"};
+	static const char *const good[][2] = {{"24h+7d+4w", "24h+7d+4w"},
+					      {"OFF", "off"},
+					      {"12M+5min", "5min+12m"},
+					      {"1000h+1000d", "1000h+1000d"}};
+	static const char *const bad[] = {
+	    "",     "24",     "h",     "0h",          "24h+",
+	    "+24h", "24h7d",  "1h+2h", "-1h",         "1 h",
+	    "1y",   "off+1h", "2001h", "1001h+1000d", "18446744073709551617h"};
 	const struct prop_desc *desc = prop_desc_named(false, "snap_schedule", 13);
 	uint64_t value;
 	char text[64];
@@ -431,10 +434,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_table),    cmocka_unit_test(test_numbers),
-	    cmocka_unit_test(test_from_str), cmocka_unit_test(test_lists),
-	    cmocka_unit_test(test_merge),    cmocka_unit_test(test_misc),
-	    cmocka_unit_test(test_errno),    cmocka_unit_test(test_cmd_parser),
+	    cmocka_unit_test(test_table),     cmocka_unit_test(test_numbers),
+	    cmocka_unit_test(test_from_str),  cmocka_unit_test(test_lists),
+	    cmocka_unit_test(test_merge),     cmocka_unit_test(test_misc),
+	    cmocka_unit_test(test_errno),     cmocka_unit_test(test_cmd_parser),
 	    cmocka_unit_test(test_schedules),
 	};
 

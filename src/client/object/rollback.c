@@ -13,7 +13,8 @@
  *
  * A rollback that ran out of space would leave that mixture. So the same walk is first made without
  * writing, to add up what each target needs (rollback_space.c). That walk reads no data, and takes
- * all values of a changed object for different. Only if they would not fit does another one compare.
+ * all values of a changed object for different. Only if they would not fit does another one
+ * compare.
  */
 #define LOG_FACILITY "object"
 #include "client/object/rollback.h"
@@ -59,7 +60,7 @@ struct roll {
 	struct tally *tally;
 	struct demand *demand; /* not NULL: changes are only added to this */
 	bool guesses;          /* with demand: values are not compared */
-	uint64_t added_to; /* with demand: the end of the last write to the present array */
+	uint64_t added_to;     /* with demand: the end of the last write to the present array */
 };
 
 static void

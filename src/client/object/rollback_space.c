@@ -27,7 +27,7 @@ enum {
 	HEAP_VALUE_MAX = 512 << 10, /* a larger value goes to the bulk tier in any case */
 	VERSION_BYTES = 512,        /* of the index, for a version with its keys */
 	PUNCH_BYTES = 128,
-	SUM_BYTES = 64,           /* of the longest checksum */
+	SUM_BYTES = 64,             /* of the longest checksum */
 	UNDERWAY_BYTES = 256 << 10, /* of the heap, which one update holds until its commit */
 	ASK_TRIES = 30,
 	ASK_PAUSE_MS = 500,
@@ -41,7 +41,7 @@ struct target_demand {
 
 struct demand {
 	struct pool *pool;
-	uint64_t sum_chunk; /* bytes under one checksum; 0: there are none */
+	uint64_t sum_chunk;            /* bytes under one checksum; 0: there are none */
 	uint64_t thresh;               /* values of this size go to the bulk tier; 0: none do */
 	struct target_demand *targets; /* by rank and index */
 	uint32_t nr, room;
@@ -59,7 +59,9 @@ demand_create(struct op *op, struct cont *cont, struct demand **ret_demand)
 	*ret_demand = mem_new(struct demand);
 	if (*ret_demand == NULL)
 		return -DER_NOMEM;
-	**ret_demand = (struct demand){.pool = pool, .sum_chunk = cont->csum_type != 0 ? cont->csum_chunk : 0, .thresh = e.dpe_val};
+	**ret_demand = (struct demand){.pool = pool,
+				       .sum_chunk = cont->csum_type != 0 ? cont->csum_chunk : 0,
+				       .thresh = e.dpe_val};
 	return 0;
 }
 
@@ -190,12 +192,16 @@ version_bytes(const struct obj_place *at)
 }
 
 int
-demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size, uint64_t before)
+demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
+	       uint64_t before)
 {
 	struct charge c = {.index_bytes = version_bytes(at), .bytes = recx.rx_nr * rec_size};
 
 	if (obj_is_ec(at->obj) && rec_size != 0)
-		c = (struct charge){.index_bytes = c.index_bytes, .recx = recx, .rec_size = rec_size, .before = before};
+		c = (struct charge){.index_bytes = c.index_bytes,
+				    .recx = recx,
+				    .rec_size = rec_size,
+				    .before = before};
 	else if (obj_is_ec(at->obj))
 		c.bytes = 2 * at->obj->ec.cell_rec; /* new parity at both ends */
 	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);
@@ -252,11 +258,12 @@ rank_ask(struct op *op, struct pool *pool, uint32_t rank, Eng__PoolQueryRep **re
 	req.pool_handle = msg_uuid(pool->handle);
 	req.rank = rank;
 	for (uint32_t try = 1;; try++) {
-		int rc = pool_request(op, pool,
-				      &(struct ms_request){.opc = OPC_MS_POOL_RANK_SPACE,
-							   .msg = &req.base,
-							   .rep_desc = &eng__pool_query_rep__descriptor,
-							   .ret_rep = ret_rep});
+		int rc =
+		    pool_request(op, pool,
+				 &(struct ms_request){.opc = OPC_MS_POOL_RANK_SPACE,
+						      .msg = &req.base,
+						      .rep_desc = &eng__pool_query_rep__descriptor,
+						      .ret_rep = ret_rep});
 
 		if (rc == 0 || rc == -DER_NOMEM || rc == -DER_NO_HDL || try == ASK_TRIES)
 			return rc;
@@ -290,8 +297,7 @@ target_compare(const struct target_demand *t, const Eng__PoolQueryRep *rep,
 
 		if (rep->targets[i]->index != t->index)
 			continue;
-		lack_note(worst, t, false, heap_bytes + UNDERWAY_BYTES,
-			  rep->targets[i]->scm_free);
+		lack_note(worst, t, false, heap_bytes + UNDERWAY_BYTES, rep->targets[i]->scm_free);
 		if (has_bulk)
 			lack_note(worst, t, true, t->large_bytes, rep->targets[i]->nvme_free);
 	}

@@ -185,11 +185,12 @@ dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs)
 	int rc;
 
 	if (mark == NULL) {
-		rc = connect_any(pool, NULL, cont, access | CONNECT_ALONE, NULL, false, 0, NULL, dfs);
+		rc = connect_any(pool, NULL, cont, access | CONNECT_ALONE, NULL, false, 0, NULL,
+				 dfs);
 	} else {
 		snprintf(label, sizeof(label), "%.*s", (int)(mark - cont), cont);
-		rc = connect_any(pool, NULL, label, O_RDONLY | CONNECT_ALONE, NULL, true, 0, mark + 1,
-				 dfs);
+		rc = connect_any(pool, NULL, label, O_RDONLY | CONNECT_ALONE, NULL, true, 0,
+				 mark + 1, dfs);
 	}
 	if (rc == 0)
 		dfs_check_permissions(*dfs);

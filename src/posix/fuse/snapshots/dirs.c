@@ -54,7 +54,8 @@ find_locked(struct catalog *c, daos_obj_id_t dir, const char *path, daos_epoch_t
 	list_for_each (pos, bucket_of(c, dir)) {
 		struct snapdir *s = list_entry(pos, struct snapdir, vol.link);
 
-		if (same_oid(s->dir, dir) && (s->mount != NULL ? s->mount->dfs->epoch : 0) == epoch &&
+		if (same_oid(s->dir, dir) &&
+		    (s->mount != NULL ? s->mount->dfs->epoch : 0) == epoch &&
 		    strcmp(s->path, path) == 0) {
 			s->vol.refs++;
 			return s;

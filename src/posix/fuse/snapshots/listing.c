@@ -126,14 +126,18 @@ snapdir_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi, 
 	if (rc == 0 && (off == 0 || !l->read))
 		rc = listing_fill(req, l);
 	for (; rc == 0 && off < (off_t)l->nr + DOT_NR; off++) {
-		const char *name = off >= DOT_NR ? l->snaps[off - DOT_NR].name : off == 0 ? "." : "..";
-		struct fuse_entry_param e = {.attr = {.st_mode = S_IFDIR, .st_ino = ino_at(l, off)}};
+		const char *name = off >= DOT_NR ? l->snaps[off - DOT_NR].name
+				   : off == 0    ? "."
+						 : "..";
+		struct fuse_entry_param e = {
+		    .attr = {.st_mode = S_IFDIR, .st_ino = ino_at(l, off)}};
 		size_t len;
 
 		if (e.attr.st_ino == 0)
 			continue;
-		len = plus ? fuse_add_direntry_plus(req, buf + used, size - used, name, &e, off + 1)
-			   : fuse_add_direntry(req, buf + used, size - used, name, &e.attr, off + 1);
+		len = plus
+			  ? fuse_add_direntry_plus(req, buf + used, size - used, name, &e, off + 1)
+			  : fuse_add_direntry(req, buf + used, size - used, name, &e.attr, off + 1);
 		if (len > size - used)
 			break;
 		used += len;

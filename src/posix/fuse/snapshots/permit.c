@@ -1,6 +1,6 @@
 /*
- * The kernel checks the permissions from DIR/.snapshots/NAME downwards. It never sees the directories
- * that were above DIR in the snapshot, so dfuse applies Linux's rules to those.
+ * The kernel checks the permissions from DIR/.snapshots/NAME downwards. It never sees the
+ * directories that were above DIR in the snapshot, so dfuse applies Linux's rules to those.
  */
 #include <endian.h>
 #include <linux/limits.h>
@@ -46,7 +46,8 @@ acl_lets_search(struct caller *c, const struct dfs_entry *e, const void *acl, si
 	bool in_a_group = false, by_group = false;
 
 	for (size_t i = 0; sizeof(*head) + (i + 1) * sizeof(*entries) <= len; i++) {
-		bool grants = (le16toh(entries[i].e_perm) & ACL_EXECUTE) != 0 && (e->mode & S_IXGRP) != 0;
+		bool grants =
+		    (le16toh(entries[i].e_perm) & ACL_EXECUTE) != 0 && (e->mode & S_IXGRP) != 0;
 		uint32_t tag = le16toh(entries[i].e_tag), id = le32toh(entries[i].e_id);
 
 		if (tag == ACL_USER && id == fuse_req_ctx(c->req)->uid)

@@ -20,8 +20,7 @@ static void (*const system_kinds[])(struct health *h) = {
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
     health_rebuild, health_unreadable,   health_too_wide,   health_unclean,
-    health_space,   health_pool_upgrade, health_older_data,
-    health_schedules,
+    health_space,   health_pool_upgrade, health_older_data, health_schedules,
 };
 
 struct health_rank *

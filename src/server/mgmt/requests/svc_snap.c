@@ -46,7 +46,8 @@ enum {
 	STEP_HOLD = 1,
 	STEP_CLOSE = 2,
 	STEP_RELEASE = 3,
-	STEP_NEWEST = 4, /* no step of a snapshot: the engines tell the newest change instead of a clock */
+	STEP_NEWEST =
+	    4, /* no step of a snapshot: the engines tell the newest change instead of a clock */
 	STEP_CALL_MS = 4000,
 	STEP_PAUSE_MS = 50,
 	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */

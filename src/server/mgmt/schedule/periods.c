@@ -1,6 +1,7 @@
 /*
- * For each unit with a count of N, a schedule keeps the first snapshot of each of the last N periods
- * that have one. Periods without a snapshot do not count, so an idle container loses nothing.
+ * For each unit with a count of N, a schedule keeps the first snapshot of each of the last N
+ * periods that have one. Periods without a snapshot do not count, so an idle container loses
+ * nothing.
  */
 #include "server/mgmt/schedule/periods.h"
 
@@ -62,7 +63,8 @@ static void
 unit_keeps(uint32_t unit, uint32_t count, const uint64_t *epochs, uint32_t nr, bool *kept)
 {
 	for (uint32_t i = nr; count > 0 && i-- > 0;) {
-		if (i > 0 && epoch_time_s(epochs[i - 1]) >= period_begin_s(unit, epoch_time_s(epochs[i])))
+		if (i > 0 &&
+		    epoch_time_s(epochs[i - 1]) >= period_begin_s(unit, epoch_time_s(epochs[i])))
 			continue;
 		kept[i] = true;
 		count--;
@@ -70,7 +72,8 @@ unit_keeps(uint32_t unit, uint32_t count, const uint64_t *epochs, uint32_t nr, b
 }
 
 uint32_t
-schedule_expired(const struct st_cont *cont, uint64_t schedule, uint64_t epoch, uint64_t *ret_epochs)
+schedule_expired(const struct st_cont *cont, uint64_t schedule, uint64_t epoch,
+		 uint64_t *ret_epochs)
 {
 	bool kept[ST_SNAP_MAX + 1] = {false};
 	uint64_t epochs[ST_SNAP_MAX + 1];

@@ -121,7 +121,8 @@ room_check(struct mgmt *mgmt, const struct st_cont *cont, uint64_t schedule)
 	return state_snaps_full(left_nr, limit) ? -DER_OVERFLOW : 0;
 }
 
-/* Take the snapshot of this period, unless that exists or nothing has changed since the last one. */
+/* Take the snapshot of this period, unless that exists or nothing has changed since the last one.
+ */
 static int co_fn
 period_serve(struct mgmt *mgmt, struct plan *plan, uint64_t schedule, uint64_t time_s)
 {

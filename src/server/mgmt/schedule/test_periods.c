@@ -46,7 +46,8 @@ test_calendar(void **state)
 	assert_int_equal(period_end_s(SCHEDULE_WEEK, t), LEAP_DAY_S + 6ULL * DAY_S);
 	assert_int_equal(period_begin_s(SCHEDULE_MONTH, t), LEAP_DAY_S - 28ULL * DAY_S);
 	assert_int_equal(period_end_s(SCHEDULE_MONTH, t), LEAP_DAY_S + DAY_S);
-	assert_int_equal(period_end_s(SCHEDULE_MONTH, LEAP_DAY_S + DAY_S), LEAP_DAY_S + 32ULL * DAY_S);
+	assert_int_equal(period_end_s(SCHEDULE_MONTH, LEAP_DAY_S + DAY_S),
+			 LEAP_DAY_S + 32ULL * DAY_S);
 }
 
 /* It ends on a Tuesday at 13:00, after two years with a change in every hour. */
@@ -65,7 +66,8 @@ test_busy_container(void **state)
 	assert_int_equal(cont.snap_nr, 1 + 9 + 24);
 	assert_string_equal(cont.snaps[0].name, "auto-by-a-person");
 	for (uint32_t i = 0; i < 9; i++)
-		assert_int_equal(cont.snaps[1 + i].epoch, epoch_at(LEAP_DAY_S - days_ago[i] * DAY_S));
+		assert_int_equal(cont.snaps[1 + i].epoch,
+				 epoch_at(LEAP_DAY_S - days_ago[i] * DAY_S));
 	for (uint64_t i = 0; i < 24; i++)
 		assert_int_equal(cont.snaps[10 + i].epoch, epoch_at(end_s - (23 - i) * HOUR_S));
 	state_snaps_free(&cont);

@@ -202,7 +202,7 @@ struct st_pool {
 
 struct st_snap {
 	uint64_t epoch;
-	char *name; /* "": none */
+	char *name;     /* "": none */
 	bool scheduled; /* a schedule has taken it, and may remove it */
 };
 

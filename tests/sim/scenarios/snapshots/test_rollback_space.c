@@ -87,7 +87,8 @@ contents_check(struct world *w, const struct contents *expected)
 {
 	memset(&w->read, 0, sizeof(w->read));
 	for (uint64_t key = 0; key < DKEY_NR; key++)
-		SC_RC(array_io(w->oh, key, (daos_recx_t){0, ARRAY_BYTES}, w->read.bytes[key], false));
+		SC_RC(
+		    array_io(w->oh, key, (daos_recx_t){0, ARRAY_BYTES}, w->read.bytes[key], false));
 	SC_CHECK(memcmp(&w->read, expected, sizeof(*expected)) == 0);
 }
 
@@ -126,7 +127,8 @@ static void
 run(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_SX, OC_RP_2G1, OC_EC_2P1G1};
-	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
 	struct world *w = calloc(1, sizeof(*w));
 	bool bulk = seed % 2 == 0;
 	uint32_t refusal_nr = 0;

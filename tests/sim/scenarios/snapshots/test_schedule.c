@@ -122,7 +122,8 @@ limit_check(struct site *s)
 static void
 run(uint64_t seed)
 {
-	struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
 	struct site *s = calloc(1, sizeof(*s));
 	daos_obj_id_t oid = {.lo = seed};
 	daos_epoch_t epoch;
