@@ -1,4 +1,5 @@
 """Reads and writes in a container with 48 snapshots, beside one without. The engines do not know which snapshots are scheduled."""
+import os
 import random
 import statistics
 from typing import Any
@@ -37,13 +38,16 @@ class Snapshots:
             rounds.append({cont: self.clients[cont].turn(phase, TURN_S)["rate"] for cont in random.sample(CONTS, len(CONTS))})
         base = statistics.median(rates["plain"] for rates in rounds)
         ratio = statistics.median(rates["snapped"] / rates["plain"] for rates in rounds)
-        self.bench.table.add(GROUP, f"{name}, {SNAPSHOT_NR} snapshots", base * ratio, "op/s", Limit("without snapshots", base), None, GOAL * base)
+        self.bench.table.add(GROUP, f"{name}, {SNAPSHOT_NR} snapshots", base * ratio, "op/s", Limit("without snapshots", base), None,
+                             GOAL * base)
 
     def measure(self) -> None:
         try:
             for cont in CONTS:
                 self.system.call(["daos", "container", "create", "--type=POSIX", self.system.POOL, cont])
                 self.clients[cont] = Client(self.bench.tool("dfs_io"), self.system, self.system.POOL, cont)
+                # A client that shares the engine's core has another rate, so both get the same one.
+                os.sched_setaffinity(self.clients[cont].proc.pid, {max(os.sched_getaffinity(0))})
             self.history()
             for name, phase in PHASES.items():
                 self.compare(name, phase)

@@ -97,7 +97,7 @@ snapdir_permissions() { # what was closed then stays closed, also by a directory
 			[ "$(as_user cat "$top/$path/text")" = "$name" ]
 			refused 'Permission denied' as_other_user cat "$top/$path/text"
 		done
-		[ "$(as_user ls -l "$top/$name/sub/.snapshots" | grep -c then) $(as_other_user ls "$top/$name/sub/.snapshots")" = "1 " ]
+		[ "$(as_user ls -l "$top/$name/sub/.snapshots" | grep -c 'then') $(as_other_user ls "$top/$name/sub/.snapshots")" = "1 " ]
 	done
 	as_other_user cat "$top/open/sub/.snapshots/then/text"
 	as_user cmp /etc/passwd "$top/open/sub/.snapshots/then/private"
