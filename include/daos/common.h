@@ -106,6 +106,8 @@ daos_der2errno(int err)
 		return EHOSTUNREACH;
 	case DER_NOSPACE:
 		return ENOSPC;
+	case DER_QUOTA_LIMIT:
+		return EDQUOT;
 	case DER_ALREADY:
 		return EALREADY;
 	case DER_NOMEM:

@@ -27,6 +27,9 @@ const struct feature feature_rows[] = {
 
     {FEAT_TARGET_OUT, "single-devices", FEATURE_OF_SYSTEM},
 
+    {FEAT_USAGE, "usage", FEATURE_OF_SYSTEM},
+    {FEAT_QUOTAS, "quotas", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
+
     {0},
 };
 

@@ -43,6 +43,11 @@ enum proto_opc {
 	OPC_MS_POOL_RESIZE = 0x0130,
 	OPC_MS_SYSTEM_REMOVE = 0x0131,
 
+	OPC_MS_USAGE_REPORT = 0x0150, /* proto/quota.proto */
+	OPC_MS_USAGE_QUERY,
+	OPC_MS_QUOTA_SET,
+	OPC_MS_CONT_HANDLES,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,
@@ -105,6 +110,8 @@ enum proto_opc {
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */
 
 	OPC_ENG_REVOKE = 0x0351, /* Mgmt__Revocation */
+
+	OPC_ENG_USAGE_DUE = 0x0378, /* proto/quota.proto */
 
 	/* probes: any tag of any rank */
 	OPC_ENG_ECHO = 0x0361,    /* the reply is the request */

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
 #include "proto/snap_schedule.h"
 
@@ -96,11 +97,14 @@ str_of(const json_t *o, const char *key)
 	return json_string_value(json_object_get(o, key));
 }
 
-/* The block of create and, with full, of query. */
+/* The block of create and, with full, of query. report: of its usage, or NULL. */
 static void
-query_print(struct cli *cli, const struct target *t, const json_t *o, bool full)
+query_print(struct cli *cli, const struct target *t, const json_t *o, bool full,
+	    const json_t *report)
 {
-	struct cli_pair pairs[20];
+	const json_t *usage = json_object_get(o, "usage");
+	char used[QUOTA_UNIT_NR][USAGE_TEXT_LEN];
+	struct cli_pair pairs[24];
 	char rf[16], handles[16], snaps[16], snap[32], otime[128], mtime[128], text[64],
 	    chunk[BYTES_STR_LEN];
 	uint32_t nr = 0;
@@ -146,7 +150,15 @@ query_print(struct cli *cli, const struct target *t, const json_t *o, bool full)
 			pairs[nr++] = (struct cli_pair){"Chunk Size", chunk};
 		}
 	}
+	if (usage != NULL)
+		pairs[nr++] =
+		    (struct cli_pair){"Space used", usage_text(usage, QUOTA_BYTES, used[0])};
+	if (json_is_integer(json_object_get(usage, "files")))
+		pairs[nr++] =
+		    (struct cli_pair){"Number of files", usage_text(usage, QUOTA_FILES, used[1])};
 	cli_pairs_print(cli_out(cli), "  ", pairs, nr);
+	if (usage != NULL)
+		usage_notes_print(cli_out(cli), report);
 	fprintf(cli_out(cli), "\n");
 }
 
@@ -188,7 +200,10 @@ run_query(struct cli *cli)
 	if (rc == 0)
 		rc = query_opened(cli, &t, &o);
 	if (rc == 0) {
-		query_print(cli, &t, o, true);
+		json_auto_t *report = cont_usage_fetch(&t);
+
+		usage_merge(o, usage_row_find(report, QUOTA_CONTAINER, NULL));
+		query_print(cli, &t, o, true, report);
 		cli_respond(cli, o);
 	}
 	target_close(&t);
@@ -255,7 +270,8 @@ props_add(struct cli *cli, daos_prop_t **prop, daos_prop_t *extra)
 }
 
 static int
-create_props(struct cli *cli, const char *label, uint64_t layout, daos_prop_t **ret)
+create_props(struct cli *cli, const char *label, const char *list, uint64_t layout,
+	     daos_prop_t **ret)
 {
 	char group[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN] = "";
 	struct daos_acl *acl = NULL;
@@ -267,8 +283,8 @@ create_props(struct cli *cli, const char *label, uint64_t layout, daos_prop_t **
 		rc = acl_owner_value(cli, cli_value(cli, "group"), group);
 	if (rc != 0)
 		return rc;
-	if (cli_value(cli, "properties") != NULL) {
-		rc = cont_props_parse(cli, cli_value(cli, "properties"), false, ret);
+	if (list != NULL) {
+		rc = cont_props_parse(cli, list, false, ret);
 		if (rc != 0)
 			return rc;
 		if (label[0] != '\0' && daos_prop_entry_get(*ret, DAOS_PROP_CO_LABEL) != NULL)
@@ -374,6 +390,8 @@ static int
 run_create(struct cli *cli)
 {
 	const char *type = cli_value(cli, "type");
+	const char *list = cli_value(cli, "properties");
+	struct quota_setting quota = {0};
 	const char *pool = cli_value(cli, "pool"), *label = cli_value(cli, "cont");
 	uint64_t layout = DAOS_PROP_CO_LAYOUT_UNKNOWN;
 	struct target t = {0};
@@ -400,15 +418,19 @@ run_create(struct cli *cli)
 	if (rc == 0 && cli_value(cli, "attrs") != NULL)
 		rc = attr_check(cli, cli_value(cli, "attrs"));
 	if (rc == 0)
-		rc = create_props(cli, label, layout, &prop);
+		rc = quota_props_take(cli, &list, &quota);
+	if (rc == 0)
+		rc = create_props(cli, label, list, layout, &prop);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
 	if (rc == 0)
 		rc = create_in_pool(cli, &t, layout, &attr, prop);
 	if (rc == 0)
-		rc = create_path(cli, &t);
-	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW);
+	if (rc == 0 && (rc = quota_props_set(cli, &t, &quota)) != 0)
+		daos_cont_destroy(t.poh, t.cont, 1, NULL);
+	if (rc == 0)
+		rc = create_path(cli, &t);
 	if (rc == 0 && cli_value(cli, "attrs") != NULL) {
 		struct attr_target at = {.kind = "container",
 					 .name = label[0] != '\0' ? label : t.cont,
@@ -422,7 +444,7 @@ run_create(struct cli *cli)
 	if (rc == 0) {
 		fprintf(cli_out(cli), "Successfully created container %s type %s\n",
 			str_of(o, "container_uuid"), str_of(o, "container_type"));
-		query_print(cli, &t, o, false);
+		query_print(cli, &t, o, false, NULL);
 		cli_respond(cli, o);
 	}
 	daos_prop_free(prop);
@@ -436,6 +458,7 @@ static int
 run_destroy(struct cli *cli)
 {
 	const char *path = cli_value(cli, "path");
+	char busy[BUSY_TEXT_LEN];
 	struct target t = {0};
 	int rc;
 
@@ -445,15 +468,16 @@ run_destroy(struct cli *cli)
 	if (rc == 0 && path != NULL) {
 		rc = duns_destroy_path(t.poh, path);
 		if (rc != 0)
-			rc =
-			    cli_fail_errno(cli, rc, "failed to destroy container at path %s", path);
+			rc = cli_fail_errno(cli, rc, "failed to destroy container at path %s%s",
+					    path,
+					    busy_advice(rc == EBUSY ? -DER_BUSY : 0, &t, busy));
 	} else if (rc == 0) {
 		rc = daos_cont_destroy(t.poh, t.cont, cli_flag(cli, "force"), NULL);
 		if (rc != 0)
 			rc = cli_fail_der(
 			    cli, rc,
-			    "failed to destroy container %s: failed to destroy container \"%s\"",
-			    t.cont, t.cont);
+			    "failed to destroy container %s: failed to destroy container \"%s\"%s",
+			    t.cont, t.cont, busy_advice(rc, &t, busy));
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Successfully destroyed container %s\n",
@@ -521,6 +545,8 @@ run_get_prop(struct cli *cli)
 	daos_prop_t *prop = NULL;
 	struct daos_prop_entry *e;
 	daos_prop_t *acl = NULL;
+	struct quota_setting quota = {0};
+	bool all;
 	const char *names;
 	uint32_t type, i = 0;
 	int rc;
@@ -550,7 +576,11 @@ run_get_prop(struct cli *cli)
 	}
 	names = cli_value(cli, "properties") != NULL ? cli_value(cli, "properties")
 						     : cli_arg(cli, t.arg_next);
-	rc = cont_props_print(cli, t.cont, prop, names);
+	all = names == NULL || names[0] == '\0' || strcmp(names, "all") == 0;
+	rc = quota_names_take(cli, &names, &quota);
+	if (rc == 0)
+		rc = cont_props_print(cli, t.cont, all || names != NULL ? prop : NULL, names,
+				      quota_props_get(&t, &quota, all));
 out:
 	daos_prop_free(acl);
 	daos_prop_free(prop);
@@ -563,6 +593,7 @@ run_set_prop(struct cli *cli)
 {
 	struct target t = {0};
 	daos_prop_t *prop = NULL;
+	struct quota_setting quota = {0};
 	const char *text;
 	int rc;
 
@@ -572,12 +603,16 @@ run_set_prop(struct cli *cli)
 	text = cli_value(cli, "properties") != NULL ? cli_value(cli, "properties")
 						    : cli_arg(cli, t.arg_next);
 	rc = text == NULL ? cli_fail(cli, 0, "no property is given (key:val)")
-			  : cont_props_parse(cli, text, true, &prop);
+			  : quota_props_take(cli, &text, &quota);
+	if (rc == 0 && text != NULL)
+		rc = cont_props_parse(cli, text, true, &prop);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW | DAOS_COO_FORCE);
-	if (rc == 0) {
+	if (rc == 0)
+		rc = quota_props_set(cli, &t, &quota);
+	if (rc == 0 && prop != NULL) {
 		rc = daos_cont_set_prop(t.coh, prop, NULL);
 		if (rc != 0)
 			rc = cli_fail_der(
@@ -724,7 +759,7 @@ static const struct cli_opt list_attr_opts[] = {
 };
 static const struct cli_opt list_opts[] = {
     TARGET_OPTS,
-    {"verbose", 'v', NULL, "show the layout of each", false},
+    {"verbose", 'v', NULL, "show the layout and the usage of each", false},
     {0},
 };
 static const struct cli_opt get_acl_opts[] = {
@@ -828,8 +863,12 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"list", "ls", "containers of a pool", "<pool>", list_opts, NULL, run_list_containers, 0, 1},
     {"list-attr", "list-attrs,lsattr", "names of attributes", CONT_ARGS, list_attr_opts, NULL,
      run_list_attr, 0, 2},
+    {"list-handles", NULL, "who has a container open", CONT_ARGS, target_opts, NULL,
+     run_list_handles, 0, 2},
     {"list-objects", "list-obj", "ids of all objects", CONT_ARGS, list_obj_opts, NULL,
      run_list_objects, 0, 2},
+    {"list-quotas", NULL, "usage and quotas of a container and its project directories", CONT_ARGS,
+     target_opts, NULL, run_list_quotas, 0, 2},
     {"list-snap", "list-snaps", "snapshots of a container", CONT_ARGS, target_opts, NULL,
      run_list_snap, 0, 2},
     {"overwrite-acl", "replace", "replace the access control list", CONT_ARGS, overwrite_acl_opts,
@@ -839,7 +878,7 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"set-attr", "setattr", "set attributes", CONT_ARGS " key:val[,key:val...]", set_attr_opts,
      NULL, run_set_attr, 0, 3},
     {"set-owner", "chown", "change the owner", CONT_ARGS, owner_opts, NULL, run_set_owner, 0, 2},
-    {"set-prop", "setprop", "change properties (label, status)",
+    {"set-prop", "setprop", "change properties (label, status, quota, quota_files)",
      CONT_ARGS " name:value[,name:value...]", prop_opts, NULL, run_set_prop, 0, 3},
     {"stat", NULL, "the same as query", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", CONT_ARGS,

@@ -88,7 +88,8 @@ fail_unknown(struct cli *cli, const char *name, unsigned int flag)
 		used += snprintf(valid + used, sizeof(valid) - used, "%s%s", used == 0 ? "" : ",",
 				 desc->name);
 	}
-	return cli_fail(cli, 0, "\"%s\" is not a settable property (valid: %s)", name, valid);
+	return cli_fail(cli, 0, "\"%s\" is not a settable property (valid: %s,quota,quota_files)",
+			name, valid);
 }
 
 static int
@@ -244,8 +245,10 @@ value_json(const struct prop_row *row, const struct daos_prop_entry *e, char **r
 }
 
 int
-cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names)
+cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,
+		 json_t *more)
 {
+	json_auto_t *rest = more;
 	static const char *const titles[] = {"Name", "Value"};
 	struct cli_table *t;
 	json_t *list;
@@ -255,7 +258,7 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		return rc;
 	t = cli_table_create(titles, 2);
 	list = json_array();
-	for (size_t i = 0; i < table.nr; i++) {
+	for (size_t i = 0; prop != NULL && i < table.nr; i++) {
 		const struct prop_row *row = &rows[i];
 		struct daos_prop_entry *e = daos_prop_entry_get(prop, row->type);
 		const char *short_name = prop_desc_of(row->type)->name;
@@ -275,6 +278,18 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		json_array_append_new(list, json_pack("{s:o,s:s,s:s}", "value", v, "name",
 						      short_name, "description", row->title));
 		free(text);
+	}
+	for (size_t i = 0; i < json_array_size(rest); i++) {
+		const char *short_name = "", *title = "", *text = "";
+		json_t *row = json_array_get(rest, i);
+		char name[160];
+
+		json_unpack(row, "{s:s,s:s,s:s}", "name", &short_name, "description", &title,
+			    "text", &text);
+		snprintf(name, sizeof(name), "%s (%s)", title, short_name);
+		cli_table_row(t, (const char *[]){name, text});
+		json_object_del(row, "text");
+		json_array_append(list, row);
 	}
 	fprintf(cli_out(cli), "Properties for container %s\n", cont);
 	cli_table_print(t, cli_out(cli), "");

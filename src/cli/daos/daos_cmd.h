@@ -65,8 +65,10 @@ void end_if_deferred(void);
 /* "name:value,..." added to prop's entries; settable: those of set-prop (label, status) instead of
  * create's. */
 int cont_props_parse(struct cli *cli, const char *text, bool set_prop, daos_prop_t **ret_prop);
-/* Print those named in names ("all", NULL or "": all) and respond in JSON. */
-int cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names);
+/* Print those named in names ("all", NULL or "": all) and respond in JSON. prop may be NULL.
+ * more: further rows, from quota_props_get(); taken. */
+int cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,
+		     json_t *more);
 const char *cont_layout_name(uint64_t layout);
 bool cont_layout_parse(const char *name, uint64_t *ret_layout);
 const char *cont_health_name(uint64_t status);

@@ -7,6 +7,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/find/search.h"
+#include "cli/daos/quota.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/dfs_ext.h"
 
@@ -422,6 +423,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      NULL, run_get_attr, 0, 2},
     {"query", NULL, "count the inodes and open files of a mount", "<path>", query_opts, NULL,
      run_fs_query, 1, 1},
+    {"remove-quota", NULL, "forget the quota and the usage of a directory", FS_ARGS,
+     fs_remove_quota_opts, NULL, run_fs_remove_quota, 0, 2},
     {"reset-attr", NULL, "give a directory the container's defaults", FS_ARGS, get_opts, NULL,
      run_reset_attr, 0, 2},
     {"reset-chunk-size", NULL, "the same for the chunk size alone", FS_ARGS, get_opts, NULL,
@@ -432,6 +435,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      run_fs_scan, 0, 2},
     {"set-attr", NULL, "change the defaults of a directory, or create a file",
      "[<pool> <container>]", set_opts, NULL, run_set_attr, 0, 2},
+    {"set-quota", NULL, "limit a directory, which is empty the first time", FS_ARGS,
+     fs_set_quota_opts, NULL, run_fs_set_quota, 0, 2},
     {"unlink", NULL, "remove the name of a file or directory that is damaged",
      "[<pool> <container>]", get_opts, NULL, run_unlink, 0, 2},
     {"upgrade", NULL, "give a container the present layout", FS_ARGS, fix_root_opts, NULL,

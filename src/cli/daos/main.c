@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/quota.h"
 #include "client/core/advice.h"
 
 /* --- targets --- */
@@ -131,11 +132,13 @@ target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_
 int
 target_open(struct cli *cli, struct target *t, unsigned flags)
 {
+	char busy[BUSY_TEXT_LEN];
 	int rc;
 
 	rc = daos_cont_open(t->poh, t->cont, flags, &t->coh, &t->cont_info, NULL);
 	if (rc != 0)
-		return cli_fail_der(cli, rc, "failed to open container \"%s\"", t->cont);
+		return cli_fail_der(cli, rc, "failed to open container \"%s\"%s", t->cont,
+				    busy_advice(rc, t, busy));
 	t->opened = true;
 	return 0;
 }

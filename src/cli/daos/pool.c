@@ -7,6 +7,7 @@
 #include <daos_mgmt.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
 #include "proto/feature.h"
 
@@ -226,7 +227,8 @@ layout_of(struct target *t, const char *uuid, char layout[16])
 int
 run_list_containers(struct cli *cli)
 {
-	static const char *const titles[] = {"Label", "UUID", "Layout"};
+	static const char *const titles[] = {"Label", "UUID", "Layout", "Used", "Files"};
+	json_auto_t *report = NULL, *rows = json_object();
 	bool verbose = cli_flag(cli, "verbose");
 	struct daos_pool_cont_info *v = NULL;
 	struct target t = {0};
@@ -245,18 +247,29 @@ run_list_containers(struct cli *cli)
 		return rc;
 	}
 	list = json_array();
-	table = cli_table_create(titles, verbose ? 3 : 2);
+	report = verbose ? pool_usage_fetch(&t) : NULL;
+	for (i = 0; i < json_array_size(json_object_get(report, "usage")); i++) {
+		json_t *row = json_array_get(json_object_get(report, "usage"), i);
+
+		json_object_set(rows, json_string_value(json_object_get(row, "container_uuid")),
+				row);
+	}
+	table = cli_table_create(titles, report != NULL ? 5 : verbose ? 3 : 2);
 	for (i = 0; i < nr; i++) {
 		const char *label =
 		    strcmp(v[i].pci_label, DAOS_PROP_NO_CO_LABEL) == 0 ? "" : v[i].pci_label;
-		char uuid[37], layout[16] = "";
-		json_t *o;
+		char uuid[37], layout[16] = "", used[QUOTA_UNIT_NR][USAGE_TEXT_LEN];
+		json_t *o, *row;
 
 		uuid_unparse_lower(v[i].pci_uuid, uuid);
 		if (verbose)
 			layout_of(&t, uuid, layout);
-		cli_table_row(table, (const char *[]){label, uuid, layout});
+		row = json_object_get(rows, uuid);
+		cli_table_row(table, (const char *[]){label, uuid, layout,
+						      usage_text(row, QUOTA_BYTES, used[0]),
+						      usage_text(row, QUOTA_FILES, used[1])});
 		o = json_pack("{s:s,s:s}", "uuid", uuid, "label", label);
+		usage_merge(o, row);
 		if (verbose)
 			json_object_set_new(o, "layout", json_string(layout));
 		json_array_append_new(list, o);
@@ -266,6 +279,8 @@ run_list_containers(struct cli *cli)
 	} else {
 		fprintf(cli_out(cli), "Containers in pool %s:\n", t.pool);
 		cli_table_print(table, cli_out(cli), "  ");
+		if (report != NULL)
+			usage_notes_print(cli_out(cli), report);
 	}
 	cli_table_destroy(table);
 	cli_respond(cli, list);

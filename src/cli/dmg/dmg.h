@@ -73,6 +73,11 @@ int run_pool_overwrite_acl(struct cli *cli);
 int run_pool_update_acl(struct cli *cli);
 int run_pool_delete_acl(struct cli *cli);
 
+/* --- quota.c --- */
+extern const struct cli_opt dmg_set_quota_opts[];
+int run_pool_set_quota(struct cli *cli);
+int run_pool_list_quotas(struct cli *cli);
+
 /* --- targets.c --- */
 int run_pool_exclude(struct cli *cli);
 int run_pool_drain(struct cli *cli);

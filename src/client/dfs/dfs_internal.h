@@ -31,7 +31,7 @@ bool dfs_is_init(void);
 int writable(const dfs_t *dfs); /* EPERM on read-only mounts, EROFS on snapshots */
 /* ENOTSUP, and a line in the log that names the upgrade, in a container of layout 3. */
 int needs_layout_4(const dfs_t *dfs, const char *feature);
-int oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid);
+int oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid);
 void now(struct timespec *ts);
 uint64_t mono_ns(void);
 /* The present time, but later than the ctime of e. */

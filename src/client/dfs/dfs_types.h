@@ -2,6 +2,7 @@
 #ifndef CLIENT_DFS_TYPES_H
 #define CLIENT_DFS_TYPES_H
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -12,6 +13,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+#include "base/usage.h"
 #include "client/lib/for_dfs.h"
 
 #define ACL_ACCESS  "system.posix_acl_access"
@@ -184,6 +186,13 @@ static inline bool
 same_oid(daos_obj_id_t a, daos_obj_id_t b)
 {
 	return a.lo == b.lo && a.hi == b.hi;
+}
+
+/* Is the pool full, or a quota used up? */
+static inline bool
+no_room(int rc)
+{
+	return rc == ENOSPC || rc == EDQUOT;
 }
 
 static inline bool

@@ -6,14 +6,14 @@ dfs_sources = files(
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
   'mount/snapshots.c', 'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
-  'names/open.c', 'names/place.c', 'names/remove.c', 'names/tx.c',
+  'names/open.c', 'names/place.c', 'names/project.c', 'names/remove.c', 'names/tx.c',
   'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/users.c',
 )
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c',
-  'find/filtered.c', 'find/pipeline.c', 'find/walk.c',
+  'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'mount/space.c',
   include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

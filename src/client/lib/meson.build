@@ -53,6 +53,7 @@ client_sources = files(
   '../pool/pool.c',
   '../pool/pool_query.c',
   '../pool/resume.c',
+  '../quota/quota.c',
   '../tx/tx.c',
   '../tx/tx_commit.c',
   '../tx/tx_exists.c',

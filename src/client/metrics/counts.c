@@ -13,6 +13,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "client/core/job_id.h"
 #include "base/log.h"
 #include "client/metrics/counts.h"
 #include "client/metrics/counts_layout.h"
@@ -47,15 +48,11 @@ env_is_on(const char *name)
 static void
 jobid_find(char *jobid, size_t len)
 {
-	const char *names[] = {env_text("DAOS_JOBID_ENV"), "DAOS_JOBID", "SLURM_JOB_ID",
-			       "PBS_JOBID"};
 	char host[HOST_NAME_MAX + 1] = "";
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		if (env_text(names[i]) != NULL) {
-			snprintf(jobid, len, "%s", env_text(names[i]));
-			return;
-		}
+	if (job_id()[0] != '\0') {
+		snprintf(jobid, len, "%s", job_id());
+		return;
 	}
 	gethostname(host, sizeof(host) - 1);
 	snprintf(jobid, len, "%s-%d", host, (int)getpid());

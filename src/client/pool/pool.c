@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/core/job_id.h"
 #include "client/core/clock.h"
 #include "client/core/locks.h"
 #include "client/event/event.h"
@@ -274,6 +275,7 @@ pool_connect_op(struct op *op, void *arg)
 	req.flags = args->flags;
 	req.cred = args->cred;
 	req.release = release_own();
+	req.job = job_id();
 	rc = op_ms_cmd(op, OPC_MS_POOL_CONNECT, &req.base, &req.id,
 		       &mgmt__pool_connect_rep__descriptor, (ProtobufCMessage **)&rep);
 	if (rc == -DER_NOTSUPPORTED)

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "client/core/job_id.h"
 #include "client/pool/pool_internal.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
@@ -64,6 +65,7 @@ connect_again(struct op *op, struct pool *pool, uint64_t deadline_ns)
 	req.node = hold_node(&pool->hold);
 	req.flags = pool->flags;
 	req.release = release_own();
+	req.job = job_id();
 	req.resume = true;
 	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_POOL_CONNECT,
 						      .msg = &req.base,

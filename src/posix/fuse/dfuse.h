@@ -23,6 +23,7 @@
 
 #include "base/list.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/mount/space.h"
 #include "posix/fuse/bypass.h"
 #include "posix/fuse/notify.h"
 
@@ -73,7 +74,8 @@ struct volume {
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN],
 	    cont[DAOS_PROP_MAX_LABEL_BUF_LEN]; /* as asked for */
 	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* user.daos of its root */
-	struct daos_space space;               /* of statfs, for a second; under the lock */
+	struct dfs_space space;                /* of statfs, for a second; under the lock */
+	uint32_t space_project;
 	uint64_t space_ns;
 	uint32_t holder_nr;            /* under the lock */
 	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
@@ -314,7 +316,7 @@ int volume_lookup(struct volume *frame, const char *name, struct node **ret_node
 int volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node);
 /* Under the lock: the connected pools and open containers. */
 void volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr);
-int volume_space(struct volume *vol, uint64_t *ret_total, uint64_t *ret_free);
+int volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret_space);
 
 /* --- cache.c --- */
 

@@ -327,15 +327,18 @@ op_statfs(fuse_req_t req, fuse_ino_t ino)
 	struct statvfs st = {
 	    .f_bsize = DFUSE_MAX_IO, .f_frsize = STAT_BLOCK_BYTES, .f_namemax = DFS_MAX_NAME};
 	struct dfuse *d = dfuse_of(req);
-	uint64_t total, free_bytes;
-	int rc = volume_space(ino != 0 ? node_of(d, ino)->vol : d->home, &total, &free_bytes);
+	const struct node *n = ino != 0 ? node_of(d, ino) : NULL;
+	struct dfs_space space;
+	int rc = volume_space(n != NULL ? n->vol : d->home, n != NULL ? n->obj : NULL, &space);
 
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;
 	}
-	st.f_blocks = total / STAT_BLOCK_BYTES;
-	st.f_bavail = st.f_bfree = free_bytes / STAT_BLOCK_BYTES;
-	st.f_files = st.f_ffree = UINT64_MAX >> 1;
+	st.f_blocks = space.bytes / STAT_BLOCK_BYTES;
+	st.f_bfree = space.free_bytes / STAT_BLOCK_BYTES;
+	st.f_bavail = space.available_bytes / STAT_BLOCK_BYTES;
+	st.f_files = space.files;
+	st.f_ffree = space.free_files;
 	fuse_reply_statfs(req, &st);
 }

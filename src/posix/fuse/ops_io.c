@@ -304,15 +304,15 @@ static int
 allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
 {
 	struct volume *vol = h->node->vol;
-	uint64_t total, free_bytes;
+	struct dfs_space space;
 	daos_size_t size;
 	int rc = dfs_get_size(vol->dfs, h->obj, &size);
 
 	if (rc != 0 || (daos_size_t)end <= size)
 		return rc;
-	rc = volume_space(vol, &total, &free_bytes);
-	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > free_bytes)
-		rc = ENOSPC;
+	rc = volume_space(vol, h->obj, &space);
+	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > space.free_bytes)
+		rc = space.by_quota ? EDQUOT : ENOSPC;
 	return rc == 0 && !keep_size ? dfs_grow(vol->dfs, h->obj, end) : rc;
 }
 

@@ -345,27 +345,24 @@ volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr)
 
 /* Data goes to the bulk tier where there is one. */
 int
-volume_space(struct volume *vol, uint64_t *ret_total, uint64_t *ret_free)
+volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret_space)
 {
-	daos_pool_info_t info = {.pi_bits = DPI_SPACE};
-	struct daos_space *s = &info.pi_space.ps_space;
+	daos_obj_id_t oid = obj != NULL ? obj->oid : (daos_obj_id_t){0};
 	bool fresh;
-	int tier;
 
 	dfuse_lock(vol->d);
-	fresh = vol->space_ns != 0 && dfuse_now_ns() - vol->space_ns <= SECOND_NS;
-	*s = vol->space;
+	fresh = vol->space_ns != 0 && dfuse_now_ns() - vol->space_ns <= SECOND_NS &&
+		vol->space_project == project_of(oid);
+	*ret_space = vol->space;
 	dfuse_unlock(vol->d);
-	if (!fresh && daos_handle_is_valid(vol->poh)) {
-		if (daos_pool_query(vol->poh, NULL, &info, NULL, NULL) != 0)
-			return EIO;
-		dfuse_lock(vol->d);
-		vol->space = *s;
-		vol->space_ns = dfuse_now_ns();
-		dfuse_unlock(vol->d);
-	}
-	tier = s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
-	*ret_total = s->s_total[tier];
-	*ret_free = s->s_free[tier];
+	if (fresh || !daos_handle_is_valid(vol->poh))
+		return 0;
+	if (dfs_space_get(vol->poh, vol->dfs, oid, ret_space) != 0)
+		return EIO;
+	dfuse_lock(vol->d);
+	vol->space = *ret_space;
+	vol->space_project = project_of(oid);
+	vol->space_ns = dfuse_now_ns();
+	dfuse_unlock(vol->d);
 	return 0;
 }

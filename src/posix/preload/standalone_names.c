@@ -69,22 +69,20 @@ work_readlink(struct target *t, struct call *c)
 int
 work_statfs(struct target *t, struct call *c)
 {
-	daos_pool_info_t info = {.pi_bits = DPI_SPACE};
-	const struct daos_space *space = &info.pi_space.ps_space;
-	int tier;
+	struct dfs_space space;
 
-	if (libdfs.daos_pool_query(t->dfs->poh, NULL, &info, NULL, NULL) != 0)
+	if (libdfs.dfs_space_get(t->dfs->poh, t->dfs, t->obj != NULL ? t->obj->oid : t->entry.oid,
+				 &space) != 0)
 		return EIO;
-	tier = space->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
 	*(struct statfs *)c->out = (struct statfs){
 	    .f_type = DAOS_SUPER_MAGIC,
 	    .f_bsize = BLOCK_BYTES,
 	    .f_frsize = BLOCK_BYTES,
-	    .f_blocks = space->s_total[tier] / BLOCK_BYTES,
-	    .f_bfree = space->s_free[tier] / BLOCK_BYTES,
-	    .f_bavail = space->s_free[tier] / BLOCK_BYTES,
-	    .f_files = INT64_MAX,
-	    .f_ffree = INT64_MAX,
+	    .f_blocks = space.bytes / BLOCK_BYTES,
+	    .f_bfree = space.free_bytes / BLOCK_BYTES,
+	    .f_bavail = space.available_bytes / BLOCK_BYTES,
+	    .f_files = space.files,
+	    .f_ffree = space.free_files,
 	    .f_namelen = NAME_MAX,
 	    .f_flags = t->dfs->amode == O_RDONLY ? ST_RDONLY : 0,
 	};

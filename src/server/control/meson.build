@@ -1,6 +1,6 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
-  client_health_dep, declare_dependency(link_with: findings_lib),
+  client_health_dep, client_quota_dep, declare_dependency(link_with: findings_lib),
   mgmt_dep, superblock_dep, store_low_dep, topo_dep, web_dep, client_metrics_dep,
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
@@ -21,6 +21,7 @@ control_server_lib = static_library('control_server',
   'api/api_support.c',
   'api/api_system.c',
   'api/api_targets.c',
+  'api/api_quota.c',
   'api/api_upgrade.c',
   'api/callers.c',
   'api/session.c',

@@ -130,8 +130,8 @@ struct dtx_change {
 	uint32_t parts;
 	/* An earlier attempt may have concerned fewer members, and not this leader. */
 	bool parts_vary;
-	/* Not 0: this target cannot even begin it (-DER_NOSPACE). That is the answer, unless it was
-	 * done before; nothing below is needed then. */
+	/* Not 0: this target cannot even begin it (refused_for_room()). That is the answer, unless
+	 * it was done before; nothing below is needed then. */
 	int refusal;
 	uint32_t opc; /* of the message to members */
 	/* The message: head is the original's but for shard and epoch. tail: pieces to send behind

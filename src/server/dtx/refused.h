@@ -11,6 +11,8 @@
 
 #include <stdint.h>
 
+#include <daos_errno.h>
+
 #include "proto/obj_proto.h"
 
 enum { REFUSED_SLOTS = 2048 };
@@ -27,5 +29,11 @@ struct refused {
 int refused_find(const struct refused *r, const struct obj_head *head);
 /* Remembers rc if it is the refusal of a condition, or for want of space. */
 void refused_note(struct refused *r, const struct obj_head *head, int rc);
+
+static inline bool
+refused_for_room(int rc)
+{
+	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT;
+}
 
 #endif

@@ -24,6 +24,7 @@
 #include "base/hlc.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/engine/usage.h"
 
 /* --- work on other xstreams --- */
 
@@ -150,6 +151,7 @@ engine_free(struct engine *e)
 	engine_maps_fini(e);
 	engine_devices_fini(e);
 	engine_copy_fini(e);
+	engine_usage_fini(e);
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);
 	free((char *)e->conf.control_addr);
@@ -279,6 +281,7 @@ stop_sys(struct engine *e, bool life)
 	if (e->ms != NULL)
 		ms_conn_cancel(e->ms);
 	co_waitq_wake_all(&e->wake);
+	engine_usage_stop(e);
 	if (life)
 		co_future_wait(&e->life_done, 0);
 	while (e->helper_nr > 0)

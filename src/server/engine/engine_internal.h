@@ -14,6 +14,7 @@
 #include "server/mgmt/mgmt.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_svc.h"
+#include "server/quota/quota.h"
 #include "store/dev/watch.h"
 
 enum {
@@ -58,6 +59,7 @@ struct target {
 	struct obj_svc objs;
 	struct dtx_svc dtx;
 	struct ec_svc ec;
+	struct quota_target quota;
 	/* aggregation (target.c) */
 	struct co_waitq agg_wake;
 	bool agg_wanted;
@@ -101,6 +103,7 @@ struct engine {
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */
 	_Atomic bool wrote;             /* since the last mark */
+	_Atomic bool usage_changed;     /* since the last report (usage.c) */
 	_Atomic bool ending;            /* as stopping */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
@@ -115,6 +118,7 @@ struct engine {
 	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */
 	struct mgmt_hints hints; /* where else to ask */
 	struct reach *reach;
+	struct engine_usage *usage;
 	uint64_t bar_id; /* while it is barred: as in Mgmt.JoinReq */
 	uint64_t incarnation;
 	uint64_t sys_version;

@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/devices.h"
 #include "server/engine/keys.h"
+#include "server/engine/usage.h"
 
 enum {
 	RETRY_MS = 1000,
@@ -72,6 +73,7 @@ settings_there(struct target *t, void *arg)
 	pool_tab_set_settings(&t->pools, n->pool, &n->settings);
 	target_agg_wake(t);
 	scrub_look(t, n->pool);
+	atomic_store(&t->engine->usage_changed, true);
 	return 0;
 }
 
@@ -94,6 +96,7 @@ take_settings(struct engine *e, const Mgmt__PoolMap *msg)
 	    .checkpoint = msg->settings->checkpoint,
 	    .checkpoint_freq = msg->settings->checkpoint_freq,
 	    .checkpoint_thresh = msg->settings->checkpoint_thresh,
+	    .quota_version = msg->settings->quota_version,
 	};
 	rc = engine_take_sizes(e, n.pool, msg->settings->scm_bytes, msg->settings->nvme_bytes);
 	return rc != 0 ? rc : engine_each_target(e, settings_there, &n);
@@ -457,6 +460,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	if (!e->stopping && !e->left)
 		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
 	engine_copy_look(e);
+	engine_usage_beat(e, rep);
 	return BEAT_OK;
 }
 

@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "server/engine/usage.h"
 #include "base/mem.h"
 #include "server/engine/keys.h"
 
@@ -602,6 +603,8 @@ boot(struct engine *e)
 		rc = engine_helper(e, life_watch_devices, e);
 	if (rc == 0)
 		rc = life_reach_start(e);
+	if (rc == 0)
+		rc = engine_usage_start(e);
 	if (rc != 0)
 		life_fail(e, "the engine cannot start: %s (%d)", err_text(rc), rc);
 	return rc;

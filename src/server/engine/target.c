@@ -27,6 +27,7 @@
 #include "proto/feature.h"
 #include "proto/senders.h"
 #include "server/engine/devices.h"
+#include "server/engine/usage.h"
 
 /* --- what the object service asks of the engine --- */
 
@@ -619,6 +620,7 @@ shard_back(struct pool_shard *shard, void *arg)
 	target_agg_wake(t);
 	dtx_map_changed(&t->dtx);
 	scrub_look(t, shard->uuid);
+	atomic_store(&t->engine->usage_changed, true);
 }
 
 struct anew_ask {
@@ -762,6 +764,7 @@ target_open(struct target *t)
 	t->pools.return_ops = &return_ops;
 	t->pools.return_arg = t;
 	cont_tab_init(&t->conts, t->xs, &t->pools);
+	target_usage_open(t);
 	rc = rpc_ep_open(&conf, &t->ep);
 	if (rc != 0) {
 		t->ep = NULL;
@@ -772,6 +775,7 @@ target_open(struct target *t)
 	if (rc == 0)
 		rc = obj_svc_init(&t->objs, t->ep, &t->conts, &t->dtx, &svc_ops, t);
 	t->objs.ec = &t->ec;
+	t->objs.quota = &t->quota;
 	if (rc == 0)
 		rc = ec_svc_init(&t->ec, t->ep, &t->dtx);
 	if (rc == 0)
@@ -821,6 +825,7 @@ target_close(struct target *t)
 		pool_shard_close(&t->pools, uuid, drop_pool, t);
 	}
 	cont_tab_fini(&t->conts);
+	quota_target_fini(&t->quota);
 	pool_tab_fini(&t->pools);
 	return 0;
 }

@@ -26,6 +26,7 @@
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
+#include "server/mgmt/quota/svc.h"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -54,6 +55,11 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SESSION_OPEN, &mgmt__session_req__descriptor, svc_session_open, MS_CHANGE},
     {OPC_MS_SESSION_RENEW, &mgmt__session_req__descriptor, svc_session_renew, MS_READ},
     {OPC_MS_SESSION_FENCE, &mgmt__session_fence_req__descriptor, svc_session_fence, MS_READ},
+
+    {OPC_MS_USAGE_REPORT, &quota__report_req__descriptor, svc_usage_report, 0, FEAT_USAGE},
+    {OPC_MS_USAGE_QUERY, &quota__usage_req__descriptor, svc_usage_query, MS_READ, FEAT_USAGE},
+    {OPC_MS_QUOTA_SET, &quota__set_req__descriptor, svc_quota_set, MS_CHANGE, FEAT_USAGE},
+    {OPC_MS_CONT_HANDLES, &quota__handles_req__descriptor, svc_cont_handles, MS_READ},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
@@ -582,6 +588,7 @@ mgmt_free(struct mgmt *mgmt)
 	ms_schedules_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
+	ms_usage_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);
 	free(mgmt);

@@ -183,6 +183,7 @@ struct mgmt {
 	uint64_t map_logs_epoch;
 	struct reach *reach;           /* leader/reach.h */
 	struct health_sources *health; /* health/sources.c */
+	struct ledger *ledger;         /* quota/ledger.h */
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
 	struct list fences_spreading; /* svc_session.c */

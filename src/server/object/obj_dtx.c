@@ -166,7 +166,7 @@ update_expose(struct update *u, const struct vos_cont *vos)
 
 int co_fn
 obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-		struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch)
+		struct cont_shard *cont, uint64_t bytes, int refusal, uint64_t *ret_epoch)
 {
 	struct update u = {
 	    .c =
@@ -202,9 +202,9 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	io.sums = u.sums.iods;
 	rc = cont_vos(cont, true, &vos);
 	if (rc == 0)
-		rc = vos_update_begin(vos, &io, &u.up);
+		rc = refusal != 0 ? refusal : vos_update_begin(vos, &io, &u.up);
 	/* Somebody may hold an earlier attempt. */
-	u.c.refusal = rc == -DER_NOSPACE ? rc : 0;
+	u.c.refusal = refused_for_room(rc) ? rc : 0;
 	if (u.c.refusal != 0)
 		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
 	if (u.up == NULL) {

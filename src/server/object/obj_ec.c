@@ -508,7 +508,7 @@ update_fini(struct update *u)
 
 int co_fn
 obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-		   struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch)
+		   struct cont_shard *cont, uint64_t bytes, int refusal, uint64_t *ret_epoch)
 {
 	struct update *u = mem_new(struct update);
 	uint64_t part_bytes;
@@ -528,6 +528,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	    .keep = update_keep,
 	    .commit = update_commit,
 	    .room_comes = update_room_comes,
+	    .refusal = refusal,
 	};
 	u->svc = svc;
 	u->m = m;

@@ -212,8 +212,10 @@ void co_fn obj_fetch_entered(struct obj_svc *svc, struct rpc_in *in, const struc
 			     struct cont_shard *cont);
 
 /* --- obj_dtx.c: changes of redundant objects --- */
+/* refusal: not 0 if that is to be the answer, unless the update was done before. */
 int co_fn obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-			  struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch);
+			  struct cont_shard *cont, uint64_t bytes, int refusal,
+			  uint64_t *ret_epoch);
 int co_fn obj_punch_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 			 struct cont_shard *cont, uint64_t *ret_epoch);
 /* dtx_change.would of an update: what is undecided in other hands is waited for. */
@@ -246,7 +248,8 @@ int obj_ec_layout(const struct cont_shard *cont, daos_obj_id_t oid, struct ec_la
 /* update_check() of such an update; bytes: parity included. */
 int obj_ec_update_check(const struct obj_rw *m, const struct cont_shard *cont, uint64_t *ret_bytes);
 int co_fn obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-			     struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch);
+			     struct cont_shard *cont, uint64_t bytes, int refusal,
+			     uint64_t *ret_epoch);
 
 /* Do the checksums that came with one fit, and agree with its data (parity behind them) where the
  * container asks for that? -DER_INVAL, -DER_CSUM. (obj_ec_csum.c) */

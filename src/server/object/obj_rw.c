@@ -23,7 +23,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/object/obj_internal.h"
+#include "server/object/obj_quota.h"
 
 /* --- update --- */
 
@@ -192,12 +192,52 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	return rc;
 }
 
+/* refusal: as for obj_update_lead(). */
+static int co_fn
+update_admitted(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+		struct cont_shard *cont, uint64_t bytes, int refusal, uint64_t *ret_epoch)
+{
+	bool redundant = dtx_redundant(m->head.oid);
+	int rc = redundant ? obj_lead_enter(svc, in) : refusal;
+	uint64_t taken;
+
+	if (rc != 0)
+		return rc;
+	taken = byte_sem_get_for(&svc->bufs, bytes, obj_user(in));
+	if (obj_is_ec(m->head.oid))
+		rc = obj_ec_update_lead(svc, in, m, cont, bytes, refusal, ret_epoch);
+	else if (redundant)
+		rc = obj_update_lead(svc, in, m, cont, bytes, refusal, ret_epoch);
+	else
+		rc = update_run(svc, in, m, cont, bytes, ret_epoch);
+	byte_sem_put(&svc->bufs, taken);
+	if (redundant)
+		obj_lead_leave(svc);
+	return rc;
+}
+
+static int co_fn
+update_charged(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+	       struct cont_shard *cont, uint64_t bytes, uint64_t *ret_epoch)
+{
+	struct obj_charge charge = {0};
+	int verdict = obj_charge_update(svc, cont, m, &charge), rc;
+
+	if (verdict == 0)
+		verdict = obj_charge_take(svc, in, cont, &charge);
+	rc = verdict == 0 || verdict == -DER_QUOTA_LIMIT
+		 ? update_admitted(svc, in, m, cont, bytes, verdict, ret_epoch)
+		 : verdict;
+	obj_charge_end(&charge, verdict == 0);
+	return rc;
+}
+
 static int co_fn
 update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	     struct cont_shard **ret_cont, uint64_t *ret_epoch)
 {
 	bool redundant = dtx_redundant(m->head.oid);
-	uint64_t bytes, taken;
+	uint64_t bytes;
 	uint32_t map_ver = 0;
 	int rc;
 
@@ -207,25 +247,15 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 					    : update_check(m, &bytes);
 	if (rc == 0 && !obj_groups_proven(svc, m)) /* before any data is moved */
 		rc = -DER_EP_OLD;
-	if (rc == 0 && redundant)
-		rc = obj_lead_enter(svc, in);
 	if (rc != 0)
 		return rc;
 	if (!redundant)
 		map_ver = pool_plain_begin((*ret_cont)->pool);
-	taken = byte_sem_get_for(&svc->bufs, bytes, obj_user(in));
-	if (obj_is_ec(m->head.oid))
-		rc = obj_ec_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
-	else if (redundant)
-		rc = obj_update_lead(svc, in, m, *ret_cont, bytes, ret_epoch);
-	else
-		rc = update_run(svc, in, m, *ret_cont, bytes, ret_epoch);
-	byte_sem_put(&svc->bufs, taken);
-	if (redundant)
-		obj_lead_leave(svc);
-	else
+	rc = quota_applies(*ret_cont) ? update_charged(svc, in, m, *ret_cont, bytes, ret_epoch)
+				      : update_admitted(svc, in, m, *ret_cont, bytes, 0, ret_epoch);
+	if (!redundant)
 		pool_plain_end((*ret_cont)->pool, map_ver);
-	if (rc == -DER_NOSPACE)
+	if (refused_for_room(rc))
 		rc = obj_refuse(svc, *ret_cont, &m->head, rc, ret_epoch);
 	if (rc == 0) {
 		obj_count_bytes(in, *ret_cont, bytes);

@@ -92,6 +92,7 @@ struct obj_svc {
 	struct obj_watch_bucket *watches; /* obj_watch.c; NULL until the first; to be freed */
 	struct ec_svc *ec;                /* erasure-coded ones */
 	struct obj_svc_stats stats;
+	struct quota_target *quota;
 	struct obj_handler handlers[OBJ_HANDLER_MAX];
 };
 

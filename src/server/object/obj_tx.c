@@ -30,6 +30,7 @@
 #include "server/dtx/tx/tx.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_ec_parts.h"
+#include "server/object/obj_quota.h"
 
 enum { DIRECT_RUN_MIN = 4096 }; /* bytes that are worth a transfer of their own */
 
@@ -402,6 +403,8 @@ struct commit {
 	struct obj_svc *svc;
 	struct tx_list list;
 	bool direct; /* somebody was sent to the client */
+	struct obj_charge charge;
+	int refusal; /* by a quota */
 };
 
 /* A member's part of coded data. */
@@ -580,8 +583,8 @@ static int co_fn
 commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 {
 	struct commit *cm = container_of(tx, struct commit, tx);
-	struct work w;
-	int rc = commit_work(cm, false, &w);
+	struct work w = {0};
+	int rc = cm->refusal != 0 ? cm->refusal : commit_work(cm, false, &w);
 
 	if (rc == 0) {
 		history_keep(cm->svc, tx->c.cont, head);
@@ -652,6 +655,25 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 	return rc;
 }
 
+/* A refusal waits until it is known that the transaction was not committed before. */
+static int co_fn
+commit_charge(struct commit *cm)
+{
+	const struct tx_list *l = &cm->list;
+	struct cont_shard *cont = cm->tx.c.cont;
+	int rc = 0;
+
+	cm->charge.is_tx = true;
+	for (uint32_t i = 0; rc == 0 && i < l->m->op_nr; i++)
+		rc = l->ops[i].kind == TX_OP_UPDATE
+			 ? obj_charge_update(cm->svc, cont, &l->changes[i].rw, &cm->charge)
+			 : obj_charge_punch(cm->svc, cont, &l->changes[i].punch, &cm->charge);
+	if (rc == 0)
+		rc = obj_charge_take(cm->svc, cm->tx.c.in, cont, &cm->charge);
+	cm->refusal = rc;
+	return rc == -DER_QUOTA_LIMIT ? 0 : rc;
+}
+
 /* Before anything is known of an identity only what is wrong with the message itself is final. */
 static int
 early(int rc)
@@ -692,10 +714,13 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	    .keep = commit_keep,
 	};
 	rc = early(list_get(svc, &cm->list, in, m, cont, true));
+	if (rc == 0 && quota_applies(cont))
+		rc = early(commit_charge(cm));
 	if (rc == 0)
 		rc = early(commit_plan(cm, svc));
 	if (rc == 0)
 		rc = tx_lead(svc->dtx, &cm->tx, ret_epoch);
+	obj_charge_end(&cm->charge, cm->refusal == 0);
 	if (cm->direct)
 		obj_direct_ended(svc, in, rc);
 	tx_plan_destroy((struct tx_plan *)cm->tx.plan);

@@ -97,6 +97,7 @@ struct pool_settings {
 	uint32_t checkpoint;        /* DAOS_CHECKPOINT_* */
 	uint32_t checkpoint_freq;   /* seconds */
 	uint32_t checkpoint_thresh; /* percent of the log */
+	uint64_t quota_version;     /* of the pool's limits; 0 = it never had any */
 };
 
 /* What scrubbing did since the shard was opened; kept by server/engine/scrub.c. */

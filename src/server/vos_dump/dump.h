@@ -62,6 +62,7 @@ int co_fn dump_list(struct dump *d);   /* list.c */
 int co_fn dump_show(struct dump *d);   /* list.c */
 int co_fn dump_verify(struct dump *d); /* verify.c */
 int co_fn dump_space(struct dump *d);  /* space.c */
+int co_fn dump_usage(struct dump *d);  /* usage.c */
 int co_fn dump_wal(struct dump *d);    /* wal.c */
 
 #endif

@@ -27,6 +27,12 @@ run_space(struct cli *cli)
 }
 
 static int
+run_usage(struct cli *cli)
+{
+	return dump_run(cli, dump_usage);
+}
+
+static int
 run_wal(struct cli *cli)
 {
 	return dump_run(cli, dump_wal);
@@ -58,6 +64,8 @@ static const struct cli_cmd cmds[] = {
      NULL, NULL, run_verify, 1, 2},
     {"space", NULL, "what is used, and how it is scattered", "DIR [TARGET]", NULL, NULL, run_space,
      1, 2},
+    {"usage", NULL, "bytes and files of each container and project directory", "DIR [TARGET]", NULL,
+     NULL, run_usage, 1, 2},
     {"wal", NULL, "batches of the log, and how it ends", "DIR [TARGET]", wal_opts, NULL, run_wal, 1,
      2},
     {0},

@@ -11,6 +11,7 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_value.c',
   'integrity/vos_anew.c', 'integrity/vos_common.c', 'integrity/vos_csum.c', 'integrity/vos_inspect.c',
   'integrity/vos_repair.c', 'integrity/vos_scrub.c', 'integrity/vos_stamp.c', 'integrity/vos_verify.c',
+  'usage/vos_charge.c', 'usage/vos_usage.c',
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
@@ -48,4 +49,6 @@ test('vos_grow', executable('test_vos_grow', 'test_vos_grow.c', include_director
 test('vos_merge', executable('test_vos_merge', 'aggregate/test_vos_merge.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_inspect', executable('test_vos_inspect', 'integrity/test_vos_inspect.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_usage', executable('test_vos_usage', 'usage/test_vos_usage.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

@@ -95,7 +95,7 @@ older(struct with_pool *w)
 	check(t->pool->df->version == VOS_FORMAT_OLDEST);
 	t->conf.read_only = false;
 	check_rc(reopen(w), 0);
-	check(t->pool->df->version == VOS_FORMAT_VERSION);
+	check(t->pool->df->version == VOS_FORMAT_UNCOUNTED);
 	return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "store/vos/dtx/vos_dtx.h"
 
 #include "base/log.h"
+#include "store/vos/usage/vos_charge.h"
 
 static struct btree
 cont_tree(struct vos_pool *pool)
@@ -15,8 +16,8 @@ cont_tree(struct vos_pool *pool)
 	return btree_at(pool->heap, pool->df_off + offsetof(struct vos_pool_df, conts));
 }
 
-static int
-cont_find(struct vos_pool *pool, const uuid_t uuid, uint64_t *ret_off)
+int
+vos_cont_find(struct vos_pool *pool, const uuid_t uuid, uint64_t *ret_off)
 {
 	struct btree_key key = btree_key_buf(uuid, sizeof(uuid_t));
 	struct vos_cont_df *df;
@@ -87,6 +88,11 @@ cont_create_tx(struct vos_tx *t, void *arg)
 		    btree_create(t->tx, off + offsetof(struct vos_cont_df, opids), &opid_tree_conf);
 	if (rc == 0)
 		rc = btree_create(t->tx, off + offsetof(struct vos_cont_df, dtxs), &dtx_tree_conf);
+	if (rc != 0 || pool->df->version == VOS_FORMAT_UNCOUNTED)
+		return rc;
+	taken = -heap_tx_net_bytes(t->tx);
+	rc = vos_usage_create(t, off, true);
+	df->scm_used += taken + heap_tx_net_bytes(t->tx);
 	return rc;
 }
 
@@ -96,7 +102,8 @@ vos_cont_create_with(struct vos_pool *pool, const uuid_t uuid, const struct vos_
 	struct create c = {.uuid = uuid};
 	struct vos_tx_args args = {
 	    .pool = pool,
-	    .heap_bytes = BTREE_OP_HEAP_BYTES + sizeof(struct vos_cont_df),
+	    .heap_bytes =
+		BTREE_OP_HEAP_BYTES + sizeof(struct vos_cont_df) + sizeof(struct vos_usage_df),
 	    /* reads at an epoch, refusals and punches leave something here, however full it is */
 	    .flags = HEAP_RESV_RECLAIM,
 	    .fn = cont_create_tx,
@@ -144,7 +151,7 @@ cont_load(struct vos_pool *pool, const uuid_t uuid, struct vos_cont *cont)
 {
 	int rc;
 
-	rc = cont_find(pool, uuid, &cont->df_off);
+	rc = vos_cont_find(pool, uuid, &cont->df_off);
 	if (rc != 0)
 		return rc;
 	cont->df = heap_ptr(pool->heap, cont->df_off);
@@ -214,6 +221,7 @@ cont_open(struct vos_pool *pool, const uuid_t uuid, struct vos_cont **ret_cont)
 	}
 	heap_pin(pool->heap, cont->df_off, sizeof(*cont->df));
 	cont->id = cont->df->id;
+	vos_usage_note(cont, 0);         /* it may be new */
 	other = cont_opened(pool, uuid); /* while a page was loaded */
 	if (other == NULL) {
 		/* others find it from here on and wait until its intents are known */
@@ -283,7 +291,7 @@ cont_destroy_tx(struct vos_tx *t, void *arg)
 	uint64_t off;
 	int rc;
 
-	rc = cont_find(pool, uuid, &off);
+	rc = vos_cont_find(pool, uuid, &off);
 	if (rc == 0)
 		rc = btree_delete(t->tx, cont_tree(pool), &key, NULL);
 	if (rc != 0)
@@ -325,6 +333,7 @@ vos_cont_destroy(struct vos_pool *pool, const uuid_t uuid)
 	cont = cont_opened(pool, uuid);
 	if (cont != NULL)
 		cont->dead = true;
+	vos_usage_note_all(pool);
 	vos_reclaim_dying(pool);
 	return heap_wait_durable(pool->heap, heap_last_lsn(pool->heap));
 }

@@ -20,8 +20,9 @@
 #include "store/tree/btree.h"
 
 #define VOS_MAGIC 0x31534f5644414f44ull /* "DOADVOS1" */
-/* Version 7 knew no parts of single values; what it has is the same in 8. */
-enum { VOS_FORMAT_VERSION = 8, VOS_FORMAT_OLDEST = 7 };
+/* Version 7 knew no parts of single values; what it has is the same in 8. Version 9 adds
+ * vos_usage_df, and a pool gets it only on request. */
+enum { VOS_FORMAT_VERSION = 9, VOS_FORMAT_UNCOUNTED = 8, VOS_FORMAT_OLDEST = 7 };
 
 /* Order of versions and punches: epoch first, then the operation number within a transaction. */
 struct vos_ord_df {
@@ -63,12 +64,34 @@ struct vos_cont_df {
 	uint8_t csum_verify; /* 1: checksums that come with a value are checked first */
 	uint8_t pad;
 	uint32_t csum_chunk; /* bytes */
-	uint32_t pad2[2];
+	uint64_t usage;      /* vos_usage_df; 0 = none yet */
 	struct btree_root_df objs;
 	struct btree_root_df opids;
 	struct btree_root_df dtxs;
 };
 static_assert(sizeof(struct vos_cont_df) == 208, "format");
+
+/* The directory entries of a container, and its projects (base/usage.h). */
+struct vos_usage_df {
+	uint64_t entries;   /* in ENTRY_UNIT */
+	uint32_t count_nr;  /* how often the count of entries has started over */
+	uint8_t counted;    /* 0: entries has only those before next_obj and next_hash */
+	uint8_t from_start; /* 1: the container had no object before this record */
+	uint8_t pad[6];
+	uint8_t next_obj[20]; /* a key of the object tree */
+	uint64_t next_hash[2];
+	struct btree_root_df projects; /* UINT, value vos_project_df */
+};
+static_assert(sizeof(struct vos_usage_df) == 88, "format");
+
+/* What the objects of a project take, without their places in the object tree. */
+struct vos_project_df {
+	uint64_t scm_used;
+	uint64_t nvme_used;
+	uint64_t entries;
+	uint64_t count_nr; /* entries is valid only while the container has the same */
+};
+static_assert(sizeof(struct vos_project_df) == 32, "format");
 
 struct vos_keep_df {
 	uint64_t nr;

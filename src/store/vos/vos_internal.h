@@ -96,6 +96,16 @@ struct vos_left {
 	uint32_t nr;
 };
 
+/* The counters that have changed since they were last read (usage/vos_usage.c). */
+enum { VOS_NOTED_NR = 8 };
+struct vos_usage_notes {
+	struct vos_usage_note *v;
+	uint32_t nr, cap;
+	uint64_t read_nr;
+	bool complete;
+	_Atomic bool *changed;
+};
+
 struct vos_pool {
 	struct dev_dir *dir;
 	struct xs *xs;
@@ -153,6 +163,7 @@ struct vos_pool {
 	void (*csum_fn)(const struct vos_csum_event *ev, void *arg);
 	void *csum_arg;
 	struct vos_csum_stats csum_stats;
+	struct vos_usage_notes notes;
 	char name[64];
 };
 
@@ -197,6 +208,7 @@ struct vos_cont {
 	uint32_t csum_chunk;
 	bool csum_verify; /* what callers give is checked when it is stored */
 	struct vos_anew anew;
+	uint64_t noted[VOS_NOTED_NR]; /* some of the pool's notes, to avoid duplicates */
 };
 
 /* Shard numbers from here on are of objects that stand beside others (vos_anew.c). Not the highest:
@@ -266,9 +278,10 @@ struct vos_tx {
 	struct heap *heap;
 	struct vos_pool *pool;
 	struct vos_cont *cont;
-	struct vos_ord ord; /* of the operation */
-	uint64_t low_epoch; /* history below was dropped */
-	uint8_t hold;       /* enum vos_hold */
+	struct vos_ord ord;   /* of the operation */
+	uint64_t low_epoch;   /* history below was dropped */
+	uint8_t hold;         /* enum vos_hold */
+	int64_t shared_bytes; /* of what it has taken: in trees that many objects share */
 	/* Trimming only: aggregation below this epoch; 0 = by the container's floor. */
 	bool trim;
 	uint64_t below;
@@ -323,6 +336,8 @@ int vos_cont_follow(struct vos_tx *t, uint64_t max_epoch);
 
 /* --- containers (vos_cont.c) ------------------------------------------------------------ */
 
+/* The offset of its record, which is in memory then. */
+int vos_cont_find(struct vos_pool *pool, const uuid_t uuid, uint64_t *ret_off);
 int co_fn vos_max_epoch_load(struct vos_pool *pool);
 /* Checksum of the fields that do not change as long as the format does not. */
 uint32_t vos_root_csum(const struct vos_pool_df *df);

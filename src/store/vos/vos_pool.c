@@ -85,7 +85,7 @@ root_init(struct heap_tx *tx, void *arg)
 	if (rc != 0)
 		return rc;
 	df->magic = VOS_MAGIC;
-	df->version = VOS_FORMAT_VERSION;
+	df->version = VOS_FORMAT_UNCOUNTED;
 	memcpy(df->uuid, conf->pool_uuid, sizeof(df->uuid));
 	df->scm_bytes = round_blocks(conf->scm_bytes);
 	df->nvme_bytes = round_blocks(conf->nvme_bytes);
@@ -298,7 +298,7 @@ root_renew(struct heap_tx *tx, void *arg)
 
 	if (rc != 0)
 		return rc;
-	pool->df->version = VOS_FORMAT_VERSION;
+	pool->df->version = VOS_FORMAT_UNCOUNTED;
 	pool->df->csum = vos_root_csum(pool->df);
 	return 0;
 }
@@ -554,7 +554,7 @@ open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	if (rc == 0 && conf->grow && !pool->read_only)
 		rc = grow(pool, conf);
 	/* a program that does not know what may be written from now on must not open it any more */
-	if (rc == 0 && !pool->read_only && pool->df->version != VOS_FORMAT_VERSION)
+	if (rc == 0 && !pool->read_only && pool->df->version < VOS_FORMAT_UNCOUNTED)
 		rc = heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, root_renew, pool, NULL);
 	if (rc == 0 && pool->df->nvme_bytes != 0)
 		rc = open_data(pool, conf);
@@ -575,6 +575,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	vos_anchor_pool_fini(pool);
 	vos_ts_fini(pool);
 	vos_refusal_fini(pool);
+	free(pool->notes.v);
 	free(pool->cache);
 	free(pool);
 }

@@ -1,6 +1,6 @@
 /* The frame around every change: a heap transaction plus the container's epochs. */
 #define LOG_FACILITY "vos"
-#include "store/vos/vos_internal.h"
+#include "store/vos/usage/vos_charge.h"
 
 #include "base/log.h"
 
@@ -23,6 +23,8 @@ vos_cont_follow(struct vos_tx *t, uint64_t max_epoch)
 			 scm == 0 && blk == 0 ? 16 : 32);
 	if (rc != 0)
 		return rc;
+	if (scm != 0 || blk != 0)
+		vos_usage_note(t->cont, 0);
 	df->scm_used += scm;
 	df->nvme_used += blk * SPACE_BLOCK;
 	if (max_epoch > df->max_epoch)

@@ -186,7 +186,7 @@ file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
 	int rc =
 	    atomic_load(&inode->open->settled) ? inode_edit(dfs, inode, 0, unsettle_fn, NULL) : 0;
 
-	return rc == ENOSPC ? 0 : rc; /* a full pool must not keep anybody from truncating */
+	return no_room(rc) ? 0 : rc; /* a full pool must not keep anybody from truncating */
 }
 
 struct settling {
@@ -240,7 +240,7 @@ dfs_obj_flush(dfs_obj_t *obj)
 {
 	int rc = obj->is_user ? file_settle(obj->dfs, obj->inode) : 0;
 
-	return rc == ENOSPC || rc == ESTALE ? 0 : rc;
+	return no_room(rc) || rc == ESTALE ? 0 : rc;
 }
 
 void

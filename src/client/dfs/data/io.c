@@ -457,7 +457,7 @@ dfs_delay_end(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl,
 	int rc = inode_edit(dfs, obj->inode, EDIT_BODY, delay_end_fn, &end), rc2 = 0;
 
 	/* Other clients stop waiting even if the data could not be written. */
-	if (rc == EDIT_ARRAY || rc == ENOSPC) {
+	if (rc == EDIT_ARRAY || no_room(rc)) {
 		rc = delay_end_array(dfs, obj, iod, &end);
 		end.in_array = true;
 		rc2 = inode_edit(dfs, obj->inode, 0, delay_end_fn, &end);

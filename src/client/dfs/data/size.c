@@ -118,7 +118,7 @@ touch(dfs_t *dfs, struct dfs_inode *inode)
 {
 	int rc = inode_edit(dfs, inode, 0, touch_fn, NULL);
 
-	return rc == ENOSPC ? 0 : rc;
+	return no_room(rc) ? 0 : rc;
 }
 
 /* Nothing at all is left by freeing the object, without asking for its size first. */

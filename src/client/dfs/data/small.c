@@ -302,7 +302,7 @@ promoted(dfs_t *dfs, struct dfs_inode *inode)
 	}
 	if (rc == EEXIST)
 		rc = inode_edit(dfs, inode, EDIT_FRESH, watched_fn, NULL);
-	return rc == ENOSPC ? 0 : rc;
+	return no_room(rc) ? 0 : rc;
 }
 
 static int

@@ -411,7 +411,7 @@ oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
 }
 
 int
-oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
+oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 {
 	daos_obj_id_t oid = {0};
 	uint64_t lo = 0;
@@ -420,6 +420,10 @@ oid_new(dfs_t *dfs, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 	/* Without the lock. Of threads that reserve at the same time all but one do so in vain. */
 	while (rc == 0 && !oid_take(dfs, lo, &oid))
 		rc = daos_cont_alloc_oids(dfs->coh, 1, &lo, NULL);
+	if (rc == 0 && project != 0) {
+		rc = oid.lo >> PROJECT_SHIFT == 0 ? 0 : -DER_OVERFLOW;
+		oid.lo = project_lo(oid.lo, project);
+	}
 	if (rc == 0)
 		rc = daos_obj_generate_oid(
 		    dfs->coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid, 0, 0);

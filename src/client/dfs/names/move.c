@@ -316,6 +316,8 @@ dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_paren
 		return rc;
 	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
 		return EINVAL;
+	if (project_of(parent->oid) != project_of(new_parent->oid))
+		return EXDEV;
 	rc = may_rename(dfs, parent->inode, name, new_parent->inode, new_name, flags);
 	if (rc != 0)
 		return rc;
@@ -442,6 +444,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 
 	if (rc == 0)
 		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
+	if (rc == 0 && project_of(obj->oid) != project_of(parent->oid))
+		rc = EXDEV;
 	if (rc == 0)
 		rc = may_link(dfs, obj->inode, parent->inode, name);
 	if (rc != 0)

@@ -75,7 +75,7 @@ link_prepare(dfs_t *dfs, struct creation *c)
 	c->e.mode |= 0777;
 	c->more.body = (uint8_t *)target;
 	c->more.to = c->e.body_len;
-	return oid_new(dfs, false, OC_UNKNOWN, &c->e.oid);
+	return oid_new(dfs, project_of(c->dir->oid), false, OC_UNKNOWN, &c->e.oid);
 }
 
 /* What cannot be opened, being of a class that this system does not have, gets no name. */
@@ -92,7 +92,7 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	e->oclass = is_dir ? parent->oclass : own;
 	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_new(dfs, parent, c->chunk);
 	if (rc == 0)
-		rc = oid_new(dfs, is_dir, own, &e->oid);
+		rc = oid_new(dfs, project_of(c->dir->oid), is_dir, own, &e->oid);
 	if (rc == 0)
 		rc = object_open(dfs, e->oid, &oh);
 	if (rc != 0)
@@ -132,7 +132,7 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 		e->chunk_size = S_ISCHR(e->mode) || S_ISBLK(e->mode) ? c->what.device : 0;
 		rc = needs_layout_4(dfs, "FIFOs, sockets and device nodes");
 		if (rc == 0) /* nothing is stored under the id */
-			rc = oid_new(dfs, false, OC_UNKNOWN, &e->oid);
+			rc = oid_new(dfs, project_of(c->dir->oid), false, OC_UNKNOWN, &e->oid);
 	} else {
 		rc = object_prepare(dfs, c, &parent);
 	}

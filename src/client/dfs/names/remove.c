@@ -254,7 +254,7 @@ remove_name(dfs_t *dfs, struct removal *r)
 	if (rc == ENOENT) {
 		do {
 			rc = tx_run(dfs, remove_tx, r);
-			if (rc == ENOSPC)
+			if (no_room(rc))
 				rc = remove_from_full(dfs, r);
 		} while (rc == EAGAIN);
 		if (rc == 0 && S_ISDIR(r->e.mode))

@@ -158,7 +158,7 @@ dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_ra
 	free(l.records);
 	if (ret_other != NULL)
 		*ret_other = l.other;
-	return rc == ENOSPC || rc < 0 ? ENOLCK : rc;
+	return no_room(rc) || rc < 0 ? ENOLCK : rc;
 }
 
 int

@@ -122,8 +122,8 @@ test_object_ids(void **state)
 
 	ok(dfs_mount(t_poh, t_coh, O_RDWR, &other));
 	for (i = 0; i < EACH; i++) {
-		ok(oid_new(t_dfs, false, OC_S1, &ids[2 * i]));
-		ok(oid_new(other, false, OC_S1, &ids[2 * i + 1]));
+		ok(oid_new(t_dfs, 0, false, OC_S1, &ids[2 * i]));
+		ok(oid_new(other, 0, false, OC_S1, &ids[2 * i + 1]));
 	}
 	for (i = 0; i < 2 * EACH; i++)
 		for (j = 0; j < i; j++)

@@ -23,6 +23,7 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api.h"
 #include "server/control/api/api_internal.h"
+#include "server/control/api/api_quota.h"
 #include "server/control/api/callers.h"
 #include "server/control/certs/identity.h"
 #include "server/control/health/health.h"
@@ -50,6 +51,8 @@ static const struct method {
     {"server-restart-check", do_server_restart_check, CERT_ADMIN},
     {"server-restart", do_server_restart, CERT_ADMIN},
     {"upgrade", do_upgrade, CERT_ADMIN},
+    {"pool-list-quotas", do_pool_list_quotas, CERT_ADMIN},
+    {"pool-set-quota", do_pool_set_quota, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},
     {"storage-usage", do_storage_usage, CERT_ADMIN},
     {"storage-scan", do_storage_scan, CERT_ADMIN},

@@ -64,6 +64,7 @@ static const struct conf_field server_fields[] = {
     {SERVER(CONF_STRING, control_iface)},
     {SERVER(CONF_NUMBER, telemetry_port), .max = UINT16_MAX, .what = "a port"},
     {SERVER(CONF_STRING, telemetry_iface)},
+    {SERVER(CONF_BOOL, telemetry_owners)},
     {SERVER(CONF_WORD, status_page), .words = status_page_words},
     {CONF_TRANSPORT_KEY(struct server_conf)},
     {SERVER(CONF_STRING, fault_path)},

@@ -90,6 +90,7 @@ struct server_conf {
 	char *control_iface;
 	uint32_t *telemetry_port;                /* NULL or 0: none */
 	char *telemetry_iface;                   /* NULL: control_iface */
+	enum conf_bool telemetry_owners;         /* metrics and page name owners and directories */
 	int status_page;                         /* enum status_page */
 	struct conf_transport *transport_config; /* NULL: the system is insecure */
 	struct identity *identity;               /* likewise; set by the server when it starts */

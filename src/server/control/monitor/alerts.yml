@@ -76,6 +76,12 @@ groups:
     annotations:
       summary: "Target {{ $labels.target }} of rank {{ $labels.rank }} cannot open its part of pool {{ $labels.pool }}."
       description: "Restore the files that its log names, or run 'dmg storage format --replace'."
+  - alert: DaosQuotaNearlyFull
+    expr: max by (job, pool, type) (daos_quota_fullest_percent) >= 90
+    labels: {severity: warning}
+    annotations:
+      summary: "A {{ $labels.type }} in pool {{ $labels.pool }} has used 90 % of its quota or more."
+      description: "'dmg pool list-quotas {{ $labels.pool }}' shows which."
   - alert: DaosDeviceFault
     expr: daos_engine_device_fault == 1
     labels: {severity: critical}

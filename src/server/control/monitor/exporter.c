@@ -405,6 +405,7 @@ system_write(const struct scrape *s, struct api *api, const Mgmt__PoolListRep *l
 	pools = ask_pools(api, list, false);
 	pools_write(s->out, pools);
 	pools_free(pools);
+	usage_write(s->out, api);
 }
 
 /* list: NULL keeps the labels that are known. Returns a copy. */

@@ -83,6 +83,12 @@ void rates_fini(struct rates *rates);
 /* Adds the new events of this server and of the engines to *events, the newest first. */
 void events_update(json_t **events, const json_t *ranks, const struct engine_answer *answers);
 
+/* --- usage.c --- */
+
+void usage_write(FILE *out, struct api *api);
+/* The rows that the page shows, or JSON's null. */
+json_t *usage_json(struct api *api);
+
 /* --- status.c --- */
 
 struct status {

@@ -51,6 +51,7 @@ answer_of(int rc)
 		return ANS_EPOCH;
 	case -DER_MISMATCH:
 	case -DER_NOSPACE:
+	case -DER_QUOTA_LIMIT:
 	case -DER_REC2BIG:
 	case -DER_INVAL:
 	case -DER_NO_PERM:

@@ -454,7 +454,7 @@ attempts_run(struct attempt *at)
 
 		rc = attempt_begin(at);
 		if (rc == -DER_EXIST || rc == -DER_NONEXIST || rc == -DER_CSUM ||
-		    rc == -DER_NOSPACE)
+		    refused_for_room(rc))
 			return refuse(at, rc);
 		if (rc != 0)
 			return rc;

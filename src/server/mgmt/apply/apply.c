@@ -107,6 +107,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_STORAGE_MARKS] = apply_storage_marks,
     [MS_CMD_STORAGE_OUTDATED] = apply_storage_outdated,
     [MS_CMD_STORAGE_ACCEPT] = apply_storage_accept,
+    [MS_CMD_QUOTA_SET] = apply_quota_set,
     [MS_CMD_CONT_SNAP_CREATE] = apply_cont_snap_create,
     [MS_CMD_CONT_SNAP_SCHEDULED] = apply_cont_snap_scheduled,
     [MS_CMD_CONT_SNAP_DESTROY] = apply_cont_snap_destroy,

@@ -111,6 +111,11 @@ int apply_storage_marks(struct ap *a);
 int apply_storage_outdated(struct ap *a);
 int apply_storage_accept(struct ap *a);
 
+/* --- quota/limits.c --- */
+
+/* number: a new project gets the first free number after it. */
+int apply_quota_set(struct ap *a);
+
 /* --- apply_attr.c --- */
 
 int apply_sys_attr_set(struct ap *a);

@@ -12,6 +12,7 @@
 
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/quota/limits.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
 
@@ -238,6 +239,10 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 			return -DER_EXIST;
 	}
 	rc = ap_props_set(&cont->props, req);
+	if (rc == 0 && cont->pool->limits.nr > 0 &&
+	    (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER) != NULL ||
+	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL))
+		limits_changed(a->st, cont->pool);
 	if (rc == 0 && label != NULL)
 		state_cont_set_label(
 		    cont, strcmp(label->str, DAOS_PROP_CO_LABEL_DEFAULT) != 0 ? label->str : "");

@@ -11,6 +11,7 @@
 #include <daos_prop.h>
 
 #include "server/mgmt/state/prop.h"
+#include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
 
 static bool
@@ -280,6 +281,8 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;
 	ap_handle_take_cred(h, req->cred);
+	if ((a->st->features & FEAT_USAGE) != 0 && req->job[0] != '\0')
+		h->job = must(mem_strndup(req->job, HANDLE_JOB_MAX));
 	state_handle_link(a->st, h);
 	ap_handle_lease(a, h);
 	return 0;

@@ -105,6 +105,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	mgmt__pool_map__init(m);
 	mgmt__pool_settings__init(set);
 	set->version = pool->changed_at;
+	set->quota_version = pool->limits.version;
 	set->data_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_DATA_THRESH,
 					      DAOS_PROP_PO_DATA_THRESH_DEFAULT);
 	set->reclaim = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_RECLAIM, DAOS_RECLAIM_LAZY);

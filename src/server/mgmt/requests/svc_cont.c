@@ -24,6 +24,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
+#include "server/mgmt/quota/svc.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
 
@@ -241,7 +242,8 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 
 	if (ph == NULL)
 		return -DER_NO_HDL;
-	if ((ph->rights & DAOS_ACL_PERM_CREATE_CONT) == 0)
+	if ((ph->rights & DAOS_ACL_PERM_CREATE_CONT) == 0 ||
+	    !ms_may_charge(ph->pool, ph, msg->props, msg->n_props))
 		return -DER_NO_PERM;
 	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
 		return -DER_NOTSUPPORTED;

@@ -17,6 +17,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
+#include "server/mgmt/quota/svc.h"
 
 struct target {
 	struct st_pool *pool;
@@ -132,7 +133,7 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 		if (!may(t, need))
 			return false;
 	}
-	return true;
+	return ms_may_charge(t->pool, t->handle->up, msg->props, msg->n_props);
 }
 
 int co_fn

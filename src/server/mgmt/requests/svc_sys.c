@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/quota/svc.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/state_move.h"
@@ -488,6 +489,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	rep->features = mgmt->st->features;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
 	rep->silent_s = ms_silent_s(mgmt);
+	rep->usage_round = ms_usage_round(mgmt, rank);
 	rep->sys_version = mgmt->st->sys_version;
 	if (msg->sys_version == mgmt->st->sys_version)
 		return 0;

@@ -13,6 +13,7 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/mgmt/quota/limits.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
@@ -31,6 +32,18 @@ put(struct codec_wr *wr, enum snap_kind kind, const ProtobufCMessage *msg)
 	p = codec_wr_ref(wr, len);
 	if (p != NULL)
 		protobuf_c_message_pack(msg, p);
+}
+
+/* field is that of msg. */
+static void
+put_with_limits(struct codec_wr *wr, enum snap_kind kind, const ProtobufCMessage *msg,
+		const struct st_limits *limits, ProtobufCBinaryData *field)
+{
+	if (limits_pack(limits, field) == 0)
+		put(wr, kind, msg);
+	else
+		wr->err = -DER_NOMEM;
+	free(field->data);
 }
 
 static void
@@ -179,7 +192,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	m.create_seq = pool->create_seq;
 	m.target_id_next = pool->target_id_next;
 	m.move = pool->move.begin_ver != 0 || pool->move.stopped ? &move : NULL;
-	put(wr, SNAP_POOL, &m.base);
+	put_with_limits(wr, SNAP_POOL, &m.base, &pool->limits, &m.limits);
 out:
 	free(t);
 	free(tp);
@@ -220,7 +233,7 @@ put_cont(struct codec_wr *wr, const struct st_cont *cont)
 	m.revoked_at = cont->revoked_at;
 	m.open_hlc = cont->open_hlc;
 	m.modify_hlc = cont->modify_hlc;
-	put(wr, SNAP_CONT, &m.base);
+	put_with_limits(wr, SNAP_CONT, &m.base, &cont->limits, &m.limits);
 out:
 	free(s);
 	free(sp);
@@ -246,6 +259,8 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 		m.group = h->group;
 		m.machine = h->machine;
 	}
+	if (h->job != NULL)
+		m.job = h->job;
 	m.n_groups = h->group_nr;
 	m.groups = h->groups;
 	m.orphan_seq = h->orphan_seq;
@@ -538,6 +553,8 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		rc = blob_set(&pool->props, m->props.data, m->props.len);
 	if (rc == 0)
 		rc = blob_set(&pool->attrs, m->attrs.data, m->attrs.len);
+	if (rc == 0)
+		rc = limits_unpack(&m->limits, &pool->limits);
 	return rc;
 }
 
@@ -582,6 +599,8 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 		rc = blob_set(&cont->losses, m->losses.data, m->losses.len);
 	if (rc == 0)
 		rc = blob_set(&cont->attrs, m->attrs.data, m->attrs.len);
+	if (rc == 0)
+		rc = limits_unpack(&m->limits, &cont->limits);
 	return rc;
 }
 
@@ -644,6 +663,8 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 			h->group_nr++;
 		}
 	}
+	if (m->job[0] != '\0' && (h->job = mem_strdup(m->job)) == NULL)
+		return -DER_NOMEM;
 	if (h->user == NULL || h->group == NULL || h->machine == NULL || h->group_nr != m->n_groups)
 		return -DER_NOMEM;
 	return 0;

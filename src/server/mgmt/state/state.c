@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "server/mgmt/quota/limits.h"
 #include "proto/cont_alias.h"
 
 /* --- small things ---------------------------------------------------------------------------- */
@@ -229,6 +230,7 @@ state_handle_free(struct state *st, struct st_handle *h)
 	free(h->user);
 	free(h->group);
 	free(h->machine);
+	free(h->job);
 	free(h);
 }
 
@@ -297,6 +299,7 @@ state_cont_free(struct state *st, struct st_cont *cont)
 	if (cont->labeled)
 		htable_remove(&cont->pool->cont_labels, &cont->label_node);
 	uvec_remove(&cont->pool->conts, cont->uuid);
+	limits_fini(&cont->limits);
 	blob_fini(&cont->props);
 	blob_fini(&cont->losses);
 	blob_fini(&cont->attrs);
@@ -388,6 +391,7 @@ state_pool_free(struct state *st, struct st_pool *pool)
 	free(pool->targets);
 	free(pool->ranks);
 	free(pool->pending);
+	limits_fini(&pool->limits);
 	blob_fini(&pool->props);
 	blob_fini(&pool->attrs);
 	free(pool);

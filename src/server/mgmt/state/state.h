@@ -80,6 +80,8 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_STORAGE_OUTDATED = 81,
 		   MS_CMD_STORAGE_ACCEPT = 82,
 
+		   MS_CMD_QUOTA_SET = 190,
+
 		   MS_CMD_CONT_SNAP_CREATE = 140,
 		   MS_CMD_CONT_SNAP_DESTROY = 141,
 		   MS_CMD_CONT_SNAP_SCHEDULED = 215,
@@ -170,6 +172,14 @@ struct st_move {
 	uint64_t obj_nr, rec_nr, bytes;
 };
 
+/* The quotas of a pool's owners, or of a container and its projects (quota/limits.h). */
+struct st_limits {
+	struct st_limit *v; /* by kind, and then by name or project */
+	uint32_t nr, cap;
+	uint32_t last_project;
+	uint64_t version; /* as in Quota.Limits */
+};
+
 struct st_pool {
 	uuid_t uuid; /* first: uvec */
 	struct hnode label_node;
@@ -196,6 +206,7 @@ struct st_pool {
 	uint64_t create_seq;
 	struct uvec conts;
 	struct htable cont_labels;
+	struct st_limits limits;
 	struct list handles; /* st_handle.link of pool handles */
 	uint32_t handle_nr;
 };
@@ -218,6 +229,7 @@ struct st_cont {
 	uint32_t loss_ver;   /* map version of the last one */
 	uint64_t oid_next;   /* next to be given out by alloc_oids */
 	uint64_t revoked_at; /* sys_version of the last revocation of its capabilities, or 0 */
+	struct st_limits limits;
 	uint64_t open_hlc;
 	uint64_t modify_hlc;
 	/* Not 0: what it has without redundancy on older_rank went back to this epoch. */
@@ -250,6 +262,7 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	char **groups;
 	uint32_t group_nr;
 	char *machine;
+	char *job; /* may be NULL */
 	/* Either nodes hold it, or it is an orphan, or it was opened without a lease. */
 	struct uvec nodes;   /* st_node */
 	uint64_t orphan_seq; /* state.orphan_seq when the last node released it; 0 = no orphan */

@@ -22,6 +22,7 @@
 
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/index/vos_resume.h"
+#include "store/vos/usage/vos_charge.h"
 
 enum {
 	STEP_VERS = 256, /* versions looked at in one transaction, about */
@@ -118,10 +119,9 @@ hold_seg(struct vos_tx *t, const struct release *r, const struct vos_seg *seg)
 }
 
 static int
-release_tx(struct vos_tx *t, void *arg)
+release_step(struct vos_tx *t, struct release *r)
 {
 	static const struct vos_punches none;
-	struct release *r = arg;
 	uint64_t end = r->range->recx.rx_idx + r->range->recx.rx_nr, obj, dkey, akey = 0;
 	uint32_t budget = STEP_VERS;
 	struct vos_krec k;
@@ -166,6 +166,15 @@ release_tx(struct vos_tx *t, void *arg)
 			rc = vos_trim_seg(t, r->trim, akey, &seg, &none);
 	}
 	return rc;
+}
+
+static int
+release_tx(struct vos_tx *t, void *arg)
+{
+	struct release *r = arg;
+	struct vos_charge charge = vos_charge_begin(t, &r->range->oid);
+
+	return vos_charge_end(t, &charge, release_step(t, r));
 }
 
 static int co_fn

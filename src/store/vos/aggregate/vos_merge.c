@@ -36,6 +36,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "store/vos/usage/vos_charge.h"
 
 /* What each layer of the group will be. */
 static void
@@ -223,9 +224,8 @@ merge_layer(struct vos_merge *m, struct vos_tx *t, uint32_t l, struct vos_seg *s
 }
 
 static int
-swap_tx(struct vos_tx *t, void *arg)
+swap_segments(struct vos_tx *t, struct vos_merge *m)
 {
-	struct vos_merge *m = arg;
 	struct vos_punches p;
 	struct vos_krec k;
 	struct vos_seg seg;
@@ -248,6 +248,18 @@ swap_tx(struct vos_tx *t, void *arg)
 	if (rc == 0)
 		rc = vos_seg_put(t, k.off, &seg);
 	return rc != 0 || m->nr == 1 ? rc : vos_seg_fold(t, k.off);
+}
+
+static int
+swap_tx(struct vos_tx *t, void *arg)
+{
+	struct vos_merge *m = arg;
+	struct vos_charge charge;
+	struct vos_oid oid;
+
+	vos_oid_decode(m->trim->pos.level[VOS_TRIM_OBJ].key.buf, &oid);
+	charge = vos_charge_begin(t, &oid);
+	return vos_charge_end(t, &charge, swap_segments(t, m));
 }
 
 static int co_fn

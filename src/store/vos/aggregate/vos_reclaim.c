@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "store/vos/usage/vos_charge.h"
 
 /* More waiting jobs than this and whole containers are swept instead. */
 enum { JOB_MAX = 4096 };
@@ -78,6 +79,8 @@ dying_finish_tx(struct vos_tx *t, void *arg)
 	rc = vos_dtx_clear(t, d->cont, 4, &empty);
 	if (rc == 0 && empty)
 		rc = btree_clear(t->tx, opids, 256, no_free, NULL, &empty);
+	if (rc == 0 && empty)
+		rc = vos_usage_destroy(t, &empty);
 	d->more = !empty;
 	if (rc != 0 || !empty)
 		return rc;

@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "store/vos/index/vos_cache.h"
+#include "store/vos/usage/vos_charge.h"
 
 /* --- keys that live across yields --- */
 
@@ -304,8 +305,8 @@ trim_akeys(struct walk *w, const struct vos_oid *oid, uint64_t dkey, const struc
 }
 
 static int
-trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct vos_key *name,
-	  uint64_t dkey, struct vos_punches p)
+trim_under_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct vos_key *name,
+		uint64_t dkey, struct vos_punches p)
 {
 	struct vos_krec k;
 	bool gone = false;
@@ -330,6 +331,36 @@ trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct 
 	if (rc == 0)
 		level_leave(w, VOS_TRIM_DKEY);
 	return rc;
+}
+
+static int
+trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct vos_key *name,
+	  uint64_t dkey, struct vos_punches p)
+{
+	struct vos_tx *t = w->t;
+	int was, rc, rc2;
+
+	if (!vos_has_entries(t->cont->df, oid))
+		return trim_under_dkey(w, oid, obj, name, dkey, p);
+	rc = level_enter(w, VOS_TRIM_DKEY, name); /* so that damage is passed over here */
+	was = rc != 0 ? rc : vos_entry_counts(t->heap, dkey);
+	rc = was < 0 ? was : trim_under_dkey(w, oid, obj, name, dkey, p);
+	if (rc < 0)
+		return rc;
+	rc2 = vos_child_find(t->heap, obj, VOS_KEY_OBJ, BTREE_HASH, name, &dkey);
+	if (rc2 == 0)
+		rc2 = vos_entry_changed(t, oid, name, was, vos_entry_counts(t->heap, dkey));
+	return rc2 != 0 ? rc2 : rc;
+}
+
+/* A compact object goes together with its only dkey. */
+static int
+folded_entry_gone(struct vos_tx *t, const struct vos_oid *oid, uint64_t obj)
+{
+	struct vos_krec k;
+	int rc = vos_krec_get(t->heap, obj, VOS_KEY_DKEY, &k);
+
+	return rc != 0 ? rc : vos_entry_changed(t, oid, &k.key, VOS_ENTRY_YES, VOS_ENTRY_NO);
 }
 
 /* The dkeys of an object, or the one in scope. */
@@ -376,6 +407,7 @@ trim_obj(struct walk *w, const struct vos_oid *oid, uint64_t obj)
 {
 	uint8_t buf[VOS_OID_KEY];
 	struct vos_key name = {.buf = buf, .len = sizeof(buf)};
+	struct vos_charge charge = vos_charge_begin(w->t, oid);
 	struct vos_punches p = {0};
 	struct vos_krec k;
 	bool gone = false;
@@ -389,6 +421,8 @@ trim_obj(struct walk *w, const struct vos_oid *oid, uint64_t obj)
 		rc = vos_punches_get(w->t->heap, &k, &p.level[0]);
 	if (rc == 0 && k.fold_top != 0) {
 		rc = vos_trim_folded(w, VOS_TRIM_OBJ, &k, &p, &gone);
+		if (rc == 0 && gone && vos_has_entries(w->t->cont->df, oid))
+			rc = folded_entry_gone(w->t, oid, obj);
 	} else if (rc == 0) {
 		rc = trim_dkeys(w, oid, obj, &p);
 		/* with one dkey in scope nothing is known of the others */
@@ -399,7 +433,7 @@ trim_obj(struct walk *w, const struct vos_oid *oid, uint64_t obj)
 		rc = vos_obj_del(w->t, oid, obj);
 	if (rc == 0)
 		level_leave(w, VOS_TRIM_OBJ);
-	return rc;
+	return vos_charge_end(w->t, &charge, rc);
 }
 
 /* The object where the walk is, or the next one that needs a look; those passed over cost a little.

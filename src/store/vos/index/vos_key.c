@@ -494,8 +494,10 @@ vos_obj_del(struct vos_tx *t, const struct vos_oid *oid, uint64_t off)
 	rc = vos_krec_get(t->heap, off, VOS_KEY_OBJ, &k);
 	if (rc == 0 && k.fold_top != 0)
 		rc = fold_forget(t, oid, off);
+	t->shared_bytes -= heap_tx_net_bytes(t->tx);
 	if (rc == 0)
 		rc = btree_delete(t->tx, btree_at(t->heap, objs_root(t->cont)), &bk, NULL);
+	t->shared_bytes += heap_tx_net_bytes(t->tx);
 	if (rc != 0)
 		return rc;
 	return key_free(t, off, VOS_KEY_OBJ);
@@ -531,10 +533,14 @@ vos_obj_attach(struct vos_tx *t, const struct vos_oid *oid, uint64_t off)
 {
 	uint8_t key[VOS_OID_KEY];
 	struct btree_key bk;
+	int rc;
 
 	vos_oid_encode(oid, key);
 	bk = btree_key_buf(key, sizeof(key));
-	return btree_insert(t->tx, btree_at(t->heap, objs_root(t->cont)), &bk, &off, NULL);
+	t->shared_bytes -= heap_tx_net_bytes(t->tx);
+	rc = btree_insert(t->tx, btree_at(t->heap, objs_root(t->cont)), &bk, &off, NULL);
+	t->shared_bytes += heap_tx_net_bytes(t->tx);
+	return rc;
 }
 
 int

@@ -15,6 +15,7 @@
 #include "store/vos/aggregate/vos_trim.h"
 
 #include "base/log.h"
+#include "store/vos/usage/vos_charge.h"
 
 static struct vos_oid
 beside(const struct vos_cont *cont)
@@ -51,7 +52,8 @@ forget_tx(struct vos_tx *t, void *arg)
 		return rc;
 	log_warn("pool %s: what damage hides of an object stays allocated", t->pool->name);
 	vos_cache_clear(t->pool);
-	return unlink_obj(t, oid);
+	rc = vos_entries_forget(t, oid);
+	return rc != 0 ? rc : unlink_obj(t, oid);
 }
 
 static int co_fn
@@ -130,6 +132,8 @@ take_tx(struct vos_tx *t, void *arg)
 		if (rc == 0)
 			rc = vos_obj_attach(t, &copy, was);
 	}
+	if (rc == 0)
+		rc = vos_entries_forget(t, &copy);
 	vos_cache_clear(t->pool);
 	if (rc != 0)
 		return rc;

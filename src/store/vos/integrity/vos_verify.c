@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "store/vos/integrity/vos_stamp.h"
+#include "store/vos/usage/vos_charge.h"
 
 enum { VERIFY_TRIES = 32 };
 
@@ -25,7 +26,7 @@ struct pairs {
 struct verify {
 	struct vos_pool *pool;
 	struct heap *heap;
-	struct pairs objs;    /* heap offset, container (0: the pool) */
+	struct pairs objs;    /* heap offset; container (0: the pool), and project << 32 */
 	struct pairs runs;    /* first block, number */
 	struct pairs exts;    /* shared extents: offset, end of the part used */
 	struct vos_cont conf; /* of the container under way: what its checksums are */
@@ -37,6 +38,15 @@ struct verify {
 	} * accounts; /* of containers; the last one is under way */
 	uint32_t account_nr;
 	bool in_cont;
+	struct project {
+		uint64_t cont_off;
+		uint32_t number;
+		struct vos_usage found, said;
+		bool exact; /* its bytes were counted from the start */
+	} * projects;
+	uint32_t project_nr, project_cap;
+	uint32_t project_at; /* of the object under way: its index plus 1, or 0 */
+	uint64_t entries;    /* of the container under way */
 };
 
 static int
@@ -95,7 +105,8 @@ static int __attribute__((format(printf, 2, 3))) bad(uint64_t off, const char *f
 static int
 saw_obj(struct verify *v, uint64_t off)
 {
-	return pairs_add(&v->objs, off, v->in_cont ? v->account_nr : 0);
+	return pairs_add(&v->objs, off,
+			 v->in_cont ? v->account_nr | (uint64_t)v->project_at << 32 : 0);
 }
 
 static int
@@ -111,6 +122,8 @@ saw_run(struct verify *v, uint64_t blk, uint64_t nr)
 		return -DER_CSUM;
 	if (v->in_cont)
 		v->accounts[v->account_nr - 1].nvme += nr * SPACE_BLOCK;
+	if (v->project_at != 0)
+		v->projects[v->project_at - 1].found.nvme_bytes += nr * SPACE_BLOCK;
 	return pairs_add(&v->runs, blk, nr);
 }
 
@@ -378,6 +391,105 @@ verify_key(struct verify *v, uint64_t off, enum vos_key_kind kind, daos_obj_id_t
 
 /* --- containers --- */
 
+static int verify_exts(struct verify *v);
+
+/* Find or add a project of the container under way, and set project_at. */
+static int
+project_enter(struct verify *v, uint64_t cont_off, uint32_t number)
+{
+	uint32_t at = v->project_nr;
+
+	while (at > 0 && v->projects[at - 1].cont_off == cont_off &&
+	       v->projects[at - 1].number != number)
+		at--;
+	if (at == 0 || v->projects[at - 1].cont_off != cont_off) {
+		if (mem_grow(&v->projects, NULL, &v->project_cap, v->project_nr + 1,
+			     sizeof(*v->projects)) != 0)
+			return -DER_NOMEM;
+		v->projects[v->project_nr] =
+		    (struct project){.cont_off = cont_off, .number = number};
+		at = ++v->project_nr;
+	}
+	v->project_at = at;
+	return 0;
+}
+
+static int
+count_entries(struct verify *v, const struct vos_oid *oid, uint64_t obj)
+{
+	struct vos_iter it;
+	uint64_t dkey, sum = 0;
+	int rc = vos_iter_init(&it, v->heap, obj, VOS_KEY_OBJ, BTREE_HASH);
+
+	if (rc == 0)
+		rc = vos_iter_seek(&it, BTREE_FIRST, NULL);
+	while (rc == 0 && (rc = vos_iter_get(&it, NULL, NULL, &dkey)) == 0) {
+		rc = vos_entry_counts(v->heap, dkey);
+		sum += rc > 0 ? vos_entry_weight(oid) : 0;
+		if (rc >= 0)
+			rc = vos_iter_next(&it);
+	}
+	vos_iter_fini(&it);
+	v->entries += sum;
+	if (v->project_at != 0)
+		v->projects[v->project_at - 1].found.entries += sum;
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int
+verify_obj(struct verify *v, uint64_t cont_off, const struct vos_cont_df *df,
+	   const struct vos_oid *oid, uint64_t off)
+{
+	uint32_t project = df->usage != 0 ? project_of(oid->id) : 0;
+	int rc = project != 0 ? project_enter(v, cont_off, project) : 0;
+
+	v->exts.nr = 0;
+	if (rc == 0)
+		rc = verify_key(v, off, VOS_KEY_OBJ, oid->id, NULL);
+	if (rc == 0)
+		rc = verify_exts(v);
+	if (rc == 0 && vos_has_entries(df, oid))
+		rc = count_entries(v, oid, off);
+	v->project_at = 0;
+	return rc;
+}
+
+/* The counters of a container whose objects were all seen. Bytes are compared at the end. */
+static int
+verify_counters(struct verify *v, uint64_t cont_off, uint64_t off)
+{
+	const struct vos_usage_df *df = heap_try_df(v->heap, off, sizeof(*df));
+	struct btree_cursor cur;
+	struct btree_key key;
+	uint64_t val;
+	int rc = df == NULL ? HEAP_MISS : saw_obj(v, off);
+
+	if (rc == 0)
+		rc = btree_verify(vos_project_tree(v->heap, off), saw_node, v, &v->nr);
+	if (rc != 0)
+		return rc;
+	if (df->counted && df->entries != v->entries)
+		return bad(off, "container has %.2f entries, it says %.2f",
+			   (double)v->entries / ENTRY_UNIT, (double)df->entries / ENTRY_UNIT);
+	btree_cursor_init(&cur, vos_project_tree(v->heap, off));
+	rc = btree_seek(&cur, BTREE_FIRST, NULL);
+	while (rc == 0 && (rc = btree_cursor_get(&cur, &key, &val)) == 0 &&
+	       (rc = project_enter(v, cont_off, (uint32_t)key.num)) == 0) {
+		const struct vos_project_df *p = heap_ptr(v->heap, val);
+
+		v->projects[v->project_at - 1].said = (struct vos_usage){
+		    p->scm_used, p->nvme_used, p->count_nr == df->count_nr ? p->entries : 0};
+		rc = btree_next(&cur);
+	}
+	btree_cursor_fini(&cur);
+	v->project_at = 0;
+	for (uint32_t i = v->project_nr; i > 0 && v->projects[i - 1].cont_off == cont_off; i--) {
+		v->projects[i - 1].exact = df->from_start;
+		v->projects[i - 1].said.uncounted = !df->counted;
+	}
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
 static int
 verify_objs(struct verify *v, uint64_t cont_off, const struct vos_cont_df *df)
 {
@@ -402,7 +514,7 @@ verify_objs(struct verify *v, uint64_t cont_off, const struct vos_cont_df *df)
 			break;
 		vos_oid_decode(key.buf, &oid);
 		off = *(uint64_t *)heap_ptr(v->heap, val);
-		rc = verify_key(v, off, VOS_KEY_OBJ, oid.id, NULL);
+		rc = verify_obj(v, cont_off, df, &oid, off);
 		if (rc != 0)
 			break;
 		rc = vos_krec_get(v->heap, off, VOS_KEY_OBJ, &k);
@@ -477,8 +589,6 @@ verify_dtxs(struct verify *v, uint64_t off, const struct vos_cont_df *cont_df)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-static int verify_exts(struct verify *v);
-
 static int
 account_begin(struct verify *v, uint64_t off, const struct vos_cont_df *df)
 {
@@ -525,7 +635,9 @@ verify_cont_in(struct verify *v, uint64_t off)
 				  saw_node, v, &v->nr);
 	if (rc == 0)
 		rc = verify_dtxs(v, off, df);
-	return rc != 0 ? rc : verify_objs(v, off, df);
+	if (rc == 0)
+		rc = verify_objs(v, off, df);
+	return rc != 0 || df->usage == 0 ? rc : verify_counters(v, off, df->usage);
 }
 
 static int
@@ -533,10 +645,8 @@ verify_cont(struct verify *v, uint64_t off)
 {
 	int rc;
 
-	v->exts.nr = 0;
+	v->entries = 0;
 	rc = verify_cont_in(v, off);
-	if (rc == 0)
-		rc = verify_exts(v);
 	v->in_cont = false;
 	return rc;
 }
@@ -578,7 +688,7 @@ verify_conts(struct verify *v)
 
 /* --- storage --- */
 
-/* Each shared extent of a container once, with as many users as it counts. */
+/* Each shared extent of an object once, with as many users as it counts. */
 static int
 verify_exts(struct verify *v)
 {
@@ -652,7 +762,9 @@ obj_is_used(void *arg, uint64_t off, uint32_t size)
 		return false;
 	u->objs_seen++;
 	if (found->b != 0)
-		u->v->accounts[found->b - 1].scm += size;
+		u->v->accounts[(uint32_t)found->b - 1].scm += size;
+	if (found->b >> 32 != 0)
+		u->v->projects[(found->b >> 32) - 1].found.scm_bytes += size;
 	return true;
 }
 
@@ -723,6 +835,19 @@ verify_accounts(const struct verify *v)
 				   (unsigned long long)a->scm_said,
 				   (unsigned long long)a->nvme_said);
 	}
+	for (i = 0; i < v->project_nr; i++) {
+		const struct vos_usage *is = &v->projects[i].found, *said = &v->projects[i].said;
+
+		if ((!said->uncounted && is->entries != said->entries) ||
+		    (v->projects[i].exact &&
+		     (is->scm_bytes != said->scm_bytes || is->nvme_bytes != said->nvme_bytes)))
+			return bad(v->projects[i].cont_off,
+				   "project %u has %lu + %lu bytes and %.2f entries, it says "
+				   "%lu + %lu and %.2f",
+				   v->projects[i].number, is->scm_bytes, is->nvme_bytes,
+				   (double)is->entries / ENTRY_UNIT, said->scm_bytes,
+				   said->nvme_bytes, (double)said->entries / ENTRY_UNIT);
+	}
 	return 0;
 }
 
@@ -745,6 +870,7 @@ verify_walk(struct verify *v)
 	v->runs.nr = 0;
 	v->exts.nr = 0;
 	v->account_nr = 0;
+	v->project_nr = 0;
 	rc = v->pool->space != NULL ? space_own_objects(v->pool->space, add_own, v) : 0;
 	if (rc == 0 && stamp_nr > 0)
 		rc = saw_run(v, stamp_blk, stamp_nr);
@@ -773,6 +899,7 @@ vos_pool_verify(struct vos_pool *pool)
 		 * between the walk and them */
 	} while (rc == -DER_CSUM && heap_change_seq(pool->heap) != seq && ++tries < VERIFY_TRIES);
 	free(v.accounts);
+	free(v.projects);
 	free(v.objs.v);
 	free(v.runs.v);
 	free(v.exts.v);

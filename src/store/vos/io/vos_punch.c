@@ -4,6 +4,7 @@
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_order.h"
+#include "store/vos/usage/vos_charge.h"
 
 /* DAOS_COND_PUNCH: everything named must exist. */
 static int
@@ -70,8 +71,8 @@ punch_akeys(struct vos_tx *t, const struct vos_punch *p, struct vos_path *path)
 	return rc;
 }
 
-int
-vos_punch_apply(struct vos_tx *t, const struct vos_punch *p, bool check)
+static int
+index_punch(struct vos_tx *t, const struct vos_punch *p, bool check)
 {
 	struct vos_path path = {
 	    .oid = &p->oid,
@@ -99,6 +100,20 @@ vos_punch_apply(struct vos_tx *t, const struct vos_punch *p, bool check)
 	if (rc == 0)
 		rc = vos_key_touch(t, path.obj, VOS_KEY_OBJ, 0, t->ord.epoch);
 	return rc;
+}
+
+int
+vos_punch_apply(struct vos_tx *t, const struct vos_punch *p, bool check)
+{
+	struct vos_charge charge = vos_charge_begin(t, &p->oid);
+	bool of_entry = p->dkey.buf != NULL && vos_has_entries(t->cont->df, &p->oid);
+	int was = of_entry ? vos_entry_find(t->cont, &p->oid, &p->dkey) : 0;
+	int rc = was < 0 ? was : index_punch(t, p, check);
+
+	if (rc == 0 && of_entry)
+		rc = vos_entry_changed(t, &p->oid, &p->dkey, was,
+				       vos_entry_find(t->cont, &p->oid, &p->dkey));
+	return vos_charge_end(t, &charge, rc);
 }
 
 /* A punch by itself. */

@@ -5,6 +5,7 @@
  */
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
+#include "store/vos/usage/vos_charge.h"
 
 enum {
 	COND_DKEY = DAOS_COND_DKEY_INSERT | DAOS_COND_DKEY_UPDATE | DAOS_COND_NOT_PUNCHED,
@@ -230,8 +231,8 @@ iod_hold(const struct vos_update *up, uint32_t i)
 	return up->io.iods[i].iod_flags & VOS_IOD_HOLDS_NOTHING ? hold & ~VOS_HOLD_HIDDEN : hold;
 }
 
-int
-vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
+static int
+index_update(struct vos_tx *t, struct vos_update *up, bool check)
 {
 	struct vos_punches p = {0};
 	struct vos_path path = {.oid = &up->io.oid, .dkey_name = &up->dkey};
@@ -274,6 +275,45 @@ vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
 	if (rc == 0)
 		rc = vos_key_touch(t, path.obj, VOS_KEY_OBJ, up->io.epoch, up->io.epoch);
 	return rc;
+}
+
+/* An update of a directory may add an entry. */
+static int
+index_entry(struct vos_tx *t, struct vos_update *up, bool check)
+{
+	uint64_t obj, dkey;
+	int was, is, rc = path_find(up, &obj, &dkey);
+
+	if (rc != 0)
+		return rc;
+	/* Spare the update the same search. */
+	if (up->found.seq != heap_change_seq(t->heap))
+		up->found =
+		    (struct vos_found){.seq = heap_change_seq(t->heap), .obj = obj, .dkey = dkey};
+	was = vos_entry_counts(t->heap, dkey);
+	rc = was < 0 ? was : index_update(t, up, check);
+	if (rc != 0 || was == VOS_ENTRY_YES)
+		return rc;
+	is = dkey == 0 && up->piece_nr > 0 ? VOS_ENTRY_YES
+					   : vos_entry_find(t->cont, &up->io.oid, &up->dkey);
+	return vos_entry_changed(t, &up->io.oid, &up->dkey, was, is);
+}
+
+int
+vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
+{
+	struct vos_charge charge = vos_charge_begin(t, &up->io.oid);
+	int rc = vos_has_entries(t->cont->df, &up->io.oid) ? index_entry(t, up, check)
+							   : index_update(t, up, check);
+
+	/* The blocks of a prepared transaction were allocated earlier, and are charged now. */
+	for (uint32_t i = 0; charge.project != 0 && i < up->piece_nr; i++) {
+		const struct vos_piece *piece = &up->pieces[i];
+
+		for (uint32_t j = 0; piece->allocated && piece->published && j < piece->ext_nr; j++)
+			charge.blk -= piece->ext[j].blk_nr;
+	}
+	return vos_charge_end(t, &charge, rc);
 }
 
 /* Does an undecided punch stand over it? */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/usage.h"
 #include "store/vos/model/vos_model_internal.h"
 
 uint64_t
@@ -37,7 +38,9 @@ struct vos_oid
 vm_oid(uint32_t obj)
 {
 	return (struct vos_oid){
-	    .id = {.lo = 1000 + obj, .hi = (uint64_t)obj_types[obj] << 56 | (obj & 1)},
+	    .id = {.lo = obj == 2 ? 1000 + obj : project_lo(1000 + obj, 1 + obj % 2),
+		   .hi = (uint64_t)obj_types[obj] << OID_FMT_TYPE_SHIFT |
+			 (uint64_t)OR_RP_2 << OID_FMT_CLASS_SHIFT | (obj & 1)},
 	    .shard = obj == 4 ? 3 : 0,
 	};
 }

@@ -1,5 +1,6 @@
 /* What the steps of the model test do, but for transactions and copies; vos_model_run.h. */
 #include "store/vos/model/vos_model_run.h"
+#include "store/vos/usage/vos_usage.h"
 
 static const uuid_t cont_uuid = {0xc0};
 
@@ -366,6 +367,7 @@ run_begin(struct run *r)
 	r->model = vm_create();
 	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
 	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+	check_rc(vos_pool_count_usage(t->pool), 0);
 	r->bounded = t->conf.scm_cache_bytes != 0;
 	check_rc(vos_cont_create_with(t->pool, cont_uuid, &r->conf), 0);
 	check_rc(vos_cont_open(t->pool, cont_uuid, &r->cont), 0);

@@ -190,6 +190,26 @@ function drawPools(pools) {
   else show("pools", el("p", "none dim", pools ? "There is no pool yet. Create one with dmg pool create." : "The pools are not known."));
 }
 
+// --- usage ---
+
+function usageMeter(row, largest) {
+  const parts = [row.quota_bytes && row.bytes / row.quota_bytes, row.quota_files && row.files / row.quota_files];
+  const part = Math.max(...parts);
+  const of = (text, limit, format) => (limit ? `${text} of ${format(limit)}` : text);
+  const files = row.files === null ? "" : ` · ${of(count(row.files), row.quota_files, count)} files`;
+  const place = row.type === "directory" ? `${row.pool}/${row.container}` : row.pool;
+  return meter(part >= 1 ? "critical" : part >= 0.9 ? "warning" : part > 0 ? "good" : "notice",
+    `${row.name === undefined ? `A ${row.type}` : `${row.type} ${row.name}`} in ${place}`,
+    of(bytes(row.bytes), row.quota_bytes, bytes) + files, part > 0 ? part : row.bytes / largest, 0);
+}
+
+function drawUsage(rows) {
+  const largest = Math.max(1, ...(rows ?? []).map((row) => row.bytes));
+  if (!(rows?.length > 0)) show("usage", el("p", "none dim", rows ? "There is no container yet." : "The usage is not known."));
+  else show("usage", ...rows.map((row) => usageMeter(row, largest)),
+    el("p", "meter dim", "Sizes are raw: they include replicas, parity, metadata and all that snapshots hold."));
+}
+
 // --- ranks ---
 
 function stateOfRank(rank) {
@@ -261,6 +281,7 @@ function draw(status) {
   drawHealth(status.problems, summaryOf(status));
   drawPlots(status);
   drawPools(status.pools);
+  drawUsage(status.usage);
   drawRanks(status.ranks);
   drawEncryption(status.ranks);
   drawEvents(status);

@@ -1,0 +1,44 @@
+/* daos: usage, quotas and handles (quota.c, handles.c). */
+#ifndef CLI_DAOS_QUOTA_H
+#define CLI_DAOS_QUOTA_H
+
+#include "cli/daos/daos_cmd.h"
+#include "client/quota/show.h"
+
+/* The limits that a command line gives. Start with zeros. */
+struct quota_setting {
+	bool given[QUOTA_UNIT_NR];
+	uint64_t value[QUOTA_UNIT_NR];
+	char rest[4096]; /* the other properties */
+};
+
+/*
+ * The properties `quota` and `quota_files` are not among those of <daos_prop.h>. These take them
+ * out of a list "name:value,..." or "name,...". *list becomes the rest, or NULL if only they were
+ * in it.
+ */
+int quota_props_take(struct cli *cli, const char **list, struct quota_setting *s);
+int quota_names_take(struct cli *cli, const char **list, struct quota_setting *s);
+/* t is open. Nothing happens if no limit is given. */
+int quota_props_set(struct cli *cli, struct target *t, const struct quota_setting *s);
+/* Those that are named, and with `all` those that are set: [{name, description, value, text}]. */
+json_t *quota_props_get(struct target *t, const struct quota_setting *s, bool all);
+
+/* Reports (client/quota/show.h) of the open container, and of the connected pool's containers. NULL
+ * if the servers cannot tell. */
+json_t *cont_usage_fetch(struct target *t);
+json_t *pool_usage_fetch(struct target *t);
+/* Add a row's figures to the JSON of its container. row may be NULL. */
+void usage_merge(json_t *cont, json_t *row);
+
+int run_fs_set_quota(struct cli *cli);
+int run_fs_remove_quota(struct cli *cli);
+int run_list_quotas(struct cli *cli);
+int run_list_handles(struct cli *cli);
+extern const struct cli_opt fs_set_quota_opts[], fs_remove_quota_opts[];
+
+/* What to add to the message for an error of opening or destroying the container. Returns text. */
+enum { BUSY_TEXT_LEN = 384 };
+const char *busy_advice(int der, const struct target *t, char text[BUSY_TEXT_LEN]);
+
+#endif

@@ -1,0 +1,66 @@
+/*
+ * The beginning of a project directory. Everything in a project has the project's number in its
+ * object id (base/usage.h). That includes the directory, whose object holds its small files, so the
+ * directory needs a new object.
+ */
+#include <errno.h>
+
+#include "client/dfs/attr/permit.h"
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount/space.h"
+
+struct beginning {
+	struct dfs_inode *dir;
+	const char *name;
+	uint32_t project;
+	struct dropped dropped;
+};
+
+static int
+begin_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct beginning *b = arg;
+	struct slot slot = slot_in(b->dir, b->name);
+	struct entry_copy *copy = NULL;
+	struct dfs_entry old, e;
+	int rc = entry_read(slot, th, NULL, &old);
+
+	if (rc != 0)
+		return rc;
+	if (!S_ISDIR(old.mode) || project_of(old.oid) != 0)
+		return S_ISDIR(old.mode) ? EEXIST : ENOTDIR;
+	e = old;
+	e.flags &= ~E_SIDE;
+	e.ctime = ctime_next(&old);
+	entry_advance(&e);
+	rc = oid_new(dfs, b->project, true, daos_obj_id2class(old.oid), &e.oid);
+	if (rc == 0)
+		rc = entry_copy_read(slot, th, &old, NULL, &copy);
+	if (rc == 0)
+		rc = name_drop(dfs, th, slot, &old, &b->dropped);
+	if (rc == 0)
+		rc = entry_copy_write(copy, &e, slot, th);
+	entry_copy_free(copy);
+	return rc;
+}
+
+int
+dfs_project_begin(dfs_t *dfs, dfs_obj_t *parent, const char *name, uint32_t project)
+{
+	struct beginning b = {.name = name, .project = project};
+	int rc = project == 0 || project > PROJECT_MAX ? EINVAL : name_prepare(dfs, &parent, name);
+
+	if (rc == 0)
+		rc = may_remove(dfs, parent->inode, name);
+	if (rc != 0)
+		return rc;
+	b.dir = parent->inode;
+	rc = tx_run(dfs, begin_tx, &b);
+	if (rc != 0)
+		return rc;
+	dropped_finish(dfs, &b.dropped);
+	dir_stamp(dfs, b.dir);
+	name_vacated(dfs, b.dir, name);
+	name_vacated_wait(dfs, b.dir, name);
+	return 0;
+}

@@ -1,0 +1,139 @@
+/* The requests behind quota.h and room.h. */
+#include "client/quota/quota.h"
+
+#include "client/cont/cont.h"
+#include "client/event/event.h"
+#include "client/quota/room.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+
+/* A request, and the fields of it that name its handle. */
+struct asking {
+	daos_handle_t handle;
+	struct ms_request request;
+	ProtobufCBinaryData *uuid;
+	char **pool; /* may be NULL */
+};
+
+static int co_fn
+pool_ask_op(struct op *op, void *arg)
+{
+	const struct asking *a = arg;
+	struct pool *pool = pool_hdl_get(op->ctx->client, a->handle);
+	int rc;
+
+	if (pool == NULL)
+		return -DER_NO_HDL;
+	*a->uuid = msg_uuid(pool->handle);
+	if (a->pool != NULL)
+		*a->pool = pool->uuid_str;
+	rc = pool_request(op, pool, &a->request);
+	pool_hdl_put(op->ctx->client, a->handle);
+	return rc;
+}
+
+static int co_fn
+cont_ask_op(struct op *op, void *arg)
+{
+	const struct asking *a = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, a->handle);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	*a->uuid = msg_uuid(cont->handle);
+	rc = cont_request(op, cont, &a->request);
+	cont_hdl_put(op->ctx->client, a->handle);
+	return rc;
+}
+
+static struct ms_request
+usage_request(const Quota__UsageReq *req, Quota__UsageRep **ret_rep)
+{
+	return (struct ms_request){.opc = OPC_MS_USAGE_QUERY,
+				   .msg = &req->base,
+				   .rep_desc = &quota__usage_rep__descriptor,
+				   .ret_rep = ret_rep};
+}
+
+int
+dc_pool_usage(daos_handle_t poh, Quota__UsageReq *req, Quota__UsageRep **ret_rep)
+{
+	struct asking a = {poh, usage_request(req, ret_rep), &req->pool_handle, &req->pool};
+
+	return op_run(NULL, pool_ask_op, &a, sizeof(a));
+}
+
+int
+dc_cont_usage(daos_handle_t coh, Quota__UsageReq *req, Quota__UsageRep **ret_rep)
+{
+	struct asking a = {coh, usage_request(req, ret_rep), &req->cont_handle};
+
+	return op_run(NULL, cont_ask_op, &a, sizeof(a));
+}
+
+int
+dc_cont_quota_set(daos_handle_t coh, Quota__SetReq *req, uint32_t *ret_project)
+{
+	Quota__SetRep *rep = NULL;
+	struct asking a = {
+	    coh,
+	    {OPC_MS_QUOTA_SET, &req->base, &req->id, &quota__set_rep__descriptor, &rep},
+	    &req->cont_handle};
+	int rc = op_run(NULL, cont_ask_op, &a, sizeof(a));
+
+	if (rc != 0)
+		return rc;
+	*ret_project = rep->project;
+	quota__set_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
+int
+dc_cont_handles(daos_handle_t poh, const char *cont, Quota__HandlesRep **ret_rep)
+{
+	Quota__HandlesReq req = QUOTA__HANDLES_REQ__INIT;
+	struct asking a = {
+	    poh,
+	    {OPC_MS_CONT_HANDLES, &req.base, NULL, &quota__handles_rep__descriptor, ret_rep},
+	    &req.pool_handle};
+
+	req.cont = (char *)cont;
+	return op_run(NULL, pool_ask_op, &a, sizeof(a));
+}
+
+static void
+tighten(struct dc_quota *q, uint64_t limit, uint64_t used)
+{
+	uint64_t left = limit > used ? limit - used : 0;
+
+	if (limit != 0 && (q->limit == 0 || left < q->left))
+		*q = (struct dc_quota){limit, left};
+}
+
+int
+dc_cont_room(daos_handle_t coh, uint32_t project, struct dc_room *ret_room)
+{
+	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
+	Quota__UsageRep *rep;
+	int rc;
+
+	*ret_room = (struct dc_room){0};
+	req.one_project = true;
+	req.project = project;
+	rc = dc_cont_usage(coh, &req, &rep);
+	if (rc != 0)
+		return rc == -DER_NOTSUPPORTED ? 0 : rc;
+	for (size_t i = 0; i < rep->n_rows && rep->rows[i]->limit != NULL; i++) {
+		const Quota__Usage *u = rep->rows[i];
+
+		tighten(&ret_room->bytes, u->limit->bytes, u->bytes);
+		tighten(&ret_room->files, u->limit->files, u->files);
+		if (u->limit->kind == QUOTA_CONTAINER || u->limit->kind == QUOTA_PROJECT) {
+			ret_room->file_nr = u->files;
+			ret_room->has_file_nr = u->has_files;
+		}
+	}
+	quota__usage_rep__free_unpacked(rep, NULL);
+	return 0;
+}

@@ -1,0 +1,23 @@
+/* What the quotas leave in a container: exported by libdaos for libdfs. */
+#ifndef CLIENT_QUOTA_ROOM_H
+#define CLIENT_QUOTA_ROOM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <daos_types.h>
+
+struct dc_room {
+	/* Of the quota that leaves least. limit 0: there is none. */
+	struct dc_quota {
+		uint64_t limit, left;
+	} bytes, files;
+	uint64_t file_nr; /* in the project, or else in the container */
+	bool has_file_nr;
+};
+
+/* project may be 0. The figures are up to 2 s old. */
+__attribute__((visibility("default"))) int dc_cont_room(daos_handle_t coh, uint32_t project,
+							struct dc_room *ret_room);
+
+#endif

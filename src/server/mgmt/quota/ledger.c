@@ -1,0 +1,499 @@
+/* The records of the ledger, and their sums. All sums are kept by adding differences. */
+#include "server/mgmt/quota/ledger.h"
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+
+struct owner {
+	struct hnode node;
+	struct tally tally;
+	uint32_t kind;
+	char name[];
+};
+
+/* --- sums --- */
+
+/* The fields of change are differences. Owners are not charged for the dkeys of other layouts. */
+static void
+tally_add(struct tally *t, const struct tally *change, bool with_files)
+{
+	for (int u = 0; u < (with_files ? QUOTA_UNIT_NR : QUOTA_FILES); u++) {
+		t->used[u] += change->used[u];
+		t->reserved[u] += change->reserved[u];
+	}
+	t->holder_nr += change->holder_nr;
+}
+
+static void
+account_add(struct account *a, const struct tally *change)
+{
+	for (int i = 0; i < TALLY_NR; i++)
+		if (a->tallies[i] != NULL)
+			tally_add(a->tallies[i], change, i == 0 || a->posix);
+}
+
+static bool
+holds(const struct share *s)
+{
+	return (s->held[QUOTA_BYTES] | s->held[QUOTA_FILES]) != 0;
+}
+
+void
+ledger_share_set(struct account *a, struct share *s, const struct share *to)
+{
+	account_add(a, &(struct tally){
+			   .used = {to->scm_bytes + to->nvme_bytes - s->scm_bytes - s->nvme_bytes,
+				    to->entries - s->entries},
+			   .reserved = {to->held[QUOTA_BYTES] - s->held[QUOTA_BYTES],
+					to->held[QUOTA_FILES] - s->held[QUOTA_FILES]},
+			   .holder_nr = (uint64_t)holds(to) - holds(s),
+		       });
+	a->scm_bytes += to->scm_bytes - s->scm_bytes;
+	a->uncounted_nr += to->uncounted - s->uncounted;
+	*s = *to;
+}
+
+void
+ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent)
+{
+	if (spent == NULL || (spent->bytes | spent->files) == 0)
+		return;
+	a->spent[QUOTA_BYTES] += spent->bytes;
+	a->spent[QUOTA_FILES] += spent->files;
+	account_add(a, &(struct tally){.reserved = {spent->bytes, spent->files}});
+	if (list_empty(&a->spending))
+		list_push_back(&l->spending, &a->spending);
+}
+
+static void
+release(struct account *a, uint64_t amount[QUOTA_UNIT_NR])
+{
+	account_add(a, &(struct tally){.reserved = {-amount[QUOTA_BYTES], -amount[QUOTA_FILES]}});
+	amount[QUOTA_BYTES] = amount[QUOTA_FILES] = 0;
+}
+
+static void
+account_free(struct ledger *l, struct account *a)
+{
+	for (uint32_t i = 0; i < a->share_nr; i++)
+		ledger_share_set(a, &a->shares[i], &(struct share){0});
+	release(a, a->spent);
+	release(a, a->settling);
+	htable_remove(&l->accounts, &a->node.hnode);
+	list_del(&a->link);
+	list_del(&a->spending);
+	free(a->shares);
+	free(a);
+}
+
+void
+ledger_settle_begin(struct ledger *l)
+{
+	struct list *pos;
+
+	list_for_each (pos, &l->spending) {
+		struct account *a = list_entry(pos, struct account, spending);
+
+		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
+			a->settling[u] += a->spent[u];
+			a->spent[u] = 0;
+		}
+	}
+}
+
+void
+ledger_settle_end(struct ledger *l)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &l->spending) {
+		struct account *a = list_entry(pos, struct account, spending);
+
+		release(a, a->settling);
+		if ((a->spent[QUOTA_BYTES] | a->spent[QUOTA_FILES]) != 0)
+			continue;
+		list_del(&a->spending);
+		if (a->share_nr == 0)
+			account_free(l, a);
+	}
+}
+
+/* --- which limits apply to an account --- */
+
+static int
+owner_tally(struct ledger_pool *p, const struct st_pool *pool, uint32_t kind,
+	    const Mgmt__Prop *prop, struct tally **ret_tally)
+{
+	const char *name = prop != NULL ? prop->str : "";
+	uint64_t hash = state_label_hash(name), limit[QUOTA_UNIT_NR];
+	struct owner *o = NULL;
+
+	limits_of(&pool->limits, kind, 0, name, limit);
+	if ((limit[QUOTA_BYTES] | limit[QUOTA_FILES]) == 0)
+		return 0;
+	for (struct hnode *n = htable_first(&p->owners, hash); n != NULL; n = htable_next(n))
+		if (((struct owner *)n)->kind == kind &&
+		    strcmp(((struct owner *)n)->name, name) == 0)
+			o = (struct owner *)n;
+	if (o == NULL) {
+		o = mem_calloc(1, sizeof(*o) + strlen(name) + 1);
+		if (o == NULL)
+			return -DER_NOMEM;
+		o->kind = kind;
+		strcpy(o->name, name);
+		htable_insert(&p->owners, &o->node, hash);
+	}
+	memcpy(o->tally.limit, limit, sizeof(limit));
+	*ret_tally = &o->tally;
+	return 0;
+}
+
+/* The account is in no owner's tally before. */
+static int
+account_link(struct account *a, const struct st_cont *cont)
+{
+	uint32_t project = a->node.key.project;
+	Mgmt__PropGetRep *rep;
+	const Mgmt__Prop *layout;
+	int rc = 0;
+
+	a->tallies[1] = a->tallies[2] = NULL;
+	if (cont->pool->limits.version == 0)
+		return 0;
+	limits_of(&cont->limits, project != 0 ? QUOTA_PROJECT : QUOTA_CONTAINER, project, "",
+		  a->own.limit);
+	rep = prop_unpack(&cont->props);
+	if (rep == NULL)
+		return -DER_NOMEM;
+	layout = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_LAYOUT_TYPE);
+	a->posix = layout != NULL && layout->num == DAOS_PROP_CO_LAYOUT_POSIX;
+	for (int i = 1; rc == 0 && project == 0 && i < TALLY_NR; i++) {
+		uint32_t type = i == 1 ? DAOS_PROP_CO_OWNER : DAOS_PROP_CO_OWNER_GROUP;
+
+		rc = owner_tally(a->pool, cont->pool, i == 1 ? QUOTA_USER : QUOTA_GROUP,
+				 prop_find(rep->props, rep->n_props, type), &a->tallies[i]);
+		if (a->tallies[i] != NULL)
+			tally_add(a->tallies[i], &a->own, a->posix);
+	}
+	mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+static int
+owner_clear(struct hnode *n, void *arg)
+{
+	struct tally *t = &((struct owner *)n)->tally;
+
+	*t = (struct tally){.least_over = t->least_over};
+	return 0;
+}
+
+/* Every account has its container. */
+static int
+pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
+{
+	struct list *pos;
+	int rc = 0;
+
+	htable_walk(&p->owners, owner_clear, NULL);
+	list_for_each (pos, &p->accounts) {
+		struct account *a = list_entry(pos, struct account, link);
+
+		if (account_link(a, state_cont(pool, a->node.key.cont)) != 0)
+			rc = -DER_NOMEM;
+	}
+	if (rc == 0)
+		p->limits_version = pool->limits.version;
+	p->ready_round = l->round + 1; /* so far nobody was charged under these limits */
+	return rc;
+}
+
+/* --- shares --- */
+
+static struct ledger_pool *
+pool_get(struct ledger *l, const struct st_pool *pool)
+{
+	struct ledger_pool *p;
+	bool found;
+	uint32_t pos = uvec_pos(&l->pools, pool->uuid, &found);
+
+	if (found)
+		return l->pools.v[pos];
+	p = mem_new(struct ledger_pool);
+	if (p == NULL)
+		return NULL;
+	uuid_copy(p->uuid, pool->uuid);
+	list_init(&p->accounts);
+	htable_init(&p->owners);
+	p->limits_version = pool->limits.version;
+	p->ready_round = l->round;
+	if (uvec_insert(&l->pools, p) == 0)
+		return p;
+	free(p);
+	return NULL;
+}
+
+static struct account *
+account_new(struct ledger *l, const struct st_cont *cont, const struct quota_key *key)
+{
+	struct ledger_pool *p = pool_get(l, cont->pool);
+	struct account *a = p != NULL ? mem_new(struct account) : NULL;
+
+	if (a == NULL)
+		return NULL;
+	a->pool = p;
+	a->tallies[0] = &a->own;
+	list_init(&a->spending);
+	list_push_back(&p->accounts, &a->link);
+	quota_node_insert(&l->accounts, &a->node, key);
+	if (account_link(a, cont) == 0)
+		return a;
+	account_free(l, a);
+	return NULL;
+}
+
+struct account *
+ledger_find(const struct ledger *l, const struct st_cont *cont, uint32_t project)
+{
+	struct quota_key key = quota_key_of(cont->pool->uuid, cont->uuid, project);
+
+	return quota_node_find(&l->accounts, &key);
+}
+
+static uint32_t
+share_pos(const struct account *a, uint32_t rank)
+{
+	uint32_t lo = 0, hi = a->share_nr;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (a->shares[mid].rank < rank)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo;
+}
+
+int
+ledger_share(struct ledger *l, const struct state *st, const struct quota_key *key, uint32_t rank,
+	     struct account **ret_account, struct share **ret_share)
+{
+	struct account *a = quota_node_find(&l->accounts, key);
+	uint32_t pos;
+
+	*ret_share = NULL;
+	if (a == NULL) {
+		const struct st_pool *pool = state_pool(st, key->pool);
+		const struct st_cont *cont = pool != NULL ? state_cont(pool, key->cont) : NULL;
+
+		if (cont == NULL)
+			return 0;
+		a = account_new(l, cont, key);
+		if (a == NULL)
+			return -DER_NOMEM;
+	}
+	pos = share_pos(a, rank);
+	if (pos == a->share_nr || a->shares[pos].rank != rank) {
+		if (mem_grow(&a->shares, NULL, &a->share_cap, a->share_nr + 1,
+			     sizeof(*a->shares)) != 0)
+			return -DER_NOMEM;
+		memmove(a->shares + pos + 1, a->shares + pos,
+			(a->share_nr++ - pos) * sizeof(*a->shares));
+		a->shares[pos] = (struct share){.rank = rank};
+	}
+	*ret_account = a;
+	*ret_share = &a->shares[pos];
+	return 0;
+}
+
+static void
+share_remove(struct account *a, struct share *s)
+{
+	ledger_share_set(a, s, &(struct share){0});
+	memmove(s, s + 1, (a->shares + --a->share_nr - s) * sizeof(*s));
+}
+
+static void
+account_put(struct ledger *l, struct account *a)
+{
+	if (a->share_nr == 0 && list_empty(&a->spending))
+		account_free(l, a);
+}
+
+void
+ledger_share_put(struct ledger *l, struct account *a, struct share *s)
+{
+	if ((s->scm_bytes | s->nvme_bytes | s->entries) != 0 || holds(s))
+		return;
+	share_remove(a, s);
+	account_put(l, a);
+}
+
+struct sweep {
+	struct ledger *l;
+	const struct ledger_rank *rank;
+};
+
+static int
+sweep_one(struct hnode *n, void *arg)
+{
+	struct account *a = (struct account *)n;
+	const struct sweep *s = arg;
+	uint32_t pos = share_pos(a, s->rank->rank);
+
+	if (pos < a->share_nr && a->shares[pos].rank == s->rank->rank &&
+	    a->shares[pos].whole_nr != s->rank->whole_nr) {
+		share_remove(a, &a->shares[pos]);
+		account_put(s->l, a);
+	}
+	return 0;
+}
+
+void
+ledger_sweep(struct ledger *l, const struct ledger_rank *rank)
+{
+	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank});
+}
+
+struct ledger_rank *
+ledger_rank(struct ledger *l, uint32_t rank, bool make)
+{
+	for (uint32_t i = 0; i < l->rank_nr; i++)
+		if (l->ranks[i].rank == rank)
+			return &l->ranks[i];
+	if (!make ||
+	    mem_grow(&l->ranks, NULL, &l->rank_cap, l->rank_nr + 1, sizeof(*l->ranks)) != 0)
+		return NULL;
+	l->ranks[l->rank_nr] = (struct ledger_rank){.rank = rank};
+	return &l->ranks[l->rank_nr++];
+}
+
+/* --- following the state --- */
+
+uint32_t
+ledger_counting_ranks(const struct st_pool *pool, uint32_t *ret)
+{
+	uint32_t nr = 0;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (quota_target_counts(t->role, t->state) && nr < pool->rank_nr &&
+		    (nr == 0 || (ret[nr - 1] != t->rank && !u32s_has(ret, nr, t->rank))))
+			ret[nr++] = t->rank;
+	return nr;
+}
+
+/* A rank that was rebuilt elsewhere may never report again. If it does, it lists everything. */
+static int
+pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
+{
+	uint32_t *ranks = mem_calloc(pool->rank_nr + 1, sizeof(*ranks)), nr;
+	struct list *pos;
+
+	if (ranks == NULL)
+		return -DER_NOMEM;
+	nr = ledger_counting_ranks(pool, ranks);
+	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++) {
+		if (u32s_has(ranks, nr, r->rank))
+			continue;
+		list_for_each (pos, &p->accounts) {
+			struct account *a = list_entry(pos, struct account, link);
+			uint32_t at = share_pos(a, r->rank);
+
+			if (at == a->share_nr || a->shares[at].rank != r->rank)
+				continue;
+			share_remove(a, &a->shares[at]);
+			r->known = r->listing = false;
+		}
+	}
+	free(ranks);
+	p->map_version = pool->map_version;
+	return 0;
+}
+
+static int
+owner_free(struct hnode *n, void *arg)
+{
+	htable_remove(arg, n);
+	free(n);
+	return 0;
+}
+
+/* pool NULL: it is gone, and so is p afterwards. */
+static int
+pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &p->accounts) {
+		struct account *a = list_entry(pos, struct account, link);
+
+		if (pool == NULL || state_cont(pool, a->node.key.cont) == NULL)
+			account_free(l, a);
+	}
+	if (pool == NULL) {
+		htable_walk(&p->owners, owner_free, &p->owners);
+		htable_fini(&p->owners);
+		uvec_remove(&l->pools, p->uuid);
+		free(p);
+		return 0;
+	}
+	if (p->map_version != pool->map_version && pool_drop_ranks(l, p, pool) != 0)
+		return -DER_NOMEM;
+	return p->limits_version != pool->limits.version ? pool_relink(l, p, pool) : 0;
+}
+
+void
+ms_usage_forget(struct mgmt *mgmt)
+{
+	struct ledger *l = mgmt->ledger;
+
+	if (l == NULL)
+		return;
+	while (l->pools.nr > 0)
+		pool_follow(l, l->pools.v[l->pools.nr - 1], NULL);
+	htable_fini(&l->accounts);
+	free(l->pools.v);
+	free(l->ranks);
+	free(l);
+	mgmt->ledger = NULL;
+}
+
+static struct ledger *
+ledger_new(struct mgmt *mgmt)
+{
+	struct ledger *l = mem_new(struct ledger);
+
+	if (l == NULL)
+		return NULL;
+	l->epoch = mgmt->epoch;
+	htable_init(&l->accounts);
+	list_init(&l->spending);
+	l->ended_round = rnode_term(rdb_node(mgmt->rdb)) << ROUND_TERM_SHIFT;
+	l->round = l->ended_round + 1;
+	l->began_ns = xs_now_fresh_ns(mgmt->xs);
+	return l;
+}
+
+struct ledger *
+ledger_of(struct mgmt *mgmt)
+{
+	struct ledger *l = mgmt->ledger;
+
+	if (l == NULL || l->epoch != mgmt->epoch) {
+		ms_usage_forget(mgmt);
+		l = mgmt->ledger = ledger_new(mgmt);
+	}
+	if (l == NULL || l->sys_version == mgmt->st->sys_version)
+		return l;
+	for (uint32_t i = l->pools.nr; i-- > 0;) {
+		struct ledger_pool *p = l->pools.v[i];
+
+		if (pool_follow(l, p, state_pool(mgmt->st, p->uuid)) != 0)
+			return NULL;
+	}
+	l->sys_version = mgmt->st->sys_version;
+	return l;
+}

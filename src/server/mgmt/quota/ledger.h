@@ -1,0 +1,122 @@
+/*
+ * The ledger: what the leader has heard of usage and allowances. It is never logged, and a new
+ * leader starts with an empty one. Private to this folder; server/quota/README.md has the protocol.
+ */
+#ifndef MGMT_QUOTA_LEDGER_H
+#define MGMT_QUOTA_LEDGER_H
+
+#include "base/usage.h"
+#include "proto/quota_key.h"
+#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/quota/svc.h"
+
+/* What one rank has of an account. */
+struct share {
+	uint32_t rank;
+	uint32_t whole_nr; /* of the rank, when it last named the account */
+	uint64_t scm_bytes, nvme_bytes, entries;
+	bool uncounted;
+	uint64_t held[QUOTA_UNIT_NR]; /* of allowance, at most */
+};
+
+/* The sums to which a limit applies. */
+struct tally {
+	uint64_t limit[QUOTA_UNIT_NR]; /* 0: none */
+	uint64_t used[QUOTA_UNIT_NR];  /* files in ENTRY_UNIT */
+	uint64_t
+	    reserved[QUOTA_UNIT_NR]; /* allowances, and what was spent but may not be in used */
+	uint64_t holder_nr;          /* shares with an allowance */
+	uint64_t least_over;         /* the fewest bytes used since they reached the limit */
+};
+
+/* An account's own tally, and for a container those of its owner and its group. */
+enum { TALLY_NR = 3 };
+
+struct account {
+	struct quota_node node;
+	struct ledger_pool *pool;
+	struct list link;     /* of the pool */
+	struct share *shares; /* by rank */
+	uint32_t share_nr, share_cap;
+	uint64_t scm_bytes;
+	uint32_t uncounted_nr;
+	bool posix; /* known if the pool has limits */
+	struct tally own;
+	struct tally *tallies[TALLY_NR]; /* NULL: that one has no limit */
+	/* Spent during the present round, and before it. */
+	uint64_t spent[QUOTA_UNIT_NR], settling[QUOTA_UNIT_NR];
+	struct list spending; /* of the ledger, while those are not zero */
+};
+
+struct ledger_pool {
+	uuid_t uuid; /* first: uvec */
+	struct list accounts;
+	struct htable owners;
+	uint64_t limits_version; /* that the tallies have */
+	uint64_t ready_round;    /* no allowance is granted before this one has ended */
+	uint32_t map_version;
+};
+
+struct ledger_rank {
+	uint32_t rank;
+	uint64_t incarnation, seq; /* of its last report */
+	uint64_t round;            /* in which it has reported last */
+	uint32_t whole_nr;         /* lists of all its accounts that it has begun */
+	bool listing;              /* the last of those has not ended */
+	bool known;                /* one has ended, and still holds */
+};
+
+struct ledger {
+	uint64_t epoch; /* of the leadership */
+	uint64_t sys_version;
+	struct htable accounts;
+	struct uvec pools;
+	struct ledger_rank *ranks;
+	uint32_t rank_nr, rank_cap;
+	struct list spending;
+	/* rounds.c */
+	uint64_t round, ended_round;
+	uint64_t began_ns, ended_ns;
+	uint32_t waits_at; /* the ranks of the state before this index have reported */
+	bool hurried;      /* the ranks were asked at once, */
+	bool was_hurried;  /* and so they were in the round that has ended last */
+};
+
+/* --- ledger.c --- */
+
+/* The ledger of this leadership, in step with the state. NULL: there is no memory. It is valid
+ * until the next yield. */
+struct ledger *ledger_of(struct mgmt *mgmt);
+struct ledger_rank *ledger_rank(struct ledger *l, uint32_t rank, bool make);
+struct account *ledger_find(const struct ledger *l, const struct st_cont *cont, uint32_t project);
+/* Finds or creates the share. *ret_share is NULL if there is no such container. */
+int ledger_share(struct ledger *l, const struct state *st, const struct quota_key *key,
+		 uint32_t rank, struct account **ret_account, struct share **ret_share);
+void ledger_share_set(struct account *a, struct share *share, const struct share *to);
+/* Remove the share if it has nothing, and then the account. */
+void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
+/* Remove the shares that the rank has not named in its last list. */
+void ledger_sweep(struct ledger *l, const struct ledger_rank *rank);
+void ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent);
+/* A round begins, or ends. */
+void ledger_settle_begin(struct ledger *l);
+void ledger_settle_end(struct ledger *l);
+/* Does the rank store anything of the pool that counts? ret has room for the pool's ranks. */
+uint32_t ledger_counting_ranks(const struct st_pool *pool, uint32_t *ret);
+
+static inline uint64_t
+files_of(uint64_t entries)
+{
+	return (entries + ENTRY_UNIT / 2) / ENTRY_UNIT;
+}
+
+/* --- rounds.c --- */
+
+/* End the round if nobody is left to wait for. */
+void round_check(struct mgmt *mgmt, struct ledger *l);
+/* Somebody waits for figures: ask the ranks at once, in this round or else in a new one. */
+void round_hurry(struct mgmt *mgmt, struct ledger *l);
+/* Do the figures show what was deleted a moment ago? */
+bool round_is_recent(struct mgmt *mgmt, const struct ledger *l);
+
+#endif

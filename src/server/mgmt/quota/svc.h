@@ -1,0 +1,22 @@
+/* Usage, quotas and lists of handles: what the rest of the service calls. */
+#ifndef MGMT_QUOTA_SVC_H
+#define MGMT_QUOTA_SVC_H
+
+#include "proto/quota_defs.h"
+#include "server/mgmt/mgmt_internal.h"
+
+int co_fn svc_usage_report(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_usage_query(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_quota_set(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_cont_handles(struct mgmt *mgmt, struct ms_req *req);
+
+/* For a heartbeat's answer: the round in which the rank has yet to report, or 0. */
+uint64_t ms_usage_round(struct mgmt *mgmt, const struct st_rank *rank);
+void ms_usage_forget(struct mgmt *mgmt);
+
+/* May the user of this pool handle (NULL: not known) give a container these properties? Where
+ * owners have quotas, users charge only themselves and their groups. */
+bool ms_may_charge(const struct st_pool *pool, const struct st_handle *pool_handle,
+		   Mgmt__Prop *const *props, size_t nr);
+
+#endif

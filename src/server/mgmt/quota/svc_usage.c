@@ -1,0 +1,333 @@
+/* Answering questions about usage from the ledger. No engine walks anything for that. */
+#include "server/mgmt/quota/ledger.h"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "proto/msg.h"
+
+enum {
+	FRESH_WAIT_MS = 1000,
+	FRESH_LOOK_US = 500,
+	PAGE_BYTES = RPC_REPLY_MAX / 2,
+};
+
+struct row {
+	Quota__Usage usage;
+	Quota__Limit limit;
+};
+
+struct listing {
+	struct ledger *ledger;
+	struct arena *arena;
+	const Quota__UsageReq *msg;
+	bool with_owners;
+	Quota__Usage **rows;
+	uint32_t nr, cap;
+	uint32_t *missing;
+	uint32_t missing_nr, missing_cap;
+	bool failed; /* for memory */
+};
+
+/* What a container is charged to. */
+struct charged {
+	const char *names[2]; /* its owner and its group */
+	const Quota__Usage *usage;
+	bool posix;
+};
+
+static void
+row_append(struct listing *s, Quota__Usage *usage)
+{
+	if (mem_grow(&s->rows, NULL, &s->cap, s->nr + 1, sizeof(*s->rows)) != 0)
+		s->failed = true;
+	else
+		s->rows[s->nr++] = usage;
+}
+
+/* Strings and uuids point into the state. The reply is packed before anything yields. */
+static Quota__Usage *
+row_new(struct listing *s, const struct st_pool *pool, const struct st_limits *limits,
+	uint32_t kind, uint32_t project, const char *name)
+{
+	struct row *row = arena_alloc(s->arena, sizeof(*row));
+	uint64_t limit[QUOTA_UNIT_NR];
+
+	if (row == NULL) {
+		s->failed = true;
+		return NULL;
+	}
+	quota__usage__init(&row->usage);
+	quota__limit__init(&row->limit);
+	row->usage.by_default = limits_of(limits, kind, project, name, limit);
+	row->limit.kind = kind;
+	row->limit.project = project;
+	row->limit.name = (char *)name;
+	row->limit.bytes = limit[QUOTA_BYTES];
+	row->limit.files = limit[QUOTA_FILES];
+	row->usage.limit = &row->limit;
+	row->usage.pool = msg_uuid(pool->uuid);
+	row->usage.pool_label = (char *)pool->label;
+	return &row->usage;
+}
+
+static Quota__Usage *
+account_row(struct listing *s, const struct st_cont *cont, const struct st_limit *project,
+	    bool posix)
+{
+	uint32_t number = project != NULL ? project->project : 0;
+	const struct account *a = ledger_find(s->ledger, cont, number);
+	const struct account *whole = project != NULL ? ledger_find(s->ledger, cont, 0) : a;
+	Quota__Usage *u =
+	    row_new(s, cont->pool, &cont->limits, project != NULL ? QUOTA_PROJECT : QUOTA_CONTAINER,
+		    number, project != NULL ? project->name : "");
+
+	if (u == NULL)
+		return NULL;
+	u->cont = msg_uuid(cont->uuid);
+	u->cont_label = (char *)cont->label;
+	u->snapshot_nr = cont->snap_nr;
+	u->has_files = posix && (cont->pool->features & FEAT_QUOTAS) != 0 &&
+		       (whole == NULL || whole->uncounted_nr == 0);
+	if (a != NULL) {
+		u->bytes = a->own.used[QUOTA_BYTES];
+		u->scm_bytes = a->scm_bytes;
+		u->files = u->has_files ? files_of(a->own.used[QUOTA_FILES]) : 0;
+	}
+	return u;
+}
+
+static void
+projects_list(struct listing *s, const struct st_cont *cont, bool posix)
+{
+	for (const struct st_limit *p = cont->limits.v; p < cont->limits.v + cont->limits.nr; p++)
+		if (p->kind == QUOTA_PROJECT &&
+		    (!s->msg->one_project || p->project == s->msg->project))
+			row_append(s, account_row(s, cont, p, posix));
+}
+
+static struct charged
+charged_of(struct listing *s, const struct st_cont *cont)
+{
+	static const uint32_t types[] = {DAOS_PROP_CO_OWNER, DAOS_PROP_CO_OWNER_GROUP};
+	Mgmt__PropGetRep *rep = prop_unpack(&cont->props);
+	struct charged c = {0};
+	const Mgmt__Prop *p;
+
+	if (rep == NULL) {
+		s->failed = true;
+		return c;
+	}
+	for (int i = 0; i < 2; i++) {
+		p = prop_find(rep->props, rep->n_props, types[i]);
+		c.names[i] = arena_str(s->arena, p != NULL ? p->str : "");
+		s->failed |= c.names[i] == NULL;
+	}
+	p = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_LAYOUT_TYPE);
+	c.posix = p != NULL && p->num == DAOS_PROP_CO_LAYOUT_POSIX;
+	mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	return c;
+}
+
+static int
+charged_cmp(const void *a, const void *b, void *arg)
+{
+	int which = *(const int *)arg;
+
+	return strcmp(((const struct charged *)a)->names[which],
+		      ((const struct charged *)b)->names[which]);
+}
+
+/* A row for each user or group that owns a container or has a limit. */
+static void
+owners_list(struct listing *s, const struct st_pool *pool, struct charged *all, uint32_t nr,
+	    int which)
+{
+	uint32_t kind = which == 0 ? QUOTA_USER : QUOTA_GROUP;
+	const struct st_limit *limit = pool->limits.v, *end = limit + pool->limits.nr;
+	uint32_t i = 0;
+
+	qsort_r(all, nr, sizeof(*all), charged_cmp, &which);
+	while (limit < end && limit->kind != kind)
+		limit++;
+	while (!s->failed && (i < nr || (limit < end && limit->kind == kind))) {
+		bool more = limit < end && limit->kind == kind;
+		int c = i == nr ? 1 : !more ? -1 : strcmp(all[i].names[which], limit->name);
+		const char *name = c <= 0 ? all[i].names[which] : limit->name;
+		Quota__Usage *u = row_new(s, pool, &pool->limits, kind, 0, name);
+
+		limit += c >= 0;
+		if (u == NULL)
+			return;
+		u->has_files = (pool->features & FEAT_QUOTAS) != 0;
+		for (; i < nr && strcmp(all[i].names[which], name) == 0; i++) {
+			u->bytes += all[i].usage->bytes;
+			u->scm_bytes += all[i].usage->scm_bytes;
+			u->files += all[i].usage->files;
+			u->has_files &= all[i].usage->has_files || !all[i].posix;
+		}
+		row_append(s, u);
+	}
+}
+
+static void
+missing_note(struct listing *s, const struct st_pool *pool)
+{
+	uint32_t *ranks = arena_alloc(s->arena, pool->rank_nr * sizeof(*ranks));
+	uint32_t nr = ranks != NULL ? ledger_counting_ranks(pool, ranks) : 0;
+
+	s->failed |= ranks == NULL;
+	for (uint32_t i = 0; i < nr && !s->failed; i++) {
+		const struct ledger_rank *r = ledger_rank(s->ledger, ranks[i], false);
+
+		if ((r != NULL && r->whole_nr > 0) || u32s_has(s->missing, s->missing_nr, ranks[i]))
+			continue;
+		s->failed = mem_grow(&s->missing, NULL, &s->missing_cap, s->missing_nr + 1,
+				     sizeof(*s->missing)) != 0;
+		if (!s->failed)
+			s->missing[s->missing_nr++] = ranks[i];
+	}
+}
+
+static void
+pool_list(struct listing *s, const struct st_pool *pool)
+{
+	struct charged *all = arena_alloc(s->arena, pool->conts.nr * sizeof(*all));
+
+	s->failed |= all == NULL;
+	for (uint32_t i = 0; !s->failed && i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		Quota__Usage *u;
+
+		all[i] = charged_of(s, cont);
+		all[i].usage = u = account_row(s, cont, NULL, all[i].posix);
+		row_append(s, u);
+		if (s->failed || !s->with_owners)
+			continue;
+		u->owner = (char *)all[i].names[0];
+		projects_list(s, cont, all[i].posix);
+	}
+	for (int which = 0; !s->failed && s->with_owners && which < 2; which++)
+		owners_list(s, pool, all, pool->conts.nr, which);
+	if (s->with_owners && limits_find(&pool->limits, QUOTA_DEFAULT_USER, 0, "") != NULL)
+		row_append(s, row_new(s, pool, &pool->limits, QUOTA_DEFAULT_USER, 0, ""));
+	missing_note(s, pool);
+}
+
+/* Its owner and its group appear if they have a limit, whose tally has their sums. */
+static void
+cont_list(struct listing *s, const struct st_cont *cont)
+{
+	const struct account *a = ledger_find(s->ledger, cont, 0);
+	struct charged c = charged_of(s, cont);
+
+	row_append(s, account_row(s, cont, NULL, c.posix));
+	projects_list(s, cont, c.posix);
+	for (int i = 1; !s->failed && a != NULL && i < TALLY_NR; i++) {
+		Quota__Usage *u =
+		    a->tallies[i] == NULL
+			? NULL
+			: row_new(s, cont->pool, &cont->pool->limits,
+				  i == 1 ? QUOTA_USER : QUOTA_GROUP, 0, c.names[i - 1]);
+
+		if (u == NULL)
+			continue;
+		u->bytes = a->tallies[i]->used[QUOTA_BYTES];
+		u->files = files_of(a->tallies[i]->used[QUOTA_FILES]);
+		u->has_files = true;
+		row_append(s, u);
+	}
+	missing_note(s, cont->pool);
+}
+
+static int
+rows_list(struct mgmt *mgmt, const struct ms_req *req, struct listing *s)
+{
+	const Quota__UsageReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
+	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
+
+	s->with_owners = req->from_member && msg->pool_handle.len == 0;
+	if (msg->cont_handle.len != 0) {
+		if (h == NULL)
+			return -DER_NO_HDL;
+		cont_list(s, h->cont);
+	} else if (s->with_owners && msg->pool[0] == '\0') {
+		for (uint32_t i = 0; i < mgmt->st->pools.nr; i++)
+			if (((const struct st_pool *)mgmt->st->pools.v[i])->state == POOL_ST_READY)
+				pool_list(s, mgmt->st->pools.v[i]);
+	} else {
+		if (pool == NULL || pool->state != POOL_ST_READY)
+			return -DER_NONEXIST;
+		if (!ms_may_see_pool(mgmt, req, pool, &msg->pool_handle))
+			return -DER_NO_HDL;
+		pool_list(s, pool);
+	}
+	return s->failed ? -DER_NOMEM : 0;
+}
+
+/* Wait a little for a round that begins from now on, or else for a new leader's first one. */
+static int co_fn
+figures_await(struct mgmt *mgmt, bool fresh, struct ledger **ret_ledger)
+{
+	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + FRESH_WAIT_MS * 1000000ull, round = 0;
+
+	for (uint64_t pause_us = FRESH_LOOK_US;; pause_us += pause_us / 2) {
+		struct ledger *l;
+
+		if (!mgmt->leading || mgmt->stopping)
+			return -DER_NOTLEADER;
+		*ret_ledger = l = ledger_of(mgmt);
+		if (l == NULL)
+			return -DER_NOMEM;
+		if (round == 0)
+			round = fresh ? l->round + 1
+				      : (l->round >> ROUND_TERM_SHIFT << ROUND_TERM_SHIFT) + 1;
+		if (l->ended_round >= round || xs_now_fresh_ns(mgmt->xs) >= until_ns)
+			return 0;
+		round_hurry(mgmt, l);
+		co_sleep_ns(pause_us * 1000);
+	}
+}
+
+static int
+page_make(struct ms_req *req, const struct listing *s)
+{
+	Quota__UsageRep *rep = ms_new(req, Quota__UsageRep, quota__usage_rep__init);
+	uint32_t first = s->msg->skip < s->nr ? s->msg->skip : s->nr, end = first;
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	for (size_t bytes = 0; end < s->nr && bytes < PAGE_BYTES; end++)
+		bytes += quota__usage__get_packed_size(s->rows[end]) + 4;
+	rep->more = end < s->nr;
+	rep->n_rows = end - first;
+	if (rep->n_rows > 0)
+		rep->rows = arena_dup(s->arena, s->rows + first, rep->n_rows * sizeof(*s->rows));
+	rep->n_missing_ranks = s->missing_nr;
+	if (s->missing_nr > 0)
+		rep->missing_ranks =
+		    arena_dup(s->arena, s->missing, s->missing_nr * sizeof(*s->missing));
+	req->reply = &rep->base;
+	return (rep->n_rows > 0 && rep->rows == NULL) ||
+		       (s->missing_nr > 0 && rep->missing_ranks == NULL)
+		   ? -DER_NOMEM
+		   : 0;
+}
+
+int co_fn
+svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
+{
+	struct listing s = {.arena = &req->arena, .msg = req->msg};
+	int rc = figures_await(mgmt, s.msg->fresh, &s.ledger);
+
+	if (rc == 0)
+		rc = rows_list(mgmt, req, &s);
+	if (rc == 0)
+		rc = page_make(req, &s);
+	free(s.rows);
+	free(s.missing);
+	return rc;
+}

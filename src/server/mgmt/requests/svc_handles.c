@@ -1,0 +1,79 @@
+/* Who has a container open. Asking needs no handle of it, because one may be exclusive. */
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "server/mgmt/quota/svc.h"
+
+enum { HANDLES_MAX = 4096 }; /* in one answer */
+
+/* Whoever may evict the handles, by destroying the container or as its owner. */
+static bool
+may_list(const struct st_cont *cont, const struct st_handle *h)
+{
+	struct access_who who = {h->user, h->group, h->groups, h->group_nr};
+
+	return h->user != NULL && (access_is_owner(&cont->props, h->user) ||
+				   ((access_perms(&cont->props, true, &who) |
+				     access_perms(&h->pool->props, false, &who)) &
+				    DAOS_ACL_PERM_DEL_CONT) != 0);
+}
+
+static int
+older_first(const void *a, const void *b)
+{
+	uint64_t x = (*(Quota__Handle *const *)a)->age_s, y = (*(Quota__Handle *const *)b)->age_s;
+
+	return x > y ? -1 : x < y;
+}
+
+static void
+handle_msg(const struct st_handle *h, uint64_t now_ms, Quota__Handle *m)
+{
+	quota__handle__init(m);
+	if (h->up != NULL && h->up->user != NULL) {
+		m->user = h->up->user;
+		m->machine = h->up->machine;
+	}
+	if (h->up != NULL && h->up->job != NULL)
+		m->job = h->up->job;
+	m->age_s = now_ms > h->opened_ms ? (now_ms - h->opened_ms) / 1000 : 0;
+	m->flags = h->flags;
+	m->node_nr = h->nodes.nr;
+}
+
+int co_fn
+svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Quota__HandlesReq *msg = req->msg;
+	const struct st_handle *ph = msg->pool_handle.len == sizeof(uuid_t)
+					 ? state_handle(mgmt->st, msg->pool_handle.data)
+					 : NULL;
+	Quota__HandlesRep *rep = ms_new(req, Quota__HandlesRep, quota__handles_rep__init);
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	const struct st_cont *cont;
+	const struct list *pos;
+	Quota__Handle *msgs;
+
+	if (ph == NULL || ph->cont != NULL)
+		return -DER_NO_HDL;
+	cont = state_cont_by_name(ph->pool, msg->cont);
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	if (!may_list(cont, ph))
+		return -DER_NO_PERM;
+	msgs = arena_alloc(&req->arena, cont->handle_nr * sizeof(*msgs));
+	if (rep == NULL || msgs == NULL)
+		return -DER_NOMEM;
+	rep->handles = arena_alloc(&req->arena, cont->handle_nr * sizeof(*rep->handles));
+	if (rep->handles == NULL)
+		return -DER_NOMEM;
+	list_for_each (pos, &cont->handles) {
+		handle_msg(list_entry(pos, const struct st_handle, link), now_ms, msgs);
+		rep->handles[rep->handle_nr++] = msgs++;
+	}
+	qsort(rep->handles, rep->handle_nr, sizeof(*rep->handles), older_first);
+	rep->n_handles = rep->handle_nr < HANDLES_MAX ? rep->handle_nr : HANDLES_MAX;
+	req->reply = &rep->base;
+	return 0;
+}

@@ -1,0 +1,223 @@
+/*
+ * What a change will take on all members together. The estimate only has to last until the members
+ * have measured the change, so it errs on the high side.
+ *
+ * A user who is over a quota must be able to remove, rename, truncate and lock files, and libdfs
+ * stores a little for each of these. Such changes are *exempt*: they take no allowance. Any client
+ * can dress an update that way, so the service blocks them too if they make the usage grow.
+ */
+#include "server/object/obj_quota.h"
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "cluster/map/ec_layout.h"
+#include "server/dtx/dtx_internal.h"
+
+enum {
+	KEY_BYTES = 128,   /* in the index, for a key, */
+	EXTENT_BYTES = 96, /* and for an extent */
+	BLOCK_BYTES = 4096,
+	SUM_SHIFT = 9,             /* checksums take this part of the data */
+	INODE_BYTES = 128,         /* an array of at most this size holds attributes, */
+	ATTRIBUTE_BYTES = 4096,    /* and so does a single value of this */
+	SIDE_KEY_MAX = 3,          /* of a side object (client/dfs/FORMAT.md) */
+	REMOVAL_BYTES = 512 << 10, /* a rename or unlink copies small files and their attributes */
+	WAIT_MS = 2000,
+};
+
+static struct obj_cost *
+project_cost(struct obj_charge *c, uint32_t project)
+{
+	if (c->projects == NULL) {
+		c->projects = &c->one_project;
+		c->project_cap = 1;
+	}
+	for (uint32_t i = c->project_nr; i-- > 0;)
+		if (c->projects[i].project == project)
+			return &c->projects[i];
+	if (mem_grow(&c->projects, &c->one_project, &c->project_cap, c->project_nr + 1,
+		     sizeof(*c->projects)) != 0)
+		return NULL;
+	c->projects[c->project_nr] = (struct obj_cost){.project = project};
+	return &c->projects[c->project_nr++];
+}
+
+static void
+cost_add(struct obj_cost *sum, const struct obj_cost *one)
+{
+	sum->bytes += one->bytes;
+	sum->data += one->data;
+	sum->files += one->files;
+	sum->removes |= one->removes;
+	sum->grows |= one->grows;
+}
+
+static int
+charge_add(struct obj_charge *c, daos_obj_id_t oid, const struct obj_cost *one)
+{
+	struct obj_cost *project;
+
+	cost_add(&c->cont, one);
+	if (project_of(oid) == 0)
+		return 0;
+	project = project_cost(c, project_of(oid));
+	if (project == NULL)
+		return -DER_AGAIN;
+	cost_add(project, one);
+	return 0;
+}
+
+enum known { IS_NOT, IS, NOT_KNOWN };
+
+/* Only a member of the entry's group can look. */
+static enum known co_fn
+entry_exists(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+	     const daos_key_t *dkey, bool is_member)
+{
+	struct vos_oid oid = {.id = head->oid, .shard = head->shard};
+	struct vos_cont *vos;
+	struct dtx_group g;
+	bool exists = false;
+
+	if (!is_member && dtx_group_of(cont, head->oid, head->shard, &g) != 0)
+		return NOT_KNOWN;
+	for (uint32_t i = 0; !is_member && i < g.shape.group_size; i++) {
+		is_member = dtx_is_self(svc->dtx, cont, g.members[i].target_id);
+		oid.shard = g.first + i;
+	}
+	if (!is_member || cont_vos(cont, false, &vos) != 0 ||
+	    (vos != NULL && vos_entry_exists(vos, &oid, dkey, &exists) != 0))
+		return NOT_KNOWN;
+	return exists ? IS : IS_NOT;
+}
+
+static uint64_t
+stored_bytes(const struct cont_shard *cont, uint64_t bytes)
+{
+	uint32_t thresh = cont->pool->settings.data_thresh;
+
+	if (thresh != 0 && bytes >= thresh)
+		bytes = (bytes + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+	return bytes + (bytes >> SUM_SHIFT) + EXTENT_BYTES;
+}
+
+/* Every parity member stores a replica of what is no whole stripe. */
+static uint64_t
+coded_bytes(const struct cont_shard *cont, const struct obj_rw *m, const struct ec_layout *ec,
+	    const daos_recx_t *recx, uint64_t rec_bytes)
+{
+	uint64_t first,
+	    stripe_nr = m->rw_flags & OBJ_RW_PARITY ? ec_whole_stripes(ec, recx, &first) : 0;
+	uint64_t cell = stored_bytes(cont, ec_stripe_rec(ec) / ec->k * rec_bytes);
+	uint64_t rest = (recx->rx_nr - stripe_nr * ec_stripe_rec(ec)) * rec_bytes;
+
+	return stripe_nr * (ec->k + ec->p) * cell + (1 + ec->p) * stored_bytes(cont, rest);
+}
+
+/* ec: NULL for a replicated object. */
+static void
+iod_cost(const struct cont_shard *cont, const struct obj_rw *m, const daos_iod_t *iod,
+	 const struct ec_layout *ec, struct obj_cost *cost)
+{
+	uint64_t copies = ec != NULL ? 1 + ec->p : usage_replica_nr(m->head.oid), data = 0;
+	bool array = iod->iod_type == DAOS_IOD_ARRAY;
+
+	cost->bytes += copies * (KEY_BYTES + iod->iod_name.iov_len);
+	if (!array) {
+		data = iod->iod_size;
+		cost->bytes += copies * stored_bytes(cont, data);
+	}
+	for (uint32_t i = 0; array && i < iod->iod_nr; i++) {
+		const daos_recx_t *recx = &iod->iod_recxs[i];
+
+		data += recx->rx_nr * iod->iod_size;
+		cost->bytes += ec != NULL && iod->iod_size != 0
+				   ? coded_bytes(cont, m, ec, recx, iod->iod_size)
+				   : copies * stored_bytes(cont, recx->rx_nr * iod->iod_size);
+	}
+	cost->data += data;
+	cost->removes |= iod->iod_size == 0;
+	/* The inode is the first array of an entry's update, and a small file's data follow it. */
+	cost->grows |= array ? data > (iod == m->iods ? INODE_BYTES : 0) : data > ATTRIBUTE_BYTES;
+}
+
+int co_fn
+obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw *m,
+		  struct obj_charge *charge)
+{
+	daos_obj_id_t oid = m->head.oid;
+	struct obj_cost cost = {0};
+	struct ec_layout ec;
+	bool coded = usage_replica_nr(oid) == 0;
+	int rc = coded ? obj_ec_layout(cont, oid, &ec) : 0;
+
+	if (rc != 0)
+		return rc;
+	for (uint32_t i = 0; i < m->iod_nr; i++)
+		iod_cost(cont, m, &m->iods[i], coded ? &ec : NULL, &cost);
+	cost.bytes += (coded ? 1 + ec.p : usage_replica_nr(oid)) * (KEY_BYTES + m->dkey.iov_len);
+	if (usage_is_directory(oid)) {
+		/* The transaction may have removed the entry itself. */
+		cost.files = charge->cont.files < 0 ||
+			     entry_exists(svc, cont, &m->head, &m->dkey, !charge->is_tx) != IS;
+		cost.grows |= cost.files > 0;
+		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
+			return 0; /* it will fail with -DER_EXIST */
+	} else if (daos_obj_id2type(oid) != DAOS_OT_DKEY_LEXICAL ||
+		   m->dkey.iov_len > SIDE_KEY_MAX) {
+		cost.grows |= cost.data > 0 && oid.lo != 0; /* lo 0: orphans in the superblock */
+	}
+	return charge_add(charge, oid, &cost);
+}
+
+int co_fn
+obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_punch *m,
+		 struct obj_charge *charge)
+{
+	struct obj_cost cost = {.removes = true};
+
+	if (usage_is_directory(m->head.oid) && m->has_dkey && m->akey_nr == 0)
+		cost.files = -(entry_exists(svc, cont, &m->head, &m->dkey, false) != IS_NOT);
+	return charge_add(charge, m->head.oid, &cost);
+}
+
+static int co_fn
+cost_take(struct obj_svc *svc, struct cont_shard *cont, struct obj_cost *cost, uint64_t deadline_ns)
+{
+	bool exempt =
+	    cost->files <= 0 && cost->data <= REMOVAL_BYTES && (!cost->grows || cost->removes);
+	uint64_t need[QUOTA_UNIT_NR] = {0};
+
+	if (cost->data == 0 && cost->files <= 0)
+		return 0;
+	if (!exempt) {
+		need[QUOTA_BYTES] = cost->bytes;
+		need[QUOTA_FILES] = cost->files > 0 ? cost->files : 0;
+	}
+	return quota_take(svc->quota, cont, cost->project, need, deadline_ns, &cost->ticket);
+}
+
+int co_fn
+obj_charge_take(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		struct obj_charge *charge)
+{
+	uint64_t deadline_ns = xs_now_ns(svc->xs) + WAIT_MS * 1000000ull;
+	int rc = 0;
+
+	if (in->deadline_ns != 0 && in->deadline_ns < deadline_ns)
+		deadline_ns = in->deadline_ns;
+	for (uint32_t i = 0; rc == 0 && i < charge->project_nr; i++)
+		rc = cost_take(svc, cont, &charge->projects[i], deadline_ns);
+	return rc != 0 ? rc : cost_take(svc, cont, &charge->cont, deadline_ns);
+}
+
+void
+obj_charge_end(struct obj_charge *charge, bool begun)
+{
+	quota_put(&charge->cont.ticket, begun);
+	for (uint32_t i = 0; i < charge->project_nr; i++)
+		quota_put(&charge->projects[i].ticket, begun);
+	if (charge->projects != &charge->one_project)
+		free(charge->projects);
+}

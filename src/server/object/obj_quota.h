@@ -1,0 +1,37 @@
+/* Charging a client's update or transaction to the quotas, on the target that leads it. */
+#ifndef SERVER_OBJ_QUOTA_H
+#define SERVER_OBJ_QUOTA_H
+
+#include "server/object/obj_internal.h"
+#include "server/quota/quota.h"
+
+struct obj_cost {
+	uint32_t project;
+	uint64_t bytes; /* raw, on all members */
+	uint64_t data;  /* as the client sent it */
+	int64_t files;  /* new entries less removed ones */
+	bool removes;   /* a key or extent is punched */
+	bool grows;     /* it is more than a change of attributes */
+	struct quota_ticket ticket;
+};
+
+/* The cost in the container, and in each project that is touched. Starts as zeros. */
+struct obj_charge {
+	struct obj_cost cont;
+	struct obj_cost *projects, one_project;
+	uint32_t project_nr, project_cap;
+	bool is_tx; /* set by the caller: its changes may be of other targets */
+};
+
+/* Add one change. The caller has checked it, and quota_applies(). */
+int co_fn obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw *m,
+			    struct obj_charge *charge);
+int co_fn obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_punch *m,
+			   struct obj_charge *charge);
+/* -DER_QUOTA_LIMIT, or -DER_AGAIN if there was no decision in time. */
+int co_fn obj_charge_take(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			  struct obj_charge *charge);
+/* Follows in any case. */
+void obj_charge_end(struct obj_charge *charge, bool begun);
+
+#endif

@@ -1,0 +1,81 @@
+/* Usage and quotas on one target (README.md). Everything here runs on the target's xstream. */
+#ifndef SERVER_QUOTA_H
+#define SERVER_QUOTA_H
+
+#include "proto/quota_defs.h"
+#include "proto/quota_key.h"
+#include "server/cont/cont_shard.h"
+#include "store/vos/usage/vos_usage.h"
+
+/* A target asks its engine for a part of an account's allowance. */
+struct quota_draw {
+	struct quota_key key;
+	uint64_t version; /* of the pool's limits, as the target knows it */
+	uint64_t need[QUOTA_UNIT_NR];
+	uint64_t deadline_ns;
+	/* The answer. If need is all zeros, the engine gives it at once, and may not know yet. */
+	uint64_t got[QUOTA_UNIT_NR]; /* at least need, or QUOTA_UNLIMITED */
+	bool blocked;                /* as in Quota.Grant */
+};
+
+struct quota_target_ops {
+	/* -DER_QUOTA_LIMIT; -DER_AGAIN: there was no decision in time. */
+	int co_fn (*draw)(void *arg, struct quota_draw *draw);
+	/* Is the target in this pool's layout, so that what it stores counts? */
+	bool (*counts)(void *arg, const struct pool_map *map);
+};
+
+struct quota_target {
+	struct pool_tab *shards;
+	const struct quota_target_ops *ops;
+	void *ops_arg;
+	_Atomic bool *changed; /* set when quota_collect() has something to do */
+	struct htable slots;
+	struct list active; /* the slots that were charged since the last collection */
+	struct list pools;
+};
+
+void quota_target_init(struct quota_target *qt, struct pool_tab *shards, _Atomic bool *changed,
+		       const struct quota_target_ops *ops, void *ops_arg);
+void quota_target_fini(struct quota_target *qt);
+
+/* --- charging updates (quota_charge.c) --- */
+
+static inline bool
+quota_applies(const struct cont_shard *cont)
+{
+	return cont->pool->settings.quota_version != 0;
+}
+
+/* What an update has taken from the allowance of one account. Starts as zeros. */
+struct quota_ticket {
+	struct quota_slot *slot;
+	uint64_t taken[QUOTA_UNIT_NR];
+};
+
+/* Take need from the allowance, or wait for more. If need is all zeros, it only asks whether the
+ * account is blocked. Errors as for ops->draw(). */
+int co_fn quota_take(struct quota_target *qt, const struct cont_shard *cont, uint32_t project,
+		     const uint64_t need[QUOTA_UNIT_NR], uint64_t deadline_ns,
+		     struct quota_ticket *ret_ticket);
+/* The update has ended. begun: it may have stored something. */
+void quota_put(struct quota_ticket *ticket, bool begun);
+
+/* --- telling the engine (quota_collect.c) --- */
+
+/* What has happened to an account on this target since the last collection. */
+struct quota_change {
+	struct quota_key key;
+	int64_t scm_bytes, nvme_bytes, entries, uncounted;
+	uint64_t returned[QUOTA_UNIT_NR], spent[QUOTA_UNIT_NR];
+};
+struct quota_changes {
+	struct quota_change *v; /* the caller frees it */
+	uint32_t nr, cap;
+};
+
+/* Append the changes, and give back all allowance that no running update has taken. What cannot be
+ * read now comes with a later call. One call runs at a time. */
+void co_fn quota_collect(struct quota_target *qt, struct quota_changes *changes);
+
+#endif

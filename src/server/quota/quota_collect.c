@@ -1,0 +1,277 @@
+/*
+ * Telling the engine how the accounts on this target have changed. VOS says which counters to read.
+ * Each slot keeps what it told last, so the engine only adds up differences.
+ *
+ * A shard that cannot be entered keeps its last figures. Containers that are older than their
+ * counters are counted here too, for a bounded time in each collection.
+ */
+#define LOG_FACILITY "quota"
+
+#include "server/quota/quota_slot.h"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "proto/feature.h"
+#include "runtime/xs.h"
+
+enum { COUNT_MS = 50, COUNT_STEPS = 256 };
+
+struct quota_pool {
+	struct list link;
+	uuid_t uuid;
+	uint32_t map_ver;
+	bool counts; /* by that map */
+	uint64_t listing_nr;
+	bool listed;           /* the slots agree with VOS but for the changes that it has noted */
+	bool empty;            /* they are all zero */
+	struct list uncounted; /* of slots */
+};
+
+struct collection {
+	struct quota_target *qt;
+	struct quota_pool *pool;
+	struct quota_changes *changes;
+};
+
+static void
+slot_free(struct quota_target *qt, struct quota_slot *slot)
+{
+	htable_remove(&qt->slots, &slot->node.hnode);
+	list_del(&slot->uncounted);
+	free(slot);
+}
+
+static void
+slot_free_if_unused(struct quota_target *qt, struct quota_slot *slot)
+{
+	const struct vos_usage *u = &slot->told;
+
+	if (list_empty(&slot->active) && (u->scm_bytes | u->nvme_bytes | u->entries) == 0)
+		slot_free(qt, slot);
+}
+
+static struct quota_change *
+change_add(struct quota_changes *c, const struct quota_slot *slot)
+{
+	if (mem_grow(&c->v, NULL, &c->cap, c->nr + 1, sizeof(*c->v)) != 0)
+		return NULL;
+	c->v[c->nr] = (struct quota_change){.key = slot->node.key};
+	return &c->v[c->nr++];
+}
+
+static int
+slot_tell(struct collection *c, struct quota_slot *slot, const struct vos_usage *is)
+{
+	struct quota_change *change = change_add(c->changes, slot);
+	const struct vos_usage *was = &slot->told;
+
+	if (change == NULL)
+		return -DER_NOMEM;
+	change->scm_bytes = (int64_t)(is->scm_bytes - was->scm_bytes);
+	change->nvme_bytes = (int64_t)(is->nvme_bytes - was->nvme_bytes);
+	change->entries = (int64_t)(is->entries - was->entries);
+	change->uncounted = is->uncounted - was->uncounted;
+	slot->told = *is;
+	slot->listing_nr = c->pool->listing_nr;
+	list_del(&slot->uncounted);
+	if (is->uncounted)
+		list_push_back(&c->pool->uncounted, &slot->uncounted);
+	slot_free_if_unused(c->qt, slot);
+	return 0;
+}
+
+static int
+usage_heard(const uuid_t cont, uint32_t project, const struct vos_usage *usage, void *arg)
+{
+	struct collection *c = arg;
+	struct quota_key key = quota_key_of(c->pool->uuid, cont, project);
+	struct quota_slot *slot = quota_slot_get(c->qt, &key);
+
+	return slot == NULL ? -DER_NOMEM : slot_tell(c, slot, usage);
+}
+
+static int
+zero_if_unlisted(struct hnode *n, void *arg)
+{
+	struct quota_slot *slot = (struct quota_slot *)n;
+	struct collection *c = arg;
+
+	if (uuid_compare(slot->node.key.pool, c->pool->uuid) != 0 ||
+	    slot->listing_nr == c->pool->listing_nr)
+		return 0;
+	return slot_tell(c, slot, &(struct vos_usage){0});
+}
+
+/* vos NULL: nothing counts. */
+static int co_fn
+pool_list(struct collection *c, struct vos_pool *vos)
+{
+	int rc = 0;
+
+	c->pool->listing_nr++;
+	if (vos != NULL)
+		rc = vos_usage_list(vos, usage_heard, c);
+	if (rc == 0 && (vos != NULL || !c->pool->empty))
+		rc = htable_walk(&c->qt->slots, zero_if_unlisted, c);
+	c->pool->listed = rc == 0 && vos != NULL;
+	c->pool->empty = rc == 0 && vos == NULL;
+	return rc;
+}
+
+/* Each step notes a change, which brings the next collection. */
+static int co_fn
+pool_count(struct quota_pool *pool, struct pool_shard *shard)
+{
+	uint64_t until_ns = xs_now_fresh_ns(shard->tab->xs) + COUNT_MS * 1000000ull;
+	int rc = vos_pool_count_usage(shard->vos);
+
+	for (int i = 0; rc == 0 && i < COUNT_STEPS && !list_empty(&pool->uncounted); i++) {
+		struct quota_slot *slot =
+		    list_first(&pool->uncounted, struct quota_slot, uncounted);
+		bool more = false;
+
+		if (xs_now_fresh_ns(shard->tab->xs) > until_ns || shard->state != POOL_SHARD_OPEN)
+			break;
+		rc = vos_usage_count(shard->vos, slot->node.key.cont, &more);
+		if (rc != -DER_NOMEM && (rc != 0 || !more))
+			list_del(&slot->uncounted);
+		if (rc == -DER_NONEXIST || rc == -DER_NO_HDL)
+			rc = 0;
+		co_yield();
+	}
+	return rc;
+}
+
+static int co_fn
+pool_read(struct collection *c, struct pool_shard *shard)
+{
+	int rc;
+
+	if (shard->map == NULL)
+		return 0;
+	if (c->pool->map_ver != shard->map_ver)
+		c->pool->counts = c->qt->ops->counts(c->qt->ops_arg, shard->map);
+	c->pool->map_ver = shard->map_ver;
+	if (!c->pool->counts)
+		return pool_list(c, NULL);
+	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
+	if (rc != 0 || !c->pool->listed)
+		rc = pool_list(c, shard->vos);
+	if (rc == 0 && (pool_map_features(shard->map) & FEAT_QUOTAS) != 0)
+		rc = pool_count(c->pool, shard);
+	return rc;
+}
+
+static int co_fn
+pool_collect(struct collection *c)
+{
+	struct pool_shard *shard;
+	int rc;
+
+	if (pool_shard_find(c->qt->shards, c->pool->uuid) == NULL) {
+		rc = pool_list(c, NULL);
+		if (rc == 0) {
+			list_del(&c->pool->link);
+			free(c->pool);
+		}
+		return rc;
+	}
+	if (pool_shard_enter(c->qt->shards, c->pool->uuid, &shard) != 0)
+		return 0;
+	rc = pool_read(c, shard);
+	pool_shard_leave(shard);
+	return rc;
+}
+
+static void
+pool_note(struct pool_shard *shard, void *arg)
+{
+	struct quota_target *qt = arg;
+	struct quota_pool *pool;
+	struct list *pos;
+
+	list_for_each (pos, &qt->pools)
+		if (uuid_compare(list_entry(pos, struct quota_pool, link)->uuid, shard->uuid) == 0)
+			return;
+	pool = mem_new(struct quota_pool);
+	if (pool == NULL) {
+		atomic_store(qt->changed, true);
+		return;
+	}
+	uuid_copy(pool->uuid, shard->uuid);
+	list_init(&pool->uncounted);
+	list_push_back(&qt->pools, &pool->link);
+}
+
+static int
+allowance_return(struct quota_target *qt, struct quota_slot *slot, struct quota_changes *changes)
+{
+	struct quota_change *change = change_add(changes, slot);
+
+	if (change == NULL)
+		return -DER_NOMEM;
+	for (int u = 0; u < QUOTA_UNIT_NR; u++) {
+		change->returned[u] = slot->left[u] + slot->stale[u];
+		change->spent[u] = slot->spent[u];
+		slot->left[u] = slot->stale[u] = slot->spent[u] = 0;
+	}
+	slot->version = 0;
+	if (slot->refs > 0)
+		return 0;
+	list_del(&slot->active);
+	slot_free_if_unused(qt, slot);
+	return 0;
+}
+
+void co_fn
+quota_collect(struct quota_target *qt, struct quota_changes *changes)
+{
+	struct list *pos, *next;
+
+	pool_tab_walk(qt->shards, pool_note, qt);
+	list_for_each_safe (pos, next, &qt->pools) {
+		struct collection c = {qt, list_entry(pos, struct quota_pool, link), changes};
+		int rc = pool_collect(&c);
+
+		if (rc == -DER_NOMEM)
+			atomic_store(qt->changed, true);
+		else if (rc != 0 && rc != -DER_SHUTDOWN)
+			log_every(60000, LOG_LVL_WARN, "usage cannot be counted: " ERR_F,
+				  ERR_P(rc));
+	}
+	list_for_each_safe (pos, next, &qt->active)
+		if (allowance_return(qt, list_entry(pos, struct quota_slot, active), changes) != 0)
+			atomic_store(qt->changed, true);
+}
+
+void
+quota_target_init(struct quota_target *qt, struct pool_tab *shards, _Atomic bool *changed,
+		  const struct quota_target_ops *ops, void *ops_arg)
+{
+	*qt = (struct quota_target){
+	    .shards = shards, .ops = ops, .ops_arg = ops_arg, .changed = changed};
+	htable_init(&qt->slots);
+	list_init(&qt->active);
+	list_init(&qt->pools);
+}
+
+static int
+free_one(struct hnode *n, void *arg)
+{
+	slot_free(arg, (struct quota_slot *)n);
+	return 0;
+}
+
+void
+quota_target_fini(struct quota_target *qt)
+{
+	struct list *pos, *next;
+
+	htable_walk(&qt->slots, free_one, qt);
+	htable_fini(&qt->slots);
+	list_for_each_safe (pos, next, &qt->pools)
+		free(list_entry(pos, struct quota_pool, link));
+}

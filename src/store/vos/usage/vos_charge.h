@@ -1,0 +1,100 @@
+/*
+ * Keeping the usage counters in step with a heap transaction. Private to VOS.
+ *
+ * Code that changes an object does so between vos_charge_begin() and vos_charge_end(). Code that
+ * may change whether a dkey counts as an entry also calls vos_entry_counts() before and after.
+ */
+#ifndef STORE_VOS_CHARGE_H
+#define STORE_VOS_CHARGE_H
+
+#include "store/vos/usage/vos_usage.h"
+#include "store/vos/vos_internal.h"
+
+struct vos_charge {
+	uint32_t project; /* 0: there is nothing to charge */
+	int64_t scm, blk; /* what the transaction had taken at the beginning */
+};
+
+int vos_project_add(struct vos_tx *t, uint32_t project, int64_t scm, int64_t nvme, int64_t entries);
+
+static inline struct vos_charge
+vos_charge_now(const struct vos_tx *t, uint32_t project)
+{
+	return (struct vos_charge){
+	    .project = project,
+	    .scm = heap_tx_net_bytes(t->tx) - t->shared_bytes,
+	    .blk = t->pool->space == NULL ? 0 : space_tx_net_blk(t->pool->space),
+	};
+}
+
+static inline struct vos_charge
+vos_charge_begin(const struct vos_tx *t, const struct vos_oid *oid)
+{
+	uint32_t project = project_of(oid->id);
+
+	return project != 0 && t->cont->df->usage != 0 ? vos_charge_now(t, project)
+						       : (struct vos_charge){0};
+}
+
+/* rc is the result of the change, and is returned unless charging fails. */
+static inline int
+vos_charge_end(struct vos_tx *t, const struct vos_charge *begin, int rc)
+{
+	struct vos_charge end;
+	int rc2;
+
+	if (begin->project == 0 || rc < 0)
+		return rc;
+	end = vos_charge_now(t, begin->project);
+	rc2 = vos_project_add(t, begin->project, end.scm - begin->scm,
+			      (end.blk - begin->blk) * SPACE_BLOCK, 0);
+	return rc2 != 0 ? rc2 : rc;
+}
+
+/* The highest shard number holds the set of used groups. */
+static inline bool
+vos_has_entries(const struct vos_cont_df *df, const struct vos_oid *oid)
+{
+	return df->usage != 0 && usage_is_directory(oid->id) && oid->shard != UINT32_MAX;
+}
+
+static inline int64_t
+vos_entry_weight(const struct vos_oid *oid)
+{
+	return ENTRY_UNIT / usage_replica_nr(oid->id);
+}
+
+/*
+ * Does the dkey at this offset (0: there is none) count? It does if it holds something that is
+ * newer than its own punches. A punch of the object is ignored, because its effect on many dkeys
+ * cannot be counted at once; they stop counting when they are dropped. Returns an error or one of
+ * these.
+ */
+enum {
+	VOS_ENTRY_NO,
+	VOS_ENTRY_YES,     /* and no update can change that */
+	VOS_ENTRY_BY_ORDER /* yes, but it was punched at the epoch of its newest update */
+};
+int vos_entry_counts(struct heap *heap, uint64_t dkey);
+int vos_entry_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *name);
+/* was and is: results of those two. An error among them is returned. */
+int vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_key *name,
+		      int was, int is);
+/* The count cannot be trusted any more, and starts over. */
+int vos_entries_forget(struct vos_tx *t, const struct vos_oid *oid);
+
+/* The record of a container, and its end; *ret_done false: call again. */
+int vos_usage_create(struct vos_tx *t, uint64_t cont_off, bool empty);
+int vos_usage_destroy(struct vos_tx *t, bool *ret_done);
+
+static inline struct btree
+vos_project_tree(struct heap *heap, uint64_t usage_off)
+{
+	return btree_at(heap, usage_off + offsetof(struct vos_usage_df, projects));
+}
+
+/* For vos_usage_changes(). A note of a transaction that aborts is harmless. */
+void vos_usage_note(struct vos_cont *cont, uint32_t project);
+void vos_usage_note_all(struct vos_pool *pool);
+
+#endif

@@ -1,0 +1,42 @@
+/*
+ * What the containers of a pool use on this target, and their project directories (base/usage.h).
+ *
+ * A container's bytes are always counted. Its directory entries and its projects are counted from
+ * vos_pool_count_usage() on, which raises the version of the format.
+ */
+#ifndef STORE_VOS_USAGE_H
+#define STORE_VOS_USAGE_H
+
+#include <stdatomic.h>
+
+#include "base/usage.h"
+#include "store/vos/vos.h"
+
+struct vos_usage {
+	uint64_t scm_bytes, nvme_bytes;
+	uint64_t entries; /* in ENTRY_UNIT; each replica has its fraction of an entry */
+	bool uncounted;   /* entries is too low until vos_usage_count() has ended */
+};
+
+/* Earlier releases cannot open the pool afterwards. Repeating it costs nothing. */
+int co_fn vos_pool_count_usage(struct vos_pool *pool);
+/* One bounded step of counting the entries that a container had before. */
+int co_fn vos_usage_count(struct vos_pool *pool, const uuid_t cont, bool *ret_more);
+
+/* project 0 is the whole container, with its projects. Must not yield. */
+typedef int (*vos_usage_fn)(const uuid_t cont, uint32_t project, const struct vos_usage *usage,
+			    void *arg);
+/* Tell of everything that uses space. */
+int co_fn vos_usage_list(struct vos_pool *pool, vos_usage_fn fn, void *arg);
+/*
+ * Tell of what may have changed since the last call, and set *changed at the next change.
+ * -DER_STALE: that is not known, as in the first call; the caller goes on with vos_usage_list().
+ */
+int co_fn vos_usage_changes(struct vos_pool *pool, _Atomic bool *changed, vos_usage_fn fn,
+			    void *arg);
+
+/* Does this entry of a directory count at present? */
+int co_fn vos_entry_exists(struct vos_cont *cont, const struct vos_oid *oid, const daos_key_t *dkey,
+			   bool *ret_exists);
+
+#endif
