@@ -7,6 +7,7 @@ tests:
   - {series: 'daos_target_size_bytes{pool="p",tier="nvme"}', values: 0x5}
   - {series: 'daos_target_free_bytes{pool="p",tier="nvme"}', values: 0x5}
   - {series: 'daos_checksum_errors_total{rank="0"}', values: 7x5}
+  - {series: 'daos_quota_fullest_percent{pool="p",type="user"}', values: 89x5}
   - {series: 'daos_health_finding{kind="targets_unused",severity="notice"}', values: 1x5}
   - {series: 'daos_mgmt_up{instance="a"}', values: 1x5}
   - {series: 'daos_mgmt_up{instance="b"}', values: 0x5}
@@ -30,10 +31,11 @@ tests:
   - {series: 'daos_target_size_bytes{pool="p",tier="scm"}', values: 100x5}
   - {series: 'daos_target_free_bytes{pool="p",tier="scm"}', values: 9x5}
   - {series: 'daos_target_failed{pool="p"}', values: 1x5}
+  - {series: 'daos_quota_fullest_percent{pool="p",type="user"}', values: 90x5}
   - {series: 'daos_device_errors_total{rank="0"}', values: 0 1x4}
   - {series: 'daos_checksum_errors_total{rank="0"}', values: 0 1x4}
   - {series: 'daos_checksum_losses_total{rank="0"}', values: 0 1x4}
   promql_expr_test:
   - expr: count(ALERTS{alertstate="firing"})
     eval_time: 5m
-    exp_samples: [{labels: "{}", value: 13}]
+    exp_samples: [{labels: "{}", value: 14}]

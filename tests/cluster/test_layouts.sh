@@ -2,7 +2,7 @@
 # Stored POSIX containers of every layout (tests/formats/README.md), and their upgrade.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests stored_layouts upgrade
+default_tests stored_layouts upgrade stored_usage
 
 sample=$root/tests/formats/posix_sample.py
 
@@ -41,4 +41,21 @@ upgrade() {
 	ln "$work/m/d/small" "$work/m/second"
 	"$sample" check "$work/m" 3
 	unmount "$work/m"
+}
+
+usage_is() { daos -j container query tank "$1" | jq -e ".response.usage | $2"; }
+
+# Bytes need no new format. Files are counted once, when the pool is upgraded.
+stored_usage() {
+	local n
+	dmg system upgrade
+	usage_is layout3 '.bytes > 0 and .files == null'
+	not daos container set-prop tank layout3 quota:1GiB 2>"$work/said"
+	grep 'dmg pool upgrade' "$work/said"
+	dmg pool upgrade tank
+	for n in 3 4; do
+		start-dfuse.sh -m "$work/m" --pool tank --cont "layout$n"
+		eventually usage_is "layout$n" ".files == $(find "$work/m" -mindepth 1 -printf x | wc -c)"
+		unmount "$work/m"
+	done
 }

@@ -7,7 +7,7 @@
 #include <daos_prop.h>
 
 #include "store/vos/integrity/vos_stamp.h"
-#include "store/vos/vos.h"
+#include "store/vos/usage/vos_usage.h"
 #include "tests/formats/sample.h"
 
 enum {
@@ -17,10 +17,11 @@ enum {
 	BIG = 50000,
 	MANY = 120,
 	VERSIONS = 20,
-	INTENT_EPOCH = 530
+	INTENT_EPOCH = 530,
+	PROJECT = 9,
 };
 
-static const uuid_t history = {0xaa, 1}, summed = {0xbb, 2}, gone = {0xcc, 3};
+static const uuid_t history = {0xaa, 1}, summed = {0xbb, 2}, gone = {0xcc, 3}, counted = {0xdd, 4};
 
 static daos_key_t
 skey(const char *s)
@@ -233,6 +234,17 @@ fill_one(struct vos_pool *pool, const uuid_t uuid, int co_fn (*fill)(struct vos_
 	return rc;
 }
 
+/* Two entries of a directory in a project, one of them with its value in blocks. */
+static int co_fn
+fill_counted(struct vos_cont *cont)
+{
+	struct vos_oid dir = {
+	    .id = {.lo = project_lo(5, PROJECT), .hi = (uint64_t)OR_RP_2 << OID_FMT_CLASS_SHIFT}};
+
+	check_rc(put(cont, dir, 100, skey("small"), "a", NULL, 16, 31), 0);
+	return put(cont, dir, 101, skey("large"), "a", NULL, 8192, 32);
+}
+
 int co_fn
 target_make(struct dev_dir *dir, struct xs *xs)
 {
@@ -256,6 +268,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_cont_create_with(pool, summed, &cc), 0);
 	check_rc(vos_cont_create(pool, gone), 0);
 	check_rc(fill_one(pool, summed, fill_summed), 0);
+	check_rc(vos_pool_count_usage(pool), 0);
+	check_rc(vos_cont_create(pool, counted), 0);
+	check_rc(fill_one(pool, counted, fill_counted), 0);
 	return vos_cont_destroy(pool, gone);
 }
 
@@ -318,13 +333,24 @@ check_summed(struct vos_cont *cont)
 	return 0;
 }
 
+/* Samples before version 9 lack that container. */
+static int
+check_usage(const uuid_t cont, uint32_t project, const struct vos_usage *usage, void *arg)
+{
+	if (uuid_compare(cont, counted) != 0)
+		return 0;
+	check(project == 0 || project == PROJECT);
+	check(!usage->uncounted && usage->entries == ENTRY_UNIT && usage->nvme_bytes == 8192);
+	return 0;
+}
+
 static int co_fn
 check_all(struct vos_pool *pool)
 {
 	check_rc(vos_pool_verify(pool), 0);
 	check_rc(fill_one(pool, history, check_history), 0);
 	check_rc(fill_one(pool, summed, check_summed), 0);
-	return 0;
+	return vos_usage_list(pool, check_usage, NULL);
 }
 
 /* The one that was prepared commits, and is then seen; the one that was aborted stays so. */
@@ -372,6 +398,8 @@ target_check(struct dev_dir *dir, struct xs *xs)
 	while (more)
 		check_rc(vos_aggregate(cont, 590, keep, 7, UINT64_MAX / 2, &more), 0);
 	vos_cont_close(cont);
+	for (more = true; more;)
+		check_rc(vos_usage_count(pool, history, &more), 0);
 	check_rc(fill_one(pool, summed, decide), 0);
 	vos_pool_settle(pool);
 	check_rc(check_all(pool), 0);

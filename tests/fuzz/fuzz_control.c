@@ -31,6 +31,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/quota_defs.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/senders.h"
 #include "server/mgmt/mgmt_internal.h"
@@ -321,6 +322,48 @@ ask_rest(struct sc *sc)
 	remember_msg(OPC_ENG_SNAP_SET, &snap_set.base);
 }
 
+static void
+ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
+{
+	Quota__ReportReq report = QUOTA__REPORT_REQ__INIT;
+	Quota__Account account = QUOTA__ACCOUNT__INIT, *accounts = &account;
+	Quota__Amount amount = QUOTA__AMOUNT__INIT;
+	Quota__HandlesReq handles = QUOTA__HANDLES_REQ__INIT;
+	Quota__UsageReq usage = QUOTA__USAGE_REQ__INIT;
+	Quota__SetReq set = QUOTA__SET_REQ__INIT;
+	Quota__Limit limit = QUOTA__LIMIT__INIT;
+	Quota__ReportDue due = QUOTA__REPORT_DUE__INIT;
+	Mgmt__ContCreateReq *create = NULL;
+
+	for (uint32_t i = 0; create == NULL && i < seen_nr; i++)
+		if (seen[i].opc == OPC_MS_CONT_CREATE)
+			create = mgmt__cont_create_req__unpack(NULL, seen[i].len, seen[i].body);
+	SC_CHECK(create != NULL);
+	amount.bytes = account.scm_bytes = limit.bytes = 1 << 20;
+	account.pool = query->pool;
+	account.cont = create->uuid;
+	account.unspent = account.first_need = account.spent = &amount;
+	report.incarnation = engine_incarnation(sc->nodes[0].engine);
+	report.seq = UINT32_MAX;
+	report.whole = report.last = true;
+	report.accounts = &accounts;
+	report.n_accounts = 1;
+	remember_msg(OPC_MS_USAGE_REPORT, &report.base);
+	remember_msg(OPC_ENG_USAGE_DUE, &due.base);
+	usage.pool = set.pool = "tank";
+	remember_msg(OPC_MS_USAGE_QUERY, &usage.base);
+	usage.cont_handle = set.cont_handle = query->cont_handle;
+	remember_msg(OPC_MS_USAGE_QUERY, &usage.base);
+	set.limit = &limit;
+	limit.name = "me@";
+	for (limit.kind = QUOTA_PROJECT; limit.kind <= QUOTA_USER; limit.kind++)
+		remember_msg(OPC_MS_QUOTA_SET, &set.base);
+	handles.pool_handle = create->pool_handle;
+	handles.cont = "home";
+	remember_msg(OPC_MS_CONT_HANDLES, &handles.base);
+	mgmt__cont_create_req__free_unpacked(create, NULL);
+}
+
 /* Of sessions, health, devices, and the upkeep of a system. */
 static void
 ask_upkeep(struct sc *sc)
@@ -370,6 +413,7 @@ ask_upkeep(struct sc *sc)
 	remember_msg(OPC_MS_SYSTEM_REMOVE, &remove.base);
 	copy.fresh = true;
 	remember_msg(OPC_MS_COPY_GET, &copy.base);
+	ask_quotas(sc, query);
 	mgmt__cont_query_req__free_unpacked(query, NULL);
 }
 

@@ -203,3 +203,8 @@ test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 
 test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
+
+test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c', 'harness/large.c', 'harness/large_light.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
+test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: 'sim', timeout: 600)
+test('sim_quota_4096', test_sim_quota, args: ['128', '32', '8', '256'], suite: ['sim', 'full', 'bulk'], timeout: 1200)

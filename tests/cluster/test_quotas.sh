@@ -1,0 +1,257 @@
+# shellcheck shell=bash
+# Usage, quotas, df and the list of handles (docs/quotas.md).
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests container_quota project_quota
+full_tests owner_quota quota_input df_of_full_metadata handles_listed usage_shown usage_survives
+
+setup() {
+	qs --ranks 4 --size 1GiB --no-copy
+	eventually has_replicas 3
+	mkdir "$work/a" "$work/b"
+}
+
+two_mounts() { # two_mounts CONTAINER
+	dfuse -m "$work/a" --pool tank --cont "$1"
+	dfuse -m "$work/b" --pool tank --cont "$1"
+}
+unmount_both() { unmount "$work/a" && unmount "$work/b"; }
+used() { daos -j container query tank "$1" | jq ".response.usage.$2"; } # used CONTAINER bytes|files
+row() { dmg -j pool list-quotas tank | jq ".response.usage[] | select(.type == \"$1\" and .name == \"$2\").$3"; }
+says() { # says PATTERN COMMAND...: the command fails with that message
+	not "${@:2}" 2>"$work/said"
+	grep -- "$1" "$work/said" || { cat "$work/said" && return 1; }
+}
+over_quota() { says 'Disk quota exceeded' "$@"; }
+write() { dd if=/dev/zero of="$1" bs="${3:-1M}" count="$2" conv=fsync status=none; } # write FILE COUNT [SIZE]
+fill() { # fill PREFIX: write files of 2 MiB until that fails
+	local i
+	for i in $(seq 200); do write "$1$i" 2 || return 1; done
+}
+df_is() { [ "$(df -B1 --output="$2" "$1" | tail -n 1 | tr -d ' ')" = "$3" ]; } # df_is PATH COLUMN VALUE
+files_are() { [ "$(used "$1" files)" = "$2" ]; }
+
+container_quota() {
+	local first limit=$((40 << 20))
+	daos container create --type=POSIX --properties=rd_fac:1,quota:40MiB tank limited
+	daos container get-prop tank limited quota | grep '40 MiB'
+	two_mounts limited
+	echo small >"$work/a/small"
+	write "$work/a/large" 1
+	ln "$work/a/large" "$work/a/link"
+	mkdir "$work/a/dir"
+	not fill "$work/a/a" 2>"$work/a.said" &
+	first=$!
+	over_quota fill "$work/b/b"
+	wait "$first"
+	grep 'Disk quota exceeded' "$work/a.said"
+	[ "$(used limited bytes)" -ge "$limit" ]
+	[ "$(used limited bytes)" -le $((limit + (4 << 20))) ]
+	eventually df_is "$work/a" pcent 100%
+	df_is "$work/a" size "$limit"
+	over_quota write "$work/a/small" 1 100
+	over_quota mkdir "$work/a/new"
+
+	# All that a user needs to clean up still works.
+	chmod 600 "$work/a/large"
+	flock "$work/a/large" true
+	mv "$work/a/small" "$work/a/dir/moved"
+	truncate -s 1000 "$work/a/large"
+	rm "$work/a/link" "$work/a/dir/moved"
+	rmdir "$work/a/dir"
+	rm "$work"/a/a[0-9]* "$work"/b/b[0-9]*
+	eventually write "$work/b/again" 4
+	files_are limited 2
+
+	daos container set-prop tank limited quota:1MiB 2>&1 | grep 'WARNING: .* already has'
+	over_quota write "$work/a/more" 1
+	daos container set-prop tank limited quota:none,quota_files:10
+	rm -f "$work/a/more"
+	for i in $(seq 8); do eventually write "$work/a/f$i" 1 100; done
+	over_quota touch "$work/b/eleventh"
+	write "$work/a/f1" 2 1k
+	mv "$work/a/f1" "$work/a/renamed"
+	eventually df_is "$work/b" iavail 0
+	unmount_both
+}
+
+project_quota() {
+	daos container create --type=POSIX tank projects
+	two_mounts projects
+	mkdir -m 2750 "$work/a/p" "$work/a/q" "$work/a/old"
+	setfattr -n user.kept -v yes "$work/a/p"
+	echo text >"$work/a/old/file"
+	says 'is not empty; set the quota on a new directory' daos filesystem set-quota --path "$work/a/old" --size 1GiB
+	daos filesystem set-quota --path "$work/a/p" --size 8MiB
+	daos filesystem set-quota --path "$work/a/q" --files 3
+	[ "$(stat -c %a "$work/a/p")" = 2750 ]
+	[ "$(getfattr --only-values -n user.kept "$work/a/p")" = yes ]
+	mkdir "$work/b/p/sub"
+	says 'do not nest' daos filesystem set-quota --path "$work/b/p/sub" --size 1MiB
+	over_quota fill "$work/b/p/sub/f"
+	write "$work/a/outside" 10
+	[ "$(row directory /p bytes)" -ge $((8 << 20)) ]
+	[ "$(row directory /p bytes)" -le $((10 << 20)) ]
+	eventually df_is "$work/a/p/sub" size $((8 << 20))
+	not df_is "$work/a" size $((8 << 20))
+
+	says 'Invalid cross-device link' ln "$work/a/old/file" "$work/a/q/link"
+	says 'Invalid cross-device link' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/a/old/file" "$work/a/q/file"
+	mv "$work/a/old/file" "$work/a/q/"
+	touch "$work/a/q/2" "$work/a/q/3"
+	over_quota touch "$work/a/q/4"
+	mv "$work/a/q" "$work/a/old/q"
+	[ "$(row directory /q files)" = 3 ]
+	daos filesystem remove-quota --path "$work/a/old/q"
+	touch "$work/a/old/q/4"
+	rm -r "$work/a/p"
+	daos filesystem remove-quota tank projects --dfs-path /p
+	not grep directory <(daos container list-quotas tank projects)
+	unmount_both
+	daos filesystem check tank projects --flags=print
+}
+
+owner_quota() {
+	local c
+	need_users
+	allow_users tank
+	dmg pool set-quota tank --default --size 12MiB
+	dmg pool set-quota tank --user "$user2" --size none
+	for c in one two; do
+		as_user daos container create --type=POSIX tank "$c"
+		as_user mkdir "$home1/$c"
+		as_user dfuse -m "$home1/$c" --pool tank --cont "$c"
+	done
+	as_user dd if=/dev/zero of="$home1/one/f" bs=1M count=8 conv=fsync
+	as_user daos container set-prop tank two quota:1GiB
+	over_quota as_user dd if=/dev/zero of="$home1/two/f" bs=1M count=16 conv=fsync
+	[ "$(row user "$user1@" bytes)" = $(($(row container one bytes) + $(row container two bytes))) ]
+	[ "$(row user "$user2@" quota_bytes)" = null ]
+	says DER_NO_PERM as_user daos container set-owner tank one --user "$user2@"
+	says DER_NO_PERM as_user daos container create --group "$user2@" tank three
+	as_user daos container update-acl tank one -e "A::$user2@:rwtT"
+	says "for the container's owner" as_other_user daos container set-prop tank one quota:none
+	dmg container set-owner tank one --user "$user2@"
+	eventually as_user dd if=/dev/zero of="$home1/two/g" bs=1M count=2 conv=fsync
+	dmg pool set-quota tank --group "$user1@" --files 1 2>&1 | grep 'WARNING: group .* already has'
+	over_quota as_user touch "$home1/two/h"
+	dmg pool set-quota tank --group "$user1@" --files none
+	dmg pool set-quota tank --default --size none
+	dmg pool set-quota tank --user "$user2" --size default
+	as_user touch "$home1/two/h"
+	unmount "$home1/one"
+	unmount "$home1/two"
+}
+
+quota_input() {
+	local size
+	for size in 10XB -1 '' 0.1 1e3; do
+		says 'is not a size; write a number with a unit' daos container set-prop tank home "quota:$size"
+	done
+	says 'is too large' daos container set-prop tank home quota:9EiB
+	says 'not a number of files' dmg pool set-quota tank --user a@ --files 1GiB
+	says 'give one of' dmg pool set-quota tank --user a@ --default --size 1GiB
+	says 'unable to find pool' dmg pool set-quota nowhere --user a@ --size 1GiB
+	says "the root's quota is the container's" daos filesystem set-quota --path "$mnt" --size 1GiB
+	says 'has no quota' daos filesystem remove-quota --path "$mnt/none"
+	says 'only a POSIX container' daos container create --properties=quota_files:5 tank raw
+	not daos container query tank raw
+}
+
+df_of_full_metadata() {
+	dmg pool create --ranks=0 --scm-size=16MiB --nvme-size=256MiB tiny
+	daos container create --type=POSIX tiny c
+	dfuse -m "$work/a" --pool tiny --cont c
+	python3 - "$work/a" <<'END'
+import errno, os, sys, time
+try:
+    for i in range(20000):
+        with open(f'{sys.argv[1]}/f{i}', 'wb') as f:
+            f.write(b'x' * 3000)
+except OSError as e:
+    assert e.errno == errno.ENOSPC
+time.sleep(1.1)
+s = os.statvfs(sys.argv[1])
+assert s.f_bavail < s.f_blocks / 10 and s.f_favail < s.f_files / 5, s
+END
+	unmount "$work/a"
+	dmg pool destroy --recursive tiny
+}
+
+handles_listed() {
+	need_users
+	allow_users tank
+	daos container create --type=POSIX tank held
+	SLURM_JOB_ID=4711 dfuse -m "$work/a" --pool tank --cont held
+	says 'daos container list-handles tank held' daos container destroy tank held
+	daos container list-handles tank held | grep -E "^root@ +$(hostname) +4711 +[0-9]+m[0-9]+s +read-write"
+	dmg pool update-acl tank -e "A::$user3@:r"
+	says DER_NO_PERM as_third_user daos container list-handles tank held
+	unmount "$work/a"
+	daos container list-handles tank held | grep 'No handles'
+}
+
+page() {
+	python3 -c 'import sys, urllib.request
+print(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+		"http://127.0.0.1:$(telemetry_port)/$1"
+}
+usage_shown() {
+	mkdir "$mnt/secret"
+	daos filesystem set-quota --path "$mnt/secret" --size 4MiB
+	write "$mnt/secret/file" 3800 1k
+	daos container list -v tank | grep -E '^ +home .*POSIX +[0-9.]+ MiB +2'
+	[ "$(metric daos_usage_files name=home)" = 2 ]
+	[ "$(metric daos_quota_fullest_percent type=directory)" -ge 90 ]
+	page status.json | jq -e '.usage[0] | .type == "directory" and .quota_bytes == 4194304'
+	not grep -e secret -e root@ <(page status.json && page metrics)
+	qs --stop
+	echo 'telemetry_owners: true' >>"$work/sys/etc/daos_server.yml"
+	qs --no-copy
+	page metrics | grep '^daos_quota_bytes{.*name="/secret"} 4194304'
+	page metrics | grep '^daos_usage_bytes{.*type="user",name="root@"}'
+}
+
+# Does the service say what vos_dump finds on the engines that are in the pool? It ends the system.
+agrees_with_dump() { # agrees_with_dump [ENGINE that has left]
+	local s uuid
+	uuid=$(daos -j container query tank kept | jq -r .response.container_uuid)
+	daos -j container list-quotas tank kept | jq -c '[.response.usage[] | [.bytes, .files]]' >"$work/told"
+	qs --stop
+	verify_targets
+	for s in "$work"/sys/storage/engine*/scm; do
+		[ "$s" = "$work/sys/storage/engine${1:-}/scm" ] || vos_dump -j usage "$s"
+	done | jq -cs --arg uuid "$uuid" '[.[].response.usage[] | select(.container == $uuid)] | group_by(.project) |
+		map([(map(.scm_used_bytes + .nvme_used_bytes) | add), (map(.files) | add | round)])' | diff "$work/told" -
+}
+rebuilt() { dmg pool query tank | grep 'Rebuild done'; }
+usage_survives() {
+	local engine nr
+	dmg pool set-prop tank reclaim:disabled # which would change the figures while they are compared
+	daos container create --type=POSIX --properties=rd_fac:1,quota:1GiB tank kept
+	dfuse -m "$work/a" --pool tank --cont kept
+	mkdir "$work/a/p"
+	daos filesystem set-quota --path "$work/a/p" --size 1GiB
+	cp -r "$small_tree" "$work/a/p/tree"
+	cp -r "$tree" "$work/a/tree" &
+	sleep 0.3
+	signal_engines KILL
+	wait $!
+	rm -r "$work/a/p/tree"
+	cp -r "$small_tree" "$work/a/p/again"
+	nr=$(find "$work/a" -mindepth 1 | wc -l)
+	unmount "$work/a"
+	whole tank
+	eventually files_are kept "$nr"
+	agrees_with_dump
+	qs --no-copy
+	whole tank
+
+	engine=$(dmg -j system query | jq -r '.response | .leader as $l | .members[] | select(.rank == $l).fault_domain')
+	engine=${engine##*rank}
+	dmg system stop --ranks="$(ranks_of "$engine")"
+	dmg pool exclude tank --ranks="$(ranks_of "$engine")"
+	eventually rebuilt
+	eventually files_are kept "$nr"
+	agrees_with_dump "$engine"
+}

@@ -1,0 +1,243 @@
+/*
+ * How closely quotas hold: test_sim_quota SERVERS TARGETS CLIENTS MIB.
+ *
+ * Clients write until they are refused. Nobody may be refused below 98 % of the limit, and the
+ * usage must end within 1 % and one update of it. That is stricter than the 64 MiB of the manual.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#include "base/log.h"
+#include "client/quota/quota.h"
+#include "large.h"
+
+enum { WRITERS_PER_CLIENT = 4, WRITE_BYTES = 96 << 10, COPIES_MAX = 3, FILE_LIMIT = 400 };
+#define SECOND_NS 1000000000ull
+
+struct scene {
+	const char *label;
+	daos_oclass_id_t class;
+	bool one_object; /* so one engine takes all */
+	bool in_tx;
+	bool leader_dies; /* when half is written */
+};
+
+struct writer {
+	daos_handle_t cont;
+	dfs_t *dfs;
+	uint64_t id;
+};
+
+static struct large world;
+static const struct scene *scene;
+static daos_handle_t *pools;
+static uint64_t limit, write_nr, least_refused_at;
+
+/* fresh: the service asks the engines first. */
+static uint64_t
+usage_of(daos_handle_t cont, enum quota_unit unit, bool fresh)
+{
+	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
+	Quota__UsageRep *rep;
+	uint64_t used;
+
+	req.fresh = fresh;
+	LARGE_RC(dc_cont_usage(cont, &req, &rep));
+	used = unit == QUOTA_BYTES ? rep->rows[0]->bytes : rep->rows[0]->files;
+	quota__usage_rep__free_unpacked(rep, NULL);
+	return used;
+}
+
+static void
+limit_set(daos_handle_t cont, uint64_t bytes, uint64_t files)
+{
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	Quota__Limit msg = QUOTA__LIMIT__INIT;
+
+	msg.kind = QUOTA_CONTAINER;
+	msg.bytes = bytes;
+	msg.files = files;
+	req.limit = &msg;
+	LARGE_RC(dc_cont_quota_set(cont, &req, &(uint32_t){0}));
+}
+
+static int
+write_one(const struct writer *w, uint64_t n)
+{
+	static uint8_t data[WRITE_BYTES];
+	uint64_t key = w->id << 32 | n;
+	daos_obj_id_t oid = {.lo = scene->one_object ? 1 : key};
+	daos_recx_t recx = {.rx_nr = sizeof(data)};
+	daos_iod_t iod = {
+	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &recx};
+	d_iov_t dkey, iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_handle_t obj, tx = DAOS_TX_NONE;
+	int rc;
+
+	d_iov_set(&dkey, &key, sizeof(key));
+	d_iov_set(&iod.iod_name, "a", 1);
+	d_iov_set(&iov, data, sizeof(data));
+	LARGE_RC(daos_obj_generate_oid(w->cont, &oid, DAOS_OT_DKEY_UINT64, scene->class, 0, 0));
+	LARGE_RC(daos_obj_open(w->cont, oid, DAOS_OO_RW, &obj, NULL));
+	if (scene->in_tx)
+		LARGE_RC(daos_tx_open(w->cont, &tx, 0, NULL));
+	rc = daos_obj_update(obj, tx, 0, &dkey, 1, &iod, &sgl, NULL);
+	if (scene->in_tx && rc == 0)
+		rc = daos_tx_commit(tx, NULL);
+	if (scene->in_tx)
+		LARGE_RC(daos_tx_close(tx, NULL));
+	LARGE_RC(daos_obj_close(obj, NULL));
+	return rc;
+}
+
+static void
+refusal_note(const struct writer *w, enum quota_unit unit)
+{
+	uint64_t used = usage_of(w->cont, unit, false);
+
+	if (used < least_refused_at)
+		least_refused_at = used;
+}
+
+static void co_fn
+bytes_write(void *arg)
+{
+	int rc;
+
+	for (uint64_t n = 0; (rc = write_one(arg, n)) == 0; n++)
+		LARGE_CHECK(++write_nr * WRITE_BYTES < 2 * limit);
+	LARGE_CHECK(rc == -DER_QUOTA_LIMIT);
+	refusal_note(arg, QUOTA_BYTES);
+}
+
+static void co_fn
+files_create(void *arg)
+{
+	const struct writer *w = arg;
+	char name[48];
+	int rc = 0;
+
+	for (uint64_t n = 0; rc == 0; n++) {
+		snprintf(name, sizeof(name), "%lu.%lu", w->id, n);
+		rc = dfs_mkdir(w->dfs, NULL, name, 0755, 0);
+		write_nr += rc == 0;
+		LARGE_CHECK(write_nr < 2 * limit);
+	}
+	LARGE_CHECK(rc == EDQUOT);
+	refusal_note(w, QUOTA_FILES);
+}
+
+static bool
+half_is_written(void *arg)
+{
+	return write_nr * WRITE_BYTES * 2 > limit / 2;
+}
+
+/* Returns the first client's handle of the container. */
+static daos_handle_t
+writers_run(const char *label, enum quota_unit unit)
+{
+	uint32_t nr = world.conf.client_nr * WRITERS_PER_CLIENT;
+	struct writer *writers = calloc(nr, sizeof(*writers));
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_3GX};
+
+	attr.da_props = daos_prop_alloc(1);
+	LARGE_CHECK(writers != NULL && attr.da_props != NULL);
+	attr.da_props->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	attr.da_props->dpp_entries[0].dpe_val = scene != NULL && scene->leader_dies;
+	large_use(&world, 0);
+	LARGE_RC(dfs_cont_create_with_label(pools[0], label, &attr, NULL, NULL, NULL));
+	for (uint32_t i = 0; i < nr; i++) {
+		struct writer *w = &writers[i];
+
+		large_use(&world, i / WRITERS_PER_CLIENT);
+		*w = (struct writer){.id = i + 1};
+		LARGE_RC(daos_cont_open(pools[i / WRITERS_PER_CLIENT], label, DAOS_COO_RW, &w->cont,
+					NULL, NULL));
+		if (unit == QUOTA_FILES)
+			LARGE_RC(
+			    dfs_mount(pools[i / WRITERS_PER_CLIENT], w->cont, O_RDWR, &w->dfs));
+	}
+	large_use(&world, 0);
+	limit_set(writers[0].cont, unit == QUOTA_BYTES ? limit : 0,
+		  unit == QUOTA_FILES ? limit : 0);
+	write_nr = 0;
+	least_refused_at = UINT64_MAX;
+	for (uint32_t i = 0; i < nr; i++)
+		large_spawn(&world, i / WRITERS_PER_CLIENT,
+			    unit == QUOTA_BYTES ? bytes_write : files_create, &writers[i]);
+	if (scene != NULL && scene->leader_dies) {
+		uint32_t leader = large_pool_query(&world, "tank")->info->svc_leader;
+
+		large_wait(&world, half_is_written, NULL);
+		LARGE_CHECK(least_refused_at == UINT64_MAX);
+		large_lose(&world, leader);
+	}
+	large_join(&world);
+	return writers[0].cont;
+}
+
+static void
+bounds_check(const char *label, enum quota_unit unit, uint64_t one_update)
+{
+	uint64_t began_ns = sim_now_ns(world.sim), used;
+	daos_handle_t cont = writers_run(label, unit);
+	double seconds = (double)(sim_now_ns(world.sim) - began_ns) / SECOND_NS;
+
+	/* The figures are at most 2 s old without asking. */
+	sim_run_for(world.sim, 2 * SECOND_NS);
+	used = usage_of(cont, unit, false);
+	printf("%s: refused from %.2f %%, ended at %.2f %%, after %lu updates in %.2f s\n", label,
+	       100.0 * (double)least_refused_at / (double)limit,
+	       100.0 * (double)used / (double)limit, write_nr, seconds);
+	fflush(stdout);
+	LARGE_CHECK(used == usage_of(cont, unit, true));
+	LARGE_CHECK(least_refused_at >= limit / 100 * 98);
+	LARGE_CHECK(used <= limit + limit / 100 + one_update);
+	LARGE_CHECK(unit == QUOTA_FILES ? used == write_nr
+					: used / COPIES_MAX / 100 * 95 <= write_nr * WRITE_BYTES);
+	LARGE_RC(daos_cont_destroy(pools[0], label, 1, NULL));
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct scene scenes[] = {
+	    {"plain", OC_S1},
+	    {"one-target", OC_S1, .one_object = true},
+	    {"replicas", OC_RP_3G1},
+	    {"coded", OC_EC_2P1G1},
+	    {"transactions", OC_RP_2G1, .in_tx = true},
+	    {"new-leader", OC_RP_2G1, .leader_dies = true},
+	};
+	struct large_conf conf = {0};
+
+	LARGE_CHECK(argc == 5);
+	conf.server_nr = conf.real_nr = strtoul(argv[1], NULL, 10);
+	conf.target_nr = strtoul(argv[2], NULL, 10);
+	conf.client_nr = strtoul(argv[3], NULL, 10);
+	log_set_level(LOG_LVL_CRIT);
+	large_start(&world, &conf);
+	large_pool_create(&world, "tank");
+	large_settle(&world);
+	pools = calloc(conf.client_nr, sizeof(*pools));
+	for (uint32_t i = 0; pools != NULL && i < conf.client_nr; i++) {
+		large_use(&world, i);
+		LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pools[i], NULL, NULL));
+	}
+	LARGE_CHECK(pools != NULL);
+	limit = FILE_LIMIT;
+	bounds_check("files", QUOTA_FILES, 0);
+	for (scene = scenes; scene < scenes + sizeof(scenes) / sizeof(scenes[0]); scene++) {
+		limit =
+		    scene->one_object ? LARGE_NVME_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
+		bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
+	}
+	_exit(0);
+}
