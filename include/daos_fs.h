@@ -9,7 +9,6 @@
 #define DAOS_FS_H
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/stat.h>
@@ -19,6 +18,39 @@
 #include <daos_obj_class.h>
 #include <daos_array.h>
 #include <daos_cont.h>
+
+/*
+ * The flags of <fcntl.h> that these calls take, without its functions: a program may have an open()
+ * of its own. It can include that header before or after this one.
+ */
+#if !defined(__x86_64__) && !defined(__aarch64__) && !defined(__powerpc64__)
+#include <fcntl.h>
+#elif !defined(O_RDONLY)
+#define O_ACCMODE 0003
+#define O_RDONLY  00
+#define O_WRONLY  01
+#define O_RDWR    02
+#define O_CREAT   0100
+#define O_EXCL    0200
+#define O_TRUNC   01000
+#define O_APPEND  02000
+#define O_SYNC    04010000
+#define O_CLOEXEC 02000000
+#define O_PATH    010000000
+#if defined(__x86_64__)
+#define O_DIRECTORY 0200000
+#define O_NOFOLLOW  0400000
+#else
+#define O_DIRECTORY 040000
+#define O_NOFOLLOW  0100000
+#endif
+#endif
+#ifndef R_OK
+#define R_OK 4
+#define W_OK 2
+#define X_OK 1
+#define F_OK 0
+#endif
 
 #if defined(__cplusplus)
 extern "C" {
@@ -269,6 +301,7 @@ enum {
 /**
  * Opens the container exclusively, and prints its damaged files and the number of objects that no
  * directory refers to. EIO: something is damaged. EBUSY: somebody has the container open.
+ * A file of up to 32 KiB that is stored in its directory entry has no object to leak or to relink.
  */
 int dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *name);
 

@@ -61,7 +61,7 @@ if have_cpp
 endif
 
 test('headers',
-  executable('test_headers', 'test_headers.c',
+  executable('test_headers', 'test_headers.c', 'test_own_names.c',
     include_directories: inc,
     dependencies: [cmocka_dep, dependency('uuid')]),
   suite: 'include')

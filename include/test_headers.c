@@ -11,6 +11,10 @@
 #include <daos_fs.h>
 #include <daos_task.h>
 
+#include <fcntl.h> /* it may follow daos_fs.h */
+
+#include "test_own_names.h"
+
 static void
 test_oid(void **state)
 {
@@ -141,6 +145,15 @@ test_small(void **state)
 	assert_int_equal(DAOS_OPC_PIPELINE_RUN, 81);
 }
 
+static void
+test_own_names(void **state)
+{
+	static const int of_libc[] = {FLAGS_OF_LIBDFS};
+
+	assert_int_equal(own_names_sum(), 6);
+	assert_memory_equal(flags_without_fcntl_h, of_libc, sizeof(of_libc));
+}
+
 int
 main(void)
 {
@@ -148,6 +161,7 @@ main(void)
 	    cmocka_unit_test(test_oid),
 	    cmocka_unit_test(test_labels),
 	    cmocka_unit_test(test_small),
+	    cmocka_unit_test(test_own_names),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -345,54 +345,106 @@ test_snapshot(void **state)
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }
 
-/* A file that has its own object is relinked after its entry is lost. A small one was in the entry.
- */
+static void
+file_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, daos_oclass_id_t class, size_t size)
+{
+	static char data[40000] = "contents";
+	d_iov_t iov = {.iov_buf = data, .iov_buf_len = size, .iov_len = size};
+	dfs_obj_t *obj;
+
+	assert_int_equal(
+	    dfs_open(dfs, dir, name, S_IFREG | 0600, O_RDWR | O_CREAT, class, 0, NULL, &obj), 0);
+	assert_int_equal(dfs_write(dfs, obj, &(d_sg_list_t){1, 0, &iov}, 0, NULL), 0);
+	assert_int_equal(dfs_release(obj), 0);
+}
+
+static void
+file_expect(dfs_t *dfs, dfs_obj_t *dir, const char *name)
+{
+	char data[sizeof("contents")] = "";
+	d_iov_t iov = {.iov_buf = data, .iov_buf_len = sizeof(data), .iov_len = sizeof(data)};
+	daos_size_t got;
+	dfs_obj_t *obj;
+
+	assert_int_equal(dfs_lookup_rel(dfs, dir, name, O_RDONLY, &obj, NULL, NULL), 0);
+	assert_int_equal(dfs_read(dfs, obj, &(d_sg_list_t){1, 0, &iov}, 0, &got, NULL), 0);
+	assert_string_equal(data, "contents");
+	assert_int_equal(dfs_release(obj), 0);
+}
+
+static void
+entry_punch(daos_handle_t root, char *name)
+{
+	d_iov_t dkey;
+
+	d_iov_set(&dkey, name, strlen(name));
+	assert_int_equal(daos_obj_punch_dkeys(root, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL),
+			 0);
+}
+
+/* Ten directories and ten files lose their entries. Half of the files have an object because they
+ * are large, and half because of their class. One more file is stored in its entry. */
+static void
+entries_lose(dfs_t *dfs, daos_handle_t coh)
+{
+	daos_obj_id_t root;
+	daos_handle_t oh;
+	dfs_obj_t *dir;
+	char name[16];
+
+	assert_int_equal(dfs_lookup(dfs, "/", O_RDONLY, &dir, NULL, NULL), 0);
+	assert_int_equal(dfs_obj2id(dir, &root), 0);
+	assert_int_equal(dfs_release(dir), 0);
+	assert_int_equal(daos_obj_open(coh, root, DAOS_OO_RW, &oh, NULL), 0);
+	for (int i = 0; i < 10; i++) {
+		snprintf(name, sizeof(name), "dir%d", i);
+		assert_int_equal(
+		    dfs_open(dfs, NULL, name, S_IFDIR | 0700, O_RDWR | O_CREAT, 0, 0, NULL, &dir), 0);
+		file_put(dfs, dir, "inside", OC_S1, 1024);
+		assert_int_equal(dfs_release(dir), 0);
+		entry_punch(oh, name);
+		snprintf(name, sizeof(name), "file%d", i);
+		file_put(dfs, NULL, name, i % 2 ? OC_S1 : OC_RP_2G1, i % 2 ? 40000 : 1024);
+		entry_punch(oh, name);
+	}
+	file_put(dfs, NULL, strcpy(name, "in_entry"), OC_S1, 1024);
+	entry_punch(oh, name);
+	assert_int_equal(daos_obj_close(oh, NULL), 0);
+}
+
+/* DAOS finds ten files and ten directories. */
 static void
 test_relink(void **state)
 {
-	static char data[40000];
-	static const size_t sizes[] = {100, sizeof(data)};
-	char names[][2] = {"s", "l"};
+	uint32_t nr = 30, dir_nr = 0;
 	daos_anchor_t anchor = {0};
-	daos_handle_t coh, oh;
-	struct dirent ents[2];
-	struct stat stats[2];
-	daos_obj_id_t root;
-	uint32_t nr = 2;
-	dfs_obj_t *obj;
+	struct dirent ents[30];
+	dfs_obj_t *found, *obj;
+	daos_handle_t coh;
+	mode_t mode;
 	dfs_t *dfs;
 
 	assert_int_equal(dfs_cont_create_with_label(poh, "relink", NULL, NULL, &coh, &dfs), 0);
-	assert_int_equal(dfs_lookup(dfs, "/", O_RDONLY, &obj, NULL, NULL), 0);
-	assert_int_equal(dfs_obj2id(obj, &root), 0);
-	assert_int_equal(dfs_release(obj), 0);
-	assert_int_equal(daos_obj_open(coh, root, DAOS_OO_RW, &oh, NULL), 0);
-	for (int i = 0; i < 2; i++) {
-		d_iov_t iov, dkey;
-		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-
-		d_iov_set(&iov, data, sizes[i]);
-		d_iov_set(&dkey, names[i], 1);
-		assert_int_equal(dfs_open(dfs, NULL, names[i], S_IFREG | 0600, O_RDWR | O_CREAT, 0,
-					  0, NULL, &obj),
-				 0);
-		assert_int_equal(dfs_write(dfs, obj, &sgl, 0, NULL), 0);
-		assert_int_equal(dfs_release(obj), 0);
-		assert_int_equal(
-		    daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL), 0);
-	}
-	assert_int_equal(daos_obj_close(oh, NULL), 0);
+	entries_lose(dfs, coh);
 	assert_int_equal(dfs_umount(dfs), 0);
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 
 	assert_int_equal(dfs_cont_check(poh, "relink", DFS_CHECK_RELINK, "found"), 0);
 	assert_int_equal(daos_cont_open(poh, "relink", DAOS_COO_RO, &coh, NULL, NULL), 0);
 	assert_int_equal(dfs_mount(poh, coh, O_RDONLY, &dfs), 0);
-	assert_int_equal(dfs_lookup(dfs, "/lost+found/found", O_RDONLY, &obj, NULL, NULL), 0);
-	assert_int_equal(dfs_readdirplus(dfs, obj, &anchor, &nr, ents, stats), 0);
-	assert_int_equal(nr, 1);
-	assert_int_equal(stats[0].st_size, sizeof(data));
-	assert_int_equal(dfs_release(obj), 0);
+	assert_int_equal(dfs_lookup(dfs, "/lost+found/found", O_RDONLY, &found, NULL, NULL), 0);
+	assert_int_equal(dfs_readdir(dfs, found, &anchor, &nr, ents), 0);
+	for (uint32_t i = 0; i < nr; i++) {
+		const char *name = ents[i].d_name;
+
+		assert_int_equal(dfs_lookup_rel(dfs, found, name, O_RDONLY, &obj, &mode, NULL), 0);
+		dir_nr += S_ISDIR(mode);
+		file_expect(dfs, S_ISDIR(mode) ? obj : found, S_ISDIR(mode) ? "inside" : name);
+		assert_int_equal(dfs_release(obj), 0);
+	}
+	assert_int_equal(dir_nr, 10);
+	assert_int_equal(nr - dir_nr, 10);
+	assert_int_equal(dfs_release(found), 0);
 	assert_int_equal(dfs_umount(dfs), 0);
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }

@@ -2,6 +2,8 @@
 #ifndef CLI_DAOS_CMD_H
 #define CLI_DAOS_CMD_H
 
+#include <fcntl.h>
+
 #include <daos.h>
 #include <daos_fs.h>
 #include <daos_uns.h>

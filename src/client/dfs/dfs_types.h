@@ -3,6 +3,7 @@
 #define CLIENT_DFS_TYPES_H
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -6,6 +6,7 @@
 #define CLI_MOVER_FS_H
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
