@@ -2,8 +2,10 @@
 #include <errno.h>
 #include <limits.h>
 #include <stddef.h>
+#include <sys/resource.h>
 
 #include "base/err.h"
+#include "base/log.h"
 
 struct err_row {
 	const char *name;
@@ -45,6 +47,19 @@ err_text(int rc)
 	return err_row(rc)->text;
 }
 
+/* No code stands for this limit, so only a message can name it. */
+static void
+file_limit_say(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+		log_every(10000, LOG_LVL_ERR,
+			  "this process may have only %llu open files; raise the limit with 'ulimit "
+			  "-n NUMBER', or with LimitNOFILE= in a systemd unit",
+			  (unsigned long long)limit.rlim_cur);
+}
+
 int
 err_from_errno(int err)
 {
@@ -82,6 +97,8 @@ err_from_errno(int err)
 
 	if (err < 0)
 		err = -err;
+	if (err == EMFILE)
+		file_limit_say();
 	for (i = 0; i < sizeof(map) / sizeof(map[0]); i++) {
 		if (map[i].err == err)
 			return map[i].rc;
