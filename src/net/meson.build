@@ -3,6 +3,9 @@ libfabric_dep = dependency('libfabric', version: '>= 1.17').partial_dependency(
   compile_args: true, includes: true)
 openssl_crypto_dep = dependency('libcrypto')
 dl_dep = cc.find_library('dl', required: false)
+# fabric/verbs loads these two when it needs them.
+cc.has_header('infiniband/verbs.h', required: true)
+cc.has_header('rdma/rdma_cma.h', required: true)
 
 net_src = files(
   'fabric/fabric.c',
@@ -21,6 +24,13 @@ net_src = files(
   'fabric/tcp_rx.c',
   'fabric/tcp_sock.c',
   'fabric/tcp_tx.c',
+  'fabric/verbs/verbs_conn.c',
+  'fabric/verbs/verbs_ep.c',
+  'fabric/verbs/verbs_io.c',
+  'fabric/verbs/verbs_mem.c',
+  'fabric/verbs/verbs_net.c',
+  'fabric/verbs/verbs_peer.c',
+  'fabric/verbs/verbs_wire.c',
   'rpc/key.c',
   'rpc/rpc_bulk.c',
   'rpc/rpc_call.c',
@@ -77,3 +87,8 @@ test_rpc_fabric = executable('test_rpc_fabric', 'rpc/test_rpc_fabric.c',
 test('rpc_local', test_rpc_fabric, suite: 'net', timeout: 120)
 test('rpc_tcp', test_rpc_fabric, env: ['TEST_NO_LOCAL=1'], suite: 'net', timeout: 120)
 test('rpc_libfabric', test_rpc_fabric, env: ['TEST_PROVIDER=net'], suite: 'net', timeout: 120)
+
+# Without an adapter it tests only the codec. tests/vm runs the rest.
+test('fabric_verbs',
+  executable('test_verbs', 'fabric/verbs/test_verbs.c', dependencies: [net_dep, cmocka_dep]),
+  suite: 'net')

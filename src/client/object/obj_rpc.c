@@ -28,6 +28,7 @@ enum {
 	WAIT_LOG_FIRST_MS = 2000,
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
+	LOCKED_PAUSE_NS = 1000000,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
 	DAMAGE_MAX = 8, /* times that data may arrive damaged, at one and the same place */
 };
@@ -42,6 +43,7 @@ layout_putp(struct obj_layout **layout)
 enum verdict {
 	V_FINAL,
 	V_NOW,     /* repeat at once */
+	V_LOCKED,  /* other requests hold all memory that the process may lock: repeat soon */
 	V_AGAIN,   /* pause, repeat */
 	V_REFRESH, /* get a new map, repeat */
 	V_CAP,     /* the engine wants to see the capability */
@@ -226,6 +228,8 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	*ret_verdict = V_FINAL;
 	call.hlc = client_hlc(r->op->ctx->client);
 	rc = body_build(at, buf, iov, &call.body_nr);
+	if (rc == -DER_AGAIN)
+		*ret_verdict = V_LOCKED;
 	if (rc != 0)
 		return rc;
 	call.bulk = r->bulk;
@@ -509,6 +513,8 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 
 	if (verdict == V_NOW)
 		return 0;
+	if (verdict == V_LOCKED)
+		return op_sleep(r->op, LOCKED_PAUSE_NS);
 	if (verdict == V_DAMAGE)
 		return attempt_damaged(at);
 	at->put_off |= verdict == V_AGAIN;
@@ -597,7 +603,7 @@ obj_rpc_run(struct obj_rpc *r)
 			rc = rc2;
 			break;
 		}
-		retry_nr++;
+		retry_nr += verdict != V_LOCKED;
 	}
 	if (own_ident)
 		op_ident_end(r->op, &ident);

@@ -5,7 +5,7 @@
  * without copying them, a fetch copies out of the reply. Larger data is moved by the engine itself,
  * which pulls from or pushes to the memory registered for this attempt; the registration is closed
  * before the next attempt or the return, so nothing touches the memory afterwards. A list of more
- * pieces than can be registered goes through one buffer.
+ * pieces than the network wants to register goes through one buffer.
  *
  * The reply to a fetch says for each akey what its records consist of: data and holes, in order.
  * Memory of holes is left alone.
@@ -93,6 +93,8 @@ rw_bulk_create(struct rw *rw)
 		more[nr++] = (struct iovec){.iov_base = rw->sums.sum, .iov_len = rw->sums.total};
 		iov = more;
 	}
+	if (rw->bounce == NULL)
+		access |= RPC_BULK_OR_COPY;
 	rc = rpc_bulk_create(rw->rpc.op->ctx->ep, iov, nr, access, &rw->bulk);
 	sgl_vec_init(&rw->arrived);
 	rw->arrived_more = false;
@@ -161,6 +163,8 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		struct rpc_bulk_desc desc;
 
 		rc = rw_bulk_create(rw);
+		if (rc == -DER_OVERFLOW && rw->bounce == NULL)
+			rc = rw_make_bounce(rw) != 0 ? -DER_NOMEM : rw_bulk_create(rw);
 		if (rc != 0)
 			return rc;
 		r->bulk = rw->bulk;

@@ -26,6 +26,12 @@ net_open_fabric(const struct net_conf *conf, struct net **ret_net)
 
 	if (strncmp(name, "ofi+", 4) == 0)
 		name += 4;
+	if (strcmp(name, "verbs") == 0 || strcmp(name, "verbs;ofi_rxm") == 0) {
+		int rc = net_open_verbs(conf, name, ret_net);
+
+		if (rc != -DER_NOTSUPPORTED)
+			return rc;
+	}
 	return is_tcp(name) ? net_open_tcp(conf, ret_net) : net_open_ofi(conf, name, ret_net);
 }
 

@@ -6,8 +6,8 @@
  * arrive whole and normally in order, but a broken connection loses what was under way without a
  * word: liveness, deadlines and repetition are the business of the layer above.
  *
- * Implementations: TCP sockets (fabric_tcp.c), libfabric for everything else (fabric_ofi.c), and
- * the simulated network (fabric_sim.c).
+ * Implementations: TCP sockets (fabric_tcp.c), InfiniBand and RoCE (verbs/), libfabric for
+ * everything else (fabric_ofi.c), and the simulated network (fabric_sim.c).
  *
  * All calls and callbacks happen on the thread of the endpoint's xstream. Callbacks run in the
  * event loop, outside any coroutine, and never from inside a call into the fabric, except those of
@@ -155,6 +155,7 @@ struct fab_ep {
 	struct xs *xs;
 	const struct fab_events *events;
 	void *arg;
+	bool registers; /* each fab_mr_open() is a costly request to an adapter */
 	bool revokes; /* fab_mr_close() ends the transfers that have begun, too */
 	bool pins;    /* an adapter serves reads: late ones are harmless even of freed memory */
 	bool ordered; /* a message normally arrives after the puts before it */
@@ -288,6 +289,8 @@ fab_rx_put(struct fab_ep *ep, struct fab_rx *rx)
 	ep->ops->rx_put(ep, rx);
 }
 
+/* -DER_OVERFLOW: memory of this kind cannot be registered, but a copy can. -DER_AGAIN: not before
+ * another registration has been closed. */
 static inline int
 fab_mr_open(struct fab_ep *ep, void *buf, size_t len, uint32_t access, struct fab_mr **ret_mr)
 {

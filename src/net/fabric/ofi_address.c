@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "net/fabric/ofi_internal.h"
+#include "net/fabric/ofi_address.h"
 #include "net/fabric/tcp_sock.h"
 
 enum { ACCEPT_BATCH = 64 };
@@ -54,17 +54,26 @@ ofi_address_parse(const char *uri, struct ofi_address *ret_address)
 static uint32_t
 publish(struct xs_source *src)
 {
-	const struct ofi_publisher *p = src->arg;
+	struct ofi_publisher *p = src->arg;
 	uint8_t answer[1 + sizeof(p->address.bytes)] = {p->address.len};
 	uint32_t nr = 0;
 	int fd;
 
+	if (!rare_poll_due(&p->pace, p->xs))
+		return 0;
 	for (; nr < ACCEPT_BATCH && (fd = tcp_sock_accept(src->fd)) >= 0; nr++) {
 		memcpy(answer + 1, p->address.bytes, p->address.len);
 		(void)send(fd, answer, 1 + p->address.len, MSG_NOSIGNAL);
 		close(fd);
 	}
 	return nr;
+}
+
+static bool
+publisher_sleeps(struct xs_source *src)
+{
+	((struct ofi_publisher *)src->arg)->pace.slept = true;
+	return true;
 }
 
 int
@@ -77,6 +86,7 @@ ofi_publisher_open(struct ofi_publisher *p, struct xs *xs, union ip_addr *at,
 		return rc;
 	p->address = *address;
 	p->src.poll = publish;
+	p->src.prepare_sleep = publisher_sleeps;
 	p->src.arg = p;
 	rc = xs_source_add(xs, &p->src);
 	if (rc == 0)

@@ -5,7 +5,7 @@
 #include <rdma/fabric.h>
 
 #include "net/fabric/fabric.h"
-#include "net/fabric/ip.h"
+#include "net/fabric/ofi_address.h"
 
 /* --- ofi_provider.c --- */
 
@@ -39,34 +39,5 @@ int ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc);
 /* --- fabric_ofi.c --- */
 
 int ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep);
-
-/* --- ofi_address.c --- */
-
-/* An address as the provider has it. */
-struct ofi_address {
-	uint8_t bytes[FAB_URI_MAX / 2];
-	size_t len;
-};
-
-/* As hexadecimal digits. */
-int ofi_address_uri(const char *provider, const struct ofi_address *address, char *buf,
-		    size_t size);
-int ofi_address_parse(const char *uri, struct ofi_address *ret_address);
-
-/* Tells the address to everyone who connects to a TCP port. */
-struct ofi_publisher {
-	struct xs *xs; /* NULL: not open */
-	struct xs_source src;
-	struct ofi_address address;
-};
-/* -DER_BUSY: the port is in use. */
-int ofi_publisher_open(struct ofi_publisher *p, struct xs *xs, union ip_addr *at,
-		       const struct ofi_address *address);
-void ofi_publisher_close(struct ofi_publisher *p);
-
-/* Ask the publisher at `to`. *fd is the attempt under way, -1 when there is none. -DER_AGAIN: call
- * again; -DER_UNREACH: nobody is there. */
-int ofi_address_lookup(const union ip_addr *from, const union ip_addr *to, int *fd,
-		       struct ofi_address *ret_address);
 
 #endif

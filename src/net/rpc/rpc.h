@@ -139,6 +139,9 @@ enum rpc_bulk_access {
 	/* It is for one call, which names it in rpc_call.bulk. The server then need not wait for
 	 * its pushes to arrive before it replies: the caller counts what has come. */
 	RPC_BULK_COUNTED = 16,
+	/* The caller can have the peer write into one buffer of its own instead. -DER_OVERFLOW
+	 * then asks for that if it saves registrations. */
+	RPC_BULK_OR_COPY = 32,
 };
 struct rpc_bulk; /* local registered memory */
 /* What travels: produced by rpc_bulk_describe(), opaque bytes inside a body. */
@@ -146,6 +149,8 @@ struct rpc_bulk_desc {
 	const uint8_t *bytes;
 	uint32_t len;
 };
+/* Memory that is only read must hold its data already, because the peer may get a copy.
+ * -DER_AGAIN: the process may lock no more memory until another bulk is destroyed. */
 int rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uint32_t access,
 		    struct rpc_bulk **ret_bulk);
 /* Have fn told of each piece that a peer writes, in the event loop, as soon as it is there: for who

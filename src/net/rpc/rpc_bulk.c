@@ -54,6 +54,7 @@ struct rpc_bulk {
 	struct rpc_bulk_desc desc;
 	_Atomic uint64_t guard; /* little-endian; 0 when closed */
 	struct fab_mr *guard_mr;
+	uint8_t *copy; /* what is registered instead of the caller's memory, or NULL */
 	uint32_t mr_nr;
 	struct fab_mr *mr[];
 };
@@ -168,16 +169,49 @@ segs_merge(const struct iovec *iov, uint32_t iov_nr, struct iovec *segs)
 	return nr;
 }
 
+static int
+segs_register(struct rpc_bulk *bulk, const struct iovec *segs, uint32_t nr, uint32_t rights)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; i < nr && rc == 0; i++) {
+		rc = fab_mr_open(bulk->ep->fab, segs[i].iov_base, segs[i].iov_len, rights,
+				 &bulk->mr[i]);
+		bulk->mr_nr += rc == 0;
+	}
+	return rc;
+}
+
+/* Where an adapter registers, a copy is cheaper than several registrations. It also stands in for
+ * memory that cannot be pinned, such as a shared mapping of a file. It replaces segs[0]. */
+static int
+bulk_register(struct rpc_bulk *bulk, struct iovec *segs, uint32_t nr, uint32_t rights, bool or_copy)
+{
+	bool many = nr > 1 && bulk->ep->fab->registers && (or_copy || rights == RPC_BULK_READ);
+	int rc = many ? -DER_OVERFLOW : segs_register(bulk, segs, nr, rights);
+	uint64_t len;
+
+	if (rc != -DER_OVERFLOW || rights != RPC_BULK_READ)
+		return rc;
+	len = iov_total(segs, (int)nr);
+	bulk->copy = mem_alloc(len);
+	if (bulk->copy == NULL)
+		return -DER_NOMEM;
+	iov_to_buf(segs, (int)nr, 0, bulk->copy, len);
+	segs[0] = (struct iovec){.iov_base = bulk->copy, .iov_len = len};
+	return segs_register(bulk, segs, 1, rights);
+}
+
 int
 rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uint32_t access,
 		struct rpc_bulk **ret_bulk)
 {
 	struct iovec segs[RPC_BULK_SEG_MAX];
 	struct rpc_bulk *bulk;
-	uint32_t i, nr, rights = access & (RPC_BULK_READ | RPC_BULK_WRITE);
-	int rc = 0;
+	uint32_t nr, rights = access & (RPC_BULK_READ | RPC_BULK_WRITE);
+	int rc;
 
-	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED)) != 0)
+	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)
 		return -DER_CANCELED;
@@ -190,13 +224,9 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	bulk->ep = ep;
 	bulk->seq = ep->call_seq;
 	list_push_back(&ep->bulks, &bulk->link);
-	for (i = 0; i < nr && rc == 0; i++) {
-		rc = fab_mr_open(ep->fab, segs[i].iov_base, segs[i].iov_len, rights, &bulk->mr[i]);
-		if (rc == 0)
-			bulk->mr_nr++;
-	}
+	rc = bulk_register(bulk, segs, nr, rights, access & RPC_BULK_OR_COPY);
 	if (rc == 0)
-		rc = bulk_encode(bulk, segs, access);
+		rc = bulk_encode(bulk, segs, access & ~(uint32_t)RPC_BULK_OR_COPY);
 	if (rc != 0) {
 		rpc_bulk_destroy(bulk);
 		return rc;
@@ -269,6 +299,7 @@ rpc_bulk_destroy(struct rpc_bulk *bulk)
 			(void)rpc_peer_break(peer);
 	}
 	free((void *)bulk->desc.bytes);
+	free(bulk->copy);
 	free(bulk);
 }
 

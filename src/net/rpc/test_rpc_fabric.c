@@ -24,13 +24,14 @@
 extern char **environ;
 
 static const char *provider; /* TEST_PROVIDER, else the default */
+static const char *interface = "lo"; /* or TEST_INTERFACE */
 static bool no_local;        /* TEST_NO_LOCAL: TCP on one host, too */
 
 static void
 open_net(struct net **ret_net)
 {
 	const struct net_conf conf = {
-	    .provider = provider, .interface = "lo", .no_local = no_local};
+	    .provider = provider, .interface = interface, .no_local = no_local};
 
 	assert_int_equal(net_open_fabric(&conf, ret_net), 0);
 }
@@ -108,7 +109,7 @@ port_or_free(uint16_t port)
 
 	if (port != 0 || provider == NULL)
 		return port;
-	assert_int_equal(ip_choose("lo", NULL, &addr, NULL), 0);
+	assert_int_equal(ip_choose(interface, NULL, &addr, NULL), 0);
 	assert_int_equal(tcp_sock_listen(&addr, &fd), 0);
 	close(fd);
 	return ip_port(&addr);
@@ -946,6 +947,8 @@ main(int argc, char **argv)
 
 	log_set_level(LOG_LVL_CRIT);
 	provider = getenv("TEST_PROVIDER");
+	if (getenv("TEST_INTERFACE") != NULL)
+		interface = getenv("TEST_INTERFACE");
 	no_local = getenv("TEST_NO_LOCAL") != NULL;
 	if (argc == 3) {
 		log_set_level(LOG_LVL_ERR);
