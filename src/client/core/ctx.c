@@ -87,10 +87,10 @@ ctx_ep(struct ctx *ctx, struct rpc_ep **ret_ep)
 		rc = client_net(ctx->client, &conf.net);
 		if (rc == 0)
 			rc = rpc_ep_open(&conf, &ctx->ep);
-		if (rc != 0) {
+		if (rc != 0 && rc != -DER_NOMEM) /* a limit has been named */
 			log_err("cannot open a network endpoint: " ERR_F, ERR_P(rc));
+		if (rc != 0)
 			return rc;
-		}
 	}
 	*ret_ep = ctx->ep;
 	return 0;
