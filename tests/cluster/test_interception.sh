@@ -1,10 +1,13 @@
 # shellcheck shell=bash
 # libpil4dfs and libioil, for a user who is not root, on a redundant container.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/interception/old_glibc.sh"
 
 default_tests il_system_calls il_random_calls il_same_calls il_programs il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
 	il_bad_input il_read_only il_mount_dies
 full_tests il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
+default_tests il_symbol_versions
+full_tests il_glibc_2_34 il_glibc_2_28
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -67,7 +70,7 @@ same_calls() { # same_calls LIBRARY STEPS 'SEED...' [OPTION-OF-DFUSE]: as root, 
 	dfuse -m "$work/for_all" --pool tank --cont home --multi-user "${@:4}"
 	for seed in $3; do
 		for library in "" "$1"; do
-			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" "$work/same_calls" "$seed" "$2" >"calls${library##*/}" ||
+			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" "${same_calls_program:-$work/same_calls}" "$seed" "$2" >"calls${library##*/}" ||
 				{ tail "calls${library##*/}"; return 1; }
 		done
 		diff calls "calls${1##*/}" | head -n 10
@@ -117,6 +120,24 @@ il_uncached() {
 	random_calls "$pil4dfs" 7 2000
 	under "$pil4dfs" "$work/descriptors"
 	unmount "$place"
+}
+
+il_symbol_versions() { versions_known "$(gcc -print-file-name=libc.so.6)"; }
+il_glibc_2_34() { # as in RHEL 9; the installed libraries need nothing newer
+	need_users
+	need_glibc 2.34
+	versions_known "$sysroot/lib64/libc.so.6"
+	mkdir "$work/2.34"
+	cp -L "$prefix"/lib64/lib*.so* "$work/2.34"
+	programs_pass "$work/2.34"
+}
+il_glibc_2_28() { # as in RHEL 8
+	need_users
+	need_glibc 2.28
+	versions_known "$sysroot"/lib64/lib{c.so.6,pthread.so.0}
+	mkdir "$work/2.28"
+	libraries_build "$work/2.28"
+	programs_pass "$work/2.28"
 }
 
 il_reports() { # the calls do take the fast path, those of streams too

@@ -120,6 +120,21 @@ wrap_mknod(const char *path, mode_t mode, dev_t dev)
 }
 WRAP(mknod, wrap_mknod);
 
+/* What programs call that were built with a glibc before 2.33. */
+static int
+wrap_xmknodat(int version, int dir_fd, const char *path, mode_t mode, const dev_t *dev)
+{
+	return wrap_mknodat(dir_fd, path, mode, *dev);
+}
+WRAP(__xmknodat, wrap_xmknodat);
+
+static int
+wrap_xmknod(int version, const char *path, mode_t mode, const dev_t *dev)
+{
+	return wrap_mknodat(AT_FDCWD, path, mode, *dev);
+}
+WRAP(__xmknod, wrap_xmknod);
+
 static int
 wrap_mkfifoat(int dir_fd, const char *path, mode_t mode)
 {
