@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Install what building and running needs: the Debian packages named in tools/packages.txt, with --test also those of
-# tools/packages-test.txt, and with --full those of tools/packages-full.txt as well. --packaging adds those of
-# tools/packages-packaging.txt.
+# tools/packages-test.txt, and with --full those of tools/packages-full.txt as well. --packaging and --vm add those of
+# tools/packages-packaging.txt and tools/packages-vm.txt.
 # Does nothing, and needs neither root nor a network, when all of them are there already.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -9,7 +9,7 @@ lists=("$here/packages.txt")
 case ${1:-} in
 --test) lists+=("$here/packages-test.txt") ;;
 --full) lists+=("$here/packages-test.txt" "$here/packages-full.txt") ;;
---packaging) lists+=("$here/packages-packaging.txt") ;;
+--packaging | --vm) lists+=("$here/packages-${1#--}.txt") ;;
 esac
 if ! command -v dpkg-query >/dev/null; then # "meson setup" names the libraries that are missing
 	for program in gcc meson ninja pkg-config; do
