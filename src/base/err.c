@@ -54,10 +54,11 @@ file_limit_say(void)
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
-		log_every(10000, LOG_LVL_ERR,
-			  "this process may have only %llu open files; raise the limit with 'ulimit "
-			  "-n NUMBER', or with LimitNOFILE= in a systemd unit",
-			  (unsigned long long)limit.rlim_cur);
+		log_every(
+		    10000, LOG_LVL_ERR,
+		    "this process may have only %llu open files; raise the limit with 'ulimit "
+		    "-n NUMBER', or with LimitNOFILE= in a systemd unit",
+		    (unsigned long long)limit.rlim_cur);
 }
 
 int

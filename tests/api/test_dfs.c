@@ -399,7 +399,8 @@ entries_lose(dfs_t *dfs, daos_handle_t coh)
 	for (int i = 0; i < 10; i++) {
 		snprintf(name, sizeof(name), "dir%d", i);
 		assert_int_equal(
-		    dfs_open(dfs, NULL, name, S_IFDIR | 0700, O_RDWR | O_CREAT, 0, 0, NULL, &dir), 0);
+		    dfs_open(dfs, NULL, name, S_IFDIR | 0700, O_RDWR | O_CREAT, 0, 0, NULL, &dir),
+		    0);
 		file_put(dfs, dir, "inside", OC_S1, 1024);
 		assert_int_equal(dfs_release(dir), 0);
 		entry_punch(oh, name);

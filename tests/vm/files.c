@@ -59,8 +59,8 @@ compare(struct file f, const uint64_t *words)
 static void *
 map(struct file f, int fd, int protection)
 {
-	void *mem = mmap(NULL, f.bytes, protection, fd < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED,
-			 fd, 0);
+	void *mem = mmap(NULL, f.bytes, protection,
+			 fd < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED, fd, 0);
 
 	must(mem == MAP_FAILED ? errno : 0, "mmap", f);
 	return mem;
@@ -173,7 +173,8 @@ do_pieces(struct file f)
 	must(whole != NULL && apart != NULL ? 0 : ENOMEM, "malloc", f);
 	fill(f, (void *)whole);
 	for (size_t i = 0; i < PIECE_NR; i++)
-		d_iov_set(&iovs[i], memcpy(apart + i * (len + PIECE_GAP), whole + i * len, len), len);
+		d_iov_set(&iovs[i], memcpy(apart + i * (len + PIECE_GAP), whole + i * len, len),
+			  len);
 	transfer_pieces(f, true, iovs, PIECE_NR);
 	memset(apart, 0, PIECE_NR * (len + PIECE_GAP));
 	transfer_pieces(f, false, iovs, PIECE_NR);
@@ -244,11 +245,12 @@ do_threads(struct file f, uint64_t count)
 		struct file file;
 	} *workers = calloc(count, sizeof(*workers));
 
-	must(workers != NULL ? pthread_barrier_init(&barrier, NULL, count + 1) : ENOMEM, "start", f);
+	must(workers != NULL ? pthread_barrier_init(&barrier, NULL, count + 1) : ENOMEM, "start",
+	     f);
 	for (uint64_t i = 0; i < count; i++) {
 		workers[i].file = (struct file){f.number + i, f.bytes};
-		must(pthread_create(&workers[i].thread, NULL, thread_main, &workers[i].file), "start",
-		     f);
+		must(pthread_create(&workers[i].thread, NULL, thread_main, &workers[i].file),
+		     "start", f);
 	}
 	pthread_barrier_wait(&barrier);
 	pinned_print();

@@ -156,9 +156,9 @@ struct fab_ep {
 	const struct fab_events *events;
 	void *arg;
 	bool registers; /* each fab_mr_open() is a costly request to an adapter */
-	bool revokes; /* fab_mr_close() ends the transfers that have begun, too */
-	bool pins;    /* an adapter serves reads: late ones are harmless even of freed memory */
-	bool ordered; /* a message normally arrives after the puts before it */
+	bool revokes;   /* fab_mr_close() ends the transfers that have begun, too */
+	bool pins;      /* an adapter serves reads: late ones are harmless even of freed memory */
+	bool ordered;   /* a message normally arrives after the puts before it */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	char uri[FAB_URI_MAX];
 };

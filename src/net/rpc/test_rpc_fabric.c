@@ -23,9 +23,9 @@
 
 extern char **environ;
 
-static const char *provider; /* TEST_PROVIDER, else the default */
+static const char *provider;         /* TEST_PROVIDER, else the default */
 static const char *interface = "lo"; /* or TEST_INTERFACE */
-static bool no_local;        /* TEST_NO_LOCAL: TCP on one host, too */
+static bool no_local;                /* TEST_NO_LOCAL: TCP on one host, too */
 
 static void
 open_net(struct net **ret_net)

@@ -5,7 +5,6 @@
  */
 #include "net/rpc/test_client.h"
 
-
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
@@ -16,7 +15,7 @@ enum { SERVER_NR = 12, MIB = 1 << 20 };
 static void
 test_private_data(void **state)
 {
-	static const uint8_t request[] = {24, 1,   2, 4, 3, 0x34, 0x12, 2, 0, 0, 0x40, 0, 0,
+	static const uint8_t request[] = {24,  1, 2, 4, 3, 0x34, 0x12, 2, 0, 0, 0x40, 0, 0,
 					  128, 0, 0, 0, 7, 0,    0,    0, 9, 0, 0,    0};
 	const struct verbs_hello hello = {.port = 0x1234, .index = 7, .instance = 9};
 	uint8_t buf[VERBS_PRIVATE_MAX];
@@ -162,8 +161,8 @@ rig_run(struct rig *r)
 	if (getenv("TEST_INTERFACE") == NULL)
 		skip();
 	env_init_real(&env);
-	assert_int_equal(xs_create(&(struct xs_conf){.name = "t", .env = &env, .cpu = -1}, &r->c.xs),
-			 0);
+	assert_int_equal(
+	    xs_create(&(struct xs_conf){.name = "t", .env = &env, .cpu = -1}, &r->c.xs), 0);
 	r->server_nr += r->server_nr == 0;
 	r->server_net = net_make(r->libfabric_server);
 	r->client_net = net_make(r->libfabric_client);
@@ -190,7 +189,8 @@ static void
 expect_counts(struct rig *r, uint64_t len, uint32_t pieces, bool put, struct counts client,
 	      struct counts server)
 {
-	for (int tries = 0; tries == 0 || (tries < 5 && by_client.send_nr > client.send_nr); tries++) {
+	for (int tries = 0; tries == 0 || (tries < 5 && by_client.send_nr > client.send_nr);
+	     tries++) {
 		by_client = by_servers = (struct counts){0};
 		if (pieces == 0)
 			assert_int_equal(t_check_echo(&r->c, len, 1), 0);

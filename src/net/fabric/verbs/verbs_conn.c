@@ -196,7 +196,8 @@ qp_start(struct verbs_conn *conn)
 		if (net->lib.init_qp_attr(conn->id, &attr, &mask) != 0)
 			return -DER_UNREACH; /* the peer has given up meanwhile */
 		attr.min_rnr_timer = RNR_PAUSE;
-		attr.max_dest_rd_atomic = at_most(attr.max_dest_rd_atomic, net->device.max_qp_rd_atom);
+		attr.max_dest_rd_atomic =
+		    at_most(attr.max_dest_rd_atomic, net->device.max_qp_rd_atom);
 		attr.max_rd_atomic = at_most(attr.max_rd_atomic, net->device.max_qp_init_rd_atom);
 		errno = net->lib.modify_qp(conn->qp, &attr, mask);
 		if (errno != 0)
@@ -405,7 +406,8 @@ event_take(struct verbs_ep *ep, struct rdma_cm_event *event)
 	enum rdma_cm_event_type type = event->event;
 	struct rdma_cm_id *id = event->id;
 	uint8_t bytes[VERBS_PRIVATE_MAX];
-	size_t len = param->private_data != NULL ? at_most(param->private_data_len, sizeof(bytes)) : 0;
+	size_t len =
+	    param->private_data != NULL ? at_most(param->private_data_len, sizeof(bytes)) : 0;
 
 	if (len > 0)
 		memcpy(bytes, param->private_data, len);

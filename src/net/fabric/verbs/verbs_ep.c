@@ -194,8 +194,9 @@ queues_open(struct verbs_ep *ep)
 	if (ep->cq_channel != NULL) {
 		verbs_fd_adopt(&ep->cq_channel->fd);
 		(void)fcntl(ep->cq_channel->fd, F_SETFL, O_NONBLOCK);
-		ep->cq = ep->lib->create_cq(context, (int)ep->cq_depth, NULL, ep->cq_channel,
-					    (int)(ep->instance % (uint32_t)context->num_comp_vectors));
+		ep->cq =
+		    ep->lib->create_cq(context, (int)ep->cq_depth, NULL, ep->cq_channel,
+				       (int)(ep->instance % (uint32_t)context->num_comp_vectors));
 	}
 	if (ep->cq != NULL)
 		ep->srq = ep->lib->create_srq(ep->pd, &srq);
@@ -242,8 +243,10 @@ sources_add(struct verbs_ep *ep)
 {
 	int rc;
 
-	ep->cq_source = (struct xs_source){
-	    .fd = ep->cq_channel->fd, .poll = ep_poll, .prepare_sleep = ep_prepare_sleep, .arg = ep};
+	ep->cq_source = (struct xs_source){.fd = ep->cq_channel->fd,
+					   .poll = ep_poll,
+					   .prepare_sleep = ep_prepare_sleep,
+					   .arg = ep};
 	ep->cm_source = (struct xs_source){.fd = ep->port.channel->fd, .poll = cm_poll};
 	rc = xs_source_add(ep->base.xs, &ep->cq_source);
 	if (rc != 0)

@@ -193,8 +193,8 @@ struct verbs_ep {
 
 	struct list waiting; /* transfers that have no buffer yet */
 	uint64_t stall_look_ns;
-	bool news;           /* a connection was closed or a buffer freed since the last poll */
-	bool refused;        /* the owner waits for ready() */
+	bool news;    /* a connection was closed or a buffer freed since the last poll */
+	bool refused; /* the owner waits for ready() */
 };
 
 static inline struct verbs_ep *

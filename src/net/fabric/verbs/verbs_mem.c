@@ -111,13 +111,15 @@ slab_register(struct verbs_ep *ep, struct slab *slab, size_t bytes)
 	(void)madvise(slab->mem, bytes, MADV_WIPEONFORK); /* or fork() copies every page */
 	slab->mr = ep->lib->reg_mr_iova(ep->pd, slab->mem, bytes, (uintptr_t)slab->mem,
 					IBV_ACCESS_LOCAL_WRITE);
-	return slab->mr != NULL ? 0 : lock_failed(ep->net, bytes, "for the RDMA buffers of a thread");
+	return slab->mr != NULL ? 0
+				: lock_failed(ep->net, bytes, "for the RDMA buffers of a thread");
 }
 
 int
 verbs_pool_grow(struct verbs_ep *ep, struct verbs_pool *pool)
 {
-	struct slab *slab = mem_calloc(1, sizeof(*slab) + pool->slab_buf_nr * sizeof(slab->bufs[0]));
+	struct slab *slab =
+	    mem_calloc(1, sizeof(*slab) + pool->slab_buf_nr * sizeof(slab->bufs[0]));
 	size_t bytes = slab_bytes(pool);
 	int rc;
 
@@ -263,7 +265,8 @@ verbs_mr_close(struct fab_ep *base, struct fab_mr *fab_mr)
 		int err = ep->lib->dereg_mr(mr->mr);
 
 		if (err != 0 && err != EIO) {
-			log_crit("cannot take memory back from the RDMA adapter: %s", strerror(err));
+			log_crit("cannot take memory back from the RDMA adapter: %s",
+				 strerror(err));
 			abort();
 		}
 		ep->net->exposed_ns = xs_now_ns(base->xs);

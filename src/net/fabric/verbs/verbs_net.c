@@ -138,16 +138,18 @@ adapter_open(struct verbs_net *net, const char *interface, const char *domain)
 	if (err == EMFILE)
 		return err_from_errno(err);
 	if (err != 0) {
-		log_err("provider verbs finds no RDMA adapter behind interface %s (%s); 'rdma link' "
-			"lists the adapters, and 'modprobe rdma_ucm' loads the driver that programs "
-			"need",
-			interface, strerror(err));
+		log_err(
+		    "provider verbs finds no RDMA adapter behind interface %s (%s); 'rdma link' "
+		    "lists the adapters, and 'modprobe rdma_ucm' loads the driver that programs "
+		    "need",
+		    interface, strerror(err));
 		return -DER_NONEXIST;
 	}
 	device = net->anchor.id->verbs->device;
 	if (domain != NULL && strcmp(domain, device->name) != 0) {
-		log_err("interface %s belongs to adapter %s, not to %s; correct or unset the domain",
-			interface, device->name, domain);
+		log_err(
+		    "interface %s belongs to adapter %s, not to %s; correct or unset the domain",
+		    interface, device->name, domain);
 		return -DER_NONEXIST;
 	}
 	net->context = net->lib.open_device(device);

@@ -81,7 +81,8 @@ static int
 lookup_begin(struct verbs_ep *ep, struct fab_peer *peer)
 {
 	if (ep->lookup_nr == LOOKUP_MAX) {
-		struct fab_peer *oldest = list_entry(ep->lookups.next, struct fab_peer, lookup_link);
+		struct fab_peer *oldest =
+		    list_entry(ep->lookups.next, struct fab_peer, lookup_link);
 
 		if (!lookup_stale(ep, oldest))
 			return -DER_AGAIN;
@@ -110,7 +111,8 @@ peer_look_up(struct verbs_ep *ep, struct fab_peer *peer)
 	if (peer->lookup_fd < 0)
 		rc = lookup_begin(ep, peer);
 	if (rc == 0)
-		rc = ofi_address_lookup(&ep->net->addr, &peer->publisher, &peer->lookup_fd, &address);
+		rc = ofi_address_lookup(&ep->net->addr, &peer->publisher, &peer->lookup_fd,
+					&address);
 	if (peer->lookup_fd < 0)
 		lookup_end(ep, peer);
 	if (rc != 0)
@@ -258,7 +260,8 @@ verbs_peer_close(struct fab_ep *base, struct fab_peer *peer)
 
 	lookup_end(ep, peer);
 	peer_unlocate(ep, peer);
-	if (conn != NULL && peer_next_at(ep, &conn->addr, NULL) == NULL && !verbs_inherited(ep->net))
+	if (conn != NULL && peer_next_at(ep, &conn->addr, NULL) == NULL &&
+	    !verbs_inherited(ep->net))
 		verbs_conn_close(conn, false);
 	free(peer);
 }
