@@ -1,6 +1,7 @@
 # The reference model; also for the tests under tests/.
 vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
   link_with: static_library('vos_model', 'vos_model.c', 'vos_model_op.c', 'vos_model_compare.c', 'vos_model_akey.c',
+  'vos_model_diff.c',
   include_directories: inc,
     dependencies: [vos_dep]))
 

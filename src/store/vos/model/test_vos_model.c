@@ -52,6 +52,7 @@ static const struct {
     [STEP_READ_OBJ] = {"read-obj", 20},
     [STEP_READ_ALL] = {"read-all", 5},
     [STEP_SINCE] = {"since", 15},
+    [STEP_DIFF] = {"diff", 12},
     [STEP_COPY] = {"copy", 3},
     [STEP_REPAIR] = {"repair", 25},
     [STEP_HOLD] = {"hold", 25},

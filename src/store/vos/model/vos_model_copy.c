@@ -2,6 +2,7 @@
  * Copies of the model test: what vos_changes() tells of a range of epochs, done in another
  * container as late updates and punches in any order, must give the same state.
  */
+#include "store/vos/model/vos_model_diff.h"
 #include "store/vos/model/vos_model_run.h"
 
 static const uuid_t copy_uuid = {0xc4};
@@ -235,6 +236,36 @@ copy_range(struct run *r, struct vos_cont *to, uint64_t lo, uint64_t hi)
 	return 0;
 }
 
+/* A copy keeps everything that it was given, so it cannot refuse an epoch that is out of reach. */
+static int co_fn
+diff_between(struct run *r, struct vos_cont *cont, daos_epoch_range_t epochs)
+{
+	bool in_reach = run_in_reach(r, epochs.epr_lo) && run_in_reach(r, epochs.epr_hi);
+	int rc;
+
+	if (epochs.epr_lo >= epochs.epr_hi || (!in_reach && cont != r->cont))
+		return 0;
+	rc = vm_compare_diff(r->model, cont, epochs, &r->rng);
+	check_rc(rc == -DER_TX_RESTART && !in_reach ? 0 : rc, 0);
+	return 0;
+}
+
+int co_fn
+diff_all(struct run *r, struct vos_cont *cont)
+{
+	daos_epoch_range_t any = {.epr_lo = 1 + rnd(r, r->now)};
+
+	any.epr_hi = any.epr_lo + rnd(r, 100);
+	for (uint32_t i = 0; i < r->keep_nr; i++) {
+		uint32_t later = i + 1 + rnd(r, r->keep_nr - i);
+		daos_epoch_range_t epochs = {r->keep[i],
+					     later < r->keep_nr ? r->keep[later] : r->now};
+
+		check_rc(diff_between(r, cont, epochs), 0);
+	}
+	return diff_between(r, cont, any);
+}
+
 int co_fn
 copy_all(struct run *r)
 {
@@ -259,6 +290,7 @@ copy_all(struct run *r)
 		check_rc(copy_range(r, to, 0, UINT64_MAX), 0);
 	}
 	check_rc(vm_compare(r->model, to, UINT64_MAX, VM_OBJS, NULL, false), 0);
+	check_rc(diff_all(r, to), 0);
 	/* again: nothing changes */
 	check_rc(copy_range(r, to, mid, UINT64_MAX), 0);
 	check_rc(vm_compare(r->model, to, UINT64_MAX, VM_OBJS, NULL, false), 0);

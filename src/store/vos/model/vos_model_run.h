@@ -30,6 +30,7 @@ enum kind {
 	STEP_READ_OBJ, /* compare an object */
 	STEP_READ_ALL, /* ... everything */
 	STEP_SINCE,    /* ... what of an array is newer than an epoch */
+	STEP_DIFF,     /* ... what differs between two epochs */
 	STEP_COPY,     /* do all changes of a range of epochs in another container */
 	STEP_REPAIR,   /* write again what is there */
 	STEP_HOLD,     /* parity is computed from a cell */
@@ -143,6 +144,9 @@ int txn_check_order(const struct run *r);
 /* --- copies (vos_model_copy.c) --- */
 /* All changes, in one or two parts, done in any order in another container: it reads the same. */
 int co_fn copy_all(struct run *r);
+
+/* The differences between all kept epochs, and two others; also in a copy. */
+int co_fn diff_all(struct run *r, struct vos_cont *cont);
 
 /* --- what is told of the whole (vos_model_survey.c) --- */
 int co_fn survey_all(const struct run *r);

@@ -326,6 +326,8 @@ step_do(struct run *r, const struct step *s)
 		return compare_at(r, some_epoch(r), VM_OBJS, VM_DKEYS);
 	case STEP_SINCE:
 		return do_since(r, s);
+	case STEP_DIFF:
+		return diff_all(r, r->cont);
 	case STEP_COPY:
 		return copy_all(r);
 	case STEP_REPAIR:
