@@ -19,6 +19,7 @@ const struct feature feature_rows[] = {
 
     {FEAT_PIPELINES, "pipelines", FEATURE_OF_POOL, 2},
     {FEAT_SNAP_SCHEDULE, "snapshot schedules", FEATURE_OF_SYSTEM},
+    {FEAT_SNAPSHOT_DIFF, "snapshot diff", FEATURE_OF_POOL, 2},
 
     {FEAT_LONG_KEYS, "long keys", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_LARGE_TX, "large transactions", FEATURE_OF_POOL, 2},

@@ -38,6 +38,7 @@
 
 #define FEAT_PIPELINES     (1ull << 47) /* OPC_OBJ_PIPELINE */
 #define FEAT_SNAP_SCHEDULE (1ull << 49) /* the service takes snapshots by a schedule */
+#define FEAT_SNAPSHOT_DIFF (1ull << 51) /* OPC_OBJ_DIFF */
 
 #define FEAT_LONG_KEYS    (1ull << 32) /* clients store aliases of keys above OBJ_KEY_MAX */
 #define FEAT_LARGE_TX     (1ull << 33) /* transactions above TX_BYTES_SMALL */

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/diff_proto.h"
 #include "proto/dtx_proto.h"
 #include "proto/obj_proto.h"
 #include "proto/tx_proto.h"
@@ -36,6 +37,8 @@ enum {
 	MSG_LIST_REP_VALUE,
 	MSG_USE,
 	MSG_USE_REP,
+	MSG_DIFF,
+	MSG_DIFFERENCE,
 	MSG_NR,
 };
 
@@ -196,6 +199,25 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 		rc = obj_use_rep_decode(buf, len, &m);
 		if (rc == 0)
 			obj_use_rep_encode(w, &m);
+		break;
+	}
+	case MSG_DIFF: {
+		struct obj_diff m;
+
+		rc = obj_diff_decode(buf, len, &m);
+		if (rc == 0)
+			obj_diff_encode(w, &m);
+		break;
+	}
+	case MSG_DIFFERENCE: {
+		daos_recx_t recxs[OBJ_DIFF_RECX_MAX];
+		struct obj_difference d;
+		struct codec_rd rd;
+
+		codec_rd_init(&rd, buf, len);
+		rc = obj_difference_decode(&rd, recxs, &d);
+		if (rc == 0)
+			obj_difference_encode(w, &d);
 		break;
 	}
 	case MSG_TX_LIST:

@@ -21,7 +21,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   pic: true)
 
 proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
-  'credential.c', 'feature.c', 'op_stats.c', 'senders.c', proto_gen_headers,
+  'credential.c', 'feature.c', 'op_stats.c', 'senders.c', 'diff_proto.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],

@@ -133,6 +133,7 @@ enum proto_opc {
 	OPC_OBJ_USE,       /* proto/use_proto.h */
 
 	OPC_OBJ_PIPELINE = 0x0418, /* proto/pipeline/pipeline_proto.h */
+	OPC_OBJ_DIFF = 0x0420,     /* proto/diff_proto.h */
 
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "client/core/agent.h"
+#include "proto/diff_proto.h"
 #include "proto/credential.h"
 #include "proto/opcodes.h"
 #include "proto/pipeline/pipeline_proto.h"
@@ -120,6 +121,8 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 		obj_enter_encode(w, &(struct obj_enter){.head = head, .total = 2, .set.prefix = 1});
 	else if (opc == OPC_OBJ_USE)
 		obj_use_encode(w, &(struct obj_use){.head = head});
+	else if (opc == OPC_OBJ_DIFF)
+		obj_diff_encode(w, &(struct obj_diff){.head = head});
 	else if (opc == OPC_TX_COMMIT)
 		tx_msg_encode(
 		    w, &(struct tx_msg){.head = head, .op_nr = 1, .list = rw.inl, .list_len = 1});

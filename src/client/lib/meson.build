@@ -23,6 +23,7 @@ client_sources = files(
   '../metrics/counts_csv.c',
   '../metrics/counts_file.c',
   '../object/aggregate.c',
+  '../object/diff.c',
   '../object/obj.c',
   '../object/obj_alias.c',
   '../object/obj_ec.c',

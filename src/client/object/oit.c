@@ -283,6 +283,27 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 	return nr <= (has_partial_groups(map, cont) ? 0 : cont->redun_fac);
 }
 
+uint32_t
+oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
+	    bool *ret_degraded)
+{
+	bool covered = loss_covered(map, cont);
+	uint32_t nr = 0;
+
+	*ret_degraded = false;
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (!has_shards(map, &t, cont))
+			continue;
+		if (target_lost(&t) && covered)
+			*ret_degraded = true;
+		else
+			ret_v[nr++] = (struct obj_target){.rank = t.rank, .index = t.index};
+	}
+	return nr;
+}
+
 static void
 scan_fini(struct scan *scan)
 {
@@ -296,7 +317,8 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 {
 	struct pool_map *map = pool_cur_map(oit->cont->pool);
 	uint32_t nr = pool_map_target_nr(map), share;
-	bool covered = loss_covered(map, oit->cont);
+	struct obj_target *targets = mem_calloc(nr + 1, sizeof(*targets));
+	bool degraded;
 	int rc = 0;
 
 	*scan = (struct scan){.op = op, .oit = oit, .map_ver = pool_map_version(map)};
@@ -304,16 +326,15 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	if (share > SHARE_MAX)
 		share = SHARE_MAX;
 	scan->shares = mem_calloc(nr + 1, sizeof(*scan->shares));
-	if (scan->shares == NULL)
+	if (scan->shares == NULL || targets == NULL)
 		rc = -DER_NOMEM;
+	else
+		nr = oit_targets(map, oit->cont, targets, &degraded);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		struct map_target t = pool_map_target(map, i);
 		struct share *s = &scan->shares[scan->share_nr];
 
-		if (!has_shards(map, &t, oit->cont) || (target_lost(&t) && covered))
-			continue;
 		*s = (struct share){
-		    .target = {.rank = t.rank, .index = t.index},
+		    .target = targets[i],
 		    .after = after,
 		    .m = {.kind = OBJ_LIST_OBJ, .max_nr = share},
 		    .oids = mem_calloc(share, sizeof(*s->oids)),
@@ -322,6 +343,7 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 		if (s->oids == NULL)
 			rc = -DER_NOMEM;
 	}
+	free(targets);
 	pool_map_put(map);
 	return rc;
 }

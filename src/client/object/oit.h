@@ -11,6 +11,13 @@ enum { OIT_HTYPE = 15 }; /* of handles: not that of objects, which have other ca
 
 struct oit;
 
+struct obj_target;
+struct pool_map;
+
+/* The targets that together have all objects; ret_v has room for every target of the map.
+ * *ret_degraded: some are left out because they are down or resyncing. */
+uint32_t oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
+		     bool *ret_degraded);
 int oid_cmp(daos_obj_id_t a, daos_obj_id_t b);
 /* epoch 0: as it is now. */
 int oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit);

@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/object/obj_diff.h"
 #include "server/rebuild/move.h"
 
 /* Take note of a stamp. If it is far ahead, the engine finds out whether its own time is behind. */
@@ -347,8 +348,8 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_TX_PREPARE, obj_tx_prepare_handle}, {OPC_OBJ_COPY_LIST, obj_list_copy_handle},
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},     {OPC_OBJ_AGGREGATE, aggregate_handle},
 	    {OPC_OBJ_FENCE, obj_fence_handle},       {OPC_OBJ_USE, obj_use_handle},
-	    {OPC_OBJ_FETCH, obj_fetch_handle, true}, {OPC_OBJ_COPY, obj_copy_handle, true},
-	    {OPC_OBJ_PIPELINE, obj_pipeline_handle},
+	    {OPC_OBJ_DIFF, obj_diff_handle},         {OPC_OBJ_FETCH, obj_fetch_handle, true},
+	    {OPC_OBJ_COPY, obj_copy_handle, true},   {OPC_OBJ_PIPELINE, obj_pipeline_handle},
 	};
 	int rc = 0;
 
