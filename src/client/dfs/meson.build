@@ -12,12 +12,12 @@ dfs_sources = files(
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
-libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c',
+libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c', 'diff/diff.c', 'diff/graph.c',
   'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'mount/space.c',
   include_directories: inc,
-  dependencies: [libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
+  dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
-dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/ and find/
+dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/, diff/ and find/
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 

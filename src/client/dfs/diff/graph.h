@@ -1,0 +1,74 @@
+/*
+ * The part of two trees that a diff has looked at. A node is a file, directory or link, known by
+ * its id. A name says which node an entry of a directory was, and which it is.
+ */
+#ifndef CLIENT_DFS_DIFF_GRAPH_H
+#define CLIENT_DFS_DIFF_GRAPH_H
+
+#include "base/htable.h"
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/diff/diff.h"
+
+enum age { OLD, NEW, AGES };
+
+/* Hashes of an inode; zeros if it was not read. */
+struct digest {
+	uint64_t data, attrs, ctime;
+};
+
+struct node {
+	struct hnode link;
+	daos_obj_id_t oid; /* that of its side object until the type is known */
+	struct name *names[AGES];
+	struct digest digest[AGES];
+	uint32_t name_nr;  /* of names[NEW] */
+	uint32_t nlink;    /* in the new tree, if its inode is in the side object */
+	uint32_t lacks_nr; /* names that the search still has to find */
+	uint32_t walk;     /* the last one that has queued it */
+	uint16_t type;
+	bool touched : 1; /* the servers have reported its object or its side object */
+	bool written : 1; /* its array */
+	bool in_side : 1; /* its side object may hold its inode */
+	bool side_read : 1;
+	bool listed_old : 1, listed_new : 1;
+};
+
+struct name {
+	struct hnode link;
+	struct node *dir;
+	struct node *node[AGES]; /* NULL: there is no such entry */
+	struct name *next[AGES]; /* of that node */
+	char text[];
+};
+
+/* A growing array of pointers. */
+struct pointers {
+	void **v;
+	uint64_t nr, room;
+};
+
+struct graph {
+	struct dfs_diff *diff;
+	dfs_t *dfs[AGES];
+	struct node *top;
+	struct htable node_table, name_table;
+	struct pointers nodes, names; /* all of them */
+	uint64_t lacks_nr;            /* the sum of the nodes' */
+};
+
+int pointers_add(struct pointers *p, void *item);
+
+/* NULL: there is none, or with create no memory. A side object's id finds its owner. */
+struct node *node_get(struct graph *g, daos_obj_id_t oid, bool create);
+struct name *name_get(struct graph *g, struct node *dir, const char *text, bool create);
+void name_bind(struct graph *g, struct name *name, enum age age, struct node *node);
+void graph_fini(struct graph *g);
+
+/* Do the known names lead from the directory up to the top? */
+bool dir_in_tree(const struct graph *g, const struct node *dir, enum age age);
+/* Is it in both trees, and for a diff by file also at the same path? */
+bool dir_survives(const struct graph *g, const struct node *dir);
+/* Fill g->diff with the result. */
+int graph_changes(struct graph *g);
+
+#endif
