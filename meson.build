@@ -25,6 +25,7 @@ endforeach
 # Everything that is missing or too old is named at once: pkg-config name, oldest version, Debian package.
 needed = [
   ['blkid', '2.32', 'libblkid-dev'],
+  ['expat', '2.4', 'libexpat1-dev'],
   ['fuse3', '3.10', 'libfuse3-dev'],
   ['gnutls', '3.6', 'libgnutls28-dev'],
   ['hwloc', '2.2', 'libhwloc-dev'],

@@ -123,6 +123,9 @@ int pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_in
 
 /* --- mover/ --- */
 int run_fs_copy(struct cli *cli);
+int run_fs_restore(struct cli *cli);
+int run_fs_diff(struct cli *cli);
+int run_fs_backup(struct cli *cli);
 int run_clone(struct cli *cli);
 
 /* --- fs.c --- */

@@ -365,11 +365,36 @@ static const struct cli_opt scan_opts[] = {
     {0},
 };
 static const struct cli_opt copy_opts[] = {
-    {"src", 's', "PATH", "a path, or daos://POOL/CONTAINER[/PATH]", false},
+    {"src", 's', "PATH", "a path, daos://POOL/CONTAINER[/PATH] or s3://BUCKET[/PREFIX]", false},
     {"dst", 'd', "PATH", "the same; a container that does not exist is created", false},
+    {"snap", 0, "NAME", "copy from this snapshot of the source", false},
     {"verify", 0, NULL, "compare the data of every file with its copy", false},
     {"preserve-props", 'm', "FILE", "save the container's properties there, or restore them",
      false},
+    {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {0},
+};
+static const struct cli_opt restore_opts[] = {
+    {"snap", 's', "NAME", "the snapshot, by name or epoch", false},
+    {"path", 'p', "PATH", "a path in a mount, or daos://POOL/CONTAINER[/PATH]", false},
+    {"dst", 'd', "PATH", "restore it under this name instead of its own", false},
+    {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {0},
+};
+static const struct cli_opt diff_opts[] = {
+    {"from", 'f', "NAME", "the older snapshot, by name or epoch", false},
+    {"to", 't', "NAME", "the newer snapshot (default: the present state)", false},
+    {"path", 'p', "PATH", "a directory in a mount, or daos://POOL/CONTAINER[/PATH]", false, 1},
+    {0},
+};
+static const struct cli_opt backup_opts[] = {
+    {"keep", 0, "NUMBER", "backups that a container keeps as snapshots (at first 7)", false},
+    {"part", 0, "I/N", "do the Ith of N shares of the work, counted from 1", false},
+    {"full", 0, NULL, "compare all data with the destination instead of asking for changes", false},
+    {"force", 0, NULL, "allow removing over half of the destination", false},
+    {"verify", 0, NULL, "read every file back after it is written", false},
     {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
     {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
     {0},
@@ -402,11 +427,15 @@ static const struct cli_opt query_opts[] = {
 };
 #define FS_ARGS "[<pool> <container>]"
 const struct cli_cmd daos_fs_cmds[] = {
+    {"backup", NULL, "send what has changed to a directory, a container or a bucket",
+     "<source> <destination>", backup_opts, NULL, run_fs_backup, 2, 2},
     {"check", NULL, "find damaged files and leaked objects", "[<pool> <container>]", check_opts,
      NULL, run_fs_check, 0, 2},
     {"chmod", NULL, "change the permissions of a path", FS_ARGS, chmod_opts, NULL, run_chmod, 0, 2},
     {"copy", NULL, "copy a file or a tree into, out of or between containers", NULL, copy_opts,
      NULL, run_fs_copy, 0, 0},
+    {"diff", NULL, "list what has changed between two snapshots", "[<path>]", diff_opts, NULL,
+     run_fs_diff, 0, 1},
     {"du", NULL, "the space of directories, counted with the servers' help", "[<path>...]", du_opts,
      NULL, run_fs_du, 0, UINT32_MAX},
     {"evict", NULL, "make a mount drop what it has cached of a path", "<path>", NULL, NULL,
@@ -431,6 +460,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      run_reset_chunk_size, 0, 2},
     {"reset-oclass", NULL, "the same for the object class alone", FS_ARGS, get_opts, NULL,
      run_reset_oclass, 0, 2},
+    {"restore", NULL, "bring a file or a tree back from a snapshot", NULL, restore_opts, NULL,
+     run_fs_restore, 0, 0},
     {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,
      run_fs_scan, 0, 2},
     {"set-attr", NULL, "change the defaults of a directory, or create a file",

@@ -4,8 +4,11 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   'handles.c', 'quota.c',
   'mover/attrs.c', 'mover/clone.c', 'mover/copy.c', 'mover/data.c', 'mover/fs.c', 'mover/fs_container.c',
   'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',
-  'mover/tree.c',
+  'mover/tree.c', 'mover/diff.c',
+  'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
+  'mover/backup/tidy.c',
+  'mover/s3/config.c', 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c', 'mover/s3/xml.c',
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
-    daos_common_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
+    daos_common_dep, curl_dep, dependency('expat'), dependency('uuid'), dependency('threads'), cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 
 enum { GROUPS_MAX = 1024 };
 
@@ -63,7 +63,7 @@ has_prefix(const char *name, const char *prefix)
 }
 
 /* Others describe the file's place in its own file system, such as its stripes or its label. */
-static bool
+bool
 xattr_travels(const char *name)
 {
 	static const char *const local[] = {"security.selinux", "trusted.lov",  "trusted.lma",
@@ -110,6 +110,32 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 	return rc;
 }
 
+/* Remove the extended attributes that only the copy has. */
+static int
+xattrs_prune(const struct attr_pair *p)
+{
+	const struct fs_ops *ops = p->dst->fs->ops;
+	size_t len = 0;
+	char *names;
+	int rc = ops->list_xattr(p->dst, NULL, &len);
+
+	if (rc != 0 || len == 0)
+		return rc == ENOTSUP ? 0 : rc;
+	names = malloc(len);
+	rc = names == NULL ? ENOMEM : ops->list_xattr(p->dst, names, &len);
+	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
+		size_t size = 0;
+
+		if (xattr_travels(name) &&
+		    p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA)
+			rc = ops->set_xattr(p->dst, name, NULL, 0);
+		if (is_refusal(rc) && has_prefix(name, "security."))
+			rc = 0; /* a label of the destination's own */
+	}
+	free(names);
+	return rc;
+}
+
 static int
 attrs_set(const struct attr_pair *p, struct stat *st, int what)
 {
@@ -131,10 +157,15 @@ attrs_copy(const struct attr_pair *p)
 	struct stat st = attrs_wanted(p->st);
 	int what = FS_OWNER | FS_TIMES | (S_ISLNK(st.st_mode) ? 0 : FS_MODE);
 	size_t names_len = 0;
-	int rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
+	int rc;
 
+	if (p->dst->fs->s3 != NULL)
+		return s3_attrs_set(p);
+	rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
 	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
 		rc = 0;
+	if (rc == 0 && p->copy->exact && p->special == NULL)
+		rc = xattrs_prune(p);
 	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */
 	if (rc == 0 && names_len > 0) {
 		what &= ~FS_OWNER;

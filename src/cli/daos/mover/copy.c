@@ -1,19 +1,25 @@
 /*
- * daos filesystem copy: the command, and where the copy goes.
+ * daos filesystem copy and restore: the commands, and where the copy goes.
  *
  * As with cp, a destination that is a directory receives the source under its own name, and any
  * other destination becomes the copy. An interrupted copy of a directory has created its
  * destination, so a second run would go inside it. A marker file in it prevents that.
+ *
+ * A restore is a copy out of a snapshot whose destination is always the copy itself.
  */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/bytes.h"
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/backup/state.h"
+#include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
+#include "client/dfs/dfs_ext.h"
 
 enum { THREADS_DEFAULT = 4, THREADS_MAX = 256 };
 
@@ -27,6 +33,10 @@ struct run {
 	char marker[TEMP_NAME_SIZE]; /* "" if the top has none */
 	bool top_is_copy;            /* and so gets the attributes of the source */
 	char src_text[PATH_MAX];
+	const char *snap; /* of the source; NULL: none */
+	char url[PATH_MAX], url_snap[DAOS_SNAPSHOT_MAX_LEN];
+	bool restores, in_place;
+	bool incomplete; /* the source is a backup whose last run did not complete */
 };
 
 /* Cut an absolute path in two. The name of the root is "". */
@@ -45,8 +55,10 @@ parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name
 	char parent[PATH_MAX];
 
 	*ret_name = path_split(s->path, parent);
-	return strlen(*ret_name) > NAME_MAX ? ENAMETOOLONG
-					    : s->fs.ops->open_path(&s->fs, parent, ret_dir);
+	if (strlen(*ret_name) > NAME_MAX)
+		return ENAMETOOLONG;
+	return s->is_bucket ? s3_open_prefix(&s->fs, parent, ret_dir)
+			    : s->fs.ops->open_path(&s->fs, parent, ret_dir);
 }
 
 /* --- the source --- */
@@ -64,7 +76,7 @@ source_name(struct run *r)
 	name = strrchr(r->src_text, '/');
 	name = name != NULL ? name + 1 : r->src_text;
 	if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-	    (!r->src.is_root || r->top.only != NULL))
+	    ((!r->src.is_root && !r->copy.skips_state) || r->top.only != NULL))
 		snprintf(r->name, sizeof(r->name), "%s", name);
 	r->copy.src_text = r->src_text;
 	if (r->top.only == NULL)
@@ -75,13 +87,72 @@ source_name(struct run *r)
 		name[-1] = '\0';
 }
 
+/* Is the source a backup, or inside one? The top of a backup stands for its contents. */
+static int
+backup_notice(struct run *r)
+{
+	char path[PATH_MAX], parent[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s", r->src.path);
+	for (bool is_top = true;; is_top = false) {
+		struct backup_state state;
+		struct fs_node dir = {0};
+		int rc = r->src.is_bucket ? s3_open_prefix(&r->src.fs, path, &dir)
+					  : r->src.fs.ops->open_path(&r->src.fs, path, &dir);
+
+		if (rc == 0)
+			rc = state_load(&dir, &state);
+		fs_close(&dir);
+		if (rc == 0 || (rc == EBADMSG && is_top)) {
+			r->copy.skips_state = is_top;
+			r->incomplete = rc != 0 || !state_is_complete(&state);
+			return 0;
+		}
+		if (rc == ETIMEDOUT)
+			return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
+		if (strcmp(path, "/") == 0)
+			return 0;
+		path_split(path, parent);
+		memcpy(path, parent, sizeof(path));
+	}
+}
+
+static int
+snapshot_open(struct run *r, const char *name)
+{
+	daos_epoch_t epoch = 0;
+	int rc = side_open_container(r->cli, &r->src, DAOS_COO_RO);
+
+	if (rc == 0)
+		rc = side_snapshot(r->cli, &r->src, name, &epoch);
+	if (rc == 0)
+		rc = side_mount(r->cli, &r->src, O_RDONLY, epoch);
+	if (rc == 0)
+		dfs_check_permissions(r->src.fs.dfs);
+	return rc;
+}
+
+/* A restore takes a symbolic link itself, and not what it leads to. */
+static bool
+restores_link(struct run *r)
+{
+	struct fs_node dir = {0};
+	const char *name = NULL;
+	struct stat st;
+	bool is_link = r->restores && parent_open(&r->src, &dir, &name) == 0 &&
+		       dir.fs->ops->stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
+
+	fs_close(&dir);
+	return is_link;
+}
+
 static int
 source_open(struct run *r)
 {
 	const struct fs *fs = &r->src.fs;
 	struct fs_node *dir = &r->top.dir.src;
 	const char *name = NULL;
-	int rc = fs->ops->open_path(fs, r->src.path, dir);
+	int rc = restores_link(r) ? ENOTDIR : fs->ops->open_path(fs, r->src.path, dir);
 
 	if (rc == ENOTDIR || rc == ENOENT) { /* ENOENT: perhaps a dangling link */
 		r->top.only = &r->source;
@@ -91,11 +162,15 @@ source_open(struct run *r)
 	}
 	if (rc == 0)
 		rc = fs->ops->stat(dir, name, &r->source.st);
+	if (rc == ENOENT && fs->epoch != 0)
+		return cli_fail(r->cli, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
+				r->src.text);
 	if (rc != 0)
 		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
 	r->top.src_path = r->src.path;
+	rc = r->restores ? 0 : backup_notice(r);
 	source_name(r);
-	return 0;
+	return rc;
 }
 
 /* --- the destination --- */
@@ -109,6 +184,10 @@ within_source(const struct run *r, bool is_new)
 	struct stat st = {0};
 	char path[PATH_MAX];
 
+	if (r->src.fs.epoch != 0)
+		return false;
+	if (r->dst.is_bucket)
+		return s3_is_below(fs, r->dst.path, &r->src.fs, r->src.path);
 	if (len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
 	    (len == 1 || r->dst.local[len] == '/' || r->dst.local[len] == '\0'))
 		return true;
@@ -145,7 +224,8 @@ is_source(const struct run *r, const struct fs_node *dir, const char *name)
 {
 	struct stat st;
 
-	return dir->fs->ops->stat(dir, name, &st) == 0 && fs_same_inode(&st, &r->source.st);
+	return r->src.fs.epoch == 0 && dir->fs->ops->stat(dir, name, &st) == 0 &&
+	       fs_same_inode(&st, &r->source.st);
 }
 
 static int
@@ -159,10 +239,13 @@ file_place(struct run *r)
 {
 	struct fs_node *dir = &r->top.dir.dst;
 	const char *text = r->dst.text;
-	int rc = r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
+	const bool names_dir = text[strlen(text) - 1] == '/' && !r->in_place;
+	int rc = r->in_place ? ENOTDIR : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
-	if ((rc == ENOENT || rc == ENOTDIR) && text[strlen(text) - 1] != '/')
+	if (rc == ENOENT && names_dir && r->dst.is_bucket)
+		rc = s3_open_prefix(&r->dst.fs, r->dst.path, dir);
+	if ((rc == ENOENT || rc == ENOTDIR) && !names_dir)
 		rc = parent_open(&r->dst, dir, &r->top.only_dst_name);
 	if (rc != 0)
 		return dst_fail(r, rc);
@@ -185,14 +268,17 @@ marked_create(struct run *r, const struct fs_node *parent, const char *name)
 	const struct fs_ops *ops = parent->fs->ops;
 	struct fs_node *dir = &r->top.dir.dst, file = {0};
 	char temp[TEMP_NAME_SIZE];
-	int rc = dir_make(parent, temp_name(name, temp), &r->top.dir);
+	const bool renames = parent->fs->s3 == NULL;
+	int rc = dir_make(parent, renames ? temp_name(name, temp) : name, &r->top.dir);
 
 	if (rc == 0)
 		rc = ops->create(dir, marker_name(r, r->marker), S_IFREG, &file);
 	fs_close(&file);
+	if (!renames)
+		return rc;
 	fs_close(dir);
 	if (rc == 0 || rc == EEXIST)
-		rc = ops->rename(parent, temp, name);
+		rc = ops->rename(parent, temp, parent, name);
 	return rc != 0 ? rc : ops->open(parent, name, O_DIRECTORY, dir);
 }
 
@@ -228,6 +314,75 @@ dir_place(struct run *r)
 			      : dir_make(&there, r->name, &r->top.dir);
 	fs_close(&there);
 	return rc == 0 ? 0 : dst_fail(r, rc);
+}
+
+/* The directories above what is restored may be gone too. They get their old modes and owners. */
+static int
+parents_restore(struct run *r)
+{
+	const struct fs_ops *ops = r->dst.fs.ops;
+	struct copy_dir dir = {.path = r->top.dir.path};
+	char path[PATH_MAX];
+	char *name = path + 1, *slash;
+	int rc = ops->open_path(&r->src.fs, "/", &dir.src);
+
+	snprintf(path, sizeof(path), "%s", r->dst.path);
+	if (rc == 0)
+		rc = ops->open_path(&r->dst.fs, "/", &dir.dst);
+	for (; rc == 0 && (slash = strchr(name, '/')) != NULL; name = slash + 1) {
+		struct copy_dir below = {.path = dir.path};
+		struct stat st;
+
+		*slash = '\0';
+		rc = ops->open_path(&r->src.fs, path, &below.src);
+		if (rc == 0)
+			rc = ops->open_path(&r->dst.fs, path, &below.dst);
+		if (rc == ENOENT && below.src.fs != NULL) {
+			rc = ops->stat(&below.src, NULL, &st);
+			st.st_mode |= S_IRWXU;
+			if (rc == 0)
+				rc = dir_make(&dir.dst, name, &below);
+			if (rc == 0)
+				rc = attrs_copy(&(struct attr_pair){.copy = &r->copy,
+								    .dir = &below,
+								    .name = "",
+								    .st = &st,
+								    .src = &below.src,
+								    .dst = &below.dst});
+		}
+		*slash = '/';
+		fs_close(&dir.src);
+		fs_close(&dir.dst);
+		dir = below;
+	}
+	fs_close(&dir.src);
+	fs_close(&dir.dst);
+	return rc == 0 ? 0 : dst_fail(r, rc);
+}
+
+static int
+restored_dir_place(struct run *r)
+{
+	struct fs_node parent = {0};
+	const char *name = NULL;
+	int rc = parent_open(&r->dst, &parent, &name);
+
+	if (rc == 0)
+		rc = name[0] == '\0' ? fs_open_below(&parent, "", 0, &r->top.dir.dst)
+				     : dir_make(&parent, name, &r->top.dir);
+	fs_close(&parent);
+	r->top_is_copy = true;
+	return rc == 0 ? 0 : dst_fail(r, rc);
+}
+
+static int
+place(struct run *r)
+{
+	int rc = r->in_place && r->dst.fs.dfs != NULL ? parents_restore(r) : 0;
+
+	if (rc != 0 || r->top.only != NULL)
+		return rc != 0 ? rc : file_place(r);
+	return r->restores ? restored_dir_place(r) : dir_place(r);
 }
 
 /* After a failure the marker stays, so that the same command completes the copy. */
@@ -320,21 +475,22 @@ containers_prepare(struct run *r)
 
 /* --- the command --- */
 
-static int
-options_take(struct run *r)
+int
+copy_init(struct cli *cli, struct copy *c)
 {
-	const char *threads = cli_value(r->cli, "threads"), *end;
+	const char *threads = cli_value(cli, "threads"), *end;
 	uint64_t nr = THREADS_DEFAULT;
 	struct rlimit files;
 
 	if (threads != NULL &&
 	    (!number_parse(threads, '\0', &nr, &end) || nr < 1 || nr > THREADS_MAX))
-		return cli_fail(r->cli, -DER_INVAL,
-				"--threads: \"%s\" is not a number from 1 to %d", threads,
-				THREADS_MAX);
-	r->copy.thread_nr = (uint32_t)nr;
-	r->copy.verify = cli_flag(r->cli, "verify");
-	r->copy.ignore_unsupported = cli_flag(r->cli, "ignore-unsupported");
+		return cli_fail(cli, -DER_INVAL, "--threads: \"%s\" is not a number from 1 to %d",
+				threads, THREADS_MAX);
+	c->thread_nr = (uint32_t)nr;
+	c->verify = cli_flag(cli, "verify");
+	c->ignore_unsupported = cli_flag(cli, "ignore-unsupported");
+	c->failures = json_array();
+	pthread_mutex_init(&c->report_lock, NULL);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
 		files.rlim_cur = files.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &files);
@@ -342,16 +498,12 @@ options_take(struct run *r)
 	return 0;
 }
 
-static int
-summary(struct run *r)
+void
+copy_counts_print(struct cli *cli, const struct copy *c, json_t *response)
 {
-	const struct copy *c = &r->copy;
-	json_t *response = sides_json(&r->src, &r->dst);
-	FILE *out = cli_out(r->cli);
+	FILE *out = cli_out(cli);
 	char bytes[BYTES_STR_LEN];
 
-	fprintf(out, "%s to %s: %s\n", c->failed_nr == 0 ? "Successfully copied" : "Partly copied",
-		r->dst.fs.dfs != NULL ? "DAOS" : "POSIX", r->dst.text);
 	fprintf(out, "    Directories: %" PRIu64 "\n    Files:       %" PRIu64 "\n", c->dir_nr,
 		c->file_nr);
 	fprintf(out, "    Links:       %" PRIu64 "\n", c->link_nr);
@@ -371,7 +523,24 @@ summary(struct run *r)
 		      "num_errors", (json_int_t)c->failed_nr, "bytes_written",
 		      (json_int_t)c->moved_bytes));
 	json_object_set(response, "errors", c->failures);
+}
+
+static int
+summary(struct run *r)
+{
+	const struct copy *c = &r->copy;
+	const char *kind = r->dst.is_bucket ? "S3" : r->dst.fs.dfs != NULL ? "DAOS" : "POSIX";
+	const struct fs *bucket = r->dst.is_bucket ? &r->dst.fs : &r->src.fs;
+	json_t *response = sides_json(&r->src, &r->dst);
+
+	fprintf(cli_out(r->cli), "%s %s to %s: %s\n", c->failed_nr == 0 ? "Successfully" : "Partly",
+		r->restores ? "restored" : "copied", kind, r->dst.text);
+	copy_counts_print(r->cli, c, response);
 	cli_respond(r->cli, response);
+	if (c->stopped && s3_trouble(bucket) != NULL)
+		return cli_fail(r->cli, -DER_UNREACH,
+				"the copy has stopped, and the same command continues it: %s",
+				s3_trouble(bucket));
 	if (c->stopped)
 		return cli_fail_der(r->cli, -DER_TIMEDOUT,
 				    "the copy has stopped, and the same command continues it");
@@ -379,6 +548,12 @@ summary(struct run *r)
 		return cli_fail(r->cli, 0,
 				"%" PRIu64 " %s; the same command copies what is missing",
 				c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
+	if (r->incomplete)
+		return cli_fail(
+		    r->cli, -DER_INPROGRESS,
+		    "%s is an incomplete backup: all that it holds was copied, but some "
+		    "files may be older or missing",
+		    r->src.text);
 	return 0;
 }
 
@@ -390,22 +565,69 @@ mount_refresh(const struct run *r)
 
 	if (!r->dst.in_mount || r->dst.fs.dfs == NULL)
 		return;
+	snprintf(inside, sizeof(inside), "%s", r->dst.local);
+	for (char *slash = inside; r->in_place && (slash = strchr(slash + 1, '/')) != NULL;) {
+		*slash = '\0';
+		if (access(inside, F_OK) != 0) /* a parent that was restored */
+			mount_look_again(inside);
+		*slash = '/';
+	}
 	mount_look_again(r->dst.local);
 	snprintf(inside, sizeof(inside), "%s/%s", r->dst.local, r->name);
 	mount_look_again(inside);
 }
 
 static int
+restore_resolve(struct run *r)
+{
+	const char *path = cli_value(r->cli, "path"), *dst = cli_value(r->cli, "dst");
+	int rc = side_parse(r->cli, "--path", path, true, &r->src);
+
+	r->in_place = dst == NULL;
+	r->copy.compare = r->copy.exact = true;
+	if (rc == 0 && r->snap == NULL)
+		return cli_fail(r->cli, -DER_INVAL, "--snap is required");
+	return rc != 0
+		   ? rc
+		   : side_parse(r->cli, "--dst", dst != NULL ? dst : path, r->in_place, &r->dst);
+}
+
+/* Take the snapshot out of daos://POOL/CONTAINER@SNAPSHOT/PATH. */
+static const char *
+url_without_snap(struct run *r, const char *url)
+{
+	int mark = 0, end = 0;
+
+	if (url == NULL || r->snap != NULL || strlen(url) >= sizeof(r->url))
+		return url;
+	(void)sscanf(url, "daos://%*[^/]/%*[^/@]%n@%*[^/]%n", &mark, &end);
+	if (end == 0 || end - mark > DAOS_SNAPSHOT_MAX_LEN)
+		return url;
+	snprintf(r->url_snap, sizeof(r->url_snap), "%.*s", end - mark - 1, url + mark + 1);
+	snprintf(r->url, sizeof(r->url), "%.*s%s", mark, url, url + end);
+	r->snap = r->url_snap;
+	return r->url;
+}
+
+static int
+copy_resolve(struct run *r)
+{
+	int rc = side_parse(r->cli, "--src", url_without_snap(r, cli_value(r->cli, "src")), false,
+			    &r->src);
+
+	return rc != 0 ? rc : side_resolve(r->cli, "dst", &r->dst);
+}
+
+static int
 copy_run(struct run *r)
 {
-	int rc = options_take(r);
+	int rc = copy_init(r->cli, &r->copy);
 
 	if (rc == 0)
-		rc = side_resolve(r->cli, "src", &r->src);
+		rc = r->restores ? restore_resolve(r) : copy_resolve(r);
 	if (rc == 0)
-		rc = side_resolve(r->cli, "dst", &r->dst);
-	if (rc == 0)
-		rc = side_open(r->cli, &r->src, false);
+		rc =
+		    r->snap != NULL ? snapshot_open(r, r->snap) : side_open(r->cli, &r->src, false);
 	if (rc == 0)
 		rc = source_open(r);
 	if (rc == 0)
@@ -413,10 +635,10 @@ copy_run(struct run *r)
 	if (rc == 0)
 		rc = containers_prepare(r);
 	if (rc == 0)
-		rc = r->top.only != NULL ? file_place(r) : dir_place(r);
+		rc = place(r);
 	if (rc != 0)
 		return rc;
-	r->copy.lane_nr = r->src.fs.dfs != NULL || r->dst.fs.dfs != NULL ? FS_LANE_NR : 1;
+	r->copy.lane_nr = MAX(fs_lane_nr(&r->src.fs), fs_lane_nr(&r->dst.fs));
 	r->copy.progress = progress_begin(r->cli, "copying", "files");
 	rc = tree_copy(&r->copy, &r->top);
 	if (rc != 0)
@@ -427,13 +649,14 @@ copy_run(struct run *r)
 	return summary(r);
 }
 
-int
-run_fs_copy(struct cli *cli)
+static int
+run(struct cli *cli, bool restores)
 {
 	char top_path[] = "";
 	struct run r = {
 	    .cli = cli,
-	    .copy = {.report_lock = PTHREAD_MUTEX_INITIALIZER, .failures = json_array()},
+	    .snap = cli_value(cli, "snap"),
+	    .restores = restores,
 	    .top.dir.path = top_path,
 	};
 	int rc = copy_run(&r);
@@ -444,4 +667,16 @@ run_fs_copy(struct cli *cli)
 	side_close(&r.dst);
 	json_decref(r.copy.failures);
 	return rc;
+}
+
+int
+run_fs_copy(struct cli *cli)
+{
+	return run(cli, false);
+}
+
+int
+run_fs_restore(struct cli *cli)
+{
+	return run(cli, true);
 }

@@ -31,11 +31,12 @@ struct pass {
 	struct file_pair *pair;
 	int (*block_fn)(struct pass *p, struct fs_range block);
 	uint64_t block_bytes, lane_bytes;
-	uint32_t lane_nr; /* of both threads */
-	bool records;     /* how far it is */
+	uint32_t lane_nr;               /* of both threads */
+	bool records;                   /* how far it is */
+	const struct copy_patch *patch; /* not NULL: only its ranges */
 
 	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
-	uint64_t next_off;
+	uint64_t next_off, range_idx;
 	uint64_t lane_off[BLOCK_LANES_MAX]; /* no block before the lowest of these is unfinished */
 	uint64_t written_end, recorded_off;
 	bool recording, recorded;
@@ -209,6 +210,20 @@ block_copy(struct pass *p, struct fs_range block)
 	return rc != 0 ? failed(p, "read it", rc) : block_write(p, block);
 }
 
+/* Zeros are written too, because the older version may have data there. */
+static int
+block_patch(struct pass *p, struct fs_range block)
+{
+	struct file_pair *pair = p->pair;
+	int rc = failed(p, "read it", pair->src.fs->ops->read(&pair->src, block));
+
+	if (rc == 0)
+		rc = failed(p, "write the copy", pair->dst.fs->ops->write(&pair->dst, block));
+	if (rc == 0)
+		pair->item->copy->moved_bytes += block.len;
+	return rc;
+}
+
 static int
 block_compare(struct pass *p, struct fs_range ours)
 {
@@ -230,12 +245,28 @@ block_compare(struct pass *p, struct fs_range ours)
 
 /* --- a pass --- */
 
+/* Move next_off to the next byte that is wanted, and return where the wanted bytes end. */
+static uint64_t
+wanted_end_locked(struct pass *p)
+{
+	if (p->patch == NULL)
+		return size_of(p->pair);
+	for (; p->range_idx < p->patch->range_nr; p->range_idx++) {
+		const daos_range_t range = p->patch->ranges[p->range_idx];
+
+		p->next_off = MAX(p->next_off, range.rg_idx);
+		if (p->next_off < range.rg_idx + range.rg_len)
+			return range.rg_idx + range.rg_len;
+	}
+	return p->next_off;
+}
+
 /* Its length is 0 at the end and after an error. */
 static struct fs_range
 block_take(struct pass *p, uint32_t lane)
 {
 	struct fs_range block = {.buf = p->pair->item->buf + lane * p->lane_bytes};
-	uint64_t record_off;
+	uint64_t record_off, end;
 
 	pthread_mutex_lock(&p->lock);
 	p->lane_off[lane] = UINT64_MAX;
@@ -245,8 +276,9 @@ block_take(struct pass *p, uint32_t lane)
 		resume_record(p, record_off);
 		pthread_mutex_lock(&p->lock);
 	}
+	end = wanted_end_locked(p);
 	block.off = p->next_off;
-	block.len = p->rc != 0 ? 0 : MIN(p->block_bytes, size_of(p->pair) - block.off);
+	block.len = p->rc != 0 ? 0 : MIN(p->block_bytes, end - block.off);
 	p->lane_off[lane] = block.off;
 	p->next_off += block.len;
 	if (p->records)
@@ -306,6 +338,8 @@ block_bytes_of(const struct file_pair *pair)
 
 	if (pair->dst.obj != NULL && pair->item->lane_nr * LANE_BYTES >= BLOCK_MAX_BYTES)
 		dfs_get_chunk_size(pair->dst.obj, &chunk);
+	if (pair->src.s3 != NULL && pair->item->lane_nr * LANE_BYTES >= BLOCK_MAX_BYTES)
+		chunk = BLOCK_MAX_BYTES; /* a request to a bucket takes long to begin */
 	return chunk > LANE_BYTES && chunk <= BLOCK_MAX_BYTES ? chunk : LANE_BYTES;
 }
 
@@ -334,6 +368,22 @@ data_copy(struct file_pair *pair, uint64_t off)
 	if (rc == 0 && p.recorded)
 		rc = ops->set_xattr(&pair->dst, RESUME_XATTR, NULL, 0);
 	return failed(&p, "write the copy", rc);
+}
+
+int
+data_patch(struct file_pair *pair)
+{
+	struct pass p = {
+	    .pair = pair,
+	    .block_fn = block_patch,
+	    .block_bytes = LANE_BYTES,
+	    .lane_bytes = LANE_BYTES,
+	    .patch = pair->item->patch,
+	    .lock = PTHREAD_MUTEX_INITIALIZER,
+	};
+	int rc = pair->dst.fs->ops->set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
+
+	return rc != 0 ? failed(&p, "write the copy", rc) : pass_run(&p);
 }
 
 int

@@ -1,5 +1,5 @@
 /*
- * The two kinds of file system that the mover reads and writes: the kernel's and a POSIX container.
+ * The file systems that the mover reads and writes: the kernel's, a POSIX container and a bucket.
  * All calls return 0 or an errno value. A name is one component, and is never followed as a link.
  */
 #ifndef CLI_MOVER_FS_H
@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include <daos.h>
@@ -26,9 +27,11 @@ enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8 };
 
 struct fs {
 	const struct fs_ops *ops;
-	dfs_t *dfs; /* of a container */
-	int access; /* of its mount: O_RDONLY or O_RDWR */
-	dev_t dev;  /* what a container reports as st_dev */
+	dfs_t *dfs;         /* of a container */
+	int access;         /* of its mount: O_RDONLY or O_RDWR */
+	dev_t dev;          /* what a container reports as st_dev */
+	daos_epoch_t epoch; /* of a container's snapshot; 0: none */
+	struct s3 *s3;      /* of a bucket, whose files are written by s3_put() alone */
 };
 
 /* An open file or directory. */
@@ -38,6 +41,7 @@ struct fs_node {
 	DIR *listing;
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
+	struct s3_node *s3;
 };
 
 struct fs_entry {
@@ -53,8 +57,7 @@ struct fs_range {
 struct fs_ops {
 	/* A directory by its whole path, following links. */
 	int (*open_path)(const struct fs *fs, const char *path, struct fs_node *ret);
-	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory.
-	 */
+	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory. "." is dir. */
 	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
 	/* A new regular file or directory that only its owner can use. */
 	int (*create)(const struct fs_node *dir, const char *name, mode_t type,
@@ -64,7 +67,7 @@ struct fs_ops {
 			      const char *target);
 	int (*close)(struct fs_node *node);
 
-	/* The next names, at most FS_PAGE_NR; none at the end. */
+	/* The next names, at most FS_PAGE_NR; none at the end. A bucket also sets the types. */
 	int (*list)(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr);
 	/* name NULL: the node itself. */
 	int (*stat)(const struct fs_node *node, const char *name, struct stat *ret);
@@ -74,8 +77,10 @@ struct fs_ops {
 	/* A hard link to the file at path below top. */
 	int (*link)(const struct fs_node *top, const char *path, const struct fs_node *dir,
 		    const char *name);
-	int (*rename)(const struct fs_node *dir, const char *name, const char *new_name);
+	int (*rename)(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+		      const char *new_name);
 	int (*unlink)(const struct fs_node *dir, const char *name);
+	int (*rmdir)(const struct fs_node *dir, const char *name);
 
 	/* All of the range; ENODATA if the file ends before. */
 	int (*read)(const struct fs_node *file, struct fs_range range);
@@ -83,6 +88,10 @@ struct fs_ops {
 	/* There is no data from off up to the result. */
 	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	int (*sync)(const struct fs_node *file);
+	/* These two are NULL except in the kernel. The first makes the whole file system durable.
+	 * The second fills an empty file from another, with shared blocks if that is possible. */
+	int (*sync_all)(const struct fs_node *node);
+	int (*clone)(const struct fs_node *from, const struct fs_node *to);
 
 	/* *size: the room in buf, and then the length. With no room only the length is told. */
 	int (*list_xattr)(const struct fs_node *node, char *buf, size_t *size);
@@ -98,10 +107,41 @@ extern const struct fs_ops fs_container_ops;
 /* Accepts a node that is not open. */
 int fs_close(struct fs_node *node);
 
+/* The directory at the first len bytes of a path below top. It follows no link. */
+int fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret);
+int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret);
+/* Give the owner these permissions (S_IRWXU) on a node, or on a name in it, if any is missing. */
+void fs_permit(const struct fs_node *node, const char *name, mode_t permissions);
+/* Remove an entry with all that is below it, unless count_only. *nr counts all but directories. */
+int fs_remove(const struct fs_node *dir, const char *name, bool count_only, uint64_t *nr);
+
+/* Where the last component of a relative path begins. */
+static inline const char *
+path_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL ? slash + 1 : path;
+}
+
+/* Is it a name that an entry can have? */
+static inline bool
+name_is_safe(const char *name)
+{
+	return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+	       strchr(name, '/') == NULL && strlen(name) <= NAME_MAX;
+}
+
 static inline bool
 fs_same_inode(const struct stat *a, const struct stat *b)
 {
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+static inline uint32_t
+fs_lane_nr(const struct fs *fs)
+{
+	return fs->dfs != NULL || fs->s3 != NULL ? FS_LANE_NR : 1;
 }
 
 /*

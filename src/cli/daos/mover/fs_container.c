@@ -42,7 +42,9 @@ static int
 container_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
 {
 	dfs_obj_t *obj;
-	int rc = lookup(dir, name, flags == O_DIRECTORY ? dir->fs->access | O_PATH : flags, &obj);
+	const int how = flags == O_DIRECTORY ? dir->fs->access | O_PATH : flags;
+	int rc = strcmp(name, ".") == 0 ? dfs_dup(dir->fs->dfs, dir->obj, how, &obj)
+					: lookup(dir, name, how, &obj);
 
 	return rc != 0 ? rc : opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
 }
@@ -165,9 +167,10 @@ container_link(const struct fs_node *top, const char *path, const struct fs_node
 }
 
 static int
-container_rename(const struct fs_node *dir, const char *name, const char *new_name)
+container_rename(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+		 const char *new_name)
 {
-	return dfs_move(dir->fs->dfs, dir->obj, name, dir->obj, new_name, NULL);
+	return dfs_move(dir->fs->dfs, dir->obj, name, new_dir->obj, new_name, NULL);
 }
 
 static int
@@ -256,6 +259,7 @@ const struct fs_ops fs_container_ops = {
     .link = container_link,
     .rename = container_rename,
     .unlink = container_unlink,
+    .rmdir = container_unlink,
     .read = container_read,
     .write = container_write,
     .next_data = container_next_data,

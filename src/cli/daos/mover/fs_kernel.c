@@ -1,8 +1,10 @@
 /* The file systems that the kernel has mounted. */
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -149,15 +151,22 @@ kernel_link(const struct fs_node *top, const char *path, const struct fs_node *d
 }
 
 static int
-kernel_rename(const struct fs_node *dir, const char *name, const char *new_name)
+kernel_rename(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+	      const char *new_name)
 {
-	return result(renameat(dir->fd, name, dir->fd, new_name));
+	return result(renameat(dir->fd, name, new_dir->fd, new_name));
 }
 
 static int
 kernel_unlink(const struct fs_node *dir, const char *name)
 {
 	return result(unlinkat(dir->fd, name, 0));
+}
+
+static int
+kernel_rmdir(const struct fs_node *dir, const char *name)
+{
+	return result(unlinkat(dir->fd, name, AT_REMOVEDIR));
 }
 
 static int
@@ -208,6 +217,36 @@ kernel_sync(const struct fs_node *file)
 }
 
 static int
+kernel_sync_all(const struct fs_node *node)
+{
+	return result(syncfs(node->fd));
+}
+
+/* Holes stay holes. A network file system copies on its server. */
+static int
+kernel_clone(const struct fs_node *from, const struct fs_node *to)
+{
+	off_t in = 0;
+
+	if (ioctl(to->fd, FICLONE, from->fd) == 0)
+		return 0;
+	while ((in = lseek(from->fd, in, SEEK_DATA)) >= 0) {
+		const off_t end = lseek(from->fd, in, SEEK_HOLE);
+
+		if (end < 0)
+			return errno;
+		for (off_t out = in; in < end;) {
+			ssize_t len =
+			    copy_file_range(from->fd, &in, to->fd, &out, (size_t)(end - in), 0);
+
+			if (len <= 0)
+				return len == 0 ? EIO : errno;
+		}
+	}
+	return errno == ENXIO ? 0 : errno;
+}
+
+static int
 sized(ssize_t len, size_t *size)
 {
 	if (len >= 0)
@@ -247,10 +286,13 @@ static const struct fs_ops kernel_ops = {
     .link = kernel_link,
     .rename = kernel_rename,
     .unlink = kernel_unlink,
+    .rmdir = kernel_rmdir,
     .read = kernel_read,
     .write = kernel_write,
     .next_data = kernel_next_data,
     .sync = kernel_sync,
+    .sync_all = kernel_sync_all,
+    .clone = kernel_clone,
     .list_xattr = kernel_list_xattr,
     .get_xattr = kernel_get_xattr,
     .set_xattr = kernel_set_xattr,

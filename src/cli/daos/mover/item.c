@@ -9,8 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/hash.h"
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 
 const char *
 temp_name(const char *name, char temp[TEMP_NAME_SIZE])
@@ -28,7 +27,7 @@ is_temp_name(const char *name)
 }
 
 /* Some file systems keep only whole seconds. */
-static bool
+bool
 looks_copied(const struct stat *src, const struct stat *dst)
 {
 	return ((src->st_mode ^ dst->st_mode) & S_IFMT) == 0 && src->st_size == dst->st_size &&
@@ -70,15 +69,18 @@ file_stays(struct file_pair *pair, const struct stat *there)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	bool differ = attrs_differ(&item->entry->st, there);
+	const bool compare = item->copy->verify || item->copy->compare;
+	bool differ = attrs_differ(&item->entry->st, there) || item->copy->compare;
 	int rc;
 
-	if (!differ && !item->copy->verify)
+	if (!differ && !compare)
 		return true;
 	rc = source_open(pair);
+	if (rc == 0 && differ && item->copy->exact)
+		fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
 	if (rc == 0)
 		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
-	if (rc == 0 && item->copy->verify)
+	if (rc == 0 && compare)
 		rc = data_compare(pair);
 	if (rc == 0 && differ)
 		rc = attrs_of(pair, NULL);
@@ -92,8 +94,21 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
 	char old[PATH_MAX];
+	struct stat first;
 
-	if (!looks_copied(&item->entry->st, there))
+	if (item->copy->exact && dir->fs->s3 == NULL && item->same_path != NULL)
+		return fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
+		       fs_same_inode(&first, there);
+	if (item->differs || !looks_copied(&item->entry->st, there))
+		return false;
+	if (item->copy->exact && there->st_nlink > item->entry->st.st_nlink)
+		return false;
+	if (item->copy->exact && dir->fs->s3 != NULL &&
+	    (there->st_ino != item->entry->st.st_ino ||
+	     there->st_nlink != item->entry->st.st_nlink))
+		return false;
+	if (item->copy->compare && S_ISLNK(there->st_mode) && geteuid() == 0 &&
+	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
 		return false;
 	if (S_ISREG(there->st_mode))
 		return file_stays(pair, there);
@@ -135,6 +150,24 @@ temp_is_ours(const struct file_pair *pair, const char *temp)
 	return rc == 0 && !fs_same_inode(&ours, &named) ? ENOENT : rc;
 }
 
+/* Fill the new temporary file from the older version, and write what differs. */
+static int
+temp_patch(struct file_pair *pair)
+{
+	const struct copy_patch *patch = pair->item->patch;
+	const struct fs_ops *ops = patch->dir->fs->ops;
+	struct fs_node older = {0};
+	int rc = ops->open(patch->dir, patch->name, O_RDONLY, &older);
+
+	if (rc == 0)
+		rc = ops->clone(&older, &pair->dst);
+	fs_close(&older);
+	if (rc == 0)
+		return data_patch(pair);
+	rc = ops->set_attr(&pair->dst, NULL, &(struct stat){0}, FS_SIZE);
+	return rc != 0 ? rc : data_copy(pair, 0);
+}
+
 static int
 file_make(struct file_pair *pair, const char *temp)
 {
@@ -150,7 +183,7 @@ file_make(struct file_pair *pair, const char *temp)
 		off = temp_resume(pair, temp);
 	if (rc != 0 && off == 0)
 		return rc;
-	rc = data_copy(pair, off);
+	rc = pair->item->patch != NULL && off == 0 ? temp_patch(pair) : data_copy(pair, off);
 	if (rc == 0 && pair->item->copy->verify)
 		rc = data_compare(pair);
 	if (rc == 0)
@@ -184,7 +217,7 @@ temp_make(struct file_pair *pair, const char *temp, const char *target)
 }
 
 static int
-replace(struct file_pair *pair, const char *target)
+temp_replace(struct file_pair *pair, const char *target)
 {
 	const struct fs_node *dir = &pair->item->dir->dst;
 	char temp[TEMP_NAME_SIZE];
@@ -194,13 +227,70 @@ replace(struct file_pair *pair, const char *target)
 		rc = temp_make(pair, temp, target);
 	if (rc == 0) {
 		pair->step = "name the copy";
-		rc = dir->fs->ops->rename(dir, temp, pair->item->dst_name);
+		rc = dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
 	}
 	fs_close(&pair->dst);
 	/* After ENOENT the name is not ours, and after ETIMEDOUT the next run goes on with it. */
 	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
 		dir->fs->ops->unlink(dir, temp);
 	return rc;
+}
+
+static int
+bucket_replace(struct file_pair *pair, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	const bool is_file = S_ISREG(item->entry->st.st_mode);
+	int rc = is_file ? source_open(pair) : 0;
+
+	if (rc == 0)
+		rc = s3_put(pair, target);
+	if (rc == 0 && is_file && item->copy->verify) {
+		pair->step = "verify it";
+		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
+		if (rc == 0)
+			rc = data_compare(pair);
+		fs_close(&pair->dst);
+	}
+	return rc;
+}
+
+static int
+replace(struct file_pair *pair, const char *target)
+{
+	return pair->item->dir->dst.fs->s3 != NULL ? bucket_replace(pair, target)
+						   : temp_replace(pair, target);
+}
+
+static bool
+data_stays(const struct copy_item *item)
+{
+	return item->patch->range_nr == 0 && item->patch->size == (uint64_t)item->entry->st.st_size;
+}
+
+/* Attributes are set in place. So is data in a container, whose snapshots keep the old version. */
+static int
+patch_in_place(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	int rc = source_open(pair), close_rc;
+
+	if (rc != 0)
+		return rc;
+	pair->step = "write the copy";
+	fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
+	rc = dir->fs->ops->open(dir, item->dst_name, data_stays(item) ? O_RDONLY : O_RDWR,
+				&pair->dst);
+	if (rc == 0 && !data_stays(item))
+		rc = data_patch(pair);
+	if (rc == 0 && item->copy->verify)
+		rc = data_compare(pair);
+	if (rc == 0)
+		rc = attrs_of(pair, NULL);
+	close_rc = fs_close(&pair->dst);
+	return rc != 0 ? rc : close_rc;
 }
 
 static int
@@ -217,7 +307,11 @@ item_run(struct file_pair *pair)
 		rc = src->fs->ops->read_link(src, item->entry->name, target);
 	if (rc != 0)
 		return rc;
-	if (item->dir->is_new || dst->fs->ops->stat(dst, item->dst_name, &there) != 0)
+	if (item->patch != NULL && dst->fs->s3 == NULL &&
+	    (dst->fs->dfs != NULL || data_stays(item)))
+		return patch_in_place(pair);
+	if (item->dir->is_new || (item->differs && item->same_path == NULL) ||
+	    dst->fs->ops->stat(dst, item->dst_name, &there) != 0)
 		return replace(pair, target);
 	pair->step = "replace what has its name";
 	if (S_ISDIR(there.st_mode))
@@ -226,6 +320,22 @@ item_run(struct file_pair *pair)
 		return replace(pair, target);
 	item->copy->unchanged_nr++;
 	return 0;
+}
+
+/* What a failure leaves under the name must not pass for a whole copy in a later run. */
+static void
+stale_mark(const struct copy_item *item)
+{
+	const struct fs_node *dir = &item->dir->dst;
+	struct stat there;
+	int rc = dir->fs->ops->stat(dir, item->dst_name, &there);
+
+	if (rc == 0 && looks_copied(&item->entry->st, &there)) {
+		there.st_mtim.tv_sec--;
+		rc = dir->fs->ops->set_attr(dir, item->dst_name, &there, FS_TIMES);
+	}
+	if (rc != 0 && rc != ENOENT && rc != ENAMETOOLONG)
+		item->copy->doubtful = true;
 }
 
 bool
@@ -237,6 +347,8 @@ item_copy(const struct copy_item *item)
 	int rc = item_run(&pair);
 
 	fs_close(&pair.src);
+	if (rc != 0 && rc != ETIMEDOUT && c->marks_stale)
+		stale_mark(item);
 	c->done_nr++;
 	if (S_ISREG(st->st_mode))
 		c->done_bytes += (uint64_t)st->st_size - pair.passed_bytes;

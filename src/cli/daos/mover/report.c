@@ -26,6 +26,12 @@ escaped(const char *text, bool ascii)
 	return result;
 }
 
+char *
+text_shown(const char *text)
+{
+	return escaped(text, false);
+}
+
 static json_t *
 path_json(const char *path)
 {
@@ -43,6 +49,8 @@ reason(int err)
 {
 	if (err == ENODATA)
 		return "the file has become shorter";
+	if (err == EILSEQ)
+		return "its key is no safe path";
 	return err == EBADMSG ? "the copy differs from the source" : strerror(err);
 }
 

@@ -10,6 +10,7 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
+#include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
 
 #ifndef FUSE_SUPER_MAGIC
@@ -68,14 +69,29 @@ container_take(struct side *s, struct duns_attr_t *attr, const char *rest)
 	return rc;
 }
 
+/* existing_part() that stops before a symbolic link at the end. */
 static int
-local_resolve(struct side *s)
+entry_part(const char *text, char real[PATH_MAX], const char **ret_rest)
+{
+	const char *name = path_name(text);
+	char parent[PATH_MAX];
+	struct stat st;
+
+	if (lstat(text, &st) != 0 || !S_ISLNK(st.st_mode))
+		return existing_part(text, real, ret_rest);
+	snprintf(parent, sizeof(parent), "%.*s.", (int)(name - text), text);
+	*ret_rest = name;
+	return realpath(parent, real) != NULL ? 0 : errno;
+}
+
+static int
+local_resolve(struct side *s, bool entry)
 {
 	struct duns_attr_t attr = {0};
 	char real[PATH_MAX];
 	const char *rest = "";
 	struct statfs st;
-	int rc = existing_part(s->text, real, &rest);
+	int rc = (entry ? entry_part : existing_part)(s->text, real, &rest);
 
 	if (rc == 0)
 		rc = path_join(s->local, real, rest);
@@ -90,24 +106,112 @@ local_resolve(struct side *s)
 	return duns_resolve_path(real, &attr) == 0 ? container_take(s, &attr, rest) : 0;
 }
 
+static bool
+has_scheme(const char *text, const char *scheme)
+{
+	return strncmp(text, scheme, strlen(scheme)) == 0;
+}
+
+static int
+bucket_resolve(struct cli *cli, const char *what, struct side *s)
+{
+	const char *why = s3_url_parse(s->text, NULL, s->path);
+
+	s->is_bucket = true;
+	s->is_root = strcmp(s->path, "/") == 0;
+	return why == NULL ? 0 : cli_fail(cli, -DER_INVAL, "%s: \"%s\": %s", what, s->text, why);
+}
+
 int
-side_resolve(struct cli *cli, const char *opt, struct side *s)
+side_parse(struct cli *cli, const char *what, const char *text, bool entry, struct side *s)
 {
 	struct duns_attr_t attr = {0};
 	int rc;
 
-	s->text = cli_value(cli, opt);
-	if (s->text == NULL || s->text[0] == '\0')
-		return cli_fail(cli, -DER_INVAL, "--%s is required", opt);
-	if (strncmp(s->text, DIRECT_PREFIX, strlen(DIRECT_PREFIX)) != 0)
-		rc = local_resolve(s);
-	else if (duns_resolve_path(s->text, &attr) == 0)
+	s->text = text;
+	if (text == NULL || text[0] == '\0')
+		return cli_fail(cli, -DER_INVAL, "%s is required", what);
+	if (has_scheme(text, S3_SCHEME))
+		return bucket_resolve(cli, what, s);
+	if (!has_scheme(text, DIRECT_PREFIX))
+		rc = local_resolve(s, entry);
+	else if (duns_resolve_path(text, &attr) == 0)
 		rc = container_take(s, &attr, "");
 	else
 		return cli_fail(cli, -DER_INVAL,
-				"--%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", opt,
-				s->text);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "--%s: %s", opt, s->text);
+				"%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
+				text);
+	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: %s", what, text);
+}
+
+int
+side_resolve(struct cli *cli, const char *opt, struct side *s)
+{
+	char what[32];
+
+	snprintf(what, sizeof(what), "--%s", opt);
+	return side_parse(cli, what, cli_value(cli, opt), false, s);
+}
+
+int
+side_open_container(struct cli *cli, struct side *s, unsigned flags)
+{
+	int rc;
+
+	if (s->t.cont[0] == '\0')
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s is not in a container, so it has no snapshots; give a path in a "
+		    "mount, or daos://POOL/CONTAINER[/PATH]",
+		    s->text);
+	rc = target_connect(cli, &s->t, DAOS_PC_RO, 0);
+	return rc != 0 ? rc : target_open(cli, &s->t, flags);
+}
+
+int
+side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret, uint32_t *ret_nr)
+{
+	int rc = dfs_snapshots_list(s->t.coh, ret, ret_nr);
+
+	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to list the snapshots of %s", s->text);
+}
+
+int
+side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch)
+{
+	daos_epoch_t number = 0, by_name = 0, by_number = 0;
+	struct dfs_snapshot *v = NULL;
+	const char *end;
+	uint32_t nr = 0;
+	int rc = side_snapshots(cli, s, &v, &nr);
+
+	if (!number_parse(name, '\0', &number, &end))
+		number = 0;
+	for (uint32_t i = 0; i < nr; i++) {
+		if (name[0] != '\0' && strcmp(v[i].name, name) == 0)
+			by_name = v[i].epoch;
+		if (v[i].epoch == number)
+			by_number = number;
+	}
+	free(v);
+	*ret_epoch = by_name != 0 ? by_name : by_number;
+	if (rc != 0 || *ret_epoch != 0)
+		return rc;
+	return cli_fail(
+	    cli, -DER_NONEXIST,
+	    "container %s has no snapshot \"%s\"; `daos container list-snaps %s %s` lists them",
+	    s->t.cont, name, s->t.pool, s->t.cont);
+}
+
+int
+side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
+{
+	int rc = daos_cont_destroy_snap(
+	    s->t.coh, (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
+
+	if (rc == 0 || rc == -DER_NONEXIST)
+		return 0;
+	return cli_fail_der(cli, rc, "failed to destroy a snapshot of %s", s->text);
 }
 
 static int
@@ -139,6 +243,8 @@ side_open(struct cli *cli, struct side *s, bool write)
 	struct target *t = &s->t;
 	int rc;
 
+	if (s->is_bucket)
+		return s3_open(cli, s->text, &s->fs);
 	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only)
 		return use_kernel(s);
 	rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), write ? DAOS_PC_RW : DAOS_PC_RO,
@@ -193,30 +299,44 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 }
 
 static int
-mount_as(struct side *s, int flags, daos_epoch_t epoch)
+mount_as(const struct side *s, int flags, struct fs *fs)
 {
-	return epoch == 0 ? dfs_mount(s->t.poh, s->t.coh, flags, &s->fs.dfs)
-			  : dfs_mount_snap(s->t.poh, s->t.coh, flags, epoch, NULL, &s->fs.dfs);
+	return fs->epoch == 0
+		   ? dfs_mount(s->t.poh, s->t.coh, flags, &fs->dfs)
+		   : dfs_mount_snap(s->t.poh, s->t.coh, flags, fs->epoch, NULL, &fs->dfs);
 }
 
-int
-side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
+static int
+mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
 {
 	int rc;
 
-	s->fs = (struct fs){
+	*fs = (struct fs){
+	    .epoch = epoch,
 	    .ops = &fs_container_ops,
 	    .access = access,
 	    .dev = hash_bytes(s->t.cont_info.ci_uuid, sizeof(uuid_t), 0),
 	};
-	rc = mount_as(s, access, epoch);
+	rc = mount_as(s, access, fs);
 	if (rc == EPERM)
-		rc = mount_as(s, access | DFS_BALANCED, epoch);
+		rc = mount_as(s, access | DFS_BALANCED, fs);
 	if (rc == EINVAL)
 		return cli_fail(
 		    cli, -DER_INVAL,
 		    "%s is not a POSIX container; `daos container clone` copies any type", s->text);
 	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: failed to mount the container", s->text);
+}
+
+int
+side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
+{
+	return mount_into(cli, s, access, epoch, &s->fs);
+}
+
+int
+side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret)
+{
+	return mount_into(cli, s, O_RDONLY, epoch, ret);
 }
 
 void
@@ -231,6 +351,7 @@ void
 side_close(struct side *s)
 {
 	side_unmount(s);
+	s3_close(&s->fs);
 	target_close(&s->t);
 }
 

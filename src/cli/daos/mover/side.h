@@ -4,6 +4,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/fs.h"
+#include "client/dfs/mount/snapshots.h"
 
 /* Zero-initialise; side_close() in every case. */
 struct side {
@@ -16,6 +17,7 @@ struct side {
 	char path[PATH_MAX];      /* within the container */
 	bool is_root;             /* path names the whole container */
 	struct fs fs;             /* after side_mount() */
+	bool is_bucket;           /* s3://BUCKET/PREFIX, and path is /PREFIX */
 	bool created;             /* the container, by this run */
 };
 
@@ -23,16 +25,29 @@ struct side {
 
 /* Find out what the value of an option names. */
 int side_resolve(struct cli *cli, const char *opt, struct side *s);
+/* The same for a text. `what` names it in errors. With entry, a link at its end is not followed. */
+int side_parse(struct cli *cli, const char *what, const char *text, bool entry, struct side *s);
+/* Open the container of a path whose snapshots are needed, with DAOS_COO_RO or _RW. */
+int side_open_container(struct cli *cli, struct side *s, unsigned flags);
+/* The snapshot of that container with this name or epoch. */
+int side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
 /* Choose between the kernel and libdfs, and open the container if it exists. */
 int side_open(struct cli *cli, struct side *s, bool write);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
 int side_create(struct cli *cli, struct side *s, const json_t *settings);
 /* The open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
+/* A further such file system of a snapshot: dfs_umount(). */
+int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
 void side_close(struct side *s);
 /* The names of both sides, for -j. */
 json_t *sides_json(const struct side *src, const struct side *dst);
+
+/* All snapshots of the open container, oldest first; to be freed. */
+int side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret,
+		   uint32_t *ret_nr);
+int side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch);
 
 /* --- settings.c: {"properties": {NAME: NUMBER}, "group": NAME, "acl": [ENTRY], "attributes":
  * {NAME: TEXT or [BYTE]}}. These return 0 or -DER_*. --- */

@@ -21,7 +21,6 @@
 #include "cli/daos/mover/copy.h"
 
 enum {
-	LARGE_FILE_BYTES = 8 << 20, /* from here on, a file gets all lanes of a thread */
 	TICK_MS = 250,
 	COUNT_AFTER_TICKS = 4, /* a copy that ends earlier needs no totals */
 };
@@ -157,7 +156,7 @@ dir_finish(struct copy *c, struct dir *dir)
 	    .src = &dir->pair.src,
 	    .dst = &dir->pair.dst,
 	};
-	int rc = c->stopped ? 0 : attrs_copy(&attrs);
+	int rc = c->stopped || c->skips_dirs ? 0 : attrs_copy(&attrs);
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
@@ -189,26 +188,31 @@ int
 dir_make(const struct fs_node *parent, const char *name, struct copy_dir *dir)
 {
 	const struct fs_ops *ops = parent->fs->ops;
-	struct stat st;
 	int rc = ops->create(parent, name, S_IFDIR, &dir->dst);
 
 	dir->is_new = rc == 0;
 	if (rc != EEXIST)
 		return rc;
-	rc = ops->stat(parent, name, &st);
-	if (rc == 0 && S_ISDIR(st.st_mode) && (st.st_mode & S_IRWXU) != S_IRWXU) {
-		st.st_mode |= S_IRWXU; /* until its attributes are copied again */
-		ops->set_attr(parent, name, &st, FS_MODE);
+	rc = ops->open(parent, name, O_DIRECTORY, &dir->dst);
+	if (rc == 0)
+		fs_permit(parent, name, S_IRWXU); /* until its attributes are copied again */
+	if (rc == 0 &&
+	    parent->fs->ops == fs_kernel.ops) { /* it may have been open only as a path */
+		fs_close(&dir->dst);
+		rc = ops->open(parent, name, O_DIRECTORY, &dir->dst);
 	}
-	return rc != 0 ? rc : ops->open(parent, name, O_DIRECTORY, &dir->dst);
+	return rc;
 }
 
 /* The source can contain the destination in a way that no path shows: through a mount of it. */
 static bool
 is_destination(const struct tree *t, const struct stat *st)
 {
-	bool through_mount = t->top->dir.dst.fs->dfs != NULL && t->top->dir.src.fs->dfs == NULL;
+	const struct fs *src = t->top->dir.src.fs;
+	bool through_mount = t->top->dir.dst.fs->dfs != NULL && src->ops == fs_kernel.ops;
 
+	if (src->epoch != 0)
+		return false;
 	return st->st_ino == t->dst_st.st_ino && (through_mount || st->st_dev == t->dst_st.st_dev);
 }
 
@@ -369,12 +373,16 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	struct fs_entry *e = &w->page[idx];
 	int rc;
 
-	if (c->stopped || is_temp_name(e->name))
+	if (c->stopped || is_temp_name(e->name) ||
+	    (c->skips_state && w->dir->parent == NULL && strcmp(e->name, BACKUP_DIR) == 0))
 		return 0;
 	rc = src->fs->ops->stat(src, e->name, &e->st);
+	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
 	if (rc != 0)
 		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
-	else if (S_ISDIR(e->st.st_mode) || e->st.st_size >= LARGE_FILE_BYTES)
+	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st))
+		return 0;
+	else if (S_ISDIR(e->st.st_mode) || file_is_large(w->dir->pair.dst.fs, &e->st))
 		entry_push(w->tree, w->dir, e);
 	else
 		entry_copy(w, w->dir, e, lane, 1);
@@ -452,7 +460,8 @@ count_entry(void *arg, const struct fs_node *twin, const struct fs_entry *e)
 {
 	struct totals *totals = arg;
 
-	if (!is_temp_name(e->name)) {
+	if (!is_temp_name(e->name) &&
+	    (S_ISDIR(e->st.st_mode) || copy_has_part(totals->tree->copy, &e->st))) {
 		totals->nr++;
 		totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
 	}
@@ -471,7 +480,8 @@ count(struct totals *totals)
 
 	if (top->only != NULL)
 		count_entry(totals, NULL, top->only);
-	else if (top->dir.src.fs->ops->open_path(top->dir.src.fs, top->src_path, &dir) == 0)
+	else if (top->dir.src.fs->s3 == NULL && /* counting would double the requests */
+		 top->dir.src.fs->ops->open_path(top->dir.src.fs, top->src_path, &dir) == 0)
 		fs_walk(&dir, NULL, &visitor);
 	fs_close(&dir);
 }

@@ -1,0 +1,183 @@
+/* The state of a backup as JSON. Numbers of 64 bits are hexadecimal strings. */
+#include "cli/daos/mover/backup/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cli/daos/daos_cmd.h"
+#include "cli/daos/mover/s3/s3.h"
+
+#define STATE_FILE "state.json"
+#define STATE_TEMP "state.new"
+
+enum { STATE_VERSION = 1, STATE_BYTES_MAX = 16 << 10 };
+
+static json_t *
+hex_json(uint64_t number)
+{
+	return json_sprintf("0x%" PRIx64, number);
+}
+
+static char *
+state_encode(const struct backup_state *s)
+{
+	char uuid[37], *text;
+	json_t *o;
+
+	uuid_unparse_lower(s->container, uuid);
+	o = json_pack("{s:i,s:b,s:s,s:o,s:s,s:o,s:s,s:o,s:i,s:I,s:o,s:i,s:i,s:s,s:i}", "version",
+		      STATE_VERSION, "complete", state_is_complete(s), "id", s->id, "source",
+		      cli_json_text(s->source), "container", uuid, "path_hash",
+		      hex_json(s->path_hash), "snapshot", s->name, "base", hex_json(s->base),
+		      "doubt", (int)s->doubt, "files", (json_int_t)s->file_nr, "target",
+		      hex_json(s->target), "step", (int)s->step, "target_doubt",
+		      (int)s->target_doubt, "parts", s->parts, "keep", (int)s->keep_nr);
+	text = json_dumps(o, JSON_INDENT(2));
+	json_decref(o);
+	return text;
+}
+
+static bool
+hex_parse(const char *text, uint64_t *ret)
+{
+	const char *end;
+
+	return number_parse(text, '\0', ret, &end);
+}
+
+static bool
+text_take(char *to, size_t size, const char *text, const char *alphabet)
+{
+	return (size_t)snprintf(to, size, "%s", text) < size &&
+	       text[strspn(text, alphabet)] == '\0';
+}
+
+static bool
+state_decode(json_t *o, struct backup_state *s)
+{
+	const char *id, *source, *uuid, *path_hash, *name, *base, *target, *parts;
+	int version, doubt, step, target_doubt, keep_nr;
+	json_int_t file_nr;
+
+	if (json_unpack(o, "{s:i,s:s,s:s,s:s,s:s,s:s,s:s,s:i,s:I,s:s,s:i,s:i,s:s,s:i}", "version",
+			&version, "id", &id, "source", &source, "container", &uuid, "path_hash",
+			&path_hash, "snapshot", &name, "base", &base, "doubt", &doubt, "files",
+			&file_nr, "target", &target, "step", &step, "target_doubt", &target_doubt,
+			"parts", &parts, "keep", &keep_nr) != 0)
+		return false;
+	if (version != STATE_VERSION || file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX ||
+	    (unsigned)step > STEP_SEND || (unsigned)doubt > DOUBT_CONTENTS ||
+	    (unsigned)target_doubt > DOUBT_CONTENTS)
+		return false;
+	*s = (struct backup_state){.keep_nr = (uint32_t)keep_nr,
+				   .doubt = doubt,
+				   .file_nr = (uint64_t)file_nr,
+				   .step = step,
+				   .target_doubt = target_doubt};
+	snprintf(s->source, sizeof(s->source), "%s", source);
+	return text_take(s->id, sizeof(s->id), id, "0123456789abcdef") &&
+	       strlen(id) == sizeof(s->id) - 1 &&
+	       text_take(s->name, sizeof(s->name), name, "0123456789abcdefkup.-TZ") &&
+	       text_take(s->parts, sizeof(s->parts), parts, "01") &&
+	       uuid_parse(uuid, s->container) == 0 && hex_parse(path_hash, &s->path_hash) &&
+	       hex_parse(base, &s->base) && hex_parse(target, &s->target) &&
+	       (s->target == 0 || s->target > s->base);
+}
+
+int
+state_load(const struct fs_node *top, struct backup_state *ret)
+{
+	const struct fs_ops *ops = top->fs->ops;
+	struct fs_node dir = {0}, file = {0};
+	char text[STATE_BYTES_MAX];
+	json_t *o = NULL;
+	struct stat st;
+	int rc = ops->open(top, BACKUP_DIR, O_DIRECTORY, &dir);
+
+	if (rc == 0)
+		rc = ops->open(&dir, STATE_FILE, O_RDONLY, &file);
+	if (rc == 0)
+		rc = ops->stat(&file, NULL, &st);
+	if (rc == 0 && (!S_ISREG(st.st_mode) || st.st_size == 0 || st.st_size > STATE_BYTES_MAX))
+		rc = EBADMSG;
+	if (rc == 0)
+		rc = ops->read(&file, (struct fs_range){.buf = text, .len = (uint64_t)st.st_size});
+	if (rc == 0)
+		o = json_loadb(text, (size_t)st.st_size, 0, NULL);
+	if (rc == 0 && !state_decode(o, ret))
+		rc = EBADMSG;
+	json_decref(o);
+	fs_close(&file);
+	fs_close(&dir);
+	return rc;
+}
+
+static int
+dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_node *ret)
+{
+	const struct fs_ops *ops = parent->fs->ops;
+	int rc = ops->open(parent, name, O_DIRECTORY, ret);
+
+	if (rc != ENOENT)
+		return rc;
+	rc = ops->create(parent, name, S_IFDIR, ret);
+	if (rc == 0)
+		ops->set_attr(ret, NULL, &(struct stat){.st_mode = S_IFDIR | mode}, FS_MODE);
+	return rc;
+}
+
+/* Whoever can read the backup can read its state, but not the files that wait there. */
+int
+state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
+{
+	struct fs_node dir = {0};
+	int rc = dir_get(top, BACKUP_DIR, 0755, name != NULL ? &dir : ret);
+
+	if (rc == 0 && name != NULL)
+		rc = dir_get(&dir, name, 0700, ret);
+	fs_close(&dir);
+	return rc;
+}
+
+static int
+file_replace(const struct fs_node *dir, struct fs_range text)
+{
+	const struct fs_ops *ops = dir->fs->ops;
+	struct fs_node file = {0};
+	int rc = ops->create(dir, STATE_TEMP, S_IFREG, &file), close_rc;
+
+	if (rc == EEXIST && (rc = ops->unlink(dir, STATE_TEMP)) == 0)
+		rc = ops->create(dir, STATE_TEMP, S_IFREG, &file);
+	if (rc == 0) {
+		ops->set_attr(&file, NULL, &(struct stat){.st_mode = S_IFREG | 0644}, FS_MODE);
+		rc = ops->write(&file, text);
+	}
+	if (rc == 0)
+		rc = ops->sync(&file);
+	close_rc = fs_close(&file);
+	if (rc == 0)
+		rc = close_rc != 0 ? close_rc : ops->rename(dir, STATE_TEMP, dir, STATE_FILE);
+	if (rc == 0 && (rc = ops->sync(dir)) == EINVAL)
+		rc = 0; /* not every file system can sync a directory */
+	return rc;
+}
+
+int
+state_save(const struct fs_node *top, const struct backup_state *s)
+{
+	char *text = state_encode(s);
+	struct fs_node dir = {0};
+	int rc = text == NULL ? ENOMEM : state_dir_open(top, NULL, &dir);
+
+	if (rc == 0) {
+		const struct fs_range all = {.buf = text, .len = strlen(text) + 1};
+
+		text[all.len - 1] = '\n';
+		rc = dir.fs->s3 != NULL ? s3_put_bytes(&dir, STATE_FILE, all)
+					: file_replace(&dir, all);
+	}
+	fs_close(&dir);
+	free(text);
+	return rc;
+}

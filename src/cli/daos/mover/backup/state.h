@@ -1,0 +1,58 @@
+/* What a backup records in its destination, in BACKUP_DIR/state.json. */
+#ifndef CLI_MOVER_BACKUP_STATE_H
+#define CLI_MOVER_BACKUP_STATE_H
+
+#include <uuid/uuid.h>
+
+#include "cli/daos/mover/copy.h"
+
+enum { BACKUP_ID_SIZE = 13, BACKUP_PARTS_MAX = 1024, BACKUP_KEEP_MAX = 1000 };
+
+/* The steps of a run. Each can be repeated until the next one is recorded. */
+enum backup_step {
+	STEP_DETACH, /* what was renamed goes to BACKUP_DIR/moved */
+	STEP_ATTACH, /* it gets its new name, and new directories are made */
+	STEP_SEND, /* the parts copy files; the last one removes names and completes directories */
+};
+
+/* How the destination can differ from a snapshot that it stands for. */
+enum backup_doubt {
+	DOUBT_NONE,
+	DOUBT_NAMES,    /* entries are missing or left over, or have another size or time */
+	DOUBT_CONTENTS, /* anything can differ */
+};
+
+struct backup_state {
+	char id[BACKUP_ID_SIZE]; /* random, hexadecimal; part of the names of its snapshots */
+	uuid_t container;        /* the source, */
+	uint64_t path_hash;
+	char source[256]; /* and the same for people */
+
+	uint32_t keep_nr; /* the last --keep, so that a run without it destroys no more */
+
+	daos_epoch_t base; /* the snapshot of the last run that has ended; 0: none */
+	enum backup_doubt doubt;
+	uint64_t file_nr; /* in base, with all else that is no directory */
+
+	daos_epoch_t target;              /* of the run that is under way; 0: none */
+	char name[DAOS_SNAPSHOT_MAX_LEN]; /* of target, or else of base */
+	enum backup_step step;
+	enum backup_doubt target_doubt;   /* from the failures of the parts that have ended */
+	char parts[BACKUP_PARTS_MAX + 1]; /* for each, '1' if it has ended, else '0' */
+};
+
+static inline bool
+state_is_complete(const struct backup_state *s)
+{
+	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
+}
+
+/* top is the destination. ENOENT: it has no state. EBADMSG: that is damaged, or of a later release.
+ */
+int state_load(const struct fs_node *top, struct backup_state *ret);
+/* Atomic and durable. */
+int state_save(const struct fs_node *top, const struct backup_state *s);
+/* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
+int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
+
+#endif

@@ -1,0 +1,639 @@
+/*
+ * A bucket as struct fs_ops. Anybody may have written it, so every name is checked: a key that is
+ * no safe path is listed under a name with a slash, which every other call refuses.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <linux/limits.h>
+#include <stdlib.h>
+
+#include "base/codec.h"
+#include "cli/daos/mover/s3/s3_internal.h"
+#include "client/cmdline/cli.h"
+
+/* --- objects and listings --- */
+
+/* Two versions of a file with hard links must not pass for one inode. */
+int
+object_head(struct s3 *s3, const char *key, struct s3_head *ret)
+{
+	struct s3_request r = {.method = "HEAD", .key = key};
+	struct stat *st = &ret->st;
+	int rc = s3_request_run(s3, &r);
+
+	*ret = r.head;
+	s3_request_fini(&r);
+	if (st->st_dev == 0)
+		st->st_ino =
+		    hash_bytes(key, strlen(key), hash_bytes(s3->bucket, strlen(s3->bucket), 0));
+	st->st_dev = hash_combine(hash_combine(st->st_dev, (uint64_t)st->st_size),
+				  hash_bytes(&st->st_mtim, sizeof(st->st_mtim), 0));
+	return rc == 0 && ret->damaged ? EPROTO : rc;
+}
+
+struct page {
+	char *keys[FS_PAGE_NR];
+	uint32_t nr;
+	char *token;
+	bool encoded, truncated;
+};
+
+static int
+page_take(void *arg, const char *parent, const char *name, const char *text)
+{
+	struct page *p = arg;
+
+	if (strcmp(name, "EncodingType") == 0)
+		p->encoded = true;
+	if (strcmp(name, "IsTruncated") == 0)
+		p->truncated = strcmp(text, "true") == 0;
+	if (strcmp(name, "NextContinuationToken") == 0 && p->token == NULL)
+		return (p->token = strdup(text)) != NULL ? 0 : ENOMEM;
+	if (!(strcmp(parent, "Contents") == 0 && strcmp(name, "Key") == 0) &&
+	    !(strcmp(parent, "CommonPrefixes") == 0 && strcmp(name, "Prefix") == 0))
+		return 0;
+	if (p->nr == FS_PAGE_NR)
+		return EPROTO;
+	return (p->keys[p->nr++] = strdup(text)) != NULL ? 0 : ENOMEM;
+}
+
+static void
+page_fini(struct page *p)
+{
+	while (p->nr > 0)
+		free(p->keys[--p->nr]);
+	free(p->token);
+}
+
+static int
+page_read(struct s3 *s3, struct s3_request *r, const struct s3_node *dir, uint32_t max,
+	  struct page *p)
+{
+	const bool goes_on = dir->next_page != NULL;
+	char *prefix = uri_encode(dir->key, false),
+	     *token = uri_encode(goes_on ? dir->next_page : "", false);
+	char *query = NULL;
+	int rc = ENOMEM;
+
+	if (prefix != NULL && token != NULL &&
+	    asprintf(&query,
+		     "%s%s%sdelimiter=%%2F&encoding-type=url&list-type=2&max-keys=%u&prefix=%s",
+		     goes_on ? "continuation-token=" : "", token, goes_on ? "&" : "", max,
+		     prefix) >= 0) {
+		r->method = "GET";
+		r->key = "";
+		r->query = query;
+		r->result = "IsTruncated";
+		rc = s3_request_run(s3, r);
+		free(query);
+	}
+	if (rc == 0)
+		rc = xml_parse(r, page_take, p);
+	if (rc == 0 && p->truncated &&
+	    (p->token == NULL || p->token[0] == '\0' ||
+	     (goes_on && strcmp(p->token, dir->next_page) == 0)))
+		rc = EPROTO;
+	s3_request_fini(r);
+	free(prefix);
+	free(token);
+	return rc == ENOENT ? ENXIO : rc;
+}
+
+int
+page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const char *rest), void *arg)
+{
+	const size_t len = strlen(dir->key);
+	struct page p = {0};
+	int rc = page_read(s3, &(struct s3_request){0}, dir, FS_PAGE_NR, &p);
+
+	for (uint32_t i = 0; rc == 0 && i < p.nr; i++) {
+		if (p.encoded && !uri_decode(p.keys[i]))
+			rc = fn(arg, "//");
+		else
+			rc = strncmp(p.keys[i], dir->key, len) == 0 ? fn(arg, p.keys[i] + len)
+								    : EPROTO;
+	}
+	if (rc == 0) {
+		free(dir->next_page);
+		dir->next_page = p.token;
+		dir->listed = !p.truncated;
+		p.token = NULL;
+	}
+	page_fini(&p);
+	return rc;
+}
+
+/* A page can be empty before the end. */
+int
+prefix_probe(struct s3 *s3, const char *prefix, bool is_first)
+{
+	struct s3_node dir = {0};
+	int rc = key_append_text(dir.key, prefix);
+	bool found = false;
+
+	while (rc == 0 && !found && !dir.listed) {
+		struct page p = {0};
+
+		rc = page_read(s3, &(struct s3_request){.is_probe = is_first}, &dir, 1, &p);
+		found = p.nr > 0;
+		free(dir.next_page);
+		dir.next_page = p.token;
+		dir.listed = !p.truncated;
+		p.token = NULL;
+		page_fini(&p);
+	}
+	free(dir.next_page);
+	return rc != 0 || found ? rc : ENOENT;
+}
+
+/* A server may refuse such a key, which means no. */
+static bool
+key_is_used(struct s3 *s3, const char *key)
+{
+	struct s3_request r = {.method = "HEAD", .key = key, .has_fallback = true};
+	struct s3_node dir = {0};
+	struct page p = {0};
+	bool used = s3_request_run(s3, &r) == 0;
+
+	s3_request_fini(&r);
+	if (!used && key_append_text(dir.key, key) == 0 && key_append_text(dir.key, "/") == 0)
+		used =
+		    page_read(s3, &(struct s3_request){.has_fallback = true}, &dir, 1, &p) == 0 &&
+		    p.nr > 0;
+	page_fini(&p);
+	return used;
+}
+
+/* Another program may have stored as it is a name that we would hash. */
+int
+key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE])
+{
+	memcpy(key, dir->s3->key, KEY_SIZE);
+	if (name_is_safe(name) && name_is_hashed(name) && !name_is_reserved(name) &&
+	    cli_is_utf8(name) && key_append_text(key, name) == 0 && key_is_used(dir->fs->s3, key))
+		return 0;
+	memcpy(key, dir->s3->key, KEY_SIZE);
+	return key_append(key, name);
+}
+
+/* --- nodes --- */
+
+static int
+node_make(const struct fs *fs, const char *key, bool is_dir, struct fs_node *ret)
+{
+	struct s3_node *node = calloc(1, sizeof(*node));
+	int rc = node == NULL ? ENOMEM : key_append_text(node->key, key);
+
+	if (rc == 0 && is_dir && key[0] != '\0' && path_name(key)[0] != '\0')
+		rc = key_append_text(node->key, "/");
+	if (rc != 0) {
+		free(node);
+		return rc;
+	}
+	node->is_dir = is_dir;
+	*ret = (struct fs_node){.fs = fs, .s3 = node};
+	return 0;
+}
+
+static int
+bucket_close(struct fs_node *node)
+{
+	free(node->s3->xattrs);
+	free(node->s3->next_page);
+	free(node->s3);
+	return 0;
+}
+
+/* ENOENT, and default attributes, if the directory has no object of its own. */
+static int
+dir_head(struct s3 *s3, const char *prefix, struct s3_head *ret)
+{
+	char key[KEY_SIZE] = "";
+	int rc = key_append_text(key, prefix);
+
+	if (rc == 0)
+		rc = key_append_text(key, DIR_OBJECT) == 0 ? object_head(s3, key, ret) : ENOENT;
+	if (rc == 0 && !S_ISDIR(ret->st.st_mode))
+		rc = ENOENT;
+	if (rc == ENOENT) {
+		head_begin(ret);
+		ret->st.st_mode = S_IFDIR | 0755;
+		clock_gettime(CLOCK_REALTIME, &ret->st.st_mtim);
+		ret->st.st_atim = ret->st.st_mtim;
+	}
+	ret->st.st_dev = hash_bytes(s3->bucket, strlen(s3->bucket), 0);
+	ret->st.st_ino = hash_bytes(prefix, strlen(prefix), 0);
+	return rc;
+}
+
+static int
+node_head(const struct fs_node *node)
+{
+	struct s3_node *n = node->s3;
+	int rc = 0;
+
+	if (!n->has_head)
+		rc = n->is_dir ? dir_head(node->fs->s3, n->key, &n->head)
+			       : object_head(node->fs->s3, n->key, &n->head);
+	if (rc == ENOENT && n->is_dir)
+		rc = 0;
+	n->has_head = rc == 0;
+	return rc;
+}
+
+/* A directory is only a prefix, so opening it takes no request. */
+static int
+bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
+{
+	const bool is_dir = flags == O_DIRECTORY;
+	char key[KEY_SIZE];
+	int rc;
+
+	if (is_dir && strcmp(name, ".") == 0) {
+		rc = node_make(dir->fs, dir->s3->key, true, ret);
+		name = dir->s3->name;
+	} else if ((rc = key_find(dir, name, key)) == 0) {
+		rc = node_make(dir->fs, key, is_dir, ret);
+	}
+	if (rc != 0)
+		return rc;
+	snprintf(ret->s3->name, sizeof(ret->s3->name), "%s", name);
+	rc = is_dir ? 0 : node_head(ret);
+	if (rc != 0)
+		fs_close(ret);
+	return rc;
+}
+
+static int
+bucket_stat(const struct fs_node *node, const char *name, struct stat *ret)
+{
+	struct s3 *s3 = node->fs->s3;
+	struct s3_head head;
+	char key[KEY_SIZE];
+	int rc = name == NULL ? node_head(node) : key_find(node, name, key);
+
+	if (rc == 0 && name == NULL)
+		*ret = node->s3->head.st;
+	if (rc != 0 || name == NULL)
+		return rc;
+	rc = object_head(s3, key, &head);
+	if (rc == 0 && S_ISDIR(head.st.st_mode))
+		return EPROTO;
+	if (rc == ENOENT && key_append_text(key, "/") == 0 &&
+	    (rc = dir_head(s3, key, &head)) == ENOENT)
+		rc = prefix_probe(s3, key, false);
+	if (rc == 0)
+		*ret = head.st;
+	return rc;
+}
+
+int
+s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret)
+{
+	struct fs_node root = {0};
+	int rc = node_make(fs, "", true, &root);
+
+	if (rc == 0)
+		rc = fs_open_below(&root, path + 1, strlen(path + 1), ret);
+	fs_close(&root);
+	return rc;
+}
+
+static int
+bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
+{
+	struct stat st = {.st_mode = S_IFDIR};
+	struct fs_node root = {0};
+	int rc = node_make(fs, "", true, &root);
+
+	if (rc == 0 && path[1] != '\0')
+		rc = fs_stat_below(&root, path + 1, &st);
+	fs_close(&root);
+	if (rc != 0)
+		return rc;
+	return S_ISDIR(st.st_mode) ? s3_open_prefix(fs, path, ret) : ENOTDIR;
+}
+
+/* --- directories --- */
+
+struct lister {
+	const struct fs_node *dir;
+	struct fs_entry *entries;
+	uint32_t nr;
+};
+
+static int
+entry_list(void *arg, const char *rest)
+{
+	struct lister *l = arg;
+	struct fs_entry *e = &l->entries[l->nr];
+	const size_t len = strlen(rest);
+	const bool is_dir = len > 0 && rest[len - 1] == '/';
+
+	if (len == 0 || (!is_dir && name_is_reserved(rest) &&
+			 strncmp(rest, NAME_PREFIX, strlen(NAME_PREFIX)) != 0))
+		return 0;
+	snprintf(e->name, sizeof(e->name), "%.*s", (int)(len - is_dir), rest);
+	if (len - is_dir > NAME_MAX || !name_is_safe(e->name))
+		snprintf(e->name, sizeof(e->name), "%.200s%s", rest,
+			 is_dir && len <= 200 ? "" : "/");
+	e->st.st_mode = is_dir ? S_IFDIR : S_IFREG;
+	l->nr++;
+	return 0;
+}
+
+static void
+entry_refuse(struct fs_entry *e)
+{
+	const size_t len = strnlen(e->name, NAME_MAX - 1);
+
+	e->name[len] = '/';
+	e->name[len + 1] = '\0';
+}
+
+/* Find the name behind a hash, and refuse a directory whose name is also that of an object. */
+static int
+entry_check(void *arg, uint32_t lane, uint64_t idx)
+{
+	const struct lister *l = arg;
+	struct fs_entry *e = &l->entries[idx];
+	struct s3 *s3 = l->dir->fs->s3;
+	const bool is_dir = S_ISDIR(e->st.st_mode);
+	char key[KEY_SIZE], real[KEY_SIZE] = "";
+	struct s3_head head = {0};
+	int rc;
+
+	if (!name_is_safe(e->name) || (!is_dir && !name_is_reserved(e->name)))
+		return 0;
+	memcpy(key, l->dir->s3->key, KEY_SIZE);
+	rc = key_append_text(key, e->name);
+	if (rc == 0)
+		rc = object_head(s3, key, &head);
+	if (is_dir && rc == 0)
+		rc = EEXIST;
+	if (is_dir && rc == ENOENT && (rc = key_append_text(key, "/")) == 0 &&
+	    name_is_reserved(e->name))
+		rc = dir_head(s3, key, &head);
+	if (rc == 0 && name_is_reserved(e->name)) {
+		rc = key_append(real, head.name) == 0 && strcmp(real, e->name) == 0 ? 0 : EILSEQ;
+		if (rc == 0)
+			memcpy(e->name, head.name, sizeof(e->name));
+	}
+	if (rc == EEXIST || rc == EILSEQ || rc == ENOENT || rc == EPROTO || rc == ENAMETOOLONG)
+		entry_refuse(e);
+	else if (rc != 0)
+		return rc;
+	return 0;
+}
+
+static int
+bucket_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
+{
+	struct lister l = {.dir = dir, .entries = entries};
+	int rc = 0;
+
+	while (rc == 0 && l.nr == 0 && !dir->s3->listed)
+		rc = page_list(dir->fs->s3, dir->s3, entry_list, &l);
+	*ret_nr = l.nr;
+	return rc != 0 ? rc : lanes_run(l.nr, FS_LANE_NR, entry_check, &l);
+}
+
+/* --- data and attributes --- */
+
+/* ESTALE: the object was replaced since it was opened. */
+static int
+bucket_read(const struct fs_node *file, struct fs_range range)
+{
+	const struct s3_node *n = file->s3;
+	struct s3_request r = {.method = "GET", .key = n->key, .into = range};
+	int rc;
+
+	if (range.len == 0)
+		return 0;
+	rc = s3_header_add(&r, "range:bytes=%" PRIu64 "-%" PRIu64, range.off,
+			   range.off + range.len - 1);
+	if (rc == 0 && n->head.etag[0] != '\0')
+		rc = s3_header_add(&r, "if-match:%s", n->head.etag);
+	if (rc == 0)
+		rc = s3_request_run(file->fs->s3, &r);
+	if (rc == 0 && r.status != 206 && range.off != 0)
+		rc = EPROTO;
+	s3_request_fini(&r);
+	return rc == 0 && r.received_bytes < range.len ? ENODATA : rc;
+}
+
+static int
+bucket_read_link(const struct fs_node *dir, const char *name, char target[PATH_MAX])
+{
+	struct fs_node link = {0};
+	int rc = bucket_open(dir, name, O_RDONLY, &link);
+	const off_t len = rc == 0 ? link.s3->head.st.st_size : 0;
+
+	if (rc == 0)
+		rc =
+		    len < PATH_MAX
+			? bucket_read(&link, (struct fs_range){.buf = target, .len = (uint64_t)len})
+			: ENAMETOOLONG;
+	if (rc == 0)
+		target[len] = '\0';
+	fs_close(&link);
+	return rc;
+}
+
+static uint64_t
+bucket_next_data(const struct fs_node *file, uint64_t off)
+{
+	return off;
+}
+
+static int
+xattrs_load(const struct fs_node *node, struct codec_rd *rd)
+{
+	struct s3_node *n = node->s3;
+	char own[KEY_SIZE], key[KEY_SIZE];
+	struct s3_request r = {.method = "GET", .key = key};
+	int rc = node_head(node);
+
+	if (rc == 0 && n->head.xattrs_outside && n->xattrs == NULL) {
+		memcpy(own, n->key, KEY_SIZE);
+		rc = key_append_text(own, n->is_dir ? DIR_OBJECT : "");
+		if (rc == 0)
+			rc = key_of_xattrs(own, key);
+		if (rc == 0 && (rc = s3_request_run(node->fs->s3, &r)) == 0) {
+			n->xattrs = (uint8_t *)r.text;
+			n->xattrs_len = r.text_len;
+			r.text = NULL;
+		}
+		s3_request_fini(&r);
+	}
+	if (n->xattrs != NULL)
+		codec_rd_init(rd, n->xattrs, n->xattrs_len);
+	else
+		codec_rd_init(rd, n->head.xattrs, n->head.xattrs_len);
+	return rc;
+}
+
+struct xattr {
+	const char *name;
+	const void *value;
+	size_t name_len, size;
+};
+
+/* ENODATA at the end. */
+static int
+xattr_next(struct codec_rd *rd, struct xattr *ret)
+{
+	if (codec_rd_left(rd) == 0)
+		return ENODATA;
+	ret->name = codec_rd_blob(rd, XATTR_NAME_MAX, &ret->name_len);
+	ret->value = codec_rd_blob(rd, XATTR_SIZE_MAX, &ret->size);
+	return rd->err != 0 || ret->name_len == 0 || memchr(ret->name, '\0', ret->name_len) != NULL
+		   ? EPROTO
+		   : 0;
+}
+
+static int
+bucket_list_xattr(const struct fs_node *node, char *buf, size_t *size)
+{
+	struct codec_rd rd;
+	struct xattr x;
+	size_t len = 0;
+	int rc = xattrs_load(node, &rd);
+
+	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
+		if (*size != 0 && len + x.name_len + 1 > *size)
+			return ERANGE;
+		if (*size != 0)
+			snprintf(buf + len, x.name_len + 1, "%.*s", (int)x.name_len, x.name);
+		len += x.name_len + 1;
+	}
+	*size = len;
+	return rc == ENODATA ? 0 : rc;
+}
+
+static int
+bucket_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
+{
+	struct codec_rd rd;
+	struct xattr x;
+	int rc = xattrs_load(node, &rd);
+
+	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
+		if (x.name_len != strlen(name) || memcmp(x.name, name, x.name_len) != 0)
+			continue;
+		if (*size != 0 && x.size > *size)
+			return ERANGE;
+		if (*size != 0 && x.size != 0)
+			memcpy(buf, x.value, x.size);
+		*size = x.size;
+		break;
+	}
+	return rc;
+}
+
+static int
+bucket_set_attr(const struct fs_node *node, const char *name, const struct stat *st, int what)
+{
+	return ENOTSUP;
+}
+
+const struct fs_ops s3_ops = {
+    .open_path = bucket_open_path,
+    .open = bucket_open,
+    .create = bucket_create,
+    .close = bucket_close,
+    .list = bucket_list,
+    .stat = bucket_stat,
+    .set_attr = bucket_set_attr,
+    .read_link = bucket_read_link,
+    .unlink = bucket_unlink,
+    .rmdir = bucket_rmdir,
+    .read = bucket_read,
+    .next_data = bucket_next_data,
+    .list_xattr = bucket_list_xattr,
+    .get_xattr = bucket_get_xattr,
+};
+
+/* --- the bucket --- */
+
+const char *
+s3_url_parse(const char *url, char *bucket, char path[PATH_MAX])
+{
+	const char *name = url + strlen(S3_SCHEME);
+	const size_t name_len =
+	    strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_");
+	const char *at = name + name_len;
+	size_t len = strlen(at);
+
+	snprintf(path, PATH_MAX, "/");
+	if (name_len == 0 || name_len >= S3_BUCKET_SIZE || name[0] == '.' ||
+	    (*at != '/' && *at != '\0'))
+		return "this is not of the form s3://BUCKET[/PREFIX]";
+	if (len >= KEY_SIZE)
+		return "a prefix has at most 1,024 bytes";
+	if (len >= 2 && strcmp(at + len - 2, "/.") == 0)
+		len--;
+	if (len > 0 && at[len - 1] == '/')
+		len--;
+	if (len > 0)
+		snprintf(path, PATH_MAX, "%.*s", (int)len, at);
+	for (size_t i = 0; i < len; i += 1 + strcspn(path + i + 1, "/")) {
+		char part[KEY_SIZE];
+
+		snprintf(part, sizeof(part), "%.*s", (int)strcspn(path + i + 1, "/"), path + i + 1);
+		if (!name_is_safe(part))
+			return "a part of the prefix is empty, is \".\" or \"..\", or has over 255 "
+			       "bytes";
+	}
+	if (bucket != NULL)
+		snprintf(bucket, S3_BUCKET_SIZE, "%.*s", (int)name_len, name);
+	return NULL;
+}
+
+int
+s3_open(struct cli *cli, const char *url, struct fs *ret)
+{
+	char path[PATH_MAX], *why;
+	struct fs_node top = {0};
+	int rc;
+
+	*ret = (struct fs){.ops = &s3_ops, .s3 = calloc(1, sizeof(struct s3))};
+	if (ret->s3 == NULL)
+		return cli_fail_errno(cli, ENOMEM, "%s", url);
+	s3_url_parse(url, ret->s3->bucket, path);
+	why = config_read(ret->s3);
+	rc = why != NULL ? cli_fail(cli, -DER_INVAL, "%s: %s", url, why) : 0;
+	free(why);
+	if (rc != 0)
+		return rc;
+	rc = s3_open_prefix(ret, path, &top);
+	if (rc == 0)
+		rc = prefix_probe(ret->s3, top.s3->key, true);
+	fs_close(&top);
+	if (rc == 0 || rc == ENOENT)
+		return 0;
+	if (s3_trouble(ret) == NULL)
+		return cli_fail_errno(cli, rc, "%s", url);
+	return cli_fail(cli,
+			rc == EACCES  ? -DER_NO_PERM
+			: rc == ENXIO ? -DER_NONEXIST
+				      : -DER_UNREACH,
+			"%s: %s", url, s3_trouble(ret));
+}
+
+void
+s3_close(struct fs *fs)
+{
+	free(fs->s3);
+	fs->s3 = NULL;
+}
+
+bool
+s3_is_below(const struct fs *fs, const char *path, const struct fs *other, const char *other_path)
+{
+	const size_t len = strlen(other_path);
+
+	return other->s3 != NULL && strcmp(fs->s3->bucket, other->s3->bucket) == 0 &&
+	       strncmp(path, other_path, len) == 0 &&
+	       (len == 1 || path[len] == '/' || path[len] == '\0');
+}

@@ -1,0 +1,512 @@
+/*
+ * Writing to a bucket. An object appears with all its data and metadata at once, so it needs no
+ * temporary name. What an older version already has is copied by the server: the whole object, or
+ * the parts of a multipart upload that no change touches. If the server refuses, we send it.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "cli/daos/mover/s3/s3_internal.h"
+
+enum { PART_BYTES = 8 << 20, PARTS_MAX = 10000, UPLOAD_ID_SIZE = 1024 };
+
+#define COPY_BYTES_MAX   (1ULL << 30) /* S3 allows 5 GB, but its answer would take minutes */
+#define OBJECT_BYTES_MAX (5ULL << 40)
+
+struct upload {
+	struct s3 *s3;
+	struct copy *copy;
+	const struct fs_node *src; /* NULL: it is no regular file */
+	const struct stat *st;
+	const char *name;
+	char key[KEY_SIZE];
+	uint8_t *buf;
+	uint64_t buf_bytes;
+	const char *step;
+
+	const struct copy_patch *patch; /* NULL: there is no older version */
+	char *older;                    /* as x-amz-copy-source names it */
+	char older_etag[ETAG_SIZE];
+
+	char *id; /* of a multipart upload, encoded */
+	uint64_t part_bytes, part_nr;
+	char (*etags)[ETAG_SIZE];
+};
+
+static int
+request_once(struct s3 *s3, struct s3_request r)
+{
+	int rc = s3_request_run(s3, &r);
+
+	s3_request_fini(&r);
+	return rc;
+}
+
+static int
+older_name(struct upload *u, const char *key, const char *etag)
+{
+	char *encoded = uri_encode(key, true);
+	int len = encoded != NULL ? asprintf(&u->older, "/%s/%s", u->s3->bucket, encoded) : -1;
+
+	free(encoded);
+	snprintf(u->older_etag, ETAG_SIZE, "%s", etag);
+	if (len < 0)
+		u->older = NULL;
+	return len < 0 ? ENOMEM : 0;
+}
+
+/* Another lane may have replaced the older version since the caller looked at it. */
+static int
+older_open(struct upload *u, const struct copy_patch *patch)
+{
+	struct fs_node older = {0};
+	int rc = s3_ops.open(patch->dir, patch->name, O_RDONLY, &older);
+
+	if (rc == 0 && older.s3->head.st.st_ino == u->st->st_ino &&
+	    older.s3->head.etag[0] != '\0' && (uint64_t)older.s3->head.st.st_size == patch->size) {
+		u->patch = patch;
+		rc = older_name(u, older.s3->key, older.s3->head.etag);
+	}
+	fs_close(&older);
+	return rc == ENOENT ? 0 : rc;
+}
+
+static bool
+older_has(const struct upload *u, uint64_t off, uint64_t len)
+{
+	uint64_t lo = 0, hi = u->patch != NULL ? u->patch->range_nr : 0;
+
+	if (u->patch == NULL || off + len > u->patch->size)
+		return false;
+	while (lo < hi) { /* the first range that ends behind off */
+		const uint64_t mid = (lo + hi) / 2;
+
+		if (u->patch->ranges[mid].rg_idx + u->patch->ranges[mid].rg_len <= off)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo == u->patch->range_nr || u->patch->ranges[lo].rg_idx >= off + len;
+}
+
+static int
+copy_run(const struct upload *u, struct s3_request *r)
+{
+	int rc = s3_header_add(r, "x-amz-copy-source:%s", u->older);
+
+	r->result = "ETag";
+	r->has_fallback = true;
+	if (rc == 0)
+		rc = s3_header_add(r, "x-amz-copy-source-if-match:%s", u->older_etag);
+	return rc != 0 ? rc : s3_request_run(u->s3, r);
+}
+
+static int
+body_read(struct upload *u, struct fs_range range)
+{
+	int rc = range.len > 0 ? u->src->fs->ops->read(u->src, range) : 0;
+
+	if (rc != 0)
+		u->step = "read it";
+	return rc;
+}
+
+/* --- in one request --- */
+
+static int
+whole_copy(struct upload *u)
+{
+	struct s3_request r = {.method = "PUT", .key = u->key};
+	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+
+	if (rc == 0)
+		rc = s3_header_add(&r, "x-amz-metadata-directive:REPLACE");
+	if (rc == 0)
+		rc = copy_run(u, &r);
+	s3_request_fini(&r);
+	return rc;
+}
+
+static int
+whole_put(struct upload *u, struct fs_range body)
+{
+	struct s3_request r = {.method = "PUT", .key = u->key, .body = body};
+	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+
+	if (rc == 0)
+		rc = s3_request_run(u->s3, &r);
+	s3_request_fini(&r);
+	return rc;
+}
+
+/* --- in parts --- */
+
+static int
+part_copy(struct upload *u, const char *query, struct fs_range part, char etag[ETAG_SIZE])
+{
+	struct s3_request r = {.method = "PUT", .key = u->key, .query = query};
+	int rc = s3_header_add(&r, "x-amz-copy-source-range:bytes=%" PRIu64 "-%" PRIu64, part.off,
+			       part.off + part.len - 1);
+
+	if (rc == 0)
+		rc = copy_run(u, &r);
+	if (rc == 0 && !xml_find(&r, "ETag", etag, ETAG_SIZE))
+		rc = EPROTO;
+	s3_request_fini(&r);
+	return rc;
+}
+
+static int
+part_put(struct upload *u, const char *query, struct fs_range part, char etag[ETAG_SIZE])
+{
+	struct s3_request r = {.method = "PUT", .key = u->key, .query = query, .body = part};
+	int rc = body_read(u, part);
+
+	if (rc == 0)
+		rc = s3_request_run(u->s3, &r);
+	if (rc == 0)
+		u->copy->moved_bytes += part.len;
+	memcpy(etag, r.head.etag, ETAG_SIZE);
+	s3_request_fini(&r);
+	return rc;
+}
+
+static int
+part_send(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct upload *u = arg;
+	const uint64_t off = idx * u->part_bytes;
+	const struct fs_range part = {.buf = u->buf + lane * u->part_bytes,
+				      .off = off,
+				      .len = MIN(u->part_bytes, (uint64_t)u->st->st_size - off)};
+	char *query = NULL;
+	int rc = ENOENT;
+
+	if (asprintf(&query, "partNumber=%" PRIu64 "&uploadId=%s", idx + 1, u->id) < 0)
+		return ENOMEM;
+	if (older_has(u, part.off, part.len))
+		rc = part_copy(u, query, part, u->etags[idx]);
+	if (rc != 0 && rc != ETIMEDOUT)
+		rc = part_put(u, query, part, u->etags[idx]);
+	free(query);
+	if (rc == 0 && (u->etags[idx][0] == '\0' || strpbrk(u->etags[idx], "<>&") != NULL))
+		rc = EPROTO;
+	return rc;
+}
+
+static int
+parts_end(const struct upload *u, const char *id, struct s3_request r)
+{
+	char *query = NULL;
+	int rc;
+
+	if (asprintf(&query, "uploadId=%s", id) < 0)
+		return ENOMEM;
+	r.key = u->key;
+	r.query = query;
+	rc = request_once(u->s3, r);
+	free(query);
+	return rc;
+}
+
+static void
+parts_abort(const struct upload *u, const char *id)
+{
+	parts_end(u, id, (struct s3_request){.method = "DELETE", .has_fallback = true});
+}
+
+struct leftovers {
+	const struct upload *u;
+	bool same_key;
+	char *id; /* of the last one */
+};
+
+static int
+leftover_take(void *arg, const char *parent, const char *name, const char *text)
+{
+	struct leftovers *l = arg;
+
+	if (strcmp(parent, "Upload") == 0 && strcmp(name, "Key") == 0)
+		l->same_key = strcmp(text, l->u->key) == 0;
+	if (strcmp(parent, "Upload") == 0 && strcmp(name, "UploadId") == 0 && l->id == NULL)
+		l->id = uri_encode(text, false);
+	if (strcmp(name, "Upload") != 0)
+		return 0;
+	if (l->same_key && l->id != NULL)
+		parts_abort(l->u, l->id);
+	free(l->id);
+	*l = (struct leftovers){.u = l->u};
+	return 0;
+}
+
+/* The parts that a killed run has sent take space until their upload is aborted. */
+static void
+leftovers_abort(const struct upload *u)
+{
+	struct s3_request r = {.method = "GET", .key = "", .has_fallback = true};
+	char *prefix = uri_encode(u->key, false), *query = NULL;
+	struct leftovers l = {.u = u};
+
+	if (prefix != NULL && asprintf(&query, "prefix=%s&uploads=", prefix) >= 0) {
+		r.query = query;
+		if (s3_request_run(u->s3, &r) == 0)
+			xml_parse(&r, leftover_take, &l);
+		free(query);
+	}
+	s3_request_fini(&r);
+	free(l.id);
+	free(prefix);
+}
+
+static int
+parts_begin(struct upload *u)
+{
+	struct s3_request r = {
+	    .method = "POST", .key = u->key, .query = "uploads=", .result = "UploadId"};
+	char id[UPLOAD_ID_SIZE];
+	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+
+	leftovers_abort(u);
+	if (rc == 0)
+		rc = s3_request_run(u->s3, &r);
+	if (rc == 0 && !xml_find(&r, "UploadId", id, sizeof(id)))
+		rc = EPROTO;
+	if (rc == 0 && (u->id = uri_encode(id, false)) == NULL)
+		rc = ENOMEM;
+	s3_request_fini(&r);
+	return rc;
+}
+
+static int
+parts_complete(const struct upload *u)
+{
+	char *text = NULL;
+	size_t len = 0;
+	FILE *out = open_memstream(&text, &len);
+	int rc;
+
+	if (out == NULL)
+		return ENOMEM;
+	fputs("<CompleteMultipartUpload>", out);
+	for (uint64_t i = 0; i < u->part_nr; i++)
+		fprintf(out, "<Part><PartNumber>%" PRIu64 "</PartNumber><ETag>%s</ETag></Part>",
+			i + 1, u->etags[i]);
+	fputs("</CompleteMultipartUpload>", out);
+	rc = fclose(out) != 0 ? ENOMEM
+			      : parts_end(u, u->id,
+					  (struct s3_request){.method = "POST",
+							      .body = {.buf = text, .len = len},
+							      .result = "ETag"});
+	free(text);
+	return rc;
+}
+
+static int
+parts_send(struct upload *u)
+{
+	int rc;
+
+	u->part_nr = howmany((uint64_t)u->st->st_size, u->part_bytes);
+	u->etags = calloc(u->part_nr, ETAG_SIZE);
+	rc = u->etags == NULL ? ENOMEM : parts_begin(u);
+	if (rc == 0)
+		rc = lanes_run(u->part_nr, (uint32_t)(u->buf_bytes / u->part_bytes), part_send, u);
+	if (rc == 0)
+		rc = parts_complete(u);
+	if (rc != 0 && rc != ETIMEDOUT && u->id != NULL)
+		parts_abort(u, u->id);
+	free(u->etags);
+	free(u->id);
+	return rc;
+}
+
+/* --- files --- */
+
+static int
+data_send(struct upload *u)
+{
+	const struct fs_range all = {.buf = u->buf, .len = (uint64_t)u->st->st_size};
+	int rc;
+
+	if (all.len > u->part_bytes)
+		return parts_send(u);
+	rc = body_read(u, all);
+	if (rc == 0)
+		rc = whole_put(u, all);
+	if (rc == 0)
+		u->copy->moved_bytes += all.len;
+	return rc;
+}
+
+static int
+file_send(struct upload *u)
+{
+	const uint64_t size = (uint64_t)u->st->st_size;
+	uint8_t *own = NULL;
+	int rc = ENOENT;
+
+	if (size > OBJECT_BYTES_MAX)
+		return EFBIG;
+	if (older_has(u, 0, size) && u->patch->size == size && size <= COPY_BYTES_MAX)
+		rc = whole_copy(u);
+	if (rc == 0 || rc == ETIMEDOUT)
+		return rc;
+	u->part_bytes = MAX(PART_BYTES, roundup(howmany(size, PARTS_MAX), LANE_BYTES));
+	if (u->buf_bytes < MIN(size, u->part_bytes)) {
+		u->buf_bytes = MIN(size, u->part_bytes);
+		u->buf = own = malloc(u->buf_bytes);
+		if (own == NULL)
+			return ENOMEM;
+	}
+	rc = data_send(u);
+	free(own);
+	return rc;
+}
+
+int
+s3_put(struct file_pair *pair, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const bool is_file = S_ISREG(item->entry->st.st_mode);
+	struct upload u = {
+	    .s3 = item->dir->dst.fs->s3,
+	    .copy = item->copy,
+	    .src = is_file ? &pair->src : NULL,
+	    .st = &item->entry->st,
+	    .name = item->dst_name,
+	    .buf = item->buf,
+	    .buf_bytes = (uint64_t)item->lane_nr * LANE_BYTES,
+	    .step = "write the copy",
+	};
+	int rc = key_find(&item->dir->dst, item->dst_name, u.key);
+
+	if (rc == 0 && item->patch != NULL)
+		rc = older_open(&u, item->patch);
+	if (rc == 0)
+		rc = is_file ? file_send(&u)
+			     : whole_put(&u, (struct fs_range){.buf = (void *)target,
+							       .len = strlen(target)});
+	free(u.older);
+	pair->step = u.step;
+	return rc;
+}
+
+int
+s3_attrs_set(const struct attr_pair *pair)
+{
+	const struct s3_node *node = pair->dst->s3;
+	const struct copy_patch same = {.size = (uint64_t)node->head.st.st_size};
+	struct upload u = {.s3 = pair->dst->fs->s3,
+			   .copy = pair->copy,
+			   .src = pair->src,
+			   .st = pair->st,
+			   .name = node->name};
+	int rc;
+
+	memcpy(u.key, node->key, KEY_SIZE);
+	if (node->is_dir) {
+		rc = key_append_text(u.key, DIR_OBJECT);
+		return rc != 0 ? rc : whole_put(&u, (struct fs_range){0});
+	}
+	u.patch = &same;
+	rc = older_name(&u, node->key, node->head.etag);
+	if (rc == 0)
+		rc = file_send(&u);
+	free(u.older);
+	return rc;
+}
+
+/* --- names --- */
+
+int
+s3_put_bytes(const struct fs_node *dir, const char *name, struct fs_range bytes)
+{
+	char key[KEY_SIZE];
+	int rc = key_find(dir, name, key);
+
+	return rc != 0
+		   ? rc
+		   : request_once(dir->fs->s3,
+				  (struct s3_request){.method = "PUT", .key = key, .body = bytes});
+}
+
+/* A hashed name is stored at once, because a listing needs it. A new file is not open. */
+int
+bucket_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
+{
+	const struct stat new_dir = {.st_mode = S_IFDIR | 0700, .st_nlink = 1};
+	struct upload u = {.s3 = dir->fs->s3, .st = &new_dir, .name = name};
+	struct stat st;
+	int rc = s3_ops.stat(dir, name, &st);
+
+	if (rc != ENOENT)
+		return rc != 0 ? rc : type == S_IFDIR && !S_ISDIR(st.st_mode) ? ENOTDIR : EEXIST;
+	if (type != S_IFDIR)
+		return s3_put_bytes(dir, name, (struct fs_range){0});
+	rc = s3_ops.open(dir, name, O_DIRECTORY, ret);
+	if (rc != 0)
+		return rc;
+	memcpy(u.key, ret->s3->key, KEY_SIZE);
+	rc = key_append_text(u.key, DIR_OBJECT);
+	if (rc == 0 && name_is_hashed(name))
+		rc = whole_put(&u, (struct fs_range){0});
+	if (rc != 0)
+		fs_close(ret);
+	return rc;
+}
+
+static int
+key_delete(struct s3 *s3, const char *key)
+{
+	int rc = request_once(s3, (struct s3_request){.method = "DELETE", .key = key});
+
+	return rc == ENOENT ? 0 : rc;
+}
+
+int
+bucket_unlink(const struct fs_node *dir, const char *name)
+{
+	char key[KEY_SIZE], xattrs[KEY_SIZE];
+	struct s3 *s3 = dir->fs->s3;
+	struct s3_head head = {0};
+	int rc = key_find(dir, name, key);
+
+	if (rc == 0 && (rc = object_head(s3, key, &head)) == EPROTO)
+		rc = 0;
+	if (rc == 0)
+		rc = key_delete(s3, key);
+	if (rc == 0 && head.xattrs_outside && (rc = key_of_xattrs(key, xattrs)) == 0)
+		rc = key_delete(s3, xattrs);
+	return rc;
+}
+
+/* Only our own objects, and the marker of a folder that other programs make, may be left. */
+static int
+remnant_delete(void *arg, const char *rest)
+{
+	const struct fs_node *dir = arg;
+	char key[KEY_SIZE];
+
+	if (strcmp(rest, DIR_OBJECT) == 0)
+		return 0;
+	if (rest[0] != '\0' && strncmp(rest, XATTRS_PREFIX, strlen(XATTRS_PREFIX)) != 0)
+		return ENOTEMPTY;
+	memcpy(key, dir->s3->key, KEY_SIZE);
+	return key_append_text(key, rest) != 0 ? EPROTO : key_delete(dir->fs->s3, key);
+}
+
+int
+bucket_rmdir(const struct fs_node *dir, const char *name)
+{
+	struct fs_node node = {0};
+	int rc = s3_ops.open(dir, name, O_DIRECTORY, &node);
+
+	while (rc == 0 && !node.s3->listed)
+		rc = page_list(dir->fs->s3, node.s3, remnant_delete, &node);
+	if (rc == 0 && key_append_text(node.s3->key, DIR_OBJECT) == 0)
+		rc = key_delete(dir->fs->s3, node.s3->key);
+	fs_close(&node);
+	return rc;
+}

@@ -1,0 +1,125 @@
+"""A small S3 server in memory that behaves as badly as S3 may: moody_s3.py PORT.
+
+It throttles, fails after status 200, cuts connections and sends short pages. Like a gateway to a file system, it refuses a key
+that is also the prefix of another, and a part of a key above 255 bytes. It checks no signatures.
+The bucket "hostile" has keys that are no safe paths. PUT /outage/N makes every request after the next N fail, until DELETE /outage.
+"""
+import hashlib
+import random
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs, quote_plus, unquote, urlsplit
+
+HOSTILE = ["p/good", "p/sub/good", "p/tab\there", "p/../escaped", "p/sub/../../../escaped", "p//empty", "p/./dot", "p/..",
+           "p/" + "x" * 300, "p/both", "p/both/below", "p/.daos-name.0123", "p/folder/"]
+buckets = {"bucket": {}, "hostile": {key: (b"data", {"x-amz-meta-daos-name": "..%2Fescaped"}) for key in HOSTILE}}
+uploads, outage = {}, []
+lock, rng = threading.Lock(), random.Random(1)
+
+
+def etag(data):
+    return f'"{hashlib.md5(data).hexdigest()}"'
+
+
+def error(status, code):
+    return status, f"<Error><Code>{code}</Code><Message>on purpose</Message></Error>".encode(), {}
+
+
+def listing(objects, query):
+    prefix = query["prefix"]
+    names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in objects if key.startswith(prefix)})
+    names = [name for name in names if name > bytes.fromhex(query.get("continuation-token", "")).decode()]
+    page = names[:min(int(query["max-keys"]), 5)]
+    text = "".join(f"<CommonPrefixes><Prefix>{quote_plus(name)}</Prefix></CommonPrefixes>" if name.endswith("/") and name != prefix
+                   else f"<Contents><Key>{quote_plus(name)}</Key></Contents>" for name in page)
+    if page != names:
+        text += f"<NextContinuationToken>{page[-1].encode().hex()}</NextContinuationToken>"
+    return 200, f"<R><IsTruncated>{str(page != names).lower()}</IsTruncated>{text}<EncodingType>url</EncodingType></R>".encode(), {}
+
+
+def store(objects, key, data, meta):
+    if any(other.startswith(key + "/") or key.startswith(other + "/") for other in objects) or \
+            max(len(part.encode()) for part in key.split("/")) > 255:
+        print("refused", key, file=sys.stderr, flush=True)
+        return error(409, "Conflict")
+    objects[key] = data, meta
+    return 200, f"<R><ETag>{etag(data)}</ETag></R>".encode(), {"ETag": etag(data)}
+
+
+def span(data, header):
+    first, last = map(int, header.removeprefix("bytes=").split("-"))
+    return data[first:last + 1]
+
+
+def answer(method, objects, key, query, headers, body):
+    meta = {name.lower(): value for name, value in headers.items() if name.lower().startswith("x-amz-meta-")}
+    if "x-amz-copy-source" in headers:
+        body = objects.get(unquote(headers["x-amz-copy-source"]).split("/", 2)[2], (None,))[0]
+        if body is None or etag(body) != headers["x-amz-copy-source-if-match"]:
+            return error(412, "PreconditionFailed")
+        if rng.random() < 0.2:
+            return error(200, "InternalError")
+        body = span(body, headers.get("x-amz-copy-source-range", f"0-{len(body)}"))
+    if not key:
+        return listing(objects, query) if "list-type" in query else error(501, "NotImplemented")
+    if "uploads" in query:
+        uploads[str(len(uploads))] = meta, {}
+        return 200, f"<R><UploadId>{len(uploads) - 1}</UploadId></R>".encode(), {}
+    if "uploadId" in query:
+        meta, parts = uploads[query["uploadId"]]
+        if method == "PUT":
+            parts[int(query["partNumber"])] = body
+            return 200, f"<R><ETag>{etag(body)}</ETag></R>".encode(), {"ETag": etag(body)}
+        return store(objects, key, b"".join(parts[i] for i in sorted(parts)), meta) if method == "POST" else (204, b"", {})
+    if method == "PUT":
+        return store(objects, key, body, meta)
+    if method == "DELETE":
+        objects.pop(key, None)
+        return 204, b"", {}
+    if key not in objects:
+        return error(404, "NoSuchKey")
+    data, meta = objects[key]
+    meta = {**meta, "ETag": etag(data), "Last-Modified": "Mon, 01 Jun 2020 00:00:00 GMT"}
+    return (206, span(data, headers["range"]), meta) if "range" in headers else (200, data, meta)
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def decide(self, body):
+        url = urlsplit(self.path)
+        bucket, _, key = unquote(url.path)[1:].partition("/")
+        if bucket == "outage":
+            outage[:] = [int(key)] if self.command == "PUT" else []
+            return 200, b"", {}
+        outage[:] = [left - 1 for left in outage]
+        if (outage and outage[0] < 0) or rng.random() < 0.03:
+            return error(503, "SlowDown")
+        if bucket not in buckets:
+            return error(404, "NoSuchBucket")
+        assert hashlib.sha256(body).hexdigest() == self.headers["x-amz-content-sha256"]
+        query = {name: values[0] for name, values in parse_qs(url.query, keep_blank_values=True).items()}
+        return answer(self.command, buckets[bucket], key, query, self.headers, body)
+
+    def serve(self):
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        with lock:
+            status, text, headers = self.decide(body)
+            self.close_connection = not self.path.startswith("/outage") and rng.random() < 0.02
+        self.send_response(status)
+        for name, value in {**headers, "Content-Length": len(text)}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(text[:len(text) // 2] if self.close_connection else text)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
+
+    def log_message(self, *args):
+        pass
+
+
+ThreadingHTTPServer.request_queue_size = 256
+ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
