@@ -12,6 +12,7 @@ GROUPS = {
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
+    "backup": "daos filesystem backup beside rsync through the mount and beside a copy",
     "scale": "thousands of targets in the simulator, and the memory of a real engine with 32",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
     "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",
