@@ -374,7 +374,8 @@ xs_turn(struct xs *xs)
 	}
 	xs->source_next = NULL;
 	ran = timer_heap_fire(&xs->timers, xs->now_ns);
-	ran += run_ready(xs);
+	ran += run_ready(xs) + xs->unflushed_nr;
+	xs->unflushed_nr = 0;
 	if (events + ran > 0) {
 		for (l = xs->hooks.next; l != &xs->hooks; l = xs->hook_next) {
 			struct xs_hook *h = list_entry(l, struct xs_hook, link);
@@ -398,7 +399,7 @@ xs_has_work(struct xs *xs)
 {
 	struct list *l;
 
-	if (!list_empty(&xs->runq))
+	if (!list_empty(&xs->runq) || xs->unflushed_nr > 0)
 		return true;
 	list_for_each (l, &xs->sources) {
 		struct xs_source *src = list_entry(l, struct xs_source, link);
@@ -592,6 +593,20 @@ bool
 xs_step(struct xs *xs)
 {
 	return xs_turn(xs);
+}
+
+void
+xs_step_ready(struct xs *xs)
+{
+	struct co_tls saved = co_tls;
+
+	assert(saved.co == NULL && !xs->in_turn);
+	co_tls.xs = xs;
+	xs->in_turn = true;
+	xs->now_ns = env_mono_ns(xs->env);
+	xs->unflushed_nr += run_ready(xs);
+	xs->in_turn = false;
+	co_tls = saved;
 }
 
 /* --- threads ---------------------------------------------------------------------------------- */

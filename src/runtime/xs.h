@@ -92,6 +92,8 @@ void xs_thread_join(struct xs *xs);
 
 /* One turn without sleeping. True when anything ran or arrived. */
 bool xs_step(struct xs *xs);
+/* Only run the coroutines that are ready. The hooks flush what they collect in the next turn. */
+void xs_step_ready(struct xs *xs);
 /*
  * Drive the loop on the calling thread until done(arg) is true (checked before every turn), the
  * deadline (monotonic ns, 0 = none) passes: -DER_TIMEDOUT, or xs_stop(): -DER_CANCELED. Sleeps when

@@ -81,7 +81,8 @@ struct xs {
 	uint64_t now_ns;     /* the clock as of this turn */
 	uint64_t last_progress_ns;
 	uint32_t stall_nr;
-	uint32_t turn_events; /* messages and sources' events of the last turn */
+	uint32_t turn_events;  /* messages and sources' events of the last turn */
+	uint32_t unflushed_nr; /* coroutines that xs_step_ready() has run since the last turn */
 	struct timer_heap timers;
 	struct list sources;
 	struct list *source_next; /* cursor of the walk, moved by a deletion */

@@ -163,6 +163,13 @@ struct ctx {
 	_Atomic bool kicking; /* likewise */
 	bool kicked;          /* it came: the driver's */
 
+	struct {
+		uint32_t nr;       /* operations whose requests have not left */
+		uint64_t since_ns; /* of the first */
+		uint32_t pause_nr; /* operations until there are batches again */
+		uint32_t late_nr;  /* batches in a row that have waited too long */
+	} batch;
+
 	uint32_t left_nr;        /* operations nobody waits for: op_leave() */
 	uint32_t left_waiter_nr; /* who waits for their end all the same */
 	struct co_waitq left_end;
@@ -232,8 +239,9 @@ int op_call(struct client *client, op_fn_t fn, void *args);
  * Start op (ctx, fn, args, complete set; the rest zero) on its shared context. complete() is called
  * by whoever drives the context, never before op_start() returned… unless op_start() itself ran it
  * to the end: then it is called by the next driver.
+ * The requests of up to batch_nr operations leave together, at the latest with the next driver.
  */
-void op_start(struct op *op);
+void op_start(struct op *op, uint32_t batch_nr);
 /*
  * From an operation: begin another one on its context that nobody waits for. It goes on whenever
  * somebody waits for something else there, at the latest when the context is destroyed. args: from

@@ -35,6 +35,7 @@ struct ctx_peer {
 	char uri[RPC_URI_MAX]; /* of tag 0 */
 };
 enum { DOUBT_MS = 1000, DOUBT_MAX_MS = 32000, DOUBT_OVER_MS = 60000 };
+enum { BATCH_NS = 200000, BATCH_PAUSE = 8, BATCH_LATE_MAX = 10 };
 
 static void ctx_sweep(struct xs_msg *msg);
 
@@ -524,17 +525,57 @@ ctx_leave(struct ctx *ctx)
 	pthread_mutex_unlock(&ctx->lock);
 }
 
-void
-op_start(struct op *op)
+static bool
+batch_is_late(const struct ctx *ctx)
 {
-	if (!ctx_try_enter(op->ctx)) {
+	return xs_now_ns(ctx->xs) - ctx->batch.since_ns > BATCH_NS;
+}
+
+/* One turn. A program that computes between its calls has kept a batch waiting, and gets none for
+ * a while. */
+static void
+ctx_step(struct ctx *ctx)
+{
+	if (ctx->batch.nr > 0 && batch_is_late(ctx)) {
+		ctx->batch.pause_nr = BATCH_PAUSE << ctx->batch.late_nr;
+		ctx->batch.late_nr += ctx->batch.late_nr < BATCH_LATE_MAX;
+	} else if (ctx->batch.nr > 0) {
+		ctx->batch.late_nr = 0;
+	}
+	ctx->batch.nr = 0;
+	xs_step(ctx->xs);
+}
+
+static bool
+batch_takes(struct ctx *ctx, uint32_t batch_nr)
+{
+	if (ctx->batch.pause_nr > 0) {
+		ctx->batch.pause_nr--;
+		return false;
+	}
+	if (ctx->batch.nr + 1 >= batch_nr || (ctx->batch.nr > 0 && batch_is_late(ctx)))
+		return false;
+	if (ctx->batch.nr++ == 0)
+		ctx->batch.since_ns = xs_now_ns(ctx->xs);
+	return true;
+}
+
+void
+op_start(struct op *op, uint32_t batch_nr)
+{
+	struct ctx *ctx = op->ctx;
+
+	if (!ctx_try_enter(ctx)) {
 		op->msg.fn = op_start_msg;
-		xs_post(op->ctx->xs, &op->msg);
+		xs_post(ctx->xs, &op->msg);
 		return;
 	}
 	op_spawn(op);
-	xs_step(op->ctx->xs);
-	ctx_leave(op->ctx);
+	if (batch_takes(ctx, batch_nr))
+		xs_step_ready(ctx->xs);
+	else
+		ctx_step(ctx);
+	ctx_leave(ctx);
 }
 
 /* On the driver's thread: what was marked as aborted stops waiting. */
@@ -672,7 +713,7 @@ ctx_drive(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline
 
 	if (rc != 0)
 		return rc == 1 ? 0 : rc;
-	xs_step(ctx->xs);
+	ctx_step(ctx);
 	ctx_complete(ctx);
 	while (!done(arg)) {
 		if (poll_once || rc == -DER_TIMEDOUT) {

@@ -77,6 +77,7 @@ struct eq {
 	struct list completed;
 	uint32_t running_nr;
 	uint32_t completed_nr;
+	uint32_t taken_nr; /* by the last poll, less the launches since then */
 	_Atomic uint32_t idle_polls;
 	_Atomic bool closing; /* set under the lock */
 };
@@ -324,8 +325,25 @@ ev_begin_locked(struct ev *ev, struct eq *eq, struct ev_op *eo, bool barrier)
 	return 0;
 }
 
+/*
+ * A program that keeps a queue full launches an operation for each one that has ended. Their
+ * requests can share a message. Half of the queue makes a batch, so that the server works on one
+ * half while the program works on the other.
+ */
+static uint32_t
+eq_batch_nr_locked(struct eq *eq)
+{
+	uint32_t expected_nr;
+
+	if (eq->taken_nr == 0)
+		return 1;
+	expected_nr = --eq->taken_nr + eq->completed_nr;
+	return expected_nr == 0 ? 1 : (eq->running_nr + expected_nr) / 2;
+}
+
+/* ret_batch_nr may be NULL. */
 static int
-ev_begin(struct ev *ev, struct ev_op *eo)
+ev_begin(struct ev *ev, struct ev_op *eo, uint32_t *ret_batch_nr)
 {
 	struct ev_guard guard;
 	int rc = ev_lock_own(ev, &guard);
@@ -333,6 +351,8 @@ ev_begin(struct ev *ev, struct ev_op *eo)
 	if (rc != 0)
 		return rc;
 	rc = ev_begin_locked(ev, guard.eq, eo, false);
+	if (rc == 0 && ret_batch_nr != NULL)
+		*ret_batch_nr = guard.eq != NULL ? eq_batch_nr_locked(guard.eq) : 1;
 	ev_unlock(&guard);
 	return rc;
 }
@@ -341,6 +361,7 @@ static int
 ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
 {
 	struct ev *ev = ev_of(event);
+	uint32_t batch_nr = 1;
 	struct ev_op *eo;
 	int rc;
 
@@ -356,12 +377,12 @@ ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
 	eo->op.fn = fn;
 	eo->op.args = eo->args;
 	eo->op.complete = ev_op_complete;
-	rc = ev_begin(ev, eo);
+	rc = ev_begin(ev, eo, &batch_nr);
 	if (rc != 0) {
 		free(eo);
 		return rc;
 	}
-	op_start(&eo->op);
+	op_start(&eo->op, batch_nr);
 	return 0;
 }
 
@@ -438,7 +459,7 @@ op_done(daos_event_t *event, int rc)
 		return rc;
 	if (!event_prepare(event))
 		return -DER_INVAL;
-	rc2 = ev_begin(ev_of(event), NULL);
+	rc2 = ev_begin(ev_of(event), NULL, NULL);
 	if (rc2 != 0)
 		return rc2;
 	ev_complete_now(ev_of(event), rc);
@@ -802,6 +823,7 @@ eq_try_take(void *arg)
 		atomic_store(&ev->status, DAOS_EVS_READY);
 		wait->events[wait->nr++] = event_of(ev);
 	}
+	eq->taken_nr = wait->nr;
 	wait->idle = wait->only_running && list_empty(&eq->running);
 	pthread_mutex_unlock(&eq->lock);
 	return wait->nr > 0 || wait->idle || eq->closing;
