@@ -10,6 +10,7 @@
  *	append-BYTES			to a new file of this process, of at most MIB
  *	scan-BYTES, drop		read that file from start to end; remove it
  *	create, create-BYTES		empty files, or files of that size
+ *	load-BYTES			open one of those files, and read it
  *	stat, unlink			of those files; unlink ends early when none is left
  *
  * The file for random transfers has MIB too. It is made at the start if it is not there; it stays.
@@ -228,6 +229,21 @@ step_create(struct dfs_io *d, uint64_t len, uint64_t nr)
 }
 
 static bool
+step_load(struct dfs_io *d, uint64_t len, uint64_t nr)
+{
+	dfs_obj_t *obj;
+
+	if (d->name_nr == 0)
+		return false;
+	check(dfs_open(d->dfs, d->dir, file_name(nr % d->name_nr), S_IFREG, O_RDONLY, 0, 0, NULL,
+		       &obj),
+	      "dfs_open");
+	read_at(d, obj, 0, len);
+	check(dfs_release(obj), "dfs_release");
+	return true;
+}
+
+static bool
 step_stat(struct dfs_io *d, uint64_t len, uint64_t nr)
 {
 	struct stat st;
@@ -273,6 +289,7 @@ run_phase(struct dfs_io *d, const char *name, double seconds)
 	    {"append", step_append, true},
 	    {"scan", step_scan, true},
 	    {"create", step_create},
+	    {"load", step_load, true},
 	    {"stat", step_stat},
 	    {"unlink", step_unlink},
 	    {"drop", step_drop},

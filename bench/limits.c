@@ -1,12 +1,12 @@
 /*
- * The limits of this machine in this hour: limits [-d DIR] [-t SECONDS] NAME...
+ * The limits of this machine in this hour: limits [-d DIR] [-t SECONDS] [-n FILE -a IP] NAME...
  *
  * What the disk, the loopback network and the memory give to a program that does nothing else. Each
  * NAME prints one JSON line with operations per second and CPU time per operation; `-l` lists the
  * names. Disk: io_uring, O_DIRECT, a preallocated file full of zeros. Network: TCP over loopback
  * between two threads, once both on one core and sleeping in recv(), once on two cores and polling;
  * waking a thread on another core would otherwise be most of what is measured. The better one is
- * reported.
+ * reported. With -n and -a, the server's socket has that network namespace and that address.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -36,6 +36,8 @@
 struct limits {
 	const char *dir;
 	double seconds;
+	const char *server_namespace; /* NULL: this one */
+	struct in_addr server_ip;
 	int disk_fd; /* -1 until the first use */
 };
 
@@ -50,6 +52,7 @@ enum {
 	DISK_WRITE = 1,
 	DISK_SYNC = 2,
 	DISK_SEQ = 4,
+	TCP_UP = 1, /* the request has the size, and the reply is short */
 };
 
 static double
@@ -358,10 +361,12 @@ fdatasync_run(struct limits *l, const struct limit *x)
 
 /* ---- Network ---- */
 
-enum { REQUEST_BYTES = 64, TCP_BUF = 1 << 20 };
+enum { SHORT_BYTES = 64, TCP_BUF = 1 << 20 };
 
 struct tcp_job {
 	const struct limit *x;
+	const struct limits *l;
+	size_t request_bytes, reply_bytes;
 	int server_fd, client_fd;
 	bool one_core; /* and sleeping; otherwise two cores and polling */
 	bool stream;   /* one way: the server only receives */
@@ -410,7 +415,7 @@ static void *
 tcp_server(void *arg)
 {
 	struct tcp_job *j = arg;
-	char *in = buffer(TCP_BUF), *out = buffer((size_t)j->x->size * j->x->depth);
+	char *in = buffer(TCP_BUF), *out = buffer(j->reply_bytes * j->x->depth);
 	size_t have = 0;
 	ssize_t n;
 
@@ -421,9 +426,9 @@ tcp_server(void *arg)
 		if (j->stream)
 			continue;
 		have += (size_t)n;
-		requests = have / REQUEST_BYTES;
-		have %= REQUEST_BYTES;
-		if (requests > 0 && !tcp_send_all(j->server_fd, out, requests * j->x->size))
+		requests = have / j->request_bytes;
+		have %= j->request_bytes;
+		if (requests > 0 && !tcp_send_all(j->server_fd, out, requests * j->reply_bytes))
 			break;
 	}
 	free(in);
@@ -436,21 +441,21 @@ tcp_server(void *arg)
 static uint64_t
 tcp_requests(struct tcp_job *j, double seconds)
 {
-	char *in = buffer(TCP_BUF), *out = buffer((size_t)REQUEST_BYTES * j->x->depth);
+	char *in = buffer(TCP_BUF), *out = buffer(j->request_bytes * j->x->depth);
 	struct watch w = begin();
 	uint64_t ops = 0;
 	size_t have = 0, to_send = j->x->depth;
 	ssize_t n;
 
 	while (elapsed(&w) < seconds) {
-		if (to_send > 0 && !tcp_send_all(j->client_fd, out, to_send * REQUEST_BYTES))
+		if (to_send > 0 && !tcp_send_all(j->client_fd, out, to_send * j->request_bytes))
 			break;
 		n = tcp_recv(j, j->client_fd, in, TCP_BUF);
 		if (n <= 0)
 			break;
 		have += (size_t)n;
-		to_send = have / j->x->size;
-		have %= j->x->size;
+		to_send = have / j->reply_bytes;
+		have %= j->reply_bytes;
 		ops += to_send;
 	}
 	free(in);
@@ -471,12 +476,34 @@ tcp_stream(struct tcp_job *j, double seconds)
 	return ops;
 }
 
+/* A socket keeps the namespace in which it was made. */
+static int
+server_socket(const struct limits *l)
+{
+	int own, other, fd = -1;
+
+	if (l->server_namespace == NULL)
+		return socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	own = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+	other = open(l->server_namespace, O_RDONLY | O_CLOEXEC);
+	if (own >= 0 && other >= 0 && setns(other, CLONE_NEWNET) == 0) {
+		fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		if (setns(own, CLONE_NEWNET) != 0)
+			abort();
+	}
+	if (own >= 0)
+		close(own);
+	if (other >= 0)
+		close(other);
+	return fd;
+}
+
 static int
 tcp_connect(struct tcp_job *j)
 {
-	struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+	struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr = j->l->server_ip};
 	socklen_t len = sizeof(addr);
-	int one = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int one = 1, fd = server_socket(j->l);
 
 	j->client_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0 || j->client_fd < 0 || bind(fd, (struct sockaddr *)&addr, len) != 0 ||
@@ -527,7 +554,12 @@ tcp_run(struct limits *l, const struct limit *x)
 	int mode, rc;
 
 	for (mode = 0; mode < 2; mode++) {
-		struct tcp_job j = {.x = x, .one_core = mode == 0, .stream = x->depth == 0};
+		struct tcp_job j = {.x = x,
+				    .l = l,
+				    .request_bytes = x->flags == TCP_UP ? x->size : SHORT_BYTES,
+				    .reply_bytes = x->flags == TCP_UP ? SHORT_BYTES : x->size,
+				    .one_core = mode == 0,
+				    .stream = x->depth == 0};
 
 		if (!j.one_core && sysconf(_SC_NPROCESSORS_ONLN) < 2)
 			break;
@@ -635,6 +667,9 @@ static const struct limit limits[] = {
     {"tcp-64-16", "64 B request, 64 B reply, depth 16", tcp_run, 64, 16, 0},
     {"tcp-4k-1", "64 B request, 4 KiB reply, depth 1", tcp_run, 4096, 1, 0},
     {"tcp-4k-16", "64 B request, 4 KiB reply, depth 16", tcp_run, 4096, 16, 0},
+    {"tcp-4k-up", "4 KiB request, 64 B reply, depth 1", tcp_run, 4096, 1, TCP_UP},
+    {"tcp-1m-1", "64 B request, 1 MiB reply, depth 1", tcp_run, 1 << 20, 1, 0},
+    {"tcp-1m-up", "1 MiB request, 64 B reply, depth 1", tcp_run, 1 << 20, 1, TCP_UP},
     {"tcp-stream", "1 MiB sends, one way", tcp_run, 1 << 20, 0, 0},
     {"memcpy-4k", "4 KiB at a time over 256 MiB", memcpy_run, 4096, 1, 0},
     {"memcpy-1m", "1 MiB at a time over 256 MiB", memcpy_run, 1 << 20, 1, 0},
@@ -664,20 +699,27 @@ run_named(struct limits *l, const char *name)
 int
 main(int argc, char **argv)
 {
-	struct limits l = {.dir = ".", .seconds = 1, .disk_fd = -1};
+	struct limits l = {
+	    .dir = ".", .seconds = 1, .server_ip = {htonl(INADDR_LOOPBACK)}, .disk_fd = -1};
 	int opt, i, rc = 0;
 
-	while ((opt = getopt(argc, argv, "d:t:lh")) != -1) {
+	while ((opt = getopt(argc, argv, "d:t:n:a:lh")) != -1) {
 		if (opt == 'd') {
 			l.dir = optarg;
 		} else if (opt == 't') {
 			l.seconds = atof(optarg);
+		} else if (opt == 'n') {
+			l.server_namespace = optarg;
+		} else if (opt == 'a' && inet_pton(AF_INET, optarg, &l.server_ip) == 1) {
+			continue;
 		} else if (opt == 'l') {
 			for (i = 0; i < LIMIT_NR; i++)
 				printf("%-16s %s\n", limits[i].name, limits[i].help);
 			return 0;
 		} else {
-			fprintf(stderr, "usage: limits [-d DIR] [-t SECONDS] [-l] NAME...\n");
+			fprintf(
+			    stderr,
+			    "usage: limits [-d DIR] [-t SECONDS] [-n FILE -a IP] [-l] NAME...\n");
 			return 2;
 		}
 	}

@@ -13,6 +13,7 @@ class Link:
     server_host: str
     server: list[str]  # a command that starts with these words runs on the servers' side
     client: list[str]
+    server_namespace: str = ""  # its file
     used_ports: set[int] = field(default_factory=set)
 
 
@@ -32,4 +33,5 @@ def namespaces() -> Iterator[Link]:
             for interface in "lo", "fabric":
                 call(["ip", "-n", name, "link", "set", interface, "up"])
         # Unlike "ip netns exec", nsenter keeps the mounts shared, so a dfuse mount is visible outside.
-        yield Link("fabric", "10.77.0.1", ["nsenter", f"--net=/run/netns/{server}"], ["nsenter", f"--net=/run/netns/{client}"])
+        yield Link("fabric", "10.77.0.1", ["nsenter", f"--net=/run/netns/{server}"], ["nsenter", f"--net=/run/netns/{client}"],
+                   f"/run/netns/{server}")

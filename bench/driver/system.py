@@ -25,10 +25,10 @@ class System:
 
     POOL, CONT, RANKS = "bench", "home", 4
 
-    def __init__(self, prefix, directory, ranks=RANKS, secure=True, targets=1, link=LOOPBACK, encrypt_storage=False):
+    def __init__(self, prefix, directory, ranks=RANKS, secure=True, targets=1, link=LOOPBACK, encrypt_storage=False, encrypt_fabric=False):
         self.prefix, self.dir, self.ranks = prefix, directory, ranks
         self.secure, self.targets, self.link = secure, targets, link
-        self.encrypt_storage = encrypt_storage
+        self.encrypt_storage, self.encrypt_fabric = encrypt_storage, encrypt_fabric
         self.bin = os.path.join(prefix, "bin")
         self.procs = []  # (name, Popen), in the order of their start
         self.mounts = {}  # directory -> Popen
@@ -48,6 +48,8 @@ class System:
         if self.secure:
             certs = self.path("etc", "certs")
             text += f"  ca_cert: {certs}/daosCA.crt\n  cert: {certs}/{role}.crt\n  key: {certs}/{role}.key\n"
+        if self.encrypt_fabric and role == "server":
+            text += "  encrypt_fabric: true\n"
         return text
 
     def configure(self, scm_gib, bdev_gib):

@@ -8,6 +8,7 @@ GROUPS = {
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
     "versus": "this build beside another commit, through libdfs on one target unless a row says otherwise",
     "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
+    "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",

@@ -51,8 +51,13 @@ MEASUREMENTS = {
     "empty files": (["create", "stat", "unlink"],
                     [Row("create", "create", 2, "tcp-64-1", "disk-append-4k"), Row("stat", "stat", 2, "tcp-64-1"),
                      Row("unlink", "remove", 2, "tcp-64-1", "disk-append-4k")]),
-    "small files": (["create-3901", "unlink"], [Row("create-3901", "create with 3,901 B", 2, "tcp-4k-1", "disk-append-4k")]),
+    "small files": (["create-3901", "load-3901", "unlink"],
+                    [Row("create-3901", "create with 3,901 B", 2, "tcp-4k-1", "disk-append-4k"),
+                     Row("load-3901", "open and read 3,901 B", None, "tcp-4k-1")]),
 }
+# The goals by commit, setting and phase.
+GOALS = {GOALS_COMMIT: {"memory": {row.phase: row.goal for _, rows in MEASUREMENTS.values() for row in rows}},
+         "750b0af": {"tcp": {"reads-4096": 2.2, "writes-4096": 2.2, "create-3901": 1.7, "load-3901": 1.7}}}
 
 # The shapes of the IO500, for one process.
 IOR_SHAPES = {"ior-easy": ["-F", "-t", "1m", "-b", "512m"], "ior-hard": ["-t", "47008", "-b", "47008", "-s", "5000"]}
@@ -161,7 +166,7 @@ class Versus:
     def setting(self, name: str, other_prefix: str, parent: str, link: Link) -> None:
         with running(self.bench.args.prefix, parent, link=link) as ours, \
                 running(other_prefix, parent, secure=self.other_secure, link=link) as theirs:
-            self.libdfs(name, (ours, theirs), lambda row: row.goal if name == "memory" and self.has_goals else None)
+            self.libdfs(name, (ours, theirs), lambda row: GOALS.get(self.other_name[:7], {}).get(name, {}).get(row.phase))
             if self.bench.args.ior:
                 self.io500(name, (ours, theirs))
 
