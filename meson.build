@@ -27,7 +27,7 @@ needed = [
   ['blkid', '2.32', 'libblkid-dev'],
   ['expat', '2.4', 'libexpat1-dev'],
   ['fuse3', '3.10', 'libfuse3-dev'],
-  ['gnutls', '3.6', 'libgnutls28-dev'],
+  ['gnutls', '3.7', 'libgnutls28-dev'],
   ['hwloc', '2.2', 'libhwloc-dev'],
   ['jansson', '2.14', 'libjansson-dev'],
   ['libcrypto', '3.0', 'libssl-dev'],

@@ -1,6 +1,8 @@
 # Loaded when first used (see fabric/ofi_provider.c): only its headers are needed here.
 libfabric_dep = dependency('libfabric', version: '>= 1.17').partial_dependency(
   compile_args: true, includes: true)
+# Likewise (fabric/tls_handshake.c).
+gnutls_headers_dep = dependency('gnutls').partial_dependency(compile_args: true, includes: true)
 openssl_crypto_dep = dependency('libcrypto')
 dl_dep = cc.find_library('dl', required: false)
 # fabric/verbs loads these two when it needs them.
@@ -23,7 +25,10 @@ net_src = files(
   'fabric/tcp_ring.c',
   'fabric/tcp_rx.c',
   'fabric/tcp_sock.c',
+  'fabric/tcp_tls.c',
   'fabric/tcp_tx.c',
+  'fabric/tls_handshake.c',
+  'fabric/tls_record.c',
   'fabric/verbs/verbs_conn.c',
   'fabric/verbs/verbs_ep.c',
   'fabric/verbs/verbs_io.c',
@@ -43,7 +48,7 @@ net_src = files(
 )
 net_lib = static_library('net', net_src,
   include_directories: inc,
-  dependencies: [runtime_dep, libfabric_dep, openssl_crypto_dep],
+  dependencies: [runtime_dep, libfabric_dep, gnutls_headers_dep, openssl_crypto_dep],
   pic: true)
 net_dep = declare_dependency(
   link_with: net_lib,
@@ -56,6 +61,10 @@ test('rpc_sim',
   suite: 'sim')
 test('fabric_tcp',
   executable('test_tcp', 'fabric/test_tcp.c', dependencies: [net_dep, cmocka_dep]),
+  suite: 'net')
+test('fabric_tls',
+  executable('test_tls', 'fabric/test_tls.c', link_args: '-Wl,--wrap=connect',
+    dependencies: [net_dep, cmocka_dep, dependency('libssl')]),
   suite: 'net')
 test('rpc_many',
   executable('test_rpc_many', 'rpc/test_rpc_many.c', dependencies: [net_dep, cmocka_dep]),

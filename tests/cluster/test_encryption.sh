@@ -39,7 +39,7 @@ nothing_stored_plain() {
 	write_marks "$mnt"
 	daos container create --type=POSIX --properties=encryption:aes-xts256 tank sure
 	daos container get-prop tank sure | grep 'Encryption.* aes-xts256'
-	local_dmg system query -v | grep ' storage:[0-9a-f]\{8\}'
+	local_dmg system query -v | grep ' storage:[0-9a-f]\{8\},fabric'
 	local_dmg system backup backup | grep 'encrypted with key'
 	local_dmg pool create --scm-size=64MiB --nvme-size=16MiB brief
 	[ "$(decrypt pools "$scm" | wc -l)" = 2 ]

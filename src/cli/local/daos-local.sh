@@ -237,6 +237,7 @@ yaml() { # yaml PATH: as a value, in quotes if it needs them
 transport_config() { # transport_config ROLE
 	echo "transport_config:"
 	echo "  allow_insecure: $insecure"
+	! $encrypt || [ "$1" = admin ] || echo "  encrypt_fabric: true"
 	$insecure || printf '  %s\n' "ca_cert: $(yaml "$certs/daosCA.crt")" "cert: $(yaml "$certs/$1.crt")" "key: $(yaml "$certs/$1.key")"
 }
 write_config() {

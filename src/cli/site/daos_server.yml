@@ -12,6 +12,7 @@ name: daos_server
 
 transport_config:
   allow_insecure: false
+  #encrypt_fabric: true # TLS between hosts
 
 engines:
 - targets: 2 # one thread each; it cannot change after formatting

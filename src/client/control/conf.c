@@ -10,6 +10,7 @@
 
 const struct conf_field conf_transport_fields[] = {
     {CONF_KEY(CONF_BOOL, struct conf_transport, allow_insecure)},
+    {CONF_KEY(CONF_BOOL, struct conf_transport, encrypt_fabric)},
     {CONF_KEY(CONF_STRING, struct conf_transport, ca_cert)},
     {CONF_KEY(CONF_STRING, struct conf_transport, cert)},
     {CONF_KEY(CONF_STRING, struct conf_transport, key)},
@@ -28,6 +29,10 @@ conf_transport_settle(struct conf_file *file, struct conf_transport **t, bool in
 	if (files == NULL)
 		return -DER_NOMEM;
 	if (insecure || files->allow_insecure == CONF_TRUE) {
+		if (conf_encrypts_fabric(files))
+			return conf_bad(err, file, "transport_config.encrypt_fabric",
+					"its keys come from the certificates; remove %s",
+					insecure ? "the option -i" : "allow_insecure");
 		if (files->ca_cert != NULL || files->cert != NULL || files->key != NULL ||
 		    files->client_cert_dir != NULL)
 			conf_warn(file, "transport_config", "insecure mode uses none of its files");
@@ -35,6 +40,9 @@ conf_transport_settle(struct conf_file *file, struct conf_transport **t, bool in
 	}
 	if (files->client_cert_dir != NULL && role != CERT_SERVER)
 		conf_warn(file, "transport_config.client_cert_dir", "only daos_server uses it");
+	if (conf_encrypts_fabric(files) && role == CERT_ADMIN)
+		conf_warn(file, "transport_config.encrypt_fabric",
+			  "dmg does not use the fabric; set this in daos_server.yml");
 	if (files->ca_cert == NULL)
 		files->ca_cert = conf_printf(file, CERTS_DIR_DEFAULT "/" CERTS_CA_NAME ".crt");
 	if (files->cert == NULL)

@@ -93,6 +93,7 @@ const char *conf_warning(const struct conf_file *file, uint32_t idx);
 
 struct conf_transport {
 	enum conf_bool allow_insecure;
+	enum conf_bool encrypt_fabric;
 	char *ca_cert;
 	char *cert;
 	char *key;
@@ -109,6 +110,12 @@ extern const struct conf_field conf_transport_fields[];
  * the command line says so. */
 int conf_transport_settle(struct conf_file *file, struct conf_transport **t, bool insecure,
 			  enum cert_role role, char err[CONF_ERR_LEN]);
+
+static inline bool
+conf_encrypts_fabric(const struct conf_transport *t)
+{
+	return t != NULL && t->encrypt_fabric == CONF_TRUE;
+}
 
 /* System names: 1 to 15 letters, digits, '.', '_', '-'. */
 bool conf_system_name_ok(const char *name);

@@ -521,6 +521,25 @@ connections_max(void)
 	return max;
 }
 
+/* The key is kept also for a plain fabric, which may be switched over while the program runs. */
+static int
+encryption_take(struct net *net, const Mgmt__AttachInfoRep *info)
+{
+	struct fabric_key key;
+
+	if (strlen(info->fabric_key_name) == FABRIC_KEY_NAME_LEN &&
+	    info->fabric_key.len == sizeof(key.bytes)) {
+		memcpy(key.name, info->fabric_key_name, sizeof(key.name));
+		memcpy(key.bytes, info->fabric_key.data, sizeof(key.bytes));
+		net_set_client_key(net, &key);
+	} else if (info->encrypt_fabric) {
+		log_err("the fabric is encrypted, and the agent of this node gives no key for it; "
+			"upgrade and restart daos_agent");
+		return -DER_NOTSUPPORTED;
+	}
+	return info->encrypt_fabric ? net_encrypt(net) : 0;
+}
+
 static int
 client_open_net_locked(struct client *client)
 {
@@ -550,6 +569,11 @@ client_open_net_locked(struct client *client)
 		log_err("cannot open the network (provider %s, interface %s): " ERR_F,
 			conf.provider == NULL ? "default" : conf.provider,
 			conf.interface == NULL ? "default" : conf.interface, ERR_P(rc));
+		return rc;
+	}
+	rc = client->info != NULL ? encryption_take(client->net, client->info) : 0;
+	if (rc != 0) {
+		net_close(steal_ptr(client->net));
 		return rc;
 	}
 	if (conf.interface != NULL)
@@ -715,7 +739,8 @@ client_net(struct client *client, struct net **ret_net)
 	return rc;
 }
 
-/* The ranks may have restarted at other addresses. Another thread may know those already. */
+/* The ranks may have restarted at other addresses, or with another key. Another thread may know
+ * those already. */
 static void
 service_lost(struct ms_conn *ms, void *arg)
 {
@@ -727,6 +752,8 @@ service_lost(struct ms_conn *ms, void *arg)
 	pthread_mutex_lock(&client->lock);
 	if (info != NULL)
 		(void)client_learn_all_locked(client, info); /* the next round tries again */
+	if (info != NULL && client->net_owned)
+		(void)encryption_take(client->net, info);
 	ms_conn_set_uris(ms, (const char *const *)client->uris, client->uri_nr);
 	pthread_mutex_unlock(&client->lock);
 	if (info != NULL)

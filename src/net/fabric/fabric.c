@@ -1,7 +1,10 @@
 /* What is common to all networks, and which one a configuration means. */
+#define LOG_FACILITY "net"
+
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/fabric_internal.h"
 #include "net/rpc/rpc.h"
@@ -19,13 +22,19 @@ is_tcp(const char *name)
 	return false;
 }
 
+static const char *
+provider_name(const char *provider)
+{
+	if (provider == NULL)
+		return "tcp";
+	return strncmp(provider, "ofi+", 4) == 0 ? provider + 4 : provider;
+}
+
 int
 net_open_fabric(const struct net_conf *conf, struct net **ret_net)
 {
-	const char *name = conf->provider != NULL ? conf->provider : "tcp";
+	const char *name = provider_name(conf->provider);
 
-	if (strncmp(name, "ofi+", 4) == 0)
-		name += 4;
 	if (strcmp(name, "verbs") == 0 || strcmp(name, "verbs;ofi_rxm") == 0) {
 		int rc = net_open_verbs(conf, name, ret_net);
 
@@ -47,6 +56,34 @@ net_set_key(struct net *net, const struct mac_key *key)
 {
 	net->has_key = key != NULL;
 	net->key = key != NULL ? *key : (struct mac_key){0};
+}
+
+bool
+net_provider_encrypts(const char *provider)
+{
+	return is_tcp(provider_name(provider));
+}
+
+int
+net_encrypt(struct net *net)
+{
+	if (net->ops->encrypt != NULL)
+		return net->ops->encrypt(net);
+	log_err("encrypt_fabric needs the provider ofi+tcp; ofi+%s cannot encrypt", net->provider);
+	return -DER_NOTSUPPORTED;
+}
+
+bool
+net_encrypts(const struct net *net)
+{
+	return net->encrypts;
+}
+
+void
+net_set_client_key(struct net *net, const struct fabric_key *key)
+{
+	if (net->ops->set_client_key != NULL)
+		net->ops->set_client_key(net, key);
 }
 
 const char *

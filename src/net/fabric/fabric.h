@@ -118,12 +118,16 @@ struct net;
 struct net_ops {
 	void (*close)(struct net *net);
 	int (*ep_open)(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep);
+	/* These two are NULL where a network cannot encrypt. */
+	int (*encrypt)(struct net *net);
+	void (*set_client_key)(struct net *net, const struct fabric_key *key);
 };
 struct net {
 	const struct net_ops *ops;
 	char provider[48];
 	bool has_key; /* net_set_key() */
 	struct mac_key key;
+	_Atomic bool encrypts;
 };
 
 struct fab_ops {
@@ -159,6 +163,7 @@ struct fab_ep {
 	bool revokes;   /* fab_mr_close() ends the transfers that have begun, too */
 	bool pins;      /* an adapter serves reads: late ones are harmless even of freed memory */
 	bool ordered;   /* a message normally arrives after the puts before it */
+	bool unshared;  /* only the peers that it has called can reach its memory */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	char uri[FAB_URI_MAX];
 };

@@ -29,15 +29,9 @@
 #include "net/fabric/ip.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
+#include "net/fabric/tcp_tls.h"
 #include "net/rpc/rpc.h"
 #include "runtime/fork_gen.h"
-
-struct tcp_net {
-	struct net net;
-	union ip_addr ip;
-	bool no_local;
-	struct tcp_budget budget;
-};
 
 /* --- the loop's side ------------------------------------------------------------------------- */
 
@@ -272,6 +266,8 @@ ep_free(struct tcp_ep *ep)
 	htable_fini(&ep->by_sin);
 	htable_fini(&ep->mrs);
 	htable_fini(&ep->rmas);
+	free(ep->tls_in);
+	free(ep->tls_out);
 	free(ep);
 }
 
@@ -351,6 +347,9 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.revokes = true;
 	ep->base.ordered = true;
 	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
+	ep->net = net;
+	ep->has_key = base->has_key;
+	ep->key = base->key;
 	ep->fork_gen = fork_gen();
 	ep->is_client = conf->bounded;
 	if (ep->is_client)
@@ -397,12 +396,17 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 static void
 tcp_net_close(struct net *base)
 {
-	free(container_of(base, struct tcp_net, net));
+	struct tcp_net *net = container_of(base, struct tcp_net, net);
+
+	tcp_keys_fini(&net->keys);
+	free(net);
 }
 
 static const struct net_ops tcp_net_ops = {
     .close = tcp_net_close,
     .ep_open = tcp_ep_open,
+    .encrypt = tcp_net_encrypt,
+    .set_client_key = tcp_net_set_client_key,
 };
 
 int
@@ -419,6 +423,7 @@ net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 		return rc;
 	}
 	net->net.ops = &tcp_net_ops;
+	tcp_keys_init(&net->keys);
 	net->no_local = conf->no_local;
 	net->budget.max = conf->conn_max;
 	snprintf(net->net.provider, sizeof(net->net.provider), "tcp");

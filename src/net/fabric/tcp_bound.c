@@ -8,7 +8,7 @@
  * none is idle, the message waits. Connections that a server makes are always accepted: a call may
  * be waiting for what comes over them.
  */
-#include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_tls.h"
 
 enum { CONNS_ALWAYS = 8 };
 
@@ -36,6 +36,7 @@ is_idle(const struct tcp_conn *conn)
 
 	return conn->known && list_empty(&conn->txq) && list_empty(&conn->rmas) &&
 	       conn->rx == RX_HEAD && conn->head_nr == 0 &&
+	       (conn->tls == NULL || tcp_tls_idle(conn)) &&
 	       (conn->peer == NULL || !base->events->waits_for(base->arg, conn->peer->arg));
 }
 

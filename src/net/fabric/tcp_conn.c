@@ -22,6 +22,7 @@
 #include "net/fabric/tcp_internal.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
+#include "net/fabric/tcp_tls.h"
 #include "runtime/fork_gen.h"
 
 /* --- closing --------------------------------------------------------------------------------- */
@@ -44,6 +45,8 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 		(void)shutdown(conn->fd, SHUT_RDWR);
 	}
 	close(conn->fd);
+	if (lost)
+		tcp_tls_lost(conn);
 	tcp_ring_free(conn);
 	tcp_conn_count(ep, -1);
 	list_del(&conn->link);
@@ -79,20 +82,38 @@ tcp_dead_free(struct tcp_ep *ep)
 
 	while ((conn = list_first(&ep->dead, struct tcp_conn, link)) != NULL) {
 		list_del(&conn->link);
+		tcp_tls_free(conn->tls);
 		free(conn);
 	}
+}
+
+static const char *
+host_of(const struct tcp_conn *conn, char ip[INET6_ADDRSTRLEN])
+{
+	union ip_addr sin;
+
+	if (conn->known)
+		return ip_host_text(&conn->sin, ip);
+	return tcp_sock_peer(conn->fd, &conn->ep->sin, &sin) == 0 ? ip_host_text(&sin, ip) : "?";
 }
 
 /* The other end does not keep to the format. */
 void
 tcp_conn_bad(struct tcp_conn *conn, const char *what)
 {
-	char ip[INET6_ADDRSTRLEN] = "?";
-	union ip_addr sin;
+	char ip[INET6_ADDRSTRLEN];
 
-	if (tcp_sock_peer(conn->fd, &conn->ep->sin, &sin) == 0)
-		ip_host_text(&sin, ip);
-	log_every(1000, LOG_LVL_WARN, "connection from %s closed: %s", ip, what);
+	log_every(1000, LOG_LVL_WARN, "connection %s %s closed: %s", conn->accepted ? "from" : "to",
+		  host_of(conn, ip), what);
+	tcp_conn_close(conn, true);
+}
+
+void
+tcp_conn_refuse(struct tcp_conn *conn, const char *why)
+{
+	char ip[INET6_ADDRSTRLEN];
+
+	log_every(10000, LOG_LVL_NOTE, "connection from %s refused: %s", host_of(conn, ip), why);
 	tcp_conn_close(conn, true);
 }
 
@@ -128,6 +149,7 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 	conn->fd = fd;
 	conn->accepted = accepted;
 	conn->local = tcp_sock_is_local(fd);
+	conn->undecided = !conn->local;
 	list_init(&conn->flush_link);
 	list_init(&conn->mr_link);
 	list_init(&conn->txq);
@@ -153,6 +175,19 @@ hello_push(struct tcp_conn *conn)
 	put32(item->head + 20, 0);
 	memcpy(item->head + TCP_HEAD + TCP_HELLO, conn->ep->secret, TCP_SECRET);
 	item->head_len = TCP_HEAD + len;
+	tcp_conn_push(conn, item);
+	return 0;
+}
+
+/* Every release answers a READ, also one of no memory. Nothing waits for the id 0. */
+static int
+question_push(struct tcp_conn *conn)
+{
+	struct tcp_item *item = tcp_conn_answer(conn);
+
+	if (item == NULL)
+		return -DER_NOMEM;
+	tcp_head_put_read(item, 0, 0, UINT64_MAX, 1);
 	tcp_conn_push(conn, item);
 	return 0;
 }
@@ -189,10 +224,16 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_c
 	if (conn == NULL)
 		return -DER_NOMEM;
 	tcp_conn_identify(conn, &peer->sin, peer->token);
-	rc = hello_push(conn);
-	if (rc != 0)
-		return rc;
 	conn->connecting = connecting;
+	rc = conn->local ? 0 : tcp_tls_connect(conn, peer);
+	if (rc == 0)
+		rc = hello_push(conn);
+	if (rc == 0 && conn->held)
+		rc = question_push(conn);
+	if (rc != 0) {
+		tcp_conn_close(conn, false);
+		return rc;
+	}
 	tcp_conn_pollout(conn, connecting);
 	*ret_conn = conn;
 	return 0;

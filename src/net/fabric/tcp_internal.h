@@ -31,6 +31,8 @@
  * DONE: answers WRITE, unless its id is 0: a status.
  *
  * SWITCH: no payload. The stream goes on in shared memory (tcp_ring.h).
+ *
+ * Between hosts the stream may lie inside TLS (tcp_tls.h).
  */
 #ifndef NET_FABRIC_TCP_INTERNAL_H
 #define NET_FABRIC_TCP_INTERNAL_H
@@ -38,6 +40,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <string.h>
@@ -196,6 +199,10 @@ struct tcp_conn {
 	uint32_t read_nr; /* of the socket, since reads_since_ns */
 	uint64_t reads_since_ns;
 
+	struct tcp_tls *tls; /* NULL: plain */
+	bool undecided; /* the first byte from the other end will tell whether it stays plain */
+	bool held;      /* until then only ITEM_ANSWER leaves */
+
 	enum rx_state rx;
 	uint8_t head[TCP_HEAD_LONG + TCP_HELLO];
 	uint32_t head_nr; /* bytes of it read */
@@ -223,6 +230,8 @@ struct fab_peer {
 	int probe_fd;
 	bool lost;
 	bool waits_for_room; /* the last attempt to connect was put off (tcp_bound.c) */
+	bool wants_tls;      /* it has refused the last connection, which was plain */
+	uint64_t tls_retry_ns;
 	struct list lost_link;
 };
 
@@ -233,8 +242,28 @@ struct tcp_budget {
 	_Atomic uint32_t ep_nr;
 };
 
+/* What the endpoints of a process share for TLS. */
+struct tcp_keys {
+	pthread_mutex_t lock;
+	struct fabric_key client_key; /* under the lock; none if its name is empty */
+	uint64_t records_per_key;
+	_Atomic bool lost; /* a client's plain connection has broken */
+};
+
+struct tcp_net {
+	struct net net;
+	union ip_addr ip;
+	bool no_local;
+	struct tcp_budget budget;
+	struct tcp_keys keys;
+};
+
 struct tcp_ep {
 	struct fab_ep base;
+	struct tcp_net *net;
+	bool has_key; /* the network's, when this endpoint was opened */
+	struct mac_key key;
+	uint8_t *tls_in, *tls_out; /* NULL before the first connection with TLS */
 	union ip_addr sin;
 	int listen_fd;
 	int local_fd;         /* listens for those on this host; -1: TCP for them, too */
@@ -361,6 +390,8 @@ uint32_t tcp_ended_report(struct tcp_ep *ep);
 void tcp_conn_close(struct tcp_conn *conn, bool lost);
 void tcp_dead_free(struct tcp_ep *ep);
 void tcp_conn_bad(struct tcp_conn *conn, const char *what);
+/* The same for what is to be expected while a system changes its settings. */
+void tcp_conn_refuse(struct tcp_conn *conn, const char *why);
 uint32_t tcp_lost_report(struct tcp_ep *ep);
 struct tcp_conn *tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted);
 /* reads: the connection is only to read the peer's memory. */
@@ -393,6 +424,9 @@ void tcp_conn_used(struct tcp_conn *conn);
 void tcp_head_put(struct tcp_item *item, enum block_type type, uint32_t len);
 void tcp_head_put_long(struct tcp_item *item, enum block_type type, uint32_t len, uint64_t id,
 		       uint64_t key, uint64_t addr);
+void tcp_head_put_read(struct tcp_item *item, uint64_t id, uint64_t key, uint64_t addr,
+		       uint32_t len);
+void tcp_conn_flush_later(struct tcp_conn *conn);
 void tcp_conn_push(struct tcp_conn *conn, struct tcp_item *item);
 struct tcp_item *tcp_conn_answer(struct tcp_conn *conn);
 void tcp_conn_pollout(struct tcp_conn *conn, bool on);
@@ -413,5 +447,9 @@ void tcp_write_answer(struct tcp_conn *conn, uint64_t id, int rc);
 
 /* tcp_rx.c */
 uint32_t tcp_conn_read(struct tcp_conn *conn);
+/* Make ep->rx a block that may be overwritten. False: no memory. */
+bool tcp_block_ready(struct tcp_ep *ep);
+/* Take apart the next bytes of the stream, which lie in ep->rx. */
+void tcp_conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n);
 
 #endif

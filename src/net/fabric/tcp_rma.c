@@ -55,10 +55,7 @@ tcp_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *op)
 		p->item.more_nr = (uint8_t)op->iov_nr;
 		p->item.trail_len = TCP_TRAILER;
 	} else {
-		tcp_head_put_long(&p->item, BLOCK_READ, TCP_WANT, p->id, op->key, op->addr);
-		put32(p->item.head + TCP_HEAD_LONG, (uint32_t)len);
-		put32(p->item.head + TCP_HEAD_LONG + 4, 0);
-		p->item.head_len = TCP_HEAD_LONG + TCP_WANT;
+		tcp_head_put_read(&p->item, p->id, op->key, op->addr, (uint32_t)len);
 	}
 	htable_insert(&ep->rmas, &p->node, hash_u64(p->id));
 	list_push_back(&conn->rmas, &p->conn_link);

@@ -14,6 +14,7 @@
 #include "base/iov.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
+#include "net/fabric/tcp_tls.h"
 
 static void
 rx_head_next(struct tcp_conn *conn)
@@ -318,9 +319,9 @@ trailer_read(struct tcp_conn *conn, const uint8_t *p, size_t n)
 	return m;
 }
 
-/* Take bytes apart. Those behind SWITCH were only meant to wake this side. */
-static void
-conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n)
+/* Bytes behind SWITCH were only meant to wake this side. */
+void
+tcp_conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n)
 {
 	bool shared = conn->rx_shared;
 	size_t m = 0;
@@ -379,8 +380,8 @@ direct_advance(struct tcp_conn *conn, size_t n)
 }
 
 /* The block is fresh unless the owner kept a message in it. */
-static bool
-block_ready(struct tcp_ep *ep)
+bool
+tcp_block_ready(struct tcp_ep *ep)
 {
 	if (ep->rx != NULL && ep->rx->ref > 1) {
 		tcp_block_put(ep, ep->rx);
@@ -400,7 +401,11 @@ tcp_conn_read(struct tcp_conn *conn)
 	uint32_t nr, reads = 0;
 	ssize_t got;
 
-	while (total < TCP_TURN && !conn->closed && block_ready(conn->ep)) {
+	if (conn->undecided && !tcp_tls_decide(conn))
+		return 1;
+	if (conn->tls != NULL)
+		return tcp_tls_read(conn);
+	while (total < TCP_TURN && !conn->closed && tcp_block_ready(conn->ep)) {
 		nr = rx_gather(conn, iov, &direct);
 		got = tcp_stream_read(conn, iov, nr);
 		if (got < 0 && errno == EINTR)
@@ -415,7 +420,7 @@ tcp_conn_read(struct tcp_conn *conn)
 		n = (size_t)got < direct ? (size_t)got : direct;
 		direct_advance(conn, n);
 		if (!conn->closed)
-			conn_parse(conn, conn->ep->rx->bytes, (size_t)got - n);
+			tcp_conn_parse(conn, conn->ep->rx->bytes, (size_t)got - n);
 		total += (size_t)got;
 		/* Less than asked for: there is no more at present. */
 		if ((size_t)got < direct + TCP_RX_READ)

@@ -6,6 +6,7 @@
 #include <sys/epoll.h>
 
 #include "net/fabric/tcp_ring.h"
+#include "net/fabric/tcp_tls.h"
 
 static const uint8_t zeros[16 * 1024];
 
@@ -28,8 +29,16 @@ tcp_head_put_long(struct tcp_item *item, enum block_type type, uint32_t len, uin
 	item->head_len = TCP_HEAD_LONG;
 }
 
-static void
-conn_flush_later(struct tcp_conn *conn)
+void
+tcp_head_put_read(struct tcp_item *item, uint64_t id, uint64_t key, uint64_t addr, uint32_t len)
+{
+	tcp_head_put_long(item, BLOCK_READ, TCP_WANT, id, key, addr);
+	put64(item->head + TCP_HEAD_LONG, len);
+	item->head_len = TCP_HEAD_LONG + TCP_WANT;
+}
+
+void
+tcp_conn_flush_later(struct tcp_conn *conn)
 {
 	if (list_empty(&conn->flush_link))
 		list_push_back(&conn->ep->flush, &conn->flush_link);
@@ -39,7 +48,7 @@ void
 tcp_conn_push(struct tcp_conn *conn, struct tcp_item *item)
 {
 	list_push_back(&conn->txq, &item->link);
-	conn_flush_later(conn);
+	tcp_conn_flush_later(conn);
 }
 
 /* An item of our own, out of the pool. NULL: no memory, or the other end asks and asks but does not
@@ -149,13 +158,32 @@ item_sent(struct tcp_conn *conn, struct tcp_item *item)
 	}
 }
 
+/* The pieces that are to leave next; returns how many. */
+static uint32_t
+queue_gather(struct tcp_conn *conn, struct iovec iov[TCP_TX_IOV])
+{
+	struct list *pos;
+	uint32_t nr = 0;
+
+	list_for_each (pos, &conn->txq) {
+		struct tcp_item *item = list_entry(pos, struct tcp_item, link);
+
+		if (nr + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV ||
+		    (conn->held && item->kind != ITEM_ANSWER))
+			break;
+		nr += item_gather(item, iov + nr, TCP_TX_IOV - nr);
+		if (is_switch(item))
+			break;
+	}
+	return nr;
+}
+
 void
 tcp_conn_flush(struct tcp_conn *conn)
 {
 	struct iovec iov[TCP_TX_IOV];
 	uint32_t nr;
 	struct tcp_item *item;
-	struct list *pos;
 	size_t total = 0;
 	ssize_t sent;
 	size_t n;
@@ -163,21 +191,18 @@ tcp_conn_flush(struct tcp_conn *conn)
 	list_del(&conn->flush_link);
 	if (conn->connecting)
 		return;
-	while (!list_empty(&conn->txq)) {
+	for (;;) {
+		if (conn->tls != NULL && !tcp_tls_flush(conn))
+			return;
+		nr = queue_gather(conn, iov);
+		if (nr == 0)
+			break;
 		if (total >= TCP_TURN) {
-			conn_flush_later(conn);
+			tcp_conn_flush_later(conn);
 			return;
 		}
-		nr = 0;
-		list_for_each (pos, &conn->txq) {
-			item = list_entry(pos, struct tcp_item, link);
-			if (nr + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV)
-				break;
-			nr += item_gather(item, iov + nr, TCP_TX_IOV - nr);
-			if (is_switch(item))
-				break;
-		}
-		sent = tcp_stream_write(conn, iov, nr);
+		sent = conn->tls != NULL ? tcp_tls_write(conn, iov, nr)
+					 : tcp_stream_write(conn, iov, nr);
 		if (sent < 0 && errno == EINTR)
 			continue;
 		if (sent < 0) {

@@ -1,8 +1,11 @@
 /* Keys: see key.h. */
 #include <assert.h>
 #include <endian.h>
+#include <inttypes.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -11,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "net/rpc/key.h"
+#include "runtime/xs.h"
 
 static_assert(MAC_BYTES == MAC_KEY_BYTES, "a code serves as a derived key");
 
@@ -40,4 +44,65 @@ key_of_agent(const struct mac_key *system, uint64_t expires_s, struct mac_key *r
 	assert(system->expires_s == 0 && expires_s != 0);
 	ret_key->expires_s = expires_s;
 	return key_mac(system, "agent key", &le, sizeof(le), ret_key->bytes);
+}
+
+/* --- keys of the fabric --- */
+
+static int
+fabric_key_make(const struct mac_key *key, const uint64_t number[2], struct fabric_key *ret_key)
+{
+	snprintf(ret_key->name, sizeof(ret_key->name), "%016" PRIx64 "%016" PRIx64 "%016" PRIx64,
+		 key->expires_s, number[0], number[1]);
+	return key_mac(key, "fabric", ret_key->name, FABRIC_KEY_NAME_LEN, ret_key->bytes);
+}
+
+int
+fabric_key_own(const struct mac_key *key, struct fabric_key *ret_key)
+{
+	return fabric_key_make(key, (uint64_t[2]){0}, ret_key);
+}
+
+int
+fabric_key_issue(const struct mac_key *agent, const struct env *env, struct fabric_key *ret_key)
+{
+	uint64_t number[2];
+
+	env_rand_fill(env, number, sizeof(number));
+	return fabric_key_make(agent, number, ret_key);
+}
+
+int
+fabric_key_find(const struct mac_key *system, struct fabric_key *key)
+{
+	struct mac_key from = *system;
+	uint64_t expires_s;
+	int rc = 0;
+
+	if (system->expires_s != 0 ||
+	    strspn(key->name, "0123456789abcdef") != FABRIC_KEY_NAME_LEN ||
+	    sscanf(key->name, "%16" SCNx64, &expires_s) != 1)
+		rc = -DER_INVAL;
+	if (rc == 0 && expires_s != 0)
+		rc = key_of_agent(system, expires_s, &from);
+	if (rc == 0)
+		rc = key_mac(&from, "fabric", key->name, FABRIC_KEY_NAME_LEN, key->bytes);
+	OPENSSL_cleanse(&from, sizeof(from));
+	return rc;
+}
+
+int
+fabric_key_bind(struct fabric_key *key, const char *uri)
+{
+	uint8_t bound[MAC_BYTES];
+	bool ok = hmac(key->bytes, uri, strlen(uri), bound);
+
+	memcpy(key->bytes, bound, sizeof(bound));
+	OPENSSL_cleanse(bound, sizeof(bound));
+	return ok ? 0 : -DER_MISC;
+}
+
+void
+keys_stay_out_of_dumps(void)
+{
+	(void)prctl(PR_SET_DUMPABLE, 0); /* it fails only for other values */
 }

@@ -23,4 +23,28 @@ int key_mac(const struct mac_key *key, const char *purpose, const void *data, si
 	    uint8_t ret_mac[MAC_BYTES]);
 int key_of_agent(const struct mac_key *system, uint64_t expires_s, struct mac_key *ret_key);
 
+/*
+ * A key of TLS on the fabric. Its name is public: the expires_s of the key that it was derived
+ * from, and 16 more bytes, all in hexadecimal. Only the system key and that key lead to its bytes.
+ */
+enum { FABRIC_KEY_NAME_LEN = 48 };
+struct fabric_key {
+	char name[FABRIC_KEY_NAME_LEN + 1];
+	uint8_t bytes[MAC_KEY_BYTES];
+};
+
+/* That of the holders of a key themselves. */
+int fabric_key_own(const struct mac_key *key, struct fabric_key *ret_key);
+/* A new one with a random name, which an agent gives to one process. */
+struct env;
+int fabric_key_issue(const struct mac_key *agent, const struct env *env,
+		     struct fabric_key *ret_key);
+/* Fill in the bytes that belong to key->name. -DER_INVAL: it is no such name. */
+int fabric_key_find(const struct mac_key *system, struct fabric_key *key);
+/* Change the bytes to those for connections to one address. */
+int fabric_key_bind(struct fabric_key *key, const char *uri);
+
+/* Turn core dumps off, because OpenSSL keeps keys in ordinary memory. */
+void keys_stay_out_of_dumps(void);
+
 #endif

@@ -133,7 +133,7 @@ bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 
 	if (!fab->ordered)
 		access &= ~(uint32_t)RPC_BULK_COUNTED;
-	if (fab->revokes || (fab->pins && access == RPC_BULK_READ))
+	if ((fab->revokes && !fab->unshared) || (fab->pins && access == RPC_BULK_READ))
 		access |= BULK_SHAREABLE;
 	if (!fab->revokes && (access & RPC_BULK_READ)) {
 		int rc = guard_open(bulk, &guard);

@@ -28,7 +28,8 @@ void attach_destroy(struct attach *attach);
 void attach_doubt(struct attach *attach);
 /* As agent_reload(). */
 void attach_reload(struct attach *attach);
-/* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. */
+/* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. In a
+ * secure system it has a new key for the fabric. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
 /* The key that came with it, asked for in the same way. Its expires_s is 0 in an insecure system.
  */

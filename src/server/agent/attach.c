@@ -13,6 +13,7 @@
 #include "client/control/hostlist.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
+#include "runtime/xs.h"
 #include "server/agent/agent_internal.h"
 
 enum { DOUBT_AGE_MS = 1000, DOUBT_PAUSE_FACTOR = 5 };
@@ -24,6 +25,7 @@ struct attach {
 	uint32_t host_nr;
 	uint16_t port;
 	uint64_t cache_ms;
+	struct env env;
 
 	pthread_mutex_t lock; /* all below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
@@ -71,6 +73,8 @@ info_check(const struct attach *attach, const char *host, const uint8_t *buf, si
 			 ", with which release " RELEASE_NAME " cannot work; upgrade the servers");
 		rc = -DER_NOTSUPPORTED;
 	}
+	if (rep->encrypt_fabric || conf_encrypts_fabric(attach->certs))
+		keys_stay_out_of_dumps();
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -183,6 +187,30 @@ attach_reload(struct attach *attach)
 	pthread_mutex_unlock(&attach->lock);
 }
 
+/* Protobuf merges messages that follow each other, so the agent's part is appended. */
+static int
+info_copy_locked(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len)
+{
+	Mgmt__AttachInfoRep own = MGMT__ATTACH_INFO_REP__INIT;
+	struct fabric_key key;
+	uint8_t *buf;
+
+	if (attach->certs != NULL) {
+		if (fabric_key_issue(&attach->key, &attach->env, &key) != 0)
+			return -DER_MISC;
+		own.encrypt_fabric = conf_encrypts_fabric(attach->certs);
+		own.fabric_key_name = key.name;
+		own.fabric_key = (ProtobufCBinaryData){.data = key.bytes, .len = sizeof(key.bytes)};
+	}
+	buf = mem_alloc(attach->info_len + mgmt__attach_info_rep__get_packed_size(&own));
+	if (buf == NULL)
+		return -DER_NOMEM;
+	memcpy(buf, attach->info, attach->info_len);
+	*ret_len = attach->info_len + mgmt__attach_info_rep__pack(&own, buf + attach->info_len);
+	*ret_buf = buf;
+	return 0;
+}
+
 int
 attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN])
 {
@@ -191,11 +219,8 @@ attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[H
 	pthread_mutex_lock(&attach->lock);
 	if (is_due_locked(attach))
 		rc = refresh_locked(attach, err);
-	if (rc == 0) {
-		*ret_buf = mem_dup(attach->info, attach->info_len);
-		*ret_len = *ret_buf != NULL ? attach->info_len : 0;
-		rc = *ret_buf != NULL ? 0 : -DER_NOMEM;
-	}
+	if (rc == 0)
+		rc = info_copy_locked(attach, ret_buf, ret_len);
 	pthread_mutex_unlock(&attach->lock);
 	return rc;
 }
@@ -227,6 +252,7 @@ attach_create(const struct agent_conf *conf, const char *system, struct attach *
 	if (attach == NULL)
 		return -DER_NOMEM;
 	pthread_mutex_init(&attach->lock, NULL);
+	env_init_real(&attach->env);
 	attach->system = system;
 	attach->certs = conf->transport_config;
 	attach->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;

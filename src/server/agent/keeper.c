@@ -70,6 +70,8 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac
 
 	if (k->net == NULL)
 		rc = net_open_fabric(&conf, &k->net);
+	if (rc == 0 && info->encrypt_fabric)
+		rc = net_encrypt(k->net);
 	if (rc == 0)
 		key_use(k, key);
 	if (rc == 0 && k->ep == NULL)

@@ -195,6 +195,12 @@ open_network(struct server *s)
 		else if (conf->identity != NULL)
 			net_set_key(s->net, &conf->identity->system_key);
 	}
+	if (rc == 0 && s->net != NULL && conf_encrypts_fabric(conf->transport_config)) {
+		keys_stay_out_of_dumps();
+		rc = net_encrypt(s->net);
+		if (rc != 0)
+			snprintf(s->err, CONF_ERR_LEN, "encrypt_fabric: GnuTLS cannot be used");
+	}
 	return rc;
 }
 

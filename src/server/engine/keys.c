@@ -116,5 +116,6 @@ engine_encryption(const struct engine *e, Mgmt__Encryption *msg)
 	mgmt__encryption__init(msg);
 	msg->storage = e->keys != NULL;
 	msg->key_id = msg->storage ? keyring_key_id(e->keys->ring) : 0;
+	msg->fabric = net_encrypts(e->conf.net);
 	return msg->storage || msg->fabric ? msg : NULL;
 }

@@ -56,6 +56,7 @@ struct options {
 	bool insecure;
 	struct key_source key_source;
 	struct master_keys master_keys;
+	bool encrypt_fabric;
 };
 
 struct process {
@@ -147,6 +148,7 @@ enum option_id {
 	OPT_MS,
 	OPT_BOOTSTRAP,
 	OPT_INSECURE,
+	OPT_ENCRYPT_FABRIC,
 	OPT_CLIENT_LEASE,
 	OPT_REPLACE,
 	OPT_REBUILD_DELAY,
@@ -180,6 +182,7 @@ static const struct option long_options[] = {
     {"ms", required_argument, NULL, OPT_MS},
     {"bootstrap", no_argument, NULL, OPT_BOOTSTRAP},
     {"insecure", no_argument, NULL, OPT_INSECURE},
+    {"encrypt-fabric", no_argument, NULL, OPT_ENCRYPT_FABRIC},
     {"client-lease", required_argument, NULL, OPT_CLIENT_LEASE},
     {"replace", no_argument, NULL, OPT_REPLACE},
     {"rebuild-delay", required_argument, NULL, OPT_REBUILD_DELAY},
@@ -221,6 +224,7 @@ usage(FILE *f)
 		   "  --insecure             instead: trust every sender\n"
 		   "  --encryption-key-file FILE  the master keys of the storage\n"
 		   "  --encryption-key-command    instead: $DAOS_KEY_COMMAND prints them\n"
+		   "  --encrypt-fabric       use and accept only TLS between hosts\n"
 		   "  --client-lease SECONDS until a silent client node loses its handles\n"
 		   "  --replace              empty storage takes the place of a lost rank\n"
 		   "  --rebuild-delay SECONDS until a rank that is down is rebuilt elsewhere\n"
@@ -380,6 +384,9 @@ option_set(int id, const char *text, struct options *o)
 		text = getenv("DAOS_KEY_COMMAND"); /* other users can read a command line */
 		o->key_source = (struct key_source){.command = text != NULL ? text : ""};
 		return true;
+	case OPT_ENCRYPT_FABRIC:
+		o->encrypt_fabric = true;
+		return true;
 	case OPT_LOG_FILE:
 		o->log_file = text;
 		return true;
@@ -433,6 +440,12 @@ options_parse(int argc, char **argv, struct options *o)
 		fprintf(stderr, "daos_engine: give either --key-fd or --insecure\n");
 		return -1;
 	}
+	if (o->insecure && o->encrypt_fabric) {
+		fprintf(stderr, "daos_engine: --encrypt-fabric needs --key-fd\n");
+		return -1;
+	}
+	if (o->encrypt_fabric)
+		keys_stay_out_of_dumps();
 	if ((uint32_t)o->conf.port + o->conf.target_nr > 65535) {
 		fprintf(stderr, "daos_engine: no room for %u targets above port %u\n",
 			o->conf.target_nr, o->conf.port);
@@ -597,6 +610,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	    failed(p, net_open_fabric(&o->net, &net), "cannot use network provider",
 		   o->net.provider != NULL ? o->net.provider : "(default)") ||
 	    failed(p, key_read(o, net), "cannot read the system key from", "--key-fd") ||
+	    failed(p, o->encrypt_fabric ? net_encrypt(net) : 0, "cannot encrypt", "the fabric") ||
 	    failed(p, dev_dir_open_files(o->scm_path, &scm), "cannot open storage", o->scm_path) ||
 	    bulk_failed(p, o, &nvme);
 	if (!bad) {

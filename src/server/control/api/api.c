@@ -148,6 +148,7 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct cal
 			fail_der(&call, rc, "where the ranks are");
 		return send_answer(api, conn, 503, -DER_NO_SERVICE, call.error, NULL);
 	}
+	rep->encrypt_fabric = conf_encrypts_fabric(api->c.conf->transport_config);
 	len = mgmt__attach_info_rep__get_packed_size(rep);
 	buf = malloc(len + 1);
 	if (buf != NULL)

@@ -267,6 +267,11 @@ check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 				      e->encryption_key_file, e->encryption_key_command, err);
 	if (rc == 0)
 		rc = storage_conf_check(conf, idx, err);
+	if (rc == 0 && conf_encrypts_fabric(conf->transport_config) &&
+	    !net_provider_encrypts(e->provider))
+		rc = conf_bad(err, conf->file, "transport_config.encrypt_fabric",
+			      "provider '%.64s' cannot encrypt; use ofi+tcp, or remove this key",
+			      e->provider);
 	if (rc == 0)
 		rc = check_fault_path(conf, engine_key(key, idx, "fault_path"), e->fault_path, err);
 	for (unsigned i = 0; rc == 0 && i < e->env_vars_count; i++)

@@ -1,0 +1,50 @@
+/*
+ * TLS 1.3 under a connection of the TCP fabric. The blocks inside are the same. Local sockets and
+ * shared memory stay plain.
+ *
+ * An endpoint whose network encrypts (net_encrypt()) makes and accepts no plain TCP connection. It
+ * answers one with an alert of TLS. The others adapt, which lets a system change over one server at
+ * a time without any shared state:
+ *
+ *  - An endpoint with the system key always accepts TLS, which it tells by the first byte.
+ *  - After the alert, the next connection to that peer uses TLS. A client then encrypts everywhere.
+ *  - A server that has restarted may refuse plain connections now. A client that has lost a
+ *    connection therefore holds back its messages on each new plain one until the peer has
+ * answered.
+ *
+ * The key of a connection is derived from the connecting side's key (net/rpc/key.h) and from the
+ * address that it calls, so nobody can lead it to another target. A client cannot derive the keys
+ * of others and accepts no TLS. Third parties therefore do not read its memory (fab_ep.unshared).
+ */
+#ifndef NET_FABRIC_TCP_TLS_H
+#define NET_FABRIC_TCP_TLS_H
+
+#include <sys/types.h>
+
+#include "net/fabric/tcp_internal.h"
+
+void tcp_keys_init(struct tcp_keys *keys);
+void tcp_keys_fini(struct tcp_keys *keys);
+int tcp_net_encrypt(struct net *net);
+void tcp_net_set_client_key(struct net *net, const struct fabric_key *key);
+
+/* This side has made a TCP connection, and sent nothing yet. After an error it is to be closed. */
+int tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer);
+/* The first bytes of a connection with conn->undecided have come. False: there is nothing to read.
+ */
+bool tcp_tls_decide(struct tcp_conn *conn);
+void tcp_tls_lost(struct tcp_conn *conn);
+void tcp_tls_free(struct tcp_tls *tls);
+
+/* The rest is for connections with conn->tls. */
+
+/* As tcp_conn_read(). */
+uint32_t tcp_tls_read(struct tcp_conn *conn);
+/* As tcp_stream_write(), after tcp_tls_flush() has returned true. It may keep encrypted bytes. */
+ssize_t tcp_tls_write(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr);
+/* Send the bytes that were kept. False: no blocks can be written now, and the connection will be
+ * flushed again when that changes. */
+bool tcp_tls_flush(struct tcp_conn *conn);
+bool tcp_tls_idle(const struct tcp_conn *conn);
+
+#endif

@@ -1,0 +1,37 @@
+/*
+ * The handshake of TLS 1.3 with a pre-shared key and no Diffie-Hellman exchange, by GnuTLS. OpenSSL
+ * 3.0 cannot leave that exchange out.
+ *
+ * GnuTLS is loaded when it is first needed, because it brings seven more libraries into every
+ * program. It never sees a socket: the caller passes it records, and sends those that it makes.
+ */
+#ifndef NET_FABRIC_TLS_HANDSHAKE_H
+#define NET_FABRIC_TLS_HANDSHAKE_H
+
+#include "net/fabric/tls_record.h"
+#include "net/rpc/key.h"
+
+struct tls_handshake;
+
+struct tls_handshake_ops {
+	/* Bytes for the peer. False: no memory. */
+	bool (*send)(void *arg, const void *bytes, size_t len);
+	/* The accepting side finds the key with the name key->name. False: there is none. */
+	bool (*find_key)(void *arg, struct fabric_key *key);
+};
+
+/* Any thread may call this at any time. False, with a line in the log: GnuTLS cannot be used. */
+bool tls_library_load(void);
+
+/* key: that of the connecting side; NULL on the accepting side. Returns NULL after a failure. */
+struct tls_handshake *tls_handshake_create(const struct fabric_key *key,
+					   const struct tls_handshake_ops *ops, void *arg);
+void tls_handshake_destroy(struct tls_handshake *hs);
+/*
+ * Go on with one record of the peer. The connecting side starts with len 0. Returns 0 at the end,
+ * when *rx and *tx are ready; -DER_INPROGRESS; or -DER_NO_PERM with a few words in *ret_why.
+ */
+int tls_handshake_step(struct tls_handshake *hs, const uint8_t *record, size_t len,
+		       struct tls_cipher *rx, struct tls_cipher *tx, const char **ret_why);
+
+#endif
