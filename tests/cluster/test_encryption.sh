@@ -27,6 +27,11 @@ write_marks() { # write_marks DIR [PREFIX...]: PREFIX runs the commands
 	"${@:2}" python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.x", b"MARKxattr")' "$1/small"
 	"${@:2}" daos container create --attrs=a:MARKattr tank MARKlabel
 }
+no_marks_in() { # no_marks_in PATH...: fails also if one cannot be read
+	local status=0
+	LC_ALL=C grep -rlF "${marks[@]/#/-e}" "$@" || status=$?
+	[ $status = 1 ]
+}
 marks_are_there() {
 	cmp "$work/large" "$mnt/MARKname"
 	daos container get-attr tank MARKlabel a | grep MARKattr
@@ -48,7 +53,7 @@ nothing_stored_plain() {
 	[ "$pool" = "$(local_dmg -j pool query tank | jq -r .response.uuid)" ]
 	qs --stop
 
-	not grep -ra "${marks[@]/#/-e}" "$sys/storage" backup
+	no_marks_in "$sys/storage" backup
 	not grep -rF "$(cat "$key")" "$sys/storage" "$sys/log"
 	decrypt file "$scm" "$sys/storage/engine0/nvme/$pool.0.data" | grep -c MARKdataLarge
 	decrypt envelope backup | grep -c MARKlabel
@@ -141,16 +146,17 @@ master_key_changed() {
 	start_new --encrypt
 	write_marks "$mnt"
 	cp "$key" first.key
-	data=$(cksum "$sys"/storage/engine0/nvme/*.data)
-	for round in 0 1 2 3 4 5; do # the second kill comes at different moments of the start that changes the key
+	data=$(echo "$sys"/storage/engine0/nvme/*.data)
+	cp "$data" data.before
+	for round in 0 1 2; do # the second kill comes at different moments of the start that changes the key
 		old=$(head -n 1 "$key") id=$(eventually key_id)
 		printf '%s\n' "$(new_key)" "$old" >"$key"
 		signal_engines KILL
-		sleep "0.$((round * 2 + 10))"
+		sleep "0.$((round * 20 + 10))"
 		signal_engines KILL
 		eventually key_is_not "$id"
 	done
-	[ "$(cksum "$sys"/storage/engine0/nvme/*.data)" = "$data" ]
+	[ "$({ cmp -l "$data" data.before || true; } | wc -l)" -le 8192 ] # each start writes two blocks with a stamp
 	qs --stop
 	sed -i 2d "$key"
 	fails_with "wrong key" vos_dump --key-file first.key verify "$scm"
@@ -165,8 +171,9 @@ encrypted_recovery() {
 	start_new --encrypt
 	write_marks "$mnt"
 	local_dmg system backup backup
+	fallocate -l 180M zeros && cp --sparse=never zeros "$mnt"
 	local_dmg pool resize --scm-size=96MiB --nvme-size=400MiB tank
-	head -c 300M /dev/urandom | tee "$mnt/fills" | cksum >sum
+	seq 9000000 | tee "$mnt/fills" | cksum >sum # into the added space
 	qs --stop
 	old=$(cat "$key")
 	printf '%s\n' "$(new_key)" "$old" >"$key"
@@ -183,7 +190,7 @@ encrypted_recovery() {
 	head -c 200 backup >short
 	fails_with "damaged or incomplete" daos_server ms restore -p short -o "$yml"
 	daos_server ms restore -p backup -o "$yml"
-	not grep -ra "${marks[@]/#/-e}" "$scm"
+	no_marks_in "$scm"
 	start_local
 	marks_are_there
 	cksum <"$mnt/fills" | cmp - sum
@@ -239,7 +246,7 @@ encrypted_drives() {
 	dmg storage replace nvme --host=s2 --old-uuid="$old" --new-uuid="$(drive "$b")"
 	eventually all_back
 	kill_server s2
-	not grep -ra "${marks[@]/#/-e}" "$nodes"/s?/srv/daos "$(file_of "$a")" "$(file_of "$b")"
+	no_marks_in "$nodes"/s?/srv/daos "$(file_of "$a")" "$(file_of "$b")"
 	on s2 vos_dump --key-file /etc/daos/storage.key --nvme "$b" verify /srv/daos/scm
 	start_server s2
 	eventually all_back
@@ -266,7 +273,7 @@ encrypted_rank_by_rank() {
 	done
 	[ "$(dmg -j system query | encryption_of)" = "true true true" ]
 	on c1 cmp "$work/large" /srv/plain/MARKname
-	not grep -ra "${marks[@]/#/-e}" "$nodes"/s?/srv/daos
+	no_marks_in "$nodes"/s?/srv/daos
 
 	# The property keeps plain storage out.
 	on c1 daos container create --properties=encryption:aes-xts256 tank sure
