@@ -35,6 +35,7 @@ tar -xJf "$here/encrypted/files.tar.xz" -C "$dir/encrypted"
 install -m 600 "$here/encrypted/master.txt" "$dir/key"
 with_key() { "$real_dump" --key-file "$key" "$@"; }
 export -f with_key
-real_dump=$vos_dump key=$dir/key "$here/show.sh" with_key "$dir/encrypted" >"$dir/shown"
+export real_dump=$vos_dump key=$dir/key
+"$here/show.sh" with_key "$dir/encrypted" >"$dir/shown"
 diff -u "$here/samples/1/dump.txt" <(sed 's/engine\.keys, //' "$dir/shown") || fail "encrypted/ does not read as samples/1 does"
 [ -n "$current" ] || fail "no sample has today's format versions; run tests/formats/add_sample.sh BUILDDIR"
