@@ -165,6 +165,7 @@ struct fab_ep {
 	bool ordered;   /* a message normally arrives after the puts before it */
 	bool unshared;  /* only the peers that it has called can reach its memory */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
+	uint32_t rx_hold_max; /* of fab_rx_hold() at a time; 0: the buffers are few */
 	char uri[FAB_URI_MAX];
 };
 

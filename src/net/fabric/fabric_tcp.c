@@ -60,7 +60,23 @@ conn_event(struct tcp_conn *conn, uint32_t events)
 	return nr;
 }
 
-/* That costs a system call, which is as much as a whole exchange over a ring. */
+/*
+ * A look at the sockets costs a system call, which is as much as a whole exchange over a ring. An
+ * endpoint with one exchange at a time finds nothing in the turn after a read, in which it starts
+ * the next call, nor in the two turns between a send and the loop's first wait.
+ */
+static bool
+look_is_useless(struct tcp_ep *ep, uint64_t now)
+{
+	if (ep->skip_nr > 0) {
+		ep->skip_nr--;
+		if (!ep->epoll_busy && now - ep->epoll_ns < TCP_SKIP_NS)
+			return true;
+	}
+	return !list_empty(&ep->awake) && now - ep->epoll_ns < TCP_EPOLL_GAP_NS &&
+	       now - ep->socket_event_ns > TCP_QUIET_NS;
+}
+
 static uint32_t
 sockets_poll(struct tcp_ep *ep)
 {
@@ -69,11 +85,12 @@ sockets_poll(struct tcp_ep *ep)
 	uint32_t nr = 0;
 	int i, n;
 
-	if (!list_empty(&ep->awake) && now - ep->epoll_ns < TCP_EPOLL_GAP_NS &&
-	    now - ep->socket_event_ns > TCP_QUIET_NS)
+	if (look_is_useless(ep, now))
 		return 0;
 	n = epoll_wait(ep->src.fd, events, TCP_EVENTS, 0);
 	ep->epoll_ns = now;
+	ep->epoll_busy = n > 1;
+	ep->skip_nr = n == 1;
 	if (n > 0)
 		ep->socket_event_ns = now;
 	for (i = 0; i < n; i++) {
@@ -107,6 +124,7 @@ tcp_prepare_sleep(struct xs_source *src)
 {
 	struct tcp_ep *ep = src->arg;
 
+	ep->skip_nr = 0;
 	return list_empty(&ep->ended) && list_empty(&ep->flush) && list_empty(&ep->lost) &&
 	       tcp_rings_sleep(ep);
 }
@@ -131,6 +149,7 @@ tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 	tcp_conn_used(conn);
 	/* The owner has gathered already: no reason to wait. */
 	tcp_conn_flush(conn);
+	ep->skip_nr = 2;
 	return 0;
 }
 
@@ -347,6 +366,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->base.revokes = true;
 	ep->base.ordered = true;
 	ep->base.rma_iov_max = FAB_RMA_IOV_MAX;
+	ep->base.rx_hold_max = TCP_RX_HELD;
 	ep->net = net;
 	ep->has_key = base->has_key;
 	ep->key = base->key;

@@ -70,6 +70,7 @@ enum {
 	TCP_TURN = 1 << 20,    /* bytes moved on one connection before others have their turn */
 	TCP_ANSWER_MAX = 4096, /* of one connection, waiting to be sent */
 	TCP_RX_KEEP = 4,       /* free blocks kept */
+	TCP_RX_HELD = 32,      /* bodies that the owner may keep in blocks */
 	TCP_TX_IOV = 128,      /* pieces in one send */
 	TCP_TX_SMALL = 4096,
 	TCP_TX_KEEP_SMALL = 64,
@@ -80,6 +81,7 @@ enum {
 	 */
 	TCP_QUIET_NS = 300000,
 	TCP_EPOLL_GAP_NS = 20000,
+	TCP_SKIP_NS = 50000, /* no look at the sockets is left out for longer */
 	TCP_STRANGERS = 256, /* accepted connections that have shown no right */
 };
 
@@ -279,6 +281,8 @@ struct tcp_ep {
 	uint32_t ring_nr;  /* created here */
 	uint64_t epoll_ns;
 	uint64_t socket_event_ns;
+	bool epoll_busy;  /* the last look found several sockets ready */
+	uint32_t skip_nr; /* turns that need no look */
 	struct htable peers;
 	struct htable by_sin; /* connections, newest first */
 	struct htable mrs;

@@ -33,7 +33,7 @@ rpc_body_keep(struct rpc_ep *ep, struct fab_rx *rx, const uint8_t *body, uint32_
 		return copy;
 	}
 	/* Receive buffers are few: when several are kept already, copy instead of starving. */
-	if (ep->rx_held_nr < RPC_RX_HELD_MAX) {
+	if (ep->rx_held_nr < RPC_RX_HELD_MAX || ep->rx_held_nr < ep->fab->rx_hold_max) {
 		fab_rx_hold(ep->fab, rx);
 		ep->rx_held_nr++;
 		*ret_rx = rx;
