@@ -607,6 +607,98 @@ test_event_abort(void **state)
 	assert_int_equal(daos_obj_close(oh, NULL), 0);
 }
 
+enum { QUEUE_DEPTH = 16 };
+
+struct queue {
+	daos_handle_t oh, eqh;
+	daos_event_t evs[QUEUE_DEPTH];
+	struct scene_io ios[QUEUE_DEPTH];
+};
+
+static uint64_t
+queue_packet_nr(const struct queue *q)
+{
+	/* A queue begins with its context. */
+	struct ctx **eq = handle_get(client_handles(w.client), q->eqh, DAOS_HTYPE_EQ);
+	struct rpc_ep_stats stats = {0};
+
+	if ((*eq)->ep != NULL)
+		rpc_ep_stats((*eq)->ep, &stats);
+	handle_put(client_handles(w.client), q->eqh);
+	return stats.packet_out_nr;
+}
+
+static int
+compute(void *arg)
+{
+	co_sleep_ns(1000000);
+	return 0;
+}
+
+/* Launch nr updates. Returns the messages that have left meanwhile. */
+static uint64_t
+queue_launch(struct queue *q, int nr)
+{
+	uint64_t before = queue_packet_nr(q);
+
+	for (struct scene_io *o = q->ios; o < q->ios + nr; o++) {
+		scene_one_single(o, "d", "a", "v", 1);
+		assert_int_equal(daos_obj_update(q->oh, DAOS_TX_NONE, 0, &o->dkey, 1, &o->iod,
+						 &o->sgl, &q->evs[o - q->ios]),
+				 0);
+	}
+	return queue_packet_nr(q) - before;
+}
+
+/* Take all events with one poll. */
+static void
+queue_take(struct queue *q, int nr)
+{
+	daos_event_t *done[QUEUE_DEPTH], other;
+	daos_pool_info_t info = {0};
+	bool ended;
+
+	/* Waiting for another event drives the queue's context, and takes none of these. */
+	assert_int_equal(daos_event_init(&other, q->eqh, NULL), 0);
+	while (daos_eq_query(q->eqh, DAOS_EQR_WAITING, 0, NULL) > 0) {
+		assert_int_equal(daos_pool_query(w.poh, NULL, &info, NULL, &other), 0);
+		assert_int_equal(daos_event_test(&other, DAOS_EQ_WAIT, &ended), 0);
+	}
+	assert_int_equal(daos_event_fini(&other), 0);
+	assert_int_equal(daos_eq_poll(q->eqh, 1, 0, QUEUE_DEPTH, done), nr);
+	for (int i = 0; i < nr; i++)
+		assert_int_equal(done[i]->ev_error, 0);
+}
+
+static void
+test_event_batches(void **state)
+{
+	struct queue q = {.oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1)};
+
+	assert_int_equal(daos_eq_create(&q.eqh), 0);
+	for (int i = 0; i < QUEUE_DEPTH; i++)
+		assert_int_equal(daos_event_init(&q.evs[i], q.eqh, NULL), 0);
+	queue_launch(&q, 1);
+	queue_take(&q, 1);
+	assert_int_equal(queue_launch(&q, 1), 1); /* one at a time never waits */
+	queue_take(&q, 1);
+	queue_launch(&q, QUEUE_DEPTH);
+	queue_take(&q, QUEUE_DEPTH);
+	assert_int_equal(queue_launch(&q, QUEUE_DEPTH), 2);
+	queue_take(&q, QUEUE_DEPTH);
+
+	/* The program launches fewer than it took, and computes. That delays one batch only. */
+	assert_int_equal(queue_launch(&q, 4), 0);
+	assert_int_equal(xs_call(w.server_xs, compute, NULL), 0);
+	queue_take(&q, 4);
+	assert_int_equal(queue_launch(&q, 2), 2);
+	queue_take(&q, 2);
+	for (int i = 0; i < QUEUE_DEPTH; i++)
+		assert_int_equal(daos_event_fini(&q.evs[i]), 0);
+	assert_int_equal(daos_eq_destroy(q.eqh, 0), 0);
+	assert_int_equal(daos_obj_close(q.oh, NULL), 0);
+}
+
 /* --- giving up --- */
 
 static uint32_t asked_nr;
@@ -776,8 +868,8 @@ main(void)
 	    T(test_retries) T(test_together) T(test_give_up) T(test_punch_later)
 		T(test_array_requests) T(test_group_refused) T(test_list_requests)
 		    T(test_cap_renewal) T(test_service_hints) T(test_cut_link) T(test_event_states)
-			T(test_event_abort) T(test_class_refused) T(test_global)
-			    T(test_before_upgrade)};
+			T(test_event_abort) T(test_event_batches) T(test_class_refused)
+			    T(test_global) T(test_before_upgrade)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
