@@ -34,6 +34,8 @@ make_random_tree() {
 		        if r.random() < 0.5:
 		            os.chown(path, r.choice([0, 1, 54321]), r.choice([0, 2]))
 		            os.utime(path, (time.time() - r.randrange(9) * 43200 - 1830, time.time() - r.randrange(9) * 43200 - 1830))
+		for i, path in enumerate(files[10::6]):  # entries with a history
+		    os.rename(path, path + "1.c") if i % 2 else os.unlink(path)
 		os.symlink("t", sys.argv[1] + "link")
 		os.link(files[9], sys.argv[1] + "/reference")
 	END

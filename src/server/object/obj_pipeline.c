@@ -4,6 +4,9 @@
  * The handler takes the dkeys in batches from the ordinary listing. A batch is so small that the
  * reply has room even if all of it matches, because an anchor cannot step back. Other requests run
  * between two batches, and within one whose filters are costly.
+ *
+ * Where the values are the first bytes of one array, as in a directory, the listing itself leaves
+ * out the dkeys that do not match. That saves their fetches.
  */
 #define LOG_FACILITY "object"
 
@@ -14,6 +17,7 @@
 #include "base/mem.h"
 #include "proto/pipeline/pipeline_proto.h"
 #include "server/object/obj_list.h"
+#include "store/vos/io/vos_peek.h"
 
 enum {
 	BATCH_MAX = 64,           /* dkeys */
@@ -99,15 +103,22 @@ fields_fetch(struct scan *s)
 	return rc;
 }
 
+static bool
+may_be_alias(const struct scan *s, const void *key, size_t len)
+{
+	const d_iov_t *mark = &s->m.alias_mark;
+
+	return mark->iov_len > 0 && len > mark->iov_len &&
+	       memmem(key, len, mark->iov_buf, mark->iov_len) != NULL;
+}
+
 static int co_fn
 row_examine(struct scan *s, const daos_key_t *dkey)
 {
-	const d_iov_t *mark = &s->m.alias_mark;
 	bool fetch_first = s->filters.tests_values;
 	int rc;
 
-	if (mark->iov_len > 0 && dkey->iov_len > mark->iov_len &&
-	    memmem(dkey->iov_buf, dkey->iov_len, mark->iov_buf, mark->iov_len) != NULL)
+	if (may_be_alias(s, dkey->iov_buf, dkey->iov_len))
 		return -DER_NOSYS;
 	s->row.dkey = *dkey;
 	s->rep.scanned_nr++;
@@ -149,6 +160,66 @@ batch_plan(const struct scan *s, struct obj_list *list)
 	return list->max_nr > 0 && room >= ROOM_MIN;
 }
 
+struct sieve {
+	struct scan *s;
+	struct list_out *out;
+	uint32_t dropped_nr;
+	uint64_t steps_end;
+};
+
+/* Whatever is in doubt stays in the listing, and is examined again after its fetch. */
+static int
+sieve_entry(const struct vos_entry *e, const uint8_t *data, void *arg)
+{
+	struct sieve *v = arg;
+	struct scan *s = v->s;
+
+	if (v->dropped_nr == BATCH_MAX || s->row.steps > v->steps_end)
+		return 1;
+	if (data == NULL || may_be_alias(s, e->key, e->key_len))
+		return list_out_add(e, v->out);
+	d_iov_set(&s->row.dkey, (void *)e->key, e->key_len);
+	s->fields[0] = (struct filter_field){data, s->m.iods[0].iod_recxs[0].rx_nr, 1};
+	if (filters_test(&s->filters, &s->row) != 0)
+		return list_out_add(e, v->out);
+	v->dropped_nr++;
+	return 0;
+}
+
+static bool
+sieve_possible(const struct scan *s)
+{
+	const daos_iod_t *iod = s->m.iods;
+
+	return s->filters.cond_nr > 0 && s->vos != NULL && !obj_read_fixed(&s->m.head) &&
+	       s->m.iod_nr == 1 && iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size == 1 &&
+	       iod->iod_nr == 1 && iod->iod_recxs[0].rx_idx == 0;
+}
+
+/* As obj_list_here(). */
+static int co_fn
+sieve_run(struct scan *s, const struct obj_list *m, struct list_out *out)
+{
+	struct sieve v = {.s = s, .out = out};
+	struct vos_list list = obj_list_of(m);
+	struct vos_anchor anchor;
+	int rc;
+
+	list.akey = &s->m.iods[0].iod_name;
+	list.order = obj_read_order(&s->order, s->in, &m->head);
+	do {
+		memcpy(&anchor, m->anchor, sizeof(anchor));
+		list_out_fini(out);
+		list_out_init(out, m);
+		v.dropped_nr = 0;
+		v.steps_end = s->row.steps + STEPS_OF_TURN;
+		rc = vos_peek(s->vos, &list, s->m.iods[0].iod_recxs[0].rx_nr, &anchor, sieve_entry, &v);
+	} while (obj_read_again(s->svc, s->cont, &s->order, &rc));
+	list_out_end(out, &anchor);
+	s->rep.scanned_nr += v.dropped_nr;
+	return rc;
+}
+
 /* *ret_more: the next key fits too, and it is not the end. */
 static int co_fn
 batch_run(struct scan *s, struct obj_list *list, bool *ret_more)
@@ -158,7 +229,8 @@ batch_run(struct scan *s, struct obj_list *list, bool *ret_more)
 
 	memcpy(list->anchor, s->rep.anchor, sizeof(list->anchor));
 	list_out_init(&out, list);
-	rc = obj_list_here(s->svc, s->in, s->cont, list, NULL, &out);
+	rc = sieve_possible(s) ? sieve_run(s, list, &out)
+			       : obj_list_here(s->svc, s->in, s->cont, list, NULL, &out);
 	if (rc == 0)
 		rc = cont_vos(s->cont, false, &s->vos);
 	for (uint32_t i = 0; rc == 0 && i < out.rep.nr; i++) {
@@ -178,7 +250,7 @@ scan_run(struct scan *s)
 {
 	struct obj_list list = {.head = s->m.head, .kind = OBJ_LIST_DKEY};
 	bool more = true;
-	int rc = 0;
+	int rc = cont_vos(s->cont, false, &s->vos);
 
 	s->row = (struct filter_row){.iod_nr = s->m.iod_nr, .iods = s->m.iods, .fields = s->fields};
 	s->rep = (struct pipeline_rep){.aggr_nr = s->filters.aggr_nr};
