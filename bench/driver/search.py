@@ -96,7 +96,8 @@ class Search:
         self.system.call(["daos", "container", "update-acl", System.POOL, "crowd", "--entry", "A::nobody@:rwt"])
         for kind in "fetch", "update":
             runs = rounds(self.bench, lambda kind=kind: self.beside_load(kind))  # type: ignore[misc]
-            for name, key, factor in (f"one {kind} beside another user's {IN_FLIGHT}", "beside", 3), ("the same beside its own user's", "same user", 0):
+            rows = (f"one {kind} beside another user's {IN_FLIGHT}", "beside", 3), ("the same beside its own user's", "same user", 0)
+            for name, key, factor in rows:
                 value, alone = medians(runs, key, "alone")
                 self.bench.table.add(GROUP, name, value, "us", Limit("alone", alone, True), None, factor * alone or None)
 

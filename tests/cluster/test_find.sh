@@ -83,7 +83,7 @@ find_agrees() {
 		-path '*/wide' -prune -o -name '*.h' -print
 	END
 	same find "$mnt/tlink" "$t/reference" "$t/wide/" -name '*e*' -o -type l
-	(cd "$t" && diff <(find -name 'a*' | sort) <(daos filesystem find -name 'a*' | sort))
+	(cd "$t" && diff <(find . -name 'a*' | sort) <(daos filesystem find -name 'a*' | sort))
 	[ "$(daos filesystem find "$t" -type f -print -quit | grep -c "^$t")" = 1 ]
 	[ "$(daos filesystem find daos://tank/home/t --name reference)" = daos://tank/home/t/reference ]
 	[ "$(daos filesystem find "$t" -type f -j | jq '[.response[].size] | add')" = \

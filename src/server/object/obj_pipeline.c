@@ -213,7 +213,8 @@ sieve_run(struct scan *s, const struct obj_list *m, struct list_out *out)
 		list_out_init(out, m);
 		v.dropped_nr = 0;
 		v.steps_end = s->row.steps + STEPS_OF_TURN;
-		rc = vos_peek(s->vos, &list, s->m.iods[0].iod_recxs[0].rx_nr, &anchor, sieve_entry, &v);
+		rc = vos_peek(s->vos, &list, s->m.iods[0].iod_recxs[0].rx_nr, &anchor, sieve_entry,
+			      &v);
 	} while (obj_read_again(s->svc, s->cont, &s->order, &rc));
 	list_out_end(out, &anchor);
 	s->rep.scanned_nr += v.dropped_nr;

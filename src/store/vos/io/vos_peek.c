@@ -1,5 +1,5 @@
-/* vos_peek(): a scan (vos_scan.h) that reads a value from the record of its dkey, without the search
- * by name with which a fetch begins. */
+/* vos_peek(): a scan (vos_scan.h) that reads a value from the record of its dkey, without the
+ * search by name with which a fetch begins. */
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_peek.h"
 
@@ -100,7 +100,8 @@ peek_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, 
 	if (rc != 0)
 		return rc;
 	if (data == NULL) {
-		rc = vos_dkey_visible(heap, off, vos_akey_kind(entry.oid.id), UINT64_MAX, p->hidden);
+		rc =
+		    vos_dkey_visible(heap, off, vos_akey_kind(entry.oid.id), UINT64_MAX, p->hidden);
 		if (rc <= 0)
 			return rc;
 	}
