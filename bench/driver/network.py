@@ -25,8 +25,8 @@ OF_PLAIN, PLAIN_CPU_FACTOR = 0.85, 1.2
 def cipher_s_per_mib() -> float:
     """To encrypt and decrypt, in records of TLS."""
     seconds = 0.0
-    for direction in [], ["-decrypt"]:
-        text = call(["openssl", "speed", "-mr", "-seconds", "1", "-bytes", "16384", *direction, "-evp", "aes-128-gcm"])
+    for direction in ["-evp"], ["-decrypt", "-evp"]:
+        text = call(["openssl", "speed", "-mr", "-seconds", "1", "-bytes", "16384", *direction, "aes-128-gcm"])
         rate = re.search(r"^\+F:\d+:[\w-]+:([\d.]+)", text, re.MULTILINE)
         if rate is None:
             raise Failed("openssl speed printed no rate")
@@ -87,7 +87,8 @@ class Network:
             for phases, rows in (MEASUREMENTS[name] for name in ("1 MiB", "4 KiB", "empty files")):
                 runs = versus.turns(lambda phases=phases: encrypted.sequence(phases), lambda phases=phases: plain.sequence(phases))
                 for row in rows:
-                    versus.add(f"encrypted fabric: {row.name}", runs, row.phase, None if row.transfer_bytes else OF_PLAIN, row.transfer_bytes)
+                    goal = None if row.transfer_bytes else OF_PLAIN
+                    versus.add(f"encrypted fabric: {row.name}", runs, row.phase, goal, row.transfer_bytes)
                     if row.transfer_bytes:
                         self.stream_cpu(row.name, runs, row.phase, cipher_s)
                 self.bench.profiled(" ".join(phases), encrypted.pids(), lambda phases=phases: encrypted.sequence(phases))

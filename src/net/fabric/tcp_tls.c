@@ -224,8 +224,10 @@ handshake_step(struct tcp_conn *conn, const uint8_t *record, size_t len)
 	if (rc == 0) {
 		tls_handshake_destroy(tls->handshake);
 		tls->handshake = NULL;
-		if (conn->ep->is_client)
-			conn->ep->base.unshared = conn->ep->net->net.encrypts = true;
+	}
+	if (rc == 0 && conn->ep->is_client) {
+		conn->ep->base.unshared = true;
+		conn->ep->net->net.encrypts = true;
 	}
 	if (rc == 0 || rc == -DER_INPROGRESS) {
 		tcp_conn_flush_later(conn);

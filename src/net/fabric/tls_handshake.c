@@ -44,7 +44,7 @@ enum { MESSAGE_MAX = 8192 };
 	X(transport_set_ptr)                                                                       \
 	X(transport_set_pull_function)                                                             \
 	X(transport_set_push_function)
-#define POINTER(name) __typeof__(gnutls_##name) *name;
+#define POINTER(name) __typeof__(gnutls_##name) *(name);
 #define ROW(name)     {"gnutls_" #name, (void **)&lib.name},
 
 /* Written once, and kept for the life of the process. */
