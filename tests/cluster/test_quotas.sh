@@ -127,7 +127,7 @@ owner_quota() {
 	over_quota as_user dd if=/dev/zero of="$home1/two/f" bs=1M count=16 conv=fsync
 	[ "$(row user "$user1@" bytes)" = $(($(row container one bytes) + $(row container two bytes))) ]
 	[ "$(row user "$user2@" quota_bytes)" = null ]
-	says DER_NO_PERM as_user daos container set-owner tank one --user "$user2@"
+	says 'Operation not permitted' as_user daos container set-owner tank one --user "$user2@"
 	says DER_NO_PERM as_user daos container create --group "$user2@" tank three
 	as_user daos container update-acl tank one -e "A::$user2@:rwtT"
 	says "for the container's owner" as_other_user daos container set-prop tank one quota:none
@@ -199,7 +199,7 @@ print(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv
 usage_shown() {
 	mkdir "$mnt/secret"
 	daos filesystem set-quota --path "$mnt/secret" --size 4MiB
-	write "$mnt/secret/file" 3800 1k
+	write "$mnt/secret/file" 3 1240k
 	daos container list -v tank | grep -E '^ +home .*POSIX +[0-9.]+ MiB +2'
 	[ "$(metric daos_usage_files name=home)" = 2 ]
 	[ "$(metric daos_quota_fullest_percent type=directory)" -ge 90 ]
@@ -247,7 +247,7 @@ usage_survives() {
 	qs --no-copy
 	whole tank
 
-	engine=$(dmg -j system query | jq -r '.response | .leader as $l | .members[] | select(.rank == $l).fault_domain')
+	engine=$(dmg -j system query --ranks="$(dmg -j pool query tank | jq .response.svc_ldr)" | jq -r '.response.members[0].fault_domain')
 	engine=${engine##*rank}
 	dmg system stop --ranks="$(ranks_of "$engine")"
 	dmg pool exclude tank --ranks="$(ranks_of "$engine")"
