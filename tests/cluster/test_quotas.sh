@@ -250,7 +250,7 @@ usage_survives() {
 	engine=$(dmg -j system query --ranks="$(dmg -j pool query tank | jq .response.svc_ldr)" | jq -r '.response.members[0].fault_domain')
 	engine=${engine##*rank}
 	dmg system stop --ranks="$(ranks_of "$engine")"
-	dmg pool exclude tank --ranks="$(ranks_of "$engine")"
+	dmg pool exclude tank --force --ranks="$(ranks_of "$engine")" # the other containers have no replicas
 	eventually rebuilt
 	eventually files_are kept "$nr"
 	agrees_with_dump "$engine"
