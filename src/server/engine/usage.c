@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/dtx/dtx_internal.h"
 
 enum {
 	PAGE_ACCOUNTS = 192, /* the largest fit one request */
@@ -191,6 +192,12 @@ target_draw(void *arg, struct quota_draw *draw)
 	return rc == 0 || rc == -DER_QUOTA_LIMIT ? rc : -DER_AGAIN;
 }
 
+static void co_fn
+target_settle(void *arg)
+{
+	dtx_tell_rest(&((struct target *)arg)->dtx);
+}
+
 static bool
 target_counts(void *arg, const struct pool_map *map)
 {
@@ -210,7 +217,8 @@ target_counts(void *arg, const struct pool_map *map)
 void
 target_usage_open(struct target *t)
 {
-	static const struct quota_target_ops ops = {.draw = target_draw, .counts = target_counts};
+	static const struct quota_target_ops ops = {
+	    .draw = target_draw, .settle = target_settle, .counts = target_counts};
 
 	quota_target_init(&t->quota, &t->pools, &t->engine->usage_changed, &ops, t);
 }

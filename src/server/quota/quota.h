@@ -21,6 +21,9 @@ struct quota_draw {
 struct quota_target_ops {
 	/* -DER_QUOTA_LIMIT; -DER_AGAIN: there was no decision in time. */
 	int co_fn (*draw)(void *arg, struct quota_draw *draw);
+	/* Have the other members enter the updates that this target has committed, and so count
+	 * them. */
+	void co_fn (*settle)(void *arg);
 	/* Is the target in this pool's layout, so that what it stores counts? */
 	bool (*counts)(void *arg, const struct pool_map *map);
 };

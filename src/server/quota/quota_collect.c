@@ -215,15 +215,36 @@ allowance_return(struct quota_target *qt, struct quota_slot *slot, struct quota_
 		return -DER_NOMEM;
 	for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 		change->returned[u] = slot->left[u] + slot->stale[u];
-		change->spent[u] = slot->spent[u];
-		slot->left[u] = slot->stale[u] = slot->spent[u] = 0;
+		change->spent[u] = slot->settled[u];
+		slot->left[u] = slot->stale[u] = slot->settled[u] = 0;
 	}
 	slot->version = 0;
-	if (slot->refs > 0)
+	if (slot->refs > 0 || (slot->spent[QUOTA_BYTES] | slot->spent[QUOTA_FILES]) != 0)
 		return 0;
 	list_del(&slot->active);
 	slot_free_if_unused(qt, slot);
 	return 0;
+}
+
+/* The next round ends the reservation of what is reported as spent, so all members must have it by
+ * then. */
+static void co_fn
+spending_settle(struct quota_target *qt)
+{
+	bool any = false;
+	struct list *pos;
+
+	list_for_each (pos, &qt->active) {
+		struct quota_slot *slot = list_entry(pos, struct quota_slot, active);
+
+		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
+			any |= slot->spent[u] != 0;
+			slot->settled[u] += slot->spent[u];
+			slot->spent[u] = 0;
+		}
+	}
+	if (any)
+		qt->ops->settle(qt->ops_arg);
 }
 
 void co_fn
@@ -231,6 +252,7 @@ quota_collect(struct quota_target *qt, struct quota_changes *changes)
 {
 	struct list *pos, *next;
 
+	spending_settle(qt);
 	pool_tab_walk(qt->shards, pool_note, qt);
 	list_for_each_safe (pos, next, &qt->pools) {
 		struct collection c = {qt, list_entry(pos, struct quota_pool, link), changes};

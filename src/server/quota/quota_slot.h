@@ -15,7 +15,8 @@ struct quota_slot {
 	uint64_t version; /* of the limits for which the next three hold; 0: they do not */
 	bool unlimited[QUOTA_UNIT_NR], blocked;
 	uint64_t left[QUOTA_UNIT_NR], spent[QUOTA_UNIT_NR];
-	uint64_t stale[QUOTA_UNIT_NR]; /* was left under older limits */
+	uint64_t settled[QUOTA_UNIT_NR]; /* was spent before ops->settle() */
+	uint64_t stale[QUOTA_UNIT_NR];   /* was left under older limits */
 };
 
 /* Finds or creates it. NULL: there is no memory. */
