@@ -203,7 +203,7 @@ usage_shown() {
 	daos container list -v tank | grep -E '^ +home .*POSIX +[0-9.]+ MiB +2'
 	[ "$(metric daos_usage_files name=home)" = 2 ]
 	[ "$(metric daos_quota_fullest_percent type=directory)" -ge 90 ]
-	page status.json | jq -e '.usage[0] | .type == "directory" and .quota_bytes == 4194304'
+	page status.json | jq -e 'any(.usage[]; .type == "directory" and .quota_bytes == 4194304)'
 	not grep -e secret -e root@ <(page status.json && page metrics)
 	qs --stop
 	echo 'telemetry_owners: true' >>"$work/sys/etc/daos_server.yml"

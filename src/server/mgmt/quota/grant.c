@@ -168,7 +168,7 @@ grants_make(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r, st
 	bool made, hurry = false;
 	int rc = 0;
 
-	rep->grants = arena_alloc(&req->arena, msg->n_accounts * sizeof(*rep->grants));
+	rep->grants = arena_alloc(&req->arena, msg->n_accounts * sizeof(Quota__Grant *));
 	if (answers == NULL || rep->grants == NULL)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; rc == 0 && i < msg->n_accounts; i++) {

@@ -103,7 +103,7 @@ limits_pack(const struct st_limits *l, ProtobufCBinaryData *ret)
 	if (l->nr == 0 && l->version == 0 && l->last_project == 0)
 		return 0;
 	msgs = mem_calloc(l->nr + 1, sizeof(*msgs));
-	all.limits = mem_calloc(l->nr + 1, sizeof(*all.limits));
+	all.limits = mem_calloc(l->nr + 1, sizeof(Quota__Limit *));
 	all.last_project = l->last_project;
 	all.version = l->version;
 	for (uint32_t i = 0; msgs != NULL && all.limits != NULL && i < l->nr; i++) {

@@ -41,7 +41,7 @@ struct charged {
 static void
 row_append(struct listing *s, Quota__Usage *usage)
 {
-	if (mem_grow(&s->rows, NULL, &s->cap, s->nr + 1, sizeof(*s->rows)) != 0)
+	if (mem_grow(&s->rows, NULL, &s->cap, s->nr + 1, sizeof(Quota__Usage *)) != 0)
 		s->failed = true;
 	else
 		s->rows[s->nr++] = usage;
@@ -305,7 +305,8 @@ page_make(struct ms_req *req, const struct listing *s)
 	rep->more = end < s->nr;
 	rep->n_rows = end - first;
 	if (rep->n_rows > 0)
-		rep->rows = arena_dup(s->arena, s->rows + first, rep->n_rows * sizeof(*s->rows));
+		rep->rows =
+		    arena_dup(s->arena, s->rows + first, rep->n_rows * sizeof(Quota__Usage *));
 	rep->n_missing_ranks = s->missing_nr;
 	if (s->missing_nr > 0)
 		rep->missing_ranks =

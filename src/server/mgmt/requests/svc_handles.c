@@ -65,14 +65,14 @@ svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
 	msgs = arena_alloc(&req->arena, cont->handle_nr * sizeof(*msgs));
 	if (rep == NULL || msgs == NULL)
 		return -DER_NOMEM;
-	rep->handles = arena_alloc(&req->arena, cont->handle_nr * sizeof(*rep->handles));
+	rep->handles = arena_alloc(&req->arena, cont->handle_nr * sizeof(Quota__Handle *));
 	if (rep->handles == NULL)
 		return -DER_NOMEM;
 	list_for_each (pos, &cont->handles) {
 		handle_msg(list_entry(pos, const struct st_handle, link), now_ms, msgs);
 		rep->handles[rep->handle_nr++] = msgs++;
 	}
-	qsort(rep->handles, rep->handle_nr, sizeof(*rep->handles), older_first);
+	qsort(rep->handles, rep->handle_nr, sizeof(Quota__Handle *), older_first);
 	rep->n_handles = rep->handle_nr < HANDLES_MAX ? rep->handle_nr : HANDLES_MAX;
 	req->reply = &rep->base;
 	return 0;

@@ -1,11 +1,12 @@
 /*
- * How closely quotas hold: test_sim_quota SERVERS TARGETS CLIENTS MIB.
+ * How closely quotas hold: test_sim_quota SERVERS TARGETS CLIENTS MIB [SCENE].
  *
  * Clients write until they are refused. Nobody may be refused below 98 % of the limit, and the
  * usage must end within 1 % and one update of it. That is stricter than the 64 MiB of the manual.
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -218,7 +219,7 @@ main(int argc, char **argv)
 	};
 	struct large_conf conf = {0};
 
-	LARGE_CHECK(argc == 5);
+	LARGE_CHECK(argc == 5 || argc == 6);
 	conf.server_nr = conf.real_nr = strtoul(argv[1], NULL, 10);
 	conf.target_nr = strtoul(argv[2], NULL, 10);
 	conf.client_nr = strtoul(argv[3], NULL, 10);
@@ -233,11 +234,14 @@ main(int argc, char **argv)
 	}
 	LARGE_CHECK(pools != NULL);
 	limit = FILE_LIMIT;
-	bounds_check("files", QUOTA_FILES, 0);
+	if (argc == 5 || strcmp(argv[5], "files") == 0)
+		bounds_check("files", QUOTA_FILES, 0);
 	for (scene = scenes; scene < scenes + sizeof(scenes) / sizeof(scenes[0]); scene++) {
 		limit =
 		    scene->one_object ? LARGE_NVME_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
-		bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
+		if (argc == 5 || strcmp(argv[5], scene->label) == 0)
+			bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
 	}
+	LARGE_CHECK(write_nr > 0);
 	_exit(0);
 }
