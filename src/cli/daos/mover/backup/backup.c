@@ -203,6 +203,21 @@ refuse_other_source(struct backup *b)
 	return rc;
 }
 
+static int removals_allow(struct backup *b, bool by_walk);
+
+/* A directory of somebody else must not even get a state if the first run would be refused. */
+static int
+takeover_allow(struct backup *b)
+{
+	int rc = b->src.fs.ops->open_path(&b->src.fs, b->src.path, &b->new_top);
+
+	if (rc != 0)
+		return cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+	rc = removals_allow(b, true);
+	fs_close(&b->new_top);
+	return rc;
+}
+
 static int
 destination_claim(struct backup *b)
 {
@@ -232,6 +247,8 @@ destination_claim(struct backup *b)
 				"--full makes it equal to the source",
 				b->dst.text);
 	b->state = fresh;
+	if (!empty && (rc = takeover_allow(b)) != 0)
+		return rc;
 	b->state.doubt = empty ? DOUBT_NONE : DOUBT_CONTENTS;
 	if (empty && !b->dst.is_bucket) /* every new entry would inherit it */
 		b->dst.fs.ops->set_xattr(&b->dst_top, ACL_DEFAULT, NULL, 0);
@@ -786,7 +803,8 @@ backup_run(struct backup *b)
 		rc = run_once(b);
 	/* That has ended an earlier run, but the user wants the present state. */
 	if (rc == 0 && b->resumes && b->copy.part_nr == 1) {
-		b->full = b->copy.doubtful = false;
+		b->full = false;
+		b->copy.doubtful = false;
 		b->copy.failed_nr = 0; /* the next run meets those again that still matter */
 		json_array_clear(b->copy.failures);
 		rc = run_once(b);
