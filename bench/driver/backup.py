@@ -54,7 +54,7 @@ class Backup:
             rates = {}
             for command in self.rng.sample(["backup", "copy"], 2):
                 to = self.local / "full"
-                args = (url, to) if command == "backup" else ("--src", url, "--dst", to)
+                args = [url, str(to)] if command == "backup" else ["--src", url, "--dst", str(to)]
                 rates[command] = amount / self.filesystem(command, *args).seconds
                 shutil.rmtree(to)
             return rates
@@ -99,7 +99,7 @@ class Backup:
         url = self.fill("backup_many", tree)
         runs = [self.filesystem("backup", url, to)]
         mount = Path(self.system.mount("backup", cont="backup_many"))
-        for name, some_large in ("small files", []), (f"files, {LARGE_NR} of them large", large):
+        for name, some_large in ("small files", large[:0]), (f"files, {LARGE_NR} of them large", large):
             def measure(chosen: list[Path] = some_large) -> dict[str, float]:
                 self.change([mount / path for path in chosen + [small.pop() for _ in range(CHANGED_NR - len(chosen))]])
                 runs.append(self.filesystem("backup", url, to))
