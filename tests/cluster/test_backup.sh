@@ -115,16 +115,18 @@ backup_to_directory() {
 	user_mounted daily
 	local m=$home1/daily to=$home1/daily.backup
 	as_user cp -a "$small_tree" "$m/tree"
-	in_dir "$m" 'mkdir locked; head -c 9000000 /dev/urandom >locked/big; ln locked/big tree/second; echo x >locked/f; chmod 555 locked'
+	in_dir "$m" 'mkdir locked; head -c 9000000 /dev/urandom >locked/big; ln locked/big tree/second; echo x >locked/f; chmod 555 locked
+		mkdir acl; mkfifo bare; setfacl -d -m u:1234:r acl; mkfifo acl/inherits'
 	user_backup "$m" "$to" | grep 'Successfully backed up'
 	equal "$m" "$to" as_user
 	user_backup -j "$m" "$to" >said
 	said '.complete and .copy_stats.bytes_written == 0'
 
 	in_dir "$m" 'head -c 5000 /dev/urandom | dd of=locked/big bs=5000 seek=1000 conv=notrunc iflag=fullblock
+		ln bare acl/bare; rm bare; mkfifo acl/new; setfacl -b acl/new
 		mv tree wood; rm wood/file1; chmod 755 locked; mv locked/f f; chmod 555 locked'
 	user_backup -j "$m" "$to" >said
-	said '.copy_stats.bytes_written == 5000 and .num_renamed == 2 and .num_removed == 1'
+	said '.copy_stats.bytes_written == 5000 and .num_renamed == 3 and .num_removed == 1'
 	equal "$m" "$to" as_user
 	[ "$(as_user daos -j container list-snaps tank daily | jq '.response | length')" = 1 ]
 	as_user daos filesystem copy --src "$to" --dst "$to.back"
@@ -144,7 +146,7 @@ backup_refused() {
 	refused 'needs a container' backup careful copy --keep 2
 	refused 'neither empty nor a backup' backup careful foreign
 	refused 'would remove 1 of the 1 files' backup careful foreign --full
-	[ "$(cat foreign/file)" = mine ]
+	[ "$(ls -A foreign)" = file ]
 	backup careful copy
 	local base
 	cp -a copy copy.before
@@ -162,6 +164,7 @@ backup_refused() {
 	refused 'is based is gone' backup careful copy --force
 	refused 'would remove' backup careful copy --full
 	equal copy.before/tree copy/tree
+	mkdir foreign/.daos-backup
 	echo '{' >foreign/.daos-backup/state.json
 	refused 'is damaged' backup careful foreign
 	backup careful copy --full --force
@@ -282,6 +285,8 @@ comes_back() { # comes_back DIRECTORY URL
 s3_rounds() { # s3_rounds CONTAINER: it is mounted, and goes to s3://bucket/CONTAINER
 	local round url=s3://bucket/$1
 	mkdir "$1/large" "$1/empty"
+	mkfifo "$1/fifo"
+	setfacl -m u:1234:r "$1/fifo"
 	head -c 26000000 /dev/urandom >"$1/large/file"
 	cp -a "$tree" "$1/large/tree"
 	backup "$1" "$url"
@@ -385,7 +390,7 @@ round_whole() {
 	round_check
 }
 
-settled() { daos pool query rounds >query && grep -q 'Data redundancy: normal' query && [ "$(dmg system query -v | grep -c Joined)" = 4 ]; }
+settled() { daos pool query rounds | grep -q 'Data redundancy: normal' && [ "$(dmg system query -v | grep -c Joined)" = 4 ]; }
 
 backup_rounds() {
 	dmg pool create --size=1GiB --properties=self_heal:exclude,reclaim:time rounds

@@ -136,6 +136,30 @@ xattrs_prune(const struct attr_pair *p)
 	return rc;
 }
 
+/* A FIFO, a socket or a device can have an ACL, and its copy may have inherited one. */
+static int
+special_xattrs_copy(const struct attr_pair *p)
+{
+	struct fs_node src = {0}, dst = {0};
+	struct attr_pair nodes = *p;
+	size_t names_len = 0;
+	int rc = p->dir->src.fs->ops->open(&p->dir->src, p->name, O_PATH, &src);
+
+	nodes.src = &src;
+	nodes.dst = &dst;
+	if (rc == 0)
+		rc = p->dst->fs->ops->open(p->dst, p->special, O_PATH, &dst);
+	if (rc == 0 && (rc = src.fs->ops->list_xattr(&src, NULL, &names_len)) == ENOTSUP)
+		rc = 0;
+	if (rc == 0 && p->copy->exact)
+		rc = xattrs_prune(&nodes);
+	if (rc == 0 && names_len > 0)
+		rc = xattrs_copy(&nodes, names_len);
+	fs_close(&src);
+	fs_close(&dst);
+	return rc;
+}
+
 static int
 attrs_set(const struct attr_pair *p, struct stat *st, int what)
 {
@@ -164,6 +188,8 @@ attrs_copy(const struct attr_pair *p)
 	rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
 	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
 		rc = 0;
+	if (p->special != NULL && !S_ISLNK(st.st_mode))
+		rc = special_xattrs_copy(p);
 	if (rc == 0 && p->copy->exact && p->special == NULL)
 		rc = xattrs_prune(p);
 	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */

@@ -38,6 +38,7 @@ struct fs {
 struct fs_node {
 	const struct fs *fs; /* NULL: not open */
 	int fd;
+	bool is_special; /* fd was opened with O_PATH */
 	DIR *listing;
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
@@ -57,7 +58,8 @@ struct fs_range {
 struct fs_ops {
 	/* A directory by its whole path, following links. */
 	int (*open_path)(const struct fs *fs, const char *path, struct fs_node *ret);
-	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory. "." is dir. */
+	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory. "." is dir.
+	 * O_PATH opens anything, for its extended attributes. */
 	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
 	/* A new regular file or directory that only its owner can use. */
 	int (*create)(const struct fs_node *dir, const char *name, mode_t type,

@@ -7,14 +7,14 @@
 #include "cli/daos/mover/fs.h"
 #include "client/dfs/dfs_ext.h"
 
-/* Take obj if it has the type. */
+/* Take obj if it has the type; 0 is any. */
 static int
 opened(const struct fs *fs, dfs_obj_t *obj, mode_t type, struct fs_node *ret)
 {
 	mode_t mode = 0;
 
 	dfs_get_mode(obj, &mode);
-	if ((mode & S_IFMT) != type) {
+	if (type != 0 && (mode & S_IFMT) != type) {
 		dfs_release(obj);
 		return type == S_IFDIR ? ENOTDIR : EINVAL;
 	}
@@ -46,7 +46,9 @@ container_open(const struct fs_node *dir, const char *name, int flags, struct fs
 	int rc = strcmp(name, ".") == 0 ? dfs_dup(dir->fs->dfs, dir->obj, how, &obj)
 					: lookup(dir, name, how, &obj);
 
-	return rc != 0 ? rc : opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
+	if (rc != 0 || flags == O_PATH)
+		return rc != 0 ? rc : opened(dir->fs, obj, 0, ret);
+	return opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
 }
 
 static int

@@ -10,7 +10,7 @@
 
 #include "cli/daos/mover/fs.h"
 
-enum { WRITE_BEHIND_MIN_BYTES = 1 << 20 };
+enum { WRITE_BEHIND_MIN_BYTES = 1 << 20, FD_PATH_SIZE = 32 };
 
 static int
 result(long rc)
@@ -46,10 +46,15 @@ kernel_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 static int
 kernel_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
 {
+	int rc;
+
 	if (flags == O_DIRECTORY)
 		return dir_open(dir->fd, name, O_NOFOLLOW, ret);
 	/* O_NONBLOCK: the name may have become a FIFO. */
-	return opened(openat(dir->fd, name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC), ret);
+	rc = opened(openat(dir->fd, name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC), ret);
+	if (rc == 0)
+		ret->is_special = flags == O_PATH;
+	return rc;
 }
 
 static int
@@ -254,21 +259,43 @@ sized(ssize_t len, size_t *size)
 	return result(len);
 }
 
+/* The descriptor of a special file only names it, and so needs the calls that take a path. */
+static const char *
+special_path(const struct fs_node *node, char path[FD_PATH_SIZE])
+{
+	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", node->fd);
+	return path;
+}
+
 static int
 kernel_list_xattr(const struct fs_node *node, char *buf, size_t *size)
 {
-	return sized(flistxattr(node->fd, buf, *size), size);
+	char path[FD_PATH_SIZE];
+	int rc = sized(node->is_special ? listxattr(special_path(node, path), buf, *size)
+					: flistxattr(node->fd, buf, *size),
+		       size);
+
+	return rc == ENOENT && node->is_special ? ENOTSUP : rc; /* there is no /proc */
 }
 
 static int
 kernel_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
-	return sized(fgetxattr(node->fd, name, buf, *size), size);
+	char path[FD_PATH_SIZE];
+
+	return sized(node->is_special ? getxattr(special_path(node, path), name, buf, *size)
+				      : fgetxattr(node->fd, name, buf, *size),
+		     size);
 }
 
 static int
 kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
 {
+	char path[FD_PATH_SIZE];
+
+	if (node->is_special)
+		return result(buf == NULL ? removexattr(special_path(node, path), name)
+					  : setxattr(special_path(node, path), name, buf, size, 0));
 	return result(buf == NULL ? fremovexattr(node->fd, name)
 				  : fsetxattr(node->fd, name, buf, size, 0));
 }

@@ -113,7 +113,7 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	if (S_ISREG(there->st_mode))
 		return file_stays(pair, there);
 	if (!S_ISLNK(there->st_mode))
-		return !attrs_differ(&item->entry->st, there);
+		return !item->copy->compare && !attrs_differ(&item->entry->st, there);
 	return dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
@@ -244,6 +244,9 @@ bucket_replace(struct file_pair *pair, const char *target)
 	const bool is_file = S_ISREG(item->entry->st.st_mode);
 	int rc = is_file ? source_open(pair) : 0;
 
+	if (!is_file && !S_ISLNK(item->entry->st.st_mode))
+		rc = item->dir->src.fs->ops->open(&item->dir->src, item->entry->name, O_PATH,
+						  &pair->src);
 	if (rc == 0)
 		rc = s3_put(pair, target);
 	if (rc == 0 && is_file && item->copy->verify) {

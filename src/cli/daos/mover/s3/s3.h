@@ -26,7 +26,7 @@ int s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret);
 bool s3_is_below(const struct fs *fs, const char *path, const struct fs *other,
 		 const char *other_path);
 
-/* Store an item with its data and attributes, atomically. pair->src is open if it is a file. */
+/* Store an item with its data and attributes, atomically. pair->src is open unless it is a link. */
 int s3_put(struct file_pair *pair, const char *target);
 int s3_put_bytes(const struct fs_node *dir, const char *name, struct fs_range bytes);
 /* attrs_copy() for a directory or an open file. */

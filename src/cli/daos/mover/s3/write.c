@@ -18,7 +18,7 @@ enum { PART_BYTES = 8 << 20, PARTS_MAX = 10000, UPLOAD_ID_SIZE = 1024 };
 struct upload {
 	struct s3 *s3;
 	struct copy *copy;
-	const struct fs_node *src; /* NULL: it is no regular file */
+	const struct fs_node *src; /* NULL: it is a symbolic link */
 	const struct stat *st;
 	const char *name;
 	char key[KEY_SIZE];
@@ -373,7 +373,7 @@ s3_put(struct file_pair *pair, const char *target)
 	struct upload u = {
 	    .s3 = item->dir->dst.fs->s3,
 	    .copy = item->copy,
-	    .src = is_file ? &pair->src : NULL,
+	    .src = pair->src.fs != NULL ? &pair->src : NULL,
 	    .st = &item->entry->st,
 	    .name = item->dst_name,
 	    .buf = item->buf,
