@@ -207,8 +207,8 @@ test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite:
 test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c', 'harness/large.c', 'harness/large_light.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: 'sim', timeout: 600)
-# Each scene adds gigabytes at this size, so each has a process, and they run alone.
-foreach scene : ['files', 'plain', 'replicas']
+# A scene needs up to 11 GB at this size, so each has a process, and they run alone.
+foreach scene : ['files', 'replicas', 'new-leader']
   test('sim_quota_4096_' + scene, test_sim_quota, args: ['128', '32', '8', '256', scene], suite: ['sim', 'full', 'bulk'],
     is_parallel: false, timeout: 1200)
 endforeach
