@@ -320,7 +320,8 @@ backup_to_moody_s3() {
 	churn moody outage 40
 	http PUT /outage/40
 	AWS_MAX_ATTEMPTS=4 not backup moody s3://bucket/moody --force 2>said
-	grep 'has stopped.*503 SlowDown' said
+	cat said
+	grep 'has stopped.*answers 503' said # the answer to a HEAD has no text
 	http DELETE /outage
 	not daos filesystem copy --src s3://bucket/moody --dst partial 2>said
 	grep 'is an incomplete backup' said
