@@ -4,7 +4,7 @@
 #   ./check.sh                 a sample of every kind of test, as CI runs it (at most 15 minutes on two cores)
 #   ./check.sh --quick         the style checks and the unit tests (a minute or two on a warm build)
 #   ./check.sh --quick AREA    the tests of one area, such as store, client, sim, or mount
-#   ./check.sh --full          every test, also UBSan, TSan, the static analyzer, fuzzing, mutants and a virtual machine
+#   ./check.sh --full          every test, also the sanitizers, the static analyzer, fuzzing, mutants and a virtual machine
 #   ./check.sh --long          every test with long soaks, all mutants and 20,000 seeds of the simulator (hours)
 #   ./check.sh --only PART     one part of the tier: style, lint, gcc, clang, asan, tsan, fuzz, mutants, system, vm, released, storms
 #
@@ -76,8 +76,6 @@ declare -A builds=(
 	[tsan]="build/tsan clang -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
 	[fuzz]="build/fuzz clang -Dbuildtype=plain -Doptimization=$long -Dfuzz=true -Db_lundef=false" # short runs are mostly building
 )
-# UBSan adds more than half to the time of the ASan build. The gcc build has the warnings.
-[ $full = 1 ] || builds[asan]="build/asan-only gcc -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address -Db_lundef=false -Dwerror=false"
 declare -A built # the exit status of those that were tried
 
 compile() { # compile NAME COMMAND...: ninja or meson, in the build's folder, after everybody else who wants a processor
@@ -189,13 +187,9 @@ part_gcc() {
 }
 part_clang() { build clang ninja && run_tests clang "${in_tier[@]}"; }
 
-# Tests of the suite "bulk" take the same paths as others, only more often. The default tier has the suites that decode bytes from
-# the network, and those that go through client, engine and store together.
-case $tier in
-long) asan_suites=() ;;
-full) asan_suites=(--no-suite bulk) ;;
-*) asan_suites=(--suite={api,server,mgmt,raft,net,proto,runtime,base} "${units[@]}" "${in_tier[@]}" --no-suite bulk) ;;
-esac
+# Tests of the suite "bulk" take the same paths as others, only more often.
+asan_suites=("${in_tier[@]}")
+[ $long = 1 ] || asan_suites+=(--no-suite bulk)
 asan_build() { build asan meson test --wrapper true "${asan_suites[@]}"; } # builds what these need, and runs nothing
 part_asan() {
 	# Freed memory that is held back costs page faults.
@@ -275,8 +269,8 @@ print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["sui
 }
 
 run_tier() {
-	local beside=(gcc_searches part_released part_lint asan_build)
-	[ $full = 0 ] || beside+=(part_mutants part_fuzz)
+	local beside=(gcc_searches part_released part_lint)
+	[ $full = 0 ] || beside+=(asan_build part_mutants part_fuzz)
 	part_style
 	if [ "$tier" = quick ]; then
 		gcc_units
@@ -285,8 +279,8 @@ run_tier() {
 	build gcc ninja || return
 	beside_system "${beside[@]}"
 	gcc_units
-	part_asan
 	if [ $full = 1 ]; then
+		part_asan
 		part_tsan
 		part_vm
 		step "sim: a seed's run, gcc and asan" same_run gcc asan

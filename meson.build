@@ -67,7 +67,8 @@ endif
 add_project_arguments(
   '-D_GNU_SOURCE',
   '-DDAOS_VERSION_STR="@0@"'.format(meson.project_version()),
-  '-g',
+  # Lines for backtraces. Full debugging information, as with -Ddebug=true, adds a third to the time of a build.
+  get_option('debug') ? '-g' : '-g1',
   '-fno-strict-aliasing',
   '-fno-omit-frame-pointer',
   '-fvisibility=hidden',

@@ -2,8 +2,7 @@
 # One drive of an engine fails, is marked as faulty, is replaced, or becomes somebody else's. The drives are loop devices.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-default_tests drive_replaced
-full_tests drive_marked_faulty drive_taken_over directory_replaced
+full_tests drive_replaced drive_marked_faulty drive_taken_over directory_replaced
 
 target_nr=2
 

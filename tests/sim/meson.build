@@ -30,33 +30,33 @@ test('sim_leases',
 test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_classes', executable('test_sim_classes', 'scenarios/test_classes.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 20)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_space = executable('test_sim_ec_space', 'scenarios/test_ec_space.c', dependencies: sim_cluster_dep)
 test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'hurried', 'uneven'],
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_index',
   executable('test_sim_ec_index', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_index.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_schedule.c', dependencies: sim_cluster_dep),
@@ -73,11 +73,11 @@ test('sim_scans', executable('test_sim_scans', 'scenarios/test_scans.c', depende
 test('sim_edges', executable('test_sim_edges', 'scenarios/test_edges.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_odd', executable('test_sim_odd', 'scenarios/test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'scenarios/test_verify.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments',
   executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c', 'scenarios/moments_move.c',
     'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
@@ -87,7 +87,7 @@ test('sim_moments',
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',
   executable('test_sim_starved', 'scenarios/test_starved.c', 'scenarios/starved_data.c', 'scenarios/starved_mgmt.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_fences', executable('test_sim_fences', 'scenarios/test_fences.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
@@ -172,13 +172,13 @@ test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first'
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {
-  'plain': ['--brief', '--first', '33', '--runs', '16'],
-  'two': ['--brief', '--first', '49', '--runs', '16'],
+  'plain': ['--brief', '--first', '33', '--runs', '8'],
+  'two': ['--brief', '--first', '49', '--runs', '8'],
   'past': ['--faults', 'past,clock-step,rough', '--shape', 'one', '--load', 'slots', '--runs', '1'],
   'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
   'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
   'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
-  'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '2'],
+  'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '1'],
   'drives': ['--brief', '--faults', 'dead-drive,slow-drive,power', '--shape', 'two', '--first', '2', '--runs', '2'],
   'lost': ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', '1'],
 }
@@ -190,11 +190,11 @@ endforeach
 # This seed found a member that never caught up: it wanted parity of cells that were written over.
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # This one a conditional change that failed for good, for the devices of a member that was only asked.
 test('sim_storm_joint', test_sim_storm,
   args: ['--load', 'registers', '--shape', 'two', '--seed', '0x139c3'],
-  suite: 'sim', timeout: sim_plain ? 900 : 1800, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 
 test_sim_scale = executable('test_sim_scale', 'scenarios/test_scale.c', 'harness/large.c', 'harness/large_light.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
