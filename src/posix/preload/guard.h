@@ -57,6 +57,7 @@ void hidden_init(void);
 int hidden_copy(int fd);
 /* Open a file for reading as one of them; -1 if that fails. */
 int hidden_open(const char *path);
+int hidden_dup(int fd);
 /* False once the program has closed them with a system call of its own. */
 bool hidden_intact(void);
 /* In a child of fork(): close those of the parent's connections. */

@@ -122,6 +122,14 @@ hidden_open(const char *path)
 	return hide(REAL(openat)(AT_FDCWD, path, O_RDONLY | O_CLOEXEC), base);
 }
 
+int
+hidden_dup(int fd)
+{
+	int base = limit_raise();
+
+	return hide(REAL(dup)(fd), base);
+}
+
 static int
 wrap_socket(int domain, int type, int protocol)
 {

@@ -190,7 +190,7 @@ duplicated(int fd)
 static int
 wrap_dup(int fd)
 {
-	return duplicated(REAL(dup)(fd));
+	return guard_current != NULL ? hidden_dup(fd) : duplicated(REAL(dup)(fd));
 }
 WRAP(dup, wrap_dup);
 

@@ -14,8 +14,6 @@
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/err.h"
@@ -41,24 +39,18 @@ verbs_failed(const struct verbs_net *net, const char *what)
 	return err == ENOMEM || err == EMFILE ? err_from_errno(err) : -DER_HG;
 }
 
-/*
- * The interception libraries keep the descriptors of libdaos out of a program's way, but see only
- * those that come from socket(), eventfd() and epoll_create1(). So a descriptor of the adapter
- * takes the number of a new eventfd, by a system call that they do not wrap.
- */
+/* The interception libraries keep the descriptors of libdaos out of a program's way, but do not see
+ * those of the adapter being made. They do see a dup(). */
 void
 verbs_fd_adopt(int *fd)
 {
-	int place = eventfd(0, EFD_CLOEXEC);
+	int copy = dup(*fd);
 
-	if (place < 0)
+	if (copy < 0)
 		return;
-	if (place < *fd || syscall(SYS_dup3, *fd, place, O_CLOEXEC) < 0) {
-		close(place);
-		return;
-	}
+	(void)fcntl(copy, F_SETFD, FD_CLOEXEC);
 	close(*fd);
-	*fd = place;
+	*fd = copy;
 }
 
 /* --- the libraries --- */
