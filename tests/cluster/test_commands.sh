@@ -2,11 +2,22 @@
 # The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests bad_input outputs storage_query
+default_tests bad_input few_files outputs storage_query
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
 	"$@" | python3 -c "import json, sys; r = json.load(sys.stdin)['response']; assert $r, r"
+}
+
+few_files() { # whichever descriptor is one too many, the limit is named
+	local nr refused=0
+	for nr in $(seq 4 16); do
+		DAOS_OP_TIMEOUT=1 prlimit --nofile="$nr" daos pool query tank >/dev/null 2>"$work/said" && continue
+		cat "$work/said"
+		grep -q "only $nr open files; raise the limit with 'ulimit -n" "$work/said"
+		refused=$((refused + 1))
+	done
+	[ $refused -gt 0 ] && [ $refused -lt 13 ]
 }
 
 bad_input() { # each fails with status 1 and one clear line on stderr

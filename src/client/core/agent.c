@@ -177,6 +177,8 @@ agent_call(uint32_t method, const char *system, const ProtobufCMessageDescriptor
 	req.method = method;
 	req.system = (char *)(system == NULL ? "" : system);
 	err = agent_exchange(path, &req, AGENT_TIMEOUT_MS, NULL, &rep);
+	if (err == EMFILE)
+		return err_from_errno(err);
 	if (err != 0) {
 		log_err("no answer from the agent at %s: %s. Is daos_agent running, and does "
 			"DAOS_AGENT_DRPC_DIR name its runtime_dir?",

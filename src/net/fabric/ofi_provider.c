@@ -43,7 +43,9 @@ lib_load(struct ofi_lib *lib)
 	size_t i;
 
 	if (handle == NULL) {
-		log_err("cannot load libfabric: %s", dlerror());
+		log_err("cannot load libfabric (%s); install it with 'apt install libfabric1' or "
+			"'dnf install libfabric'",
+			dlerror());
 		return -DER_NOSYS;
 	}
 	/* Stays loaded for the life of the process: it cannot be unloaded safely. */
@@ -260,7 +262,8 @@ info_choose(struct ofi_net *net, const char *interface, const char *domain)
 	if (rc != 0 && !net->ip && domain != NULL)
 		rc = info_get(net, NULL, domain);
 	if (rc != 0)
-		log_err("libfabric has no provider %s for interface %s (domain %s): %s",
+		log_err("libfabric has no provider %s for interface %s (domain %s): %s; 'fi_info -l' "
+			"lists those that it has",
 			library_name(net), interface, domain != NULL ? domain : "any",
 			net->lib.strerror(-rc));
 	return ofi_err(rc);

@@ -67,7 +67,8 @@ listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ER
 {
 	const struct conf_engine *e = &conf->engines[idx];
 	struct net_conf nc = server_conf_net(e);
-	struct trial t = {.ep = {.port = *e->fabric_iface_port}, .nr = *e->targets + 1};
+	struct trial t = {.ep = {.port = *e->fabric_iface_port, .accept_calls = true},
+			  .nr = *e->targets + 1};
 	struct env env;
 	char key[64];
 	int rc;
@@ -83,6 +84,14 @@ listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ER
 	net_close(t.ep.net);
 	if (rc == 0)
 		return 0;
+	snprintf(key, sizeof(key), "engines[%u].fabric_iface", idx);
+	if (rc == -DER_NOMEM) {
+		conf_bad(err, conf->file, key,
+			 "the engine may not lock enough memory or open enough files for its "
+			 "network; raise the limits with 'ulimit -l unlimited -n hard', as the systemd "
+			 "unit does");
+		return rc;
+	}
 	snprintf(key, sizeof(key), "engines[%u].fabric_iface_port", idx);
 	conf_bad(err, conf->file, key, "cannot listen on port %u: %s; the engine needs %u to %u",
 		 t.ep.port, rc == -DER_BUSY ? "it is in use" : err_text(rc), *e->fabric_iface_port,
