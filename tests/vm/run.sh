@@ -47,7 +47,7 @@ trap 'power_off; rm -rf "$scratch"' EXIT
 trap 'exit 1' INT TERM
 
 prepare() {
-	if [ $building = 1 ]; then
+	if [ "$building" = 1 ]; then
 		"$root/tools/install-packages.sh" --vm
 		[ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" --prefix="$root/out" --buildtype=release
 		meson install -C "$build" --quiet

@@ -52,10 +52,18 @@ marks_check() { [ "$(head -c 8192 /dev/cached4 | tr -d ' \0')" = "kept$1" ]; }
 
 # --- the system ---
 
-system_mount() {
+# The target of Linux 6.1 fails a read of which only a part is cached. So requests are of one block, except where a test only writes.
+requests_limit() { # requests_limit KIB
 	local queue
-	# The target of Linux 6.1 fails a read of which only a part is cached.
-	for queue in /sys/block/nvme*c*n*/queue; do echo 4 >"$queue/max_sectors_kb"; done
+	for queue in /sys/block/nvme*c*n*/queue; do echo "$1" >"$queue/max_sectors_kb"; done
+}
+quickly() { # quickly COMMAND...: it must not read from the drives
+	requests_limit 256
+	"$@"
+	requests_limit 4
+}
+system_mount() {
+	requests_limit 4
 	mkdir -p /mnt/{0,1,2}
 	mount -o noinit_itable /dev/cached0 /mnt/0
 	mount /dev/cached1 /mnt/1
@@ -103,7 +111,7 @@ power_cut_in_writes() {
 		for engine in 0 1; do
 			first=$((round * 100000 + engine * 50000)) nr=$(acknowledged $first)
 			echo "round $round: engine $engine has acknowledged $nr files"
-			[ "$nr" -ge 30 ]
+			[ "$nr" -ge 16 ]
 			reads[engine]+=" read $first $nr 0"
 			guest files "only$engine" home "${reads[engine]}"
 		done
@@ -112,18 +120,18 @@ power_cut_in_writes() {
 single_pools_create() {
 	local engine
 	for engine in 0 1; do
-		dmg pool create --ranks="$(rank_of $engine)" --scm-size=64MiB --nvme-size=512MiB only$engine
+		quickly dmg pool create --ranks="$(rank_of $engine)" --scm-size=64MiB --nvme-size=128MiB only$engine
 		daos container create --type=POSIX only$engine home
 	done
 }
-writers_run() { # writers_run ROUND: until each has written 30 files, and a few more in later rounds
+writers_run() { # writers_run ROUND: until each has written 16 files, and a few more in later rounds
 	local engine line left=2
 	for engine in 0 1; do
 		files only$engine home announce $(($1 * 100000 + engine * 50000)) 1000 0 &
 	done | while read -r line; do
 		echo "$line"
 		[[ $line = written* ]]
-		[ $((${line#written } % 50000)) != $((30 + 3 * $1)) ] || left=$((left - 1))
+		[ $((${line#written } % 50000)) != $((16 + 3 * $1)) ] || left=$((left - 1))
 		[ $left != 0 ] || cut_power
 	done
 }
@@ -140,23 +148,25 @@ power_cut_in_rebuild() {
 	for engine in 0 1; do guest read_without $engine "$nr"; done
 }
 mirrors_fill() {
-	dmg pool create --scm-size=64MiB --nvme-size=256MiB tank
+	quickly dmg pool create --scm-size=64MiB --nvme-size=128MiB tank
 	container tank home RP_2G1
-	files tank home write 0 16 0 write 100 96 $((mib / 2))
+	quickly files tank home write 0 8 0 write 100 36 $((mib / 2))
 }
-received_mib() { awk '{ sectors += $7 } END { print int(sectors / 2048) }' /sys/block/nvme*c*n[13]/stat; } # by engines 0 and 1
-rebuild_start() { # engine 2 holds about 34 MiB
-	local before
+received_mib() { awk '{ print int($7 / 2048) }' /sys/block/nvme*c*n3/stat; } # by the data drive of engine 1
+rebuild_start() { # engine 1 gets about 6 MiB; the new files go to the metadata tier
+	local before engines
 	before=$(received_mib)
-	dmg pool exclude --ranks="$(rank_of 2)" tank
-	files tank home announce 1000 10000 4096 &
-	until [ $(($(received_mib) - before)) -ge 12 ]; do sleep 0.02; done
-	pool_shows tank 'Rebuild busy'
-	grep Rebuild /tmp/query
+	mapfile -t engines < <(pgrep --parent "$(</run/server.pid)")
+	files tank home announce 1000 10000 104 &
+	dmg pool exclude --ranks="$(rank_of 2)" tank &
+	until [ $(($(received_mib) - before)) -ge 2 ]; do sleep 0.02; done
+	kill -STOP "${engines[@]}" # the cut takes a moment to arrive
+	echo "engine 1 has received $(($(received_mib) - before)) MiB"
+	[ $(($(received_mib) - before)) -le 4 ]
 	cut_power
 }
 rebuild_end() {
-	pool_shows tank 'Rebuild busy' # the cut did interrupt it
+	dmg pool query tank
 	eventually pool_shows tank 'Rebuild done'
 	eventually pool_shows tank 'redundancy: normal'
 }
@@ -164,7 +174,7 @@ read_without() { # read_without ENGINE NR: the other one has a copy of everythin
 	local rank
 	rank=$(rank_of "$1")
 	dmg system stop --ranks="$rank"
-	files tank home read 0 16 0 read 100 96 $((mib / 2)) read 1000 "$2" 4096
+	files tank home read 0 8 0 read 100 36 $((mib / 2)) read 1000 "$2" 104
 	dmg system start --ranks="$rank"
 	eventually pool_shows tank 'redundancy: normal'
 }

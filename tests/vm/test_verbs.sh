@@ -124,6 +124,8 @@ verbs_limits() {
 	as_user prlimit --memlock=$((mib / 2)) files tank rp both 100 1 65536
 	says_at_once "1024 KiB for a transfer.*'ulimit -l unlimited'" as_user prlimit --memlock=$((mib / 2)) files tank rp write 101 1 $mib
 	says_at_once "'ulimit -n" as_user prlimit --nofile=10 daos pool query tank
+	sed 's|/tmp/engine|/tmp/other|g; s/port: 31/port: 30/; 1i port: 10002' /etc/daos/daos_server.yml >/tmp/other.yml
+	says_at_once "'ulimit -l unlimited" as_user daos_server start -o /tmp/other.yml
 	says_at_once "no RDMA adapter behind interface lo" as_user env D_INTERFACE=lo daos pool query tank
 	says_at_once "adapter rxe0, not to mlx5_0" as_user env D_DOMAIN=mlx5_0 daos pool query tank
 }

@@ -262,10 +262,11 @@ info_choose(struct ofi_net *net, const char *interface, const char *domain)
 	if (rc != 0 && !net->ip && domain != NULL)
 		rc = info_get(net, NULL, domain);
 	if (rc != 0)
-		log_err("libfabric has no provider %s for interface %s (domain %s): %s; 'fi_info -l' "
-			"lists those that it has",
-			library_name(net), interface, domain != NULL ? domain : "any",
-			net->lib.strerror(-rc));
+		log_err(
+		    "libfabric has no provider %s for interface %s (domain %s): %s; 'fi_info -l' "
+		    "lists those that it has",
+		    library_name(net), interface, domain != NULL ? domain : "any",
+		    net->lib.strerror(-rc));
 	return ofi_err(rc);
 }
 

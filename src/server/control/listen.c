@@ -86,10 +86,11 @@ listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ER
 		return 0;
 	snprintf(key, sizeof(key), "engines[%u].fabric_iface", idx);
 	if (rc == -DER_NOMEM) {
-		conf_bad(err, conf->file, key,
-			 "the engine may not lock enough memory or open enough files for its "
-			 "network; raise the limits with 'ulimit -l unlimited -n hard', as the systemd "
-			 "unit does");
+		conf_bad(
+		    err, conf->file, key,
+		    "the engine may not lock enough memory or open enough files for its "
+		    "network; raise the limits with 'ulimit -l unlimited -n hard', as the systemd "
+		    "unit does");
 		return rc;
 	}
 	snprintf(key, sizeof(key), "engines[%u].fabric_iface_port", idx);

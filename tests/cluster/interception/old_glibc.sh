@@ -35,8 +35,9 @@ programs_pass() { # programs_pass DIR: with our libraries in that folder
 	local old=$1 pil4dfs=$1/libpil4dfs.so ioil=$1/libioil.so name library
 	# One folder has all, because the old loader must find no library of this system's glibc.
 	cp -Ln "$sysroot"/lib64/{ld-linux*,lib{c,dl,m,pthread,rt,nss_files}.so.?} "$old"
+	cp -L "$conda/lib/libgcc_s.so.1" "$old"
 	[ ! -e "$conda/lib/libcrypto.so.3" ] || cp -L "$conda/lib/libcrypto.so.3" "$old"
-	ldd "$prefix/lib64/libdfs.so" "$work/kernel_paths" | awk '$2 == "=>" { print $3 }' | xargs cp -Ln -t "$old"
+	ldd "$prefix/lib64/libdfs.so" "$work/kernel_paths" | awk '$2 == "=>" { print $3 }' | sort -u | xargs cp -Ln -t "$old"
 	for name in descriptors kernel_paths same_calls streams old_names; do
 		gcc "${for_old[@]}" -D_GNU_SOURCE -D_FORTIFY_SOURCE=2 -O1 -pthread -o "$old/$name" "$sources/$name.c" "$old"/liburing.so.? \
 			-Wl,-z,now,--disable-new-dtags,-rpath,"$old",--dynamic-linker,"$(echo "$old"/ld-linux*)"

@@ -633,6 +633,9 @@ step(void)
 		return;
 	if (call->needs == MAIN_THREAD || (way >= FIRST_RAW && no_mount))
 		way = WAY_NR;
+	/* Without a library, glibc 2.34 lets some reads pass a pending cancellation. */
+	if (way == CANCELLED && __GLIBC_MINOR__ == 34)
+		way = WAY_NR;
 	raw = way >= FIRST_RAW && way <= LAST_RAW;
 	note("\n%ld: process %d: %s%s", all->step++, self,
 	     raw                  ? "raw "
