@@ -29,6 +29,7 @@
 #define FEAT_NEGOTIATION (1ull << 0) /* the service and the superblock record features */
 
 #define FEAT_FENCING (1ull << 4) /* engines refuse the updates of a fenced client */
+#define FEAT_RIGHTS  (1ull << 5) /* sessions hold rights to directories */
 
 #define FEAT_PARTIAL_REBUILD (1ull << 24) /* the role PARTIAL, vacant members, CATCH_HEADS */
 #define FEAT_POOL_RESIZE     (1ull << 25) /* heaps that have grown */

@@ -4,7 +4,7 @@ protobuf_c_dep = dependency('libprotobuf-c')
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
 proto_gen_headers = []
-foreach name : ['mgmt', 'engine', 'agent', 'metrics', 'health', 'recovery', 'quota']
+foreach name : ['mgmt', 'engine', 'agent', 'metrics', 'health', 'recovery', 'quota', 'rights']
   gen = custom_target('proto_' + name,
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],
@@ -20,7 +20,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   c_args: ['-w'],
   pic: true)
 
-proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
+proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'right_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
   'credential.c', 'feature.c', 'op_stats.c', 'senders.c', 'diff_proto.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,

@@ -35,7 +35,8 @@ enum head_bits {
 	HEAD_OPID = 16,
 	HEAD_SEEN = 32, /* with HEAD_FLAGS */
 	HEAD_VIEW = 64,
-	HEAD_ALL = 127,
+	HEAD_HOLDER = 128,
+	HEAD_ALL = 255,
 };
 enum rw_bits {
 	RW_SIZES = 1,
@@ -354,6 +355,8 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		bits |= HEAD_SEEN;
 	if (h->view)
 		bits |= HEAD_VIEW;
+	if (h->holder != 0)
+		bits |= HEAD_HOLDER;
 
 	codec_wr_u8(w, bits);
 	codec_wr_bytes(w, h->cap_id, OBJ_CAP_ID_BYTES);
@@ -376,6 +379,10 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		wr_key(w, &h->seen.akey);
 		wr_var(w, h->seen.idx);
 		wr_blob(w, h->seen.bytes, h->seen.len);
+	}
+	if (bits & HEAD_HOLDER) {
+		codec_wr_u64(w, h->holder);
+		codec_wr_u8(w, h->relies);
 	}
 }
 
@@ -415,6 +422,12 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 		h->seen.idx = rd_var(rd);
 		h->seen.bytes = rd_blob(rd, OBJ_SEEN_MAX, &h->seen.len);
 		if (h->seen.len == 0 || h->flags == 0 || h->seen.idx > UINT64_MAX - h->seen.len)
+			codec_rd_fail(rd);
+	}
+	if (bits & HEAD_HOLDER) {
+		h->holder = codec_rd_u64(rd);
+		h->relies = rd_bits(rd, 1) != 0;
+		if (h->holder == 0)
 			codec_rd_fail(rd);
 	}
 }

@@ -98,6 +98,8 @@ struct obj_head {
 	bool view; /* a read or a commit: reads may come at its epoch, whatever is written meanwhile
 		    */
 	struct obj_seen seen;
+	uint64_t holder;    /* the session whose rights this request does not recall, or 0 */
+	bool relies;        /* a commit of changes that were delayed under its rights */
 	uint64_t client[2]; /* operation identity, 0 when not recorded */
 	uint64_t seq;
 	uint64_t low_seq;

@@ -28,6 +28,7 @@ enum proto_opc {
 	OPC_MS_SESSION_OPEN = 0x0110, /* proto/session.h */
 	OPC_MS_SESSION_RENEW,
 	OPC_MS_SESSION_FENCE,
+	OPC_MS_CONT_SESSIONS, /* a target asks about the holders of rights */
 
 	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
 	OPC_MS_STORAGE_ACCEPT = 0x0118,
@@ -134,6 +135,7 @@ enum proto_opc {
 
 	OPC_OBJ_PIPELINE = 0x0418, /* proto/pipeline/pipeline_proto.h */
 	OPC_OBJ_DIFF = 0x0420,     /* proto/diff_proto.h */
+	OPC_OBJ_RIGHT = 0x0410,    /* proto/right_proto.h */
 
 	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

@@ -307,6 +307,7 @@ ask_rest(struct sc *sc)
 	conf.pool = snaps.pool = eng_destroy.pool = msg_uuid(pool.pi_uuid);
 	conf.cont = snaps.cont = msg_uuid(cont.ci_uuid);
 	remember_msg(OPC_MS_CONT_CONF, &conf.base);
+	remember_msg(OPC_MS_CONT_SESSIONS, &conf.base); /* it begins with the same fields */
 
 	remember_msg(OPC_ENG_POOL_DESTROY, &eng_destroy.base);
 	remember_msg(OPC_ENG_STOP, &stop.base);

@@ -43,6 +43,8 @@ struct cont {
 	uint64_t rights;
 	uint32_t life; /* client_life() at its making */
 	bool from_global;
+	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
+	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */

@@ -17,6 +17,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/right_defs.h"
 #include "proto/session.h"
 #include "runtime/fork_gen.h"
 
@@ -130,8 +131,8 @@ session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewe
 static int co_fn
 session_open(struct op *op, struct cont *cont)
 {
-	struct cont_session fresh = {.id =
-					 session_of_random(env_rand_u64(client_env(cont->client)))};
+	uint64_t random = env_rand_u64(client_env(cont->client)) & ~SESSION_KINDS;
+	struct cont_session fresh = {.id = session_of_random(random | cont->session_kinds)};
 	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	Mgmt__SessionReq req = MGMT__SESSION_REQ__INIT;
 	Mgmt__SessionRep *rep = NULL;
@@ -152,6 +153,8 @@ session_open(struct op *op, struct cont *cont)
 	pthread_mutex_lock(cont->lock);
 	if (rc == 0)
 		rc = answer_note_locked(&fresh, rep, sent_ns);
+	if (rc == 0 && (fresh.id & SESSION_KINDS) != 0)
+		cont->holder = fresh.id;
 	if (rc == 0)
 		cont->session = fresh;
 	else if (rc == -DER_AGAIN)

@@ -27,6 +27,7 @@ struct obj_rpc {
 	const struct obj_target *fixed; /* not NULL: asked here, wherever the group is */
 	uint32_t fixed_ver; /* of the map that chose it: -DER_STALE when there is a newer one */
 	uint32_t opc;
+	uint64_t session; /* not 0: it is sent under this one, whatever its job is bound to */
 	uint64_t flags;
 	struct obj_seen seen;
 	bool change;    /* has an identity */

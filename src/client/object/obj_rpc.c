@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "client/cont/cont_internal.h"
 #include "client/metrics/counts.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
@@ -140,6 +141,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->view = r->op->tx != NULL && r->op->tx->view;
 	head->flags = r->flags;
 	head->seen = r->seen;
+	head->holder = r->obj->cont->holder;
 	if (r->change) {
 		head->client[0] = at->ident->client[0];
 		head->client[1] = at->ident->client[1];
@@ -396,7 +398,8 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 
 	*ret_verdict = V_FINAL;
 	/* May yield, so it comes before everything that is only borrowed. */
-	rc = cont_get_cap(r->op, r->obj->cont, &at->cap);
+	rc = r->session != 0 ? session_get_cap(r->op, r->obj->cont, r->session, &at->cap)
+			     : cont_get_cap(r->op, r->obj->cont, &at->cap);
 	if (rc == 0)
 		rc = obj_layout_get(r->obj, &layout);
 	if (rc == 0 && r->fixed != NULL && pool_map_version(obj_layout_map(layout)) > r->fixed_ver)
@@ -539,7 +542,9 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 			at->send_cap = true;
 			return 0;
 		}
-		rc2 = cont_renew_cap(r->op, r->obj->cont, at->cap.renewed_nr);
+		rc2 = r->session != 0
+			  ? session_renew_cap(r->op, r->obj->cont, r->session, at->cap.renewed_nr)
+			  : cont_renew_cap(r->op, r->obj->cont, at->cap.renewed_nr);
 		if (rc2 != 0 && rc2 != -DER_NO_SERVICE) /* evicted, or the container is gone */
 			return rc2 == -DER_NO_PERM || rc2 == -DER_NONEXIST ? -DER_NO_HDL : rc2;
 		return attempt_pause(at, rc);

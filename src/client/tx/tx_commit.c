@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/rights.h"
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
@@ -197,6 +198,7 @@ commit_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	};
 
 	m.head.view = (cm->rw->flags & DC_TF_NO_HISTORY) == 0;
+	m.head.relies = (cm->rw->flags & DC_TF_RELIES) != 0;
 	r->data_bytes = cm->list.len;
 	cm->iov = (struct iovec){.iov_base = cm->list.base, .iov_len = cm->list.len};
 	if (cm->list.len > TX_LIST_INLINE_MAX) {

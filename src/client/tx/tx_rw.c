@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/rights.h"
 #include "client/tx/tx_rw.h"
 
 enum { BACKOFF_MAX_MS = 64 };
@@ -88,7 +89,8 @@ daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_event_t 
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	if (th == NULL || (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY)) != 0)
+	if (th == NULL ||
+	    (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY | DC_TF_RELIES)) != 0)
 		return -DER_INVAL;
 	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)

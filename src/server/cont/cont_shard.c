@@ -441,6 +441,14 @@ cont_cap_user(struct cont_tab *tab, const uint8_t id[16])
 	return e != NULL ? cap_user(e->rights) : 0;
 }
 
+uint64_t
+cont_cap_session(struct cont_tab *tab, const uint8_t id[16])
+{
+	const struct cap_ent *e = cap_find(tab, id);
+
+	return e != NULL ? e->session : 0;
+}
+
 int
 cont_enter_known(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid,
 		 struct cont_shard **ret_cont)

@@ -110,6 +110,8 @@ int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *ca
 /* cap_user() of a capability that was verified here; else 0. */
 uint32_t cont_cap_user(struct cont_tab *tab, const uint8_t cap_id[16]);
 void cont_leave(struct cont_shard *cont);
+/* The session of a capability that cont_enter() has accepted, or 0. */
+uint64_t cont_cap_session(struct cont_tab *tab, const uint8_t cap_id[16]);
 /* It, or its pool, is on the way out: long work in the background should leave. */
 static inline bool
 cont_closing(const struct cont_shard *cont)

@@ -159,6 +159,7 @@ static const struct obj_svc_ops svc_ops = {
     .epoch_reserve = svc_epoch_reserve,
     .map_behind = svc_map_behind,
     .wrote = svc_wrote,
+    .sessions = target_ask_sessions,
 };
 
 /* --- what server/dtx asks of the engine --- */
@@ -816,6 +817,7 @@ target_close(struct target *t)
 	ec_svc_fini(&t->ec); /* a fold is a change that dtx carries */
 	dtx_svc_fini(&t->dtx);
 	obj_users_fini(&t->objs.users);
+	obj_rights_fini(&t->objs.rights);
 	free(t->objs.watches);
 	t->ep = NULL;
 	while ((n = pool_tab_first(&t->pools)) != NULL) {

@@ -342,6 +342,7 @@ struct st_fence;
 int co_fn svc_session_open(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_session_renew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_session_fence(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req);
 Mgmt__Revocation *ms_fence_msg(struct arena *a, const struct st_fence *fence);
 /* Leader's background: forget fences whose capabilities have expired, and old lapsed handles. */
 void co_fn ms_ended_forget(struct mgmt *mgmt);

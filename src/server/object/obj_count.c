@@ -12,9 +12,11 @@ obj_count_handle(struct rpc_in *in, void *arg)
 	struct obj_frame frame = {.begin_ns = xs_now_ns(handler->svc->xs)};
 
 	list_init(&frame.update.link);
+	list_init(&frame.pass.link);
 	in->priv = &frame;
 	handler->fn(in, handler->svc);
 	list_del(&frame.update.link);
+	list_del(&frame.pass.link);
 	in->priv = NULL;
 }
 

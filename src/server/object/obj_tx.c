@@ -345,6 +345,13 @@ work_change(struct work *w, struct tx_list *l, struct rpc_in *in, struct vos_con
 	return 0;
 }
 
+static int co_fn
+change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
+	     struct cont_shard *cont, uint32_t i)
+{
+	return obj_rights_admit(svc, in, cont, &l->m->head, change_head(l, i)->oid, true);
+}
+
 static void
 work_read(struct work *w, const struct tx_read *read, uint32_t shard, bool fence)
 {
@@ -560,6 +567,9 @@ commit_work(struct commit *cm, bool reads, struct work *w)
 		if (take->item >= op_nr && reads)
 			work_read(w, &cm->list.reads[take->item - op_nr], take->shard, take->fence);
 		else if (take->item < op_nr && !reads)
+			rc = change_admit(cm->svc, &cm->list, cm->tx.c.in, cm->tx.c.cont,
+					  take->item);
+		if (rc == 0 && take->item < op_nr && !reads)
 			rc = work_change(w, &cm->list, cm->tx.c.in, vos, take->item, take->shard);
 	}
 	return rc;
@@ -786,6 +796,8 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	    (m->read_nr > 0 && (m->since == 0 || m->since > m->head.epoch)))
 		return -DER_INVAL;
 	rc = list_get(svc, &list, in, m, cont, false);
+	for (uint32_t i = 0; rc == 0 && i < m->op_nr; i++)
+		rc = change_admit(svc, &list, in, cont, i);
 	if (rc == 0)
 		rc = prepare_work(&work, &list, in, cont);
 	if (rc == 0 && work.op_nr > 0)

@@ -17,6 +17,8 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/right_defs.h"
+#include "proto/rights.pb-c.h"
 #include "proto/session.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_fence.h"
@@ -223,36 +225,82 @@ sessions_end(struct mgmt *mgmt, const struct st_cont *cont)
 	return rc != 0 ? rc : ms_revoke(mgmt, pool_uuid, cont_uuid);
 }
 
+static int co_fn
+silent_fence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t id, bool force)
+{
+	const struct st_handle *session;
+	const struct st_fence *fence;
+	uuid_t uuid;
+
+	session_uuid(cont->uuid, id, uuid);
+	fence = state_fence(mgmt->st, uuid);
+	/* A copy of a container has the locks of the original, whose sessions cannot write it. */
+	if (fence == NULL || uuid_compare(fence->cont, cont->uuid) != 0 ||
+	    uuid_compare(fence->pool, cont->pool->uuid) != 0)
+		return 0;
+	session = state_cont_session(mgmt->st, cont, id);
+	if (!force && ms_session_silence(mgmt, session) < SESSION_SILENT_MS)
+		return -DER_BUSY;
+	if (session != NULL)
+		log_note("client node %s does not answer, and is fenced in container " UUID_F
+			 " because another client wants its locks or files",
+			 ms_session_machine(mgmt, session), UUID_P(cont->uuid));
+	return session_fence(mgmt, uuid);
+}
+
 int co_fn
 svc_session_fence(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__SessionFenceReq *msg = req->msg;
-	const struct st_handle *session;
-	const struct st_fence *fence;
 	struct st_handle *h;
-	uuid_t uuid;
 	int rc = cont_handle_get(mgmt, &msg->cont_handle, &h);
 
 	if (rc != 0)
 		return rc;
 	if ((h->rights & CAP_WRITE) == 0)
 		return -DER_NO_PERM;
-	if (msg->session == 0)
-		return sessions_end(mgmt, h->cont);
-	session_uuid(h->cont->uuid, msg->session, uuid);
-	fence = state_fence(mgmt->st, uuid);
-	/* A copy of a container has the locks of the original, whose sessions cannot write it. */
-	if (fence == NULL || uuid_compare(fence->cont, h->cont->uuid) != 0 ||
-	    uuid_compare(fence->pool, h->pool->uuid) != 0)
-		return 0;
-	session = state_cont_session(mgmt->st, h->cont, msg->session);
-	if (!msg->force && ms_session_silence(mgmt, session) < SESSION_SILENT_MS)
-		return -DER_BUSY;
-	if (session != NULL)
-		log_note("client node %s does not answer, and is fenced in container " UUID_F
-			 " because another client wants its locks or files",
-			 ms_session_machine(mgmt, session), UUID_P(h->cont->uuid));
-	return session_fence(mgmt, uuid);
+	return msg->session == 0 ? sessions_end(mgmt, h->cont)
+				 : silent_fence(mgmt, h->cont, msg->session, msg->force);
+}
+
+/* A session that is younger than the target's loss of its table has told it of all its rights. */
+static uint64_t
+kinds_of(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms)
+{
+	enum { TRANSIT_MS = 200 };
+	const struct list *pos;
+	uint64_t kinds = 0;
+	Ms__Cmd now;
+
+	ms_cmd_start(mgmt, &now, 0);
+	list_for_each (pos, &cont->sessions) {
+		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
+
+		if (h->opened_ms > now.now_ms || now.now_ms - h->opened_ms + TRANSIT_MS >= age_ms)
+			kinds |= session_of_uuid(h->uuid) & SESSION_KINDS;
+	}
+	return kinds;
+}
+
+int co_fn
+svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Rights__SessionsReq *msg = req->msg;
+	Rights__SessionsRep *rep = ms_new(req, Rights__SessionsRep, rights__sessions_rep__init);
+	const struct st_pool *pool;
+	const struct st_cont *cont;
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
+		return -DER_INVAL;
+	pool = state_pool(mgmt->st, msg->pool.data);
+	cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
+	if (cont != NULL)
+		rep->kinds = kinds_of(mgmt, cont, msg->age_ms);
+	req->reply = &rep->base;
+	return cont != NULL && msg->fence != 0 ? silent_fence(mgmt, cont, msg->fence, msg->force)
+					       : 0;
 }
 
 void co_fn
