@@ -7,12 +7,14 @@
 
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/entry.h"
+#include "client/dfs/rights/rights.h"
 #include "proto/watch.h"
 
 static inline struct slot
-slot_in(const struct dfs_inode *dir, const char *name)
+slot_in(struct dfs_inode *dir, const char *name)
 {
-	return (struct slot){.oh = dir->oh, .key = name};
+	return (struct slot){
+	    .oh = dir->oh, .key = name, .dfs = dir->dfs, .oid = dir->oid, .dir = dir};
 }
 
 /* For entry_more.watch. A mount of a snapshot has no use for one. */
@@ -48,6 +50,8 @@ void mount_free(dfs_t *dfs);
  * beginning. A result other than 0 ends it without a change. */
 typedef int (*tx_fn_t)(dfs_t *dfs, daos_handle_t th, void *arg);
 int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
+/* The same for a function that only uses entries, so that its changes can be delayed. */
+int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg);
 
 /* --- class.c --- */
 
@@ -109,7 +113,8 @@ struct place {
 
 daos_obj_id_t side_oid(daos_obj_id_t super, daos_obj_id_t oid);
 int place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
-void place_orphan(daos_handle_t super_oh, daos_obj_id_t oid, struct place *ret_p);
+/* dfs NULL: only the key is wanted. */
+void place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
 void place_put(dfs_t *dfs, struct place *p);
 /* Where the inode was last seen. */
 int place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p);
@@ -175,6 +180,9 @@ int file_recall(dfs_t *dfs, struct dfs_inode *inode);
 /* The handle of an entered file's array. */
 int file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
+/* The mount is about to give up its rights to the directories that `among` accepts. Tell the
+ * servers which of their files it has open. */
+void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t dir, void *arg), void *arg);
 
 /* --- orphan.c: files without a name --- */
 
@@ -228,6 +236,8 @@ void inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st);
 /* A name in the directory has changed. */
 void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
 int dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
+/* In a transaction. oh is that of the side object of dir. */
+int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t dir, uint64_t ns);
 /* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
 bool file_settles(const dfs_t *dfs, daos_obj_id_t oid);
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
@@ -284,6 +294,9 @@ void name_vacated_wait(dfs_t *dfs, const struct dfs_inode *dir, const char *name
 
 /* --- dir.c --- */
 
+/* Up to *nr names with their entries, from the servers. */
+int dir_entries_read(const dfs_t *dfs, daos_handle_t oh, daos_anchor_t *anchor, uint32_t *nr,
+		     struct dirent *dirs, struct dfs_entry *entries);
 /* Call fn for every entry below a directory, parents first, until it returns something but 0. */
 typedef int (*tree_fn_t)(dfs_t *dfs, dfs_obj_t *obj, void *arg);
 int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);

@@ -15,6 +15,7 @@
 #include <daos_fs.h>
 
 #include "base/usage.h"
+#include "base/list.h"
 #include "client/lib/for_dfs.h"
 
 #define ACL_ACCESS  "system.posix_acl_access"
@@ -87,7 +88,8 @@ struct dfs {
 	daos_obj_id_t super_oid, root_oid;
 	daos_handle_t super_oh;
 	struct dfs_obj *root;
-	uint64_t id; /* random */
+	uint64_t id;           /* random */
+	struct rights *rights; /* dfs_rights_begin(), else NULL */
 	/* Under DFS_LOCK_MOUNTS: */
 	char *prefix;
 	size_t prefix_len;
@@ -97,7 +99,8 @@ struct dfs {
 	/* Under DFS_LOCK_INODES: */
 	struct dfs_inode **buckets;
 	size_t bucket_nr, inode_nr;
-	bool unmounted; /* the last inode frees the mount */
+	bool unmounted;    /* the last inode frees the mount */
+	struct list opens; /* struct dfs_open, if the mount has rights */
 	/* By name_slot(): how many files that were opened under such a name are open. */
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* By name_slot() too: when a directory last lost such a name. */
@@ -128,6 +131,8 @@ struct measure {
 
 /* What exists only while a regular file is open. */
 struct dfs_open {
+	struct list link;
+	struct dfs_inode *inode;
 	uint32_t open_nr;       /* open objects and running calls */
 	uint32_t user_nr;       /* the objects among them that keep the file from being freed */
 	uint32_t name_slot;     /* of dfs->open_names, while user_nr is not 0 */
@@ -152,6 +157,7 @@ struct dfs_open {
  * fields are under DFS_LOCK_INODES. */
 struct dfs_inode {
 	struct dfs_inode *next; /* in its bucket */
+	dfs_t *dfs;
 	daos_obj_id_t oid;
 	uint32_t refs;
 	uint16_t type;      /* S_IFMT bits */
@@ -162,8 +168,9 @@ struct dfs_inode {
 	struct dfs_inode
 	    *dir; /* the directory and name that it last had; counted; NULL: not known */
 	char *name;
-	uint64_t stored_ns;  /* when e was stored here */
-	uint64_t sure_ns;    /* when it last had a name for certain; 0: not known */
+	_Atomic uint64_t data_seq; /* of the delayed change that has the data of its array */
+	uint64_t stored_ns;        /* when e was stored here */
+	uint64_t sure_ns;          /* when it last had a name for certain; 0: not known */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
 	union {
 		struct dfs_open *open; /* regular files; NULL while closed */

@@ -68,6 +68,24 @@ struct change {
 	uint64_t changed;
 };
 
+/* tar and cp give a new file the owner and mode that it has. That would only set the ctime, and on
+ * a local file system not even that within one tick of the clock. Checking costs a read, unless a
+ * right answers it. */
+static bool
+is_repetition(const struct edit *ed, const struct change *c)
+{
+	enum { TICK_MS = 10 };
+	const struct dfs_entry *e = &ed->e;
+
+	return c->dfs->rights != NULL &&
+	       (c->flags & (DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME)) == 0 &&
+	       ((c->flags & DFS_SET_ATTR_UID) == 0 || c->st->st_uid == e->uid) &&
+	       ((c->flags & DFS_SET_ATTR_GID) == 0 || c->st->st_gid == e->gid) &&
+	       ((c->flags & DFS_SET_ATTR_MODE) == 0 || ((c->st->st_mode ^ e->mode) & 07777) == 0) &&
+	       (e->mode & (S_ISUID | S_ISGID)) == 0 &&
+	       ns_of_time(ed->now) - ns_of_time(e->ctime) < TICK_MS * MS_NS;
+}
+
 static int
 change_fn(struct edit *ed, void *arg)
 {
@@ -75,7 +93,7 @@ change_fn(struct edit *ed, void *arg)
 
 	if ((c->flags & DFS_SET_ATTR_MTIME) != 0 && !c->measured && entry_is_measured(&ed->e))
 		return EDIT_ARRAY;
-	return attrs_apply(ed, c->st, c->flags, c->changed);
+	return is_repetition(ed, c) ? EDIT_NOTHING : attrs_apply(ed, c->st, c->flags, c->changed);
 }
 
 static int

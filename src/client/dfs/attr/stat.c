@@ -142,22 +142,43 @@ dfs_stat_known(dfs_obj_t *obj, struct stat *stbuf)
 	inode_stat(obj->dfs, obj->inode, stbuf);
 }
 
+/* A snapshot does not change, and the servers know nothing of an array that is delayed. */
+static bool
+measure_is_final(dfs_t *dfs, const struct dfs_inode *inode)
+{
+	bool told;
+
+	if (dfs->epoch == 0 || dfs->rights == NULL)
+		return rights_data_is_delayed(dfs, inode);
+	dfs_lock(DFS_LOCK_INODES);
+	told = inode->measure.told;
+	dfs_unlock(DFS_LOCK_INODES);
+	return told;
+}
+
 int
 inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_entry e = inode_entry(inode);
-	struct measure m;
+	bool stamped = (e.flags & E_STAMPED) != 0;
+	struct measure m = {0};
 	int rc;
 
-	if (!entry_is_measured(&e))
+	if (!entry_is_measured(&e) || measure_is_final(dfs, inode))
 		return 0;
-	rc = entry_measure(dfs, &e, &m);
-	if (rc != 0)
-		return rc;
+	if (!stamped || !rights_stamp(inode, &m.changed)) {
+		uint64_t asked_ns = mono_ns();
+
+		rc = entry_measure(dfs, &e, &m);
+		if (rc != 0)
+			return rc;
+		if (stamped)
+			rights_stamp_note(inode, m.changed, asked_ns);
+	}
 	m.told = true;
 	dfs_lock(DFS_LOCK_INODES);
 	/* This mount's last stamp may still be on its way. */
-	if ((e.flags & E_STAMPED) != 0 && inode->measure.changed > m.changed)
+	if (stamped && inode->measure.changed > m.changed)
 		m.changed = inode->measure.changed;
 	inode->measure = m;
 	dfs_unlock(DFS_LOCK_INODES);

@@ -39,7 +39,7 @@ stamp_nr(daos_obj_id_t dir)
 
 /* Write *ns, or read it. The condition keeps a late stamp out of a removed directory. */
 static int
-stamp_io(daos_handle_t oh, uint32_t idx, uint64_t *ns, bool write)
+stamp_io(daos_handle_t oh, daos_handle_t th, uint32_t idx, uint64_t *ns, bool write)
 {
 	uint64_t stored = htole64(*ns);
 	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_size = sizeof(stored), .iod_nr = 1};
@@ -53,11 +53,17 @@ stamp_io(daos_handle_t oh, uint32_t idx, uint64_t *ns, bool write)
 	d_iov_set(&iod.iod_name, "t", 1);
 	d_iov_set(&iov, &stored, sizeof(stored));
 	if (write)
-		return daos_obj_update(oh, DAOS_TX_NONE, DAOS_COND_NOT_PUNCHED, &dkey, 1, &iod,
-				       &sgl, NULL);
+		return daos_obj_update(oh, th, daos_handle_is_valid(th) ? 0 : DAOS_COND_NOT_PUNCHED,
+				       &dkey, 1, &iod, &sgl, NULL);
 	rc = daos_obj_fetch(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
 	*ns = le64toh(stored);
 	return rc;
+}
+
+int
+dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t dir, uint64_t ns)
+{
+	return daos_der2errno(stamp_io(oh, th, dfs->id % stamp_nr(dir), &ns, true));
 }
 
 static int
@@ -68,7 +74,7 @@ stamp_job(void *arg)
 	int rc = daos_obj_open(s->coh, s->side, DAOS_OO_RW, &oh, NULL);
 
 	if (rc == 0) {
-		rc = stamp_io(oh, s->idx, &s->ns, true);
+		rc = stamp_io(oh, DAOS_TX_NONE, s->idx, &s->ns, true);
 		daos_obj_close(oh, NULL);
 	}
 	free(s);
@@ -105,6 +111,8 @@ dir_stamp(dfs_t *dfs, struct dfs_inode *dir)
 		*m = (struct measure){.changed = ns};
 	}
 	dfs_unlock(DFS_LOCK_INODES);
+	if (due)
+		rights_stamp_note(dir, ns, 0);
 	if (due && !dfs->serves && (s = stamp_new(dfs, dir, ns)) != NULL)
 		later_run(stamp_job, s);
 }
@@ -127,7 +135,8 @@ dfs_dir_store_time(dfs_obj_t *dir)
 	ns = inode->measure.changed;
 	due = (inode->e.flags & E_STAMPED) != 0 && !inode->gone && ns > inode->e.obj_hlc;
 	dfs_unlock(DFS_LOCK_INODES);
-	if (due && (s = stamp_new(dir->dfs, inode, ns)) != NULL)
+	if (due && !rights_stamp_delay(dir->inode, ns) &&
+	    (s = stamp_new(dir->dfs, inode, ns)) != NULL)
 		stamp_job(s);
 }
 
@@ -141,7 +150,7 @@ stamp_read(void *arg, uint32_t i)
 {
 	struct stamps *s = arg;
 	uint64_t ns = 0;
-	int rc = stamp_io(s->oh, i, &ns, false);
+	int rc = stamp_io(s->oh, DAOS_TX_NONE, i, &ns, false);
 
 	if (ns > s->newest_ns)
 		s->newest_ns = ns;

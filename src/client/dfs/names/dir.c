@@ -37,9 +37,11 @@ page_read(dfs_obj_t *obj, daos_anchor_t *anchor, struct page *p, uint32_t max)
 {
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
+	int rc = rights_settle(obj->dfs, obj->oid);
 
 	p->nr = 0;
+	if (rc != 0)
+		return rc;
 	/* an empty page is not the end: a listing may go through shards that hold nothing */
 	while (p->nr == 0 && !daos_anchor_is_eof(anchor)) {
 		p->nr = max;
@@ -144,16 +146,27 @@ struct entries_page {
 	char names[ENTRIES_PAGE * 64 + DFS_MAX_NAME];
 };
 
+static void
+dirent_fill(const dfs_t *dfs, struct dirent *d, const char *name, size_t len,
+	    const struct dfs_entry *e)
+{
+	struct stat st;
+
+	entry_to_stat(dfs, e, NULL, &st);
+	memset(d, 0, offsetof(struct dirent, d_name));
+	snprintf(d->d_name, sizeof(d->d_name), "%.*s", (int)len, name);
+	d->d_type = IFTODT(e->mode);
+	d->d_ino = st.st_ino;
+}
+
 static int
 entries_take(const dfs_t *dfs, const struct entries_page *p, uint32_t nr, uint32_t *done,
 	     struct dirent *dirs, struct dfs_entry *entries)
 {
 	const char *at = p->names;
-	struct stat st;
 	int rc = 0;
 
 	for (uint32_t i = 0; rc == 0 && i < nr; at += p->kds[i++].kd_key_len) {
-		struct dirent *d = &dirs[*done];
 		struct dfs_entry *e = &entries[*done];
 
 		if (p->kds[i].kd_key_len > DFS_MAX_NAME || !p->there[i])
@@ -161,19 +174,14 @@ entries_take(const dfs_t *dfs, const struct entries_page *p, uint32_t nr, uint32
 		rc = entry_decode(p->inodes[i], e);
 		if (rc != 0)
 			break;
-		entry_to_stat(dfs, e, NULL, &st);
-		memset(d, 0, offsetof(struct dirent, d_name));
-		snprintf(d->d_name, sizeof(d->d_name), "%.*s", (int)p->kds[i].kd_key_len, at);
-		d->d_type = IFTODT(e->mode);
-		d->d_ino = st.st_ino;
-		++*done;
+		dirent_fill(dfs, &dirs[(*done)++], at, p->kds[i].kd_key_len, e);
 	}
 	return rc;
 }
 
-static int
-entries_read(const dfs_t *dfs, const dfs_obj_t *dir, daos_anchor_t *anchor, uint32_t *nr,
-	     struct dirent *dirs, struct dfs_entry *entries)
+int
+dir_entries_read(const dfs_t *dfs, daos_handle_t oh, daos_anchor_t *anchor, uint32_t *nr,
+		 struct dirent *dirs, struct dfs_entry *entries)
 {
 	struct entries_page *p = malloc(sizeof(*p));
 	d_iov_t iov, akey;
@@ -186,9 +194,8 @@ entries_read(const dfs_t *dfs, const dfs_obj_t *dir, daos_anchor_t *anchor, uint
 		uint32_t n = *nr - done < ENTRIES_PAGE ? *nr - done : ENTRIES_PAGE;
 
 		d_iov_set(&iov, p->names, sizeof(p->names));
-		rc =
-		    daos_der2errno(dc_obj_list_values(dir->inode->oh, &n, p->kds, &sgl, anchor,
-						      &akey, DFS_INODE_BYTES, p->inodes, p->there));
+		rc = daos_der2errno(dc_obj_list_values(oh, &n, p->kds, &sgl, anchor, &akey,
+						       DFS_INODE_BYTES, p->inodes, p->there));
 		if (rc == 0)
 			rc = entries_take(dfs, p, n, &done, dirs, entries);
 	}
@@ -280,7 +287,9 @@ list(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, struct dir
 	if (entries == NULL)
 		l.entries = calloc(*nr, sizeof(*entries));
 	l.began_ns = mono_ns();
-	rc = l.entries == NULL ? ENOMEM : entries_read(dfs, obj, anchor, nr, dirs, l.entries);
+	rc = l.entries == NULL ? ENOMEM : rights_settle(dfs, obj->oid);
+	if (rc == 0)
+		rc = dir_entries_read(dfs, obj->inode->oh, anchor, nr, dirs, l.entries);
 	if (rc == 0 && objs != NULL)
 		rc = listed_open_all(&l, *nr);
 	if (entries == NULL)
@@ -296,6 +305,29 @@ dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t 
 	int lost, rc = may_list(dfs, obj, objs != NULL);
 
 	return rc == 0 ? list(dfs, obj, anchor, nr, dirs, entries, objs, &lost) : rc;
+}
+
+int
+dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anchor, uint32_t *nr,
+		 struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs)
+{
+	const struct listed_name *v = listing->v + listing->next;
+	struct listed l = {.dir = dir,
+			   .dirs = dirs,
+			   .entries = entries,
+			   .objs = objs,
+			   .began_ns = listing->began_ns};
+	int rc;
+
+	*nr = min(*nr, listing->nr - listing->next);
+	for (uint32_t i = 0; i < *nr; i++) {
+		entries[i] = v[i].e;
+		dirent_fill(dir->dfs, &dirs[i], v[i].name, strlen(v[i].name), &v[i].e);
+	}
+	rc = objs != NULL ? listed_open_all(&l, *nr) : 0;
+	if (rc == 0 && (listing->next += *nr) == listing->nr)
+		anchor->da_type = DAOS_ANCHOR_TYPE_EOF;
+	return rc;
 }
 
 int
@@ -341,9 +373,12 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 	*ret_nr = -1;
 	if ((daos_obj_id2class(obj->oid) & MAX_NUM_GROUPS) != 1)
 		return 0;
-	p = malloc(sizeof(*p));
+	if (rights_subdirs(obj->inode, ENTRIES_PAGE, ret_nr))
+		return 0;
+	rc = rights_settle(dfs, obj->oid);
+	p = rc == 0 ? malloc(sizeof(*p)) : NULL;
 	if (p == NULL)
-		return ENOMEM;
+		return rc != 0 ? rc : ENOMEM;
 	d_iov_set(&akey, inode_akey, sizeof(inode_akey) - 1);
 	d_iov_set(&iov, p->names, sizeof(p->names));
 	rc = daos_der2errno(dc_obj_list_values(obj->inode->oh, &nr, p->kds, &sgl, &anchor, &akey, 2,

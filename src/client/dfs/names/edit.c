@@ -72,7 +72,7 @@ revive(struct editor *r)
 		e.body_len = more.to;
 		e.nlink = 0;
 		entry_advance(&e);
-		place_orphan(dfs->super_oh, e.oid, &orphan);
+		place_orphan(dfs, e.oid, &orphan);
 		seen.began_ns = mono_ns();
 		rc = entry_insert(orphan.slot, DAOS_TX_NONE, &e, &more);
 	}

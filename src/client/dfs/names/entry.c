@@ -199,7 +199,7 @@ watch_of(const struct entry_more *more, daos_handle_t th)
 }
 
 int
-entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e)
+entry_fetch(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e)
 {
 	struct request r;
 	int rc;
@@ -219,8 +219,8 @@ entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_
 }
 
 int
-entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
-	     const struct entry_more *more)
+entry_store_new(struct slot s, daos_handle_t th, const struct dfs_entry *e,
+		const struct entry_more *more)
 {
 	uint64_t cond =
 	    daos_handle_is_valid(th) ? 0 : DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;
@@ -253,15 +253,15 @@ condition_init(struct condition *c, const struct dfs_entry *old)
 }
 
 int
-entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
-	      const struct dfs_entry *e, const struct entry_more *more)
+entry_store_over(struct slot s, daos_handle_t th, const struct dfs_entry *old,
+		 const struct dfs_entry *e, const struct entry_more *more)
 {
 	struct condition c;
 	const void *bytes;
 	struct request r;
 
 	if (daos_handle_is_valid(th))
-		return entry_insert(s, th, e, more);
+		return entry_store_new(s, th, e, more);
 	request_init(&r, s, e, more);
 	bytes = condition_init(&c, old);
 	return daos_der2errno(dc_obj_update_seen(s.oh, DAOS_COND_DKEY_UPDATE | watch_of(more, th),
@@ -269,7 +269,7 @@ entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 }
 
 int
-entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old)
+entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old)
 {
 	struct condition c;
 	const void *bytes;
@@ -406,7 +406,9 @@ entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, cons
 	c->th = th;
 	c->value_nr = 0;
 	c->values = NULL;
-	if (body != NULL)
+	if ((e->flags & (E_XATTRS | E_LOCKS)) != 0 && rights_tx_is_delayed(s.dfs, th))
+		rc = RIGHTS_MISS;
+	else if (body != NULL)
 		memcpy(c->body, body, e->body_len);
 	else if (e->body_len > 0)
 		rc = entry_read(s, th, &(struct entry_more){.body = c->body}, &again);

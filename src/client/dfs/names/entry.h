@@ -12,6 +12,17 @@
 struct slot {
 	daos_handle_t oh;
 	const char *key;
+	dfs_t *dfs; /* NULL: no cache knows of the slot, and the rest is not set */
+	daos_obj_id_t oid;
+	struct dfs_inode *dir; /* if the object is a directory */
+};
+
+/* All the data of a file's array, which is empty. */
+struct array_data {
+	struct dfs_inode *inode;
+	const daos_array_iod_t *iod;
+	const void *bytes;
+	uint32_t len;
 };
 
 /* A single value of an entry. To read: len is the room, and becomes the size, 0 if there is none.
@@ -31,6 +42,10 @@ struct entry_more {
 	uint64_t watch; /* flags of proto/watch.h; only outside transactions */
 	uint32_t value_nr;
 	struct value values[2];
+	bool born; /* an insert: nobody knows the id yet */
+	/* To write with the inode, if both can be delayed. Otherwise the call fails with ENOTSUP.
+	 */
+	const struct array_data *data;
 };
 
 void entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES]);
@@ -51,6 +66,14 @@ int entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		  const struct dfs_entry *e, const struct entry_more *more);
 /* Outside a transaction: ENOENT unless the stored inode is old or, with old NULL, E_PLAIN_SMALL. */
 int entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old);
+/* Those four use the mount's rights (rights/change.c). These are their requests to the servers. */
+int entry_fetch(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e);
+int entry_store_new(struct slot s, daos_handle_t th, const struct dfs_entry *e,
+		    const struct entry_more *more);
+int entry_store_over(struct slot s, daos_handle_t th, const struct dfs_entry *old,
+		     const struct dfs_entry *e, const struct entry_more *more);
+int entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old);
+
 /* Call fn with the akey of each extended attribute, until it returns an error. */
 int entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg),
 		     void *arg);

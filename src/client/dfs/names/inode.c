@@ -102,6 +102,7 @@ inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_ino
 	if (fresh == NULL)
 		return ENOMEM;
 	fresh->refs = 1;
+	fresh->dfs = dfs;
 	fresh->oid = oid;
 	fresh->type = mode & S_IFMT;
 	fresh->e = (struct dfs_entry){.oid = oid, .mode = mode & S_IFMT};

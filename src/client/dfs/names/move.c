@@ -72,9 +72,12 @@ tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, u
 static int
 dir_within(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir, daos_obj_id_t oid, bool *ret)
 {
-	struct place p = {.at = AT_NAME, .dir = inode_ref(dir)};
+	struct place p = {.at = AT_NAME};
 	int rc = 0;
 
+	if (rights_tx_is_delayed(dfs, th))
+		return RIGHTS_MISS;
+	p.dir = inode_ref(dir);
 	for (uint32_t depth = 0; rc == 0; depth++) {
 		struct dfs_inode *at = p.dir;
 		struct dfs_entry e;
@@ -327,7 +330,7 @@ dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_paren
 	m->from = (struct mover){.dir = parent->inode, .name = name};
 	m->to = (struct mover){.dir = new_parent->inode, .name = new_name};
 	m->flags = flags;
-	rc = tx_run(dfs, move_tx, m);
+	rc = tx_run_names(dfs, move_tx, m);
 	if (rc == 0 && m->moved)
 		move_finish(dfs, m);
 	ret_e[0] = m->from.old;
@@ -439,7 +442,7 @@ int
 dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 {
 	struct linking l = {.inode = obj->inode, .to = {.name = name}};
-	struct sighting seen = {.at = AT_SIDE, .own = true};
+	struct sighting seen = {.at = AT_SIDE, .name = name, .own = true};
 	int rc = name_prepare(dfs, &parent, name);
 
 	if (rc == 0)
@@ -450,9 +453,9 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 		rc = may_link(dfs, obj->inode, parent->inode, name);
 	if (rc != 0)
 		return rc;
-	l.to.dir = parent->inode;
+	seen.dir = l.to.dir = parent->inode;
 	seen.began_ns = mono_ns();
-	rc = tx_run(dfs, link_tx, &l);
+	rc = tx_run_names(dfs, link_tx, &l);
 	if (rc != 0)
 		return rc;
 	inode_note(dfs, l.inode, &l.to.e, &l.to.old, &seen);

@@ -188,7 +188,9 @@ there_check(dfs_t *dfs, struct dfs_inode *dir)
 
 	if (rc != ENOENT && rc != ENOTSUP)
 		return rc;
-	rc = dir_is_empty(dir->oh, DAOS_TX_NONE, &empty);
+	rc = rights_settle(dfs, dir->oid);
+	if (rc == 0)
+		rc = dir_is_empty(dir->oh, DAOS_TX_NONE, &empty);
 	if (rc != 0 || empty)
 		return rc != 0 ? rc : ENOENT;
 	dfs_lock(DFS_LOCK_INODES);
@@ -226,7 +228,8 @@ insert(dfs_t *dfs, struct creation *c)
 	/* A helper's file is open in its dfuse, which watches it soon. */
 	if ((c->e.flags & E_SMALL) != 0)
 		c->more.watch = dfs->helps ? OBJ_WATCH : mount_watch(dfs, OBJ_WATCH);
-	rc = dfs->balanced ? tx_run(dfs, insert_fn, c) : insert_relaxed(dfs, c);
+	c->more.born = true;
+	rc = dfs->balanced ? tx_run_names(dfs, insert_fn, c) : insert_relaxed(dfs, c);
 	if (rc == 0)
 		dir_stamp(dfs, c->dir);
 	return rc;

@@ -37,11 +37,18 @@ side_oid(daos_obj_id_t super, daos_obj_id_t oid)
 }
 
 static void
-place_init(struct place *p, enum place_kind at, daos_handle_t oh, struct dfs_inode *dir)
+place_init(struct place *p, enum place_kind at, struct slot s)
 {
 	p->at = at;
-	p->slot = (struct slot){.oh = oh, .key = p->key};
-	p->dir = dir;
+	p->slot = s;
+	p->slot.key = p->key;
+	p->dir = s.dir;
+}
+
+static struct slot
+slot_of_super(dfs_t *dfs)
+{
+	return (struct slot){.oh = dfs->super_oh, .dfs = dfs, .oid = dfs->super_oid};
 }
 
 int
@@ -49,18 +56,18 @@ place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
 {
 	int rc;
 
-	place_init(ret_p, AT_SIDE, DAOS_HDL_INVAL, NULL);
+	place_init(ret_p, AT_SIDE, (struct slot){.dfs = dfs, .oid = side_oid(dfs->super_oid, oid)});
 	memcpy(ret_p->key, SIDE_DKEY, sizeof(SIDE_DKEY));
-	rc = object_open(dfs, side_oid(dfs->super_oid, oid), &ret_p->slot.oh);
+	rc = object_open(dfs, ret_p->slot.oid, &ret_p->slot.oh);
 	if (rc != 0)
 		ret_p->at = AT_UNKNOWN;
 	return rc;
 }
 
 void
-place_orphan(daos_handle_t super_oh, daos_obj_id_t oid, struct place *ret_p)
+place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
 {
-	place_init(ret_p, AT_ORPHAN, super_oh, NULL);
+	place_init(ret_p, AT_ORPHAN, dfs != NULL ? slot_of_super(dfs) : (struct slot){0});
 	snprintf(ret_p->key, sizeof(ret_p->key), ORPHAN_PREFIX "%" PRIx64 ".%" PRIx64, oid.hi,
 		 oid.lo);
 }
@@ -82,7 +89,7 @@ place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 	enum place_kind at;
 
 	if (same_oid(inode->oid, dfs->root_oid)) {
-		place_init(ret_p, AT_NAME, dfs->super_oh, NULL);
+		place_init(ret_p, AT_NAME, slot_of_super(dfs));
 		memcpy(ret_p->key, ROOT_NAME, sizeof(ROOT_NAME));
 		return 0;
 	}
@@ -92,9 +99,9 @@ place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 	if (at == AT_NAME)
 		dir = inode_parent(inode, ret_p->key);
 	if (dir != NULL)
-		place_init(ret_p, AT_NAME, dir->oh, dir);
+		place_init(ret_p, AT_NAME, slot_in(dir, ""));
 	else if (at == AT_ORPHAN)
-		place_orphan(dfs->super_oh, inode->oid, ret_p);
+		place_orphan(dfs, inode->oid, ret_p);
 	else
 		return place_side(dfs, inode->oid, ret_p);
 	return 0;
@@ -140,7 +147,7 @@ forward_follow(dfs_t *dfs, const struct dfs_entry *record, const uint8_t *body, 
 		       &dir);
 	if (rc != 0)
 		return rc;
-	place_init(ret_p, AT_NAME, dir->oh, dir);
+	place_init(ret_p, AT_NAME, slot_in(dir, ""));
 	memcpy(ret_p->key, body + OID_BYTES, record->body_len - OID_BYTES);
 	ret_p->key[record->body_len - OID_BYTES] = '\0';
 	return 0;
@@ -192,7 +199,7 @@ search_step(struct search *s, struct entry_more more)
 		s->followed = s->e.serial;
 		rc = forward_follow(s->dfs, &s->e, more.body, s->p);
 	} else if (at == AT_SIDE && S_ISREG(s->inode->type)) {
-		place_orphan(s->dfs->super_oh, s->inode->oid, s->p);
+		place_orphan(s->dfs, s->inode->oid, s->p);
 		rc = 0;
 	} else {
 		rc = ENOENT;
@@ -311,5 +318,8 @@ dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir)
 {
 	struct dfs_entry e;
 
-	return same_oid(dir->oid, dfs->root_oid) ? 0 : inode_read(dfs, dir, th, NULL, &e, NULL);
+	/* The right that a delayed change needs keeps the directory there. */
+	return same_oid(dir->oid, dfs->root_oid) || rights_tx_is_delayed(dfs, th)
+		   ? 0
+		   : inode_read(dfs, dir, th, NULL, &e, NULL);
 }

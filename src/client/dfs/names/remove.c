@@ -50,8 +50,11 @@ dir_end(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
 {
 	daos_handle_t oh;
 	bool empty;
-	int rc = object_open(dfs, oid, &oh);
+	int rc = rights_tx_punch(dfs, th, oid);
 
+	if (rc != RIGHTS_MISS)
+		return rc;
+	rc = object_open(dfs, oid, &oh);
 	if (rc != 0)
 		return rc;
 	rc = dir_is_empty(oh, th, &empty);
@@ -104,7 +107,7 @@ orphan_make(dfs_t *dfs, daos_handle_t th, struct slot s, struct dropped *d)
 		return rc;
 	d->at = AT_ORPHAN;
 	d->e.flags &= ~E_SIDE;
-	place_orphan(dfs->super_oh, d->e.oid, &orphan);
+	place_orphan(dfs, d->e.oid, &orphan);
 	rc = entry_copy_write(copy, &d->e, orphan.slot, th);
 	entry_copy_free(copy);
 	return rc;
@@ -133,21 +136,65 @@ inode_drop(dfs_t *dfs, daos_handle_t th, struct slot s, struct dropped *d)
 	if (rc != 0 || ((d->old.flags & E_SIDE) == 0 && !(is_dir && dfs->layout >= 4)))
 		return rc;
 	rc = place_side(dfs, d->e.oid, &side);
-	if (rc == 0)
+	if (rc == 0 && (rc = rights_tx_punch(dfs, th, side.slot.oid)) == RIGHTS_MISS)
 		rc = daos_der2errno(daos_obj_punch(side.slot.oh, th, 0, NULL));
 	place_put(dfs, &side);
 	return rc;
 }
 
 static int
-link_drop(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid, struct dropped *d)
+inode_move_back(dfs_t *dfs, daos_handle_t th, struct slot side, struct slot to, struct dropped *d)
+{
+	struct entry_copy *copy = NULL;
+	int rc = entry_copy_read(side, th, &d->old, NULL, &copy);
+
+	d->at = AT_NAME;
+	d->e = d->old;
+	d->e.nlink = 1;
+	d->e.ctime = ctime_next(&d->old);
+	entry_advance(&d->e);
+	if (rc == 0)
+		rc = entry_remove(side, th, &d->old);
+	if (rc == 0)
+		rc = forward_write(dfs, th, &d->e, to.dir, to.key);
+	if (rc == 0)
+		rc = entry_copy_write(copy, &d->e, to, th);
+	entry_copy_free(copy);
+	return rc;
+}
+
+/* Programs rename by link() and unlink(). If both are delayed, the inode ends up in the entry of
+ * its name, where one request reads it. ENOENT: the mount does not know that name. */
+static int
+link_rejoin(dfs_t *dfs, daos_handle_t th, struct slot leaving, struct slot side, struct dropped *d)
+{
+	struct dfs_inode *inode = inode_find(dfs, d->old.oid), *dir = NULL;
+	char name[DFS_MAX_NAME + 1];
+	struct dfs_entry link;
+	int rc = ENOENT;
+
+	if (inode != NULL && d->old.nlink == 2 && rights_tx_is_delayed(dfs, th))
+		dir = inode_parent(inode, name);
+	if (dir != NULL && (dir != leaving.dir || strcmp(name, leaving.key) != 0))
+		rc = entry_read(slot_in(dir, name), th, NULL, &link);
+	if (rc == 0)
+		rc = same_oid(link.oid, d->old.oid)
+			 ? inode_move_back(dfs, th, side, slot_in(dir, name), d)
+			 : ENOENT;
+	inode_put(dfs, dir);
+	inode_put(dfs, inode);
+	return rc;
+}
+
+static int
+link_drop(dfs_t *dfs, daos_handle_t th, struct slot s, daos_obj_id_t oid, struct dropped *d)
 {
 	struct place side;
 	int rc = place_side(dfs, oid, &side);
 
 	if (rc == 0)
 		rc = entry_read(side.slot, th, NULL, &d->old);
-	if (rc == 0)
+	if (rc == 0 && (rc = link_rejoin(dfs, th, s, side.slot, d)) == ENOENT)
 		rc = inode_drop(dfs, th, side.slot, d);
 	place_put(dfs, &side);
 	return rc == ENOENT ? 0 : rc; /* a link without its inode can go, too */
@@ -160,7 +207,7 @@ name_drop(dfs_t *dfs, daos_handle_t th, struct slot s, const struct dfs_entry *e
 	int rc;
 
 	*ret_d = (struct dropped){.old = *e, .e = *e, .at = AT_UNKNOWN};
-	rc = (e->flags & E_LINK) != 0 ? link_drop(dfs, th, e->oid, ret_d)
+	rc = (e->flags & E_LINK) != 0 ? link_drop(dfs, th, s, e->oid, ret_d)
 				      : inode_drop(dfs, th, s, ret_d);
 	return rc == 0 ? entry_remove(s, th, e) : rc;
 }
@@ -253,7 +300,7 @@ remove_name(dfs_t *dfs, struct removal *r)
 
 	if (rc == ENOENT) {
 		do {
-			rc = tx_run(dfs, remove_tx, r);
+			rc = tx_run_names(dfs, remove_tx, r);
 			if (no_room(rc))
 				rc = remove_from_full(dfs, r);
 		} while (rc == EAGAIN);

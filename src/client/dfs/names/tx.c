@@ -35,10 +35,18 @@ run_once(dfs_t *dfs, tx_fn_t fn, void *arg, bool *ret_refused)
 		return rc;
 	/* Who makes us begin again has done its own work: of all together one always gets on. */
 	do {
-		rc = fn(dfs, th, arg);
-		*ret_refused = refused(rc);
+		struct txn *txn;
+
+		rc = rights_tx_begin(dfs, th, &txn);
 		if (rc == 0)
-			rc = daos_der2errno(daos_tx_commit(th, NULL));
+			rc = fn(dfs, th, arg);
+		*ret_refused = refused(rc);
+		if (rc != 0) {
+			rights_tx_end(dfs, txn, ERESTART);
+			continue;
+		}
+		rc = daos_der2errno(daos_tx_commit(th, NULL));
+		rights_tx_end(dfs, txn, rc);
 	} while (rc == ERESTART && (rc = daos_der2errno(daos_tx_restart(th, NULL))) == 0);
 	daos_tx_close(th, NULL);
 	return rc;
@@ -61,4 +69,15 @@ tx_run(dfs_t *dfs, tx_fn_t fn, void *arg)
 		rc = run_once(dfs, fn, arg, &again);
 	} while (again && rc != before);
 	return rc;
+}
+
+int
+tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg)
+{
+	int rc = rights_tx_delay(dfs, fn, arg);
+
+	if (rc != RIGHTS_MISS)
+		return rc;
+	rc = rights_settle_all(dfs);
+	return rc != 0 ? rc : tx_run(dfs, fn, arg);
 }

@@ -58,7 +58,7 @@ free_now(const struct freeing *f)
 		rc = punch(f->coh, f->oid, NULL);
 	if (rc == 0 && f->side)
 		rc = punch(f->coh, side_oid(f->super, f->oid), NULL);
-	place_orphan(DAOS_HDL_INVAL, f->oid, &orphan);
+	place_orphan(NULL, f->oid, &orphan);
 	return rc == 0 && f->recorded ? punch(f->coh, f->super, orphan.key) : rc;
 }
 
@@ -113,10 +113,11 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 {
 	struct freeing f = freeing_of(dfs, e->oid);
 
-	if (dfs->serves) {
+	if (dfs->serves || dfs->rights != NULL) {
 		f.ask = true;
 		atomic_store(&dfs->orphans_wait, true);
-		if (!orphan_is_fresh(e, 0))
+		/* Until its removal is stored, the file has a name on the servers. */
+		if (!orphan_is_fresh(e, 0) && !rights_is_delayed(dfs, dfs->super_oid))
 			free_later(&f);
 	} else if (sweep_is_due(dfs)) {
 		orphans_sweep(dfs, false);
@@ -177,6 +178,7 @@ orphans_sweep(dfs_t *dfs, bool force)
 		return ENOMEM;
 	s->dfs = dfs;
 	s->force = force;
+	s->waiting = rights_is_delayed(dfs, dfs->super_oid);
 	atomic_store(&dfs->orphans_wait, false);
 	atomic_store(&dfs->swept_ns, mono_ns());
 	d_iov_set(&akey, INODE_AKEY, strlen(INODE_AKEY));

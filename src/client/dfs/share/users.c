@@ -26,6 +26,20 @@ enum {
 	FRESH_MARGIN_MS = 1000,
 };
 
+static struct dfs_open *
+open_new(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = calloc(1, sizeof(*o));
+
+	if (o == NULL)
+		return NULL;
+	o->inode = inode;
+	list_init(&o->link);
+	if (dfs->rights != NULL)
+		list_push_back(&dfs->opens, &o->link);
+	return o;
+}
+
 int
 file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 {
@@ -33,7 +47,7 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 
 	dfs_lock(DFS_LOCK_INODES);
 	if (inode->open == NULL) {
-		inode->open = calloc(1, sizeof(*inode->open));
+		inode->open = open_new(dfs, inode);
 		if (inode->open != NULL && inode->e.body_len == 0 &&
 		    (inode->e.flags & E_SMALL) != 0)
 			inode->open->copy_serial = inode->e.serial;
@@ -93,8 +107,10 @@ file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		user_leave(dfs, inode);
 	dfs_lock(DFS_LOCK_INODES);
 	o = --inode->open->open_nr == 0 ? inode->open : NULL;
-	if (o != NULL)
+	if (o != NULL) {
 		inode->open = NULL;
+		list_del(&o->link);
+	}
 	dfs_unlock(DFS_LOCK_INODES);
 	if (o != NULL) {
 		if (o->array != 0)
@@ -129,6 +145,9 @@ file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	ret_oh->cookie = atomic_load(&inode->open->array);
 	if (ret_oh->cookie != 0)
 		return 0;
+	rc = rights_settle_data(dfs, inode);
+	if (rc != 0)
+		return rc;
 	rc = daos_array_open_with_attr(
 	    dfs->coh, inode->oid, DAOS_TX_NONE,
 	    (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) | DC_OO_STORED_SIZE, 1,
@@ -449,4 +468,60 @@ dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 {
 	watch_renew(obj->dfs, obj->inode);
 	return file_register(obj->dfs, obj->inode, ret_others != NULL, ret_others);
+}
+
+/* --- files that were opened under a right --- */
+
+struct announcing {
+	dfs_t *dfs;
+	struct dfs_inode **inodes;
+	size_t nr, next;
+};
+
+static int
+announce_worker(void *arg, uint32_t worker)
+{
+	struct announcing *a = arg;
+	struct entry_more more = {.body = malloc(DFS_SMALL_MAX)};
+
+	while (a->next < a->nr) {
+		struct dfs_inode *inode = a->inodes[a->next++];
+		struct dfs_entry e = inode_entry(inode);
+
+		if ((e.flags & E_SMALL) != 0)
+			inode_read(a->dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
+		else if (atomic_load(&inode->open->renew_ns) == 0)
+			file_register_new(a->dfs, inode);
+		file_leave(a->dfs, inode, false);
+	}
+	free(more.body);
+	return 0;
+}
+
+void
+files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t dir, void *arg), void *arg)
+{
+	enum { AT_ONCE = 16 };
+	struct announcing a = {.dfs = dfs};
+	struct list *pos;
+	size_t most = 1;
+
+	dfs_lock(DFS_LOCK_INODES);
+	list_for_each (pos, &dfs->opens)
+		most++;
+	a.inodes = calloc(most, sizeof(struct dfs_inode *));
+	list_for_each (pos, &dfs->opens) {
+		struct dfs_open *o = list_entry(pos, struct dfs_open, link);
+
+		if (a.inodes == NULL || o->user_nr == 0 || o->inode->dir == NULL ||
+		    !among(o->inode->dir->oid, arg))
+			continue;
+		o->open_nr++;
+		o->inode->refs++;
+		a.inodes[a.nr++] = o->inode;
+	}
+	dfs_unlock(DFS_LOCK_INODES);
+	if (a.nr > 0 && together(min(a.nr, AT_ONCE), announce_worker, &a) != 0)
+		announce_worker(&a, 0);
+	free(a.inodes);
 }
