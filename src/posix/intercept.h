@@ -20,7 +20,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 5,
+	IL_VERSION = 6,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -64,6 +64,7 @@ struct il_mount {
 	uint32_t missing_ms; /* how long it remembers that a name does not exist */
 	uint32_t data_ms;    /* how long it serves data without asking again */
 	uint32_t hard;       /* calls wait for absent servers without limit */
+	uint32_t delays;     /* it delays changes of names and closed files */
 	uint64_t cookie;
 	char agent_dir[256];
 	char snapshots[NAME_MAX + 1]; /* a name that dfuse may show in every directory */

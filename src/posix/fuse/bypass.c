@@ -191,6 +191,7 @@ reply_mount(fuse_req_t req, size_t size)
 	    .attr_ms = to_ms(d->home->cache.attr),
 	    .missing_ms = to_ms(d->home->cache.negative),
 	    .hard = d->conf.hard,
+	    .delays = d->home->cache.delays_all,
 	    .data_ms = d->home->cache.pages ? to_ms(d->home->cache.attr) : 0,
 	};
 

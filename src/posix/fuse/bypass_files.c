@@ -221,6 +221,19 @@ bypass_attr_timeout_locked(const struct node *n, uint64_t asked_ns)
 
 /* --- ioctls --- */
 
+/* A library would only recall the mount's right, for a file that the mount writes faster. */
+static bool
+stays_delayed(struct node *n)
+{
+	struct dfs_known known;
+
+	if (!n->vol->cache.delays_all)
+		return false;
+	dfs_obj_known(n->obj, &known);
+	return (known.e.flags & E_SMALL) != 0 || delay_stat(n, &(struct stat){0}) ||
+	       dfs_obj_settle(n->obj) != 0;
+}
+
 static void
 ioctl_adopt(fuse_req_t req, struct handle *h)
 {
@@ -228,7 +241,8 @@ ioctl_adopt(fuse_req_t req, struct handle *h)
 	struct node *n = h->node;
 	bool adopted = false;
 
-	if (h->user != HANDLE_DISOWNED && delay_end(n) == 0 && bypass_describe(n, &object) == 0) {
+	if (h->user != HANDLE_DISOWNED && !stays_delayed(n) && delay_end(n) == 0 &&
+	    bypass_describe(n, &object) == 0) {
 		dfuse_lock(n->vol->d);
 		adopted = adopt_locked(h, &object);
 		dfuse_unlock(n->vol->d);

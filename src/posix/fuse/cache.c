@@ -91,6 +91,30 @@ switch_read(daos_handle_t coh, const char *name, int *ret_on, char *err, size_t 
 	return EINVAL;
 }
 
+int
+write_behind_parse(const char *text)
+{
+	int on = switch_parse(text);
+
+	return strcasecmp(text, "all") == 0 ? WB_ALL : on < 0 ? -1 : on ? WB_ON : WB_OFF;
+}
+
+static int
+write_behind_read(daos_handle_t coh, int *ret_mode, char *err, size_t err_len)
+{
+	char text[64];
+
+	if (!attr_text(coh, "dfuse-write-behind", text, sizeof(text)))
+		return 0;
+	*ret_mode = write_behind_parse(text);
+	if (*ret_mode >= 0)
+		return 0;
+	snprintf(err, err_len,
+		 "container attribute dfuse-write-behind: '%s' is neither on nor off nor all",
+		 text);
+	return EINVAL;
+}
+
 /* A container that sets one of the times sets all: what it does not name is off. */
 static int
 times_read(daos_handle_t coh, struct dfuse_cache *cache, char *err, size_t err_len)
@@ -127,7 +151,7 @@ int
 cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache *ret_cache,
 	   char *err, size_t err_len)
 {
-	int write_behind = conf->write_behind == WB_ON;
+	int write_behind = conf->write_behind;
 	int rc;
 
 	*ret_cache = (struct dfuse_cache){0};
@@ -143,7 +167,8 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 		return 0;
 	rc = times_read(coh, ret_cache, err, err_len);
 	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
-		rc = switch_read(coh, "dfuse-write-behind", &write_behind, err, err_len);
-	ret_cache->write_behind = write_behind == 1;
+		rc = write_behind_read(coh, &write_behind, err, err_len);
+	ret_cache->write_behind = write_behind == WB_ON || write_behind == WB_ALL;
+	ret_cache->delays_all = write_behind == WB_ALL;
 	return rc;
 }

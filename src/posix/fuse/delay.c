@@ -574,14 +574,16 @@ watch_round(struct delay *dl, bool look)
 {
 	struct dfuse *d = dl->node->vol->d;
 	uint64_t now_ns = dfuse_now_ns(), pause_ms;
-	bool others = false;
+	bool others = false, overdue;
 
 	dfuse_lock(d);
 	look = look && !dl->ending;
 	if (look && dl->filling != NULL && now_ns - dl->filling->began_ns > IDLE_MS * MS_NS)
 		launch_locked(dl);
+	/* Only the end of the delay stores attributes. */
+	overdue = dl->flags != 0 && dl->node->vol->cache.delays_all;
 	dfuse_unlock(d);
-	if (look && (serve_ending(d) || session_lost(dl->node->vol, dl->session, true) ||
+	if (look && (overdue || serve_ending(d) || session_lost(dl->node->vol, dl->session, true) ||
 		     dfs_obj_renew(dl->obj, &others) != 0 || others))
 		delay_end(dl->node);
 	dfuse_lock(d);

@@ -24,6 +24,7 @@
 #include "base/list.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/mount/space.h"
+#include "client/dfs/rights/host.h"
 #include "posix/fuse/bypass.h"
 #include "posix/fuse/notify.h"
 
@@ -45,6 +46,7 @@ struct dfuse_cache {
 	bool close_to_open; /* every open asks the servers, whatever the kernel has cached */
 	bool pages; /* also while a file is open; false: reads and writes go straight through */
 	bool write_behind;
+	bool delays_all; /* write-behind for names and closed files too */
 };
 
 struct dfuse_conf {
@@ -57,7 +59,7 @@ struct dfuse_conf {
 	bool foreground, read_only, multi_user;
 	bool disable_caching, local_locks;
 	bool hard; /* calls wait for absent servers without limit */
-	enum { WB_AS_CONTAINER, WB_ON, WB_OFF } write_behind;
+	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
 };
 
 /* A container within the mount. One without dfs is a directory above containers: the root, or a
@@ -320,6 +322,8 @@ int volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret
 
 /* --- cache.c --- */
 
+/* WB_ON, WB_OFF, WB_ALL, or -1. */
+int write_behind_parse(const char *text);
 int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache *ret_cache,
 	       char *err, size_t err_len);
 
@@ -335,6 +339,8 @@ int serve(struct dfuse *d);
 bool serve_ending(const struct dfuse *d);
 /* Run fn as a job that serves no request. It must end soon after serve_ending(). */
 int job_start(void (*fn)(void *arg), void *arg);
+/* The same for one that is not cancelled if it takes longer. */
+int job_start_lasting(void (*fn)(void *arg), void *arg);
 /* Wait for at most ns, or until job_wake() of that key on this thread. ECANCELED. */
 int job_wait(const void *key, uint64_t ns);
 /* The same for something that a job of any thread will end soon. */
@@ -452,6 +458,14 @@ int delay_sync(struct node *n);
 int delay_error(struct handle *h);
 /* The size has been changed on the servers. */
 void delay_resized(struct node *n, off_t size, bool only_up);
+
+/* --- rights.c: rights to directories --- */
+
+/* Call once the volume has its cache settings. */
+void rights_begin(struct volume *vol);
+/* Before a rename: the data of an open file must not be stored later than its new name. */
+int name_will_move(struct node *dir, const char *name);
+void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 
 /* --- ahead.c: read-ahead --- */
 

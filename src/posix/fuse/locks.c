@@ -372,7 +372,9 @@ writes_publish(struct handle *h, bool pages)
 	if (rc == 0)
 		rc = delay_end(h->node);
 	bypass_writes_note(h->node);
-	return rc == 0 ? dfs_obj_flush(h->obj) : rc;
+	if (rc == 0)
+		rc = dfs_obj_flush(h->obj);
+	return rc == 0 ? dfs_obj_sync(h->obj) : rc;
 }
 
 static int

@@ -29,6 +29,7 @@ enum opt {
 	OPT_DISABLE_CACHING,
 	OPT_ENABLE_WB,
 	OPT_DISABLE_WB,
+	OPT_WRITE_BEHIND,
 	OPT_FLOCK,
 	OPT_MULTI_USER,
 	OPT_READ_ONLY,
@@ -53,6 +54,7 @@ static const struct option options[] = {
     {"disable-caching", no_argument, NULL, OPT_DISABLE_CACHING},
     {"enable-wb-cache", no_argument, NULL, OPT_ENABLE_WB},
     {"disable-wb-cache", no_argument, NULL, OPT_DISABLE_WB},
+    {"write-behind", required_argument, NULL, OPT_WRITE_BEHIND},
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
@@ -90,6 +92,9 @@ usage(FILE *out)
 	    "     --disable-wb-cache   every write is durable when it returns (default, unless "
 	    "the\n"
 	    "                          container has the attribute dfuse-write-behind=on)\n"
+	    "     --write-behind=MODE  off or on, as those two; or all: also delay closed files "
+	    "and\n"
+	    "                          changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --read-only          mount read-only\n"
@@ -229,6 +234,13 @@ parse(int argc, char **argv, struct dfuse_conf *c)
 			break;
 		case OPT_DISABLE_WB:
 			c->write_behind = WB_OFF;
+			break;
+		case OPT_WRITE_BEHIND:
+			if (write_behind_parse(optarg) < 0)
+				return 1 +
+				       fail("--write-behind: '%s' is neither on nor off nor all",
+					    optarg);
+			c->write_behind = write_behind_parse(optarg);
 			break;
 		case OPT_DUMP_HANDLES:
 			c->dump_handles = optarg;

@@ -63,6 +63,7 @@ static const struct fuse_lowlevel_ops dfuse_ops = {
     .write = op_write,
     .flush = op_flush,
     .fsync = op_fsync,
+    .fsyncdir = op_fsyncdir,
     .lseek = op_lseek,
     .getlk = op_getlk,
     .setlk = op_setlk,

@@ -23,6 +23,8 @@ struct name {
 struct listing {
 	struct node *dir;
 	daos_anchor_t anchor;
+	struct dfs_listing *cached; /* NULL: the servers list it */
+	uint64_t cached_ns;
 	char *names; /* struct name, one after the other */
 	size_t used, room;
 	/* The last page: where it begins, when it was asked for, and its objects that are left. */
@@ -52,6 +54,7 @@ listing_free(struct listing *l)
 {
 	page_drop(l);
 	node_close(l->dir);
+	free(l->cached);
 	free(l->names);
 	if (l->room > TRIM_BYTES)
 		malloc_trim(0);
@@ -127,7 +130,17 @@ page_read(struct listing *l, bool plus)
 
 	page_drop(l);
 	l->asked_ns = dfuse_now_ns();
-	if (page != NULL)
+	if (l->used == 0) {
+		free(l->cached);
+		l->cached_ns = l->asked_ns;
+		l->cached = dfs_listing_get(l->dir->obj);
+	}
+	if (l->cached != NULL)
+		l->asked_ns = l->cached_ns;
+	if (page != NULL && l->cached != NULL)
+		rc = dfs_listing_read(l->cached, l->dir->obj, &l->anchor, &nr, page->dirs,
+				      page->entries, plus ? l->objs : NULL);
+	else if (page != NULL)
 		rc = dfs_readdir_entries(l->dir->vol->dfs, l->dir->obj, &l->anchor, &nr, page->dirs,
 					 page->entries, plus ? l->objs : NULL);
 	if (rc == 0)

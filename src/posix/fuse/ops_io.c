@@ -170,12 +170,22 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		handle_release(handle_of(fi));
 }
 
+/* A file whose delayed creation was lost is merely stale to libdfs. */
+static int
+cause_of(struct handle *h, int rc)
+{
+	int loss = dfs_obj_loss(h->obj);
+
+	return loss != 0 ? loss : rc;
+}
+
 static int
 writes_finish(struct handle *h, int rc)
 {
 	bypass_writes_note(h->node);
 	if (rc == 0)
 		rc = delay_error(h);
+	rc = cause_of(h, rc);
 	return rc == 0 ? dfs_obj_flush(h->obj) : rc;
 }
 
@@ -197,6 +207,8 @@ op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi
 	struct handle *h = handle_of(fi);
 	int rc = delay_sync(h->node);
 
+	if (rc == 0)
+		rc = dfs_obj_sync(h->obj);
 	reply_rc(req, rc != 0 ? rc : delay_error(h));
 }
 
@@ -256,7 +268,7 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	d_iov_set(&iov, (void *)data, size);
 	rc = append ? dfs_append(dfs, h->obj, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
 	*off = (off_t)at;
-	return rc;
+	return rc == 0 && (h->flags & (O_SYNC | O_DIRECT)) != 0 ? dfs_obj_sync(h->obj) : rc;
 }
 
 /* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. */
@@ -291,7 +303,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		pages_failed(n, rc);
 	node_changed(n);
 	if (rc != 0) {
-		reply_rc(req, rc);
+		reply_rc(req, cause_of(h, rc));
 		return;
 	}
 	/* Others have appended, so the kernel's size and its last page are wrong. */

@@ -53,6 +53,7 @@ struct job {
 	uint64_t began_ns;
 	pid_t pid; /* the thread that waits; 0: none, or none that matters */
 	bool given_up;
+	bool lasting;
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
@@ -333,20 +334,26 @@ job_spawn(struct worker *w, struct job *job)
 }
 
 static int
-job_start_on(struct worker *w, void (*fn)(void *arg), void *arg)
+job_start_on(struct worker *w, void (*fn)(void *arg), void *arg, bool lasting)
 {
 	struct job *job = malloc(sizeof(*job));
 
 	if (job == NULL)
 		return ENOMEM;
-	*job = (struct job){.fn = fn, .arg = arg};
+	*job = (struct job){.fn = fn, .arg = arg, .lasting = lasting};
 	return job_spawn(w, job);
 }
 
 int
 job_start(void (*fn)(void *arg), void *arg)
 {
-	return job_start_on(job_self()->worker, fn, arg);
+	return job_start_on(job_self()->worker, fn, arg, false);
+}
+
+int
+job_start_lasting(void (*fn)(void *arg), void *arg)
+{
+	return job_start_on(job_self()->worker, fn, arg, true);
 }
 
 /* On a hard mount, a request that must be finished may take for ever. It goes on without its
@@ -422,7 +429,7 @@ request_start(struct worker *w, struct request_buffer *buffer)
 	}
 	w->spare_nr -= large;
 	if (!w->watching)
-		w->watching = job_start_on(w, callers_watch, w) == 0;
+		w->watching = job_start_on(w, callers_watch, w, false) == 0;
 }
 
 static void
@@ -603,8 +610,11 @@ worker_finish(struct worker *w)
 		worker_wake(w, NULL);
 		job_wait(w, CALM_MS * MS_NS);
 		if (dfuse_now_ns() > until_ns)
-			list_for_each (pos, &w->jobs)
-				dc_job_cancel(list_entry(pos, struct job, link)->dc, true);
+			list_for_each (pos, &w->jobs) {
+				const struct job *job = list_entry(pos, struct job, link);
+
+				dc_job_cancel(job->dc, !job->lasting);
+			}
 	}
 	dc_later_wait(END_MS);
 }

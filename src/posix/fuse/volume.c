@@ -143,7 +143,10 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 		uuid_unparse_lower(cont_uuid, cont);
 		snprintf(vol->uns_attr, sizeof(vol->uns_attr), DUNS_XATTR_FMT, "POSIX", pool, cont);
 	}
-	return cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len);
+	if (cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len) != 0)
+		return EINVAL;
+	rights_begin(vol);
+	return 0;
 }
 
 static void
