@@ -31,7 +31,7 @@ setup() {
 under() { # under LIBRARY [NAME=VALUE...] COMMAND...: as the user, in a new directory of the mount; "" is no library
 	local dir
 	dir=$(as_user mktemp -d "$place/XXXXXX")
-	as_user env -C "$dir" LD_PRELOAD="$1" "${@:2}"
+	as_user env -C "$dir" LD_PRELOAD="$1" D_IL_NO_BYPASS=1 "${@:2}"
 }
 counted() { # counted NAME FILE: the sum of that counter in the reports
 	awk -v name="$1" -F '[][ ]+' '$2 == name { sum += $3 } END { print sum + 0 }' "$2"
@@ -70,7 +70,7 @@ same_calls() { # same_calls LIBRARY STEPS 'SEED...' [OPTION-OF-DFUSE]: as root, 
 	dfuse -m "$work/for_all" --pool tank --cont home --multi-user "${@:4}"
 	for seed in $3; do
 		for library in "" "$1"; do
-			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" "${same_calls_program:-$work/same_calls}" "$seed" "$2" >"calls${library##*/}" ||
+			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" D_IL_NO_BYPASS=$((1 - seed % 2)) "${same_calls_program:-$work/same_calls}" "$seed" "$2" >"calls${library##*/}" ||
 				{ tail "calls${library##*/}"; return 1; }
 		done
 		diff calls "calls${1##*/}" | head -n 10
@@ -87,6 +87,7 @@ il_same_calls_long() {
 	same_calls "$pil4dfs" 2000 101 --disable-caching
 	same_calls "$pil4dfs" 2000 102 --enable-wb-cache
 	same_calls "$ioil" 2000 103
+	same_calls "$pil4dfs" 2000 104 --write-behind=all
 }
 il_same_calls_no_mount() { # the permission checks of libdfs agree with the kernel's
 	need_users
@@ -103,7 +104,7 @@ il_same_calls_no_mount() { # the permission checks of libdfs agree with the kern
 }
 same_as_on_mount() { # same_as_on_mount LIBRARY
 	[ -s programs.want ] || under "" "$sources/programs.sh" "$small_tree" >programs.want 2>&1
-	under "$1" D_IL_COMPATIBLE=1 "$sources/programs.sh" "$small_tree" 2>&1 | diff programs.want -
+	under "$1" D_IL_NO_BYPASS=0 D_IL_COMPATIBLE=1 "$sources/programs.sh" "$small_tree" 2>&1 | diff programs.want -
 }
 il_programs() {
 	need_users

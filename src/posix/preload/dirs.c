@@ -73,7 +73,8 @@ name_locate(int dir_fd, const char *path, struct name *n)
 		return false;
 	n->mount = mount_find(dev_of(&n->stx), n->spot);
 	/* dfuse would not accept the changes of a process that has become another user. */
-	if (n->mount == NULL || !mount_same_user(n->mount))
+	if (n->mount == NULL || names_use_mount(n->mount, n->stx.stx_ino) ||
+	    !mount_same_user(n->mount))
 		return false;
 	if (strcmp(n->last, n->mount->info.snapshots) == 0)
 		return false;

@@ -235,7 +235,8 @@ opening_begin(struct opening *o)
 {
 	o->nr = 0;
 	o->wanted = guard_current == NULL && kernel_only_depth == 0;
-	if (!o->wanted || mount_first() == NULL)
+	o->later = o->wanted && files_begin_on_mount();
+	if (!o->wanted || o->later || mount_first() == NULL)
 		return;
 	o->tid = (uint32_t)gettid();
 	for (struct mount *m = mount_first(); m != NULL && o->nr < OPENING_MOUNT_NR; m = m->next) {
@@ -267,8 +268,13 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
-	if (use_run(&(struct use){.fd = fd, .opened = true, .answer = answered ? &answer : NULL}))
+	if (o->later) {
+		file_adopt_later(fd);
+	} else if (use_run(&(struct use){
+		       .fd = fd, .opened = true, .answer = answered ? &answer : NULL})) {
 		count(COUNT_OPEN);
+		choice_file_adopted();
+	}
 }
 
 int

@@ -35,6 +35,7 @@ init(void)
 	if (report_value != NULL && report_value[0] != '\0')
 		library_report(report_value);
 	fd_table_init();
+	choice_init();
 	hidden_init();
 	guard_init();
 	library_init();

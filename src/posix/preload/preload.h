@@ -80,6 +80,18 @@ bool standalone_seek(int fd, off_t off, int whence, off_t *ret);
 /* Is the descriptor one of those without a mount? Then errno is ENOTSUP. */
 bool standalone_refuses(int fd);
 
+/* --- choice.c: where the mount is faster --- */
+
+void choice_init(void);
+/* Count a call by name in a directory. True: leave it to the mount. */
+bool names_use_mount(const struct mount *m, uint64_t dir_ino);
+void choice_file_adopted(void);
+/* True: open() adopts nothing, and passes its descriptor to file_adopt_later(). */
+bool files_begin_on_mount(void);
+void file_adopt_later(int fd);
+/* Before a read or write. After enough of them the descriptor is adopted. */
+void file_count_io(int fd, size_t bytes);
+
 /* --- report.c --- */
 
 enum counter {
@@ -157,6 +169,7 @@ struct opening {
 	uint32_t nr;
 	uint32_t tid;
 	bool wanted;
+	bool later; /* files_begin_on_mount() */
 };
 void opening_begin(struct opening *o);
 /* fd: the result. Keeps errno. */

@@ -7,6 +7,7 @@ buffer_io(int fd, const void *buf, size_t len, off_t off, bool write, ssize_t *r
 	struct iovec iov = {.iov_base = (void *)buf, .iov_len = len};
 
 	pthread_testcancel();
+	file_count_io(fd, len);
 	return data_io(fd, &iov, 1, off, write, ret);
 }
 
@@ -14,7 +15,10 @@ buffer_io(int fd, const void *buf, size_t len, off_t off, bool write, ssize_t *r
 static bool
 vector_call(int fd, const struct iovec *iov, int nr, off_t off, bool write, ssize_t *ret)
 {
-	if (guard_current != NULL || (fd_table_get(fd) == FD_OTHER && !standalone_configured()))
+	if (guard_current != NULL)
+		return false;
+	file_count_io(fd, 0);
+	if (fd_table_get(fd) == FD_OTHER && !standalone_configured())
 		return false;
 	pthread_testcancel();
 	return nr >= 0 && nr <= IOV_MAX && memory_readable(iov, nr * sizeof(*iov)) &&
