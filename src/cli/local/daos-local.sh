@@ -399,7 +399,7 @@ if [ ${#sources[@]} -eq 0 ]; then
 	say "ready"
 elif [ -z "$(ls -A "$mnt")" ] || [ -e "$mnt/.quickstart-copying" ]; then
 	: >"$mnt/.quickstart-copying" # an interrupted trial starts again
-	"$prefix/share/daos/local-trial.sh" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" |
+	"$prefix/share/daos/local-trial.sh" "$pool" "$cont" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" |
 		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
 	rm "$mnt/.quickstart-copying"
 else

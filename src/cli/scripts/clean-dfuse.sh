@@ -32,6 +32,10 @@ servers() {
 unmount() {
 	local procs proc err deadline=$((SECONDS + 30))
 	procs=$(servers "$1")
+	# The exit of dfuse stores delayed changes too, but nobody would hear of an error.
+	if ! err=$(LC_ALL=C sync -- "$1" 2>&1) && [[ $err = *"error syncing"* && $err != *"not connected"* ]]; then
+		complain "delayed changes in $1 are lost (${err##*: }); the log of dfuse, or syslog, names the files"
+	fi
 	err=$(fusermount3 -u "$1" 2>&1) || { complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do
 		while [ -e "$proc/exe" ] && [ $SECONDS -lt $deadline ]; do sleep 0.02; done

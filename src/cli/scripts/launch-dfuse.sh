@@ -2,7 +2,7 @@
 # Mount each POOL:CONT at /tmp/POOL/CONT, on every node of the job (see job-nodes.sh). Further options go to dfuse.
 set -uo pipefail
 
-# Options for every mount. In your own copy of this script, write for example (-o multi-user --enable-caching).
+# Options for every mount. In your own copy of this script, write for example (-o multi-user --write-behind=all).
 dfuse_options=()
 
 die() { echo "ERROR: launch-dfuse.sh: $1" >&2; exit 1; }
