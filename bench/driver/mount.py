@@ -28,6 +28,20 @@ def peak_bytes(pid: int) -> int:
     return int(fields["VmHWM"].split()[0]) * 1024
 
 
+def passthrough_mount(system: System, build: Path, directory: Path) -> Path:
+    """Compile libfuse's example in build, and mount it in a new directory. It ends with the system."""
+    program, backing, where = build / "passthrough_ll", directory / "backing", directory / "passthrough"
+    if not os.path.exists(PASSTHROUGH_SOURCE):
+        raise Failed(f"{PASSTHROUGH_SOURCE} is missing; the package libfuse3-dev has it")
+    call(["cc", "-O2", PASSTHROUGH_SOURCE, "-o", str(program), *call(["pkg-config", "--cflags", "--libs", "fuse3"]).split()])
+    backing.mkdir(parents=True)
+    where.mkdir()
+    proc = system.spawn("passthrough", [program, "-f", "-o", f"source={backing}", where])
+    wait_mounted(where, proc, system.path("log", "passthrough.out"))
+    system.mounts[str(where)] = proc
+    return where
+
+
 class Mount:
     def __init__(self, bench: Any) -> None:
         self.bench = bench
@@ -35,7 +49,7 @@ class Mount:
         self.system = System(bench.args.prefix, str(self.local / "s"))
         self.tree = self.local / "tree"
         self.entry_nr = 0
-        self.passthrough = Path(bench.scratch) / "passthrough"
+        self.passthrough = Path()
 
     def start(self) -> None:
         for copy in range(max(1, round(self.bench.args.time))):
@@ -46,15 +60,7 @@ class Mount:
         self.system.start()
         self.system.call([*self.system.mgmt, "pool", "create", "--scm-size=640MiB", "--nvme-size=768MiB", System.POOL])
         self.system.call(["daos", "container", "create", "--type=POSIX", System.POOL, System.CONT])
-        program, backing = self.local / "passthrough_ll", Path(self.bench.scratch) / "backing"
-        if not os.path.exists(PASSTHROUGH_SOURCE):
-            raise Failed(f"{PASSTHROUGH_SOURCE} is missing; the package libfuse3-dev has it")
-        call(["cc", "-O2", PASSTHROUGH_SOURCE, "-o", str(program), *call(["pkg-config", "--cflags", "--libs", "fuse3"]).split()])
-        backing.mkdir()
-        self.passthrough.mkdir()
-        proc = self.system.spawn("passthrough", [program, "-f", "-o", f"source={backing}", self.passthrough])
-        wait_mounted(self.passthrough, proc, self.system.path("log", "passthrough.out"))
-        self.system.mounts[str(self.passthrough)] = proc
+        self.passthrough = passthrough_mount(self.system, self.local, Path(self.bench.scratch) / "mount")
 
     def add(self, runs: list[dict[str, float]], name: str, key: str, unit: str, share: float | None) -> None:
         ours, base = medians(runs, key, "passthrough " + key.split()[-1])

@@ -10,6 +10,7 @@ GROUPS = {
     "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
     "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
+    "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",

@@ -1,0 +1,179 @@
+"""Everyday work on a tree of software, beside libfuse's passthrough_ll over the same disk."""
+import compileall
+import contextlib
+import os
+import random
+import shutil
+import statistics
+import sys
+import tarfile
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from .mount import passthrough_mount
+from .procs import Failed, call, wait_quiet
+from .system import System
+from .table import Limit
+from .versus import build_commit
+
+GROUP = "everyday"
+ROWS = "tar x", "git add", "second import", "du", "grep -r", "rm -rf"
+CHANGES = "tar x", "git add", "rm -rf"
+ALL = "--write-behind=all"
+
+
+@dataclass(frozen=True)
+class Package:
+    name: str
+    dir_nr: int
+    file_nr: int
+    module_nr: int  # that an import reads, each with its compiled file
+    libraries_mib: tuple[float, ...]
+
+
+# The shape of numpy and pandas as installed: about 4,700 entries and 116 MB.
+PACKAGES = Package("first", 70, 1100, 120, (22, 7, 3, 1.5, 1.2)), Package("second", 150, 2380, 330, (2.5, 2.2, 2, 2, 1.6, 1.4, 1.2, 1.1))
+
+
+def make_package(top: Path, package: Package, share: float, rng: random.Random, text: bytes) -> None:
+    def fill(path: Path, size: int) -> None:
+        begin = rng.randrange(len(text) // 2)
+        path.write_bytes((f"{path.name}\n".encode() + text[begin:begin + size] * (1 + size // (len(text) // 2)))[:size])
+
+    dirs = [top / package.name]
+    for i in range(round(package.dir_nr * share)):
+        dirs.append(rng.choice(dirs[:1 + len(dirs) // 4]) / f"part{i}")
+    for directory in dirs:
+        directory.mkdir(parents=True)
+        (directory / "__init__.py").touch()
+    for i in range(round((package.file_nr - package.dir_nr) * share)):
+        fill(rng.choice(dirs) / f"file{i}.txt", min(int(rng.lognormvariate(8.6, 1.5)), 900_000))
+    for i, mib in enumerate(package.libraries_mib):
+        fill(rng.choice(dirs) / f"library{i}.bin", int(mib * share * (1 << 20)))
+    imports = []
+    for i in range(round(package.module_nr * share)):
+        path = rng.choice(dirs[:1 + len(dirs) // 3]) / f"module{i}.py"
+        path.write_text("".join(f"class Kind{k}:\n    '''{'Text. ' * 20}'''\n    def size(self, x):\n        return x + {k}\n"
+                                for k in range(min(int(rng.lognormvariate(3.6, 1)), 400))))
+        imports.append("import " + ".".join(path.relative_to(top).with_suffix("").parts))
+    (dirs[0] / "__init__.py").write_text("\n".join(imports) + "\n")
+
+
+def make_archive(directory: Path, share: float) -> Path:
+    rng, top = random.Random(1), directory / "tree"
+    words = [bytes(rng.choices(b"abcdefghijklmnop", k=rng.randrange(2, 9))) for _ in range(2000)]
+    text = b"\n".join(b" ".join(rng.choices(words, k=10)) for _ in range(40000))
+    for package in PACKAGES:
+        make_package(top, package, share, rng, text)
+    compileall.compile_dir(top, quiet=1)
+    with tarfile.open(directory / "tree.tar", "w", format=tarfile.GNU_FORMAT) as archive:
+        for package in PACKAGES:
+            archive.add(top / package.name, package.name)
+    shutil.rmtree(top)
+    return directory / "tree.tar"
+
+
+@dataclass(frozen=True)
+class Way:
+    where: str
+    env: dict[str, str]
+
+
+def measure(way: Way, archive: Path) -> dict[str, float]:
+    """Seconds for each row. One that changes something ends with an fsync of the directory."""
+    top, seconds = os.path.join(way.where, "everyday"), {}
+    env = dict(way.env, PYTHONPATH=top, GIT_CONFIG_GLOBAL="/dev/null", GIT_CONFIG_SYSTEM="/dev/null")
+    importing = [sys.executable, "-B", "-c", "import first, second"]
+
+    def timed(row: str, *argv: str) -> None:
+        begin = time.monotonic()
+        call(list(argv), 900, env=env)
+        if row in CHANGES:
+            call(["sync", way.where if row == "rm -rf" else top], 900)
+        seconds[row] = time.monotonic() - begin
+
+    os.mkdir(top)
+    timed("tar x", "tar", "-x", "-f", str(archive), "-C", top)
+    call(["git", "init", "-q", top], env=env)
+    timed("git add", "git", "-C", top, "add", PACKAGES[0].name)
+    call(importing, 900, env=env)
+    timed("second import", *importing)
+    timed("du", "du", "-s", top)
+    timed("grep -r", "grep", "-r", "-l", "class Kind1:", *(os.path.join(top, package.name) for package in PACKAGES))
+    timed("rm -rf", "rm", "-rf", top)
+    return seconds
+
+
+class Everyday:
+    def __init__(self, bench: Any) -> None:
+        self.bench = bench
+        self.archive = Path()
+
+    @contextlib.contextmanager
+    def older_mount(self) -> Iterator[Way]:
+        name = self.bench.args.older
+        directory = tempfile.mkdtemp(prefix="older.", dir=self.bench.scratch)
+        system = System(name if os.path.isdir(name) else build_commit(name), directory)
+        try:
+            system.configure(1, 3)
+            system.start()
+            system.create()
+            yield Way(system.mount("m"), system.env)
+        finally:
+            system.stop()
+            shutil.rmtree(directory)
+
+    def compare(self, name: str, ours: Way, other: Way, other_name: str, goals: dict[str, float]) -> None:
+        """A goal is the most that a row may take, as a multiple of the other's time."""
+        runs = []
+        for turn in range(self.bench.args.repeat):
+            wait_quiet(self.bench.args.quiet)
+            order = (0, 1) if turn % 2 == 0 else (1, 0)
+            runs.append({side: measure((ours, other)[side], self.archive) for side in order})
+        for row in ROWS:
+            base = statistics.median(run[1][row] for run in runs)
+            value = base * statistics.median(run[0][row] / run[1][row] for run in runs)
+            self.bench.table.add(GROUP, f"{name}: {row}", value, "s", Limit(other_name, base, True), None,
+                                 goals[row] * base if row in goals else None)
+
+    def mount(self, name: str, *options: str, properties: str = "rd_fac:0") -> Way:
+        system: System = self.bench.system()
+        system.call(["daos", "container", "create", "--type=POSIX", f"--properties={properties}", system.POOL, name])
+        return Way(system.mount(name, *options, cont=name), system.env)
+
+    def library(self, name: str, *options: str) -> None:
+        plain = self.mount("everyday-" + name.replace(", ", "-"), *options)
+        preloaded = Way(plain.where, dict(plain.env, LD_PRELOAD=os.path.join(self.bench.args.prefix, "lib64", "libpil4dfs.so")))
+        self.compare(name, preloaded, plain, "the mount", dict.fromkeys(ROWS, 1.05))
+
+    def default_beside_older(self) -> None:
+        with self.older_mount() as older:
+            self.compare("older", self.mount("everyday-newer"), older, "the older release", dict.fromkeys(CHANGES, 1 / 1.5))
+
+    def run(self) -> None:
+        if shutil.which("git") is None:
+            raise Failed("git is missing")
+        with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as local:
+            self.archive = make_archive(Path(local), min(1.0, self.bench.args.time / 2))
+            system: System = self.bench.system()
+            passthrough = Way(str(passthrough_mount(system, Path(local), Path(self.bench.scratch) / "everyday")), system.env)
+
+            def beside_passthrough(name: str, way: Way, goal: float | None) -> None:
+                goals = {**(dict.fromkeys(CHANGES, goal) if goal else {}), "second import": 1.1}
+                self.compare(name, way, passthrough, "passthrough_ll", goals)
+
+            cases = {
+                "write-behind all": lambda: beside_passthrough("write-behind all", self.mount("everyday-all", ALL), 1.25),
+                "3 replicas": lambda: beside_passthrough("3 replicas", self.mount("everyday-three", ALL, properties="rd_fac:2"), 2),
+                "default mode": lambda: beside_passthrough("default mode", self.mount("everyday-default"), None),
+                "library, default": lambda: self.library("library, default"),
+                "library, all": lambda: self.library("library, all", ALL),
+            }
+            if self.bench.args.older:
+                cases["older"] = self.default_beside_older
+            for name, case in cases.items():
+                self.bench.attempt(GROUP, name, case)
