@@ -172,6 +172,8 @@ idle_due(struct xs_timer *t)
 	vmem_clear(d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK);
 	vmem_clear(d->frames, d->frame_nr * sizeof(*d->frames));
 	d->hand = 0;
+	vmem_clear(d->recalls, d->recall_nr * sizeof(*d->recalls));
+	d->has_recalls = false;
 }
 
 /* --- claims --- */
@@ -368,7 +370,9 @@ load_run(struct data_view *view, uint32_t first, uint32_t nr)
 
 		frame->loading = false;
 		frame->bad = rc != 0;
-		if (rc != 0 && frame->linked)
+		if (rc == 0)
+			recall_apply(d, view->frame[i]);
+		else
 			unlink_frame(d, view->frame[i]);
 	}
 	co_waitq_wake_all(&d->load_wq);
@@ -579,6 +583,7 @@ data_view_show(struct data_view *view)
 		return;
 	view->shown = true;
 	for (i = 0; i < view->blk_nr; i++) {
+		recall_drop(d, view->blk + i);
 		old = lookup(d, view->blk + i);
 		if (old == view->frame[i])
 			continue;
@@ -594,6 +599,7 @@ forget_view(struct data_view *view)
 	uint32_t i, old;
 
 	for (i = 0; i < view->blk_nr; i++) {
+		recall_drop(view->d, view->blk + i);
 		old = lookup(view->d, view->blk + i);
 		if (old != FRAME_NONE)
 			unlink_frame(view->d, old);
@@ -868,6 +874,7 @@ data_forget(struct data *d, uint64_t blk, uint64_t blk_nr)
 	for (i = 0; i < blk_nr; i++) {
 		uint32_t f = lookup(d, blk + i);
 
+		recall_drop(d, blk + i);
 		if (f != FRAME_NONE && !d->frames[f].loading)
 			unlink_frame(d, f);
 	}
@@ -926,6 +933,7 @@ data_free(struct data *d)
 {
 	vmem_unmap(d->mem, (uint64_t)d->frame_max * SPACE_BLOCK);
 	vmem_unmap(d->frames, d->frame_max * sizeof(*d->frames));
+	vmem_unmap(d->recalls, d->recall_nr * sizeof(*d->recalls));
 	free(d->buckets);
 	free(d);
 }
@@ -956,7 +964,10 @@ data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data)
 	d->bucket_mask = bucket_nr - 1;
 	d->frames = vmem_map(d->frame_max * sizeof(*d->frames));
 	d->buckets = mem_alloc(bucket_nr * sizeof(*d->buckets));
-	if (reserve_frames(d) != 0 || d->frames == NULL || d->buckets == NULL) {
+	d->recall_nr = (uint64_t)bucket_nr * RECALLS_PER_BUCKET;
+	d->recalls = vmem_map(d->recall_nr * sizeof(*d->recalls));
+	if (reserve_frames(d) != 0 || d->frames == NULL || d->buckets == NULL ||
+	    d->recalls == NULL) {
 		data_free(d);
 		return -DER_NOMEM;
 	}

@@ -93,11 +93,18 @@ void data_view_put(struct data_view *view);
  * block one range is kept: a further one counts only if it touches that. All by bytes of the
  * device.
  */
-/* Are all of these in memory and trusted? */
+/* Are all of these trusted, or will they be if the device returns them unchanged? */
 bool data_is_trusted(const struct data *d, uint64_t off, uint64_t len);
-/* The same of bytes within a view. */
+/* Are these bytes of a view trusted? Only this answer may replace a comparison. */
 bool data_view_is_trusted(const struct data_view *view, uint64_t off, uint64_t len);
 void data_view_trust(struct data_view *view, uint64_t off, uint64_t len);
+/*
+ * Keep the CRC-32C of each wholly trusted block of the view, also after it has left memory. If the
+ * device later returns the same bytes, they are trusted again, so a small read needs only its own
+ * block. Not for values with a stronger checksum. A CRC goes when its block is written or
+ * forgotten, when another takes its place in the table, or when the cache is idle.
+ */
+void data_view_remember(struct data_view *view);
 
 /* csum_update(). With CRC-32C, bytes of a view that was read are gone over once while they are
  * cached; what happens to the memory afterwards shows as a mismatch. d may be NULL. */

@@ -11,6 +11,7 @@
 enum {
 	BUCKET_RUN = 16,
 	UNWANTED_MAX = 32,
+	RECALLS_PER_BUCKET = 16,
 	FRAME_NONE = UINT32_MAX,
 };
 
@@ -33,6 +34,12 @@ struct frame {
 };
 static_assert(sizeof(struct frame) == 32, "two to a line of the processor's cache");
 
+/* The CRC of a block that was trusted (data_view_remember()). */
+struct recall {
+	uint32_t tag; /* 1 + block / recall_nr; 0: unused */
+	uint32_t crc;
+};
+
 struct data {
 	struct data_conf conf;
 	struct dev *dev;
@@ -50,6 +57,10 @@ struct data {
 	struct list claim_waiters;
 	struct co_waitq load_wq;
 	int load_rc; /* why the latest bad frame did not arrive */
+
+	struct recall *recalls; /* by block % recall_nr */
+	uint64_t recall_nr;     /* a power of two */
+	bool has_recalls;
 
 	struct list queue; /* data_write */
 	uint32_t queue_nr;
@@ -86,5 +97,10 @@ lookup(const struct data *d, uint64_t blk)
 		f = d->frames[f].next;
 	return f;
 }
+
+/* The block's content changes, or is in doubt. */
+void recall_drop(struct data *d, uint64_t blk);
+/* The frame has just been read from the device: trust it if its CRC is remembered. */
+void recall_apply(struct data *d, uint32_t f);
 
 #endif

@@ -5,6 +5,8 @@
  * frame is taken for another block. Values seldom begin and end at the borders of blocks, so all is
  * by bytes. A frame has one trusted range. It remembers the CRC of two ranges, one from its start
  * and one to its end: a border of an extent or of a chunk cuts it into just these.
+ *
+ * The CRC of a whole trusted block can outlive its frame (data_view_remember()).
  */
 #include <daos_prop.h>
 
@@ -44,19 +46,6 @@ static bool
 part_is_trusted(const struct frame_known *k, struct part p)
 {
 	return k->trusted_lo <= p.lo && p.hi <= k->trusted_hi;
-}
-
-bool
-data_is_trusted(const struct data *d, uint64_t off, uint64_t len)
-{
-	for (uint64_t end = off + len; off < end; off = next_block(off)) {
-		uint32_t f = lookup(d, off / SPACE_BLOCK);
-
-		if (f == FRAME_NONE ||
-		    !part_is_trusted(&d->frames[f].known, part_of(off, end - off)))
-			return false;
-	}
-	return true;
 }
 
 bool
@@ -118,4 +107,83 @@ data_csum_update(struct data *d, struct csum *c, const void *buf, size_t len)
 	}
 	for (uint64_t end = at + len; at < end; at = next_block(at))
 		c->state = part_crc(d, at / SPACE_BLOCK, part_of(at, end - at), c->state);
+}
+
+/* --- blocks that have left memory --- */
+
+static const struct part whole_block = {.lo = 0, .hi = SPACE_BLOCK};
+
+static struct recall *
+recall_slot(const struct data *d, uint64_t blk)
+{
+	return &d->recalls[blk & (d->recall_nr - 1)];
+}
+
+static uint32_t
+recall_tag(const struct data *d, uint64_t blk)
+{
+	return 1 + (blk >> __builtin_ctzll(d->recall_nr));
+}
+
+static struct recall *
+recall_find(const struct data *d, uint64_t blk)
+{
+	return d->has_recalls && recall_slot(d, blk)->tag == recall_tag(d, blk)
+		   ? recall_slot(d, blk)
+		   : NULL;
+}
+
+void
+recall_drop(struct data *d, uint64_t blk)
+{
+	struct recall *r = recall_find(d, blk);
+
+	if (r != NULL)
+		r->tag = 0;
+}
+
+void
+recall_apply(struct data *d, uint32_t f)
+{
+	struct frame *frame = &d->frames[f];
+	struct recall *r = frame->linked ? recall_find(d, frame->blk) : NULL;
+
+	if (r == NULL)
+		return;
+	if (part_crc(d, f, whole_block, 0) == r->crc)
+		frame->known.trusted_hi = SPACE_BLOCK;
+	else
+		r->tag = 0;
+}
+
+void
+data_view_remember(struct data_view *view)
+{
+	struct data *d = view->d;
+
+	for (uint32_t i = 0; !d->conf.mapped && i < view->blk_nr; i++) {
+		const struct frame *frame = &d->frames[view->frame[i]];
+
+		/* A frame that is not linked may hold what the block had before. */
+		if (!frame->linked || !part_is_trusted(&frame->known, whole_block))
+			continue;
+		*recall_slot(d, frame->blk) =
+		    (struct recall){.tag = recall_tag(d, frame->blk),
+				    .crc = part_crc(d, view->frame[i], whole_block, 0)};
+		d->has_recalls = true;
+	}
+}
+
+bool
+data_is_trusted(const struct data *d, uint64_t off, uint64_t len)
+{
+	for (uint64_t end = off + len; off < end; off = next_block(off)) {
+		uint32_t f = lookup(d, off / SPACE_BLOCK);
+		bool in_memory = f != FRAME_NONE && !d->frames[f].loading;
+
+		if (in_memory ? !part_is_trusted(&d->frames[f].known, part_of(off, end - off))
+			      : recall_find(d, off / SPACE_BLOCK) == NULL)
+			return false;
+	}
+	return true;
 }

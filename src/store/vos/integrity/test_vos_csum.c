@@ -802,6 +802,77 @@ test_trust(void **state)
 	run(trust, &c);
 }
 
+/* Push all blocks out of a cache of 4 MiB. */
+static int co_fn
+flood(struct cs *c)
+{
+	uint8_t byte;
+
+	for (uint64_t blk = 0; blk < 3 * 1024; blk++)
+		check_rc(data_read(c->t.pool->data, c->t.conf.nvme_bytes - (blk + 1) * SPACE_BLOCK,
+				   &byte, 1),
+			 0);
+	return 0;
+}
+
+/* The bytes that a read of 100 bytes takes from the device, or its error. */
+static int64_t co_fn
+cold_read(struct cs *c, uint64_t idx)
+{
+	struct data_stats a, b;
+	int64_t rc;
+
+	check_rc(flood(c), 0);
+	data_stats(c->t.pool->data, &a);
+	rc = get(c, idx, 100);
+	data_stats(c->t.pool->data, &b);
+	check(rc < 0 || memcmp(c->got + idx, c->want + idx, 100) == 0);
+	return rc < 0 ? rc : (int64_t)(b.read_bytes - a.read_bytes);
+}
+
+/* A chunk that was compared once is then read block by block, and damage is still found. */
+static int
+remembered(void *arg)
+{
+	struct cs *c = arg;
+	bool remembers = c->conf.csum_type == DAOS_PROP_CO_CSUM_CRC32;
+	struct runs *runs = malloc(sizeof(*runs));
+	uint8_t block[SPACE_BLOCK];
+	uint64_t at;
+
+	check_rc(cs_open(c), 0);
+	check_rc(put(c, 0, 200000), 0);
+	check_rc(runs_of(c, "array", runs), 0);
+	at = runs->v[0].off;
+	free(runs);
+	check_rc(cs_reopen(c), 0);
+	check(cold_read(c, 40000) == 32768);
+	check(cold_read(c, 50000) == (remembers ? SPACE_BLOCK : 32768));
+
+	check_rc(mem_disk_flip_bit(c->t.disk, POOL_NAME ".data", (at + 50000) * 8), 0);
+	check(cold_read(c, 50000) == -DER_CSUM);
+	check_rc(mem_disk_flip_bit(c->t.disk, POOL_NAME ".data", (at + 50000) * 8), 0);
+	check(cold_read(c, 50000) == 32768);
+
+	/* Old bytes are not trusted after a write, which the device may have lost. */
+	check_rc(data_read(c->t.pool->data, at + 12 * SPACE_BLOCK, block, SPACE_BLOCK), 0);
+	check_rc(data_write(c->t.pool->data, at / SPACE_BLOCK + 12,
+			    &(struct iovec){block, SPACE_BLOCK}, 1),
+		 0);
+	check(cold_read(c, 50000) == 32768);
+	return cs_close(c);
+}
+
+static void
+test_remembered(void **state)
+{
+	static const uint32_t types[] = {DAOS_PROP_CO_CSUM_CRC32, DAOS_PROP_CO_CSUM_SHA256};
+
+	for (size_t i = 0; i < 2; i++)
+		run(remembered, &(struct cs){.conf = {.csum_type = types[i], .csum_chunk = 32768},
+					     .cache_bytes = 4 << 20});
+}
+
 /* Blocks that are trusted when a fetch looks, but leave memory for what else it reads. */
 static int
 evicted(void *arg)
@@ -1093,6 +1164,7 @@ main(void)
 	    cmocka_unit_test(test_large),       cmocka_unit_test(test_merge),
 	    cmocka_unit_test(test_scrub_all),   cmocka_unit_test(test_evicted),
 	    cmocka_unit_test(test_args),        cmocka_unit_test(test_combed),
+	    cmocka_unit_test(test_remembered),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -410,6 +410,22 @@ trust(struct vos_fetch *f, const struct span_part *part)
 }
 
 static int
+trust_and_remember(struct vos_fetch *f, const struct span_part *part)
+{
+	trust(f, part);
+	if (part->v->own == NULL)
+		data_view_remember(&part->v->view);
+	return 0;
+}
+
+/* Only a read of a small part of a chunk gains from it, and the others should not pay for it. */
+static bool
+worth_remembering(const struct vos_fetch *f, const struct fetch_check *c)
+{
+	return f->cont->csum.type == DAOS_PROP_CO_CSUM_CRC32 && c->len <= c->cover_len / 2;
+}
+
+static int
 forget(struct vos_fetch *f, const struct span_part *part)
 {
 	uint64_t off = part->v->off + part->skip;
@@ -461,7 +477,8 @@ check_one(struct vos_fetch *f, struct fetch_check *c)
 	if (rc != 0)
 		return rc;
 	if (compare(f, c, &bad, &bad_nr))
-		return for_views(f, c->cover_at, c->cover_len, trust);
+		return for_views(f, c->cover_at, c->cover_len,
+				 worth_remembering(f, c) ? trust_and_remember : trust);
 	if (!f->reread) {
 		f->reread = true;
 		for_views(f, c->cover_at, c->cover_len, forget);
