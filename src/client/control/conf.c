@@ -10,7 +10,7 @@
 
 const struct conf_field conf_transport_fields[] = {
     {CONF_KEY(CONF_BOOL, struct conf_transport, allow_insecure)},
-    {CONF_KEY(CONF_BOOL, struct conf_transport, encrypt_fabric)},
+    {CONF_KEY(CONF_BOOL, struct conf_transport, encrypt_fabric), .needs_value = true},
     {CONF_KEY(CONF_STRING, struct conf_transport, ca_cert)},
     {CONF_KEY(CONF_STRING, struct conf_transport, cert)},
     {CONF_KEY(CONF_STRING, struct conf_transport, key)},

@@ -44,6 +44,7 @@ struct conf_field {
 	size_t offset;
 	size_t count_offset;
 	bool required;
+	bool needs_value;  /* without one the key is an error, because its default is less safe */
 	uint32_t min, max; /* of a number, or of the length of an array of structures */
 	const char *what;  /* a number in words: "a port", "a number of seconds" */
 	/* Text after a number is an error. Otherwise it gives a warning, as the first release read

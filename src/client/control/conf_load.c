@@ -235,7 +235,7 @@ text_of(const yaml_node_t *node)
 											  : NULL;
 }
 
-/* A key without a value counts as absent. */
+/* A key without a value counts as absent, unless its field needs one. */
 static bool
 is_null(const yaml_node_t *node)
 {
@@ -507,6 +507,9 @@ take_pair(struct loader *l, struct section *s, const yaml_node_t *name, const ya
 	s->given[i] = !is_null(value);
 	key_in(s, s->fields[i].key, key);
 	rc = place_add(l, key, name);
+	if (rc == 0 && !s->given[i] && s->fields[i].needs_value)
+		return conf_bad(l->err, l->file, key,
+				"it has no value; give one, or remove the line");
 	return rc == 0 && s->given[i] ? take_value(l, value, &s->fields[i], s->data, key) : rc;
 }
 

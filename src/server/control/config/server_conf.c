@@ -30,8 +30,8 @@ static const struct conf_field engine_fields[] = {
     {ENGINE(CONF_STRING, fault_path)},
     {ENGINE(CONF_STRING, provider)},
     {ENGINE(CONF_STRING, fabric_auth_key)},
-    {ENGINE(CONF_STRING, encryption_key_file)},
-    {ENGINE(CONF_STRING, encryption_key_command)},
+    {ENGINE(CONF_STRING, encryption_key_file), .needs_value = true},
+    {ENGINE(CONF_STRING, encryption_key_command), .needs_value = true},
     {ENGINE(CONF_STRING, log_mask)},
     {ENGINE(CONF_STRING, log_file)},
     {CONF_LIST_KEY(CONF_STRINGS, struct conf_engine, env_vars)},
@@ -70,8 +70,8 @@ static const struct conf_field server_fields[] = {
     {SERVER(CONF_STRING, fault_path)},
     {SERVER(CONF_STRING, provider)},
     {SERVER(CONF_STRING, fabric_auth_key)},
-    {SERVER(CONF_STRING, encryption_key_file)},
-    {SERVER(CONF_STRING, encryption_key_command)},
+    {SERVER(CONF_STRING, encryption_key_file), .needs_value = true},
+    {SERVER(CONF_STRING, encryption_key_command), .needs_value = true},
     {SERVER(CONF_STRING, control_log_mask)},
     {SERVER(CONF_STRING, control_log_file)},
     {SERVER(CONF_BOOL, disable_engine_auto_restart)},
@@ -338,7 +338,7 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 		    conf->engines_count);
 	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++)
 		rc = check_engine(conf, i, err);
-	if (rc == 0)
+	if (rc == 0 && !over->ignore_transport)
 		rc = conf_transport_settle(conf->file, &conf->transport_config, over->insecure,
 					   CERT_SERVER, err);
 	if (rc == 0 && over->scm_mount != NULL)

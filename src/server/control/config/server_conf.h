@@ -112,6 +112,7 @@ struct server_conf {
 /* What the command line says instead of the file. Zero or NULL: nothing. */
 struct server_overrides {
 	bool insecure;
+	bool ignore_transport; /* check no certificate; transport_config is then not for use */
 	const char *name;
 	const char *scm_mount;
 	uint32_t port;

@@ -261,7 +261,7 @@ bulk_name_in_file(const struct server_conf *conf, unsigned engine_idx, unsigned 
 		  char name[PATH_MAX])
 {
 	const struct conf_engine *e = &conf->engines[engine_idx];
-	struct server_overrides over = {.insecure = true}; /* only the devices matter */
+	struct server_overrides over = {.ignore_transport = true};
 	struct server_conf *now;
 	char err[CONF_ERR_LEN];
 
