@@ -91,7 +91,7 @@ engine_stops_with() { # engine_stops_with TEXT: both the check and a real start 
 	wait $server
 }
 bad_keys() {
-	local good before
+	local good before setting
 	start_new --encrypt
 	write_marks "$mnt"
 	cp "$scm/engine.keys" older.keys
@@ -119,6 +119,14 @@ bad_keys() {
 	engine_stops_with "encryption_key_command failed with status 1"
 	sed "s|^encryption_key_file:.*|encryption_key_file: $good|" good.yml >"$yml"
 	fails_with "it must be the absolute path of a file" daos_server start -o "$yml"
+	for setting in encryption_key_file encrypt_fabric; do # as a template leaves them when its variable is empty
+		sed "s|$setting:.*|$setting:|" good.yml >"$yml"
+		fails_with "$setting': it has no value" daos_server start -o "$yml"
+	done
+	for setting in "s/^encryption_key_file:.*/encryption_key_command: ~/" 's/^- targets:.*/&\n  encryption_key_file:/'; do
+		sed "$setting" good.yml >"$yml"
+		fails_with "it has no value" daos_server start -o "$yml"
+	done
 	[ "$(sums)" = "$before" ]
 
 	cp good.yml "$yml"
@@ -127,6 +135,23 @@ bad_keys() {
 	daos_server start -o "$yml" &
 	eventually says "engine.keys has no key for pool" local_dmg system query -v
 	kill $! && wait $!
+	fails_with "engine.keys has no key for 1 of 2 targets" vos_dump --key-file "$key" verify "$scm"
+
+	# The keys of another engine, under the same master key, are not taken for damage.
+	sed "s|$sys/storage|$work/other|" good.yml >other.yml
+	mkdir -p "$work"/other/engine0/{scm,nvme}
+	daos_server start --auto-format -o other.yml &
+	eventually test -e "$work/other/engine0/scm/engine.sb"
+	kill $! && wait $!
+	cp "$work/other/engine0/scm/engine.keys" "$scm"
+	before=$(sums)
+	daos_server start -o "$yml" &
+	eventually says "engine.keys does not decrypt engine.sb" local_dmg system query -v
+	kill $! && wait $!
+	fails_with "is another engine's" vos_dump --key-file "$key" verify "$scm"
+	[ "$(sums)" = "$before" ]
+	rm "$scm/engine.keys"
+	engine_stops_with "put that file back"
 	cp newer.keys "$scm/engine.keys"
 
 	sed /^encryption_key_file:/d good.yml >"$yml"
@@ -170,12 +195,16 @@ encrypted_recovery() {
 	local old
 	start_new --encrypt
 	write_marks "$mnt"
+	old=$(cat "$key")
+	new_key >"$key"
+	fails_with "wrong key: storage is encrypted with key" local_dmg system backup unmade.backup
+	not test -e unmade.backup
+	echo "$old" >"$key"
 	local_dmg system backup backup
 	fallocate -l 180M zeros && cp --sparse=never zeros "$mnt"
 	local_dmg pool resize --scm-size=96MiB --nvme-size=400MiB tank
 	seq 9000000 | tee "$mnt/fills" | cksum >sum # into the added space
 	qs --stop
-	old=$(cat "$key")
 	printf '%s\n' "$(new_key)" "$old" >"$key"
 	rm "$scm"/ms.*
 	daos_server ms recover -o "$yml"
@@ -233,7 +262,10 @@ encrypted_drives() {
 	make_cluster 3
 	make_device a 128M
 	make_device b 128M
-	for node in "${servers[@]}"; do give_key "$node"; done
+	for node in "${servers[@]}"; do
+		give_key "$node"
+		on "$node" sh -c "echo 'transport_config: {encrypt_fabric: true}' >>/etc/daos/daos_server.yml"
+	done
 	on s2 sed -i "/scm_mount/{n;s/file/kdev/}; s|bdev_list:.*|bdev_list: [$a]|" /etc/daos/daos_server.yml
 	format_cluster
 	dmg pool create --scm-size=64MiB --nvme-size=64MiB tank

@@ -19,6 +19,7 @@
 #include "server/engine/usage.h"
 #include "base/mem.h"
 #include "server/engine/keys.h"
+#include "store/crypt/crypt.h"
 
 uint64_t
 life_next_period_ns(const struct engine *e, uint64_t now_ns, uint32_t period_ms)
@@ -110,6 +111,12 @@ open_superblock(struct engine *e)
 	if (rc == -DER_DF_INCOMPT) {
 		life_fail(e, "storage was upgraded by a later release than " RELEASE_NAME
 			     "; install that release again");
+		return rc;
+	}
+	if (rc == -DER_CSUM && e->keys != NULL) {
+		life_fail(e, KEYRING_FILE " does not decrypt " SB_DEV_NAME
+					  "; put back this engine's " KEYRING_FILE
+					  ". If it is the right one, " SB_DEV_NAME " is damaged");
 		return rc;
 	}
 	if (rc != 0) {

@@ -104,6 +104,12 @@ is_name(const char *name, uint64_t size, void *arg)
 	return 0;
 }
 
+static struct key_source
+key_options(const struct dump *d)
+{
+	return (struct key_source){cli_value(d->cli, "key-file"), cli_value(d->cli, "key-command")};
+}
+
 static int co_fn
 load_superblock(struct dump *d)
 {
@@ -117,6 +123,10 @@ load_superblock(struct dump *d)
 	d->sb_rc = sb_open(d->dir, d->xs, &d->sb, &is_new);
 	if (d->sb_rc != 0)
 		d->sb = NULL;
+	if (d->sb_rc == -DER_CSUM && key_source_is_set(key_options(d)))
+		fprintf(stderr,
+			"WARNING: vos_dump: " SB_DEV_NAME " cannot be decrypted; if " KEYRING_FILE
+			" is missing or is another engine's, intact files look damaged\n");
 	return 0;
 }
 
@@ -223,7 +233,7 @@ open_bulk(struct dump *d)
 static int
 open_dirs(struct dump *d)
 {
-	struct key_source keys = {cli_value(d->cli, "key-file"), cli_value(d->cli, "key-command")};
+	struct key_source keys = key_options(d);
 	char why[CRYPT_ERR_LEN];
 	struct dev_dir **lower;
 	int rc;

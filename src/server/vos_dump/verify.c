@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "server/vos_dump/dump.h"
+#include "store/crypt/crypt.h"
 
 enum { FINDINGS_MAX = 1000 };
 
@@ -37,13 +38,16 @@ result_json(const struct check *c, const struct target_name *target,
 	const struct vos_inspect_counts *n = &c->counts;
 
 	return json_pack("{s:s,s:s,s:i,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:o,s:I,s:O}", "target",
-			 target->name, "result", rc == 0 ? "ok" : "damaged", "status", rc,
-			 "containers", (json_int_t)n->cont_nr, "objects", (json_int_t)n->obj_nr,
-			 "dkeys", (json_int_t)n->dkey_nr, "akeys", (json_int_t)n->akey_nr,
-			 "versions", (json_int_t)n->ver_nr, "versions_with_checksums",
-			 (json_int_t)n->summed_nr, "scm_value_bytes", json_big(n->scm_bytes),
-			 "nvme_value_bytes", json_big(n->nvme_bytes), "replayed_bytes",
-			 json_big(fig->heap.replay_bytes), "restored_pages",
+			 target->name, "result",
+			 rc == 0               ? "ok"
+			 : rc == -DER_BAD_CERT ? "no key"
+					       : "damaged",
+			 "status", rc, "containers", (json_int_t)n->cont_nr, "objects",
+			 (json_int_t)n->obj_nr, "dkeys", (json_int_t)n->dkey_nr, "akeys",
+			 (json_int_t)n->akey_nr, "versions", (json_int_t)n->ver_nr,
+			 "versions_with_checksums", (json_int_t)n->summed_nr, "scm_value_bytes",
+			 json_big(n->scm_bytes), "nvme_value_bytes", json_big(n->nvme_bytes),
+			 "replayed_bytes", json_big(fig->heap.replay_bytes), "restored_pages",
 			 (json_int_t)fig->heap.torn_page_nr, "findings", c->findings);
 }
 
@@ -65,6 +69,8 @@ print_result(const struct check *c, const struct target_name *target,
 			" torn pages\n",
 			n->cont_nr, n->obj_nr, n->dkey_nr, n->akey_nr, n->ver_nr, n->summed_nr,
 			fig->heap.replay_bytes, fig->heap.torn_page_nr);
+	else if (rc == -DER_BAD_CERT)
+		fprintf(out, "CANNOT BE READ (its key is missing)\n");
 	else if (rc == -DER_DF_INCOMPT)
 		fprintf(out, "CANNOT BE READ (%s)\n", err_text(rc));
 	else
@@ -114,7 +120,7 @@ dump_verify(struct dump *d)
 	struct check c = {.d = d};
 	const struct target_name *one = NULL;
 	json_t *results = json_array();
-	uint32_t i, nr = 0, bad = 0;
+	uint32_t i, nr = 0, bad = 0, keyless = 0;
 	int first = d->sb_rc, rc;
 
 	rc = dump_add_missing(d);
@@ -130,6 +136,7 @@ dump_verify(struct dump *d)
 		json_array_append_new(results, check_target(&c, &d->targets[i], &found));
 		nr++;
 		bad += found != 0;
+		keyless += found == -DER_BAD_CERT;
 		if (first == 0)
 			first = found;
 	}
@@ -140,6 +147,11 @@ dump_verify(struct dump *d)
 				      "targets", results));
 	if (rc != 0)
 		return rc;
+	if (keyless > 0)
+		return cli_fail(d->cli, -DER_BAD_CERT,
+				KEYRING_FILE " has no key for %u of %u targets; put back the one "
+					     "that belongs to this " SB_DEV_NAME,
+				keyless, nr);
 	if (bad > 0)
 		return cli_fail_der(d->cli, first, "%u of %u targets are damaged", bad, nr);
 	if (first != 0)

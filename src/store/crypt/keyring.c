@@ -335,10 +335,11 @@ load_or_refuse(struct keyring *ring, char err[CRYPT_ERR_LEN])
 		return rc == 0 ? 1 : rc;
 	rc = ring->masters.nr > 0 ? ring->dir->ops->list(ring->dir, is_engine_file, NULL) : 0;
 	if (rc > 0)
-		return crypt_fail(err, -DER_BAD_CERT,
-				  "a key is given, but storage has no " KEYRING_FILE
-				  ": it was formatted without a key, or that file is lost; remove "
-				  "the setting, or drain and erase the rank (docs/security.md)");
+		return crypt_fail(
+		    err, -DER_BAD_CERT,
+		    "storage has no " KEYRING_FILE
+		    "; if it was formatted without a key, remove the setting or drain "
+		    "and erase the rank; if not, put that file back");
 	return rc == 0 ? 0 : crypt_fail(err, rc, "cannot list the storage: %s", err_text(rc));
 }
 

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <daos_errno.h>
 
@@ -41,6 +42,27 @@ backup_source(const struct server_conf *conf)
 	return source;
 }
 
+static bool
+same_text(const char *a, const char *b)
+{
+	return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+/* A mistake in the list would otherwise give a backup whose key nobody has kept. */
+static int
+backup_keys_check(const struct server_conf *conf, const struct master_keys *keys,
+		  char err[CONF_ERR_LEN])
+{
+	struct key_source source = backup_source(conf);
+	int rc = 0;
+
+	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++)
+		if (same_text(conf->engines[i].keys.file, source.file) &&
+		    same_text(conf->engines[i].keys.command, source.command))
+			rc = keyring_check(conf->engines[i].scm_dir, keys, err);
+	return rc;
+}
+
 int
 keys_encrypt_backup(const struct server_conf *conf, struct blob *backup, uint32_t *ret_key_id,
 		    char err[CONF_ERR_LEN])
@@ -51,6 +73,8 @@ keys_encrypt_backup(const struct server_conf *conf, struct blob *backup, uint32_
 	struct env env;
 	int rc = master_keys_load(backup_source(conf), &keys, err);
 
+	if (rc == 0 && keys.nr > 0)
+		rc = backup_keys_check(conf, &keys, err);
 	if (rc != 0 || keys.nr == 0)
 		return rc;
 	env_init_real(&env);

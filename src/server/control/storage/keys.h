@@ -10,7 +10,8 @@ int keys_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
 
 /* The key of a backup is the server's, or else that of its first engine that has one. */
 
-/* Replace the bytes by their envelope. Returns 1, or 0 if there is no key and they stay plain. */
+/* Replace the bytes by their envelope. Returns 1, or 0 if there is no key and they stay plain.
+ * Refuses a list of keys that does not open the storage of the engines that use it. */
 int keys_encrypt_backup(const struct server_conf *conf, struct blob *backup, uint32_t *ret_key_id,
 			char err[CONF_ERR_LEN]);
 /* The reverse; a plain backup stays as it is. err is set only with -DER_BAD_CERT. Other results are
