@@ -2,7 +2,7 @@
 # One drive of an engine fails, is marked as faulty, is replaced, or becomes somebody else's. The drives are loop devices.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests drive_replaced drive_marked_faulty drive_taken_over directory_replaced
+full_tests drive_replaced drive_marked_faulty drive_with_only_copy drive_from_the_past drive_taken_over directory_replaced
 
 target_nr=2
 
@@ -108,11 +108,65 @@ drive_marked_faulty() {
 	start_server s3
 	eventually rank_is 2 joined
 	eventually disabled 1
+	fails_with "from before it was replaced; to overwrite it, add --force" dmg -l s3 storage format --replace
 	on s3 sed -i "s|$a]|$new]|" /etc/daos/daos_server.yml
 	uuid=$(drive "$a" EVICTED)
 	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
 	eventually all_back
 	stop_writers
+	only_s3_has_it
+}
+
+drive_with_only_copy() { # a replacement gives nothing up, and each finding names a command that helps
+	local a b new uuid
+	start_with_drives
+	make_device new 200M
+	uuid=$(drive "$a" NORMAL)
+	dmg system stop --ranks=1
+	on c1 cp "$work/large" /srv/rp/meanwhile
+	dmg storage set nvme-faulty -f -u "$uuid"
+	eventually finding "Container rp .* ranks 1-2"
+	not finding "dmg system start --ranks=.*2"
+	finding "dmg system start --ranks=1$"
+	on s3 sed -i "s|$a,|$new,|" /etc/daos/daos_server.yml
+	fails_with "may have the only copy of data of container" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$new" NEW)"
+	on s3 sed -i "s|$new,|$a,|" /etc/daos/daos_server.yml
+	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
+	dmg system start --ranks=1
+	eventually all_back
+	on c1 cmp "$work/large" /srv/rp/meanwhile
+
+	on c1 daos container create --properties=rd_fac:0 tank plain
+	dmg storage set nvme-faulty -f -u "$uuid"
+	eventually finding "Container plain .* rank 2"
+	not finding "dmg system start"
+	eventually fails_with "rank 2 cannot grow while one of its devices" dmg pool resize tank --nvme-size=320MiB
+	[ "$(dmg -j pool create --size=50% other | jq -c '.response | [.tgt_ranks, .tier_bytes[1] > 0]')" = "[[0,1],true]" ]
+	dmg pool destroy other
+	on s3 sed -i "s|$a,|$new,|" /etc/daos/daos_server.yml
+	fails_with "container plain in pool tank" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$new" NEW)"
+	dmg -l s3 storage format --replace
+	eventually all_back
+	finding "Container plain .* is UNCLEAN"
+	only_s3_has_it
+}
+
+drive_from_the_past() { # an older copy of the drive is taken back while the engine runs
+	local a b copy uuid
+	start_with_drives
+	make_device copy 200M
+	uuid=$(drive "$a" NORMAL)
+	dd if="$a" of="$copy" bs=1M iflag=direct conv=sparse,fsync status=none
+	start_writers
+	sleep 4 # a copy that lacks only the last 2 s escapes
+	stop_writers
+	dmg storage set nvme-faulty -f -u "$uuid"
+	eventually disabled 1
+	on s3 sed -i "s|$a,|$copy,|" /etc/daos/daos_server.yml
+	fails_with "damaged or from another time" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
+	finding "Run: dmg -l .* storage format --replace"
+	dmg -l s3 storage format --replace
+	eventually all_back
 	only_s3_has_it
 }
 

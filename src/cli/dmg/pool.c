@@ -101,6 +101,23 @@ free_space_of(const json_t *usage, json_t *left, uint64_t *scm, uint64_t *nvme)
 	}
 }
 
+/* Does the service give this rank to a new pool that names no ranks? */
+static bool
+takes_new_pools(const json_t *system, const json_t *member)
+{
+	const json_t *findings = json_object_get(system, "findings");
+
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const json_t *f = json_array_get(findings, i);
+
+		if ((strcmp(json_str(f, "kind"), "device_failed") == 0 ||
+		     strcmp(json_str(f, "kind"), "metadata_device_failed") == 0) &&
+		    has_value(json_object_get(f, "ranks"), json_object_get(member, "rank")))
+			return false;
+	}
+	return strcmp(json_str(member, "state"), "joined") == 0;
+}
+
 /* The least that one of the pool's ranks has free in each tier: what a percentage is taken of. */
 static int
 free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *ret_nvme)
@@ -109,7 +126,8 @@ free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *re
 	struct dmg_answers answers = {0};
 	const char *key;
 	size_t i;
-	int rc = dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "pool create failed", &system);
+	int rc = dmg_call(cli, "system-query", json_pack("{s:b}", "health", true), DMG_QUERY_MS,
+			  "pool create failed", &system);
 
 	json_array_foreach(json_object_get(system, "members"), i, m)
 	{
@@ -117,7 +135,7 @@ free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *re
 
 		snprintf(rank, sizeof(rank), "%" PRIu64, json_u64(m, "rank"));
 		if (ranks != NULL ? has_value(ranks, json_object_get(m, "rank"))
-				  : strcmp(json_str(m, "state"), "joined") == 0)
+				  : takes_new_pools(system, m))
 			json_object_set(left, rank, json_object_get(m, "addr"));
 	}
 	if (rc == 0 && json_object_size(left) == 0)

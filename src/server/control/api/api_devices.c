@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "proto/engine.pb-c.h"
+#include "proto/health.pb-c.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -29,6 +30,7 @@ enum {
 	UUID_LEN = 37,
 	CHANGE_MS = 30000, /* for the engine to detach or attach a device */
 	RETURN_MS = 60000, /* for its targets to open their shards */
+	DAMAGED_MS = 5000, /* for a shard that cannot be opened to begin anew by itself */
 	RETURN_POLL_MS = 100,
 };
 
@@ -355,7 +357,7 @@ await_targets(struct call *call, struct rank *r, struct place *p, bool give_up, 
 	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
 	CLEANUP(freep)
 	uint32_t *indexes = calloc(*r->conf->targets, sizeof(*indexes));
-	uint32_t rank = r->process.rank, most = 0;
+	uint32_t rank = r->process.rank, most = 0, damaged_ms = 0;
 
 	if (indexes == NULL)
 		return fail(call, -DER_NOMEM, "out of memory");
@@ -378,6 +380,14 @@ await_targets(struct call *call, struct rank *r, struct place *p, bool give_up, 
 			*wiped_nr += most;
 			return 0;
 		}
+		if (r->reply != NULL && !p->sum.bulk_failed && p->kind == BULK_OWN)
+			damaged_ms += RETURN_POLL_MS;
+		if (damaged_ms >= DAMAGED_MS)
+			return fail(call, -DER_IO,
+				    "%.200s is attached, but its files are damaged or from another "
+				    "time; put the right ones back, or give them up with 'dmg -l %s "
+				    "storage format --replace'",
+				    p->name, call->api->c.control_addr);
 		usleep(RETURN_POLL_MS * 1000);
 	}
 	return fail(
@@ -416,6 +426,41 @@ set_faulty(struct call *call)
 	return rc;
 }
 
+static bool
+needs_rank(const Health__Finding *f, uint32_t rank)
+{
+	if (strcmp(f->kind, "container_unprotected") != 0 &&
+	    strcmp(f->kind, "container_unreadable") != 0)
+		return false;
+	for (size_t i = 0; i < f->n_ranks; i++)
+		if (f->ranks[i] == rank)
+			return true;
+	return false;
+}
+
+/* Fails if the other ranks cannot supply all that the old device holds. */
+static int
+check_dispensable(struct call *call, const struct rank *r)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep = NULL;
+	int rc = ms_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
+			(ProtobufCMessage **)&rep, CHANGE_MS);
+
+	if (rc != 0)
+		return fail_der(call, rc, "cannot tell whether the old device is still needed");
+	for (size_t i = 0; rc == 0 && i < rep->n_findings; i++)
+		if (needs_rank(rep->findings[i], r->process.rank))
+			rc = fail(call, -DER_BUSY,
+				  "the old device may have the only copy of data of container %s in "
+				  "pool %s; bring back that device or the ranks that are down, or "
+				  "give the data up with 'dmg -l %s storage format --replace'",
+				  rep->findings[i]->container, rep->findings[i]->pool,
+				  call->api->c.control_addr);
+	health__reply__free_unpacked(rep, NULL);
+	return rc;
+}
+
 static int
 replace(struct call *call)
 {
@@ -444,6 +489,9 @@ replace(struct call *call)
 			    "%.200s is still the old device; exchange it, or take it back with "
 			    "--new-uuid=%s",
 			    p.name, p.uuid);
+	rc = p.kind == BULK_OTHER ? check_dispensable(call, &r) : 0;
+	if (rc != 0)
+		return rc;
 	rc = exchange(call, &r, &p, (struct format_opts){.force = false});
 	if (rc == -DER_EXIST && p.kind == BULK_OTHER)
 		snprintf(call->error + strlen(call->error),

@@ -138,7 +138,6 @@ int
 device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,
 		     const struct device *d, struct format_opts opts, char err[CONF_ERR_LEN])
 {
-	bool orphaned = opts.replace && !storage_formatted(e->scm_dir);
 	int rc;
 
 	for (const struct conf_engine *o = conf->engines; o < conf->engines + conf->engines_count;
@@ -163,7 +162,12 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 		return refuse(err, -DER_EXIST,
 			      "%.200s cannot be read: %s; to overwrite it, add --force", d->name,
 			      err_text(d->info.label_rc));
-	if (d->info.has_files && !orphaned)
+	if (d->info.has_files && storage_formatted(e->scm_dir))
+		return refuse(err, -DER_EXIST,
+			      "%.200s holds data of pools from another engine, or from before it was "
+			      "replaced; to overwrite it, add --force",
+			      d->name);
+	if (d->info.has_files && !opts.replace)
 		return refuse(
 		    err, -DER_EXIST,
 		    "%.200s holds data of pools, whose metadata is not in %.100s; mount that, or "

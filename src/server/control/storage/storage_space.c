@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage.h"
 #include "store/dev/spread.h"
@@ -137,6 +138,8 @@ storage_bulk_space(const struct server_conf *conf, const struct conf_engine *e)
 		struct tier_space s = part_space(conf, &e->bulk[i], e->nvme_bytes != 0, &taken);
 		uint32_t nr = target_nr / e->bulk_nr + (i < target_nr % e->bulk_nr);
 
+		if (bulk_mark(e, i).faulty)
+			s.avail_bytes = 0;
 		each.total_bytes = smaller(each.total_bytes, s.total_bytes / nr);
 		each.avail_bytes = smaller(each.avail_bytes, s.avail_bytes / nr);
 	}

@@ -42,7 +42,8 @@ device_judge(struct health *h, struct health_rank *r, size_t device, size_t devi
 		    h,
 		    "Device %s of rank %u is missing, faulty or too slow, so these targets "
 		    "are out of service: %s. Find it with 'dmg storage query "
-		    "list-devices --health', and replace it.",
+		    "list-devices --health', and replace it. If it works again, take it back by "
+		    "naming its uuid twice.",
 		    engine->n_devices > 0 ? engine->devices[device] : "0", r->rank->rank, targets),
 		.command = health_text(
 		    h, "dmg storage replace nvme --host=%s --old-uuid=OLD --new-uuid=NEW",
@@ -91,17 +92,26 @@ has_failed_target(const struct health_rank *r)
 	return false;
 }
 
+/* One finding for each rank, because the command gives data up on every server that it goes to. */
 void
 health_failed_targets(struct health *h)
 {
-	health_add_ranks(h, has_failed_target,
-			 (struct finding){.kind = "target_failed",
-					  .severity = HEALTH_WARNING,
-					  .command = "dmg storage format --replace"},
-			 "cannot open its part of a pool. Restore the files that its log names, or "
-			 "replace them.",
-			 "cannot open their parts of a pool. Restore the files that their logs "
-			 "name, or replace them.");
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		if (!has_failed_target(r))
+			continue;
+		health_add(h, &(struct finding){
+				  .kind = "target_failed",
+				  .severity = HEALTH_WARNING,
+				  .ranks = &r->rank->rank,
+				  .rank_nr = 1,
+				  .text = health_text(h,
+						      "Rank %u cannot open its part of a pool. Restore "
+						      "the files that its log names, or replace them.",
+						      r->rank->rank),
+				  .command = health_text(h, "dmg -l %s storage format --replace",
+							 r->rank->control_addr),
+			      });
+	}
 }
 
 static bool

@@ -75,6 +75,9 @@ void health_lost_values(struct health *h);
 
 /* ranks.c */
 void health_rank_states(struct health *h);
+/* The command that starts those of the ranks that it can help. NULL: there are none, and the
+ * findings about the ranks or their devices have the remedies. */
+const char *health_start_command(struct health *h, const uint32_t *ranks, uint32_t nr);
 
 /* reach.c */
 void health_reach(struct health *h);

@@ -88,7 +88,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.rank_nr = 1;
 		f.text = health_text(h, "The rebuild of pool %s waits for rank %u.", name,
 				     awaited->rank);
-		f.command = health_text(h, "dmg system start --ranks=%u", awaited->rank);
+		f.command = health_start_command(h, f.ranks, f.rank_nr);
 	} else if (busy) {
 		f.kind = degraded ? "pool_degraded" : "pool_rebuilding";
 		f.severity = degraded ? HEALTH_WARNING : HEALTH_NOTICE;

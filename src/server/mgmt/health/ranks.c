@@ -25,3 +25,26 @@ health_rank_states(struct health *h)
 	}
 	findings_add_states(h->findings, list, nr);
 }
+
+static bool
+needs_start(const struct health_rank *r)
+{
+	return r != NULL && !r->explained &&
+	       (r->state == SYS_ST_UNRESPONSIVE || r->state == SYS_ST_EXCLUDED ||
+		r->state == SYS_ST_STOPPING || r->state == SYS_ST_STOPPED ||
+		r->state == SYS_ST_ERRORED);
+}
+
+const char *
+health_start_command(struct health *h, const uint32_t *ranks, uint32_t nr)
+{
+	uint32_t *down = arena_alloc(h->findings->arena, nr * sizeof(*down)), down_nr = 0;
+
+	h->findings->failed |= down == NULL;
+	for (uint32_t i = 0; down != NULL && i < nr; i++)
+		if (needs_start(health_rank(h, ranks[i])))
+			down[down_nr++] = ranks[i];
+	if (down_nr == 0)
+		return NULL;
+	return health_text(h, "dmg system start --ranks=%s", health_ranks_text(h, down, down_nr));
+}

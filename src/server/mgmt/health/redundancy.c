@@ -53,7 +53,7 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 	if (!state_may_leave(h->st, pool) && (pool->features & FEAT_PARTIAL_REBUILD) == 0) {
 		why = "too many ranks are down for its layout version. Start them, or upgrade the "
 		      "pool";
-		f.command = health_text(h, "dmg system start --ranks=%s", list);
+		f.command = health_start_command(h, f.ranks, f.rank_nr);
 	} else if (!state_may_leave(h->st, pool)) {
 		why = "too few ranks are left to take the data. Start the others, or add some";
 		f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
@@ -106,7 +106,7 @@ health_rebuild_stranded(struct health *h, const struct st_pool *pool)
 			"data may be on rank%s %s. Bring that data back, or give it up with 'dmg "
 			"pool exclude --force'.",
 			name, f.rank_nr > 1 ? "s" : "", list);
-	f.command = health_text(h, "dmg system start --ranks=%s", list);
+	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 	return true;
 }
@@ -165,8 +165,8 @@ cont_judge(struct health *h, const struct st_cont *cont)
 	    rd_fac(cont) == 0 ? "has data without redundancy"
 			      : health_text(h, "has lost more than its rd_fac of %u covers",
 					    (unsigned)rd_fac(cont)),
-	    f.rank_nr > 1 ? "s" : "", list, f.rank_nr > 1 ? "they are" : "that is");
-	f.command = health_text(h, "dmg system start --ranks=%s", list);
+	    f.rank_nr > 1 ? "s" : "", list, f.rank_nr > 1 ? "their targets are" : "its targets are");
+	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 }
 

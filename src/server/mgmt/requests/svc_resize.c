@@ -139,6 +139,11 @@ refuse_room(struct resize *r, const struct st_rank *rank)
 	char text[4][BYTES_STR_LEN];
 	uint64_t scm, nvme;
 
+	if (b != NULL && b->device_failed)
+		return refuse(r, -DER_NOSPACE,
+			      "rank %u cannot grow while one of its devices is out of service; "
+			      "'dmg system query' names it",
+			      rank->rank);
 	state_rank_used(r->mgmt->st, rank->rank, NULL, &scm, &nvme);
 	scm = tier_free(rank->scm_total, scm, b != NULL ? &b->scm_free : NULL);
 	nvme = tier_free(rank->nvme_total, nvme, b != NULL ? &b->nvme_free : NULL);
