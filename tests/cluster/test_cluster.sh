@@ -2,7 +2,7 @@
 # Five servers and two client nodes.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests server_cut_off servers_parted large_frames_lost first_host_cut_off
+full_tests server_cut_off servers_parted large_frames_lost first_host_cut_off first_host_in_the_future
 
 server_cut_off() { # writers go on without an error while one server is cut off, and while another one is dead
 	start_cluster 5
@@ -44,4 +44,21 @@ first_host_cut_off() { # dmg reaches it, and shows the judgement of the service 
 	cut_links s1 s2 s3 s4 s5
 	eventually has_finding rank_silent '.ranks == [0]'
 	not has_finding service_down true
+}
+
+first_host_in_the_future() { # all certificates have expired for it, so dmg asks the next server
+	local faketime
+	faketime=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+	[ -f "$faketime" ] || skip "libfaketime is not installed"
+	start_cluster 3
+	stop_server s1
+	echo +0 >"$work/clock"
+	launch s1 env LD_PRELOAD="$faketime" FAKETIME_TIMESTAMP_FILE="$work/clock" FAKETIME_CACHE_DURATION=1 \
+		DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 daos_server start
+	eventually dmg -l s1 system query
+	eventually rank_is 0 joined
+	echo +20y >"$work/clock"
+	eventually fails_with "a clock is wrong" dmg -l s1 system query
+	eventually says "The clock of rank 0 is about" dmg system query
+	dmg pool list
 }

@@ -147,11 +147,12 @@ ask_others(struct http_answer *a, const char *method, const json_t *req)
 	}
 }
 
-/* A server that is stopping breaks off the handshake. */
+/* A server that is stopping breaks off the handshake, and one with a wrong clock refuses the
+ * certificate. */
 static bool
 is_unanswered(const struct http_answer *a)
 {
-	return a->rc == -DER_UNREACH || a->rc == -DER_TIMEDOUT || a->handshake_failed;
+	return a->rc == -DER_UNREACH || a->rc == -DER_TIMEDOUT || a->turned_away;
 }
 
 int
@@ -169,7 +170,7 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 		a.host = json_string_value(json_array_get(site.hosts, i));
 		http_call(&a, 1, site.port, method, req, timeout_ms);
 		name_check(&a);
-		if (a.handshake_failed && refused.rc == 0)
+		if (a.turned_away && refused.rc == 0)
 			refused = a;
 	}
 	if (is_unanswered(&a) && refused.rc != 0)

@@ -34,7 +34,7 @@ struct http_answer {
 	json_t *response; /* with rc 0: a new reference, which may be to JSON's null */
 	char system[32];  /* that the server belongs to; "" if it did not say */
 	char err[HTTP_ERR_LEN];
-	bool handshake_failed; /* so the server has not seen the request */
+	bool turned_away; /* in the handshake or for its certificate, so the request has not run */
 };
 
 /* Call the same method on nr servers at the same time. req may be NULL. timeout_ms bounds each

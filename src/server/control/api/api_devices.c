@@ -383,11 +383,12 @@ await_targets(struct call *call, struct rank *r, struct place *p, bool give_up, 
 		if (r->reply != NULL && !p->sum.bulk_failed && p->kind == BULK_OWN)
 			damaged_ms += RETURN_POLL_MS;
 		if (damaged_ms >= DAMAGED_MS)
-			return fail(call, -DER_IO,
-				    "%.200s is attached, but its files are damaged or from another "
-				    "time; put the right ones back, or give them up with 'dmg -l %s "
-				    "storage format --replace'",
-				    p->name, call->api->c.control_addr);
+			return fail(
+			    call, -DER_IO,
+			    "%.200s is attached, but its files are damaged or from another "
+			    "time; put the right ones back, or give them up with 'dmg -l %s "
+			    "storage format --replace'",
+			    p->name, call->api->c.control_addr);
 		usleep(RETURN_POLL_MS * 1000);
 	}
 	return fail(
@@ -451,12 +452,13 @@ check_dispensable(struct call *call, const struct rank *r)
 		return fail_der(call, rc, "cannot tell whether the old device is still needed");
 	for (size_t i = 0; rc == 0 && i < rep->n_findings; i++)
 		if (needs_rank(rep->findings[i], r->process.rank))
-			rc = fail(call, -DER_BUSY,
-				  "the old device may have the only copy of data of container %s in "
-				  "pool %s; bring back that device or the ranks that are down, or "
-				  "give the data up with 'dmg -l %s storage format --replace'",
-				  rep->findings[i]->container, rep->findings[i]->pool,
-				  call->api->c.control_addr);
+			rc =
+			    fail(call, -DER_BUSY,
+				 "the old device may have the only copy of data of container %s in "
+				 "pool %s; bring back that device or the ranks that are down, or "
+				 "give the data up with 'dmg -l %s storage format --replace'",
+				 rep->findings[i]->container, rep->findings[i]->pool,
+				 call->api->c.control_addr);
 	health__reply__free_unpacked(rep, NULL);
 	return rc;
 }

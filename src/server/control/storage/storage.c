@@ -163,10 +163,11 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 			      "%.200s cannot be read: %s; to overwrite it, add --force", d->name,
 			      err_text(d->info.label_rc));
 	if (d->info.has_files && storage_formatted(e->scm_dir))
-		return refuse(err, -DER_EXIST,
-			      "%.200s holds data of pools from another engine, or from before it was "
-			      "replaced; to overwrite it, add --force",
-			      d->name);
+		return refuse(
+		    err, -DER_EXIST,
+		    "%.200s holds data of pools from another engine, or from before it was "
+		    "replaced; to overwrite it, add --force",
+		    d->name);
 	if (d->info.has_files && !opts.replace)
 		return refuse(
 		    err, -DER_EXIST,

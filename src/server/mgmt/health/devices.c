@@ -99,18 +99,19 @@ health_failed_targets(struct health *h)
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
 		if (!has_failed_target(r))
 			continue;
-		health_add(h, &(struct finding){
-				  .kind = "target_failed",
-				  .severity = HEALTH_WARNING,
-				  .ranks = &r->rank->rank,
-				  .rank_nr = 1,
-				  .text = health_text(h,
-						      "Rank %u cannot open its part of a pool. Restore "
-						      "the files that its log names, or replace them.",
-						      r->rank->rank),
-				  .command = health_text(h, "dmg -l %s storage format --replace",
-							 r->rank->control_addr),
-			      });
+		health_add(
+		    h, &(struct finding){
+			   .kind = "target_failed",
+			   .severity = HEALTH_WARNING,
+			   .ranks = &r->rank->rank,
+			   .rank_nr = 1,
+			   .text = health_text(h,
+					       "Rank %u cannot open its part of a pool. Restore "
+					       "the files that its log names, or replace them.",
+					       r->rank->rank),
+			   .command = health_text(h, "dmg -l %s storage format --replace",
+						  r->rank->control_addr),
+		       });
 	}
 }
 

@@ -165,7 +165,8 @@ cont_judge(struct health *h, const struct st_cont *cont)
 	    rd_fac(cont) == 0 ? "has data without redundancy"
 			      : health_text(h, "has lost more than its rd_fac of %u covers",
 					    (unsigned)rd_fac(cont)),
-	    f.rank_nr > 1 ? "s" : "", list, f.rank_nr > 1 ? "their targets are" : "its targets are");
+	    f.rank_nr > 1 ? "s" : "", list,
+	    f.rank_nr > 1 ? "their targets are" : "its targets are");
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 }
