@@ -4,6 +4,7 @@
 
 default_tests container_quota project_quota
 full_tests owner_quota quota_input df_of_full_metadata handles_listed usage_shown usage_survives
+full_tests rollback_under_quota
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -109,6 +110,49 @@ project_quota() {
 	not grep directory <(daos container list-quotas tank projects)
 	unmount_both
 	daos filesystem check tank projects --flags=print
+}
+
+# A rollback comes to its end or changes nothing.
+rollback_under_quota() {
+	local a=$work/a before
+	local rollback=(daos container rollback tank rolled --snap=old)
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2GX tank rolled
+	two_mounts rolled
+	mkdir "$a/p"
+	daos filesystem set-quota --path "$a/p" --size none
+	write "$a/large" 6
+	write "$a/p/large" 4
+	touch "$a"/{1..20} "$a"/p/{1..10}
+	daos container create-snap tank rolled --snap=old
+	rm "$a"/{large,{1..20}} "$a"/p/*
+	touch "$a/newer"
+	daos container create-snap tank rolled --snap=new
+	before=$(used rolled bytes)
+
+	daos container set-prop tank rolled quota:$((before + (10 << 20)))
+	says 'is unchanged: it needs up to 20 MiB, and the quota of container rolled' "${rollback[@]}"
+	daos container set-prop tank rolled quota:none,quota_files:20
+	says 'is unchanged: it needs up to 32 more files, and the quota of container rolled leaves 18' "${rollback[@]}"
+	daos container set-prop tank rolled quota:$((before + (21 << 20))),quota_files:34
+	daos filesystem set-quota --path "$a/p" --size 12MiB
+	says 'is unchanged: .* quota of directory /p' "${rollback[@]}"
+	daos filesystem set-quota --path "$a/p" --size 17MiB --files 10
+	says 'is unchanged: it needs up to 11 more files, and the quota of directory /p' "${rollback[@]}"
+	daos filesystem set-quota --path "$a/p" --files 11
+	dmg pool set-quota tank --default --size 1MiB
+	says 'is unchanged: .* quota of user' "${rollback[@]}"
+	dmg pool set-quota tank --default --size none
+	[ -z "$(daos filesystem diff "$a" --from new)" ]
+	"${rollback[@]}"
+	[ -z "$(diff -r "$work/b/.snapshots/old" "$work/b")" ]
+
+	# Beyond the quota, a rollback that only removes still works.
+	daos container set-prop tank rolled quota:none,quota_files:none
+	eventually write "$a/junk" 4
+	daos container set-prop tank rolled quota:1MiB,quota_files:5
+	"${rollback[@]}"
+	not test -e "$a/junk"
+	unmount_both
 }
 
 owner_quota() {

@@ -327,6 +327,25 @@ rollback_tell(const struct rollback_count *c, void *arg)
 }
 
 static int
+rollback_refuse(struct cli *cli, const char *cont, const struct rollback_excess *e)
+{
+	char needed[32], left[32];
+
+	if (e->files) {
+		snprintf(needed, sizeof(needed), "%" PRIu64 " more files", e->need);
+		snprintf(left, sizeof(left), "%" PRIu64, e->left);
+	} else {
+		bytes_fmt_bin(e->need, needed);
+		bytes_fmt_bin(e->left, left);
+	}
+	return cli_fail_der(
+	    cli, -DER_QUOTA_LIMIT,
+	    "failed to roll back container %s, which is unchanged: it needs up to %s, "
+	    "and the quota of %s %s leaves %s; delete files or snapshots, or raise the quota",
+	    cont, needed, e->kind, e->name[0] != '\0' ? e->name : cont, left);
+}
+
+static int
 rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_count *c)
 {
 	char needed[32], there[32];
@@ -335,6 +354,8 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 		return cli_fail_der(
 		    cli, rc, "failed to roll back container %s to the end; repeat the command",
 		    cont);
+	if (c->excess.kind != NULL)
+		return rollback_refuse(cli, cont, &c->excess);
 	if (rc != -DER_NOSPACE)
 		return cli_fail_der(cli, rc, "failed to roll back container %s", cont);
 	bytes_fmt_bin(c->lack.bytes, needed);

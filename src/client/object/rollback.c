@@ -12,9 +12,9 @@
  * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
  *
  * A rollback that ran out of space would leave that mixture. So the same walk is first made without
- * writing, to add up what each target needs (rollback_space.c). That walk reads no data, and takes
- * all values of a changed object for different. Only if they would not fit does another one
- * compare.
+ * writing, to add up what each target and quota needs (rollback_space.c). That walk reads no data,
+ * and takes all values of a changed object for different. Only if they would not fit does another
+ * one compare.
  */
 #define LOG_FACILITY "object"
 #include "client/object/rollback.h"
@@ -28,6 +28,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/usage.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_walk.h"
@@ -326,8 +327,12 @@ static int co_fn
 dkey_restore(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
 {
 	struct roll r = roll_by(op, arg);
+	int rc = 0;
 
-	return obj_akeys_each(op, obj, r.then, dkey, akey_restore, &r);
+	if (r.demand != NULL && usage_is_directory(obj->oid) &&
+	    (rc = obj_dkey_exists(op, obj, NOW, dkey)) == 0)
+		rc = demand_name(r.demand, obj);
+	return rc < 0 ? rc : obj_akeys_each(op, obj, r.then, dkey, akey_restore, &r);
 }
 
 /* then, now: it was there at the snapshot, it is now. Of one that is not, the newest change says
@@ -492,7 +497,7 @@ mounts_tell(struct roll *r)
 	return op_sleep(r->op, NOTICE_MS * 1000000ULL);
 }
 
-/* -DER_NOSPACE, and the lack in the tally. It changes nothing. */
+/* -DER_NOSPACE or -DER_QUOTA_LIMIT, and the reason in the tally. It changes nothing. */
 static int co_fn
 space_check(struct roll r, bool guesses)
 {
@@ -506,6 +511,8 @@ space_check(struct roll r, bool guesses)
 		rc = mounts_tell(&r);
 	if (rc == 0)
 		rc = demand_check(r.op, r.demand, &r.tally->count.lack);
+	if (rc == 0)
+		rc = demand_check_quotas(r.op, r.demand, &r.tally->count.excess);
 	demand_destroy(r.demand);
 	r.tally->count.bytes = 0;
 	return rc;
@@ -549,7 +556,7 @@ rollback_op(struct op *op, void *arg)
 	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
 	if (r.tally->tell != NULL)
 		op->deadline_ns = 0;
-	if (rc == 0 && (rc = space_check(r, true)) == -DER_NOSPACE)
+	if (rc == 0 && ((rc = space_check(r, true)) == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT))
 		rc = space_check(r, false);
 	r.tally->count.counted = rc == 0;
 	advance(r.tally, 0, 0);

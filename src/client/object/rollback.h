@@ -11,12 +11,21 @@ struct rollback_lack {
 	uint64_t bytes, free_bytes; /* what the rollback may need, and what there is; 0: no lack */
 };
 
+/* A quota that leaves too little for a rollback. */
+struct rollback_excess {
+	const char *kind; /* quota_kind_name(); NULL: there is none */
+	char name[128];   /* of the directory, user or group */
+	bool files;       /* the unit; else it is bytes */
+	uint64_t need, left;
+};
+
 struct rollback_count {
 	uint64_t obj_nr;  /* of the snapshot or of now; while they are counted, so far */
 	uint64_t done_nr; /* of these */
 	uint64_t bytes;   /* read of the snapshot */
 	bool counted;     /* from here on the container changes */
 	struct rollback_lack lack;
+	struct rollback_excess excess;
 };
 
 /* Called often, in the caller's thread; it must not call the library. */

@@ -1,5 +1,5 @@
 /*
- * An upper bound of the space that a rollback takes on each target.
+ * An upper bound of the space that a rollback takes on each target, and under each quota.
  *
  * Nothing that the rollback frees is deducted: a later snapshot, a transaction or a rank that is
  * down may keep it. Targets that are out of service are left out, because they take no writes.
@@ -7,6 +7,7 @@
 #define LOG_FACILITY "object"
 #include "client/object/rollback_space.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -14,6 +15,8 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/usage.h"
+#include "client/cont/cont.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/pool_internal.h"
@@ -21,6 +24,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/quota_defs.h"
 
 enum {
 	BLOCK_BYTES = 4096,
@@ -33,6 +37,20 @@ enum {
 	ASK_PAUSE_MS = 500,
 };
 
+/* Up to these sizes, the servers take changes of attributes beyond a quota (server/quota). */
+enum {
+	EXEMPT_ARRAY_BYTES = 128,
+	EXEMPT_SINGLE_BYTES = 4096,
+	EXEMPT_SUM_BYTES = 32 << 20,
+	SIDE_KEY_MAX = 3,
+};
+
+/* Of the container, or of a project directory. */
+struct account_demand {
+	uint64_t bytes, file_nr;
+	bool grows; /* some change is not exempt from quotas */
+};
+
 struct target_demand {
 	uint32_t rank, index;
 	uint64_t heap_bytes;
@@ -41,10 +59,13 @@ struct target_demand {
 
 struct demand {
 	struct pool *pool;
+	struct cont *cont;
 	uint64_t sum_chunk;            /* bytes under one checksum; 0: there are none */
 	uint64_t thresh;               /* values of this size go to the bulk tier; 0: none do */
 	struct target_demand *targets; /* by rank and index */
 	uint32_t nr, room;
+	struct account_demand *accounts; /* by project; 0 is the whole container */
+	uint32_t account_nr, account_room;
 };
 
 int co_fn
@@ -60,6 +81,7 @@ demand_create(struct op *op, struct cont *cont, struct demand **ret_demand)
 	if (*ret_demand == NULL)
 		return -DER_NOMEM;
 	**ret_demand = (struct demand){.pool = pool,
+				       .cont = cont,
 				       .sum_chunk = cont->csum_type != 0 ? cont->csum_chunk : 0,
 				       .thresh = e.dpe_val};
 	return 0;
@@ -68,8 +90,10 @@ demand_create(struct op *op, struct cont *cont, struct demand **ret_demand)
 void
 demand_destroy(struct demand *d)
 {
-	if (d != NULL)
-		free(d->targets);
+	if (d == NULL)
+		return;
+	free(d->targets);
+	free(d->accounts);
 	free(d);
 }
 
@@ -104,6 +128,30 @@ target_get(struct demand *d, const struct obj_target *t)
 	return &d->targets[lo];
 }
 
+static void
+account_add(struct account_demand *sum, struct account_demand more)
+{
+	sum->bytes += more.bytes;
+	sum->file_nr += more.file_nr;
+	sum->grows |= more.grows;
+}
+
+static int
+accounts_add(struct demand *d, const struct obj *obj, struct account_demand more)
+{
+	const uint32_t project = project_of(obj->oid);
+	int rc = mem_grow(&d->accounts, NULL, &d->account_room, project + 1, sizeof(more));
+
+	if (rc != 0)
+		return rc;
+	while (d->account_nr <= project)
+		d->accounts[d->account_nr++] = (struct account_demand){0};
+	account_add(&d->accounts[0], more);
+	if (project != 0)
+		account_add(&d->accounts[project], more);
+	return 0;
+}
+
 /* The heap rounds up to its sizes of objects. */
 static uint64_t
 in_heap(uint64_t bytes)
@@ -128,6 +176,7 @@ struct charge {
 	uint64_t bytes;   /* of a value that every member may get, or ... */
 	daos_recx_t recx; /* ... these records of a coded array */
 	uint64_t rec_size, before;
+	bool grows; /* a quota can refuse it */
 };
 
 /* Of a coded array, a member keeps one cell of each whole stripe. A partial stripe goes to the
@@ -159,6 +208,7 @@ stripes_add(const struct demand *d, struct target_demand *t, const struct ec_lay
 static int
 group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge *c)
 {
+	struct account_demand all = {.grows = c->grows};
 	struct obj_layout *layout;
 	int rc = obj_layout_get(obj, &layout);
 
@@ -167,6 +217,7 @@ group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge
 	for (uint32_t member = 0; rc == 0 && member < obj->shape.group_size; member++) {
 		struct target_demand *t;
 		struct obj_target target;
+		uint64_t had_bytes;
 
 		rc = obj_layout_target(obj, layout, group, member, &target);
 		if (rc != 0 || (target.absent && !target.behind))
@@ -176,13 +227,27 @@ group_add(struct demand *d, struct obj *obj, uint32_t group, const struct charge
 			rc = -DER_NOMEM;
 			break;
 		}
+		had_bytes = t->heap_bytes + t->large_bytes;
 		t->heap_bytes += c->index_bytes;
 		value_add(d, t, c->bytes);
 		if (c->rec_size != 0)
 			stripes_add(d, t, &obj->ec, member, c);
+		all.bytes += t->heap_bytes + t->large_bytes - had_bytes;
 	}
 	obj_layout_put(layout);
-	return rc;
+	return rc != 0 ? rc : accounts_add(d, obj, all);
+}
+
+/* Are these bytes more than the attributes of a file, or of the superblock? */
+static bool
+value_grows(const struct obj_place *at, uint64_t bytes, uint64_t exempt_bytes)
+{
+	const daos_obj_id_t oid = at->obj->oid;
+	const bool has_attributes =
+	    usage_is_directory(oid) || oid.lo == 0 ||
+	    (daos_obj_id2type(oid) == DAOS_OT_DKEY_LEXICAL && at->dkey->iov_len <= SIDE_KEY_MAX);
+
+	return bytes > (has_attributes ? exempt_bytes : 0);
 }
 
 static uint64_t
@@ -204,6 +269,8 @@ demand_records(struct demand *d, const struct obj_place *at, daos_recx_t recx, u
 				    .before = before};
 	else if (obj_is_ec(at->obj))
 		c.bytes = 2 * at->obj->ec.cell_rec; /* new parity at both ends */
+	c.grows =
+	    value_grows(at, rec_size != 0 ? recx.rx_nr * rec_size : c.bytes, EXEMPT_ARRAY_BYTES);
 	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);
 }
 
@@ -211,7 +278,8 @@ int
 demand_value(struct demand *d, const struct obj_place *at, uint64_t bytes)
 {
 	struct charge c = {.index_bytes = bytes != 0 ? version_bytes(at) : PUNCH_BYTES,
-			   .bytes = bytes};
+			   .bytes = bytes,
+			   .grows = value_grows(at, bytes, EXEMPT_SINGLE_BYTES)};
 
 	/* A part of a coded value may be small enough for the heap. */
 	if (obj_is_ec(at->obj) && bytes / at->obj->ec.k < d->thresh)
@@ -232,7 +300,13 @@ demand_object_punch(struct demand *d, struct obj *obj)
 	return rc;
 }
 
-/* --- comparing --- */
+int
+demand_name(struct demand *d, const struct obj *dir)
+{
+	return accounts_add(d, dir, (struct account_demand){.file_nr = 1, .grows = true});
+}
+
+/* --- comparing with the targets --- */
 
 static bool
 rank_is_down(struct pool *pool, uint32_t rank)
@@ -320,4 +394,65 @@ demand_check(struct op *op, const struct demand *d, struct rollback_lack *ret_la
 			eng__pool_query_rep__free_unpacked(rep, NULL);
 	}
 	return rc == 0 && ret_lack->bytes != 0 ? -DER_NOSPACE : rc;
+}
+
+/* --- comparing with the quotas --- */
+
+static int
+quota_compare(const struct demand *d, const Quota__Usage *u, bool counts_files,
+	      struct rollback_excess *ret)
+{
+	const Quota__Limit *limit = u->limit;
+	struct account_demand a = {0};
+
+	if (limit->project < d->account_nr)
+		a = d->accounts[limit->project];
+	for (int unit = 0; unit < QUOTA_UNIT_NR; unit++) {
+		const bool files = unit == QUOTA_FILES;
+		const uint64_t most = files ? limit->files : limit->bytes;
+		const uint64_t left = most - MIN(most, files ? u->files : u->bytes);
+		const uint64_t need = files ? a.file_nr : a.bytes;
+		const bool applies = files ? counts_files : a.grows || a.bytes > EXEMPT_SUM_BYTES;
+
+		if (most == 0 || !applies || need <= left)
+			continue;
+		*ret = (struct rollback_excess){.kind = quota_kind_name(limit->kind),
+						.files = files,
+						.need = need,
+						.left = left};
+		snprintf(ret->name, sizeof(ret->name), "%s", limit->name);
+		return -DER_QUOTA_LIMIT;
+	}
+	return 0;
+}
+
+/* The container's row comes first. Servers that cannot answer have no quotas. */
+int co_fn
+demand_check_quotas(struct op *op, const struct demand *d, struct rollback_excess *ret_excess)
+{
+	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
+	bool more = true, counts_files = false;
+	int rc = 0;
+
+	req.cont_handle = msg_uuid(d->cont->handle);
+	while (rc == 0 && more) {
+		Quota__UsageRep *rep;
+
+		req.fresh = req.skip == 0;
+		rc = cont_request(op, d->cont,
+				  &(struct ms_request){.opc = OPC_MS_USAGE_QUERY,
+						       .msg = &req.base,
+						       .rep_desc = &quota__usage_rep__descriptor,
+						       .ret_rep = &rep});
+		if (rc != 0)
+			return rc == -DER_NOTSUPPORTED ? 0 : rc;
+		for (size_t i = 0; rc == 0 && i < rep->n_rows; i++, req.skip++) {
+			counts_files |= req.skip == 0 && rep->rows[i]->has_files;
+			if (rep->rows[i]->limit != NULL)
+				rc = quota_compare(d, rep->rows[i], counts_files, ret_excess);
+		}
+		more = rep->more && rep->n_rows > 0;
+		quota__usage_rep__free_unpacked(rep, NULL);
+	}
+	return rc;
 }

@@ -1,4 +1,5 @@
-/* The space that a rollback will need on each target, added up before it changes anything. */
+/* The space that a rollback will need on each target and under each quota, added up before it
+ * changes anything. */
 #ifndef CLIENT_ROLLBACK_SPACE_H
 #define CLIENT_ROLLBACK_SPACE_H
 
@@ -17,8 +18,13 @@ int demand_records(struct demand *demand, const struct obj_place *at, daos_recx_
 /* A write of a single value; with bytes 0 a punch of the akey, or without one of the dkey. */
 int demand_value(struct demand *demand, const struct obj_place *at, uint64_t bytes);
 int demand_object_punch(struct demand *demand, struct obj *obj);
+/* A directory gets a name that it does not have now. */
+int demand_name(struct demand *demand, const struct obj *dir);
 
 /* -DER_NOSPACE and the largest lack, if some target has not that much free. */
 int co_fn demand_check(struct op *op, const struct demand *demand, struct rollback_lack *ret_lack);
+/* -DER_QUOTA_LIMIT and the first quota that leaves too little. */
+int co_fn demand_check_quotas(struct op *op, const struct demand *demand,
+			      struct rollback_excess *ret_excess);
 
 #endif
