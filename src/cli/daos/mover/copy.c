@@ -129,7 +129,7 @@ snapshot_open(struct run *r, const char *name)
 		rc = side_mount(r->cli, &r->src, O_RDONLY, epoch);
 	if (rc == 0)
 		dfs_check_permissions(r->src.fs.dfs);
-	return rc;
+	return rc != 0 ? rc : side_links_check(r->cli, &r->src, &r->src.fs, NULL, r->restores);
 }
 
 /* A restore takes a symbolic link itself, and not what it leads to. */
@@ -632,6 +632,8 @@ copy_run(struct run *r)
 		rc = source_open(r);
 	if (rc == 0)
 		rc = side_open(r->cli, &r->dst, true);
+	if (rc == 0 && r->in_place && r->src.local[0] == '\0')
+		rc = side_links_check(r->cli, &r->src, &r->src.fs, &r->dst.fs, true);
 	if (rc == 0)
 		rc = containers_prepare(r);
 	if (rc == 0)

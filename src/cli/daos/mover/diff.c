@@ -79,6 +79,8 @@ view_open(struct differ *d, struct view *v)
 {
 	int rc = side_mount_snapshot(d->cli, &d->side, v->epoch, &v->fs);
 
+	if (rc == 0)
+		rc = side_links_check(d->cli, &d->side, &v->fs, NULL, false);
 	return rc != 0 ? rc : top_open(d, v);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
@@ -158,6 +159,10 @@ side_open_container(struct cli *cli, struct side *s, unsigned flags)
 {
 	int rc;
 
+	if (s->t.cont[0] == '\0' && s->in_mount && strstr(s->local, "/.snapshots") != NULL)
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s is in a snapshot already; give the path without .snapshots/NAME", s->text);
 	if (s->t.cont[0] == '\0')
 		return cli_fail(
 		    cli, -DER_INVAL,
@@ -213,6 +218,98 @@ side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
 		return 0;
 	return cli_fail_der(cli, rc, "failed to destroy a snapshot of %s", s->text);
 }
+
+/* --- symbolic links that have changed since a snapshot --- */
+
+enum { LINKS_MAX = 40 }; /* in one path, as in Linux */
+
+struct links {
+	struct cli *cli;
+	const struct side *side;
+	const struct fs *snapshot, *now;
+	uint32_t nr;
+};
+
+/* EINVAL: the entry at this path is no link. */
+static int
+link_read(const struct fs *fs, const char *path, char target[PATH_MAX])
+{
+	const char *name = path_name(path);
+	struct fs_node dir = {0};
+	struct stat st;
+	int rc;
+
+	snprintf(target, PATH_MAX, "%.*s.", (int)(name - path), path);
+	rc = fs->ops->open_path(fs, target, &dir);
+	if (rc == 0)
+		rc = fs->ops->stat(&dir, name, &st);
+	if (rc == 0)
+		rc = S_ISLNK(st.st_mode) ? fs->ops->read_link(&dir, name, target) : EINVAL;
+	fs_close(&dir);
+	return rc;
+}
+
+/* A link that is merely new, or outside the container, hides nothing of the snapshot. */
+static bool
+link_has_changed(const struct links *l, const char *path, const char *target)
+{
+	struct side link = {.text = path};
+	char old[PATH_MAX];
+	int rc;
+
+	if (l->now == &fs_kernel) {
+		if (local_resolve(&link, true) != 0 || strcmp(link.t.pool, l->side->t.pool) != 0 ||
+		    strcmp(link.t.cont, l->side->t.cont) != 0)
+			return false;
+		path = link.path;
+	}
+	rc = link_read(l->snapshot, path, old);
+	return rc == EINVAL || (rc == 0 && strcmp(old, target) != 0);
+}
+
+/* Each component that has a slash behind it, and the targets of those that are links. */
+static int
+links_walk(struct links *l, char *path)
+{
+	char target[PATH_MAX], next[PATH_MAX];
+	int rc = 0;
+
+	for (char *slash = path; rc == 0 && (slash = strchr(slash + 1, '/')) != NULL;
+	     *slash = '/') {
+		*slash = '\0';
+		if (!name_is_safe(path_name(path)) || link_read(l->now, path, target) != 0)
+			continue;
+		if (link_has_changed(l, path, target))
+			return cli_fail(l->cli, -DER_INVAL,
+					"%s leads through the symbolic link %s, where the snapshot "
+					"has something "
+					"else; give a path without it, or restore that name itself",
+					l->side->text, path);
+		if (++l->nr > LINKS_MAX ||
+		    snprintf(next, sizeof(next), "%.*s%s/",
+			     target[0] == '/' ? 0 : (int)(path_name(path) - path), path,
+			     target) >= (int)sizeof(next))
+			return cli_fail_errno(l->cli, ELOOP, "%s", l->side->text);
+		rc = links_walk(l, next);
+	}
+	return rc;
+}
+
+int
+side_links_check(struct cli *cli, const struct side *s, const struct fs *snapshot,
+		 const struct fs *now, bool entry)
+{
+	const bool is_local = s->local[0] != '\0', is_relative = is_local && s->text[0] != '/';
+	struct links l = {
+	    .cli = cli, .side = s, .snapshot = snapshot, .now = is_local ? &fs_kernel : now};
+	char path[PATH_MAX + 4];
+
+	snprintf(path, sizeof(path), "%s%s%s", is_relative ? "./" : "",
+		 is_local ? s->text : s->path, entry ? "" : "/");
+	return l.now != NULL ? links_walk(&l, path) : 0;
+}
+
+/* --- opening --- */
 
 static int
 use_kernel(struct side *s)

@@ -31,6 +31,13 @@ int side_parse(struct cli *cli, const char *what, const char *text, bool entry, 
 int side_open_container(struct cli *cli, struct side *s, unsigned flags);
 /* The snapshot of that container with this name or epoch. */
 int side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
+/*
+ * Refuse a path that leads through a symbolic link where the snapshot has something else, because
+ * it then names another file than it did. now: the container's present state, if the links of a
+ * daos:// path will be followed there; else NULL. entry: as for side_parse().
+ */
+int side_links_check(struct cli *cli, const struct side *s, const struct fs *snapshot,
+		     const struct fs *now, bool entry);
 /* Choose between the kernel and libdfs, and open the container if it exists. */
 int side_open(struct cli *cli, struct side *s, bool write);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
