@@ -5,6 +5,9 @@
  * goes to MOVED_DIR under its inode number, children before parents. Then it gets its new name,
  * parents first. Whether an entry is in MOVED_DIR tells a later run how far either step has got.
  * A bucket has no renames: there send.c copies from the old key, and that is removed with the rest.
+ *
+ * No rename crosses the border of a project directory or mount in the destination. Such an entry
+ * is put aside instead, and the run gets a doubt, whose walks copy it again and remove the old one.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -84,10 +87,20 @@ number_name(uint64_t number, char name[NUMBER_NAME_SIZE])
 	return name;
 }
 
+/* The destination lacks something that it should have, so the run must look at all of it. */
+static int
+doubt_raise(struct backup *b)
+{
+	if (b->state.doubt != DOUBT_NONE)
+		return 0;
+	b->state.doubt = DOUBT_NAMES;
+	return state_save(&b->dst_top, &b->state);
+}
+
 int
 name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 {
-	char new_name[NUMBER_NAME_SIZE];
+	char new_name[NUMBER_NAME_SIZE], temp[TEMP_NAME_SIZE];
 	struct fs_node removed = {0};
 	struct stat st;
 	int rc;
@@ -97,20 +110,13 @@ name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 	if (dir->fs->ops->stat(dir, name, &st) == 0 && S_ISDIR(st.st_mode))
 		fs_permit(dir, name, S_IRWXU);
 	rc = state_dir_open(&b->dst_top, REMOVED_DIR, &removed);
+	number_name(dc_random(), new_name);
 	if (rc == 0)
-		rc = dir->fs->ops->rename(dir, name, &removed, number_name(dc_random(), new_name));
+		rc = dir->fs->ops->rename(dir, name, &removed, new_name);
+	if (rc == EXDEV && (rc = doubt_raise(b)) == 0)
+		rc = dir->fs->ops->rename(dir, name, dir, temp_name(new_name, temp));
 	fs_close(&removed);
 	return rc;
-}
-
-/* The destination lacks something that it should have, so the run must look at all of it. */
-static int
-doubt_raise(struct backup *b)
-{
-	if (b->state.doubt != DOUBT_NONE)
-		return 0;
-	b->state.doubt = DOUBT_NAMES;
-	return state_save(&b->dst_top, &b->state);
 }
 
 /* --- renames --- */
@@ -149,6 +155,8 @@ detach(struct backup *b, const struct fs_node *moved, const struct dfs_change *c
 		if (S_ISDIR(c->type))
 			fs_permit(&dir, old_name, S_IRWXU);
 		rc = ops->rename(&dir, old_name, moved, name);
+		if (rc == EXDEV && (rc = name_vacate(b, &dir, old_name)) == 0)
+			rc = placeholder_make(b, moved, name, c->type);
 	}
 	fs_close(&dir);
 	return rc;
@@ -200,6 +208,19 @@ room_make(struct backup *b, const struct fs_node *dir, const struct dfs_change *
 	return name_vacate(b, dir, name);
 }
 
+/* What has the new name must go even so, because it could pass for a copy of the entry. */
+static int
+attach_give_up(struct backup *b, const struct fs_node *moved, const char *name,
+	       const struct fs_node *dir, const char *new_name)
+{
+	struct stat st;
+	int rc = doubt_raise(b);
+
+	if (rc == 0 && (rc = dir->fs->ops->stat(dir, new_name, &st)) == 0)
+		rc = name_vacate(b, dir, new_name);
+	return rc != 0 && rc != ENOENT ? rc : name_vacate(b, moved, name);
+}
+
 static int
 attach(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 {
@@ -214,6 +235,8 @@ attach(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 	if (rc == 0 && (rc = room_make(b, dir, c)) == 0) {
 		rc = ops->rename(&moved, name, dir, path_name(c->path));
 		b->renamed_nr += rc == 0;
+		if (rc == EXDEV)
+			rc = attach_give_up(b, &moved, name, dir, path_name(c->path));
 	} else if (rc == ENOENT) {
 		rc = 0; /* an earlier run has done it */
 	}
