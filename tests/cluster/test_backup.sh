@@ -4,6 +4,7 @@
 
 default_tests restore_and_diff backup_to_directory
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
+full_tests restore_through_links backup_across_projects stored_backup
 full_tests backup_to_moody_s3 s3_hostile_keys backup_to_minio
 long_tests backup_rounds
 
@@ -109,6 +110,40 @@ lines"; printf X | dd of=big bs=1 seek=2000000 conv=notrunc; echo SAME >same; to
 	cmp "$home1/before/big" "$home1/by_mount"
 	equal "$home1/before/a" "$m/.snapshots/monday/a" as_user
 	unmount "$m"
+}
+
+# A path must not stand for another file than the one that it named in the snapshot.
+restore_through_links() {
+	mounted tank links
+	local path
+	mkdir links/{was_dir,run1,run2}
+	for path in was_dir run1 run2; do echo "old $path" >links/$path/f; done
+	ln -s run1 links/current
+	ln -s current links/chain
+	ln -s run2 links/steady
+	ln -s links outside
+	daos container create-snap tank links --snap=old
+	rm -r links/was_dir
+	ln -s run2 links/was_dir
+	ln -sfn run2 links/current
+	ln -s run2 links/new
+	echo precious >links/run2/f
+	for path in {links,outside,daos://tank/links}/{was_dir,current,chain}/f; do
+		refused 'leads through the symbolic link' daos filesystem restore --snap old --path "$path"
+	done
+	refused 'leads through the symbolic link' daos filesystem copy --snap old --src links/was_dir --dst wrong
+	refused 'leads through the symbolic link' daos filesystem diff links/was_dir --from old
+	refused 'is in a snapshot already' daos filesystem restore --snap old --path links/.snapshots/old/run1
+	[ "$(cat links/run2/f)" = precious ]
+
+	daos filesystem restore --snap old --path daos://tank/links/was_dir/f --dst by_url
+	daos filesystem restore --snap old --path links/was_dir --dst whole
+	daos filesystem restore --snap old --path outside/steady/f --dst by_steady
+	daos filesystem restore --snap old --path links/new/f --dst by_new
+	[ "$(cat by_url whole/f by_steady by_new | xargs)" = "old was_dir old was_dir old run2 old run2" ]
+	daos filesystem restore --snap old --path links/current
+	daos filesystem restore --snap old --path daos://tank/links/chain/f
+	unmount "$work/links"
 }
 
 backup_to_directory() {
@@ -218,6 +253,31 @@ backup_to_container() {
 	unmount "$work/first"
 }
 
+# No rename crosses the border of a project directory. Only their contents tell the files apart.
+backup_across_projects() {
+	mounted tank plain
+	mounted tank divided
+	local name round
+	mkdir plain/p
+	backup plain divided
+	daos filesystem set-quota --path divided/p --size none
+	mkdir plain/p/{a,b,kind} plain/c
+	for name in p/a/f p/b/f p/one p/two c/f out p/kind/f; do printf '%9s' $name >plain/$name; done
+	find plain -type f -exec touch -d 2020-01-01 {} +
+	backup plain divided
+	for round in 'mv p/a t; mv p/b p/a; mv t p/b' 'mv out p/one' 'mv p/two two' 'rm -r p/a; mv c p/a' \
+		'rm -r p/kind; echo file >p/kind' 'mv p/b b; mv two b/f'; do
+		(cd plain && eval "$round")
+		backup plain divided
+		rm -rf back
+		daos filesystem copy --src daos://tank/divided --dst back
+		equal plain back
+		[ -z "$(daos filesystem find divided -name '.daos-copy.*')" ]
+	done
+	unmount "$work/plain"
+	unmount "$work/divided"
+}
+
 backup_in_parts() {
 	mounted tank shared
 	local round part pids
@@ -272,9 +332,9 @@ use_s3() {
 	unset AWS_ENDPOINT_URL_S3 AWS_SESSION_TOKEN AWS_PROFILE
 }
 http() { python3 -c 'import sys, urllib.request as u; u.urlopen(u.Request(sys.argv[2], method=sys.argv[1]))' "$1" "$AWS_ENDPOINT_URL$2"; }
-moody_s3() {
+moody_s3() { # moody_s3 [DUMP]
 	use_s3
-	python3 "$helpers/backup/moody_s3.py" $((port + 1)) 2>moody.log &
+	python3 "$helpers/backup/moody_s3.py" $((port + 1)) "$@" 2>moody.log &
 	eventually http DELETE /outage 2>/dev/null
 }
 comes_back() { # comes_back DIRECTORY URL
@@ -340,6 +400,15 @@ backup_to_moody_s3() {
 	)
 	refused 'a part of the prefix' backup moody s3://bucket/a/../b
 	unmount "$work/moody"
+}
+
+stored_backup() {
+	local sample=$root/tests/formats/backup
+	moody_s3 "$sample/bucket.json"
+	mkdir expected
+	tar -C expected --xattrs --acls -xpf "$sample/tree.tar.xz"
+	comes_back expected s3://stored/sample
+	refused 'another source, daos://tank/sample' backup "$mnt" s3://stored/sample
 }
 
 s3_hostile_keys() {

@@ -1,10 +1,12 @@
-"""A small S3 server in memory that behaves as badly as S3 may: moody_s3.py PORT.
+"""A small S3 server in memory that behaves as badly as S3 may: moody_s3.py PORT [DUMP].
 
 It throttles, fails after status 200, cuts connections and sends short pages. Like a gateway to a file system, it refuses a key
 that is also the prefix of another, and a part of a key above 255 bytes. It checks no signatures.
 The bucket "hostile" has keys that are no safe paths. PUT /outage/N makes every request after the next N fail, until DELETE /outage.
+GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from the file DUMP.
 """
 import hashlib
+import json
 import random
 import sys
 import threading
@@ -14,6 +16,9 @@ from urllib.parse import parse_qs, quote_plus, unquote, urlsplit
 HOSTILE = ["p/good", "p/sub/good", "p/tab\there", "p/../escaped", "p/sub/../../../escaped", "p//empty", "p/./dot", "p/..",
            "p/" + "x" * 300, "p/both", "p/both/below", "p/.daos-name.0123", "p/folder/"]
 buckets = {"bucket": {}, "hostile": {key: (b"data", {"x-amz-meta-daos-name": "..%2Fescaped"}) for key in HOSTILE}}
+if len(sys.argv) > 2:
+    with open(sys.argv[2], encoding="ascii") as dump:
+        buckets["stored"] = {key: (data.encode("latin-1"), meta) for key, (data, meta) in json.load(dump).items()}
 uploads, outage = {}, []
 lock, rng = threading.Lock(), random.Random(1)
 
@@ -94,6 +99,9 @@ class Handler(BaseHTTPRequestHandler):
         if bucket == "outage":
             outage[:] = [int(key)] if self.command == "PUT" else []
             return 200, b"", {}
+        if bucket == "dump":
+            objects = {name: (data.decode("latin-1"), meta) for name, (data, meta) in buckets[key].items()}
+            return 200, json.dumps(objects, indent=1, sort_keys=True).encode() + b"\n", {}
         outage[:] = [left - 1 for left in outage]
         if (outage and outage[0] < 0) or rng.random() < 0.03:
             return error(503, "SlowDown")
@@ -107,7 +115,7 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         with lock:
             status, text, headers = self.decide(body)
-            self.close_connection = not self.path.startswith("/outage") and rng.random() < 0.02
+            self.close_connection = not self.path.startswith(("/outage", "/dump")) and rng.random() < 0.02
         self.send_response(status)
         for name, value in {**headers, "Content-Length": len(text)}.items():
             self.send_header(name, value)
