@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests snapdir_restore snapdir_names snapdir_permissions snapshot_schedule
-full_tests snapshot_urls rollback_pages rollback_full_pool
+full_tests snapshot_urls rollback_pages rollback_times rollback_full_pool
 
 setup() {
 	qs --ranks 1 --size 2GiB --no-copy
@@ -138,6 +138,20 @@ rollback_pages() {
 	as_user dfuse -m "$at.other" --pool tank --cont pages
 	as_user /usr/bin/python3 "$helpers/snapshots/pages.py" "$at" "$at.other" pages
 	unmount "$at.other"
+	unmount "$at"
+}
+
+# A mount that has changed a directory since the snapshot must show its old time too.
+rollback_times() {
+	own_mount times
+	has_old_time() { [ "$(as_user stat -c %y "$at/dir")" = "$(as_user stat -c %y "$at/.snapshots/old/dir")" ]; }
+	as_user mkdir -p "$at/dir/first"
+	as_user daos container create-snap tank times --snap=old
+	as_user mkdir "$at/dir/second"
+	not has_old_time
+	as_user daos container rollback tank times --snap=old
+	sleep 1
+	has_old_time
 	unmount "$at"
 }
 

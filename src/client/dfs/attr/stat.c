@@ -6,9 +6,11 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/rollback.h"
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
+enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
 
 bool
 entry_is_measured(const struct dfs_entry *e)
@@ -52,6 +54,24 @@ entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m)
 	rc = daos_obj_query_max_epoch(oh, DAOS_TX_NONE, &ret_m->changed, NULL);
 	daos_obj_close(oh, NULL);
 	return daos_der2errno(rc);
+}
+
+/* Forget a directory's time stamp if a rollback has replaced it by the older one that is stored. */
+static void
+stamp_recheck(dfs_t *dfs, struct dfs_inode *dir, uint64_t stored_ns)
+{
+	uint64_t known_ns, rollback_ns;
+
+	dfs_lock(DFS_LOCK_INODES);
+	known_ns = dir->measure.changed;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (known_ns <= stored_ns || known_ns + STAMP_UNDERWAY_NS > dc_clock_ns(true) ||
+	    dfs_rollback_time(dfs, &rollback_ns) != 0 || rollback_ns < known_ns)
+		return;
+	dfs_lock(DFS_LOCK_INODES);
+	if (dir->measure.changed == known_ns)
+		dir->measure.changed = stored_ns;
+	dfs_unlock(DFS_LOCK_INODES);
 }
 
 /* A change of the objects that the stored mtime does not account for. */
@@ -176,6 +196,8 @@ inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 			rights_stamp_note(inode, m.changed, asked_ns);
 	}
 	m.told = true;
+	if ((e.flags & E_STAMPED) != 0)
+		stamp_recheck(dfs, inode, m.changed);
 	dfs_lock(DFS_LOCK_INODES);
 	/* This mount's last stamp may still be on its way. */
 	if (stamped && inode->measure.changed > m.changed)
