@@ -150,7 +150,7 @@ fuzz_stream(struct fuzz *f, struct tcp_conn *conn, const uint8_t *data, size_t s
 		size_t direct, left;
 
 		n = size - pos < step ? size - pos : step;
-		if (!block_ready(ep))
+		if (!tcp_block_ready(ep))
 			abort();
 		/* As tcp_conn_read(), with the bytes from here. */
 		(void)rx_gather(conn, iov, &direct);
@@ -168,7 +168,7 @@ fuzz_stream(struct fuzz *f, struct tcp_conn *conn, const uint8_t *data, size_t s
 			n = TCP_RX_READ;
 		memcpy(ep->rx->bytes, data + pos, n);
 		if (!conn->closed)
-			conn_parse(conn, ep->rx->bytes, n);
+			tcp_conn_parse(conn, ep->rx->bytes, n);
 		pos += n;
 		tcp_flush(ep);
 		if (half || pos < size / 2)
