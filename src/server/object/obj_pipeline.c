@@ -21,6 +21,7 @@
 
 enum {
 	BATCH_MAX = 64,           /* dkeys */
+	DROPPED_MAX = 128,        /* dkeys that the listing of a batch leaves out */
 	SCANNED_MAX = 4096,       /* dkeys of one request */
 	STEPS_MAX = 4 << 20,      /* of the filters, after which no further batch begins */
 	STEPS_OF_TURN = 32 << 10, /* the same, between two yields */
@@ -174,7 +175,7 @@ sieve_entry(const struct vos_entry *e, const uint8_t *data, void *arg)
 	struct sieve *v = arg;
 	struct scan *s = v->s;
 
-	if (v->dropped_nr == BATCH_MAX || s->row.steps > v->steps_end)
+	if (v->dropped_nr == DROPPED_MAX || s->row.steps > v->steps_end)
 		return 1;
 	if (data == NULL || may_be_alias(s, e->key, e->key_len))
 		return list_out_add(e, v->out);

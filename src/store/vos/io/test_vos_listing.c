@@ -1,4 +1,6 @@
 /* VOS through its interface: long listings, and queries beside changes. */
+#include "store/vos/io/vos_anchor.h"
+#include "store/vos/io/vos_peek.h"
 #include "store/vos/test_vos_frame.h"
 
 /* --- long listings --- */
@@ -289,12 +291,171 @@ test_query_pauses(void **state)
 	run_with_pool(query_pauses, 32 << 20, 16 << 20);
 }
 
+/* --- listings with values --- */
+
+enum { PEEK_KEY_NR = 600, PEEK_LEN = 8 };
+
+/* What happens to the dkey with the number i % HISTORY_NR, after the write of its value. */
+enum history {
+	ALONE,
+	BESIDE_ANOTHER,
+	AMONG_MANY,
+	REWRITTEN,
+	PARTLY_REWRITTEN,
+	TOO_SHORT,
+	ONLY_ANOTHER,
+	AKEY_PUNCHED,
+	DKEY_PUNCHED_AND_BACK,
+	DKEY_PUNCHED,
+	HISTORY_NR,
+};
+
+struct peeked {
+	uint32_t take;
+	uint8_t seen[PEEK_KEY_NR];
+	uint64_t values[PEEK_KEY_NR]; /* 0: none was shown */
+	uint8_t *places[PEEK_KEY_NR];
+};
+
+static int
+peek_cb(const struct vos_entry *e, const uint8_t *data, void *arg)
+{
+	struct peeked *p = arg;
+	uint32_t i;
+
+	if (p->take-- == 0)
+		return 1;
+	memcpy(&i, e->key, sizeof(i));
+	p->seen[i]++;
+	p->places[i] = (uint8_t *)data;
+	if (data != NULL)
+		memcpy(&p->values[i], data, PEEK_LEN);
+	return 0;
+}
+
+static int
+bytes_put(struct with_pool *w, daos_key_t dkey, const char *akey, uint64_t value, uint64_t len)
+{
+	return tput(w->cont, toid(DAOS_OT_MULTI_HASHED, 1), vos_pool_max_epoch(w->t.pool) + 1, 0,
+		    dkey, akey, &(daos_recx_t){.rx_nr = len}, 1, &value, len, NULL);
+}
+
+static int
+history_make(struct with_pool *w, uint32_t i)
+{
+	struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 1);
+	daos_key_t dkey = {.iov_buf = &i, .iov_buf_len = sizeof(i), .iov_len = sizeof(i)};
+	daos_key_t akey = skey("value");
+	enum history h = i % HISTORY_NR;
+	char other[8];
+
+	check_rc(bytes_put(w, dkey, h == ONLY_ANOTHER ? "valuf" : "value", 1000 + i,
+			   h == TOO_SHORT ? PEEK_LEN - 1 : PEEK_LEN),
+		 0);
+	if (h == REWRITTEN || h == PARTLY_REWRITTEN)
+		check_rc(bytes_put(w, dkey, "value", 5000 + i, h == REWRITTEN ? PEEK_LEN : 2), 0);
+	if (h >= AKEY_PUNCHED)
+		check_rc(vos_punch(w->cont, &oid, vos_pool_max_epoch(w->t.pool) + 1, 0, &dkey,
+				   h == AKEY_PUNCHED ? &akey : NULL, h == AKEY_PUNCHED, NULL),
+			 0);
+	if (h == ALONE || h == ONLY_ANOTHER || h == DKEY_PUNCHED)
+		return 0;
+	for (uint32_t n = 0; n < (h == AMONG_MANY ? 70 : 1); n++) {
+		snprintf(other, sizeof(other), "o%u", n);
+		check_rc(bytes_put(w, dkey, other, 7, PEEK_LEN), 0);
+	}
+	return 0;
+}
+
+static int
+peek_all(struct with_pool *w, struct peeked *p)
+{
+	daos_key_t akey = skey("value");
+	struct vos_list list = {.kind = VOS_LIST_DKEY,
+				.oid = toid(DAOS_OT_MULTI_HASHED, 1),
+				.epoch = UINT64_MAX,
+				.akey = &akey};
+	struct vos_anchor anchor = {0};
+
+	*p = (struct peeked){0};
+	while (anchor.state != VOS_ANCHOR_END) {
+		p->take = 45;
+		check_rc(vos_peek(w->cont, &list, PEEK_LEN, &anchor, peek_cb, p), 0);
+	}
+	return 0;
+}
+
+static int
+peek_check(struct with_pool *w)
+{
+	static struct peeked p;
+
+	check_rc(peek_all(w, &p), 0);
+	for (uint32_t i = 0; i < PEEK_KEY_NR; i++) {
+		enum history h = i % HISTORY_NR;
+
+		check(p.seen[i] == (h != DKEY_PUNCHED));
+		if (h == PARTLY_REWRITTEN)
+			check(p.values[i] == 0 || p.values[i] == 5000 + i);
+		else
+			check(p.values[i] == (h < REWRITTEN    ? 1000 + i
+					      : h == REWRITTEN ? 5000 + i
+							       : 0));
+	}
+	return 0;
+}
+
+/* The container keeps its history, so the hidden versions are still there. After the reopening,
+ * the pages are missing. */
+static int
+peeks(struct with_pool *w)
+{
+	check_rc(vos_cont_set_keep(w->cont, 1, NULL, 0), 0);
+	for (uint32_t i = 0; i < PEEK_KEY_NR; i++)
+		check_rc(history_make(w, i), 0);
+	check_rc(peek_check(w), 0);
+	check_rc(reopen(w), 0);
+	return peek_check(w);
+}
+
+static int
+peeks_of_damage(struct with_pool *w)
+{
+	static const uuid_t summed = {0xb, 1};
+	const struct vos_cont_conf conf = {.csum_type = DAOS_PROP_CO_CSUM_CRC32,
+					   .csum_chunk = 4096};
+	static struct peeked p;
+	uint8_t *place;
+
+	vos_cont_close(w->cont);
+	check_rc(vos_cont_create_with(w->t.pool, summed, &conf), 0);
+	check_rc(vos_cont_open(w->t.pool, summed, &w->cont), 0);
+	for (uint32_t i = 0; i < PEEK_KEY_NR; i++)
+		check_rc(history_make(w, i), 0);
+	check_rc(peek_check(w), 0);
+	check_rc(peek_all(w, &p), 0);
+	place = p.places[BESIDE_ANOTHER];
+	*place ^= 1;
+	check_rc(peek_all(w, &p), 0);
+	*place ^= 1;
+	check(p.seen[BESIDE_ANOTHER] == 1 && p.places[BESIDE_ANOTHER] == NULL);
+	return 0;
+}
+
+static void
+test_peek(void **state)
+{
+	run_with_pool(peeks_of_damage, 32 << 20, 16 << 20);
+	run_with_pool(peeks, 32 << 20, 16 << 20);
+}
+
 int
 listing_tests(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_listings),
 	    cmocka_unit_test(test_query_pauses),
+	    cmocka_unit_test(test_peek),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,23 @@
-/* vos_peek(): a scan (vos_scan.h) that reads a value from the record of its dkey, without the
- * search by name with which a fetch begins. */
+/*
+ * vos_peek(): a scan (vos_scan.h) that reads a value from the record of its dkey, without the
+ * search by name with which a fetch begins.
+ *
+ * The way from a dkey to its value leads through four places of the heap, and hashed keys are not
+ * in the order of their places. So the scan takes each step for a group of dkeys at once, and the
+ * processor fetches their memory in parallel.
+ */
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_peek.h"
 
+#include "store/tree/btree_ahead.h"
+#include "store/vos/index/vos_key.h"
 #include "store/vos/io/vos_fetch.h"
 #include "store/vos/io/vos_scan.h"
+
+enum {
+	GROUP_MAX = 32,     /* dkeys */
+	RECORD_USUAL = 256, /* bytes of the lines that a folded record with an inode touches */
+};
 
 struct peeker {
 	struct vos_scan scan;
@@ -13,6 +26,11 @@ struct peeker {
 	vos_peek_fn_t fn;
 	void *arg;
 	struct vos_ord hidden; /* by the punches of the object */
+	uint64_t akey_hash[2];
+	/* The group, which lasts for one turn at most: its dkeys, and for each the record that
+	 * probably has the value, or 0. */
+	uint32_t group_nr, group_next;
+	uint64_t dkeys[GROUP_MAX], guesses[GROUP_MAX];
 };
 
 static int
@@ -24,10 +42,86 @@ peek_begin(struct vos_scan *s, uint64_t obj, uint64_t dkey)
 	int rc;
 
 	p->hidden = (struct vos_ord){0};
+	p->group_nr = p->group_next = 0;
 	if (obj == 0)
 		return 0;
 	rc = vos_krec_get(heap, obj, VOS_KEY_OBJ, &k);
 	return rc != 0 ? rc : vos_hidden(heap, &k, UINT64_MAX, p->hidden, &p->hidden);
+}
+
+static void
+group_begin(struct peeker *p)
+{
+	struct heap *heap = p->scan.cont->pool->heap;
+	const struct vos_iter *it = p->scan.iter;
+	uint64_t *at = p->guesses;
+	bool in_tree[GROUP_MAX];
+	uint32_t nr = it->one == 0 ? btree_records_ahead(&it->cur, p->dkeys, GROUP_MAX) : 0;
+
+	p->group_nr = nr;
+	p->group_next = 0;
+	for (uint32_t i = 0; i < nr; i++)
+		heap_prefetch(heap, p->dkeys[i], 128);
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct vos_key_df *k = heap_try_df(heap, p->dkeys[i], sizeof(*k));
+		bool own = k != NULL && k->kind == VOS_KEY_DKEY;
+
+		in_tree[i] = own && (k->child & VOS_CHILD_MASK) == VOS_CHILD_TREE;
+		at[i] = own ? k->child & ~(uint64_t)VOS_CHILD_MASK : p->dkeys[i];
+		heap_prefetch(heap, at[i], in_tree[i] ? 1 : RECORD_USUAL);
+	}
+	for (uint32_t i = 0; i < nr; i++) {
+		if (in_tree[i]) {
+			at[i] = btree_only_node(heap, at[i]);
+			heap_prefetch(heap, at[i], 1);
+		}
+	}
+	for (uint32_t i = 0; i < nr; i++) {
+		if (in_tree[i]) {
+			at[i] = btree_record_guess(heap, at[i], p->akey_hash);
+			heap_prefetch(heap, at[i], RECORD_USUAL);
+		}
+	}
+}
+
+static uint64_t
+guess_take(struct peeker *p, uint64_t dkey)
+{
+	if (p->group_next == p->group_nr)
+		group_begin(p);
+	if (p->group_next == p->group_nr)
+		return 0;
+	assert(p->dkeys[p->group_next] == dkey);
+	return p->guesses[p->group_next++];
+}
+
+/* The usual case: the guess is right, its record is folded, and it has one checksum at most.
+ * Otherwise *ret_data is left alone. */
+static int
+folded_get(const struct peeker *p, uint64_t guess, struct vos_ord hidden, const uint8_t **ret_data)
+{
+	struct vos_cont *cont = p->scan.cont;
+	const uint8_t *kind = guess != 0 ? heap_try(cont->pool->heap, guess, 1) : NULL;
+	uint8_t sum[CSUM_LEN_MAX];
+	struct vos_fold f;
+	int rc;
+
+	if (kind == NULL || !vos_fold_is(*kind))
+		return 0;
+	rc = vos_fold_get(cont->pool->heap, guess, &f);
+	if (rc != 0 || !f.array || f.nvme || f.start != 0 || f.rec_size != 1 || f.bytes < p->len ||
+	    f.sum_bytes != cont->csum.len || !vos_key_equal(&f.akey, &p->akey) ||
+	    vos_ord_cmp(f.ord, hidden) < 0)
+		return rc;
+	if (f.sum_bytes != 0) {
+		if (f.bytes > cont->csum_chunk)
+			return 0;
+		csum_buf(&cont->csum, f.data, f.bytes, sum);
+		if (memcmp(sum, f.sum, f.sum_bytes) != 0)
+			return 0;
+	}
+	*ret_data = f.data;
+	return 0;
 }
 
 /* The version's records, if they lie in the heap and agree with their checksums. */
@@ -58,7 +152,8 @@ data_get(struct vos_cont *cont, const struct vos_seg *seg, const struct vos_ver_
 
 /* Leaves *ret_data alone if the value is not of the simple kind. */
 static int
-value_get(const struct peeker *p, const struct vos_krec *dkey, const uint8_t **ret_data)
+value_get(const struct peeker *p, const struct vos_krec *dkey, uint64_t guess,
+	  const uint8_t **ret_data)
 {
 	struct heap *heap = p->scan.cont->pool->heap;
 	struct vos_ord hidden;
@@ -69,8 +164,11 @@ value_get(const struct peeker *p, const struct vos_krec *dkey, const uint8_t **r
 	int rc = vos_hidden(heap, dkey, UINT64_MAX, p->hidden, &hidden);
 
 	if (rc == 0)
-		rc = vos_child_get(heap, dkey, VOS_KEY_AKEY, vos_akey_kind(p->scan.list->oid.id),
-				   &p->akey, &akey);
+		rc = folded_get(p, guess, hidden, ret_data);
+	if (rc != 0 || *ret_data != NULL)
+		return rc;
+	rc = vos_child_get(heap, dkey, VOS_KEY_AKEY, vos_akey_kind(p->scan.list->oid.id), &p->akey,
+			   &akey);
 	if (rc != 0 || akey.off == 0 || (akey.tag != VOS_CHILD_ONE && akey.tag != VOS_CHILD_TREE))
 		return rc;
 	rc = vos_hidden(heap, &akey, UINT64_MAX, hidden, &hidden);
@@ -96,7 +194,7 @@ peek_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, 
 	int rc = vos_krec_get(heap, off, kind, &k);
 
 	if (rc == 0)
-		rc = value_get(p, &k, &data);
+		rc = value_get(p, &k, guess_take(p, off), &data);
 	if (rc != 0)
 		return rc;
 	if (data == NULL) {
@@ -124,7 +222,9 @@ vos_peek(struct vos_cont *cont, const struct vos_list *list, uint64_t len,
 	int rc = vos_key_check(vos_akey_kind(list->oid.id), list->akey, &p.akey);
 
 	assert(list->kind == VOS_LIST_DKEY && list->epoch == UINT64_MAX);
-	if (rc == 0)
-		rc = vos_anchor_check(anchor, list);
+	if (rc != 0)
+		return rc;
+	btree_hash(0, p.akey.buf, p.akey.len, p.akey_hash);
+	rc = vos_anchor_check(anchor, list);
 	return rc != 0 ? rc : vos_scan_run(&p.scan);
 }

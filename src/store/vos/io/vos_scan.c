@@ -67,6 +67,7 @@ scan_keys(struct vos_scan *s, uint64_t parent, enum vos_key_kind parent_kind, en
 	uint64_t off;
 	int rc;
 
+	s->iter = &it;
 	rc = vos_iter_init(&it, pool->heap, parent, parent_kind, kind);
 	if (rc == 0)
 		rc = vos_anchor_seek(pool, s->anchor, &it);
@@ -84,6 +85,7 @@ scan_keys(struct vos_scan *s, uint64_t parent, enum vos_key_kind parent_kind, en
 	if (rc == 0)
 		rc = vos_anchor_settle(pool, s->anchor, &it, &s->long_key);
 	vos_iter_fini(&it);
+	s->iter = NULL;
 	return rc;
 }
 

@@ -28,9 +28,10 @@ struct vos_scan {
 	struct vos_anchor *anchor;   /* checked by the caller */
 	/* the rest begins as zeros */
 	struct vos_key dkey_name, akey_name;
-	struct vos_keybuf long_key; /* the last one consumed, if it is long */
-	uint32_t budget;            /* records left in this turn */
-	bool stopped;               /* by the user's callback */
+	struct vos_keybuf long_key;  /* the last one consumed, if it is long */
+	const struct vos_iter *iter; /* during ops->key: it is on that key */
+	uint32_t budget;             /* records left in this turn */
+	bool stopped;                /* by the user's callback */
 	int stop_rc;
 };
 
