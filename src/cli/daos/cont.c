@@ -344,6 +344,7 @@ static int
 create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *attr,
 	       daos_prop_t *prop)
 {
+	bool names_owner = cli_value(cli, "group") != NULL;
 	uuid_t uuid;
 	int rc;
 
@@ -357,13 +358,15 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 		if (rc == EINVAL)
 			return cli_fail_der(cli, -DER_INVAL, "failed to create container");
 		if (rc != 0)
-			return cli_fail_errno(cli, rc, "failed to create container");
+			return cli_fail_errno(cli, rc, "failed to create container%s",
+					      quota_owner_advice(rc == EPERM && names_owner));
 	} else {
 		rc = daos_cont_create(t->poh, &uuid, prop, NULL);
 		if (rc == -DER_NOTSUPPORTED && asks_encryption(prop))
 			return fail_unencrypted(cli);
 		if (rc != 0)
-			return cli_fail_der(cli, rc, "failed to create container");
+			return cli_fail_der(cli, rc, "failed to create container%s",
+					    quota_owner_advice(rc == -DER_NO_PERM && names_owner));
 	}
 	/* by uuid from here on: it may have no label */
 	uuid_unparse_lower(uuid, t->cont);

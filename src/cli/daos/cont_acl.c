@@ -4,6 +4,7 @@
 
 #include "cli/acl/acl_file.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/quota.h"
 
 static int
 acl_open(struct cli *cli, struct target *t, unsigned flags)
@@ -215,14 +216,16 @@ owner_change(struct cli *cli, struct target *t, struct owner *o)
 		rc = dfs_cont_set_owner(t->coh, user, o->uid, group, o->gid);
 		return rc == 0
 			   ? 0
-			   : cli_fail_errno(cli, rc, "failed to set owner for POSIX container %s",
-					    t->cont);
+			   : cli_fail_errno(cli, rc, "failed to set owner for POSIX container %s%s",
+					    t->cont, quota_owner_advice(rc == EPERM));
 	}
 	if (cli_value(cli, "uid") != NULL || cli_value(cli, "gid") != NULL)
 		return cli_fail(cli, 0, "--uid and --gid options apply for POSIX containers only");
 	rc = cli_flag(cli, "no-check") ? daos_cont_set_owner_no_check(t->coh, user, group, NULL)
 				       : daos_cont_set_owner(t->coh, user, group, NULL);
-	return rc == 0 ? 0 : cli_fail_der(cli, rc, "failed to set owner for container %s", t->cont);
+	return rc == 0 ? 0
+		       : cli_fail_der(cli, rc, "failed to set owner for container %s%s", t->cont,
+				      quota_owner_advice(rc == -DER_NO_PERM));
 }
 
 int

@@ -78,6 +78,14 @@ why_text(int der)
 					: "";
 }
 
+const char *
+quota_owner_advice(bool applies)
+{
+	return applies ? " (in a pool with quotas, only `dmg container set-owner` can give a "
+			 "container to another user or to a group that you are not in)"
+		       : "";
+}
+
 int
 run_list_quotas(struct cli *cli)
 {
@@ -297,11 +305,32 @@ project_begin(struct cli *cli, struct fs_target *f, struct directory *d)
 	return cli_fail_errno(cli, rc, "failed to set the quota of %s", f->path);
 }
 
+static uint32_t
+project_of_row(const json_t *row)
+{
+	return (uint32_t)json_integer_value(json_object_get(row, "project"));
+}
+
+/* Several rows can have one path, after a project directory was renamed or deleted. */
+static json_t *
+project_row(const json_t *report, uint32_t project)
+{
+	json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(report, "usage"), i, row)
+	{
+		if (project_of_row(row) == project)
+			return row;
+	}
+	return NULL;
+}
+
 static void
-project_show(struct cli *cli, struct fs_target *f)
+project_show(struct cli *cli, struct fs_target *f, uint32_t project)
 {
 	json_auto_t *report = cont_usage_fetch(&f->t);
-	json_t *row = usage_row_find(report, QUOTA_PROJECT, f->path);
+	json_t *row = project_row(report, project);
 	char text[QUOTA_UNIT_NR][USAGE_TEXT_LEN];
 
 	fprintf(cli_out(cli), "Quota of %s was set; size: %s, files: %s\n", f->path,
@@ -343,7 +372,7 @@ project_set(struct cli *cli, struct fs_target *f, struct directory *d,
 				    why_text(rc));
 	rc = is_new ? project_begin(cli, f, d) : 0;
 	if (rc == 0)
-		project_show(cli, f);
+		project_show(cli, f, d->project);
 	return rc;
 }
 
@@ -386,8 +415,7 @@ run_fs_remove_quota(struct cli *cli)
 	if (rc == 0 &&
 	    (directory_find(&f, &d) != 0 || d.project == 0 || project_of_obj(d.parent) != 0)) {
 		report = cont_usage_fetch(&f.t);
-		d.project = (uint32_t)json_integer_value(
-		    json_object_get(usage_row_find(report, QUOTA_PROJECT, f.path), "project"));
+		d.project = project_of_row(usage_row_find(report, QUOTA_PROJECT, f.path));
 	}
 	if (rc == 0) {
 		rc = d.project != 0 ? limit_set(&f.t, QUOTA_PROJECT, "", NULL, &d.project)

@@ -33,6 +33,9 @@ void usage_merge(json_t *cont, json_t *row);
 
 int run_fs_set_quota(struct cli *cli);
 int run_fs_remove_quota(struct cli *cli);
+/* What follows "failed to ..." when the service has refused an owner or a group; else "". */
+const char *quota_owner_advice(bool applies);
+
 int run_list_quotas(struct cli *cli);
 int run_list_handles(struct cli *cli);
 extern const struct cli_opt fs_set_quota_opts[], fs_remove_quota_opts[];

@@ -214,6 +214,14 @@ usage_warn_if_over(const json_t *row)
 	}
 }
 
+/* It names no bytes, and has a fraction only with a multiplier, as in 1.5M. */
+static bool
+is_count(const char *text)
+{
+	return strpbrk(text, "bB") == NULL &&
+	       (strchr(text, '.') == NULL || text[strspn(text, "0123456789. ")] != '\0');
+}
+
 int
 quota_value_parse(struct cli *cli, const char *what, const char *text, enum quota_unit unit,
 		  uint64_t *ret_value)
@@ -223,13 +231,16 @@ quota_value_parse(struct cli *cli, const char *what, const char *text, enum quot
 	*ret_value = 0;
 	if (strcasecmp(text, "none") == 0)
 		return 0;
-	rc = unit == QUOTA_FILES && strpbrk(text, "bB") != NULL ? -DER_INVAL
-								: bytes_parse(text, ret_value);
+	rc = unit == QUOTA_FILES && !is_count(text) ? -DER_INVAL : bytes_parse(text, ret_value);
 	if (rc == -DER_OVERFLOW || (rc == 0 && *ret_value > QUOTA_MAX))
 		return cli_fail(cli, -DER_INVAL, "%s: \"%s\" is too large; write none for no limit",
 				what, text);
-	if (rc == 0 && (*ret_value != 0 || strpbrk(text, "123456789") == NULL))
+	if (rc == 0 && *ret_value != 0)
 		return 0;
+	if (rc == 0 && strpbrk(text, "123456789") == NULL) /* the servers would take it for none */
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s: 0 is not a limit; write 1 to stop all growth, or none for no limit", what);
 	return cli_fail(
 	    cli, -DER_INVAL, "%s: \"%s\" is not %s, or none", what, text,
 	    unit == QUOTA_FILES
