@@ -2,7 +2,7 @@
 # daos filesystem find, du and scan, compared with GNU's tools on the mount.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests find_agrees du_agrees find_bad_input
+default_tests find_agrees du_agrees find_in_snapshots find_bad_input
 full_tests find_as_user find_many
 
 # A seeded tree with small, large, sparse and linked files, odd names, owners, modes and times.
@@ -109,6 +109,35 @@ du_agrees() {
 refused() { # refused TEXT ARGUMENT...
 	not daos filesystem "${@:2}" 2>err.out
 	grep -qF -- "$1" err.out || { cat err.out; return 1; }
+}
+
+find_in_snapshots() {
+	local d=$mnt/past old=$work/old
+	mkdir -p "$d/sub" "$old"
+	echo text >"$d/sub/gone"
+	head -c 50000 /dev/zero >"$d/large"
+	ln "$d/large" "$d/link"
+	ln -s sub "$d/symlink"
+	daos container create-snap tank home --snap=one
+	rm "$d/sub/gone"
+	echo more >>"$d/large"
+	daos container create-snap tank home --snap=two
+	touch "$d/new"
+	dfuse -m "$old" --pool tank --cont home --snap=one
+	same find "$old/past" "$d"/.snapshots/* "$mnt/.snapshots/one/past/"{sub,symlink} -printf '%p %y %s\n'
+	same find "$old" -name gone
+	same du -sb "$d"/.snapshots/* "$d"
+	[ "$(daos filesystem find daos://tank/home@one/past -name gone)" = daos://tank/home@one/past/sub/gone ]
+	refused 'has no snapshot "three"' du daos://tank/home@three
+	refused 'as in .snapshots/*' find "$d/.snapshots"
+	refused 'cannot count a snapshot' scan --path "$old/past"
+	daos filesystem get-attr --path "$old/past/sub/gone"
+	refused 'is in a snapshot' set-attr --path "$old/past" --chunk-size 2MiB
+	refused 'is in a snapshot' set-attr --path "$old/past/absent" --chunk-size 2MiB
+	[ ! -e "$d/absent" ]
+	unmount "$old"
+	daos container destroy-snap tank home --snap=one
+	daos container destroy-snap tank home --snap=two
 }
 
 find_bad_input() {

@@ -11,6 +11,12 @@
 #include "client/cmdline/cli.h"
 #include "client/cmdline/progress.h"
 
+/* A snapshot by its epoch or by its name. Zeros: the latest state. */
+struct snapshot_id {
+	daos_epoch_t epoch;
+	char name[DAOS_SNAPSHOT_MAX_LEN];
+};
+
 /*
  * The pool and container a command is about, named by positionals or by --path; and the connections
  * to them. Zero-initialise, target_close() in every case. daos_init() was called by main.
@@ -18,10 +24,11 @@
 struct target {
 	char pool[DAOS_PROP_LABEL_MAX_LEN + 1]; /* as typed */
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
-	char *rel_path;       /* of --path, below the container; NULL = none */
-	bool path_may_be_new; /* --path need not exist, only its parent */
-	bool from_env;        /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
-	uint32_t arg_next;    /* first positional that names neither */
+	char *rel_path;          /* of --path, below the container; NULL = none */
+	bool path_may_be_new;    /* --path need not exist, only its parent */
+	bool from_env;           /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
+	uint32_t arg_next;       /* first positional that names neither */
+	struct snapshot_id snap; /* that the path leads into */
 	daos_handle_t poh, coh;
 	bool connected, opened;
 	daos_pool_info_t pool_info;
@@ -36,6 +43,12 @@ int target_name(struct cli *cli, const char *text, char *name, size_t len);
 int target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_bits);
 int target_open(struct cli *cli, struct target *t, unsigned flags);
 void target_close(struct target *t);
+
+static inline bool
+target_is_snapshot(const struct target *t)
+{
+	return t->snap.epoch != 0 || t->snap.name[0] != '\0';
+}
 
 /* The old way of naming things, still in scripts. */
 #define TARGET_OPTS                                                                                \
@@ -152,6 +165,15 @@ int run_fs_fix_sb(struct cli *cli);
 int run_fs_upgrade(struct cli *cli);
 int run_fs_query(struct cli *cli);
 int run_fs_evict(struct cli *cli);
+/*
+ * As duns_resolve_path(), which knows only the latest state. This also takes paths below
+ * .snapshots/NAME, in the mount of a snapshot, and of the form daos://POOL/CONTAINER@SNAPSHOT.
+ */
+int place_resolve(const char *path, struct duns_attr_t *attr, struct snapshot_id *ret_snap);
+/* What an error of place_resolve() means. */
+const char *place_error_text(int rc);
+/* As target_cont(), but --path may lead into a snapshot. */
+int target_cont_or_snapshot(struct cli *cli, struct target *t);
 
 /* --- cont.c --- */
 /* The options of `container create` that only a POSIX container takes. */

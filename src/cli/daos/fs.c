@@ -46,23 +46,48 @@ fs_path(struct cli *cli, struct fs_target *f)
 int
 fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags)
 {
-	int rc = target_cont(cli, &f->t);
+	int rc = target_cont_or_snapshot(cli, &f->t);
 
 	if (rc == 0)
 		rc = fs_path(cli, f);
 	return rc != 0 ? rc : fs_target_mount(cli, f, flags);
 }
 
+static int
+snapshot_mount(struct cli *cli, struct fs_target *f)
+{
+	const struct snapshot_id *snap = &f->t.snap;
+	int rc = dfs_mount_snap(f->t.poh, f->t.coh, O_RDONLY, snap->epoch, snap->name, &f->dfs);
+
+	if (rc == ENOENT && snap->epoch == 0)
+		return cli_fail(
+		    cli, -DER_NONEXIST,
+		    "container %s has no snapshot \"%s\"; `daos container list-snaps %s "
+		    "%s` lists them",
+		    f->t.cont, snap->name, f->t.pool, f->t.cont);
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "failed to mount the snapshot of container %s",
+				      f->t.cont);
+	dfs_check_permissions(f->dfs);
+	return 0;
+}
+
 int
 fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 {
 	const bool write = flags != DAOS_COO_RO;
-	int rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
+	const bool old = target_is_snapshot(&f->t);
+	int rc;
 
+	if (old && write)
+		return cli_fail_errno(cli, EROFS, "%s is in a snapshot", f->path);
+	rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &f->t, flags);
 	if (rc != 0)
 		return rc;
+	if (old)
+		return snapshot_mount(cli, f);
 	rc = dfs_mount_as_made(f->t.poh, f->t.coh, write ? O_RDWR : O_RDONLY, &f->dfs);
 	/* The container's owner repairs it with an exclusive handle, whatever the modes are. */
 	if (rc == 0 && flags != DAOS_COO_EX)

@@ -63,8 +63,11 @@ static int
 run_walk(struct cli *cli, const char *verb, walk_fn *fn, uint64_t flags, const char *name)
 {
 	struct target t = {0};
-	int rc = target_cont(cli, &t);
+	int rc = fn == dfs_cont_scan ? target_cont_or_snapshot(cli, &t) : target_cont(cli, &t);
 
+	if (rc == 0 && target_is_snapshot(&t))
+		rc = cli_fail(cli, -DER_INVAL,
+			      "scan cannot count a snapshot; use `daos filesystem du`");
 	if (fn == dfs_cont_scan && name == NULL && t.rel_path != NULL && t.rel_path[0] != '\0')
 		name = t.rel_path;
 	if (rc == 0)

@@ -1,11 +1,144 @@
-/* daos filesystem query and evict: questions to the dfuse that serves a path. */
+/* Questions to the dfuse that serves a path: which snapshot it shows, and the commands daos
+ * filesystem query and evict. */
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "client/dfs/mount/snapshots.h"
+#include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
+
+/* --- paths into snapshots --- */
+
+#define URL_PREFIX "daos://"
+
+/* The snapshot that dfuse shows at a path, or 0. */
+static daos_epoch_t
+place_epoch(const char *path)
+{
+	daos_epoch_t epoch;
+
+	return getxattr(path, SNAPSHOT_XATTR, &epoch, sizeof(epoch)) == sizeof(epoch) ? epoch : 0;
+}
+
+static int
+url_resolve(const char *url, struct duns_attr_t *attr, struct snapshot_id *snap)
+{
+	const char *cont = strchrnul(url + strlen(URL_PREFIX), '/'), *end, *mark;
+	char plain[PATH_MAX];
+
+	cont += strspn(cont, "/");
+	end = strchrnul(cont, '/');
+	mark = memchr(cont, DFS_SNAPSHOT_MARK, end - cont);
+	if (mark == NULL)
+		return duns_resolve_path(url, attr);
+	if (mark + 1 == end)
+		return EINVAL;
+	if (snprintf(snap->name, sizeof(snap->name), "%.*s", (int)(end - mark - 1), mark + 1) >=
+		(int)sizeof(snap->name) ||
+	    snprintf(plain, sizeof(plain), "%.*s%s", (int)(mark - url), url, end) >=
+		(int)sizeof(plain))
+		return ENAMETOOLONG;
+	return duns_resolve_path(plain, attr);
+}
+
+/* The length of the parent of the first len bytes of an absolute path; 0 for the root. */
+static size_t
+parent_len(const char *real, size_t len)
+{
+	return len == 0 ? 0 : (size_t)((const char *)memrchr(real, '/', len) - real);
+}
+
+static const char *
+prefix_of(const char *real, size_t len, char buf[PATH_MAX])
+{
+	snprintf(buf, PATH_MAX, "%.*s", len == 0 ? 1 : (int)len, real);
+	return buf;
+}
+
+/* The uppermost directory of the snapshot is a mount point or DIR/.snapshots/NAME. */
+static int
+snapshot_resolve(const char *real, daos_epoch_t epoch, struct duns_attr_t *attr)
+{
+	char buf[PATH_MAX], *rel;
+	size_t top = strlen(real), above;
+	int rc;
+
+	while (top > 0 && place_epoch(prefix_of(real, parent_len(real, top), buf)) == epoch)
+		top = parent_len(real, top);
+	above = parent_len(real, top);
+	rc = duns_resolve_path(prefix_of(real, above, buf), attr);
+	duns_destroy_attr(attr);
+	/* Only a .snapshots gives EXDEV. */
+	rc = duns_resolve_path(prefix_of(real, rc == EXDEV ? parent_len(real, above) : top, buf),
+			       attr);
+	if (rc != 0)
+		return rc;
+	rc = asprintf(&rel, "%s%s", attr->da_rel_path != NULL ? attr->da_rel_path : "", real + top);
+	duns_destroy_attr(attr);
+	if (rc < 0)
+		return ENOMEM;
+	attr->da_rel_path = rel;
+	return 0;
+}
+
+int
+place_resolve(const char *path, struct duns_attr_t *attr, struct snapshot_id *ret_snap)
+{
+	char real[PATH_MAX];
+
+	*ret_snap = (struct snapshot_id){0};
+	if (strncasecmp(path, URL_PREFIX, strlen(URL_PREFIX)) == 0)
+		return url_resolve(path, attr, ret_snap);
+	ret_snap->epoch = place_epoch(path);
+	if (ret_snap->epoch == 0)
+		return duns_resolve_path(path, attr);
+	return realpath(path, real) == NULL ? errno : snapshot_resolve(real, ret_snap->epoch, attr);
+}
+
+const char *
+place_error_text(int rc)
+{
+	if (rc == ENODATA)
+		return "not in a container; give a path in a mount, or daos://POOL/CONTAINER";
+	return rc == EXDEV ? "a list of snapshots; name those in it, as in .snapshots/*"
+			   : strerror(rc);
+}
+
+int
+target_cont_or_snapshot(struct cli *cli, struct target *t)
+{
+	const char *path = cli_value(cli, "path");
+	struct duns_attr_t attr = {0};
+	char copy[PATH_MAX];
+	int rc;
+
+	if (path == NULL || cli_value(cli, "pool") != NULL || cli_value(cli, "cont") != NULL)
+		return target_cont(cli, t);
+	rc = place_resolve(path, &attr, &t->snap);
+	if (rc == ENOENT && t->path_may_be_new) { /* its directory decides */
+		snprintf(copy, sizeof(copy), "%s", path);
+		rc = place_resolve(dirname(copy), &attr, &t->snap);
+	}
+	if (!target_is_snapshot(t)) {
+		duns_destroy_attr(&attr);
+		return target_cont(cli, t);
+	}
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "failed to resolve path %s", path);
+	snprintf(t->pool, sizeof(t->pool), "%s", attr.da_pool);
+	snprintf(t->cont, sizeof(t->cont), "%s", attr.da_cont);
+	t->rel_path = attr.da_rel_path;
+	return 0;
+}
+
+/* --- query and evict --- */
 
 static int
 usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_resident)

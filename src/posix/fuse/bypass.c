@@ -6,6 +6,7 @@
 #include <sys/shm.h>
 #include <unistd.h>
 
+#include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -241,6 +242,10 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		reply_mount(req, size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
 		usage_getxattr(req, n, name, size);
+	} else if (strcmp(name, SNAPSHOT_XATTR) == 0) {
+		daos_epoch_t epoch = n->vol->dfs != NULL ? n->vol->dfs->epoch : 0;
+
+		reply_value(req, &epoch, sizeof(epoch), size);
 	} else if (!bypass_allowed(req)) {
 		fuse_reply_err(req, EPERM);
 	} else if (strncmp(name, IL_XATTR_CHANGED, changed_len) == 0) {

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/dfs_types.h"
 
 const char *
 owner_name(uint32_t id, bool group)
@@ -48,10 +49,7 @@ void
 search_fail(struct search *s, const char *path, int rc)
 {
 	progress_clear(&s->progress);
-	fprintf(stderr, "daos: '%s': %s\n", path,
-		rc == ENODATA
-		    ? "not in a container; give a path in a mount, or daos://POOL/CONTAINER"
-		    : strerror(rc));
+	fprintf(stderr, "daos: '%s': %s\n", path, place_error_text(rc));
 	s->failed_nr++;
 }
 
@@ -97,7 +95,7 @@ path_resolve(const char *path, struct fs_target *f)
 		return ENAMETOOLONG;
 	if (is_link)
 		strcpy(name, path);
-	rc = duns_resolve_path(is_link ? dirname(dir) : path, &attr);
+	rc = place_resolve(is_link ? dirname(dir) : path, &attr, &f->t.snap);
 	if (rc != 0)
 		return rc;
 	snprintf(f->t.pool, sizeof(f->t.pool), "%s", attr.da_pool);
@@ -126,7 +124,7 @@ path_walk(struct search *s, const char *path)
 		int en = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
 
 		s->dfs = f.dfs;
-		s->cont_id = hash_bytes(f.t.cont_info.ci_uuid, sizeof(uuid_t), 0);
+		s->cont_id = hash_bytes(f.t.cont_info.ci_uuid, sizeof(uuid_t), f.dfs->epoch);
 		if (en == 0) {
 			en = dfs_walk(f.dfs, top, path, &s->walk);
 			dfs_release(top);

@@ -9,7 +9,7 @@ struct search {
 	struct cli *cli;
 	struct dfs_walk walk; /* the command sets cond, measure_*, visit and leave */
 	dfs_t *dfs;           /* of the path that is being walked */
-	uint64_t cont_id;     /* the same for all paths in one container */
+	uint64_t cont_id;     /* the same for all paths in one container or snapshot */
 	bool stopped;         /* no further path is walked */
 	uint32_t path_nr;
 	uint64_t failed_nr;
