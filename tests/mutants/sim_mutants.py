@@ -489,7 +489,7 @@ MUTANTS = [
      "if (id <= peer->seen[slot])", "if (id < peer->seen[slot])", "fetched-twice"),
     # --- full pools
     ("a leader without room refuses what others hold", DL,
-     "|| rc == -DER_NOSPACE) return refuse(at, rc);", ") return refuse(at, rc);", "full"),
+     "|| refused_for_room(rc)) return refuse(at, rc);", ") return refuse(at, rc);", "full"),
     ("a transaction that removes things is refused in a full pool", CC,
      "while (only_removes(rw) && obj_full_again(op, &full, rc));", "while (false);", "full"),
     ("who comes back gives up when something finds no room", CA, "into->full = true; rc = 0;", "", "full"),

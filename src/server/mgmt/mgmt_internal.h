@@ -110,7 +110,7 @@ struct ms_req {
 
 #define ms_new(req, type, init_fn)                                                                 \
 	({                                                                                         \
-		type *ms_new_p_ = (type *)arena_alloc(&(req)->arena, sizeof(type));                \
+		__auto_type ms_new_p_ = (type *)arena_alloc(&(req)->arena, sizeof(type));          \
 		if (ms_new_p_ != NULL)                                                             \
 			init_fn(ms_new_p_);                                                        \
 		ms_new_p_;                                                                         \

@@ -90,7 +90,7 @@ struct fs_ops {
 	/* There is no data from off up to the result. */
 	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	int (*sync)(const struct fs_node *file);
-	/* These two are NULL except in the kernel. The first makes the whole file system durable.
+	/* These two are NULL except in the kernel. The first makes all below a directory durable.
 	 * The second fills an empty file from another, with shared blocks if that is possible. */
 	int (*sync_all)(const struct fs_node *node);
 	int (*clone)(const struct fs_node *from, const struct fs_node *to);

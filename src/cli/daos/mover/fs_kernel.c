@@ -1,7 +1,9 @@
 /* The file systems that the kernel has mounted. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fs.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -221,10 +223,48 @@ kernel_sync(const struct fs_node *file)
 	return result(fdatasync(file->fd));
 }
 
+/* syncfs() does not reach a FUSE daemon. dfuse stores all below a directory when that is synced. */
+static int
+sync_mount(int dir)
+{
+	if (fsync(dir) != 0 && errno != EINVAL)
+		return errno;
+	return result(syncfs(dir));
+}
+
+/* A mount that cannot be opened has not been written to. */
+static int
+sync_mounts_below(const char *top, size_t len)
+{
+	FILE *mounts = setmntent("/proc/self/mounts", "re");
+	const struct mntent *m;
+	int rc = 0;
+
+	while (rc == 0 && mounts != NULL && (m = getmntent(mounts)) != NULL) {
+		int dir = -1;
+
+		if (strncmp(m->mnt_dir, top, len) == 0 && m->mnt_dir[len] == '/')
+			dir = open(m->mnt_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		if (dir >= 0) {
+			rc = sync_mount(dir);
+			close(dir);
+		}
+	}
+	if (mounts != NULL)
+		endmntent(mounts);
+	return rc;
+}
+
 static int
 kernel_sync_all(const struct fs_node *node)
 {
-	return result(syncfs(node->fd));
+	char link[FD_PATH_SIZE], top[PATH_MAX];
+	int rc = sync_mount(node->fd);
+	ssize_t len;
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", node->fd);
+	len = readlink(link, top, sizeof(top));
+	return rc == 0 && len > 0 ? sync_mounts_below(top, len) : rc;
 }
 
 /* Holes stay holes. A network file system copies on its server. */
