@@ -141,7 +141,7 @@ drive_with_only_copy() { # a replacement gives nothing up, and each finding name
 	eventually finding "Container plain .* rank 2"
 	not finding "dmg system start"
 	eventually fails_with "rank 2 cannot grow while one of its devices" dmg pool resize tank --nvme-size=320MiB
-	[ "$(dmg -j pool create --size=50% other | jq -c '.response | [.tgt_ranks, .tier_bytes[1] > 0]')" = "[[0,1],true]" ]
+	[ "$(dmg -j pool create --size=1% other | jq -c '.response | [.tgt_ranks, .tier_bytes[1] > 0]')" = "[[0,1],true]" ]
 	dmg pool destroy other
 	on s3 sed -i "s|$a,|$new,|" /etc/daos/daos_server.yml
 	fails_with "container plain in pool tank" dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$(drive "$new" NEW)"
