@@ -9,6 +9,7 @@ modules = [
   'client',
   'server',
   'posix',
+  's3',
   'cli',
 ]
 foreach m : modules

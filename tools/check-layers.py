@@ -11,18 +11,18 @@ import re
 import sys
 
 RANK = {"base": 0, "runtime": 1, "store": 2, "net": 2, "proto": 3, "cluster": 4, "client": 5, "server": 6, "cli": 6,
-        "posix": 6}
+        "posix": 6, "s3": 6}
 # (user, used): allowed although not covered by the ranks
 FORBIDDEN = [
     (r"^store/", r"^net/"), (r"^net/", r"^store/"),
     (r"^client/", r"^store/"), (r"^client/", r"^cluster/(raft|rdb)/"),
-    (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix)/"),
+    (r"^(posix|s3)/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix)/"),
 ]
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
 # the edge itself, and what the simulator does not run
-UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent)?\.c|server/(agent|control)/|cli/|posix/|client/(control|gurt|common)/)"
+UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent)?\.c|server/(agent|control)/|cli/|posix/|s3/|client/(control|gurt|common)/)"
                          r"|/(test|fuzz)_")
 
 

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
+#include "cli/daos/s3_key.h"
 #include "client/core/advice.h"
 
 /* --- targets --- */
@@ -266,6 +267,7 @@ static const struct cli_cmd cmds[] = {
     {"health", NULL, "health of pools and containers", NULL, NULL, daos_health_cmds, NULL, 0, 0},
     {"object", "obj", "objects of a container", NULL, NULL, daos_object_cmds, NULL, 0, 0},
     {"pool", NULL, "pools", NULL, NULL, daos_pool_cmds, NULL, 0, 0},
+    {"s3", NULL, "the S3 gateway", NULL, NULL, daos_s3_cmds, NULL, 0, 0},
     {"server-version", NULL, "print the version of the servers", NULL, NULL, NULL,
      run_server_version, 0, 0},
     {"system", "sys", "the system", NULL, NULL, system_cmds, NULL, 0, 0},

@@ -1,0 +1,232 @@
+/* Access keys as the attributes of a private container (keys.h). */
+#include "client/s3_keys/keys.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+
+#define LETTERS_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567abcdefghijklmnopqrstuvwxyz0189"
+
+enum { VALUE_BYTES = S3_KEY_BUCKETS_MAX + 128, FIRST_LIST_BYTES = 4096 };
+
+char *
+s3_keys_label(char label[S3_KEYS_LABEL_MAX])
+{
+	snprintf(label, S3_KEYS_LABEL_MAX, "s3_keys:%u", geteuid());
+	return label;
+}
+
+bool
+s3_key_buckets_valid(const char *buckets)
+{
+	size_t len = strlen(buckets);
+
+	return len > 0 && len <= S3_KEY_BUCKETS_MAX &&
+	       strspn(buckets, LETTERS_AND_DIGITS ".:_-*,") == len && buckets[0] != ',' &&
+	       buckets[len - 1] != ',' && strstr(buckets, ",,") == NULL;
+}
+
+bool
+s3_key_covers(const struct s3_key *key, const char *bucket)
+{
+	char list[sizeof(key->buckets)], *rest = list, *pattern;
+
+	memcpy(list, key->buckets, sizeof(list));
+	while ((pattern = strsep(&rest, ",")) != NULL)
+		if (fnmatch(pattern, bucket, 0) == 0)
+			return true;
+	return false;
+}
+
+static int
+container_create(daos_handle_t poh, const char *label)
+{
+	struct daos_ace *ace = daos_ace_create(DAOS_ACL_OWNER, NULL);
+	daos_prop_t *prop = daos_prop_alloc(1);
+	int rc = -DER_NOMEM;
+
+	if (ace != NULL && prop != NULL) {
+		ace->dae_access_types = DAOS_ACL_ACCESS_ALLOW;
+		ace->dae_allow_perms = DAOS_ACL_PERM_CONT_ALL;
+		prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_ACL;
+		prop->dpp_entries[0].dpe_val_ptr = daos_acl_create(&ace, 1);
+		if (prop->dpp_entries[0].dpe_val_ptr != NULL)
+			rc = daos_cont_create_with_label(poh, label, prop, NULL, NULL);
+	}
+	daos_ace_free(ace);
+	daos_prop_free(prop);
+	return rc == -DER_EXIST ? 0 : rc;
+}
+
+/* Another user may have taken the label. If only the owner has rights, the caller is the owner. */
+static int
+privacy_check(daos_handle_t coh)
+{
+	daos_prop_t *prop = NULL;
+	struct daos_prop_entry *entry;
+	struct daos_ace *ace = NULL;
+	int rc = daos_cont_get_acl(coh, &prop, NULL);
+
+	if (rc != 0)
+		return rc;
+	entry = daos_prop_entry_get(prop, DAOS_PROP_CO_ACL);
+	if (entry == NULL || entry->dpe_val_ptr == NULL)
+		rc = -DER_NO_PERM;
+	while (rc == 0 && (ace = daos_acl_get_next_ace(entry->dpe_val_ptr, ace)) != NULL)
+		if (ace->dae_principal_type != DAOS_ACL_OWNER)
+			rc = -DER_NO_PERM;
+	daos_prop_free(prop);
+	return rc;
+}
+
+static int
+container_open(daos_handle_t poh, unsigned int flags, bool create, daos_handle_t *ret_coh)
+{
+	char label[S3_KEYS_LABEL_MAX];
+	int rc = daos_cont_open(poh, s3_keys_label(label), flags, ret_coh, NULL, NULL);
+
+	if (rc == -DER_NONEXIST && create && (rc = container_create(poh, label)) == 0)
+		rc = daos_cont_open(poh, label, flags, ret_coh, NULL, NULL);
+	if (rc == 0 && (rc = privacy_check(*ret_coh)) != 0)
+		daos_cont_close(*ret_coh, NULL);
+	return rc;
+}
+
+/* From the first `choices` letters and digits. */
+static int
+random_text(char *out, size_t len, size_t choices)
+{
+	uint32_t numbers[S3_SECRET_LEN];
+
+	if (getentropy(numbers, sizeof(numbers)) != 0)
+		return -DER_MISC;
+	for (size_t i = 0; i < len; i++)
+		out[i] = LETTERS_AND_DIGITS[numbers[i] % choices];
+	out[len] = '\0';
+	return 0;
+}
+
+int
+s3_key_create(daos_handle_t poh, struct s3_key *key)
+{
+	char value[VALUE_BYTES];
+	struct timespec now;
+	daos_handle_t coh;
+	size_t size;
+	int rc = random_text(key->id, S3_KEY_ID_LEN, 32);
+
+	if (rc == 0)
+		rc = random_text(key->secret, S3_SECRET_LEN, strlen(LETTERS_AND_DIGITS));
+	if (rc == 0)
+		rc = container_open(poh, DAOS_COO_RW, true, &coh);
+	if (rc != 0)
+		return rc;
+	timespec_get(&now, TIME_UTC);
+	key->created = now.tv_sec;
+	size = snprintf(value, sizeof(value), "1 %s %s %lld %s", key->secret,
+			key->read_only ? "ro" : "rw", (long long)key->created, key->buckets);
+	rc = daos_cont_set_attr(coh, 1, (const char *[]){key->id}, (const void *[]){value}, &size,
+				NULL);
+	daos_cont_close(coh, NULL);
+	return rc;
+}
+
+/* -DER_NONEXIST also for an attribute that is no key of this format. */
+static int
+key_read(daos_handle_t coh, const char *id, struct s3_key *ret_key)
+{
+	char value[VALUE_BYTES] = "", *rest = value, *fields[4];
+	size_t size = sizeof(value) - 1;
+	int rc = strlen(id) != S3_KEY_ID_LEN
+		     ? -DER_NONEXIST
+		     : daos_cont_get_attr(coh, 1, &id, (void *[]){value}, &size, NULL);
+
+	if (rc != 0)
+		return rc;
+	for (int i = 0; i < 4; i++)
+		fields[i] = strsep(&rest, " ");
+	if (rest == NULL || strcmp(fields[0], "1") != 0 || strlen(fields[1]) != S3_SECRET_LEN ||
+	    !s3_key_buckets_valid(rest))
+		return -DER_NONEXIST;
+	*ret_key = (struct s3_key){.read_only = strcmp(fields[2], "rw") != 0,
+				   .created = strtoll(fields[3], NULL, 10)};
+	memcpy(ret_key->id, id, S3_KEY_ID_LEN);
+	memcpy(ret_key->secret, fields[1], S3_SECRET_LEN);
+	memcpy(ret_key->buckets, rest, strlen(rest) + 1);
+	return 0;
+}
+
+int
+s3_key_delete(daos_handle_t poh, const char *id)
+{
+	struct s3_key key;
+	daos_handle_t coh;
+	int rc = container_open(poh, DAOS_COO_RW, false, &coh);
+
+	if (rc != 0)
+		return rc;
+	rc = key_read(coh, id, &key);
+	if (rc == 0)
+		rc = daos_cont_del_attr(coh, 1, &id, NULL);
+	daos_cont_close(coh, NULL);
+	return rc;
+}
+
+static int
+names_list(daos_handle_t coh, char **names, size_t *ret_size)
+{
+	for (size_t room = FIRST_LIST_BYTES;; room = 2 * *ret_size) {
+		int rc;
+
+		free(*names);
+		*names = calloc(1, room + 1);
+		*ret_size = room;
+		rc = *names == NULL ? -DER_NOMEM : daos_cont_list_attr(coh, *names, ret_size, NULL);
+		if (*ret_size <= room)
+			return rc;
+	}
+}
+
+static int
+key_order(const void *left, const void *right)
+{
+	const struct s3_key *a = left, *b = right;
+
+	return a->created != b->created ? (a->created < b->created ? -1 : 1) : strcmp(a->id, b->id);
+}
+
+int
+s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr)
+{
+	CLEANUP(freep) struct s3_key *keys = NULL;
+	CLEANUP(freep) char *names = NULL;
+	daos_handle_t coh;
+	uint32_t nr = 0;
+	size_t size = 0;
+	int rc = container_open(poh, DAOS_COO_RO, false, &coh);
+
+	*ret_keys = NULL;
+	*ret_nr = 0;
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	rc = names_list(coh, &names, &size);
+	if (rc == 0 && (keys = calloc(size / S3_KEY_ID_LEN + 1, sizeof(*keys))) == NULL)
+		rc = -DER_NOMEM;
+	for (size_t off = 0; rc == 0 && off < size; off += strlen(names + off) + 1) {
+		rc = key_read(coh, names + off, &keys[nr]);
+		nr += rc == 0;
+		if (rc == -DER_NONEXIST)
+			rc = 0;
+	}
+	daos_cont_close(coh, NULL);
+	if (rc != 0)
+		return rc;
+	qsort(keys, nr, sizeof(*keys), key_order);
+	*ret_keys = steal_ptr(keys);
+	*ret_nr = nr;
+	return 0;
+}

@@ -1,0 +1,404 @@
+/*
+ * The pool and its open containers. Requests share a container's handle, which keeps the management
+ * service out of their way. A thread closes a handle soon after its last use, because an open
+ * handle keeps everybody from destroying the container.
+ */
+#include "s3/files/files.h"
+
+enum { RETRY_MS = 100, TREE_DEPTH_MAX = 128 };
+
+struct buckets {
+	pthread_mutex_t lock;
+	pthread_cond_t opened;
+	daos_handle_t poh;
+	struct bucket *first;
+};
+
+/* --- the pool --- */
+
+static int
+pool_connect(const struct settings *conf, daos_handle_t *ret_poh)
+{
+	int rc = daos_pool_connect(conf->pool, conf->system, DAOS_PC_RW, ret_poh, NULL, NULL);
+
+	if (rc == -DER_NO_PERM)
+		rc = daos_pool_connect(conf->pool, conf->system, DAOS_PC_RO, ret_poh, NULL, NULL);
+	return rc;
+}
+
+static daos_handle_t
+pool_handle(struct buckets *all)
+{
+	daos_handle_t poh;
+
+	pthread_mutex_lock(&all->lock);
+	poh = all->poh;
+	pthread_mutex_unlock(&all->lock);
+	return poh;
+}
+
+int
+pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void *arg)
+{
+	struct buckets *all = gw->buckets;
+	daos_handle_t old = pool_handle(all), spare;
+	int rc = fn(old, arg);
+
+	if (rc != -DER_NO_HDL && rc != -DER_EVICTED)
+		return rc;
+	rc = pool_connect(&gw->conf, &spare);
+	if (rc != 0)
+		return rc;
+	pthread_mutex_lock(&all->lock);
+	if (all->poh.cookie == old.cookie) {
+		all->poh = spare;
+		spare = old;
+	}
+	pthread_mutex_unlock(&all->lock);
+	daos_pool_disconnect(spare, NULL);
+	return fn(pool_handle(all), arg);
+}
+
+/* --- opening and closing --- */
+
+static void
+bucket_close(struct bucket *b)
+{
+	obj_releasep(&b->root);
+	if (b->dfs != NULL)
+		dfs_umount(b->dfs);
+	if (daos_handle_is_valid(b->coh))
+		daos_cont_close(b->coh, NULL);
+	free(b);
+}
+
+struct opening {
+	struct bucket *bucket;
+	unsigned int flags;
+};
+
+static int
+layout_check(struct bucket *b)
+{
+	daos_prop_t *prop = must(daos_prop_alloc(1));
+	daos_cont_info_t info;
+	int rc;
+
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
+	rc = daos_cont_query(b->coh, &info, prop, NULL);
+	if (rc == 0 && prop->dpp_entries[0].dpe_val != DAOS_PROP_CO_LAYOUT_POSIX)
+		rc = -DER_NONEXIST;
+	if (rc == 0)
+		uuid_copy(b->uuid, info.ci_uuid);
+	daos_prop_free(prop);
+	return rc;
+}
+
+static int
+open_in(daos_handle_t poh, void *arg)
+{
+	const struct opening *o = arg;
+	struct bucket *b = o->bucket;
+	int access = O_RDWR, rc = daos_cont_open(poh, b->name, o->flags, &b->coh, NULL, NULL);
+
+	if (rc == -DER_NO_PERM && o->flags == DAOS_COO_RW) {
+		access = O_RDONLY;
+		rc = daos_cont_open(poh, b->name, DAOS_COO_RO, &b->coh, NULL, NULL);
+	}
+	if (rc == 0)
+		rc = layout_check(b);
+	if (rc == 0)
+		rc = daos_errno2der(dfs_mount_as_made(poh, b->coh, access, &b->dfs));
+	if (rc == 0)
+		rc = daos_errno2der(dfs_lookup(b->dfs, "/", O_PATH, &b->root, NULL, NULL));
+	return rc;
+}
+
+static int
+bucket_open(struct gateway *gw, const char *name, unsigned int flags, struct bucket **ret_bucket)
+{
+	struct opening o = {.flags = flags};
+	int rc;
+
+	if (!daos_label_is_valid(name))
+		return ENOENT;
+	o.bucket = must(calloc(1, sizeof(*o.bucket)));
+	o.bucket->gw = gw;
+	o.bucket->user_nr = 1;
+	snprintf(o.bucket->name, sizeof(o.bucket->name), "%s", name);
+	rc = daos_der2errno(pool_call(gw, open_in, &o));
+	if (rc != 0) {
+		bucket_close(o.bucket);
+		return rc;
+	}
+	dfs_check_permissions(o.bucket->dfs);
+	*ret_bucket = o.bucket;
+	return 0;
+}
+
+static struct bucket **
+find_locked(struct buckets *all, const char *name)
+{
+	struct bucket **at = &all->first;
+
+	while (*at != NULL && strcmp((*at)->name, name) != 0)
+		at = &(*at)->next;
+	return at;
+}
+
+/* The caller gets a reference, and new requests no longer find the bucket. */
+static struct bucket *
+unlist_locked(struct bucket **at)
+{
+	struct bucket *b = *at;
+
+	if (b != NULL) {
+		*at = b->next;
+		b->listed = false;
+		b->user_nr++;
+	}
+	return b;
+}
+
+/* The listed bucket of that name. If there is none, fresh becomes it. */
+static struct bucket *
+bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
+{
+	CLEANUP(bucket_putp) struct bucket *evicted = NULL;
+	struct bucket **at, *b;
+
+	pthread_mutex_lock(&all->lock);
+	at = find_locked(all, name);
+	if (*at != NULL && dc_cont_evicted((*at)->coh)) {
+		evicted = unlist_locked(at);
+		at = find_locked(all, name);
+	}
+	if (*at != NULL) {
+		(*at)->user_nr++;
+	} else if (fresh != NULL) {
+		*at = fresh;
+		fresh->listed = true;
+		pthread_cond_signal(&all->opened);
+	}
+	b = *at;
+	pthread_mutex_unlock(&all->lock);
+	return b;
+}
+
+int
+bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket)
+{
+	struct bucket *fresh;
+	int rc;
+
+	*ret_bucket = bucket_share(gw->buckets, name, NULL);
+	if (*ret_bucket != NULL)
+		return 0;
+	rc = bucket_open(gw, name, DAOS_COO_RW, &fresh);
+	if (rc != 0)
+		return rc;
+	*ret_bucket = bucket_share(gw->buckets, name, fresh);
+	if (*ret_bucket != fresh)
+		bucket_close(fresh);
+	return 0;
+}
+
+void
+bucket_putp(struct bucket **bucket)
+{
+	struct bucket *b = steal_ptr(*bucket);
+	bool last;
+
+	if (b == NULL)
+		return;
+	pthread_mutex_lock(&b->gw->buckets->lock);
+	b->used_ns = monotonic_ns();
+	last = --b->user_nr == 0 && !b->listed;
+	pthread_mutex_unlock(&b->gw->buckets->lock);
+	if (last)
+		bucket_close(b);
+}
+
+static bool
+close_one_idle(struct buckets *all, uint64_t idle_ns)
+{
+	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	struct bucket **at = &all->first;
+
+	pthread_mutex_lock(&all->lock);
+	while (*at != NULL && ((*at)->user_nr > 0 || monotonic_ns() - (*at)->used_ns < idle_ns))
+		at = &(*at)->next;
+	b = unlist_locked(at);
+	pthread_mutex_unlock(&all->lock);
+	return b != NULL;
+}
+
+static void *
+closer_run(void *arg)
+{
+	struct gateway *gw = arg;
+	struct buckets *all = gw->buckets;
+
+	for (;;) {
+		bool has_cursors = cursors_expire(gw->cursors);
+
+		pthread_mutex_lock(&all->lock);
+		while (all->first == NULL && !has_cursors)
+			pthread_cond_wait(&all->opened, &all->lock);
+		pthread_mutex_unlock(&all->lock);
+		sleep(1);
+		while (close_one_idle(all, BUCKET_IDLE_S * SECOND_NS))
+			;
+	}
+	return NULL;
+}
+
+int
+buckets_start(struct gateway *gw)
+{
+	struct buckets *all = must(calloc(1, sizeof(*all)));
+	pthread_t thread;
+	int rc = pool_connect(&gw->conf, &all->poh);
+
+	pthread_mutex_init(&all->lock, NULL);
+	pthread_cond_init(&all->opened, NULL);
+	gw->buckets = all;
+	return rc != 0 ? rc : daos_errno2der(pthread_create(&thread, NULL, closer_run, gw));
+}
+
+void
+buckets_stop(struct gateway *gw)
+{
+	while (close_one_idle(gw->buckets, 0))
+		;
+	daos_pool_disconnect(pool_handle(gw->buckets), NULL);
+}
+
+/* --- listing, creating and destroying --- */
+
+static int
+list_in(daos_handle_t poh, void *labels)
+{
+	CLEANUP(freep) struct daos_pool_cont_info *conts = NULL;
+	daos_size_t nr = 0;
+	int rc;
+
+	do {
+		nr += 64;
+		conts = must(reallocarray(conts, nr, sizeof(*conts)));
+		rc = daos_pool_list_cont(poh, &nr, conts, NULL);
+	} while (rc == -DER_TRUNC);
+	for (daos_size_t i = 0; rc == 0 && i < nr; i++)
+		pairs_add(labels, conts[i].pci_label, "");
+	pairs_sort(labels);
+	return rc;
+}
+
+int
+buckets_list(struct gateway *gw, struct pairs *labels)
+{
+	return daos_der2errno(pool_call(gw, list_in, labels));
+}
+
+static int
+create_in(daos_handle_t poh, void *name)
+{
+	daos_size_t nr = 0;
+	/* libdfs would hide an evicted handle behind EINVAL. */
+	int rc = daos_pool_list_cont(poh, &nr, NULL, NULL);
+
+	if (rc != 0)
+		return rc;
+	return daos_errno2der(dfs_cont_create_with_label(poh, name, NULL, NULL, NULL, NULL));
+}
+
+int
+bucket_create(struct gateway *gw, const char *name)
+{
+	return daos_der2errno(pool_call(gw, create_in, (void *)name));
+}
+
+struct emptiness {
+	struct bucket *bucket;
+	dfs_obj_t *dir;
+	uint32_t depth;
+};
+
+/* Directories without files do not count, unless they are objects. */
+static int
+name_check_empty(const char *name, mode_t mode, void *arg)
+{
+	const struct emptiness *e = arg;
+	CLEANUP(obj_releasep) dfs_obj_t *dir = NULL;
+	CLEANUP(object_fini) struct object o = {0};
+	int rc;
+
+	if (S_ISDIR(mode) && starts_with(name, HIDDEN_PREFIX))
+		return 0;
+	if (!S_ISDIR(mode) || e->depth == TREE_DEPTH_MAX)
+		return ENOTEMPTY;
+	rc = record_get(e->bucket, e->dir, name, false, &o);
+	if (rc == 0 && equal(pairs_get(&o.meta, "dir"), "object"))
+		return ENOTEMPTY;
+	if (rc == 0)
+		rc = dir_open(e->bucket, e->dir, name, &dir);
+	if (rc == 0)
+		rc = dir_each(e->bucket, dir, name_check_empty,
+			      &(struct emptiness){e->bucket, dir, e->depth + 1});
+	return rc == ENOENT ? 0 : rc == EACCES ? ENOTEMPTY : rc;
+}
+
+static int
+bucket_check_empty(struct bucket *b)
+{
+	daos_anchor_t anchor = {0};
+	int nr = 0, rc = daos_cont_list_snap(b->coh, &nr, NULL, NULL, &anchor, NULL);
+
+	if (rc != 0 || nr > 0)
+		return rc != 0 ? daos_der2errno(rc) : EMLINK;
+	return dir_each(b, b->root, name_check_empty, &(struct emptiness){b, b->root});
+}
+
+static int
+destroy_in(daos_handle_t poh, void *arg)
+{
+	const struct bucket *b = arg;
+	char uuid[UUID_STR_LEN];
+
+	uuid_unparse_lower(b->uuid, uuid);
+	return daos_cont_destroy(poh, uuid, true, NULL);
+}
+
+static void
+bucket_forget(struct buckets *all, const char *name)
+{
+	struct bucket *b;
+
+	pthread_mutex_lock(&all->lock);
+	b = unlist_locked(find_locked(all, name));
+	pthread_mutex_unlock(&all->lock);
+	bucket_putp(&b);
+}
+
+/* The exclusive handle keeps every writer away between the last check and the end. Getting it takes
+ * until the other gateways have closed their idle handles. */
+int
+bucket_destroy(struct gateway *gw, const char *name)
+{
+	uint64_t until_ns = monotonic_ns() + (BUCKET_IDLE_S + 3) * SECOND_NS;
+	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	int rc = bucket_get(gw, name, &b);
+
+	if (rc == 0)
+		rc = bucket_check_empty(b);
+	bucket_putp(&b);
+	if (rc != 0)
+		return rc;
+	do {
+		bucket_forget(gw->buckets, name);
+		rc = bucket_open(gw, name, DAOS_COO_EX, &b);
+	} while (rc == EBUSY && monotonic_ns() < until_ns && dc_sleep(RETRY_MS * MS_NS) == 0);
+	if (rc == 0)
+		rc = bucket_check_empty(b);
+	return rc != 0 ? rc : daos_der2errno(pool_call(gw, destroy_in, b));
+}

@@ -1,0 +1,233 @@
+/* Buckets, objects and uploads as containers, files and directories. Results are errno values. */
+#ifndef S3_FILES_FILES_H
+#define S3_FILES_FILES_H
+
+#include "s3/gateway.h"
+
+/* All that the gateway stores about a file is in this attribute, as a query string. */
+#define META_ATTR "user.daos.s3"
+/* Names that begin like this are no objects. */
+#define HIDDEN_PREFIX ".daos-s3."
+
+enum {
+	KEY_MAX = 1024,
+	ETAG_BYTES = 48,
+	UPLOAD_ID_LEN = 32,
+	BUCKET_IDLE_S = 3,
+	PRECONDITION = EBADE, /* a result: a condition of the request does not hold */
+};
+
+static inline void
+obj_releasep(dfs_obj_t **obj)
+{
+	if (*obj != NULL)
+		dfs_release(*obj);
+	*obj = NULL;
+}
+
+/* --- buckets.c: open containers --- */
+
+struct bucket {
+	struct gateway *gw;
+	char name[DAOS_PROP_LABEL_MAX_LEN + 1];
+	uuid_t uuid;
+	daos_handle_t coh;
+	dfs_t *dfs;
+	dfs_obj_t *root;
+	/* Under the lock of buckets.c: */
+	struct bucket *next;
+	uint32_t user_nr;
+	uint64_t used_ns;
+	bool listed; /* new requests find it */
+};
+
+/* The result is a DER code. */
+int buckets_start(struct gateway *gw);
+void buckets_stop(struct gateway *gw);
+/* Call fn with the pool's handle, and again with a new one if that was evicted. DER codes. */
+int pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void *arg);
+/* ENOENT also for a container that is not POSIX. */
+int bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket);
+void bucket_putp(struct bucket **bucket);
+/* The labels of the pool's containers, as sorted names. */
+int buckets_list(struct gateway *gw, struct pairs *labels);
+int bucket_create(struct gateway *gw, const char *name);
+/* ENOTEMPTY; EMLINK: it has snapshots; EBUSY: somebody has it open. */
+int bucket_destroy(struct gateway *gw, const char *name);
+
+/* --- paths.c: from keys to directories --- */
+
+/* NULL if a file can have this key, else why not. *ret_too_long may be NULL. */
+const char *key_refusal(const char *key, bool *ret_too_long);
+
+/* The last name of a key, and its directory. */
+struct path {
+	dfs_obj_t *dir;
+	const char *name;
+	bool is_dir; /* the key ends with a slash */
+	char names[KEY_MAX + 1];
+};
+
+/* ENOTDIR: it is something else, also a symbolic link. */
+int dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
+/* The same, but it is created if it is missing. path_prune() may remove it again. */
+int dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
+/* Call path_fini() in any case. */
+int path_open(struct bucket *b, const char *key, bool create, struct path *p);
+void path_fini(struct path *p);
+/* Remove the empty directories above the key that a gateway has created only to hold objects. */
+void path_prune(struct bucket *b, const char *key);
+/* Call fn for each name, in no order, until it returns something but 0. */
+typedef int (*name_fn_t)(const char *name, mode_t mode, void *arg);
+int dir_each(struct bucket *b, dfs_obj_t *dir, name_fn_t fn, void *arg);
+/* Call fn for 0 to nr - 1, a bounded number at a time. */
+int in_parallel(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
+
+/* --- objects.c --- */
+
+/* Zero-initialize it, and call object_fini() in any case. */
+struct object {
+	struct dfs_whole whole;
+	struct pairs meta; /* the fields of README.md that are still valid */
+	uint64_t size;
+	char etag[ETAG_BYTES];
+};
+
+/* ENOENT for all that is no object. */
+int object_get(struct bucket *b, const struct path *p, bool with_data, struct object *o);
+int object_find(struct bucket *b, const char *key, bool with_data, struct object *o);
+/* A file of a staging area, with all its fields. */
+int record_get(struct bucket *b, dfs_obj_t *dir, const char *name, bool with_data,
+	       struct object *o);
+/* All of these bytes, or ESTALE. */
+int object_read(struct bucket *b, const struct object *o, void *buf, uint64_t off, size_t len);
+/* ESTALE if a program has written the file since object_get(). */
+int object_check(struct bucket *b, const struct object *o);
+void object_fini(struct object *o);
+
+/* What a write or delete expects of the present object. NULL: anything. */
+struct conditions {
+	const char *match, *none_match, *size, *mtime;
+};
+
+struct sink;
+/* Make the sink's data the object. It adds the fields of validity to meta.
+ * ENODATA: `match` finds no object. */
+int object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *meta,
+	       const struct conditions *c);
+/* A missing object is no error. */
+int object_delete(struct bucket *b, const char *key, const struct conditions *c);
+/* Replace the fields that begin with one of the prefixes by those of `with`. */
+int object_amend(struct bucket *b, const char *key, const char *const *prefixes,
+		 const struct pairs *with, const struct conditions *c);
+
+/* --- staging.c: data on its way to a name --- */
+
+/* The staging area for a key. *ret_info, if not NULL, gets the defaults of the key's directory. */
+int area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
+	      dfs_obj_info_t *ret_info);
+int areas_each(struct bucket *b, int (*fn)(dfs_obj_t *area, void *arg), void *arg);
+/* A new name that sorts by time. */
+char *unique_name(char name[UPLOAD_ID_LEN + 1]);
+int staged_create(struct bucket *b, dfs_obj_t *dir, const char *name, const dfs_obj_info_t *info,
+		  dfs_obj_t **ret_file);
+
+/* Set bucket and key, zero the rest, and call sink_fini() in any case. */
+struct sink {
+	struct bucket *bucket;
+	const char *key;
+	uint64_t size;
+	void *small;     /* all the data, if it needs no file */
+	dfs_obj_t *dir;  /* where the file is; NULL: there is none */
+	dfs_obj_t *file; /* open while it is written */
+	uint64_t off;    /* of the data in the file */
+	bool temporary;  /* sink_fini() removes the file */
+	char name[UPLOAD_ID_LEN + 3];
+};
+
+/* last: nothing follows. */
+int sink_write(struct sink *s, const void *data, size_t len, bool last);
+/* As dfs_whole_put(). */
+int sink_publish(struct sink *s, dfs_obj_t *dir, const char *name, const struct pairs *meta,
+		 struct timespec time, const daos_obj_id_t *replaces);
+void sink_fini(struct sink *s);
+/* An empty file with these fields. With exclusive, ESTALE if the name exists. */
+int record_put(struct bucket *b, dfs_obj_t *dir, const char *name, const struct pairs *fields,
+	       bool exclusive);
+
+/* --- uploads.c: multipart uploads. ENOENT means that the upload does not exist. --- */
+
+enum { PART_NUMBER_MAX = 10000, PART_BYTES_MIN = 5 << 20 };
+
+/* Zero-initialize it, and call upload_fini() in any case. */
+struct upload {
+	struct bucket *bucket;
+	dfs_obj_t *area, *dir;
+	char name[UPLOAD_ID_LEN + 3];
+	struct object record;
+};
+
+struct part {
+	uint32_t number;
+	bool found;
+	uint64_t size;
+	int64_t off; /* in the shared file; -1: the part has its own */
+	daos_obj_id_t oid;
+	time_t mtime;
+	char etag[ETAG_BYTES], checksum[ETAG_BYTES];
+};
+
+/* meta: the fields that the object will have. */
+int upload_create(struct bucket *b, const char *key, struct pairs *meta,
+		  char id[UPLOAD_ID_LEN + 1]);
+int upload_open(struct bucket *b, const char *key, const char *id, struct upload *u);
+int upload_remove(struct upload *u);
+void upload_fini(struct upload *u);
+/* The keys of all uploads as names, with their ids as values, sorted. */
+int uploads_list(struct bucket *b, struct pairs *uploads);
+time_t upload_began(const char *id);
+/* Direct the sink to the part's place in the shared file, if that is safe. size may be UINT64_MAX.
+ */
+int part_begin(struct upload *u, uint32_t number, uint64_t size, struct sink *sink);
+int part_commit(struct upload *u, uint32_t number, struct sink *sink, struct pairs *meta);
+/* present has PART_NUMBER_MAX + 1 elements. */
+int parts_list(struct upload *u, bool *present);
+/* The caller sets their numbers. */
+int parts_get(struct upload *u, struct part *parts, uint32_t nr);
+/* End all writing to the shared file. If that holds exactly these parts, it becomes the sink's. */
+int upload_seal(struct upload *u, const struct part *parts, uint32_t nr, struct sink *sink);
+/* After upload_seal(): the file that holds the part. ESTALE: the part was sent again. */
+int part_open(struct upload *u, const struct part *part, struct object *o);
+/* Remove the uploads and temporary files that nobody has written for too long. */
+int uploads_expire(struct bucket *b);
+
+/* --- listing.c: keys in order --- */
+
+struct listing {
+	const char *prefix, *delimiter, *after; /* may be empty */
+	uint32_t max;
+	/* Pages with the same id continue one listing, and may use what an earlier one has read.
+	 * With 0 only a page that begins exactly where one ended does so. */
+	uint64_t id;
+	bool fresh; /* this is a first page */
+	/* The result: */
+	struct listed {
+		char *key;
+		bool is_prefix;
+		bool gone; /* skip it */
+		uint64_t size;
+		time_t mtime;
+		char etag[ETAG_BYTES];
+		dfs_obj_t *dir;
+	} *items;
+	uint32_t nr;
+	bool truncated;
+};
+
+struct cursors *cursors_create(void);
+/* Free those that nobody has continued. Returns whether any are left. */
+bool cursors_expire(struct cursors *all);
+int listing_read(struct bucket *b, struct listing *l);
+void listing_fini(struct listing *l);
+
+#endif

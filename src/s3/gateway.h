@@ -1,0 +1,55 @@
+/* What all threads of a gateway share. README.md explains the design. */
+#ifndef S3_GATEWAY_H
+#define S3_GATEWAY_H
+
+#include <daos/common.h>
+
+#include "client/dfs/names/whole.h"
+#include "s3/wire/text.h"
+
+#define SECOND_NS 1000000000ULL
+
+/* It does not change while the gateway runs. */
+struct settings {
+	const char *pool, *system;
+	const char *domain; /* NULL: no bucket is named by the Host header */
+	char *cert, *key;   /* PEM; NULL: plain HTTP */
+	char owner[64];     /* the user's name */
+	mode_t umask;
+	uint32_t thread_nr, connection_max, timeout_s;
+	uint64_t upload_expiry_s;
+	bool log_requests;
+};
+
+struct gateway {
+	struct settings conf;
+	struct worker *workers;
+	struct buckets *buckets;
+	struct keyring *keyring;
+	struct cursors *cursors;
+	struct metrics *metrics;
+	_Atomic uint32_t connection_nr, request_nr;
+	_Atomic uint32_t large_nr; /* requests whose buffers have the full size */
+	_Atomic bool ending;
+};
+
+static inline uint64_t
+monotonic_ns(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return ns_of_time(now);
+}
+
+/* By the system time, which the files have too. */
+static inline struct timespec
+wall_time(void)
+{
+	return time_of_ns(dc_clock_ns(true));
+}
+
+/* Write one line to standard error. */
+void say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+#endif

@@ -1,0 +1,198 @@
+/*
+ * Who sent a request, and what its key allows. The gateway has a copy of all keys, which one
+ * request renews while the others go on with the old one. No request uses a copy of more than
+ * TRUSTED_S, and an unknown key is looked for in a copy that is younger than the request.
+ */
+#include "s3/http/request.h"
+
+enum {
+	RENEW_S = 4,
+	TRUSTED_S = 8,
+	READ_GAP_MS = 200, /* strangers cannot make the gateway ask the service more often */
+	POLL_MS = 2,
+	SKEW_S = 15 * 60,
+	EXPIRES_MAX_S = 7 * 86400,
+};
+
+struct keyring {
+	pthread_mutex_t lock;
+	struct s3_key *keys;
+	uint32_t nr;
+	uint64_t read_ns;  /* when the reading of this copy began; 0: there is none */
+	uint64_t tried_ns; /* when the last reading began */
+	bool reading;
+	int rc; /* of the last reading */
+};
+
+struct keyring *
+keyring_create(void)
+{
+	struct keyring *k = must(calloc(1, sizeof(*k)));
+
+	pthread_mutex_init(&k->lock, NULL);
+	return k;
+}
+
+struct loading {
+	struct s3_key **keys;
+	uint32_t *nr;
+};
+
+static int
+load_in(daos_handle_t poh, void *arg)
+{
+	const struct loading *l = arg;
+
+	return s3_keys_load(poh, l->keys, l->nr);
+}
+
+int
+keyring_read(struct gateway *gw, struct s3_key **ret_keys, uint32_t *ret_nr)
+{
+	return pool_call(gw, load_in, &(struct loading){ret_keys, ret_nr});
+}
+
+/* It gives the lock up meanwhile. */
+static void
+renew_locked(struct gateway *gw, uint64_t now_ns)
+{
+	struct keyring *k = gw->keyring;
+	struct s3_key *keys = NULL;
+	uint32_t nr = 0;
+	int rc;
+
+	k->reading = true;
+	k->tried_ns = now_ns;
+	pthread_mutex_unlock(&k->lock);
+	rc = keyring_read(gw, &keys, &nr);
+	pthread_mutex_lock(&k->lock);
+	k->reading = false;
+	k->rc = rc;
+	if (rc != 0)
+		return;
+	free(k->keys);
+	k->keys = keys;
+	k->nr = nr;
+	k->read_ns = now_ns;
+}
+
+static int
+key_find(struct gateway *gw, const char *id, struct s3_key *ret_key)
+{
+	struct keyring *k = gw->keyring;
+	uint64_t asked_ns = monotonic_ns();
+	int rc;
+
+	pthread_mutex_lock(&k->lock);
+	for (;;) {
+		uint64_t now_ns = monotonic_ns();
+		bool may_read = !k->reading && now_ns - k->tried_ns >= READ_GAP_MS * MS_NS;
+		bool is_new = k->read_ns >= asked_ns;
+		uint32_t i = 0;
+
+		while (i < k->nr && !equal(k->keys[i].id, id))
+			i++;
+		if (i < k->nr &&
+		    (is_new || now_ns - k->read_ns < (may_read ? RENEW_S : TRUSTED_S) * SECOND_NS)) {
+			*ret_key = k->keys[i];
+			rc = 0;
+			break;
+		}
+		if (is_new || (!k->reading && k->tried_ns >= asked_ns)) {
+			rc = is_new ? -DER_NONEXIST : k->rc;
+			break;
+		}
+		if (may_read) {
+			renew_locked(gw, now_ns);
+			continue;
+		}
+		pthread_mutex_unlock(&k->lock);
+		dc_sleep(POLL_MS * MS_NS);
+		pthread_mutex_lock(&k->lock);
+	}
+	pthread_mutex_unlock(&k->lock);
+	return rc;
+}
+
+int
+auth_renew(struct request *r)
+{
+	int rc = key_find(r->gw, r->signature.key_id, &r->access);
+
+	if (rc == -DER_NONEXIST)
+		return fail(r, "InvalidAccessKeyId", "The access key does not exist.");
+	if (rc != 0)
+		return fail(r, "ServiceUnavailable", "The gateway cannot read its keys: %s.",
+			    d_errdesc(rc));
+	return 0;
+}
+
+static int
+signature_parse(struct request *r)
+{
+	switch (sigv4_parse(&r->signature, &r->headers, &r->query)) {
+	case SIGV4_OK:
+		return 0;
+	case SIGV4_ABSENT:
+		return fail(r, "AccessDenied", "There is no anonymous access.");
+	case SIGV4_OTHER_VERSION:
+		return fail(r, "InvalidRequest", "Please use " SIGV4_ALGORITHM " (signature version 4).");
+	case SIGV4_NO_DATE:
+		return fail(r, "AccessDenied", "The request needs a valid x-amz-date or Date.");
+	default:
+		return fail(r,
+			    r->signature.presigned ? "AuthorizationQueryParametersError"
+						   : "AuthorizationHeaderMalformed",
+			    "The credential, the signed headers or the signature is malformed.");
+	}
+}
+
+static int
+time_check(struct request *r)
+{
+	const struct sigv4 *s = &r->signature;
+	time_t age_s = wall_time().tv_sec - s->time;
+
+	if (age_s < -SKEW_S || (!s->presigned && age_s > SKEW_S))
+		return fail(r, "RequestTimeTooSkewed",
+			    "The client's clock differs from the gateway's by more than 15 minutes.");
+	if (s->presigned && s->expires_s > EXPIRES_MAX_S)
+		return fail(r, "AuthorizationQueryParametersError",
+			    "X-Amz-Expires may be at most %d seconds.", EXPIRES_MAX_S);
+	if (s->presigned && age_s >= (time_t)s->expires_s)
+		return fail(r, "AccessDenied", "Request has expired");
+	return 0;
+}
+
+int
+auth_verify(struct request *r)
+{
+	const char *name;
+
+	if (signature_parse(r) != 0 || time_check(r) != 0 || auth_renew(r) != 0)
+		return FAILED;
+	if (!r->signature.presigned && header(r, "x-amz-content-sha256") == NULL)
+		return fail(r, "InvalidRequest", "The header x-amz-content-sha256 is missing.");
+	if (!sigv4_verify(&r->signature, r->access.secret, r->method, r->path, &r->headers,
+			  &r->query))
+		return fail(r, "SignatureDoesNotMatch",
+			    "The signature is wrong. Check the secret key.");
+	name = sigv4_unsigned_header(&r->signature, &r->headers);
+	if (name != NULL)
+		return fail(r, "AccessDenied", "The header %s is not signed.", name);
+	r->authenticated = true;
+	/* A presigned URL may carry headers as parameters. */
+	if (r->signature.presigned)
+		pairs_copy(&r->headers, &r->query, "x-amz-");
+	return 0;
+}
+
+int
+auth_permits(struct request *r, const char *bucket, bool write)
+{
+	if (!s3_key_covers(&r->access, bucket))
+		return fail(r, "AccessDenied", "The access key is not for this bucket.");
+	if (write && r->access.read_only)
+		return fail(r, "AccessDenied", "The access key is read-only.");
+	return 0;
+}

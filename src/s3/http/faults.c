@@ -1,0 +1,105 @@
+/* The error codes of S3, with their HTTP status. */
+#include <stdarg.h>
+
+#include "s3/http/request.h"
+
+static const struct {
+	const char *code;
+	unsigned int status;
+} statuses[] = {
+    /* All others have 400. */
+    {"AccessDenied", 403},
+    {"BucketAlreadyExists", 409},
+    {"BucketAlreadyOwnedByYou", 409},
+    {"BucketNotEmpty", 409},
+    {"InsufficientStorage", 507},
+    {"InternalError", 500},
+    {"InvalidAccessKeyId", 403},
+    {"InvalidRange", 416},
+    {"MissingContentLength", 411},
+    {"NoSuchBucket", 404},
+    {"NoSuchKey", 404},
+    {"NoSuchTagSet", 404},
+    {"NoSuchUpload", 404},
+    {"NotImplemented", 501},
+    {"OperationAborted", 409},
+    {"PreconditionFailed", 412},
+    {"QuotaExceeded", 403},
+    {"RequestTimeTooSkewed", 403},
+    {"ServiceUnavailable", 503},
+    {"SignatureDoesNotMatch", 403},
+    {"SlowDown", 503},
+};
+
+static const struct {
+	int rc;
+	const char *code, *message;
+} errnos[] = {
+    {EACCES, "AccessDenied", "The file's permissions do not allow the gateway's user this."},
+    {EPERM, "AccessDenied", "The gateway's user has no right to do this in the container."},
+    {EXDEV, "AccessDenied",
+     "The gateway's user needs a directory " HIDDEN_PREFIX
+     "UID at the top of the bucket and of the project, and cannot create it."},
+    {ENOTDIR, "InvalidRequest",
+     "A key is a path, and a part of this one exists and is no directory. Choose another key."},
+    {EISDIR, "InvalidRequest",
+     "A key is a path, and this one is a directory. Choose another key."},
+    {ELOOP, "InvalidRequest", "This key is a symbolic link or a special file. Choose another key."},
+    {E2BIG, "MetadataTooLarge", "The metadata and tags do not fit into an extended attribute."},
+    {PRECONDITION, "PreconditionFailed", "A condition of the request does not hold."},
+    {ENODATA, "NoSuchKey", "The key does not exist."},
+    {EDQUOT, "QuotaExceeded", "A quota of the container or the project directory is used up."},
+    {ENOSPC, "InsufficientStorage", "The pool is full."},
+    {EBUSY, "OperationAborted",
+     "The container is in use; `daos container list-handles` shows by whom."},
+    {EAGAIN, "SlowDown", "Other requests keep changing this key. Try again."},
+    {ESTALE, "SlowDown", "The file changed while it was read. Try again."},
+    {ENOMEM, "SlowDown", "The gateway lacks memory. Try again."},
+    {ETIMEDOUT, "ServiceUnavailable", "The storage system does not answer."},
+    {EHOSTUNREACH, "ServiceUnavailable", "The storage system cannot be reached."},
+};
+
+void
+fault_set(struct fault *f, const char *code, const char *fmt, ...)
+{
+	va_list ap;
+
+	f->code = code;
+	f->status = 400;
+	for (size_t i = 0; i < ARRAY_SIZE(statuses); i++)
+		if (equal(statuses[i].code, code))
+			f->status = statuses[i].status;
+	va_start(ap, fmt);
+	vsnprintf(f->message, sizeof(f->message), fmt, ap);
+	va_end(ap);
+}
+
+void
+fault_of_errno(struct fault *f, int rc, const char *missing)
+{
+	if (rc == ENOENT && missing != NULL) {
+		fault_set(f, missing, "The %s does not exist.",
+			  equal(missing, "NoSuchKey")      ? "key"
+			  : equal(missing, "NoSuchBucket") ? "bucket"
+							   : "upload");
+		return;
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(errnos); i++) {
+		if (errnos[i].rc == rc) {
+			fault_set(f, errnos[i].code, "%s", errnos[i].message);
+			return;
+		}
+	}
+	fault_set(f, "InternalError", "The storage system reports: %s.", strerror(rc));
+}
+
+int
+fail_errno(struct request *r, int rc, const char *missing)
+{
+	if (rc == 0)
+		return 0;
+	if (r->bucket != NULL && dc_cont_evicted(r->bucket->coh))
+		return fail(r, "ServiceUnavailable", "The container's handle was evicted. Try again.");
+	fault_of_errno(&r->fault, rc, missing);
+	return FAILED;
+}

@@ -1,0 +1,160 @@
+/*
+ * A request, as its job sees it. The job reads the body and sends the reply in straight-line code,
+ * while libmicrohttpd moves the bytes on the same thread. Functions that take a request return 0,
+ * or FAILED when they have set its error.
+ */
+#ifndef S3_HTTP_REQUEST_H
+#define S3_HTTP_REQUEST_H
+
+#include "client/s3_keys/keys.h"
+#include "s3/files/files.h"
+#include "s3/wire/chunked.h"
+#include "s3/wire/xml.h"
+
+#define XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
+#define XML_NAMESPACE   " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\""
+#define SIZE_UNKNOWN    UINT64_MAX
+
+enum { FAILED = -1 };
+
+/* An error of S3. */
+struct fault {
+	unsigned int status; /* 0: there is none */
+	const char *code;
+	char message[240];
+};
+
+struct body {
+	bool present;
+	bool wanted;   /* the job reads it */
+	bool received; /* its last byte has come */
+	bool too_long, is_chunked;
+	uint64_t size; /* as declared, without the framing of aws-chunked */
+	uint64_t limit, got;
+	char *filling, *full; /* the job has the second */
+	size_t filled, block_bytes;
+	struct chunked chunked;
+	struct digest md5, sha256, sum;
+	const char *expected_sum; /* NULL: there is none, or it is in the trailer */
+	bool sum_in_trailer;
+	char etag[DIGEST_TEXT_MAX], checksum[DIGEST_TEXT_MAX]; /* after the last block */
+};
+
+struct reply {
+	unsigned int status;
+	struct pairs headers;
+	struct text body;
+	bool ready, queued;
+	bool streamed, ended, broken;
+	uint64_t size;     /* of a stream */
+	const char *block; /* what is left of the stream's present block */
+	size_t block_len;
+	uint64_t spoke_ns; /* see reply_keep_alive() */
+};
+
+struct request {
+	struct gateway *gw;
+	struct connection *conn; /* NULL: the client has gone, or has all of the reply */
+	struct dc_job *job;      /* NULL: it has ended */
+	bool admitted;           /* the body may come */
+	bool expects_continue, has_large_blocks, authenticated;
+	uint64_t began_ns;
+	char id[17], method[8];
+	char *target;         /* as sent */
+	struct pairs headers; /* names in lower case; values of one name joined by commas */
+	size_t header_bytes;
+	/* Set by the job: */
+	char *path;
+	struct pairs query;
+	char *bucket_name;
+	const char *key; /* both are empty if the request names none */
+	uint32_t operation;
+	struct sigv4 signature;
+	struct s3_key access;
+	struct bucket *bucket;
+	struct body body;
+	struct reply reply;
+	struct fault fault;
+};
+
+static inline const char *
+header(const struct request *r, const char *name)
+{
+	return pairs_get(&r->headers, name);
+}
+
+static inline const char *
+parameter(const struct request *r, const char *name)
+{
+	return pairs_get(&r->query, name);
+}
+
+/* --- faults.c --- */
+
+void fault_set(struct fault *f, const char *code, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* From a result of files.h. `missing` is the code for ENOENT. */
+void fault_of_errno(struct fault *f, int rc, const char *missing);
+#define fail(r, ...) (fault_set(&(r)->fault, __VA_ARGS__), FAILED)
+/* The same for a request; 0 gives 0. */
+int fail_errno(struct request *r, int rc, const char *missing);
+
+/* --- server.c --- */
+
+/* Start the threads. errno; EKEYREJECTED: the certificate or its key is bad. */
+int server_start(struct gateway *gw, void (*handle)(struct request *r));
+/* Accept connections until SIGTERM or SIGINT, which the caller has blocked. errno. */
+int server_run(struct gateway *gw, int listener);
+/* In a job: let the connection go on. The second then sleeps until that has done something. */
+void request_resume(struct request *r);
+void request_wait(struct request *r);
+/* The size of the two buffers of a transfer. */
+size_t request_block_bytes(struct request *r);
+
+/* --- body.c --- */
+
+/* Prepare to read. The checksum is that of the request, or else of the given algorithm. */
+int body_begin(struct request *r, uint64_t limit, enum algorithm algorithm, bool sum_is_of_body);
+/* The next block, which is valid until the next call. The last comes only from a verified body. */
+int body_next(struct request *r, const char **ret_data, size_t *ret_len, bool *ret_last);
+/* The whole body as a document with this root. With optional, an empty body gives NULL. */
+int body_xml(struct request *r, const char *root, bool optional, struct xml **ret_doc);
+/* For server.c: take bytes from the connection, and return how many. */
+size_t body_feed(struct body *b, const char *bytes, size_t len);
+bool body_has_block(const struct body *b);
+void body_fini(struct body *b);
+
+/* --- reply.c. Unless the job streams it, the reply is sent when the job ends. --- */
+
+void reply_etag(struct request *r, const char *etag);
+/* Begin the body with this root element, and end it. */
+struct text *reply_xml(struct request *r, const char *root);
+int reply_xml_end(struct request *r, const char *root);
+void reply_stream(struct request *r, uint64_t size);
+/* Wait until the block before is sent, and queue this one. False: the client has gone. */
+bool reply_send(struct request *r, const char *block, size_t len);
+/* Call it now and then during long work that ends with an XML reply. After some seconds the reply
+ * begins, with status 200 and spaces, so that the client keeps waiting. */
+void reply_keep_alive(struct request *r);
+void reply_finish(struct request *r);
+
+/* --- auth.c --- */
+
+struct keyring *keyring_create(void);
+/* As s3_keys_load(). */
+int keyring_read(struct gateway *gw, struct s3_key **ret_keys, uint32_t *ret_nr);
+int auth_verify(struct request *r);
+/* Does the request's key still exist? */
+int auth_renew(struct request *r);
+int auth_permits(struct request *r, const char *bucket, bool write);
+
+/* --- metrics.c --- */
+
+/* name_of() gives NULL after the last operation. */
+struct metrics *metrics_create(const char *(*name_of)(uint32_t operation));
+void metrics_count(const struct request *r);
+void metrics_count_bytes(struct gateway *gw, bool sent, size_t bytes);
+/* Serve /metrics on that socket. errno. */
+int metrics_serve(struct gateway *gw, int listener);
+
+#endif

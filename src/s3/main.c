@@ -1,0 +1,343 @@
+/* daos_s3: the command line, the sockets, and the thread that expires uploads. */
+#include <netdb.h>
+#include <pwd.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+
+#include "client/cmdline/cli.h"
+#include "client/core/advice.h"
+#include "s3/ops/ops.h"
+
+#define DEFAULT_HOST "127.0.0.1"
+
+enum { PEM_BYTES_MAX = 1 << 20, EXPIRY_PERIOD_MAX_S = 3600, THREADS_DEFAULT_MAX = 8 };
+
+void
+say(const char *fmt, ...)
+{
+	CLEANUP(freep) char *line = NULL;
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (vasprintf(&line, fmt, ap) < 0)
+		line = NULL;
+	va_end(ap);
+	fprintf(stderr, "daos_s3: %s\n", or_empty(line));
+}
+
+/* --- expiry --- */
+
+static void
+bucket_expire(struct gateway *gw, const char *name)
+{
+	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	bool waiting;
+	int rc = bucket_get(gw, name, &b);
+
+	if (rc == 0)
+		rc = uploads_expire(b);
+	if (rc == 0)
+		rc = dfs_sweep(b->dfs, &waiting);
+	if (rc != 0 && rc != ENOENT && rc != EPERM && rc != EBUSY)
+		say("cannot expire the uploads of %s: %s", name, strerror(rc));
+}
+
+/* Only a bucket that some key may write can get uploads. */
+static void *
+expiry_run(void *arg)
+{
+	struct gateway *gw = arg;
+
+	for (;;) {
+		CLEANUP(pairs_fini) struct pairs labels = {0};
+		CLEANUP(freep) struct s3_key *keys = NULL;
+		uint32_t key_nr = 0;
+
+		if (keyring_read(gw, &keys, &key_nr) == 0 && key_nr > 0)
+			buckets_list(gw, &labels);
+		for (uint32_t i = 0; i < labels.nr; i++) {
+			bool writable = false;
+
+			for (uint32_t k = 0; k < key_nr; k++)
+				writable |=
+				    !keys[k].read_only && s3_key_covers(&keys[k], labels.v[i].name);
+			if (writable)
+				bucket_expire(gw, labels.v[i].name);
+		}
+		sleep(min(gw->conf.upload_expiry_s / 2 + 1, EXPIRY_PERIOD_MAX_S));
+	}
+	return NULL;
+}
+
+/* --- options --- */
+
+/* *value keeps its default if the option is not given. */
+static int
+number_option(struct cli *cli, const char *name, uint32_t most, uint32_t *value)
+{
+	const char *text = cli_value(cli, name);
+	uint64_t nr = *value;
+
+	if (text != NULL && (!decimal_parse(text, &nr) || nr == 0 || nr > most))
+		return cli_fail(cli, -DER_INVAL, "--%s takes 1 to %u, not \"%s\"", name, most, text);
+	*value = nr;
+	return 0;
+}
+
+static int
+expiry_option(struct cli *cli, uint64_t *ret_s)
+{
+	static const char units[] = "smhd";
+	static const uint32_t seconds[] = {1, 60, 3600, 86400};
+	const char *text = cli_value(cli, "upload-expiry"), *unit;
+	size_t digits;
+
+	text = text != NULL ? text : "7d";
+	digits = strspn(text, "0123456789");
+	unit = strchr(units, text[digits]);
+	*ret_s = strtoull(text, NULL, 10);
+	if (*ret_s == 0 || digits > 6 || unit == NULL || *unit == '\0' || text[digits + 1] != '\0')
+		return cli_fail(cli, -DER_INVAL,
+				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"", text);
+	*ret_s *= seconds[unit - units];
+	return 0;
+}
+
+static int
+pem_read(struct cli *cli, const char *option, char **ret_pem)
+{
+	const char *path = cli_value(cli, option);
+	FILE *f = path != NULL ? fopen(path, "re") : NULL;
+	int rc = 0;
+
+	if (f == NULL)
+		return path == NULL ? 0 : cli_fail_errno(cli, errno, "cannot read %s", path);
+	*ret_pem = must(calloc(1, PEM_BYTES_MAX + 1));
+	if (fread(*ret_pem, 1, PEM_BYTES_MAX, f) == 0 || strstr(*ret_pem, "-----BEGIN") == NULL)
+		rc = cli_fail(cli, -DER_INVAL, "--%s: %s is not in PEM format", option, path);
+	fclose(f);
+	return rc;
+}
+
+static int
+settings_read(struct cli *cli, struct settings *conf)
+{
+	const struct passwd *user = getpwuid(geteuid());
+	cpu_set_t cpus;
+	int half = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : 1;
+	int rc;
+
+	*conf = (struct settings){.pool = cli_value(cli, "pool"),
+				  .system = cli_value(cli, "sys-name"),
+				  .domain = cli_value(cli, "domain"),
+				  .umask = umask(0),
+				  .thread_nr = min(max(half, 1), THREADS_DEFAULT_MAX),
+				  .connection_max = 1024,
+				  .timeout_s = 60,
+				  .log_requests = cli_flag(cli, "log-requests")};
+	umask(conf->umask);
+	if (user != NULL)
+		snprintf(conf->owner, sizeof(conf->owner), "%s", user->pw_name);
+	else
+		snprintf(conf->owner, sizeof(conf->owner), "%u", geteuid());
+	if (conf->pool == NULL)
+		return cli_fail(cli, -DER_INVAL, "name the pool with --pool");
+	if ((cli_value(cli, "cert") == NULL) != (cli_value(cli, "key") == NULL))
+		return cli_fail(cli, -DER_INVAL, "HTTPS needs both --cert and --key");
+	if ((rc = number_option(cli, "threads", 256, &conf->thread_nr)) != 0 ||
+	    (rc = number_option(cli, "max-connections", 100000, &conf->connection_max)) != 0 ||
+	    (rc = number_option(cli, "timeout", 86400, &conf->timeout_s)) != 0 ||
+	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0 ||
+	    (rc = pem_read(cli, "cert", &conf->cert)) != 0)
+		return rc;
+	return pem_read(cli, "key", &conf->key);
+}
+
+/* --- sockets --- */
+
+static int
+socket_listen(const struct addrinfo *address, int *ret_fd)
+{
+	const int on = 1;
+	int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), rc;
+
+	if (fd < 0)
+		return errno;
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0) {
+		*ret_fd = fd;
+		return 0;
+	}
+	rc = errno;
+	close(fd);
+	return rc;
+}
+
+/* The address is PORT, HOST:PORT or [HOST]:PORT. url gets HOST:PORT as it was bound. */
+static int
+listener_open(struct cli *cli, const char *option, const char *text, int *ret_fd, struct text *url)
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	const char *colon = strrchr(text, ':'), *port = colon != NULL ? colon + 1 : text;
+	bool bracket = colon != NULL && text[0] == '[' && colon[-1] == ']';
+	CLEANUP(freep)
+	char *host = must(colon != NULL ? strndup(text + bracket, colon - text - 2L * bracket)
+					: strdup(DEFAULT_HOST));
+	struct sockaddr_storage bound;
+	socklen_t len = sizeof(bound);
+	struct addrinfo *found;
+	char service[NI_MAXSERV];
+	uint64_t nr;
+	int rc;
+
+	if (!decimal_parse(port, &nr) || nr > UINT16_MAX || *host == '\0')
+		return cli_fail(cli, -DER_INVAL, "--%s takes PORT or HOST:PORT, not \"%s\"", option,
+				text);
+	rc = getaddrinfo(host, port, &hints, &found);
+	if (rc != 0)
+		return cli_fail(cli, -DER_INVAL, "--%s: %s: %s", option, host, gai_strerror(rc));
+	rc = socket_listen(found, ret_fd);
+	freeaddrinfo(found);
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "--%s: cannot listen on %s", option, text);
+	if (getsockname(*ret_fd, (struct sockaddr *)&bound, &len) == 0 &&
+	    getnameinfo((struct sockaddr *)&bound, len, NULL, 0, service, sizeof(service),
+			NI_NUMERICSERV) == 0)
+		port = service;
+	text_printf(url, bracket ? "[%s]:%s" : "%s:%s", host, port);
+	return 0;
+}
+
+/* --- commands --- */
+
+/* Threads inherit the blocked signals, so this comes before libdaos starts any. */
+static void
+process_prepare(void)
+{
+	struct rlimit files;
+	sigset_t ends;
+
+	sigemptyset(&ends);
+	sigaddset(&ends, SIGTERM);
+	sigaddset(&ends, SIGINT);
+	pthread_sigmask(SIG_BLOCK, &ends, NULL);
+	signal(SIGPIPE, SIG_IGN);
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+		files.rlim_cur = files.rlim_max;
+		setrlimit(RLIMIT_NOFILE, &files);
+	}
+	advice_log_quiet();
+}
+
+static int
+gateway_connect(struct cli *cli, struct gateway *gw)
+{
+	CLEANUP(freep) struct s3_key *keys = NULL;
+	char label[S3_KEYS_LABEL_MAX];
+	uint32_t key_nr;
+	int rc = daos_init();
+
+	gw->keyring = keyring_create();
+	gw->cursors = cursors_create();
+	gw->metrics = metrics_create(operation_name);
+	if (rc == 0)
+		rc = buckets_start(gw);
+	if (rc != 0)
+		return cli_fail_der(cli, rc, "cannot connect to pool %s", gw->conf.pool);
+	rc = keyring_read(gw, &keys, &key_nr);
+	if (rc != 0)
+		return cli_fail_der(cli, rc,
+				    "cannot read the keys in container %s, to which only its owner "
+				    "may have rights",
+				    s3_keys_label(label));
+	if (key_nr == 0)
+		say("user %s has no keys yet; `daos s3 key create %s --buckets NAME` makes one",
+		    gw->conf.owner, gw->conf.pool);
+	return 0;
+}
+
+static int
+run_start(struct cli *cli)
+{
+	static struct gateway gw; /* its threads run until the process ends */
+	const char *address = cli_value(cli, "listen"), *metrics = cli_value(cli, "metrics");
+	CLEANUP(text_fini) struct text url = {0}, metrics_url = {0};
+	int listener = -1, metrics_listener = -1, rc = settings_read(cli, &gw.conf);
+	pthread_t expiry;
+
+	if (rc == 0)
+		rc = listener_open(cli, "listen", address != NULL ? address : "9000", &listener, &url);
+	if (rc == 0 && metrics != NULL)
+		rc = listener_open(cli, "metrics", metrics, &metrics_listener, &metrics_url);
+	if (rc != 0)
+		return rc;
+	process_prepare();
+	rc = gateway_connect(cli, &gw);
+	if (rc != 0)
+		return rc;
+	rc = server_start(&gw, request_handle);
+	if (rc == EKEYREJECTED)
+		return cli_fail(cli, -DER_INVAL, "--cert and --key are not a certificate and its key");
+	if (rc == 0)
+		rc = pthread_create(&expiry, NULL, expiry_run, &gw);
+	if (rc == 0 && metrics != NULL && (rc = metrics_serve(&gw, metrics_listener)) == 0)
+		say("metrics are at http://%s/metrics", metrics_url.s);
+	if (rc == 0) {
+		say("serving pool %s at %s://%s", gw.conf.pool,
+		    gw.conf.cert != NULL ? "https" : "http", url.s);
+		rc = server_run(&gw, listener);
+	}
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "cannot serve");
+	buckets_stop(&gw);
+	return 0;
+}
+
+static int
+run_version(struct cli *cli)
+{
+	fprintf(cli_out(cli), "daos_s3 version %s\n", DAOS_VERSION_STR);
+	cli_respond(cli, json_pack("{s:s,s:s}", "name", "daos_s3", "version", DAOS_VERSION_STR));
+	return 0;
+}
+
+static const struct cli_opt start_opts[] = {
+    {"pool", 'p', "POOL", "the pool whose POSIX containers are the buckets"},
+    {"listen", 'l', "[HOST:]PORT", "where to listen (default: " DEFAULT_HOST ":9000)"},
+    {"cert", 0, "FILE", "serve HTTPS with this certificate chain (PEM)"},
+    {"key", 0, "FILE", "the certificate's private key (PEM)"},
+    {"domain", 0, "NAME", "also take the bucket from host names BUCKET.NAME"},
+    {"metrics", 0, "[HOST:]PORT", "serve /metrics there"},
+    {"threads", 0, "N", "threads that serve (default: half of the cores, at most 8)"},
+    {"max-connections", 0, "N", "limit of connections (default: 1024)"},
+    {"timeout", 0, "SECONDS", "close idle and slow connections after this time (default: 60)"},
+    {"upload-expiry", 0, "TIME", "remove uploads without a new part for this long (default: 7d)"},
+    {"log-requests", 0, NULL, "log every request, not only those that the gateway fails"},
+    {"sys-name", 'G', "NAME", "system (default: the agent's)"},
+    {0},
+};
+static const struct cli_cmd cmds[] = {
+    {"start", NULL, "serve a pool over S3 until SIGTERM", NULL, start_opts, NULL, run_start},
+    {"version", NULL, "print the version", NULL, NULL, NULL, run_version},
+    {0},
+};
+static const struct cli_tool tool = {
+    .name = "daos_s3",
+    .title = "DAOS S3 gateway",
+    .help = "Serves the POSIX containers of a pool as S3 buckets.",
+    .cmds = cmds,
+    .advice = agent_advice,
+};
+
+int
+main(int argc, char **argv)
+{
+	int status = cli_main(&tool, argc, argv);
+
+	/* Other threads are still inside libraries, whose destructors must not run. */
+	fflush(NULL);
+	_exit(status);
+}

@@ -1,0 +1,11 @@
+s3_wire_deps = [base_dep, dependency('expat')]
+s3_wire_lib = static_library('s3_wire', 'wire/chunked.c', 'wire/digest.c', 'wire/sigv4.c', 'wire/text.c', 'wire/xml.c',
+  dependencies: s3_wire_deps)
+s3_wire_dep = declare_dependency(link_with: s3_wire_lib, dependencies: s3_wire_deps)
+
+executable('daos_s3', 'main.c',
+  'files/buckets.c', 'files/listing.c', 'files/objects.c', 'files/paths.c', 'files/staging.c', 'files/uploads.c',
+  'http/auth.c', 'http/body.c', 'http/faults.c', 'http/metrics.c', 'http/reply.c', 'http/server.c',
+  'ops/bucket.c', 'ops/delete.c', 'ops/get.c', 'ops/list.c', 'ops/metadata.c', 'ops/multipart.c', 'ops/put.c', 'ops/route.c',
+  dependencies: [s3_wire_dep, s3_keys_dep, client_cmdline_dep, libdfs_dep, dependency('libmicrohttpd'), dependency('uuid')],
+  install: true, install_rpath: '$ORIGIN/../lib64')
