@@ -14,7 +14,7 @@ write() { # write FILE LINE
 }
 
 mkdir -p etc/daos etc/logrotate.d lib/systemd/system usr/share/modules/modulefiles
-cp usr/share/daos/config/*.yml etc/daos
+cp usr/share/daos/config/* etc/daos
 mv usr/share/daos/systemd/* lib/systemd/system
 mv usr/share/daos/logrotate/* etc/logrotate.d
 ln -s ../../modulefiles/daos ../../modulefiles/daos_perf usr/share/modules/modulefiles
@@ -29,4 +29,6 @@ move daos-dev usr/include usr/share/pkgconfig # not the links *.so: the intercep
 mapfile -t server < <(find . ! -type d -regextype posix-extended \
 	-regex '.*/(daos_server|daos_engine|vos_dump|daos-local|local-trial)(\.[^/]*)?')
 move daos-server "${server[@]}" usr/share/daos/monitoring
+mapfile -t gateway < <(find . ! -type d -regextype posix-extended -regex '.*/daos_s3(\.[^/]*)?')
+move daos-s3 "${gateway[@]}"
 find . -type d -empty -delete

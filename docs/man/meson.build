@@ -2,6 +2,7 @@ install_man('daos.1', 'dfuse.1', 'start-dfuse.sh.1', 'launch-dfuse.sh.1', 'clean
   'daos_agent.8', 'daos_server.8', 'dmg.8', 'vos_dump.8')
 install_man('daos-local.1')
 install_man('daos_metrics.1')
+install_man('daos_s3.8')
 install_man('libpil4dfs.7', 'libioil.7')
 install_man('launch-dfuse_perf.sh.1', 'daos-agent-dir.sh.1', 'daos-prologue.sh.8', 'daos-epilogue.sh.8')
 foreach tool, page : {
@@ -9,6 +10,7 @@ foreach tool, page : {
   'cli/dmg/dmg': 'dmg.8',
   'cli/metrics/daos_metrics': 'daos_metrics.1',
   'posix/fuse/dfuse': 'dfuse.1',
+  's3/daos_s3': 'daos_s3.8',
   'server/agent/daos_agent': 'daos_agent.8',
   'server/control/daos_server': 'daos_server.8',
   'server/vos_dump/vos_dump': 'vos_dump.8',

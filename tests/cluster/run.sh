@@ -80,7 +80,7 @@ trap 'exit 1' INT TERM
 
 prepare() { # build, and put what the tests need where ordinary users can read it
 	local packages=--test
-	! grep -qE '^(python|status_page) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
+	! grep -qE '^(python|status_page|s3_clients) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
 	"$root/tools/install-packages.sh" $packages &&
 		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&

@@ -15,6 +15,7 @@
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
 #   --insecure    create the system without certificates; any user can then administer it
 #   --encrypt     create the system with encrypted storage and fabric; the key is DIR/etc/storage.key
+#   --s3          also start an S3 gateway for the pool, and print the settings for aws
 #   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated
 #
 # A later start finds the system as it was left: same ranks, same files.
@@ -26,9 +27,9 @@ prefix=${bin%/*}
 default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/local")
 ranks="" dir=$default_dir action=""
 pool=tank cont=home mnt="" port=""
-stride=4 size="" insecure=false encrypt=false sources=()
+stride=4 size="" insecure=false encrypt=false s3=false sources=()
 
-usage() { sed -n '2,20s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,21s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: daos-local: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -58,6 +59,7 @@ while [ $# -gt 0 ]; do
 		;;
 	--insecure) insecure=true ;;
 	--encrypt) encrypt=true ;;
+	--s3) s3=true ;;
 	-h | --help) usage; exit 0 ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	start | stop | remove | status | env | check)
@@ -94,6 +96,7 @@ export DAOS_AGENT_DRPC_DIR=$dir/run/agent
 log=$dir/log certs=$dir/etc/certs storage_key=$dir/etc/storage.key
 server_pid_file=$dir/run/daos_server.pid
 agent_pid_file=$dir/run/daos_agent.pid
+s3_pid_file=$dir/run/daos_s3.pid s3_settings=$dir/etc/s3.env
 
 running() { # running PIDFILE PROGRAM: is the process of the pid file that program?
 	local pid
@@ -140,6 +143,7 @@ stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
 }
 stop_all() {
 	unmount -u
+	stop_pid "$s3_pid_file" daos_s3 20
 	stop_pid "$agent_pid_file" daos_agent 10
 	stop_pid "$server_pid_file" daos_server 60
 }
@@ -171,7 +175,8 @@ check_start() { # what can be known before anything is started
 }
 status() {
 	local program rc=0
-	for program in daos_server daos_agent; do
+	for program in daos_server daos_agent daos_s3; do
+		[ $program != daos_s3 ] || [ -e "$s3_pid_file" ] || continue
 		if running "$dir/run/$program.pid" $program; then
 			printf '%-12s running (process %s)\n' $program "$(cat "$dir/run/$program.pid")"
 		else
@@ -218,6 +223,7 @@ env)
 	[ -e "$dir/etc/daos_server.yml" ] || die "there is no system in $dir; 'daos-local start$where' creates one"
 	# shellcheck disable=SC2016 # the caller's shell expands it
 	printf 'export PATH=%q:$PATH\nexport DAOS_AGENT_DRPC_DIR=%q\n' "$bin" "$DAOS_AGENT_DRPC_DIR"
+	! running "$s3_pid_file" daos_s3 || [ ! -r "$s3_settings" ] || cat "$s3_settings"
 	exit 0
 	;;
 esac
@@ -395,6 +401,26 @@ if ! mounted "$mnt"; then
 fi
 say "mounted at $mnt"
 
+start_s3() { # the key is made once; no engine takes the port
+	local s3_port=$((has_port == 10001 ? 9000 : 20016 + (has_port + 19) % 127 * 100 + 98)) key
+	key=$(sed -n 's/^export AWS_ACCESS_KEY_ID=//p' "$s3_settings" 2>/dev/null)
+	daos s3 key list "$pool" >"$step_log" 2>&1 || die "cannot list the S3 keys" "$step_log"
+	if [ -z "$key" ] || ! grep -qF "$key" "$step_log"; then
+		key=$(daos s3 key create "$pool" --buckets '*' 2>"$step_log") || die "cannot create an S3 key" "$step_log"
+		(umask 077 && printf '%s\nexport AWS_DEFAULT_REGION=us-east-1\nexport AWS_ENDPOINT_URL=http://127.0.0.1:%s\n' "$key" $s3_port >"$s3_settings") ||
+			die "cannot write $s3_settings"
+	fi
+	running "$s3_pid_file" daos_s3 || launch "$s3_pid_file" "$log/daos_s3.log" daos_s3 start --pool "$pool" --listen $s3_port
+	for ((i = 0; ; i++)); do
+		running "$s3_pid_file" daos_s3 || die "daos_s3 ended" "$log/daos_s3.log"
+		! grep -q 'serving pool' "$log/daos_s3.log" || break
+		[ $i -lt 1200 ] || die "daos_s3 does not serve after 60 s" "$log/daos_s3.log"
+		sleep 0.05
+	done
+	say "S3 gateway at http://127.0.0.1:$s3_port"
+}
+! $s3 || start_s3
+
 if [ ${#sources[@]} -eq 0 ]; then
 	say "ready"
 elif [ -z "$(ls -A "$mnt")" ] || [ -e "$mnt/.quickstart-copying" ]; then
@@ -423,4 +449,9 @@ The system is up. What you can do next:
 $(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
 Logs: $log
 TXT
+if $s3; then
+	echo "Settings for aws (\"daos-local env$where\" prints them too):"
+	sed 's/^/  /' "$s3_settings"
+	echo "  aws --endpoint-url \"\$AWS_ENDPOINT_URL\" s3 ls s3://$cont"
+fi
 sed -n 's|^telemetry_port: *\([1-9][0-9]*\).*|Status page and metrics: http://localhost:\1/|p' "$dir/etc/daos_server.yml"

@@ -123,7 +123,7 @@ op_delete_bucket(struct request *r)
 
 	if (rc == EMLINK)
 		return fail(r, "BucketNotEmpty",
-			    "The container has snapshots; `daos container list-snap` shows them.");
+			    "The container has snapshots; `daos container list-snaps` shows them.");
 	if (rc == ENOTEMPTY)
 		return fail(r, "BucketNotEmpty",
 			    "The container has objects, or files that S3 does not show.");
