@@ -14,6 +14,7 @@ executable('dfs_io', 'dfs_io.c', 'phase.c', include_directories: inc, dependenci
 executable('dfs_stream', 'dfs_stream.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('intercept_dfs', 'intercept_io.c', 'intercept_dfs.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('intercept_posix', 'intercept_io.c', 'intercept_posix.c', 'phase.c')
+executable('s3_load', 's3_load.c', dependencies: dependency('threads'))
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_pause', 'obj_pause.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_tx', 'obj_tx.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)

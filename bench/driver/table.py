@@ -15,6 +15,7 @@ GROUPS = {
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
     "backup": "daos filesystem backup beside rsync through the mount and beside a copy",
+    "s3": "the S3 gateway beside libdfs, MD5, the disk and MinIO",
     "scale": "thousands of targets in the simulator, and the memory of a real engine with 32",
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
     "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",

@@ -85,6 +85,10 @@ s3_keys() {
 	check answers DELETE /home/secret 403 AccessDenied
 	check answers PUT /home/new 403 AccessDenied
 	check answers PUT /users/new 200
+	install -d -m 2777 -g 1234 "$MNT/open"
+	install -d -m 700 -o "$user1" "$MNT/.daos-s3.$(id -u "$user1")"
+	check put_both /home/open/d
+	[ "$(stat -c '%U %g %a' "$MNT"/open/d/* | uniq -c | xargs)" = "2 $user1 1234 644" ]
 	check answers GET "/s3_keys:$(id -u "$user1")" 403 AccessDenied
 }
 
@@ -158,6 +162,7 @@ s3_classes() { # a balanced container with erasure code, as bucket "home" of a s
 	daos container destroy --force tank home
 	daos container create --type=POSIX tank home --mode=balanced --properties=rd_fac:1,ec_cell_sz:65536 --file-oclass=EC_2P1G1
 	dfuse -m "$MNT" --pool tank --cont home --disable-caching
+	eventually check answers GET /home 200
 	check objects
 	check shared_files
 	check multipart

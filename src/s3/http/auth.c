@@ -182,8 +182,12 @@ auth_verify(struct request *r)
 		return fail(r, "AccessDenied", "The header %s is not signed.", name);
 	r->authenticated = true;
 	/* A presigned URL may carry headers as parameters. */
-	if (r->signature.presigned)
-		pairs_copy(&r->headers, &r->query, "x-amz-");
+	for (uint32_t i = 0; r->signature.presigned && i < r->query.nr; i++) {
+		CLEANUP(freep) char *lower = lower_case(must(strdup(r->query.v[i].name)));
+
+		if (starts_with(lower, "x-amz-"))
+			pairs_add(&r->headers, lower, r->query.v[i].value);
+	}
 	return 0;
 }
 

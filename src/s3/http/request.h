@@ -56,6 +56,7 @@ struct request {
 	struct gateway *gw;
 	struct connection *conn; /* NULL: the client has gone, or has all of the reply */
 	struct dc_job *job;      /* NULL: it has ended */
+	bool waiting;            /* in request_wait() */
 	bool admitted;           /* the body may come */
 	bool expects_continue, has_large_blocks, authenticated;
 	uint64_t began_ns;

@@ -87,10 +87,11 @@ connection_resume(struct connection *c)
 	MHD_resume_connection(c->mhd);
 }
 
+/* A sleep inside libdfs must not end early. */
 static void
 job_wake(struct request *r)
 {
-	if (r->job != NULL)
+	if (r->waiting)
 		dc_job_wake(r->job);
 }
 
@@ -104,7 +105,9 @@ void
 request_wait(struct request *r)
 {
 	connection_resume(r->conn);
+	r->waiting = true;
 	dc_sleep(LONG_SLEEP_S * SECOND_NS);
+	r->waiting = false;
 }
 
 size_t
@@ -175,15 +178,13 @@ on_target(void *arg, const char *target, struct MHD_Connection *mhd)
 static enum MHD_Result
 on_header(void *arg, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-	CLEANUP(freep) char *lower = must(strdup(name));
+	CLEANUP(freep) char *lower = lower_case(must(strdup(name)));
 	CLEANUP(freep) char *trimmed = must(strdup(or_empty(value)));
 	struct request *r = arg;
 	size_t len = strlen(trimmed);
 
 	while (len > 0 && isblank((uint8_t)trimmed[len - 1]))
 		trimmed[--len] = '\0';
-	for (char *p = lower; *p != '\0'; p++)
-		*p = (char)tolower((uint8_t)*p);
 	r->header_bytes += strlen(name) + len + 4;
 	for (uint32_t i = 0; i < r->headers.nr; i++) {
 		struct text joined = {0};

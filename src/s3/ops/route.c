@@ -228,6 +228,7 @@ static int
 request_admit(struct request *r)
 {
 	const struct operation *op;
+	int rc;
 
 	if (r->header_bytes > HEADER_BYTES_MAX)
 		return fail(r, "RequestHeaderSectionTooLarge",
@@ -236,9 +237,10 @@ request_admit(struct request *r)
 		return fail(r, "ServiceUnavailable", "The gateway is stopping.");
 	if (target_parse(r) != 0)
 		return FAILED;
+	rc = auth_verify(r); /* it may add headers */
 	r->operation = operation_find(r);
 	op = &operations[r->operation];
-	if (auth_verify(r) != 0)
+	if (rc != 0)
 		return FAILED;
 	if (op->run == NULL)
 		return fail(r, "NotImplemented", "This gateway does not implement this request.");

@@ -1,8 +1,6 @@
 /* The decoder of aws-chunked bodies (chunked.h). It takes its input in pieces of any size. */
 #include "s3/wire/chunked.h"
 
-#include <ctype.h>
-
 #define SIGNATURE_FIELD ";chunk-signature="
 
 enum { SIZE_DIGITS_MAX = 15, TRAILER_LINES_MAX = 16 };
@@ -57,8 +55,7 @@ trailer_parse(struct chunked *c)
 	if (value == NULL || c->trailer_signed)
 		return CHUNK_MALFORMED;
 	value += strspn(value, " ");
-	for (char *p = name; *p != '\0'; p++)
-		*p = (char)tolower((uint8_t)*p);
+	lower_case(name);
 	if (c->signer != NULL && equal(name, "x-amz-trailer-signature")) {
 		c->trailer_signed =
 		    sigv4_verify_next(c->signer, true, digest_hex(&c->hash, hash), value);

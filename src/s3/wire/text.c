@@ -1,6 +1,7 @@
 /* Strings, encodings, dates and ranges (text.h). */
 #include "s3/wire/text.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,6 +18,14 @@ must(void *p)
 		abort();
 	}
 	return p;
+}
+
+char *
+lower_case(char *s)
+{
+	for (char *p = s; *p != '\0'; p++)
+		*p = (char)tolower((uint8_t)*p);
+	return s;
 }
 
 bool

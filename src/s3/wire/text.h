@@ -35,6 +35,8 @@ or_empty(const char *s)
 	return s != NULL ? s : "";
 }
 
+/* In place; returns s. */
+char *lower_case(char *s);
 /* Is it one of the words of a list that ends with NULL? */
 bool is_among(const char *s, const char *const *words);
 

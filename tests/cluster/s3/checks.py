@@ -185,6 +185,8 @@ def signatures():
     target, headers = s3.prepare("PUT", "/home/signed")
     s3.raw("PUT", target, {**headers, "x-amz-copy-source": "home/other"}).fails(403, "AccessDenied")
     s3.raw("DELETE", s3.presign("GET", "/home/signed", 600)).fails(403, "SignatureDoesNotMatch")
+    s3.raw("PUT", s3.presign("PUT", "/home/signed2", 600, {"X-Amz-Copy-Source": "home/signed"})).ok()
+    assert s3.get("/home/signed2") == b"1"
     s3.skew = -1000
     s3("GET", "/home/signed").fails(403, "RequestTimeTooSkewed")
     s3.raw("GET", s3.presign("GET", "/home/signed", 900)).fails(403, "AccessDenied")
@@ -225,7 +227,8 @@ def listings(wide_nr):
         key = "l/" + "".join(rng.choice(["a", "b", "a-", "a0", "é"]) + "/" for _ in range(rng.randrange(3))) + rng.choice(["", "a.", "c", "a-b"])
         keys.add(key)
         s3.put("/home/" + key, b"").ok()
-    (mnt / "l/wide").mkdir()
+    if int(wide_nr) > 0:
+        (mnt / "l/wide").mkdir()
     for key in (f"l/wide/{i}" for i in range(int(wide_nr))):
         (mnt / key).touch()
         keys.add(key)
@@ -341,6 +344,11 @@ def quota():
     assert s3.get("/home/project/d/parts") == data[:50000]
     s3("DELETE", "/home/project/d/parts").ok()
     s3.put("/home/outside", data).ok()
+
+
+def put_both(directory):
+    for size in 10, 100000:
+        s3.put(f"{directory}/{size}", bytes(size)).ok()
 
 
 def answers(method, path, status, code=None):

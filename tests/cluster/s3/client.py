@@ -80,10 +80,10 @@ class Client:
                                     f"Signature={self.signature}")
         return target, headers
 
-    def presign(self, method, path, expires):
+    def presign(self, method, path, expires, more=None):
         self.begin()
         query = {"X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Credential": f"{self.key}/{self.scope}", "X-Amz-Date": self.date,
-                 "X-Amz-Expires": expires, "X-Amz-SignedHeaders": "host"}
+                 "X-Amz-Expires": expires, "X-Amz-SignedHeaders": "host", **(more or {})}
         return self.sign_request(method, path, query, {"host": self.host}, "UNSIGNED-PAYLOAD") + "&X-Amz-Signature=" + self.signature
 
     def connect(self):

@@ -157,6 +157,7 @@ struct putting {
 	const struct dfs_whole_new *file;
 	struct dfs_inode *dir;
 	const char *name;
+	struct dfs_new what; /* with the owner and group that the directory gives */
 	struct dfs_entry staged, e;
 	struct entry_more more;
 	struct dropped replaced;
@@ -220,7 +221,7 @@ small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
 	const struct dfs_whole_new *f = p->file;
 	dfs_obj_t *obj;
 	struct stat st;
-	int rc = dfs_create_prepare(dfs, dir, p->name, &f->what, &p->e, &obj, &st);
+	int rc = dfs_create_prepare(dfs, dir, p->name, &p->what, &p->e, &obj, &st);
 
 	if (rc != 0)
 		return rc;
@@ -253,7 +254,7 @@ acl_apply(dfs_t *dfs, struct putting *p)
 	if (!acl_valid(acl, v->len - 1))
 		return 0;
 	v->akey = XATTR_PREFIX ACL_ACCESS;
-	p->e.mode = p->file->what.mode & (~(mode_t)0777 | acl_to_mode(acl, v->len - 1));
+	p->e.mode = p->what.mode & (~(mode_t)0777 | acl_to_mode(acl, v->len - 1));
 	p->more.value_nr += acl_is_extended(acl, v->len - 1);
 	return 0;
 }
@@ -262,13 +263,10 @@ static int
 staged_prepare(dfs_t *dfs, struct putting *p)
 {
 	const struct dfs_whole_new *f = p->file;
-	struct dfs_new what = f->what;
 	struct measure m;
-	int rc = may_create(dfs, p->dir, p->name, &what);
+	int rc = entry_read(slot_in(f->staged_dir->inode, f->staged_name), DAOS_TX_NONE,
+			    &(struct entry_more){.body = p->more.body}, &p->staged);
 
-	if (rc == 0)
-		rc = entry_read(slot_in(f->staged_dir->inode, f->staged_name), DAOS_TX_NONE,
-				&(struct entry_more){.body = p->more.body}, &p->staged);
 	if (rc == 0)
 		rc = entry_measure(dfs, &p->staged, &m);
 	if (rc != 0)
@@ -279,9 +277,9 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	    f->size != (entry_is_measured(&p->staged) ? m.size : p->staged.body_len))
 		return EIO;
 	p->e = p->staged;
-	p->e.mode = what.mode & ~(what.owner.umask & 0777);
-	p->e.uid = what.owner.uid;
-	p->e.gid = what.owner.gid;
+	p->e.mode = p->what.mode & ~(p->what.owner.umask & 0777);
+	p->e.uid = p->what.owner.uid;
+	p->e.gid = p->what.owner.gid;
 	p->e.flags |= E_SIDE;
 	p->e.obj_hlc = m.changed != 0 ? m.changed : 1;
 	if ((p->e.flags & E_SMALL) == 0 && file_settles(dfs, p->e.oid))
@@ -333,7 +331,7 @@ dir_confirm(dfs_t *dfs, dfs_obj_t *dir)
 int
 dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_new *file)
 {
-	struct putting p = {.file = file, .name = name, .more.value_nr = 1};
+	struct putting p = {.file = file, .name = name, .what = file->what, .more.value_nr = 1};
 	char akey[AKEY_BYTES];
 	uint8_t *body = NULL;
 	int rc = name_prepare(dfs, &dir, name);
@@ -344,6 +342,8 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	rc = value_make(file->attr_name, file->attr, akey, &p.more.values[0]);
 	if (rc == 0)
 		rc = dir_confirm(dfs, dir);
+	if (rc == 0)
+		rc = may_create(dfs, p.dir, name, &p.what);
 	if (rc == 0 && file->staged_dir == NULL) {
 		rc = small_prepare(dfs, dir, &p);
 	} else if (rc == 0) {
