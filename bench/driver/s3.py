@@ -1,4 +1,5 @@
 """The S3 gateway beside libdfs, MD5, the disk and MinIO. The clients use presigned URLs, so that they cost little themselves."""
+import concurrent.futures
 import contextlib
 import ctypes
 import hashlib
@@ -176,9 +177,12 @@ class Gateway:
     def memory(self) -> None:
         server, keys = start_gateway(self.bench, self.system, "--threads", "8"), [f"many/{i}" for i in range(256)]
         for method in "PUT", "GET":
-            server.load(method, keys, 4 * MIB, len(keys))
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                large = pool.submit(server.load, method, keys[:8], 64 * MIB, 8)
+                server.load(method, keys[8:], 3 * MIB, len(keys) - 8)
+                large.result()
         peak_kib = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())[0]
-        self.bench.table.add(GROUP, "memory with 256 transfers of 4 MiB", int(peak_kib) / 1024, "MiB", Limit("the goal", 512.0, True), None, 512.0)
+        self.bench.table.add(GROUP, "memory with 256 transfers of 3 and 64 MiB", int(peak_kib) / 1024, "MiB", Limit("the goal", 512.0, True), None, 512.0)
 
 
 def enter(namespace: BinaryIO) -> None:

@@ -9,6 +9,8 @@
 
 #define SECOND_NS 1000000000ULL
 
+enum { BLOCK_SIZES = 3 };
+
 /* It does not change while the gateway runs. */
 struct settings {
 	const char *pool, *system;
@@ -29,7 +31,7 @@ struct gateway {
 	struct cursors *cursors;
 	struct metrics *metrics;
 	_Atomic uint32_t connection_nr, request_nr;
-	_Atomic uint32_t large_nr; /* requests whose buffers have the full size */
+	_Atomic uint32_t block_users[BLOCK_SIZES]; /* see request_block_bytes() */
 	_Atomic bool ending;
 };
 

@@ -9,6 +9,52 @@
 #define STREAMING_SIGNED   "STREAMING-" SIGV4_ALGORITHM "-PAYLOAD"
 #define STREAMING_UNSIGNED "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 
+enum { APART_BYTES_MIN = 4 << 20, HASHER_POLL_NS = 250000 };
+
+/* --- hashing --- */
+
+/* MD5 takes longer than all else, so another thread hashes large blocks. Few transfers have them. */
+static bool
+hashes_apart(const struct body *b)
+{
+	return b->block_bytes >= APART_BYTES_MIN;
+}
+
+static void
+hashes_add(struct body *b, const char *bytes, size_t len)
+{
+	digest_add(&b->md5, bytes, len);
+	digest_add(&b->sha256, bytes, len);
+	digest_add(&b->sum, bytes, len);
+}
+
+static void *
+hasher_run(void *arg)
+{
+	struct body *b = arg;
+
+	hashes_add(b, b->hasher.bytes, b->hasher.len);
+	return NULL;
+}
+
+static void
+hasher_start(struct body *b, const char *bytes, size_t len)
+{
+	b->hasher.bytes = bytes;
+	b->hasher.len = len;
+	b->hasher.running = pthread_create(&b->hasher.thread, NULL, hasher_run, b) == 0;
+	if (!b->hasher.running)
+		hasher_run(b);
+}
+
+void
+body_hasher_wait(struct body *b)
+{
+	while (b->hasher.running && pthread_tryjoin_np(b->hasher.thread, NULL) == EBUSY)
+		dc_sleep(HASHER_POLL_NS);
+	b->hasher.running = false;
+}
+
 /* --- on the connection's side --- */
 
 bool
@@ -36,9 +82,8 @@ body_feed(struct body *b, const char *bytes, size_t len)
 		memcpy(b->filling + b->filled, p, n);
 		b->filled += n;
 		b->got += n;
-		digest_add(&b->md5, p, n);
-		digest_add(&b->sha256, p, n);
-		digest_add(&b->sum, p, n);
+		if (!hashes_apart(b))
+			hashes_add(b, p, n);
 	}
 	return b->too_long ? len : done;
 }
@@ -135,7 +180,7 @@ body_begin(struct request *r, uint64_t limit, enum algorithm algorithm, bool sum
 	if (b->size != SIZE_UNKNOWN && b->size > limit)
 		return too_large(r);
 	digest_init(&b->md5, ALG_MD5);
-	b->block_bytes = b->size <= DFS_SMALL_MAX ? b->size : min(b->size, request_block_bytes(r));
+	b->block_bytes = request_block_bytes(r, b->size);
 	b->filling = must(malloc(b->block_bytes + 1));
 	if (b->size > b->block_bytes)
 		b->full = must(malloc(b->block_bytes));
@@ -197,11 +242,16 @@ body_next(struct request *r, const char **ret_data, size_t *ret_len, bool *ret_l
 
 	while (!b->received && !body_has_block(b) && r->conn != NULL)
 		request_wait(r);
+	body_hasher_wait(b);
 	*ret_data = block = b->filling;
 	*ret_len = b->filled;
 	*ret_last = b->received;
-	if (b->received)
+	if (hashes_apart(b))
+		hasher_start(b, block, b->filled);
+	if (b->received) {
+		body_hasher_wait(b);
 		return body_verify(r);
+	}
 	if (r->conn == NULL)
 		return fail(r, "IncompleteBody", "The connection ended within the body.");
 	b->filling = b->full;

@@ -35,6 +35,12 @@ struct body {
 	size_t filled, block_bytes;
 	struct chunked chunked;
 	struct digest md5, sha256, sum;
+	struct {
+		pthread_t thread; /* while it runs, it owns those three */
+		bool running;
+		const char *bytes;
+		size_t len;
+	} hasher;
 	const char *expected_sum; /* NULL: there is none, or it is in the trailer */
 	bool sum_in_trailer;
 	char etag[DIGEST_TEXT_MAX], checksum[DIGEST_TEXT_MAX]; /* after the last block */
@@ -58,7 +64,9 @@ struct request {
 	struct dc_job *job;      /* NULL: it has ended */
 	bool waiting;            /* in request_wait() */
 	bool admitted;           /* the body may come */
-	bool expects_continue, has_large_blocks, authenticated;
+	bool expects_continue, authenticated;
+	size_t block_bytes;
+	_Atomic uint32_t *block_users; /* that count this request; NULL: it has no blocks */
 	uint64_t began_ns;
 	char id[17], method[8];
 	char *target;         /* as sent */
@@ -109,8 +117,8 @@ int server_run(struct gateway *gw, int listener);
 /* In a job: let the connection go on. The second then sleeps until that has done something. */
 void request_resume(struct request *r);
 void request_wait(struct request *r);
-/* The size of the two buffers of a transfer. */
-size_t request_block_bytes(struct request *r);
+/* The size of the two blocks for a transfer, which is at most that of the transfer. */
+size_t request_block_bytes(struct request *r, uint64_t transfer_bytes);
 
 /* --- body.c --- */
 
@@ -123,6 +131,7 @@ int body_xml(struct request *r, const char *root, bool optional, struct xml **re
 /* For server.c: take bytes from the connection, and return how many. */
 size_t body_feed(struct body *b, const char *bytes, size_t len);
 bool body_has_block(const struct body *b);
+void body_hasher_wait(struct body *b);
 void body_fini(struct body *b);
 
 /* --- reply.c. Unless the job streams it, the reply is sent when the job ends. --- */

@@ -18,9 +18,7 @@
 enum {
 	CONNECTION_BYTES = 128 << 10, /* libmicrohttpd's buffer */
 	HEADERS_MAX = 256,
-	LARGE_BLOCK_BYTES = 1 << 20,
-	SMALL_BLOCK_BYTES = 256 << 10,
-	LARGE_TRANSFERS_MAX = 64,
+	SEND_BYTES = 256 << 10,
 	DISCARD_MAX = 1 << 20, /* of the body of a stranger's request */
 	BYTES_PER_S_MIN = 1024,
 	END_S = 10,
@@ -110,14 +108,30 @@ request_wait(struct request *r)
 	r->waiting = false;
 }
 
+/* libdfs moves the chunks of one block in parallel. Few transfers therefore get large blocks, and
+ * many get small ones, which bounds the memory. */
+static const struct {
+	size_t bytes;
+	uint64_t transfer_bytes_min;
+	uint32_t user_max;
+} block_sizes[BLOCK_SIZES] = {
+    {8 << 20, 32 << 20, 6},
+    {1 << 20, 256 << 10, 48},
+    {256 << 10, 0, UINT32_MAX},
+};
+
 size_t
-request_block_bytes(struct request *r)
+request_block_bytes(struct request *r, uint64_t transfer_bytes)
 {
-	if (!r->has_large_blocks && atomic_load(&r->gw->large_nr) < LARGE_TRANSFERS_MAX) {
-		r->has_large_blocks = true;
-		atomic_fetch_add(&r->gw->large_nr, 1);
+	for (uint32_t i = 0; r->block_users == NULL; i++) {
+		if (transfer_bytes < block_sizes[i].transfer_bytes_min ||
+		    atomic_load(&r->gw->block_users[i]) >= block_sizes[i].user_max)
+			continue;
+		r->block_bytes = block_sizes[i].bytes;
+		r->block_users = &r->gw->block_users[i];
+		atomic_fetch_add(r->block_users, 1);
 	}
-	return r->has_large_blocks ? LARGE_BLOCK_BYTES : SMALL_BLOCK_BYTES;
+	return min(transfer_bytes, r->block_bytes);
 }
 
 /* It ends when both the job and the connection are done with it. */
@@ -126,8 +140,8 @@ request_release(struct request *r)
 {
 	if (r->job != NULL || r->conn != NULL)
 		return;
-	if (r->has_large_blocks)
-		atomic_fetch_sub(&r->gw->large_nr, 1);
+	if (r->block_users != NULL)
+		atomic_fetch_sub(r->block_users, 1);
 	atomic_fetch_sub(&r->gw->request_nr, 1);
 	body_fini(&r->body);
 	pairs_fini(&r->headers);
@@ -150,6 +164,7 @@ request_run(void *arg)
 	r->body.wanted = false;
 	reply_finish(r);
 	connection_resume(r->conn);
+	body_hasher_wait(&r->body);
 	bucket_putp(&r->bucket);
 	r->job = NULL;
 	request_release(r);
@@ -270,7 +285,7 @@ reply_queue(struct request *r)
 		return MHD_YES;
 	if (reply->streamed)
 		response = MHD_create_response_from_callback(
-		    reply->size, min(reply->size, SMALL_BLOCK_BYTES - 1) + 1, on_read, r, NULL);
+		    reply->size, min(reply->size, SEND_BYTES - 1) + 1, on_read, r, NULL);
 	else
 		response = MHD_create_response_from_buffer(reply->body.len, reply->body.s,
 							   MHD_RESPMEM_PERSISTENT);

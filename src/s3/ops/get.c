@@ -144,7 +144,7 @@ block_read(struct request *r, const struct object *o, char *block, uint64_t off,
 static int
 data_send(struct request *r, const struct object *o, const struct range *range)
 {
-	size_t bytes = range->len <= DFS_SMALL_MAX ? range->len : request_block_bytes(r);
+	size_t bytes = request_block_bytes(r, range->len);
 	struct text *whole = &r->reply.body;
 	CLEANUP(freep) char *blocks = NULL;
 	int rc = 0;

@@ -131,7 +131,7 @@ int
 range_copy(struct request *r, struct bucket *from, const struct object *o, uint64_t off,
 	   uint64_t len, struct sink *sink, struct digest digests[2], bool last)
 {
-	size_t bytes = min(len, request_block_bytes(r));
+	size_t bytes = request_block_bytes(r, len);
 	CLEANUP(freep) char *block = must(malloc(bytes + 1));
 	int rc = 0;
 

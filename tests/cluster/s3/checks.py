@@ -96,7 +96,10 @@ def shared_files():
 
 def changed_while_read():
     file = mnt / "changing"
-    file.write_bytes(bytes(32 * MIB))
+    data = rng.randbytes(48 * MIB + 1)
+    assert s3.put("/home/changing", data).ok().headers["etag"] == md5(data)
+    s3.put("/home/changing", data[::-1], {"x-amz-checksum-crc32": crc32(data)}).fails(400, "BadDigest")
+    assert s3.get("/home/changing") == data
     connection = s3.connect()
     target, headers = s3.prepare("GET", "/home/changing")
     connection.request("GET", target, None, headers)
