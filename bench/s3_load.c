@@ -56,8 +56,8 @@ request(const struct load *l, int fd, const char *target, char *buf)
 	const char *body = NULL, *length;
 
 	len = snprintf(buf, BUFFER_BYTES,
-		       "%s %s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nContent-Length: %zu\r\n\r\n", l->method,
-		       target, l->port, sent);
+		       "%s %s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nContent-Length: %zu\r\n\r\n",
+		       l->method, target, l->port, sent);
 	for (left += len; left > 0; left -= len) {
 		len = left < BUFFER_BYTES ? left : BUFFER_BYTES;
 		if (send(fd, buf, len, MSG_NOSIGNAL) != (ssize_t)len)

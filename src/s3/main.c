@@ -18,7 +18,8 @@ enum { PEM_BYTES_MAX = 1 << 20, EXPIRY_PERIOD_MAX_S = 3600, THREADS_DEFAULT_MAX 
 void
 say(const char *fmt, ...)
 {
-	CLEANUP(freep) char *line = NULL;
+	CLEANUP(freep)
+	char *line = NULL;
 	va_list ap;
 
 	va_start(ap, fmt);
@@ -33,7 +34,8 @@ say(const char *fmt, ...)
 static void
 bucket_expire(struct gateway *gw, const char *name)
 {
-	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
 	bool waiting;
 	int rc = bucket_get(gw, name, &b);
 
@@ -52,8 +54,10 @@ expiry_run(void *arg)
 	struct gateway *gw = arg;
 
 	for (;;) {
-		CLEANUP(pairs_fini) struct pairs labels = {0};
-		CLEANUP(freep) struct s3_key *keys = NULL;
+		CLEANUP(pairs_fini)
+		struct pairs labels = {0};
+		CLEANUP(freep)
+		struct s3_key *keys = NULL;
 		uint32_t key_nr = 0;
 
 		if (keyring_read(gw, &keys, &key_nr) == 0 && key_nr > 0)
@@ -82,7 +86,8 @@ number_option(struct cli *cli, const char *name, uint32_t most, uint32_t *value)
 	uint64_t nr = *value;
 
 	if (text != NULL && (!decimal_parse(text, &nr) || nr == 0 || nr > most))
-		return cli_fail(cli, -DER_INVAL, "--%s takes 1 to %u, not \"%s\"", name, most, text);
+		return cli_fail(cli, -DER_INVAL, "--%s takes 1 to %u, not \"%s\"", name, most,
+				text);
 	*value = nr;
 	return 0;
 }
@@ -101,7 +106,8 @@ expiry_option(struct cli *cli, uint64_t *ret_s)
 	*ret_s = strtoull(text, NULL, 10);
 	if (*ret_s == 0 || digits > 6 || unit == NULL || *unit == '\0' || text[digits + 1] != '\0')
 		return cli_fail(cli, -DER_INVAL,
-				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"", text);
+				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"",
+				text);
 	*ret_s *= seconds[unit - units];
 	return 0;
 }
@@ -235,7 +241,8 @@ process_prepare(void)
 static int
 gateway_connect(struct cli *cli, struct gateway *gw)
 {
-	CLEANUP(freep) struct s3_key *keys = NULL;
+	CLEANUP(freep)
+	struct s3_key *keys = NULL;
 	char label[S3_KEYS_LABEL_MAX];
 	uint32_t key_nr;
 	int rc = daos_init();
@@ -264,12 +271,14 @@ run_start(struct cli *cli)
 {
 	static struct gateway gw; /* its threads run until the process ends */
 	const char *address = cli_value(cli, "listen"), *metrics = cli_value(cli, "metrics");
-	CLEANUP(text_fini) struct text url = {0}, metrics_url = {0};
+	CLEANUP(text_fini)
+	struct text url = {0}, metrics_url = {0};
 	int listener = -1, metrics_listener = -1, rc = settings_read(cli, &gw.conf);
 	pthread_t expiry;
 
 	if (rc == 0)
-		rc = listener_open(cli, "listen", address != NULL ? address : "9000", &listener, &url);
+		rc = listener_open(cli, "listen", address != NULL ? address : "9000", &listener,
+				   &url);
 	if (rc == 0 && metrics != NULL)
 		rc = listener_open(cli, "metrics", metrics, &metrics_listener, &metrics_url);
 	if (rc != 0)
@@ -280,7 +289,8 @@ run_start(struct cli *cli)
 		return rc;
 	rc = server_start(&gw, request_handle);
 	if (rc == EKEYREJECTED)
-		return cli_fail(cli, -DER_INVAL, "--cert and --key are not a certificate and its key");
+		return cli_fail(cli, -DER_INVAL,
+				"--cert and --key are not a certificate and its key");
 	if (rc == 0)
 		rc = pthread_create(&expiry, NULL, expiry_run, &gw);
 	if (rc == 0 && metrics != NULL && (rc = metrics_serve(&gw, metrics_listener)) == 0)

@@ -42,10 +42,11 @@ keys_fail(struct cli *cli, int rc, const char *verb)
 
 	if (rc != -DER_NO_PERM)
 		return cli_fail_der(cli, rc, "failed to %s", verb);
-	return cli_fail_der(cli, rc,
-			    "failed to %s (keys need container %s, which you must own or be able to "
-			    "create, and whose ACL must name only its owner)",
-			    verb, s3_keys_label(label));
+	return cli_fail_der(
+	    cli, rc,
+	    "failed to %s (keys need container %s, which you must own or be able to "
+	    "create, and whose ACL must name only its owner)",
+	    verb, s3_keys_label(label));
 }
 
 static int
@@ -66,8 +67,9 @@ run_create(struct cli *cli)
 	if (rc == 0 && (rc = s3_key_create(t.poh, &key)) != 0)
 		rc = keys_fail(cli, rc, "create a key");
 	if (rc == 0) {
-		fprintf(cli_out(cli), "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n",
-			key.id, key.secret);
+		fprintf(cli_out(cli),
+			"export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", key.id,
+			key.secret);
 		cli_respond(cli, key_json(&key, true));
 	}
 	target_close(&t);
@@ -77,7 +79,8 @@ run_create(struct cli *cli)
 static void
 keys_show(struct cli *cli, const struct s3_key *keys, uint32_t nr)
 {
-	static const char *const titles[] = {"Access Key", "Access", "Created", "Buckets", "Secret"};
+	static const char *const titles[] = {"Access Key", "Access", "Created", "Buckets",
+					     "Secret"};
 	bool secrets = cli_flag(cli, "secrets");
 	struct cli_table *table = cli_table_create(titles, secrets ? 5 : 4);
 	json_t *list = json_array();
@@ -86,9 +89,9 @@ keys_show(struct cli *cli, const struct s3_key *keys, uint32_t nr)
 		const struct s3_key *k = &keys[i];
 		char created[TIME_TEXT_BYTES];
 
-		cli_table_row(table,
-			      (const char *[]){k->id, k->read_only ? "read-only" : "read-write",
-					       time_text(k->created, created), k->buckets, k->secret});
+		cli_table_row(
+		    table, (const char *[]){k->id, k->read_only ? "read-only" : "read-write",
+					    time_text(k->created, created), k->buckets, k->secret});
 		json_array_append_new(list, key_json(k, secrets));
 	}
 	if (nr == 0)
@@ -128,7 +131,8 @@ run_delete(struct cli *cli)
 	else if (rc != 0 && t.connected)
 		rc = keys_fail(cli, rc, "delete the key");
 	if (rc == 0)
-		fprintf(cli_out(cli), "Deleted key %s. Gateways refuse it within 10 seconds.\n", id);
+		fprintf(cli_out(cli), "Deleted key %s. Gateways refuse it within 10 seconds.\n",
+			id);
 	target_close(&t);
 	return rc;
 }

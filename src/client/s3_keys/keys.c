@@ -202,8 +202,10 @@ key_order(const void *left, const void *right)
 int
 s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr)
 {
-	CLEANUP(freep) struct s3_key *keys = NULL;
-	CLEANUP(freep) char *names = NULL;
+	CLEANUP(freep)
+	struct s3_key *keys = NULL;
+	CLEANUP(freep)
+	char *names = NULL;
 	daos_handle_t coh;
 	uint32_t nr = 0;
 	size_t size = 0;

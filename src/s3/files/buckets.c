@@ -164,7 +164,8 @@ unlist_locked(struct bucket **at)
 static struct bucket *
 bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
 {
-	CLEANUP(bucket_putp) struct bucket *evicted = NULL;
+	CLEANUP(bucket_putp)
+	struct bucket *evicted = NULL;
 	struct bucket **at, *b;
 
 	pthread_mutex_lock(&all->lock);
@@ -222,7 +223,8 @@ bucket_putp(struct bucket **bucket)
 static bool
 close_one_idle(struct buckets *all, uint64_t idle_ns)
 {
-	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
 	struct bucket **at = &all->first;
 
 	pthread_mutex_lock(&all->lock);
@@ -279,7 +281,8 @@ buckets_stop(struct gateway *gw)
 static int
 list_in(daos_handle_t poh, void *labels)
 {
-	CLEANUP(freep) struct daos_pool_cont_info *conts = NULL;
+	CLEANUP(freep)
+	struct daos_pool_cont_info *conts = NULL;
 	daos_size_t nr = 0;
 	int rc;
 
@@ -329,8 +332,10 @@ static int
 name_check_empty(const char *name, mode_t mode, void *arg)
 {
 	const struct emptiness *e = arg;
-	CLEANUP(obj_releasep) dfs_obj_t *dir = NULL;
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(obj_releasep)
+	dfs_obj_t *dir = NULL;
+	CLEANUP(object_fini)
+	struct object o = {0};
 	int rc;
 
 	if (S_ISDIR(mode) && starts_with(name, HIDDEN_PREFIX))
@@ -386,7 +391,8 @@ int
 bucket_destroy(struct gateway *gw, const char *name)
 {
 	uint64_t until_ns = monotonic_ns() + (BUCKET_IDLE_S + 3) * SECOND_NS;
-	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
 	int rc = bucket_get(gw, name, &b);
 
 	if (rc == 0)

@@ -219,7 +219,7 @@ struct listing {
 		time_t mtime;
 		char etag[ETAG_BYTES];
 		dfs_obj_t *dir;
-	} *items;
+	} * items;
 	uint32_t nr;
 	bool truncated;
 };

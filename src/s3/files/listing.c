@@ -32,7 +32,8 @@ struct cursor {
 	char *prefix, *delimiter;
 	struct text after; /* the last key or common prefix that was given out */
 	struct frame *top;
-	char path[KEY_MAX + DFS_MAX_NAME + 2]; /* of the top frame, and the name under examination */
+	char
+	    path[KEY_MAX + DFS_MAX_NAME + 2]; /* of the top frame, and the name under examination */
 };
 
 struct cursors {
@@ -83,7 +84,8 @@ cursors_create(void)
 bool
 cursors_expire(struct cursors *all)
 {
-	CLEANUP(cursor_destroyp) struct cursor *old = NULL;
+	CLEANUP(cursor_destroyp)
+	struct cursor *old = NULL;
 	struct cursor **at = &all->first;
 	size_t bytes = 0;
 	uint32_t nr = 0;
@@ -255,7 +257,8 @@ frame_open(struct bucket *b, const struct cursor *c, struct frame *f)
 static int
 marker_add(struct bucket *b, struct cursor *c)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	struct frame *f = c->top;
 	struct path p = {.dir = f->up->dir, .name = p.names, .is_dir = true};
 	int rc;
@@ -372,7 +375,8 @@ item_describe(void *arg, uint32_t i)
 	struct listed *item = &page->items[i];
 	const char *slash = strrchr(item->key, '/');
 	struct path p = {.dir = item->dir, .name = slash != NULL ? slash + 1 : item->key};
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	int rc;
 
 	if (item->is_prefix || item->gone)
@@ -391,7 +395,8 @@ static bool
 prefix_is_possible(const char *prefix)
 {
 	const char *slash = strrchr(prefix, '/');
-	CLEANUP(freep) char *dirs = must(strndup(prefix, slash != NULL ? slash - prefix + 1 : 0));
+	CLEANUP(freep)
+	char *dirs = must(strndup(prefix, slash != NULL ? slash - prefix + 1 : 0));
 
 	return slash == NULL || key_refusal(dirs, NULL) == NULL;
 }
@@ -399,7 +404,8 @@ prefix_is_possible(const char *prefix)
 int
 listing_read(struct bucket *b, struct listing *l)
 {
-	CLEANUP(cursor_destroyp) struct cursor *c = NULL;
+	CLEANUP(cursor_destroyp)
+	struct cursor *c = NULL;
 	bool is_new;
 	int rc = 0;
 

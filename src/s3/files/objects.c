@@ -28,7 +28,8 @@ record_get(struct bucket *b, dfs_obj_t *dir, const char *name, bool with_data, s
 	rc = dfs_whole_get(b->dfs, dir, name, META_ATTR, with_data, &o->whole);
 	if (rc != 0)
 		return rc;
-	if (!pairs_parse(&o->meta, or_empty(o->whole.attr)) || !equal(pairs_get(&o->meta, "v"), "1"))
+	if (!pairs_parse(&o->meta, or_empty(o->whole.attr)) ||
+	    !equal(pairs_get(&o->meta, "v"), "1"))
 		pairs_fini(&o->meta);
 	o->size = S_ISREG(o->whole.st.st_mode) ? o->whole.st.st_size : 0;
 	return 0;
@@ -39,7 +40,8 @@ static void
 etag_invent(struct object *o)
 {
 	char mtime[STAMP_BYTES], ctime[STAMP_BYTES], hash[DIGEST_TEXT_MAX];
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 
 	text_printf(&t, "%" PRIx64 ".%" PRIx64 " %s %s", o->whole.oid.hi, o->whole.oid.lo,
 		    stamp(o->size, o->whole.st.st_mtim, mtime),
@@ -88,7 +90,8 @@ object_get(struct bucket *b, const struct path *p, bool with_data, struct object
 int
 object_find(struct bucket *b, const char *key, bool with_data, struct object *o)
 {
-	CLEANUP(path_fini) struct path p;
+	CLEANUP(path_fini)
+	struct path p;
 	int rc = path_open(b, key, false, &p);
 
 	if (rc == 0)
@@ -162,7 +165,8 @@ static int
 conditions_meet(struct bucket *b, const struct path *p, const struct conditions *c,
 		daos_obj_id_t *ret_oid)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	int rc = object_get(b, p, false, &o);
 
 	*ret_oid = rc == 0 ? o.whole.oid : (daos_obj_id_t){0};
@@ -174,7 +178,8 @@ conditions_meet(struct bucket *b, const struct path *p, const struct conditions 
 static int
 fields_store(struct bucket *b, const struct path *p, const struct object *seen, struct pairs *meta)
 {
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 
 	pairs_drop(meta, "v");
 	pairs_add(meta, "v", "1");
@@ -185,8 +190,10 @@ fields_store(struct bucket *b, const struct path *p, const struct object *seen, 
 static int
 marker_put(struct bucket *b, const struct path *p, struct pairs *meta, const struct conditions *c)
 {
-	CLEANUP(obj_releasep) dfs_obj_t *dir = NULL;
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(obj_releasep)
+	dfs_obj_t *dir = NULL;
+	CLEANUP(object_fini)
+	struct object o = {0};
 	int rc = c->match != NULL ? 0 : dir_make(b, p->dir, p->name, &dir);
 
 	if (rc != 0)
@@ -208,7 +215,8 @@ put_once(struct bucket *b, const char *key, struct sink *sink, struct pairs *met
 	 const struct conditions *c)
 {
 	bool conditional = c->match != NULL || c->none_match != NULL;
-	CLEANUP(path_fini) struct path p;
+	CLEANUP(path_fini)
+	struct path p;
 	char text[STAMP_BYTES];
 	struct timespec now;
 	daos_obj_id_t old;
@@ -244,7 +252,8 @@ object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *m
 static int
 marker_delete(struct bucket *b, const struct path *p, const struct object *o)
 {
-	CLEANUP(pairs_fini) struct pairs meta = {0};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
 
 	pairs_add(&meta, "dir", "implied");
 	return fields_store(b, p, o, &meta);
@@ -253,7 +262,8 @@ marker_delete(struct bucket *b, const struct path *p, const struct object *o)
 static int
 delete_once(struct bucket *b, const struct path *p, const struct conditions *c)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	struct dfs_entry removed;
 	daos_obj_id_t oid;
 	int rc = object_get(b, p, false, &o);
@@ -275,7 +285,8 @@ delete_once(struct bucket *b, const struct path *p, const struct conditions *c)
 int
 object_delete(struct bucket *b, const char *key, const struct conditions *c)
 {
-	CLEANUP(path_fini) struct path p;
+	CLEANUP(path_fini)
+	struct path p;
 	int rc = path_open(b, key, false, &p);
 
 	for (int i = 0; (i == 0 ? rc == 0 : rc == ESTALE) && i < TRIES; i++)
@@ -289,7 +300,8 @@ static int
 amend_once(struct bucket *b, const struct path *p, const char *const *prefixes,
 	   const struct pairs *with, const struct conditions *c)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	char text[STAMP_BYTES];
 	int rc = object_get(b, p, false, &o);
 
@@ -310,7 +322,8 @@ int
 object_amend(struct bucket *b, const char *key, const char *const *prefixes,
 	     const struct pairs *with, const struct conditions *c)
 {
-	CLEANUP(path_fini) struct path p;
+	CLEANUP(path_fini)
+	struct path p;
 	int rc = path_open(b, key, false, &p);
 
 	for (int i = 0; (i == 0 ? rc == 0 : rc == ESTALE) && i < TRIES; i++)

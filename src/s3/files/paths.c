@@ -76,7 +76,8 @@ path_open(struct bucket *b, const char *key, bool create, struct path *p)
 	p->names[len - p->is_dir] = '\0';
 	rc = dfs_dup(b->dfs, b->root, O_PATH, &p->dir);
 	for (p->name = strsep(&rest, "/"); rc == 0 && rest != NULL; p->name = strsep(&rest, "/")) {
-		CLEANUP(obj_releasep) dfs_obj_t *parent = steal_ptr(p->dir);
+		CLEANUP(obj_releasep)
+		dfs_obj_t *parent = steal_ptr(p->dir);
 
 		rc = (create ? dir_make : dir_open)(b, parent, p->name, &p->dir);
 	}
@@ -93,8 +94,10 @@ path_fini(struct path *p)
 static int
 prune_one(struct bucket *b, const char *key)
 {
-	CLEANUP(object_fini) struct object o = {0};
-	CLEANUP(path_fini) struct path p;
+	CLEANUP(object_fini)
+	struct object o = {0};
+	CLEANUP(path_fini)
+	struct path p;
 	daos_obj_id_t oid;
 	int rc = path_open(b, key, false, &p);
 
@@ -124,8 +127,10 @@ path_prune(struct bucket *b, const char *key)
 int
 dir_each(struct bucket *b, dfs_obj_t *dir, name_fn_t fn, void *arg)
 {
-	CLEANUP(freep) struct dirent *names = must(malloc(NAMES_PER_READ * sizeof(*names)));
-	CLEANUP(freep) struct dfs_entry *entries = must(malloc(NAMES_PER_READ * sizeof(*entries)));
+	CLEANUP(freep)
+	struct dirent *names = must(malloc(NAMES_PER_READ * sizeof(*names)));
+	CLEANUP(freep)
+	struct dfs_entry *entries = must(malloc(NAMES_PER_READ * sizeof(*entries)));
 	daos_anchor_t anchor = {0};
 	int rc = 0;
 

@@ -12,7 +12,8 @@ enum { AREA_NAME_BYTES = 32 };
 static int
 area_create(struct bucket *b, dfs_obj_t *top, const char *name)
 {
-	CLEANUP(obj_releasep) dfs_obj_t *area = NULL;
+	CLEANUP(obj_releasep)
+	dfs_obj_t *area = NULL;
 	daos_obj_id_t wide = {0};
 	int rc = daos_der2errno(daos_obj_generate_oid(b->coh, &wide, DAOS_OT_MULTI_HASHED,
 						      OC_UNKNOWN, DAOS_OCH_SHD_MAX, 0));
@@ -50,9 +51,12 @@ area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 static int
 area_register(struct bucket *b, const char *key, size_t top_len)
 {
-	CLEANUP(obj_releasep) dfs_obj_t *root_area = NULL;
-	CLEANUP(object_fini) struct object known = {0};
-	CLEANUP(pairs_fini) struct pairs fields = {0};
+	CLEANUP(obj_releasep)
+	dfs_obj_t *root_area = NULL;
+	CLEANUP(object_fini)
+	struct object known = {0};
+	CLEANUP(pairs_fini)
+	struct pairs fields = {0};
 	char name[DIGEST_TEXT_MAX + 2] = "a.";
 	int rc = area_in(b, b->root, true, &root_area);
 
@@ -76,8 +80,10 @@ int
 area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 	  dfs_obj_info_t *ret_info)
 {
-	CLEANUP(obj_releasep) dfs_obj_t *dir = NULL, *top = NULL;
-	CLEANUP(freep) char *names = must(strdup(key));
+	CLEANUP(obj_releasep)
+	dfs_obj_t *dir = NULL, *top = NULL;
+	CLEANUP(freep)
+	char *names = must(strdup(key));
 	char *rest = names, *name = strsep(&rest, "/");
 	size_t top_len = 0;
 	int rc = dfs_dup(b->dfs, b->root, O_PATH, &dir);
@@ -116,8 +122,10 @@ static int
 area_visit(const char *name, mode_t mode, void *arg)
 {
 	const struct visit *v = arg;
-	CLEANUP(obj_releasep) dfs_obj_t *area = NULL;
-	CLEANUP(object_fini) struct object record = {0};
+	CLEANUP(obj_releasep)
+	dfs_obj_t *area = NULL;
+	CLEANUP(object_fini)
+	struct object record = {0};
 	int rc;
 
 	if (!starts_with(name, "a."))
@@ -134,7 +142,8 @@ area_visit(const char *name, mode_t mode, void *arg)
 int
 areas_each(struct bucket *b, int (*fn)(dfs_obj_t *area, void *arg), void *arg)
 {
-	CLEANUP(obj_releasep) dfs_obj_t *root_area = NULL;
+	CLEANUP(obj_releasep)
+	dfs_obj_t *root_area = NULL;
 	int rc = area_in(b, b->root, false, &root_area);
 
 	if (rc != 0)
@@ -206,7 +215,8 @@ int
 sink_publish(struct sink *s, dfs_obj_t *dir, const char *name, const struct pairs *meta,
 	     struct timespec time, const daos_obj_id_t *replaces)
 {
-	CLEANUP(text_fini) struct text attr = {0};
+	CLEANUP(text_fini)
+	struct text attr = {0};
 	struct dfs_whole_new file = {
 	    .what = {.mode = S_IFREG | 0666, .owner.umask = s->bucket->gw->conf.umask},
 	    .time = time,

@@ -40,8 +40,10 @@ upload_began(const char *id)
 int
 upload_create(struct bucket *b, const char *key, struct pairs *meta, char id[UPLOAD_ID_LEN + 1])
 {
-	CLEANUP(upload_fini) struct upload u = {.bucket = b};
-	CLEANUP(obj_releasep) dfs_obj_t *shared = NULL;
+	CLEANUP(upload_fini)
+	struct upload u = {.bucket = b};
+	CLEANUP(obj_releasep)
+	dfs_obj_t *shared = NULL;
 	dfs_obj_info_t info;
 	int rc = area_open(b, key, true, &u.area, &info);
 
@@ -93,7 +95,8 @@ static int
 name_remove(void *arg, uint32_t i)
 {
 	struct removal *r = arg;
-	int rc = dfs_remove(r->upload->bucket->dfs, r->upload->dir, r->names.v[i].name, false, NULL);
+	int rc =
+	    dfs_remove(r->upload->bucket->dfs, r->upload->dir, r->names.v[i].name, false, NULL);
 
 	return rc == ENOENT ? 0 : rc;
 }
@@ -145,7 +148,8 @@ static int
 upload_collect(const char *name, mode_t mode, void *arg)
 {
 	const struct survey *s = arg;
-	CLEANUP(upload_fini) struct upload u = {0};
+	CLEANUP(upload_fini)
+	struct upload u = {0};
 	int rc;
 
 	if (!starts_with(name, "u.") || !id_is_valid(name + 2))
@@ -173,7 +177,8 @@ static int
 name_expire(const char *name, mode_t mode, void *arg)
 {
 	const struct survey *s = arg;
-	CLEANUP(upload_fini) struct upload u = {.bucket = s->bucket};
+	CLEANUP(upload_fini)
+	struct upload u = {.bucket = s->bucket};
 	time_t expiry_s = (time_t)s->bucket->gw->conf.upload_expiry_s;
 	struct stat st;
 	int rc;
@@ -207,8 +212,10 @@ uploads_expire(struct bucket *b)
 static int
 stride_get(struct upload *u, uint32_t number, uint64_t size, uint64_t *ret_stride)
 {
-	CLEANUP(pairs_fini) struct pairs fields = {0};
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(pairs_fini)
+	struct pairs fields = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	int rc = record_get(u->bucket, u->dir, STRIDE, false, &o);
 
 	*ret_stride = 0;
@@ -235,8 +242,8 @@ part_begin(struct upload *u, uint32_t number, uint64_t size, struct sink *sink)
 	/* The claim comes before the lookup, and upload_seal() renames before it counts claims. */
 	rc = record_put(u->bucket, u->dir, part_name('c', number, claim), &(struct pairs){0}, true);
 	if (rc == 0)
-		rc = dfs_lookup_rel(u->bucket->dfs, u->dir, SHARED, O_RDWR | O_NOFOLLOW, &sink->file,
-				    NULL, NULL);
+		rc = dfs_lookup_rel(u->bucket->dfs, u->dir, SHARED, O_RDWR | O_NOFOLLOW,
+				    &sink->file, NULL, NULL);
 	if (rc == 0)
 		sink->off = (number - 1) * stride;
 	return rc == ESTALE || rc == ENOENT ? 0 : rc;
@@ -261,7 +268,8 @@ part_note(const char *name, mode_t mode, void *present)
 {
 	uint64_t number;
 
-	if (starts_with(name, "p.") && decimal_parse(name + 2, &number) && number <= PART_NUMBER_MAX)
+	if (starts_with(name, "p.") && decimal_parse(name + 2, &number) &&
+	    number <= PART_NUMBER_MAX)
 		((bool *)present)[number] = true;
 	return 0;
 }
@@ -281,7 +289,8 @@ static int
 part_get(void *arg, uint32_t i)
 {
 	const struct parts *all = arg;
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	struct part *p = &all->v[i];
 	char name[PART_NAME_BYTES];
 	uint64_t off;
@@ -295,7 +304,8 @@ part_get(void *arg, uint32_t i)
 	p->oid = o.whole.oid;
 	p->mtime = o.whole.st.st_mtime;
 	snprintf(p->etag, sizeof(p->etag), "%s", or_empty(pairs_get(&o.meta, "d.etag")));
-	snprintf(p->checksum, sizeof(p->checksum), "%s", or_empty(pairs_get(&o.meta, "d.checksum")));
+	snprintf(p->checksum, sizeof(p->checksum), "%s",
+		 or_empty(pairs_get(&o.meta, "d.checksum")));
 	return 0;
 }
 

@@ -92,8 +92,8 @@ key_find(struct gateway *gw, const char *id, struct s3_key *ret_key)
 
 		while (i < k->nr && !equal(k->keys[i].id, id))
 			i++;
-		if (i < k->nr &&
-		    (is_new || now_ns - k->read_ns < (may_read ? RENEW_S : TRUSTED_S) * SECOND_NS)) {
+		if (i < k->nr && (is_new || now_ns - k->read_ns <
+						(may_read ? RENEW_S : TRUSTED_S) * SECOND_NS)) {
 			*ret_key = k->keys[i];
 			rc = 0;
 			break;
@@ -136,7 +136,8 @@ signature_parse(struct request *r)
 	case SIGV4_ABSENT:
 		return fail(r, "AccessDenied", "There is no anonymous access.");
 	case SIGV4_OTHER_VERSION:
-		return fail(r, "InvalidRequest", "Please use " SIGV4_ALGORITHM " (signature version 4).");
+		return fail(r, "InvalidRequest",
+			    "Please use " SIGV4_ALGORITHM " (signature version 4).");
 	case SIGV4_NO_DATE:
 		return fail(r, "AccessDenied", "The request needs a valid x-amz-date or Date.");
 	default:
@@ -154,8 +155,9 @@ time_check(struct request *r)
 	time_t age_s = wall_time().tv_sec - s->time;
 
 	if (age_s < -SKEW_S || (!s->presigned && age_s > SKEW_S))
-		return fail(r, "RequestTimeTooSkewed",
-			    "The client's clock differs from the gateway's by more than 15 minutes.");
+		return fail(
+		    r, "RequestTimeTooSkewed",
+		    "The client's clock differs from the gateway's by more than 15 minutes.");
 	if (s->presigned && s->expires_s > EXPIRES_MAX_S)
 		return fail(r, "AuthorizationQueryParametersError",
 			    "X-Amz-Expires may be at most %d seconds.", EXPIRES_MAX_S);
@@ -183,7 +185,8 @@ auth_verify(struct request *r)
 	r->authenticated = true;
 	/* A presigned URL may carry headers as parameters. */
 	for (uint32_t i = 0; r->signature.presigned && i < r->query.nr; i++) {
-		CLEANUP(freep) char *lower = lower_case(must(strdup(r->query.v[i].name)));
+		CLEANUP(freep)
+		char *lower = lower_case(must(strdup(r->query.v[i].name)));
 
 		if (starts_with(lower, "x-amz-"))
 			pairs_add(&r->headers, lower, r->query.v[i].value);

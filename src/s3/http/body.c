@@ -13,7 +13,8 @@ enum { APART_BYTES_MIN = 4 << 20, HASHER_POLL_NS = 250000 };
 
 /* --- hashing --- */
 
-/* MD5 takes longer than all else, so another thread hashes large blocks. Few transfers have them. */
+/* MD5 takes longer than all else, so another thread hashes large blocks. Few transfers have them.
+ */
 static bool
 hashes_apart(const struct body *b)
 {
@@ -161,7 +162,8 @@ checksum_prepare(struct request *r, enum algorithm algorithm)
 static int
 too_large(struct request *r)
 {
-	return fail(r, r->body.limit == XML_BYTES_MAX ? "MaxMessageLengthExceeded" : "EntityTooLarge",
+	return fail(r,
+		    r->body.limit == XML_BYTES_MAX ? "MaxMessageLengthExceeded" : "EntityTooLarge",
 		    "The body of this request may have at most %" PRIu64 " bytes.", r->body.limit);
 }
 
@@ -199,14 +201,16 @@ framing_verify(struct request *r)
 	if (end == CHUNK_BAD_SIGNATURE)
 		return fail(r, "SignatureDoesNotMatch", "The signature of a chunk is wrong.");
 	if (end != CHUNK_TRAILER || b->too_long || (b->size != SIZE_UNKNOWN && b->got != b->size))
-		return fail(r, "IncompleteBody",
-			    "The body does not have the declared length, or its chunks are malformed.");
+		return fail(
+		    r, "IncompleteBody",
+		    "The body does not have the declared length, or its chunks are malformed.");
 	if (b->sum_in_trailer)
 		b->expected_sum =
 		    pairs_get(&b->chunked.trailers, algorithms[b->sum.algorithm].header);
 	if (b->chunked.trailers.nr != b->sum_in_trailer ||
 	    (b->sum_in_trailer && b->expected_sum == NULL))
-		return fail(r, "MalformedTrailerError", "The trailer is not what x-amz-trailer says.");
+		return fail(r, "MalformedTrailerError",
+			    "The trailer is not what x-amz-trailer says.");
 	return 0;
 }
 
@@ -264,7 +268,8 @@ body_next(struct request *r, const char **ret_data, size_t *ret_len, bool *ret_l
 int
 body_xml(struct request *r, const char *root, bool optional, struct xml **ret_doc)
 {
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 	bool last = false;
 	const char *data;
 	size_t len;
@@ -281,9 +286,10 @@ body_xml(struct request *r, const char *root, bool optional, struct xml **ret_do
 		return 0;
 	*ret_doc = xml_parse(t.s, t.len);
 	if (*ret_doc == NULL || !equal((*ret_doc)->name, root))
-		return fail(r, "MalformedXML",
-			    "The body must be a document <%s> without a document type, with at most "
-			    "%d levels and %d elements.",
-			    root, XML_DEPTH_MAX, XML_ELEMENTS_MAX);
+		return fail(
+		    r, "MalformedXML",
+		    "The body must be a document <%s> without a document type, with at most "
+		    "%d levels and %d elements.",
+		    root, XML_DEPTH_MAX, XML_ELEMENTS_MAX);
 	return 0;
 }

@@ -42,8 +42,7 @@ static const struct {
      "UID at the top of the bucket and of the project, and cannot create it."},
     {ENOTDIR, "InvalidRequest",
      "A key is a path, and a part of this one exists and is no directory. Choose another key."},
-    {EISDIR, "InvalidRequest",
-     "A key is a path, and this one is a directory. Choose another key."},
+    {EISDIR, "InvalidRequest", "A key is a path, and this one is a directory. Choose another key."},
     {ELOOP, "InvalidRequest", "This key is a symbolic link or a special file. Choose another key."},
     {E2BIG, "MetadataTooLarge", "The metadata and tags do not fit into an extended attribute."},
     {PRECONDITION, "PreconditionFailed", "A condition of the request does not hold."},
@@ -99,7 +98,8 @@ fail_errno(struct request *r, int rc, const char *missing)
 	if (rc == 0)
 		return 0;
 	if (r->bucket != NULL && dc_cont_evicted(r->bucket->coh))
-		return fail(r, "ServiceUnavailable", "The container's handle was evicted. Try again.");
+		return fail(r, "ServiceUnavailable",
+			    "The container's handle was evicted. Try again.");
 	fault_of_errno(&r->fault, rc, missing);
 	return FAILED;
 }

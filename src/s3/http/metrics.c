@@ -62,7 +62,9 @@ page_write(struct gateway *gw, struct text *t)
 	for (uint32_t op = 0; m->name_of(op) != NULL; op++)
 		for (int digit = 2; digit < CLASSES; digit++)
 			text_printf(
-			    t, "daos_s3_requests_total{operation=\"%s\",status=\"%dxx\"} %" PRIu64 "\n",
+			    t,
+			    "daos_s3_requests_total{operation=\"%s\",status=\"%dxx\"} %" PRIu64
+			    "\n",
 			    m->name_of(op), digit, atomic_load(&m->requests[op][digit]));
 	family(t, "request_seconds_total", "counter", "Time that these requests took.");
 	for (uint32_t op = 0; m->name_of(op) != NULL; op++)
@@ -81,7 +83,8 @@ on_request(void *gw, struct MHD_Connection *mhd, const char *url, const char *me
 	   const char *version, const char *data, size_t *len, void **state)
 {
 	bool found = equal(url, "/metrics") && equal(method, "GET");
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 	struct MHD_Response *response;
 	enum MHD_Result result;
 

@@ -91,7 +91,8 @@ error_write(struct request *r)
 static void
 request_log(const struct request *r)
 {
-	CLEANUP(text_fini) struct text line = {0};
+	CLEANUP(text_fini)
+	struct text line = {0};
 
 	text_printf(&line, "%s %s ", r->id, r->authenticated ? r->access.id : "-");
 	text_url(&line, r->method, false);

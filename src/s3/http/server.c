@@ -5,11 +5,13 @@
  */
 #include <ctype.h>
 #include <inttypes.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 
+#include <linux/tcp.h>
 #include <microhttpd.h>
 
 #include "base/list.h"
@@ -44,6 +46,7 @@ struct connection {
 	char *target;
 	bool suspended, closing;
 	uint64_t since_ns, moved_bytes; /* the present period of the timeout */
+	uint64_t acked_bytes; /* when connection_drains() last looked */
 };
 
 /* --- between a request's job and its connection --- */
@@ -193,8 +196,10 @@ on_target(void *arg, const char *target, struct MHD_Connection *mhd)
 static enum MHD_Result
 on_header(void *arg, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-	CLEANUP(freep) char *lower = lower_case(must(strdup(name)));
-	CLEANUP(freep) char *trimmed = must(strdup(or_empty(value)));
+	CLEANUP(freep)
+	char *lower = lower_case(must(strdup(name)));
+	CLEANUP(freep)
+	char *trimmed = must(strdup(or_empty(value)));
 	struct request *r = arg;
 	size_t len = strlen(trimmed);
 
@@ -402,12 +407,32 @@ on_connection(void *arg, struct MHD_Connection *mhd, void **context,
 
 /* --- workers --- */
 
+static int
+connection_fd(const struct connection *c)
+{
+	return MHD_get_connection_info(c->mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+/* The socket's buffer hides the progress of a client that reads a reply slowly. */
+static bool
+connection_drains(struct connection *c)
+{
+	uint64_t before = c->acked_bytes;
+	struct tcp_info info = {0};
+	socklen_t len = sizeof(info);
+
+	if (c->request == NULL || !c->request->reply.queued ||
+	    getsockopt(connection_fd(c), IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+		return false;
+	c->acked_bytes = info.tcpi_bytes_acked;
+	return c->acked_bytes - before >= (uint64_t)BYTES_PER_S_MIN * c->worker->gw->conf.timeout_s;
+}
+
 static void
 connection_close(struct connection *c)
 {
 	c->closing = true;
-	shutdown(MHD_get_connection_info(c->mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
-		 SHUT_RDWR);
+	shutdown(connection_fd(c), SHUT_RDWR);
 }
 
 /* libmicrohttpd's own timeout would let a client stay by sending a byte now and then. */
@@ -421,8 +446,12 @@ watchdog_run(void *arg)
 		list_for_each (pos, &w->connections) {
 			struct connection *c = list_entry(pos, struct connection, link);
 
-			if (!c->suspended && !c->closing &&
-			    monotonic_ns() - c->since_ns > w->gw->conf.timeout_s * SECOND_NS)
+			if (c->suspended || c->closing ||
+			    monotonic_ns() - c->since_ns <= w->gw->conf.timeout_s * SECOND_NS)
+				continue;
+			if (connection_drains(c))
+				period_begin(c);
+			else
 				connection_close(c);
 		}
 	}
@@ -495,8 +524,9 @@ worker_job(void *arg)
 	if (rc == 0)
 		rc = dc_job_spawn(pipe_watch, w, NULL);
 	if (rc == 0)
-		rc = dc_job_watch(MHD_get_daemon_info(w->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-				  daemon_poll, w);
+		rc =
+		    dc_job_watch(MHD_get_daemon_info(w->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
+				 daemon_poll, w);
 	return rc;
 }
 

@@ -9,7 +9,8 @@ enum { BUCKETS_PAGE_MAX = 10000 };
 static int
 bucket_created(struct gateway *gw, const char *name, time_t *ret_time)
 {
-	CLEANUP(bucket_putp) struct bucket *b = NULL;
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
 	struct stat st;
 	int rc = bucket_get(gw, name, &b);
 
@@ -26,7 +27,8 @@ op_list_buckets(struct request *r)
 {
 	const char *after = or_empty(parameter(r, "continuation-token"));
 	const char *max_text = parameter(r, "max-buckets"), *last = NULL;
-	CLEANUP(pairs_fini) struct pairs labels = {0};
+	CLEANUP(pairs_fini)
+	struct pairs labels = {0};
 	uint64_t room = BUCKETS_PAGE_MAX;
 	bool truncated = false;
 	struct text *t;
@@ -43,8 +45,10 @@ op_list_buckets(struct request *r)
 		time_t created;
 
 		/* A container that is busy or damaged must not hide the others. */
-		if (strcmp(name, after) <= 0 || !starts_with(name, or_empty(parameter(r, "prefix"))) ||
-		    !s3_key_covers(&r->access, name) || bucket_created(r->gw, name, &created) == ENOENT)
+		if (strcmp(name, after) <= 0 ||
+		    !starts_with(name, or_empty(parameter(r, "prefix"))) ||
+		    !s3_key_covers(&r->access, name) ||
+		    bucket_created(r->gw, name, &created) == ENOENT)
 			continue;
 		truncated = room-- == 0;
 		if (truncated)
@@ -77,7 +81,8 @@ name_is_valid(const char *name)
 int
 op_create_bucket(struct request *r)
 {
-	CLEANUP(xml_destroyp) struct xml *doc = NULL;
+	CLEANUP(xml_destroyp)
+	struct xml *doc = NULL;
 	int rc;
 
 	if (body_xml(r, "CreateBucketConfiguration", true, &doc) != 0)
@@ -87,9 +92,10 @@ op_create_bucket(struct request *r)
 	/* As in the region us-east-1, creating a bucket again is no error. */
 	rc = bucket_get(r->gw, r->bucket_name, &r->bucket);
 	if (rc == ENOENT && !name_is_valid(r->bucket_name))
-		return fail(r, "InvalidBucketName",
-			    "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, "
-			    "and is no IP address or UUID.");
+		return fail(
+		    r, "InvalidBucketName",
+		    "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, "
+		    "and is no IP address or UUID.");
 	if (rc == EPERM)
 		rc = EEXIST;
 	else if (rc == ENOENT && (rc = bucket_create(r->gw, r->bucket_name)) == EEXIST &&

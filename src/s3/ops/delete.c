@@ -42,8 +42,10 @@ delete_one(void *arg, uint32_t i)
 int
 op_delete_objects(struct request *r)
 {
-	CLEANUP(xml_destroyp) struct xml *doc = NULL;
-	CLEANUP(freep) struct deletion *all = NULL;
+	CLEANUP(xml_destroyp)
+	struct xml *doc = NULL;
+	CLEANUP(freep)
+	struct deletion *all = NULL;
 	uint32_t nr;
 	struct text *t;
 

@@ -28,9 +28,9 @@ conditions_judge(const struct request *r, const char *prefix, const struct objec
 			  : date_parse(header_with(r, prefix, "if-unmodified-since"), &since) &&
 				mtime > since)
 		return CONDITIONS_FAIL;
-	if (none_match != NULL ? etag_matches(none_match, o->etag)
-			       : date_parse(header_with(r, prefix, "if-modified-since"), &since) &&
-				     mtime <= since)
+	if (none_match != NULL
+		? etag_matches(none_match, o->etag)
+		: date_parse(header_with(r, prefix, "if-modified-since"), &since) && mtime <= since)
 		return NOT_MODIFIED;
 	return CONDITIONS_HOLD;
 }
@@ -123,8 +123,8 @@ range_choose(struct request *r, const struct object *o, struct range *range)
 		return 0;
 	kind = range_parse(text, o->size, &range->off, &range->len);
 	if (kind == RANGE_OUTSIDE)
-		return fail(r, "InvalidRange", "The range lies outside the object's %" PRIu64 " bytes.",
-			    o->size);
+		return fail(r, "InvalidRange",
+			    "The range lies outside the object's %" PRIu64 " bytes.", o->size);
 	range->partial = kind == RANGE_OK;
 	if (range->partial)
 		range->checksum[0] = '\0';
@@ -146,7 +146,8 @@ data_send(struct request *r, const struct object *o, const struct range *range)
 {
 	size_t bytes = request_block_bytes(r, range->len);
 	struct text *whole = &r->reply.body;
-	CLEANUP(freep) char *blocks = NULL;
+	CLEANUP(freep)
+	char *blocks = NULL;
 	int rc = 0;
 
 	if (range->len <= bytes) {
@@ -173,7 +174,8 @@ data_send(struct request *r, const struct object *o, const struct range *range)
 int
 op_get_object(struct request *r)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	struct pairs *headers = &r->reply.headers;
 	bool is_head = equal(r->method, "HEAD");
 	char date[HTTP_DATE_BYTES];
@@ -246,7 +248,8 @@ int
 op_get_attributes(struct request *r)
 {
 	const char *wanted = header(r, "x-amz-object-attributes");
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	char date[HTTP_DATE_BYTES];
 	struct text *t;
 
@@ -263,7 +266,8 @@ op_get_attributes(struct request *r)
 		checksum_write(t, &o.meta);
 		text_str(t, "</Checksum>");
 	}
-	if (strstr(wanted, "ObjectParts") != NULL && parts_count(&o) > 0 && parts_write(r, t, &o) != 0)
+	if (strstr(wanted, "ObjectParts") != NULL && parts_count(&o) > 0 &&
+	    parts_write(r, t, &o) != 0)
 		return FAILED;
 	if (strstr(wanted, "StorageClass") != NULL)
 		text_element(t, "StorageClass", "STANDARD");

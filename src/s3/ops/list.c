@@ -45,7 +45,8 @@ token_parse(struct request *r, const char *token, struct listing *l, char after[
 	snprintf(id_text, sizeof(id_text), "%s", token);
 	if (len == 0 || len > KEY_MAX || !hex_decode(id_text, (uint8_t *)&l->id, sizeof(l->id)) ||
 	    !hex_decode(token + TOKEN_ID_LEN, (uint8_t *)after, len))
-		return fail(r, "InvalidArgument", "The continuation token is not one of this gateway.");
+		return fail(r, "InvalidArgument",
+			    "The continuation token is not one of this gateway.");
 	after[len] = '\0';
 	l->after = after;
 	l->fresh = false;
@@ -102,7 +103,8 @@ static int
 version_1_write(struct request *r, struct text *t, const struct listing *l)
 {
 	const char *last = l->truncated ? l->items[l->nr - 1].key : NULL;
-	CLEANUP(text_fini) struct text probe = {0};
+	CLEANUP(text_fini)
+	struct text probe = {0};
 
 	/* The client would go on from another key, and miss some. */
 	if (last != NULL && parameter(r, "encoding-type") == NULL && !text_xml(&probe, last))
@@ -169,8 +171,10 @@ op_list_uploads(struct request *r)
 	const char *delimiter = or_empty(parameter(r, "delimiter"));
 	const char *key = or_empty(parameter(r, "key-marker"));
 	const char *id = or_empty(parameter(r, "upload-id-marker"));
-	CLEANUP(pairs_fini) struct pairs uploads = {0};
-	CLEANUP(text_fini) struct text prefixes = {0};
+	CLEANUP(pairs_fini)
+	struct pairs uploads = {0};
+	CLEANUP(text_fini)
+	struct text prefixes = {0};
 	bool truncated = false;
 	uint32_t room;
 	struct text *t;

@@ -12,16 +12,20 @@ enum {
 	TAG_VALUE_MAX = 256,
 };
 
-static const char *const stored_headers[] = {"cache-control",    "content-disposition",
-					     "content-encoding", "content-language",
-					     "content-type",     "expires",
+static const char *const stored_headers[] = {"cache-control",
+					     "content-disposition",
+					     "content-encoding",
+					     "content-language",
+					     "content-type",
+					     "expires",
 					     NULL};
 static const char *const tag_fields[] = {"t.", NULL};
 
 static void
 field_add(struct pairs *meta, const char *prefix, const char *name, const char *value)
 {
-	CLEANUP(text_fini) struct text field = {0};
+	CLEANUP(text_fini)
+	struct text field = {0};
 
 	text_str(&field, prefix);
 	text_str(&field, name);
@@ -34,7 +38,8 @@ field_add(struct pairs *meta, const char *prefix, const char *name, const char *
 static void
 encoding_add(struct pairs *meta, const char *list)
 {
-	CLEANUP(text_fini) struct text kept = {0};
+	CLEANUP(text_fini)
+	struct text kept = {0};
 
 	for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
 		size_t gap = strspn(list, " ");
@@ -171,7 +176,8 @@ tags_accept(struct request *r, struct pairs *tags, struct pairs *meta)
 		const struct pair *tag = &tags->v[i];
 		long key_len = utf8_length(tag->name), value_len = utf8_length(tag->value);
 
-		if (key_len < 1 || key_len > TAG_KEY_MAX || value_len < 0 || value_len > TAG_VALUE_MAX)
+		if (key_len < 1 || key_len > TAG_KEY_MAX || value_len < 0 ||
+		    value_len > TAG_VALUE_MAX)
 			return fail(r, "InvalidTag",
 				    "A tag's key has 1 to %d characters, and its value at most %d.",
 				    TAG_KEY_MAX, TAG_VALUE_MAX);
@@ -185,7 +191,8 @@ tags_accept(struct request *r, struct pairs *tags, struct pairs *meta)
 int
 tags_take(struct request *r, struct pairs *meta)
 {
-	CLEANUP(pairs_fini) struct pairs tags = {0};
+	CLEANUP(pairs_fini)
+	struct pairs tags = {0};
 
 	if (!pairs_parse(&tags, or_empty(header(r, "x-amz-tagging"))))
 		return fail(r, "InvalidArgument", "x-amz-tagging must be a query string.");
@@ -196,7 +203,8 @@ static int
 bucket_tags_get(struct request *r, struct pairs *meta)
 {
 	size_t size = DFS_MAX_XATTR_LEN;
-	CLEANUP(freep) char *value = must(calloc(1, size + 1));
+	CLEANUP(freep)
+	char *value = must(calloc(1, size + 1));
 	int rc = daos_cont_get_attr(r->bucket->coh, 1, (const char *[]){BUCKET_TAGS},
 				    (void *[]){value}, &size, NULL);
 
@@ -208,7 +216,8 @@ bucket_tags_get(struct request *r, struct pairs *meta)
 static int
 tags_store(struct request *r, const struct pairs *meta)
 {
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 	const char *name = BUCKET_TAGS;
 	int rc;
 
@@ -221,7 +230,8 @@ tags_store(struct request *r, const struct pairs *meta)
 	if (t.len > DFS_MAX_XATTR_LEN)
 		return fail_errno(r, E2BIG, NULL);
 	if (meta->nr > 0)
-		rc = daos_cont_set_attr(r->bucket->coh, 1, &name, (const void *[]){t.s}, &t.len, NULL);
+		rc = daos_cont_set_attr(r->bucket->coh, 1, &name, (const void *[]){t.s}, &t.len,
+					NULL);
 	else
 		rc = daos_cont_del_attr(r->bucket->coh, 1, &name, NULL);
 	return fail_errno(r, rc == -DER_NONEXIST ? 0 : daos_der2errno(rc), NULL);
@@ -230,7 +240,8 @@ tags_store(struct request *r, const struct pairs *meta)
 int
 op_get_tags(struct request *r)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 	struct text *t;
 
 	if ((*r->key != '\0' ? fail_errno(r, object_find(r->bucket, r->key, false, &o), "NoSuchKey")
@@ -253,8 +264,10 @@ op_get_tags(struct request *r)
 int
 op_put_tags(struct request *r)
 {
-	CLEANUP(pairs_fini) struct pairs tags = {0}, meta = {0};
-	CLEANUP(xml_destroyp) struct xml *doc = NULL;
+	CLEANUP(pairs_fini)
+	struct pairs tags = {0}, meta = {0};
+	CLEANUP(xml_destroyp)
+	struct xml *doc = NULL;
 	const struct xml *set;
 
 	if (body_xml(r, "Tagging", false, &doc) != 0)
@@ -279,7 +292,8 @@ op_delete_tags(struct request *r)
 static int
 subject_check(struct request *r)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 
 	if (*r->key == '\0')
 		return 0;
@@ -306,7 +320,8 @@ op_get_acl(struct request *r)
 int
 op_put_acl(struct request *r)
 {
-	CLEANUP(xml_destroyp) struct xml *doc = NULL;
+	CLEANUP(xml_destroyp)
+	struct xml *doc = NULL;
 	const struct xml *grant;
 
 	if (body_xml(r, "AccessControlPolicy", true, &doc) != 0 || subject_check(r) != 0)

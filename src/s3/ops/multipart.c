@@ -18,8 +18,9 @@ checksum_choose(struct request *r, struct pairs *meta)
 	if (equal(type, "FULL_OBJECT")
 		? algorithms[algorithm].polynomial == 0
 		: !equal(type, "COMPOSITE") || algorithm == ALG_NONE || algorithm == ALG_CRC64NVME)
-		return fail(r, "InvalidRequest",
-			    "FULL_OBJECT is for CRCs, and COMPOSITE for all checksums but CRC64NVME.");
+		return fail(
+		    r, "InvalidRequest",
+		    "FULL_OBJECT is for CRCs, and COMPOSITE for all checksums but CRC64NVME.");
 	pairs_add(meta, "d.algorithm", algorithms[algorithm].name);
 	pairs_add(meta, "d.type", type);
 	pairs_add(&r->reply.headers, "x-amz-checksum-algorithm", algorithms[algorithm].name);
@@ -40,11 +41,13 @@ result_begin(struct request *r, const char *root)
 int
 op_create_upload(struct request *r)
 {
-	CLEANUP(pairs_fini) struct pairs meta = {0};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
 	char id[UPLOAD_ID_LEN + 1];
 
 	if (utf8_length(r->key) < 0 || r->key[strlen(r->key) - 1] == '/')
-		return fail(r, "InvalidRequest", "The key must be UTF-8, and not end with a slash.");
+		return fail(r, "InvalidRequest",
+			    "The key must be UTF-8, and not end with a slash.");
 	if (headers_take(r, &meta) != 0 || tags_take(r, &meta) != 0 ||
 	    checksum_choose(r, &meta) != 0 ||
 	    fail_errno(r, upload_create(r->bucket, r->key, &meta, id), NULL) != 0)
@@ -63,7 +66,8 @@ upload_find(struct request *r, struct upload *u)
 int
 op_abort_upload(struct request *r)
 {
-	CLEANUP(upload_fini) struct upload u = {0};
+	CLEANUP(upload_fini)
+	struct upload u = {0};
 
 	r->reply.status = 204;
 	return upload_find(r, &u) != 0 ? FAILED : fail_errno(r, upload_remove(&u), NULL);
@@ -86,9 +90,12 @@ int
 op_list_parts(struct request *r)
 {
 	const char *marker = parameter(r, "part-number-marker");
-	CLEANUP(freep) bool *present = must(calloc(PART_NUMBER_MAX + 1, sizeof(*present)));
-	CLEANUP(freep) struct part *parts = must(calloc(PAGE_MAX, sizeof(*parts)));
-	CLEANUP(upload_fini) struct upload u = {0};
+	CLEANUP(freep)
+	bool *present = must(calloc(PART_NUMBER_MAX + 1, sizeof(*present)));
+	CLEANUP(freep)
+	struct part *parts = must(calloc(PAGE_MAX, sizeof(*parts)));
+	CLEANUP(upload_fini)
+	struct upload u = {0};
 	enum algorithm algorithm;
 	uint64_t after = 0, next;
 	uint32_t room, nr = 0;
@@ -147,7 +154,8 @@ static int
 list_parse(struct request *r, struct completion *c)
 {
 	const struct xml *e = xml_child(c->doc, "Part");
-	CLEANUP(digest_fini) struct digest md5 = {0};
+	CLEANUP(digest_fini)
+	struct digest md5 = {0};
 	char text[DIGEST_TEXT_MAX];
 
 	c->nr = xml_count(c->doc, "Part");
@@ -192,7 +200,8 @@ parts_verify(struct request *r, const struct completion *c)
 		}
 		if (!same)
 			return fail(r, "InvalidPart",
-				    "Part %u is missing, or has another ETag or checksum.", p->number);
+				    "Part %u is missing, or has another ETag or checksum.",
+				    p->number);
 		if (p->size < PART_BYTES_MIN && xml_next(e) != NULL)
 			return fail(r, "EntityTooSmall",
 				    "Part %u has less than 5 MiB, and is not the last.", p->number);
@@ -220,7 +229,8 @@ checksum_join(struct request *r, struct completion *c)
 	enum algorithm algorithm = algorithm_settle(r, c);
 	bool composite = equal(checksum_type(&c->meta), "COMPOSITE");
 	const char *type = header(r, "x-amz-checksum-type");
-	CLEANUP(digest_fini) struct digest d = {0};
+	CLEANUP(digest_fini)
+	struct digest d = {0};
 	char plain[DIGEST_TEXT_MAX] = "", full[DIGEST_TEXT_MAX + 8];
 
 	digest_init(&d, algorithm);
@@ -239,8 +249,10 @@ checksum_join(struct request *r, struct completion *c)
 	for (enum algorithm a = ALG_CRC32; a < ALG_MD5; a++) {
 		const char *given = header(r, algorithms[a].header);
 
-		if (given != NULL && (a != algorithm || (!equal(given, full) && !equal(given, plain))))
-			return fail(r, "BadDigest", "The object has another %s.", algorithms[a].name);
+		if (given != NULL &&
+		    (a != algorithm || (!equal(given, full) && !equal(given, plain))))
+			return fail(r, "BadDigest", "The object has another %s.",
+				    algorithms[a].name);
 	}
 	if (algorithm == ALG_NONE)
 		return 0;
@@ -254,7 +266,8 @@ checksum_join(struct request *r, struct completion *c)
 static void
 parts_record(struct completion *c)
 {
-	CLEANUP(text_fini) struct text sizes = {0}, sums = {0};
+	CLEANUP(text_fini)
+	struct text sizes = {0}, sums = {0};
 
 	for (uint32_t i = 0, first = 0; i < c->nr; i++) {
 		text_printf(&sums, "%s.", c->parts[i].checksum);
@@ -272,13 +285,15 @@ parts_record(struct completion *c)
 static int
 parts_join(struct request *r, struct completion *c)
 {
-	CLEANUP(sink_fini) struct sink sink = {.bucket = r->bucket, .key = r->key};
+	CLEANUP(sink_fini)
+	struct sink sink = {.bucket = r->bucket, .key = r->key};
 	struct conditions conditions = write_conditions(r);
 	int rc = upload_seal(&c->upload, c->parts, c->nr, &sink);
 	bool in_place = sink.dir != NULL;
 
 	for (uint32_t i = 0; rc == 0 && !in_place && i < c->nr; i++) {
-		CLEANUP(object_fini) struct object o = {0};
+		CLEANUP(object_fini)
+		struct object o = {0};
 		const struct part *p = &c->parts[i];
 
 		rc = part_open(&c->upload, p, &o);
@@ -314,7 +329,8 @@ upload_complete(struct request *r, struct completion *c)
 static bool
 is_complete(struct request *r, struct completion *c)
 {
-	CLEANUP(object_fini) struct object o = {0};
+	CLEANUP(object_fini)
+	struct object o = {0};
 
 	if (object_find(r->bucket, r->key, false, &o) != 0 || !equal(o.etag, c->etag) ||
 	    !equal(pairs_get(&o.meta, "d.upload"), parameter(r, "uploadId")))
@@ -328,8 +344,10 @@ is_complete(struct request *r, struct completion *c)
 int
 op_complete_upload(struct request *r)
 {
-	CLEANUP(completion_fini) struct completion c = {0};
-	CLEANUP(text_fini) struct text location = {0};
+	CLEANUP(completion_fini)
+	struct completion c = {0};
+	CLEANUP(text_fini)
+	struct text location = {0};
 	struct text *t;
 
 	if (body_xml(r, "CompleteMultipartUpload", false, &c.doc) != 0 || list_parse(r, &c) != 0)

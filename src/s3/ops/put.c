@@ -51,8 +51,10 @@ body_store(struct request *r, struct sink *sink, struct pairs *meta)
 int
 op_put_object(struct request *r)
 {
-	CLEANUP(sink_fini) struct sink sink = {.bucket = r->bucket, .key = r->key};
-	CLEANUP(pairs_fini) struct pairs meta = {0};
+	CLEANUP(sink_fini)
+	struct sink sink = {.bucket = r->bucket, .key = r->key};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
 	struct conditions c = write_conditions(r);
 
 	if (headers_take(r, &meta) != 0 || tags_take(r, &meta) != 0 ||
@@ -73,9 +75,12 @@ part_target(struct request *r, struct upload *u, uint32_t *ret_number)
 int
 op_upload_part(struct request *r)
 {
-	CLEANUP(upload_fini) struct upload u = {0};
-	CLEANUP(sink_fini) struct sink sink = {.bucket = r->bucket, .key = r->key};
-	CLEANUP(pairs_fini) struct pairs meta = {0};
+	CLEANUP(upload_fini)
+	struct upload u = {0};
+	CLEANUP(sink_fini)
+	struct sink sink = {.bucket = r->bucket, .key = r->key};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
 	uint32_t number;
 
 	if (part_target(r, &u, &number) != 0 ||
@@ -117,7 +122,8 @@ source_open(struct request *r, struct source *s)
 	name = strsep(&rest, "/");
 	s->key = rest;
 	if (rest == NULL)
-		return fail(r, "InvalidArgument", "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
+		return fail(r, "InvalidArgument",
+			    "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
 	if (auth_permits(r, name, false) != 0 || key_verify(r, s->key) != 0 ||
 	    fail_errno(r, bucket_get(r->gw, name, &s->bucket), "NoSuchBucket") != 0 ||
 	    fail_errno(r, object_find(s->bucket, s->key, true, &s->object), "NoSuchKey") != 0)
@@ -132,7 +138,8 @@ range_copy(struct request *r, struct bucket *from, const struct object *o, uint6
 	   uint64_t len, struct sink *sink, struct digest digests[2], bool last)
 {
 	size_t bytes = request_block_bytes(r, len);
-	CLEANUP(freep) char *block = must(malloc(bytes + 1));
+	CLEANUP(freep)
+	char *block = must(malloc(bytes + 1));
 	int rc = 0;
 
 	for (size_t n; rc == 0 && len > 0; off += n, len -= n) {
@@ -157,7 +164,8 @@ source_store(struct request *r, const struct source *s, uint64_t off, uint64_t l
 	int rc;
 
 	if (len > PUT_BYTES_MAX)
-		return fail(r, "InvalidRequest", "One request copies at most 5 GiB. Copy in parts.");
+		return fail(r, "InvalidRequest",
+			    "One request copies at most 5 GiB. Copy in parts.");
 	if (key_check_writable(r, len) != 0)
 		return FAILED;
 	digest_init(&digests[0], ALG_MD5);
@@ -206,8 +214,10 @@ copy_to_itself(struct request *r, const struct source *s, const struct pairs *me
 	int rc;
 
 	if (!equal(header(r, "x-amz-metadata-directive"), "REPLACE"))
-		return fail(r, "InvalidRequest", "A copy of an object to itself must replace metadata.");
-	rc = object_amend(r->bucket, r->key, prefixes, meta, &(struct conditions){.match = o->etag});
+		return fail(r, "InvalidRequest",
+			    "A copy of an object to itself must replace metadata.");
+	rc =
+	    object_amend(r->bucket, r->key, prefixes, meta, &(struct conditions){.match = o->etag});
 	if (fail_errno(r, rc == PRECONDITION ? ESTALE : rc, "NoSuchKey") != 0)
 		return FAILED;
 	return result_write(r, "CopyObjectResult", &o->meta, o->etag, o->whole.st.st_mtime);
@@ -216,9 +226,12 @@ copy_to_itself(struct request *r, const struct source *s, const struct pairs *me
 int
 op_copy_object(struct request *r)
 {
-	CLEANUP(sink_fini) struct sink sink = {.bucket = r->bucket, .key = r->key};
-	CLEANUP(pairs_fini) struct pairs meta = {0};
-	CLEANUP(source_fini) struct source s = {0};
+	CLEANUP(sink_fini)
+	struct sink sink = {.bucket = r->bucket, .key = r->key};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
+	CLEANUP(source_fini)
+	struct source s = {0};
 	struct conditions c = write_conditions(r);
 	enum algorithm algorithm;
 
@@ -249,19 +262,25 @@ source_range(struct request *r, uint64_t size, uint64_t *ret_off, uint64_t *ret_
 		return 0;
 	if (range_parse(text, INT64_MAX, ret_off, ret_len) != RANGE_OK ||
 	    starts_with(text, "bytes=-") || text[strlen(text) - 1] == '-')
-		return fail(r, "InvalidArgument", "x-amz-copy-source-range must be bytes=FIRST-LAST.");
+		return fail(r, "InvalidArgument",
+			    "x-amz-copy-source-range must be bytes=FIRST-LAST.");
 	if (*ret_off + *ret_len > size)
-		return fail(r, "InvalidRange", "The range exceeds the source's %" PRIu64 " bytes.", size);
+		return fail(r, "InvalidRange", "The range exceeds the source's %" PRIu64 " bytes.",
+			    size);
 	return 0;
 }
 
 int
 op_copy_part(struct request *r)
 {
-	CLEANUP(upload_fini) struct upload u = {0};
-	CLEANUP(sink_fini) struct sink sink = {.bucket = r->bucket, .key = r->key};
-	CLEANUP(pairs_fini) struct pairs meta = {0};
-	CLEANUP(source_fini) struct source s = {0};
+	CLEANUP(upload_fini)
+	struct upload u = {0};
+	CLEANUP(sink_fini)
+	struct sink sink = {.bucket = r->bucket, .key = r->key};
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
+	CLEANUP(source_fini)
+	struct source s = {0};
 	uint64_t off, len;
 	uint32_t number;
 

@@ -90,7 +90,8 @@ key_verify(struct request *r, const char *key)
 	bool too_long;
 	const char *why = key_refusal(key, &too_long);
 
-	return why == NULL ? 0 : fail(r, too_long ? "KeyTooLongError" : "InvalidArgument", "%s", why);
+	return why == NULL ? 0
+			   : fail(r, too_long ? "KeyTooLongError" : "InvalidArgument", "%s", why);
 }
 
 int
@@ -99,7 +100,8 @@ page_size_parse(struct request *r, const char *name, const char *value, uint32_t
 	uint64_t nr = PAGE_MAX;
 
 	if (value != NULL && !decimal_parse(value, &nr))
-		return fail(r, "InvalidArgument", "%s must be a number that is not negative.", name);
+		return fail(r, "InvalidArgument", "%s must be a number that is not negative.",
+			    name);
 	*ret_max = min(nr, PAGE_MAX);
 	return 0;
 }
@@ -191,7 +193,8 @@ parameters_check(struct request *r, const struct operation *op)
 		char word[64];
 
 		snprintf(word, sizeof(word), " %s ", p->name);
-		if (equal(op->selector, p->name) || strstr(or_empty(op->parameters), word) != NULL ||
+		if (equal(op->selector, p->name) ||
+		    strstr(or_empty(op->parameters), word) != NULL ||
 		    strncasecmp(p->name, "x-", 2) == 0 ||
 		    (equal(p->name, "versionId") && equal(p->value, "null")))
 			continue;
@@ -213,8 +216,8 @@ headers_check(struct request *r)
 			if (starts_with(h->name, lacking[i].prefix) &&
 			    (lacking[i].harmless == NULL ||
 			     strcasecmp(lacking[i].harmless, h->value) != 0))
-				return fail(r, "NotImplemented", "This gateway does not implement %s.",
-					    h->name);
+				return fail(r, "NotImplemented",
+					    "This gateway does not implement %s.", h->name);
 	if (acl != NULL && *acl != '\0' && !is_among(acl, private))
 		return fail(r, "NotImplemented", "The only ACL is private.");
 	if (class != NULL && !equal(class, "STANDARD"))

@@ -32,7 +32,8 @@ tables_fill(void)
 		uint64_t crc = i;
 
 		for (int bit = 0; bit < 64; bit++) {
-			crc = crc >> 1 ^ ((crc & 1) != 0 ? algorithms[ALG_CRC64NVME].polynomial : 0);
+			crc =
+			    crc >> 1 ^ ((crc & 1) != 0 ? algorithms[ALG_CRC64NVME].polynomial : 0);
 			crc64_table[bit / 8][i] = crc;
 		}
 	}
@@ -169,7 +170,8 @@ digest_fini(struct digest *d)
 char *
 sha256_hex(const void *bytes, size_t len, char out[DIGEST_TEXT_MAX])
 {
-	CLEANUP(digest_fini) struct digest d;
+	CLEANUP(digest_fini)
+	struct digest d;
 
 	digest_init(&d, ALG_SHA256);
 	digest_add(&d, bytes, len);

@@ -10,7 +10,8 @@ static enum chunked_state
 decode(const char *bytes, size_t len, bool is_signed, size_t piece, struct text *out)
 {
 	struct sigv4 signer = {.date = "20260101T000000Z", .scope = "20260101/r/s3/aws4_request"};
-	CLEANUP(chunked_fini) struct chunked c;
+	CLEANUP(chunked_fini)
+	struct chunked c;
 
 	chunked_init(&c, is_signed ? &signer : NULL);
 	text_str(out, "");
@@ -27,7 +28,8 @@ decode(const char *bytes, size_t len, bool is_signed, size_t piece, struct text 
 static void
 fuzz_chunked(const char *bytes, size_t len, bool is_signed)
 {
-	CLEANUP(text_fini) struct text a = {0}, b = {0};
+	CLEANUP(text_fini)
+	struct text a = {0}, b = {0};
 
 	assert(decode(bytes, len, is_signed, SIZE_MAX, &a) == decode(bytes, len, is_signed, 3, &b));
 	assert(a.len == b.len && memcmp(a.s, b.s, a.len) == 0);
@@ -37,8 +39,10 @@ fuzz_chunked(const char *bytes, size_t len, bool is_signed)
 static void
 fuzz_signature(char *lines)
 {
-	CLEANUP(pairs_fini) struct pairs query = {0}, headers = {0}, again = {0};
-	CLEANUP(text_fini) struct text encoded = {0};
+	CLEANUP(pairs_fini)
+	struct pairs query = {0}, headers = {0}, again = {0};
+	CLEANUP(text_fini)
+	struct text encoded = {0};
 	struct sigv4 s = {0};
 	char *value;
 
@@ -64,8 +68,10 @@ fuzz_signature(char *lines)
 static void
 fuzz_value(const char *value)
 {
-	CLEANUP(xml_destroyp) struct xml *doc = NULL;
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(xml_destroyp)
+	struct xml *doc = NULL;
+	CLEANUP(text_fini)
+	struct text t = {0};
 	uint8_t bytes[DIGEST_MAX];
 	uint64_t off, len;
 	time_t time;
@@ -88,7 +94,8 @@ fuzz_value(const char *value)
 static void
 fuzz_xml(const char *bytes, size_t len)
 {
-	CLEANUP(xml_destroyp) struct xml *doc = xml_parse(bytes, len);
+	CLEANUP(xml_destroyp)
+	struct xml *doc = xml_parse(bytes, len);
 
 	assert((xml_count(doc, "Object") > 0) == (xml_text(doc, "Object") != NULL));
 }
@@ -97,7 +104,8 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *rest = (const char *)data + 1;
-	CLEANUP(freep) char *text = NULL;
+	CLEANUP(freep)
+	char *text = NULL;
 
 	if (size == 0 || size > 1 << 16)
 		return 0;

@@ -39,7 +39,8 @@ fields_take(struct sigv4 *s, const char *credential, const char *headers, const 
 static bool
 authorization_parse(struct sigv4 *s, const char *fields)
 {
-	CLEANUP(freep) char *words = must(strdup(fields));
+	CLEANUP(freep)
+	char *words = must(strdup(fields));
 	const char *credential = NULL, *headers = NULL, *signature = NULL;
 	char *rest = words, *word;
 
@@ -120,7 +121,8 @@ sigv4_unsigned_header(const struct sigv4 *s, const struct pairs *headers)
 static void
 hmac(const void *key, size_t key_len, const char *message, size_t len, uint8_t out[SHA256_BYTES])
 {
-	CLEANUP(digest_fini) struct digest d;
+	CLEANUP(digest_fini)
+	struct digest d;
 	uint8_t pad[SHA256_BLOCK_BYTES] = {0};
 
 	digest_init(&d, ALG_SHA256);
@@ -145,7 +147,8 @@ hmac(const void *key, size_t key_len, const char *message, size_t len, uint8_t o
 static void
 key_derive(struct sigv4 *s, const char *secret)
 {
-	CLEANUP(text_fini) struct text first = {0};
+	CLEANUP(text_fini)
+	struct text first = {0};
 	const char *part = s->scope + DAY_BYTES;
 
 	text_printf(&first, "AWS4%s", secret);
@@ -174,10 +177,12 @@ signs(const struct sigv4 *s, const char *kind, const char *lines, const char *si
 static void
 canonical_query(struct text *t, const struct pairs *query)
 {
-	CLEANUP(pairs_fini) struct pairs encoded = {0};
+	CLEANUP(pairs_fini)
+	struct pairs encoded = {0};
 
 	for (uint32_t i = 0; i < query->nr; i++) {
-		CLEANUP(text_fini) struct text name = {0}, value = {0};
+		CLEANUP(text_fini)
+		struct text name = {0}, value = {0};
 
 		text_url(&name, query->v[i].name, false);
 		text_url(&value, query->v[i].value, false);
@@ -192,7 +197,8 @@ canonical_query(struct text *t, const struct pairs *query)
 static void
 canonical_headers(struct text *t, const struct sigv4 *s, const struct pairs *headers)
 {
-	CLEANUP(freep) char *names = must(strdup(s->signed_headers));
+	CLEANUP(freep)
+	char *names = must(strdup(s->signed_headers));
 	char *rest = names, *name;
 
 	while ((name = strsep(&rest, ";")) != NULL) {
@@ -216,7 +222,8 @@ sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const char
 	     const struct pairs *headers, const struct pairs *query)
 {
 	const char *payload = pairs_get(headers, "x-amz-content-sha256");
-	CLEANUP(text_fini) struct text t = {0};
+	CLEANUP(text_fini)
+	struct text t = {0};
 	char hash[DIGEST_TEXT_MAX];
 
 	if (payload == NULL || (s->presigned && !is_signed(s, "x-amz-content-sha256")))

@@ -19,7 +19,8 @@ crcs_have_their_check_values_and_join(void **state)
 
 	for (enum algorithm a = ALG_CRC32; a <= ALG_CRC64NVME; a++) {
 		for (size_t cut = 0; cut <= 9; cut++) {
-			CLEANUP(digest_fini) struct digest d;
+			CLEANUP(digest_fini)
+			struct digest d;
 			char text[DIGEST_TEXT_MAX];
 			uint8_t tail[DIGEST_MAX];
 

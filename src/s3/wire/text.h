@@ -87,7 +87,7 @@ bool etag_matches(const char *list, const char *etag);
 struct pairs {
 	struct pair {
 		char *name, *value;
-	} *v;
+	} * v;
 	uint32_t nr, cap;
 };
 

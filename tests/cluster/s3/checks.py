@@ -333,6 +333,14 @@ def slow_connections():
         except ConnectionError:
             pass
     assert all(map(closed, idle)) and s3.get("/home/slow") == b"old"
+    # A reader that is slow, but steady, stays.
+    data = rng.randbytes(12 * MIB)
+    s3.put("/home/slow", data).ok()
+    reader = s3.connect()
+    reader.request("GET", s3.presign("GET", "/home/slow", 600))
+    response = reader.getresponse()
+    start = b"".join(time.sleep(0.1) or response.read(32768) for _ in range(70))
+    assert start + response.read() == data
 
 
 def quota():
