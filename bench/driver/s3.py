@@ -69,8 +69,9 @@ class Server:
 
     def load(self, method: str, keys: list[str], size: int, connections: int, seconds: float = 600) -> tuple[int, float]:
         """How many requests were made, and how many a second."""
-        done = subprocess.run([self.bench.tool("s3_load"), str(self.port), method, str(size), str(connections), str(seconds)],
-                              input="\n".join(self.target(method, key) for key in keys), capture_output=True, text=True, preexec_fn=own_child)
+        argv = [self.bench.tool("s3_load"), str(self.port), method, str(size), str(connections), str(seconds)]
+        targets = "\n".join(self.target(method, key) for key in keys)
+        done = subprocess.run(argv, input=targets, capture_output=True, text=True, preexec_fn=own_child)
         if done.returncode != 0:
             raise Failed(done.stderr.strip())
         nr, elapsed = done.stdout.split()
@@ -114,15 +115,16 @@ class Gateway:
         mib = max(16, round(256 * self.bench.args.time))
 
         def measure() -> dict[str, float]:
-            lines = call([self.bench.tool("dfs_stream"), self.system.POOL, self.system.CONT, str(mib)], 600, env=self.system.env).splitlines()
-            rates = {phase["name"]: phase["rate"] for phase in map(json.loads, lines)}
+            lines = call([self.bench.tool("dfs_stream"), self.system.POOL, self.system.CONT, str(mib)], 600, env=self.system.env)
+            rates = {phase["name"]: phase["rate"] for phase in map(json.loads, lines.splitlines())}
             rates["allowed"] = min(md5_rate(), rates["write"])
             for method in "PUT", "GET":
                 rates[method] = mib * self.server.load(method, ["large"], mib * MIB, 1)[1]
             self.server.ask("DELETE", "large")
             return rates
         runs = rounds(self.bench, measure)
-        for method, other, name, goal in ("GET", "read", "libdfs over TCP, depth 16", 0.7), ("PUT", "allowed", "MD5, or libdfs to the disk", 0.8):
+        for method, other, name, goal in (("GET", "read", "libdfs over TCP, depth 16", 0.7),
+                                          ("PUT", "allowed", "MD5, or libdfs to the disk", 0.8)):
             ours, base = medians(runs, method, other)
             self.bench.table.add(GROUP, f"one large {method}", ours, "MiB/s", Limit(name, base), None, goal * base)
 
@@ -139,16 +141,16 @@ class Gateway:
             for who, server in servers.items():
                 keys = [f"small/{name}.{i}" for i in range(round(20000 * seconds))]
                 nr, rates[f"{who} PUT"] = server.load("PUT", keys, SMALL_BYTES, CONNECTIONS, seconds)
-                cpu = cpu_of(server.process.pid)
-                nr, rates[f"{who} GET"] = server.load("GET", [keys[i % nr] for i in range(2 * len(keys))], SMALL_BYTES, CONNECTIONS, seconds)
+                cpu, keys = cpu_of(server.process.pid), [keys[i % nr] for i in range(2 * len(keys))]
+                nr, rates[f"{who} GET"] = server.load("GET", keys, SMALL_BYTES, CONNECTIONS, seconds)
                 rates[f"{who} cpu"] = (cpu_of(server.process.pid) - cpu) / nr
             return rates
         runs = rounds(self.bench, measure)
         for method in "GET", "PUT":
             ours, base = medians(runs, f"ours {method}", f"minio {method}")
             sample = Sample(ours, extra={"client_cpu": runs[0]["ours cpu"]}) if method == "GET" else None
-            self.bench.table.add(GROUP, f"4 KiB {method}s, {CONNECTIONS} connections", ours, "op/s", Limit("MinIO", base if program else None),
-                                 sample, 2 * base if program else None)
+            self.bench.table.add(GROUP, f"4 KiB {method}s, {CONNECTIONS} connections", ours, "op/s",
+                                 Limit("MinIO", base if program else None), sample, 2 * base if program else None)
         if program:
             end_process(servers["minio"].process, 10)
 
@@ -182,7 +184,8 @@ class Gateway:
                 server.load(method, keys[8:], 3 * MIB, len(keys) - 8)
                 large.result()
         peak_kib = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())[0]
-        self.bench.table.add(GROUP, "memory with 256 transfers of 3 and 64 MiB", int(peak_kib) / 1024, "MiB", Limit("the goal", 512.0, True), None, 512.0)
+        self.bench.table.add(GROUP, "memory with 256 transfers of 3 and 64 MiB", int(peak_kib) / 1024, "MiB",
+                             Limit("the goal", 512.0, True), None, 512.0)
 
 
 def enter(namespace: BinaryIO) -> None:

@@ -204,7 +204,8 @@ def counter():
         client = Client(PORTS[i % len(PORTS)])
         while True:
             reply = client("GET", "/home/counter")
-            number, condition = (0, {"if-none-match": "*"}) if reply.status == 404 else (int(reply.ok().body), {"if-match": reply.headers["etag"]})
+            number = 0 if reply.status == 404 else int(reply.ok().body)
+            condition = {"if-match": reply.headers["etag"]} if number else {"if-none-match": "*"}
             reply = client.put("/home/counter", str(number + 1).rjust(40000 if i % 3 == 0 else 1).encode(), condition)
             if reply.status != 412:
                 return reply.ok()
@@ -227,7 +228,8 @@ def pages(query, version):
 def listings(wide_nr):
     keys = set()
     while len(keys) < 40:
-        key = "l/" + "".join(rng.choice(["a", "b", "a-", "a0", "é"]) + "/" for _ in range(rng.randrange(3))) + rng.choice(["", "a.", "c", "a-b"])
+        key = "l/" + "".join(rng.choice(["a", "b", "a-", "a0", "é"]) + "/" for _ in range(rng.randrange(3)))
+        key += rng.choice(["", "a.", "c", "a-b"])
         keys.add(key)
         s3.put("/home/" + key, b"").ok()
     if int(wide_nr) > 0:
@@ -255,13 +257,15 @@ def multipart():
                                  ([(1, a), (2, b), (1, c)], {1: c, 2: b}, False),
                                  ([(1, a), (2, b)], {1: a}, False),
                                  ([(7, end), (2, a), (4, big)], {2: a, 4: big, 7: end}, False)):
-        upload, whole = s3.upload("/home/m/p", {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}), b"".join(kept.values())
+        upload = s3.upload("/home/m/p", {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"})
+        whole = b"".join(kept.values())
         inode = os.stat(f"{staged()[0]}/data").st_ino
         for number, data in sent:
             rng.choice([s3, other]).part("/home/m/p", upload, number, data).ok()
         s3.part("/home/m/p", upload, sent[0][0], c, {"x-amz-checksum-crc32": crc32(a)}).fails(400, "BadDigest")
         s3.complete("/home/m/p", upload, {**kept, 9: end}).fails(400, "EntityTooSmall" if end in kept.values() else "InvalidPart")
-        s3.complete("/home/m/p", upload, kept, {"if-match": "other"}).fails(*(404, "NoSuchKey") if in_place else (412, "PreconditionFailed"))
+        refusal = (404, "NoSuchKey") if in_place else (412, "PreconditionFailed")
+        s3.complete("/home/m/p", upload, kept, {"if-match": "other"}).fails(*refusal)
         for client in s3, other:
             assert client.complete("/home/m/p", upload, kept).ok().one("ChecksumCRC32") == crc32(whole)
         assert s3.get("/home/m/p") == whole == (mnt / "m/p").read_bytes() and not staged()
@@ -283,7 +287,8 @@ def killed(pid):
     s3.put("/home/whole", b"old").ok()
     upload = s3.upload("/home/parts")
     s3.part("/home/parts", upload, 1, parts[1]).ok()
-    connections = [s3.half("PUT", "/home/parts", {"uploadId": upload, "partNumber": 2}, parts[2]), s3.half("PUT", "/home/whole", None, parts[3])]
+    connections = [s3.half("PUT", "/home/parts", {"uploadId": upload, "partNumber": 2}, parts[2]),
+                   s3.half("PUT", "/home/whole", None, parts[3])]
     eventually(lambda: any(os.path.getsize(file) > 0 for file in staged() if "/t." in file) and
                os.path.getsize(glob.glob(f"{mnt}/.daos-s3.*/u.{upload}/data")[0]) > 5 * MIB)
     os.kill(int(pid), signal.SIGKILL)
@@ -304,8 +309,9 @@ def limited_key():
     """This key may read bucket "home" only."""
     assert s3("GET", "/").all("Buckets/Bucket/Name") == ["home"]
     s3("GET", "/home").ok()
-    for method, path, query in (("PUT", "/home/x", {}), ("DELETE", "/home/x", {}), ("POST", "/home/x", {"uploads": ""}), ("DELETE", "/home", {}),
-                                ("POST", "/home", {"delete": ""}), ("PUT", "/home/x", {"tagging": ""}), ("GET", "/private", {})):
+    for method, path, query in (("PUT", "/home/x", {}), ("DELETE", "/home/x", {}), ("POST", "/home/x", {"uploads": ""}),
+                                ("DELETE", "/home", {}), ("POST", "/home", {"delete": ""}), ("PUT", "/home/x", {"tagging": ""}),
+                                ("GET", "/private", {})):
         s3(method, path, query).fails(403, "AccessDenied")
 
 

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # What the tests of the S3 gateway share. Their system has one rank, and a mount that caches nothing.
+# shellcheck source=../lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 export AWS_EC2_METADATA_DISABLED=true AWS_DEFAULT_REGION=us-east-1 MNT=$work/uncached PYTHONDONTWRITEBYTECODE=1 GATEWAYS=""
