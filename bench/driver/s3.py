@@ -16,7 +16,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from . import link
+from .link import namespaces
 from .mover import medians, rounds
 from .procs import MIB, Failed, call, cpu_of, own_child
 from .system import System, end_process
@@ -196,7 +196,7 @@ def enter(namespace: BinaryIO) -> None:
 def run_s3(bench: Any) -> None:
     """The engine is in one network namespace, and this process, the gateway and MinIO in another. So libdfs uses TCP."""
     with contextlib.ExitStack() as stack:
-        network = stack.enter_context(link.namespaces())
+        network = stack.enter_context(namespaces())
         stack.callback(enter, stack.enter_context(open("/proc/self/ns/net", "rb")))
         enter(stack.enter_context(open(network.client[1].removeprefix("--net="), "rb")))
         system = System(bench.args.prefix, os.path.join(bench.scratch, "s3"), 1, link=network)

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The S3 gateway, with a client of our own (s3/checks.py).
-# shellcheck source=s3/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/s3/lib.sh"
 
 default_tests s3_objects s3_bad_input s3_gateway_killed

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The S3 gateway with Debian's clients, and with daos filesystem backup.
-# shellcheck source=s3/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/s3/lib.sh"
 
 full_tests s3_awscli s3_s3cmd s3_rclone s3_restic s3_boto3 s3_backup

@@ -1,7 +1,5 @@
-# shellcheck shell=bash
-# What the tests of the S3 gateway share. Their system has one rank, and a mount that caches nothing.
-# shellcheck source=../lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+# shellcheck shell=bash disable=SC2154
+# What the tests of the S3 gateway share, besides ../lib.sh. Their system has one rank, and a mount that caches nothing.
 
 export AWS_EC2_METADATA_DISABLED=true AWS_DEFAULT_REGION=us-east-1 MNT=$work/uncached PYTHONDONTWRITEBYTECODE=1 GATEWAYS=""
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY all_proxy AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3 AWS_CA_BUNDLE
