@@ -57,6 +57,17 @@ authorization_parse(struct sigv4 *s, const char *fields)
 	return fields_take(s, credential, headers, signature);
 }
 
+/* A URL with a negative life has expired. */
+static bool
+life_parse(struct sigv4 *s, const char *text)
+{
+	bool valid = decimal_parse(text + (*text == '-'), &s->expires_s);
+
+	if (*text == '-')
+		s->expires_s = 0;
+	return valid;
+}
+
 enum sigv4_result
 sigv4_parse(struct sigv4 *s, const struct pairs *headers, const struct pairs *query)
 {
@@ -75,7 +86,7 @@ sigv4_parse(struct sigv4 *s, const struct pairs *headers, const struct pairs *qu
 	if (s->presigned) {
 		date = pairs_get(query, "X-Amz-Date");
 		if (authorization != NULL ||
-		    !decimal_parse(pairs_get(query, "X-Amz-Expires"), &s->expires_s) ||
+		    !life_parse(s, or_empty(pairs_get(query, "X-Amz-Expires"))) ||
 		    !fields_take(s, pairs_get(query, "X-Amz-Credential"),
 				 pairs_get(query, "X-Amz-SignedHeaders"),
 				 pairs_get(query, "X-Amz-Signature")))

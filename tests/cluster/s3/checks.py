@@ -193,6 +193,7 @@ def signatures():
     s3.skew = -1000
     s3("GET", "/home/signed").fails(403, "RequestTimeTooSkewed")
     s3.raw("GET", s3.presign("GET", "/home/signed", 900)).fails(403, "AccessDenied")
+    s3.raw("GET", s3.presign("GET", "/home/signed", -2000)).fails(403, "AccessDenied")
     assert s3.raw("GET", s3.presign("GET", "/home/signed", 2000)).body == b"1"
     s3.skew = 0
     assert s3("GET", "/signed", None, {"host": "home.s3.test:1"}).body == b"1"
