@@ -3,8 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/s3/lib.sh"
 
-default_tests s3_objects s3_bad_input s3_gateway_killed
-full_tests s3_multipart s3_wide_listing s3_keys s3_buckets s3_options s3_slow_connections s3_quota s3_classes s3_evicted
+default_tests s3_objects s3_bad_input
+full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_options s3_slow_connections s3_quota s3_classes s3_evicted
 
 s3_objects() {
 	use_gateway
