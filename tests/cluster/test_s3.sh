@@ -11,6 +11,7 @@ s3_objects() {
 	start_gateway --threads 2
 	check objects
 	check shared_files
+	check caching_mount "$mnt"
 	check counter
 	check listings 0
 	rm -r "$MNT/l"

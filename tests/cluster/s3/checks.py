@@ -94,6 +94,18 @@ def shared_files():
         assert old.read() == bytes(size) and (mnt / "job/acl").read_bytes() == data
 
 
+def caching_mount(path):
+    directory = Path(path) / "cached"
+    directory.mkdir()
+    for i, size in enumerate([10, 100000, 2 * MIB] * 2):
+        data = rng.randbytes(size)
+        (directory / str(i)).write_bytes(data)
+        assert s3.get(f"/home/cached/{i}") == data
+        assert len(s3("GET", "/home", {"prefix": "cached/"}).all("Contents/Key")) == i + 1
+        s3.put(f"/home/cached/{i}", data[::-1]).ok()
+        eventually(lambda: (directory / str(i)).read_bytes() == data[::-1])
+
+
 def changed_while_read():
     file = mnt / "changing"
     data = rng.randbytes(48 * MIB + 1)
