@@ -46,7 +46,7 @@ struct connection {
 	char *target;
 	bool suspended, closing;
 	uint64_t since_ns, moved_bytes; /* the present period of the timeout */
-	uint64_t acked_bytes; /* when connection_drains() last looked */
+	uint64_t acked_bytes;           /* when connection_drains() last looked */
 };
 
 /* --- between a request's job and its connection --- */
