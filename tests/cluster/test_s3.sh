@@ -19,7 +19,7 @@ s3_objects() {
 
 s3_bad_input() {
 	use_gateway
-	start_gateway --domain s3.test --log-requests --metrics 0
+	start_gateway --domain s3.test --log-requests --metrics 0 --timeout 1000 # a closed connection must not need that
 	check bad_keys
 	check bad_bodies
 	check signatures

@@ -435,6 +435,17 @@ connection_close(struct connection *c)
 	shutdown(connection_fd(c), SHUT_RDWR);
 }
 
+/* libmicrohttpd misses the end of a stream that arrives together with the last data. The shutdown
+ * makes epoll report the socket again, and loses no data. */
+static void
+connection_notice_end(const struct connection *c)
+{
+	struct pollfd p = {.fd = connection_fd(c), .events = POLLRDHUP};
+
+	if (!c->suspended && poll(&p, 1, 0) > 0)
+		shutdown(p.fd, SHUT_RD);
+}
+
 /* libmicrohttpd's own timeout would let a client stay by sending a byte now and then. */
 static int
 watchdog_run(void *arg)
@@ -446,6 +457,7 @@ watchdog_run(void *arg)
 		list_for_each (pos, &w->connections) {
 			struct connection *c = list_entry(pos, struct connection, link);
 
+			connection_notice_end(c);
 			if (c->suspended || c->closing ||
 			    monotonic_ns() - c->since_ns <= w->gw->conf.timeout_s * SECOND_NS)
 				continue;
