@@ -56,7 +56,7 @@ MEASUREMENTS = {
                      Row("load-3901", "open and read 3,901 B", None, "tcp-4k-1")]),
 }
 # The goals by commit, setting and phase.
-GOALS = {GOALS_COMMIT: {"memory": {row.phase: row.goal for _, rows in MEASUREMENTS.values() for row in rows}},
+GOALS: dict[str, dict[str, dict[str, float]]] = {GOALS_COMMIT: {"memory": {row.phase: row.goal for _, rows in MEASUREMENTS.values() for row in rows}},
          "750b0af": {"tcp": {"reads-4096": 2.2, "writes-4096": 2.2, "create-3901": 1.7, "load-3901": 1.7}}}
 
 # The shapes of the IO500, for one process.

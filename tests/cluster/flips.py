@@ -25,6 +25,7 @@ import time
 
 BLOCK, CELL = 4096, 65536
 LABEL = BLOCK  # the beginning of a data file says whose it is
+STAMP = b"STMP\x01\0\0\0"  # and two blocks say how recent it is
 PATIENCE_S = 120
 PLACE = r"(container \S+ object \S+ shard \d+ dkey \S+ akey \S+ records \d+\+(\d+))"
 
@@ -41,7 +42,7 @@ def blocks(fd):
         piece = os.pread(fd, CELL, start)
         if piece != zeros:
             found.update((start + at, piece[at:at + BLOCK]) for at in range(0, len(piece), BLOCK)
-                         if start + at >= LABEL and piece[at:at + BLOCK] != zeros[:BLOCK])
+                         if start + at >= LABEL and piece[at:at + BLOCK] != zeros[:BLOCK] and not piece.startswith(STAMP, at))
     return found
 
 

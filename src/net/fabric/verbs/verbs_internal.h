@@ -43,7 +43,7 @@ enum {
 	X(rdma_, establish) X(rdma_, init_qp_attr) X(rdma_, get_cm_event) X(rdma_, ack_cm_event)
 /* clang-format on */
 
-#define VERBS_POINTER(prefix, name) __typeof__(prefix##name) *name;
+#define VERBS_POINTER(prefix, name) __typeof__(prefix##name) *(name);
 struct verbs_lib {
 	VERBS_FUNCTIONS(VERBS_POINTER)
 };
