@@ -4,13 +4,14 @@
 . "$(dirname "${BASH_SOURCE[0]}")/s3/lib.sh"
 
 default_tests s3_objects s3_bad_input
-full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_options s3_slow_connections s3_quota s3_classes s3_evicted
+full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes s3_evicted
 
 s3_objects() {
 	use_gateway
 	start_gateway --threads 2
 	check objects
 	check shared_files
+	check kept_directories
 	check caching_mount "$mnt"
 	check counter
 	check listings 0
@@ -116,6 +117,11 @@ s3_buckets() {
 	GATEWAYS=${GATEWAYS#* } check answers GET /made 200 # the other gateway has it open
 	eventually check answers DELETE /made 204
 	not daos container query tank made
+}
+
+s3_new_label() {
+	use_gateway
+	check new_label
 }
 
 s3_options() {

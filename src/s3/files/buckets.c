@@ -5,7 +5,7 @@
  */
 #include "s3/files/files.h"
 
-enum { RETRY_MS = 100, TREE_DEPTH_MAX = 128 };
+enum { RETRY_MS = 100, LABEL_TRUSTED_MS = 1000, TREE_DEPTH_MAX = 128 };
 
 struct buckets {
 	pthread_mutex_t lock;
@@ -125,6 +125,7 @@ bucket_open(struct gateway *gw, const char *name, unsigned int flags, struct buc
 	o.bucket = must(calloc(1, sizeof(*o.bucket)));
 	o.bucket->gw = gw;
 	o.bucket->user_nr = 1;
+	o.bucket->named_ns = monotonic_ns();
 	snprintf(o.bucket->name, sizeof(o.bucket->name), "%s", name);
 	rc = daos_der2errno(pool_call(gw, open_in, &o));
 	if (rc != 0) {
@@ -186,6 +187,44 @@ bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
 	return b;
 }
 
+static bool
+label_is_current(struct bucket *b)
+{
+	daos_prop_t *prop = must(daos_prop_alloc(1));
+	bool same;
+
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LABEL;
+	same = daos_cont_query(b->coh, NULL, prop, NULL) == 0 &&
+	       equal(prop->dpp_entries[0].dpe_str, b->name);
+	daos_prop_free(prop);
+	return same;
+}
+
+/* A handle outlives a change of its container's label, and steady requests keep it open for ever.
+ * If the name is no longer known to be right, new requests open the container by its label. */
+static bool
+name_confirm(struct buckets *all, struct bucket *b)
+{
+	CLEANUP(bucket_putp)
+	struct bucket *renamed = NULL;
+	uint64_t now_ns = monotonic_ns();
+	bool current;
+
+	pthread_mutex_lock(&all->lock);
+	current = now_ns < b->named_ns + LABEL_TRUSTED_MS * MS_NS;
+	pthread_mutex_unlock(&all->lock);
+	if (current)
+		return true;
+	current = label_is_current(b);
+	pthread_mutex_lock(&all->lock);
+	if (current)
+		b->named_ns = max(b->named_ns, now_ns);
+	else if (b->listed)
+		renamed = unlist_locked(find_locked(all, b->name));
+	pthread_mutex_unlock(&all->lock);
+	return current;
+}
+
 int
 bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket)
 {
@@ -193,8 +232,9 @@ bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket)
 	int rc;
 
 	*ret_bucket = bucket_share(gw->buckets, name, NULL);
-	if (*ret_bucket != NULL)
+	if (*ret_bucket != NULL && name_confirm(gw->buckets, *ret_bucket))
 		return 0;
+	bucket_putp(ret_bucket);
 	rc = bucket_open(gw, name, DAOS_COO_RW, &fresh);
 	if (rc != 0)
 		return rc;

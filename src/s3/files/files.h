@@ -38,7 +38,8 @@ struct bucket {
 	struct bucket *next;
 	uint32_t user_nr;
 	uint64_t used_ns;
-	bool listed; /* new requests find it */
+	uint64_t named_ns; /* the container had this name then, or later */
+	bool listed;       /* new requests find it */
 };
 
 /* The result is a DER code. */
@@ -75,7 +76,7 @@ int dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **
 /* Call path_fini() in any case. */
 int path_open(struct bucket *b, const char *key, bool create, struct path *p);
 void path_fini(struct path *p);
-/* Remove the empty directories above the key that a gateway has created only to hold objects. */
+/* Remove the empty directories above the key for which dir_is_disposable() holds. */
 void path_prune(struct bucket *b, const char *key);
 /* Call fn for each name, in no order, until it returns something but 0. */
 typedef int (*name_fn_t)(const char *name, mode_t mode, void *arg);
@@ -104,6 +105,12 @@ int object_read(struct bucket *b, const struct object *o, void *buf, uint64_t of
 /* ESTALE if a program has written the file since object_get(). */
 int object_check(struct bucket *b, const struct object *o);
 void object_fini(struct object *o);
+
+/* Record that a gateway has created this directory, which got that ctime. */
+void dir_mark_made(struct bucket *b, dfs_obj_t *parent, const char *name, struct timespec ctime);
+/* A gateway has created it, it is no object, and no program has changed it, except for its names.
+ */
+bool dir_is_disposable(const struct object *o);
 
 /* What a write or delete expects of the present object. NULL: anything. */
 struct conditions {
@@ -182,6 +189,8 @@ int upload_create(struct bucket *b, const char *key, struct pairs *meta,
 		  char id[UPLOAD_ID_LEN + 1]);
 int upload_open(struct bucket *b, const char *key, const char *id, struct upload *u);
 int upload_remove(struct upload *u);
+/* It also finds an upload whose key has come into another project directory since it began. */
+int upload_abort(struct bucket *b, const char *key, const char *id);
 void upload_fini(struct upload *u);
 /* The keys of all uploads as names, with their ids as values, sorted. */
 int uploads_list(struct bucket *b, struct pairs *uploads);

@@ -187,6 +187,33 @@ fields_store(struct bucket *b, const struct path *p, const struct object *seen, 
 	return dfs_whole_set_attr(b->dfs, p->dir, p->name, &seen->whole, META_ATTR, t.s);
 }
 
+void
+dir_mark_made(struct bucket *b, dfs_obj_t *parent, const char *name, struct timespec ctime)
+{
+	CLEANUP(object_fini)
+	struct object o = {0};
+	const struct path p = {.dir = parent, .name = name};
+	char text[STAMP_BYTES];
+	int rc = ESTALE;
+
+	for (int i = 0; rc == ESTALE && i < TRIES; i++) {
+		if (record_get(b, parent, name, false, &o) != 0 || !S_ISDIR(o.whole.st.st_mode) ||
+		    pairs_get(&o.meta, "made") != NULL)
+			return;
+		pairs_add(&o.meta, "made", stamp(0, ctime, text));
+		rc = fields_store(b, &p, &o, &o.meta);
+	}
+}
+
+bool
+dir_is_disposable(const struct object *o)
+{
+	char text[STAMP_BYTES];
+
+	return !equal(pairs_get(&o->meta, "dir"), "object") &&
+	       equal(pairs_get(&o->meta, "made"), stamp(0, o->whole.st.st_ctim, text));
+}
+
 static int
 marker_put(struct bucket *b, const struct path *p, struct pairs *meta, const struct conditions *c)
 {
@@ -207,6 +234,8 @@ marker_put(struct bucket *b, const struct path *p, struct pairs *meta, const str
 		rc = 0;
 	pairs_drop(meta, "dir");
 	pairs_add(meta, "dir", "object");
+	pairs_drop(meta, "made");
+	pairs_copy(meta, &o.meta, "made");
 	return rc != 0 ? rc : fields_store(b, p, &o, meta);
 }
 
@@ -248,15 +277,20 @@ object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *m
 	return rc == ENOENT || rc == ESTALE ? EAGAIN : rc;
 }
 
-/* The directory goes if it is empty, and else with its last object. */
+/* The directory goes if it is empty. Otherwise it is as if it had never been an object. */
 static int
 marker_delete(struct bucket *b, const struct path *p, const struct object *o)
 {
 	CLEANUP(pairs_fini)
 	struct pairs meta = {0};
+	daos_obj_id_t oid;
+	int rc;
 
-	pairs_add(&meta, "dir", "implied");
-	return fields_store(b, p, o, &meta);
+	pairs_copy(&meta, &o->meta, "made");
+	rc = fields_store(b, p, o, &meta);
+	if (rc == 0)
+		dfs_rmdir(b->dfs, p->dir, p->name, &oid);
+	return rc;
 }
 
 static int

@@ -1,11 +1,7 @@
 /* Keys as paths. A walk looks up one name at a time, and never follows a symbolic link. */
-#include <sys/xattr.h>
-
 #include "s3/files/files.h"
 
 enum { NAMES_PER_READ = 512, AT_ONCE = 32, MAKE_TRIES = 8 };
-
-#define IMPLIED "v=1&dir=implied"
 
 const char *
 key_refusal(const char *key, bool *ret_too_long)
@@ -57,7 +53,7 @@ dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_
 	}
 	/* If this fails, the directory stays when it is empty, as one of a program does. */
 	if (rc == 0)
-		dfs_setxattr(b->dfs, *ret_dir, META_ATTR, IMPLIED, strlen(IMPLIED), XATTR_CREATE);
+		dir_mark_made(b, parent, name, st.st_ctim);
 	return rc == EEXIST ? EAGAIN : rc;
 }
 
@@ -103,7 +99,7 @@ prune_one(struct bucket *b, const char *key)
 
 	if (rc == 0)
 		rc = record_get(b, p.dir, p.name, false, &o);
-	if (rc == 0 && !equal(pairs_get(&o.meta, "dir"), "implied"))
+	if (rc == 0 && !dir_is_disposable(&o))
 		rc = EEXIST;
 	if (rc == 0)
 		rc = dfs_rmdir(b->dfs, p.dir, p.name, &oid);

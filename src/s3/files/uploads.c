@@ -63,20 +63,28 @@ upload_create(struct bucket *b, const char *key, struct pairs *meta, char id[UPL
 	return rc;
 }
 
+/* The caller has set the bucket and the area. */
+static int
+upload_open_in_area(struct upload *u, const char *key, const char *id)
+{
+	int rc;
+
+	snprintf(u->name, sizeof(u->name), "u.%s", id);
+	rc = id_is_valid(id) ? dir_open(u->bucket, u->area, u->name, &u->dir) : ENOENT;
+	if (rc == 0)
+		rc = record_get(u->bucket, u->dir, RECORD, false, &u->record);
+	if (rc == 0 && !equal(pairs_get(&u->record.meta, "key"), key))
+		rc = ENOENT;
+	return rc;
+}
+
 int
 upload_open(struct bucket *b, const char *key, const char *id, struct upload *u)
 {
 	int rc = id_is_valid(id) ? area_open(b, key, false, &u->area, NULL) : ENOENT;
 
 	u->bucket = b;
-	snprintf(u->name, sizeof(u->name), "u.%s", id);
-	if (rc == 0)
-		rc = dir_open(b, u->area, u->name, &u->dir);
-	if (rc == 0)
-		rc = record_get(b, u->dir, RECORD, false, &u->record);
-	if (rc == 0 && !equal(pairs_get(&u->record.meta, "key"), key))
-		rc = ENOENT;
-	return rc;
+	return rc != 0 ? rc : upload_open_in_area(u, key, id);
 }
 
 static int
@@ -127,6 +135,42 @@ upload_fini(struct upload *u)
 }
 
 /* --- all uploads of a bucket --- */
+
+struct search {
+	struct bucket *bucket;
+	const char *key, *id;
+	bool found;
+};
+
+static int
+abort_in_area(dfs_obj_t *area, void *arg)
+{
+	struct search *s = arg;
+	CLEANUP(upload_fini)
+	struct upload u = {.bucket = s->bucket};
+	int rc = dfs_dup(s->bucket->dfs, area, O_PATH, &u.area);
+
+	if (rc == 0)
+		rc = upload_open_in_area(&u, s->key, s->id);
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	s->found = true;
+	return upload_remove(&u);
+}
+
+int
+upload_abort(struct bucket *b, const char *key, const char *id)
+{
+	struct search s = {.bucket = b, .key = key, .id = id};
+	CLEANUP(upload_fini)
+	struct upload u = {0};
+	int rc = upload_open(b, key, id, &u);
+
+	if (rc != ENOENT)
+		return rc != 0 ? rc : upload_remove(&u);
+	rc = areas_each(b, abort_in_area, &s);
+	return rc == 0 && !s.found ? ENOENT : rc;
+}
 
 struct survey {
 	struct bucket *bucket;

@@ -66,11 +66,9 @@ upload_find(struct request *r, struct upload *u)
 int
 op_abort_upload(struct request *r)
 {
-	CLEANUP(upload_fini)
-	struct upload u = {0};
-
 	r->reply.status = 204;
-	return upload_find(r, &u) != 0 ? FAILED : fail_errno(r, upload_remove(&u), NULL);
+	return fail_errno(r, upload_abort(r->bucket, r->key, parameter(r, "uploadId")),
+			  "NoSuchUpload");
 }
 
 static void

@@ -94,6 +94,37 @@ def shared_files():
         assert old.read() == bytes(size) and (mnt / "job/acl").read_bytes() == data
 
 
+def kept_directories():
+    """A directory that a program has changed must not vanish, and then return with the default permissions."""
+    for name, command, stays in (("plain", ["true"], False), ("mode", ["chmod", "700"], True), ("group", ["chgrp", str(os.getgid())], True),
+                                 ("acl", ["setfacl", "-d", "-m", "u:1234:rw"], True), ("time", ["touch"], True)):
+        directory = mnt / "kept" / name
+        s3.put(f"/home/kept/{name}/a", b"1").ok()
+        subprocess.run([*command, directory], check=True)
+        (directory / "b").write_text("2")
+        s3.put(f"/home/kept/{name}/", b"").ok()
+        for key in "", "a", "b":
+            s3("DELETE", f"/home/kept/{name}/{key}").ok()
+        assert directory.exists() == stays, name
+        s3.put(f"/home/kept/{name}/", b"").ok()
+        s3("DELETE", f"/home/kept/{name}/").ok()
+        assert not (mnt / "kept").exists(), name
+
+
+def new_label():
+    """Steady requests keep the container open while another one takes its label."""
+    s3("PUT", "/current").ok()
+    s3.put("/current/old", b"1").ok()
+    script = "daos container set-prop tank current label:archive && daos container create --type=POSIX tank current && sleep 1"
+    with subprocess.Popen(script, shell=True) as commands:
+        while commands.poll() is None:
+            s3("HEAD", "/current")
+            time.sleep(0.2)
+    assert commands.returncode == 0
+    s3.put("/current/new", b"2").ok()
+    assert [s3("GET", bucket).all("Contents/Key") for bucket in ("/archive", "/current")] == [["old"], ["new"]]
+
+
 def caching_mount(path):
     directory = Path(path) / "cached"
     directory.mkdir()
@@ -374,6 +405,15 @@ def quota():
     assert s3.get("/home/project/d/parts") == data[:50000]
     s3("DELETE", "/home/project/d/parts").ok()
     s3.put("/home/outside", data).ok()
+    # An upload that is listed can be aborted, also if its key has come into a project directory.
+    upload = s3.upload("/home/later/parts")
+    (mnt / "later").mkdir()
+    subprocess.run(["daos", "filesystem", "set-quota", "--path", mnt / "later", "--size", "1GiB"], check=True)
+    assert s3("GET", "/home", {"uploads": "", "prefix": "later/"}).all("Upload/UploadId") == [upload]
+    s3("DELETE", "/home/later/other", {"uploadId": upload}).fails(404, "NoSuchUpload")
+    s3("DELETE", "/home/later/parts", {"uploadId": upload}).ok()
+    s3("DELETE", "/home/later/parts", {"uploadId": upload}).fails(404, "NoSuchUpload")
+    assert not s3("GET", "/home", {"uploads": "", "prefix": "later/"}).all("Upload/UploadId")
 
 
 def put_both(directory):
