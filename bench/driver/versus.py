@@ -56,8 +56,10 @@ MEASUREMENTS = {
                      Row("load-3901", "open and read 3,901 B", None, "tcp-4k-1")]),
 }
 # The goals by commit, setting and phase.
-GOALS: dict[str, dict[str, dict[str, float]]] = {GOALS_COMMIT: {"memory": {row.phase: row.goal for _, rows in MEASUREMENTS.values() for row in rows}},
-         "750b0af": {"tcp": {"reads-4096": 2.2, "writes-4096": 2.2, "create-3901": 1.7, "load-3901": 1.7}}}
+GOALS: dict[str, dict[str, dict[str, float | None]]] = {
+    GOALS_COMMIT: {"memory": {row.phase: row.goal for _, rows in MEASUREMENTS.values() for row in rows}},
+    "750b0af": {"tcp": {"reads-4096": 2.2, "writes-4096": 2.2, "create-3901": 1.7, "load-3901": 1.7}},
+}
 
 # The shapes of the IO500, for one process.
 IOR_SHAPES = {"ior-easy": ["-F", "-t", "1m", "-b", "512m"], "ior-hard": ["-t", "47008", "-b", "47008", "-s", "5000"]}
