@@ -5,7 +5,8 @@
  * 2. Those entries, and the inodes of hard links, are read in both snapshots. An id that has lost
  *    one name and gained another was renamed.
  * 3. An object does not know its name, so the new tree is searched, level by level, until all that
- *    were reported are found. A name that the servers have not reported is the same in both trees.
+ *    were reported are found. The servers send only directories and the entries that are sought.
+ *    A name that the servers have not reported is the same in both trees.
  * 4. A directory that has left or entered the tree is listed whole, because its own entries need
  *    not have changed.
  *
@@ -18,10 +19,12 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "client/dfs/attr/permit.h"
 #include "client/dfs/diff/graph.h"
+#include "client/dfs/find/filtered.h"
 #include "client/object/diff.h"
 
-enum { LANES = 32, PAGE_NR = 128 };
+enum { LANES = 32 };
 
 enum purpose { SEARCH, LIST_OLD, LIST_NEW };
 
@@ -32,6 +35,7 @@ struct differ {
 	struct pointers queue; /* of directories */
 	enum purpose purpose;
 	uint32_t walk;
+	struct entry_filter *filter; /* of the walk */
 };
 
 /* What one coroutine reads into. */
@@ -39,10 +43,7 @@ struct lane {
 	struct differ *d;
 	union {
 		uint8_t body[DFS_SMALL_MAX];
-		struct {
-			struct dirent names[PAGE_NR];
-			struct dfs_entry entries[PAGE_NR];
-		};
+		struct filtered page;
 	};
 };
 
@@ -300,27 +301,24 @@ dir_list(struct lane *lane, void *item)
 	dfs_t *dfs = d->g.dfs[d->purpose == LIST_OLD ? OLD : NEW];
 	daos_anchor_t anchor = {0};
 	struct node *dir = item;
+	struct filtered *page = &lane->page;
 	struct dfs_inode *inode;
-	dfs_obj_t *obj;
 	int rc;
 
 	if (walk_is_over(d))
 		return 0;
 	rc = inode_get(dfs, dir->oid, S_IFDIR, &inode);
-	if (rc == 0)
-		rc = obj_new(dfs, inode, O_RDONLY | O_PATH, &obj);
 	if (rc != 0)
 		return rc;
+	rc = may_access(dfs, inode, R_OK);
 	while (rc == 0 && !walk_is_over(d) && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = PAGE_NR;
-
-		rc = dfs_readdir_entries(dfs, obj, &anchor, &nr, lane->names, lane->entries, NULL);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			rc = entry_meet(d, dir, lane->names[i].d_name, &lane->entries[i]);
+		rc = filtered_read(dfs, inode, d->filter, &anchor, FILTERED_MAX, page);
+		for (uint32_t i = 0; rc == 0 && i < page->nr; i++)
+			rc = entry_meet(d, dir, page->names[i], &page->entries[i]);
 		if (rc == 0)
-			rc = tell(d, nr);
+			rc = tell(d, (uint32_t)page->scanned_nr);
 	}
-	dfs_release(obj);
+	inode_put(dfs, inode);
 	return rc;
 }
 
@@ -332,16 +330,41 @@ walk_begin(struct differ *d, enum purpose purpose)
 	d->queue.nr = 0;
 }
 
+/* A search for many nodes reads all entries. */
+static int
+walk_filter_create(struct differ *d)
+{
+	const struct graph *g = &d->g;
+	daos_obj_id_t ids[FILTER_IDS_MAX];
+	uint32_t nr = 0;
+
+	if (d->purpose != SEARCH || g->lacks_nr > FILTER_IDS_MAX)
+		return entry_filter_create(NULL, true, &d->filter);
+	for (uint64_t i = 0; i < g->nodes.nr; i++) {
+		const struct node *node = g->nodes.v[i];
+
+		if (node->lacks_nr > 0)
+			ids[nr++] = node->oid;
+	}
+	return entry_filter_of_ids(ids, nr, &d->filter);
+}
+
 static int
 walk_run(struct differ *d)
 {
 	struct work level = {.d = d, .items = &d->queue, .fn = dir_list};
-	int rc = 0;
+	int rc;
 
+	if (walk_is_over(d))
+		return 0;
+	rc = walk_filter_create(d);
+	if (rc != 0)
+		return rc;
 	for (; rc == 0 && level.next < d->queue.nr && !walk_is_over(d); level.next = level.end) {
 		level.end = d->queue.nr;
 		rc = work_run(level);
 	}
+	entry_filter_destroy(d->filter);
 	return rc;
 }
 

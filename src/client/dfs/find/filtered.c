@@ -8,7 +8,7 @@
 #include <daos/common.h>
 #include <daos_pipeline.h>
 
-enum { PARTS_MAX = 1024, FLAGS_OFF = 88 };
+enum { PARTS_MAX = 1024, ID_OFF = 4, FLAGS_OFF = 88 };
 
 static char inode_akey[] = INODE_AKEY;
 
@@ -42,6 +42,8 @@ struct entry_filter {
 	daos_filter_t filter;
 	daos_filter_t *filters[1];
 	bool too_large;
+	daos_obj_id_t ids[FILTER_IDS_MAX];
+	d_iov_t id_halves[2][FILTER_IDS_MAX];
 	daos_filter_part_t *list[PARTS_MAX];
 	struct part parts[PARTS_MAX + 1]; /* the last one takes what does not fit */
 };
@@ -90,6 +92,16 @@ number_add(struct entry_filter *f, size_t bytes, int64_t value)
 }
 
 static void
+inode_bytes_add(struct entry_filter *f, size_t off, size_t bytes)
+{
+	struct part *akey = part_add(f, "DAOS_FILTER_AKEY", number_type(bytes), 0);
+
+	text_set(&akey->part.akey, inode_akey);
+	akey->part.data_offset = off;
+	akey->part.data_len = bytes;
+}
+
+static void
 comparison_add(struct entry_filter *f, enum dfs_cond_op op, size_t off, size_t bytes, uint32_t mask,
 	       int64_t value)
 {
@@ -99,15 +111,11 @@ comparison_add(struct entry_filter *f, enum dfs_cond_op op, size_t off, size_t b
 	    [DFS_COND_LE] = "DAOS_FILTER_FUNC_LE",
 	    [DFS_COND_GE] = "DAOS_FILTER_FUNC_GE",
 	};
-	struct part *akey;
 
 	part_add(f, names[op], NULL, 2);
 	if (mask != 0)
 		part_add(f, "DAOS_FILTER_FUNC_BITAND", NULL, 2);
-	akey = part_add(f, "DAOS_FILTER_AKEY", number_type(bytes), 0);
-	text_set(&akey->part.akey, inode_akey);
-	akey->part.data_offset = off;
-	akey->part.data_len = bytes;
+	inode_bytes_add(f, off, bytes);
 	if (mask != 0)
 		number_add(f, bytes, mask);
 	number_add(f, bytes, value);
@@ -164,32 +172,85 @@ cond_add(struct entry_filter *f, const struct dfs_cond *c, struct part *chain,
 	}
 }
 
-int
-entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f)
+static const struct dfs_cond is_dir = {
+    .op = DFS_COND_EQ, .field = DFS_FIELD_TYPE, .value = S_IFDIR};
+
+static struct entry_filter *
+filter_begin(void)
 {
-	const struct dfs_cond is_dir = {
-	    .op = DFS_COND_EQ, .field = DFS_FIELD_TYPE, .value = S_IFDIR};
-	const struct dfs_cond either = {.op = DFS_COND_OR, .a = &is_dir, .b = cond};
 	struct entry_filter *f = calloc(1, sizeof(*f));
-	int rc;
 
 	if (f == NULL)
-		return ENOMEM;
+		return NULL;
 	daos_pipeline_init(&f->pipeline);
 	text_set(&f->filter.filter_type, "DAOS_FILTER_CONDITION");
 	f->filter.parts = f->list;
 	f->filters[0] = &f->filter;
 	f->pipeline.filters = f->filters;
 	f->pipeline.num_filters = 1;
-	if (cond != NULL)
-		cond_add(f, with_dirs ? &either : cond, NULL, DFS_COND_AND);
-	rc = f->too_large ? -DER_INVAL : daos_pipeline_check(&f->pipeline);
+	return f;
+}
+
+static int
+filter_end(struct entry_filter *f, struct entry_filter **ret_f)
+{
+	int rc = f->too_large ? -DER_INVAL : daos_pipeline_check(&f->pipeline);
+
 	if (rc != 0) {
 		free(f);
 		return rc == -DER_INVAL ? E2BIG : daos_der2errno(rc);
 	}
 	*ret_f = f;
 	return 0;
+}
+
+int
+entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f)
+{
+	const struct dfs_cond either = {.op = DFS_COND_OR, .a = &is_dir, .b = cond};
+	struct entry_filter *f = filter_begin();
+
+	if (f == NULL)
+		return ENOMEM;
+	if (cond != NULL)
+		cond_add(f, with_dirs ? &either : cond, NULL, DFS_COND_AND);
+	return filter_end(f, ret_f);
+}
+
+/* The bytes at this offset of an entry's id equal those of one of the filter's ids. */
+static void
+id_half_add(struct entry_filter *f, uint32_t id_nr, size_t off, size_t bytes)
+{
+	d_iov_t *halves = f->id_halves[off != 0];
+	struct part *p;
+
+	part_add(f, "DAOS_FILTER_FUNC_IN", NULL, 2);
+	inode_bytes_add(f, ID_OFF + off, bytes);
+	p = part_add(f, "DAOS_FILTER_CONST", number_type(bytes), 0);
+	for (uint32_t i = 0; i < id_nr; i++)
+		d_iov_set(&halves[i], (uint8_t *)&f->ids[i] + off, bytes);
+	p->part.constant = halves;
+	p->part.num_constants = id_nr;
+}
+
+int
+entry_filter_of_ids(const daos_obj_id_t *ids, uint32_t nr, struct entry_filter **ret_f)
+{
+	struct entry_filter *f;
+
+	if (nr == 0 || nr > FILTER_IDS_MAX)
+		return nr == 0 ? EINVAL : E2BIG;
+	f = filter_begin();
+	if (f == NULL)
+		return ENOMEM;
+	memcpy(f->ids, ids, nr * sizeof(*ids));
+	part_add(f, "DAOS_FILTER_FUNC_OR", NULL, 2);
+	field_add(f, &is_dir);
+	part_add(f, "DAOS_FILTER_FUNC_AND", NULL, 2);
+	/* The upper half of hi is the class and the type, in which a side object differs. */
+	id_half_add(f, nr, offsetof(daos_obj_id_t, hi), sizeof(uint32_t));
+	id_half_add(f, nr, offsetof(daos_obj_id_t, lo), sizeof(uint64_t));
+	return filter_end(f, ret_f);
 }
 
 void

@@ -10,6 +10,9 @@ struct entry_filter;
 /* cond NULL: all entries pass. with_dirs: directories pass in any case. E2BIG: the condition is
  * beyond the limits of a pipeline. */
 int entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f);
+/* Directories pass, and the entries of these ids, and possibly a few others. */
+enum { FILTER_IDS_MAX = 256 };
+int entry_filter_of_ids(const daos_obj_id_t *ids, uint32_t nr, struct entry_filter **ret_f);
 void entry_filter_destroy(struct entry_filter *f); /* accepts NULL */
 
 enum { FILTERED_MAX = 256 };
