@@ -17,10 +17,11 @@ writes(int flags)
 
 /*
  * The page cache would split an append, and put it where the kernel believes the end to be. A
- * delayed file that cannot be read or mapped has no use for it.
+ * descriptor that cannot be read or mapped has no use for it: the cache would send the first partial
+ * page of each write as a request of its own, with a flush of its own.
  */
 static bool
-is_direct(const struct node *n, int flags, bool delayed)
+is_direct(const struct node *n, int flags)
 {
 	bool write_only = (flags & O_ACCMODE) == O_WRONLY;
 
@@ -28,7 +29,7 @@ is_direct(const struct node *n, int flags, bool delayed)
 		return true;
 	if ((flags & O_APPEND) != 0 && writes(flags))
 		return write_only || n->vol->d->direct_maps;
-	return delayed && write_only && n->vol->d->direct_maps;
+	return write_only && n->vol->d->direct_maps;
 }
 
 /* A later lock has to drop that name from the kernel's cache, if it has gone by then. */
@@ -78,7 +79,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	list_push_back(&d->handles, &h->link);
 	dfuse_unlock(d);
 	tend_soon(d, false);
-	fi->direct_io = is_direct(n, fi->flags, delayed);
+	fi->direct_io = is_direct(n, fi->flags);
 	fi->keep_cache = 0;
 #if FUSE_MINOR_VERSION >= 11
 	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
