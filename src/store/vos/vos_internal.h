@@ -152,10 +152,10 @@ struct vos_pool {
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
 	uint32_t reclaim_nr;
-	bool reclaim_running;
+	bool reclaim_running, reclaim_urgent;
 	struct vos_left left;
 	bool closing;
-	struct co_waitq reclaim_done;
+	struct co_waitq reclaim_gathering, reclaim_done;
 	void (*failed_fn)(void *arg, int rc);
 	void *failed_arg;
 	int failed_rc; /* a device failed */

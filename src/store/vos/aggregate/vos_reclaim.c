@@ -20,6 +20,10 @@ enum { JOB_MAX = 4096 };
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
 
+/* Jobs gather this long. A read of a page that a job has changed waits for the log, so one job after
+ * each punch would double the flushes of a program that looks names up and removes them. */
+enum { GATHER_NS = 5000000 };
+
 /* Reclamation that has no memory waits this long, and often. */
 enum { MEMORY_WAIT_NS = 50000000, MEMORY_TRIES = 2400 };
 
@@ -204,6 +208,8 @@ reclaim_main(void *arg)
 	uint64_t off;
 	int rc;
 
+	if (!pool->reclaim_urgent && !pool->closing)
+		(void)co_waitq_wait(&pool->reclaim_gathering, xs_now_ns(pool->xs) + GATHER_NS);
 	while (!pool->closing) {
 		if (!list_empty(&pool->reclaim)) {
 			struct vos_reclaim_job *job =
@@ -232,8 +238,15 @@ reclaim_main(void *arg)
 			break;
 		}
 	}
-	pool->reclaim_running = false;
+	pool->reclaim_running = pool->reclaim_urgent = false;
 	co_waitq_wake_all(&pool->reclaim_done);
+}
+
+static void
+reclaim_hurry(struct vos_pool *pool)
+{
+	pool->reclaim_urgent = pool->reclaim_running;
+	co_waitq_wake_all(&pool->reclaim_gathering);
 }
 
 static void
@@ -284,6 +297,7 @@ void co_fn
 vos_reclaim_stop(struct vos_pool *pool)
 {
 	pool->closing = true;
+	reclaim_hurry(pool);
 	while (pool->reclaim_running)
 		co_waitq_wait(&pool->reclaim_done, 0);
 	while (!list_empty(&pool->reclaim))
@@ -295,6 +309,7 @@ vos_space_comes(struct vos_pool *pool, uint32_t *tries)
 {
 	struct space_stats ss = {0};
 
+	reclaim_hurry(pool);
 	if (pool->space != NULL)
 		space_stats(pool->space, &ss);
 	if ((!pool->reclaim_running && ss.freeing_blk == 0) || *tries >= SPACE_TRIES)
@@ -311,6 +326,7 @@ vos_space_comes(struct vos_pool *pool, uint32_t *tries)
 void co_fn
 vos_pool_settle(struct vos_pool *pool)
 {
+	reclaim_hurry(pool);
 	while (pool->reclaim_running)
 		co_waitq_wait(&pool->reclaim_done, 0);
 	/* what was freed can be used again when that is durable */
