@@ -119,7 +119,9 @@ class Versus:
         ours, theirs = (median([run[side][key] for run in runs]) for side in (0, 1))
         base = theirs.rate * scale
         value = base * statistics.median(new[key].rate / old[key].rate for new, old in runs)
-        cpu = f", {theirs.cpu * 1e6:,.1f} us of CPU" if theirs.cpu is not None else ""
+        cpu = ""
+        if all(new[key].cpu and old[key].cpu for new, old in runs):
+            cpu = f", CPU x {statistics.median((new[key].cpu or 0) / (old[key].cpu or 1) for new, old in runs):.2f}"
         self.bench.table.add(self.group, name, value, "MiB/s" if transfer_bytes else "op/s", Limit(self.other_name + cpu, base), ours,
                              goal and goal * base, machine)
 

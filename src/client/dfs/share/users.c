@@ -83,7 +83,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 	dfs_lock(DFS_LOCK_INODES);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
-		user = o->user_process == this_process() ? o->user : 0;
+		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
 		o->user = 0;
 		atomic_store(&o->renew_ns, 0);
