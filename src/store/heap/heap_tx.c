@@ -324,12 +324,36 @@ heap_tx_abort(struct heap_tx *tx)
 	tx_end(tx);
 }
 
-static int
-range_cmp(const void *a, const void *b)
+/* A radix sort, by each byte in which the offsets differ. False: there is no memory. */
+static bool
+sort_many_ranges(struct tx_range *ranges, uint32_t nr)
 {
-	const struct tx_range *ra = a, *rb = b;
+	struct tx_range *spare = mem_alloc(nr * sizeof(*spare)), *from = ranges, *to = spare;
+	uint64_t differing = 0;
 
-	return ra->off < rb->off ? -1 : ra->off > rb->off;
+	if (spare == NULL)
+		return false;
+	for (uint32_t i = 1; i < nr; i++)
+		differing |= ranges[i].off ^ ranges[0].off;
+	for (uint32_t shift = 0; differing != 0; shift += 8, differing >>= 8) {
+		uint32_t place[256 + 1] = {0};
+		struct tx_range *sorted = to;
+
+		if ((uint8_t)differing == 0)
+			continue;
+		for (uint32_t i = 0; i < nr; i++)
+			place[(uint8_t)(from[i].off >> shift) + 1]++;
+		for (uint32_t byte = 1; byte < 256; byte++)
+			place[byte] += place[byte - 1];
+		for (uint32_t i = 0; i < nr; i++)
+			to[place[(uint8_t)(from[i].off >> shift)]++] = from[i];
+		to = from;
+		from = sorted;
+	}
+	if (from != ranges)
+		memcpy(ranges, from, nr * sizeof(*ranges));
+	free(spare);
+	return true;
 }
 
 static void
@@ -337,10 +361,8 @@ sort_ranges(struct tx_range *r, uint32_t nr)
 {
 	uint32_t i, j;
 
-	if (nr > SORT_SMALL) {
-		qsort(r, nr, sizeof(*r), range_cmp);
+	if (nr > SORT_SMALL && sort_many_ranges(r, nr))
 		return;
-	}
 	for (i = 1; i < nr; i++) {
 		struct tx_range x = r[i];
 
