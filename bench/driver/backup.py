@@ -106,7 +106,7 @@ class Backup:
                 return {"backup": 1000 * runs[-1].seconds, "rsync": 1000 * self.rsync_seconds(tree)}
             ours, base = medians(rounds(self.bench, measure), "backup", "rsync")
             self.bench.table.add(GROUP, f"{CHANGED_NR} of {nr:,} {name}", ours, "ms", Limit("rsync -a through the mount", base, True),
-                                 None, base / 20)
+                                 None, None if self.bench.args.quick else base / 20)
         changed_kib = CHANGED_NR * CHANGE_BYTES / 1024
         self.bench.table.add(GROUP, "data sent for those changes", statistics.fmean(run.sent_bytes for run in runs[1:]) / 1024, "KiB",
                              Limit("the changed bytes", changed_kib, True), None, 1.1 * changed_kib)

@@ -36,6 +36,8 @@ struct differ {
 	enum purpose purpose;
 	uint32_t walk;
 	struct entry_filter *filter; /* of the walk */
+	daos_obj_id_t sought[FILTER_IDS_MAX];
+	uint32_t sought_nr; /* 0: the walk reads all entries */
 };
 
 /* What one coroutine reads into. */
@@ -335,18 +337,48 @@ static int
 walk_filter_create(struct differ *d)
 {
 	const struct graph *g = &d->g;
-	daos_obj_id_t ids[FILTER_IDS_MAX];
-	uint32_t nr = 0;
 
+	d->sought_nr = 0;
 	if (d->purpose != SEARCH || g->lacks_nr > FILTER_IDS_MAX)
 		return entry_filter_create(NULL, true, &d->filter);
 	for (uint64_t i = 0; i < g->nodes.nr; i++) {
 		const struct node *node = g->nodes.v[i];
 
 		if (node->lacks_nr > 0)
-			ids[nr++] = node->oid;
+			d->sought[d->sought_nr++] = node->oid;
 	}
-	return entry_filter_of_ids(ids, nr, &d->filter);
+	return entry_filter_of_ids(d->sought, d->sought_nr, &d->filter);
+}
+
+/* How many ids one mount has given out from the first to the second, or UINT32_MAX. */
+static uint32_t
+ids_between(daos_obj_id_t first, daos_obj_id_t second)
+{
+	const uint32_t step_inverse = 1552434753u; /* of the step of daos_obj_oid_cycle() */
+
+	return first.lo == second.lo ? (uint32_t)(second.hi - first.hi) * step_inverse : UINT32_MAX;
+}
+
+static int
+distance_cmp(const void *a, const void *b)
+{
+	const struct node *x = *(void *const *)a, *y = *(void *const *)b;
+
+	return (x->distance > y->distance) - (x->distance < y->distance);
+}
+
+/* A file is often in a directory that its creator made shortly before, so those come first. */
+static void
+level_sort(const struct differ *d, void **dirs, uint64_t nr)
+{
+	for (uint64_t i = 0; i < nr; i++) {
+		struct node *dir = dirs[i];
+
+		dir->distance = UINT32_MAX;
+		for (uint32_t k = 0; k < d->sought_nr; k++)
+			dir->distance = min(dir->distance, ids_between(dir->oid, d->sought[k]));
+	}
+	qsort(dirs, nr, sizeof(*dirs), distance_cmp);
 }
 
 static int
@@ -362,6 +394,7 @@ walk_run(struct differ *d)
 		return rc;
 	for (; rc == 0 && level.next < d->queue.nr && !walk_is_over(d); level.next = level.end) {
 		level.end = d->queue.nr;
+		level_sort(d, d->queue.v + level.next, level.end - level.next);
 		rc = work_run(level);
 	}
 	entry_filter_destroy(d->filter);

@@ -25,6 +25,7 @@ struct node {
 	uint32_t nlink;    /* in the new tree, if its inode is in the side object */
 	uint32_t lacks_nr; /* names that the search still has to find */
 	uint32_t walk;     /* the last one that has queued it */
+	uint32_t distance; /* of a queued directory, from the nearest id that is sought */
 	uint16_t type;
 	bool touched : 1; /* the servers have reported its object or its side object */
 	bool written : 1; /* its array */
