@@ -351,11 +351,15 @@ if ! running "$agent_pid_file" daos_agent; then
 	rm -f "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" # of one that was killed
 	launch "$agent_pid_file" "$log/daos_agent.out" daos_agent -o "$dir/etc/daos_agent.yml"
 fi
-for ((i = 0; ; i++)); do
-	joined=$(dmg -j system query 2>/dev/null | grep -c '"state": "joined"')
+began_at=$SECONDS sound_at=$SECONDS
+while true; do
+	states=$(dmg -j system query 2>/dev/null)
+	joined=$(grep -c '"state": "joined"' <<<"$states")
 	[ "${joined:-0}" -ge "$n" ] && break
 	running "$server_pid_file" daos_server || die "daos_server ended" "$log/daos_server.out"
-	[ $i -lt 1200 ] || die "only ${joined:-0} of $n ranks joined within 60 s" "$log/daos_server.log"
+	[[ $states = *'"state": "errored"'* ]] || sound_at=$SECONDS
+	[ $((SECONDS - sound_at)) -lt 15 ] || die "a rank has failed; 'dmg system query -v' says why" "$log/daos_server.log"
+	[ $((SECONDS - began_at)) -lt 90 ] || die "only ${joined:-0} of $n ranks joined within 90 s" "$log/daos_server.log"
 	sleep 0.05
 done
 for ((i = 0; ; i++)); do
