@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Draw the rows of `bench/run versus COMMIT -j FILE` as a bar chart.
+"""Draw the rows of `bench/run everyday -j FILE` as a bar chart.
 
-  bench/chart.py FILE... >docs/versus.svg
+  bench/chart.py FILE... >docs/everyday.svg
 """
 import json
 import math
@@ -9,9 +9,9 @@ import sys
 from html import escape
 from pathlib import Path
 
-SETTINGS = {"memory": ("storage in memory, one host", "#1f6fb2"), "tcp": ("the same over TCP", "#e08a1e"),
-            "disk": ("storage on the disk, one host", "#7a7a7a")}
-LEFT, TOP, BAR, GAP, UNIT = 170, 44, 9, 9, 100  # pixels; UNIT is a ratio of 1
+SETTINGS = {"write-behind all": ("write-behind for everything", "#1f6fb2"), "3 replicas": ("the same with three replicas", "#e08a1e"),
+            "default mode": ("default mount", "#7a7a7a")}
+LEFT, TOP, BAR, GAP, UNIT = 110, 44, 9, 9, 80  # pixels; UNIT is a ratio of 1
 
 
 def text(x: float, y: float, words: str, anchor: str = "start", size: int = 12) -> str:
@@ -20,20 +20,18 @@ def text(x: float, y: float, words: str, anchor: str = "start", size: int = 12) 
 
 def main(paths: list[str]) -> None:
     ratios: dict[str, dict[str, float]] = {}
-    base = ""
     for row in (row for path in paths for row in json.loads(Path(path).read_text())):
         setting, _, name = row["name"].partition(": ")
         if setting in SETTINGS:
-            ratios.setdefault(name, {})[setting] = row["ratio"]
-            base = row["limit_name"].split(",")[0]
+            ratios.setdefault(name, {})[setting] = 1 / row["ratio"]
     if not ratios:
-        sys.exit("ERROR: chart: no file has rows of `bench/run versus`; write one with its option -j")
+        sys.exit("ERROR: chart: no file has rows of `bench/run everyday`; write one with its option -j")
     most = math.ceil(max(ratio for row in ratios.values() for ratio in row.values()))
     step = len(SETTINGS) * BAR + GAP
     width, bottom = max(LEFT + most * UNIT + 40, 700), TOP + len(ratios) * step
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{bottom + 44}" font-family="sans-serif">',
              '<rect width="100%" height="100%" fill="white"/>',
-             text(LEFT + most * UNIT / 2, bottom + 34, f"Rate divided by that of {base}", "middle")]
+             text(LEFT + most * UNIT / 2, bottom + 34, "Time divided by that of passthrough_ll; shorter is faster", "middle")]
     for i, (label, colour) in enumerate(SETTINGS.values()):
         parts += [f'<rect x="{20 + i * 225}" y="12" width="12" height="12" fill="{colour}"/>', text(37 + i * 225, 22, label)]
     for tick in range(most + 1):
