@@ -150,7 +150,7 @@ power_cut_in_rebuild() {
 mirrors_fill() {
 	quickly dmg pool create --scm-size=64MiB --nvme-size=128MiB tank
 	container tank home RP_2G1
-	quickly files tank home write 0 8 0 write 100 36 $((mib / 2))
+	files tank home write 0 8 0 write 100 36 $((mib / 2))
 }
 received_mib() { awk '{ print int($7 / 2048) }' /sys/block/nvme*c*n3/stat; } # by the data drive of engine 1
 rebuild_start() { # engine 1 gets about 6 MiB; the new files go to the metadata tier
