@@ -1,6 +1,6 @@
 """consistency.py DIR_A DIR_B: one directory through two mounts with caching. Run as root on multi-user mounts.
 
-Further arguments choose cases by name.
+Further arguments choose cases by name. The slow ones run only then.
 """
 import ctypes
 import errno
@@ -375,6 +375,28 @@ def mappings_reach_the_other_node(a, b):
     assert read(f"{b}/f")[4093:4099] == ".here."
 
 
+def writes_stand_beside_a_busy_mapping(a, b):
+    """Another process keeps the page dirty that a write-only descriptor writes to."""
+    for name, flags in (("placed", 0), ("appended", os.O_APPEND)):
+        fd = os.open(f"{a}/{name}", os.O_WRONLY | os.O_CREAT | flags)
+        os.write(fd, b"." if flags else b"." * 301)
+        os.lseek(fd, 1, os.SEEK_SET)
+        with open(f"{a}/{name}", "r+b", buffering=0) as f, mmap.mmap(f.fileno(), 0) as m:
+            pid = os.fork()
+            while pid == 0:
+                m[0] = ord(".")
+            try:
+                for _ in range(300):
+                    os.write(fd, b"x")
+            finally:
+                os.kill(pid, signal.SIGKILL)
+                os.waitpid(pid, 0)
+            m.flush()
+            assert f.read() == b"." + b"x" * 300
+        os.close(fd)
+        assert read(f"{b}/{name}") == "." + "x" * 300
+
+
 def locks_carry_mapped_pages(a, b):
     def work(directory, side, i, barrier):
         with open(f"{directory}/count", "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
@@ -437,6 +459,8 @@ def changes_of_a_new_file_stand(a, b):
     assert fresh_stat(f"{b}/g").st_mtime < written + 0.1
 
 
+SLOW = (writes_stand_beside_a_busy_mapping,)
+
 for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_replaced_directory,
              removed_file_reopens_by_its_descriptor, appends_in_turns,
              open_checks_the_present_mode, create_respects_the_winner, one_rename_wins, fallocate_keeps_data,
@@ -445,8 +469,8 @@ for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_rep
              acls_are_inherited_and_enforced, times_stay, holes_are_found, ranks_share_a_new_file,
              large_and_small_writes_fill_a_new_file, mappings_reach_the_other_node, locks_carry_mapped_pages,
              locks_end_with_the_last_close, lock_drops_the_cached_name, small_open_file_grows_and_goes,
-             changes_of_a_new_file_stand):
-    if sys.argv[3:] and case.__name__ not in sys.argv[3:]:
+             changes_of_a_new_file_stand, *SLOW):
+    if case.__name__ not in sys.argv[3:] and (sys.argv[3:] or case in SLOW):
         continue
     print(case.__name__, flush=True)
     dirs = [f"{top}/{case.__name__}" for top in sys.argv[1:3]]

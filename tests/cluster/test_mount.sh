@@ -4,7 +4,7 @@
 
 default_tests copy_compare posix_calls in_background caching defaults created_beside two_mounts
 default_tests close_to_open write_behind one_name ordinary_users without_container saved_handles
-full_tests renamed_elsewhere write_behind_when_full dead_mount
+full_tests renamed_elsewhere write_behind_when_full dead_mount busy_mapping
 
 copy_compare() {
 	cp -a "$tree" "$mnt/tree"
@@ -111,6 +111,17 @@ write_behind() { # the same with write-behind, by the container's attribute, on 
 	unmount "$work/m1"
 	unmount "$work/m2"
 	daos container destroy tank behind
+}
+
+busy_mapping() { # a mapping does not undo the writes that bypass the page cache
+	local mode
+	mkdir -p "$work/m1"
+	for mode in off all; do
+		dfuse -m "$work/m1" --pool tank --cont home --write-behind="$mode"
+		mkdir "$mnt/busy-$mode"
+		python3 "$helpers/consistency.py" "$work/m1/busy-$mode" "$mnt/busy-$mode" writes_stand_beside_a_busy_mapping
+		unmount "$work/m1"
+	done
 }
 
 write_behind_when_full() { # the writer learns of it, what was synced stays, and removing makes room

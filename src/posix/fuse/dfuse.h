@@ -31,6 +31,7 @@
 enum {
 	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
 	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
+	DFUSE_BACKGROUND_NR = 64,  /* asynchronous requests that the kernel sends at a time */
 	WALKER_NR = 1024,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 8,
@@ -97,6 +98,9 @@ struct opened {
 	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
+	struct list turns;  /* the writes that are under way (ops_io.c), oldest first */
+	uint32_t reader_nr; /* handles that can be read or mapped */
+	bool pages_read;    /* one of them has loaded pages */
 	struct bypass_file bypass;
 };
 
@@ -177,6 +181,7 @@ struct handle {
 	dfs_obj_t *obj;
 	int flags;
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
+	bool direct; /* its reads and writes bypass the page cache */
 	bool delays; /* it has created a file with write-behind */
 	_Atomic bool has_read;
 	pid_t opener; /* the thread */
@@ -222,7 +227,8 @@ struct dfuse {
 	size_t delayed_bytes, ahead_bytes;
 	uint32_t delay_nr;
 	bool tending, sweep_due;
-	struct notifier notifier;
+	struct notifier notifier, range_notifier;
+	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };

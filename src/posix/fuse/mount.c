@@ -19,7 +19,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 	conn->max_write = DFUSE_MAX_IO;
 	conn->max_read = DFUSE_MAX_IO;
 	conn->max_readahead = DFUSE_MAX_IO;
-	conn->max_background = 64;
+	conn->max_background = DFUSE_BACKGROUND_NR;
 	/* One more copy is cheaper than pipes. */
 	conn->want &=
 	    ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);

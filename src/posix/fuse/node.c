@@ -338,8 +338,8 @@ node_open(struct node *n)
 	int rc = ENOMEM;
 
 	dfuse_lock(n->vol->d);
-	if (n->opened == NULL)
-		n->opened = calloc(1, sizeof(*n->opened));
+	if (n->opened == NULL && (n->opened = calloc(1, sizeof(*n->opened))) != NULL)
+		list_init(&n->opened->turns);
 	if (n->opened != NULL) {
 		n->opened->handle_nr++;
 		n->refs++;

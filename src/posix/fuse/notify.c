@@ -13,8 +13,7 @@
 static void *
 notifier_run(void *arg)
 {
-	struct dfuse *d = arg;
-	struct notifier *t = &d->notifier;
+	struct notifier *t = arg;
 
 	for (;;) {
 		struct notice *notice;
@@ -30,27 +29,24 @@ notifier_run(void *arg)
 		pthread_mutex_unlock(&t->lock);
 		if (notice == NULL)
 			return NULL;
-		notice->send(d, notice);
+		notice->send(t->d, notice);
 		free(notice);
 	}
 }
 
-int
-notifier_start(struct dfuse *d)
+static int
+thread_start(struct dfuse *d, struct notifier *t)
 {
-	struct notifier *t = &d->notifier;
-
 	pthread_mutex_init(&t->lock, NULL);
 	pthread_cond_init(&t->cond, NULL);
+	t->d = d;
 	t->last = &t->first;
-	return pthread_create(&t->thread, NULL, notifier_run, d);
+	return pthread_create(&t->thread, NULL, notifier_run, t);
 }
 
-void
-notifier_stop(struct dfuse *d)
+static void
+thread_stop(struct notifier *t)
 {
-	struct notifier *t = &d->notifier;
-
 	pthread_mutex_lock(&t->lock);
 	t->ending = true;
 	pthread_mutex_unlock(&t->lock);
@@ -58,17 +54,38 @@ notifier_stop(struct dfuse *d)
 	pthread_join(t->thread, NULL);
 }
 
-void
-notify(struct dfuse *d, struct notice *notice)
+int
+notifier_start(struct dfuse *d)
 {
-	struct notifier *t = &d->notifier;
+	int rc = thread_start(d, &d->notifier);
 
+	if (rc == 0 && (rc = thread_start(d, &d->range_notifier)) != 0)
+		thread_stop(&d->notifier);
+	return rc;
+}
+
+void
+notifier_stop(struct dfuse *d)
+{
+	thread_stop(&d->notifier);
+	thread_stop(&d->range_notifier);
+}
+
+static void
+enqueue(struct notifier *t, struct notice *notice)
+{
 	notice->next = NULL;
 	pthread_mutex_lock(&t->lock);
 	*t->last = notice;
 	t->last = &notice->next;
 	pthread_mutex_unlock(&t->lock);
 	pthread_cond_signal(&t->cond);
+}
+
+void
+notify(struct dfuse *d, struct notice *notice)
+{
+	enqueue(&d->notifier, notice);
 }
 
 /* The kernel ignores an id that it has forgotten, and a reused one costs only a cache. */
@@ -112,8 +129,10 @@ struct flush_wait {
 };
 struct flush {
 	struct notice notice;
+	struct notifier *by;
 	fuse_ino_t id;
-	struct flush_wait *wait; /* NULL: the mount is ending, and nobody waits */
+	off_t off, len;
+	struct flush_wait *wait; /* NULL: nobody waits any more */
 };
 
 static void
@@ -121,38 +140,65 @@ flush_send(struct dfuse *d, struct notice *notice)
 {
 	const struct flush *flush = (struct flush *)notice;
 
-	fuse_lowlevel_notify_inval_inode(d->session, flush->id, 0, 0);
-	pthread_mutex_lock(&d->notifier.lock);
+	fuse_lowlevel_notify_inval_inode(d->session, flush->id, flush->off, flush->len);
+	pthread_mutex_lock(&flush->by->lock);
 	if (flush->wait != NULL) {
 		flush->wait->done = true;
 		job_kick(flush->wait->worker);
 	}
-	pthread_mutex_unlock(&d->notifier.lock);
+	pthread_mutex_unlock(&flush->by->lock);
 }
 
-/* FUSE has no other way to ask for dirty pages than to drop them. */
-int
-notify_flush(struct node *n)
+/* FUSE has no other way to ask for dirty pages than to drop them. A len of 0 means all. */
+static int
+flush_until(struct notifier *t, struct node *n, off_t off, off_t len, uint64_t deadline_ns)
 {
 	struct flush_wait wait = {.worker = job_worker()};
 	struct flush *flush = malloc(sizeof(*flush));
-	struct dfuse *d = n->vol->d;
 	bool over = false;
 
 	if (flush == NULL)
 		return ENOMEM;
-	*flush = (struct flush){.notice.send = flush_send, .id = node_id(n), .wait = &wait};
-	notify(d, &flush->notice);
+	*flush = (struct flush){.notice.send = flush_send,
+				.by = t,
+				.id = node_id(n),
+				.off = off,
+				.len = len,
+				.wait = &wait};
+	enqueue(t, &flush->notice);
 	while (!over) {
 		if (job_wait(wait.worker, SECOND_NS) != 0)
 			request_insist();
-		pthread_mutex_lock(&d->notifier.lock);
-		over = wait.done || serve_ending(d);
+		pthread_mutex_lock(&t->lock);
+		over = wait.done || serve_ending(t->d) || dfuse_now_ns() >= deadline_ns;
 		if (over && !wait.done)
 			flush->wait = NULL;
-		pthread_mutex_unlock(&d->notifier.lock);
+		pthread_mutex_unlock(&t->lock);
 	}
 	return wait.done ? 0 : EIO;
+}
+
+int
+notify_flush(struct node *n)
+{
+	return flush_until(&n->vol->d->notifier, n, 0, 0, UINT64_MAX);
+}
+
+/*
+ * Ranges have a thread of their own: the other one may wait for the lock of a directory, whose
+ * holder waits for the caller's file. Asynchronous writes that wait here could also take all the
+ * places that the kernel has for the requests of the pages, so only half as many wait without
+ * limit.
+ */
+void
+notify_range(struct node *n, off_t off, off_t len)
+{
+	struct dfuse *d = n->vol->d;
+	bool crowded = atomic_fetch_add(&d->range_waiter_nr, 1) >= DFUSE_BACKGROUND_NR / 2;
+
+	flush_until(&d->range_notifier, n, off, len,
+		    crowded ? dfuse_now_ns() + SECOND_NS : UINT64_MAX);
+	atomic_fetch_sub(&d->range_waiter_nr, 1);
 }
 
 void

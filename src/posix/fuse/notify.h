@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdbool.h>
+#include <sys/types.h>
 
 struct dfuse;
 struct node;
@@ -15,6 +16,7 @@ struct notice {
 };
 
 struct notifier {
+	struct dfuse *d;
 	pthread_t thread;
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
@@ -31,6 +33,8 @@ void notify(struct dfuse *d, struct notice *notice);
 void notify_pages(struct node *n, fuse_req_t req);
 /* In a job: the same, and wait until the kernel has written the dirty pages among them. */
 int notify_flush(struct node *n);
+/* The same for a range. The caller's request may hold the kernel's lock of the file. */
+void notify_range(struct node *n, off_t off, off_t len);
 /* Make the kernel forget a name. Notifications are sent in order. */
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */

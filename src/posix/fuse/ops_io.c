@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
@@ -15,10 +16,16 @@ writes(int flags)
 	return (flags & O_ACCMODE) != O_RDONLY;
 }
 
+static bool
+reads(int flags)
+{
+	return (flags & O_ACCMODE) != O_WRONLY;
+}
+
 /*
  * The page cache would split an append, and put it where the kernel believes the end to be. A
- * descriptor that cannot be read or mapped has no use for it: the cache would send the first partial
- * page of each write as a request of its own, with a flush of its own.
+ * descriptor that cannot be read or mapped has no use for it: the cache would send the first
+ * partial page of each write as a request of its own, with a flush of its own.
  */
 static bool
 is_direct(const struct node *n, int flags)
@@ -67,6 +74,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	*h = (struct handle){.node = n,
 			     .obj = obj,
 			     .flags = fi->flags,
+			     .direct = is_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
 			     .opened_ns = dfuse_now_ns(),
 			     .name = name_remember(n)};
@@ -77,9 +85,10 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	bypass_open(h, opener);
 	dfuse_lock(d);
 	list_push_back(&d->handles, &h->link);
+	n->opened->reader_nr += reads(h->flags);
 	dfuse_unlock(d);
 	tend_soon(d, false);
-	fi->direct_io = is_direct(n, fi->flags);
+	fi->direct_io = h->direct;
 	fi->keep_cache = 0;
 #if FUSE_MINOR_VERSION >= 11
 	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
@@ -111,6 +120,8 @@ handle_release(struct handle *h)
 	bypass_release(h);
 	dfuse_lock(d);
 	list_del(&h->link);
+	if (reads(h->flags) && --n->opened->reader_nr == 0)
+		n->opened->pages_read = false;
 	holder_end_locked(h);
 	dfuse_unlock(d);
 	dfs_obj_known(h->obj, &known);
@@ -231,15 +242,28 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	       dfs_read_known(h->obj, buf, size, off, OPEN_DATA_MS * MS_NS, ret_size);
 }
 
+static void
+pages_will_load(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->opened->pages_read = true;
+	dfuse_unlock(n->vol->d);
+}
+
 void
 op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
+	const struct fuse_read_in *in = request_body();
 	struct handle *h = handle_of(fi);
 	daos_size_t got = 0;
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc = delay_drain(h->node);
+	int rc;
 
+	/* The kernel names a lock owner only in reads that bypass its cache. */
+	if ((in->read_flags & FUSE_READ_LOCKOWNER) == 0)
+		pages_will_load(h->node);
+	rc = delay_drain(h->node);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
 	bypass_page_io(h->node);
@@ -281,6 +305,110 @@ pages_failed(struct node *n, int rc)
 	dfuse_unlock(n->vol->d);
 }
 
+/*
+ * A write that bypasses the page cache, or one of dirty pages. Under the mount's lock.
+ *
+ * The kernel drops the pages of the first kind before it sends the write. Until dfuse has stored
+ * the data, a reader can load those pages again with their old contents, and a mapping can make
+ * them dirty. Writing them back would undo the write. dfuse therefore drops the pages again before
+ * it answers, and copies the data into every page that the kernel writes back until then.
+ */
+struct write_turn {
+	struct list link;
+	char *data;
+	size_t size;
+	off_t off;
+	bool of_pages;
+	bool stored; /* never for one of pages */
+};
+
+static void
+copy_overlap(const struct write_turn *from, struct write_turn *to)
+{
+	off_t start = MAX(from->off, to->off);
+	off_t end = MIN(from->off + (off_t)from->size, to->off + (off_t)to->size);
+
+	if (start < end)
+		memcpy(to->data + (start - to->off), from->data + (start - from->off), end - start);
+}
+
+static bool
+must_wait_locked(const struct opened *o, const struct write_turn *turn)
+{
+	for (struct list *pos = o->turns.next; pos != &turn->link; pos = pos->next) {
+		const struct write_turn *earlier = list_entry(pos, struct write_turn, link);
+
+		if (earlier->of_pages != turn->of_pages && !earlier->stored)
+			return true;
+	}
+	return false;
+}
+
+/* Wait for earlier writes of the other kind. They may change the data of pages. */
+static int
+write_turn_begin(struct node *n, struct write_turn *turn)
+{
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	struct list *pos;
+	int rc = 0;
+
+	dfuse_lock(d);
+	list_for_each (pos, &o->turns) {
+		const struct write_turn *earlier = list_entry(pos, struct write_turn, link);
+
+		if (turn->of_pages && earlier->stored)
+			copy_overlap(earlier, turn);
+	}
+	list_push_back(&o->turns, &turn->link);
+	while (rc == 0 && must_wait_locked(o, turn)) {
+		dfuse_unlock(d);
+		rc = job_await(&o->turns);
+		dfuse_lock(d);
+	}
+	dfuse_unlock(d);
+	return rc;
+}
+
+/* Returns whether the kernel may have loaded old contents meanwhile. */
+static bool
+mark_stored(struct node *n, struct write_turn *turn, off_t at)
+{
+	struct opened *o = n->opened;
+	bool loaded;
+
+	dfuse_lock(n->vol->d);
+	turn->off = at;
+	turn->stored = true;
+	for (struct list *pos = turn->link.next; pos != &o->turns; pos = pos->next) {
+		struct write_turn *later = list_entry(pos, struct write_turn, link);
+
+		if (later->of_pages)
+			copy_overlap(turn, later);
+	}
+	loaded = o->pages_read;
+	dfuse_unlock(n->vol->d);
+	return loaded;
+}
+
+static void
+write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
+{
+	struct opened *o = n->opened;
+	bool others;
+
+	if (rc == 0 && !turn->of_pages && mark_stored(n, turn, at)) {
+		job_wake(&o->turns);
+		notify_range(n, at, (off_t)turn->size);
+	}
+	dfuse_lock(n->vol->d);
+	list_del(&turn->link);
+	others = !list_empty(&o->turns);
+	dfuse_unlock(n->vol->d);
+	if (others)
+		job_wake(&o->turns);
+}
+
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -291,8 +419,13 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	int rc = kill && !fi->writepage ? node_kill_suid(n) : 0;
+	bool takes_turn = fi->writepage || h->direct;
+	struct write_turn turn = {
+	    .data = (char *)data, .size = size, .off = off, .of_pages = fi->writepage};
 	off_t at = off;
 
+	if (takes_turn && write_turn_begin(n, &turn) != 0)
+		rc = ECANCELED;
 	bypass_page_io(n);
 	delay_check(n);
 	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc) &&
@@ -303,6 +436,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc != 0 && fi->writepage)
 		pages_failed(n, rc);
 	node_changed(n);
+	if (takes_turn)
+		write_turn_end(n, &turn, at, rc);
 	if (rc != 0) {
 		reply_rc(req, cause_of(h, rc));
 		return;
