@@ -4,6 +4,7 @@
 
 default_tests rights_read_once rights_delayed_tree rights_stored_at_exit
 full_tests rights_two_mounts rights_dead_reader rights_dead_writer rights_full_pool rights_rollback rights_server_restart
+full_tests rights_open_file_is_stored
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -126,6 +127,34 @@ rights_dead_writer() { # what was synced stays, a renamed file is whole, and the
 			[ "$(cat "$mnt/again")" = again ]
 		fi
 		fusermount3 -uz dying
+	done
+}
+
+rights_open_file_is_stored() { # dfuse is killed right after a call that has to store the writes to an open file
+	local call
+	for call in unlock rename dsync direct; do
+		mount_as dying tank home --write-behind=all
+		mkdir "dying/$call"
+		python3 -c 'import fcntl, os, sys
+call, dfuse = sys.argv[1], int(sys.argv[2])
+os.chdir(f"dying/{call}")
+lock = open("lock", "w")
+fcntl.flock(lock, fcntl.LOCK_EX)
+home = "new" if call == "rename" else "dir"
+os.mkdir(home)
+fd = os.open(f"{home}/file", os.O_WRONLY | os.O_CREAT)
+if call == "direct":
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+os.pwritev(fd, [b"written"], 0, os.RWF_DSYNC if call == "dsync" else 0)
+if call == "unlock":
+    fcntl.flock(lock, fcntl.LOCK_UN)
+if call == "rename":
+    os.rename("new", "dir")
+    os.fsync(lock)
+os.kill(dfuse, 9)
+os._exit(0)' "$call" "$pid"
+		fusermount3 -uz dying
+		[ "$(cat "$mnt/$call/dir/file")" = written ]
 	done
 }
 

@@ -469,7 +469,9 @@ void delay_resized(struct node *n, off_t size, bool only_up);
 
 /* Call once the volume has its cache settings. */
 void rights_begin(struct volume *vol);
-/* Before a rename: the data of an open file must not be stored later than its new name. */
+/* With write-behind for everything: store the delayed writes of all open files. */
+int open_files_store(struct volume *vol);
+/* Before a rename: the data of an open file must not be stored later than its new path. */
 int name_will_move(struct node *dir, const char *name);
 void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 

@@ -213,15 +213,20 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	reply_rc(req, rc);
 }
 
-void
-op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+static int
+handle_sync(struct handle *h)
 {
-	struct handle *h = handle_of(fi);
 	int rc = delay_sync(h->node);
 
 	if (rc == 0)
 		rc = dfs_obj_sync(h->obj);
-	reply_rc(req, rc != 0 ? rc : delay_error(h));
+	return rc != 0 ? rc : delay_error(h);
+}
+
+void
+op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	reply_rc(req, handle_sync(handle_of(fi)));
 }
 
 void
@@ -293,7 +298,7 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	d_iov_set(&iov, (void *)data, size);
 	rc = append ? dfs_append(dfs, h->obj, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
 	*off = (off_t)at;
-	return rc == 0 && (h->flags & (O_SYNC | O_DIRECT)) != 0 ? dfs_obj_sync(h->obj) : rc;
+	return rc;
 }
 
 /* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. */
@@ -431,6 +436,10 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc) &&
 	    h->holder.loss == LOST_NOTHING)
 		rc = write_now(h, data, size, &at, append);
+	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
+	 * write. */
+	if (rc == 0 && ((h->flags | fi->flags) & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
+		rc = handle_sync(h);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
 	if (rc != 0 && fi->writepage)

@@ -91,9 +91,9 @@ delaying_nodes(struct volume *vol, size_t *ret_nr)
 	return nodes;
 }
 
-/* The error of an open file stays for its own descriptor too. */
+/* The error of an open file stays for its own descriptor; with report, this returns it too. */
 static int
-open_files_sync(struct volume *vol)
+open_files_sync(struct volume *vol, bool report)
 {
 	size_t nr;
 	struct node **nodes = delaying_nodes(vol, &nr);
@@ -103,7 +103,7 @@ open_files_sync(struct volume *vol)
 		int err = delay_sync(nodes[i]);
 
 		dfuse_lock(vol->d);
-		err = err != 0 ? err : nodes[i]->opened->write_error;
+		err = err != 0 || !report ? err : nodes[i]->opened->write_error;
 		dfuse_unlock(vol->d);
 		rc = rc != 0 ? rc : err;
 		node_close(nodes[i]);
@@ -112,11 +112,17 @@ open_files_sync(struct volume *vol)
 	return rc;
 }
 
+int
+open_files_store(struct volume *vol)
+{
+	return vol->cache.delays_all ? open_files_sync(vol, false) : 0;
+}
+
 void
 op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
 	struct node *dir = node_of(dfuse_of(req), ino);
-	int rc = dir->vol->cache.delays_all ? open_files_sync(dir->vol) : 0;
+	int rc = dir->vol->cache.delays_all ? open_files_sync(dir->vol, true) : 0;
 	int rc2 = dir->obj != NULL ? dfs_obj_sync(dir->obj) : 0;
 
 	reply_rc(req, rc2 != 0 ? rc2 : rc);
@@ -126,9 +132,11 @@ int
 name_will_move(struct node *dir, const char *name)
 {
 	struct node *n = dir->vol->cache.delays_all ? node_by_name(dir, name) : NULL;
-	int rc = n != NULL ? delay_sync(n) : 0;
+	int rc;
 
-	if (n != NULL)
-		node_forget(n, 1);
+	if (n == NULL)
+		return 0;
+	rc = S_ISDIR(n->mode) ? open_files_store(n->vol) : delay_sync(n);
+	node_forget(n, 1);
 	return rc;
 }
