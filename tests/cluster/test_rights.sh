@@ -4,7 +4,7 @@
 
 default_tests rights_read_once rights_delayed_tree rights_stored_at_exit
 full_tests rights_two_mounts rights_dead_reader rights_dead_writer rights_full_pool rights_rollback rights_server_restart
-full_tests rights_open_file_is_stored
+full_tests rights_open_file_is_stored rights_slow_rival
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -88,6 +88,27 @@ rights_two_mounts() {
 	unmount "$work/m1"
 	unmount "$work/m2"
 	daos container destroy tank both
+}
+
+rights_slow_rival() { # a create that loses to a slow mount gets the error of the winner's file, not ESTALE
+	local first slow pauses i turn=0 rc=0
+	mount_as m1 tank home --write-behind=all --multi-user
+	first=$pid
+	mount_as m2 tank home --write-behind=all --multi-user
+	while [ ! -e enough ] && slow=$((++turn % 3 == 0 ? first : pid)) && kill -STOP "$slow"; do
+		sleep 0.25
+		kill -CONT "$slow"
+		sleep 0.04
+	done &
+	pauses=$!
+	for i in 1 2 3 4; do
+		mkdir "m1/rival$i" && python3 "$helpers/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" create_respects_the_winner || rc=1
+	done
+	touch enough
+	wait "$pauses"
+	unmount "$work/m1"
+	unmount "$work/m2"
+	[ "$rc" = 0 ]
 }
 
 rights_dead_reader() {

@@ -424,6 +424,8 @@ void walker_looked(fuse_req_t req, struct node *n);
 bool walker_just_looked(fuse_req_t req, struct node *n);
 /* Is the kernel repeating the thread's system call? */
 bool walker_retries(fuse_req_t req);
+/* The same where a wrong no would give the program ESTALE, and a wrong yes costs little. */
+bool walker_may_retry(fuse_req_t req);
 /* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
 int stale_once(fuse_req_t req, const struct node *n, int otherwise);
 /* ESTALE if the kernel may have reached dir by a name or a permission that no longer holds. */

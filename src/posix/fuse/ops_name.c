@@ -327,7 +327,7 @@ existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
 		return ESTALE;
 	if (known.e.uid == uid && (wanted & ~(known.e.mode >> 6)) == 0)
 		return 0;
-	if (!walker_retries(req) || (known.e.flags & E_XATTRS) != 0)
+	if (!walker_may_retry(req) || (known.e.flags & E_XATTRS) != 0)
 		return ESTALE;
 	granted = known.e.mode >> (known.e.uid == uid ? 6 : in_group(req, known.e.gid) ? 3 : 0);
 	return uid == 0 || (wanted & ~granted) == 0 ? 0 : EACCES;

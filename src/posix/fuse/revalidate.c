@@ -15,7 +15,8 @@
 enum {
 	JUST_NS = 1000000, /* a lookup and the kernel's next request belong to one system call */
 	RETRY_MS = 200,    /* so do an ESTALE and the kernel's second walk */
-	DEPTH_MAX = 64,    /* directories above a file that are checked */
+	SLOW_RETRY_MS = 10000, /* the same if that walk has to wait for another node */
+	DEPTH_MAX = 64,        /* directories above a file that are checked */
 };
 
 static struct walker *
@@ -82,6 +83,14 @@ walker_retries(fuse_req_t req)
 	struct walker w = walker_get(req);
 
 	return retries(&w);
+}
+
+bool
+walker_may_retry(fuse_req_t req)
+{
+	struct walker w = walker_get(req);
+
+	return w.stale_ino != 0 && request_began_ns() < w.stale_ns + SLOW_RETRY_MS * MS_NS;
 }
 
 /* n NULL: the system call is over. */
