@@ -136,9 +136,9 @@ il_glibc_2_28() { # as in RHEL 8
 	need_users
 	need_glibc 2.28
 	versions_known "$sysroot"/lib64/lib{c.so.6,pthread.so.0}
-	mkdir "$work/2.28"
-	libraries_build "$work/2.28"
-	programs_pass "$work/2.28"
+	mkdir -p "$work/old/2.28"
+	libraries_build "$work/old/2.28"
+	programs_pass "$work/old/2.28"
 }
 
 il_reports() { # the calls do take the fast path, those of streams too

@@ -15,6 +15,15 @@
 
 #include "check.h"
 
+#if !__GLIBC_PREREQ(2, 34)
+static void
+closefrom(int first)
+{
+	for (int fd = first; fd < 5000; fd++)
+		close(fd);
+}
+#endif
+
 enum { RECORD_BYTES = 8, RECORD_NR = 100, WRITER_NR = 4 };
 
 static void

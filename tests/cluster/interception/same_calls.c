@@ -633,8 +633,8 @@ step(void)
 		return;
 	if (call->needs == MAIN_THREAD || (way >= FIRST_RAW && no_mount))
 		way = WAY_NR;
-	/* Without a library, glibc 2.34 lets some reads pass a pending cancellation. */
-	if (way == CANCELLED && __GLIBC_MINOR__ == 34)
+	/* Before glibc 2.36, the fortified read() is no cancellation point. */
+	if (way == CANCELLED && !__GLIBC_PREREQ(2, 36))
 		way = WAY_NR;
 	raw = way >= FIRST_RAW && way <= LAST_RAW;
 	note("\n%ld: process %d: %s%s", all->step++, self,
