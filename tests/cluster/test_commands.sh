@@ -17,6 +17,10 @@ few_files() { # whichever descriptor is one too many, the limit is named
 		grep -q "only $nr open files; raise the limit with 'ulimit -n" "$work/said"
 		refused=$((refused + 1))
 	done
+	for nr in 8 12 40; do
+		not prlimit --nofile="$nr" daos_server start -o "$work/sys/etc/daos_server.yml" 2>"$work/said"
+		grep "only $nr open files.*raise the limit with 'ulimit -n" "$work/said"
+	done
 	[ $refused -gt 0 ] && [ $refused -lt 13 ]
 }
 

@@ -16,6 +16,7 @@
 
 #include <daos_errno.h>
 
+#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/fabric/ip.h"
@@ -307,6 +308,7 @@ accept_from(struct tcp_ep *ep, int listen_fd)
 		if (fd < 0) {
 			/* Out of descriptors or memory: look again in a while. */
 			log_every(10000, LOG_LVL_ERR, "accept: %s", strerror(-fd));
+			(void)err_from_errno(fd); /* names the limit of open files */
 			tcp_listen_watch(ep, false);
 			xs_timer_arm(ep->base.xs, &ep->accept_timer,
 				     xs_now_ns(ep->base.xs) + 100000000);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/resource.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -312,6 +313,24 @@ conf_read(struct cli *cli, struct server *s)
 	return rc != 0 ? cli_fail(cli, rc, "%s", s->err) : 0;
 }
 
+/* The log is silent during the start, so it could not name the limit when a descriptor is refused.
+ */
+static int
+file_limit_check(struct cli *cli, const struct server_conf *conf)
+{
+	enum { FILES_MIN = 64, FILES_PER_ENGINE = 4 };
+	unsigned int least = FILES_MIN + FILES_PER_ENGINE * conf->engines_count;
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= least)
+		return 0;
+	return cli_fail(
+	    cli, -DER_NOMEM,
+	    "this process may have only %llu open files, and needs at least %u; raise the "
+	    "limit with 'ulimit -n NUMBER', or with LimitNOFILE= in a systemd unit",
+	    (unsigned long long)limit.rlim_cur, least);
+}
+
 /* What a start would find wrong without changing the storage or using the network. */
 static int
 start_check(struct cli *cli, struct server *s)
@@ -351,6 +370,11 @@ run_start(struct cli *cli)
 	s.err[0] = '\0';
 	if (cli_flag(cli, "check"))
 		return start_check(cli, &s);
+	rc = file_limit_check(cli, s.conf);
+	if (rc != 0) {
+		conf_free(s.conf->file);
+		return rc;
+	}
 	/* before any thread exists, so that all of them inherit it */
 	s.signal_fd = host_signals_open();
 	sigemptyset(&set);
