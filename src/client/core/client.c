@@ -569,7 +569,8 @@ client_open_net_locked(struct client *client)
 		log_err("cannot open the network (provider %s, interface %s): " ERR_F,
 			conf.provider == NULL ? "default" : conf.provider,
 			conf.interface == NULL ? "default" : conf.interface, ERR_P(rc));
-		return rc;
+		/* Callers would take -DER_NONEXIST to mean that the pool does not exist. */
+		return rc == -DER_NONEXIST ? -DER_HG : rc;
 	}
 	rc = client->info != NULL ? encryption_take(client->net, client->info) : 0;
 	if (rc != 0) {
