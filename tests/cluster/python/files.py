@@ -1,5 +1,6 @@
 """The fsspec file system and the streams below it, in the container tank/files. $MOUNT is an uncached mount of it."""
 import array
+import concurrent.futures
 import errno
 import os
 import pathlib
@@ -163,6 +164,9 @@ class Files(unittest.TestCase):
         without_agent = subprocess.run([sys.executable, "-c", "import fsspec; fsspec.filesystem('daos').exists('tank/files')"],
                                        env=os.environ | {"DAOS_AGENT_DRPC_DIR": str(self.mounted)}, capture_output=True, text=True)
         self.assertIn("check that daos_agent", without_agent.stderr)
+        for name in "D_INTERFACE", "D_PROVIDER":
+            without_network = subprocess.run(without_agent.args, env=os.environ | {name: "ofi+none"}, capture_output=True, text=True)
+            self.assertRegex(without_network.stderr, "(?s)cannot open the network.*OSError")
 
     def test_replaced_while_read(self):
         self.fs.pipe(f"{self.top}/f", b"old")
@@ -198,6 +202,100 @@ class Files(unittest.TestCase):
         self.assertEqual(fs.find(top), [f"{top}/keep/z", f"{top}/y.txt"])
         fs.rm(f"{top}/*.txt")
         self.assertEqual(os.listdir(self.mounted), ["keep"])
+
+    def contents(self, top):
+        return {name[len(top) + 1:]: self.fs.cat_file(name).decode() for name in self.fs.find(top)}
+
+    def test_moves_lose_nothing(self):
+        start = {name: name for name in ("a", "[a]", "d/b", "d/e/b")}
+        for number, (source, target, recursive, moved) in enumerate((
+                ("d/b*", "d/", False, {}), (["a", "d/b"], "d", False, {"a": "d/a"}), ("d/*", "n", False, {"d/b": "n/b"}),
+                ("d/*", "n", True, {"d/b": "n/b", "d/e/b": "n/e/b"}), ("d/**", "d/e", False, ValueError),
+                ("a*", "a2/", False, {"a": "a2/a"}), ("a", "n/", False, {"a": "n/a"}), (["[a]"], ["n"], False, {"[a]": "n"}),
+                (["d/b", "d/e/b"], "n", False, ValueError))):
+            top = f"{self.top}/{number}"
+            self.fs.pipe({f"{top}/{name}": name.encode() for name in start})
+            paths = [f"{top}/{p}" if isinstance(p, str) else [f"{top}/{each}" for each in p] for p in (source, target)]
+            with self.subTest(source):
+                if moved is ValueError:
+                    self.assertRaises(ValueError, self.fs.mv, *paths)
+                    moved = {}
+                else:
+                    self.fs.mv(*paths, recursive=recursive)
+                self.assertEqual(self.contents(top), {moved.get(name, name): name for name in start})
+
+    def test_moves_between_containers(self):
+        subprocess.run(["daos", "container", "create", "--type=POSIX", "tank", "other"], check=True, capture_output=True)
+        self.addCleanup(subprocess.run, ["daos", "container", "destroy", "--force", "tank", "other"], check=True, capture_output=True)
+        self.addCleanup(self.fs.close)
+        self.fs.pipe({f"{self.top}/{name}": name.encode() for name in ("a", "[a]", "d/[x]/f", "keep/k")})
+        os.symlink("../keep", self.mounted / "d/link")
+        by_uuid = "/".join(self.fs._locate(self.top)[0].uuids)
+        self.fs.mv(f"{self.top}/a", f"{by_uuid}/{self.id()}/a")
+        self.fs.mv(f"{self.top}/[a]", "tank/other/n")
+        self.assertRaises(IsADirectoryError, self.fs.mv, f"{self.top}/d", "tank/other/d")
+        self.fs.mv(f"{self.top}/d", "tank/other/d", recursive=True)
+        self.assertEqual(self.contents(self.top), {"a": "a", "keep/k": "keep/k"})
+        self.assertEqual(self.contents("tank/other"), {"n": "[a]", "d/[x]/f": "d/[x]/f", "d/link/k": "keep/k"})
+
+    def test_appenders_lose_nothing(self):
+        path = f"{self.top}/f"
+
+        def append(number):
+            with self.fs.open(path, "a") as file:
+                file.write(f"{number:04000}\n")
+        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+            list(threads.map(append, range(20)))
+        old = self.fs.cat(path)
+        self.assertEqual(sorted(map(int, old.split())), list(range(20)))
+        data = random.Random(4).randbytes(2 * MIB + 1)
+        with self.fs.open(path, "a+b") as file:
+            file.write(data)
+            file.seek(0)
+            self.assertTrue(file.read() == old + data)
+        self.assertTrue(self.fs.cat(path) == old + data)
+        with self.fs.open(path, "ab") as file:
+            file.truncate(2)
+            file.write(b"x")
+        self.assertEqual((os.listdir(self.mounted), self.fs.cat(path)), (["f"], b"00x"))
+
+    def test_changed_under_an_update(self):
+        path = f"{self.top}/f"
+        self.fs.pipe(path, b"old")
+        file = self.fs.open(path, "r+b")
+        file.write(b"O")
+        self.fs.pipe(path, b"new")
+        self.assertRaisesRegex(OSError, "Stale", file.close)
+        self.assertEqual((os.listdir(self.mounted), self.fs.cat(path)), (["f"], b"new"))
+
+    def test_writers_follow_links(self):
+        self.fs.mkdir(f"{self.top}/d")
+        for name, target in ("d/link", "../next"), ("next", "f"), ("loop", "loop"), ("outside", "/f"):
+            os.symlink(target, self.mounted / name)
+        for mode in "wb", "wb", "ab":
+            with self.fs.open(f"{self.top}/d/link", mode) as file:
+                file.write(b"x")
+        self.assertEqual(((self.mounted / "f").read_bytes(), os.readlink(self.mounted / "d/link")), (b"xx", "../next"))
+        self.assertRaisesRegex(OSError, "levels", self.fs.pipe, f"{self.top}/loop", b"")
+        self.assertRaisesRegex(OSError, "Invalid", self.fs.pipe, f"{self.top}/outside", b"")
+
+    def test_unfinished_files_are_not_listed(self):
+        with self.fs.open(f"{self.top}/f", "wb"):
+            self.assertEqual((len(os.listdir(self.mounted)), self.fs.glob(f"{self.top}/*")), (1, []))
+
+    def test_ends_that_are_no_errors(self):
+        def sink(mode, data):
+            with fsspec.open(f"daos://{self.top}/{mode}", mode) as file:
+                file.write(data)
+                yield
+        for mode, data in ("w", "row"), ("wb", b"row"):
+            rows = sink(mode, data)
+            next(rows)
+            rows.close()
+            with self.assertWarnsRegex(RuntimeWarning, "not saved"), self.assertRaises(SystemExit):
+                with self.fs.open(f"{self.top}/{mode}", mode):
+                    sys.exit(0)
+        self.assertEqual(self.contents(self.top), {"w": "row", "wb": "row"})
 
     def test_mapper(self):
         store = fsspec.get_mapper(f"daos://{self.top}/store")

@@ -10,6 +10,7 @@
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
+int dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
 
 #define ACL_ACCESS  "system.posix_acl_access"
@@ -97,14 +98,14 @@ mount_connect(PyObject *module, PyObject *args)
 
 /* The management service knows whether the container's handle is still open. */
 static int
-handle_query(dfs_t *dfs)
+handle_query(dfs_t *dfs, daos_cont_info_t *ret_info)
 {
 	daos_handle_t coh;
 	int rc;
 
 	if (dfs_cont_get(dfs, &coh) != 0)
 		return 0;
-	rc = daos_cont_query(coh, &(daos_cont_info_t){0}, NULL, NULL);
+	rc = daos_cont_query(coh, ret_info, NULL, NULL);
 	dfs_cont_put(dfs, coh);
 	return rc;
 }
@@ -117,8 +118,42 @@ mount_evicted(PyObject *module, PyObject *handle)
 
 	if (dfs == NULL)
 		return NULL;
-	WITHOUT_GIL(rc = handle_query(dfs));
+	WITHOUT_GIL(rc = handle_query(dfs, &(daos_cont_info_t){0}));
 	return PyBool_FromLong(rc == -DER_NO_HDL);
+}
+
+static int
+pool_query(dfs_t *dfs, daos_pool_info_t *ret_info)
+{
+	daos_handle_t poh;
+	int rc;
+
+	if (dfs_pool_get(dfs, &poh) != 0)
+		return -DER_NO_HDL;
+	rc = daos_pool_query(poh, NULL, ret_info, NULL, NULL);
+	dfs_pool_put(dfs, poh);
+	return rc;
+}
+
+static PyObject *
+mount_uuids(PyObject *module, PyObject *handle)
+{
+	dfs_t *dfs = PyCapsule_GetPointer(handle, MOUNT);
+	char pool_text[DAOS_UUID_STR_SIZE], cont_text[DAOS_UUID_STR_SIZE];
+	daos_pool_info_t pool = {0};
+	daos_cont_info_t cont = {0};
+	int rc;
+
+	if (dfs == NULL)
+		return NULL;
+	WITHOUT_GIL(rc = pool_query(dfs, &pool));
+	if (rc == 0)
+		WITHOUT_GIL(rc = handle_query(dfs, &cont));
+	if (rc != 0)
+		return raise_either(rc);
+	uuid_unparse_lower(pool.pi_uuid, pool_text);
+	uuid_unparse_lower(cont.ci_uuid, cont_text);
+	return Py_BuildValue("ss", pool_text, cont_text);
 }
 
 /* --- names --- */
@@ -157,6 +192,20 @@ file_create(PyObject *module, PyObject *args)
 	WITHOUT_GIL(rc = dfs_open(dir->dfs, dir->obj, name, mode, O_RDWR | O_CREAT | O_EXCL, class,
 				  chunk_bytes, NULL, &obj));
 	return rc != 0 ? raise_errno(rc) : file_wrap(dir->mount, obj);
+}
+
+static PyObject *
+link_read(PyObject *module, PyObject *args)
+{
+	char target[DFS_MAX_PATH + 1] = "";
+	daos_size_t size = DFS_MAX_PATH;
+	struct file *link;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&", as_file, &link))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_get_symlink_value(link->obj, target, &size));
+	return rc != 0 ? raise_errno(rc) : PyBytes_FromString(target);
 }
 
 static PyObject *
@@ -414,6 +463,24 @@ file_write(PyObject *module, PyObject *args)
 	return transfer(args, true);
 }
 
+static PyObject *
+file_append(PyObject *module, PyObject *args)
+{
+	struct file *file;
+	Py_buffer buffer;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_off_t off;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&y*", as_file, &file, &buffer))
+		return NULL;
+	d_iov_set(&iov, buffer.buf, buffer.len);
+	WITHOUT_GIL(rc = dfs_append(file->dfs, file->obj, &sgl, &off));
+	PyBuffer_Release(&buffer);
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
+}
+
 /* --- many files, from their beginning --- */
 
 struct sample {
@@ -496,6 +563,9 @@ PyMethodDef file_methods[] = {
     {"list_dir", dir_list, METH_VARARGS},
     {"read", file_read, METH_VARARGS},
     {"write", file_write, METH_VARARGS},
+    {"append", file_append, METH_VARARGS},
+    {"read_link", link_read, METH_VARARGS},
+    {"uuids", mount_uuids, METH_O},
     {"read_files", files_read, METH_VARARGS},
     {"evicted", mount_evicted, METH_O},
     {"require", file_require, METH_VARARGS},

@@ -7,12 +7,14 @@ import posixpath
 import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from . import _native
 from ._errors import EVICTED, require_names
 
 LIST_BATCH = 128
+_LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {
     errno.ENOENT: "there is no such pool, container or snapshot",
     errno.EINVAL: "the label is invalid, or the container was not created with --type=POSIX",
@@ -89,13 +91,22 @@ class Mount:
         except OSError as error:
             raise self.error(error.errno, path) from None
 
-    def lookup(self, path: str, flags: int = os.O_PATH) -> tuple[_native.File, int]:
-        """The object and its mode. The flags are those of `os.open`, and the user needs the permissions that they ask for."""
+    def _connected(self) -> _native.Mount:
         handle = self._handle
         if handle is None:
             raise ValueError(f"the connection to daos://{self.pool}/{self.cont} is closed")
+        return handle
+
+    @cached_property
+    def uuids(self) -> tuple[str, str]:
+        """Of the pool and the container, which labels may name too."""
+        with self.naming("/"):
+            return _native.uuids(self._connected())
+
+    def lookup(self, path: str, flags: int = os.O_PATH) -> tuple[_native.File, int]:
+        """The object and its mode. The flags are those of `os.open`, and the user needs the permissions that they ask for."""
         with self.naming(path):
-            return _native.lookup(handle, os.fsencode(path), flags)
+            return _native.lookup(self._connected(), os.fsencode(path), flags)
 
     def open_file(self, path: str) -> _native.File:
         file, mode = self.lookup(path, os.O_RDONLY)
@@ -136,6 +147,22 @@ class Mount:
 
     def is_link(self, path: str) -> bool:
         return stat.S_ISLNK(self.lookup(path, os.O_PATH | os.O_NOFOLLOW)[1])
+
+    def follow(self, path: str) -> str:
+        """The path of the file that a symbolic link leads to, which need not exist. Any other path stays as it is."""
+        target = path
+        for _ in range(_LINKS_MAX):
+            try:
+                link, mode = self.lookup(target, os.O_PATH | os.O_NOFOLLOW)
+            except FileNotFoundError:
+                return target
+            if not stat.S_ISLNK(mode):
+                return target
+            value = os.fsdecode(_native.read_link(link))
+            if value.startswith("/"):  # it leads out of the container
+                raise self.error(errno.EINVAL, path)
+            target = posixpath.join(posixpath.dirname(target), value)  # only libdfs can resolve ".." after another link
+        raise self.error(errno.ELOOP, path)
 
     def mkdir(self, path: str) -> None:
         if path == "/":

@@ -244,6 +244,15 @@ class WriteBuffer(io.BufferedIOBase):
         self._opened()
         return self._stored_bytes + self._gathered_bytes
 
+    def _rename(self, exclusive: bool) -> None:
+        directory = self._opened()[0]
+        _native.move(directory, self._partial_name, directory, self._final_name, exclusive)
+        self._open = None
+
+    def _publish(self) -> None:
+        """Make the stored data visible under the file's name."""
+        self._rename(bool(self._options.open_flags & os.O_EXCL))
+
     def close(self) -> None:
         """Store the rest and give the file its name. If a write has failed, this raises its error again."""
         if self._failure is not None:
@@ -252,10 +261,8 @@ class WriteBuffer(io.BufferedIOBase):
             return
         try:
             self._store_rest()
-            directory = self._opened()[0]
             with self._mount.naming(self._path):
-                _native.move(directory, self._partial_name, directory, self._final_name, bool(self._options.open_flags & os.O_EXCL))
-            self._open = None
+                self._publish()
         finally:
             self.discard()
 

@@ -5,8 +5,9 @@ import dis
 import errno
 import os
 import sys
+import warnings
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Any
 
@@ -14,9 +15,10 @@ from fsspec.spec import AbstractBufferedFile
 
 from . import _native
 from ._mount import Mount
-from ._streams import CALL_BYTES, BufferedReader, Options, Reader, WriteBuffer, bytes_of
+from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer, bytes_of
 
 _WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
+_APPEND_BYTES = MIB  # per transaction, as through a mount
 
 
 def _reopen(fs: Any, path: str, version: tuple[int, float], position: int, options: dict[str, Any]) -> Any:
@@ -79,7 +81,6 @@ class WriteFile(WriteBuffer):
     """
 
     autocommit = True
-    appends = False
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         self._handled = sys.exc_info()[1]  # the program may write this file because of that exception
@@ -105,8 +106,6 @@ class WriteFile(WriteBuffer):
             raise
 
     def write(self, data: Any) -> int:
-        if self.appends:
-            self.seek(0, os.SEEK_END)
         nr = super().write(data)
         if nr > 0:
             self._bytes = max(self._bytes, self.tell())
@@ -149,11 +148,23 @@ class WriteFile(WriteBuffer):
             self._bytes = size
         return size
 
+    def __exit__(self, kind: Any, error: Any, traceback: Any) -> None:
+        self._end(error)
+
     def close(self) -> None:
-        if sys.exc_info()[1] not in (None, self._handled) and _with_block_fails():
-            self.discard()
-        elif self.autocommit:
-            super().close()
+        error = sys.exc_info()[1]
+        self._end(error if error not in (None, self._handled) and _with_block_fails() else None)
+
+    def _end(self, error: BaseException | None) -> None:
+        """`error` leaves the `with` block. GeneratorExit is the regular end of a generator that writes what it is sent."""
+        if error is None or isinstance(error, GeneratorExit):
+            if self.autocommit:
+                super().close()
+            return
+        unnoticed = isinstance(error, SystemExit) and self._open is not None and self._pid == os.getpid()
+        self.discard()
+        if unnoticed:
+            warnings.warn(f"{self.name} was not saved, because the program exits inside the with block", RuntimeWarning, stacklevel=1)
 
     def commit(self) -> None:
         super().close()
@@ -165,3 +176,88 @@ class WriteFile(WriteBuffer):
         if self._open is not None and self._pid == os.getpid():
             self.close()
             self.discard()
+
+
+class UpdateFile(WriteFile):
+    """Mode `r+`: a changed copy replaces the file. That fails with ESTALE if somebody else has changed the file meanwhile."""
+
+    _loads_at_once = True
+
+    def __init__(self, mount: Mount, path: str, options: Options) -> None:
+        super().__init__(mount, path, options)
+        self._loaded = False
+        try:
+            self._version = self._current_version()
+            self._bytes = self._old_bytes = self._version[0]
+            if self._loads_at_once:
+                self._load()
+        except BaseException:
+            self.discard()
+            raise
+
+    def _current_version(self) -> tuple[int, float]:
+        try:
+            st = self._mount.stat(self._path)
+        except FileNotFoundError:
+            return 0, 0
+        return st.size, st.mtime
+
+    def _load(self) -> None:
+        """Copy the old contents into the hidden file, once."""
+        if self._loaded or self._old_bytes == 0:
+            return
+        with self._settled() as file, Reader(self._mount, self._path) as old:
+            buffer = memoryview(bytearray(min(self._old_bytes, GATHER_BYTES)))
+            for begin in range(0, self._old_bytes, GATHER_BYTES):
+                part = buffer[:self._old_bytes - begin]
+                if old.readinto(part) < len(part):
+                    raise OSError(errno.ESTALE, "")
+                _native.write(file, part, begin, self._options.transfer_bytes, self._options.in_flight)
+        self._loaded = True
+
+    def _publish(self) -> None:
+        if self._current_version() != self._version:
+            raise OSError(errno.ESTALE, "")
+        super()._publish()
+
+
+class AppendFile(UpdateFile):
+    """Mode `a`: `close()` appends the new data to the file, after whatever others have appended.
+
+    Only a program that reads or truncates needs the old contents. After a truncation the file is replaced as in mode `r+`.
+    """
+
+    _loads_at_once = False
+
+    def __init__(self, mount: Mount, path: str, options: Options) -> None:
+        self._truncated = False
+        super().__init__(mount, path, options)
+        self._stored_bytes = self._bytes
+
+    def write(self, data: Any) -> int:
+        self.seek(0, os.SEEK_END)
+        return super().write(data)
+
+    def readinto(self, buffer: Any) -> int:
+        self._load()
+        return super().readinto(buffer)
+
+    def truncate(self, size: int | None = None) -> int:
+        self._load()
+        size = super().truncate(size)
+        self._truncated |= size < self._old_bytes
+        return size
+
+    def _publish(self) -> None:
+        if self._truncated:
+            super()._publish()
+            return
+        if self._old_bytes == 0:
+            with suppress(FileExistsError):
+                self._rename(exclusive=True)
+                return
+        target = self._mount.lookup(self._path, os.O_WRONLY)[0]
+        buffer = memoryview(bytearray(min(self._bytes - self._old_bytes, _APPEND_BYTES)))
+        self.seek(self._old_bytes)
+        while nr := WriteFile.readinto(self, buffer):
+            _native.append(target, buffer[:nr])

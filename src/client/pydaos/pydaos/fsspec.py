@@ -7,14 +7,14 @@ import os
 import shutil
 import stat
 from collections.abc import Iterator
-from contextlib import suppress
+from pathlib import PurePosixPath
 from typing import Any
 
 from fsspec import AbstractFileSystem
 
 from ._mount import Mount, Stat, absolute, list_names
-from ._streams import GATHER_BYTES, BufferedReader, Options, Reader
-from ._url_files import CachedFile, ReadFile, WriteFile
+from ._streams import GATHER_BYTES, PARTIAL_NAME, Options, Reader
+from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 
 __all__ = ["DaosFileSystem"]
 
@@ -22,7 +22,7 @@ _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no f
 
 
 def _info(mount: Mount, path: str, st: Stat) -> dict[str, Any]:
-    kind = "directory" if stat.S_ISDIR(st.mode) else "file" if stat.S_ISREG(st.mode) else "link"
+    kind = {stat.S_IFDIR: "directory", stat.S_IFREG: "file", stat.S_IFLNK: "link"}.get(stat.S_IFMT(st.mode), "other")
     return {"name": f"{mount.pool}/{mount.cont}{path}".rstrip("/"), "type": kind, "created": st.ctime, **st._asdict()}
 
 
@@ -139,7 +139,7 @@ class DaosFileSystem(AbstractFileSystem):
             return [_upper_info(f"{pool}/{name}".lstrip("/")) for name in list_names(pool)]
         mount, inner = self._locate(path)
         try:
-            return [_info(mount, *entry) for entry in mount.list_dir(inner)]
+            return [_info(mount, *entry) for entry in mount.list_dir(inner) if not PARTIAL_NAME.fullmatch(os.path.basename(entry[0]))]
         except NotADirectoryError:
             return [self.info(path)]
 
@@ -170,11 +170,13 @@ class DaosFileSystem(AbstractFileSystem):
         mount, inner = self._locate(path, writable=True)
         mount.remove(inner)
 
-    def _matches(self, paths: str | list[str]) -> Iterator[str]:
+    def _is_pattern(self, path: str) -> bool:
         """The name of an existing file is not a pattern, even if it looks like one."""
+        return any(char in str(path) for char in "*?[") and not self.exists(path)
+
+    def _matches(self, paths: str | list[str]) -> Iterator[str]:
         for path in paths if isinstance(paths, (list, tuple)) else [paths]:
-            is_pattern = any(char in str(path) for char in "*?[") and not self.exists(path)
-            yield from self.expand_path(path) if is_pattern else [path]
+            yield from self.expand_path(path) if self._is_pattern(path) else [path]
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         """Remove files and directories. Symbolic links are removed, not followed."""
@@ -184,17 +186,58 @@ class DaosFileSystem(AbstractFileSystem):
             mount, inner = self._locate(match, writable=True)
             mount.remove(inner, recursive)
 
-    def mv(self, path1: str, path2: str, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """Within a container, one file or directory is renamed atomically. Everything else is copied and then removed."""
-        if isinstance(path1, str) and isinstance(path2, str) and self.exists(path1):
-            (mount, old), (other, new) = self._locate(path1, writable=True), self._locate(path2, writable=True)
-            if mount is other:
-                if old != new and self.isdir(path2):
-                    new = absolute(new, os.path.basename(old))
-                mount.makedirs(os.path.dirname(new))
-                mount.rename(old, new)
-                return
-        super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **kwargs)
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
+        """Within a container, each file or directory is renamed atomically. Between containers it is copied and then removed.
+
+        fsspec's own method removes whatever matches `path1` after the copy, which may include the copies and files that it skipped.
+        """
+        moves = self._moves(path1, path2, recursive)
+        names = {old for old, _ in moves}
+        for old, new in moves:
+            names.discard(old)
+            if new in names:
+                raise ValueError(f"mv() would replace daos://{new} with one of the other files that it moves")
+            names.add(new)
+        for old, new in moves:
+            (mount, old_inner), (other, new_inner) = self._locate(old, writable=True), self._locate(new, writable=True)
+            mount.lookup(old_inner, os.O_PATH | os.O_NOFOLLOW)
+            if mount is other or mount.uuids == other.uuids and "@" not in other.cont:
+                mount.makedirs(os.path.dirname(new_inner))
+                mount.rename(old_inner, new_inner)
+            elif not recursive and self.isdir(old):
+                raise mount.error(errno.EISDIR, old_inner)
+            elif maxdepth is not None and self.isdir(old):
+                raise ValueError("mv() between containers does not support maxdepth")
+            else:
+                for copied in self._copy_tree(old, new):
+                    self.rm_file(copied)
+
+    def _name(self, url: str) -> str:
+        pool, cont, path = self._split(url)
+        return f"{pool}/{cont}{absolute(path)}".rstrip("/")
+
+    def _moves(self, source: Any, target: Any, recursive: bool) -> list[tuple[str, str]]:
+        """The old and the new name of each file or directory to move."""
+        if isinstance(target, (list, tuple)):
+            return [(self._name(old), self._name(new)) for old, new in zip(self._matches(source), target, strict=True)]
+        new = self._name(target)
+        if isinstance(source, (list, tuple)):
+            return [(old, f"{new}/{os.path.basename(old)}") for old in dict.fromkeys(map(self._name, self._matches(list(source))))]
+        if self._is_pattern(source):
+            found = {self._name(match) for match in self._matches(source) if recursive or not self.isdir(match)}
+            tops = sorted(old for old in found if found.isdisjoint(map(str, PurePosixPath(old).parents)))
+            base = os.path.commonpath([os.path.dirname(old) for old in tops] or [""])
+            return [(old, new + old[len(base):]) for old in tops]
+        old = self._name(source)
+        into = old != new and (self.isdir(new) or (str(target).endswith("/") and not self.isdir(old)))
+        return [(old, f"{new}/{os.path.basename(old)}" if into else new)]
+
+    def _copy_tree(self, old: str, new: str) -> list[str]:
+        """Returns the names to remove, contents first. The copy follows symbolic links, but only the link is to be removed."""
+        self.cp_file(old, new)
+        names = self.ls(old, detail=False) if self.isdir(old) else []
+        below = [copied for name in names for copied in self._copy_tree(name, f"{new}/{os.path.basename(name)}")]
+        return [old] if below and self._is_link(old) else [*below, old]
 
     def cp_file(self, path1: str, path2: str, **kwargs: Any) -> None:
         if self.isdir(path1):
@@ -220,15 +263,9 @@ class DaosFileSystem(AbstractFileSystem):
         mount, inner = self._locate(path, writable=True)
         if kind != "r+":
             mount.makedirs(os.path.dirname(inner))
-        file = WriteFile(mount, inner, Options(open_flags={"r": 0, "x": os.O_CREAT | os.O_EXCL}.get(kind[0], os.O_CREAT)))
-        try:
-            if kind[0] in "ra":
-                with suppress(FileNotFoundError), BufferedReader(mount, inner) as old:
-                    shutil.copyfileobj(old, file, GATHER_BYTES)
-            if kind == "r+":
-                file.seek(0)
-        except BaseException:
-            file.discard()
-            raise
-        file.autocommit, file.appends = autocommit, kind[0] == "a"
+        if kind[0] != "x":
+            inner = mount.follow(inner)
+        options = Options(open_flags={"r": 0, "x": os.O_CREAT | os.O_EXCL}.get(kind[0], os.O_CREAT))
+        file = {"r": UpdateFile, "a": AppendFile}.get(kind[0], WriteFile)(mount, inner, options)
+        file.autocommit = autocommit
         return file
