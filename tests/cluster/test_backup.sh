@@ -168,6 +168,11 @@ backup_to_directory() {
 	equal "$m" "$to.back" as_user
 	not test -e "$to.back/.daos-backup"
 	unmount "$m"
+
+	as_user dfuse -m "$m" --pool tank --cont daily --write-behind=all
+	in_dir "$m" "mkdir -p late/er; echo delayed >late/er/f; daos filesystem backup . '$to'"
+	equal "$m" "$to" as_user
+	unmount "$m"
 }
 
 backup_refused() {

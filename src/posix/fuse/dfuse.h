@@ -213,6 +213,7 @@ struct dfuse {
 	struct node **buckets, **name_buckets;
 	size_t bucket_nr, node_nr;
 	struct list volumes, handles, lock_waiters;
+	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
 	_Atomic uint32_t inherited_nr;    /* holders with the key BY_DESCRIPTOR */
@@ -409,6 +410,8 @@ void tend_soon(struct dfuse *d, bool sweep);
 
 /* A name in the directory has changed. */
 void tend_dir(struct node *dir);
+/* Store now all times of directories that are still due. */
+int dir_times_store(struct volume *vol);
 
 /* --- revalidate.c: close-to-open consistency --- */
 

@@ -155,6 +155,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	pthread_mutex_init(&d->lock, NULL);
 	list_init(&d->volumes);
 	list_init(&d->handles);
+	list_init(&d->due_times);
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);

@@ -17,8 +17,8 @@ writes(int flags)
 
 /*
  * The page cache would split an append, and put it where the kernel believes the end to be. A
- * descriptor that cannot be read or mapped has no use for it: the cache would send the first partial
- * page of each write as a request of its own, with a flush of its own.
+ * descriptor that cannot be read or mapped has no use for it: the cache would send the first
+ * partial page of each write as a request of its own, with a flush of its own.
  */
 static bool
 is_direct(const struct node *n, int flags)

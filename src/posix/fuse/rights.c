@@ -117,8 +117,10 @@ op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info 
 {
 	struct node *dir = node_of(dfuse_of(req), ino);
 	int rc = dir->vol->cache.delays_all ? open_files_sync(dir->vol) : 0;
-	int rc2 = dir->obj != NULL ? dfs_obj_sync(dir->obj) : 0;
+	int rc2 = datasync ? 0 : dir_times_store(dir->vol);
 
+	if (rc2 == 0 && dir->obj != NULL)
+		rc2 = dfs_obj_sync(dir->obj);
 	reply_rc(req, rc2 != 0 ? rc2 : rc);
 }
 

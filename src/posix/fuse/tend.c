@@ -140,11 +140,18 @@ tend_soon(struct dfuse *d, bool sweep)
 	}
 }
 
+/* A directory whose time a job will store, or is storing. */
+struct due_time {
+	struct list link; /* in due_times of the mount */
+	struct node *dir;
+};
+
 /* One write covers many changes, and none is needed if the directory is removed or given a time. */
 static void
 stamp(void *arg)
 {
-	struct node *dir = arg;
+	struct due_time *due = arg;
+	struct node *dir = due->dir;
 
 	if (dir->vol->cache.attr > 0 && !serve_ending(dir->vol->d))
 		job_wait(&dir->stamping, STAMP_MS * MS_NS);
@@ -152,16 +159,59 @@ stamp(void *arg)
 	dir->stamping = false;
 	dfuse_unlock(dir->vol->d);
 	dfs_dir_store_time(dir->obj);
+	dfuse_lock(dir->vol->d);
+	list_del(&due->link);
+	dfuse_unlock(dir->vol->d);
+	free(due);
 	node_forget(dir, 1);
 }
 
 void
 tend_dir(struct node *dir)
 {
+	struct due_time *due;
+
 	dfuse_lock(dir->vol->d);
-	if (!dir->stamping && job_start(stamp, dir) == 0) {
+	due = dir->stamping ? NULL : malloc(sizeof(*due));
+	if (due != NULL && job_start(stamp, due) == 0) {
+		due->dir = dir;
+		list_push_back(&dir->vol->d->due_times, &due->link);
 		dir->stamping = true;
 		dir->refs++;
+	} else {
+		free(due);
 	}
 	dfuse_unlock(dir->vol->d);
+}
+
+int
+dir_times_store(struct volume *vol)
+{
+	struct dfuse *d = vol->d;
+	struct node **dirs;
+	struct list *pos;
+	size_t nr = 0;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->due_times)
+		nr++;
+	dirs = calloc(nr + 1, sizeof(struct node *));
+	nr = 0;
+	list_for_each (pos, &d->due_times) {
+		struct node *dir = list_entry(pos, struct due_time, link)->dir;
+
+		if (dirs != NULL && dir->vol == vol) {
+			dir->refs++;
+			dirs[nr++] = dir;
+		}
+	}
+	dfuse_unlock(d);
+	if (dirs == NULL)
+		return ENOMEM;
+	for (size_t i = 0; i < nr; i++) {
+		dfs_dir_store_time(dirs[i]->obj);
+		node_forget(dirs[i], 1);
+	}
+	free(dirs);
+	return 0;
 }

@@ -20,8 +20,8 @@ enum { JOB_MAX = 4096 };
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
 
-/* Jobs gather this long. A read of a page that a job has changed waits for the log, so one job after
- * each punch would double the flushes of a program that looks names up and removes them. */
+/* Jobs gather this long. A read of a page that a job has changed waits for the log, so one job
+ * after each punch would double the flushes of a program that looks names up and removes them. */
 enum { GATHER_NS = 5000000 };
 
 /* Reclamation that has no memory waits this long, and often. */

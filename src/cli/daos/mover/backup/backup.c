@@ -8,6 +8,7 @@
 #include "cli/daos/mover/backup/backup.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -309,14 +310,33 @@ is_own(const struct backup *b, const struct dfs_snapshot *snap)
 	return strncmp(snap->name, prefix, strlen(prefix)) == 0;
 }
 
+/* The snapshot has only what is stored, and this node's mount may have delayed changes. */
+static int
+source_sync(struct backup *b)
+{
+	int fd = b->src.in_mount ? open(b->src.local, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	int rc = fd >= 0 && fsync(fd) != 0 && errno != EINVAL ? errno : 0;
+
+	if (fd >= 0)
+		close(fd);
+	return rc == 0 ? 0
+		       : cli_fail_errno(
+			     b->cli, rc,
+			     "the mount has lost delayed changes below %s; read dfuse's log, "
+			     "and run the backup again",
+			     b->src.text);
+}
+
 static int
 target_take(struct backup *b)
 {
 	char prefix[PREFIX_SIZE], date[32];
 	struct timespec now;
 	struct tm tm;
-	int rc;
+	int rc = source_sync(b);
 
+	if (rc != 0)
+		return rc;
 	clock_gettime(CLOCK_REALTIME, &now);
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &tm));
 	snprintf(b->state.name, sizeof(b->state.name), "%s%s.%03ldZ", name_prefix(b, prefix), date,
