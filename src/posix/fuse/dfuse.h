@@ -98,9 +98,10 @@ struct opened {
 	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
-	struct list turns;  /* the writes that are under way (ops_io.c), oldest first */
+	struct list turns;  /* the writes that are under way (write_turn.h), oldest first */
 	uint32_t reader_nr; /* handles that can be read or mapped */
-	bool pages_read;    /* one of them has loaded pages */
+	uint32_t mapper_nr; /* of them, those that allow a writable mapping */
+	bool pages_read;    /* a reader has loaded pages */
 	struct bypass_file bypass;
 };
 
@@ -218,6 +219,7 @@ struct dfuse {
 	struct node **buckets, **name_buckets;
 	size_t bucket_nr, node_nr;
 	struct list volumes, handles, lock_waiters;
+	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
 	_Atomic uint32_t inherited_nr;    /* holders with the key BY_DESCRIPTOR */
@@ -415,6 +417,8 @@ void tend_soon(struct dfuse *d, bool sweep);
 
 /* A name in the directory has changed. */
 void tend_dir(struct node *dir);
+/* Store now all times of directories that are still due. */
+int dir_times_store(struct volume *vol);
 
 /* --- revalidate.c: close-to-open consistency --- */
 

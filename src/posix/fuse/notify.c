@@ -10,6 +10,8 @@
 
 #include "posix/fuse/dfuse.h"
 
+enum { CROWDED_WAIT_S = 5 };
+
 static void *
 notifier_run(void *arg)
 {
@@ -190,15 +192,16 @@ notify_flush(struct node *n)
  * places that the kernel has for the requests of the pages, so only half as many wait without
  * limit.
  */
-void
+bool
 notify_range(struct node *n, off_t off, off_t len)
 {
 	struct dfuse *d = n->vol->d;
 	bool crowded = atomic_fetch_add(&d->range_waiter_nr, 1) >= DFUSE_BACKGROUND_NR / 2;
+	int rc = flush_until(&d->range_notifier, n, off, len,
+			     crowded ? dfuse_now_ns() + CROWDED_WAIT_S * SECOND_NS : UINT64_MAX);
 
-	flush_until(&d->range_notifier, n, off, len,
-		    crowded ? dfuse_now_ns() + SECOND_NS : UINT64_MAX);
 	atomic_fetch_sub(&d->range_waiter_nr, 1);
+	return rc == 0;
 }
 
 void

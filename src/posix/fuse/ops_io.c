@@ -2,10 +2,10 @@
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/write_turn.h"
 
 /* The first read of a small file is answered from what its open has read, if it follows so soon. */
 enum { OPEN_DATA_MS = 5 };
@@ -22,9 +22,20 @@ reads(int flags)
 	return (flags & O_ACCMODE) != O_WRONLY;
 }
 
+static bool
+has_readers(const struct node *n)
+{
+	bool any;
+
+	dfuse_lock(n->vol->d);
+	any = n->opened->reader_nr > 0;
+	dfuse_unlock(n->vol->d);
+	return any;
+}
+
 /*
  * The page cache would split an append, and put it where the kernel believes the end to be. A
- * descriptor that cannot be read or mapped has no use for it: the cache would send the first
+ * file that nobody can read or map has no use for it: the cache would send the first
  * partial page of each write as a request of its own, with a flush of its own.
  */
 static bool
@@ -36,7 +47,7 @@ is_direct(const struct node *n, int flags)
 		return true;
 	if ((flags & O_APPEND) != 0 && writes(flags))
 		return write_only || n->vol->d->direct_maps;
-	return write_only && n->vol->d->direct_maps;
+	return write_only && n->vol->d->direct_maps && !has_readers(n);
 }
 
 /* A later lock has to drop that name from the kernel's cache, if it has gone by then. */
@@ -86,6 +97,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	dfuse_lock(d);
 	list_push_back(&d->handles, &h->link);
 	n->opened->reader_nr += reads(h->flags);
+	n->opened->mapper_nr += reads(h->flags) && writes(h->flags);
 	dfuse_unlock(d);
 	tend_soon(d, false);
 	fi->direct_io = h->direct;
@@ -120,6 +132,7 @@ handle_release(struct handle *h)
 	bypass_release(h);
 	dfuse_lock(d);
 	list_del(&h->link);
+	n->opened->mapper_nr -= reads(h->flags) && writes(h->flags);
 	if (reads(h->flags) && --n->opened->reader_nr == 0)
 		n->opened->pages_read = false;
 	holder_end_locked(h);
@@ -310,110 +323,6 @@ pages_failed(struct node *n, int rc)
 	dfuse_unlock(n->vol->d);
 }
 
-/*
- * A write that bypasses the page cache, or one of dirty pages. Under the mount's lock.
- *
- * The kernel drops the pages of the first kind before it sends the write. Until dfuse has stored
- * the data, a reader can load those pages again with their old contents, and a mapping can make
- * them dirty. Writing them back would undo the write. dfuse therefore drops the pages again before
- * it answers, and copies the data into every page that the kernel writes back until then.
- */
-struct write_turn {
-	struct list link;
-	char *data;
-	size_t size;
-	off_t off;
-	bool of_pages;
-	bool stored; /* never for one of pages */
-};
-
-static void
-copy_overlap(const struct write_turn *from, struct write_turn *to)
-{
-	off_t start = MAX(from->off, to->off);
-	off_t end = MIN(from->off + (off_t)from->size, to->off + (off_t)to->size);
-
-	if (start < end)
-		memcpy(to->data + (start - to->off), from->data + (start - from->off), end - start);
-}
-
-static bool
-must_wait_locked(const struct opened *o, const struct write_turn *turn)
-{
-	for (struct list *pos = o->turns.next; pos != &turn->link; pos = pos->next) {
-		const struct write_turn *earlier = list_entry(pos, struct write_turn, link);
-
-		if (earlier->of_pages != turn->of_pages && !earlier->stored)
-			return true;
-	}
-	return false;
-}
-
-/* Wait for earlier writes of the other kind. They may change the data of pages. */
-static int
-write_turn_begin(struct node *n, struct write_turn *turn)
-{
-	struct dfuse *d = n->vol->d;
-	struct opened *o = n->opened;
-	struct list *pos;
-	int rc = 0;
-
-	dfuse_lock(d);
-	list_for_each (pos, &o->turns) {
-		const struct write_turn *earlier = list_entry(pos, struct write_turn, link);
-
-		if (turn->of_pages && earlier->stored)
-			copy_overlap(earlier, turn);
-	}
-	list_push_back(&o->turns, &turn->link);
-	while (rc == 0 && must_wait_locked(o, turn)) {
-		dfuse_unlock(d);
-		rc = job_await(&o->turns);
-		dfuse_lock(d);
-	}
-	dfuse_unlock(d);
-	return rc;
-}
-
-/* Returns whether the kernel may have loaded old contents meanwhile. */
-static bool
-mark_stored(struct node *n, struct write_turn *turn, off_t at)
-{
-	struct opened *o = n->opened;
-	bool loaded;
-
-	dfuse_lock(n->vol->d);
-	turn->off = at;
-	turn->stored = true;
-	for (struct list *pos = turn->link.next; pos != &o->turns; pos = pos->next) {
-		struct write_turn *later = list_entry(pos, struct write_turn, link);
-
-		if (later->of_pages)
-			copy_overlap(turn, later);
-	}
-	loaded = o->pages_read;
-	dfuse_unlock(n->vol->d);
-	return loaded;
-}
-
-static void
-write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
-{
-	struct opened *o = n->opened;
-	bool others;
-
-	if (rc == 0 && !turn->of_pages && mark_stored(n, turn, at)) {
-		job_wake(&o->turns);
-		notify_range(n, at, (off_t)turn->size);
-	}
-	dfuse_lock(n->vol->d);
-	list_del(&turn->link);
-	others = !list_empty(&o->turns);
-	dfuse_unlock(n->vol->d);
-	if (others)
-		job_wake(&o->turns);
-}
-
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -446,7 +355,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		pages_failed(n, rc);
 	node_changed(n);
 	if (takes_turn)
-		write_turn_end(n, &turn, at, rc);
+		rc = write_turn_end(n, &turn, at, rc);
 	if (rc != 0) {
 		reply_rc(req, cause_of(h, rc));
 		return;
