@@ -31,6 +31,7 @@
 enum {
 	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
 	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
+	DFUSE_BACKGROUND_NR = 64,  /* asynchronous requests that the kernel sends at a time */
 	WALKER_NR = 1024,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 8,
@@ -97,6 +98,10 @@ struct opened {
 	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
+	struct list turns;  /* the writes that are under way (write_turn.h), oldest first */
+	uint32_t reader_nr; /* handles that can be read or mapped */
+	uint32_t mapper_nr; /* of them, those that allow a writable mapping */
+	bool pages_read;    /* a reader has loaded pages */
 	struct bypass_file bypass;
 };
 
@@ -177,6 +182,7 @@ struct handle {
 	dfs_obj_t *obj;
 	int flags;
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
+	bool direct; /* its reads and writes bypass the page cache */
 	bool delays; /* it has created a file with write-behind */
 	_Atomic bool has_read;
 	pid_t opener; /* the thread */
@@ -213,6 +219,7 @@ struct dfuse {
 	struct node **buckets, **name_buckets;
 	size_t bucket_nr, node_nr;
 	struct list volumes, handles, lock_waiters;
+	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
 	_Atomic uint32_t inherited_nr;    /* holders with the key BY_DESCRIPTOR */
@@ -222,7 +229,8 @@ struct dfuse {
 	size_t delayed_bytes, ahead_bytes;
 	uint32_t delay_nr;
 	bool tending, sweep_due;
-	struct notifier notifier;
+	struct notifier notifier, range_notifier;
+	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
@@ -409,6 +417,8 @@ void tend_soon(struct dfuse *d, bool sweep);
 
 /* A name in the directory has changed. */
 void tend_dir(struct node *dir);
+/* Store now all times of directories that are still due. */
+int dir_times_store(struct volume *vol);
 
 /* --- revalidate.c: close-to-open consistency --- */
 
@@ -418,6 +428,8 @@ void walker_looked(fuse_req_t req, struct node *n);
 bool walker_just_looked(fuse_req_t req, struct node *n);
 /* Is the kernel repeating the thread's system call? */
 bool walker_retries(fuse_req_t req);
+/* The same where a wrong no would give the program ESTALE, and a wrong yes costs little. */
+bool walker_may_retry(fuse_req_t req);
 /* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
 int stale_once(fuse_req_t req, const struct node *n, int otherwise);
 /* ESTALE if the kernel may have reached dir by a name or a permission that no longer holds. */
@@ -463,7 +475,9 @@ void delay_resized(struct node *n, off_t size, bool only_up);
 
 /* Call once the volume has its cache settings. */
 void rights_begin(struct volume *vol);
-/* Before a rename: the data of an open file must not be stored later than its new name. */
+/* With write-behind for everything: store the delayed writes of all open files. */
+int open_files_store(struct volume *vol);
+/* Before a rename: the data of an open file must not be stored later than its new path. */
 int name_will_move(struct node *dir, const char *name);
 void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 

@@ -19,7 +19,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 	conn->max_write = DFUSE_MAX_IO;
 	conn->max_read = DFUSE_MAX_IO;
 	conn->max_readahead = DFUSE_MAX_IO;
-	conn->max_background = 64;
+	conn->max_background = DFUSE_BACKGROUND_NR;
 	/* One more copy is cheaper than pipes. */
 	conn->want &=
 	    ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);
@@ -155,6 +155,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	pthread_mutex_init(&d->lock, NULL);
 	list_init(&d->volumes);
 	list_init(&d->handles);
+	list_init(&d->due_times);
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/write_turn.h"
 
 /* The first read of a small file is answered from what its open has read, if it follows so soon. */
 enum { OPEN_DATA_MS = 5 };
@@ -15,10 +16,27 @@ writes(int flags)
 	return (flags & O_ACCMODE) != O_RDONLY;
 }
 
+static bool
+reads(int flags)
+{
+	return (flags & O_ACCMODE) != O_WRONLY;
+}
+
+static bool
+has_readers(const struct node *n)
+{
+	bool any;
+
+	dfuse_lock(n->vol->d);
+	any = n->opened->reader_nr > 0;
+	dfuse_unlock(n->vol->d);
+	return any;
+}
+
 /*
  * The page cache would split an append, and put it where the kernel believes the end to be. A
- * descriptor that cannot be read or mapped has no use for it: the cache would send the first partial
- * page of each write as a request of its own, with a flush of its own.
+ * file that nobody can read or map has no use for it: the cache would send the first
+ * partial page of each write as a request of its own, with a flush of its own.
  */
 static bool
 is_direct(const struct node *n, int flags)
@@ -29,7 +47,7 @@ is_direct(const struct node *n, int flags)
 		return true;
 	if ((flags & O_APPEND) != 0 && writes(flags))
 		return write_only || n->vol->d->direct_maps;
-	return write_only && n->vol->d->direct_maps;
+	return write_only && n->vol->d->direct_maps && !has_readers(n);
 }
 
 /* A later lock has to drop that name from the kernel's cache, if it has gone by then. */
@@ -67,6 +85,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	*h = (struct handle){.node = n,
 			     .obj = obj,
 			     .flags = fi->flags,
+			     .direct = is_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
 			     .opened_ns = dfuse_now_ns(),
 			     .name = name_remember(n)};
@@ -77,9 +96,11 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	bypass_open(h, opener);
 	dfuse_lock(d);
 	list_push_back(&d->handles, &h->link);
+	n->opened->reader_nr += reads(h->flags);
+	n->opened->mapper_nr += reads(h->flags) && writes(h->flags);
 	dfuse_unlock(d);
 	tend_soon(d, false);
-	fi->direct_io = is_direct(n, fi->flags);
+	fi->direct_io = h->direct;
 	fi->keep_cache = 0;
 #if FUSE_MINOR_VERSION >= 11
 	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
@@ -111,6 +132,9 @@ handle_release(struct handle *h)
 	bypass_release(h);
 	dfuse_lock(d);
 	list_del(&h->link);
+	n->opened->mapper_nr -= reads(h->flags) && writes(h->flags);
+	if (reads(h->flags) && --n->opened->reader_nr == 0)
+		n->opened->pages_read = false;
 	holder_end_locked(h);
 	dfuse_unlock(d);
 	dfs_obj_known(h->obj, &known);
@@ -202,15 +226,20 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	reply_rc(req, rc);
 }
 
-void
-op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+static int
+handle_sync(struct handle *h)
 {
-	struct handle *h = handle_of(fi);
 	int rc = delay_sync(h->node);
 
 	if (rc == 0)
 		rc = dfs_obj_sync(h->obj);
-	reply_rc(req, rc != 0 ? rc : delay_error(h));
+	return rc != 0 ? rc : delay_error(h);
+}
+
+void
+op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	reply_rc(req, handle_sync(handle_of(fi)));
 }
 
 void
@@ -231,15 +260,28 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	       dfs_read_known(h->obj, buf, size, off, OPEN_DATA_MS * MS_NS, ret_size);
 }
 
+static void
+pages_will_load(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->opened->pages_read = true;
+	dfuse_unlock(n->vol->d);
+}
+
 void
 op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
+	const struct fuse_read_in *in = request_body();
 	struct handle *h = handle_of(fi);
 	daos_size_t got = 0;
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc = delay_drain(h->node);
+	int rc;
 
+	/* The kernel names a lock owner only in reads that bypass its cache. */
+	if ((in->read_flags & FUSE_READ_LOCKOWNER) == 0)
+		pages_will_load(h->node);
+	rc = delay_drain(h->node);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
 	bypass_page_io(h->node);
@@ -269,7 +311,7 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	d_iov_set(&iov, (void *)data, size);
 	rc = append ? dfs_append(dfs, h->obj, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
 	*off = (off_t)at;
-	return rc == 0 && (h->flags & (O_SYNC | O_DIRECT)) != 0 ? dfs_obj_sync(h->obj) : rc;
+	return rc;
 }
 
 /* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. */
@@ -291,18 +333,29 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	int rc = kill && !fi->writepage ? node_kill_suid(n) : 0;
+	bool takes_turn = fi->writepage || h->direct;
+	struct write_turn turn = {
+	    .data = (char *)data, .size = size, .off = off, .of_pages = fi->writepage};
 	off_t at = off;
 
+	if (takes_turn && write_turn_begin(n, &turn) != 0)
+		rc = ECANCELED;
 	bypass_page_io(n);
 	delay_check(n);
 	if (rc == 0 && size > 0 && !delay_write(n, data, size, &at, append, &rc) &&
 	    h->holder.loss == LOST_NOTHING)
 		rc = write_now(h, data, size, &at, append);
+	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
+	 * write. */
+	if (rc == 0 && ((h->flags | fi->flags) & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
+		rc = handle_sync(h);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
 	if (rc != 0 && fi->writepage)
 		pages_failed(n, rc);
 	node_changed(n);
+	if (takes_turn)
+		rc = write_turn_end(n, &turn, at, rc);
 	if (rc != 0) {
 		reply_rc(req, cause_of(h, rc));
 		return;
