@@ -196,6 +196,10 @@ endforeach
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
   suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# This one an engine whose heartbeats ended, because it destroyed a container on a drive that hung.
+test('sim_storm_hung_drive', test_sim_storm,
+  args: ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots', '--seed', '0x450'],
+  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # This one a conditional change that failed for good, for the devices of a member that was only asked.
 test('sim_storm_joint', test_sim_storm,
   args: ['--load', 'registers', '--shape', 'two', '--seed', '0x139c3'],

@@ -47,6 +47,10 @@ become_stuck(struct pool_shard *shard)
 	struct pool_tab *tab = shard->tab;
 
 	shard->out.stuck = true;
+	/* A write that hangs holds back the log, and with it whoever only changes metadata. That
+	 * may be the engine's heartbeat, which destroys containers and stores fences. */
+	if (shard->vos != NULL)
+		vos_pool_give_up(shard->vos);
 	if (tab->stuck_nr++ > 0)
 		return;
 	log_err("target %u has requests that do not end, and serves no pool until they do",

@@ -336,6 +336,8 @@ void heap_tx_hook_add(struct heap_tx *tx, struct heap_tx_hook *hook);
 /* lsn of the last commit; of the last that those who see it must wait for; what is durable so far.
  */
 uint64_t heap_last_lsn(const struct heap *heap);
+/* Let nothing become durable from now on, as if the log had failed. */
+void heap_give_up(struct heap *heap);
 uint64_t heap_seen_lsn(const struct heap *heap);
 uint64_t heap_durable_lsn(const struct heap *heap);
 /* Last commit that changed a page of [off, off+len) (0 when long ago: durable), as far as those who

@@ -670,6 +670,12 @@ heap_tx_run(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_t
 
 /* --- durability --- */
 
+void
+heap_give_up(struct heap *heap)
+{
+	wal_fail(heap->wal, -DER_IO);
+}
+
 uint64_t
 heap_last_lsn(const struct heap *heap)
 {

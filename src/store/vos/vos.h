@@ -76,6 +76,8 @@ int co_fn vos_pool_destroy(struct dev_dir *dir, struct xs *xs, const char *name)
  * opening it again gives all that was durable. At once if it has happened already. Must not yield.
  */
 void vos_pool_on_failure(struct vos_pool *pool, void (*fn)(void *arg, int rc), void *arg);
+/* Fail in that way now, because a write does not end: all who wait for the log get -DER_IO. */
+void vos_pool_give_up(struct vos_pool *pool);
 /* Write something, harmless, to every device of a pool that was just opened: can they be? */
 int co_fn vos_pool_probe(struct vos_pool *pool);
 

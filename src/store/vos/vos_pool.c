@@ -654,6 +654,12 @@ vos_pool_on_failure(struct vos_pool *pool, void (*fn)(void *arg, int rc), void *
 }
 
 void
+vos_pool_give_up(struct vos_pool *pool)
+{
+	heap_give_up(pool->heap);
+}
+
+void
 vos_pool_on_damage(struct vos_pool *pool, void (*fn)(void *arg), void *arg)
 {
 	heap_on_damage(pool->heap, fn, arg);
