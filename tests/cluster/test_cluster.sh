@@ -28,7 +28,7 @@ lasting_fault() { # lasting_fault KIND RANK-CONDITION COMMAND...: writers end wi
 	start_writers
 	"${@:3}"
 	eventually redundancy_is tank degraded
-	has_finding "$1" ".ranks[0] | $2"
+	eventually has_finding "$1" ".ranks[0] | $2" # a new leader first has to hear the ranks' reports
 	on c1 daos health check | grep '^warning: .* is out of service'
 	stop_writers
 	on c2 dd if=/dev/urandom of=/srv/ec/during bs=1M count=8 conv=fsync

@@ -268,8 +268,8 @@ encrypted_drives() {
 	done
 	on s2 sed -i "/scm_mount/{n;s/file/kdev/}; s|bdev_list:.*|bdev_list: [$a]|" /etc/daos/daos_server.yml
 	format_cluster
-	dmg pool create --scm-size=64MiB --nvme-size=64MiB tank
-	on c1 daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_3GX tank rp
+	dmg pool create --scm-size=64MiB --nvme-size=64MiB --properties=rd_fac:1 tank
+	on c1 daos container create --type=POSIX --file-oclass=RP_3GX tank rp
 	mount_on c1 tank rp --disable-caching
 	write_marks /srv/rp on c1
 	old=$(drive "$a")

@@ -208,9 +208,11 @@ telemetry_settings() {
 page_stays_on_loopback() {
 	unshare --net true || skip "this machine does not allow a network namespace"
 	printf 'port: %d\ntelemetry_port: %d\ntelemetry_iface: near\n' "$port" $((port + 1)) >"$work/alone.yml"
+	mkdir -p "$work/alone/sys/etc"
+	ln -s "$work/alone.yml" "$work/alone/sys/etc/daos_server.yml"
 	export -f eventually http_status telemetry_port
 	# shellcheck disable=SC2016
-	conf=$work/alone.yml unshare --net bash -euc '
+	conf=$work/alone.yml unshare --net env work="$work/alone" bash -euc '
 		ip link add near type veth peer name far
 		ip address add 192.0.2.1/24 dev near
 		for link in lo near far; do ip link set $link up; done
@@ -229,11 +231,13 @@ corruption_is_counted() {
 	dmg system stop
 	python3 - "$work"/sys/storage/engine*/nvme/*.data <<'PY'
 import os, sys
+changed = 0
 for name in sys.argv[1:]:
     with open(name, "r+b") as file:
-        at = file.read(32 << 20).find(b"rots" * 4096)
-        if at >= 0:
-            os.pwrite(file.fileno(), b"ROTS", at)
+        while piece := file.read(4 << 20):
+            if (at := piece.find(b"rots" * 4096)) >= 0:
+                changed += os.pwrite(file.fileno(), b"ROTS", file.tell() - len(piece) + at)
+assert changed
 PY
 	dmg system start
 	not daos filesystem copy --src daos://tank/summed/rots --dst "$work/back"
