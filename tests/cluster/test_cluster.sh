@@ -20,7 +20,7 @@ server_cut_off() { # writers go on without an error while one server is cut off,
 	stop_writers
 }
 
-has_finding() { dmg -j system query | jq -e "any(.response.findings[]; .kind == \"$1\" and ($2))"; } # has_finding KIND CONDITION
+has_finding() { dmg -j system query | jq -e "any(.response.findings[]; (.kind | test(\"^($1)$\")) and ($2))"; } # has_finding KINDS CONDITION
 is_healthy() { dmg -j system query | jq -e .response.healthy; }
 lasting_fault() { # lasting_fault KIND RANK-CONDITION COMMAND...: writers end without an error while it lasts, and the rank returns by itself
 	start_cluster 5
@@ -29,15 +29,17 @@ lasting_fault() { # lasting_fault KIND RANK-CONDITION COMMAND...: writers end wi
 	"${@:3}"
 	eventually redundancy_is tank degraded
 	eventually has_finding "$1" ".ranks[0] | $2" # a new leader first has to hear the ranks' reports
-	on c1 daos health check | grep '^warning: .* is out of service'
+	on c1 daos health check | grep '^warning: .*\(is out of service\|its network (also the MTU)\)'
 	stop_writers
 	on c2 dd if=/dev/urandom of=/srv/ec/during bs=1M count=8 conv=fsync
-	[ "$(dmg -j system query | jq -c '[.response.members[].state | select(. != "joined")]')" = '["excluded"]' ]
+	has_finding rank_silent true || [ "$(dmg -j system query | jq -c '[.response.members[].state | select(. != "joined")]')" = '["excluded"]' ]
+	[ "$(dmg -j system query | jq '[.response.members[] | select(.state != "joined")] | length')" = 1 ]
 	heal
 	eventually is_healthy
 }
 servers_parted() { lasting_fault ranks_unreachable '. >= 3' cut_links s4 s5; }
-large_frames_lost() { lasting_fault large_frames_lost '. == 0' drop_large s1 1200; }
+# The rank may fail to reach the new leader at all, and is then reported as silent.
+large_frames_lost() { lasting_fault 'large_frames_lost|rank_silent' '. == 0' drop_large s1 1200; }
 
 first_host_cut_off() { # dmg reaches it, and shows the judgement of the service all the same
 	start_cluster 5

@@ -275,6 +275,7 @@ copy_resumed() { # a large file goes on where it was, unless the source has chan
 	local src=$home1/long size=$((256 << 20))
 	local in=(daos filesystem copy -s "$src" -d daos://tank/home) back=(daos filesystem copy -s daos://tank/home/long -d "$src.back")
 	daos container update-acl tank home -e "A::$user1@:rwtT"
+	chmod 1777 "$mnt"
 	as_user sh -c 'yes 123456 | head -c "$2" >"$1"' - "$src" $size
 	interrupt KILL "has_record '$mnt'" "${in[@]}"
 	[ "$(as_user "${in[@]}" -j | count bytes_written)" -lt $size ]

@@ -167,7 +167,7 @@ lease_expires() { # the mount goes on afterwards; an eviction ends it
 	[ "$(on c2 cat /srv/home/f | xargs)" = "before after" ]
 	no_handles_but 3
 	dmg pool evict tank
-	fails_with "after transport endpoint shutdown" on c1 cat /srv/home/f
+	eventually fails_with "after transport endpoint shutdown" on c1 cat /srv/home/f # it has a right to the directory
 	grep evicted "$(log_of c1 dfuse)"
 }
 

@@ -121,7 +121,8 @@ static const struct advice {
 	bool takes_ranks;
 } advices[] = {
     {SYS_ST_UNRESPONSIVE, SYS_ST_EXCLUDED, "rank_silent", HEALTH_WARNING,
-     "does not answer. Check its machine, its network and its daos_server, and then start it.",
+     "does not answer. Check its machine, its network (also the MTU) and its daos_server, and "
+     "then start it.",
      "do not answer. Check their machines, networks and daos_server, and then start them.",
      "dmg system start", true},
     {SYS_ST_STOPPED, SYS_ST_STOPPING, "rank_stopped", HEALTH_WARNING, "is stopped.", "are stopped.",
