@@ -174,7 +174,7 @@ life_refused(struct engine *e, int rc)
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}
-	if (rc == -DER_EVICTED) {
+	if (rc == -DER_OP_NOT_PERMITTED) {
 		life_fail(e,
 			  "this rank was removed from the system; to join as a new one, empty its "
 			  "directories, set no 'rank', and run 'dmg storage format'");

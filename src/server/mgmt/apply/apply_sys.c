@@ -63,7 +63,7 @@ join_check(const struct state *st, const Mgmt__JoinReq *req, const struct st_ran
 	    req->target_nr == 0)
 		return -DER_INVAL;
 	if (known != NULL && known->state == SYS_ST_REMOVED)
-		return -DER_EVICTED;
+		return -DER_OP_NOT_PERMITTED;
 	if (known != NULL && known->state == SYS_ST_ADMIN_EXCLUDED)
 		return -DER_EXCLUDED;
 	/* Pools count on the number of targets. */

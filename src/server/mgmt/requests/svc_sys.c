@@ -357,7 +357,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	rank = state_rank_by_uuid(mgmt->st, msg->uuid.data);
 	if (state_rank_is_removed(mgmt->st, rank != NULL ? rank->rank : msg->rank))
-		return -DER_EVICTED;
+		return -DER_OP_NOT_PERMITTED; /* for good, unlike -DER_EXCLUDED */
 	is_known = rank != NULL;
 	if (!is_known) {
 		rc = ms_encryption_check_newcomer(mgmt, msg);
