@@ -107,6 +107,7 @@ struct engine {
 	_Atomic bool ending;            /* as stopping */
 	struct xs_msg ceiling_msg;
 	_Atomic uint32_t rank;
+	_Atomic bool has_joined;                  /* since its start */
 	_Atomic bool barred;                      /* by the service, for failing probes */
 	_Atomic uint64_t doubts[ENGINE_DOUBT_NR]; /* written by targets: whom reach.c is to probe */
 	_Atomic uint64_t features;                /* engine_features() */
@@ -205,7 +206,7 @@ int co_fn target_clock_recv(struct target *t, uint64_t stamp);
 /* Something changed that aggregation should look at. */
 void target_agg_wake(struct target *t);
 /* For struct pool_return_ops (marks.c). */
-bool target_may_stamp(void *arg);
+int target_may_stamp(void *arg);
 void target_stamped(const struct pool_shard *shard, void *arg);
 /* -DER_STALE: one is a difference to a map that the engine lacks. */
 int co_fn engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr);

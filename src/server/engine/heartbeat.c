@@ -309,6 +309,7 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 		rc = engine_take_revoked(e, rep->revoked, rep->n_revoked);
 	if (rc == 0) {
 		atomic_store(&e->rank, rep->rank);
+		atomic_store(&e->has_joined, true);
 		e->sys_version = rep->sys_version;
 	}
 	return rc;

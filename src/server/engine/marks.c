@@ -75,12 +75,14 @@ life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks)
 	sb->mark_nr = nr;
 }
 
-bool
+int
 target_may_stamp(void *arg)
 {
 	const struct target *t = arg;
 
-	return has_marks(t->engine);
+	if (!has_marks(t->engine))
+		return -DER_NOTSUPPORTED;
+	return atomic_load(&t->engine->has_joined) ? 0 : -DER_AGAIN;
 }
 
 struct stamp_msg {

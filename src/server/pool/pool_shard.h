@@ -63,8 +63,9 @@ struct pool_return_ops {
 	bool (*is_down)(const struct pool_shard *shard, void *arg);
 	/* stuck_nr has left or reached zero. */
 	void (*stuck)(bool yes, void *arg);
-	/* Does the system have stamps? */
-	bool (*may_stamp)(void *arg);
+	/* -DER_NOTSUPPORTED: the system has no stamps. -DER_AGAIN: the engine has not joined yet,
+	 * so the storage may be another system's. */
+	int (*may_stamp)(void *arg);
 	/* The shard's conf has a new stamp, which its next open must get. Must not yield. */
 	void (*stamped)(const struct pool_shard *shard, void *arg);
 };

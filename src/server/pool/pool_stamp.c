@@ -1,7 +1,8 @@
 /*
  * Stamping shards (store/vos/integrity/vos_stamp.h), so that a file that was restored alone is
- * recognized. A shard is stamped when it is opened, a second after it has changed, and when it is
- * closed before that second has passed. The engine keeps the stamps in its superblock.
+ * recognized. A shard is stamped when it is open and its engine has joined, a second after it has
+ * changed, and when it is closed before that second has passed. The engine keeps the stamps in its
+ * superblock.
  */
 #define LOG_FACILITY "pool"
 
@@ -21,10 +22,10 @@ stamp(struct pool_shard *shard)
 	const struct pool_tab *tab = shard->tab;
 	uint64_t now_ms = env_real_ns(xs_env(tab->xs)) / 1000000, stamp;
 	bool behind;
-	int rc;
+	int rc = tab->return_ops->may_stamp(tab->return_arg);
 
-	if (!tab->return_ops->may_stamp(tab->return_arg))
-		return false;
+	if (rc != 0)
+		return rc == -DER_AGAIN;
 	rc = vos_pool_stamp(shard->vos, now_ms, &stamp, &behind);
 	if (rc != 0) {
 		log_debug("a shard cannot be stamped: " ERR_F, ERR_P(rc));
