@@ -177,10 +177,11 @@ hard_mount_waits() { # for longer than another mount would, and a signal ends th
 	small_system --hard
 	on c2 sh -c 'echo text >/srv/home/f'
 	isolate c1
-	on c1 cat /srv/home/f >"$work/read" &
-	reader=$!
+	# One after the other: in the kernel, a lookup waits for an earlier one of that name without regard to signals.
 	on c1 timeout 2 cat /srv/home/f || status=$?
 	[ $status = 124 ]
+	on c1 cat /srv/home/f >"$work/read" &
+	reader=$!
 	sleep 15
 	heal
 	wait $reader

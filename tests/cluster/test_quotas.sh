@@ -3,8 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests owner_quota quota_input df_of_full_metadata handles_listed usage_shown usage_survives
-full_tests rollback_under_quota
+full_tests owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy

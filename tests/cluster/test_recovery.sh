@@ -243,7 +243,7 @@ overlooked_ranks() {
 		eventually says "storage is newer than the recovered management service" dmg -l "$node" system query -v
 	done
 
-	dmg -l "$stale" system stop
+	dmg -l "$stale" system stop --ranks="$(rank_list "$stale" "${without[@]}")"
 	stop_server "$stale"
 	fails_with "knows changes that the last recovery did not" on "$stale" daos_server ms recover
 	says "container tank/plain: created" on "$stale" daos_server ms recover --force

@@ -376,7 +376,8 @@ data_name(struct world *w, uint32_t n, char name[64])
 static void
 damage(struct world *w, uint32_t n, const char *name)
 {
-	for (uint64_t at = 0; at < NVME_BYTES; at += 4096)
+	/* The start of a block may hold a stamp, without which the whole file would be refused. */
+	for (uint64_t at = 2048; at < NVME_BYTES; at += 4096)
 		SC_RC(mem_disk_flip_bit(w->sc.nodes[n].disk, name, at * 8));
 }
 
