@@ -17,6 +17,7 @@
 static struct {
 	pthread_mutex_t lock;
 	char uri[RPC_URI_MAX];
+	uint32_t turn; /* who is asked first while none is known */
 } leader = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 struct session {
@@ -128,6 +129,9 @@ session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 
 	pthread_mutex_lock(&leader.lock);
 	memcpy(first, leader.uri, sizeof(first));
+	/* An engine that is frozen can take all the time of a call, so the first one changes. */
+	if (first[0] == '\0' && uri_nr > 0)
+		snprintf(first, sizeof(first), "%s", uris[leader.turn++ % uri_nr]);
 	pthread_mutex_unlock(&leader.lock);
 	return open_at(net, first, uris, uri_nr, ret_session);
 }
@@ -148,9 +152,9 @@ close_fn(void *arg)
 	struct session *s = arg;
 	const char *uri = s->conn != NULL ? ms_conn_leader(s->conn) : NULL;
 
-	if (uri != NULL && !s->to_engine) {
+	if (s->conn != NULL && !s->to_engine) {
 		pthread_mutex_lock(&leader.lock);
-		snprintf(leader.uri, sizeof(leader.uri), "%s", uri);
+		snprintf(leader.uri, sizeof(leader.uri), "%s", uri != NULL ? uri : "");
 		pthread_mutex_unlock(&leader.lock);
 	}
 	if (s->cmd_begun)
