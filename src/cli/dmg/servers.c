@@ -170,7 +170,8 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 		a.host = json_string_value(json_array_get(site.hosts, i));
 		http_call(&a, 1, site.port, method, req, timeout_ms);
 		name_check(&a);
-		if (a.turned_away && refused.rc == 0)
+		/* A server that has answered knows more than one that is down. */
+		if ((a.turned_away || a.system[0] != '\0') && refused.rc == 0)
 			refused = a;
 	}
 	if (is_unanswered(&a) && refused.rc != 0)

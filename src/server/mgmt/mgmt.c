@@ -535,6 +535,12 @@ ms_beat(struct mgmt *mgmt, uint32_t rank, bool make)
 }
 
 bool
+ms_rank_runs(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	return ms_rank_alive(mgmt, rank) && !ms_rank_gone(mgmt, rank->rank);
+}
+
+bool
 ms_rank_alive(struct mgmt *mgmt, const struct st_rank *rank)
 {
 	const struct beat *b = ms_beat(mgmt, rank->rank, false);

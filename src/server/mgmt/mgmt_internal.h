@@ -206,6 +206,8 @@ void ms_leave(struct mgmt *mgmt);
 int ms_spawn(struct mgmt *mgmt, void (*fn)(void *), void *arg);
 struct beat *ms_beat(struct mgmt *mgmt, uint32_t rank, bool make);
 bool ms_rank_alive(struct mgmt *mgmt, const struct st_rank *rank);
+/* The same, and it has not been reported as stopped or dead since. */
+bool ms_rank_runs(struct mgmt *mgmt, const struct st_rank *rank);
 int ms_replica_ranks(struct mgmt *mgmt, struct arena *arena, uint32_t **ret_ranks, size_t *ret_nr);
 uint32_t ms_leader_rank(const struct mgmt *mgmt); /* of this replica, that is */
 /* NULL: no open container has this handle. */

@@ -199,7 +199,7 @@ is_silent(struct mgmt *mgmt, const struct health_rank *r)
 {
 	const struct beat *b = ms_beat(mgmt, r->rank->rank, false);
 
-	if (!ms_rank_alive(mgmt, r->rank) || ms_rank_gone(mgmt, r->rank->rank))
+	if (!ms_rank_runs(mgmt, r->rank))
 		return true;
 	return r->engine == NULL && (b->died_ns != 0 || b->seen_ns == 0 ||
 				     xs_now_fresh_ns(mgmt->xs) - b->seen_ns > SLOW_MS * 1000000ull);

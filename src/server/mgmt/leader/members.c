@@ -275,7 +275,7 @@ step_leavers(struct mgmt *mgmt)
 
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
-		bool runs = ms_rank_alive(mgmt, rank) && !ms_rank_gone(mgmt, rank->rank);
+		bool runs = ms_rank_runs(mgmt, rank);
 
 		if (rank->raft_id == 0)
 			continue;

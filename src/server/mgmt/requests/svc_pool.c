@@ -138,7 +138,7 @@ choose_ranks(struct mgmt *mgmt, struct arena *a, const Mgmt__PoolCreateReq *msg,
 
 		if (rank == NULL)
 			return -DER_NONEXIST;
-		if (!ms_rank_alive(mgmt, rank))
+		if (!ms_rank_runs(mgmt, rank))
 			return -DER_UNREACH;
 	}
 	for (i = 0; i < st->rank_nr; i++) {
@@ -146,7 +146,7 @@ choose_ranks(struct mgmt *mgmt, struct arena *a, const Mgmt__PoolCreateReq *msg,
 
 		if (msg->n_ranks != 0
 			? u32s_has(msg->ranks, (uint32_t)msg->n_ranks, rank->rank)
-			: ms_rank_alive(mgmt, rank) && !ms_device_failed(mgmt, rank->rank))
+			: ms_rank_runs(mgmt, rank) && !ms_device_failed(mgmt, rank->rank))
 			ranks[(*ret_nr)++] = rank->rank;
 	}
 	*ret_ranks = ranks;

@@ -40,7 +40,7 @@ refuse(struct removal *r, int rc, const char *fmt, ...)
 static bool
 runs(struct mgmt *mgmt, uint32_t rank)
 {
-	return ms_rank_alive(mgmt, state_rank(mgmt->st, rank)) && !ms_rank_gone(mgmt, rank);
+	return ms_rank_runs(mgmt, state_rank(mgmt->st, rank));
 }
 
 /* --- checks --- */

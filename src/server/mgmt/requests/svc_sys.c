@@ -46,7 +46,7 @@ ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank)
 	m->target_nr = rank->target_nr;
 	m->fault_domain = arena_str(a, rank->fault_domain);
 	m->state = rank->state;
-	if (rank->state == SYS_ST_JOINED && mgmt->leading && !ms_rank_alive(mgmt, rank))
+	if (rank->state == SYS_ST_JOINED && mgmt->leading && !ms_rank_runs(mgmt, rank))
 		m->state = SYS_ST_UNRESPONSIVE;
 	m->incarnation = rank->incarnation;
 	m->control_addr = arena_str(a, rank->control_addr);
