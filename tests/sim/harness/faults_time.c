@@ -67,8 +67,12 @@ clock_step(struct storm *st)
 	static const int64_t sizes_s[] = {5, 90, 3600, 7 * 86400, 20 * 365 * 86400ll};
 	struct storm_time *t = &st->time;
 	uint64_t kind = storm_roll(st, 4), now = sim_now_ns(st->sc.sim);
-	/* What the system may follow stays within the life of the agents' keys. */
-	int64_t step = sizes_s[storm_roll(st, kind < 2 ? 3 : 5)] * (int64_t)SC_SEC;
+	/* What the system may follow stays within the life of the agents' keys. A secure system
+	 * also refuses the credentials of clients whose clocks are an hour off. */
+	int64_t step = sizes_s[storm_roll(st, kind >= 2            ? 5
+					      : st->sc.conf.secure ? 2
+								   : 3)] *
+		       (int64_t)SC_SEC;
 
 	if (t->end_ns != 0)
 		return;
