@@ -413,8 +413,8 @@ wal_fail(struct wal *wal, int rc)
 		return;
 	log_info("%s: the log cannot be written (" ERR_F "); no more changes", wal->dev->name,
 		 ERR_P(rc));
-	/* "No space" is a refusal: nothing happened. Of this nobody knows that. */
-	wal->rc = rc == -DER_NOSPACE ? -DER_IO : rc;
+	/* "No space" and "no memory" are refusals: nothing happened. Of this nobody knows that. */
+	wal->rc = rc == -DER_NOSPACE || rc == -DER_NOMEM ? -DER_IO : rc;
 	run_callbacks(wal);
 	serve_waiters(wal);
 	if (wal->conf.failed != NULL)
