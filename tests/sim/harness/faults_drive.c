@@ -129,6 +129,8 @@ faults_drive_end(struct storm *st)
 	SC_CHECK(sc_wait_joined(&st->sc, 120 * SC_SEC));
 	SC_CHECK(sc_wait_one_lacks(&st->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(drive_is_reported(&st->sc));
+	/* The last write of a dead client may still be undecided, and take effect after a read. */
+	sim_run_for(st->sc.sim, 15 * SC_SEC);
 	st->load->verify(st->ld);
 	st->drive_fault = DRIVE_WORKS;
 	st->drive_end = st->shape.rd_fac != 0 && storm_roll(st, 2) == 0 ? "replaced" : "mended";
