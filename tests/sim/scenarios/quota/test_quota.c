@@ -191,6 +191,9 @@ bounds_check(const char *label, enum quota_unit unit, uint64_t one_update)
 	daos_handle_t cont = writers_run(label, unit);
 	double seconds = (double)(sim_now_ns(world.sim) - began_ns) / SECOND_NS;
 
+	/* What the lost rank has left undecided still changes the usage. */
+	if (scene != NULL && scene->leader_dies)
+		sim_run_for(world.sim, 10 * SECOND_NS);
 	/* The figures are at most 2 s old without asking. */
 	sim_run_for(world.sim, 2 * SECOND_NS);
 	used = usage_of(cont, unit, false);
