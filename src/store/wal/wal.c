@@ -418,7 +418,7 @@ wal_fail(struct wal *wal, int rc)
 	run_callbacks(wal);
 	serve_waiters(wal);
 	if (wal->conf.failed != NULL)
-		wal->conf.failed(wal->conf.arg, wal->rc);
+		wal->conf.failed(wal->conf.arg, rc == -DER_NOMEM ? rc : wal->rc);
 }
 
 /* --- holds --- */
