@@ -70,8 +70,8 @@ def rules_and_panels_name_real_metrics():
     with direct.open(PAGE + "metrics") as answer:
         metrics = answer.read()
     subprocess.run(["promtool", "check", "metrics"], input=metrics, check=True)
-    known = set(re.findall(r"^\w+", metrics.decode(), re.M)) | {"daos_client_request_bytes_total", "daos_health_finding",
-                                                               "daos_quota_fullest_percent"}
+    known = set(re.findall(r"^\w+", metrics.decode(), re.M))
+    known |= {"daos_client_request_bytes_total", "daos_health_finding", "daos_quota_fullest_percent"}
     with open(f"{prefix}/share/daos/monitoring/dashboard.json") as file:
         panels = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]
     with open(f"{prefix}/share/daos/monitoring/alerts.yml") as file:

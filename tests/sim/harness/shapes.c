@@ -58,11 +58,14 @@ voter_nr(const struct sc_node *node)
 bool
 storm_service_bears(const struct storm *st, uint32_t idx)
 {
-	uint32_t left = 0, all = storm_replica_nr(st);
+	uint32_t left = 0, known = 0, all = storm_replica_nr(st);
 
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
 		uint32_t nr = voter_nr(&st->sc.nodes[i]);
 
+		if (nr > 0 && known != 0 && nr != known)
+			return false; /* a change of the replicas is under way */
+		known = nr > 0 ? nr : known;
 		left += i != idx && nr > 0;
 		all = nr > all ? nr : all;
 	}
