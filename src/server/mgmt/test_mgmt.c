@@ -338,7 +338,10 @@ body_creation(struct tc *tc)
 	tc_crash(tc, (l + 1) % 3);
 	assert_int_equal(tc_pool_destroy(tc, "tank", false, false), 0);
 	assert_int_equal(tc_pool_nr(tc), 1); /* destroying */
-	assert_int_equal(tc_pool_create(tc, "nope", TC_GIB, uuid), -DER_UNREACH);
+	/* A new pool leaves that rank out, so it needs none of it to go. */
+	assert_int_equal(tc_pool_create(tc, "less", TC_GIB, uuid), 0);
+	assert_int_equal(tc_pool_destroy(tc, "less", false, false), 0);
+	assert_int_equal(tc_pool_nr(tc), 1);
 	tc_up(tc, (l + 1) % 3);
 	co_sleep_ns(8000000000ull);
 	assert_int_equal(tc_pool_nr(tc), 0);
