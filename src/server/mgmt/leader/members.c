@@ -342,7 +342,8 @@ step(struct mgmt *mgmt)
 	if (voters < wanted(mgmt) && xs_now_fresh_ns(mgmt->xs) >= mgmt->grow_after_ns) {
 		int rc = grow(mgmt);
 
-		if (rc != 0)
+		/* A rank that becomes available gets its replica at once. */
+		if (rc != 0 && rc != -DER_NONEXIST)
 			mgmt->grow_after_ns =
 			    xs_now_fresh_ns(mgmt->xs) + MS_GROW_AGAIN_MS * 1000000ull;
 		return rc;
