@@ -11,6 +11,12 @@ VALUES = numpy.arange(300 * 400.0).reshape(300, 400)
 DATASET = xarray.Dataset({"v": (("x", "y"), VALUES)}, attrs={"title": "values"})
 
 
+def tearDownModule():
+    """Dask's scheduler keeps a copy of the data set, and h5py crashes at exit if any file-like object is still open in it."""
+    for file in h5py.h5f.get_obj_ids(types=h5py.h5f.OBJ_FILE):
+        h5py.File(file).close()
+
+
 class Arrays(unittest.TestCase):
     def test_hdf5(self):
         url = "daos://tank/files/arrays/f.h5"
