@@ -90,6 +90,10 @@ int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_p
 /* The same with RENAME_NOREPLACE, for callers that have only the public headers. */
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
+/* A rename within a directory that gives ESTALE unless new_name has the inode number, size and
+ * mtime of expected. */
+int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,
+		const struct stat *expected);
 /* dfs_readdirplus() that gives objects, which only name their files, or just entries. Either array
  * may be NULL. dfs_stat_known() is up to date for the objects. An object is NULL if its
  * inode or size could not be read. */
@@ -148,6 +152,8 @@ bool dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint
 		    daos_size_t *ret_size);
 /* Write at the end, atomically. */
 int dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off);
+/* The same, but nothing is written to a file that has lost its last name: ENOENT. */
+int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 /* Make bytes read as zeros; with extend, a file that ends before them grows. */
 int dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend);
 /* Make a file at least this long. What others write meanwhile stays. */

@@ -268,6 +268,25 @@ class Files(unittest.TestCase):
         self.assertRaisesRegex(OSError, "Stale", file.close)
         self.assertEqual((os.listdir(self.mounted), self.fs.cat(path)), (["f"], b"new"))
 
+    def test_no_update_is_lost(self):
+        def add(mode):
+            while True:
+                try:
+                    with self.fs.open(path, mode) as file:
+                        file.seek(0, os.SEEK_END)
+                        file.write(b"+")
+                    return
+                except OSError as error:
+                    self.assertEqual((mode, error.errno), ("r+b", errno.ESTALE))
+        for size in 0, 70000:  # in the entry, and in an array
+            path = f"{self.top}/f{size}"
+            self.fs.pipe(path, b"-" * size)
+            with concurrent.futures.ThreadPoolExecutor(4) as threads:
+                list(threads.map(add, ["r+b"] * 40))
+                self.assertEqual(self.fs.size(path), size + 40)
+                list(threads.map(add, ["r+b", "ab"] * 20))
+            self.assertEqual(self.fs.size(path), size + 80)
+
     def test_writers_follow_links(self):
         self.fs.mkdir(f"{self.top}/d")
         for name, target in ("d/link", "../next"), ("next", "f"), ("loop", "loop"), ("outside", "/f"):

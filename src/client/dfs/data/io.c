@@ -386,6 +386,7 @@ struct appending {
 	daos_range_t range;
 	daos_array_iod_t iod;
 	daos_handle_t oh;
+	struct dfs_inode *named; /* not NULL: refuse if this file has no name */
 };
 
 static int
@@ -393,6 +394,8 @@ append_small_fn(struct edit *ed, void *arg)
 {
 	struct appending *a = arg;
 
+	if (a->named != NULL && ed->e.nlink == 0)
+		return ENOENT;
 	a->range.rg_idx = ed->e.body_len;
 	return small_put(ed, &a->iod, a->sgl);
 }
@@ -402,21 +405,26 @@ static int
 append_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
 	struct appending *a = arg;
-	int rc = daos_array_get_size(a->oh, th, &a->range.rg_idx, NULL);
+	struct dfs_entry e;
+	int rc = a->named != NULL ? inode_read(dfs, a->named, th, NULL, &e, NULL) : 0;
 
+	if (rc != 0 || (a->named != NULL && e.nlink == 0))
+		return rc != 0 ? rc : ENOENT;
+	rc = daos_array_get_size(a->oh, th, &a->range.rg_idx, NULL);
 	if (rc == 0 && a->range.rg_idx + a->range.rg_len > INT64_MAX)
 		return EFBIG;
 	return daos_der2errno(rc == 0 ? daos_array_write(a->oh, th, &a->iod, a->sgl, NULL) : rc);
 }
 
-int
-dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
+static int
+append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, daos_off_t *ret_off)
 {
 	struct appending a = {.sgl = sgl, .iod = {.arr_nr = 1, .arr_rgs = &a.range}};
 	int rc = io_check(dfs, obj, true);
 
 	if (rc != 0)
 		return rc;
+	a.named = named ? obj->inode : NULL;
 	a.range.rg_len = sgl_bytes(sgl);
 	rc = inode_edit(dfs, obj->inode, EDIT_BODY, append_small_fn, &a);
 	if (rc == EDIT_ARRAY) {
@@ -426,6 +434,18 @@ dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
 	}
 	*ret_off = a.range.rg_idx;
 	return rc;
+}
+
+int
+dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
+{
+	return append(dfs, obj, sgl, false, ret_off);
+}
+
+int
+dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl)
+{
+	return append(dfs, obj, sgl, true, &(daos_off_t){0});
 }
 
 /* --- the end of delayed writes --- */

@@ -446,6 +446,56 @@ test_append(void **state)
 	t_client_end(other);
 }
 
+struct rival {
+	dfs_t *dfs;
+	dfs_obj_t *file;
+	int rc;
+};
+
+static int
+append_at_commit(enum mem_op op, void *arg)
+{
+	struct rival *r = arg;
+
+	if (op == MEM_OP_TX_COMMIT) {
+		memdaos_set_hook(NULL, NULL);
+		r->rc = dfs_append_named(r->dfs, r->file, list("+", 1));
+	}
+	return 0;
+}
+
+/* A replacement never discards an append that has succeeded. */
+static void
+test_replace_beside_append(void **state)
+{
+	static char data[DFS_SMALL_MAX + 1];
+	static const size_t lens[] = {1, sizeof(data)};
+	struct rival r = {.dfs = t_client()};
+	dfs_obj_t *old, *new;
+	struct stat was;
+
+	for (size_t i = 0; i < 2; i++) {
+		ok(dfs_open(t_dfs, NULL, "g", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &old));
+		ok(dfs_open(t_dfs, NULL, "h", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &new));
+		ok(dfs_write(t_dfs, old, list(data, lens[i]), 0, NULL));
+		ok(dfs_lookup(r.dfs, "/g", O_RDWR, &r.file, NULL, NULL));
+		ok(dfs_stat(t_dfs, NULL, "g", &was));
+		r.rc = -1;
+		memdaos_set_hook(append_at_commit, &r);
+		rc_is(dfs_replace(t_dfs, NULL, "h", "g", &was), ESTALE);
+		ok(r.rc);
+		ok(dfs_stat(t_dfs, NULL, "g", &was));
+		assert_int_equal(was.st_size, lens[i] + 1);
+		rc_is(dfs_replace(t_dfs, NULL, "h", "missing", &was), ESTALE);
+		ok(dfs_replace(t_dfs, NULL, "h", "g", &was));
+		rc_is(dfs_append_named(r.dfs, r.file, list("+", 1)), ENOENT);
+		ok(dfs_release(r.file));
+		ok(dfs_release(old));
+		ok(dfs_release(new));
+	}
+	t_client_end(r.dfs);
+}
+
 /* Each client writes on what it believes the file to be. */
 static void
 test_two_writers(void **state)
@@ -528,10 +578,13 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_read_write),      T(test_bad_io),         T(test_ranges),   T(test_events),
-	    T(test_events_deferred), T(test_event_errors),   T(test_truncate), T(test_holes),
-	    T(test_by_oid),          T(test_zero_when_full), T(test_append),   T(test_two_writers),
-	    T(test_sparse),
+	    T(test_read_write),      T(test_bad_io),
+	    T(test_ranges),          T(test_events),
+	    T(test_events_deferred), T(test_event_errors),
+	    T(test_truncate),        T(test_holes),
+	    T(test_by_oid),          T(test_zero_when_full),
+	    T(test_append),          T(test_two_writers),
+	    T(test_sparse),          T(test_replace_beside_append),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -204,6 +204,8 @@ arrived(dfs_t *dfs, const struct mover *from, const struct mover *to)
 struct move {
 	struct mover from, to;
 	unsigned int flags;
+	dfs_obj_t *to_dir;
+	const struct stat *expected; /* NULL, or the only file that may be replaced */
 	bool moved;
 	struct dropped replaced;
 	uint8_t body[DFS_SMALL_MAX]; /* from's */
@@ -240,6 +242,50 @@ displace(dfs_t *dfs, daos_handle_t th, struct move *m)
 	return rc == 0 ? entry_remove(slot_of(&m->to), th, &m->to.old) : rc;
 }
 
+/* Read a file's inode and size, so that the transaction conflicts with any append to it. */
+static int
+file_guard(dfs_t *dfs, daos_handle_t th, struct dfs_entry e)
+{
+	struct place side;
+	daos_size_t size;
+	daos_handle_t oh;
+	int rc = 0;
+
+	if ((e.flags & E_LINK) != 0) {
+		rc = place_side(dfs, e.oid, &side);
+		if (rc == 0)
+			rc = entry_read(side.slot, th, NULL, &e);
+		place_put(dfs, &side);
+	}
+	if (rc != 0 || !S_ISREG(e.mode) || !entry_is_measured(&e))
+		return rc;
+	rc = daos_array_open_with_attr(dfs->coh, e.oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
+				       chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
+	if (rc != 0)
+		return open_errno(rc);
+	rc = daos_array_get_size(oh, th, &size, NULL);
+	daos_array_close(oh, NULL);
+	return daos_der2errno(rc);
+}
+
+/* The stat follows the transaction's reads, so it sees every change that precedes the rename. */
+static int
+check_expected(dfs_t *dfs, daos_handle_t th, const struct move *m)
+{
+	const struct stat *was = m->expected;
+	struct stat st;
+	int rc = file_guard(dfs, th, m->to.old);
+
+	if (rc == 0)
+		rc = dfs_stat(dfs, m->to_dir, m->to.name, &st);
+	if (rc != 0)
+		return rc == ENOENT ? ESTALE : rc;
+	if (st.st_ino != was->st_ino || st.st_size != was->st_size ||
+	    st.st_mtim.tv_sec != was->st_mtim.tv_sec || st.st_mtim.tv_nsec != was->st_mtim.tv_nsec)
+		return ESTALE;
+	return 0;
+}
+
 static int
 move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
@@ -254,6 +300,8 @@ move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 		return rc;
 	if (rc == 0 && m->flags == RENAME_NOREPLACE)
 		return EEXIST;
+	if (m->expected != NULL && (rc = rc == 0 ? check_expected(dfs, th, m) : ESTALE) != 0)
+		return rc;
 	/* Two links of one file: POSIX wants nothing done. */
 	if (rc == 0 && same_oid(from->old.oid, to->old.oid) && (to->old.flags & E_LINK) != 0)
 		return 0;
@@ -306,9 +354,10 @@ move_finish(dfs_t *dfs, const struct move *m)
 		dir_stamp(dfs, m->to.dir);
 }
 
-int
-dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
-	   const char *new_name, unsigned int flags, struct dfs_entry ret_e[2])
+static int
+rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+	  const char *new_name, unsigned int flags, const struct stat *expected,
+	  struct dfs_entry ret_e[2])
 {
 	struct move *m;
 	int rc = name_prepare(dfs, &parent, name);
@@ -330,6 +379,8 @@ dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_paren
 	m->from = (struct mover){.dir = parent->inode, .name = name};
 	m->to = (struct mover){.dir = new_parent->inode, .name = new_name};
 	m->flags = flags;
+	m->to_dir = new_parent;
+	m->expected = expected;
 	rc = tx_run_names(dfs, move_tx, m);
 	if (rc == 0 && m->moved)
 		move_finish(dfs, m);
@@ -337,6 +388,22 @@ dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_paren
 	ret_e[1] = same_oid(m->from.old.oid, m->to.old.oid) ? (struct dfs_entry){0} : m->to.old;
 	free(m);
 	return rc;
+}
+
+int
+dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+	   const char *new_name, unsigned int flags, struct dfs_entry ret_e[2])
+{
+	return rename_if(dfs, parent, name, new_parent, new_name, flags, NULL, ret_e);
+}
+
+int
+dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,
+	    const struct stat *expected)
+{
+	struct dfs_entry e[2];
+
+	return rename_if(dfs, parent, name, parent, new_name, 0, expected, e);
 }
 
 int

@@ -2,6 +2,7 @@
 #include "native.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include <daos/common.h>
 #include <daos_fs.h>
@@ -10,7 +11,9 @@
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
-int dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off);
+int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,
+		const struct stat *expected);
+int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
 
 #define ACL_ACCESS  "system.posix_acl_access"
@@ -306,6 +309,40 @@ file_move(PyObject *module, PyObject *args)
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
+/* The size of a file, and the bytes by which file_replace() recognises its present contents. */
+static PyObject *
+file_version(PyObject *module, PyObject *args)
+{
+	struct stat st = {0};
+	struct file *dir;
+	const char *name;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&y", as_file, &dir, &name))
+		return NULL;
+	WITHOUT_GIL(rc = dfs_stat(dir->dfs, dir->obj, name, &st));
+	return rc != 0 ? raise_errno(rc)
+		       : Py_BuildValue("Ly#", (long long)st.st_size, &st, (Py_ssize_t)sizeof(st));
+}
+
+static PyObject *
+file_replace(PyObject *module, PyObject *args)
+{
+	const char *name, *new_name, *version;
+	struct stat expected;
+	struct file *dir;
+	Py_ssize_t len;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "O&yyy#", as_file, &dir, &name, &new_name, &version, &len))
+		return NULL;
+	if (len != sizeof(expected))
+		return raise_errno(EINVAL);
+	memcpy(&expected, version, sizeof(expected));
+	WITHOUT_GIL(rc = dfs_replace(dir->dfs, dir->obj, name, new_name, &expected));
+	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
+}
+
 static PyObject *
 stat_tuple(const struct stat *st)
 {
@@ -470,13 +507,12 @@ file_append(PyObject *module, PyObject *args)
 	Py_buffer buffer;
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	daos_off_t off;
 	int rc;
 
 	if (!PyArg_ParseTuple(args, "O&y*", as_file, &file, &buffer))
 		return NULL;
 	d_iov_set(&iov, buffer.buf, buffer.len);
-	WITHOUT_GIL(rc = dfs_append(file->dfs, file->obj, &sgl, &off));
+	WITHOUT_GIL(rc = dfs_append_named(file->dfs, file->obj, &sgl));
 	PyBuffer_Release(&buffer);
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
@@ -557,6 +593,8 @@ PyMethodDef file_methods[] = {
     {"create", file_create, METH_VARARGS},
     {"remove", file_remove, METH_VARARGS},
     {"move", file_move, METH_VARARGS},
+    {"version", file_version, METH_VARARGS},
+    {"replace", file_replace, METH_VARARGS},
     {"stat", file_stat, METH_VARARGS},
     {"size", file_size, METH_VARARGS},
     {"truncate", file_truncate, METH_VARARGS},

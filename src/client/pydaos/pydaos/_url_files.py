@@ -187,20 +187,15 @@ class UpdateFile(WriteFile):
         super().__init__(mount, path, options)
         self._loaded = False
         try:
-            self._version = self._current_version()
-            self._bytes = self._old_bytes = self._version[0]
+            self._old_bytes, self._version = 0, b""
+            with suppress(FileNotFoundError), mount.naming(path):
+                self._old_bytes, self._version = _native.version(self._opened()[0], self._final_name)
+            self._bytes = self._old_bytes
             if self._loads_at_once:
                 self._load()
         except BaseException:
             self.discard()
             raise
-
-    def _current_version(self) -> tuple[int, float]:
-        try:
-            st = self._mount.stat(self._path)
-        except FileNotFoundError:
-            return 0, 0
-        return st.size, st.mtime
 
     def _load(self) -> None:
         """Copy the old contents into the hidden file, once."""
@@ -216,9 +211,18 @@ class UpdateFile(WriteFile):
         self._loaded = True
 
     def _publish(self) -> None:
-        if self._current_version() != self._version:
+        if not self._version:  # the file was removed while it was being opened
             raise OSError(errno.ESTALE, "")
-        super()._publish()
+        _native.replace(self._opened()[0], self._partial_name, self._final_name, self._version)
+        self._open = None
+
+
+def _appended(file: _native.File, data: memoryview) -> bool:
+    try:
+        _native.append(file, data)
+    except FileNotFoundError:
+        return False
+    return True
 
 
 class AppendFile(UpdateFile):
@@ -260,4 +264,5 @@ class AppendFile(UpdateFile):
         buffer = memoryview(bytearray(min(self._bytes - self._old_bytes, _APPEND_BYTES)))
         self.seek(self._old_bytes)
         while nr := WriteFile.readinto(self, buffer):
-            _native.append(target, buffer[:nr])
+            while not _appended(target, buffer[:nr]):  # another writer has replaced the file
+                target = self._mount.lookup(self._path, os.O_WRONLY)[0]
