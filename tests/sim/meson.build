@@ -79,10 +79,10 @@ test('sim_verify', executable('test_sim_verify', 'scenarios/test_verify.c', depe
 test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_moments',
-  executable('test_sim_moments', 'scenarios/test_moments.c', 'scenarios/moments_coded.c', 'scenarios/moments_damage.c', 'scenarios/moments_large.c', 'scenarios/moments_move.c',
-    'scenarios/moments_memory.c', 'scenarios/moments_missed.c', 'scenarios/moments_order.c', 'scenarios/moments_return.c', 'scenarios/moments_snapshot.c',
-    'scenarios/moments_parity.c', 'scenarios/moments_partial.c', 'scenarios/moments_size.c', 'scenarios/moments_stage.c',
-    'scenarios/moments_clock.c', 'scenarios/moments_past.c',
+  executable('test_sim_moments', 'scenarios/moments/test_moments.c', 'scenarios/moments/coded.c', 'scenarios/moments/damage.c', 'scenarios/moments/large.c', 'scenarios/moments/move.c',
+    'scenarios/moments/memory.c', 'scenarios/moments/missed.c', 'scenarios/moments/order.c', 'scenarios/moments/return.c', 'scenarios/moments/snapshot.c',
+    'scenarios/moments/parity.c', 'scenarios/moments/partial.c', 'scenarios/moments/size.c', 'scenarios/moments/stage.c',
+    'scenarios/moments/clock.c', 'scenarios/moments/past.c',
     dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_starved',

@@ -64,7 +64,7 @@ void cut_client(struct stage *s, bool requests, bool answers);
 bool untold(const struct sim_net_msg *msg, void *arg);
 bool catches_up(const struct sim_net_msg *msg, void *arg);
 
-/* moments_order.c */
+/* order.c */
 void scene_refused(uint64_t seed);
 void scene_fetched_twice(uint64_t seed);
 void scene_order(uint64_t seed);
@@ -73,7 +73,7 @@ void scene_last_to_go(uint64_t seed);
 void scene_deaf(uint64_t seed);
 void scene_seen(uint64_t seed);
 
-/* moments_return.c */
+/* return.c */
 void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);
 void scene_unheard(uint64_t seed);
@@ -86,17 +86,17 @@ void scene_knocked(uint64_t seed);
 void scene_giver(uint64_t seed);
 void scene_garbled(uint64_t seed);
 
-/* moments_size.c */
+/* size.c */
 void scene_grown(uint64_t seed);
 void scene_removed(uint64_t seed);
 
-/* moments_snapshot.c */
+/* snapshot.c */
 void scene_just_started(uint64_t seed);
 void scene_ahead(uint64_t seed);
 void scene_late_data(uint64_t seed);
 void scene_stale_intent(uint64_t seed);
 
-/* moments_clock.c */
+/* clock.c */
 void scene_one_clock(uint64_t seed);
 void scene_all_clocks(uint64_t seed);
 void scene_wrong_at_start(uint64_t seed);
@@ -105,7 +105,7 @@ void scene_future_stored(uint64_t seed);
 void scene_step_then_silent(uint64_t seed);
 void scene_client_clock(uint64_t seed);
 
-/* moments_past.c */
+/* past.c */
 void scene_restored(uint64_t seed);
 void scene_reverted(uint64_t seed);
 void scene_reverted_running(uint64_t seed);
@@ -116,7 +116,7 @@ void scene_restored_replica(uint64_t seed);
 void scene_restored_service(uint64_t seed);
 void scene_restored_whole(uint64_t seed);
 
-/* moments_missed.c */
+/* missed.c */
 void scene_resized(uint64_t seed);
 void scene_retyped(uint64_t seed);
 void scene_held_back(uint64_t seed);
@@ -124,7 +124,7 @@ void scene_much(uint64_t seed);
 void scene_midst(uint64_t seed);
 void scene_combed(uint64_t seed);
 
-/* moments_coded.c */
+/* coded.c */
 void scene_cells(uint64_t seed);
 void scene_fold(uint64_t seed);
 void scene_view(uint64_t seed);
@@ -135,7 +135,7 @@ void scene_covered_missed(uint64_t seed);
 void scene_parity_void(uint64_t seed);
 void scene_repeated_over_parts(uint64_t seed);
 
-/* moments_parity.c */
+/* parity.c */
 void scene_parity_behind(uint64_t seed);
 void scene_parity_untold(uint64_t seed);
 void scene_parity_adopted(uint64_t seed);
@@ -145,14 +145,14 @@ void scene_fold_alone(uint64_t seed);
 void scene_parity_punched(uint64_t seed);
 void scene_parity_overtaken(uint64_t seed);
 
-/* moments_damage.c */
+/* damage.c */
 void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
 void scene_unreadable(uint64_t seed);
 void scene_uncomputable(uint64_t seed);
 
-/* moments_move.c */
+/* move.c */
 void scene_drained_untold(uint64_t seed);
 void scene_drained(uint64_t seed);
 void scene_drained_parts(uint64_t seed);
@@ -160,7 +160,7 @@ void scene_drained_repeated(uint64_t seed);
 void scene_drained_many(uint64_t seed);
 void scene_wiped(uint64_t seed);
 
-/* moments_partial.c */
+/* partial.c */
 void scene_partial(uint64_t seed);
 void scene_partial_returning(uint64_t seed);
 void scene_extended_without(uint64_t seed);
@@ -168,11 +168,11 @@ void scene_narrow(uint64_t seed);
 void scene_narrow_parts(uint64_t seed);
 void scene_resumed(uint64_t seed);
 
-/* moments_large.c */
+/* large.c */
 void scene_too_wide(uint64_t seed);
 void scene_large_cells(uint64_t seed);
 
-/* moments_memory.c */
+/* memory.c */
 void scene_starved(uint64_t seed);
 void scene_starved_full(uint64_t seed);
 void scene_starved_space(uint64_t seed);
