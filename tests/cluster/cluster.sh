@@ -123,7 +123,7 @@ start_writers() { # start_writers [NODE:CONTAINER...]: each changes files at ran
 	[ $# -gt 0 ] || set -- c1:rp c2:ec
 	for where; do
 		dir=$(on "${where%:*}" mktemp -d "/srv/${where#*:}/writer.XXXX")
-		on "${where%:*}" python3 "$helpers/rewriter.py" "$dir" "$work/enough" &
+		on "${where%:*}" python3 "$helpers/programs/rewriter.py" "$dir" "$work/enough" &
 		writers+=($!)
 	done
 }

@@ -1,2 +1,2 @@
 # For test_security.sh; run.sh builds it.
-executable('outsider', 'outsider.c', include_directories: inc, dependencies: [mgmt_dep, client_dep])
+executable('outsider', 'programs/outsider.c', include_directories: inc, dependencies: [mgmt_dep, client_dep])

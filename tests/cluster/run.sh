@@ -87,7 +87,7 @@ prepare() { # build, and put what the tests need where ordinary users can read i
 		cp -a "$root/out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
 		ninja -C "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
 		{ grep -rlIZF "$root/out" "$shared/out" || true; } | xargs -0r sed -i "s|$root/out|$shared/out|g" &&
-		python3 "$here/make_tree.py" "$shared/tree" 800 && python3 "$here/make_tree.py" "$shared/small_tree" 40 &&
+		python3 "$here/programs/make_tree.py" "$shared/tree" 800 && python3 "$here/programs/make_tree.py" "$shared/small_tree" 40 &&
 		chmod -R a+rX "$shared"
 }
 mkdir -p "$root/build"

@@ -44,7 +44,7 @@ flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P 
 	daos filesystem set-attr --path="$m/known" --oclass="$class" --chunk-size=$((k * 65536))
 	dd if="$work/known" of="$m/known" bs=$((k * 65536)) conv=notrunc,fsync status=none
 	forget
-	exec {flips}< <(python3 "$root/tests/cluster/flips.py" flip "$work/sys" "$uuid" "$work/flips" $((64 * 65536)) $seconds "${victims[@]}")
+	exec {flips}< <(python3 "$root/tests/cluster/programs/flips.py" flip "$work/sys" "$uuid" "$work/flips" $((64 * 65536)) $seconds "${victims[@]}")
 	read -r -u "$flips" line
 	fio --name=v --directory="$m" --rw=randrw --direct=1 --bsrange=4k-128k --size=16m --time_based --runtime=$seconds --verify=crc32c \
 		--do_verify=1 --verify_fatal=1 --verify_backlog=64 --verify_state_save=0 >"$work/fio.out" &
@@ -59,7 +59,7 @@ flip_under_load() { # POOL CLASS K P: under load bytes change on the disks of P 
 	sum=$(cksum <"$m/v.0.0")
 
 	dmg pool set-prop "$pool" scrub:lazy,scrub_freq:1
-	python3 "$root/tests/cluster/flips.py" check "$work/sys" "$uuid" "$work/flips"
+	python3 "$root/tests/cluster/programs/flips.py" check "$work/sys" "$uuid" "$work/flips"
 	for i in $(seq 30); do # until passes find nothing more
 		n=$(bad)
 		scrub_once
@@ -151,7 +151,7 @@ flipped_metadata() { # under load bits change in small files on the metadata tie
 	fio --name=v --directory="$m" --rw=randrw --direct=1 --bsrange=512-8k --size=2m --time_based --runtime=3 --verify=crc32c \
 		--do_verify=1 --verify_fatal=1 --verify_backlog=64 --verify_state_save=0 >"$work/fio.out" &
 	load=$!
-	python3 "$root/tests/cluster/flips.py" flip-marked "$work/sys" "$uuid" "${group[0]}" 'marked ??0'
+	python3 "$root/tests/cluster/programs/flips.py" flip-marked "$work/sys" "$uuid" "${group[0]}" 'marked ??0'
 	diff -r "$work/small" "$m/small"
 	wait "$load"
 	grep -q 'err= 0' "$work/fio.out"

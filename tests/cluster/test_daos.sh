@@ -7,7 +7,7 @@ full_tests daos_fix_sb_lost
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
-	gcc -o "$work/damage" "$helpers/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+	gcc -o "$work/damage" "$helpers/programs/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
 }
 
 field() { python3 -c 'import json, sys; r = json.load(sys.stdin)["response"]; print(eval(sys.argv[1]))' "$1"; }

@@ -8,7 +8,7 @@ full_tests many_handles
 
 setup() {
 	start_system
-	gcc -O2 -Wall -Wextra -Werror -o "$work/holder" "$root/tests/cluster/holder.c" -I"$prefix/include" \
+	gcc -O2 -Wall -Wextra -Werror -o "$work/holder" "$root/tests/cluster/programs/holder.c" -I"$prefix/include" \
 		-L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos -ldfs -lgurt
 	install -d -m 777 "$work/h"
 	[ ! -d "$home1" ] || allow_users tank

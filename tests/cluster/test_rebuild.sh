@@ -211,7 +211,7 @@ writers_begin() { # POOL CONTAINER...
 	for c in "${@:2}"; do
 		mkdir -p "$work/w.$c"
 		dfuse -m "$work/w.$c" --pool "$1" --cont "$c" --disable-caching
-		python3 "$root/tests/cluster/rewriter.py" "$work/w.$c" "$work/enough" &
+		python3 "$root/tests/cluster/programs/rewriter.py" "$work/w.$c" "$work/enough" &
 		writers+=("$!:$c")
 	done
 }
@@ -330,7 +330,7 @@ leaked() { # the checker finds an object without a name, and relinks or removes 
 	leaks 0 --flags=verify
 	orphan
 	leaks 0 --flags=evict
-	gcc -o "$work/damage" "$helpers/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+	gcc -o "$work/damage" "$helpers/programs/damage.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
 	leak
 	leaks 1 --flags=evict,relink --dir-name=found
 	found() { cmp "$work/files/50" "$work"/m/lost+found/found/*; }

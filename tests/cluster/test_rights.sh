@@ -83,8 +83,8 @@ rights_two_mounts() {
 	daos container create --type=POSIX --properties=rd_fac:1 tank both
 	mount_as m1 tank both --write-behind=all --multi-user
 	mount_as m2 tank both --write-behind=all --multi-user
-	python3 "$helpers/consistency.py" "$work/m1" "$work/m2"
-	python3 "$helpers/posix.py" "$work/m1/posix"
+	python3 "$helpers/programs/consistency.py" "$work/m1" "$work/m2"
+	python3 "$helpers/programs/posix.py" "$work/m1/posix"
 	unmount "$work/m1"
 	unmount "$work/m2"
 	daos container destroy tank both
@@ -102,7 +102,7 @@ rights_slow_rival() { # a create that loses to a slow mount gets the error of th
 	done &
 	pauses=$!
 	for i in 1 2 3 4; do
-		mkdir "m1/rival$i" && python3 "$helpers/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" create_respects_the_winner || rc=1
+		mkdir "m1/rival$i" && python3 "$helpers/programs/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" create_respects_the_winner || rc=1
 	done
 	touch enough
 	wait "$pauses"
