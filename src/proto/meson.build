@@ -20,8 +20,8 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   c_args: ['-w'],
   pic: true)
 
-proto_lib = static_library('proto', 'obj_proto.c', 'obj_groups.c', 'use_proto.c', 'right_proto.c', 'dtx_proto.c', 'ec_proto.c', 'tx_proto.c', 'catch_proto.c', 'capability.c',
-  'credential.c', 'feature.c', 'op_stats.c', 'senders.c', 'diff_proto.c', proto_gen_headers,
+proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/use_proto.c', 'right_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'capability.c',
+  'credential.c', 'feature.c', 'op_stats.c', 'senders.c', 'object/diff_proto.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],
@@ -33,15 +33,15 @@ proto_dep = declare_dependency(
   sources: proto_gen_headers,
   dependencies: [base_dep, net_dep, protobuf_c_dep, openssl_crypto_dep])
 
-test('obj_proto', executable('test_obj_proto', 'test_obj_proto.c',
+test('obj_proto', executable('test_obj_proto', 'object/test_obj_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('ec_proto', executable('test_ec_proto', 'test_ec_proto.c',
+test('ec_proto', executable('test_ec_proto', 'object/test_ec_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('obj_groups', executable('test_obj_groups', 'test_obj_groups.c',
+test('obj_groups', executable('test_obj_groups', 'object/test_obj_groups.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('dtx_proto', executable('test_dtx_proto', 'test_dtx_proto.c',
+test('dtx_proto', executable('test_dtx_proto', 'object/test_dtx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('tx_proto', executable('test_tx_proto', 'test_tx_proto.c',
+test('tx_proto', executable('test_tx_proto', 'object/test_tx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('op_stats', executable('test_op_stats', 'test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
@@ -53,10 +53,10 @@ test('capability', executable('test_capability', 'test_capability.c',
 subdir('pipeline')
 
 # The fuzz target's body as an ordinary test over the kept corpus; with -Dfuzz=true also the libFuzzer program.
-fuzz_obj_proto_corpus = executable('fuzz_obj_proto_corpus', 'fuzz_obj_proto.c',
+fuzz_obj_proto_corpus = executable('fuzz_obj_proto_corpus', 'object/fuzz_obj_proto.c',
   c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [proto_dep, tests_only])
 test('fuzz_obj_proto_corpus', fuzz_obj_proto_corpus,
-  args: [meson.current_source_dir() / 'corpus_obj_proto'], suite: 'proto')
+  args: [meson.current_source_dir() / 'object/corpus_obj_proto'], suite: 'proto')
 if get_option('fuzz')
-  fuzzers += executable('fuzz_obj_proto', 'fuzz_obj_proto.c', link_args: fuzz_args, dependencies: proto_dep)
+  fuzzers += executable('fuzz_obj_proto', 'object/fuzz_obj_proto.c', link_args: fuzz_args, dependencies: proto_dep)
 endif

@@ -3,8 +3,8 @@
  *
  * Tag 0 of a rank is its system xstream (management service replicas, pool control); tags 1..n are
  * its targets 0..n-1. Control bodies are protobuf messages of proto/mgmt.proto and
- * proto/engine.proto; object bodies use the compact codec of proto/obj_proto.h. Opcodes are never
- * reused. Each needs a row in senders.c.
+ * proto/engine.proto; object bodies use the compact codec of proto/object/obj_proto.h. Opcodes are
+ * never reused. Each needs a row in senders.c.
  */
 #ifndef PROTO_OPCODES_H
 #define PROTO_OPCODES_H
@@ -131,18 +131,18 @@ enum proto_opc {
 	OPC_OBJ_GROUPS, /* enter groups of an object at its home group */
 	OPC_OBJ_ANCHOR, /* struct obj_query: the position of its last key; reply OBJ_ANCHOR_BYTES */
 	OPC_OBJ_AGGREGATE, /* struct obj_query: aggregate the container up to the head's epoch */
-	OPC_OBJ_USE,       /* proto/use_proto.h */
+	OPC_OBJ_USE,       /* proto/object/use_proto.h */
 
 	OPC_OBJ_PIPELINE = 0x0418, /* proto/pipeline/pipeline_proto.h */
-	OPC_OBJ_DIFF = 0x0420,     /* proto/diff_proto.h */
+	OPC_OBJ_DIFF = 0x0420,     /* proto/object/diff_proto.h */
 	OPC_OBJ_RIGHT = 0x0410,    /* proto/right_proto.h */
 
-	/* between the members of a redundancy group (proto/dtx_proto.h): tags of targets */
+	/* between the members of a redundancy group (proto/object/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,
 	OPC_DTX_PUNCH,
 	OPC_DTX_RESOLVE,
 
-	/* transactions (proto/tx_proto.h): tags of targets */
+	/* transactions (proto/object/tx_proto.h): tags of targets */
 	OPC_TX_COMMIT = 0x0501, /* client to coordinator */
 	OPC_TX_PREPARE,         /* coordinator to participant */
 	OPC_DTX_END = 0x0500,   /* the range of these */
@@ -155,15 +155,15 @@ enum proto_opc {
 	OPC_OBJ_FENCE, /* struct obj_query: nothing is undecided at the head's epoch, or comes there
 			*/
 
-	/* between the members of a group of an erasure-coded object (proto/ec_proto.h): tags of
-	   targets */
+	/* between the members of a group of an erasure-coded object (proto/object/ec_proto.h): tags
+	   of targets */
 	OPC_EC_READ = 0x05c1,
 	OPC_EC_RELEASE,
 	OPC_EC_FOLD,
 	OPC_EC_HOLD,
 	OPC_EC_AGREE,
 
-	/* a target that catches up asks another (proto/catch_proto.h): tags of targets */
+	/* a target that catches up asks another (proto/object/catch_proto.h): tags of targets */
 	OPC_CATCH = 0x0601,
 	OPC_MOVE_OFFER, /* a source in a rebuild tells a future owner what to copy */
 };

@@ -8,7 +8,7 @@
 #ifndef PROTO_RIGHT_PROTO_H
 #define PROTO_RIGHT_PROTO_H
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/right_defs.h"
 
 enum right_op {

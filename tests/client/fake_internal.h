@@ -13,7 +13,7 @@
 #include "proto/capability.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 
 enum {

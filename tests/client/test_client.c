@@ -23,7 +23,7 @@
 #include "support/scenes.h"
 #include "client/object/obj.h"
 #include "net/fabric/sim.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "runtime/sim.h"
 

@@ -30,7 +30,7 @@ while read -r target corpus; do
 done <<-END
 	src/net/fuzz_wire net/rpc/corpus_wire
 	src/net/fuzz_tcp net/fabric/corpus_tcp
-	src/proto/fuzz_obj_proto proto/corpus_obj_proto
+	src/proto/fuzz_obj_proto proto/object/corpus_obj_proto
 	src/proto/pipeline/fuzz_pipeline proto/pipeline/corpus
 	src/cluster/raft/fuzz_rcodec cluster/raft/corpus_rcodec
 	src/server/agent/fuzz_agent server/agent/corpus_agent

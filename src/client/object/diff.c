@@ -13,7 +13,7 @@
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/oit.h"
-#include "proto/diff_proto.h"
+#include "proto/object/diff_proto.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
 

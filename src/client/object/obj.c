@@ -23,7 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/obj_text.h"
+#include "proto/object/obj_text.h"
 
 /* --- life --- */
 

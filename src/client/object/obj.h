@@ -11,7 +11,7 @@
 #include "client/object/sgl.h"
 #include "client/tx/tx.h"
 #include "cluster/map/ec_layout.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 struct obj_layout;
 

@@ -7,7 +7,7 @@
 #include "client/object/obj_internal.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/use_proto.h"
+#include "proto/object/use_proto.h"
 
 struct use {
 	struct obj_rpc rpc;

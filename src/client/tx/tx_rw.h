@@ -9,7 +9,7 @@
 #include "base/htable.h"
 #include "client/object/obj.h"
 #include "client/tx/tx.h"
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 
 enum tx_state {
 	TX_OPEN,

@@ -180,7 +180,8 @@ uint32_t place_leader_now(daos_obj_id_t oid, const struct oclass_shape *shape, c
  * others by hash. */
 uint32_t place_dkey_group(daos_obj_id_t oid, const struct oclass_shape *shape, const void *dkey,
 			  size_t len);
-/* The group that records which other groups of the object are in use (proto/obj_groups.h). */
+/* The group that records which other groups of the object are in use (proto/object/obj_groups.h).
+ */
 uint32_t place_home_group(daos_obj_id_t oid, const struct oclass_shape *shape);
 
 #endif

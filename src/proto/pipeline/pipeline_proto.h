@@ -10,7 +10,7 @@
 #ifndef PROTO_PIPELINE_PROTO_H
 #define PROTO_PIPELINE_PROTO_H
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/pipeline/filter.h"
 
 enum {

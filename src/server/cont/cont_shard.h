@@ -101,8 +101,8 @@ int cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, u
 /*
  * Begin an operation: check the capability named by cap_id (or given whole) for the rights wanted,
  * enter the pool. On 0 the caller ends with cont_leave(). now_ms: wall clock. Codes as in
- * proto/obj_proto.h: -DER_NO_HDL, -DER_NO_PERM, -DER_AGAIN. update: NULL for a read; else the
- * caller unlinks it at the end.
+ * proto/object/obj_proto.h: -DER_NO_HDL, -DER_NO_PERM, -DER_AGAIN. update: NULL for a read; else
+ * the caller unlinks it at the end.
  */
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
 	       uint64_t rights, uint64_t now_ms, struct cont_update *update,

@@ -11,8 +11,8 @@
 #include "base/htable.h"
 #include "cluster/map/map.h"
 #include "net/rpc/rpc.h"
-#include "proto/dtx_proto.h"
-#include "proto/obj_proto.h"
+#include "proto/object/dtx_proto.h"
+#include "proto/object/obj_proto.h"
 #include "server/cont/cont_shard.h"
 #include "server/dtx/refused.h"
 

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/obj_text.h"
+#include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx.h"

@@ -13,7 +13,7 @@
 
 #include <daos_errno.h>
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 enum { REFUSED_SLOTS = 2048 };
 

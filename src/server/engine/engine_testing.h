@@ -7,7 +7,7 @@
 
 #include "net/rpc/rpc.h"
 #include "proto/capability.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 struct raw {
 	struct xs *xs;

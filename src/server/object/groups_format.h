@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdint.h>
 
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 
 enum { GROUPS_DF_VERSION = 1 };
 

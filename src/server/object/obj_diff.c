@@ -1,5 +1,5 @@
 /*
- * What differs on this target between two snapshots (proto/diff_proto.h).
+ * What differs on this target between two snapshots (proto/object/diff_proto.h).
  *
  * A member that is up to date reads correctly at both, so it reports every difference in what it
  * stores. A parity member also reports what EC aggregation has rewritten. While all data members
@@ -14,7 +14,7 @@
 
 #include <daos_errno.h>
 
-#include "proto/diff_proto.h"
+#include "proto/object/diff_proto.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/obj_internal.h"
 #include "server/rebuild/move.h"

@@ -1,6 +1,6 @@
 /*
- * Which groups of an object were ever used (proto/obj_groups.h): kept here for objects whose home
- * group is on this target, and enforced here for objects that have another group on it.
+ * Which groups of an object were ever used (proto/object/obj_groups.h): kept here for objects whose
+ *home group is on this target, and enforced here for objects that have another group on it.
  *
  * A client may write to a group other than the home group only with a proof: the moment at which
  * the home group had that group durably in its set. So whoever looks at the set sees every group

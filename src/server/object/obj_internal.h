@@ -4,8 +4,8 @@
 
 #include "base/iov.h"
 #include "base/log.h"
-#include "proto/obj_proto.h"
-#include "proto/obj_text.h"
+#include "proto/object/obj_proto.h"
+#include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/object/obj_svc.h"
 #include "store/vos/vos.h"

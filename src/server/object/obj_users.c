@@ -14,7 +14,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
-#include "proto/use_proto.h"
+#include "proto/object/use_proto.h"
 #include "server/object/obj_internal.h"
 
 enum {

@@ -3,7 +3,7 @@
 #define SERVER_CATCH_H
 
 #include "cluster/map/ec_layout.h"
-#include "proto/catch_proto.h"
+#include "proto/object/catch_proto.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/byte_sem.h"
 #include "store/vos/vos.h"

@@ -1,6 +1,7 @@
 /*
- * A stream of changes (proto/catch_proto.h), entered into an object shard here: every version and
- * punch at its own epoch. What is here already stays as it is, so a stream may come twice.
+ * A stream of changes (proto/object/catch_proto.h), entered into an object shard here: every
+ * version and punch at its own epoch. What is here already stays as it is, so a stream may come
+ * twice.
  *
  * Each of them waits for the disk, so several coroutines enter it, each the next run of the stream:
  * what must stay in order. That is a dkey with its punches and values; of copies without punches

@@ -7,7 +7,7 @@
 
 #include "base/usage.h"
 #include "proto/feature.h"
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 #include "server/rebuild/catch.h"
 
 int

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 

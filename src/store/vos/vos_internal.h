@@ -212,7 +212,7 @@ struct vos_cont {
 };
 
 /* Shard numbers from here on are of objects that stand beside others (vos_anew.c). Not the highest:
- * that is an ordinary shard (proto/obj_groups.h). */
+ * that is an ordinary shard (proto/object/obj_groups.h). */
 enum { VOS_BESIDE = 1u << 31 };
 static inline bool
 vos_is_beside(const struct vos_oid *oid)

@@ -17,14 +17,14 @@
 
 #include "base/log.h"
 #include "client/core/agent.h"
-#include "proto/diff_proto.h"
+#include "proto/object/diff_proto.h"
 #include "proto/credential.h"
 #include "proto/opcodes.h"
 #include "proto/pipeline/pipeline_proto.h"
 #include "proto/right_proto.h"
 #include "proto/senders.h"
-#include "proto/tx_proto.h"
-#include "proto/use_proto.h"
+#include "proto/object/tx_proto.h"
+#include "proto/object/use_proto.h"
 #include "server/mgmt/mgmt_internal.h"
 
 enum { NO_CRED, OWN_CRED, ALTERED_CRED, EXPIRED_CRED, CRED_NR };

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "proto/obj_text.h"
+#include "proto/object/obj_text.h"
 #include "runtime/xs.h"
 #include "storm.h"
 

@@ -1,6 +1,7 @@
 /*
  * Which lines concern an object: those that name it, and those of a change that any line names
- * together with it. Messages and log lines alike are chosen by their text (proto/obj_text.h).
+ * together with it. Messages and log lines alike are chosen by their text
+ * (proto/object/obj_text.h).
  *
  * That a change concerns the object may turn out late: the list of a large transaction is not in
  * its message. So the lines of all other changes are held back, and written when it does.
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/obj_text.h"
+#include "proto/object/obj_text.h"
 #include "trace.h"
 
 struct change {

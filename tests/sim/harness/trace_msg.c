@@ -11,12 +11,12 @@
 
 #include "base/err.h"
 #include "net/rpc/wire.h"
-#include "proto/catch_proto.h"
-#include "proto/dtx_proto.h"
-#include "proto/ec_proto.h"
-#include "proto/obj_text.h"
+#include "proto/object/catch_proto.h"
+#include "proto/object/dtx_proto.h"
+#include "proto/object/ec_proto.h"
+#include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 #include "runtime/xs.h"
 #include "trace.h"
 

@@ -15,9 +15,9 @@
 
 #include "cluster.h"
 #include "net/rpc/wire.h"
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 
 enum {
 	ENGINE_NR = 8, /* five replicas of the management service bear the loss of two */

@@ -13,7 +13,7 @@
 #include <daos_array.h>
 
 #include "cluster.h"
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
 #include "stores.h"
 

@@ -25,8 +25,8 @@
 #include "client/pool/pool.h"
 #include "cluster.h"
 #include "cluster/map/map.h"
-#include "proto/dtx_proto.h"
-#include "proto/obj_proto.h"
+#include "proto/object/dtx_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 

@@ -8,7 +8,7 @@
 
 #include "client/cont/cont.h"
 #include "cluster.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 

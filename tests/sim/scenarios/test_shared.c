@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cluster.h"
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
 
 enum {

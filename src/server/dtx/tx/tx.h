@@ -5,7 +5,7 @@
 #ifndef SERVER_DTX_TX_H
 #define SERVER_DTX_TX_H
 
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 #include "server/dtx/dtx.h"
 
 /* --- who takes part (tx_plan.c) --- */

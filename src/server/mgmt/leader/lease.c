@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/session.h"
-#include "proto/use_proto.h"
+#include "proto/object/use_proto.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_fence.h"
 

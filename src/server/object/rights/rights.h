@@ -3,7 +3,7 @@
 #define SERVER_OBJ_RIGHTS_H
 
 #include "net/rpc/rpc.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 #include "server/cont/cont_shard.h"
 
 struct obj_svc;

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "moments.h"
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
 #include "stores.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "moments.h"
-#include "proto/catch_proto.h"
+#include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "stores.h"
 

@@ -12,11 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/diff_proto.h"
-#include "proto/dtx_proto.h"
-#include "proto/obj_proto.h"
-#include "proto/tx_proto.h"
-#include "proto/use_proto.h"
+#include "proto/object/diff_proto.h"
+#include "proto/object/dtx_proto.h"
+#include "proto/object/obj_proto.h"
+#include "proto/object/tx_proto.h"
+#include "proto/object/use_proto.h"
 
 enum {
 	MSG_RW,

@@ -8,7 +8,7 @@
 #ifndef PROTO_DIFF_PROTO_H
 #define PROTO_DIFF_PROTO_H
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 enum {
 	OBJ_DIFF_POS_BYTES = 2 * OBJ_ANCHOR_BYTES + 20,

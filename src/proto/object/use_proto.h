@@ -9,7 +9,7 @@
 
 #include <uuid/uuid.h>
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 enum { USE_CLIENTS_MAX = 64, TOKEN_NODE_BITS = 24 };
 

@@ -22,7 +22,7 @@
  * was checked against the bytes that are left (every element takes at least one), so a short
  * message can never make its receiver allocate much. Bits that have no meaning must be zero.
  */
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 #include "base/mem.h"
 #include "net/rpc/rpc.h"

@@ -1,5 +1,5 @@
 /* The messages of diff_proto.h. */
-#include "proto/diff_proto.h"
+#include "proto/object/diff_proto.h"
 
 #include <daos_errno.h>
 

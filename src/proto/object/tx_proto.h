@@ -16,7 +16,7 @@
 
 #include <sys/uio.h>
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 enum {
 	TX_OPS_MAX = 4096,

@@ -1,5 +1,5 @@
 /* The messages of use_proto.h. */
-#include "proto/use_proto.h"
+#include "proto/object/use_proto.h"
 
 #include <daos_errno.h>
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 
 static uint64_t rnd_state = 1;
 

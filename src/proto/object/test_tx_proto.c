@@ -10,7 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/iov.h"
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 
 static uint8_t who[TX_WHO_MAX + 1];
 

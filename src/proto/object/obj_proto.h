@@ -54,7 +54,7 @@
 #include <daos_prop.h>
 
 #include "base/codec.h"
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 
 enum {
 	OBJ_INLINE_MAX = 46 * 1024, /* data bytes in a body */

@@ -1,7 +1,7 @@
 /*
  * Sets of redundancy groups: see the header. Everything here is arithmetic on a few numbers.
  */
-#include "proto/obj_groups.h"
+#include "proto/object/obj_groups.h"
 
 #include <assert.h>
 #include <string.h>

@@ -7,7 +7,7 @@
  *
  * "v": varint.
  */
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 
 void
 dtx_resolve_encode(struct codec_wr *w, const struct dtx_resolve *m)

@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 static uint64_t rnd_state;
 

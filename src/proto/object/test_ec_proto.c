@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "proto/ec_proto.h"
+#include "proto/object/ec_proto.h"
 
 static struct ec_msg
 sample(uint64_t *needed)

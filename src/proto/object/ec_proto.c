@@ -8,9 +8,9 @@
  *
  * "v": varint.
  */
-#include "proto/ec_proto.h"
+#include "proto/object/ec_proto.h"
 
-#include "proto/obj_proto.h"
+#include "proto/object/obj_proto.h"
 
 enum { RECX_BYTES = 16 };
 

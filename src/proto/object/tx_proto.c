@@ -10,7 +10,7 @@
  *
  * ("v": varint; "blob": varint length and bytes.)
  */
-#include "proto/tx_proto.h"
+#include "proto/object/tx_proto.h"
 
 #include "net/rpc/rpc.h"
 

@@ -1,7 +1,7 @@
 /*
  * The codec of struct catch_req and struct catch_rep: fields in their order, verb and shard first.
  */
-#include "proto/catch_proto.h"
+#include "proto/object/catch_proto.h"
 
 void
 catch_req_encode(struct codec_wr *w, const struct catch_req *m)

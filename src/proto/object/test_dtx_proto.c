@@ -8,7 +8,7 @@
 
 #include <daos_errno.h>
 
-#include "proto/dtx_proto.h"
+#include "proto/object/dtx_proto.h"
 
 static struct dtx_ref refs[DTX_REFS_MAX], refs2[DTX_REFS_MAX];
 
