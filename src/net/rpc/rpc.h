@@ -106,7 +106,9 @@ struct rpc_ep_conf {
 };
 int rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep);
 /* Ends every outstanding call with -DER_CANCELED, refuses new ones, waits for handlers to finish.
- */
+ * The endpoint stays valid, so that coroutines which still use it get an error. */
+void co_fn rpc_ep_shut(struct rpc_ep *ep);
+/* The same unless it has been done, and then frees the endpoint. */
 void co_fn rpc_ep_close(struct rpc_ep *ep);
 /* In a child of fork(), whose copy of the xstream never runs again: close this process's copies of
  * the descriptors and free what can be freed, without a sign to anybody. Instead of close. */

@@ -352,12 +352,10 @@ ep_free(struct rpc_ep *ep)
 }
 
 void co_fn
-rpc_ep_close(struct rpc_ep *ep)
+rpc_ep_shut(struct rpc_ep *ep)
 {
 	uint64_t drain_ns;
 
-	if (ep == NULL)
-		return;
 	assert(!ep->closing && co_self() != NULL);
 	ep->closing = true;
 	rpc_calls_close(ep);
@@ -368,6 +366,15 @@ rpc_ep_close(struct rpc_ep *ep)
 	drain_ns = xs_now_ns(ep->xs) + RPC_DRAIN_NS;
 	while (!ep_drained(ep) && xs_now_ns(ep->xs) < drain_ns)
 		(void)co_waitq_wait(&ep->idle, drain_ns);
+}
+
+void co_fn
+rpc_ep_close(struct rpc_ep *ep)
+{
+	if (ep == NULL)
+		return;
+	if (!ep->closing)
+		rpc_ep_shut(ep);
 	ep_free(ep);
 }
 

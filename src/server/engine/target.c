@@ -744,6 +744,19 @@ csum_found(struct pool_shard *shard, const struct vos_csum_event *ev, void *arg)
 
 /* --- life --- */
 
+/* The services' coroutines use the endpoint until they have ended. */
+static void co_fn
+services_end(struct target *t)
+{
+	ec_svc_stop(&t->ec);
+	dtx_svc_stop(&t->dtx);
+	rpc_ep_shut(t->ep);
+	ec_svc_fini(&t->ec); /* a fold is a change that dtx carries */
+	dtx_svc_fini(&t->dtx);
+	rpc_ep_close(t->ep);
+	t->ep = NULL;
+}
+
 int
 target_open(struct target *t)
 {
@@ -783,14 +796,8 @@ target_open(struct target *t)
 		rc = engine_probe_register(t->ep);
 	if (rc == 0)
 		rc = co_spawn(t->xs, agg_run, t);
-	if (rc != 0) {
-		ec_svc_stop(&t->ec);
-		dtx_svc_stop(&t->dtx);
-		rpc_ep_close(t->ep);
-		ec_svc_fini(&t->ec); /* a fold is a change that dtx carries */
-		dtx_svc_fini(&t->dtx);
-		t->ep = NULL;
-	}
+	if (rc != 0)
+		services_end(t);
 	return rc;
 }
 
@@ -811,15 +818,10 @@ target_close(struct target *t)
 	co_waitq_wake_all(&t->agg_wake);
 	co_future_wait(&t->agg_done, 0);
 	obj_repair_stop(&t->objs.repair);
-	ec_svc_stop(&t->ec);
-	dtx_svc_stop(&t->dtx);
-	rpc_ep_close(t->ep);
-	ec_svc_fini(&t->ec); /* a fold is a change that dtx carries */
-	dtx_svc_fini(&t->dtx);
+	services_end(t);
 	obj_users_fini(&t->objs.users);
 	obj_rights_fini(&t->objs.rights);
 	free(t->objs.watches);
-	t->ep = NULL;
 	while ((n = pool_tab_first(&t->pools)) != NULL) {
 		uuid_t uuid;
 
