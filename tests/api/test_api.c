@@ -36,7 +36,7 @@ start(void **state)
 
 	assert_int_equal(cluster_start(&cluster, &conf), 0);
 	client_set_default(cluster.client);
-	assert_int_equal(cluster_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB), 0);
+	assert_int_equal(cluster_pool_create(&cluster, "tank", 192 * MIB, 256 * MIB), 0);
 	assert_int_equal(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL), 0);
 	assert_int_equal(daos_cont_create_with_label(poh, "home", NULL, NULL, NULL), 0);
 	assert_int_equal(daos_cont_open(poh, "home", DAOS_COO_RW, &coh, NULL, NULL), 0);
