@@ -71,7 +71,7 @@ sgl_append(d_sg_list_t *sgl, const void *bytes, size_t len)
 	if (sgl == NULL || len == 0)
 		return 0;
 	iov = sgl->sg_nr_out > 0 ? &sgl->sg_iovs[sgl->sg_nr_out - 1] : NULL;
-	if (iov == NULL || len > iov->iov_buf_len - iov->iov_len) {
+	if (sgl->sg_nr_out == 0 || len > iov->iov_buf_len - iov->iov_len) {
 		if (sgl->sg_nr_out == sgl->sg_nr || len > sgl->sg_iovs[sgl->sg_nr_out].iov_buf_len)
 			return -DER_REC2BIG;
 		iov = &sgl->sg_iovs[sgl->sg_nr_out++];

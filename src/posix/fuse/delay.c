@@ -244,16 +244,15 @@ static int
 batch_add_locked(struct delay *dl, const char *data, size_t size, off_t off)
 {
 	struct batch *b = dl->filling;
-	daos_range_t *last;
 
 	if (b == NULL && (b = dl->filling = malloc(sizeof(*b))) != NULL)
 		*b = (struct batch){.delay = dl, .low = off, .began_ns = dfuse_now_ns()};
 	if (b == NULL || !batch_reserve_range(b) ||
 	    !batch_append(dl->node->vol->d, b, data, size, dl->batch_bytes))
 		return ENOMEM;
-	last = b->nr > 0 ? &b->ranges[b->nr - 1] : NULL;
-	if (last != NULL && last->rg_idx + last->rg_len == (daos_off_t)off)
-		last->rg_len += size;
+	if (b->nr > 0 &&
+	    b->ranges[b->nr - 1].rg_idx + b->ranges[b->nr - 1].rg_len == (daos_off_t)off)
+		b->ranges[b->nr - 1].rg_len += size;
 	else
 		b->ranges[b->nr++] = (daos_range_t){.rg_idx = off, .rg_len = size};
 	b->low = MIN(b->low, off);

@@ -217,8 +217,8 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 {
 	uint32_t old_nr, nr;
 	struct dfs_range_lock *old = distinct(locks, &old_nr), *v = distinct(next, &nr);
-	bool same = !locks->unstored && nr == old_nr;
 	int rc = old == NULL || v == NULL ? ENOLCK : 0;
+	bool same = rc == 0 && !locks->unstored && nr == old_nr;
 
 	for (uint32_t i = 0; same && i < nr; i++)
 		same = range_cmp(&old[i], &v[i]) == 0;

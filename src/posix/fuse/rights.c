@@ -97,8 +97,10 @@ open_files_sync(struct volume *vol, bool report)
 {
 	size_t nr;
 	struct node **nodes = delaying_nodes(vol, &nr);
-	int rc = nodes == NULL ? ENOMEM : 0;
+	int rc = 0;
 
+	if (nodes == NULL)
+		return ENOMEM;
 	for (size_t i = 0; i < nr; i++) {
 		int err = delay_sync(nodes[i]);
 

@@ -165,7 +165,6 @@ unlist_locked(struct bucket **at)
 static struct bucket *
 bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
 {
-	CLEANUP(bucket_putp)
 	struct bucket *evicted = NULL;
 	struct bucket **at, *b;
 
@@ -184,6 +183,7 @@ bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
 	}
 	b = *at;
 	pthread_mutex_unlock(&all->lock);
+	bucket_putp(&evicted);
 	return b;
 }
 
@@ -205,7 +205,6 @@ label_is_current(struct bucket *b)
 static bool
 name_confirm(struct buckets *all, struct bucket *b)
 {
-	CLEANUP(bucket_putp)
 	struct bucket *renamed = NULL;
 	uint64_t now_ns = monotonic_ns();
 	bool current;
@@ -222,6 +221,7 @@ name_confirm(struct buckets *all, struct bucket *b)
 	else if (b->listed)
 		renamed = unlist_locked(find_locked(all, b->name));
 	pthread_mutex_unlock(&all->lock);
+	bucket_putp(&renamed);
 	return current;
 }
 

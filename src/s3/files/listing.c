@@ -84,9 +84,7 @@ cursors_create(void)
 bool
 cursors_expire(struct cursors *all)
 {
-	CLEANUP(cursor_destroyp)
-	struct cursor *old = NULL;
-	struct cursor **at = &all->first;
+	struct cursor **at = &all->first, *old;
 	size_t bytes = 0;
 	uint32_t nr = 0;
 
@@ -99,6 +97,7 @@ cursors_expire(struct cursors *all)
 	}
 	old = steal_ptr(*at);
 	pthread_mutex_unlock(&all->lock);
+	cursor_destroyp(&old);
 	return nr > 0;
 }
 

@@ -189,10 +189,11 @@ owners_print(struct du *k)
 	struct cli_table *table = cli_table_create(titles, 3);
 	size_t nr = htable_nr(&k->owners);
 	struct item *owners = calloc(nr + 1, sizeof(*owners)), *next = owners, total = {0};
-	int rc =
-	    owners != NULL && table != NULL ? 0 : cli_fail_der(k->s.cli, -DER_NOMEM, "du failed");
+	int rc = 0;
 
-	if (rc == 0) {
+	if (owners == NULL || table == NULL) {
+		rc = cli_fail_der(k->s.cli, -DER_NOMEM, "du failed");
+	} else {
 		htable_walk(&k->owners, owner_collect, &next);
 		qsort(owners, nr, sizeof(*owners), largest_first);
 		for (size_t i = 0; i < nr; i++) {

@@ -174,7 +174,7 @@ request_is_plain(const struct request *q)
 {
 	if (q->more != NULL && q->more->value_nr > 0)
 		return false;
-	return q->more == NULL || !q->more->born || !S_ISDIR(q->e->mode) ||
+	return q->e == NULL || q->more == NULL || !q->more->born || !S_ISDIR(q->e->mode) ||
 	       dc_right_possible(q->s.dfs->coh, q->e->oid, true);
 }
 
@@ -244,7 +244,7 @@ request_delay(struct rights *r, const struct request *q, struct change *ch)
 		slot_read(r, q->s, NULL, &e);
 		rc = delay_attempt(r, q, ch, &asked);
 	}
-	if (rc == NEEDS_WATCHERS) {
+	if (rc == NEEDS_WATCHERS && q->more != NULL) {
 		rc = entry_fetch(q->s, DAOS_TX_NONE, &(struct entry_more){.watch = q->more->watch},
 				 &e);
 		if (rc == 0 || rc == ENOENT)

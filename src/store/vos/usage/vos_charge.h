@@ -61,7 +61,9 @@ vos_has_entries(const struct vos_cont_df *df, const struct vos_oid *oid)
 static inline int64_t
 vos_entry_weight(const struct vos_oid *oid)
 {
-	return ENTRY_UNIT / usage_replica_nr(oid->id);
+	uint32_t nr = usage_replica_nr(oid->id);
+
+	return nr == 0 ? 0 : ENTRY_UNIT / nr;
 }
 
 /*

@@ -113,6 +113,7 @@ item_send(struct backup *b, const struct dfs_change *c, struct copy_item *item)
 	}
 	item->patch = rc == 0 ? &o.patch : NULL;
 	sent = item_copy(item);
+	item->patch = NULL;
 	b->renamed_nr += sent && c->kind == DFS_RENAMED && b->dst.is_bucket;
 	fs_close(&o.src_dir);
 	fs_close(&o.dst_dir);

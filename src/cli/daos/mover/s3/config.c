@@ -243,8 +243,8 @@ attempts_read(struct config *c, struct s3 *s3)
 char *
 config_read(struct s3 *s3)
 {
-	struct config c = {.profile = variable("AWS_PROFILE") != NULL ? variable("AWS_PROFILE")
-								      : "default"};
+	const char *profile = variable("AWS_PROFILE");
+	struct config c = {.profile = profile != NULL ? profile : "default"};
 	const bool is_default = strcmp(c.profile, "default") == 0;
 
 	c.credentials = file_read(&c, "AWS_SHARED_CREDENTIALS_FILE", "credentials");
