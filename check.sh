@@ -54,18 +54,16 @@ count() { # count STATUS NAME
 	esac
 }
 step() { # step NAME COMMAND...: one check that passes or fails as a whole
-	local name=$1 log begin=$SECONDS status; shift
-	log=$(mktemp)
+	local name=$1 log=build/${1//[^a-z0-9]/-}.log begin=$SECONDS status; shift
 	"$@" >"$log" 2>&1
 	status=$?
-	[ $status -eq 0 ] || tail -n 40 "$log"
+	[ $status -eq 0 ] || { tail -n 40 "$log" && say "the whole log: $log"; }
 	case $status in
 	0) count ok "$name" ;;
 	77) count skip "$name" ;;
 	*) count fail "$name" ;;
 	esac
 	durations+=("$((SECONDS - begin)) $name")
-	rm -f "$log"
 }
 
 # The builds by name: folder, compiler, options. -g1: lines for backtraces are enough, and it compiles in half the time.
