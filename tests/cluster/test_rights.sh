@@ -102,7 +102,8 @@ rights_slow_rival() { # a create that loses to a slow mount gets the error of th
 	done &
 	pauses=$!
 	for i in 1 2 3 4; do
-		mkdir "m1/rival$i" && python3 "$helpers/programs/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" create_respects_the_winner || rc=1
+		mkdir "m1/rival$i" && python3 "$helpers/programs/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" \
+			create_respects_the_{winner,acl} || rc=1
 	done
 	touch enough
 	wait "$pauses"

@@ -129,6 +129,14 @@ void dfs_obj_share(dfs_obj_t *obj);
 void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);
 /* Is an access ACL no more than these permission bits? */
 bool dfs_acl_is_mode(const void *acl, size_t len, mode_t *ret_mode);
+struct dfs_user {
+	uid_t uid;
+	bool (*in_group)(void *arg, gid_t gid);
+	void *arg;
+};
+/* Does an access ACL grant this (R_OK, W_OK, X_OK) to a user who is not the file's owner? */
+bool dfs_acl_grants(const void *acl, size_t len, gid_t file_gid, int access,
+		    const struct dfs_user *user);
 
 /* --- open files --- */
 

@@ -1,6 +1,7 @@
 /* Names: lookup, create, link, unlink, rename. */
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -298,7 +299,7 @@ reply_created(fuse_req_t req, const struct node *dir, const char *name, struct n
 }
 
 static bool
-in_group(fuse_req_t req, gid_t gid)
+in_group(void *req, gid_t gid)
 {
 	gid_t groups[GROUPS_MAX];
 	int nr = fuse_req_getgroups(req, GROUPS_MAX, groups);
@@ -309,9 +310,24 @@ in_group(fuse_req_t req, gid_t gid)
 	return gid == fuse_req_ctx(req)->gid;
 }
 
+/* ENODATA: the file has no ACL. */
+static int
+acl_permits(fuse_req_t req, dfs_obj_t *obj, gid_t file_gid, int access)
+{
+	struct dfs_user user = {fuse_req_ctx(req)->uid, in_group, req};
+	daos_size_t len = DFS_MAX_XATTR_LEN;
+	void *acl = malloc(len);
+	int rc = acl == NULL ? ENOMEM : dfs_getxattr(obj->dfs, obj, ACL_ACCESS, acl, &len);
+
+	if (rc == 0 && !dfs_acl_grants(acl, len, file_gid, access, &user))
+		rc = EACCES;
+	free(acl);
+	return rc;
+}
+
 /*
  * The kernel checks no permissions on a file that it believes to be new. ESTALE makes it look the
- * file up and check, but only once in a system call. After that the mode has to decide here.
+ * file up and check, but only once in a system call. After that the mode and the ACL decide here.
  */
 static int
 existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
@@ -321,14 +337,20 @@ existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
 	uid_t uid = fuse_req_ctx(req)->uid;
 	struct dfs_known known;
 	mode_t granted;
+	int rc;
 
 	dfs_obj_known(obj, &known);
 	if (!S_ISREG(known.e.mode) || (known.e.mode & (S_ISUID | S_ISGID)) != 0)
 		return ESTALE;
 	if (known.e.uid == uid && (wanted & ~(known.e.mode >> 6)) == 0)
 		return 0;
-	if (!walker_may_retry(req) || (known.e.flags & E_XATTRS) != 0)
+	if (!walker_may_retry(req))
 		return ESTALE;
+	/* As in Linux, an ACL does not count while its mask is empty. */
+	if (uid != 0 && uid != known.e.uid && (known.e.flags & E_XATTRS) != 0 &&
+	    (known.e.mode & S_IRWXG) != 0 &&
+	    (rc = acl_permits(req, obj, known.e.gid, (int)wanted)) != ENODATA)
+		return rc;
 	granted = known.e.mode >> (known.e.uid == uid ? 6 : in_group(req, known.e.gid) ? 3 : 0);
 	return uid == 0 || (wanted & ~granted) == 0 ? 0 : EACCES;
 }

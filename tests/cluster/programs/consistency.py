@@ -150,6 +150,22 @@ def create_respects_the_winner(a, b):
     assert all(sorted(pair) == [0, errno.EACCES] for pair in results), results
 
 
+def create_respects_the_acl(a, b):
+    os.chmod(a, 0o777)
+    entries = ((1, 7, -1), (2, 6, 4001), (2, 4, 4002), (4, 0, -1), (16, 7, -1), (32, 0, -1))
+    os.setxattr(a, "system.posix_acl_default", struct.pack("<i", 2) + b"".join(struct.pack("<hhi", *e) for e in entries))
+    os.utime(b)
+
+    def work(directory, side, i, barrier):
+        def create():
+            barrier.wait()
+            os.close(os.open(str(i), os.O_WRONLY | os.O_CREAT, 0o660))
+        return as_user(4001 + side, directory, create)
+
+    results = [list(pair) for pair in on_both(a, b, work, 30)]
+    assert results == [[0, 0 if os.stat(f"{a}/{i}").st_uid == 4002 else errno.EACCES] for i in range(30)], results
+
+
 def one_rename_wins(a, b):
     def work(directory, side, i, barrier):
         write(f"{directory}/{side}", "")
@@ -469,7 +485,7 @@ for case in (open_sees_the_last_close, open_follows_the_name, paths_follow_a_rep
              acls_are_inherited_and_enforced, times_stay, holes_are_found, ranks_share_a_new_file,
              large_and_small_writes_fill_a_new_file, mappings_reach_the_other_node, locks_carry_mapped_pages,
              locks_end_with_the_last_close, lock_drops_the_cached_name, small_open_file_grows_and_goes,
-             changes_of_a_new_file_stand, *SLOW):
+             changes_of_a_new_file_stand, create_respects_the_acl, *SLOW):
     if case.__name__ not in sys.argv[3:] and (sys.argv[3:] or case in SLOW):
         continue
     print(case.__name__, flush=True)

@@ -6,7 +6,6 @@
 #include <endian.h>
 #include <string.h>
 
-#include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { HEAD_BYTES = 4, ENTRY_BYTES = 8, PERM_OFF = 2, ID_OFF = 4, ACL_VERSION = 2 };
@@ -93,19 +92,22 @@ entry_id(const uint8_t *entry)
 
 /* The algorithm is that of acl(5). One entry must grant all that is asked. */
 bool
-acl_grants(const void *acl, size_t len, gid_t file_gid, int access, bool real)
+dfs_acl_grants(const void *acl, size_t len, gid_t file_gid, int access, const struct dfs_user *user)
 {
-	const uint8_t *p = acl, mask = p[digit_off(p, len, 1)];
+	const uint8_t *p = acl;
 	bool in_a_group = false, by_group = false;
-	uid_t uid = caller_uid(real);
+	uint8_t mask;
 
+	if (!acl_valid(acl, len))
+		return false;
+	mask = p[digit_off(p, len, 1)];
 	for (const uint8_t *e = p + HEAD_BYTES; e < p + len; e += ENTRY_BYTES) {
 		bool grants = (access & ~(e[PERM_OFF] & mask)) == 0;
 
-		if (e[0] == TAG_USER && entry_id(e) == uid)
+		if (e[0] == TAG_USER && entry_id(e) == user->uid)
 			return grants;
 		if ((e[0] == TAG_GROUP_OWNER || e[0] == TAG_GROUP) &&
-		    caller_in_group(e[0] == TAG_GROUP ? entry_id(e) : file_gid, real)) {
+		    user->in_group(user->arg, e[0] == TAG_GROUP ? entry_id(e) : file_gid)) {
 			in_a_group = true;
 			by_group |= grants;
 		}

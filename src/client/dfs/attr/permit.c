@@ -92,6 +92,12 @@ acl_read(const struct request *r, struct value *v)
 	return rc;
 }
 
+static bool
+in_group(void *real, gid_t gid)
+{
+	return caller_in_group(gid, *(bool *)real);
+}
+
 /* ENODATA: the inode has no ACL. The first byte of a stored attribute is not part of it. */
 static int
 acl_rule(const struct request *r)
@@ -105,9 +111,10 @@ acl_rule(const struct request *r)
 		rc = ENODATA;
 	if (rc == 0) {
 		uint8_t *acl = (uint8_t *)v.buf + 1;
+		struct dfs_user user = {caller_uid(r->real), in_group, &(bool){r->real}};
 
 		acl_from_mode(acl, v.len - 1, r->e.mode);
-		rc = acl_grants(acl, v.len - 1, r->e.gid, r->access, r->real) ? 0 : EACCES;
+		rc = dfs_acl_grants(acl, v.len - 1, r->e.gid, r->access, &user) ? 0 : EACCES;
 	}
 	free(v.buf);
 	return rc;

@@ -17,11 +17,6 @@ bool caller_in_group(gid_t gid, bool real);
 bool caller_capable(int capability, bool real);
 mode_t caller_umask(void);
 
-/* --- acl.c --- */
-
-/* Does an access ACL grant this (R_OK, W_OK, X_OK) to a caller who is not the file's owner? */
-bool acl_grants(const void *acl, size_t len, gid_t file_gid, int access, bool real);
-
 /* --- permit.c --- */
 
 int may_access(dfs_t *dfs, struct dfs_inode *inode, int access);
