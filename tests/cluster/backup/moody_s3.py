@@ -115,7 +115,8 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         with lock:
             status, text, headers = self.decide(body)
-            self.close_connection = not self.path.startswith(("/outage", "/dump")) and rng.random() < 0.02
+            spared = self.path.startswith(("/outage", "/dump")) or (outage and outage[0] < 0)  # a test expects its status
+            self.close_connection = not spared and rng.random() < 0.02
         self.send_response(status)
         for name, value in {**headers, "Content-Length": len(text)}.items():
             self.send_header(name, value)
