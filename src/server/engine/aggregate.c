@@ -1,0 +1,380 @@
+/*
+ * When a target aggregates.
+ *
+ * Aggregation is asleep unless something was written. Some seconds after a write it walks the
+ * containers that were written and lets VOS trim what no reader needs any more, a millisecond at a
+ * time. A container is looked at again until it was left alone for longer than AGG_SETTLED_MS,
+ * because younger history is not touched. After a start it asks once which containers have
+ * something left to do. The pool's property `reclaim` says when it may work: lazy, while nobody
+ * writes or when space becomes scarce; time, always; disabled, never. Up to an epoch that a client
+ * has asked for (daos_cont_aggregate) it works whatever the property says.
+ *
+ * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
+ * young it is and whoever is away: it would never have been kept without them.
+ */
+#define LOG_FACILITY "engine"
+#include "server/engine/aggregate.h"
+
+#include <daos_errno.h>
+#include <daos_prop.h>
+
+#include "base/bytes.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "proto/feature.h"
+#include "server/cont/cont_snaps.h"
+
+static void co_fn
+agg_sleep(struct target *t, uint64_t ms)
+{
+	uint64_t until = xs_now_ns(t->xs) + ms * 1000000;
+
+	while (!t->stopping && !t->agg_urgent && xs_now_ns(t->xs) < until)
+		co_waitq_wait(&t->agg_wake, until);
+	t->agg_urgent = false;
+}
+
+static bool
+pressed(const struct pool_shard *pool)
+{
+	struct vos_space space;
+
+	vos_pool_space(pool->vos, &space);
+	return space.scm_free < space.scm_total / 100 * AGG_PRESSURE_PCT ||
+	       space.nvme_free < space.nvme_total / 100 * AGG_PRESSURE_PCT;
+}
+
+/* Between two slices of work. */
+static void co_fn
+agg_pause(struct target *t, const struct pool_shard *pool)
+{
+	bool idle = xs_now_ns(t->xs) - t->asked_ns > AGG_BUSY_MS * 1000000ull;
+
+	agg_sleep(t, idle || pressed(pool) ? AGG_SHORT_PAUSE_MS : AGG_PAUSE_MS);
+}
+
+/* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
+ * when? */
+static bool
+somebody_may_lack(const struct target *t, const struct pool_map *map)
+{
+	if (xs_now_ns(t->xs) >= atomic_load(&t->engine->all_heard_ns) + AGG_SILENT_MS * 1000000ull)
+		return true;
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
+		if (pool_map_target(map, i).lacks_unsure)
+			return true;
+	return false;
+}
+
+/* Without a lease it is not known for certain what must be kept. */
+static bool
+agg_safe(const struct target *t, const struct pool_shard *pool)
+{
+	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool->map);
+}
+
+/* May aggregation work in this pool now? *ret_later: not now, but without being told again. */
+static bool
+agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
+{
+	*ret_later = !agg_safe(t, pool);
+	if (*ret_later)
+		return false;
+	switch (pool->settings.reclaim) {
+	case DAOS_RECLAIM_DISABLED:
+		return false; /* changing that wakes it */
+	case DAOS_RECLAIM_TIME:
+		return true;
+	default:
+		if (t->wrote_ns == 0 || xs_now_ns(t->xs) - t->wrote_ns > AGG_BUSY_MS * 1000000ull)
+			return true;
+		*ret_later = !pressed(pool);
+		return !*ret_later;
+	}
+}
+
+static bool
+is_rebuilt(const struct pool_shard *pool)
+{
+	return pool->map != NULL && pool_map_goal(pool->map) != NULL;
+}
+
+/* History that somebody may still ask for stays: what is young, what a rebuild has not copied yet,
+ * and what a target lacks that is away or catching up. If that is this one, its own history stays
+ * open to what it gets. */
+static uint64_t
+agg_below(const struct target *t, const struct pool_shard *pool)
+{
+	uint64_t below = hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) -
+				     AGG_SETTLED_MS * 1000000ull);
+
+	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++) {
+		struct map_target other = pool_map_target(pool->map, i);
+
+		if (other.lacks_from != 0 && other.lacks_from - 1 < below)
+			below = other.lacks_from - 1;
+	}
+	if (is_rebuilt(pool) && pool_map_move(pool->map)->copied_to < below)
+		below = pool_map_move(pool->map)->copied_to;
+	return below;
+}
+
+static bool
+somebody_lacks(const struct pool_shard *pool)
+{
+	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++)
+		if (pool_map_target(pool->map, i).lacks_from != 0)
+			return true;
+	return is_rebuilt(pool);
+}
+
+/* If space is scarce, drop what is kept for nobody any more; the container is entered. Returns
+ * whether to come back for that: with every new snapshot it begins anew, and others need their
+ * turn. */
+static bool co_fn
+agg_sweep(struct target *t, struct cont_shard *cont)
+{
+	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
+	struct vos_cont *vos;
+	bool more = true;
+	int rc;
+
+	if (cont->pool->settings.reclaim == DAOS_RECLAIM_DISABLED || !pressed(cont->pool))
+		return false;
+	rc = cont_vos(cont, false, &vos);
+	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
+		if (!target_may_serve(t) || xs_now_ns(t->xs) >= until_ns)
+			return true;
+		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
+		if (rc == 0 && more)
+			agg_pause(t, cont->pool);
+	}
+	return rc == -DER_NOMEM; /* aggregation meets what else is wrong, and tells of it */
+}
+
+/* Trim one container; it is entered. Returns whether it was looked at as a whole; if not,
+ * *ret_later says whether to come back by itself. */
+static bool co_fn
+agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
+{
+	uint64_t below = agg_below(t, cont->pool);
+	bool on_request = cont->agg_asked != 0 && !agg_allowed(t, cont->pool, ret_later);
+	struct vos_cont *vos;
+	bool more, resumed;
+	int rc;
+
+	*ret_later = on_request;
+	if (on_request && below > cont->agg_asked)
+		below = cont->agg_asked;
+	rc = cont_vos(cont, false, &vos);
+	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
+		return true;
+	/* A long pass that began anew after every interruption would never end. */
+	resumed = rc == 0 && vos_aggregate_unfinished(vos) - 1 < below;
+	if (resumed)
+		below = vos_aggregate_unfinished(vos);
+	more = below > 0; /* else somebody lacks everything */
+	while (rc == 0 && more && !t->stopping && !cont_closing(cont)) {
+		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
+			return false;
+		if (is_rebuilt(cont->pool) && agg_below(t, cont->pool) < below) {
+			*ret_later = true; /* a rebuild has begun */
+			return false;
+		}
+		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
+		if (rc == 0 && more)
+			agg_pause(t, cont->pool);
+	}
+	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_SHUTDOWN)
+		log_every(60000, LOG_LVL_WARN, "aggregation: " ERR_F, ERR_P(rc));
+	if (below >= cont->agg_asked && !cont->viewed && rc != -DER_NOMEM)
+		cont->agg_asked = 0;
+	*ret_later = on_request || (resumed && rc == 0) || rc == -DER_NOMEM;
+	return !*ret_later;
+}
+
+/* Pools that were opened since: what was left to do in them. Returns whether some are not open yet,
+ * or there was no memory to look. */
+struct survey {
+	struct pool_shard *next;
+	bool opening;
+};
+
+static bool
+wants_index(const struct pool_shard *shard)
+{
+	return !shard->indexed && shard->map != NULL &&
+	       (pool_map_features(shard->map) & FEAT_CHANGE_INDEX) != 0;
+}
+
+static void
+index_hurry(struct pool_shard *shard, void *arg)
+{
+	struct target *t = arg;
+
+	if (!wants_index(shard))
+		return;
+	t->agg_urgent = t->agg_wanted = true;
+	co_waitq_wake_all(&t->agg_wake);
+}
+
+void
+target_index_soon(struct target *t)
+{
+	pool_tab_walk(&t->pools, index_hurry, t);
+}
+
+static void
+survey_pick(struct pool_shard *shard, void *arg)
+{
+	struct survey *s = arg;
+
+	if ((shard->surveyed && !wants_index(shard)) || s->next != NULL)
+		return;
+	s->opening = s->opening || shard->state == POOL_SHARD_OPENING;
+	if (pool_shard_reenter(shard) == 0)
+		s->next = shard;
+}
+
+static bool co_fn
+agg_survey(struct target *t)
+{
+	struct survey s = {0};
+	int rc;
+
+	while (!t->stopping) {
+		s.next = NULL;
+		pool_tab_walk(&t->pools, survey_pick, &s);
+		if (s.next == NULL)
+			break;
+		if (wants_index(s.next)) {
+			rc = vos_pool_index_changes(s.next->vos);
+			s.next->indexed = rc != -DER_NOMEM;
+		} else {
+			s.next->surveyed = true;
+			rc = cont_tab_survey(&t->conts, s.next);
+			if (rc == -DER_NOMEM)
+				s.next->surveyed = false;
+		}
+		pool_shard_leave(s.next);
+		if (rc == -DER_NOMEM)
+			return true;
+		if (rc != 0 && rc != -DER_SHUTDOWN)
+			log_every(60000, LOG_LVL_WARN, "aggregation: survey: " ERR_F, ERR_P(rc));
+	}
+	return s.opening;
+}
+
+static void co_fn
+agg_note_settled(struct target *t, struct pool_shard *pool)
+{
+	uint64_t now_ns = xs_now_ns(t->xs);
+
+	if (now_ns - pool->settled_ns < AGG_PERIOD_MS / 2 * 1000000ull)
+		return;
+	pool->settled_ns = now_ns;
+	if (agg_safe(t, pool) && !somebody_lacks(pool))
+		ec_scan_settled(&t->ec, pool, agg_below(t, pool));
+}
+
+/* One look at every container that was written. Returns whether another look will be needed. */
+static bool co_fn
+agg_round(struct target *t, uint32_t round)
+{
+	struct cont_shard *cont;
+	bool again = agg_survey(t), later;
+
+	while (!t->stopping && (cont = cont_tab_next(&t->conts, CONT_DIRTY, round)) != NULL) {
+		bool viewed = cont_snaps_view_age(cont);
+		bool lacked = somebody_lacks(cont->pool);
+		uint64_t written_ns = cont->written_ns;
+
+		again = agg_sweep(t, cont) || again;
+		if (!agg_container(t, cont, &later))
+			again = again || later || viewed;
+		else if (!viewed && cont->written_ns == written_ns &&
+			 xs_now_ns(t->xs) - written_ns > AGG_SETTLED_MS * 1000000ull)
+			cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
+		else
+			again = true;
+		agg_note_settled(t, cont->pool);
+		cont_leave(cont);
+	}
+	return again;
+}
+
+/* How free space is cut up, for the operator: when a pool was opened, and each hour while it is
+ * written. */
+struct tell {
+	uint64_t now_ns;
+	struct pool_shard *next;
+};
+
+static void
+tell_pick(struct pool_shard *shard, void *arg)
+{
+	struct tell *tell = arg;
+
+	if (tell->next == NULL &&
+	    (shard->frag_told_ns == 0 ||
+	     tell->now_ns - shard->frag_told_ns >= AGG_TELL_MS * 1000000ull) &&
+	    pool_shard_reenter(shard) == 0)
+		tell->next = shard;
+}
+
+static void co_fn
+tell_frag(const struct pool_shard *shard)
+{
+	char uuid[37], free[BYTES_STR_LEN], longest[BYTES_STR_LEN];
+	struct vos_frag frag;
+
+	if (vos_pool_frag(shard->vos, &frag) != 0 || frag.free_bytes == 0)
+		return;
+	uuid_unparse_lower(shard->uuid, uuid);
+	log_note("pool %s: target %u has %s of the NVMe tier free, in %lu runs, the longest %s; "
+		 "%lu %% in runs below 1 MiB",
+		 uuid, shard->tab->target_idx, bytes_fmt_bin(frag.free_bytes, free),
+		 (unsigned long)frag.run_nr, bytes_fmt_bin(frag.longest_bytes, longest),
+		 (unsigned long)(frag.small_bytes / (frag.free_bytes / 100 + 1)));
+}
+
+static void co_fn
+agg_tell(struct target *t)
+{
+	struct tell tell;
+
+	while (!t->stopping) {
+		tell = (struct tell){.now_ns = xs_now_ns(t->xs)};
+		pool_tab_walk(&t->pools, tell_pick, &tell);
+		if (tell.next == NULL)
+			break;
+		tell.next->frag_told_ns = tell.now_ns;
+		tell_frag(tell.next);
+		pool_shard_leave(tell.next);
+	}
+}
+
+void co_fn
+target_agg_run(void *arg)
+{
+	struct target *t = arg;
+	uint32_t round = 0;
+
+	t->agg_wanted = true; /* for what was left when the engine stopped */
+	while (!t->stopping) {
+		if (!t->agg_wanted) {
+			co_waitq_wait(&t->agg_wake, 0);
+			continue;
+		}
+		agg_sleep(t, AGG_PERIOD_MS);
+		if (t->stopping)
+			break;
+		if (!target_may_serve(t))
+			continue;
+		t->agg_wanted = false;
+		if (agg_round(t, ++round))
+			t->agg_wanted = true;
+		agg_tell(t);
+	}
+	co_future_complete(&t->agg_done, 0);
+}
