@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/lib/for_dfs.h"
 #include "job.h"
 
 enum { FOLLOW_US = 300000, SETTLE_S = 2 };
@@ -69,10 +70,12 @@ rank_run(struct job_rank *r, const char *agent_prefix)
 		meet();
 		if (takes_part(call, r->idx) && call->prepare != NULL)
 			call->prepare(r);
+		LARGE_RC(dc_later_wait(0));
 		meet();
 		meet();
 		if (takes_part(call, r->idx))
 			call->run(r);
+		LARGE_RC(dc_later_wait(0)); /* or the next call would count these requests */
 		meet();
 		meet();
 		if (r->file != NULL)
