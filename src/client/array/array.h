@@ -22,6 +22,10 @@ int co_fn array_last(struct op *op, struct array *array, uint64_t *ret_cells,
 		     struct obj_found *ret_found);
 /* Write zeros to one cell: the mark of an end where nothing was written. */
 int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
+/* Punch cells of one chunk that were written at this epoch. -DER_NONEXIST: they have changed since.
+ */
+int co_fn array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr,
+			  uint64_t epoch);
 
 /* The name of the akey that holds cells, and, under dkey 0, the array's description. */
 void array_akey(daos_key_t *ret_akey);

@@ -49,6 +49,8 @@ struct chunk_req {
 	daos_recx_t recx_fixed[RECX_FIXED];
 	uint64_t bytes;
 	uint64_t data_end; /* reads: cell behind the last one that had data */
+	bool written;
+	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
 	struct chunk_req *next_part;
 };
@@ -67,6 +69,7 @@ struct array_io {
 	uint64_t chunk_cells;
 	struct array_io_args *args;
 	uint64_t cells; /* from here on the ranges mean nothing */
+	bool undoable;  /* a write of several requests */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;
@@ -313,8 +316,13 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
 	array_akey(&iod.iod_name);
-	if (io->args->kind != IO_READ)
-		return obj_update(io->op, io->array->obj, &oio);
+	if (io->undoable)
+		oio.ret_stored = &req->stored;
+	if (io->args->kind != IO_READ) {
+		rc = obj_update(io->op, io->array->obj, &oio);
+		req->written = rc == 0;
+		return rc;
+	}
 	rc = obj_fetch(io->op, io->array->obj, &oio);
 	return rc != 0 ? rc : cf.rc;
 }
@@ -501,6 +509,44 @@ read_finish(struct array_io *io)
 	return 0;
 }
 
+/* --- a failed write: the array does not grow past the first part that is missing --- */
+
+static int co_fn
+chunk_undo(void *arg, uint32_t i)
+{
+	struct array_io *io = arg;
+	const struct chunk_req *req = &io->reqs[i];
+	uint64_t base = req->chunk * io->chunk_cells, keep = req->stored.former_end;
+
+	if (req->stored.epoch == 0)
+		return 0;
+	/* In a large chunk, a later request of this write may have arrived first. */
+	for (uint32_t j = i + 1; j < io->req_nr && io->reqs[j].chunk == req->chunk; j++)
+		if (io->reqs[j].stored.epoch != 0)
+			keep = MIN(keep, io->reqs[j].stored.former_end);
+	if (io->cells > base)
+		keep = MAX(keep, io->cells - base);
+	for (uint32_t r = 0; r < req->recx_nr; r++) {
+		uint64_t first = MAX(keep, req->recxs[r].rx_idx);
+		uint64_t end = req->recxs[r].rx_idx + req->recxs[r].rx_nr;
+
+		if (first < end)
+			(void)array_take_back(io->op, io->array, base + first, end - first,
+					      req->stored.epoch);
+	}
+	return 0;
+}
+
+static void co_fn
+write_undo(struct array_io *io)
+{
+	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
+		if (!req->written)
+			io->cells =
+			    MIN(io->cells, req->chunk * io->chunk_cells + req->recxs[0].rx_idx);
+	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, chunk_undo, io);
+}
+
 /* --- punch: the size stays --- */
 
 /* The last cell becomes one of zeros instead. That may need room, so it comes first. */
@@ -591,10 +637,14 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	rc = args->kind == IO_PUNCH ? punch_end(&io) : 0;
 	if (rc == 0)
 		rc = io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
-	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1)
+	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1) {
+		io.undoable = op->tx == NULL && obj_has_append(array->obj);
 		rc = io_announce(&io);
+	}
 	if (rc == 0 && io.req_nr > 0)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, chunk_run, &io);
+	if (rc != 0 && io.undoable)
+		write_undo(&io);
 	if (rc == 0 && args->kind == IO_READ)
 		rc = read_finish(&io);
 	io_fini(&io);

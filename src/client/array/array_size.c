@@ -22,6 +22,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "proto/object/wide_proto.h"
 
 enum {
 	/* More chunks than both of these are listed first, because they may not exist. */
@@ -116,6 +117,27 @@ array_mark_end(struct op *op, struct array *array, uint64_t cell)
 	if (zeros == NULL)
 		return -DER_NOMEM;
 	cell_io_init(&c, array, cell, zeros);
+	return obj_update(op, array->obj, &c.io);
+}
+
+static void
+cells_punch_init(struct cell_io *c, const struct array *array, uint64_t cell, uint64_t nr)
+{
+	cell_io_init(c, array, cell, NULL);
+	c->recx.rx_nr = nr;
+	c->iod.iod_size = 0;
+	c->bytes = 0;
+	c->io.iov_nr = 0;
+}
+
+int co_fn
+array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr, uint64_t epoch)
+{
+	struct cell_io c;
+
+	cells_punch_init(&c, array, cell, nr);
+	c.io.flags = OBJ_COND_UNCHANGED;
+	c.io.unchanged_since = epoch;
 	return obj_update(op, array->obj, &c.io);
 }
 
@@ -228,11 +250,7 @@ trim_chunk(struct op *op, struct array *array, uint64_t size)
 
 	if (keep == 0)
 		return 0;
-	cell_io_init(&c, array, size, NULL);
-	c.recx = (daos_recx_t){.rx_idx = keep, .rx_nr = chunk_cells - keep};
-	c.iod.iod_size = 0; /* punch */
-	c.bytes = 0;
-	c.io.iov_nr = 0;
+	cells_punch_init(&c, array, size, chunk_cells - keep);
 	return obj_update(op, array->obj, &c.io);
 }
 

@@ -70,6 +70,12 @@ enum obj_from {
 	OBJ_FROM_ONE,    /* this member alone; -DER_UNREACH when it is not there */
 };
 
+/* What is needed to take back an update that has extended its array. */
+struct obj_stored {
+	uint64_t epoch;
+	uint64_t former_end; /* never too low */
+};
+
 /*
  * One update or fetch of akeys of one dkey. Memory is one list of pieces, the akeys' parts one
  * after the other.
@@ -83,10 +89,12 @@ struct obj_io {
 	uint64_t *sizes;  /* per iod: bytes of data, or of room */
 	const struct iovec *iov;
 	uint32_t iov_nr;
-	bool size_only;   /* fetch: no data */
-	bool want_recx;   /* fetch: the reply tells existing extents */
-	bool want_newest; /* fetch: the reply tells how new each extent is */
-	bool want_part;   /* fetch: of single values that are cut, what the member keeps */
+	bool size_only;           /* fetch: no data */
+	bool want_recx;           /* fetch: the reply tells existing extents */
+	bool want_newest;         /* fetch: the reply tells how new each extent is */
+	bool want_part;           /* fetch: of single values that are cut, what the member keeps */
+	uint64_t unchanged_since; /* update: the epoch of OBJ_COND_UNCHANGED */
+	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
 	/* Set on the way down, for erasure-coded objects (obj_ec.c). */
 	enum obj_from from;
 	uint32_t member;       /* OBJ_FROM_DATA, _COPY, _ONE */

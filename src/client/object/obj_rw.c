@@ -166,6 +166,10 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_NEWEST;
 	if (io->want_part)
 		m.rw_flags |= OBJ_RW_PART;
+	if (io->ret_stored != NULL)
+		m.rw_flags |= OBJ_RW_FORMER_END;
+	if (io->unchanged_since != 0)
+		m.head.epoch = io->unchanged_since;
 	if (r->distrust)
 		m.rw_flags |= OBJ_RW_DISTRUST;
 	rw_build_sums(rw, &m);
@@ -352,7 +356,17 @@ out:
 static int
 update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 {
-	return status;
+	struct obj_stored *stored = container_of(r, struct rw, rpc)->io->ret_stored;
+	struct obj_scratch scratch;
+	struct obj_rw_rep rep;
+
+	if (status != 0 || stored == NULL)
+		return status;
+	obj_scratch_init(&scratch);
+	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0 && rep.iod_nr == 1)
+		*stored = (struct obj_stored){.epoch = rep.epoch, .former_end = rep.sizes[0]};
+	obj_scratch_fini(&scratch);
+	return 0;
 }
 
 uint32_t

@@ -137,6 +137,8 @@ enum obj_rw_flags {
 	OBJ_RW_PART = 1 << 13,
 	/* Update, from the leader: the bulk is the client's; see origin */
 	OBJ_RW_DIRECT = 1 << 14,
+	/* Update of one array, with FEAT_WIDE_FILES: sizes[0] of the reply is its former end. */
+	OBJ_RW_FORMER_END = 1 << 15,
 };
 /* Whose memory a member pulls from, if not its leader's. */
 struct obj_origin {

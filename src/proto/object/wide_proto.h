@@ -9,12 +9,14 @@
 #include "proto/object/summary_defs.h"
 
 /*
- * Conditions in obj_head.flags, for an update of one extent of one array. They compare its first
- * record with the end of that array, and fail with -DER_NONEXIST.
+ * Conditions in obj_head.flags, for an update of one extent of one array. They serve changes at
+ * the end of that array, and fail with -DER_NONEXIST.
  */
 #define OBJ_COND_AT_END   (1ull << 26) /* the extent begins exactly at the end */
 #define OBJ_COND_PAST_END (1ull << 27) /* it begins at the end or beyond it */
-#define OBJ_COND_END_MASK (OBJ_COND_AT_END | OBJ_COND_PAST_END)
+/* No record of the extent has changed after obj_head.epoch. */
+#define OBJ_COND_UNCHANGED (1ull << 28)
+#define OBJ_COND_END_MASK  (OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED)
 
 /* --- OPC_OBJ_SUMMARY, to the leader of the summary object, which the head names --- */
 

@@ -277,7 +277,8 @@ obj_update_handle(struct rpc_in *in, void *arg)
 {
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
-	struct obj_rw_rep rep = {0};
+	uint64_t former_end = 0;
+	struct obj_rw_rep rep = {.sizes = &former_end};
 	struct obj_scratch scratch;
 	uint8_t buf[32];
 	struct codec_wr wr;
@@ -293,6 +294,11 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc == 0)
 		rc = obj_delegs_open(svc, in, cont, &m.head, &m.dkey);
+	if (rc == 0 && (m.rw_flags & OBJ_RW_FORMER_END) != 0) {
+		m.rw_flags &= ~(uint32_t)OBJ_RW_FORMER_END;
+		former_end = obj_end_before(svc, in, cont, &m);
+		rep.iod_nr = 1;
+	}
 	if (rc == 0)
 		rc = obj_locks_bypassed(cont, &m)
 			 ? -DER_NONEXIST

@@ -1,10 +1,13 @@
 /*
- * Updates on the condition that they begin at or beyond the end of their array.
+ * Updates on the condition that they begin at or beyond the end of their array, and those that take
+ * such an update back.
  *
  * The leader reads the end just below the update's epoch, with a read timestamp, so no other write
  * can come between the two.
  */
 #define LOG_FACILITY "object"
+
+#include <stdlib.h>
 
 #include <daos_errno.h>
 
@@ -67,6 +70,68 @@ last_here(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
+static int co_fn
+end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+       const struct obj_rw *m, uint64_t epoch, const struct vos_dtx_id *self, uint64_t *ret_end)
+{
+	daos_recx_t last = {0};
+	int rc = obj_joint_needed(cont, &m->head) ? last_of_members(svc, in, cont, m, epoch, &last)
+						  : last_here(svc, in, cont, m, epoch, self, &last);
+
+	*ret_end = last.rx_idx + last.rx_nr;
+	return rc;
+}
+
+uint64_t co_fn
+obj_end_before(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	       const struct obj_rw *m)
+{
+	uint64_t end;
+
+	return m->iod_nr == 1 && end_at(svc, in, cont, m, DAOS_EPOCH_MAX, NULL, &end) == 0
+		   ? end
+		   : UINT64_MAX;
+}
+
+static int co_fn
+begins_at_end(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	      const struct obj_rw *m, uint64_t epoch, const struct vos_dtx_id *self)
+{
+	uint64_t begin = m->iods[0].iod_recxs[0].rx_idx, end;
+	int rc = end_at(svc, in, cont, m, epoch, self, &end);
+
+	if (rc != 0 || begin == end || (begin > end && (m->head.flags & OBJ_COND_AT_END) == 0))
+		return rc;
+	return -DER_NONEXIST;
+}
+
+static int co_fn
+is_unchanged(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	     const struct obj_rw *m, uint64_t epoch, const struct vos_dtx_id *self)
+{
+	const struct vos_range range = {.oid = obj_oid(&m->head),
+					.dkey = &m->dkey,
+					.akey = &m->iods[0].iod_name,
+					.recx = m->iods[0].iod_recxs[0]};
+	struct vos_part *parts = NULL;
+	struct obj_read_order ro;
+	struct vos_cont *vos;
+	uint32_t nr = 0;
+	int rc = cont_vos(cont, true, &vos);
+
+	if (rc != 0)
+		return rc;
+	if (obj_joint_needed(cont, &m->head)) /* this member sees only its own cells */
+		return -DER_NONEXIST;
+	obj_read_order(&ro, in, &(struct obj_head){.epoch = epoch});
+	ro.order.self = self;
+	do
+		rc = vos_since(vos, &range, m->head.epoch, epoch, 1, &ro.order, &parts, &nr);
+	while (obj_read_again(svc, cont, &ro, &rc));
+	free(parts);
+	return rc == 0 && nr > 0 ? -DER_NONEXIST : rc;
+}
+
 int co_fn
 obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	      const struct obj_rw *m, uint64_t epoch)
@@ -74,24 +139,18 @@ obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *c
 	const struct vos_dtx_id self = {.client = {m->head.client[0], m->head.client[1]},
 					.seq = m->head.seq};
 	struct vos_dtx_info info;
-	daos_recx_t last = {0};
 	struct vos_cont *vos;
-	uint64_t begin, end;
 	int rc;
 
 	if ((m->head.flags & OBJ_COND_END_MASK) == 0)
 		return 0;
 	if (m->iod_nr != 1 || m->iods[0].iod_type != DAOS_IOD_ARRAY || m->iods[0].iod_nr != 1)
 		return -DER_INVAL;
-	rc = obj_joint_needed(cont, &m->head)
-		 ? last_of_members(svc, in, cont, m, epoch - 1, &last)
-		 : last_here(svc, in, cont, m, epoch - 1, &self, &last);
-	if (rc != 0)
+	rc = (m->head.flags & OBJ_COND_UNCHANGED) != 0
+		 ? is_unchanged(svc, in, cont, m, epoch - 1, &self)
+		 : begins_at_end(svc, in, cont, m, epoch - 1, &self);
+	if (rc != -DER_NONEXIST)
 		return rc;
-	begin = m->iods[0].iod_recxs[0].rx_idx;
-	end = last.rx_idx + last.rx_nr;
-	if (begin == end || (begin > end && (m->head.flags & OBJ_COND_AT_END) == 0))
-		return 0;
 	/* This very update may have moved the end, and its reply was lost. */
 	rc = cont_vos(cont, true, &vos);
 	if (rc == 0)

@@ -1,0 +1,145 @@
+/*
+ * Writes of many chunks fill a pool. After each one that fails:
+ *	- the array has not shrunk, and has every cell that was acknowledged, also to another writer
+ *	- with one writer, no cell below the size is a hole
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "cluster.h"
+
+enum {
+	SCM_BYTES = 8 << 20, /* per target */
+	CHUNK_CELLS = 128 << 10,
+	LEN_MAX = 24 * CHUNK_CELLS,
+	FAILURE_NR = 12,
+	FILLER = 0x5a,
+};
+
+struct writer {
+	daos_handle_t oh;
+	daos_range_t range;
+	int rc;
+	uint8_t buf[2 * LEN_MAX];
+};
+
+static int co_fn
+transfer(struct writer *w, daos_range_t range, bool write)
+{
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	SC_CHECK(range.rg_len <= sizeof(w->buf));
+	memset(w->buf, write ? FILLER : 0, range.rg_len);
+	d_iov_set(&iov, w->buf, range.rg_len);
+	return (write ? daos_array_write : daos_array_read)(w->oh, DAOS_TX_NONE, &iod, &sgl, NULL);
+}
+
+static void co_fn
+writer_run(void *arg)
+{
+	struct writer *w = arg;
+
+	w->rc = transfer(w, w->range, true);
+	SC_CHECK(w->rc == 0 || w->rc == -DER_NOSPACE);
+}
+
+/* It writes one cell as soon as the other writer has stored it, if that ever happens. */
+static void co_fn
+rival_run(void *arg)
+{
+	struct writer *w = arg;
+
+	w->rc = -DER_NONEXIST;
+	for (int i = 0; i < 40 && w->rc == -DER_NONEXIST; i++) {
+		SC_RC(transfer(w, w->range, false));
+		if (w->buf[0] == FILLER)
+			writer_run(w);
+	}
+}
+
+static void
+is_filled(struct writer *w, uint64_t first, uint64_t end)
+{
+	SC_RC(transfer(w, (daos_range_t){.rg_idx = first, .rg_len = end - first}, false));
+	SC_CHECK(memchr(w->buf, 0, end - first) == NULL);
+}
+
+static void
+fill(struct sc *sc, struct writer *w, struct writer *rival)
+{
+	daos_size_t size = 0;
+
+	for (uint32_t failure_nr = 0; failure_nr < FAILURE_NR; failure_nr += w->rc != 0) {
+		uint64_t before = size,
+			 back = sim_rand_below(sc->sim, MIN(size, 2 * CHUNK_CELLS) + 1);
+
+		w->range.rg_idx = size - back;
+		w->range.rg_len = LEN_MAX / 2 + sim_rand_below(sc->sim, LEN_MAX / 2);
+		rival->range = (daos_range_t){.rg_idx = size + sim_rand_below(sc->sim, LEN_MAX / 3),
+					      .rg_len = 1};
+		rival->rc = -DER_NONEXIST;
+		sc_spawn(sc, 0, writer_run, w);
+		if (failure_nr % 2 == 1)
+			sc_spawn(sc, 0, rival_run, rival);
+		SC_CHECK(sc_join(sc, 600 * SC_SEC));
+		if (rival->rc == 0) {
+			is_filled(w, rival->range.rg_idx, rival->range.rg_idx + 1);
+			SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, before, NULL));
+		}
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size >= before);
+		is_filled(w, w->range.rg_idx, size);
+	}
+}
+
+static void
+run(uint64_t seed, daos_oclass_id_t class)
+{
+	static struct writer writer, rival;
+	static struct sc sc;
+	daos_obj_id_t oid = {.lo = seed};
+
+	sc_open_tank(
+	    &sc, &(struct sc_conf){.seed = seed, .engine_nr = 4, .target_nr = 2, .client_nr = 1},
+	    SCM_BYTES, 0);
+	sc_connect(&sc, "tank", "home", NULL);
+	SC_RC(daos_obj_generate_oid(sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
+	SC_RC(daos_array_open_with_attr(sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+					CHUNK_CELLS, &writer.oh, NULL));
+	rival.oh = writer.oh;
+	fill(&sc, &writer, &rival);
+	SC_RC(daos_array_close(writer.oh, NULL));
+	sc_disconnect(&sc);
+	sc_close(&sc);
+}
+
+static void
+plain(uint64_t seed)
+{
+	run(seed, OC_SX);
+}
+
+static void
+replicated(uint64_t seed)
+{
+	run(seed, OC_RP_2GX);
+}
+
+static void
+coded(uint64_t seed)
+{
+	run(seed, OC_EC_2P1GX);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"plain", plain}, {"replicated", replicated}, {"coded", coded}, {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 2, scenes);
+	return 0;
+}
