@@ -76,6 +76,9 @@ struct dtx_svc {
 	 * afterwards. DTX_THERE: it had those cells already. */
 	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io);
 	void *compute_arg;
+	/* End the pool's delegations if its shards are about to move. -DER_AGAIN: some are left. */
+	int co_fn (*hand_over)(void *arg, struct pool_shard *pool);
+	void *hand_over_arg;
 	bool map_changed;  /* since catching up was thought about last */
 	struct list mends; /* objects with a damaged index (catch_mend.c) */
 	uint32_t mend_nr;

@@ -410,6 +410,8 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	obj_repair_init(&svc->repair);
 	obj_users_init(&svc->users);
 	obj_delegs_init(&svc->delegs);
+	dtx->hand_over = obj_delegs_before_move;
+	dtx->hand_over_arg = svc;
 	byte_sem_init(&svc->member_bufs, OBJ_BUF_BYTES);
 	for (size_t i = 0; rc == 0 && i < sizeof(rows) / sizeof(rows[0]); i++) {
 		svc->handlers[i] = (struct obj_handler){svc, rows[i].handler};

@@ -1,4 +1,4 @@
-pool_svc_lib = static_library('pool_svc', 'pool_anew.c', 'pool_grow.c', 'pool_out.c', 'pool_return.c', 'pool_shard.c',
+pool_svc_lib = static_library('pool_svc', 'owners.c', 'pool_anew.c', 'pool_grow.c', 'pool_out.c', 'pool_return.c', 'pool_shard.c',
   'pool_stamp.c',
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, vos_dep, map_dep],

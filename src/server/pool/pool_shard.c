@@ -406,6 +406,7 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	shard = pool_shard_find(tab, uuid);
 	if (shard == NULL || (shard->map != NULL && pool_map_version(map) <= shard->map_ver))
 		return;
+	pool_owners_note(shard, map, xs_now_ns(tab->xs));
 	/* Before a restart the target may have led changes by the same version. */
 	shard->map_clock = shard->map != NULL ? clock : 0;
 	shard->map_ns = shard->map == NULL && shard->is_new ? 0 : xs_now_ns(tab->xs);

@@ -14,6 +14,7 @@
 #include "cluster/map/map.h"
 #include "proto/op_stats.h"
 #include "runtime/co.h"
+#include "server/pool/owners.h"
 #include "store/budget/budget.h"
 #include "store/dev/dev.h"
 #include "store/vos/vos.h"
@@ -192,6 +193,7 @@ struct pool_shard {
 	uint32_t plain_nr, plain_old_nr;
 	bool moving; /* a coroutine works for the rebuild */
 	struct move_stats move;
+	struct pool_owners owners;
 	struct move_intake *intake; /* while it copies what sources have offered */
 	struct pool_settings settings;
 	struct co_waitq changed; /* woken by new settings and before the pool is closed */

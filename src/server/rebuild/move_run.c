@@ -173,6 +173,10 @@ get_ready(struct pass *p)
 	uint64_t clock;
 	int rc;
 
+	snprintf(p->at, sizeof(p->at), "delegations of clients");
+	rc = p->svc->hand_over(p->svc->hand_over_arg, p->pool);
+	if (rc != 0)
+		return rc;
 	snprintf(p->at, sizeof(p->at), "changes under way");
 	if (over(p) || has_older_writes(p))
 		return -DER_AGAIN;

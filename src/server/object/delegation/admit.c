@@ -19,25 +19,24 @@ enum {
 };
 
 static uint64_t
-unknown_kinds(const struct domain *d, uint64_t now_ns)
+unknown_kinds(const struct domain *d, const struct pool_owners *o, uint64_t now_ns)
 {
-	uint64_t age_ms = d->since_ns != 0 ? (now_ns - d->since_ns) / MS : UINT64_MAX;
-
 	return (d->asked ? d->kinds : SESSION_KINDS) &
-	       ((age_ms <= DELEG_LEASE_MS ? SESSION_MAY_CACHE : 0) |
-		(age_ms <= SESSION_SILENT_MS ? SESSION_MAY_DELAY : 0));
+	       ((is_within(now_ns, o->reads_ns, DELEG_LEASE_MS) ? SESSION_MAY_CACHE : 0) |
+		(is_within(now_ns, o->writes_ns, SESSION_SILENT_MS) ? SESSION_MAY_DELAY : 0));
 }
 
 int co_fn
 delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t *ret_kinds)
 {
-	uint64_t now_ns = xs_now_ns(svc->xs), since_ns, map_ns = cont->pool->map_ns;
+	uint64_t now_ns = xs_now_ns(svc->xs), since_ns;
+	const struct pool_owners *o = &cont->pool->owners;
 	struct delegs_question q = {0};
 	struct domain *d;
 	int rc;
 
 	*ret_kinds = 0;
-	if (map_ns == 0 || now_ns - map_ns > SESSION_SILENT_MS * MS ||
+	if (cont->pool->map_ns == 0 || !is_within(now_ns, o->writes_ns, SESSION_SILENT_MS) ||
 	    (pool_map_features(cont->pool->map) & FEAT_RIGHTS) == 0)
 		return 0;
 	d = domain_find(svc, cont, true);
@@ -48,7 +47,7 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t *ret_kinds
 	if (d == NULL || d->asking)
 		return -DER_AGAIN;
 	now_ns = xs_now_ns(svc->xs);
-	if (!d->asked && unknown_kinds(d, now_ns) != 0) {
+	if (!d->asked && unknown_kinds(d, o, now_ns) != 0) {
 		since_ns = d->since_ns;
 		q.age_ms = (now_ns - since_ns) / MS;
 		d->asking = true;
@@ -60,7 +59,7 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t *ret_kinds
 		d->asked = true;
 		d->kinds = q.kinds;
 	}
-	*ret_kinds = unknown_kinds(d, xs_now_ns(svc->xs));
+	*ret_kinds = unknown_kinds(d, o, xs_now_ns(svc->xs));
 	return 0;
 }
 
@@ -82,11 +81,11 @@ struct access {
 };
 
 /* The holder's delayed changes may still come, until it is fenced. */
-static void co_fn
-writer_fence(const struct access *a, struct deleg *deleg)
+void co_fn
+writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 {
-	struct obj_delegs *t = &a->svc->delegs;
-	uint64_t now_ns = xs_now_ns(a->svc->xs), heard_ns = deleg->until_ns - DELEG_LEASE_MS * MS;
+	struct obj_delegs *t = &svc->delegs;
+	uint64_t now_ns = xs_now_ns(svc->xs), heard_ns = deleg->until_ns - DELEG_LEASE_MS * MS;
 	struct holder *h = deleg->holder;
 	struct delegs_question q = {.fence = h->session};
 	struct domain *d;
@@ -103,13 +102,13 @@ writer_fence(const struct access *a, struct deleg *deleg)
 		h->silent_ns = DELEG_LEASE_MS * MS;
 	q.force = h->silent_ns >= SESSION_SILENT_MS * MS;
 	h->asked_ns = now_ns;
-	if (a->svc->ops->sessions(a->svc->ops_arg, a->cont, &q) != 0)
+	if (svc->ops->sessions(svc->ops_arg, cont, &q) != 0)
 		return;
-	d = domain_find(a->svc, a->cont, false);
+	d = domain_find(svc, cont, false);
 	h = d != NULL ? holder_find(t, d, q.fence, false) : NULL;
 	if (h == NULL)
 		return;
-	now_ns = xs_now_ns(a->svc->xs);
+	now_ns = xs_now_ns(svc->xs);
 	h->waiter_nr++;
 	for (struct list *pos = h->delegs.next, *next; pos != &h->delegs; pos = next) {
 		next = pos->next;
@@ -174,7 +173,7 @@ attempt(const struct access *a)
 		return -DER_BUSY;
 	other = r != NULL ? conflicts_recall(a, r) : NULL;
 	if (other != NULL && other->write)
-		writer_fence(a, other);
+		writer_fence(a->svc, a->cont, other);
 	return other != NULL ? -DER_BUSY : 0;
 }
 

@@ -61,6 +61,8 @@ void obj_delegs_fini(struct obj_delegs *t);
 /* Grant nothing more, and recall all read and write delegations. -DER_BUSY: a holder that may have
  * delayed changes has not answered within a lease. */
 int co_fn obj_delegs_hand_over(struct obj_svc *svc);
+/* For dtx_svc.hand_over. */
+int co_fn obj_delegs_before_move(void *arg, struct pool_shard *pool);
 void obj_deleg_handle(struct rpc_in *in, void *arg);
 
 /*

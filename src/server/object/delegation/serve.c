@@ -42,7 +42,8 @@ may_add(const struct call *c, const struct deleg *own)
 {
 	const struct obj_delegs *t = &c->svc->delegs;
 
-	return (own == NULL || !own->recalled) && t->deleg_nr < OPTIONAL_MAX && !t->handing_over;
+	return (own == NULL || !own->recalled) && t->deleg_nr < OPTIONAL_MAX && !t->handing_over &&
+	       !move_is_near(c->cont->pool, xs_now_ns(c->svc->xs));
 }
 
 static bool
@@ -156,6 +157,8 @@ get(struct call *c)
 	rc = delegs_unknown(c->svc, c->cont, &unknown);
 	if (rc != 0)
 		return rc;
+	if (c->in->map_ver < c->cont->pool->map_ver) /* the handover may be over by now */
+		return -DER_STALE;
 	r = record_of(c->svc, c->cont, m->head.oid, true);
 	if (r == NULL)
 		return -DER_NOMEM;

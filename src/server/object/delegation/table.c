@@ -8,8 +8,6 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "proto/feature.h"
-#include "proto/mgmt_defs.h"
 #include "server/dtx/dtx_internal.h"
 
 enum {
@@ -292,6 +290,21 @@ deleg_add(struct obj_delegs *t, struct record *r, uint64_t session, uint64_t now
 
 /* --- domains --- */
 
+/* The objects may be changed without this target. */
+static void
+versions_outdate(struct obj_delegs *t, struct domain *d)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &d->records) {
+		struct record *r = list_entry(pos, struct record, of_domain);
+
+		r->version = r->changer_from = ++t->counter;
+		if (!list_empty(&r->unheld))
+			record_free(t, r);
+	}
+}
+
 /* With opens_ns, the open and write delegations of files stay. */
 static void
 domain_clear(struct obj_delegs *t, struct domain *d, uint64_t opens_ns)
@@ -311,13 +324,7 @@ domain_clear(struct obj_delegs *t, struct domain *d, uint64_t opens_ns)
 		h->era = ++t->counter;
 		holder_put(t, h);
 	}
-	list_for_each_safe (pos, next, &d->records) {
-		struct record *r = list_entry(pos, struct record, of_domain);
-
-		r->version = r->changer_from = ++t->counter;
-		if (!list_empty(&r->unheld))
-			record_free(t, r);
-	}
+	versions_outdate(t, d);
 }
 
 static void
@@ -329,48 +336,24 @@ domain_free(struct obj_delegs *t, struct domain *d)
 	free(d);
 }
 
-/* *ret_layout differs between two maps if a shard has another owner, or is about to get one. The
- * result differs also if a target has left or returned. */
-static uint64_t
-owners_digest(const struct pool_map *map, uint64_t *ret_layout)
-{
-	const struct map_move *move = pool_map_move(map);
-	uint64_t states = 0;
-
-	*ret_layout =
-	    hash_combine(move->layout_ver, move->phase == MOVE_SWITCH ? pool_map_version(map) : 0);
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		struct map_target target = pool_map_target(map, i);
-
-		*ret_layout = hash_combine(*ret_layout, target.role);
-		states = hash_combine(states, (uint64_t)target.up_ver << 32 | target.state);
-	}
-	return hash_combine(*ret_layout, states);
-}
-
-/*
- * A target has seen every change of its shards for as long as they stay and it is in service, so
- * the coming and going of others leaves its table right. Earlier clients delay changes without an
- * absent member, which the table would then hide from that member for good.
- */
+/* A target has seen every change of its shards for as long as they stay and it is in service, so
+ * the coming and going of others leaves its table right. */
 static void
 domain_update(struct obj_svc *svc, struct domain *d, struct pool_shard *pool)
 {
-	bool keeps = (pool_map_features(pool->map) & FEAT_DELEGATIONS) != 0;
-	uint64_t layout, owners = owners_digest(pool->map, &layout), own;
 	uint32_t up_ver;
+	uint64_t own = dtx_self_of(svc->dtx, pool, &up_ver);
 
-	own = dtx_self_of(svc->dtx, pool, &up_ver);
 	own = own << 32 | up_ver;
-	if (d->map_ver == 0 || owners != d->owners) {
-		if (d->map_ver != 0 && (!keeps || own != d->own || layout != d->layout))
+	if (pool->owners.unknown_ver > d->map_ver) {
+		if (d->map_ver != 0 && (own != d->own || pool->owners.dropped_ver > d->map_ver))
 			domain_clear(&svc->delegs, d, own == d->own ? xs_now_ns(svc->xs) : 0);
-		d->since_ns = pool->map_ns;
+		d->since_ns = pool->owners.writes_ns;
 		d->asked = false;
 	}
+	if (pool_map_move(pool->map)->layout_ver > d->map_ver)
+		versions_outdate(&svc->delegs, d);
 	d->map_ver = pool->map_ver;
-	d->owners = owners;
-	d->layout = layout;
 	d->own = own;
 }
 

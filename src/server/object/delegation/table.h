@@ -21,8 +21,7 @@ struct domain {
 	uuid_t pool, cont;
 	struct list records, holders;
 	uint32_t map_ver;
-	/* Digests of that map: of all owners, of the layout, and of this target's own state. */
-	uint64_t owners, layout, own;
+	uint64_t own;        /* this target's state in that map */
 	uint64_t crowded_ns; /* when the table last dropped a file's delegation that was in use */
 	uint64_t
 	    since_ns; /* delegations from before then are not in the table; 0: there are none */
@@ -174,6 +173,14 @@ int co_fn changes_await(struct obj_svc *svc, struct cont_shard *cont, const stru
 /* The request is changing the object, until its handler ends. */
 struct delegs_pass *pass_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
 			       daos_obj_id_t oid);
+
+/* Have a silent holder of this write delegation fenced, and then end its delegations. */
+void co_fn writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg);
+
+/* --- handover.c --- */
+
+/* May the pool's shards change their owners at any moment? The target then grants nothing. */
+bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
 
 /* --- files.c --- */
 

@@ -377,6 +377,27 @@ clients_away(uint64_t seed)
 	site_close(storm(seed, client_fault));
 }
 
+/* A holder of write delegations that is away does not hold up the move for good. */
+static void
+move_fault(struct site *s)
+{
+	struct host *h = &s->workers[roll(s, NODE_NR)].host;
+	uint32_t engines = 1u << roll(s, ENGINE_NR);
+
+	host_absent(h, PAUSED, true);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, engines, false, PATIENCE_NS));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", PATIENCE_NS));
+	host_absent(h, PAUSED, false);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REINTEGRATE, engines, false, PATIENCE_NS));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", PATIENCE_NS));
+}
+
+static void
+away_in_moves(uint64_t seed)
+{
+	site_close(storm(seed, move_fault));
+}
+
 /* A node that is there loses nothing. */
 static void
 engines_away(uint64_t seed)
@@ -481,11 +502,10 @@ dead_writer(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"dead_reader", dead_reader},
-						 {"dead_writer", dead_writer},
-						 {"clients_away", clients_away},
-						 {"engines_away", engines_away},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"dead_reader", dead_reader},   {"dead_writer", dead_writer},
+	    {"clients_away", clients_away}, {"away_in_moves", away_in_moves},
+	    {"engines_away", engines_away}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

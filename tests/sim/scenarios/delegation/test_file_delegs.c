@@ -9,9 +9,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/dfs/delegation/host.h"
 #include "host.h"
+#include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
 enum {
@@ -431,11 +433,79 @@ one_recall(uint64_t seed)
 	site_close(s);
 }
 
+/* Each change comes right after a reader has had the chance to cache the file. */
+static uint64_t
+longest_change_ns(struct site *s, uint32_t op, uint32_t engines)
+{
+	uint64_t longest_ns = 0;
+
+	SC_RC(sc_targets(&s->sc, "tank", op, engines, false, PATIENCE_NS));
+	for (int i = 0; i < 60; i++) {
+		uint64_t began_ns = sim_now_ns(s->sc.sim);
+
+		s->kind = roll(s, KIND_NR);
+		OK(on(s, 2, grow));
+		longest_ns = MAX(longest_ns, sim_now_ns(s->sc.sim) - began_ns);
+		OK(on(s, 0, check));
+		sim_run_for(s->sc.sim, 100 * SC_MS);
+	}
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", PATIENCE_NS));
+	return longest_ns;
+}
+
+static void
+caches_fill(struct site *s)
+{
+	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	for (s->kind = 0; s->kind < KIND_NR; s->kind++)
+		cache_fill(s, 0);
+}
+
+/* The targets hand their delegations over, so no change outwaits a lease. */
+static void
+drained(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint32_t engines = 1u << roll(s, ENGINE_NR);
+
+	for (uint32_t i = 0; i < NODE_NR; i++)
+		OK(on(s, i, files_open));
+	caches_fill(s);
+	SC_CHECK(longest_change_ns(s, TARGETS_DRAIN, engines) < SC_SEC);
+	caches_fill(s);
+	SC_CHECK(longest_change_ns(s, TARGETS_REINTEGRATE, engines) < SC_SEC);
+	site_close(s);
+}
+
+/* The kernel of a paused mount keeps what it has until the lease ends. */
+static void
+drained_beside_paused(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	for (uint32_t i = 0; i < NODE_NR; i++)
+		OK(on(s, i, files_open));
+	for (uint32_t i = 0; i < 2 * ENGINE_NR; i++) {
+		caches_fill(s);
+		host_absent(&s->workers[0].host, PAUSED, true);
+		SC_RC(sc_targets(&s->sc, "tank", i % 2 == 0 ? TARGETS_DRAIN : TARGETS_REINTEGRATE,
+				 1u << i / 2, false, PATIENCE_NS));
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", PATIENCE_NS));
+		s->kind = roll(s, KIND_NR);
+		OK(on(s, 2, grow));
+		host_absent(&s->workers[0].host, PAUSED, false);
+		OK(on(s, 0, check));
+	}
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"one_recall", one_recall},
 						 {"removed_while_open", removed_while_open},
+						 {"drained", drained},
+						 {"drained_beside_paused", drained_beside_paused},
 						 {"clients_away", clients_away},
 						 {"engines_away", engines_away},
 						 {NULL, NULL}};

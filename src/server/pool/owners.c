@@ -1,0 +1,80 @@
+/* Comparing two maps: may the second give this target delegations to enforce that it does not know?
+ */
+#include "proto/feature.h"
+#include "server/pool/pool_shard.h"
+
+bool
+pool_owners_present(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (map_role_has_shards(t.role) && t.state != TGT_ST_UPIN)
+			return false;
+	}
+	return true;
+}
+
+struct difference {
+	bool members; /* a target with shards has left or returned */
+	bool layout;  /* shards have other owners */
+};
+
+static struct difference
+maps_compare(const struct pool_map *old, const struct pool_map *next)
+{
+	struct difference d = {.layout = pool_map_move(old)->layout_ver !=
+					 pool_map_move(next)->layout_ver};
+
+	for (uint32_t i = 0; i < pool_map_target_nr(old) && i < pool_map_target_nr(next); i++) {
+		struct map_target a = pool_map_target(old, i), b = pool_map_target(next, i);
+
+		if (!map_role_has_shards(a.role) && !map_role_has_shards(b.role))
+			continue;
+		d.layout |= a.role != b.role;
+		d.members |= a.id != b.id || a.state != b.state || a.up_ver != b.up_ver;
+		/* A target that has failed can be excluded without ever having been down. */
+		d.members |= a.role != b.role && map_role_keeps(b.role) && b.state != TGT_ST_DOWN;
+	}
+	return d;
+}
+
+/* Is next the end of a SWITCH for which all targets in service have ended their delegations? */
+static bool
+is_handed_over(const struct pool_shard *shard, const struct pool_map *next)
+{
+	return pool_map_move(shard->map)->phase == MOVE_SWITCH &&
+	       shard->move.ready_ver == shard->map_ver &&
+	       pool_map_move(next)->layout_ver == shard->map_ver + 1;
+}
+
+void
+pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t now_ns)
+{
+	const struct pool_map *old = shard->map;
+	struct pool_owners *o = &shard->owners;
+	struct difference d =
+	    old != NULL ? maps_compare(old, next) : (struct difference){true, true};
+	bool reads, drops;
+
+	/* Earlier engines hand nothing over. Earlier clients delay changes without an absent
+	 * member, which the table would then hide from that member for good. */
+	if (old == NULL || (pool_map_features(old) & FEAT_DELEGATIONS) == 0) {
+		reads = drops = d.members || d.layout ||
+				pool_map_move(next)->phase == MOVE_SWITCH ||
+				pool_map_move(old)->phase == MOVE_SWITCH;
+	} else {
+		reads = d.members || (d.layout && !is_handed_over(shard, next));
+		drops = d.layout && (reads || !pool_owners_present(old));
+	}
+	if (d.members)
+		o->unannounced = old == NULL && !shard->is_new;
+	if (reads)
+		o->reads_ns = now_ns;
+	if (drops)
+		o->dropped_ver = pool_map_version(next);
+	if (reads || drops) {
+		o->writes_ns = now_ns;
+		o->unknown_ver = pool_map_version(next);
+	}
+}

@@ -1,0 +1,23 @@
+/* What the maps of a pool have meant for its delegations (server/object/delegation/README.md). */
+#ifndef SERVER_POOL_OWNERS_H
+#define SERVER_POOL_OWNERS_H
+
+#include "cluster/map/map.h"
+
+struct pool_shard;
+
+struct pool_owners {
+	/* The target may not know the read delegations, and the write delegations of directories,
+	 * from before these times. The second is never the earlier one. */
+	uint64_t reads_ns, writes_ns;
+	uint32_t unknown_ver; /* the map that has set them */
+	uint32_t dropped_ver; /* the last map that has ended the delegations which it does know */
+	bool unannounced;     /* it has restarted, and no map has told the others */
+};
+
+/* Call before the shard gets its next map. */
+void pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t now_ns);
+/* Are all targets that have shards in service? */
+bool pool_owners_present(const struct pool_map *map);
+
+#endif
