@@ -6,6 +6,7 @@ default_tests delegs_read_once delegs_delayed_tree delegs_stored_at_exit
 full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_pool delegs_rollback delegs_server_restart
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
+full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -208,6 +209,91 @@ except PermissionError:
     pass' "$work/m1/described" "$work/m2/described"
 	unmount "$work/m1"
 	unmount "$work/m2"
+}
+
+delegs_set_id_bit() { # the first write after another node has set the bit clears it
+	local library
+	need_users
+	allow_users tank
+	as_user daos container create --type=POSIX tank bits
+	as_user start-dfuse.sh -m "$home1/here" --pool tank --cont bits
+	as_user start-dfuse.sh -m "$home1/there" --pool tank --cont bits
+	for library in "" "$prefix/lib64/libpil4dfs.so"; do
+		as_user env -C "$home1" LD_PRELOAD="$library" python3 -c 'import os
+for size, mode in (100, 0o4755), (100000, 0o2755):
+    fd = os.open("here/file", os.O_WRONLY | os.O_CREAT)
+    for _ in range(5):
+        os.pwrite(fd, bytes(size), 0)
+    os.chmod("there/file", mode)
+    assert os.stat("there/file").st_mode & 0o7777 == mode
+    os.pwrite(fd, bytes(size), 0)
+    assert os.stat("there/file").st_mode & 0o7777 == 0o755
+    os.close(fd)
+    os.unlink("here/file")'
+	done
+	as_user fusermount3 -u "$home1/here"
+	as_user fusermount3 -u "$home1/there"
+}
+
+delegs_read_only_lock() { # it brings a mapping up to date, and holds among the programs of that mount
+	mount_as reader tank home --read-only
+	python3 -c 'import fcntl, mmap, os, subprocess, sys
+for size in 100, 100000:
+    writer = os.open(f"{sys.argv[1]}/mapped{size}", os.O_WRONLY | os.O_CREAT)
+    os.write(writer, bytes(size))
+    fd = os.open(f"reader/mapped{size}", os.O_RDONLY)
+    view = mmap.mmap(fd, size, prot=mmap.PROT_READ)
+    for n, lock in enumerate([fcntl.flock, fcntl.lockf]):
+        assert view[0] == n
+        os.pwrite(writer, bytes([n + 1]), 0)
+        lock(fd, fcntl.LOCK_SH)
+        assert view[0] == n + 1
+    rival = ["flock", "-n", f"reader/mapped{size}", "true"]
+    assert subprocess.call(rival) == 1
+    view.close()
+    os.close(fd)
+    assert subprocess.call(rival) == 0' "$mnt"
+	unmount "$work/reader"
+}
+
+delegs_delayed_holes() {
+	mount_as all tank home --write-behind=all
+	mkdir all/holes
+	python3 -c 'import os
+for name in "all/holes/open", "all/holes/closed":
+    fd = os.open(name, os.O_RDWR | os.O_CREAT)
+    os.pwrite(fd, b"end", 1 << 30)
+    if name.endswith("closed"):
+        os.close(fd)
+        fd = os.open(name, os.O_RDONLY)
+    assert 0 < os.fstat(fd).st_blocks * 512 <= 16 << 20
+    assert os.lseek(fd, 0, os.SEEK_DATA) == 1 << 30 and os.lseek(fd, 0, os.SEEK_HOLE) == 0'
+	unmount "$work/all"
+}
+
+delegs_starved_reader() { # an open of a name that always exists succeeds, however long the kernel takes between its requests
+	local replacer processor hogs=() rc=0
+	mkdir "$mnt/starved"
+	mount_as reader tank home
+	replace_for_ever "$mnt/starved" &
+	replacer=$!
+	eventually test -e reader/starved/file
+	processor=$(python3 -c 'import os; print(min(os.sched_getaffinity(0)))')
+	for _ in 1 2; do
+		taskset -c "$processor" sh -c 'while :; do :; done' &
+		hogs+=($!)
+	done
+	taskset -c "$processor" python3 -c 'import os, time
+end = time.monotonic() + 20
+os.nice(19)
+while time.monotonic() < end:
+    os.close(os.open("reader/starved/file", os.O_RDONLY))
+os._exit(0)' || rc=1
+	kill "${hogs[@]}"
+	until rm -rf "$mnt/starved" && [ ! -e "$mnt/starved" ]; do :; done
+	wait "$replacer"
+	unmount "$work/reader"
+	[ "$rc" = 0 ]
 }
 
 delegs_dead_writer() { # what was synced stays, a renamed file is whole, and the node that comes back is told

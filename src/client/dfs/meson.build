@@ -12,7 +12,7 @@ dfs_sources = files(
   'delegation/read.c', 'delegation/table.c', '../../base/htable.c',
   'delegation/trust.c', 'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
   'share/closing.c', 'share/homes.c', 'share/opens.c', 'share/writes.c',
-  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/sweep.c', 'share/users.c',
+  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/sweep.c', 'share/users.c',
 )
 
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools

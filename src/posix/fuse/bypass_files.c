@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/share/set_id.h"
 #include "posix/fuse/kept.h"
 
 static struct il_file *
@@ -326,7 +327,6 @@ caches_drop(fuse_req_t req, struct node *n)
 	notify(n->vol->d, &drop->notice);
 }
 
-/* The library may move a small file to its array, which only a registration protects. */
 /* In an older pool the library may move a small file to its array, which only a registration
  * protects. */
 static void
@@ -335,13 +335,17 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	struct node *n = h->node;
 	dfs_obj_t *obj = NULL;
 	uint64_t until_ns;
+	mode_t mode;
 	int rc = h->user == HANDLE_KERNEL ? EINVAL : dfs_obj_lend(h->obj, &until_ns);
 
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;
 	}
+	mode = node_mode_within(n, SET_ID_LENT_MS);
 	dfuse_lock(n->vol->d);
+	n->mode = mode;
+	publish_locked(n);
 	if (n->opened->bypass.file != NULL)
 		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
 	dfuse_unlock(n->vol->d);

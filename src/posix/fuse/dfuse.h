@@ -470,7 +470,9 @@ bool walker_just_looked(fuse_req_t req, struct node *n);
 /* Is the kernel repeating the thread's system call? */
 bool walker_retries(fuse_req_t req);
 /* A lookup of that walk has opened a file. */
-void walker_opened(fuse_req_t req);
+struct walker walker_opened(fuse_req_t req);
+/* Wait until that walk no longer needs the file. */
+void walker_await(struct node *n, const struct walker *then);
 /* The same where a wrong no would give the program ESTALE, and a wrong yes costs little. */
 bool walker_may_retry(fuse_req_t req);
 /* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
@@ -556,6 +558,8 @@ void node_count(struct node *n);
 void node_attrs_drop(struct node *n);
 /* The same if they differ from what the mount knows. */
 void node_attrs_check(struct node *n);
+/* Read the inode again if the mount has last done so more than age_ms ago. Returns the mode. */
+mode_t node_mode_within(struct node *n, uint32_t age_ms);
 int node_kill_suid(struct node *n);
 void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* What a change of n gives if it has returned rc, which may say that n has gone meanwhile. */

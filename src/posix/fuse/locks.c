@@ -298,7 +298,7 @@ tend_start(struct handle *h, struct locks *locks)
 {
 	struct tending *t = locks->tended ? NULL : malloc(sizeof(*t));
 
-	if (t != NULL && dfs_dup(h->obj->dfs, h->obj, O_RDWR, &t->obj) == 0) {
+	if (t != NULL && dfs_dup(h->obj->dfs, h->obj, h->obj->dfs->amode, &t->obj) == 0) {
 		t->node = h->node;
 		t->locks = locks;
 		locks->tended = job_start(tend, t) == 0;
@@ -815,6 +815,8 @@ test_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	locks_leave(h->node, locks);
 	if (blocker != NULL)
 		return EAGAIN;
+	if (h->node->vol->d->conf.read_only) /* no other node's lock would refuse this one */
+		return 0;
 	rc = dfs_lock_test(h->obj, session, &wanted->range, &r->other);
 	r->other.pid = 0; /* another node's means nothing here */
 	return rc;

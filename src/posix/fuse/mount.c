@@ -29,8 +29,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 			     FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO |
 			     FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ATOMIC_O_TRUNC |
 			     FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS);
-	/* A read-only mount cannot store its locks, so the kernel keeps them. */
-	if (d->conf.local_locks || d->conf.read_only)
+	if (d->conf.local_locks)
 		conn->want &= ~(unsigned)(FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS);
 	if (d->ready_fd >= 0) {
 		if (write(d->ready_fd, "R", 1) != 1)

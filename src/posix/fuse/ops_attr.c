@@ -1,6 +1,7 @@
 /* Attributes: getattr, setattr, statfs. */
 #include <time.h>
 
+#include "client/dfs/share/set_id.h"
 #include "posix/fuse/kept.h"
 
 enum {
@@ -308,14 +309,26 @@ attrs_set(struct node *n, struct stat *st, int flags)
 	return rc;
 }
 
+mode_t
+node_mode_within(struct node *n, uint32_t age_ms)
+{
+	struct dfs_known known;
+	struct stat st;
+
+	dfs_obj_known(n->obj, &known);
+	if (!known.gone && known.e.nlink != 0 && dfuse_now_ns() > known.sure_ns + age_ms * MS_NS)
+		dfs_obj_check(n->obj);
+	stat_known(n, &st);
+	return st.st_mode;
+}
+
 /* A stale mode must not decide this, so libdfs applies it to the stored one. */
 static int
 kill_flag(struct node *n)
 {
-	struct stat st;
+	mode_t mode = node_mode_within(n, SET_ID_LEASE_MS);
 
-	stat_known(n, &st);
-	return (st.st_mode & (S_ISUID | S_ISGID)) != 0 ? DFS_SET_ATTR_KILL_SUID : 0;
+	return (mode & (S_ISUID | S_ISGID)) != 0 ? DFS_SET_ATTR_KILL_SUID : 0;
 }
 
 int

@@ -102,7 +102,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	fi->direct_io = h->direct;
 	fi->keep_cache = 0;
 #if FUSE_MINOR_VERSION >= 11
-	fi->noflush = !writes(fi->flags) && (d->conf.local_locks || d->conf.read_only);
+	fi->noflush = !writes(fi->flags) && d->conf.local_locks;
 #endif
 	fi->fh = (uint64_t)(uintptr_t)h;
 	return 0;

@@ -8,8 +8,6 @@
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
 
-/* How long a file that a repeated path walk has found stays open for the request that follows. */
-enum { PARKED_MS = 200 };
 enum { GROUPS_MAX = 1024 };
 
 /* oid is what the entry has, which for a link to another container is not n. */
@@ -97,6 +95,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	bool pending = bypass_name_pending(dir, name), parked;
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
+	struct walker walker = {0};
 	struct stat st;
 	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st);
 
@@ -105,7 +104,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	parked = rc == 0 && obj->is_open;
 	if (parked) {
 		node_ref(n);
-		walker_opened(req);
+		walker = walker_opened(req);
 	}
 	if (rc == 0) {
 		node_count(n);
@@ -117,7 +116,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		reply_rc(req, rc);
 	}
 	if (parked)
-		job_wait(n, PARKED_MS * MS_NS);
+		walker_await(n, &walker);
 	if (obj != NULL)
 		dfs_release(obj);
 	if (parked)

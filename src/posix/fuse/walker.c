@@ -11,7 +11,8 @@ enum {
 	JUST_NS = 1000000, /* a lookup and the kernel's next request belong to one system call */
 	RETRY_MS = 200,    /* so do an ESTALE and the kernel's second walk */
 	SLOW_RETRY_MS = 10000, /* the same if that walk has to wait for another node */
-	RETRY_LOOKUPS = 2, /* of the file in that walk: one checks the old entry, one replaces it */
+	/* Of the file in that walk, which also checks each entry that another thread has made. */
+	RETRY_LOOKUPS = 8,
 };
 
 static struct walker *
@@ -74,12 +75,36 @@ retries(const struct walker *w)
 	return w->stale_ino != 0 && dfuse_now_ns() - w->stale_ns < limit_ms * MS_NS;
 }
 
-void
+struct walker
 walker_opened(fuse_req_t req)
 {
+	struct walker w;
+
 	dfuse_lock(dfuse_of(req));
 	walker_locked(req)->open_nr++;
+	w = *walker_locked(req);
 	dfuse_unlock(dfuse_of(req));
+	return w;
+}
+
+/* On a busy machine the thread may not run for seconds. A call with two paths needs its first file
+ * for a moment after it has looked up the second. */
+void
+walker_await(struct node *n, const struct walker *then)
+{
+	struct dfuse *d = n->vol->d;
+	const struct walker *w = &d->walkers[(uint32_t)then->pid % WALKER_NR];
+	uint64_t until_ns = dfuse_now_ns() + SLOW_RETRY_MS * MS_NS;
+	bool needs = true;
+
+	while (needs && job_wait(n, RETRY_MS * MS_NS) == 0 && !serve_ending(d) &&
+	       dfuse_now_ns() < until_ns) {
+		dfuse_lock(d);
+		needs =
+		    w->pid != then->pid || (w->stale_ino != 0 && w->stale_ns == then->stale_ns &&
+					    w->open_nr == then->open_nr);
+		dfuse_unlock(d);
+	}
 }
 
 bool

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 
+#include "client/dfs/share/set_id.h"
 #include "posix/preload/standalone.h"
 
 #define DESCRIPTION_MAGIC (0xda05f11e00000000ULL | IL_VERSION)
@@ -226,6 +227,10 @@ set_id_clear(const struct file *f)
 	struct dfs_known known;
 
 	libdfs.dfs_obj_known(f->obj, &known);
+	if (known.e.nlink != 0 &&
+	    !il_before((uint32_t)(known.sure_ns / MS_NS) + SET_ID_LEASE_MS, 2 * SET_ID_LEASE_MS) &&
+	    libdfs.dfs_obj_check(f->obj) == 0)
+		libdfs.dfs_obj_known(f->obj, &known);
 	if ((known.e.mode & (S_ISUID | S_ISGID)) == 0)
 		return 0;
 	return libdfs.dfs_osetattr(f->obj->dfs, f->obj, &(struct stat){0}, DFS_SET_ATTR_KILL_SUID);

@@ -8,6 +8,7 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/set_id.h"
 
 enum {
 	ENTRY_ATTRS = DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME |
@@ -66,6 +67,7 @@ struct change {
 	const struct stat *st;
 	int flags;
 	bool measured;
+	bool sets_id; /* the file gets a bit that a write has to clear */
 	uint64_t changed;
 };
 
@@ -90,8 +92,11 @@ is_repetition(const struct edit *ed, const struct change *c)
 static int
 change_fn(struct edit *ed, void *arg)
 {
-	const struct change *c = arg;
+	struct change *c = arg;
 
+	c->sets_id = (c->flags & DFS_SET_ATTR_MODE) != 0 && S_ISREG(ed->e.mode) &&
+		     without_suid(c->st->st_mode) != c->st->st_mode &&
+		     ((c->st->st_mode ^ ed->e.mode) & 07777) != 0;
 	if ((c->flags & DFS_SET_ATTR_IF_OWNER) != 0 && ed->e.uid != c->st->st_uid)
 		return EPERM;
 	if ((c->flags & DFS_SET_ATTR_MTIME) != 0 && !c->measured && entry_is_measured(&ed->e))
@@ -103,9 +108,12 @@ static int
 change_part(void *arg, uint32_t i)
 {
 	struct change *c = arg;
+	int rc;
 
-	return i == 0 ? inode_edit(c->dfs, c->inode, 0, change_fn, c)
-		      : inode_measure(c->dfs, c->inode);
+	if (i != 0)
+		return inode_measure(c->dfs, c->inode);
+	rc = inode_edit(c->dfs, c->inode, 0, change_fn, c);
+	return rc == 0 && c->sets_id ? set_id_outwait(c->dfs, c->inode) : rc;
 }
 
 /* Only a new mtime depends on the objects behind the inode, which may be away while it is there. */

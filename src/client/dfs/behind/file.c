@@ -247,6 +247,7 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 		if (*ret_rc != 0)
 			break;
 		dl->written_bytes += len;
+		dl->st.st_blocks = (blkcnt_t)(dl->written_bytes + 511) / 512;
 		dl->st.st_size = max(dl->st.st_size, at + (off_t)len);
 		modified(dl);
 		if (dl->open != NULL && dl->open->nr == 1 && dl->open->high % dl->buffer_bytes == 0)
@@ -318,7 +319,7 @@ dfs_delay_stat(dfs_obj_t *obj, struct stat *st)
 	if (dl != NULL) {
 		st->st_size = dl->st.st_size;
 		st->st_blocks =
-		    (blkcnt_t)(min((uint64_t)st->st_size, dl->written_bytes) + 511) / 512;
+		    min(dl->st.st_blocks, (blkcnt_t)(((uint64_t)st->st_size + 511) / 512));
 		st->st_mtim = dl->st.st_mtim;
 		st->st_ctim =
 		    time_after(st->st_ctim, dl->st.st_ctim) ? st->st_ctim : dl->st.st_ctim;

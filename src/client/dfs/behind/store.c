@@ -90,9 +90,11 @@ static void
 size_note(const struct storing *s)
 {
 	struct dfs_inode *inode = s->obj->inode;
+	const daos_size_t chunk = chunk_for_new(s->obj->dfs, NULL, inode_entry(inode).chunk_size);
+	const uint32_t chunk_nr = min((uint64_t)s->st->st_blocks * 512 / chunk + 1, UINT32_MAX);
 
 	dfs_lock(DFS_LOCK_INODES);
-	inode->measure = (struct measure){.size = s->st->st_size, .chunk_nr = UINT32_MAX};
+	inode->measure = (struct measure){.size = s->st->st_size, .chunk_nr = chunk_nr};
 	dfs_unlock(DFS_LOCK_INODES);
 }
 

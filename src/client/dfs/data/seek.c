@@ -117,10 +117,10 @@ dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret
 	struct seeker s = {.data = whence == SEEK_DATA};
 	struct stat st;
 	bool dense;
-	int rc = S_ISREG(obj->mode) ? dfs_ostat(dfs, obj, &st) : EINVAL;
+	int rc = S_ISREG(obj->mode) ? delegs_settle_data(dfs, obj->inode) : EINVAL;
 
 	if (rc == 0)
-		rc = delegs_settle_data(dfs, obj->inode);
+		rc = dfs_ostat(dfs, obj, &st);
 	if (rc != 0)
 		return rc;
 	s.size = st.st_size;

@@ -1,0 +1,19 @@
+/*
+ * A write clears the set-user-id and set-group-id bits, but a write to an array does not pass the
+ * inode. A writer therefore trusts the mode that it has read for a lease. A client that sets one of
+ * the bits while another has the file open outwaits that lease.
+ */
+#ifndef CLIENT_DFS_SET_ID_H
+#define CLIENT_DFS_SET_ID_H
+
+#include "client/dfs/dfs_ext.h"
+
+enum {
+	SET_ID_LEASE_MS = 5000, /* longer than an open file goes without reading its inode anyway */
+	SET_ID_LENT_MS = 500, /* the mode's greatest age when a library gets the write delegation */
+};
+
+/* Call after such a bit was set. */
+int set_id_outwait(dfs_t *dfs, struct dfs_inode *inode);
+
+#endif
