@@ -16,7 +16,7 @@ RANK = {"base": 0, "runtime": 1, "store": 2, "net": 2, "proto": 3, "cluster": 4,
 FORBIDDEN = [
     (r"^store/", r"^net/"), (r"^net/", r"^store/"),
     (r"^client/", r"^store/"), (r"^client/", r"^cluster/(raft|rdb)/"),
-    (r"^s3/", r"^(server|store|cluster|net)/(?!fuzz_corpus\.h)"),
+    (r"^s3/", r"^(server|store|cluster|net)/"),
     (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix)/"),
 ]
 # posix and cli live on the public API; what they may take besides

@@ -5,7 +5,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/names/whole.h"
-#include "s3/wire/text.h"
+#include "client/s3_wire/text.h"
 
 #define SECOND_NS 1000000000ULL
 

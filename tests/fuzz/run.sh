@@ -34,7 +34,7 @@ done <<-END
 	src/proto/pipeline/fuzz_pipeline proto/pipeline/corpus
 	src/cluster/raft/fuzz_rcodec cluster/raft/corpus_rcodec
 	src/server/agent/fuzz_agent server/agent/corpus_agent
-	src/s3/fuzz_s3_wire s3/wire/corpus
+	src/client/s3_wire/fuzz_s3_wire client/s3_wire/corpus
 	tests/fuzz/fuzz_store
 	tests/fuzz/fuzz_control
 END

@@ -2,8 +2,8 @@
  * Text as HTTP and S3 write it: growing strings, lists of names and values, encodings, dates and
  * ranges. What a request allocates here is bounded, so a lack of memory ends the process.
  */
-#ifndef S3_WIRE_TEXT_H
-#define S3_WIRE_TEXT_H
+#ifndef CLIENT_S3_WIRE_TEXT_H
+#define CLIENT_S3_WIRE_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "s3/wire/digest.h"
-#include "s3/wire/text.h"
+#include "client/s3_wire/digest.h"
+#include "client/s3_wire/text.h"
 
 static void
 crcs_have_their_check_values_and_join(void **state)

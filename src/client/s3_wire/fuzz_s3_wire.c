@@ -2,8 +2,8 @@
 #include <assert.h>
 
 #include "net/fuzz_corpus.h"
-#include "s3/wire/chunked.h"
-#include "s3/wire/xml.h"
+#include "client/s3_wire/chunked.h"
+#include "client/s3_wire/xml.h"
 
 /* The data and the verdict, with the input in pieces of that size. */
 static enum chunked_state

@@ -1,5 +1,5 @@
 /* Strings, encodings, dates and ranges (text.h). */
-#include "s3/wire/text.h"
+#include "client/s3_wire/text.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* The XML documents of requests, as small trees. Attributes and namespaces are left out. */
-#ifndef S3_WIRE_XML_H
-#define S3_WIRE_XML_H
+#ifndef CLIENT_S3_WIRE_XML_H
+#define CLIENT_S3_WIRE_XML_H
 
-#include "s3/wire/text.h"
+#include "client/s3_wire/text.h"
 
 enum { XML_BYTES_MAX = 4 << 20, XML_DEPTH_MAX = 8, XML_ELEMENTS_MAX = 60000 };
 

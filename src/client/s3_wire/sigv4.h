@@ -1,9 +1,9 @@
 /* AWS Signature Version 4, as S3 uses it. */
-#ifndef S3_WIRE_SIGV4_H
-#define S3_WIRE_SIGV4_H
+#ifndef CLIENT_S3_WIRE_SIGV4_H
+#define CLIENT_S3_WIRE_SIGV4_H
 
-#include "s3/wire/digest.h"
-#include "s3/wire/text.h"
+#include "client/s3_wire/digest.h"
+#include "client/s3_wire/text.h"
 
 #define SIGV4_ALGORITHM "AWS4-HMAC-SHA256"
 #define SIGV4_UNSIGNED  "UNSIGNED-PAYLOAD"

@@ -1,5 +1,5 @@
 /* Checksums and hashes (digest.h). ISA-L 2.30 lacks the CRC of NVMe, so that one is here. */
-#include "s3/wire/digest.h"
+#include "client/s3_wire/digest.h"
 
 #include <endian.h>
 #include <pthread.h>
@@ -9,7 +9,7 @@
 #include <openssl/evp.h>
 
 #include "base/crc.h"
-#include "s3/wire/text.h"
+#include "client/s3_wire/text.h"
 
 const struct algorithm_info algorithms[] = {
     [ALG_CRC32] = {"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4, 0xedb88320},

@@ -1,5 +1,5 @@
 /* Trees from expat's events (xml.h). */
-#include "s3/wire/xml.h"
+#include "client/s3_wire/xml.h"
 
 #include <expat.h>
 

@@ -1,6 +1,6 @@
 /* The checksums and hashes of S3. Results are big-endian bytes. */
-#ifndef S3_WIRE_DIGEST_H
-#define S3_WIRE_DIGEST_H
+#ifndef CLIENT_S3_WIRE_DIGEST_H
+#define CLIENT_S3_WIRE_DIGEST_H
 
 #include <stdbool.h>
 #include <stddef.h>

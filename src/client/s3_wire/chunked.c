@@ -1,5 +1,5 @@
 /* The decoder of aws-chunked bodies (chunked.h). It takes its input in pieces of any size. */
-#include "s3/wire/chunked.h"
+#include "client/s3_wire/chunked.h"
 
 #define SIGNATURE_FIELD ";chunk-signature="
 

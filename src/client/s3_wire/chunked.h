@@ -4,10 +4,10 @@
  *	HEXSIZE[;chunk-signature=HEX] CRLF DATA CRLF ... 0[;chunk-signature=HEX] CRLF
  *	[NAME:VALUE CRLF [x-amz-trailer-signature:HEX CRLF]] CRLF
  */
-#ifndef S3_WIRE_CHUNKED_H
-#define S3_WIRE_CHUNKED_H
+#ifndef CLIENT_S3_WIRE_CHUNKED_H
+#define CLIENT_S3_WIRE_CHUNKED_H
 
-#include "s3/wire/sigv4.h"
+#include "client/s3_wire/sigv4.h"
 
 enum { CHUNKED_LINE_MAX = 256 };
 

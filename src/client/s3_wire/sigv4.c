@@ -1,5 +1,5 @@
 /* Parsing and verifying signatures (sigv4.h). */
-#include "s3/wire/sigv4.h"
+#include "client/s3_wire/sigv4.h"
 
 #include <stdio.h>
 
