@@ -1,3 +1,4 @@
+s3_config_files = files('mover/s3/credentials.c', 'mover/s3/endpoint.c', 'mover/s3/profile.c')
 executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'fs.c',
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/search.c',
@@ -7,8 +8,11 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   'mover/tree.c', 'mover/diff.c',
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c',
-  'mover/s3/config.c', 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c', 'mover/s3/xml.c',
+  s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
-    s3_keys_dep, daos_common_dep, curl_dep, dependency('expat'), dependency('uuid'), dependency('threads'), cc.find_library('m')],
+    s3_keys_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')
+
+test('s3_config', find_program('python3'), suite: 's3', timeout: 120, args: [files('mover/s3/test_config.py'),
+  executable('test_s3_config', 'mover/s3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])

@@ -1,4 +1,4 @@
-/* Parsing and verifying signatures (sigv4.h). */
+/* Parsing, verifying and making signatures (sigv4.h). */
 #include "client/s3_wire/sigv4.h"
 
 #include <stdio.h>
@@ -172,15 +172,23 @@ key_derive(struct sigv4 *s, const char *secret)
 	}
 }
 
-static bool
-signs(const struct sigv4 *s, const char *kind, const char *lines, const char *signature)
+static void
+signature_make(const struct sigv4 *s, const char *kind, const char *lines,
+	       uint8_t out[SHA256_BYTES])
 {
-	uint8_t expected[SHA256_BYTES], given[SHA256_BYTES];
 	char text[512];
 	int len = snprintf(text, sizeof(text), SIGV4_ALGORITHM "%s\n%s\n%s\n%s", kind, s->date,
 			   s->scope, lines);
 
-	hmac(s->key, sizeof(s->key), text, len, expected);
+	hmac(s->key, sizeof(s->key), text, len, out);
+}
+
+static bool
+signs(const struct sigv4 *s, const char *kind, const char *lines, const char *signature)
+{
+	uint8_t expected[SHA256_BYTES], given[SHA256_BYTES];
+
+	signature_make(s, kind, lines, expected);
 	return hex_decode(signature, given, sizeof(given)) &&
 	       CRYPTO_memcmp(expected, given, sizeof(given)) == 0;
 }
@@ -228,14 +236,13 @@ canonical_headers(struct text *t, const struct sigv4 *s, const struct pairs *hea
 	}
 }
 
-bool
-sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const char *path,
-	     const struct pairs *headers, const struct pairs *query)
+static char *
+request_hash(const struct sigv4 *s, const char *method, const char *path,
+	     const struct pairs *headers, const struct pairs *query, char hash[DIGEST_TEXT_MAX])
 {
 	const char *payload = pairs_get(headers, "x-amz-content-sha256");
 	CLEANUP(text_fini)
 	struct text t = {0};
-	char hash[DIGEST_TEXT_MAX];
 
 	if (payload == NULL || (s->presigned && !is_signed(s, "x-amz-content-sha256")))
 		payload = SIGV4_UNSIGNED;
@@ -246,8 +253,17 @@ sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const char
 	text_str(&t, "\n");
 	canonical_headers(&t, s, headers);
 	text_printf(&t, "\n%s\n%s", s->signed_headers, payload);
+	return sha256_hex(t.s, t.len, hash);
+}
+
+bool
+sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const char *path,
+	     const struct pairs *headers, const struct pairs *query)
+{
+	char hash[DIGEST_TEXT_MAX];
+
 	key_derive(s, secret);
-	return signs(s, "", sha256_hex(t.s, t.len, hash), s->signature);
+	return signs(s, "", request_hash(s, method, path, headers, query, hash), s->signature);
 }
 
 bool
@@ -259,4 +275,30 @@ sigv4_verify_next(struct sigv4 *s, bool trailer, const char *hash, const char *s
 		 hash);
 	return signs(s, trailer ? "-TRAILER" : "-PAYLOAD", lines, signature) &&
 	       copy(s->signature, sizeof(s->signature), signature, strlen(signature));
+}
+
+void
+sigv4_sign(const struct sigv4_signer *by, const char *method, const char *path,
+	   struct pairs *headers, const struct pairs *query)
+{
+	CLEANUP(text_fini)
+	struct text names = {0};
+	uint8_t signature[SHA256_BYTES];
+	char hash[DIGEST_TEXT_MAX];
+	struct sigv4 s = {0};
+	struct tm tm;
+
+	strftime(s.date, sizeof(s.date), "%Y%m%dT%H%M%SZ", gmtime_r(&by->time, &tm));
+	snprintf(s.scope, sizeof(s.scope), "%.8s/%s/s3/aws4_request", s.date, by->region);
+	pairs_add(headers, "x-amz-date", s.date);
+	pairs_sort(headers);
+	for (uint32_t i = 0; i < headers->nr; i++)
+		text_printf(&names, "%s%s", i > 0 ? ";" : "", headers->v[i].name);
+	copy(s.signed_headers, sizeof(s.signed_headers), names.s, names.len);
+	key_derive(&s, by->secret);
+	signature_make(&s, "", request_hash(&s, method, path, headers, query, hash), signature);
+	pairs_addf(headers, "authorization",
+		   SIGV4_ALGORITHM " Credential=%s/%s, SignedHeaders=%s, Signature=%s", by->key_id,
+		   s.scope, s.signed_headers,
+		   hex_encode(signature, sizeof(signature), s.signature));
 }

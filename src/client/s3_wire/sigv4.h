@@ -34,4 +34,13 @@ bool sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const
 /* The next chunk of the body, or its trailer, by its SHA-256 in hexadecimal. */
 bool sigv4_verify_next(struct sigv4 *s, bool trailer, const char *hash, const char *signature);
 
+struct sigv4_signer {
+	const char *key_id, *secret, *region;
+	time_t time;
+};
+
+/* Add x-amz-date, and an authorization that covers all headers. */
+void sigv4_sign(const struct sigv4_signer *by, const char *method, const char *path,
+		struct pairs *headers, const struct pairs *query);
+
 #endif

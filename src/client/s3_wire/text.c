@@ -2,6 +2,7 @@
 #include "client/s3_wire/text.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@ void *
 must(void *p)
 {
 	if (p == NULL) {
-		fputs("daos_s3: out of memory\n", stderr);
+		fprintf(stderr, "%s: out of memory\n", program_invocation_short_name);
 		abort();
 	}
 	return p;
@@ -228,6 +229,15 @@ hex_byte(const char *s)
 {
 	return hex_digit(s[0]) < 0 || hex_digit(s[1]) < 0 ? -1
 							  : hex_digit(s[0]) * 16 + hex_digit(s[1]);
+}
+
+char *
+url_encode(const char *s, bool keep_slash)
+{
+	struct text t = {0};
+
+	text_url(&t, s, keep_slash);
+	return t.s;
 }
 
 char *

@@ -61,6 +61,8 @@ void text_fini(struct text *t);
 
 /* The number of characters, or -1 if it is not UTF-8. */
 long utf8_length(const char *s);
+/* text_url() into memory from malloc(). */
+char *url_encode(const char *s, bool keep_slash);
 /* From malloc(). NULL: a bad escape, or a zero byte. In a query, + is a space. */
 char *url_decode(const char *s, size_t len, bool query);
 /* out has room for 2 * len + 1 bytes. */

@@ -1,4 +1,4 @@
-/* The XML documents of requests, as small trees. Attributes and namespaces are left out. */
+/* The XML documents of S3, as small trees. Attributes and namespaces are left out. */
 #ifndef CLIENT_S3_WIRE_XML_H
 #define CLIENT_S3_WIRE_XML_H
 

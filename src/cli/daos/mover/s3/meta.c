@@ -136,6 +136,16 @@ xattrs_take(struct s3_head *head, const char *text)
 	return bytes > 0;
 }
 
+static bool
+name_take(struct s3_head *head, const char *text)
+{
+	CLEANUP(freep)
+	char *name = url_decode(text, strlen(text), true);
+
+	return name != NULL &&
+	       (size_t)snprintf(head->name, sizeof(head->name), "%s", name) <= NAME_MAX;
+}
+
 void
 head_take(struct s3_head *head, const char *name, char *value)
 {
@@ -152,8 +162,7 @@ head_take(struct s3_head *head, const char *name, char *value)
 	else if (strcasecmp(name, XATTRS_HEADER) == 0)
 		valid = xattrs_take(head, value);
 	else if (strcasecmp(name, NAME_HEADER) == 0)
-		valid = uri_decode(value) &&
-			(size_t)snprintf(head->name, sizeof(head->name), "%s", value) <= NAME_MAX;
+		valid = name_take(head, value);
 	head->damaged |= !valid || head->st.st_size < 0;
 }
 
@@ -195,17 +204,18 @@ xattrs_add(struct s3 *s3, struct s3_request *r, const struct codec_wr *w)
 	int rc;
 
 	if (w->len <= INLINE_XATTRS_BYTES) {
-		EVP_EncodeBlock((uint8_t *)text, w->base, (int)w->len);
-		return s3_header_add(r, XATTRS_HEADER ":%s", text);
+		pairs_add(&r->headers, XATTRS_HEADER, base64_encode(w->base, w->len, text));
+		return 0;
 	}
 	rc = key_of_xattrs(r->key, key);
 	if (rc == 0)
 		rc = s3_request_run(s3, &put);
 	s3_request_fini(&put);
-	return rc != 0 ? rc : s3_header_add(r, XATTRS_HEADER ":" OUTSIDE);
+	pairs_add(&r->headers, XATTRS_HEADER, OUTSIDE);
+	return rc;
 }
 
-static int
+static void
 stat_add(struct s3_request *r, const struct stat *st)
 {
 	const uint64_t v[FIELDS] = {
@@ -226,7 +236,7 @@ stat_add(struct s3_request *r, const struct stat *st)
 
 	for (int i = 0; i < FIELDS; i++)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, ":%" PRIx64, v[i]);
-	return s3_header_add(r, STAT_HEADER "%s", text);
+	pairs_add(&r->headers, STAT_HEADER, text + 1);
 }
 
 int
@@ -235,14 +245,13 @@ meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct sta
 {
 	char *encoded = NULL;
 	struct codec_wr w;
-	int rc = stat_add(r, st);
+	int rc = 0;
 
-	if (rc == 0 && name[0] != '\0' && name_is_hashed(name)) {
-		encoded = uri_encode(name, false);
-		rc = encoded == NULL ? ENOMEM : s3_header_add(r, NAME_HEADER ":%s", encoded);
-	}
+	stat_add(r, st);
+	if (name[0] != '\0' && name_is_hashed(name))
+		pairs_add(&r->headers, NAME_HEADER, encoded = url_encode(name, false));
 	codec_wr_init(&w, XATTRS_BYTES_MAX);
-	if (rc == 0 && node != NULL)
+	if (node != NULL)
 		rc = xattrs_collect(node, &w);
 	if (rc == 0 && w.len > 0)
 		rc = xattrs_add(s3, r, &w);

@@ -32,29 +32,29 @@ object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 }
 
 struct page {
-	char *keys[FS_PAGE_NR];
+	char *keys[FS_PAGE_NR]; /* NULL: it is badly encoded */
 	uint32_t nr;
 	char *token;
-	bool encoded, truncated;
+	bool truncated;
 };
 
 static int
-page_take(void *arg, const char *parent, const char *name, const char *text)
+page_take(struct page *p, const struct xml *doc)
 {
-	struct page *p = arg;
+	const bool encoded = xml_child(doc, "EncodingType") != NULL;
 
-	if (strcmp(name, "EncodingType") == 0)
-		p->encoded = true;
-	if (strcmp(name, "IsTruncated") == 0)
-		p->truncated = strcmp(text, "true") == 0;
-	if (strcmp(name, "NextContinuationToken") == 0 && p->token == NULL)
-		return (p->token = strdup(text)) != NULL ? 0 : ENOMEM;
-	if (!(strcmp(parent, "Contents") == 0 && strcmp(name, "Key") == 0) &&
-	    !(strcmp(parent, "CommonPrefixes") == 0 && strcmp(name, "Prefix") == 0))
-		return 0;
-	if (p->nr == FS_PAGE_NR)
-		return EPROTO;
-	return (p->keys[p->nr++] = strdup(text)) != NULL ? 0 : ENOMEM;
+	p->truncated = equal(xml_text(doc, "IsTruncated"), "true");
+	p->token = must(strdup(or_empty(xml_text(doc, "NextContinuationToken"))));
+	for (const struct xml *e = doc->first; e != NULL; e = e->next) {
+		const char *key = xml_text(e, equal(e->name, "CommonPrefixes") ? "Prefix" : "Key");
+
+		if (key == NULL)
+			continue;
+		if (p->nr == FS_PAGE_NR)
+			return EPROTO;
+		p->keys[p->nr++] = encoded ? url_decode(key, strlen(key), true) : must(strdup(key));
+	}
+	return 0;
 }
 
 static void
@@ -69,33 +69,22 @@ static int
 page_read(struct s3 *s3, struct s3_request *r, const struct s3_node *dir, uint32_t max,
 	  struct page *p)
 {
-	const bool goes_on = dir->next_page != NULL;
-	char *prefix = uri_encode(dir->key, false),
-	     *token = uri_encode(goes_on ? dir->next_page : "", false);
-	char *query = NULL;
-	int rc = ENOMEM;
+	int rc;
 
-	if (prefix != NULL && token != NULL &&
-	    asprintf(&query,
-		     "%s%s%sdelimiter=%%2F&encoding-type=url&list-type=2&max-keys=%u&prefix=%s",
-		     goes_on ? "continuation-token=" : "", token, goes_on ? "&" : "", max,
-		     prefix) >= 0) {
-		r->method = "GET";
-		r->key = "";
-		r->query = query;
-		r->result = "IsTruncated";
-		rc = s3_request_run(s3, r);
-		free(query);
-	}
+	r->method = "GET";
+	r->key = "";
+	r->result = "IsTruncated";
+	pairs_parse(&r->query, "delimiter=/&encoding-type=url&list-type=2");
+	pairs_addf(&r->query, "max-keys", "%u", max);
+	pairs_add(&r->query, "prefix", dir->key);
+	if (dir->next_page != NULL)
+		pairs_add(&r->query, "continuation-token", dir->next_page);
+	rc = s3_request_run(s3, r);
 	if (rc == 0)
-		rc = xml_parse(r, page_take, p);
-	if (rc == 0 && p->truncated &&
-	    (p->token == NULL || p->token[0] == '\0' ||
-	     (goes_on && strcmp(p->token, dir->next_page) == 0)))
+		rc = page_take(p, r->doc);
+	if (rc == 0 && p->truncated && (p->token[0] == '\0' || equal(dir->next_page, p->token)))
 		rc = EPROTO;
 	s3_request_fini(r);
-	free(prefix);
-	free(token);
 	return rc == ENOENT ? ENXIO : rc;
 }
 
@@ -107,7 +96,7 @@ page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const char *r
 	int rc = page_read(s3, &(struct s3_request){0}, dir, FS_PAGE_NR, &p);
 
 	for (uint32_t i = 0; rc == 0 && i < p.nr; i++) {
-		if (p.encoded && !uri_decode(p.keys[i]))
+		if (p.keys[i] == NULL)
 			rc = fn(arg, "//");
 		else
 			rc = strncmp(p.keys[i], dir->key, len) == 0 ? fn(arg, p.keys[i] + len)
@@ -410,12 +399,11 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 
 	if (range.len == 0)
 		return 0;
-	rc = s3_header_add(&r, "range:bytes=%" PRIu64 "-%" PRIu64, range.off,
-			   range.off + range.len - 1);
-	if (rc == 0 && n->head.etag[0] != '\0')
-		rc = s3_header_add(&r, "if-match:%s", n->head.etag);
-	if (rc == 0)
-		rc = s3_request_run(file->fs->s3, &r);
+	pairs_addf(&r.headers, "range", "bytes=%" PRIu64 "-%" PRIu64, range.off,
+		   range.off + range.len - 1);
+	if (n->head.etag[0] != '\0')
+		pairs_add(&r.headers, "if-match", n->head.etag);
+	rc = s3_request_run(file->fs->s3, &r);
 	if (rc == 0 && r.status != 206 && range.off != 0)
 		rc = EPROTO;
 	s3_request_fini(&r);
@@ -460,9 +448,8 @@ xattrs_load(const struct fs_node *node, struct codec_rd *rd)
 		if (rc == 0)
 			rc = key_of_xattrs(own, key);
 		if (rc == 0 && (rc = s3_request_run(node->fs->s3, &r)) == 0) {
-			n->xattrs = (uint8_t *)r.text;
-			n->xattrs_len = r.text_len;
-			r.text = NULL;
+			n->xattrs = (uint8_t *)steal_ptr(r.text.s);
+			n->xattrs_len = r.text.len;
 		}
 		s3_request_fini(&r);
 	}
@@ -601,7 +588,10 @@ s3_open(struct cli *cli, const char *url, struct fs *ret)
 	if (ret->s3 == NULL)
 		return cli_fail_errno(cli, ENOMEM, "%s", url);
 	s3_url_parse(url, ret->s3->bucket, path);
-	why = config_read(ret->s3);
+	pthread_mutex_init(&ret->s3->keys_lock, NULL);
+	why = endpoint_read(ret->s3->bucket, &ret->s3->endpoint);
+	if (why == NULL)
+		why = credentials_read(&ret->s3->keys);
 	rc = why != NULL ? cli_fail(cli, -DER_INVAL, "%s: %s", url, why) : 0;
 	free(why);
 	if (rc != 0)
@@ -624,6 +614,8 @@ s3_open(struct cli *cli, const char *url, struct fs *ret)
 void
 s3_close(struct fs *fs)
 {
+	if (fs->s3 != NULL)
+		free(fs->s3->keys_lost);
 	free(fs->s3);
 	fs->s3 = NULL;
 }

@@ -4,6 +4,7 @@
  *
  * We sign requests ourselves, because what CURLOPT_AWS_SIGV4 signs differs between the versions of
  * libcurl that we support. The signature covers a hash of the body, so the server detects damage.
+ * An upload also has Content-MD5, which Object Lock demands and which every server knows.
  *
  * Each thread has one multi handle, which keeps its connections. One of the waiting lanes drives
  * it.
@@ -11,19 +12,19 @@
 #include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
-#include <openssl/hmac.h>
-#include <openssl/sha.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cli/daos/mover/s3/s3_internal.h"
 #include "client/lib/for_dfs.h"
+#include "client/s3_wire/sigv4.h"
 
 enum {
 	TEXT_BYTES_MAX = 16 << 20,
-	OWN_HEADERS = 4, /* host, hash, date and token */
+	RENEWALS_MAX = 32,  /* of the keys, for one request */
+	RENEWAL_WAIT_S = 2, /* another program may be writing new ones just now */
 	BUFFER_BYTES = 128 << 10,
 	CONNECT_SECONDS = 20,
 	SILENCE_SECONDS = 120,
@@ -37,7 +38,10 @@ struct attempt {
 	struct s3_request *r;
 	CURL *curl;
 	struct curl_slist *headers;
+	uint32_t keys_version;
 	uint64_t sent_bytes;
+	uint64_t window_off, window_end; /* the part of the body that is in its buffer */
+	bool starved;                    /* libcurl waits for another part */
 	bool done;
 	CURLcode result;
 	char error[CURL_ERROR_SIZE], code[64], message[400];
@@ -46,223 +50,122 @@ struct attempt {
 static pthread_key_t multi_key;
 static _Thread_local const struct attempt *driver;
 
-/* --- text --- */
-
-char *
-uri_encode(const char *text, bool keeps_slashes)
-{
-	char *result = malloc(3 * strlen(text) + 1), *out = result;
-
-	if (result == NULL)
-		return NULL;
-	for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
-		if ((*at < 0x80 && isalnum(*at)) || strchr("-._~", *at) != NULL ||
-		    (*at == '/' && keeps_slashes))
-			*out++ = (char)*at;
-		else
-			out += snprintf(out, 4, "%%%02X", *at);
-	}
-	*out = '\0';
-	return result;
-}
-
-bool
-uri_decode(char *text)
-{
-	char *out = text;
-
-	for (const char *at = text; *at != '\0'; at++, out++) {
-		if (*at != '%') {
-			*out = (char)(*at == '+' ? ' ' : *at);
-			continue;
-		}
-		if (!isxdigit((unsigned char)at[1]) || !isxdigit((unsigned char)at[2]))
-			return false;
-		*out = (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
-		if (*out == '\0')
-			return false;
-		at += 2;
-	}
-	*out = '\0';
-	return true;
-}
-
-static void
-digest_hex(const uint8_t digest[SHA256_DIGEST_LENGTH], char hex[65])
-{
-	for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-		snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-}
-
-void
-sha256_hex(const void *buf, size_t len, char hex[65])
-{
-	uint8_t digest[SHA256_DIGEST_LENGTH];
-
-	digest_hex(SHA256(len > 0 ? buf : "", len, digest), hex);
-}
-
-static char *__attribute__((format(printf, 1, 2))) text_make(const char *format, ...)
-{
-	va_list args;
-	char *text;
-
-	va_start(args, format);
-	if (vasprintf(&text, format, args) < 0)
-		text = NULL;
-	va_end(args);
-	return text;
-}
-
-int
-s3_header_add(struct s3_request *r, const char *format, ...)
-{
-	va_list args;
-	int len;
-
-	if (r->header_nr == HEADERS_MAX)
-		return E2BIG;
-	va_start(args, format);
-	len = vasprintf(&r->headers[r->header_nr], format, args);
-	va_end(args);
-	r->header_nr += len >= 0;
-	return len >= 0 ? 0 : ENOMEM;
-}
-
 void
 s3_request_fini(struct s3_request *r)
 {
-	while (r->header_nr > 0)
-		free(r->headers[--r->header_nr]);
-	free(r->text);
-	r->text = NULL;
+	pairs_fini(&r->query);
+	pairs_fini(&r->headers);
+	text_fini(&r->text);
+	xml_destroyp(&r->doc);
 }
 
-/* --- the signature --- */
-
-struct signing {
-	const struct s3 *s3;
-	const struct s3_request *r;
-	char *path;
-	char body_hash[65];
-	char time[20];
-	const char *headers[HEADERS_MAX + OWN_HEADERS];
-	uint32_t header_nr;
-};
+/* --- the body and the headers --- */
 
 static int
-header_cmp(const void *a, const void *b)
+window_move(struct attempt *a, uint64_t off)
 {
-	const char *x = *(const char *const *)a, *y = *(const char *const *)b;
-	const size_t x_len = strcspn(x, ":"), y_len = strcspn(y, ":");
-	const int order = strncmp(x, y, MIN(x_len, y_len));
+	struct s3_request *r = a->r;
+	const struct fs_range range = {.buf = r->body.buf,
+				       .off = r->body.off + off,
+				       .len = MIN(r->window_bytes, r->body.len - off)};
+	int rc = r->source != NULL ? r->source->fs->ops->read(r->source, range) : 0;
 
-	return order != 0 ? order : (x_len > y_len) - (x_len < y_len);
+	a->window_off = off;
+	a->window_end = r->source != NULL ? off + range.len : r->body.len;
+	r->source_failed = rc != 0;
+	return rc;
 }
 
-static void
-signature_make(const struct signing *s, const char *text, char hex[65])
+/* The hashes go before the body, so a body that exceeds its window is read twice. */
+static int
+hashes_add(struct attempt *a, struct pairs *headers)
 {
-	char secret[SETTING_SIZE + 4], day[9];
-	const char *const steps[] = {day, s->s3->region, "s3", "aws4_request", text};
-	uint8_t keys[2][SHA256_DIGEST_LENGTH];
-	const void *key = secret;
-	int len = snprintf(secret, sizeof(secret), "AWS4%s", s->s3->secret);
+	const struct s3_request *r = a->r;
+	const bool uploads =
+	    equal(r->method, "PUT") && pairs_get(headers, "x-amz-copy-source") == NULL;
+	CLEANUP(digest_fini)
+	struct digest sha256 = {0}, md5 = {0};
+	char text[DIGEST_TEXT_MAX];
+	int rc = 0;
 
-	snprintf(day, sizeof(day), "%.8s", s->time);
-	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-		HMAC(EVP_sha256(), key, len, (const uint8_t *)steps[i], strlen(steps[i]),
-		     keys[i % 2], NULL);
-		key = keys[i % 2];
-		len = SHA256_DIGEST_LENGTH;
+	digest_init(&sha256, ALG_SHA256);
+	digest_init(&md5, uploads ? ALG_MD5 : ALG_NONE);
+	while (a->window_end < r->body.len && (rc = window_move(a, a->window_end)) == 0) {
+		digest_add(&sha256, r->body.buf, a->window_end - a->window_off);
+		digest_add(&md5, r->body.buf, a->window_end - a->window_off);
+		if (a->window_end < r->body.len)
+			dc_sleep(1); /* the connections of other lanes must not fall silent */
 	}
-	digest_hex(key, hex);
-}
-
-/* The header that signs the others. */
-static char *
-authorization_make(struct signing *s)
-{
-	char names[512] = "", hash[65], signature[65], scope[SETTING_SIZE + 32],
-	     text[SETTING_SIZE + 160];
-	char *canonical = NULL;
-	size_t len = 0;
-	FILE *out = open_memstream(&canonical, &len);
-
-	if (out == NULL)
-		return NULL;
-	qsort(s->headers, s->header_nr, sizeof(s->headers[0]), header_cmp);
-	fprintf(out, "%s\n%s\n%s\n", s->r->method, s->path, s->r->query != NULL ? s->r->query : "");
-	for (uint32_t i = 0; i < s->header_nr; i++) {
-		fprintf(out, "%s\n", s->headers[i]);
-		snprintf(names + strlen(names), sizeof(names) - strlen(names), "%s%.*s",
-			 i > 0 ? ";" : "", (int)strcspn(s->headers[i], ":"), s->headers[i]);
-	}
-	fprintf(out, "\n%s\n%s", names, s->body_hash);
-	if (fclose(out) != 0) {
-		free(canonical);
-		return NULL;
-	}
-	sha256_hex(canonical, len, hash);
-	free(canonical);
-	snprintf(scope, sizeof(scope), "%.8s/%s/s3/aws4_request", s->time, s->s3->region);
-	snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", s->time, scope, hash);
-	signature_make(s, text, signature);
-	return text_make(
-	    "authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",
-	    s->s3->key_id, scope, names, signature);
-}
-
-static bool
-list_add(struct curl_slist **list, const char *header)
-{
-	struct curl_slist *longer = header != NULL ? curl_slist_append(*list, header) : NULL;
-
-	if (longer != NULL)
-		*list = longer;
-	return longer != NULL;
+	pairs_add(headers, "x-amz-content-sha256", digest_hex(&sha256, text));
+	if (uploads)
+		pairs_add(headers, "content-md5", digest_base64(&md5, text));
+	return rc;
 }
 
 static int
-headers_make(struct signing *s, struct curl_slist **list)
+headers_make(struct s3 *s3, struct attempt *a, const char *path)
 {
-	const time_t now = time(NULL);
-	char *own[OWN_HEADERS] = {NULL}, *authorization = NULL;
-	const uint32_t own_nr = s->s3->token[0] != '\0' ? OWN_HEADERS : OWN_HEADERS - 1;
-	bool made = true;
-	struct tm tm;
+	CLEANUP(pairs_fini)
+	struct pairs headers = {0};
+	int rc;
 
-	strftime(s->time, sizeof(s->time), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
-	own[0] = text_make("host:%s", s->s3->host);
-	own[1] = text_make("x-amz-content-sha256:%s", s->body_hash);
-	own[2] = text_make("x-amz-date:%s", s->time);
-	own[3] = text_make("x-amz-security-token:%s", s->s3->token);
-	s->header_nr = own_nr + s->r->header_nr;
-	for (uint32_t i = 0; i < s->header_nr; i++) {
-		s->headers[i] = i < own_nr ? own[i] : s->r->headers[i - own_nr];
-		made = made && list_add(list, s->headers[i]);
+	pairs_copy(&headers, &a->r->headers, "");
+	pairs_add(&headers, "host", s3->endpoint.host);
+	rc = hashes_add(a, &headers);
+	if (rc != 0)
+		return rc;
+	pthread_mutex_lock(&s3->keys_lock);
+	a->keys_version = s3->keys_version;
+	if (s3->keys.token[0] != '\0')
+		pairs_add(&headers, "x-amz-security-token", s3->keys.token);
+	sigv4_sign(
+	    &(struct sigv4_signer){s3->keys.id, s3->keys.secret, s3->endpoint.region, time(NULL)},
+	    a->r->method, path, &headers, &a->r->query);
+	pthread_mutex_unlock(&s3->keys_lock);
+	pairs_add(&headers, "Expect", "");
+	for (uint32_t i = 0; i < headers.nr; i++) {
+		CLEANUP(text_fini)
+		struct text line = {0};
+
+		text_printf(&line, "%s: %s", headers.v[i].name, headers.v[i].value);
+		a->headers = must(curl_slist_append(a->headers, line.s));
 	}
-	if (made)
-		authorization = authorization_make(s);
-	made = list_add(list, authorization) && list_add(list, "Expect:");
-	free(authorization);
-	for (uint32_t i = 0; i < OWN_HEADERS; i++)
-		free(own[i]);
-	return made ? 0 : ENOMEM;
+	return 0;
 }
 
 /* --- one attempt --- */
 
+/* Reading may yield, which no callback of libcurl may do. */
 static size_t
 body_give(char *buf, size_t size, size_t nr, void *arg)
 {
 	struct attempt *a = arg;
-	const size_t len = MIN(size * nr, a->r->body.len - a->sent_bytes);
+	const size_t len = MIN(size * nr, a->window_end - a->sent_bytes);
 
-	if (len > 0)
-		memcpy(buf, (const char *)a->r->body.buf + a->sent_bytes, len);
+	if (a->sent_bytes == a->r->body.len)
+		return 0;
+	a->starved = a->sent_bytes < a->window_off || a->sent_bytes >= a->window_end;
+	if (a->starved)
+		return CURL_READFUNC_PAUSE;
+	memcpy(buf, (const char *)a->r->body.buf + (a->sent_bytes - a->window_off), len);
 	a->sent_bytes += len;
 	return len;
+}
+
+/* Meanwhile another lane drives the transfers, and may end this one. */
+static int
+body_refill(struct attempt *a)
+{
+	int rc;
+
+	if (driver == a)
+		driver = NULL;
+	a->window_end = 0;
+	rc = window_move(a, a->sent_bytes);
+	a->starved = false;
+	if (rc == 0 && !a->done)
+		curl_easy_pause(a->curl, CURLPAUSE_CONT);
+	return rc;
 }
 
 /* libcurl starts over if the server has closed a connection that was kept. */
@@ -279,7 +182,6 @@ body_take(char *buf, size_t size, size_t nr, void *arg)
 	struct attempt *a = arg;
 	struct s3_request *r = a->r;
 	const size_t len = size * nr;
-	char *text;
 
 	curl_easy_getinfo(a->curl, CURLINFO_RESPONSE_CODE, &r->status);
 	if (r->into.buf != NULL && r->status / 100 == 2) {
@@ -289,13 +191,9 @@ body_take(char *buf, size_t size, size_t nr, void *arg)
 		r->received_bytes += len;
 		return len;
 	}
-	text = r->text_len + len <= TEXT_BYTES_MAX ? realloc(r->text, r->text_len + len + 1) : NULL;
-	if (text == NULL)
+	if (r->text.len + len > TEXT_BYTES_MAX)
 		return 0;
-	memcpy(text + r->text_len, buf, len);
-	r->text = text;
-	r->text_len += len;
-	text[r->text_len] = '\0';
+	text_add(&r->text, buf, len);
 	return len;
 }
 
@@ -347,8 +245,8 @@ options_set(const struct s3 *s3, struct attempt *a, const char *url)
 	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
 	curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
 	curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)SILENCE_SECONDS);
-	if (s3->ca_bundle[0] != '\0')
-		curl_easy_setopt(curl, CURLOPT_CAINFO, s3->ca_bundle);
+	if (s3->endpoint.ca_bundle[0] != '\0')
+		curl_easy_setopt(curl, CURLOPT_CAINFO, s3->endpoint.ca_bundle);
 }
 
 static void
@@ -409,6 +307,8 @@ attempt_wait(struct attempt *a)
 			driver = a;
 		if (driver == a)
 			rc = multi_drive(multi);
+		if (rc == 0 && a->starved && !a->done)
+			rc = body_refill(a);
 		if (driver == a && !a->done)
 			curl_multi_poll(multi, NULL, 0, POLL_MS, NULL);
 		if (!a->done)
@@ -421,28 +321,35 @@ attempt_wait(struct attempt *a)
 }
 
 static int
-attempt_run(struct signing *s, struct attempt *a)
+attempt_run(struct s3 *s3, struct attempt *a)
 {
+	const struct s3_endpoint *e = &s3->endpoint;
 	struct s3_request *r = a->r;
-	char *url = text_make("%s://%s%s%s%s", s->s3->tls ? "https" : "http", s->s3->host, s->path,
-			      r->query != NULL ? "?" : "", r->query != NULL ? r->query : "");
+	CLEANUP(text_fini)
+	struct text path = {0}, url = {0};
 	int rc;
 
-	free(r->text);
-	r->text = NULL;
-	r->text_len = r->received_bytes = 0;
+	text_printf(&path, "%s%s%s", e->path, *r->key != '\0' || *e->path == '\0' ? "/" : "",
+		    r->key);
+	text_printf(&url, "%s://%s", e->tls ? "https" : "http", e->host);
+	text_url(&url, path.s, true);
+	text_str(&url, r->query.nr > 0 ? "?" : "");
+	pairs_sort(&r->query);
+	pairs_encode(&r->query, &url);
+	text_fini(&r->text);
+	xml_destroyp(&r->doc);
+	r->received_bytes = 0;
 	r->status = 0;
 	head_begin(&r->head);
 	a->curl = curl_easy_init();
-	rc = url == NULL || a->curl == NULL ? ENOMEM : headers_make(s, &a->headers);
+	rc = a->curl == NULL ? ENOMEM : headers_make(s3, a, path.s);
 	if (rc == 0) {
-		options_set(s->s3, a, url);
+		options_set(s3, a, url.s);
 		rc = attempt_wait(a);
 		curl_easy_getinfo(a->curl, CURLINFO_RESPONSE_CODE, &r->status);
 	}
 	curl_easy_cleanup(a->curl);
 	curl_slist_free_all(a->headers);
-	free(url);
 	return rc;
 }
 
@@ -474,7 +381,14 @@ refusal_errno(long status, const char *code)
 	} rows[] = {
 	    {0, "RequestTimeout", EAGAIN},
 	    {0, "IncompleteBody", EAGAIN},
-	    {0, "XAmzContentSHA256Mismatch", EAGAIN},
+	    {0, "XAmzContentSHA256Mismatch", EBADMSG},
+	    {0, "BadDigest", EBADMSG},
+	    {0, "ExpiredToken", EKEYEXPIRED},
+	    {0, "TokenRefreshRequired", EKEYEXPIRED},
+	    {0, "InvalidToken", EKEYEXPIRED},
+	    {0, "InvalidTokenId", EKEYEXPIRED},
+	    {0, "InvalidAccessKeyId", EKEYEXPIRED},
+	    {0, "QuotaExceeded", EDQUOT},
 	    {0, "OperationAborted", EAGAIN},
 	    {0, "KeyTooLongError", ENAMETOOLONG},
 	    {0, "EntityTooLarge", EFBIG},
@@ -502,81 +416,159 @@ refusal_errno(long status, const char *code)
 	return EIO;
 }
 
-/* EAGAIN: another attempt may succeed. A copy can fail after its status 200 has been sent. */
+/* EAGAIN: another attempt may succeed. A copy can fail after its status 200 has been sent, and
+ * meanwhile the server sends spaces, even before the declaration. */
 static int
 attempt_judge(struct attempt *a)
 {
-	const struct s3_request *r = a->r;
-	char unused[1024];
+	struct s3_request *r = a->r;
+	const char *text = or_empty(r->text.s);
+	const size_t spaces = strspn(text, " \r\n");
 
 	if (a->result != CURLE_OK)
 		return transfer_errno(a->result);
-	if (r->status / 100 == 2 &&
-	    (r->result == NULL || xml_find(r, r->result, unused, sizeof(unused))))
+	if (r->status / 100 == 2 && r->result == NULL)
 		return 0;
-	xml_find(r, "Code", a->code, sizeof(a->code));
-	xml_find(r, "Message", a->message, sizeof(a->message));
+	r->doc = xml_parse(text + spaces, r->text.len - spaces);
+	if (r->status / 100 == 2 && xml_child(r->doc, r->result) != NULL)
+		return 0;
+	snprintf(a->code, sizeof(a->code), "%s", or_empty(xml_text(r->doc, "Code")));
+	snprintf(a->message, sizeof(a->message), "%s", or_empty(xml_text(r->doc, "Message")));
 	return r->status / 100 == 2 ? EAGAIN : refusal_errno(r->status, a->code);
+}
+
+/* The refusal of a HEAD gives no reason, so a GET asks whether the keys are at fault. */
+static int
+head_explain(struct s3 *s3, struct attempt *head, int head_rc)
+{
+	CLEANUP(s3_request_fini)
+	struct s3_request r = {.method = "GET", .key = head->r->key};
+	struct attempt a = {.r = &r};
+	int rc;
+
+	pairs_add(&r.headers, "range", "bytes=0-0");
+	rc = attempt_run(s3, &a);
+	if (rc == 0)
+		rc = attempt_judge(&a);
+	memcpy(head->code, a.code, sizeof(a.code));
+	memcpy(head->message, a.message, sizeof(a.message));
+	if (a.keys_version != head->keys_version)
+		return EKEYEXPIRED;
+	return rc == EKEYEXPIRED || rc == EAGAIN ? rc : head_rc;
+}
+
+static void
+attempt_describe(const struct s3 *s3, const struct attempt *a, char *text, size_t size)
+{
+	if (a->result != CURLE_OK)
+		snprintf(text, size, "%.256s: %s", s3->endpoint.host,
+			 a->error[0] != '\0' ? a->error : curl_easy_strerror(a->result));
+	else
+		snprintf(text, size, "%.256s answers %ld %s (%s)%s", s3->endpoint.host,
+			 a->r->status, a->code, a->message,
+			 a->r->status / 100 == 3 ? "; AWS_REGION must name the bucket's region"
+						 : "");
+	for (; *text != '\0'; text++)
+		*text = (char)(iscntrl((uint8_t)*text) ? ' ' : *text);
 }
 
 static void
 trouble_note(struct s3 *s3, const struct attempt *a)
 {
-	const char *advice =
-	    a->r->status / 100 == 3 ? "; AWS_REGION must name the bucket's region" : "";
 	int none = 0;
 
 	if (!atomic_compare_exchange_strong(&s3->trouble_state, &none, 1))
 		return;
-	if (a->result != CURLE_OK)
-		snprintf(s3->trouble, sizeof(s3->trouble), "%.256s: %s", s3->host,
-			 a->error[0] != '\0' ? a->error : curl_easy_strerror(a->result));
-	else
-		snprintf(s3->trouble, sizeof(s3->trouble), "%.256s answers %ld %s (%s)%s", s3->host,
-			 a->r->status, a->code, a->message, advice);
-	for (char *at = s3->trouble; *at != '\0'; at++)
-		*at = (char)((unsigned char)*at < ' ' || *at == 0x7f ? ' ' : *at);
+	attempt_describe(s3, a, s3->trouble, sizeof(s3->trouble));
 	s3->trouble_state = 2;
 }
 
 const char *
 s3_trouble(const struct fs *fs)
 {
+	if (fs->s3 != NULL && fs->s3->keys_lost != NULL)
+		return fs->s3->keys_lost;
 	return fs->s3 != NULL && fs->s3->trouble_state == 2 ? fs->s3->trouble : NULL;
 }
 
-static char *
-path_make(const struct s3 *s3, const char *key)
-{
-	char *encoded = uri_encode(key, true), *path = NULL;
+/* --- repeating --- */
 
-	if (encoded != NULL && s3->bucket_in_host)
-		path = text_make("/%s", encoded);
-	else if (encoded != NULL)
-		path = text_make("/%s%s%s", s3->bucket, key[0] != '\0' ? "/" : "", encoded);
-	free(encoded);
-	return path;
+static bool
+keys_reread_locked(struct s3 *s3, char **why)
+{
+	struct s3_credentials keys;
+
+	free(*why);
+	*why = credentials_read(&keys);
+	if (*why != NULL || (equal(keys.id, s3->keys.id) && equal(keys.token, s3->keys.token)))
+		return false;
+	s3->keys = keys;
+	s3->keys_version++;
+	return true;
+}
+
+/* The server has refused the attempt's keys. Afterwards there are newer ones, or keys_lost is set.
+ */
+static void
+keys_renew(struct s3 *s3, const struct attempt *a, bool gives_up)
+{
+	char answer[sizeof(s3->trouble)];
+	struct text line = {0};
+	CLEANUP(freep)
+	char *why = NULL;
+
+	pthread_mutex_lock(&s3->keys_lock);
+	for (int s = 0; !gives_up && s3->keys_lost == NULL && s3->keys_version == a->keys_version;
+	     s++) {
+		sleep(s > 0);
+		gives_up = !keys_reread_locked(s3, &why) && s == RENEWAL_WAIT_S;
+	}
+	if (gives_up && s3->keys_lost == NULL) {
+		attempt_describe(s3, a, answer, sizeof(answer));
+		text_printf(&line, "%s; renew the keys in %s%s%s", answer, s3->keys.origin,
+			    why != NULL ? ": " : "", or_empty(why));
+		s3->keys_lost = line.s;
+	}
+	pthread_mutex_unlock(&s3->keys_lock);
+}
+
+/* An attempt with keys that have expired does not count. */
+static int
+attempt_with_keys(struct s3 *s3, struct s3_request *r, struct attempt *a)
+{
+	for (uint32_t nr = 0; s3->keys_lost == NULL; nr++) {
+		int rc;
+
+		*a = (struct attempt){.r = r};
+		rc = attempt_run(s3, a);
+		if (rc != 0)
+			return rc;
+		rc = attempt_judge(a);
+		if (equal(r->method, "HEAD") && (r->status == 400 || r->status == 403))
+			rc = head_explain(s3, a, rc);
+		if (rc != EKEYEXPIRED)
+			return rc;
+		keys_renew(s3, a, nr == RENEWALS_MAX);
+	}
+	return EKEYEXPIRED;
 }
 
 int
 s3_request_run(struct s3 *s3, struct s3_request *r)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	struct signing s = {.s3 = s3, .r = r, .path = path_make(s3, r->key)};
 	uint64_t backoff_ms = BACKOFF_FIRST_MS;
 	struct attempt a;
 	int rc;
 
-	if (s.path == NULL)
-		return ENOMEM;
 	pthread_once(&once, library_start);
-	sha256_hex(r->body.buf, r->body.len, s.body_hash);
 	for (uint32_t nr = 1;; nr++) {
-		a = (struct attempt){.r = r};
-		rc = attempt_run(&s, &a);
-		if (rc == 0)
-			rc = attempt_judge(&a);
-		if (rc != EAGAIN || nr == s3->attempt_nr ||
+		rc = attempt_with_keys(s3, r, &a);
+		if (r->source_failed)
+			return rc;
+		if (rc == EKEYEXPIRED)
+			return r->is_probe ? EACCES : ETIMEDOUT;
+		if ((rc != EAGAIN && rc != EBADMSG) || nr == s3->endpoint.attempt_nr ||
 		    (r->is_probe && r->status == 0 && nr == PROBE_ATTEMPTS))
 			break;
 		dc_sleep(1 + dc_random() % (backoff_ms * 1000000));
@@ -585,6 +577,5 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 	if (rc == EAGAIN ||
 	    (rc != 0 && rc != ENOMEM && !r->has_fallback && (rc != ENOENT || r->is_probe)))
 		trouble_note(s3, &a);
-	free(s.path);
 	return rc == EAGAIN ? ETIMEDOUT : rc;
 }

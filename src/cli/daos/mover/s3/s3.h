@@ -18,7 +18,8 @@ void s3_close(struct fs *fs);
 /* What the server or libcurl has said about the first request that failed; NULL: nothing. */
 const char *s3_trouble(const struct fs *fs);
 
-/* Results are 0 or an errno value. ETIMEDOUT: every attempt has failed. */
+/* Results are 0 or an errno value. ETIMEDOUT: every attempt has failed, or the keys have expired.
+ */
 
 /* open_path() of a directory that need not exist. */
 int s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret);

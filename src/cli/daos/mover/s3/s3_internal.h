@@ -2,7 +2,10 @@
 #ifndef CLI_MOVER_S3_INTERNAL_H
 #define CLI_MOVER_S3_INTERNAL_H
 
+#include "cli/daos/mover/s3/config.h"
 #include "cli/daos/mover/s3/s3.h"
+#include "client/s3_wire/digest.h"
+#include "client/s3_wire/xml.h"
 
 #define DIR_OBJECT    ".daos-dir"     /* in a directory: its attributes */
 #define NAME_PREFIX   ".daos-name."   /* and a hash: stands for a name that a key cannot hold */
@@ -11,20 +14,18 @@
 enum {
 	KEY_SIZE = 1025,
 	ETAG_SIZE = 128,
-	SETTING_SIZE = 512,
-	TOKEN_SIZE = 4096,
-	HEADERS_MAX = 8,
 	INLINE_XATTRS_BYTES = 720, /* with the name and the rest, metadata stays below 2 KB */
 };
 
 struct s3 {
 	char bucket[S3_BUCKET_SIZE];
-	char host[2 * SETTING_SIZE];
-	bool tls, bucket_in_host;
-	char region[SETTING_SIZE];
-	char key_id[SETTING_SIZE], secret[SETTING_SIZE], token[TOKEN_SIZE];
-	char ca_bundle[PATH_MAX];
-	uint32_t attempt_nr;
+	struct s3_endpoint endpoint;
+	_Atomic uint32_t part_nr; /* of all uploads, in flight */
+
+	pthread_mutex_t keys_lock; /* guards these two; nobody yields with it */
+	struct s3_credentials keys;
+	uint32_t keys_version;
+	char *_Atomic keys_lost; /* not NULL: why no keys are valid; no more requests are sent */
 
 	_Atomic int trouble_state; /* 0: none, 1: being written, 2: there */
 	char trouble[1024];
@@ -52,20 +53,17 @@ struct s3_node {
 	bool listed;
 };
 
-/* --- config.c --- */
-
-/* Returns what is wrong, to be freed, or NULL. */
-char *config_read(struct s3 *s3);
-
 /* --- request.c --- */
 
 /* Zero-initialise the results; s3_request_fini() in every case. */
 struct s3_request {
 	const char *method, *key;
-	const char *query;          /* encoded, and sorted by name; may be NULL */
-	char *headers[HEADERS_MAX]; /* s3_header_add() */
-	uint32_t header_nr;
-	struct fs_range body; /* to send */
+	struct pairs query, headers; /* not encoded; the names of headers in lower case */
+	struct fs_range body;        /* to send */
+	/* Not NULL: the body is that range of this file, and passes through window_bytes at
+	 * body.buf. */
+	const struct fs_node *source;
+	uint64_t window_bytes;
 	struct fs_range into; /* where the body of a success goes; without buf, to text */
 	const char *result;   /* the XML element that a success must contain; may be NULL */
 	bool has_fallback;    /* a refusal is no trouble */
@@ -73,29 +71,14 @@ struct s3_request {
 
 	long status;
 	uint64_t received_bytes;
-	char *text;
-	size_t text_len;
+	bool source_failed;
+	struct text text;
+	struct xml *doc; /* of a refusal, or with `result` */
 	struct s3_head head;
 };
-/* "name:value", with the name in lower case. */
-int s3_header_add(struct s3_request *r, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 /* Repeats the request as long as that may help. Other lanes run meanwhile. */
 int s3_request_run(struct s3 *s3, struct s3_request *r);
 void s3_request_fini(struct s3_request *r);
-/* To be freed; NULL without memory. */
-char *uri_encode(const char *text, bool keeps_slashes);
-/* In place. False: it is malformed, or has a zero byte. */
-bool uri_decode(char *text);
-void sha256_hex(const void *buf, size_t len, char hex[65]);
-
-/* --- xml.c --- */
-
-/* Call fn at the end of each element. EPROTO: it is no XML. */
-typedef int xml_fn(void *arg, const char *parent, const char *name, const char *text);
-int xml_parse(const struct s3_request *r, xml_fn *fn, void *arg);
-/* The text of the first element of this name. False: there is none, or it does not fit. */
-bool xml_find(const struct s3_request *r, const char *name, char *text, size_t size);
 
 /* --- meta.c --- */
 

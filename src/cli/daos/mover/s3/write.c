@@ -9,8 +9,15 @@
 #include <sys/param.h>
 
 #include "cli/daos/mover/s3/s3_internal.h"
+#include "client/lib/for_dfs.h"
 
-enum { PART_BYTES = 8 << 20, PARTS_MAX = 10000, UPLOAD_ID_SIZE = 1024 };
+enum {
+	PART_BYTES = 8 << 20,
+	PARTS_MAX = 10000,
+	OWN_LANES =
+	    4, /* further lanes of a file work only while few parts of any file are in flight */
+	LANE_WAIT_NS = 50000000,
+};
 
 #define COPY_BYTES_MAX   (1ULL << 30) /* S3 allows 5 GB, but its answer would take minutes */
 #define OBJECT_BYTES_MAX (5ULL << 40)
@@ -30,8 +37,9 @@ struct upload {
 	char *older;                    /* as x-amz-copy-source names it */
 	char older_etag[ETAG_SIZE];
 
-	char *id; /* of a multipart upload, encoded */
-	uint64_t part_bytes, part_nr;
+	char *id; /* of a multipart upload */
+	uint64_t part_bytes, part_nr, next_idx;
+	uint64_t window_bytes; /* the share of buf that each lane has */
 	char (*etags)[ETAG_SIZE];
 };
 
@@ -47,8 +55,8 @@ request_once(struct s3 *s3, struct s3_request r)
 static int
 older_name(struct upload *u, const char *key, const char *etag)
 {
-	char *encoded = uri_encode(key, true);
-	int len = encoded != NULL ? asprintf(&u->older, "/%s/%s", u->s3->bucket, encoded) : -1;
+	char *encoded = url_encode(key, true);
+	int len = asprintf(&u->older, "/%s/%s", u->s3->bucket, encoded);
 
 	free(encoded);
 	snprintf(u->older_etag, ETAG_SIZE, "%s", etag);
@@ -94,13 +102,11 @@ older_has(const struct upload *u, uint64_t off, uint64_t len)
 static int
 copy_run(const struct upload *u, struct s3_request *r)
 {
-	int rc = s3_header_add(r, "x-amz-copy-source:%s", u->older);
-
+	pairs_add(&r->headers, "x-amz-copy-source", u->older);
+	pairs_add(&r->headers, "x-amz-copy-source-if-match", u->older_etag);
 	r->result = "ETag";
 	r->has_fallback = true;
-	if (rc == 0)
-		rc = s3_header_add(r, "x-amz-copy-source-if-match:%s", u->older_etag);
-	return rc != 0 ? rc : s3_request_run(u->s3, r);
+	return s3_request_run(u->s3, r);
 }
 
 static int
@@ -121,8 +127,7 @@ whole_copy(struct upload *u)
 	struct s3_request r = {.method = "PUT", .key = u->key};
 	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
 
-	if (rc == 0)
-		rc = s3_header_add(&r, "x-amz-metadata-directive:REPLACE");
+	pairs_add(&r.headers, "x-amz-metadata-directive", "REPLACE");
 	if (rc == 0)
 		rc = copy_run(u, &r);
 	s3_request_fini(&r);
@@ -144,71 +149,81 @@ whole_put(struct upload *u, struct fs_range body)
 /* --- in parts --- */
 
 static int
-part_copy(struct upload *u, const char *query, struct fs_range part, char etag[ETAG_SIZE])
+part_copy(struct upload *u, struct s3_request *r, struct fs_range part, char etag[ETAG_SIZE])
 {
-	struct s3_request r = {.method = "PUT", .key = u->key, .query = query};
-	int rc = s3_header_add(&r, "x-amz-copy-source-range:bytes=%" PRIu64 "-%" PRIu64, part.off,
-			       part.off + part.len - 1);
+	int rc;
 
-	if (rc == 0)
-		rc = copy_run(u, &r);
-	if (rc == 0 && !xml_find(&r, "ETag", etag, ETAG_SIZE))
+	pairs_addf(&r->headers, "x-amz-copy-source-range", "bytes=%" PRIu64 "-%" PRIu64, part.off,
+		   part.off + part.len - 1);
+	rc = copy_run(u, r);
+	if (rc == 0 && snprintf(etag, ETAG_SIZE, "%s", xml_text(r->doc, "ETag")) >= ETAG_SIZE)
 		rc = EPROTO;
-	s3_request_fini(&r);
 	return rc;
 }
 
 static int
-part_put(struct upload *u, const char *query, struct fs_range part, char etag[ETAG_SIZE])
+part_put(struct upload *u, struct s3_request *r, struct fs_range part, char etag[ETAG_SIZE])
 {
-	struct s3_request r = {.method = "PUT", .key = u->key, .query = query, .body = part};
-	int rc = body_read(u, part);
+	int rc;
 
-	if (rc == 0)
-		rc = s3_request_run(u->s3, &r);
+	r->body = part;
+	r->source = u->src;
+	r->window_bytes = u->window_bytes;
+	rc = s3_request_run(u->s3, r);
+	if (r->source_failed)
+		u->step = "read it";
 	if (rc == 0)
 		u->copy->moved_bytes += part.len;
-	memcpy(etag, r.head.etag, ETAG_SIZE);
-	s3_request_fini(&r);
+	memcpy(etag, r->head.etag, ETAG_SIZE);
 	return rc;
 }
 
 static int
-part_send(void *arg, uint32_t lane, uint64_t idx)
+part_send(struct upload *u, uint64_t lane, uint64_t idx)
 {
-	struct upload *u = arg;
 	const uint64_t off = idx * u->part_bytes;
-	const struct fs_range part = {.buf = u->buf + lane * u->part_bytes,
+	const struct fs_range part = {.buf = u->buf + lane * u->window_bytes,
 				      .off = off,
 				      .len = MIN(u->part_bytes, (uint64_t)u->st->st_size - off)};
-	char *query = NULL;
+	CLEANUP(s3_request_fini)
+	struct s3_request put = {.method = "PUT", .key = u->key}, copy = put;
 	int rc = ENOENT;
 
-	if (asprintf(&query, "partNumber=%" PRIu64 "&uploadId=%s", idx + 1, u->id) < 0)
-		return ENOMEM;
+	pairs_addf(&put.query, "partNumber", "%" PRIu64, idx + 1);
+	pairs_add(&put.query, "uploadId", u->id);
+	pairs_copy(&copy.query, &put.query, "");
 	if (older_has(u, part.off, part.len))
-		rc = part_copy(u, query, part, u->etags[idx]);
+		rc = part_copy(u, &copy, part, u->etags[idx]);
 	if (rc != 0 && rc != ETIMEDOUT)
-		rc = part_put(u, query, part, u->etags[idx]);
-	free(query);
-	if (rc == 0 && (u->etags[idx][0] == '\0' || strpbrk(u->etags[idx], "<>&") != NULL))
-		rc = EPROTO;
+		rc = part_put(u, &put, part, u->etags[idx]);
+	return rc == 0 && u->etags[idx][0] == '\0' ? EPROTO : rc;
+}
+
+static int
+lane_parts(void *arg, uint32_t unused, uint64_t lane)
+{
+	struct upload *u = arg;
+	int rc = 0;
+
+	while (rc == 0 && u->next_idx < u->part_nr) {
+		if (lane >= OWN_LANES && u->s3->part_nr >= u->copy->thread_nr) {
+			dc_sleep(LANE_WAIT_NS);
+			continue;
+		}
+		u->s3->part_nr++;
+		rc = part_send(u, lane, u->next_idx++);
+		u->s3->part_nr--;
+	}
+	u->next_idx = u->part_nr;
 	return rc;
 }
 
 static int
 parts_end(const struct upload *u, const char *id, struct s3_request r)
 {
-	char *query = NULL;
-	int rc;
-
-	if (asprintf(&query, "uploadId=%s", id) < 0)
-		return ENOMEM;
 	r.key = u->key;
-	r.query = query;
-	rc = request_once(u->s3, r);
-	free(query);
-	return rc;
+	pairs_add(&r.query, "uploadId", id);
+	return request_once(u->s3, r);
 }
 
 static void
@@ -217,102 +232,74 @@ parts_abort(const struct upload *u, const char *id)
 	parts_end(u, id, (struct s3_request){.method = "DELETE", .has_fallback = true});
 }
 
-struct leftovers {
-	const struct upload *u;
-	bool same_key;
-	char *id; /* of the last one */
-};
-
-static int
-leftover_take(void *arg, const char *parent, const char *name, const char *text)
-{
-	struct leftovers *l = arg;
-
-	if (strcmp(parent, "Upload") == 0 && strcmp(name, "Key") == 0)
-		l->same_key = strcmp(text, l->u->key) == 0;
-	if (strcmp(parent, "Upload") == 0 && strcmp(name, "UploadId") == 0 && l->id == NULL)
-		l->id = uri_encode(text, false);
-	if (strcmp(name, "Upload") != 0)
-		return 0;
-	if (l->same_key && l->id != NULL)
-		parts_abort(l->u, l->id);
-	free(l->id);
-	*l = (struct leftovers){.u = l->u};
-	return 0;
-}
-
 /* The parts that a killed run has sent take space until their upload is aborted. */
 static void
 leftovers_abort(const struct upload *u)
 {
+	CLEANUP(s3_request_fini)
 	struct s3_request r = {.method = "GET", .key = "", .has_fallback = true};
-	char *prefix = uri_encode(u->key, false), *query = NULL;
-	struct leftovers l = {.u = u};
 
-	if (prefix != NULL && asprintf(&query, "prefix=%s&uploads=", prefix) >= 0) {
-		r.query = query;
-		if (s3_request_run(u->s3, &r) == 0)
-			xml_parse(&r, leftover_take, &l);
-		free(query);
-	}
-	s3_request_fini(&r);
-	free(l.id);
-	free(prefix);
+	pairs_add(&r.query, "prefix", u->key);
+	pairs_add(&r.query, "uploads", "");
+	if (s3_request_run(u->s3, &r) != 0)
+		return;
+	r.doc = xml_parse(r.text.s, r.text.len);
+	for (const struct xml *e = xml_child(r.doc, "Upload"); e != NULL; e = xml_next(e))
+		if (equal(xml_text(e, "Key"), u->key) && *or_empty(xml_text(e, "UploadId")) != '\0')
+			parts_abort(u, xml_text(e, "UploadId"));
 }
 
 static int
 parts_begin(struct upload *u)
 {
-	struct s3_request r = {
-	    .method = "POST", .key = u->key, .query = "uploads=", .result = "UploadId"};
-	char id[UPLOAD_ID_SIZE];
+	CLEANUP(s3_request_fini)
+	struct s3_request r = {.method = "POST", .key = u->key, .result = "UploadId"};
 	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
 
+	pairs_add(&r.query, "uploads", "");
 	leftovers_abort(u);
 	if (rc == 0)
 		rc = s3_request_run(u->s3, &r);
-	if (rc == 0 && !xml_find(&r, "UploadId", id, sizeof(id)))
-		rc = EPROTO;
-	if (rc == 0 && (u->id = uri_encode(id, false)) == NULL)
-		rc = ENOMEM;
-	s3_request_fini(&r);
+	if (rc == 0)
+		u->id = must(strdup(xml_text(r.doc, "UploadId")));
 	return rc;
 }
 
 static int
 parts_complete(const struct upload *u)
 {
-	char *text = NULL;
-	size_t len = 0;
-	FILE *out = open_memstream(&text, &len);
-	int rc;
+	CLEANUP(text_fini)
+	struct text t = {0};
 
-	if (out == NULL)
-		return ENOMEM;
-	fputs("<CompleteMultipartUpload>", out);
-	for (uint64_t i = 0; i < u->part_nr; i++)
-		fprintf(out, "<Part><PartNumber>%" PRIu64 "</PartNumber><ETag>%s</ETag></Part>",
-			i + 1, u->etags[i]);
-	fputs("</CompleteMultipartUpload>", out);
-	rc = fclose(out) != 0 ? ENOMEM
-			      : parts_end(u, u->id,
-					  (struct s3_request){.method = "POST",
-							      .body = {.buf = text, .len = len},
-							      .result = "ETag"});
-	free(text);
-	return rc;
+	text_str(&t, "<CompleteMultipartUpload>");
+	for (uint64_t i = 0; i < u->part_nr; i++) {
+		text_str(&t, "<Part>");
+		text_number(&t, "PartNumber", i + 1);
+		text_element(&t, "ETag", u->etags[i]);
+		text_str(&t, "</Part>");
+	}
+	text_str(&t, "</CompleteMultipartUpload>");
+	return parts_end(u, u->id,
+			 (struct s3_request){.method = "POST",
+					     .body = {.buf = t.s, .len = t.len},
+					     .result = "ETag"});
 }
 
+/* The lanes share the thread's buffer, so memory depends on neither the parts' number nor size. */
 static int
 parts_send(struct upload *u)
 {
+	uint32_t lane_nr;
 	int rc;
 
 	u->part_nr = howmany((uint64_t)u->st->st_size, u->part_bytes);
+	lane_nr = (uint32_t)MIN(u->part_nr, u->copy->thread_nr);
+	for (u->window_bytes = u->buf_bytes; u->window_bytes * lane_nr > u->buf_bytes;)
+		u->window_bytes /= 2;
 	u->etags = calloc(u->part_nr, ETAG_SIZE);
 	rc = u->etags == NULL ? ENOMEM : parts_begin(u);
 	if (rc == 0)
-		rc = lanes_run(u->part_nr, (uint32_t)(u->buf_bytes / u->part_bytes), part_send, u);
+		rc = lanes_run(lane_nr, lane_nr, lane_parts, u);
 	if (rc == 0)
 		rc = parts_complete(u);
 	if (rc != 0 && rc != ETIMEDOUT && u->id != NULL)
@@ -354,8 +341,8 @@ file_send(struct upload *u)
 	if (rc == 0 || rc == ETIMEDOUT)
 		return rc;
 	u->part_bytes = MAX(PART_BYTES, roundup(howmany(size, PARTS_MAX), LANE_BYTES));
-	if (u->buf_bytes < MIN(size, u->part_bytes)) {
-		u->buf_bytes = MIN(size, u->part_bytes);
+	if (u->buf_bytes < MIN(size, PART_BYTES)) {
+		u->buf_bytes = MIN(size, PART_BYTES);
 		u->buf = own = malloc(u->buf_bytes);
 		if (own == NULL)
 			return ENOMEM;

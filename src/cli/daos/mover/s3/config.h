@@ -1,0 +1,55 @@
+/* Where a bucket is, and the keys for it, by the variables and files of AWS's tools. */
+#ifndef CLI_MOVER_S3_CONFIG_H
+#define CLI_MOVER_S3_CONFIG_H
+
+#include <jansson.h>
+#include <limits.h>
+
+#include "client/s3_wire/text.h"
+
+enum { SETTING_SIZE = 512, REGION_SIZE = 96, TOKEN_SIZE = 8192 };
+
+struct s3_endpoint {
+	bool tls;
+	char host[2 * SETTING_SIZE];
+	char path[2 * SETTING_SIZE]; /* of the bucket, without a slash at its end */
+	char region[REGION_SIZE];
+	char ca_bundle[PATH_MAX];
+	uint32_t attempt_nr;
+};
+
+struct s3_credentials {
+	char id[SETTING_SIZE], secret[SETTING_SIZE], token[TOKEN_SIZE];
+	const char *origin; /* for messages */
+};
+
+/* These two return what is wrong, to be freed, or NULL. They send nothing. */
+char *endpoint_read(const char *bucket, struct s3_endpoint *ret);
+char *credentials_read(struct s3_credentials *ret);
+
+/* --- profile.c, for those two --- */
+
+/* A section is an object of strings, and of objects for the groups of indented settings. */
+struct profile {
+	const char *name;
+	json_t *config, *credentials; /* the sections of the two files */
+	json_t *settings;             /* of this profile, from both */
+	char *why;                    /* the first thing that is wrong */
+};
+
+void profile_read(struct profile *p);
+/* Returns p->why. */
+char *profile_fini(struct profile *p);
+void profile_refuse(struct profile *p, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* [KIND NAME] of the configuration file, or NULL. */
+json_t *profile_section(const struct profile *p, const char *kind, const char *name);
+/* The variable, or else the setting; NULL if they are missing or empty. Any argument may be NULL.
+ */
+const char *setting_get(const char *variable, const json_t *section, const char *name);
+/* value may be NULL. `what` names it if it does not fit. */
+void setting_copy(struct profile *p, const char *what, const char *value, char *to, size_t size);
+/* Add the words of a text as names, by a shell's rules for quotes. False: a quote is open. */
+bool words_split(const char *text, struct pairs *words);
+
+#endif
