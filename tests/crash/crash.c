@@ -362,6 +362,28 @@ crash_fill_b(struct crash_run *r)
 }
 
 void co_fn
+crash_churn_b(struct crash_run *r, uint32_t nr)
+{
+	enum { OBJECT_NR = 300, BEHIND = 12 };
+	struct vos_cont *cont = NULL;
+	bool more;
+	int rc;
+
+	if (r->ex.b != CRASH_B_THERE)
+		return;
+	rc = vos_cont_open(r->pool, uuid_b, &cont);
+	while (rc == 0 && nr-- > 0) {
+		struct vos_oid oid = {.id.lo = 1000 + vm_below(&r->rng, OBJECT_NR)};
+
+		rc = vos_punch(cont, &oid, r->ex.epoch + 1, 0, NULL, NULL, 0, NULL);
+	}
+	if (rc == 0 && r->ex.epoch > BEHIND)
+		rc = vos_aggregate(cont, r->ex.epoch - BEHIND, NULL, 0, 0, &more);
+	vos_cont_close(cont);
+	crash_must(r, rc, "punching many objects");
+}
+
+void co_fn
 crash_step_b(struct crash_run *r)
 {
 	int rc;

@@ -96,6 +96,9 @@ void co_fn crash_work(struct crash_run *r, uint32_t ops_each,
 void co_fn crash_step_b(struct crash_run *r);
 /* Fill it, if it is there, until the pool has no room for 2 KiB more. */
 void co_fn crash_fill_b(struct crash_run *r);
+/* Punch so many of its objects, of which there are enough for a tree of two levels. Then make a
+ * step of aggregation, which removes the older ones. */
+void co_fn crash_churn_b(struct crash_run *r, uint32_t nr);
 void co_fn crash_aggregate(struct crash_run *r, uint64_t behind);
 void co_fn crash_checkpoint(struct crash_run *r);
 /* From here on (not) every write is a crash point; at first it is. For long preparations. */

@@ -5,6 +5,8 @@
  */
 #include "tests/crash/crash.h"
 
+#include "store/vos/aggregate/vos_compact.h"
+
 enum { SAFE_LAG = 64 /* aggregation stays this far behind the newest epoch */ };
 
 static void co_fn
@@ -71,6 +73,40 @@ aggregation(struct crash_run *r)
 		crash_aggregate(r, 1);
 		if (vm_below(crash_rng(r), 4) == 0)
 			break;
+	}
+}
+
+static void co_fn
+compact_beside(struct crash_run *r)
+{
+	bool more;
+
+	crash_must(r, vos_compact(crash_pool(r), 0, true, &more), "compaction");
+	if (vm_below(crash_rng(r), 3) == 0)
+		mixed_beside(r);
+}
+
+static void co_fn
+compaction(struct crash_run *r)
+{
+	crash_watch(r, false);
+	crash_work(r, 20, NULL, 0);
+	crash_watch(r, true);
+	crash_work(r, 12, compact_beside, 40);
+}
+
+/* vos_pool_verify() compares the index of changes with the keys in every state. */
+static void co_fn
+change_index(struct crash_run *r)
+{
+	bool more;
+
+	crash_step_b(r);
+	for (int round = 0; round < 12; round++) {
+		crash_churn_b(r, 16);
+		crash_work(r, 2, NULL, 0);
+		if (round % 4 == 3)
+			crash_must(r, vos_compact(crash_pool(r), 0, true, &more), "compaction");
 	}
 }
 
@@ -362,6 +398,28 @@ const struct crash_scenario crash_scenarios[] = {
 	.lag = 4,
 	.history = true,
 	.main = brief,
+    },
+    {
+	.name = "compact",
+	.what = "records move beside updates, transactions and aggregation",
+	.workers = 3,
+	.conf = {.nvme_bytes = 6 << 20, .data_thresh = 1024},
+	.max_bytes = 2000,
+	.lag = 4,
+	.history = true,
+	.txns = true,
+	.slow = true,
+	.main = compaction,
+    },
+    {
+	.name = "index",
+	.what = "nodes with epochs of changes split, merge and move",
+	.workers = 1,
+	.conf = {.nvme_bytes = 6 << 20, .data_thresh = 1024},
+	.max_bytes = 500,
+	.lag = 4,
+	.slow = true,
+	.main = change_index,
     },
     {.name = NULL},
 };

@@ -6,6 +6,7 @@
 
 #include <daos_prop.h>
 
+#include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/usage/vos_usage.h"
 #include "tests/formats/sample.h"
@@ -245,7 +246,7 @@ fill_counted(struct vos_cont *cont)
 	return put(cont, dir, 101, skey("large"), "a", NULL, 8192, 32);
 }
 
-/* A tree of two levels whose nodes have epochs. */
+/* A tree of two levels whose nodes have epochs, and a pair of akeys. */
 static int co_fn
 fill_indexed(struct vos_cont *cont)
 {
@@ -255,7 +256,9 @@ fill_indexed(struct vos_cont *cont)
 		check_rc(put(cont, oid_of(DAOS_OT_DKEY_UINT64, 9), 450 + n, dkey, "a", NULL, 8, 33),
 			 0);
 	}
-	return 0;
+	check_rc(put(cont, oid_of(DAOS_OT_MULTI_HASHED, 10), 520, skey("pair"), "a", NULL, 8, 34),
+		 0);
+	return put(cont, oid_of(DAOS_OT_MULTI_HASHED, 10), 521, skey("pair"), "b", NULL, 8, 35);
 }
 
 int co_fn
@@ -287,6 +290,7 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_pool_index_changes(pool), 0);
 	check_rc(fill_one(pool, summed, fill_indexed), 0);
 	check_rc(vos_scrub_pos_set(pool, &(struct vos_scrub_pos){.stage = 1, .bytes = 4096}), 0);
+	check_rc(vos_compact(pool, 0, true, &(bool){false}), 0); /* it stores its position */
 	return vos_cont_destroy(pool, gone);
 }
 

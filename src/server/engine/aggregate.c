@@ -11,6 +11,8 @@
  *
  * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
  * young it is and whoever is away: it would never have been kept without them.
+ *
+ * After each round, pools whose metadata tier has many holes are compacted.
  */
 #define LOG_FACILITY "engine"
 #include "server/engine/aggregate.h"
@@ -23,6 +25,7 @@
 #include "base/log.h"
 #include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
+#include "store/vos/aggregate/vos_compact.h"
 
 static void co_fn
 agg_sleep(struct target *t, uint64_t ms)
@@ -44,13 +47,26 @@ pressed(const struct pool_shard *pool)
 	       space.nvme_free < space.nvme_total / 100 * AGG_PRESSURE_PCT;
 }
 
+static bool
+is_idle(const struct target *t)
+{
+	return xs_now_ns(t->xs) - t->asked_ns > AGG_BUSY_MS * 1000000ull;
+}
+
+/* The length of a slice of work, which yields after each step. */
+static uint64_t
+slice_ns(const struct target *t)
+{
+	enum { IDLE_TIMES = 8 };
+
+	return AGG_BUDGET_US * 1000ull * (is_idle(t) ? IDLE_TIMES : 1);
+}
+
 /* Between two slices of work. */
 static void co_fn
 agg_pause(struct target *t, const struct pool_shard *pool)
 {
-	bool idle = xs_now_ns(t->xs) - t->asked_ns > AGG_BUSY_MS * 1000000ull;
-
-	agg_sleep(t, idle || pressed(pool) ? AGG_SHORT_PAUSE_MS : AGG_PAUSE_MS);
+	agg_sleep(t, is_idle(t) || pressed(pool) ? AGG_SHORT_PAUSE_MS : AGG_PAUSE_MS);
 }
 
 /* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
@@ -73,13 +89,11 @@ agg_safe(const struct target *t, const struct pool_shard *pool)
 	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool->map);
 }
 
-/* May aggregation work in this pool now? *ret_later: not now, but without being told again. */
+/* Does the pool's property allow work now? *ret_later: not now, but without being told again. */
 static bool
-agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
+reclaim_allows(const struct target *t, const struct pool_shard *pool, bool *ret_later)
 {
-	*ret_later = !agg_safe(t, pool);
-	if (*ret_later)
-		return false;
+	*ret_later = false;
 	switch (pool->settings.reclaim) {
 	case DAOS_RECLAIM_DISABLED:
 		return false; /* changing that wakes it */
@@ -91,6 +105,13 @@ agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_lat
 		*ret_later = !pressed(pool);
 		return !*ret_later;
 	}
+}
+
+static bool
+agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
+{
+	*ret_later = true;
+	return agg_safe(t, pool) && reclaim_allows(t, pool, ret_later);
 }
 
 static bool
@@ -145,7 +166,7 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
 		if (!target_may_serve(t) || xs_now_ns(t->xs) >= until_ns)
 			return true;
-		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
+		rc = cont_snaps_sweep(cont, vos, slice_ns(t), &more);
 		if (rc == 0 && more)
 			agg_pause(t, cont->pool);
 	}
@@ -181,7 +202,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 			*ret_later = true; /* a rebuild has begun */
 			return false;
 		}
-		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
+		rc = cont_snaps_aggregate(cont, vos, below, slice_ns(t), &more);
 		if (rc == 0 && more)
 			agg_pause(t, cont->pool);
 	}
@@ -303,6 +324,71 @@ agg_round(struct target *t, uint32_t round)
 	return again;
 }
 
+/* The pools take turns in the order of their UUIDs. */
+struct compacting {
+	uuid_t last;
+	struct pool_shard *next; /* entered */
+	bool again;
+};
+
+static void
+compact_pick(struct pool_shard *shard, void *arg)
+{
+	struct compacting *c = arg;
+
+	if (shard->state != POOL_SHARD_OPEN || shard->settings.reclaim == DAOS_RECLAIM_DISABLED)
+		return;
+	c->again = c->again || vos_pool_is_freeing(shard->vos);
+	if (uuid_compare(shard->uuid, c->last) <= 0 || !vos_compact_wanted(shard->vos) ||
+	    (c->next != NULL && uuid_compare(shard->uuid, c->next->uuid) > 0) ||
+	    pool_shard_reenter(shard) != 0)
+		return;
+	if (c->next != NULL)
+		pool_shard_leave(c->next);
+	c->next = shard;
+}
+
+/* Compaction drops no history, so it need not wait for other ranks. */
+static void co_fn
+compact_pool(struct target *t, struct pool_shard *pool)
+{
+	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
+	bool more = true, later;
+	int rc = 0;
+
+	while (rc == 0 && more && !t->stopping && pool->state == POOL_SHARD_OPEN &&
+	       reclaim_allows(t, pool, &later)) {
+		if (xs_now_ns(t->xs) >= until_ns) {
+			t->agg_urgent = true; /* after the others' turn */
+			break;
+		}
+		rc = vos_compact(pool->vos, slice_ns(t), false, &more);
+		if (rc == 0 && more)
+			agg_pause(t, pool);
+	}
+	if (rc != 0 && rc != -DER_SHUTDOWN)
+		log_every(60000, LOG_LVL_WARN, "compaction: " ERR_F, ERR_P(rc));
+}
+
+/* Returns whether another look will be needed. */
+static bool co_fn
+agg_compact(struct target *t)
+{
+	struct compacting c = {0};
+
+	while (!t->stopping) {
+		c.next = NULL;
+		pool_tab_walk(&t->pools, compact_pick, &c);
+		if (c.next == NULL)
+			break;
+		uuid_copy(c.last, c.next->uuid);
+		compact_pool(t, c.next);
+		pool_shard_leave(c.next);
+		c.again = true;
+	}
+	return c.again;
+}
+
 /* How free space is cut up, for the operator: when a pool was opened, and each hour while it is
  * written. */
 struct tell {
@@ -373,6 +459,8 @@ target_agg_run(void *arg)
 			continue;
 		t->agg_wanted = false;
 		if (agg_round(t, ++round))
+			t->agg_wanted = true;
+		if (agg_compact(t))
 			t->agg_wanted = true;
 		agg_tell(t);
 	}

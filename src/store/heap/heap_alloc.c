@@ -206,16 +206,26 @@ slab_hole_bytes(uint8_t kind, uint8_t class_idx, uint16_t free_nr)
 	return kind == SLAB_OBJS ? (uint64_t)free_nr * class_size[class_idx] : 0;
 }
 
+static uint64_t
+sparse_only(uint64_t hole_bytes)
+{
+	return hole_bytes > SLAB_BYTES / 4 ? hole_bytes : 0;
+}
+
 /* Make the index say what d says. */
 static void
 slab_follow(struct heap_alloc *a, uint32_t idx, const struct slab_df *d)
 {
 	struct slab *s = &a->slabs[idx];
+	uint64_t holes_were = slab_hole_bytes(s->kind, s->class_idx, s->free_nr);
+	uint64_t holes = slab_hole_bytes(d->kind, d->class_idx, d->free_nr);
 
 	a->used_bytes -= slab_used_bytes(s->kind, s->class_idx, s->free_nr);
 	a->used_bytes += slab_used_bytes(d->kind, d->class_idx, d->free_nr);
-	a->hole_bytes[s->class_idx] -= slab_hole_bytes(s->kind, s->class_idx, s->free_nr);
-	a->hole_bytes[d->class_idx] += slab_hole_bytes(d->kind, d->class_idx, d->free_nr);
+	a->hole_bytes[s->class_idx] -= holes_were;
+	a->hole_bytes[d->class_idx] += holes;
+	a->sparse_bytes[s->class_idx] -= sparse_only(holes_were);
+	a->sparse_bytes[d->class_idx] += sparse_only(holes);
 	if ((s->kind == SLAB_FREE) != (d->kind == SLAB_FREE)) {
 		s->avoid = false; /* nobody needs what its pages were */
 		mark_free(a, idx, d->kind == SLAB_FREE);
@@ -545,20 +555,16 @@ slab_with_room(struct heap_tx *tx, uint32_t class_idx, uint32_t *ret_idx)
 }
 
 static int
-alloc_small(struct heap_tx *tx, uint32_t class_idx, uint64_t *ret_off, uint32_t *ret_size)
+alloc_in(struct heap_tx *tx, uint32_t idx, uint64_t *ret_off, uint32_t *ret_size)
 {
 	struct heap *heap = tx->heap;
 	struct heap_alloc *a = &heap->alloc;
 	struct slab_df d;
-	uint32_t idx, bit;
+	uint32_t class_idx = a->slabs[idx].class_idx, bit;
 	uint64_t at;
 	uint8_t *map;
 	int rc;
 
-	rc = slab_with_room(tx, class_idx, &idx);
-	if (rc != 0)
-		return rc;
-	class_idx = a->slabs[idx].class_idx;
 	map = heap_try(heap, map_at(a, idx), SLAB_MAP_BYTES);
 	if (map == NULL || heap_try(heap, desc_at(a, idx), sizeof(d)) == NULL)
 		return HEAP_MISS;
@@ -601,7 +607,7 @@ int
 heap_alloc(struct heap_tx *tx, uint32_t size, uint32_t flags, uint64_t *ret_off)
 {
 	struct heap *heap = tx->heap;
-	uint32_t taken = heap_alloc_size(size);
+	uint32_t taken = heap_alloc_size(size), idx;
 	uint64_t off;
 	int rc;
 
@@ -609,10 +615,11 @@ heap_alloc(struct heap_tx *tx, uint32_t size, uint32_t flags, uint64_t *ret_off)
 	if (size == 0 || size > HEAP_ALLOC_MAX)
 		return -DER_INVAL;
 	if (size <= OBJ_SMALL_MAX) {
-		rc = alloc_small(tx, class_of(size), &off, &taken);
+		rc = slab_with_room(tx, class_of(size), &idx);
+		if (rc == 0)
+			rc = alloc_in(tx, idx, &off, &taken);
 	} else {
 		struct slab_df d = {.kind = SLAB_LARGE, .span = span_of(size)};
-		uint32_t idx;
 
 		rc = take_slabs(tx, d.span, &d, &idx);
 		if (rc == 0)
@@ -807,6 +814,83 @@ heap_alloc_rollback(struct heap_tx *tx)
 		memcpy(&d, tx->heap->region.base + desc_at(a, tx->slabs[i]), sizeof(d));
 		slab_follow(a, tx->slabs[i], &d);
 	}
+}
+
+/* --- moving (heap_move.h) --- */
+
+uint64_t
+heap_sparse_bytes(const struct heap *heap)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t c = 0; c < CLASS_NR; c++)
+		if (heap->alloc.sparse_bytes[c] > SLAB_BYTES)
+			sum += heap->alloc.sparse_bytes[c] - SLAB_BYTES;
+	return sum;
+}
+
+/* Where the objects of a slab should go; SLAB_NONE: they stay. */
+static uint32_t
+destination(const struct heap_alloc *a, struct heap_mover *mover, uint32_t idx)
+{
+	const struct slab *s = &a->slabs[idx];
+	uint32_t to;
+
+	if (!s->listed)
+		return SLAB_NONE;
+	if (sparse_only(slab_hole_bytes(s->kind, s->class_idx, s->free_nr)) != 0) {
+		to = mover->filling[s->class_idx] - 1;
+		if (to != SLAB_NONE && to != idx && a->slabs[to].listed &&
+		    a->slabs[to].class_idx == s->class_idx)
+			return to;
+		mover->filling[s->class_idx] = idx + 1;
+	}
+	return mover->always ? idx : SLAB_NONE;
+}
+
+int
+heap_move(struct heap_tx *tx, struct heap_mover *mover, uint64_t *off)
+{
+	struct heap *heap = tx->heap;
+	uint64_t tag = *off % 16, from = *off - tag, to;
+	uint32_t idx, bit, size;
+	int rc;
+
+	if (from == 0)
+		return 0;
+	if (!locate(&heap->alloc, from, &idx, &bit))
+		return -DER_CSUM;
+	idx = destination(&heap->alloc, mover, idx);
+	if (idx == SLAB_NONE)
+		return 0;
+	if (heap_try(heap, from, class_size[heap->alloc.slabs[idx].class_idx]) == NULL)
+		return HEAP_MISS;
+	rc = heap_free(tx, from);
+	if (rc == 0)
+		rc = own_miss(heap, alloc_in(tx, idx, &to, &size));
+	if (rc == 0)
+		rc = heap_tx_add_fresh(tx, to, size);
+	if (rc != 0)
+		return rc;
+	memcpy(heap->region.base + to, heap->region.base + from, size);
+	tx->net_bytes += size;
+	mover->moved_bytes += size;
+	*off = to | tag;
+	return 0;
+}
+
+int
+heap_move_ref(struct heap_tx *tx, struct heap_mover *mover, uint64_t ref, uint64_t *ret_off)
+{
+	const uint64_t *stored = heap_try_df(tx->heap, ref, sizeof(*stored));
+	uint64_t off = stored != NULL ? *stored : 0;
+	int rc = stored != NULL ? heap_move(tx, mover, &off) : HEAP_MISS;
+
+	if (rc == 0 && off != *stored)
+		rc = heap_tx_write(tx, ref, &off, sizeof(off));
+	if (ret_off != NULL)
+		*ret_off = off;
+	return rc;
 }
 
 /* --- check --- */

@@ -10,7 +10,7 @@
  *
  * Region:
  *
- *	page 0		struct heap_df, the user's root area at HEAP_ROOT_OFF
+ *	page 0		struct heap_df, from HEAP_ROOT_OFF on the user's, zeros at first
  *	desc_off	one struct slab_df for each slab
  *	map_off		one bit map of SLAB_MAP_BYTES for each slab
  *	slab_off	slab_nr slabs of SLAB_BYTES

@@ -8,6 +8,7 @@
 #include "store/heap/heap.h"
 #include "store/heap/heap_format.h"
 #include "store/heap/heap_inspect.h"
+#include "store/heap/heap_move.h"
 #include "runtime/xs.h"
 #include "store/wal/wal.h"
 
@@ -16,7 +17,7 @@ enum {
 	PAGE_GROUP = 1024,                  /* pages whose states are allocated together */
 	GROUP_DENSE = PAGE_GROUP * 15 / 16, /* so many of them in memory: it gets huge pages */
 	SLAB_NONE = UINT32_MAX,
-	CLASS_MAX = 48,
+	CLASS_MAX = HEAP_CLASS_MAX,
 	LOAD_RUN_MAX = 64,  /* pages per read */
 	EVICT_SCAN = 64,    /* steps of the clock's hand per page to be dropped */
 	EVICT_SLICE = 32,   /* pages dropped before others get a turn */
@@ -92,11 +93,12 @@ struct heap_alloc {
 	uint32_t last;   /* ... and all but HEAP_RESV_TRIM */
 	uint64_t reserved_slabs;
 	uint64_t used_bytes;
-	uint64_t hole_bytes[CLASS_MAX]; /* free objects in slabs of the class */
-	struct slab *slabs;             /* slab_nr, in reserved memory */
-	uint64_t *free_map;             /* bit set: free */
-	uint32_t free_hint;             /* no free slab below this word */
-	uint32_t partial[CLASS_MAX];    /* slabs of the class with free objects */
+	uint64_t hole_bytes[CLASS_MAX];   /* free objects in slabs of the class */
+	uint64_t sparse_bytes[CLASS_MAX]; /* those of them in sparse slabs */
+	struct slab *slabs;               /* slab_nr, in reserved memory */
+	uint64_t *free_map;               /* bit set: free */
+	uint32_t free_hint;               /* no free slab below this word */
+	uint32_t partial[CLASS_MAX];      /* slabs of the class with free objects */
 };
 
 /* What the log has for a page (heap_pending.c). */
@@ -131,6 +133,7 @@ struct heap {
 	struct heap_sum_df **sums; /* loaded blocks of the checksum table */
 	uint32_t page_nr;
 	uint32_t resident_nr;
+	uint64_t table_bytes; /* of groups and sums */
 	uint32_t dirty_head, dirty_tail, dirty_nr;
 	struct budget *budget; /* conf.budget, or own_budget */
 	struct budget own_budget;

@@ -62,11 +62,15 @@ heap_map(struct heap *heap)
 	return 0;
 }
 
+/* The tables cannot be evicted. They count only as much as the pages do, so that these keep half of
+ * the budget. */
 static void
 account(struct heap *heap)
 {
-	budget_heap_holds(heap->budget, &heap->account,
-			  (uint64_t)heap->resident_nr * HEAP_PAGE + heap->pending.mem_used);
+	uint64_t pages = (uint64_t)heap->resident_nr * HEAP_PAGE;
+	uint64_t tables = heap->table_bytes < pages ? heap->table_bytes : pages;
+
+	budget_heap_holds(heap->budget, &heap->account, pages + tables + heap->pending.mem_used);
 }
 
 void
@@ -97,9 +101,13 @@ heap_page_ready(struct heap *heap, uint32_t idx)
 {
 	struct page **group = &heap->groups[idx / PAGE_GROUP];
 
+	if (*group != NULL)
+		return 0;
+	*group = mem_calloc(PAGE_GROUP, sizeof(**group));
 	if (*group == NULL)
-		*group = mem_calloc(PAGE_GROUP, sizeof(**group));
-	return *group == NULL ? -DER_NOMEM : 0;
+		return -DER_NOMEM;
+	heap->table_bytes += PAGE_GROUP * sizeof(**group);
+	return 0;
 }
 
 static void
@@ -285,6 +293,7 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 	/* Somebody else may have been faster. */
 	if (rc == 0 && heap->sums[idx] == NULL) {
 		heap->sums[idx] = sum;
+		heap->table_bytes += DEV_BLOCK;
 		sum = NULL;
 	}
 	if (sum != NULL)

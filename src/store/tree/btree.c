@@ -47,6 +47,9 @@ node_new(struct bt_op *op, uint32_t level, uint32_t size_log2, uint64_t *ret_off
 	    .cap = bt_cap(size_log2, bt_entry_bytes(op, level)),
 	    .entry_words = bt_entry_bytes(op, level) / 8,
 	};
+	/* Room to name the entries that have changed, for each of the others would cost a read. */
+	if (op->apart && level == 0 && size_log2 == BTREE_SIZE_MAX_LOG2 && op->root.changed != 0)
+		node->cap--;
 	for (i = 0; i < node->cap; i++)
 		node->order[i] = i;
 	*ret_off = off;

@@ -1,6 +1,6 @@
 vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'index/vos_array.c', 'index/vos_cache.c', 'index/vos_changed.c', 'index/vos_early.c', 'index/vos_fold.c', 'index/vos_hist.c',
-  'index/vos_key.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
+  'index/vos_key.c', 'index/vos_pair.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
   'io/vos_anchor.c', 'io/vos_change.c', 'io/vos_fetch.c', 'io/vos_fetch_csum.c', 'io/vos_fetch_unreadable.c',
   'io/vos_list.c', 'io/vos_peek.c', 'io/vos_punch.c', 'io/vos_query.c', 'io/vos_scan.c', 'io/vos_update.c', 'io/vos_update_commit.c',
   'io/vos_diff.c', 'io/vos_update_csum.c', 'io/vos_update_write.c',
@@ -8,7 +8,8 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'dtx/vos_opid.c', 'dtx/vos_order.c', 'dtx/vos_refusal.c', 'dtx/vos_ts.c',
   'aggregate/vos_aggregate.c', 'aggregate/vos_hold.c', 'aggregate/vos_merge.c',
   'aggregate/vos_merge_data.c', 'aggregate/vos_merge_plan.c', 'aggregate/vos_reclaim.c', 'aggregate/vos_trim.c',
-  'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_value.c',
+  'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_saved.c', 'aggregate/vos_trim_value.c',
+  'aggregate/vos_compact.c', 'aggregate/vos_move.c',
   'integrity/vos_anew.c', 'integrity/vos_common.c', 'integrity/vos_csum.c', 'integrity/vos_inspect.c',
   'integrity/vos_repair.c', 'integrity/vos_scrub.c', 'integrity/vos_stamp.c', 'integrity/vos_verify.c',
   'usage/vos_charge.c', 'usage/vos_strays.c', 'usage/vos_usage.c',
@@ -53,6 +54,8 @@ test('vos_inspect', executable('test_vos_inspect', 'integrity/test_vos_inspect.c
 test('vos_usage', executable('test_vos_usage', 'usage/test_vos_usage.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_changed', executable('test_vos_changed', 'index/test_vos_changed.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_compact', executable('test_vos_compact', 'aggregate/test_vos_compact.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_tiers', executable('test_vos_tiers', 'test_vos_tiers.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

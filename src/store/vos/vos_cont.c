@@ -508,7 +508,7 @@ set_keep_tx(struct vos_tx *t, void *arg)
 		df->agg_epoch = a->agg_epoch;
 	if (df->agg_done > first_dropped(t->cont, a))
 		df->agg_done = first_dropped(t->cont, a);
-	return 0;
+	return first_dropped(t->cont, a) != UINT64_MAX ? vos_agg_forget(t) : 0;
 }
 
 static int
@@ -601,6 +601,10 @@ vos_cont_set_aggregated(struct vos_cont *cont, uint64_t below, const uint64_t *k
 static int
 agg_done_tx(struct vos_tx *t, void *arg)
 {
+	int rc = vos_agg_forget(t);
+
+	if (rc != 0)
+		return rc;
 	return heap_tx_write(t->tx, t->cont->df_off + offsetof(struct vos_cont_df, agg_done), arg,
 			     sizeof(uint64_t));
 }
@@ -617,7 +621,7 @@ vos_cont_set_agg_done(struct vos_cont *cont, uint64_t *epoch)
 	    .arg = epoch,
 	};
 
-	return cont->df->agg_done == *epoch ? 0 : vos_tx_run(&args);
+	return cont->df->agg_done == *epoch && !vos_agg_is_saved(cont) ? 0 : vos_tx_run(&args);
 }
 
 uint64_t

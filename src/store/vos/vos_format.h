@@ -21,9 +21,11 @@
 
 #define VOS_MAGIC 0x31534f5644414f44ull /* "DOADVOS1" */
 /* Version 7 knew no parts of single values; what it has is the same in 8. Version 9 adds
- * vos_usage_df, and version 10 the index of changes. A pool gets each only on request. */
+ * vos_usage_df, 10 the index of changes, and 11 pairs of akeys and the position of aggregation. A
+ * pool gets each only on request. */
 enum {
-	VOS_FORMAT_VERSION = 10,
+	VOS_FORMAT_VERSION = 11,
+	VOS_FORMAT_PAIRS = 11,
 	VOS_FORMAT_INDEXED = 10,
 	VOS_FORMAT_COUNTED = 9,
 	VOS_FORMAT_UNCOUNTED = 8,
@@ -74,6 +76,29 @@ struct vos_pool_df {
 	struct vos_folded_df folded;
 };
 static_assert(sizeof(struct vos_pool_df) <= HEAP_ROOT_BYTES, "root area");
+
+/* Where a walk over a container continues after a restart. */
+struct vos_walk_df {
+	uint64_t cont_id;  /* 0: there is no walk */
+	uint64_t retained; /* the lowest epoch that has stayed in the object so far */
+	uint8_t obj[20];   /* a key of the object tree */
+	uint8_t inside;    /* 0: that object is done */
+	uint8_t pad;
+	uint16_t dkey_len; /* 0: from the object's first dkey */
+	uint8_t dkey[256];
+};
+static_assert(sizeof(struct vos_walk_df) == 296, "format");
+
+/* It follows the root area. Earlier releases ignore it. */
+struct vos_walks_df {
+	uint64_t agg_below; /* agg is valid while this is its container's agg_epoch */
+	uint64_t agg_done_to;
+	struct vos_walk_df agg; /* version 11 */
+	uint64_t sparse_left;   /* bytes of holes that compaction could not remove */
+	uint8_t compact_cont[16];
+	struct vos_walk_df compact;
+};
+static_assert(sizeof(struct vos_walks_df) == 632, "format");
 
 struct vos_cont_df {
 	uint8_t uuid[16];
@@ -141,13 +166,17 @@ enum vos_child_tag {
 	VOS_CHILD_TREE = 2, /* btree_root_df: of u64 offsets of keys' records (hashed keys are in
 			     * these, others in the tree), or of vos_seg_df */
 	VOS_CHILD_SV = 3,   /* newest vos_sv_df of a single value */
+	VOS_CHILD_PAIR = 4, /* version 11, dkeys: the older of two hashed akeys */
 	VOS_CHILD_MASK = 15,
 };
 
-/* One object, dkey or akey. Stays where it is as long as it exists. */
+/* Low bit of the offset of a pair's second akey: it is the first one in the order of keys. */
+enum { VOS_PAIR_REVERSED = 1 };
+
+/* One object, dkey or akey. */
 struct vos_key_df {
-	uint8_t kind; /* vos_key_kind */
-	uint8_t pad;
+	uint8_t kind;       /* vos_key_kind */
+	uint8_t second_hi;  /* PAIR: the second akey is at second_hi << 32 | rec_size */
 	uint16_t key_len;   /* bytes in key[]; 0 when only the parent's tree has the key */
 	uint32_t rec_size;  /* akey with an array: bytes per record of the newest write */
 	uint64_t upd_epoch; /* newest version written beneath (punched extents included) */

@@ -157,6 +157,7 @@ struct vos_pool {
 	uint32_t reclaim_nr;
 	bool reclaim_running, reclaim_urgent;
 	struct vos_left left;
+	struct vos_compaction *compaction; /* under way */
 	bool closing;
 	struct co_waitq reclaim_gathering, reclaim_done;
 	void (*failed_fn)(void *arg, int rc);
@@ -431,9 +432,10 @@ struct vos_iter {
 	struct heap *heap;
 	enum btree_kind kind;
 	enum vos_key_kind child_kind;
-	uint64_t one; /* the only child, or 0: a tree (or nothing) */
+	uint64_t one;    /* the child under it, or 0: a tree (or nothing) */
+	uint64_t few[2]; /* without a tree: the first child and the last */
 	bool none;
-	bool on; /* on the only child */
+	bool on; /* on that child */
 	uint64_t num;
 	struct btree_cursor cur;
 };

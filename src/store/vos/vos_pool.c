@@ -15,6 +15,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
 
 enum {
@@ -646,6 +647,7 @@ void co_fn
 vos_pool_close(struct vos_pool *pool)
 {
 	vos_reclaim_stop(pool);
+	vos_compact_fini(pool);
 	assert(list_empty(&pool->conts));
 	vos_update_pool_fini(pool);
 	vos_fetch_pool_fini(pool);

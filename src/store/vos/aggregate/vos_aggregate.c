@@ -64,7 +64,20 @@ agg_start(struct vos_cont *cont, uint64_t want, const uint64_t *keep, uint32_t k
 		return rc;
 	cont->agg->want = want;
 	cont->agg->clean = cont->df->agg_done;
-	return 0;
+	return vos_trim_restore(cont->agg);
+}
+
+static int co_fn
+agg_end(struct vos_cont *cont, bool complete)
+{
+	int rc;
+
+	if (!complete)
+		cont->agg->done_to = cont->df->agg_done;
+	rc = vos_cont_set_agg_done(cont, &cont->agg->done_to);
+	vos_trim_destroy(cont->agg);
+	cont->agg = NULL;
+	return rc;
 }
 
 /* At least one step. */
@@ -101,16 +114,10 @@ vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep, uint3
 		rc = agg_start(cont, below, keep, keep_nr);
 	if (rc == 0 && cont->agg != NULL)
 		rc = steps_until(cont->agg, end_ns, &more);
-	if (rc == 0 && !more && cont->agg != NULL) {
-		if (!cont->agg->incomplete)
-			rc = vos_cont_set_agg_done(cont, &cont->agg->done_to);
-		vos_trim_destroy(cont->agg);
-		cont->agg = NULL;
-	}
-	if (rc == -DER_NOSPACE) { /* a later pass may find something to free first */
-		vos_trim_destroy(cont->agg);
-		cont->agg = NULL;
-	}
+	if (rc == 0 && !more && cont->agg != NULL)
+		rc = agg_end(cont, !cont->agg->incomplete);
+	if (rc == -DER_NOSPACE && cont->agg != NULL)
+		(void)agg_end(cont, false); /* a later pass may find something to free first */
 	cont->agg_running = false;
 	vos_cont_close(cont);
 	if (rc == 0)
@@ -121,7 +128,9 @@ vos_aggregate(struct vos_cont *cont, uint64_t below, const uint64_t *keep, uint3
 uint64_t
 vos_aggregate_unfinished(const struct vos_cont *cont)
 {
-	return cont->agg != NULL ? cont->agg->want : 0;
+	if (cont->agg != NULL)
+		return cont->agg->want;
+	return vos_agg_is_saved(cont) ? cont->df->agg_epoch : 0;
 }
 
 int co_fn

@@ -193,6 +193,9 @@ finish_key(struct walk *w, int level, uint64_t off, enum vos_key_kind kind, bool
 	struct vos_krec k;
 	int rc;
 
+	*ret_gone = false;
+	if (w->mover != NULL)
+		return 0;
 	rc = vos_punches_filter(w->t, off, kind, punch_drop, &a);
 	if (rc != 0)
 		return rc;
@@ -237,7 +240,9 @@ trim_akey(struct walk *w, uint64_t akey, struct vos_punches p, bool *ret_gone)
 		return rc;
 	if (k.fold_top != 0)
 		return vos_trim_folded(w, VOS_TRIM_AKEY, &k, &p, ret_gone);
-	if (k.tag == VOS_CHILD_SV)
+	if (w->mover != NULL)
+		rc = vos_move_value(w, &k);
+	else if (k.tag == VOS_CHILD_SV)
 		rc = vos_trim_single(w, akey, &k, &p);
 	else if (k.child != 0 && !w->pos->merged)
 		rc = vos_trim_array(w, akey, &p);
@@ -306,6 +311,8 @@ trim_akeys(struct walk *w, const struct vos_oid *oid, uint64_t dkey, const struc
 			return PAUSED;
 		key = (struct vos_key){.buf = name.buf, .len = name.len};
 		rc = level_enter(w, VOS_TRIM_AKEY, &key);
+		if (rc == 0 && w->mover != NULL)
+			rc = vos_move_child(w, dkey, VOS_KEY_DKEY, kind, &key, &akey);
 		if (rc == 0)
 			rc = trim_akey(w, akey, *p, &gone);
 		if (rc == 0 && gone)
@@ -325,6 +332,8 @@ trim_under_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const s
 	int rc;
 
 	rc = level_enter(w, VOS_TRIM_DKEY, name);
+	if (rc == 0 && w->mover != NULL)
+		rc = vos_move_child(w, obj, VOS_KEY_OBJ, vos_dkey_kind(oid->id), name, &dkey);
 	if (rc == 0)
 		rc = vos_krec_get(w->t->heap, dkey, VOS_KEY_DKEY, &k);
 	if (rc == 0)
@@ -352,7 +361,7 @@ trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct 
 	struct vos_tx *t = w->t;
 	int was, rc, rc2;
 
-	if (!vos_has_entries(t->cont->df, oid))
+	if (!vos_has_entries(t->cont->df, oid) || w->mover != NULL)
 		return trim_under_dkey(w, oid, obj, name, dkey, p);
 	rc = level_enter(w, VOS_TRIM_DKEY, name); /* so that damage is passed over here */
 	was = rc != 0 ? rc : vos_entry_counts(t->heap, dkey);
@@ -426,6 +435,8 @@ trim_obj(struct walk *w, const struct vos_oid *oid, uint64_t obj)
 
 	vos_oid_encode(oid, buf);
 	rc = level_enter(w, VOS_TRIM_OBJ, &name);
+	if (rc == 0 && w->mover != NULL)
+		rc = vos_move_obj(w, &name, &obj);
 	if (rc == 0)
 		rc = vos_krec_get(w->t->heap, obj, VOS_KEY_OBJ, &k);
 	if (rc == 0)
@@ -522,6 +533,8 @@ trim_objs(struct walk *w)
 struct step {
 	struct vos_trim *trim;
 	bool more;
+	uint32_t attempt_nr;
+	struct heap_mover mover; /* becomes that of the walk with the commit */
 };
 
 static int
@@ -533,10 +546,18 @@ step_tx(struct vos_tx *t, void *arg)
 	    .t = t,
 	    .trim = trim,
 	    .pos = &trim->next,
-	    .budget = trim->careful > 0 ? CAREFUL_COST : STEP_COST,
+	    .budget = trim->careful > 0 ? CAREFUL_COST : STEP_COST >> trim->cold,
 	};
+	uint64_t log_bytes = heap_tx_log_bytes(t->tx);
 	int rc;
 
+	/* Each missing page repeats the step, so a long one would cost the square of its length. */
+	if (++s->attempt_nr % 4 == 0 && trim->cold < COLD_MAX)
+		trim->cold++;
+	if (trim->mover != NULL) {
+		s->mover = *trim->mover;
+		w.mover = &s->mover;
+	}
 	rc = pos_copy(&trim->next, &trim->pos);
 	if (rc != 0)
 		return rc;
@@ -546,7 +567,9 @@ step_tx(struct vos_tx *t, void *arg)
 			return rc;
 		trim->next.objs_done = rc == 0;
 		s->more = true;
-		if (rc == PAUSED || trim->mode == VOS_TRIM_BELOW)
+		if (rc == PAUSED)
+			return vos_trim_save(t, trim, heap_tx_log_bytes(t->tx) != log_bytes);
+		if (trim->mode == VOS_TRIM_BELOW)
 			return 0;
 	}
 	s->more = false;
@@ -634,6 +657,13 @@ vos_trim_step(struct vos_trim *trim, bool *ret_more)
 	if (rc != 0)
 		return rc == -DER_CSUM ? pass_damage(trim) : rc;
 	pos_advance(trim);
+	if (trim->mover != NULL) { /* no yield since the commit */
+		if (s.mover.moved_bytes != trim->mover->moved_bytes)
+			vos_cache_clear(args.pool);
+		*trim->mover = s.mover;
+	}
+	trim->step_nr++;
+	trim->cold -= trim->cold > 0 && s.attempt_nr == 1;
 	trim->careful -= trim->careful > 0;
 	*ret_more = s.more;
 	return 0;

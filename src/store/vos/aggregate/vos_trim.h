@@ -6,6 +6,7 @@
 #define STORE_VOS_TRIM_H
 
 #include "base/hlc.h"
+#include "store/heap/heap_move.h"
 #include "store/vos/dtx/vos_dtx_format.h"
 #include "store/vos/vos_internal.h"
 
@@ -13,6 +14,7 @@ enum vos_trim_mode {
 	VOS_TRIM_FLOOR, /* versions that the container's floor and keep do not need */
 	VOS_TRIM_BELOW, /* aggregation: the same for `below`, and tombstones */
 	VOS_TRIM_ALL,   /* everything */
+	VOS_TRIM_MOVE,  /* nothing: compaction moves the records that the walk meets */
 };
 
 /* A key that lives across yields. */
@@ -63,6 +65,9 @@ struct vos_trim {
 	struct vos_merge *merge; /* while pos.merge */
 	bool incomplete;         /* not everything that could be done was done */
 	uint32_t careful;        /* small steps still to be made around damage */
+	uint32_t cold; /* how often the size of a step is halved, because pages are missing */
+	uint32_t step_nr;
+	struct heap_mover *mover; /* VOS_TRIM_MOVE */
 };
 
 int vos_trim_create(struct vos_cont *cont, enum vos_trim_mode mode, uint64_t below,
@@ -95,6 +100,21 @@ int vos_trim_hist(struct vos_tx *t, const struct vos_trim *trim, struct vos_trim
  */
 int co_fn vos_merge_step(struct vos_trim *trim);
 void vos_merge_destroy(struct vos_merge *merge);
+
+/* Positions that survive a restart (vos_trim_saved.c). */
+static inline struct vos_walks_df *
+vos_walks(const struct vos_pool *pool)
+{
+	return heap_ptr(pool->heap, pool->df_off + HEAP_ROOT_BYTES);
+}
+/* At the end of a step: store trim->next, if that is due. changed: the step is logged anyway. */
+int vos_trim_save(struct vos_tx *t, const struct vos_trim *trim, bool changed);
+/* Put a fresh walk at its stored position, if it has one. */
+int vos_trim_restore(struct vos_trim *trim);
+/* Is a position of the container's present aggregation stored? */
+bool vos_agg_is_saved(const struct vos_cont *cont);
+/* What lies before that position needs another look, or the pass is over. */
+int vos_agg_forget(struct vos_tx *t);
 
 int vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len);
 /* For walks that keep their place by key: the first child (BTREE_FIRST), or the first at or behind

@@ -75,10 +75,11 @@ enable_tx(struct vos_tx *t, void *arg)
 	struct vos_pool *pool = t->pool;
 	int rc = heap_tx_add(t->tx, pool->df_off, sizeof(*pool->df));
 
-	if (rc != 0 || vos_is_indexed(pool))
+	if (rc != 0)
 		return rc;
-	pool->df->version = VOS_FORMAT_INDEXED;
-	pool->df->indexed_from = pool->max_epoch;
+	if (!vos_is_indexed(pool))
+		pool->df->indexed_from = pool->max_epoch;
+	pool->df->version = VOS_FORMAT_PAIRS;
 	pool->df->csum = vos_root_csum(pool->df);
 	return 0;
 }
@@ -89,7 +90,7 @@ vos_pool_index_changes(struct vos_pool *pool)
 	struct vos_tx_args args = {
 	    .pool = pool, .flags = HEAP_RESV_TRIM, .trim = true, .fn = enable_tx};
 
-	return vos_is_indexed(pool) ? 0 : vos_tx_run(&args);
+	return pool->df->version >= VOS_FORMAT_PAIRS ? 0 : vos_tx_run(&args);
 }
 
 uint64_t

@@ -1,10 +1,11 @@
 /*
- * Keys: the records of objects, dkeys and akeys, and the three shapes of the set beneath a key.
+ * Keys: the records of objects, dkeys and akeys, and the shapes of the set beneath a key.
  *
  *   nothing      child == 0
  *   one child    the child's record carries its key; no tree at all (most files and directory
  *                entries have one dkey or akey only)
- *   a tree       from the second child on; stays a tree until it is empty. A tree of hashed keys
+ *   a pair       two hashed akeys, likewise (vos_pair.c)
+ *   a tree       any other children; stays a tree until it is empty. A tree of hashed keys
  *                leaves them in the children's records, the others hold them themselves.
  *
  * Objects are always in the tree of their container.
@@ -17,6 +18,7 @@
 #include "base/log.h"
 #include "store/vos/index/vos_cache.h"
 #include "store/vos/index/vos_changed.h"
+#include "store/vos/index/vos_pair.h"
 
 enum { RECORD_USUAL = 192 }; /* bytes of the lines that a folded record with a small value takes */
 
@@ -205,30 +207,29 @@ key_insert(struct vos_tx *t, struct btree tree, const struct btree_key *key, uin
 	return btree_insert(t->tx, tree, key, &off, NULL);
 }
 
-/* The only child gets company: make a tree that holds it. */
+/* The only child, or a pair, gets company: make a tree that holds them. */
 static int
-one_to_tree(struct vos_tx *t, const struct vos_krec *k, enum vos_key_kind parent_kind,
+few_to_tree(struct vos_tx *t, const struct vos_krec *k, enum vos_key_kind parent_kind,
 	    enum btree_kind kind, uint64_t *ret_root)
 {
-	uint64_t off = k->child;
-	struct vos_krec one;
-	struct btree_key bk;
-	int rc;
+	struct vos_pair few = {.akey = {k->child}};
+	int rc = heap_alloc(t->tx, BTREE_ROOT_BYTES, 0, ret_root);
 
-	rc = vos_krec_get(t->heap, off, child_kind_of(parent_kind), &one);
-	if (rc != 0)
-		return rc;
-	rc = heap_alloc(t->tx, BTREE_ROOT_BYTES, 0, ret_root);
-	if (rc != 0)
-		return rc;
-	rc = btree_create(t->tx, *ret_root, &key_tree_conf[kind]);
-	if (rc != 0)
-		return rc;
-	bk = vos_tree_key(kind, &one.key);
-	rc = key_insert(t, vos_key_tree(t->heap, *ret_root), &bk, off, one.chg_epoch);
-	if (rc != 0)
-		return rc;
-	return vos_krec_set_child(t, k->off, parent_kind, *ret_root, VOS_CHILD_TREE);
+	if (rc == 0)
+		rc = btree_create(t->tx, *ret_root, &key_tree_conf[kind]);
+	if (k->tag == VOS_CHILD_PAIR)
+		few = vos_pair_get(t->heap, k->off);
+	for (int i = 0; rc == 0 && i < 1 + (k->tag == VOS_CHILD_PAIR); i++) {
+		struct vos_krec one;
+		struct btree_key bk;
+
+		rc = vos_krec_get(t->heap, few.akey[i], child_kind_of(parent_kind), &one);
+		if (rc != 0)
+			break;
+		bk = vos_tree_key(kind, &one.key);
+		rc = key_insert(t, vos_key_tree(t->heap, *ret_root), &bk, one.off, one.chg_epoch);
+	}
+	return rc != 0 ? rc : vos_krec_set_child(t, k->off, parent_kind, *ret_root, VOS_CHILD_TREE);
 }
 
 int
@@ -256,11 +257,15 @@ vos_child_attach(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_kin
 	rc = vos_krec_get(t->heap, parent, parent_kind, &k);
 	if (rc != 0)
 		return rc;
+	if (k.tag == VOS_CHILD_ONE && parent_kind == VOS_KEY_DKEY && kind == BTREE_HASH &&
+	    t->pool->df->version >= VOS_FORMAT_PAIRS)
+		return vos_pair_make(t, &k, key, off);
 	switch (k.tag) {
 	case 0:
 		return vos_krec_set_child(t, parent, parent_kind, off, VOS_CHILD_ONE);
 	case VOS_CHILD_ONE:
-		rc = one_to_tree(t, &k, parent_kind, kind, &root);
+	case VOS_CHILD_PAIR:
+		rc = few_to_tree(t, &k, parent_kind, kind, &root);
 		if (rc != 0)
 			return rc;
 		break;
@@ -288,6 +293,8 @@ vos_child_replace(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_ki
 		return rc;
 	if (k.tag == VOS_CHILD_ONE)
 		return vos_krec_set_child(t, parent, parent_kind, off, VOS_CHILD_ONE);
+	if (k.tag == VOS_CHILD_PAIR)
+		return vos_pair_replace(t, parent, key, off, &val);
 	if (k.tag != VOS_CHILD_TREE)
 		return -DER_CSUM;
 	bk = vos_tree_key(kind, key);
@@ -350,6 +357,10 @@ vos_child_del(struct vos_tx *t, uint64_t parent, enum vos_key_kind parent_kind,
 		if (rc != 0)
 			return rc;
 		return vos_krec_set_child(t, parent, parent_kind, 0, 0);
+	}
+	if (k.tag == VOS_CHILD_PAIR) {
+		rc = vos_pair_replace(t, parent, key, 0, &off);
+		return rc != 0 ? rc : key_free(t, off, VOS_KEY_AKEY);
 	}
 	if (k.tag != VOS_CHILD_TREE)
 		return vos_damaged(parent, "key whose child goes has none");
@@ -640,12 +651,19 @@ vos_iter_init(struct vos_iter *it, struct heap *heap, uint64_t parent,
 	it->on = false;
 	rc = vos_krec_get(heap, parent, parent_kind, &k);
 	/* fini must be possible in every case */
-	if (rc != 0 || k.child == 0 || k.tag == VOS_CHILD_ONE) {
+	if (rc != 0 || k.child == 0 || k.tag == VOS_CHILD_ONE || k.tag == VOS_CHILD_PAIR) {
 		btree_cursor_init(&it->cur, vos_key_tree(heap, 0));
 		if (rc != 0)
 			return rc;
 		it->none = k.child == 0;
-		it->one = k.child;
+		it->one = it->few[0] = it->few[1] = k.child;
+		if (k.tag == VOS_CHILD_PAIR) {
+			struct vos_pair pair = vos_pair_get(heap, parent);
+
+			if (pair.akey[1] == 0)
+				return vos_damaged(parent, "pair of one akey");
+			it->few[!pair.reversed] = pair.akey[1];
+		}
 		return 0;
 	}
 	btree_cursor_init(&it->cur, vos_key_tree(heap, k.child));
@@ -728,54 +746,69 @@ seek_accepts(enum btree_seek how, int c)
 	return false;
 }
 
+/* Without a tree: to the next child, or the previous one. */
+static int
+few_step(struct vos_iter *it, bool back)
+{
+	if (it->one == it->few[!back])
+		return -DER_NONEXIST;
+	it->one = it->few[!back];
+	return 0;
+}
+
+/* Without a tree: seek a key, or else a hash. */
+static int
+few_seek(struct vos_iter *it, enum btree_seek how, const struct vos_key *key, const uint64_t *hash)
+{
+	bool back = how == BTREE_LAST || how == BTREE_LE || how == BTREE_LT;
+
+	it->one = it->few[back];
+	do {
+		struct vos_krec one;
+		uint64_t h[2];
+		int c = 0, rc = vos_krec_get(it->heap, it->one, it->child_kind, &one);
+
+		if (rc != 0)
+			return rc;
+		if (it->kind == BTREE_UINT && one.key.len != sizeof(uint64_t))
+			return -DER_CSUM;
+		if (hash != NULL) {
+			btree_hash(0, one.key.buf, one.key.len, h);
+			c = cmp_hash(h, hash);
+		} else if (how != BTREE_FIRST && how != BTREE_LAST) {
+			c = vos_key_cmp(it->kind, &one.key, key);
+		}
+		it->on = seek_accepts(how, c);
+	} while (!it->on && few_step(it, back) == 0);
+	return it->on ? 0 : -DER_NONEXIST;
+}
+
 int
 vos_iter_seek(struct vos_iter *it, enum btree_seek how, const struct vos_key *key)
 {
-	struct vos_krec one;
 	struct btree_key bk = {0};
-	int c = 0, rc;
 
 	if (it->none)
 		return -DER_NONEXIST;
-	if (it->one == 0) {
-		if (how != BTREE_FIRST && how != BTREE_LAST)
-			bk = vos_tree_key(it->kind, key);
-		return btree_seek(&it->cur, how, &bk);
-	}
-	rc = vos_krec_get(it->heap, it->one, it->child_kind, &one);
-	if (rc != 0)
-		return rc;
-	if (it->kind == BTREE_UINT && one.key.len != sizeof(uint64_t))
-		return -DER_CSUM;
+	if (it->one != 0)
+		return few_seek(it, how, key, NULL);
 	if (how != BTREE_FIRST && how != BTREE_LAST)
-		c = vos_key_cmp(it->kind, &one.key, key);
-	it->on = seek_accepts(how, c);
-	return it->on ? 0 : -DER_NONEXIST;
+		bk = vos_tree_key(it->kind, key);
+	return btree_seek(&it->cur, how, &bk);
 }
 
 int
 vos_iter_seek_hash(struct vos_iter *it, enum btree_seek how, const uint64_t hash[2])
 {
-	struct vos_krec one;
-	uint64_t h[2];
-	int rc;
-
 	if (it->none)
 		return -DER_NONEXIST;
-	if (it->one == 0)
-		return btree_seek_hash(&it->cur, how, hash);
-	rc = vos_krec_get(it->heap, it->one, it->child_kind, &one);
-	if (rc != 0)
-		return rc;
-	btree_hash(0, one.key.buf, one.key.len, h);
-	it->on = seek_accepts(how, cmp_hash(h, hash));
-	return it->on ? 0 : -DER_NONEXIST;
+	return it->one != 0 ? few_seek(it, how, NULL, hash) : btree_seek_hash(&it->cur, how, hash);
 }
 
 int
 vos_iter_next(struct vos_iter *it)
 {
-	return it->none || it->one != 0 ? -DER_NONEXIST : btree_next(&it->cur);
+	return it->none || it->one != 0 ? few_step(it, false) : btree_next(&it->cur);
 }
 
 int
@@ -787,7 +820,7 @@ vos_iter_skip_unchanged(struct vos_iter *it, uint64_t after)
 int
 vos_iter_prev(struct vos_iter *it)
 {
-	return it->none || it->one != 0 ? -DER_NONEXIST : btree_prev(&it->cur);
+	return it->none || it->one != 0 ? few_step(it, true) : btree_prev(&it->cur);
 }
 
 int

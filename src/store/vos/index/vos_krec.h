@@ -58,6 +58,8 @@ vos_damaged(uint64_t off, const char *what)
 /* The record of a key in a tree of keys; 0 = not there. */
 int vos_tree_find(struct heap *heap, uint64_t root, enum btree_kind kind, const struct vos_key *key,
 		  uint64_t *ret_off);
+/* The same in a dkey with VOS_CHILD_PAIR, whose record was just read. */
+int vos_pair_find(struct heap *heap, uint64_t dkey, const struct vos_key *key, uint64_t *ret_off);
 /* The same for a number whose leaf is known. */
 int vos_leaf_find(struct heap *heap, const struct btree_leaf *leaf, uint64_t *ret_off);
 
@@ -183,6 +185,8 @@ vos_child_get(struct heap *heap, const struct vos_krec *parent, enum vos_key_kin
 	ret_k->off = 0;
 	if (parent->tag == VOS_CHILD_TREE)
 		rc = vos_tree_find(heap, parent->child, kind, key, &off);
+	else if (parent->tag == VOS_CHILD_PAIR)
+		rc = vos_pair_find(heap, parent->off, key, &off);
 	if (rc != 0 || off == 0)
 		return rc;
 	if (parent->fold_top != 0)

@@ -141,6 +141,8 @@ take_tx(struct vos_tx *t, void *arg)
 		rc = vos_folded_write(t, &(struct vos_folded_df){0});
 	if (rc == 0)
 		rc = vos_entries_forget(t, &copy);
+	if (rc == 0)
+		rc = vos_agg_forget(t);
 	vos_cache_clear(t->pool);
 	if (rc != 0)
 		return rc;

@@ -99,6 +99,13 @@ vos_sums_here(struct vos_ver_df *ver, const uint8_t *sum, uint32_t bytes)
 	ver->csum = val;
 }
 
+void
+vos_sums_at(struct vos_ver_df *ver, uint64_t off)
+{
+	ver->csum_tag = SUM_OBJECT | (off >> (32 + SUM_UNIT_SHIFT)) << SUM_HIGH_SHIFT;
+	ver->csum = off >> SUM_UNIT_SHIFT;
+}
+
 int
 vos_sums_set(struct vos_tx *t, struct vos_ver_df *ver, const struct vos_sums *sums)
 {
@@ -120,8 +127,7 @@ vos_sums_set(struct vos_tx *t, struct vos_ver_df *ver, const struct vos_sums *su
 	df->post = sums->post;
 	/* with a damaged length the source reaches beyond its object, perhaps into this one */
 	memmove(df->sum, sums->sum, bytes);
-	ver->csum_tag = SUM_OBJECT | (off >> (32 + SUM_UNIT_SHIFT)) << SUM_HIGH_SHIFT;
-	ver->csum = off >> SUM_UNIT_SHIFT;
+	vos_sums_at(ver, off);
 	return 0;
 }
 

@@ -51,6 +51,7 @@ vos_sums_has(const struct vos_ver_df *ver)
 }
 /* Heap offset of the checksums' own object; 0 = none. */
 uint64_t vos_sums_off(const struct vos_ver_df *ver);
+void vos_sums_at(struct vos_ver_df *ver, uint64_t off);
 
 /* Bytes of the checksums of [idx, idx + nr) when written in one piece; 0: the container has none.
  */

@@ -1,5 +1,6 @@
 /* What the steps of the model test do, but for transactions and copies; vos_model_run.h. */
 #include "store/vos/model/vos_model_run.h"
+#include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
 
 static const uuid_t cont_uuid = {0xc0};
@@ -235,6 +236,8 @@ do_keep(struct run *r)
 	return 0;
 }
 
+static int co_fn do_restart(struct run *r);
+
 static int co_fn
 do_aggregate(struct run *r, const struct step *s)
 {
@@ -265,6 +268,8 @@ do_aggregate(struct run *r, const struct step *s)
 		if (more && rnd(r, 2 + op_nr / 2) == 0) {
 			op_nr++;
 			check_rc(do_op(r, s), 0);
+			if (op_nr == 2 && r->now % 8 == 0)
+				check_rc(do_restart(r), 0);
 		}
 	} while (more);
 	return 0;
@@ -354,6 +359,8 @@ run_step(struct run *r, const struct step *s)
 	if (s->now > r->now)
 		r->now = s->now;
 	check_rc(step_do(r, s), 0);
+	if (s->seed % 16 == 0)
+		check_rc(vos_compact(r->t.pool, 0, true, &(bool){false}), 0);
 	if (s->look == 0)
 		return 0;
 	check_rc(compare_at(r, UINT64_MAX, s->obj, s->look == 1 ? s->dkey : VM_DKEYS), 0);

@@ -1,0 +1,17 @@
+/* Compaction: moving records out of sparse slabs, so that values of any size can use the space. */
+#ifndef STORE_VOS_COMPACT_H
+#define STORE_VOS_COMPACT_H
+
+#include "store/vos/vos.h"
+
+/* Is a pass under way, or worth its cost? It is quick. */
+bool vos_compact_wanted(const struct vos_pool *pool);
+/* Punched data or destroyed containers are being freed, after which it may be. */
+bool vos_pool_is_freeing(const struct vos_pool *pool);
+/* Begin a pass or continue it, for about budget_ns and at least one step. One caller at a time.
+ * always is for tests: every record moves that can. */
+int co_fn vos_compact(struct vos_pool *pool, uint64_t budget_ns, bool always, bool *ret_more);
+/* Before the pool closes. */
+void vos_compact_fini(struct vos_pool *pool);
+
+#endif

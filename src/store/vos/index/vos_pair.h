@@ -1,0 +1,21 @@
+/* A dkey with two hashed akeys and no tree (vos_pair.c). Private to VOS. */
+#ifndef STORE_VOS_PAIR_H
+#define STORE_VOS_PAIR_H
+
+#include "store/vos/vos_internal.h"
+
+struct vos_pair {
+	uint64_t akey[2]; /* the older one first */
+	bool reversed;    /* akey[1] has the lower key */
+};
+
+/* All take a dkey whose record was just read. */
+struct vos_pair vos_pair_get(struct heap *heap, uint64_t dkey);
+/* Give its only akey a second one. */
+int vos_pair_make(struct vos_tx *t, const struct vos_krec *dkey, const struct vos_key *key,
+		  uint64_t off);
+/* Put the record at off in the place of this akey; 0 removes the akey. *ret_was is not freed. */
+int vos_pair_replace(struct vos_tx *t, uint64_t dkey, const struct vos_key *key, uint64_t off,
+		     uint64_t *ret_was);
+
+#endif
