@@ -35,6 +35,7 @@ const struct feature feature_rows[] = {
     {FEAT_TARGET_LOCKS, "lock queues", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
 
     {FEAT_RELAY, "relayed requests", FEATURE_OF_POOL, 3},
+    {FEAT_LEAN_WRITES, "write traffic", FEATURE_OF_POOL, 3},
     {FEAT_LEAN_REBUILD, "rebuild traffic", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
 
     {FEAT_TARGET_OUT, "single-devices", FEATURE_OF_SYSTEM},

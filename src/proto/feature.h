@@ -60,6 +60,9 @@
 #define FEAT_RELAY        (1ull << 42) /* OPC_ENG_RELAY, OPC_MS_RELAYED */
 #define FEAT_LEAN_REBUILD (1ull << 43) /* OPC_OBJ_EXECUTED, OPC_EC_GIVE */
 
+/* Commits travel with prepare requests, and coded groups spare the members that store nothing. */
+#define FEAT_LEAN_WRITES (1ull << 37)
+
 #define FEAT_TARGET_OUT (1ull << 16) /* a target leaves and returns alone, for its device */
 
 #define FEAT_USAGE        (1ull << 44) /* engines report usage; handles record their job */

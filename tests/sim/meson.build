@@ -45,6 +45,8 @@ test('sim_wide', test_sim_wide, suite: ['sim', 'sanitized'], timeout: sim_plain 
 test('sim_wide_many', test_sim_wide, env: {'SIM_FIRST': '3', 'SIM_RUNS': '30'}, suite: ['sim', 'full'], timeout: 1200)
 test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/test_failed_write.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
+test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: 600)
 test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),

@@ -61,4 +61,18 @@ void dtx_resolve_rep_encode(struct codec_wr *w, const struct dtx_resolve_rep *m)
 int dtx_resolve_rep_decode(const uint8_t *buf, size_t len, uint8_t *states,
 			   struct dtx_resolve_rep *ret_m);
 
+/* With FEAT_LEAN_WRITES, earlier commits in the same container may come in front of the body of
+ * OPC_DTX_UPDATE, OPC_DTX_PUNCH or OPC_EC_FOLD. */
+enum { DTX_COMMITS_MAX = 32, DTX_COMMITS_BYTES = 1280 };
+struct dtx_commits {
+	uint32_t nr;
+	struct dtx_ref refs[DTX_COMMITS_MAX];
+	const uint8_t *rest; /* the request itself; empty if the commits are malformed */
+	size_t rest_len;
+};
+/* Returns how many fit into room bytes. */
+uint32_t dtx_commits_encode(struct codec_wr *w, size_t room, const struct dtx_ref *refs,
+			    uint32_t nr);
+void dtx_commits_decode(const uint8_t *buf, size_t len, struct dtx_commits *ret_m);
+
 #endif

@@ -38,6 +38,7 @@ enum head_bits {
 	HEAD_HOLDER = 128,
 	HEAD_ALL = 255,
 };
+enum { PUNCH_MEMBERS = 128 }; /* beside enum obj_punch_groups */
 enum rw_bits {
 	RW_SIZES = 1,
 	RW_BULK = 2,
@@ -755,7 +756,9 @@ obj_punch_encode(struct codec_wr *w, const struct obj_punch *m)
 	wr_head(w, &m->head);
 	codec_wr_bool(w, m->has_dkey);
 	if (!m->has_dkey) {
-		codec_wr_u8(w, m->groups);
+		codec_wr_u8(w, m->groups | (m->members != 0 ? PUNCH_MEMBERS : 0));
+		if (m->members != 0)
+			wr_var(w, m->members - 1);
 		if (m->groups >= OBJ_PUNCH_LAST)
 			codec_wr_u64(w, m->seen);
 		return;
@@ -778,6 +781,9 @@ obj_punch_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 	m->has_dkey = codec_rd_bool(&rd);
 	if (!m->has_dkey) {
 		m->groups = codec_rd_u8(&rd);
+		if (m->groups & PUNCH_MEMBERS)
+			m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX - 1) + 1;
+		m->groups &= ~PUNCH_MEMBERS;
 		if (m->groups > OBJ_PUNCH_REVOKE)
 			codec_rd_fail(&rd);
 		if (m->groups >= OBJ_PUNCH_LAST)

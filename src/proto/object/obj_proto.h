@@ -228,8 +228,9 @@ struct obj_punch { /* OPC_OBJ_PUNCH: object (no dkey), one dkey (no akeys), or a
 	daos_key_t dkey;
 	uint32_t akey_nr;
 	daos_key_t *akeys;
-	uint8_t groups; /* enum obj_punch_groups: of an object */
-	uint64_t seen;  /* OBJ_PUNCH_LAST, OBJ_PUNCH_REVOKE */
+	uint8_t groups;   /* enum obj_punch_groups: of an object */
+	uint64_t seen;    /* OBJ_PUNCH_LAST, OBJ_PUNCH_REVOKE */
+	uint32_t members; /* of an object, from its leader: the participants; 0 = all */
 };
 /* An object of several groups is punched in the groups of its set, the home group last. */
 enum obj_punch_groups {

@@ -144,6 +144,8 @@ void
 dtx_map_changed(struct dtx_svc *svc)
 {
 	svc->map_changed = true;
+	if (!svc->stopping)
+		dtx_tell_now(svc);
 	co_waitq_wake_all(&svc->catch_wake);
 	move_look(svc);
 	dtx_mend_again(svc); /* who could not help before may be there */
@@ -177,6 +179,8 @@ dtx_svc_init(struct dtx_svc *svc, struct rpc_ep *ep, struct xs *xs, struct cont_
 	list_init(&svc->by_age);
 	list_init(&svc->adopting);
 	list_init(&svc->outqs);
+	list_init(&svc->patient_outqs);
+	htable_init(&svc->outq_of);
 	co_waitq_init(&svc->left);
 	co_waitq_init(&svc->work);
 	co_waitq_init(&svc->catch_wake);

@@ -58,15 +58,18 @@ struct dtx_svc {
 	struct cont_tab *conts;
 	const struct dtx_svc_ops *ops;
 	void *ops_arg;
-	struct htable active; /* changes led here: by identity */
-	struct list by_age;   /* the same, in the order in which they came */
-	struct list adopting; /* transactions decided here for somebody else (tx_adopt.c) */
-	struct co_waitq left; /* woken when one ends */
-	struct list outqs;    /* decisions to tell, per target and container (dtx_tell.c) */
-	uint32_t outq_nr;     /* decisions in them */
-	uint32_t tell_nr;     /* messages under way */
-	struct co_waitq work; /* of the two background coroutines */
-	bool intents;         /* some container has intents to look after */
+	struct htable active;      /* changes led here: by identity */
+	struct list by_age;        /* the same, in the order in which they came */
+	struct list adopting;      /* transactions decided here for somebody else (tx_adopt.c) */
+	struct co_waitq left;      /* woken when one ends */
+	struct list outqs;         /* decisions to tell, per target and container (dtx_tell.c) */
+	struct list patient_outqs; /* those that wait for a prepare request */
+	struct htable outq_of;     /* both, by target */
+	uint64_t tell_wake_ns;     /* when they are looked at next; 0: when woken */
+	uint32_t outq_nr;          /* decisions in them */
+	uint32_t tell_nr;          /* messages under way */
+	struct co_waitq work;      /* of the two background coroutines */
+	bool intents;              /* some container has intents to look after */
 	struct co_waitq catch_wake;
 	/* Coded data that this target missed (server/ec): of the stripes whose parity was written
 	 * at io->epoch, in the one extent of io, or of a single value that was cut, of iod_size
@@ -95,6 +98,10 @@ int dtx_svc_init(struct dtx_svc *svc, struct rpc_ep *ep, struct xs *xs, struct c
  * Then close the endpoint, which ends what is under way, then fini. */
 void co_fn dtx_svc_stop(struct dtx_svc *svc);
 void co_fn dtx_svc_fini(struct dtx_svc *svc);
+
+struct dtx_ref;
+/* Enter the attempts that their leader has committed. */
+int co_fn dtx_told(struct dtx_svc *svc, struct cont_shard *cont, struct dtx_ref *refs, uint32_t nr);
 
 /* Some pool has another map. */
 void dtx_map_changed(struct dtx_svc *svc);
@@ -127,6 +134,7 @@ struct dtx_change {
 	struct cont_shard *cont;
 	const struct obj_head *head;
 	const daos_key_t *dkey; /* NULL: the whole object */
+	bool patient; /* it deletes nothing, so the members need not hear of the commit soon */
 	bool conditional;
 	bool whole; /* waits until nobody of the group is absent */
 	/* Whom it concerns: mask of the group's members, 0: all. The leader is added. */

@@ -14,8 +14,9 @@
 #include "server/dtx/dtx.h"
 
 enum {
-	DTX_TELL_MS = 5,         /* decisions wait this long for company, */
-	DTX_TELL_ROUNDS = 5,     /* and up to so many times as long while it comes */
+	DTX_TELL_MS = 10,        /* decisions wait this long for company, */
+	DTX_RIDE_MS = 500,       /* and those that free no space this long for a prepare request */
+	DTX_UNTOLD_MAX = 1024,   /* decisions that wait on one leader */
 	DTX_TELL_NR = 256,       /* decisions of one message */
 	DTX_ASK_AGE_MS = 1000,   /* intents older than this are asked about */
 	DTX_SETTLE_PAUSE_MS = 5, /* between questions about those that must be decided */
@@ -92,6 +93,13 @@ int co_fn dtx_state_of(struct dtx_svc *svc, struct cont_shard *cont, const struc
 /* Tell a target, some time soon, that a change was committed. Best effort: who is not told asks. */
 void dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	      const struct dtx_ref *ref);
+/* The same for a change that can wait for the next prepare request to that target. */
+void dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+		    const struct dtx_ref *ref);
+/* Take the commits that go in front of such a request. Returns their length, which may be 0. */
+size_t dtx_tell_along(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+		      uint8_t *buf, size_t room);
+void dtx_tell_now(struct dtx_svc *svc);
 void co_fn dtx_tell_run(struct dtx_svc *svc);
 /* Tell all that is left; waits a moment for it to arrive. */
 void co_fn dtx_tell_rest(struct dtx_svc *svc);

@@ -138,10 +138,11 @@ int co_fn ec_held_read(const struct ec_group *g, const struct ec_key *key, const
 /* --- folding: ec_fold.c --- */
 
 enum ec_step {
-	EC_STEP_NONE,   /* nothing to do */
-	EC_STEP_WAIT,   /* not complete, and has no parity: stays as it is */
-	EC_STEP_FOLD,   /* parity at the epoch, replicas go */
-	EC_STEP_UNFOLD, /* no parity any more, replicas of all there is */
+	EC_STEP_NONE,    /* nothing to do */
+	EC_STEP_WAIT,    /* not complete, and has no parity: stays as it is */
+	EC_STEP_GROWING, /* the same, and it never was complete, so no member has pinned anything */
+	EC_STEP_FOLD,    /* parity at the epoch, replicas go */
+	EC_STEP_UNFOLD,  /* no parity any more, replicas of all there is */
 };
 
 /* What is to be written on every parity member at the epoch: data at recxs[0 .. data_nr), the

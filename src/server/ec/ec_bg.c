@@ -149,7 +149,8 @@ release_all(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint6
 	if (rc != 0)
 		return;
 	for (uint32_t m = 0; m < b->g.l.k; m++)
-		rc = ec_release(b, key, stripe, m, epoch, needed, nr);
+		if ((b->unpinned & 1u << m) == 0)
+			rc = ec_release(b, key, stripe, m, epoch, needed, nr);
 	free(needed);
 	b->svc->stats.released_nr += rc == 0;
 }
@@ -185,6 +186,7 @@ fold_would(struct dtx_change *c, uint64_t epoch)
 	int rc;
 
 	fold_drop(x);
+	x->b->unpinned = 0;
 	if (cont_snaps_unsure(x->b->cont, x->b->g.vos))
 		return -DER_AGAIN; /* a snapshot is being taken */
 	/* A transaction's changes do not come through us: from now on none is kept here below this
@@ -192,7 +194,8 @@ fold_would(struct dtx_change *c, uint64_t epoch)
 	x->b->g.fixed = true;
 	rc = ec_fold_make(&x->b->g, x->key, x->stripe, epoch - 1, &x->f);
 	x->b->g.fixed = false;
-	if (rc == 0 && (x->f.step == EC_STEP_WAIT || (x->again && x->f.step == EC_STEP_NONE))) {
+	if (rc == 0 && (x->f.step == EC_STEP_WAIT || x->f.step == EC_STEP_GROWING ||
+			(x->again && x->f.step == EC_STEP_NONE))) {
 		rc = fold_let_go(x, epoch);
 		return rc != 0 ? rc : -DER_AGAIN; /* nothing to be written */
 	}
@@ -302,6 +305,7 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 			  SHARD_P(b->oid, x->head.shard));
 		release_all(x->b, x->key, x->stripe, epoch);
 	}
+	b->unpinned = 0;
 	fold_drop(x);
 	free(x);
 	return rc;
@@ -468,9 +472,12 @@ ec_fold_handle(struct rpc_in *in, void *arg)
 	struct cont_shard *cont;
 	daos_recx_t *recxs = NULL;
 	struct ec_msg m;
+	struct dtx_commits commits;
 	int rc;
 
-	rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
+	dtx_commits_decode(in->body, in->body_len, &commits);
+	rc =
+	    needed == NULL ? -DER_NOMEM : ec_msg_decode(commits.rest, commits.rest_len, needed, &m);
 	if (rc == 0 && (m.recx_nr == 0 || m.seq == 0 || (m.data_nr > 0 && m.rec_size == 0)))
 		rc = -DER_INVAL;
 	if (rc == 0) {
@@ -480,7 +487,9 @@ ec_fold_handle(struct rpc_in *in, void *arg)
 	if (rc == 0) {
 		for (uint32_t i = 0; i < m.recx_nr; i++)
 			recxs[i] = ec_msg_recx(&m, i);
-		rc = keep_fold(svc, in, &m, cont, recxs, &clock);
+		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
+		if (rc == 0)
+			rc = keep_fold(svc, in, &m, cont, recxs, &clock);
 		rpc_reply_set(in, cont->pool->map_ver, clock);
 		cont_leave(cont);
 	}

@@ -41,6 +41,8 @@ step_of(const struct ec_group *g, const struct ec_state *st, uint32_t *ret_rec_s
 		return holes ? EC_STEP_UNFOLD : st->nr > 0 ? EC_STEP_FOLD : EC_STEP_NONE;
 	if (st->nr == 0)
 		return EC_STEP_NONE;
+	if (!holes && covered < ec_stripe_rec(&g->l))
+		return EC_STEP_GROWING;
 	return covered == ec_stripe_rec(&g->l) ? EC_STEP_FOLD : EC_STEP_WAIT;
 }
 

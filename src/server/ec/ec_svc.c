@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
@@ -209,8 +210,14 @@ hold_member(void *arg, uint32_t member, const struct ec_key *key, const daos_rec
 {
 	struct ec_bound *b = arg;
 	struct ec_msg m = ec_msg_of(b, member, key, cell, epoch);
+	bool tells = (pool_map_features(b->cont->pool->map) & FEAT_LEAN_WRITES) != 0;
+	uint8_t has_older = 1;
+	int rc = b->away & 1u << member ? -DER_UNREACH
+					: ec_call(b, member, OPC_EC_HOLD, &m, &has_older, tells);
 
-	return b->away & 1u << member ? -DER_UNREACH : ec_call(b, member, OPC_EC_HOLD, &m, NULL, 0);
+	if (rc == 0 && has_older == 0)
+		b->unpinned |= 1u << member;
+	return rc;
 }
 
 static const struct ec_ops ec_ops = {
@@ -608,7 +615,7 @@ ec_release_handle(struct rpc_in *in, void *arg)
 }
 
 static int co_fn
-hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
+hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, uint8_t *ret_has_older)
 {
 	struct vos_oid oid = {.id = m->oid, .shard = m->shard};
 	struct ec_key key = {.dkey = &m->dkey, .akey = &m->akey};
@@ -624,6 +631,10 @@ hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 	if (rc == 0)
 		rc = vos == NULL ? -DER_AGAIN
 				 : ec_local_hold(vos, &oid, &key, &m->recx, m->epoch, &ec_ops, &b);
+	if (rc == 0)
+		*ret_has_older = vos_has_older(
+		    vos, &(struct vos_range){
+			     .oid = oid, .dkey = key.dkey, .akey = key.akey, .recx = m->recx});
 	if (rc == -DER_CSUM)
 		damaged(svc, b.cont, m);
 	cont_leave(b.cont);
@@ -633,6 +644,7 @@ hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 static void
 ec_hold_handle(struct rpc_in *in, void *arg)
 {
+	uint8_t has_older = 1;
 	struct ec_svc *svc = arg;
 	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
 	struct ec_msg m;
@@ -640,10 +652,10 @@ ec_hold_handle(struct rpc_in *in, void *arg)
 
 	rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
 	if (rc == 0)
-		rc = hold_serve(svc, in, &m);
+		rc = hold_serve(svc, in, &m, &has_older);
 	if (rc == 0 && !svc->dtx->ops->may_serve(svc->dtx->ops_arg))
 		rc = -DER_AGAIN;
-	rpc_reply(in, rc, NULL, 0);
+	rpc_reply(in, rc, &(struct iovec){.iov_base = &has_older, .iov_len = 1}, rc == 0);
 	free(needed);
 }
 

@@ -730,7 +730,7 @@ check_folded(struct group *g)
 		enum ec_step step;
 
 		check_rc(ec_fold_peek(&v, &key, stripe, &step), 0);
-		check(step == EC_STEP_WAIT);
+		check(step == EC_STEP_WAIT || step == EC_STEP_GROWING);
 	}
 	return 0;
 }

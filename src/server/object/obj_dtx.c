@@ -21,6 +21,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/object/dtx_proto.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
 
@@ -182,6 +183,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		    .head = &m->head,
 		    .dkey = &m->dkey,
 		    .conditional = m->head.flags != 0,
+		    .patient = bytes > 0,
 		    .opc = OPC_DTX_UPDATE,
 		    .build = update_build,
 		    .would = update_would,
@@ -254,6 +256,7 @@ punch_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr *
 	struct obj_punch m = *container_of(c, struct punch, c)->m;
 
 	m.head = *head;
+	m.members = c->parts;
 	*ret_tail_nr = 0;
 	obj_punch_encode(w, &m);
 	return 0;
@@ -281,6 +284,18 @@ punch_would(struct dtx_change *c, uint64_t epoch)
 				     m->akeys, m->akey_nr, order);
 	while (obj_read_again(p->svc, c->cont, &ro, &rc));
 	return rc != 0 ? rc : obj_seen_holds(p->svc, c->in, c->cont, c->head, c->dkey, epoch);
+}
+
+/* A write may have reached another member since the participants were chosen. */
+static int co_fn
+punch_covers(struct dtx_change *c, uint64_t epoch)
+{
+	const struct punch *p = container_of(c, struct punch, c);
+	uint32_t members = obj_ec_punch_members(p->svc, c->in, c->cont, p->m, epoch - 1);
+
+	if (members == 0 || (members & ~c->parts) != 0)
+		return -DER_AGAIN;
+	return c->head->flags != 0 ? punch_would(c, epoch) : 0;
 }
 
 static int co_fn
@@ -322,6 +337,12 @@ obj_punch_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m
 	    .m = m,
 	};
 
+	p.c.parts = obj_ec_punch_members(svc, in, cont, m, DAOS_EPOCH_MAX);
+	p.c.parts_vary = !m->has_dkey && obj_joint_needed(cont, &m->head);
+	if (p.c.parts != 0) {
+		p.c.conditional = true;
+		p.c.would = punch_covers;
+	}
 	return dtx_lead(svc->dtx, &p.c, ret_epoch);
 }
 
@@ -410,14 +431,18 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	uint64_t bytes, taken, clock = 0;
 	struct obj_rw m;
 	uint8_t hold;
+	struct dtx_commits commits;
 	int rc;
 
 	obj_scratch_init(&scratch);
-	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
+	dtx_commits_decode(in->body, in->body_len, &commits);
+	rc = obj_rw_decode(commits.rest, commits.rest_len, &scratch, &m);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+	if (rc == 0)
+		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
 	if (rc != 0)
 		m.rw_flags = 0;
 	hold = obj_hold_of(m.rw_flags);
@@ -459,21 +484,26 @@ obj_keep_punch_handle(struct rpc_in *in, void *arg)
 	struct obj_scratch scratch;
 	uint64_t clock = 0;
 	struct obj_punch m;
+	struct dtx_commits commits;
 	int rc;
 
 	obj_scratch_init(&scratch);
-	rc = obj_punch_decode(in->body, in->body_len, &scratch, &m);
+	dtx_commits_decode(in->body, in->body_len, &commits);
+	rc = obj_punch_decode(commits.rest, commits.rest_len, &scratch, &m);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+	if (rc == 0)
+		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
 	if (rc == 0 && m.groups == OBJ_PUNCH_REVOKE)
 		rc = keep_revoke(svc, &m, &clock);
 	if (rc == 0 &&
 	    obj_delegs_refuse(svc, in, cont, &m.head, m.head.oid, m.has_dkey ? &m.dkey : NULL))
 		rc = -DER_EXIST;
 	if (rc == 0)
-		rc = keep_fence(svc, cont, &m.head, m.has_dkey ? &m.dkey : NULL);
+		rc = m.members != 0 ? obj_fence_here(svc, cont, &m.head, NULL, NULL)
+				    : keep_fence(svc, cont, &m.head, m.has_dkey ? &m.dkey : NULL);
 	if (rc == 0) {
 		struct vos_op op = {
 		    .kind = VOS_OP_PUNCH,
@@ -483,7 +513,7 @@ obj_keep_punch_handle(struct rpc_in *in, void *arg)
 		    .akey_nr = m.akey_nr,
 		};
 
-		rc = dtx_keep(svc->dtx, cont, &m.head, in->map_ver, 0, &op, &clock);
+		rc = dtx_keep(svc->dtx, cont, &m.head, in->map_ver, m.members, &op, &clock);
 	}
 	obj_scratch_fini(&scratch);
 	keep_reply(svc, in, cont, rc, clock);

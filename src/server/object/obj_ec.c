@@ -530,6 +530,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	    .head = &m->head,
 	    .dkey = &m->dkey,
 	    .conditional = m->head.flags != 0,
+	    .patient = bytes > 0,
 	    .opc = OPC_DTX_UPDATE,
 	    .build = update_build,
 	    .would = update_would,

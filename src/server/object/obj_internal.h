@@ -295,6 +295,12 @@ int co_fn obj_ec_exists(const struct obj_ec_view *v);
 /* As vos_query_key(). */
 int co_fn obj_ec_query(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q);
 
+/* --- obj_ec_punch.c --- */
+/* The mask of the members that a punch just above this epoch must reach, or 0 for all. */
+uint32_t co_fn obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in,
+				    struct cont_shard *cont, const struct obj_punch *m,
+				    uint64_t epoch);
+
 /* --- obj_joint.c: what all data members of an erasure-coded object know together --- */
 /* Is the shard that of a data member? */
 bool obj_joint_needed(const struct cont_shard *cont, const struct obj_head *head);

@@ -848,6 +848,10 @@ int co_fn vos_hold_at(struct vos_cont *cont, const struct vos_range *range, uint
 int co_fn vos_release(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
 		      const uint64_t *needed, uint32_t needed_nr);
 
+/* Could vos_release() find a hidden version there? It says yes where it would have to read the
+ * disk. */
+bool vos_has_older(struct vos_cont *cont, const struct vos_range *range);
+
 /* A part of a range, as large as possible, with one newest version. */
 struct vos_part {
 	daos_recx_t recx;

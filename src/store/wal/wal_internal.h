@@ -15,7 +15,7 @@ enum {
 	WAL_EAGER_BYTES = 16 << 10,
 	WAL_CROWD_BYTES = 64 << 10, /* instead, while it has less than half of those who wait */
 	WAL_EAGER_NS = 150000,
-	WAL_LINGER_NS = 20000000, /* what nobody waits for is written after this at the latest */
+	WAL_LINGER_NS = 250000000, /* what nobody waits for is written after this at the latest */
 	/* Read at a time during replay: what stays in the processor's cache; where batches are too
 	 * large for that, at least WAL_BATCH_MAX. */
 	WAL_WINDOW_SMALL = 1 << 20,

@@ -327,10 +327,12 @@ static int
 decode(const struct wire_frame *f, struct body *b, struct call *c)
 {
 	const struct obj_head *head;
+	struct dtx_commits commits;
 	struct codec_rd rd;
 	int rc;
 
-	codec_rd_init(&rd, f->body, f->body_len);
+	dtx_commits_decode(f->body, f->body_len, &commits);
+	codec_rd_init(&rd, commits.rest, commits.rest_len);
 	if (c->opc == OPC_OBJ_COPY || c->opc == OPC_OBJ_COPY_LIST || c->opc == OPC_OBJ_FENCE)
 		codec_rd_ref(&rd, POOL_CONT_BYTES);
 	if (c->opc == OPC_OBJ_COPY_LIST)

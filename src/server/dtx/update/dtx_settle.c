@@ -536,6 +536,14 @@ resolve_told(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_reso
 	return rc;
 }
 
+int co_fn
+dtx_told(struct dtx_svc *svc, struct cont_shard *cont, struct dtx_ref *refs, uint32_t nr)
+{
+	const struct dtx_resolve m = {.verb = DTX_COMMIT, .nr = nr, .refs = refs};
+
+	return nr > 0 ? resolve_told(svc, cont, &m) : 0;
+}
+
 /* Questions, and refusals, count only between two that have the same map. */
 static int
 resolve_admit(struct dtx_svc *svc, struct cont_shard *cont, uint8_t verb, uint32_t map_ver)

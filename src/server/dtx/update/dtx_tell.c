@@ -1,23 +1,30 @@
 /*
  * Telling members what was decided.
  *
- * Decisions for one target and container gather in a queue and leave together, when no more have
- * come for some milliseconds, a few times that after the first, or when a message is full. Nobody
- * waits for them, and none is repeated: a member that was not told asks.
+ * Commits for one target and container gather in a queue. They leave with the next prepare request
+ * for that target, and so share its log write. If none comes in time, they get a message of their
+ * own. Nobody waits for them, and none is repeated: a member that was not told asks.
  */
 #define LOG_FACILITY "dtx"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
+enum { REFS_FIXED = 4 };
+
 struct outq {
-	struct list link; /* svc->outqs */
+	struct hnode node; /* svc->outq_of */
+	struct list link;  /* svc->outqs or svc->patient_outqs, which are in the order of due_ns */
+	struct dtx_svc *svc;
 	uuid_t pool, cont;
 	uint32_t target_id;
-	uint32_t nr;
-	struct dtx_ref refs[DTX_TELL_NR];
+	uint64_t due_ns;
+	uint32_t nr, cap;
+	struct dtx_ref *refs;
+	struct dtx_ref fixed[REFS_FIXED];
 };
 
 /* --- one message --- */
@@ -87,53 +94,69 @@ dtx_resolve_call(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t ta
 /* --- queues --- */
 
 static struct outq *
-outq_get(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id)
+outq_find(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id)
 {
-	struct outq *q;
-	struct list *l;
+	for (struct hnode *n = htable_first(&svc->outq_of, hash_u64(target_id)); n != NULL;
+	     n = htable_next(n)) {
+		struct outq *q = container_of(n, struct outq, node);
 
-	list_for_each (l, &svc->outqs) {
-		q = list_entry(l, struct outq, link);
-		if (q->target_id == target_id && q->nr < DTX_TELL_NR &&
-		    uuid_compare(q->cont, cont->uuid) == 0 &&
-		    uuid_compare(q->pool, cont->pool->uuid) == 0)
+		if (q->target_id == target_id && memcmp(q->cont, cont->uuid, sizeof(uuid_t)) == 0 &&
+		    memcmp(q->pool, cont->pool->uuid, sizeof(uuid_t)) == 0)
 			return q;
 	}
-	q = mem_new(struct outq);
-	if (q == NULL)
-		return NULL;
+	return NULL;
+}
+
+static struct outq *
+outq_get(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id)
+{
+	struct outq *q = outq_find(svc, cont, target_id);
+
+	if (q != NULL || (q = mem_new(struct outq)) == NULL)
+		return q;
+	*q = (struct outq){.svc = svc,
+			   .target_id = target_id,
+			   .due_ns = UINT64_MAX,
+			   .cap = REFS_FIXED,
+			   .refs = q->fixed};
 	uuid_copy(q->pool, cont->pool->uuid);
 	uuid_copy(q->cont, cont->uuid);
-	q->target_id = target_id;
-	list_push_back(&svc->outqs, &q->link);
+	list_init(&q->link);
+	htable_insert(&svc->outq_of, &q->node, hash_u64(target_id));
 	return q;
 }
 
-void
-dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
-	 const struct dtx_ref *ref)
+static void
+outq_unlink(struct outq *q)
 {
-	struct outq *q = outq_get(svc, cont, target_id);
-
-	if (q == NULL)
-		return; /* no memory: it will ask */
-	q->refs[q->nr++] = *ref;
-	if (svc->outq_nr++ == 0 || q->nr == DTX_TELL_NR)
-		co_waitq_wake_all(&svc->work);
+	htable_remove(&q->svc->outq_of, &q->node);
+	list_del(&q->link);
+	q->svc->outq_nr -= q->nr;
 }
 
-struct tell {
-	struct dtx_svc *svc;
-	struct outq *q;
-};
+static void
+outq_free(struct outq *q)
+{
+	if (q->refs != q->fixed)
+		free(q->refs);
+	free(q);
+}
+
+static struct outq *
+outq_next(struct dtx_svc *svc)
+{
+	struct outq *a = list_first(&svc->outqs, struct outq, link);
+	struct outq *b = list_first(&svc->patient_outqs, struct outq, link);
+
+	return a == NULL || (b != NULL && b->due_ns < a->due_ns) ? b : a;
+}
 
 /* The container is only looked for: one that is gone has nobody to be told. */
 static void co_fn
 outq_send(void *arg)
 {
-	struct tell *t = arg;
-	struct dtx_svc *svc = t->svc;
-	struct outq *q = t->q;
+	struct outq *q = arg;
+	struct dtx_svc *svc = q->svc;
 	struct cont_shard *cont;
 	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * 1000000ull;
 	int rc;
@@ -146,72 +169,109 @@ outq_send(void *arg)
 				  ERR_P(rc));
 		cont_leave(cont);
 	}
-	free(q);
-	free(t);
-	svc->tell_nr--;
-	co_waitq_wake_all(&svc->work);
+	outq_free(q);
+	if (--svc->tell_nr == 0)
+		co_waitq_wake_all(&svc->work);
 }
 
 static void
-outqs_flush(struct dtx_svc *svc)
+outq_flush(struct outq *q)
 {
-	struct outq *q;
-
-	while ((q = list_first(&svc->outqs, struct outq, link)) != NULL) {
-		struct tell *t = mem_new(struct tell);
-
-		list_del(&q->link);
-		svc->outq_nr -= q->nr;
-		if (t == NULL) {
-			free(q);
-			continue;
-		}
-		*t = (struct tell){.svc = svc, .q = q};
-		svc->tell_nr++;
-		if (co_spawn(svc->xs, outq_send, t) != 0) {
-			svc->tell_nr--;
-			free(q);
-			free(t);
-		}
+	outq_unlink(q);
+	q->svc->tell_nr++;
+	if (co_spawn(q->svc->xs, outq_send, q) != 0) {
+		q->svc->tell_nr--;
+		outq_free(q);
 	}
 }
 
 static bool
-some_full(const struct dtx_svc *svc)
+may_ride(const struct cont_shard *cont)
 {
-	struct list *l;
-
-	list_for_each (l, &svc->outqs) {
-		if (list_entry(l, struct outq, link)->nr == DTX_TELL_NR)
-			return true;
-	}
-	return false;
+	return cont->pool->map != NULL &&
+	       (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) != 0;
 }
 
-/* Wait a moment for more decisions. */
-static bool co_fn
-company_came(struct dtx_svc *svc)
+static void
+enqueue(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+	const struct dtx_ref *ref, bool patient)
 {
-	uint64_t until = xs_now_ns(svc->xs) + DTX_TELL_MS * 1000000ull;
-	uint32_t before = svc->outq_nr;
+	uint64_t due_ns = xs_now_ns(svc->xs) + (patient ? DTX_RIDE_MS : DTX_TELL_MS) * 1000000ull;
+	struct outq *q = outq_get(svc, cont, target_id);
 
-	while (!svc->stopping && !some_full(svc) && xs_now_ns(svc->xs) < until)
-		co_waitq_wait(&svc->work, until);
-	return svc->outq_nr > before;
+	if (q == NULL || mem_grow(&q->refs, q->fixed, &q->cap, q->nr + 1, sizeof(*ref)) != 0)
+		return; /* it will ask */
+	q->refs[q->nr++] = *ref;
+	svc->outq_nr++;
+	if (due_ns < q->due_ns) {
+		q->due_ns = due_ns;
+		list_del(&q->link);
+		list_push_back(patient ? &svc->patient_outqs : &svc->outqs, &q->link);
+	}
+	if (svc->tell_wake_ns == 0 || due_ns < svc->tell_wake_ns)
+		co_waitq_wake_all(&svc->work);
+	if (!svc->stopping && (q->nr == DTX_TELL_NR || svc->outq_nr > DTX_UNTOLD_MAX))
+		outq_flush(q->nr == DTX_TELL_NR ? q : outq_next(svc));
+}
+
+void
+dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+	 const struct dtx_ref *ref)
+{
+	enqueue(svc, cont, target_id, ref, false);
+}
+
+void
+dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+	       const struct dtx_ref *ref)
+{
+	enqueue(svc, cont, target_id, ref, may_ride(cont));
+}
+
+size_t
+dtx_tell_along(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id, uint8_t *buf,
+	       size_t room)
+{
+	struct outq *q = may_ride(cont) ? outq_find(svc, cont, target_id) : NULL;
+	struct codec_wr w;
+	uint32_t nr;
+
+	if (q == NULL)
+		return 0;
+	codec_wr_init_fixed(&w, buf, room);
+	nr = dtx_commits_encode(&w, room, q->refs, q->nr);
+	q->nr -= nr;
+	svc->outq_nr -= nr;
+	memmove(q->refs, q->refs + nr, q->nr * sizeof(*q->refs));
+	if (q->nr == 0) {
+		outq_unlink(q);
+		outq_free(q);
+	}
+	return w.len;
+}
+
+void
+dtx_tell_now(struct dtx_svc *svc)
+{
+	struct outq *q;
+
+	while ((q = outq_next(svc)) != NULL)
+		outq_flush(q);
 }
 
 void co_fn
 dtx_tell_run(struct dtx_svc *svc)
 {
 	while (!svc->stopping) {
-		if (svc->outq_nr == 0) {
-			co_waitq_wait(&svc->work, 0);
+		struct outq *q = outq_next(svc);
+		uint64_t now_ns = xs_now_ns(svc->xs);
+
+		if (q != NULL && q->due_ns <= now_ns) {
+			outq_flush(q);
 			continue;
 		}
-		for (int round = 0; round < DTX_TELL_ROUNDS; round++)
-			if (!company_came(svc))
-				break;
-		outqs_flush(svc);
+		svc->tell_wake_ns = q != NULL ? q->due_ns : 0;
+		co_waitq_wait(&svc->work, svc->tell_wake_ns);
 	}
 	while (svc->tell_nr > 0)
 		co_waitq_wait(&svc->work, 0);
@@ -222,7 +282,7 @@ dtx_tell_rest(struct dtx_svc *svc)
 {
 	uint64_t until = xs_now_ns(svc->xs) + DTX_REST_MS * 1000000ull;
 
-	outqs_flush(svc);
+	dtx_tell_now(svc);
 	while (svc->tell_nr > 0 && xs_now_ns(svc->xs) < until)
 		co_waitq_wait(&svc->work, until);
 }
@@ -232,8 +292,9 @@ dtx_tell_fini(struct dtx_svc *svc)
 {
 	struct outq *q;
 
-	while ((q = list_first(&svc->outqs, struct outq, link)) != NULL) {
-		list_del(&q->link);
-		free(q);
+	while ((q = outq_next(svc)) != NULL) {
+		outq_unlink(q);
+		outq_free(q);
 	}
+	htable_fini(&svc->outq_of);
 }

@@ -231,6 +231,34 @@ vos_release(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch
 	return release_run(cont, &r);
 }
 
+bool
+vos_has_older(struct vos_cont *cont, const struct vos_range *range)
+{
+	struct heap *heap = cont->pool->heap;
+	uint64_t pos = range->recx.rx_idx, obj, dkey, akey;
+	struct vos_krec k;
+	struct vos_seg seg;
+	struct names n;
+
+	if (vos_cont_check(cont) != 0 || names_check(range, &n) != 0 ||
+	    vos_path_find(cont, &range->oid, &n.dkey, &obj, &dkey) != 0 || dkey == 0 ||
+	    vos_child_find(heap, dkey, VOS_KEY_DKEY, vos_akey_kind(range->oid.id), &n.akey,
+			   &akey) != 0 ||
+	    akey == 0 || vos_krec_get(heap, akey, VOS_KEY_AKEY, &k) != 0 || k.child == 0 ||
+	    k.tag == VOS_CHILD_SV)
+		return true;
+	for (uint32_t i = 0; i < STEP_VERS; i++, pos = seg.start + 1) {
+		int rc = vos_seg_find(heap, &k, BTREE_GE, pos, &seg);
+
+		if (rc == -DER_NONEXIST ||
+		    (rc == 0 && seg.start >= range->recx.rx_idx + range->recx.rx_nr))
+			return false;
+		if (rc != 0 || seg.df.ver.older != 0)
+			break;
+	}
+	return true;
+}
+
 /* --- what is newer than an epoch ------------------------------------------------------------- */
 
 struct since {

@@ -228,8 +228,8 @@ scene_parity_passed(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, catches_up, NULL);
 	sc_start(&s->sc, nodes[PARITY_A]);
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
-	write_part(s, 0, 2 * CELL_REC, 3); /* B has epochs to give without a write */
-	sim_run_for(s->sc.sim, 50 * SC_MS);
+	write_part(s, 0, 2 * CELL_REC, 3);   /* B has epochs to give without a write */
+	sim_run_for(s->sc.sim, 800 * SC_MS); /* the commit arrives, and is stored */
 	SC_CHECK(!stores_undecided(&s->sc, nodes[PARITY_A]));
 	mem_disk_stop(s->sc.nodes[nodes[PARITY_B]].disk);
 	sc_spawn(&s->sc, 0, stripe_writer, s);

@@ -17,6 +17,7 @@ enum {
 	MODULE_NR = 4,
 	SAMPLE_NR = 8,
 	REPEAT_NR = 4,
+	STREAM_NR = 100,
 };
 
 struct name {
@@ -279,6 +280,26 @@ record_write(struct job_rank *r)
 	transfer(r->file, true, (uint64_t)r->idx * RECORD_BYTES, RECORD_BYTES);
 }
 
+static void co_fn
+stream_open(struct job_rank *r)
+{
+	r->file = opened(r, NULL, "stream", O_RDWR | O_CREAT);
+}
+
+static void co_fn
+stripes_stream(struct job_rank *r)
+{
+	for (uint64_t i = 0; i < STREAM_NR; i++)
+		transfer(r->file, true, i * CHUNK_BYTES, CHUNK_BYTES);
+}
+
+static void co_fn
+records_stream(struct job_rank *r)
+{
+	for (uint64_t i = 0; i < STREAM_NR; i++)
+		transfer(r->file, true, i * RECORD_BYTES, RECORD_BYTES);
+}
+
 /* --- input --- */
 
 static void co_fn
@@ -378,6 +399,10 @@ const struct job_call job_calls[] = {
     {"append-wide", wide_create, wide_log_open, lines_append, .repeat_nr = REPEAT_NR},
     {"write-stripe", wide_create, wide_open, stripe_write, .rank_max = 64},
     {"write-record", wide_create, wide_open, record_write},
+    {"stream-stripes", .prepare = stream_open, .run = stripes_stream, .repeat_nr = STREAM_NR,
+     .rank_max = 1},
+    {"stream-records", .prepare = stream_open, .run = records_stream, .repeat_nr = STREAM_NR,
+     .rank_max = 1},
     {"read-input", input_create, .run = input_read, .rank_max = 64},
     {"import", modules_create, .run = modules_import},
     {"ls-l", samples_create, samples_open, samples_list, .repeat_nr = SAMPLE_NR},

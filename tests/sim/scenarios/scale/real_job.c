@@ -17,7 +17,7 @@
 #include "client/lib/for_dfs.h"
 #include "job.h"
 
-enum { FOLLOW_US = 300000, SETTLE_S = 2 };
+enum { FOLLOW_US = 800000, SETTLE_S = 2 };
 
 static struct shared {
 	pthread_barrier_t barrier;

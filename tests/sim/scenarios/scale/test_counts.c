@@ -17,7 +17,7 @@
 
 enum { OPC_END = 0x1000 };
 /* Commits and the freeing of files follow a call within this time. */
-#define FOLLOW_NS 200000000ull
+#define FOLLOW_NS 700000000ull
 
 static struct large world;
 static bool verbose;

@@ -1,0 +1,92 @@
+/*
+ * The punch of a small erasure-coded file goes only to the members that store it.
+ *
+ * A parity member has a replica or a hole for every record of a stripe without parity, so it knows
+ * those members. It reads just below the punch's epoch, with a read timestamp on the object, and
+ * the other participants record that too. No write can then commit below the punch on a member that
+ * it leaves out.
+ */
+#define LOG_FACILITY "object"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "cluster/map/ec_layout.h"
+#include "proto/feature.h"
+#include "server/object/obj_internal.h"
+
+enum { PARTS_MAX = 64 };
+
+struct only_key {
+	daos_key_t key; /* empty if there is none */
+	uint8_t bytes[8];
+};
+
+static int
+only_key_take(const struct vos_entry *entry, void *arg)
+{
+	struct only_key *only = arg;
+
+	if (only->key.iov_len > 0 || entry->key_len > sizeof(only->bytes))
+		return -DER_OVERFLOW;
+	memcpy(only->bytes, entry->key, entry->key_len);
+	d_iov_set(&only->key, only->bytes, entry->key_len);
+	return 0;
+}
+
+/* Adds the data members. -DER_OVERFLOW: the object is more than a part of one stripe. */
+static int co_fn
+storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_list list,
+		uint32_t *members)
+{
+	struct only_key dkey = {0}, akey = {0};
+	struct vos_range range = {
+	    .oid = list.oid, .dkey = &dkey.key, .akey = &akey.key, .recx.rx_nr = UINT64_MAX};
+	struct vos_part *parts = NULL;
+	uint32_t nr = 0, member;
+	int rc = vos_list(vos, &list, &(struct vos_anchor){0}, only_key_take, &dkey);
+
+	if (rc != 0 || dkey.key.iov_len == 0)
+		return rc;
+	list.kind = VOS_LIST_AKEY;
+	list.dkey = &dkey.key;
+	rc = vos_list(vos, &list, &(struct vos_anchor){0}, only_key_take, &akey);
+	if (rc == 0)
+		rc = vos_since(vos, &range, 0, list.epoch, PARTS_MAX, list.order, &parts, &nr);
+	if (rc == 0 && (nr == 0 || nr == PARTS_MAX ||
+			parts[nr - 1].recx.rx_idx + parts[nr - 1].recx.rx_nr >= ec_stripe_rec(ec)))
+		rc = -DER_OVERFLOW;
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		for (daos_recx_t cell; ec_next_cell(ec, &parts[i].recx, &member, &cell);)
+			*members |= 1u << member;
+	free(parts);
+	return rc;
+}
+
+uint32_t co_fn
+obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		     const struct obj_punch *m, uint64_t epoch)
+{
+	struct vos_list list = {.kind = VOS_LIST_DKEY, .oid = obj_oid(&m->head), .epoch = epoch};
+	struct obj_read_order ro;
+	struct vos_cont *vos;
+	struct ec_layout ec;
+	uint32_t members;
+	int rc;
+
+	if (m->has_dkey || m->groups == OBJ_PUNCH_REVOKE || !obj_is_ec(m->head.oid) ||
+	    obj_ec_layout(cont, m->head.oid, &ec) != 0 ||
+	    (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) == 0 ||
+	    obj_joint_needed(cont, &m->head) || cont_vos(cont, true, &vos) != 0)
+		return 0;
+	/* With the first data member, a participant survives any failure that the class tolerates.
+	 */
+	members = ((1u << ec.p) - 1) << ec.k | 1;
+	list.order = obj_read_order(&ro, in, &(struct obj_head){.epoch = epoch});
+	do
+		rc = storing_members(vos, &ec, list, &members);
+	while (obj_read_again(svc, cont, &ro, &rc));
+	return rc == 0 && members != (1u << (ec.k + ec.p)) - 1 ? members : 0;
+}
