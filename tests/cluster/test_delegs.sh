@@ -6,7 +6,7 @@ default_tests delegs_read_once delegs_delayed_tree delegs_stored_at_exit
 full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_pool delegs_rollback delegs_server_restart
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
-full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader
+full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -254,6 +254,18 @@ for size in 100, 100000:
     os.close(fd)
     assert subprocess.call(rival) == 0' "$mnt"
 	unmount "$work/reader"
+}
+
+delegs_refused_write() { # it leaves the time of a coded file alone
+	daos container create --type=POSIX --properties=rd_fac:1,quota:4MiB --file-oclass=EC_2P1G1 tank refusing
+	mount_as refusing tank refusing
+	head -c 100000 /dev/zero >refusing/file
+	touch -d @5 refusing/file
+	not dd if=/dev/zero of=refusing/ballast bs=64k
+	not dd if=/dev/zero of=refusing/file bs=512k seek=1 count=1 conv=notrunc
+	[ "$(stat -c '%s %Y' refusing/file)" = "100000 5" ]
+	unmount "$work/refusing"
+	daos container destroy tank refusing
 }
 
 delegs_delayed_holes() {

@@ -251,6 +251,8 @@ int io_check(dfs_t *dfs, dfs_obj_t *obj, bool write);
 /* Make an entered file's array ready for I/O; with write, move a small file's data there, and call
  * write_begin(). */
 int array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh);
+/* After that, a change of the array has ended with rc. */
+int array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
 int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
 	      daos_size_t *read_size, bool write, daos_event_t *ev);

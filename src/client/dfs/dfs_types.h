@@ -163,7 +163,7 @@ struct dfs_open {
 	bool lost;              /* the file was freed although it was open */
 	bool shared;            /* another process does its I/O, so the copy does not protect it */
 	bool delaying;          /* this mount has set E_DELAYED */
-	_Atomic bool exported;  /* other processes may write through this mount's registration */
+	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
 	_Atomic bool settled;   /* as E_SETTLED */
 	_Atomic uint64_t array; /* the cookie of the array's handle, once the data is there */
 	_Atomic uint64_t renew_ns; /* when to renew the registration; 0: there is none */

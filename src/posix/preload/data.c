@@ -186,7 +186,7 @@ direct_write(struct file *f, struct io *io)
 	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
 	f->shared->version++;
 	/* After ESTALE, dfuse's copy of a removed small file is still right. */
-	if (err == 0 || (err != ESTALE && !is_fenced(f, io)))
+	if (err == 0 || (err != ESTALE && err != ENOSPC && err != EDQUOT && !is_fenced(f, io)))
 		f->shared->written_ns = wall_ns();
 	writer_leave(f->shared);
 	/* Another node may have got the read delegation since the lease has ended. */

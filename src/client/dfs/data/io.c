@@ -32,12 +32,18 @@ io_check(dfs_t *dfs, dfs_obj_t *obj, bool write)
 	return (obj->flags & O_ACCMODE) == O_RDONLY ? EPERM : 0;
 }
 
-/* A delayed write has an earlier time than this, which the end of the delay stores. */
-static void
-wrote(const dfs_t *dfs, const struct dfs_inode *inode)
+/* A delayed write has an earlier time than this, which the end of the delay stores. After a refusal
+ * only the array knows whether a part was written. */
+int
+array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
-	if (file_settles(dfs, inode->oid) && inode->delay == NULL)
-		atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
+	if (file_settles(dfs, inode->oid) && inode->delay == NULL) {
+		if (no_room(rc))
+			atomic_store(&inode->open->exported, true);
+		else
+			atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
+	}
+	return write_end(dfs, inode, rc);
 }
 
 /* A rollback may have removed the file, or moved its data back into the entry. */
@@ -71,8 +77,6 @@ array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
 	    (obj->is_user && obj->dfs->epoch == 0 &&
 	     (mono_ns() >= renew_ns || is_of_a_parent(o->user_process))))
 		return false;
-	if (write)
-		wrote(obj->dfs, obj->inode);
 	return true;
 }
 
@@ -93,8 +97,6 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 		rc = write ? behind_settle(dfs) : delegs_settle_data(dfs, inode);
 	if (rc == 0)
 		rc = file_array(dfs, inode, ret_oh);
-	if (rc == 0 && write)
-		wrote(dfs, inode);
 	return rc;
 }
 
@@ -123,7 +125,7 @@ array_io(daos_handle_t oh, struct io *io)
 	if (!io->write)
 		return daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
-	rc = write_end(io->dfs, io->inode, daos_der2errno(der));
+	rc = array_changed(io->dfs, io->inode, daos_der2errno(der));
 	return der != 0 ? der : daos_errno2der(rc);
 }
 
@@ -410,7 +412,7 @@ append_array(struct appending *a, struct dfs_inode *inode)
 		return rc;
 	rc = dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a,
 			     &a->range.rg_idx);
-	return write_end(a->dfs, inode, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
+	return array_changed(a->dfs, inode, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
 }
 
 static int

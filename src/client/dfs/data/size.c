@@ -146,11 +146,13 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 	rc = inode_edit(dfs, inode, EDIT_BODY, truncate_small_fn, &size);
 	if (rc == EDIT_ARRAY) {
 		rc = array_prepare(dfs, inode, true, &oh);
-		if (rc == 0 && size == 0)
-			rc = array_empty(dfs, inode->oid);
-		else if (rc == 0)
-			rc = daos_der2errno(daos_array_set_size(oh, DAOS_TX_NONE, size, NULL));
-		rc = write_end(dfs, inode, rc);
+		if (rc == 0) {
+			rc =
+			    size == 0
+				? array_empty(dfs, inode->oid)
+				: daos_der2errno(daos_array_set_size(oh, DAOS_TX_NONE, size, NULL));
+			rc = array_changed(dfs, inode, rc);
+		}
 		if (rc == 0)
 			rc = touch(dfs, inode);
 	}
@@ -182,7 +184,8 @@ dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 	if (rc != EDIT_ARRAY)
 		return rc;
 	rc = array_prepare(dfs, obj->inode, true, &oh);
-	return rc == 0 ? write_end(dfs, obj->inode, daos_der2errno(dc_array_grow(oh, size))) : rc;
+	return rc == 0 ? array_changed(dfs, obj->inode, daos_der2errno(dc_array_grow(oh, size)))
+		       : rc;
 }
 
 static int
@@ -214,8 +217,8 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
 		return rc;
 	rc = array_prepare(dfs, inode, true, &oh);
 	if (rc == 0)
-		rc = write_end(dfs, inode,
-			       daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
+		rc = array_changed(dfs, inode,
+				   daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
 	return rc == 0 ? touch(dfs, inode) : rc;
 }
 
