@@ -19,7 +19,9 @@ struct deleg_req {
 	 * to this number go too. */
 	uint64_t grant;
 	uint64_t version; /* GET: what the holder has a copy of, or 0. CLOSE: its session */
-	/* RELEASE, CLOSE. FREE: as grants, the tokens of clients that have ended. */
+	/* RELEASE, CLOSE. FREE: as grants, the tokens of clients that have ended. GET: further
+	 * objects to read, with the versions of the copies as grants; the reply lists those that
+	 * are granted, with their positions. */
 	struct deleg_list delegs;
 	/* With DELEG_EXTENDED: */
 	uint64_t user, client; /* as in struct deleg_note, like tag */

@@ -13,6 +13,8 @@ struct dc_deleg_target {
 
 /* --- of sessions. No call waits for more than a few seconds. --- */
 
+enum { DELEG_FURTHER_MAX = 64 };
+
 struct dc_deleg {
 	uint64_t session, grant;
 	uint64_t user;    /* as in struct deleg_note; 0 without FEAT_DELEGATIONS, here and below */
@@ -22,6 +24,9 @@ struct dc_deleg {
 	bool unchanged;
 	bool opened;             /* DELEG_OPENED, of any member */
 	uint64_t files, time_ns; /* as in struct deleg_rep */
+	/* Further objects with their versions, or NULL. Bit i: the target has granted number i. */
+	const struct deleg_list *further;
+	uint64_t further_granted;
 	/* Those that may have granted it, also after an error. The caller has to release it there.
 	 */
 	uint32_t target_nr;

@@ -154,8 +154,11 @@ member_ask(void *arg, uint32_t i)
 		  .key = deleg->key},
 	    .rep = &rep,
 	};
-	int rc = ask_send(g->call.op, g->call.obj, deleg->session, g->call.map_ver, &a);
+	int rc;
 
+	if (deleg->further != NULL)
+		a.m.delegs = *deleg->further;
+	rc = ask_send(g->call.op, g->call.obj, deleg->session, g->call.map_ver, &a);
 	g->refused[i] = rc == 0 && (rep.flags & DELEG_GRANTED) == 0;
 	if (rc != 0 || g->refused[i]) {
 		g->rc = rc != 0 ? rc : -DER_BUSY;
@@ -163,6 +166,8 @@ member_ask(void *arg, uint32_t i)
 	}
 	deleg->eras[i] = rep.era;
 	deleg->opened |= (rep.flags & DELEG_OPENED) != 0;
+	for (uint32_t k = 0; k < rep.recalled.nr; k++)
+		deleg->further_granted |= 1ull << rep.recalled.v[k].grant % DELEG_FURTHER_MAX;
 	if (i == 0) {
 		deleg->files = rep.files;
 		deleg->time_ns = rep.time_ns;

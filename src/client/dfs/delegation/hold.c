@@ -159,6 +159,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 		c->stamp_known = true;
 	}
 	c->version = deleg->version;
+	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->opened = deleg->opened;
 	c->until_ns = sent_ns + ((deleg->flags & DELEG_BRIEF) != 0 ? BRIEF_NS : LEASE_NS);
@@ -202,6 +203,29 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	return rc == 0 && c->state != DELEG_LEAVING;
 }
 
+/* After an error the target may have granted any of them. One that it has not is asked for alone.
+ */
+static void
+further_note(struct delegs *r, const struct dc_deleg *first, uint64_t sent_ns, int rc)
+{
+	struct dc_deleg deleg = *first;
+
+	deleg.files = UINT64_MAX;
+	deleg.time_ns = 0;
+	deleg.unchanged = deleg.opened = true;
+	for (uint32_t i = 0; i < first->further->nr; i++) {
+		struct cached *c = cached_find(r, first->further->v[i].oid, false);
+
+		deleg.version = first->further->v[i].grant;
+		if (rc == 0 ? (first->further_granted >> i & 1) != 0 : first->target_nr > 0) {
+			answer_note(r, c, &deleg, sent_ns, rc);
+			continue;
+		}
+		c->getting = c->recalled = false;
+		r->getting_nr--;
+	}
+}
+
 uint64_t
 delegs_user(const struct delegs *r)
 {
@@ -212,8 +236,11 @@ static bool
 obtain(struct slot s, enum want want, uint64_t key)
 {
 	struct delegs *r = s.dfs->delegs;
-	struct dc_deleg deleg = {
-	    .flags = want == WANT_WRITE ? DELEG_WRITE : 0, .user = delegs_user(r), .key = key};
+	struct deleg_list further = {0};
+	struct dc_deleg deleg = {.further = &further,
+				 .flags = want == WANT_WRITE ? DELEG_WRITE : 0,
+				 .user = delegs_user(r),
+				 .key = key};
 	uint64_t sent_ns;
 	struct cached *c;
 	uint32_t tenure;
@@ -244,12 +271,21 @@ obtain(struct slot s, enum want want, uint64_t key)
 		return has;
 
 	rc = session_choose(r, want == WANT_WRITE, &deleg.session);
+	delegs_lock(r);
+	if (rc == 0 && deleg.flags == 0 && deleg.user != 0)
+		regain_choose(r, c, &further);
+	if (further.nr > 0) /* above that of any release of them */
+		deleg.grant = ++r->grant;
+	delegs_unlock(r);
 	sent_ns = mono_ns();
 	if (rc == 0)
 		rc = dc_right_get(s.dfs->coh, s.oid, &deleg);
 	if (deleg.flags == DELEG_BRIEF)
 		deleg.target_nr = 0;
 	delegs_lock(r);
+	if (rc == 0 && deleg.unchanged)
+		regain_count(r);
+	further_note(r, &deleg, sent_ns, rc);
 	has = answer_note(r, c, &deleg, sent_ns, rc);
 	tenure = c->tenure;
 	c->pin_nr++;

@@ -61,7 +61,8 @@ struct cached {
 	bool loading, removed, stamp_known;
 	daos_anchor_t *anchor; /* of the names that are yet to be read; NULL: the first */
 	uint64_t version;      /* that the target gave for the items; 0: they are of none */
-	uint64_t known_ns;     /* since when they are of that version */
+	struct dc_deleg_target grantor; /* that target */
+	uint64_t known_ns;              /* since when they are of that version */
 	uint64_t stamp_ns;
 	uint64_t born_ns;           /* when this mount has created the directory, or 0 */
 	uint64_t change_nr;         /* another number after any change of the items */
@@ -158,6 +159,9 @@ struct delegs {
 	uint64_t session, grant, retry_ns;
 	struct list held, leaving[2], claims, links;
 	uint32_t deleg_nr, getting_nr, link_nr;
+	uint32_t
+	    streak_nr; /* copies that were confirmed in close succession, and when the last was */
+	uint64_t streak_ns;
 	struct job_state jobs[JOB_NR];
 	bool ending;
 
@@ -252,6 +256,13 @@ void deleg_of_new(struct delegs *r, struct cached *c, uint64_t seq);
 void deleg_leave(struct delegs *r, struct cached *c, bool lost);
 void claims_make(struct delegs *r);
 void delegs_leave(struct delegs *r, bool write);
+
+/* --- regain.c; with the lock --- */
+
+/* Add the objects whose delegations the GET for c asks for too, and mark them as getting. */
+void regain_choose(struct delegs *r, const struct cached *c, struct deleg_list *list);
+/* A GET has confirmed a copy. */
+void regain_count(struct delegs *r);
 
 /* --- link.c --- */
 

@@ -75,14 +75,14 @@ version_tell(struct call *c, const struct record *r)
 }
 
 /* A holder releases what it has asked for, whatever the answer. */
-static void
-grant(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
+static struct deleg *
+give(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 {
 	const struct deleg_req *m = &c->m;
 	struct deleg *deleg = deleg_add(&c->svc->delegs, r, c->session, now_ns);
 
 	if (deleg == NULL)
-		return;
+		return NULL;
 	if (!deleg->write)
 		deleg->epoch = c->svc->hlc.last;
 	deleg->write |= (m->flags & DELEG_WRITE) != 0;
@@ -91,6 +91,16 @@ grant(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 	deleg->until_ns = now_ns + DELEG_LEASE_MS * MS;
 	deleg->holder->user = m->user;
 	deleg->holder->client = m->client;
+	return deleg;
+}
+
+static void
+grant(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
+{
+	const struct deleg *deleg = give(c, r, files, now_ns);
+
+	if (deleg == NULL)
+		return;
 	c->rep.era = deleg->holder->era;
 	c->rep.files = deleg->files;
 	version_tell(c, r);
@@ -141,6 +151,31 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	version_tell(c, r);
 }
 
+static bool
+may_give_again(struct call *c, struct record *r, uint64_t now_ns)
+{
+	if (!deleg_is_home(r->oid))
+		return deleg_possible(r->oid) && may_grant(c, r, 0, now_ns);
+	return !is_within(now_ns, r->recalled_ns, QUIET_MS) &&
+	       may_add(c, deleg_find(r, c->session)) &&
+	       files_unwritten(c, r, UINT64_MAX) == UINT64_MAX;
+}
+
+/* An equal version shows that this target has granted the object before, has kept it, and has
+ * admitted no change since. */
+static void
+further_get(struct call *c, uint64_t now_ns)
+{
+	for (uint32_t i = 0; i < c->m.delegs.nr; i++) {
+		const struct deleg_ref *ref = &c->m.delegs.v[i];
+		struct record *r = record_of(c->svc, c->cont, ref->oid, false);
+
+		if (r != NULL && r->version == ref->grant && may_give_again(c, r, now_ns) &&
+		    give(c, r, UINT64_MAX, now_ns) != NULL)
+			c->rep.recalled.v[c->rep.recalled.nr++] = (struct deleg_ref){ref->oid, i};
+	}
+}
+
 static int co_fn
 get(struct call *c)
 {
@@ -162,10 +197,15 @@ get(struct call *c)
 	r = record_of(c->svc, c->cont, m->head.oid, true);
 	if (r == NULL)
 		return -DER_NOMEM;
-	if (!home)
-		return dir_get(c, r, unknown, xs_now_ns(c->svc->xs));
-	home_get(c, r, xs_now_ns(c->svc->xs));
-	return 0;
+	if (home)
+		home_get(c, r, xs_now_ns(c->svc->xs));
+	else
+		rc = dir_get(c, r, unknown, xs_now_ns(c->svc->xs));
+	/* Nothing has yielded if the copy is unchanged. */
+	if ((c->rep.flags & DELEG_UNCHANGED) != 0 && m->flags == DELEG_EXTENDED && unknown == 0 &&
+	    dtx_may_answer(c->svc->dtx, c->cont->pool))
+		further_get(c, xs_now_ns(c->svc->xs));
+	return rc;
 }
 
 /* It reads the directory, so delayed changes are stored first. */
