@@ -6,7 +6,7 @@ default_tests delegs_read_once delegs_delayed_tree delegs_stored_at_exit
 full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_pool delegs_rollback delegs_server_restart
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
-full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
+full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write delegs_regained
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -256,16 +256,58 @@ for size in 100, 100000:
 	unmount "$work/reader"
 }
 
-delegs_refused_write() { # it leaves the time of a coded file alone
+delegs_refused_write() { # it leaves no trace in times or pages, and renames go on
 	daos container create --type=POSIX --properties=rd_fac:1,quota:4MiB --file-oclass=EC_2P1G1 tank refusing
 	mount_as refusing tank refusing
 	head -c 100000 /dev/zero >refusing/file
-	touch -d @5 refusing/file
+	head -c 32768 /dev/zero >refusing/small
+	mkdir refusing/{0..6}
+	touch -d @5 refusing/file refusing/0/moved
 	not dd if=/dev/zero of=refusing/ballast bs=64k
 	not dd if=/dev/zero of=refusing/file bs=512k seek=1 count=1 conv=notrunc
 	[ "$(stat -c '%s %Y' refusing/file)" = "100000 5" ]
+	python3 -c 'import mmap, os
+os.chdir("refusing")
+for name in "small", "file":
+    fd = os.open(name, os.O_RDWR)
+    old = os.pread(fd, 1 << 20, 0)
+    try:
+        raise SystemExit(os.pwrite(fd, b"x" * 500000, 0))
+    except OSError:
+        assert os.pread(fd, 1 << 20, 0) == old == mmap.mmap(os.open(name, os.O_RDWR), 0)[:]
+for n in range(200):
+    os.rename(f"{n % 7}/moved", f"{(n + 1) % 7}/moved")
+    if n % 2:
+        os.chmod(f"{(n + 1) % 7}/moved", 0o600 + n % 64)'
 	unmount "$work/refusing"
 	daos container destroy tank refusing
+}
+
+delegs_regained() { # a mount that has been idle confirms hard-linked files with less than a request for each directory
+	local before i
+	mkdir -p "$mnt"/packages/{1..100}
+	for i in "$mnt"/packages/{1..100}/{a,b,c}; do echo old >"$i"; done
+	cp -al "$mnt/packages" "$mnt/environment"
+	mount_as reader tank home
+	is_cheap() {
+		sleep 6
+		before=$(requests)
+		cat reader/environment/{1..100}/{a,b,c} >/dev/null
+		[ $(($(requests) - before)) -lt 100 ]
+	}
+	eventually is_cheap
+	# One pair of changes comes before the delegations are regained, and one after.
+	sleep 6
+	echo new >"$mnt/packages/70/a"
+	rm "$mnt/environment/71/a"
+	sleep 3
+	cat reader/environment/{1..30}/a >/dev/null
+	echo new >"$mnt/packages/99/a"
+	rm "$mnt/environment/98/a"
+	[ "$(cat reader/environment/{70,99}/a | xargs)" = "new new" ]
+	not stat reader/environment/71/a
+	not stat reader/environment/98/a
+	unmount "$work/reader"
 }
 
 delegs_delayed_holes() {

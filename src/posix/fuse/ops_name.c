@@ -101,11 +101,9 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	parked = rc == 0 && obj->is_open;
-	if (parked) {
-		node_ref(n);
+	parked = rc == 0 && obj->is_open && node_open(n) == 0;
+	if (parked)
 		walker = walker_opened(req);
-	}
 	if (rc == 0) {
 		node_count(n);
 		reply_entry(req, dir, name, n, obj);
@@ -120,7 +118,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	if (obj != NULL)
 		dfs_release(obj);
 	if (parked)
-		node_forget(n, 1);
+		node_close(n);
 }
 
 void

@@ -91,7 +91,8 @@ pages_write_begin(struct node *n, struct dfs_known *ret_before)
 	dfuse_unlock(n->vol->d);
 }
 
-/* The pages of a small file stay right if the write was its only change. */
+/* The pages of a small file stay right if the write was its only change. After a failure they
+ * may have bytes that the file lacks. The writer can hold a page's lock, so nobody waits here. */
 void
 pages_write_end(struct node *n, const struct dfs_known *before, int rc)
 {
@@ -102,9 +103,15 @@ pages_write_end(struct node *n, const struct dfs_known *before, int rc)
 	if (rc == 0 && (before->e.flags & known.e.flags & E_SMALL) != 0 &&
 	    n->version == before->version && known.e.serial == before->e.serial + 1)
 		n->version = known.version;
+	if (rc != 0)
+		n->data_ns = n->cover = 0;
 	n->opened->page_written_nr++;
 	dfuse_unlock(n->vol->d);
 	job_wake(&n->opened->page_written_nr);
+	if (rc != 0) {
+		node_attrs_drop(n);
+		notify_pages(n, NULL);
+	}
 }
 
 /* The kernel unlocks a page before it sends the write. A page that is dropped and loaded again
