@@ -71,10 +71,41 @@ charge_add(struct obj_charge *c, daos_obj_id_t oid, const struct obj_cost *one)
 
 enum known { IS_NOT, IS, NOT_KNOWN };
 
-/* Only a member of the entry's group can look. */
+struct sought {
+	daos_obj_id_t oid;
+	const daos_key_t *dkey;
+	bool found;
+};
+
+static int
+intent_search(const struct vos_dtx_info *info, void *arg)
+{
+	struct sought *s = arg;
+
+	for (const struct vos_dtx_key *k = info->keys; k < info->keys + info->key_nr; k++)
+		s->found |= !k->punch && k->oid.id.lo == s->oid.lo && k->oid.id.hi == s->oid.hi &&
+			    k->dkey_len == s->dkey->iov_len &&
+			    memcmp(k->dkey, s->dkey->iov_buf, k->dkey_len) == 0;
+	return s->found;
+}
+
+/* A member hears of a commit later than the client does. That change has paid for the entry. */
+static bool co_fn
+entry_is_prepared(struct cont_shard *cont, daos_obj_id_t oid, const daos_key_t *dkey)
+{
+	struct sought s = {.oid = oid, .dkey = dkey};
+	struct vos_dtx_id after = {{0}};
+	struct vos_cont *vos;
+
+	if (cont_vos(cont, false, &vos) == 0 && vos != NULL && vos_dtx_oldest(vos) != UINT64_MAX)
+		(void)vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, intent_search, &s);
+	return s.found;
+}
+
+/* Only a member of the entry's group can look. expected: the client has seen the entry. */
 static enum known co_fn
 entry_exists(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
-	     const daos_key_t *dkey, bool is_member)
+	     const daos_key_t *dkey, bool is_member, bool expected)
 {
 	struct vos_oid oid = {.id = head->oid, .shard = head->shard};
 	struct vos_cont *vos;
@@ -90,7 +121,7 @@ entry_exists(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head
 	if (!is_member || cont_vos(cont, false, &vos) != 0 ||
 	    (vos != NULL && vos_entry_exists(vos, &oid, dkey, &exists) != 0))
 		return NOT_KNOWN;
-	return exists ? IS : IS_NOT;
+	return exists || (expected && entry_is_prepared(cont, head->oid, dkey)) ? IS : IS_NOT;
 }
 
 static uint64_t
@@ -160,9 +191,11 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 		iod_cost(cont, m, &m->iods[i], coded ? &ec : NULL, &cost);
 	cost.bytes += (coded ? 1 + ec.p : usage_replica_nr(oid)) * (KEY_BYTES + m->dkey.iov_len);
 	if (usage_is_directory(oid)) {
+		bool expected = !charge->is_tx && (m->head.flags & DAOS_COND_DKEY_INSERT) == 0;
+
 		/* The transaction may have removed the entry itself. */
-		cost.files = charge->cont.files < 0 ||
-			     entry_exists(svc, cont, &m->head, &m->dkey, !charge->is_tx) != IS;
+		cost.files = charge->cont.files < 0 || entry_exists(svc, cont, &m->head, &m->dkey,
+								    !charge->is_tx, expected) != IS;
 		cost.grows |= cost.files > 0;
 		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
 			return 0; /* it will fail with -DER_EXIST */
@@ -180,7 +213,7 @@ obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	struct obj_cost cost = {.removes = true};
 
 	if (usage_is_directory(m->head.oid) && m->has_dkey && m->akey_nr == 0)
-		cost.files = -(entry_exists(svc, cont, &m->head, &m->dkey, false) != IS_NOT);
+		cost.files = -(entry_exists(svc, cont, &m->head, &m->dkey, false, true) != IS_NOT);
 	return charge_add(charge, m->head.oid, &cost);
 }
 
