@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests contract_holds
-full_tests contract_with_write_behind contract_with_faults
+full_tests contract_whole_round contract_with_write_behind contract_with_faults
 long_tests contract_at_length
 
 setup() {
@@ -19,7 +19,9 @@ check_contract() { # check_contract CONTAINER OPTION...
 	daos container destroy --force tank "$1"
 }
 
-contract_holds() { check_contract plain; }
+contract_holds() { check_contract brief --histories 8 --races data replaced create rename appends counter; }
+
+contract_whole_round() { check_contract plain; }
 
 contract_with_write_behind() {
 	check_contract behind_on --calls 8000 --dfuse-option=--write-behind=on

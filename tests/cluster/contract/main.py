@@ -25,6 +25,7 @@ def parse_options():
     parser.add_argument("--seed", type=int, default=1, help="of the first round; each further round takes the next")
     parser.add_argument("--calls", type=int, default=1, help="begin rounds until so many calls are made")
     parser.add_argument("--histories", type=int, default=24, help="in each round")
+    parser.add_argument("--races", nargs="*", choices=races.KINDS, default=races.KINDS, help="in each round")
     parser.add_argument("--faults", nargs="*", choices=FAULTS, help="one in each round, by the seed; without names, all")
     parser.add_argument("--dfuse-option", action="append", default=[])
     parser.add_argument("--shrink", type=int, default=90, metavar="SECONDS", help="the time for shrinking a failed history")
@@ -37,7 +38,7 @@ def parse_options():
 def play_round(site, seed, fault):
     """The histories that have failed, and a line for each other failure."""
     chance, lines = random.Random(seed), []
-    contests = [races.Race(site, seed, kind) for kind in races.KINDS]
+    contests = [races.Race(site, seed, kind) for kind in site.options.races]
     for race in contests:
         race.prepare()
     histories = [turns.History(site) for _ in range(site.options.histories)]
