@@ -287,9 +287,9 @@ calls_progress(CURLM *multi, struct transfer *all, struct http_answer *answers)
 	return ended;
 }
 
-void
-http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
-	  const json_t *req, uint32_t timeout_ms)
+static void
+call_all(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
+	 const json_t *req, uint32_t timeout_ms)
 {
 	char *post = req == NULL ? strdup("{}") : json_dumps(req, JSON_COMPACT);
 	struct transfer *all = calloc(nr + 1, sizeof(*all));
@@ -342,6 +342,52 @@ header_take(char *line, size_t size, size_t nmemb, void *arg)
 	}
 	OPENSSL_free(bytes);
 	return len;
+}
+
+/* Replaces "paged" in a response by "sealed". */
+static void
+pages_fetch(struct http_answer *a, uint16_t port_default, const char *method, uint32_t timeout_ms)
+{
+	json_t *id = json_object_get(a->response, "paged");
+	struct http_answer page = {0};
+	char *text = NULL;
+	size_t len = 0;
+	FILE *all = open_memstream(&text, &len);
+	bool more = true, ok = all != NULL;
+
+	for (int nr = 0; ok && more; nr++) {
+		json_auto_t *req = json_pack("{s:O,s:i}", "paged", id, "page", nr);
+		const char *part;
+
+		page = (struct http_answer){.host = a->host};
+		call_all(&page, 1, port_default, method, req, timeout_ms);
+		part = json_string_value(json_object_get(page.response, "sealed"));
+		more = json_is_true(json_object_get(page.response, "more"));
+		ok = part != NULL && nr < HTTP_PAGE_NR_MAX && fputs(part, all) >= 0;
+		json_decref(page.response);
+	}
+	ok = all != NULL && fclose(all) == 0 && ok &&
+	     json_object_set_new(a->response, "sealed", json_stringn_nocheck(text, len)) == 0;
+	free(text);
+	json_object_del(a->response, "paged");
+	if (ok)
+		return;
+	json_decref(a->response);
+	a->response = NULL;
+	a->rc = page.rc != 0 ? page.rc : -DER_PROTO;
+	snprintf(a->err, sizeof(a->err), "%s",
+		 page.rc != 0 ? page.err : "the pages of the answer cannot be joined");
+}
+
+void
+http_call(struct http_answer *answers, uint32_t nr, uint16_t port_default, const char *method,
+	  const json_t *req, uint32_t timeout_ms)
+{
+	call_all(answers, nr, port_default, method, req, timeout_ms);
+	for (uint32_t i = 0; i < nr; i++)
+		if (answers[i].rc == 0 &&
+		    json_is_integer(json_object_get(answers[i].response, "paged")))
+			pages_fetch(&answers[i], port_default, method, timeout_ms);
 }
 
 int

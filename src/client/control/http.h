@@ -4,6 +4,10 @@
  *
  * Path /v1/<method>. The answer of a JSON method is {"status": 0 | negative DER, "error": null |
  * text, "response": ..., "system": name}.
+ *
+ * A response whose string "sealed" would be too long has "paged": id instead. The same method then
+ * answers {"paged": id, "page": n} with {"sealed": part, "more": bool}. http_call() joins the
+ * parts.
  */
 #ifndef CLIENT_CONTROL_HTTP_H
 #define CLIENT_CONTROL_HTTP_H
@@ -16,7 +20,7 @@
 #include "client/control/conf.h"
 #include "net/rpc/key.h"
 
-enum { HTTP_ERR_LEN = 512, HTTP_BODY_MAX = 64 << 20 };
+enum { HTTP_ERR_LEN = 512, HTTP_BODY_MAX = 64 << 20, HTTP_PAGE_NR_MAX = 128 };
 
 /* In the answer to an agent: "EXPIRES_S:HEX", its struct mac_key. */
 #define HTTP_KEY_HEADER "Daos-Agent-Key"

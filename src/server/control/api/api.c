@@ -347,6 +347,7 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 	if (api == NULL)
 		return -DER_NOMEM;
 	api->c = *conf;
+	pthread_mutex_init(&api->paged_lock, NULL);
 	idle_conns_init(&api->unknown, CALLERS_UNKNOWN_MAX);
 	if (reporter_start(api) != 0) {
 		api_stop(api);
@@ -371,5 +372,7 @@ api_stop(struct api *api)
 	for (uint32_t i = 0; i < LISTENERS_MAX && api->daemons[i] != NULL; i++)
 		MHD_stop_daemon(api->daemons[i]);
 	reporter_stop(api->reporter);
+	for (int i = 0; i < PAGED_NR; i++)
+		free(api->paged[i].data);
 	free(api);
 }

@@ -2,6 +2,7 @@
 #ifndef SERVER_CONTROL_API_INTERNAL_H
 #define SERVER_CONTROL_API_INTERNAL_H
 
+#include <pthread.h>
 #include <jansson.h>
 
 #include <daos_security.h>
@@ -18,7 +19,17 @@ enum {
 	API_PROP_MAX = 64, /* in a request */
 };
 
+/* The last answer of a method that was too large for one response (api_recovery.c). */
+enum paged_method { PAGED_INVENTORY, PAGED_IMAGE, PAGED_BACKUP, PAGED_NR };
+struct paged_answer {
+	uint32_t id;
+	uint8_t *data; /* NULL once its last page was sent */
+	size_t len;
+};
+
 struct api {
+	pthread_mutex_t paged_lock;
+	struct paged_answer paged[PAGED_NR];
 	struct api_conf c;
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
 	struct idle_conns unknown; /* connections that have shown no role */

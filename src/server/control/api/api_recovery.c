@@ -10,26 +10,63 @@
 #include "server/control/recovery/survey.h"
 #include "server/control/storage/keys.h"
 
-enum { ANSWER_BYTES_MAX = HTTP_BODY_MAX / 4 * 3 - 4096 };
+enum {
+	ANSWER_BYTES_MAX = HTTP_BODY_MAX / 4 * 3 - 4096,
+	PAGE_BYTES = 12 << 20, /* a multiple of 3, so base64 pads only the last page */
+};
 
 static int
-respond_bytes(struct call *call, const struct blob *sealed)
+respond_page(struct call *call, enum paged_method method)
 {
-	if (sealed->len > ANSWER_BYTES_MAX)
-		return fail(call, -DER_OVERFLOW, "the state has %zu MiB; at most %d can be sent",
-			    sealed->len >> 20, ANSWER_BYTES_MAX >> 20);
-	call->response = json_pack("{s:o}", "sealed", base64_json(sealed->data, sealed->len));
+	struct paged_answer *p = &call->api->paged[method];
+	uint64_t page = u64_of(call, "page"), off = page * PAGE_BYTES;
+
+	pthread_mutex_lock(&call->api->paged_lock);
+	if (p->data != NULL && p->id == u64_of(call, "paged") && page < HTTP_PAGE_NR_MAX &&
+	    off < p->len) {
+		bool more = p->len - off > PAGE_BYTES;
+
+		call->response = json_pack(
+		    "{s:o,s:b}", "sealed",
+		    base64_json(p->data + off, more ? PAGE_BYTES : p->len - off), "more", more);
+		if (!more)
+			free(steal_ptr(p->data));
+	}
+	pthread_mutex_unlock(&call->api->paged_lock);
+	return call->response != NULL
+		   ? 0
+		   : fail(call, -DER_BUSY,
+			  "another backup or recovery has begun; try again when it has ended");
+}
+
+/* It may take over the bytes. */
+static int
+respond_bytes(struct call *call, enum paged_method method, struct blob *sealed)
+{
+	struct paged_answer *p = &call->api->paged[method];
+
+	if (sealed->len <= ANSWER_BYTES_MAX) {
+		call->response =
+		    json_pack("{s:o}", "sealed", base64_json(sealed->data, sealed->len));
+	} else {
+		pthread_mutex_lock(&call->api->paged_lock);
+		free(p->data);
+		*p = (struct paged_answer){
+		    .id = p->id + 1, .data = steal_ptr(sealed->data), .len = sealed->len};
+		call->response = json_pack("{s:I}", "paged", (json_int_t)p->id);
+		pthread_mutex_unlock(&call->api->paged_lock);
+	}
 	return call->response != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
-respond_sealed(struct call *call, const ProtobufCMessage *msg)
+respond_sealed(struct call *call, enum paged_method method, const ProtobufCMessage *msg)
 {
 	CLEANUP(blob_fini)
 	struct blob sealed = {0};
 	int rc = seal(msg, &sealed);
 
-	return rc != 0 ? rc : respond_bytes(call, &sealed);
+	return rc != 0 ? rc : respond_bytes(call, method, &sealed);
 }
 
 static bool
@@ -40,8 +77,8 @@ service_answers(struct call *call)
 	return ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, NULL, NULL, MS_SHORT_MS) == 0;
 }
 
-int
-do_ms_inventory(struct call *call)
+static int
+inventory_make(struct call *call)
 {
 	const struct server_conf *conf = call->api->c.conf;
 	Rec__Inventory inventory = REC__INVENTORY__INIT;
@@ -73,14 +110,14 @@ do_ms_inventory(struct call *call)
 	inventory.n_engines = conf->engines_count;
 	inventory.service_up = joined && service_answers(call);
 	call->error[0] = '\0';
-	rc = respond_sealed(call, &inventory.base);
+	rc = respond_sealed(call, PAGED_INVENTORY, &inventory.base);
 	if (rc == 0)
 		json_object_set_new(call->response, "callers", peers_callers(call->api->c.peers));
 	return rc;
 }
 
-int
-do_ms_image(struct call *call)
+static int
+image_read(struct call *call)
 {
 	uint64_t engine = u64_of(call, "engine");
 	CLEANUP(arena_fini)
@@ -95,7 +132,7 @@ do_ms_image(struct call *call)
 		image = bool_of(call, "replica") ? h->replica : h->copy;
 	if (image == NULL)
 		return fail(call, -DER_NONEXIST, "this server does not have it");
-	return respond_sealed(call, &image->base);
+	return respond_sealed(call, PAGED_IMAGE, &image->base);
 }
 
 static int
@@ -131,8 +168,8 @@ backup_describe(const struct blob *sealed, json_t *response)
 	return rc == 0 ? 0 : -DER_NOMEM;
 }
 
-int
-do_system_backup(struct call *call)
+static int
+backup_make(struct call *call)
 {
 	CLEANUP(blob_fini)
 	struct blob sealed = {0};
@@ -155,6 +192,25 @@ do_system_backup(struct call *call)
 	if (rc < 0)
 		return fail(call, -DER_INVAL, "system backup failed: %s", why);
 	json_object_set_new(about, "key_id", rc > 0 ? json_sprintf("%08x", key_id) : json_null());
-	rc = respond_bytes(call, &sealed);
+	rc = respond_bytes(call, PAGED_BACKUP, &sealed);
 	return rc == 0 && json_object_update(call->response, about) != 0 ? -DER_NOMEM : rc;
+}
+
+int
+do_ms_inventory(struct call *call)
+{
+	return u64_of(call, "paged") != 0 ? respond_page(call, PAGED_INVENTORY)
+					  : inventory_make(call);
+}
+
+int
+do_ms_image(struct call *call)
+{
+	return u64_of(call, "paged") != 0 ? respond_page(call, PAGED_IMAGE) : image_read(call);
+}
+
+int
+do_system_backup(struct call *call)
+{
+	return u64_of(call, "paged") != 0 ? respond_page(call, PAGED_BACKUP) : backup_make(call);
 }
