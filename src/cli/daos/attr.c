@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "proto/ms_limits.h"
 
 enum { ATTR_NR_MAX = 4096, ATTR_NAME_MAX = 511, PAIR_NR_MAX = 256 };
 
@@ -298,8 +299,8 @@ attr_set(struct cli *cli, const struct attr_target *t, const char *pairs)
 	if (rc == 0) {
 		rc = t->set(t->h, p->n.nr, p->n.v, p->values, p->sizes, NULL);
 		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to set attributes on %s %s", t->kind,
-					  t->name);
+			rc = cli_fail_der(cli, rc, "failed to set attributes on %s %s%s", t->kind,
+					  t->name, ms_records_advice(rc == -DER_QUOTA_LIMIT));
 		else
 			fprintf(cli_out(cli), "Attributes successfully set on %s \"%s\"\n", t->kind,
 				t->name);

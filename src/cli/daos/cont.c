@@ -8,6 +8,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
+#include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
 
 int run_list_containers(struct cli *cli);
@@ -353,6 +354,10 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 		rc = dfs_cont_create(t->poh, &uuid, attr, NULL, NULL);
 		if (rc == ENOTSUP && asks_encryption(prop))
 			return fail_unencrypted(cli);
+		if (rc == EDQUOT)
+			return cli_fail_errno(cli, rc,
+					      "failed to create container (its owner is over a "
+					      "quota, or " MS_RECORDS_FULL_TEXT ")");
 		if (rc == EEXIST)
 			return cli_fail_der(cli, -DER_EXIST, "failed to create container");
 		if (rc == EINVAL)
@@ -365,7 +370,8 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 		if (rc == -DER_NOTSUPPORTED && asks_encryption(prop))
 			return fail_unencrypted(cli);
 		if (rc != 0)
-			return cli_fail_der(cli, rc, "failed to create container%s",
+			return cli_fail_der(cli, rc, "failed to create container%s%s",
+					    ms_records_advice(rc == -DER_QUOTA_LIMIT),
 					    quota_owner_advice(rc == -DER_NO_PERM && names_owner));
 	}
 	/* by uuid from here on: it may have no label */
@@ -622,7 +628,7 @@ run_set_prop(struct cli *cli)
 			    cli, rc, "failed to set properties on container %s%s", t.cont,
 			    rc == -DER_NOTSUPPORTED
 				? " (the administrator has yet to run `dmg system upgrade`)"
-				: "");
+				: ms_records_advice(rc == -DER_QUOTA_LIMIT));
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

@@ -369,12 +369,16 @@ look_after(struct rnode *node)
 		leadership_begin(node);
 	}
 	rnode_net_undefer(node);
-	if (rlog_live_bytes(node->log) > RNODE_LOG_BYTES_MAX) {
+	if (rlog_live_bytes(node->log) > RNODE_LOG_BYTES_MAX + node->state_bytes) {
 		raft_set_snapshot_threshold(&node->raft, 16);
 		raft_set_snapshot_trailing(&node->raft, 16);
 	} else {
-		raft_set_snapshot_threshold(&node->raft, node->conf.snapshot_every);
-		raft_set_snapshot_trailing(&node->raft, node->conf.snapshot_trailing);
+		/* So the snapshots cost each entry the same, however large the state is. */
+		unsigned more =
+		    node->state_bytes / RNODE_STATE_BYTES_PER_ENTRY / RNODE_SNAPSHOT_EVERY;
+
+		raft_set_snapshot_threshold(&node->raft, node->conf.snapshot_every * (1 + more));
+		raft_set_snapshot_trailing(&node->raft, node->conf.snapshot_trailing * (1 + more));
 	}
 	tick_arm(node);
 }
@@ -466,6 +470,7 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 		log_warn("snapshot of the state: " ERR_F, ERR_P(rc));
 		return rlib_snapshot_refuse(&node->raft); /* tried again later */
 	}
+	node->state_bytes = b->len;
 	*bufs = b;
 	*n_bufs = 1;
 	return 0;
@@ -482,6 +487,7 @@ fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 		rnode_fail(node, rc == -DER_NOMEM ? rc : -DER_CSUM);
 		return rc == -DER_NOMEM ? RAFT_NOMEM : RAFT_CORRUPT;
 	}
+	node->state_bytes = buf->len;
 	raft_free(buf->base);
 	return 0;
 }

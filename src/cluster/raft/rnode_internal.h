@@ -15,10 +15,11 @@ enum {
 	RNODE_PEER_QUEUE_MAX =
 	    1 << 20, /* bytes waiting for one peer, unless it is a single message */
 	RNODE_DEFERRED_MAX = 64,
-	RNODE_CALL_MS = 1000,           /* deadline of a message to a peer */
-	RNODE_BULK_CALL_MS = 30000,     /* of one that travels as bulk */
-	RNODE_MSG_ROOM = 256,           /* for the envelope in an inline body */
-	RNODE_LOG_BYTES_MAX = 32 << 20, /* snapshot before the log grows beyond it */
+	RNODE_CALL_MS = 1000,               /* deadline of a message to a peer */
+	RNODE_BULK_CALL_MS = 30000,         /* of one that travels as bulk */
+	RNODE_MSG_ROOM = 256,               /* for the envelope in an inline body */
+	RNODE_STATE_BYTES_PER_ENTRY = 1024, /* a larger state waits for more entries */
+	RNODE_LOG_BYTES_MAX = 32 << 20,     /* snapshot before the log grows beyond it */
 };
 
 /*
@@ -140,6 +141,7 @@ struct rnode {
 	bool writer_done;
 	uint32_t write_tick_nr; /* 1 + the ticks since the write under way began; 0 = none is */
 	int write_rc;           /* first failed write: nothing is written or sent any more */
+	size_t state_bytes;     /* of the last snapshot */
 	bool snap_writing;      /* libraft waits for the write of a snapshot */
 	const struct raft_snapshot
 	    *snap_sending;    /* index and term of the one that libraft is given */

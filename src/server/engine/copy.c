@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -21,9 +22,10 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "runtime/io_thread.h"
 #include "server/mgmt/recovery/image.h"
 
-enum { FETCH_MS = 5000, RETRY_MS = 2000, LOOK_MS = 50 };
+enum { FETCH_MS = 5000, RETRY_MS = 2000, LOOK_MS = 50, NEWS_NS_PER_BYTE = 60 };
 
 struct news_item {
 	struct list link;
@@ -104,6 +106,7 @@ news_write(struct engine *e)
 		rc = sealed_write(e->sys, e->conf.dir, NEWS_FILE, &sealed);
 	if (rc == 0)
 		e->copy.news_version = news.sys_version;
+	e->copy.news_after_ns = xs_now_ns(e->sys) + sealed.len * NEWS_NS_PER_BYTE;
 	blob_fini(&sealed);
 	return rc;
 }
@@ -117,19 +120,42 @@ page_ask(const Rec__CopyGetReq *req, Rec__CopyGetRep **ret_rep, void *arg)
 		       (ProtobufCMessage **)ret_rep, xs_now_ns(e->sys) + FETCH_MS * 1000000ull);
 }
 
+struct checking {
+	const struct blob *sealed;
+	uuid_t system;
+	Rec__Image head; /* its pointers are not valid */
+};
+
+static int
+checking_run(void *arg)
+{
+	struct checking *c = arg;
+	struct arena arena = {0};
+	Rec__Image *image;
+	int rc = unseal(&arena, c->sealed->data, c->sealed->len, &rec__image__descriptor, &image);
+
+	if (rc == 0)
+		c->head = *image;
+	if (rc == 0 && (image->system_uuid.len != sizeof(uuid_t) ||
+			uuid_compare(image->system_uuid.data, c->system) != 0))
+		rc = -DER_STALE;
+	arena_fini(&arena);
+	return rc;
+}
+
 static int co_fn
 copy_renew(struct engine *e)
 {
 	struct engine_copy *c = &e->copy;
-	struct arena arena = {0};
 	struct blob sealed = {0};
-	Rec__Image *image = NULL;
+	struct checking check = {.sealed = &sealed};
+	const Rec__Image *image = &check.head;
 	int rc = image_fetch(false, page_ask, e, &sealed);
 
+	uuid_copy(check.system, e->sb->system_uuid);
 	if (rc == 0)
-		rc = unseal(&arena, sealed.data, sealed.len, &rec__image__descriptor, &image);
-	if (rc == 0 && (!is_own_system(e, &image->system_uuid) ||
-			generation_of(image->sys_version) < generation_of(engine_copy_version(e))))
+		rc = io_thread_call(checking_run, &check);
+	if (rc == 0 && generation_of(image->sys_version) < generation_of(engine_copy_version(e)))
 		rc = -DER_STALE;
 	if (rc == 0)
 		rc = sealed_write(e->sys, e->conf.dir, COPY_FILE, &sealed);
@@ -139,9 +165,19 @@ copy_renew(struct engine *e)
 		c->version = image->sys_version;
 		news_drop_to(c, c->version);
 	}
-	arena_fini(&arena);
 	blob_fini(&sealed);
 	return rc;
+}
+
+/* The file holds all news, so changes of snapshots wait in proportion to its size. Maps do not. */
+static void co_fn
+news_pause(struct engine *e)
+{
+	struct engine_copy *c = &e->copy;
+
+	while (!e->stopping && !c->map_due && xs_now_ns(e->sys) < c->news_after_ns)
+		life_sleep(e, MIN(c->news_after_ns, xs_now_ns(e->sys) + LOOK_MS * 1000000ull));
+	c->map_due = false;
 }
 
 static void co_fn
@@ -149,12 +185,18 @@ copy_work(void *arg)
 {
 	struct engine *e = arg;
 	struct engine_copy *c = &e->copy;
+	bool *due = NULL;
 
 	/* Without a lease the copy waits for the next heartbeat that is answered. */
 	while (c->news_due || (c->copy_due && has_lease(e))) {
-		bool *due = c->news_due ? &c->news_due : &c->copy_due;
 		int rc;
 
+		/* They take turns, because only a new copy makes the news shorter. */
+		due = !c->news_due || (due == &c->news_due && c->copy_due && has_lease(e))
+			  ? &c->copy_due
+			  : &c->news_due;
+		if (due == &c->news_due)
+			news_pause(e);
 		*due = false;
 		rc = due == &c->news_due ? news_write(e) : copy_renew(e);
 		if (rc == 0)
@@ -218,6 +260,7 @@ news_add(struct engine *e, const uuid_t pool, const uuid_t cont, uint64_t versio
 		break;
 	}
 	e->copy.news_due = true;
+	e->copy.map_due |= uuid_is_null(cont);
 	engine_copy_look(e);
 }
 

@@ -80,6 +80,8 @@ struct engine_copy {
 	struct list news;      /* all that is newer than the image */
 	struct htable news_by_id;
 	bool copy_due, news_due;
+	bool map_due;           /* the news that is due has a map */
+	uint64_t news_after_ns; /* monotonic: much news is not written again before this */
 	bool working;
 };
 
@@ -122,6 +124,7 @@ struct engine {
 
 	/* system xstream only */
 	struct superblock *sb;
+	bool filing_stamps;
 	struct dev_watch watch; /* of its device */
 	struct tier_seen seen;
 	struct engine_checks *checks;

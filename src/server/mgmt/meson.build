@@ -50,6 +50,7 @@ mgmt_lib = static_library('mgmt',
   'leader/reach.c',
   'leader/reach_choose.c',
   'leader/rebuild.c',
+  'leader/room.c',
   'leader/watch.c',
   'quota/grant.c',
   'quota/ledger.c',
@@ -108,6 +109,8 @@ test('mgmt', executable('test_mgmt', 'test_mgmt.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
+test('mgmt_limits', executable('test_mgmt_limits', 'test_limits.c',
+  dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_upgrade', executable('test_mgmt_upgrade', 'test_upgrade.c',
   dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',

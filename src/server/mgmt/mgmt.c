@@ -191,6 +191,7 @@ ms_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct blob *ret_rep)
 	ms__cmd__pack(cmd, buf);
 	rc = rdb_propose(mgmt->rdb, buf, len, &rep, &rep_len);
 	ms_copies_note(mgmt, cmd->kind);
+	ms_room_note(mgmt, cmd->kind);
 	free(buf);
 	if (ret_rep != NULL) {
 		ret_rep->data = rep;

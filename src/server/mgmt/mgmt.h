@@ -16,8 +16,9 @@
 #define MS_PREFIX "ms" /* of the names of a replica's devices */
 
 /* Of a pool on one target; the store addresses no more. */
-#define MS_SCM_MAX  (1ull << 40)
-#define MS_NVME_MAX (512ull << 40)
+#define MS_SCM_MAX        (1ull << 40)
+#define MS_NVME_MAX       (512ull << 40)
+#define MS_NVME_SMALL_MAX (8ull << 40) /* without FEAT_LARGE_TARGETS */
 
 struct mgmt;
 
@@ -45,6 +46,7 @@ struct mgmt_conf {
 	/* Raft's timers; 0 = default. */
 	uint32_t election_ms;
 	uint32_t heartbeat_ms;
+	uint64_t records_max_bytes;  /* for tests; 0 = MS_RECORDS_MAX_MIB */
 	uint64_t features_held_back; /* for tests: a new system starts without these */
 };
 /*

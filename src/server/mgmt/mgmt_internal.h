@@ -11,6 +11,7 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/leader/clock.h"
 #include "server/mgmt/leader/marks.h"
+#include "server/mgmt/leader/room.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
@@ -163,6 +164,7 @@ struct mgmt {
 	struct hlc hlc;
 	struct ms_clock clock;
 	struct ms_marks marks;
+	struct ms_room room;
 	struct ms_bound *bound;
 	uint32_t busy_nr; /* coroutines that use this struct */
 	struct co_waitq idle_wq;

@@ -99,7 +99,8 @@ struct tc {
 	void (*body)(struct tc *tc);
 };
 
-static uint64_t tc_features_held_back;
+static uint64_t tc_features_held_back, tc_records_max_bytes;
+static uint64_t tc_nvme_total = 100 * TC_GIB, tc_pool_nvme = TC_GIB;
 
 static inline uint64_t
 tc_rnd(void *arg)
@@ -127,6 +128,7 @@ tc_mgmt_conf(struct tc_node *n)
 	    .provider = "sim",
 	    .bootstrap = n->idx == 0 && !n->no_bootstrap,
 	    .hints = &n->hints,
+	    .records_max_bytes = tc_records_max_bytes,
 	    .features_held_back = tc_features_held_back,
 	};
 }
@@ -309,7 +311,7 @@ tc_join(struct tc_node *n)
 	req.incarnation = n->incarnation;
 	req.control_addr = ctl;
 	req.scm_total = n->scm_total;
-	req.nvme_total = 100 * TC_GIB;
+	req.nvme_total = tc_nvme_total;
 	req.release = n->old ? NULL : release_own();
 	rc = ms_call(n->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &msg, 0);
 	n->join_rc = rc;
@@ -569,7 +571,7 @@ tc_pool_create(struct tc *tc, const char *label, uint64_t scm, uuid_t ret_uuid)
 	req.id = &cmd.id;
 	req.label = (char *)label;
 	req.scm_bytes = scm;
-	req.nvme_bytes = TC_GIB;
+	req.nvme_bytes = tc_pool_nvme;
 	rc = TC_CALL(tc, OPC_MS_POOL_CREATE, &req, Mgmt__PoolCreateRep,
 		     &mgmt__pool_create_rep__descriptor, &rep);
 	ms_cmd_end(&cmd);

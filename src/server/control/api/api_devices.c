@@ -19,6 +19,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/mgmt_defs.h"
+#include "proto/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/storage/bulk.h"
@@ -70,6 +71,19 @@ rank_fini(struct rank *r)
 	protobuf_c_message_free_unpacked((ProtobufCMessage *)steal_ptr(r->reply), NULL);
 }
 
+struct asking {
+	struct call *call;
+	const struct rank *rank;
+};
+
+static int
+page_ask(const Met__Request *req, Met__Reply **ret_page, void *arg)
+{
+	const struct asking *a = arg;
+
+	return engine_call(a->call, a->rank, OPC_ENG_METRICS, &req->base, ret_page, MS_SHORT_MS);
+}
+
 static void
 rank_ask(struct call *call, struct rank *r)
 {
@@ -78,7 +92,7 @@ rank_ask(struct call *call, struct rank *r)
 	rank_fini(r);
 	req.brief = true;
 	sup_snapshot(call->api->c.sup, r->idx, &r->process);
-	(void)engine_call(call, r, OPC_ENG_METRICS, &req.base, &r->reply, MS_SHORT_MS);
+	(void)metrics_fetch(&req, page_ask, &(struct asking){call, r}, &r->reply);
 }
 
 static Mgmt__SystemQueryRep *

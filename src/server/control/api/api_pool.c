@@ -15,6 +15,7 @@
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
+#include "proto/ms_limits.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/session.h"
@@ -411,12 +412,14 @@ do_pool_create(struct call *call)
 		    call, -DER_INVAL,
 		    "pool create failed: a pool has at most 1 TiB of SCM and 512 TiB of NVMe "
 		    "on each target; give a smaller --scm-size or --nvme-size");
+	if (rc == -DER_NOTSUPPORTED)
+		return fail_der(call, rc, "cannot give a target more than 8 TiB of NVMe");
 	if (rc == -DER_OVERFLOW)
-		return fail(
-		    call, rc,
-		    "pool create failed: a rank has as many pools as it can hold: 1,024, or "
-		    "what vm.max_map_count and its limit of open files allow. Its log says "
-		    "how many; raise those limits and restart it, or destroy a pool");
+		return fail(call, rc,
+			    "pool create failed: a rank holds at most 1,024 pools, and a system "
+			    "16,384; destroy a pool, or choose other ranks");
+	if (rc == -DER_QUOTA_LIMIT)
+		return fail(call, rc, "pool create failed: " MS_RECORDS_FULL_TEXT);
 	if (rc == -DER_NONEXIST && nr != 0)
 		return fail(call, rc,
 			    "pool create failed: a rank in the list is not a member of the system");

@@ -9,6 +9,7 @@
 #include <daos_pool.h>
 
 #include "proto/mgmt_defs.h"
+#include "proto/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/control/monitor/monitor_internal.h"
 
@@ -37,6 +38,13 @@ text_at(const json_t *object, const char *key)
 
 /* --- engines --- */
 
+static int
+page_ask(const Met__Request *req, Met__Reply **ret_page, void *session)
+{
+	return session_call(session, OPC_ENG_METRICS, &req->base, &met__reply__descriptor,
+			    (ProtobufCMessage **)ret_page, ENGINE_MS);
+}
+
 static void
 engine_ask(const struct engine_round *round, struct engine_answer *answer)
 {
@@ -46,8 +54,7 @@ engine_ask(const struct engine_round *round, struct engine_answer *answer)
 	req.summary = round->summary;
 	if (session_open_engine(round->net, answer->uri, &s) != 0)
 		return;
-	answer->silent = session_call(s, OPC_ENG_METRICS, &req.base, &met__reply__descriptor,
-				      (ProtobufCMessage **)&answer->reply, ENGINE_MS) != 0;
+	answer->silent = metrics_fetch(&req, page_ask, s, &answer->reply) != 0;
 	session_close(s);
 }
 

@@ -4,6 +4,7 @@
  */
 #include <daos_errno.h>
 
+#include "proto/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/health/health.h"
 
@@ -113,6 +114,34 @@ survey_again(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answe
 	return again_nr > 0;
 }
 
+struct asking {
+	struct mgmt *mgmt;
+	uint32_t rank;
+};
+
+static int co_fn
+page_ask(const Met__Request *req, Met__Reply **ret_page, void *arg)
+{
+	const struct asking *a = arg;
+
+	return ms_engine_call(a->mgmt, a->rank, OPC_ENG_METRICS, &req->base,
+			      &met__reply__descriptor, (ProtobufCMessage **)ret_page, SURVEY_MS);
+}
+
+/* Fetches what follows the first pages. */
+static void co_fn
+survey_complete(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answers, uint32_t nr)
+{
+	for (uint32_t i = 0; i < nr; i++) {
+		Met__Reply *rep = (Met__Reply *)answers[i].rep;
+
+		if (rep != NULL)
+			answers[i].rc = metrics_fetch(
+			    msg, page_ask, &(struct asking){mgmt, answers[i].rank}, &rep);
+		answers[i].rep = (ProtobufCMessage *)rep;
+	}
+}
+
 /* A rank that is out of service may run, and can tell why. */
 static int co_fn
 survey_run(struct mgmt *mgmt, struct health_sources *s)
@@ -127,13 +156,14 @@ survey_run(struct mgmt *mgmt, struct health_sources *s)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < nr; i++)
 		answers[i].rank = mgmt->st->ranks[i]->rank;
-	msg.brief = msg.check = msg.await_check = true;
+	msg.paged = msg.brief = msg.check = msg.await_check = true;
 	(void)ms_fanout(mgmt, OPC_ENG_METRICS, &msg.base, &met__reply__descriptor, answers, nr,
 			SURVEY_MS);
 	msg.check = false;
 	while (!mgmt->stopping && xs_now_fresh_ns(mgmt->xs) < until &&
 	       survey_again(mgmt, &msg, answers, nr))
 		;
+	survey_complete(mgmt, &msg, answers, nr);
 	s->version = version;
 	ms_answers_free(s->answers, s->answer_nr);
 	s->answers = answers;
@@ -328,7 +358,7 @@ health_shard(const struct health *h, const struct st_pool *pool, const struct st
 	target = r->engine->targets[t->index];
 	for (size_t s = 0; s < target->n_shards; s++)
 		if (target->shards[s]->pool.len == sizeof(uuid_t) &&
-		    uuid_compare(target->shards[s]->pool.data, pool->uuid) == 0)
+		    memcmp(target->shards[s]->pool.data, pool->uuid, sizeof(uuid_t)) == 0)
 			return target->shards[s];
 	return NULL;
 }

@@ -77,29 +77,30 @@ ms_copies_note_oids(struct mgmt *mgmt, uint64_t first, uint64_t nr)
 	co_waitq_wake_all(&mgmt->copies.wq);
 }
 
-static int
+static int co_fn
 image_renew(struct mgmt *mgmt)
 {
 	const struct rnode *node = rdb_node(mgmt->rdb);
 	struct ms_copies *c = &mgmt->copies;
 	struct ms_image next = {.term = rnode_term(node), .index = rnode_applied(node)};
-	struct arena arena = {0};
-	Rec__Image *image;
-	int rc = 0;
+	uint64_t epoch = mgmt->epoch;
+	int rc;
 
-	if (next.index != c->images[0].index) {
-		rc = image_make(&arena, mgmt->st, next.term, next.index, &image);
-		if (rc == 0)
-			rc = seal(&image->base, &next.sealed);
-		arena_fini(&arena);
-		if (rc != 0)
-			return rc;
-		blob_fini(&c->images[1].sealed);
-		c->images[1] = c->images[0];
-		c->images[0] = next;
-	}
 	c->due = false;
 	c->sys_version = mgmt->st->sys_version;
+	if (next.index == c->images[0].index)
+		return 0;
+	rc = image_seal(mgmt->st, next.term, next.index, &next.sealed);
+	if (rc == 0 && epoch != mgmt->epoch)
+		rc = -DER_NOTLEADER;
+	if (rc != 0 || next.index <= c->images[0].index) { /* another call was quicker */
+		blob_fini(&next.sealed);
+		c->due |= rc != 0;
+		return rc;
+	}
+	blob_fini(&c->images[1].sealed);
+	c->images[1] = c->images[0];
+	c->images[0] = next;
 	return 0;
 }
 
@@ -220,7 +221,8 @@ ms_copies_watch(void *arg)
 		if (is_leading(mgmt) && (!c->due || image_renew(mgmt) == 0))
 			nr = copies_round(mgmt);
 		if (nr > 0 || (is_leading(mgmt) && c->due))
-			pause_for(mgmt, PAUSE_MS + nr * c->images[0].sealed.len / BYTES_PER_MS);
+			pause_for(mgmt,
+				  PAUSE_MS + (nr ?: 1) * c->images[0].sealed.len / BYTES_PER_MS);
 		else if (!mgmt->stopping)
 			co_waitq_wait(&c->wq, 0);
 	}

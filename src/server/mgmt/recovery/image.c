@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -13,6 +14,7 @@
 #include "base/mem.h"
 #include "cluster/rdb/rdb.h"
 #include "proto/msg.h"
+#include "runtime/io_thread.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/state/snapshot_format.h"
 
@@ -52,31 +54,73 @@ clients_strip(uint8_t *buf, size_t len)
 	return kept;
 }
 
-int
-image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
-	   Rec__Image **ret_image)
+/* The caller frees image->state.data. The uuid points into the state. */
+static int
+image_begin(const struct state *st, uint64_t term, uint64_t index, Rec__Image *image)
 {
-	Rec__Image *image = arena_alloc(a, sizeof(*image));
-	CLEANUP(freep)
 	void *buf = NULL;
-	size_t len = 0;
-	int rc = image != NULL ? state_snapshot(st, &buf, &len) : -DER_NOMEM;
+	int rc;
 
-	if (rc != 0)
-		return rc;
 	rec__image__init(image);
 	image->term = term;
 	image->index = index;
 	image->time_ms = st->now_ms;
 	image->sys_version = st->sys_version;
 	image->recovered_version = st->recovered_version;
-	image->system_uuid = msg_uuid(arena_dup(a, st->uuid, sizeof(uuid_t)));
-	image->state.len = clients_strip(buf, len);
+	image->system_uuid = msg_uuid(st->uuid);
+	rc = state_snapshot(st, &buf, &image->state.len);
+	image->state.data = buf;
+	return rc;
+}
+
+int
+image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
+	   Rec__Image **ret_image)
+{
+	Rec__Image *image = arena_alloc(a, sizeof(*image));
+	int rc = image != NULL ? image_begin(st, term, index, image) : -DER_NOMEM;
+	uint8_t *buf;
+
+	if (rc != 0)
+		return rc;
+	buf = image->state.data;
+	image->system_uuid.data = arena_dup(a, st->uuid, sizeof(uuid_t));
+	image->state.len = clients_strip(buf, image->state.len);
 	image->state.data = arena_dup(a, buf, image->state.len);
+	free(buf);
 	if (image->system_uuid.data == NULL || image->state.data == NULL)
 		return -DER_NOMEM;
 	*ret_image = image;
 	return 0;
+}
+
+struct sealing {
+	Rec__Image image;
+	struct blob *sealed;
+};
+
+static int
+sealing_run(void *arg)
+{
+	struct sealing *s = arg;
+	int rc;
+
+	s->image.state.len = clients_strip(s->image.state.data, s->image.state.len);
+	rc = seal(&s->image.base, s->sealed);
+	free(s->image.state.data);
+	return rc;
+}
+
+int co_fn
+image_seal(const struct state *st, uint64_t term, uint64_t index, struct blob *ret_sealed)
+{
+	struct sealing s = {.sealed = ret_sealed};
+	int rc = image_begin(st, term, index, &s.image);
+	uuid_t uuid;
+
+	uuid_copy(uuid, st->uuid);
+	s.image.system_uuid = msg_uuid(uuid);
+	return rc != 0 ? rc : io_thread_call(sealing_run, &s);
 }
 
 int
@@ -135,41 +179,51 @@ unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageDescr
 }
 
 static int co_fn
-transfer(struct dev *dev, uint8_t *buf, size_t len, bool write)
+read_all(struct dev *dev, uint8_t *buf, size_t len)
 {
 	int rc = 0;
 
-	for (size_t off = 0; rc == 0 && off < len; off += IO_BYTES) {
-		size_t n = len - off < IO_BYTES ? len - off : IO_BYTES;
+	for (size_t off = 0; rc == 0 && off < len; off += IO_BYTES)
+		rc = dev_read(dev, off, buf + off, MIN(len - off, IO_BYTES));
+	return rc;
+}
 
-		rc =
-		    write ? dev_write(dev, off, buf + off, n, 0) : dev_read(dev, off, buf + off, n);
+static int co_fn
+write_all(struct dev *dev, const struct blob *sealed)
+{
+	size_t size = MIN(roundup(sealed->len, DEV_BLOCK), IO_BYTES);
+	uint8_t *buf = dev_buf_alloc(size);
+	int rc = 0;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	for (size_t off = 0; rc == 0 && off < sealed->len; off += size) {
+		size_t n = MIN(sealed->len - off, size);
+
+		memcpy(buf, sealed->data + off, n);
+		memset(buf + n, 0, size - n);
+		rc = dev_write(dev, off, buf, roundup(n, DEV_BLOCK), 0);
 	}
-	return rc == 0 && write ? dev_sync(dev) : rc;
+	dev_buf_free(buf, size);
+	return rc != 0 ? rc : dev_sync(dev);
 }
 
 int co_fn
 sealed_write(struct xs *xs, struct dev_dir *dir, const char *name, const struct blob *sealed)
 {
 	size_t size = (sealed->len + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
-	uint8_t *buf = dev_buf_alloc(size);
 	struct dev *dev = NULL;
 	char temp[64];
 	int rc;
 
-	if (buf == NULL)
-		return -DER_NOMEM;
-	memcpy(buf, sealed->data, sealed->len);
-	memset(buf + sealed->len, 0, size - sealed->len);
 	snprintf(temp, sizeof(temp), "%s.new", name);
 	rc = dir->ops->create(dir, xs, temp, size, false, &dev);
 	if (rc == -DER_EXIST && (rc = dir->ops->unlink(dir, temp)) == 0)
 		rc = dir->ops->create(dir, xs, temp, size, false, &dev);
 	if (rc == 0) {
-		rc = transfer(dev, buf, size, true);
+		rc = write_all(dev, sealed);
 		dev_close(dev);
 	}
-	dev_buf_free(buf, size);
 	return rc != 0 ? rc : dir->ops->rename(dir, temp, name);
 }
 
@@ -191,7 +245,7 @@ sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *nam
 	buf = dev_buf_alloc(size);
 	if (buf == NULL)
 		return -DER_NOMEM;
-	rc = transfer(dev, buf, size, false);
+	rc = read_all(dev, buf, size);
 	if (rc == 0)
 		rc = unseal(a, buf, size, desc, ret_msg);
 	dev_buf_free(buf, size);

@@ -41,6 +41,9 @@ image_is_newer(const Rec__Image *a, const Rec__Image *b)
 /* Results with an arena parameter live in that arena. */
 int image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
 	       Rec__Image **ret_image);
+/* The same, sealed. It has read the state before it yields. */
+int co_fn image_seal(const struct state *st, uint64_t term, uint64_t index,
+		     struct blob *ret_sealed);
 /* *ret_st is a new state. */
 int image_state(const Rec__Image *image, struct state **ret_st);
 

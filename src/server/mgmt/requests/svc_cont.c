@@ -254,6 +254,10 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
 	if (encrypted)
 		rc = ms_encryption_check_ranks(mgmt);
+	if (rc == 0)
+		rc = ms_room_take(mgmt, msg->id,
+				  ROOM_CONT_BYTES + strlen(label) + props.len +
+				      room_of_schedule(&props));
 	if (rc == 0) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CREATE);
 		ms_cmd_ident(&cmd, msg->id);

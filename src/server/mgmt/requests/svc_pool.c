@@ -204,6 +204,9 @@ choose_sizes(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, Mgmt__PoolCrea
 	msg->total_bytes = 0;
 	if (msg->scm_bytes / targets > MS_SCM_MAX || msg->nvme_bytes / targets > MS_NVME_MAX)
 		return fits_ranks(mgmt, ranks, nr, msg) ? -DER_REC2BIG : -DER_NOSPACE;
+	if (msg->nvme_bytes / targets > MS_NVME_SMALL_MAX &&
+	    (mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
+		return fits_ranks(mgmt, ranks, nr, msg) ? -DER_NOTSUPPORTED : -DER_NOSPACE;
 	return msg->scm_bytes != 0 ? 0 : -DER_INVAL;
 }
 
@@ -327,6 +330,8 @@ svc_pool_create(struct mgmt *mgmt, struct ms_req *req)
 			rc = choose_sizes(mgmt, cmd.ranks, cmd.n_ranks, &msg);
 		if (rc == 0)
 			rc = create_props(&req->arena, &msg, &props);
+		if (rc == 0)
+			rc = ms_room_take_pool(mgmt, cmd.ranks, cmd.n_ranks, props.len);
 		if (rc != 0) {
 			blob_fini(&props);
 			return rc;

@@ -161,6 +161,11 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_PERM;
 	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
 		return -DER_NOTSUPPORTED;
+	rc = ms_room_take(mgmt, msg->id,
+			  room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props,
+					msg->props, msg->n_props));
+	if (rc != 0)
+		return rc;
 	/* Declared healthy: failures count from the present map on. */
 	copy.props = arena_alloc(&req->arena, msg->n_props * sizeof(*copy.props));
 	if (copy.props == NULL)
@@ -291,6 +296,9 @@ attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 		    msg->attrs[i]->value.len > ST_ATTR_VALUE_MAX)
 			return -DER_INVAL;
 	}
+	rc = del ? 0 : ms_room_take(mgmt, msg->id, req->body_len);
+	if (rc != 0)
+		return rc;
 	if (t.cont != NULL)
 		ms_cmd_start(mgmt, &cmd, del ? MS_CMD_CONT_ATTR_DEL : MS_CMD_CONT_ATTR_SET);
 	else

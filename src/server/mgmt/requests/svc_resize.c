@@ -114,6 +114,10 @@ choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
 	rep->nvme_bytes -= rep->nvme_bytes % unit;
 	if (rc == 0)
 		rc = check_tier(r, "SCM", r->scm_was, rep->scm_bytes, MS_SCM_MAX);
+	if (rc == 0 && rep->nvme_bytes / r->target_nr > MS_NVME_SMALL_MAX &&
+	    (r->mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
+		return refuse(r, -DER_NOTSUPPORTED,
+			      "a target can have 8 TiB of NVMe until you run 'dmg system upgrade'");
 	return rc != 0 ? rc : check_tier(r, "NVMe", r->nvme_was, rep->nvme_bytes, MS_NVME_MAX);
 }
 

@@ -19,7 +19,7 @@
 #include "server/mgmt/schedule/periods.h"
 
 enum {
-	WORKER_MAX = 8,     /* containers at a time */
+	WORKER_MAX = 32,    /* containers at a time */
 	SPREAD_MAX_S = 600, /* a container is looked at up to this long after its period began, */
 	SPREAD_PART = 12,   /* and within this part of the period */
 	RETRY_S = 10,
@@ -29,6 +29,7 @@ enum {
 struct plan {
 	uuid_t cont; /* first: uvec */
 	uuid_t pool;
+	struct list link;       /* in the queue while it is due */
 	uint64_t made_s, due_s; /* by the system time */
 	uint32_t failure_nr;
 	int failure;
@@ -40,7 +41,8 @@ struct schedules {
 	struct uvec plans;
 	uint64_t epoch; /* of the leadership for which the plans are complete */
 	uint32_t worker_nr;
-	uint32_t cursor; /* the plans take turns */
+	struct list queue;
+	uint64_t queued_s; /* when all plans were looked at */
 };
 
 static uint64_t
@@ -61,14 +63,7 @@ cont_of(const struct mgmt *mgmt, const struct plan *plan)
 static int
 schedule_of(const struct st_cont *cont, uint64_t *ret_schedule)
 {
-	Mgmt__PropGetRep *all = cont != NULL ? prop_unpack(&cont->props) : NULL;
-	const Mgmt__Prop *p;
-
-	if (all == NULL)
-		return cont != NULL ? -DER_NOMEM : -DER_NONEXIST;
-	p = prop_find(all->props, all->n_props, PROP_CO_SNAP_SCHEDULE);
-	*ret_schedule = p != NULL ? p->num : 0;
-	mgmt__prop_get_rep__free_unpacked(all, NULL);
+	*ret_schedule = cont != NULL ? prop_num(&cont->props, PROP_CO_SNAP_SCHEDULE, 0) : 0;
 	return *ret_schedule != 0 ? 0 : -DER_NONEXIST;
 }
 
@@ -181,6 +176,13 @@ plan_run(struct mgmt *mgmt, struct plan *plan)
 
 /* --- all containers --- */
 
+static void
+plan_queue(struct schedules *s, struct plan *plan)
+{
+	if (!plan->running && list_empty(&plan->link))
+		list_push_back(&s->queue, &plan->link);
+}
+
 /* A plan is also due if the system time has gone back since it was made. */
 static struct plan *
 plan_due(struct mgmt *mgmt)
@@ -188,16 +190,14 @@ plan_due(struct mgmt *mgmt)
 	struct schedules *s = mgmt->schedules;
 	uint64_t time_s = now_s(mgmt);
 
-	for (uint32_t i = 0; i < s->plans.nr; i++) {
-		uint32_t at = (s->cursor + i) % s->plans.nr;
-		struct plan *plan = s->plans.v[at];
+	for (uint32_t i = 0; s->queued_s != time_s && i < s->plans.nr; i++) {
+		struct plan *plan = s->plans.v[i];
 
-		if (!plan->running && (time_s >= plan->due_s || time_s < plan->made_s)) {
-			s->cursor = at;
-			return plan;
-		}
+		if (time_s >= plan->due_s || time_s < plan->made_s)
+			plan_queue(s, plan);
 	}
-	return NULL;
+	s->queued_s = time_s;
+	return list_first(&s->queue, struct plan, link);
 }
 
 static void co_fn work(void *arg);
@@ -216,6 +216,7 @@ work(void *arg)
 	struct plan *plan;
 
 	while (mgmt->leading && !mgmt->stopping && (plan = plan_due(mgmt)) != NULL) {
+		list_del(&plan->link);
 		worker_add(mgmt); /* it ends at once if nothing else is due */
 		plan_run(mgmt, plan);
 		co_yield();
@@ -241,6 +242,7 @@ plan_make_due(struct schedules *s, const uuid_t pool, const uuid_t cont)
 	if (plan != NULL) {
 		plan->due_s = 0;
 		plan->changed = true;
+		plan_queue(s, plan);
 		return 0;
 	}
 	plan = mem_new(struct plan);
@@ -248,8 +250,10 @@ plan_make_due(struct schedules *s, const uuid_t pool, const uuid_t cont)
 		return -DER_NOMEM;
 	uuid_copy(plan->cont, cont);
 	uuid_copy(plan->pool, pool);
-	if (uvec_insert(&s->plans, plan) == 0)
+	if (uvec_insert(&s->plans, plan) == 0) {
+		list_push_back(&s->queue, &plan->link);
 		return 0;
+	}
 	free(plan);
 	return -DER_NOMEM;
 }
@@ -276,10 +280,12 @@ plans_make(struct mgmt *mgmt)
 void
 ms_schedules_look_after(struct mgmt *mgmt)
 {
-	if (mgmt->schedules == NULL)
+	if (mgmt->schedules == NULL) {
 		mgmt->schedules = mem_new(struct schedules);
-	if (mgmt->schedules == NULL)
-		return;
+		if (mgmt->schedules == NULL)
+			return;
+		list_init(&mgmt->schedules->queue);
+	}
 	if (mgmt->schedules->epoch != mgmt->epoch && plans_make(mgmt) == 0)
 		mgmt->schedules->epoch = mgmt->epoch;
 	if (plan_due(mgmt) != NULL)
@@ -299,9 +305,12 @@ ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 {
 	if (prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) == NULL)
 		return;
-	if (mgmt->schedules != NULL && plan_make_due(mgmt->schedules, pool, cont) != 0)
+	if (mgmt->schedules == NULL)
+		ms_kick(mgmt);
+	else if (plan_make_due(mgmt->schedules, pool, cont) == 0)
+		worker_add(mgmt);
+	else
 		mgmt->schedules->epoch = 0;
-	ms_kick(mgmt);
 }
 
 int

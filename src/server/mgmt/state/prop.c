@@ -17,6 +17,7 @@
 #include <daos_prop.h>
 #include <daos_security.h>
 
+#include "base/codec.h"
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "proto/mgmt_defs.h"
@@ -372,18 +373,47 @@ prop_for_engines(Mgmt__Prop *const *props, size_t nr)
 	return false;
 }
 
+/* The numeric fields of a packed Mgmt.Prop. */
+static Mgmt__Prop
+numbers_read(const void *packed, size_t len, uint32_t wanted_type)
+{
+	enum { TYPE = 1 << 3, NUM = 2 << 3, KIND = 5 << 3, WIRE_MASK = 7 };
+	Mgmt__Prop p = {0};
+	struct codec_rd rd;
+
+	codec_rd_init(&rd, packed, len);
+	while (codec_rd_left(&rd) > 0 && (p.type == 0 || p.type == wanted_type)) {
+		uint64_t tag = codec_rd_varint(&rd), value = codec_rd_varint(&rd);
+
+		if (tag == TYPE)
+			p.type = (uint32_t)value;
+		else if (tag == NUM)
+			p.num = value;
+		else if (tag == KIND)
+			p.kind = (uint32_t)value;
+		else if ((tag & WIRE_MASK) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
+			codec_rd_ref(&rd, value);
+	}
+	return p;
+}
+
+/* It reads the packed list in place, because the service asks this of every container at a time. */
 uint64_t
 prop_num(const struct blob *list, uint32_t type, uint64_t otherwise)
 {
-	Mgmt__PropGetRep *rep = prop_unpack(list);
-	const Mgmt__Prop *p;
+	struct codec_rd rd;
 
-	if (rep == NULL)
+	if (list->len == 0)
 		return otherwise;
-	p = prop_find(rep->props, rep->n_props, type);
-	if (p != NULL && p->kind == PROP_KIND_NUM)
-		otherwise = p->num;
-	mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	codec_rd_init(&rd, list->data, list->len);
+	while (codec_rd_u8(&rd) != 0) { /* the tag of the only field */
+		size_t len = 0;
+		const void *packed = codec_rd_blob(&rd, list->len, &len);
+		Mgmt__Prop p = rd.err == 0 ? numbers_read(packed, len, type) : (Mgmt__Prop){0};
+
+		if (p.type == type)
+			return p.kind == PROP_KIND_NUM ? p.num : otherwise;
+	}
 	return otherwise;
 }
 

@@ -13,6 +13,7 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/mgmt/arena.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/snapshot_format.h"
@@ -202,46 +203,78 @@ out:
 	free(tp);
 }
 
+/* SnapCont.snapshots, with the bytes that protobuf-c would give. There can be millions, and the
+ * library takes longer for them than a leader may be silent. */
 static void
-put_cont(struct codec_wr *wr, const struct st_cont *cont)
+put_snaps(struct codec_wr *wr, const struct st_cont *cont)
 {
-	Ms__SnapSnapshot *s = mem_calloc(cont->snap_nr + 1, sizeof(*s));
-	Ms__SnapSnapshot **sp = mem_calloc(cont->snap_nr + 1, sizeof(*sp));
-	Ms__SnapCont m = MS__SNAP_CONT__INIT;
+	static const uint8_t field[] = {0xf2, 0x01}, scheduled[] = {0xb8, 0x0d, 1};
+	enum { EPOCH_TAG = 0x09, NAME_TAG = 0x12, EPOCH_BYTES = 9 };
 
-	if (s == NULL || sp == NULL) {
-		wr->err = -DER_NOMEM;
-		goto out;
-	}
+	for (uint32_t i = 0; i < cont->snap_nr; i++)
+		__builtin_prefetch(cont->snaps[i].name);
 	for (uint32_t i = 0; i < cont->snap_nr; i++) {
-		ms__snap_snapshot__init(&s[i]);
-		s[i].epoch = cont->snaps[i].epoch;
-		s[i].name = cont->snaps[i].name;
-		s[i].scheduled = cont->snaps[i].scheduled;
-		sp[i] = &s[i];
+		const struct st_snap *s = &cont->snaps[i];
+		size_t len = strlen(s->name), name_bytes = len == 0 ? 0 : 2 + (len > 127) + len;
+
+		codec_wr_bytes(wr, field, sizeof(field));
+		codec_wr_varint(wr, EPOCH_BYTES + name_bytes + s->scheduled * sizeof(scheduled));
+		codec_wr_u8(wr, EPOCH_TAG);
+		codec_wr_u64(wr, s->epoch);
+		if (len > 0) {
+			codec_wr_u8(wr, NAME_TAG);
+			codec_wr_blob(wr, s->name, len);
+		}
+		if (s->scheduled)
+			codec_wr_bytes(wr, scheduled, sizeof(scheduled));
 	}
-	m.snapshots = sp;
-	m.n_snapshots = cont->snap_nr;
-	m.snaps_at = cont->snaps_at;
+}
+
+static void
+put_fields(struct codec_wr *wr, const Ms__SnapCont *m)
+{
+	uint8_t *p = codec_wr_ref(wr, ms__snap_cont__get_packed_size(m));
+
+	if (p != NULL)
+		ms__snap_cont__pack(m, p);
+}
+
+/* The fields before the snapshots and those behind them are packed apart, into scratch. */
+static void
+put_cont(struct codec_wr *wr, struct codec_wr *scratch, const struct st_cont *cont)
+{
+	Ms__SnapCont m = MS__SNAP_CONT__INIT, behind = MS__SNAP_CONT__INIT;
 
 	set_bytes(&m.pool, cont->pool->uuid, sizeof(uuid_t));
 	set_bytes(&m.uuid, cont->uuid, sizeof(uuid_t));
 	m.label = (char *)cont->label;
 	set_blob(&m.props, &cont->props);
 	set_blob(&m.attrs, &cont->attrs);
-	set_blob(&m.losses, &cont->losses);
-	m.loss_ver = cont->loss_ver;
 	m.accepted_ver = cont->accepted_ver;
 	m.oid_next = cont->oid_next;
-	m.older_epoch = cont->older_epoch;
-	m.older_rank = cont->older_rank;
-	m.revoked_at = cont->revoked_at;
 	m.open_hlc = cont->open_hlc;
 	m.modify_hlc = cont->modify_hlc;
-	put_with_limits(wr, SNAP_CONT, &m.base, &cont->limits, &m.limits);
-out:
-	free(s);
-	free(sp);
+	behind.snaps_at = cont->snaps_at;
+	set_blob(&behind.losses, &cont->losses);
+	behind.loss_ver = cont->loss_ver;
+	behind.older_epoch = cont->older_epoch;
+	behind.older_rank = cont->older_rank;
+	behind.revoked_at = cont->revoked_at;
+	if (limits_pack(&cont->limits, &behind.limits) != 0) {
+		wr->err = -DER_NOMEM;
+		return;
+	}
+	scratch->len = 0;
+	put_fields(scratch, &m);
+	put_snaps(scratch, cont);
+	put_fields(scratch, &behind);
+	free(behind.limits.data);
+	if (scratch->err != 0) {
+		wr->err = scratch->err;
+		return;
+	}
+	codec_wr_u8(wr, SNAP_CONT);
+	codec_wr_blob(wr, scratch->base, scratch->len);
 }
 
 static void
@@ -361,13 +394,14 @@ put_ended(struct codec_wr *wr, const struct state *st)
 int
 state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 {
-	struct codec_wr wr;
+	struct codec_wr wr, scratch;
 	struct list *pos;
 	uint32_t i;
 	uint32_t k;
 	int rc;
 
 	codec_wr_init(&wr, 0);
+	codec_wr_init(&scratch, SNAP_RECORD_MAX);
 	put_system(&wr, st);
 	for (i = 0; i < st->rank_nr; i++)
 		put_rank(&wr, st->ranks[i]);
@@ -381,7 +415,7 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 		for (k = 0; k < pool->conts.nr; k++) {
 			const struct st_cont *cont = pool->conts.v[k];
 
-			put_cont(&wr, cont);
+			put_cont(&wr, &scratch, cont);
 			put_handles(&wr, &cont->handles);
 			put_handles(&wr, &cont->sessions);
 		}
@@ -396,6 +430,7 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 	if (rc == 0)
 		*ret_buf = codec_wr_take(&wr, ret_len);
 	codec_wr_fini(&wr);
+	codec_wr_fini(&scratch);
 	return rc;
 }
 
@@ -569,6 +604,32 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 }
 
 static int
+get_snaps(struct st_cont *cont, const Ms__SnapCont *m)
+{
+	if (m->n_snapshots == 0)
+		return 0;
+	if (m->n_snapshots > ST_SNAP_MAX)
+		return -DER_PROTO;
+	cont->snaps = mem_calloc(m->n_snapshots, sizeof(*cont->snaps));
+	if (cont->snaps == NULL)
+		return -DER_NOMEM;
+	for (uint64_t last = 0; cont->snap_nr < m->n_snapshots; cont->snap_nr++) {
+		const Ms__SnapSnapshot *s = m->snapshots[cont->snap_nr];
+		char *name;
+
+		if (s->epoch <= last || s->epoch == UINT64_MAX)
+			return -DER_PROTO;
+		name = mem_strdup(s->name);
+		if (name == NULL)
+			return -DER_NOMEM;
+		cont->snaps[cont->snap_nr] =
+		    (struct st_snap){.epoch = s->epoch, .name = name, .scheduled = s->scheduled};
+		last = s->epoch;
+	}
+	return 0;
+}
+
+static int
 get_cont(struct state *st, const Ms__SnapCont *m)
 {
 	struct st_pool *pool;
@@ -597,12 +658,9 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	cont->open_hlc = m->open_hlc;
 	cont->modify_hlc = m->modify_hlc;
 	cont->snaps_at = m->snaps_at;
-	for (size_t i = 0; i < m->n_snapshots; i++) {
-		rc = state_snap_add(cont, m->snapshots[i]->epoch, m->snapshots[i]->name, 0);
-		if (rc != 0)
-			return rc;
-		cont->snaps[i].scheduled = m->snapshots[i]->scheduled;
-	}
+	rc = get_snaps(cont, m);
+	if (rc != 0)
+		return rc;
 	cont->loss_ver = m->loss_ver;
 	cont->accepted_ver = m->accepted_ver;
 	rc = blob_set(&cont->props, m->props.data, m->props.len);
@@ -754,6 +812,8 @@ state_restore(const void *buf, size_t len, struct state **ret_st)
 	codec_rd_init(&rd, buf, len);
 	while (rc == 0 && !ended) {
 		uint8_t kind = codec_rd_u8(&rd);
+		struct arena arena = {0};
+		ProtobufCAllocator allocator = {arena_pb_alloc, arena_pb_free, &arena};
 		ProtobufCMessage *msg;
 		const void *p;
 		size_t n;
@@ -768,13 +828,9 @@ state_restore(const void *buf, size_t len, struct state **ret_st)
 			rc = -DER_PROTO;
 			break;
 		}
-		msg = protobuf_c_message_unpack(readers[kind].desc, NULL, n, p);
-		if (msg == NULL) {
-			rc = -DER_PROTO;
-			break;
-		}
-		rc = readers[kind].fn(st, msg);
-		protobuf_c_message_free_unpacked(msg, NULL);
+		msg = protobuf_c_message_unpack(readers[kind].desc, &allocator, n, p);
+		rc = msg != NULL ? readers[kind].fn(st, msg) : -DER_PROTO;
+		arena_fini(&arena);
 	}
 	if (rc == 0)
 		rc = codec_rd_end(&rd);

@@ -1,0 +1,23 @@
+/* What the management service carries (server/mgmt/leader/room.c). */
+#ifndef PROTO_MS_LIMITS_H
+#define PROTO_MS_LIMITS_H
+
+#include <stdbool.h>
+
+enum {
+	MS_POOL_MAX = 16384,      /* their list fits into one reply */
+	MS_RECORDS_MAX_MIB = 256, /* beyond it the service answers -DER_QUOTA_LIMIT */
+};
+
+#define MS_RECORDS_FULL_TEXT                                                                       \
+	"the system has reached its limit of 256 MiB for records of pools, containers, snapshots " \
+	"and attributes; destroy some, or shorten a snap_schedule"
+
+/* For the message of a command that adds a record. */
+static inline const char *
+ms_records_advice(bool full)
+{
+	return full ? " (" MS_RECORDS_FULL_TEXT ")" : "";
+}
+
+#endif

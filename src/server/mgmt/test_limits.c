@@ -1,0 +1,94 @@
+/* What the service refuses because the system could not carry it, in the simulator. */
+#include "server/mgmt/test_cluster.h"
+
+#include "proto/snap_schedule.h"
+
+static const uint8_t ph[16] = {1};
+
+static int
+create_keeping(struct tc *tc, const uuid_t pool, uint32_t nr, uint64_t snap_nr)
+{
+	const uint8_t uuid[16] = {5, nr >> 8, nr & 255};
+	Mgmt__Prop prop = MGMT__PROP__INIT, *one = &prop;
+
+	prop.type = PROP_CO_SNAP_SCHEDULE;
+	prop.kind = PROP_KIND_NUM;
+	prop.num = snap_nr << SCHEDULE_HOUR * SCHEDULE_COUNT_BITS;
+	return tc_cont_create_with(tc, pool, ph, uuid, &one, 1);
+}
+
+static void
+body_records(struct tc *tc)
+{
+	uint32_t nr = 0;
+	uuid_t pool, other;
+	int rc;
+
+	tc_settle(tc, 1, 1);
+	assert_int_equal(tc_pool_create(tc, "tank", TC_GIB, pool), 0);
+	assert_int_equal(tc_connect(tc, "tank", ph, DAOS_PC_RW), 0);
+	assert_int_equal(create_keeping(tc, pool, nr++, SCHEDULE_KEEP_MAX), 0);
+	assert_int_equal(create_keeping(tc, pool, nr++, SCHEDULE_KEEP_MAX), -DER_QUOTA_LIMIT);
+	do
+		rc = create_keeping(tc, pool, nr++, 0);
+	while (rc == 0 && nr < 1000);
+	assert_int_equal(rc, -DER_QUOTA_LIMIT);
+	assert_true(nr > 20);
+
+	tc_stop(tc, 0);
+	tc_up(tc, 0);
+	tc_settle(tc, 1, 1);
+	assert_int_equal(create_keeping(tc, pool, nr, 0), -DER_QUOTA_LIMIT);
+	assert_int_equal(tc_pool_create(tc, "other", TC_GIB, other), -DER_QUOTA_LIMIT);
+	assert_int_equal(tc_pool_destroy(tc, "tank", true, true), 0);
+	assert_int_equal(tc_pool_create(tc, "other", TC_GIB, other), 0);
+}
+
+static void
+test_records(void **state)
+{
+	tc_records_max_bytes = 100000;
+	tc_run(1, 1, body_records);
+	tc_records_max_bytes = 0;
+}
+
+static void
+body_large_target(struct tc *tc)
+{
+	Mgmt__UpgradeReq upgrade = MGMT__UPGRADE_REQ__INIT;
+	Mgmt__PoolResizeReq resize = MGMT__POOL_RESIZE_REQ__INIT;
+	Mgmt__PoolResizeRep *rep = NULL;
+	uuid_t pool;
+
+	tc_settle(tc, 1, 1);
+	assert_int_equal(tc_pool_create(tc, "small", TC_GIB, pool), 0);
+	resize.pool = "small";
+	resize.nvme_bytes = tc_pool_nvme = MS_NVME_MAX;
+	assert_int_equal(TC_CALL(tc, OPC_MS_POOL_RESIZE, &resize, Mgmt__PoolResizeRep,
+				 &mgmt__pool_resize_rep__descriptor, &rep),
+			 0);
+	assert_int_equal(rep->status, -DER_NOTSUPPORTED);
+	mgmt__pool_resize_rep__free_unpacked(rep, NULL);
+	assert_int_equal(tc_pool_create(tc, "large", TC_GIB, pool), -DER_NOTSUPPORTED);
+	assert_int_equal(ms_call(tc->ms, OPC_MS_UPGRADE, &upgrade.base, NULL, NULL, 0), 0);
+	assert_int_equal(tc_pool_create(tc, "large", TC_GIB, pool), 0);
+}
+
+static void
+test_large_target(void **state)
+{
+	tc_features_held_back = FEAT_LARGE_TARGETS;
+	tc_nvme_total = 2 * MS_NVME_MAX;
+	tc_run(1, 1, body_large_target);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_records),
+	    cmocka_unit_test(test_large_target),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
