@@ -76,6 +76,7 @@ cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools)
 	htable_init(&tab->dead);
 	cont_revoked_init(&tab->revoked);
 	cont_snaps_init(tab);
+	list_init(&tab->conts_by_age);
 	list_init(&tab->caps_by_age);
 	list_init(&tab->dead_by_age);
 	list_init(&tab->session_updates);
@@ -166,11 +167,50 @@ cont_put(struct cont_shard *cont)
 	if (cont->vos != NULL)
 		vos_cont_close(cont->vos);
 	for (int i = 0; i < CONT_WORK_NR; i++)
-		list_del(&cont->work[i]);
+		cont_work_set(cont, i, false);
+	list_del(&cont->age);
 	cont_losses_fini(&cont->losses);
 	pool_shard_put(cont->pool);
 	free(cont->takers);
 	free(cont);
+}
+
+static void
+cont_remove(struct cont_tab *tab, struct cont_shard *cont)
+{
+	htable_remove(&tab->conts, &cont->node);
+	cont_put(cont);
+}
+
+/* Then the target knows nothing of it that it would not learn again. */
+static bool
+cont_is_idle(const struct cont_shard *cont)
+{
+	const struct pool_map *map = cont->pool->map;
+
+	for (int i = 0; i < CONT_WORK_NR; i++)
+		if (!list_empty(&cont->work[i]))
+			return false;
+	return cont->refs == 1 && !cont->dead && !cont->viewed &&
+	       (cont->vos == NULL || vos_dtx_oldest(cont->vos) == UINT64_MAX) &&
+	       (map == NULL || pool_map_goal(map) == NULL);
+}
+
+/* Each use looks at a few, so the table shrinks faster than it grows. */
+static void
+conts_trim(struct cont_tab *tab)
+{
+	enum { LOOK_NR = 4 };
+
+	for (int i = 0; i < LOOK_NR && htable_nr(&tab->conts) > CONT_KEPT_NR; i++) {
+		struct cont_shard *cont = list_first(&tab->conts_by_age, struct cont_shard, age);
+
+		list_del(&cont->age);
+		if (cont_is_idle(cont))
+			cont_remove(tab, cont);
+		else
+			list_push_back(&tab->conts_by_age, &cont->age);
+	}
 }
 
 static int
@@ -195,8 +235,12 @@ cont_get(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid,
 		for (size_t i = 0; i < CONT_SETTLING_NR; i++)
 			co_mutex_init(&cont->settling[i]);
 		htable_insert(&tab->conts, &cont->node, cont_hash(pool->uuid, uuid));
+	} else {
+		list_del(&cont->age);
 	}
+	list_push_back(&tab->conts_by_age, &cont->age);
 	cont->refs++;
+	conts_trim(tab);
 	*ret_cont = cont;
 	return 0;
 }
@@ -357,7 +401,7 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	struct vos_cont_conf conf;
 	struct pool_shard *pool;
 	struct capability cap;
-	struct cap_ent *e;
+	struct cap_ent *e, *oldest;
 	int rc;
 
 	if (!tab->has_key)
@@ -368,7 +412,7 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	if (cap_expired(cap.expires_ms, now_ms) || dead_find(tab, cap.pool, cap.cont) != NULL ||
 	    cap.generation < cont_revoked_below(&tab->revoked, cap.pool, cap.cont))
 		return -DER_NO_HDL;
-	rc = pool_shard_enter(tab->pools, cap.pool, &pool);
+	rc = pool_shard_try_enter(tab->pools, cap.pool, &pool);
 	if (rc != 0)
 		return rc;
 	conf = (struct vos_cont_conf){
@@ -389,8 +433,9 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	e->expires_ms = cap.expires_ms;
 	e->generation = cap.generation;
 	e->session = (cap.rights & CAP_SESSION) != 0 ? session_of_uuid(cap.handle) : 0;
-	if (tab->cap_nr >= CONT_CAP_MAX)
-		cap_forget(tab, list_first(&tab->caps_by_age, struct cap_ent, age));
+	while ((oldest = list_first(&tab->caps_by_age, struct cap_ent, age)) != NULL &&
+	       (tab->cap_nr >= CONT_CAP_MAX || cap_expired(oldest->expires_ms, now_ms)))
+		cap_forget(tab, oldest);
 	htable_insert(&tab->caps, &e->node, cap_hash(e->id));
 	list_push_back(&tab->caps_by_age, &e->age);
 	tab->cap_nr++;
@@ -430,6 +475,7 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 		return -DER_NO_PERM;
 	if (e->cont->dead)
 		return -DER_NO_HDL;
+	pool_shard_use(e->cont->pool);
 	rc = pool_shard_reenter(e->cont->pool);
 	if (rc != 0)
 		return rc;
@@ -458,7 +504,7 @@ cont_cap_session(struct cont_tab *tab, const uint8_t id[16])
 	return e != NULL ? e->session : 0;
 }
 
-int
+int co_fn
 cont_enter_known(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid,
 		 struct cont_shard **ret_cont)
 {
@@ -472,7 +518,9 @@ cont_enter_known(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid
 	rc = pool_shard_enter(tab->pools, pool_uuid, &pool);
 	if (rc != 0)
 		return rc;
-	rc = cont_get(tab, pool, uuid, &none, &cont);
+	/* It may have been destroyed while the shard woke. */
+	rc = dead_find(tab, pool_uuid, uuid) != NULL ? -DER_NO_HDL
+						     : cont_get(tab, pool, uuid, &none, &cont);
 	if (rc == 0 && cont->dead) {
 		cont_put(cont);
 		rc = -DER_NO_HDL;
@@ -498,13 +546,6 @@ cont_leave(struct cont_shard *cont)
 
 /* --- ends --- */
 
-static void
-cont_remove(struct cont_tab *tab, struct cont_shard *cont)
-{
-	htable_remove(&tab->conts, &cont->node);
-	cont_put(cont);
-}
-
 int co_fn
 cont_tab_destroy(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid, uint64_t now_ms)
 {
@@ -518,7 +559,7 @@ cont_tab_destroy(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid
 	cont = cont_find(tab, pool_uuid, uuid);
 	if (cont != NULL)
 		cont->dead = true; /* also if the pool is lost, and its storage has to wait */
-	rc = pool_shard_enter(tab->pools, pool_uuid, &pool);
+	rc = pool_shard_try_enter(tab->pools, pool_uuid, &pool);
 	if (rc == -DER_NO_HDL)
 		return 0; /* the pool is not here: nothing is */
 	if (rc != 0)
@@ -584,6 +625,9 @@ let_go_one(struct hnode *n, void *arg)
 	if (cont->vos != NULL)
 		vos_cont_close(cont->vos);
 	cont->vos = NULL;
+	/* The survey finds that work again, except for the end of a view. */
+	for (int i = 0; !cont->viewed && i < CONT_WORK_NR; i++)
+		cont_work_set(cont, i, false);
 	return 0;
 }
 
@@ -661,7 +705,9 @@ survey_one(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid)
 	vos_cont_close(vos);
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? 0 : rc;
-	if (settled || dead_find(tab, pool->uuid, uuid) != NULL)
+	cont = cont_find(tab, pool->uuid, uuid);
+	if ((settled && (cont == NULL || !cont->viewed)) ||
+	    dead_find(tab, pool->uuid, uuid) != NULL)
 		return 0;
 	rc = cont_get(tab, pool, uuid, &conf, &cont);
 	if (rc != 0)

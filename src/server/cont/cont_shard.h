@@ -18,6 +18,7 @@
 
 enum {
 	CONT_CAP_MAX = 65536,     /* capabilities remembered; beyond it the oldest is forgotten */
+	CONT_KEPT_NR = 1024,      /* containers that stay in the table although nobody uses them */
 	CONT_TURN_NR = 64,        /* containers that a loop looks at between two yields */
 	CONT_CAP_GRACE_MS = 5000, /* accepted after expiry, for clocks that differ */
 };
@@ -33,6 +34,7 @@ struct cont_tab {
 	struct xs *xs;
 	struct pool_tab *pools;
 	struct htable conts;
+	struct list conts_by_age; /* the next to be looked at for closing comes first */
 	struct {
 		struct list now, next; /* containers that wait: in this round, and in the next */
 		uint32_t round;
@@ -77,6 +79,7 @@ enum { CONT_SETTLING_NR = 32 };
 
 struct cont_shard {
 	struct hnode node;
+	struct list age;
 	struct cont_tab *tab;
 	struct pool_shard *pool; /* referenced */
 	uuid_t uuid;
@@ -136,9 +139,9 @@ cont_closing(const struct cont_shard *cont)
 	return cont->dead || cont->pool->state != POOL_SHARD_OPEN;
 }
 /* The same for messages between engines, which carry no capability. -DER_NO_HDL: destroyed, or the
- * pool is not here; -DER_AGAIN. */
-int cont_enter_known(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid,
-		     struct cont_shard **ret_cont);
+ * pool is not here; -DER_AGAIN. It yields only while the shard wakes. */
+int co_fn cont_enter_known(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid,
+			   struct cont_shard **ret_cont);
 
 /* What a capability would have told of it. */
 void cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, bool rank_level,
@@ -164,10 +167,15 @@ int co_fn cont_tab_survey(struct cont_tab *tab, struct pool_shard *pool);
 static inline void
 cont_work_set(struct cont_shard *cont, enum cont_job work, bool waits)
 {
-	if (!waits)
-		list_del(&cont->work[work]);
-	else if (list_empty(&cont->work[work]))
+	if (waits != list_empty(&cont->work[work]))
+		return;
+	if (waits) {
 		list_push_back(&cont->tab->work[work].next, &cont->work[work]);
+		cont->pool->queued_nr++;
+	} else {
+		list_del(&cont->work[work]);
+		cont->pool->queued_nr--;
+	}
 }
 /* A container that waits for that work and has not had its turn in this round, entered; NULL when
  * there is none. It goes on waiting. */

@@ -243,17 +243,23 @@ is_shut(const struct cont_tab *tab, const uuid_t pool)
 	const struct pool_shard *shard = pool_shard_find(tab->pools, pool);
 
 	return shard != NULL &&
-	       (shard->state == POOL_SHARD_LOST || shard->state == POOL_SHARD_FAILED);
+	       (shard->state == POOL_SHARD_LOST || shard->state == POOL_SHARD_FAILED ||
+		shard->state == POOL_SHARD_ASLEEP);
 }
 
 /* The same for a container that may be in use. changed: aggregation has something to look for. */
 static int co_fn
 snaps_tell(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid, bool changed)
 {
+	struct pool_shard *shard = pool_shard_find(tab->pools, pool);
 	struct cont_shard *cont;
 	struct vos_cont *vos;
 	int rc;
 
+	if (shard != NULL && shard->state == POOL_SHARD_ASLEEP) {
+		shard->sleep.unfinished = true;
+		pool_tab_look_soon(tab->pools);
+	}
 	if (!tab->snaps_known || is_shut(tab, pool))
 		return 0;
 	rc = cont_enter_known(tab, pool, uuid, &cont);
@@ -365,9 +371,14 @@ cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t u
 {
 	struct vos_cont *vos = NULL;
 	struct cont_shard *cont;
-	int rc = is_shut(tab, pool) ? -DER_NO_HDL : cont_enter_known(tab, pool, uuid, &cont);
+	const struct pool_shard *shard = pool_shard_find(tab->pools, pool);
+	bool asleep = shard != NULL && shard->state == POOL_SHARD_ASLEEP;
+	int rc;
 
 	*ret_epoch = 0;
+	if (asleep ? pool_shard_slept_newest(shard, uuid, ret_epoch) : is_shut(tab, pool))
+		return 0;
+	rc = cont_enter_known(tab, pool, uuid, &cont);
 	if (rc == 0) {
 		rc = cont_vos(cont, false, &vos);
 		if (rc == 0 && vos != NULL)

@@ -168,7 +168,8 @@ note_lost(const char *name, void *arg)
 
 	l->copy |= copy;
 	l->replica |= replica;
-	if (copy || replica || strncmp(name, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0)
+	if (copy || replica || strcmp(name, STAMPS_FILE) == 0 ||
+	    strncmp(name, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0)
 		return true;
 	if (l->name[0] == '\0' || strcmp(name, l->name) < 0)
 		snprintf(l->name, sizeof(l->name), "%s", name);

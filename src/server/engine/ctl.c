@@ -141,13 +141,6 @@ check_room(struct engine *e, const struct sb_pool *pool)
 {
 	uint64_t scm_total, scm_free, nvme_total, nvme_free;
 
-	if (e->sb->pool_nr >= SB_POOL_MAX ||
-	    (e->conf.pool_max != 0 && e->sb->pool_nr >= e->conf.pool_max)) {
-		log_err("this engine holds no more than its %u pools; the most is %d, with enough "
-			"open files (ulimit -n) and memory mappings (vm.max_map_count)",
-			e->sb->pool_nr, SB_POOL_MAX);
-		return -DER_OVERFLOW;
-	}
 	engine_space_refresh(e);
 	engine_space(e, &scm_total, &scm_free, &nvme_total, &nvme_free);
 	if (pool->scm_bytes > scm_free / e->target_nr ||
@@ -187,7 +180,7 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 		return have->scm_bytes == pool->scm_bytes && have->nvme_bytes == pool->nvme_bytes
 			   ? 0
 			   : -DER_EXIST;
-	rc = check_room(e, pool);
+	rc = e->sb->pool_nr < SB_POOL_MAX ? check_room(e, pool) : -DER_OVERFLOW;
 	if (rc != 0)
 		return rc;
 	uuid_copy(w.uuid, pool->uuid);
@@ -420,23 +413,28 @@ space_there(struct target *t, void *arg)
 {
 	const struct pool_work *w = arg;
 	Eng__TargetSpace *space = &w->spaces[t->idx];
-	struct pool_shard *shard;
-	struct vos_space vs;
+	struct pool_shard *shard = pool_shard_find(&t->pools, w->uuid);
+	struct vos_space vs = {0};
 	int rc;
 
-	rc = pool_shard_enter(&t->pools, w->uuid, &shard);
+	if (shard == NULL)
+		return -DER_NONEXIST;
+	/* One that cannot tell cannot be entered either, and says why. */
+	rc = pool_shard_space(shard, &vs, NULL) ? 0 : pool_shard_reenter(shard);
 	if (rc == -DER_IO) {
 		space->index = NOT_TOLD; /* its device failed; the others have theirs */
 		return 0;
 	}
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
-	vos_pool_space(shard->vos, &vs);
 	if (w->query->move_start_ver == shard->map_ver) {
 		shard->move.start_ver = w->query->move_start_ver;
 		shard->move.start_clock = w->query->move_start_clock;
 	}
-	move_look(&t->dtx);
+	if (shard->map != NULL && pool_map_move(shard->map)->phase != MOVE_NONE) {
+		move_look(&t->dtx);
+		pool_tab_look_soon(&t->pools);
+	}
 	space->map_version = shard->map_ver;
 	space->map_clock = shard->map_clock;
 	space->move_begin_ver = shard->map != NULL ? pool_map_move(shard->map)->begin_ver : 0;
@@ -451,7 +449,6 @@ space_there(struct target *t, void *arg)
 	space->move_counted = shard->move.counted;
 	space->move_work = shard->move.work;
 	space->move_work_done = shard->move.work_done;
-	pool_shard_leave(shard);
 	space->index = t->idx;
 	space->scm_total = vs.scm_total;
 	space->scm_free = vs.scm_free;
@@ -518,6 +515,8 @@ cont_destroy_there(struct target *t, void *arg)
 {
 	const struct cont_work *w = arg;
 
+	pool_shard_await(&t->pools, w->pool);
+	target_agg_wake(t);
 	return cont_tab_destroy(&t->conts, w->pool, w->cont, w->now_ms);
 }
 

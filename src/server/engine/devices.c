@@ -112,7 +112,7 @@ let_go_there(struct target *t, void *arg)
 
 		t->watch.blamed = DEV_TIER_BULK;
 		pool_tab_take_out(&t->pools, true);
-		pool_tab_walk(&t->pools, note_open, &open);
+		pool_tab_walk_all(&t->pools, note_open, &open);
 		if (!open)
 			break;
 		if (ms >= CLOSE_MS)

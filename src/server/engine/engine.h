@@ -76,10 +76,10 @@ struct engine_conf {
 	uint64_t nvme_bytes;
 	/* Give freed space of the NVMe tier back to the file system below (store/space). */
 	bool nvme_discard;
-	uint64_t memory_bytes; /* for the caches of all pools and targets; 0 = no bound */
-	uint32_t pool_max;     /* that the process has files and mappings for; 0 = no bound */
-	int first_core;        /* -1: do not pin */
-	const int *cores;      /* instead: one for each target; read only by engine_start() */
+	uint64_t memory_bytes;  /* for the caches of all pools and targets; 0 = no bound */
+	uint32_t open_pool_max; /* that the process has files and mappings for; 0 = no bound */
+	int first_core;         /* -1: do not pin */
+	const int *cores;       /* instead: one for each target; read only by engine_start() */
 	/* Told of progress: state is enum sys_rank_state; NULL = not wanted. Called on the system
 	 * xstream. */
 	void (*on_state)(uint32_t state, uint32_t rank, void *arg);

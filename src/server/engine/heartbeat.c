@@ -168,6 +168,7 @@ dead_there(struct target *t, void *arg)
 {
 	const struct dead_one *d = arg;
 
+	target_agg_wake(t);
 	return cont_tab_destroy(&t->conts, d->ids, d->ids + 16, d->now_ms);
 }
 

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "server/engine/checks.h"
 #include "server/engine/keys.h"
+#include "server/engine/stamps.h"
 #include "store/crypt/crypt.h"
 
 uint64_t
@@ -284,17 +285,16 @@ remove_leftovers(struct engine *e)
 struct open_pools {
 	const struct sb_pool *pools;
 	uint32_t nr;
-	const struct sb_stamp *stamps;
+	struct sb_stamp *stamps;
 	uint32_t stamp_nr;
 };
 
 static uint64_t
 stamp_of(const struct open_pools *op, const uuid_t pool, uint32_t target)
 {
-	for (uint32_t i = 0; i < op->stamp_nr; i++)
-		if (op->stamps[i].target == target && uuid_compare(op->stamps[i].pool, pool) == 0)
-			return op->stamps[i].stamp;
-	return 0;
+	const struct sb_stamp *found = sb_stamp_find(op->stamps, op->stamp_nr, pool, target);
+
+	return found != NULL ? found->stamp : 0;
 }
 
 /* A shard that does not open is reported and answers with its error; the others serve. But without
@@ -306,10 +306,12 @@ open_shard(struct target *t, const uuid_t uuid, const struct pool_shard_conf *co
 
 	for (uint32_t i = 0; i < TRY_NR; i++) {
 		int rc = pool_shard_open(&t->pools, uuid, conf);
-		const struct pool_shard *shard = pool_shard_find(&t->pools, uuid);
+		struct pool_shard *shard = pool_shard_find(&t->pools, uuid);
 
-		if (rc == 0)
+		if (rc == 0) {
 			obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
+			pool_shard_sleep_if_crowded(shard);
+		}
 		if (shard != NULL)
 			return 0;
 		co_sleep_ns(PAUSE_MS * 1000000ull);
@@ -577,6 +579,8 @@ boot(struct engine *e)
 		engine_space_refresh(e);
 		rc = engine_keys_prune(e);
 	}
+	if (rc == 0)
+		rc = stamps_load(e->sb, e->sys, e->conf.dir);
 	if (rc == 0)
 		rc = open_pools(e);
 	if (rc == 0)

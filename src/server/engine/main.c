@@ -652,7 +652,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		if (o->conf.memory_bytes == 0)
 			o->conf.memory_bytes =
 			    machine_memory_budget(o->engine_nr, o->conf.target_nr);
-		o->conf.pool_max = machine_pool_max(o->conf.target_nr);
+		o->conf.open_pool_max = machine_pool_max(o->conf.target_nr);
 		o->conf.env = &env;
 		o->conf.net = net;
 		o->conf.dir = scm;

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
+#include "server/engine/stamps.h"
 
 enum { ASK_PEER_MS = 500 };
 
@@ -23,6 +24,17 @@ static bool
 has_marks(const struct engine *e)
 {
 	return (engine_features(e) & FEAT_STORAGE_MARKS) != 0;
+}
+
+/* After a failure the next heartbeat tries again. */
+static void co_fn
+filing_run(void *arg)
+{
+	struct engine *e = arg;
+
+	(void)stamps_file(e->sb, e->sys, e->conf.dir);
+	e->filing_stamps = false;
+	engine_helper_end(e);
 }
 
 void co_fn
@@ -34,6 +46,8 @@ life_mark(struct engine *e)
 	if (e->mark == 0 || e->marked_version != e->sys_version)
 		atomic_store(&e->wrote, true);
 	e->marked_version = e->sys_version;
+	if (!e->filing_stamps && stamps_are_many(e->sb))
+		e->filing_stamps = engine_helper(e, filing_run, e) == 0;
 	if (e->mark == 0)
 		(void)engine_ceiling_raise(e, 0);
 	else if (atomic_load(&e->wrote) && !atomic_exchange(&e->ceiling_asked, true))

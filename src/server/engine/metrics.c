@@ -30,11 +30,13 @@ struct ops_copy {
 struct shard_copy {
 	Met__Shard msg;
 	uuid_t pool;
-	struct ops_copy ops;
+	struct ops_copy *ops; /* NULL: the shard has had no request */
 };
 struct target_copy {
 	Met__Target msg;
 	struct shard_copy *shards;
+	struct ops_copy *ops;
+	size_t ops_nr;
 	uint64_t *received; /* by the rows of proto/senders.c */
 };
 struct received {
@@ -66,10 +68,18 @@ ops_describe(struct ops_copy *ops)
 	return ops->list;
 }
 
+static bool
+has_ops(const struct pool_shard *shard)
+{
+	static const struct op_stats none[OP_KIND_NR];
+
+	return memcmp(shard->ops, none, sizeof(none)) != 0;
+}
+
 static void
 shard_count(struct pool_shard *shard, void *arg)
 {
-	(*(size_t *)arg)++;
+	*(size_t *)arg += has_ops(shard);
 }
 
 static void
@@ -79,27 +89,28 @@ shard_copy(struct pool_shard *shard, void *arg)
 	struct shard_copy *copy = &target->shards[target->msg.n_shards];
 	Met__Shard *msg = &copy->msg;
 	struct vos_space space = {0};
+	bool undersized = false;
 
 	met__shard__init(msg);
 	target->msg.shards[target->msg.n_shards++] = msg;
 	uuid_copy(copy->pool, shard->uuid);
-	memcpy(copy->ops.stats, shard->ops, sizeof(shard->ops));
 	msg->pool = msg_uuid(copy->pool);
-	msg->open = shard->state == POOL_SHARD_OPEN;
+	msg->open = pool_shard_space(shard, &space, &undersized);
 	msg->failed = shard->state == POOL_SHARD_FAILED ||
 		      (shard->state == POOL_SHARD_LOST && !pool_shard_grows(shard));
-	if (msg->open)
-		vos_pool_space(shard->vos, &space);
 	msg->scm_bytes = shard->conf.scm_bytes;
 	msg->nvme_bytes = shard->conf.nvme_bytes;
-	msg->undersized =
-	    msg->open && vos_pool_is_smaller(shard->vos, msg->scm_bytes, msg->nvme_bytes);
+	msg->undersized = undersized;
 	msg->scm_total = space.scm_total;
 	msg->scm_free = space.scm_free;
 	msg->nvme_total = space.nvme_total;
 	msg->nvme_free = space.nvme_free;
-	msg->ops = ops_describe(&copy->ops);
-	msg->n_ops = OP_KIND_NR;
+	if (has_ops(shard)) {
+		copy->ops = &target->ops[target->ops_nr++];
+		memcpy(copy->ops->stats, shard->ops, sizeof(shard->ops));
+		msg->ops = ops_describe(copy->ops);
+		msg->n_ops = OP_KIND_NR;
+	}
 	msg->rebuild_objs = shard->move.obj_nr;
 	msg->rebuild_bytes = shard->move.bytes;
 	msg->scrub_passes = shard->scrub.pass_nr;
@@ -153,18 +164,20 @@ target_copy(struct target *t, void *arg)
 {
 	struct target_copy *copy = (struct target_copy *)arg + t->idx;
 	const struct obj_repair_stats *repair = &t->objs.repair.stats;
-	size_t nr = 0;
+	size_t nr = htable_nr(&t->pools.shards), used_nr = 0;
 
 	met__target__init(&copy->msg);
-	pool_tab_walk(&t->pools, shard_count, &nr);
+	pool_tab_walk_all(&t->pools, shard_count, &used_nr);
+	copy->ops = mem_calloc(used_nr + 1, sizeof(*copy->ops));
 	copy->shards = mem_calloc(nr + 1, sizeof(*copy->shards));
 	copy->msg.shards = mem_calloc(nr + 1, sizeof(Met__Shard *));
 	copy->received = mem_calloc(opcode_nr() + 1, sizeof(*copy->received));
-	if (copy->shards == NULL || copy->msg.shards == NULL || copy->received == NULL)
+	if (copy->ops == NULL || copy->shards == NULL || copy->msg.shards == NULL ||
+	    copy->received == NULL)
 		return -DER_NOMEM;
 	for (size_t i = 0; sender_rows[i].name != NULL; i++)
 		copy->received[i] = rpc_ep_received(t->ep, sender_rows[i].opc);
-	pool_tab_walk(&t->pools, shard_copy, copy);
+	pool_tab_walk_all(&t->pools, shard_copy, copy);
 	copy->msg.csum_found = repair->found_nr;
 	copy->msg.csum_wire = repair->wire_nr;
 	copy->msg.csum_repaired = repair->repaired_nr;
@@ -185,8 +198,8 @@ summarize(struct target_copy *targets, struct summary *sum, Met__Reply *rep)
 		for (size_t s = 0; s < targets[t].msg.n_shards; s++) {
 			struct shard_copy *shard = &targets[t].shards[s];
 
-			for (uint32_t k = 0; k < OP_KIND_NR; k++)
-				op_stats_add(&sum->ops.stats[k], &shard->ops.stats[k]);
+			for (uint32_t k = 0; k < shard->msg.n_ops; k++)
+				op_stats_add(&sum->ops.stats[k], &shard->ops->stats[k]);
 			shard->msg.n_ops = 0;
 		}
 	}
@@ -203,6 +216,20 @@ summarize(struct target_copy *targets, struct summary *sum, Met__Reply *rep)
 		msg->text = sum->events[i].text;
 		sum->list[i] = msg;
 	}
+}
+
+/* The counters of one target take less than the other half of a reply. */
+static void
+page_cut(Met__Reply *rep, size_t first)
+{
+	size_t end = first;
+
+	for (size_t bytes = 0; end < rep->n_targets && bytes < RPC_REPLY_MAX / 2; end++)
+		bytes += met__target__get_packed_size(rep->targets[end]);
+	rep->more = end < rep->n_targets;
+	rep->n_targets = end - first;
+	if (end > first)
+		rep->targets += first;
 }
 
 static int
@@ -246,6 +273,8 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	for (uint32_t t = 0; req->brief && t < e->target_nr; t++)
 		for (size_t s = 0; s < list[t]->n_shards; s++)
 			list[t]->shards[s]->n_ops = 0;
+	if (req->paged)
+		page_cut(&rep, req->first_target);
 	buf = mem_alloc(met__reply__get_packed_size(&rep) + 1);
 	if (buf == NULL)
 		return -DER_NOMEM;
@@ -270,6 +299,7 @@ metrics_run(struct engine *e, struct rpc_in *in, const Met__Request *req)
 		rc = metrics_reply(e, in, targets, req);
 	for (uint32_t i = 0; i < e->target_nr; i++) {
 		free(targets[i].received);
+		free(targets[i].ops);
 		free(targets[i].shards);
 		free(targets[i].msg.shards);
 	}

@@ -166,6 +166,7 @@ discard_there(struct target *t, void *arg)
 	struct catch_conts conts = {0};
 	int rc;
 
+	pool_shard_await(&t->pools, d->pool);
 	/* The map lets a shard that cannot be opened start empty. */
 	if (shard == NULL || shard->state == POOL_SHARD_FAILED)
 		return 0;

@@ -24,6 +24,7 @@
  * every LAZY_PAUSE_MS whatever the mode, and repeats whole passes while they find less and less.
  *
  * A pass stores its position once a minute, and continues at that object after a restart.
+ * A shard that has slept keeps the schedule of its pass, and so takes the steps that it has missed.
  *
  * The coroutine counts as a user of the pool, so the pool stays open under it; closing the pool,
  * which is also how a target stops, wakes it. So does destroying a container, whose memory and
@@ -66,8 +67,8 @@ struct scrubber {
 	uint64_t stepped_ns;      /* the end of the last step */
 	uuid_t *conts;            /* of this pass */
 	uint32_t cont_nr, cont_cap;
-	struct vos_scrub_pos pos;
-	uint64_t resumed_bytes; /* that the pass had compared before a restart */
+	struct vos_scrub_pos
+	    pos; /* its bytes are those before its object, which a resumption repeats */
 	uint64_t stored_ns;
 	uint64_t urgent_bad_nr; /* found by the urgent pass before this one; 0: there was none */
 };
@@ -115,7 +116,7 @@ mode_due(const struct scrubber *s)
 			     s->t->asked_ns + IDLE_MS * 1000000ull);
 	all = held_bytes(s) * s->share;
 	all = all > st->bytes ? all : st->bytes;
-	done = all > 0 ? (st->bytes - s->resumed_bytes) / all : 1;
+	done = all > 0 ? (st->bytes - st->resumed_bytes) / all : 1;
 	return later(s->stepped_ns + PAUSE_US * 1000ull, st->begin_ns + done * period_ns(s));
 }
 
@@ -127,25 +128,34 @@ step_due(const struct scrubber *s)
 	return s->shard->scrub.urgent && soon < due ? soon : due;
 }
 
+static void co_fn
+position_store(struct scrubber *s)
+{
+	(void)vos_scrub_pos_set(s->shard->vos, &s->pos); /* or more is scrubbed twice */
+	s->stored_ns = xs_now_ns(s->t->xs);
+}
+
 /* Sleep until the next step may begin; false: there shall be none. */
 static bool co_fn
 pace(struct scrubber *s)
 {
-	if (xs_now_ns(s->t->xs) - s->stored_ns >= STORE_S * NS_PER_SEC) {
-		s->pos.bytes = s->shard->scrub.bytes;
-		(void)vos_scrub_pos_set(s->shard->vos, &s->pos); /* or more is scrubbed twice */
-		s->stored_ns = xs_now_ns(s->t->xs);
-	}
+	if (xs_now_ns(s->t->xs) - s->stored_ns >= STORE_S * NS_PER_SEC)
+		position_store(s);
 	while (wanted(s)) {
 		uint64_t now = xs_now_ns(s->t->xs), due = step_due(s);
 		bool busy = s->shard->settings.scrub == DAOS_SCRUB_MODE_LAZY &&
 			    due == s->t->asked_ns + IDLE_MS * 1000000ull;
 
+		s->shard->scrub.due_ns = due;
 		if (due <= now)
 			return true;
 		co_waitq_wait(&s->shard->changed, due);
 		if (busy)
 			s->shard->scrub.busy_ns += xs_now_ns(s->t->xs) - now;
+	}
+	if (s->shard->state == POOL_SHARD_ASLEEP && !s->shard->scrub.interrupted) {
+		s->shard->scrub.interrupted = true;
+		position_store(s);
 	}
 	return false;
 }
@@ -157,13 +167,17 @@ step(struct scrubber *s, struct vos_scrub *scrub, bool *ret_more)
 {
 	struct scrub_stats *st = &s->shard->scrub;
 	struct vos_csum_stats before, after;
+	struct vos_oid at;
 	uint64_t bytes;
 	int rc;
 
 	vos_pool_csum_stats(s->shard->vos, &before);
 	rc = vos_scrub_step(scrub, STEP_BYTES, &bytes, ret_more);
 	vos_pool_csum_stats(s->shard->vos, &after);
-	s->pos.oid = vos_scrub_at(scrub);
+	at = vos_scrub_at(scrub);
+	if (at.id.lo != s->pos.oid.id.lo || at.id.hi != s->pos.oid.id.hi)
+		s->pos.bytes = st->bytes + bytes;
+	s->pos.oid = at;
 	st->bytes += bytes;
 	st->total_bytes += bytes;
 	st->sum_nr += after.scrub_sum_nr - before.scrub_sum_nr;
@@ -271,6 +285,8 @@ compare_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 {
 	struct scrubber *s = arg;
 
+	if (b->g.oid.id.lo != s->pos.oid.id.lo || b->g.oid.id.hi != s->pos.oid.id.hi)
+		s->pos.bytes = s->shard->scrub.bytes;
 	s->pos.oid = b->g.oid;
 	return ec_each_array(b, dkey, compare_array, s);
 }
@@ -334,13 +350,16 @@ pass_begin(struct scrubber *s)
 {
 	struct scrub_stats *st = &s->shard->scrub;
 
-	st->begin_ns = xs_now_ns(s->t->xs);
+	s->stored_ns = s->stepped_ns = xs_now_ns(s->t->xs);
 	vos_scrub_pos_get(s->shard->vos, &s->pos);
-	st->bytes = s->resumed_bytes = s->pos.bytes;
-	s->stored_ns = st->begin_ns;
-	st->sum_nr = 0;
-	st->bad_nr = 0;
-	s->stepped_ns = st->begin_ns;
+	st->bytes = s->pos.bytes;
+	if (!st->interrupted || st->bytes < st->resumed_bytes) {
+		st->begin_ns = s->stepped_ns;
+		st->resumed_bytes = st->bytes;
+		st->sum_nr = 0;
+		st->bad_nr = 0;
+	}
+	st->interrupted = st->passed = false;
 	s->cont_nr = 0;
 }
 
@@ -352,6 +371,7 @@ pass_end(struct scrubber *s)
 	char uuid[37];
 
 	(void)vos_scrub_pos_set(s->shard->vos, &(struct vos_scrub_pos){0});
+	st->passed = true;
 	st->pass_nr++;
 	st->prev_ns = xs_now_ns(s->t->xs) - st->begin_ns;
 	st->prev_bytes = st->bytes;
@@ -385,7 +405,8 @@ pass(struct scrubber *s)
 		if (order < 0)
 			continue;
 		if (order > 0 || s->pos.stage == STAGE_META) {
-			s->pos = (struct vos_scrub_pos){.stage = STAGE_VALUES};
+			s->pos = (struct vos_scrub_pos){.stage = STAGE_VALUES,
+							.bytes = s->shard->scrub.bytes};
 			uuid_copy(s->pos.cont, s->conts[i]);
 		}
 		rc = scrub_wanted_cont(s, s->conts[i]);
@@ -419,21 +440,32 @@ pass_due(const struct scrubber *s)
 }
 
 static void co_fn
+pass_await(struct scrubber *s)
+{
+	while (wanted(s) && xs_now_ns(s->t->xs) < pass_due(s)) {
+		s->shard->scrub.due_ns = pass_due(s);
+		co_waitq_wait(&s->shard->changed, pass_due(s));
+	}
+}
+
+static void co_fn
 scrub_run(void *arg)
 {
 	struct scrubber *s = arg;
 	struct pool_shard *shard = s->shard;
 
+	if (shard->scrub.passed)
+		pass_await(s);
 	while (wanted(s)) {
 		bool urgent = shard->scrub.urgent;
 
 		pass(s);
-		if (urgent)
+		if (urgent && wanted(s))
 			urgent_end(s);
-		while (wanted(s) && xs_now_ns(s->t->xs) < pass_due(s))
-			co_waitq_wait(&shard->changed, pass_due(s));
+		pass_await(s);
 	}
-	shard->scrub.urgent = false;
+	if (shard->state != POOL_SHARD_ASLEEP)
+		shard->scrub.urgent = shard->scrub.passed = false;
 	free(s->conts);
 	free(s);
 	shard->scrubbing = false;

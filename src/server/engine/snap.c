@@ -87,6 +87,7 @@ engine_take_snaps(struct engine *e, Mgmt__ContSnaps *const *lists, size_t nr)
 static int co_fn
 complete_there(struct target *t, void *arg)
 {
+	pool_tab_look_soon(&t->pools); /* the first lease follows */
 	return cont_snaps_complete(&t->conts);
 }
 
@@ -161,6 +162,8 @@ step_there(struct target *t, void *arg)
 	const Eng__SnapHoldReq *req = s->req;
 	int rc = 0;
 
+	if (req->step == STEP_HOLD || req->step == STEP_CLOSE)
+		pool_shard_await(&t->pools, req->pool.data);
 	switch (req->step) {
 	case STEP_NEWEST:
 		return cont_snaps_newest_change(&t->conts, req->pool.data, req->cont.data,

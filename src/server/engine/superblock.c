@@ -55,6 +55,8 @@ stamps_encode(const struct superblock *sb, struct codec_wr *wr)
 	enum { END = SB_SLOT_BYTES - SB_HEAD_BYTES - 3 * 10 }; /* three varints fit before it */
 
 	for (uint32_t i = 0; i < sb->stamp_nr && wr->len <= END; i++) {
+		if (sb->stamps[i].filed)
+			continue;
 		codec_wr_varint(wr, sb_pool_find((void *)sb, sb->stamps[i].pool) - sb->pools);
 		codec_wr_varint(wr, sb->stamps[i].target);
 		codec_wr_varint(wr, sb->stamps[i].stamp);
@@ -67,7 +69,7 @@ stamps_decode(struct superblock *sb, struct codec_rd *rd)
 	int rc = 0;
 
 	while (rc == 0 && rd->err == 0 && codec_rd_left(rd) > 0 && sb->pool_nr > 0) {
-		struct sb_stamp stamp;
+		struct sb_stamp stamp = {0};
 
 		uuid_copy(stamp.pool, sb->pools[codec_rd_varint_max(rd, sb->pool_nr - 1)].uuid);
 		stamp.target = (uint32_t)codec_rd_varint_max(rd, sb->target_nr);
@@ -330,7 +332,7 @@ struct sb_pool *
 sb_pool_find(struct superblock *sb, const uuid_t uuid)
 {
 	for (uint32_t i = 0; i < sb->pool_nr; i++) {
-		if (uuid_compare(sb->pools[i].uuid, uuid) == 0)
+		if (memcmp(sb->pools[i].uuid, uuid, sizeof(uuid_t)) == 0)
 			return &sb->pools[i];
 	}
 	return NULL;
@@ -360,31 +362,56 @@ void
 sb_pool_del(struct superblock *sb, const uuid_t uuid)
 {
 	struct sb_pool *p = sb_pool_find(sb, uuid);
+	uint32_t kept_nr = 0;
 
-	for (uint32_t i = sb->stamp_nr; i-- > 0;)
-		if (uuid_compare(sb->stamps[i].pool, uuid) == 0)
-			sb->stamps[i] = sb->stamps[--sb->stamp_nr];
+	for (uint32_t i = 0; i < sb->stamp_nr; i++)
+		if (uuid_compare(sb->stamps[i].pool, uuid) != 0)
+			sb->stamps[kept_nr++] = sb->stamps[i];
+	sb->stamp_nr = kept_nr;
 	if (p != NULL)
 		*p = sb->pools[--sb->pool_nr];
+}
+
+static uint32_t
+stamp_pos(const struct sb_stamp *all, uint32_t nr, const uuid_t pool, uint32_t target)
+{
+	uint32_t lo = 0;
+
+	while (lo < nr) {
+		uint32_t mid = (lo + nr) / 2;
+		int order = memcmp(all[mid].pool, pool, sizeof(uuid_t));
+
+		if (order < 0 || (order == 0 && all[mid].target < target))
+			lo = mid + 1;
+		else
+			nr = mid;
+	}
+	return lo;
+}
+
+struct sb_stamp *
+sb_stamp_find(struct sb_stamp *all, uint32_t nr, const uuid_t pool, uint32_t target)
+{
+	uint32_t i = stamp_pos(all, nr, pool, target);
+
+	return i < nr && all[i].target == target && uuid_compare(all[i].pool, pool) == 0 ? &all[i]
+											 : NULL;
 }
 
 int
 sb_stamp_set(struct superblock *sb, const struct sb_stamp *stamp)
 {
 	struct sb_stamp *all = sb->stamps;
-	uint32_t i = 0;
+	uint32_t i = stamp_pos(all, sb->stamp_nr, stamp->pool, stamp->target);
 
 	if ((sb->features & FEAT_STORAGE_MARKS) == 0 || sb_pool_find(sb, stamp->pool) == NULL)
 		return 0;
-	while (i < sb->stamp_nr &&
-	       (all[i].target != stamp->target || uuid_compare(all[i].pool, stamp->pool) != 0))
-		i++;
-	if (i == sb->stamp_nr) {
-		all = mem_realloc(all, i + 1, sizeof(*all));
+	if (sb_stamp_find(all, sb->stamp_nr, stamp->pool, stamp->target) == NULL) {
+		all = mem_realloc(all, sb->stamp_nr + 1, sizeof(*all));
 		if (all == NULL)
 			return -DER_NOMEM;
+		memmove(all + i + 1, all + i, (sb->stamp_nr++ - i) * sizeof(*all));
 		sb->stamps = all;
-		sb->stamp_nr++;
 	}
 	all[i] = *stamp;
 	return 0;

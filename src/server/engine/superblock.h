@@ -20,6 +20,7 @@ enum {
 	SB_NAME_MAX = 64,
 };
 #define SB_DEV_NAME "engine.sb"
+#define STAMPS_FILE "engine.stamps" /* Rec.Stamps, sealed */
 
 struct sb_pool { /* sizes per target */
 	uuid_t uuid;
@@ -35,6 +36,7 @@ struct sb_stamp { /* of a pool's shard (server/pool/pool_stamp.c) */
 	uuid_t pool;
 	uint32_t target;
 	uint64_t stamp;
+	bool filed; /* it is in STAMPS_FILE, and left out here */
 };
 struct superblock {
 	/* content */
@@ -54,7 +56,7 @@ struct superblock {
 	uint64_t recorded;                 /* as in Mgmt.StorageReport */
 	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
 	uint32_t mark_nr;
-	struct sb_stamp *stamps;
+	struct sb_stamp *stamps; /* by pool and target */
 	uint32_t stamp_nr;
 	/* state */
 	struct dev *dev;
@@ -79,6 +81,9 @@ int sb_pool_add(struct superblock *sb, const struct sb_pool *pool);
 void sb_pool_del(struct superblock *sb, const uuid_t uuid);
 /* In memory only. A stamp for a pool that is not there is ignored. -DER_NOMEM. */
 int sb_stamp_set(struct superblock *sb, const struct sb_stamp *stamp);
+/* In such an array; NULL when there is none. */
+struct sb_stamp *sb_stamp_find(struct sb_stamp *all, uint32_t nr, const uuid_t pool,
+			       uint32_t target);
 /* Replace the list; true when it changed. Addresses that are too long are left out. */
 bool sb_set_uris(struct superblock *sb, char *const *uris, size_t nr);
 

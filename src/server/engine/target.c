@@ -12,8 +12,10 @@
 #include "proto/feature.h"
 #include "proto/senders.h"
 #include "server/engine/aggregate.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/engine/devices.h"
 #include "server/engine/usage.h"
+#include "store/vos/aggregate/vos_compact.h"
 
 /* --- what the object service asks of the engine --- */
 
@@ -301,8 +303,9 @@ shard_back(struct pool_shard *shard, void *arg)
 
 	obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
 	shard->surveyed = shard->indexed = false;
-	shard->folded_ver = 0;
+	shard->folded_ver = shard->usage_ver = 0;
 	target_agg_wake(t);
+	target_index_soon(t);
 	dtx_map_changed(&t->dtx);
 	scrub_look(t, shard->uuid);
 	atomic_store(&t->engine->usage_changed, true);
@@ -396,6 +399,58 @@ shards_stuck(bool yes, void *arg)
 		rpc_ep_set_stuck(t->ep, yes);
 }
 
+/* A shard that is asleep lets some steps of its pass become due, and takes them together. */
+static bool
+scrub_is_due(const struct pool_shard *shard, uint64_t now_ns)
+{
+	enum { WAKES_PER_PASS = 64, STEPS_APART_MS = 20 };
+
+	if (shard->settings.scrub == DAOS_SCRUB_MODE_OFF)
+		return false;
+	if (shard->state == POOL_SHARD_OPEN)
+		return shard->scrubbing &&
+		       shard->scrub.due_ns <= now_ns + STEPS_APART_MS * 1000000ull;
+	return shard->scrub.due_ns == 0 ||
+	       shard->scrub.due_ns + shard->settings.scrub_freq * 1000000000ull / WAKES_PER_PASS <=
+		   now_ns;
+}
+
+/* A target that waits for the others has no work, or they might never get their turns. */
+static bool
+map_has_work(struct target *t, struct pool_shard *shard)
+{
+	uint32_t phase = pool_map_move(shard->map)->phase, ver = shard->map_ver, up_ver;
+	enum dtx_self self = dtx_self_of(&t->dtx, shard, &up_ver);
+
+	if (self == DTX_SELF_AWAY)
+		return false;
+	if (self == DTX_SELF_BEHIND)
+		return shard->caught_ver != up_ver ||
+		       (shard->state == POOL_SHARD_ASLEEP &&
+			xs_now_ns(t->xs) - shard->sleep.since_ns > AGG_PERIOD_MS * 1000000ull);
+	return phase != MOVE_NONE && phase != MOVE_WAIT && shard->move.done_ver != ver &&
+	       (phase == MOVE_PURGE || shard->move.ready_ver != ver ||
+		shard->move.start_ver == ver);
+}
+
+static enum shard_work
+shard_work(struct pool_shard *shard, void *arg)
+{
+	struct target *t = arg;
+
+	if (shard->map == NULL || t->stopping || !target_may_serve(t))
+		return shard->state == POOL_SHARD_OPEN ? SHARD_WORK : SHARD_NO_WORK;
+	if (map_has_work(t, shard) ||
+	    (shard->usage_ver != shard->map_ver && (engine_features(t->engine) & FEAT_USAGE) != 0))
+		return SHARD_URGENT_WORK;
+	if (!shard->surveyed || shard->sleep.unfinished || shard->queued_nr > 0 ||
+	    (shard->folded_ver != shard->map_ver && dtx_may_answer(&t->dtx, shard)) ||
+	    (shard->state == POOL_SHARD_OPEN && vos_compact_wanted(shard->vos)) ||
+	    scrub_is_due(shard, xs_now_ns(t->xs)))
+		return SHARD_WORK;
+	return SHARD_NO_WORK;
+}
+
 static const struct pool_return_ops return_ops = {
     .let_go = shard_let_go,
     .read_floor = shard_read_floor,
@@ -409,6 +464,8 @@ static const struct pool_return_ops return_ops = {
     .stuck = shards_stuck,
     .may_stamp = target_may_stamp,
     .stamped = target_stamped,
+    .may_serve = target_may_serve,
+    .work = shard_work,
 };
 
 /* --- damaged values --- */
@@ -458,6 +515,7 @@ target_open(struct target *t)
 	dev_watch_init(&t->watch, t->engine->dir, t->xs);
 	pool_tab_init(&t->pools, t->xs, &t->watch.dir, t->idx);
 	t->pools.budget.max_bytes = t->engine->conf.memory_bytes / t->engine->conf.target_nr;
+	t->pools.room.open_max = t->engine->conf.open_pool_max;
 	t->pools.csum_found = csum_found;
 	t->pools.csum_arg = t;
 	t->pools.return_ops = &return_ops;

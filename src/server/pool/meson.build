@@ -1,5 +1,5 @@
 pool_svc_lib = static_library('pool_svc', 'owners.c', 'pool_anew.c', 'pool_grow.c', 'pool_out.c', 'pool_return.c', 'pool_shard.c',
-  'pool_stamp.c',
+  'pool_sleep.c', 'pool_stamp.c',
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, vos_dep, map_dep],
   pic: true)

@@ -19,6 +19,7 @@ pool_shard_reserve(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes, 
 	struct pool_shard *shard;
 	int rc;
 
+	pool_shard_await(tab, uuid);
 	if (pool_shard_enter(tab, uuid, &shard) != 0)
 		return 0;
 	rc = vos_pool_reserve(shard->vos, scm_bytes, nvme_bytes);
@@ -75,6 +76,7 @@ pool_shard_grow(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes, uin
 	shard->conf.scm_bytes = scm_bytes;
 	shard->conf.nvme_bytes = nvme_bytes;
 	pool_shard_ref(shard);
+	pool_shard_await(tab, uuid);
 	rc = grow(shard);
 	pool_shard_put(shard);
 	return rc;

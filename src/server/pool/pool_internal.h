@@ -43,6 +43,16 @@ bool co_fn pool_shard_pause(struct pool_shard *shard);
 /* It was opened again, and serves. lost_ns: since when it did not. */
 void pool_shard_back(struct pool_shard *shard, uint64_t lost_ns);
 
+/* The coroutine of a shard that is LOST and `returning`. It takes over a reference. */
+void co_fn pool_shard_return(void *shard);
+
+/* --- pool_sleep.c --- */
+
+void pool_room_init(struct pool_tab *tab);
+/* Before a VOS pool is opened. -DER_SHUTDOWN: the shard is being closed. */
+int co_fn pool_room_take(struct pool_shard *shard);
+void pool_room_give(struct pool_tab *tab);
+
 /* --- pool_stamp.c --- */
 
 /* Stamp it after the delay, and from then on whenever it has changed. */

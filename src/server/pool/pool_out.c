@@ -157,7 +157,12 @@ take_out_one(struct pool_shard *shard, void *arg)
 
 	if (bulk_only && shard->conf.nvme_bytes == 0)
 		return;
-	if (shard->state == POOL_SHARD_OPEN && !pool_shard_lost(shard, -DER_IO))
+	if (shard->state == POOL_SHARD_ASLEEP && shard->returning) {
+		shard->state = POOL_SHARD_LOST; /* its coroutine goes on with the return */
+		shard->open_rc = -DER_IO;
+	}
+	if ((shard->state == POOL_SHARD_OPEN || shard->state == POOL_SHARD_ASLEEP) &&
+	    !pool_shard_lost(shard, -DER_IO))
 		return;
 	if (is_lost(shard) && shard->open_rc == -DER_NOSPACE)
 		shard->open_rc = -DER_IO;
@@ -172,7 +177,7 @@ take_out_one(struct pool_shard *shard, void *arg)
 void
 pool_tab_take_out(struct pool_tab *tab, bool bulk_only)
 {
-	pool_tab_walk(tab, take_out_one, &bulk_only);
+	pool_tab_walk_all(tab, take_out_one, &bulk_only);
 }
 
 /* --- coming back --- */

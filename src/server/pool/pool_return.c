@@ -116,8 +116,8 @@ try_until_back(struct pool_shard *shard)
 	return rc;
 }
 
-static void co_fn
-return_run(void *arg)
+void co_fn
+pool_shard_return(void *arg)
 {
 	struct pool_shard *shard = arg;
 	const struct pool_tab *tab = shard->tab;
@@ -148,7 +148,7 @@ pool_shard_take_out(struct pool_shard *shard, int rc)
 {
 	const struct pool_tab *tab = shard->tab;
 
-	if (tab->return_ops == NULL || co_spawn(tab->xs, return_run, shard) != 0)
+	if (tab->return_ops == NULL || co_spawn(tab->xs, pool_shard_return, shard) != 0)
 		return false;
 	shard->state = POOL_SHARD_LOST;
 	shard->open_rc = rc;

@@ -51,6 +51,7 @@ pool_tab_init(struct pool_tab *tab, struct xs *xs, struct dev_dir *dir, uint32_t
 	tab->dir = dir;
 	tab->target_idx = target_idx;
 	htable_init(&tab->shards);
+	pool_room_init(tab);
 	budget_init(&tab->budget, 0);
 }
 
@@ -58,6 +59,7 @@ void
 pool_tab_fini(struct pool_tab *tab)
 {
 	assert(htable_nr(&tab->shards) == 0);
+	xs_timer_cancel(&tab->room.timer);
 	htable_fini(&tab->shards);
 }
 
@@ -88,6 +90,7 @@ pool_shard_put(struct pool_shard *shard)
 		return;
 	assert(shard->user_nr == 0 && shard->vos == NULL);
 	pool_map_put(shard->map);
+	free(shard->sleep.conts);
 	free(shard);
 }
 
@@ -155,7 +158,11 @@ pool_tab_set_settings(struct pool_tab *tab, const uuid_t uuid, const struct pool
 
 	if (shard == NULL || settings->version <= shard->settings.version)
 		return;
+	if (settings->scrub != shard->settings.scrub ||
+	    settings->scrub_freq != shard->settings.scrub_freq)
+		shard->scrub.due_ns = 0;
 	shard->settings = *settings;
+	pool_tab_look_soon(tab);
 	settings_apply(shard);
 	co_waitq_wake_all(&shard->changed);
 }
@@ -189,14 +196,18 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 
 	shard_name(shard->tab, shard->uuid, name);
 	uuid_copy(vc.pool_uuid, shard->uuid);
-	rc = vos_pool_open(shard->tab->dir, shard->tab->xs, &vc, &shard->vos);
+	rc = pool_room_take(shard);
 	if (rc != 0)
+		return rc;
+	rc = vos_pool_open(shard->tab->dir, shard->tab->xs, &vc, &shard->vos);
+	if (rc != 0) {
 		shard->vos = NULL;
-	else
-		settings_apply(shard); /* they may have come meanwhile */
-	if (rc == 0)
-		vos_pool_on_csum(shard->vos, csum_found, shard);
-	return rc;
+		pool_room_give(shard->tab);
+		return rc;
+	}
+	settings_apply(shard); /* they may have come meanwhile */
+	vos_pool_on_csum(shard->vos, csum_found, shard);
+	return 0;
 }
 
 void co_fn
@@ -205,8 +216,10 @@ pool_shard_vos_close(struct pool_shard *shard)
 	struct vos_pool *vos = shard->vos;
 
 	shard->vos = NULL; /* closing it takes a while, in which settings may come */
-	if (vos != NULL)
-		vos_pool_close(vos);
+	if (vos == NULL)
+		return;
+	vos_pool_close(vos);
+	pool_room_give(shard->tab);
 }
 
 static void
@@ -226,8 +239,13 @@ device_failed(void *arg, int rc)
 void
 pool_shard_opened(struct pool_shard *shard)
 {
+	if (shard->state != POOL_SHARD_ASLEEP)
+		shard->resync = (struct resync_pos){0};
 	shard->state = POOL_SHARD_OPEN;
-	shard->resync = (struct resync_pos){0};
+	free(shard->sleep.conts);
+	shard->sleep = (struct shard_sleep){.used_ns = shard->sleep.used_ns,
+					    .since_ns = xs_now_ns(shard->tab->xs)};
+	pool_tab_look_soon(shard->tab);
 	shard->doubted = false;
 	shard->written_off = false;
 	shard->out.reported = false;
@@ -315,6 +333,7 @@ pool_shard_close(struct pool_tab *tab, const uuid_t uuid,
 		return -DER_BUSY;
 	shard->state = POOL_SHARD_CLOSING;
 	co_waitq_wake_all(&shard->changed);
+	co_waitq_wake_all(&tab->room.freed);
 	while (shard->user_nr > 0 || shard->returning)
 		co_waitq_wait(&shard->idle, 0);
 	before_close(shard, arg);
@@ -342,6 +361,7 @@ pool_shard_reenter(struct pool_shard *shard)
 		shard->user_nr++;
 		return 0;
 	case POOL_SHARD_OPENING:
+	case POOL_SHARD_ASLEEP:
 		return -DER_AGAIN;
 	case POOL_SHARD_FAILED:
 		/* Never -DER_NONEXIST: a client would take it for a key that does not exist. */
@@ -359,17 +379,33 @@ pool_shard_reenter(struct pool_shard *shard)
 }
 
 int
-pool_shard_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard)
+pool_shard_try_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard)
 {
 	struct pool_shard *shard = pool_shard_find(tab, uuid);
 	int rc;
 
 	if (shard == NULL)
 		return -DER_NO_HDL;
+	if (shard->state == POOL_SHARD_ASLEEP)
+		pool_shard_use(shard);
 	rc = pool_shard_reenter(shard);
 	if (rc == 0)
 		*ret_shard = shard;
 	return rc;
+}
+
+int co_fn
+pool_shard_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard)
+{
+	const struct pool_shard *shard = pool_shard_find(tab, uuid);
+
+	/* A caller that is still inside would wait for itself. */
+	if (shard != NULL && shard->state == POOL_SHARD_ASLEEP && shard->user_nr == 0) {
+		pool_shard_await(tab, uuid);
+		if (!tab->return_ops->may_serve(tab->return_arg))
+			return -DER_AGAIN; /* the caller has checked that before the wait */
+	}
+	return pool_shard_try_enter(tab, uuid, ret_shard);
 }
 
 void
@@ -420,6 +456,7 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	pool_map_put(shard->map);
 	shard->map = pool_map_get(map);
 	shard->map_ver = pool_map_version(map);
+	pool_tab_look_soon(tab);
 	/* Or the other targets of the rank would end its resync for it. */
 	if (shard->written_off || shard->out.reported)
 		shard->written_off = tab->return_ops->is_down(shard, tab->return_arg);
@@ -438,14 +475,17 @@ pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid)
 struct walk {
 	void (*fn)(struct pool_shard *shard, void *arg);
 	void *arg;
+	bool all;
 };
 
 static int
 walk_one(struct hnode *n, void *arg)
 {
 	struct walk *w = arg;
+	struct pool_shard *shard = container_of(n, struct pool_shard, node);
 
-	w->fn(container_of(n, struct pool_shard, node), w->arg);
+	if (w->all || shard->state != POOL_SHARD_ASLEEP)
+		w->fn(shard, w->arg);
 	return 0;
 }
 
@@ -455,6 +495,12 @@ pool_tab_walk(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *a
 	struct walk w = {.fn = fn, .arg = arg};
 
 	htable_walk(&tab->shards, walk_one, &w);
+}
+
+void
+pool_tab_walk_all(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg), void *arg)
+{
+	htable_walk(&tab->shards, walk_one, &(struct walk){.fn = fn, .arg = arg, .all = true});
 }
 
 static int

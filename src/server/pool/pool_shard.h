@@ -15,6 +15,7 @@
 #include "proto/op_stats.h"
 #include "runtime/co.h"
 #include "server/pool/owners.h"
+#include "runtime/xs.h"
 #include "store/budget/budget.h"
 #include "store/dev/dev.h"
 #include "store/vos/vos.h"
@@ -25,6 +26,7 @@ enum pool_shard_state {
 	POOL_SHARD_FAILED,  /* cannot be opened: open_rc */
 	POOL_SHARD_LOST,    /* for a device, memory or damage; it comes back (pool_return.c) */
 	POOL_SHARD_CLOSING, /* no new users */
+	POOL_SHARD_ASLEEP,  /* closed to make room for others (pool_sleep.c) */
 };
 
 struct pool_shard;
@@ -37,6 +39,12 @@ struct pool_shard_conf {
 	uint64_t read_floor;  /* open: no read before was at an epoch above it */
 	uint64_t stamp;       /* the last one (pool_stamp.c): older files do not open */
 	bool discard;         /* open: freed space of the NVMe tier is given back */
+};
+
+enum shard_work {
+	SHARD_NO_WORK,
+	SHARD_WORK,
+	SHARD_URGENT_WORK, /* redundancy or quotas wait for it */
 };
 
 /* What others do for a shard that is lost and comes back. */
@@ -69,6 +77,20 @@ struct pool_return_ops {
 	int (*may_stamp)(void *arg);
 	/* The shard's conf has a new stamp, which its next open must get. Must not yield. */
 	void (*stamped)(const struct pool_shard *shard, void *arg);
+	/* Does the target hold a lease? */
+	bool (*may_serve)(void *arg);
+	/* Does background work need it open now? It is OPEN or ASLEEP. */
+	enum shard_work (*work)(struct pool_shard *shard, void *arg);
+};
+
+/* Which shards are open; kept by pool_sleep.c. */
+struct pool_room {
+	uint32_t open_max; /* 0 = no bound, and no shard sleeps */
+	uint32_t open_nr;
+	uint32_t waiting_nr; /* for room */
+	struct co_waitq freed;
+	struct xs_timer timer;
+	uint32_t look_ms;
 };
 
 struct pool_tab {
@@ -76,6 +98,7 @@ struct pool_tab {
 	struct dev_dir *dir;
 	uint32_t target_idx; /* part of the device names */
 	struct htable shards;
+	struct pool_room room;
 	struct budget budget; /* of their caches; without a bound at first */
 	/* Called, when set, for each damaged value found; must not yield. */
 	void (*csum_found)(struct pool_shard *shard, const struct vos_csum_event *ev, void *arg);
@@ -114,6 +137,10 @@ struct scrub_stats {
 	uint64_t sum_nr, prev_sum_nr, total_sum_nr;
 	uint64_t bytes, prev_bytes, total_bytes;
 	uint64_t bad_nr, total_bad_nr;
+	uint64_t due_ns;        /* monotonic: of its next step or pass; 0 = at once */
+	bool passed;            /* the last pass has ended */
+	bool interrupted;       /* the shard fell asleep during the pass */
+	uint64_t resumed_bytes; /* that the pass had compared before a restart */
 	bool urgent;       /* a reader has met damage, and the rest has not been looked at yet */
 	uint64_t quiet_ns; /* monotonic: until then further damage does not make it urgent again */
 };
@@ -158,6 +185,21 @@ struct shard_out {
 	uint64_t away_until_ns; /* if it is DOWN, it does not come back earlier */
 };
 
+/* Kept by pool_sleep.c. Times are monotonic. */
+struct shard_sleep {
+	uint64_t used_ns;  /* of the last request */
+	uint64_t since_ns; /* it has been open, or closed */
+	bool wanted;       /* a request has found it asleep */
+	bool waking;
+	bool unfinished; /* its containers have work that only a survey finds again */
+	/* What it had when it was closed: */
+	struct vos_space space;
+	bool undersized;
+	bool conts_known;
+	struct sleep_cont *conts; /* by uuid */
+	uint32_t cont_nr, cont_cap;
+};
+
 struct pool_shard {
 	struct hnode node;
 	struct pool_tab *tab;
@@ -175,6 +217,10 @@ struct pool_shard {
 	uint64_t back_ns;  /* when it came back last; monotonic */
 	bool hurried;      /* the next attempt is not to wait */
 	struct shard_out out;
+	struct shard_sleep sleep;
+	uint32_t queued_nr;    /* entries of its containers in the queues of background work */
+	bool usage_noted;      /* server/quota knows the shard, */
+	uint32_t usage_ver;    /* and has read its usage by this map version */
 	uint64_t stamp_due_ns; /* monotonic */
 	/* pool_anew.c */
 	bool written_off;     /* FAILED or LOST, and DOWN by its map */
@@ -250,10 +296,26 @@ bool pool_shard_grows(const struct pool_shard *shard);
 int co_fn pool_shard_unlink(struct pool_tab *tab, const uuid_t uuid);
 
 /* For an operation: 0 and the pool stays open until pool_shard_leave(). -DER_NO_HDL not here,
- * -DER_AGAIN not yet. */
-int pool_shard_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard);
-/* The same for a shard already known. */
+ * -DER_AGAIN not yet; a shard that is asleep wakes then. */
+int pool_shard_try_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard);
+/* The same, but it first waits for a shard that is asleep. It yields only for that. */
+int co_fn pool_shard_enter(struct pool_tab *tab, const uuid_t uuid, struct pool_shard **ret_shard);
+/* The same for a shard already known, but it sleeps on. */
 int pool_shard_reenter(struct pool_shard *shard);
+/* A request needs the shard: it wakes, or stays open in preference to others. */
+void pool_shard_use(struct pool_shard *shard);
+/* The same, and wait some seconds at most while it is asleep. The pool need not be here. */
+void co_fn pool_shard_await(struct pool_tab *tab, const uuid_t uuid);
+/* A shard that is asleep may have got work. */
+void pool_tab_look_soon(struct pool_tab *tab);
+/* Of a shard that is OPEN or ASLEEP; else false. ret_undersized may be NULL. */
+bool pool_shard_space(const struct pool_shard *shard, struct vos_space *ret_space,
+		      bool *ret_undersized);
+/* vos_cont_newest() without waking the shard. False: only the open shard knows it. */
+bool pool_shard_slept_newest(const struct pool_shard *shard, const uuid_t cont,
+			     uint64_t *ret_epoch);
+/* At the start: close the shard again if enough others are open. */
+void co_fn pool_shard_sleep_if_crowded(struct pool_shard *shard);
 void pool_shard_leave(struct pool_shard *shard);
 /* NULL when not in the table. No reference. */
 struct pool_shard *pool_shard_find(struct pool_tab *tab, const uuid_t uuid);
@@ -279,6 +341,9 @@ bool pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid);
 /* Some shard of the table, NULL when it is empty. */
 struct hnode *pool_tab_first(struct pool_tab *tab);
 /* Calls fn for each shard; fn must not yield. */
+void pool_tab_walk_all(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg),
+		       void *arg);
+/* The same without those that are asleep, which background work meets when they have woken. */
 void pool_tab_walk(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg),
 		   void *arg);
 

@@ -154,7 +154,7 @@ pool_read(struct collection *c, struct pool_shard *shard)
 		return 0;
 	if (c->pool->map_ver != shard->map_ver)
 		c->pool->counts = c->qt->ops->counts(c->qt->ops_arg, shard->map);
-	c->pool->map_ver = shard->map_ver;
+	c->pool->map_ver = shard->usage_ver = shard->map_ver;
 	if (!c->pool->counts)
 		return pool_list(c, NULL);
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
@@ -168,10 +168,10 @@ pool_read(struct collection *c, struct pool_shard *shard)
 static int co_fn
 pool_collect(struct collection *c)
 {
-	struct pool_shard *shard;
+	struct pool_shard *shard = pool_shard_find(c->qt->shards, c->pool->uuid);
 	int rc;
 
-	if (pool_shard_find(c->qt->shards, c->pool->uuid) == NULL) {
+	if (shard == NULL) {
 		rc = pool_list(c, NULL);
 		if (rc == 0) {
 			list_del(&c->pool->link);
@@ -179,7 +179,7 @@ pool_collect(struct collection *c)
 		}
 		return rc;
 	}
-	if (pool_shard_enter(c->qt->shards, c->pool->uuid, &shard) != 0)
+	if (pool_shard_reenter(shard) != 0)
 		return 0;
 	rc = pool_read(c, shard);
 	pool_shard_leave(shard);
@@ -193,6 +193,8 @@ pool_note(struct pool_shard *shard, void *arg)
 	struct quota_pool *pool;
 	struct list *pos;
 
+	if (shard->usage_noted)
+		return;
 	list_for_each (pos, &qt->pools)
 		if (uuid_compare(list_entry(pos, struct quota_pool, link)->uuid, shard->uuid) == 0)
 			return;
@@ -201,6 +203,7 @@ pool_note(struct pool_shard *shard, void *arg)
 		atomic_store(qt->changed, true);
 		return;
 	}
+	shard->usage_noted = true;
 	uuid_copy(pool->uuid, shard->uuid);
 	list_init(&pool->uncounted);
 	list_push_back(&qt->pools, &pool->link);

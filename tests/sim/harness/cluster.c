@@ -89,6 +89,7 @@ sc_start(struct sc *sc, uint32_t node)
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .scm_bytes = 256ull << 20,
 	    .nvme_bytes = 1ull << 30,
+	    .open_pool_max = sc->conf.open_pool_max,
 	    .first_core = -1,
 	    .on_state = on_state,
 	    .on_error = on_error,

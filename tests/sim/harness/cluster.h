@@ -65,6 +65,7 @@ struct sc_conf {
 	uint32_t node_lease_s;    /* of client nodes; 0 = they never expire */
 	uint32_t rebuild_delay_s; /* 0 = nothing is rebuilt unasked */
 	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
+	uint32_t open_pool_max;   /* of each engine; 0 = no bound */
 	bool secure;              /* engines, the administrator and agents have keys */
 };
 

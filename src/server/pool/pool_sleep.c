@@ -1,0 +1,389 @@
+/*
+ * Shards that are closed while nobody needs them. An open shard takes descriptors, mappings and
+ * memory, so a target with many pools keeps only some open. README.md has the rules.
+ *
+ * A shard falls asleep and wakes as one whose device has failed and returns (pool_return.c), but
+ * the pool goes on counting on it, and requests are told to try again. One timer chooses the
+ * shards. It runs only while the target has more pools than it keeps open.
+ */
+#define LOG_FACILITY "pool"
+
+#include "server/pool/pool_internal.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "store/vos/aggregate/vos_compact.h"
+
+enum {
+	KEPT_NR = 64,    /* shards that stay open although they are idle */
+	WORKING_NR = 16, /* further ones may wake for background work */
+	LOOK_MIN_MS = 20,
+	LOOK_URGENT_MS = 100,
+	LOOK_MAX_MS = 10000,
+};
+#define NS_PER_MS 1000000ull
+#define STAY_NS   (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
+#define IDLE_NS   (10000 * NS_PER_MS)  /* without a request */
+#define TURN_NS   (120000 * NS_PER_MS) /* for background work, while others wait */
+#define AWAIT_NS  (3000 * NS_PER_MS)
+
+struct sleep_cont {
+	uuid_t uuid;
+	uint64_t newest;
+};
+
+static uint32_t
+working_max(const struct pool_room *room)
+{
+	return MIN(WORKING_NR, (room->open_max + 3) / 4);
+}
+
+static uint32_t
+kept_max(const struct pool_room *room)
+{
+	return MIN(KEPT_NR, room->open_max - working_max(room));
+}
+
+/* --- what is known of a closed shard --- */
+
+bool
+pool_shard_space(const struct pool_shard *shard, struct vos_space *ret_space, bool *ret_undersized)
+{
+	bool open = shard->state == POOL_SHARD_OPEN;
+
+	if (!open && shard->state != POOL_SHARD_ASLEEP)
+		return false;
+	if (open)
+		vos_pool_space(shard->vos, ret_space);
+	else
+		*ret_space = shard->sleep.space;
+	if (ret_undersized != NULL)
+		*ret_undersized = open ? vos_pool_is_smaller(shard->vos, shard->conf.scm_bytes,
+							     shard->conf.nvme_bytes)
+				       : shard->sleep.undersized;
+	return true;
+}
+
+static int
+cont_add(const uuid_t uuid, void *arg)
+{
+	struct shard_sleep *s = arg;
+	int rc = mem_grow(&s->conts, NULL, &s->cont_cap, s->cont_nr + 1, sizeof(*s->conts));
+
+	if (rc == 0)
+		uuid_copy(s->conts[s->cont_nr++].uuid, uuid);
+	return rc;
+}
+
+/* A schedule asks for every container's newest change in each period. */
+static void co_fn
+conts_note(struct pool_shard *shard)
+{
+	struct shard_sleep *s = &shard->sleep;
+	int rc = vos_cont_list(shard->vos, cont_add, s);
+
+	for (uint32_t i = 0; rc == 0 && i < s->cont_nr; i++) {
+		struct vos_cont *cont;
+
+		rc = s->wanted ? -DER_CANCELED : vos_cont_open(shard->vos, s->conts[i].uuid, &cont);
+		if (rc != 0)
+			break;
+		s->conts[i].newest = vos_cont_newest(cont);
+		vos_cont_close(cont);
+		co_yield();
+	}
+	s->conts_known = rc == 0;
+}
+
+static int
+cont_cmp(const void *uuid, const void *cont)
+{
+	return memcmp(uuid, ((const struct sleep_cont *)cont)->uuid, sizeof(uuid_t));
+}
+
+bool
+pool_shard_slept_newest(const struct pool_shard *shard, const uuid_t cont, uint64_t *ret_epoch)
+{
+	const struct shard_sleep *s = &shard->sleep;
+	const struct sleep_cont *found = NULL;
+
+	if (shard->state != POOL_SHARD_ASLEEP || !s->conts_known)
+		return false;
+	if (s->cont_nr > 0)
+		found = bsearch(cont, s->conts, s->cont_nr, sizeof(*found), cont_cmp);
+	*ret_epoch = found != NULL ? found->newest : 0;
+	return true;
+}
+
+/* --- falling asleep, and waking --- */
+
+static void co_fn
+fall_asleep(struct pool_shard *shard)
+{
+	const struct pool_tab *tab = shard->tab;
+
+	while (shard->user_nr > 0)
+		co_waitq_wait(&shard->idle, 0);
+	shard->sleep.unfinished |= shard->queued_nr > 0 || vos_compact_wanted(shard->vos);
+	tab->return_ops->let_go(shard, tab->return_arg);
+	conts_note(shard);
+	vos_pool_space(shard->vos, &shard->sleep.space);
+	pool_shard_vos_close(shard);
+	shard->sleep.since_ns = xs_now_ns(tab->xs);
+	pool_tab_look_soon(shard->tab);
+}
+
+/* Closes an open shard, and opens one that is wanted. */
+static void co_fn
+change_run(void *arg)
+{
+	struct pool_shard *shard = arg;
+	struct pool_tab *tab = shard->tab;
+	int rc = 0;
+
+	if (shard->vos != NULL)
+		fall_asleep(shard);
+	shard->sleep.waking |= shard->sleep.wanted;
+	if (shard->state == POOL_SHARD_ASLEEP && shard->sleep.waking)
+		rc = pool_shard_reopen(shard);
+	if (shard->state == POOL_SHARD_LOST || shard->out.reporting) {
+		pool_shard_return(shard); /* its device was taken out meanwhile */
+		return;
+	}
+	shard->returning = false;
+	if (shard->state == POOL_SHARD_ASLEEP && shard->vos != NULL) {
+		pool_shard_opened(shard);
+		tab->return_ops->back(shard, tab->return_arg);
+	} else if (shard->state == POOL_SHARD_ASLEEP && rc != 0 && !pool_shard_lost(shard, rc)) {
+		pool_shard_failed(shard, rc);
+	}
+	co_waitq_wake_all(&shard->idle);
+	pool_shard_put(shard);
+}
+
+/* Without memory nothing changes, and the next request or look tries again. */
+static bool
+change(struct pool_shard *shard)
+{
+	if (co_spawn(shard->tab->xs, change_run, shard) != 0)
+		return false;
+	pool_shard_space(shard, &shard->sleep.space, &shard->sleep.undersized);
+	shard->sleep.waking = shard->state == POOL_SHARD_ASLEEP;
+	shard->state = POOL_SHARD_ASLEEP;
+	shard->returning = true;
+	pool_shard_ref(shard);
+	co_waitq_wake_all(&shard->changed);
+	return true;
+}
+
+void
+pool_shard_use(struct pool_shard *shard)
+{
+	shard->sleep.used_ns = xs_now_ns(shard->tab->xs);
+	if (shard->state != POOL_SHARD_ASLEEP)
+		return;
+	shard->sleep.wanted = true;
+	if (!shard->returning && shard->tab->room.waiting_nr < KEPT_NR)
+		change(shard);
+}
+
+static void co_fn
+change_await(struct pool_shard *shard, uint64_t until_ns)
+{
+	int rc = 0;
+
+	pool_shard_ref(shard);
+	while (rc == 0 && shard->state == POOL_SHARD_ASLEEP && shard->returning)
+		rc = co_waitq_wait(&shard->idle, until_ns);
+	pool_shard_put(shard);
+}
+
+void co_fn
+pool_shard_await(struct pool_tab *tab, const uuid_t uuid)
+{
+	struct pool_shard *shard = pool_shard_find(tab, uuid);
+
+	if (shard == NULL)
+		return;
+	pool_shard_use(shard);
+	change_await(shard, xs_now_ns(tab->xs) + AWAIT_NS);
+}
+
+void co_fn
+pool_shard_sleep_if_crowded(struct pool_shard *shard)
+{
+	const struct pool_room *room = &shard->tab->room;
+
+	if (room->open_max != 0 && room->open_nr > kept_max(room) &&
+	    shard->state == POOL_SHARD_OPEN && change(shard))
+		change_await(shard, 0);
+}
+
+/* --- choosing --- */
+
+/* How much an open shard is needed. */
+enum need { NEED_NONE, NEED_TURN_OVER, NEED_WORK, NEED_URGENT_WORK, NEED_REQUESTS, NEED_NR };
+
+struct census {
+	uint64_t now_ns;
+	uint32_t nr[NEED_NR];
+	struct pool_shard *oldest[NEED_NR]; /* of those that may fall asleep */
+	struct pool_shard
+	    *due[SHARD_URGENT_WORK + 1]; /* has slept longest of those with such work */
+	uint32_t open_nr, falling_nr, waking_nr, asleep_nr;
+};
+
+static enum need
+need_of(struct pool_shard *shard, uint64_t now_ns)
+{
+	const struct pool_tab *tab = shard->tab;
+	enum shard_work work = tab->return_ops->work(shard, tab->return_arg);
+
+	if (shard->sleep.used_ns != 0 && now_ns < shard->sleep.used_ns + IDLE_NS)
+		return NEED_REQUESTS;
+	if (shard->user_nr == shard->scrubbing && work == SHARD_NO_WORK)
+		return NEED_NONE;
+	if (now_ns >= shard->sleep.since_ns + TURN_NS)
+		return NEED_TURN_OVER;
+	return work == SHARD_URGENT_WORK ? NEED_URGENT_WORK : NEED_WORK;
+}
+
+static void
+count_open(struct pool_shard *shard, struct census *c)
+{
+	enum need need = need_of(shard, c->now_ns);
+	struct pool_shard **oldest = &c->oldest[need];
+
+	c->open_nr++;
+	c->nr[need]++;
+	if ((need == NEED_NONE || c->now_ns >= shard->sleep.since_ns + STAY_NS) &&
+	    (*oldest == NULL || shard->sleep.used_ns < (*oldest)->sleep.used_ns))
+		*oldest = shard;
+}
+
+static void
+count(struct pool_shard *shard, void *arg)
+{
+	const struct pool_tab *tab = shard->tab;
+	struct census *c = arg;
+	struct pool_shard **due;
+
+	if (shard->state == POOL_SHARD_OPEN)
+		count_open(shard, c);
+	if (shard->state != POOL_SHARD_ASLEEP)
+		return;
+	c->asleep_nr++;
+	if (shard->returning) {
+		c->waking_nr += shard->sleep.waking;
+		/* A request inside may wait for another shard. */
+		c->falling_nr += !shard->sleep.waking && shard->user_nr == 0;
+		return;
+	}
+	due = &c->due[tab->return_ops->work(shard, tab->return_arg)];
+	if (*due == NULL || shard->sleep.since_ns < (*due)->sleep.since_ns)
+		*due = shard;
+}
+
+static struct pool_shard *
+least_needed(const struct census *c, enum need most)
+{
+	for (enum need need = NEED_NONE; need <= most; need++)
+		if (c->oldest[need] != NULL)
+			return c->oldest[need];
+	return NULL;
+}
+
+/* The shard that is to fall asleep or to wake next, or NULL. */
+static struct pool_shard *
+choose(const struct pool_room *room, const struct census *c)
+{
+	uint32_t urgent_nr = c->nr[NEED_URGENT_WORK] + c->waking_nr;
+	uint32_t working_nr = c->nr[NEED_TURN_OVER] + c->nr[NEED_WORK] + urgent_nr;
+
+	if (room->open_nr + room->waiting_nr > room->open_max + c->falling_nr)
+		return least_needed(c, NEED_REQUESTS);
+	if (c->open_nr > kept_max(room) && c->oldest[NEED_NONE] != NULL)
+		return c->oldest[NEED_NONE];
+	if (c->due[SHARD_URGENT_WORK] != NULL && urgent_nr < working_max(room))
+		return c->due[SHARD_URGENT_WORK];
+	if (c->due[SHARD_WORK] == NULL)
+		return NULL;
+	if (c->waking_nr < working_max(room) &&
+	    (working_nr < working_max(room) ||
+	     c->open_nr + c->waking_nr < kept_max(room) + working_max(room)))
+		return c->due[SHARD_WORK];
+	return least_needed(c, NEED_TURN_OVER);
+}
+
+static void
+look(struct xs_timer *timer)
+{
+	struct pool_tab *tab = timer->arg;
+	struct pool_room *room = &tab->room;
+	struct census c = {.now_ns = xs_now_ns(tab->xs)};
+	struct pool_shard *shard;
+
+	pool_tab_walk_all(tab, count, &c);
+	shard = choose(room, &c);
+	if (shard != NULL && change(shard))
+		room->look_ms = 1;
+	else if (room->waiting_nr > 0)
+		room->look_ms = LOOK_MIN_MS;
+	else if (c.due[SHARD_URGENT_WORK] != NULL)
+		room->look_ms = LOOK_URGENT_MS;
+	else if (c.asleep_nr > 0 || c.open_nr > kept_max(room))
+		room->look_ms = MIN(2 * room->look_ms + LOOK_MIN_MS, LOOK_MAX_MS);
+	else
+		room->look_ms = 0;
+	if (room->look_ms != 0)
+		xs_timer_arm(tab->xs, timer, c.now_ns + room->look_ms * NS_PER_MS);
+}
+
+void
+pool_tab_look_soon(struct pool_tab *tab)
+{
+	struct pool_room *room = &tab->room;
+
+	if (room->open_max == 0 || (room->look_ms == 0 ? htable_nr(&tab->shards) <= kept_max(room)
+						       : room->look_ms <= 2 * LOOK_MIN_MS))
+		return;
+	room->look_ms = LOOK_MIN_MS;
+	xs_timer_arm(tab->xs, &room->timer, xs_now_ns(tab->xs) + LOOK_MIN_MS * NS_PER_MS);
+}
+
+/* --- the bound --- */
+
+void
+pool_room_init(struct pool_tab *tab)
+{
+	co_waitq_init(&tab->room.freed);
+	xs_timer_init(&tab->room.timer, look, tab);
+}
+
+int co_fn
+pool_room_take(struct pool_shard *shard)
+{
+	struct pool_room *room = &shard->tab->room;
+
+	while (room->open_max != 0 && room->open_nr >= room->open_max) {
+		if (shard->state == POOL_SHARD_CLOSING)
+			return -DER_SHUTDOWN;
+		room->waiting_nr++;
+		pool_tab_look_soon(shard->tab);
+		co_waitq_wait(&room->freed, 0);
+		room->waiting_nr--;
+	}
+	room->open_nr++;
+	return 0;
+}
+
+void
+pool_room_give(struct pool_tab *tab)
+{
+	tab->room.open_nr--;
+	co_waitq_wake_all(&tab->room.freed);
+}
