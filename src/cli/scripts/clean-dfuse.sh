@@ -9,6 +9,8 @@ case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
 bin=$(dirname "$(realpath "$0")")
 [ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
 	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+# shellcheck source=mount-points.sh
+. "$bin/../share/daos/mount-points.sh" || exit 1
 
 rc=0
 if [ "$1" != --here ]; then
@@ -22,11 +24,10 @@ shift
 
 # Print the /proc directories of the caller's dfuse processes that serve the directory $1, in this mount namespace.
 servers() {
-	local comm proc
-	while read -r comm; do
-		proc=${comm%/comm}
-		[ -O "$proc" ] && [ "$proc/ns/mnt" -ef /proc/self/ns/mnt ] && grep -qszxF -- "$1" "$proc/cmdline" && echo "$proc"
-	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
+	local proc
+	for proc in $(dfuse_processes "$1"); do
+		[ -O "$proc" ] && [ "$proc/ns/mnt" -ef /proc/self/ns/mnt ] && echo "$proc"
+	done
 }
 # Unmount $1 and wait until dfuse has closed the container, so that the caller can destroy it at once.
 unmount() {
@@ -43,6 +44,7 @@ unmount() {
 		while [ -e "$proc/exe" ] && [ $SECONDS -lt $deadline ]; do sleep 0.02; done
 		[ ! -e "$proc/exe" ] || echo "clean-dfuse.sh: $1 is unmounted; dfuse (process ${proc#/proc/}) is still ending" >&2
 	done
+	mount_point_remove "$1"
 }
 
 for pc in "$@"; do

@@ -11,6 +11,8 @@ bin=$(dirname "$(realpath "$0")")
 	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
 # shellcheck source=job-hooks.sh
 . "$bin/../share/daos/job-hooks.sh" || exit 1
+# shellcheck source=mount-points.sh
+. "$bin/../share/daos/mount-points.sh" || exit 1
 hook_begin "$@"
 rc=0
 
@@ -49,28 +51,31 @@ stop() {
 
 # Print PID:START of the user's dfuse processes that have the id of one of the recorded jobs in their environment.
 job_daemons() {
-	local comm proc start
+	local proc start
 	local -a marks=()
 	while read -r id; do marks+=(-e "PBS_JOBID=$id" -e "SLURM_JOB_ID=$id"); done <"$record/jobs"
-	while read -r comm; do
-		proc=${comm%/comm}
+	for proc in $(dfuse_processes); do
 		start=$(start_time "${proc#/proc/}") && [ "$(stat -c %u "$proc" 2>/dev/null)" = "$uid" ] &&
 			as_user grep -qszxF "${marks[@]}" "$proc/environ" && echo "${proc#/proc/}:$start"
-	done < <(grep -lsx dfuse /proc/[0-9]*/comm </dev/null)
+	done
 }
 
 remove_mounts() {
 	local escaped dir err
-	local -a daemons
+	local -a daemons dirs=()
 	mapfile -t daemons < <(job_daemons)
 	# The last mount goes first, as it may be inside an earlier one. A lazy unmount also works while a program uses the mount.
 	while read -r _ escaped; do
 		printf -v dir %b "${escaped//\\/\\0}"
+		dirs+=("$dir")
+		# A dfuse whose mount is still in use ends only by SIGKILL, so its delayed changes are stored first.
+		as_user timeout -s KILL 10 sync -- "$dir" 2>/dev/null </dev/null
 		err=$(as_user timeout -s KILL 10 fusermount3 -uz -- "$dir" 2>&1 </dev/null) && continue
 		complain "cannot unmount $dir: ${err:-no answer within 10 s}"
 		rc=1
 	done < <(user_mounts | grep -vxFf "$record/mounts" | tac)
 	wait_for 20 "${daemons[@]}" || stop "${daemons[@]}"
+	for dir in "${dirs[@]}"; do mount_point_remove "$dir" as_user; done
 }
 
 if [ ! -e "$record/running/$job" ]; then

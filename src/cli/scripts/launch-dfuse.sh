@@ -38,6 +38,6 @@ rc=0
 for pc in "${containers[@]}"; do
 	pool=${pc%%:*} cont=${pc#*:}
 	"$bin/job-nodes.sh" "$bin/start-dfuse.sh" --shared-dir -m "/tmp/$pool/$cont" --pool "$pool" --cont "$cont" \
-		"${dfuse_options[@]}" || rc=1
+		--job "${dfuse_options[@]}" || rc=1
 done
 exit $rc

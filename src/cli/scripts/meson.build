@@ -8,7 +8,7 @@ foreach script : [
     install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 endforeach
 install_data('job-nodes.sh', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
-install_data('job-hooks.sh', install_dir: 'share/daos', install_mode: 'rw-r--r--')
+install_data('job-hooks.sh', 'mount-points.sh', install_dir: 'share/daos', install_mode: 'rw-r--r--')
 
 foreach module, other : {'daos': 'daos_perf', 'daos_perf': 'daos'}
   install_data(

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Mount a POSIX container: start-dfuse.sh -m DIR --pool POOL --cont CONT [dfuse options]
-# Creates DIR if missing. Exit 0 once the mount works.
+# Creates DIR if missing, write-protected, so that it takes no files without the mount. Exit 0 once the mount works.
 set -uo pipefail
 die() { echo "ERROR: start-dfuse.sh: $1" >&2; exit 1; }
 usage() { echo "Usage: start-dfuse.sh [--shared-dir] -m DIR --pool POOL --cont CONT [further dfuse options]"; }
@@ -44,7 +44,7 @@ share() {
 	[ -d "$1" ] || die "$1 is a file of user $name; $elsewhere"
 	[ "$owner" != 0 ] || [ ! -w "$1" ] || return 0
 	[ "$2" = 1777 ] && [ "$owner" = 0 ] && [ -e "$dir" ] && return # the administrator made the mount point too
-	[ $((0$(stat -Lc %a -- "$1") & 01777)) = $((0$2)) ] ||
+	[ $((0$(stat -Lc %a -- "$1") & 01077)) = $((0$2 & 01077)) ] ||
 		die "$1 belongs to user $name, who has not shared it (chmod $2 $1); $elsewhere"
 }
 
@@ -57,8 +57,16 @@ if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 	die "$dir is mounted already; fusermount3 -u unmounts it"
 fi
 if [ $shared = 1 ]; then
-	share "$dir" 777 # fusermount3 lets a user mount on any writable directory without the sticky bit
+	# fusermount3 lets a user mount on any writable directory without the sticky bit. So if nobody removes this one, the next user
+	# can still mount. Root's mounts serve other users, who need the protection themselves.
+	share "$dir" 577
+	if [ -O "$dir" ] && [ ! -L "$dir" ]; then
+		chmod "$([ "$EUID" = 0 ] && echo a || echo u)-w" -- "$dir"
+	elif [ "$EUID" != 0 ]; then
+		echo "start-dfuse.sh: warning: $dir belongs to another user, so it takes files once the mount is gone" >&2
+	fi
 else
-	mkdir -p -- "$dir" || die "cannot create $dir"
+	# shellcheck disable=SC2174 # the mode is for the mount point alone
+	mkdir -p -m "$(printf %o $((0555 & ~0$(umask))))" -- "$dir" || die "cannot create $dir"
 fi
 exec "$bin/dfuse" -m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}"

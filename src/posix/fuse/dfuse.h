@@ -61,7 +61,12 @@ struct dfuse_conf {
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
 	bool disable_caching, local_locks;
-	bool hard; /* calls wait for absent servers without limit */
+	bool hard;   /* calls wait for absent servers without limit */
+	bool of_job; /* no signal ends it but SIGKILL */
+	bool no_atime;
+	uint32_t wait_s;      /* for the agent and the servers, before mounting */
+	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
+	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */
 	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
 };
 

@@ -8,6 +8,7 @@
 #include "posix/fuse/kept.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/start/start.h"
 
 /* Buffers of requests come and go all the time, and fresh memory costs page faults. */
 enum { MMAP_MIN_BYTES = 8 << 20, TRIM_MIN_BYTES = 32 << 20 };
@@ -32,6 +33,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 	if (d->conf.local_locks)
 		conn->want &= ~(unsigned)(FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS);
 	if (d->ready_fd >= 0) {
+		setsid(); /* no earlier: autofs knows its mount helper by the process group */
 		if (write(d->ready_fd, "R", 1) != 1)
 			fprintf(stderr, "dfuse: nobody waits for the mount any more\n");
 		/* whoever reads what the caller prints would otherwise wait until we end */
@@ -86,21 +88,27 @@ static int
 session_open(struct dfuse *d, char *err, size_t err_len)
 {
 	struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
-	char opts[256];
+	char opts[256], *source = NULL;
 
-	snprintf(opts, sizeof(opts),
-		 "-ofsname=dfuse,subtype=daos,default_permissions,noatime,max_read=%d%s%s",
+	snprintf(opts, sizeof(opts), "-osubtype=daos,default_permissions,max_read=%d%s%s%s",
 		 DFUSE_MAX_IO, d->conf.read_only ? ",ro" : "",
-		 d->conf.multi_user ? ",allow_other" : "");
+		 d->conf.multi_user ? ",allow_other" : "", d->conf.no_atime ? ",noatime" : "");
 	fuse_opt_add_arg(&args, "dfuse");
 	fuse_opt_add_arg(&args, opts);
-	d->session = fuse_session_new(&args, &dfuse_ops, sizeof(dfuse_ops), d);
+	snprintf(opts, sizeof(opts), "-ofsname=%s",
+		 d->conf.source != NULL ? d->conf.source : "dfuse");
+	if (fuse_opt_add_opt_escaped(&source, opts) == 0 &&
+	    (d->conf.kernel_options == NULL ||
+	     fuse_opt_add_opt(&source, d->conf.kernel_options) == 0) &&
+	    fuse_opt_add_arg(&args, source) == 0)
+		d->session = fuse_session_new(&args, &dfuse_ops, sizeof(dfuse_ops), d);
+	free(source);
 	fuse_opt_free_args(&args);
 	if (d->session == NULL) {
 		snprintf(err, err_len, "cannot set up the FUSE session");
 		return EIO;
 	}
-	if (fuse_session_mount(d->session, d->conf.mountpoint) != 0) {
+	if (mountpoint_mount(d->session, d->conf.mountpoint) != 0) {
 		snprintf(err, err_len, "cannot mount %s (is /dev/fuse usable by you?)",
 			 d->conf.mountpoint);
 		return EIO;

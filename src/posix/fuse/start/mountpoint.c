@@ -1,0 +1,103 @@
+/* The place of the mount: a directory, or the descriptor of a mount that the caller has made. */
+#include <fcntl.h>
+#include <limits.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "posix/fuse/start/start.h"
+
+enum { FUSE_DEVICE_MAJOR = 10, FUSE_DEVICE_MINOR = 229, MOUNT_TRY_MAX = 32 };
+
+int
+mountpoint_descriptor(const char *path)
+{
+	static const char prefix[] = "/dev/fd/";
+	char *end;
+	long fd;
+
+	if (strncmp(path, prefix, strlen(prefix)) != 0)
+		return -1;
+	path += strlen(prefix);
+	fd = strtol(path, &end, 10);
+	return end != path && *end == '\0' && fd >= 0 && fd <= INT_MAX ? (int)fd : -1;
+}
+
+static bool
+is_mounted(const char *path)
+{
+	FILE *f = setmntent("/proc/self/mounts", "re");
+	const struct mntent *m;
+	bool found = false;
+
+	if (f == NULL)
+		return false;
+	while (!found && (m = getmntent(f)) != NULL)
+		found = strcmp(m->mnt_dir, path) == 0 && strncmp(m->mnt_type, "fuse", 4) == 0;
+	endmntent(f);
+	return found;
+}
+
+int
+mountpoint_check(struct dfuse_conf *c)
+{
+	static char real[PATH_MAX];
+	int fd = mountpoint_descriptor(c->mountpoint);
+	struct stat st = {0};
+
+	if (fd >= 0 && (fstat(fd, &st) != 0 || !S_ISDIR(st.st_mode))) {
+		if (!S_ISCHR(st.st_mode) ||
+		    st.st_rdev != makedev(FUSE_DEVICE_MAJOR, FUSE_DEVICE_MINOR))
+			return start_fail("%s is not an open descriptor of /dev/fuse",
+					  c->mountpoint);
+		return 0;
+	}
+	if (is_mounted(c->mountpoint))
+		return start_fail("%s is mounted already", c->mountpoint);
+	if (realpath(c->mountpoint, real) == NULL)
+		return start_fail("mountpoint %s: %s", c->mountpoint, strerror(errno));
+	c->mountpoint = real;
+	if (is_mounted(real))
+		return start_fail("%s is mounted already", real);
+	if (stat(real, &st) != 0 || !S_ISDIR(st.st_mode))
+		return start_fail("mountpoint %s is not a directory", real);
+	return 0;
+}
+
+static bool
+is_protected(int dir, struct stat *st)
+{
+	return fstat(dir, st) == 0 && st->st_uid == geteuid() && (st->st_mode & S_IWUSR) == 0;
+}
+
+/*
+ * The scripts write-protect their mount points, so that no file lands on the node's disk once the
+ * mount is gone. fusermount3 demands write access, so the owner has it while mounting. On a shared
+ * file system, another node's dfuse may restore the protection in that moment.
+ */
+int
+mountpoint_mount(struct fuse_session *session, const char *path)
+{
+	int dir = geteuid() == 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool again = true;
+	int rc = -1;
+
+	if (dir < 0)
+		return fuse_session_mount(session, path);
+	for (int i = 0; again && i < MOUNT_TRY_MAX; i++) {
+		struct stat before, after;
+		bool was_protected = is_protected(dir, &before);
+		bool lifted = was_protected && fchmod(dir, before.st_mode | S_IWUSR) == 0;
+
+		rc = fuse_session_mount(session, path);
+		again = rc != 0 && lifted == was_protected && is_protected(dir, &after);
+		if (lifted)
+			fchmod(dir, before.st_mode);
+	}
+	close(dir);
+	return rc;
+}
