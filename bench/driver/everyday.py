@@ -114,7 +114,7 @@ class Everyday:
         self.archive = Path()
 
     @contextlib.contextmanager
-    def older_mount(self) -> Iterator[Way]:
+    def older_mount(self, *options: str) -> Iterator[Way]:
         name = self.bench.args.older
         directory = tempfile.mkdtemp(prefix="older.", dir=self.bench.scratch)
         system = System(name if os.path.isdir(name) else build_commit(name), directory)
@@ -122,7 +122,7 @@ class Everyday:
             system.configure(1, 3)
             system.start()
             system.create()
-            yield Way(system.mount("m"), system.env)
+            yield Way(system.mount("m", *options), system.env)
         finally:
             system.stop()
             shutil.rmtree(directory)
@@ -150,9 +150,9 @@ class Everyday:
         preloaded = Way(plain.where, dict(plain.env, LD_PRELOAD=os.path.join(self.bench.args.prefix, "lib64", "libpil4dfs.so")))
         self.compare(name, preloaded, plain, "the mount", dict.fromkeys(ROWS, 1.05))
 
-    def default_beside_older(self) -> None:
-        with self.older_mount() as older:
-            self.compare("older", self.mount("everyday-newer"), older, "the older release", dict.fromkeys(CHANGES, 1 / 1.5))
+    def beside_older(self, name: str, *options: str) -> None:
+        with self.older_mount(*options) as older:
+            self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release", dict.fromkeys(ROWS, 1.1))
 
     def run(self) -> None:
         if shutil.which("git") is None:
@@ -174,6 +174,7 @@ class Everyday:
                 "library, all": lambda: self.library("library, all", ALL),
             }
             if self.bench.args.older:
-                cases["older"] = self.default_beside_older
+                cases["older, default"] = lambda: self.beside_older("default")
+                cases["older, all"] = lambda: self.beside_older("all", ALL)
             for name, case in cases.items():
                 self.bench.attempt(GROUP, name, case)
