@@ -256,7 +256,7 @@ for size in 100, 100000:
 	unmount "$work/reader"
 }
 
-delegs_refused_write() { # it leaves no trace in times or pages, and renames go on
+delegs_refused_write() { # it leaves no trace in times or pages, and renames and removals go on
 	daos container create --type=POSIX --properties=rd_fac:1,quota:4MiB --file-oclass=EC_2P1G1 tank refusing
 	mount_as refusing tank refusing
 	head -c 100000 /dev/zero >refusing/file
@@ -279,6 +279,13 @@ for n in range(200):
     os.rename(f"{n % 7}/moved", f"{(n + 1) % 7}/moved")
     if n % 2:
         os.chmod(f"{(n + 1) % 7}/moved", 0o600 + n % 64)'
+	mount_as keeper tank refusing
+	{
+		rm refusing/small refusing/file
+		cmp - <(head -c 32768 /dev/zero) <&7
+		cmp - <(head -c 100000 /dev/zero) <&8
+	} 7<keeper/small 8<keeper/file
+	unmount "$work/keeper"
 	unmount "$work/refusing"
 	daos container destroy tank refusing
 }
