@@ -14,7 +14,8 @@ enum deleg_note_flags {
 	NOTE_UNOPENED = 1 << 1,
 	/* A commit that removes a name: its updates may use the room that is kept for removals. */
 	NOTE_REMOVES = 1 << 2,
-	NOTE_FLAGS = 7,
+	NOTE_RENAMES = 1 << 3, /* the same, but only in the data tier */
+	NOTE_FLAGS = 15,
 };
 
 struct deleg_note {

@@ -6,7 +6,8 @@ default_tests delegs_read_once delegs_delayed_tree delegs_stored_at_exit
 full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_pool delegs_rollback delegs_server_restart
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
-full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write delegs_regained
+full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
+full_tests delegs_regained delegs_renames_when_full
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -490,6 +491,23 @@ delegs_full_pool() { # the call gets the error, and nothing is lost
 	sync small
 	unmount "$work/small"
 	dmg pool destroy --recursive small
+}
+
+delegs_renames_when_full() { # the data of small files moves although its tier is full
+	dmg pool create --ranks=0 --scm-size=64MiB --nvme-size=64MiB filled
+	daos container create --type=POSIX filled home
+	mount_as filled filled home
+	head -c 30000 /dev/urandom | tee first >filled/first
+	head -c 30000 /dev/urandom | tee second >filled/second
+	not dd if=/dev/zero of=filled/ballast bs=1M
+	not dd if=/dev/zero of=filled/rest bs=16k
+	exec 7<filled/second
+	mv filled/first filled/second
+	cmp - second <&7
+	exec 7<&-
+	cmp first filled/second
+	unmount "$work/filled"
+	dmg pool destroy --recursive filled
 }
 
 delegs_rollback() { # neither a cache nor a delayed change outlasts it

@@ -51,6 +51,7 @@ struct name_change {
 	bool may_delay;   /* its function only uses entries */
 	bool keeps;       /* others may have its files open, so they get E_OPENED */
 	bool removes;     /* NOTE_REMOVES */
+	bool renames;     /* NOTE_RENAMES */
 	/* Of one attempt: */
 	bool checks; /* NOTE_UNOPENED */
 	uint32_t leaving_nr, leaving[2];

@@ -294,13 +294,19 @@ part_of(const struct change *c, uint32_t shard)
 	return &c->parts->part[member_of(c, shard)];
 }
 
-/* A file that is open moves to an orphan object when it is removed, also in a full pool. */
+/* A small file's data moves when the file is renamed, or removed while it is open, also in a full
+ * pool. Renames leave the heap's reserve to removals. */
 static bool
-is_removal(const struct tx_msg *m)
+is_removal(const struct tx_list *l)
 {
 	enum { REMOVAL_BYTES = 256 << 10 };
+	const struct tx_msg *m = l->m;
+	struct vos_space space = {0};
 
-	return (m->head.note.flags & NOTE_REMOVES) != 0 && m->list_len <= REMOVAL_BYTES;
+	if ((m->head.note.flags & NOTE_RENAMES) != 0)
+		vos_pool_space(l->cont->pool->vos, &space);
+	return ((m->head.note.flags & NOTE_REMOVES) != 0 || space.scm_free > REMOVAL_BYTES) &&
+	       m->list_len <= REMOVAL_BYTES;
 }
 
 static int co_fn
@@ -319,7 +325,7 @@ work_update(const struct tx_list *l, struct rpc_in *in, struct change *c, struct
 	    .iod_nr = c->rw.iod_nr,
 	    .sums = c->sums.iods,
 	    .uncached = l->m->list_len > TX_BYTES_SMALL,
-	    .gives_back = is_removal(l->m),
+	    .gives_back = is_removal(l),
 	};
 	if (part != NULL) {
 		c->io.hold = obj_hold_of(obj_ec_hold(c->parts, member_of(c, oid->shard)));

@@ -368,6 +368,10 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	time_ns = dir_time_next(dfs, m->to.dir);
 	m->change.time_ns = max(m->change.time_ns, time_ns);
 	rc = tx_run_names(dfs, move_tx, m, &m->change);
+	if (rc == ENOSPC && dfs_delegates(dfs)) {
+		m->change.renames = true;
+		rc = tx_run_names(dfs, move_tx, m, &m->change);
+	}
 	if (rc == 0 && m->moved)
 		move_finish(dfs, m);
 	ret_e[0] = m->from.old;

@@ -50,7 +50,8 @@ commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
 		return commit_now(&th);
 	note.m = (struct deleg_note){.user = dfs_user(dfs),
 				     .flags = (nc->checks ? NOTE_UNOPENED : 0) |
-					      (nc->removes ? NOTE_REMOVES : 0),
+					      (nc->removes ? NOTE_REMOVES : 0) |
+					      (nc->renames ? NOTE_RENAMES : 0),
 				     .tag = nc->dir_tag,
 				     .time_ns = nc->time_ns};
 	return dc_noted(&note, commit_now, &th);
