@@ -152,7 +152,8 @@ class Everyday:
 
     def beside_older(self, name: str, *options: str) -> None:
         with self.older_mount(*options) as older:
-            self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release", dict.fromkeys(ROWS, 1.1))
+            self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release",
+                         dict.fromkeys(ROWS, 1.1))
 
     def run(self) -> None:
         if shutil.which("git") is None:
