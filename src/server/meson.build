@@ -1,4 +1,4 @@
-foreach m : ['mgmt', 'pool', 'cont', 'quota', 'rebuild', 'dtx', 'ec', 'object', 'engine', 'topo', 'web', 'control', 'agent',
+foreach m : ['mgmt', 'pool', 'cont', 'quota', 'rebuild', 'dtx', 'ec', 'object', 'engine', 'topo', 'control', 'agent',
     'vos_dump']
   if fs.exists(m / 'meson.build')
     subdir(m)

@@ -4,7 +4,7 @@
 
 #include "client/metrics/prom.h"
 #include "server/agent/agent.h"
-#include "server/web/web.h"
+#include "client/web/web.h"
 
 struct exporter {
 	struct web *web; /* NULL without a telemetry_port */

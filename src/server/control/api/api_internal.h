@@ -10,7 +10,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "server/control/api/api.h"
 #include "server/control/api/session.h"
-#include "server/web/idle.h"
+#include "client/web/idle.h"
 
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */

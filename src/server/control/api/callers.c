@@ -11,7 +11,7 @@
 
 #include "client/control/certs.h"
 #include "server/control/api/callers.h"
-#include "server/web/idle.h"
+#include "client/web/idle.h"
 #include "server/control/certs/identity.h"
 
 /* libmicrohttpd has given it the certificates of the start; the handshake is still to come. */

@@ -8,7 +8,7 @@
 #include "client/metrics/prom.h"
 #include "server/control/monitor/monitor.h"
 #include "server/control/monitor/monitor_internal.h"
-#include "server/web/web.h"
+#include "client/web/web.h"
 
 struct monitor {
 	struct api *api;

@@ -2,8 +2,8 @@
  * A bound on connections that do nothing useful, so that they cannot shut out those that do. Beyond
  * it the oldest one is closed. For any thread.
  */
-#ifndef SERVER_WEB_IDLE_H
-#define SERVER_WEB_IDLE_H
+#ifndef CLIENT_WEB_IDLE_H
+#define CLIENT_WEB_IDLE_H
 
 #include <pthread.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* A read-only HTTP service without authentication, for a daemon's telemetry_port. */
-#ifndef SERVER_WEB_H
-#define SERVER_WEB_H
+#ifndef CLIENT_WEB_H
+#define CLIENT_WEB_H
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* A bound on idle connections: see idle.h. */
-#include "server/web/idle.h"
+#include "client/web/idle.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 #include <daos_errno.h>
 
 #include "client/control/listeners.h"
-#include "server/web/idle.h"
-#include "server/web/web.h"
+#include "client/web/idle.h"
+#include "client/web/web.h"
 
 enum { CONNECTION_MAX = 256, IDLE_MAX = 64, CONNECTION_IDLE_S = 30 };
 
