@@ -92,6 +92,8 @@ struct dfs {
 	bool balanced;      /* every change of a name is a transaction */
 	bool serves, helps; /* dfs_serve(), dfs_help() */
 	bool checks;        /* dfs_check_permissions() */
+	/* dfs_act_as(); NULL: the calling thread */
+	const struct dfs_identity *identity;
 	uint16_t layout;
 	daos_epoch_t epoch; /* of a snapshot: coh is a view of our own; 0 = none */
 	dfs_attr_t attr;

@@ -13,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/dfs/attr/identity.h"
+
 enum { TRUSTED_MS = 1000, USUAL_ACL_BYTES = 1024 };
 
 /* What a rule decides on. */
@@ -21,7 +23,7 @@ struct request {
 	struct dfs_inode *inode;
 	struct dfs_entry e;
 	int access;
-	bool real; /* as in caller_uid() */
+	bool real; /* as in user_uid(dfs, ) */
 	const void *arg;
 };
 
@@ -29,6 +31,48 @@ void
 dfs_check_permissions(dfs_t *dfs)
 {
 	dfs->checks = true;
+}
+
+void
+dfs_act_as(dfs_t *dfs, const struct dfs_identity *who)
+{
+	dfs->checks = true;
+	dfs->identity = who;
+}
+
+static uid_t
+user_uid(const dfs_t *dfs, bool real)
+{
+	return dfs->identity != NULL ? dfs->identity->uid : caller_uid(real);
+}
+
+static gid_t
+user_gid(const dfs_t *dfs, bool real)
+{
+	return dfs->identity != NULL ? dfs->identity->gid : caller_gid(real);
+}
+
+static bool
+user_in_group(const dfs_t *dfs, gid_t gid, bool real)
+{
+	const struct dfs_identity *who = dfs->identity;
+
+	if (who == NULL)
+		return caller_in_group(gid, real);
+	for (uint32_t i = 0; i < who->group_nr; i++)
+		if (who->groups[i] == gid)
+			return true;
+	return who->gid == gid;
+}
+
+static bool
+user_capable(const dfs_t *dfs, int capability, bool real)
+{
+	const struct dfs_identity *who = dfs->identity;
+
+	if (who != NULL && who->overrides && capability == CAP_DAC_OVERRIDE)
+		return true;
+	return (who == NULL || who->uid == 0) && caller_capable(capability, real);
 }
 
 /* An inode that is gone is judged by what it was. */
@@ -49,15 +93,16 @@ decide(struct request *r, int (*rule)(const struct request *r))
 }
 
 static bool
-acts_as_owner(const struct dfs_entry *e)
+acts_as_owner(const dfs_t *dfs, const struct dfs_entry *e)
 {
-	return e->uid == caller_uid(false) || caller_capable(CAP_FOWNER, false);
+	return e->uid == user_uid(dfs, false) || user_capable(dfs, CAP_FOWNER, false);
 }
 
 bool
 may_keep_setgid(const dfs_t *dfs, gid_t gid)
 {
-	return !dfs->checks || caller_in_group(gid, false) || caller_capable(CAP_FSETID, false);
+	return !dfs->checks || user_in_group(dfs, gid, false) ||
+	       user_capable(dfs, CAP_FSETID, false);
 }
 
 /* --- reading, writing and searching --- */
@@ -68,10 +113,10 @@ overrides(const struct request *r)
 	bool is_dir = S_ISDIR(r->e.mode);
 
 	if ((is_dir || (r->access & X_OK) == 0 || (r->e.mode & 0111) != 0) &&
-	    caller_capable(CAP_DAC_OVERRIDE, r->real))
+	    user_capable(r->dfs, CAP_DAC_OVERRIDE, r->real))
 		return true;
 	return (r->access & (is_dir ? W_OK : W_OK | X_OK)) == 0 &&
-	       caller_capable(CAP_DAC_READ_SEARCH, r->real);
+	       user_capable(r->dfs, CAP_DAC_READ_SEARCH, r->real);
 }
 
 /* Read the ACL together with the inode, wherever that is now. ERANGE: v->len is what it needs. */
@@ -93,9 +138,11 @@ acl_read(const struct request *r, struct value *v)
 }
 
 static bool
-in_group(void *real, gid_t gid)
+in_group(void *arg, gid_t gid)
 {
-	return caller_in_group(gid, *(bool *)real);
+	const struct request *r = arg;
+
+	return user_in_group(r->dfs, gid, r->real);
 }
 
 /* ENODATA: the inode has no ACL. The first byte of a stored attribute is not part of it. */
@@ -111,7 +158,7 @@ acl_rule(const struct request *r)
 		rc = ENODATA;
 	if (rc == 0) {
 		uint8_t *acl = (uint8_t *)v.buf + 1;
-		struct dfs_user user = {caller_uid(r->real), in_group, &(bool){r->real}};
+		struct dfs_user user = {user_uid(r->dfs, r->real), in_group, (void *)r};
 
 		acl_from_mode(acl, v.len - 1, r->e.mode);
 		rc = dfs_acl_grants(acl, v.len - 1, r->e.gid, r->access, &user) ? 0 : EACCES;
@@ -136,14 +183,14 @@ access_rule(const struct request *r)
 
 	if (!has_acl && bits_grant(mode & mode >> 3 & mode >> 6, r->access))
 		return 0;
-	if (r->e.uid == caller_uid(r->real))
+	if (r->e.uid == user_uid(r->dfs, r->real))
 		return bits_grant(mode >> 6, r->access) || overrides(r) ? 0 : EACCES;
 	if (overrides(r))
 		return 0;
 	rc = has_acl ? acl_rule(r) : ENODATA;
 	if (rc != ENODATA)
 		return rc;
-	return bits_grant(caller_in_group(r->e.gid, r->real) ? mode >> 3 : mode, r->access)
+	return bits_grant(user_in_group(r->dfs, r->e.gid, r->real) ? mode >> 3 : mode, r->access)
 		   ? 0
 		   : EACCES;
 }
@@ -230,11 +277,11 @@ may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *
 
 	if (rc != 0 || !dfs->checks)
 		return rc;
-	if ((S_ISCHR(what->mode) || S_ISBLK(what->mode)) && !caller_capable(CAP_MKNOD, false))
+	if ((S_ISCHR(what->mode) || S_ISBLK(what->mode)) && !user_capable(dfs, CAP_MKNOD, false))
 		return EPERM;
 	parent = inode_entry(dir);
-	what->owner.uid = caller_uid(false);
-	what->owner.gid = (parent.mode & S_ISGID) != 0 ? parent.gid : caller_gid(false);
+	what->owner.uid = user_uid(dfs, false);
+	what->owner.gid = (parent.mode & S_ISGID) != 0 ? parent.gid : user_gid(dfs, false);
 	if (S_ISDIR(what->mode))
 		what->mode = (what->mode & ~(mode_t)(S_ISUID | S_ISGID)) | (parent.mode & S_ISGID);
 	else if ((what->mode & runs_as_group) == runs_as_group &&
@@ -250,7 +297,7 @@ link_rule(const struct request *r)
 	const mode_t runs_as_group = S_ISGID | S_IXGRP;
 	int rc;
 
-	if (acts_as_owner(&r->e))
+	if (acts_as_owner(r->dfs, &r->e))
 		return 0;
 	if (!S_ISREG(r->e.mode) || (r->e.mode & S_ISUID) != 0 ||
 	    (r->e.mode & runs_as_group) == runs_as_group)
@@ -276,12 +323,12 @@ removal_rule(const struct request *r)
 	struct dfs_entry e;
 	int rc = access_of(r, W_OK | X_OK);
 
-	if (rc != 0 || (r->e.mode & S_ISVTX) == 0 || acts_as_owner(&r->e))
+	if (rc != 0 || (r->e.mode & S_ISVTX) == 0 || acts_as_owner(r->dfs, &r->e))
 		return rc;
 	rc = entry_of(r->dfs, r->inode, r->arg, &e);
 	if (rc != 0)
 		return rc == ENOENT ? 0 : rc;
-	return acts_as_owner(&e) ? 0 : EPERM;
+	return acts_as_owner(r->dfs, &e) ? 0 : EPERM;
 }
 
 static int
@@ -336,7 +383,7 @@ may_rename(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_inode
 static int
 owner_or_writer_rule(const struct request *r)
 {
-	return acts_as_owner(&r->e) ? 0 : access_of(r, W_OK);
+	return acts_as_owner(r->dfs, &r->e) ? 0 : access_of(r, W_OK);
 }
 
 struct new_attrs {
@@ -353,15 +400,16 @@ attrs_rule(const struct request *r)
 	if ((a->flags & DFS_SET_ATTR_UID) != 0)
 		allowed = a->st->st_uid == r->e.uid;
 	if ((a->flags & DFS_SET_ATTR_GID) != 0 && a->st->st_gid != r->e.gid)
-		allowed = allowed && caller_in_group(a->st->st_gid, false);
+		allowed = allowed && user_in_group(r->dfs, a->st->st_gid, false);
 	if ((a->flags & (DFS_SET_ATTR_UID | DFS_SET_ATTR_GID)) != 0 &&
-	    !(allowed && r->e.uid == caller_uid(false)) && !caller_capable(CAP_CHOWN, false))
+	    !(allowed && r->e.uid == user_uid(r->dfs, false)) &&
+	    !user_capable(r->dfs, CAP_CHOWN, false))
 		return EPERM;
 	if ((a->flags & (DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME)) == 0)
 		return 0;
 	if ((a->flags & (DFS_SET_ATTR_MODE | DFS_SET_ATTR_NOW)) == DFS_SET_ATTR_NOW)
 		return owner_or_writer_rule(r);
-	return acts_as_owner(&r->e) ? 0 : EPERM;
+	return acts_as_owner(r->dfs, &r->e) ? 0 : EPERM;
 }
 
 int
@@ -384,7 +432,7 @@ may_set_attrs(dfs_t *dfs, dfs_obj_t *obj, struct stat *st, int *flags)
 		st->st_mode &= ~(mode_t)S_ISGID;
 	if ((*flags & DFS_SET_ATTR_SIZE) != 0 && (r.e.mode & (S_ISUID | S_ISGID)) != 0)
 		*flags |= DFS_SET_ATTR_KILL_SUID;
-	if ((*flags & DFS_SET_ATTR_KILL_SUID) != 0 && caller_capable(CAP_FSETID, false))
+	if ((*flags & DFS_SET_ATTR_KILL_SUID) != 0 && user_capable(dfs, CAP_FSETID, false))
 		*flags &= ~DFS_SET_ATTR_KILL_SUID;
 	if ((*flags & (DFS_SET_ATTR_UID | DFS_SET_ATTR_GID)) != 0 && !S_ISDIR(r.e.mode))
 		*flags |= DFS_SET_ATTR_KILL_SUID;
@@ -412,10 +460,11 @@ xattr_rule(const struct request *r)
 	bool writes = r->access == W_OK;
 
 	if (has_prefix(name, "trusted.") || (writes && has_prefix(name, "security.")))
-		return caller_capable(CAP_SYS_ADMIN, false) ? 0 : writes ? EPERM : ENODATA;
+		return user_capable(r->dfs, CAP_SYS_ADMIN, false) ? 0 : writes ? EPERM : ENODATA;
 	if (has_prefix(name, "security.") || has_prefix(name, "system."))
-		return !writes || acts_as_owner(&r->e) ? 0 : EPERM;
-	if (writes && S_ISDIR(r->e.mode) && (r->e.mode & S_ISVTX) != 0 && !acts_as_owner(&r->e))
+		return !writes || acts_as_owner(r->dfs, &r->e) ? 0 : EPERM;
+	if (writes && S_ISDIR(r->e.mode) && (r->e.mode & S_ISVTX) != 0 &&
+	    !acts_as_owner(r->dfs, &r->e))
 		return EPERM;
 	return access_rule(r);
 }

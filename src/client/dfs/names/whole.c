@@ -277,6 +277,8 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	if (!S_ISREG(p->staged.mode) || (p->staged.flags & (E_LINK | E_DELAYED | E_LOCKS)) != 0 ||
 	    f->size != (entry_is_measured(&p->staged) ? m.size : p->staged.body_len))
 		return EIO;
+	if (p->staged.uid != p->what.owner.uid) /* it is about to get a new mode */
+		return EACCES;
 	p->e = p->staged;
 	p->e.mode = p->what.mode & ~(p->what.owner.umask & 0777);
 	p->e.uid = p->what.owner.uid;
