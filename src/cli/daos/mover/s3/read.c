@@ -268,9 +268,14 @@ bucket_stat(const struct fs_node *node, const char *name, struct stat *ret)
 	rc = object_head(s3, key, &head);
 	if (rc == 0 && S_ISDIR(head.st.st_mode))
 		return EPROTO;
-	if (rc == ENOENT && key_append_text(key, "/") == 0 &&
-	    (rc = dir_head(s3, key, &head)) == ENOENT)
-		rc = prefix_probe(s3, key, false);
+	/* Keys that are limited to a prefix may not ask for its name without the slash. */
+	if ((rc == ENOENT || rc == EACCES) && key_append_text(key, "/") == 0) {
+		int dir_rc = dir_head(s3, key, &head);
+
+		if (dir_rc == ENOENT)
+			dir_rc = prefix_probe(s3, key, false);
+		rc = dir_rc == ENOENT ? rc : dir_rc;
+	}
 	if (rc == 0)
 		*ret = head.st;
 	return rc;
