@@ -2,6 +2,8 @@
 #ifndef S3_GATEWAY_H
 #define S3_GATEWAY_H
 
+#include <signal.h>
+
 #include <daos/common.h>
 
 #include "client/dfs/names/whole.h"
@@ -14,9 +16,9 @@ enum { BLOCK_SIZES = 3 };
 /* It does not change while the gateway runs. */
 struct settings {
 	const char *pool, *system;
-	const char *domain; /* NULL: no bucket is named by the Host header */
-	char *cert, *key;   /* PEM; NULL: plain HTTP */
-	char owner[64];     /* the user's name */
+	const char *domain;     /* NULL: no bucket is named by the Host header */
+	const char *cert, *key; /* paths; NULL: plain HTTP */
+	char owner[64];         /* the user's name */
 	mode_t umask;
 	uint32_t thread_nr, connection_max, timeout_s;
 	uint64_t upload_expiry_s;
@@ -28,6 +30,8 @@ struct gateway {
 	struct worker *workers;
 	struct buckets *buckets;
 	struct keyring *keyring;
+	struct users *users;
+	struct cors_cache *cors;
 	struct cursors *cursors;
 	struct metrics *metrics;
 	_Atomic uint32_t connection_nr, request_nr;

@@ -9,11 +9,12 @@
 
 #include "client/cmdline/cli.h"
 #include "client/core/advice.h"
+#include "s3/http/certificate.h"
 #include "s3/ops/ops.h"
 
 #define DEFAULT_HOST "127.0.0.1"
 
-enum { PEM_BYTES_MAX = 1 << 20, EXPIRY_PERIOD_MAX_S = 3600, THREADS_DEFAULT_MAX = 8 };
+enum { EXPIRY_PERIOD_MAX_S = 3600, THREADS_DEFAULT_MAX = 8 };
 
 void
 say(const char *fmt, ...)
@@ -32,19 +33,47 @@ say(const char *fmt, ...)
 /* --- expiry --- */
 
 static void
-bucket_expire(struct gateway *gw, const char *name)
+bucket_expire(struct gateway *gw, const char *user_name, const char *name)
 {
 	CLEANUP(bucket_putp)
 	struct bucket *b = NULL;
 	bool waiting;
-	int rc = bucket_get(gw, name, &b);
+	const struct user *user;
+	int rc = user_get(gw, user_name, &user);
 
+	if (rc == 0)
+		rc = bucket_get(gw, user, name, &b);
 	if (rc == 0)
 		rc = uploads_expire(b);
 	if (rc == 0)
 		rc = dfs_sweep(b->dfs, &waiting);
-	if (rc != 0 && rc != ENOENT && rc != EPERM && rc != EBUSY)
+	if (rc != 0 && rc != ENOENT && rc != EPERM && rc != EBUSY && rc != UNKNOWN_USER)
 		say("cannot expire the uploads of %s: %s", name, strerror(rc));
+}
+
+/* The names at the top tell who has a staging area. Where the gateway cannot read them, it tries
+ * every user with a key. */
+static void
+bucket_expire_all(struct gateway *gw, const struct s3_keys *keys, const char *name)
+{
+	CLEANUP(pairs_fini)
+	struct pairs done = {0};
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
+
+	bucket_expire(gw, "", name);
+	if (bucket_get(gw, NULL, name, &b) != 0)
+		return;
+	for (const struct s3_key *k = keys->v; k < keys->v + keys->nr; k++) {
+		const struct user *user;
+
+		if (k->read_only || !s3_key_covers(k, name) || pairs_get(&done, k->user) != NULL)
+			continue;
+		pairs_add(&done, k->user, "");
+		if (user_get(gw, k->user, &user) == 0 && user != NULL &&
+		    area_may_exist(b, user->ids.uid))
+			bucket_expire(gw, k->user, name);
+	}
 }
 
 /* Only a bucket that some key may write can get uploads. */
@@ -56,20 +85,19 @@ expiry_run(void *arg)
 	for (;;) {
 		CLEANUP(pairs_fini)
 		struct pairs labels = {0};
-		CLEANUP(freep)
-		struct s3_key *keys = NULL;
-		uint32_t key_nr = 0;
+		CLEANUP(s3_keys_fini)
+		struct s3_keys keys = {0};
 
-		if (keyring_read(gw, &keys, &key_nr) == 0 && key_nr > 0)
+		if (keyring_read(gw, NULL, &keys) == 0 && keys.nr > 0)
 			buckets_list(gw, &labels);
 		for (uint32_t i = 0; i < labels.nr; i++) {
 			bool writable = false;
 
-			for (uint32_t k = 0; k < key_nr; k++)
-				writable |=
-				    !keys[k].read_only && s3_key_covers(&keys[k], labels.v[i].name);
+			for (uint32_t k = 0; k < keys.nr; k++)
+				writable |= !keys.v[k].read_only &&
+					    s3_key_covers(&keys.v[k], labels.v[i].name);
 			if (writable)
-				bucket_expire(gw, labels.v[i].name);
+				bucket_expire_all(gw, &keys, labels.v[i].name);
 		}
 		sleep(min(gw->conf.upload_expiry_s / 2 + 1, EXPIRY_PERIOD_MAX_S));
 	}
@@ -95,43 +123,21 @@ number_option(struct cli *cli, const char *name, uint32_t most, uint32_t *value)
 static int
 expiry_option(struct cli *cli, uint64_t *ret_s)
 {
-	static const char units[] = "smhd";
-	static const uint32_t seconds[] = {1, 60, 3600, 86400};
-	const char *text = cli_value(cli, "upload-expiry"), *unit;
-	size_t digits;
+	const char *text = cli_value(cli, "upload-expiry");
 
-	text = text != NULL ? text : "7d";
-	digits = strspn(text, "0123456789");
-	unit = strchr(units, text[digits]);
-	*ret_s = strtoull(text, NULL, 10);
-	if (*ret_s == 0 || digits > 6 || unit == NULL || *unit == '\0' || text[digits + 1] != '\0')
+	if (!duration_parse(text != NULL ? text : "7d", ret_s))
 		return cli_fail(cli, -DER_INVAL,
 				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"",
 				text);
-	*ret_s *= seconds[unit - units];
 	return 0;
-}
-
-static int
-pem_read(struct cli *cli, const char *option, char **ret_pem)
-{
-	const char *path = cli_value(cli, option);
-	FILE *f = path != NULL ? fopen(path, "re") : NULL;
-	int rc = 0;
-
-	if (f == NULL)
-		return path == NULL ? 0 : cli_fail_errno(cli, errno, "cannot read %s", path);
-	*ret_pem = must(calloc(1, PEM_BYTES_MAX + 1));
-	if (fread(*ret_pem, 1, PEM_BYTES_MAX, f) == 0 || strstr(*ret_pem, "-----BEGIN") == NULL)
-		rc = cli_fail(cli, -DER_INVAL, "--%s: %s is not in PEM format", option, path);
-	fclose(f);
-	return rc;
 }
 
 static int
 settings_read(struct cli *cli, struct settings *conf)
 {
 	const struct passwd *user = getpwuid(geteuid());
+	CLEANUP(text_fini)
+	struct text why = {0};
 	cpu_set_t cpus;
 	int half = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : 1;
 	int rc;
@@ -139,6 +145,8 @@ settings_read(struct cli *cli, struct settings *conf)
 	*conf = (struct settings){.pool = cli_value(cli, "pool"),
 				  .system = cli_value(cli, "sys-name"),
 				  .domain = cli_value(cli, "domain"),
+				  .cert = cli_value(cli, "cert"),
+				  .key = cli_value(cli, "key"),
 				  .umask = umask(0),
 				  .thread_nr = min(max(half, 1), THREADS_DEFAULT_MAX),
 				  .connection_max = 1024,
@@ -151,15 +159,16 @@ settings_read(struct cli *cli, struct settings *conf)
 		snprintf(conf->owner, sizeof(conf->owner), "%u", geteuid());
 	if (conf->pool == NULL)
 		return cli_fail(cli, -DER_INVAL, "name the pool with --pool");
-	if ((cli_value(cli, "cert") == NULL) != (cli_value(cli, "key") == NULL))
+	if ((conf->cert == NULL) != (conf->key == NULL))
 		return cli_fail(cli, -DER_INVAL, "HTTPS needs both --cert and --key");
 	if ((rc = number_option(cli, "threads", 256, &conf->thread_nr)) != 0 ||
 	    (rc = number_option(cli, "max-connections", 100000, &conf->connection_max)) != 0 ||
 	    (rc = number_option(cli, "timeout", 86400, &conf->timeout_s)) != 0 ||
-	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0 ||
-	    (rc = pem_read(cli, "cert", &conf->cert)) != 0)
+	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0)
 		return rc;
-	return pem_read(cli, "key", &conf->key);
+	if (conf->cert != NULL && !certificate_load(conf, &why))
+		return cli_fail(cli, -DER_INVAL, "%s", why.s);
+	return 0;
 }
 
 /* --- sockets --- */
@@ -221,15 +230,15 @@ listener_open(struct cli *cli, const char *option, const char *text, int *ret_fd
 
 /* Threads inherit the blocked signals, so this comes before libdaos starts any. */
 static void
-process_prepare(void)
+process_prepare(sigset_t *signals)
 {
 	struct rlimit files;
-	sigset_t ends;
 
-	sigemptyset(&ends);
-	sigaddset(&ends, SIGTERM);
-	sigaddset(&ends, SIGINT);
-	pthread_sigmask(SIG_BLOCK, &ends, NULL);
+	sigemptyset(signals);
+	sigaddset(signals, SIGTERM);
+	sigaddset(signals, SIGINT);
+	sigaddset(signals, SIGHUP);
+	pthread_sigmask(SIG_BLOCK, signals, NULL);
 	signal(SIGPIPE, SIG_IGN);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
 		files.rlim_cur = files.rlim_max;
@@ -241,26 +250,27 @@ process_prepare(void)
 static int
 gateway_connect(struct cli *cli, struct gateway *gw)
 {
-	CLEANUP(freep)
-	struct s3_key *keys = NULL;
+	CLEANUP(s3_keys_fini)
+	struct s3_keys keys = {0};
 	char label[S3_KEYS_LABEL_MAX];
-	uint32_t key_nr;
 	int rc = daos_init();
 
 	gw->keyring = keyring_create();
+	gw->users = users_create();
+	gw->cors = cors_cache_create();
 	gw->cursors = cursors_create();
 	gw->metrics = metrics_create(operation_name);
 	if (rc == 0)
 		rc = buckets_start(gw);
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "cannot connect to pool %s", gw->conf.pool);
-	rc = keyring_read(gw, &keys, &key_nr);
+	rc = keyring_read(gw, NULL, &keys);
 	if (rc != 0)
 		return cli_fail_der(cli, rc,
 				    "cannot read the keys in container %s, to which only its owner "
 				    "may have rights",
 				    s3_keys_label(label));
-	if (key_nr == 0)
+	if (keys.nr == 0)
 		say("user %s has no keys yet; `daos s3 key create %s --buckets NAME` makes one",
 		    gw->conf.owner, gw->conf.pool);
 	return 0;
@@ -275,6 +285,7 @@ run_start(struct cli *cli)
 	struct text url = {0}, metrics_url = {0};
 	int listener = -1, metrics_listener = -1, rc = settings_read(cli, &gw.conf);
 	pthread_t expiry;
+	sigset_t signals;
 
 	if (rc == 0)
 		rc = listener_open(cli, "listen", address != NULL ? address : "9000", &listener,
@@ -283,14 +294,11 @@ run_start(struct cli *cli)
 		rc = listener_open(cli, "metrics", metrics, &metrics_listener, &metrics_url);
 	if (rc != 0)
 		return rc;
-	process_prepare();
+	process_prepare(&signals);
 	rc = gateway_connect(cli, &gw);
 	if (rc != 0)
 		return rc;
 	rc = server_start(&gw, request_handle);
-	if (rc == EKEYREJECTED)
-		return cli_fail(cli, -DER_INVAL,
-				"--cert and --key are not a certificate and its key");
 	if (rc == 0)
 		rc = pthread_create(&expiry, NULL, expiry_run, &gw);
 	if (rc == 0 && metrics != NULL && (rc = metrics_serve(&gw, metrics_listener)) == 0)
@@ -298,7 +306,7 @@ run_start(struct cli *cli)
 	if (rc == 0) {
 		say("serving pool %s at %s://%s", gw.conf.pool,
 		    gw.conf.cert != NULL ? "https" : "http", url.s);
-		rc = server_run(&gw, listener);
+		rc = server_run(&gw, listener, &signals);
 	}
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "cannot serve");

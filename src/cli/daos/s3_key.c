@@ -1,9 +1,12 @@
 /* daos s3 key create, list and delete. */
 #include "cli/daos/s3_key.h"
 
+#include <pwd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "client/s3_keys/keys.h"
+#include "client/s3_wire/text.h"
 
 enum { TIME_TEXT_BYTES = 32 };
 
@@ -20,11 +23,15 @@ time_text(time_t time, char text[TIME_TEXT_BYTES])
 static json_t *
 key_json(const struct s3_key *key, bool with_secret)
 {
-	char created[TIME_TEXT_BYTES];
+	char created[TIME_TEXT_BYTES], expires[TIME_TEXT_BYTES];
 
-	return json_pack("{s:s,s:s*,s:s,s:b,s:s}", "access_key_id", key->id, "secret_access_key",
-			 with_secret ? key->secret : NULL, "buckets", key->buckets, "read_only",
-			 key->read_only, "created", time_text(key->created, created));
+	return json_pack("{s:s,s:s*,s:s,s:b,s:s,s:s?,s:s?,s:s?}", "access_key_id", key->id,
+			 "secret_access_key", with_secret ? key->secret : NULL, "buckets",
+			 key->buckets, "read_only", key->read_only, "created",
+			 time_text(key->created, created), "expires",
+			 key->expires != 0 ? time_text(key->expires, expires) : NULL, "prefix",
+			 *key->prefix != '\0' ? key->prefix : NULL, "user",
+			 *key->user != '\0' ? key->user : NULL);
 }
 
 static int
@@ -49,6 +56,77 @@ keys_fail(struct cli *cli, int rc, const char *verb)
 	    verb, s3_keys_label(label));
 }
 
+/* A date must read back as it was written, which 2030-02-31 does not. */
+static int
+expiry_take(struct cli *cli, const char *text, struct s3_key *key)
+{
+	char full[TIME_TEXT_BYTES], again[TIME_TEXT_BYTES];
+	const time_t now = time(NULL);
+	uint64_t life_s;
+	time_t end = 0;
+
+	snprintf(full, sizeof(full), "%s%s", text, strchr(text, 'T') == NULL ? "T00:00:00Z" : "");
+	if (duration_parse(text, &life_s))
+		end = now + (time_t)life_s;
+	else if (!date_parse(full, &end) || !equal(time_text(end, again), full) || end <= now)
+		return cli_fail(cli, -DER_INVAL,
+				"--expires takes a time such as 90m, 12h or 30d, or a future date "
+				"in UTC as YYYY-MM-DD[THH:MM:SSZ], not \"%s\"",
+				text);
+	key->expires = end;
+	return 0;
+}
+
+static int
+prefix_take(struct cli *cli, const char *text, struct s3_key *key)
+{
+	CLEANUP(text_fini)
+	struct text path = {0};
+	bool valid = utf8_length(text) > 0 && strlen(text) <= S3_KEY_PREFIX_MAX;
+
+	text_printf(&path, "/%s", text);
+	for (const char *at = text; *at != '\0'; at++)
+		valid &= (uint8_t)*at >= ' ' && *at != '*';
+	if (!valid || strstr(path.s, "//") != NULL || strstr(path.s, "/./") != NULL ||
+	    strstr(path.s, "/../") != NULL)
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "--prefix takes the beginning of a path in the bucket, as in runs/7/: 1 to %d "
+		    "bytes, without a leading slash, //, ., .., * or control characters",
+		    S3_KEY_PREFIX_MAX);
+	snprintf(key->prefix, sizeof(key->prefix), "%s", text);
+	return 0;
+}
+
+static int
+user_take(struct cli *cli, const char *text, struct s3_key *key)
+{
+	const struct passwd *user = getpwnam(text);
+	uint64_t uid;
+
+	if (user == NULL && decimal_parse(text, &uid) && uid < UINT32_MAX)
+		user = getpwuid((uid_t)uid);
+	if (user == NULL || *user->pw_name == '\0' || strlen(user->pw_name) > S3_KEY_USER_MAX)
+		return cli_fail(cli, -DER_INVAL, "--user: this machine has no user \"%s\"", text);
+	if (user->pw_uid == 0 && geteuid() != 0)
+		return cli_fail(cli, -DER_NO_PERM,
+				"--user: only a gateway of root can act as root");
+	snprintf(key->user, sizeof(key->user), "%s", user->pw_name);
+	return 0;
+}
+
+static int
+limits_take(struct cli *cli, struct s3_key *key)
+{
+	const char *expires = cli_value(cli, "expires"), *prefix = cli_value(cli, "prefix");
+	const char *user = cli_value(cli, "user");
+	int rc = expires != NULL ? expiry_take(cli, expires, key) : 0;
+
+	if (rc == 0 && prefix != NULL)
+		rc = prefix_take(cli, prefix, key);
+	return rc == 0 && user != NULL ? user_take(cli, user, key) : rc;
+}
+
 static int
 run_create(struct cli *cli)
 {
@@ -63,7 +141,9 @@ run_create(struct cli *cli)
 				"characters; * matches any text",
 				S3_KEY_BUCKETS_MAX);
 	snprintf(key.buckets, sizeof(key.buckets), "%s", buckets);
-	rc = keys_connect(cli, &t);
+	rc = limits_take(cli, &key);
+	if (rc == 0)
+		rc = keys_connect(cli, &t);
 	if (rc == 0 && (rc = s3_key_create(t.poh, &key)) != 0)
 		rc = keys_fail(cli, rc, "create a key");
 	if (rc == 0) {
@@ -76,22 +156,44 @@ run_create(struct cli *cli)
 	return rc;
 }
 
-static void
-keys_show(struct cli *cli, const struct s3_key *keys, uint32_t nr)
+static int
+key_order(const void *left, const void *right)
 {
-	static const char *const titles[] = {"Access Key", "Access", "Created", "Buckets",
-					     "Secret"};
-	bool secrets = cli_flag(cli, "secrets");
-	struct cli_table *table = cli_table_create(titles, secrets ? 5 : 4);
-	json_t *list = json_array();
+	const struct s3_key *a = left, *b = right;
 
+	return a->created != b->created ? (a->created < b->created ? -1 : 1) : strcmp(a->id, b->id);
+}
+
+/* The secret's column comes before those of the limits, which appear only if a key has any. */
+static void
+keys_show(struct cli *cli, struct s3_key *keys, uint32_t nr)
+{
+	const char *titles[8] = {"Access Key", "Access", "Created", "Buckets", "Secret"};
+	bool secrets = cli_flag(cli, "secrets"), limits = false;
+	const uint32_t first = secrets ? 5 : 4;
+	json_t *list = json_array();
+	struct cli_table *table;
+
+	if (nr > 1)
+		qsort(keys, nr, sizeof(*keys), key_order);
+	for (uint32_t i = 0; i < nr; i++)
+		limits |= s3_key_has_limits(&keys[i]);
+	titles[first] = "Expires";
+	titles[first + 1] = "User";
+	titles[first + 2] = "Prefix";
+	table = cli_table_create(titles, limits ? first + 3 : first);
 	for (uint32_t i = 0; i < nr; i++) {
 		const struct s3_key *k = &keys[i];
-		char created[TIME_TEXT_BYTES];
+		char created[TIME_TEXT_BYTES], expires[TIME_TEXT_BYTES];
+		const char *row[8] = {k->id, k->read_only ? "read-only" : "read-write",
+				      time_text(k->created, created), k->buckets, k->secret};
 
-		cli_table_row(
-		    table, (const char *[]){k->id, k->read_only ? "read-only" : "read-write",
-					    time_text(k->created, created), k->buckets, k->secret});
+		if (k->expires != 0 && k->expires <= time(NULL))
+			row[1] = "expired";
+		row[first] = k->expires != 0 ? time_text(k->expires, expires) : "never";
+		row[first + 1] = *k->user != '\0' ? k->user : "-";
+		row[first + 2] = *k->prefix != '\0' ? k->prefix : "-";
+		cli_table_row(table, row);
 		json_array_append_new(list, key_json(k, secrets));
 	}
 	if (nr == 0)
@@ -105,16 +207,15 @@ keys_show(struct cli *cli, const struct s3_key *keys, uint32_t nr)
 static int
 run_list(struct cli *cli)
 {
-	struct s3_key *keys = NULL;
+	struct s3_keys keys = {0};
 	struct target t = {0};
-	uint32_t nr = 0;
 	int rc = keys_connect(cli, &t);
 
-	if (rc == 0 && (rc = s3_keys_load(t.poh, &keys, &nr)) != 0)
+	if (rc == 0 && (rc = s3_keys_load(t.poh, NULL, &keys)) != 0)
 		rc = keys_fail(cli, rc, "list the keys");
 	if (rc == 0)
-		keys_show(cli, keys, nr);
-	free(keys);
+		keys_show(cli, keys.v, keys.nr);
+	s3_keys_fini(&keys);
 	target_close(&t);
 	return rc;
 }
@@ -140,6 +241,9 @@ run_delete(struct cli *cli)
 static const struct cli_opt create_opts[] = {
     {"buckets", 'b', "LIST", "the buckets that the key is for, as in data,logs-*"},
     {"read-only", 'r', NULL, "the key cannot change anything"},
+    {"prefix", 0, "TEXT", "only objects whose names begin like this, as in runs/7/"},
+    {"expires", 0, "TIME", "the key ends after a time such as 12h or 30d, or at a date (UTC)"},
+    {"user", 0, "NAME", "act as this Unix user, not as the gateway's"},
     {0},
 };
 static const struct cli_opt list_opts[] = {

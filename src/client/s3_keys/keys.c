@@ -7,11 +7,18 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "base/cleanup.h"
+#include "client/s3_wire/text.h"
 
 #define LETTERS_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567abcdefghijklmnopqrstuvwxyz0189"
 
-enum { VALUE_BYTES = S3_KEY_BUCKETS_MAX + 128, FIRST_LIST_BYTES = 4096 };
+/* After the id in the name of a key with limits. A gateway that knows no limits skips that name. */
+#define LIMITED ".2"
+
+enum {
+	NAME_BYTES = S3_KEY_ID_LEN + sizeof(LIMITED),
+	VALUE_BYTES = S3_KEY_BUCKETS_MAX + 3 * (S3_KEY_PREFIX_MAX + S3_KEY_USER_MAX) + 256,
+	FIRST_LIST_BYTES = 4096,
+};
 
 char *
 s3_keys_label(char label[S3_KEYS_LABEL_MAX])
@@ -28,6 +35,12 @@ s3_key_buckets_valid(const char *buckets)
 	return len > 0 && len <= S3_KEY_BUCKETS_MAX &&
 	       strspn(buckets, LETTERS_AND_DIGITS ".:_-*,") == len && buckets[0] != ',' &&
 	       buckets[len - 1] != ',' && strstr(buckets, ",,") == NULL;
+}
+
+bool
+s3_key_has_limits(const struct s3_key *key)
+{
+	return key->expires != 0 || *key->prefix != '\0' || *key->user != '\0';
 }
 
 bool
@@ -107,7 +120,9 @@ static int
 container_open(daos_handle_t poh, unsigned int flags, bool create, daos_handle_t *ret_coh)
 {
 	char label[S3_KEYS_LABEL_MAX];
-	int rc = daos_cont_open(poh, s3_keys_label(label), flags, ret_coh, NULL, NULL);
+	/* The attributes are whole even if the container counts as UNCLEAN. */
+	int rc =
+	    daos_cont_open(poh, s3_keys_label(label), flags | DAOS_COO_FORCE, ret_coh, NULL, NULL);
 
 	if (rc == -DER_NONEXIST && create && (rc = container_create_redundant(poh, label)) == 0)
 		rc = daos_cont_open(poh, label, flags, ret_coh, NULL, NULL);
@@ -130,13 +145,49 @@ random_text(char *out, size_t len, size_t choices)
 	return 0;
 }
 
+static void
+key_encode(const struct s3_key *key, char name[NAME_BYTES], struct text *value)
+{
+	const bool limited = s3_key_has_limits(key);
+
+	snprintf(name, NAME_BYTES, "%s%s", key->id, limited ? LIMITED : "");
+	text_printf(value, "%d %s %s %lld %s", limited ? 2 : 1, key->secret,
+		    key->read_only ? "ro" : "rw", (long long)key->created, key->buckets);
+	if (!limited)
+		return;
+	text_printf(value, " expires=%lld&prefix=", (long long)key->expires);
+	text_url(value, key->prefix, true);
+	text_str(value, "&user=");
+	text_url(value, key->user, true);
+}
+
+static bool
+field_take(const char *text, char *to, size_t size)
+{
+	return text != NULL && (size_t)snprintf(to, size, "%s", text) < size;
+}
+
+/* A key with an unknown limit is not valid. */
+static bool
+limits_decode(const char *text, struct s3_key *key)
+{
+	CLEANUP(pairs_fini)
+	struct pairs limits = {0};
+
+	return pairs_parse(&limits, text) && limits.nr == 3 &&
+	       decimal_parse(pairs_get(&limits, "expires"), (uint64_t *)&key->expires) &&
+	       field_take(pairs_get(&limits, "prefix"), key->prefix, sizeof(key->prefix)) &&
+	       field_take(pairs_get(&limits, "user"), key->user, sizeof(key->user));
+}
+
 int
 s3_key_create(daos_handle_t poh, struct s3_key *key)
 {
-	char value[VALUE_BYTES];
+	CLEANUP(text_fini)
+	struct text value = {0};
+	char name[NAME_BYTES];
 	struct timespec now;
 	daos_handle_t coh;
-	size_t size;
 	int rc = random_text(key->id, S3_KEY_ID_LEN, 32);
 
 	if (rc == 0)
@@ -147,49 +198,63 @@ s3_key_create(daos_handle_t poh, struct s3_key *key)
 		return rc;
 	timespec_get(&now, TIME_UTC);
 	key->created = now.tv_sec;
-	size = snprintf(value, sizeof(value), "1 %s %s %lld %s", key->secret,
-			key->read_only ? "ro" : "rw", (long long)key->created, key->buckets);
-	rc = daos_cont_set_attr(coh, 1, (const char *[]){key->id}, (const void *[]){value}, &size,
-				NULL);
+	key_encode(key, name, &value);
+	rc = daos_cont_set_attr(coh, 1, (const char *[]){name}, (const void *[]){value.s},
+				&value.len, NULL);
 	daos_cont_close(coh, NULL);
 	return rc;
 }
 
-/* -DER_NONEXIST also for an attribute that is no key of this format. */
+/* -DER_NONEXIST also for an attribute that is no key of a known format. */
 static int
-key_read(daos_handle_t coh, const char *id, struct s3_key *ret_key)
+key_read(daos_handle_t coh, const char *name, const struct s3_keys *known, struct s3_key *ret_key)
 {
-	char value[VALUE_BYTES] = "", *rest = value, *fields[4];
+	char value[VALUE_BYTES] = "", *rest = value, *fields[5];
+	const bool limited = equal(name + strnlen(name, S3_KEY_ID_LEN), LIMITED);
 	size_t size = sizeof(value) - 1;
-	int rc = strlen(id) != S3_KEY_ID_LEN
-		     ? -DER_NONEXIST
-		     : daos_cont_get_attr(coh, 1, &id, (void *[]){value}, &size, NULL);
+	const struct s3_key *same;
+	int rc;
 
+	if (!limited && strlen(name) != S3_KEY_ID_LEN)
+		return -DER_NONEXIST;
+	*ret_key = (struct s3_key){0};
+	memcpy(ret_key->id, name, S3_KEY_ID_LEN);
+	if (known != NULL && (same = s3_keys_find(known, ret_key->id)) != NULL) {
+		*ret_key = *same;
+		return 0;
+	}
+	rc = daos_cont_get_attr(coh, 1, &name, (void *[]){value}, &size, NULL);
 	if (rc != 0)
 		return rc;
-	for (int i = 0; i < 4; i++)
+	for (int i = 0; i < 5; i++)
 		fields[i] = strsep(&rest, " ");
-	if (rest == NULL || strcmp(fields[0], "1") != 0 || strlen(fields[1]) != S3_SECRET_LEN ||
-	    !s3_key_buckets_valid(rest))
+	if (fields[4] == NULL || !equal(fields[0], limited ? "2" : "1") ||
+	    strlen(fields[1]) != S3_SECRET_LEN || !s3_key_buckets_valid(fields[4]) ||
+	    (limited ? !limits_decode(or_empty(rest), ret_key) : rest != NULL))
 		return -DER_NONEXIST;
-	*ret_key = (struct s3_key){.read_only = strcmp(fields[2], "rw") != 0,
-				   .created = strtoll(fields[3], NULL, 10)};
-	memcpy(ret_key->id, id, S3_KEY_ID_LEN);
+	ret_key->read_only = !equal(fields[2], "rw");
+	ret_key->created = strtoll(fields[3], NULL, 10);
 	memcpy(ret_key->secret, fields[1], S3_SECRET_LEN);
-	memcpy(ret_key->buckets, rest, strlen(rest) + 1);
+	memcpy(ret_key->buckets, fields[4], strlen(fields[4]) + 1);
 	return 0;
 }
 
 int
 s3_key_delete(daos_handle_t poh, const char *id)
 {
+	char limited[NAME_BYTES];
 	struct s3_key key;
 	daos_handle_t coh;
 	int rc = container_open(poh, DAOS_COO_RW, false, &coh);
 
 	if (rc != 0)
 		return rc;
-	rc = key_read(coh, id, &key);
+	rc = key_read(coh, id, NULL, &key);
+	if (rc == -DER_NONEXIST && strlen(id) == S3_KEY_ID_LEN) {
+		snprintf(limited, sizeof(limited), "%s" LIMITED, id);
+		id = limited;
+		rc = key_read(coh, id, NULL, &key);
+	}
 	if (rc == 0)
 		rc = daos_cont_del_attr(coh, 1, &id, NULL);
 	daos_cont_close(coh, NULL);
@@ -211,16 +276,28 @@ names_list(daos_handle_t coh, char **names, size_t *ret_size)
 	}
 }
 
+/* A key begins with its id. */
 static int
-key_order(const void *left, const void *right)
+id_order(const void *left, const void *right)
 {
-	const struct s3_key *a = left, *b = right;
+	return strcmp(left, right);
+}
 
-	return a->created != b->created ? (a->created < b->created ? -1 : 1) : strcmp(a->id, b->id);
+const struct s3_key *
+s3_keys_find(const struct s3_keys *keys, const char *id)
+{
+	return keys->nr > 0 ? bsearch(id, keys->v, keys->nr, sizeof(*keys->v), id_order) : NULL;
+}
+
+void
+s3_keys_fini(struct s3_keys *keys)
+{
+	free(keys->v);
+	*keys = (struct s3_keys){0};
 }
 
 int
-s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr)
+s3_keys_load(daos_handle_t poh, const struct s3_keys *known, struct s3_keys *ret_keys)
 {
 	CLEANUP(freep)
 	struct s3_key *keys = NULL;
@@ -231,15 +308,14 @@ s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr)
 	size_t size = 0;
 	int rc = container_open(poh, DAOS_COO_RO, false, &coh);
 
-	*ret_keys = NULL;
-	*ret_nr = 0;
+	*ret_keys = (struct s3_keys){0};
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
 	rc = names_list(coh, &names, &size);
 	if (rc == 0 && (keys = calloc(size / S3_KEY_ID_LEN + 1, sizeof(*keys))) == NULL)
 		rc = -DER_NOMEM;
 	for (size_t off = 0; rc == 0 && off < size; off += strlen(names + off) + 1) {
-		rc = key_read(coh, names + off, &keys[nr]);
+		rc = key_read(coh, names + off, known, &keys[nr]);
 		nr += rc == 0;
 		if (rc == -DER_NONEXIST)
 			rc = 0;
@@ -247,8 +323,7 @@ s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr)
 	daos_cont_close(coh, NULL);
 	if (rc != 0)
 		return rc;
-	qsort(keys, nr, sizeof(*keys), key_order);
-	*ret_keys = steal_ptr(keys);
-	*ret_nr = nr;
+	qsort(keys, nr, sizeof(*keys), id_order);
+	*ret_keys = (struct s3_keys){steal_ptr(keys), nr};
 	return 0;
 }

@@ -11,6 +11,7 @@
 #include <daos.h>
 
 enum { S3_KEY_ID_LEN = 20, S3_SECRET_LEN = 40, S3_KEY_BUCKETS_MAX = 2000, S3_KEYS_LABEL_MAX = 32 };
+enum { S3_KEY_PREFIX_MAX = 1024, S3_KEY_USER_MAX = 254 };
 
 struct s3_key {
 	char id[S3_KEY_ID_LEN + 1];
@@ -18,15 +19,29 @@ struct s3_key {
 	bool read_only;
 	int64_t created;                      /* seconds since 1970 */
 	char buckets[S3_KEY_BUCKETS_MAX + 1]; /* names with commas between; * matches any text */
+	/* Further limits. Zero or empty: there is none. */
+	int64_t expires;
+	char prefix[S3_KEY_PREFIX_MAX + 1];
+	char user[S3_KEY_USER_MAX + 1];
 };
 
 char *s3_keys_label(char label[S3_KEYS_LABEL_MAX]);
 bool s3_key_buckets_valid(const char *buckets);
+bool s3_key_has_limits(const struct s3_key *key);
 bool s3_key_covers(const struct s3_key *key, const char *bucket);
-/* The caller sets buckets and read_only, and gets the other fields. */
+/* The caller sets buckets, read_only and the limits, and gets the other fields. */
 int s3_key_create(daos_handle_t poh, struct s3_key *key);
 int s3_key_delete(daos_handle_t poh, const char *id);
-/* Oldest first. The caller frees *ret_keys. */
-int s3_keys_load(daos_handle_t poh, struct s3_key **ret_keys, uint32_t *ret_nr);
+
+/* Sorted by id. */
+struct s3_keys {
+	struct s3_key *v;
+	uint32_t nr;
+};
+
+const struct s3_key *s3_keys_find(const struct s3_keys *keys, const char *id);
+/* A key never changes, so the known ones cost no request. known may be NULL. */
+int s3_keys_load(daos_handle_t poh, const struct s3_keys *known, struct s3_keys *ret_keys);
+void s3_keys_fini(struct s3_keys *keys);
 
 #endif

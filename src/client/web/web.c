@@ -7,7 +7,6 @@
 
 #include <daos_errno.h>
 
-#include "client/control/listeners.h"
 #include "client/web/idle.h"
 #include "client/web/web.h"
 
@@ -128,7 +127,6 @@ web_start(const struct web_conf *conf, struct web **ret_web, char err[CONF_ERR_L
 	    .port = conf->port,
 	};
 	struct listeners listeners;
-	struct web *web;
 	int rc = listeners_open(&where, &listeners, err);
 
 	*ret_web = NULL;
@@ -139,18 +137,23 @@ web_start(const struct web_conf *conf, struct web **ret_web, char err[CONF_ERR_L
 		err[0] = '\0';
 		return 0;
 	}
-	if (rc != 0)
-		return rc;
-	web = calloc(1, sizeof(*web));
+	return rc != 0 ? rc : web_serve(conf, &listeners, ret_web);
+}
+
+int
+web_serve(const struct web_conf *conf, const struct listeners *listeners, struct web **ret_web)
+{
+	struct web *web = calloc(1, sizeof(*web));
+
 	if (web == NULL)
 		return -DER_NOMEM;
 	web->conf = *conf;
 	idle_conns_init(&web->idle, IDLE_MAX);
-	for (uint32_t i = 0; i < listeners.nr; i++) {
+	for (uint32_t i = 0; i < listeners->nr; i++) {
 		web->daemons[i] = MHD_start_daemon(
 		    MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
 			MHD_USE_ITC,
-		    0, NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, listeners.fds[i],
+		    0, NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, listeners->fds[i],
 		    MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTION_MAX,
 		    MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CONNECTION_IDLE_S,
 		    MHD_OPTION_NOTIFY_CONNECTION, idle_conns_notify, &web->idle, MHD_OPTION_END);

@@ -1,11 +1,11 @@
 /*
- * The pool and its open containers. Requests share a container's handle, which keeps the management
- * service out of their way. A thread closes a handle soon after its last use, because an open
- * handle keeps everybody from destroying the container.
+ * The pool and its open containers. A user's requests share a container's handle, which keeps the
+ * management service out of their way. A thread closes a handle soon after its last use, because an
+ * open handle keeps everybody from destroying the container.
  */
 #include "s3/files/files.h"
 
-enum { RETRY_MS = 100, LABEL_TRUSTED_MS = 1000, TREE_DEPTH_MAX = 128 };
+enum { RETRY_MS = 100, LABEL_TRUSTED_MS = 1000 };
 
 struct buckets {
 	pthread_mutex_t lock;
@@ -94,6 +94,38 @@ layout_check(struct bucket *b)
 	return rc;
 }
 
+/* Only the owner gets an exclusive handle, so the gateway owns its user's empty container for that
+ * moment. The first change of the owner changes nothing, and proves that the last is allowed. */
+static int
+open_as_owner(daos_handle_t poh, struct bucket *b)
+{
+	char *user = (char *)b->user->who.user, own[sizeof(b->gw->conf.owner) + 1];
+	daos_prop_t *prop = NULL;
+	daos_handle_t coh;
+	int rc = daos_cont_open(poh, b->name, DAOS_COO_RW, &coh, NULL, NULL), back;
+
+	if (rc != 0)
+		return rc;
+	snprintf(own, sizeof(own), "%s@", b->gw->conf.owner);
+	rc = daos_cont_get_acl(coh, &prop, NULL);
+	if (rc == 0 && !equal(daos_prop_entry_get(prop, DAOS_PROP_CO_OWNER)->dpe_str, user))
+		rc = -DER_NO_PERM;
+	if (rc == 0 && (rc = daos_cont_set_owner_no_check(coh, user, NULL, NULL)) == 0)
+		rc = daos_cont_set_owner_no_check(coh, own, NULL, NULL);
+	daos_prop_free(prop);
+	daos_cont_close(coh, NULL);
+	if (rc != 0)
+		return rc;
+	rc = daos_cont_open(poh, b->name, DAOS_COO_EX, &b->coh, NULL, NULL);
+	back = rc == 0 ? 0 : daos_cont_open(poh, b->name, DAOS_COO_RW, &b->coh, NULL, NULL);
+	if (back == 0)
+		back = daos_cont_set_owner_no_check(b->coh, user, NULL, NULL);
+	if (back != 0)
+		say("cannot give %s back to %s: %s; use `dmg container set-owner`", b->name, user,
+		    d_errdesc(back));
+	return back != 0 ? back : rc;
+}
+
 static int
 open_in(daos_handle_t poh, void *arg)
 {
@@ -101,12 +133,21 @@ open_in(daos_handle_t poh, void *arg)
 	struct bucket *b = o->bucket;
 	int access = O_RDWR, rc = daos_cont_open(poh, b->name, o->flags, &b->coh, NULL, NULL);
 
+	if (rc == -DER_NO_PERM && o->flags == DAOS_COO_EX && b->user != NULL)
+		rc = open_as_owner(poh, b);
 	if (rc == -DER_NO_PERM && o->flags == DAOS_COO_RW) {
 		access = O_RDONLY;
 		rc = daos_cont_open(poh, b->name, DAOS_COO_RO, &b->coh, NULL, NULL);
 	}
 	if (rc == 0)
 		rc = layout_check(b);
+	if (rc == 0)
+		rc = user_rights_in(b->user, b->coh, &b->rights);
+	if (rc == 0 && (b->rights & DAOS_ACL_PERM_READ) == 0)
+		rc = -DER_NO_PERM;
+	if ((b->rights & DAOS_ACL_PERM_WRITE) == 0)
+		access = O_RDONLY;
+	b->poh = poh;
 	if (rc == 0)
 		rc = daos_errno2der(dfs_mount_as_made(poh, b->coh, access, &b->dfs));
 	if (rc == 0)
@@ -115,7 +156,8 @@ open_in(daos_handle_t poh, void *arg)
 }
 
 static int
-bucket_open(struct gateway *gw, const char *name, unsigned int flags, struct bucket **ret_bucket)
+bucket_open(struct gateway *gw, const struct user *user, const char *name, unsigned int flags,
+	    struct bucket **ret_bucket)
 {
 	struct opening o = {.flags = flags};
 	int rc;
@@ -124,6 +166,7 @@ bucket_open(struct gateway *gw, const char *name, unsigned int flags, struct buc
 		return ENOENT;
 	o.bucket = must(calloc(1, sizeof(*o.bucket)));
 	o.bucket->gw = gw;
+	o.bucket->user = user;
 	o.bucket->user_nr = 1;
 	o.bucket->named_ns = monotonic_ns();
 	snprintf(o.bucket->name, sizeof(o.bucket->name), "%s", name);
@@ -132,17 +175,17 @@ bucket_open(struct gateway *gw, const char *name, unsigned int flags, struct buc
 		bucket_close(o.bucket);
 		return rc;
 	}
-	dfs_check_permissions(o.bucket->dfs);
+	dfs_act_as(o.bucket->dfs, user != NULL ? &user->ids : NULL);
 	*ret_bucket = o.bucket;
 	return 0;
 }
 
 static struct bucket **
-find_locked(struct buckets *all, const char *name)
+find_locked(struct buckets *all, const struct user *user, const char *name)
 {
 	struct bucket **at = &all->first;
 
-	while (*at != NULL && strcmp((*at)->name, name) != 0)
+	while (*at != NULL && ((*at)->user != user || strcmp((*at)->name, name) != 0))
 		at = &(*at)->next;
 	return at;
 }
@@ -163,16 +206,16 @@ unlist_locked(struct bucket **at)
 
 /* The listed bucket of that name. If there is none, fresh becomes it. */
 static struct bucket *
-bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
+bucket_share(struct buckets *all, const struct user *user, const char *name, struct bucket *fresh)
 {
 	struct bucket *evicted = NULL;
 	struct bucket **at, *b;
 
 	pthread_mutex_lock(&all->lock);
-	at = find_locked(all, name);
+	at = find_locked(all, user, name);
 	if (*at != NULL && dc_cont_evicted((*at)->coh)) {
 		evicted = unlist_locked(at);
-		at = find_locked(all, name);
+		at = find_locked(all, user, name);
 	}
 	if (*at != NULL) {
 		(*at)->user_nr++;
@@ -188,20 +231,21 @@ bucket_share(struct buckets *all, const char *name, struct bucket *fresh)
 }
 
 static bool
-label_is_current(struct bucket *b)
+bucket_is_current(struct bucket *b)
 {
 	daos_prop_t *prop = must(daos_prop_alloc(1));
+	uint64_t rights = 0;
 	bool same;
 
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LABEL;
 	same = daos_cont_query(b->coh, NULL, prop, NULL) == 0 &&
 	       equal(prop->dpp_entries[0].dpe_str, b->name);
 	daos_prop_free(prop);
-	return same;
+	return same && user_rights_in(b->user, b->coh, &rights) == 0 && rights == b->rights;
 }
 
-/* A handle outlives a change of its container's label, and steady requests keep it open for ever.
- * If the name is no longer known to be right, new requests open the container by its label. */
+/* A handle outlives a change of its container's label or ACL, and steady requests keep it open for
+ * ever. If they are no longer known to be right, new requests open the container by its label. */
 static bool
 name_confirm(struct buckets *all, struct bucket *b)
 {
@@ -214,31 +258,32 @@ name_confirm(struct buckets *all, struct bucket *b)
 	pthread_mutex_unlock(&all->lock);
 	if (current)
 		return true;
-	current = label_is_current(b);
+	current = bucket_is_current(b);
 	pthread_mutex_lock(&all->lock);
 	if (current)
 		b->named_ns = max(b->named_ns, now_ns);
 	else if (b->listed)
-		renamed = unlist_locked(find_locked(all, b->name));
+		renamed = unlist_locked(find_locked(all, b->user, b->name));
 	pthread_mutex_unlock(&all->lock);
 	bucket_putp(&renamed);
 	return current;
 }
 
 int
-bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket)
+bucket_get(struct gateway *gw, const struct user *user, const char *name,
+	   struct bucket **ret_bucket)
 {
 	struct bucket *fresh;
 	int rc;
 
-	*ret_bucket = bucket_share(gw->buckets, name, NULL);
+	*ret_bucket = bucket_share(gw->buckets, user, name, NULL);
 	if (*ret_bucket != NULL && name_confirm(gw->buckets, *ret_bucket))
 		return 0;
 	bucket_putp(ret_bucket);
-	rc = bucket_open(gw, name, DAOS_COO_RW, &fresh);
+	rc = bucket_open(gw, user, name, DAOS_COO_RW, &fresh);
 	if (rc != 0)
 		return rc;
-	*ret_bucket = bucket_share(gw->buckets, name, fresh);
+	*ret_bucket = bucket_share(gw->buckets, user, name, fresh);
 	if (*ret_bucket != fresh)
 		bucket_close(fresh);
 	return 0;
@@ -316,6 +361,16 @@ buckets_stop(struct gateway *gw)
 	daos_pool_disconnect(pool_handle(gw->buckets), NULL);
 }
 
+int
+bucket_attr_set(struct bucket *b, const char *name, const char *value)
+{
+	size_t len = strlen(value);
+	int rc = len > 0 ? daos_cont_set_attr(b->coh, 1, &name, (const void *[]){value}, &len, NULL)
+			 : daos_cont_del_attr(b->coh, 1, &name, NULL);
+
+	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
+}
+
 /* --- listing, creating and destroying --- */
 
 static int
@@ -344,67 +399,6 @@ buckets_list(struct gateway *gw, struct pairs *labels)
 }
 
 static int
-create_in(daos_handle_t poh, void *name)
-{
-	daos_size_t nr = 0;
-	/* libdfs would hide an evicted handle behind EINVAL. */
-	int rc = daos_pool_list_cont(poh, &nr, NULL, NULL);
-
-	if (rc != 0)
-		return rc;
-	return daos_errno2der(dfs_cont_create_with_label(poh, name, NULL, NULL, NULL, NULL));
-}
-
-int
-bucket_create(struct gateway *gw, const char *name)
-{
-	return daos_der2errno(pool_call(gw, create_in, (void *)name));
-}
-
-struct emptiness {
-	struct bucket *bucket;
-	dfs_obj_t *dir;
-	uint32_t depth;
-};
-
-/* Directories without files do not count, unless they are objects. */
-static int
-name_check_empty(const char *name, mode_t mode, void *arg)
-{
-	const struct emptiness *e = arg;
-	CLEANUP(obj_releasep)
-	dfs_obj_t *dir = NULL;
-	CLEANUP(object_fini)
-	struct object o = {0};
-	int rc;
-
-	if (S_ISDIR(mode) && starts_with(name, HIDDEN_PREFIX))
-		return 0;
-	if (!S_ISDIR(mode) || e->depth == TREE_DEPTH_MAX)
-		return ENOTEMPTY;
-	rc = record_get(e->bucket, e->dir, name, false, &o);
-	if (rc == 0 && equal(pairs_get(&o.meta, "dir"), "object"))
-		return ENOTEMPTY;
-	if (rc == 0)
-		rc = dir_open(e->bucket, e->dir, name, &dir);
-	if (rc == 0)
-		rc = dir_each(e->bucket, dir, name_check_empty,
-			      &(struct emptiness){e->bucket, dir, e->depth + 1});
-	return rc == ENOENT ? 0 : rc == EACCES ? ENOTEMPTY : rc;
-}
-
-static int
-bucket_check_empty(struct bucket *b)
-{
-	daos_anchor_t anchor = {0};
-	int nr = 0, rc = daos_cont_list_snap(b->coh, &nr, NULL, NULL, &anchor, NULL);
-
-	if (rc != 0 || nr > 0)
-		return rc != 0 ? daos_der2errno(rc) : EMLINK;
-	return dir_each(b, b->root, name_check_empty, &(struct emptiness){b, b->root});
-}
-
-static int
 destroy_in(daos_handle_t poh, void *arg)
 {
 	const struct bucket *b = arg;
@@ -414,37 +408,108 @@ destroy_in(daos_handle_t poh, void *arg)
 	return daos_cont_destroy(poh, uuid, true, NULL);
 }
 
-static void
+/* The user becomes the owner, and the gateway keeps the rights that it needs to serve. */
+static int
+bucket_hand_over(const struct bucket *b)
+{
+	const struct user *u = b->user;
+	CLEANUP(text_fini)
+	struct text entry = {0};
+	struct daos_acl *acl = NULL;
+	int rc;
+
+	text_printf(&entry, "A::%s@:rwdtTao", b->gw->conf.owner);
+	rc = daos_acl_from_strs((const char *[]){entry.s}, 1, &acl);
+	if (rc == 0)
+		rc = daos_cont_update_acl(b->coh, acl, NULL);
+	daos_acl_free(acl);
+	return rc != 0 ? rc
+		       : daos_errno2der(dfs_cont_set_owner(b->coh, (char *)u->who.user, u->ids.uid,
+							   (char *)u->group, u->ids.gid));
+}
+
+static int
+create_in(daos_handle_t poh, void *arg)
+{
+	struct bucket *b = arg;
+	daos_size_t nr = 0;
+	/* libdfs would hide an evicted handle behind EINVAL. */
+	int rc = daos_pool_list_cont(poh, &nr, NULL, NULL);
+
+	if (rc == 0)
+		rc = daos_errno2der(
+		    dfs_cont_create_with_label(poh, b->name, NULL, &b->uuid, &b->coh, NULL));
+	if (rc != 0)
+		return rc;
+	if (b->user != NULL && b->user->ids.uid != geteuid())
+		rc = bucket_hand_over(b);
+	daos_cont_close(b->coh, NULL);
+	if (rc != 0)
+		destroy_in(poh, b);
+	return rc;
+}
+
+int
+bucket_create(struct gateway *gw, const struct user *user, const char *name)
+{
+	struct bucket b = {.gw = gw, .user = user};
+
+	snprintf(b.name, sizeof(b.name), "%s", name);
+	return user_may(user, DAOS_ACL_PERM_CREATE_CONT)
+		   ? daos_der2errno(pool_call(gw, create_in, &b))
+		   : EPERM;
+}
+
+static int
+bucket_check_removable(struct bucket *b)
+{
+	daos_anchor_t anchor = {0};
+	int nr = 0, rc = daos_cont_list_snap(b->coh, &nr, NULL, NULL, &anchor, NULL);
+
+	if ((b->rights & DAOS_ACL_PERM_DEL_CONT) == 0 && !user_may(b->user, DAOS_ACL_PERM_DEL_CONT))
+		return EPERM;
+	if (rc != 0 || nr > 0)
+		return rc != 0 ? daos_der2errno(rc) : EMLINK;
+	return root_check_empty(b);
+}
+
+/* That of any user. False: there is none. */
+static bool
 bucket_forget(struct buckets *all, const char *name)
 {
-	struct bucket *b;
+	CLEANUP(bucket_putp)
+	struct bucket *b = NULL;
+	struct bucket **at = &all->first;
 
 	pthread_mutex_lock(&all->lock);
-	b = unlist_locked(find_locked(all, name));
+	while (*at != NULL && strcmp((*at)->name, name) != 0)
+		at = &(*at)->next;
+	b = unlist_locked(at);
 	pthread_mutex_unlock(&all->lock);
-	bucket_putp(&b);
+	return b != NULL;
 }
 
 /* The exclusive handle keeps every writer away between the last check and the end. Getting it takes
  * until the other gateways have closed their idle handles. */
 int
-bucket_destroy(struct gateway *gw, const char *name)
+bucket_destroy(struct gateway *gw, const struct user *user, const char *name)
 {
 	uint64_t until_ns = monotonic_ns() + (BUCKET_IDLE_S + 3) * SECOND_NS;
 	CLEANUP(bucket_putp)
 	struct bucket *b = NULL;
-	int rc = bucket_get(gw, name, &b);
+	int rc = bucket_get(gw, user, name, &b);
 
 	if (rc == 0)
-		rc = bucket_check_empty(b);
+		rc = bucket_check_removable(b);
 	bucket_putp(&b);
 	if (rc != 0)
 		return rc;
 	do {
-		bucket_forget(gw->buckets, name);
-		rc = bucket_open(gw, name, DAOS_COO_EX, &b);
+		while (bucket_forget(gw->buckets, name) && monotonic_ns() < until_ns)
+			;
+		rc = bucket_open(gw, user, name, DAOS_COO_EX, &b);
 	} while (rc == EBUSY && monotonic_ns() < until_ns && dc_sleep(RETRY_MS * MS_NS) == 0);
 	if (rc == 0)
-		rc = bucket_check_empty(b);
+		rc = bucket_check_removable(b);
 	return rc != 0 ? rc : daos_der2errno(pool_call(gw, destroy_in, b));
 }

@@ -2,6 +2,8 @@
 #ifndef S3_FILES_FILES_H
 #define S3_FILES_FILES_H
 
+#include "client/common/acl_eval.h"
+#include "client/dfs/attr/identity.h"
 #include "s3/gateway.h"
 
 /* All that the gateway stores about a file is in this attribute, as a query string. */
@@ -14,7 +16,8 @@ enum {
 	ETAG_BYTES = 48,
 	UPLOAD_ID_LEN = 32,
 	BUCKET_IDLE_S = 3,
-	PRECONDITION = EBADE, /* a result: a condition of the request does not hold */
+	PRECONDITION = EBADE,  /* a result: a condition of the request does not hold */
+	UNKNOWN_USER = EUSERS, /* a result */
 };
 
 static inline void
@@ -25,20 +28,57 @@ obj_releasep(dfs_obj_t **obj)
 	*obj = NULL;
 }
 
+static inline uint32_t
+project_of_obj(dfs_obj_t *obj)
+{
+	daos_obj_id_t oid;
+
+	dfs_obj2id(obj, &oid);
+	return project_of(oid);
+}
+
+/* --- users.c. NULL stands for the gateway's own user, whose rights the servers check. --- */
+
+struct user {
+	char *name;
+	struct dfs_identity ids;
+	struct acl_who who;
+	const char *group;    /* the principal of ids.gid; NULL: it has no name */
+	uint64_t pool_rights; /* DAOS_ACL_PERM_* */
+	struct user *next;
+	_Atomic uint64_t until_ns; /* it is read again after this time */
+};
+
+/* Does the user have one of these rights in the pool? */
+static inline bool
+user_may(const struct user *u, uint64_t rights)
+{
+	return u == NULL || (u->pool_rights & rights) != 0;
+}
+
+struct users *users_create(void);
+/* The empty name gives NULL. EPERM: the user may not connect to the pool. */
+int user_get(struct gateway *gw, const char *name, const struct user **ret_user);
+/* What a container's ACL grants. The result is a DER code. */
+int user_rights_in(const struct user *u, daos_handle_t coh, uint64_t *ret_rights);
+
 /* --- buckets.c: open containers --- */
 
+/* A container as one user sees it. */
 struct bucket {
 	struct gateway *gw;
+	const struct user *user;
+	uint64_t rights; /* user_rights_in() */
 	char name[DAOS_PROP_LABEL_MAX_LEN + 1];
 	uuid_t uuid;
-	daos_handle_t coh;
+	daos_handle_t poh, coh;
 	dfs_t *dfs;
 	dfs_obj_t *root;
 	/* Under the lock of buckets.c: */
 	struct bucket *next;
 	uint32_t user_nr;
 	uint64_t used_ns;
-	uint64_t named_ns; /* the container had this name then, or later */
+	uint64_t named_ns; /* the container had this name and these rights then, or later */
 	bool listed;       /* new requests find it */
 };
 
@@ -48,13 +88,16 @@ void buckets_stop(struct gateway *gw);
 /* Call fn with the pool's handle, and again with a new one if that was evicted. DER codes. */
 int pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void *arg);
 /* ENOENT also for a container that is not POSIX. */
-int bucket_get(struct gateway *gw, const char *name, struct bucket **ret_bucket);
+int bucket_get(struct gateway *gw, const struct user *user, const char *name,
+	       struct bucket **ret_bucket);
 void bucket_putp(struct bucket **bucket);
+/* An attribute of the container. The empty value removes it. */
+int bucket_attr_set(struct bucket *b, const char *name, const char *value);
 /* The labels of the pool's containers, as sorted names. */
 int buckets_list(struct gateway *gw, struct pairs *labels);
-int bucket_create(struct gateway *gw, const char *name);
+int bucket_create(struct gateway *gw, const struct user *user, const char *name);
 /* ENOTEMPTY; EMLINK: it has snapshots; EBUSY: somebody has it open. */
-int bucket_destroy(struct gateway *gw, const char *name);
+int bucket_destroy(struct gateway *gw, const struct user *user, const char *name);
 
 /* --- paths.c: from keys to directories --- */
 
@@ -83,6 +126,11 @@ typedef int (*name_fn_t)(const char *name, mode_t mode, void *arg);
 int dir_each(struct bucket *b, dfs_obj_t *dir, name_fn_t fn, void *arg);
 /* Call fn for 0 to nr - 1, a bounded number at a time. */
 int in_parallel(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
+
+/* --- empty.c. ENOTEMPTY: there is more than directories, or one of them is an object. --- */
+
+int root_check_empty(struct bucket *b);
+int tree_remove_empty(struct bucket *b, dfs_obj_t *parent, const char *name);
 
 /* --- objects.c --- */
 
@@ -133,6 +181,8 @@ int object_amend(struct bucket *b, const char *key, const char *const *prefixes,
 /* The staging area for a key. *ret_info, if not NULL, gets the defaults of the key's directory. */
 int area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 	      dfs_obj_info_t *ret_info);
+/* False: that user surely has no area in the container. */
+bool area_may_exist(struct bucket *b, uid_t uid);
 int areas_each(struct bucket *b, int (*fn)(dfs_obj_t *area, void *arg), void *arg);
 /* A new name that sorts by time. */
 char *unique_name(char name[UPLOAD_ID_LEN + 1]);

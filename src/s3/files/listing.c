@@ -27,6 +27,7 @@ struct frame {
 struct cursor {
 	struct cursor *next;
 	uuid_t bucket;
+	const struct user *user; /* who was allowed to read these names */
 	uint64_t id, kept_ns;
 	size_t bytes;
 	char *prefix, *delimiter;
@@ -129,7 +130,7 @@ cursor_fits(const struct cursor *c, const struct bucket *b, const struct listing
 {
 	int order = strcmp(c->after.s, l->after);
 
-	return c->id == l->id && (order == 0 || (order < 0 && l->id != 0)) &&
+	return c->user == b->user && c->id == l->id && (order == 0 || (order < 0 && l->id != 0)) &&
 	       uuid_compare(c->bucket, b->uuid) == 0 && equal(c->prefix, l->prefix) &&
 	       equal(c->delimiter, l->delimiter);
 }
@@ -415,6 +416,7 @@ listing_read(struct bucket *b, struct listing *l)
 	if (is_new) {
 		c = must(calloc(1, sizeof(*c)));
 		uuid_copy(c->bucket, b->uuid);
+		c->user = b->user;
 		c->id = l->id;
 		c->prefix = must(strdup(l->prefix));
 		c->delimiter = must(strdup(l->delimiter));

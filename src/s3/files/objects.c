@@ -260,10 +260,14 @@ put_once(struct bucket *b, const char *key, struct sink *sink, struct pairs *met
 	now = wall_time();
 	pairs_drop(meta, "stamp");
 	pairs_add(meta, "stamp", stamp(sink->size, now, text));
-	return sink_publish(sink, p.dir, p.name, meta, now, conditional ? &old : NULL);
+	rc = sink_publish(sink, p.dir, p.name, meta, now, conditional ? &old : NULL);
+	if (rc != EISDIR)
+		return rc;
+	rc = tree_remove_empty(b, p.dir, p.name);
+	return rc == 0 || rc == ENOTDIR ? ESTALE : rc == ENOTEMPTY ? EISDIR : rc;
 }
 
-/* ENOENT: a delete has pruned a directory on the way. ESTALE: another writer came first. */
+/* ENOENT: a delete has pruned a directory on the way. ESTALE: the name has changed. */
 int
 object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *meta,
 	   const struct conditions *c)

@@ -10,7 +10,7 @@
 enum { AREA_NAME_BYTES = 32 };
 
 static int
-area_create(struct bucket *b, dfs_obj_t *top, const char *name)
+area_create_in(const struct bucket *b, dfs_t *dfs, dfs_obj_t *top, const char *name)
 {
 	CLEANUP(obj_releasep)
 	dfs_obj_t *area = NULL;
@@ -19,22 +19,61 @@ area_create(struct bucket *b, dfs_obj_t *top, const char *name)
 						      OC_UNKNOWN, DAOS_OCH_SHD_MAX, 0));
 
 	if (rc == 0)
-		rc = dfs_open(b->dfs, top, name, S_IFDIR | 0700, O_RDWR | O_CREAT | O_EXCL,
+		rc = dfs_open(dfs, top, name, S_IFDIR | 0700, O_RDWR | O_CREAT | O_EXCL,
 			      daos_obj_id2class(wide), 0, NULL, &area);
 	if (rc == 0)
-		dfs_removexattr(b->dfs, area, ACL_DEFAULT);
+		dfs_removexattr(dfs, area, ACL_DEFAULT);
 	return rc == EEXIST ? 0 : rc;
+}
+
+/* Most users may write only somewhere below the top. A second mount creates their area there. */
+static int
+area_create_for_user(const struct bucket *b, dfs_obj_t *top, const char *name)
+{
+	struct dfs_identity who = b->user->ids;
+	CLEANUP(freep)
+	void *handle = NULL;
+	dfs_obj_t *same = NULL;
+	d_iov_t iov = {0};
+	dfs_t *dfs;
+	int rc = dfs_obj_local2global(b->dfs, top, &iov);
+
+	if (rc == 0)
+		rc = dfs_mount_as_made(b->poh, b->coh, O_RDWR, &dfs);
+	if (rc != 0)
+		return rc;
+	who.overrides = true;
+	dfs_act_as(dfs, &who);
+	handle = must(malloc(iov.iov_buf_len));
+	d_iov_set(&iov, handle, iov.iov_buf_len);
+	rc = dfs_obj_local2global(b->dfs, top, &iov);
+	if (rc == 0)
+		rc = dfs_obj_global2local(dfs, O_RDWR, iov, &same);
+	if (rc == 0)
+		rc = area_create_in(b, dfs, same, name);
+	obj_releasep(&same);
+	dfs_umount(dfs);
+	return rc;
+}
+
+static int
+area_create(struct bucket *b, dfs_obj_t *top, const char *name)
+{
+	int rc = area_create_in(b, b->dfs, top, name);
+
+	return rc == EACCES && b->user != NULL ? area_create_for_user(b, top, name) : rc;
 }
 
 /* EXDEV: there is no area, and the user cannot create it. */
 static int
 area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 {
+	const uid_t uid = b->user != NULL ? b->user->ids.uid : geteuid();
 	char name[AREA_NAME_BYTES];
 	struct stat st;
 	int rc;
 
-	snprintf(name, sizeof(name), HIDDEN_PREFIX "%u", geteuid());
+	snprintf(name, sizeof(name), HIDDEN_PREFIX "%u", uid);
 	rc = dir_open(b, top, name, ret_area);
 	if (rc == ENOENT && create && (rc = area_create(b, top, name)) == 0)
 		rc = dir_open(b, top, name, ret_area);
@@ -42,10 +81,21 @@ area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 		return rc == EACCES || rc == ENOTDIR ? EXDEV : rc;
 	/* The owner of the area could change what is uploaded. */
 	dfs_stat_known(*ret_area, &st);
-	if (st.st_uid == geteuid())
+	if (st.st_uid == uid)
 		return 0;
 	obj_releasep(ret_area);
 	return EXDEV;
+}
+
+bool
+area_may_exist(struct bucket *b, uid_t uid)
+{
+	CLEANUP(obj_releasep)
+	dfs_obj_t *area = NULL;
+	char name[AREA_NAME_BYTES];
+
+	snprintf(name, sizeof(name), HIDDEN_PREFIX "%u", uid);
+	return dir_open(b, b->root, name, &area) != ENOENT;
 }
 
 static int
@@ -65,15 +115,6 @@ area_register(struct bucket *b, const char *key, size_t top_len)
 		return rc;
 	pairs_addf(&fields, "key", "%.*s", (int)top_len, key);
 	return record_put(b, root_area, name, &fields, false);
-}
-
-static uint32_t
-project_of_obj(dfs_obj_t *obj)
-{
-	daos_obj_id_t oid;
-
-	dfs_obj2id(obj, &oid);
-	return project_of(oid);
 }
 
 int
@@ -104,6 +145,8 @@ area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 	}
 	if (rc == ENOENT || (rc == ENOTDIR && !create))
 		rc = 0;
+	if (rc == 0 && create) /* who cannot store the key gets no room for its data */
+		rc = dfs_permits(dir, W_OK | X_OK, false);
 	if (rc == 0 && ret_info != NULL)
 		rc = dfs_obj_get_info(b->dfs, dir, ret_info);
 	if (rc == 0 && create && top != NULL)

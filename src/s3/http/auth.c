@@ -10,16 +10,16 @@ enum {
 	TRUSTED_S = 8,
 	READ_GAP_MS = 200, /* strangers cannot make the gateway ask the service more often */
 	POLL_MS = 2,
+	HEALTH_WAIT_MS = 1000,
 	SKEW_S = 15 * 60,
 	EXPIRES_MAX_S = 7 * 86400,
 };
 
 struct keyring {
 	pthread_mutex_t lock;
-	struct s3_key *keys;
-	uint32_t nr;
-	uint64_t read_ns;  /* when the reading of this copy began; 0: there is none */
-	uint64_t tried_ns; /* when the last reading began */
+	struct s3_keys keys; /* only the reader changes them */
+	uint64_t read_ns;    /* when the reading of this copy began; 0: there is none */
+	uint64_t tried_ns;   /* when the last reading began */
 	bool reading;
 	int rc; /* of the last reading */
 };
@@ -34,8 +34,8 @@ keyring_create(void)
 }
 
 struct loading {
-	struct s3_key **keys;
-	uint32_t *nr;
+	const struct s3_keys *known;
+	struct s3_keys *keys;
 };
 
 static int
@@ -43,13 +43,13 @@ load_in(daos_handle_t poh, void *arg)
 {
 	const struct loading *l = arg;
 
-	return s3_keys_load(poh, l->keys, l->nr);
+	return s3_keys_load(poh, l->known, l->keys);
 }
 
 int
-keyring_read(struct gateway *gw, struct s3_key **ret_keys, uint32_t *ret_nr)
+keyring_read(struct gateway *gw, const struct s3_keys *known, struct s3_keys *ret_keys)
 {
-	return pool_call(gw, load_in, &(struct loading){ret_keys, ret_nr});
+	return pool_call(gw, load_in, &(struct loading){known, ret_keys});
 }
 
 /* It gives the lock up meanwhile. */
@@ -57,23 +57,57 @@ static void
 renew_locked(struct gateway *gw, uint64_t now_ns)
 {
 	struct keyring *k = gw->keyring;
-	struct s3_key *keys = NULL;
-	uint32_t nr = 0;
+	struct s3_keys keys = {0};
 	int rc;
 
 	k->reading = true;
 	k->tried_ns = now_ns;
 	pthread_mutex_unlock(&k->lock);
-	rc = keyring_read(gw, &keys, &nr);
+	rc = keyring_read(gw, &k->keys, &keys);
 	pthread_mutex_lock(&k->lock);
 	k->reading = false;
 	k->rc = rc;
 	if (rc != 0)
 		return;
-	free(k->keys);
+	s3_keys_fini(&k->keys);
 	k->keys = keys;
-	k->nr = nr;
 	k->read_ns = now_ns;
+}
+
+static bool
+is_younger_locked(const struct keyring *k, uint64_t age_s)
+{
+	return k->read_ns != 0 && monotonic_ns() - k->read_ns < age_s * SECOND_NS;
+}
+
+static int
+renewal_run(void *arg)
+{
+	struct gateway *gw = arg;
+	struct keyring *k = gw->keyring;
+
+	pthread_mutex_lock(&k->lock);
+	if (!k->reading && monotonic_ns() - k->tried_ns >= READ_GAP_MS * MS_NS &&
+	    !is_younger_locked(k, RENEW_S))
+		renew_locked(gw, monotonic_ns());
+	pthread_mutex_unlock(&k->lock);
+	return 0;
+}
+
+/* Another job reads, because a service that is down makes that wait long. */
+bool
+keyring_is_current(struct gateway *gw)
+{
+	const uint64_t until_ns = monotonic_ns() + HEALTH_WAIT_MS * MS_NS;
+	bool current;
+
+	dc_job_spawn(renewal_run, gw, NULL);
+	do {
+		pthread_mutex_lock(&gw->keyring->lock);
+		current = is_younger_locked(gw->keyring, TRUSTED_S);
+		pthread_mutex_unlock(&gw->keyring->lock);
+	} while (!current && monotonic_ns() < until_ns && dc_sleep(POLL_MS * MS_NS) == 0);
+	return current;
 }
 
 static int
@@ -88,13 +122,11 @@ key_find(struct gateway *gw, const char *id, struct s3_key *ret_key)
 		uint64_t now_ns = monotonic_ns();
 		bool may_read = !k->reading && now_ns - k->tried_ns >= READ_GAP_MS * MS_NS;
 		bool is_new = k->read_ns >= asked_ns;
-		uint32_t i = 0;
+		const struct s3_key *key = s3_keys_find(&k->keys, id);
 
-		while (i < k->nr && !equal(k->keys[i].id, id))
-			i++;
-		if (i < k->nr && (is_new || now_ns - k->read_ns <
-						(may_read ? RENEW_S : TRUSTED_S) * SECOND_NS)) {
-			*ret_key = k->keys[i];
+		if (key != NULL && (is_new || now_ns - k->read_ns <
+						  (may_read ? RENEW_S : TRUSTED_S) * SECOND_NS)) {
+			*ret_key = *key;
 			rc = 0;
 			break;
 		}
@@ -124,6 +156,10 @@ auth_renew(struct request *r)
 	if (rc != 0)
 		return fail(r, "ServiceUnavailable", "The gateway cannot read its keys: %s.",
 			    d_errdesc(rc));
+	if (r->access.expires != 0 && wall_time().tv_sec >= r->access.expires)
+		return fail(
+		    r, "ExpiredToken",
+		    "The access key has expired. Ask the gateway's administrator for a new one.");
 	return 0;
 }
 
@@ -191,7 +227,7 @@ auth_verify(struct request *r)
 		if (starts_with(lower, "x-amz-"))
 			pairs_add(&r->headers, lower, r->query.v[i].value);
 	}
-	return 0;
+	return fail_errno(r, user_get(r->gw, r->access.user, &r->user), NULL);
 }
 
 int
@@ -202,4 +238,13 @@ auth_permits(struct request *r, const char *bucket, bool write)
 	if (write && r->access.read_only)
 		return fail(r, "AccessDenied", "The access key is read-only.");
 	return 0;
+}
+
+bool
+auth_reaches(const struct request *r, const char *key, struct fault *f)
+{
+	if (starts_with(key, r->access.prefix))
+		return true;
+	fault_set(f, "AccessDenied", "The access key is only for the prefix %s", r->access.prefix);
+	return false;
 }

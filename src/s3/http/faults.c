@@ -9,6 +9,7 @@ static const struct {
 } statuses[] = {
     /* All others have 400. */
     {"AccessDenied", 403},
+    {"AccessForbidden", 403},
     {"BucketAlreadyExists", 409},
     {"BucketAlreadyOwnedByYou", 409},
     {"BucketNotEmpty", 409},
@@ -18,6 +19,7 @@ static const struct {
     {"InvalidRange", 416},
     {"MissingContentLength", 411},
     {"NoSuchBucket", 404},
+    {"NoSuchCORSConfiguration", 404},
     {"NoSuchKey", 404},
     {"NoSuchTagSet", 404},
     {"NoSuchUpload", 404},
@@ -35,14 +37,20 @@ static const struct {
 	int rc;
 	const char *code, *message;
 } errnos[] = {
-    {EACCES, "AccessDenied", "The file's permissions do not allow the gateway's user this."},
-    {EPERM, "AccessDenied", "The gateway's user has no right to do this in the container."},
+    {EACCES, "AccessDenied",
+     "The permissions of a file or directory refuse this to the key's user, which by default is "
+     "the gateway's. chmod or setfacl can allow it."},
+    {EPERM, "AccessDenied",
+     "The key's user or the gateway's lacks the right to this; see the ACLs of pool and container. "
+     "To act as another user, the gateway needs the container's right 'a'."},
+    {UNKNOWN_USER, "AccessDenied", "The gateway's machine does not know the key's user."},
     {EXDEV, "AccessDenied",
-     "The gateway's user needs a directory " HIDDEN_PREFIX
+     "The key's user needs its own directory " HIDDEN_PREFIX
      "UID at the top of the bucket and of the project, and cannot create it."},
     {ENOTDIR, "InvalidRequest",
      "A key is a path, and a part of this one exists and is no directory. Choose another key."},
-    {EISDIR, "InvalidRequest", "A key is a path, and this one is a directory. Choose another key."},
+    {EISDIR, "InvalidRequest",
+     "A key is a path, and this one is a directory that is in use. Choose another key."},
     {ELOOP, "InvalidRequest", "This key is a symbolic link or a special file. Choose another key."},
     {E2BIG, "MetadataTooLarge", "The metadata and tags do not fit into an extended attribute."},
     {PRECONDITION, "PreconditionFailed", "A condition of the request does not hold."},

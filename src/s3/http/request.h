@@ -49,6 +49,7 @@ struct body {
 struct reply {
 	unsigned int status;
 	struct pairs headers;
+	struct pairs cors; /* headers that an error has too */
 	struct text body;
 	bool ready, queued;
 	bool streamed, ended, broken;
@@ -80,6 +81,7 @@ struct request {
 	uint32_t operation;
 	struct sigv4 signature;
 	struct s3_key access;
+	const struct user *user; /* of that key */
 	struct bucket *bucket;
 	struct body body;
 	struct reply reply;
@@ -110,10 +112,10 @@ int fail_errno(struct request *r, int rc, const char *missing);
 
 /* --- server.c --- */
 
-/* Start the threads. errno; EKEYREJECTED: the certificate or its key is bad. */
+/* Start the threads. errno. */
 int server_start(struct gateway *gw, void (*handle)(struct request *r));
-/* Accept connections until SIGTERM or SIGINT, which the caller has blocked. errno. */
-int server_run(struct gateway *gw, int listener);
+/* Accept connections until one of these blocked signals other than SIGHUP. errno. */
+int server_run(struct gateway *gw, int listener, const sigset_t *signals);
 /* In a job: let the connection go on. The second then sleeps until that has done something. */
 void request_resume(struct request *r);
 void request_wait(struct request *r);
@@ -152,11 +154,16 @@ void reply_finish(struct request *r);
 
 struct keyring *keyring_create(void);
 /* As s3_keys_load(). */
-int keyring_read(struct gateway *gw, struct s3_key **ret_keys, uint32_t *ret_nr);
+int keyring_read(struct gateway *gw, const struct s3_keys *known, struct s3_keys *ret_keys);
+/* Has the management service answered lately? It waits only briefly. */
+bool keyring_is_current(struct gateway *gw);
 int auth_verify(struct request *r);
-/* Does the request's key still exist? */
+/* Is the request's key still valid? */
 int auth_renew(struct request *r);
 int auth_permits(struct request *r, const char *bucket, bool write);
+/* Is this object, or all that has this prefix, within the key's prefix? If not, it sets the fault.
+ */
+bool auth_reaches(const struct request *r, const char *key, struct fault *f);
 
 /* --- metrics.c --- */
 

@@ -15,6 +15,7 @@
 #include <microhttpd.h>
 
 #include "base/list.h"
+#include "s3/http/certificate.h"
 #include "s3/http/request.h"
 
 enum {
@@ -150,6 +151,7 @@ request_release(struct request *r)
 	pairs_fini(&r->headers);
 	pairs_fini(&r->query);
 	pairs_fini(&r->reply.headers);
+	pairs_fini(&r->reply.cors);
 	text_fini(&r->reply.body);
 	free(r->bucket_name);
 	free(r->path);
@@ -299,6 +301,7 @@ reply_queue(struct request *r)
 	if (!reply->streamed)
 		connection_moved(r->conn, true, reply->body.len);
 	MHD_add_response_header(response, "x-amz-request-id", r->id);
+	pairs_copy(&reply->headers, &reply->cors, "");
 	/* libmicrohttpd refuses an empty value, and one with a line break. */
 	for (const struct pair *h = reply->headers.v; h < reply->headers.v + reply->headers.nr; h++)
 		MHD_add_response_header(response, h->name, *h->value != '\0' ? h->value : " ");
@@ -555,8 +558,7 @@ worker_start(struct worker *w)
 	const struct settings *conf = &w->gw->conf;
 	unsigned int flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
 	struct MHD_OptionItem tls[] = {
-	    {MHD_OPTION_HTTPS_MEM_CERT, 0, conf->cert},
-	    {MHD_OPTION_HTTPS_MEM_KEY, 0, conf->key},
+	    {MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)certificate_give},
 	    {MHD_OPTION_HTTPS_PRIORITIES, 0, "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"},
 	    {MHD_OPTION_END},
 	};
@@ -569,9 +571,9 @@ worker_start(struct worker *w)
 	    MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
 	    MHD_OPTION_URI_LOG_CALLBACK, on_target, w, MHD_OPTION_NOTIFY_COMPLETED, on_completed, w,
 	    MHD_OPTION_NOTIFY_CONNECTION, on_connection, w, MHD_OPTION_ARRAY,
-	    conf->cert != NULL ? tls : tls + 3, MHD_OPTION_END);
+	    conf->cert != NULL ? tls : tls + 2, MHD_OPTION_END);
 	if (w->daemon == NULL)
-		return conf->cert != NULL ? EKEYREJECTED : ENOMEM;
+		return ENOMEM;
 	if (pipe2(w->pipe, O_CLOEXEC | O_NONBLOCK) != 0)
 		return errno;
 	return pthread_create(&thread, NULL, worker_run, w);
@@ -611,19 +613,34 @@ server_start(struct gateway *gw, void (*handle)(struct request *r))
 	return rc;
 }
 
+/* False: the signal ends the gateway. */
+static bool
+signal_take(const struct settings *conf, int fd)
+{
+	CLEANUP(text_fini)
+	struct text why = {0};
+	struct signalfd_siginfo info;
+
+	if (read(fd, &info, sizeof(info)) != sizeof(info) || info.ssi_signo != SIGHUP)
+		return false;
+	if (conf->cert == NULL)
+		say("SIGHUP: there is no certificate to read");
+	else if (certificate_load(conf, &why))
+		say("SIGHUP: new connections get the certificate in %s", conf->cert);
+	else
+		say("SIGHUP: the old certificate stays: %s", why.s);
+	return true;
+}
+
 int
-server_run(struct gateway *gw, int listener)
+server_run(struct gateway *gw, int listener, const sigset_t *signals)
 {
 	struct pollfd fds[2] = {{.fd = listener, .events = POLLIN}, {.events = POLLIN}};
-	sigset_t ends;
 
-	sigemptyset(&ends);
-	sigaddset(&ends, SIGTERM);
-	sigaddset(&ends, SIGINT);
-	fds[1].fd = signalfd(-1, &ends, SFD_CLOEXEC);
+	fds[1].fd = signalfd(-1, signals, SFD_CLOEXEC);
 	if (fds[1].fd < 0)
 		return errno;
-	while (poll(fds, 2, -1) < 0 || fds[1].revents == 0) {
+	while (poll(fds, 2, -1) < 0 || fds[1].revents == 0 || signal_take(&gw->conf, fds[1].fd)) {
 		int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
 		if (fd >= 0)

@@ -7,12 +7,12 @@ enum { BUCKETS_PAGE_MAX = 10000 };
 
 /* ENOENT: it is no bucket for this user. The root keeps the atime of its creation. */
 static int
-bucket_created(struct gateway *gw, const char *name, time_t *ret_time)
+bucket_created(const struct request *r, const char *name, time_t *ret_time)
 {
 	CLEANUP(bucket_putp)
 	struct bucket *b = NULL;
 	struct stat st;
-	int rc = bucket_get(gw, name, &b);
+	int rc = bucket_get(r->gw, r->user, name, &b);
 
 	*ret_time = 0;
 	if (rc == 0) {
@@ -47,8 +47,7 @@ op_list_buckets(struct request *r)
 		/* A container that is busy or damaged must not hide the others. */
 		if (strcmp(name, after) <= 0 ||
 		    !starts_with(name, or_empty(parameter(r, "prefix"))) ||
-		    !s3_key_covers(&r->access, name) ||
-		    bucket_created(r->gw, name, &created) == ENOENT)
+		    !s3_key_covers(&r->access, name) || bucket_created(r, name, &created) == ENOENT)
 			continue;
 		truncated = room-- == 0;
 		if (truncated)
@@ -90,7 +89,9 @@ op_create_bucket(struct request *r)
 	if (xml_child(doc, "Tags") != NULL || xml_child(doc, "Bucket") != NULL)
 		return fail(r, "NotImplemented", "A new bucket takes only a LocationConstraint.");
 	/* As in the region us-east-1, creating a bucket again is no error. */
-	rc = bucket_get(r->gw, r->bucket_name, &r->bucket);
+	rc = bucket_get(r->gw, r->user, r->bucket_name, &r->bucket);
+	if (rc == ENOENT && !auth_reaches(r, "", &r->fault))
+		return FAILED;
 	if (rc == ENOENT && !name_is_valid(r->bucket_name))
 		return fail(
 		    r, "InvalidBucketName",
@@ -98,8 +99,8 @@ op_create_bucket(struct request *r)
 		    "and is no IP address or UUID.");
 	if (rc == EPERM)
 		rc = EEXIST;
-	else if (rc == ENOENT && (rc = bucket_create(r->gw, r->bucket_name)) == EEXIST &&
-		 bucket_get(r->gw, r->bucket_name, &r->bucket) == 0)
+	else if (rc == ENOENT && (rc = bucket_create(r->gw, r->user, r->bucket_name)) == EEXIST &&
+		 bucket_get(r->gw, r->user, r->bucket_name, &r->bucket) == 0)
 		rc = 0;
 	if (rc == EEXIST)
 		return fail(r, "BucketAlreadyExists",
@@ -123,9 +124,16 @@ op_get_location(struct request *r)
 }
 
 int
+op_get_versioning(struct request *r)
+{
+	reply_xml(r, "VersioningConfiguration");
+	return reply_xml_end(r, "VersioningConfiguration");
+}
+
+int
 op_delete_bucket(struct request *r)
 {
-	int rc = bucket_destroy(r->gw, r->bucket_name);
+	int rc = bucket_destroy(r->gw, r->user, r->bucket_name);
 
 	if (rc == EMLINK)
 		return fail(r, "BucketNotEmpty",

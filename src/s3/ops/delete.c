@@ -30,10 +30,11 @@ delete_one(void *arg, uint32_t i)
 	int rc;
 
 	if (version != NULL && *version != '\0' && !equal(version, "null"))
-		fault_set(&d->fault, "NotImplemented", "This gateway does not implement versions.");
+		fault_set(&d->fault, "NoSuchVersion", ONLY_VERSION);
 	else if (why != NULL)
 		fault_set(&d->fault, "InvalidArgument", "%s", why);
-	else if ((rc = object_delete(d->request->bucket, key, &c)) != 0)
+	else if (auth_reaches(d->request, key, &d->fault) &&
+		 (rc = object_delete(d->request->bucket, key, &c)) != 0)
 		fault_of_errno(&d->fault, rc, NULL);
 	reply_keep_alive(d->request);
 	return 0;
@@ -71,6 +72,7 @@ op_delete_objects(struct request *r)
 			continue;
 		text_str(t, failed ? "<Error>" : "<Deleted>");
 		text_element(t, "Key", xml_text(d->element, "Key"));
+		text_element(t, "VersionId", xml_text(d->element, "VersionId"));
 		text_element(t, "Code", d->fault.code);
 		text_element(t, "Message", failed ? d->fault.message : NULL);
 		text_str(t, failed ? "</Error>" : "</Deleted>");

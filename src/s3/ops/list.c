@@ -1,4 +1,4 @@
-/* Both listings of objects, and that of uploads. */
+/* The listings of objects, of their versions and of uploads. */
 #include "s3/ops/ops.h"
 
 enum { TOKEN_ID_LEN = 16 };
@@ -67,17 +67,26 @@ token_write(struct text *t, const struct listing *l)
 static void
 items_write(struct request *r, struct text *t, const struct listing *l, bool with_owner)
 {
+	const bool versions = parameter(r, "versions") != NULL;
+
+	text_number(t, "MaxKeys", l->max);
+	key_write(r, t, "Delimiter", *l->delimiter != '\0' ? l->delimiter : NULL);
+	text_element(t, "EncodingType", parameter(r, "encoding-type"));
+	text_element(t, "IsTruncated", l->truncated ? "true" : "false");
 	for (const struct listed *item = l->items; item < l->items + l->nr; item++) {
 		if (item->is_prefix || item->gone)
 			continue;
-		text_str(t, "<Contents>");
+		text_str(t, versions ? "<Version>" : "<Contents>");
 		key_write(r, t, "Key", item->key);
+		if (versions)
+			text_str(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
 		text_time(t, "LastModified", item->mtime);
 		etag_write(t, item->etag);
 		text_number(t, "Size", item->size);
 		if (with_owner)
 			owner_write(r, t, "Owner");
-		text_str(t, "<StorageClass>STANDARD</StorageClass></Contents>");
+		text_str(t, "<StorageClass>STANDARD</StorageClass>");
+		text_str(t, versions ? "</Version>" : "</Contents>");
 	}
 	for (const struct listed *item = l->items; item < l->items + l->nr; item++)
 		if (item->is_prefix)
@@ -100,7 +109,8 @@ version_2_write(struct request *r, struct text *t, const struct listing *l)
 }
 
 static int
-version_1_write(struct request *r, struct text *t, const struct listing *l)
+markers_write(struct request *r, struct text *t, const struct listing *l, const char *name,
+	      const char *next_name)
 {
 	const char *last = l->truncated ? l->items[l->nr - 1].key : NULL;
 	CLEANUP(text_fini)
@@ -110,10 +120,8 @@ version_1_write(struct request *r, struct text *t, const struct listing *l)
 	if (last != NULL && parameter(r, "encoding-type") == NULL && !text_xml(&probe, last))
 		return fail(r, "InvalidRequest",
 			    "A name cannot be written in XML. List with encoding-type=url.");
-	/* Clients do not decode this one. */
-	text_element(t, "Prefix", l->prefix);
-	key_write(r, t, "Marker", l->after);
-	key_write(r, t, "NextMarker", last);
+	key_write(r, t, name, l->after);
+	key_write(r, t, next_name, last);
 	return 0;
 }
 
@@ -140,14 +148,41 @@ op_list_objects(struct request *r)
 	text_element(t, "Name", r->bucket_name);
 	if (is_v2)
 		version_2_write(r, t, &l);
-	else if (version_1_write(r, t, &l) != 0)
+	else /* clients do not decode it */
+		text_element(t, "Prefix", l.prefix);
+	if (!is_v2 && markers_write(r, t, &l, "Marker", "NextMarker") != 0)
 		return FAILED;
-	text_number(t, "MaxKeys", l.max);
-	key_write(r, t, "Delimiter", *l.delimiter != '\0' ? l.delimiter : NULL);
-	text_element(t, "EncodingType", parameter(r, "encoding-type"));
-	text_element(t, "IsTruncated", l.truncated ? "true" : "false");
 	items_write(r, t, &l, !is_v2 || equal(parameter(r, "fetch-owner"), "true"));
 	return reply_xml_end(r, "ListBucketResult");
+}
+
+/* Each object is its own only version, so a page begins after the marker's key in any case. */
+int
+op_list_versions(struct request *r)
+{
+	const char *version = or_empty(parameter(r, "version-id-marker"));
+	CLEANUP(listing_fini)
+	struct listing l = {.prefix = or_empty(parameter(r, "prefix")),
+			    .delimiter = or_empty(parameter(r, "delimiter")),
+			    .after = or_empty(parameter(r, "key-marker"))};
+	struct text *t;
+
+	if (*version != '\0' && (!equal(version, "null") || *l.after == '\0'))
+		return fail(r, "InvalidArgument",
+			    "version-id-marker must be null, and needs a key-marker.");
+	if (encoding_check(r) != 0 ||
+	    page_size_parse(r, "max-keys", parameter(r, "max-keys"), &l.max) != 0 ||
+	    fail_errno(r, listing_read(r->bucket, &l), NULL) != 0)
+		return FAILED;
+	t = reply_xml(r, "ListVersionsResult");
+	text_element(t, "Name", r->bucket_name);
+	key_write(r, t, "Prefix", l.prefix);
+	if (markers_write(r, t, &l, "KeyMarker", "NextKeyMarker") != 0)
+		return FAILED;
+	text_element(t, "VersionIdMarker", version);
+	text_element(t, "NextVersionIdMarker", l.truncated ? "null" : NULL);
+	items_write(r, t, &l, true);
+	return reply_xml_end(r, "ListVersionsResult");
 }
 
 /* --- uploads --- */

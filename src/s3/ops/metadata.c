@@ -218,8 +218,6 @@ tags_store(struct request *r, const struct pairs *meta)
 {
 	CLEANUP(text_fini)
 	struct text t = {0};
-	const char *name = BUCKET_TAGS;
-	int rc;
 
 	if (*r->key != '\0')
 		return fail_errno(
@@ -229,12 +227,7 @@ tags_store(struct request *r, const struct pairs *meta)
 	pairs_encode(meta, &t);
 	if (t.len > DFS_MAX_XATTR_LEN)
 		return fail_errno(r, E2BIG, NULL);
-	if (meta->nr > 0)
-		rc = daos_cont_set_attr(r->bucket->coh, 1, &name, (const void *[]){t.s}, &t.len,
-					NULL);
-	else
-		rc = daos_cont_del_attr(r->bucket->coh, 1, &name, NULL);
-	return fail_errno(r, rc == -DER_NONEXIST ? 0 : daos_der2errno(rc), NULL);
+	return fail_errno(r, bucket_attr_set(r->bucket, BUCKET_TAGS, t.s), NULL);
 }
 
 int
@@ -311,8 +304,8 @@ op_get_acl(struct request *r)
 	owner_write(r, t, "Owner");
 	text_str(t, "<AccessControlList><Grant><Grantee xsi:type=\"CanonicalUser\" "
 		    "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\">");
-	text_element(t, "ID", r->gw->conf.owner);
-	text_element(t, "DisplayName", r->gw->conf.owner);
+	text_element(t, "ID", owner_name(r));
+	text_element(t, "DisplayName", owner_name(r));
 	text_str(t, "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
 	return reply_xml_end(r, "AccessControlPolicy");
 }
@@ -327,10 +320,9 @@ op_put_acl(struct request *r)
 	if (body_xml(r, "AccessControlPolicy", true, &doc) != 0 || subject_check(r) != 0)
 		return FAILED;
 	grant = xml_child(xml_child(doc, "AccessControlList"), "Grant");
-	if (doc != NULL &&
-	    (grant == NULL || xml_next(grant) != NULL ||
-	     !equal(xml_text(xml_child(grant, "Grantee"), "ID"), r->gw->conf.owner) ||
-	     !equal(xml_text(grant, "Permission"), "FULL_CONTROL")))
+	if (doc != NULL && (grant == NULL || xml_next(grant) != NULL ||
+			    !equal(xml_text(xml_child(grant, "Grantee"), "ID"), owner_name(r)) ||
+			    !equal(xml_text(grant, "Permission"), "FULL_CONTROL")))
 		return fail(r, "NotImplemented", "The only ACL is private.");
 	return 0;
 }

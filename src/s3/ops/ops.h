@@ -7,6 +7,7 @@
 #include "s3/http/request.h"
 
 #define PUT_BYTES_MAX (5ULL << 30)
+#define ONLY_VERSION  "The bucket is unversioned, so the only version id is null."
 
 enum { PAGE_MAX = 1000 };
 
@@ -14,10 +15,12 @@ enum { PAGE_MAX = 1000 };
 
 void request_handle(struct request *r);
 const char *operation_name(uint32_t operation);
+/* Can a file have this key, and may the request use it? */
 int key_verify(struct request *r, const char *key);
 /* A parameter or header that limits a page, cut to PAGE_MAX. */
 int page_size_parse(struct request *r, const char *name, const char *value, uint32_t *ret_max);
 int part_number_parse(struct request *r, uint32_t *ret_number);
+const char *owner_name(const struct request *r);
 void owner_write(const struct request *r, struct text *t, const char *element);
 void etag_write(struct text *t, const char *etag);
 
@@ -50,7 +53,19 @@ int op_head_bucket(struct request *r);
 int op_delete_bucket(struct request *r);
 int op_get_location(struct request *r);
 int op_list_objects(struct request *r);
+int op_get_versioning(struct request *r);
+int op_list_versions(struct request *r);
 int op_list_uploads(struct request *r);
+
+/* --- cors.c --- */
+
+struct cors_cache *cors_cache_create(void);
+/* Add the headers for a request that names its origin. */
+void cors_give(struct request *r);
+int op_preflight(struct request *r);
+int op_get_cors(struct request *r);
+int op_put_cors(struct request *r);
+int op_delete_cors(struct request *r);
 
 /* --- get.c --- */
 

@@ -116,7 +116,7 @@ source_open(struct request *r, struct source *s)
 	char *rest, *name;
 
 	if (text[len] != '\0' && !equal(text + len, "?versionId=null"))
-		return fail(r, "NotImplemented", "This gateway does not implement versions.");
+		return fail(r, "InvalidArgument", ONLY_VERSION);
 	s->path = url_decode(text, len, false);
 	rest = s->path != NULL ? s->path + (s->path[0] == '/') : NULL;
 	name = strsep(&rest, "/");
@@ -125,7 +125,7 @@ source_open(struct request *r, struct source *s)
 		return fail(r, "InvalidArgument",
 			    "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
 	if (auth_permits(r, name, false) != 0 || key_verify(r, s->key) != 0 ||
-	    fail_errno(r, bucket_get(r->gw, name, &s->bucket), "NoSuchBucket") != 0 ||
+	    fail_errno(r, bucket_get(r->gw, r->user, name, &s->bucket), "NoSuchBucket") != 0 ||
 	    fail_errno(r, object_find(s->bucket, s->key, true, &s->object), "NoSuchKey") != 0)
 		return FAILED;
 	if (conditions_judge(r, "x-amz-copy-source-", &s->object) != CONDITIONS_HOLD)

@@ -12,6 +12,9 @@ enum {
 	WRITES = 1 << 0,
 	COPIES = 1 << 1,    /* it has x-amz-copy-source */
 	NO_BUCKET = 1 << 2, /* the bucket is not opened for it */
+	/* A key with a prefix is refused an operation on a bucket that has neither of these two. */
+	LISTS = 1 << 3,      /* the parameter "prefix" bounds what it shows */
+	ANY_PREFIX = 1 << 4, /* it touches no object, or checks the prefix itself */
 };
 
 struct operation {
@@ -28,26 +31,49 @@ struct operation {
 	"response-content-encoding response-content-language response-content-type "               \
 	"response-expires "
 
+/* The rows up to PREFLIGHT are not found by their method. The last two of them need no key. */
+enum { OTHER, HEALTH, PREFLIGHT };
+
+static int
+op_health(struct request *r)
+{
+	if (!keyring_is_current(r->gw))
+		return fail(r, "ServiceUnavailable",
+			    "The gateway cannot read its keys in the pool.");
+	pairs_add(&r->reply.headers, "Content-Type", "text/plain");
+	pairs_add(&r->reply.headers, "Cache-Control", "no-store");
+	text_str(&r->reply.body, "ok\n");
+	return 0;
+}
+
 /* The first row that fits counts. */
 static const struct operation operations[] = {
-    {"Other"},
-    {"ListBuckets", "GET", SERVICE, NULL, op_list_buckets, NO_BUCKET,
+    [OTHER] = {"Other"},
+    [HEALTH] = {"Health", .run = op_health},
+    [PREFLIGHT] = {"Preflight", .run = op_preflight},
+    {"ListBuckets", "GET", SERVICE, NULL, op_list_buckets, NO_BUCKET | ANY_PREFIX,
      " max-buckets continuation-token prefix bucket-region "},
     {"GetTagging", "GET", BUCKET | OBJECT, "tagging", op_get_tags},
     {"PutTagging", "PUT", BUCKET | OBJECT, "tagging", op_put_tags, WRITES},
     {"DeleteTagging", "DELETE", BUCKET | OBJECT, "tagging", op_delete_tags, WRITES},
     {"GetAcl", "GET", BUCKET | OBJECT, "acl", op_get_acl},
     {"PutAcl", "PUT", BUCKET | OBJECT, "acl", op_put_acl, WRITES},
-    {"GetBucketLocation", "GET", BUCKET, "location", op_get_location},
-    {"ListMultipartUploads", "GET", BUCKET, "uploads", op_list_uploads, 0,
+    {"GetBucketLocation", "GET", BUCKET, "location", op_get_location, ANY_PREFIX},
+    {"GetBucketCors", "GET", BUCKET, "cors", op_get_cors},
+    {"PutBucketCors", "PUT", BUCKET, "cors", op_put_cors, WRITES},
+    {"DeleteBucketCors", "DELETE", BUCKET, "cors", op_delete_cors, WRITES},
+    {"GetBucketVersioning", "GET", BUCKET, "versioning", op_get_versioning, ANY_PREFIX},
+    {"ListObjectVersions", "GET", BUCKET, "versions", op_list_versions, LISTS,
+     " prefix delimiter key-marker version-id-marker max-keys encoding-type "},
+    {"ListMultipartUploads", "GET", BUCKET, "uploads", op_list_uploads, LISTS,
      " prefix delimiter key-marker upload-id-marker max-uploads encoding-type "},
-    {"ListObjects", "GET", BUCKET, NULL, op_list_objects, 0,
+    {"ListObjects", "GET", BUCKET, NULL, op_list_objects, LISTS,
      " list-type prefix delimiter marker max-keys encoding-type continuation-token start-after "
      "fetch-owner "},
-    {"HeadBucket", "HEAD", BUCKET, NULL, op_head_bucket},
-    {"CreateBucket", "PUT", BUCKET, NULL, op_create_bucket, WRITES | NO_BUCKET},
+    {"HeadBucket", "HEAD", BUCKET, NULL, op_head_bucket, ANY_PREFIX},
+    {"CreateBucket", "PUT", BUCKET, NULL, op_create_bucket, ANY_PREFIX | WRITES | NO_BUCKET},
     {"DeleteBucket", "DELETE", BUCKET, NULL, op_delete_bucket, WRITES | NO_BUCKET},
-    {"DeleteObjects", "POST", BUCKET, "delete", op_delete_objects, WRITES},
+    {"DeleteObjects", "POST", BUCKET, "delete", op_delete_objects, WRITES | ANY_PREFIX},
     {"CreateMultipartUpload", "POST", OBJECT, "uploads", op_create_upload, WRITES},
     {"UploadPartCopy", "PUT", OBJECT, "uploadId", op_copy_part, WRITES | COPIES, " partNumber "},
     {"UploadPart", "PUT", OBJECT, "uploadId", op_upload_part, WRITES, " partNumber "},
@@ -90,6 +116,8 @@ key_verify(struct request *r, const char *key)
 	bool too_long;
 	const char *why = key_refusal(key, &too_long);
 
+	if (!auth_reaches(r, key, &r->fault))
+		return FAILED;
 	return why == NULL ? 0
 			   : fail(r, too_long ? "KeyTooLongError" : "InvalidArgument", "%s", why);
 }
@@ -117,12 +145,18 @@ part_number_parse(struct request *r, uint32_t *ret_number)
 	return 0;
 }
 
+const char *
+owner_name(const struct request *r)
+{
+	return r->user != NULL ? r->user->name : r->gw->conf.owner;
+}
+
 void
 owner_write(const struct request *r, struct text *t, const char *element)
 {
 	text_printf(t, "<%s>", element);
-	text_element(t, "ID", r->gw->conf.owner);
-	text_element(t, "DisplayName", r->gw->conf.owner);
+	text_element(t, "ID", owner_name(r));
+	text_element(t, "DisplayName", owner_name(r));
 	text_printf(t, "</%s>", element);
 }
 
@@ -175,7 +209,7 @@ operation_find(const struct request *r)
 {
 	enum scope scope = *r->key != '\0' ? OBJECT : *r->bucket_name != '\0' ? BUCKET : SERVICE;
 
-	for (uint32_t i = 1; i < ARRAY_SIZE(operations); i++) {
+	for (uint32_t i = PREFLIGHT + 1; i < ARRAY_SIZE(operations); i++) {
 		const struct operation *op = &operations[i];
 
 		if ((op->scopes & scope) != 0 && equal(op->method, r->method) &&
@@ -183,7 +217,7 @@ operation_find(const struct request *r)
 		    ((op->flags & COPIES) == 0 || header(r, "x-amz-copy-source") != NULL))
 			return i;
 	}
-	return 0;
+	return OTHER;
 }
 
 static int
@@ -198,6 +232,8 @@ parameters_check(struct request *r, const struct operation *op)
 		    strncasecmp(p->name, "x-", 2) == 0 ||
 		    (equal(p->name, "versionId") && equal(p->value, "null")))
 			continue;
+		if (equal(p->name, "versionId"))
+			return fail(r, "InvalidArgument", ONLY_VERSION);
 		return fail(r, "NotImplemented", "This gateway does not implement ?%s.", p->name);
 	}
 	return 0;
@@ -222,9 +258,29 @@ headers_check(struct request *r)
 		return fail(r, "NotImplemented", "The only ACL is private.");
 	if (class != NULL && !equal(class, "STANDARD"))
 		return fail(r, "InvalidStorageClass", "The only storage class is STANDARD.");
-	if (owner != NULL && !equal(owner, r->gw->conf.owner))
+	if (owner != NULL && !equal(owner, owner_name(r)))
 		return fail(r, "AccessDenied", "The bucket has another owner.");
 	return 0;
+}
+
+/* With a signature, the same path is a bucket. */
+static bool
+asks_for_health(const struct request *r)
+{
+	return equal(r->path, "/health") && (equal(r->method, "GET") || equal(r->method, "HEAD")) &&
+	       header(r, "authorization") == NULL && r->query.nr == 0;
+}
+
+static int
+reach_check(struct request *r, const struct operation *op)
+{
+	const char *prefix = (op->flags & LISTS) != 0 ? parameter(r, "prefix") : NULL;
+
+	if (*r->key != '\0')
+		return key_verify(r, r->key);
+	return (op->flags & ANY_PREFIX) != 0 || auth_reaches(r, or_empty(prefix), &r->fault)
+		   ? 0
+		   : FAILED;
 }
 
 static int
@@ -240,7 +296,13 @@ request_admit(struct request *r)
 		return fail(r, "ServiceUnavailable", "The gateway is stopping.");
 	if (target_parse(r) != 0)
 		return FAILED;
+	r->operation = equal(r->method, "OPTIONS") ? PREFLIGHT
+		       : asks_for_health(r)        ? HEALTH
+						   : OTHER;
+	if (r->operation != OTHER)
+		return 0;
 	rc = auth_verify(r); /* it may add headers */
+	cors_give(r);
 	r->operation = operation_find(r);
 	op = &operations[r->operation];
 	if (rc != 0)
@@ -248,12 +310,14 @@ request_admit(struct request *r)
 	if (op->run == NULL)
 		return fail(r, "NotImplemented", "This gateway does not implement this request.");
 	if ((op->scopes != SERVICE && auth_permits(r, r->bucket_name, op->flags & WRITES) != 0) ||
-	    parameters_check(r, op) != 0 || headers_check(r) != 0 ||
-	    (*r->key != '\0' && key_verify(r, r->key) != 0))
+	    parameters_check(r, op) != 0 || headers_check(r) != 0 || reach_check(r, op) != 0)
 		return FAILED;
 	if ((op->flags & NO_BUCKET) != 0)
 		return 0;
-	return fail_errno(r, bucket_get(r->gw, r->bucket_name, &r->bucket), "NoSuchBucket");
+	rc = bucket_get(r->gw, r->user, r->bucket_name, &r->bucket);
+	if (rc == 0 && (op->flags & WRITES) != 0 && (r->bucket->rights & DAOS_ACL_PERM_WRITE) == 0)
+		rc = EPERM;
+	return fail_errno(r, rc, "NoSuchBucket");
 }
 
 void

@@ -1,0 +1,72 @@
+/* Trees that hold only directories. S3 sees no key in them, so they must stand in nobody's way. */
+#include <daos_uns.h>
+
+#include "s3/files/files.h"
+
+enum { TREE_DEPTH_MAX = 128 };
+
+struct level {
+	struct bucket *bucket;
+	enum { CHECK_BUCKET, CHECK_TREE, REMOVE_TREE } purpose;
+	dfs_obj_t *dir;
+	uint32_t depth;
+};
+
+/* A link to a container and a project directory with its quota only look empty. */
+static int
+dir_check_plain(const struct level *l, dfs_obj_t *dir)
+{
+	daos_size_t size = 0;
+	int rc = dfs_getxattr(l->bucket->dfs, dir, DUNS_XATTR_NAME, NULL, &size);
+
+	if (rc == 0 || project_of_obj(dir) != project_of_obj(l->dir))
+		return ENOTEMPTY;
+	return rc == ENODATA ? 0 : rc;
+}
+
+static int
+name_visit(const char *name, mode_t mode, void *arg)
+{
+	const struct level *l = arg;
+	CLEANUP(obj_releasep)
+	dfs_obj_t *dir = NULL;
+	CLEANUP(object_fini)
+	struct object o = {0};
+	daos_obj_id_t oid;
+	int rc;
+
+	if (S_ISDIR(mode) && l->purpose == CHECK_BUCKET && starts_with(name, HIDDEN_PREFIX))
+		return 0;
+	if (!S_ISDIR(mode) || l->depth == TREE_DEPTH_MAX)
+		return ENOTEMPTY;
+	rc = record_get(l->bucket, l->dir, name, false, &o);
+	if (rc == 0 && equal(pairs_get(&o.meta, "dir"), "object"))
+		return ENOTEMPTY;
+	if (rc == 0)
+		rc = dir_open(l->bucket, l->dir, name, &dir);
+	if (rc == 0 && l->purpose != CHECK_BUCKET && (rc = dfs_permits(l->dir, W_OK, false)) == 0)
+		rc = dir_check_plain(l, dir);
+	if (rc == 0)
+		rc = dir_each(l->bucket, dir, name_visit,
+			      &(struct level){l->bucket, l->purpose, dir, l->depth + 1});
+	if (rc == 0 && l->purpose == REMOVE_TREE)
+		rc = dfs_rmdir(l->bucket->dfs, l->dir, name, &oid);
+	return rc == ENOENT ? 0 : rc;
+}
+
+int
+root_check_empty(struct bucket *b)
+{
+	int rc = dir_each(b, b->root, name_visit, &(struct level){b, CHECK_BUCKET, b->root});
+
+	return rc == EACCES ? ENOTEMPTY : rc;
+}
+
+/* The check comes first, so that a refused key changes nothing. */
+int
+tree_remove_empty(struct bucket *b, dfs_obj_t *parent, const char *name)
+{
+	int rc = name_visit(name, S_IFDIR, &(struct level){b, CHECK_TREE, parent});
+
+	return rc != 0 ? rc : name_visit(name, S_IFDIR, &(struct level){b, REMOVE_TREE, parent});
+}
