@@ -47,6 +47,8 @@ test('tx_proto', executable('test_tx_proto', 'object/test_tx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('op_stats', executable('test_op_stats', 'test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+test('metrics_pages', executable('test_metrics_pages', 'test_metrics_pages.c', dependencies: [proto_dep, cmocka_dep]),
+  args: files('opcodes.h'), suite: 'proto')
 test('senders', executable('test_senders', 'test_senders.c', dependencies: [proto_dep, cmocka_dep]),
   args: files('opcodes.h'), suite: 'proto')
 test('capability', executable('test_capability', 'test_capability.c',

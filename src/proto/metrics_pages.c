@@ -1,11 +1,26 @@
-/* Joining the pages of an engine's counters: see metrics_pages.h. */
+/* Cutting and joining the pages of an engine's counters: see metrics_pages.h. */
 #include "proto/metrics_pages.h"
 
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "net/rpc/rpc.h"
 
 enum { TARGET_MAX = 1024 };
+
+/* The counters of one target take less than the other half of a reply. */
+void
+metrics_page_cut(Met__Reply *rep, size_t first)
+{
+	size_t end = first;
+
+	for (size_t bytes = 0; end < rep->n_targets && bytes < RPC_REPLY_MAX / 2; end++)
+		bytes += met__target__get_packed_size(rep->targets[end]);
+	rep->more = end < rep->n_targets;
+	rep->n_targets = end - first;
+	if (end > first)
+		rep->targets += first;
+}
 
 static int
 page_append(Met__Reply *reply, Met__Reply *page)

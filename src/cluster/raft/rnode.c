@@ -452,6 +452,23 @@ fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 	return 0;
 }
 
+/* A leader is silent while it encodes or sends a large state, and a new replica needs long for it.
+ */
+static void
+state_size_set(struct rnode *node, size_t bytes)
+{
+	enum { ELECTION_MS_PER_MIB = 8, CATCH_UP_MS = 5000, CATCH_UP_MS_PER_MIB = 500 };
+	unsigned mib = bytes >> 20;
+
+	if (mib != node->state_bytes >> 20) {
+		raft_set_election_timeout(&node->raft,
+					  node->conf.election_ms + mib * ELECTION_MS_PER_MIB);
+		raft_set_max_catch_up_round_duration(&node->raft,
+						     CATCH_UP_MS + mib * CATCH_UP_MS_PER_MIB);
+	}
+	node->state_bytes = bytes;
+}
+
 static int
 fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
@@ -470,7 +487,7 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 		log_warn("snapshot of the state: " ERR_F, ERR_P(rc));
 		return rlib_snapshot_refuse(&node->raft); /* tried again later */
 	}
-	node->state_bytes = b->len;
+	state_size_set(node, b->len);
 	*bufs = b;
 	*n_bufs = 1;
 	return 0;
@@ -487,7 +504,7 @@ fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 		rnode_fail(node, rc == -DER_NOMEM ? rc : -DER_CSUM);
 		return rc == -DER_NOMEM ? RAFT_NOMEM : RAFT_CORRUPT;
 	}
-	node->state_bytes = buf->len;
+	state_size_set(node, buf->len);
 	raft_free(buf->base);
 	return 0;
 }

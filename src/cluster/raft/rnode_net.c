@@ -531,6 +531,19 @@ send_envelope(struct rnode *node, struct rnode_peer *peer, const struct codec_wr
 	return rc;
 }
 
+/* A snapshot can have hundreds of megabytes. */
+static void co_fn
+put_in_steps(struct codec_wr *wr, const uint8_t *bytes, size_t len)
+{
+	enum { STEP_BYTES = 8 << 20 };
+
+	for (; len > STEP_BYTES; len -= STEP_BYTES, bytes += STEP_BYTES) {
+		codec_wr_bytes(wr, bytes, STEP_BYTES);
+		co_yield();
+	}
+	codec_wr_bytes(wr, bytes, len);
+}
+
 static void co_fn
 send_some(struct rnode *node, struct rnode_peer *peer)
 {
@@ -557,7 +570,7 @@ send_some(struct rnode *node, struct rnode_peer *peer)
 	rcodec_env_put(&wr, &env);
 	list_for_each (pos, &taken) {
 		out = list_entry(pos, struct rnode_out, link);
-		codec_wr_bytes(&wr, out->bytes, out->len);
+		put_in_steps(&wr, out->bytes, out->len);
 	}
 	rc = codec_wr_err(&wr);
 	if (rc == 0)

@@ -15,6 +15,7 @@
 #include "base/log_recent.h"
 #include "base/mem.h"
 #include "proto/metrics.pb-c.h"
+#include "proto/metrics_pages.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/senders.h"
@@ -218,20 +219,6 @@ summarize(struct target_copy *targets, struct summary *sum, Met__Reply *rep)
 	}
 }
 
-/* The counters of one target take less than the other half of a reply. */
-static void
-page_cut(Met__Reply *rep, size_t first)
-{
-	size_t end = first;
-
-	for (size_t bytes = 0; end < rep->n_targets && bytes < RPC_REPLY_MAX / 2; end++)
-		bytes += met__target__get_packed_size(rep->targets[end]);
-	rep->more = end < rep->n_targets;
-	rep->n_targets = end - first;
-	if (end > first)
-		rep->targets += first;
-}
-
 static int
 metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	      const Met__Request *req)
@@ -274,7 +261,7 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 		for (size_t s = 0; s < list[t]->n_shards; s++)
 			list[t]->shards[s]->n_ops = 0;
 	if (req->paged)
-		page_cut(&rep, req->first_target);
+		metrics_page_cut(&rep, req->first_target);
 	buf = mem_alloc(met__reply__get_packed_size(&rep) + 1);
 	if (buf == NULL)
 		return -DER_NOMEM;

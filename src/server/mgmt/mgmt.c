@@ -26,6 +26,7 @@
 #include "proto/delegs.pb-c.h"
 #include "proto/relay.pb-c.h"
 #include "runtime/answers.h"
+#include "runtime/io_thread.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
@@ -250,17 +251,32 @@ sm_snapshot(void *arg, void **ret_buf, size_t *ret_len)
 	return state_snapshot(mgmt->st, ret_buf, ret_len);
 }
 
+struct restoring {
+	const void *buf;
+	size_t len;
+	struct state *st;
+};
+
 static int
+restoring_run(void *arg)
+{
+	struct restoring *r = arg;
+
+	return state_restore(r->buf, r->len, &r->st);
+}
+
+/* A large state takes seconds, in which the engine must keep its lease. */
+static int co_fn
 sm_restore(void *arg, const void *buf, size_t len)
 {
 	struct mgmt *mgmt = arg;
-	struct state *st;
-	int rc = state_restore(buf, len, &st);
+	struct restoring r = {.buf = buf, .len = len};
+	int rc = len > RPC_REPLY_MAX ? io_thread_call(restoring_run, &r) : restoring_run(&r);
 
 	if (rc != 0)
 		return rc;
 	state_destroy(mgmt->st);
-	mgmt->st = st;
+	mgmt->st = r.st;
 	return 0;
 }
 

@@ -161,6 +161,8 @@ struct mgmt {
 	uint64_t lead_since_ns; /* monotonic */
 	uint64_t looked_ns;     /* when it was last looked who is silent */
 	uint64_t grow_after_ns; /* not before: the last attempt failed */
+	uint64_t survive_nr,
+	    survive_index; /* failures that the pools tolerate, at this log index */
 	struct hlc hlc;
 	struct ms_clock clock;
 	struct ms_marks marks;

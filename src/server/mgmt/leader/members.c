@@ -77,10 +77,13 @@ domains(struct mgmt *mgmt, uint32_t *ret_ranks)
 
 /* How many failures the pools and their containers are meant to survive. */
 static uint64_t
-failures_to_survive(const struct state *st)
+failures_to_survive(struct mgmt *mgmt)
 {
-	uint64_t most = 0;
+	uint64_t index = rnode_applied(rdb_node(mgmt->rdb)), most = 0;
+	const struct state *st = mgmt->st;
 
+	if (mgmt->survive_index == index)
+		return mgmt->survive_nr;
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
 		uint64_t svc_rf = prop_num(&pool->props, DAOS_PROP_PO_SVC_REDUN_FAC, 0);
@@ -91,6 +94,8 @@ failures_to_survive(const struct state *st)
 		if (rd_fac > most)
 			most = rd_fac;
 	}
+	mgmt->survive_index = index;
+	mgmt->survive_nr = most;
 	return most;
 }
 
@@ -105,7 +110,7 @@ ms_replicas_wanted(struct mgmt *mgmt)
 		want = 3;
 	if (ranks >= MS_REPLICAS_5_FROM && doms >= 5)
 		want = 5;
-	while (want + 2 <= ranks && want / 2 < failures_to_survive(mgmt->st))
+	while (want + 2 <= ranks && want / 2 < failures_to_survive(mgmt))
 		want += 2;
 	if (mgmt->conf.replica_max != 0 && want > mgmt->conf.replica_max)
 		want = mgmt->conf.replica_max;

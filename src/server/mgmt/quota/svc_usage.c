@@ -112,22 +112,17 @@ static struct charged
 charged_of(struct listing *s, const struct st_cont *cont)
 {
 	static const uint32_t types[] = {DAOS_PROP_CO_OWNER, DAOS_PROP_CO_OWNER_GROUP};
-	Mgmt__PropGetRep *rep = prop_unpack(&cont->props);
-	struct charged c = {0};
-	const Mgmt__Prop *p;
+	struct charged c = {.posix = prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) ==
+				     DAOS_PROP_CO_LAYOUT_POSIX};
 
-	if (rep == NULL) {
-		s->failed = true;
-		return c;
-	}
 	for (int i = 0; i < 2; i++) {
-		p = prop_find(rep->props, rep->n_props, types[i]);
-		c.names[i] = arena_str(s->arena, p != NULL ? p->str : "");
-		s->failed |= c.names[i] == NULL;
+		size_t len;
+		const char *chars = prop_chars(&cont->props, types[i], &len);
+		char *name = arena_alloc(s->arena, len + 1);
+
+		c.names[i] = name != NULL ? memcpy(name, chars, len) : NULL;
+		s->failed |= name == NULL;
 	}
-	p = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_LAYOUT_TYPE);
-	c.posix = p != NULL && p->num == DAOS_PROP_CO_LAYOUT_POSIX;
-	mgmt__prop_get_rep__free_unpacked(rep, NULL);
 	return c;
 }
 

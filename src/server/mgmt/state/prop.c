@@ -373,48 +373,81 @@ prop_for_engines(Mgmt__Prop *const *props, size_t nr)
 	return false;
 }
 
-/* The numeric fields of a packed Mgmt.Prop. */
-static Mgmt__Prop
-numbers_read(const void *packed, size_t len, uint32_t wanted_type)
+static inline uint64_t
+varint_read(struct codec_rd *rd)
 {
-	enum { TYPE = 1 << 3, NUM = 2 << 3, KIND = 5 << 3, WIRE_MASK = 7 };
-	Mgmt__Prop p = {0};
+	return codec_rd_left(rd) > 0 && *rd->p < 128 ? *rd->p++ : codec_rd_varint(rd);
+}
+
+struct peek {
+	uint64_t kind, num;
+	const char *str;
+	size_t str_len;
+};
+
+/* False: the packed Mgmt.Prop is of another type. */
+static bool
+peek_one(const void *packed, size_t len, uint32_t type, struct peek *p)
+{
+	enum { TYPE = 1 << 3, NUM = 2 << 3, STR = 3 << 3 | 2, KIND = 5 << 3, WIRE_MASK = 7 };
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, packed, len);
-	while (codec_rd_left(&rd) > 0 && (p.type == 0 || p.type == wanted_type)) {
-		uint64_t tag = codec_rd_varint(&rd), value = codec_rd_varint(&rd);
+	if (codec_rd_u8(&rd) != TYPE || varint_read(&rd) != type)
+		return false;
+	while (codec_rd_left(&rd) > 0) {
+		uint64_t tag = varint_read(&rd), value = varint_read(&rd);
+		const char *bytes = (tag & WIRE_MASK) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED
+					? codec_rd_ref(&rd, value)
+					: NULL;
 
-		if (tag == TYPE)
-			p.type = (uint32_t)value;
-		else if (tag == NUM)
-			p.num = value;
-		else if (tag == KIND)
-			p.kind = (uint32_t)value;
-		else if ((tag & WIRE_MASK) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-			codec_rd_ref(&rd, value);
+		if (tag == NUM) {
+			p->num = value;
+		} else if (tag == KIND) {
+			p->kind = value;
+		} else if (tag == STR && bytes != NULL) {
+			p->str = bytes;
+			p->str_len = value;
+		}
+	}
+	return true;
+}
+
+/* It reads the packed list in place, because the service asks this of all containers at once. */
+static struct peek
+peek(const struct blob *list, uint32_t type)
+{
+	struct peek p = {.str = ""};
+	struct codec_rd rd;
+
+	if (list->len == 0)
+		return p;
+	codec_rd_init(&rd, list->data, list->len);
+	while (codec_rd_u8(&rd) != 0) { /* the tag of the only field */
+		size_t len = varint_read(&rd);
+		const void *packed = codec_rd_ref(&rd, len);
+
+		if (packed == NULL || peek_one(packed, len, type, &p))
+			break;
 	}
 	return p;
 }
 
-/* It reads the packed list in place, because the service asks this of every container at a time. */
+const char *
+prop_chars(const struct blob *list, uint32_t type, size_t *ret_len)
+{
+	struct peek p = peek(list, type);
+
+	*ret_len = p.str_len;
+	return p.str;
+}
+
 uint64_t
 prop_num(const struct blob *list, uint32_t type, uint64_t otherwise)
 {
-	struct codec_rd rd;
+	struct peek p = peek(list, type);
 
-	if (list->len == 0)
-		return otherwise;
-	codec_rd_init(&rd, list->data, list->len);
-	while (codec_rd_u8(&rd) != 0) { /* the tag of the only field */
-		size_t len = 0;
-		const void *packed = codec_rd_blob(&rd, list->len, &len);
-		Mgmt__Prop p = rd.err == 0 ? numbers_read(packed, len, type) : (Mgmt__Prop){0};
-
-		if (p.type == type)
-			return p.kind == PROP_KIND_NUM ? p.num : otherwise;
-	}
-	return otherwise;
+	return p.kind == PROP_KIND_NUM ? p.num : otherwise;
 }
 
 /* The ACL of what was created without one, as it lies in memory. */

@@ -43,6 +43,8 @@ const Mgmt__Attr *attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *nam
 /* Is one of them a pool's that engines need to know (Mgmt.PoolSettings)? */
 bool prop_for_engines(Mgmt__Prop *const *props, size_t nr);
 uint64_t prop_num(const struct blob *list, uint32_t type, uint64_t otherwise);
+/* A string inside the list, without a final zero. It is empty if there is none. */
+const char *prop_chars(const struct blob *list, uint32_t type, size_t *ret_len);
 int prop_set_num(struct blob *list, uint32_t type, uint64_t v);
 
 /* --- access control (semantics as in daos_security.h) ---------------------------------------- */
