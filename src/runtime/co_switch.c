@@ -3,7 +3,8 @@
  *
  * x86-64: the six callee-saved registers of the System V ABI are pushed, the stack pointer is
  * exchanged, the six are popped and the return address is jumped to (not returned to: the
- * processor's return predictor would be wrong every time). aarch64: x19 to x30 and d8 to d15. A new
+ * processor's return predictor would be wrong every time). aarch64: x19 to x30 and d8 to d15,
+ * and a return, because branch protection forbids a jump to a return address. A new
  * stack is laid out as if it had been switched away from, with the address of a stub to continue
  * at.
  */
@@ -87,6 +88,7 @@ __asm__(
 	"	.hidden	co_switch_asm\n"
 	"	.type	co_switch_asm, %function\n"
 	"co_switch_asm:\n"
+	"	hint	#34\n" /* bti c, for a call through a veneer of the linker */
 	"	sub	sp, sp, #160\n"
 	"	stp	x19, x20, [sp, #0]\n"
 	"	stp	x21, x22, [sp, #16]\n"
@@ -112,7 +114,7 @@ __asm__(
 	"	ldp	d12, d13, [sp, #128]\n"
 	"	ldp	d14, d15, [sp, #144]\n"
 	"	add	sp, sp, #160\n"
-	"	br	x30\n"
+	"	ret\n"
 	"	.size	co_switch_asm, . - co_switch_asm\n"
 	"\n"
 	"	.globl	co_stub_asm\n"
