@@ -33,7 +33,12 @@ command -v mpicc.mpich >/dev/null || die "install the packages mpich and libmpic
 if daos container query "$DAOS_POOL" "$DAOS_CONT" >/dev/null 2>&1; then
 	echo "Using container $DAOS_CONT in pool $DAOS_POOL"
 else
-	daos container create --type=POSIX --properties=rd_fac:1 "$DAOS_POOL" "$DAOS_CONT"
+	rd_fac=1
+	if daos -j pool query "$DAOS_POOL" | grep -E '"total_engines": *1,' >/dev/null; then
+		echo "Pool $DAOS_POOL has one rank, so the files get no redundancy"
+		rd_fac=0
+	fi
+	daos container create --type=POSIX --properties=rd_fac:$rd_fac "$DAOS_POOL" "$DAOS_CONT"
 fi
 
 # Write-behind speeds up the programs that write through the mount.
