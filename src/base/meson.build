@@ -9,6 +9,7 @@ base_src = files(
   'csum.c',
   'ec.c',
   'err.c',
+  'file_access.c',
   'hash.c',
   'htable.c',
   'iov.c',
@@ -27,7 +28,7 @@ base_dep = declare_dependency(
   include_directories: inc,
   dependencies: [isal_dep, crypto_dep, dependency('threads')])
 
-foreach t : ['codec', 'csum', 'ec', 'log', 'util']
+foreach t : ['codec', 'csum', 'ec', 'file_access', 'log', 'util']
   test(t,
     executable('test_base_' + t, 'test_' + t + '.c',
       dependencies: [base_dep, cmocka_dep]),

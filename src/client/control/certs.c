@@ -14,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/file_access.h"
 #include "base/cleanup.h"
 #include "client/control/certs.h"
 
@@ -175,7 +176,7 @@ key_mode_check(const char *path, enum cert_role role, char err[CONF_ERR_LEN])
 
 	if (stat(path, &st) != 0)
 		return fail_open(err, path, errno);
-	if ((st.st_mode & others) == 0)
+	if ((file_access_of_others(path, &st) & others) == 0)
 		return 0;
 	snprintf(err, CONF_ERR_LEN,
 		 "%.200s: other users have access to this key (mode %04o); run: chmod 400 %.200s",

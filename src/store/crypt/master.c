@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/file_access.h"
 #include "base/cleanup.h"
 #include "store/crypt/crypt_internal.h"
 
@@ -168,7 +169,7 @@ file_read(const char *path, struct text *text, char err[CRYPT_ERR_LEN])
 	if (!S_ISREG(st.st_mode))
 		return crypt_fail(err, -DER_BAD_CERT, "the key file %.200s is not a regular file",
 				  path);
-	if ((st.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+	if (file_access_of_others(path, &st) != 0)
 		return crypt_fail(err, -DER_BAD_CERT,
 				  "%.200s: other users have access to this key (mode %04o); run: "
 				  "chmod 400 %.200s",
