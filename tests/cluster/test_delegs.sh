@@ -276,6 +276,8 @@ for name in "small", "file":
         raise SystemExit(os.pwrite(fd, b"x" * 500000, 0))
     except OSError:
         assert os.pread(fd, 1 << 20, 0) == old == mmap.mmap(os.open(name, os.O_RDWR), 0)[:]
+os.setxattr("0/moved", "user.a", b"1")
+os.open("0/moved", os.O_RDONLY)
 for n in range(200):
     os.rename(f"{n % 7}/moved", f"{(n + 1) % 7}/moved")
     if n % 2:

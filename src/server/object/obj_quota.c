@@ -11,6 +11,7 @@
 
 #include <daos_errno.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_internal.h"
@@ -192,10 +193,16 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 	cost.bytes += (coded ? 1 + ec.p : usage_replica_nr(oid)) * (KEY_BYTES + m->dkey.iov_len);
 	if (usage_is_directory(oid)) {
 		bool expected = !charge->is_tx && (m->head.flags & DAOS_COND_DKEY_INSERT) == 0;
+		uint64_t entry =
+		    hash_bytes(m->dkey.iov_buf, m->dkey.iov_len, hash_combine(oid.lo, oid.hi)) | 1;
 
-		/* The transaction may have removed the entry itself. */
-		cost.files = charge->cont.files < 0 || entry_exists(svc, cont, &m->head, &m->dkey,
-								    !charge->is_tx, expected) != IS;
+		/* The transaction may have removed the entry itself. A rename writes each of its
+		 * values with an update of its own. */
+		if (entry != charge->entry)
+			cost.files =
+			    charge->cont.files < 0 || entry_exists(svc, cont, &m->head, &m->dkey,
+								   !charge->is_tx, expected) != IS;
+		charge->entry = entry;
 		cost.grows |= cost.files > 0;
 		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
 			return 0; /* it will fail with -DER_EXIST */
@@ -212,6 +219,7 @@ obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 {
 	struct obj_cost cost = {.removes = true};
 
+	charge->entry = 0;
 	if (usage_is_directory(m->head.oid) && m->has_dkey && m->akey_nr == 0)
 		cost.files = -(entry_exists(svc, cont, &m->head, &m->dkey, false, true) != IS_NOT);
 	return charge_add(charge, m->head.oid, &cost);

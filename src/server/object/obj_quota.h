@@ -21,6 +21,7 @@ struct obj_charge {
 	struct obj_cost *projects, one_project;
 	uint32_t project_nr, project_cap;
 	uint64_t client[2];
+	uint64_t entry; /* a hash of the directory entry that the last change has updated, or 0 */
 	/* Set by the caller: */
 	bool is_tx; /* its changes may be of other targets */
 	enum quota_change_kind kind;
