@@ -1,56 +1,13 @@
 # shellcheck shell=bash disable=SC2016
 # daos filesystem restore, diff and backup, and s3://. rsync judges the results.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/backup/lib.sh"
 
 default_tests restore_and_diff backup_to_directory
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
-full_tests restore_through_links backup_across_projects stored_backup
+full_tests restore_through_links backup_across_projects stored_backup stored_manifest
 full_tests backup_to_moody_s3 s3_hostile_keys backup_to_minio
 long_tests backup_rounds
-
-setup() {
-	qs --ranks 4 --size 4GiB --no-copy
-	[ ! -d "$home1" ] || allow_users tank
-}
-
-backup() { daos filesystem backup "$@"; }
-user_backup() { as_user daos filesystem backup "$@"; }
-churn() { python3 "$helpers/backup/churn.py" "$@"; }
-said() { jq -e ".response | $1" said >/dev/null || { cat said && false; }; }
-refused() { # refused TEXT COMMAND...: one line that has the text
-	not "${@:2}" 2>said
-	cat said
-	[ "$(wc -l <said)" = 1 ]
-	grep -q -- "$1" said
-}
-equal() { # equal SOURCE COPY [COMMAND that runs rsync]
-	"${@:3}" rsync -aHAXn --checksum --delete --modify-window=-1 -i --exclude=/.daos-backup "$1/" "$2/" >differences
-	cat differences
-	[ ! -s differences ]
-}
-equals_snapshot() { # equals_snapshot POOL CONTAINER SNAPSHOT [PATH IN IT, COPY]...
-	mkdir -p snapshot
-	dfuse -m "$work/snapshot" --pool "$1" --cont "$2" --snap "$3"
-	shift 3
-	while [ $# -gt 0 ]; do
-		equal "snapshot/$1" "$2"
-		shift 2
-	done
-	unmount "$work/snapshot"
-}
-mounted() { # mounted POOL CONTAINER [OPTION...]: a new container, at $work/CONTAINER
-	daos container create --type=POSIX "$@"
-	mkdir "$2"
-	dfuse -m "$work/$2" --pool "$1" --cont "$2"
-}
-user_mounted() { # a new container of the first user, at $home1/CONTAINER
-	need_users
-	as_user daos container create --type=POSIX tank "$1"
-	as_user mkdir "$home1/$1"
-	as_user dfuse -m "$home1/$1" --pool tank --cont "$1"
-}
-in_dir() { as_user bash -euc "cd '$1'; $2"; }
-snapshot_nr() { daos -j container list-snaps tank "$1" | jq '.response | length'; }
 
 restore_and_diff() {
 	user_mounted work
@@ -317,15 +274,16 @@ backup_killed() {
 	local at
 	churn killed killed 40
 	backup killed survivor
-	for at in 2 3 4 5 6 8 10 12; do
+	for at in 2 3 4 5 6 8 10 12 15 18; do
 		churn killed "killed$at" 25
 		killed_at $at daos filesystem backup killed survivor --force
 		churn killed "later$at" 5
 		killed_at 3 daos filesystem backup killed survivor --force
 		backup killed survivor --force
 		equal killed survivor
+		backup killed survivor --check
 	done
-	[ "$(ls -A survivor/.daos-backup)" = state.json ]
+	[ "$(find survivor/.daos-backup -mindepth 1 -maxdepth 1 -printf '%f\n' | sort | xargs)" = "manifest state.json" ]
 	[ "$(snapshot_nr killed)" = 1 ]
 	[ "$(daos -j container list-attrs tank killed | jq '.response | length')" = 0 ]
 	unmount "$work/killed"
@@ -416,6 +374,16 @@ stored_backup() {
 	refused 'another source, daos://tank/sample' backup "$mnt" s3://stored/sample
 }
 
+stored_manifest() {
+	mkdir listed
+	tar -C listed -xpf "$root/tests/formats/backup/manifest.tar.xz"
+	daos filesystem copy --src listed --dst daos://tank/listed | grep -F 'Left out:    *.o'
+	daos filesystem get-attr tank listed --dfs-path /safe/sparse | grep 'Class = RP_2G1'
+	printf X | dd of=listed/safe/sparse bs=1 seek=5000 conv=notrunc
+	not daos filesystem copy --src listed --dst listed.back 2>said
+	grep 'safe/sparse: .* damaged' said
+}
+
 s3_hostile_keys() {
 	moody_s3
 	mkdir -p guarded/in
@@ -444,6 +412,8 @@ backup_to_minio() {
 round_backup() { # round_backup CONTAINER
 	backup "$1/part" "$1.part" --force
 	backup -j "$1" "$1.whole" --force >said
+	backup "$1/part" "$1.part" --check
+	backup "$1" "$1.whole" --check
 	equals_snapshot rounds "$1" "$(jq -r .response.snapshot said)" . "$1.whole" part "$1.part"
 }
 round_change() { # round_change ROUND

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/mover/side.h"
 #include "client/cmdline/progress.h"
 #include "client/object/rollback.h"
 #include "proto/ms_limits.h"
@@ -403,6 +404,8 @@ run_rollback(struct cli *cli)
 		progress_clear(&w.progress);
 		if (rc != 0)
 			rc = rollback_fail(cli, rc, t.cont, &w.last);
+		else
+			rc = times_roll_back(cli, &t, epoch);
 	}
 	target_close(&t);
 	return rc;

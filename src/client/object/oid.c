@@ -11,6 +11,7 @@
 
 #include "client/common/oclass.h"
 #include "client/event/event.h"
+#include "client/object/class_fit.h"
 #include "client/object/obj_internal.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -149,6 +150,26 @@ daos_obj_generate_oid(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t t
 		      daos_oclass_id_t cid, daos_oclass_hints_t hints, uint32_t args);
 
 /* --- classes --- */
+
+bool
+dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
+{
+	struct client *client = client_default();
+	struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	struct oclass_shape shape;
+	struct pool_map *map;
+	bool fits;
+
+	if (cont == NULL)
+		return false;
+	map = pool_cur_map(cont->pool);
+	fits = oid_class(cont, map, DAOS_OT_ARRAY_BYTE, 0, &cid) == 0 &&
+	       oclass_shape(map, cid, cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, &shape) == 0 &&
+	       shape.group_size - shape.data_nr >= cont->redun_fac;
+	pool_map_put(map);
+	cont_hdl_put(client, coh);
+	return fits;
+}
 
 int
 daos_oclass_name2id(const char *name)

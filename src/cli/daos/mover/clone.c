@@ -214,39 +214,15 @@ contents_copy(struct clone *c)
 }
 
 static int
-time_copy(void *arg, const struct fs_node *dir, const struct fs_entry *e)
-{
-	if (end_is_deferred())
-		return ECANCELED;
-	return S_ISREG(e->st.st_mode) || S_ISDIR(e->st.st_mode)
-		   ? dir->fs->ops->set_attr(dir, e->name, &e->st, FS_TIMES)
-		   : 0;
-}
-
-/* libdfs takes the time of a file from the newest write to its object, which is now the clone's. */
-static int
 times_copy(struct clone *c)
 {
-	const struct fs_ops *ops = &fs_container_ops;
-	struct fs_node src = {0}, dst = {0};
-	struct stat st;
 	int rc = side_mount(c->cli, &c->src, O_RDONLY, c->epoch);
 
 	if (rc == 0)
 		rc = side_mount(c->cli, &c->dst, O_RDWR, 0);
 	if (rc != 0)
 		return rc;
-	rc = ops->open_path(&c->src.fs, "/", &src);
-	if (rc == 0)
-		rc = ops->open_path(&c->dst.fs, "/", &dst);
-	if (rc == 0)
-		rc = fs_walk(&src, &dst, &(struct fs_visitor){.visit = time_copy});
-	if (rc == 0)
-		rc = ops->stat(&src, NULL, &st);
-	if (rc == 0)
-		rc = ops->set_attr(&dst, NULL, &st, FS_TIMES);
-	fs_close(&src);
-	fs_close(&dst);
+	rc = times_clone(&c->src.fs, &c->dst.fs);
 	return rc == 0 ? 0
 		       : cli_fail_errno(c->cli, rc, "failed to set the times in %s", c->dst.text);
 }

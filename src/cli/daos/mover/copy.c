@@ -36,7 +36,8 @@ struct run {
 	const char *snap; /* of the source; NULL: none */
 	char url[PATH_MAX], url_snap[DAOS_SNAPSHOT_MAX_LEN];
 	bool restores, in_place;
-	bool incomplete; /* the source is a backup whose last run did not complete */
+	bool incomplete;      /* the source is a backup whose last run did not complete */
+	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
 };
 
 /* Cut an absolute path in two. The name of the root is "". */
@@ -87,6 +88,41 @@ source_name(struct run *r)
 		name[-1] = '\0';
 }
 
+/* path leads from the top of the backup to the source. */
+static void
+manifest_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
+	      const char *path)
+{
+	const uint64_t id = s->target != 0 ? s->draft : s->manifest;
+	const char *end = r->top.only != NULL ? path_name(path) : path + strlen(path);
+	struct copy *c = &r->copy;
+	bool found;
+
+	if (id == 0)
+		return;
+	if (manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL) {
+		copy_notice(c, &r->top.dir, r->src.text,
+			    "only the owner of the backup can read its manifest, so this copy "
+			    "verifies no checksums and may lack object classes");
+		manifest_close(c->manifest);
+		c->manifest = NULL;
+		return;
+	}
+	c->from_backup = true;
+	found = manifest_find(c->manifest, 0, "", &r->record);
+	while (found && (path += strspn(path, "/")) < end) {
+		const size_t len = strcspn(path, "/");
+		char name[NAME_MAX + 1];
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, path);
+		found = strcmp(name, ".") == 0 ||
+			manifest_find(c->manifest, r->record.sum, name, &r->record);
+		path += len;
+	}
+	if (!found)
+		r->record.type = 0;
+}
+
 /* Is the source a backup, or inside one? The top of a backup stands for its contents. */
 static int
 backup_notice(struct run *r)
@@ -102,9 +138,15 @@ backup_notice(struct run *r)
 
 		if (rc == 0)
 			rc = state_load(&dir, &state);
+		if (rc == ENOENT && is_top && dir.fs != NULL &&
+		    fs_stat_below(&dir, BACKUP_DIR "/" MANIFEST_DIR, &(struct stat){0}) == 0)
+			rc = EBADMSG;
+		if (rc == 0)
+			manifest_take(r, &dir, &state, r->src.path + strlen(path));
 		fs_close(&dir);
 		if (rc == 0 || (rc == EBADMSG && is_top)) {
 			r->copy.skips_state = is_top;
+			r->copy.keeps_layout = true;
 			r->incomplete = rc != 0 || !state_is_complete(&state);
 			return 0;
 		}
@@ -167,9 +209,11 @@ source_open(struct run *r)
 				r->src.text);
 	if (rc != 0)
 		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
-	r->top.src_path = r->src.path;
 	rc = r->restores ? 0 : backup_notice(r);
 	source_name(r);
+	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
+	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
+		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
 	return rc;
 }
 
@@ -269,7 +313,7 @@ marked_create(struct run *r, const struct fs_node *parent, const char *name)
 	struct fs_node *dir = &r->top.dir.dst, file = {0};
 	char temp[TEMP_NAME_SIZE];
 	const bool renames = parent->fs->s3 == NULL;
-	int rc = dir_make(parent, renames ? temp_name(name, temp) : name, &r->top.dir);
+	int rc = dir_make(&r->copy, parent, renames ? temp_name(name, temp) : name, &r->top.dir);
 
 	if (rc == 0)
 		rc = ops->create(dir, marker_name(r, r->marker), S_IFREG, &file);
@@ -310,8 +354,10 @@ dir_place(struct run *r)
 		return 0;
 	}
 	r->top_is_copy = true;
-	rc = new_name != NULL ? marked_create(r, &there, new_name)
-			      : dir_make(&there, r->name, &r->top.dir);
+	if (new_name != NULL && !r->copy.dry)
+		rc = marked_create(r, &there, new_name);
+	else
+		rc = dir_make(&r->copy, &there, new_name != NULL ? new_name : r->name, &r->top.dir);
 	fs_close(&there);
 	return rc == 0 ? 0 : dst_fail(r, rc);
 }
@@ -341,14 +387,11 @@ parents_restore(struct run *r)
 			rc = ops->stat(&below.src, NULL, &st);
 			st.st_mode |= S_IRWXU;
 			if (rc == 0)
-				rc = dir_make(&dir.dst, name, &below);
+				rc = dir_describe(&r->copy, &below, NULL);
 			if (rc == 0)
-				rc = attrs_copy(&(struct attr_pair){.copy = &r->copy,
-								    .dir = &below,
-								    .name = "",
-								    .st = &st,
-								    .src = &below.src,
-								    .dst = &below.dst});
+				rc = dir_make(&r->copy, &dir.dst, name, &below);
+			if (rc == 0)
+				rc = dir_attrs_copy(&r->copy, &below, &st);
 		}
 		*slash = '/';
 		fs_close(&dir.src);
@@ -369,7 +412,7 @@ restored_dir_place(struct run *r)
 
 	if (rc == 0)
 		rc = name[0] == '\0' ? fs_open_below(&parent, "", 0, &r->top.dir.dst)
-				     : dir_make(&parent, name, &r->top.dir);
+				     : dir_make(&r->copy, &parent, name, &r->top.dir);
 	fs_close(&parent);
 	r->top_is_copy = true;
 	return rc == 0 ? 0 : dst_fail(r, rc);
@@ -380,6 +423,8 @@ place(struct run *r)
 {
 	int rc = r->in_place && r->dst.fs.dfs != NULL ? parents_restore(r) : 0;
 
+	if (r->dst.fs.ops == NULL) /* a dry run has not created the container */
+		return 0;
 	if (rc != 0 || r->top.only != NULL)
 		return rc != 0 ? rc : file_place(r);
 	return r->restores ? restored_dir_place(r) : dir_place(r);
@@ -390,18 +435,10 @@ static void
 dir_finish(struct run *r)
 {
 	const struct copy_dir *dir = &r->top.dir;
-	const struct attr_pair attrs = {
-	    .copy = &r->copy,
-	    .dir = dir,
-	    .name = "",
-	    .st = &r->source.st,
-	    .src = &dir->src,
-	    .dst = &dir->dst,
-	};
 	int rc = 0;
 
 	r->copy.dir_nr++;
-	if (r->copy.stopped)
+	if (r->copy.stopped || r->copy.dry)
 		return;
 	if (r->marker[0] != '\0' && r->copy.failed_nr == 0) {
 		struct stat open_mode = {.st_mode = S_IFDIR | S_IRWXU};
@@ -410,7 +447,10 @@ dir_finish(struct run *r)
 		rc = dir->dst.fs->ops->unlink(&dir->dst, r->marker);
 	}
 	if (rc == 0 && r->top_is_copy)
-		rc = attrs_copy(&attrs);
+		rc = dir_attrs_copy(&r->copy, dir, &r->source.st);
+	else if (rc == 0 && dir->dst.obj != NULL &&
+		 (dir->layout.default_oclass != 0 || dir->layout.chunk_bytes != 0))
+		rc = layout_set_defaults(&dir->dst, layout_fit(&r->copy, dir, "", dir->layout));
 	if (rc != 0)
 		copy_fail(&r->copy, dir, "", "set the attributes of the copy", rc);
 }
@@ -446,6 +486,25 @@ settings_load(struct run *r, const char *file, json_t **ret)
 	    *ret == NULL ? error.text : "it has no properties");
 }
 
+/* The properties and defaults of the container that a backup was made from replace any others. */
+static json_t *
+settings_recorded(struct manifest *m, json_t *settings)
+{
+	const struct notes *notes = manifest_notes(m);
+
+	for (uint32_t i = 0; i < notes->nr; i++) {
+		json_t *recorded = notes->v[i].kind == NOTE_SETTINGS
+				       ? json_loads(notes->v[i].text, 0, NULL)
+				       : NULL;
+
+		if (settings == NULL)
+			settings = recorded;
+		else if (recorded != NULL)
+			json_object_update_new(settings, recorded);
+	}
+	return settings;
+}
+
 /* Create the destination's container if there is none, and carry the settings. */
 static int
 containers_prepare(struct run *r)
@@ -459,12 +518,18 @@ containers_prepare(struct run *r)
 		return cli_fail(
 		    r->cli, -DER_INVAL,
 		    "--preserve-props needs a container on exactly one side of the copy");
+	if (r->copy.dry)
+		return 0;
 	if (!to)
 		return file != NULL ? settings_save(r, file) : 0;
 	if (file != NULL)
 		rc = settings_load(r, file, &settings);
 	else if (from && !r->dst.t.opened && (rc = settings_get(r->src.t.coh, &settings)) != 0)
 		rc = cli_fail_der(r->cli, rc, "failed to read the properties of %s", r->src.text);
+	if (settings != NULL && from && r->copy.keeps_layout)
+		side_defaults_add(&r->src, settings);
+	if (file == NULL && r->copy.from_backup)
+		settings = settings_recorded(r->copy.manifest, settings);
 	if (rc == 0 && !r->dst.t.opened)
 		rc = side_create(r->cli, &r->dst, settings);
 	if (rc == 0 && settings != NULL && (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
@@ -474,6 +539,25 @@ containers_prepare(struct run *r)
 }
 
 /* --- the command --- */
+
+static int
+excludes_take(struct cli *cli, struct excludes *x)
+{
+	const char *text;
+
+	for (uint32_t i = 0; (text = cli_value_nth(cli, "exclude", i)) != NULL; i++) {
+		int rc = excludes_add(x, text);
+
+		if (rc == EINVAL)
+			return cli_fail(cli, -DER_INVAL,
+					"--exclude: \"%s\" is empty, or has a [ or \\ without its "
+					"end; write \\[ or \\\\ for the character itself",
+					text);
+		if (rc != 0)
+			return cli_fail_errno(cli, rc, "--exclude");
+	}
+	return 0;
+}
 
 int
 copy_init(struct cli *cli, struct copy *c)
@@ -490,12 +574,29 @@ copy_init(struct cli *cli, struct copy *c)
 	c->verify = cli_flag(cli, "verify");
 	c->ignore_unsupported = cli_flag(cli, "ignore-unsupported");
 	c->failures = json_array();
+	c->notices = json_array();
+	c->classes = json_object();
+	c->findings = cli_json(cli) ? json_array() : NULL;
+	c->dry = cli_flag(cli, "dry-run");
 	pthread_mutex_init(&c->report_lock, NULL);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
 		files.rlim_cur = files.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &files);
 	}
-	return 0;
+	return excludes_take(cli, &c->excludes);
+}
+
+void
+copy_fini(struct copy *c)
+{
+	manifest_close(c->manifest);
+	excludes_fini(&c->excludes);
+	batch_fini(&c->records);
+	notes_fini(&c->left_out);
+	json_decref(c->failures);
+	json_decref(c->notices);
+	json_decref(c->findings);
+	json_decref(c->classes);
 }
 
 void
@@ -523,6 +624,11 @@ copy_counts_print(struct cli *cli, const struct copy *c, json_t *response)
 		      "num_errors", (json_int_t)c->failed_nr, "bytes_written",
 		      (json_int_t)c->moved_bytes));
 	json_object_set(response, "errors", c->failures);
+	json_object_set(response, "notices", c->notices);
+	if (c->dry)
+		json_object_update_new(response,
+				       json_pack("{s:O?,s:I}", "findings", c->findings,
+						 "num_findings", (json_int_t)c->finding_nr));
 }
 
 static int
@@ -533,9 +639,15 @@ summary(struct run *r)
 	const struct fs *bucket = r->dst.is_bucket ? &r->dst.fs : &r->src.fs;
 	json_t *response = sides_json(&r->src, &r->dst);
 
-	fprintf(cli_out(r->cli), "%s %s to %s: %s\n", c->failed_nr == 0 ? "Successfully" : "Partly",
-		r->restores ? "restored" : "copied", kind, r->dst.text);
+	if (c->dry)
+		fprintf(cli_out(r->cli), "Dry run: nothing was copied to %s\n", r->dst.text);
+	else
+		fprintf(cli_out(r->cli), "%s %s to %s: %s\n",
+			c->failed_nr == 0 ? "Successfully" : "Partly",
+			r->restores ? "restored" : "copied", kind, r->dst.text);
 	copy_counts_print(r->cli, c, response);
+	if (c->from_backup && c->skips_state)
+		left_out_print(r->cli, manifest_notes(c->manifest), response);
 	cli_respond(r->cli, response);
 	if (c->stopped && s3_trouble(bucket) != NULL)
 		return cli_fail(r->cli, -DER_UNREACH,
@@ -544,6 +656,18 @@ summary(struct run *r)
 	if (c->stopped)
 		return cli_fail_der(r->cli, -DER_TIMEDOUT,
 				    "the copy has stopped, and the same command continues it");
+	if (manifest_error(c->manifest) != 0)
+		return cli_fail(r->cli, -DER_IO,
+				"the manifest of %s is damaged or unreadable, so files were copied "
+				"without verification and missing ones are not known; `daos "
+				"filesystem backup --full` writes a new one",
+				r->src.text);
+	if (c->failed_nr > 0 && c->from_backup)
+		return cli_fail(r->cli, 0,
+				"%" PRIu64
+				" %s; the same command tries again, and `daos filesystem backup "
+				"--full` repairs a backup from its source",
+				c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
 	if (c->failed_nr > 0)
 		return cli_fail(r->cli, 0,
 				"%" PRIu64 " %s; the same command copies what is missing",
@@ -584,7 +708,7 @@ restore_resolve(struct run *r)
 	int rc = side_parse(r->cli, "--path", path, true, &r->src);
 
 	r->in_place = dst == NULL;
-	r->copy.compare = r->copy.exact = true;
+	r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
 	if (rc == 0 && r->snap == NULL)
 		return cli_fail(r->cli, -DER_INVAL, "--snap is required");
 	return rc != 0
@@ -623,6 +747,7 @@ copy_run(struct run *r)
 {
 	int rc = copy_init(r->cli, &r->copy);
 
+	r->copy.dst_fs = &r->dst.fs;
 	if (rc == 0)
 		rc = r->restores ? restore_resolve(r) : copy_resolve(r);
 	if (rc == 0)
@@ -642,7 +767,8 @@ copy_run(struct run *r)
 		return rc;
 	r->copy.lane_nr = MAX(fs_lane_nr(&r->src.fs), fs_lane_nr(&r->dst.fs));
 	r->copy.progress = progress_begin(r->cli, "copying", "files");
-	rc = tree_copy(&r->copy, &r->top);
+	if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
+		rc = tree_copy(&r->copy, &r->top);
 	if (rc != 0)
 		return dst_fail(r, rc);
 	if (r->top.only == NULL)
@@ -665,9 +791,9 @@ run(struct cli *cli, bool restores)
 
 	fs_close(&r.top.dir.src);
 	fs_close(&r.top.dir.dst);
+	copy_fini(&r.copy);
 	side_close(&r.src);
 	side_close(&r.dst);
-	json_decref(r.copy.failures);
 	return rc;
 }
 

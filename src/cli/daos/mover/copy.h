@@ -7,7 +7,9 @@
 #include <stdatomic.h>
 
 #include "base/hash.h"
+#include "cli/daos/mover/exclude.h"
 #include "cli/daos/mover/fs.h"
+#include "cli/daos/mover/manifest/manifest.h"
 #include "client/cmdline/progress.h"
 
 #define TEMP_PREFIX ".daos-copy."
@@ -19,16 +21,31 @@ enum {
 	LANE_BYTES = 1 << 20, /* each lane of a thread has a buffer of this size */
 };
 
+struct cli;
+
 /* One run of the command. */
 struct copy {
 	const char *src_text; /* the source directory, for messages */
 	bool verify, ignore_unsupported;
-	bool compare;     /* the data of what looks copied; implied by verify */
-	bool exact;       /* what was there before loses other links and extended attributes */
-	bool marks_stale; /* a file that fails and looks copied gets another time */
-	bool skips_state; /* BACKUP_DIR in the top is left out */
-	bool skips_dirs;  /* directories do not get their attributes */
-	uint32_t part_idx, part_nr; /* the files that this run copies; part_nr 0: all */
+	bool compare;      /* the data of what looks copied; implied by verify */
+	bool exact;        /* what was there before loses other links and extended attributes */
+	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
+	bool from_backup;  /* the source is verified with its manifest */
+	bool keeps_layout; /* struct fs_layout */
+	bool
+	    dry; /* nothing is written; a node of the destination that is not open does not exist */
+	bool checks; /* with dry: every difference is a finding */
+	uint64_t
+	    base_ns;     /* of a backup's dry run: a file with a later ctime is compared; 0: none */
+	bool makes_room; /* an older version goes first if both do not fit */
+	bool skips_state;  /* BACKUP_DIR in the top is left out */
+	bool skips_dirs;   /* directories do not get their attributes */
+	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */
+	uint32_t part_nr;
+	struct excludes excludes;
+	struct manifest *manifest; /* may be NULL */
+	const struct fs *dst_fs;
+	void (*tick)(struct copy *c); /* called now and then in the first thread; may be NULL */
 	uint32_t thread_nr;
 	uint32_t lane_nr; /* of each thread */
 
@@ -38,19 +55,27 @@ struct copy {
 	_Atomic uint64_t done_nr;     /* entries, whatever became of them */
 	_Atomic uint64_t moved_bytes; /* written */
 	_Atomic uint64_t done_bytes;  /* also in holes and unchanged files */
-	_Atomic bool stopped;         /* the system does not answer */
-	_Atomic bool doubtful;        /* that was not possible */
+	_Atomic int stopped;          /* the error after which no entry is begun; 0: none */
 
 	pthread_mutex_t report_lock; /* guards the rest */
 	struct progress progress;
 	json_t *failures; /* the first ones */
+	json_t *notices;  /* likewise */
+	json_t *findings; /* with -j; else NULL, and they are printed */
+	uint64_t finding_nr;
+	json_t *classes;       /* the set of object classes that the destination has refused */
+	struct batch records;  /* not yet in the manifest */
+	struct notes left_out; /* likewise */
 };
 
 /* A directory of the source, and its counterpart. */
 struct copy_dir {
 	struct fs_node src, dst;
-	char *path;  /* below the top, with a slash at its end; "" for the top */
-	bool is_new; /* this run has created dst, so it holds nothing yet */
+	char *path;              /* below the top, with a slash at its end; "" for the top */
+	bool is_new;             /* this run has created dst, so it holds nothing yet */
+	uint64_t id;             /* in the manifest; 0: none */
+	uint64_t recorded_nr;    /* from a backup: its entries there */
+	struct fs_layout layout; /* of the source */
 };
 
 /* An older version of a file that the destination has, and where the two differ. */
@@ -60,6 +85,12 @@ struct copy_patch {
 	uint64_t size;
 	const daos_range_t *ranges; /* ascending */
 	uint64_t range_nr;
+};
+
+/* The checksum of a file, which all its names share. */
+struct file_sum {
+	bool known;
+	uint64_t value;
 };
 
 /* An entry other than a directory, on its way. */
@@ -75,12 +106,22 @@ struct copy_item {
 	const struct fs_node *same_top;
 	bool differs;                   /* from what has the name, however that looks */
 	const struct copy_patch *patch; /* may be NULL */
+	const struct record *record;    /* in the copy's manifest; NULL: none */
+	struct file_sum *sum;
+	bool unrecorded; /* a backup will compare it afterwards */
 };
 
 static inline bool
 copy_has_part(const struct copy *c, const struct stat *st)
 {
-	return c->part_nr == 0 || hash_u64(st->st_ino) % c->part_nr == c->part_idx;
+	return c->parts == NULL || c->parts[hash_u64(st->st_ino) % c->part_nr];
+}
+
+/* Can it differ although it looks copied? */
+static inline bool
+item_is_doubted(const struct copy_item *item)
+{
+	return item->copy->compare || (item->copy->backs_up && item->record == NULL);
 }
 
 /* From this size on, a file gets all lanes of a thread. A bucket takes a file from one buffer. */
@@ -98,6 +139,15 @@ void copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, con
 /* The same for something that the destination cannot hold, unless the user allows that. */
 void copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name,
 		      const char *step, int err);
+/* Something that the user should know of an entry, and that is no error. */
+void copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const char *text);
+void copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name,
+		   enum note_kind why);
+/* Name all that a backup has left out, and add it to the response. */
+void left_out_print(struct cli *cli, const struct notes *notes, json_t *response);
+/* A line of the result of a dry run or a check. */
+void copy_finding(struct copy *c, const char *what, const char *dir_path, const char *name);
+void copy_record(struct copy *c, const struct record *r);
 /* Text with \xNN for its control characters, to be freed; NULL without memory. */
 char *text_shown(const char *text);
 /* total_nr 0: the totals are not known yet. */
@@ -112,6 +162,41 @@ bool is_temp_name(const char *name);
 bool looks_copied(const struct stat *src, const struct stat *dst);
 /* Counts it and reports its errors. False: the destination does not have it. */
 bool item_copy(const struct copy_item *item);
+struct file_pair;
+/* EUCLEAN: the source is not what its record says. It is read unless its sum is known. */
+int item_verify(struct file_pair *pair);
+
+/* --- dir.c --- */
+
+enum omission { OMIT_NOT, OMIT_EXCLUDED, OMIT_RESERVED };
+/* Is the entry left out? The directories above it are not tested. */
+enum omission copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is_dir);
+/* Tell the user if a node of the source links to a container. */
+int link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
+		const struct fs_node *node);
+uint64_t dir_id_of(daos_obj_id_t oid);
+/* Fill in what follows from dir->src and from its record, which may be NULL. */
+int dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded);
+void dir_record(struct copy *c, const struct copy_dir *dir);
+/* Create dir->dst, or open the directory that has the name. */
+int dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir);
+int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st);
+/* Report what a backup has lost, if its listing had only found_nr of the recorded entries. */
+void dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found_nr);
+
+/* --- layout.c --- */
+
+/* False for a node that is not in a container. */
+int container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has);
+int layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
+/* What the destination takes of a layout, for the calls below. name "": it is that of dir. */
+struct fs_layout layout_fit(struct copy *c, const struct copy_dir *dir, const char *name,
+			    struct fs_layout l);
+int layout_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_layout l,
+		  struct fs_node *ret);
+bool layout_differs(const struct fs_node *file, struct fs_layout l);
+int layout_set_defaults(const struct fs_node *dir, struct fs_layout l);
+int layout_set_ctime(const struct fs_node *dir, const char *name, struct fs_layout l);
 
 /* --- data.c --- */
 
@@ -119,8 +204,10 @@ bool item_copy(const struct copy_item *item);
 struct file_pair {
 	const struct copy_item *item;
 	struct fs_node src, dst;
-	uint64_t passed_bytes; /* of this file, in the copy's done_bytes */
-	const char *step;      /* that failed */
+	uint64_t passed_bytes;               /* of this file, in the copy's done_bytes */
+	const char *step;                    /* that failed */
+	struct fs_layout src_layout, layout; /* once src is open */
+	struct fs_sum read;
 };
 /* The offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);
@@ -130,6 +217,13 @@ int data_copy(struct file_pair *pair, uint64_t off);
 int data_patch(struct file_pair *pair);
 /* EBADMSG: they differ. */
 int data_compare(struct file_pair *pair);
+/* Around reads of src. whole: they have covered each byte but for holes once, and give the sum. */
+void data_sum_begin(struct file_pair *pair);
+void data_sum_end(struct file_pair *pair, bool whole);
+/* With the item's buffers, the sum of a file of this size, or of the ranges of `only`, which are
+ * whole blocks. */
+int data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size,
+	     const struct copy_patch *only, uint64_t *ret);
 
 /* --- attrs.c --- */
 
@@ -149,24 +243,29 @@ bool xattr_travels(const char *name);
 /* Would attrs_copy() change the mode or owner of something that is now as `now` says? */
 bool attrs_differ(const struct stat *src, const struct stat *now);
 
-/* --- copy.c --- */
+/* --- compare.c --- */
 
-struct cli;
+/* EBADMSG: they differ. */
+int attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct fs_node *dst);
+/* These stand in for dir_make(), attrs_copy() and the copy of an item. */
+int dir_compare(struct copy *c, const struct fs_node *parent, const char *name,
+		struct copy_dir *dir);
+int attrs_check(const struct attr_pair *pair);
+int item_compare(struct file_pair *pair, const char *target);
+
+/* --- copy.c --- */
 
 /* Zero-initialised: take the options that all copying commands have. */
 int copy_init(struct cli *cli, struct copy *c);
+void copy_fini(struct copy *c);
 /* Print the counts, and add them to the response. */
 void copy_counts_print(struct cli *cli, const struct copy *c, json_t *response);
 
 /* --- tree.c --- */
 
-/* Create dir->dst, or open the directory that has the name. */
-int dir_make(const struct fs_node *parent, const char *name, struct copy_dir *dir);
-
 /* What to copy. The nodes in dir stay the caller's. */
 struct copy_top {
 	struct copy_dir dir;
-	const char *src_path;        /* of the source, in its file system */
 	const struct fs_entry *only; /* NULL: all entries of dir */
 	const char *only_dst_name;
 };

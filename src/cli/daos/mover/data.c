@@ -59,7 +59,9 @@ size_of(const struct file_pair *pair)
 static bool
 may_have_holes(const struct file_pair *pair)
 {
-	return (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE < size_of(pair);
+	/* The file system of a backup may have filled them. */
+	return pair->item->copy->keeps_layout ||
+	       (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE < size_of(pair);
 }
 
 /* Keeps the first error. */
@@ -88,8 +90,10 @@ static size_t
 source_text(const struct file_pair *pair, char text[RESUME_TEXT_SIZE])
 {
 	const struct stat *st = &pair->item->entry->st;
+	/* Another snapshot can have other data with the same size and time. */
+	const uint64_t version = st->st_ino + pair->src.fs->epoch;
 
-	return (size_t)snprintf(text, RESUME_TEXT_SIZE, "%ju %jd %jd.%09ld ", (uintmax_t)st->st_ino,
+	return (size_t)snprintf(text, RESUME_TEXT_SIZE, "%ju %jd %jd.%09ld ", (uintmax_t)version,
 				(intmax_t)st->st_size, (intmax_t)st->st_mtim.tv_sec,
 				st->st_mtim.tv_nsec);
 }
@@ -208,6 +212,14 @@ block_write(struct pass *p, struct fs_range block)
 		struct fs_range part = may_have_holes(pair) ? data_in(block, at) : block;
 		int rc;
 
+		/* An older version may have data there. */
+		if (p->patch != NULL && part.off > block.off + at) {
+			rc = pair->dst.fs->ops->punch(
+			    &pair->dst, (struct fs_range){(uint8_t *)block.buf + at, block.off + at,
+							  part.off - block.off - at});
+			if (rc != 0)
+				return failed(p, "write the copy", rc);
+		}
 		if (part.len == 0)
 			break;
 		rc = pair->dst.fs->ops->write(&pair->dst, part);
@@ -228,24 +240,20 @@ block_copy(struct pass *p, struct fs_range block)
 	const struct fs_node *src = &p->pair->src;
 	int rc;
 
-	if (hole_skip(p, block, next_data(p->pair, src, block.off)))
+	if (p->patch == NULL && hole_skip(p, block, next_data(p->pair, src, block.off)))
 		return 0;
-	rc = src->fs->ops->read(src, block);
+	rc = fs_read(src, block);
 	return rc != 0 ? failed(p, "read it", rc) : block_write(p, block);
 }
 
-/* Zeros are written too, because the older version may have data there. */
 static int
-block_patch(struct pass *p, struct fs_range block)
+block_sum(struct pass *p, struct fs_range block)
 {
-	struct file_pair *pair = p->pair;
-	int rc = failed(p, "read it", pair->src.fs->ops->read(&pair->src, block));
+	const struct fs_node *src = &p->pair->src;
 
-	if (rc == 0)
-		rc = failed(p, "write the copy", pair->dst.fs->ops->write(&pair->dst, block));
-	if (rc == 0)
-		pair->item->copy->moved_bytes += block.len;
-	return rc;
+	if (block.len == p->block_bytes && hole_skip(p, block, next_data(p->pair, src, block.off)))
+		return 0;
+	return failed(p, "read it", fs_read(src, block));
 }
 
 static int
@@ -264,7 +272,7 @@ block_compare(struct pass *p, struct fs_range ours)
 	if (hole_skip(p, ours, data_off))
 		return 0;
 	theirs.buf = (uint8_t *)ours.buf + p->block_bytes;
-	rc = pair->src.fs->ops->read(&pair->src, ours);
+	rc = fs_read(&pair->src, ours);
 	if (rc != 0)
 		return failed(p, "read it", rc);
 	rc = pair->dst.fs->ops->read(&pair->dst, theirs);
@@ -283,10 +291,11 @@ wanted_end_locked(struct pass *p)
 		return size_of(p->pair);
 	for (; p->range_idx < p->patch->range_nr; p->range_idx++) {
 		const daos_range_t range = p->patch->ranges[p->range_idx];
+		const uint64_t end = MIN(range.rg_idx + range.rg_len, size_of(p->pair));
 
 		p->next_off = MAX(p->next_off, range.rg_idx);
-		if (p->next_off < range.rg_idx + range.rg_len)
-			return range.rg_idx + range.rg_len;
+		if (p->next_off < end)
+			return end;
 	}
 	return p->next_off;
 }
@@ -392,7 +401,9 @@ data_copy(struct file_pair *pair, uint64_t off)
 	int rc;
 
 	passed(pair, off);
+	data_sum_begin(pair);
 	rc = pass_run(&p);
+	data_sum_end(pair, rc == 0 && off == 0);
 	if (rc == 0 && p.written_end < size_of(pair))
 		rc = ops->set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
 	if (rc == 0 && p.recorded)
@@ -405,7 +416,7 @@ data_patch(struct file_pair *pair)
 {
 	struct pass p = {
 	    .pair = pair,
-	    .block_fn = block_patch,
+	    .block_fn = block_copy,
 	    .block_bytes = LANE_BYTES,
 	    .lane_bytes = LANE_BYTES,
 	    .patch = pair->item->patch,
@@ -426,6 +437,52 @@ data_compare(struct file_pair *pair)
 	    .lane_bytes = LANE_BYTES,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	};
+	int rc;
 
-	return pass_run(&p);
+	data_sum_begin(pair);
+	rc = pass_run(&p);
+	data_sum_end(pair, rc == 0);
+	return rc;
+}
+
+/* --- checksums --- */
+
+void
+data_sum_begin(struct file_pair *pair)
+{
+	pair->read = (struct fs_sum){0};
+	if (pair->item->copy->manifest != NULL && !pair->item->sum->known)
+		pair->src.sum = &pair->read;
+}
+
+void
+data_sum_end(struct file_pair *pair, bool whole)
+{
+	if (whole && pair->src.sum != NULL && !pair->read.unaligned)
+		*pair->item->sum = (struct file_sum){.known = true, .value = pair->read.value};
+	pair->src.sum = NULL;
+}
+
+int
+data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size,
+	 const struct copy_patch *only, uint64_t *ret)
+{
+	const struct fs_entry entry = {.st.st_size = (off_t)size};
+	const struct copy_item sized = {
+	    .copy = item->copy, .entry = &entry, .buf = item->buf, .lane_nr = item->lane_nr};
+	struct file_pair pair = {.item = &sized, .src = *file};
+	struct pass p = {
+	    .pair = &pair,
+	    .block_fn = block_sum,
+	    .block_bytes = LANE_BYTES,
+	    .lane_bytes = LANE_BYTES,
+	    .patch = only,
+	    .lock = PTHREAD_MUTEX_INITIALIZER,
+	};
+	int rc;
+
+	pair.src.sum = &pair.read;
+	rc = pass_run(&p);
+	*ret = pair.read.value;
+	return rc;
 }

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/hash.h"
 #include "client/event/event.h"
 
 int
@@ -14,6 +16,29 @@ fs_close(struct fs_node *node)
 
 	node->fs = NULL;
 	return rc;
+}
+
+int
+fs_read(const struct fs_node *file, struct fs_range range)
+{
+	static const uint8_t zeros[FS_SUM_BYTES];
+	uint64_t value = 0;
+	int rc = file->fs->ops->read(file, range);
+
+	if (rc != 0 || file->sum == NULL)
+		return rc;
+	for (uint64_t at = 0; at < range.len; at += FS_SUM_BYTES) {
+		const uint8_t *block = (uint8_t *)range.buf + at;
+		const uint64_t len = MIN(FS_SUM_BYTES, range.len - at);
+
+		if (memcmp(block, zeros, len) != 0)
+			value += hash_combine(hash_bytes(block, len, 0), range.off + at);
+	}
+	file->sum->value += value;
+	file->sum->bytes += range.len;
+	if (range.off % FS_SUM_BYTES != 0)
+		file->sum->unaligned = true;
+	return 0;
 }
 
 int
@@ -63,6 +88,20 @@ fs_permit(const struct fs_node *node, const char *name, mode_t permissions)
 	node->fs->ops->set_attr(node, name, &st, FS_MODE);
 }
 
+int
+fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_node *ret)
+{
+	const struct fs_ops *ops = parent->fs->ops;
+	int rc = ops->open(parent, name, O_DIRECTORY, ret);
+
+	if (rc == 0)
+		fs_permit(parent, name, S_IRWXU);
+	if (rc != 0 || ops != fs_kernel.ops)
+		return rc;
+	fs_close(ret); /* it may have been open only as a path */
+	return ops->open(parent, name, O_DIRECTORY, ret);
+}
+
 struct lanes {
 	uint64_t next_idx, nr;
 	lane_fn *fn;
@@ -95,161 +134,125 @@ lanes_run(uint64_t nr, uint32_t lane_nr, lane_fn *fn, void *arg)
 	return l.rc;
 }
 
-struct level {
-	struct fs_node *dir;
-	const struct fs_node *twin;
-	const struct fs_visitor *visitor;
+struct page {
+	struct fs_level level;
 	struct fs_entry entries[FS_PAGE_NR];
+	bool later[FS_PAGE_NR];
 };
 
 static int
-level_stat(void *arg, uint32_t lane, uint64_t idx)
+page_look(void *arg, uint32_t lane, uint64_t idx)
 {
-	struct level *l = arg;
-	struct fs_entry *e = &l->entries[idx];
-	int rc = l->dir->fs->ops->stat(l->dir, e->name, &e->st);
+	struct page *p = arg;
+	int rc = p->level.visitor->look(&p->level, &p->entries[idx]);
 
-	if (rc != 0)
-		e->st.st_mode = 0;
-	return l->visitor->skip_errors ? 0 : rc;
+	p->later[idx] = rc == FS_LATER;
+	return rc == FS_LATER ? 0 : rc;
 }
 
 static int
-level_visit(void *arg, uint32_t lane, uint64_t idx)
+pages_walk(struct page *p)
 {
-	struct level *l = arg;
-	const struct fs_entry *e = &l->entries[idx];
+	struct fs_level *l = &p->level;
+	const uint32_t lane_nr = l->twin.fs != NULL ? FS_LANE_NR : fs_lane_nr(l->dir.fs);
+	uint32_t nr = 1;
+	int rc = 0;
 
-	return e->st.st_mode == 0 ? 0 : l->visitor->visit(l->visitor->arg, l->twin, e);
-}
-
-static int level_walk(struct level *l, uint32_t depth);
-
-static int
-subdir_walk(const struct level *up, const char *name, uint32_t depth)
-{
-	struct fs_node dir = {0}, twin = {0};
-	struct level *l = malloc(sizeof(*l));
-	int rc = l == NULL ? ENOMEM : depth > FS_DEPTH_MAX ? ELOOP : 0;
-
-	if (rc == 0)
-		rc = up->dir->fs->ops->open(up->dir, name, O_DIRECTORY, &dir);
-	if (rc == 0 && up->twin != NULL)
-		rc = up->twin->fs->ops->open(up->twin, name, O_DIRECTORY, &twin);
-	if (rc == 0) {
-		l->dir = &dir;
-		l->twin = up->twin != NULL ? &twin : NULL;
-		l->visitor = up->visitor;
-		rc = level_walk(l, depth);
-	} else if (up->visitor->skip_errors) {
-		rc = 0;
-	}
-	fs_close(&twin);
-	fs_close(&dir);
-	free(l);
-	return rc;
-}
-
-static int
-level_walk(struct level *l, uint32_t depth)
-{
-	const uint32_t lane_nr = fs_lane_nr(l->dir->fs);
-
-	for (;;) {
-		uint32_t nr = 0;
-		int rc = l->dir->fs->ops->list(l->dir, l->entries, &nr);
-
-		if (rc != 0 || nr == 0)
-			return l->visitor->skip_errors ? 0 : rc;
-		rc = lanes_run(nr, lane_nr, level_stat, l);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			if (S_ISDIR(l->entries[i].st.st_mode))
-				rc = subdir_walk(l, l->entries[i].name, depth + 1);
+	while (rc == 0 && nr > 0) {
+		memset(p->entries, 0, nr * sizeof(*p->entries));
+		rc = l->dir.fs->ops->list(&l->dir, p->entries, &nr);
 		if (rc == 0)
-			rc = lanes_run(nr, lane_nr, level_visit, l);
-		if (rc != 0)
-			return rc;
+			rc = lanes_run(nr, lane_nr, page_look, p);
+		for (uint32_t i = 0; rc == 0 && i < nr; i++)
+			if (p->later[i])
+				rc = l->visitor->later(l, &p->entries[i]);
 	}
+	if (rc == 0 && l->visitor->leave != NULL)
+		l->visitor->leave(l);
+	return rc;
 }
 
 int
-fs_walk(struct fs_node *dir, const struct fs_node *twin, const struct fs_visitor *visitor)
+fs_walk_into(const struct fs_level *up, const struct fs_entry *e)
 {
-	struct level *l = malloc(sizeof(*l));
+	struct page *p = up->depth <= FS_DEPTH_MAX ? calloc(1, sizeof(*p)) : NULL;
+	struct fs_level *l;
 	int rc;
 
-	if (l == NULL)
-		return ENOMEM;
-	l->dir = dir;
-	l->twin = twin;
-	l->visitor = visitor;
-	rc = level_walk(l, 0);
-	free(l);
+	if (p == NULL)
+		return up->depth <= FS_DEPTH_MAX ? ENOMEM : ELOOP;
+	l = &p->level;
+	*l = (struct fs_level){.visitor = up->visitor, .depth = up->depth + 1};
+	if (up->path == NULL)
+		l->path = strdup("");
+	else if (asprintf(&l->path, "%s%s/", up->path, e->name) < 0)
+		l->path = NULL;
+	rc = l->path == NULL ? ENOMEM
+			     : up->dir.fs->ops->open(&up->dir, e->name, O_DIRECTORY, &l->dir);
+	if (rc == 0 && up->twin.fs != NULL)
+		rc = up->twin.fs->ops->open(&up->twin, e->name, O_DIRECTORY, &l->twin);
+	if (rc == 0)
+		rc = pages_walk(p);
+	fs_close(&l->twin);
+	fs_close(&l->dir);
+	free(l->path);
+	free(p);
 	return rc;
 }
 
+int
+fs_walk(const struct fs_node *dir, const struct fs_node *twin, const struct fs_visitor *visitor)
+{
+	struct fs_level above = {.visitor = visitor, .dir = *dir};
+
+	if (twin != NULL)
+		above.twin = *twin;
+	return fs_walk_into(&above, &(struct fs_entry){.name = "."});
+}
+
 struct removal {
-	struct fs_node dir;
 	bool count_only;
-	uint64_t *nr;
-	struct fs_entry entries[FS_PAGE_NR];
+	uint64_t nr;
 };
 
 static int
-leaf_remove(void *arg, uint32_t lane, uint64_t idx)
+leaf_remove(const struct fs_level *l, struct fs_entry *e)
 {
-	struct removal *r = arg;
-	const struct fs_ops *ops = r->dir.fs->ops;
-	struct fs_entry *e = &r->entries[idx];
-	int rc = e->st.st_mode != 0 ? 0 : ops->stat(&r->dir, e->name, &e->st);
+	const struct fs_ops *ops = l->dir.fs->ops;
+	struct removal *r = l->visitor->arg;
+	int rc = e->st.st_mode != 0 ? 0 : ops->stat(&l->dir, e->name, &e->st);
 
 	if (rc != 0 || S_ISDIR(e->st.st_mode))
-		return rc;
-	++*r->nr;
-	return r->count_only ? 0 : ops->unlink(&r->dir, e->name);
+		return rc != 0 ? rc : FS_LATER;
+	r->nr++;
+	return r->count_only ? 0 : ops->unlink(&l->dir, e->name);
 }
 
 static int
-dir_remove(const struct fs_node *parent, const char *name, bool count_only, uint64_t *nr,
-	   uint32_t depth)
+dir_remove(const struct fs_level *l, const struct fs_entry *e)
 {
-	const struct fs_ops *ops = parent->fs->ops;
-	struct removal *r = depth > FS_DEPTH_MAX ? NULL : calloc(1, sizeof(*r));
-	uint32_t page_nr = 1;
+	const struct removal *r = l->visitor->arg;
 	int rc;
 
-	if (r == NULL)
-		return depth > FS_DEPTH_MAX ? ELOOP : ENOMEM;
-	r->count_only = count_only;
-	r->nr = nr;
-	if (!count_only)
-		fs_permit(parent, name, S_IRWXU);
-	rc = ops->open(parent, name, O_DIRECTORY, &r->dir);
-	while (rc == 0 && page_nr > 0) {
-		memset(r->entries, 0, sizeof(r->entries));
-		rc = ops->list(&r->dir, r->entries, &page_nr);
-		if (rc == 0)
-			rc = lanes_run(page_nr, fs_lane_nr(parent->fs), leaf_remove, r);
-		for (uint32_t i = 0; rc == 0 && i < page_nr; i++)
-			if (S_ISDIR(r->entries[i].st.st_mode))
-				rc = dir_remove(&r->dir, r->entries[i].name, count_only, nr,
-						depth + 1);
-	}
-	fs_close(&r->dir);
-	free(r);
-	return rc != 0 || count_only ? rc : ops->rmdir(parent, name);
+	if (!r->count_only)
+		fs_permit(&l->dir, e->name, S_IRWXU);
+	rc = fs_walk_into(l, e);
+	return rc != 0 || r->count_only ? rc : l->dir.fs->ops->rmdir(&l->dir, e->name);
 }
 
 int
 fs_remove(const struct fs_node *dir, const char *name, bool count_only, uint64_t *nr)
 {
-	struct stat st;
-	int rc = dir->fs->ops->stat(dir, name, &st);
+	struct removal r = {.count_only = count_only};
+	const struct fs_visitor visitor = {.look = leaf_remove, .later = dir_remove, .arg = &r};
+	const struct fs_level above = {.visitor = &visitor, .dir = *dir};
+	struct fs_entry e = {0};
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	if (S_ISDIR(st.st_mode))
-		return dir_remove(dir, name, count_only, nr, 0);
-	++*nr;
-	return count_only ? 0 : dir->fs->ops->unlink(dir, name);
+	snprintf(e.name, sizeof(e.name), "%s", name);
+	rc = leaf_remove(&above, &e);
+	if (rc == FS_LATER)
+		rc = dir_remove(&above, &e);
+	*nr += r.nr;
+	return rc;
 }

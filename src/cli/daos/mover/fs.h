@@ -20,6 +20,7 @@ enum {
 	FS_PAGE_NR = 128,    /* entries of a directory that are listed and handled together */
 	FS_LANE_NR = 32,     /* of these, how many one thread has in flight */
 	FS_DEPTH_MAX = 2048, /* directories below each other */
+	FS_SUM_BYTES = 4096, /* the blocks of a checksum */
 };
 
 /* What set_attr changes. */
@@ -34,6 +35,20 @@ struct fs {
 	struct s3 *s3;      /* of a bucket, whose files are written by s3_put() alone */
 };
 
+/* How a container stores a file or directory. A field that is 0 is left to the destination. */
+struct fs_layout {
+	daos_oclass_id_t oclass;
+	daos_oclass_id_t default_oclass; /* of a directory, for its new entries */
+	uint64_t chunk_bytes;            /* of a directory: for its new files */
+	uint64_t ctime_ns;               /* of an S3 object, whose ETag depends on it */
+};
+
+/* The checksum of what fs_read() has read: manifest/README.md. */
+struct fs_sum {
+	_Atomic uint64_t value, bytes;
+	_Atomic bool unaligned; /* a read began inside a block, so the value is wrong */
+};
+
 /* An open file or directory. */
 struct fs_node {
 	const struct fs *fs; /* NULL: not open */
@@ -43,6 +58,7 @@ struct fs_node {
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
 	struct s3_node *s3;
+	struct fs_sum *sum; /* may be NULL */
 };
 
 struct fs_entry {
@@ -87,6 +103,8 @@ struct fs_ops {
 	/* All of the range; ENODATA if the file ends before. */
 	int (*read)(const struct fs_node *file, struct fs_range range);
 	int (*write)(const struct fs_node *file, struct fs_range range);
+	/* Make a hole of the range, whose buffer holds zeros. */
+	int (*punch)(const struct fs_node *file, struct fs_range range);
 	/* There is no data from off up to the result. */
 	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	int (*sync)(const struct fs_node *file);
@@ -108,12 +126,16 @@ extern const struct fs_ops fs_container_ops;
 
 /* Accepts a node that is not open. */
 int fs_close(struct fs_node *node);
+/* ops->read() that also adds to the file's sum. */
+int fs_read(const struct fs_node *file, struct fs_range range);
 
 /* The directory at the first len bytes of a path below top. It follows no link. */
 int fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret);
 int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret);
 /* Give the owner these permissions (S_IRWXU) on a node, or on a name in it, if any is missing. */
 void fs_permit(const struct fs_node *node, const char *name, mode_t permissions);
+/* Open a directory, and give its owner all permissions on it. */
+int fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_node *ret);
 /* Remove an entry with all that is below it, unless count_only. *nr counts all but directories. */
 int fs_remove(const struct fs_node *dir, const char *name, bool count_only, uint64_t *nr);
 
@@ -140,6 +162,12 @@ fs_same_inode(const struct stat *a, const struct stat *b)
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
+static inline uint64_t
+time_ns(struct timespec t)
+{
+	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+}
+
 static inline uint32_t
 fs_lane_nr(const struct fs *fs)
 {
@@ -153,15 +181,29 @@ fs_lane_nr(const struct fs *fs)
 typedef int lane_fn(void *arg, uint32_t lane, uint64_t idx);
 int lanes_run(uint64_t nr, uint32_t lane_nr, lane_fn *fn, void *arg);
 
-/*
- * Visit every entry below dir, a directory after its contents. The visitor gets the directory of
- * the same path below twin, unless that is NULL.
- */
-struct fs_visitor {
-	int (*visit)(void *arg, const struct fs_node *twin, const struct fs_entry *entry);
-	void *arg;
-	bool skip_errors; /* leave out what cannot be read */
+/* A directory of a walk, and that of the same path in a second tree, if the walk has one. */
+struct fs_level {
+	const struct fs_visitor *visitor;
+	struct fs_node dir, twin;
+	char *path; /* below the top, with a slash at its end; "" for the top */
+	uint32_t depth;
 };
-int fs_walk(struct fs_node *dir, const struct fs_node *twin, const struct fs_visitor *visitor);
+
+enum { FS_LATER = -1 };
+
+/* An error ends the walk of the directory. */
+struct fs_visitor {
+	/* In lanes, for each entry. Its mode is 0 unless the listing has told the type. */
+	int (*look)(const struct fs_level *l, struct fs_entry *e);
+	/* For one entry at a time, if look() has returned FS_LATER. It may call fs_walk_into(). */
+	int (*later)(const struct fs_level *l, const struct fs_entry *e);
+	/* After the entries of a directory; may be NULL. */
+	void (*leave)(const struct fs_level *l);
+	void *arg;
+};
+/* Walk a tree of any kind, in this thread. twin may be NULL. */
+int fs_walk(const struct fs_node *dir, const struct fs_node *twin,
+	    const struct fs_visitor *visitor);
+int fs_walk_into(const struct fs_level *up, const struct fs_entry *e);
 
 #endif

@@ -205,6 +205,12 @@ container_write(const struct fs_node *file, struct fs_range r)
 	return dfs_write(file->fs->dfs, file->obj, &sgl, r.off, NULL);
 }
 
+static int
+container_punch(const struct fs_node *file, struct fs_range r)
+{
+	return dfs_zero(file->fs->dfs, file->obj, r.off, r.len, false);
+}
+
 static uint64_t
 container_next_data(const struct fs_node *file, uint64_t off)
 {
@@ -270,6 +276,7 @@ const struct fs_ops fs_container_ops = {
     .rmdir = container_unlink,
     .read = container_read,
     .write = container_write,
+    .punch = container_punch,
     .next_data = container_next_data,
     .sync = container_sync,
     .list_xattr = container_list_xattr,

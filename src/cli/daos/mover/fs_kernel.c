@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -207,6 +208,15 @@ kernel_write(const struct fs_node *file, struct fs_range r)
 	return 0;
 }
 
+static int
+kernel_punch(const struct fs_node *file, struct fs_range r)
+{
+	const int how = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+
+	return fallocate(file->fd, how, (off_t)r.off, (off_t)r.len) == 0 ? 0
+									 : kernel_write(file, r);
+}
+
 static uint64_t
 kernel_next_data(const struct fs_node *file, uint64_t off)
 {
@@ -328,6 +338,18 @@ kernel_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t
 		     size);
 }
 
+/* ext4 says ENOSPC also when the attributes of one file exceed a block. */
+static int
+xattr_result(const struct fs_node *node, int status)
+{
+	const int rc = result(status);
+	struct statvfs fs;
+
+	return rc == ENOSPC && fstatvfs(node->fd, &fs) == 0 && fs.f_bavail > fs.f_blocks / 100
+		   ? E2BIG
+		   : rc;
+}
+
 static int
 kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
 {
@@ -336,8 +358,8 @@ kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 	if (node->is_special)
 		return result(buf == NULL ? removexattr(special_path(node, path), name)
 					  : setxattr(special_path(node, path), name, buf, size, 0));
-	return result(buf == NULL ? fremovexattr(node->fd, name)
-				  : fsetxattr(node->fd, name, buf, size, 0));
+	return xattr_result(node, buf == NULL ? fremovexattr(node->fd, name)
+					      : fsetxattr(node->fd, name, buf, size, 0));
 }
 
 static const struct fs_ops kernel_ops = {
@@ -356,6 +378,7 @@ static const struct fs_ops kernel_ops = {
     .rmdir = kernel_rmdir,
     .read = kernel_read,
     .write = kernel_write,
+    .punch = kernel_punch,
     .next_data = kernel_next_data,
     .sync = kernel_sync,
     .sync_all = kernel_sync_all,

@@ -55,12 +55,63 @@ attrs_of(struct file_pair *pair, const char *special)
 static int
 source_open(struct file_pair *pair)
 {
-	const struct fs_node *dir = &pair->item->dir->src;
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->src;
+	const char *name = item->entry->name;
+	struct copy *c = item->copy;
+	int rc;
 
 	pair->step = "open it";
 	if (pair->src.fs != NULL)
 		return 0;
-	return dir->fs->ops->open(dir, pair->item->entry->name, O_RDONLY, &pair->src);
+	rc = dir->fs->ops->open(dir, name, O_RDONLY, &pair->src);
+	if (rc == 0 && item->record != NULL)
+		pair->src_layout = item->record->layout;
+	else if (rc == 0 && c->keeps_layout && pair->src.obj != NULL)
+		rc = layout_read(&pair->src, &item->entry->st, &pair->src_layout);
+	pair->layout = layout_fit(c, item->dir, name, pair->src_layout);
+	return rc != 0 ? rc : link_notice(c, item->dir, name, &pair->src);
+}
+
+static int
+sum_complete(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+	int rc = item->sum->known ? 0 : source_open(pair);
+
+	if (rc != 0 || item->sum->known)
+		return rc;
+	pair->step = "read it";
+	rc = data_sum(item, &pair->src, (uint64_t)item->entry->st.st_size, NULL, &item->sum->value);
+	item->sum->known = rc == 0;
+	return rc;
+}
+
+int
+item_verify(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+	const struct stat *st = &item->entry->st;
+	const struct record *r = item->record;
+	int rc = r != NULL ? sum_complete(pair) : 0;
+
+	if (rc != 0 || r == NULL ||
+	    (r->type == (st->st_mode & S_IFMT) && r->size == (uint64_t)st->st_size &&
+	     r->sum == item->sum->value))
+		return rc;
+	pair->step = "restore it";
+	return EUCLEAN;
+}
+
+/* A damaged file is better than none. It replaces nothing, and must not look copied afterwards. */
+static void
+damaged_keep(struct file_pair *pair, const char *temp)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	struct stat there;
+
+	if (dir->fs->ops->stat(dir, pair->item->dst_name, &there) == ENOENT)
+		dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
 }
 
 /* Can the file that looks copied stay? Its mode and owner are then brought up to date. */
@@ -69,8 +120,12 @@ file_stays(struct file_pair *pair, const struct stat *there)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	const bool compare = item->copy->verify || item->copy->compare;
-	bool differ = attrs_differ(&item->entry->st, there) || item->copy->compare;
+	/* Only known contents may get the ETag of an S3 object. */
+	const bool lacks_ctime = dir->obj != NULL && item->record != NULL &&
+				 item->record->layout.ctime_ns != 0 &&
+				 item->record->layout.ctime_ns != time_ns(there->st_ctim);
+	const bool compare = item->copy->verify || item_is_doubted(item) || lacks_ctime;
+	bool differ = attrs_differ(&item->entry->st, there) || item_is_doubted(item);
 	int rc;
 
 	if (!differ && !compare)
@@ -80,8 +135,14 @@ file_stays(struct file_pair *pair, const struct stat *there)
 		fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
 	if (rc == 0)
 		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
+	if (rc == 0 && !item->copy->backs_up && layout_differs(&pair->dst, pair->layout))
+		rc = EBADMSG;
 	if (rc == 0 && compare)
 		rc = data_compare(pair);
+	if (rc == 0 && compare && item->copy->from_backup)
+		rc = item_verify(pair);
+	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
+		differ = attrs_compare(&item->entry->st, &pair->src, &pair->dst) != 0;
 	if (rc == 0 && differ)
 		rc = attrs_of(pair, NULL);
 	fs_close(&pair->dst);
@@ -107,13 +168,13 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	    (there->st_ino != item->entry->st.st_ino ||
 	     there->st_nlink != item->entry->st.st_nlink))
 		return false;
-	if (item->copy->compare && S_ISLNK(there->st_mode) && geteuid() == 0 &&
+	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && geteuid() == 0 &&
 	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
 		return false;
 	if (S_ISREG(there->st_mode))
 		return file_stays(pair, there);
 	if (!S_ISLNK(there->st_mode))
-		return !item->copy->compare && !attrs_differ(&item->entry->st, there);
+		return !item_is_doubted(item) && !attrs_differ(&item->entry->st, there);
 	return dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
@@ -178,12 +239,14 @@ file_make(struct file_pair *pair, const char *temp)
 	if (rc != 0)
 		return rc;
 	pair->step = "create the copy";
-	rc = dir->fs->ops->create(dir, temp, S_IFREG, &pair->dst);
+	rc = layout_create(dir, temp, S_IFREG, pair->layout, &pair->dst);
 	if (rc == EEXIST)
 		off = temp_resume(pair, temp);
 	if (rc != 0 && off == 0)
 		return rc;
 	rc = pair->item->patch != NULL && off == 0 ? temp_patch(pair) : data_copy(pair, off);
+	if (rc == 0 && pair->item->copy->from_backup)
+		rc = item_verify(pair);
 	if (rc == 0 && pair->item->copy->verify)
 		rc = data_compare(pair);
 	if (rc == 0)
@@ -230,6 +293,8 @@ temp_replace(struct file_pair *pair, const char *target)
 		rc = dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
 	}
 	fs_close(&pair->dst);
+	if (rc == EUCLEAN)
+		damaged_keep(pair, temp);
 	/* After ENOENT the name is not ours, and after ETIMEDOUT the next run goes on with it. */
 	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
 		dir->fs->ops->unlink(dir, temp);
@@ -247,8 +312,11 @@ bucket_replace(struct file_pair *pair, const char *target)
 	if (!is_file && !S_ISLNK(item->entry->st.st_mode))
 		rc = item->dir->src.fs->ops->open(&item->dir->src, item->entry->name, O_PATH,
 						  &pair->src);
+	data_sum_begin(pair);
 	if (rc == 0)
 		rc = s3_put(pair, target);
+	data_sum_end(pair, rc == 0 && item->patch == NULL &&
+			       pair->read.bytes == (uint64_t)item->entry->st.st_size);
 	if (rc == 0 && is_file && item->copy->verify) {
 		pair->step = "verify it";
 		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
@@ -259,11 +327,24 @@ bucket_replace(struct file_pair *pair, const char *target)
 	return rc;
 }
 
+/* file_make() verifies a file while it is still under its temporary name. */
 static int
 replace(struct file_pair *pair, const char *target)
 {
-	return pair->item->dir->dst.fs->s3 != NULL ? bucket_replace(pair, target)
-						   : temp_replace(pair, target);
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	int (*const put)(struct file_pair *, const char *) =
+	    dir->fs->s3 != NULL ? bucket_replace : temp_replace;
+	int rc = 0;
+
+	if (item->copy->from_backup && (dir->fs->s3 != NULL || !S_ISREG(item->entry->st.st_mode)))
+		rc = item_verify(pair);
+	if (rc == 0)
+		rc = put(pair, target);
+	if ((rc == ENOSPC || rc == EDQUOT) && item->copy->makes_room &&
+	    dir->fs->ops->unlink(dir, item->dst_name) == 0)
+		rc = put(pair, target);
+	return rc;
 }
 
 static bool
@@ -310,6 +391,13 @@ item_run(struct file_pair *pair)
 		rc = src->fs->ops->read_link(src, item->entry->name, target);
 	if (rc != 0)
 		return rc;
+	if (!S_ISREG(item->entry->st.st_mode))
+		*item->sum = (struct file_sum){.known = true,
+					       .value = hash_bytes(target, strlen(target), 0)};
+	if (item->copy->dry)
+		return item_compare(pair, target);
+	if (item->copy->backs_up && item->record != NULL)
+		*item->sum = (struct file_sum){.known = true, .value = item->record->sum};
 	if (item->patch != NULL && dst->fs->s3 == NULL &&
 	    (dst->fs->dfs != NULL || data_stays(item)))
 		return patch_in_place(pair);
@@ -325,20 +413,28 @@ item_run(struct file_pair *pair)
 	return 0;
 }
 
-/* What a failure leaves under the name must not pass for a whole copy in a later run. */
-static void
-stale_mark(const struct copy_item *item)
+/* After the copy has its name, which changes the ctime. */
+static int
+item_finish(struct file_pair *pair)
 {
-	const struct fs_node *dir = &item->dir->dst;
-	struct stat there;
-	int rc = dir->fs->ops->stat(dir, item->dst_name, &there);
+	const struct copy_item *item = pair->item;
+	const struct stat *st = &item->entry->st;
+	const bool records = item->copy->backs_up && item->record == NULL && !item->unrecorded;
+	struct record r = {
+	    .dir = item->dir->id, .type = st->st_mode & S_IFMT, .size = (uint64_t)st->st_size};
+	int rc = records && S_ISREG(st->st_mode) ? source_open(pair) : 0;
 
-	if (rc == 0 && looks_copied(&item->entry->st, &there)) {
-		there.st_mtim.tv_sec--;
-		rc = dir->fs->ops->set_attr(dir, item->dst_name, &there, FS_TIMES);
-	}
-	if (rc != 0 && rc != ENOENT && rc != ENAMETOOLONG)
-		item->copy->doubtful = true;
+	if (rc != 0)
+		return rc;
+	pair->step = "set the attributes of the copy";
+	rc = layout_set_ctime(&item->dir->dst, item->dst_name, pair->layout);
+	if (rc != 0 || !records || (rc = sum_complete(pair)) != 0)
+		return rc;
+	memcpy(r.name, item->entry->name, strlen(item->entry->name));
+	r.sum = item->sum->value;
+	r.layout = pair->src_layout;
+	copy_record(item->copy, &r);
+	return 0;
 }
 
 bool
@@ -349,9 +445,10 @@ item_copy(const struct copy_item *item)
 	struct copy *c = item->copy;
 	int rc = item_run(&pair);
 
+	if (rc == 0 && !c->dry)
+		rc = item_finish(&pair);
 	fs_close(&pair.src);
-	if (rc != 0 && rc != ETIMEDOUT && c->marks_stale)
-		stale_mark(item);
+	fs_close(&pair.dst);
 	c->done_nr++;
 	if (S_ISREG(st->st_mode))
 		c->done_bytes += (uint64_t)st->st_size - pair.passed_bytes;

@@ -6,7 +6,16 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/copy.h"
 
-enum { JSON_FAILURES_MAX = 1000 };
+enum { JSON_FAILURES_MAX = 1000, UNSUPPORTED_NOTES_MAX = 1000 };
+
+static const char *const omissions[NOTE_KINDS] = {
+    [NOTE_PATTERN] = "all that this pattern of --exclude matches",
+    [NOTE_LINK] =
+	"it links to another container, whose contents need a backup or copy of their own",
+    [NOTE_RESERVED] =
+	"the name is reserved for unfinished copies and uploads, or for the state of a backup",
+    [NOTE_UNSUPPORTED] = "the destination cannot hold it, or one of its attributes",
+};
 
 /* Control characters become \xNN, and with ascii all bytes beyond ASCII too. */
 static char *
@@ -51,6 +60,11 @@ reason(int err)
 		return "the file has become shorter";
 	if (err == EILSEQ)
 		return "its key is no safe path";
+	if (err == ENOLINK)
+		return "it is missing from the backup";
+	if (err == EUCLEAN)
+		return "it is damaged in the backup: its type, size or checksum differs from the "
+		       "manifest";
 	return err == EBADMSG ? "the copy differs from the source" : strerror(err);
 }
 
@@ -64,8 +78,6 @@ report(struct copy *c, const struct copy_dir *dir, const char *name, const char 
 		path = NULL;
 	else
 		shown = escaped(path, false);
-	if (err == ETIMEDOUT)
-		c->stopped = true;
 	pthread_mutex_lock(&c->report_lock);
 	progress_clear(&c->progress);
 	fprintf(stderr, "ERROR: daos: %s: cannot %s: %s%s\n", shown != NULL ? shown : name, step,
@@ -82,7 +94,13 @@ report(struct copy *c, const struct copy_dir *dir, const char *name, const char 
 void
 copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const char *step, int err)
 {
-	report(c, dir, name, step, err, "");
+	/* The command says once why it has stopped. */
+	if (err == ETIMEDOUT || (c->backs_up && (err == ENOSPC || err == EDQUOT))) {
+		c->stopped = err;
+		c->failed_nr++;
+	} else {
+		report(c, dir, name, step, err, "");
+	}
 }
 
 void
@@ -92,6 +110,117 @@ copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name, c
 	c->unsupported_nr++;
 	if (!c->ignore_unsupported)
 		report(c, dir, name, step, err, "; --ignore-unsupported leaves it out");
+	else if (c->backs_up)
+		copy_left_out(c, dir, name, NOTE_UNSUPPORTED);
+}
+
+/* To be freed. Without memory the copy stops, because the user would not hear of the entry. */
+static char *
+path_make(struct copy *c, const char *dir_path, const char *name)
+{
+	char *path;
+
+	if (asprintf(&path, "%s%s", dir_path, name) >= 0)
+		return path;
+	c->stopped = ENOMEM;
+	return NULL;
+}
+
+static void
+shown_print(FILE *out, const char *before, const char *path, const char *reason)
+{
+	char *shown = text_shown(path[0] != '\0' ? path : "./");
+
+	fprintf(out, "%-8s %s%s%s\n", before, shown != NULL ? shown : "",
+		reason[0] != '\0' ? ": " : "", reason);
+	free(shown);
+}
+
+void
+copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const char *text)
+{
+	char *path = path_make(c, dir->path, name);
+
+	if (path == NULL)
+		return;
+	pthread_mutex_lock(&c->report_lock);
+	progress_clear(&c->progress);
+	shown_print(stderr, "NOTICE: daos:", path, text);
+	if (json_array_size(c->notices) < JSON_FAILURES_MAX)
+		json_array_append_new(
+		    c->notices, json_pack("{s:o,s:s}", "path", path_json(path), "text", text));
+	pthread_mutex_unlock(&c->report_lock);
+	free(path);
+}
+
+/* Where the destination refuses every attribute, a note on the top stands for the further ones. */
+void
+copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name, enum note_kind why)
+{
+	char *path = c->backs_up ? path_make(c, dir->path, name) : NULL;
+
+	if (!c->backs_up && why == NOTE_LINK)
+		copy_notice(c, dir, name, omissions[why]);
+	if (path == NULL)
+		return;
+	if (name[0] == '\0' && path[0] != '\0')
+		path[strlen(path) - 1] = '\0';
+	pthread_mutex_lock(&c->report_lock);
+	if (notes_add(&c->left_out, why,
+		      why == NOTE_UNSUPPORTED && c->unsupported_nr > UNSUPPORTED_NOTES_MAX
+			  ? "./..."
+			  : path) != 0)
+		c->stopped = ENOMEM;
+	pthread_mutex_unlock(&c->report_lock);
+	free(path);
+}
+
+/* The user has not asked to leave a container out, so that goes to stderr. */
+void
+left_out_print(struct cli *cli, const struct notes *notes, json_t *response)
+{
+	json_t *list = json_array();
+
+	for (uint32_t i = 0; i < notes->nr; i++) {
+		const struct note *n = &notes->v[i];
+
+		if (omissions[n->kind] == NULL ||
+		    (n->kind == NOTE_PATTERN && strncmp(n->text, "+ ", 2) == 0))
+			continue;
+		if (n->kind == NOTE_LINK)
+			shown_print(stderr, "NOTICE: daos:", n->text, omissions[n->kind]);
+		else
+			shown_print(cli_out(cli), "    Left out:   ", n->text, omissions[n->kind]);
+		json_array_append_new(list, json_pack("{s:o,s:s}", "path", path_json(n->text),
+						      "reason", omissions[n->kind]));
+	}
+	json_object_set_new(response, "left_out", list);
+}
+
+void
+copy_finding(struct copy *c, const char *what, const char *dir_path, const char *name)
+{
+	char *path = path_make(c, dir_path, name);
+
+	if (path == NULL)
+		return;
+	pthread_mutex_lock(&c->report_lock);
+	progress_clear(&c->progress);
+	if (++c->finding_nr <= JSON_FAILURES_MAX && c->findings != NULL)
+		json_array_append_new(
+		    c->findings, json_pack("{s:s,s:o}", "finding", what, "path", path_json(path)));
+	if (c->findings == NULL)
+		shown_print(stdout, what, path, "");
+	pthread_mutex_unlock(&c->report_lock);
+	free(path);
+}
+
+void
+copy_record(struct copy *c, const struct record *r)
+{
+	pthread_mutex_lock(&c->report_lock);
+	batch_add(&c->records, r);
+	pthread_mutex_unlock(&c->report_lock);
 }
 
 void
@@ -108,4 +237,6 @@ copy_progress(struct copy *c, uint64_t total_nr, uint64_t total_bytes)
 	pthread_mutex_lock(&c->report_lock);
 	progress_tell(&c->progress, count, clock_now_ns());
 	pthread_mutex_unlock(&c->report_lock);
+	if (c->tick != NULL)
+		c->tick(c);
 }

@@ -123,19 +123,31 @@ attrs_get(daos_handle_t coh, json_t *attrs)
 	return rc;
 }
 
-int
-settings_get(daos_handle_t coh, json_t **ret_settings)
+static int
+settings_read(daos_handle_t coh, bool with_attrs, json_t **ret_settings)
 {
 	json_t *settings = json_pack("{s:{},s:{}}", "properties", "attributes");
 	int rc = settings == NULL ? -DER_NOMEM : props_get(coh, settings);
 
-	if (rc == 0)
+	if (rc == 0 && with_attrs)
 		rc = attrs_get(coh, json_object_get(settings, "attributes"));
 	if (rc == 0)
 		*ret_settings = settings;
 	else
 		json_decref(settings);
 	return rc;
+}
+
+int
+settings_get(daos_handle_t coh, json_t **ret_settings)
+{
+	return settings_read(coh, true, ret_settings);
+}
+
+int
+settings_get_props(daos_handle_t coh, json_t **ret_settings)
+{
+	return settings_read(coh, false, ret_settings);
 }
 
 /* --- to a container; the settings may come from a file that somebody has edited --- */

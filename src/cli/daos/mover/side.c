@@ -368,31 +368,78 @@ side_open(struct cli *cli, struct side *s, bool write)
 	return cli_fail_der(cli, rc, "%s: failed to open container \"%s\"", s->text, t->cont);
 }
 
+static int
+container_create(struct target *t, dfs_attr_t *attr)
+{
+	uuid_t *uuid = &t->cont_info.ci_uuid;
+
+	return t->cont[0] == '\0'
+		   ? dfs_cont_create(t->poh, uuid, attr, &t->coh, NULL)
+		   : dfs_cont_create_with_label(t->poh, t->cont, attr, uuid, &t->coh, NULL);
+}
+
+/* First with as many groups as the pool has room for, then without classes, then without
+ * properties. */
+static int
+container_create_fitting(struct side *s, dfs_attr_t attr)
+{
+	static const char *const changes[] = {"default object classes with fewer groups",
+					      "the pool's default object classes",
+					      "the pool's default properties and object classes"};
+	int rc = container_create(&s->t, &attr);
+
+	for (int i = 0; rc == EINVAL && i < 3; i++) {
+		attr.da_file_oclass_id = i == 0 ? attr.da_file_oclass_id | MAX_NUM_GROUPS : 0;
+		attr.da_dir_oclass_id = i == 0 ? attr.da_dir_oclass_id : 0;
+		attr.da_props = i < 2 ? attr.da_props : NULL;
+		rc = container_create(&s->t, &attr);
+		if (rc == 0)
+			fprintf(stderr,
+				"NOTICE: daos: the settings of the original container do not fit "
+				"pool %s, so %s gets %s\n",
+				s->t.pool, s->text, changes[i]);
+	}
+	return rc;
+}
+
 int
 side_create(struct cli *cli, struct side *s, const json_t *settings)
 {
 	struct target *t = &s->t;
-	dfs_attr_t attr = {0};
+	json_int_t dir = 0, file = 0, chunk = 0;
+	const bool has_defaults =
+	    json_unpack(json_object_get(settings, "defaults"), "[III]", &dir, &file, &chunk) == 0;
+	dfs_attr_t attr = {.da_dir_oclass_id = (daos_oclass_id_t)dir,
+			   .da_file_oclass_id = (daos_oclass_id_t)file,
+			   .da_chunk_size = (daos_size_t)chunk};
 	char uuid_text[37];
-	uuid_t uuid;
 	int rc = settings != NULL ? settings_props(settings, &attr.da_props) : 0;
 
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "%s: the properties for the container are not valid",
 				    s->text);
-	rc = t->cont[0] == '\0'
-		 ? dfs_cont_create(t->poh, &uuid, &attr, &t->coh, NULL)
-		 : dfs_cont_create_with_label(t->poh, t->cont, &attr, &uuid, &t->coh, NULL);
+	rc = has_defaults ? container_create_fitting(s, attr) : container_create(t, &attr);
 	daos_prop_free(attr.da_props);
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
 	t->opened = s->created = true;
-	uuid_copy(t->cont_info.ci_uuid, uuid);
-	uuid_unparse_lower(uuid, uuid_text);
+	uuid_unparse_lower(t->cont_info.ci_uuid, uuid_text);
 	if (t->cont[0] == '\0')
 		snprintf(t->cont, sizeof(t->cont), "%s", uuid_text);
 	fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
 	return mount_checked(cli, s, O_RDWR);
+}
+
+void
+side_defaults_add(const struct side *s, json_t *settings)
+{
+	dfs_attr_t attr;
+
+	dfs_query(s->fs.dfs, &attr);
+	json_object_set_new(settings, "defaults",
+			    json_pack("[III]", (json_int_t)attr.da_dir_oclass_id,
+				      (json_int_t)attr.da_file_oclass_id,
+				      (json_int_t)attr.da_chunk_size));
 }
 
 static int

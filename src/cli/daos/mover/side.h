@@ -42,6 +42,9 @@ int side_links_check(struct cli *cli, const struct side *s, const struct fs *sna
 int side_open(struct cli *cli, struct side *s, bool write);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
 int side_create(struct cli *cli, struct side *s, const json_t *settings);
+/* Add the mounted container's default classes and chunk size. Of such settings side_create() leaves
+ * out, with a notice, what does not fit the pool. */
+void side_defaults_add(const struct side *s, json_t *settings);
 /* The open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
 /* A further such file system of a snapshot: dfs_umount(). */
@@ -56,10 +59,19 @@ int side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **
 		   uint32_t *ret_nr);
 int side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch);
 
+/* --- times.c --- */
+
+/* Give all files and directories of a clone the times of the source. Returns an errno value. */
+int times_clone(const struct fs *from, const struct fs *to);
+/* Give the S3 objects of a container that was rolled back their times. It reports its errors. */
+int times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch);
+
 /* --- settings.c: {"properties": {NAME: NUMBER}, "group": NAME, "acl": [ENTRY], "attributes":
  * {NAME: TEXT or [BYTE]}}. These return 0 or -DER_*. --- */
 
 int settings_get(daos_handle_t coh, json_t **ret_settings);
+/* The same without the attributes. */
+int settings_get_props(daos_handle_t coh, json_t **ret_settings);
 /* Properties for creating a container; *ret is NULL if there are none. */
 int settings_props(const json_t *settings, daos_prop_t **ret);
 int settings_set_attrs(const json_t *settings, daos_handle_t coh);

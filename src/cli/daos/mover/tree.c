@@ -35,6 +35,7 @@ struct dir {
 	struct copy_dir pair;
 	struct dir *parent; /* NULL: the top */
 	_Atomic uint64_t ref_nr;
+	_Atomic uint64_t found_nr; /* from a backup: entries that have a record */
 	uint32_t depth;
 	struct stat st;
 	struct job page_job;
@@ -50,6 +51,7 @@ struct inode {
 	struct hnode node;
 	struct stat st; /* st_nlink counts down the names that are still to come */
 	bool done;
+	struct file_sum sum;
 	char *path;          /* of the copy, below the top; NULL: there is none */
 	struct job *waiting; /* until done */
 };
@@ -148,15 +150,7 @@ dir_destroy(struct dir *dir)
 static void
 dir_finish(struct copy *c, struct dir *dir)
 {
-	const struct attr_pair attrs = {
-	    .copy = c,
-	    .dir = &dir->pair,
-	    .name = "",
-	    .st = &dir->st,
-	    .src = &dir->pair.src,
-	    .dst = &dir->pair.dst,
-	};
-	int rc = c->stopped || c->skips_dirs ? 0 : attrs_copy(&attrs);
+	int rc = c->stopped || c->skips_dirs ? 0 : dir_attrs_copy(c, &dir->pair, &dir->st);
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
@@ -171,6 +165,8 @@ dir_put(struct tree *t, struct dir *dir)
 	while (--dir->ref_nr == 0) {
 		struct dir *parent = dir->parent;
 
+		if (t->top->only == NULL)
+			dir_name_missing(t->copy, &dir->pair, dir->found_nr);
 		if (parent == NULL) {
 			pthread_mutex_lock(&t->lock);
 			t->ended = true;
@@ -184,36 +180,37 @@ dir_put(struct tree *t, struct dir *dir)
 	}
 }
 
-int
-dir_make(const struct fs_node *parent, const char *name, struct copy_dir *dir)
-{
-	const struct fs_ops *ops = parent->fs->ops;
-	int rc = ops->create(parent, name, S_IFDIR, &dir->dst);
-
-	dir->is_new = rc == 0;
-	if (rc != EEXIST)
-		return rc;
-	rc = ops->open(parent, name, O_DIRECTORY, &dir->dst);
-	if (rc == 0)
-		fs_permit(parent, name, S_IRWXU); /* until its attributes are copied again */
-	if (rc == 0 &&
-	    parent->fs->ops == fs_kernel.ops) { /* it may have been open only as a path */
-		fs_close(&dir->dst);
-		rc = ops->open(parent, name, O_DIRECTORY, &dir->dst);
-	}
-	return rc;
-}
-
 /* The source can contain the destination in a way that no path shows: through a mount of it. */
 static bool
 is_destination(const struct tree *t, const struct stat *st)
 {
 	const struct fs *src = t->top->dir.src.fs;
-	bool through_mount = t->top->dir.dst.fs->dfs != NULL && src->ops == fs_kernel.ops;
+	bool through_mount = t->copy->dst_fs->dfs != NULL && src->ops == fs_kernel.ops;
 
-	if (src->epoch != 0)
+	if (src->epoch != 0 || t->top->dir.dst.fs == NULL)
 		return false;
 	return st->st_ino == t->dst_st.st_ino && (through_mount || st->st_dev == t->dst_st.st_dev);
+}
+
+static const struct record *
+record_find(const struct copy *c, const struct dir *dir, const char *name, struct record *buf)
+{
+	return c->manifest != NULL && dir->pair.id != 0 &&
+		       manifest_find(c->manifest, dir->pair.id, name, buf)
+		   ? buf
+		   : NULL;
+}
+
+static int
+subdir_describe(struct copy *c, struct dir *dir, const char *name)
+{
+	struct record buf;
+	const struct record *r = record_find(c, dir->parent, name, &buf);
+	int rc = dir_describe(c, &dir->pair, r);
+
+	if (c->from_backup && r != NULL && !S_ISDIR(r->type))
+		copy_fail(c, &dir->parent->pair, name, "restore it", EUCLEAN);
+	return rc != 0 ? rc : link_notice(c, &dir->pair, "", &dir->pair.src);
 }
 
 static void
@@ -240,15 +237,19 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 		rc = dir->depth > FS_DEPTH_MAX
 			 ? ENAMETOOLONG
 			 : src->fs->ops->open(src, e->name, O_DIRECTORY, &dir->pair.src);
+	if (rc == 0)
+		rc = subdir_describe(t->copy, dir, e->name);
 	if (rc == 0) {
 		step = "create the copy";
-		rc = dir_make(&parent->pair.dst, e->name, &dir->pair);
+		rc = dir_make(t->copy, &parent->pair.dst, e->name, &dir->pair);
 	}
 	if (rc != 0) {
 		copy_fail(t->copy, &parent->pair, e->name, step, rc);
 		dir_destroy(dir);
 		return;
 	}
+	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, &e->st))
+		dir_record(t->copy, &dir->pair);
 	parent->ref_nr++;
 	page_push(t, dir);
 }
@@ -323,6 +324,8 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 		}
 	} else if (!first) {
 		path = inode->path != NULL ? strdup(inode->path) : NULL;
+		if (t->copy->backs_up)
+			*item->sum = inode->sum;
 		if (--inode->st.st_nlink == 0)
 			inode_destroy(&inode->node, &t->inodes);
 	}
@@ -337,6 +340,7 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 	}
 	if (!item_copy(item) || asprintf(&path, "%s%s", dir->pair.path, item->dst_name) < 0)
 		path = NULL;
+	inode->sum = *item->sum;
 	inode_done(t, inode, path);
 }
 
@@ -348,6 +352,8 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t
 	   uint32_t lane_nr)
 {
 	struct tree *t = w->tree;
+	struct file_sum sum = {0};
+	struct record buf;
 	struct copy_item item = {
 	    .copy = t->copy,
 	    .dir = &dir->pair,
@@ -356,6 +362,8 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t
 	    .buf = w->buf + (size_t)lane * LANE_BYTES,
 	    .lane_nr = lane_nr,
 	    .same_top = &t->top_dir.pair.dst,
+	    .record = record_find(t->copy, dir, e->name, &buf),
+	    .sum = &sum,
 	};
 
 	if (e->st.st_nlink > 1)
@@ -371,18 +379,25 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	struct copy *c = w->tree->copy;
 	const struct fs_node *src = &w->dir->pair.src;
 	struct fs_entry *e = &w->page[idx];
+	enum omission why;
+	struct record buf;
 	int rc;
 
-	if (c->stopped || is_temp_name(e->name) ||
-	    (c->skips_state && w->dir->parent == NULL && strcmp(e->name, BACKUP_DIR) == 0))
+	if (c->stopped)
 		return 0;
+	w->dir->found_nr += c->from_backup && record_find(c, w->dir, e->name, &buf) != NULL;
 	rc = src->fs->ops->stat(src, e->name, &e->st);
+	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 && S_ISDIR(e->st.st_mode));
+	if (why == OMIT_RESERVED)
+		copy_left_out(c, &w->dir->pair, e->name, NOTE_RESERVED);
+	if (why != OMIT_NOT)
+		return 0;
 	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
 	if (rc != 0)
 		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
 	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st))
 		return 0;
-	else if (S_ISDIR(e->st.st_mode) || file_is_large(w->dir->pair.dst.fs, &e->st))
+	else if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
 		entry_push(w->tree, w->dir, e);
 	else
 		entry_copy(w, w->dir, e, lane, 1);
@@ -456,18 +471,29 @@ struct totals {
 };
 
 static int
-count_entry(void *arg, const struct fs_node *twin, const struct fs_entry *e)
+count_entry(const struct fs_level *l, struct fs_entry *e)
 {
-	struct totals *totals = arg;
+	struct totals *totals = l->visitor->arg;
+	struct copy *c = totals->tree->copy;
 
-	if (!is_temp_name(e->name) &&
-	    (S_ISDIR(e->st.st_mode) || copy_has_part(totals->tree->copy, &e->st))) {
-		totals->nr++;
-		totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
-	}
-	if (totals->nr % FS_PAGE_NR == 0)
-		copy_progress(totals->tree->copy, 0, 0);
-	return totals->tree->ended ? ECANCELED : 0;
+	if (totals->tree->ended)
+		return ECANCELED;
+	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
+	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
+	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st)))
+		return 0;
+	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
+	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
+}
+
+/* The copy reports what cannot be read. */
+static int
+count_later(const struct fs_level *l, const struct fs_entry *e)
+{
+	const struct totals *totals = l->visitor->arg;
+
+	copy_progress(totals->tree->copy, 0, 0);
+	return S_ISDIR(e->st.st_mode) && fs_walk_into(l, e) == ECANCELED ? ECANCELED : 0;
 }
 
 static void
@@ -475,15 +501,14 @@ count(struct totals *totals)
 {
 	const struct copy_top *top = totals->tree->top;
 	const struct fs_visitor visitor = {
-	    .visit = count_entry, .arg = totals, .skip_errors = true};
-	struct fs_node dir = {0};
+	    .look = count_entry, .later = count_later, .arg = totals};
 
-	if (top->only != NULL)
-		count_entry(totals, NULL, top->only);
-	else if (top->dir.src.fs->s3 == NULL && /* counting would double the requests */
-		 top->dir.src.fs->ops->open_path(top->dir.src.fs, top->src_path, &dir) == 0)
-		fs_walk(&dir, NULL, &visitor);
-	fs_close(&dir);
+	if (top->only != NULL) {
+		totals->nr = 1;
+		totals->bytes = (uint64_t)top->only->st.st_size;
+	} else if (top->dir.src.fs->s3 == NULL) { /* counting would double the requests */
+		fs_walk(&top->dir.src, NULL, &visitor);
+	}
 }
 
 static void
@@ -519,10 +544,11 @@ tree_copy(struct copy *c, struct copy_top *top)
 	    .work = PTHREAD_COND_INITIALIZER,
 	};
 	struct worker *workers = calloc(c->thread_nr, sizeof(*workers));
-	int rc =
-	    workers == NULL ? ENOMEM : top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
+	int rc = workers == NULL ? ENOMEM : 0;
 	uint32_t started = 0;
 
+	if (rc == 0 && top->dir.dst.fs != NULL)
+		rc = top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
 	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
 	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))

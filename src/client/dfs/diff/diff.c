@@ -19,6 +19,7 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "client/dfs/attr/ctime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/diff/graph.h"
 #include "client/dfs/mount/mount.h"
@@ -93,13 +94,6 @@ tell(struct differ *d, uint32_t entry_nr)
 	return diff->tell != NULL ? diff->tell(diff->arg, d->entry_nr) : 0;
 }
 
-static bool
-is_ignored(const struct graph *g, const struct node *dir, const char *name)
-{
-	return name_check(name, NULL) != 0 ||
-	       (g->diff->ignores != NULL && g->diff->ignores(name, dir == g->top));
-}
-
 static int
 diff_errno(int der)
 {
@@ -121,7 +115,7 @@ name_reported(struct graph *g, struct node *dir, const daos_key_t *dkey)
 		return 0;
 	memcpy(text, dkey->iov_buf, dkey->iov_len);
 	text[dkey->iov_len] = '\0';
-	return is_ignored(g, dir, text) || name_get(g, dir, text, true) != NULL ? 0 : -DER_NOMEM;
+	return name_check(text, NULL) != 0 || name_get(g, dir, text, true) != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
@@ -157,8 +151,9 @@ static struct digest
 digest_of(const struct dfs_entry *e, const uint8_t *body)
 {
 	const bool has_body = S_ISLNK(e->mode) || (e->flags & E_SMALL) != 0;
-	const uint64_t attrs[] = {e->mode,    e->uid,          e->gid,          e->nlink,
-				  e->obj_hlc, e->mtime.tv_sec, e->mtime.tv_nsec};
+	const uint64_t attrs[] = {e->mode,          e->uid,     e->gid,
+				  e->nlink,         e->obj_hlc, e->mtime.tv_sec,
+				  e->mtime.tv_nsec, e->oclass,  e->chunk_size};
 	const uint64_t shape = hash_combine(S_ISDIR(e->mode) ? 0 : e->chunk_size, has_body);
 
 	return (struct digest){
@@ -182,16 +177,34 @@ node_of_entry(struct graph *g, const struct dfs_entry *e)
 	return node;
 }
 
+/* The S3 gateway changes the tags of an object without a trace in its inode. */
+static int
+digest_read(struct lane *lane, struct slot slot, struct dfs_entry *ret_e, struct digest *ret)
+{
+	struct value s3 = {.akey = XATTR_PREFIX DFS_S3_XATTR};
+	int rc = entry_read(slot, DAOS_TX_NONE, &(struct entry_more){.body = lane->body}, ret_e);
+
+	if (rc != 0)
+		return rc;
+	*ret = digest_of(ret_e, lane->body);
+	if ((ret_e->flags & E_XATTRS) != 0)
+		rc = entry_value_read(slot, DAOS_TX_NONE, &s3);
+	if (rc == 0 && s3.len > 0)
+		ret->attrs = hash_bytes(s3.buf, s3.len, ret->attrs);
+	free(s3.buf);
+	return rc;
+}
+
 static int
 slot_read(struct lane *lane, enum age age, daos_obj_id_t oid, const char *key,
-	  struct dfs_entry *ret_e)
+	  struct dfs_entry *ret_e, struct digest *ret)
 {
 	struct slot slot = {.key = key};
 	int rc = object_open(lane->d->g.dfs[age], oid, &slot.oh);
 
 	if (rc != 0)
 		return rc;
-	rc = entry_read(slot, DAOS_TX_NONE, &(struct entry_more){.body = lane->body}, ret_e);
+	rc = digest_read(lane, slot, ret_e, ret);
 	daos_obj_close(slot.oh, NULL);
 	return rc;
 }
@@ -205,7 +218,8 @@ name_read(struct lane *lane, void *item)
 	for (enum age age = OLD; age < AGES; age++) {
 		struct dfs_entry e;
 		struct node *node;
-		int rc = slot_read(lane, age, name->dir->oid, name->text, &e);
+		struct digest digest;
+		int rc = slot_read(lane, age, name->dir->oid, name->text, &e, &digest);
 
 		if (rc == ENOENT)
 			continue;
@@ -215,7 +229,7 @@ name_read(struct lane *lane, void *item)
 		if (node == NULL)
 			return ENOMEM;
 		if ((e.flags & E_LINK) == 0)
-			node->digest[age] = digest_of(&e, lane->body);
+			node->digest[age] = digest;
 		name_bind(g, name, age, node);
 	}
 	return tell(lane->d, 1);
@@ -232,19 +246,19 @@ side_read(struct lane *lane, void *item)
 	node->side_read = true;
 	for (enum age age = OLD; age < AGES; age++) {
 		struct dfs_entry e;
+		struct digest digest;
 		struct place side;
 		int rc = place_side(g->dfs[age], node->oid, &side);
 
 		if (rc != 0)
 			return rc;
-		rc = entry_read(side.slot, DAOS_TX_NONE, &(struct entry_more){.body = lane->body},
-				&e);
+		rc = digest_read(lane, side.slot, &e, &digest);
 		place_put(g->dfs[age], &side);
 		if (rc != 0 && rc != ENOENT)
 			return rc;
 		if (rc != 0 || (e.flags & (E_LINK | E_FORWARD)) != 0)
 			continue;
-		node->digest[age] = digest_of(&e, lane->body);
+		node->digest[age] = digest;
 		node->nlink = age == NEW ? e.nlink : 0;
 	}
 	return tell(lane->d, 1);
@@ -278,7 +292,7 @@ entry_meet(struct differ *d, struct node *dir, const char *text, const struct df
 
 	if (d->purpose == SEARCH && !S_ISDIR(e->mode) && node_get(g, e->oid, false) == NULL)
 		return 0;
-	if (is_ignored(g, dir, text))
+	if (name_check(text, NULL) != 0)
 		return 0;
 	node = node_of_entry(g, e);
 	name = node != NULL ? name_get(g, dir, text, true) : NULL;

@@ -16,6 +16,8 @@ enum dfs_change_kind {
 struct dfs_change {
 	char *path;     /* DFS_REMOVED: where it would be after the renames of directories */
 	char *old_path; /* NULL with DFS_ADDED */
+	daos_obj_id_t oid;
+	daos_obj_id_t old_dir; /* that had the name; zeros: none */
 	ino_t ino;
 	mode_t type;
 	uint8_t kind;
@@ -29,8 +31,6 @@ struct dfs_diff {
 	dfs_obj_t *old_top, *new_top;
 	/* A directory that has moved is removed and added, and each file in it is renamed. */
 	bool by_file;
-	/* Names that count as absent; may be NULL. */
-	bool (*ignores)(const char *name, bool in_top);
 	/* Called now and then with the number of entries read; may be NULL. An error ends it. */
 	int (*tell)(void *arg, uint64_t entry_nr);
 	void *arg;

@@ -199,6 +199,9 @@ change_add(struct result *r, const struct node *node, enum dfs_change_kind kind,
 		      &st);
 	*c = change_of(node, kind);
 	c->ino = st.st_ino;
+	c->oid = node->oid;
+	if (kind != DFS_ADDED && names[OLD] != NULL)
+		c->old_dir = names[OLD]->dir->oid;
 	c->path = kind == DFS_REMOVED ? path_make(r->g, names[OLD], OLD, true)
 				      : path_make(r->g, names[NEW], NEW, false);
 	if (kind != DFS_ADDED)

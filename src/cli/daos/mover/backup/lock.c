@@ -150,8 +150,18 @@ lock_wait(struct backup *b, const char *key, struct lock *lock)
 int
 lock_part(struct backup *b, struct lock *lock)
 {
-	struct claim claim = {.part_idx = b->copy.part_idx + 1, .part_nr = b->copy.part_nr};
+	struct claim claim = {.part_idx = b->part_idx + 1, .part_nr = b->copy.part_nr};
 
 	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.part.", b->state.id);
 	return lock_take(b, &claim, PART_WAIT_MS, lock);
+}
+
+int
+lock_shares(struct backup *b, bool all, struct lock *lock)
+{
+	struct claim claim = {.part_idx = all ? 0 : b->part_idx + 1,
+			      .part_nr = all ? 0 : b->copy.part_nr};
+
+	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.send.", b->state.id);
+	return b->copy.part_nr > 1 ? lock_take(b, &claim, UINT64_MAX, lock) : 0;
 }

@@ -2,7 +2,7 @@
  * The files, links and special files of a diff. Threads take them in batches, like the pages of a
  * directory in tree.c. One lane handles all names of a file with hard links.
  *
- * Only what differs is sent if the destination still has the file as the old snapshot shows it.
+ * Only what differs is sent if the base's manifest has the file and the destination looks like it.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -42,7 +42,41 @@ struct older {
 	struct fs_node src_dir, dst_dir;
 	struct copy_patch patch;
 	daos_range_t *ranges;
+	uint64_t sum; /* first that of the older version, then that of the file */
 };
+
+static daos_range_t
+blocks_of(uint64_t off, uint64_t end)
+{
+	off -= off % FS_SUM_BYTES;
+	return (daos_range_t){.rg_idx = off, .rg_len = roundup(end, FS_SUM_BYTES) - off};
+}
+
+/* The checksum loses the old contents of the blocks that differ, and gains the new ones. */
+static int
+sum_patch(struct older *o, const struct copy_item *item, const struct fs_node *was,
+	  const struct fs_node *is)
+{
+	const uint64_t size = (uint64_t)item->entry->st.st_size, common = MIN(size, o->patch.size);
+	daos_range_t *v = calloc(o->patch.range_nr + 1, sizeof(*v));
+	struct copy_patch blocks = {.ranges = v};
+	uint64_t lost = 0, gained = 0;
+	int rc;
+
+	if (v == NULL)
+		return ENOMEM;
+	for (uint64_t i = 0; i < o->patch.range_nr && o->ranges[i].rg_idx < common; i++)
+		v[blocks.range_nr++] =
+		    blocks_of(o->ranges[i].rg_idx, o->ranges[i].rg_idx + o->ranges[i].rg_len);
+	if (size != o->patch.size)
+		v[blocks.range_nr++] = blocks_of(common, MAX(size, o->patch.size));
+	rc = data_sum(item, was, o->patch.size, &blocks, &lost);
+	if (rc == 0)
+		rc = data_sum(item, is, size, &blocks, &gained);
+	o->sum += gained - lost;
+	free(v);
+	return rc;
+}
 
 static int
 ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
@@ -50,16 +84,20 @@ ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 	const struct fs_ops *ops = o->src_dir.fs->ops;
 	const uint64_t size = (uint64_t)item->entry->st.st_size;
 	struct fs_node was = {0}, is = {0};
-	int rc = ops->open(&o->src_dir, old_name, O_RDONLY | O_PATH, &was);
+	int rc = ops->open(&o->src_dir, old_name, O_RDONLY, &was);
 
 	if (rc == 0)
-		rc = ops->open(&item->dir->src, item->entry->name, O_RDONLY | O_PATH, &is);
+		rc = ops->open(&item->dir->src, item->entry->name, O_RDONLY, &is);
 	if (rc == 0)
 		rc = dfs_diff_ranges(was.obj, is.obj, size, &o->ranges, &o->patch.range_nr);
+	if (rc == 0)
+		rc = o->patch.range_nr == 1 && o->ranges[0].rg_len == size
+			 ? ENOTSUP
+			 : sum_patch(o, item, &was, &is);
 	fs_close(&was);
 	fs_close(&is);
 	o->patch.ranges = o->ranges;
-	return rc == 0 && o->patch.range_nr == 1 && o->ranges[0].rg_len == size ? ENOTSUP : rc;
+	return rc;
 }
 
 /* After any error the file is copied whole, which meets the error again if it matters. */
@@ -91,26 +129,25 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 	return was.st_size == item->entry->st.st_size ? 0 : ESTALE;
 }
 
-/* Can a file that looks copied be anything but the work of an interrupted run? */
-static bool
-may_deceive(const struct backup *b, const struct dfs_change *c)
-{
-	return !b->resumes || !S_ISREG(c->type) || b->state.doubt != DOUBT_NONE ||
-	       (c->kind == DFS_ADDED && change_replaces(&b->diff, (uint64_t)(c - b->diff.changes)));
-}
-
 static bool
 item_send(struct backup *b, const struct dfs_change *c, struct copy_item *item)
 {
 	struct older o = {0};
+	struct record r = {0};
 	bool sent;
 	int rc = ENOENT;
 
-	item->differs = may_deceive(b, c);
-	if (item->same_path == NULL && c->old_path != NULL && S_ISREG(c->type)) {
+	item->differs = !b->resumes;
+	if (item->record == NULL && item->same_path == NULL && c->old_path != NULL &&
+	    S_ISREG(c->type) &&
+	    (b->old_manifest == NULL ||
+	     manifest_find(b->old_manifest, dir_id_of(c->old_dir), path_name(c->old_path), &r))) {
+		o.sum = r.sum;
 		rc = older_find(b, c, item, &o);
-		item->differs |= rc != ESTALE && rc != ENOENT;
 	}
+	item->unrecorded = b->old_manifest == NULL;
+	if (rc == 0 && !item->unrecorded)
+		*item->sum = (struct file_sum){.known = true, .value = o.sum};
 	item->patch = rc == 0 ? &o.patch : NULL;
 	sent = item_copy(item);
 	item->patch = NULL;
@@ -143,6 +180,8 @@ group_send(struct worker *w, struct group *g, uint32_t lane, uint32_t lane_nr)
 {
 	struct backup *b = w->sender->b;
 	const char *same_path = NULL;
+	struct file_sum sum = {0};
+	struct record sent; /* by an interrupted run */
 
 	for (uint32_t i = 0; i < g->nr && !b->copy.stopped; i++) {
 		struct fs_entry entry;
@@ -155,6 +194,7 @@ group_send(struct worker *w, struct group *g, uint32_t lane, uint32_t lane_nr)
 		    .lane_nr = lane_nr,
 		    .same_path = same_path,
 		    .same_top = &b->dst_top,
+		    .sum = &sum,
 		};
 
 		if (entry_read(b, &w->cursors[lane], g->names[i]->path, &entry) != 0)
@@ -164,6 +204,8 @@ group_send(struct worker *w, struct group *g, uint32_t lane, uint32_t lane_nr)
 			    .names = g->names + i, .nr = g->nr - i, .is_large = true};
 			return;
 		}
+		if (b->resumes && manifest_find(b->copy.manifest, item.dir->id, entry.name, &sent))
+			item.record = &sent;
 		if (item_send(b, g->names[i], &item) && same_path == NULL)
 			same_path = g->names[i]->path;
 	}
@@ -295,5 +337,25 @@ changes_send(struct backup *b)
 		rc = workers_run(&s);
 	free(s.names);
 	free(s.groups);
+	return rc;
+}
+
+int
+tree_send(struct backup *b)
+{
+	char path[] = "";
+	struct copy_top top = {.dir = {.dst = b->dst_top, .path = path, .is_new = !b->copy.exact}};
+	int rc = fs_open_below(&b->new_top, "", 0, &top.dir.src);
+
+	b->copy.seen_nr = 0;
+	if (rc == 0)
+		rc = dir_describe(&b->copy, &top.dir, NULL);
+	if (rc == 0 && !b->copy.dry) {
+		fs_permit(&b->dst_top, NULL, S_IRWXU);
+		dir_record(&b->copy, &top.dir);
+	}
+	if (rc == 0)
+		rc = tree_copy(&b->copy, &top);
+	fs_close(&top.dir.src);
 	return rc;
 }

@@ -34,14 +34,26 @@ cursor_close(struct cursor *c)
 	c->dir.path = NULL;
 }
 
-/* Its owner can change the directory until dir_complete(). */
+/* Its owner can change the directory until dir_complete(). A run with a doubt completes all
+ * directories, so it may open up those on the way too. */
 static int
 dst_dir_open(const struct backup *b, const char *path, struct fs_node *ret)
 {
-	int rc = fs_open_below(&b->dst_top, path, dir_len(path), ret);
+	const bool opens_up = b->state.doubt != DOUBT_NONE;
+	const char *at = opens_up ? path : path_name(path);
+	int rc = fs_open_below(&b->dst_top, path, (size_t)(at - path), ret);
 
 	if (rc == 0)
 		fs_permit(ret, NULL, S_IRWXU);
+	for (; rc == 0 && at < path_name(path); at += strcspn(at, "/") + 1) {
+		struct fs_node parent = *ret;
+		char name[NAME_MAX + 1];
+
+		snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, "/"), at);
+		*ret = (struct fs_node){0};
+		rc = fs_open_permitted(&parent, name, ret);
+		fs_close(&parent);
+	}
 	return rc;
 }
 
@@ -56,6 +68,8 @@ cursor_seek(const struct backup *b, struct cursor *c, const char *path)
 	cursor_close(c);
 	c->dir.path = strndup(path, len);
 	c->rc = c->dir.path == NULL ? ENOMEM : fs_open_below(&b->new_top, path, len, &c->dir.src);
+	if (c->rc == 0)
+		c->dir.id = dir_id_of(c->dir.src.obj->oid);
 	c->dst_failed = c->rc == 0 && (c->rc = dst_dir_open(b, path, &c->dir.dst)) != 0;
 	return c->rc;
 }
@@ -185,9 +199,13 @@ shape_detach(struct backup *b)
 		qsort(renames, nr, sizeof(struct dfs_change *), old_path_cmp_descending);
 		rc = state_dir_open(&b->dst_top, MOVED_DIR, &moved);
 	}
-	for (uint64_t i = 0; rc == 0 && i < nr; i++)
-		if ((rc = detach(b, &moved, renames[i])) != 0)
+	for (uint64_t i = 0; rc == 0 && i < nr; i++) {
+		rc = detach(b, &moved, renames[i]);
+		if (rc == EACCES && (rc = doubt_raise(b)) == 0)
+			rc = detach(b, &moved, renames[i]);
+		if (rc != 0)
 			backup_fail(b, renames[i]->old_path, "rename its copy", rc);
+	}
 	fs_close(&moved);
 	free(renames);
 	return rc;
@@ -245,20 +263,31 @@ attach(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 }
 
 static int
+dir_add(struct backup *b, const struct fs_node *parent, const struct dfs_change *c)
+{
+	struct copy_dir made = {
+	    .src.fs = &b->new_fs, .path = c->path, .layout.oclass = daos_obj_id2class(c->oid)};
+	int rc = dir_make(&b->copy, parent, path_name(c->path), &made);
+
+	fs_close(&made.dst);
+	return rc;
+}
+
+static int
 name_prepare(struct backup *b, const struct dfs_change *c)
 {
-	struct copy_dir made = {0};
 	struct fs_node dir = {0};
 	int rc = dst_dir_open(b, c->path, &dir);
 
 	if (is_absence(rc))
 		return doubt_raise(b);
-	if (rc == 0)
+	if (rc == 0 && c->kind == DFS_STAYED) /* its old mode may shut its owner out */
+		fs_permit(&dir, path_name(c->path), S_IRWXU);
+	else if (rc == 0)
 		rc = c->kind == DFS_RENAMED && !b->dst.is_bucket ? attach(b, &dir, c)
 								 : room_make(b, &dir, c);
 	if (rc == 0 && c->kind == DFS_ADDED && S_ISDIR(c->type))
-		rc = dir_make(&dir, path_name(c->path), &made);
-	fs_close(&made.dst);
+		rc = dir_add(b, &dir, c);
 	fs_close(&dir);
 	return rc;
 }
@@ -272,10 +301,13 @@ shape_attach(struct backup *b)
 		const bool is_renamed = c->kind == DFS_RENAMED && !b->dst.is_bucket;
 		int rc;
 
-		if (c->kind == DFS_REMOVED || c->kind == DFS_STAYED ||
+		if (c->kind == DFS_REMOVED ||
+		    (c->kind == DFS_STAYED && (!S_ISDIR(c->type) || !c->attrs || i == 0)) ||
 		    (!is_renamed && !S_ISDIR(c->type) && !change_replaces(&b->diff, i)))
 			continue;
 		rc = name_prepare(b, c);
+		if (rc == EACCES && (rc = doubt_raise(b)) == 0)
+			rc = name_prepare(b, c);
 		if (rc == ENAMETOOLONG || rc == EINVAL || rc == EILSEQ)
 			rc = doubt_raise(b);
 		if (rc != 0) {
@@ -297,7 +329,8 @@ path_remove(struct backup *b, struct cursor *at, const char *path)
 	int rc = cursor_seek(b, at, path);
 
 	if (rc == 0 &&
-	    (rc = at->dir.src.fs->ops->stat(&at->dir.src, path_name(path), &st)) == ENOENT)
+	    ((rc = at->dir.src.fs->ops->stat(&at->dir.src, path_name(path), &st)) == ENOENT ||
+	     (rc == 0 && path_omitted(b, path, S_ISDIR(st.st_mode)) != OMIT_NOT)))
 		rc = fs_remove(&at->dir.dst, path_name(path), false, &b->removed_nr);
 	if (rc != 0 && !is_absence(rc))
 		backup_fail(b, path, "remove its copy", rc);
@@ -320,20 +353,21 @@ shape_remove(struct backup *b)
 }
 
 void
-dir_complete(struct backup *b, const struct copy_dir *dir)
+dir_complete(struct backup *b, struct copy_dir dir)
 {
 	struct stat st;
-	int rc = dir->src.fs->ops->stat(&dir->src, NULL, &st);
+	int rc = dir.src.fs->ops->stat(&dir.src, NULL, &st);
 
 	if (rc == 0)
-		rc = attrs_copy(&(struct attr_pair){.copy = &b->copy,
-						    .dir = dir,
-						    .name = "",
-						    .st = &st,
-						    .src = &dir->src,
-						    .dst = &dir->dst});
-	if (rc != 0)
-		copy_fail(&b->copy, dir, "", "set the attributes of the copy", rc);
+		rc = dir_describe(&b->copy, &dir, NULL);
+	if (rc == 0)
+		rc = link_notice(&b->copy, &dir, "", &dir.src);
+	if (rc == 0)
+		rc = dir_attrs_copy(&b->copy, &dir, &st);
+	if (rc == 0)
+		dir_record(&b->copy, &dir);
+	else
+		copy_fail(&b->copy, &dir, "", "set the attributes of the copy", rc);
 	b->copy.dir_nr++;
 }
 
@@ -374,7 +408,7 @@ dirs_complete_one(void *arg, uint32_t lane, uint64_t idx)
 		return 0;
 	rc = cursor_seek(d->b, &at, d->paths[idx]);
 	if (rc == 0)
-		dir_complete(d->b, &at.dir);
+		dir_complete(d->b, at.dir);
 	else
 		backup_fail(d->b, d->paths[idx], at.dst_failed ? "open its copy" : "open it", rc);
 	cursor_close(&at);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/s3/s3.h"
@@ -11,7 +12,7 @@
 #define STATE_FILE "state.json"
 #define STATE_TEMP "state.new"
 
-enum { STATE_VERSION = 1, STATE_BYTES_MAX = 16 << 10 };
+enum { STATE_VERSION = 2, STATE_BYTES_MAX = 16 << 10 };
 
 static json_t *
 hex_json(uint64_t number)
@@ -33,6 +34,9 @@ state_encode(const struct backup_state *s)
 		      "doubt", (int)s->doubt, "files", (json_int_t)s->file_nr, "target",
 		      hex_json(s->target), "step", (int)s->step, "target_doubt",
 		      (int)s->target_doubt, "parts", s->parts, "keep", (int)s->keep_nr);
+	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b}", "manifest", hex_json(s->manifest),
+					    "draft", hex_json(s->draft), "saved",
+					    (json_int_t)time(NULL), "overdue", s->overdue));
 	text = json_dumps(o, JSON_INDENT(2));
 	json_decref(o);
 	return text;
@@ -58,7 +62,9 @@ state_decode(json_t *o, struct backup_state *s)
 {
 	const char *id, *source, *uuid, *path_hash, *name, *base, *target, *parts;
 	int version, doubt, step, target_doubt, keep_nr;
-	json_int_t file_nr;
+	const char *manifest = "0", *draft = "0";
+	json_int_t file_nr, saved_s = 0;
+	int overdue = 0;
 
 	if (json_unpack(o, "{s:i,s:s,s:s,s:s,s:s,s:s,s:s,s:i,s:I,s:s,s:i,s:i,s:s,s:i}", "version",
 			&version, "id", &id, "source", &source, "container", &uuid, "path_hash",
@@ -66,13 +72,18 @@ state_decode(json_t *o, struct backup_state *s)
 			&file_nr, "target", &target, "step", &step, "target_doubt", &target_doubt,
 			"parts", &parts, "keep", &keep_nr) != 0)
 		return false;
-	if (version != STATE_VERSION || file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX ||
-	    (unsigned)step > STEP_SEND || (unsigned)doubt > DOUBT_CONTENTS ||
-	    (unsigned)target_doubt > DOUBT_CONTENTS)
+	if (version != 1 && (version != STATE_VERSION ||
+			     json_unpack(o, "{s:s,s:s,s:I,s:b}", "manifest", &manifest, "draft",
+					 &draft, "saved", &saved_s, "overdue", &overdue) != 0))
+		return false;
+	if (file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX || (unsigned)step > STEP_SEND ||
+	    (unsigned)doubt > DOUBT_CONTENTS || (unsigned)target_doubt > DOUBT_CONTENTS)
 		return false;
 	*s = (struct backup_state){.keep_nr = (uint32_t)keep_nr,
 				   .doubt = doubt,
 				   .file_nr = (uint64_t)file_nr,
+				   .saved_s = saved_s,
+				   .overdue = overdue,
 				   .step = step,
 				   .target_doubt = target_doubt};
 	snprintf(s->source, sizeof(s->source), "%s", source);
@@ -81,34 +92,50 @@ state_decode(json_t *o, struct backup_state *s)
 	       text_take(s->name, sizeof(s->name), name, "0123456789abcdefkup.-TZ") &&
 	       text_take(s->parts, sizeof(s->parts), parts, "01") &&
 	       uuid_parse(uuid, s->container) == 0 && hex_parse(path_hash, &s->path_hash) &&
+	       hex_parse(manifest, &s->manifest) && hex_parse(draft, &s->draft) &&
 	       hex_parse(base, &s->base) && hex_parse(target, &s->target) &&
 	       (s->target == 0 || s->target > s->base);
 }
 
 int
-state_load(const struct fs_node *top, struct backup_state *ret)
+state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
+		struct fs_range *ret)
 {
-	const struct fs_ops *ops = top->fs->ops;
-	struct fs_node dir = {0}, file = {0};
-	char text[STATE_BYTES_MAX];
-	json_t *o = NULL;
+	const struct fs_ops *ops = dir->fs->ops;
+	struct fs_node file = {0};
 	struct stat st;
-	int rc = ops->open(top, BACKUP_DIR, O_DIRECTORY, &dir);
+	int rc = ops->open(dir, name, O_RDONLY, &file);
 
 	if (rc == 0)
-		rc = ops->open(&dir, STATE_FILE, O_RDONLY, &file);
-	if (rc == 0)
 		rc = ops->stat(&file, NULL, &st);
-	if (rc == 0 && (!S_ISREG(st.st_mode) || st.st_size == 0 || st.st_size > STATE_BYTES_MAX))
+	if (rc == 0 &&
+	    (!S_ISREG(st.st_mode) || st.st_size == 0 || (uint64_t)st.st_size > max_bytes))
 		rc = EBADMSG;
+	if (rc == 0) {
+		*ret = (struct fs_range){.buf = malloc((size_t)st.st_size),
+					 .len = (uint64_t)st.st_size};
+		rc = ret->buf == NULL ? ENOMEM : ops->read(&file, *ret);
+	}
+	fs_close(&file);
+	return rc;
+}
+
+int
+state_load(const struct fs_node *top, struct backup_state *ret)
+{
+	struct fs_range text = {0};
+	struct fs_node dir = {0};
+	json_t *o = NULL;
+	int rc = top->fs->ops->open(top, BACKUP_DIR, O_DIRECTORY, &dir);
+
 	if (rc == 0)
-		rc = ops->read(&file, (struct fs_range){.buf = text, .len = (uint64_t)st.st_size});
+		rc = state_file_read(&dir, STATE_FILE, STATE_BYTES_MAX, &text);
 	if (rc == 0)
-		o = json_loadb(text, (size_t)st.st_size, 0, NULL);
+		o = json_loadb(text.buf, text.len, 0, NULL);
 	if (rc == 0 && !state_decode(o, ret))
 		rc = EBADMSG;
 	json_decref(o);
-	fs_close(&file);
+	free(text.buf);
 	fs_close(&dir);
 	return rc;
 }
@@ -127,7 +154,7 @@ dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_n
 	return rc;
 }
 
-/* Whoever can read the backup can read its state, but not the files that wait there. */
+/* Whoever can read the backup can read its state, but not the names and files in there. */
 int
 state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
 {
@@ -141,7 +168,7 @@ state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
 }
 
 static int
-file_replace(const struct fs_node *dir, struct fs_range text)
+file_replace(const struct fs_node *dir, const char *name, struct fs_range text, bool durable)
 {
 	const struct fs_ops *ops = dir->fs->ops;
 	struct fs_node file = {0};
@@ -153,14 +180,21 @@ file_replace(const struct fs_node *dir, struct fs_range text)
 		ops->set_attr(&file, NULL, &(struct stat){.st_mode = S_IFREG | 0644}, FS_MODE);
 		rc = ops->write(&file, text);
 	}
-	if (rc == 0)
+	if (rc == 0 && durable)
 		rc = ops->sync(&file);
 	close_rc = fs_close(&file);
 	if (rc == 0)
-		rc = close_rc != 0 ? close_rc : ops->rename(dir, STATE_TEMP, dir, STATE_FILE);
-	if (rc == 0 && (rc = ops->sync(dir)) == EINVAL)
+		rc = close_rc != 0 ? close_rc : ops->rename(dir, STATE_TEMP, dir, name);
+	if (rc == 0 && durable && (rc = ops->sync(dir)) == EINVAL)
 		rc = 0; /* not every file system can sync a directory */
 	return rc;
+}
+
+int
+state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes, bool durable)
+{
+	return dir->fs->s3 != NULL ? s3_put_bytes(dir, name, bytes)
+				   : file_replace(dir, name, bytes, durable);
 }
 
 int
@@ -174,8 +208,7 @@ state_save(const struct fs_node *top, const struct backup_state *s)
 		const struct fs_range all = {.buf = text, .len = strlen(text) + 1};
 
 		text[all.len - 1] = '\n';
-		rc = dir.fs->s3 != NULL ? s3_put_bytes(&dir, STATE_FILE, all)
-					: file_replace(&dir, all);
+		rc = state_file_write(&dir, STATE_FILE, all, true);
 	}
 	fs_close(&dir);
 	free(text);

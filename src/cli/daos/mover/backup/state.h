@@ -18,8 +18,8 @@ enum backup_step {
 /* How the destination can differ from a snapshot that it stands for. */
 enum backup_doubt {
 	DOUBT_NONE,
-	DOUBT_NAMES,    /* entries are missing or left over, or have another size or time */
-	DOUBT_CONTENTS, /* anything can differ */
+	DOUBT_NAMES, /* entries are missing or left over, and those without a record can differ */
+	DOUBT_CONTENTS, /* the same, and the run began without a manifest */
 };
 
 struct backup_state {
@@ -32,13 +32,17 @@ struct backup_state {
 
 	daos_epoch_t base; /* the snapshot of the last run that has ended; 0: none */
 	enum backup_doubt doubt;
-	uint64_t file_nr; /* in base, with all else that is no directory */
+	uint64_t file_nr;  /* in base, with all else that is no directory */
+	uint64_t manifest; /* its id; 0: a state of version 1 has none */
 
 	daos_epoch_t target;              /* of the run that is under way; 0: none */
 	char name[DAOS_SNAPSHOT_MAX_LEN]; /* of target, or else of base */
 	enum backup_step step;
 	enum backup_doubt target_doubt;   /* from the failures of the parts that have ended */
 	char parts[BACKUP_PARTS_MAX + 1]; /* for each, '1' if it has ended, else '0' */
+	uint64_t draft;                   /* the manifest of what the destination has of target */
+	int64_t saved_s;                  /* wall-clock time */
+	bool overdue; /* its parts have stayed away, and those of the next backup have come */
 };
 
 static inline bool
@@ -52,6 +56,12 @@ state_is_complete(const struct backup_state *s)
 int state_load(const struct fs_node *top, struct backup_state *ret);
 /* Atomic and durable. */
 int state_save(const struct fs_node *top, const struct backup_state *s);
+/* A whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */
+int state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
+		    struct fs_range *ret);
+/* Atomic. */
+int state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes,
+		     bool durable);
 /* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
 int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
 

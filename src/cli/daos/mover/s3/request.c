@@ -68,8 +68,11 @@ window_move(struct attempt *a, uint64_t off)
 	const struct fs_range range = {.buf = r->body.buf,
 				       .off = r->body.off + off,
 				       .len = MIN(r->window_bytes, r->body.len - off)};
-	int rc = r->source != NULL ? r->source->fs->ops->read(r->source, range) : 0;
+	int rc = 0;
 
+	if (r->source != NULL) /* each byte goes into the file's checksum once */
+		rc = (off == r->read_bytes ? fs_read : r->source->fs->ops->read)(r->source, range);
+	r->read_bytes = MAX(r->read_bytes, off + range.len);
 	a->window_off = off;
 	a->window_end = r->source != NULL ? off + range.len : r->body.len;
 	r->source_failed = rc != 0;

@@ -71,6 +71,7 @@ struct s3_request {
 
 	long status;
 	uint64_t received_bytes;
+	uint64_t read_bytes; /* of the source */
 	bool source_failed;
 	struct text text;
 	struct xml *doc; /* of a refusal, or with `result` */

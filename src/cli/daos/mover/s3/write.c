@@ -112,7 +112,7 @@ copy_run(const struct upload *u, struct s3_request *r)
 static int
 body_read(struct upload *u, struct fs_range range)
 {
-	int rc = range.len > 0 ? u->src->fs->ops->read(u->src, range) : 0;
+	int rc = range.len > 0 ? fs_read(u->src, range) : 0;
 
 	if (rc != 0)
 		u->step = "read it";

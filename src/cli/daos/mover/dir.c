@@ -1,0 +1,156 @@
+/* Copying one directory without its entries, and which entries a copy leaves out. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include <daos_uns.h>
+
+#include "cli/daos/mover/copy.h"
+#include "client/dfs/dfs_ext.h"
+
+#define STAGING_PREFIX ".daos-s3." /* and a user's number: the S3 gateway's unfinished uploads */
+
+static bool
+is_reserved(const struct copy *c, const char *path, bool is_dir)
+{
+	const char *name = path_name(path);
+
+	if (is_dir && strncmp(name, STAGING_PREFIX, strlen(STAGING_PREFIX)) == 0) {
+		name += strlen(STAGING_PREFIX);
+		return *name != '\0' && name[strspn(name, "0123456789")] == '\0';
+	}
+	return is_temp_name(name) || (c->skips_state && strcmp(path, BACKUP_DIR) == 0);
+}
+
+enum omission
+copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is_dir)
+{
+	enum omission why = OMIT_NOT;
+	char *path;
+
+	if ((c->excludes.nr == 0 && name[0] != '.') || asprintf(&path, "%s%s", dir_path, name) < 0)
+		return OMIT_NOT;
+	if (excludes_match(&c->excludes, path, is_dir))
+		why = OMIT_EXCLUDED;
+	else if (is_reserved(c, path, is_dir))
+		why = OMIT_RESERVED;
+	free(path);
+	return why;
+}
+
+int
+link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
+	    const struct fs_node *node)
+{
+	bool is_link;
+	int rc = container_has_xattr(node, DUNS_XATTR_NAME, &is_link);
+
+	if (is_link && !c->from_backup)
+		copy_left_out(c, dir, name, NOTE_LINK);
+	return rc;
+}
+
+uint64_t
+dir_id_of(daos_obj_id_t oid)
+{
+	return hash_combine(hash_u64(oid.lo), oid.hi);
+}
+
+static int
+record_count(void *arg, const struct record *r)
+{
+	++*(uint64_t *)arg;
+	return 0;
+}
+
+int
+dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded)
+{
+	if (c->from_backup && recorded != NULL && S_ISDIR(recorded->type)) {
+		dir->id = recorded->sum;
+		dir->layout = recorded->layout;
+		manifest_each(c->manifest, dir->id, record_count, &dir->recorded_nr);
+		return 0;
+	}
+	if (c->backs_up)
+		dir->id = dir_id_of(dir->src.obj->oid);
+	if (!c->keeps_layout || dir->src.obj == NULL)
+		return 0;
+	return layout_read(&dir->src, &(struct stat){.st_mode = S_IFDIR}, &dir->layout);
+}
+
+void
+dir_record(struct copy *c, const struct copy_dir *dir)
+{
+	struct record r = {.type = S_IFDIR, .sum = dir->id, .layout = dir->layout};
+	const size_t len = strlen(dir->path);
+	struct dfs_known known;
+
+	if (len > 0) {
+		const char *slash = memrchr(dir->path, '/', len - 1);
+		const char *name = slash != NULL ? slash + 1 : dir->path;
+
+		dfs_obj_known(dir->src.obj, &known);
+		r.dir = dir_id_of(known.parent);
+		memcpy(r.name, name, strlen(name) - 1);
+	}
+	copy_record(c, &r);
+}
+
+int
+dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
+{
+	int rc;
+
+	if (c->dry)
+		return dir_compare(c, parent, name, dir);
+	rc = layout_create(parent, name, S_IFDIR, layout_fit(c, dir, "", dir->layout), &dir->dst);
+	dir->is_new = rc == 0;
+	return rc == EEXIST ? fs_open_permitted(parent, name, &dir->dst) : rc;
+}
+
+int
+dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st)
+{
+	const struct attr_pair pair = {
+	    .copy = c, .dir = dir, .name = "", .st = st, .src = &dir->src, .dst = &dir->dst};
+	struct fs_layout layout = dir->layout;
+	int rc = 0;
+
+	if (c->dry)
+		return c->checks && dir->dst.fs != NULL ? attrs_check(&pair) : 0;
+	layout.oclass = 0; /* that of an existing directory cannot change */
+	layout = layout_fit(c, dir, "", layout);
+	if (dir->layout.oclass != 0 && dir->dst.obj != NULL)
+		rc = layout_set_defaults(&dir->dst, layout);
+	if (rc == 0)
+		rc = attrs_copy(&pair);
+	return rc != 0 ? rc : layout_set_ctime(&dir->dst, ".", layout);
+}
+
+struct search {
+	struct copy *copy;
+	const struct copy_dir *dir;
+};
+
+static int
+missing_name(void *arg, const struct record *r)
+{
+	const struct search *s = arg;
+	struct stat st;
+
+	if (copy_omits(s->copy, s->dir->path, r->name, S_ISDIR(r->type)) == OMIT_NOT) {
+		int rc = s->dir->src.fs->ops->stat(&s->dir->src, r->name, &st);
+
+		if (rc != 0)
+			copy_fail(s->copy, s->dir, r->name, "restore it",
+				  rc == ENOENT ? ENOLINK : rc);
+	}
+	return s->copy->stopped ? ECANCELED : 0;
+}
+
+void
+dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found_nr)
+{
+	if (found_nr < dir->recorded_nr && !c->stopped)
+		manifest_each(c->manifest, dir->id, missing_name, &(struct search){c, dir});
+}

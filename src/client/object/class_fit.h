@@ -1,0 +1,10 @@
+/* For the command line, exported by libdaos. */
+#ifndef CLIENT_OBJECT_CLASS_FIT_H
+#define CLIENT_OBJECT_CLASS_FIT_H
+
+#include <daos.h>
+
+/* Do the pool's width and the container's rd_fac allow the class? It logs and asks nothing. */
+__attribute__((visibility("default"))) bool dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid);
+
+#endif

@@ -1,0 +1,46 @@
+# shellcheck shell=bash disable=SC2154
+# What the tests of backups share.
+
+setup() {
+	qs --ranks 4 --size 4GiB --no-copy
+	[ ! -d "$home1" ] || allow_users tank
+}
+
+backup() { daos filesystem backup "$@"; }
+user_backup() { as_user daos filesystem backup "$@"; }
+churn() { python3 "$helpers/backup/churn.py" "$@"; }
+said() { jq -e ".response | $1" said >/dev/null || { cat said && false; }; }
+refused() { # refused TEXT COMMAND...: one line that has the text
+	not "${@:2}" 2>said
+	cat said
+	[ "$(wc -l <said)" = 1 ]
+	grep -q -- "$1" said
+}
+equal() { # equal SOURCE COPY [COMMAND that runs rsync]
+	"${@:3}" rsync -aHAXn --checksum --delete --modify-window=-1 -i --exclude=/.daos-backup "$1/" "$2/" >differences
+	cat differences
+	[ ! -s differences ]
+}
+equals_snapshot() { # equals_snapshot POOL CONTAINER SNAPSHOT [PATH IN IT, COPY]...
+	mkdir -p snapshot
+	dfuse -m "$work/snapshot" --pool "$1" --cont "$2" --snap "$3"
+	shift 3
+	while [ $# -gt 0 ]; do
+		equal "snapshot/$1" "$2"
+		shift 2
+	done
+	unmount "$work/snapshot"
+}
+mounted() { # mounted POOL CONTAINER [OPTION...]: a new container, at $work/CONTAINER
+	daos container create --type=POSIX "$@"
+	mkdir "$2"
+	dfuse -m "$work/$2" --pool "$1" --cont "$2"
+}
+user_mounted() { # a new container of the first user, at $home1/CONTAINER
+	need_users
+	as_user daos container create --type=POSIX tank "$@"
+	as_user mkdir "$home1/$1"
+	as_user dfuse -m "$home1/$1" --pool tank --cont "$1"
+}
+in_dir() { as_user bash -euc "cd '$1'; $2"; }
+snapshot_nr() { daos -j container list-snaps tank "$1" | jq '.response | length'; }
