@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/backup/lib.sh"
 
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
-full_tests restore_layout restore_s3_objects backup_of_last_release backup_troubles
+full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
 findings() { jq -r '.response.findings[] | .finding + " " + .path' said | LC_ALL=C sort | paste -sd ,; }
@@ -339,6 +339,18 @@ backup_of_last_release() {
 		equal aged aged.dir
 	done
 	unmount "$work/aged"
+}
+
+# The servers mend the parity some seconds later, which must not change the file's time.
+backup_after_truncate() {
+	mounted tank coded --properties=rd_fac:1
+	head -c 2300000 /dev/urandom >coded/file
+	python3 -c 'import os; os.truncate("coded/file", 1000001)'
+	backup coded coded.dir
+	sleep 8
+	backup -j coded coded.later
+	equal coded.dir coded.later
+	unmount "$work/coded"
 }
 
 # --- the random test ---

@@ -135,6 +135,20 @@ array_empty(dfs_t *dfs, daos_obj_id_t oid)
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
 }
 
+/* After a truncation by name no close follows that would store the time. */
+static int
+settle_unless_open(dfs_t *dfs, struct dfs_inode *inode)
+{
+	bool is_open;
+	int rc;
+
+	dfs_lock(DFS_LOCK_INODES);
+	is_open = inode->open->user_nr > 0;
+	dfs_unlock(DFS_LOCK_INODES);
+	rc = is_open ? 0 : file_settle(dfs, inode);
+	return no_room(rc) ? 0 : rc;
+}
+
 int
 file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 {
@@ -155,6 +169,8 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 		}
 		if (rc == 0)
 			rc = touch(dfs, inode);
+		if (rc == 0)
+			rc = settle_unless_open(dfs, inode);
 	}
 	file_leave(dfs, inode, false);
 	return rc;
