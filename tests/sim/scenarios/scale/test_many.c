@@ -215,11 +215,12 @@ idle(uint64_t seed)
 	struct site *s = site_open(seed);
 	uint64_t before;
 
-	for (struct place *p = s->pools; p < s->pools + POOL_NR; p++) {
+	for (struct place *p = s->pools; p < s->pools + POOL_NR; p++)
+		SC_RC(sc_resize(&s->sc, p->label, 0, 2 * TARGET_NR * TIER_BYTES, MINUTE_NS));
+	sim_run_for(s->sc.sim, 8 * MINUTE_NS);
+	for (struct place *p = s->pools; p < s->pools + POOL_NR; p++)
 		SC_RC(daos_cont_set_prop(p->coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &e},
 					 NULL));
-		SC_RC(sc_resize(&s->sc, p->label, 0, 2 * TARGET_NR * TIER_BYTES, MINUTE_NS));
-	}
 	sim_run_for(s->sc.sim, 8 * MINUTE_NS);
 	before = bound_check(s);
 	sim_run_for(s->sc.sim, 2 * MINUTE_NS);
