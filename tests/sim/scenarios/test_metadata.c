@@ -22,9 +22,9 @@
  * Then descriptors are spoilt that opening a heap needs. The engine fetches all that this target
  * had from the others; after that every other engine can be stopped in turn, and all is read.
  *
- * So it does when what many objects need is spoilt: a node of a container's trees, its record, an
- * intent. No change fails. But not while another engine is down, nor when something may have no
- * other copy. It becomes whole also when its engine goes meanwhile.
+ * So it does when what many objects need is spoilt: a node of a container's trees, its record, its
+ *usage, an intent. No change fails. But not while another engine is down, nor when something may
+ *have no other copy. It becomes whole also when its engine goes meanwhile.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -527,7 +527,7 @@ whole_shard(struct run *r, uint32_t node)
 
 /* --- what many objects need --- */
 
-enum common { COMMON_OBJS, COMMON_IDS, COMMON_CONT, COMMON_INTENT, COMMON_NR };
+enum common { COMMON_OBJS, COMMON_IDS, COMMON_CONT, COMMON_INTENT, COMMON_USAGE, COMMON_NR };
 
 static int
 last_node(void *arg, uint64_t off)
@@ -557,6 +557,8 @@ common_off(struct run *r, uint32_t node, enum common what)
 			write_one(r, (uint32_t)roll(r, OBJ_NR), (uint32_t)roll(r, DKEY_NR));
 		return list_first(&cont->intents->all, struct vos_intent, link)->body_off;
 	}
+	if (what == COMMON_USAGE)
+		return cont->df->usage;
 	if (what != COMMON_CONT) {
 		off += what == COMMON_OBJS ? offsetof(struct vos_cont_df, objs)
 					   : offsetof(struct vos_cont_df, opids);
@@ -769,6 +771,6 @@ main(int argc, char **argv)
 {
 	/* of virtual time: who waits for ever shall not hold up the test */
 	setenv("DAOS_OP_TIMEOUT", "60", 1);
-	sc_run_seeds(argv[0], 4, run_seed);
+	sc_run_seeds(argv[0], COMMON_NR, run_seed);
 	return 0;
 }

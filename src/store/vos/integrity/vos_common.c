@@ -2,8 +2,9 @@
  * Can what objects have in common be read?
  *
  * An object with a damaged index can be replaced alone (vos_anew.c). All else in the heap serves
- * many: the list of containers, and of each its record, its intents, its trees of objects, of
- * attempts and of identities; the maps of the NVMe tier. This walks all of that, and no object.
+ * many: the list of containers, and of each its record, its usage, its intents, its trees of
+ * objects, of attempts and of identities; the maps of the NVMe tier. This walks all of that, and no
+ * object.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/vos_internal.h"
@@ -33,12 +34,12 @@ step(struct btree_cursor *cur, bool *moved)
 }
 
 static int co_fn
-walk_tree(const struct walk *w, struct vos_cont *cont, size_t root)
+walk_tree(const struct walk *w, struct vos_cont *cont, uint64_t root_off)
 {
 	struct btree_cursor cur;
 	int rc = 0;
 
-	btree_cursor_init(&cur, btree_at(w->pool->heap, cont->df_off + root));
+	btree_cursor_init(&cur, btree_at(w->pool->heap, root_off));
 	for (uint64_t nr = 1; rc == 0; nr++) {
 		bool moved = false;
 
@@ -55,6 +56,19 @@ walk_tree(const struct walk *w, struct vos_cont *cont, size_t root)
 }
 
 static int co_fn
+walk_usage(const struct walk *w, struct vos_cont *cont)
+{
+	struct heap *heap = w->pool->heap;
+	uint64_t off = cont->df->usage;
+	int rc;
+
+	do
+		rc = heap_try_df(heap, off, sizeof(struct vos_usage_df)) == NULL ? HEAP_MISS : 0;
+	while (heap_retry(heap, &rc));
+	return rc != 0 ? rc : walk_tree(w, cont, off + offsetof(struct vos_usage_df, projects));
+}
+
+static int co_fn
 walk_cont(const uuid_t uuid, void *arg)
 {
 	static const size_t roots[] = {offsetof(struct vos_cont_df, dtxs),
@@ -67,7 +81,9 @@ walk_cont(const uuid_t uuid, void *arg)
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
 	for (size_t i = 0; rc == 0 && i < sizeof(roots) / sizeof(roots[0]); i++)
-		rc = walk_tree(w, cont, roots[i]);
+		rc = walk_tree(w, cont, cont->df_off + roots[i]);
+	if (rc == 0 && !cont->dead && cont->df->usage != 0)
+		rc = walk_usage(w, cont);
 	vos_cont_close(cont);
 	return rc;
 }
