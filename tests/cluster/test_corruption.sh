@@ -127,6 +127,15 @@ scrubbed() { # a byte that changes on the disk is found by the engines, without 
 	grep -h 'crc32 checksum mismatch when scrubbed: container .* object .* dkey .* akey .* records .*, data offset 0x' "$log"/engine*.log |
 		sed 's/.*checksum mismatch//' | sort -u
 	dmg pool set-prop rot scrub:off
+	# Only a read finds it, once the engines' caches are empty.
+	dmg system stop
+	dmg system start
+	whole rot
+	daos filesystem check --flags=evict,quick rot c
+	not daos filesystem check rot c >"$work/said"
+	grep '^DFS checker: damaged file: /file$' "$work/said"
+	daos filesystem unlink --dfs-path=/file rot c
+	daos filesystem check --flags=remove rot c
 	dmg pool destroy --recursive rot
 }
 

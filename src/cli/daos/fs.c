@@ -378,8 +378,8 @@ static const struct cli_opt set_opts[] = {
     {0},
 };
 static const struct cli_opt check_opts[] = {
-    {"flags", 'f', "FLAG,...", "print, remove or relink leaked objects; verify; evict; foreign",
-     false},
+    {"flags", 'f', "FLAG,...",
+     "print, remove or relink leaked objects; verify; evict; foreign; quick", false},
     {"chunk-size", 'z', "SIZE", "of the relinked files that do not show theirs", false},
     {"dir-name", 'n', "NAME", "directory in /lost+found for relink (default: the time)", false},
     TARGET_OPTS,

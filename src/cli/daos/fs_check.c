@@ -16,6 +16,7 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 	    {"print", DFS_CHECK_PRINT},     {"remove", DFS_CHECK_REMOVE},
 	    {"relink", DFS_CHECK_RELINK},   {"verify", DFS_CHECK_VERIFY},
 	    {"evict", DFS_CHECK_EVICT_ALL}, {"foreign", DFS_CHECK_FOREIGN},
+	    {"quick", DFS_CHECK_READ},
 	};
 	const size_t known_nr = sizeof(known) / sizeof(known[0]);
 	const char *text = cli_value(cli, "flags");
@@ -29,11 +30,12 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 		if (i == known_nr)
 			return cli_fail(cli, -DER_INVAL,
 					"--flags: '%.*s' is none of print, remove, relink, verify, "
-					"evict, foreign",
+					"evict, foreign, quick",
 					(int)len, text);
 		*ret_flags |= known[i].flag;
 		text += len + (text[len] == ',');
 	}
+	*ret_flags ^= DFS_CHECK_READ; /* "quick" turns it off */
 	if ((*ret_flags & DFS_CHECK_REMOVE) != 0 && (*ret_flags & DFS_CHECK_RELINK) != 0)
 		return cli_fail(cli, -DER_INVAL, "--flags: remove and relink cannot be combined");
 	if (cli_value(cli, "dir-name") != NULL && (*ret_flags & DFS_CHECK_RELINK) == 0)

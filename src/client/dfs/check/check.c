@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,7 +23,7 @@
 #include "client/dfs/check/leak.h"
 #include "client/dfs/dfs_internal.h"
 
-enum { ENTRY_PAGE = 128, OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42 };
+enum { ENTRY_PAGE = 128, OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42, READ_BYTES = 8 << 20 };
 
 struct object {
 	daos_obj_id_t oid;
@@ -49,6 +50,7 @@ struct walk {
 	struct object *objects; /* checker: in the order of their ids */
 	size_t object_nr;
 	struct todo *todo;
+	dfs_obj_t *dir;    /* whose entries are being visited */
 	daos_obj_id_t top; /* where the walk began */
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
 	uint64_t damaged_nr, damaged_dir_nr;
@@ -211,6 +213,40 @@ verify(const struct walk *w, daos_obj_id_t oid)
 }
 
 static int
+data_read(dfs_t *dfs, dfs_obj_t *file, daos_size_t size)
+{
+	d_iov_t iov = {.iov_buf_len = MIN(size, READ_BYTES), .iov_len = MIN(size, READ_BYTES)};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t got;
+	int rc = (iov.iov_buf = malloc(iov.iov_len)) == NULL ? ENOMEM : 0;
+
+	for (daos_off_t off = 0; rc == 0 && off < size; off += READ_BYTES) {
+		if (off > 0)
+			rc = dfs_seek(dfs, file, off, SEEK_DATA, &off);
+		if (rc == 0)
+			rc = dfs_read(dfs, file, &sgl, off, &got, NULL);
+	}
+	free(iov.iov_buf);
+	return rc == ENXIO ? 0 : rc;
+}
+
+/* Read a file as a program would, but for its holes. */
+static int
+file_probe(dfs_t *dfs, dfs_obj_t *dir, const char *name)
+{
+	dfs_obj_t *file;
+	struct stat st;
+	int rc = dfs_lookup_rel(dfs, dir, name, O_RDONLY | O_NOFOLLOW, &file, NULL, &st);
+
+	if (rc != 0)
+		return rc;
+	if (S_ISREG(st.st_mode) && st.st_size > 0)
+		rc = data_read(dfs, file, st.st_size);
+	dfs_release(file);
+	return rc;
+}
+
+static int
 visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
 {
 	struct measure m;
@@ -221,6 +257,8 @@ visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
 	w->bytes += size;
 	if (size > w->bytes_max)
 		w->bytes_max = size;
+	if (rc == 0 && size > 0 && (w->flags & DFS_CHECK_READ) != 0)
+		rc = file_probe(w->dfs, w->dir, strrchr(path, '/') + 1);
 	return note_damage(w, rc != 0 ? rc : verify(w, e->oid), "file", path);
 }
 
@@ -312,6 +350,7 @@ visit_dir(struct walk *w, const struct todo *dir)
 	if (dir->depth > w->depth_max)
 		w->depth_max = dir->depth;
 	if (rc == 0) {
+		w->dir = obj;
 		rc = visit_entries(w, dir, obj);
 		dfs_release(obj);
 	}
@@ -601,7 +640,8 @@ check(struct walk *w)
 int
 dfs_cont_check(daos_handle_t poh, const char *cont, uint64_t flags, const char *name)
 {
-	return dfs_cont_check_with(poh, cont, flags & ~(uint64_t)DFS_CHECK_FOREIGN, name, 0);
+	return dfs_cont_check_with(
+	    poh, cont, flags & ~(uint64_t)(DFS_CHECK_FOREIGN | DFS_CHECK_READ), name, 0);
 }
 
 int
@@ -655,8 +695,7 @@ dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name)
 		rc = entry_read(slot_in(parent->inode, name), DAOS_TX_NONE, NULL, &e);
 	if (rc != 0)
 		return rc;
-	rc = S_ISDIR(e.mode) ? dir_probe(dfs, e.oid)
-			     : dfs_stat(dfs, parent, name, &(struct stat){0});
+	rc = S_ISDIR(e.mode) ? dir_probe(dfs, e.oid) : file_probe(dfs, parent, name);
 	if (rc != EIO)
 		return rc != 0 ? rc : EEXIST;
 	rc = entry_remove(slot_in(parent->inode, name), DAOS_TX_NONE, &e);

@@ -7,6 +7,8 @@
 
 /* With DFS_CHECK_REMOVE: also remove the objects that programs store beside the file system. */
 enum { DFS_CHECK_FOREIGN = 1 << 16 };
+/* Read every file. Its size alone does not show a lost stripe or a corrupt value. */
+enum { DFS_CHECK_READ = 1 << 17 };
 
 #pragma GCC visibility push(default)
 /* dfs_cont_check(). chunk_size, unless 0, is that of the relinked files that do not show theirs. */
