@@ -4,7 +4,7 @@
 
 default_tests missing_file first_rank_wiped leaked
 full_tests two_down beside_unprotected too_wide extended_while_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
-full_tests full_pool_resyncs
+full_tests full_pool_resyncs narrowed
 
 storage=$work/sys/storage
 
@@ -269,6 +269,19 @@ lost_in_a_row() { # three ranks are lost for good, one after the other, under ve
 	whole row
 	without stopped 0 intact row "${classes[@]}"
 	dmg pool destroy --recursive --force row
+}
+
+narrowed() { # a drain leaves too few ranks for the default class, of which only small files exist
+	dmg pool create --size=768MiB --ranks=0-2 narrow
+	daos container create --type=POSIX --properties=rd_fac:1 narrow c
+	mounted narrow c cp "$work/files/3" "$work/files/4" "$work/m/"
+	dmg pool drain narrow --ranks=1 --wait
+	mounted narrow c cp -r "$work/files" "$work/m/"
+	intact narrow c
+	mounted narrow c cmp "$work/files/3" "$work/m/3"
+	mounted narrow c cp "$work/files/5" "$work/m/3"
+	mounted narrow c rm "$work/m/4"
+	dmg pool destroy --recursive --force narrow
 }
 
 unclean() { # more is lost than rd_fac covers: the container must be opened on purpose, and only damaged files give errors

@@ -110,8 +110,9 @@ refused_log(const struct cont *cont, const struct pool_map *map, enum daos_otype
 	else if (size == 0)
 		log_err("there is no object class %#x: " ERR_F, cid, ERR_P(rc));
 	else if (size > env.domain_nr)
-		log_err("object class %s needs %u fault domains (%s); the pool has %u: " ERR_F,
-			name, size, level, env.domain_nr, ERR_P(rc));
+		log_every(1000, LOG_LVL_ERR,
+			  "object class %s needs %u fault domains (%s); the pool has %u: " ERR_F,
+			  name, size, level, env.domain_nr, ERR_P(rc));
 	else
 		log_err("object class %s needs %u targets; the pool has %u: " ERR_F, name,
 			size * (cid & CLASS_GROUPS), env.target_nr, ERR_P(rc));

@@ -281,6 +281,13 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 static int
 promote(dfs_t *dfs, struct dfs_inode *inode)
 {
+	daos_handle_t oh;
+	int open_rc = object_open(dfs, inode->oid, &oh);
+
+	/* The file stays small and usable if its class no longer fits the pool. */
+	if (open_rc != 0)
+		return open_rc;
+	daos_obj_close(oh, NULL);
 	for (uint32_t flags = 0;; flags = EDIT_FRESH) {
 		bool has_data = false;
 		int rc = inode_edit(dfs, inode, flags, promote_empty_fn, &has_data);

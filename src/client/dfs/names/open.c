@@ -80,6 +80,15 @@ link_prepare(dfs_t *dfs, struct creation *c)
 	return oid_new(dfs, project_of(c->dir->oid), false, OC_UNKNOWN, &c->e.oid);
 }
 
+/* The replicated class that survives as many failures as a coded one. */
+static daos_oclass_id_t
+class_replicated(daos_oclass_id_t cid)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2GX, OC_RP_3GX, OC_RP_4GX};
+
+	return classes[class_failures(cid) - 1];
+}
+
 /* What cannot be opened, being of a class that this system does not have, gets no name. */
 static int
 object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
@@ -95,6 +104,11 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_new(dfs, parent, c->chunk);
 	if (rc == 0)
 		rc = oid_new(dfs, project_of(c->dir->oid), is_dir, own, &e->oid);
+	/* The pool has shrunk below the width of the default class. */
+	if (rc == EINVAL && c->cid == OC_UNKNOWN && class_is_ec(own)) {
+		e->oclass = class_replicated(own);
+		rc = oid_new(dfs, project_of(c->dir->oid), is_dir, e->oclass, &e->oid);
+	}
 	if (rc == 0)
 		rc = object_open(dfs, e->oid, &oh);
 	if (rc != 0)
