@@ -1,15 +1,44 @@
 /* Commands that enable features (proto/feature.h). The rules of apply.c hold. */
 #define LOG_FACILITY "mgmt"
 
+#include <string.h>
+
 #include <daos_errno.h>
 #include <daos_prop.h>
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
 
+/* It has only attributes (client/s3_keys). */
+static bool
+holds_s3_keys(const struct st_cont *cont)
+{
+	static const char prefix[] = "s3_keys:";
+	const char *uid = cont->label + strlen(prefix);
+
+	return strncmp(cont->label, prefix, strlen(prefix)) == 0 && uid[0] != '\0' &&
+	       uid[strspn(uid, "0123456789")] == '\0' && cont->oid_next <= 1 &&
+	       prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_UNKNOWN;
+}
+
+/* Release 5e59c7e2 created them with rd_fac 0, which stands in the way of every exclusion. */
+static void
+s3_keys_upgrade(struct st_pool *pool)
+{
+	for (uint32_t i = 0; pool->rank_nr >= 3 && i < pool->conts.nr; i++) {
+		struct st_cont *cont = pool->conts.v[i];
+
+		if (holds_s3_keys(cont) && prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)
+			must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 1));
+	}
+}
+
 int
 apply_sys_upgrade(struct ap *a)
 {
+	if ((a->cmd->features & ~a->st->features & FEAT_LAST_COPIES) != 0)
+		for (uint32_t i = 0; i < a->st->pools.nr; i++)
+			s3_keys_upgrade(a->st->pools.v[i]);
 	a->st->features |= a->cmd->features;
 	a->st->sys_version++;
 	return 0;
