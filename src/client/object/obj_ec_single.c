@@ -105,7 +105,7 @@ part_read(void *arg, uint32_t i)
 		io.iov_nr = (uint32_t)nr;
 	}
 	rc = obj_rw_send(s->op, s->obj, &io, false);
-	if (rc == -DER_CSUM)
+	if (rc == -DER_CSUM || rc == -DER_DATA_LOSS)
 		r->damaged |= 1u << member;
 	return others_help(rc) && !s->obj->one_witness ? 0 : rc;
 }

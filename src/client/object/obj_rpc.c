@@ -20,6 +20,7 @@
 #include "client/object/obj_moved.h"
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "proto/opcodes.h"
 #include "base/log.h"
 
 enum {
@@ -119,6 +120,7 @@ struct attempt {
 	bool send_cap;
 	bool latest; /* reads: their epoch has not come yet, so the latest state is asked for */
 	uint32_t damage_nr;  /* times in a row: of a change; of reads from one member */
+	uint32_t loss_nr;    /* reads: answers that the data is lost */
 	uint64_t damaged;    /* reads: a bit for each member whose copy is damaged */
 	struct cont_cap cap; /* as sent */
 	bool put_off;        /* by somebody, since the last pause */
@@ -372,7 +374,8 @@ attempt_member(struct attempt *at, struct obj_layout *layout, struct obj_target 
 			return 0;
 		if (member_damaged(at))
 			continue;
-		if (!ctx_peer_doubted(r->op->ctx, ret_target->rank, ret_target->index + 1)) {
+		if (at->loss_nr > 0 ||
+		    !ctx_peer_doubted(r->op->ctx, ret_target->rank, ret_target->index + 1)) {
 			at->skip = i;
 			return 0;
 		}
@@ -501,6 +504,16 @@ attempt_elsewhere(struct attempt *at, enum verdict verdict, int rc)
 		return true;
 	at->skip = 0;
 	return false;
+}
+
+/* A member has lost what a fetch asks for. Is there another one, which may still have it? */
+static bool
+attempt_lost(struct attempt *at)
+{
+	if (at->r->opc != OPC_OBJ_FETCH || ++at->loss_nr >= asked_nr(at))
+		return false;
+	at->skip = (at->skip + 1) % asked_nr(at);
+	return true;
 }
 
 /*
@@ -632,6 +645,8 @@ obj_rpc_run(struct obj_rpc *r)
 	}
 	for (;;) {
 		rc = attempt_run(&at, &verdict);
+		if (rc == -DER_DATA_LOSS && attempt_lost(&at))
+			continue;
 		if (verdict == V_FINAL)
 			break;
 		rc2 = attempt_recover(&at, verdict, rc);

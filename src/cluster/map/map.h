@@ -23,6 +23,13 @@
 struct pool_map;
 struct Mgmt__PoolMap; /* protobuf message */
 
+/* Flags for what a target has kept while it was away (server/rebuild/README.md). */
+enum tgt_copy {
+	TGT_COPY_KEPT = 1,     /* nobody has given up its storage */
+	TGT_COPY_FORMER = 2,   /* it was rebuilt elsewhere, and still has the shards of that time */
+	TGT_COPY_RECALLED = 4, /* it stands in for lost members until the next rebuild ends */
+};
+
 #define MAP_NO_TARGET UINT32_MAX
 struct map_target {
 	uint32_t id; /* stable in the pool */
@@ -39,6 +46,7 @@ struct map_target {
 	uint32_t out_seq; /* EXCLUDED, OUT, PARTIAL: targets left the layout in this order */
 	uint32_t in_seq;  /* as in Mgmt.Target */
 	uint32_t goal;    /* its role when the rebuild ends */
+	uint32_t copy;    /* enum tgt_copy */
 };
 /* Where a rebuild stands (server/rebuild/README.md). */
 struct map_move {
@@ -51,6 +59,7 @@ struct map_move {
 	uint32_t width;
 	/* By rank_level: containers whose rd_fac is lower may have shards on PARTIAL targets. */
 	uint32_t partial_fac[2];
+	bool recalls; /* some target has TGT_COPY_RECALLED */
 };
 struct map_rank {
 	uint32_t rank;
@@ -88,6 +97,9 @@ const struct map_move *pool_map_move(const struct pool_map *map);
 /* The map whose layout a rebuild works towards, valid as long as map is; NULL when no role is to
  * change. Use it only for placement. */
 const struct pool_map *pool_map_goal(const struct pool_map *map);
+/* In the same way, the layout before the last departure of a recalled former owner, or NULL. It
+ * leads to the next earlier one. */
+const struct pool_map *pool_map_former(const struct pool_map *map);
 
 /* Can placement give shards to a target with this role? */
 static inline bool

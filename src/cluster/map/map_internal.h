@@ -42,7 +42,8 @@ struct pool_map {
 	size_t packed_len;
 	struct map_move move;
 	uint64_t features;
-	struct pool_map *goal; /* owned; it has no packed message */
+	struct pool_map *goal;   /* owned; it has no packed message */
+	struct pool_map *former; /* pool_map_former() */
 	/* The layout without the targets whose in_seq is join_seq or more (place.c, "Extensions").
 	 * Owned; NULL if no target that left before them keeps any shards. */
 	struct pool_map *before;

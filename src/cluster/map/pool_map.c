@@ -32,6 +32,7 @@ map_free(struct pool_map *map)
 		free(map->dom_runs[lvl]);
 	}
 	map_free(map->goal);
+	map_free(map->former);
 	map_free(map->before);
 	free(map->strings);
 	free(map->ranks);
@@ -231,6 +232,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    .out_seq = t->out_seq,
 		    .in_seq = t->in_seq,
 		    .goal = t->goal,
+		    .copy = t->copy,
 		};
 		run->nr = t->more + 1;
 		run->first_idx = map->target_nr;
@@ -264,6 +266,18 @@ reach_goals(struct pool_map *map)
 		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
 			t->in_seq = last_seq + 2;
 		t->role = t->goal;
+	}
+}
+
+/* Bring back the targets that left at out_seq or later. */
+static void
+undo_departures(struct pool_map *map, uint32_t out_seq)
+{
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		struct map_target *t = &map->runs[i].first;
+
+		if (t->role != TGT_ROLE_NEW && t->out_seq >= out_seq)
+			t->role = TGT_ROLE_IN;
 	}
 }
 
@@ -440,8 +454,14 @@ prepare(struct pool_map *map)
 	return 0;
 }
 
+/* Which layout of a message is meant. All zero is the present one. */
+struct moment {
+	bool of_goals;
+	uint32_t before_out_seq;
+};
+
 static int
-layout_create(const Mgmt__PoolMap *msg, bool of_goals, uint32_t below_seq,
+layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	      struct pool_map **ret_map)
 {
 	CLEANUP(map_freep)
@@ -463,8 +483,10 @@ layout_create(const Mgmt__PoolMap *msg, bool of_goals, uint32_t below_seq,
 		rc = take_targets(map, msg);
 	if (rc == 0)
 		rc = check_places(map);
-	if (rc == 0 && of_goals)
+	if (rc == 0 && at.of_goals)
 		reach_goals(map);
+	if (rc == 0 && at.before_out_seq != 0)
+		undo_departures(map, at.before_out_seq);
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);
 		rc = prepare(map);
@@ -476,12 +498,12 @@ layout_create(const Mgmt__PoolMap *msg, bool of_goals, uint32_t below_seq,
 
 /* With the layouts before it. */
 static int
-layouts_create(const Mgmt__PoolMap *msg, bool of_goals, struct pool_map **ret_map)
+layouts_create(const Mgmt__PoolMap *msg, struct moment at, struct pool_map **ret_map)
 {
-	int rc = layout_create(msg, of_goals, UINT32_MAX, ret_map);
+	int rc = layout_create(msg, at, UINT32_MAX, ret_map);
 
 	for (struct pool_map *map = *ret_map; rc == 0 && map->join_seq != 0; map = map->before)
-		rc = layout_create(msg, of_goals, map->join_seq, &map->before);
+		rc = layout_create(msg, at, map->join_seq, &map->before);
 	return rc;
 }
 
@@ -494,15 +516,48 @@ has_goals(const struct pool_map *map)
 	return false;
 }
 
+/* The last departure of a target with all of these flags, or 0. */
+static uint32_t
+last_departure(const struct pool_map *map, uint32_t flags)
+{
+	uint32_t seq = 0;
+
+	for (uint32_t i = 0; i < map->run_nr; i++) {
+		const struct map_target *t = &map->runs[i].first;
+
+		if ((t->copy & flags) == flags && t->role != TGT_ROLE_IN && t->role != TGT_ROLE_NEW)
+			seq = MAX(seq, t->out_seq);
+	}
+	return seq;
+}
+
+static int
+formers_create(const Mgmt__PoolMap *msg, struct pool_map *map)
+{
+	int rc = 0;
+
+	for (; rc == 0 && map != NULL; map = map->former) {
+		uint32_t seq = last_departure(map, TGT_COPY_FORMER | TGT_COPY_RECALLED);
+
+		if (seq != 0)
+			rc = layouts_create(msg, (struct moment){.before_out_seq = seq},
+					    &map->former);
+	}
+	return rc;
+}
+
 int
 pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 {
 	CLEANUP(map_freep)
 	struct pool_map *map = NULL;
-	int rc = layouts_create(msg, false, &map);
+	int rc = layouts_create(msg, (struct moment){0}, &map);
+	bool recalls = rc == 0 && last_departure(map, TGT_COPY_RECALLED) != 0;
 
-	if (rc == 0 && has_goals(map))
-		rc = layouts_create(msg, true, &map->goal);
+	if (rc == 0 && (recalls || has_goals(map)))
+		rc = layouts_create(msg, (struct moment){.of_goals = true}, &map->goal);
+	if (rc == 0 && recalls)
+		rc = formers_create(msg, map);
 	if (rc != 0)
 		return rc;
 	map->move = (struct map_move){
@@ -513,6 +568,7 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .loss_ver = msg->loss_ver,
 	    .width = msg->width,
 	    .partial_fac = {msg->partial_node_fac, msg->partial_rank_fac},
+	    .recalls = recalls,
 	};
 	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);
@@ -646,6 +702,12 @@ const struct pool_map *
 pool_map_goal(const struct pool_map *map)
 {
 	return map->goal;
+}
+
+const struct pool_map *
+pool_map_former(const struct pool_map *map)
+{
+	return map->former;
 }
 
 static struct map_target

@@ -18,6 +18,7 @@
  *		  PART: as SINGLE, without data: a value of so many bytes was written, of which
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
+ *		  PINNING: as RECX, of a partial write. Only in a group that uses older copies
  *		AKEY lies below the last DKEY, values below the last AKEY.
  *	HEADS	the same, and
  *		  HEAD, HEAD_SINGLE: as RECX and SINGLE with op 0, without data
@@ -58,6 +59,7 @@ enum catch_rec {
 	CATCH_LOST_SINGLE,
 	CATCH_HEAD,
 	CATCH_HEAD_SINGLE,
+	CATCH_PINNING,
 };
 enum { CATCH_POS_MAX = 512, CATCH_BULK_DESC_MAX = 1024, CATCH_KEYS_MAX = 16 * 1024 };
 

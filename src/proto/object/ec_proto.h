@@ -26,6 +26,9 @@
  *
  * OPC_EC_GIVE: in a rebuild, the bulk holds a computed cell for its future owner to store. seq is
  * the op_nr of the version, and crc is set. The reply has no body.
+ *
+ * OPC_EC_VOID: store this parity cell of this epoch as lost. Only in a group that uses older
+ * copies.
  */
 #ifndef PROTO_EC_PROTO_H
 #define PROTO_EC_PROTO_H

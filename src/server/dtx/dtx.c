@@ -44,7 +44,10 @@ dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	if (rc != 0)
 		return rc;
 	g->first = shard / g->shape.group_size * g->shape.group_size;
-	return dtx_place(map, oid, &g->shape, shard / g->shape.group_size, g->members);
+	rc = dtx_place(map, oid, &g->shape, shard / g->shape.group_size, g->members);
+	if (rc == 0 && cont->losses.nr > 0)
+		move_recall(cont, oid, g);
+	return rc;
 }
 
 enum dtx_self

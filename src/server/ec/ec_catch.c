@@ -253,6 +253,18 @@ cell_beside(const struct cell *c, uint8_t *buf)
 	return rc == 0 ? DTX_COMPUTED : rc == -DER_NONEXIST ? 0 : rc;
 }
 
+/* Has this data member a whole cell from before a fold that it has missed (ec_void.c)? */
+static bool co_fn
+keeps_own(const struct cell *c, uint8_t *buf)
+{
+	const struct ec_bound *b = c->b;
+
+	return !b->coming && !ec_is_parity(&b->g.l, b->g.me) && c->io->op_nr >= EC_OP_FOLD &&
+	       move_last_copy(b->cont, b->oid, c->at.oid.shard, 0) != 0 &&
+	       ec_local_read(b->g.vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch,
+			     (uint32_t)c->io->iods[0].iod_size, buf, NULL, NULL) == 0;
+}
+
 static int co_fn
 cell_catch(const struct cell *c)
 {
@@ -286,7 +298,8 @@ cell_catch(const struct cell *c)
 			break;
 		}
 		if ((released || rc == -DER_DATA_LOSS) && went_back(c->b, c->io)) {
-			rc = enter(c, buf, true);
+			rc = keeps_own(c, buf) ? ec_void(c->b, c->io, c->stripe)
+					       : enter(c, buf, true);
 			break;
 		}
 		/* A future owner gets no writes: the giver must tell what replaced the stripe. */

@@ -675,6 +675,8 @@ ec_svc_init(struct ec_svc *svc, struct rpc_ep *ep, struct dtx_svc *dtx)
 		rc = rpc_register(ep, OPC_EC_AGREE, ec_agree_handle, svc);
 	if (rc == 0)
 		rc = rpc_register(ep, OPC_EC_GIVE, ec_give_handle, svc);
+	if (rc == 0)
+		rc = rpc_register(ep, OPC_EC_VOID, ec_void_handle, svc);
 	dtx->compute = ec_catch;
 	dtx->compute_arg = svc;
 	return rc != 0 ? rc : ec_bg_init(svc);

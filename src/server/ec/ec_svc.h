@@ -142,6 +142,11 @@ void co_fn ec_give(const struct ec_bound *b, uint32_t member, uint32_t target_id
 		   const struct vos_io *io, const daos_recx_t *cell, uint8_t *data);
 void co_fn ec_give_handle(struct rpc_in *in, void *arg);
 
+/* --- ec_void.c --- */
+/* Have the parity members store their cells of the version that io describes as lost. */
+int co_fn ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe);
+void co_fn ec_void_handle(struct rpc_in *in, void *arg);
+
 /* --- between ec_svc.c, ec_bg.c and ec_scan.c --- */
 void co_fn ec_scan_run(struct ec_svc *svc);
 /* Something of the pool was written, and could not be noted. */

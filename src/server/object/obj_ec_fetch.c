@@ -68,7 +68,9 @@ find_at(const struct ec_bound *b, const struct obj_rw *m, uint64_t epoch, uint32
 	struct ec_data *data)
 {
 	/* with so many away nothing is lost, but it cannot be had now */
-	int rc = __builtin_popcount(b->away) > (int)b->g.l.p ? -DER_AGAIN : 0;
+	int rc = __builtin_popcount(b->away) > (int)b->g.l.p && (lost & 1u << b->g.me) == 0
+		     ? -DER_AGAIN
+		     : 0;
 
 	for (uint32_t i = 0; rc == 0 && i < m->iod_nr; i++) {
 		const daos_iod_t *iod = &m->iods[i];
@@ -325,7 +327,9 @@ obj_ec_fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (rc == 0)
 		rc = ec_bind(svc->ec, cont, m->head.oid, m->head.shard, in->deadline_ns, &b);
 	bound = rc == 0;
-	if (rc == 0)
+	if (rc == 0 && obj_of_remains(in)) /* replicas only */
+		rc = find(svc, &b, m, (1u << (b.g.l.k + b.g.l.p)) - 1, &a);
+	else if (rc == 0)
 		rc = find(svc, &b, m, not_to_ask(&b, m, in->opc == OPC_OBJ_COPY), &a);
 	else if (rc == -DER_NONEXIST) /* nothing was ever written */
 		rc = 0;
@@ -335,6 +339,8 @@ obj_ec_fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		rc = -DER_AGAIN;
 	if (rc == 0)
 		rc = describe(m, &a);
+	if (rc == 0 && obj_of_remains(in))
+		rc = obj_remains_check(m, a.rep.piece_nr, a.rep.piece_len);
 	plain = plain || rc == -DER_REC2BIG;
 	if (rc == 0 && !plain && bound && (m->rw_flags & OBJ_RW_SUMS))
 		rc = add_sums(m, b.g.vos, &a);

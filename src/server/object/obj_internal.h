@@ -14,9 +14,20 @@
 struct obj_frame {
 	uint64_t begin_ns;
 	uint32_t user; /* cap_user(), from obj_begin() on */
+	bool remains;  /* a fetch from a lost group */
 	struct cont_update update;
 	struct delegs_pass pass;
 };
+
+static inline bool
+obj_of_remains(const struct rpc_in *in)
+{
+	return in->opc == OPC_OBJ_FETCH && ((const struct obj_frame *)in->priv)->remains;
+}
+
+/* A lost group cannot tell a hole from lost data, nor whether its parity fits its cells. So a fetch
+ * from it gives -DER_DATA_LOSS unless it has found plain data for all that it asks. */
+int obj_remains_check(const struct obj_rw *m, const uint32_t *piece_nr, const uint64_t *piece_len);
 
 static inline uint32_t
 obj_user(const struct rpc_in *in)

@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/object/obj_quota.h"
+#include "cluster/map/ec_layout.h"
 #include "server/object/wide/wide_internal.h"
 
 /* --- update --- */
@@ -475,6 +476,26 @@ fetch_describe(const struct obj_rw *m, struct vos_fetch *f, struct fetch_out *ou
 	return too_big ? -DER_REC2BIG : 0;
 }
 
+int
+obj_remains_check(const struct obj_rw *m, const uint32_t *piece_nr, const uint64_t *piece_len)
+{
+	if ((m->rw_flags & (OBJ_RW_SIZE_ONLY | OBJ_RW_PART)) != 0)
+		return -DER_DATA_LOSS;
+	for (uint32_t i = 0; i < m->iod_nr; i++) {
+		const daos_iod_t *iod = &m->iods[i];
+
+		if (piece_nr[i] == 0)
+			return -DER_DATA_LOSS;
+		for (uint32_t p = 0; p < piece_nr[i]; p++)
+			if ((*piece_len++ & OBJ_PIECE_HOLE) != 0)
+				return -DER_DATA_LOSS;
+		for (uint32_t r = 0; iod->iod_type == DAOS_IOD_ARRAY && r < iod->iod_nr; r++)
+			if (iod->iod_recxs[r].rx_idx >= EC_PARITY_BIT)
+				return -DER_DATA_LOSS;
+	}
+	return 0;
+}
+
 /* Runs of data go to their places; holes are left alone. */
 static int co_fn
 fetch_push(struct rpc_in *in, const struct obj_rw *m, struct vos_fetch *f)
@@ -713,6 +734,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		rc = -DER_OVERFLOW;
 	if (rc == 0)
 		rc = f != NULL ? fetch_describe(m, f, &out) : fetch_nothing(m, io.cond_flags, &out);
+	if (rc == 0 && obj_of_remains(in))
+		rc = obj_remains_check(m, out.rep.piece_nr, out.piece);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK) &&
 	    !(m->rw_flags & OBJ_RW_SIZE_ONLY))
 		rc = flags & VOS_FETCH_NEED_SUMS ? fetch_push_summed(in, m, f)

@@ -25,6 +25,7 @@
 #include "server/object/obj_diff.h"
 #include "server/object/obj_executed.h"
 #include "server/object/obj_quota.h"
+#include "proto/object/summary_defs.h"
 #include "server/rebuild/move.h"
 
 /* Take note of a stamp. If it is far ahead, the engine finds out whether its own time is behind. */
@@ -74,17 +75,25 @@ of_copies(struct obj_svc *svc, const struct rpc_in *in, const struct obj_head *h
 }
 
 /* A client's request waits while its group changes owners, and fails if the group was lost. A punch
- * without a condition does not fail, so that a damaged file can be removed. */
+ * without a condition does not fail, so that a damaged file can be removed. Once the loss is
+ * accepted, a fetch gets what is left. */
 static int
 of_group(const struct rpc_in *in, const struct obj_head *head, const struct cont_shard *cont)
 {
+	struct obj_frame *frame = in->priv;
+	int rc;
+
 	if (is_handed(in->opc))
 		return 0;
 	if (move_blocks(cont, head->oid, head->shard))
 		return -DER_AGAIN;
 	if (in->opc == OPC_OBJ_PUNCH && head->flags == 0)
 		return 0;
-	return move_check_loss(cont, head->oid, head->shard);
+	rc = move_check_loss(cont, head->oid, head->shard);
+	frame->remains = rc == -DER_DATA_LOSS && in->opc == OPC_OBJ_FETCH && head->flags == 0 &&
+			 !move_loss_is_open(cont) && dtx_redundant(head->oid) &&
+			 !oid_is_summary(head->oid);
+	return frame->remains ? 0 : rc;
 }
 
 /* The container is entered. It is the caller's if nothing speaks against that (rc). */

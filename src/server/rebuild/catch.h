@@ -29,6 +29,7 @@ enum {
 	CATCH_TRIES = 5,       /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,  /* after one that failed */
 	CATCH_LATE_MS = 10000, /* of failing by the same map: the log says why */
+	CATCH_OP_VOID = 2 * EC_OP_FOLD - 2,  /* of parity that is given up: above its repairs */
 	CATCH_PUNCH_MAX = 64 * 1024,         /* of one key */
 	CATCH_CONT_NR = CATCH_BUF_BYTES / 16 /* containers of one answer */
 };
@@ -64,6 +65,7 @@ struct catch_walk {
 	struct catch_pos pos;
 	bool heads;          /* CATCH_HEADS */
 	uint64_t head_bytes; /* of the values whose heads are in the stream */
+	bool tells_pins;     /* CATCH_PINNING is understood, and of use */
 	bool more;
 	bool gave;     /* the stream has data */
 	bool left_out; /* parity that is not in force */
@@ -107,6 +109,7 @@ struct catch_into {
 	uint64_t folded_to; /* move_last_copy() */
 	bool computed;      /* something came of it that is DTX_COMPUTED */
 	bool full;          /* there was no room for something */
+	bool missed;        /* out: a value was left out, see move_misses_good_copy() */
 	bool from_others;   /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
 	uint64_t rec_nr;         /* out: values that were entered */

@@ -178,7 +178,7 @@ change_read(struct reader *r, struct change *c)
 	if (is_key(c->rec))
 		rc = key_read(r, c);
 	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) || is_head(c->rec) ||
-		 c->rec == CATCH_RECX || c->rec == CATCH_HELD)
+		 c->rec == CATCH_RECX || c->rec == CATCH_PINNING || c->rec == CATCH_HELD)
 		rc = value_read(r, c);
 	return rc == 0 && r->rd.err != 0 ? -DER_PROTO : rc;
 }
@@ -289,12 +289,12 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
  * This member has the last copy of some parity, and a data member has since written its cell
  * without it. That member may have dropped the cell that the parity encodes. It usually says so
  * when it is asked for that cell, but beneath a snapshot it would give the snapshot's instead. The
- * parity then counts as lost. A write to part of a cell, or one of which this member has the
- * replica, pins what it hides until the next fold, which only storage from the past can have
- * missed.
+ * parity then counts as lost. A partial write pins what it hides, and says so until a fold begins.
+ * Only storage from the past can have missed the end of that fold.
  */
 static int co_fn
-parity_doubt(const struct apply *a, const struct vos_range *parity, const struct vos_io *copy)
+parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
+	     const struct vos_io *copy)
 {
 	const struct catch_into *into = a->into;
 	daos_recx_t recx = parity->recx;
@@ -305,14 +305,13 @@ parity_doubt(const struct apply *a, const struct vos_range *parity, const struct
 	uint32_t nr = 0;
 	int rc;
 
-	if (into->folded_to == 0 || ec_is_parity(&into->coded.l, into->coded.from) ||
+	if (into->folded_to == 0 || ec_is_parity(&into->coded.l, into->coded.from) || pins ||
 	    !cont_snaps_ever(into->cont) ||
 	    !move_went_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
 		return 0;
 	replica.recx = *iod.iod_recxs;
 	if (into->folded_to == UINT64_MAX &&
-	    (replica.recx.rx_nr < recx.rx_nr ||
-	     vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0))
+	    vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0)
 		return 0;
 	rc = vos_since(into->vos, parity, 0, UINT64_MAX, 1, &blind, &old, &nr);
 	if (rc == 0 && nr > 0 && !old->hole && old->epoch < copy->epoch) {
@@ -320,7 +319,7 @@ parity_doubt(const struct apply *a, const struct vos_range *parity, const struct
 		iod.iod_recxs = &recx;
 		io.iods = &iod;
 		io.epoch = old->epoch;
-		io.op_nr = 2 * EC_OP_FOLD - 2; /* above repairs */
+		io.op_nr = CATCH_OP_VOID;
 		io.hold = 0;
 		io.lost = true;
 		rc = dtx_catch_write(into->vos, &io, NULL);
@@ -338,11 +337,12 @@ parity_doubt(const struct apply *a, const struct vos_range *parity, const struct
  */
 static int co_fn
 apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io *io,
-	   const uint8_t *data)
+	   const struct change *c)
 {
 	const struct catch_into *into = a->into;
+	const uint8_t *data = c->data;
 	struct vos_part part;
-	int rc = parity_doubt(a, parity, io);
+	int rc = parity_doubt(a, c->rec == CATCH_PINNING, parity, io);
 
 	if (rc == 0)
 		rc = vos_first_at(into->vos, parity, io->epoch, &blind, &part);
@@ -393,6 +393,8 @@ apply_computed(struct apply *a, const struct vos_io *io)
 
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;
+	if (move_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
+		return 0;
 	a->into->from_others = true;
 	co_sem_get(&a->into->budget->stripes);
 	rc = svc->compute(svc->compute_arg, a->into->cont, io);
@@ -465,6 +467,13 @@ work_of(const struct catch_into *into, const struct change *c)
 	return move_work(INDEX_BYTES, len);
 }
 
+/* A data member has every replica too. */
+static bool
+between_parity(const struct catch_coded *c)
+{
+	return c->l.p > 0 && ec_is_parity(&c->l, c->from) && ec_is_parity(&c->l, c->to);
+}
+
 static int co_fn
 apply_value(struct apply *a, struct change *c)
 {
@@ -493,10 +502,14 @@ apply_value(struct apply *a, struct change *c)
 		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
-	if (lost && move_misses_good_copy(a->into->svc, a->into->cont, &io))
-		return -DER_RF;
+	if (lost && !between_parity(&a->into->coded) &&
+	    move_misses_good_copy(a->into->svc, a->into->cont, &io)) {
+		if (apply_head(a, c, &io) != 0) /* or another source has given it */
+			a->into->missed = true;
+		return 0;
+	}
 	if (parity_of(a, c, &parity))
-		return apply_copy(a, &parity, &io, c->data);
+		return apply_copy(a, &parity, &io, c);
 	return dtx_catch_write(a->into->vos, &io, c->data);
 }
 

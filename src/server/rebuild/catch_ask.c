@@ -161,7 +161,8 @@ static bool
 is_source(const struct pass *p, const struct map_target *t)
 {
 	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) &&
-	       (t->role == TGT_ROLE_IN || t->role == TGT_ROLE_PARTIAL) &&
+	       (t->role == TGT_ROLE_IN || t->role == TGT_ROLE_PARTIAL ||
+		(t->copy & TGT_COPY_RECALLED) != 0) &&
 	       !p->svc->ops->is_self(p->svc->ops_arg, t);
 }
 

@@ -199,7 +199,7 @@ fetch_obj(struct fetch *f)
 	}
 	f->p->full |= into.full;
 	f->computed = into.computed;
-	return rc;
+	return rc == 0 && into.missed ? -DER_RF : rc;
 }
 
 /* Who gives to a member: the first after `from` in the circle that lacks nothing; of coded data the
@@ -251,7 +251,7 @@ fetch_run(void *arg)
 
 	do
 		rc = fetch_obj(f);
-	while (rc == -DER_CSUM && other_giver(f));
+	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
 	co_sem_put(&f->p->budget->objects);
 	free(f);
 	return rc;
@@ -275,7 +275,7 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	if (self == PLACE_NONE ||
 	    (!place_goes_on(&g.shape, g.members) && !catch_salvages(p, cont, from->id, &g, self)))
 		return false;
-	if (move_check_copies(cont, from->id, from->shard) == -DER_DATA_LOSS)
+	if (move_is_lost(cont, from->id, from->shard))
 		return false;
 	*ret_shard = g.first + self;
 	*ret_member = self;

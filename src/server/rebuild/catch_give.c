@@ -148,29 +148,22 @@ older_active(const struct dtx_svc *svc, const struct cont_shard *cont, uint32_t 
 	return false;
 }
 
-int co_fn
-catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver)
-{
-	struct older o = {.cont = cont, .than = map_ver};
-	struct vos_dtx_id after = {{0}};
-	int rc;
-
-	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, is_older, &o);
-	if (rc != 0)
-		return rc;
-	if (o.found || older_active(svc, cont, o.than)) {
-		dtx_intents_there(svc, cont);
-		return -DER_AGAIN;
-	}
-	return vos_dtx_sync(vos);
-}
-
 struct orphaned {
 	const struct cont_shard *cont;
 	uint32_t than;
 	bool found;
 	struct vos_dtx_id id;
 };
+
+/* The last owner of a vacant member keeps its intents, and decides nothing. */
+static bool
+is_member(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	struct dtx_group g;
+
+	return dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
+	       g.members[oid->shard - g.first].target_id == cont->pool->self_id;
+}
 
 static int
 is_orphaned(const struct vos_dtx_info *info, void *arg)
@@ -180,14 +173,16 @@ is_orphaned(const struct vos_dtx_info *info, void *arg)
 	if (o->found)
 		return 1;
 	o->id = info->ref.id;
-	o->found =
-	    info->ref.map_ver < o->than && !decidable(o->cont, info) &&
-	    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard, info->ref.epoch);
+	o->found = info->ref.map_ver < o->than && !decidable(o->cont, info) &&
+		   is_member(o->cont, &info->keys[0].oid) &&
+		   (move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard) ||
+		    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard,
+				   info->ref.epoch));
 	return 0;
 }
 
-/* A leader that was lost may have acknowledged them. Once the older copies serve, a member without
- * such an attempt would have it aborted. So the members that are left decide now. */
+/* A leader that was lost may have acknowledged them. Once older or empty copies serve, a member
+ * without such an attempt would have it aborted. So the members that are left decide now. */
 static int co_fn
 decide_orphaned(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
 		uint32_t map_ver)
@@ -204,6 +199,24 @@ decide_orphaned(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *v
 		rc = dtx_adopt_instead(svc, cont, &o.id);
 	}
 	return rc;
+}
+
+int co_fn
+catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver)
+{
+	struct older o = {.cont = cont, .than = map_ver};
+	struct vos_dtx_id after = {{0}};
+	int rc = decide_orphaned(svc, cont, vos, map_ver);
+
+	if (rc == 0)
+		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, is_older, &o);
+	if (rc != 0)
+		return rc;
+	if (o.found || older_active(svc, cont, o.than)) {
+		dtx_intents_there(svc, cont);
+		return -DER_AGAIN;
+	}
+	return vos_dtx_sync(vos);
 }
 
 /* --- objects and identities --- */
@@ -314,6 +327,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		rc = catch_coded_init(&k.coded, cont, k.oid.id, k.oid.shard, g->m->to);
 	if (rc != 0)
 		return rc;
+	k.tells_pins = move_went_back(cont, k.oid.id, k.oid.shard, 0);
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
 	if (g->room > CATCH_BUF_BYTES && !k.heads && codec_wr_ref(&g->w, g->room) != NULL)
@@ -444,8 +458,7 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
 	case CATCH_CLEAN:
-		rc = decide_orphaned(svc, cont, vos, g->m->up_ver);
-		return rc != 0 ? rc : catch_clean(svc, cont, vos, g->m->up_ver);
+		return catch_clean(svc, cont, vos, g->m->up_ver);
 	case CATCH_OBJS:
 		return give_objs(g, vos);
 	case CATCH_IDS:

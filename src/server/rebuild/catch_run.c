@@ -155,7 +155,8 @@ pick_behind(struct pool_shard *pool, void *arg)
 	struct pick *pick = arg;
 	struct pass p;
 
-	if (pick->pool != NULL || !pass_begin(&p, pick->svc, pool) || pick->skip-- > 0)
+	if (pick->pool != NULL || pool->state != POOL_SHARD_OPEN ||
+	    !pass_begin(&p, pick->svc, pool) || pick->skip-- > 0)
 		return;
 	if (pool_shard_reenter(pool) == 0)
 		pick->pool = pool;

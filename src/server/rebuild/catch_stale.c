@@ -31,6 +31,7 @@ struct stale {
 		struct stale_value *values; /* of old ones, and those that are asked for */
 		uint32_t value_nr;
 		bool mute; /* there is more in it, for which nobody can be asked: punches */
+		bool fold;
 		enum stale_kind kind;
 	} v[STALE_NR];
 };
@@ -92,6 +93,17 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 	return 0;
 }
 
+static bool
+is_fold(const struct stale *s, const struct vos_dtx_info *info)
+{
+	struct dtx_group g;
+	uint32_t among;
+
+	return dtx_of_group(info, &among) && among != 0 &&
+	       dtx_group_of(s->cont, info->keys[0].oid.id, info->keys[0].oid.shard, &g) == 0 &&
+	       among % (1u << g.shape.data_nr) == 0;
+}
+
 /*
  * This target is the first one of several with parity to come back, so it fetches from those with
  * data, which gives no parity. Another one may have entered the parity that it holds here; without
@@ -115,7 +127,7 @@ stale_kind(const struct stale *s, const struct vos_dtx_info *info)
 	if (self < g.shape.data_nr)
 		return STALE_ANY;
 	first = catch_giver_after(&g, self, self) == PLACE_NONE;
-	if (among % (1u << g.shape.data_nr) == 0)
+	if (is_fold(s, info))
 		return first ? STALE_FOLD : STALE_FOLD_KNOWN;
 	return first ? STALE_PARITY : STALE_ANY;
 }
@@ -151,6 +163,7 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 		return 1;
 	s->v[s->nr].ref = info->ref;
 	s->v[s->nr].kind = salvaged ? STALE_SALVAGED : stale_kind(s, info);
+	s->v[s->nr].fold = is_fold(s, info);
 	s->v[s->nr++].oid = info->keys[0].oid;
 	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY)
 		return 0;
@@ -267,12 +280,14 @@ givers_have(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Commit what another member has entered. The group's next leader decides the rest. */
+/* Commit what another member has entered, and new parity that no data member votes on. Parity that
+ * came later would escape the check against the others' cells. The group's next leader decides the
+ * rest. */
 static int co_fn
 settle_salvaged(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
-	bool committed = false;
-	int rc = 0;
+	bool committed = s->v[i].fold;
+	int rc = committed ? 0 : old_committed(s, i, &committed);
 
 	for (uint32_t k = 0; rc == 0 && !committed && k < s->v[i].value_nr; k++) {
 		const struct stale_value *value = &s->v[i].values[k];

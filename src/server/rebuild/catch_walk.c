@@ -154,7 +154,8 @@ value_pieces(struct catch_walk *k, const struct vos_change *ch, uint64_t idx, st
 		if (len % size != 0)
 			return -DER_MISC;
 		if (!hole)
-			value_head(k, CATCH_RECX, ch, idx, len / size);
+			value_head(k, k->tells_pins && ch->pins ? CATCH_PINNING : CATCH_RECX, ch,
+				   idx, len / size);
 		for (uint32_t p = i; !hole && p < j; p++)
 			codec_wr_bytes(k->w, iov[p].iov_base, iov[p].iov_len);
 		idx += len / size;
@@ -398,6 +399,13 @@ values_walk(struct catch_walk *k, const struct item *ak, const daos_key_t *dkey,
 
 /* --- keys --- */
 
+/* With cold metadata, a full answer can take longer than its request may. */
+static bool
+time_is_up(const struct catch_walk *k)
+{
+	return k->until_ns != 0 && xs_now_ns(k->cont->tab->xs) >= k->until_ns;
+}
+
 static uint64_t
 key_hash(const struct item *it)
 {
@@ -434,6 +442,7 @@ akeys_walk(struct catch_walk *k, const daos_key_t *dkey, bool *ret_full)
 		if (rc == 0 && !*ret_full) {
 			k->pos.akey = after;
 			k->pos.akey_hash = 0;
+			*ret_full = time_is_up(k);
 		}
 		item_fini(&it);
 	}
@@ -471,6 +480,7 @@ catch_walk(struct catch_walk *k)
 		if (rc == 0 && !full) {
 			k->pos.dkey = after;
 			k->pos.dkey_hash = 0;
+			full = time_is_up(k);
 		}
 		item_fini(&it);
 	}

@@ -51,8 +51,11 @@ bool move_loss_is_open(const struct cont_shard *cont);
 /* -DER_DATA_LOSS: the group once lost more members than its class tolerates. -DER_AGAIN: the losses
  * are not known yet. */
 int move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 /* The same for a client, who also may not use older copies that nobody has accepted. */
 int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+/* Put the former owners into the group that stand in for its lost members. Are there any? */
+bool move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group);
 /* Did the group go on with older copies after this epoch? Its members may then disagree about what
  * was written at that epoch. */
 bool move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,

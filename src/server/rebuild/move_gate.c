@@ -57,11 +57,23 @@ giver_of(const struct dtx_group *g, uint32_t member)
 	return giver == PLACE_NONE && !g->members[member].absent ? member : giver;
 }
 
+static bool
+stands_in(const struct cont_shard *cont, const struct place_shard *member)
+{
+	return (pool_map_target_find(cont->pool->map, member->target_id).copy &
+		TGT_COPY_RECALLED) != 0;
+}
+
 int
 move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from, uint32_t to)
 {
 	uint32_t giver = giver_of(now, to);
 
+	/* A replica that has resynced from a former owner may have been half filled with more. */
+	for (uint32_t m = 0; now->shape.parity_nr == 0 && m < now->shape.group_size; m++)
+		if (giver != PLACE_NONE && stands_in(cont, &now->members[giver]) &&
+		    !now->members[m].absent)
+			giver = m;
 	/* One source orders the offers for all lost members (server/ec/ec_give.c). */
 	if (now->shape.parity_nr > 0 && now->members[to].absent && giver != PLACE_NONE &&
 	    (pool_map_features(cont->pool->map) & FEAT_LEAN_REBUILD) != 0)
@@ -111,8 +123,17 @@ move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 bool
 move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
-	return has_goal(cont) && pool_map_move(cont->pool->map)->phase == MOVE_SWITCH &&
-	       move_concerns(cont, oid, shard);
+	const struct map_move *move = has_goal(cont) ? pool_map_move(cont->pool->map) : NULL;
+	struct dtx_group now;
+
+	if (move == NULL)
+		return false;
+	/* Clients do not know of former owners. */
+	if (move->recalls &&
+	    (!move_losses_known(cont) ||
+	     (dtx_group_of(cont, oid, shard, &now) == 0 && move_recall(cont, oid, &now))))
+		return true;
+	return move->phase == MOVE_SWITCH && move_concerns(cont, oid, shard);
 }
 
 bool
@@ -140,8 +161,7 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 	if (move_group_now(cont, oid, &now, &member) != 0)
 		return false;
 	/* A former owner may have the last bytes of a lost group. */
-	if (move_loss_is_open(cont) &&
-	    move_check_copies(cont, oid->id, oid->shard) == -DER_DATA_LOSS)
+	if (move_loss_is_open(cont) && move_is_lost(cont, oid->id, oid->shard))
 		return false;
 	/* It is the last copy if the members that the group has kept are lost. */
 	if (now.members[member].vacant && !place_goes_on(&now.shape, now.members))

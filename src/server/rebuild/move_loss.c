@@ -14,24 +14,69 @@ enum fate {
 	FATE_LOST,
 };
 
-/* A group as it was at a loss. */
+/* A group as it was at one loss after another. Begin with then_first(). */
 struct then {
+	const struct cont_shard *cont;
+	daos_obj_id_t oid;
+	uint32_t shard;
 	const struct cont_loss *loss;
 	struct oclass_shape shape;
 	struct place_shard members[PLACE_SHARD_MAX];
+	uint32_t recall_ver; /* the layout in which former owners stand in; 0: none do */
+	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
 };
 
-static bool
-then_init(struct then *g, const struct cont_shard *cont, uint32_t idx, daos_obj_id_t oid,
-	  uint32_t shard)
+static enum fate fate_next(struct then *g, uint32_t idx);
+
+static void
+then_first(struct then *g, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
-	const struct cont_loss *loss = &cont->losses.v[idx];
+	g->cont = cont;
+	g->oid = oid;
+	g->shard = shard;
+	g->recall_ver = 0;
+}
+
+static void
+stand_ins_apply(const struct then *g, const struct pool_map *map, struct place_shard *members)
+{
+	if (g->recall_ver == 0 || g->recall_ver != pool_map_move(map)->layout_ver)
+		return;
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target t = pool_map_target_find(map, g->stand_ins[m]);
+
+		if (t.id != MAP_NO_TARGET)
+			members[m] = (struct place_shard){.target_id = t.id,
+							  .shard = members[m].shard,
+							  .absent = t.state != TGT_ST_UPIN,
+							  .behind = t.state == TGT_ST_UP};
+	}
+}
+
+static bool
+then_place(struct then *g, uint32_t idx)
+{
+	const struct cont_loss *loss = &g->cont->losses.v[idx];
 
 	g->loss = loss;
 	/* A class that did not fit the pool at that time is of a newer object. */
-	return !oid_is_from(oid, loss->oid_from) &&
-	       oclass_shape(loss->map, daos_obj_id2class(oid), cont->rank_level, &g->shape) == 0 &&
-	       place_group(loss->map, oid, &g->shape, shard / g->shape.group_size, g->members) == 0;
+	if (oid_is_from(g->oid, loss->oid_from) ||
+	    oclass_shape(loss->map, daos_obj_id2class(g->oid), g->cont->rank_level, &g->shape) !=
+		0 ||
+	    place_group(loss->map, g->oid, &g->shape, g->shard / g->shape.group_size, g->members) !=
+		0)
+		return false;
+	stand_ins_apply(g, loss->map, g->members);
+	return true;
+}
+
+/* Pass over the losses before this one. */
+static void
+then_skip_to(struct then *g, uint32_t idx)
+{
+	for (uint32_t i = 0; i < idx; i++)
+		if (pool_map_move(g->cont->losses.v[i].map)->recalls)
+			fate_next(g, i);
 }
 
 static struct map_target
@@ -53,7 +98,9 @@ was_spared(const struct cont_shard *cont, uint32_t loss_nr, uint32_t target_id, 
 
 		if (t.id == MAP_NO_TARGET || t.state != TGT_ST_DOWN || t.lacks_from == 0)
 			continue;
-		if (!then_init(&g, cont, loss_nr, oid, shard))
+		then_first(&g, cont, oid, shard);
+		then_skip_to(&g, loss_nr);
+		if (!then_place(&g, loss_nr))
 			return false;
 		for (uint32_t m = 0; m < g.shape.group_size; m++)
 			g.members[m].absent &= g.members[m].vacant || target_of(&g, m).up_ver == 0;
@@ -62,14 +109,45 @@ was_spared(const struct cont_shard *cont, uint32_t loss_nr, uint32_t target_id, 
 	return false;
 }
 
+/* Have former owners stand in for the members without any copy, the newest first and no more than
+ * the group needs. False: there are too few. */
+static bool
+recall(struct then *g)
+{
+	uint32_t layout_ver = pool_map_move(g->loss->map)->layout_ver, size = g->shape.group_size;
+	const struct pool_map *former = g->loss->map;
+	struct place_shard owners[PLACE_SHARD_MAX];
+
+	while (!place_goes_on(&g->shape, g->members)) {
+		former = pool_map_former(former);
+		if (former == NULL ||
+		    place_group(former, g->oid, &g->shape, g->shard / size, owners) != 0)
+			return false;
+		for (uint32_t m = 0; m < size && !place_goes_on(&g->shape, g->members); m++) {
+			struct map_target t =
+			    pool_map_target_find(g->loss->map, owners[m].target_id);
+
+			if (g->members[m].absent && !owners[m].vacant && t.lacks_from != 0 &&
+			    (t.copy & TGT_COPY_FORMER) != 0)
+				g->members[m] = (struct place_shard){.target_id = t.id};
+		}
+	}
+	for (uint32_t m = 0; m < size; m++)
+		g->stand_ins[m] =
+		    !g->members[m].vacant && (target_of(g, m).copy & TGT_COPY_RECALLED) != 0
+			? g->members[m].target_id
+			: MAP_NO_TARGET;
+	g->recall_ver = layout_ver;
+	return true;
+}
+
 /* *g then has as absent only the members without any copy. */
 static enum fate
-fate_in(const struct cont_shard *cont, uint32_t idx, daos_obj_id_t oid, uint32_t shard,
-	struct then *g)
+fate_next(struct then *g, uint32_t idx)
 {
 	bool hit = false;
 
-	if (!then_init(g, cont, idx, oid, shard) || place_goes_on(&g->shape, g->members))
+	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members))
 		return FATE_WHOLE;
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct place_shard *member = &g->members[m];
@@ -78,10 +156,31 @@ fate_in(const struct cont_shard *cont, uint32_t idx, daos_obj_id_t oid, uint32_t
 		/* Members that were only behind come back with what they have. */
 		hit |= t.state == TGT_ST_DOWN && (!member->vacant || g->loss->to != 0);
 		if (member->absent && !member->vacant && t.lacks_from != 0 && g->loss->to != 0)
-			member->absent =
-			    t.lacks_unsure && !was_spared(cont, idx + 1, t.id, oid, shard);
+			member->absent = t.lacks_unsure && (t.copy & TGT_COPY_FORMER) == 0 &&
+					 !was_spared(g->cont, idx + 1, t.id, g->oid, g->shard);
 	}
-	return !hit ? FATE_WHOLE : place_goes_on(&g->shape, g->members) ? FATE_OLDER : FATE_LOST;
+	if (!hit)
+		return FATE_WHOLE;
+	if (place_goes_on(&g->shape, g->members))
+		return FATE_OLDER;
+	return g->shape.group_size > 1 && g->loss->to != 0 && recall(g) ? FATE_OLDER : FATE_LOST;
+}
+
+bool
+move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group)
+{
+	const struct pool_map *map = cont->pool->map;
+	uint32_t nr = cont->losses.nr;
+	struct then g;
+
+	if (!pool_map_move(map)->recalls)
+		return false;
+	while (nr > 0 && pool_map_version(cont->losses.v[nr - 1].map) > pool_map_version(map))
+		nr--;
+	then_first(&g, cont, oid, group->first);
+	then_skip_to(&g, nr);
+	stand_ins_apply(&g, map, group->members);
+	return g.recall_ver == pool_map_move(map)->layout_ver;
 }
 
 bool
@@ -106,8 +205,9 @@ check(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint32_t
 
 	if (!move_losses_known(cont))
 		return -DER_AGAIN;
+	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		enum fate fate = fate_in(cont, i, oid, shard, &g);
+		enum fate fate = fate_next(&g, i);
 
 		if (fate == FATE_LOST ||
 		    (fate == FATE_OLDER && pool_map_version(g.loss->map) > accepted_ver))
@@ -129,12 +229,19 @@ move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t sha
 }
 
 bool
+move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+{
+	return move_check_copies(cont, oid, shard) == -DER_DATA_LOSS;
+}
+
+bool
 move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
 {
 	struct then g;
 
+	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (epoch <= cont->losses.v[i].to && fate_in(cont, i, oid, shard, &g) == FATE_OLDER)
+		if (fate_next(&g, i) == FATE_OLDER && epoch <= g.loss->to)
 			return true;
 	return false;
 }
@@ -143,41 +250,49 @@ bool
 move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 		      const struct vos_io *io)
 {
-	bool kept = false, damaged = false;
+	bool kept = false;
 	struct dtx_group g;
 
 	if (!move_comes_here(svc, cont, io->oid.id, io->oid.shard) ||
 	    move_went_back(cont, io->oid.id, io->oid.shard, io->epoch) ||
+	    move_is_lost(cont, io->oid.id, io->oid.shard) ||
 	    dtx_group_of(cont, io->oid.id, io->oid.shard, &g) != 0)
 		return false;
 	for (struct place_shard *m = g.members; m < g.members + g.shape.group_size; m++) {
 		struct map_target t = pool_map_target_find(cont->pool->map, m->target_id);
 
 		if (m->absent && !m->vacant)
-			kept |= t.state == TGT_ST_DOWN && t.lacks_from > 1;
-		else if (!m->absent && !damaged)
-			damaged = m->absent = true;
+			kept |= t.state == TGT_ST_DOWN &&
+				(t.lacks_from > 1 || (t.copy & TGT_COPY_KEPT) != 0);
 	}
-	return kept && !place_goes_on(&g.shape, g.members);
+	return kept;
 }
 
 uint64_t
 move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t lo)
 {
+	uint32_t self_id = cont->pool->self_id;
+	uint64_t folded_to = 0;
 	struct then g;
 
-	for (uint32_t i = cont->losses.nr; i-- > 0;) {
+	/* The records outlast the storage that they speak of. */
+	if ((pool_map_target_find(cont->pool->map, self_id).copy & TGT_COPY_KEPT) == 0)
+		return 0;
+	then_first(&g, cont, oid, shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++) {
 		struct map_target t;
 		uint32_t m;
 
-		if (lo >= cont->losses.v[i].to || fate_in(cont, i, oid, shard, &g) != FATE_OLDER)
+		if (pool_map_target_find(cont->losses.v[i].map, self_id).state == TGT_ST_DOWN)
+			folded_to = 0;
+		if (fate_next(&g, i) != FATE_OLDER || lo >= g.loss->to)
 			continue;
 		m = shard % g.shape.group_size;
 		t = target_of(&g, m);
-		if (t.id == cont->pool->self_id && t.lacks_from != 0 && !g.members[m].absent)
-			return t.lacks_unsure ? t.lacks_from : UINT64_MAX;
+		if (t.id == self_id && t.lacks_from != 0 && !g.members[m].absent)
+			folded_to = t.lacks_unsure ? t.lacks_from : UINT64_MAX;
 	}
-	return 0;
+	return folded_to;
 }
 
 bool

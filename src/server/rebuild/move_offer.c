@@ -301,9 +301,10 @@ object_see(const struct vos_change *ch, void *arg)
 		if (goal[m].vacant || goal[m].target_id == now.members[m].target_id)
 			continue;
 		rc = move_check_copies(s->cont, ch->oid.id, now.first);
-		if (rc != 0)
-			return rc == -DER_DATA_LOSS ? 0 : rc;
-		rc = move_gives(s->cont, &now, member, m);
+		if (rc != 0 && rc != -DER_DATA_LOSS)
+			return rc;
+		/* What is left of a lost group moves as it is. */
+		rc = rc == 0 ? move_gives(s->cont, &now, member, m) : m == member;
 		/* A giver has taken part in every change of the group. */
 		s->cont->takers->by_id[goal[m].target_id] |= rc > 0 || !is_lean(s);
 		if (s->goal == SCAN_TAKERS)

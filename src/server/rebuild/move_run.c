@@ -245,6 +245,8 @@ step_run(struct pass *p, enum step step)
 {
 	if (step != STEP_PURGE)
 		return step == STEP_READY ? get_ready(p) : copy(p);
+	if ((pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_FORMER) != 0)
+		return 0;
 	snprintf(p->at, sizeof(p->at), "deleting shards");
 	return each_own_cont(p, purge_cont);
 }

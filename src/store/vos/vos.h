@@ -809,6 +809,7 @@ struct vos_change {
 	bool punched;           /* SINGLE, RECX: nothing is there from this version on */
 	struct vos_epoch_op at; /* SINGLE, RECX: of the version */
 	bool kept;              /* RECX: held until vos_release() */
+	bool pins;              /* RECX: written with VOS_HOLD_HIDDEN */
 	daos_recx_t recx;       /* RECX */
 	uint64_t rec_size;      /* SINGLE: bytes of the value; RECX: of a record */
 	uint32_t whole;         /* SINGLE: not 0: they are a part of a value of so many bytes */

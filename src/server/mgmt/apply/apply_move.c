@@ -63,8 +63,11 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool f
 		rc = -DER_RF;
 	else if (any)
 		state_targets_abandon(a->st, pool, &dead, force);
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		pool->targets[i].marked = false;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		t->marked = false;
+		if (force && t->former && t->recalled == 0 && target_set_has(set, t))
+			st_target_forget_copy(t);
+	}
 	return rc != 0 ? rc : retire(a->st, pool, set, true);
 }
 

@@ -117,7 +117,8 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 		    sum.gone ? "some of its data is lost, and " : "", ms_epoch_text(sum.from, from),
 		    ms_epoch_text(sum.to, to));
 	else if (sum.gone)
-		what = "some of its data is lost, and gives errors. Accept that to use the rest";
+		what = "some of its data is lost, and gives errors. Accept that to use the rest. "
+		       "What is left of a damaged object may be outdated";
 	f.text = health_text(h, "Container %s of pool %s is UNCLEAN: %s.", name, pool_name, what);
 	f.command = health_text(h, "daos container set-prop %s %s status:HEALTHY", pool_name, name);
 	if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {

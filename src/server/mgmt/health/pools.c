@@ -133,6 +133,11 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.text = health_text(
 		    h, "The rebuild of pool %s waits for rank %u%s.", name, awaited->rank,
 		    awaited->needed ? ", which has the last copy of some data" : "");
+		if (awaited->needed)
+			f.text = health_text(h,
+					     "%s If it is gone for good, give that up with 'dmg "
+					     "pool exclude %s --ranks=%u --force'.",
+					     f.text, name, awaited->rank);
 		f.command = health_start_command(h, f.ranks, f.rank_nr);
 	} else if (busy) {
 		f.kind = degraded ? "pool_degraded" : "pool_rebuilding";

@@ -59,13 +59,16 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 	const struct st_target *old = state_target(pool, run->rank, run->index + n);
 	struct st_target t = old != NULL ? *old : (struct st_target){.blank = true};
 
-	if (t.fseq != run->fseq || (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL))
+	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
+	t.former &= (run->copy & TGT_COPY_FORMER) != 0;
+	if (t.fseq != run->fseq ||
+	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !t.former))
 		st_target_forget_copy(&t);
 	if (t.state != run->state)
 		t.down_ms = now_ms;
-	if (t.goal != run->goal || t.role != run->role)
+	if (t.recalled == 0 && (t.goal != run->goal || t.role != run->role))
 		t.retire = run->goal == TGT_ROLE_OUT && run->state == TGT_ST_UPIN;
-	if (run->state == TGT_ST_UPIN)
+	if (run->state == TGT_ST_UPIN || t.recalled != 0)
 		t.leave = 0;
 	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
 		t.leave = run->goal;
@@ -78,7 +81,7 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 	t.lacks_from = run->lacks_from;
 	t.lacks_unsure = run->lacks_unsure;
 	t.up_ver = run->up_ver;
-	t.role = run->role;
+	t.role = t.recalled != 0 ? TGT_ROLE_IN : run->role;
 	t.out_seq = run->out_seq;
 	t.in_seq = run->in_seq;
 	t.goal = run->goal;

@@ -59,10 +59,11 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->lacks_from = t->lacks_from;
 	m->lacks_unsure = t->lacks_unsure;
 	m->up_ver = t->up_ver;
-	m->role = t->role;
+	m->role = st_target_map_role(t);
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
-	m->goal = t->goal;
+	m->goal = t->goal == t->role ? m->role : t->goal;
+	m->copy = st_target_copy(t);
 	m->failed = t->failed;
 }
 

@@ -174,6 +174,8 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].reverted = pool->targets[i].reverted;
 		t[i].needed = pool->targets[i].needed;
 		t[i].given_up = pool->targets[i].given_up;
+		t[i].former = pool->targets[i].former;
+		t[i].recalled = pool->targets[i].recalled;
 		tp[i] = &t[i];
 	}
 	set_bytes(&m.uuid, pool->uuid, sizeof(uuid_t));
@@ -586,6 +588,8 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .reverted = m->targets[i]->reverted,
 		    .needed = m->targets[i]->needed,
 		    .given_up = m->targets[i]->given_up,
+		    .former = m->targets[i]->former,
+		    .recalled = m->targets[i]->recalled,
 		};
 	if (m->state == POOL_ST_DESTROYING)
 		strcpy(pool->label, m->label);

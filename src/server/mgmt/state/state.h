@@ -156,11 +156,13 @@ struct st_target {
 	bool failed; /* as in Mgmt.Target */
 	bool blank;  /* nothing that it stores counts, so its storage may be formatted */
 	/* The rest is for the loss of other targets (state_cost.c), with FEAT_LAST_COPIES. */
-	uint64_t copy_to; /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
-	bool reverted;    /* that storage is from the past */
-	bool needed;      /* it has the last copy of some groups, and has not resynced since */
-	bool given_up;    /* an older copy has taken its place, so it must not serve again */
-	bool marked;      /* only while one command is applied */
+	uint64_t copy_to;  /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
+	bool reverted;     /* that storage is from the past */
+	bool needed;       /* it has the last copy of some groups, and has not resynced since */
+	bool given_up;     /* an older copy has taken its place, so it must not serve again */
+	bool former;       /* it was rebuilt elsewhere, and its copy is from before that */
+	uint32_t recalled; /* not 0: its role in the map, while the service counts it as IN */
+	bool marked;       /* only while one command is applied */
 };
 
 /* The rebuild of a pool that is under way, or the last one. */

@@ -103,10 +103,11 @@ is_in_doubt(const struct loss *loss, const struct st_target *t)
 	return loss->q->in_doubt != NULL && !in_set(loss, t) && loss->q->in_doubt(loss->q->arg, t);
 }
 
+/* A former owner only stands in for one of the others. */
 static bool
 lacks_newest(const void *loss, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && (in_set(loss, t) || is_behind(loss, t));
+	return t->role == TGT_ROLE_IN && !t->former && (in_set(loss, t) || is_behind(loss, t));
 }
 
 static bool
@@ -231,15 +232,23 @@ state_loss_hits(const struct state *st, const struct st_pool *pool, const struct
 
 /* --- the order of the failures --- */
 
+/* Is the copy of this target, which is away, at least as new as that epoch? */
+static bool
+reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
+{
+	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(t->down_ms)) >= epoch;
+}
+
 /* The place of a PARTIAL target of the set. It counts as the first to have failed, so placement
- * makes it vacant and keeps a member that has a copy. */
+ * makes it vacant and keeps a member that has a newer copy. */
 static uint32_t
 vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
 	uint32_t fseq = t->fseq;
 
 	for (const struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
-		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq)
+		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
+		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
 	return fseq;
 }
@@ -247,14 +256,21 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 static bool
 moves_first(const struct loss *loss, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_PARTIAL && loss->reverted_to == 0 && in_set(loss, t);
+	return t->role == TGT_ROLE_PARTIAL && in_set(loss, t);
 }
 
-/* Is the copy of this target, which is away, at least as new as that epoch? */
-static bool
-reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
+static void
+move_first(struct st_pool *pool, struct loss loss)
 {
-	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(t->down_ms)) >= epoch;
+	struct st_target kept;
+
+	if (loss.kept == NULL)
+		return;
+	kept = *loss.kept; /* its fseq changes below */
+	loss.kept = &kept;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (moves_first(&loss, t))
+			t->fseq = vacant_fseq(pool, &loss, t);
 }
 
 static bool
@@ -317,21 +333,51 @@ need_copies(struct st_pool *pool, const struct loss *loss)
 	}
 }
 
+static void
+resync_begin(struct st_pool *pool, struct st_target *t)
+{
+	t->state = TGT_ST_UP;
+	t->lacks_from = 1;
+	/* A rank reports all of its targets that resync at once. */
+	for (struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+		if (o->rank == t->rank && o->state == TGT_ST_UP)
+			o->up_ver = pool->map_version;
+}
+
 /* A PARTIAL target that runs has not resynced, because it was vacant. */
 static void
 resync_needed(struct st_pool *pool)
 {
-	struct st_target *end = pool->targets + pool->target_nr;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->needed && t->state == TGT_ST_UPIN)
+			resync_begin(pool, t);
+}
 
-	for (struct st_target *t = pool->targets; t < end; t++) {
-		if (!t->needed || t->state != TGT_ST_UPIN)
+static bool
+loses_groups(const struct st_pool *pool, const struct loss *loss)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if ((cost_of(pool->conts.v[i], loss) & COST_GONE) != 0)
+			return true;
+	return false;
+}
+
+/* Targets that were rebuilt elsewhere become members with the oldest copies. Like storage from the
+ * past, they may have missed EC aggregations. */
+static void
+recall_formers(struct st_pool *pool, const struct loss *loss)
+{
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (!t->former || t->copy_to == 0 || t->recalled != 0 || in_set(loss, t) ||
+		    state_rank_is_removed(loss->st, t->rank))
 			continue;
-		t->state = TGT_ST_UP;
+		t->recalled = t->role;
+		t->role = t->goal = TGT_ROLE_IN;
+		t->reverted = true;
+		t->fseq = 0;
 		t->lacks_from = 1;
-		/* A rank reports all of its targets that resync at once. */
-		for (struct st_target *o = pool->targets; o < end; o++)
-			if (o->rank == t->rank && o->state == TGT_ST_UP)
-				o->up_ver = pool->map_version;
+		if (t->state == TGT_ST_UPIN)
+			resync_begin(pool, t);
 	}
 }
 
@@ -347,7 +393,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 	m->rank = t->rank;
 	m->index = t->index;
 	m->in_ver = t->in_ver;
-	m->role = m->goal = t->role;
+	m->role = m->goal = st_target_map_role(t);
+	m->copy = st_target_copy(t);
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 	if ((pool->features & FEAT_PARTIAL_REBUILD) != 0)
@@ -378,6 +425,7 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	mgmt__pool_map__init(map);
 	map->pool_uuid = msg_uuid(pool->uuid);
 	map->version = pool->map_version;
+	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
 	map->targets = must(arena_alloc(a, pool->target_nr * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
@@ -423,12 +471,14 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	struct st_target *end = pool->targets + pool->target_nr;
 	struct loss_question q = {.set = set};
 	struct loss loss = loss_of(st, pool, &q);
-	struct loss_span span = span_of(pool, &loss);
 	Mgmt__PoolMap *map = NULL;
 	struct arena arena = {0};
-	struct st_target kept;
+	struct loss_span span;
 	bool recent = false;
 
+	if (loses_groups(pool, &loss))
+		recall_formers(pool, &loss);
+	span = span_of(pool, &loss);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		uint32_t cost = cost_of(pool->conts.v[i], &loss);
 		Mgmt__Loss m = MGMT__LOSS__INIT;
@@ -447,13 +497,7 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	arena_fini(&arena);
 	if (recent)
 		need_copies(pool, &loss);
-	if (loss.kept != NULL) { /* its fseq changes below */
-		kept = *loss.kept;
-		loss.kept = &kept;
-	}
-	for (struct st_target *t = pool->targets; t < end; t++)
-		if (moves_first(&loss, t))
-			t->fseq = vacant_fseq(pool, &loss, t);
+	move_first(pool, loss);
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t))
 			continue;
@@ -493,6 +537,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	}
 	arena_fini(&arena);
 	need_copies(pool, &loss);
+	move_first(pool, loss);
 	for (const struct st_target *t = pool->targets; t < end; t++)
 		if (is_ordered(t) && !in_set(&loss, t) && reaches(st, t, epoch))
 			fseq = MIN(fseq, t->fseq);

@@ -213,9 +213,9 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (t->needed && t->role == TGT_ROLE_IN)
-			return false; /* its groups would keep an empty member, or skip its resync
-				       */
+		/* Its groups would keep an empty member, or skip its resync. */
+		if ((t->needed && t->role == TGT_ROLE_IN) || t->recalled != 0)
+			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 		if (t->role == TGT_ROLE_IN && t->state != TGT_ST_DOWN && t->rank != last_rank) {
 			last_rank = t->rank;
@@ -369,7 +369,7 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 		t->given_up |= recent && t->role == TGT_ROLE_IN;
 		written_off |= recent || t->copy_to == 0;
 	}
-	/* Otherwise the rebuild still counts on their copies where the others are corrupt. */
+	/* Otherwise a target that returns in time needs only what it missed. */
 	if (written_off)
 		go_first(pool, set);
 	pool->move.status = 0;
@@ -410,6 +410,9 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 		       uint64_t spared_to)
 {
 	state_map_changed(st, pool);
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->former && target_set_has(q->set, t))
+			st_target_forget_copy(t);
 	if (spared_to != 0)
 		state_loss_record_reverted(st, pool, q, spared_to);
 	for (uint32_t i = 0; i < pool->target_nr; i++) {

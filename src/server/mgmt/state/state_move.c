@@ -103,6 +103,8 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 		if (move->status == 0 && is_leaving(t))
 			goal = t->leave;
+		else if (move->status == 0 && t->recalled != 0)
+			goal = t->recalled;
 		else if (move->status == 0 &&
 			 (all_there || (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
@@ -161,6 +163,50 @@ unseen_width(const struct st_pool *pool)
 	return MAX(nr, pool->move.width);
 }
 
+static bool
+changes_other_role(const struct st_target *t)
+{
+	return has_goal(t) && t->role != TGT_ROLE_IN;
+}
+
+static bool
+ends_partial(const struct st_target *t)
+{
+	return t->goal == TGT_ROLE_PARTIAL;
+}
+
+/* Targets that leave while they are down keep their shards. Those are of use as long as undoing
+ * the departures gives the layout that they belong to (pool_map_former()). PARTIAL members would
+ * not resync from them. */
+static void
+note_formers(struct st_pool *pool)
+{
+	bool undoable = !any_target(pool, changes_other_role) && !any_target(pool, ends_partial);
+
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (has_goal(t))
+			t->former = t->state == TGT_ST_DOWN && !t->reverted && !t->given_up &&
+				    t->recalled == 0;
+		t->former &= undoable && t->copy_to != 0;
+	}
+}
+
+/* All members have just answered, so former owners that run may delete their shards. Returns
+ * whether there are any. */
+static bool
+release_formers(struct st_pool *pool)
+{
+	bool whole = !any_target(pool, st_target_away), any = false;
+
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (t->former && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
+			st_target_forget_copy(t);
+			any = true;
+		}
+	}
+	return any;
+}
+
 /* As cluster/map has computed the goal: those that leave do so after all that left or entered
  * before, and new ones enter after that. */
 static void
@@ -175,15 +221,17 @@ reach_goals(struct st_pool *pool)
 		partial |= t->goal == TGT_ROLE_PARTIAL;
 	}
 	pool->move.width = MAX(pool->move.goal_width, partial ? unseen_width(pool) : 0);
+	note_formers(pool);
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
-			t->out_seq = last_seq + 1;
+			t->out_seq = t->recalled != 0 ? t->out_seq : last_seq + 1;
+			t->recalled = 0;
 			t->lacks_from = 0; /* nobody keeps history for it any longer */
 			t->lacks_unsure = false;
 			if (t->state == TGT_ST_UP)
 				t->state = TGT_ST_UPIN;
 		}
-		if (t->goal != TGT_ROLE_PARTIAL)
+		if (t->goal != TGT_ROLE_PARTIAL && !t->former)
 			st_target_forget_copy(t);
 		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
 			t->in_seq = last_seq + 2;
@@ -204,7 +252,8 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		if (pool->targets[i].state == TGT_ST_UPIN && !pool->targets[i].failed)
 			pool->targets[i].blank = false;
-	move->phase = next;
+	if (move->phase != MOVE_PURGE || !release_formers(pool))
+		move->phase = next;
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;
 	if (cut_over) {
@@ -221,7 +270,7 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (has_goal(t) && !is_leaving(t))
+		if (has_goal(t) && !is_leaving(t) && t->recalled == 0)
 			t->retire = t->role != TGT_ROLE_IN;
 	}
 	pool->move.status = rc;

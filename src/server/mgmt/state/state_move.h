@@ -39,9 +39,25 @@ static inline void
 st_target_forget_copy(struct st_target *t)
 {
 	t->copy_to = 0;
-	t->reverted = t->needed = t->given_up = false;
+	t->reverted = t->needed = t->given_up = t->former = false;
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
+}
+
+/* Its role in the map. */
+static inline uint32_t
+st_target_map_role(const struct st_target *t)
+{
+	return t->recalled != 0 ? t->recalled : t->role;
+}
+
+/* enum tgt_copy. */
+static inline uint32_t
+st_target_copy(const struct st_target *t)
+{
+	return (t->copy_to != 0 ? TGT_COPY_KEPT : 0) |
+	       (t->copy_to != 0 && t->former ? TGT_COPY_FORMER : 0) |
+	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0);
 }
 
 /* Is it DOWN, with shards that wait for its return? */

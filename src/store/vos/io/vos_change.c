@@ -191,6 +191,7 @@ change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, b
 		    .at = {.epoch = ver.epoch, .op = vos_ver_ord(&ver).op},
 		    .punched = ver.kind == VOS_VER_PUNCH,
 		    .kept = ver.op_kept & VOS_VER_KEPT,
+		    .pins = ver.op_kept & VOS_VER_PART,
 		};
 
 		if (ver.epoch <= c->q->lo)

@@ -1,7 +1,9 @@
 /* The objects of a run, what was written to them, and what must be left of that. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "cluster/map/ec_layout.h"
 #include "cluster/map/map.h"
 #include "pairs.h"
 #include "server/engine/engine_internal.h"
@@ -56,13 +58,31 @@ model_look(struct run *r)
 {
 	const struct pool_map *map = newest_map(r);
 
+	/* The pool gives up a former owner when groups stay on targets that have left. */
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
+		r->former.struck &= pool_map_target(map, i).role != TGT_ROLE_PARTIAL;
 	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++) {
 		uint32_t nodes[ENGINE_NR] = {0};
 		struct oclass_shape shape;
 
 		o->ever |= members_of(r, map, o->oid, nodes, &shape);
-		o->moved |= memcmp(nodes, o->members, sizeof(nodes)) != 0;
+		for (uint32_t m = 0; m < shape.group_size; m++)
+			o->ever_at[m] |= 1u << nodes[m];
 	}
+}
+
+void
+model_rebuilt(struct run *r)
+{
+	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++) {
+		uint32_t before = o->ever;
+		struct oclass_shape shape;
+
+		o->ever = members_of(r, newest_map(r), o->oid, o->members, &shape);
+		o->heir = o->ever & ~before;
+		memset(o->ever_at, 0, sizeof(o->ever_at));
+	}
+	model_look(r);
 }
 
 /* --- reading and writing --- */
@@ -157,7 +177,8 @@ model_begin(struct run *r)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_2G1,   OC_EC_2P1G1, OC_EC_2P1G1, OC_RP_2G1,
 						   OC_EC_2P1G1, OC_RP_3G1,   OC_EC_2P2G1};
-	uint32_t both = 1u << r->victims[0].node | 1u << r->victims[1].node;
+	uint32_t both =
+	    1u << r->victims[0].node | 1u << (r->former.struck ? &r->former : &r->victims[1])->node;
 	daos_handle_t coh = r->sc.clients[0].coh;
 	uint64_t serial = roll(r, 1000000);
 
@@ -179,6 +200,7 @@ model_begin(struct run *r)
 		for (uint32_t kind = SLOT_SMALL; kind <= STRIPE; kind++)
 			SC_RC(write_one(o, kind));
 	}
+	model_look(r);
 }
 
 void
@@ -193,67 +215,95 @@ model_end(struct run *r)
 
 enum demand { MAY_FAIL, MAY_BE_OLDER, NEWEST };
 
-/* Must the cell be computed from parity that has missed a write to the other cell? That write drops
- * the old cell after a fold, and beside a snapshot nobody can tell whether it has. */
-static bool
-needs_outdated_parity(const struct obj *o, uint32_t kind)
+/* When the slot last changed. A write that has failed may have replaced the acknowledged one. */
+static uint32_t
+changed_at(const struct slot *s)
 {
-	const struct victim *victims = o->run->victims;
-	const struct slot *other = &o->slots[kind == SLOT_CELL0 ? SLOT_CELL1 : SLOT_CELL0];
-	uint32_t at = other->tried > other->acked ? UINT32_MAX : other->acked_at;
+	return s->tried > s->acked ? UINT32_MAX - 1 : s->acked_at;
+}
 
-	for (uint32_t i = 0; o->data_nr != 0 && o->tolerated == 1 && kind <= SLOT_CELL1 && i < 2;
-	     i++) {
-		const struct victim *parity = &victims[i], *cell = &victims[1 - i];
-		bool missed = at >= parity->has_until ||
-			      (parity->lost_at != 0 && other->acked > o->slots[kind].acked);
+/* The victims among the members whose storage has no write from this time. */
+static uint32_t
+lacking_at(const struct obj *o, uint32_t at)
+{
+	uint32_t mask = 0;
 
-		if (parity->struck && cell->struck && missed &&
-		    (cell->lost_at != 0 || parity->lost_at != 0) &&
-		    (parity->lost_at != 0 || o->run->has_snapshot) &&
-		    (o->moved ||
-		     (parity->node == o->members[o->data_nr] && cell->node == o->members[kind])))
-			return true;
-	}
-	return false;
+	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++)
+		if (v->struck && at >= v->has_until)
+			mask |= 1u << v->node;
+	return mask & o->ever;
+}
+
+static bool
+exceeds(const struct obj *o, uint32_t nodes)
+{
+	return (uint32_t)__builtin_popcount(nodes) > o->tolerated;
+}
+
+/* Does the former owner have a shard in the place of an empty member? */
+static bool
+has_former(const struct obj *o)
+{
+	return o->run->former.struck && (o->heir & lacking_at(o, 0)) != 0;
+}
+
+/* What is left of such a group has no redundancy. */
+static bool
+is_lost(const struct obj *o)
+{
+	return exceeds(o, lacking_at(o, 0)) && !has_former(o);
+}
+
+/* Does a member of a coded group have the value as it was written? */
+static bool
+is_stored_plain(const struct obj *o, uint32_t kind, uint32_t lacking)
+{
+	struct ec_layout layout = {.k = o->data_nr, .p = o->tolerated};
+	struct sc_value v;
+	uint32_t one;
+
+	if (kind != SLOT_SMALL)
+		return kind != SLOT_LARGE && (o->ever_at[kind] & lacking) == 0;
+	sc_value_init(&v, NULL, 0);
+	one = ec_single_member(o->oid, &layout, v.dkey.iov_buf, v.dkey.iov_len);
+	return (o->ever_at[one] & lacking) == 0 || (o->ever_at[o->data_nr] & lacking) == 0;
+}
+
+/* A cell can be computed only from shards of one time. EC aggregation replaces those after a write
+ * to the other cell. It waits for a member that is down, but not for storage from the past. */
+static uint32_t
+stripe_changed_at(const struct obj *o, uint32_t kind)
+{
+	bool past = false;
+
+	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++)
+		past |= v->struck && v->lost_at != 0 && v->has_until != 0;
+	if ((!past && !has_former(o)) || o->data_nr == 0 || kind > SLOT_CELL1)
+		return changed_at(&o->slots[kind]);
+	/* The disk may have been copied between a partial write and its aggregation. */
+	if (past && o->slots[SLOT_CELL0].tried != o->slots[SLOT_CELL1].tried)
+		return UINT32_MAX - 1;
+	return MAX(changed_at(&o->slots[SLOT_CELL0]), changed_at(&o->slots[SLOT_CELL1]));
 }
 
 /* This uses only what the test has done to the engines, and nothing that the service believes. */
 static enum demand
 demand_of(const struct obj *o, uint32_t kind)
 {
+	const struct victim *victims = o->run->victims;
 	const struct slot *s = &o->slots[kind];
-	uint32_t lacking = 0, empty_nr = 0;
-	bool lost = false, older = false;
+	uint32_t at = stripe_changed_at(o, kind);
+	bool lost = false;
 
-	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++) {
-		/* A write that has failed may have replaced the acknowledged one. */
-		uint32_t at = s->tried > s->acked ? UINT32_MAX - 1 : s->acked_at;
-
-		if (!v->struck || (o->ever >> v->node & 1) == 0 || at < v->has_until)
-			continue;
-		lacking |= 1u << v->node;
-		lost |= s->acked < v->lost_at;
-		older |= v->has_until != 0;
-		empty_nr += v->has_until == 0;
-	}
-	/* A coded group without enough members serves nothing, not even the cells that are left. */
-	if (o->data_nr != 0 && empty_nr > o->tolerated)
-		return MAY_FAIL;
-	if (needs_outdated_parity(o, kind))
-		return MAY_FAIL;
-	if (!lost || (uint32_t)__builtin_popcount(lacking) <= o->tolerated)
+	for (const struct victim *v = victims; v < victims + 2; v++)
+		lost |= (lacking_at(o, at) >> v->node & 1) != 0 && s->acked < v->lost_at;
+	if (!lost || !exceeds(o, lacking_at(o, at)))
+		return NEWEST;
+	if (has_former(o) && at < o->run->former.has_until)
 		return NEWEST;
 	if (o->data_nr == 0)
-		return older ? MAY_BE_OLDER : MAY_FAIL;
-	if (o->moved || s->tried > s->acked)
-		return MAY_FAIL;
-	/* A cell is on its data member, and a write that was not coded on the parity member too. */
-	if (kind <= SLOT_CELL1 && (lacking >> o->members[kind] & 1) == 0)
-		return NEWEST;
-	if (kind == SLOT_SMALL && (lacking >> o->members[o->data_nr] & 1) == 0)
-		return NEWEST;
-	return MAY_FAIL;
+		return is_lost(o) ? MAY_FAIL : MAY_BE_OLDER;
+	return is_stored_plain(o, kind, lacking_at(o, changed_at(s))) ? NEWEST : MAY_FAIL;
 }
 
 static void
@@ -312,7 +362,7 @@ model_check_again(struct run *r)
 							  : s->seen == 0;
 			int version = damaged ? 0 : read_one(o, kind);
 
-			if (!damaged && version != (int)s->seen)
+			if (!damaged && version != (int)s->seen && !is_lost(o))
 				slot_fail(o, kind, version, "changed by one more fault");
 		}
 	}

@@ -22,8 +22,9 @@ struct obj {
 	uint32_t data_nr, tolerated; /* data_nr 0: replicas */
 	uint32_t members[ENGINE_NR]; /* nodes, at first */
 	uint32_t ever;               /* mask of the nodes that have been members */
-	bool moved;
-	bool busy; /* a write is under way, or one has failed */
+	uint32_t ever_at[ENGINE_NR]; /* the same for each member */
+	uint32_t heir;               /* mask of the node that got the shard of run.former */
+	bool busy;                   /* a write is under way, or one has failed */
 	struct slot slots[SLOT_NR];
 };
 
@@ -49,11 +50,11 @@ struct run {
 	uint32_t version;
 	struct obj objs[OBJ_NR];
 	struct victim victims[2];
+	struct victim former; /* if struck: it was rebuilt elsewhere before the faults */
 	enum node_state states[ENGINE_NR];
 	uint32_t vain_starts[ENGINE_NR];
 	bool warned;   /* the operator has run a command of which it knew that it loses data */
 	bool accepted; /* and one that accepts older data */
-	bool has_snapshot;
 	bool verbose;
 };
 
@@ -72,6 +73,8 @@ void model_begin(struct run *r);
 void model_write(struct run *r, uint32_t one_in);
 /* Call this often enough to see each layout. */
 void model_look(struct run *r);
+/* The shards of run.former have moved. */
+void model_rebuilt(struct run *r);
 /* Read everything, and compare it with what the surviving storage can give. */
 void model_check(struct run *r, bool settled);
 /* What the last check has read is still there. */

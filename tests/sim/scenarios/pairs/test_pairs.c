@@ -7,10 +7,12 @@
  *	3. Nothing is lost by a command of which health has not said so.
  *	4. Health says "healthy" in the end. Whenever it does, one more fault costs nothing.
  *
- * Consecutive seeds go through every ordered pair of the faults.
+ * Consecutive seeds go through every ordered pair of the faults. With "rebuilt", a third engine
+ * has failed before them, and its shards were rebuilt elsewhere.
  *
- *	test_sim_pairs [FAULT FAULT]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds;
- *					SIM_VERBOSE shows the findings and the commands
+ *	test_sim_pairs [rebuilt] [FAULT FAULT]
+ *
+ * SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds. SIM_VERBOSE shows findings and commands.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -29,7 +31,8 @@ enum {
 	SCM_BYTES = 16 << 20, /* per target */
 	NVME_BYTES = 16 << 20,
 	REBUILD_DELAY_SEC = 5,
-	MARKED_SEC = 3, /* then the service recognizes a copy that lacks a write */
+	MARKED_SEC = 3,     /* then the service recognizes a copy that lacks a write */
+	CONFIRMED_SEC = 30, /* then it knows that an engine has all earlier writes */
 	ROUNDS_MAX = 120,
 };
 
@@ -184,6 +187,7 @@ static const struct fault {
 enum { FAULT_NR = sizeof(faults) / sizeof(faults[0]) };
 
 static const struct fault *named[2];
+static bool with_former;
 
 /* --- a run --- */
 
@@ -198,6 +202,7 @@ copy_disk(struct strike *s)
 	r->version++;
 	pass_ms(r, 1000);
 	model_write(r, 2);
+	sc_join(&r->sc, 5 * SC_SEC); /* they may wait until the first victim is down */
 	pass_ms(r, MARKED_SEC * 1000);
 }
 
@@ -263,12 +268,15 @@ begin(uint64_t seed)
 	stores_pool(&r->sc, 0, r->pool);
 	r->victims[0].node = roll(r, ENGINE_NR);
 	r->victims[1].node = (r->victims[0].node + 1 + roll(r, ENGINE_NR - 1)) % ENGINE_NR;
+	r->former.struck = with_former;
+	while (with_former &&
+	       (r->former.node == r->victims[0].node || r->former.node == r->victims[1].node))
+		r->former.node = roll(r, ENGINE_NR);
 	model_begin(r);
 	if (variant / 24 % 2 ==
 	    0) { /* older versions then stay beneath the ones that are dropped */
 		daos_epoch_t epoch;
 
-		r->has_snapshot = true;
 		SC_RC(daos_cont_create_snap(r->sc.clients[0].coh, &epoch, NULL, NULL));
 		model_write(r, 1);
 		SC_CHECK(sc_join(&r->sc, 10 * SC_SEC));
@@ -276,12 +284,31 @@ begin(uint64_t seed)
 	return r;
 }
 
+static void
+rebuild_former(struct run *r)
+{
+	struct sc *sc = &r->sc;
+
+	sim_run_for(sc->sim, CONFIRMED_SEC * SC_SEC);
+	note(r, "node %u (rank %u) is rebuilt", r->former.node, sc->nodes[r->former.node].rank);
+	r->former.has_until = ++r->version;
+	sc_crash(sc, r->former.node);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	sc_targets(sc, "tank", roll(r, 2) == 0 ? TARGETS_REBUILD_START : TARGETS_EXCLUDE,
+		   1u << r->former.node, false, 10 * SC_SEC);
+	SC_CHECK(sc_wait_rebuilt(sc, "tank", 60 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(sc, 5, 120 * SC_SEC));
+	model_rebuilt(r);
+	model_write(r, 3);
+	pass_ms(r, roll(r, 6000));
+}
+
 /* The first fault may be noticed, rebuilt or mended before the second one. */
 static void
 between(struct run *r)
 {
 	static const uint32_t pauses_ms[] = {0, 500, 4000, 4000, 8500, 10000};
-	uint32_t rounds = roll(r, 3) == 0 ? roll(r, 6) : 0;
+	uint32_t rounds = roll(r, 3) == 0 && !with_former ? roll(r, 6) : 0;
 
 	pass_ms(r, pauses_ms[roll(r, 6)] + roll(r, 100));
 	if (roll(r, 4) != 0)
@@ -309,6 +336,23 @@ mend(struct run *r)
 	}
 }
 
+/* The records of the losses still name the victim as one with a copy. */
+static void
+replace_victim(struct run *r)
+{
+	uint32_t node = r->victims[roll(r, 2)].node;
+
+	if (!r->warned || r->sc.nodes[node].engine == NULL)
+		return;
+	note(r, "node %u gets a new disk", node);
+	engine_hand_over(r->sc.nodes[node].engine);
+	sc_stop(&r->sc, node);
+	sc_wipe(&r->sc, node);
+	r->states[node] = NODE_EMPTY;
+	mend(r);
+	model_check_again(r);
+}
+
 static void
 one_more(struct run *r)
 {
@@ -334,6 +378,8 @@ run(uint64_t seed)
 	struct strike strikes[2] = {{r, &r->victims[0]}, {r, &r->victims[1]}};
 	bool copy_early = roll(r, 2) == 0;
 
+	if (with_former)
+		rebuild_former(r);
 	if (second->strike == reverted && copy_early)
 		copy_disk(&strikes[1]);
 	if (first->strike == reverted)
@@ -348,6 +394,7 @@ run(uint64_t seed)
 	SC_CHECK(sc_join(&r->sc, 150 * SC_SEC));
 	mend(r);
 	model_check(r, true);
+	replace_victim(r);
 	one_more(r);
 	model_end(r);
 	sc_disconnect(&r->sc);
@@ -358,17 +405,22 @@ run(uint64_t seed)
 int
 main(int argc, char **argv)
 {
+	const char *program = argv[0];
 	char command[160];
 
+	with_former = argc > 1 && strcmp(argv[1], "rebuilt") == 0;
+	argc -= with_former;
+	argv += with_former;
 	for (int i = 0; argc == 3 && i < 2; i++)
 		for (const struct fault *f = faults; f < faults + FAULT_NR; f++)
 			named[i] = strcmp(f->name, argv[i + 1]) == 0 ? f : named[i];
 	if (argc != 1 && (named[0] == NULL || named[1] == NULL)) {
-		fprintf(stderr, "usage: %s [FAULT FAULT], with two faults of its table\n", argv[0]);
+		fprintf(stderr, "usage: %s [rebuilt] [FAULT FAULT], with two faults of its table\n",
+			program);
 		return 2;
 	}
-	snprintf(command, sizeof(command), "%s %s %s", argv[0], argc == 3 ? argv[1] : "",
-		 argc == 3 ? argv[2] : "");
+	snprintf(command, sizeof(command), "%s %s %s %s", program, with_former ? "rebuilt" : "",
+		 argc == 3 ? argv[1] : "", argc == 3 ? argv[2] : "");
 	sc_run_seeds(command, argc == 3 ? 2 : 6, run);
 	return 0;
 }

@@ -1,0 +1,79 @@
+/*
+ * Giving up parity that may not fit an older cell.
+ *
+ * A data member with storage from the past cannot tell whether its cell was written before a fold
+ * that it has missed. If the others cannot compute the cell, the member keeps its own, which is the
+ * newest that is left. The parity must then never be combined with it.
+ */
+#define LOG_FACILITY "ec"
+#include "server/ec/ec_svc.h"
+
+#include "base/cleanup.h"
+#include "proto/object/ec_proto.h"
+#include "server/ec/ec_internal.h"
+#include "server/rebuild/catch.h"
+#include "server/rebuild/move.h"
+
+int co_fn
+ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)
+{
+	struct ec_key key = {.dkey = io->dkey, .akey = &io->iods[0].iod_name};
+	daos_recx_t recx = ec_parity_recx(&b->g.l, stripe);
+	int rc = 0;
+
+	for (uint32_t member = b->g.l.k; rc == 0 && member < b->g.l.k + b->g.l.p; member++) {
+		struct ec_msg m = ec_msg_of(b, member, &key, &recx, io->epoch);
+
+		m.rec_size = (uint32_t)io->iods[0].iod_size;
+		if ((b->away & 1u << member) == 0)
+			rc = ec_call(b, member, OPC_EC_VOID, &m, NULL, 0);
+	}
+	return rc;
+}
+
+static int co_fn
+void_enter(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY |
+							VOS_ORDER_ANEW};
+	daos_iod_t iod = {.iod_name = m->akey,
+			  .iod_type = DAOS_IOD_ARRAY,
+			  .iod_size = m->rec_size,
+			  .iod_nr = 1,
+			  .iod_recxs = &m->recx};
+	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
+			    .epoch = m->epoch,
+			    .op_nr = CATCH_OP_VOID,
+			    .dkey = &m->dkey,
+			    .iods = &iod,
+			    .iod_nr = 1,
+			    .lost = true,
+			    .order = &blind};
+	struct ec_bound b;
+	int rc = ec_bind(svc, cont, m->oid, m->shard, 0, &b);
+
+	if (rc != 0)
+		return rc;
+	if (m->recx.rx_idx < EC_PARITY_BIT || m->recx.rx_nr != b.g.l.cell_rec || m->rec_size == 0 ||
+	    !move_went_back(cont, m->oid, m->shard, m->epoch))
+		return -DER_INVAL;
+	return dtx_catch_write(b.g.vos, &io, NULL);
+}
+
+void co_fn
+ec_void_handle(struct rpc_in *in, void *arg)
+{
+	CLEANUP(freep)
+	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
+	struct cont_shard *cont;
+	struct ec_msg m;
+	int rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
+
+	if (rc == 0)
+		rc = ec_admit(arg, in, &m, &cont);
+	if (rc == 0) {
+		rc = void_enter(arg, cont, &m);
+		cont_leave(cont);
+	}
+	rpc_reply(in, rc, NULL, 0);
+}

@@ -1,0 +1,246 @@
+/*
+ * Pairs of faults that the model of test_pairs.c cannot judge: corrupt data, and a half-filled
+ *copy.
+ *
+ *	test_sim_corrupt [SCENE...]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_prop.h>
+
+#include "findings.h"
+#include "proto/object/catch_proto.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+#include "stores.h"
+
+enum { ENGINE_NR = 7, TIER_BYTES = 16 << 20, OBJ_NR = 4, VALUE_BYTES = 32 << 10 };
+
+/* The members of all objects begin with these nodes, and OTHER is none of them. */
+enum { CORRUPT = 1, GOOD = 5, CORRUPT_TOO = 2, OTHER = 6 };
+
+struct run {
+	struct sc sc;
+	char pool[37];
+	daos_handle_t objs[OBJ_NR];
+};
+
+static int
+transfer(struct run *r, uint32_t obj, const char *akey, bool write)
+{
+	static uint8_t buf[VALUE_BYTES], want[VALUE_BYTES];
+	struct sc_value v;
+	int rc;
+
+	memset(want, (int)obj + 1, sizeof(want));
+	memset(buf, 0, sizeof(buf));
+	sc_value_init(&v, write ? want : buf, VALUE_BYTES);
+	d_iov_set(&v.iod.iod_name, (void *)akey, strlen(akey));
+	if (write)
+		return daos_obj_update(r->objs[obj], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+				       NULL);
+	rc = daos_obj_fetch(r->objs[obj], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+	return rc == 0 && memcmp(buf, want, sizeof(buf)) != 0 ? -DER_MISMATCH : rc;
+}
+
+static struct run *
+begin(uint64_t seed, daos_oclass_id_t class, uint32_t rd_fac)
+{
+	static const uint32_t members[] = {CORRUPT, GOOD, CORRUPT_TOO, 3};
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32}};
+	struct run *r = calloc(1, sizeof(*r));
+	uint64_t serial = 0;
+	struct sc_value v;
+
+	SC_CHECK(r != NULL);
+	sc_open_tank(&r->sc, &conf, TIER_BYTES, TIER_BYTES);
+	sc_connect(&r->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 2, .dpp_entries = props});
+	SC_CHECK(sc_wait_replicas(&r->sc, 5, 60 * SC_SEC));
+	stores_pool(&r->sc, 0, r->pool);
+	sc_value_init(&v, NULL, 0);
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		daos_obj_id_t oid = sc_place(&r->sc, DAOS_OT_MULTI_HASHED, class, &v.dkey, members,
+					     rd_fac + 1 + oclass_is_ec(class), &serial);
+
+		SC_RC(daos_obj_open(r->sc.clients[0].coh, oid, DAOS_OO_RW, &r->objs[i], NULL));
+		SC_RC(transfer(r, i, "a", true));
+	}
+	sim_run_for(r->sc.sim, 30 * SC_SEC);
+	return r;
+}
+
+static void
+end(struct run *r)
+{
+	for (uint32_t i = 0; i < OBJ_NR; i++) {
+		SC_RC(transfer(r, i, "a", false));
+		SC_RC(daos_obj_close(r->objs[i], NULL));
+	}
+	sc_disconnect(&r->sc);
+	sc_close(&r->sc);
+	free(r);
+}
+
+static uint64_t
+roll(void *sim)
+{
+	return sim_rand_below(sim, UINT64_MAX);
+}
+
+/* All values of the node. The restart empties its cache. */
+static void
+corrupt(struct run *r, uint32_t node)
+{
+	struct mem_disk *disk = r->sc.nodes[node].disk;
+	char name[STORES_NAME];
+
+	sc_stop(&r->sc, node);
+	sc_start(&r->sc, node);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 60 * SC_SEC));
+	sim_run_for(r->sc.sim, 10 * SC_SEC);
+	stores_data_name(r->pool, 0, name);
+	mem_disk_rest(disk);
+	SC_CHECK(mem_disk_rot(disk, name, MEM_ROT_BIT, 1, roll, r->sc.sim) >= OBJ_NR);
+}
+
+static void
+take_down(struct run *r, uint32_t node)
+{
+	sc_stop(&r->sc, node);
+	sim_run_for(r->sc.sim, 8 * SC_SEC);
+}
+
+/* Returns the result of the rebuild. */
+static int
+exclude_good(struct run *r)
+{
+	struct sc_whole whole;
+
+	take_down(r, GOOD);
+	SC_RC(sc_targets(&r->sc, "tank", TARGETS_EXCLUDE, 1u << GOOD, false, 10 * SC_SEC));
+	if (r->sc.nodes[OTHER].engine == NULL)
+		sc_start(&r->sc, OTHER);
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	SC_RC(sc_ask_whole(&r->sc, "tank", &whole));
+	return whole.rebuild_rc;
+}
+
+/* Too few good copies are left without the rank that is down. */
+static void
+good_copy_of(uint64_t seed, daos_oclass_id_t class, uint32_t rd_fac, bool other_away)
+{
+	struct run *r = begin(seed, class, rd_fac);
+
+	corrupt(r, CORRUPT);
+	if (rd_fac == 2)
+		corrupt(r, CORRUPT_TOO);
+	if (other_away)
+		take_down(r, OTHER);
+	SC_CHECK(exclude_good(r) == -DER_RF);
+	SC_CHECK(sc_finding_nr(&r->sc, "rebuild_failed", GOOD) == 1);
+	sc_start(&r->sc, GOOD);
+	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 120 * SC_SEC));
+	end(r);
+}
+
+static void
+good_copy(uint64_t seed)
+{
+	good_copy_of(seed, OC_RP_2G1, 1, false);
+	good_copy_of(seed, OC_EC_2P1G1, 1, false);
+	good_copy_of(seed, OC_RP_3G1, 2, false);
+}
+
+static void
+others_away(uint64_t seed)
+{
+	good_copy_of(seed, OC_RP_3G1, 2, true);
+	good_copy_of(seed, OC_EC_2P2G1, 2, true);
+}
+
+/* The rebuild takes the value from the replica that is not corrupt. */
+static void
+other_source(uint64_t seed)
+{
+	struct run *r = begin(seed, OC_RP_3G1, 2);
+
+	corrupt(r, CORRUPT_TOO);
+	SC_RC(exclude_good(r));
+	end(r);
+}
+
+/* One read meets the damage. Health warns until all of it is repaired. */
+static void
+unrepaired(uint64_t seed)
+{
+	struct run *r = begin(seed, OC_RP_2G1, 1);
+
+	corrupt(r, CORRUPT);
+	SC_CHECK(sc_wait_finding(&r->sc, NULL, SC_ANY_NODE, false, 60 * SC_SEC));
+	/* For a while the client avoids an engine that has restarted. */
+	for (uint32_t i = 0; stores_repairs(&r->sc).found_nr == 0; i++) {
+		SC_CHECK(i < 60);
+		sim_run_for(r->sc.sim, SC_SEC);
+		SC_RC(transfer(r, 0, "a", false));
+	}
+	SC_CHECK(sc_wait_finding(&r->sc, "data_corrupt", CORRUPT, true, 2 * SC_SEC));
+	SC_CHECK(sc_wait_finding(&r->sc, NULL, SC_ANY_NODE, false, 60 * SC_SEC));
+	sc_crash(&r->sc, GOOD);
+	end(r);
+}
+
+static bool
+ends_resync(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
+}
+
+static void
+replace(struct run *r, uint32_t node)
+{
+	sc_crash(&r->sc, node);
+	sc_wipe(&r->sc, node);
+	sc_start(&r->sc, node);
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+}
+
+/* The source of a resync is lost. What has arrived is read, and nothing passes for absent. */
+static void
+half_filled(uint64_t seed)
+{
+	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS,
+					 .dpe_val =
+					     DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, 0)};
+	struct run *r = begin(seed, OC_RP_2G1, 1);
+
+	sim_net_lose_if(r->sc.sn, ends_resync, NULL);
+	replace(r, GOOD);
+	replace(r, CORRUPT);
+	sim_net_lose_if(r->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&r->sc, "tank", 60 * SC_SEC));
+	SC_CHECK(transfer(r, 0, "a", false) == -DER_DATA_LOSS);
+	SC_RC(daos_cont_set_prop(r->sc.clients[0].coh,
+				 &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &status}, NULL));
+	SC_RC(sc_targets(&r->sc, "tank", TARGETS_DRAIN, 1u << GOOD, false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 60 * SC_SEC));
+	SC_CHECK(transfer(r, 0, "b", false) == -DER_DATA_LOSS);
+	end(r);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"good-copy", good_copy},       {"others-away", others_away},
+	    {"other-source", other_source}, {"unrepaired", unrepaired},
+	    {"half-filled", half_filled},   {NULL},
+	};
+
+	sc_run_scenes(argc, argv, 2, scenes);
+	return 0;
+}
