@@ -421,6 +421,6 @@ main(int argc, char **argv)
 	}
 	snprintf(command, sizeof(command), "%s %s %s %s", program, with_former ? "rebuilt" : "",
 		 argc == 3 ? argv[1] : "", argc == 3 ? argv[2] : "");
-	sc_run_seeds(command, argc == 3 ? 2 : 6, run);
+	sc_run_seeds(command, argc == 3 ? 12 : 6, run);
 	return 0;
 }
