@@ -226,6 +226,7 @@ static void
 strike(struct strike *s, const struct fault *fault)
 {
 	struct run *r = s->r;
+	const struct sc_node *first = &r->sc.nodes[r->victims[0].node];
 
 	if (roll(r, 2) == 0) { /* in the middle of some writes */
 		model_write(r, 4);
@@ -234,6 +235,10 @@ strike(struct strike *s, const struct fault *fault)
 	note(r, "node %u (rank %u): %s", s->v->node, r->sc.nodes[s->v->node].rank, fault->name);
 	if (has_discarded(r, &r->victims[0]))
 		r->victims[0].has_until = 0;
+	/* The replacement of an empty disk was harmless when it was ordered, and takes effect now.
+	 */
+	r->warned |= r->victims[0].struck && first->replace && first->engine != NULL &&
+		     first->state != SYS_ST_JOINED;
 	s->v->struck = true;
 	s->v->has_until = ++r->version;
 	fault->strike(s);
