@@ -22,6 +22,11 @@ s3_key_limits() {
 	daos filesystem backup daos://tank/source s3://home/copies-of/mine
 	daos filesystem copy --src s3://home/copies-of/mine --dst restored
 	diff -r "$helpers/s3" restored/s3
+	# More long keys than one reply holds.
+	for i in {10..79}; do
+		daos s3 key create tank --buckets "$(printf many%01800d "$i")" >/dev/null
+	done
+	[ "$(daos s3 key list tank | grep -c many)" = 70 ]
 	daos s3 key delete tank "$AWS_ACCESS_KEY_ID"
 	daos s3 key list tank | not grep "$AWS_ACCESS_KEY_ID"
 }

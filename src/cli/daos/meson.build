@@ -16,5 +16,5 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
     s3_keys_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')
 
-test('s3_config', find_program('python3'), suite: 's3', timeout: 120, args: [files('mover/s3/test_config.py'),
+test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, args: [files('mover/s3/test_config.py'),
   executable('test_s3_config', 'mover/s3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])

@@ -47,6 +47,10 @@ keys_fail(struct cli *cli, int rc, const char *verb)
 {
 	char label[S3_KEYS_LABEL_MAX];
 
+	if (rc == -DER_NOSPACE)
+		return cli_fail(cli, rc,
+				"there is no room for more keys; `daos s3 key list` shows expired "
+				"ones to delete");
 	if (rc != -DER_NO_PERM)
 		return cli_fail_der(cli, rc, "failed to %s", verb);
 	return cli_fail_der(

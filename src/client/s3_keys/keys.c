@@ -18,6 +18,7 @@ enum {
 	NAME_BYTES = S3_KEY_ID_LEN + sizeof(LIMITED),
 	VALUE_BYTES = S3_KEY_BUCKETS_MAX + 3 * (S3_KEY_PREFIX_MAX + S3_KEY_USER_MAX) + 256,
 	FIRST_LIST_BYTES = 4096,
+	BATCH_NR = 64, /* keys in one request */
 };
 
 char *
@@ -205,58 +206,77 @@ s3_key_create(daos_handle_t poh, struct s3_key *key)
 	return rc;
 }
 
-/* -DER_NONEXIST also for an attribute that is no key of a known format. */
-static int
-key_read(daos_handle_t coh, const char *name, const struct s3_keys *known, struct s3_key *ret_key)
+static bool
+name_is_key(const char *name)
 {
-	char value[VALUE_BYTES] = "", *rest = value, *fields[5];
-	const bool limited = equal(name + strnlen(name, S3_KEY_ID_LEN), LIMITED);
-	size_t size = sizeof(value) - 1;
-	const struct s3_key *same;
-	int rc;
+	return strlen(name) == S3_KEY_ID_LEN || equal(name + strnlen(name, S3_KEY_ID_LEN), LIMITED);
+}
 
-	if (!limited && strlen(name) != S3_KEY_ID_LEN)
-		return -DER_NONEXIST;
-	*ret_key = (struct s3_key){0};
-	memcpy(ret_key->id, name, S3_KEY_ID_LEN);
-	if (known != NULL && (same = s3_keys_find(known, ret_key->id)) != NULL) {
-		*ret_key = *same;
-		return 0;
-	}
-	rc = daos_cont_get_attr(coh, 1, &name, (void *[]){value}, &size, NULL);
-	if (rc != 0)
-		return rc;
+static bool
+key_decode(const char *name, char *value, struct s3_key *key)
+{
+	const bool limited = name[S3_KEY_ID_LEN] != '\0';
+	char *fields[5];
+
+	*key = (struct s3_key){0};
 	for (int i = 0; i < 5; i++)
-		fields[i] = strsep(&rest, " ");
+		fields[i] = strsep(&value, " ");
 	if (fields[4] == NULL || !equal(fields[0], limited ? "2" : "1") ||
 	    strlen(fields[1]) != S3_SECRET_LEN || !s3_key_buckets_valid(fields[4]) ||
-	    (limited ? !limits_decode(or_empty(rest), ret_key) : rest != NULL))
-		return -DER_NONEXIST;
-	ret_key->read_only = !equal(fields[2], "rw");
-	ret_key->created = strtoll(fields[3], NULL, 10);
-	memcpy(ret_key->secret, fields[1], S3_SECRET_LEN);
-	memcpy(ret_key->buckets, fields[4], strlen(fields[4]) + 1);
-	return 0;
+	    (limited ? !limits_decode(or_empty(value), key) : value != NULL))
+		return false;
+	key->read_only = !equal(fields[2], "rw");
+	key->created = strtoll(fields[3], NULL, 10);
+	memcpy(key->id, name, S3_KEY_ID_LEN);
+	memcpy(key->secret, fields[1], S3_SECRET_LEN);
+	memcpy(key->buckets, fields[4], strlen(fields[4]) + 1);
+	return true;
+}
+
+/* Append those that exist and have a known format. If one of several is gone, or they exceed one
+ * reply, each half is read by itself. */
+static int
+keys_read(daos_handle_t coh, const char *const *names, uint32_t nr, struct s3_keys *keys)
+{
+	CLEANUP(freep)
+	char *room = must(calloc(nr, VALUE_BYTES));
+	size_t sizes[BATCH_NR];
+	void *values[BATCH_NR];
+	int rc;
+
+	for (size_t i = 0; i < nr; i++) {
+		values[i] = room + i * VALUE_BYTES;
+		sizes[i] = VALUE_BYTES - 1;
+	}
+	rc = daos_cont_get_attr(coh, (int)nr, names, values, sizes, NULL);
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		if (key_decode(names[i], values[i], &keys->v[keys->nr]))
+			keys->nr++;
+	if (rc == 0 || rc == -DER_TIMEDOUT || nr == 1)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	rc = keys_read(coh, names, nr / 2, keys);
+	return rc != 0 ? rc : keys_read(coh, names + nr / 2, nr - nr / 2, keys);
 }
 
 int
 s3_key_delete(daos_handle_t poh, const char *id)
 {
 	char limited[NAME_BYTES];
-	struct s3_key key;
+	struct s3_key key[2];
+	struct s3_keys found = {.v = key};
+	const char *names[] = {id, limited};
 	daos_handle_t coh;
 	int rc = container_open(poh, DAOS_COO_RW, false, &coh);
 
 	if (rc != 0)
 		return rc;
-	rc = key_read(coh, id, NULL, &key);
-	if (rc == -DER_NONEXIST && strlen(id) == S3_KEY_ID_LEN) {
-		snprintf(limited, sizeof(limited), "%s" LIMITED, id);
-		id = limited;
-		rc = key_read(coh, id, NULL, &key);
-	}
+	snprintf(limited, sizeof(limited), "%s" LIMITED, id);
+	if (strlen(id) == S3_KEY_ID_LEN)
+		rc = keys_read(coh, names, 2, &found);
 	if (rc == 0)
-		rc = daos_cont_del_attr(coh, 1, &id, NULL);
+		rc = found.nr == 0
+			 ? -DER_NONEXIST
+			 : daos_cont_del_attr(coh, 1, &names[s3_key_has_limits(key)], NULL);
 	daos_cont_close(coh, NULL);
 	return rc;
 }
@@ -296,34 +316,56 @@ s3_keys_fini(struct s3_keys *keys)
 	*keys = (struct s3_keys){0};
 }
 
+static int
+keys_collect(daos_handle_t coh, const char *names, size_t size, const struct s3_keys *known,
+	     struct s3_keys *keys)
+{
+	const char *batch[BATCH_NR];
+	uint32_t nr = 0;
+	int rc = 0;
+
+	for (const char *name = names; rc == 0 && name < names + size; name += strlen(name) + 1) {
+		char id[S3_KEY_ID_LEN + 1] = "";
+		const struct s3_key *same;
+
+		if (!name_is_key(name))
+			continue;
+		memcpy(id, name, S3_KEY_ID_LEN);
+		if (known != NULL && (same = s3_keys_find(known, id)) != NULL)
+			keys->v[keys->nr++] = *same;
+		else
+			batch[nr++] = name;
+		if (nr == BATCH_NR) {
+			rc = keys_read(coh, batch, nr, keys);
+			nr = 0;
+		}
+	}
+	return rc != 0 || nr == 0 ? rc : keys_read(coh, batch, nr, keys);
+}
+
 int
 s3_keys_load(daos_handle_t poh, const struct s3_keys *known, struct s3_keys *ret_keys)
 {
-	CLEANUP(freep)
-	struct s3_key *keys = NULL;
+	CLEANUP(s3_keys_fini)
+	struct s3_keys keys = {0};
 	CLEANUP(freep)
 	char *names = NULL;
 	daos_handle_t coh;
-	uint32_t nr = 0;
 	size_t size = 0;
 	int rc = container_open(poh, DAOS_COO_RO, false, &coh);
 
-	*ret_keys = (struct s3_keys){0};
+	*ret_keys = keys;
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
 	rc = names_list(coh, &names, &size);
-	if (rc == 0 && (keys = calloc(size / S3_KEY_ID_LEN + 1, sizeof(*keys))) == NULL)
+	if (rc == 0 && (keys.v = calloc(size / S3_KEY_ID_LEN + 1, sizeof(*keys.v))) == NULL)
 		rc = -DER_NOMEM;
-	for (size_t off = 0; rc == 0 && off < size; off += strlen(names + off) + 1) {
-		rc = key_read(coh, names + off, known, &keys[nr]);
-		nr += rc == 0;
-		if (rc == -DER_NONEXIST)
-			rc = 0;
-	}
+	if (rc == 0)
+		rc = keys_collect(coh, names, size, known, &keys);
 	daos_cont_close(coh, NULL);
 	if (rc != 0)
 		return rc;
-	qsort(keys, nr, sizeof(*keys), id_order);
-	*ret_keys = (struct s3_keys){steal_ptr(keys), nr};
+	qsort(keys.v, keys.nr, sizeof(*keys.v), id_order);
+	*ret_keys = (struct s3_keys){steal_ptr(keys.v), keys.nr};
 	return 0;
 }

@@ -53,7 +53,8 @@ def prefix() -> None:
     s3("GET", "/home/p/a &b/up/a &bc").fails(404, "NoSuchKey")
     s3("GET", "/home/p/a &b/../a &bc").fails(400, "InvalidArgument")
     for method in "GET", "PUT", "DELETE":
-        for path, query in (outside, {}), (outside, {"tagging": ""}), (outside, {"uploadId": theirs}), ("/home", {"cors": ""}), ("/new", {}):
+        for path, query in ((outside, {}), (outside, {"tagging": ""}), (outside, {"uploadId": theirs}),
+                            ("/home", {"cors": ""}), ("/new", {})):
             denied(s3(method, path, query))
     s3("DELETE", inside, {"uploadId": theirs}).fails(404, "NoSuchUpload")
     denied(s3.put(inside, b"", {"x-amz-copy-source": outside}))
@@ -116,16 +117,19 @@ def empty_directories() -> None:
 def cors() -> None:
     s3, page = key(), "https://a.site.test"
     rule = ("<CORSConfiguration><CORSRule><AllowedOrigin>https://*.site.test</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"
-            "<AllowedHeader>x-amz-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>9</MaxAgeSeconds></CORSRule></CORSConfiguration>")
+            "<AllowedHeader>x-amz-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>9</MaxAgeSeconds>"
+            "</CORSRule></CORSConfiguration>")
 
     def preflight(origin: str = page, method: str = "GET", headers: str = "X-Amz-Date, x-amz-a") -> Reply:
-        return s3.raw("OPTIONS", "/home/c", {"origin": origin, "access-control-request-method": method, "access-control-request-headers": headers})
+        return s3.raw("OPTIONS", "/home/c", {"origin": origin, "access-control-request-method": method,
+                                             "access-control-request-headers": headers})
     preflight().fails(403, "AccessForbidden")
     s3("PUT", "/home", {"cors": ""}, None, rule.encode()).ok()
     for old, new in ("GET", "PATCH"), ("site", "*"), ("ETag", "a&#10;b"), (">9", ">x"), ("AllowedOrigin", "ID"), ("ETag", "x" * 40000):
         assert s3("PUT", "/home", {"cors": ""}, None, rule.replace(old, new).encode()).status == 400
     assert s3("GET", "/home", {"cors": ""}).all("CORSRule/ExposeHeader") == ["ETag"]
-    for reply in preflight().ok(), s3("GET", "/home/absent", None, {"origin": page}), Client(PORTS[-1])("GET", "/home", None, {"origin": page}):
+    for reply in (preflight().ok(), s3("GET", "/home/absent", None, {"origin": page}),
+                  Client(PORTS[-1])("GET", "/home", None, {"origin": page})):
         assert [reply.headers["access-control-" + name] for name in ("allow-origin", "expose-headers", "max-age")] == [page, "ETag", "9"]
     for reply in preflight(origin=page + ".other"), preflight(method="PUT"), preflight(headers="x-amz-a,range"):
         assert reply.status == 403 and "access-control-allow-origin" not in reply.headers
