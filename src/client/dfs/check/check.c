@@ -22,8 +22,9 @@
 #include "client/dfs/check/check.h"
 #include "client/dfs/check/leak.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/find/find.h"
 
-enum { ENTRY_PAGE = 128, OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42, READ_BYTES = 8 << 20 };
+enum { OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42, READ_BYTES = 8 << 20 };
 
 struct object {
 	daos_obj_id_t oid;
@@ -32,16 +33,10 @@ struct object {
 	uint8_t kind; /* enum leak_kind, if it is leaked */
 };
 
-/* A directory whose entries are still to be read. */
-struct todo {
-	struct todo *next;
-	struct dfs_entry entry;
-	uint64_t depth;
-	char path[];
-};
-
 struct walk {
-	const char *title; /* of each line */
+	struct dfs_walk tree; /* the first member */
+	int rc;               /* that has ended it */
+	const char *title;    /* of each line */
 	uint64_t flags;
 	time_t begin;
 	daos_handle_t coh;
@@ -49,7 +44,6 @@ struct walk {
 	daos_epoch_t epoch;     /* checker: of its snapshot */
 	struct object *objects; /* checker: in the order of their ids */
 	size_t object_nr;
-	struct todo *todo;
 	dfs_obj_t *dir;    /* whose entries are being visited */
 	daos_obj_id_t top; /* where the walk began */
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
@@ -174,25 +168,6 @@ entry_guess(const struct walk *w, daos_obj_id_t oid)
 
 /* --- walking --- */
 
-static int
-todo_add(struct walk *w, const struct dfs_entry *e, const char *path, uint64_t depth)
-{
-	struct object *obj = object_find(w, e->oid);
-	struct todo *t;
-
-	if (obj != NULL && obj->walked)
-		return 0;
-	t = malloc(sizeof(*t) + strlen(path) + 1);
-	if (t == NULL)
-		return ENOMEM;
-	*t = (struct todo){.next = w->todo, .entry = *e, .depth = depth};
-	strcpy(t->path, path);
-	w->todo = t;
-	if (obj != NULL)
-		obj->walked = true;
-	return 0;
-}
-
 /* An I/O error is a finding. Any other error ends the walk. */
 static int
 note_damage(struct walk *w, int rc, const char *kind, const char *path)
@@ -287,12 +262,8 @@ visit_link(struct walk *w, const struct dfs_entry *link, const char *path)
 }
 
 static int
-visit(struct walk *w, const struct todo *dir, const char *name, const struct dfs_entry *e)
+visit_entry(struct walk *w, const struct dfs_entry *e, const char *path)
 {
-	char *path;
-	int rc;
-
-	mark(w, side_oid(w->dfs->super_oid, e->oid));
 	if (S_ISREG(e->mode) || S_ISDIR(e->mode))
 		chunk_sizes_add(&w->chunk_sizes, e->chunk_size);
 	if (S_ISLNK(e->mode)) {
@@ -302,79 +273,73 @@ visit(struct walk *w, const struct todo *dir, const char *name, const struct dfs
 	/* One directory of a detached cycle must stay without a name. */
 	if (!same_oid(e->oid, w->top))
 		mark(w, e->oid);
-	if (asprintf(&path, "%s/%s", dir->path, name) < 0)
-		return ENOMEM;
 	if (S_ISDIR(e->mode))
-		rc = todo_add(w, e, path, dir->depth + 1);
-	else
-		rc = (e->flags & E_LINK) != 0 ? visit_link(w, e, path) : visit_file(w, e, path);
-	free(path);
-	return rc;
+		return 0;
+	return (e->flags & E_LINK) != 0 ? visit_link(w, e, path) : visit_file(w, e, path);
 }
 
-static int
-visit_entries(struct walk *w, const struct todo *dir, dfs_obj_t *obj)
+static enum dfs_walk_next
+visit(struct dfs_walk *tree, struct dfs_found *f)
 {
-	struct {
-		struct dirent names[ENTRY_PAGE];
-		struct dfs_entry entries[ENTRY_PAGE];
-	} *page = malloc(sizeof(*page));
-	daos_anchor_t anchor = {0};
-	uint64_t count = 0;
-	int rc = page != NULL ? 0 : ENOMEM;
+	struct walk *w = (struct walk *)tree;
+	struct object *dir = S_ISDIR(f->st.st_mode) ? object_find(w, f->oid) : NULL;
 
-	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = ENTRY_PAGE;
-
-		rc = dfs_readdir_entries(w->dfs, obj, &anchor, &nr, page->names, page->entries,
-					 NULL);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++, count++)
-			rc = visit(w, dir, page->names[i].d_name, &page->entries[i]);
+	mark(w, side_oid(w->dfs->super_oid, f->oid));
+	if (w->rc == 0 && f->entry != NULL) {
+		++*f->sum;
+		w->dir = f->parent;
+		w->rc = visit_entry(w, f->entry, f->path);
 	}
-	if (count > w->entries_max)
-		w->entries_max = count;
-	free(page);
-	return rc;
+	if (w->rc != 0)
+		return DFS_WALK_STOP;
+	if (dir != NULL && dir->walked)
+		return DFS_WALK_PRUNE;
+	if (dir != NULL)
+		dir->walked = true;
+	return DFS_WALK_ON;
 }
 
-static int
-visit_dir(struct walk *w, const struct todo *dir)
+static void
+dir_leave(struct dfs_walk *tree, const struct dfs_found *dir)
 {
-	struct dfs_inode *inode;
-	dfs_obj_t *obj;
-	int rc = inode_get(w->dfs, dir->entry.oid, S_IFDIR, &inode);
+	struct walk *w = (struct walk *)tree;
 
-	if (rc == 0)
-		rc = obj_new(w->dfs, inode, O_RDONLY, &obj);
 	w->dir_nr++;
-	if (dir->depth > w->depth_max)
-		w->depth_max = dir->depth;
-	if (rc == 0) {
-		w->dir = obj;
-		rc = visit_entries(w, dir, obj);
-		dfs_release(obj);
-	}
+	w->depth_max = MAX(w->depth_max, dir->depth);
+	w->entries_max = MAX(w->entries_max, dir->own_sum);
+	if (w->rc == 0 && !dir->failed)
+		w->rc = note_damage(w, verify(w, dir->oid), "directory", dir->path);
+}
+
+static void
+dir_fail(struct dfs_walk *tree, const char *path, int rc)
+{
+	struct walk *w = (struct walk *)tree;
+
 	w->damaged_dir_nr += rc == EIO;
-	return note_damage(w, rc != 0 ? rc : verify(w, dir->entry.oid), "directory", dir->path);
+	if (w->rc == 0)
+		w->rc = note_damage(w, rc, "directory", path);
 }
 
 static int
 walk_from(struct walk *w, daos_obj_id_t top, const char *path)
 {
-	struct dfs_entry e = entry_guess(w, top);
-	int rc = todo_add(w, &e, path, 0);
+	struct dfs_inode *inode;
+	dfs_obj_t *obj;
+	int rc = inode_get(w->dfs, top, S_IFDIR, &inode);
 
 	w->top = top;
-	mark(w, side_oid(w->dfs->super_oid, top));
-	while (w->todo != NULL) {
-		struct todo *dir = w->todo;
-
-		w->todo = dir->next;
-		if (rc == 0)
-			rc = visit_dir(w, dir);
-		free(dir);
+	w->tree =
+	    (struct dfs_walk){.raw = true, .visit = visit, .leave = dir_leave, .fail = dir_fail};
+	if (rc == 0)
+		rc = obj_new(w->dfs, inode, O_RDONLY, &obj);
+	if (rc != 0) {
+		dir_fail(&w->tree, path, rc);
+		return w->rc;
 	}
-	return rc;
+	rc = dfs_walk(w->dfs, obj, path, &w->tree);
+	dfs_release(obj);
+	return rc != 0 ? rc : w->rc;
 }
 
 static int

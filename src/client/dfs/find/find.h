@@ -1,6 +1,6 @@
 /*
- * Searching a tree with the help of the servers, for `daos filesystem find` and `du`. Results are
- * errno values.
+ * Searching a tree with the help of the servers, for `daos filesystem find`, `du` and `check`.
+ * Results are errno values.
  */
 #ifndef CLIENT_DFS_FIND_H
 #define CLIENT_DFS_FIND_H
@@ -51,11 +51,13 @@ struct dfs_found {
 	uint32_t depth;   /* 0: the top */
 	daos_obj_id_t oid;
 	struct stat st;
-	dfs_obj_t *parent; /* NULL for the top */
-	dfs_obj_t *obj;    /* of a directory, and of the top */
-	bool has_xattrs;   /* it may have some */
-	uint64_t *sum;     /* for the caller: a number of its directory; NULL for the top */
-	uint64_t own_sum;  /* of a directory: visit() may set what its number begins with */
+	const struct dfs_entry *entry; /* NULL for the top */
+	dfs_obj_t *parent;             /* NULL for the top */
+	dfs_obj_t *obj;                /* of a directory, and of the top */
+	bool has_xattrs;               /* it may have some */
+	bool failed;                   /* a part of the directory could not be read */
+	uint64_t *sum;    /* for the caller: a number of its directory; NULL for the top */
+	uint64_t own_sum; /* of a directory: visit() may set what its number begins with */
 };
 
 enum dfs_walk_next { DFS_WALK_ON, DFS_WALK_PRUNE, DFS_WALK_STOP };
@@ -65,9 +67,13 @@ struct dfs_walk {
 	/* These cost a request for each large file or directory. Without them, the size and the
 	 * times in the stat of such an entry are wrong. */
 	bool measure_files, measure_dirs;
+	/* For the checker: the client reads every entry, and so verifies its checksum. The walk
+	 * reads nothing else, neither of the top nor of a hard link, and has no limit of depth. */
+	bool raw;
 	/* A directory comes before its entries. There is no other order. */
 	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
-	/* After all below a directory: only path, depth, sum and own_sum are set. May be NULL. */
+	/* After all below a directory: only path, depth, oid, failed, sum and own_sum are set. May
+	 * be NULL. */
 	void (*leave)(struct dfs_walk *w, const struct dfs_found *dir);
 	/* A part of the tree cannot be read. The walk goes on with the rest. */
 	void (*fail)(struct dfs_walk *w, const char *path, int rc);

@@ -15,7 +15,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
 
-enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, DEPTH_MAX = 4096 };
+enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, DEPTH_MAX = 4096, RAW_PAGE_NR = 128 };
 
 struct dir {
 	struct dir *parent;
@@ -68,6 +68,8 @@ dir_put(struct walker *k, struct dir *d)
 		const struct dfs_found f = {
 		    .path = d->path,
 		    .depth = d->depth,
+		    .oid = d->obj->oid,
+		    .failed = d->failed,
 		    .sum = parent != NULL ? &parent->sum : NULL,
 		    .own_sum = d->sum,
 		};
@@ -146,6 +148,23 @@ dir_add(struct walker *k, struct dir *parent, const struct dfs_found *f)
 /* --- the requests of a round --- */
 
 static int
+raw_read(dfs_t *dfs, struct task *t, struct filtered *page)
+{
+	struct dirent *names = calloc(RAW_PAGE_NR, sizeof(*names));
+	int rc = ENOMEM;
+
+	page->nr = RAW_PAGE_NR;
+	if (names != NULL)
+		rc = dfs_readdir_entries(dfs, t->dir->obj, &t->anchor, &page->nr, names,
+					 page->entries, NULL);
+	for (size_t i = 0; rc == 0 && i < page->nr; i++)
+		page->names[i] =
+		    memcpy(page->text + i * (DFS_MAX_NAME + 1), names[i].d_name, DFS_MAX_NAME + 1);
+	free(names);
+	return rc;
+}
+
+static int
 scan_read(void *arg, uint32_t i)
 {
 	struct walker *k = arg;
@@ -153,8 +172,11 @@ scan_read(void *arg, uint32_t i)
 	const struct dir *d = s->task->dir;
 
 	s->page.scanned_nr = 0;
-	s->rc = d->depth >= DEPTH_MAX ? ELOOP : may_access(k->dfs, d->obj->inode, R_OK | X_OK);
-	if (s->rc == 0)
+	if (k->w->raw)
+		s->rc = raw_read(k->dfs, s->task, &s->page);
+	else if (d->depth >= DEPTH_MAX)
+		s->rc = ELOOP;
+	else if ((s->rc = may_access(k->dfs, d->obj->inode, R_OK | X_OK)) == 0)
 		s->rc = filtered_read(k->dfs, d->obj->inode, k->filter, &s->task->anchor,
 				      FILTERED_MAX, &s->page);
 	if (s->rc != 0)
@@ -261,13 +283,15 @@ entry_visit(struct walker *k, struct scan *s, uint32_t i, struct dfs_found *f)
 
 	f->obj = NULL;
 	if (S_ISDIR(e->mode)) {
-		rc = filtered_inode(k->dfs, d->obj->inode, &s->page, i, &inode);
+		rc = k->w->raw ? inode_get(k->dfs, e->oid, S_IFDIR, &inode)
+			       : filtered_inode(k->dfs, d->obj->inode, &s->page, i, &inode);
 		if (rc == 0)
 			rc = obj_new(k->dfs, inode, O_RDONLY | O_PATH, &f->obj);
 		if (rc != 0)
 			return rc;
 	}
 	f->oid = e->oid;
+	f->entry = e;
 	f->has_xattrs = (e->flags & E_XATTRS) != 0;
 	f->own_sum = 0;
 	entry_to_stat(k->dfs, e, is_measured(k, e) ? &s->measures[i] : NULL, &f->st);
@@ -321,7 +345,7 @@ round_fill(struct walker *k)
 		(*s)->task = k->stack;
 		k->stack = k->stack->next;
 		k->scan_nr++;
-		if (!(*s)->task->begun)
+		if (!(*s)->task->begun && !k->w->raw)
 			rc = task_begin(k, (*s)->task);
 	}
 	return rc;
@@ -335,7 +359,7 @@ round_run(struct walker *k)
 	if (rc == 0)
 		rc = together(k->scan_nr, scan_read, k);
 	k->next_scan = k->next_entry = 0;
-	if (rc == 0 && incomplete_find(k))
+	if (rc == 0 && !k->w->raw && incomplete_find(k))
 		rc = together(COMPLETERS_MAX, completer, k);
 	for (uint32_t i = k->scan_nr; i-- > 0;) {
 		struct scan *s = k->scans[i];
@@ -357,9 +381,10 @@ round_run(struct walker *k)
 static int
 top_visit(struct walker *k, dfs_obj_t *top, const char *path)
 {
-	struct dfs_found f = {.path = path, .name = path, .oid = top->oid, .obj = top};
+	struct dfs_found f = {
+	    .path = path, .name = path, .oid = top->oid, .obj = top, .st.st_mode = top->mode};
 	bool taken;
-	int rc = dfs_ostat(k->dfs, top, &f.st);
+	int rc = k->w->raw ? 0 : dfs_ostat(k->dfs, top, &f.st);
 
 	return rc != 0 ? rc : found_visit(k, NULL, &f, &taken);
 }
