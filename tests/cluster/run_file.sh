@@ -10,7 +10,7 @@ mkdir "$work" && cd "$work" || exit 1
 . "$here/lib.sh"
 limit_s=$((${DAOS_TEST_LONG:-0} ? 3600 : 900)) # for one test; it only ends a test that hangs
 
-fuse_mounts() { awk '$3 ~ /^fuse(\.|$)/ { print $2 }' /proc/mounts; }
+fuse_mounts() { awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts; }
 
 # Gives this mount namespace a /dev/fuse that everyone may open, and three more users. The machine's own files stay as they are.
 add_users() {

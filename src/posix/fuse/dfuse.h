@@ -1,8 +1,8 @@
 /*
  * dfuse: POSIX containers as a mounted file system, on libfuse's low-level API and libdfs.
  *
- * A node stands for a file, directory or link that the kernel knows; its address is the kernel's
- * node id. Each request runs as a job of libdaos (serve.c), so code here reads as if it blocked,
+ * A node stands for a file, directory or link that the kernel knows.
+ * Each request runs as a job of libdaos (serve.c), so code here reads as if it blocked,
  * but must never hold the lock across a call that waits.
  */
 #ifndef POSIX_FUSE_DFUSE_H
@@ -24,6 +24,7 @@
 #include "base/list.h"
 #include "client/dfs/behind/host.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/export/export.h"
 #include "client/dfs/mount/space.h"
 #include "client/dfs/delegation/host.h"
 #include "posix/fuse/bypass.h"
@@ -67,6 +68,7 @@ struct dfuse_conf {
 	uint32_t wait_s;      /* for the agent and the servers, before mounting */
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
 	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */
+	bool exported;        /* it stores hints for file handles */
 	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
 };
 
@@ -81,6 +83,10 @@ struct volume {
 	struct node *frame; /* without dfs: its only node */
 	struct dfuse_cache cache;
 	ino_t ino_bits; /* set its inode numbers apart */
+	/* The same for its node ids and their generations, but equal on every mount. */
+	uint64_t id_bits, generation_bits;
+	struct dfs_hints *hints; /* NULL: only known nodes are found by id */
+	_Atomic bool storing_hints;
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN],
 	    cont[DAOS_PROP_MAX_LABEL_BUF_LEN]; /* as asked for */
 	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* user.daos of its root */
@@ -121,7 +127,8 @@ struct dir_name {
 /* vol, obj and the type in mode never change. The rest is under the mount's lock. */
 struct node {
 	struct node *next, *name_next; /* in the buckets of its id and of its name */
-	uint64_t name_hash;            /* of the name that the kernel was last given; 0: none */
+	fuse_ino_t id;
+	uint64_t name_hash; /* of the name that the kernel was last given; 0: none */
 	struct volume *vol;
 	dfs_obj_t *obj; /* names the object; NULL in a volume without dfs */
 	uint64_t refs;  /* lookups that the kernel has not forgotten, handles and callers */
@@ -280,17 +287,10 @@ dfuse_of(fuse_req_t req)
 	return fuse_req_userdata(req);
 }
 
-static inline struct node *
-node_of(struct dfuse *d, fuse_ino_t ino)
-{
-	return ino == FUSE_ROOT_ID ? d->root
-				   : (struct node *)ino; /* NOLINT(performance-no-int-to-ptr) */
-}
-
 static inline fuse_ino_t
 node_id(const struct node *n)
 {
-	return n == n->vol->d->root ? FUSE_ROOT_ID : (fuse_ino_t)n;
+	return n->id;
 }
 
 static inline struct handle *
@@ -323,9 +323,14 @@ int node_table_init(struct dfuse *d);
 void node_table_fini(struct dfuse *d);
 /* The node of an object, with one more reference. It takes obj, which must only name the object. */
 int node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node);
+/* The node that a request names, without a reference. NULL: there is none. */
+struct node *node_of(struct dfuse *d, fuse_ino_t id);
+/* The beginning of an answer that gives the kernel a reference. */
+struct fuse_entry_param node_entry(struct node *n);
 /* The one node of a volume without dfs. */
 int node_of_frame(struct volume *vol, struct node **ret_node);
 /* These give one more reference, or NULL. The name is the one that the kernel was last given. */
+struct node *node_by_id(struct dfuse *d, fuse_ino_t id);
 struct node *node_by_oid(struct volume *vol, daos_obj_id_t oid);
 struct node *node_by_name(const struct node *dir, const char *name);
 void node_ref(struct node *n);
@@ -361,6 +366,13 @@ int volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node);
 /* Under the lock: the connected pools and open containers. */
 void volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr);
 int volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret_space);
+
+/* --- export.c: file handles --- */
+
+/* The kernel may make a handle of n. */
+void export_note(const struct node *n);
+/* Answer the lookup of ".", or with parent of "..". The id may be anything. */
+void export_lookup(fuse_req_t req, fuse_ino_t id, bool parent);
 
 /* --- cache.c --- */
 

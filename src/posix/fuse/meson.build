@@ -2,6 +2,7 @@ fuse3_dep = dependency('fuse3')
 executable('dfuse', 'ahead.c', 'bypass.c', 'bypass_files.c', 'bypass_names.c', 'cache.c', 'caller.c', 'delay.c',
   'handles.c', 'locks.c', 'main.c', 'mount.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kept.c', 'pages.c', 'walker.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'usage.c', 'volume.c', 'write_turn.c',
+  'export.c',
   'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c', 'snapshots/rollback.c',
   'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   include_directories: inc,

@@ -30,6 +30,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 			     FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO |
 			     FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ATOMIC_O_TRUNC |
 			     FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS);
+	conn->want |= conn->capable & FUSE_CAP_EXPORT_SUPPORT;
 	if (d->conf.local_locks)
 		conn->want &= ~(unsigned)(FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS);
 	if (d->ready_fd >= 0) {
@@ -185,7 +186,6 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		fuse_session_destroy(d->session);
 	bypass_fini(d);
 	handles_close(d);
-	snapdirs_fini(d);
 	kept_free(d);
 	node_table_fini(d);
 	daos_fini();

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hash.h"
 #include "posix/fuse/dfuse.h"
 
 enum { BUCKETS_MIN = 1024 };
@@ -31,10 +32,9 @@ node_ino(const struct node *n)
 }
 
 static struct node **
-bucket_of(const struct dfuse *d, daos_obj_id_t oid)
+bucket_of(const struct dfuse *d, fuse_ino_t id)
 {
-	return &d->buckets[(il_ino(oid) * 0x9e3779b97f4a7c15ULL >> 32 ^ oid.lo) &
-			   (d->bucket_nr - 1)];
+	return &d->buckets[hash_u64(id) & (d->bucket_nr - 1)];
 }
 
 static struct node **
@@ -46,7 +46,7 @@ name_bucket_of(const struct dfuse *d, uint64_t hash)
 static void
 link_locked(struct dfuse *d, struct node *n)
 {
-	struct node **bucket = bucket_of(d, n->obj->oid);
+	struct node **bucket = bucket_of(d, n->id);
 
 	n->next = *bucket;
 	*bucket = n;
@@ -125,8 +125,6 @@ node_free(struct node *n)
 void
 node_table_fini(struct dfuse *d)
 {
-	if (d->root != NULL && d->root->obj == NULL)
-		node_free(d->root);
 	for (size_t i = 0; i < d->bucket_nr; i++) {
 		for (struct node *n = d->buckets[i], *next; n != NULL; n = next) {
 			next = n->next;
@@ -137,13 +135,90 @@ node_table_fini(struct dfuse *d)
 }
 
 static struct node *
-peek_locked(const struct volume *vol, daos_obj_id_t oid)
+with_id_locked(const struct dfuse *d, fuse_ino_t id)
 {
-	struct node *n = *bucket_of(vol->d, oid);
+	struct node *n = *bucket_of(d, id);
 
-	while (n != NULL && (n->vol != vol || !same_oid(n->obj->oid, oid)))
+	while (n != NULL && n->id != id)
 		n = n->next;
 	return n;
+}
+
+struct node *
+node_of(struct dfuse *d, fuse_ino_t id)
+{
+	struct node *n;
+
+	dfuse_lock(d);
+	n = with_id_locked(d, id);
+	dfuse_unlock(d);
+	return n;
+}
+
+struct node *
+node_by_id(struct dfuse *d, fuse_ino_t id)
+{
+	struct node *n;
+
+	dfuse_lock(d);
+	n = with_id_locked(d, id);
+	if (n != NULL)
+		n->refs++;
+	dfuse_unlock(d);
+	return n;
+}
+
+/* A node whose id another has, which takes 2^32 mounts or a collision of hashes, gets the second
+ * choice. Its handles last only while the kernel knows it. */
+static fuse_ino_t
+id_of(const struct volume *vol, daos_obj_id_t oid, bool second)
+{
+	return (second ? hash_combine(hash_combine(oid.lo, oid.hi), vol->ino_bits) : il_ino(oid)) ^
+	       vol->id_bits;
+}
+
+static struct node *
+peek_locked(const struct volume *vol, daos_obj_id_t oid)
+{
+	for (int second = 0; second < 2; second++) {
+		struct node *n = with_id_locked(vol->d, id_of(vol, oid, second));
+
+		if (n != NULL && n->vol == vol && n->obj != NULL && same_oid(n->obj->oid, oid))
+			return n;
+	}
+	return NULL;
+}
+
+/* The node of a volume without dfs has the id of a root. */
+static daos_obj_id_t
+oid_of(const struct node *n)
+{
+	return n->obj != NULL ? n->obj->oid : (daos_obj_id_t){.hi = FUSE_ROOT_ID};
+}
+
+static void
+insert_locked(struct node *n)
+{
+	struct dfuse *d = n->vol->d;
+
+	n->id = id_of(n->vol, oid_of(n), false);
+	if (n->id == 0 || with_id_locked(d, n->id) != NULL)
+		n->id = id_of(n->vol, oid_of(n), true);
+	if (++d->node_nr > 2 * d->bucket_nr)
+		table_resize(d, 2 * d->bucket_nr);
+	link_locked(d, n);
+	n->vol->refs++;
+}
+
+struct fuse_entry_param
+node_entry(struct node *n)
+{
+	uint32_t generation =
+	    hash_combine(hash_combine(oid_of(n).lo, oid_of(n).hi), n->vol->generation_bits);
+
+	export_note(n);
+	return (struct fuse_entry_param){.ino = n->id,
+					 .generation = n->id != FUSE_ROOT_ID ? generation : 0};
 }
 
 static struct node *
@@ -269,10 +344,7 @@ node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 	n = find_locked(vol, obj->oid);
 	if (n == NULL && (n = malloc(sizeof(*n))) != NULL) {
 		*n = (struct node){.vol = vol, .obj = obj, .refs = 1, .mode = obj->mode};
-		if (++d->node_nr > 2 * d->bucket_nr)
-			table_resize(d, 2 * d->bucket_nr);
-		link_locked(d, n);
-		vol->refs++;
+		insert_locked(n);
 		if (S_ISDIR(n->mode))
 			bypass_busy(n, 1);
 	}
@@ -289,7 +361,7 @@ node_of_frame(struct volume *vol, struct node **ret_node)
 	dfuse_lock(vol->d);
 	if (vol->frame == NULL && (vol->frame = malloc(sizeof(struct node))) != NULL) {
 		*vol->frame = (struct node){.vol = vol, .mode = S_IFDIR | 0555};
-		vol->refs++;
+		insert_locked(vol->frame);
 	}
 	*ret_node = vol->frame;
 	if (vol->frame != NULL)
@@ -315,10 +387,10 @@ node_forget(struct node *n, uint64_t nr)
 	dfuse_lock(d);
 	n->refs -= nr < n->refs ? nr : n->refs;
 	gone = n->refs == 0 && n != d->root;
-	if (gone && n->obj == NULL) {
+	if (gone && n->obj == NULL)
 		n->vol->frame = NULL;
-	} else if (gone) {
-		struct node **link = bucket_of(d, n->obj->oid);
+	if (gone) {
+		struct node **link = bucket_of(d, n->id);
 
 		while (*link != n)
 			link = &(*link)->next;

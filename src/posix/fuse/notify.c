@@ -151,7 +151,7 @@ name_expire(struct dfuse *d, fuse_ino_t dir, const char *name)
 		return; /* the kernel does not have the name */
 }
 
-/* The kernel ignores an id that it has forgotten, and a reused one costs only a cache. */
+/* The kernel ignores an id that it has forgotten. */
 struct drop {
 	struct notice notice;
 	fuse_ino_t id;

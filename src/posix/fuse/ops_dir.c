@@ -1,7 +1,8 @@
 /*
- * Listing directories. An open directory keeps the names that it has listed, and the kernel's
- * offset is a position among them, so a program may go back. Offset 0 begins anew (rewinddir). The
- * kernel sends one request at a time for an open directory.
+ * Listing directories. The kernel's offset is DOT_NR plus the position from which to go on
+ * (client/dfs/export), so it is valid in every open of the directory on every node. An open
+ * directory keeps the names that it has listed, because the kernel often goes back a little. Offset
+ * 0 begins anew (rewinddir). The kernel sends one request at a time for an open directory.
  */
 #include <malloc.h>
 #include <stddef.h>
@@ -13,7 +14,7 @@
 enum { PAGE_NR = 128, DOT_NR = 2, TRIM_BYTES = 1 << 20 };
 
 struct name {
-	uint64_t ino;
+	uint64_t ino, position;
 	uint16_t bytes; /* of this record */
 	uint8_t type;   /* DT_* */
 	uint8_t idx;    /* in its page */
@@ -27,6 +28,8 @@ struct listing {
 	uint64_t cached_ns, opened_ns;
 	char *names; /* struct name, one after the other */
 	size_t used, room;
+	uint64_t from, to; /* it has the names of these positions, without the last */
+	size_t reply_off;  /* where the last reply began */
 	/* The last page: where it begins, when it was asked for, and its objects that are left. */
 	size_t page_off;
 	uint64_t asked_ns;
@@ -43,6 +46,12 @@ uint64_t
 listing_opened_ns(const struct fuse_file_info *fi)
 {
 	return listing_of(fi) != NULL ? listing_of(fi)->opened_ns : UINT64_MAX;
+}
+
+static struct name *
+name_at(const struct listing *l, size_t at)
+{
+	return (struct name *)(l->names + at);
 }
 
 static void
@@ -108,12 +117,14 @@ names_add(struct listing *l, const struct dirent *dirs, const struct dfs_entry *
 	}
 	l->page_off = l->used;
 	for (uint32_t i = 0; i < nr; i++) {
-		struct name *name = (struct name *)(l->names + l->used);
+		struct name *name = name_at(l, l->used);
 		size_t len = strlen(dirs[i].d_name);
 
 		name->ino = il_ino(entries[i].oid) ^ l->dir->vol->ino_bits;
 		name->bytes = (offsetof(struct name, text) + len + sizeof(uint64_t)) &
 			      ~(sizeof(uint64_t) - 1);
+		name->position = dfs_name_position(l->dir->obj, dirs[i].d_name);
+		l->to = name->position + 1;
 		name->type = dirs[i].d_type;
 		name->idx = i;
 		memcpy(name->text, dirs[i].d_name, len + 1);
@@ -139,7 +150,7 @@ page_read(struct listing *l, bool plus)
 	if (l->used == 0) {
 		free(l->cached);
 		l->cached_ns = l->asked_ns;
-		l->cached = dfs_listing_get(l->dir->obj);
+		l->cached = l->from == 0 ? dfs_listing_sorted(l->dir->obj) : NULL;
 	}
 	if (l->cached != NULL)
 		l->asked_ns = l->cached_ns;
@@ -196,12 +207,25 @@ name_node(struct listing *l, const struct name *name)
 	return NULL;
 }
 
-/* Returns the bytes that the entry needs, also if it does not fit. */
+/* The kernel's offset after a name. If two share a position, one may come twice but none is lost.
+ */
+static off_t
+offset_after(const struct listing *l, const struct name *name)
+{
+	size_t next = (const char *)name - l->names + name->bytes;
+	bool shared = next < l->used && name_at(l, next)->position == name->position;
+
+	return (off_t)name->position + DOT_NR + !shared;
+}
+
+/* off is a cursor: DOT_NR plus a place in the names. Returns the bytes that the entry needs, also
+ * if it does not fit. */
 static size_t
 entry_add(fuse_req_t req, struct listing *l, off_t off, bool plus, char *buf, size_t room,
 	  off_t *ret_next)
 {
-	const struct name *name = off < DOT_NR ? NULL : (struct name *)(l->names + off - DOT_NR);
+	const struct name *name = off < DOT_NR ? NULL : name_at(l, off - DOT_NR);
+	off_t after = name != NULL ? offset_after(l, name) : off + 1;
 	const char *text = name != NULL ? name->text : off == 0 ? "." : "..";
 	struct fuse_entry_param e = {.attr = {.st_mode = S_IFDIR, .st_ino = node_ino(l->dir)}};
 	struct dfs_known known;
@@ -216,23 +240,33 @@ entry_add(fuse_req_t req, struct listing *l, off_t off, bool plus, char *buf, si
 			e.attr.st_ino = il_ino(known.parent) ^ l->dir->vol->ino_bits;
 	}
 	if (!plus)
-		return fuse_add_direntry(req, buf, room, text, &e.attr, *ret_next);
+		return fuse_add_direntry(req, buf, room, text, &e.attr, after);
 	if (name != NULL && fuse_add_direntry_plus(req, NULL, 0, text, NULL, 0) <= room &&
 	    (n = name_node(l, name)) != NULL)
 		entry_fill(l->dir, text, n, l->asked_ns, &e);
-	return fuse_add_direntry_plus(req, buf, room, text, &e, *ret_next);
+	return fuse_add_direntry_plus(req, buf, room, text, &e, after);
 }
 
-/* A program may seek to anything. Returns the first position at or after off. */
+/* Returns the cursor of the first name at or after the kernel's offset, which may be anything. */
 static off_t
-position_of(const struct listing *l, off_t off)
+listing_seek(struct listing *l, off_t off)
 {
-	size_t at = (size_t)off >= l->page_off + DOT_NR ? l->page_off : 0;
+	uint64_t position = off > DOT_NR ? off - DOT_NR : 0;
+	size_t at = 0;
 
+	if (off == 0 || position < l->from || position > l->to) {
+		page_drop(l);
+		l->anchor = dfs_anchor_at(l->dir->obj, position);
+		l->used = l->page_off = l->reply_off = 0;
+		l->from = l->to = position;
+	}
 	if (off < DOT_NR)
 		return off;
-	while (at < l->used && at + DOT_NR < (size_t)off)
-		at += ((const struct name *)(l->names + at))->bytes;
+	if (l->reply_off < l->used && name_at(l, l->reply_off)->position < position)
+		at = l->reply_off;
+	while (at < l->used && name_at(l, at)->position < position)
+		at += name_at(l, at)->bytes;
+	l->reply_off = at;
 	return (off_t)at + DOT_NR;
 }
 
@@ -243,15 +277,7 @@ list(fuse_req_t req, size_t size, off_t off, struct listing *l, bool plus)
 	int rc = buf == NULL ? ENOMEM : off < 0 ? EINVAL : 0;
 	size_t used = 0;
 
-	if (off == 0) {
-		page_drop(l);
-		l->anchor = (daos_anchor_t){0};
-		l->used = l->page_off = 0;
-	}
-	/* An offset from another open of the directory. */
-	while (rc == 0 && (size_t)off > l->used + DOT_NR && !daos_anchor_is_eof(&l->anchor))
-		rc = page_read(l, false);
-	off = position_of(l, off);
+	off = listing_seek(l, off);
 	for (bool asked = false; rc == 0;) {
 		size_t len;
 		off_t next;

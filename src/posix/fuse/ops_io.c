@@ -183,7 +183,7 @@ open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
 	int rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
 
 	if (rc != 0)
-		return rc == ENOENT ? stale_once(req, n, ENOENT) : rc;
+		return rc == ENOENT ? stale_once(req, n, ESTALE) : rc;
 	node_attrs_check(n);
 	walker_done(req);
 	return 0;

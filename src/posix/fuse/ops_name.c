@@ -17,7 +17,7 @@ entry_fill_via(const struct node *dir, const char *name, daos_obj_id_t oid, stru
 {
 	const struct dfuse_cache *cache = &dir->vol->cache;
 
-	*e = (struct fuse_entry_param){.ino = node_id(n)};
+	*e = node_entry(n);
 	if (n->obj != NULL && others_may_write(dir->vol))
 		e->entry_timeout = keep_name(dir, name, oid);
 	else
@@ -127,7 +127,9 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct node *dir = node_of(dfuse_of(req), parent), *n;
 	int rc;
 
-	if (strlen(name) > DFS_MAX_NAME) {
+	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+		export_lookup(req, parent, name[1] != '\0');
+	} else if (strlen(name) > DFS_MAX_NAME) {
 		fuse_reply_err(req, ENAMETOOLONG);
 	} else if (dir->obj != NULL) {
 		if (!bypass_lookup(req, dir, name))

@@ -292,6 +292,13 @@ reply_raw(const struct server *s, const struct fuse_in_header *in, int err)
 		return; /* nobody waits for it */
 }
 
+/* The kernel has no reference to the node of such a request, which may not exist. */
+static bool
+is_by_handle(const struct fuse_in_header *in)
+{
+	return in->opcode == FUSE_LOOKUP && strcmp((const char *)(in + 1), ".") == 0;
+}
+
 /* The directories above containers can only be walked through. */
 static int
 frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
@@ -414,7 +421,7 @@ insisting_watch(struct job *job, uint64_t now_ns)
 
 	if (!d->conf.hard || job->in == NULL || job->in->pid == 0 || job->answered ||
 	    job->left_behind || job->in->opcode == FUSE_RELEASE || job->in->opcode == FUSE_IOCTL ||
-	    job->in->opcode == FUSE_FORGET || job->in->nodeid == 0)
+	    job->in->opcode == FUSE_FORGET || job->in->nodeid == 0 || is_by_handle(job->in))
 		return false;
 	if (now_ns - job->began_ns < WATCH_MS * MS_NS ||
 	    !caller_has_left((pid_t)job->in->pid, job->began_ns))
@@ -567,7 +574,8 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 
 	if (job->given_up)
 		return EINTR;
-	if (job->in->nodeid == 0 || (job->admission.session == 0 && err != EINVAL && err != EIO))
+	if (job->in->nodeid == 0 || is_by_handle(job->in) ||
+	    (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;
 	vol = node_of(d, job->in->nodeid)->vol;
 	if (session_lost(vol, job->admission.session, false))

@@ -576,6 +576,7 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	struct request r;
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FLUSH || in->opcode == FUSE_FORGET ||
+	    in->opcode == FUSE_LOOKUP ||
 	    (d->holder_nr == 0 && d->lost_nr == 0 &&
 	     !node_of(d, in->nodeid)->vol->cache.write_behind))
 		return 0;

@@ -21,7 +21,7 @@ usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
 	volumes_count(d, &u.pool_nr, &u.cont_nr);
 	for (size_t i = 0; i < d->bucket_nr; i++) {
 		for (const struct node *n = d->buckets[i]; n != NULL; n = n->next) {
-			u.inode_nr++;
+			u.inode_nr += n->obj != NULL;
 			u.open_nr += n->opened != NULL ? n->opened->handle_nr : 0;
 			u.resident |= node_ino(n) == ino;
 		}

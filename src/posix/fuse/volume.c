@@ -10,6 +10,7 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
 #include "client/core/advice.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -48,6 +49,7 @@ volume_put(struct volume *vol)
 		return;
 	}
 	catalog_destroy(vol->catalog);
+	dfs_hints_destroy(vol->hints);
 	if (vol->dfs != NULL)
 		dfs_umount(vol->dfs);
 	if (daos_handle_is_valid(vol->coh))
@@ -142,7 +144,12 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 		uuid_unparse_lower(pool_uuid, pool);
 		uuid_unparse_lower(cont_uuid, cont);
 		snprintf(vol->uns_attr, sizeof(vol->uns_attr), DUNS_XATTR_FMT, "POSIX", pool, cont);
+		vol->generation_bits = il_name_hash(vol->dfs->epoch, vol->uns_attr);
+		vol->hints = dfs_hints_create(vol->dfs);
 	}
+	if (vol != vol->d->home)
+		vol->id_bits = hash_u64(il_name_hash(
+		    hash_u64(il_name_hash(vol->generation_bits, vol->pool)), vol->cont));
 	if (cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len) != 0)
 		return EINVAL;
 	delegs_begin(vol);

@@ -57,6 +57,7 @@ bool delegs_others_open(struct slot s);
 /* --- directories --- */
 
 struct listed_name {
+	uint64_t position; /* set by dfs_listing_sorted() */
 	struct dfs_entry e;
 	const char *name;
 };

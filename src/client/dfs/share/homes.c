@@ -26,6 +26,12 @@ dfs_user(dfs_t *dfs)
 }
 
 uint32_t
+oid_ordinal(daos_obj_id_t oid)
+{
+	return (uint32_t)oid.hi * CYCLE_INVERSE;
+}
+
+uint32_t
 file_tag(daos_obj_id_t oid)
 {
 	return (uint32_t)hash_combine(oid.lo, oid.hi) | 1;
@@ -36,7 +42,7 @@ file_tag(daos_obj_id_t oid)
 daos_obj_id_t
 file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key)
 {
-	uint32_t number = (uint32_t)oid.hi * CYCLE_INVERSE;
+	uint32_t number = oid_ordinal(oid);
 
 	if (ret_key != NULL)
 		*ret_key = number % DELEG_HOME_FILES;

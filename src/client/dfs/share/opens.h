@@ -19,6 +19,8 @@ bool dfs_delegates(dfs_t *dfs);
 uint64_t dfs_user(dfs_t *dfs);
 /* For deleg_note.tag; never 0. */
 uint32_t file_tag(daos_obj_id_t oid);
+/* How many ids of its range were used before this one. */
+uint32_t oid_ordinal(daos_obj_id_t oid);
 /* The home of a file, and its number there. ret_key may be NULL. */
 daos_obj_id_t file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key);
 /* A request to the file's home. */

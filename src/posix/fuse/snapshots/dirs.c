@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "posix/fuse/snapshots/internal.h"
 
 enum { NAME_SECONDS = 1 }; /* the kernel keeps these names no longer */
@@ -149,6 +150,9 @@ volume_get(struct catalog *c, daos_obj_id_t dir, const char *path, daos_epoch_t 
 	fresh = snapdir_new(c, dir, path);
 	if (fresh == NULL)
 		return ENOMEM;
+	fresh->vol.id_bits =
+	    hash_combine(hash_combine(il_name_hash(il_ino(dir), path), epoch), c->vol->id_bits);
+	fresh->vol.generation_bits = hash_combine(c->vol->generation_bits, epoch);
 	rc = epoch != 0 ? view_open(fresh, epoch) : 0;
 	if (rc == 0) {
 		dfuse_lock(d);
@@ -187,25 +191,6 @@ snapdir_path(const struct snapdir *s, char path[PATH_MAX])
 		return ENOENT;
 	*strrchr(path, '/') = '\0';
 	return 0;
-}
-
-void
-snapdirs_fini(struct dfuse *d)
-{
-	struct list *v, *pos, *next;
-
-	list_for_each (v, &d->volumes) {
-		struct catalog *c = list_entry(v, struct volume, link)->catalog;
-
-		for (uint32_t i = 0; c != NULL && i < SNAPDIR_BUCKET_NR; i++) {
-			list_for_each_safe (pos, next, &c->snapdirs[i]) {
-				struct node *frame = list_entry(pos, struct volume, link)->frame;
-
-				if (frame != NULL)
-					node_forget(frame, UINT64_MAX);
-			}
-		}
-	}
 }
 
 /* --- requests --- */

@@ -23,8 +23,6 @@ int snapdir_refusal(const struct fuse_in_header *in);
 bool snapdir_reply(fuse_req_t req, struct node *dir, const char *name);
 /* Answer a lookup in a .snapshots. */
 void snapdir_lookup(fuse_req_t req, struct node *dir, const char *name);
-/* The mount has ended: free those that the kernel has not forgotten. */
-void snapdirs_fini(struct dfuse *d);
 
 /* --- listing.c --- */
 

@@ -30,6 +30,7 @@ enum opt {
 	OPT_SOFT,
 	OPT_WAIT,
 	OPT_JOB,
+	OPT_EXPORT,
 	OPT_AGENT_DIR,
 	OPT_NOATIME,
 	OPT_RELATIME,
@@ -59,6 +60,7 @@ static const struct option options[] = {
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"hard", no_argument, NULL, OPT_HARD},
     {"wait", required_argument, NULL, OPT_WAIT},
+    {"export", no_argument, NULL, OPT_EXPORT},
     {"job", no_argument, NULL, OPT_JOB},
     {"agent-dir", required_argument, NULL, OPT_AGENT_DIR},
     {"noatime", no_argument, NULL, OPT_NOATIME},
@@ -82,6 +84,7 @@ static const struct option mount_words[] = {
     {"sync", no_argument, NULL, OPT_SYNC},
     {"dirsync", no_argument, NULL, OPT_SYNC},
     {"fsname", required_argument, NULL, OPT_FSNAME},
+    {"blkdev", no_argument, NULL, OPT_KERNEL},
     {"async", no_argument, NULL, OPT_KERNEL},
     {"dev", no_argument, NULL, OPT_KERNEL},
     {"nodev", no_argument, NULL, OPT_KERNEL},
@@ -137,6 +140,7 @@ usage(FILE *out)
 	    "                          changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
+	    "     --export             for NFS servers: find files by their handles quickly\n"
 	    "     --read-only          mount read-only\n"
 	    "     --hard               wait for absent servers without limit; signals interrupt\n"
 	    "     --wait=SECONDS       wait that long for the agent and servers before mounting\n"
@@ -246,6 +250,9 @@ flag_set(struct parser *p, int opt)
 	case OPT_NOATIME:
 	case OPT_RELATIME:
 		c->no_atime = opt == OPT_NOATIME;
+		break;
+	case OPT_EXPORT:
+		c->exported = true;
 		break;
 	case OPT_JOB:
 		c->of_job = true;

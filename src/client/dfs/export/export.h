@@ -1,0 +1,30 @@
+/* What dfuse needs for file handles and lasting offsets (README.md). Results are errno values. */
+#ifndef CLIENT_DFS_EXPORT_H
+#define CLIENT_DFS_EXPORT_H
+
+#include "client/dfs/delegation/host.h"
+
+/* The hints of one mount. Threads may share them. */
+struct dfs_hints;
+
+#pragma GCC visibility push(default)
+
+/* NULL: no memory. */
+struct dfs_hints *dfs_hints_create(dfs_t *dfs);
+void dfs_hints_destroy(struct dfs_hints *hints);
+/* Remember where the mount has seen obj. Returns whether dfs_hints_store() has new work. */
+bool dfs_hint_note(struct dfs_hints *hints, dfs_obj_t *obj);
+void dfs_hints_store(struct dfs_hints *hints);
+/* An object that only names the file, with its present attributes. ESTALE: no file with a name has
+ * this number. */
+int dfs_lookup_number(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj);
+
+/* It is below 2^62. */
+uint64_t dfs_name_position(const dfs_obj_t *dir, const char *name);
+daos_anchor_t dfs_anchor_at(const dfs_obj_t *dir, uint64_t position);
+/* dfs_listing_get() in the order of positions. */
+struct dfs_listing *dfs_listing_sorted(dfs_obj_t *dir);
+
+#pragma GCC visibility pop
+
+#endif

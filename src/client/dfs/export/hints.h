@@ -1,0 +1,38 @@
+/* Hints: where a file once had a name. */
+#ifndef CLIENT_DFS_EXPORT_HINTS_H
+#define CLIENT_DFS_EXPORT_HINTS_H
+
+#include "base/htable.h"
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/export/export.h"
+
+struct hint {
+	daos_obj_id_t oid, dir;
+	uint64_t position;
+	uint32_t type;    /* S_IFMT bits; 0: a search has not found the number */
+	uint32_t noted_s; /* by the wall clock */
+};
+
+struct dfs_hints {
+	dfs_t *dfs;
+	_Atomic bool searching;
+	_Atomic uint64_t lo_end; /* the container has allocated the ranges of ids below it */
+	pthread_mutex_t lock;    /* of the rest */
+	struct htable table;
+	struct list by_age;
+	struct hint *unstored;
+	uint32_t unstored_nr;
+};
+
+static inline uint64_t
+number_of(daos_obj_id_t oid)
+{
+	return oid.lo << 32 | (uint32_t)oid.hi;
+}
+
+struct hint hint_make(const struct dfs_entry *e, const struct dfs_inode *dir, const char *name);
+void hint_remember(struct dfs_hints *hints, const struct hint *hint);
+/* From memory, or else from the container. ENOENT: there is none to be had. */
+int hint_get(struct dfs_hints *hints, uint64_t number, struct hint *ret_hint);
+
+#endif

@@ -1,0 +1,40 @@
+/* The positions of names in a directory. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/export/export.h"
+#include "client/object/obj_position.h"
+
+uint64_t
+dfs_name_position(const dfs_obj_t *dir, const char *name)
+{
+	return dc_obj_position(dir->inode->oh, name, strlen(name));
+}
+
+daos_anchor_t
+dfs_anchor_at(const dfs_obj_t *dir, uint64_t position)
+{
+	return position != 0 ? dc_obj_anchor_at(dir->inode->oh, position) : (daos_anchor_t){0};
+}
+
+static int
+position_cmp(const void *p, const void *q)
+{
+	const struct listed_name *a = p, *b = q;
+
+	return (a->position > b->position) - (a->position < b->position);
+}
+
+struct dfs_listing *
+dfs_listing_sorted(dfs_obj_t *dir)
+{
+	struct dfs_listing *l = dfs_listing_get(dir);
+
+	if (l == NULL)
+		return NULL;
+	for (uint32_t i = 0; i < l->nr; i++)
+		l->v[i].position = dfs_name_position(dir, l->v[i].name);
+	qsort(l->v, l->nr, sizeof(l->v[0]), position_cmp);
+	return l;
+}
