@@ -89,6 +89,9 @@ unmount() { # unmount DIR, and wait until dfuse has ended: it still closes what 
 	fusermount3 -u "$1"
 	while [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
 }
+kill_mount() { # kill_mount PID: that dfuse and its keeper
+	kill -KILL "$(pgrep -P "$1" -x dfuse-keeper)" "$1"
+}
 verify_targets() { # every target's files, with the system stopped or dead, before anything recovers them
 	local s
 	for s in "$work"/sys/storage/engine*/scm; do vos_dump verify "$s"; done

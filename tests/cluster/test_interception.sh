@@ -341,7 +341,7 @@ il_read_only() { # a user whose ACL is r
 }
 il_mount_dies() { # a write fails as it does on the mount, and nothing that was acknowledged is lost
 	need_users
-	user_mount "$home1/dying" il
+	user_mount "$home1/dying" il --no-keeper
 	as_user env LD_PRELOAD="$pil4dfs" /usr/bin/python3 - "$home1/dying/last" "$(pgrep -f -- "^dfuse -m $home1/dying ")" 2>said <<-'PY'
 		import errno, os, select, sys
 		fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)

@@ -308,7 +308,7 @@ job_hooks_busy() { # the job leaves a mount in use and a mount whose dfuse was k
 	in_job "8.$pool" "$user1" start-dfuse.sh -m "$home1/busy" --pool "$pool" --cont one
 	in_job "8.$pool" "$user1" start-dfuse.sh -m "$home1/dead" --pool "$pool" --cont one
 	busy=$(pgrep -f -- "dfuse -m $home1/busy ")
-	kill -KILL "$(pgrep -f -- "dfuse -m $home1/dead ")"
+	kill_mount "$(pgrep -f -- "dfuse -m $home1/dead ")"
 	as_user sh -c 'exec 3>"$1/busy/held" && : >"$1/holding" && exec sleep infinity' - "$home1" &
 	eventually test -e "$home1/holding"
 	epilogue "8.$pool" "$user1"

@@ -206,7 +206,7 @@ one_name() { # dfuse is killed in the middle of renames: the file has one name, 
 	for mode in relaxed balanced; do
 		daos container create --type=POSIX --mode="$mode" tank "$mode"
 		for ms in 0 0.3 0.6 1 2 5; do
-			dfuse -m "$m" --pool tank --cont "$mode"
+			dfuse -m "$m" --pool tank --cont "$mode" --no-keeper
 			[ "$ms" != 0 ] || echo content >"$m/start"
 			[ "$(find "$m" -type f | wc -l)" = 1 ]
 			python3 "$root/tests/cluster/programs/renames.py" "$m" "$(pgrep -f -- "^dfuse -m $m ")" "$ms"

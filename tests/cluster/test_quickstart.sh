@@ -43,7 +43,7 @@ two_systems() { # one leaves the mount of the other alone; the other comes back 
 	"$root/quickstart.sh" --dir "$other" --clean --stop # in whatever order
 	not ls "$other"
 	mountpoint "$mnt"
-	kill -9 "$(pgrep -f -- "dfuse -m $mnt --pool")"
+	kill_mount "$(pgrep -f -- "dfuse -m $mnt --pool")"
 	qs --no-copy
 	ls "$mnt/tree"
 	qs --no-copy --mount "$work/moved"

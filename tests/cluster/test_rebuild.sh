@@ -330,7 +330,7 @@ leaked() { # the checker finds an object without a name, and relinks or removes 
 		rm "$work/m/orphan"
 		not daos filesystem check checked c 2>"$work/said"
 		grep 'is in use' "$work/said"
-		kill -KILL "$(pgrep -f -- "^dfuse -m $work/m ")"
+		kill_mount "$(pgrep -f -- "^dfuse -m $work/m ")"
 		exec 3<&-
 		fusermount3 -uz "$work/m"
 	}

@@ -40,6 +40,7 @@ struct append {
 	uint64_t chunk_cells;
 	struct sgl_vec data;
 	uint64_t bytes, done;
+	daos_off_t *first_off; /* the caller's; set before each attempt, for a dfuse that may die */
 	int (*check)(daos_handle_t th, void *arg);
 	void *check_arg;
 	uint64_t owner; /* of the append lock, or 0 */
@@ -169,6 +170,8 @@ end_find(struct op *op, struct append *a, struct obj_found *ret_found)
 
 	if (rc != 0)
 		return rc;
+	if (a->done == 0 && a->first_off != NULL)
+		*a->first_off = a->off;
 	if (ret_found->found && ret_found->recx.rx_idx + ret_found->recx.rx_nr > a->chunk_cells) {
 		log_err("array " OID_F " has chunks that are larger than its chunk size of %lu; "
 			"set the size with which it was written: " ERR_F,
@@ -276,7 +279,7 @@ unlock_op(struct op *op, void *arg)
 }
 
 static int
-parts_append(struct append *a, daos_off_t *ret_off)
+parts_append(struct append *a)
 {
 	int rc;
 
@@ -284,8 +287,6 @@ parts_append(struct append *a, daos_off_t *ret_off)
 		rc = op_run(NULL, part_op, a, sizeof(*a));
 		if (rc == NEEDS_TX)
 			rc = in_tx(a->array, part_tx, a);
-		if (rc == 0 && a->done == 0)
-			*ret_off = a->off;
 		a->done += rc == 0 ? a->len : 0;
 		a->conflict_nr = rc == 0 ? 0 : a->conflict_nr + 1;
 	} while (rc == -DER_TX_RESTART || (rc == 0 && a->done < a->bytes));
@@ -298,7 +299,8 @@ int
 dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
 		void *arg, daos_off_t *ret_off)
 {
-	struct append a = {.bytes = sgl_data_bytes(sgl), .check = check, .check_arg = arg};
+	struct append a = {
+	    .bytes = sgl_data_bytes(sgl), .first_off = ret_off, .check = check, .check_arg = arg};
 	int rc = bytes_get(oh, true, &a.array);
 
 	if (rc != 0)
@@ -307,7 +309,7 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 	sgl_vec_init(&a.data);
 	rc = sgl_to_vec(sgl, false, a.bytes, &a.data);
 	if (rc == 0)
-		rc = parts_append(&a, ret_off);
+		rc = parts_append(&a);
 	sgl_vec_fini(&a.data);
 	array_hdl_put(a.array->client, oh);
 	return rc;

@@ -66,6 +66,7 @@ struct dfs_new {
 	struct dfs_owner owner;
 	const char *target; /* of a symbolic link */
 	dev_t device;
+	daos_obj_id_t *chosen_oid; /* if not NULL, it gets the id before the name can appear */
 	uint64_t delayer; /* not 0: the session in which it delays writes until dfs_delay_end() */
 };
 
@@ -178,7 +179,7 @@ int dfs_obj_flush(dfs_obj_t *obj);
 /* Read a small file from the copy that was made at most max_age_ns ago. False if there is none. */
 bool dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
 		    daos_size_t *ret_size);
-/* Write at the end, atomically. */
+/* Write at the end, atomically. *ret_off is set before each attempt. */
 int dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off);
 /* The same, but nothing is written to a file that has lost its last name: ENOENT. */
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);

@@ -18,7 +18,7 @@ dfs_sources = files(
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c',
-  'export/hints.c', 'export/number.c', 'export/position.c',
+  'export/hints.c', 'export/number.c', 'export/position.c', 'mount/resume.c',
   'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'mount/space.c', 'names/whole.c',
   include_directories: inc,
   dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],

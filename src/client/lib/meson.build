@@ -10,6 +10,7 @@ client_sources = files(
   '../cont/cont_meta.c',
   '../cont/cont_snap.c',
   '../cont/session.c',
+  '../cont/adopt.c',
   '../core/agent.c',
   '../core/client.c',
   '../core/clock.c',

@@ -10,6 +10,7 @@
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { DAY_S = 86400 };
 
@@ -47,14 +48,55 @@ shared_create(int *ret_id)
 	return shared;
 }
 
+/* A library may be in the middle of a call, so a successor uses the same memory if it can. The
+ * keeper has kept it. */
+static struct il_shared *
+shared_inherit(int id)
+{
+	struct il_shared *shared = shmat(id, NULL, 0);
+
+	if ((intptr_t)shared == -1)
+		return NULL;
+	shared->unmounted = true;
+	if (pthread_mutex_lock(&shared->alive) == EOWNERDEAD)
+		pthread_mutex_consistent(&shared->alive);
+	shared->unstored_nr = 0;
+	shared->dir_version++;
+	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
+		shared->busy_nr[i] = 0;
+	return shared;
+}
+
+void
+bypass_resumed(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+
+	if (b->shared == NULL)
+		return;
+	dfuse_lock(d);
+	for (uint32_t i = 0; i < b->file_nr; i++)
+		if (b->shared->files[i].ino == 0)
+			b->free_files[b->free_nr++] = i;
+	bypass_holders_changed_locked(d);
+	bypass_losses_changed_locked(d);
+	dfuse_unlock(d);
+	b->shared->unmounted = false;
+}
+
 void
 bypass_init(struct dfuse *d)
 {
 	struct bypass *b = &d->bypass;
 
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
-	if (b->free_files != NULL)
+	b->shm_id = state_get()->shm_id;
+	if (b->free_files != NULL && state_get()->il_version == IL_VERSION)
+		b->shared = shared_inherit(b->shm_id);
+	if (b->free_files != NULL && b->shared == NULL)
 		b->shared = shared_create(&b->shm_id);
+	state_get()->shm_id = b->shm_id;
+	state_get()->il_version = b->shared != NULL ? IL_VERSION : 0;
 }
 
 void

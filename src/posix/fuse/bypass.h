@@ -37,6 +37,8 @@ struct bypass_file {
 /* Call both in the thread that lives as long as the mount. */
 void bypass_init(struct dfuse *d);
 void bypass_fini(struct dfuse *d);
+/* A successor has resumed all open files, so the libraries may go on. */
+void bypass_resumed(struct dfuse *d);
 bool bypass_allowed(fuse_req_t req);
 /* Answer a getxattr request whose name begins with IL_XATTR. */
 void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
@@ -71,6 +73,8 @@ void bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox);
 
 /* opener: from bypass_opener(). */
 void bypass_open(struct handle *h, struct il_mailbox *opener);
+/* file_idx: the record that the predecessor has given the file, or IL_FILE_NR. */
+void bypass_resume_locked(struct handle *h, uint32_t file_idx);
 void bypass_release(struct handle *h);
 /* Call before a read or write of the kernel goes to the servers. */
 void bypass_page_io(struct node *n, bool cached);

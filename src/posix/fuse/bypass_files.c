@@ -8,6 +8,7 @@
 
 #include "client/dfs/share/set_id.h"
 #include "posix/fuse/kept.h"
+#include "posix/fuse/takeover/takeover.h"
 
 static struct il_file *
 file_alloc_locked(struct bypass *b)
@@ -107,6 +108,7 @@ adopt_locked(struct handle *h, struct il_object *object)
 	publish_locked(h->node);
 	atomic_store(&b->file->ino, node_ino(h->node));
 	dfs_obj_share(h->obj);
+	handle_save_locked(h);
 	object->file_idx = (uint32_t)(b->file - mount->shared->files);
 	return true;
 }
@@ -131,6 +133,28 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 	    others_may_write(n->vol))
 		keep_data_locked(n, n->opened->bypass.file);
 	dfuse_unlock(n->vol->d);
+}
+
+void
+bypass_resume_locked(struct handle *h, uint32_t file_idx)
+{
+	struct bypass *mount = &h->node->vol->d->bypass;
+	struct bypass_file *b = &h->node->opened->bypass;
+
+	if (mount->shared != NULL && file_idx < IL_FILE_NR &&
+	    mount->shared->files[file_idx].ino == node_ino(h->node)) {
+		b->file = &mount->shared->files[file_idx];
+		mount->file_nr = MAX(mount->file_nr, file_idx + 1);
+	} else if (h->user == HANDLE_LIBRARY) {
+		h->user = HANDLE_KERNEL;
+	}
+	if (h->user == HANDLE_LIBRARY) {
+		b->written |= il_before(b->file->write_ms, IL_LEASE_MS);
+		dfs_obj_share(h->obj);
+	}
+	bypass_busy(h->node, 1);
+	count_locked(h, 1);
+	bypass_node_changed_locked(h->node);
 }
 
 void
@@ -270,6 +294,7 @@ ioctl_disown(fuse_req_t req, struct handle *h)
 	dfuse_lock(n->vol->d);
 	count_locked(h, -1);
 	h->user = HANDLE_DISOWNED;
+	handle_save_locked(h);
 	count_locked(h, 1);
 	publish_locked(n);
 	dfuse_unlock(n->vol->d);
@@ -393,6 +418,8 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 		ioctl_write(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
+	else if (cmd == REPLACE_IOC && in_bytes == PATH_MAX)
+		replace_serve(req, in_buf);
 	else
 		fuse_reply_err(req, ENOTTY);
 }

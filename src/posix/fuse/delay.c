@@ -2,6 +2,7 @@
 #include <fcntl.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 static int
 host_start(void *host, void (*fn)(void *arg), void *arg)
@@ -38,6 +39,7 @@ host_count(void *host, int delta)
 {
 	const struct volume *vol = host;
 
+	unstored_count(delta);
 	if (vol == vol->d->home && vol->d->bypass.shared != NULL)
 		vol->d->bypass.shared->unstored_nr += delta;
 }
@@ -81,7 +83,7 @@ host_lost(void *host, bool with_locks)
 {
 	struct volume *vol = host;
 
-	vol->d->loss_nr++;
+	state_get()->loss_nr = ++vol->d->loss_nr;
 	if (with_locks)
 		locks_abandon(vol);
 }
@@ -134,5 +136,7 @@ op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info 
 
 	if (rc == 0 && dir->obj != NULL)
 		rc = dfs_obj_sync_since(dir->obj, listing_opened_ns(fi));
+	if (rc == 0)
+		rc = node_synced(dir, request_began_ns());
 	reply_rc(req, rc);
 }

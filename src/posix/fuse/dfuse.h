@@ -14,6 +14,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <fuse3/fuse_lowlevel.h>
 #include <linux/fuse.h>
 
@@ -53,7 +54,23 @@ struct dfuse_cache {
 	bool delays_all; /* write-behind for names and closed files too */
 };
 
+enum dfuse_role { ROLE_FIRST, ROLE_SUCCESSOR, ROLE_TRIAL };
+
+/* How far a replacement has come. */
+enum leaving {
+	LEAVING_NOT,
+	LEAVING_SOON,   /* the kernel gets no cache times */
+	LEAVING_PAUSED, /* nor are requests read */
+	LEAVING_NOW,
+};
+
+struct saved_handle;
+struct saved_lock;
+
 struct dfuse_conf {
+	enum dfuse_role role;
+	bool keeper;
+	bool replace; /* the command only asks for that */
 	char *mountpoint;
 	char *pool, *cont, *sys; /* without cont, the mount shows containers by name */
 	const char *dump_handles, *read_handles;
@@ -87,6 +104,8 @@ struct volume {
 	uint64_t id_bits, generation_bits;
 	struct dfs_hints *hints; /* NULL: only known nodes are found by id */
 	_Atomic bool storing_hints;
+	struct saved_volume *saved; /* may be NULL */
+	bool inherited;             /* it has the handles of a predecessor */
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN],
 	    cont[DAOS_PROP_MAX_LABEL_BUF_LEN]; /* as asked for */
 	char uns_attr[DUNS_MAX_XATTR_LEN + 1]; /* user.daos of its root */
@@ -133,14 +152,16 @@ struct node {
 	dfs_obj_t *obj; /* names the object; NULL in a volume without dfs */
 	uint64_t refs;  /* lookups that the kernel has not forgotten, handles and callers */
 	struct opened *opened;
-	uint64_t told; /* a digest of the attributes that the kernel was last given */
+	struct saved_node *saved; /* may be NULL */
+	uint64_t told;            /* a digest of the attributes that the kernel was last given */
 	mode_t mode;
 	uid_t told_uid; /* the owner that the kernel was last given */
 	bool unlinked;  /* the kernel has seen a name of it go */
 	bool echo;      /* directories: the kernel has dropped the attributes after a change here */
 	bool shared;    /* directories: the mount had no delegation at its last look */
 	bool stamping;  /* directories: a job will store the time */
-	bool paged;     /* the kernel may hold pages */
+	_Atomic bool unread; /* this successor has yet to read the inode */
+	bool paged;          /* the kernel may hold pages */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	uint64_t
@@ -187,7 +208,7 @@ struct holder {
 	_Atomic enum loss loss;
 	int err;    /* of LOST_WRITES */
 	bool told;  /* a request on it has failed for that */
-	bool keeps; /* for locks.c, while it replaces the locks of the file */
+	bool keeps; /* it has locks, with or without a session */
 };
 
 struct admission {
@@ -201,6 +222,7 @@ struct handle {
 	struct list link; /* of the mount's handles */
 	struct node *node;
 	dfs_obj_t *obj;
+	uint64_t fh;
 	int flags;
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;  /* its reads and writes bypass the page cache */
@@ -266,6 +288,12 @@ struct dfuse {
 	struct notifier notifier, range_notifier;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
+	_Atomic enum leaving leaving;
+	_Atomic uint32_t blocked_nr;       /* requests that wait for a lock */
+	_Atomic uint32_t unstored_lock_nr; /* files whose released locks the servers still have */
+	_Atomic uint32_t notice_nr;        /* notifications that are not sent yet */
+	bool resuming;                     /* new nodes get the records of the predecessor */
+	pid_t keeper;                      /* the lasting one, or 0 */
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
 
@@ -293,10 +321,13 @@ node_id(const struct node *n)
 	return n->id;
 }
 
+/* The open file or directory, or NULL. */
+void *fh_object(uint64_t fh);
+
 static inline struct handle *
 handle_of(const struct fuse_file_info *fi)
 {
-	return (struct handle *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
+	return fh_object(fi->fh);
 }
 
 /* False for a snapshot, and if the user has set cache times. */
@@ -327,6 +358,8 @@ int node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node);
 struct node *node_of(struct dfuse *d, fuse_ino_t id);
 /* The beginning of an answer that gives the kernel a reference. */
 struct fuse_entry_param node_entry(struct node *n);
+/* Make the node of a record. EEXIST: it has another. */
+int node_resume(struct volume *vol, struct saved_node *s);
 /* The one node of a volume without dfs. */
 int node_of_frame(struct volume *vol, struct node **ret_node);
 /* These give one more reference, or NULL. The name is the one that the kernel was last given. */
@@ -359,6 +392,8 @@ fuse_ino_t node_parent_id(struct node *n, char name[DFS_MAX_NAME + 1]);
 /* Connect to what the options name. err: one line when it fails. */
 int volume_home(struct dfuse *d, char *err, size_t err_len);
 void volume_put(struct volume *vol);
+/* A further volume of the predecessor, or NULL. */
+struct volume *volume_resume(struct dfuse *d, struct saved_volume *s);
 /* The node that a name in a volume without dfs leads to. */
 int volume_lookup(struct volume *frame, const char *name, struct node **ret_node);
 /* The root of the container that a directory links to. ENODATA: there is none to be had. */
@@ -383,6 +418,8 @@ int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_ca
 
 /* --- handles.c: saved handles --- */
 
+int handles_export(const struct volume *vol, FILE *f);
+int handles_import(struct volume *vol, bool read_only, FILE *f);
 int handles_dump(const struct volume *vol, const char *path, char *err, size_t err_len);
 int handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len);
 
@@ -390,6 +427,7 @@ int handles_read(struct volume *vol, const char *path, bool read_only, char *err
 
 /* Serve the mounted session until it is unmounted or a signal ends it. */
 int serve(struct dfuse *d);
+void serve_end(struct dfuse *d);
 bool serve_ending(const struct dfuse *d);
 /* Run fn as a job that serves no request. It must end soon after serve_ending(). */
 int job_start(void (*fn)(void *arg), void *arg);
@@ -413,6 +451,11 @@ const void *request_body(void);
 struct request_buffer *request_hold(const char *data, size_t size, size_t room);
 void request_release(struct request_buffer *buffer);
 uint64_t request_began_ns(void);
+/* What it has noted of its change, in this process or a predecessor. */
+struct intent *request_intent(void);
+bool request_is_repeated(void);
+/* Serve a short request that a predecessor has read. */
+void request_replay(const struct fuse_in_header *in);
 /* The thread that has sent it; -1: one that dfuse cannot see. */
 pid_t request_tid(void);
 /* What its answer lets the kernel keep (kept.h). */
@@ -447,6 +490,7 @@ void holder_set_locked(struct handle *h, uint64_t session, pid_t pid);
 void holder_add_opener(struct handle *h, pid_t pid);
 /* A lock of the handle has outlasted the close of a descriptor. */
 void holder_inherited(struct handle *h);
+void holder_resume_locked(struct handle *h, const struct saved_handle *s);
 /* The handle ends. */
 void holder_end_locked(struct handle *h);
 /* Has the session ended? Then the handles that held something in it fail from now on. ask: as in
@@ -473,6 +517,8 @@ void session_note_change(struct node *n);
 /* A file was opened, or with sweep may have become an orphan. */
 void tend_soon(struct dfuse *d, bool sweep);
 
+/* Tell the servers of closed files. Returns whether some are left. */
+bool closings_send(struct dfuse *d);
 /* A name in the directory has changed. */
 void tend_dir(struct node *dir);
 /* Store now all times of directories that are still due. */
@@ -559,6 +605,10 @@ void ahead_end(struct handle *h);
 /* A process closes a descriptor; or with owner NULL, the handle ends. */
 void locks_drop(struct handle *h, const uint64_t *owner);
 void locks_free(struct locks *locks);
+/* For a takeover, while no request runs. s NULL: the handle has lost locks that may still be
+ * stored. */
+int locks_save(const struct handle *h);
+int lock_resume(struct handle *h, const struct saved_lock *s);
 void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);
 void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
 	      int sleep);
@@ -621,6 +671,8 @@ void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 /* Make a handle of an open object, which it takes, and put it into fi. */
 int handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_info *fi,
 		bool delayed);
+/* NULL: no memory. */
+struct handle *handle_resume(struct node *n, const struct saved_handle *s);
 void handle_release(struct handle *h);
 /* For O_TRUNC. */
 int node_truncate(struct node *n, dfs_obj_t *obj);
@@ -640,6 +692,10 @@ void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse
 
 /* --- ops_dir.c --- */
 
+/* NULL: no memory. */
+struct listing *listing_create(struct node *dir);
+/* listing NULL: no memory. Returns whether the kernel has got it. */
+bool reply_opened_dir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, void *listing);
 uint64_t listing_opened_ns(const struct fuse_file_info *fi);
 void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);

@@ -83,7 +83,9 @@ node_load(struct dfuse *d, fuse_ino_t id, struct node **ret_node)
 
 	if (n == NULL)
 		return node_find(d, id, ret_node);
-	rc = n->obj != NULL ? dfs_ostat(n->vol->dfs, n->obj, &st) : 0;
+	rc = n->unread ? dfs_obj_check(n->obj) : 0;
+	if (rc == 0 && n->obj != NULL)
+		rc = dfs_ostat(n->vol->dfs, n->obj, &st);
 	if (rc == ENOENT || (rc == 0 && st.st_nlink == 0))
 		rc = ESTALE;
 	if (rc != 0)

@@ -44,6 +44,16 @@ handle_write(const struct volume *vol, int which, FILE *f)
 	return rc;
 }
 
+int
+handles_export(const struct volume *vol, FILE *f)
+{
+	int rc = 0;
+
+	for (int which = 0; rc == 0 && which < HANDLE_NR; which++)
+		rc = handle_write(vol, which, f);
+	return rc;
+}
+
 /* The file appears whole, since other nodes may be waiting for it. */
 int
 handles_dump(const struct volume *vol, const char *path, char *err, size_t err_len)
@@ -56,8 +66,8 @@ handles_dump(const struct volume *vol, const char *path, char *err, size_t err_l
 
 	if (rc == 0 && (f == NULL || fwrite(magic, sizeof(magic), 1, f) != 1))
 		rc = errno != 0 ? errno : EIO;
-	for (int which = 0; rc == 0 && which < HANDLE_NR; which++)
-		rc = handle_write(vol, which, f);
+	if (rc == 0)
+		rc = handles_export(vol, f);
 	if (f != NULL && fclose(f) != 0 && rc == 0)
 		rc = errno;
 	if (rc == 0 && rename(temp, path) != 0)
@@ -95,6 +105,19 @@ handle_read(struct volume *vol, int which, bool read_only, FILE *f)
 }
 
 int
+handles_import(struct volume *vol, bool read_only, FILE *f)
+{
+	int rc = 0;
+
+	for (int which = 0; rc == 0 && which < HANDLE_NR; which++)
+		rc = handle_read(vol, which, read_only, f);
+	/* The engines would accept a closed handle until its capability expires. */
+	if (rc == 0)
+		rc = daos_der2errno(daos_cont_query(vol->coh, &(daos_cont_info_t){0}, NULL, NULL));
+	return rc;
+}
+
+int
 handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len)
 {
 	FILE *f = fopen(path, "re");
@@ -107,13 +130,8 @@ handles_read(struct volume *vol, const char *path, bool read_only, char *err, si
 		return rc;
 	}
 	if (fread(head, sizeof(head), 1, f) == 1 && memcmp(head, magic, sizeof(magic)) == 0)
-		rc = 0;
-	for (int which = 0; rc == 0 && which < HANDLE_NR; which++)
-		rc = handle_read(vol, which, read_only, f);
+		rc = handles_import(vol, read_only, f);
 	fclose(f);
-	/* The engines would accept a closed handle until its capability expires. */
-	if (rc == 0)
-		rc = daos_der2errno(daos_cont_query(vol->coh, &(daos_cont_info_t){0}, NULL, NULL));
 	if (rc != 0)
 		snprintf(err, err_len,
 			 "--read-handles %s: %s; write it with --dump-handles of the same release, "

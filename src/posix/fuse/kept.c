@@ -59,7 +59,9 @@ static struct kept *
 kept_add_locked(const struct node *n, const char *name, const struct dfs_trust *t, uint32_t most_ms)
 {
 	uint64_t now_ns = dfuse_now_ns(), end_ns = t->until_ns - TICKS_MS * MS_NS;
-	struct kept *k = end_ns > now_ns ? malloc(sizeof(*k) + strlen(name) + 1) : NULL;
+	struct kept *k = end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
+			     ? malloc(sizeof(*k) + strlen(name) + 1)
+			     : NULL;
 
 	expired_free_locked(n->vol->d, now_ns);
 	if (k == NULL)
@@ -186,6 +188,19 @@ kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
 {
 	atomic_store_explicit(&d->requests[(uint32_t)tid % WALKER_NR],
 			      (uint64_t)tid << 32 | (uint32_t)(now_ns >> 10), memory_order_relaxed);
+}
+
+void
+kept_await(struct dfuse *d)
+{
+	bool any;
+
+	do {
+		dfuse_lock(d);
+		expired_free_locked(d, dfuse_now_ns());
+		any = !list_empty(&d->kept);
+		dfuse_unlock(d);
+	} while (any && job_wait(&any, TICKS_MS * MS_NS) == 0);
 }
 
 void

@@ -26,6 +26,8 @@ void kept_sent(struct dfuse *d, struct kept **first);
 void kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
 /* For dfs_host.recall. */
 void kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
+/* Once d->leaving is set: wait until the kernel keeps nothing. */
+void kept_await(struct dfuse *d);
 void kept_free(struct dfuse *d);
 
 #endif

@@ -18,6 +18,7 @@
 #include <daos/common.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum {
 	PAUSE_MIN_NS = 500000,
@@ -79,10 +80,13 @@ locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 			continue;
 		l->handle->holder.keeps = true;
 		holder_set_locked(l->handle, locks->session, (pid_t)l->range.pid);
+		handle_save_locked(l->handle);
 	}
 	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
-		if (l->handle != NULL && !l->handle->holder.keeps)
+		if (l->handle != NULL && !l->handle->holder.keeps) {
 			holder_set_locked(l->handle, 0, 0);
+			handle_save_locked(l->handle);
+		}
 	n->opened->lock_session = next->nr > 0 ? locks->session : 0;
 	bypass_locks_changed_locked(n);
 	dfuse_unlock(n->vol->d);
@@ -279,15 +283,18 @@ tend(void *arg)
 	struct tending *t = arg;
 	uint64_t pause_ns = CLOSING_MS * MS_NS / 4;
 	struct locks *locks;
-	bool more = true;
+	bool more = true, unstored = false;
 
 	while (more && job_wait(&t->locks->tended, pause_ns) == 0 &&
 	       !serve_ending(t->node->vol->d) && locks_enter(t->node, &locks) == 0) {
 		more = locks->tended = tend_round(t, locks);
+		t->node->vol->d->unstored_lock_nr += locks->unstored - unstored;
+		unstored = locks->unstored;
 		if (locks->unstored)
 			pause_ns = SECOND_NS;
 		locks_leave(t->node, locks);
 	}
+	t->node->vol->d->unstored_lock_nr -= unstored;
 	dfs_release(t->obj);
 	node_close(t->node);
 	free(t);
@@ -332,6 +339,54 @@ locks_change(struct handle *h, struct locks *locks, struct locks *next,
 	locks_replace(h->node, locks, next);
 	if (locks->nr == 0 && !locks->unstored)
 		job_wake(&locks->tended);
+	return 0;
+}
+
+/* --- takeovers --- */
+
+int
+locks_save(const struct handle *h)
+{
+	const struct locks *locks = h->node->opened->locks;
+
+	for (uint32_t i = 0; locks != NULL && i < locks->nr; i++) {
+		struct saved_lock *s;
+
+		if (locks->v[i].handle != h || locks->session != h->node->vol->saved->lock_session)
+			continue;
+		s = record_alloc(sizeof(*s));
+		if (s == NULL)
+			return ENOMEM;
+		s->fh = h->fh;
+		s->owner = locks->v[i].owner;
+		s->session = locks->session;
+		s->range = locks->v[i].range;
+		s->head.kind = RECORD_LOCK;
+	}
+	return 0;
+}
+
+int
+lock_resume(struct handle *h, const struct saved_lock *s)
+{
+	struct opened *o = h->node->opened;
+	struct lock *v;
+
+	if (o->locks == NULL && (o->locks = calloc(1, sizeof(*o->locks))) == NULL)
+		return ENOMEM;
+	if (s == NULL) { /* in an older pool nobody fences them */
+		o->locks->session = h->holder.session;
+		o->locks->unstored = true;
+		return 0;
+	}
+	v = reallocarray(o->locks->v, o->locks->nr + 1, sizeof(*v));
+	if (v == NULL)
+		return ENOMEM;
+	v[o->locks->nr++] = (struct lock){.range = s->range, .owner = s->owner, .handle = h};
+	o->locks->v = v;
+	o->lock_session = o->locks->session = s->session;
+	if (s->range.closing)
+		tend_start(h, o->locks);
 	return 0;
 }
 
@@ -478,6 +533,8 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		return rc;
 	if (locks->nr == 0 && !locks->unstored)
 		locks->session = session;
+	if (session != 0)
+		h->node->vol->saved->lock_session = session;
 	blocker = blocker_of(locks, wanted);
 	*r = (struct refusal){.locks = locks,
 			      .session = locks->session,
@@ -645,6 +702,23 @@ silence_tell(const struct dfuse *d)
 			  "this node; check that it runs and reaches the servers");
 }
 
+/* A replacement of dfuse does not wait for this request. ERESTART: the successor gets it. */
+static int
+block(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uint64_t pause_ns)
+{
+	struct dfuse *d = dfuse_of(req);
+	int rc;
+
+	d->blocked_nr++;
+	rc = r->by == BY_NODE ? wait_for_node(req, wanted, r, pause_ns)
+			      : wait_for(req, wanted, r, pause_ns);
+	for (d->blocked_nr--; rc == 0 && d->leaving == LEAVING_PAUSED; d->blocked_nr--) {
+		d->blocked_nr++;
+		rc = job_wait(d, PAUSE_MAX_NS);
+	}
+	return d->leaving == LEAVING_NOW && !fuse_req_interrupted(req) ? ERESTART : rc;
+}
+
 static int
 take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 {
@@ -665,11 +739,8 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 			return EIO;
 		if (!sleep && !is_passing(wanted, &r))
 			rc = r.by == BY_SILENCE ? ENOLCK : EAGAIN;
-		else if (sleep && r.by == BY_NODE)
-			rc = wait_for_node(req, wanted, &r, pause_ns);
 		else
-			rc = sleep ? wait_for(req, wanted, &r, pause_ns)
-				   : job_wait(r.locks, pause_ns);
+			rc = sleep ? block(req, wanted, &r, pause_ns) : job_wait(r.locks, pause_ns);
 		if (r.by == BY_SILENCE)
 			silence_tell(dfuse_of(req));
 		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
@@ -761,6 +832,8 @@ lock_set(fuse_req_t req, struct handle *h, const struct lock *l, bool unlock, bo
 		holder_add_opener(h, (pid_t)l->range.pid);
 	if (rc == 0 && !unlock)
 		reply_taken(req, h);
+	else if (rc == ERESTART && h->node->vol->d->leaving == LEAVING_NOW)
+		fuse_reply_err(req, rc);
 	else
 		reply_rc(req, rc);
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/start/start.h"
+#include "posix/fuse/takeover/takeover.h"
 
 /*
  * A scheduler sends its signals to all processes of a job, and the job still needs its mount for
@@ -84,9 +85,19 @@ main(int argc, char **argv)
 	char err[512] = "";
 	int rc;
 
-	signals_mask(false);
-	if (options_parse(argc, argv, &conf) != 0 || mountpoint_check(&conf) != 0 ||
-	    servers_await(&conf) != 0)
+	if (takeover_init(argc, argv, &conf) != 0)
+		return 1;
+	if (conf.role == ROLE_FIRST)
+		signals_mask(false);
+	if (options_parse(argc, argv, &conf) != 0)
+		return 1;
+	if (conf.replace)
+		return replace_ask(conf.mountpoint);
+	if (conf.role != ROLE_FIRST) {
+		conf.mountpoint = state_get()->mountpoint;
+		return dfuse_run(&conf, -1, err, sizeof(err)) != 0 ? start_fail("%s", err) : 0;
+	}
+	if (mountpoint_check(&conf) != 0 || servers_await(&conf) != 0)
 		return 1;
 	if (!conf.foreground)
 		return run_background(&conf);

@@ -3,6 +3,7 @@ executable('dfuse', 'ahead.c', 'bypass.c', 'bypass_files.c', 'bypass_names.c', '
   'handles.c', 'locks.c', 'main.c', 'mount.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kept.c', 'pages.c', 'walker.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'usage.c', 'volume.c', 'write_turn.c',
   'export.c',
+  'takeover/journal.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c', 'takeover/save.c', 'takeover/state.c',
   'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c', 'snapshots/rollback.c',
   'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   include_directories: inc,

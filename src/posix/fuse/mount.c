@@ -9,6 +9,7 @@
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/start/start.h"
+#include "posix/fuse/takeover/takeover.h"
 
 /* Buffers of requests come and go all the time, and fresh memory costs page faults. */
 enum { MMAP_MIN_BYTES = 8 << 20, TRIM_MIN_BYTES = 32 << 20 };
@@ -30,7 +31,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 			     FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO |
 			     FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ATOMIC_O_TRUNC |
 			     FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS);
-	conn->want |= conn->capable & FUSE_CAP_EXPORT_SUPPORT;
+	conn->want |= conn->capable & (FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_IOCTL_DIR);
 	if (d->conf.local_locks)
 		conn->want &= ~(unsigned)(FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS);
 	if (d->ready_fd >= 0) {
@@ -109,26 +110,50 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		snprintf(err, err_len, "cannot set up the FUSE session");
 		return EIO;
 	}
+	if (d->conf.role == ROLE_TRIAL) {
+		state_get()->trial_passed = true;
+		_exit(0);
+	}
+	if (d->conf.role == ROLE_SUCCESSOR) {
+		snprintf(opts, sizeof(opts), "/dev/fd/%d", state_get()->device_fd);
+		return fuse_session_mount(d->session, opts) == 0 ? 0 : EBADF;
+	}
 	if (mountpoint_mount(d->session, d->conf.mountpoint) != 0) {
 		snprintf(err, err_len, "cannot mount %s (is /dev/fuse usable by you?)",
 			 d->conf.mountpoint);
 		return EIO;
 	}
+	state_get()->device_fd = fuse_session_fd(d->session);
+	snprintf(state_get()->mountpoint, PATH_MAX, "%s", d->conf.mountpoint);
 	return 0;
 }
 
 static int
 session_serve(struct dfuse *d, char *err, size_t err_len)
 {
-	int rc = notifier_start(d);
+	bool notifies;
+	int rc;
 
-	if (rc == 0) {
+	if (d->conf.keeper && (d->keeper = keeper_fork(&d->conf)) == 0)
+		user_tell(d, "the limits of this process allow no keeper, so a crash of dfuse ends "
+			     "the mount");
+	if (!d->resuming)
+		keeper_appoint(d->keeper);
+	rc = notifier_start(d);
+	notifies = rc == 0;
+	if (rc == 0)
 		rc = serve(d);
+	if (d->resuming)
+		successor_fail(d, strerror(rc));
+	if (d->leaving == LEAVING_NOW && !state_get()->ending)
+		replace_finish(d);
+	keeper_appoint(0);
+	if (d->conf.role == ROLE_FIRST)
 		fuse_session_unmount(d->session);
+	else
+		mountpoint_unmount(state_get()->device_fd, d->conf.mountpoint);
+	if (notifies)
 		notifier_stop(d);
-	} else {
-		fuse_session_unmount(d->session);
-	}
 	if (rc != 0)
 		snprintf(err, err_len, "serving %s ended: %s", d->conf.mountpoint, strerror(rc));
 	return rc;
@@ -162,6 +187,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	d->conf = *conf;
 	d->ready_fd = ready_fd;
 	d->uid = getuid();
+	d->resuming = conf->role != ROLE_FIRST;
 	pthread_mutex_init(&d->lock, NULL);
 	list_init(&d->volumes);
 	list_init(&d->handles);
@@ -170,7 +196,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
-	bypass_init(d);
+	if (conf->role != ROLE_TRIAL)
+		bypass_init(d);
 	rc = node_table_init(d);
 	if (rc == 0)
 		rc = volume_home(d, err, err_len);
@@ -180,6 +207,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		rc = errno;
 	if (rc == 0)
 		rc = session_open(d, err, err_len);
+	if (rc != 0 && d->resuming)
+		successor_fail(d, err[0] != '\0' ? err : strerror(rc));
 	if (rc == 0)
 		rc = session_serve(d, err, err_len);
 	if (d->session != NULL)

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { BUCKETS_MIN = 1024 };
 
@@ -50,6 +51,16 @@ link_locked(struct dfuse *d, struct node *n)
 
 	n->next = *bucket;
 	*bucket = n;
+}
+
+static void
+unlink_locked(struct dfuse *d, struct node *n)
+{
+	struct node **link = bucket_of(d, n->id);
+
+	while (*link != n)
+		link = &(*link)->next;
+	*link = n->next;
 }
 
 static void
@@ -118,6 +129,7 @@ node_free(struct node *n)
 	if (n->opened != NULL)
 		locks_free(n->opened->locks);
 	free(n->opened);
+	record_free(n->saved);
 	free(n);
 	volume_put(vol);
 }
@@ -208,6 +220,7 @@ insert_locked(struct node *n)
 		table_resize(d, 2 * d->bucket_nr);
 	link_locked(d, n);
 	n->vol->refs++;
+	node_save_locked(n);
 }
 
 struct fuse_entry_param
@@ -217,6 +230,7 @@ node_entry(struct node *n)
 	    hash_combine(hash_combine(oid_of(n).lo, oid_of(n).hi), n->vol->generation_bits);
 
 	export_note(n);
+	node_lookups_add(n, 1);
 	return (struct fuse_entry_param){.ino = n->id,
 					 .generation = n->id != FUSE_ROOT_ID ? generation : 0};
 }
@@ -273,20 +287,19 @@ node_name_drop(const struct node *dir, const char *name)
 		return false;
 	dfuse_lock(n->vol->d);
 	name_unlink_locked(n->vol->d, n);
+	node_save_locked(n);
 	dfuse_unlock(n->vol->d);
 	node_forget(n, 1);
 	return true;
 }
 
 static void
-dir_name_set_locked(struct node *n, const struct node *dir, const char *name)
+dir_name_set_locked(struct node *n, const daos_obj_id_t *dir, const char *name)
 {
 	free(n->dir_name);
-	n->dir_name = dir != NULL && dir->vol == n->vol
-			  ? malloc(sizeof(*n->dir_name) + strlen(name) + 1)
-			  : NULL;
+	n->dir_name = dir != NULL ? malloc(sizeof(*n->dir_name) + strlen(name) + 1) : NULL;
 	if (n->dir_name != NULL) {
-		n->dir_name->parent = dir->obj->oid;
+		n->dir_name->parent = *dir;
 		memcpy(n->dir_name->text, name, strlen(name) + 1);
 	}
 }
@@ -327,9 +340,11 @@ node_named(struct node *n, const struct node *dir, const char *name)
 		name_unlink_locked(d, n);
 		n->name_hash = hash;
 		if (S_ISDIR(n->mode))
-			dir_name_set_locked(n, dir, name);
+			dir_name_set_locked(
+			    n, dir != NULL && dir->vol == n->vol ? &dir->obj->oid : NULL, name);
 		if (hash != 0)
 			name_link_locked(d, n);
+		node_save_locked(n);
 	}
 	dfuse_unlock(d);
 }
@@ -370,6 +385,52 @@ node_of_frame(struct volume *vol, struct node **ret_node)
 	return *ret_node != NULL ? 0 : ENOMEM;
 }
 
+/* The kernel may have any pages and any size of the file. */
+static void
+resume_locked(struct node *n, struct saved_node *s)
+{
+	struct dfuse *d = n->vol->d;
+
+	unlink_locked(d, n);
+	n->id = s->id;
+	link_locked(d, n);
+	n->name_hash = s->name_hash;
+	if (n->name_hash != 0)
+		name_link_locked(d, n);
+	if (S_ISDIR(n->mode) && s->name[0] != '\0')
+		dir_name_set_locked(n, &s->dir, s->name);
+	n->saved = s;
+	s->head.local = n;
+	n->refs += s->lookup_nr;
+	n->unlinked = s->name_hash == 0;
+	n->unread = n->obj != NULL;
+	n->paged = S_ISREG(n->mode);
+	n->told = UINT64_MAX;
+}
+
+int
+node_resume(struct volume *vol, struct saved_node *s)
+{
+	dfs_obj_t *obj = NULL;
+	struct node *n;
+	int rc =
+	    vol->dfs != NULL ? dfs_obj_at(vol->dfs, s->oid, s->mode, s->dir, s->name, &obj) : 0;
+
+	if (rc == 0)
+		rc = obj != NULL ? node_get(vol, obj, &n) : node_of_frame(vol, &n);
+	if (rc != 0)
+		return rc;
+	dfuse_lock(vol->d);
+	if (n->saved == NULL) {
+		resume_locked(n, s);
+	} else {
+		n->saved->lookup_nr += s->lookup_nr;
+		n->refs += s->lookup_nr - 1;
+	}
+	dfuse_unlock(vol->d);
+	return n->saved == s ? 0 : EEXIST;
+}
+
 void
 node_ref(struct node *n)
 {
@@ -390,11 +451,7 @@ node_forget(struct node *n, uint64_t nr)
 	if (gone && n->obj == NULL)
 		n->vol->frame = NULL;
 	if (gone) {
-		struct node **link = bucket_of(d, n->id);
-
-		while (*link != n)
-			link = &(*link)->next;
-		*link = n->next;
+		unlink_locked(d, n);
 		name_unlink_locked(d, n);
 		d->node_nr--;
 	}
@@ -452,6 +509,7 @@ node_changed(struct node *n)
 {
 	session_note_change(n);
 	node_outdated(n);
+	node_mark_unstored(n);
 }
 
 fuse_ino_t

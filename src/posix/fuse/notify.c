@@ -46,6 +46,7 @@ notifier_run(void *arg)
 		}
 		pthread_mutex_unlock(&t->lock);
 		free(notice);
+		t->d->notice_nr--;
 	}
 }
 
@@ -90,6 +91,7 @@ static void
 enqueue(struct notifier *t, struct notice *notice)
 {
 	notice->next = NULL;
+	t->d->notice_nr++;
 	pthread_mutex_lock(&t->lock);
 	*t->last = notice;
 	t->last = &notice->next;

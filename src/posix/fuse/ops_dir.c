@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { PAGE_NR = 128, DOT_NR = 2, TRIM_BYTES = 1 << 20 };
 
@@ -39,7 +40,7 @@ struct listing {
 static struct listing *
 listing_of(const struct fuse_file_info *fi)
 {
-	return (struct listing *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
+	return fh_object(fi->fh);
 }
 
 uint64_t
@@ -76,28 +77,48 @@ listing_free(struct listing *l)
 	free(l);
 }
 
-void
-op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+struct listing *
+listing_create(struct node *dir)
 {
-	struct node *dir = node_of(dfuse_of(req), ino);
 	struct listing *l = calloc(1, sizeof(*l));
 
 	if (l == NULL || node_open(dir) != 0) {
 		free(l);
-		fuse_reply_err(req, ENOMEM);
-		return;
+		return NULL;
 	}
 	l->dir = dir;
 	l->opened_ns = dc_clock_ns(false);
-	fi->fh = (uint64_t)(uintptr_t)l;
-	if (fuse_reply_open(req, fi) == -ENOENT)
+	return l;
+}
+
+void
+op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct listing *l = listing_create(node_of(dfuse_of(req), ino));
+
+	if (!reply_opened_dir(req, ino, fi, l) && l != NULL)
 		listing_free(l);
+}
+
+bool
+reply_opened_dir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, void *listing)
+{
+	fi->fh = listing != NULL ? fh_create(listing, node_of(dfuse_of(req), ino)) : 0;
+	if (fi->fh == 0)
+		fuse_reply_err(req, ENOMEM);
+	else if (fuse_reply_open(req, fi) != -ENOENT)
+		return true;
+	record_free(fh_record(fi->fh));
+	return false;
 }
 
 void
 op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	listing_free(listing_of(fi));
+	struct listing *l = listing_of(fi);
+
+	record_free(fh_record(fi->fh));
+	listing_free(l);
 	fuse_reply_err(req, 0);
 }
 

@@ -6,6 +6,7 @@
 
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/write_turn.h"
+#include "posix/fuse/takeover/takeover.h"
 
 static bool
 writes(int flags)
@@ -69,6 +70,42 @@ name_remember(struct node *n)
 	return name;
 }
 
+static void
+handle_link_locked(struct handle *h)
+{
+	list_push_back(&h->node->vol->d->handles, &h->link);
+	h->node->opened->reader_nr += reads(h->flags);
+	h->node->opened->mapper_nr += reads(h->flags) && writes(h->flags);
+}
+
+struct handle *
+handle_resume(struct node *n, const struct saved_handle *s)
+{
+	struct handle *h = malloc(sizeof(*h));
+	dfs_obj_t *obj;
+
+	if (h == NULL || node_open(n) != 0 || dfs_obj_resume(n->obj, &s->grants, &obj) != 0) {
+		free(h);
+		return NULL;
+	}
+	*h = (struct handle){.node = n,
+			     .obj = obj,
+			     .fh = s->fh,
+			     .flags = s->flags,
+			     .user = s->user,
+			     .direct = s->direct,
+			     .opener = s->opener,
+			     .opened_ns = s->opened_ns,
+			     .name = name_remember(n)};
+	dfuse_lock(n->vol->d);
+	handle_link_locked(h);
+	n->opened->pages_read |= reads(h->flags);
+	bypass_resume_locked(h, s->file_idx);
+	holder_resume_locked(h, s);
+	dfuse_unlock(n->vol->d);
+	return s->loss == LOST_NOTHING || s->session == 0 || lock_resume(h, NULL) == 0 ? h : NULL;
+}
+
 int
 handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed)
 {
@@ -76,13 +113,16 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 	struct il_mailbox *opener = bypass_opener(req);
 	struct handle *h = malloc(sizeof(*h));
 
-	if (h == NULL || node_open(n) != 0) {
+	fi->fh = h != NULL ? fh_create(h, n) : 0;
+	if (fi->fh == 0 || node_open(n) != 0) {
+		record_free(fh_record(fi->fh));
 		free(h);
 		dfs_release(obj);
 		return ENOMEM;
 	}
 	*h = (struct handle){.node = n,
 			     .obj = obj,
+			     .fh = fi->fh,
 			     .flags = fi->flags,
 			     .direct = is_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
@@ -94,9 +134,8 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		delay_end(n);
 	bypass_open(h, opener);
 	dfuse_lock(d);
-	list_push_back(&d->handles, &h->link);
-	n->opened->reader_nr += reads(h->flags);
-	n->opened->mapper_nr += reads(h->flags) && writes(h->flags);
+	handle_link_locked(h);
+	handle_save_locked(h);
 	dfuse_unlock(d);
 	tend_soon(d, false);
 	fi->direct_io = h->direct;
@@ -104,7 +143,6 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 #if FUSE_MINOR_VERSION >= 11
 	fi->noflush = !writes(fi->flags) && d->conf.local_locks;
 #endif
-	fi->fh = (uint64_t)(uintptr_t)h;
 	return 0;
 }
 
@@ -128,6 +166,10 @@ handle_release(struct handle *h)
 	locks_drop(h, NULL);
 	ahead_end(h);
 	bypass_writes_note(n);
+	dfuse_lock(d);
+	record_free(fh_record(h->fh));
+	h->fh = 0;
+	dfuse_unlock(d);
 	bypass_release(h);
 	dfuse_lock(d);
 	list_del(&h->link);
@@ -242,6 +284,8 @@ handle_sync(struct handle *h)
 
 	if (rc == 0)
 		rc = dfs_obj_sync(h->obj);
+	if (rc == 0)
+		rc = node_synced(h->node, request_began_ns());
 	return rc != 0 ? rc : delay_error(h);
 }
 
@@ -320,7 +364,7 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	int rc;
 
 	d_iov_set(&iov, (void *)data, size);
-	rc = append ? dfs_append(dfs, h->obj, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
+	rc = append ? append_once(h, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
 	*off = (off_t)at;
 	return rc;
 }

@@ -7,6 +7,7 @@
 
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { GROUPS_MAX = 1024 };
 
@@ -144,10 +145,22 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	}
 }
 
+/* A successor lacks the nodes of a container that it could not open. */
+static void
+forget(struct dfuse *d, fuse_ino_t ino, uint64_t nr)
+{
+	struct node *n = node_of(d, ino);
+
+	if (n == NULL)
+		return;
+	node_lookups_add(n, -(int64_t)nr);
+	node_forget(n, nr);
+}
+
 void
 op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)
 {
-	node_forget(node_of(dfuse_of(req), ino), nlookup);
+	forget(dfuse_of(req), ino, nlookup);
 	fuse_reply_none(req);
 }
 
@@ -155,7 +168,7 @@ void
 op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
 	for (size_t i = 0; i < count; i++)
-		node_forget(node_of(dfuse_of(req), forgets[i].ino), forgets[i].nlookup);
+		forget(dfuse_of(req), forgets[i].ino, forgets[i].nlookup);
 	fuse_reply_none(req);
 }
 
@@ -215,7 +228,7 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 		what->owner.gid = st.st_gid;
 		what->mode |= S_ISDIR(what->mode) ? S_ISGID : 0;
 	}
-	rc = dfs_create_as(dir->vol->dfs, dir->obj, name, what, ret_obj, &st);
+	rc = create_once(dir, name, what, ret_obj);
 	/* Another node has removed the directory, and may have made a new one of that name. */
 	if (rc != 0)
 		return rc == ENOENT && stale_once(req, dir, 0) != 0 ? ESTALE : rc;
@@ -270,7 +283,7 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	int rc = n->vol != dir->vol ? EXDEV : name_prepare_in(dir, newname);
 
 	if (rc == 0)
-		rc = dfs_link(dir->vol->dfs, n->obj, dir->obj, newname);
+		rc = link_once(n, dir, newname);
 	if (rc != 0) {
 		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
 		return;
@@ -510,7 +523,7 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 		rc = names_keep(req, from, name, to, newname, flags);
 	request_insist(); /* who gives up does not learn which name it has */
 	if (rc == 0)
-		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
+		rc = rename_once(from, name, to, newname, flags, e);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;

@@ -12,12 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum {
 	BUF_BYTES = DFUSE_MAX_IO + 4096,
@@ -28,7 +30,8 @@ enum {
 	CALM_MS = 100,       /* without such a backlog, a further thread leaves */
 	AWAIT_NS = 200000,   /* between two looks at what another thread is doing */
 	WATCH_MS = 1000,
-	END_MS = 5000, /* jobs get this long to finish at the end, before they are cancelled */
+	CRASHES_MAX = 32, /* a request that has outlasted so many is taken for their cause */
+	END_MS = 5000,    /* jobs get this long to finish at the end, before they are cancelled */
 };
 
 /* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
@@ -36,6 +39,9 @@ enum {
 
 /* The same for FUSE_EXPIRE_ONLY (Linux 6.2). */
 #define HAS_EXPIRE_ONLY (1U << 3)
+
+/* The same for resending requests (Linux 6.9). */
+#define HAS_RESEND (1U << 7)
 
 /* Requests are read into these. */
 struct request_buffer {
@@ -62,6 +68,7 @@ struct job {
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
 	struct kept *kept;
+	struct saved_request *saved; /* until the answer */
 };
 
 struct worker {
@@ -110,8 +117,15 @@ on_signal(int sig)
 {
 	int saved_errno = errno;
 
+	state_get()->ending = true;
 	server_end(signalled);
 	errno = saved_errno;
+}
+
+void
+serve_end(struct dfuse *d)
+{
+	server_end(d->server);
 }
 
 bool
@@ -138,6 +152,18 @@ uint64_t
 request_began_ns(void)
 {
 	return job_self()->began_ns;
+}
+
+struct intent *
+request_intent(void)
+{
+	return &job_self()->saved->intent;
+}
+
+bool
+request_is_repeated(void)
+{
+	return job_self()->saved != NULL && job_self()->saved->crash_nr > 0;
 }
 
 pid_t
@@ -284,12 +310,10 @@ request_release(struct request_buffer *buffer)
 }
 
 static void
-reply_raw(const struct server *s, const struct fuse_in_header *in, int err)
+reply_raw(const struct fuse_in_header *in, int err)
 {
-	struct fuse_out_header out = {.len = sizeof(out), .error = -err, .unique = in->unique};
-
-	if (write(s->fd, &out, sizeof(out)) < 0)
-		return; /* nobody waits for it */
+	device_send(in->unique, -err, NULL, 0);
+	journal_end(in->unique);
 }
 
 /* The kernel has no reference to the node of such a request, which may not exist. */
@@ -314,6 +338,10 @@ frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
 			return 0;
 		if (snapdir_is(node_of(d, in->nodeid)))
 			return snapdir_refusal(in);
+		if (in->nodeid == FUSE_ROOT_ID &&
+		    (in->opcode == FUSE_OPENDIR || in->opcode == FUSE_IOCTL ||
+		     in->opcode == FUSE_RELEASEDIR))
+			return 0; /* for --replace */
 		return in->opcode == FUSE_GETXATTR ? ENODATA : ENOTSUP;
 	}
 }
@@ -339,17 +367,37 @@ request_pin(struct dfuse *d, const struct fuse_in_header *in, bool pin)
 	}
 }
 
+/* 0, an error, or REPEAT_DONE. */
+static int
+request_admit(struct dfuse *d, struct job *job)
+{
+	const struct fuse_in_header *in = job->in;
+	int rc = 0;
+
+	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
+		return 0;
+	if (job->saved == NULL)
+		return ENOMEM;
+	if (job->saved->crash_nr >= CRASHES_MAX && in->opcode != FUSE_SETLKW)
+		return EIO;
+	if (d->conf.role == ROLE_SUCCESSOR)
+		rc = resumed_admit(d, in);
+	if (rc == 0)
+		rc = frame_refusal(d, in);
+	if (rc == 0)
+		rc = session_admit(d, in, &job->admission);
+	return rc == 0 ? repeat_admit(d, in) : rc;
+}
+
 static void
 request_run(struct job *job)
 {
 	struct dfuse *d = job->worker->d;
 	struct fuse_buf buf = {.mem = job->in, .size = job->in->len};
-	int refusal = frame_refusal(d, job->in);
+	int refusal = request_admit(d, job);
 
-	if (refusal == 0)
-		refusal = session_admit(d, job->in, &job->admission);
 	if (refusal != 0)
-		reply_raw(d->server, job->in, refusal);
+		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else
 		fuse_session_process_buf(d->session, &buf);
 	job->answered = true;
@@ -428,7 +476,7 @@ insisting_watch(struct job *job, uint64_t now_ns)
 		return true;
 	request_pin(d, job->in, true);
 	job->left_behind = true;
-	reply_raw(d->server, job->in, EINTR);
+	device_send(job->in->unique, -EINTR, NULL, 0);
 	return false;
 }
 
@@ -472,30 +520,37 @@ is_awaited(uint32_t opcode)
 	       opcode != FUSE_RELEASEDIR;
 }
 
-/* buffer is the worker's top spare one. */
+/* buffer is the worker's top spare one, which has the request, or NULL. */
 static void
-request_start(struct worker *w, struct request_buffer *buffer)
+request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer *buffer)
 {
-	struct fuse_in_header *in = (struct fuse_in_header *)buffer->bytes;
-	bool large = in->len > COPY_MAX;
+	bool large = buffer != NULL && in->len > COPY_MAX;
 	struct job *job = malloc(sizeof(*job) + (large ? 0 : in->len));
 
 	if (job != NULL) {
 		*job = (struct job){.in = large ? in : memcpy(job + 1, in, in->len),
 				    .buffer = large ? buffer : NULL,
 				    .began_ns = dfuse_now_ns(),
+				    .saved = journal_begin(in),
 				    .pid = (pid_t)in->pid};
 		if (is_awaited(in->opcode))
 			kept_applied(w->d, job->pid, job->began_ns);
 	}
-	atomic_init(&buffer->holder_nr, 1);
+	if (large)
+		atomic_init(&buffer->holder_nr, 1);
 	if (job == NULL || job_spawn(w, job) != 0) {
-		reply_raw(w->d->server, in, ENOMEM);
+		reply_raw(in, ENOMEM);
 		return;
 	}
 	w->spare_nr -= large;
 	if (!w->watching)
 		w->watching = job_start_on(w, callers_watch, w, false) == 0;
+}
+
+void
+request_replay(const struct fuse_in_header *in)
+{
+	request_start(job_self()->worker, (struct fuse_in_header *)in, NULL);
 }
 
 static void
@@ -520,16 +575,18 @@ device_poll(void *arg)
 	struct server *s = w->d->server;
 	ssize_t len;
 
-	if (atomic_load(&s->ending) || w->job_nr >= JOBS_MAX ||
+	if (atomic_load(&s->ending) || w->d->leaving >= LEAVING_PAUSED || w->job_nr >= JOBS_MAX ||
 	    (w != s->workers && dfuse_now_ns() - w->backlog_ns > CALM_MS * MS_NS))
 		return -1;
 	if (w->spare_nr == 0 && (w->spares[0] = malloc(sizeof(**w->spares))) != NULL)
 		w->spare_nr = 1;
 	if (w->spare_nr == 0)
 		return -1;
-	len = read(s->fd, w->spares[w->spare_nr - 1]->bytes, BUF_BYTES);
+	len = journal_read(w - s->workers, w->spares[w->spare_nr - 1]->bytes, BUF_BYTES);
 	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
-		request_start(w, w->spares[w->spare_nr - 1]);
+		struct request_buffer *buffer = w->spares[w->spare_nr - 1];
+
+		request_start(w, (struct fuse_in_header *)buffer->bytes, buffer);
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
 			backlog_met(w);
 		return 1;
@@ -554,6 +611,8 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 		? offer->flags2
 		: 0;
 
+	state_get()->resends = (flags2 & HAS_RESEND) != 0 && getenv("DAOS_TEST_NO_RESEND") == NULL;
+	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
 	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
@@ -574,6 +633,10 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 
 	if (job->given_up)
 		return EINTR;
+	/* The predecessor's change may have been under way until now. */
+	if ((err == ENOENT || err == EEXIST || err == ENODATA) && request_is_repeated() &&
+	    request_intent()->noted && repeat_admit(d, job->in) == REPEAT_DONE)
+		return 0;
 	if (job->in->nodeid == 0 || is_by_handle(job->in) ||
 	    (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;
@@ -593,6 +656,8 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	ssize_t len;
 	int err;
 
+	if (answers && job->in->opcode == FUSE_SETLKW && out->error == -ERESTART)
+		return out->len; /* the successor goes on waiting */
 	if (answers) {
 		if (out->error != 0)
 			out->error = -error_amend(userdata, job, -out->error);
@@ -605,6 +670,8 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	}
 	len = syscall(SYS_writev, fd, iov, nr);
 	err = errno;
+	if (out->unique != 0)
+		journal_end(out->unique);
 	if (answers)
 		kept_sent(userdata, &job->kept);
 	errno = err;
@@ -698,6 +765,24 @@ worker_finish(struct worker *w)
 	dc_later_wait(END_MS);
 }
 
+/* libfuse learns what was agreed by serving the first request again. The kernel ignores the answer.
+ */
+static void
+worker_resume(struct worker *w)
+{
+	struct short_request init = state_get()->init;
+	int rc;
+
+	init.in.len = MIN(init.in.len, sizeof(init));
+	w->main.in = &init.in;
+	fuse_session_process_buf(w->d->session,
+				 &(struct fuse_buf){.mem = &init, .size = init.in.len});
+	w->main.in = NULL;
+	rc = mount_resume(w->d);
+	if (rc != 0)
+		successor_fail(w->d, strerror(rc));
+}
+
 static int
 worker_main(void *arg)
 {
@@ -708,6 +793,8 @@ worker_main(void *arg)
 
 	w->main.dc = dc_job_self();
 	rc = job_start(kicks_watch, w);
+	if (first && w->d->resuming)
+		worker_resume(w);
 	if (first)
 		tend_soon(w->d, true);
 	while (rc == 0 && !atomic_load(&s->ending)) {
@@ -722,7 +809,7 @@ worker_main(void *arg)
 		rc = dc_job_watch(s->fd, device_poll, w) != 0 ? ENOMEM : 0;
 		atomic_store(&w->reading, false);
 		if (first && !atomic_load(&s->ending))
-			job_wait(w, MS_NS); /* too many jobs, or no memory */
+			job_wait(w, MS_NS); /* too many jobs, no memory, or a pause */
 	}
 	if (rc != 0) {
 		atomic_store(&s->error, rc);

@@ -21,6 +21,7 @@
 #include <daos/common.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { NAME_BYTES = DFS_MAX_NAME + 1, TENDED_MAX = 16 };
 
@@ -110,6 +111,7 @@ holder_add_opener(struct handle *h, pid_t pid)
 	dfuse_lock(h->node->vol->d);
 	if (has_key(h, BY_LOCKER))
 		key_set_locked(h, BY_OPENER, (uint64_t)pids[0]);
+	handle_save_locked(h);
 	dfuse_unlock(h->node->vol->d);
 }
 
@@ -122,6 +124,7 @@ holder_inherited(struct handle *h)
 	if (has_key(h, BY_LOCKER) && !has_key(h, BY_DESCRIPTOR)) {
 		key_set_locked(h, BY_DESCRIPTOR, node_ino(h->node));
 		d->inherited_nr++;
+		handle_save_locked(h);
 	}
 	dfuse_unlock(d);
 }
@@ -155,7 +158,32 @@ lose_locked(struct handle *h, enum loss loss)
 	n->opened->lost_nr++;
 	n->opened->lost_writer_nr += can_write(h);
 	n->vol->d->lost_nr++;
+	handle_save_locked(h);
 	notify_pages(n, NULL);
+}
+
+void
+holder_resume_locked(struct handle *h, const struct saved_handle *s)
+{
+	const struct saved_handle was = *s;
+	struct volume *vol = h->node->vol;
+	uint64_t live_session = vol->lock_session;
+
+	if (was.session != 0) {
+		holder_set_locked(h, was.session, (pid_t)was.keys[BY_LOCKER]);
+		for (enum holder_by by = BY_OPENER; by < HOLDER_KEY_NR; by++)
+			if (was.keys[by] != 0)
+				key_set_locked(h, by, was.keys[by]);
+		vol->d->inherited_nr += has_key(h, BY_DESCRIPTOR);
+		vol->lock_session = live_session;
+	}
+	h->holder.since_ns = was.since_ns;
+	h->holder.keeps = was.locked;
+	h->holder.err = was.err;
+	h->holder.told = was.told;
+	if (was.loss != LOST_NOTHING)
+		lose_locked(h, was.loss);
+	h->holder.lost_ns = was.lost_ns;
 }
 
 void
@@ -576,7 +604,7 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	struct request r;
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FLUSH || in->opcode == FUSE_FORGET ||
-	    in->opcode == FUSE_LOOKUP ||
+
 	    (d->holder_nr == 0 && d->lost_nr == 0 &&
 	     !node_of(d, in->nodeid)->vol->cache.write_behind))
 		return 0;

@@ -7,6 +7,7 @@
 
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT_ONCE = 16 };
 
@@ -24,7 +25,8 @@ renew_worker(void *arg, uint32_t worker)
 	while (r->next < r->nr) {
 		size_t i = r->next++;
 
-		dfs_obj_renew(r->objs[i], NULL);
+		if (r->vols[i]->d->leaving < LEAVING_PAUSED)
+			dfs_obj_renew(r->objs[i], NULL);
 		dfs_release(r->objs[i]);
 		volume_put(r->vols[i]);
 	}
@@ -51,6 +53,7 @@ renew_all(struct dfuse *d)
 		    dfs_dup(vol->dfs, h->obj, O_RDONLY, &r.objs[r.nr]) == 0) {
 			r.vols[r.nr++] = vol;
 			vol->refs++;
+			handle_save_locked(h); /* the last renewal has changed its grants */
 		}
 	}
 	dfuse_unlock(d);
@@ -118,8 +121,7 @@ sweeper(void *arg)
 	}
 }
 
-/* Returns whether some are left. */
-static bool
+bool
 closings_send(struct dfuse *d)
 {
 	struct volume *vol;

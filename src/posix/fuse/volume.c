@@ -14,6 +14,7 @@
 #include "client/core/advice.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { INO_BITS_SHIFT = 52, ERR_BYTES = 256 };
 
@@ -32,6 +33,19 @@ volume_new(struct dfuse *d, const char *pool, const char *cont)
 	return vol;
 }
 
+static void
+volume_disconnect(struct volume *vol)
+{
+	if (vol->dfs != NULL)
+		dfs_umount(vol->dfs);
+	if (daos_handle_is_valid(vol->coh))
+		daos_cont_close(vol->coh, NULL);
+	if (daos_handle_is_valid(vol->poh))
+		daos_pool_disconnect(vol->poh, NULL);
+	vol->dfs = NULL;
+	vol->coh = vol->poh = DAOS_HDL_INVAL;
+}
+
 void
 volume_put(struct volume *vol)
 {
@@ -39,8 +53,10 @@ volume_put(struct volume *vol)
 
 	dfuse_lock(vol->d);
 	last = --vol->refs == 0;
-	if (last)
+	if (last) {
 		list_del(&vol->link);
+		record_free(vol->saved);
+	}
 	dfuse_unlock(vol->d);
 	if (!last)
 		return;
@@ -50,12 +66,7 @@ volume_put(struct volume *vol)
 	}
 	catalog_destroy(vol->catalog);
 	dfs_hints_destroy(vol->hints);
-	if (vol->dfs != NULL)
-		dfs_umount(vol->dfs);
-	if (daos_handle_is_valid(vol->coh))
-		daos_cont_close(vol->coh, NULL);
-	if (daos_handle_is_valid(vol->poh))
-		daos_pool_disconnect(vol->poh, NULL);
+	volume_disconnect(vol);
 	free(vol);
 }
 
@@ -164,6 +175,95 @@ enlist_locked(struct volume *vol)
 	list_push_back(&vol->d->volumes, &vol->link);
 }
 
+/* --- takeovers --- */
+
+/* A successor that has opened the container anew replaces the handles, if the new ones fit. */
+static int
+volume_save(struct volume *vol)
+{
+	struct saved_volume *s = vol->saved;
+	char *handles = NULL;
+	size_t bytes = 0;
+	FILE *f = open_memstream(&handles, &bytes);
+	int rc = f == NULL ? ENOMEM : vol->dfs != NULL ? handles_export(vol, f) : 0;
+
+	if (f != NULL && fclose(f) != 0)
+		rc = ENOMEM;
+	if (rc == 0 && s != NULL) {
+		s->data_bytes = 0;
+		if (sizeof(*s) + bytes <= s->head.bytes) {
+			memcpy(s->data, handles, bytes);
+			s->data_bytes = bytes;
+		}
+	} else if (rc == 0 && (s = vol->saved = volume_record(vol, handles, bytes)) != NULL) {
+		sscanf(vol->uns_attr, "DAOS.POSIX://%36[^/]/%36s", s->pool_uuid, s->cont_uuid);
+		s->head.kind = RECORD_VOLUME;
+	}
+	free(handles);
+	return rc == 0 && s == NULL ? ENOMEM : rc;
+}
+
+/* After a crash, only the handles of the mount's own container have been held all along. A label
+ * may name another container by now. */
+static int
+volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t err_len)
+{
+	struct dfuse *d = vol->d;
+	bool held = s->data_bytes > 0 && (vol == d->home || state_get()->clean);
+	FILE *f = held ? fmemopen(s->data, s->data_bytes, "r") : NULL;
+	int rc = f != NULL ? handles_import(vol, false, f) : ENOENT;
+
+	if (f != NULL)
+		fclose(f);
+	if (s->cont_uuid[0] == '\0')
+		return volume_connect(vol, s->pool[0] != '\0' ? s->pool : NULL, NULL, err, err_len);
+	vol->inherited = rc == 0;
+	if (rc != 0 && d->conf.role == ROLE_TRIAL) {
+		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s",
+			 strerror(rc));
+		return rc;
+	}
+	if (rc != 0) {
+		volume_disconnect(vol);
+		if (vol == d->home)
+			d->conf.snap_epoch = s->epoch;
+		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
+	}
+	if (rc == 0)
+		vol->dfs->id = s->mount_id;
+	return rc;
+}
+
+struct volume *
+volume_resume(struct dfuse *d, struct saved_volume *s)
+{
+	struct volume *vol = volume_new(d, s->pool, s->cont);
+	struct list *later = d->volumes.next;
+	char err[ERR_BYTES] = "out of memory";
+
+	if (vol == NULL || volume_reconnect(vol, s, err, sizeof(err)) != 0 ||
+	    volume_ready(vol, err, sizeof(err)) != 0) {
+		user_tell(d, err);
+		if (vol != NULL)
+			volume_put(vol);
+		return NULL;
+	}
+	vol->saved = s;
+	vol->ino_bits = s->ino_bits;
+	if (!vol->inherited)
+		volume_save(vol);
+	dfuse_lock(d);
+	d->volume_nr = max(d->volume_nr, (s->ino_bits >> INO_BITS_SHIFT) + 1);
+	while (later != &d->volumes &&
+	       list_entry(later, struct volume, link)->ino_bits <= vol->ino_bits)
+		later = later->next;
+	list_push_back(later, &vol->link);
+	dfuse_unlock(d);
+	return vol;
+}
+
+/* --- the mount's own container --- */
+
 static int
 root_get(struct volume *vol, struct node **ret_node)
 {
@@ -192,16 +292,25 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 	if (vol == NULL)
 		return ENOMEM;
 	enlist_locked(vol);
-	if (conf->read_handles != NULL)
+	if (d->resuming)
+		rc = volume_reconnect(vol, record_at(state_get()->home), err, err_len);
+	else if (conf->read_handles != NULL)
 		rc = handles_read(vol, conf->read_handles, conf->read_only, err, err_len);
 	else
 		rc = volume_connect(vol, conf->pool, conf->cont, err, err_len);
 	if (rc == 0)
 		rc = volume_ready(vol, err, err_len);
-	if (rc == 0 && conf->dump_handles != NULL)
+	if (rc == 0 && !d->resuming && (rc = volume_save(vol)) == 0)
+		state_get()->home = record_off(vol->saved);
+	if (rc == 0 && !d->resuming && conf->dump_handles != NULL)
 		rc = handles_dump(vol, conf->dump_handles, err, err_len);
 	if (rc == 0 && (rc = root_get(vol, &d->root)) != 0)
 		snprintf(err, err_len, "cannot open the root directory: %s", strerror(rc));
+	if (rc == 0 && conf->role == ROLE_SUCCESSOR) {
+		vol->saved = record_at(state_get()->home);
+		if (!vol->inherited)
+			volume_save(vol);
+	}
 	if (rc == 0 && vol->dfs != NULL)
 		conf->read_only = vol->dfs->amode == O_RDONLY;
 	/* A read-only mount cannot store its locks. It sees them only to bring mappings up to date.
@@ -250,12 +359,15 @@ volume_get(struct dfuse *d, const char *pool, const char *cont, struct volume **
 	rc = volume_connect(fresh, pool, cont[0] != '\0' ? cont : NULL, err, sizeof(err));
 	if (rc == 0)
 		rc = volume_ready(fresh, err, sizeof(err));
+	if (rc == 0 && (rc = volume_save(fresh)) != 0)
+		snprintf(err, sizeof(err), "cannot keep the handles of %.128s", cont);
 	if (rc == 0) {
 		dfuse_lock(d);
 		*ret_vol = find_locked(d, pool, cont);
 		if (*ret_vol == NULL) {
 			*ret_vol = fresh;
 			enlist_locked(fresh);
+			fresh->saved->ino_bits = fresh->ino_bits;
 		}
 		dfuse_unlock(d);
 	} else if (rc != ENOENT) {

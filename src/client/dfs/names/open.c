@@ -270,6 +270,8 @@ insert(dfs_t *dfs, struct creation *c)
 	/* A helper's file is open in its dfuse, which watches it soon. */
 	if ((c->e.flags & E_SMALL) != 0 && !dfs_delegates(dfs))
 		c->more.watch = dfs->helps ? OBJ_WATCH : mount_watch(dfs, OBJ_WATCH);
+	if (c->what.chosen_oid != NULL)
+		*c->what.chosen_oid = c->e.oid;
 	c->more.born = true;
 	if (c->change.time_ns == 0)
 		c->change.time_ns = dir_time_next(dfs, c->dir);

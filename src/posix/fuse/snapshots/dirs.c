@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "posix/fuse/snapshots/internal.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { NAME_SECONDS = 1 }; /* the kernel keeps these names no longer */
 
@@ -133,6 +134,20 @@ view_open(struct snapdir *s, daos_epoch_t epoch)
 	return rc == ERESTART ? ENOENT : rc; /* the snapshot has just been destroyed */
 }
 
+static void
+snapdir_save(struct snapdir *s)
+{
+	struct saved_volume *saved =
+	    s->vol.d->resuming ? NULL : volume_record(&s->vol, s->path, strlen(s->path) + 1);
+
+	if (saved == NULL)
+		return;
+	saved->base = record_off(s->catalog->vol->saved);
+	saved->dir = s->dir;
+	saved->head.kind = RECORD_VOLUME;
+	s->vol.saved = saved;
+}
+
 /* epoch 0: .snapshots itself. The caller puts the volume. */
 static int
 volume_get(struct catalog *c, daos_obj_id_t dir, const char *path, daos_epoch_t epoch,
@@ -159,6 +174,7 @@ volume_get(struct catalog *c, daos_obj_id_t dir, const char *path, daos_epoch_t 
 		*ret_s = find_locked(c, dir, path, epoch);
 		if (*ret_s == NULL) {
 			*ret_s = fresh;
+			snapdir_save(fresh);
 			list_push_back(bucket_of(c, dir), &fresh->vol.link);
 		}
 		dfuse_unlock(d);
@@ -166,6 +182,18 @@ volume_get(struct catalog *c, daos_obj_id_t dir, const char *path, daos_epoch_t 
 	if (*ret_s != fresh)
 		volume_put(&fresh->vol);
 	return rc;
+}
+
+struct volume *
+snapdir_resume(struct volume *base, struct saved_volume *saved)
+{
+	struct snapdir *s;
+
+	if (base->catalog == NULL ||
+	    volume_get(base->catalog, saved->dir, saved->data, saved->epoch, &s) != 0)
+		return NULL;
+	s->vol.saved = saved;
+	return &s->vol;
 }
 
 int

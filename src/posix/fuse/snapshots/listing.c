@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/snapshots/internal.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { AT_ONCE = 16, DOT_NR = 2 };
 
@@ -25,7 +26,7 @@ struct search {
 static struct snap_listing *
 listing_of(const struct fuse_file_info *fi)
 {
-	return (struct snap_listing *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
+	return fh_object(fi->fh);
 }
 
 /* A snapshot that cannot be read at present stays in the list, so that a lookup gives the error. */
@@ -81,18 +82,22 @@ listing_fill(fuse_req_t req, struct snap_listing *l)
 	return rc;
 }
 
-static void
-snapdir_open(fuse_req_t req, struct node *dir, struct fuse_file_info *fi)
+struct snap_listing *
+snap_listing_create(struct node *dir)
 {
 	struct snap_listing *l = calloc(1, sizeof(*l));
 
-	if (l == NULL) {
-		fuse_reply_err(req, ENOMEM);
-		return;
-	}
-	l->snapdir = snapdir_of(dir);
-	fi->fh = (uint64_t)(uintptr_t)l;
-	if (fuse_reply_open(req, fi) == -ENOENT)
+	if (l != NULL)
+		l->snapdir = snapdir_of(dir);
+	return l;
+}
+
+static void
+snapdir_open(fuse_req_t req, struct node *dir, struct fuse_file_info *fi)
+{
+	struct snap_listing *l = snap_listing_create(dir);
+
+	if (!reply_opened_dir(req, node_id(dir), fi, l))
 		free(l);
 }
 
@@ -101,6 +106,7 @@ snapdir_release(fuse_req_t req, struct fuse_file_info *fi)
 {
 	listing_clear(listing_of(fi));
 	free(listing_of(fi));
+	record_free(fh_record(fi->fh));
 	fuse_reply_err(req, 0);
 }
 

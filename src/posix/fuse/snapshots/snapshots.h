@@ -21,11 +21,15 @@ bool snapdir_is(const struct node *n);
 int snapdir_refusal(const struct fuse_in_header *in);
 /* Answer the lookup of a name that dir does not have, if it is that of .snapshots. */
 bool snapdir_reply(fuse_req_t req, struct node *dir, const char *name);
+/* A volume of the predecessor, or NULL. */
+struct volume *snapdir_resume(struct volume *base, struct saved_volume *saved);
 /* Answer a lookup in a .snapshots. */
 void snapdir_lookup(fuse_req_t req, struct node *dir, const char *name);
 
 /* --- listing.c --- */
 
+/* NULL: no memory. */
+struct snap_listing *snap_listing_create(struct node *dir);
 /* These serve a .snapshots, and pass any other directory on to ops_dir.c. */
 void any_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void any_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);

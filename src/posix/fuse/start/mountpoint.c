@@ -2,11 +2,15 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <mntent.h>
+#include <poll.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "posix/fuse/start/start.h"
@@ -100,4 +104,23 @@ mountpoint_mount(struct fuse_session *session, const char *path)
 	}
 	close(dir);
 	return rc;
+}
+
+/* Closing the device comes first, and fails the requests that nobody will serve. */
+void
+mountpoint_unmount(int device_fd, const char *path)
+{
+	const char *words[] = {"fusermount3", "-uqz", "--", path, NULL};
+	bool gone = poll(&(struct pollfd){.fd = device_fd}, 1, 0) > 0;
+	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+	pid_t pid;
+
+	if (null >= 0) {
+		dup2(null, device_fd);
+		close(null);
+	}
+	if (gone || mountpoint_descriptor(path) >= 0 || umount2(path, MNT_DETACH) == 0)
+		return;
+	if (posix_spawnp(&pid, words[0], NULL, NULL, (char **)words, environ) == 0)
+		waitpid(pid, NULL, 0);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "posix/fuse/start/start.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { THREAD_MAX = 256, FSTAB_WAIT_S = 120, WORD_MAX = 32 };
 
@@ -30,6 +31,9 @@ enum opt {
 	OPT_SOFT,
 	OPT_WAIT,
 	OPT_JOB,
+	OPT_KEEPER,
+	OPT_NO_KEEPER,
+	OPT_REPLACE,
 	OPT_EXPORT,
 	OPT_AGENT_DIR,
 	OPT_NOATIME,
@@ -61,6 +65,9 @@ static const struct option options[] = {
     {"hard", no_argument, NULL, OPT_HARD},
     {"wait", required_argument, NULL, OPT_WAIT},
     {"export", no_argument, NULL, OPT_EXPORT},
+    {"keeper", no_argument, NULL, OPT_KEEPER},
+    {"no-keeper", no_argument, NULL, OPT_NO_KEEPER},
+    {"replace", no_argument, NULL, OPT_REPLACE},
     {"job", no_argument, NULL, OPT_JOB},
     {"agent-dir", required_argument, NULL, OPT_AGENT_DIR},
     {"noatime", no_argument, NULL, OPT_NOATIME},
@@ -108,7 +115,7 @@ static const char *const implied_words[] = {
 struct parser {
 	struct dfuse_conf *conf;
 	bool by_mount; /* mount(8) has started dfuse */
-	bool has_wait, sync;
+	bool has_wait, has_keeper, sync;
 };
 
 static void
@@ -117,6 +124,7 @@ usage(FILE *out)
 	fprintf(
 	    out,
 	    "usage: dfuse [OPTIONS] [mountpoint [pool container]]\n"
+	    "       dfuse --replace mountpoint\n"
 	    "\n"
 	    "Mount a POSIX container. Without one, mountpoint/POOL/CONT leads to any container.\n"
 	    "\n"
@@ -129,6 +137,9 @@ usage(FILE *out)
 	    "cores)\n"
 	    "  -e --eq-count=N         accepted; each thread has its own queue\n"
 	    "  -f --foreground         stay in the foreground\n"
+	    "     --keeper             start a new dfuse if this one dies (default without -f)\n"
+	    "     --no-keeper          let the mount fail then\n"
+	    "     --replace            hand a running mount to this dfuse, with its open files\n"
 	    "     --enable-caching     let the kernel cache (default)\n"
 	    "     --disable-caching    cache nothing\n"
 	    "     --enable-wb-cache    delay writes to new files until close or fsync\n"
@@ -201,8 +212,16 @@ static int
 take_path(struct dfuse_conf *c, const char *path)
 {
 	struct duns_attr_t attr = {0};
-	int rc = duns_resolve_path(path, &attr);
+	int rc;
 
+	if (c->role != ROLE_FIRST) { /* the path may lead through this very mount by now */
+		struct saved_volume *home = record_at(state_get()->home);
+
+		c->pool = home->pool;
+		c->cont = home->cont;
+		return 0;
+	}
+	rc = duns_resolve_path(path, &attr);
 	if (rc != 0) {
 		fprintf(stderr, "ERROR: dfuse: --path %s: %s\n", path,
 			rc == ENODATA ? "it leads to no container" : strerror(rc));
@@ -253,6 +272,14 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_EXPORT:
 		c->exported = true;
+		break;
+	case OPT_KEEPER:
+	case OPT_NO_KEEPER:
+		c->keeper = opt == OPT_KEEPER;
+		p->has_keeper = true;
+		break;
+	case OPT_REPLACE:
+		c->replace = true;
 		break;
 	case OPT_JOB:
 		c->of_job = true;
@@ -488,6 +515,8 @@ options_finish(const struct parser *p)
 		return start_fail("--snap and --snap-epoch name the same thing: give one");
 	if (c->snap_name != NULL || c->snap_epoch != 0)
 		c->read_only = true;
+	if (!p->has_keeper)
+		c->keeper = !c->foreground;
 	if (p->sync)
 		c->write_behind = WB_OFF;
 	c->of_job |= !c->foreground && (is_set("SLURM_JOB_ID") || is_set("PBS_JOBID"));
@@ -535,6 +564,9 @@ options_parse(int argc, char **argv, struct dfuse_conf *c)
 					 false);
 		}
 	}
+	if (rc == 0 && c->replace && argc != 3)
+		return start_fail("--replace takes one mount point and nothing else; the mount "
+				  "keeps its options");
 	if (rc == 0)
 		rc = operands_take(c, argc - optind, argv + optind);
 	return rc == 0 ? options_finish(&p) : rc;

@@ -1,0 +1,153 @@
+/* The requests that dfuse has read and not answered. */
+#include <string.h>
+#include <sys/param.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "posix/fuse/takeover/takeover.h"
+
+/* Of Linux 6.9: the notification, and the mark in the id of a request that comes again. */
+enum { NOTIFY_RESEND = 7 };
+#define UNIQUE_RESENT (1ULL << 63)
+
+enum {
+	BUCKET_NR = 1024,
+	STARTS_MAX = 64, /* a request that has not come again after so many was answered */
+};
+
+static struct {
+	pthread_mutex_t lock;
+	void *buckets[BUCKET_NR]; /* struct saved_request, linked by head.local */
+	_Atomic uint32_t nr;
+} journal = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static bool
+needs_answer(uint32_t opcode)
+{
+	return opcode != 0 && opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET &&
+	       opcode != FUSE_INTERRUPT && opcode != FUSE_INIT;
+}
+
+static void **
+link_of_locked(uint64_t unique)
+{
+	void **link = &journal.buckets[unique / 2 % BUCKET_NR];
+	struct saved_request *s;
+
+	while ((s = *link) != NULL &&
+	       (s->request.in.unique | UNIQUE_RESENT) != (unique | UNIQUE_RESENT))
+		link = &s->head.local;
+	return link;
+}
+
+/* A kernel that cannot resend writes the header straight into the state. Otherwise a crash right
+ * after the read would leave a request that nobody can answer. */
+ssize_t
+journal_read(uint32_t thread_idx, void *buf, size_t bytes)
+{
+	struct state *state = state_get();
+	struct fuse_in_header *in = &state->arriving[thread_idx];
+	const struct iovec iov[] = {{in, sizeof(*in)},
+				    {(char *)buf + sizeof(*in), bytes - sizeof(*in)}};
+	ssize_t len;
+
+	if (state->resends)
+		return read(state->device_fd, buf, bytes);
+	len = readv(state->device_fd, iov, 2);
+	memcpy(buf, in, sizeof(*in));
+	return len;
+}
+
+struct saved_request *
+journal_begin(const struct fuse_in_header *in)
+{
+	struct saved_request *s;
+	void **link;
+
+	if (!needs_answer(in->opcode))
+		return NULL;
+	pthread_mutex_lock(&journal.lock);
+	link = link_of_locked(in->unique);
+	s = *link;
+	if (s != NULL) {
+		s->crash_nr++;
+	} else if ((s = *link = record_alloc(sizeof(*s))) != NULL) {
+		memcpy(&s->request, in, MIN(in->len, sizeof(s->request)));
+	}
+	if (s != NULL) {
+		s->start_nr = state_get()->start_nr;
+		s->head.kind = RECORD_REQUEST;
+		journal.nr++;
+	}
+	pthread_mutex_unlock(&journal.lock);
+	return s;
+}
+
+void
+journal_end(uint64_t unique)
+{
+	struct saved_request *s;
+	void **link;
+
+	pthread_mutex_lock(&journal.lock);
+	link = link_of_locked(unique);
+	s = *link;
+	if (s != NULL) {
+		*link = s->head.local;
+		journal.nr -= s->start_nr == state_get()->start_nr;
+	}
+	pthread_mutex_unlock(&journal.lock);
+	record_free(s);
+}
+
+uint32_t
+journal_nr(void)
+{
+	return journal.nr;
+}
+
+bool
+device_send(uint64_t unique, int code, const void *body, size_t bytes)
+{
+	struct fuse_out_header out = {.len = sizeof(out) + bytes, .error = code, .unique = unique};
+	const struct iovec iov[] = {{&out, sizeof(out)}, {(void *)body, bytes}};
+
+	return syscall(SYS_writev, state_get()->device_fd, iov, 2) >= 0;
+}
+
+/* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. */
+static bool
+is_replayed(uint32_t opcode)
+{
+	return opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR || opcode == FUSE_SETLKW;
+}
+
+void
+journal_resume(void)
+{
+	struct state *state = state_get();
+	struct saved_request *s = NULL;
+
+	while ((s = record_next(s, RECORD_REQUEST)) != NULL) {
+		const struct fuse_in_header *in = &s->request.in;
+
+		if (state->resends ? state->start_nr - s->start_nr > STARTS_MAX
+				   : !is_replayed(in->opcode)) {
+			device_send(in->unique, -EIO, NULL, 0);
+			record_free(s);
+			continue;
+		}
+		*link_of_locked(in->unique) = s;
+		if (!state->resends)
+			request_replay(in);
+	}
+	if (state->resends) {
+		device_send(0, NOTIFY_RESEND, NULL, 0);
+		return;
+	}
+	for (const struct fuse_in_header *in = state->arriving;
+	     in < state->arriving + STATE_THREAD_MAX; in++)
+		if (needs_answer(in->opcode) && *link_of_locked(in->unique) == NULL)
+			device_send(in->unique, -EIO, NULL, 0);
+}

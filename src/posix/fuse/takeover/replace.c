@@ -1,0 +1,260 @@
+/* `dfuse --replace`: the command, and how the running dfuse makes way. README.md has the steps. */
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "posix/fuse/kept.h"
+#include "posix/fuse/start/start.h"
+#include "posix/fuse/takeover/takeover.h"
+
+enum {
+	TRIAL_S = 30,
+	TRIAL_POLL_MS = 10,
+	DRAIN_S = 30,
+	PAUSE_MIN_MS = 50,
+	PAUSE_MAX_MS = 1600,
+	SERVE_MS = 10, /* between two pauses */
+	NOTIFIERS_MS = 1000,
+	AT_ONCE = 16,
+};
+
+int
+replace_ask(const char *mountpoint)
+{
+	int fd = open(mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err;
+	char text[PATH_MAX];
+
+	if (fd < 0)
+		return start_fail("--replace %s: %s", mountpoint, strerror(errno));
+	memcpy(text, state_get()->program, sizeof(text));
+	err = ioctl(fd, REPLACE_IOC, text) != 0 ? errno : 0;
+	close(fd);
+	if (err != 0)
+		return start_fail("--replace %s: %s", mountpoint,
+				  err == ENOTTY || err == ENOSYS || err == EINVAL
+				      ? "it is no mount of dfuse, or of a release that has to be "
+					"unmounted instead"
+				      : strerror(err));
+	if (text[0] != '\0')
+		return start_fail("--replace %s: %.*s; the old dfuse goes on serving", mountpoint,
+				  REASON_BYTES, text);
+	return 0;
+}
+
+/* --- steps that can fail; each returns NULL or the reason --- */
+
+static bool
+shares_mounts(pid_t pid)
+{
+	struct stat own, other;
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
+	return stat("/proc/self/ns/mnt", &own) == 0 && stat(path, &other) == 0 &&
+	       own.st_ino == other.st_ino;
+}
+
+/* A process in a container must not choose a program to run outside of it. */
+static const char *
+request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *program)
+{
+	size_t len = strlen(d->conf.mountpoint);
+
+	if (caller->uid != d->uid && caller->uid != 0)
+		return "only the user who has mounted it, or root, may replace its dfuse";
+	if (program[0] != '/' || memchr(program, '\0', PATH_MAX) == NULL)
+		return "the new program has no absolute path";
+	if (strcmp(program, state_get()->program) != 0 && !shares_mounts(caller->pid))
+		return "only the mount's user, in its mount namespace, may change the program's "
+		       "path";
+	if (strncmp(program, d->conf.mountpoint, len) == 0 && program[len] == '/')
+		return "the new program is stored in this mount";
+	return state_fd() < 0 ? "it was mounted with `ulimit -f` below 64 MiB" : NULL;
+}
+
+static const char *
+trial_run(struct dfuse *d, const char *program)
+{
+	uint64_t until_ns = dfuse_now_ns() + TRIAL_S * SECOND_NS;
+	struct state *state = state_get();
+	pid_t pid;
+
+	state->trial_passed = false;
+	state->reason[0] = '\0';
+	pid = fork();
+	if (pid < 0)
+		return "dfuse cannot start another process";
+	if (pid == 0) {
+		successor_exec(program, ROLE_TRIAL);
+		_exit(1);
+	}
+	while (waitpid(pid, NULL, WNOHANG) == 0) {
+		if (dfuse_now_ns() > until_ns || serve_ending(d))
+			kill(pid, SIGKILL);
+		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
+	}
+	if (state->trial_passed)
+		return NULL;
+	if (state->reason[0] != '\0')
+		return state->reason;
+	return dfuse_now_ns() > until_ns
+		   ? "the new dfuse has not reached the servers in 30 s"
+		   : "the new dfuse does not start with this mount's options and environment";
+}
+
+/* The one request that is left is that of the command. */
+static bool
+drains_within(struct dfuse *d, uint32_t ms)
+{
+	uint64_t until_ns = dfuse_now_ns() + ms * MS_NS;
+
+	while (job_wait(&ms, MS_NS) == 0 && !serve_ending(d)) {
+		if (journal_nr() <= d->blocked_nr + 1 && d->notice_nr == 0 &&
+		    d->unstored_lock_nr == 0)
+			return true;
+		if (dfuse_now_ns() > until_ns)
+			break;
+	}
+	return false;
+}
+
+static const char *
+requests_drain(struct dfuse *d)
+{
+	uint64_t until_ns = dfuse_now_ns() + DRAIN_S * SECOND_NS;
+
+	for (uint32_t ms = PAUSE_MIN_MS; dfuse_now_ns() < until_ns && !serve_ending(d);
+	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
+		d->leaving = LEAVING_PAUSED;
+		if (drains_within(d, ms))
+			return NULL;
+		d->leaving = LEAVING_SOON;
+		job_wait(&ms, SERVE_MS * MS_NS);
+	}
+	return "calls are waiting for the servers";
+}
+
+/* --- making way --- */
+
+struct flushing {
+	const struct list *end, *next;
+};
+
+/* No request runs, so the list does not change. A handle keeps the error of what it has lost. */
+static int
+flush_worker(void *arg, uint32_t worker)
+{
+	struct flushing *f = arg;
+
+	while (f->next != f->end) {
+		struct handle *h = list_entry(f->next, struct handle, link);
+
+		f->next = f->next->next;
+		delay_end(h->node);
+		bypass_writes_note(h->node);
+		dfs_obj_flush(h->obj);
+	}
+	return 0;
+}
+
+static const char *
+way_make(struct dfuse *d, const char *program)
+{
+	const char *reason = trial_run(d, program);
+
+	if (reason != NULL)
+		return reason;
+	kept_await(d);
+	reason = requests_drain(d);
+	if (reason != NULL)
+		return reason;
+	bypass_unmounted(d);
+	dc_together(AT_ONCE, flush_worker, &(struct flushing){&d->handles, d->handles.next});
+	closings_send(d);
+	return NULL;
+}
+
+void
+replace_serve(fuse_req_t req, const char *program)
+{
+	const struct fuse_in_header *in = (const struct fuse_in_header *)request_body() - 1;
+	struct dfuse *d = dfuse_of(req);
+	const char *reason = request_check(d, fuse_req_ctx(req), program);
+	enum leaving none = LEAVING_NOT;
+
+	request_insist();
+	if (reason == NULL && !atomic_compare_exchange_strong(&d->leaving, &none, LEAVING_SOON))
+		reason = "another replacement is under way";
+	else if (reason == NULL && (reason = way_make(d, program)) != NULL)
+		d->leaving = LEAVING_NOT;
+	if (reason != NULL) {
+		fuse_reply_ioctl(req, 0, reason, strlen(reason) + 1);
+		return;
+	}
+	memcpy(state_get()->next_program, program, PATH_MAX);
+	state_get()->replace_unique = in->unique;
+	journal_end(in->unique);
+	d->leaving = LEAVING_NOW;
+	serve_end(d);
+}
+
+static void
+losses_save(struct dfuse *d)
+{
+	for (size_t i = 0; d->loss_nr > 0 && i < d->bucket_nr; i++)
+		for (struct node *n = d->buckets[i]; n != NULL; n = n->next)
+			if (n->obj != NULL && n->saved != NULL && dfs_obj_loss(n->obj) != 0)
+				n->saved->lost = true;
+}
+
+/* exec() would wait for ever for a thread whose notification waits for an unread request. The
+ * keeper then starts the successor instead. */
+void
+replace_finish(struct dfuse *d)
+{
+	bool clean = true;
+	struct list *pos;
+	pid_t keeper;
+
+	losses_save(d);
+	dfuse_lock(d);
+	list_for_each (pos, &d->handles) {
+		handle_save_locked(list_entry(pos, struct handle, link));
+		clean &= locks_save(list_entry(pos, struct handle, link)) == 0;
+	}
+	dfuse_unlock(d);
+	keeper = keeper_fork(&d->conf);
+	if (keeper != 0)
+		keeper_appoint(keeper);
+	state_get()->clean = clean && keeper != 0;
+	for (int ms = 0; d->notice_nr > 0 && ms < NOTIFIERS_MS; ms++)
+		poll(NULL, 0, 1);
+	if (d->notice_nr == 0)
+		successor_exec(state_get()->next_program, ROLE_SUCCESSOR);
+	_exit(1);
+}
+
+void
+replace_answer(void)
+{
+	struct state *state = state_get();
+	struct {
+		struct fuse_ioctl_out out;
+		char reason[REASON_BYTES];
+	} answer = {0};
+
+	if (state->replace_unique == 0)
+		return;
+	if (state->failure_nr == 0)
+		memcpy(state->program, state->next_program, PATH_MAX);
+	else
+		snprintf(answer.reason, REASON_BYTES, "%s",
+			 state->reason[0] != '\0' ? state->reason : "the new dfuse has died");
+	device_send(state->replace_unique, 0, &answer, sizeof(answer));
+	state->replace_unique = 0;
+}

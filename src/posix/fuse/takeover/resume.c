@@ -1,0 +1,253 @@
+/*
+ * A successor turns the records into volumes, nodes, open files and locks. It may die at any point,
+ * so it changes a record only in ways that the next one can start from.
+ */
+#include <stdio.h>
+
+#include "client/cont/adopt.h"
+#include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/takeover/takeover.h"
+
+enum { DEPTH_MAX = 2048 };
+
+static struct volume *
+volume_at(uint32_t off)
+{
+	const struct record *r = record_at(off);
+
+	return r->kind == RECORD_VOLUME ? r->local : NULL;
+}
+
+/* The files of a container or snapshot that cannot be opened any more give ESTALE. */
+static void
+volumes_resume(struct dfuse *d)
+{
+	struct saved_volume *s = NULL;
+
+	d->home->saved->head.local = d->home;
+	d->home->refs++;
+	while ((s = record_next(s, RECORD_VOLUME)) != NULL)
+		if (s->base == 0 && s->head.local == NULL)
+			s->head.local = volume_resume(d, s);
+	while ((s = record_next(s, RECORD_VOLUME)) != NULL)
+		if (s->base != 0 && volume_at(s->base) != NULL)
+			s->head.local = snapdir_resume(volume_at(s->base), s);
+}
+
+/* The fence keeps a dead predecessor's last writes from arriving after the next holder's. */
+static void
+sessions_resume(struct dfuse *d)
+{
+	bool clean = state_get()->clean;
+	struct list *pos;
+
+	list_for_each (pos, &d->volumes) {
+		struct volume *vol = list_entry(pos, struct volume, link);
+		uint64_t session = vol->saved->lock_session;
+		bool keeps = clean && vol->inherited;
+
+		if (vol->inherited)
+			dc_cont_adopt(vol->coh, vol != d->home || d->conf.read_handles == NULL,
+				      keeps ? session : 0);
+		if (!keeps && session != 0)
+			dc_session_fence(vol->coh, session, true);
+		vol->lock_session = vol->saved->lock_session = keeps ? session : 0;
+	}
+}
+
+/* Each node gets one reference more than the kernel has. */
+static int
+nodes_resume(void)
+{
+	for (struct saved_node *s = NULL; (s = record_next(s, RECORD_NODE)) != NULL;) {
+		struct volume *vol = volume_at(s->volume);
+		int rc = vol != NULL ? node_resume(vol, s) : ESTALE;
+
+		if (rc == ENOMEM)
+			return rc;
+		if (rc != 0)
+			record_free(s);
+	}
+	return 0;
+}
+
+static bool
+has_lost_changes(const struct saved_node *s)
+{
+	return s->unstored_round == state_get()->unstored >> 32;
+}
+
+static void
+handle_judge(struct saved_handle *s, const struct node *n)
+{
+	bool writes = (s->flags & O_ACCMODE) != O_RDONLY && has_lost_changes(n->saved);
+
+	if (s->loss != LOST_NOTHING || !(writes || (s->locked && !state_get()->clean)))
+		return;
+	s->lost_ns = dfuse_now_ns();
+	s->err = EIO;
+	s->loss = writes ? LOST_WRITES : LOST_LOCKS;
+}
+
+static int
+handles_resume(struct dfuse *d)
+{
+	for (struct saved_handle *s = NULL; (s = record_next(s, RECORD_HANDLE)) != NULL;) {
+		struct node *n = node_of(d, s->node_id);
+
+		if (n == NULL) {
+			record_free(s);
+			continue;
+		}
+		if (snapdir_is(n)) {
+			s->head.local = snap_listing_create(n);
+		} else if (S_ISDIR(n->mode)) {
+			s->head.local = listing_create(n);
+		} else {
+			handle_judge(s, n);
+			s->head.local = handle_resume(n, s);
+		}
+		if (s->head.local == NULL)
+			return ENOMEM;
+	}
+	return 0;
+}
+
+static int
+locks_resume(void)
+{
+	struct saved_lock *s = NULL;
+	int rc = 0;
+
+	while (rc == 0 && state_get()->clean && (s = record_next(s, RECORD_LOCK)) != NULL)
+		if (fh_object(s->fh) != NULL)
+			rc = lock_resume(fh_object(s->fh), s);
+	if (rc != 0)
+		return rc;
+	state_get()->clean = false;
+	while ((s = record_next(s, RECORD_LOCK)) != NULL)
+		record_free(s);
+	return 0;
+}
+
+/* An fsync of the file, or of a directory above it, reports the loss. */
+static void
+loss_mark(struct node *n)
+{
+	for (int i = 0; n != NULL && n->saved != NULL && i < DEPTH_MAX; i++) {
+		n->saved->lost = true;
+		n = node_of(n->vol->d, il_ino(n->saved->dir) ^ n->vol->id_bits);
+	}
+}
+
+/* Returns how many nodes have lost delayed changes. */
+static uint32_t
+losses_resume(struct dfuse *d)
+{
+	struct state *state = state_get();
+	uint32_t nr = 0;
+
+	for (struct saved_node *s = NULL; (s = record_next(s, RECORD_NODE)) != NULL;) {
+		if (has_lost_changes(s)) {
+			loss_mark(s->head.local);
+			notify_pages(s->head.local, NULL);
+			nr++;
+		}
+	}
+	d->loss_nr = state->loss_nr += nr > 0;
+	unstored_count(-(int)(uint32_t)state->unstored);
+	return nr;
+}
+
+static void
+references_drop(void)
+{
+	struct record *r = NULL;
+
+	while ((r = record_next(r, RECORD_NODE)) != NULL)
+		node_forget(r->local, 1);
+	while ((r = record_next(r, RECORD_VOLUME)) != NULL) {
+		if (r->local != NULL)
+			volume_put(r->local);
+		else
+			record_free(r);
+	}
+}
+
+static void
+crash_tell(struct dfuse *d, uint32_t changed_nr)
+{
+	char text[REASON_BYTES];
+
+	snprintf(
+	    text, sizeof(text),
+	    "dfuse died, and a new one has taken over. Files and directories that may have lost "
+	    "delayed changes: %u. Descriptors that give EIO until they are closed: %u",
+	    changed_nr, d->lost_nr);
+	user_tell(d, text);
+}
+
+int
+mount_resume(struct dfuse *d)
+{
+	bool clean = state_get()->clean;
+	uint32_t changed_nr;
+	int rc;
+
+	volumes_resume(d);
+	sessions_resume(d);
+	rc = nodes_resume();
+	if (rc == 0)
+		rc = handles_resume(d);
+	if (rc == 0)
+		rc = locks_resume();
+	if (rc != 0)
+		return rc;
+	changed_nr = losses_resume(d);
+	references_drop();
+	d->resuming = false;
+	bypass_resumed(d);
+	keeper_appoint(d->keeper);
+	replace_answer();
+	state_get()->failure_nr = 0;
+	journal_resume();
+	if (!clean)
+		crash_tell(d, changed_nr);
+	return 0;
+}
+
+/* --- the first request of a node --- */
+
+static int
+node_load(struct dfuse *d, fuse_ino_t id)
+{
+	struct node *n = node_of(d, id);
+	int rc;
+
+	if (n == NULL || !n->unread)
+		return n == NULL ? ESTALE : 0;
+	rc = dfs_obj_load(n->obj);
+	if (rc != 0 && rc != ENOENT)
+		return rc == ERESTART ? ESTALE : rc;
+	n->unread = false;
+	return 0;
+}
+
+int
+resumed_admit(struct dfuse *d, const struct fuse_in_header *in)
+{
+	const uint64_t *first = (const uint64_t *)(in + 1);
+	int rc = node_load(d, in->nodeid);
+
+	switch (in->opcode) {
+	case FUSE_RELEASE:
+	case FUSE_RELEASEDIR:
+		return fh_record(*first) != NULL ? 0 : REPEAT_DONE;
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+	case FUSE_LINK:
+		return rc == 0 ? node_load(d, *first) : rc;
+	default:
+		return rc;
+	}
+}

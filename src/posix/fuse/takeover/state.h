@@ -1,0 +1,138 @@
+/*
+ * The state: a header, and then records whose bounds never change. It passes between programs of
+ * different releases on one machine, so any change here needs a new STATE_VERSION.
+ */
+#ifndef POSIX_FUSE_TAKEOVER_STATE_H
+#define POSIX_FUSE_TAKEOVER_STATE_H
+
+#include <assert.h>
+
+#include "client/dfs/mount/resume.h"
+#include "posix/fuse/dfuse.h"
+
+enum { STATE_VERSION = 1, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
+
+enum record_kind {
+	RECORD_FREE,
+	RECORD_VOLUME,
+	RECORD_NODE,
+	RECORD_HANDLE,
+	RECORD_LOCK,
+	RECORD_REQUEST
+};
+
+struct record {
+	uint32_t bytes;
+	_Atomic uint32_t kind; /* set last */
+	void *local;           /* for the present process: its object, or a link */
+};
+
+struct saved_volume {
+	struct record head;
+	uint64_t ino_bits, mount_id, lock_session, epoch;
+	uint32_t base;     /* below .snapshots: the offset of the container's volume */
+	daos_obj_id_t dir; /* and the directory */
+	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN], cont[DAOS_PROP_MAX_LABEL_BUF_LEN];
+	char pool_uuid[DAOS_UUID_STR_SIZE], cont_uuid[DAOS_UUID_STR_SIZE];
+	uint32_t data_bytes;
+	char data[]; /* saved handles, or with base the path */
+};
+
+struct saved_node {
+	struct record head;
+	uint64_t id, name_hash, lookup_nr;
+	daos_obj_id_t oid, dir;
+	uint32_t volume;
+	uint32_t unstored_round; /* of its last delayed change, or 0 */
+	uint16_t mode;
+	bool lost; /* the next fsync fails */
+	char name[];
+};
+
+/* An open file or directory. */
+struct saved_handle {
+	struct record head;
+	uint64_t fh, node_id, opened_ns;
+	int32_t flags, opener, err;
+	uint32_t file_idx; /* of its record for the interception libraries, or IL_FILE_NR */
+	uint8_t user, loss;
+	bool direct, locked, told;
+	uint64_t session, since_ns, lost_ns, keys[HOLDER_KEY_NR];
+	struct dfs_open_grants grants;
+};
+
+struct saved_lock {
+	struct record head;
+	uint64_t fh, owner, session;
+	struct dfs_range_lock range;
+};
+
+/* A request that is short enough to be kept whole. */
+struct short_request {
+	struct fuse_in_header in;
+	char body[64];
+};
+
+/* What a request is about to do (repeat.c). */
+struct intent {
+	daos_obj_id_t oid; /* the file that gets or loses a name */
+	daos_off_t off;    /* of an append */
+	uint64_t fh;       /* that it has opened */
+	bool noted;
+};
+
+struct saved_request {
+	struct record head;
+	struct short_request request;
+	struct intent intent;
+	uint32_t start_nr; /* of the dfuse that has last begun it */
+	uint32_t crash_nr;
+};
+
+struct state {
+	/* These keep their place in all versions. */
+	uint32_t version;
+	uint32_t trial_passed;
+	char reason[REASON_BYTES]; /* why the last successor or trial has failed */
+
+	_Atomic uint32_t used_bytes, fh_serial;
+	uint32_t home, start_nr;
+	int32_t device_fd, shm_id;
+	uint32_t il_version;
+	_Atomic int32_t keeper;
+	_Atomic bool ending; /* dfuse was told to unmount */
+	bool clean;          /* the locks are saved, and nothing has been served since */
+	bool resends;
+	uint32_t failure_nr; /* deaths since a dfuse has last resumed */
+	uint64_t failing_ns;
+	uint64_t replace_unique; /* of the request that the successor answers, or 0 */
+	/* The low half counts what is delayed. The high half, the round, grows when that becomes 0.
+	 */
+	_Atomic uint64_t unstored;
+	uint32_t loss_nr;
+	struct short_request init;
+	struct fuse_in_header arriving[STATE_THREAD_MAX]; /* what each thread has read last */
+	char mountpoint[PATH_MAX], program[PATH_MAX], next_program[PATH_MAX];
+};
+
+static_assert(sizeof(struct dfs_range_lock) == 24, "the state needs a new version");
+
+/* A process has one state. */
+struct state *state_get(void);
+/* -1: the state is private, because the process's limits allow no such file. */
+int state_fd(void);
+int state_create(void);
+/* EPROTO: it has another version, so only its first fields may be used. */
+int state_attach(int fd);
+/* The predecessor has ended: forget its pointers, and use its free records. */
+void state_adopt(void);
+
+/* Zeroed, and free until the caller sets its kind. NULL: the state is full. */
+void *record_alloc(size_t bytes);
+void record_free(void *record); /* accepts NULL */
+/* The next one of a kind, or with after NULL the first. after may have been freed. */
+void *record_next(const void *after, enum record_kind kind);
+void *record_at(uint32_t off);
+uint32_t record_off(const void *record);
+
+#endif

@@ -1,0 +1,90 @@
+/* Passing a mount to another dfuse (README.md). Results are errno values. */
+#ifndef POSIX_FUSE_TAKEOVER_TAKEOVER_H
+#define POSIX_FUSE_TAKEOVER_TAKEOVER_H
+
+#include <sys/ioctl.h>
+
+#include "posix/fuse/takeover/state.h"
+
+/* --- save.c --- */
+
+/* A record with a copy of data. The caller fills in the rest, and sets its kind. May be NULL. */
+struct saved_volume *volume_record(struct volume *vol, const void *data, size_t bytes);
+/* Call when a node is new, or has another name. */
+void node_save_locked(struct node *n);
+/* Count the kernel's references. */
+void node_lookups_add(struct node *n, int64_t nr);
+/* The kernel's fh for an open file or directory; 0 if the state is full. */
+uint64_t fh_create(void *object, const struct node *n);
+/* NULL: it is not open. */
+struct saved_handle *fh_record(uint64_t fh);
+void handle_save_locked(const struct handle *h);
+/* Count what the mount has delayed. */
+void unstored_count(int delta);
+/* Call after a change of n, before it is acknowledged. */
+void node_mark_unstored(struct node *n);
+/* The changes of n up to that time are stored. EIO, once: a predecessor has lost some. */
+int node_synced(struct node *n, uint64_t began_ns);
+
+/* --- resume.c --- */
+
+/* In a job, before any request: continue the predecessor's mount. */
+int mount_resume(struct dfuse *d);
+/* Before a successor serves a request: read the inodes that it names. */
+int resumed_admit(struct dfuse *d, const struct fuse_in_header *in);
+
+/* --- journal.c --- */
+
+/* read() for the thread with this index. */
+ssize_t journal_read(uint32_t thread_idx, void *buf, size_t bytes);
+/* NULL: the request needs no answer, or the state is full. */
+struct saved_request *journal_begin(const struct fuse_in_header *in);
+void journal_end(uint64_t unique);
+/* The requests that this process has begun and not answered. */
+uint32_t journal_nr(void);
+/* Write an answer or a notification without libfuse. */
+bool device_send(uint64_t unique, int code, const void *body, size_t bytes);
+/* Have the predecessor's requests served again, or fail them. */
+void journal_resume(void);
+
+/* --- repeat.c: these are for the running request --- */
+
+enum { REPEAT_DONE = -1 };
+
+/* Before it is served: 0, its error, or REPEAT_DONE if it only lacks its empty answer. */
+int repeat_admit(struct dfuse *d, const struct fuse_in_header *in);
+/* These make their change unless a predecessor has. */
+int create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t **ret_obj);
+int rename_once(struct node *from, const char *name, struct node *to, const char *new_name,
+		unsigned int flags, struct dfs_entry ret_e[2]);
+int link_once(struct node *n, struct node *dir, const char *name);
+int append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off);
+
+/* --- keeper.c --- */
+
+/* Call first in main(): create the state, or attach it and set conf->role. Returns 0, or 1 after
+ * printing the error. */
+int takeover_init(int argc, char **argv, struct dfuse_conf *conf);
+/* Fork a keeper, which acts once it is appointed. Only the main thread may. 0: that has failed. */
+pid_t keeper_fork(const struct dfuse_conf *conf);
+/* End the former keeper. pid may be 0. */
+void keeper_appoint(pid_t pid);
+/* Returns only if it fails, with the reason in the state. */
+void successor_exec(const char *program, enum dfuse_role role);
+/* End this successor or trial, and leave the mount as it is. */
+void successor_fail(const struct dfuse *d, const char *reason) __attribute__((noreturn));
+
+/* --- replace.c --- */
+
+/* It sends the path of the new program, and gets back the reason of a failure or "". */
+#define REPLACE_IOC _IOWR(0xA3, 0x80, char[PATH_MAX])
+
+/* The command. Returns its exit status. */
+int replace_ask(const char *mountpoint);
+void replace_serve(fuse_req_t req, const char *program);
+/* Call after serve() if d->leaving is LEAVING_NOW. */
+void replace_finish(struct dfuse *d) __attribute__((noreturn));
+/* In the successor: answer the command, if there is one. */
+void replace_answer(void);
+
+#endif

@@ -1,0 +1,239 @@
+# shellcheck shell=bash
+# Replacing dfuse under running programs, and the keeper.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests takeover_locks
+full_tests takeover_once takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
+
+mount_at() { # mount_at NAME [OPTION...]: a new container at $m
+	m=$work/$1
+	mkdir "$m"
+	daos container create --type=POSIX tank "$1"
+	dfuse -m "$m" --pool tank --cont "$@"
+}
+server() { pgrep -o -f -- "^([^ ]*/)?dfuse -m $m "; }
+replace() { dfuse --replace "$m"; }
+crash() {
+	kill -KILL "$(server)"
+	eventually stat -f -c '' "$m"
+}
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ] || [ -e stop ]; }
+advance() { eventually has_lines "$1" $(($(wc -l <"$1") + 2)); }
+is_blocked() { [ "$(cat "/proc/$1/wchan")" = request_wait_answer ]; }
+
+locks_survive() { # locks_survive CONTAINER: $m is its mount
+	local pid waiter other=$m.other
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont "$1"
+	pid=$(server)
+	exec 7>"$m/locked"
+	flock 7
+	flock "$m/locked" cat "$m/locked" >waited 7>&- &
+	waiter=$!
+	eventually is_blocked "$waiter"
+	replace
+	[ "$(server)" = "$pid" ]
+	not flock -n "$other/locked" true
+	not flock -n "$m/locked" true
+	echo last >&7
+	exec 7>&-
+	wait "$waiter"
+	[ "$(cat waited)" = last ]
+	flock "$other/locked" true
+	unmount "$other"
+}
+
+takeover_locks() { # a replacement keeps the process id, locks and their waiters; the last dfuse closes the container
+	mount_at locks
+	locks_survive locks
+	unmount "$m"
+	daos container destroy tank locks
+}
+
+once_across() { # once_across ACTION TIMES [VARIABLE=VALUE]
+	local program i
+	rm -f stop
+	: >rounds
+	env "${@:3}" python3 "$root/tests/cluster/programs/once.py" "$m/$1$#" >rounds &
+	program=$!
+	for i in $(seq "$2"); do
+		advance rounds
+		[ -e stop ] || "$1"
+	done
+	touch stop
+	wait "$program"
+}
+
+takeover_once() { # no call fails or is carried out twice
+	local preload
+	preload=LD_PRELOAD=$(dirname "$(command -v dfuse)")/../lib64/libpil4dfs.so
+	mount_at once --thread-count=2
+	once_across replace 3
+	once_across crash 5
+	once_across replace 2 "$preload"
+	once_across crash 2 "$preload"
+	unmount "$m"
+	mount_at uncached --disable-caching # no lease has to end, so there is time for more
+	once_across crash 40
+	unmount "$m"
+	mount_at delayed --write-behind=all
+	once_across replace 3
+	unmount "$m"
+}
+
+takeover_losses() { # after a crash, only descriptors that had locks or delayed writes fail
+	mount_at losses --write-behind=on
+	python3 - "$m" "$(server)" <<-'PY'
+		import errno, fcntl, os, sys
+		os.chdir(sys.argv[1])
+		synced, locked, delayed = (os.open(name, os.O_CREAT | os.O_RDWR) for name in ("synced", "locked", "delayed"))
+		os.write(synced, b"one")
+		os.fsync(synced)
+		fcntl.lockf(locked, fcntl.LOCK_EX)
+		os.write(delayed, b"lost")
+		os.kill(int(sys.argv[2]), 9)
+		for fd in locked, delayed:
+		    try:
+		        os.fsync(fd)
+		        assert fd == delayed and open("delayed").read() == "lost"
+		    except OSError as e:
+		        assert e.errno == errno.EIO, e
+		os.write(synced, b" two")
+		os.fsync(synced)
+		assert open("synced").read() == "one two"
+		fcntl.lockf(os.open("locked", os.O_RDWR), fcntl.LOCK_EX)
+	PY
+	kill_mount "$(server)"
+	not stat -f "$m"
+	fusermount3 -uz "$m"
+}
+
+replace_by() { # replace_by SCRIPT: prints why the mount has refused that program
+	printf '#!/bin/sh\n%s\n' "$1" >"$home1/program"
+	chmod 755 "$home1/program"
+	as_user /usr/bin/python3 -c 'import fcntl, os, sys
+text = bytearray(sys.argv[2].encode().ljust(4096, b"\0"))
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0xd000a380, text)
+print(text.split(b"\0")[0].decode())' "$m" "$home1/program"
+}
+
+takeover_fails() { # the old dfuse goes on serving; as an ordinary user
+	need_users
+	allow_users tank
+	m=$home1/fails
+	as_user mkdir "$m"
+	as_user daos container create --type=POSIX tank fails
+	as_user dfuse -m "$m" --pool tank --cont fails
+	rm -f stop
+	as_user sh -c "exec 7>$m/file; flock 7; echo one >&7; until [ -e $home1/stop ]; do sleep 0.1; done; echo two >&7" &
+	eventually as_user test -s "$m/file"
+	not dfuse --replace "$work" 2>said
+	grep 'no mount of dfuse' said
+	replace_by 'exit 1' | grep 'does not start'
+	# This one passes its trial, and then dies.
+	replace_by "case \$DFUSE_TAKEOVER in 2,*) exec dfuse \"\$@\";; esac" | grep 'has died'
+	as_user daos container set-attr tank fails dfuse-attr-time:never
+	not as_user dfuse --replace "$m" 2>said
+	grep 'dfuse-attr-time.*goes on serving' said
+	as_user daos container del-attr tank fails dfuse-attr-time
+	as_user dfuse --replace "$m"
+	touch "$home1/stop"
+	wait $!
+	[ "$(as_user cat "$m/file")" = $'one\ntwo' ]
+	kill -TERM "$(server)"
+	eventually not grep -F " $m " /proc/mounts
+}
+
+takeover_volumes() { # files of further containers and of snapshots stay open
+	local action line
+	m=$work/pool
+	mkdir "$m"
+	daos container create --type=POSIX tank further
+	dfuse -m "$m" --pool tank --disable-caching
+	mkdir "$m/further/dir"
+	printf '%s\n' replace crash replace >"$m/further/dir/file"
+	daos container create-snap --snap old tank further
+	exec 7<"$m/further/dir/.snapshots/old/file" 8>"$m/further/dir/file"
+	for action in replace crash replace; do
+		"$action"
+		read -r line <&7
+		[ "$line" = "$action" ]
+		echo "$line" >&8
+	done
+	exec 7<&- 8>&-
+	cmp "$m"/further/dir/{,.snapshots/old/}file
+	unmount "$m"
+}
+
+takeover_old_kernel() { # without resending, a replacement fails no call, and a crash leaves none waiting
+	local i
+	DAOS_TEST_NO_RESEND=1 mount_at unsent --disable-caching
+	locks_survive unsent
+	once_across replace 2
+	rm stop
+	until [ -e stop ]; do
+		echo text >>"$m/file" || true
+		echo
+	done >rounds &
+	for i in $(seq 10); do
+		crash
+		advance rounds
+	done
+	touch stop
+	wait $!
+	unmount "$m"
+}
+
+build_for_ever() {
+	local i
+	mkdir "$m/src"
+	for i in $(seq 8); do echo "int f$i(void) { return $i; }" >"$m/src/f$i.c"; done
+	echo 'int f8(void); int main(void) { return f8() - 8; }' >"$m/src/main.c"
+	echo "main: main.o $(echo f{1..8}.o)" >"$m/src/Makefile"
+	until [ -e stop ]; do
+		make -s -j4 -C "$m/src"
+		"$m/src/main"
+		rm "$m"/src/*.o
+	done
+}
+sql() { as_user "$pg/psql" -h "$home1" -Atc "$1" postgres; }
+postgres_start() { as_user "$pg/pg_ctl" -D "$m/db" -l "$home1/pg.log" -t 300 -o "-k $home1 -c listen_addresses=" start; }
+
+takeover_programs() { # PostgreSQL under pgbench, and a parallel make, across ten replacements and ten kills
+	local pg action builder bench i
+	need_users
+	pg=$(find /usr/lib/postgresql -name pgbench -printf %h -quit) || skip "PostgreSQL is not installed"
+	mount_at programs --multi-user
+	chmod 777 "$m"
+	as_user "$pg/initdb" --no-sync -D "$m/db"
+	postgres_start
+	trap 'as_user "$pg/pg_ctl" -D "$m/db" -m immediate stop' EXIT
+	as_user "$pg/pgbench" -h "$home1" -i postgres
+	rm -f stop
+	: >commits
+	build_for_ever &
+	builder=$!
+	until [ -e stop ]; do
+		as_user "$pg/pgbench" -h "$home1" -n -c 4 -t 10 postgres | grep 'processed: 40/40'
+	done >commits &
+	bench=$!
+	for action in replace crash; do
+		for i in $(seq 10); do
+			"$action"
+			kill -0 "$builder"
+			advance commits
+		done
+	done
+	touch stop
+	wait "$builder"
+	wait "$bench"
+	not grep -E 'ERROR|FATAL|PANIC' "$home1/pg.log"
+	as_user "$pg/pg_ctl" -D "$m/db" -m immediate stop # it has to find its commits in the files
+	mount -i -o remount "$m"
+	postgres_start
+	[ "$(sql 'select count(*) from pgbench_history')" = $((40 * $(wc -l <commits))) ]
+	[ "$(sql 'select sum(delta) from pgbench_history')" = "$(sql 'select sum(abalance) from pgbench_accounts')" ]
+	as_user "$pg/pg_ctl" -D "$m/db" stop
+	trap - EXIT
+	unmount "$m"
+}
