@@ -197,6 +197,50 @@ test_random_changes(void **state)
 	tpool_fini(&w.t);
 }
 
+/* Below the second level, an insert splits a changed key off into a new leaf. */
+static int co_fn
+split_off(struct with_pool *w)
+{
+	uint64_t before;
+
+	world_init(w);
+	check_rc(vos_pool_index_changes(w->t.pool), 0);
+	for (uint32_t n = 0; n < KEY_NR; n += 2)
+		check_rc(change(OBJS, n, false, ++world.now), 0);
+	before = world.now += 60 * SECOND;
+	check_rc(change(OBJS, 50, false, ++world.now), 0);
+	check_rc(change(OBJS, 1, false, ++world.now), 0);
+	return compare(before);
+}
+
+static void
+test_split_off(void **state)
+{
+	run_with_pool(split_off, 8 << 20, 0);
+}
+
+/* Keys change just before the upgrade and just after it, within one period of the index. */
+static int co_fn
+around_upgrade(struct with_pool *w)
+{
+	uint64_t before = 0;
+
+	world_init(w);
+	for (int round = 0; round < 2; round++) {
+		before = world.now;
+		for (uint32_t n = 0; n < 3 * LEVEL_NR; n++)
+			check_rc(change(n % LEVEL_NR, n, false, ++world.now), 0);
+		check_rc(vos_pool_index_changes(w->t.pool), 0);
+	}
+	return compare(before);
+}
+
+static void
+test_around_upgrade(void **state)
+{
+	run_with_pool(around_upgrade, 8 << 20, 0);
+}
+
 static uint64_t
 pages_read(const struct with_pool *w)
 {
@@ -314,6 +358,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_snapshot_goes_during_pass),
 	    cmocka_unit_test(test_random_changes),
+	    cmocka_unit_test(test_split_off),
+	    cmocka_unit_test(test_around_upgrade),
 	    cmocka_unit_test(test_cost_at_two_sizes),
 	};
 

@@ -347,7 +347,7 @@ verify_children(struct verify *v, uint64_t off, const struct vos_krec *k, enum v
 	enum btree_kind tree = kind == VOS_KEY_OBJ ? vos_dkey_kind(oid) : vos_akey_kind(oid);
 	enum vos_key_kind child_kind = kind == VOS_KEY_OBJ ? VOS_KEY_DKEY : VOS_KEY_AKEY;
 	struct vos_iter it;
-	struct vos_key key;
+	struct vos_key key, before = {0};
 	uint64_t child;
 	int rc = 0;
 
@@ -367,6 +367,11 @@ verify_children(struct verify *v, uint64_t off, const struct vos_krec *k, enum v
 		rc = vos_iter_get(&it, &key, NULL, &child);
 		if (rc == 0 && (key.len == 0 || (tree == BTREE_UINT && key.len != 8)))
 			rc = bad(child, "key of a wrong length");
+		if (rc == 0 && k->tag == VOS_CHILD_PAIR) {
+			if (before.len != 0 && vos_key_cmp(tree, &before, &key) >= 0)
+				rc = bad(off, "pair of akeys out of order");
+			before = key;
+		}
 		if (rc == 0)
 			rc = verify_key(v, child, child_kind, oid, k);
 		if (rc == 0 && k->tag == VOS_CHILD_TREE)
