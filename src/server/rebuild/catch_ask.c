@@ -149,6 +149,10 @@ ask_next(struct ask *a)
 	rpc_peer_put(peer);
 	if (rc == 0 && over(a->p))
 		rc = -DER_AGAIN;
+	/* Large answers let few large objects be copied at once. The indexes of many would evict
+	 * each other from the source's cache, because hashed keys are read in no order of place. */
+	if (a->m.verb == CATCH_PULL && a->size >= CATCH_BUF_BYTES && need < CATCH_BULK_BYTES)
+		need = CATCH_BULK_BYTES;
 	if (rc == 0 && a->more && (a->m.verb == CATCH_PULL || a->m.verb == CATCH_HEADS))
 		a->need = need > CATCH_BUF_BYTES ? need : CATCH_BUF_BYTES;
 	return rc;

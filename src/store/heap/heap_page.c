@@ -27,6 +27,7 @@
 #include "base/mem.h"
 #include "base/vmem.h"
 #include "runtime/xs.h"
+#include "store/heap/heap_ahead.h"
 #include "store/heap/heap_internal.h"
 
 /* --- memory --- */
@@ -581,6 +582,20 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 		}
 	}
 	return 0;
+}
+
+bool co_fn
+heap_retry_ahead(struct heap *heap, int *rc)
+{
+	uint64_t off = heap->miss_off, len = heap->miss_len, slab = off - off % SLAB_BYTES;
+
+	if (*rc != HEAP_MISS || !heap->small_pages || heap->miss_is_alloc || len == 0 ||
+	    off + len > slab + SLAB_BYTES || heap->stats.damaged_nr > 0)
+		return heap_retry(heap, rc);
+	*rc = heap_fault(heap, slab, SLAB_BYTES);
+	if (*rc != 0) /* perhaps only a neighbour is corrupt */
+		*rc = heap_fault(heap, off, len);
+	return *rc == 0;
 }
 
 int co_fn

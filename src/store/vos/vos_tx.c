@@ -3,6 +3,7 @@
 #include "store/vos/usage/vos_charge.h"
 
 #include "base/log.h"
+#include "store/heap/heap_ahead.h"
 
 enum { LOG_MAX = HEAP_TX_LOG_MAX - 4096 };
 
@@ -93,7 +94,7 @@ vos_tx_run(struct vos_tx_args *args)
 	while (rc == 0) {
 		do
 			rc = tx_once(args, resv, &lsn);
-		while (heap_retry(heap, &rc));
+		while (args->trim ? heap_retry_ahead(heap, &rc) : heap_retry(heap, &rc));
 		short_of_log = heap_tx_log_short(heap);
 		if (rc != -DER_NOSPACE || largest)
 			break;

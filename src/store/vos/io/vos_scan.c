@@ -6,6 +6,7 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_scan.h"
 
+#include "store/heap/heap_ahead.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/index/vos_changed.h"
 
@@ -204,7 +205,7 @@ vos_scan_run(struct vos_scan *s)
 	while (rc == 0 && !scan_over(s)) {
 		do
 			rc = scan_turn(s);
-		while (heap_retry(s->cont->pool->heap, &rc));
+		while (heap_retry_ahead(s->cont->pool->heap, &rc));
 		if (rc != 0 || scan_over(s) ||
 		    (s->until_ns != 0 && xs_now_fresh_ns(s->cont->pool->xs) >= s->until_ns))
 			break;
