@@ -8,10 +8,12 @@
 #include "base/hash.h"
 #include "runtime/xs.h"
 #include "store/budget/budget.h"
+#include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/vos_internal.h"
 #include "vos_bench.h"
 
-enum { WORKERS = 512, CHANGE_NR = 100, LOOK_NR = 2000, VALUE_BYTES = 160, OVERWRITE_NR = 100000 };
+enum { WORKERS = 512, CHANGE_NR = 100, LOOK_NR = 2000, VALUE_BYTES = 160 };
+enum { TURN_NR = 41, OVERWRITE_NR = 5000 };
 #define SECOND    16000000000ull /* in epochs */
 #define OP_EPOCHS (SECOND / 200000)
 
@@ -24,7 +26,7 @@ struct growth {
 	struct budget budget;
 	uint64_t next, end, epoch;
 	bool overwrite, watching;
-	double longest_s; /* for which aggregation has held the thread */
+	double longest_s; /* for which the work has held the thread */
 	int rc;
 };
 
@@ -156,18 +158,35 @@ watch(void *arg)
 }
 
 static int co_fn
-aggregate_watched(struct growth *g)
+watched(struct growth *g, const char *name, int co_fn (*work)(struct growth *g))
 {
 	struct co_group group;
 	int rc;
 
 	g->watching = true;
+	g->longest_s = 0;
 	co_group_init(&group);
 	rc = co_group_spawn(&group, watch, g);
 	if (rc == 0)
-		rc = aggregate(g);
+		rc = work(g);
 	g->watching = false;
 	co_group_join(&group);
+	report(g, name, g->longest_s * 1e3);
+	return rc;
+}
+
+static int co_fn
+compact(struct growth *g)
+{
+	return vos_compact(g->pool, UINT64_MAX / 2, true, &(bool){false});
+}
+
+static int co_fn
+destroy(struct growth *g)
+{
+	int rc = vos_cont_destroy(g->pool, cont_uuid);
+
+	vos_pool_settle(g->pool);
 	return rc;
 }
 
@@ -190,25 +209,29 @@ list_changes(struct growth *g)
 	return rc != 0 || nr > CHANGE_NR * 9 / 10 ? rc : -DER_MISC;
 }
 
-/* Reads and CPU time of a start, and of the work after it (NULL: none). */
+/* Reads and CPU time of the work after a start; NULL: of the start. */
 static int co_fn
 measure(struct growth *g, const char *name, int co_fn (*work)(struct growth *g))
 {
 	char text[32];
+	uint64_t reads = 0;
 	double begin;
 	int rc;
 
 	pool_close(g);
 	begin = cpu_seconds();
 	rc = pool_open(g);
-	if (rc == 0 && work != NULL)
+	if (rc == 0 && work != NULL) {
+		begin = cpu_seconds();
+		reads = stats_of(g).fault_nr;
 		rc = work(g);
+	}
 	if (rc != 0)
 		return rc;
 	snprintf(text, sizeof(text), "%s_cpu_ms", name);
 	report(g, text, (cpu_seconds() - begin) * 1e3);
 	snprintf(text, sizeof(text), "%s_reads", name);
-	report(g, text, (double)stats_of(g).fault_nr);
+	report(g, text, (double)(stats_of(g).fault_nr - reads));
 	return 0;
 }
 
@@ -241,13 +264,31 @@ beyond_memory(struct growth *g)
 	return rc;
 }
 
-static int co_fn
-overwrites(struct growth *g, const char *name)
+static int
+double_cmp(const void *a, const void *b)
 {
-	double begin = cpu_seconds();
-	int rc = write_many(g, OVERWRITE_NR, true);
+	return (*(const double *)a > *(const double *)b) -
+	       (*(const double *)a < *(const double *)b);
+}
 
-	report(g, name, (cpu_seconds() - begin) * 1e6 / OVERWRITE_NR);
+/* Random overwrites with and without the index, in short turns. That ruins the index. */
+static int co_fn
+overwrites(struct growth *g)
+{
+	double us[2][TURN_NR];
+	int rc = 0;
+
+	for (int i = 0; rc == 0 && i < 2 * TURN_NR; i++) {
+		double begin = thread_seconds();
+
+		g->pool->df->version = i % 2 ? VOS_FORMAT_VERSION : VOS_FORMAT_COUNTED;
+		rc = write_many(g, OVERWRITE_NR, true);
+		us[i % 2][i / 2] = (thread_seconds() - begin) * 1e6 / OVERWRITE_NR;
+	}
+	for (int i = 0; rc == 0 && i < 2; i++) {
+		qsort(us[i], TURN_NR, sizeof(double), double_cmp);
+		report(g, i ? "indexed_write_us" : "plain_write_us", us[i][TURN_NR / 2]);
+	}
 	return rc;
 }
 
@@ -257,15 +298,11 @@ growth_run(struct growth *g)
 	int rc = pool_open(g);
 
 	if (rc == 0)
-		rc = write_many(g, g->conf->nr, false);
-	if (rc == 0)
-		rc = overwrites(g, "plain_write_us");
-	if (rc == 0)
 		rc = vos_pool_index_changes(g->pool);
 	if (rc == 0)
-		rc = overwrites(g, "indexed_write_us");
+		rc = write_many(g, g->conf->nr, false);
 	if (rc == 0)
-		rc = aggregate_watched(g);
+		rc = watched(g, "aggregate_hold_ms", aggregate);
 	if (rc == 0)
 		rc = measure(g, "start", NULL);
 	if (rc == 0)
@@ -275,8 +312,13 @@ growth_run(struct growth *g)
 	if (rc == 0)
 		rc = measure(g, "aggregate", aggregate);
 	if (rc == 0)
-		report(g, "longest_step_ms", g->longest_s * 1e3);
-	return rc == 0 ? beyond_memory(g) : rc;
+		rc = beyond_memory(g);
+	g->budget.max_bytes = 0;
+	if (rc == 0)
+		rc = watched(g, "compact_hold_ms", compact);
+	if (rc == 0)
+		rc = overwrites(g);
+	return rc == 0 ? watched(g, "destroy_hold_ms", destroy) : rc;
 }
 
 static int

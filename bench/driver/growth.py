@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from . import large_engine
 from .job import UNTIL_DONE, Job
 from .mount import PROJECT, rate
 from .procs import MIB, call, own_child
@@ -124,26 +125,54 @@ class Growth:
             call([os.path.join(self.bench.args.build, "bench/vos_bench"), "-d", path, "-j", str(out), "-G", str(object_nr)], 1200)
             return dict(json.loads(out.read_text())[0])
 
+    def sizes(self) -> list[int]:
+        return [100_000, 1_000_000, 10_000_000][:3 if self.bench.args.time >= 2 else 2]
+
+    def at_most(self, name: str, value: float, unit: str, most: float) -> None:
+        self.bench.table.add(GROUP, name, value, unit, Limit("is a limit", most, less=True), None, most)
+
     def objects(self) -> None:
-        """Counted in the store of one target."""
-        large_nr = 10_000_000 if self.bench.args.time >= 2 else 1_000_000
-        small, large = self.store_costs(100_000), self.store_costs(large_nr)
+        """Counted in the store of one target, which starts anew for each row."""
+        with self.system() as system, self.job(system, 64) as job:
+            write_us = (job.sequence(["write-4096"])["write-4096"].cpu or 0) * 1e6
+        costs = {nr: self.store_costs(nr) for nr in self.sizes()}
+        for nr, cost in costs.items():
+            for key, name in ("resync", "listing 100 changes"), ("aggregate", "aggregating them"):
+                for what, unit in ("reads", "pages"), ("cpu_ms", "CPU ms"):
+                    self.at_most(f"{nr:,} objects: {name}", cost[f"{key}_{what}"], unit, 2 * costs[100_000][f"{key}_{what}"])
+            for job_name in "aggregate", "compact", "destroy":
+                self.at_most(f"{nr:,} objects: longest hold, {job_name}", cost[f"{job_name}_hold_ms"], "CPU ms", 10)
+            for key in "lookup", "create":
+                self.at_most(f"{nr:,} objects: {key}, 10 % cached", cost[f"{key}_reads"], "reads", 3)
+            self.bench.table.add(GROUP, f"{nr:,} objects: overwrite in the store", cost["indexed_write_us"], "CPU us",
+                                 Limit("without the index of changes", cost["plain_write_us"], less=True))
+            self.at_most(f"{nr:,} objects: index, of a 4 KiB write",
+                         100 * (cost["indexed_write_us"] - cost["plain_write_us"]) / write_us, "%", 3)
 
-        def add(name: str, value: float, unit: str, most: float, limit: Limit | None = None) -> None:
-            self.bench.table.add(GROUP, f"{large_nr:,} objects: {name}", value, unit, limit or Limit("is a limit", most, less=True),
-                                 None, most)
+    def usable(self) -> None:
+        with self.system() as system:
+            for size in 4000, 4096, 30000:
+                system.call([*system.mgmt, "pool", "create", "--size=256MiB", "small"])
+                system.call(["daos", "container", "create", "--type=POSIX", "small", "c"])
+                nr = int(call([self.bench.tool("dfs_crowd"), "small", "c", "full", str(size)], 600, env=system.env))
+                system.call([*system.mgmt, "pool", "destroy", "--recursive", "--force", "small"])
+                self.bench.table.add(GROUP, f"usable share: files of {size:,} bytes", 100 * nr * (size + -size % 4096) / (256 * MIB), "%",
+                                     Limit("a default pool of 256 MiB", 100), None, 50)
 
-        for key, name in ("start", "start"), ("resync", "listing 100 changes"), ("aggregate", "aggregating them"):
-            for cost, unit in ("reads", "pages"), ("cpu_ms", "CPU ms"):
-                base = small[f"{key}_{cost}"]
-                add(name, large[f"{key}_{cost}"], unit, 2 * base, Limit("100,000 objects", base, less=True))
-        add("longest hold", large["longest_step_ms"], "CPU ms", 10)
-        add("cache for its budget", large["cache_to_budget"], "times", 1.2)
-        add("lookup, 10 % cached", large["lookup_reads"], "reads", 3)
-        add("creation, 10 % cached", large["create_reads"], "reads", 3)
-        self.bench.table.add(GROUP, f"{large_nr:,} objects: overwrite", large["indexed_write_us"], "CPU us",
-                             Limit("without the index of changes", large["plain_write_us"], less=True))
+    def engine(self) -> None:
+        costs = {}
+        for nr in self.sizes():
+            cost = costs[nr] = large_engine.measure(self.bench, nr)
+            for name in "idle start", "resync", "aggregation":
+                for unit in "reads", "CPU ms":
+                    self.at_most(f"{nr:,} files: {name}", cost[f"{name} {unit}"], unit, 2 * costs[100_000][f"{name} {unit}"])
+            self.at_most(f"{nr:,} files: peak memory for the budget", cost["memory"] / cost["budget"], "times", 1.2)
+            for name in "stat", "create":
+                self.at_most(f"{nr:,} files: {name}, {cost['budget'] / cost['metadata']:.0%} cached",
+                             cost[f"{name} reads"] / large_engine.SAMPLE_NR, "reads", 3)
 
     def run(self) -> None:
-        for measure in self.objects, self.processes, self.targets, self.data, self.pieces, self.transactions, self.crowded:
+        for measure in self.objects, self.usable, self.processes, self.targets, self.data, self.pieces, self.transactions, self.crowded:
             self.bench.attempt(GROUP, measure.__name__, measure)
+        if self.bench.args.only:  # it takes most of an hour
+            self.bench.attempt(GROUP, "engine", self.engine)
