@@ -74,7 +74,11 @@ remove_mounts() {
 		complain "cannot unmount $dir: ${err:-no answer within 10 s}"
 		rc=1
 	done < <(user_mounts | grep -vxFf "$record/mounts" | tac)
-	wait_for 20 "${daemons[@]}" || stop "${daemons[@]}"
+	if ! wait_for 20 "${daemons[@]}"; then
+		stop "${daemons[@]}"
+		mapfile -t daemons < <(job_daemons) # a keeper may have started another dfuse just before its own end
+		stop "${daemons[@]}"
+	fi
 	for dir in "${dirs[@]}"; do mount_point_remove "$dir" as_user; done
 }
 

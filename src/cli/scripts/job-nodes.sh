@@ -1,11 +1,34 @@
 #!/usr/bin/env bash
 # Run a command on every node of the job: job-nodes.sh COMMAND [ARGUMENT...]
-# PBS_NODEFILE or SLURM_JOB_NODELIST names the nodes; clush, pdsh or ssh reaches them. Without a job, or if its only node is
+# PBS_NODEFILE or SLURM_JOB_NODELIST names the nodes; clush, pdsh, ssh or srun reaches them. Without a job, or if its only node is
 # this machine, the command runs here. Exit status 0 if it was 0 everywhere.
 set -uo pipefail
 die() { echo "ERROR: job-nodes.sh: $1" >&2; exit 1; }
 usage() { echo "Usage: job-nodes.sh COMMAND [ARGUMENT...]"; }
 case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
+
+# As the task of a Slurm step: run the command, and report its errors and status on marked lines. Slurm kills what a task leaves
+# behind, so the task then stays for as long as a dfuse that it has started.
+if [ "$1" = --task ]; then
+	export DAOS_TASK_MARK=$2
+	own_dfuse() {
+		local proc
+		for proc in $(dfuse_processes); do
+			grep -qszxF "DAOS_TASK_MARK=$DAOS_TASK_MARK" "$proc/environ" && echo "${proc#/proc/}" && return
+		done
+		return 1
+	}
+	# shellcheck source=mount-points.sh
+	. "$(dirname "$0")/../share/daos/mount-points.sh" || exit 1
+	{ "${@:3}" 2>&1 >&3 3>&- | while IFS= read -r line || [ -n "$line" ]; do printf '%s\n' "$2 error $line"; done; } 3>&1 ||
+		echo "$2 failed ${SLURMD_NODENAME:-$HOSTNAME}"
+	trap '' HUP INT QUIT TERM USR1 USR2 ALRM XCPU PIPE {34..64}
+	echo "$2 done $(own_dfuse)"
+	exec >/dev/null 2>&1
+	cd /
+	while pid=$(own_dfuse); do tail --pid="$pid" -s 2 -f /dev/null; done
+	exit 0
+fi
 fanout=64
 ssh_options=(-oBatchMode=yes -oConnectTimeout=15)
 
@@ -40,8 +63,7 @@ shell=${DAOS_REMOTE_SHELL:-}
 if [ -z "$shell" ]; then
 	for shell in clush pdsh ssh; do command -v $shell >/dev/null && break; done
 fi
-[[ $shell =~ ^(clush|pdsh|ssh)$ ]] || die "DAOS_REMOTE_SHELL is '$shell'; it must be clush, pdsh or ssh"
-command -v "$shell" >/dev/null || die "the job has other nodes than this one, but $shell is not in PATH; install clush, pdsh or ssh"
+[[ $shell =~ ^(clush|pdsh|ssh|srun)$ ]] || die "DAOS_REMOTE_SHELL is '$shell'; it must be srun, clush, pdsh or ssh"
 
 # The client's settings go along, and the job's id, by which the epilogue recognizes the job's dfuse.
 words=(env)
@@ -70,16 +92,57 @@ by_ssh() {
 	return $rc
 }
 
-# The names of a large job do not fit into one argument.
-hostfile=$(mktemp) || die "cannot create a temporary file; check TMPDIR"
-trap 'rm -f "$hostfile"' EXIT
-printf '%s\n' "${nodes[@]}" >"$hostfile"
-case $shell in
-clush) clush -S -N --nostdin --hostfile "$hostfile" "$command" ;;
-pdsh)
-	# Unless the site has chosen otherwise, pdsh would use rsh.
-	[ -e /etc/pdsh/rcmd_default ] || export PDSH_RCMD_TYPE=${PDSH_RCMD_TYPE:-ssh}
-	PDSH_SSH_ARGS_APPEND=${PDSH_SSH_ARGS_APPEND:-${ssh_options[*]}} pdsh -S -N -f $fanout -w "^$hostfile" "$command"
-	;;
-ssh) by_ssh "$1" ;;
-esac </dev/null || exit 1
+# srun kills its step when it gets the SIGTERM of the job's time limit, and its child does so when srun dies. A step that holds
+# mounts therefore goes on without the two, until the mounts or the job end.
+srun_leave() {
+	local child
+	[[ $(readlink "/proc/$1/exe") = */srun ]] || return 0
+	for child in $(cat "/proc/$1"/task/*/children 2>/dev/null || pgrep -P "$1") "$1"; do kill -KILL "$child"; done
+}
+
+by_srun() {
+	local mark=daos-$$-$RANDOM$RANDOM line pid mounts="" left=${#nodes[@]} rc=0
+	exec 3< <(exec env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="$left" --ntasks="$left" --ntasks-per-node=1 \
+		--overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/ \
+		"$(realpath "$0")" --task "$mark" "$@" 2>"$scratch")
+	pid=$!
+	while [ "$left" -gt 0 ] && IFS= read -r -u 3 line; do
+		printf %s "${line%%"$mark "*}"
+		case $line in
+		*"$mark error "*) printf '%s\n' "${line#*"$mark error "}" >&2 ;;
+		*"$mark failed "*) echo "ERROR: ${1##*/}: failed on ${line##* }" >&2; rc=1 ;;
+		*"$mark done "*) left=$((left - 1)) mounts+=${line##* } ;;
+		*) echo ;;
+		esac
+	done
+	if [ "$left" = 0 ] && [ -n "$mounts" ]; then srun_leave $pid; else wait $pid || rc=1; fi
+	cat "$scratch" >&2
+	return $rc
+}
+
+run() {
+	# The names of a large job do not fit into one argument.
+	printf '%s\n' "${nodes[@]}" >"$scratch"
+	case $shell in
+	clush) clush -S -N --nostdin --hostfile "$scratch" "$command" ;;
+	pdsh)
+		# Unless the site has chosen otherwise, pdsh would use rsh.
+		[ -e /etc/pdsh/rcmd_default ] || export PDSH_RCMD_TYPE=${PDSH_RCMD_TYPE:-ssh}
+		PDSH_SSH_ARGS_APPEND=${PDSH_SSH_ARGS_APPEND:-${ssh_options[*]}} pdsh -S -N -f $fanout -w "^$scratch" "$command"
+		;;
+	ssh) by_ssh "$1" ;;
+	srun) by_srun "$@" ;;
+	esac </dev/null
+}
+
+login_works() {
+	local command=true nodes=("${nodes[-1]}")
+	run true >/dev/null 2>&1
+}
+
+scratch=$(mktemp) || die "cannot create a temporary file; check TMPDIR"
+trap 'rm -f "$scratch"' EXIT
+if [ -z "${DAOS_REMOTE_SHELL:-}" ] && [ -n "${SLURM_JOB_ID:-}" ] && command -v srun >/dev/null && ! login_works; then shell=srun; fi
+[ "$shell" != srun ] || [ -n "${SLURM_JOB_ID:-}" ] || die "DAOS_REMOTE_SHELL is srun, but this is no job of Slurm"
+command -v "$shell" >/dev/null || die "the job has other nodes than this one, but $shell is not in PATH; install clush, pdsh or ssh"
+run "$@" || exit 1

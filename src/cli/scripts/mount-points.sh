@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What clean-dfuse.sh and daos-epilogue.sh share. They source this file.
+# What clean-dfuse.sh, daos-epilogue.sh and job-nodes.sh share. They source this file.
 
 # dfuse_processes [DIR]: print the /proc directories of all dfuse processes, or of those that have DIR as an argument.
 dfuse_processes() {

@@ -1,0 +1,92 @@
+# shellcheck shell=bash disable=SC2016
+# The job scripts under Slurm, on two nodes without ssh. Each node is a mount namespace, and all addresses are on loopback.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+full_tests slurm_job
+
+pool=slurm-${shared##*[./]}
+export SLURM_CONF=$work/slurm.conf
+
+setup() { :; }
+
+slurm_start() {
+	local node hook
+	for hook in prologue epilogue; do
+		printf '#!/bin/sh\nexec %s --state-dir %s --system %s\n' "$prefix/bin/daos-$hook.sh" "$work/state.\$SLURMD_NODENAME" \
+			"$work/sys/etc/daos_agent.yml" | install /dev/stdin $hook
+	done
+	cat >slurm.conf <<-CONF
+		ClusterName=test
+		SlurmctldHost=${HOSTNAME%%.*}(127.0.0.1)
+		AuthType=auth/none
+		CredType=cred/none
+		ProctrackType=proctrack/linuxproc
+		StateSaveLocation=$work/slurm
+		SlurmdSpoolDir=$work/slurm.%n
+		SlurmctldPidFile=$work/slurmctld.pid
+		SlurmdPidFile=$work/slurmd.%n.pid
+		SlurmdParameters=config_overrides
+		MailProg=/bin/true
+		Prolog=$work/prologue
+		Epilog=$work/epilogue
+		NodeName=a NodeHostname=a.invalid NodeAddr=127.0.0.1 Port=6821
+		NodeName=b NodeHostname=b.invalid NodeAddr=127.0.0.1 Port=6822
+		PartitionName=all Nodes=a,b Default=YES
+	CONF
+	mkdir slurm slurm.{a,b} bin
+	for hook in ssh clush pdsh; do ln -s /bin/false bin/$hook; done
+	slurmctld -D &
+	for node in a b; do unshare --mount slurmd -D -N $node & done
+}
+
+submit() { # submit SCRIPT: prints the job's id
+	as_user env SLURM_CONF="$SLURM_CONF" PATH="$work/bin:$prefix/bin:/usr/bin:/bin" pool="$pool" dir="/tmp/$pool/job" \
+		sbatch --parsable -N 2 -D "$home1" -o job.out <<<"#!/bin/bash -x"$'\n'"$1"
+}
+is_idle() { [ -z "$(squeue -h)" ]; }
+
+slurm_steps() {
+	local job
+	ip link set lo up
+	ip address add 192.0.2.1/32 dev lo # Slurm resolves no address on a machine that has only 127.0.0.1
+	qs --ranks 1 --size 1GiB --no-copy
+	unmount "$mnt"
+	dmg pool set-prop tank "label:$pool"
+	allow_users "$pool"
+	as_user daos container create --type=POSIX "$pool" job
+	slurm_start
+	trap 'cat "$home1/job.out"' EXIT
+
+	submit 'set -e
+		said=$(launch-dfuse.sh $pool:job 2>&1)
+		srun sh -c "touch $dir/\$SLURMD_NODENAME"
+		[ "$(job-nodes.sh ls $dir | sort | xargs)" = "a a b b" ]
+		launch-dfuse.sh $pool:nosuch 2>said || grep "failed on b" said
+		clean-dfuse.sh $pool:job
+		touch first'
+	eventually is_idle
+	test -e "$home1/first"
+	grep nosuch "$home1/said"
+
+	# As at the time limit, all processes get SIGTERM, srun too. Both nodes still have their mounts, until the epilogue.
+	job=$(submit 'launch-dfuse.sh $pool:job || exit
+		trap "sleep 5; touch $dir/checkpoint; until [ -e seen ]; do sleep 0.1; done; exit" TERM
+		touch running
+		sleep 200 & wait')
+	eventually test -e "$home1/running"
+	scancel "$job"
+	eventually nsenter --mount --target "$(cat slurmd.b.pid)" --setuid "$(id -u "$user1")" --setgid "$(id -g "$user1")" \
+		test -e "/tmp/$pool/job/checkpoint"
+	touch "$home1/seen"
+	eventually is_idle
+	not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts" "/proc/$(cat slurmd.b.pid)/mounts"
+	as_user daos filesystem find "daos://$pool/job/checkpoint"
+}
+
+slurm_job() { # without authentication, so in a network of its own; everything ends with its namespace of processes
+	need_users
+	command -v slurmd slurmctld || skip "Slurm is not installed"
+	trap 'rm -rf --one-file-system "/tmp/$pool" "$work/sys"' EXIT
+	env root="$root" shared="$shared" work="$work" port="$port" unshare --net --pid --kill-child --mount-proc \
+		bash -exc '. "$0"; slurm_steps' "${BASH_SOURCE[0]}"
+}
