@@ -24,6 +24,7 @@ enum cap_rights {
 	CAP_READ = 1,
 	CAP_WRITE = 2,
 	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
+	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
 };
 /* The upper half of the rights is a hash of the user's name, by which targets share their time. It
  * is 0 if the service has not stated it. */

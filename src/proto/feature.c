@@ -34,6 +34,8 @@ const struct feature feature_rows[] = {
     {FEAT_ORPHAN_OBJECTS, "orphan objects", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
     {FEAT_TARGET_LOCKS, "lock queues", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
 
+    {FEAT_ATIMES, "access times", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
+
     {FEAT_RELAY, "relayed requests", FEATURE_OF_POOL, 3},
     {FEAT_LEAN_WRITES, "write traffic", FEATURE_OF_POOL, 3},
     {FEAT_LEAN_REBUILD, "rebuild traffic", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},

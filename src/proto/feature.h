@@ -57,6 +57,8 @@
 #define FEAT_ORPHAN_OBJECTS (1ull << 40) /* libdfs stores orphans outside the superblock */
 #define FEAT_TARGET_LOCKS   (1ull << 41) /* OPC_OBJ_LOCK */
 
+#define FEAT_ATIMES (1ull << 58) /* libdfs records access times, also for readers */
+
 #define FEAT_RELAY        (1ull << 42) /* OPC_ENG_RELAY, OPC_MS_RELAYED */
 #define FEAT_LEAN_REBUILD (1ull << 43) /* OPC_OBJ_EXECUTED, OPC_EC_GIVE */
 

@@ -145,7 +145,7 @@ find_bad_input() {
 	refused '-name needs an argument' find "$mnt" -name
 	refused 'patterns need quotes' find "$mnt" -name a.c b.c
 	refused 'ends too early' find "$mnt" \( -true
-	refused 'xargs -0' find "$mnt" -delete
+	refused 'xargs -0' find "$mnt" -exec
 	refused 'lists the tests' find "$mnt" -nmae x
 	refused 'expected only %p' find "$mnt" -printf %Z
 	refused 'not in a container' find /dev

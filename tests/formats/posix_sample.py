@@ -38,7 +38,8 @@ def check(layout: int) -> None:
     small = os.stat("link")
     assert (small.st_mode, small.st_uid, small.st_gid) == (stat.S_IFREG | 0o640, 7, 8)
     assert Path("link").read_bytes() == b"small" and os.getxattr("d/small", "user.a") == b"value"
-    assert Path("d/large").read_bytes() == LARGE.ljust(5 << 20, b"\0") and Path("d/empty").read_bytes() == b""
+    with open(os.open("d/large", os.O_NOATIME), "rb") as large:
+        assert large.read() == LARGE.ljust(5 << 20, b"\0") and Path("d/empty").read_bytes() == b""
     assert os.stat("d/large").st_mtime_ns == os.stat("d").st_mtime_ns == TIMES[1]
     if layout >= 4:
         assert os.stat("d/large").st_atime_ns == TIMES[0] and os.getxattr("d", "system.posix_acl_default") == ACL

@@ -209,6 +209,38 @@ dc_cont_orphan_targets(daos_handle_t coh)
 	return nr;
 }
 
+bool
+dc_cont_has_atimes(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	struct pool_map *map;
+	bool has;
+
+	if (cont == NULL)
+		return false;
+	map = pool_cur_map(cont->pool);
+	has = (pool_map_features(map) & FEAT_ATIMES) != 0;
+	pool_map_put(map);
+	cont_hdl_put(client, coh);
+	return has;
+}
+
+int
+dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid)
+{
+	struct client *client = client_default();
+	Mgmt__Credential *cred;
+	int rc = client == NULL ? -DER_UNINIT : client_credential(client, &cred);
+
+	if (rc != 0)
+		return rc;
+	*ret_uid = cred->uid;
+	*ret_gid = cred->gid;
+	mgmt__credential__free_unpacked(cred, NULL);
+	return 0;
+}
+
 /* --- capability --- */
 
 static int

@@ -89,7 +89,11 @@ int dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_en
 int dfs_unlink(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool read_first,
 	       struct dfs_entry *ret_e);
 int dfs_rmdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t *ret_oid);
-/* flags: 0, RENAME_NOREPLACE or RENAME_EXCHANGE. ret_e: what had the old name, and what had the new
+/* Remove a file or an empty directory. ESTALE: it is another one than expected, or a file that has
+ * changed since. */
+int dfs_remove_unchanged(dfs_t *dfs, dfs_obj_t *parent, const char *name,
+			 const struct stat *expected);
+/* flags: those of renameat2(). ret_e: what had the old name, and what had the new
  * one, with mode 0 for nothing. */
 int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	       const char *new_name, unsigned int flags, struct dfs_entry ret_e[2]);

@@ -319,6 +319,13 @@ int obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 	       struct for_open *open, int flags, dfs_obj_t **ret_obj);
 int link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target);
 
+/* --- move.c --- */
+
+/* In a transaction that has read the name's entry e. ESTALE unless that has the inode number of
+ * was, and but for a directory its size and mtime. */
+int name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs_entry *e,
+		const struct stat *was, struct stat *ret_st);
+
 /* --- remove.c --- */
 
 int dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty);
@@ -356,6 +363,7 @@ enum dfs_lock {
 	DFS_LOCK_SYS,        /* the caches of the path layers */
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
 	DFS_LOCK_INODES,     /* the inodes of all mounts */
+	DFS_LOCK_ATIMES,     /* their access times */
 	DFS_LOCK_NR,
 };
 void dfs_lock(enum dfs_lock lock);

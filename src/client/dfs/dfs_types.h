@@ -59,6 +59,7 @@ struct dfs_entry {
 	gid_t gid;
 	uint32_t flags; /* enum entry_flags */
 	uint32_t nlink;
+	uint32_t atime_set_s; /* when atime was last set, if the container records accesses; or 0 */
 	daos_size_t body_len; /* of a link's target, a small file's data or a forward record */
 	/* What mtime already accounts for: an epoch of the object, or with E_STAMPED a time in ns.
 	 */
@@ -123,6 +124,8 @@ struct dfs {
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* By name_slot() too: when a directory last lost such a name. */
 	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
+	struct atimes *_Atomic atimes; /* NULL until it is needed */
+	uint64_t atimes_since_ns;      /* 0: the container records no accesses */
 	struct orphans *orphans;
 	uint32_t orphan_object_nr;   /* 0: the superblock has the orphans */
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
@@ -159,15 +162,15 @@ struct file_grant {
 struct dfs_open {
 	struct list link;
 	struct dfs_inode *inode;
-	uint32_t open_nr;       /* open objects and running calls */
-	uint32_t user_nr;       /* the objects among them that keep the file from being freed */
-	uint32_t name_slot;     /* of dfs->open_names, while user_nr is not 0 */
-	bool lost;              /* the file was freed although it was open */
-	bool shared;            /* another process does its I/O, so the copy does not protect it */
-	bool delaying;          /* this mount has set E_DELAYED */
+	uint32_t open_nr;      /* open objects and running calls */
+	uint32_t user_nr;      /* the objects among them that keep the file from being freed */
+	uint32_t name_slot;    /* of dfs->open_names, while user_nr is not 0 */
+	bool lost;             /* the file was freed although it was open */
+	bool shared;           /* another process does its I/O, so the copy does not protect it */
+	bool delaying;         /* this mount has set E_DELAYED */
 	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
-	_Atomic bool settled;   /* as E_SETTLED */
-	_Atomic uint64_t array; /* the cookie of the array's handle, once the data is there */
+	_Atomic bool settled;  /* as E_SETTLED */
+	_Atomic uint64_t array;    /* the cookie of the array's handle, once the data is there */
 	_Atomic uint64_t renew_ns; /* when to renew the registration; 0: there is none */
 	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
 	uint64_t user;             /* the registration's id, 0 if none, */

@@ -1,4 +1,5 @@
 dfs_sources = files(
+  'atime/atime.c', 'atime/blocks.c', 'attr/idmap.c',
   'sys.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
@@ -40,7 +41,7 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
-    'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
+    'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
   exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
   test('dfs_' + t, exe, suite: 'dfs')
   test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')

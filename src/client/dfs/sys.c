@@ -280,7 +280,7 @@ open_path(dfs_sys_t *s, const char *path, int flags, dfs_obj_t **obj, mode_t *mo
 {
 	struct split p;
 
-	return WITH_SPLIT(s, path, p, open_split(s, &p, flags, obj, mode, NULL));
+	return WITH_SPLIT(s, path, p, open_split(s, &p, flags | O_NOATIME, obj, mode, NULL));
 }
 
 /* --- connect, mount --- */
@@ -510,7 +510,7 @@ stat_split(dfs_sys_t *s, const struct split *p, int flags, struct stat *st)
 
 	if (p->name != NULL && (flags & O_NOFOLLOW) != 0)
 		return dfs_stat(s->dfs, dir_of(p), p->name, st);
-	rc = open_split(s, p, O_RDONLY, &obj, &mode, st);
+	rc = open_split(s, p, O_RDONLY | O_NOATIME, &obj, &mode, st);
 	if (rc == 0)
 		dfs_release(obj);
 	return rc;

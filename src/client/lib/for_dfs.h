@@ -66,6 +66,10 @@ int dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid);
 
 /* Over how many targets a new container spreads its orphans; 0 without FEAT_ORPHAN_OBJECTS. */
 uint32_t dc_cont_orphan_targets(daos_handle_t coh);
+/* Has the pool FEAT_ATIMES? */
+bool dc_cont_has_atimes(daos_handle_t coh);
+/* The effective ids of this process, as its agent sees them. */
+int dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid);
 /* Does the pool map show no member of the object's first group in service? */
 bool dc_obj_is_down(daos_handle_t oh);
 

@@ -23,6 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/object/atime_defs.h"
 #include "proto/object/obj_text.h"
 
 /* --- life --- */
@@ -122,7 +123,8 @@ obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_o
 int
 obj_check_writable(const struct obj *obj)
 {
-	bool cont_rw = (obj->cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0;
+	bool cont_rw =
+	    (obj->cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 || oid_holds_atimes(obj->oid);
 
 	return cont_rw && !(obj->mode & DAOS_OO_RO) ? 0 : -DER_NO_PERM;
 }

@@ -30,6 +30,7 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/mem.h"
+#include "proto/object/atime_defs.h"
 #include "runtime/xs.h"
 
 enum {
@@ -365,8 +366,35 @@ cont_snaps_complete(struct cont_tab *tab)
 
 /* --- a snapshot being taken --- */
 
+struct change_search {
+	uint64_t since;
+	bool found;
+};
+
+static int
+change_seen(const struct vos_change *change, void *arg)
+{
+	struct change_search *s = arg;
+
+	s->found |= change->chg_epoch > s->since && !oid_holds_atimes(change->oid.id);
+	return s->found;
+}
+
+static uint64_t co_fn
+newest_but_atimes(struct vos_cont *vos, uint64_t since)
+{
+	const struct vos_changes q = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .skip_to = since};
+	struct change_search s = {.since = since};
+	uint64_t newest = vos_cont_newest(vos);
+	struct vos_anchor anchor = {0};
+
+	if (since == 0 || newest <= since)
+		return newest;
+	return vos_changes(vos, &q, &anchor, change_seen, &s) != 0 || s.found ? newest : since;
+}
+
 int co_fn
-cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid,
+cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid, uint64_t since,
 			 uint64_t *ret_epoch)
 {
 	struct vos_cont *vos = NULL;
@@ -376,13 +404,15 @@ cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t u
 	int rc;
 
 	*ret_epoch = 0;
-	if (asleep ? pool_shard_slept_newest(shard, uuid, ret_epoch) : is_shut(tab, pool))
+	if (asleep ? pool_shard_slept_newest(shard, uuid, ret_epoch) &&
+			 (since == 0 || *ret_epoch <= since)
+		   : is_shut(tab, pool))
 		return 0;
 	rc = cont_enter_known(tab, pool, uuid, &cont);
 	if (rc == 0) {
 		rc = cont_vos(cont, false, &vos);
 		if (rc == 0 && vos != NULL)
-			*ret_epoch = vos_cont_newest(vos);
+			*ret_epoch = newest_but_atimes(vos, since);
 		cont_leave(cont);
 	}
 	return rc == -DER_NO_HDL ? 0 : rc;

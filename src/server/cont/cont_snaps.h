@@ -63,8 +63,9 @@ void cont_snaps_forget(struct cont_tab *tab, const uuid_t pool, const uint8_t *c
 void cont_snaps_init(struct cont_tab *tab);
 void cont_snaps_fini(struct cont_tab *tab);
 
-/* The epoch of the container's newest change on this target, or 0. */
+/* The epoch of the container's newest change on this target, or 0. It is at most `since` if only
+ * access times have changed after that. */
 int co_fn cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t cont,
-				   uint64_t *ret_epoch);
+				   uint64_t since, uint64_t *ret_epoch);
 
 #endif

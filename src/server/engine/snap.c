@@ -167,7 +167,7 @@ step_there(struct target *t, void *arg)
 	switch (req->step) {
 	case STEP_NEWEST:
 		return cont_snaps_newest_change(&t->conts, req->pool.data, req->cont.data,
-						&s->clocks[t->idx]);
+						req->epoch, &s->clocks[t->idx]);
 	case STEP_HOLD:
 		rc = cont_snaps_hold(&t->conts, req->pool.data, req->cont.data, req->id,
 				     t->objs.hlc.last + 1);

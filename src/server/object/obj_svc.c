@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/object/obj_atime.h"
 #include "server/object/obj_diff.h"
 #include "server/object/obj_executed.h"
 #include "server/object/obj_quota.h"
@@ -129,6 +130,8 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	rc = stamp_recv(svc, now_ns, in->hlc);
 	if (rc != 0)
 		return rc;
+	if (oid_holds_atimes(head->oid))
+		rights = obj_atime_rights(in, rights, now_ns);
 	rc = cont_enter(svc->conts, head->cap_id, head->cap, head->cap_len, rights,
 			now_ns / 1000000, (rights & CAP_WRITE) != 0 ? &frame->update : NULL, &cont);
 	/* What has copies goes on with the others, or waits until our devices work again. */

@@ -1,4 +1,6 @@
 /* Library, pool and containers of the double. */
+#include <unistd.h>
+
 #include "client/lib/for_dfs.h"
 #include "client/object/obj_lock.h"
 #include "memdaos_internal.h"
@@ -391,6 +393,20 @@ uint32_t
 dc_cont_orphan_targets(daos_handle_t coh)
 {
 	return 20;
+}
+
+bool
+dc_cont_has_atimes(daos_handle_t coh)
+{
+	return true;
+}
+
+int
+dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid)
+{
+	*ret_uid = geteuid();
+	*ret_gid = getegid();
+	return 0;
 }
 
 bool

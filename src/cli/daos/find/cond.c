@@ -89,6 +89,8 @@ bound(struct conds *m, const struct expr *e, enum dfs_cond_op op, int64_t value)
 {
 	bool at_least = op == DFS_COND_GE;
 
+	if (e->field == DFS_FIELD_ATIME && at_least)
+		return ANY;
 	if (e->field >= DFS_FIELD_ATIME)
 		value = value / SECOND_NS - (value % SECOND_NS < 0);
 	else if (value < 0)
@@ -135,6 +137,8 @@ may_be(struct conds *m, const struct expr *e, bool result)
 		return result ? range_may_be(m, &(struct expr){.field = DFS_FIELD_SIZE}, true)
 			      : ANY;
 	case EXPR_PATH:
+	case EXPR_REGEX:
+	case EXPR_DELETE:
 	case EXPR_LINKS:
 		return ANY;
 	default:

@@ -4,9 +4,11 @@
 #include <ctype.h>
 #include <errno.h>
 #include <grp.h>
+#include <locale.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 struct parser {
@@ -14,7 +16,8 @@ struct parser {
 	struct program *p;
 	uint32_t next; /* positional */
 	int64_t now_ns;
-	bool has_action;
+	bool has_action, prunes;
+	reg_syntax_t regex_syntax;
 	int rc; /* the first error */
 };
 
@@ -232,6 +235,43 @@ take_pattern(struct parser *k, const struct primary *row, const char *arg, struc
 }
 
 static const char *
+take_regex(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	e->regex = calloc(1, sizeof(*e->regex));
+	re_set_syntax(k->regex_syntax | (row->unit != 0 ? RE_ICASE : 0));
+	return e->regex != NULL && re_compile_pattern(arg, strlen(arg), e->regex) == NULL
+		   ? NULL
+		   : "a regular expression in the syntax of Emacs, or of -regextype";
+}
+
+static const char *
+take_regex_type(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
+{
+	static const struct {
+		const char *name;
+		reg_syntax_t syntax;
+	} types[] = {
+	    {"emacs", RE_SYNTAX_EMACS},
+	    {"posix-basic", RE_SYNTAX_POSIX_BASIC},
+	    {"posix-extended", RE_SYNTAX_POSIX_EXTENDED},
+	    {"posix-egrep", RE_SYNTAX_POSIX_EGREP},
+	    {"posix-awk", RE_SYNTAX_POSIX_AWK},
+	    {"grep", RE_SYNTAX_GREP},
+	    {"egrep", RE_SYNTAX_EGREP},
+	    {"awk", RE_SYNTAX_AWK},
+	    {"sed", RE_SYNTAX_SED},
+	};
+
+	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
+		k->regex_syntax = types[i].syntax;
+		if (strcmp(arg, types[i].name) == 0)
+			return NULL;
+	}
+	return "emacs, posix-basic, posix-extended, posix-egrep, posix-awk, grep, egrep, awk or "
+	       "sed";
+}
+
+static const char *
 take_format(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
 {
 	e->text = arg;
@@ -259,6 +299,9 @@ static const struct primary primaries[] = {
     {"path", take_pattern, EXPR_PATH},
     {"wholename", take_pattern, EXPR_PATH},
     {"ipath", take_pattern, EXPR_PATH, .unit = 1},
+    {"regex", take_regex, EXPR_REGEX},
+    {"iregex", take_regex, EXPR_REGEX, .unit = 1},
+    {"regextype", take_regex_type, EXPR_TRUE},
     {"type", take_type, EXPR_RANGE, DFS_FIELD_TYPE},
     {"size", take_size, EXPR_RANGE, DFS_FIELD_SIZE},
     {"perm", take_perm, EXPR_RANGE, DFS_FIELD_MODE},
@@ -290,6 +333,7 @@ static const struct primary primaries[] = {
     {"print", NULL, EXPR_PRINT},
     {"print0", NULL, EXPR_PRINT0},
     {"printf", take_format, EXPR_PRINTF},
+    {"delete", NULL, EXPR_DELETE},
     {"quit", NULL, EXPR_QUIT},
     {0},
 };
@@ -336,7 +380,7 @@ refuse_word(struct parser *k)
 		return;
 	if (word == NULL)
 		k->rc = cli_fail(k->cli, -DER_INVAL, "the expression ends too early");
-	else if (next_is(k, "-exec", "-delete") || next_is(k, "-execdir", "-ls"))
+	else if (next_is(k, "-exec", "-ok") || next_is(k, "-execdir", "-ls"))
 		k->rc = cli_fail(
 		    k->cli, -DER_INVAL,
 		    "%s is not supported; use -print0, and pipe the result to xargs -0", word);
@@ -370,6 +414,9 @@ primary_parse(struct parser *k)
 	k->has_action |= e->op >= EXPR_PRINT && e->op != EXPR_QUIT;
 	k->p->uses_sizes |= e->op == EXPR_EMPTY || e->field == DFS_FIELD_SIZE;
 	k->p->uses_times |= e->field == DFS_FIELD_MTIME || e->field == DFS_FIELD_CTIME;
+	k->p->uses_atimes |= e->field == DFS_FIELD_ATIME;
+	k->p->deletes |= e->op == EXPR_DELETE;
+	k->prunes |= e->op == EXPR_PRUNE;
 	if (row->take == NULL)
 		return e;
 	arg = cli_arg(k->cli, k->next++);
@@ -378,6 +425,9 @@ primary_parse(struct parser *k)
 		k->rc = cli_fail(k->cli, -DER_INVAL, "%s needs an argument", word);
 	else if (expected != NULL)
 		k->rc = cli_fail(k->cli, -DER_INVAL, "%s \"%s\": expected %s", word, arg, expected);
+	else if (e->field == DFS_FIELD_ATIME)
+		k->p->atimes_from_ns =
+		    MIN(k->p->atimes_from_ns, e->lo != INT64_MIN ? e->lo : e->hi);
 	return e;
 }
 
@@ -423,16 +473,33 @@ or_parse(struct parser *k)
 int
 expr_parse(struct cli *cli, uint32_t first, struct program *p)
 {
-	struct parser k = {.cli = cli, .p = p, .next = first};
+	struct parser k = {
+	    .cli = cli, .p = p, .next = first, .regex_syntax = RE_SYNTAX_EMACS | RE_DOT_NEWLINE};
 	struct timespec now;
 
 	clock_gettime(CLOCK_REALTIME, &now);
 	k.now_ns = now.tv_sec * SECOND_NS + now.tv_nsec;
+	setlocale(LC_CTYPE, ""); /* for regular expressions */
 	p->max_depth = UINT32_MAX;
+	p->atimes_from_ns = INT64_MAX;
 	p->root = first < cli_arg_nr(cli) ? or_parse(&k) : node(&k, EXPR_TRUE, NULL, NULL);
 	if (k.next < cli_arg_nr(cli))
 		refuse_word(&k);
 	if (!k.has_action)
 		p->root = node(&k, EXPR_AND, p->root, node(&k, EXPR_PRINT, NULL, NULL));
+	if (k.rc == 0 && p->deletes && k.prunes)
+		return cli_fail(cli, -DER_INVAL,
+				"-prune cannot be combined with -delete, which visits a directory "
+				"after its entries; use ! -path instead");
 	return k.rc;
+}
+
+void
+program_fini(struct program *p)
+{
+	for (uint32_t i = 0; i < EXPR_NODES_MAX; i++) {
+		if (p->nodes[i].regex != NULL)
+			regfree(p->nodes[i].regex);
+		free(p->nodes[i].regex);
+	}
 }

@@ -2,6 +2,8 @@
 #ifndef CLI_DAOS_EXPR_H
 #define CLI_DAOS_EXPR_H
 
+#include <regex.h>
+
 #include "cli/daos/find/search.h"
 
 enum { EXPR_NODES_MAX = 1024 };
@@ -15,6 +17,7 @@ enum expr_op {
 	EXPR_FALSE,
 	EXPR_NAME,
 	EXPR_PATH,
+	EXPR_REGEX,
 	EXPR_RANGE, /* the field, under the mask, lies from lo to hi */
 	EXPR_LINKS, /* the same for the link count */
 	EXPR_EMPTY,
@@ -23,6 +26,7 @@ enum expr_op {
 	EXPR_PRINT,
 	EXPR_PRINT0,
 	EXPR_PRINTF,
+	EXPR_DELETE,
 	EXPR_QUIT,
 };
 
@@ -31,6 +35,7 @@ struct expr {
 	const struct expr *a, *b;
 	const char *text; /* a pattern, or the format */
 	bool any_case;
+	regex_t *regex;
 	enum dfs_field field;
 	uint32_t mask;  /* 0: all bits */
 	int64_t lo, hi; /* times are in nanoseconds */
@@ -39,7 +44,9 @@ struct expr {
 struct program {
 	const struct expr *root;
 	uint32_t min_depth, max_depth;
-	bool uses_sizes, uses_times;
+	bool uses_sizes, uses_times, uses_atimes, deletes;
+	int64_t atimes_from_ns; /* the earliest time that an access time is compared with, or
+				   INT64_MAX */
 	uint32_t node_nr;
 	struct expr nodes[EXPR_NODES_MAX];
 };
@@ -48,6 +55,7 @@ struct program {
 bool expr_begins(const char *word);
 /* Parse the positionals from first on into p, which is zeroed. Errors are reported. */
 int expr_parse(struct cli *cli, uint32_t first, struct program *p);
+void program_fini(struct program *p);
 
 /* What the servers can test (cond.c). */
 struct conds {

@@ -5,10 +5,15 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/list.h"
 #include "cli/daos/find/expr.h"
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/dfs_ext.h"
+
+/* A mount that is not busy has stored an access time by then. */
+#define ATIMES_STORED_NS (2 * SECOND_NS)
 
 struct find {
 	struct search s;
@@ -16,6 +21,9 @@ struct find {
 	struct conds conds;
 	size_t top_len;
 	bool pruned; /* the present entry */
+	bool trial;  /* actions do nothing, and -delete ends the evaluation by setting doomed */
+	bool doomed;
+	uint64_t began_ns;
 };
 
 const struct cli_opt find_opts[] = {
@@ -25,12 +33,13 @@ const struct cli_opt find_opts[] = {
 
 const char find_words[] =
     "The expression is that of GNU find, with these words:\n"
-    "  tests: -name -iname -path -ipath -type -size -empty -perm -user -group -uid -gid -links\n"
+    "  tests: -name -iname -path -ipath -regex -iregex\n"
+    "         -type -size -empty -perm -user -group -uid -gid -links\n"
     "  times: -mtime -ctime -atime -mmin -cmin -amin -newer -cnewer -anewer -newermt -newerct "
     "-newerat\n"
     "  operators: ( ) ! -not -a -and -o -or -true -false\n"
-    "  options: -maxdepth -mindepth -xdev\n"
-    "  actions: -print -print0 -printf -prune -quit\n";
+    "  options: -maxdepth -mindepth -xdev -regextype\n"
+    "  actions: -print -print0 -printf -prune -delete -quit\n";
 
 static int64_t
 ns_of(struct timespec t)
@@ -128,12 +137,55 @@ print(struct find *k, const struct expr *e, struct dfs_found *f)
 	}
 }
 
+/* The directory and the name of an entry. ENOENT: it is the root. */
+static int
+place_of(struct find *k, const struct dfs_found *f, dfs_obj_t **ret_dir,
+	 char name[DFS_MAX_NAME + 1])
+{
+	if (f->parent == NULL)
+		return dfs_obj_parent(f->obj, ret_dir, name);
+	snprintf(name, DFS_MAX_NAME + 1, "%s", f->name);
+	return dfs_dup(k->s.dfs, f->parent, O_PATH, ret_dir);
+}
+
+/* Delete the entry, or read its attributes again. It is no error if it has gone or changed. */
+static bool
+revisit(struct find *k, struct dfs_found *f, bool deletes)
+{
+	char name[DFS_MAX_NAME + 1];
+	dfs_obj_t *dir;
+	int rc = place_of(k, f, &dir, name);
+
+	if (rc == 0) {
+		rc = deletes ? dfs_remove_unchanged(k->s.dfs, dir, name, &f->st)
+			     : dfs_stat_exact(k->s.dfs, dir, name, &f->st);
+		dfs_release(dir);
+	}
+	if (rc != 0 && rc != ENOENT && rc != ESTALE)
+		search_fail(&k->s, f->path, rc);
+	return rc == 0;
+}
+
+static bool
+act(struct find *k, const struct expr *e, struct dfs_found *f)
+{
+	if (k->trial)
+		k->doomed = e->op == EXPR_DELETE;
+	else if (e->op == EXPR_DELETE)
+		return strcmp(f->name, ".") == 0 || revisit(k, f, true);
+	else if (e->op == EXPR_QUIT)
+		k->s.stopped = true;
+	else
+		print(k, e, f);
+	return true;
+}
+
 static bool
 eval(struct find *k, const struct expr *e, struct dfs_found *f)
 {
 	int match_flags = e->any_case ? FNM_CASEFOLD : 0;
 
-	if (k->s.stopped)
+	if (k->s.stopped || (k->trial && k->doomed))
 		return false;
 	switch (e->op) {
 	case EXPR_AND:
@@ -148,6 +200,9 @@ eval(struct find *k, const struct expr *e, struct dfs_found *f)
 	case EXPR_NAME:
 	case EXPR_PATH:
 		return fnmatch(e->text, e->op == EXPR_NAME ? f->name : f->path, match_flags) == 0;
+	case EXPR_REGEX:
+		return re_match(e->regex, f->path, (int)strlen(f->path), 0, NULL) ==
+		       (int)strlen(f->path);
 	case EXPR_RANGE:
 		return in_range(e, field_of(e->field, &f->st));
 	case EXPR_LINKS:
@@ -157,32 +212,89 @@ eval(struct find *k, const struct expr *e, struct dfs_found *f)
 		return is_empty(k, f);
 	case EXPR_PRUNE:
 		return k->pruned = true;
-	case EXPR_QUIT:
-		return k->s.stopped = true;
 	default:
-		print(k, e, f);
-		return true;
+		return act(k, e, f);
 	}
 }
 
+/* A listing may be minutes old, so a file that would be deleted is read again. False: skip it. */
+static bool
+refresh_if_doomed(struct find *k, struct dfs_found *f)
+{
+	uint64_t age_ns = clock_now_ns() - k->began_ns;
+	ino_t ino = f->st.st_ino;
+
+	k->trial = true;
+	k->doomed = false;
+	eval(k, k->program.root, f);
+	k->trial = false;
+	if (k->doomed && k->program.uses_atimes && age_ns < ATIMES_STORED_NS)
+		dc_sleep(ATIMES_STORED_NS - age_ns);
+	return !k->doomed || (revisit(k, f, false) && f->st.st_ino == ino);
+}
+
+static void
+consider(struct dfs_walk *w, const struct dfs_found *found)
+{
+	struct find *k = container_of(w, struct find, s.walk);
+	struct dfs_found f = *found;
+	char name[PATH_MAX];
+
+	if (f.depth == 0)
+		f.name = last_name(f.path, name);
+	if (f.depth >= k->program.min_depth &&
+	    (!k->program.deletes || S_ISDIR(f.st.st_mode) || refresh_if_doomed(k, &f)))
+		eval(k, k->program.root, &f);
+}
+
+/* With -delete a directory is considered after its entries, and a link to a container never. */
 static enum dfs_walk_next
 visit(struct dfs_walk *w, struct dfs_found *f)
 {
 	struct find *k = container_of(w, struct find, s.walk);
-	char name[PATH_MAX];
+	const bool deletes = k->program.deletes;
 
-	if (f->depth == 0) {
-		k->top_len = strlen(f->path);
-		f->name = last_name(f->path, name);
-	}
-	k->pruned = f->depth >= k->program.max_depth;
-	if (f->depth >= k->program.min_depth)
-		eval(k, k->program.root, f);
 	if (f->depth == 0)
-		f->name = f->path;
+		k->top_len = strlen(f->path);
+	if (deletes && search_leads_away(&k->s, f))
+		return DFS_WALK_PRUNE;
+	k->pruned = f->depth >= k->program.max_depth;
+	if (!deletes || k->pruned || !S_ISDIR(f->st.st_mode))
+		consider(w, f);
 	if (k->s.stopped)
 		return DFS_WALK_STOP;
-	return k->pruned || search_leads_away(&k->s, f) ? DFS_WALK_PRUNE : DFS_WALK_ON;
+	return k->pruned || (!deletes && search_leads_away(&k->s, f)) ? DFS_WALK_PRUNE
+								      : DFS_WALK_ON;
+}
+
+/* Files that were read while nothing was recorded look unused. */
+static int
+atimes_check(struct search *s, const char *path)
+{
+	const struct program *p = &container_of(s, struct find, s)->program;
+	char gap[128] =
+	    "are not recorded (`dmg pool upgrade` and `daos filesystem upgrade` turn them on)";
+	uint64_t since_ns;
+	struct tm tm;
+	int rc = dfs_atimes_since(s->dfs, &since_ns);
+
+	if (rc != 0)
+		return cli_fail_errno(s->cli, rc, "cannot read the superblock for %s", path);
+	if (since_ns == ATIMES_ALWAYS ||
+	    (since_ns != UINT64_MAX && (int64_t)since_ns <= p->atimes_from_ns))
+		return 0;
+	if (since_ns != UINT64_MAX)
+		strftime(gap, sizeof(gap), "are complete only since %F %T",
+			 localtime_r(&(time_t){(time_t)(since_ns / SECOND_NS)}, &tm));
+	if (p->deletes)
+		return cli_fail(s->cli, 0,
+				"refusing to delete in %s, whose access times %s; wait until they "
+				"cover the period, or test -mtime",
+				path, gap);
+	progress_clear(&s->progress);
+	fprintf(stderr, "WARNING: daos: files in %s may look unused, because its access times %s\n",
+		path, gap);
+	return 0;
 }
 
 static int
@@ -204,7 +316,12 @@ find_run(struct cli *cli, struct find *k)
 	k->s.walk.cond = expr_cond(p, &k->conds);
 	k->s.walk.measure_dirs = p->uses_times || cli_json(cli);
 	k->s.walk.measure_files = p->uses_sizes || k->s.walk.measure_dirs;
+	k->s.walk.read_atimes = p->uses_atimes;
 	k->s.walk.visit = visit;
+	k->s.walk.leave = p->deletes ? consider : NULL;
+	k->s.writes = p->deletes;
+	k->s.begin = p->atimes_from_ns != INT64_MAX ? atimes_check : NULL;
+	k->began_ns = clock_now_ns();
 	cli_respond(cli, json_array());
 	return search_run(&k->s, path_nr);
 }
@@ -215,6 +332,8 @@ run_fs_find(struct cli *cli)
 	struct find *k = calloc(1, sizeof(*k));
 	int rc = k != NULL ? find_run(cli, k) : cli_fail_der(cli, -DER_NOMEM, "find failed");
 
+	if (k != NULL)
+		program_fini(&k->program);
 	free(k);
 	return rc;
 }

@@ -37,6 +37,7 @@ format_check(const char *format, struct program *p)
 				 strchr(*c == '%' ? "pPfhdysbkmnugUG%" : escapes, c[1]) == NULL))
 			return c;
 		p->uses_times |= is_time;
+		p->uses_atimes |= is_time && c[1] == 'A';
 		p->uses_sizes |= *c == '%' && strchr("sbk", c[1]) != NULL;
 	}
 	return NULL;

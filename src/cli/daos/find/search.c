@@ -119,11 +119,13 @@ path_walk(struct search *s, const char *path)
 		search_fail(s, path, rc);
 		return 0;
 	}
-	rc = fs_target_mount(s->cli, &f, DAOS_COO_RO);
+	rc = fs_target_mount(s->cli, &f, s->writes ? DAOS_COO_RW : DAOS_COO_RO);
+	s->dfs = f.dfs;
+	if (rc == 0 && s->begin != NULL)
+		rc = s->begin(s, path);
 	if (rc == 0) {
 		int en = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
 
-		s->dfs = f.dfs;
 		s->cont_id = hash_bytes(f.t.cont_info.ci_uuid, sizeof(uuid_t), f.dfs->epoch);
 		if (en == 0) {
 			en = dfs_walk(f.dfs, top, path, &s->walk);
@@ -159,9 +161,9 @@ search_run(struct search *s, uint32_t arg_nr)
 		rc = path_walk(s, path_nth(s->cli, arg_nr, i));
 	progress_clear(&s->progress);
 	if (rc == 0 && s->failed_nr > 0)
-		rc = cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read",
+		rc = cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read%s",
 			      (unsigned long long)s->failed_nr,
-			      s->failed_nr == 1 ? "path" : "paths");
+			      s->failed_nr == 1 ? "path" : "paths", s->writes ? " or deleted" : "");
 	if (rc == 0 && (fflush(stdout) != 0 || ferror(stdout)))
 		rc = cli_fail(s->cli, 0, "failed to write the result");
 	return rc;

@@ -11,6 +11,10 @@ struct search {
 	dfs_t *dfs;           /* of the path that is being walked */
 	uint64_t cont_id;     /* the same for all paths in one container or snapshot */
 	bool stopped;         /* no further path is walked */
+	bool writes;
+	/* Before each path, with dfs set; may be NULL. It reports its error, which ends the
+	 * command. */
+	int (*begin)(struct search *s, const char *path);
 	uint32_t path_nr;
 	uint64_t failed_nr;
 	struct progress progress;

@@ -6,6 +6,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/dfs_internal.h"
 
 enum { HEAD_BYTES = 4, ENTRY_BYTES = 8, PERM_OFF = 2, ID_OFF = 4, ACL_VERSION = 2 };
@@ -43,6 +44,21 @@ acl_valid(const void *acl, size_t len)
 	       entry_find(p, len, TAG_OWNER) != 0 && entry_find(p, len, TAG_GROUP_OWNER) != 0 &&
 	       entry_find(p, len, TAG_OTHER) != 0 &&
 	       acl_is_extended(acl, len) == (entry_find(p, len, TAG_MASK) != 0);
+}
+
+void
+acl_ids_map(void *acl, size_t len, uint32_t (*map)(enum id_kind kind, uint32_t id))
+{
+	for (size_t off = HEAD_BYTES; off + ENTRY_BYTES <= len; off += ENTRY_BYTES) {
+		uint8_t *entry = (uint8_t *)acl + off;
+		uint32_t id;
+
+		if (entry[0] != TAG_USER && entry[0] != TAG_GROUP)
+			continue;
+		memcpy(&id, entry + ID_OFF, sizeof(id));
+		id = htole32(map(entry[0] == TAG_USER ? ID_USER : ID_GROUP, le32toh(id)));
+		memcpy(entry + ID_OFF, &id, sizeof(id));
+	}
 }
 
 /* The offset of the permissions that a digit of the mode stands for; 0 is that for others. */

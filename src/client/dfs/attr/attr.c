@@ -6,6 +6,8 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/share/set_id.h"
@@ -55,7 +57,7 @@ attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed)
 	if ((flags & DFS_SET_ATTR_GID) != 0)
 		e->gid = st->st_gid;
 	if ((flags & DFS_SET_ATTR_ATIME) != 0)
-		e->atime = st->st_atim;
+		atime_set(ed->dfs, e, st->st_atim);
 	if ((flags & DFS_SET_ATTR_MTIME) != 0)
 		mtime_set(ed, st->st_mtim, changed);
 	return 0;
@@ -146,6 +148,9 @@ change(dfs_t *dfs, dfs_obj_t *obj, const struct stat *st, int flags, bool measur
 	int rc;
 
 	if ((flags & DFS_SET_ATTR_MODE) != 0 && type != 0 && type != (obj->mode & S_IFMT))
+		return EINVAL;
+	if (((flags & DFS_SET_ATTR_UID) != 0 && !id_is_mapped(ID_USER, st->st_uid)) ||
+	    ((flags & DFS_SET_ATTR_GID) != 0 && !id_is_mapped(ID_GROUP, st->st_gid)))
 		return EINVAL;
 	if ((flags & DFS_SET_ATTR_MTIME) != 0)
 		return change_time(&c);
@@ -372,7 +377,9 @@ dfs_cont_set_owner(daos_handle_t coh, d_string_t user, uid_t uid, d_string_t gro
 
 	if (user == NULL && group == NULL)
 		return EINVAL;
-	rc = daos_der2errno(daos_cont_set_owner_no_check(coh, user, group, NULL));
+	rc = idmap_init();
+	if (rc == 0)
+		rc = daos_der2errno(daos_cont_set_owner_no_check(coh, user, group, NULL));
 	if (rc != 0)
 		return rc;
 	prop = daos_prop_alloc(1);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "client/dfs/attr/identity.h"
+#include "client/dfs/attr/idmap.h"
 
 enum { TRUSTED_MS = 1000, USUAL_ACL_BYTES = 1024 };
 
@@ -75,6 +76,13 @@ user_capable(const dfs_t *dfs, int capability, bool real)
 	return (who == NULL || who->uid == 0) && caller_capable(capability, real);
 }
 
+/* The capabilities of a user namespace count only for the owners that it maps. */
+static bool
+owners_are_mapped(const struct dfs_entry *e)
+{
+	return id_is_mapped(ID_USER, e->uid) && id_is_mapped(ID_GROUP, e->gid);
+}
+
 /* An inode that is gone is judged by what it was. */
 static int
 decide(struct request *r, int (*rule)(const struct request *r))
@@ -95,7 +103,8 @@ decide(struct request *r, int (*rule)(const struct request *r))
 static bool
 acts_as_owner(const dfs_t *dfs, const struct dfs_entry *e)
 {
-	return e->uid == user_uid(dfs, false) || user_capable(dfs, CAP_FOWNER, false);
+	return e->uid == user_uid(dfs, false) ||
+	       (id_is_mapped(ID_USER, e->uid) && user_capable(dfs, CAP_FOWNER, false));
 }
 
 bool
@@ -112,6 +121,8 @@ overrides(const struct request *r)
 {
 	bool is_dir = S_ISDIR(r->e.mode);
 
+	if (!owners_are_mapped(&r->e))
+		return false;
 	if ((is_dir || (r->access & X_OK) == 0 || (r->e.mode & 0111) != 0) &&
 	    user_capable(r->dfs, CAP_DAC_OVERRIDE, r->real))
 		return true;
@@ -160,6 +171,7 @@ acl_rule(const struct request *r)
 		uint8_t *acl = (uint8_t *)v.buf + 1;
 		struct dfs_user user = {user_uid(r->dfs, r->real), in_group, (void *)r};
 
+		acl_ids_map(acl, v.len - 1, id_from_stored);
 		acl_from_mode(acl, v.len - 1, r->e.mode);
 		rc = dfs_acl_grants(acl, v.len - 1, r->e.gid, r->access, &user) ? 0 : EACCES;
 	}
@@ -403,7 +415,7 @@ attrs_rule(const struct request *r)
 		allowed = allowed && user_in_group(r->dfs, a->st->st_gid, false);
 	if ((a->flags & (DFS_SET_ATTR_UID | DFS_SET_ATTR_GID)) != 0 &&
 	    !(allowed && r->e.uid == user_uid(r->dfs, false)) &&
-	    !user_capable(r->dfs, CAP_CHOWN, false))
+	    !(owners_are_mapped(&r->e) && user_capable(r->dfs, CAP_CHOWN, false)))
 		return EPERM;
 	if ((a->flags & (DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME)) == 0)
 		return 0;

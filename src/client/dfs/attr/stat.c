@@ -5,6 +5,8 @@
 #include <daos/common.h>
 
 #include "client/array/listed.h"
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/rollback.h"
@@ -103,9 +105,9 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 
 	*st = (struct stat){.st_mode = e->mode,
 			    .st_nlink = e->nlink,
-			    .st_uid = e->uid,
-			    .st_gid = e->gid,
-			    .st_atim = e->atime,
+			    .st_uid = id_shown(ID_USER, e->uid),
+			    .st_gid = id_shown(ID_GROUP, e->gid),
+			    .st_atim = atime_known(dfs, e),
 			    .st_mtim = e->mtime,
 			    .st_ctim = e->ctime,
 			    .st_ino = e->oid.hi ^ (e->oid.lo << 32),
@@ -239,6 +241,8 @@ inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 	int rc = dfs->helps ? 0 : file_recall(dfs, inode);
 	struct dfs_entry e = inode_entry(inode);
 
+	if (rc == 0)
+		atime_refresh(dfs, &e);
 	if (rc != 0 || !entry_is_measured(&e) || measure_is_final(dfs, inode))
 		return rc;
 	return S_ISDIR(e.mode) ? dir_measure(dfs, inode, &e) : file_measure(dfs, inode, &e);
@@ -272,6 +276,7 @@ inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 
 	if (rc != 0 || r.rc[0] != 0)
 		return rc != 0 ? rc : r.rc[0];
+	atime_refresh(dfs, &r.e);
 	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ||
 		       ((was.flags | r.e.flags) & E_DELAYED) != 0
 		   ? inode_measure(dfs, inode)

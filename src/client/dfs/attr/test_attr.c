@@ -122,9 +122,10 @@ test_atime(void **state)
 	ok(dfs_osetattr(t_dfs, f, &st, DFS_SET_ATTR_ATIME));
 	put(f, "x");
 	ok(dfs_release(f));
-	t_content(NULL, "f", "x");
 	st = stat_of(NULL, "f");
 	assert_true(st.st_atim.tv_sec == 77 && st.st_atim.tv_nsec == 88);
+	t_content(NULL, "f", "x");
+	assert_true(stat_of(NULL, "f").st_atime >= st.st_mtime);
 }
 
 static void

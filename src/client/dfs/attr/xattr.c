@@ -10,6 +10,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
@@ -114,6 +115,8 @@ dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, da
 		return ENOMEM;
 	if (size > 0)
 		memcpy((char *)s.value.buf + 1, value, size);
+	if (s.is_access || s.is_default)
+		acl_ids_map((char *)s.value.buf + 1, size, id_to_stored);
 	rc = inode_edit(dfs, obj->inode, 0, set_fn, &s);
 	free(s.value.buf);
 	return rc;
@@ -167,6 +170,8 @@ dfs_getxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, void *value, daos_siz
 	}
 	if (rc == 0 && room > 0) {
 		memcpy(value, (char *)v->buf + 1, *size);
+		if (strcmp(name, ACL_ACCESS) == 0 || strcmp(name, ACL_DEFAULT) == 0)
+			acl_ids_map(value, *size, id_from_stored);
 		/* chmod changes only the mode. */
 		if (strcmp(name, ACL_ACCESS) == 0 && acl_valid(value, *size))
 			acl_from_mode(value, *size, e.mode);

@@ -211,7 +211,7 @@ file_probe(dfs_t *dfs, dfs_obj_t *dir, const char *name)
 {
 	dfs_obj_t *file;
 	struct stat st;
-	int rc = dfs_lookup_rel(dfs, dir, name, O_RDONLY | O_NOFOLLOW, &file, NULL, &st);
+	int rc = dfs_lookup_rel(dfs, dir, name, O_NOATIME | O_NOFOLLOW, &file, NULL, &st);
 
 	if (rc != 0)
 		return rc;

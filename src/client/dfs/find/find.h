@@ -35,7 +35,7 @@ struct dfs_cond {
 		DFS_FIELD_UID,
 		DFS_FIELD_GID,
 		DFS_FIELD_SIZE,
-		DFS_FIELD_ATIME, /* times are whole seconds */
+		DFS_FIELD_ATIME, /* at most the true one; times are whole seconds */
 		DFS_FIELD_MTIME,
 		DFS_FIELD_CTIME,
 		DFS_FIELD_STORED_CTIME, /* which a write to an array does not change */
@@ -70,10 +70,10 @@ struct dfs_walk {
 	/* For the checker: the client reads every entry, and so verifies its checksum. The walk
 	 * reads nothing else, neither of the top nor of a hard link, and has no limit of depth. */
 	bool raw;
+	bool read_atimes; /* without it, access times may be too early */
 	/* A directory comes before its entries. There is no other order. */
 	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
-	/* After all below a directory: only path, depth, oid, failed, sum and own_sum are set. May
-	 * be NULL. */
+	/* After all below a directory: as for visit(), but for failed and own_sum. May be NULL. */
 	void (*leave)(struct dfs_walk *w, const struct dfs_found *dir);
 	/* A part of the tree cannot be read. The walk goes on with the rest. */
 	void (*fail)(struct dfs_walk *w, const char *path, int rc);

@@ -12,6 +12,8 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
 
@@ -23,6 +25,7 @@ struct dir {
 	uint32_t refs; /* its tasks, and its subdirectories that have not ended */
 	uint32_t depth;
 	bool failed;
+	struct dfs_found found; /* for leave() */
 	uint64_t sum;
 	size_t path_len;
 	char path[];
@@ -51,6 +54,7 @@ struct walker {
 	struct entry_filter *filter;
 	struct task *stack;
 	bool stopped;
+	uint64_t began_ns;
 	struct scan *scans[SCANS_MAX];
 	uint32_t scan_nr;
 	uint32_t next_scan, next_entry; /* to be completed */
@@ -65,17 +69,11 @@ dir_put(struct walker *k, struct dir *d)
 {
 	while (d != NULL && --d->refs == 0) {
 		struct dir *parent = d->parent;
-		const struct dfs_found f = {
-		    .path = d->path,
-		    .depth = d->depth,
-		    .oid = d->obj->oid,
-		    .failed = d->failed,
-		    .sum = parent != NULL ? &parent->sum : NULL,
-		    .own_sum = d->sum,
-		};
 
+		d->found.failed = d->failed;
+		d->found.own_sum = d->sum;
 		if (k->w->leave != NULL && !k->stopped)
-			k->w->leave(k->w, &f);
+			k->w->leave(k->w, &d->found);
 		if (parent != NULL) /* the top is the caller's */
 			dfs_release(d->obj);
 		free(d);
@@ -136,6 +134,9 @@ dir_add(struct walker *k, struct dir *parent, const struct dfs_found *f)
 	*d = (struct dir){
 	    .parent = parent, .obj = f->obj, .depth = f->depth, .sum = f->own_sum, .path_len = len};
 	memcpy(d->path, f->path, len + 1);
+	d->found = *f;
+	d->found.path = d->path;
+	d->found.name = d->path + (f->name - f->path);
 	if (task_add(k, d, 0) != 0) {
 		free(d);
 		return ENOMEM;
@@ -295,6 +296,9 @@ entry_visit(struct walker *k, struct scan *s, uint32_t i, struct dfs_found *f)
 	f->has_xattrs = (e->flags & E_XATTRS) != 0;
 	f->own_sum = 0;
 	entry_to_stat(k->dfs, e, is_measured(k, e) ? &s->measures[i] : NULL, &f->st);
+	if (k->w->read_atimes && f->obj == NULL &&
+	    (rc = atime_read(k->dfs, e, k->began_ns, &f->st.st_atim)) != 0)
+		return rc;
 	rc = found_visit(k, d, f, &taken);
 	if (f->obj != NULL && !taken)
 		dfs_release(f->obj);
@@ -383,17 +387,21 @@ top_visit(struct walker *k, dfs_obj_t *top, const char *path)
 {
 	struct dfs_found f = {
 	    .path = path, .name = path, .oid = top->oid, .obj = top, .st.st_mode = top->mode};
+	const struct dfs_entry e = inode_entry(top->inode);
 	bool taken;
 	int rc = k->w->raw ? 0 : dfs_ostat(k->dfs, top, &f.st);
 
+	if (rc == 0 && k->w->read_atimes)
+		rc = atime_read(k->dfs, &e, k->began_ns, &f.st.st_atim);
 	return rc != 0 ? rc : found_visit(k, NULL, &f, &taken);
 }
 
 int
 dfs_walk(dfs_t *dfs, dfs_obj_t *top, const char *path, struct dfs_walk *w)
 {
-	struct walker k = {.dfs = dfs, .w = w};
-	int rc = entry_filter_create(w->cond, true, &k.filter);
+	struct walker k = {.dfs = dfs, .w = w, .began_ns = mono_ns()};
+	/* The servers would compare other ids than those of a user namespace. */
+	int rc = entry_filter_create(idmap_is_identity() ? w->cond : NULL, true, &k.filter);
 
 	if (rc == E2BIG)
 		rc = entry_filter_create(NULL, true, &k.filter);

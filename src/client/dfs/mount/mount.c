@@ -11,6 +11,8 @@
 #include <daos/common.h>
 
 #include "base/oid_range.h"
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/snapshots.h"
 
@@ -158,6 +160,7 @@ dfs_free(dfs_t *dfs)
 	behind_stop(dfs);
 	delegs_end(dfs);
 	behind_end(dfs);
+	atimes_end(dfs);
 	dc_later_wait(0);
 	orphans_end(dfs);
 	if (dfs->root != NULL)
@@ -179,7 +182,10 @@ mount_roots(dfs_t *dfs, bool attr_known)
 	struct sb sb;
 	int rc;
 
-	rc = daos_der2errno(daos_obj_open(dfs->coh, dfs->super_oid, mode, &dfs->super_oh, NULL));
+	rc = idmap_init();
+	if (rc == 0)
+		rc = daos_der2errno(
+		    daos_obj_open(dfs->coh, dfs->super_oid, mode, &dfs->super_oh, NULL));
 	if (rc != 0)
 		return rc;
 	if (!attr_known) {
@@ -193,6 +199,7 @@ mount_roots(dfs_t *dfs, bool attr_known)
 		dfs->attr.da_mode = sb.mode;
 		dfs->layout = sb.layout_version;
 		dfs->orphan_object_nr = sb.orphan_object_nr;
+		dfs->atimes_since_ns = sb.atimes_since_ns;
 		memcpy(dfs->attr.da_hints, sb.hints, sizeof(sb.hints));
 	}
 	rc = inode_get(dfs, dfs->root_oid, S_IFDIR, &inode);
@@ -440,7 +447,7 @@ oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_i
 
 /* --- passing mounts to other processes --- */
 
-enum { GLOB_MAGIC = 0xdf5610b1, GLOB_VERSION = 5 };
+enum { GLOB_MAGIC = 0xdf5610b1, GLOB_VERSION = 6 };
 struct mount_glob { /* between processes of one job and one build of the library */
 	uint32_t magic, version;
 	uint64_t super_lo, super_hi, root_lo, root_hi;
@@ -450,7 +457,7 @@ struct mount_glob { /* between processes of one job and one build of the library
 	uint16_t balanced, layout;
 	uint64_t epoch; /* of a snapshot */
 	char hints[DAOS_CONT_HINT_MAX_LEN];
-	uint64_t orphan_object_nr;
+	uint64_t orphan_object_nr, atimes_since_ns;
 };
 
 int
@@ -479,6 +486,7 @@ dfs_local2global(dfs_t *dfs, d_iov_t *glob)
 	g.balanced = dfs->balanced;
 	g.layout = dfs->layout;
 	g.orphan_object_nr = dfs->orphan_object_nr;
+	g.atimes_since_ns = dfs->atimes_since_ns;
 	g.epoch = dfs->epoch;
 	memcpy(g.hints, dfs->attr.da_hints, sizeof(g.hints));
 	memcpy(glob->iov_buf, &g, sizeof(g));
@@ -510,6 +518,7 @@ dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, 
 	dfs->balanced = g.balanced != 0;
 	dfs->layout = g.layout;
 	dfs->orphan_object_nr = g.orphan_object_nr;
+	dfs->atimes_since_ns = g.atimes_since_ns;
 	dfs->super_oid = (daos_obj_id_t){.lo = g.super_lo, .hi = g.super_hi};
 	dfs->root_oid = (daos_obj_id_t){.lo = g.root_lo, .hi = g.root_hi};
 	dfs->attr.da_chunk_size = g.chunk_size;

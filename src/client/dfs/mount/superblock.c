@@ -9,6 +9,8 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/mount/mount.h"
 
 #define SB_DKEY "DFS_SB_METADATA"
@@ -38,6 +40,7 @@ sb_io_init(struct sb_io *io, struct sb *sb)
 	    {"DFS_MODE", &sb->mode, 4},
 	    {"DFS_HINTS", sb->hints, sizeof(sb->hints)},
 	    {"DFS_ORPHAN_OBJECTS", &sb->orphan_object_nr, 4},
+	    {"DFS_ATIMES_SINCE", &sb->atimes_since_ns, 8},
 	};
 	int i;
 
@@ -95,6 +98,8 @@ dfs_sb_upgrade(dfs_t *dfs)
 		return rc;
 	sb.layout_version = LAYOUT_VERSION;
 	sb.orphan_object_nr = orphan_objects_for(dfs->coh, dfs->super_oid);
+	if (sb.atimes_since_ns == 0 && dc_cont_has_atimes(dfs->coh))
+		sb.atimes_since_ns = dc_clock_ns(true);
 	sb_io_init(&io, &sb);
 	return daos_der2errno(daos_obj_update(dfs->super_oh, DAOS_TX_NONE, 0, &io.dkey, SB_NR,
 					      io.iods, io.sgls, NULL));
@@ -112,8 +117,10 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 	struct sb copy = *sb;
 	struct sb_io io;
 	daos_handle_t oh;
-	int rc;
+	int rc = idmap_init();
 
+	if (rc != 0)
+		return rc;
 	rc = daos_obj_open(coh, super, DAOS_OO_RW, &oh, NULL);
 	if (rc != 0)
 		return open_errno(rc);
@@ -123,6 +130,7 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 	rc = entry_insert((struct slot){oh, ROOT_NAME}, DAOS_TX_NONE, &e, NULL);
 	if (rc == 0 || rc == EEXIST) {
 		copy.orphan_object_nr = orphan_objects_for(coh, super);
+		copy.atimes_since_ns = dc_cont_has_atimes(coh) ? ATIMES_ALWAYS : 0;
 		sb_io_init(&io, &copy);
 		rc = daos_obj_update(oh, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, &io.dkey, SB_NR,
 				     io.iods, io.sgls, NULL);

@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/share/opens.h"
 
 enum { VALUES_MAX = 514, AKEY_PAGE = 64, AKEY_PAGE_BYTES = 8192, FLAGS_OFF = 88, IOD_MAX = 4 };
@@ -55,14 +56,15 @@ entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES])
 	p = put_le(p, e->oclass, 4);
 	p = put_le(p, e->mtime.tv_nsec, 8);
 	p = put_le(p, e->ctime.tv_nsec, 8);
-	p = put_le(p, e->uid, 4);
-	p = put_le(p, e->gid, 4);
+	p = put_le(p, id_to_stored(ID_USER, e->uid), 4);
+	p = put_le(p, id_to_stored(ID_GROUP, e->gid), 4);
 	p = put_le(p, e->body_len, 8);
 	p = put_le(p, e->obj_hlc, 8);
 	p = put_le(p, e->flags, 4);
 	p = put_le(p, e->nlink, 4);
 	p = put_le(p, e->atime.tv_sec, 8);
-	p = put_le(p, e->atime.tv_nsec, 8);
+	p = put_le(p, e->atime.tv_nsec, 4);
+	p = put_le(p, e->atime_set_s, 4);
 	p = put_le(p, e->serial, 8);
 	put_le(p, e->delayer, 8);
 }
@@ -91,14 +93,15 @@ entry_decode(const uint8_t buf[DFS_INODE_BYTES], struct dfs_entry *e)
 	e->oclass = get_le(&p, 4);
 	e->mtime.tv_nsec = (long)get_le(&p, 8);
 	e->ctime.tv_nsec = (long)get_le(&p, 8);
-	e->uid = get_le(&p, 4);
-	e->gid = get_le(&p, 4);
+	e->uid = id_from_stored(ID_USER, get_le(&p, 4));
+	e->gid = id_from_stored(ID_GROUP, get_le(&p, 4));
 	e->body_len = get_le(&p, 8);
 	e->obj_hlc = get_le(&p, 8);
 	e->flags = get_le(&p, 4);
 	e->nlink = get_le(&p, 4);
 	e->atime.tv_sec = (time_t)get_le(&p, 8);
-	e->atime.tv_nsec = (long)get_le(&p, 8);
+	e->atime.tv_nsec = (long)get_le(&p, 4);
+	e->atime_set_s = get_le(&p, 4);
 	e->serial = get_le(&p, 8);
 	e->delayer = get_le(&p, 8);
 	if ((e->flags & E_EXTENDED) == 0) {

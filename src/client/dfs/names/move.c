@@ -190,6 +190,7 @@ struct move {
 	bool moved;
 	struct name_change change;
 	struct dropped replaced;
+	struct dfs_entry whiteout;   /* takes the old name, unless its mode is 0 */
 	uint8_t body[DFS_SMALL_MAX]; /* from's */
 };
 
@@ -250,21 +251,44 @@ file_guard(dfs_t *dfs, daos_handle_t th, struct dfs_entry e)
 }
 
 /* The stat follows the transaction's reads, so it sees every change that precedes the rename. */
+int
+name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs_entry *e,
+	    const struct stat *was, struct stat *st)
+{
+	int rc = file_guard(dir->dfs, th, *e);
+
+	if (rc == 0)
+		rc = dfs_stat(dir->dfs, dir, name, st);
+	if (rc != 0)
+		return rc == ENOENT ? ESTALE : rc;
+	if (st->st_ino != was->st_ino ||
+	    (!S_ISDIR(e->mode) &&
+	     (st->st_size != was->st_size || ns_of_time(st->st_mtim) != ns_of_time(was->st_mtim))))
+		return ESTALE;
+	return 0;
+}
+
 static int
 check_expected(dfs_t *dfs, daos_handle_t th, const struct move *m)
 {
-	const struct stat *was = m->expected;
-	struct stat st;
-	int rc = file_guard(dfs, th, m->to.old);
+	return name_expect(m->to_dir, th, m->to.name, &m->to.old, m->expected, &(struct stat){0});
+}
 
-	if (rc == 0)
-		rc = dfs_stat(dfs, m->to_dir, m->to.name, &st);
-	if (rc != 0)
-		return rc == ENOENT ? ESTALE : rc;
-	if (st.st_ino != was->st_ino || st.st_size != was->st_size ||
-	    st.st_mtim.tv_sec != was->st_mtim.tv_sec || st.st_mtim.tv_nsec != was->st_mtim.tv_nsec)
-		return ESTALE;
-	return 0;
+/* overlayfs hides the name of a lower layer with the character device 0, 0. */
+static int
+whiteout_prepare(dfs_t *dfs, struct move *m)
+{
+	const struct dfs_entry dir = inode_entry(m->from.dir);
+	struct dfs_entry *e = &m->whiteout;
+	int rc = needs_layout_4(dfs, "whiteouts");
+
+	*e = (struct dfs_entry){
+	    .mode = S_IFCHR, .uid = dir.uid, .gid = dir.gid, .nlink = 1, .flags = E_EXTENDED};
+	now(&e->mtime);
+	e->atime = e->ctime = e->mtime;
+	entry_advance(e);
+	m->change.may_delay = false;
+	return rc == 0 ? oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid) : EINVAL;
 }
 
 static int
@@ -297,6 +321,8 @@ move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 		rc = arrive(dfs, th, &m->change, from, to);
 	if (rc == 0 && m->flags == RENAME_EXCHANGE)
 		rc = arrive(dfs, th, &m->change, to, from);
+	if (rc == 0 && m->whiteout.mode != 0)
+		rc = entry_insert(slot_of(from), th, &m->whiteout, NULL);
 	m->moved = rc == 0;
 	return rc;
 }
@@ -340,6 +366,7 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	  const char *new_name, unsigned int flags, const struct stat *expected,
 	  struct dfs_entry ret_e[2])
 {
+	bool whites_out = (flags & RENAME_WHITEOUT) != 0;
 	uint64_t time_ns;
 	struct move *m;
 	int rc = name_prepare(dfs, &parent, name);
@@ -348,7 +375,8 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 		rc = name_prepare(dfs, &new_parent, new_name);
 	if (rc != 0)
 		return rc;
-	if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE)
+	flags &= ~RENAME_WHITEOUT;
+	if (flags != 0 && flags != RENAME_NOREPLACE && (flags != RENAME_EXCHANGE || whites_out))
 		return EINVAL;
 	if (project_of(parent->oid) != project_of(new_parent->oid))
 		return EXDEV;
@@ -367,7 +395,10 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	    (struct name_change){.time_ns = dir_time_next(dfs, m->from.dir), .may_delay = true};
 	time_ns = dir_time_next(dfs, m->to.dir);
 	m->change.time_ns = max(m->change.time_ns, time_ns);
-	rc = tx_run_names(dfs, move_tx, m, &m->change);
+	m->whiteout.mode = 0;
+	rc = whites_out ? whiteout_prepare(dfs, m) : 0;
+	if (rc == 0)
+		rc = tx_run_names(dfs, move_tx, m, &m->change);
 	if (rc == ENOSPC && dfs_delegates(dfs)) {
 		m->change.renames = true;
 		rc = tx_run_names(dfs, move_tx, m, &m->change);

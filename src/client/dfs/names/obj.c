@@ -8,6 +8,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/share/opens.h"
 
 int
@@ -135,6 +136,8 @@ obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, struc
 		rc = file_opened(dfs, inode);
 	if (rc == 0 && (flags & O_TRUNC) != 0)
 		rc = dfs_punch(dfs, *ret_obj, 0, DFS_MAX_FSIZE);
+	if (rc == 0 && !dfs->serves && !dfs->helps)
+		atime_note(dfs, e, flags);
 	if (rc != 0) {
 		dfs_release(*ret_obj);
 		*ret_obj = NULL;
@@ -271,9 +274,11 @@ int
 link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target)
 {
 	struct entry_more more = {0};
-	struct dfs_entry e;
+	struct dfs_entry e = inode_entry(inode);
 	int rc;
 
+	if (!dfs->serves && !dfs->helps)
+		atime_note(dfs, &e, O_RDONLY);
 	*ret_target = target_known(inode);
 	if (*ret_target != NULL)
 		return 0;

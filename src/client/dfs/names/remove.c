@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
 
@@ -229,6 +230,8 @@ dropped_finish(dfs_t *dfs, const struct dropped *d)
 	bool used = false;
 
 	paths_changed(dfs, d->e.mode);
+	if (d->at == AT_UNKNOWN || d->at == AT_ORPHAN)
+		atime_remove(dfs, d->e.oid);
 	if (inode != NULL && d->at == AT_UNKNOWN)
 		inode_note_gone(inode, true);
 	else if (inode != NULL)
@@ -250,12 +253,28 @@ enum removable { FILES = 1, DIRS = 2 };
 struct removal {
 	struct dfs_inode *dir;
 	const char *name;
-	uint32_t kinds;     /* enum removable */
-	bool read_first;    /* the caller wants to know what it was */
-	struct dfs_entry e; /* what was found there; mode 0: nothing */
+	uint32_t kinds;              /* enum removable */
+	bool read_first;             /* the caller wants to know what it was */
+	struct dfs_entry e;          /* what was found there; mode 0: nothing */
+	const struct stat *expected; /* NULL, or what alone may be removed from parent */
+	dfs_obj_t *parent;
 	struct dropped dropped;
 	struct name_change change;
 };
+
+static int
+check_unchanged(daos_handle_t th, struct removal *r)
+{
+	struct stat st;
+	int rc = name_expect(r->parent, th, r->name, &r->e, r->expected, &st);
+
+	if (rc == 0 && !S_ISDIR(st.st_mode) &&
+	    ns_of_time(st.st_ctim) != ns_of_time(r->expected->st_ctim))
+		rc = ESTALE;
+	if (rc != 0)
+		r->e.mode = 0; /* so that it is not removed in another way */
+	return rc;
+}
 
 static int
 remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
@@ -265,6 +284,8 @@ remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 
 	r->e.mode = 0;
 	rc = entry_read(slot_in(r->dir, r->name), th, NULL, &r->e);
+	if (rc == 0 && r->expected != NULL)
+		rc = check_unchanged(th, r);
 	if (rc != 0)
 		return rc;
 	if ((r->kinds & (S_ISDIR(r->e.mode) ? DIRS : FILES)) == 0)
@@ -457,6 +478,7 @@ remove_in(dfs_t *dfs, dfs_obj_t *parent, struct removal *r, bool force)
 
 	if (rc != 0)
 		return rc;
+	r->parent = parent;
 	r->dir = parent->inode;
 	return remove_tree(dfs, r, force, 0);
 }
@@ -481,6 +503,15 @@ dfs_unlink(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool read_first,
 
 	*ret_e = r.e;
 	return rc;
+}
+
+int
+dfs_remove_unchanged(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct stat *expected)
+{
+	struct removal r = {
+	    .name = name, .kinds = FILES | DIRS, .read_first = true, .expected = expected};
+
+	return remove_in(dfs, parent, &r, false);
 }
 
 int

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), USUAL_ATTR_BYTES = 2048 };
@@ -80,7 +81,9 @@ get_once(dfs_t *dfs, dfs_obj_t *dir, const char *name, struct value *v, struct d
 	/* Opening waits for the delayed writes of a mount. */
 	if (w->readable && S_ISREG(e.mode) &&
 	    (read_again || (w->data != NULL && (e.flags & E_SMALL) == 0)))
-		rc = obj_opened(dfs, inode_ref(inode), &e, NULL, O_RDONLY, &w->file);
+		rc = obj_opened(dfs, inode_ref(inode), &e, NULL, O_RDONLY | O_NOATIME, &w->file);
+	if (rc == 0 && w->readable)
+		atime_note(dfs, &e, w->data != NULL ? O_RDONLY : O_PATH);
 	if (rc == 0 && read_again)
 		rc = read_with_value(dfs, s, inode, w->data, v, &e);
 	inode_put(dfs, inode);

@@ -119,13 +119,23 @@ user_bits(const struct st_handle *h)
 	return (uint64_t)(hash != 0 ? hash : 1) << CAP_USER_SHIFT;
 }
 
+static uint64_t
+atime_bit(const struct st_handle *h)
+{
+	bool has_atimes =
+	    (h->pool->features & FEAT_ATIMES) != 0 &&
+	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
+
+	return (h->rights & (has_atimes ? CAP_READ | CAP_WRITE : CAP_WRITE)) != 0 ? CAP_ATIME : 0;
+}
+
 int
 ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 	      ProtobufCBinaryData *ret)
 {
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
-		      user_bits(h),
+		      atime_bit(h) | user_bits(h),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};

@@ -421,7 +421,8 @@ op_init_own(struct mgmt *mgmt, struct snap_op *op, const uuid_t pool_uuid, const
 }
 
 int co_fn
-ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, uint64_t *ret_epoch)
+ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, uint64_t since,
+		      uint64_t *ret_epoch)
 {
 	struct snap_op op = {0};
 	int rc = op_init_own(mgmt, &op, pool, cont);
@@ -429,7 +430,7 @@ ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, u
 	*ret_epoch = 0;
 	op.id = 1;
 	if (rc == 0)
-		rc = step_all(mgmt, &op, STEP_NEWEST, 0, ret_epoch);
+		rc = step_all(mgmt, &op, STEP_NEWEST, since, ret_epoch);
 	op_fini(&op);
 	return rc;
 }

@@ -126,7 +126,7 @@ period_serve(struct mgmt *mgmt, struct plan *plan, uint64_t schedule, uint64_t t
 
 	if (newest != 0 && epoch_time_s(newest) >= period_begin_s(schedule_unit(schedule), time_s))
 		return 0;
-	rc = ms_snap_newest_change(mgmt, plan->pool, plan->cont, &changed);
+	rc = ms_snap_newest_change(mgmt, plan->pool, plan->cont, newest, &changed);
 	if (rc != 0 || changed <= newest)
 		return rc;
 	if (cont_of(mgmt, plan) == NULL)

@@ -20,9 +20,10 @@ void ms_schedules_forget(struct mgmt *mgmt);
 
 /* --- requests/svc_snap.c; these give -DER_NONEXIST if the container is gone --- */
 
-/* The epoch of the newest change on the ranks that serve, or 0. */
+/* The epoch of the newest change on the ranks that serve, or 0. Access times after `since` do not
+ * count. */
 int co_fn ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
-				uint64_t *ret_epoch);
+				uint64_t since, uint64_t *ret_epoch);
 /* Take a snapshot that record() commits. */
 typedef int co_fn (*ms_snap_record_fn)(struct mgmt *mgmt, uint64_t epoch, void *arg);
 int co_fn ms_snap_take(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,

@@ -1,0 +1,156 @@
+/* When an access is recorded, and which time a file then has. */
+#include <daos/common.h>
+
+#include "client/dfs/atime/blocks.h"
+#include "client/dfs/mount/snapshots.h"
+
+static bool
+has_record(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	return dfs->atimes_since_ns != 0 && (S_ISREG(e->mode) || S_ISLNK(e->mode));
+}
+
+/* The tag orders an access and a setting of the time that are too close for clocks to tell. */
+static bool
+record_counts(const struct dfs_entry *e, uint64_t record)
+{
+	return record != 0 && (record_tag(record) == record_tag(e->atime_set_s) ||
+			       atime_record_ns(record) / ATIME_SECOND_NS >
+				   (uint64_t)e->atime_set_s + ATIME_SLACK_S);
+}
+
+static struct timespec
+time_by(const struct dfs_entry *e, uint64_t record)
+{
+	struct timespec recorded = time_of_ns(atime_record_ns(record));
+
+	return record_counts(e, record) && time_after(recorded, e->atime) ? recorded : e->atime;
+}
+
+static bool
+is_a_day_old(struct timespec time)
+{
+	return time.tv_sec <= (time_t)(dc_clock_ns(true) / ATIME_SECOND_NS) -
+				  (time_t)(ATIME_DAY_NS / ATIME_SECOND_NS);
+}
+
+void
+atime_set(const dfs_t *dfs, struct dfs_entry *e, struct timespec time)
+{
+	uint32_t now_s = dc_clock_ns(true) / ATIME_SECOND_NS;
+
+	e->atime = time;
+	if (has_record(dfs, e))
+		e->atime_set_s = max(now_s, e->atime_set_s + 1);
+}
+
+struct timespec
+atime_known(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	struct record_copy copy;
+
+	if (dfs->atimes == NULL || !has_record(dfs, e))
+		return e->atime;
+	copy = record_known(dfs, e->oid);
+	return copy.unreadable ? time_of_ns(dc_clock_ns(true)) : time_by(e, copy.record);
+}
+
+void
+atime_refresh(dfs_t *dfs, const struct dfs_entry *e)
+{
+	struct record_copy copy;
+
+	if (!has_record(dfs, e) || !is_a_day_old(e->atime))
+		return;
+	copy = record_known(dfs, e->oid);
+	if (!copy.is_recent && is_a_day_old(time_by(e, copy.record)))
+		(void)record_read(dfs, e->oid, &copy.record); /* the copy is unreadable then */
+}
+
+int
+atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct timespec *ret_time)
+{
+	struct record_copy copy = record_known(dfs, e->oid);
+	int rc = 0;
+
+	if (has_record(dfs, e) && (copy.read_ns <= since_ns || copy.unreadable))
+		rc = record_read(dfs, e->oid, &copy.record);
+	*ret_time = time_by(e, copy.record);
+	return rc;
+}
+
+int
+dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *ret_st)
+{
+	uint64_t began_ns = mono_ns();
+	struct dfs_entry e;
+	dfs_obj_t *obj;
+	int rc = dfs_lookup_rel(dfs, parent, name, O_PATH | O_NOFOLLOW, &obj, NULL, ret_st);
+
+	if (rc != 0)
+		return rc;
+	e = inode_entry(obj->inode);
+	dfs_release(obj);
+	return atime_read(dfs, &e, began_ns, &ret_st->st_atim);
+}
+
+/* The rule of relatime, but for one update in a day at most. */
+static void
+access_record(dfs_t *dfs, const struct dfs_entry *e)
+{
+	uint64_t record = record_known(dfs, e->oid).record;
+	bool is_old = is_a_day_old(time_by(e, record));
+
+	if (is_old || (!record_counts(e, record) &&
+		       !(time_after(e->atime, e->mtime) && time_after(e->atime, e->ctime))))
+		record_change(dfs, e->oid, record_of_now(e->atime_set_s), is_old);
+}
+
+void
+atime_note(dfs_t *dfs, const struct dfs_entry *e, int flags)
+{
+	if (has_record(dfs, e) && dfs->epoch == 0 && (flags & O_ACCMODE) != O_WRONLY &&
+	    (flags & (O_PATH | O_NOATIME)) == 0)
+		access_record(dfs, e);
+	if (!dfs->serves)
+		records_store_if_due(dfs);
+}
+
+void
+dfs_accessed(dfs_obj_t *obj, int flags)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(obj, &known);
+	if (!known.gone)
+		atime_note(obj->dfs, &known.e, flags);
+}
+
+void
+atime_remove(dfs_t *dfs, daos_obj_id_t oid)
+{
+	if (dfs->atimes == NULL || record_known(dfs, oid).record == 0)
+		return;
+	record_change(dfs, oid, 0, false);
+	if (!dfs->serves)
+		records_store_if_due(dfs);
+}
+
+void
+dfs_atime_remove(dfs_obj_t *obj)
+{
+	atime_remove(obj->dfs, obj->oid);
+}
+
+/* A rollback discards the records since its snapshot. A clone may be in an older pool. */
+int
+dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns)
+{
+	uint64_t rollback_ns = 0;
+	int rc = dfs_rollback_time(dfs, &rollback_ns);
+
+	*ret_ns = dfs->atimes_since_ns != 0 && dc_cont_has_atimes(dfs->coh)
+		      ? max(dfs->atimes_since_ns, rollback_ns)
+		      : UINT64_MAX;
+	return rc;
+}

@@ -1,0 +1,38 @@
+/* Access times (README.md). Results are errno values. */
+#ifndef CLIENT_DFS_ATIME_ATIME_H
+#define CLIENT_DFS_ATIME_ATIME_H
+
+#include "client/dfs/dfs_types.h"
+
+#define ATIMES_ALWAYS 1 /* as dfs.atimes_since_ns: since the container was made */
+
+#pragma GCC visibility push(default)
+
+/* A file is opened with these flags, or a link is read. libdfs notes that itself in the calls of
+ * <daos_fs.h>, unless the caller serves or helps. */
+void dfs_accessed(dfs_obj_t *obj, int flags);
+/* The file has lost its last name, by a request that did not read its entry. */
+void dfs_atime_remove(dfs_obj_t *obj);
+/* For a caller that serves. After true, it calls dfs_atimes_tend() until that returns false. */
+bool dfs_atimes_want_tending(dfs_t *dfs);
+bool dfs_atimes_tend(dfs_t *dfs);
+/* Since when no access is missing, by the wall clock; UINT64_MAX if none are recorded. */
+int dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns);
+/* dfs_stat() with the access time that is stored at this moment. */
+int dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *ret_st);
+
+#pragma GCC visibility pop
+
+void atime_note(dfs_t *dfs, const struct dfs_entry *e, int flags);
+void atime_remove(dfs_t *dfs, daos_obj_id_t oid);
+void atime_set(const dfs_t *dfs, struct dfs_entry *e, struct timespec time);
+/* The time as far as the mount knows it. It makes no request. */
+struct timespec atime_known(const dfs_t *dfs, const struct dfs_entry *e);
+/* Make that right to within a day. */
+void atime_refresh(dfs_t *dfs, const struct dfs_entry *e);
+/* The time by a copy of the record that was read after since_ns (monotonic). */
+int atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct timespec *ret_time);
+/* The mount ends. */
+void atimes_end(dfs_t *dfs);
+
+#endif

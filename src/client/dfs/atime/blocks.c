@@ -1,0 +1,471 @@
+/* Caching the blocks of access times, and storing their changed records lazily. */
+#include "client/dfs/atime/blocks.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos/common.h>
+
+#include "base/hash.h"
+#include "base/htable.h"
+#include "client/dfs/share/opens.h"
+
+enum {
+	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */
+	LANE_NR = 16,
+	RECENT_MS =
+	    3000, /* and 10 ms for each block, so stat reads 100 again in a second at most */
+	RECENT_MS_PER_BLOCK = 10,
+	LAZY_MS = 2000, /* before records that are not urgent are stored */
+	PAUSE_FACTOR = 50,
+	PAUSE_MAX_MS = 30000,
+	BURST_MS = 200, /* of pauses that a quiet mount may skip */
+	EXIT_WAIT_MS = 5000,
+};
+
+struct block_id {
+	uint64_t lo;
+	uint32_t number;
+};
+
+struct block {
+	struct hnode node;
+	struct list link; /* of clean or changed, unless it is being stored */
+	struct block_id id;
+	uint64_t read_ns;
+	bool unreadable, storing;
+	uint32_t changed_nr;
+	bool changed[ATIME_BLOCK_FILES];
+	uint64_t records[ATIME_BLOCK_FILES];
+};
+
+/* Under DFS_LOCK_ATIMES. */
+struct atimes {
+	struct list link; /* of all_mounts */
+	dfs_t *dfs;
+	struct htable blocks;
+	struct list clean, changed; /* oldest first */
+	uint32_t changed_nr;
+	uint64_t due_ns;    /* of the changed blocks */
+	uint64_t paused_ns; /* until then, storing would take more than its share of the time */
+	pid_t process;      /* that made the last change */
+	bool tended, failing;
+};
+
+/* For programs that exit without unmounting. */
+static struct list all_mounts = LIST_INIT(all_mounts);
+
+/* --- the cache --- */
+
+static uint32_t
+file_number(daos_obj_id_t file)
+{
+	return (uint32_t)file.hi * 0x5c884641U; /* the inverse of daos_obj_oid_cycle() */
+}
+
+static struct block_id
+id_of(daos_obj_id_t file)
+{
+	return (struct block_id){.lo = file.lo, .number = file_number(file) / ATIME_BLOCK_FILES};
+}
+
+static struct block *
+find_locked(const struct atimes *a, struct block_id id)
+{
+	struct hnode *n =
+	    a != NULL ? htable_first(&a->blocks, hash_combine(id.lo, id.number)) : NULL;
+
+	for (; n != NULL; n = htable_next(n)) {
+		struct block *b = container_of(n, struct block, node);
+
+		if (b->id.lo == id.lo && b->id.number == id.number)
+			return b;
+	}
+	return NULL;
+}
+
+static struct atimes *
+atimes_get_locked(dfs_t *dfs)
+{
+	struct atimes *a = dfs->atimes;
+
+	if (a != NULL || (a = calloc(1, sizeof(*a))) == NULL)
+		return a;
+	a->dfs = dfs;
+	htable_init(&a->blocks);
+	list_init(&a->clean);
+	list_init(&a->changed);
+	list_push_back(&all_mounts, &a->link);
+	dfs->atimes = a;
+	return a;
+}
+
+/* NULL: there is no memory, or too many changes cannot be stored. */
+static struct block *
+block_get_locked(dfs_t *dfs, struct block_id id)
+{
+	struct atimes *a = atimes_get_locked(dfs);
+	struct block *b = find_locked(a, id);
+
+	if (a == NULL || b != NULL)
+		return b;
+	if (htable_nr(&a->blocks) >= BLOCK_MAX && !list_empty(&a->clean)) {
+		b = list_first(&a->clean, struct block, link);
+		list_del(&b->link);
+		htable_remove(&a->blocks, &b->node);
+	} else if (htable_nr(&a->blocks) >= 4ULL * BLOCK_MAX || (b = malloc(sizeof(*b))) == NULL) {
+		return NULL;
+	}
+	*b = (struct block){.id = id};
+	htable_insert(&a->blocks, &b->node, hash_combine(id.lo, id.number));
+	list_push_back(&a->clean, &b->link);
+	return b;
+}
+
+static void
+enlist_locked(struct atimes *a, struct block *b)
+{
+	list_push_back(b->changed_nr > 0 ? &a->changed : &a->clean, &b->link);
+	if (b->changed_nr > 0 && a->changed_nr++ == 0) {
+		a->due_ns = mono_ns() + LAZY_MS * MS_NS;
+		a->process = getpid();
+	}
+}
+
+struct record_copy
+record_known(const dfs_t *dfs, daos_obj_id_t file)
+{
+	struct record_copy copy = {0};
+	const struct block *b;
+
+	dfs_lock(DFS_LOCK_ATIMES);
+	b = find_locked(dfs->atimes, id_of(file));
+	if (b != NULL) {
+		uint64_t recent_ms =
+		    b->unreadable
+			? ATIME_SLACK_S * 1000ULL
+			: RECENT_MS + RECENT_MS_PER_BLOCK * htable_nr(&dfs->atimes->blocks);
+
+		copy = (struct record_copy){
+		    .record = b->records[file_number(file) % ATIME_BLOCK_FILES],
+		    .read_ns = b->read_ns,
+		    .is_recent = b->read_ns != 0 && mono_ns() - b->read_ns < recent_ms * MS_NS,
+		    .unreadable = b->unreadable};
+	}
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return copy;
+}
+
+void
+record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent)
+{
+	uint32_t i = file_number(file) % ATIME_BLOCK_FILES;
+	struct block *b;
+
+	dfs_lock(DFS_LOCK_ATIMES);
+	b = block_get_locked(dfs, id_of(file));
+	if (b != NULL) {
+		b->records[i] = record;
+		if (!b->changed[i] && b->changed_nr++ == 0 && !b->storing) {
+			list_del(&b->link);
+			enlist_locked(dfs->atimes, b);
+		}
+		b->changed[i] = true;
+		if (urgent)
+			dfs->atimes->due_ns = 0;
+	}
+	dfs_unlock(DFS_LOCK_ATIMES);
+}
+
+/* --- requests --- */
+
+enum block_op { BLOCK_READ, BLOCK_WRITE, BLOCK_PUNCH };
+
+struct extents {
+	uint32_t recx_nr, record_nr;
+	daos_recx_t recxs[ATIME_BLOCK_FILES / 2];
+	uint64_t records[ATIME_BLOCK_FILES]; /* as stored */
+};
+
+static void
+extents_add(struct extents *x, uint32_t idx, uint64_t record)
+{
+	if (x->recx_nr == 0 ||
+	    x->recxs[x->recx_nr - 1].rx_idx + x->recxs[x->recx_nr - 1].rx_nr != idx)
+		x->recxs[x->recx_nr++] = (daos_recx_t){.rx_idx = idx};
+	x->recxs[x->recx_nr - 1].rx_nr++;
+	x->records[x->record_nr++] = htole64(record);
+}
+
+static int
+block_io(dfs_t *dfs, struct block_id id, enum block_op op, struct extents *x)
+{
+	const daos_obj_id_t unused_id = {
+	    .hi = (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
+		  (ATIME_FIRST_HI + hash_combine(id.lo, id.number) % ATIME_OBJECT_NR)};
+	uint64_t key[] = {htole64(id.lo), htole64(id.number)};
+	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
+			  .iod_size = op == BLOCK_PUNCH ? 0 : sizeof(*x->records),
+			  .iod_nr = x->recx_nr,
+			  .iod_recxs = x->recxs};
+	d_iov_t dkey, iov;
+	d_sg_list_t sgl = {.sg_nr = op != BLOCK_PUNCH, .sg_iovs = &iov};
+	daos_handle_t oh;
+	int rc;
+
+	if (x->recx_nr == 0)
+		return 0;
+	rc = daos_obj_open(dfs->coh, side_oid(dfs->super_oid, unused_id), DAOS_OO_RW, &oh, NULL);
+	if (rc != 0)
+		return open_errno(rc);
+	d_iov_set(&dkey, key, ATIME_DKEY_BYTES);
+	d_iov_set(&iod.iod_name, ATIME_AKEY, strlen(ATIME_AKEY));
+	d_iov_set(&iov, x->records, x->record_nr * sizeof(*x->records));
+	if (dc_obj_is_down(oh))
+		rc = -DER_IO;
+	else if (op == BLOCK_READ)
+		rc = daos_obj_fetch(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+	else
+		rc = daos_obj_update(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL);
+	daos_obj_close(oh, NULL);
+	return daos_der2errno(rc);
+}
+
+/* Read the whole block into x, and into the cache. */
+static int
+block_read(dfs_t *dfs, struct block_id id, struct extents *x)
+{
+	uint64_t began_ns = mono_ns();
+	struct block *b;
+	int rc;
+
+	*x = (struct extents){
+	    .recx_nr = 1, .record_nr = ATIME_BLOCK_FILES, .recxs = {{.rx_nr = ATIME_BLOCK_FILES}}};
+	rc = block_io(dfs, id, BLOCK_READ, x);
+	dfs_lock(DFS_LOCK_ATIMES);
+	b = block_get_locked(dfs, id);
+	if (b != NULL && rc != ECANCELED && began_ns >= b->read_ns) {
+		b->read_ns = began_ns;
+		b->unreadable = rc != 0;
+		for (uint32_t i = 0; rc == 0 && i < ATIME_BLOCK_FILES; i++)
+			if (!b->changed[i] ||
+			    (b->records[i] != 0 && b->records[i] < le64toh(x->records[i])))
+				b->records[i] = le64toh(x->records[i]);
+	}
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return rc;
+}
+
+int
+record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record)
+{
+	struct extents x;
+	int rc = block_read(dfs, id_of(file), &x);
+	uint64_t stored = le64toh(x.records[file_number(file) % ATIME_BLOCK_FILES]);
+	uint64_t own = record_known(dfs, file).record;
+
+	*ret_record = max(stored, own);
+	return rc;
+}
+
+/* --- storing --- */
+
+/* What should replace a stored record. Another process may have recorded an access today. */
+static uint64_t
+record_merge(uint64_t stored, uint64_t own)
+{
+	uint64_t own_ns = atime_record_ns(own);
+
+	if (own == 0)
+		return 0;
+	if (stored >= own || (stored != 0 && record_tag(stored) == record_tag(own) &&
+			      own_ns - atime_record_ns(stored) < ATIME_DAY_NS - ATIME_SECOND_NS))
+		return stored;
+	/* The targets take only present times from a reader. */
+	return own_ns + ATIME_SLACK_S / 4 * ATIME_SECOND_NS < dc_clock_ns(true) ? record_of_now(own)
+										: own;
+}
+
+static int
+block_store(dfs_t *dfs, struct block *b)
+{
+	struct extents stored, writes = {0}, punches = {0};
+	struct block sent;
+	int rc = block_read(dfs, b->id, &stored);
+
+	if (rc != 0)
+		return rc;
+	dfs_lock(DFS_LOCK_ATIMES);
+	for (uint32_t i = 0; i < ATIME_BLOCK_FILES; i++) {
+		if (!b->changed[i])
+			continue;
+		b->records[i] = record_merge(le64toh(stored.records[i]), b->records[i]);
+		if (b->records[i] != le64toh(stored.records[i]))
+			extents_add(b->records[i] != 0 ? &writes : &punches, i, b->records[i]);
+	}
+	sent = *b;
+	dfs_unlock(DFS_LOCK_ATIMES);
+	rc = block_io(dfs, b->id, BLOCK_WRITE, &writes);
+	if (rc == 0)
+		rc = block_io(dfs, b->id, BLOCK_PUNCH, &punches);
+	if (rc != 0)
+		return rc;
+	dfs_lock(DFS_LOCK_ATIMES);
+	b->read_ns = mono_ns(); /* a read that is under way may lack these records */
+	for (uint32_t i = 0; i < ATIME_BLOCK_FILES; i++) {
+		if (sent.changed[i] && b->records[i] == sent.records[i]) {
+			b->changed[i] = false;
+			b->changed_nr--;
+		}
+	}
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return 0;
+}
+
+struct round {
+	struct atimes *a;
+	uint32_t left_nr;
+	uint64_t began_ns;
+	int rc;
+};
+
+/* A block that fails goes to the end of the queue. A round does not wait for absent servers twice.
+ */
+static int
+round_lane(void *arg, uint32_t lane)
+{
+	struct round *r = arg;
+	struct atimes *a = r->a;
+
+	dfs_lock(DFS_LOCK_ATIMES);
+	while (r->left_nr > 0 && a->changed_nr > 0 &&
+	       (r->rc == 0 || mono_ns() - r->began_ns < EXIT_WAIT_MS * MS_NS)) {
+		struct block *b = list_first(&a->changed, struct block, link);
+		int rc;
+
+		r->left_nr--;
+		a->changed_nr--;
+		list_del(&b->link);
+		b->storing = true;
+		dfs_unlock(DFS_LOCK_ATIMES);
+		rc = block_store(a->dfs, b);
+		dfs_lock(DFS_LOCK_ATIMES);
+		b->storing = false;
+		enlist_locked(a, b);
+		r->rc = rc != 0 ? rc : r->rc;
+	}
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return 0;
+}
+
+static void
+records_store(struct atimes *a, bool only_if_due)
+{
+	struct round r = {.a = a, .began_ns = mono_ns()};
+	uint64_t paused_ns, now_ns;
+
+	dfs_lock(DFS_LOCK_ATIMES);
+	paused_ns = max(a->paused_ns, r.began_ns);
+	if (!only_if_due || (a->changed_nr >= BLOCK_MAX / 2 && !a->failing) ||
+	    (r.began_ns >= a->due_ns && r.began_ns + BURST_MS * MS_NS >= paused_ns))
+		r.left_nr = a->changed_nr;
+	if (r.left_nr > 0) /* for other threads */
+		a->paused_ns = r.began_ns + PAUSE_MAX_MS * MS_NS;
+	dfs_unlock(DFS_LOCK_ATIMES);
+	if (r.left_nr == 0)
+		return;
+	together(min(r.left_nr, LANE_NR), round_lane, &r);
+	now_ns = mono_ns();
+	dfs_lock(DFS_LOCK_ATIMES);
+	if (r.rc != 0 && !a->failing)
+		D_WARN("cannot store access times: %s\n", strerror(r.rc));
+	a->failing = r.rc != 0;
+	a->paused_ns = now_ns + PAUSE_MAX_MS * MS_NS;
+	if (!a->failing)
+		a->paused_ns = min(a->paused_ns, paused_ns + PAUSE_FACTOR * (now_ns - r.began_ns));
+	dfs_unlock(DFS_LOCK_ATIMES);
+}
+
+void
+records_store_if_due(dfs_t *dfs)
+{
+	if (dfs->atimes != NULL)
+		records_store(dfs->atimes, true);
+}
+
+bool
+dfs_atimes_want_tending(dfs_t *dfs)
+{
+	struct atimes *a = dfs->atimes;
+	bool wanted;
+
+	if (a == NULL)
+		return false;
+	dfs_lock(DFS_LOCK_ATIMES);
+	wanted = a->changed_nr > 0 && !a->tended;
+	a->tended |= wanted;
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return wanted;
+}
+
+bool
+dfs_atimes_tend(dfs_t *dfs)
+{
+	bool more = !dc_cont_evicted(dfs->coh);
+
+	records_store_if_due(dfs);
+	dfs_lock(DFS_LOCK_ATIMES);
+	more = dfs->atimes->tended = more && dfs->atimes->changed_nr > 0;
+	dfs_unlock(DFS_LOCK_ATIMES);
+	return more;
+}
+
+/* --- the end --- */
+
+static int
+block_free(struct hnode *n, void *blocks)
+{
+	htable_remove(blocks, n);
+	free(container_of(n, struct block, node));
+	return 0;
+}
+
+void
+atimes_end(dfs_t *dfs)
+{
+	struct atimes *a = dfs->atimes;
+
+	if (a == NULL)
+		return;
+	records_store(a, false);
+	dfs_lock(DFS_LOCK_ATIMES);
+	list_del(&a->link);
+	dfs->atimes = NULL;
+	dfs->atimes_since_ns = 0;
+	dfs_unlock(DFS_LOCK_ATIMES);
+	htable_walk(&a->blocks, block_free, &a->blocks);
+	htable_fini(&a->blocks);
+	free(a);
+}
+
+static int
+exit_job(void *a)
+{
+	records_store(a, false);
+	return 0;
+}
+
+/* A child of fork() leaves its parent's changes to the parent. */
+__attribute__((destructor)) static void
+atimes_exit(void)
+{
+	while (!list_empty(&all_mounts)) {
+		struct atimes *a = list_first(&all_mounts, struct atimes, link);
+
+		list_del(&a->link);
+		list_init(&a->link);
+		if (a->changed_nr > 0 && a->process == getpid() && dc_job_later(exit_job, a) == 0)
+			dc_later_wait(EXIT_WAIT_MS);
+	}
+}

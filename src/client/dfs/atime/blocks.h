@@ -1,0 +1,37 @@
+/* A mount's copies of the records of access times. A record of 0 is none. */
+#ifndef CLIENT_DFS_ATIME_BLOCKS_H
+#define CLIENT_DFS_ATIME_BLOCKS_H
+
+#include "client/dfs/atime/atime.h"
+#include "client/dfs/dfs_internal.h"
+#include "proto/object/atime_defs.h"
+
+#define ATIME_SECOND_NS (1000 * MS_NS)
+#define ATIME_DAY_NS    (86400 * ATIME_SECOND_NS)
+
+static inline uint32_t
+record_tag(uint64_t record)
+{
+	return record & ((1U << ATIME_TAG_BITS) - 1);
+}
+
+static inline uint64_t
+record_of_now(uint64_t tag)
+{
+	return dc_clock_ns(true) / 1000 << ATIME_TAG_BITS | record_tag(tag);
+}
+
+struct record_copy {
+	uint64_t record;
+	uint64_t read_ns; /* when the last read of its block began; 0: there was none */
+	bool is_recent;   /* that is recent enough for stat */
+	bool unreadable;  /* that read has failed */
+};
+
+struct record_copy record_known(const dfs_t *dfs, daos_obj_id_t file);
+int record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record);
+/* urgent: a purge could select the file as long as the record is not stored. */
+void record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent);
+void records_store_if_due(dfs_t *dfs);
+
+#endif

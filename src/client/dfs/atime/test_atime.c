@@ -1,0 +1,204 @@
+/* Access times: two mounts against a model, and their cost. */
+#include <stdio.h>
+
+#include "client/dfs/atime/blocks.h"
+#include "client/dfs/test_dfs.h"
+
+enum { LONG_AGO_S = 1000000000, FILE_NR = 12, STEP_NR = 3000, NAME_BYTES = 16 };
+
+static const char *
+name_of(uint32_t i)
+{
+	static char name[NAME_BYTES];
+
+	snprintf(name, sizeof(name), "f%u", i);
+	return name;
+}
+
+static void
+age(dfs_t *dfs, const char *name)
+{
+	dfs_obj_t *obj;
+
+	ok(dfs_lookup_rel(dfs, NULL, name, O_PATH, &obj, NULL, NULL));
+	ok(dfs_osetattr(dfs, obj, &(struct stat){.st_atim.tv_sec = LONG_AGO_S},
+			DFS_SET_ATTR_ATIME));
+	ok(dfs_release(obj));
+}
+
+static void
+open_with(dfs_t *dfs, const char *name, int flags)
+{
+	dfs_obj_t *obj;
+
+	ok(dfs_open(dfs, NULL, name, S_IFREG, flags, 0, 0, NULL, &obj));
+	ok(dfs_release(obj));
+}
+
+static bool
+looks_used(dfs_t *dfs, const char *name)
+{
+	struct stat st;
+
+	ok(dfs_stat(dfs, NULL, name, &st));
+	return st.st_atime != LONG_AGO_S;
+}
+
+static void
+settle(dfs_t *dfs)
+{
+	memdaos_pause(60 * ATIME_SECOND_NS);
+	records_store_if_due(dfs);
+}
+
+static void
+test_model(void **state)
+{
+	dfs_t *mounts[] = {t_dfs, t_client()};
+	bool used[FILE_NR] = {false};
+	unsigned int seed = 1;
+
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		(i % 2 ? t_file : t_array_file)(NULL, name_of(i), "x");
+		age(t_dfs, name_of(i));
+	}
+	for (int step = 0; step < STEP_NR; step++) {
+		uint32_t i = rand_r(&seed) % FILE_NR, who = rand_r(&seed) % 2;
+		bool was = used[i];
+
+		switch (rand_r(&seed) % 5) {
+		case 0:
+			age(mounts[who], name_of(i));
+			used[i] = false;
+			break;
+		case 1:
+			open_with(mounts[who], name_of(i), step % 2 ? O_RDONLY : O_RDWR);
+			used[i] = true;
+			break;
+		case 2:
+			open_with(mounts[who], name_of(i), step % 2 ? O_WRONLY : O_NOATIME);
+			break;
+		case 3:
+			ok(dfs_exchange(mounts[who], NULL, name_of(i), NULL, "f0"));
+			used[i] = used[0];
+			used[0] = was;
+			break;
+		default:
+			t_client_end(mounts[1]);
+			mounts[1] = t_client();
+		}
+		assert_int_equal(looks_used(mounts[who], name_of(i)), used[i]);
+		settle(mounts[who]);
+		assert_int_equal(looks_used(mounts[!who], name_of(i)), used[i]);
+	}
+	t_client_end(mounts[1]);
+}
+
+static void
+test_first_read_of_new_file(void **state)
+{
+	struct stat before, first, second;
+
+	t_file(NULL, "f", "x");
+	ok(dfs_stat(t_dfs, NULL, "f", &before));
+	usleep(10);
+	open_with(t_dfs, "f", O_RDONLY);
+	ok(dfs_stat(t_dfs, NULL, "f", &first));
+	open_with(t_dfs, "f", O_RDONLY);
+	ok(dfs_stat(t_dfs, NULL, "f", &second));
+	assert_true(time_after(first.st_atim, before.st_mtim));
+	assert_int_equal(ns_of_time(first.st_atim), ns_of_time(second.st_atim));
+	assert_int_equal(ns_of_time(before.st_ctim), ns_of_time(second.st_ctim));
+}
+
+/* A new mount stores nothing before it ends, as dfuse within one tick. */
+static uint32_t
+updates_of_reading(uint32_t file_nr)
+{
+	dfs_t *dfs = t_client();
+
+	dfs_serve(dfs);
+	memdaos_count_reset();
+	for (uint32_t i = 0; i < file_nr; i++) {
+		dfs_obj_t *obj;
+
+		ok(dfs_lookup_rel(dfs, NULL, name_of(i * 7 % file_nr), O_PATH, &obj, NULL, NULL));
+		dfs_accessed(obj, O_RDONLY);
+		ok(dfs_release(obj));
+	}
+	t_client_end(dfs);
+	assert_int_equal(memdaos_count(MEM_OP_FETCH), file_nr + file_nr / ATIME_BLOCK_FILES);
+	return memdaos_count(MEM_OP_UPDATE);
+}
+
+static void
+test_cost(void **state)
+{
+	for (uint32_t block_nr = 1; block_nr <= 8; block_nr *= 8) {
+		uint32_t file_nr = block_nr * ATIME_BLOCK_FILES;
+
+		for (uint32_t i = 0; i < file_nr; i++) {
+			if (t_exists(NULL, name_of(i)) != 0)
+				t_file(NULL, name_of(i), "x");
+			age(t_dfs, name_of(i));
+		}
+		assert_int_equal(updates_of_reading(file_nr), block_nr);
+		assert_int_equal(updates_of_reading(file_nr), 0);
+	}
+}
+
+static int
+updates_fail(enum mem_op op, void *arg)
+{
+	return op == MEM_OP_UPDATE ? -DER_NOSPACE : 0;
+}
+
+static void
+test_stored_after_failure(void **state)
+{
+	dfs_t *other = t_client();
+
+	t_file(NULL, "f", "x");
+	age(t_dfs, "f");
+	memdaos_set_hook(updates_fail, NULL);
+	open_with(t_dfs, "f", O_RDONLY);
+	memdaos_set_hook(NULL, NULL);
+	assert_false(looks_used(other, "f"));
+	settle(t_dfs);
+	assert_true(looks_used(other, "f"));
+	t_client_end(other);
+}
+
+static void
+test_removal(void **state)
+{
+	daos_obj_id_t oid;
+	uint64_t record;
+	struct stat st;
+
+	t_file(NULL, "f", "x");
+	oid = t_oid(NULL, "f");
+	settle(t_dfs);
+	ok(record_read(t_dfs, oid, &record));
+	assert_int_not_equal(record, 0);
+	ok(dfs_stat_exact(t_dfs, NULL, "f", &st));
+	ok(dfs_chmod(t_dfs, NULL, "f", 0600));
+	rc_is(dfs_remove_unchanged(t_dfs, NULL, "f", &st), ESTALE);
+	ok(dfs_stat_exact(t_dfs, NULL, "f", &st));
+	ok(dfs_remove_unchanged(t_dfs, NULL, "f", &st));
+	settle(t_dfs);
+	ok(record_read(t_dfs, oid, &record));
+	assert_int_equal(record, 0);
+}
+
+#define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {T(test_model), T(test_first_read_of_new_file),
+					   T(test_cost), T(test_stored_after_failure),
+					   T(test_removal)};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

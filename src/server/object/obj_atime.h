@@ -1,0 +1,11 @@
+/* Letting readers record access times. */
+#ifndef SERVER_OBJECT_OBJ_ATIME_H
+#define SERVER_OBJECT_OBJ_ATIME_H
+
+#include "proto/object/atime_defs.h"
+#include "server/object/obj_internal.h"
+
+/* The rights that a request about an object of access times needs, if it usually needs these. */
+uint64_t obj_atime_rights(const struct rpc_in *in, uint64_t rights, uint64_t now_ns);
+
+#endif
