@@ -1,9 +1,10 @@
 /*
  * The protocol between dfuse and the interception libraries. preload/README.md explains it.
  *
- * The two sides share a System V memory segment, struct il_shared. A library sends requests as
- * extended attribute reads, which need no open descriptor on the mount, and as ioctls on open
- * files. Both sides come from one build: a library that finds another IL_VERSION uses the mount.
+ * The two sides share two System V memory segments, il_state and il_shared. A library sends
+ * requests as extended attribute reads, which need no open descriptor on the mount, and as ioctls
+ * on open files. Both sides come from one build: a library that finds another IL_VERSION uses the
+ * mount.
  */
 #ifndef POSIX_INTERCEPT_H
 #define POSIX_INTERCEPT_H
@@ -20,7 +21,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 8,
+	IL_VERSION = 9,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -62,7 +63,7 @@ enum { IL_LEASE_MS = 5000, IL_RENEW_MS = 1400, IL_REFUSED_MS = 250 };
 struct il_mount {
 	uint32_t version;
 	uint32_t refusal;
-	int32_t shm_id;
+	int32_t shm_id, state_shm_id;
 	uint32_t uid, gid;   /* the caller's, in the user namespace of dfuse */
 	uint32_t attr_ms;    /* how long the kernel keeps attributes */
 	uint32_t missing_ms; /* how long it remembers that a name does not exist */
@@ -72,6 +73,8 @@ struct il_mount {
 	uint32_t delays;     /* it delays changes of names and closed files */
 	uint64_t cookie;
 	char agent_dir[256];
+	/* For a guest, who is neither the owner nor root: what to open, as UUIDs. Else empty. */
+	char pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
 	char snapshots[NAME_MAX + 1]; /* a name that dfuse may show in every directory */
 	char path[PATH_MAX];
 };
@@ -148,13 +151,11 @@ struct il_mailbox {
 	struct il_object object;
 };
 
-struct il_shared {
+/* What every user may read, and only dfuse writes. */
+struct il_state {
 	uint64_t cookie;
 	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
 	_Atomic uint32_t unmounted;
-	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
-	/* Until then, only dfuse knows whether a new directory has to wait for its name. */
-	_Atomic uint32_t vacated_ms;
 	/* While the mount holds locks, dfuse has to check who removes or replaces a file. */
 	_Atomic bool holds_locks;
 	/* Of the locks in the home container, or 0. A lock may protect any file, so every direct
@@ -162,6 +163,14 @@ struct il_shared {
 	_Atomic uint64_t lock_session;
 	/* Not 0: dfuse has delayed changes, which a direct write could overtake or outlive. */
 	_Atomic uint32_t unstored_nr;
+};
+
+/* The owner and root have one of these. Each guest has another, of which only files is used. */
+struct il_shared {
+	uint64_t cookie;
+	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
+	/* Until then, only dfuse knows whether a new directory has to wait for its name. */
+	_Atomic uint32_t vacated_ms;
 	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];

@@ -1,16 +1,13 @@
-/* The memory that dfuse shares with the interception libraries, and what they ask of the mount. */
+/* What the interception libraries ask of the mount. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
-#include <sys/shm.h>
 #include <unistd.h>
 
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
-#include "posix/fuse/takeover/takeover.h"
 
 enum { DAY_S = 86400 };
 
@@ -18,99 +15,6 @@ static uint32_t
 to_ms(double seconds)
 {
 	return (uint32_t)((seconds < DAY_S ? seconds : DAY_S) * 1000);
-}
-
-/* The segment is marked for removal at once, so it goes with its last user, however that ends. */
-static struct il_shared *
-shared_create(int *ret_id)
-{
-	int id = shmget(IPC_PRIVATE, sizeof(struct il_shared), IPC_CREAT | SHM_NORESERVE | 0600);
-	struct il_shared *shared;
-	pthread_mutexattr_t attr;
-
-	if (id < 0)
-		return NULL;
-	shared = shmat(id, NULL, 0);
-	shmctl(id, IPC_RMID, NULL);
-	if ((intptr_t)shared == -1)
-		return NULL;
-	if (getrandom(&shared->cookie, sizeof(shared->cookie), 0) != sizeof(shared->cookie)) {
-		shmdt(shared);
-		return NULL;
-	}
-	pthread_mutexattr_init(&attr);
-	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
-	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
-	pthread_mutex_init(&shared->alive, &attr);
-	pthread_mutexattr_destroy(&attr);
-	pthread_mutex_lock(&shared->alive);
-	*ret_id = id;
-	return shared;
-}
-
-/* A library may be in the middle of a call, so a successor uses the same memory if it can. The
- * keeper has kept it. */
-static struct il_shared *
-shared_inherit(int id)
-{
-	struct il_shared *shared = shmat(id, NULL, 0);
-
-	if ((intptr_t)shared == -1)
-		return NULL;
-	shared->unmounted = true;
-	if (pthread_mutex_lock(&shared->alive) == EOWNERDEAD)
-		pthread_mutex_consistent(&shared->alive);
-	shared->unstored_nr = 0;
-	shared->dir_version++;
-	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
-		shared->busy_nr[i] = 0;
-	return shared;
-}
-
-void
-bypass_resumed(struct dfuse *d)
-{
-	struct bypass *b = &d->bypass;
-
-	if (b->shared == NULL)
-		return;
-	dfuse_lock(d);
-	for (uint32_t i = 0; i < b->file_nr; i++)
-		if (b->shared->files[i].ino == 0)
-			b->free_files[b->free_nr++] = i;
-	bypass_holders_changed_locked(d);
-	bypass_losses_changed_locked(d);
-	dfuse_unlock(d);
-	b->shared->unmounted = false;
-}
-
-void
-bypass_init(struct dfuse *d)
-{
-	struct bypass *b = &d->bypass;
-
-	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
-	b->shm_id = state_get()->shm_id;
-	if (b->free_files != NULL && state_get()->il_version == IL_VERSION)
-		b->shared = shared_inherit(b->shm_id);
-	if (b->free_files != NULL && b->shared == NULL)
-		b->shared = shared_create(&b->shm_id);
-	state_get()->shm_id = b->shm_id;
-	state_get()->il_version = b->shared != NULL ? IL_VERSION : 0;
-}
-
-void
-bypass_fini(struct dfuse *d)
-{
-	struct bypass *b = &d->bypass;
-
-	if (b->shared != NULL) {
-		pthread_mutex_unlock(&b->shared->alive);
-		shmdt(b->shared);
-		b->shared = NULL;
-	}
-	free(b->free_files);
-	b->free_files = NULL;
 }
 
 /* Whoever has dfuse's handles can change everything in the container, whatever the modes say. */
@@ -176,7 +80,7 @@ void
 bypass_unmounted(struct dfuse *d)
 {
 	if (d->bypass.shared != NULL)
-		atomic_store(&d->bypass.shared->unmounted, true);
+		atomic_store(&d->bypass.state->unmounted, true);
 }
 
 void
@@ -205,6 +109,16 @@ reply_value(fuse_req_t req, const void *value, size_t len, size_t size)
 }
 
 static void
+container_name(const struct volume *vol, struct il_mount *mount)
+{
+	uuid_t pool, cont;
+
+	dc_cont_uuids(vol->coh, pool, cont);
+	uuid_unparse_lower(pool, mount->pool);
+	uuid_unparse_lower(cont, mount->cont);
+}
+
+static void
 reply_mount(fuse_req_t req, size_t size)
 {
 	const struct dfuse *d = fuse_req_userdata(req);
@@ -222,9 +136,11 @@ reply_mount(fuse_req_t req, size_t size)
 	    .coherent = others_may_write(d->home),
 	};
 
-	if (d->bypass.shared != NULL && bypass_allowed(req)) {
-		mount.shm_id = d->bypass.shm_id;
-		mount.cookie = d->bypass.shared->cookie;
+	if (bypass_segment(req, &mount.shm_id) != NULL) {
+		mount.state_shm_id = d->bypass.state_shm_id;
+		mount.cookie = d->bypass.state->cookie;
+		if (!bypass_allowed(req))
+			container_name(d->home, &mount);
 		snprintf(mount.agent_dir, sizeof(mount.agent_dir), "%s",
 			 agent_dir != NULL ? agent_dir : "");
 	} else if (mount.refusal == IL_ALLOWED) {

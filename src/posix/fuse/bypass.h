@@ -16,7 +16,9 @@ struct node;
 /* Of a mount; under its lock. */
 struct bypass {
 	struct il_shared *shared; /* NULL: the libraries are refused */
-	int shm_id;
+	struct il_state *state;
+	int shm_id, state_shm_id;
+	struct guest *guests;
 	uint32_t file_nr;     /* records of shared->files that were ever used */
 	uint32_t *free_files; /* those among them that are free */
 	uint32_t free_nr;
@@ -24,21 +26,30 @@ struct bypass {
 
 /* Of an open node; under the mount's lock. */
 struct bypass_file {
-	struct il_file *file; /* from the first adoption until the last release */
-	uint32_t library_nr;  /* handles whose I/O a library does */
+	struct il_file *file;      /* from the first adoption until the last release */
+	struct il_shared *segment; /* that has it; only its users adopt the file */
+	uint32_t library_nr;       /* handles whose I/O a library does */
 	uint32_t kernel_nr, kernel_writer_nr;
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
 	bool tentative;      /* made by bypass_create() */
 };
 
-/* --- bypass.c: the shared memory and the requests that name no open file --- */
+/* --- bypass_memory.c: the shared memory --- */
 
 /* Call both in the thread that lives as long as the mount. */
 void bypass_init(struct dfuse *d);
 void bypass_fini(struct dfuse *d);
 /* A successor has resumed all open files, so the libraries may go on. */
 void bypass_resumed(struct dfuse *d);
+int bypass_segment_id_locked(const struct dfuse *d, const struct il_shared *segment);
+/* NULL: the mount has no such segment. */
+struct il_shared *bypass_segment_by_id_locked(const struct dfuse *d, int id);
+/* The segment of the requesting user, or NULL. With ret_id, a guest who has none gets one. */
+struct il_shared *bypass_segment(fuse_req_t req, int *ret_id);
+
+/* --- bypass.c: the requests that name no open file --- */
+
 bool bypass_allowed(fuse_req_t req);
 /* Answer a getxattr request whose name begins with IL_XATTR. */
 void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
@@ -74,7 +85,7 @@ void bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox);
 /* opener: from bypass_opener(). */
 void bypass_open(struct handle *h, struct il_mailbox *opener);
 /* file_idx: the record that the predecessor has given the file, or IL_FILE_NR. */
-void bypass_resume_locked(struct handle *h, uint32_t file_idx);
+void bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx);
 void bypass_release(struct handle *h);
 /* Call before a read or write of the kernel goes to the servers. */
 void bypass_page_io(struct node *n, bool cached);

@@ -11,21 +11,21 @@
 #include "posix/fuse/takeover/takeover.h"
 
 static struct il_file *
-file_alloc_locked(struct bypass *b)
+file_alloc_locked(struct bypass *b, struct il_shared *segment)
 {
 	if (b->free_nr > 0)
-		return &b->shared->files[b->free_files[--b->free_nr]];
-	return b->file_nr < IL_FILE_NR ? &b->shared->files[b->file_nr++] : NULL;
+		return &segment->files[b->free_files[--b->free_nr]];
+	return b->file_nr < IL_FILE_NR ? &segment->files[b->file_nr++] : NULL;
 }
 
 static void
-file_free_locked(struct bypass *b, struct il_file *file)
+file_free_locked(struct bypass *b, const struct il_shared *segment, struct il_file *file)
 {
 	atomic_store(&file->ino, 0);
 	atomic_store(&file->contended, false);
 	atomic_store(&file->writer_nr, 0);
 	atomic_store(&file->moves, 0);
-	b->free_files[b->free_nr++] = (uint32_t)(file - b->shared->files);
+	b->free_files[b->free_nr++] = (uint32_t)(file - segment->files);
 }
 
 static void
@@ -60,8 +60,8 @@ bypass_holders_changed_locked(struct dfuse *d)
 {
 	if (d->bypass.shared == NULL)
 		return;
-	atomic_store(&d->bypass.shared->holds_locks, d->holder_nr > 0);
-	atomic_store(&d->bypass.shared->lock_session,
+	atomic_store(&d->bypass.state->holds_locks, d->holder_nr > 0);
+	atomic_store(&d->bypass.state->lock_session,
 		     d->home->holder_nr > 0 ? d->home->lock_session : 0);
 }
 
@@ -89,18 +89,19 @@ count_locked(const struct handle *h, int delta)
 }
 
 static bool
-adopt_locked(struct handle *h, struct il_object *object)
+adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *object)
 {
 	struct bypass *mount = &h->node->vol->d->bypass;
 	struct bypass_file *b = &h->node->opened->bypass;
 
 	if (h->user == HANDLE_DISOWNED || dfs_is_delaying(h->obj))
 		return false;
-	if (b->file == NULL && (b->file = file_alloc_locked(mount)) != NULL) {
+	if (b->file == NULL && (b->file = file_alloc_locked(mount, segment)) != NULL) {
+		b->segment = segment;
 		atomic_store(&b->file->written_ns, 0);
 		b->file->read_ms = b->file->write_ms = b->file->refused_ms = il_now_ms();
 	}
-	if (b->file == NULL)
+	if (b->file == NULL || b->segment != segment)
 		return false;
 	count_locked(h, -1);
 	h->user = HANDLE_LIBRARY;
@@ -109,7 +110,7 @@ adopt_locked(struct handle *h, struct il_object *object)
 	atomic_store(&b->file->ino, node_ino(h->node));
 	dfs_obj_share(h->obj);
 	handle_save_locked(h);
-	object->file_idx = (uint32_t)(b->file - mount->shared->files);
+	object->file_idx = (uint32_t)(b->file - segment->files);
 	return true;
 }
 
@@ -125,7 +126,7 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 		opener = NULL;
 	dfuse_lock(n->vol->d);
 	count_locked(h, 1);
-	if (opener != NULL && adopt_locked(h, &object))
+	if (opener != NULL && adopt_locked(h, n->vol->d->bypass.shared, &object))
 		opener->object = object;
 	/* Whoever opens the file reads it anew. */
 	bypass_node_changed_locked(n);
@@ -136,20 +137,24 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 }
 
 void
-bypass_resume_locked(struct handle *h, uint32_t file_idx)
+bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 {
+	struct il_shared *segment = bypass_segment_by_id_locked(h->node->vol->d, shm_id);
 	struct bypass *mount = &h->node->vol->d->bypass;
 	struct bypass_file *b = &h->node->opened->bypass;
 
-	if (mount->shared != NULL && file_idx < IL_FILE_NR &&
-	    mount->shared->files[file_idx].ino == node_ino(h->node)) {
-		b->file = &mount->shared->files[file_idx];
+	if (segment != NULL && file_idx < IL_FILE_NR &&
+	    segment->files[file_idx].ino == node_ino(h->node)) {
+		b->file = &segment->files[file_idx];
+		b->segment = segment;
+		mount->free_files[file_idx] = true; /* for bypass_resumed() */
 		mount->file_nr = MAX(mount->file_nr, file_idx + 1);
 	} else if (h->user == HANDLE_LIBRARY) {
 		h->user = HANDLE_KERNEL;
 	}
 	if (h->user == HANDLE_LIBRARY) {
-		b->written |= il_before(b->file->write_ms, IL_LEASE_MS);
+		b->written |=
+		    (h->flags & O_ACCMODE) != O_RDONLY && il_before(b->file->write_ms, IL_LEASE_MS);
 		dfs_obj_share(h->obj);
 	}
 	bypass_busy(h->node, 1);
@@ -173,7 +178,7 @@ bypass_release(struct handle *h)
 	}
 	publish_locked(n);
 	if (b->library_nr + b->kernel_nr == 0 && b->file != NULL) {
-		file_free_locked(&n->vol->d->bypass, b->file);
+		file_free_locked(&n->vol->d->bypass, b->segment, b->file);
 		b->file = NULL;
 	}
 	dfuse_unlock(n->vol->d);
@@ -223,7 +228,9 @@ bypass_writes_note(struct node *n)
 	uint64_t written_ns = 0;
 
 	dfuse_lock(n->vol->d);
-	if (n->opened != NULL && n->opened->bypass.file != NULL)
+	/* A guest who may only read the file must not change its time. */
+	if (n->opened != NULL && n->opened->bypass.file != NULL &&
+	    (n->opened->bypass.written || n->opened->bypass.segment == n->vol->d->bypass.shared))
 		written_ns = atomic_exchange(&n->opened->bypass.file->written_ns, 0);
 	if (written_ns != 0) {
 		struct timespec now;
@@ -268,7 +275,7 @@ stays_delayed(struct node *n)
 }
 
 static void
-ioctl_adopt(fuse_req_t req, struct handle *h)
+ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h)
 {
 	struct il_object object = {0};
 	struct node *n = h->node;
@@ -277,7 +284,7 @@ ioctl_adopt(fuse_req_t req, struct handle *h)
 	if (h->user != HANDLE_DISOWNED && !stays_delayed(n) && delay_end(n) == 0 &&
 	    bypass_describe(n, &object) == 0) {
 		dfuse_lock(n->vol->d);
-		adopted = adopt_locked(h, &object);
+		adopted = adopt_locked(h, segment, &object);
 		dfuse_unlock(n->vol->d);
 	}
 	if (adopted)
@@ -361,7 +368,9 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	dfs_obj_t *obj = NULL;
 	uint64_t until_ns;
 	mode_t mode;
-	int rc = h->user == HANDLE_KERNEL ? EINVAL : dfs_obj_lend(h->obj, &until_ns);
+	int rc = h->user == HANDLE_KERNEL || (h->flags & O_ACCMODE) == O_RDONLY
+		     ? EINVAL
+		     : dfs_obj_lend(h->obj, &until_ns);
 
 	if (rc != 0) {
 		reply_rc(req, rc);
@@ -408,10 +417,11 @@ void
 op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi,
 	 unsigned flags, const void *in_buf, size_t in_bytes, size_t out_bytes)
 {
-	bool ours = (flags & FUSE_IOCTL_DIR) == 0 && bypass_allowed(req);
+	struct il_shared *segment = bypass_segment(req, NULL);
+	bool ours = (flags & FUSE_IOCTL_DIR) == 0 && segment != NULL;
 
 	if (ours && cmd == IL_IOC_ADOPT)
-		ioctl_adopt(req, handle_of(fi));
+		ioctl_adopt(req, segment, handle_of(fi));
 	else if ((flags & FUSE_IOCTL_DIR) == 0 && cmd == IL_IOC_DISOWN) /* by any user */
 		ioctl_disown(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_WRITE)

@@ -41,7 +41,7 @@ host_count(void *host, int delta)
 
 	unstored_count(delta);
 	if (vol == vol->d->home && vol->d->bypass.shared != NULL)
-		vol->d->bypass.shared->unstored_nr += delta;
+		vol->d->bypass.state->unstored_nr += delta;
 }
 
 static void

@@ -5,7 +5,7 @@ executable('dfuse', 'ahead.c', 'bypass.c', 'bypass_files.c', 'bypass_names.c', '
   'export.c',
   'takeover/journal.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c', 'takeover/save.c', 'takeover/state.c',
   'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c', 'snapshots/rollback.c',
-  'start/mountpoint.c', 'start/options.c', 'start/servers.c',
+  'atime.c', 'bypass_memory.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   include_directories: inc,
   dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN/../lib64')

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/atime.h"
 #include "posix/fuse/write_turn.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -100,7 +100,7 @@ handle_resume(struct node *n, const struct saved_handle *s)
 	dfuse_lock(n->vol->d);
 	handle_link_locked(h);
 	n->opened->pages_read |= reads(h->flags);
-	bypass_resume_locked(h, s->file_idx);
+	bypass_resume_locked(h, s->shm_id, s->file_idx);
 	holder_resume_locked(h, s);
 	dfuse_unlock(n->vol->d);
 	return s->loss == LOST_NOTHING || s->session == 0 || lock_resume(h, NULL) == 0 ? h : NULL;
@@ -251,6 +251,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	fi->keep_cache = keep_pages && (!others_may_write(n->vol) || pages_refresh(n));
+	access_note(n->vol, n->obj, fi->flags);
 	job_wake(n); /* a lookup that has kept the file open */
 	if (fuse_reply_open(req, fi) == -ENOENT)
 		handle_release(handle_of(fi));

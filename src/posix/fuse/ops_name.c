@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "posix/fuse/atime.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -180,6 +181,7 @@ op_readlink(fuse_req_t req, fuse_ino_t ino)
 	daos_size_t size = sizeof(buf);
 	int rc = dfs_get_symlink_value(n->obj, buf, &size);
 
+	access_note(n->vol, n->obj, O_RDONLY);
 	if (rc != 0)
 		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
 	else
@@ -454,6 +456,7 @@ op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 		dfs_obj_known(n->obj, &known);
 	rc = dfs_unlink(dir->vol->dfs, dir->obj, name, known.e.flags != E_PLAIN_SMALL, &e);
 	if (rc == 0) {
+		access_unlinked(dir->vol, n, &e);
 		dir_changed(dir, 0);
 		name_gone(n);
 		tend_soon(dir->vol->d, true);

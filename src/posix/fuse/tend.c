@@ -5,11 +5,12 @@
  */
 #include <stdlib.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/atime.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT_ONCE = 16 };
+enum { LONG_OPEN_S = 3600 };
 
 struct renewal {
 	dfs_obj_t **objs;
@@ -27,6 +28,7 @@ renew_worker(void *arg, uint32_t worker)
 
 		if (r->vols[i]->d->leaving < LEAVING_PAUSED)
 			dfs_obj_renew(r->objs[i], NULL);
+		access_note(r->vols[i], r->objs[i], r->objs[i]->flags);
 		dfs_release(r->objs[i]);
 		volume_put(r->vols[i]);
 	}
@@ -48,9 +50,13 @@ renew_all(struct dfuse *d)
 	list_for_each (pos, &d->handles) {
 		struct handle *h = list_entry(pos, struct handle, link);
 		struct volume *vol = h->node->vol;
+		/* A file that stays open for days is still in use. */
+		int flags = dfuse_now_ns() - h->opened_ns > LONG_OPEN_S * SECOND_NS
+				? h->flags & (O_ACCMODE | O_NOATIME)
+				: O_NOATIME;
 
 		if (r.objs != NULL && r.vols != NULL &&
-		    dfs_dup(vol->dfs, h->obj, O_RDONLY, &r.objs[r.nr]) == 0) {
+		    dfs_dup(vol->dfs, h->obj, flags, &r.objs[r.nr]) == 0) {
 			r.vols[r.nr++] = vol;
 			vol->refs++;
 			handle_save_locked(h); /* the last renewal has changed its grants */

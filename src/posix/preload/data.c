@@ -96,14 +96,15 @@ kernel_uses(const struct file *f)
 static bool
 mount_is_ahead(const struct mount *m)
 {
-	return m->shared->unstored_nr > 0 && (m->info.delays || m->shared->holds_locks);
+	return m->state->unstored_nr > 0 && (m->info.delays || m->state->holds_locks);
 }
 
 /* The kernel enforces a limit on the size of files, with a signal. */
 static bool
 may_write(const struct file *f, int fd)
 {
-	if (mount_is_ahead(f->mount) || size_limit() != RLIM_INFINITY)
+	if (f->mount->dfs->amode == O_RDONLY || mount_is_ahead(f->mount) ||
+	    size_limit() != RLIM_INFINITY)
 		return false;
 	if ((f->shared->flags & IL_FILE_KERNEL_WRITES) == 0 &&
 	    (kernel_uses(f) || !il_before(f->shared->write_ms - IL_RENEW_MS, IL_LEASE_MS)))
@@ -283,8 +284,11 @@ mounted_io(struct file *f, struct io *io)
 	bool as_precaution = session == 0 && io->write;
 	int err;
 
-	io->session = as_precaution ? f->mount->shared->lock_session : session;
+	io->session = as_precaution ? f->mount->state->lock_session : session;
 	io->flags = REAL(fcntl)(io->fd, F_GETFL);
+	/* Only the owner's handles can join the mount's session. */
+	if (io->session != 0 && f->mount->info.cont[0] != '\0')
+		return false;
 	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write))
 		return false;
 	io->bytes = len;

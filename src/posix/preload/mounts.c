@@ -34,8 +34,8 @@ mount_possible(dev_t dev)
 bool
 mount_alive(const struct mount *m)
 {
-	return m->shared != NULL && !m->shared->unmounted &&
-	       (__atomic_load_n(&m->shared->alive.__data.__lock, __ATOMIC_RELAXED) &
+	return m->shared != NULL && !m->state->unmounted &&
+	       (__atomic_load_n(&m->state->alive.__data.__lock, __ATOMIC_RELAXED) &
 		FUTEX_TID_MASK) != 0;
 }
 
@@ -86,21 +86,28 @@ mount_ask(struct spot spot, const char *request, void *reply, size_t len)
 	return REAL(getxattr)(path, request, reply, len);
 }
 
-static struct il_shared *
-shared_attach(const struct il_mount *info)
+/* A segment begins with the cookie. */
+static void *
+segment_attach(int id, size_t bytes, int flags, uint64_t cookie)
 {
-	struct il_shared *shared;
 	struct shmid_ds ds;
+	uint64_t *segment;
 
-	if (shmctl(info->shm_id, IPC_STAT, &ds) != 0 || ds.shm_segsz != sizeof(*shared))
+	if (shmctl(id, IPC_STAT, &ds) != 0 || ds.shm_segsz != bytes)
 		return NULL;
-	shared = shmat(info->shm_id, NULL, 0);
-	if ((intptr_t)shared == -1)
+	segment = shmat(id, NULL, flags);
+	if ((intptr_t)segment == -1)
 		return NULL;
-	if (shared->cookie == info->cookie)
-		return shared;
-	shmdt(shared);
+	if (*segment == cookie)
+		return segment;
+	shmdt(segment);
 	return NULL;
+}
+
+static bool
+is_guest(const struct mount *m)
+{
+	return m->info.cont[0] != '\0';
 }
 
 static const char *
@@ -142,13 +149,18 @@ mount_add(dev_t dev, const struct il_mount *info)
 	m->info = *info;
 	m->info.path[sizeof(m->info.path) - 1] = '\0';
 	m->info.agent_dir[sizeof(m->info.agent_dir) - 1] = '\0';
-	m->same_ids = true;
+	m->same_ids = !is_guest(m); /* calls by name need the memory of the owner */
 	m->same_ids = mount_same_user(m);
 	if (info->refusal == IL_ALLOWED)
-		m->shared = shared_attach(info);
+		m->state =
+		    segment_attach(info->state_shm_id, sizeof(*m->state), SHM_RDONLY, info->cookie);
+	if (m->state != NULL)
+		m->shared = segment_attach(info->shm_id, sizeof(*m->shared), 0, info->cookie);
 	if (!mount_publish(m)) {
 		if (m->shared != NULL)
 			shmdt(m->shared);
+		if (m->state != NULL)
+			shmdt(m->state);
 		free(m);
 		return;
 	}
@@ -240,6 +252,26 @@ handles_import(struct spot spot, void *buf, dfs_t **ret_dfs)
 	return NULL;
 }
 
+/* A guest gets none of the owner's rights, so the servers apply the container's ACL. */
+static dfs_t *
+guest_connect(const struct mount *m)
+{
+	dfs_t *dfs;
+	int err = libdfs.dfs_connect_checked(m->info.pool, m->info.cont, O_RDWR, &dfs);
+
+	if (err == EPERM || err == EACCES)
+		err = libdfs.dfs_connect_checked(m->info.pool, m->info.cont, O_RDONLY, &dfs);
+	if (err != 0) {
+		say("cannot bypass %s: another user has mounted it, and you cannot open its "
+		    "container (%s); direct access needs an entry in the ACLs of pool and "
+		    "container; " USING_MOUNT,
+		    m->info.path, strerror(err));
+		return NULL;
+	}
+	libdfs.dfs_help(dfs);
+	return dfs;
+}
+
 /* With fewer, connections would take descriptors that the program counts on. */
 static bool
 descriptors_suffice(void)
@@ -263,9 +295,11 @@ mount_connect(const struct mount *m, struct spot spot)
 	if (!descriptors_suffice() || !libdfs_agent_check(m->info.agent_dir, USING_MOUNT) ||
 	    !libdfs_load(USING_MOUNT))
 		return NULL;
-	buf = malloc(IL_HANDLE_BYTES);
 	if (m->info.hard)
 		libdfs.dc_wait_without_limit();
+	if (is_guest(m))
+		return guest_connect(m);
+	buf = malloc(IL_HANDLE_BYTES);
 	problem = buf == NULL ? strerror(ENOMEM) : handles_import(spot, buf, &dfs);
 	free(buf);
 	if (problem != NULL)

@@ -231,7 +231,7 @@ may_remove(const struct name *n)
 {
 	const struct dfs_entry dir = parent_entry(n);
 
-	return !n->mount->shared->holds_locks &&
+	return !n->mount->state->holds_locks &&
 	       ((dir.mode & S_ISVTX) == 0 || dir.uid == n->mount->info.uid);
 }
 

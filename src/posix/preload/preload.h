@@ -19,9 +19,10 @@ struct mount {
 	dev_t dev;
 	struct il_mount info;
 	struct il_shared *shared; /* NULL: the mount refused */
-	bool same_ids;            /* this process and dfuse number users and groups alike */
-	_Atomic bool retired;     /* its dfuse has ended */
-	_Atomic bool failed;      /* connecting failed */
+	const struct il_state *state;
+	bool same_ids;        /* this process and dfuse number users and groups alike */
+	_Atomic bool retired; /* its dfuse has ended */
+	_Atomic bool failed;  /* connecting failed */
 	dfs_t *_Atomic dfs;
 };
 

@@ -156,6 +156,8 @@ open_existing(struct target *t, int flags)
 		err = owner_check(&t->entry);
 	if (err == 0 && (flags & O_TRUNC) != 0)
 		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
+	if (err == 0)
+		libdfs.dfs_accessed(t->obj, flags);
 	return err;
 }
 

@@ -16,6 +16,8 @@ void dfs_atime_remove(dfs_obj_t *obj);
 /* For a caller that serves. After true, it calls dfs_atimes_tend() until that returns false. */
 bool dfs_atimes_want_tending(dfs_t *dfs);
 bool dfs_atimes_tend(dfs_t *dfs);
+/* Store all now, because the process ends without unmounting. */
+void dfs_atimes_store(dfs_t *dfs);
 /* Since when no access is missing, by the wall clock; UINT64_MAX if none are recorded. */
 int dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns);
 /* dfs_stat() with the access time that is stored at this moment. */

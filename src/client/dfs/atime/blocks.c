@@ -58,16 +58,10 @@ static struct list all_mounts = LIST_INIT(all_mounts);
 
 /* --- the cache --- */
 
-static uint32_t
-file_number(daos_obj_id_t file)
-{
-	return (uint32_t)file.hi * 0x5c884641U; /* the inverse of daos_obj_oid_cycle() */
-}
-
 static struct block_id
 id_of(daos_obj_id_t file)
 {
-	return (struct block_id){.lo = file.lo, .number = file_number(file) / ATIME_BLOCK_FILES};
+	return (struct block_id){.lo = file.lo, .number = oid_ordinal(file) / ATIME_BLOCK_FILES};
 }
 
 static struct block *
@@ -148,7 +142,7 @@ record_known(const dfs_t *dfs, daos_obj_id_t file)
 			: RECENT_MS + RECENT_MS_PER_BLOCK * htable_nr(&dfs->atimes->blocks);
 
 		copy = (struct record_copy){
-		    .record = b->records[file_number(file) % ATIME_BLOCK_FILES],
+		    .record = b->records[oid_ordinal(file) % ATIME_BLOCK_FILES],
 		    .read_ns = b->read_ns,
 		    .is_recent = b->read_ns != 0 && mono_ns() - b->read_ns < recent_ms * MS_NS,
 		    .unreadable = b->unreadable};
@@ -160,7 +154,7 @@ record_known(const dfs_t *dfs, daos_obj_id_t file)
 void
 record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent)
 {
-	uint32_t i = file_number(file) % ATIME_BLOCK_FILES;
+	uint32_t i = oid_ordinal(file) % ATIME_BLOCK_FILES;
 	struct block *b;
 
 	dfs_lock(DFS_LOCK_ATIMES);
@@ -262,7 +256,7 @@ record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record)
 {
 	struct extents x;
 	int rc = block_read(dfs, id_of(file), &x);
-	uint64_t stored = le64toh(x.records[file_number(file) % ATIME_BLOCK_FILES]);
+	uint64_t stored = le64toh(x.records[oid_ordinal(file) % ATIME_BLOCK_FILES]);
 	uint64_t own = record_known(dfs, file).record;
 
 	*ret_record = max(stored, own);
@@ -429,6 +423,13 @@ block_free(struct hnode *n, void *blocks)
 	htable_remove(blocks, n);
 	free(container_of(n, struct block, node));
 	return 0;
+}
+
+void
+dfs_atimes_store(dfs_t *dfs)
+{
+	if (dfs->atimes != NULL)
+		records_store(dfs->atimes, false);
 }
 
 void

@@ -94,6 +94,8 @@ static const struct option mount_words[] = {
     {"blkdev", no_argument, NULL, OPT_KERNEL},
     {"async", no_argument, NULL, OPT_KERNEL},
     {"dev", no_argument, NULL, OPT_KERNEL},
+    {"allow-dev", no_argument, NULL, OPT_KERNEL},
+    {"allow-suid", no_argument, NULL, OPT_KERNEL},
     {"nodev", no_argument, NULL, OPT_KERNEL},
     {"suid", no_argument, NULL, OPT_KERNEL},
     {"nosuid", no_argument, NULL, OPT_KERNEL},
@@ -411,6 +413,9 @@ word_take(struct parser *p, char *word)
 					 : "it needs a value");
 		return 0;
 	}
+	/* mount(8) does not pass dev and suid on, so they have second names. */
+	if (strncmp(name, "allow-", strlen("allow-")) == 0)
+		word += strlen("allow-");
 	if ((o->val == OPT_KERNEL || o->val == OPT_SYNC) &&
 	    fuse_opt_add_opt_escaped(&p->conf->kernel_options, word) != 0)
 		return start_fail("out of memory");

@@ -158,7 +158,7 @@ fh_object(uint64_t fh)
 void
 handle_save_locked(const struct handle *h)
 {
-	const struct il_file *file = h->node->opened->bypass.file;
+	const struct bypass_file *b = &h->node->opened->bypass;
 	struct saved_handle *s = fh_record(h->fh);
 	const struct holder *o = &h->holder;
 
@@ -168,7 +168,8 @@ handle_save_locked(const struct handle *h)
 	s->direct = h->direct;
 	s->opener = h->opener;
 	s->opened_ns = h->opened_ns;
-	s->file_idx = file != NULL ? file - h->node->vol->d->bypass.shared->files : IL_FILE_NR;
+	s->file_idx = b->file != NULL ? b->file - b->segment->files : IL_FILE_NR;
+	s->shm_id = b->file != NULL ? bypass_segment_id_locked(h->node->vol->d, b->segment) : -1;
 	s->user = h->user;
 	s->session = o->session;
 	s->since_ns = o->since_ns;

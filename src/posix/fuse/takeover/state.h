@@ -18,6 +18,7 @@ enum record_kind {
 	RECORD_NODE,
 	RECORD_HANDLE,
 	RECORD_LOCK,
+	RECORD_GUEST,
 	RECORD_REQUEST
 };
 
@@ -55,10 +56,17 @@ struct saved_handle {
 	uint64_t fh, node_id, opened_ns;
 	int32_t flags, opener, err;
 	uint32_t file_idx; /* of its record for the interception libraries, or IL_FILE_NR */
+	int32_t shm_id;    /* of the segment that has this record */
 	uint8_t user, loss;
 	bool direct, locked, told;
 	uint64_t session, since_ns, lost_ns, keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;
+};
+
+struct saved_guest {
+	struct record head;
+	uint32_t uid;
+	int32_t shm_id;
 };
 
 struct saved_lock {
@@ -97,7 +105,7 @@ struct state {
 
 	_Atomic uint32_t used_bytes, fh_serial;
 	uint32_t home, start_nr;
-	int32_t device_fd, shm_id;
+	int32_t device_fd, shm_id, state_shm_id;
 	uint32_t il_version;
 	_Atomic int32_t keeper;
 	_Atomic bool ending; /* dfuse was told to unmount */

@@ -1,0 +1,236 @@
+/*
+ * The memory that dfuse shares with the interception libraries.
+ *
+ * Whoever writes a segment can disturb the files that it describes. Each guest of a mount for
+ * several users therefore gets a segment of their own, which describes only files that they have
+ * opened.
+ */
+#include <stdlib.h>
+#include <sys/random.h>
+#include <sys/shm.h>
+#include <unistd.h>
+
+#include "posix/fuse/takeover/takeover.h"
+
+enum { GUEST_MAX = 1024 };
+
+struct guest {
+	struct guest *next;
+	uid_t uid;
+	int shm_id;
+	struct il_shared *shared;
+};
+
+/* The segment is marked for removal at once, so it goes with its last user, however that ends. */
+static void *
+segment_create(size_t bytes, uid_t uid, mode_t mode, uint64_t cookie, int *ret_id)
+{
+	struct shmid_ds ds = {.shm_perm = {.uid = uid, .gid = getegid(), .mode = mode}};
+	int id = shmget(IPC_PRIVATE, bytes, IPC_CREAT | SHM_NORESERVE | 0600);
+	uint64_t *segment;
+
+	if (id < 0)
+		return NULL;
+	segment = shmat(id, NULL, 0);
+	shmctl(id, IPC_RMID, NULL);
+	if ((intptr_t)segment == -1)
+		return NULL;
+	if (shmctl(id, IPC_SET, &ds) != 0) {
+		shmdt(segment);
+		return NULL;
+	}
+	*segment = cookie;
+	*ret_id = id;
+	return segment;
+}
+
+/* cookie may be NULL. The id of a segment that nobody has kept may name another by now. */
+static void *
+segment_attach(int id, size_t bytes, const uint64_t *cookie)
+{
+	uint64_t *segment = shmat(id, NULL, 0);
+	struct shmid_ds ds;
+
+	if ((intptr_t)segment == -1)
+		return NULL;
+	if (shmctl(id, IPC_STAT, &ds) == 0 && ds.shm_segsz == bytes &&
+	    ds.shm_perm.cuid == geteuid() && (cookie == NULL || *segment == *cookie))
+		return segment;
+	shmdt(segment);
+	return NULL;
+}
+
+static void
+guests_inherit(struct bypass *b)
+{
+	for (struct saved_guest *s = NULL; (s = record_next(s, RECORD_GUEST)) != NULL;) {
+		struct il_shared *shared =
+		    segment_attach(s->shm_id, sizeof(*shared), &b->state->cookie);
+		struct guest *g = shared != NULL ? malloc(sizeof(*g)) : NULL;
+
+		if (g == NULL) {
+			record_free(s);
+			continue;
+		}
+		*g = (struct guest){
+		    .next = b->guests, .uid = s->uid, .shm_id = s->shm_id, .shared = shared};
+		b->guests = g;
+	}
+}
+
+/* A library may be in the middle of a call, so a successor uses the same memory if it can. */
+static bool
+segments_inherit(struct bypass *b)
+{
+	b->shm_id = state_get()->shm_id;
+	b->state_shm_id = state_get()->state_shm_id;
+	b->state = segment_attach(b->state_shm_id, sizeof(*b->state), NULL);
+	if (b->state != NULL)
+		b->shared = segment_attach(b->shm_id, sizeof(*b->shared), &b->state->cookie);
+	if (b->state == NULL || b->shared == NULL)
+		return false;
+	b->state->unmounted = true;
+	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
+		pthread_mutex_consistent(&b->state->alive);
+	b->state->unstored_nr = 0;
+	b->shared->dir_version++;
+	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
+		b->shared->busy_nr[i] = 0;
+	guests_inherit(b);
+	return true;
+}
+
+/* Until now, free_files has had a mark for each record that is in use. */
+void
+bypass_resumed(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+
+	if (b->shared == NULL)
+		return;
+	dfuse_lock(d);
+	for (uint32_t i = 0; i < b->file_nr; i++)
+		if (!b->free_files[i])
+			b->free_files[b->free_nr++] = i;
+	bypass_holders_changed_locked(d);
+	bypass_losses_changed_locked(d);
+	dfuse_unlock(d);
+	b->state->unmounted = false;
+}
+
+int
+bypass_segment_id_locked(const struct dfuse *d, const struct il_shared *segment)
+{
+	for (const struct guest *g = d->bypass.guests; g != NULL; g = g->next)
+		if (g->shared == segment)
+			return g->shm_id;
+	return d->bypass.shm_id;
+}
+
+struct il_shared *
+bypass_segment_by_id_locked(const struct dfuse *d, int id)
+{
+	for (const struct guest *g = d->bypass.guests; g != NULL; g = g->next)
+		if (g->shm_id == id)
+			return g->shared;
+	return id == d->bypass.shm_id ? d->bypass.shared : NULL;
+}
+
+void
+bypass_init(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+	pthread_mutexattr_t attr;
+	uint64_t cookie;
+
+	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
+	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie))
+		return;
+	if (state_get()->il_version == IL_VERSION && segments_inherit(b))
+		return;
+	b->state = segment_create(sizeof(*b->state), d->uid, 0644, cookie, &b->state_shm_id);
+	if (b->state == NULL)
+		return;
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
+	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
+	pthread_mutex_init(&b->state->alive, &attr);
+	pthread_mutexattr_destroy(&attr);
+	pthread_mutex_lock(&b->state->alive);
+	b->shared = segment_create(sizeof(*b->shared), d->uid, 0600, cookie, &b->shm_id);
+	state_get()->shm_id = b->shm_id;
+	state_get()->state_shm_id = b->state_shm_id;
+	state_get()->il_version = b->shared != NULL ? IL_VERSION : 0;
+}
+
+void
+bypass_fini(struct dfuse *d)
+{
+	struct bypass *b = &d->bypass;
+
+	for (struct guest *g = b->guests, *next; g != NULL; g = next) {
+		next = g->next;
+		shmdt(g->shared);
+		free(g);
+	}
+	if (b->shared != NULL)
+		shmdt(b->shared);
+	if (b->state != NULL) {
+		pthread_mutex_unlock(&b->state->alive);
+		shmdt(b->state);
+	}
+	free(b->free_files);
+	*b = (struct bypass){0};
+}
+
+static void
+guest_save(const struct guest *g)
+{
+	struct saved_guest *s = record_alloc(sizeof(*s));
+
+	if (s == NULL)
+		return;
+	s->uid = g->uid;
+	s->shm_id = g->shm_id;
+	s->head.kind = RECORD_GUEST;
+}
+
+static const struct guest *
+guest_get_locked(struct bypass *b, uid_t uid, bool create)
+{
+	uint32_t nr = 0;
+	struct guest *g;
+
+	for (g = b->guests; g != NULL && g->uid != uid; g = g->next)
+		nr++;
+	if (g != NULL || !create || nr == GUEST_MAX || (g = malloc(sizeof(*g))) == NULL)
+		return g;
+	*g = (struct guest){.next = b->guests, .uid = uid};
+	g->shared = segment_create(sizeof(*g->shared), uid, 0600, b->state->cookie, &g->shm_id);
+	if (g->shared != NULL) {
+		guest_save(g);
+		return b->guests = g;
+	}
+	free(g);
+	return NULL;
+}
+
+/* A guest's own handles would show the present state of a mounted snapshot. */
+struct il_shared *
+bypass_segment(fuse_req_t req, int *ret_id)
+{
+	struct dfuse *d = dfuse_of(req);
+	const struct guest owner = {.shm_id = d->bypass.shm_id, .shared = d->bypass.shared};
+	const struct guest *g = &owner;
+
+	if (!bypass_allowed(req)) {
+		if (owner.shared == NULL || d->home->dfs == NULL || d->home->dfs->epoch != 0)
+			return NULL;
+		dfuse_lock(d);
+		g = guest_get_locked(&d->bypass, fuse_req_ctx(req)->uid, ret_id != NULL);
+		dfuse_unlock(d);
+	}
+	if (g != NULL && ret_id != NULL)
+		*ret_id = g->shm_id;
+	return g != NULL ? g->shared : NULL;
+}
