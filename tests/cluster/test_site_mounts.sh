@@ -152,10 +152,11 @@ user_namespace() {
 	boxed env LD_PRELOAD="$pil4dfs" D_IL_MOUNT_POINT=/none D_IL_POOL=tank D_IL_CONTAINER=boxed \
 		bash -exc 'echo a >/none/by_library; mv /none/foreign /none/moved; ! touch /none/of_root/file'
 	boxed unshare --map-user=7 --map-group=7 daos filesystem copy --src /etc/passwd --dst daos://tank/boxed/
-	[ "$(stat -c %U:%G boxed boxed/{by_mount,by_library,passwd} | uniq)" = "$user1:$user1" ]
+	boxed daos filesystem copy --src /etc/group --dst daos://tank/boxed/ # its owner is not mapped
+	[ "$(stat -c %U:%G boxed boxed/{by_mount,by_library,passwd,group} | uniq)" = "$user1:$user1" ]
 	[ "$(stat -c %u:%g boxed/moved)" = 0:0 ]
 	getfacl boxed/by_mount | grep "user:$user1:r"
-	[ "$(boxed daos filesystem find daos://tank/boxed -type f -uid 0 | wc -l)" = 3 ]
+	[ "$(boxed daos filesystem find daos://tank/boxed -type f -uid 0 | wc -l)" = 4 ]
 	unmount "$work/boxed"
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/s3/s3.h"
+#include "client/dfs/attr/idmap.h"
 
 enum { GROUPS_MAX = 1024 };
 
@@ -29,19 +30,19 @@ in_group(gid_t gid)
 	return false;
 }
 
-/* As with cp -p: only root gives files away, and set-id bits stay only with their id. */
+/* As with cp -p: only root gives files away, to owners that its user namespace maps, and set-id
+ * bits stay only with their id. */
 static struct stat
 attrs_wanted(const struct stat *src)
 {
 	struct stat st = *src;
 
-	if (geteuid() == 0)
-		return st;
-	if (st.st_uid != geteuid()) {
+	if (geteuid() == 0 ? !dfs_id_is_mapped(ID_USER, st.st_uid) : st.st_uid != geteuid()) {
 		st.st_uid = geteuid();
 		st.st_mode &= ~S_ISUID;
 	}
-	if (st.st_gid != getegid() && !in_group(st.st_gid)) {
+	if (!dfs_id_is_mapped(ID_GROUP, st.st_gid) ||
+	    (geteuid() != 0 && st.st_gid != getegid() && !in_group(st.st_gid))) {
 		st.st_gid = getegid();
 		st.st_mode &= ~S_ISGID;
 	}

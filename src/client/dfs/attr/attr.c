@@ -149,8 +149,8 @@ change(dfs_t *dfs, dfs_obj_t *obj, const struct stat *st, int flags, bool measur
 
 	if ((flags & DFS_SET_ATTR_MODE) != 0 && type != 0 && type != (obj->mode & S_IFMT))
 		return EINVAL;
-	if (((flags & DFS_SET_ATTR_UID) != 0 && !id_is_mapped(ID_USER, st->st_uid)) ||
-	    ((flags & DFS_SET_ATTR_GID) != 0 && !id_is_mapped(ID_GROUP, st->st_gid)))
+	if (((flags & DFS_SET_ATTR_UID) != 0 && !dfs_id_is_mapped(ID_USER, st->st_uid)) ||
+	    ((flags & DFS_SET_ATTR_GID) != 0 && !dfs_id_is_mapped(ID_GROUP, st->st_gid)))
 		return EINVAL;
 	if ((flags & DFS_SET_ATTR_MTIME) != 0)
 		return change_time(&c);

@@ -61,7 +61,7 @@ id_to_stored(enum id_kind kind, uint32_t id)
 }
 
 bool
-id_is_mapped(enum id_kind kind, uint32_t id)
+dfs_id_is_mapped(enum id_kind kind, uint32_t id)
 {
 	return maps[kind].range_nr == 0 || cross(&maps[kind], INSIDE, &id);
 }
@@ -69,7 +69,7 @@ id_is_mapped(enum id_kind kind, uint32_t id)
 uint32_t
 id_shown(enum id_kind kind, uint32_t id)
 {
-	return id_is_mapped(kind, id) ? id : NOBODY;
+	return dfs_id_is_mapped(kind, id) ? id : NOBODY;
 }
 
 bool

@@ -17,7 +17,7 @@ int idmap_init(void);
 bool idmap_is_identity(void);
 uint32_t id_from_stored(enum id_kind kind, uint32_t id);
 uint32_t id_to_stored(enum id_kind kind, uint32_t id);
-bool id_is_mapped(enum id_kind kind, uint32_t id);
+__attribute__((visibility("default"))) bool dfs_id_is_mapped(enum id_kind kind, uint32_t id);
 /* As stat shows it: the id, or that of nobody. */
 uint32_t id_shown(enum id_kind kind, uint32_t id);
 /* Apply one of the two permutations to the ids in a POSIX ACL (acl.c). */

@@ -80,7 +80,7 @@ user_capable(const dfs_t *dfs, int capability, bool real)
 static bool
 owners_are_mapped(const struct dfs_entry *e)
 {
-	return id_is_mapped(ID_USER, e->uid) && id_is_mapped(ID_GROUP, e->gid);
+	return dfs_id_is_mapped(ID_USER, e->uid) && dfs_id_is_mapped(ID_GROUP, e->gid);
 }
 
 /* An inode that is gone is judged by what it was. */
@@ -104,7 +104,7 @@ static bool
 acts_as_owner(const dfs_t *dfs, const struct dfs_entry *e)
 {
 	return e->uid == user_uid(dfs, false) ||
-	       (id_is_mapped(ID_USER, e->uid) && user_capable(dfs, CAP_FOWNER, false));
+	       (dfs_id_is_mapped(ID_USER, e->uid) && user_capable(dfs, CAP_FOWNER, false));
 }
 
 bool
