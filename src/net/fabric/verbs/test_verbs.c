@@ -370,6 +370,26 @@ body_libfabric(struct rig *r)
 }
 
 static void
+body_idle(struct rig *r)
+{
+	const struct verbs_net *client = verbs_of(r->client_net);
+
+	verbs_of(r->server_net)->idle_ns = 200 * VERBS_MS;
+	for (uint32_t round = 0; round < 2; round++) {
+		for (uint32_t i = 0; i < 600 && client->conn_nr > 0; i++)
+			co_sleep_ns(100 * VERBS_MS);
+		assert_int_equal(client->conn_nr, 0);
+		assert_int_equal(t_check_echo(&r->c, 1, 0), 0);
+	}
+}
+
+static void
+test_idle(void **state)
+{
+	rig_run(&(struct rig){.body = body_idle});
+}
+
+static void
 test_libfabric(void **state)
 {
 	rig_run(&(struct rig){.body = body_libfabric, .libfabric_client = true});
@@ -384,6 +404,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_counts),        cmocka_unit_test(test_late),
 	    cmocka_unit_test(test_little_memory), cmocka_unit_test(test_bound),
 	    cmocka_unit_test(test_crossing),      cmocka_unit_test(test_libfabric),
+	    cmocka_unit_test(test_idle),
 	};
 
 	if (argc == 2)

@@ -75,7 +75,10 @@ conn_create(struct verbs_ep *ep, const union ip_addr *addr, enum verbs_state sta
 	conn->indexed = verbs_conn_to(ep, addr) == NULL;
 	if (conn->indexed)
 		htable_insert(&ep->conns_by_addr, &conn->addr_node, ip_hash(addr));
+	conn->used_ns = conn->since_ns;
 	ep->conn_nr++;
+	if (!ep->bounded)
+		verbs_ep_wake_in(ep, LINGER_MS * VERBS_MS); /* for verbs_sweep() */
 	ep->net->conn_nr += ep->bounded;
 	return conn;
 }
@@ -83,6 +86,8 @@ conn_create(struct verbs_ep *ep, const union ip_addr *addr, enum verbs_state sta
 void
 verbs_conn_used(struct verbs_conn *conn)
 {
+	conn->used_ns = xs_now_ns(conn->ep->base.xs);
+	conn->checking = false;
 	list_del(&conn->link);
 	list_push_back(&conn->ep->conns, &conn->link);
 }
@@ -127,7 +132,7 @@ conn_fail(struct verbs_conn *conn)
 {
 	if (conn->state == VERBS_RESOLVING || conn->state == VERBS_REQUESTED)
 		verbs_peers_refused(conn);
-	verbs_conn_close(conn, true);
+	verbs_conn_close(conn, !conn->checking);
 }
 
 void
@@ -428,5 +433,7 @@ verbs_cm_drain(struct verbs_ep *ep)
 
 	for (; nr < EVENT_BATCH && ep->lib->get_cm_event(ep->port.channel, &event) == 0; nr++)
 		event_take(ep, event);
+	if (nr < EVENT_BATCH)
+		ep->cm_empty_ns = xs_now_ns(ep->base.xs);
 	return nr;
 }

@@ -105,6 +105,7 @@ ep_timer(struct xs_timer *timer)
 
 	(void)verbs_cq_drain(ep, ep->cq_depth);
 	news_tell(ep);
+	verbs_sweep(ep);
 	verbs_conns_reap(ep, false);
 }
 
@@ -157,6 +158,7 @@ ep_close(struct fab_ep *base)
 	htable_fini(&ep->conns_by_qp);
 	htable_fini(&ep->peers);
 	ep->net->ep_nr -= ep->bounded;
+	ep->net->server_nr -= !ep->bounded;
 	free(ep);
 }
 
@@ -277,6 +279,7 @@ ep_init(struct verbs_ep *ep, struct verbs_net *net, const struct fab_ep_conf *co
 	ep->instance = (uint32_t)random % UINT32_MAX + 1;
 	ep->window = (uint32_t)(random >> 32);
 	net->ep_nr += ep->bounded;
+	net->server_nr += !ep->bounded;
 	sizes = sizes_for(ep);
 	ep->send_depth = sizes->send_depth;
 	verbs_pool_init(&ep->rx, VERBS_SEG_BYTES, sizes->rx, sizes->rx);

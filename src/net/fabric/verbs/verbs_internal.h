@@ -28,6 +28,8 @@ enum {
 	VERBS_STAGE_BYTES = 1 << 20, /* the longest transfer */
 	VERBS_CONN_RMA_MAX = 8,      /* transfers posted to one connection */
 	VERBS_CQ_BATCH = 32,
+	VERBS_SERVED_AUTO = 1 << 17, /* of an engine */
+	VERBS_IDLE_MS = 30000,
 	VERBS_CONNS_AUTO = 8192, /* of a client; they take no descriptors */
 };
 
@@ -73,6 +75,9 @@ struct verbs_net {
 	uint32_t conn_max; /* these three concern the bounded endpoints; 0 = no bound */
 	_Atomic uint32_t conn_nr;
 	_Atomic uint32_t ep_nr;
+	uint32_t served_max; /* the other endpoints have equal shares of it; 0 = no bound */
+	_Atomic uint32_t server_nr;
+	uint64_t idle_ns;
 };
 
 /* A received message. */
@@ -128,8 +133,10 @@ struct verbs_conn {
 	union ip_addr addr; /* where the other endpoint listens */
 	struct verbs_hello theirs;
 	enum verbs_state state;
-	bool indexed; /* false once closed, and for the accepting end of a connection to itself */
-	bool lost;    /* closed, and the owner is still to be told */
+	bool indexed;  /* false once closed, and for the accepting end of a connection to itself */
+	bool lost;     /* closed, and the owner is still to be told */
+	bool checking; /* a message waits until the events say whether it is still open */
+	uint64_t used_ns;
 	uint64_t serial;
 	uint64_t since_ns; /* in this state */
 	struct rdma_cm_id *id;
@@ -181,6 +188,7 @@ struct verbs_ep {
 	struct xs_source cq_source, cm_source;
 	bool polled; /* the sources are in the event loop */
 	struct rare_poll cm_poll;
+	uint64_t cm_empty_ns; /* when no event was left */
 	struct xs_timer timer;
 
 	struct list conns;  /* the least recently used first */
@@ -260,6 +268,8 @@ int verbs_peer_reset(struct fab_ep *base, struct fab_peer *peer);
 void verbs_peer_renew(struct fab_ep *base, struct fab_peer *peer);
 /* The connection that is ready for the peer. Results as fab_send(). */
 int verbs_peer_conn(struct verbs_ep *ep, struct fab_peer *peer, struct verbs_conn **ret_conn);
+/* A server closes its idle connections, and those beyond its share, and sets its timer. */
+void verbs_sweep(struct verbs_ep *ep);
 void verbs_peers_refused(const struct verbs_conn *conn);
 void verbs_peers_tell_lost(const struct verbs_conn *conn);
 

@@ -1,5 +1,5 @@
 /*
- * Which connection leads to a peer, and the bound on the connections of a client process.
+ * Which connection leads to a peer, and the bound on the connections of a process.
  *
  * A peer with a port publishes where it listens (ofi_address.c). That changes with each start, so
  * it is looked up before every new connection. The bound works as in tcp_bound.c.
@@ -12,7 +12,9 @@
 
 enum {
 	CONNS_ALWAYS = 8,
-	LOOKUP_MAX = 64, /* under way at a time; each takes a descriptor */
+	CHECK_MS = 50,
+	UNUSED_MS = 2 * CHECK_MS, /* before a server closes a connection for the bound */
+	LOOKUP_MAX = 64,          /* under way at a time; each takes a descriptor */
 	LOOKUP_STALE_MS = 100,
 };
 
@@ -174,6 +176,55 @@ make_room(struct verbs_ep *ep)
 	return true;
 }
 
+static bool
+unused_for(const struct verbs_conn *conn, uint64_t ns)
+{
+	return xs_now_ns(conn->ep->base.xs) >= conn->used_ns + ns;
+}
+
+static uint64_t
+idle_limit_ns(const struct verbs_ep *ep)
+{
+	const struct verbs_net *net = ep->net;
+	bool over = net->served_max != 0 && ep->conn_nr > CONNS_ALWAYS &&
+		    ep->conn_nr > net->served_max / net->server_nr;
+
+	return over ? UNUSED_MS * VERBS_MS : net->idle_ns;
+}
+
+void
+verbs_sweep(struct verbs_ep *ep)
+{
+	struct list *pos, *next;
+
+	if (ep->bounded || ep->conn_nr == 0)
+		return;
+	list_for_each_safe (pos, next, &ep->conns) {
+		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
+
+		if (!unused_for(conn, idle_limit_ns(ep)))
+			break;
+		if (is_idle(conn))
+			verbs_conn_close(conn, false);
+	}
+	verbs_ep_wake_in(ep, idle_limit_ns(ep) / 2);
+}
+
+/* An idle client has not read the events that say which connections the servers have closed. */
+static bool
+check_begin(struct verbs_conn *conn)
+{
+	struct verbs_ep *ep = conn->ep;
+
+	if (!ep->bounded || !unused_for(conn, CHECK_MS * VERBS_MS) ||
+	    xs_now_ns(ep->base.xs) < ep->cm_empty_ns + CHECK_MS * VERBS_MS)
+		return false;
+	conn->checking = true;
+	ep->cm_poll.slept = true;
+	ep->news = true;
+	return true;
+}
+
 /* --- connections --- */
 
 static int
@@ -201,7 +252,7 @@ verbs_peer_conn(struct verbs_ep *ep, struct fab_peer *peer, struct verbs_conn **
 			return rc;
 		conn = conn_of(ep, peer);
 	}
-	if (conn->state != VERBS_READY)
+	if (conn->state != VERBS_READY || check_begin(conn))
 		return -DER_AGAIN;
 	peer->refused = false;
 	*ret_conn = conn;
