@@ -7,7 +7,7 @@ full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_p
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
-full_tests delegs_regained delegs_renames_when_full
+full_tests delegs_removed_directory delegs_regained delegs_renames_when_full
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -541,4 +541,18 @@ delegs_server_restart() { # the engines lose their tables while changes are dela
 	for i in 1 2 3 4 5 6; do diff -r --no-dereference "$small_tree" "$mnt/copy$i"; done
 	sync steady
 	unmount "$work/steady"
+}
+
+delegs_removed_directory() { # its descriptor still takes attributes
+	mount_as remover tank home
+	python3 -c 'import os, sys
+for remover in sys.argv[1:]:
+    os.mkdir(sys.argv[1] + "/brief")
+    fd = os.open(sys.argv[1] + "/brief", os.O_RDONLY)
+    os.rmdir(remover + "/brief")
+    os.fchown(fd, -1, 1917)
+    os.fchmod(fd, 0o711)
+    os.utime(fd, (5, 7))
+    st = os.fstat(fd)
+    assert (st.st_gid, st.st_mode & 0o777, st.st_mtime, st.st_nlink) == (1917, 0o711, 7, 0), st' "$mnt" remover
 }

@@ -1,6 +1,7 @@
 /* Attributes: getattr, setattr, statfs. */
 #include <time.h>
 
+#include "client/dfs/attr/removed.h"
 #include "client/dfs/share/set_id.h"
 #include "posix/fuse/kept.h"
 
@@ -411,6 +412,8 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 
 	flags |= owner_flag(req, n, to_set, &st);
 	rc = change_result(req, n, attrs_set(n, &st, flags));
+	if (rc == ENOENT)
+		rc = dfs_removed_setattr(n->obj, &st, flags);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;

@@ -9,6 +9,7 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/attr/removed.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/share/set_id.h"
 
@@ -61,6 +62,22 @@ attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed)
 	if ((flags & DFS_SET_ATTR_MTIME) != 0)
 		mtime_set(ed, st->st_mtim, changed);
 	return 0;
+}
+
+int
+dfs_removed_setattr(dfs_obj_t *obj, const struct stat *st, int flags)
+{
+	struct dfs_inode *inode = obj->inode;
+	struct edit ed = {.dfs = obj->dfs, .e = inode_entry(inode)};
+	bool removed;
+
+	ed.now = ctime_next(&ed.e);
+	dfs_lock(DFS_LOCK_INODES);
+	removed = inode->gone && S_ISDIR(inode->type);
+	if (removed && attrs_apply(&ed, st, flags, inode->measure.changed) == 0)
+		inode->e = ed.e;
+	dfs_unlock(DFS_LOCK_INODES);
+	return removed ? 0 : ENOENT;
 }
 
 struct change {
