@@ -102,7 +102,7 @@ test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', depe
 test_sim_moments = executable('test_sim_moments', 'scenarios/moments/test_moments.c', 'scenarios/moments/coded.c', 'scenarios/moments/damage.c', 'scenarios/moments/large.c', 'scenarios/moments/load.c', 'scenarios/moments/move.c',
     'scenarios/moments/memory.c', 'scenarios/moments/missed.c', 'scenarios/moments/order.c', 'scenarios/moments/return.c', 'scenarios/moments/snapshot.c',
     'scenarios/moments/parity.c', 'scenarios/moments/partial.c', 'scenarios/moments/size.c', 'scenarios/moments/stage.c',
-    'scenarios/moments/clock.c', 'scenarios/moments/past.c',
+    'scenarios/moments/clock.c', 'scenarios/moments/coordinator.c', 'scenarios/moments/past.c',
     dependencies: sim_cluster_dep)
 test('sim_moments', test_sim_moments, env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_overloaded', test_sim_moments, args: 'overloaded', env: unperturbed, suite: ['sim', 'full'], timeout: 1200)

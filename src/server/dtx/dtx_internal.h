@@ -96,9 +96,12 @@ void dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t targe
 /* The same for a change that can wait for the next prepare request to that target. */
 void dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 		    const struct dtx_ref *ref);
-/* Take the commits that go in front of such a request. Returns their length, which may be 0. */
-size_t dtx_tell_along(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
-		      uint8_t *buf, size_t room);
+/* rpc_call_send() for such a request, with the waiting commits in front. first is the free piece
+ * before the call's body. */
+int co_fn dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+			   struct rpc_peer *peer, struct rpc_call *call, struct iovec *first);
+/* Has the pool FEAT_LEAN_WRITES? */
+bool dtx_is_lean(const struct cont_shard *cont);
 void dtx_tell_now(struct dtx_svc *svc);
 void co_fn dtx_tell_run(struct dtx_svc *svc);
 /* Tell all that is left; waits a moment for it to arrive. */

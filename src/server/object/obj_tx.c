@@ -634,6 +634,7 @@ commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 		    .map_ver = tx->plan->map_ver,
 		    .ops = w.ops,
 		    .op_nr = w.op_nr,
+		    .own = true,
 		};
 
 		rc = tx_keep(cm->svc->dtx, tx->c.cont, &k, ret_clock);
@@ -862,12 +863,16 @@ obj_tx_prepare_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	uint64_t clock = 0;
+	struct dtx_commits commits;
 	struct tx_msg m;
 	int rc;
 
-	rc = tx_msg_decode(in->body, in->body_len, &m);
+	dtx_commits_decode(in->body, in->body_len, &commits);
+	rc = tx_msg_decode(commits.rest, commits.rest_len, &m);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
+	if (rc == 0)
+		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
 	if (rc == 0)
 		rc = prepare_serve(svc, in, &m, cont, &clock);
 	if (rc == 0)

@@ -73,8 +73,12 @@ gets_lost(const struct sim_net_msg *msg, void *arg)
 	if (msg->to_node != DEAF || wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
 		return false;
 	while (wire_frame_next(&pkt, &f, &known) == 1) {
-		if (f.type == WIRE_REQUEST && f.opc_status == OPC_TX_PREPARE &&
-		    tx_msg_decode(f.body, f.body_len, &m) == 0 && m.op_nr > 0) {
+		struct dtx_commits commits;
+
+		if (f.type != WIRE_REQUEST || f.opc_status != OPC_TX_PREPARE)
+			continue;
+		dtx_commits_decode(f.body, f.body_len, &commits);
+		if (tx_msg_decode(commits.rest, commits.rest_len, &m) == 0 && m.op_nr > 0) {
 			s->lost_nr++;
 			return true;
 		}

@@ -86,6 +86,7 @@ struct tx_keep {
 	uint32_t map_ver; /* the coordinator's */
 	struct vos_op *ops;
 	uint32_t op_nr;
+	bool own; /* of the coordinator, which waits for its log in tx_lead() */
 };
 /* Keep the changes as an intent. *ret_clock: for -DER_TX_RESTART, what would do. */
 int co_fn tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k,
@@ -95,6 +96,8 @@ int co_fn tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_
 
 /* Who decides about a transaction, by this map: a target id, or PLACE_NONE. */
 uint32_t tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len);
+/* The coordinator calls this before it tells anybody to abort the attempt that it holds. */
+int co_fn tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id);
 /* Decide one that is found here as an intent. 0: it is decided, or there is none; *ret_tx false: it
  * is no transaction. leading: by who carries it through here, between two attempts. -DER_AGAIN. */
 int co_fn tx_adopt(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_id *id,

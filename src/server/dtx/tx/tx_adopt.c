@@ -2,10 +2,10 @@
  * Attempts at transactions that their coordinator did not commit: it gave them up, was restarted in
  * the middle, or is away.
  *
- * The coordinator commits its own intent first and drops it last. So if it is there and has one,
- * the attempt was not committed and is aborted.
+ * The coordinator marks its own intent as abandoned before it tells anybody to abort, and drops it
+ * last. So if it is there and has such an intent, the attempt is aborted.
  *
- * If it is away, their fate follows from what those who were asked to keep changes have of the
+ * Otherwise their fate follows from what those who were asked to keep changes have of the
  * attempt, as that of a single change does (dtx_adopt.c). The coordinator commits only what all of
  * them hold, after all reads were found to hold. So one that does not have it, and would, is proof
  * that it was not committed; and what everybody has that can be asked may have been, so it is.
@@ -26,7 +26,7 @@
 #include "server/dtx/dtx_vote.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
-#include "store/vos/vos.h"
+#include "store/vos/dtx/vos_coordinator.h"
 
 static bool
 lacks_nothing(const struct map_target *t)
@@ -82,6 +82,7 @@ struct orphan {
 	struct vos_dtx_id id;
 	bool found, is_tx;
 	bool begun_here; /* we are its coordinator */
+	bool abandoned;  /* and know that we have not committed it */
 	struct dtx_ref ref;
 	uint32_t map_ver;
 	uint8_t *who;
@@ -253,8 +254,7 @@ fate_of_group(const struct orphan *o, uint32_t *i)
 static enum fate
 fate_of(const struct orphan *o)
 {
-	/* The coordinator has not committed what it still holds. */
-	enum fate fate = o->begun_here ? FATE_ABORT : FATE_COMMIT;
+	enum fate fate = o->abandoned ? FATE_ABORT : FATE_COMMIT;
 
 	for (uint32_t i = 0; i < o->nr; i++)
 		if (o->fellows[i].state == DTX_ST_COMMITTED)
@@ -262,6 +262,15 @@ fate_of(const struct orphan *o)
 	for (uint32_t i = 0; i < o->who_len / sizeof(uint32_t); i++)
 		fate = later(fate, fate_of_group(o, &i));
 	return fate;
+}
+
+int co_fn
+tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id)
+{
+	struct vos_cont *vos = NULL;
+	int rc = dtx_is_lean(cont) ? cont_vos(cont, false, &vos) : 0;
+
+	return rc != 0 || vos == NULL ? rc : vos_dtx_abandon(vos, id);
 }
 
 static int co_fn
@@ -277,9 +286,12 @@ decide(struct orphan *o)
 		if (dtx_is_self(svc, o->cont, o->fellows[i].t.id))
 			o->fellows[i].state = DTX_ST_PREPARED;
 	/* A coordinator that was there ever since need not ask. */
-	if (!o->begun_here || o->ref.map_ver < o->fellows[0].t.up_ver)
+	if (!o->abandoned || o->ref.map_ver < o->fellows[0].t.up_ver)
 		(void)fellows_call(o, DTX_COLLECT);
 	fate = fate_of(o);
+	if (fate == FATE_ABORT && o->begun_here &&
+	    (o->cont->pool->map_ver != o->map_ver || tx_abandon(o->cont, &o->id) != 0))
+		return -DER_AGAIN;
 	/* Ours is the last to go: until then somebody knows that it is not decided. */
 	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
 	    (fate == FATE_ABORT && !fellows_call(o, DTX_ABORT)))
@@ -348,7 +360,8 @@ adopt(struct orphan *o, bool leading)
 	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, orphan_see, o);
 	if (rc != 0 || !o->found || !o->is_tx)
 		return rc;
-	if (o->who == NULL || o->cont->pool->map == NULL)
+	if (vos_dtx_is_abandoned(vos, &o->id, &o->abandoned) != 0 || o->who == NULL ||
+	    o->cont->pool->map == NULL)
 		return -DER_AGAIN;
 	/* An attempt under way here may still be decided by who began it. */
 	if (!leading && dtx_active_find(o->svc, o->cont, o->id.client, o->id.seq) != NULL)
@@ -357,6 +370,8 @@ adopt(struct orphan *o, bool leading)
 	if (!dtx_is_self(o->svc, o->cont, tx_decider(o->cont, o->who, o->who_len)))
 		return -DER_AGAIN;
 	o->begun_here = dtx_is_self(o->svc, o->cont, tx_who_at(o->who, 0));
+	/* In an older pool the coordinator's commit is durable before it counts. */
+	o->abandoned |= o->begun_here && !dtx_is_lean(o->cont);
 	rc = fellows_make(o);
 	return rc != 0 ? rc : decide(o);
 }

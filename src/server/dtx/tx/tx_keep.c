@@ -17,7 +17,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
-#include "store/vos/vos.h"
+#include "store/vos/dtx/vos_coordinator.h"
 
 enum {
 	WAIT_MS = 300, /* for what is undecided */
@@ -210,8 +210,8 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		rc = cont_vos(cont, true, &vos);
 		if (rc != 0)
 			return rc;
-		rc = vos_dtx_prepare(vos, &ref, head->low_seq, k->who, k->who_len, k->ops, k->op_nr,
-				     &conflict);
+		rc = (k->own && dtx_is_lean(cont) ? vos_dtx_prepare_unsynced : vos_dtx_prepare)(
+		    vos, &ref, head->low_seq, k->who, k->who_len, k->ops, k->op_nr, &conflict);
 	} while (rc == -DER_INPROGRESS && (rc = wait_for(&wait, &conflict)) == 0);
 	if (rc != 0)
 		dtx_log_state(&ref, "kept", rc);

@@ -2,15 +2,10 @@
  * The coordinator of a transaction: admission, attempts, decision. The steps of README.md,
  * "The path of a transaction".
  *
- * Each attempt has three rounds: what was read is looked at again by one member each, while the
- * others put up fences; the coordinator keeps its own part as an intent; all others keep theirs. So
- * whoever finds that everybody holds the attempt (tx_adopt.c) knows that nothing spoke against it,
- * even if some of them cannot be asked any more. Committing the coordinator's own intent is the
- * decision.
- *
- * The coordinator's intent is the first to be there and the last to go. In between it answers no
- * read as if nothing had been begun, not even after a restart; so those reads stay true if it is
- * away and others commit what they hold.
+ * One member of each group validates the reads, while the others record read timestamps. The
+ * coordinator then prepares its own part, and the others prepare theirs while its log is written.
+ * So whoever finds that everybody holds the attempt (tx_adopt.c) knows that nothing spoke against
+ * it, and commits it. The coordinator's own commit therefore need not be durable.
  */
 #define LOG_FACILITY "dtx"
 
@@ -126,7 +121,7 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 {
 	struct attempt *at = m->at;
 	struct iovec data = {.iov_base = list->base, .iov_len = list->len};
-	struct iovec body[2];
+	struct iovec pieces[3], *body = pieces + 1;
 	struct rpc_call call = {
 	    .opc = OPC_TX_PREPARE,
 	    .map_ver = at->tx->plan->map_ver,
@@ -156,7 +151,8 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 	rc = codec_wr_err(&w);
 	body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 	if (rc == 0)
-		rc = rpc_call_send(at->svc->ep, peer, &call);
+		rc = dtx_prepare_send(at->svc, at->tx->c.cont, m->part->target_id, peer, &call,
+				      pieces);
 	codec_wr_fini(&w);
 	rpc_bulk_destroy(bulk);
 	if (rc != 0)
@@ -198,12 +194,22 @@ is_own(const struct member *m)
 }
 
 static int co_fn
+own_vote(struct attempt *at)
+{
+	struct obj_head head = head_of(at);
+	struct vos_cont *vos;
+
+	if (at->reads)
+		return at->tx->check(at->tx, &head);
+	return cont_vos(at->tx->c.cont, true, &vos) == 0 && vos_dtx_sync(vos) == 0 ? 0 : -DER_AGAIN;
+}
+
+static int co_fn
 member_run(void *arg)
 {
 	struct member *m = container_of(arg, struct member, vote);
-	struct obj_head head = head_of(m->at);
 
-	m->vote.rc = is_own(m) ? m->at->tx->check(m->at->tx, &head) : member_prepare(m);
+	m->vote.rc = is_own(m) ? own_vote(m->at) : member_prepare(m);
 	/* damage where only fences are needed is in nobody's way, as in obj_fence.c */
 	if (m->vote.rc == -DER_CSUM && m->at->reads && m->part->fence_nr == m->part->read_nr)
 		m->vote.rc = 0;
@@ -280,9 +286,12 @@ keeps(const struct member *m)
 static int co_fn
 refuse(struct attempt *at, int rc)
 {
+	struct vos_dtx_id id = id_of(&at->tx->c);
 	struct co_group g;
 	int rc2 = 0;
 
+	if (tx_abandon(at->tx->c.cont, &id) != 0)
+		return -DER_AGAIN;
 	co_group_init(&g);
 	for (uint32_t i = 0; i < at->tx->plan->nr; i++) {
 		int rc3 = 0;
@@ -298,7 +307,7 @@ refuse(struct attempt *at, int rc)
 	return at->damaged ? -DER_CSUM : rc == -DER_MISMATCH ? -DER_TX_RESTART : rc;
 }
 
-/* All others have answered yes. */
+/* All have answered yes. */
 static int co_fn
 decide(struct attempt *at)
 {
@@ -315,7 +324,7 @@ decide(struct attempt *at)
 		return -DER_AGAIN;
 	rc = cont_vos(c->cont, true, &vos);
 	if (rc == 0)
-		rc = vos_dtx_commit(vos, &vref);
+		rc = dtx_is_lean(c->cont) ? vos_dtx_enter(vos, &vref) : vos_dtx_commit(vos, &vref);
 	dtx_log_state(&vref, "committed by its coordinator", rc);
 	if (rc != 0)
 		return -DER_AGAIN;
@@ -339,7 +348,7 @@ round_run(struct attempt *at, bool reads)
 	for (uint32_t i = 0; i < at->tx->plan->nr; i++) {
 		struct member *m = &at->members[i];
 
-		if (reads ? m->part->read_nr > 0 : keeps(m))
+		if (reads ? m->part->read_nr > 0 : m->part->change_nr > 0)
 			list_push_back(&votes, &m->vote.link);
 	}
 	dtx_ask_all(&votes, member_run);
@@ -352,9 +361,10 @@ static int co_fn
 give_up(const struct attempt *at)
 {
 	struct vos_dtx_id id = id_of(&at->tx->c);
+	int rc = tx_abandon(at->tx->c.cont, &id);
 	bool is_tx;
 
-	return tx_adopt(at->svc, at->tx->c.cont, &id, true, &is_tx);
+	return rc != 0 ? rc : tx_adopt(at->svc, at->tx->c.cont, &id, true, &is_tx);
 }
 
 /* One attempt. *ret_again: another epoch is asked for. */

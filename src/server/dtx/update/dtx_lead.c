@@ -10,10 +10,8 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "base/hlc.h"
-#include "base/iov.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
 #include "server/rebuild/move.h"
@@ -194,42 +192,12 @@ answer_of(int rc)
 	}
 }
 
-/* first is the free piece in front of the call's body. */
-static void
-commits_prepend(const struct member *m, struct rpc_call *call, struct iovec *first,
-		uint8_t buf[DTX_COMMITS_BYTES])
-{
-	size_t len = iov_total(call->body, (int)call->body_nr);
-
-	if (len >= RPC_INLINE_MAX)
-		return;
-	first->iov_base = buf;
-	first->iov_len = dtx_tell_along(m->at->svc, m->at->c->cont, m->target_id, buf,
-					MIN(RPC_INLINE_MAX - len, DTX_COMMITS_BYTES));
-	if (first->iov_len > 0) {
-		call->body = first;
-		call->body_nr++;
-	}
-}
-
-/* The member may have refused the request before it looked at them. */
-static void
-commits_requeue(const struct member *m, const struct iovec *first)
-{
-	struct dtx_commits commits;
-
-	dtx_commits_decode(first->iov_base, first->iov_len, &commits);
-	for (uint32_t i = 0; i < commits.nr; i++)
-		dtx_tell(m->at->svc, m->at->c->cont, m->target_id, &commits.refs[i]);
-}
-
 static int co_fn
 member_send(struct member *m, struct rpc_peer *peer)
 {
 	struct attempt *at = m->at;
 	struct dtx_change *c = at->c;
 	struct obj_head head = *c->head;
-	uint8_t commits[DTX_COMMITS_BYTES];
 	struct iovec pieces[2 + 64], *body = pieces + 1;
 	struct rpc_call call = {
 	    .opc = c->opc,
@@ -254,15 +222,12 @@ member_send(struct member *m, struct rpc_peer *peer)
 		body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 		for (uint32_t i = 0; tail != NULL && i < tail_nr; i++)
 			body[call.body_nr++] = tail[i];
-		commits_prepend(m, &call, pieces, commits);
-		rc = rpc_call_send(at->svc->ep, peer, &call);
+		rc = dtx_prepare_send(at->svc, c->cont, m->target_id, peer, &call, pieces);
 	}
 	codec_wr_fini(&w);
 	if (rc != 0)
 		return rc;
 	rc = call.status;
-	if (rc != 0 && call.body == pieces)
-		commits_requeue(m, pieces);
 	if (rc == -DER_TX_RESTART && call.reply_hlc > at->clock)
 		at->clock = call.reply_hlc;
 	rpc_call_fini(&call);

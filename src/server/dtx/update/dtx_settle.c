@@ -245,6 +245,9 @@ ask_leader(struct dtx_svc *svc, struct cont_shard *cont, struct found *f, uint32
 		(void)dtx_adopt_instead(svc, cont, &ref.id);
 		return -DER_AGAIN; /* look again */
 	}
+	/* A new leader may have heard meanwhile that it is prepared here. */
+	if (rc == 0 && *ret_state == DTX_ST_UNKNOWN && cont->pool->map_ver != f->map_ver)
+		return -DER_AGAIN;
 	return rc;
 }
 

@@ -9,7 +9,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "base/iov.h"
 #include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
@@ -185,8 +187,8 @@ outq_flush(struct outq *q)
 	}
 }
 
-static bool
-may_ride(const struct cont_shard *cont)
+bool
+dtx_is_lean(const struct cont_shard *cont)
 {
 	return cont->pool->map != NULL &&
 	       (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) != 0;
@@ -225,14 +227,14 @@ void
 dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	       const struct dtx_ref *ref)
 {
-	enqueue(svc, cont, target_id, ref, may_ride(cont));
+	enqueue(svc, cont, target_id, ref, dtx_is_lean(cont));
 }
 
-size_t
-dtx_tell_along(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id, uint8_t *buf,
-	       size_t room)
+static size_t
+commits_take(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id, uint8_t *buf,
+	     size_t room)
 {
-	struct outq *q = may_ride(cont) ? outq_find(svc, cont, target_id) : NULL;
+	struct outq *q = dtx_is_lean(cont) ? outq_find(svc, cont, target_id) : NULL;
 	struct codec_wr w;
 	uint32_t nr;
 
@@ -248,6 +250,34 @@ dtx_tell_along(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t targ
 		outq_free(q);
 	}
 	return w.len;
+}
+
+int co_fn
+dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+		 struct rpc_peer *peer, struct rpc_call *call, struct iovec *first)
+{
+	size_t len = iov_total(call->body, (int)call->body_nr);
+	uint8_t buf[DTX_COMMITS_BYTES];
+	struct dtx_commits commits;
+	int rc;
+
+	len = len < RPC_INLINE_MAX
+		  ? commits_take(svc, cont, target_id, buf, MIN(RPC_INLINE_MAX - len, sizeof(buf)))
+		  : 0;
+	if (len == 0)
+		return rpc_call_send(svc->ep, peer, call);
+	*first = (struct iovec){.iov_base = buf, .iov_len = len};
+	call->body = first;
+	call->body_nr++;
+	rc = rpc_call_send(svc->ep, peer, call);
+	*first = (struct iovec){0};
+	if (rc != 0 || call->status == 0)
+		return rc;
+	/* The member may have refused the request before it looked at them. */
+	dtx_commits_decode(buf, len, &commits);
+	for (uint32_t i = 0; i < commits.nr; i++)
+		dtx_tell(svc, cont, target_id, &commits.refs[i]);
+	return 0;
 }
 
 void

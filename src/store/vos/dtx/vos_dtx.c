@@ -13,6 +13,7 @@
  * up again inside the transaction.
  */
 #define LOG_FACILITY "vos"
+#include "store/vos/dtx/vos_coordinator.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
 
@@ -110,6 +111,7 @@ struct prepare {
 	struct vos_order order;
 	struct heap_resv resv; /* for the record */
 	bool holes;            /* no slab is free for it: it must find place beside others */
+	bool unsynced;         /* the caller waits for the log */
 	uint32_t resv_flags;
 	uint64_t takes; /* heap space that the commit needs as things are */
 	uint64_t lsn;
@@ -346,6 +348,8 @@ prepare_try(struct prepare *p)
 		heap_reserve_less(heap, &p->in->resv, p->takes + HELD_MORE);
 	if (rc == 0 && p->beside != NULL)
 		vos_update_settle(p->beside);
+	if (rc == 0 && p->unsynced)
+		return 0;
 	/* a refusal too tells of what was seen */
 	rc2 = heap_wait_durable(heap, rc == 0 ? p->lsn : heap_seen_lsn(heap));
 	return rc2 != 0 ? rc2 : rc;
@@ -428,12 +432,11 @@ must_wait(const struct vos_cont *cont, const struct vos_op *ops, uint32_t nr)
 	return false;
 }
 
-int co_fn
-vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t low_seq,
-		const void *part, uint32_t part_len, struct vos_op *ops, uint32_t op_nr,
-		struct vos_conflict *conflict)
+static int co_fn
+prepare_new(struct prepare p, const struct vos_dtx_ref *ref, uint64_t low_seq, const void *part,
+	    uint32_t part_len, struct vos_op *ops, uint32_t op_nr)
 {
-	struct prepare p = {.cont = cont, .order = prepare_order(ref, conflict)};
+	struct vos_cont *cont = p.cont;
 	struct vos_flight flight;
 	int rc, rc2;
 
@@ -470,6 +473,26 @@ vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t l
 	vos_intent_put(cont, p.in);
 	vos_cont_close(cont);
 	return rc;
+}
+
+int co_fn
+vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t low_seq,
+		const void *part, uint32_t part_len, struct vos_op *ops, uint32_t op_nr,
+		struct vos_conflict *conflict)
+{
+	struct prepare p = {.cont = cont, .order = prepare_order(ref, conflict)};
+
+	return prepare_new(p, ref, low_seq, part, part_len, ops, op_nr);
+}
+
+int co_fn
+vos_dtx_prepare_unsynced(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t low_seq,
+			 const void *part, uint32_t part_len, struct vos_op *ops, uint32_t op_nr,
+			 struct vos_conflict *conflict)
+{
+	struct prepare p = {.cont = cont, .order = prepare_order(ref, conflict), .unsynced = true};
+
+	return prepare_new(p, ref, low_seq, part, part_len, ops, op_nr);
 }
 
 int co_fn
@@ -693,6 +716,55 @@ vos_dtx_sync(struct vos_cont *cont)
 	struct heap *heap = cont->pool->heap;
 
 	return heap_wait_durable(heap, heap_last_lsn(heap));
+}
+
+static int
+abandon_tx(struct vos_tx *t, void *id)
+{
+	struct vos_dtx_df df;
+	int rc = vos_dtx_record(t->cont, id, &df);
+
+	if (rc != 0 || df.state != VOS_DTX_PREPARED || df.abandoned)
+		return rc;
+	df.abandoned = true;
+	return record_set(t, id, &df);
+}
+
+int co_fn
+vos_dtx_abandon(struct vos_cont *cont, const struct vos_dtx_id *id)
+{
+	struct vos_tx_args args = {
+	    .pool = cont->pool,
+	    .cont = cont,
+	    .log_bytes = RECORD_LOG,
+	    .flags = HEAP_RESV_TRIM,
+	    .fn = abandon_tx,
+	    .arg = (void *)id,
+	    .wait = true,
+	};
+	int rc;
+
+	if (vos_intent_find(cont, id) == NULL)
+		return 0;
+	cont->refs++;
+	rc = vos_tx_call(&args);
+	vos_cont_close(cont);
+	return rc;
+}
+
+int co_fn
+vos_dtx_is_abandoned(struct vos_cont *cont, const struct vos_dtx_id *id, bool *ret_yes)
+{
+	struct vos_dtx_df df = {0};
+	int rc;
+
+	do {
+		rc = vos_cont_check(cont);
+		if (rc == 0)
+			rc = vos_dtx_record(cont, id, &df);
+	} while (heap_retry(cont->pool->heap, &rc));
+	*ret_yes = df.state == VOS_DTX_PREPARED && df.abandoned;
+	return rc;
 }
 
 struct abort {

@@ -25,8 +25,9 @@ struct vos_dtx_df {
 	uint64_t body;    /* PREPARED: first vos_body_df */
 	uint32_t body_bytes;
 	uint32_t map_ver;
-	uint8_t state; /* PREPARED or ABORTED; what is committed is in the tree of identities */
-	uint8_t pad[7];
+	uint8_t state;     /* PREPARED or ABORTED; what is committed is in the tree of identities */
+	uint8_t abandoned; /* PREPARED: its coordinator, this target, has begun to abort it */
+	uint8_t pad[6];
 };
 static_assert(sizeof(struct vos_dtx_df) == 48, "format");
 static_assert(sizeof(struct vos_dtx_df) <= BTREE_VAL_MAX, "format");

@@ -73,6 +73,10 @@ void scene_last_to_go(uint64_t seed);
 void scene_deaf(uint64_t seed);
 void scene_seen(uint64_t seed);
 
+/* coordinator.c */
+void scene_commit_lost(uint64_t seed);
+void scene_abandoned(uint64_t seed);
+
 /* return.c */
 void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);

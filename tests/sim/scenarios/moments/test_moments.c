@@ -19,6 +19,8 @@ static const struct sc_scene scenes[] = {
     {"back", scene_back},
     {"given-up", scene_given_up},
     {"last-to-go", scene_last_to_go},
+    {"commit-lost", scene_commit_lost},
+    {"abandoned", scene_abandoned},
     {"deaf", scene_deaf},
     {"cells", scene_cells},
     {"untold", scene_untold},

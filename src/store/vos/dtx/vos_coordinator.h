@@ -1,0 +1,17 @@
+/* What the coordinator of a transaction does with its own prepared part, beyond vos.h. */
+#ifndef STORE_VOS_COORDINATOR_H
+#define STORE_VOS_COORDINATOR_H
+
+#include "store/vos/vos.h"
+
+/* As vos_dtx_prepare(), but the attempt is durable only after vos_dtx_sync(). */
+int co_fn vos_dtx_prepare_unsynced(struct vos_cont *cont, const struct vos_dtx_ref *ref,
+				   uint64_t low_seq, const void *part, uint32_t part_len,
+				   struct vos_op *ops, uint32_t op_nr,
+				   struct vos_conflict *conflict);
+/* Record durably that the prepared attempt of this id, if there is one, is being aborted. It stays
+ * prepared. This needs no space. */
+int co_fn vos_dtx_abandon(struct vos_cont *cont, const struct vos_dtx_id *id);
+int co_fn vos_dtx_is_abandoned(struct vos_cont *cont, const struct vos_dtx_id *id, bool *ret_yes);
+
+#endif
