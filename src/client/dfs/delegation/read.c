@@ -6,6 +6,8 @@ enum {
 	LOAD_MAX = 8192,     /* names of a directory that are read ahead */
 	MISSES_PER_PAGE = 2, /* so reading ahead adds at most half to the requests */
 	BODY_CREDIT = 8,     /* lookups that also read the data, after one file was read */
+	AHEAD_NR = 16,       /* small files that are read together */
+	NEAR_NR = 64,        /* names that are searched for them */
 };
 
 static int
@@ -188,6 +190,85 @@ fetch(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry
 	return rc;
 }
 
+/* --- the small files of a directory that is read in order --- */
+
+struct ahead {
+	struct slot s;
+	struct probe probe;
+	uint32_t nr;
+	char names[AHEAD_NR][DFS_MAX_NAME + 1];
+};
+
+static bool
+has_data(const struct item *item)
+{
+	return item->state == ITEM_PRESENT && (item->e.flags & E_SMALL) != 0 &&
+	       item->e.body_len > 0;
+}
+
+/* Has the small file before this one in the listing been read? */
+static bool
+is_next(const struct item *item)
+{
+	const struct list *pos = item->link.prev;
+
+	for (uint32_t i = 0; i < NEAR_NR && pos != &item->of->items; i++, pos = pos->prev)
+		if (has_data(list_entry(pos, const struct item, link)))
+			return list_entry(pos, const struct item, link)->body != NULL;
+	return false;
+}
+
+/* With the lock. */
+static void
+ahead_choose(struct delegs *r, struct ahead *a)
+{
+	struct cached *c = cached_find(r, a->s.oid, false);
+	const struct item *item = c != NULL ? item_find(r, c, a->s.key, false) : NULL;
+	const struct list *pos;
+
+	if (item == NULL || !has_data(item) || !is_next(item))
+		return;
+	pos = &item->link;
+	for (uint32_t i = 0; i < NEAR_NR && a->nr < AHEAD_NR && pos != &c->items;
+	     i++, pos = pos->next) {
+		item = list_entry(pos, const struct item, link);
+		if (has_data(item) && item->body == NULL && item->busy_nr == 0 &&
+		    item->seq <= r->stored_seq)
+			memcpy(a->names[a->nr++], item->name, strlen(item->name) + 1);
+	}
+}
+
+/* Whoever needs a file that fails here reads it again, and gets the error then. */
+static int
+ahead_fetch(void *arg, uint32_t i)
+{
+	const struct ahead *a = arg;
+	struct slot s = a->s;
+	struct dfs_entry e;
+
+	s.key = a->names[i];
+	(void)fetch(s.dfs->delegs, s, NULL, &e, &a->probe);
+	return 0;
+}
+
+/* Read the slot's file and those after it in one round trip. False: that has not happened. */
+static bool
+ahead_load(struct delegs *r, struct slot s, uint64_t change_nr)
+{
+	struct ahead *a = malloc(sizeof(*a));
+	bool loaded;
+
+	if (a == NULL)
+		return false;
+	*a = (struct ahead){.s = s, .probe = {.change_nr = change_nr, .wants_body = true}};
+	delegs_lock(r);
+	ahead_choose(r, a);
+	delegs_unlock(r);
+	loaded = a->nr > 1 && together(a->nr, ahead_fetch, a) == 0;
+	free(a);
+	return loaded;
+}
+
 int
 slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e)
 {
@@ -199,6 +280,9 @@ slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	    deleg_obtain(s, WANT_NAME))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc == DELEGS_MISS && loads && page_load(r, s))
+		rc = lookup(r, s, more, ret_e, &probe, &loads);
+	if (rc == DELEGS_MISS && probe.change_nr != 0 && more != NULL && more->body != NULL &&
+	    more->value_nr == 0 && ahead_load(r, s, probe.change_nr))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc != DELEGS_MISS)
 		return rc;

@@ -15,6 +15,9 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
+int dfs_batch_read(dfs_t *dfs, dfs_obj_t *dir, const char *name, d_iov_t *buf,
+		   daos_size_t *ret_size);
+void dfs_batch_end(dfs_t *dfs);
 
 #define ACL_ACCESS  "system.posix_acl_access"
 #define MOUNT       "pydaos.mount"
@@ -531,18 +534,11 @@ sample_read(void *arg, size_t idx)
 {
 	struct sample *s = (struct sample *)arg + idx;
 	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	daos_size_t got = 0;
-	dfs_obj_t *obj;
-	mode_t mode;
 	int rc;
 
 	d_iov_set(&iov, s->buffer.buf, s->buffer.len);
-	rc = dfs_lookup_rel(s->dir->dfs, s->dir->obj, s->name, O_RDONLY, &obj, &mode, NULL);
-	if (rc == 0) {
-		rc = S_ISDIR(mode) ? EISDIR : dfs_read(s->dir->dfs, obj, &sgl, 0, &got, NULL);
-		dfs_release(obj);
-	}
+	rc = dfs_batch_read(s->dir->dfs, s->dir->obj, s->name, &iov, &got);
 	s->result = rc != 0 ? -rc : (long long)got;
 	return 0;
 }
@@ -553,6 +549,8 @@ samples_read(struct sample *samples, size_t nr)
 	int rc = run_each(nr, nr, sample_read, samples);
 	PyObject *list = rc != 0 ? raise_either(rc) : PyList_New(0);
 
+	if (nr > 0) /* the samples are of one mount */
+		WITHOUT_GIL(dfs_batch_end(samples->dir->dfs));
 	for (size_t i = 0; list != NULL && i < nr; i++)
 		if (list_take(list, PyLong_FromLongLong(samples[i].result)) != 0)
 			Py_CLEAR(list);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/dfs/data/batch.h"
 #include "client/dfs/delegation/host.h"
 #include "host.h"
 #include "proto/mgmt_defs.h"
@@ -499,11 +500,82 @@ drained_beside_paused(uint64_t seed)
 	site_close(s);
 }
 
+/* --- a directory that is read in order --- */
+
+enum { ROW_NR = 40 };
+
+static int
+row_write(void *arg)
+{
+	struct worker *w = arg;
+	uint32_t word = w->site->word_nr[SMALL] + 1;
+
+	for (int i = 0; i < ROW_NR; i++) {
+		dfs_obj_t *file;
+		char name[16];
+
+		snprintf(name, sizeof(name), "row%d", i);
+		OK(dfs_open(w->host.dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
+			    &file));
+		OK(io_buffer(w->host.dfs, file, &word, sizeof(word), 0, NULL, true, NULL));
+		OK(dfs_release(file));
+	}
+	w->site->word_nr[SMALL] = word;
+	return 0;
+}
+
+/* turn_nr counts the files that had to wait for the servers. */
+static int
+row_read(void *arg)
+{
+	struct worker *w = arg;
+	struct dfs_listing *l = dfs_listing_get(w->host.dfs->root);
+
+	SC_CHECK(l != NULL && l->nr > ROW_NR);
+	w->turn_nr = 0;
+	for (uint32_t i = 0; i < l->nr; i++) {
+		uint32_t least = w->site->word_nr[SMALL], word = 0;
+		uint64_t began_ns = sim_now_ns(w->site->sc.sim);
+		daos_size_t got;
+		d_iov_t iov;
+
+		d_iov_set(&iov, &word, sizeof(word));
+		OK(dfs_batch_read(w->host.dfs, NULL, l->v[i].name, &iov, &got));
+		if (strncmp(l->v[i].name, "row", 3) != 0)
+			continue;
+		SC_CHECK(got == sizeof(word) && word >= least);
+		w->turn_nr += sim_now_ns(w->site->sc.sim) > began_ns;
+		co_sleep_ns(roll(w->site, 20 * SC_MS));
+	}
+	dfs_batch_end(w->host.dfs);
+	free(l);
+	return 0;
+}
+
+/* Few files wait for the servers, and none that came ahead outlives a write. */
+static void
+read_in_order(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct call reading = {.fn = row_read, .arg = s->workers};
+
+	OK(on(s, 2, row_write));
+	host_spawn(&s->workers[0].host, &reading);
+	sim_run_for(s->sc.sim, 20 * SC_MS + roll(s, 100 * SC_MS));
+	OK(on(s, 2, row_write));
+	OK(host_await(&s->workers[0].host, &reading, 60));
+	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	OK(on(s, 0, row_read));
+	SC_CHECK(s->workers[0].turn_nr > 0 && s->workers[0].turn_nr <= 4);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"one_recall", one_recall},
 						 {"removed_while_open", removed_while_open},
+						 {"read_in_order", read_in_order},
 						 {"drained", drained},
 						 {"drained_beside_paused", drained_beside_paused},
 						 {"clients_away", clients_away},

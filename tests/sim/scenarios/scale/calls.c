@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "client/dfs/data/batch.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/mount/space.h"
 #include "job.h"
@@ -116,6 +117,13 @@ static void co_fn
 own_create(struct job_rank *r)
 {
 	file_write(r, NULL, numbered("own", r->idx).text, 0, OWN_BYTES);
+}
+
+static void co_fn
+files_stream(struct job_rank *r)
+{
+	for (uint32_t i = 0; i < STREAM_NR; i++)
+		file_write(r, NULL, numbered("new", i).text, 0, OWN_BYTES);
 }
 
 static void co_fn
@@ -381,6 +389,34 @@ samples_read(struct job_rank *r)
 		file_read(r, r->file, numbered("sample", (r->idx + i) % SAMPLE_NR).text, OWN_BYTES);
 }
 
+/* As pydaos does. */
+static void co_fn
+batch_read(struct job_rank *r, dfs_obj_t *dir, const char *stem, uint32_t nr, size_t len)
+{
+	daos_size_t got;
+	d_iov_t iov;
+
+	d_iov_set(&iov, malloc(len + 1), len + 1);
+	for (uint32_t i = 0; i < nr; i++) {
+		LARGE_RC(dfs_batch_read(r->dfs, dir, numbered(stem, i).text, &iov, &got));
+		LARGE_CHECK(got == len);
+	}
+	dfs_batch_end(r->dfs);
+	free(iov.iov_buf);
+}
+
+static void co_fn
+samples_batch(struct job_rank *r)
+{
+	batch_read(r, r->file, "sample", SAMPLE_NR, OWN_BYTES);
+}
+
+static void co_fn
+modules_batch(struct job_rank *r)
+{
+	batch_read(r, NULL, "module", MODULE_NR, MODULE_BYTES);
+}
+
 const struct job_call job_calls[] = {
     {"mount", .run = mount_run},
     {"start", .run = start_run},
@@ -407,5 +443,8 @@ const struct job_call job_calls[] = {
     {"import", modules_create, .run = modules_import},
     {"ls-l", samples_create, samples_open, samples_list, .repeat_nr = SAMPLE_NR},
     {"dataset", samples_create, samples_open, samples_read, .repeat_nr = SAMPLE_NR},
+    {"batch", samples_create, samples_open, samples_batch, .repeat_nr = SAMPLE_NR},
+    {"batch-small", modules_create, .run = modules_batch, .repeat_nr = MODULE_NR},
+    {"stream-files", .run = files_stream, .repeat_nr = STREAM_NR, .rank_max = 1},
     {0},
 };
