@@ -29,6 +29,7 @@ enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
 struct load {
 	uint64_t rng;
 	uint64_t created_nr, stat_nr, unlinked_nr;
+	pid_t pid;
 	bool filled;
 	unsigned char pattern[TRANSFER_MAX + PERIOD];
 	unsigned char got[TRANSFER_MAX];
@@ -63,13 +64,13 @@ name_step(struct load *l, const char *phase)
 {
 	bool creates = strcmp(phase, "create") == 0, stats = strcmp(phase, "stat") == 0;
 	uint64_t *nr = creates ? &l->created_nr : stats ? &l->stat_nr : &l->unlinked_nr;
-	char name[32];
+	char name[48];
 
 	if (!creates && !stats && strcmp(phase, "unlink") != 0)
 		check(EINVAL, phase);
 	if (!creates && *nr == l->created_nr)
 		return false;
-	snprintf(name, sizeof(name), "f%lu", (*nr)++);
+	snprintf(name, sizeof(name), "f%d.%lu", l->pid, (*nr)++);
 	(creates ? way_create : stats ? way_stat : way_unlink)(name);
 	return true;
 }
@@ -110,6 +111,7 @@ main(int argc, char **argv)
 	static struct load l = {.rng = 88172645463325252ULL};
 	char line[64];
 
+	l.pid = getpid();
 	for (int i = 0; i < TRANSFER_MAX + PERIOD; i++)
 		l.pattern[i] = (unsigned char)(i % PERIOD);
 	if (!way_init(argc - 1, argv + 1)) {

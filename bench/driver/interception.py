@@ -9,6 +9,7 @@ import random
 import statistics
 import subprocess
 import time
+from collections.abc import Mapping
 from typing import Any
 
 from .procs import MIB, Failed, call, own_child, rss_bytes, wait_quiet
@@ -19,6 +20,7 @@ GROUP = "interception"
 TURN_S = 0.04
 EXPIRED_S = 1.2  # the kernel keeps names and attributes for a second
 TRANSFERS = {"1 MiB": MIB, "4 KiB": 4096}
+CROWD_NR = 16
 Turn = dict[str, float]
 
 
@@ -30,8 +32,14 @@ class Client:
                                      preexec_fn=own_child)
 
     def turn(self, phase: str, seconds: float = TURN_S) -> Turn:
-        assert self.proc.stdout and self.proc.stderr
+        self.begin(phase, seconds)
+        return self.result()
+
+    def begin(self, phase: str, seconds: float) -> None:
         print(phase, seconds, file=self.proc.stdin, flush=True)
+
+    def result(self) -> Turn:
+        assert self.proc.stdout and self.proc.stderr
         line = self.proc.stdout.readline()
         if not line:
             raise Failed(self.proc.stderr.read().strip() or "the client ended")
@@ -42,6 +50,20 @@ class Client:
         assert self.proc.stdin
         self.proc.stdin.close()
         end_process(self.proc, 10)
+
+
+class Crowd:
+    """Clients that do each turn at the same time."""
+
+    def __init__(self, clients: list[Client]) -> None:
+        self.clients = clients
+
+    def turn(self, phase: str) -> Turn:
+        begin = time.monotonic()
+        for client in self.clients:
+            client.begin(phase, (1 if phase == "stat" else 4) * TURN_S)
+        ops = sum(client.result()["ops"] for client in self.clients)
+        return {"ops": ops, "rate": ops / (time.monotonic() - begin)}
 
 
 def rate(turns: list[Turn]) -> float:
@@ -61,15 +83,15 @@ class Interception:
         self.client_nr = 0
         self.rng = random.Random(1)
 
-    def client(self, way: str) -> Client:
+    def client(self, way: str, name: str = "") -> Client:
         self.client_nr += 1
-        name = f"interception{self.client_nr}"
+        name = name or f"interception{self.client_nr}"
         if way == "libdfs":
             return Client([self.bench.tool("intercept_dfs"), name, self.system.POOL, self.system.CONT], self.system.env)
         preload = {"LD_PRELOAD": self.library} if way == "library" else {}
         return Client([self.bench.tool("intercept_posix"), name, self.mount], {**self.system.env, **preload})
 
-    def turns(self, clients: dict[str, Client], phase: str) -> dict[str, list[Turn]]:
+    def turns(self, clients: Mapping[str, Client | Crowd], phase: str) -> dict[str, list[Turn]]:
         """Rounds in which every client did something."""
         result: dict[str, list[Turn]] = {way: [] for way in clients}
         wait_quiet(self.bench.args.quiet)
@@ -112,6 +134,22 @@ class Interception:
             for client in clients.values():
                 client.end()
 
+    def crowds(self) -> None:
+        for dir_nr, where in ((1, "one directory"), (CROWD_NR, "a directory each")):
+            crowds = {way: Crowd([]) for way in ("mount", "library")}
+            try:
+                for way, crowd in crowds.items():
+                    for name in (f"{way}{dir_nr}.{i % dir_nr}" for i in range(CROWD_NR)):
+                        os.makedirs(os.path.join(self.mount, name), exist_ok=True)
+                        crowd.clients.append(self.client(way, name))
+                for phase in ("create", "stat", "unlink"):
+                    time.sleep(EXPIRED_S)
+                    self.compare(f"{phase}, {CROWD_NR} processes, {where}", self.turns(crowds, phase), "mount", "op/s", 1)
+            finally:
+                for crowd in crowds.values():
+                    for client in crowd.clients:
+                        client.end()
+
     def first_access(self) -> None:
         times_ms = []
         for _ in range(15):
@@ -134,5 +172,5 @@ class Interception:
                              Limit("the goal", 1.0, True), None, 1.0)
 
     def run(self) -> None:
-        for name, measure in (("rates", self.rates), ("first access", self.first_access), ("start", self.start)):
+        for name, measure in (("rates", self.rates), ("rates of many", self.crowds), ("first access", self.first_access), ("start", self.start)):
             self.bench.attempt(GROUP, name, measure)

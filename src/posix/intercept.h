@@ -27,6 +27,7 @@ enum {
 	IL_FILE_NR = 1 << 20,
 	IL_NAME_NR = 1 << 16,
 	IL_BUSY_NR = 1 << 16,
+	IL_CHANGERS_NR = 1 << 14,
 	IL_MAILBOX_NR = 1024,
 	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
 };
@@ -176,6 +177,10 @@ struct il_shared {
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
 	struct il_file files[IL_FILE_NR];
+	/* For the libraries alone, by a directory's hash (preload/choice.c). */
+	struct il_changers {
+		_Atomic uint32_t last_tid, crowded_ms;
+	} changers[IL_CHANGERS_NR];
 };
 
 /* Wraps around after 49 days: compare with il_before(). */

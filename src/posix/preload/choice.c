@@ -14,6 +14,7 @@ enum {
 	DIR_BUSY_CALLS = 512,
 	FILE_BUSY_BYTES = 1 << 20,
 	CALL_BYTES = 4096, /* what a smaller read or write counts as */
+	CROWDED_MS = 2000,
 	SLOT_NR = 1024,
 };
 
@@ -54,6 +55,26 @@ names_use_mount(const struct mount *m, uint64_t dir_ino)
 		return false;
 	*slot = seen + 1;
 	return dir_nr > DIRS_FEW;
+}
+
+/* A direct change costs dfuse its delegation of the directory. That pays only where threads would
+ * queue for the kernel's lock of it, which shows as another's change between two of this thread. */
+bool
+change_uses_mount(const struct mount *m, uint64_t dir_ino)
+{
+	static THREAD_LOCAL uint64_t last_ino;
+	static THREAD_LOCAL uint32_t last_tid;
+	struct il_changers *c = &m->shared->changers[il_busy_idx(dir_ino) % IL_CHANGERS_NR];
+	uint32_t tid;
+
+	if (!caches(m) || !m->info.coherent)
+		return false;
+	tid = (uint32_t)gettid();
+	if (atomic_exchange(&c->last_tid, tid) != tid && last_ino == dir_ino && last_tid == tid)
+		c->crowded_ms = il_now_ms() + CROWDED_MS;
+	last_ino = dir_ino;
+	last_tid = tid; /* a child of fork() has another */
+	return !il_before(c->crowded_ms, CROWDED_MS);
 }
 
 void

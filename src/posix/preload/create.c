@@ -82,7 +82,8 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 
 	/* A name that has led to a file probably still does. */
 	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
-	    umasks_differ || !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
+	    umasks_differ || !name_locate_change(dir_fd, path, &n) ||
+	    !daos_obj_id_is_nil(n.known.oid))
 		return false;
 	c = (struct creation){.name = &n,
 			      .dir_fd = dir_fd,

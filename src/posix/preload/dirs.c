@@ -86,6 +86,12 @@ name_locate(int dir_fd, const char *path, struct name *n)
 }
 
 bool
+name_locate_change(int dir_fd, const char *path, struct name *n)
+{
+	return name_locate(dir_fd, path, n) && !change_uses_mount(n->mount, n->stx.stx_ino);
+}
+
+bool
 name_cached(const struct name *n)
 {
 	enum { DAY_MS = 86400 * 1000 };

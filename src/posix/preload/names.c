@@ -209,7 +209,7 @@ names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 	mode_t dir_mode = S_IFDIR | (mode & 01777);
 	struct name n;
 
-	if (umasks_differ || !name_locate(dir_fd, path, &n) ||
+	if (umasks_differ || !name_locate_change(dir_fd, path, &n) ||
 	    il_before(n.mount->shared->vacated_ms, IL_VACATED_MS) ||
 	    !name_run(&n, W_OK | X_OK, mkdir_work, &dir_mode, EEXIST, ret))
 		return false;
@@ -303,7 +303,7 @@ names_unlink(int dir_fd, const char *path, int flags, int *ret)
 	bool is_dir = flags == AT_REMOVEDIR;
 	struct name n;
 
-	if ((flags != 0 && !is_dir) || !name_locate(dir_fd, path, &n) ||
+	if ((flags != 0 && !is_dir) || !name_locate_change(dir_fd, path, &n) ||
 	    (is_dir && name_cached(&n)) ||
 	    !name_run(&n, W_OK | X_OK, is_dir ? rmdir_work : unlink_work, NULL, ENOENT, ret))
 		return false;
@@ -352,7 +352,7 @@ names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 {
 	struct name from, to;
 
-	if (!name_locate(dir_fd, path, &from) || !name_locate(new_dir_fd, new_path, &to) ||
+	if (!name_locate_change(dir_fd, path, &from) || !name_locate(new_dir_fd, new_path, &to) ||
 	    from.mount != to.mount || STX_MNT_ID(&from.stx) != STX_MNT_ID(&to.stx) ||
 	    !name_run(&from, W_OK | X_OK, rename_work, &to, 0, ret))
 		return false;

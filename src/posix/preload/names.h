@@ -33,6 +33,8 @@ struct name {
 void dirs_init(void);
 /* False: the path is not a plain name in a directory of a mount that may be bypassed. */
 bool name_locate(int dir_fd, const char *path, struct name *ret_name);
+/* The same for a call that changes the name. */
+bool name_locate_change(int dir_fd, const char *path, struct name *ret_name);
 /* Does the kernel probably know what the name leads to, without asking dfuse? */
 bool name_cached(const struct name *n);
 /* In a guard. False unless the kernel grants this access (X_OK, W_OK) to the directory. */
