@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ONE_CHUNK = ("create", "open", "stat", "read-eof", "rewrite", "fallocate", "unlink", "append")
-STREAMS = {"stream-records": 6, "stream-stripes": 21}
+STREAMS = {"stream-records": 6, "stream-stripes": 21, "batch": 3.5, "batch-small": 2}
 
 
 class Size(NamedTuple):

@@ -315,6 +315,22 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }
 
+/* The kernel reads whole pages, and a read beyond the end has to ask for the size. That is not
+ * needed while a delegation covers the size that the mount knows. */
+static size_t
+read_bytes(struct handle *h, size_t size, off_t off)
+{
+	struct dfs_known known;
+	struct stat st;
+
+	dfs_obj_known(h->obj, &known);
+	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.cover == 0 ||
+	    h->node->vol->cache.delays_all || known.cover != dfs_obj_cover(h->obj, false))
+		return size;
+	dfs_stat_known(h->obj, &st);
+	return off < st.st_size ? MIN(size, (size_t)(st.st_size - off)) : size;
+}
+
 static void
 pages_will_load(struct node *n)
 {
@@ -343,6 +359,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	bypass_page_io(h->node, true);
 	if (rc == 0 && ahead_read(req, h, size, off))
 		return;
+	size = read_bytes(h, size, off);
 	d_iov_set(&iov, malloc(size + 1), size);
 	if (rc == 0 && iov.iov_buf == NULL)
 		rc = ENOMEM;

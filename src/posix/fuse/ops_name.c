@@ -443,7 +443,7 @@ void
 op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct node *dir = node_of(dfuse_of(req), parent), *n;
-	struct dfs_known known = {.e.flags = E_PLAIN_SMALL};
+	struct dfs_known known = {0}; /* a name without a node is mostly a hard link */
 	int rc = name_prepare_in(dir, name);
 	struct dfs_entry e;
 
