@@ -21,13 +21,14 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 9,
+	IL_VERSION = 10,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
 	IL_NAME_NR = 1 << 16,
 	IL_BUSY_NR = 1 << 16,
-	IL_CHANGERS_NR = 1 << 14,
+	IL_HINT_MS = 2000,
+	IL_DIR_NR = 1 << 14,
 	IL_MAILBOX_NR = 1024,
 	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
 };
@@ -46,6 +47,14 @@ enum {
 #define IL_IOC_DISOWN _IO(0xA3, 2)                    /* from now on the kernel does it */
 #define IL_IOC_WRITE  _IO(0xA3, 3)                    /* clear IL_FILE_CACHED, and renew write_ms */
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
+#define IL_IOC_KEEP   _IO(0xA3, 5)                    /* tell the servers that a new file is open */
+
+/* Hints on whether the mount is the faster way to a directory. The deadlines last IL_HINT_MS. */
+struct il_dir {
+	_Atomic uint32_t last_tid;    /* the thread that has last changed a name */
+	_Atomic uint32_t crowded_ms;  /* several threads do so */
+	_Atomic uint32_t uncached_ms; /* dfuse has no delegation of it */
+};
 
 /* Why a mount does not let the caller bypass it. */
 enum il_refusal {
@@ -177,10 +186,7 @@ struct il_shared {
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
 	struct il_file files[IL_FILE_NR];
-	/* For the libraries alone, by a directory's hash (preload/choice.c). */
-	struct il_changers {
-		_Atomic uint32_t last_tid, crowded_ms;
-	} changers[IL_CHANGERS_NR];
+	struct il_dir dirs[IL_DIR_NR]; /* by il_dir_of() */
 };
 
 /* Wraps around after 49 days: compare with il_before(). */
@@ -246,6 +252,12 @@ static inline uint32_t
 il_busy_idx(uint64_t ino)
 {
 	return (il_name_hash(ino, "") >> 32) % IL_BUSY_NR;
+}
+
+static inline struct il_dir *
+il_dir_of(struct il_shared *shared, uint64_t ino)
+{
+	return &shared->dirs[il_busy_idx(ino) % IL_DIR_NR];
 }
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/dfs/delegation/host.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
@@ -61,10 +62,13 @@ bypass_name_cached(const struct node *dir, const char *name, const struct node *
 	struct dfuse *d = dir->vol->d;
 	bool is_file = n != NULL && n->obj != NULL && S_ISREG(n->obj->mode);
 
-	if (d->bypass.shared != NULL && dir->vol == d->home)
-		il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
-			    il_now_ms() + to_ms(seconds),
-			    is_file ? n->obj->oid : (daos_obj_id_t){0});
+	if (d->bypass.shared == NULL || dir->vol != d->home)
+		return;
+	if (is_file && seconds == 0 &&
+	    !dfs_name_trust(dir->obj, NULL, dir->obj->oid, &(struct dfs_trust){0}))
+		il_dir_of(d->bypass.shared, node_ino(dir))->uncached_ms = il_now_ms() + IL_HINT_MS;
+	il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
+		    il_now_ms() + to_ms(seconds), is_file ? n->obj->oid : (daos_obj_id_t){0});
 }
 
 void

@@ -50,7 +50,7 @@ tentative_node(struct node *dir, struct il_object object, struct node **ret_node
 		rc = node_get(dir->vol, obj, ret_node);
 	if (rc != 0)
 		return rc;
-	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_NEW, ret_obj);
+	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_LOCAL, ret_obj);
 	if (rc == 0 && (rc = node_open(*ret_node)) != 0)
 		dfs_release(*ret_obj);
 	if (rc != 0) {

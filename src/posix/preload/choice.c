@@ -14,7 +14,6 @@ enum {
 	DIR_BUSY_CALLS = 512,
 	FILE_BUSY_BYTES = 1 << 20,
 	CALL_BYTES = 4096, /* what a smaller read or write counts as */
-	CROWDED_MS = 2000,
 	SLOT_NR = 1024,
 };
 
@@ -64,17 +63,24 @@ change_uses_mount(const struct mount *m, uint64_t dir_ino)
 {
 	static THREAD_LOCAL uint64_t last_ino;
 	static THREAD_LOCAL uint32_t last_tid;
-	struct il_changers *c = &m->shared->changers[il_busy_idx(dir_ino) % IL_CHANGERS_NR];
+	struct il_dir *c = il_dir_of(m->shared, dir_ino);
 	uint32_t tid;
 
 	if (!caches(m) || !m->info.coherent)
 		return false;
 	tid = (uint32_t)gettid();
 	if (atomic_exchange(&c->last_tid, tid) != tid && last_ino == dir_ino && last_tid == tid)
-		c->crowded_ms = il_now_ms() + CROWDED_MS;
+		c->crowded_ms = il_now_ms() + IL_HINT_MS;
 	last_ino = dir_ino;
 	last_tid = tid; /* a child of fork() has another */
-	return !il_before(c->crowded_ms, CROWDED_MS);
+	return !il_before(c->crowded_ms, IL_HINT_MS);
+}
+
+bool
+stat_uses_mount(const struct mount *m, uint64_t dir_ino)
+{
+	return caches(m) && m->info.coherent &&
+	       !il_before(il_dir_of(m->shared, dir_ino)->uncached_ms, IL_HINT_MS);
 }
 
 void

@@ -8,6 +8,8 @@
  * The kernel holds the directory's lock only for its own part, so processes that create files in
  * one directory do not wait for each other's requests.
  */
+#include <sys/ioctl.h>
+
 #include "posix/preload/names.h"
 
 struct creation {
@@ -62,6 +64,12 @@ create_work(struct name *n, void *arg)
 	if (err != 0)
 		return err;
 	c->fd = REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);
+	/* This takes a request, which dfuse leaves until the directory's lock is free. */
+	if (c->fd >= 0 && ioctl(c->fd, IL_IOC_KEEP) != 0) {
+		REAL(close)(c->fd);
+		c->fd = -1;
+		errno = EIO;
+	}
 	if (c->fd < 0) {
 		change.time_ns = ns_of_time(c->entry.ctime);
 		/* After dfuse's refusal the kernel has no entry that says the name is free. */

@@ -86,8 +86,9 @@ bool standalone_refuses(int fd);
 void choice_init(void);
 /* Count a call by name in a directory. True: leave it to the mount. */
 bool names_use_mount(const struct mount *m, uint64_t dir_ino);
-/* The same for a call that changes a name there. */
+/* The same for a call that changes a name there, and for stat. */
 bool change_uses_mount(const struct mount *m, uint64_t dir_ino);
+bool stat_uses_mount(const struct mount *m, uint64_t dir_ino);
 void choice_file_adopted(void);
 /* True: open() adopts nothing, and passes its descriptor to file_adopt_later(). */
 bool files_begin_on_mount(void);

@@ -265,9 +265,9 @@ dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
 	if (rc != 0)
 		return rc;
 	rc = obj_enter(*ret_obj, true, NULL, NULL);
-	if (rc == 0 && how != DFS_REOPEN_NEW)
+	if (rc == 0 && how != DFS_REOPEN_NEW && how != DFS_REOPEN_LOCAL)
 		rc = reopen(*ret_obj, how == DFS_REOPEN_KNOWN);
-	else if (rc == 0)
+	else if (rc == 0 && how == DFS_REOPEN_NEW)
 		rc = dfs_delegates(obj->dfs)
 			 ? open_announce(obj->dfs, obj->inode)
 			 : older_register(obj->dfs, obj->inode, false, true, NULL);
