@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ONE_CHUNK = ("create", "open", "stat", "read-eof", "rewrite", "fallocate", "unlink", "append")
-STREAMS = {"stream-records": 6, "stream-stripes": 21, "batch": 3.5, "batch-small": 2}
+STREAMS = {"stream-records": 6, "stream-stripes": 21}
+BATCHES = {"batch": 3.5, "batch-small": 1.3}
 
 
 class Size(NamedTuple):
@@ -72,8 +73,9 @@ def main(program: str) -> int:
     small, large = (count(program, size, *ONE_CHUNK, "stat-wide", "lock") for size in (Size(20, 2, 1), Size(24, 12, 1)))
     many = count(program, job, "statfs", "create", "append", "lock", "directories")
     conditions = [*pool_conditions(small, large), *job_conditions(job, small, many)]
-    streams = count(program, Size(20, 1, 1), *STREAMS)
-    conditions += [Condition(call, streams[call].requests, "requests", limit) for call, limit in STREAMS.items()]
+    for limits in (STREAMS, BATCHES):
+        rows = count(program, Size(20, 1, 1), *limits)
+        conditions += [Condition(call, rows[call].requests, "requests", limit) for call, limit in limits.items()]
     for c in conditions:
         print(f"{'ok' if c.value <= c.limit else 'MISSED':7}{c.name}: {c.value:.2f} {c.unit}, at most {c.limit}")
     return int(any(c.value > c.limit for c in conditions))

@@ -17,6 +17,7 @@ enum {
 	LINE_BYTES = 80,
 	MODULE_NR = 4,
 	SAMPLE_NR = 8,
+	BATCH_NR = 64,
 	REPEAT_NR = 4,
 	STREAM_NR = 100,
 };
@@ -389,16 +390,25 @@ samples_read(struct job_rank *r)
 		file_read(r, r->file, numbered("sample", (r->idx + i) % SAMPLE_NR).text, OWN_BYTES);
 }
 
+static void co_fn
+batch_create(struct job_rank *r)
+{
+	for (uint32_t i = 0; i < BATCH_NR; i++) {
+		file_write(r, NULL, numbered("large", i).text, 0, OWN_BYTES);
+		file_write(r, NULL, numbered("small", i).text, 0, MODULE_BYTES);
+	}
+}
+
 /* As pydaos does. */
 static void co_fn
-batch_read(struct job_rank *r, dfs_obj_t *dir, const char *stem, uint32_t nr, size_t len)
+batch_read(struct job_rank *r, const char *stem, size_t len)
 {
 	daos_size_t got;
 	d_iov_t iov;
 
 	d_iov_set(&iov, malloc(len + 1), len + 1);
-	for (uint32_t i = 0; i < nr; i++) {
-		LARGE_RC(dfs_batch_read(r->dfs, dir, numbered(stem, i).text, &iov, &got));
+	for (uint32_t i = 0; i < BATCH_NR; i++) {
+		LARGE_RC(dfs_batch_read(r->dfs, NULL, numbered(stem, i).text, &iov, &got));
 		LARGE_CHECK(got == len);
 	}
 	dfs_batch_end(r->dfs);
@@ -406,15 +416,15 @@ batch_read(struct job_rank *r, dfs_obj_t *dir, const char *stem, uint32_t nr, si
 }
 
 static void co_fn
-samples_batch(struct job_rank *r)
+batch_large(struct job_rank *r)
 {
-	batch_read(r, r->file, "sample", SAMPLE_NR, OWN_BYTES);
+	batch_read(r, "large", OWN_BYTES);
 }
 
 static void co_fn
-modules_batch(struct job_rank *r)
+batch_small(struct job_rank *r)
 {
-	batch_read(r, NULL, "module", MODULE_NR, MODULE_BYTES);
+	batch_read(r, "small", MODULE_BYTES);
 }
 
 const struct job_call job_calls[] = {
@@ -443,8 +453,8 @@ const struct job_call job_calls[] = {
     {"import", modules_create, .run = modules_import},
     {"ls-l", samples_create, samples_open, samples_list, .repeat_nr = SAMPLE_NR},
     {"dataset", samples_create, samples_open, samples_read, .repeat_nr = SAMPLE_NR},
-    {"batch", samples_create, samples_open, samples_batch, .repeat_nr = SAMPLE_NR},
-    {"batch-small", modules_create, .run = modules_batch, .repeat_nr = MODULE_NR},
+    {"batch", batch_create, .run = batch_large, .repeat_nr = BATCH_NR, .rank_max = 1},
+    {"batch-small", batch_create, .run = batch_small, .repeat_nr = BATCH_NR, .rank_max = 1},
     {"stream-files", .run = files_stream, .repeat_nr = STREAM_NR, .rank_max = 1},
     {0},
 };
