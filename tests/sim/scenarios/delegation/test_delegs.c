@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/delegation/table.h"
 #include "host.h"
 #include "proto/mgmt_defs.h"
@@ -441,6 +442,13 @@ check_of_last(void *w)
 	return file_check(w, NODE_NR - 1, 0);
 }
 
+static int
+access_times_store(void *w)
+{
+	dfs_atimes_store(((struct worker *)w)->host.dfs);
+	return 0;
+}
+
 static bool
 counts_fetch(const struct sim_net_msg *msg, void *arg)
 {
@@ -458,6 +466,7 @@ dead_reader(uint64_t seed)
 	OK(on(s, 3, replace_first));
 	for (int i = 0; i < 3; i++)
 		OK(on(s, 2, check_of_last));
+	OK(on(s, 2, access_times_store)); /* of the first reads */
 	sim_net_lose_if(s->sc.sn, counts_fetch, &fetch_nr);
 	for (int i = 0; i < 10; i++) {
 		sim_run_for(s->sc.sim, roll(s, 8 * SC_SEC));
