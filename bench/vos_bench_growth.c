@@ -13,7 +13,7 @@
 #include "vos_bench.h"
 
 enum { WORKERS = 512, CHANGE_NR = 100, LOOK_NR = 2000, VALUE_BYTES = 160 };
-enum { TURN_NR = 41, OVERWRITE_NR = 5000 };
+enum { ROUND_NR = 15, TURN_NR = 41, OVERWRITE_NR = 5000 };
 #define SECOND    16000000000ull /* in epochs */
 #define OP_EPOCHS (SECOND / 200000)
 
@@ -209,11 +209,29 @@ list_changes(struct growth *g)
 	return rc != 0 || nr > CHANGE_NR * 9 / 10 ? rc : -DER_MISC;
 }
 
-/* Reads and CPU time of the work after a start; NULL: of the start. */
-static int co_fn
-measure(struct growth *g, const char *name, int co_fn (*work)(struct growth *g))
+static int
+double_cmp(const void *a, const void *b)
 {
-	char text[32];
+	return (*(const double *)a > *(const double *)b) -
+	       (*(const double *)a < *(const double *)b);
+}
+
+static double
+median(double *values, size_t nr)
+{
+	qsort(values, nr, sizeof(*values), double_cmp);
+	return values[nr / 2];
+}
+
+struct cost {
+	const char *cpu_name, *reads_name;
+	int co_fn (*work)(struct growth *g); /* after a start; NULL: the start itself */
+	double cpu_ms[ROUND_NR], reads[ROUND_NR];
+};
+
+static int co_fn
+measure(struct growth *g, struct cost *cost, int round)
+{
 	uint64_t reads = 0;
 	double begin;
 	int rc;
@@ -221,18 +239,40 @@ measure(struct growth *g, const char *name, int co_fn (*work)(struct growth *g))
 	pool_close(g);
 	begin = cpu_seconds();
 	rc = pool_open(g);
-	if (rc == 0 && work != NULL) {
+	if (rc == 0 && cost->work != NULL) {
 		begin = cpu_seconds();
 		reads = stats_of(g).fault_nr;
-		rc = work(g);
+		rc = cost->work(g);
 	}
 	if (rc != 0)
 		return rc;
-	snprintf(text, sizeof(text), "%s_cpu_ms", name);
-	report(g, text, (cpu_seconds() - begin) * 1e3);
-	snprintf(text, sizeof(text), "%s_reads", name);
-	report(g, text, (double)(stats_of(g).fault_nr - reads));
+	cost->cpu_ms[round] = (cpu_seconds() - begin) * 1e3;
+	cost->reads[round] = (double)(stats_of(g).fault_nr - reads);
 	return 0;
+}
+
+/* One round takes milliseconds, so the medians of several count. */
+static int co_fn
+changes(struct growth *g)
+{
+	enum { COST_NR = 3 };
+	struct cost costs[COST_NR] = {
+	    {.cpu_name = "start_cpu_ms", .reads_name = "start_reads"},
+	    {.cpu_name = "resync_cpu_ms", .reads_name = "resync_reads", .work = list_changes},
+	    {.cpu_name = "aggregate_cpu_ms", .reads_name = "aggregate_reads", .work = aggregate},
+	};
+	int rc = 0;
+
+	for (int round = 0; rc == 0 && round < ROUND_NR; round++) {
+		rc = write_many(g, CHANGE_NR, true);
+		for (int i = 0; rc == 0 && i < COST_NR; i++)
+			rc = measure(g, &costs[i], round);
+	}
+	for (int i = 0; rc == 0 && i < COST_NR; i++) {
+		report(g, costs[i].cpu_name, median(costs[i].cpu_ms, ROUND_NR));
+		report(g, costs[i].reads_name, median(costs[i].reads, ROUND_NR));
+	}
+	return rc;
 }
 
 /* Reads of one lookup and of one creation, with a tenth of the metadata in memory. */
@@ -264,13 +304,6 @@ beyond_memory(struct growth *g)
 	return rc;
 }
 
-static int
-double_cmp(const void *a, const void *b)
-{
-	return (*(const double *)a > *(const double *)b) -
-	       (*(const double *)a < *(const double *)b);
-}
-
 /* Random overwrites with and without the index, in short turns. That ruins the index. */
 static int co_fn
 overwrites(struct growth *g)
@@ -285,10 +318,8 @@ overwrites(struct growth *g)
 		rc = write_many(g, OVERWRITE_NR, true);
 		us[i % 2][i / 2] = (thread_seconds() - begin) * 1e6 / OVERWRITE_NR;
 	}
-	for (int i = 0; rc == 0 && i < 2; i++) {
-		qsort(us[i], TURN_NR, sizeof(double), double_cmp);
-		report(g, i ? "indexed_write_us" : "plain_write_us", us[i][TURN_NR / 2]);
-	}
+	for (int i = 0; rc == 0 && i < 2; i++)
+		report(g, i ? "indexed_write_us" : "plain_write_us", median(us[i], TURN_NR));
 	return rc;
 }
 
@@ -304,13 +335,7 @@ growth_run(struct growth *g)
 	if (rc == 0)
 		rc = watched(g, "aggregate_hold_ms", aggregate);
 	if (rc == 0)
-		rc = measure(g, "start", NULL);
-	if (rc == 0)
-		rc = write_many(g, CHANGE_NR, true);
-	if (rc == 0)
-		rc = measure(g, "resync", list_changes);
-	if (rc == 0)
-		rc = measure(g, "aggregate", aggregate);
+		rc = changes(g);
 	if (rc == 0)
 		rc = beyond_memory(g);
 	g->budget.max_bytes = 0;

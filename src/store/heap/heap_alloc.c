@@ -379,7 +379,11 @@ heap_alloc_load(struct heap *heap)
 		a->free_map[words - 1] = (1ull << (a->slab_nr % 64)) - 1;
 	a->free_slabs = a->slab_nr;
 	rc = heap_fault(heap, a->desc_off, (uint64_t)a->slab_nr * sizeof(struct slab_df));
-	return rc == 0 ? index_slabs(heap) : rc;
+	if (rc == 0)
+		rc = index_slabs(heap);
+	if (rc == 0) /* low slabs are taken first */
+		heap_sums_preload(heap, slab_at(a, a->slab_nr - a->free_slabs));
+	return rc;
 }
 
 void

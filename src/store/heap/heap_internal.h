@@ -14,7 +14,7 @@
 
 enum {
 	PAGE_NONE = UINT32_MAX,
-	PAGE_GROUP = 1024,                  /* pages whose states are allocated together */
+	PAGE_GROUP = 1024,                  /* pages that are counted together */
 	GROUP_DENSE = PAGE_GROUP * 15 / 16, /* so many of them in memory: it gets huge pages */
 	SLAB_NONE = UINT32_MAX,
 	CLASS_MAX = HEAP_CLASS_MAX,
@@ -128,12 +128,13 @@ struct heap {
 	int rc; /* sticky error */
 
 	uint8_t *shadow; /* second image, or NULL */
-	struct page **groups;
+	struct page *records;
+	bool *group_seen;          /* a page of the group has been in memory */
 	uint16_t *group_resident;  /* pages in memory of each group */
 	struct heap_sum_df **sums; /* loaded blocks of the checksum table */
 	uint32_t page_nr;
 	uint32_t resident_nr;
-	uint64_t table_bytes; /* of groups and sums */
+	uint64_t table_bytes; /* of records and sums */
 	uint32_t dirty_head, dirty_tail, dirty_nr;
 	struct budget *budget; /* conf.budget, or own_budget */
 	struct budget own_budget;
@@ -192,13 +193,11 @@ void heap_unmap(struct heap *heap);
 static inline struct page *
 heap_page(const struct heap *heap, uint32_t idx)
 {
-	struct page *group = heap->groups[idx / PAGE_GROUP];
-
-	return group == NULL ? NULL : &group[idx % PAGE_GROUP];
+	return &heap->records[idx];
 }
 
-/* State struct of a page about to become resident. -DER_NOMEM. */
-int heap_page_ready(struct heap *heap, uint32_t idx);
+/* Read the checksums of the first bytes of the region ahead, as far as the budget allows. */
+void co_fn heap_sums_preload(struct heap *heap, uint64_t bytes);
 /* The page becomes resident as it is in memory (zeros, if it never was): for pages without content.
  */
 int heap_page_fresh(struct heap *heap, uint32_t idx);

@@ -20,6 +20,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/crc.h"
 #include "base/err.h"
@@ -41,19 +42,29 @@ advise_huge(struct heap *heap, uint32_t group)
 		vmem_prefer_huge(heap->region.base + group * bytes, bytes, true);
 }
 
+/* The records of all pages share a mapping with their state bytes. A page that is only read leaves
+ * its record zero, which takes no memory. */
+static size_t
+states_bytes(const struct heap *heap)
+{
+	return (size_t)heap->page_nr * (sizeof(struct page) + 1);
+}
+
 int
 heap_map(struct heap *heap)
 {
 	uint64_t group_nr = (heap->page_nr + PAGE_GROUP - 1) / PAGE_GROUP;
 
 	heap->region.base = vmem_map_aligned(heap->region.size);
-	heap->region.state = vmem_map(heap->page_nr);
+	heap->records = vmem_map(states_bytes(heap));
+	if (heap->records != NULL)
+		heap->region.state = (uint8_t *)(heap->records + heap->page_nr);
 	if (heap->conf.shadow)
 		heap->shadow = vmem_map(heap->region.size);
-	heap->groups = mem_calloc(group_nr, sizeof(*heap->groups));
+	heap->group_seen = mem_calloc(group_nr, sizeof(*heap->group_seen));
 	heap->group_resident = mem_calloc(group_nr, sizeof(*heap->group_resident));
 	heap->sums = mem_calloc(heap->super.sum_nr, sizeof(*heap->sums));
-	if (heap->region.base == NULL || heap->region.state == NULL || heap->groups == NULL ||
+	if (heap->region.base == NULL || heap->region.state == NULL || heap->group_seen == NULL ||
 	    heap->group_resident == NULL || heap->sums == NULL ||
 	    (heap->conf.shadow && heap->shadow == NULL))
 		return -DER_NOMEM;
@@ -85,10 +96,8 @@ heap_unmap(struct heap *heap)
 	}
 	vmem_unmap(heap->region.base, heap->region.size);
 	vmem_unmap(heap->shadow, heap->region.size);
-	vmem_unmap(heap->region.state, heap->page_nr);
-	for (i = 0; heap->groups != NULL && i * PAGE_GROUP < heap->page_nr; i++)
-		free(heap->groups[i]);
-	free(heap->groups);
+	vmem_unmap(heap->records, states_bytes(heap));
+	free(heap->group_seen);
 	free(heap->group_resident);
 	for (i = 0; heap->sums != NULL && i < heap->super.sum_nr; i++) {
 		if (heap->sums[i] != NULL)
@@ -97,25 +106,14 @@ heap_unmap(struct heap *heap)
 	free(heap->sums);
 }
 
-int
-heap_page_ready(struct heap *heap, uint32_t idx)
-{
-	struct page **group = &heap->groups[idx / PAGE_GROUP];
-
-	if (*group != NULL)
-		return 0;
-	*group = mem_calloc(PAGE_GROUP, sizeof(**group));
-	if (*group == NULL)
-		return -DER_NOMEM;
-	heap->table_bytes += PAGE_GROUP * sizeof(**group);
-	return 0;
-}
-
 static void
 page_arrived(struct heap *heap, uint32_t idx)
 {
 	heap->region.state[idx] = PAGE_RESIDENT | PAGE_USED;
 	heap->resident_nr++;
+	if (!heap->group_seen[idx / PAGE_GROUP])
+		heap->table_bytes += PAGE_GROUP * sizeof(struct page);
+	heap->group_seen[idx / PAGE_GROUP] = true;
 	account(heap);
 	if (++heap->group_resident[idx / PAGE_GROUP] == GROUP_DENSE)
 		advise_huge(heap, idx / PAGE_GROUP);
@@ -129,15 +127,11 @@ int
 heap_page_fresh(struct heap *heap, uint32_t idx)
 {
 	uint32_t group = idx / PAGE_GROUP;
-	int rc;
 
 	if (heap->region.state[idx] & PAGE_RESIDENT)
 		return 0;
 	if (heap->region.state[idx] & PAGE_LOADING)
 		return HEAP_MISS; /* the reader would overwrite what we put there */
-	rc = heap_page_ready(heap, idx);
-	if (rc != 0)
-		return rc;
 	if (group > 0 && heap->group_resident[group] == 0 &&
 	    heap->group_resident[group - 1] >= PAGE_GROUP / 2)
 		advise_huge(heap, group);
@@ -243,7 +237,7 @@ heap_read_lsn(const struct heap *heap, uint64_t off, uint64_t len)
 	for (i = off / HEAP_PAGE; i <= (off + len - 1) / HEAP_PAGE; i++) {
 		const struct page *page = heap_page(heap, i);
 
-		if (page != NULL && page->last_lsn > lsn)
+		if (page->last_lsn > lsn)
 			lsn = page->last_lsn;
 	}
 	return lsn < heap->seen_lsn ? lsn : heap->seen_lsn;
@@ -270,6 +264,12 @@ heap_sum_crc(const struct heap_sum_df *sum)
 	return crc32c(crc, &sum->idx, sizeof(*sum) - offsetof(struct heap_sum_df, idx));
 }
 
+static bool
+sum_is_good(const struct heap_sum_df *sum, uint32_t idx)
+{
+	return sum->magic == HEAP_SUM_MAGIC && sum->idx == idx && sum->crc == heap_sum_crc(sum);
+}
+
 int co_fn
 heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum)
 {
@@ -285,8 +285,7 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 	if (sum == NULL)
 		return -DER_NOMEM;
 	rc = dev_read(heap->pages, (heap->super.sum_blk + idx) * DEV_BLOCK, sum, DEV_BLOCK);
-	if (rc == 0 &&
-	    (sum->magic != HEAP_SUM_MAGIC || sum->idx != idx || sum->crc != heap_sum_crc(sum))) {
+	if (rc == 0 && !sum_is_good(sum, idx)) {
 		log_err("%s: block %u of the checksum table is damaged", heap->pages->name, idx);
 		heap_damage_tell(heap);
 		rc = -DER_CSUM;
@@ -302,6 +301,45 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 	if (rc == 0)
 		*ret_sum = heap->sums[idx];
 	return rc;
+}
+
+static void
+sum_adopt(struct heap *heap, uint32_t idx, const struct heap_sum_df *sum)
+{
+	if (heap->sums[idx] != NULL || !sum_is_good(sum, idx))
+		return;
+	heap->sums[idx] = dev_buf_alloc(DEV_BLOCK);
+	if (heap->sums[idx] == NULL)
+		return;
+	memcpy(heap->sums[idx], sum, DEV_BLOCK);
+	heap->table_bytes += DEV_BLOCK;
+}
+
+/* In a large heap nearly every miss after a start would need a block of the table of its own, which
+ * doubles the reads. heap_sum_load() meets and reports whatever fails here. */
+void co_fn
+heap_sums_preload(struct heap *heap, uint64_t bytes)
+{
+	enum { LEAST_NR = 16, RUN_NR = 256, MOST_NR = 4096, BUDGET_SHARE = 64 };
+	uint64_t nr = MIN(bytes / HEAP_PAGE / HEAP_SUM_PER_BLK, MOST_NR);
+	struct heap_sum_df *run;
+
+	if (heap->budget->max_bytes != 0)
+		nr = MIN(nr, heap->budget->max_bytes / BUDGET_SHARE / DEV_BLOCK);
+	run = nr >= LEAST_NR ? dev_buf_alloc(RUN_NR * sizeof(*run)) : NULL;
+	if (run == NULL)
+		return;
+	for (uint32_t first = 0; first < nr; first += RUN_NR) {
+		uint32_t run_nr = MIN(RUN_NR, nr - first);
+
+		if (dev_read(heap->pages, (heap->super.sum_blk + first) * DEV_BLOCK, run,
+			     run_nr * sizeof(*run)) != 0)
+			break;
+		for (uint32_t i = 0; i < run_nr; i++)
+			sum_adopt(heap, first + i, &run[i]);
+		co_yield();
+	}
+	dev_buf_free(run, RUN_NR * sizeof(*run));
 }
 
 /* --- loading --- */
@@ -398,14 +436,11 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 		crc[nr] = crc_to_read(heap, sum, idx + nr);
 		if ((crc[nr] != 0) != (crc[0] != 0))
 			break;
-		rc = heap_page_ready(heap, idx + nr);
-		if (rc != 0)
-			break;
 		heap->region.state[idx + nr] |= PAGE_LOADING;
 		nr++;
 	}
 	*ret_nr = nr;
-	return nr == 0 ? rc : read_run(heap, idx, nr, crc);
+	return nr == 0 ? 0 : read_run(heap, idx, nr, crc);
 }
 
 static void

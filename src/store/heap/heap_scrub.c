@@ -27,7 +27,7 @@ is_settled(const struct heap *heap, uint32_t idx)
 {
 	const struct page *page = heap_page(heap, idx);
 
-	return page == NULL || (!page->dirty && !page->writing);
+	return !page->dirty && !page->writing;
 }
 
 /* Have what is in memory written: the page, and with it its block of the table. */

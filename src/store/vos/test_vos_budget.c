@@ -119,10 +119,49 @@ test_pools_share_memory(void **state)
 	tpool_fini(&p.t);
 }
 
+/* After a start, a miss in a large heap takes one read: none for its checksum. */
+static int co_fn
+cold(void *arg)
+{
+	enum { VALUE_NR = 19000, USED_BLOCKS = 17 };
+	struct pools *p = arg;
+	struct heap *heap;
+
+	p->t.conf.debug_shadow = false;
+	check_rc(vos_pool_create(p->t.dir, p->t.xs, &p->t.conf), 0);
+	check_rc(vos_pool_open(p->t.dir, p->t.xs, &p->t.conf, &p->pool[0]), 0);
+	check_rc(vos_cont_create(p->pool[0], cont_a), 0);
+	check_rc(vos_cont_open(p->pool[0], cont_a, &p->cont[0]), 0);
+	for (uint64_t n = 0; n < VALUE_NR; n++)
+		check_rc(put(p, 0, n, SMALL), 0);
+	vos_cont_close(p->cont[0]);
+	vos_pool_close(p->pool[0]);
+	check_rc(vos_pool_open(p->t.dir, p->t.xs, &p->t.conf, &p->pool[0]), 0);
+	heap = p->pool[0]->heap;
+	for (uint64_t i = 1; i < USED_BLOCKS; i++) {
+		mem_disk_fail_at(p->t.disk, 2, 0);
+		check_rc(heap_fault(heap, i * 4 * MIB, 1), 0);
+	}
+	mem_disk_fail_at(p->t.disk, 0, 0);
+	vos_pool_close(p->pool[0]);
+	return 0;
+}
+
+static void
+test_cold_miss_is_one_read(void **state)
+{
+	struct pools p = {0};
+
+	tpool_init(&p.t, 128 * MIB, 2 * MIB);
+	tpool_run(&p.t, cold, &p);
+	tpool_fini(&p.t);
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_pools_share_memory)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(test_pools_share_memory),
+					   cmocka_unit_test(test_cold_miss_is_one_read)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
