@@ -168,7 +168,7 @@ class Growth:
                     self.at_most(f"{nr:,} files: {name}", cost[f"{name} {unit}"], unit, 2 * costs[100_000][f"{name} {unit}"])
             self.at_most(f"{nr:,} files: peak memory for the budget", cost["memory"] / cost["budget"], "times", 1.2)
             for name in "stat", "create":
-                self.at_most(f"{nr:,} files: {name}, {cost['budget'] / cost['metadata']:.0%} cached",
+                self.at_most(f"{nr:,} files: {name}, {cost['caches'] / cost['metadata']:.0%} cached",
                              cost[f"{name} reads"] / large_engine.SAMPLE_NR, "reads", 3)
 
     def run(self) -> None:

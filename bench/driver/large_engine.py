@@ -15,7 +15,7 @@ from .system import System, end_process
 
 SOURCE, SUBJECT = 0, 1  # the ranks that have all files; the third gets them by the drain
 FILE_BYTES = 340  # of metadata, at least
-BUDGET_MIN = 16 * MIB
+CACHES_MIN, BESIDE_CACHES = 16 * MIB, 48 * MIB  # of the budget of an engine with one target
 LONGEST_S = 3600
 AGGREGATED_AFTER_S, AGGREGATION_PERIOD_S = 75, 12
 DIR_NR, SAMPLE_NR = 200, 2000
@@ -25,10 +25,10 @@ class LargeEngine:
     def __init__(self, bench: Any, directory: str, file_nr: int) -> None:
         self.bench, self.file_nr = bench, file_nr
         self.system = System(bench.args.prefix, directory, 3, secure=False)
-        self.budget = max(BUDGET_MIN, file_nr * FILE_BYTES // 10)
+        self.budget = BESIDE_CACHES + max(CACHES_MIN, file_nr * FILE_BYTES // 10)
         self.per_dir = file_nr // DIR_NR
         self.dirs: list[str] = []
-        self.results: dict[str, float] = {"memory": 0, "budget": self.budget}
+        self.results: dict[str, float] = {"memory": 0, "budget": self.budget, "caches": self.budget - BESIDE_CACHES}
 
     def dmg(self, *args: str) -> str:
         return str(self.system.call([*self.system.mgmt, *args], LONGEST_S))
@@ -116,7 +116,7 @@ class LargeEngine:
         with self.phase("aggregation"):
             self.wait_aggregated()
         self.dmg("system", "stop", f"--ranks={SUBJECT}")  # so that one rank answers
-        self.files("stat", self.budget // 4096)
+        self.files("stat", (self.budget - BESIDE_CACHES) // 4096)
         for verb in "stat", "create":
             with self.phase(verb):
                 self.files(verb, SAMPLE_NR)

@@ -9,9 +9,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "proto/memory_defs.h"
+
 enum {
 	MEMORY_SHARE = 4, /* the engines divide one part in so many; tmpfs and programs need more */
-	TARGET_BUDGET_LEAST = 32 << 20,
+	DEFAULT_CACHES_LEAST = 32 << 20, /* of a target */
 	/* Of a pool on one target. A quarter of each limit stays for connections and stacks. */
 	SHARD_FILES = 3,
 	SHARD_MAPPINGS = 6,
@@ -83,11 +85,11 @@ machine_memory_budget(uint32_t engine_nr, uint32_t target_nr)
 {
 	uint64_t share = machine_memory("") / MEMORY_SHARE / engine_nr;
 
-	return MAX(share, (uint64_t)TARGET_BUDGET_LEAST * target_nr);
+	return MAX(share, memory_budget_for(target_nr, DEFAULT_CACHES_LEAST));
 }
 
 uint32_t
-machine_pool_max(uint32_t target_nr)
+machine_pool_max(uint32_t target_nr, uint64_t budget)
 {
 	uint64_t shard_nr = file_number("/proc/sys/vm/max_map_count") / SHARD_MAPPINGS;
 	struct rlimit files;
@@ -95,5 +97,8 @@ machine_pool_max(uint32_t target_nr)
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
 		shard_nr = MIN(shard_nr, files.rlim_cur / SHARD_FILES);
 	shard_nr = shard_nr / 4 * 3 / target_nr;
+	if (budget != 0)
+		shard_nr =
+		    MIN(shard_nr, (budget - MEMORY_ENGINE_BYTES) / target_nr / MEMORY_POOL_BYTES);
 	return (uint32_t)MAX(1, MIN(shard_nr, UINT32_MAX));
 }

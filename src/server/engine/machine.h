@@ -9,7 +9,8 @@
 uint64_t machine_memory(const char *root);
 /* The default of `memory_budget`, for one of engine_nr engines. */
 uint64_t machine_memory_budget(uint32_t engine_nr, uint32_t target_nr);
-/* The open pools that fit the limits of open files and memory mappings. */
-uint32_t machine_pool_max(uint32_t target_nr);
+/* The open pools that fit the limits of open files and memory mappings, and a budget unless
+ * that is 0. The default budget leaves the machine room for more. */
+uint32_t machine_pool_max(uint32_t target_nr, uint64_t budget);
 
 #endif

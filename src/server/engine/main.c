@@ -31,6 +31,7 @@
 #include "base/log.h"
 #include "base/log_file.h"
 #include "base/log_recent.h"
+#include "proto/memory_defs.h"
 #include "proto/mgmt_defs.h"
 #include "server/engine/engine.h"
 #include "server/engine/machine.h"
@@ -49,6 +50,7 @@ struct options {
 	int cores[TARGETS_MAX];
 	uint32_t core_nr;
 	uint32_t engine_nr;
+	uint64_t memory_budget; /* 0: the default */
 	const char *log_file;
 	const char *log_mask;
 	const char *uris[URI_MAX];
@@ -251,7 +253,7 @@ usage(FILE *f)
 		   "  --nvme-detached NAME   in the place of one that is not to be opened\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
-		   "  --memory-bytes N       for all caches; default: a share of the memory\n"
+		   "  --memory-bytes N       its budget; default: a share of the memory\n"
 		   "  --engines N            that share this machine's memory (1)\n"
 		   "  --fault-domain /PATH   where this rank is\n"
 		   "  --control-addr H:P     its daos_server\n"
@@ -313,7 +315,7 @@ option_number(int id, const char *text, struct options *o)
 		ok = number(text, UINT64_MAX, &o->conf.nvme_bytes);
 		break;
 	case OPT_MEMORY_BYTES:
-		ok = number(text, UINT64_MAX, &o->conf.memory_bytes);
+		ok = number(text, UINT64_MAX, &o->memory_budget);
 		break;
 	case OPT_ENGINES:
 		ok = number(text, UINT16_MAX, &v) && v > 0;
@@ -496,6 +498,12 @@ options_parse(int argc, char **argv, struct options *o)
 			o->conf.target_nr, o->conf.port);
 		return -1;
 	}
+	if (o->memory_budget != 0 &&
+	    o->memory_budget < memory_budget_for(o->conf.target_nr, MEMORY_CACHES_LEAST)) {
+		fprintf(stderr, "daos_engine: --memory-bytes is too small for %u targets\n",
+			o->conf.target_nr);
+		return -1;
+	}
 	if (o->conf.cores != NULL && o->core_nr != o->conf.target_nr) {
 		fprintf(stderr, "daos_engine: --cores must name one core for each target\n");
 		return -1;
@@ -649,10 +657,10 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	    failed(p, dev_dir_open_files(o->scm_path, &scm), "cannot open storage", o->scm_path) ||
 	    bulk_failed(p, o, &nvme);
 	if (!bad) {
-		if (o->conf.memory_bytes == 0)
-			o->conf.memory_bytes =
-			    machine_memory_budget(o->engine_nr, o->conf.target_nr);
-		o->conf.open_pool_max = machine_pool_max(o->conf.target_nr);
+		o->conf.open_pool_max = machine_pool_max(o->conf.target_nr, o->memory_budget);
+		if (o->memory_budget == 0)
+			o->memory_budget = machine_memory_budget(o->engine_nr, o->conf.target_nr);
+		o->conf.memory_bytes = o->memory_budget - memory_budget_for(o->conf.target_nr, 0);
 		o->conf.env = &env;
 		o->conf.net = net;
 		o->conf.dir = scm;

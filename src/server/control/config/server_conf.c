@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "client/control/hostlist.h"
+#include "proto/memory_defs.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/config/server_conf.h"
 
@@ -263,9 +264,9 @@ check_key_source(const struct server_conf *conf, const char *key, const char *fi
 static int
 check_memory(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 {
-	enum { TARGET_LEAST_MIB = 16 };
 	struct conf_engine *e = &conf->engines[idx];
 	char key[KEY_LEN];
+	uint64_t least;
 
 	if (e->memory_budget == NULL)
 		return 0;
@@ -273,11 +274,13 @@ check_memory(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 	if (bytes_parse(e->memory_budget, &e->memory_bytes) != 0)
 		return conf_bad(err, conf->file, key, "'%.64s' is not a size, as in 32GiB",
 				e->memory_budget);
-	if (e->memory_bytes >> 20 < (uint64_t)TARGET_LEAST_MIB * *e->targets)
+	least = memory_budget_for(*e->targets, MEMORY_CACHES_LEAST);
+	if (e->memory_bytes < least)
 		return conf_bad(
 		    err, conf->file, key,
-		    "'%.64s' is too small; give at least %uMiB, which is %u for each target",
-		    e->memory_budget, TARGET_LEAST_MIB * *e->targets, TARGET_LEAST_MIB);
+		    "'%.64s' is too small; give at least %uMiB: %d, and %d for each target",
+		    e->memory_budget, (unsigned)(least >> 20), MEMORY_ENGINE_BYTES >> 20,
+		    (MEMORY_TARGET_BYTES + MEMORY_CACHES_LEAST) >> 20);
 	return 0;
 }
 
