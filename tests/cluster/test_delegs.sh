@@ -7,7 +7,7 @@ full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_p
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
-full_tests delegs_removed_directory delegs_regained delegs_renames_when_full
+full_tests delegs_removed_directory delegs_regained delegs_renames_when_full delegs_removals_when_full
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -510,6 +510,22 @@ delegs_renames_when_full() { # the data of small files moves although its tier i
 	cmp first filled/second
 	unmount "$work/filled"
 	dmg pool destroy --recursive filled
+}
+
+delegs_removals_when_full() { # also right after a start, when the target takes every file for open
+	local i=0
+	dmg pool create --ranks=0 --scm-size=8MiB --nvme-size=0 packed
+	daos container create --type=POSIX packed home
+	mount_as packed packed home --write-behind=off
+	while printf '%3000d' 0 >"packed/$i"; do i=$((i + 1)); done
+	[ $i -gt 500 ]
+	dmg system stop
+	dmg system start
+	find packed -type f -delete
+	[ -z "$(ls packed)" ]
+	eventually dd if=/dev/zero of=packed/again bs=100k count=1
+	unmount "$work/packed"
+	dmg pool destroy --recursive packed
 }
 
 delegs_rollback() { # neither a cache nor a delayed change outlasts it

@@ -260,6 +260,8 @@ struct removal {
 	dfs_obj_t *parent;
 	struct dropped dropped;
 	struct name_change change;
+	bool contested;    /* the target says that another mount may have it open */
+	uint64_t until_ns; /* the end of the wait for room; 0: it has not begun */
 };
 
 static int
@@ -315,14 +317,33 @@ remove_directly(dfs_t *dfs, struct removal *r)
 	if (!S_ISREG(r->e.mode) || (r->e.flags & E_LINK) != 0)
 		return EEXIST;
 	leaving_begin(dfs, slot);
-	if (!dfs_delegates(dfs) || ((r->e.flags & E_OPENED) == 0 && !file_has_users(dfs, r->e.oid)))
+	if (!dfs_delegates(dfs) ||
+	    ((r->e.flags & E_OPENED) == 0 && !file_has_users(dfs, r->e.oid))) {
 		rc = remove_unopened(r, &r->e);
+		r->contested = rc == EEXIST;
+	}
 	leaving_end(dfs, slot);
 	if (rc != 0)
 		return rc == ENOENT ? EAGAIN : rc;
 	r->dropped = (struct dropped){.old = r->e, .e = r->e, .at = AT_UNKNOWN};
 	objects_drop(dfs, &r->e);
 	return 0;
+}
+
+/* After a start or a new pool map, a target takes every file for open until the mounts have had
+ * time to tell it. Removals then only make orphans, which can use up the room for them. */
+static int
+opens_await(struct removal *r)
+{
+	enum { PAUSE_MS = 500 };
+	int rc;
+
+	if (r->until_ns == 0)
+		r->until_ns = mono_ns() + (DELEG_REOPEN_MS + 2 * PAUSE_MS) * MS_NS;
+	if (mono_ns() > r->until_ns)
+		return ENOSPC;
+	rc = daos_der2errno(dc_sleep(PAUSE_MS * MS_NS));
+	return rc != 0 ? rc : EAGAIN;
 }
 
 /* A full pool must let files go. Only one that may be open takes of the room that is kept for that.
@@ -335,7 +356,7 @@ remove_from_full(dfs_t *dfs, struct removal *r, int err)
 	if (rc != EEXIST)
 		return rc;
 	if (r->change.removes || !dfs_delegates(dfs))
-		return err;
+		return err == ENOSPC && r->contested ? opens_await(r) : err;
 	r->change.removes = true;
 	return EAGAIN;
 }
