@@ -45,6 +45,7 @@ struct cont {
 	bool from_global;
 	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
 	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */
+	_Atomic uint64_t full_until_ns; /* monotonic: until then no removal waits for room */
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */

@@ -72,6 +72,7 @@ int co_fn obj_rpc_run(struct obj_rpc *r);
 /* What only removes something must not fail because a tier is full. It ended with rc: wait, and try
  * it once more? (obj_punch.c) */
 struct obj_full {
+	struct cont *cont;
 	uint64_t until_ns, pause_ms; /* 0 at first */
 };
 bool co_fn obj_full_again(struct op *op, struct obj_full *full, int rc);

@@ -73,21 +73,32 @@ punch_init(struct punch *p, struct op *op, struct obj *obj, uint32_t group, uint
 
 /*
  * What is removed leaves a mark until aggregation has been there, about a minute later; when these
- * marks have used up the reserve, the next ones have to wait for it.
+ * marks have used up the reserve, the next ones have to wait for it. Marks above a snapshot stay.
+ * So after one wait in vain, the next removals fail at once for a while.
  */
-enum { FULL_WAIT_SEC = 180, FULL_PAUSE_MIN_MS = 50, FULL_PAUSE_MAX_MS = 2000 };
+enum {
+	FULL_WAIT_SEC = 180,
+	FULL_REFUSE_SEC = 30,
+	FULL_PAUSE_MIN_MS = 50,
+	FULL_PAUSE_MAX_MS = 2000
+};
 
 bool co_fn
 obj_full_again(struct op *op, struct obj_full *full, int rc)
 {
 	uint64_t now = xs_now_ns(op->ctx->xs);
 
-	if (rc != -DER_NOSPACE)
+	if (rc != -DER_NOSPACE || now < atomic_load(&full->cont->full_until_ns))
 		return false;
-	if (full->until_ns == 0)
-		*full = (struct obj_full){.until_ns = now + FULL_WAIT_SEC * 1000000000ull,
-					  .pause_ms = FULL_PAUSE_MIN_MS};
-	if (now >= full->until_ns || op_sleep(op, full->pause_ms * 1000000) != 0)
+	if (full->until_ns == 0) {
+		full->until_ns = now + FULL_WAIT_SEC * 1000000000ull;
+		full->pause_ms = FULL_PAUSE_MIN_MS;
+	}
+	if (now >= full->until_ns) {
+		atomic_store(&full->cont->full_until_ns, now + FULL_REFUSE_SEC * 1000000000ull);
+		return false;
+	}
+	if (op_sleep(op, full->pause_ms * 1000000) != 0)
 		return false;
 	if (full->pause_ms < FULL_PAUSE_MAX_MS)
 		full->pause_ms *= 2;
@@ -98,7 +109,7 @@ static int co_fn
 punch_run(struct punch *p)
 {
 	struct op *op = p->rpc.op;
-	struct obj_full full = {0};
+	struct obj_full full = {.cont = p->rpc.obj->cont};
 	int rc;
 
 	for (;;) {

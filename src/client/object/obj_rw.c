@@ -473,7 +473,7 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 	    .io = io,
 	};
 	uint32_t recx_nr = obj_io_recx_nr(io);
-	struct obj_full full = {0};
+	struct obj_full full = {.cont = rw.rpc.obj->cont};
 	uint32_t i;
 	int rc = 0;
 

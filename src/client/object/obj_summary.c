@@ -80,7 +80,7 @@ change_run(struct op *op, struct obj *obj, struct summary_req m, struct summary 
 static int co_fn
 removal_run(struct op *op, struct obj *obj, struct summary_req m, struct summary *ret_summary)
 {
-	struct obj_full full = {0};
+	struct obj_full full = {.cont = obj->cont};
 	int rc;
 
 	do

@@ -361,6 +361,7 @@ tx_commit(struct op *op, struct tx_rw *rw)
 	}
 	lead = lead_of(rw);
 	cm.rpc.obj = lead->obj;
+	full.cont = lead->obj->cont;
 	if (lead->has_dkey) {
 		cm.rpc.dkey = &lead->dkey;
 		cm.rpc.group = obj_group_of(lead->obj, &lead->dkey);

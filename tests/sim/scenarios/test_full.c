@@ -544,13 +544,49 @@ scene_viewed(uint64_t seed)
 	world_close(w);
 }
 
+static int
+remove_one(daos_handle_t oh, uint64_t number)
+{
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, &number, sizeof(number));
+	return daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL);
+}
+
+/* Removals beneath a snapshot use up the reserve for good. Only the first one waits for room. */
+static void
+scene_futile(uint64_t seed)
+{
+	struct world *w = world_open(seed);
+	daos_handle_t coh = w->sc.clients[0].coh, oh = open_at(w, OC_S1, &w->nodes[3], 1);
+	uint64_t nr = 0, n = 0, refused_ns;
+	daos_epoch_t snap;
+
+	while (put(w, oh, nr, 1500) == 0)
+		nr++;
+	SC_RC(daos_cont_create_snap(coh, &snap, NULL, NULL));
+	while (n < nr && remove_one(oh, n) == 0)
+		n++;
+	SC_CHECK(n < nr);
+	refused_ns = sim_now_ns(w->sc.sim);
+	for (int i = 0; i < 10; i++)
+		SC_CHECK(remove_one(oh, n) == -DER_NOSPACE);
+	SC_CHECK(sim_now_ns(w->sc.sim) - refused_ns < SC_SEC);
+	SC_RC(daos_cont_destroy_snap(coh, (daos_epoch_range_t){snap, snap}, NULL));
+	sim_run_for(w->sc.sim, 30 * SC_SEC);
+	for (; n < nr; n++)
+		SC_RC(remove_one(oh, n));
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member}, {"back", scene_back},   {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late},   {"twice", scene_twice},
-    {"beside", scene_beside}, {"crowd", scene_crowd}, {"viewed", scene_viewed},
-    {"kept", scene_kept},     {NULL, NULL},
+    {"member", scene_member}, {"back", scene_back},     {"cut", scene_cut},
+    {"marks", scene_marks},   {"late", scene_late},     {"twice", scene_twice},
+    {"beside", scene_beside}, {"crowd", scene_crowd},   {"viewed", scene_viewed},
+    {"kept", scene_kept},     {"futile", scene_futile}, {NULL, NULL},
 };
 
 int
