@@ -5,7 +5,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
-#include "server/engine/superblock.h"
+#include "server/engine/stamps.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/snapshot_format.h"
@@ -70,6 +70,9 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 	check(sb->pool_nr == 1 && sb->pools[0].scm_bytes == 4 << 20 &&
 	      sb->pools[0].nvme_bytes == 2 << 20 && sb->pools[0].data_thresh == 4096);
 	check(sb->uri_nr == 2 && strcmp(sb->uris[1], "ofi+tcp://127.0.0.1:31420") == 0);
+	check_rc(stamps_load(sb, xs, dir), 0);
+	check(sb->stamp_nr == 1 && sb->stamps[0].filed && sb->stamps[0].target == 0 &&
+	      sb->stamps[0].stamp == (1ull << 40) + 7);
 	sb_close(sb);
 	return 0;
 }
