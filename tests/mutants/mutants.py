@@ -150,7 +150,7 @@ MUTANTS = [
     ("a miss drops the pages that its operation has just used", PG,
      "(last - idx + 1), 1);", "(last - idx + 1), 2);", "heap"),
     ("the checksum of the table is not checked", PG,
-     "|| sum->crc != heap_sum_crc(sum))", ")", "heap;flips"),
+     "&& sum->crc == heap_sum_crc(sum);", ";", "heap;flips"),
     ("dirty pages may be dropped from memory", PG,
      "if (page->dirty || page->writing || page->pin_nr > 0)", "if (page->writing || page->pin_nr > 0)", "heap;vos_model"),
     ("pages being written may be dropped from memory", PG,
