@@ -64,15 +64,15 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 		check(sb->epoch_ceiling == PLAIN_CEILING + 1 && sb->features == SAMPLE_FEATURES);
 		check(sb->whole_to == 700 && sb->recorded == 800);
 		check(sb->mark_nr == 1 && sb->marks[0].rank == 1 && sb->marks[0].mark == 900);
+		check_rc(stamps_load(sb, xs, dir), 0);
+		check(sb->stamp_nr == 1 && sb->stamps[0].filed && sb->stamps[0].target == 0 &&
+		      sb->stamps[0].stamp == (1ull << 40) + 7);
 	}
 	check(sb->uuid[0] == 0x11 && sb->system_uuid[15] == 0x22);
 	check(strcmp(sb->system_name, system_name) == 0);
 	check(sb->pool_nr == 1 && sb->pools[0].scm_bytes == 4 << 20 &&
 	      sb->pools[0].nvme_bytes == 2 << 20 && sb->pools[0].data_thresh == 4096);
 	check(sb->uri_nr == 2 && strcmp(sb->uris[1], "ofi+tcp://127.0.0.1:31420") == 0);
-	check_rc(stamps_load(sb, xs, dir), 0);
-	check(sb->stamp_nr == 1 && sb->stamps[0].filed && sb->stamps[0].target == 0 &&
-	      sb->stamps[0].stamp == (1ull << 40) + 7);
 	sb_close(sb);
 	return 0;
 }
