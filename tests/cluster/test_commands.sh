@@ -2,7 +2,7 @@
 # The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests bad_input few_files outputs storage_query
+default_tests bad_input few_files long_attributes outputs storage_query
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
@@ -22,6 +22,25 @@ few_files() { # whichever descriptor is one too many, the limit is named
 		grep "only $nr open files.*raise the limit with 'ulimit -n" "$work/said"
 	done
 	[ $refused -gt 0 ] && [ $refused -lt 13 ]
+}
+
+long_attributes() { # the commands take the longest name and value that the API takes
+	local name value
+	name=$(printf %0511d 1) value=$(printf %032768d 2)
+	daos container create --attrs="first:$value" tank long
+	daos container set-attr tank long "$name:$value,last:1"
+	[ "$(daos container get-attr tank long "first,$name,last" | grep -cF "$value")" = 2 ]
+	daos container set-attr tank long --attr=json --value='{"a":1,"b":2}'
+	daos container get-attr tank long json | grep -F '{"a":1,"b":2}'
+	not daos container set-attr tank long "new:1,x$name:1" 2>"$work/said"
+	grep 'name .*at most 511 bytes' "$work/said"
+	not daos container set-attr tank long "new:1,last:x$value" 2>"$work/said"
+	grep 'value of attribute "last" .*at most 32768 bytes' "$work/said"
+	says 'len(r) == 4' daos -j container list-attrs tank long
+	daos container destroy tank long
+	daos pool set-attr tank "$name:$value"
+	[ "$(daos pool get-attr tank "$name" | grep -cF "$value")" = 1 ]
+	daos pool del-attr tank "$name"
 }
 
 bad_input() { # each fails with status 1 and one clear line on stderr

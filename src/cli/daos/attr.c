@@ -5,7 +5,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "proto/ms_limits.h"
 
-enum { ATTR_NR_MAX = 4096, ATTR_NAME_MAX = 511, PAIR_NR_MAX = 256 };
+enum { ATTR_NR_MAX = 4096, ATTR_VALUE_MAX = 32 << 10, PAIR_NR_MAX = 256 };
 
 struct names {
 	char *text; /* owns the characters */
@@ -35,21 +35,43 @@ names_fetch(struct cli *cli, const struct attr_target *t, struct names *n)
 }
 
 static int
-names_split(struct cli *cli, const char *keys, struct names *n)
+lengths_check(struct cli *cli, const char *name, size_t value_bytes)
+{
+	if (strlen(name) > DAOS_ATTR_NAME_MAX)
+		return cli_fail(cli, 0, "attribute name \"%.64s\" is too long (at most %d bytes)",
+				name, DAOS_ATTR_NAME_MAX);
+	if (value_bytes > ATTR_VALUE_MAX)
+		return cli_fail(cli, 0,
+				"the value of attribute \"%s\" is too long (at most %d bytes)",
+				name, ATTR_VALUE_MAX);
+	return 0;
+}
+
+static int
+list_split(struct cli *cli, const char *text, int nr_max, struct names *n)
 {
 	char *save = NULL;
 	char *p;
 
-	n->text = strdup(keys);
+	n->text = strdup(text);
 	for (p = n->text == NULL ? NULL : strtok_r(n->text, ",", &save); p != NULL;
 	     p = strtok_r(NULL, ",", &save)) {
-		if (n->nr == ATTR_NR_MAX || strlen(p) > ATTR_NAME_MAX)
-			return cli_fail(
-			    cli, 0, "attribute name \"%.64s\" is too long, or there are too many",
-			    p);
+		if (n->nr == nr_max)
+			return cli_fail(cli, 0, "too many attributes in one command (at most %d)",
+					nr_max);
 		n->v[n->nr++] = p;
 	}
 	return n->nr == 0 ? cli_fail(cli, 0, "no attribute is named") : 0;
+}
+
+static int
+names_split(struct cli *cli, const char *keys, struct names *n)
+{
+	int rc = list_split(cli, keys, ATTR_NR_MAX, n);
+
+	for (int i = 0; rc == 0 && i < n->nr; i++)
+		rc = lengths_check(cli, n->v[i], 0);
+	return rc;
 }
 
 static void
@@ -255,10 +277,7 @@ pairs_parse(struct cli *cli, const char *text, struct pairs **ret)
 	*ret = p;
 	if (p == NULL)
 		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = names_split(cli, text, &p->n);
-	if (rc == 0 && p->n.nr > PAIR_NR_MAX)
-		rc = cli_fail(cli, 0, "too many attributes in one command (at most %d)",
-			      PAIR_NR_MAX);
+	rc = list_split(cli, text, PAIR_NR_MAX, &p->n);
 	for (i = 0; rc == 0 && i < p->n.nr; i++) {
 		char *colon = strchr(p->n.v[i], ':');
 
@@ -268,6 +287,7 @@ pairs_parse(struct cli *cli, const char *text, struct pairs **ret)
 		*colon = '\0';
 		p->values[i] = colon + 1;
 		p->sizes[i] = strlen(colon + 1);
+		rc = lengths_check(cli, p->n.v[i], p->sizes[i]);
 	}
 	return rc;
 }
@@ -290,21 +310,39 @@ attr_check(struct cli *cli, const char *pairs)
 	return rc;
 }
 
+static int
+pairs_set(struct cli *cli, const struct attr_target *t, const struct pairs *p)
+{
+	int rc = t->set(t->h, p->n.nr, p->n.v, p->values, p->sizes, NULL);
+
+	if (rc != 0)
+		return cli_fail_der(cli, rc, "failed to set attributes on %s %s%s", t->kind,
+				    t->name, ms_records_advice(rc == -DER_QUOTA_LIMIT));
+	fprintf(cli_out(cli), "Attributes successfully set on %s \"%s\"\n", t->kind, t->name);
+	return 0;
+}
+
+int
+attr_set_value(struct cli *cli, const struct attr_target *t, const char *name, const char *value)
+{
+	const struct pairs p = {
+	    .n = {.v = {name}, .nr = 1}, .values = {value}, .sizes = {strlen(value)}};
+	int rc;
+
+	if (name[0] == '\0' || value[0] == '\0' || strchr(name, ',') != NULL)
+		return cli_fail(cli, 0, "--value needs one name, and must not be empty");
+	rc = lengths_check(cli, name, p.sizes[0]);
+	return rc != 0 ? rc : pairs_set(cli, t, &p);
+}
+
 int
 attr_set(struct cli *cli, const struct attr_target *t, const char *pairs)
 {
 	struct pairs *p;
 	int rc = pairs_parse(cli, pairs, &p);
 
-	if (rc == 0) {
-		rc = t->set(t->h, p->n.nr, p->n.v, p->values, p->sizes, NULL);
-		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to set attributes on %s %s%s", t->kind,
-					  t->name, ms_records_advice(rc == -DER_QUOTA_LIMIT));
-		else
-			fprintf(cli_out(cli), "Attributes successfully set on %s \"%s\"\n", t->kind,
-				t->name);
-	}
+	if (rc == 0)
+		rc = pairs_set(cli, t, p);
 	pairs_free(p);
 	return rc;
 }

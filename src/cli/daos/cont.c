@@ -677,18 +677,10 @@ static int
 set_fn(struct cli *cli, const struct attr_target *t, const char *keys)
 {
 	const char *value = cli_value(cli, "value");
-	char *pair = NULL;
-	int rc;
 
 	if (keys == NULL)
 		return cli_fail(cli, 0, "no attribute is given (key:val)");
-	if (value == NULL)
-		return attr_set(cli, t, keys);
-	if (asprintf(&pair, "%s:%s", keys, value) < 0)
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = attr_set(cli, t, pair);
-	free(pair);
-	return rc;
+	return value == NULL ? attr_set(cli, t, keys) : attr_set_value(cli, t, keys, value);
 }
 
 static int

@@ -103,6 +103,9 @@ struct attr_target {
 int attr_list(struct cli *cli, const struct attr_target *t, bool values);
 int attr_get(struct cli *cli, const struct attr_target *t, const char *keys); /* NULL: all */
 int attr_set(struct cli *cli, const struct attr_target *t, const char *pairs);
+/* The value may have commas. */
+int attr_set_value(struct cli *cli, const struct attr_target *t, const char *name,
+		   const char *value);
 /* Is it what attr_set() takes? For commands that do something else first. */
 int attr_check(struct cli *cli, const char *pairs);
 int attr_del(struct cli *cli, const struct attr_target *t, const char *keys);
