@@ -42,7 +42,8 @@ static const struct {
      "the gateway's. chmod or setfacl can allow it."},
     {EPERM, "AccessDenied",
      "The key's user or the gateway's lacks the right to this; see the ACLs of pool and container. "
-     "To act as another user, the gateway needs the container's right 'a'."},
+     "To act as another user, the gateway needs the container's right 'a'. "
+     "In a sticky directory, only the owner may replace or delete a file."},
     {UNKNOWN_USER, "AccessDenied", "The gateway's machine does not know the key's user."},
     {EXDEV, "AccessDenied",
      "The key's user needs its own directory " HIDDEN_PREFIX

@@ -219,6 +219,8 @@ cors_give(struct request *r)
 {
 	if (header(r, "origin") != NULL)
 		rules_apply(r, r->method, NULL);
+	else /* a cache must not give this reply to a page that needs the headers */
+		pairs_add(&r->reply.cors, "Vary", "Origin");
 }
 
 int

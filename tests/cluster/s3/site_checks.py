@@ -133,6 +133,7 @@ def cors() -> None:
         assert [reply.headers["access-control-" + name] for name in ("allow-origin", "expose-headers", "max-age")] == [page, "ETag", "9"]
     for reply in preflight(origin=page + ".other"), preflight(method="PUT"), preflight(headers="x-amz-a,range"):
         assert reply.status == 403 and "access-control-allow-origin" not in reply.headers
+    assert s3("GET", "/home").headers["vary"] == "Origin"
     denied(s3.raw("GET", "/home", {"origin": page}))
     s3("DELETE", "/home", {"cors": ""}).ok()
     s3("GET", "/home", {"cors": ""}).fails(404, "NoSuchCORSConfiguration")
