@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/backup/lib.sh"
 
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
+full_tests restore_verifies backup_nested
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -79,6 +80,57 @@ backup_damaged() {
 	backup rot rotten --full
 	backup rot rotten --check
 	unmount "$work/rot"
+}
+
+restore_verifies() {
+	user_mounted doubt
+	gateway as_user
+	s3 doubted -X PUT
+	local m=$home1/doubt dir=$home1/doubt.dir to
+	in_dir "$m" 'mkdir .daos-s3.x; for f in a b c fixed .daos-s3.x/f; do echo $f >$f; done; ln c d
+		setfattr -n user.a -v 1 fixed; chmod 444 fixed; chmod 755 .'
+	# A file with the right size and time can have the wrong contents.
+	for to in "$dir" daos://tank/doubt-cont s3://doubted/b; do
+		user_fs backup "$m" "$to"
+		user_fs copy --src "$to" --dst "$home1/sure"
+		in_dir "$home1/sure" 'echo X | tee a >c; touch -r ../doubt/a a; touch -r ../doubt/c c'
+		user_fs copy --src "$to" --dst "$home1/sure" -j >said
+		said '.copy_stats.bytes_written == 4 and .notices == []'
+		as_user touch -r "$m" "$home1/sure"
+		equal "$m" "$home1/sure" as_user
+		rm -r "$home1/sure"
+	done
+	touch "$dir/stray"
+	copy "$dir" strayed -j >said
+	said '[.notices[].path] == ["stray"]'
+	# Either of two joined names can be read first.
+	for to in a:b b:a; do
+		cp -a "$dir" "joined$to"
+		ln -f "joined$to/${to%:*}" "joined$to/${to#*:}"
+		not copy "joined$to" strayed 2>said
+		grep "/${to#*:}: cannot restore it: it is damaged" said
+		[ "$(cat strayed/{a,b} | xargs)" = "a b" ]
+	done
+	cp -a "$dir" foreign
+	not as_other_user daos filesystem copy --src "$work/foreign" --dst "$work/nowhere" --dry-run --verify 2>said
+	grep 'cannot be verified without its manifest' said
+	unmount "$m"
+}
+
+backup_nested() {
+	need_users
+	gateway as_user
+	s3 nest -X PUT
+	mounted tank outer
+	local to
+	mkdir outer/d
+	for to in nest daos://tank/nest-cont s3://nest/b; do
+		backup outer $to
+		refused 'is inside the backup at' backup outer/d $to/d/inner
+		refused 'is inside the backup at' backup outer/d $to/d --full --force
+		backup outer $to --check
+	done
+	unmount "$work/outer"
 }
 
 backup_excludes() {
@@ -332,6 +384,8 @@ backup_of_last_release() {
 		jq '.version = 1 | del(.manifest, .draft, .saved, .overdue)' aged.dir/.daos-backup/state.json >state.json
 		rm -r aged.dir/.daos-backup/*
 		mv state.json aged.dir/.daos-backup
+		not copy aged.dir nowhere --dry-run --verify 2>said
+		grep 'has no manifest yet' said
 		echo new >>aged/large
 		backup -j aged aged.dir >said
 		said '.complete and .copy_stats.bytes_written <= 8'

@@ -22,6 +22,16 @@ s3_key_limits() {
 	daos filesystem backup daos://tank/source s3://home/copies-of/mine
 	daos filesystem copy --src s3://home/copies-of/mine --dst restored
 	diff -r "$helpers/s3" restored/s3
+	eval "$(daos s3 key create tank --buckets home --prefix copies-of/mine/s3/)"
+	daos filesystem copy --src s3://home/copies-of/mine/s3 --dst part 2>said
+	grep 'verifies no checksums' said
+	# A copy goes into a key's own prefix while that is empty.
+	for from in part part/lib.sh; do
+		eval "$(daos s3 key create tank --buckets home --prefix "own/${from#*/}/")"
+		daos filesystem copy --src $from --dst "s3://home/own/${from#*/}/"
+		daos filesystem copy --src "s3://home/own/${from#*/}/lib.sh" --dst "back.${from#*/}"
+		cmp part/lib.sh "back.${from#*/}"
+	done
 	# More long keys than one reply holds.
 	for i in {10..79}; do
 		daos s3 key create tank --buckets "$(printf many%01800d "$i")" >/dev/null

@@ -21,6 +21,8 @@
 #include "cli/daos/mover/side.h"
 #include "client/dfs/dfs_ext.h"
 
+#define UNVERIFIED "so this copy verifies no checksums and may lack object classes"
+
 enum { THREADS_DEFAULT = 4, THREADS_MAX = 256 };
 
 struct run {
@@ -37,6 +39,7 @@ struct run {
 	char url[PATH_MAX], url_snap[DAOS_SNAPSHOT_MAX_LEN];
 	bool restores, in_place;
 	bool incomplete;      /* the source is a backup whose last run did not complete */
+	bool unverified;      /* it is a backup without a manifest for this user */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
 };
 
@@ -98,17 +101,19 @@ manifest_take(struct run *r, const struct fs_node *top, const struct backup_stat
 	struct copy *c = &r->copy;
 	bool found;
 
-	if (id == 0)
-		return;
-	if (manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL) {
-		copy_notice(c, &r->top.dir, r->src.text,
-			    "only the owner of the backup can read its manifest, so this copy "
-			    "verifies no checksums and may lack object classes");
+	r->unverified =
+	    id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL;
+	if (r->unverified) {
+		copy_notice(
+		    c, &r->top.dir, r->src.text,
+		    id == 0 ? "the backup has no manifest yet, " UNVERIFIED
+			    : "only the owner of the backup can read its manifest, " UNVERIFIED);
 		manifest_close(c->manifest);
 		c->manifest = NULL;
 		return;
 	}
 	c->from_backup = true;
+	c->all_recorded = state_is_complete(s);
 	found = manifest_find(c->manifest, 0, "", &r->record);
 	while (found && (path += strspn(path, "/")) < end) {
 		const size_t len = strcspn(path, "/");
@@ -127,36 +132,26 @@ manifest_take(struct run *r, const struct fs_node *top, const struct backup_stat
 static int
 backup_notice(struct run *r)
 {
-	char path[PATH_MAX], parent[PATH_MAX];
+	struct backup_state state;
+	struct fs_node top = {0};
+	char path[PATH_MAX];
+	int rc;
 
 	snprintf(path, sizeof(path), "%s", r->src.path);
-	for (bool is_top = true;; is_top = false) {
-		struct backup_state state;
-		struct fs_node dir = {0};
-		int rc = r->src.is_bucket ? s3_open_prefix(&r->src.fs, path, &dir)
-					  : r->src.fs.ops->open_path(&r->src.fs, path, &dir);
-
-		if (rc == 0)
-			rc = state_load(&dir, &state);
-		if (rc == ENOENT && is_top && dir.fs != NULL &&
-		    fs_stat_below(&dir, BACKUP_DIR "/" MANIFEST_DIR, &(struct stat){0}) == 0)
-			rc = EBADMSG;
-		if (rc == 0)
-			manifest_take(r, &dir, &state, r->src.path + strlen(path));
-		fs_close(&dir);
-		if (rc == 0 || (rc == EBADMSG && is_top)) {
-			r->copy.skips_state = is_top;
-			r->copy.keeps_layout = true;
-			r->incomplete = rc != 0 || !state_is_complete(&state);
-			return 0;
-		}
-		if (rc == ETIMEDOUT)
-			return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
-		if (strcmp(path, "/") == 0)
-			return 0;
-		path_split(path, parent);
-		memcpy(path, parent, sizeof(path));
+	rc = state_find(&r->src.fs, path, &top, &state);
+	if (rc == 0)
+		manifest_take(r, &top, &state, r->src.path + strlen(path));
+	fs_close(&top);
+	if (rc == 0 || rc == EBADMSG) {
+		r->copy.skips_state = strcmp(path, r->src.path) == 0;
+		r->copy.compare = r->copy.keeps_layout = true;
+		r->incomplete = rc != 0 || !state_is_complete(&state);
 	}
+	if (rc == EACCES && r->src.is_bucket && s3_dir_is_copy(&r->top.dir.src))
+		copy_notice(
+		    &r->copy, &r->top.dir, r->src.text,
+		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
+	return rc == ETIMEDOUT ? cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text) : 0;
 }
 
 static int
@@ -278,6 +273,14 @@ dst_fail(struct run *r, int err)
 	return cli_fail_errno(r->cli, err, "cannot copy %s to %s", r->src.text, r->dst.text);
 }
 
+/* Keys that are limited to an empty prefix cannot ask whether its name is that of an object. */
+static int
+prefix_open(struct run *r)
+{
+	s3_trouble_forget(&r->dst.fs);
+	return s3_open_prefix(&r->dst.fs, r->dst.path, &r->top.dir.dst);
+}
+
 static int
 file_place(struct run *r)
 {
@@ -287,8 +290,8 @@ file_place(struct run *r)
 	int rc = r->in_place ? ENOTDIR : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
-	if (rc == ENOENT && names_dir && r->dst.is_bucket)
-		rc = s3_open_prefix(&r->dst.fs, r->dst.path, dir);
+	if ((rc == ENOENT || rc == EACCES) && names_dir && r->dst.is_bucket)
+		rc = prefix_open(r);
 	if ((rc == ENOENT || rc == ENOTDIR) && !names_dir)
 		rc = parent_open(&r->dst, dir, &r->top.only_dst_name);
 	if (rc != 0)
@@ -327,6 +330,18 @@ marked_create(struct run *r, const struct fs_node *parent, const char *name)
 }
 
 static int
+prefix_place(struct run *r)
+{
+	int rc = prefix_open(r);
+
+	r->top_is_copy = true;
+	if (rc == 0 && !r->copy.dry)
+		rc = r->dst.fs.ops->create(&r->top.dir.dst, marker_name(r, r->marker), S_IFREG,
+					   &(struct fs_node){0});
+	return rc == 0 ? 0 : dst_fail(r, rc);
+}
+
+static int
 dir_place(struct run *r)
 {
 	const struct fs_ops *ops = r->dst.fs.ops;
@@ -336,6 +351,8 @@ dir_place(struct run *r)
 	struct stat st;
 	int rc = ops->open_path(&r->dst.fs, r->dst.path, &there);
 
+	if (rc == EACCES && r->dst.is_bucket && !within_source(r, true))
+		return prefix_place(r);
 	if (rc == ENOENT)
 		rc = parent_open(&r->dst, &there, &new_name);
 	if (rc != 0)
@@ -678,6 +695,11 @@ summary(struct run *r)
 		    "%s is an incomplete backup: all that it holds was copied, but some "
 		    "files may be older or missing",
 		    r->src.text);
+	if (r->unverified && c->dry && c->verify)
+		return cli_fail(r->cli, 0,
+				"%s cannot be verified without its manifest; `daos filesystem "
+				"backup --check` compares it with its source",
+				r->src.text);
 	return 0;
 }
 

@@ -12,8 +12,9 @@
 #include "cli/daos/mover/manifest/manifest.h"
 #include "client/cmdline/progress.h"
 
-#define TEMP_PREFIX ".daos-copy."
-#define BACKUP_DIR  ".daos-backup" /* in the top of a backup: its state */
+#define TEMP_PREFIX    ".daos-copy."
+#define STAGING_PREFIX ".daos-s3."    /* and a user's number: the S3 gateway's unfinished uploads */
+#define BACKUP_DIR     ".daos-backup" /* in the top of a backup: its state */
 
 enum {
 	TEMP_NAME_SIZE = sizeof(TEMP_PREFIX) + 16,
@@ -31,6 +32,7 @@ struct copy {
 	bool exact;        /* what was there before loses other links and extended attributes */
 	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
 	bool from_backup;  /* the source is verified with its manifest */
+	bool all_recorded; /* that backup is complete */
 	bool keeps_layout; /* struct fs_layout */
 	bool
 	    dry; /* nothing is written; a node of the destination that is not open does not exist */

@@ -7,8 +7,6 @@
 #include "cli/daos/mover/copy.h"
 #include "client/dfs/dfs_ext.h"
 
-#define STAGING_PREFIX ".daos-s3." /* and a user's number: the S3 gateway's unfinished uploads */
-
 static bool
 is_reserved(const struct copy *c, const char *path, bool is_dir)
 {

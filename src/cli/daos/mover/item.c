@@ -143,6 +143,8 @@ file_stays(struct file_pair *pair, const struct stat *there)
 		rc = item_verify(pair);
 	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
 		differ = attrs_compare(&item->entry->st, &pair->src, &pair->dst) != 0;
+	if (rc == 0 && item->copy->compare && !item->copy->exact) /* for the extended attributes */
+		fs_permit(dir, item->dst_name, S_IWUSR);
 	if (rc == 0 && differ)
 		rc = attrs_of(pair, NULL);
 	fs_close(&pair->dst);

@@ -304,6 +304,17 @@ inode_done(struct tree *t, struct inode *inode, char *path)
 	}
 }
 
+/* Damage to a backup can join the names of different files. */
+static bool
+inode_fits(const struct inode *inode, const struct copy_item *item)
+{
+	const struct record *r = item->record;
+
+	return !item->copy->from_backup || r == NULL ||
+	       (inode->sum.known && inode->sum.value == r->sum &&
+		(uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type);
+}
+
 static void
 linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 {
@@ -323,7 +334,7 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 			inode->waiting = job;
 		}
 	} else if (!first) {
-		path = inode->path != NULL ? strdup(inode->path) : NULL;
+		path = inode->path != NULL && inode_fits(inode, item) ? strdup(inode->path) : NULL;
 		if (t->copy->backs_up)
 			*item->sum = inode->sum;
 		if (--inode->st.st_nlink == 0)
@@ -381,17 +392,23 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	struct fs_entry *e = &w->page[idx];
 	enum omission why;
 	struct record buf;
+	bool recorded;
 	int rc;
 
 	if (c->stopped)
 		return 0;
-	w->dir->found_nr += c->from_backup && record_find(c, w->dir, e->name, &buf) != NULL;
+	recorded = c->from_backup && record_find(c, w->dir, e->name, &buf) != NULL;
+	w->dir->found_nr += recorded;
 	rc = src->fs->ops->stat(src, e->name, &e->st);
 	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 && S_ISDIR(e->st.st_mode));
 	if (why == OMIT_RESERVED)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_RESERVED);
 	if (why != OMIT_NOT)
 		return 0;
+	if (c->all_recorded && !recorded && (w->dir->pair.id != 0 || w->dir->parent == NULL) &&
+	    manifest_error(c->manifest) == 0)
+		copy_notice(c, &w->dir->pair, e->name,
+			    "no backup has stored it, so it is copied without verification");
 	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
 	if (rc != 0)
 		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);

@@ -101,6 +101,28 @@ top_open(struct backup *b)
 	return rc;
 }
 
+/* The outer backup would remove the new one, because its source has no such directory. */
+static int
+nesting_refuse(struct backup *b)
+{
+	struct backup_state state;
+	struct fs_node top = {0};
+	char path[PATH_MAX];
+	int rc;
+
+	snprintf(path, sizeof(path), "%s", b->dst.path);
+	rc = state_find(&b->dst.fs, path, &top, &state);
+	fs_close(&top);
+	if (rc == ETIMEDOUT)
+		return dst_fail(b, rc);
+	if (rc != 0 || strcmp(path, b->dst.path) == 0)
+		return 0;
+	return cli_fail(
+	    b->cli, -DER_INVAL,
+	    "%s is inside the backup at %s, whose runs would remove it; choose another place",
+	    b->dst.text, path);
+}
+
 static int
 destination_open(struct backup *b)
 {
@@ -127,6 +149,9 @@ destination_open(struct backup *b)
 		return cli_fail(
 		    b->cli, -DER_INVAL,
 		    "--keep needs a container as destination, because only that has snapshots");
+	rc = nesting_refuse(b);
+	if (rc != 0)
+		return rc;
 	rc = top_open(b);
 	return rc == 0 ? 0 : cli_fail_errno(b->cli, rc, "cannot back up to %s", b->dst.text);
 }

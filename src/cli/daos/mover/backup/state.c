@@ -140,6 +140,32 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 	return rc;
 }
 
+int
+state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret)
+{
+	bool denied = false;
+
+	for (bool is_first = true;; is_first = false) {
+		char *slash = strrchr(path, '/');
+		int rc = fs->s3 != NULL ? s3_open_prefix(fs, path, ret_top)
+					: fs->ops->open_path(fs, path, ret_top);
+
+		if (rc == 0)
+			rc = state_load(ret_top, ret);
+		if (rc == ENOENT && is_first && ret_top->fs != NULL &&
+		    fs_stat_below(ret_top, BACKUP_DIR "/" MANIFEST_DIR, &(struct stat){0}) == 0)
+			rc = EBADMSG;
+		if (rc == 0 || rc == ETIMEDOUT || (rc == EBADMSG && is_first))
+			return rc;
+		denied |= rc == EACCES;
+		s3_trouble_forget(fs);
+		fs_close(ret_top);
+		if (strcmp(path, "/") == 0)
+			return denied ? EACCES : ENOENT;
+		slash[slash == path] = '\0';
+	}
+}
+
 static int
 dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_node *ret)
 {

@@ -54,6 +54,10 @@ state_is_complete(const struct backup_state *s)
 /* top is the destination. ENOENT: it has no state. EBADMSG: that is damaged, or of a later release.
  */
 int state_load(const struct fs_node *top, struct backup_state *ret);
+/* The nearest backup at or above an absolute path, which is cut to its top. Close *ret_top in every
+ * case. ENOENT: there is none. EACCES: none that the user may read. EBADMSG: path itself has a
+ * damaged state. */
+int state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret);
 /* Atomic and durable. */
 int state_save(const struct fs_node *top, const struct backup_state *s);
 /* A whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */

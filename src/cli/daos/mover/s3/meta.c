@@ -32,14 +32,15 @@ name_is_reserved(const char *name)
 }
 
 /* Keys are UTF-8 and travel in XML. Some servers take a backslash for a slash, and trim spaces
- * before they look for "..". */
+ * before they look for "..". Our gateway refuses the names of its own directories. */
 bool
 name_is_hashed(const char *name)
 {
 	for (const unsigned char *at = (const unsigned char *)name; *at != '\0'; at++)
 		if (*at < ' ' || *at == 0x7f || *at == '\\')
 			return true;
-	return name[strspn(name, ". ")] == '\0' || name_is_reserved(name) || !cli_is_utf8(name);
+	return name[strspn(name, ". ")] == '\0' || name_is_reserved(name) || !cli_is_utf8(name) ||
+	       strncmp(name, STAGING_PREFIX, strlen(STAGING_PREFIX)) == 0;
 }
 
 int

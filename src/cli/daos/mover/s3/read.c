@@ -215,6 +215,14 @@ dir_head(struct s3 *s3, const char *prefix, struct s3_head *ret)
 	return rc;
 }
 
+bool
+s3_dir_is_copy(const struct fs_node *dir)
+{
+	struct s3_head head;
+
+	return dir_head(dir->fs->s3, dir->s3->key, &head) == 0;
+}
+
 static int
 node_head(const struct fs_node *node)
 {

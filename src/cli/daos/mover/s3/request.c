@@ -494,6 +494,13 @@ s3_trouble(const struct fs *fs)
 	return fs->s3 != NULL && fs->s3->trouble_state == 2 ? fs->s3->trouble : NULL;
 }
 
+void
+s3_trouble_forget(const struct fs *fs)
+{
+	if (fs->s3 != NULL)
+		fs->s3->trouble_state = 0;
+}
+
 /* --- repeating --- */
 
 static bool

@@ -13,16 +13,20 @@ enum { S3_BUCKET_SIZE = 256 };
 const char *s3_url_parse(const char *url, char *bucket, char path[PATH_MAX]);
 /* Find the endpoint and the keys, and check that the bucket answers. It reports its errors. */
 int s3_open(struct cli *cli, const char *url, struct fs *ret);
-/* These two accept any file system. */
+/* These three accept any file system. */
 void s3_close(struct fs *fs);
 /* What the server or libcurl has said about the first request that failed; NULL: nothing. */
 const char *s3_trouble(const struct fs *fs);
+/* After a refusal that was no error, while no other thread makes requests. */
+void s3_trouble_forget(const struct fs *fs);
 
 /* Results are 0 or an errno value. ETIMEDOUT: every attempt has failed, or the keys have expired.
  */
 
 /* open_path() of a directory that need not exist. */
 int s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret);
+/* Has a copy or a backup written this directory? */
+bool s3_dir_is_copy(const struct fs_node *dir);
 /* Is the path in fs the other path, or below it? */
 bool s3_is_below(const struct fs *fs, const char *path, const struct fs *other,
 		 const char *other_path);
