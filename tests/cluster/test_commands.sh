@@ -3,10 +3,28 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests bad_input few_files long_attributes outputs storage_query
+full_tests limits_are_named
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
 	"$@" | python3 -c "import json, sys; r = json.load(sys.stdin)['response']; assert $r, r"
+}
+
+limits_are_named() {
+	daos container create --type=POSIX tank bounded
+	daos container create-snap tank bounded --snap=only
+	python3 -c 'import ctypes as c, sys
+daos, pool, cont, epoch = c.CDLL(sys.argv[1]), c.c_uint64(), c.c_uint64(), c.c_uint64()
+READ_WRITE = 2
+assert daos.daos_init() == 0
+assert daos.daos_pool_connect2(b"tank", None, READ_WRITE, c.byref(pool), None, None) == 0
+assert daos.daos_cont_open2(pool, b"bounded", READ_WRITE, c.byref(cont), None, None) == 0
+for _ in range(2047):
+    assert daos.daos_cont_create_snap(cont, c.byref(epoch), None, None) == 0
+' "$(dirname "$(type -P daos)")/../lib64/libdaos.so"
+	[[ $(daos filesystem diff daos://tank/bounded --from=only 2>&1) = *"has 2,048 snapshots"* ]]
+	[[ $(daos container create-snap tank bounded 2>&1) = *"has 2,048 snapshots"* ]]
+	daos container destroy --force tank bounded
 }
 
 few_files() { # whichever descriptor is one too many, the limit is named

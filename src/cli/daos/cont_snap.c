@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/side.h"
+#include "cli/daos/snap_advice.h"
 #include "client/cmdline/progress.h"
 #include "client/object/rollback.h"
 #include "proto/ms_limits.h"
@@ -199,11 +200,8 @@ run_create_snap(struct cli *cli)
 	if (rc == 0) {
 		rc = daos_cont_create_snap(t.coh, &epoch, (char *)name, NULL);
 		if (rc != 0)
-			rc = cli_fail_der(
-			    cli, rc, "failed to create snapshot of container %s%s", t.cont,
-			    rc == -DER_NOSPACE ? " (it has 2,048 snapshots, or as many as its "
-						 "max_snapshot allows; destroy one)"
-					       : ms_records_advice(rc == -DER_QUOTA_LIMIT));
+			rc = cli_fail_der(cli, rc, "failed to create snapshot of container %s%s",
+					  t.cont, snap_advice(rc));
 	}
 	if (rc == 0) {
 		fprintf(cli_out(cli),

@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "cli/daos/mover/objects.h"
 #include "cli/daos/mover/side.h"
+#include "cli/daos/snap_advice.h"
 
 struct clone {
 	struct cli *cli;
@@ -266,7 +267,8 @@ clone_run(struct clone *c)
 	ends_defer();
 	rc = c->own_snapshot ? daos_cont_create_snap(c->src.t.coh, &c->epoch, c->temp, NULL) : 0;
 	if (rc != 0)
-		return cli_fail_der(c->cli, rc, "failed to create a snapshot of %s", c->src.text);
+		return cli_fail_der(c->cli, rc, "failed to create a snapshot of %s%s", c->src.text,
+				    snap_advice(rc));
 	rc = container_create(c);
 	if (rc == 0)
 		rc = contents_copy(c);

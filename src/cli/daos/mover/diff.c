@@ -8,6 +8,7 @@
 
 #include "cli/daos/mover/copy.h"
 #include "cli/daos/mover/side.h"
+#include "cli/daos/snap_advice.h"
 #include "client/dfs/dfs_ext.h"
 
 /* One of the two snapshots. */
@@ -56,8 +57,8 @@ epochs_find(struct differ *d)
 	d->own_snapshot = rc == 0;
 	return rc == 0 ? 0
 		       : cli_fail_der(d->cli, rc,
-				      "failed to create a snapshot of %s; or name one with --to",
-				      d->side.text);
+				      "failed to create a snapshot of %s%s; or name one with --to",
+				      d->side.text, snap_advice(rc));
 }
 
 static int

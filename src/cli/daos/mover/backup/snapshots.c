@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/backup/backup.h"
+#include "cli/daos/snap_advice.h"
 #include "client/lib/for_dfs.h"
 
 enum { PREFIX_SIZE = 32 };
@@ -58,7 +59,8 @@ target_take(struct backup *b)
 		 now.tv_nsec / 1000000);
 	rc = daos_cont_create_snap(b->src.t.coh, &b->state.target, b->state.name, NULL);
 	return rc == 0 ? 0
-		       : cli_fail_der(b->cli, rc, "failed to create a snapshot of %s", b->src.text);
+		       : cli_fail_der(b->cli, rc, "failed to create a snapshot of %s%s",
+				      b->src.text, snap_advice(rc));
 }
 
 void
@@ -115,8 +117,8 @@ destination_snapshot(struct backup *b)
 		dc_later_wait(0);
 		rc = daos_cont_create_snap(b->dst.t.coh, &epoch, b->state.name, NULL);
 		if (rc != 0)
-			return cli_fail_der(b->cli, rc, "failed to create a snapshot of %s",
-					    b->dst.text);
+			return cli_fail_der(b->cli, rc, "failed to create a snapshot of %s%s",
+					    b->dst.text, snap_advice(rc));
 	}
 	if (rc == 0)
 		rc = side_snapshots(b->cli, &b->dst, &v, &nr);
