@@ -245,8 +245,14 @@ look_enough(fuse_req_t req, struct node *n, bool for_read)
 		return look(n);
 	dfs_obj_known(n->obj, &known);
 	if (for_read && (known.e.flags & E_SMALL) == 0 && n->vol->dfs->delegates &&
-	    !dfs_obj_trust(n->obj, false, &trust) && dfs_obj_measure(n->obj) == 0)
-		return 0;
+	    !dfs_obj_trust(n->obj, false, &trust)) {
+		/* A rollback may have removed the file or made it small. Its array only looks
+		 * empty. */
+		if (dfs_obj_renew(n->obj, NULL) == ESTALE)
+			return ESTALE;
+		if (dfs_obj_measure(n->obj) == 0)
+			return 0;
+	}
 	if (S_ISDIR(n->mode) && bypass_opener(req) != NULL &&
 	    !dfs_name_trust(n->obj, NULL, n->obj->oid, &trust))
 		return dfs_obj_check(n->obj);

@@ -234,6 +234,7 @@ open_announce(dfs_t *dfs, struct dfs_inode *inode)
 	struct opening op;
 	struct dfs_entry e;
 	struct place p;
+	uint64_t renew_ns;
 	bool freed;
 	int rc;
 
@@ -246,7 +247,10 @@ open_announce(dfs_t *dfs, struct dfs_inode *inode)
 	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
 	place_put(dfs, &p);
 	op.found = rc == 0 || rc == ENOENT;
+	renew_ns = inode->open->renew_ns;
 	opening_end(dfs, &op, inode);
+	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */
+		inode->open->renew_ns = renew_ns;
 	return op.found ? 0 : rc;
 }
 
