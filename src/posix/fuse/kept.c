@@ -13,6 +13,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/dfs/mount/resume.h"
+
 enum {
 	KEEP_MS = 1000,
 	/* Before Linux 6.2, dropping a name also unmounts what is below it, and breaks getcwd(). */
@@ -150,6 +152,19 @@ keep_data_locked(struct node *n, struct il_file *file)
 	file->read_ms = (uint32_t)(k->until_ns / MS_NS) - TICKS_MS;
 }
 
+/* overlayfs takes a new temporary name for each attempt, so it cannot repeat a rename. It also
+ * allows no other node to change its directories. */
+static bool
+is_of_overlayfs(const struct node *dir, const char *name)
+{
+	char dir_name[DFS_MAX_NAME + 1];
+
+	if (name[0] != '#' || name[1 + strspn(name + 1, "0123456789abcdef")] != '\0')
+		return false;
+	dfs_obj_place(dir->obj, dir_name);
+	return strcmp(dir_name, "work") == 0 || strcmp(dir_name, "index") == 0;
+}
+
 bool
 keep_moved(const struct node *from, const char *name, const struct node *to, const char *new_name)
 {
@@ -166,7 +181,7 @@ keep_moved(const struct node *from, const char *name, const struct node *to, con
 	if (!safe)
 		slot->moving_ns = now_ns + KEEP_MS * MS_NS;
 	dfuse_unlock(from->vol->d);
-	return safe;
+	return safe || is_of_overlayfs(from, name) || is_of_overlayfs(to, new_name);
 }
 
 void

@@ -20,20 +20,19 @@
 /*
  * A scheduler sends its signals to all processes of a job, and the job still needs its mount for
  * the last checkpoint. Threads and child processes inherit the mask. Other mounts clear the mask
- * that they may have inherited, as from automount.
+ * that they may have inherited, as from automount. A real fault or abort() ends the process despite
+ * the mask.
  */
 static void
 signals_mask(bool of_job)
 {
-	static const int own[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGCHLD};
 	sigset_t set;
 
 	if (of_job)
 		sigfillset(&set);
 	else
 		sigemptyset(&set);
-	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
-		sigdelset(&set, own[i]);
+	sigdelset(&set, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &set, NULL);
 }
 

@@ -392,6 +392,23 @@ is_implied(const char *name)
 	return name[0] == '\0' || strncasecmp(name, "x-", 2) == 0;
 }
 
+static bool
+is_yes(const char *value)
+{
+	return strcmp(value, "1") == 0 || strcasecmp(value, "yes") == 0 ||
+	       strcasecmp(value, "true") == 0 || strcasecmp(value, "on") == 0;
+}
+
+/* mount(8) moves nosuid and nodev to the front, so their place cannot decide. */
+static bool
+is_negated(const struct dfuse_conf *c, const char *word)
+{
+	char negation[WORD_MAX];
+
+	snprintf(negation, sizeof(negation), "no%s", word);
+	return c->kernel_options != NULL && strstr(c->kernel_options, negation) != NULL;
+}
+
 static int
 word_take(struct parser *p, char *word)
 {
@@ -406,6 +423,13 @@ word_take(struct parser *p, char *word)
 		o = option_named(mount_words, name);
 	if (o == NULL && is_implied(name))
 		return 0;
+	if (strcmp(name, "remount") == 0)
+		return start_fail(
+		    "a running mount cannot change its options: unmount it, and mount it again");
+	if (o != NULL && o->has_arg == no_argument && equals != NULL && is_yes(equals + 1)) {
+		*equals = '\0';
+		equals = NULL;
+	}
 	if (o == NULL || (o->has_arg == required_argument) != (equals != NULL)) {
 		fprintf(stderr, "dfuse: warning: ignoring -o %s: %s\n", word,
 			o == NULL        ? "unknown option (man dfuse lists them)"
@@ -414,8 +438,11 @@ word_take(struct parser *p, char *word)
 		return 0;
 	}
 	/* mount(8) does not pass dev and suid on, so they have second names. */
-	if (strncmp(name, "allow-", strlen("allow-")) == 0)
+	if (strncmp(name, "allow-", strlen("allow-")) == 0) {
 		word += strlen("allow-");
+		if (is_negated(p->conf, word))
+			return 0;
+	}
 	if ((o->val == OPT_KERNEL || o->val == OPT_SYNC) &&
 	    fuse_opt_add_opt_escaped(&p->conf->kernel_options, word) != 0)
 		return start_fail("out of memory");
