@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests takeover_locks
-full_tests takeover_once takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
+full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 mount_at() { # mount_at NAME [OPTION...]: a new container at $m
 	m=$work/$1
@@ -81,6 +81,65 @@ takeover_once() { # no call fails or is carried out twice
 	unmount "$m"
 }
 
+# dies_in TEXT CALL MEANWHILE: dfuse dies as it sends TEXT for the first command. The second one runs before the successor does.
+dies_in() {
+	local keeper call
+	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+	kill -STOP "$keeper"
+	echo -n "$1" >armed
+	"$2" &
+	call=$!
+	eventually not test -e armed
+	"$3"
+	kill -CONT "$keeper"
+	wait "$call"
+}
+deliver() {
+	touch deliver
+	eventually rm delivered
+}
+
+takeover_late() { # another node makes the same change as the dying dfuse, whose request arrives early or late
+	local size other=$work/late.other
+	append() { echo same-bytes >>"$m/$size"; }
+	other_appends() { echo same-bytes >>"$other/$size"; }
+	both_append() { deliver && other_appends; }
+	overwrite() { echo "${1:-old-bytes}" 1<>"$m/$size"; }
+	claim() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.owner", sys.argv[2].encode(), os.XATTR_CREATE)' "$@"; }
+	claim_fails() { { claim "$m/$size" this-node 2>&1 || true; } | grep 'File exists'; }
+	other_claims() { claim "$other/$size" other; }
+	gcc -Wall -Werror -shared -fPIC -o dying.so "$root/tests/cluster/programs/dying.c"
+	DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at late --disable-caching
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont late --disable-caching
+	# In the entry, in a chunk, and across two chunks. Each first call makes the target know the capability.
+	for size in 0 100000 $((4 * 1024 * 1024 - 21)); do
+		truncate -s "$size" "$m/$size"
+		append
+		dies_in same-bytes append other_appends
+		deliver
+		[ "$(grep -ac same-bytes "$other/$size")" = 3 ]
+		truncate -s "$size" "$m/$size"
+		append
+		dies_in same-bytes append both_append
+		[ "$(grep -ac same-bytes "$other/$size")" = 3 ]
+		overwrite
+		dies_in old-bytes overwrite true
+		overwrite new-bytes
+		deliver
+		[ "$(head -n 1 "$other/$size")" = new-bytes ]
+	done
+	dies_in this-node claim_fails other_claims
+	deliver
+	unmount "$other"
+	unmount "$m"
+	DYING_NO_SESSION=1 DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at unfenced --disable-caching
+	append_fails() { { append 2>&1 || true; } | grep 'Input/output error'; }
+	dies_in same-bytes append_fails true
+	deliver
+	unmount "$m"
+}
+
 takeover_losses() { # after a crash, only descriptors that had locks or delayed writes fail
 	mount_at losses --write-behind=on
 	python3 - "$m" "$(server)" <<-'PY'
@@ -90,6 +149,8 @@ takeover_losses() { # after a crash, only descriptors that had locks or delayed 
 		os.write(synced, b"one")
 		os.fsync(synced)
 		fcntl.lockf(locked, fcntl.LOCK_EX)
+		os.pwrite(synced, b"one", 0)  # under the lock, and nobody else changes it
+		os.fsync(synced)
 		os.write(delayed, b"lost")
 		os.kill(int(sys.argv[2]), 9)
 		for fd in locked, delayed:

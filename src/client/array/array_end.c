@@ -21,6 +21,7 @@
 #include "client/array/array.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
+#include "client/object/receipt.h"
 #include "client/tx/tx_rw.h"
 #include "proto/feature.h"
 #include "proto/object/obj_text.h"
@@ -205,11 +206,14 @@ part_op(struct op *op, void *arg)
 	if (a->off > INT64_MAX || a->bytes - a->done > INT64_MAX - a->off)
 		return -DER_OVERFLOW;
 	a->len = part_len(a);
+	if (a->len < a->bytes)
+		receipt_mark_partial();
 	first = a->off / a->chunk_cells;
 	last = (a->off + a->len - 1) / a->chunk_cells;
 	rc = obj_will_extend(op, obj, first + 1, last + 1);
 	if (rc != 0)
 		return rc;
+	dc_receipt_track(true);
 	/* An empty chunk does not show that the array was punched, which takes the lock only if
 	 * there is a summary. */
 	if (!obj_has_append(obj) || a->check != NULL || first != last ||
@@ -287,6 +291,7 @@ parts_append(struct append *a)
 		rc = op_run(NULL, part_op, a, sizeof(*a));
 		if (rc == NEEDS_TX)
 			rc = in_tx(a->array, part_tx, a);
+		dc_receipt_track(false);
 		a->done += rc == 0 ? a->len : 0;
 		a->conflict_nr = rc == 0 ? 0 : a->conflict_nr + 1;
 	} while (rc == -DER_TX_RESTART || (rc == 0 && a->done < a->bytes));

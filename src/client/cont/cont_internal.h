@@ -18,6 +18,8 @@ session_bound(void)
 
 	return outermost != NULL ? outermost->session : 0;
 }
+/* The session of locks, which is opened if that is possible soon; else 0. It may have ended. */
+uint64_t co_fn session_try(struct op *op, struct cont *cont);
 /* As cont_get_cap() and cont_renew_cap(). */
 int co_fn session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *ret_cap);
 int co_fn session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewed_nr);

@@ -1,12 +1,12 @@
 /*
  * The client's side of sessions (proto/session.h, client/lib/for_dfs.h).
  *
- * A container handle has at most two sessions in a process: one for locks, and the holder's for
- * delegations and delayed changes. A fence of the second therefore costs no lock. Each is opened
- * when the process first wants to hold something, and stays open. It has a hold of its own, so it
- * ends with the process even if others share the handle. The agent's lease keeps it alive, and the
- * client asks the service only before it grants something new or when an engine refuses the
- * capability.
+ * A container handle has at most two sessions in a process: one for locks and receipts, and the
+ * holder's for delegations and delayed changes. A fence of the second therefore costs no lock. Each
+ * is opened when the process first wants to hold something, and stays open. It has a hold of its
+ * own, so it ends with the process even if others share the handle. The agent's lease keeps it
+ * alive, and the client asks the service only before it grants something new or when an engine
+ * refuses the capability.
  */
 #define LOG_FACILITY "cont"
 
@@ -146,7 +146,7 @@ session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewe
 /* The hold comes first, as for a handle. If the request fails, the agent ends what it has opened.
  */
 static int co_fn
-session_open(struct op *op, struct cont *cont, uint64_t kinds)
+session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline_ns)
 {
 	uint64_t random = env_rand_u64(client_env(cont->client)) & ~SESSION_KINDS;
 	struct cont_session fresh = {.id = session_of_random(random | kinds)};
@@ -167,7 +167,8 @@ session_open(struct op *op, struct cont *cont, uint64_t kinds)
 				  &(struct ms_request){.opc = OPC_MS_SESSION_OPEN,
 						       .msg = &req.base,
 						       .rep_desc = &mgmt__session_rep__descriptor,
-						       .ret_rep = &rep});
+						       .ret_rep = &rep,
+						       .deadline_ns = deadline_ns});
 	pthread_mutex_lock(cont->lock);
 	if (rc == 0)
 		rc = answer_note_locked(&fresh, rep, sent_ns);
@@ -216,9 +217,38 @@ session_get(struct op *op, struct cont *cont, uint64_t kinds, uint64_t *ret_id)
 		if (id != 0)
 			rc = session_renew(op, cont, id, 0, 0);
 		else
-			rc = opens ? session_open(op, cont, kinds) : op_sleep(op, OPENING_MS * MS);
+			rc = opens ? session_open(op, cont, kinds, 0)
+				   : op_sleep(op, OPENING_MS * MS);
 	}
 	return rc;
+}
+
+uint64_t co_fn
+session_try(struct op *op, struct cont *cont)
+{
+	uint64_t until_ns = xs_now_ns(op->ctx->xs) + BRIEF_MS * MS;
+	struct cont_session *s = session_at(cont, 0);
+	int rc = 0;
+
+	if ((pool_features(cont->pool) & FEAT_FENCING) == 0)
+		return 0;
+	for (;;) {
+		uint64_t now_ns = xs_now_ns(op->ctx->xs), id;
+		bool done, opens;
+
+		pthread_mutex_lock(cont->lock);
+		id = s->id;
+		if (id == 0 && (rc != 0 || now_ns >= until_ns))
+			s->try_ns = now_ns + AGAIN_MS * MS;
+		done = id != 0 || now_ns < s->try_ns;
+		opens = !done && s->opening_gen != fork_gen();
+		if (opens)
+			s->opening_gen = fork_gen();
+		pthread_mutex_unlock(cont->lock);
+		if (done)
+			return id;
+		rc = opens ? session_open(op, cont, 0, until_ns) : op_sleep(op, OPENING_MS * MS);
+	}
 }
 
 static int co_fn

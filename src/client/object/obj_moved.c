@@ -68,6 +68,13 @@ ask(const struct obj_rpc *r, const struct op_ident *ident, enum executed_verb ve
 	return obj_rpc_run(&a.rpc);
 }
 
+int co_fn
+obj_executed_ask(const struct obj_rpc *r, const struct op_ident *ident, const struct pool_map *map,
+		 const struct obj_target *target)
+{
+	return ask(r, ident, EXECUTED_ASK, map, target);
+}
+
 /* The monotonic clock stands still while a machine is suspended. */
 static bool
 is_old(const struct obj_rpc *r, const struct op_ident *ident, const struct obj_sent *sent)

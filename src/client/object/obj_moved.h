@@ -19,5 +19,8 @@ struct obj_sent {
  */
 int co_fn obj_moved_check(struct obj_rpc *r, const struct op_ident *ident, struct obj_sent *sent,
 			  struct obj_layout **layout, const struct obj_target *to);
+/* 0: this member of r's group has committed the request. -DER_NONEXIST: it has not. */
+int co_fn obj_executed_ask(const struct obj_rpc *r, const struct op_ident *ident,
+			   const struct pool_map *map, const struct obj_target *target);
 
 #endif

@@ -18,6 +18,7 @@
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
 #include "client/object/obj_moved.h"
+#include "client/object/receipt_rpc.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "proto/opcodes.h"
@@ -123,6 +124,7 @@ struct attempt {
 	uint32_t loss_nr;    /* reads: answers that the data is lost */
 	uint64_t damaged;    /* reads: a bit for each member whose copy is damaged */
 	struct cont_cap cap; /* as sent */
+	uint64_t session;    /* of that; 0: the job's own */
 	bool put_off;        /* by somebody, since the last pause */
 	struct obj_sent sent;
 	uint64_t begin_ns;
@@ -244,8 +246,10 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 	if (rc != 0)
 		return rc;
 	call.bulk = r->bulk;
-	if (r->change)
+	if (r->change) {
 		at->ident->open = true;
+		receipt_sending(r, at->ident, at->map_ver);
+	}
 	rc = op_rpc(r->op, peer, &call);
 	if (rc != 0) {
 		*ret_verdict = judge_transport(rc);
@@ -271,8 +275,10 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict 
 		*ret_verdict = V_NOW;
 	if (*ret_verdict == V_FINAL)
 		client_service_there(r->op->ctx->client);
-	if (r->change && *ret_verdict == V_FINAL)
+	if (r->change && *ret_verdict == V_FINAL) {
+		receipt_answered(r, at->ident, rc);
 		op_ident_answered(r->op, at->ident);
+	}
 	if (*ret_verdict == V_FINAL)
 		rc = r->reply(r, rc, call.reply, call.reply_len);
 	if (r->mismatch)
@@ -392,6 +398,27 @@ attempt_member(struct attempt *at, struct obj_layout *layout, struct obj_target 
 	return rc;
 }
 
+/* A request that has a session only for its receipt relies on no lock, so another one will do. */
+static bool
+needs_new_session(const struct attempt *at, int rc)
+{
+	return rc == -DER_EVICTED && at->session != at->r->session;
+}
+
+static int co_fn
+attempt_cap_get(struct attempt *at)
+{
+	struct obj_rpc *r = at->r;
+	int rc;
+
+	do {
+		at->session = receipt_session(r);
+		rc = at->session != 0 ? session_get_cap(r->op, r->obj->cont, at->session, &at->cap)
+				      : cont_get_cap(r->op, r->obj->cont, &at->cap);
+	} while (needs_new_session(at, rc));
+	return rc;
+}
+
 /* Find the target, send. */
 static int co_fn
 attempt_run(struct attempt *at, enum verdict *ret_verdict)
@@ -408,8 +435,7 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 
 	*ret_verdict = V_FINAL;
 	/* May yield, so it comes before everything that is only borrowed. */
-	rc = r->session != 0 ? session_get_cap(r->op, r->obj->cont, r->session, &at->cap)
-			     : cont_get_cap(r->op, r->obj->cont, &at->cap);
+	rc = attempt_cap_get(at);
 	if (rc == 0)
 		rc = obj_layout_get(r->obj, &layout);
 	if (rc == 0 && r->fixed != NULL && pool_map_version(obj_layout_map(layout)) > r->fixed_ver)
@@ -586,9 +612,11 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 			at->send_cap = true;
 			return 0;
 		}
-		rc2 = r->session != 0
-			  ? session_renew_cap(r->op, r->obj->cont, r->session, at->cap.renewed_nr)
+		rc2 = at->session != 0
+			  ? session_renew_cap(r->op, r->obj->cont, at->session, at->cap.renewed_nr)
 			  : cont_renew_cap(r->op, r->obj->cont, at->cap.renewed_nr);
+		if (needs_new_session(at, rc2))
+			return 0;
 		if (rc2 != 0 && rc2 != -DER_NO_SERVICE) /* evicted, or the container is gone */
 			return rc2 == -DER_NO_PERM || rc2 == -DER_NONEXIST ? -DER_NO_HDL : rc2;
 		return attempt_pause(at, rc);

@@ -238,6 +238,8 @@ bypass_writes_note(struct node *n)
 		dfs_obj_written(n->obj, written_ns);
 		clock_gettime(CLOCK_REALTIME, &now);
 		n->own_ns = MAX(n->own_ns, dfuse_now_ns() + written_ns - ns_of_time(now));
+		if (n->saved != NULL)
+			n->saved->own_ns = n->own_ns;
 	}
 	dfuse_unlock(n->vol->d);
 }

@@ -423,6 +423,7 @@ node_resume(struct volume *vol, struct saved_node *s)
 	dfuse_lock(vol->d);
 	if (n->saved == NULL) {
 		resume_locked(n, s);
+		n->own_ns = s->own_ns;
 	} else {
 		n->saved->lookup_nr += s->lookup_nr;
 		n->refs += s->lookup_nr - 1;

@@ -526,7 +526,7 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 		rc = names_keep(req, from, name, to, newname, flags);
 	request_insist(); /* who gives up does not learn which name it has */
 	if (rc == 0)
-		rc = rename_once(from, name, to, newname, flags, e);
+		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;

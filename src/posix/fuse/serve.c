@@ -400,6 +400,7 @@ request_run(struct job *job)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else
 		fuse_session_process_buf(d->session, &buf);
+	dc_receipt_bind(NULL);
 	job->answered = true;
 	kept_sent(d, &job->kept);
 	if (job->left_behind)
@@ -633,10 +634,6 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 
 	if (job->given_up)
 		return EINTR;
-	/* The predecessor's change may have been under way until now. */
-	if ((err == ENOENT || err == EEXIST || err == ENODATA) && request_is_repeated() &&
-	    request_intent()->noted && repeat_admit(d, job->in) == REPEAT_DONE)
-		return 0;
 	if (job->in->nodeid == 0 || is_by_handle(job->in) ||
 	    (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;
@@ -662,6 +659,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 		if (out->error != 0)
 			out->error = -error_amend(userdata, job, -out->error);
 		dc_session_bind(0);
+		dc_receipt_bind(NULL);
 		job->answered = true;
 		if (job->in->opcode == FUSE_INIT && nr == 2 &&
 		    iov[1].iov_len >= sizeof(struct fuse_init_out))

@@ -542,6 +542,8 @@ session_note_change(struct node *n)
 		ns = a->bystander ? 0 : MIN(ns, request_began_ns() + SECOND_NS);
 	dfuse_lock(n->vol->d);
 	n->own_ns = ns;
+	if (n->saved != NULL)
+		n->saved->own_ns = ns;
 	dfuse_unlock(n->vol->d);
 }
 

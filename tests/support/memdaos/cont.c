@@ -1,8 +1,11 @@
 /* Library, pool and containers of the double. */
+#include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "client/lib/for_dfs.h"
 #include "client/object/obj_lock.h"
+#include "client/object/receipt.h"
 #include "memdaos_internal.h"
 
 /* --- the interface: library, pools, containers --- */
@@ -399,6 +402,41 @@ bool
 dc_cont_has_atimes(daos_handle_t coh)
 {
 	return true;
+}
+
+/* The double has room for one attribute, which all containers share. */
+static struct {
+	char name[64], value[64];
+	size_t len;
+} only_attr;
+
+int
+daos_cont_set_attr(daos_handle_t coh, int n, char const *const names[], void const *const values[],
+		   size_t const sizes[], daos_event_t *ev)
+{
+	if (n != 1 || sizes[0] > sizeof(only_attr.value))
+		return -DER_NOSYS;
+	snprintf(only_attr.name, sizeof(only_attr.name), "%s", names[0]);
+	memcpy(only_attr.value, values[0], sizes[0]);
+	only_attr.len = sizes[0];
+	return 0;
+}
+
+int
+daos_cont_get_attr(daos_handle_t coh, int n, char const *const names[], void *const buffers[],
+		   size_t sizes[], daos_event_t *ev)
+{
+	if (n != 1 || strcmp(names[0], only_attr.name) != 0)
+		return -DER_NONEXIST;
+	memcpy(buffers[0], only_attr.value, sizes[0] < only_attr.len ? sizes[0] : only_attr.len);
+	sizes[0] = only_attr.len;
+	return 0;
+}
+
+/* No job of the double has a receipt. */
+void
+dc_receipt_track(bool on)
+{
 }
 
 int

@@ -8,7 +8,6 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount/resume.h"
 #include "client/dfs/share/opens.h"
 
 static daos_size_t
@@ -377,8 +376,7 @@ struct appending {
 	daos_range_t range;
 	daos_array_iod_t iod;
 	daos_off_t *off;
-	const daos_off_t *only_at; /* not NULL: refuse if the file ends elsewhere */
-	struct dfs_inode *named;   /* not NULL: refuse if this file has no name */
+	struct dfs_inode *named; /* not NULL: refuse if this file has no name */
 };
 
 static int
@@ -390,8 +388,6 @@ append_small_fn(struct edit *ed, void *arg)
 		return ENOENT;
 	if ((ed->e.flags & E_SMALL) == 0)
 		return EDIT_ARRAY;
-	if (a->only_at != NULL && ed->e.body_len != *a->only_at)
-		return EEXIST;
 	*a->off = a->range.rg_idx = ed->e.body_len;
 	return ed->conflict_nr >= APPEND_CONFLICTS_MAX ? EDIT_ARRAY
 						       : small_put(ed, &a->iod, a->sgl);
@@ -410,14 +406,6 @@ name_check_tx(daos_handle_t th, void *arg)
 }
 
 static int
-end_check_tx(daos_handle_t th, void *arg)
-{
-	const struct appending *a = arg;
-
-	return *a->off == *a->only_at ? 0 : -DER_EXIST;
-}
-
-static int
 append_array(struct appending *a, struct dfs_inode *inode)
 {
 	daos_handle_t oh;
@@ -425,17 +413,12 @@ append_array(struct appending *a, struct dfs_inode *inode)
 
 	if (rc != 0)
 		return rc;
-	rc = dc_array_append(oh, a->sgl,
-			     a->named != NULL     ? name_check_tx
-			     : a->only_at != NULL ? end_check_tx
-						  : NULL,
-			     a, a->off);
+	rc = dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
 	return array_changed(a->dfs, inode, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
 }
 
 static int
-append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, const daos_off_t *only_at,
-       daos_off_t *ret_off)
+append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, daos_off_t *ret_off)
 {
 	struct appending a = {.dfs = dfs, .sgl = sgl, .iod = {.arr_nr = 1, .arr_rgs = &a.range}};
 	int rc = io_check(dfs, obj, true);
@@ -443,10 +426,9 @@ append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, const daos_off_
 	if (rc != 0)
 		return rc;
 	a.off = ret_off;
-	a.only_at = only_at;
 	a.named = named ? obj->inode : NULL;
 	a.range.rg_len = sgl_bytes(sgl);
-	rc = inode_edit(dfs, obj->inode, EDIT_BODY, append_small_fn, &a);
+	rc = inode_edit(dfs, obj->inode, EDIT_BODY | EDIT_TRACKED, append_small_fn, &a);
 	if (rc == EDIT_ARRAY)
 		rc = append_array(&a, obj->inode);
 	return rc;
@@ -455,17 +437,11 @@ append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, const daos_off_
 int
 dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
 {
-	return append(dfs, obj, sgl, false, NULL, ret_off);
-}
-
-int
-dfs_append_at(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off)
-{
-	return append(obj->dfs, obj, sgl, false, &off, &(daos_off_t){0});
+	return append(dfs, obj, sgl, false, ret_off);
 }
 
 int
 dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl)
 {
-	return append(dfs, obj, sgl, true, NULL, &(daos_off_t){0});
+	return append(dfs, obj, sgl, true, &(daos_off_t){0});
 }

@@ -1,6 +1,6 @@
 /*
  * For a dfuse that continues the mount of another process, under the same dfs->id. Results are
- * errno values. Only dfs_obj_load() and dfs_append_at() make requests.
+ * errno values. Only dfs_obj_load() makes requests.
  */
 #ifndef CLIENT_DFS_RESUME_H
 #define CLIENT_DFS_RESUME_H
@@ -25,8 +25,6 @@ int dfs_obj_load(dfs_obj_t *obj);
 struct dfs_open_grants dfs_obj_grants(const dfs_obj_t *obj);
 /* Open a file that the other process had open, even if it has no name. dfs_obj_renew() is due. */
 int dfs_obj_resume(dfs_obj_t *obj, const struct dfs_open_grants *grants, dfs_obj_t **ret_obj);
-/* dfs_append() if the file ends at off, and else EEXIST. */
-int dfs_append_at(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off);
 
 #pragma GCC visibility pop
 

@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/older_pools/older_pools.h"
+#include "client/object/receipt.h"
 
 enum { EDIT_AGAIN = -3, PAUSE_MIN_NS = 100000, PAUSE_DOUBLINGS = 9 };
 
@@ -18,6 +19,7 @@ struct editor {
 	struct dfs_inode *inode;
 	uint8_t *body;
 	struct place place;
+	bool tracked;
 	bool entered; /* it has called write_begin() */
 };
 
@@ -86,10 +88,14 @@ store(struct editor *r, const struct dfs_entry *old)
 	int rc;
 
 	entry_advance(&ed->e);
+	if (r->tracked)
+		dc_receipt_track(true);
 	if (dfs_delegates(ed->dfs))
 		rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
 	else
 		rc = older_replace(r->inode, ed, old, r->place.at);
+	if (r->tracked)
+		dc_receipt_track(false);
 	if (rc == 0)
 		inode_note(ed->dfs, r->inode, &ed->e, old, &seen);
 	ed->conflict_nr += rc == ENOENT && ed->fresh;
@@ -129,7 +135,9 @@ int
 inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	   int (*fn)(struct edit *ed, void *arg), void *arg)
 {
-	struct editor r = {.ed = {.dfs = dfs, .fresh = (flags & EDIT_FRESH) != 0}, .inode = inode};
+	struct editor r = {.ed = {.dfs = dfs, .fresh = (flags & EDIT_FRESH) != 0},
+			   .inode = inode,
+			   .tracked = (flags & EDIT_TRACKED) != 0};
 	int rc = (flags & EDIT_AT_ONCE) == 0 ? file_recall(dfs, inode) : 0;
 
 	if (rc != 0)

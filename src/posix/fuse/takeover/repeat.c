@@ -1,11 +1,15 @@
 /*
  * Carrying out a request once, although dfuse may die before it has answered. Before its change, a
  * request notes an intent by which the change can be recognized. The kernel holds its locks on the
- * directory or file until the answer, so nothing on this node comes in between.
+ * directory or file until the answer, so nothing on this node comes in between. Another node may
+ * have made the same change, so the request's receipt has to confirm it.
  */
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
+
+#include <daos/common.h>
 
 #include "posix/fuse/takeover/takeover.h"
 
@@ -25,6 +29,33 @@ intent_note(struct intent *intent)
 {
 	atomic_signal_fence(memory_order_seq_cst);
 	intent->noted = true;
+}
+
+/* Call after reading what the request changes. REPEAT_DONE: a predecessor has made an update for
+ * it. 0: none has. EIO: nobody can tell. A delayed change is stored without a receipt. */
+static int
+outcome_get(const struct volume *vol)
+{
+	int rc = dc_receipt_outcome(vol->coh, &request_intent()->receipt);
+
+	if (rc == 0)
+		return REPEAT_DONE;
+	if (rc == -DER_NONEXIST && !vol->cache.delays_all)
+		return 0;
+	D_WARN("a call fails, because its outcome in the former dfuse is unknown: %s\n",
+	       d_errstr(rc));
+	return EIO;
+}
+
+/* The request is carried out from its beginning, unless rc says otherwise. */
+static int
+tracking_begin(int rc)
+{
+	if (rc == 0) {
+		dc_receipt_clear(&request_intent()->receipt);
+		dc_receipt_track(true);
+	}
+	return rc;
 }
 
 /* --- removing and renaming --- */
@@ -50,7 +81,7 @@ leaving_note(struct node *dir, const char *name)
 static int
 leaving_admit(struct node *dir, const char *name, struct node *to, const char *new_name)
 {
-	const struct intent *intent = request_intent();
+	struct intent *intent = request_intent();
 	daos_obj_id_t oid;
 	struct node *n;
 	int rc;
@@ -64,6 +95,12 @@ leaving_admit(struct node *dir, const char *name, struct node *to, const char *n
 	rc = name_oid(dir, name, &oid);
 	if (rc != 0 || same_oid(oid, intent->oid))
 		return rc;
+	rc = outcome_get(dir->vol);
+	if (rc != REPEAT_DONE) {
+		if (rc == 0 && !daos_obj_id_is_nil(oid))
+			intent->oid = oid;
+		return rc;
+	}
 	if (to != NULL && ((rc = name_oid(to, new_name, &oid)) != 0 || !same_oid(oid, intent->oid)))
 		return rc != 0 ? rc : ENOENT;
 	if (to != NULL)
@@ -88,63 +125,102 @@ rename_admit(struct node *dir, const struct fuse_in_header *in)
 			     name + strlen(name) + 1);
 }
 
-/* If the predecessor's exchange was still under way, this one has undone it. */
-int
-rename_once(struct node *from, const char *name, struct node *to, const char *new_name,
-	    unsigned int flags, struct dfs_entry ret_e[2])
-{
-	dfs_t *dfs = from->vol->dfs;
-	int rc = dfs_rename(dfs, from->obj, name, to->obj, new_name, flags, ret_e);
-
-	if (rc == 0 && flags == RENAME_EXCHANGE && request_is_repeated() &&
-	    same_oid(ret_e[1].oid, request_intent()->oid))
-		rc = dfs_rename(dfs, from->obj, name, to->obj, new_name, flags, ret_e);
-	return rc;
-}
-
 /* --- extended attributes --- */
 
 static int
 xattr_admit(struct node *n, const char *name, bool creates)
 {
-	struct intent *intent = request_intent();
 	daos_size_t size = 0;
 	int rc;
 
+	if (!request_is_repeated())
+		return 0;
 	if (strncmp(name, "system.", strlen("system.")) == 0 ||
 	    strcmp(name, "security.capability") == 0)
 		return 0; /* their callers do not mind */
 	rc = dfs_getxattr(n->vol->dfs, n->obj, name, NULL, &size);
-	if (rc == (creates ? ENODATA : 0))
-		intent_note(intent);
-	return intent->noted && rc == (creates ? 0 : ENODATA) ? REPEAT_DONE : 0;
+	if (rc != 0 && rc != ENODATA)
+		return rc;
+	return rc == (creates ? 0 : ENODATA) ? outcome_get(n->vol) : 0;
+}
+
+/* --- any request --- */
+
+static bool
+may_change(const struct fuse_in_header *in)
+{
+	switch (in->opcode) {
+	case FUSE_OPEN:
+		return (((const struct fuse_open_in *)(in + 1))->flags & O_TRUNC) != 0;
+	case FUSE_WRITE:
+	case FUSE_FALLOCATE:
+	case FUSE_SETATTR:
+	case FUSE_SETXATTR:
+	case FUSE_REMOVEXATTR:
+	case FUSE_CREATE:
+	case FUSE_MKNOD:
+	case FUSE_MKDIR:
+	case FUSE_SYMLINK:
+	case FUSE_LINK:
+	case FUSE_UNLINK:
+	case FUSE_RMDIR:
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* Nothing tells whether an append that has joined delayed writes was stored with them. */
+static int
+write_admit(const struct node *n, const struct fuse_write_in *body)
+{
+	struct intent *intent = request_intent();
+
+	if (intent->noted || (body->flags & O_APPEND) == 0 ||
+	    (body->write_flags & FUSE_WRITE_CACHE) != 0)
+		return 0;
+	if (intent->delayed)
+		return EIO;
+	intent->delayed = dfs_delay_stat(n->obj, &(struct stat){0});
+	return 0;
 }
 
 int
 repeat_admit(struct dfuse *d, const struct fuse_in_header *in)
 {
 	const char *body = (const char *)(in + 1);
-	struct handle *unknown;
+	struct intent *intent = request_intent();
+	struct node *n;
 
-	switch (d->keeper != 0 ? in->opcode : 0) {
+	if ((in->opcode == FUSE_OPEN || in->opcode == FUSE_CREATE) && request_is_repeated() &&
+	    fh_object(intent->fh) != NULL)
+		handle_release(fh_object(intent->fh)); /* the kernel does not know it */
+	if ((d->keeper == 0 && !request_is_repeated()) || !may_change(in))
+		return 0;
+	if (intent->receipt.unfenced) {
+		D_WARN(
+		    "a call fails, because its change by the former dfuse could not be fenced\n");
+		return EIO;
+	}
+	dc_receipt_bind(&intent->receipt);
+	n = node_of(d, in->nodeid);
+	switch (in->opcode) {
+	case FUSE_WRITE:
+		return write_admit(n, (const struct fuse_write_in *)body);
 	case FUSE_UNLINK:
 	case FUSE_RMDIR:
-		return leaving_admit(node_of(d, in->nodeid), body, NULL, NULL);
+		return tracking_begin(leaving_admit(n, body, NULL, NULL));
 	case FUSE_RENAME:
 	case FUSE_RENAME2:
-		return rename_admit(node_of(d, in->nodeid), in);
+		return tracking_begin(rename_admit(n, in));
 	case FUSE_SETXATTR:
 		if ((((const struct fuse_setxattr_in *)body)->flags & XATTR_CREATE) == 0)
 			return 0;
-		return xattr_admit(node_of(d, in->nodeid), body + 2 * sizeof(uint32_t), true);
+		return tracking_begin(xattr_admit(n, body + 2 * sizeof(uint32_t), true));
 	case FUSE_REMOVEXATTR:
-		return xattr_admit(node_of(d, in->nodeid), body, false);
-	case FUSE_OPEN:
-	case FUSE_CREATE:
-		unknown = fh_object(request_intent()->fh); /* to the kernel */
-		if (unknown != NULL)
-			handle_release(unknown);
-		return 0;
+		return tracking_begin(xattr_admit(n, body, false));
 	default:
 		return 0;
 	}
@@ -180,12 +256,7 @@ create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t 
 
 	if (rc == ENOENT) {
 		what->chosen_oid = &request_intent()->oid;
-		rc = dfs_create_as(dir->vol->dfs, dir->obj, name, what, ret_obj, &st);
-		if (rc != EEXIST || !repeats ||
-		    created_find(dir, name, what->mode, former, ret_obj) != 0)
-			return rc;
-		request_intent()->oid = former; /* it was still on its way */
-		rc = 0;
+		return dfs_create_as(dir->vol->dfs, dir->obj, name, what, ret_obj, &st);
 	}
 	what->delayer = 0;
 	return rc;
@@ -194,59 +265,48 @@ create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t 
 int
 link_once(struct node *n, struct node *dir, const char *name)
 {
-	bool repeats = request_intent()->noted;
-	daos_obj_id_t oid;
-	int rc;
+	daos_obj_id_t oid = {0};
+	int rc = request_is_repeated() ? name_oid(dir, name, &oid) : 0;
 
-	intent_note(request_intent());
-	rc = dfs_link(dir->vol->dfs, n->obj, dir->obj, name);
-	return rc == EEXIST && repeats && name_oid(dir, name, &oid) == 0 &&
-		       same_oid(oid, n->obj->oid)
-		   ? 0
-		   : rc;
+	if (rc == 0 && same_oid(oid, n->obj->oid))
+		rc = outcome_get(dir->vol);
+	if (tracking_begin(rc) == 0)
+		return dfs_link(dir->vol->dfs, n->obj, dir->obj, name);
+	return rc == REPEAT_DONE ? 0 : rc;
 }
 
 /* --- appending --- */
 
 static int
-data_is_at(struct handle *h, const d_iov_t *data, daos_off_t off, bool *ret_there)
+append_outcome(struct handle *h, size_t bytes, daos_off_t off)
 {
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	daos_size_t got = 0;
+	daos_size_t got;
 	int rc;
 
-	d_iov_set(&iov, malloc(data->iov_len), data->iov_len);
+	d_iov_set(&iov, malloc(bytes), bytes);
 	if (iov.iov_buf == NULL)
 		return ENOMEM;
 	rc = dfs_read(h->obj->dfs, h->obj, &sgl, off, &got, NULL);
-	*ret_there =
-	    rc == 0 && got == data->iov_len && memcmp(iov.iov_buf, data->iov_buf, got) == 0;
 	free(iov.iov_buf);
-	return rc;
+	return rc == 0 ? outcome_get(h->node->vol) : rc;
 }
 
-/* libdfs stores the offset before each attempt. The predecessor's last one may still be under way,
- * so the successor competes for the same offset. Once the end has moved, the data decides. */
+/* libdfs stores the offset before each attempt, and tracks only the update that has the data. */
 int
 append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off)
 {
 	struct intent *intent = request_intent();
-	bool done = false;
-	int rc = 0;
+	int rc = intent->noted ? append_outcome(h, sgl->sg_iovs->iov_len, intent->off) : 0;
 
-	if (intent->noted && intent->off != DFS_MAX_FSIZE) {
-		rc = dfs_append_at(h->obj, sgl, intent->off);
-		done = rc == 0;
-		if (rc == EEXIST)
-			rc = data_is_at(h, sgl->sg_iovs, intent->off, &done);
-	}
-	if (rc == 0 && !done) {
-		intent->off = DFS_MAX_FSIZE;
+	if (rc == 0) {
+		dc_receipt_clear(&intent->receipt);
 		intent_note(intent);
 		rc = dfs_append(h->obj->dfs, h->obj, sgl, &intent->off);
 	}
-	if (rc == 0)
-		*ret_off = intent->off;
-	return rc;
+	if (rc != 0 && rc != REPEAT_DONE)
+		return rc;
+	*ret_off = intent->off;
+	return 0;
 }

@@ -71,6 +71,28 @@ nodes_resume(void)
 	return 0;
 }
 
+/* No change of an unanswered request may arrive after this process has begun to serve. */
+static void
+requests_fence(struct dfuse *d)
+{
+	uint64_t last = 0;
+	int rc = 0;
+
+	for (struct saved_request *s = NULL; (s = record_next(s, RECORD_REQUEST)) != NULL;) {
+		struct dc_receipt *receipt = &s->intent.receipt;
+		struct node *n = receipt->session != 0 ? node_of(d, s->request.in.nodeid) : NULL;
+
+		if (n == NULL)
+			continue;
+		if (receipt->session != last)
+			rc = dc_session_fence(n->vol->coh, receipt->session, true);
+		last = receipt->session;
+		if (rc != 0)
+			receipt->unfenced = true;
+		receipt->session = 0;
+	}
+}
+
 static bool
 has_lost_changes(const struct saved_node *s)
 {
@@ -203,6 +225,8 @@ mount_resume(struct dfuse *d)
 		rc = locks_resume();
 	if (rc != 0)
 		return rc;
+	if (!clean)
+		requests_fence(d);
 	changed_nr = losses_resume(d);
 	references_drop();
 	d->resuming = false;

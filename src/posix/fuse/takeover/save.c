@@ -47,6 +47,7 @@ node_save_locked(struct node *n)
 	if (s == NULL)
 		return;
 	s->id = n->id;
+	s->own_ns = n->own_ns;
 	s->name_hash = n->name_hash;
 	s->oid = n->obj != NULL ? n->obj->oid : dir;
 	s->dir = dir;
@@ -115,6 +116,8 @@ node_synced(struct node *n, uint64_t began_ns)
 		n->saved->lost = false;
 		if (n->changed_ns < began_ns)
 			n->saved->unstored_round = 0;
+		if (n->own_ns != 0 && dfs_is_delaying(n->obj)) /* storing has set its ctime */
+			n->saved->own_ns = dfuse_now_ns();
 	}
 	dfuse_unlock(n->vol->d);
 	return lost ? EIO : 0;

@@ -8,9 +8,10 @@
 #include <assert.h>
 
 #include "client/dfs/mount/resume.h"
+#include "client/object/receipt.h"
 #include "posix/fuse/dfuse.h"
 
-enum { STATE_VERSION = 1, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
+enum { STATE_VERSION = 2, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
 
 enum record_kind {
 	RECORD_FREE,
@@ -41,7 +42,7 @@ struct saved_volume {
 
 struct saved_node {
 	struct record head;
-	uint64_t id, name_hash, lookup_nr;
+	uint64_t id, name_hash, lookup_nr, own_ns;
 	daos_obj_id_t oid, dir;
 	uint32_t volume;
 	uint32_t unstored_round; /* of its last delayed change, or 0 */
@@ -87,6 +88,8 @@ struct intent {
 	daos_off_t off;    /* of an append */
 	uint64_t fh;       /* that it has opened */
 	bool noted;
+	bool delayed; /* the append may have joined delayed writes */
+	struct dc_receipt receipt;
 };
 
 struct saved_request {

@@ -55,8 +55,6 @@ enum { REPEAT_DONE = -1 };
 int repeat_admit(struct dfuse *d, const struct fuse_in_header *in);
 /* These make their change unless a predecessor has. */
 int create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t **ret_obj);
-int rename_once(struct node *from, const char *name, struct node *to, const char *new_name,
-		unsigned int flags, struct dfs_entry ret_e[2]);
 int link_once(struct node *n, struct node *dir, const char *name);
 int append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off);
 
