@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests job_signals fstab_options site_wide_interception given_descriptor apptainer_fusemount user_namespace overlay_upper \
-	atimes_of_all_readers atimes_by_s3 purge_by_atime purge_after_rollback atimes_are_no_change fstab_late_servers
+	atimes_of_all_readers atimes_by_s3 purge_by_atime purge_full_pool purge_after_rollback atimes_are_no_change fstab_late_servers
 
 pil4dfs=$prefix/lib64/libpil4dfs.so
 unset SLURM_JOB_ID PBS_JOBID
@@ -32,13 +32,15 @@ old_files() { # old_files BYTES FILE...
 
 job_signals() {
 	need_users
-	local dir=$home1/job pid signal
+	local dir=$home1/job first pid signal
 	as_user daos container create --type=POSIX tank job
 	as_user env PBS_JOBID=1 start-dfuse.sh -m "$dir" --pool tank --cont job
-	for signal in TERM INT HUP QUIT USR1 USR2 XCPU ALRM TSTP RTMIN; do
+	first=$(dfuse_of "$dir")
+	for signal in TERM INT HUP QUIT USR1 USR2 XCPU ALRM TSTP RTMIN ABRT SEGV; do
 		for pid in $(pgrep -f -- "dfuse.* $dir( |\$)"); do kill -$signal "$pid"; done
 	done
 	sleep 1
+	not has_ended "$first"
 	as_user touch "$dir/checkpoint"
 	unmount "$dir"
 	not as_user touch "$dir/stray"
@@ -67,6 +69,11 @@ fstab_options() {
 
 	mount.fuse3 daos://tank/home "$work/boot" -t fuse.dfuse -o suid,sync
 	[[ $(findmnt -no SOURCE,OPTIONS "$work/boot") = "daos://tank/home rw,nodev,relatime,sync,"* ]]
+	unmount "$work/boot"
+	fstab_mount boot pool=tank,container=home,allow_suid,nosuid,read_only=1
+	[[ $(findmnt -no OPTIONS "$work/boot") = ro,nosuid,* ]]
+	not mount --fstab fstab -o remount,rw "$work/boot" 2>said
+	grep 'cannot change its options' said
 	unmount "$work/boot"
 	not fstab_mount boot pool=tank,container=nosuch,hard # no reason to wait
 	not fstab_mount boot pool=tank,container=home,snap-epoch=x
@@ -161,11 +168,15 @@ user_namespace() {
 }
 
 overlay_upper() {
-	local top mode layers
+	local top mode layers i
 	grep -qw overlay /proc/filesystems || skip "this kernel has no overlayfs"
 	mkdir -p lower/{kept,gone/sub} merged
 	echo old | tee lower/{a,b,c,d,kept/e,gone/sub/f}
+	mkdir lower/{m,r}{1..20}
+	touch lower/{m,r}{1..20}/f
 	cp -a lower plain
+	replace_dirs() { for i in {1..20}; do mv "$1/m$i" "$1/n$i"; rm -r "$1/r$i"; mkdir "$1/r$i"; done; }
+	replace_dirs plain
 	changes() { (cd "$1" && mv a a2 && rm b && echo new >>c && ln c c2 && mv d kept/e && rm -r gone && mkdir gone && echo b >b && mv kept moved); }
 	changes plain
 	for mode in off all; do
@@ -175,6 +186,7 @@ overlay_upper() {
 		mkdir "$top"/{upper,work}
 		mount -t overlay overlay -o "$layers" merged
 		changes merged
+		replace_dirs merged
 		sleep 2 # the kernel's names expire
 		diff -r plain merged
 		umount merged
@@ -248,6 +260,31 @@ purge_by_atime() {
 	daos filesystem find daos://tank/scratch/kept -delete
 	[ -z "$(ls -A scratch)" ]
 	unmount "$work/scratch"
+}
+
+purge_full_pool() { # a reader that may not write records its accesses although the metadata tier is full
+	dmg pool create --scm-size=32MiB --nvme-size=0 tight
+	daos container create --type=POSIX --properties=rd_fac:1 tight files
+	start-dfuse.sh -m "$work/tight" --pool tight --cont files --noatime
+	old_files 10 tight/{used,unused}{1..30}
+	python3 - <<-'PY'
+		import errno, itertools, os
+		for size in 60000, 3000, 2400, 1000, 300, 100, 10:
+		    try:
+		        for i in itertools.count():
+		            os.mknod(f"tight/{size}.{i}")
+		            for k in range(15):
+		                os.setxattr(f"tight/{size}.{i}", f"user.{k}", bytes(size))
+		    except OSError as e:
+		        assert e.errno == errno.ENOSPC, e
+	PY
+	unmount "$work/tight"
+	dfuse "$work/tight" tight files --read-only
+	cat tight/used* >/dev/null
+	unmount "$work/tight"
+	daos filesystem find daos://tight/files -type f -atime +30 -delete -printf '%f\n' >deleted
+	tr -d 0-9 <deleted | sort | uniq -c | xargs | diff - <(echo 30 unused)
+	dmg pool destroy --recursive tight
 }
 
 purge_after_rollback() { # which discards the accesses since the snapshot

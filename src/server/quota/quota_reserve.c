@@ -13,6 +13,8 @@
 
 #include "base/mem.h"
 #include "runtime/xs.h"
+#include "proto/object/atime_defs.h"
+#include "store/vos/vos_reserve.h"
 
 enum {
 	BLOCK_BYTES = 4096,
@@ -179,8 +181,16 @@ quota_update_begin(struct quota_target *qt, const struct cont_shard *cont,
 		   const struct obj_head *head, struct vos_cont *vos, const struct vos_io *io,
 		   struct vos_update **ret_up)
 {
-	int rc = vos_update_begin(vos, io, ret_up);
+	int rc;
 
+	/* A full pool is about to be purged, so it must go on recording access times. */
+	if (oid_holds_atimes(io->oid.id) && !vos_pool_reserve_is_scarce(cont->pool->vos)) {
+		struct vos_io favoured = *io;
+
+		favoured.gives_back = true;
+		return vos_update_begin(vos, &favoured, ret_up);
+	}
+	rc = vos_update_begin(vos, io, ret_up);
 	if (rc != 0 || (rc = update_check(qt, cont, head, io)) == 0)
 		return rc;
 	vos_update_cancel(*ret_up);

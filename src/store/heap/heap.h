@@ -245,6 +245,8 @@ bool heap_has_room(const struct heap *heap, uint64_t heap_bytes);
 uint64_t heap_free_bytes(const struct heap *heap, uint64_t *ret_total);
 /* Less than half of that reserve is left. */
 bool heap_reserve_low(const struct heap *heap);
+/* Is at most a third of it left? */
+bool heap_reserve_scarce(const struct heap *heap);
 
 /*
  * log_bytes: sum over declared ranges of (length + 8), 0 = HEAP_TX_LOG_DEFAULT. heap_bytes: sum of

@@ -596,6 +596,14 @@ heap_reserve_low(const struct heap *heap)
 	return a->free_slabs < (a->margin + a->last) / 2;
 }
 
+bool
+heap_reserve_scarce(const struct heap *heap)
+{
+	const struct heap_alloc *a = &heap->alloc;
+
+	return a->free_slabs <= (a->margin + 2 * a->last) / 3;
+}
+
 int co_fn
 heap_reserve_log(struct heap *heap, struct heap_resv *resv, uint64_t log_bytes)
 {

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
+#include "store/vos/vos_reserve.h"
 
 enum {
 	WAL_MIN = 4 << 20,
@@ -724,6 +725,12 @@ vos_pool_probe(struct vos_pool *pool)
 	if (rc == 0)
 		rc = heap_wait_durable(pool->heap, lsn);
 	return rc == 0 ? vos_pool_probe_bulk(pool) : rc;
+}
+
+bool
+vos_pool_reserve_is_scarce(const struct vos_pool *pool)
+{
+	return heap_reserve_scarce(pool->heap);
 }
 
 void

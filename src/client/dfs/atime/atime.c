@@ -1,4 +1,8 @@
 /* When an access is recorded, and which time a file then has. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 #include <daos/common.h>
 
 #include "client/dfs/atime/blocks.h"
@@ -142,15 +146,48 @@ dfs_atime_remove(dfs_obj_t *obj)
 	atime_remove(obj->dfs, obj->oid);
 }
 
+/* --- since when the records are complete --- */
+
+static const char *const gap_attr[] = {"dfs-atimes-missing-until"};
+
+enum { GAP_TEXT_BYTES = 24 };
+
+void
+atimes_gap_store(dfs_t *dfs)
+{
+	char text[GAP_TEXT_BYTES];
+	size_t len = snprintf(text, sizeof(text), "%" PRIu64, dc_clock_ns(true));
+	int rc = daos_cont_set_attr(dfs->coh, 1, gap_attr, (const void *[]){text}, &len, NULL);
+
+	if (rc != 0)
+		D_ERROR("the pool is too full for access times, so a purge may remove files that "
+			"were read: %s\n",
+			d_errstr(rc));
+}
+
+static int
+gap_read(dfs_t *dfs, uint64_t *ret_ns)
+{
+	char text[GAP_TEXT_BYTES] = "";
+	size_t len = sizeof(text) - 1;
+	int rc = daos_cont_get_attr(dfs->coh, 1, gap_attr, (void *[]){text}, &len, NULL);
+
+	*ret_ns = strtoull(text, NULL, 10);
+	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
+}
+
 /* A rollback discards the records since its snapshot. A clone may be in an older pool. */
 int
 dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns)
 {
-	uint64_t rollback_ns = 0;
+	uint64_t rollback_ns = 0, gap_ns = 0;
 	int rc = dfs_rollback_time(dfs, &rollback_ns);
 
+	if (rc == 0)
+		rc = gap_read(dfs, &gap_ns);
+	gap_ns = max(gap_ns, rollback_ns);
 	*ret_ns = dfs->atimes_since_ns != 0 && dc_cont_has_atimes(dfs->coh)
-		      ? max(dfs->atimes_since_ns, rollback_ns)
+		      ? max(dfs->atimes_since_ns, gap_ns)
 		      : UINT64_MAX;
 	return rc;
 }

@@ -51,6 +51,8 @@ struct atimes {
 	uint64_t paused_ns; /* until then, storing would take more than its share of the time */
 	pid_t process;      /* that made the last change */
 	bool tended, failing;
+	uint64_t urgent_ns,
+	    stored_ns; /* of the last urgent change; when the last complete round began */
 };
 
 /* For programs that exit without unmounting. */
@@ -166,8 +168,10 @@ record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent)
 			enlist_locked(dfs->atimes, b);
 		}
 		b->changed[i] = true;
-		if (urgent)
+		if (urgent) {
 			dfs->atimes->due_ns = 0;
+			dfs->atimes->urgent_ns = mono_ns();
+		}
 	}
 	dfs_unlock(DFS_LOCK_ATIMES);
 }
@@ -358,6 +362,7 @@ records_store(struct atimes *a, bool only_if_due)
 {
 	struct round r = {.a = a, .began_ns = mono_ns()};
 	uint64_t paused_ns, now_ns;
+	bool has_gap;
 
 	dfs_lock(DFS_LOCK_ATIMES);
 	paused_ns = max(a->paused_ns, r.began_ns);
@@ -378,7 +383,12 @@ records_store(struct atimes *a, bool only_if_due)
 	a->paused_ns = now_ns + PAUSE_MAX_MS * MS_NS;
 	if (!a->failing)
 		a->paused_ns = min(a->paused_ns, paused_ns + PAUSE_FACTOR * (now_ns - r.began_ns));
+	if (!a->failing)
+		a->stored_ns = r.began_ns;
+	has_gap = no_room(r.rc) && a->urgent_ns != 0 && a->urgent_ns >= a->stored_ns;
 	dfs_unlock(DFS_LOCK_ATIMES);
+	if (has_gap)
+		atimes_gap_store(a->dfs);
 }
 
 void

@@ -33,5 +33,8 @@ int record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record);
 /* urgent: a purge could select the file as long as the record is not stored. */
 void record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent);
 void records_store_if_due(dfs_t *dfs);
+/* Record in the container that accesses up to now may be missing. That needs no space in the pool.
+ */
+void atimes_gap_store(dfs_t *dfs);
 
 #endif

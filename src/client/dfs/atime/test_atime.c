@@ -157,13 +157,18 @@ static void
 test_stored_after_failure(void **state)
 {
 	dfs_t *other = t_client();
+	uint64_t before_ns = dc_clock_ns(true), since_ns;
 
 	t_file(NULL, "f", "x");
 	age(t_dfs, "f");
+	ok(dfs_atimes_since(other, &since_ns));
+	assert_int_equal(since_ns, ATIMES_ALWAYS);
 	memdaos_set_hook(updates_fail, NULL);
 	open_with(t_dfs, "f", O_RDONLY);
 	memdaos_set_hook(NULL, NULL);
 	assert_false(looks_used(other, "f"));
+	ok(dfs_atimes_since(other, &since_ns));
+	assert_in_range(since_ns, before_ns, dc_clock_ns(true));
 	settle(t_dfs);
 	assert_true(looks_used(other, "f"));
 	t_client_end(other);
