@@ -36,8 +36,7 @@ deliver_late(int dir, int fd, const struct msghdr *msg)
 		poll(NULL, 0, PAUSE_MS);
 	syscall(SYS_sendmsg, fd, msg, MSG_NOSIGNAL);
 	poll(NULL, 0, 500); /* for the engine to serve it */
-	openat(dir, "delivered", O_CREAT | O_WRONLY, 0600);
-	_exit(0);
+	_exit(openat(dir, "delivered", O_CREAT | O_WRONLY, 0600) < 0);
 }
 
 ssize_t
