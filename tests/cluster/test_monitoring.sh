@@ -56,10 +56,10 @@ server_metrics() {
 
 service_requests() { # intercepted processes ask an engine, which asks the service once for all
 	local i relayed asked
-	write_mib 1 "$mnt/first"
+	write_mib 1 "$mnt/first" D_IL_NO_BYPASS=1
 	relayed=$(sum daos_engine_requests_total kind=client op=eng_relay)
 	asked=$(sum daos_engine_requests_total kind=service op=ms_relayed)
-	for i in $(seq 12); do write_mib 1 "$mnt/next$i"; done
+	for i in $(seq 12); do write_mib 1 "$mnt/next$i" D_IL_NO_BYPASS=1; done
 	between 12 $(($(sum daos_engine_requests_total kind=client op=eng_relay) - relayed)) 48
 	between 0 $(($(sum daos_engine_requests_total kind=service op=ms_relayed) - asked)) 4
 	between 1 "$(sum daos_engine_connections)" "$(sum daos_engine_connections_total)"

@@ -76,7 +76,7 @@ system_state() {
 	daos container list tank
 	daos container get-prop tank home
 	daos container list-objects tank home | sort
-	cat "$mnt/secret"
+	dd if="$mnt/secret" iflag=noatime status=none # an access time would be a new object
 }
 no_rights() {
 	need_users
