@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ONE_CHUNK = ("create", "open", "stat", "read-eof", "rewrite", "fallocate", "unlink", "append")
-STREAMS = {"stream-records": 6, "stream-stripes": 21}
+STREAMS: dict[str, float] = {"stream-records": 6, "stream-stripes": 21}
 BATCHES = {"batch": 3.5, "batch-small": 1.3}
 
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from . import large_engine
 from .job import UNTIL_DONE, Job
+from .large_engine import SAMPLE_NR, measure as measure_engine
 from .mount import PROJECT, rate
 from .procs import MIB, call, own_child
 from .system import System, end_process
@@ -162,14 +162,14 @@ class Growth:
     def engine(self) -> None:
         costs = {}
         for nr in self.sizes():
-            cost = costs[nr] = large_engine.measure(self.bench, nr)
+            cost = costs[nr] = measure_engine(self.bench, nr)
             for name in "idle start", "resync", "aggregation":
                 for unit in "reads", "CPU ms":
                     self.at_most(f"{nr:,} files: {name}", cost[f"{name} {unit}"], unit, 2 * costs[100_000][f"{name} {unit}"])
             self.at_most(f"{nr:,} files: peak memory for the budget", cost["memory"] / cost["budget"], "times", 1.2)
             for name in "stat", "create":
                 self.at_most(f"{nr:,} files: {name}, {cost['caches'] / cost['metadata']:.0%} cached",
-                             cost[f"{name} reads"] / large_engine.SAMPLE_NR, "reads", 3)
+                             cost[f"{name} reads"] / SAMPLE_NR, "reads", 3)
 
     def run(self) -> None:
         for measure in self.objects, self.usable, self.processes, self.targets, self.data, self.pieces, self.transactions, self.crowded:

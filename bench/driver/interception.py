@@ -172,5 +172,6 @@ class Interception:
                              Limit("the goal", 1.0, True), None, 1.0)
 
     def run(self) -> None:
-        for name, measure in (("rates", self.rates), ("rates of many", self.crowds), ("first access", self.first_access), ("start", self.start)):
+        for name, measure in (("rates", self.rates), ("rates of many", self.crowds), ("first access", self.first_access),
+                              ("start", self.start)):
             self.bench.attempt(GROUP, name, measure)
