@@ -4,6 +4,7 @@
 
 full_tests job_signals fstab_options site_wide_interception given_descriptor apptainer_fusemount user_namespace overlay_upper \
 	atimes_of_all_readers atimes_by_s3 purge_by_atime purge_full_pool purge_after_rollback atimes_are_no_change fstab_late_servers
+full_tests reader_reports_gap
 
 pil4dfs=$prefix/lib64/libpil4dfs.so
 unset SLURM_JOB_ID PBS_JOBID
@@ -319,4 +320,20 @@ atimes_are_no_change() {
 	eventually has_snapshots changed 2
 	sleep 7
 	has_snapshots idle 1
+}
+
+reader_reports_gap() { # a read-only handle can set this one attribute, and only to the present
+	daos container create --type=POSIX tank gaps
+	python3 - "$prefix/lib64/libdaos.so" <<'END'
+import ctypes as c, sys, time
+daos, pool, cont = c.CDLL(sys.argv[1]), c.c_uint64(), c.c_uint64()
+assert daos.daos_init() == 0 and daos.daos_pool_connect2(b"tank", None, 1, c.byref(pool), None, None) == 0
+assert daos.daos_cont_open2(pool, b"gaps", 1, c.byref(cont), None, None) == 0
+def set_attr(name, ns):
+    value = b"%d" % ns
+    return daos.daos_cont_set_attr(cont, 1, c.byref(c.c_char_p(name)), c.byref(c.c_char_p(value)), c.byref(c.c_size_t(len(value))), None)
+gap, now, no_perm = b"dfs-atimes-missing-until", time.time_ns(), -1001
+assert [set_attr(gap, now), set_attr(gap, 1), set_attr(gap, 2 * now), set_attr(b"other", now)] == [0, no_perm, no_perm, no_perm]
+assert daos.daos_cont_del_attr(cont, 1, c.byref(c.c_char_p(gap)), None) == no_perm
+END
 }

@@ -13,6 +13,8 @@
 
 #define ATIME_FIRST_HI 0xa71e0000u
 #define ATIME_AKEY     "a"
+/* A container attribute: when a record last found no space, in decimal nanoseconds. */
+#define ATIME_GAP_ATTR "dfs-atimes-missing-until"
 
 enum {
 	ATIME_OBJECT_NR = 256,

@@ -148,7 +148,7 @@ dfs_atime_remove(dfs_obj_t *obj)
 
 /* --- since when the records are complete --- */
 
-static const char *const gap_attr[] = {"dfs-atimes-missing-until"};
+static const char *const gap_attr[] = {ATIME_GAP_ATTR};
 
 enum { GAP_TEXT_BYTES = 24 };
 

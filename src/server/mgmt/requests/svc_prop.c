@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "proto/opcodes.h"
+#include "proto/object/atime_defs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
@@ -271,6 +272,23 @@ attr_target(struct mgmt *mgmt, const struct ms_req *req, struct target *t)
 	return target_of(mgmt, req, msg->pool, msg->cont, &msg->pool_handle, &msg->cont_handle, t);
 }
 
+/* A reader whose access times find no space must be able to stop a purge. Like those times, the
+ * value can only be the present. */
+static bool
+reports_atime_gap(struct mgmt *mgmt, const struct target *t, const Mgmt__AttrReq *msg)
+{
+	uint64_t now_s = env_real_ns(xs_env(mgmt->xs)) / 1000000000, said_s;
+	char text[21] = "";
+
+	if (t->cont == NULL || !may(t, DAOS_ACL_PERM_READ) || msg->n_attrs != 1 ||
+	    strcmp(msg->attrs[0]->name, ATIME_GAP_ATTR) != 0 || msg->attrs[0]->value.len == 0 ||
+	    msg->attrs[0]->value.len >= sizeof(text))
+		return false;
+	memcpy(text, msg->attrs[0]->value.data, msg->attrs[0]->value.len);
+	said_s = strtoull(text, NULL, 10) / 1000000000;
+	return said_s + ATIME_SLACK_S >= now_s && said_s <= now_s + ATIME_SLACK_S;
+}
+
 static int co_fn
 attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 {
@@ -285,7 +303,7 @@ attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 	rc = attr_target(mgmt, req, &t);
 	if (rc != 0)
 		return rc;
-	if (!may_write_attrs(&t))
+	if (!may_write_attrs(&t) && (del || !reports_atime_gap(mgmt, &t, msg)))
 		return -DER_NO_PERM;
 	if (msg->n_attrs == 0)
 		return -DER_INVAL;
