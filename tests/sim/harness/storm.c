@@ -94,7 +94,8 @@ make_good(struct storm *st)
 	stores_scrub(&st->sc, 0);
 	SC_CHECK(st->flip_nr != 0 || st->spoilt || now == 0);
 	compared = stores_compared(&st->sc, &bad) - compared;
-	SC_CHECK(bad == 0 && (compared > 0 || !st->stripes));
+	SC_CHECK(bad == 0);
+	SC_CHECK(compared > 0 || !st->stripes);
 }
 
 /* Beside one that is stopped: as many more as the shape bears. Returns them as a mask. */
@@ -156,6 +157,9 @@ restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool al
 {
 	uint32_t without = st->old && st->rotten != 0 ? st->rotten - 1 : UINT32_MAX;
 
+	/* The last reads have stored access times, and a restarted member asks for the commit. */
+	if (alike)
+		sim_run_for(st->sc.sim, 3 * SC_SEC);
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++)
 		end(&st->sc, i);
 	stores_verify(&st->sc, st->pool, without, st->spoilt ? st->rotten - 1 : UINT32_MAX, alike);
