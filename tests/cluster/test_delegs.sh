@@ -7,7 +7,7 @@ full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_p
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
-full_tests delegs_removed_directory delegs_regained delegs_renames_when_full delegs_removals_when_full
+full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -571,4 +571,18 @@ for remover in sys.argv[1:]:
     os.utime(fd, (5, 7))
     st = os.fstat(fd)
     assert (st.st_gid, st.st_mode & 0o777, st.st_mtime, st.st_nlink) == (1917, 0o711, 7, 0), st' "$mnt" remover
+}
+
+delegs_time_set_after_write() { # the library's stat shows a time that the mount has set, and not that of its own earlier write
+	daos container create --type=POSIX --properties=rd_fac:1 tank dated
+	mount_as creator tank dated
+	mount_as dater tank dated
+	{
+		head -c 32769 /dev/zero
+		D_IL_NO_BYPASS=1 LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 -c 'import os
+reader, writer = os.open("dater/file", os.O_RDONLY), os.open("dater/file", os.O_RDWR)
+os.write(writer, b"data")
+os.utime(reader, (3542, 3542))
+assert os.lstat("dater/file").st_mtime == 3542'
+	} >creator/file
 }

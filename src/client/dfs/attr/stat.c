@@ -151,6 +151,9 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	if (inode->gone && o != NULL && o->copy_serial != 0)
 		e.body_len = o->copy_len;
 	dfs_unlock(DFS_LOCK_INODES);
+	/* As in file_settle(), a time that another client has set since then prevails. */
+	if ((e.flags & E_SETTLED) != 0 && time_after(e.ctime, time_of_ns(wrote_ns)))
+		wrote_ns = 0;
 	if (wrote_ns != 0)
 		e.flags |= E_SETTLED;
 	entry_to_stat(dfs, &e, &m, ret_st);
