@@ -1,5 +1,5 @@
 project('daos', 'c',
-  version: '2.8.0',
+  version: '4.0.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
   default_options: [
@@ -66,9 +66,12 @@ if lacking.length() > 0
   error('; '.join(lacking) + '. Install or update these and try again; see docs/install.md.')
 endif
 
+# The release of DAOS whose interfaces and commands the product has. Programs and build systems test this number.
+api_version = '2.8.0'
+
 add_project_arguments(
   '-D_GNU_SOURCE',
-  '-DDAOS_VERSION_STR="@0@"'.format(meson.project_version()),
+  '-DDAOS_VERSION_STR="@0@"'.format(api_version),
   # Lines for backtraces. Full debugging information, as with -Ddebug=true, adds a third to the time of a build.
   get_option('debug') ? '-g' : '-g1',
   '-fno-strict-aliasing',

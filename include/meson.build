@@ -1,6 +1,6 @@
 # Public headers. daos_version.h is made from the versions below: of the client interface, and of
-# the package.
-version_parts = meson.project_version().split('.')
+# the release of DAOS that it belongs to.
+version_parts = api_version.split('.')
 version_h = configure_file(
   input: 'daos_version.h.in',
   output: 'daos_version.h',

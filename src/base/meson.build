@@ -2,6 +2,8 @@ isal_dep = dependency('libisal')
 crypto_dep = dependency('libcrypto')
 xxhash_dep = dependency('libxxhash').partial_dependency(compile_args: true, includes: true)
 
+configure_file(input: 'release.h.in', output: 'release.h', configuration: {'VERSION': meson.project_version()})
+
 base_src = files(
   'bytes.c',
   'codec.c',

@@ -23,6 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/release.h"
 #include "proto/mgmt.pb-c.h"
 
 /* These bits are stored and sent, and are never reused. Each needs a row in feature.c. */
@@ -89,8 +90,6 @@ struct feature {
 };
 extern const struct feature feature_rows[]; /* ends with bit 0 */
 
-/* The version of the interface, and the number of this project's release. */
-#define RELEASE_NAME DAOS_VERSION_STR "-4"
 /* The only release that speaks today's protocol and does not state its name. */
 #define RELEASE_UNNAMED "750b0af9"
 /* The one before it, which works with no other release. */

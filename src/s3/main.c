@@ -317,8 +317,7 @@ run_start(struct cli *cli)
 static int
 run_version(struct cli *cli)
 {
-	fprintf(cli_out(cli), "daos_s3 version %s\n", DAOS_VERSION_STR);
-	cli_respond(cli, json_pack("{s:s,s:s}", "name", "daos_s3", "version", DAOS_VERSION_STR));
+	cli_version(cli, "daos_s3", "");
 	return 0;
 }
 

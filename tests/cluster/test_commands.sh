@@ -2,7 +2,7 @@
 # The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests bad_input few_files long_attributes outputs storage_query
+default_tests bad_input few_files long_attributes outputs storage_query versions
 full_tests limits_are_named
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
@@ -201,4 +201,19 @@ h = json.load(sys.stdin)["response"]["HostStorage"]["1"]["storage"]
 tiers = [n["mount"] for n in h["scm_namespaces"]] + h["nvme_devices"]
 disk = os.statvfs(sys.argv[1])
 assert len(tiers) == 8 and 0.99 < sum(t["total_bytes"] for t in tiers) / (disk.f_blocks * disk.f_frsize) <= 1, tiers' "$work"
+}
+
+versions() { # the first line and the field "version" stay those of DAOS, because scripts compare them
+	local release tool
+	release=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$root/meson.build")
+	for tool in daos dmg daos_server daos_agent daos_s3; do
+		[[ $($tool version) = *" version 2.8.0"*$'\n'"DAOS in C $release" ]]
+	done
+	says "r['version'] == '2.8.0' and r['release'] == '$release'" dmg -j version
+	dfuse --version | grep -Fx "DAOS in C $release"
+	dmg system query -v | grep " $release .* 2.8.0"
+	[ "$(PKG_CONFIG_PATH=$prefix/share/pkgconfig pkg-config --modversion daos)" = 2.8.0 ]
+	[[ $(head -n 1 "$root/debian/changelog") = "daos ($release) "* ]]
+	grep -Fx "version = \"$release\"" "$root/src/client/pydaos/pyproject.toml"
+	grep "^## .*$release" "$root/CHANGELOG.md"
 }

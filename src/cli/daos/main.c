@@ -220,9 +220,7 @@ oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret)
 static int
 run_version(struct cli *cli)
 {
-	fprintf(cli_out(cli), "DAOS CLI version %s, libdaos v%d.%d.%d\n", DAOS_VERSION_STR,
-		DAOS_API_VERSION_MAJOR, DAOS_API_VERSION_MINOR, DAOS_API_VERSION_FIX);
-	cli_respond(cli, json_pack("{s:s,s:s}", "name", "DAOS CLI", "version", DAOS_VERSION_STR));
+	cli_version(cli, "DAOS CLI", ", libdaos v" DAOS_VERSION_STR);
 	return 0;
 }
 

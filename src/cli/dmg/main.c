@@ -61,9 +61,7 @@ json_ranks(const json_t *a, uint32_t *ret_nr)
 static int
 run_version(struct cli *cli)
 {
-	fprintf(cli_out(cli), "DAOS Admin Tool version %s\n", DAOS_VERSION_STR);
-	cli_respond(cli,
-		    json_pack("{s:s,s:s}", "name", "DAOS Admin Tool", "version", DAOS_VERSION_STR));
+	cli_version(cli, "DAOS Admin Tool", "");
 	return 0;
 }
 

@@ -241,9 +241,10 @@ encryption_text(const json_t *member, char text[48])
 static void
 print_members(struct cli *cli, const json_t *members)
 {
-	static const char *const titles[] = {"Rank",  "UUID",    "Control Address", "Fault Domain",
-					     "State", "Release", "Encryption",      "Reason"};
-	struct cli_table *t = cli_table_create(titles, 8);
+	static const char *const titles[] = {"Rank",         "UUID",  "Control Address",
+					     "Fault Domain", "State", "Release",
+					     "Encryption",   "API",   "Reason"};
+	struct cli_table *t = cli_table_create(titles, 9);
 	size_t i;
 
 	for (i = 0; i < json_array_size(members); i++) {
@@ -257,6 +258,7 @@ print_members(struct cli *cli, const json_t *members)
 				     json_str(m, "release")[0] != '\0' ? json_str(m, "release")
 								       : "unknown",
 				     encryption_text(m, encryption),
+				     DAOS_VERSION_STR, /* the same in every release */
 				     json_str(m, "info")};
 
 		snprintf(rank, sizeof(rank), "%u", (unsigned)json_u64(m, "rank"));

@@ -1,7 +1,7 @@
 #%Module
 # The module @module@. A site may copy this file, or link to it, from its own directory of modules.
 
-module-whatis "DAOS @version@: commands, libraries and the address of the agent"
+module-whatis "DAOS in C @version@: commands, libraries and the address of the agent"
 proc ModulesHelp {} {
     puts stderr "Puts the DAOS commands, manual pages, headers, libraries and pydaos into the search paths,"
     puts stderr "and sets DAOS_PREFIX and DAOS_AGENT_DRPC_DIR. See daos-agent-dir.sh(1)."

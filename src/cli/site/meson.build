@@ -19,6 +19,6 @@ foreach name, about : {
 }
   configure_file(input: 'library.pc.in', output: name + '.pc', install_dir: 'share/pkgconfig', install_mode: 'rw-r--r--', configuration: {
     'name': name, 'description': about[0], 'requires': about[1], 'libs': about[2],
-    'prefix': get_option('prefix').replace(' ', '\\ '), 'version': meson.project_version(),
+    'prefix': get_option('prefix').replace(' ', '\\ '), 'version': api_version,
   })
 endforeach

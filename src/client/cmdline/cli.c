@@ -16,6 +16,7 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "base/release.h"
 #include "client/cmdline/cli.h"
 
 enum {
@@ -684,4 +685,12 @@ cli_respond(struct cli *cli, json_t *response)
 {
 	json_decref(cli->response);
 	cli->response = response;
+}
+
+void
+cli_version(struct cli *cli, const char *name, const char *more)
+{
+	fprintf(cli_out(cli), "%s version %s%s\n%s\n", name, DAOS_VERSION_STR, more, RELEASE_TITLE);
+	cli_respond(cli, json_pack("{s:s,s:s,s:s}", "name", name, "version", DAOS_VERSION_STR,
+				   "release", RELEASE_NAME));
 }

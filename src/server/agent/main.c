@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/log_file.h"
+#include "base/release.h"
 #include "client/cmdline/cli.h"
 #include "client/control/conf.h"
 #include "client/control/host.h"
@@ -98,7 +99,7 @@ run_start(struct cli *cli)
 		rc = cli_fail(cli, rc, "%s", err);
 		goto out;
 	}
-	log_note("daos_agent " DAOS_VERSION_STR " serves %s/daos_agent.sock", dir);
+	log_note("daos_agent " RELEASE_NAME " serves %s/daos_agent.sock", dir);
 	if (conf->transport_config == NULL)
 		log_warn(CONF_INSECURE_WARNING);
 	for (uint32_t i = 0; (warning = conf_warning(conf->file, i)) != NULL; i++)
@@ -161,8 +162,7 @@ run_dump(struct cli *cli)
 static int
 run_version(struct cli *cli)
 {
-	fprintf(cli_out(cli), "DAOS Agent version %s\n", DAOS_VERSION_STR);
-	cli_respond(cli, json_pack("{s:s,s:s}", "name", "DAOS Agent", "version", DAOS_VERSION_STR));
+	cli_version(cli, "DAOS Agent", "");
 	return 0;
 }
 

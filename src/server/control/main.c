@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "base/log_file.h"
+#include "base/release.h"
 #include "client/cmdline/cli.h"
 #include "client/control/certs.h"
 #include "client/control/host.h"
@@ -238,7 +239,7 @@ serve(struct server *s, bool auto_format)
 		rc = monitor_start(s->api, &s->monitor, s->err);
 	if (rc != 0)
 		return rc;
-	log_note("daos_server " DAOS_VERSION_STR " serves %s, %u engines", ac.control_addr,
+	log_note("daos_server " RELEASE_NAME " serves %s, %u engines", ac.control_addr,
 		 sup_engine_nr(s->sup));
 	if (s->conf->identity == NULL)
 		log_warn(CONF_INSECURE_WARNING);
@@ -439,9 +440,7 @@ run_generate_certs(struct cli *cli)
 static int
 run_version(struct cli *cli)
 {
-	fprintf(cli_out(cli), "DAOS Control Server version %s\n", DAOS_VERSION_STR);
-	cli_respond(cli, json_pack("{s:s,s:s}", "name", "DAOS Control Server", "version",
-				   DAOS_VERSION_STR));
+	cli_version(cli, "DAOS Control Server", "");
 	return 0;
 }
 

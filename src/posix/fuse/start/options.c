@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/release.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -576,7 +577,8 @@ options_parse(int argc, char **argv, struct dfuse_conf *c)
 			rc = words_take(&p, optarg, as_from_mount);
 			break;
 		case 'v':
-			printf("dfuse version %s, libdaos %d.%d.%d\nUsing fuse %s\n",
+			printf("dfuse version %s, libdaos %d.%d.%d\nUsing fuse %s\n" RELEASE_TITLE
+			       "\n",
 			       DAOS_VERSION_STR, DAOS_API_VERSION_MAJOR, DAOS_API_VERSION_MINOR,
 			       DAOS_API_VERSION_FIX, fuse_pkgversion());
 			exit(0);

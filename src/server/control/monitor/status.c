@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/release.h"
 #include "client/cmdline/cli.h"
 #include "server/control/monitor/monitor_internal.h"
 
@@ -169,6 +170,7 @@ document_make(struct status *status, struct api *api)
 			(json_int_t)clock_ms(CLOCK_REALTIME), "service_up", service_up, "ranks",
 			ranks, "pools", pools, "history", status->rates.history, "events",
 			status->events);
+	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
 	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)
 		return NULL;
 	json_object_set_new(doc, "usage", service_up ? usage_json(api) : json_null());

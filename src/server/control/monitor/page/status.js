@@ -309,7 +309,7 @@ let shown = null;
 function draw(status) {
   shown = status;
   show("system", status.system);
-  show("source", `${status.server} · version ${status.version} · ${clock(status.time_ms)}`);
+  show("source", `${status.server} · release ${status.release} · API ${status.version} · ${clock(status.time_ms)}`);
   document.getElementById("details").className = "";
   drawHealth(status.problems, summaryOf(status));
   drawPlots(status);
