@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Check that includes point strictly down the layers (docs/architecture.md).
+"""Check that includes point strictly down the layers (src/README.md).
 
 A file in src/<layer>/ may include its own folder's headers and those of lower layers; never upward, never sideways between
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# For test_interception.sh: its C programs, built for and run with an older glibc from conda-forge (docs/testing.md).
+# For test_interception.sh: its C programs, built for and run with an older glibc from conda-forge (tests/README.md).
 
 need_glibc() { # need_glibc VERSION: sets conda, sysroot and for_old
 	local variable=DAOS_TEST_GLIBC_${1/./_}
