@@ -74,6 +74,7 @@ target_devices_describe(struct target *t, Met__Target *msg)
 	msg->device_reads = meta->read_nr + bulk->read_nr;
 	msg->device_read_bytes = meta->read_bytes + bulk->read_bytes;
 	msg->device_writes = meta->write_nr + bulk->write_nr;
+	msg->device_flushes = meta->flush_nr + bulk->flush_nr;
 	msg->device_write_bytes = meta->write_bytes + bulk->write_bytes;
 	msg->bulk_read_bytes = bulk->read_bytes - t->replaced.read_bytes;
 	msg->bulk_write_bytes = bulk->write_bytes - t->replaced.write_bytes;

@@ -153,6 +153,7 @@ watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_n
 	int rc = lower->ops->writev(lower, off, iov, iov_nr, flags);
 
 	watched(dev)->tier->stats.write_nr++;
+	watched(dev)->tier->stats.flush_nr += (flags & DEV_WRITE_SYNC) != 0;
 	watched(dev)->tier->stats.write_bytes += iov_total(iov, iov_nr);
 	count_stalls(watched(dev), &req, rc);
 	count_failures(watched(dev), &watched(dev)->writes, rc, DEV_WATCH_WRITE_FAIL_NR,
@@ -166,6 +167,7 @@ watched_sync(struct dev *dev)
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
 
+	watched(dev)->tier->stats.flush_nr++;
 	return request_end(dev, &req, dev_sync(lower));
 }
 

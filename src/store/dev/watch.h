@@ -29,6 +29,7 @@ enum {
 struct dev_watch_stats {
 	uint64_t read_nr, read_bytes, read_error_nr;
 	uint64_t write_nr, write_bytes, write_error_nr; /* the errors include those of syncs */
+	uint64_t flush_nr;                              /* syncs and synchronous writes */
 };
 
 /* The devices of one tier together. Other threads may read the atomic fields. */

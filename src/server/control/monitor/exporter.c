@@ -236,6 +236,8 @@ targets_write(const struct scrape *s)
 	    {"daos_device_writes_total", "Writes to the target's devices.", FIELD(device_writes)},
 	    {"daos_device_written_bytes_total", "Bytes written to the target's devices.",
 	     FIELD(device_write_bytes)},
+	    {"daos_device_flushes_total", "Syncs and synchronous writes of the target's devices.",
+	     FIELD(device_flushes)},
 	    {"daos_device_errors_total", "I/O errors of the target's devices.",
 	     FIELD(device_errors)},
 	    {"daos_cache_budget_bytes", "The target's share of the engine's memory_budget.",
