@@ -7,11 +7,10 @@
  * The program works in a new directory NAME. Each line of standard input is "PHASE SECONDS", and a
  * line of JSON answers it (phase.h). A phase ends early when it has no file left.
  *
- *	first				create the directory and its data file, and write a byte;
- *this
- *comes first write-BYTES, read-BYTES		transfers at random multiples of that size in that
- *file create				new empty files stat, unlink			each of
- *those files, once
+ * - first: create the directory and its data file, and write a byte. This comes before transfers.
+ * - write-BYTES, read-BYTES: transfers at random multiples of that size in that file.
+ * - create: new empty files.
+ * - stat, unlink: each of those files, once.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,8 +20,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "intercept_io.h"
 #include "phase.h"
+#include "way.h"
 
 enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
 
@@ -30,19 +29,12 @@ struct load {
 	uint64_t rng;
 	uint64_t created_nr, stat_nr, unlinked_nr;
 	pid_t pid;
-	bool filled;
+	const char *dir;
+	union way_file data;
+	bool entered, opened, filled;
 	unsigned char pattern[TRANSFER_MAX + PERIOD];
 	unsigned char got[TRANSFER_MAX];
 };
-
-void
-check(int err, const char *what)
-{
-	if (err == 0)
-		return;
-	fprintf(stderr, "%s: %s: %s\n", program_invocation_short_name, what, strerror(err));
-	exit(1);
-}
 
 static void
 transfer(struct load *l, bool write, uint64_t len)
@@ -53,9 +45,9 @@ transfer(struct load *l, bool write, uint64_t len)
 	l->rng ^= l->rng >> 7;
 	l->rng ^= l->rng << 17;
 	off = l->rng % (FILE_BYTES / len) * len;
-	way_transfer(write, write ? l->pattern + off % PERIOD : l->got, len, off);
+	way_transfer(l->data, write, write ? l->pattern + off % PERIOD : l->got, len, off);
 	if (!write && (l->got[0] != off % PERIOD || l->got[len - 1] != (off + len - 1) % PERIOD))
-		check(EILSEQ, "what was read");
+		phase_check(EILSEQ, "what was read");
 }
 
 /* False: no file is left. */
@@ -67,11 +59,14 @@ name_step(struct load *l, const char *phase)
 	char name[48];
 
 	if (!creates && !stats && strcmp(phase, "unlink") != 0)
-		check(EINVAL, phase);
+		phase_check(EINVAL, phase);
 	if (!creates && *nr == l->created_nr)
 		return false;
 	snprintf(name, sizeof(name), "f%d.%lu", l->pid, (*nr)++);
-	(creates ? way_create : stats ? way_stat : way_unlink)(name);
+	if (creates)
+		way_close(way_open(name, O_WRONLY | O_CREAT | O_EXCL));
+	else
+		(stats ? way_stat : way_unlink)(name);
 	return true;
 }
 
@@ -83,16 +78,20 @@ run_phase(struct load *l, const char *phase, double seconds)
 	struct phase p;
 
 	if (dash != NULL && (len == 0 || len > TRANSFER_MAX))
-		check(EINVAL, phase);
+		phase_check(EINVAL, phase);
 	if (len > 0 && !l->filled) {
 		for (uint64_t off = 0; off < FILE_BYTES; off += TRANSFER_MAX)
-			way_transfer(true, l->pattern + off % PERIOD, TRANSFER_MAX, off);
+			way_transfer(l->data, true, l->pattern + off % PERIOD, TRANSFER_MAX, off);
 		l->filled = true;
 	}
 	phase_begin(&p, phase, false);
+	if (!l->entered)
+		way_enter(l->dir);
+	l->entered = true;
 	if (strcmp(phase, "first") == 0) {
-		way_open();
-		way_transfer(true, l->pattern, 1, 0);
+		l->data = way_open("data", O_RDWR | O_CREAT | O_EXCL);
+		l->opened = true;
+		way_transfer(l->data, true, l->pattern, 1, 0);
 		phase_end(&p, 1);
 		return;
 	}
@@ -114,10 +113,11 @@ main(int argc, char **argv)
 	l.pid = getpid();
 	for (int i = 0; i < TRANSFER_MAX + PERIOD; i++)
 		l.pattern[i] = (unsigned char)(i % PERIOD);
-	if (!way_init(argc - 1, argv + 1)) {
-		fprintf(stderr, "usage: %s\n", way_usage);
+	if (argc < 2 || !way_init(argc - 2, argv + 2)) {
+		fprintf(stderr, "usage: %s NAME %s\n", argv[0], way_usage);
 		return 2;
 	}
+	l.dir = argv[1];
 	while (fgets(line, sizeof(line), stdin) != NULL) {
 		char *space = strchr(line, ' ');
 
@@ -126,6 +126,8 @@ main(int argc, char **argv)
 		*space = '\0';
 		run_phase(&l, line, strtod(space + 1, NULL));
 	}
+	if (l.opened)
+		way_close(l.data);
 	way_fini();
 	return 0;
 }

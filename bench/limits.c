@@ -668,6 +668,8 @@ static const struct limit limits[] = {
     {"tcp-4k-1", "64 B request, 4 KiB reply, depth 1", tcp_run, 4096, 1, 0},
     {"tcp-4k-16", "64 B request, 4 KiB reply, depth 16", tcp_run, 4096, 16, 0},
     {"tcp-4k-up", "4 KiB request, 64 B reply, depth 1", tcp_run, 4096, 1, TCP_UP},
+    {"tcp-47k-1", "64 B request, 47,008 B reply, depth 1", tcp_run, 47008, 1, 0},
+    {"tcp-47k-up", "47,008 B request, 64 B reply, depth 1", tcp_run, 47008, 1, TCP_UP},
     {"tcp-1m-1", "64 B request, 1 MiB reply, depth 1", tcp_run, 1 << 20, 1, 0},
     {"tcp-1m-up", "1 MiB request, 64 B reply, depth 1", tcp_run, 1 << 20, 1, TCP_UP},
     {"tcp-stream", "1 MiB sends, one way", tcp_run, 1 << 20, 0, 0},

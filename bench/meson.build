@@ -13,8 +13,10 @@ executable('dfs_tree', 'dfs_tree.c', include_directories: inc, dependencies: ben
 executable('obj_crowd', 'obj_crowd.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_io', 'dfs_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_stream', 'dfs_stream.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
-executable('intercept_dfs', 'intercept_io.c', 'intercept_dfs.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
-executable('intercept_posix', 'intercept_io.c', 'intercept_posix.c', 'phase.c')
+foreach load : ['intercept', 'job']
+  executable(load + '_dfs', load + '_io.c', 'way_dfs.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+  executable(load + '_posix', load + '_io.c', 'way_posix.c', 'phase.c')
+endforeach
 executable('s3_load', 's3_load.c', dependencies: dependency('threads'))
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_pause', 'obj_pause.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)

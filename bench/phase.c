@@ -1,7 +1,9 @@
 #include "phase.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 double
 clock_s(clockid_t id)
@@ -10,6 +12,15 @@ clock_s(clockid_t id)
 
 	clock_gettime(id, &ts);
 	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+}
+
+void
+phase_check(int err, const char *what)
+{
+	if (err == 0)
+		return;
+	fprintf(stderr, "%s: %s: %s\n", program_invocation_short_name, what, strerror(err));
+	exit(1);
 }
 
 void

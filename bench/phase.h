@@ -19,5 +19,7 @@ double clock_s(clockid_t id);
 /* Ends the program if whoever should send the line is gone. */
 void phase_begin(struct phase *p, const char *name, bool interactive);
 void phase_end(const struct phase *p, uint64_t ops);
+/* Ends the program unless the errno value is 0. */
+void phase_check(int err, const char *what);
 
 #endif

@@ -1,5 +1,6 @@
 """Servers and one client node in network namespaces, joined by a bridge that can lose frames."""
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -14,6 +15,7 @@ from .system import end_process
 PORT, FABRIC_PORT = 10001, 10100
 CLIENT = "client"
 WAIT_S = 120
+FAULTS = "add table bridge faults; add chain bridge faults lose { type filter hook forward priority 0; }; "
 
 
 def wait_for(what: str, holds: Callable[[], bool]) -> None:
@@ -30,11 +32,15 @@ def wait_for(what: str, holds: Callable[[], bool]) -> None:
 class Cluster:
     """The server of rank N is the node sN, at 10.77.1.N+1."""
 
+    SERVER_KEYS = ""
+    numbers = itertools.count()
+
     def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
         self.bin, self.dir, self.server_nr = os.path.join(prefix, "bin"), directory, server_nr
         self.env = dict(os.environ, DAOS_AGENT_DRPC_DIR=self.path("agent"))
         self.procs: dict[str, subprocess.Popen[bytes]] = {}
         self.namespaces: list[str] = []
+        self.number = next(self.numbers)
         self.mounts: list[str] = []
         os.makedirs(self.path("agent"))
 
@@ -42,7 +48,11 @@ class Cluster:
         return os.path.join(self.dir, *parts)
 
     def namespace(self, node: str) -> str:
-        return f"daos-bench-{os.getpid()}-{node}"
+        return f"daos-bench-{os.getpid()}-{self.number}-{node}"
+
+    @staticmethod
+    def address(rank: int) -> str:
+        return f"10.77.1.{rank + 1}"
 
     def inside(self, node: str) -> list[str]:
         return ["nsenter", f"--net=/run/netns/{self.namespace(node)}"]
@@ -63,23 +73,26 @@ class Cluster:
     def wire(self) -> None:
         switch = self.add_namespace("switch")
         call(switch + ["link", "add", "bridge0", "up", "type", "bridge"])
-        self.nft("add table bridge faults; add chain bridge faults lose { type filter hook forward priority 0; }")
-        for number, node in enumerate([f"s{rank}" for rank in range(self.server_nr)] + [CLIENT], 1):
+        nodes = [f"s{rank}" for rank in range(self.server_nr)] + [CLIENT]
+        macs = [f"02:00:00:00:00:{idx:02x}" for idx in range(len(nodes))]
+        for idx, node in enumerate(nodes):
             ip = self.add_namespace(node)
-            call(switch + ["link", "add", node, "type", "veth", "peer", "name", "eth0", "netns", self.namespace(node)])
-            call(switch + ["link", "set", node, "master", "bridge0", "up"])
-            call(ip + ["address", "add", f"10.77.1.{number}/24", "dev", "eth0"])
-            for interface in "lo", "eth0":
-                call(ip + ["link", "set", interface, "up"])
+            call(switch + ["link", "add", node, "up", "master", "bridge0", "type", "veth", "peer", "name", "eth0", "address", macs[idx],
+                           "netns", self.namespace(node)])
+            # All namespaces share one table of 1,024 neighbours, in which permanent entries do not count.
+            with open(self.path("ip.batch"), "w") as f:
+                f.write(f"address add {self.address(idx)}/24 dev eth0\nlink set lo up\nlink set eth0 up\n")
+                f.writelines(f"neighbour add {self.address(k)} lladdr {mac} dev eth0\n" for k, mac in enumerate(macs) if k != idx)
+            call(ip + ["-batch", f.name])
 
     def nft(self, command: str) -> None:
         call(self.inside("switch") + ["nft", command])
 
     def lose(self, *matches: str) -> None:
-        self.nft("; ".join(f"add rule bridge faults lose {match} drop" for match in matches))
+        self.nft(FAULTS + "; ".join(f"add rule bridge faults lose {match} drop" for match in matches))
 
     def heal(self) -> None:
-        self.nft("flush chain bridge faults lose")
+        self.nft(FAULTS + "flush chain bridge faults lose")
 
     # -- the storage
 
@@ -113,7 +126,7 @@ class Cluster:
         self.spawn(f"s{rank}", "daos_server", "start", "--auto-format", "-o", self.path(f"s{rank}.yml"))
 
     def start(self) -> None:
-        hosts = ", ".join(f"10.77.1.{rank + 1}" for rank in range(self.server_nr))
+        hosts = ", ".join(map(self.address, range(self.server_nr)))
         first = ", ".join(hosts.split(", ")[:3])
         self.wire()
         self.call("daos_server", "generate-certs", "--dir", self.path("certs"))
@@ -121,7 +134,7 @@ class Cluster:
         self.configure("agent", "agent", f"access_points: [{first}]\nruntime_dir: {self.path('agent')}\n")
         for rank in range(self.server_nr):
             self.configure(f"s{rank}", "server", (
-                f"mgmt_svc_replicas: [{first}]\ncontrol_iface: eth0\nfault_path: /s{rank}\nengines:\n"
+                f"{self.SERVER_KEYS}mgmt_svc_replicas: [{first}]\ncontrol_iface: eth0\nfault_path: /s{rank}\nengines:\n"
                 f"- targets: 1\n  rank: {rank}\n  fabric_iface: eth0\n  fabric_iface_port: {FABRIC_PORT}\n  storage:\n"
                 f"  - class: file\n    scm_mount: {self.path(f's{rank}', 'scm')}\n"
                 f"  - class: file\n    bdev_list: [{self.path(f's{rank}', 'nvme')}]\n"))

@@ -18,7 +18,7 @@ from .mount import passthrough_mount
 from .procs import Failed, call, wait_quiet
 from .system import System
 from .table import Limit
-from .versus import build_commit
+from .versus import older_prefix
 
 GROUP = "everyday"
 ROWS = "tar x", "git add", "second import", "du", "grep -r", "rm -rf"
@@ -115,9 +115,8 @@ class Everyday:
 
     @contextlib.contextmanager
     def older_mount(self, *options: str) -> Iterator[Way]:
-        name = self.bench.args.older
         directory = tempfile.mkdtemp(prefix="older.", dir=self.bench.scratch)
-        system = System(name if os.path.isdir(name) else build_commit(name), directory)
+        system = System(older_prefix(self.bench.args.older), directory)
         try:
             system.configure(1, 3)
             system.start()
@@ -153,7 +152,7 @@ class Everyday:
     def beside_older(self, name: str, *options: str) -> None:
         with self.older_mount(*options) as older:
             self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release",
-                         dict.fromkeys(ROWS, 1.1))
+                         {**dict.fromkeys(ROWS, 1.1), **({} if options else {"git add": 1 / 1.5, "rm -rf": 1 / 1.5})})
 
     def run(self) -> None:
         if shutil.which("git") is None:

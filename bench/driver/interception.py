@@ -25,7 +25,7 @@ Turn = dict[str, float]
 
 
 class Client:
-    """One of the programs of intercept_io.c, which does a turn when it is told to."""
+    """One of the programs of intercept_io.c or job_io.c, which does a turn when it is told to."""
 
     def __init__(self, argv: list[str], env: dict[str, str]) -> None:
         self.proc = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=env,
@@ -35,8 +35,8 @@ class Client:
         self.begin(phase, seconds)
         return self.result()
 
-    def begin(self, phase: str, seconds: float) -> None:
-        print(phase, seconds, file=self.proc.stdin, flush=True)
+    def begin(self, phase: str, argument: float | str) -> None:
+        print(phase, argument, file=self.proc.stdin, flush=True)
 
     def result(self) -> Turn:
         assert self.proc.stdout and self.proc.stderr

@@ -15,6 +15,7 @@ from .versus import FILE_MIB, MEASUREMENTS, Samples, Versus, running
 GROUP = "network"
 # A phase of dfs_io, its row, and the limit that exchanges the same bytes.
 EXCHANGES = {"4 KiB": {"read-4096": ("4 KiB read, depth 1", "tcp-4k-1"), "write-4096": ("4 KiB write, depth 1", "tcp-4k-up")},
+             "47,008 B": {"append-47008": ("47,008 B write", "tcp-47k-up"), "scan-47008": ("47,008 B read", "tcp-47k-1")},
              "1 MiB": {"append-1048576": ("1 MiB write", "tcp-1m-up"), "scan-1048576": ("1 MiB read", "tcp-1m-1")}}
 OF_SOCKET = 0.8
 CROWD = {"read-4096": "4 KiB read", "write-4096": "4 KiB write", "create": "create", "stat": "stat", "unlink": "remove"}
@@ -50,7 +51,7 @@ class Network:
         return Sample(result["ops_per_s"], result["cpu_us_per_op"] / 1e6)
 
     def exchange(self, link: Link, job: Job, rows: dict[str, tuple[str, str]]) -> None:
-        phases, versus = [*rows, *(["drop"] if "scan-1048576" in rows else [])], Versus(self.bench, GROUP, "a bare socket")
+        phases, versus = [*rows, *([] if "read-4096" in rows else ["drop"])], Versus(self.bench, GROUP, "a bare socket")
         runs = versus.turns(lambda: job.sequence(phases), lambda: {phase: self.socket(link, limit) for phase, (_, limit) in rows.items()})
         for phase, (name, _) in rows.items():
             versus.add(name, runs, phase, OF_SOCKET, MIB if "1048576" in phase else 0)

@@ -7,6 +7,7 @@ GROUPS = {
     "idle": "CPU and memory of a system nobody uses",
     "stack": "fio and metadata through libdfs and dfuse on 4 ranks",
     "versus": "this build beside another commit, through libdfs on one target unless a row says otherwise",
+    "job": "the IO500's phases and a dataset over TCP; below each rate, the costs of one operation (and the least that it needs)",
     "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
     "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
@@ -46,7 +47,7 @@ class Limit:
 def number(v):
     if v is None:
         return "-"
-    if v >= 1000:
+    if v >= 1000 or v == 0:
         return f"{v:,.0f}"
     return f"{v:.1f}" if v >= 100 else f"{v:.2f}" if v >= 0.1 else f"{v:.4f}"
 

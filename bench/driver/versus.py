@@ -72,6 +72,11 @@ def build_commit(commit: str) -> str:
     return call([str(PROJECT / "tools" / "build-commit.sh"), commit], 3600).splitlines()[-1]
 
 
+def older_prefix(name: str) -> str:
+    """The argument of --older is an installation or a commit."""
+    return name if os.path.isdir(name) else build_commit(name)
+
+
 @contextlib.contextmanager
 def running(prefix: str, parent: str, properties: str = "cksum:off", ranks: int = 1, **options: Any) -> Iterator[System]:
     """A system in a new directory under parent, with a pool and a container."""

@@ -1,0 +1,267 @@
+"""The group "job": the phases of the IO500 and a dataset, with what each operation costs beside the least that it needs."""
+import contextlib
+import math
+import os
+import statistics
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from .cluster import CLIENT
+from .interception import Client
+from .procs import MIB, Failed, rss_bytes
+from .site import POOL, Counts, Site
+from .table import Limit, Sample, number
+from .versus import older_prefix
+
+GROUP = "job"
+WAYS, PROCESS_NRS = ("libdfs", "mount", "library"), (1, 16)
+IN_ENTRY_BYTES = 32768
+SETTLE_S = 0.3  # for the commits and closes that follow a phase
+GRACE_S = 15  # after a new pool map, targets take every file for open
+COSTS = {"requests": ("requests", 1), "flushes": ("flushes", 1), "wire": ("KB on the wire", 1e-3), "disk": ("KB to disks", 1e-3),
+         "client": ("us of the client", 1e6), "servers": ("us of the servers", 1e6)}
+
+
+@dataclass(frozen=True)
+class Setting:
+    name: str
+    server_nr: int
+    in_memory: bool
+    pool: tuple[str, ...]
+    container: tuple[str, ...]
+    data_nr: int
+    parity_nr: int
+    cell_bytes: int
+    speed: int  # multiplies the operations of a phase
+    rate_goal: float | None = None  # multiples of the older release
+    cpu_goal: float | None = None
+
+
+GUIDE = Setting("guide", 20, False, ("--scm-size=96MiB", "--nvme-size=192MiB"),
+                ("--chunk-size=2097152", "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on", "--file-oclass=EC_16P3GX",
+                 "--dir-oclass=RP_4G1"), 16, 3, 131072, 1, cpu_goal=0.5)
+MEMORY = Setting("memory", 1, True, ("--scm-size=512MiB", "--nvme-size=3GiB"), ("--properties=cksum:off",), 1, 0, MIB, 8, rate_goal=1.5)
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    op_nr: int  # of all processes together, for each second of -t
+    size_bytes: int | None  # None: a whole stripe
+    shared: bool  # whether the processes use one directory
+    verbs: dict[str, str]  # of job_io.c, by phase
+    in_io500: bool = True
+
+
+WORKLOADS = (
+    Workload("ior-easy", 32, None, False, {"write": "write", "read": "read"}),
+    Workload("ior-hard", 320, 47008, True, {"write": "write-shared", "read": "read-shared"}),
+    Workload("mdtest-easy", 480, 0, False, {"create": "create", "stat": "stat", "find": "find", "delete": "unlink"}),
+    Workload("mdtest-hard", 320, 3901, True, {"create": "create", "stat": "stat", "read": "load", "delete": "unlink"}),
+    Workload("64KiB", 96, 65536, False, {"create": "create", "delete": "unlink"}, False),
+    Workload("dataset", 128, 110_000, True, {"create": "create", "read": "shuffle"}, False),
+)
+WRITES = "write", "write-shared", "create"
+MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
+# The most that an operation may cost in the guide's container.
+GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16}}
+
+Results = dict[str, Counts]  # the costs of one operation, and "rate", by phase
+
+
+def size_of(workload: Workload, setting: Setting) -> int:
+    return setting.data_nr * setting.cell_bytes if workload.size_bytes is None else workload.size_bytes
+
+
+def least_work(setting: Setting, verb: str, size_bytes: int) -> Counts:
+    """Of one operation at a time: a request to each target that stores or supplies a part of it, and a flush where it is stored."""
+    stores = verb in (*WRITES, "unlink")
+    extra_nr = setting.parity_nr if stores else 0
+    cell_nr = math.ceil(size_bytes / setting.cell_bytes) if size_bytes > IN_ENTRY_BYTES else 0
+    has_name = not verb.startswith(("write", "read"))
+    requests = 1 / 128 if verb == "find" else has_name * (1 + extra_nr) + (cell_nr and cell_nr + extra_nr)
+    moved = size_bytes + extra_nr * min(size_bytes, setting.cell_bytes) if verb in MOVES_DATA else 0
+    return {"requests": requests, "flushes": stores * requests, "wire": moved, "disk": stores * moved}
+
+
+class Gauge:
+    """Measures what some work costs a site, less what the site spends when it is idle."""
+
+    def __init__(self, site: Site) -> None:
+        self.site = site
+        self.idle: Counts = {}  # for each second
+        for read in site.scraped, lambda: site.observed([]):
+            before = read()
+            time.sleep(1.5)
+            after = read()
+            self.idle.update({key: spent / (after["seconds"] - before["seconds"]) for key, spent in self.spent(before, after).items()})
+
+    def spent(self, before: Counts, after: Counts) -> Counts:
+        seconds = after["seconds"] - before["seconds"]
+        return {key: max(0, after[key] - before.get(key, 0) - self.idle.get(key, 0) * seconds) for key in after if key != "seconds"}
+
+    def measure(self, pids: list[int], op_nr: int, work: Callable[[], None], counting: bool) -> Counts:
+        scraped = self.site.scraped() if counting else {}
+        observed, begin = self.site.observed(pids), time.monotonic()
+        work()
+        rate = op_nr / (time.monotonic() - begin)
+        time.sleep(SETTLE_S if self.site.server_nr > 1 else 0)
+        costs = self.spent(observed, self.site.observed(pids))
+        if counting:
+            costs.update(self.spent(scraped, self.site.scraped()))
+        costs["cpu"] = costs["client"] + costs["servers"]
+        return {**{key: cost / op_nr for key, cost in costs.items()}, "rate": rate}
+
+
+def tell(ranks: list[Client], verb: str, args: Callable[[int], str]) -> None:
+    for idx, rank in enumerate(ranks):
+        rank.begin(verb, args(idx))
+    for rank in ranks:
+        rank.result()
+
+
+class Run:
+    """The processes of one way on one site. As in the IO500, they read through another mount than the one that has written."""
+
+    def __init__(self, bench: Any, setting: Setting, gauge: Gauge, writers: list[Client], readers: list[Client]) -> None:
+        self.bench, self.setting, self.gauge, self.writers, self.readers = bench, setting, gauge, writers, readers
+        self.is_ours = gauge.site.bin == os.path.join(bench.args.prefix, "bin")
+        self.pids = [rank.proc.pid for rank in writers + readers]
+        self.turn_nr = 0
+
+    def phases(self, workload: Workload, op_nr: int) -> Iterator[tuple[str, Callable[[], None]]]:
+        self.turn_nr += 1
+        args = f"{op_nr // len(self.writers)} {size_of(workload, self.setting)}"
+        for phase, verb in workload.verbs.items():
+            ranks = self.writers if verb in WRITES else self.readers
+            tell(ranks, "enter", lambda idx: f"turn{self.turn_nr}.{0 if workload.shared else idx}")
+            yield f"{workload.name} {phase}", lambda ranks=ranks, verb=verb: tell(ranks, verb, lambda _: args)  # type: ignore[misc]
+
+    def op_nr(self, workload: Workload) -> int:
+        return int(math.ceil(workload.op_nr * self.setting.speed * self.bench.args.time / len(self.writers)) * len(self.writers))
+
+    def warm_up(self) -> None:
+        """Every process connects to every target."""
+        for _, work in self.phases(WORKLOADS[0], 2 * len(self.writers)):
+            work()
+
+    def measure(self, workload: Workload) -> Results:
+        op_nr = self.op_nr(workload)
+        return {name: self.gauge.measure(self.pids, op_nr, work, self.is_ours) for name, work in self.phases(workload, op_nr)}
+
+    def profile(self, workload: Workload) -> None:
+        for name, work in self.phases(workload, self.op_nr(workload)):
+            self.bench.profiled(name, self.pids + self.gauge.site.node_pids() + self.gauge.site.server_pids, work)
+
+    def memory_mib(self) -> float:
+        return float(max(map(rss_bytes, self.pids)) / MIB)
+
+
+class Io500:
+    def __init__(self, bench: Any, setting: Setting) -> None:
+        self.bench, self.setting = bench, setting
+
+    def chosen(self, names: tuple[str, ...]) -> list[str]:
+        """Those of the names that --only has, or else all."""
+        return [name for name in names if name in (self.bench.args.only or "").split(",")] or list(names)
+
+    @contextlib.contextmanager
+    def started(self, gauge: Gauge, way: str, process_nr: int) -> Iterator[Run]:
+        site, cont = gauge.site, f"{way}{process_nr}"
+        env = dict(site.env, LD_PRELOAD=os.path.join(site.lib, "libpil4dfs.so")) if way == "library" else site.env
+        program = self.bench.tool("job_dfs" if way == "libdfs" else "job_posix")
+        site.call("daos", "container", "create", "--type=POSIX", *self.setting.container, POOL, cont)
+        with contextlib.ExitStack() as stack:
+            stack.callback(site.call, "daos", "container", "destroy", "--force", POOL, cont)
+            sides: tuple[list[Client], list[Client]] = [], []
+            for ranks in sides:
+                where = [POOL, cont] if way == "libdfs" else [stack.enter_context(site.mounted(cont))]
+                for idx in range(process_nr):
+                    ranks.append(Client([*site.inside(CLIENT), program, str(idx), str(process_nr), *where], env))
+                    stack.callback(ranks[-1].end)
+            run = Run(self.bench, self.setting, gauge, *sides)
+            run.warm_up()
+            yield run
+
+    def least(self, verb: str, size_bytes: int) -> Counts:
+        """The least CPU time is that of bare sockets for the least requests and bytes, half of it on each side."""
+        least = least_work(self.setting, verb, size_bytes)
+        cpu = least["requests"] * self.bench.sys_limit("tcp-64-1").cpu + least["wire"] / MIB * self.bench.sys_limit("tcp-stream").cpu
+        return {**least, "client": cpu / 2, "servers": cpu / 2, "cpu": cpu}
+
+    def report(self, title: str, phase: str, verb: str, size_bytes: int, turns: list[list[Counts]]) -> Counts:
+        """A turn has the costs of this build, and then those of the older one. Returns the ratios between the two."""
+        table, least = self.bench.table, self.least(verb, size_bytes)
+        ours = {key: statistics.median(turn[0].get(key, 0) for turn in turns) for key in turns[0][0]}
+        ratios = {key: statistics.median(turn[0][key] / turn[-1][key] for turn in turns) for key in ("rate", "cpu")}
+        scale, unit = (size_bytes / MIB, "MiB/s") if phase.startswith("ior") else (1, "op/s")
+        limit = Limit("bare sockets on one core", scale / least["cpu"])
+        if self.bench.args.older:
+            limit = Limit(f"the older release, CPU x {ratios['cpu']:.2f}", scale * ours["rate"] / ratios["rate"])
+        table.add(GROUP, f"{title}: {phase}", scale * ours["rate"], unit, limit,
+                  Sample(ours["rate"], ours["cpu"], None, {"client_cpu": ours["client"]}))
+        table.rows[-1].update(costs=ours, least=least)
+        print("      " + ", ".join(f"{number(ours[key] * factor)} ({number(least[key] * factor)}) {text}"
+                                   for key, (text, factor) in COSTS.items() if key in ours))
+        if self.bench.args.verbose:
+            print("      " + ", ".join(f"{key[3:]} {nr:.2f}" for key, nr in ours.items() if key.startswith("op ") and nr >= 0.01))
+        for key, goal in GOALS.get(phase, {}).items() if self.setting is GUIDE else ():
+            text, factor = COSTS[key]
+            table.add(GROUP, f"{title}: {phase}, {key}", ours[key] * factor, text.split()[0], Limit("the least", least[key] * factor, True),
+                      None, goal * factor)
+        return ratios
+
+    def summarise(self, title: str, runs: list[Run], ratios: list[tuple[Workload, Counts]]) -> None:
+        add, older = self.bench.table.add, "the older release"
+        rates = [ratio["rate"] for workload, ratio in ratios if workload.in_io500]
+        if rates:
+            add(GROUP, f"{title}: mean of {len(rates)} IO500 rates", statistics.geometric_mean(rates), "times", Limit(older, 1), None,
+                self.setting.rate_goal)
+        add(GROUP, f"{title}: mean of {len(ratios)} CPU times", statistics.geometric_mean(ratio["cpu"] for _, ratio in ratios), "times",
+            Limit(older, 1, True), None, self.setting.cpu_goal)
+        ours, theirs = (run.memory_mib() for run in runs)
+        add(GROUP, f"{title}: memory of a process", ours, "MiB", Limit(older, theirs, True), None, 1.2 * theirs)
+
+    def compare(self, title: str, runs: list[Run]) -> None:
+        ratios, names = [], self.chosen(tuple(workload.name for workload in WORKLOADS))
+        for workload in (workload for workload in WORKLOADS if workload.name in names):
+            turns = [{run: run.measure(workload) for run in runs[::-1 if turn % 2 else 1]} for turn in range(self.bench.args.repeat)]
+            for phase, verb in zip(turns[0][runs[0]], workload.verbs.values()):
+                costs = [[turn[run][phase] for run in runs] for turn in turns]
+                ratios.append((workload, self.report(title, phase, verb, size_of(workload, self.setting), costs)))
+            if self.bench.args.profile:
+                runs[0].profile(workload)
+        if len(runs) > 1:
+            self.summarise(title, runs, ratios)
+
+    def run(self) -> None:
+        args, setting = self.bench.args, self.setting
+        prefixes = [args.prefix, *([older_prefix(args.older)] if args.older else [])]
+        parent = "/dev/shm" if setting.in_memory else self.bench.scratch
+        with contextlib.ExitStack() as stack:
+            sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *setting.pool)) for prefix in prefixes]
+            ready = time.monotonic() + GRACE_S
+            gauges = [Gauge(site) for site in sites]
+            time.sleep(max(0, ready - time.monotonic()))
+            for way in self.chosen(WAYS):
+                for process_nr in map(int, self.chosen(tuple(map(str, PROCESS_NRS)))):
+                    with contextlib.ExitStack() as runs:
+                        self.compare(f"{setting.name}, {way}, {process_nr}",
+                                     [runs.enter_context(self.started(gauge, way, process_nr)) for gauge in gauges])
+
+
+def run_job(bench: Any) -> None:
+    settings = GUIDE, MEMORY
+    known = [*(setting.name for setting in settings), *WAYS, *map(str, PROCESS_NRS), *(workload.name for workload in WORKLOADS)]
+    words = bench.args.only.split(",") if bench.args.only else []
+    if not set(words) <= set(known):
+        if GROUP in bench.args.groups:
+            bench.table.fail(GROUP, "--only", f"it takes some of these words, with commas between them: {' '.join(known)}")
+        return
+    for setting in [setting for setting in settings if setting.name in words] or settings:
+        try:
+            Io500(bench, setting).run()
+        except Failed as e:
+            bench.table.fail(GROUP, setting.name, e)

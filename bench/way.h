@@ -1,0 +1,30 @@
+/*
+ * How a program reaches a container: way_dfs.c or way_posix.c. A failure ends the program. Names
+ * are those in the directory of the last way_enter().
+ */
+#ifndef BENCH_WAY_H
+#define BENCH_WAY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+union way_file {
+	int fd;
+	struct dfs_obj *obj;
+};
+
+extern const char way_usage[];
+/* Only takes the arguments. False: they are wrong. */
+bool way_init(int argc, char **argv);
+/* The directory is in the root, and is created if it is missing. The first call connects. */
+void way_enter(const char *name);
+union way_file way_open(const char *name, int flags);
+void way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint64_t off);
+void way_close(union way_file file);
+void way_stat(const char *name);
+void way_unlink(const char *name);
+/* Reads the names and attributes of all entries, and returns how many there are. */
+uint64_t way_list(void);
+void way_fini(void);
+
+#endif
