@@ -26,22 +26,25 @@
 /*
  * Who went away after this target may have what nobody else here has: it must be back first. (A
  * group of which nobody is left takes no changes; of those that went, the last one has them all.)
+ * Targets of one rank share no group, so none waits for another's failed device.
  */
 bool
 dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
-	uint32_t nr = pool_map_target_nr(pool->map), own_fseq = 0;
+	uint32_t nr = pool_map_target_nr(pool->map);
+	struct map_target own = {0};
 
 	for (uint32_t i = 0; i < nr; i++) {
 		struct map_target t = pool_map_target(pool->map, i);
 
 		if (svc->ops->is_self(svc->ops_arg, &t))
-			own_fseq = t.fseq;
+			own = t;
 	}
 	for (uint32_t i = 0; i < nr; i++) {
 		struct map_target t = pool_map_target(pool->map, i);
 
-		if (t.lacks_from != 0 && t.fseq > own_fseq)
+		if (t.lacks_from != 0 && t.fseq > own.fseq &&
+		    (t.rank != own.rank || t.state != TGT_ST_DOWN))
 			return true;
 	}
 	return false;
