@@ -7,9 +7,9 @@
  * Then it fetches all of it from the others (server/rebuild/catch_run.c). A crash in between leaves
  * one that cannot be opened, and it begins again.
  *
- * That happens by itself only if the others have everything, and never when a file is missing,
- * which may be on a device that is not mounted. Otherwise the pool goes on without the shard until
- * the engine restarts or an administrator has it formatted.
+ * That happens by itself as soon as the others have everything. It never does when a file is
+ * missing or its device was out of service, because the right device may not be mounted. The pool
+ * then goes on without the shard until the engine restarts or an administrator has it formatted.
  *
  * So it goes with one that can be opened, but is damaged in what its objects have in common: it
  * would refuse changes for good. Whenever a damaged page is met, that is looked at. The shard goes
@@ -61,7 +61,7 @@ ask_anew(struct pool_shard *shard)
 	char text[37];
 	int rc = -DER_NO_PERM;
 
-	if (shard->open_rc != -DER_NONEXIST)
+	if (shard->open_rc != -DER_NONEXIST && !(shard->out.reported && shard->written_off))
 		rc = tab->return_ops->anew(shard, false, tab->return_arg);
 	if (rc != -DER_NO_PERM && rc != -DER_BUSY)
 		return rc;

@@ -410,6 +410,15 @@ borne(const struct state *st, const struct st_pool *pool)
 	return least;
 }
 
+/* One that could not be opened is DOWN while it waits for the other ranks. */
+static bool
+may_start_empty(const struct state *st, const struct st_target *t)
+{
+	bool waits = t->failed && t->leave == 0 && (st->features & FEAT_LAST_COPIES) != 0;
+
+	return target_member(t) && (target_may_go(t) || waits);
+}
+
 int
 state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32_t rank,
 		      uint32_t index)
@@ -424,7 +433,7 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 		const struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank ? target_away(t) && !target_behind(t)
-				    : t->index == index && (!target_may_go(t) || !target_member(t)))
+				    : t->index == index && !may_start_empty(st, t))
 			return -DER_BUSY;
 	}
 	return 0;
