@@ -81,6 +81,9 @@ make_good(struct storm *st)
 	uint64_t found, now, bad, compared = stores_compared(&st->sc, &bad);
 	uint32_t nr = 0;
 
+	/* As properties, because every new map brings the settings again. */
+	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SCRUB_FREQ, SCRUB_SEC);
+	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SCRUB_MODE, DAOS_SCRUB_MODE_TIMED);
 	stores_scrub(&st->sc, SCRUB_SEC);
 	do {
 		found = stores_repairs(&st->sc).found_nr;
@@ -91,6 +94,7 @@ make_good(struct storm *st)
 	/* A pass that began late in that time reaches the parity only at the end of its period. */
 	if (st->stripes && stores_compared(&st->sc, &bad) == compared)
 		sim_run_for(st->sc.sim, SCRUB_SEC * SC_SEC);
+	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SCRUB_MODE, DAOS_SCRUB_MODE_OFF);
 	stores_scrub(&st->sc, 0);
 	SC_CHECK(st->flip_nr != 0 || st->spoilt || now == 0);
 	compared = stores_compared(&st->sc, &bad) - compared;
