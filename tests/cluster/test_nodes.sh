@@ -108,7 +108,7 @@ lock_protects_other_files() { # however a process came by the lock, and also if 
 	local -A scripts=(
 		[shell]='exec 9>$1.lock; flock 9; '$pause'; echo late >$1'
 		[subshell]='(flock 9; '$pause'; sed -i s/newer/late/ $1) 9>$1.lock'
-		[daemon]='exec 9>$1.lock; flock 9; ('$pause'; echo late >$1; touch "$work/daemon.ended") &'
+		[daemon]='for n in {1..200}; do exec {fd}</dev/null; done; exec {fd}>$1.lock; flock $fd; ('$pause'; echo late >$1; touch "$work/daemon.ended") &'
 		[itself]='exec 9<$1; flock 9; '$pause'; echo late >$1'
 		[successor]='exec 9>$1.lock; flock 9; '$pause'; until [ -e "$work/successor.ended" ]; do sleep 0.1; done; echo late >$1'
 		[relock]='exec 9>$1.lock; flock 9; '$pause'; until [ -e "$work/successor.ended" ]; do sleep 0.1; done; exec 8>$1.second; flock 8; echo late >$1'

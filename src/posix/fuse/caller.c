@@ -108,9 +108,25 @@ caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
 
 struct inode_list {
 	pid_t pid;
-	uint32_t nr;
-	uint64_t read_ns, inos[DESCRIPTOR_MAX];
+	uint32_t nr, capacity;
+	uint64_t read_ns, *inos;
 };
+
+static bool
+inode_add(struct inode_list *list, uint64_t ino)
+{
+	if (list->nr == list->capacity) {
+		uint32_t capacity = 2 * list->capacity + 64;
+		uint64_t *inos = reallocarray(list->inos, capacity, sizeof(*inos));
+
+		if (inos == NULL)
+			return false;
+		list->inos = inos;
+		list->capacity = capacity;
+	}
+	list->inos[list->nr++] = ino;
+	return true;
+}
 
 /* A stat() of the descriptor might wait for its file system, which may be this one. */
 static void
@@ -120,12 +136,14 @@ inodes_read(pid_t pid, struct inode_list *list)
 	char text[256];
 	DIR *dir;
 
-	*list = (struct inode_list){.pid = pid, .read_ns = dfuse_now_ns()};
+	list->pid = pid;
+	list->nr = 0;
+	list->read_ns = dfuse_now_ns();
 	snprintf(text, sizeof(text), "/proc/%d/fdinfo", pid);
 	dir = opendir(text);
 	if (dir == NULL)
 		return;
-	for (int i = 0; i < DESCRIPTOR_MAX && (e = readdir(dir)) != NULL; i++) {
+	while ((e = readdir(dir)) != NULL) {
 		int fd = openat(dirfd(dir), e->d_name, O_RDONLY | O_CLOEXEC);
 		ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
 		const char *field;
@@ -134,9 +152,10 @@ inodes_read(pid_t pid, struct inode_list *list)
 			close(fd);
 		text[len > 0 ? len : 0] = '\0';
 		field = strstr(text, "\nino:");
-		if (field != NULL)
-			list->inos[list->nr++] = strtoull(field + strlen("\nino:"), NULL, 10);
+		if (field != NULL && !inode_add(list, strtoull(field + strlen("\nino:"), NULL, 10)))
+			list->pid = 0; /* the next request tries again */
 	}
+	list->read_ns = dfuse_now_ns(); /* a long list must not be old at once */
 	closedir(dir);
 }
 

@@ -38,8 +38,7 @@ enum {
 	WALKER_NR = 1024,
 	KEPT_NAME_NR = 16384,
 	HOLDER_BUCKET_NR = 64,
-	LINEAGE_MAX = 8,
-	DESCRIPTOR_MAX = 64, /* of one process that are examined */
+	LINEAGE_MAX = 64,
 };
 
 #define SECOND_NS 1000000000ULL
@@ -475,7 +474,7 @@ bool caller_has_left(pid_t pid, uint64_t began_ns);
 bool caller_may_run(pid_t tid);
 /* The process of a thread, and then its ancestors. Returns how many it has found. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
-/* The inode numbers of the first descriptors of a process, on any file system. They may be a second
+/* The inode numbers of the descriptors of a process, on any file system. They may be a second
  * old, and are valid until the next call. There are none before Linux 5.14. */
 uint32_t caller_inodes(pid_t pid, const uint64_t **ret_inos);
 /* What a thread waits for that has sent a request for a lock. */
