@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# Rolling restarts, and the upgrade of a running system from the last release.
+# Rolling restarts, and the upgrade of a running system from earlier releases.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_while_running
+full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2
 
 last_release=750b0af9
 
@@ -112,14 +112,14 @@ replace_server() { # replace_server NODE PREFIX, as in the manual
 	eventually joined adm 5
 	eventually all_whole
 }
-replace_client() { # replace_client NODE PREFIX
+replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE]
 	local cont agent
 	agent=$(cat "$nodes/$1.daos_agent.pid")
 	for cont in rp ec; do on "$1" fusermount3 -u "/srv/$cont"; done
 	kill "$agent"
 	wait "$agent"
 	PATH=$2/bin:$PATH start_agent "$1"
-	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont --disable-caching; done
+	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont "${3:---disable-caching}"; done
 }
 checksums() { on "$1" sh -c 'cd /srv && find rp ec -type f | sort | xargs md5sum'; }
 
@@ -186,4 +186,49 @@ upgrade_while_running() {
 	PATH=$old/bin:$PATH launch s5 daos_server start
 	eventually says Errored dmg -l s5 system query
 	replace_server s5 "$prefix"
+}
+
+feature_names() { sed -n 's/^ *{FEAT_[A-Z_]*, "\([^"]*\)".*/\1/p' | sort; } # in a version of feature.c
+
+upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
+	local old new sums
+	old=$("$root/tools/build-commit.sh" 5e59c7e2) || { [ $? = 77 ] && skip "this clone lacks 5e59c7e2"; }
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 5
+	PATH=$old/bin:$PATH make_containers
+	replace_client c1 "$old" --write-behind=all
+	replace_client c2 "$old" --enable-caching
+	on c2 cp -r "$shared/small_tree" /srv/ec/tree
+	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	releases_are 2.8.0-3{,,,,}
+
+	ln -sfn "$prefix" "$work/installed"
+	new=$(dmg -j version | jq -r .response.release)
+	dmg system restart --rolling --ranks=0-3
+	fails_with 2.8.0-3 dmg pool upgrade tank # whichever release leads the service
+	dmg system restart --rolling --ranks=4
+	releases_are "$new"{,,,,}
+	stop_writers
+	replace_client c1 "$prefix" --write-behind=all
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	dmg -j system upgrade >gained
+	fails_with "root@c2" dmg pool upgrade tank
+	stop_writers
+	replace_client c2 "$prefix" --enable-caching
+	sums=$(checksums c2)
+
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	upgrade_pool() { dmg -j pool upgrade tank >>gained; }
+	eventually upgrade_pool # the handles of the old mounts end a moment after the unmount
+	diff <(jq -r '.response | .system_features_enabled[]?, .pool_features_enabled[]?' gained | sort -u) \
+		<(comm -13 <(feature_names <"$old/../source/src/proto/feature.c") <(feature_names <"$root/src/proto/feature.c"))
+	not has_finding pool_not_upgraded
+	dmg system restart --rolling
+	dmg pool exclude tank --ranks=4 --wait
+	stop_writers
+	[ "$(checksums c1 | grep -cFx "$sums")" = "$(wc -l <<<"$sums")" ]
+	[ "$(checksums c1)" = "$(checksums c2)" ]
+	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/.snapshots/before/tree
+	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
 }

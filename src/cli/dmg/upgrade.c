@@ -77,7 +77,8 @@ run_pool_upgrade(struct cli *cli)
 		    fprintf(cli_out(cli), "%s %s", i > 0 ? "," : ":", json_string_value(name));
 		fprintf(cli_out(cli), "\n");
 	} else {
-		fprintf(cli_out(cli), "Pool %s needs no upgrade\n", pool);
+		fprintf(cli_out(cli), "Pool %s needs no upgrade for release %s\n", pool,
+			json_str(rep, "release"));
 	}
 	cli_respond(cli, rep);
 	return 0;
@@ -95,7 +96,8 @@ run_system_upgrade(struct cli *cli)
 		print_system_upgraded(cli, rep);
 		fprintf(cli_out(cli), "'dmg pool list' shows the pools that can be upgraded\n");
 	} else {
-		fprintf(cli_out(cli), "The system needs no upgrade\n");
+		fprintf(cli_out(cli), "The system needs no upgrade for release %s\n",
+			json_str(rep, "release"));
 	}
 	cli_respond(cli, rep);
 	return 0;

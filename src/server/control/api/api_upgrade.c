@@ -20,6 +20,16 @@ features_json(uint64_t features)
 	return names;
 }
 
+static int
+fail_older_leader(struct call *call, const char *what, const Mgmt__Release *release)
+{
+	return fail(call, -DER_BUSY,
+		    "%s upgrade failed: the leader of the management service runs "
+		    "release %s; install release " RELEASE_NAME
+		    " on every server first ('dmg system query -v' shows them)",
+		    what, release_name(release));
+}
+
 int
 do_upgrade(struct call *call)
 {
@@ -33,11 +43,7 @@ do_upgrade(struct call *call)
 	rc = ms_ask(call, OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor,
 		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
 	if (rc == -DER_NOTSUPPORTED)
-		return fail(call, -DER_BUSY,
-			    "%s upgrade failed: the leader of the management service runs "
-			    "release " RELEASE_UNNAMED "; install release " RELEASE_NAME
-			    " on every server first ('dmg system query -v' shows them)",
-			    what);
+		return fail_older_leader(call, what, NULL);
 	if (rc != 0 && req.pool[0] != '\0')
 		return fail_pool(call, rc, "upgrade", req.pool);
 	if (rc != 0)
@@ -45,6 +51,9 @@ do_upgrade(struct call *call)
 	if (rep->status != 0)
 		rc = fail(call, rep->status, "%s upgrade failed: %s: %s(%d)", what, rep->reason,
 			  err_name(rep->status), rep->status);
+	else if ((rep->system_gained | rep->pool_gained) == 0 &&
+		 (features_supported() & ~release_features(rep->release)) != 0)
+		rc = fail_older_leader(call, what, rep->release); /* it knows nothing to enable */
 	else
 		call->response =
 		    json_pack("{s:s,s:o,s:o}", "release", release_name(rep->release),
