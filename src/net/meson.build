@@ -10,12 +10,14 @@ cc.has_header('infiniband/verbs.h', required: true)
 cc.has_header('rdma/rdma_cma.h', required: true)
 
 net_src = files(
+  'fabric/cxi_key.c',
   'fabric/fabric.c',
   'fabric/fabric_ofi.c',
   'fabric/fabric_sim.c',
   'fabric/fabric_tcp.c',
   'fabric/ip.c',
   'fabric/ofi_address.c',
+  'fabric/ofi_cxi.c',
   'fabric/ofi_provider.c',
   'fabric/tcp_bound.c',
   'fabric/tcp_conn.c',
@@ -31,6 +33,7 @@ net_src = files(
   'fabric/tls_record.c',
   'fabric/verbs/verbs_conn.c',
   'fabric/verbs/verbs_ep.c',
+  'fabric/verbs/verbs_events.c',
   'fabric/verbs/verbs_io.c',
   'fabric/verbs/verbs_mem.c',
   'fabric/verbs/verbs_net.c',
@@ -96,6 +99,10 @@ test_rpc_fabric = executable('test_rpc_fabric', 'rpc/test_rpc_fabric.c',
 test('rpc_local', test_rpc_fabric, suite: 'net', timeout: 120)
 test('rpc_tcp', test_rpc_fabric, env: ['TEST_NO_LOCAL=1'], suite: 'net', timeout: 120)
 test('rpc_libfabric', test_rpc_fabric, env: ['TEST_PROVIDER=net'], suite: 'net', timeout: 120)
+test('fabric_cxi',
+  executable('test_cxi', 'fabric/test_cxi.c', link_args: '-Wl,--wrap=dlopen', export_dynamic: true,
+    dependencies: [net_dep, libfabric_dep, cmocka_dep]),
+  suite: 'net')
 
 # Without an adapter it tests only the codec. tests/vm runs the rest.
 test('fabric_verbs',

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 guest_tests verbs_unit verbs_rpc verbs_sizes verbs_memory_kinds verbs_fork verbs_registrations verbs_pinned verbs_limits verbs_mount \
-	verbs_engine_killed verbs_autotest
+	verbs_engine_killed verbs_autotest verbs_port_down
 
 mib=1048576
 export TEST_INTERFACE=ib0
@@ -165,4 +165,13 @@ verbs_engine_killed() {
 verbs_autotest() {
 	need_system
 	as_user daos pool autotest --skip-big tank
+}
+
+verbs_port_down() {
+	need_system
+	ip link set ib0 down
+	eventually grep 'port 1 of RDMA adapter rxe0 went down' /tmp/engine?.log
+	ip link set ib0 up
+	eventually grep 'port 1 of RDMA adapter rxe0 is active again' /tmp/engine?.log
+	eventually as_user files tank rp both 300 1 65536
 }

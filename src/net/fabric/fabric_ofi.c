@@ -29,6 +29,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -52,7 +53,7 @@
 #include "runtime/fork_gen.h"
 
 enum {
-	OFI_RX_NR = 12, /* receive buffers; the RPC layer keeps at most half of them */
+	OFI_RX_NR = 12, /* the fewest receive buffers; the RPC layer keeps at most half of them */
 	OFI_CQ_SIZE = 512,
 	OFI_CQ_BATCH = 32,    /* completions taken at a time */
 	OFI_POLL_BATCHES = 8, /* and in one poll */
@@ -140,7 +141,8 @@ struct ofi_ep {
 	struct list rx_unposted;
 	uint8_t *rx_mem;
 	struct fid_mr *rx_mr;
-	struct fab_rx rx[OFI_RX_NR];
+	struct fab_rx *rx;
+	uint32_t rx_nr;
 };
 
 static struct ofi_ep *
@@ -799,6 +801,12 @@ ep_objects(struct ofi_ep *ep)
 	rc = fi_domain(net->fabric, ep->info, &ep->domain, NULL);
 	if (rc != 0)
 		return ofi_failed(net, "fi_domain", rc);
+	if (net->cxi) {
+		cq_attr.size = 0; /* FI_CXI_DEFAULT_CQ_SIZE */
+		rc = ofi_cxi_domain_set(net, ep->domain);
+		if (rc != 0)
+			return rc;
+	}
 	rc = fi_cq_open(ep->domain, &cq_attr, &ep->cq, NULL);
 	if (rc != 0)
 		return ofi_failed(net, "fi_cq_open", rc);
@@ -839,17 +847,18 @@ ep_name(struct ofi_ep *ep, uint16_t port)
 static int
 ep_receive(struct ofi_ep *ep)
 {
-	size_t size = (size_t)OFI_RX_NR * FAB_MSG_MAX;
+	size_t size = (size_t)ep->rx_nr * FAB_MSG_MAX;
 	uint32_t i;
 	int rc;
 
 	ep->rx_mem = mem_alloc(size);
-	if (ep->rx_mem == NULL)
+	ep->rx = mem_calloc(ep->rx_nr, sizeof(*ep->rx));
+	if (ep->rx_mem == NULL || ep->rx == NULL)
 		return -DER_NOMEM;
 	rc = mr_register_local(ep, ep->rx_mem, size, &ep->rx_mr);
 	if (rc != 0)
 		return rc;
-	for (i = 0; i < OFI_RX_NR; i++) {
+	for (i = 0; i < ep->rx_nr; i++) {
 		ep->rx[i].op.kind = OFI_RX;
 		ep->rx[i].ep = ep;
 		ep->rx[i].buf = ep->rx_mem + (size_t)i * FAB_MSG_MAX;
@@ -898,6 +907,7 @@ ofi_ep_close(struct fab_ep *base)
 	if (ep->info != NULL)
 		ep->net->lib.freeinfo(ep->info);
 	free(ep->rx_mem);
+	free(ep->rx);
 	free(ep);
 }
 
@@ -970,6 +980,9 @@ ofi_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret
 	ep->net = container_of(net, struct ofi_net, net);
 	ep->base.rma_iov_max = rma_iov_max(ep->net->info);
 	ep->base.pins = ep->net->pins;
+	ep->rx_nr = OFI_RX_NR;
+	if (ep->net->cxi)
+		ep->rx_nr = MAX(ep->rx_nr, ofi_cxi_rx_nr(ep->net->info, !conf->bounded));
 	ep->fork_gen = fork_gen();
 	list_init(&ep->tx_small);
 	list_init(&ep->tx_large);

@@ -29,12 +29,22 @@ struct ofi_net {
 	bool ip;          /* an endpoint's address is an IP address and a TCP port of our choice */
 	bool sockets;     /* it uses TCP sockets, and its addresses are those they listen on */
 	bool sleep_trick; /* the first item of the list at the top of fabric_ofi.c */
+	bool cxi;         /* Slingshot */
 	bool pins;        /* as in struct fab_ep */
 };
 
 int ofi_err(ssize_t rc);
 /* Log what failed; returns ofi_err(). */
 int ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc);
+
+/* --- ofi_cxi.c --- */
+
+/* text: as in net_conf.auth_key. */
+int ofi_cxi_key_set(struct fi_info *info, const char *text);
+/* To be called before the domain has an endpoint or a registration. */
+int ofi_cxi_domain_set(const struct ofi_net *net, struct fid_domain *domain);
+/* How many receive buffers an endpoint posts. */
+uint32_t ofi_cxi_rx_nr(const struct fi_info *info, bool serves);
 
 /* --- fabric_ofi.c --- */
 

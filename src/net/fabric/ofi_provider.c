@@ -1,6 +1,6 @@
 /*
- * Opening a network of libfabric: loading the library, the provider's name in its version, the
- * domain that belongs to an interface, and the authorization key.
+ * Opening a network of libfabric: loading the library, the provider's name in its version, and
+ * the domain that belongs to an interface.
  *
  * libfabric is loaded when the first network is opened, not when the program starts: on Debian 12
  * loading it costs 0.2 s (a library it depends on calibrates a clock) and its first call another
@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <rdma/fi_errno.h>
 
@@ -123,78 +124,21 @@ library_name(const struct ofi_net *net)
 	return starts_with(name, "ucx+") ? "ucx" : name;
 }
 
-/* Settings that providers take only from the environment. The user's own stay. */
+/* Settings that providers take only from the environment. The user's own stay. They come too late
+ * if the program has used libfabric before, as MPI_Init() does. */
 static void
 environment_set(const char *name)
 {
-	/* fi_cxi(7), Memory Registration Modes: else a key stays valid after its region is closed
+	/* Hardware matching ends a process whose adapter runs out of room for unexpected messages.
 	 */
-	if (strcmp(name, "cxi") == 0) {
-		setenv("FI_CXI_MR_MATCH_EVENTS", "1", 0);
-		setenv("FI_CXI_OPTIMIZED_MRS", "0", 0);
-	}
+	if (strcmp(name, "cxi") == 0)
+		setenv("FI_CXI_RX_MATCH_MODE", "hybrid", 0);
 	/* Newer releases give each endpoint 1,024 buffers of this size, by default 16 MiB in all.
 	 * Messages arrive in our own buffers. */
 	if (strcmp(name, "net") == 0)
 		setenv("FI_TCP_MAX_RX_SIZE", "128", 0);
 	if (starts_with(name, "ucx+"))
 		setenv("UCX_TLS", name + strlen("ucx+"), 0);
-}
-
-/* --- authorization keys --- */
-
-/* fi_cxi(7), Authorization Keys */
-struct cxi_key {
-	uint32_t svc_id;
-	uint16_t vni;
-};
-
-static int
-cxi_key_parse(const char *text, uint8_t key[NET_AUTH_KEY_MAX])
-{
-	struct cxi_key parsed;
-	char *colon, *end;
-	unsigned long svc_id = strtoul(text, &colon, 10), vni;
-
-	if (colon == text || *colon != ':' || svc_id > UINT32_MAX)
-		return -DER_INVAL;
-	vni = strtoul(colon + 1, &end, 10);
-	if (end == colon + 1 || *end != '\0' || vni > UINT16_MAX)
-		return -DER_INVAL;
-	memset(&parsed, 0, sizeof(parsed));
-	parsed.svc_id = svc_id;
-	parsed.vni = vni;
-	memcpy(key, &parsed, sizeof(parsed));
-	return sizeof(parsed);
-}
-
-int
-net_auth_key_parse(const char *provider, const char *text, uint8_t key[NET_AUTH_KEY_MAX])
-{
-	if (provider == NULL ||
-	    strcmp(provider + (starts_with(provider, "ofi+") ? 4 : 0), "cxi") != 0)
-		return 0;
-	return cxi_key_parse(text, key);
-}
-
-/* Endpoints inherit the key of their domain. */
-static int
-auth_key_set(struct fi_info *info, const char *provider, const char *text)
-{
-	uint8_t key[NET_AUTH_KEY_MAX];
-	int len = text != NULL ? net_auth_key_parse(provider, text, key) : 0;
-
-	if (len < 0)
-		log_err("the authorization key of provider %s must be SERVICE_ID:VNI", provider);
-	if (len <= 0)
-		return len;
-	free(info->domain_attr->auth_key);
-	free(info->ep_attr->auth_key);
-	info->ep_attr->auth_key = NULL;
-	info->ep_attr->auth_key_size = 0;
-	info->domain_attr->auth_key = mem_dup(key, len);
-	info->domain_attr->auth_key_size = len;
-	return info->domain_attr->auth_key != NULL ? 0 : -DER_NOMEM;
 }
 
 /* --- domains --- */
@@ -223,6 +167,7 @@ net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size
 static int
 info_get(struct ofi_net *net, const char *node, const char *domain)
 {
+	uint32_t known = MIN(FI_VERSION(1, 17), FI_VERSION(FI_MAJOR_VERSION, FI_MINOR_VERSION));
 	struct fi_info *hints = net->lib.dupinfo(NULL);
 	int rc;
 
@@ -244,8 +189,8 @@ info_get(struct ofi_net *net, const char *node, const char *domain)
 	hints->fabric_attr->prov_name = strdup(library_name(net));
 	if (domain != NULL)
 		hints->domain_attr->name = strdup(domain);
-	rc = net->lib.getinfo(FI_VERSION(1, 17), node, NULL, node != NULL ? FI_SOURCE : 0, hints,
-			      &net->info);
+	rc = net->lib.getinfo(MIN(known, net->lib.version()), node, NULL,
+			      node != NULL ? FI_SOURCE : 0, hints, &net->info);
 	net->lib.freeinfo(hints);
 	return rc;
 }
@@ -255,7 +200,8 @@ static int
 info_choose(struct ofi_net *net, const char *interface, const char *domain)
 {
 	char ip[INET6_ADDRSTRLEN], adapter[DOMAIN_LEN];
-	int rc = info_get(net, ip_host_text(&net->addr, ip), domain);
+	/* cxi would read the start of an IP address as the number of an adapter. */
+	int rc = net->cxi ? -FI_ENODATA : info_get(net, ip_host_text(&net->addr, ip), domain);
 
 	if (domain == NULL && net_adapter_of("/sys", interface, adapter, sizeof(adapter)))
 		domain = adapter;
@@ -305,13 +251,14 @@ net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider
 	if (rc != 0)
 		return rc;
 	net->ip = strcmp(provider, "net") == 0;
+	net->cxi = strcmp(provider, "cxi") == 0;
 	net->sockets = starts_with(provider, "net");
 	net->sleep_trick = strcmp(library_name(net), "net") == 0;
 	/* The others copy in software, from whatever is at that address. */
-	net->pins = strcmp(provider, "cxi") == 0 || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
+	net->pins = net->cxi || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
 	rc = info_choose(net, interface, conf->domain);
-	if (rc == 0)
-		rc = auth_key_set(net->info, provider, conf->auth_key);
+	if (rc == 0 && net->cxi)
+		rc = ofi_cxi_key_set(net->info, conf->auth_key);
 	if (rc != 0)
 		return rc;
 	rc = net->lib.fabric(net->info->fabric_attr, &net->fabric, NULL);

@@ -78,10 +78,8 @@ void net_set_client_key(struct net *net, const struct fabric_key *key);
 /* Is it up, with an IP address that other hosts can use? */
 bool net_interface_usable(const char *interface);
 
-enum { NET_AUTH_KEY_MAX = 16 };
-/* Returns the length of the key; 0 if the provider takes none; -DER_INVAL. Only cxi takes one:
- * "SERVICE_ID:VNI". */
-int net_auth_key_parse(const char *provider, const char *text, uint8_t key[NET_AUTH_KEY_MAX]);
+/* Returns 0, -DER_INVAL, or -DER_NOTAPPLICABLE if the provider takes no key. Only cxi takes one. */
+int net_auth_key_check(const char *provider, const char *text);
 /* The RDMA adapter of an interface, such as mlx5_0 or cxi0. sysfs: "/sys". False: it has none. */
 bool net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size);
 

@@ -91,12 +91,14 @@ static struct counts {
 	uint32_t registration_nr, send_nr, read_nr, write_nr;
 } by_client, by_servers;
 static struct ibv_context *client_context;
-static __typeof__(ibv_reg_mr_iova) *real_register;
+static struct verbs_conn *client_conn, *server_conn; /* on which each side has posted last */
+static __typeof__(ibv_reg_mr_iova2) *real_register;
 static int (*real_post)(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **bad);
 
 static struct ibv_mr *
-counted_register(struct ibv_pd *pd, void *addr, size_t len, uint64_t iova, int access)
+counted_register(struct ibv_pd *pd, void *addr, size_t len, uint64_t iova, unsigned access)
 {
+	assert_true(access & IBV_ACCESS_RELAXED_ORDERING);
 	(pd->context == client_context ? &by_client : &by_servers)->registration_nr++;
 	return real_register(pd, addr, len, iova, access);
 }
@@ -106,6 +108,7 @@ counted_post(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **bad
 {
 	struct counts *counts = qp->context == client_context ? &by_client : &by_servers;
 
+	*(qp->context == client_context ? &client_conn : &server_conn) = qp->qp_context;
 	counts->send_nr += wr->opcode == IBV_WR_SEND;
 	counts->read_nr += wr->opcode == IBV_WR_RDMA_READ;
 	counts->write_nr += wr->opcode == IBV_WR_RDMA_WRITE;
@@ -127,9 +130,9 @@ net_make(bool libfabric)
 	assert_int_equal((libfabric ? net_open_ofi : net_open_verbs)(&conf, "verbs", &net), 0);
 	if (libfabric)
 		return net;
-	real_register = verbs_of(net)->lib.reg_mr_iova;
+	real_register = verbs_of(net)->lib.reg_mr_iova2;
 	real_post = verbs_of(net)->context->ops.post_send;
-	verbs_of(net)->lib.reg_mr_iova = counted_register;
+	verbs_of(net)->lib.reg_mr_iova2 = counted_register;
 	verbs_of(net)->context->ops.post_send = counted_post;
 	return net;
 }
@@ -333,6 +336,119 @@ test_bound(void **state)
 	rig_run(&(struct rig){.body = body_bound, .server_nr = SERVER_NR});
 }
 
+/* A server closes the connections beyond its bound long before they count as idle, and their
+ * clients connect again. */
+static void
+body_served(struct rig *r)
+{
+	enum { CLIENT_NR = 12 };
+	const struct verbs_ep *server = server_conn->ep;
+	struct rpc_ep_conf conf = {.xs = r->c.xs, .net = r->client_net};
+	struct t_client clients[CLIENT_NR];
+
+	server->net->idle_ns = 3600000 * VERBS_MS;
+	for (struct t_client *c = clients; c < clients + CLIENT_NR; c++) {
+		*c = r->c;
+		assert_int_equal(rpc_ep_open(&conf, &c->ep), 0);
+		assert_int_equal(rpc_peer_get(c->ep, rpc_ep_uri(r->servers[0].ep), &c->peer), 0);
+	}
+	for (int round = 0; round < 2; round++) {
+		uint64_t made_nr = server->conn_serial;
+
+		for (int i = 0; i < CLIENT_NR; i++)
+			assert_int_equal(t_check_echo(&clients[i], 1, 0), 0);
+		assert_true(server->conn_serial >= made_nr + CLIENT_NR - server->net->served_max);
+		for (int i = 0; i < 100 && server->conn_nr > server->net->served_max; i++)
+			co_sleep_ns(100 * VERBS_MS);
+		co_sleep_ns(300 * VERBS_MS);
+		assert_int_equal(server->conn_nr, server->net->served_max);
+	}
+	for (int i = 0; i < CLIENT_NR; i++) {
+		rpc_peer_put(clients[i].peer);
+		rpc_ep_close(clients[i].ep);
+	}
+}
+
+static void
+test_served(void **state)
+{
+	rig_run(&(struct rig){.body = body_served});
+}
+
+/* --- the adapter's events and settings --- */
+
+/* Soft-RoCE of Linux 6.1 does not report the last request of a queue pair, so the test does. */
+static struct ibv_qp *finished_qp;
+
+static int
+staged_event(struct ibv_context *context, struct ibv_async_event *event)
+{
+	*event = (struct ibv_async_event){.element.qp = finished_qp,
+					  .event_type = IBV_EVENT_QP_LAST_WQE_REACHED};
+	return finished_qp != NULL ? 0 : -1;
+}
+
+static void
+staged_ack(struct ibv_async_event *event)
+{
+	finished_qp = NULL;
+}
+
+static void
+body_last_request(struct rig *r)
+{
+	struct verbs_conn *conn = client_conn;
+	struct verbs_ep *ep = conn->ep;
+
+	ep->net->lib.get_async_event = staged_event;
+	ep->net->lib.ack_async_event = staged_ack;
+	verbs_conn_close(conn, false);
+	conn->since_ns += 3600000 * VERBS_MS; /* only the event can end the wait */
+	co_sleep_ns(100 * VERBS_MS);
+	assert_false(list_empty(&ep->closed));
+	finished_qp = conn->qp;
+	for (int i = 0; i < 100 && finished_qp != NULL; i++)
+		co_sleep_ns(20 * VERBS_MS);
+	assert_true(list_empty(&ep->closed));
+	assert_int_equal(t_check_echo(&r->c, 1, 0), 0);
+}
+
+static void
+test_last_request(void **state)
+{
+	rig_run(&(struct rig){.body = body_last_request});
+}
+
+static int
+traffic_class_of(const struct verbs_conn *conn)
+{
+	struct ibv_qp_attr attr = {.qp_state = IBV_QPS_RTR};
+	int mask;
+
+	assert_int_equal(conn->ep->lib->init_qp_attr(conn->id, &attr, &mask), 0);
+	return attr.ah_attr.grh.traffic_class;
+}
+
+static void
+body_traffic_class(struct rig *r)
+{
+	assert_int_equal(traffic_class_of(client_conn), 106);
+	assert_int_equal(traffic_class_of(server_conn), 106);
+}
+
+static void
+test_traffic_class(void **state)
+{
+	struct net *net;
+
+	setenv("DAOS_VERBS_TOS", "256", 1);
+	assert_int_equal(net_open_verbs(&(struct net_conf){.interface = "lo"}, "verbs", &net),
+			 -DER_INVAL);
+	setenv("DAOS_VERBS_TOS", "106", 1);
+	rig_run(&(struct rig){.body = body_traffic_class});
+	unsetenv("DAOS_VERBS_TOS");
+}
+
 /* --- other peers --- */
 
 /* Each of two endpoints connects to the other in the same turn. */
@@ -404,7 +520,8 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_counts),        cmocka_unit_test(test_late),
 	    cmocka_unit_test(test_little_memory), cmocka_unit_test(test_bound),
 	    cmocka_unit_test(test_crossing),      cmocka_unit_test(test_libfabric),
-	    cmocka_unit_test(test_idle),
+	    cmocka_unit_test(test_idle),          cmocka_unit_test(test_served),
+	    cmocka_unit_test(test_last_request),  cmocka_unit_test(test_traffic_class),
 	};
 
 	if (argc == 2)

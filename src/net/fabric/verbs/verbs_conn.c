@@ -20,7 +20,9 @@ enum {
 	RETRIES = 7,        /* the most; for a receiver that is not ready, it means no limit */
 	RNR_PAUSE = 12,     /* 0.64 ms before such a retry; the default is 655 ms */
 	CROSSING_MS = 1000, /* how late the request that has lost may arrive */
-	LINGER_MS = 10,     /* for the adapter to hand back the receive buffer that it is filling */
+	LOOK_MS = 10,       /* between looks at closed connections */
+	SETTLE_MAX_MS =
+	    1000, /* for an adapter that has failed, or does not report its last request */
 	EVENT_BATCH = 64,
 };
 
@@ -78,7 +80,7 @@ conn_create(struct verbs_ep *ep, const union ip_addr *addr, enum verbs_state sta
 	conn->used_ns = conn->since_ns;
 	ep->conn_nr++;
 	if (!ep->bounded)
-		verbs_ep_wake_in(ep, LINGER_MS * VERBS_MS); /* for verbs_sweep() */
+		verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS); /* for verbs_sweep() */
 	ep->net->conn_nr += ep->bounded;
 	return conn;
 }
@@ -124,7 +126,7 @@ verbs_conn_close(struct verbs_conn *conn, bool lost)
 	ep->conn_nr--;
 	ep->net->conn_nr -= ep->bounded;
 	ep->news = true;
-	verbs_ep_wake_in(ep, LINGER_MS * VERBS_MS);
+	verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS);
 }
 
 static void
@@ -135,18 +137,31 @@ conn_fail(struct verbs_conn *conn)
 	verbs_conn_close(conn, !conn->checking);
 }
 
+/* A queue pair that is destroyed earlier takes the shared buffer that it is filling with it. */
+void
+verbs_conns_settle(struct verbs_ep *ep)
+{
+	uint64_t now = xs_now_ns(ep->base.xs);
+	struct list *pos;
+
+	list_for_each (pos, &ep->closed) {
+		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
+
+		conn->settled = !conn->receives || now >= conn->since_ns + SETTLE_MAX_MS * VERBS_MS;
+	}
+}
+
 void
 verbs_conns_reap(struct verbs_ep *ep, bool all)
 {
-	uint64_t now = xs_now_ns(ep->base.xs);
-	struct verbs_conn *conn;
+	struct list *pos, *next;
 
-	while ((conn = list_first(&ep->closed, struct verbs_conn, link)) != NULL) {
-		uint64_t due_ns = conn->since_ns + LINGER_MS * VERBS_MS;
+	list_for_each_safe (pos, next, &ep->closed) {
+		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
 
-		if (!all && now < due_ns) {
-			verbs_ep_wake_in(ep, due_ns - now);
-			return;
+		if (!all && !conn->settled) {
+			verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS);
+			continue;
 		}
 		list_del(&conn->link);
 		if (conn->qp != NULL) {
@@ -166,6 +181,7 @@ qp_create(struct verbs_conn *conn)
 {
 	struct verbs_ep *ep = conn->ep;
 	struct ibv_qp_init_attr attr = {
+	    .qp_context = conn,
 	    .send_cq = ep->cq,
 	    .recv_cq = ep->cq,
 	    .srq = ep->srq,
@@ -207,6 +223,7 @@ qp_start(struct verbs_conn *conn)
 		errno = net->lib.modify_qp(conn->qp, &attr, mask);
 		if (errno != 0)
 			return verbs_failed(net, "start an RDMA connection");
+		conn->receives = true;
 	}
 	return 0;
 }
@@ -250,6 +267,19 @@ verbs_connect(struct verbs_ep *ep, const union ip_addr *addr)
 	if (rc != 0)
 		verbs_conn_close(conn, false);
 	return rc;
+}
+
+/* The route carries the traffic class, and the accepting side takes it from there. */
+static int
+route_resolve(struct verbs_conn *conn)
+{
+	const struct verbs_net *net = conn->ep->net;
+	uint8_t tos = (uint8_t)net->tos;
+
+	if (net->tos >= 0 && net->lib.set_option(conn->id, RDMA_OPTION_ID, RDMA_OPTION_ID_TOS, &tos,
+						 sizeof(tos)) != 0)
+		return verbs_failed(net, "apply DAOS_VERBS_TOS");
+	return net->lib.resolve_route(conn->id, RESOLVE_MS);
 }
 
 static int
@@ -376,7 +406,7 @@ conn_event(struct verbs_conn *conn, enum rdma_cm_event_type type, const uint8_t 
 
 	switch (type) {
 	case RDMA_CM_EVENT_ADDR_RESOLVED:
-		rc = conn->ep->lib->resolve_route(conn->id, RESOLVE_MS);
+		rc = route_resolve(conn);
 		break;
 	case RDMA_CM_EVENT_ROUTE_RESOLVED:
 		rc = request_send(conn);

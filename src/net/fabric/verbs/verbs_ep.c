@@ -103,6 +103,8 @@ ep_timer(struct xs_timer *timer)
 {
 	struct verbs_ep *ep = timer->arg;
 
+	verbs_events_drain(ep->net);
+	verbs_conns_settle(ep);
 	(void)verbs_cq_drain(ep, ep->cq_depth);
 	news_tell(ep);
 	verbs_sweep(ep);
@@ -277,7 +279,7 @@ ep_init(struct verbs_ep *ep, struct verbs_net *net, const struct fab_ep_conf *co
 	ep->lib = &net->lib;
 	ep->bounded = conf->bounded;
 	ep->instance = (uint32_t)random % UINT32_MAX + 1;
-	ep->window = (uint32_t)(random >> 32);
+	ep->range = (uint32_t)(random >> 32);
 	net->ep_nr += ep->bounded;
 	net->server_nr += !ep->bounded;
 	sizes = sizes_for(ep);

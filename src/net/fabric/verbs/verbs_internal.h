@@ -6,6 +6,7 @@
  *	verbs_ep.c    an endpoint: its queues, polling and sleeping
  *	verbs_conn.c  making and ending connections
  *	verbs_peer.c  which connection leads to a peer; the bound on connections
+ *	verbs_events.c what the adapter reports besides completions
  *	verbs_io.c    messages, transfers and their completions
  */
 #ifndef NET_FABRIC_VERBS_INTERNAL_H
@@ -36,10 +37,12 @@ enum {
 /* clang-format off */
 #define VERBS_FUNCTIONS(X) \
 	X(ibv_, fork_init) X(ibv_, open_device) X(ibv_, close_device) X(ibv_, query_device) \
-	X(ibv_, alloc_pd) X(ibv_, dealloc_pd) X(ibv_, reg_mr_iova) X(ibv_, dereg_mr) \
+	X(ibv_, alloc_pd) X(ibv_, dealloc_pd) X(ibv_, reg_mr_iova2) X(ibv_, dereg_mr) \
 	X(ibv_, create_comp_channel) X(ibv_, destroy_comp_channel) X(ibv_, create_cq) \
 	X(ibv_, destroy_cq) X(ibv_, get_cq_event) X(ibv_, ack_cq_events) X(ibv_, create_srq) \
 	X(ibv_, destroy_srq) X(ibv_, create_qp) X(ibv_, modify_qp) X(ibv_, destroy_qp) \
+	X(ibv_, get_async_event) X(ibv_, ack_async_event) X(ibv_, event_type_str) \
+	X(ibv_, wc_status_str) X(rdma_, set_option) \
 	X(rdma_, create_event_channel) X(rdma_, destroy_event_channel) X(rdma_, create_id) \
 	X(rdma_, destroy_id) X(rdma_, bind_addr) X(rdma_, listen) X(rdma_, resolve_addr) \
 	X(rdma_, resolve_route) X(rdma_, connect) X(rdma_, accept) X(rdma_, reject) \
@@ -66,6 +69,7 @@ struct verbs_net {
 	struct ibv_context *context;
 	struct ibv_device_attr device;
 	uint32_t fork_gen;
+	int tos; /* the type of service of connections; -1 = the kernel's default */
 
 	uint64_t lock_max; /* bytes that the process may lock */
 	_Atomic uint64_t pool_bytes;
@@ -141,6 +145,8 @@ struct verbs_conn {
 	uint64_t since_ns; /* in this state */
 	struct rdma_cm_id *id;
 	struct ibv_qp *qp;
+	atomic_bool receives; /* qp may still take a receive buffer; any thread clears this */
+	bool settled;         /* closed, and its last completion is in the queue */
 
 	struct list posted; /* verbs_buf, in the order of their completions */
 	uint32_t posted_nr;
@@ -171,7 +177,7 @@ struct verbs_ep {
 	bool bounded;
 	uint32_t instance;
 	uint32_t send_depth; /* of a connection */
-	uint32_t window;     /* the last one given to a registration, see verbs_mem.c */
+	uint32_t range;      /* the last one given to a registration, see verbs_mem.c */
 
 	struct ibv_pd *pd;
 	struct ibv_comp_channel *cq_channel;
@@ -255,10 +261,15 @@ void verbs_conn_ready(struct verbs_conn *conn);
 void verbs_conn_used(struct verbs_conn *conn);
 /* Calls nobody back. lost: the owner has not asked for it, and is told at the next poll. */
 void verbs_conn_close(struct verbs_conn *conn, bool lost);
-/* Destroys the connections that were closed long enough ago, or all closed ones. */
+/* Marks the closed connections that the adapter has finished with. */
+void verbs_conns_settle(struct verbs_ep *ep);
+/* Destroys those, once the completion queue has been drained, or all closed ones. */
 void verbs_conns_reap(struct verbs_ep *ep, bool all);
 /* Handles the events of the connection manager; returns how many. */
 uint32_t verbs_cm_drain(struct verbs_ep *ep);
+
+/* --- verbs_events.c --- */
+void verbs_events_drain(struct verbs_net *net);
 
 /* --- verbs_peer.c --- */
 int verbs_peer_open(struct fab_ep *base, const char *uri, void *arg, struct fab_peer **ret_peer);

@@ -366,7 +366,7 @@ completion_take(struct verbs_ep *ep, const struct ibv_wc *wc)
 	if (sent && (conn == NULL || wc->wr_id != wr_id_of(conn) || conn->posted_nr == 0))
 		return; /* of a connection that was destroyed */
 	if (conn != NULL && !good && conn->state != VERBS_CLOSED) {
-		log_info("an RDMA request has failed with status %d", (int)wc->status);
+		log_info("an RDMA request has failed: %s", ep->lib->wc_status_str(wc->status));
 		verbs_conn_close(conn, true);
 	}
 	if (sent) {

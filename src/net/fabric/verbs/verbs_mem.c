@@ -2,8 +2,11 @@
  * Registered memory: the pools of an endpoint, and the memory that it exposes to peers.
  *
  * An adapter has only eight bits that tell a key from an earlier one in the same slot, and programs
- * use the same buffer again and again. So each registration also gets an address range of its own,
- * a window. A request that comes very late then fails even if its key is valid again.
+ * use the same buffer again and again. So each registration also gets an address range of its own.
+ * A request that comes very late then fails even if its key is valid again.
+ *
+ * Nobody reads memory before a completion says that its data is there, so the adapter may reorder
+ * its accesses. An adapter or a kernel without relaxed ordering ignores that flag.
  */
 #define LOG_FACILITY "net"
 
@@ -24,9 +27,9 @@
 #include "net/rpc/rpc.h"
 
 enum {
-	WINDOW_SHIFT = 32,
-	WINDOW_MASK = INT32_MAX,
-	WINDOW_KEEPS = (1 << 30) - 1, /* of an address, so that huge pages stay aligned */
+	RANGE_SHIFT = 32,
+	RANGE_MASK = INT32_MAX,
+	RANGE_KEEPS = (1 << 30) - 1, /* of an address, so that huge pages stay aligned */
 	EXPOSED_MAX = INT32_MAX,
 	/* Every call of a thread that runs its event loop ends sooner. */
 	STUCK_MS = RPC_DEADLINE_DEFAULT_MS + 10000,
@@ -109,8 +112,8 @@ slab_register(struct verbs_ep *ep, struct slab *slab, size_t bytes)
 		return -DER_NOMEM;
 	vmem_prefer_huge(slab->mem, bytes, bytes >= VMEM_HUGE_PAGE);
 	(void)madvise(slab->mem, bytes, MADV_WIPEONFORK); /* or fork() copies every page */
-	slab->mr = ep->lib->reg_mr_iova(ep->pd, slab->mem, bytes, (uintptr_t)slab->mem,
-					IBV_ACCESS_LOCAL_WRITE);
+	slab->mr = ep->lib->reg_mr_iova2(ep->pd, slab->mem, bytes, (uintptr_t)slab->mem,
+					 IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_RELAXED_ORDERING);
 	return slab->mr != NULL ? 0
 				: lock_failed(ep->net, bytes, "for the RDMA buffers of a thread");
 }
@@ -222,7 +225,7 @@ verbs_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struc
 	struct verbs_net *net = ep->net;
 	uint64_t left = net->lock_max - net->pool_bytes, addr;
 	struct verbs_mr *mr;
-	int flags = 0;
+	unsigned flags = IBV_ACCESS_RELAXED_ORDERING;
 
 	if (len > EXPOSED_MAX)
 		return -DER_INVAL;
@@ -236,9 +239,8 @@ verbs_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struc
 	mr = mem_new(struct verbs_mr);
 	if (mr == NULL)
 		return -DER_NOMEM;
-	addr = (uint64_t)(++ep->window & WINDOW_MASK) << WINDOW_SHIFT |
-	       ((uintptr_t)buf & WINDOW_KEEPS);
-	mr->mr = ep->lib->reg_mr_iova(ep->pd, buf, len, addr, flags);
+	addr = (uint64_t)(++ep->range & RANGE_MASK) << RANGE_SHIFT | ((uintptr_t)buf & RANGE_KEEPS);
+	mr->mr = ep->lib->reg_mr_iova2(ep->pd, buf, len, addr, flags);
 	if (mr->mr == NULL) {
 		int rc = expose_failed(ep, len);
 

@@ -78,7 +78,7 @@ lib_load(struct verbs_lib *lib)
 	for (size_t i = 0; i < sizeof(symbols) / sizeof(symbols[0]); i++) {
 		*symbols[i].fn = dlsym(handle, symbols[i].name);
 		if (*symbols[i].fn == NULL) {
-			log_err("librdmacm lacks %s; install rdma-core 26 or later",
+			log_err("librdmacm lacks %s; install rdma-core 28 or later",
 				symbols[i].name);
 			return -DER_NOSYS;
 		}
@@ -149,6 +149,8 @@ adapter_open(struct verbs_net *net, const char *interface, const char *domain)
 		return verbs_failed(net, "open the RDMA adapter");
 	verbs_fd_adopt(&net->context->cmd_fd);
 	verbs_fd_adopt(&net->context->async_fd);
+	if (fcntl(net->context->async_fd, F_SETFL, O_NONBLOCK) != 0)
+		return verbs_failed(net, "read the events of the RDMA adapter");
 	errno = net->lib.query_device(net->context, &net->device);
 	if (errno != 0)
 		return verbs_failed(net, "query the RDMA adapter");
@@ -158,6 +160,25 @@ adapter_open(struct verbs_net *net, const char *interface, const char *domain)
 }
 
 /* --- the network --- */
+
+static int
+tos_choose(struct verbs_net *net)
+{
+	const char *text = getenv("DAOS_VERBS_TOS");
+	unsigned long tos;
+	char *end;
+
+	net->tos = -1;
+	if (text == NULL || *text == '\0')
+		return 0;
+	tos = strtoul(text, &end, 10);
+	if (*end != '\0' || tos > UINT8_MAX) {
+		log_err("DAOS_VERBS_TOS is '%s'; it must be a number from 0 to 255", text);
+		return -DER_INVAL;
+	}
+	net->tos = (int)tos;
+	return 0;
+}
 
 static void
 verbs_net_close(struct net *base)
@@ -194,6 +215,8 @@ net_open_verbs(const struct net_conf *conf, const char *provider, struct net **r
 	net->conn_max = conf->conn_max == NET_CONN_AUTO ? VERBS_CONNS_AUTO : conf->conn_max;
 	net->lock_max = verbs_lock_limit();
 	rc = ip_choose(conf->interface, conf->toward, &net->addr, interface);
+	if (rc == 0)
+		rc = tos_choose(net);
 	if (rc == 0)
 		rc = lib_load(&net->lib);
 	if (rc == 0)

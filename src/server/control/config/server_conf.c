@@ -233,17 +233,17 @@ check_auth_key(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 {
 	const struct conf_engine *e = &conf->engines[idx];
 	bool shared = e->fabric_auth_key == conf->fabric_auth_key;
-	uint8_t parsed[NET_AUTH_KEY_MAX];
 	char own[KEY_LEN];
 	const char *key = shared ? "fabric_auth_key" : engine_key(own, idx, "fabric_auth_key");
-	int len;
+	int rc;
 
 	if (e->fabric_auth_key == NULL)
 		return 0;
-	len = net_auth_key_parse(e->provider, e->fabric_auth_key, parsed);
-	if (len < 0)
-		return conf_bad(err, conf->file, key, "it must be two numbers, SERVICE_ID:VNI");
-	if (len == 0 && (!shared || idx == 0))
+	rc = net_auth_key_check(e->provider, e->fabric_auth_key);
+	if (rc == -DER_INVAL)
+		return conf_bad(err, conf->file, key,
+				"it must be two numbers or three, SERVICE_ID:VNI[:INDEX]");
+	if (rc != 0 && (!shared || idx == 0))
 		conf_warn(conf->file, key, "it has an effect only with provider ofi+cxi");
 	return 0;
 }
