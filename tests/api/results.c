@@ -149,6 +149,28 @@ result_small_chunks(void **state)
 	small_chunks(100);
 }
 
+/* Together they exceed a message. */
+static void
+long_attributes(size_t bytes)
+{
+	static char given[3][(32 << 10) + 1], got[3][sizeof(given[0])];
+	const char *names[] = {"x", "y", "z"};
+	const void *values[] = {given[0], given[1], given[2]};
+	void *buffers[] = {got[0], got[1], got[2]};
+	size_t sizes[] = {bytes, bytes, sizeof(given[0])}, size;
+
+	for (int i = 0; i < 3; i++)
+		memset(given[i], 'x' + i, bytes);
+	assert_int_equal(daos_pool_set_attr(scene.poh, 3, names, values, sizes, NULL), -DER_INVAL);
+	ok(daos_pool_list_attr(scene.poh, NULL, &size, NULL));
+	assert_int_equal(size, 0);
+	sizes[2] = bytes;
+	ok(daos_pool_set_attr(scene.poh, 3, names, values, sizes, NULL));
+	ok(daos_pool_get_attr(scene.poh, 3, names, buffers, sizes, NULL));
+	assert_memory_equal(got, given, sizeof(given));
+	ok(daos_pool_del_attr(scene.poh, 3, names, NULL));
+}
+
 void
 result_attributes(void **state)
 {
@@ -172,6 +194,9 @@ result_attributes(void **state)
 	ok(daos_pool_del_attr(scene.poh, 2, some, NULL));
 	ok(daos_pool_list_attr(scene.poh, NULL, &size, NULL));
 	assert_int_equal(size, 0);
+	for (size_t bytes = 16100; bytes < 16400; bytes += 20) /* around the limit of a message */
+		long_attributes(bytes);
+	long_attributes(32 << 10);
 }
 
 static uint64_t

@@ -450,6 +450,28 @@ test_relink(void **state)
 	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }
 
+static void
+test_failed_open(void **state)
+{
+	const int anew = O_RDWR | O_CREAT | O_EXCL;
+	dfs_obj_t *file, *first;
+	daos_handle_t coh;
+	dfs_t *dfs;
+
+	assert_int_equal(dfs_cont_create_with_label(poh, "failed", NULL, NULL, &coh, &dfs), 0);
+	assert_int_equal(dfs_open(dfs, NULL, "f", S_IFREG | 0644, anew, 0, 0, NULL, &file), 0);
+	first = file;
+	assert_int_equal(dfs_open(dfs, NULL, "f", S_IFREG | 0644, anew, 0, 0, NULL, &file), EEXIST);
+	assert_ptr_equal(file, first);
+	assert_int_equal(dfs_release(file), 0);
+	assert_int_equal(dfs_open(dfs, NULL, "g", S_IFREG, O_RDWR, 0, 0, NULL, &file), ENOENT);
+	assert_null(file);
+	assert_int_equal(dfs_release(file), EINVAL);
+	assert_int_equal(dfs_release(first), EINVAL);
+	assert_int_equal(dfs_umount(dfs), 0);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -457,7 +479,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_power),         cmocka_unit_test(test_snapshot),
 	    cmocka_unit_test(test_lossy),         cmocka_unit_test(test_hints),
 	    cmocka_unit_test(test_destroy_event), cmocka_unit_test(test_size_in_callback),
-	    cmocka_unit_test(test_relink),
+	    cmocka_unit_test(test_failed_open),   cmocka_unit_test(test_relink),
 	};
 
 	if (argc > 1)

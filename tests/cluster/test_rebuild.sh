@@ -235,7 +235,8 @@ drain_and_extend() { # data moves under verifying writers, with or without redun
 	dmg pool extend moving --ranks=7-8 --wait | grep 'Rebuild done, [1-9][0-9]* objs'
 	dmg pool rebuild stop moving
 	dmg pool drain moving --ranks=2
-	shows moving 'Rebuild stopped'
+	shows moving 'Rebuild stopped (state=idle, status=-2027)'
+	daos pool query moving | grep 'Rebuild stopped'
 	dmg pool query-targets moving --rank=2 | grep 'state drain'
 	dmg pool rebuild start moving --wait
 	dmg pool query-targets moving --rank=2 | grep 'state down_out'

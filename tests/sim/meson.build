@@ -17,6 +17,9 @@ test('sim_away',
 test('sim_disks',
   executable('test_sim_disks', 'scenarios/test_disks.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_pool_query',
+  executable('test_sim_pool_query', 'scenarios/test_pool_query.c', dependencies: [sim_cluster_dep, gurt_dep]),
+  env: unperturbed, suite: 'sim', timeout: 300)
 test('sim_devices',
   executable('test_sim_devices', 'scenarios/test_devices.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)

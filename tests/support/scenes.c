@@ -94,6 +94,10 @@ scene_pool(void **state)
 	assert_true(info.pi_space.ps_space.s_free[DAOS_MEDIA_SCM] > 0);
 	assert_true(info.pi_space.ps_space.s_free[DAOS_MEDIA_SCM] <=
 		    info.pi_space.ps_space.s_total[DAOS_MEDIA_SCM]);
+	assert_int_equal(ranks->rl_nr, 0);
+	d_rank_list_free(ranks);
+	info.pi_bits = DPI_ENGINES_ENABLED;
+	assert_int_equal(daos_pool_query(scene.poh, &ranks, &info, NULL, NULL), 0);
 	assert_true(ranks->rl_nr > 0);
 	d_rank_list_free(ranks);
 	/* containers are open */

@@ -86,7 +86,8 @@ info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enable
 	json_object_set_new(
 	    o, "rebuild",
 	    json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b,s:I,s:I}", "status", (json_int_t)rs->rs_errno,
-		      "state", rebuild_word(rs), "derived_state", rebuild_word(rs), "objects",
+		      "state", rebuild_word(rs), "derived_state",
+		      rs->rs_errno == -DER_OP_CANCELED ? "stopped" : rebuild_word(rs), "objects",
 		      (json_int_t)rs->rs_obj_nr, "records", (json_int_t)rs->rs_rec_nr,
 		      "total_objects", (json_int_t)rs->rs_toberb_obj_nr, "degraded",
 		      (rs->rs_flags & DAOS_RSF_DEGRADED) != 0, "bytes", (json_int_t)rs->rs_size,

@@ -47,7 +47,7 @@ rebuild_look(struct cli *cli, const char *pool, bool print)
 	if (print || rc == 0)
 		pool_rebuild_print(cli_out(cli), rebuild);
 	fflush(cli_out(cli));
-	if (status != 0)
+	if (strcmp(state, "failed") == 0)
 		rc = cli_fail(cli, status, "the rebuild of pool %s failed: %s(%d): %s", pool,
 			      err_name(status), status, err_text(status));
 	else if (strcmp(state, "stopped") == 0)

@@ -312,6 +312,8 @@ void acl_from_mode(void *acl, size_t len, mode_t mode);
 int open_flags_check(dfs_t *dfs, int flags);
 /* An object that only names the inode, whose reference it takes, also after an error. */
 int obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj);
+/* Is this the address of an object that is not released? It may be any address. */
+bool obj_is_live(const dfs_obj_t *obj);
 /* Count a regular file as open. body: its data as just read with e, or NULL. */
 int obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *body);
 /* obj_new() for an inode that was just read with e and open, and all that opening it means. With

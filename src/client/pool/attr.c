@@ -16,6 +16,12 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 
+enum {
+	VALUE_MAX = 32 << 10,              /* as in the management service */
+	ATTR_HEAD_BYTES = 11,              /* the most for the tags and lengths of one attribute */
+	PART_BYTES = RPC_INLINE_MAX - 256, /* the rest is for handles and the request's id */
+};
+
 /* The object of the handle, pinned while the operation lasts. */
 struct attr_target {
 	struct client *client;
@@ -199,6 +205,40 @@ attr_get_op(struct op *op, void *arg)
 	return rc;
 }
 
+/* How many of the first nr attributes fit into a request. One always does. */
+static int
+fitting_nr(const struct attr_args *args, int nr)
+{
+	size_t bytes = 0;
+
+	for (int i = 0; i < nr; i++) {
+		bytes += ATTR_HEAD_BYTES + strlen(args->names[i]) + args->sizes[i];
+		if (bytes > PART_BYTES)
+			return i;
+	}
+	return nr;
+}
+
+/* Attributes that do not fit into one request are set in several, in their order. */
+static int co_fn
+set_in_parts(struct op *op, const struct attr_args *args)
+{
+	struct attr_args part = *args;
+
+	for (int left = args->nr; left > 0; left -= part.nr) {
+		int rc;
+
+		part.nr = fitting_nr(&part, left);
+		rc = attr_call(op, &part, OPC_MS_POOL_ATTR_SET, OPC_MS_CONT_ATTR_SET, NULL);
+		if (rc != 0)
+			return rc;
+		part.names += part.nr;
+		part.values += part.nr;
+		part.sizes += part.nr;
+	}
+	return 0;
+}
+
 int co_fn
 attr_set_op(struct op *op, void *arg)
 {
@@ -208,11 +248,11 @@ attr_set_op(struct op *op, void *arg)
 	if (rc == 0 && (args->values == NULL || args->sizes == NULL))
 		rc = -DER_INVAL;
 	for (i = 0; rc == 0 && i < args->nr; i++)
-		if (args->values[i] == NULL || args->sizes[i] == 0)
+		if (args->values[i] == NULL || args->sizes[i] == 0 || args->sizes[i] > VALUE_MAX)
 			rc = -DER_INVAL;
 	if (rc != 0)
 		return rc;
-	return attr_call(op, args, OPC_MS_POOL_ATTR_SET, OPC_MS_CONT_ATTR_SET, NULL);
+	return set_in_parts(op, args);
 }
 
 int co_fn

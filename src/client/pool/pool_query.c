@@ -63,6 +63,10 @@ info_from_rep(struct pool *pool, const Mgmt__PoolQueryRep *rep, daos_pool_info_t
 		rs->rs_version = info->pi_map_ver;
 		rs->rs_state = (int32_t)rep->rebuild_state;
 		rs->rs_errno = rep->rebuild_status;
+		if (rep->rebuild_stopped && rs->rs_state == DRS_IN_PROGRESS) {
+			rs->rs_state = DRS_NOT_STARTED;
+			rs->rs_errno = -DER_OP_CANCELED;
+		}
 		rs->rs_toberb_obj_nr = rep->rebuild_objs;
 		rs->rs_obj_nr = rep->rebuild_objs;
 		rs->rs_rec_nr = rep->rebuild_recs;
@@ -73,18 +77,18 @@ info_from_rep(struct pool *pool, const Mgmt__PoolQueryRep *rep, daos_pool_info_t
 	}
 }
 
-/* The list of ranks that the bits ask for: by default those in service. */
+/* The list of ranks that the bits ask for: by default those with a disabled target. */
 static int
 ranks_from_rep(const Mgmt__PoolQueryRep *rep, uint64_t bits, d_rank_list_t **ret_ranks)
 {
-	const uint32_t *ranks = rep->enabled_ranks;
-	size_t i, nr = rep->n_enabled_ranks;
+	const uint32_t *ranks = rep->disabled_ranks;
+	size_t i, nr = rep->n_disabled_ranks;
 	d_rank_list_t *list;
 
-	if (!(bits & DPI_ENGINES_ENABLED) && (bits & DPI_ENGINES_DISABLED)) {
-		ranks = rep->disabled_ranks;
-		nr = rep->n_disabled_ranks;
-	} else if (!(bits & DPI_ENGINES_ENABLED) && (bits & DPI_ENGINES_DEAD)) {
+	if (bits & DPI_ENGINES_ENABLED) {
+		ranks = rep->enabled_ranks;
+		nr = rep->n_enabled_ranks;
+	} else if (!(bits & DPI_ENGINES_DISABLED) && (bits & DPI_ENGINES_DEAD)) {
 		ranks = rep->dead_ranks;
 		nr = rep->n_dead_ranks;
 	}
@@ -133,8 +137,8 @@ query_within(struct op *op, struct pool *pool, uint32_t max_age_ms, d_rank_list_
 	req.pool = pool->uuid_str;
 	req.pool_handle = msg_uuid(pool->handle);
 	req.mask = bits;
-	if (ranks != NULL && (bits & (DPI_ENGINES_DISABLED | DPI_ENGINES_DEAD)) == 0)
-		req.mask |= DPI_ENGINES_ENABLED;
+	if (ranks != NULL && (bits & (DPI_ENGINES_ENABLED | DPI_ENGINES_DEAD)) == 0)
+		req.mask |= DPI_ENGINES_DISABLED;
 	if ((!pool->from_global && max_age_ms == 0) || !pool_relay(op, pool, &r, max_age_ms, NULL))
 		rc = pool_request(op, pool, &r);
 	if (rc != 0)

@@ -8,6 +8,8 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
+#include "base/htable.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/share/opens.h"
 
@@ -74,21 +76,56 @@ open_flags_check(dfs_t *dfs, int flags)
 	return 0;
 }
 
+/*
+ * The objects that are not released, by address, under DFS_LOCK_INODES. DAOS survives the release
+ * of an object that was released before, and programs do that after an open has failed.
+ */
+static struct htable live_objs = {.buckets = &live_objs.one};
+
+struct live_obj {
+	struct hnode node;
+	dfs_obj_t obj;
+};
+
+static struct live_obj *
+live_find_locked(const dfs_obj_t *obj)
+{
+	struct hnode *n = htable_first(&live_objs, hash_u64((uintptr_t)obj));
+
+	while (n != NULL && &((struct live_obj *)n)->obj != obj)
+		n = htable_next(n);
+	return (struct live_obj *)n;
+}
+
+bool
+obj_is_live(const dfs_obj_t *obj)
+{
+	bool found;
+
+	dfs_lock(DFS_LOCK_INODES);
+	found = live_find_locked(obj) != NULL;
+	dfs_unlock(DFS_LOCK_INODES);
+	return found;
+}
+
 int
 obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj)
 {
-	dfs_obj_t *obj = malloc(sizeof(*obj));
+	struct live_obj *live = malloc(sizeof(*live));
 
-	if (obj == NULL) {
+	if (live == NULL) {
 		inode_put(dfs, inode);
 		return ENOMEM;
 	}
-	*obj = (dfs_obj_t){.dfs = dfs,
-			   .inode = inode,
-			   .oid = inode->oid,
-			   .mode = inode_entry(inode).mode,
-			   .flags = flags};
-	*ret_obj = obj;
+	live->obj = (dfs_obj_t){.dfs = dfs,
+				.inode = inode,
+				.oid = inode->oid,
+				.mode = inode_entry(inode).mode,
+				.flags = flags};
+	dfs_lock(DFS_LOCK_INODES);
+	htable_insert(&live_objs, &live->node, hash_u64((uintptr_t)&live->obj));
+	dfs_unlock(DFS_LOCK_INODES);
+	*ret_obj = &live->obj;
 	return 0;
 }
 
@@ -112,12 +149,21 @@ obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *b
 int
 dfs_release(dfs_obj_t *obj)
 {
+	struct live_obj *live;
+
 	if (obj == NULL)
+		return EINVAL;
+	dfs_lock(DFS_LOCK_INODES);
+	live = live_find_locked(obj);
+	if (live != NULL)
+		htable_remove(&live_objs, &live->node);
+	dfs_unlock(DFS_LOCK_INODES);
+	if (live == NULL)
 		return EINVAL;
 	if (obj->is_open)
 		file_leave(obj->dfs, obj->inode, obj->is_user);
 	inode_put(obj->dfs, obj->inode);
-	free(obj);
+	free(live);
 	return 0;
 }
 

@@ -387,14 +387,12 @@ own_identity(const dfs_t *dfs)
 				  .umask = dfs != NULL && dfs->checks ? caller_umask() : 0};
 }
 
-int
-dfs_open(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
-	 daos_oclass_id_t cid, daos_size_t chunk_size, const char *value, dfs_obj_t **obj)
+static int
+open_or_create(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
+	       daos_oclass_id_t cid, daos_size_t chunk_size, const char *value, dfs_obj_t **obj)
 {
 	int rc;
 
-	if (dfs == NULL || obj == NULL)
-		return EINVAL;
 	rc = name_check(name, NULL);
 	if (rc == 0)
 		rc = open_flags_check(dfs, flags);
@@ -424,6 +422,23 @@ dfs_open(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags
 		if (rc != ENOENT || (flags & O_CREAT) == 0)
 			return rc;
 	}
+}
+
+int
+dfs_open(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode, int flags,
+	 daos_oclass_id_t cid, daos_size_t chunk_size, const char *value, dfs_obj_t **obj)
+{
+	dfs_obj_t *opened = NULL;
+	int rc;
+
+	if (dfs == NULL || obj == NULL)
+		return EINVAL;
+	rc = open_or_create(dfs, parent, name, mode, flags, cid, chunk_size, value, &opened);
+	if (rc == 0)
+		*obj = opened;
+	else if (!obj_is_live(*obj)) /* a program may go on with the object that it had there */
+		*obj = NULL;
+	return rc;
 }
 
 int

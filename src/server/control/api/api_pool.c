@@ -92,21 +92,23 @@ self_heal_json(const Mgmt__PoolQueryRep *rep)
 static json_t *
 rebuild_json(const Mgmt__PoolQueryRep *rep)
 {
-	const char *word = rep->rebuild_state == DRS_IN_PROGRESS ? "busy"
-			   : rep->rebuild_state == DRS_COMPLETED ? "done"
-								 : "idle";
+	bool halted = rep->rebuild_stopped && rep->rebuild_state == DRS_IN_PROGRESS;
+	int status = halted ? -DER_OP_CANCELED : rep->rebuild_status;
+	const char *word = halted                                  ? "idle"
+			   : rep->rebuild_state == DRS_IN_PROGRESS ? "busy"
+			   : rep->rebuild_state == DRS_COMPLETED   ? "done"
+								   : "idle";
 	const char *derived = rep->rebuild_status != 0 ? "failed"
 			      : rep->rebuild_stopped   ? "stopped"
 						       : word;
 
-	return json_pack("{s:I,s:s,s:s,s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:o}", "status",
-			 (json_int_t)rep->rebuild_status, "state", word, "derived_state", derived,
-			 "objects", (json_int_t)rep->rebuild_objs, "records",
-			 (json_int_t)rep->rebuild_recs, "total_objects", (json_int_t)0, "degraded",
-			 rep->degraded, "bytes", (json_int_t)rep->rebuild_bytes, "seconds",
-			 (json_int_t)rep->rebuild_seconds, "seconds_left",
-			 (json_int_t)rep->rebuild_seconds_left, "waits_for_ranks",
-			 ranks_json(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
+	return json_pack(
+	    "{s:I,s:s,s:s,s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:o}", "status", (json_int_t)status, "state",
+	    word, "derived_state", derived, "objects", (json_int_t)rep->rebuild_objs, "records",
+	    (json_int_t)rep->rebuild_recs, "total_objects", (json_int_t)0, "degraded",
+	    rep->degraded, "bytes", (json_int_t)rep->rebuild_bytes, "seconds",
+	    (json_int_t)rep->rebuild_seconds, "seconds_left", (json_int_t)rep->rebuild_seconds_left,
+	    "waits_for_ranks", ranks_json(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
 }
 
 static json_t *

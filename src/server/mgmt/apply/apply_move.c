@@ -25,12 +25,20 @@ replan(struct state *st, struct st_pool *pool)
 	state_move_plan(st, pool, false);
 }
 
+/* Record whether op, an enum targets_op, wants the set out of the layout. */
 static int
-retire(struct state *st, struct st_pool *pool, const struct target_set *set, bool yes)
+retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (target_set_has(set, &pool->targets[i]))
-			pool->targets[i].retire = yes;
+	bool yes = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
+	/* The snapshots of releases without that feature have no such field. */
+	bool excluded = op == TARGETS_EXCLUDE && (st->features & FEAT_LAST_COPIES) != 0;
+
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (!target_set_has(set, t))
+			continue;
+		t->retire = yes;
+		t->excluded = excluded;
+	}
 	if (yes)
 		state_map_count(st, pool, set);
 	replan(st, pool);
@@ -68,7 +76,7 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool f
 		if (force && t->former && t->recalled == 0 && target_set_has(set, t))
 			st_target_forget_copy(t);
 	}
-	return rc != 0 ? rc : retire(a->st, pool, set, true);
+	return rc != 0 ? rc : retire(a->st, pool, set, TARGETS_EXCLUDE);
 }
 
 static void
@@ -104,7 +112,7 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < set->rank_nr; i++)
 		if (!u32s_has(pool->ranks, pool->rank_nr, set->ranks[i]))
 			rank_add(pool, state_rank(st, set->ranks[i]));
-	return retire(st, pool, set, false);
+	return retire(st, pool, set, TARGETS_EXTEND);
 }
 
 /* Engines may format the shards that they cannot open; they ask again with the next settings. */
@@ -147,9 +155,8 @@ pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req
 	case TARGETS_EXCLUDE:
 		return exclude(a, pool, &set, req->force);
 	case TARGETS_DRAIN:
-		return retire(a->st, pool, &set, true);
 	case TARGETS_REINTEGRATE:
-		return retire(a->st, pool, &set, false);
+		return retire(a->st, pool, &set, req->op);
 	case TARGETS_EXTEND:
 		return extend(a->st, pool, &set);
 	case TARGETS_REPLACE:

@@ -433,6 +433,13 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 	return 0;
 }
 
+/* An excluded target that works is drained, but programs expect it to count as gone at once. */
+static bool
+is_excluded(const struct st_target *t)
+{
+	return t->retire && t->excluded;
+}
+
 /* Sums and extremes of what the targets say. */
 static void
 tier_add(Mgmt__TierSpace *tier, uint64_t total, uint64_t free_bytes, uint32_t nr)
@@ -501,7 +508,7 @@ space_fetch(void *arg, struct answer *answer)
 			const struct st_target *known =
 			    state_target(pool, answers[i].rank, t->index);
 
-			if (known == NULL || known->role != TGT_ROLE_IN)
+			if (known == NULL || known->role != TGT_ROLE_IN || is_excluded(known))
 				continue;
 			tier_add(&sum->scm, t->scm_total, t->scm_free, targets);
 			tier_add(&sum->nvme, t->nvme_total, t->nvme_free, targets);
@@ -578,7 +585,8 @@ svc_pool_rank_space(struct mgmt *mgmt, struct ms_req *req)
 static bool
 is_disabled(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN || (t->role != TGT_ROLE_IN && t->goal != TGT_ROLE_IN);
+	return t->state == TGT_ST_DOWN || is_excluded(t) ||
+	       (t->role != TGT_ROLE_IN && t->goal != TGT_ROLE_IN);
 }
 
 static int
@@ -589,6 +597,7 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	const struct st_target *missing = state_move_waits_for(pool);
 	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
 	bool busy = state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
+	bool resynced;
 
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
@@ -599,7 +608,10 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 				  u32s_has(rep->dead_ranks, (uint32_t)rep->n_dead_ranks, t->rank));
 	}
 	rep->degraded |= state_pool_incomplete(mgmt->st, pool);
-	rep->rebuild_state = pool->move.begin_ver != 0 ? DRS_COMPLETED : DRS_NOT_STARTED;
+	/* As in DAOS, a pool that is whole after a change of its map has completed a rebuild. */
+	resynced = pool->map_version > 1 && !rep->degraded;
+	rep->rebuild_state =
+	    pool->move.begin_ver != 0 || resynced ? DRS_COMPLETED : DRS_NOT_STARTED;
 	rep->rebuild_status = pool->move.status;
 	rep->rebuild_objs = done.obj_nr;
 	rep->rebuild_recs = done.rec_nr;
@@ -635,7 +647,8 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 		if (state_rank_is_removed(mgmt->st, t->rank))
 			continue;
 		rep->target_nr++;
-		rep->active_target_nr += t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN;
+		rep->active_target_nr +=
+		    t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN && !is_excluded(t);
 		rep->disabled_nr += is_disabled(t);
 	}
 	for (i = 0; i < pool->rank_nr; i++) {

@@ -167,6 +167,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].goal = pool->targets[i].goal;
 		t[i].leave = pool->targets[i].leave;
 		t[i].retire = pool->targets[i].retire;
+		t[i].excluded = pool->targets[i].excluded;
 		t[i].failed = pool->targets[i].failed;
 		t[i].blank = pool->targets[i].blank;
 		t[i].down_ms = pool->targets[i].down_ms;
@@ -581,6 +582,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .goal = m->targets[i]->goal,
 		    .leave = m->targets[i]->leave,
 		    .retire = m->targets[i]->retire,
+		    .excluded = m->targets[i]->excluded,
 		    .failed = m->targets[i]->failed,
 		    .blank = m->targets[i]->blank,
 		    .down_ms = m->targets[i]->down_ms,

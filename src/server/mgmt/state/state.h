@@ -151,10 +151,11 @@ struct st_target {
 	uint32_t in_seq;
 	uint32_t goal;
 	uint32_t
-	    leave;   /* away: not 0 when it is no longer waited for; the role that it is to get */
-	bool retire; /* an administrator wants it out of the layout */
-	bool failed; /* as in Mgmt.Target */
-	bool blank;  /* nothing that it stores counts, so its storage may be formatted */
+	    leave;     /* away: not 0 when it is no longer waited for; the role that it is to get */
+	bool retire;   /* an administrator wants it out of the layout */
+	bool excluded; /* by an exclusion, not a drain; only queries tell them apart */
+	bool failed;   /* as in Mgmt.Target */
+	bool blank;    /* nothing that it stores counts, so its storage may be formatted */
 	/* The rest is for the loss of other targets (state_cost.c), with FEAT_LAST_COPIES. */
 	uint64_t copy_to;  /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
 	bool reverted;     /* that storage is from the past */
