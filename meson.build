@@ -1,7 +1,7 @@
 project('daos', 'c',
   version: '4.0.0',
   license: 'Apache-2.0',
-  meson_version: '>= 1.0.0',
+  meson_version: '>= 0.61.0',
   default_options: [
     'c_std=gnu11',
     'warning_level=2',
@@ -22,48 +22,71 @@ foreach option, value : {'bindir': 'bin', 'libdir': 'lib64', 'datadir': 'share'}
   endif
 endforeach
 
-# Everything that is missing or too old is named at once: pkg-config name, oldest version, Debian package.
-needed = [
-  ['blkid', '2.32', 'libblkid-dev'],
-  ['expat', '2.4', 'libexpat1-dev'],
-  ['fuse3', '3.10', 'libfuse3-dev'],
-  ['gnutls', '3.7', 'libgnutls28-dev'],
-  ['hwloc', '2.2', 'libhwloc-dev'],
-  ['jansson', '2.14', 'libjansson-dev'],
-  ['libcrypto', '3.0', 'libssl-dev'],
-  ['libcurl', '7.76', 'libcurl4-openssl-dev'],
-  ['libfabric', '1.17', 'libfabric-dev'],
-  ['libibverbs', '1.1', 'libibverbs-dev'],
-  ['libisal', '2.30', 'libisal-dev'],
-  ['libmicrohttpd', '0.9.72', 'libmicrohttpd-dev'],
-  ['libprotobuf-c', '1.3', 'libprotobuf-c-dev'],
-  ['librdmacm', '1.1', 'librdmacm-dev'],
-  ['liburing', '2.3', 'liburing-dev'],
-  ['libxxhash', '0.8', 'libxxhash-dev'],
-  ['raft', '0.15', 'libraft-dev'],
-  ['uuid', '2.32', 'uuid-dev'],
-  ['yaml-0.1', '0.2', 'libyaml-dev'],
-]
-if get_option('python')
-  needed += [['python3', '3.11', 'python3-dev']]
-endif
-if get_option('tests')
-  needed += [['cmocka', '1.1', 'libcmocka-dev']]
-endif
+python_pc = get_option('python_version') == '' ? 'python3' : 'python-' + get_option('python_version')
+
+# The libraries by the option that needs them: pkg-config name, oldest version, Debian package, EL package.
+libraries = {
+  '': [
+    ['expat', '2.2', 'libexpat1-dev', 'expat-devel'],
+    ['fuse3', '3.10', 'libfuse3-dev', 'fuse3-devel'],
+    ['gnutls', '3.7', 'libgnutls28-dev', 'gnutls-devel'],
+    ['hwloc', '2.2', 'libhwloc-dev', 'hwloc-devel'],
+    ['jansson', '2.13', 'libjansson-dev', 'jansson-devel'],
+    ['libcrypto', '3.0', 'libssl-dev', 'openssl-devel'],
+    ['libcurl', '7.76', 'libcurl4-openssl-dev', 'libcurl-devel'],
+    ['libisal', '2.29', 'libisal-dev', 'isa-l-devel'],
+    ['libmicrohttpd', '0.9.72', 'libmicrohttpd-dev', 'libmicrohttpd-devel'],
+    ['libprotobuf-c', '1.3', 'libprotobuf-c-dev', 'protobuf-c-devel'],
+    ['libxxhash', '0.8', 'libxxhash-dev', 'xxhash-devel'],
+    ['uuid', '2.32', 'uuid-dev', 'libuuid-devel'],
+    ['yaml-0.1', '0.1.7', 'libyaml-dev', 'libyaml-devel'],
+  ],
+  'server': [
+    ['blkid', '2.32', 'libblkid-dev', 'libblkid-devel'],
+    ['liburing', '0.7', 'liburing-dev', 'liburing-devel'],
+    ['raft', '0.15', 'libraft-dev', 'raft-devel'],
+  ],
+  'python': [[python_pc, '3.9', 'python3-dev', 'python3-devel']],
+  'tests': [['cmocka', '1.1', 'libcmocka-dev', 'libcmocka-devel']],
+  'libfabric': [['libfabric', '1.15', 'libfabric-dev', 'libfabric-devel']],
+  'verbs': [
+    ['libibverbs', '1.8', 'libibverbs-dev', 'rdma-core-devel'],
+    ['librdmacm', '1.2', 'librdmacm-dev', 'rdma-core-devel'],
+  ],
+}
+# Everything that is missing or too old is named at once. A fabric that nobody asked for is left out instead.
 lacking = []
-foreach row : needed
-  library = dependency(row[0], required: false, method: 'pkg-config')
-  if not library.found()
-    lacking += '@0@ is missing (Debian package @1@)'.format(row[0], row[2])
-  elif library.version().version_compare('< ' + row[1])
-    lacking += '@0@ is @1@, but must be @2@ or newer'.format(row[0], library.version(), row[1])
+have = {}
+foreach option, rows : libraries
+  is_fabric = option in ['libfabric', 'verbs']
+  wanted = is_fabric ? not get_option(option).disabled() : option == '' or get_option(option)
+  faults = []
+  foreach row : wanted ? rows : []
+    found = dependency(row[0], required: false, method: 'pkg-config')
+    if not found.found()
+      faults += '@0@ is missing (package @1@ or @2@)'.format(row[0], row[2], row[3])
+    elif found.version() != 'unknown' and found.version().version_compare('< ' + row[1])
+      faults += '@0@ is @1@, but must be @2@ or newer'.format(row[0], found.version(), row[1])
+    endif
+  endforeach
+  have += {option: wanted and faults.length() == 0}
+  if option == ''
+    lacking += faults
+    continue
+  endif
+  summary(option, have[option] ? 'yes' : '; '.join(['no'] + faults), section: 'Optional parts')
+  if not is_fabric or get_option(option).enabled()
+    off = is_fabric ? 'disabled' : 'false'
+    foreach fault : faults
+      lacking += '@0@; -D@1@=@2@ does without it'.format(fault, option, off)
+    endforeach
   endif
 endforeach
 if not find_program('protoc-c', required: false).found()
-  lacking += 'protoc-c is missing (Debian package protobuf-c-compiler)'
+  lacking += 'protoc-c is missing (package protobuf-c-compiler)'
 endif
 if lacking.length() > 0
-  error('; '.join(lacking) + '. Install or update these and try again; see docs/install.md.')
+  error('\n  '.join(['install or update these and try again (see docs/install.md):'] + lacking))
 endif
 
 # The release of DAOS whose interfaces and commands the product has. Programs and build systems test this number.
@@ -96,7 +119,7 @@ endif
 # gcc clears and copies structs from about 80 bytes on with "rep stos" and "rep movs", which take 35 cycles to start and hold up
 # the reads that follow. Requests and their descriptors are such structs. Tuned for a newer processor it uses plain stores up to
 # 256 bytes; the code still runs on every x86-64.
-if cc.has_argument('-mstringop-strategy=libcall')
+if cc.has_multi_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall')
   add_project_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall', language: 'c')
 endif
 
@@ -127,7 +150,7 @@ subdir('include')
 subdir('src')
 subdir('docs/man')
 subdir('examples')
-if get_option('tests')
+if get_option('tests') and get_option('server')
   subdir('tests')
   subdir('bench')
 endif

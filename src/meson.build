@@ -13,7 +13,7 @@ modules = [
   'cli',
 ]
 foreach m : modules
-  if fs.exists(m / 'meson.build')
+  if m != 'store' or have['server']
     subdir(m)
   endif
 endforeach

@@ -5,7 +5,9 @@ subdir('acl')
 subdir('dmg')
 subdir('metrics')
 subdir('scripts')
-subdir('local')
+if have['server']
+  subdir('local')
+endif
 subdir('site')
 if is_variable('libdaos_dep') and is_variable('libdfs_dep')
   subdir('daos')

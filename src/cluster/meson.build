@@ -1,5 +1,5 @@
-foreach m : ['map', 'ec', 'raft', 'rdb']
-  if fs.exists(m / 'meson.build')
-    subdir(m)
-  endif
-endforeach
+subdir('map')
+if have['server']
+  subdir('raft')
+  subdir('rdb')
+endif

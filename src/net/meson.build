@@ -1,24 +1,15 @@
-# Loaded when first used (see fabric/ofi_provider.c): only its headers are needed here.
-libfabric_dep = dependency('libfabric', version: '>= 1.17').partial_dependency(
-  compile_args: true, includes: true)
-# Likewise (fabric/tls_handshake.c).
+# GnuTLS, libfabric and rdma-core are loaded when first used, so only their headers are needed here.
 gnutls_headers_dep = dependency('gnutls').partial_dependency(compile_args: true, includes: true)
 openssl_crypto_dep = dependency('libcrypto')
 dl_dep = cc.find_library('dl', required: false)
-# fabric/verbs loads these two when it needs them.
-cc.has_header('infiniband/verbs.h', required: true)
-cc.has_header('rdma/rdma_cma.h', required: true)
 
 net_src = files(
+  'fabric/absent.c',
   'fabric/cxi_key.c',
   'fabric/fabric.c',
-  'fabric/fabric_ofi.c',
   'fabric/fabric_sim.c',
   'fabric/fabric_tcp.c',
   'fabric/ip.c',
-  'fabric/ofi_address.c',
-  'fabric/ofi_cxi.c',
-  'fabric/ofi_provider.c',
   'fabric/tcp_bound.c',
   'fabric/tcp_conn.c',
   'fabric/tcp_identity.c',
@@ -31,14 +22,6 @@ net_src = files(
   'fabric/tcp_tx.c',
   'fabric/tls_handshake.c',
   'fabric/tls_record.c',
-  'fabric/verbs/verbs_conn.c',
-  'fabric/verbs/verbs_ep.c',
-  'fabric/verbs/verbs_events.c',
-  'fabric/verbs/verbs_io.c',
-  'fabric/verbs/verbs_mem.c',
-  'fabric/verbs/verbs_net.c',
-  'fabric/verbs/verbs_peer.c',
-  'fabric/verbs/verbs_wire.c',
   'rpc/key.c',
   'rpc/rpc_bulk.c',
   'rpc/rpc_call.c',
@@ -49,9 +32,38 @@ net_src = files(
   'rpc/rpc_trust.c',
   'rpc/wire.c',
 )
+libfabric_dep = disabler()
+verbs_dep = disabler()
+fabric_deps = []
+if have['libfabric']
+  libfabric_dep = dependency('libfabric').partial_dependency(compile_args: true, includes: true)
+  fabric_deps += libfabric_dep
+  net_src += files(
+    'fabric/fabric_ofi.c',
+    'fabric/ofi_address.c',
+    'fabric/ofi_cxi.c',
+    'fabric/ofi_provider.c',
+  )
+endif
+if have['verbs']
+  verbs_dep = dependency('librdmacm').partial_dependency(compile_args: true, includes: true)
+  fabric_deps += verbs_dep
+  net_src += files(
+    'fabric/verbs/verbs_conn.c',
+    'fabric/verbs/verbs_ep.c',
+    'fabric/verbs/verbs_events.c',
+    'fabric/verbs/verbs_io.c',
+    'fabric/verbs/verbs_mem.c',
+    'fabric/verbs/verbs_net.c',
+    'fabric/verbs/verbs_peer.c',
+    'fabric/verbs/verbs_wire.c',
+  )
+endif
+configure_file(output: 'fabrics_built.h',
+  configuration: {'HAVE_LIBFABRIC': have['libfabric'].to_int(), 'HAVE_VERBS': have['verbs'].to_int()})
 net_lib = static_library('net', net_src,
   include_directories: inc,
-  dependencies: [runtime_dep, libfabric_dep, gnutls_headers_dep, openssl_crypto_dep],
+  dependencies: [runtime_dep, fabric_deps, gnutls_headers_dep, openssl_crypto_dep],
   pic: true)
 net_dep = declare_dependency(
   link_with: net_lib,
@@ -98,7 +110,9 @@ test_rpc_fabric = executable('test_rpc_fabric', 'rpc/test_rpc_fabric.c',
   dependencies: [net_dep, cmocka_dep])
 test('rpc_local', test_rpc_fabric, suite: 'net', timeout: 120)
 test('rpc_tcp', test_rpc_fabric, env: ['TEST_NO_LOCAL=1'], suite: 'net', timeout: 120)
-test('rpc_libfabric', test_rpc_fabric, env: ['TEST_PROVIDER=net'], suite: 'net', timeout: 120)
+if have['libfabric']
+  test('rpc_libfabric', test_rpc_fabric, env: ['TEST_PROVIDER=net'], suite: 'net', timeout: 120)
+endif
 test('fabric_cxi',
   executable('test_cxi', 'fabric/test_cxi.c', link_args: '-Wl,--wrap=dlopen', export_dynamic: true,
     dependencies: [net_dep, libfabric_dep, cmocka_dep]),
@@ -106,5 +120,5 @@ test('fabric_cxi',
 
 # Without an adapter it tests only the codec. tests/vm runs the rest.
 test('fabric_verbs',
-  executable('test_verbs', 'fabric/verbs/test_verbs.c', dependencies: [net_dep, cmocka_dep]),
+  executable('test_verbs', 'fabric/verbs/test_verbs.c', dependencies: [net_dep, verbs_dep, cmocka_dep]),
   suite: 'net')

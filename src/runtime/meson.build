@@ -1,4 +1,3 @@
-uring_dep = dependency('liburing')
 threads_dep = dependency('threads')
 
 runtime_src = files(
@@ -11,9 +10,16 @@ runtime_src = files(
   'sim.c',
   'system_clock.c',
   'timer.c',
-  'uring.c',
   'xs.c',
 )
+# Only the store uses io_uring.
+uring_dep = []
+uring_tests = []
+if have['server']
+  uring_dep = dependency('liburing')
+  uring_tests = ['sim', 'uring']
+  runtime_src += files('uring.c')
+endif
 runtime_lib = static_library('runtime', runtime_src,
   include_directories: inc,
   dependencies: [base_dep, uring_dep, threads_dep],
@@ -23,7 +29,7 @@ runtime_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, uring_dep, threads_dep])
 
-foreach t : ['answers', 'co', 'co_share', 'io_thread', 'mail_model', 'sim', 'uring', 'xs']
+foreach t : ['answers', 'co', 'co_share', 'io_thread', 'mail_model', 'xs'] + uring_tests
   test(t,
     executable('test_' + t, 'test_' + t + '.c',
       dependencies: [runtime_dep, cmocka_dep]),

@@ -115,15 +115,18 @@ ring_init(struct xs *xs, struct io_uring *ring, struct io_uring_params *params)
 	    .flags = IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP,
 	    .cq_entries = CQ_ENTRIES,
 	};
-	int rc;
 
+#ifdef IORING_SETUP_TASKRUN_FLAG /* liburing before 2.2 would not look at the flag */
 	if (xs->threaded) {
+		int rc;
+
 		*params = base;
 		params->flags |= IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG;
 		rc = io_uring_queue_init_params(SQ_ENTRIES, ring, params);
 		if (rc != -EINVAL) /* kernels before 5.19 do not know them */
 			return rc;
 	}
+#endif
 	*params = base;
 	return io_uring_queue_init_params(SQ_ENTRIES, ring, params);
 }
@@ -167,13 +170,11 @@ uring_create(struct xs *xs, struct uring **ret_uring)
 	return 0;
 }
 
-void
+static void
 uring_destroy(struct xs *xs)
 {
 	struct uring *u = xs->uring;
 
-	if (u == NULL)
-		return;
 	xs->uring = NULL;
 	xs_hook_del(xs, &u->hook);
 	xs_source_del(xs, &u->source);
@@ -198,9 +199,11 @@ is_turned_off(void)
 static int
 uring_get(struct xs *xs, struct uring **ret_uring)
 {
-	if (xs->uring == NULL && !xs->uring_refused)
+	if (xs->uring == NULL && !xs->uring_refused) {
+		xs->uring_destroy = uring_destroy;
 		xs->uring_refused =
 		    xs->sim != NULL || is_turned_off() || uring_create(xs, &xs->uring) != 0;
+	}
 	if (xs->uring == NULL)
 		return -DER_NOSYS;
 	assert(xs->uring->fork_gen == fork_gen());

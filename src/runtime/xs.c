@@ -128,7 +128,8 @@ static void
 xs_drop_own(struct xs *xs)
 {
 	assert(!xs->in_turn);
-	uring_destroy(xs);
+	if (xs->uring != NULL)
+		xs->uring_destroy(xs);
 	io_threads_end(xs);
 	co_drop_unstarted(xs);
 	if (xs->live_nr != 0)
@@ -151,8 +152,8 @@ xs_destroy(struct xs *xs)
 	 * turns: a child leaves their memory as it is. */
 	if (!xs_is_stale(xs))
 		xs_drop_own(xs);
-	else if (!xs->in_turn)
-		uring_destroy(xs);
+	else if (!xs->in_turn && xs->uring != NULL)
+		xs->uring_destroy(xs);
 	if (xs->sim != NULL)
 		sim_xs_detach(xs->sim, xs);
 	if (xs->epoll_fd >= 0)

@@ -113,6 +113,8 @@ struct xs {
 	size_t stack_bytes;
 
 	struct uring *uring; /* NULL until first used */
+	/* Set with it, so that a program without file I/O links no liburing. */
+	void (*uring_destroy)(struct xs *xs);
 	bool uring_refused;
 	struct io_threads io;
 
@@ -170,9 +172,6 @@ bool xs_has_work(struct xs *xs);
 
 /* io_thread.c */
 void io_threads_end(struct xs *xs);
-
-/* uring.c */
-void uring_destroy(struct xs *xs);
 
 /* sim.c: what the loop asks the simulator to do. */
 void sim_xs_attach(struct sim *sim, struct xs *xs);

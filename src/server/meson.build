@@ -1,6 +1,6 @@
 foreach m : ['mgmt', 'pool', 'cont', 'quota', 'rebuild', 'dtx', 'ec', 'object', 'engine', 'topo', 'control', 'agent',
     'vos_dump']
-  if fs.exists(m / 'meson.build')
+  if have['server'] or m in ['topo', 'agent']
     subdir(m)
   endif
 endforeach

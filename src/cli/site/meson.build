@@ -1,13 +1,18 @@
 # Nothing here goes into /etc or the directories of systemd, so that installing again overwrites nothing that a site has edited.
-install_data('daos_server.yml', 'daos_agent.yml', 'daos_control.yml', 'daos_s3.conf', install_dir: 'share/daos/config', install_mode: 'rw-r--r--')
-foreach unit : ['daos_server.service', 'daos_agent.service', 'daos_s3.service']
+server = have['server'] ? ['daos_server'] : []
+if have['server']
+  install_data('daos_server.yml', install_dir: 'share/daos/config', install_mode: 'rw-r--r--')
+endif
+install_data('daos_agent.yml', 'daos_control.yml', 'daos_s3.conf', install_dir: 'share/daos/config', install_mode: 'rw-r--r--')
+foreach daemon : server + ['daos_agent', 'daos_s3']
+  unit = daemon + '.service'
   configure_file(input: unit + '.in', output: unit, configuration: paths, install_dir: 'share/daos/systemd', install_mode: 'rw-r--r--')
 endforeach
-foreach daemon : ['daos_server', 'daos_agent']
+foreach daemon : server + ['daos_agent']
   install_data(daemon + '.logrotate', rename: daemon, install_dir: 'share/daos/logrotate', install_mode: 'rw-r--r--')
 endforeach
 
-foreach command : ['daos', 'dmg', 'daos_server', 'daos_agent', 'daos_s3', 'dfuse', 'daos-local']
+foreach command : ['daos', 'dmg', 'daos_agent', 'daos_s3', 'dfuse'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
   install_data('completion.bash', rename: command, install_dir: 'share/bash-completion/completions', install_mode: 'rw-r--r--')
 endforeach
 

@@ -3,10 +3,12 @@ if not get_option('python')
   site_packages = ''
   subdir_done()
 endif
-python_dep = dependency('python3', method: 'pkg-config')
+python_dep = dependency(python_pc, method: 'pkg-config')
 site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-packages'
 
-shared_module('_native.abi3', 'native/module.c', 'native/files.c', 'native/kv.c', 'native/system.c',
+# native.h says which versions have the stable ABI.
+shared_module(python_dep.version().version_compare('>= 3.11') ? '_native.abi3' : '_native',
+  'native/module.c', 'native/files.c', 'native/kv.c', 'native/system.c',
   name_prefix: '',
   dependencies: [python_dep.partial_dependency(compile_args: true), libdfs_dep, libduns_dep],
   override_options: ['b_lundef=false'],

@@ -171,7 +171,7 @@ PyInit__native(void)
 	if (module == NULL)
 		return NULL;
 	der_error = PyErr_NewException("pydaos._native.DerError", NULL, NULL);
-	if (der_error == NULL || PyModule_AddObjectRef(module, "DerError", der_error) != 0 ||
+	if (der_error == NULL || PyObject_SetAttrString(module, "DerError", der_error) != 0 ||
 	    add_constants(module) != 0 || PyModule_AddFunctions(module, file_methods) != 0 ||
 	    PyModule_AddFunctions(module, kv_methods) != 0 ||
 	    PyModule_AddFunctions(module, system_methods) != 0)

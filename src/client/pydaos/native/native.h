@@ -5,12 +5,25 @@
 #ifndef PYDAOS_NATIVE_H
 #define PYDAOS_NATIVE_H
 
-/* One build serves every Python from 3.11 on. */
+#include <patchlevel.h>
+
+/* One build serves every Python from 3.11 on. Before that, the stable ABI has no buffers. */
+#if PY_VERSION_HEX >= 0x030b0000
 #define Py_LIMITED_API 0x030b0000
+#endif
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
 #include <daos.h>
+
+#if PY_VERSION_HEX < 0x030a0000
+static inline PyObject *
+Py_NewRef(PyObject *object)
+{
+	Py_INCREF(object);
+	return object;
+}
+#endif
 
 /* Runs the statement while other Python threads run. It must not touch a Python object. */
 #define WITHOUT_GIL(statement)                                                                     \

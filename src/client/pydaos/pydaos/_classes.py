@@ -1,4 +1,6 @@
 """Object classes by name."""
+from __future__ import annotations
+
 import enum
 
 from . import _native

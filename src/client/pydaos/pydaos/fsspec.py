@@ -219,7 +219,10 @@ class DaosFileSystem(AbstractFileSystem):
     def _moves(self, source: Any, target: Any, recursive: bool) -> list[tuple[str, str]]:
         """The old and the new name of each file or directory to move."""
         if isinstance(target, (list, tuple)):
-            return [(self._name(old), self._name(new)) for old, new in zip(self._matches(source), target, strict=True)]
+            sources = list(self._matches(source))
+            if len(sources) != len(target):
+                raise ValueError(f"{len(sources)} sources cannot move to {len(target)} targets")
+            return [(self._name(old), self._name(new)) for old, new in zip(sources, target)]
         new = self._name(target)
         if isinstance(source, (list, tuple)):
             return [(old, f"{new}/{os.path.basename(old)}") for old in dict.fromkeys(map(self._name, self._matches(list(source))))]
