@@ -4,9 +4,9 @@
 #   ./check.sh                 a sample of every kind of test, as CI runs it (at most 15 minutes on two cores)
 #   ./check.sh --quick         the style checks and the unit tests (a minute or two on a warm build)
 #   ./check.sh --quick AREA    the tests of one area, such as store, client, sim, or mount
-#   ./check.sh --full          every test, also TSan, the static analyzer, fuzzing, mutants and a virtual machine
+#   ./check.sh --full          every test, also TSan, the static analyzer, fuzzing, mutants, a virtual machine and aarch64
 #   ./check.sh --long          every test with long soaks, all mutants and 20,000 seeds of the simulator (hours)
-#   ./check.sh --only PART     one part of the tier: style, lint, gcc, clang, asan, tsan, fuzz, mutants, system, vm, released, storms
+#   ./check.sh --only PART     one part of the tier: style, lint, gcc, clang, asan, tsan, fuzz, mutants, system, vm, arm, released, storms
 #
 # docs/testing.md says what each tier runs.
 set -uo pipefail
@@ -28,7 +28,7 @@ while [ $# -gt 0 ]; do
 	esac
 	shift
 done
-[[ $only =~ ^(|style|lint|gcc|clang|asan|tsan|fuzz|mutants|system|vm|released|storms)$ ]] || refuse "no part is called '$only' (--help shows them)"
+[[ $only =~ ^(|style|lint|gcc|clang|asan|tsan|fuzz|mutants|system|vm|arm|released|storms)$ ]] || refuse "no part is called '$only' (--help shows them)"
 [ -z "$only" ] || [ -z "$area" ] || refuse "an area and --only cannot be combined"
 long=0 full=0
 [ "$tier" != long ] || long=1 full=1
@@ -244,6 +244,11 @@ part_vm() {
 	say "vm: RDMA, NVMe drives and power cuts in a virtual machine"
 	results vm tests/vm/run.sh
 }
+part_arm() {
+	build gcc meson install --quiet || return
+	say "arm: a cross-build for aarch64, under QEMU"
+	results arm tests/arm/run.sh
+}
 part_released() { # programs and stored data of every release still work
 	local check=../shared/released/check
 	if [ -e $check ]; then
@@ -307,6 +312,7 @@ run_tier() {
 	if [ $full = 1 ]; then
 		part_tsan
 		part_vm
+		part_arm
 		step "sim: a seed's run, gcc and asan" same_run gcc asan
 	fi
 	if [ $long = 1 ]; then

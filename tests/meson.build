@@ -3,3 +3,4 @@ foreach m : ['support', 'client', 'sim', 'crash', 'soak', 'fuzz', 'cluster', 'ap
     subdir(m)
   endif
 endforeach
+subdir('arm')
