@@ -1,0 +1,88 @@
+# shellcheck shell=bash disable=SC2016
+# What the build demands, and a client that was built with the oldest tools against today's servers (docs/testing.md).
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+full_tests missing_libraries oldest_example_job oldest_python absent_fabric
+
+old=${DAOS_TEST_OLDEST:-/nonexistent} client=$work/client
+pool=oldest-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
+
+setup() {
+	[ -x "$old/bin/meson" ] || return 0
+	nice "$root/tests/install/build-oldest.sh" "$old" "$client"
+	qs --ranks 2 --size 2GiB --no-copy
+	dmg pool create --size 1GiB "$pool"
+	allow_users "$pool"
+	allow_users tank
+}
+
+missing_libraries() {
+	local dir line
+	mkdir pc
+	for dir in $(pkg-config --variable pc_path pkg-config | tr : ' '); do
+		[ ! -d "$dir" ] || find "$dir/" -name '*.pc' -exec cp -n {} pc \;
+	done
+	configure() { PKG_CONFIG_LIBDIR=$PWD/pc meson setup build "$root" "$@" | tee said; }
+	rm pc/{raft,blkid,liburing,cmocka,librdmacm}.pc
+	mv pc/jansson.pc .
+	sed -i 's/^Version:.*/Version: 1.11/' pc/{libfabric,python3}.pc
+
+	not configure -Dlibfabric=enabled -Dverbs=enabled
+	for line in 'jansson is missing \(.*\)$' {raft,blkid,liburing}' is missing .*; -Dserver=false' 'cmocka .*; -Dtests=false' \
+		'python3 is 1.11, but must be 3.9 or newer; -Dpython=false' 'libfabric is 1.11, .*; -Dlibfabric=disabled' \
+		'librdmacm is missing .*; -Dverbs=disabled'; do
+		grep -E "^  $line" said
+	done
+
+	mv jansson.pc pc
+	configure -Dserver=false -Dtests=false -Dpython=false
+	grep 'libfabric *: no; libfabric is 1.11' said
+	grep 'verbs *: no; librdmacm is missing' said
+	meson introspect build --installed | jq -r '.[]' >installed
+	grep bin/daos_agent installed
+	not grep -E 'daos_server|daos_engine|daos-local|vos_dump' installed
+}
+
+old_agent() { # starts the old client's agent, which ends with the test
+	[ -d "$client" ] || skip "DAOS_TEST_OLDEST does not name micromamba's environment of tools/packages-oldest.txt"
+	need_users
+	export DAOS_AGENT_DRPC_DIR
+	DAOS_AGENT_DRPC_DIR=$(mktemp -d "$work/agent.XXXXXX")
+	chmod 755 "$DAOS_AGENT_DRPC_DIR"
+	sed "/^telemetry/d; /^log_file/d; s|^runtime_dir:.*|runtime_dir: $DAOS_AGENT_DRPC_DIR|" "$work/sys/etc/daos_agent.yml" >agent.yml
+	"$client/bin/daos_agent" -o agent.yml start &
+	agent=$!
+	trap 'fusermount3 -uqz "$home1/files" || true; kill "$agent"; rm -rf --one-file-system "/tmp/$pool"' EXIT
+	eventually test -S "$DAOS_AGENT_DRPC_DIR/daos_agent.sock"
+}
+as_old() { as_user env -C "$home1" PATH="$client/bin:/usr/bin:/bin" "$@"; }
+
+oldest_example_job() {
+	old_agent
+	ldd "$client"/bin/{daos,dmg,dfuse,daos_agent,daos_s3} >libraries
+	grep "$old/lib/libfuse3" libraries
+	not grep -E 'libraft|libblkid|liburing|not found' libraries
+	as_old UCX_NET_DEVICES=lo HYDRA_IFACE=lo D_IL_REPORT=1 "$client/share/daos/examples/job.sh" "$pool" 2>&1 | tee job.out
+	grep '^Verified 4 files' job.out
+	[ "$(grep -cE '^\[write +\] +4$' job.out)" = 4 ]
+	"$client/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool list | grep "$pool"
+}
+
+oldest_python() { # the installed package, and then a wheel
+	old_agent
+	as_old daos container create --type=PYTHON tank dicts
+	as_old PYTHONPATH="$client/lib64/python3.9/site-packages" "$old/bin/python" "$helpers/python/dicts.py"
+
+	cp -r "$root/src/client/pydaos" source
+	CC=gcc DAOS_PREFIX=$client "$old/bin/python" -m pip install --no-index --no-build-isolation --target "$work/wheel" ./source
+	as_old daos container create --type=POSIX tank files
+	as_old mkdir files
+	as_old dfuse -m files --pool tank --cont files --disable-caching
+	as_old MOUNT="$home1/files" PYTHONPATH="$work/wheel" "$old/bin/python" "$helpers/python/files.py"
+}
+
+absent_fabric() { # that client has no verbs
+	old_agent
+	not as_old D_PROVIDER='ofi+verbs;ofi_rxm' daos pool query tank 2>&1 | tee said
+	grep 'built without verbs; build it with -Dverbs=enabled' said
+}
