@@ -20,14 +20,26 @@ NRANKS=${NRANKS:-4}
 records=262144 # for each rank: 4 MiB
 
 # Load the module. In your own script, name the directory: module use PREFIX/share/modulefiles
-# shellcheck source=/dev/null
-command -v module >/dev/null || . /usr/share/modules/init/bash || die "install the package environment-modules"
+for init in /usr/share/{modules,Modules,lmod/lmod}/init/bash; do
+	# shellcheck source=/dev/null
+	command -v module >/dev/null || [ ! -e "$init" ] || . "$init"
+done
+command -v module >/dev/null || die "install the package environment-modules"
 here=$(dirname "$(realpath "$0")")
 for dir in "$here/../../modulefiles" "$here/../out/share/modulefiles"; do # installed, or in the source tree
 	[ ! -d "$dir/daos" ] || module use "$(realpath "$dir")"
 done
 module load daos || die "cannot load the module daos; first run: module use PREFIX/share/modulefiles"
-command -v mpicc.mpich >/dev/null || die "install the packages mpich and libmpich-dev"
+
+# Debian gives MPICH's programs a suffix. EL and SLES give them a directory of their own.
+mpicc=mpicc.mpich mpiexec=mpiexec.mpich
+if ! command -v $mpicc >/dev/null; then
+	found=$(PATH=$PATH:/usr/lib64/mpich/bin:/usr/lib64/mpi/gcc/mpich/bin command -v mpichversion) ||
+		die "install MPICH: the packages mpich and libmpich-dev, or mpich-devel"
+	mpich=${found%/bin/*}
+	mpicc=$mpich/bin/mpicc mpiexec=$mpich/bin/mpiexec
+	export LD_LIBRARY_PATH=${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$mpich/lib64:$mpich/lib
+fi
 
 # With rd_fac:1 the files survive the loss of one server.
 if daos container query "$DAOS_POOL" "$DAOS_CONT" >/dev/null 2>&1; then
@@ -48,11 +60,11 @@ trap 'exit 1' INT TERM
 run=$(mktemp -d "/tmp/$DAOS_POOL/$DAOS_CONT/run.XXXXXX")
 
 # The program is stored in the container, where every node sees it.
-mpicc.mpich -O2 -o "$run/posix_io" "$DAOS_PREFIX/share/daos/examples/posix_io.c"
+"$mpicc" -O2 -o "$run/posix_io" "$DAOS_PREFIX/share/daos/examples/posix_io.c"
 
 # --env preloads the library into the ranks only.
 echo "Running $NRANKS ranks in $run"
-mpiexec.mpich -np "$NRANKS" --env LD_PRELOAD="$DAOS_PREFIX/lib64/libpil4dfs.so" "$run/posix_io" "$run" $records
+"$mpiexec" -np "$NRANKS" --env LD_PRELOAD="$DAOS_PREFIX/lib64/libpil4dfs.so" "$run/posix_io" "$run" $records
 
 # Read the files again, through the mount. Together they hold consecutive numbers.
 for ((rank = 0; rank < NRANKS; rank++)); do

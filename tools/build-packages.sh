@@ -1,20 +1,54 @@
 #!/usr/bin/env bash
-# Build the Debian packages of this tree into build/packages. It needs root only to install what the build needs.
+# Build the packages of this tree into build/packages. It needs root only to install what the build needs.
+#
+#   tools/build-packages.sh [--deb | --rpm] [--client]
+#
+#   --deb, --rpm   the format (default: --deb where dpkg is installed)
+#   --client       omit daos-server, and do without its libraries
 set -euo pipefail
-case ${1:-} in
-"") ;;
--h | --help) exec sed -n '2s/^# //p' "$0" ;;
-*) echo "ERROR: build-packages.sh takes no arguments" >&2; exit 1 ;;
-esac
-cd "$(dirname "$0")/.."
-command -v dpkg >/dev/null || { echo "ERROR: this system has no dpkg; docs/install.md describes meson install" >&2; exit 1; }
-tools/install-packages.sh --packaging
+die() { echo "ERROR: build-packages.sh: $1" >&2; exit 1; }
+has() { command -v "$1" >/dev/null; }
 
-# dpkg-buildpackage writes beside the source directory, so it gets a copy.
-source=build/packages/source
-rm -rf build/packages
-mkdir -p $source
-cp -a debian docs examples include src tests meson.build meson_options.txt $source
-(cd $source && dpkg-buildpackage --build=binary --no-sign)
+format="" client=""
+for word; do
+	case $word in
+	--deb | --rpm) [ -z "$format" ] || die "give only one of --deb and --rpm"; format=${word#--} ;;
+	--client) client=yes ;;
+	-h | --help) exec sed -n '2,7s/^# \{0,1\}//p' "$0" ;;
+	*) die "unknown option '$word' (--help shows them)" ;;
+	esac
+done
+if [ -z "$format" ]; then
+	if has dpkg; then format=deb; else format=rpm; fi
+fi
+cd "$(dirname "$0")/.."
+out=$PWD/build/packages
+work=$out/$format
+sources=(debian docs examples include rpm src tests tools meson.build meson_options.txt CHANGELOG.md LICENSE)
+
+build_deb() {
+	has dpkg || die "this system has no dpkg; try --rpm"
+	# dpkg-buildpackage writes beside the source directory, so it gets a copy.
+	cp -a "${sources[@]}" "$work"
+	(cd "$work" && dpkg-buildpackage --build=binary --no-sign ${client:+--build-profiles=pkg.daos.noserver})
+}
+
+build_rpm() {
+	local version options
+	has rpmbuild || die "rpmbuild is not installed; it is in the package rpm-build"
+	[[ $out != *[[:space:]%]* ]] || die "rpmbuild cannot work in '$out'; move the clone to a path without spaces or %"
+	version=$(sed -n "s/^  version: '\(.*\)',/\1/p" meson.build)
+	tar -czf "$work/daos-$version.tar.gz" --transform "s,^,daos-$version/,S" "${sources[@]}"
+	sed "s/@VERSION@/$version/" rpm/daos.spec.in >"$work/daos.spec"
+	options=(--define "_topdir $work" --define "_sourcedir $work" ${client:+--without server})
+	! has dpkg || options+=(--nodeps) # rpm does not know what dpkg has installed
+	rpmbuild -ba "${options[@]}" "$work/daos.spec"
+	mv "$work"/RPMS/*/*.rpm "$out"
+}
+
+! has dpkg || tools/install-packages.sh --packaging ${client:+--client}
+rm -rf "$work" "$out"/*."$format"
+mkdir -p "$work"
+"build_$format"
 echo "The packages:"
-ls build/packages/*.deb
+ls build/packages/*."$format"

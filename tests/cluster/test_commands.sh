@@ -214,6 +214,5 @@ versions() { # the first line and the field "version" stay those of DAOS, becaus
 	dmg system query -v | grep " $release .* 2.8.0"
 	[ "$(PKG_CONFIG_PATH=$prefix/share/pkgconfig pkg-config --modversion daos)" = 2.8.0 ]
 	[[ $(head -n 1 "$root/debian/changelog") = "daos ($release) "* ]]
-	grep -Fx "version = \"$release\"" "$root/src/client/pydaos/pyproject.toml"
 	grep "^## .*$release" "$root/CHANGELOG.md"
 }

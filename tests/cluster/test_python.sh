@@ -81,6 +81,6 @@ python_wheel() {
 import fsspec, importlib.metadata, pathlib, sys
 fsspec.filesystem("daos").ls("tank/files")
 assert pathlib.Path(sys.modules["pydaos"].__file__).is_relative_to(sys.prefix)
-assert importlib.metadata.version("pydaos") == sys.argv[1]' "$(cat "$prefix/lib64/daos/API_VERSION")"
+assert importlib.metadata.version("pydaos") == sys.argv[1]' "$(daos -j version | jq -r .response.release)"
 	as_user env OMP_NUM_THREADS=1 "$home1/venv/bin/python" "$helpers/python/torch_io.py" Training
 }

@@ -55,15 +55,16 @@ use_services() { # with the sample configuration, as docs/install.md describes i
 	systemctl reload daos_server daos_agent
 	test -f /etc/logrotate.d/daos_server -a -f /etc/logrotate.d/daos_agent
 	as_user daos container get-attr tank mine kept | grep yes
+	as_user env -C /home/user /usr/share/daos/examples/job.sh
 	systemctl stop daos_server daos_agent
 	[ "$(systemctl show --value -p Result daos_server daos_agent | xargs)" = "success success" ]
 	systemctl start daos_server daos_agent
 	as_user daos container get-attr tank mine kept | grep yes
 	trap - EXIT
 }
+stored() { find /var/lib/daos_server /etc/daos/certs /home/user/.local -type f -printf '%p %s %T@ %u\n' | sort; }
 remove_packages() {
 	local before
-	stored() { find /var/lib/daos_server /etc/daos/certs /home/user/.local -type f -printf '%p %s %T@ %u\n' | sort; }
 	before=$(stored)
 	grep -q engine0/scm/ <<<"$before"
 	apt-get purge -y -qq "${packages[@]}" >/tmp/apt.log 2>&1
@@ -75,6 +76,32 @@ find_data() {
 	daos-local start
 	cmp /etc/os-release /tmp/daos/tank/home/kept
 	daos-local remove
+}
+
+install_rpms() {
+	local libraries
+	mapfile -t libraries < <(grep -e '-dev$' /srv/packages.txt)
+	apt-get update -qq
+	install "${libraries[@]}" rpm fuse3 systemd environment-modules gcc make mpich libmpich-dev
+	# EL and SLES search these places by themselves.
+	echo /usr/lib64 >/etc/ld.so.conf.d/lib64.conf
+	echo /usr/lib64/python3.11/site-packages >/usr/lib/python3/dist-packages/lib64.pth
+	echo /usr/share/modulefiles >>/etc/environment-modules/modulespath
+	ln -sf ../proc/self/mounts /etc/mtab
+	rpm --install --nodeps /srv/*.rpm
+	id daos_server daos_agent daos_s3
+	systemd-analyze verify --man=no /usr/lib/systemd/system/daos_{server,agent,s3}.service
+}
+remove_rpms() {
+	local before
+	before=$(stored)
+	echo '# edited' >>/etc/daos/daos_server.yml
+	rpm --reinstall --nodeps /srv/*.rpm
+	grep -x '# edited' /etc/daos/daos_server.yml
+	rpm --erase "${packages[@]/%-dev/-devel}"
+	if find /usr -name '*daos*' -o -name 'libpil4dfs*' | grep .; then false; fi
+	[ "$(stored)" = "$before" ]
+	rpm --install --nodeps /srv/daos-{client,server}-*.rpm
 }
 
 # --- from a clone ---

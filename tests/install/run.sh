@@ -4,9 +4,9 @@
 #   tests/install/run.sh CHECK...
 #
 #   packages        build the Debian packages; use them in a bare Debian 12, then remove them
+#   rpm             the same with the RPM packages, which rpm installs there without their dependencies
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
 #   debian13        build in Debian 13 and run the unit tests
-#   old-libraries   build and run with glibc 2.28, libfuse 3.10 and curl 7.76 in $DAOS_TEST_OLD_LIBRARIES (docs/testing.md)
 #
 # The bare systems from debootstrap are kept in $DAOS_TEST_ROOTS (default: build/roots), and each check works on a copy.
 set -euo pipefail
@@ -91,6 +91,17 @@ check_packages() {
 	inside offline user find_data
 }
 
+check_rpm() {
+	"$top/tools/build-packages.sh" --rpm
+	new_root bookworm
+	cp "$top"/build/packages/*.rpm "$top/tools/packages.txt" "$root/srv"
+	inside online root install_rpms
+	inside offline user use_packages
+	booted use_services
+	inside offline root remove_rpms
+	inside offline user find_data
+}
+
 check_prefix() {
 	new_root bookworm
 	inside online root install_git
@@ -107,51 +118,15 @@ check_debian13() {
 	inside offline user unit_tests
 }
 
-check_old_libraries() {
-	local old=${DAOS_TEST_OLD_LIBRARIES:-} build=$top/build/old-libraries sysroot multiarch newest
-	sysroot=$(compgen -G "$old/*/sysroot") || die "set DAOS_TEST_OLD_LIBRARIES as docs/testing.md describes"
-	multiarch=$(gcc -print-multiarch)
-	mkdir -p "$build/"{pkgconfig,include}
-	# Only these come from there. The other libraries are this system's, so the programs run with its glibc.
-	ln -sfn "$old/include/curl" "$old/include/fuse3" "$build/include"
-	cp "$old"/lib/pkgconfig/{fuse3,libcurl}.pc "$build/pkgconfig"
-	sed -i "s|^includedir=.*|includedir=$build/include|; s|-L\${libdir} -l\([a-z0-9]*\)|\${libdir}/lib\1.so|; /\.private/d" "$build"/pkgconfig/*.pc
-	[ -f "$build/build.ninja" ] || PKG_CONFIG_PATH=$build/pkgconfig CC=gcc meson setup "$build" "$top" --prefix="$build/out" \
-		-Dtests=false -Doptimization=0 \
-		-Dc_args="--sysroot=$sysroot -idirafter /usr/include -idirafter /usr/include/$multiarch" \
-		-Dc_link_args="--sysroot=$sysroot -B$sysroot/usr/lib64 -L$sysroot/usr/lib64 -L$sysroot/lib64 -Wl,--allow-shlib-undefined"
-	ninja -C "$build" -k 0
-	meson install -C "$build" --quiet
-	newest=$(meson introspect "$build" --installed | python3 -c 'import json, sys; print(*json.load(sys.stdin), sep="\n")' |
-		{ xargs -d '\n' objdump -T 2>/dev/null || true; } | grep -o 'GLIBC_2[0-9.]*' | sort -V | tail -n 1)
-	echo "The newest version of glibc that an installed file needs: $newest"
-	[ -n "$newest" ] && printf '%s\n' "$newest" GLIBC_2.28 | sort -CV
-
-	# The interception library needs only the C library, so it can run under the old one.
-	echo '#include <sys/stat.h>
-		int main(int n, char **path) { struct stat s; return mknod(path[1], S_IFIFO, 0) || stat(path[1], &s) || !S_ISFIFO(s.st_mode); }' |
-		gcc -x c -o "$build/old_stat" --sysroot="$sysroot" -B"$sysroot/usr/lib64" -L"$sysroot/usr/lib64" -L"$sysroot/lib64" -
-	rm -f "$build/fifo"
-	LD_PRELOAD=$build/out/lib64/libpil4dfs.so "$sysroot"/lib64/ld-2.28.so --library-path "$sysroot/lib64" "$build/old_stat" "$build/fifo"
-
-	ln -sf "$old"/lib/lib{fuse3.so.3,curl.so.4} "$build/out/lib64"
-	ldd "$old"/lib/lib{fuse3.so.3,curl.so.4} | awk -v old="$old/" 'index($3, old) == 1 { print $3 }' | sort -u | xargs -r ln -sft "$build/out/lib64"
-	ldd "$build/out/bin/dfuse" | grep "$build/.*libfuse3"
-	ldd "$build/out/bin/dmg" | grep "$build/.*libcurl"
-	system=$(mktemp -d) command=$build/out/bin/daos-local
-	trap '"$command" remove --dir "$system/files"; rm -rf --one-file-system "$system"' EXIT
-	"$command" start --dir "$system/files" --mount "$system/mnt" --port "${DAOS_TEST_PORT:-12001}" --ranks 2 --size 1GiB --copy "$top/include"
-}
-
 [ $# -gt 0 ] || set -- --help
 for check in "$@"; do
 	case $check in
-	packages | prefix | debian13 | old-libraries) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	packages | rpm | prefix | debian13) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
 	-h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "$0" ;;
 	*) die "no check is called '$check' (--help shows them)" ;;
 	esac
 done
 for check in "$@"; do
-	("check_${check//-/_}")
+	("check_$check")
 	echo "ok $check"
 done

@@ -12,6 +12,8 @@ foreach daemon : server + ['daos_agent']
   install_data(daemon + '.logrotate', rename: daemon, install_dir: 'share/daos/logrotate', install_mode: 'rw-r--r--')
 endforeach
 
+install_data('60-daos.conf', install_dir: 'share/daos/sysctl', install_mode: 'rw-r--r--')
+
 foreach command : ['daos', 'dmg', 'daos_agent', 'daos_s3', 'dfuse'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
   install_data('completion.bash', rename: command, install_dir: 'share/bash-completion/completions', install_mode: 'rw-r--r--')
 endforeach
@@ -24,6 +26,6 @@ foreach name, about : {
 }
   configure_file(input: 'library.pc.in', output: name + '.pc', install_dir: 'share/pkgconfig', install_mode: 'rw-r--r--', configuration: {
     'name': name, 'description': about[0], 'requires': about[1], 'libs': about[2],
-    'prefix': get_option('prefix').replace(' ', '\\ '), 'version': api_version,
+    'prefix': get_option('prefix').replace(' ', '\\ '), 'version': api_version, 'release': meson.project_version(),
   })
 endforeach

@@ -1,4 +1,4 @@
-# The package as it is installed into the prefix. pyproject.toml builds a wheel of the same files.
+# The package as it is installed into the prefix. setup.py builds a wheel of the same files.
 if not get_option('python')
   site_packages = ''
   subdir_done()

@@ -1,19 +1,27 @@
-"""Builds the extension against the installation that DAOS_PREFIX names. pyproject.toml has the rest."""
+"""Builds the extension against the installation that DAOS_PREFIX names. setup.cfg has the rest."""
 import os
+import re
 import sys
 from pathlib import Path
 
 from setuptools import Extension, setup
 
 prefix = Path(os.environ.get("DAOS_PREFIX") or "/usr").resolve()
-if not (prefix / "include/daos_fs.h").exists():
-    sys.exit(f"pydaos: DAOS is not installed in {prefix}; run `module load daos`, or set DAOS_PREFIX to the installation")
+if not (prefix / "share/pkgconfig/daos.pc").exists():
+    sys.exit(f"pydaos: DAOS's development files are not in {prefix}; install them, run `module load daos`, or set DAOS_PREFIX to the installation")
+
+# The wheel has the version of the libraries that it loads.
+release = re.search(r"^release=(.*)", (prefix / "share/pkgconfig/daos.pc").read_text(), re.MULTILINE)
+if release is None:
+    sys.exit(f"pydaos: the DAOS in {prefix} is older than this source; upgrade it, or set DAOS_PREFIX to another installation")
+stable_abi = sys.version_info >= (3, 11)  # as in native/native.h
 
 setup(
+    version=release[1],
     ext_modules=[Extension(
         "pydaos._native", ["native/module.c", "native/files.c", "native/kv.c", "native/system.c"], depends=["native/native.h"],
-        py_limited_api=True,
+        py_limited_api=stable_abi,
         include_dirs=[f"{prefix}/include"], library_dirs=[f"{prefix}/lib64"], runtime_library_dirs=[f"{prefix}/lib64"],
         libraries=["dfs", "duns", "daos", "daos_common", "gurt", "uuid"], extra_compile_args=["-fvisibility=hidden"])],
-    options={"bdist_wheel": {"py_limited_api": "cp311"}},
+    options={"bdist_wheel": {"py_limited_api": "cp311"}} if stable_abi else {},
 )
