@@ -7,14 +7,14 @@ build=$root/build/oldest
 
 # Only protobuf-c comes from this system, because conda-forge has no older one.
 mkdir -p "$build/system"
-ln -sfn /usr/include/protobuf-c "$(gcc -print-file-name=libprotobuf-c.so)" "$build/system"
+ln -sfn /usr/include/protobuf-c "$(gcc -print-file-name=libprotobuf-c.so)"{,.1} "$build/system"
 printf '%s\n' "Name: protobuf-c" "Description: protobuf-c" "Version: $(pkg-config --modversion libprotobuf-c)" \
 	"Cflags: -I$build/system" "Libs: $build/system/libprotobuf-c.so" >"$build/system/libprotobuf-c.pc"
 # Some of these name private dependencies that the environment lacks.
 for file in "$old"/lib/pkgconfig/*.pc; do sed '/\.private:/d' "$file" >"$build/system/${file##*/}"; done
 
 export PATH=$old/bin:$PATH CPATH=$old/include PKG_CONFIG_LIBDIR=$build/system
-[ -f "$build/build.ninja" ] || CC="ccache $(uname -m)-conda-linux-gnu-gcc" LDFLAGS="-Wl,-rpath,$old/lib" \
+[ -f "$build/build.ninja" ] || CC="ccache $(uname -m)-conda-linux-gnu-gcc" LDFLAGS="-Wl,-rpath,$old/lib -Wl,-rpath-link,$old/lib:$build/system" \
 	meson setup "$build" "$root" -Dserver=false -Dtests=false -Dwerror=false -Dlibfabric=enabled -Dverbs=disabled -Doptimization=0
 meson configure "$build" --prefix="$prefix"
 ninja -C "$build" -j "$(nproc)" -k 0
