@@ -8,7 +8,7 @@ from setuptools import Extension, setup
 
 prefix = Path(os.environ.get("DAOS_PREFIX") or "/usr").resolve()
 if not (prefix / "share/pkgconfig/daos.pc").exists():
-    sys.exit(f"pydaos: DAOS's development files are not in {prefix}; install them, run `module load daos`, or set DAOS_PREFIX to the installation")
+    sys.exit(f"pydaos: DAOS's development files are not in {prefix}; install them, run `module load daos`, or set DAOS_PREFIX")
 
 # The wheel has the version of the libraries that it loads.
 release = re.search(r"^release=(.*)", (prefix / "share/pkgconfig/daos.pc").read_text(), re.MULTILINE)
