@@ -203,14 +203,15 @@ disk = os.statvfs(sys.argv[1])
 assert len(tiers) == 8 and 0.99 < sum(t["total_bytes"] for t in tiers) / (disk.f_blocks * disk.f_frsize) <= 1, tiers' "$work"
 }
 
-versions() { # the first line and the field "version" stay those of DAOS, because scripts compare them
+versions() { # the standard output and the field "version" stay those of DAOS, because scripts compare them
 	local release tool
 	release=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$root/meson.build")
 	for tool in daos dmg daos_server daos_agent daos_s3; do
-		[[ $($tool version) = *" version 2.8.0"*$'\n'"DAOS in C $release" ]]
+		[[ $($tool version 2>&1) = *" version 2.8.0"*$'\n'"DAOS in C $release" ]]
 	done
 	says "r['version'] == '2.8.0' and r['release'] == '$release'" dmg -j version
-	dfuse --version | grep -Fx "DAOS in C $release"
+	[ "$(dmg version)" = "DAOS Admin Tool version 2.8.0" ]
+	dfuse --version 2>&1 | grep -Fx "DAOS in C $release"
 	dmg system query -v | grep " $release .* 2.8.0"
 	[ "$(PKG_CONFIG_PATH=$prefix/share/pkgconfig pkg-config --modversion daos)" = 2.8.0 ]
 	[[ $(head -n 1 "$root/debian/changelog") = "daos ($release) "* ]]

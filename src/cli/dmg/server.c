@@ -17,8 +17,9 @@ run_server_version(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	fprintf(cli_out(cli), "DAOS Control Server version %s\n", json_str(rep, "version"));
-	cli_respond(cli, json_pack("{s:s,s:s}", "name", "DAOS Control Server", "version",
-				   json_str(rep, "version")));
+	cli_respond(cli, json_pack("{s:s,s:s,s:O*}", "name", "DAOS Control Server", "version",
+				   json_str(rep, "version"), "release",
+				   json_object_get(rep, "release")));
 	return 0;
 }
 

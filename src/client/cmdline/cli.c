@@ -690,7 +690,10 @@ cli_respond(struct cli *cli, json_t *response)
 void
 cli_version(struct cli *cli, const char *name, const char *more)
 {
-	fprintf(cli_out(cli), "%s version %s%s\n%s\n", name, DAOS_VERSION_STR, more, RELEASE_TITLE);
+	fprintf(cli_out(cli), "%s version %s%s\n", name, DAOS_VERSION_STR, more);
+	fflush(cli_out(cli));
+	if (!cli_json(cli))
+		fputs(RELEASE_TITLE "\n", stderr);
 	cli_respond(cli, json_pack("{s:s,s:s,s:s}", "name", name, "version", DAOS_VERSION_STR,
 				   "release", RELEASE_NAME));
 }

@@ -93,7 +93,8 @@ void cli_respond(struct cli *cli, json_t *response);
 /* Instead, for a response that is a long array: print its next item at once. Takes the reference.
  */
 void cli_respond_item(struct cli *cli, json_t *item);
-/* Answer the command "version". The first line is that of DAOS, and ends with `more`. */
+/* Answer the command "version". Scripts parse the line of DAOS, which ends with `more`, so the
+ * product's own version goes to stderr. */
 void cli_version(struct cli *cli, const char *name, const char *more);
 /* Report a failure; der: negative DER number, or 0 when there is none (status -1025 in JSON). The
  * text does not end in a newline and is printed as "ERROR: tool: text". Returns der, or -1025 for

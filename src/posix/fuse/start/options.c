@@ -577,10 +577,11 @@ options_parse(int argc, char **argv, struct dfuse_conf *c)
 			rc = words_take(&p, optarg, as_from_mount);
 			break;
 		case 'v':
-			printf("dfuse version %s, libdaos %d.%d.%d\nUsing fuse %s\n" RELEASE_TITLE
-			       "\n",
+			printf("dfuse version %s, libdaos %d.%d.%d\nUsing fuse %s\n",
 			       DAOS_VERSION_STR, DAOS_API_VERSION_MAJOR, DAOS_API_VERSION_MINOR,
 			       DAOS_API_VERSION_FIX, fuse_pkgversion());
+			fflush(stdout);
+			fputs(RELEASE_TITLE "\n", stderr); /* as cli_version() does */
 			exit(0);
 		case 'h':
 			usage(stdout);
