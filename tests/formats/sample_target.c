@@ -7,6 +7,7 @@
 #include <daos_prop.h>
 
 #include "store/vos/aggregate/vos_compact.h"
+#include "store/vos/vos_copied.h"
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/usage/vos_usage.h"
 #include "tests/formats/sample.h"
@@ -291,6 +292,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(fill_one(pool, summed, fill_indexed), 0);
 	check_rc(vos_scrub_pos_set(pool, &(struct vos_scrub_pos){.stage = 1, .bytes = 4096}), 0);
 	check_rc(vos_compact(pool, 0, true, &(bool){false}), 0); /* it stores its position */
+	check_rc(vos_copied_set(pool, VOS_COPY_REBUILD,
+				(struct vos_copied_df){.context = 1, .epoch = 2, .obj_lo = 3}),
+		 0);
 	return vos_cont_destroy(pool, gone);
 }
 

@@ -82,11 +82,13 @@ struct catch_req {
 };
 struct catch_rep {
 	bool more;
-	uint64_t len;        /* of the stream */
-	uint32_t crc;        /* its CRC-32C: it does not come in this message */
-	uint64_t need;       /* it does not fit into less memory than this; nothing was given */
-	bool found;          /* WAS; PULL: clients are using the source */
-	uint64_t exact_from; /* reads there at epochs below it may miss versions */
+	uint64_t len;  /* of the stream */
+	uint32_t crc;  /* its CRC-32C: it does not come in this message */
+	uint64_t need; /* it does not fit into less memory than this; nothing was given */
+	bool found;    /* WAS; PULL: clients are using the source */
+	/* PULL: reads there at epochs below it may miss versions. CLEAN: later versions are above
+	 * it. */
+	uint64_t exact_from;
 	const uint8_t *pos;
 	uint32_t pos_len;
 };

@@ -150,6 +150,7 @@ struct move_stats {
 	uint32_t
 	    ready_ver; /* it has no write from before this map version under way or undecided */
 	uint64_t ready_clock;           /* above every epoch at which it had been read by then */
+	uint64_t settled;               /* every later version here is above this epoch */
 	uint32_t start_ver;             /* the management service says that of all targets, */
 	uint64_t start_clock;           /* and this is the highest of their clocks */
 	uint32_t done_ver;              /* it has done its part of the phase of this map version */
@@ -169,6 +170,9 @@ struct resync_pos {
 	uint32_t source_idx; /* in the map */
 	uuid_t cont;
 	struct vos_anchor objs;
+	uint64_t settled; /* every version that a source gets after step 1 is above this epoch */
+	bool beyond;      /* it is past the position that an earlier attempt has stored */
+	bool coded;       /* it has copied erasure-coded objects */
 	struct move_stats copied;
 };
 

@@ -143,7 +143,13 @@ struct pass {
 	uint64_t source_busy_ns;     /* until then a source counts as used by clients */
 	struct move_stats *stats;    /* what it has copied is added here */
 	uint64_t work;               /* move_count_cont() */
-	char at[80];                 /* for the log: the step, or the object that failed */
+	struct listing *listing;     /* of a resync: the objects under way (catch_fetch.c) */
+	struct {
+		uuid_t cont;
+		daos_obj_id_t id;
+		uint64_t ns; /* 0: none */
+	} reached;           /* by a source of a rebuild, and not stored yet */
+	char at[80];         /* for the log: the step, or the object that failed */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
 int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,

@@ -230,6 +230,8 @@ clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 
 	if (rc == 0)
 		rc = ask_next(&a);
+	if (rc == 0 && a.exact_from < p->pool->resync.settled)
+		p->pool->resync.settled = a.exact_from;
 	ask_fini(&a);
 	return rc;
 }

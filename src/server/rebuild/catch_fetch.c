@@ -9,9 +9,12 @@
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
+#include "server/rebuild/position.h"
 
 enum {
 	HEADS_TRIES = 4,
+	STORE_OBJ_NR = 64, /* a resync stores its position after so many objects, */
+	STORE_MS = 1000,   /* or after this time */
 	/* An answer that takes longer than this has waited behind clients, and not delayed them. */
 	WORK_FIXED_NS = 20000000,
 	WORK_BYTE_NS = 100,
@@ -19,7 +22,17 @@ enum {
 
 /* --- objects --- */
 
+/* A resync's way through one container of one source. */
+struct listing {
+	struct list fetches; /* under way, in the order of their ids */
+	bool failed;
+	uint32_t done_nr;
+	uint64_t stored_ns;
+	const struct vos_copied_df *end; /* not NULL: the objects from there on are left out */
+};
+
 struct fetch {
+	struct list link; /* of the pass's listing */
 	struct pass *p;
 	struct cont_shard *cont;
 	uint32_t target_id;
@@ -160,6 +173,8 @@ fetch_obj(struct fetch *f)
 		into.folded_to = move_last_copy(f->cont, f->to.id, f->to.shard, f->p->lo);
 		into.was_there |= into.folded_to == UINT64_MAX;
 	}
+	if (f->p->listing != NULL && into.coded.l.p > 0)
+		f->p->pool->resync.coded = true;
 	f->heads_left = holds_some(f, &into) ? HEADS_TRIES : 0;
 	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
 	a.m.oid = f->from.id;
@@ -243,6 +258,23 @@ other_giver(struct fetch *f)
 	return true;
 }
 
+/* The position follows the first object that is still under way. */
+static void co_fn
+listing_leave(struct listing *l, struct fetch *f, int rc)
+{
+	uint64_t now_ns = xs_now_ns(f->p->svc->xs);
+	const struct fetch *first;
+
+	list_del(&f->link);
+	l->failed |= rc != 0;
+	if (l->failed ||
+	    (++l->done_nr % STORE_OBJ_NR != 0 && now_ns - l->stored_ns < STORE_MS * 1000000ull))
+		return;
+	l->stored_ns = now_ns;
+	first = list_first(&l->fetches, struct fetch, link);
+	position_store(f->p, VOS_COPY_RESYNC, f->cont->uuid, (first != NULL ? first : f)->from.id);
+}
+
 static int co_fn
 fetch_run(void *arg)
 {
@@ -252,6 +284,8 @@ fetch_run(void *arg)
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
+	if (f->p->listing != NULL)
+		listing_leave(f->p->listing, f, rc);
 	co_sem_put(&f->p->budget->objects);
 	free(f);
 	return rc;
@@ -307,6 +341,9 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		want = rd->err != 0 ? -DER_PROTO : -DER_AGAIN;
 	else if (p->wants != NULL)
 		want = p->wants(p, cont, target_id, &from, &to.shard, &member);
+	else if (p->listing->end != NULL &&
+		 !position_covers(p->listing->end, p->pool->resync.source_idx, cont->uuid, from.id))
+		want = 0;
 	else
 		want = wanted(p, cont, target_id, &from, &to.shard, &member);
 	if (want <= 0) {
@@ -324,8 +361,12 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	*f = (struct fetch){
 	    .p = p, .cont = cont, .target_id = target_id, .from = from, .to = to, .member = member};
 	co_sem_get(&p->budget->objects);
+	list_init(&f->link);
+	if (p->listing != NULL)
+		list_push_back(&p->listing->fetches, &f->link);
 	rc = co_group_spawn(group, fetch_run, f);
 	if (rc != 0) {
+		list_del(&f->link);
 		co_sem_put(&p->budget->objects);
 		free(f);
 	}
@@ -363,7 +404,7 @@ catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const 
 /* Copy the objects of some lists. The position moves when all of them are here, so that they
  * overlap until then. */
 static int co_fn
-fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a)
+fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a, struct vos_anchor *anchor)
 {
 	struct co_group group;
 	int ask_rc = 0, rc = 0, rc2;
@@ -383,24 +424,69 @@ fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a)
 	rc2 = co_group_join(&group);
 	if (rc != 0 || rc2 != 0)
 		return rc != 0 ? rc : rc2;
-	memcpy(&p->pool->resync.objs, a->pos, sizeof(struct vos_anchor));
+	memcpy(anchor, a->pos, sizeof(*anchor));
 	return ask_rc;
+}
+
+/* Copy the objects behind the anchor, which follows. With a position, only those before it that
+ * have changed since its epoch. */
+static int co_fn
+fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct vos_anchor *anchor,
+	   const struct vos_copied_df *end)
+{
+	struct listing listing = {.end = end};
+	struct ask a;
+	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
+
+	list_init(&listing.fetches);
+	p->listing = &listing;
+	memcpy(a.pos, anchor, sizeof(*anchor));
+	a.m.lo = end != NULL ? end->epoch : p->lo;
+	a.m.pos = a.pos;
+	a.m.pos_len = sizeof(*anchor);
+	a.more = true;
+	while (rc == 0 && a.more)
+		rc = fetch_lists(p, cont, &a, anchor);
+	ask_fini(&a);
+	p->listing = NULL;
+	return rc;
+}
+
+static struct vos_anchor
+anchor_before(daos_obj_id_t id)
+{
+	struct vos_anchor anchor;
+
+	id.hi -= id.lo == 0;
+	id.lo--;
+	vos_anchor_after(&anchor, id);
+	return anchor;
 }
 
 static int co_fn
 fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
-	struct ask a;
-	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
+	const struct vos_copied_df at = position_load(p, VOS_COPY_RESYNC);
+	struct resync_pos *pos = &p->pool->resync;
 
-	memcpy(a.pos, &p->pool->resync.objs, sizeof(struct vos_anchor));
-	a.m.pos = a.pos;
-	a.m.pos_len = sizeof(struct vos_anchor);
-	a.more = true;
-	while (rc == 0 && a.more)
-		rc = fetch_lists(p, cont, &a);
-	ask_fini(&a);
-	return rc;
+	if (!pos->beyond && position_covers(&at, pos->source_idx, cont->uuid, DAOS_OBJ_NIL)) {
+		bool inside =
+		    at.source == pos->source_idx && uuid_compare(at.cont, cont->uuid) == 0;
+		int rc = fetch_from(p, target_id, cont, &pos->objs, &at);
+
+		/* -DER_TX_RESTART: the source has aggregated beyond the position's epoch. */
+		if (rc == 0 && inside)
+			pos->objs =
+			    anchor_before((daos_obj_id_t){.hi = at.obj_hi, .lo = at.obj_lo});
+		else if (rc == -DER_TX_RESTART)
+			pos->objs = (struct vos_anchor){0};
+		else
+			return rc;
+	} else if (!pos->beyond) {
+		pos->objs = (struct vos_anchor){0};
+	}
+	pos->beyond = true;
+	return fetch_from(p, target_id, cont, &pos->objs, NULL);
 }
 
 void
@@ -470,15 +556,11 @@ catch_all_ids(struct pass *p)
 static int co_fn
 fetch_punches(const struct fetch *f, struct vos_cont *vos)
 {
-	daos_obj_id_t id = f->from.id;
-	struct vos_anchor before = {0};
+	struct vos_anchor before = anchor_before(f->from.id);
 	struct codec_rd rd;
 	struct ask a;
 	int rc = ask_init(&a, f->p, f->target_id, CATCH_OBJS, f->cont->uuid);
 
-	id.hi -= id.lo == 0;
-	id.lo--;
-	vos_anchor_after(&before, id);
 	memcpy(a.pos, &before, sizeof(before));
 	a.m.pos = a.pos;
 	a.m.pos_len = sizeof(before);

@@ -18,6 +18,7 @@
 #include "base/crc.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
+#include "server/rebuild/position.h"
 
 struct give {
 	struct dtx_svc *svc;
@@ -454,6 +455,8 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 	if (g->m->verb == CATCH_SETTLE)
 		return give_settled(g, cont);
 	rc = cont_vos(cont, false, &vos);
+	if (rc == 0 && g->m->verb == CATCH_CLEAN)
+		g->rep.exact_from = position_settle(svc, vos);
 	if (rc != 0 || vos == NULL)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {

@@ -2,8 +2,8 @@
  * Catching up: a target that was away fetches what it missed. README.md, "The steps of a resync".
  *
  * A pass is for one pool and one map. After a failure the next pass continues at its position
- * (struct resync_pos). What only finds no room is passed over, and the step then starts over: what
- * the others removed goes here too, and makes room.
+ * (struct resync_pos, and position.h after a restart). What only finds no room is passed over, and
+ *the step then starts over: what the others removed goes here too, and makes room.
  *
  *	1. every other target that lacks nothing is clean, in every container (catch_give.c)
  *	2. intents here from before: those that their groups decided without it are dropped, what
@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 #include "server/rebuild/catch_pass.h"
+#include "server/rebuild/position.h"
 
 /*
  * Who went away after this target may have what nobody else here has: it must be back first. (A
@@ -87,15 +88,20 @@ steps_run(struct pass *p)
 	struct resync_pos *pos = &p->pool->resync;
 	int rc = 0;
 
-	if (pos->map_ver != p->map_ver)
-		*pos = (struct resync_pos){.map_ver = p->map_ver};
 	/* A copy of everything counts as a rebuild. */
 	p->stats = p->lo == 0 ? &p->pool->move : &pos->copied;
+	if (pos->map_ver != p->map_ver) {
+		*pos =
+		    (struct resync_pos){.map_ver = p->map_ver, .settled = position_horizon(p->svc)};
+		p->stats->work_done = position_load(p, VOS_COPY_RESYNC).work;
+	}
 	while (rc == 0 && pos->step < sizeof(steps) / sizeof(steps[0])) {
 		rc = steps[pos->step].run(at(p, steps[pos->step].name));
 		if (rc == 0 || p->full)
 			*pos = (struct resync_pos){.map_ver = pos->map_ver,
 						   .step = pos->step + (rc == 0),
+						   .settled = pos->settled,
+						   .coded = pos->coded,
 						   .copied = pos->copied};
 	}
 	return rc;

@@ -13,12 +13,15 @@
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
+#include "server/rebuild/position.h"
 
 enum {
 	SCAN_NR = 256,           /* objects that are looked at between two yields */
 	PAGE_BYTES = 256 * 1024, /* of entries that are collected before they are offered */
+	PAGE_TARGET_NR = 256,    /* or so many for each target of a small pool */
 	ENTRY_PUNCH_NR = 1024,   /* more punches of an object take several entries */
 	OFFER_WIDTH = 8,         /* offers under way */
+	POSITION_LAG_MS = 5000,
 	OFFER_AGAIN_MIN_MS = 5,
 	OFFER_AGAIN_MAX_MS = 2000,
 	ALL_TAKERS_MAX = 256, /* targets; see ids_go_to_all() */
@@ -50,6 +53,8 @@ struct source {
 	enum scan_goal goal;
 	uint64_t stored_nr, given_nr; /* SCAN_COUNT: shards here, and entries to be offered */
 	uint32_t seen_nr;             /* since the last yield */
+	struct vos_copied_df copied;  /* the stored position at the start of the scan */
+	daos_obj_id_t last;           /* that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;
@@ -277,6 +282,20 @@ is_lean(const struct source *s)
 	return (pool_map_features(s->p->pool->map) & FEAT_LEAN_REBUILD) != 0;
 }
 
+static bool
+page_is_full(const struct source *s)
+{
+	return s->page.len >= PAGE_BYTES ||
+	       s->entry_nr >= PAGE_TARGET_NR * pool_map_target_nr(s->p->pool->map);
+}
+
+static bool
+is_copied(const struct source *s, const struct vos_change *ch)
+{
+	return ch->chg_epoch <= s->copied.epoch &&
+	       position_covers(&s->copied, 0, s->cont->uuid, ch->oid.id);
+}
+
 static int
 object_see(const struct vos_change *ch, void *arg)
 {
@@ -286,9 +305,10 @@ object_see(const struct vos_change *ch, void *arg)
 	uint32_t member, later = 0;
 	int rc;
 
-	if (s->seen_nr++ == SCAN_NR || s->page.len >= PAGE_BYTES)
+	if (s->seen_nr++ == SCAN_NR || page_is_full(s))
 		return 1;
 	s->stored_nr++;
+	s->last = ch->oid.id;
 	if (move_group_now(s->cont, &ch->oid, &now, &member) != 0 ||
 	    now.members[member].target_id != s->self_id)
 		return 0;
@@ -307,7 +327,7 @@ object_see(const struct vos_change *ch, void *arg)
 		rc = rc == 0 ? move_gives(s->cont, &now, member, m) : m == member;
 		/* A giver has taken part in every change of the group. */
 		s->cont->takers->by_id[goal[m].target_id] |= rc > 0 || !is_lean(s);
-		if (s->goal == SCAN_TAKERS)
+		if (s->goal == SCAN_TAKERS || is_copied(s, ch))
 			rc = 0;
 		s->given_nr += rc > 0;
 		if (rc > 0)
@@ -316,6 +336,23 @@ object_see(const struct vos_change *ch, void *arg)
 						   : 0;
 	}
 	return rc;
+}
+
+/* Nobody notices if a taker's storage is set back by its last seconds. So the stored position stays
+ * that far behind. */
+static void co_fn
+position_follow(const struct source *s)
+{
+	struct pass *p = s->p;
+	uint64_t now_ns = xs_now_ns(p->svc->xs);
+
+	if (p->reached.ns != 0 && now_ns - p->reached.ns < POSITION_LAG_MS * 1000000ull)
+		return;
+	if (p->reached.ns != 0)
+		position_store(p, VOS_COPY_REBUILD, p->reached.cont, p->reached.id);
+	uuid_copy(p->reached.cont, s->cont->uuid);
+	p->reached.id = s->last;
+	p->reached.ns = now_ns;
 }
 
 /* Look at the objects that changed after lo. */
@@ -328,13 +365,17 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 	int rc = 0;
 
 	s->goal = goal;
+	s->copied = position_load(s->p, VOS_COPY_REBUILD);
 	while (rc == 0 && anchor.state != 2) {
 		s->seen_nr = 0;
 		rc = interrupted(s);
 		if (rc == 0)
 			rc = vos_changes(s->vos, &q, &anchor, object_see, s);
-		if (rc == 0 && (s->page.len >= PAGE_BYTES || anchor.state == 2))
+		if (rc == 0 && s->entry_nr > 0 && (page_is_full(s) || anchor.state == 2)) {
 			rc = page_offer(s);
+			if (rc == 0)
+				position_follow(s);
+		}
 		co_yield();
 	}
 	return rc != 0 ? rc : interrupted(s);

@@ -2,8 +2,8 @@
  * One target's part in a rebuild. The pool map names a phase; the target does what the phase asks
  * once for each map version, and notes that version for the management service, which polls it.
  * A round of copying has two steps. The target gets ready, and waits until a poll says that all
- * are. Then it offers its shards to their future owners. Nothing of this is stored: after a restart
- * the target does the current phase again, and the future owners skip what they have.
+ * are. Then it offers its shards to their future owners. After a restart the target does the
+ * current phase again, but for the offers before its stored position (position.h).
  */
 #define LOG_FACILITY "rebuild"
 
@@ -12,6 +12,7 @@
 
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
+#include "server/rebuild/position.h"
 #include "store/vos/usage/vos_usage.h"
 
 enum {
@@ -163,6 +164,10 @@ has_older_writes(const struct pass *p)
 static int co_fn
 clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
+	uint64_t settled = position_settle(p->svc, vos);
+
+	if (settled < p->pool->move.settled)
+		p->pool->move.settled = settled;
 	return catch_clean(p->svc, cont, vos, p->map_ver);
 }
 
@@ -180,6 +185,7 @@ get_ready(struct pass *p)
 	snprintf(p->at, sizeof(p->at), "changes under way");
 	if (over(p) || has_older_writes(p))
 		return -DER_AGAIN;
+	p->pool->move.settled = position_horizon(p->svc);
 	rc = p->svc->ops->epoch(p->svc->ops_arg, &clock);
 	if (rc == 0)
 		rc = each_own_cont(p, clean_cont);

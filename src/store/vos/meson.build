@@ -1,4 +1,4 @@
-vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
+vos_lib = static_library('vos', 'vos_cont.c', 'vos_copied.c', 'vos_pool.c', 'vos_tx.c',
   'index/vos_array.c', 'index/vos_cache.c', 'index/vos_changed.c', 'index/vos_early.c', 'index/vos_fold.c', 'index/vos_hist.c',
   'index/vos_key.c', 'index/vos_pair.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
   'io/vos_anchor.c', 'io/vos_change.c', 'io/vos_fetch.c', 'io/vos_fetch_csum.c', 'io/vos_fetch_unreadable.c',

@@ -89,6 +89,18 @@ struct vos_walk_df {
 };
 static_assert(sizeof(struct vos_walk_df) == 296, "format");
 
+/* How far a resync or a round of a rebuild has come (vos_copied.h). Zeros: nowhere. */
+struct vos_copied_df {
+	uint64_t context;
+	uint64_t epoch;
+	uint64_t work;
+	uint32_t source;
+	uint32_t flags;
+	uint8_t cont[16];
+	uint64_t obj_hi, obj_lo;
+};
+static_assert(sizeof(struct vos_copied_df) == 64, "format");
+
 /* It follows the root area. Earlier releases ignore it. */
 struct vos_walks_df {
 	uint64_t agg_below; /* agg is valid while this is its container's agg_epoch */
@@ -97,8 +109,9 @@ struct vos_walks_df {
 	uint64_t sparse_left;   /* bytes of holes that compaction could not remove */
 	uint8_t compact_cont[16];
 	struct vos_walk_df compact;
+	struct vos_copied_df copied[2]; /* version 11: of a resync, and of a rebuild */
 };
-static_assert(sizeof(struct vos_walks_df) == 632, "format");
+static_assert(sizeof(struct vos_walks_df) == 760, "format");
 
 struct vos_cont_df {
 	uint8_t uuid[16];

@@ -11,6 +11,7 @@
  * was aggregated, too; so an aggregation that is on its way begins again after the exchange.
  */
 #define LOG_FACILITY "vos"
+#include "store/vos/vos_copied.h"
 #include "store/vos/index/vos_key.h"
 #include "store/vos/aggregate/vos_trim.h"
 
@@ -87,6 +88,8 @@ vos_obj_drop(struct vos_cont *cont, const struct vos_oid *oid)
 {
 	int rc = vos_cont_check(cont);
 
+	if (rc == 0) /* a resync must not skip the object */
+		rc = vos_copied_set(cont->pool, VOS_COPY_RESYNC, (struct vos_copied_df){0});
 	if (rc != 0)
 		return rc;
 	vos_query_disturb(cont, oid);

@@ -1,0 +1,17 @@
+/*
+ * The stored positions of a resync and of a rebuild. VOS does not interpret them. A position is
+ * logged behind all earlier changes of the pool, so no crash keeps it without them.
+ */
+#ifndef STORE_VOS_COPIED_H
+#define STORE_VOS_COPIED_H
+
+#include "store/vos/vos.h"
+#include "store/vos/vos_format.h"
+
+enum vos_copy_kind { VOS_COPY_RESYNC, VOS_COPY_REBUILD };
+
+struct vos_copied_df vos_copied_get(const struct vos_pool *pool, enum vos_copy_kind kind);
+/* It does not wait for the log. A pool that an earlier release may open stores nothing. */
+int co_fn vos_copied_set(struct vos_pool *pool, enum vos_copy_kind kind, struct vos_copied_df df);
+
+#endif
