@@ -53,7 +53,9 @@ struct rnode_peer {
 	bool sending;    /* its sender coroutine runs */
 	bool confirming; /* its confirm coroutine runs */
 	bool confirm_wanted;
-	struct rpc_call *send_call;    /* under way */
+	struct rpc_call *send_call; /* under way */
+	struct rnode_out *snap;     /* a large snapshot that travels beside the queue */
+	struct rpc_call *snap_call;
 	struct rpc_call *confirm_call; /* under way */
 	uint64_t ack_ns;
 	uint64_t ack_epoch; /* leadership that ack_ns belongs to */

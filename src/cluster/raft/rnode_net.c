@@ -343,7 +343,7 @@ handle_bulk(struct rnode *node, struct rpc_in *rpc, struct codec_rd *rd)
 	}
 	buf = malloc(len);
 	iov = (struct iovec){.iov_base = buf, .iov_len = len};
-	rc = buf != NULL ? rpc_bulk_pull(rpc, &desc, 0, &iov, 1, 0) : -DER_NOMEM;
+	rc = buf != NULL ? rpc_bulk_pull(rpc, &desc, 0, &iov, 1, rpc->deadline_ns) : -DER_NOMEM;
 	if (rc == 0 && crc != crc32c(0, buf, len))
 		rc = -DER_AGAIN;
 	if (rc == 0)
@@ -488,8 +488,19 @@ call_peer(struct rnode *node, struct rnode_peer *peer, struct rpc_call **slot,
 	return rc;
 }
 
+/* A transfer that is given up starts over, so the deadline grows with its size. The RPC layer
+ * notices a dead or silent peer by itself. */
+static uint32_t
+bulk_call_ms(size_t bytes)
+{
+	enum { SLOWEST_BYTES_PER_MS = 1000 };
+
+	return RNODE_BULK_CALL_MS + bytes / SLOWEST_BYTES_PER_MS;
+}
+
 static int co_fn
-send_envelope(struct rnode *node, struct rnode_peer *peer, const struct codec_wr *env)
+send_envelope(struct rnode *node, struct rnode_peer *peer, struct rpc_call **slot,
+	      const struct codec_wr *env)
 {
 	struct rpc_call call = {0};
 	struct rpc_bulk *bulk = NULL;
@@ -520,8 +531,8 @@ send_envelope(struct rnode *node, struct rnode_peer *peer, const struct codec_wr
 	rc = codec_wr_err(&body);
 	if (rc == 0) {
 		iov = (struct iovec){.iov_base = body.base, .iov_len = body.len};
-		rc = call_peer(node, peer, &peer->send_call, &iov,
-			       is_bulk ? RNODE_BULK_CALL_MS : RNODE_CALL_MS, &call);
+		rc = call_peer(node, peer, slot, &iov,
+			       is_bulk ? bulk_call_ms(env->len) : RNODE_CALL_MS, &call);
 		if (rc == 0)
 			reply_in(node, peer, &call, sent_ns, epoch);
 		rpc_call_fini(&call);
@@ -544,17 +555,44 @@ put_in_steps(struct codec_wr *wr, const uint8_t *bytes, size_t len)
 	codec_wr_bytes(wr, bytes, len);
 }
 
+/* Send nr messages in one envelope, and end them. */
 static void co_fn
-send_some(struct rnode *node, struct rnode_peer *peer)
+send_list(struct rnode *node, struct rnode_peer *peer, struct rpc_call **slot, struct list *taken,
+	  uint32_t nr)
 {
-	struct list taken = LIST_INIT(taken);
 	struct rcodec_env env;
 	struct codec_wr wr;
 	struct rnode_out *out;
 	struct list *pos;
+	int rc;
+
+	env_of(node, peer->id, nr, &env);
+	codec_wr_init(&wr, RCODEC_ENVELOPE_MAX);
+	rcodec_env_put(&wr, &env);
+	list_for_each (pos, taken) {
+		out = list_entry(pos, struct rnode_out, link);
+		put_in_steps(&wr, out->bytes, out->len);
+	}
+	rc = node->closing ? -DER_SHUTDOWN : codec_wr_err(&wr);
+	if (rc == 0)
+		rc = send_envelope(node, peer, slot, &wr);
+	codec_wr_fini(&wr);
+	if (rc != 0)
+		log_debug("to replica %llu at %s: " ERR_F, (unsigned long long)peer->id, peer->uri,
+			  ERR_P(rc));
+	while ((out = list_first(taken, struct rnode_out, link)) != NULL) {
+		list_del(&out->link);
+		out_end(node, out, rc != 0 ? RAFT_NOCONNECTION : 0);
+	}
+}
+
+static void co_fn
+send_some(struct rnode *node, struct rnode_peer *peer)
+{
+	struct list taken = LIST_INIT(taken);
+	struct rnode_out *out;
 	size_t bytes = 0;
 	uint32_t nr = 0;
-	int rc;
 
 	while ((out = list_first(&peer->queue, struct rnode_out, link)) != NULL) {
 		if (nr > 0 && bytes + out->len + RNODE_MSG_ROOM > RPC_INLINE_MAX)
@@ -565,23 +603,33 @@ send_some(struct rnode *node, struct rnode_peer *peer)
 		nr++;
 	}
 	peer->queue_bytes -= bytes;
-	env_of(node, peer->id, nr, &env);
-	codec_wr_init(&wr, RCODEC_ENVELOPE_MAX);
-	rcodec_env_put(&wr, &env);
-	list_for_each (pos, &taken) {
-		out = list_entry(pos, struct rnode_out, link);
-		put_in_steps(&wr, out->bytes, out->len);
-	}
-	rc = codec_wr_err(&wr);
-	if (rc == 0)
-		rc = send_envelope(node, peer, &wr);
-	codec_wr_fini(&wr);
-	if (rc != 0)
-		log_debug("to replica %llu at %s: " ERR_F, (unsigned long long)peer->id, peer->uri,
-			  ERR_P(rc));
-	while ((out = list_first(&taken, struct rnode_out, link)) != NULL) {
-		list_del(&out->link);
-		out_end(node, out, rc != 0 ? RAFT_NOCONNECTION : 0);
+	send_list(node, peer, &peer->send_call, &taken, nr);
+}
+
+static void co_fn
+snap_sender(void *arg)
+{
+	struct rnode_peer *peer = arg;
+	struct list taken = LIST_INIT(taken);
+
+	list_push_back(&taken, &peer->snap->link);
+	send_list(peer->node, peer, &peer->snap_call, &taken, 1);
+	peer->snap = NULL;
+	rnode_coroutine_end(peer->node);
+}
+
+/* Heartbeats must not wait behind a large snapshot. A leader that needs the peer for its majority
+ * would step down, and the next term would void the snapshot before it has arrived. */
+static void
+snap_send(struct rnode *node, struct rnode_peer *peer, struct rnode_out *out)
+{
+	if (peer->snap != NULL) { /* as if lost: after an error, libraft would repeat it at once */
+		out_end(node, out, 0);
+	} else if (co_spawn(node->xs, snap_sender, peer) != 0) {
+		out_end(node, out, RAFT_NOCONNECTION);
+	} else {
+		peer->snap = out;
+		node->coroutine_nr++;
 	}
 }
 
@@ -648,6 +696,10 @@ rnode_net_send(struct rnode *node, struct raft_io_send *req, const struct raft_m
 			out_end(node, out, 0);
 			return 0;
 		}
+	}
+	if (msg->type == RAFT_IO_INSTALL_SNAPSHOT && out->len > RNODE_PEER_QUEUE_MAX) {
+		snap_send(node, peer, out);
+		return 0;
 	}
 	if (!list_empty(&peer->queue) && peer->queue_bytes + out->len > RNODE_PEER_QUEUE_MAX) {
 		out_end(node, out, RAFT_NOCONNECTION);
@@ -849,6 +901,8 @@ rnode_net_cancel(struct rnode *node)
 
 		if (peer->send_call != NULL)
 			rpc_call_cancel(peer->send_call);
+		if (peer->snap_call != NULL)
+			rpc_call_cancel(peer->snap_call);
 		if (peer->confirm_call != NULL)
 			rpc_call_cancel(peer->confirm_call);
 	}

@@ -69,7 +69,8 @@ struct world {
 	uint64_t acked_value[LIST_MAX]; /* by index; 0 = not acknowledged */
 	uint32_t running;
 	uint64_t barriers;
-	bool calm; /* members come and go no more */
+	size_t ballast; /* zeros that each snapshot has behind the list */
+	bool calm;      /* members come and go no more */
 	void (*body)(struct world *w);
 };
 
@@ -94,8 +95,10 @@ sm_snapshot(void *arg, void **ret_buf, size_t *ret_len)
 {
 	struct node *n = arg;
 
-	*ret_buf = mem_dup(n->list, n->nr * 8 + 1);
-	*ret_len = n->nr * 8;
+	*ret_len = n->nr * 8 + n->w->ballast;
+	*ret_buf = mem_calloc(1, *ret_len + 1);
+	if (*ret_buf != NULL)
+		memcpy(*ret_buf, n->list, n->nr * 8);
 	return *ret_buf != NULL ? 0 : -DER_NOMEM;
 }
 
@@ -104,6 +107,8 @@ sm_restore(void *arg, const void *buf, size_t len)
 {
 	struct node *n = arg;
 
+	if (len >= n->w->ballast)
+		len -= n->w->ballast;
 	n->restores++;
 	n->nr = len / 8;
 	memcpy(n->list, buf, len);
@@ -686,6 +691,30 @@ body_members(struct world *w)
 	check(w, true);
 }
 
+/* A snapshot takes several election timeouts on its way to a replica that the majority needs. */
+static void
+body_slow_snapshot(struct world *w)
+{
+	struct sim_link slow = sim_link_default;
+	struct node *behind = &w->nodes[NODES - 1];
+
+	form_group(w);
+	down(behind, false, false);
+	down(behind - 1, false, false);
+	w->ballast = 24 << 20;
+	ops_done(w, 330);
+	down(behind - 2, false, false);
+	slow.bytes_per_us = 2;
+	assert_int_equal(sim_net_set_link(w->sn, SIM_NODE_ANY, SIM_NODE_ANY, &slow), 0);
+	up(behind);
+	co_sleep_ns(2000ull * MS);
+	assert_true(behind->nr < w->acked_max);
+	for (uint32_t s = 0; s < 20 && behind->nr < w->acked_max; s++)
+		co_sleep_ns(1000ull * MS);
+	assert_true(behind->nr >= w->acked_max);
+	check(w, true);
+}
+
 /* The last two leave and come back all the time, as far as the faults let them. */
 static void co_fn
 churn(void *arg)
@@ -786,7 +815,7 @@ run(uint64_t seed, void (*body)(struct world *w))
 		n->list = calloc(LIST_MAX, 8);
 		n->xs = xs_new(w, name);
 		assert_int_equal(net_open_sim(w->sn, i, &n->net), 0);
-		assert_int_equal(mem_disk_create(w->sim, 64 << 20, &n->disk), 0);
+		assert_int_equal(mem_disk_create(w->sim, 256 << 20, &n->disk), 0);
 		assert_int_equal(xs_thread_start(n->xs), 0);
 	}
 	w->xs = xs_new(w, "client");
@@ -862,13 +891,22 @@ test_unaware_voter(void **state)
 	run(1, body_unaware_voter);
 }
 
+static void
+test_slow_snapshot(void **state)
+{
+	if (getenv("DAOS_TEST_BRIEF") == NULL)
+		run(1, body_slow_snapshot);
+	else
+		skip();
+}
+
 int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_faults),        cmocka_unit_test(test_elections),
 	    cmocka_unit_test(test_members),       cmocka_unit_test(test_churn),
-	    cmocka_unit_test(test_unaware_voter),
+	    cmocka_unit_test(test_unaware_voter), cmocka_unit_test(test_slow_snapshot),
 	};
 
 	if (argc > 1)
