@@ -1,7 +1,7 @@
 /*
- * What df shows. A write needs room in both tiers, so the pool counts as full as its fuller tier.
- * Its size is that of the bulk tier, if it has one. The number of files that still fit is an
- * estimate.
+ * What df shows. A write needs room in both tiers, so the available space follows the fuller tier.
+ * The size is that of the bulk tier, if there is one. The used space is at most what both tiers
+ * hold. The number of files that still fit is an estimate.
  */
 #include "client/dfs/mount/space.h"
 
@@ -34,6 +34,7 @@ pool_space(const dfs_t *dfs, const struct daos_pool_space *ps, const struct dc_r
 	uint64_t total =
 	    s->s_total[s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM];
 	uint64_t scm_used = s->s_total[DAOS_MEDIA_SCM] - s->s_free[DAOS_MEDIA_SCM];
+	uint64_t used = scm_used + s->s_total[DAOS_MEDIA_NVME] - s->s_free[DAOS_MEDIA_NVME];
 	struct dfs_space space = {.bytes = total, .free_bytes = total, .available_bytes = total};
 
 	for (int tier = DAOS_MEDIA_SCM; tier <= DAOS_MEDIA_NVME; tier++) {
@@ -43,6 +44,7 @@ pool_space(const dfs_t *dfs, const struct daos_pool_space *ps, const struct dc_r
 		    MIN(space.available_bytes,
 			scaled(total, free_at_worst(ps, tier), s->s_total[tier]));
 	}
+	space.free_bytes = MAX(space.free_bytes, total - MIN(total, used));
 	space.free_files = free_at_worst(ps, DAOS_MEDIA_SCM) / entry_bytes;
 	space.files =
 	    space.free_files + (room->has_file_nr ? room->file_nr : scm_used / entry_bytes);
