@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "client/cont/cont_snap.h"
 #include "client/cont/cont.h"
 #include "client/event/event.h"
 #include "client/object/oit.h"
@@ -123,6 +124,21 @@ snap_each(struct op *op, struct cont *cont, snap_fn fn, void *arg)
 		mgmt__cont_snap_list_rep__free_unpacked(rep, NULL);
 	}
 	return rc;
+}
+
+static int
+epoch_take(const Mgmt__Snapshot *snap, void *epoch)
+{
+	*(uint64_t *)epoch = snap->epoch;
+	return 0;
+}
+
+uint64_t co_fn
+cont_snap_newest(struct op *op, struct cont *cont)
+{
+	uint64_t epoch = 0;
+
+	return snap_each(op, cont, epoch_take, &epoch) == 0 ? epoch : 0;
 }
 
 struct snap_list_args {

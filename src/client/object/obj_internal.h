@@ -73,6 +73,7 @@ int co_fn obj_rpc_run(struct obj_rpc *r);
  * it once more? (obj_punch.c) */
 struct obj_full {
 	struct cont *cont;
+	struct obj_rpc *punch; /* not NULL: it does not wait if a snapshot has its dkey or object */
 	uint64_t until_ns, pause_ms; /* 0 at first */
 };
 bool co_fn obj_full_again(struct op *op, struct obj_full *full, int rc);

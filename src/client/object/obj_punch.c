@@ -7,6 +7,7 @@
  */
 #define LOG_FACILITY "object"
 
+#include "client/cont/cont_snap.h"
 #include "client/event/event.h"
 #include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
@@ -73,8 +74,9 @@ punch_init(struct punch *p, struct op *op, struct obj *obj, uint32_t group, uint
 
 /*
  * What is removed leaves a mark until aggregation has been there, about a minute later; when these
- * marks have used up the reserve, the next ones have to wait for it. Marks above a snapshot stay.
- * So after one wait in vain, the next removals fail at once for a while.
+ * marks have used up the reserve, the next ones have to wait for it. Marks above a snapshot stay,
+ * so the removal of something that a snapshot has does not wait. After one wait in vain, the next
+ * removals fail at once for a while.
  */
 enum {
 	FULL_WAIT_SEC = 180,
@@ -82,6 +84,25 @@ enum {
 	FULL_PAUSE_MIN_MS = 50,
 	FULL_PAUSE_MAX_MS = 2000
 };
+
+/* 1: the newest snapshot has a key beneath what is punched. It is an operation of its own, because
+ * it reads at another epoch. */
+static int co_fn
+snapshot_has(struct op *op, void *arg)
+{
+	const struct obj_rpc *punch = arg;
+	uint64_t key;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){&key, sizeof(key), sizeof(key)}};
+	daos_key_desc_t kd;
+	uint32_t nr = 1;
+	int rc;
+
+	op->epoch = cont_snap_newest(op, punch->obj->cont);
+	if (op->epoch == 0)
+		return 0;
+	rc = obj_list_keys_plain(op, punch->obj, punch->dkey, &nr, &kd, &sgl, &(daos_anchor_t){0});
+	return rc == -DER_KEY2BIG || (rc == 0 && nr > 0);
+}
 
 bool co_fn
 obj_full_again(struct op *op, struct obj_full *full, int rc)
@@ -91,6 +112,9 @@ obj_full_again(struct op *op, struct obj_full *full, int rc)
 	if (rc != -DER_NOSPACE || now < atomic_load(&full->cont->full_until_ns))
 		return false;
 	if (full->until_ns == 0) {
+		if (full->punch != NULL && co_local() != NULL &&
+		    op_call(op->ctx->client, snapshot_has, full->punch) == 1)
+			return false;
 		full->until_ns = now + FULL_WAIT_SEC * 1000000000ull;
 		full->pause_ms = FULL_PAUSE_MIN_MS;
 	}
@@ -109,7 +133,8 @@ static int co_fn
 punch_run(struct punch *p)
 {
 	struct op *op = p->rpc.op;
-	struct obj_full full = {.cont = p->rpc.obj->cont};
+	struct obj_full full = {.cont = p->rpc.obj->cont,
+				.punch = p->dkey != NULL ? &p->rpc : NULL};
 	int rc;
 
 	for (;;) {

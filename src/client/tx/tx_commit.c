@@ -362,6 +362,8 @@ tx_commit(struct op *op, struct tx_rw *rw)
 	lead = lead_of(rw);
 	cm.rpc.obj = lead->obj;
 	full.cont = lead->obj->cont;
+	if ((rw->flags & DC_TF_RELIES) == 0) /* a delayed change cannot be refused any more */
+		full.punch = &cm.rpc;
 	if (lead->has_dkey) {
 		cm.rpc.dkey = &lead->dkey;
 		cm.rpc.group = obj_group_of(lead->obj, &lead->dkey);

@@ -1,0 +1,10 @@
+/* What other parts of the client ask about snapshots. */
+#ifndef CLIENT_CONT_SNAP_H
+#define CLIENT_CONT_SNAP_H
+
+#include "client/cont/cont.h"
+
+/* The epoch of the newest snapshot; 0: there is none, or the service has not said. */
+uint64_t co_fn cont_snap_newest(struct op *op, struct cont *cont);
+
+#endif
