@@ -1,4 +1,5 @@
 /* daos container: snapshots, and the list and the check of a container's objects. */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "cli/daos/mover/side.h"
 #include "cli/daos/snap_advice.h"
 #include "client/cmdline/progress.h"
+#include "client/dfs/dfs_ext.h"
 #include "client/object/rollback.h"
 #include "proto/ms_limits.h"
 
@@ -259,6 +261,26 @@ run_list_snap(struct cli *cli)
 	return rc;
 }
 
+/* Whoever destroys a snapshot wants the space of its removed files. Those that a program had to
+ * leave as orphans would otherwise stay until the next mount. */
+static void
+orphans_free(const struct target *t)
+{
+	daos_prop_t *prop = daos_prop_alloc(1);
+	dfs_t *dfs;
+
+	if (prop == NULL)
+		return;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
+	if (daos_cont_query(t->coh, NULL, prop, NULL) == 0 &&
+	    prop->dpp_entries[0].dpe_val == DAOS_PROP_CO_LAYOUT_POSIX &&
+	    dfs_mount_as_made(t->poh, t->coh, O_RDWR, &dfs) == 0) {
+		dfs_orphans_tend(dfs);
+		dfs_umount(dfs);
+	}
+	daos_prop_free(prop);
+}
+
 int
 run_destroy_snap(struct cli *cli)
 {
@@ -293,6 +315,8 @@ run_destroy_snap(struct cli *cli)
 			rc = cli_fail_der(cli, rc, "failed to destroy snapshots of container %s",
 					  t.cont);
 	}
+	if (rc == 0 && t.pool_info.pi_ndisabled == 0) /* a mount might wait for an absent rank */
+		orphans_free(&t);
 	target_close(&t);
 	return rc;
 }
