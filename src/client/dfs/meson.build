@@ -1,5 +1,5 @@
 dfs_sources = files(
-  'atime/atime.c', 'atime/blocks.c', 'attr/idmap.c',
+  'atime/atime.c', 'atime/blocks.c', 'atime/prune.c', 'attr/idmap.c',
   'sys.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
@@ -46,6 +46,8 @@ foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'mov
   test('dfs_' + t, exe, suite: 'dfs')
   test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
 endforeach
+test('dfs_hints', executable('test_dfs_hints', 'export/test_hints.c', objects: libdfs.extract_objects('export/hints.c'),
+  dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',
   dependencies: dfs_test_dep), suite: 'dfs')
 

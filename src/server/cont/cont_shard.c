@@ -496,6 +496,14 @@ cont_cap_user(struct cont_tab *tab, const uint8_t id[16])
 	return e != NULL ? cap_user(e->rights) : 0;
 }
 
+bool
+cont_cap_may_write(struct cont_tab *tab, const uint8_t id[16])
+{
+	const struct cap_ent *e = cap_find(tab, id);
+
+	return e != NULL && (e->rights & CAP_WRITE) != 0;
+}
+
 uint64_t
 cont_cap_session(struct cont_tab *tab, const uint8_t id[16])
 {

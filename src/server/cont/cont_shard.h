@@ -96,6 +96,9 @@ struct cont_shard {
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
 	struct cont_losses losses;
 	struct move_takers *takers; /* of server/rebuild/move_offer.c; one allocation */
+	/* server/object/obj_atime.c: readers' updates since the blocks were counted, and until when
+	 * they are refused. */
+	uint64_t atime_update_nr, atimes_full_ns;
 	struct co_mutex opening;
 	/* server/dtx: one, chosen by its identity, is held while an attempt that a former leader
 	 * left is decided. A busy target has hundreds after a change of the map, and each waits for
@@ -129,6 +132,7 @@ int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *ca
 	       struct cont_shard **ret_cont);
 /* cap_user() of a capability that was verified here; else 0. */
 uint32_t cont_cap_user(struct cont_tab *tab, const uint8_t cap_id[16]);
+bool cont_cap_may_write(struct cont_tab *tab, const uint8_t cap_id[16]);
 void cont_leave(struct cont_shard *cont);
 /* The session of a capability that cont_enter() has accepted, or 0. */
 uint64_t cont_cap_session(struct cont_tab *tab, const uint8_t cap_id[16]);

@@ -7,5 +7,7 @@
 
 /* The rights that a request about an object of access times needs, if it usually needs these. */
 uint64_t obj_atime_rights(const struct rpc_in *in, uint64_t rights, uint64_t now_ns);
+/* Before a reader's update. -DER_NOSPACE: the container has too many blocks on this target. */
+int co_fn obj_atime_admit(struct cont_shard *cont);
 
 #endif

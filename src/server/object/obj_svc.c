@@ -153,6 +153,9 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	rc = of_copies(svc, in, head, cont);
 	if (rc == 0 && of_object)
 		rc = of_group(in, head, cont);
+	if (rc == 0 && rights == CAP_ATIME && in->opc == OPC_OBJ_UPDATE &&
+	    !cont_cap_may_write(svc->conts, head->cap_id))
+		rc = obj_atime_admit(cont);
 	if (rc == 0 && of_object && in->opc != OPC_TX_PREPARE && in->opc != OPC_OBJ_DELEG)
 		rc = obj_delegs_admit(svc, in, cont, head, head->oid, (rights & CAP_WRITE) != 0);
 	return entered(svc, head, now_ns, rc, cont, ret_cont);

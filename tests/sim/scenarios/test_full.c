@@ -13,6 +13,7 @@
 #include <daos_array.h>
 
 #include "cluster.h"
+#include "proto/object/atime_defs.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
 #include "stores.h"
@@ -553,7 +554,7 @@ remove_one(daos_handle_t oh, uint64_t number)
 	return daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL);
 }
 
-/* Removals beneath a snapshot use up the reserve for good. Only the first one waits for room. */
+/* Removals beneath a snapshot use up the reserve for good. None waits for room. */
 static void
 scene_futile(uint64_t seed)
 {
@@ -565,28 +566,85 @@ scene_futile(uint64_t seed)
 	while (put(w, oh, nr, 1500) == 0)
 		nr++;
 	SC_RC(daos_cont_create_snap(coh, &snap, NULL, NULL));
-	while (n < nr && remove_one(oh, n) == 0)
-		n++;
+	do
+		refused_ns = sim_now_ns(w->sc.sim);
+	while (remove_one(oh, n) == 0 && ++n < nr);
 	SC_CHECK(n < nr);
-	refused_ns = sim_now_ns(w->sc.sim);
 	for (int i = 0; i < 10; i++)
 		SC_CHECK(remove_one(oh, n) == -DER_NOSPACE);
 	SC_CHECK(sim_now_ns(w->sc.sim) - refused_ns < SC_SEC);
 	SC_RC(daos_cont_destroy_snap(coh, (daos_epoch_range_t){snap, snap}, NULL));
-	sim_run_for(w->sc.sim, 30 * SC_SEC);
 	for (; n < nr; n++)
 		SC_RC(remove_one(oh, n));
 	SC_RC(daos_obj_close(oh, NULL));
 	world_close(w);
 }
 
+static int
+access_record(struct world *w, daos_handle_t coh, uint32_t block)
+{
+	daos_obj_id_t oid = {.hi = ATIME_FIRST_HI + block % ATIME_OBJECT_NR};
+	uint64_t record = env_real_ns(w->sc.nodes[0].env) / 1000 << ATIME_TAG_BITS;
+	uint32_t key[] = {1, 0, block};
+	daos_recx_t recx = {.rx_nr = 1};
+	struct sc_value v;
+	daos_handle_t oh;
+	int rc;
+
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_DKEY_LEXICAL, OC_S1, 0, 0));
+	sc_value_init(&v, &record, sizeof(record));
+	d_iov_set(&v.dkey, key, sizeof(key));
+	d_iov_set(&v.iod.iod_name, ATIME_AKEY, strlen(ATIME_AKEY));
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_recxs = &recx;
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	rc = daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL);
+	SC_RC(daos_obj_close(oh, NULL));
+	return rc;
+}
+
+/* A reader cannot fill the pool with access times. A writer's still count. */
+static void
+scene_reader(uint64_t seed)
+{
+	enum { LIMIT = ENGINE_NR * (SCM_BYTES >> 15) };
+	struct daos_prop_entry type = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE,
+				       .dpe_val = DAOS_PROP_CO_LAYOUT_POSIX};
+	struct world *w = world_open(seed);
+	daos_handle_t poh = w->sc.clients[0].poh, reader, writer;
+	uint32_t stored_nr = 0;
+
+	SC_RC(daos_cont_create_with_label(
+	    poh, "read", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &type}, NULL, NULL));
+	SC_RC(daos_cont_open(poh, "read", DAOS_COO_RO, &reader, NULL, NULL));
+	SC_RC(daos_cont_open(poh, "read", DAOS_COO_RW, &writer, NULL, NULL));
+	for (uint32_t block = 0; block < 2 * LIMIT; block++)
+		stored_nr += access_record(w, reader, block) == 0;
+	SC_CHECK(stored_nr >= LIMIT && stored_nr <= LIMIT * 5 / 4);
+	sim_run_for(w->sc.sim, 40 * SC_SEC);
+	SC_CHECK(access_record(w, reader, 2 * LIMIT) == -DER_NOSPACE);
+	SC_RC(access_record(w, writer, 2 * LIMIT));
+	SC_RC(daos_cont_close(reader, NULL));
+	SC_RC(daos_cont_close(writer, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member}, {"back", scene_back},     {"cut", scene_cut},
-    {"marks", scene_marks},   {"late", scene_late},     {"twice", scene_twice},
-    {"beside", scene_beside}, {"crowd", scene_crowd},   {"viewed", scene_viewed},
-    {"kept", scene_kept},     {"futile", scene_futile}, {NULL, NULL},
+    {"member", scene_member},
+    {"back", scene_back},
+    {"cut", scene_cut},
+    {"marks", scene_marks},
+    {"late", scene_late},
+    {"twice", scene_twice},
+    {"beside", scene_beside},
+    {"crowd", scene_crowd},
+    {"viewed", scene_viewed},
+    {"kept", scene_kept},
+    {"futile", scene_futile},
+    {"reader", scene_reader},
+    {NULL, NULL},
 };
 
 int

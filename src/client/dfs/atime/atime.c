@@ -133,7 +133,8 @@ dfs_accessed(dfs_obj_t *obj, int flags)
 void
 atime_remove(dfs_t *dfs, daos_obj_id_t oid)
 {
-	if (dfs->atimes == NULL || record_known(dfs, oid).record == 0)
+	/* Another mount may have stored a record. */
+	if (dfs->atimes_since_ns == 0 || daos_obj_id2type(oid) == DAOS_OT_MULTI_HASHED)
 		return;
 	record_change(dfs, oid, 0, false);
 	if (!dfs->serves)

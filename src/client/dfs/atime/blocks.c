@@ -196,12 +196,20 @@ extents_add(struct extents *x, uint32_t idx, uint64_t record)
 	x->records[x->record_nr++] = htole64(record);
 }
 
+daos_obj_id_t
+atime_object(const dfs_t *dfs, uint32_t idx)
+{
+	const daos_obj_id_t unused_id = {.hi = (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
+					       (ATIME_FIRST_HI + idx)};
+
+	return side_oid(dfs->super_oid, unused_id);
+}
+
 static int
 block_io(dfs_t *dfs, struct block_id id, enum block_op op, struct extents *x)
 {
-	const daos_obj_id_t unused_id = {
-	    .hi = (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
-		  (ATIME_FIRST_HI + hash_combine(id.lo, id.number) % ATIME_OBJECT_NR)};
+	const daos_obj_id_t oid =
+	    atime_object(dfs, hash_combine(id.lo, id.number) % ATIME_OBJECT_NR);
 	uint64_t key[] = {htole64(id.lo), htole64(id.number)};
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
 			  .iod_size = op == BLOCK_PUNCH ? 0 : sizeof(*x->records),
@@ -214,7 +222,7 @@ block_io(dfs_t *dfs, struct block_id id, enum block_op op, struct extents *x)
 
 	if (x->recx_nr == 0)
 		return 0;
-	rc = daos_obj_open(dfs->coh, side_oid(dfs->super_oid, unused_id), DAOS_OO_RW, &oh, NULL);
+	rc = daos_obj_open(dfs->coh, oid, DAOS_OO_RW, &oh, NULL);
 	if (rc != 0)
 		return open_errno(rc);
 	d_iov_set(&dkey, key, ATIME_DKEY_BYTES);
@@ -265,6 +273,19 @@ record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record)
 
 	*ret_record = max(stored, own);
 	return rc;
+}
+
+int
+records_prune(dfs_t *dfs, uint64_t lo, uint32_t number, const uint8_t *kept)
+{
+	const struct block_id id = {.lo = lo, .number = number};
+	struct extents stored, punches = {0};
+	int rc = block_read(dfs, id, &stored);
+
+	for (uint32_t i = 0; rc == 0 && i < ATIME_BLOCK_FILES; i++)
+		if (stored.records[i] != 0 && (kept[i / 8] >> i % 8 & 1) == 0)
+			extents_add(&punches, i, 0);
+	return rc != 0 ? rc : block_io(dfs, id, BLOCK_PUNCH, &punches);
 }
 
 /* --- storing --- */

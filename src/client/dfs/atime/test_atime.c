@@ -1,7 +1,9 @@
 /* Access times: two mounts against a model, and their cost. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "client/dfs/atime/blocks.h"
+#include "client/dfs/atime/prune.h"
 #include "client/dfs/test_dfs.h"
 
 enum { LONG_AGO_S = 1000000000, FILE_NR = 12, STEP_NR = 3000, NAME_BYTES = 16 };
@@ -196,14 +198,50 @@ test_removal(void **state)
 	assert_int_equal(record, 0);
 }
 
+static bool
+is_recorded(daos_obj_id_t oid)
+{
+	dfs_t *dfs = t_client();
+	uint64_t record;
+
+	ok(record_read(dfs, oid, &record));
+	t_client_end(dfs);
+	return record != 0;
+}
+
+static void
+test_records_end_with_files(void **state)
+{
+	struct atime_prune prune = {0};
+	daos_obj_id_t oids[FILE_NR];
+	dfs_t *other = t_client();
+
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		t_file(NULL, name_of(i), "x");
+		oids[i] = t_oid(NULL, name_of(i));
+	}
+	settle(t_dfs);
+	assert_true(is_recorded(oids[0]));
+	ok(dfs_remove(other, NULL, name_of(0), false, &oids[0]));
+	t_client_end(other);
+	assert_false(is_recorded(oids[0]));
+	atime_prune_begin(&prune, t_dfs);
+	for (uint32_t i = 1; i < FILE_NR; i += 2)
+		atime_prune_keep(&prune, oids[i]);
+	ok(atime_prune_run(&prune, t_dfs));
+	free(prune.blocks);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		assert_int_equal(is_recorded(oids[i]), i % 2);
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {T(test_model), T(test_first_read_of_new_file),
-					   T(test_cost), T(test_stored_after_failure),
-					   T(test_removal)};
+	const struct CMUnitTest tests[] = {T(test_model),   T(test_first_read_of_new_file),
+					   T(test_cost),    T(test_stored_after_failure),
+					   T(test_removal), T(test_records_end_with_files)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/prune.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/check/leak.h"
@@ -49,6 +50,7 @@ struct walk {
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
 	uint64_t damaged_nr, damaged_dir_nr;
 	/* The checker's. */
+	struct atime_prune atimes;
 	struct chunk_sizes chunk_sizes;
 	daos_size_t given_chunk_size;
 	const char *found_name; /* in lost+found; NULL: the time */
@@ -285,6 +287,7 @@ visit(struct dfs_walk *tree, struct dfs_found *f)
 	struct object *dir = S_ISDIR(f->st.st_mode) ? object_find(w, f->oid) : NULL;
 
 	mark(w, side_oid(w->dfs->super_oid, f->oid));
+	atime_prune_keep(&w->atimes, f->oid);
 	if (w->rc == 0 && f->entry != NULL) {
 		++*f->sum;
 		w->dir = f->parent;
@@ -575,6 +578,7 @@ check(struct walk *w)
 	if (rc != 0)
 		return rc;
 	chunk_sizes_add(&w->chunk_sizes, chunk_for_new(w->dfs, NULL, 0));
+	atime_prune_begin(&w->atimes, w->dfs);
 	printf("DFS checker: Iterating namespace and marking objects\n");
 	rc = walk_from(w, w->dfs->root_oid, "");
 	if (rc != 0)
@@ -636,6 +640,10 @@ dfs_cont_check_with(daos_handle_t poh, const char *cont, uint64_t flags, const c
 		return walk_end(&w, daos_der2errno(rc));
 	rc = check(&w);
 	rc2 = daos_cont_destroy_snap(w.coh, (daos_epoch_range_t){w.epoch, w.epoch}, NULL);
+	/* Otherwise the walk may have missed files. Records that stay do no harm. */
+	if (rc == 0 && w.leaked_nr + w.damaged_nr == 0)
+		(void)atime_prune_run(&w.atimes, w.dfs);
+	free(w.atimes.blocks);
 	return walk_end(&w, rc != 0 ? rc : daos_der2errno(rc2));
 }
 

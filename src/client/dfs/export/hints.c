@@ -20,13 +20,17 @@ enum {
 	OBJECT_NR = 64,
 	FIRST_HI = 1 << 30, /* far beyond the orphan objects */
 	HINT_WORDS = 6,
+	KEY_BYTES = 17,
+	KEEP_S = 30 * 86400, /* a block without a newer hint is removed */
+	RENEW_S = 86400,
+	EXPIRY_NR = 2, /* blocks that are examined for each that is stored */
 };
 
 struct known {
 	struct hnode node; /* its hash is a bijection of the number */
 	struct list link;
 	struct hint hint;
-	bool stored; /* or about to be */
+	uint32_t stored_s; /* noted_s of the hint that is stored, or about to be; 0: none */
 };
 
 struct dfs_hints *
@@ -37,6 +41,7 @@ dfs_hints_create(dfs_t *dfs)
 	if (hints == NULL)
 		return NULL;
 	hints->dfs = dfs;
+	hints->expiry_idx = dc_random() % OBJECT_NR;
 	pthread_mutex_init(&hints->lock, NULL);
 	htable_init(&hints->table);
 	list_init(&hints->by_age);
@@ -73,7 +78,7 @@ static struct known *
 remember_locked(struct dfs_hints *hints, const struct hint *hint)
 {
 	struct known *k = find_locked(hints, number_of(hint->oid));
-	bool stored = k != NULL && k->stored;
+	uint32_t stored_s = k != NULL ? k->stored_s : 0;
 
 	if (k == NULL && htable_nr(&hints->table) >= KNOWN_MAX)
 		k = list_first(&hints->by_age, struct known, link);
@@ -83,7 +88,7 @@ remember_locked(struct dfs_hints *hints, const struct hint *hint)
 	} else if ((k = malloc(sizeof(*k))) == NULL) {
 		return NULL;
 	}
-	*k = (struct known){.hint = *hint, .stored = stored};
+	*k = (struct known){.hint = *hint, .stored_s = stored_s};
 	htable_insert(&hints->table, &k->node, hash_u64(number_of(hint->oid)));
 	list_push_back(&hints->by_age, &k->link);
 	return k;
@@ -121,13 +126,13 @@ dfs_hint_note(struct dfs_hints *hints, dfs_obj_t *obj)
 	inode_put(obj->dfs, dir);
 	pthread_mutex_lock(&hints->lock);
 	k = placed ? remember_locked(hints, &hint) : NULL;
-	due =
-	    k != NULL && !k->stored && hints->unstored_nr < UNSTORED_MAX && writable(obj->dfs) == 0;
+	due = k != NULL && hint.noted_s > k->stored_s + RENEW_S &&
+	      hints->unstored_nr < UNSTORED_MAX && writable(obj->dfs) == 0;
 	if (due && hints->unstored == NULL)
 		hints->unstored = malloc(UNSTORED_MAX * sizeof(hint));
 	if (due && hints->unstored != NULL) {
 		hints->unstored[hints->unstored_nr++] = hint;
-		k->stored = true;
+		k->stored_s = hint.noted_s;
 	}
 	pthread_mutex_unlock(&hints->lock);
 	return due;
@@ -143,20 +148,27 @@ index_of(uint64_t number)
 }
 
 static int
-block_io(dfs_t *dfs, uint64_t block, daos_recx_t *recxs, uint32_t nr, void *records, bool write)
+hint_object_open(dfs_t *dfs, uint64_t idx, daos_handle_t *ret_oh)
 {
 	const daos_obj_id_t oid = {.hi = (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
-					 (FIRST_HI + hash_u64(block) % OBJECT_NR)};
+					 (FIRST_HI + idx % OBJECT_NR)};
+
+	return object_open(dfs, side_oid(dfs->super_oid, oid), ret_oh);
+}
+
+static int
+block_io(dfs_t *dfs, uint64_t block, daos_recx_t *recxs, uint32_t nr, void *records, bool write)
+{
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
 			  .iod_size = HINT_WORDS * sizeof(uint64_t),
 			  .iod_nr = nr,
 			  .iod_recxs = recxs};
-	char key[2 * sizeof(block) + 1];
+	char key[KEY_BYTES];
 	d_iov_t dkey, iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	uint64_t record_nr = 0;
 	daos_handle_t oh;
-	int rc = object_open(dfs, side_oid(dfs->super_oid, oid), &oh);
+	int rc = hint_object_open(dfs, hash_u64(block), &oh);
 
 	if (rc != 0)
 		return rc;
@@ -214,7 +226,7 @@ hint_get(struct dfs_hints *hints, uint64_t number, struct hint *ret_hint)
 	pthread_mutex_lock(&hints->lock);
 	k = remember_locked(hints, ret_hint);
 	if (k != NULL)
-		k->stored = true;
+		k->stored_s = ret_hint->noted_s;
 	pthread_mutex_unlock(&hints->lock);
 	return 0;
 }
@@ -253,11 +265,51 @@ block_store(dfs_t *dfs, const struct hint **at, const struct hint *end)
 	return block_io(dfs, block, recxs, recx_nr, records, true);
 }
 
+static bool
+block_has_expired(dfs_t *dfs, uint64_t block)
+{
+	uint64_t records[BLOCK_NR][HINT_WORDS] = {0};
+	uint32_t oldest_s = time_of_ns(dc_clock_ns(true)).tv_sec - KEEP_S;
+
+	if (block_io(dfs, block, &(daos_recx_t){.rx_nr = BLOCK_NR}, 1, records, false) != 0)
+		return false;
+	for (uint32_t i = 0; i < BLOCK_NR; i++)
+		if (hint_decode(records[i]).noted_s > oldest_s)
+			return false;
+	return true;
+}
+
+/* Examine the next stored block. After a failure, the next round over the objects does. */
+static void
+expiry_step(struct dfs_hints *hints)
+{
+	char key[KEY_BYTES] = "";
+	d_iov_t dkey = {key, sizeof(key) - 1, sizeof(key) - 1};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &dkey};
+	daos_key_desc_t kd;
+	daos_handle_t oh;
+	uint32_t nr = 1;
+
+	if (hint_object_open(hints->dfs, hints->expiry_idx, &oh) != 0)
+		return;
+	if (dc_obj_is_down(oh) ||
+	    daos_obj_list_dkey(oh, DAOS_TX_NONE, &nr, &kd, &sgl, &hints->expiry_anchor, NULL) != 0)
+		nr = 0;
+	d_iov_set(&dkey, key, strlen(key));
+	if (nr > 0 && block_has_expired(hints->dfs, strtoull(key, NULL, 16)))
+		daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL);
+	daos_obj_close(oh, NULL);
+	if (nr == 0 || daos_anchor_is_eof(&hints->expiry_anchor)) {
+		hints->expiry_idx++;
+		hints->expiry_anchor = (daos_anchor_t){0};
+	}
+}
+
 void
 dfs_hints_store(struct dfs_hints *hints)
 {
 	struct hint *all;
-	uint32_t nr;
+	uint32_t nr, block_nr = 0;
 	int rc;
 
 	pthread_mutex_lock(&hints->lock);
@@ -272,7 +324,12 @@ dfs_hints_store(struct dfs_hints *hints)
 	rc = 0;
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) /* a delayed rename may yet be lost */
 		rc = delegs_settle(hints->dfs, all[i].dir);
-	for (const struct hint *at = all; rc == 0 && at < all + nr;)
+	for (const struct hint *at = all; rc == 0 && at < all + nr; block_nr++)
 		rc = block_store(hints->dfs, &at, all + nr);
 	free(all);
+	if (atomic_exchange(&hints->expiring, true))
+		return;
+	for (uint32_t i = 0; i < EXPIRY_NR * block_nr; i++)
+		expiry_step(hints);
+	hints->expiring = false;
 }

@@ -17,7 +17,10 @@ struct dfs_hints {
 	dfs_t *dfs;
 	_Atomic bool searching;
 	_Atomic uint64_t lo_end; /* the container has allocated the ranges of ids below it */
-	pthread_mutex_t lock;    /* of the rest */
+	_Atomic bool expiring;   /* its setter owns the next two */
+	uint32_t expiry_idx;     /* of a hint object */
+	daos_anchor_t expiry_anchor;
+	pthread_mutex_t lock; /* of the rest */
 	struct htable table;
 	struct list by_age;
 	struct hint *unstored;

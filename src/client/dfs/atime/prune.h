@@ -1,0 +1,19 @@
+/* Removing the records of files that are gone, while nobody else has the container open. */
+#ifndef CLIENT_DFS_ATIME_PRUNE_H
+#define CLIENT_DFS_ATIME_PRUNE_H
+
+#include "client/dfs/dfs_types.h"
+
+/* Zeros at first. The caller frees blocks. */
+struct atime_prune {
+	struct pruned_block *blocks;
+	size_t nr, room;
+};
+
+/* List the stored blocks. Those that cannot be listed stay as they are. */
+void atime_prune_begin(struct atime_prune *p, dfs_t *dfs);
+void atime_prune_keep(struct atime_prune *p, daos_obj_id_t file);
+/* Remove all other records. Returns an errno value. */
+int atime_prune_run(const struct atime_prune *p, dfs_t *dfs);
+
+#endif
