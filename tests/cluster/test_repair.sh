@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests checker_keeps_data
-full_tests after_rollback
+full_tests after_rollback leftovers_go
 
 setup() {
 	qs --ranks 1 --size 1GiB --no-copy
@@ -96,4 +96,33 @@ after_rollback() {
 		mounted r -- times_are_new
 		daos container destroy tank r
 	done
+}
+
+bulk_mib() { dmg -j pool query lean | jq '.response.tier_stats[1] | (.total - .free) / 1048576 | floor'; }
+snapshot_frees() {
+	daos container create-snap lean c --snap=s
+	daos container destroy-snap lean c --snap=s
+	sleep 2
+	[ "$(bulk_mib)" -lt 12 ]
+}
+leftovers_go() { # orphans go without a mount, df counts what is stored, and the checker keeps the access times of files
+	dmg pool create --scm-size=8MiB --nvme-size=256MiB lean
+	daos container create --type=POSIX lean c
+	head -c 8M /dev/urandom >large
+	daos filesystem copy --src large --dst daos://lean/c
+	dmg system stop
+	dmg system start # the target now takes every file for open
+	touch -d yesterday large
+	daos filesystem copy --src large --dst daos://lean/c
+	echo "with the orphan: $(bulk_mib) MiB"
+	eventually snapshot_frees
+
+	start-dfuse.sh -m "$work/m" --pool lean --cont c
+	head -c 1M /dev/urandom | split -b 400 -a 3 - m/
+	[ "$(df -B1M --output=used m | tail -n 1)" -lt 16 ]
+	touch -a -d 2001-01-01 m/large m/aaa
+	cmp large m/large
+	unmount "$work/m"
+	daos filesystem check lean c
+	[ "$(daos filesystem find daos://lean/c -type f -atime +30 | xargs -n 1 basename)" = aaa ]
 }

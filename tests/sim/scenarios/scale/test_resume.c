@@ -11,7 +11,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 
-enum { ENGINE_NR = 4, TIER_BYTES = 32 << 20, OBJ_MAX = 6000, CHANGE_NR = 40 };
+enum { ENGINE_NR = 4, TIER_BYTES = 32 << 20, OBJ_MAX = 6000, CHANGE_NR = 40, CODED_WORDS = 2048 };
 enum { PAGE_NR = 256 * ENGINE_NR }; /* objects that a source offers at a time */
 
 #define LIMIT_NS (300 * SC_SEC)
@@ -20,6 +20,7 @@ struct world {
 	struct sc sc;
 	uint32_t nodes[ENGINE_NR], subject; /* by rank; the last has no replica of the service */
 	uint32_t obj_nr;
+	bool coded; /* the values are large enough to be cut into cells */
 	daos_obj_id_t oids[OBJ_MAX];
 	uint64_t values[OBJ_MAX]; /* 0: punched */
 	uint32_t wanted_nr;       /* of asked_nr */
@@ -33,10 +34,14 @@ static void
 object_access(struct world *w, uint32_t i, enum access how)
 {
 	uint64_t value = how == WRITE ? sim_rand_u64(w->sc.sim) | 1 : 0;
+	uint32_t nr = w->coded ? CODED_WORDS : 1;
+	uint64_t words[CODED_WORDS];
 	struct sc_value v;
 	daos_handle_t oh;
 
-	sc_value_init(&v, &value, sizeof(value));
+	for (uint32_t k = 0; k < nr; k++)
+		words[k] = value;
+	sc_value_init(&v, words, nr * sizeof(*words));
 	SC_RC(daos_obj_open(w->sc.clients[0].coh, w->oids[i], DAOS_OO_RW, &oh, NULL));
 	if (how == WRITE)
 		SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
@@ -45,8 +50,9 @@ object_access(struct world *w, uint32_t i, enum access how)
 	else
 		SC_RC(daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL));
 	SC_RC(daos_obj_close(oh, NULL));
-	SC_CHECK(how != VERIFY || value == w->values[i]);
-	w->values[i] = value;
+	if (how != VERIFY)
+		w->values[i] = value;
+	SC_CHECK(words[0] == w->values[i] && words[nr - 1] == w->values[i]);
 }
 
 static void
@@ -85,7 +91,7 @@ count_asked(const struct sim_net_msg *msg, void *arg)
 
 /* The subject has a shard of every object. */
 static struct world *
-world_open(uint64_t seed, uint32_t obj_nr)
+world_open(uint64_t seed, uint32_t obj_nr, bool coded)
 {
 	struct sc_conf conf = {
 	    .seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1};
@@ -100,11 +106,13 @@ world_open(uint64_t seed, uint32_t obj_nr)
 	sc_connect(&w->sc, "tank", "resume", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &factor});
 	for (uint32_t i = 0; i < ENGINE_NR; i++)
 		w->nodes[w->sc.nodes[i].rank] = i;
+	w->coded = coded;
 	w->subject = w->nodes[ENGINE_NR - 1];
 	sc_value_init(&v, NULL, 0);
 	for (; w->obj_nr < obj_nr; w->obj_nr++)
-		w->oids[w->obj_nr] = sc_place(&w->sc, DAOS_OT_MULTI_HASHED, OC_RP_2G1, &v.dkey,
-					      &w->subject, 1, &serial);
+		w->oids[w->obj_nr] =
+		    sc_place(&w->sc, DAOS_OT_MULTI_HASHED, coded ? OC_EC_2P1G1 : OC_RP_2G1, &v.dkey,
+			     &w->subject, 1, &serial);
 	sim_net_lose_if(w->sc.sn, count_asked, w);
 	return w;
 }
@@ -166,10 +174,8 @@ finish(struct world *w, uint32_t node)
 }
 
 static struct world *
-resync_interrupted(uint64_t seed, uint32_t obj_nr, bool empty)
+resync_interrupted(struct world *w, bool empty)
 {
-	struct world *w = world_open(seed, obj_nr);
-
 	take_down(w, w->subject);
 	fill(w);
 	if (empty)
@@ -183,7 +189,7 @@ static void
 scene_resync(uint64_t seed)
 {
 	for (uint32_t obj_nr = 500; obj_nr <= 2000; obj_nr *= 4) {
-		struct world *w = resync_interrupted(seed, obj_nr, false);
+		struct world *w = resync_interrupted(world_open(seed, obj_nr, false), false);
 
 		SC_CHECK(finish(w, w->subject) < 100 + 2 * CHANGE_NR);
 	}
@@ -192,16 +198,25 @@ scene_resync(uint64_t seed)
 static void
 scene_empty(uint64_t seed)
 {
-	struct world *w = resync_interrupted(seed, 3000, true);
+	struct world *w = resync_interrupted(world_open(seed, 3000, false), true);
 
 	SC_CHECK(finish(w, w->subject) < 700);
+}
+
+/* The subject is the parity member, which asks both data members. */
+static void
+scene_coded(uint64_t seed)
+{
+	struct world *w = resync_interrupted(world_open(seed, 1000, true), false);
+
+	SC_CHECK(finish(w, w->subject) < 1000 + 100 + 4 * CHANGE_NR);
 }
 
 /* The position goes with the storage. */
 static void
 scene_replaced(uint64_t seed)
 {
-	struct world *w = resync_interrupted(seed, 500, false);
+	struct world *w = resync_interrupted(world_open(seed, 500, false), false);
 
 	sc_wipe(&w->sc, w->subject);
 	SC_CHECK(finish(w, w->subject) >= 400);
@@ -210,7 +225,7 @@ scene_replaced(uint64_t seed)
 static uint32_t
 drain_interrupted(uint64_t seed, uint32_t rank, bool wiped)
 {
-	struct world *w = world_open(seed, OBJ_MAX);
+	struct world *w = world_open(seed, OBJ_MAX, false);
 
 	fill(w);
 	SC_RC(sc_targets(&w->sc, "tank", TARGETS_DRAIN, 1u << w->subject, false, LIMIT_NS));
@@ -250,6 +265,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"resync", scene_resync},
 	    {"empty", scene_empty},
+	    {"coded", scene_coded},
 	    {"replaced", scene_replaced},
 	    {"source", scene_source},
 	    {"taker", scene_taker},
