@@ -157,6 +157,7 @@ co_get(struct xs *xs)
 		list_del(&co->link);
 		xs->free_nr--;
 	} else {
+		xs->trim_ns = xs->now_ns + XS_STACK_HOLD_MS * 1000000ull;
 		co = co_create(xs);
 		if (co == NULL) {
 			log_every(1000, LOG_LVL_ERR, "%s: no memory for a stack, %u coroutines",

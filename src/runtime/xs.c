@@ -471,7 +471,8 @@ xs_sleep(struct xs *xs, uint64_t deadline_ns, bool spun)
 	if (atomic_load(&xs->stop)) {
 		nr = 0;
 	} else {
-		co_trim(xs, XS_STACK_KEEP, XS_STACK_TRIM);
+		if (xs->now_ns >= xs->trim_ns)
+			co_trim(xs, XS_STACK_KEEP, XS_STACK_TRIM);
 		nr = wait_events(xs, until);
 		xs->wake_nr++;
 	}

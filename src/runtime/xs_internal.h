@@ -65,7 +65,8 @@ enum {
 	XS_RUN_MAX = 128,   /* coroutines resumed in one turn before the sources are polled again */
 	XS_STACK_KEEP = 64, /* cached stacks kept for good */
 	XS_STACK_TRIM = 16, /* of the others, released per sleep */
-	XS_SPIN_FULL = 16,  /* credit for spinning: top of xs.c */
+	XS_STACK_HOLD_MS = 100, /* none is released so soon after a new one was needed */
+	XS_SPIN_FULL = 16,      /* credit for spinning: top of xs.c */
 	XS_SPIN_MIN = 4,
 	XS_SPIN_DEFAULT = 50,   /* us */
 	XS_CROWDED_NS = 700000, /* a yield this long has cost a time slice */
@@ -107,6 +108,7 @@ struct xs {
 	/* Coroutines. */
 	struct list free_cos;
 	uint32_t free_nr;
+	uint64_t trim_ns; /* until then all of them stay */
 	uint32_t live_nr; /* spawned and not ended */
 	uint32_t color;   /* next offset of a new stack's top */
 	uint64_t next_co_id;

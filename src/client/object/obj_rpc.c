@@ -36,6 +36,7 @@ enum {
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
 	LOCKED_PAUSE_NS = 1000000,
+	SHORT_BYTES = 384,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
 	DAMAGE_MAX = 8, /* times that data may arrive damaged, at one and the same place */
 };
@@ -229,22 +230,29 @@ own_clock_refused(const struct attempt *at, const struct rpc_call *call)
 	       (at->latest || !reads_past(r) || tx_read_epoch(r->op, r->obj->cont) <= call->hlc);
 }
 
-/* Send once. *ret_verdict says what the result means. */
+/* Send once. *ret_verdict says what the result means. A short request gives *buf back before it
+ * waits, so that many in flight use one buffer. */
 static int co_fn
-attempt_send(struct attempt *at, struct rpc_peer *peer, void *buf, enum verdict *ret_verdict)
+attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict *ret_verdict)
 {
 	struct obj_rpc *r = at->r;
 	struct iovec iov[1 + TAIL_MAX];
 	struct rpc_call call = {.opc = r->opc, .map_ver = at->map_ver, .body = iov};
+	uint8_t short_body[SHORT_BYTES];
 	int rc;
 
 	*ret_verdict = V_FINAL;
 	call.hlc = client_hlc(r->op->ctx->client);
-	rc = body_build(at, buf, iov, &call.body_nr);
+	rc = body_build(at, *buf, iov, &call.body_nr);
 	if (rc == -DER_AGAIN)
 		*ret_verdict = V_LOCKED;
 	if (rc != 0)
 		return rc;
+	if (iov[0].iov_len <= sizeof(short_body)) {
+		iov[0].iov_base = memcpy(short_body, *buf, iov[0].iov_len);
+		ctx_buf_put(r->op->ctx, *buf);
+		*buf = NULL;
+	}
 	call.bulk = r->bulk;
 	if (r->change) {
 		at->ident->open = true;
@@ -467,7 +475,7 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 	buf = ctx_buf_get(ctx);
 	if (buf == NULL)
 		return -DER_NOMEM;
-	rc = attempt_send(at, peer, buf, ret_verdict);
+	rc = attempt_send(at, peer, &buf, ret_verdict);
 	ctx_buf_put(ctx, buf);
 	if (r->end != NULL)
 		r->end(r);
