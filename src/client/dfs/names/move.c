@@ -1,6 +1,10 @@
 /*
  * Rename, exchange and hard links. Each is one transaction: nobody sees it half done, and two
  * renames cannot put two directories into each other. An inode that moves leaves a trace (place.c).
+ *
+ * The target of a transaction's first write coordinates it, and stores its own data blocks before
+ * it asks the others. The data of a small file therefore goes to another object than the first
+ * write.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -13,7 +17,7 @@
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/opens.h"
 
-enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16 };
+enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16, BLOCK_BYTES = 4096 };
 
 /* --- which directory is in which --- */
 
@@ -143,9 +147,9 @@ link_touch(dfs_t *dfs, daos_handle_t th, struct name_change *nc, daos_obj_id_t o
 	return rc;
 }
 
-/* Write from's entry under to's name, which is free by now. */
+/* Make from's new entry, and record that it goes to to's name. */
 static int
-arrive(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct mover *from,
+depart(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct mover *from,
        const struct mover *to)
 {
 	bool opened;
@@ -164,7 +168,14 @@ arrive(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct mover *from,
 		entry_advance(&from->e);
 		rc = forward_write(dfs, th, &from->e, to->dir, to->name);
 	}
-	return rc == 0 ? entry_copy_write(from->copy, &from->e, slot_of(to), th) : rc;
+	return rc;
+}
+
+/* Write from's entry under to's name, which is free by now. */
+static int
+arrive(daos_handle_t th, const struct mover *from, const struct mover *to)
+{
+	return entry_copy_write(from->copy, &from->e, slot_of(to), th);
 }
 
 static void
@@ -291,6 +302,30 @@ whiteout_prepare(dfs_t *dfs, struct move *m)
 	return rc == 0 ? oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid) : EINVAL;
 }
 
+/* Without data blocks the directory's target should coordinate, because it has the reads. */
+static int
+move_write(dfs_t *dfs, daos_handle_t th, struct move *m)
+{
+	struct mover *from = &m->from, *to = &m->to;
+	bool has_blocks = from->old.body_len >= BLOCK_BYTES;
+	int rc = has_blocks ? depart(dfs, th, &m->change, from, to) : 0;
+
+	if (rc == 0 && to->old.mode != 0)
+		rc = displace(dfs, th, m);
+	if (rc == 0)
+		rc = entry_remove(slot_of(from), th, &from->old);
+	if (rc == 0 && !has_blocks)
+		rc = depart(dfs, th, &m->change, from, to);
+	if (rc == 0)
+		rc = arrive(th, from, to);
+	if (rc == 0 && m->flags == RENAME_EXCHANGE &&
+	    (rc = depart(dfs, th, &m->change, to, from)) == 0)
+		rc = arrive(th, to, from);
+	if (rc == 0 && m->whiteout.mode != 0)
+		rc = entry_insert(slot_of(from), th, &m->whiteout, NULL);
+	return rc;
+}
+
 static int
 move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
@@ -313,16 +348,8 @@ move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 	rc = same_dir ? 0 : check_goes_into(dfs, th, &from->old, to->dir);
 	if (rc == 0)
 		rc = entry_copy_read(slot_of(from), th, &from->old, m->body, &from->copy);
-	if (rc == 0 && to->old.mode != 0)
-		rc = displace(dfs, th, m);
 	if (rc == 0)
-		rc = entry_remove(slot_of(from), th, &from->old);
-	if (rc == 0)
-		rc = arrive(dfs, th, &m->change, from, to);
-	if (rc == 0 && m->flags == RENAME_EXCHANGE)
-		rc = arrive(dfs, th, &m->change, to, from);
-	if (rc == 0 && m->whiteout.mode != 0)
-		rc = entry_insert(slot_of(from), th, &m->whiteout, NULL);
+		rc = move_write(dfs, th, m);
 	m->moved = rc == 0;
 	return rc;
 }
@@ -465,6 +492,7 @@ struct linking {
 	struct dfs_inode *inode;
 	struct mover to; /* with the inode before and after */
 	struct name_change change;
+	uint8_t *body; /* NULL: the inode is not expected to move */
 };
 
 static int
@@ -487,7 +515,7 @@ inode_move_aside(dfs_t *dfs, daos_handle_t th, const struct place *p, struct lin
 	int rc = place_side(dfs, m->e.oid, &side);
 
 	if (rc == 0)
-		rc = entry_copy_read(p->slot, th, &m->old, NULL, &copy);
+		rc = entry_copy_read(p->slot, th, &m->old, l->body, &copy);
 	if (rc == 0)
 		rc = inode_leaves(dfs, th, &l->change, p->slot, &m->old, &opened);
 	if (rc == 0 && opened)
@@ -515,7 +543,8 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 		return rc == 0 ? EEXIST : rc;
 	rc = dir_there(dfs, th, m->dir);
 	if (rc == 0)
-		rc = inode_read(dfs, l->inode, th, NULL, &m->old, &p);
+		rc = inode_read(dfs, l->inode, th, &(struct entry_more){.body = l->body}, &m->old,
+				&p);
 	if (rc != 0)
 		return rc;
 	m->e = m->old;
@@ -525,12 +554,14 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	entry_advance(&m->e);
 	if (p.at == AT_ORPHAN || m->e.nlink > NLINK_MAX)
 		rc = p.at == AT_ORPHAN ? ENOENT : EMLINK;
-	else if (p.at == AT_NAME)
+	else
+		rc = link_write(slot_of(m), th, &m->e);
+	if (rc == 0 && p.at == AT_NAME)
 		rc = inode_move_aside(dfs, th, &p, l);
-	else if ((rc = side_change_begin(dfs, th, &l->change, &m->old)) == 0)
+	else if (rc == 0 && (rc = side_change_begin(dfs, th, &l->change, &m->old)) == 0)
 		rc = entry_insert(p.slot, th, &m->e, NULL);
 	place_put(dfs, &p);
-	return rc == 0 ? link_write(slot_of(m), th, &m->e) : rc;
+	return rc;
 }
 
 int
@@ -552,7 +583,10 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 	seen.began_ns = mono_ns();
 	l.change = (struct name_change){.time_ns = dir_time_next(dfs, l.to.dir), .may_delay = true};
 	l.change.dir_tag = file_tag(parent->oid); /* the first name's entry changes too */
+	if (inode_entry(l.inode).nlink == 1)
+		l.body = malloc(DFS_SMALL_MAX);
 	rc = tx_run_names(dfs, link_tx, &l, &l.change);
+	free(l.body);
 	if (rc != 0)
 		return rc;
 	inode_note(dfs, l.inode, &l.to.e, &l.to.old, &seen);

@@ -355,15 +355,23 @@ prepare_try(struct prepare *p)
 	return rc2 != 0 ? rc2 : rc;
 }
 
-/* Data of a single small update are written while its record is. */
+/* The data of one small update are written while the record is. */
 static int co_fn
 write_begin(struct prepare *p)
 {
-	struct vos_update *up = p->ops.one[0].up;
-	int rc;
+	struct vos_update *up = NULL;
+	int rc = 0;
 
-	if (p->ops.nr > 1 || up == NULL || !vos_update_overlaps(up))
-		return vos_ops_write(&p->ops);
+	for (uint32_t i = 0; rc == 0 && i < p->ops.nr; i++) {
+		struct vos_update *one = p->ops.one[i].up;
+
+		if (one != NULL && up == NULL && vos_update_overlaps(one))
+			up = one;
+		else if (one != NULL)
+			rc = vos_update_write(one);
+	}
+	if (rc != 0 || up == NULL)
+		return rc;
 	rc = vos_update_write_start(up);
 	p->beside = rc == 0 ? up : NULL;
 	return rc;
