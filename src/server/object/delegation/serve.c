@@ -62,15 +62,20 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	       !(r->asked && others_lately(write ? &r->uses : &r->changes, c->session, now_ns));
 }
 
+/* The caller's copy has followed its own changes. */
+static bool
+is_current(const struct call *c, const struct record *r, uint64_t known)
+{
+	return known == r->version ||
+	       (r->changer == c->session && known >= r->changer_from && known < r->version);
+}
+
 static void
 version_tell(struct call *c, const struct record *r)
 {
-	uint64_t known = c->m.version;
-
 	c->rep.version = r->version;
 	c->rep.flags |= DELEG_GRANTED;
-	if (known == r->version ||
-	    (r->changer == c->session && known >= r->changer_from && known < r->version))
+	if (is_current(c, r, c->m.version))
 		c->rep.flags |= DELEG_UNCHANGED;
 }
 
@@ -161,8 +166,8 @@ may_give_again(struct call *c, struct record *r, uint64_t now_ns)
 	       files_unwritten(c, r, UINT64_MAX) == UINT64_MAX;
 }
 
-/* An equal version shows that this target has granted the object before, has kept it, and has
- * admitted no change since. */
+/* A current version shows that this target has granted the object before, has kept it, and has
+ * admitted no other client's change since. */
 static void
 further_get(struct call *c, uint64_t now_ns)
 {
@@ -170,7 +175,7 @@ further_get(struct call *c, uint64_t now_ns)
 		const struct deleg_ref *ref = &c->m.delegs.v[i];
 		struct record *r = record_of(c->svc, c->cont, ref->oid, false);
 
-		if (r != NULL && r->version == ref->grant && may_give_again(c, r, now_ns) &&
+		if (r != NULL && is_current(c, r, ref->grant) && may_give_again(c, r, now_ns) &&
 		    give(c, r, UINT64_MAX, now_ns) != NULL)
 			c->rep.recalled.v[c->rep.recalled.nr++] = (struct deleg_ref){ref->oid, i};
 	}
