@@ -21,7 +21,7 @@
 #include <daos_types.h>
 
 enum {
-	IL_VERSION = 10,
+	IL_VERSION = 11,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -49,11 +49,10 @@ enum {
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
 #define IL_IOC_KEEP   _IO(0xA3, 5)                    /* tell the servers that a new file is open */
 
-/* Hints on whether the mount is the faster way to a directory. The deadlines last IL_HINT_MS. */
+/* Hints on whether the mount is the faster way to a directory. The deadline lasts IL_HINT_MS. */
 struct il_dir {
-	_Atomic uint32_t last_tid;    /* the thread that has last changed a name */
-	_Atomic uint32_t crowded_ms;  /* several threads do so */
-	_Atomic uint32_t uncached_ms; /* dfuse has no delegation of it */
+	_Atomic uint32_t last_tid;   /* the thread that has last changed a name */
+	_Atomic uint32_t crowded_ms; /* several threads do so */
 };
 
 /* Why a mount does not let the caller bypass it. */

@@ -64,9 +64,6 @@ bypass_name_cached(const struct node *dir, const char *name, const struct node *
 
 	if (d->bypass.shared == NULL || dir->vol != d->home)
 		return;
-	if (is_file && seconds == 0 &&
-	    !dfs_name_trust(dir->obj, NULL, dir->obj->oid, &(struct dfs_trust){0}))
-		il_dir_of(d->bypass.shared, node_ino(dir))->uncached_ms = il_now_ms() + IL_HINT_MS;
 	il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
 		    il_now_ms() + to_ms(seconds), is_file ? n->obj->oid : (daos_obj_id_t){0});
 }

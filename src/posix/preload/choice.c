@@ -15,11 +15,13 @@ enum {
 	FILE_BUSY_BYTES = 1 << 20,
 	CALL_BYTES = 4096, /* what a smaller read or write counts as */
 	SLOT_NR = 1024,
+	LOOK_PERIOD = 16, /* changes of a thread that has been alone in its directories */
 };
 
 static _Atomic uint64_t dir_calls[SLOT_NR];  /* half of the inode's hash, and a count */
 static _Atomic uint32_t file_bytes[SLOT_NR]; /* by descriptor: what is left until it is adopted */
 static _Atomic uint32_t dir_nr, open_nr;
+static THREAD_LOCAL uint32_t lone_change_nr; /* in a row */
 static bool always_direct;
 
 void
@@ -66,21 +68,48 @@ change_uses_mount(const struct mount *m, uint64_t dir_ino)
 	struct il_dir *c = il_dir_of(m->shared, dir_ino);
 	uint32_t tid;
 
-	if (!caches(m) || !m->info.coherent)
+	if (!stat_uses_mount(m)) {
+		lone_change_nr = 0;
 		return false;
+	}
 	tid = (uint32_t)gettid();
 	if (atomic_exchange(&c->last_tid, tid) != tid && last_ino == dir_ino && last_tid == tid)
 		c->crowded_ms = il_now_ms() + IL_HINT_MS;
 	last_ino = dir_ino;
 	last_tid = tid; /* a child of fork() has another */
-	return !il_before(c->crowded_ms, IL_HINT_MS);
+	lone_change_nr = il_before(c->crowded_ms, IL_HINT_MS) ? 0 : lone_change_nr + 1;
+	return lone_change_nr > 0;
 }
 
 bool
-stat_uses_mount(const struct mount *m, uint64_t dir_ino)
+change_stays_on_mount(void)
 {
-	return caches(m) && m->info.coherent &&
-	       !il_before(il_dir_of(m->shared, dir_ino)->uncached_ms, IL_HINT_MS);
+	if (lone_change_nr < LOOK_PERIOD || lone_change_nr % LOOK_PERIOD == 0)
+		return false;
+	lone_change_nr++;
+	return true;
+}
+
+/* Without a delegation too, the kernel's walk to the directory asks the servers as often. */
+bool
+stat_uses_mount(const struct mount *m)
+{
+	return caches(m) && m->info.coherent;
+}
+
+bool
+every_stat_uses_mount(void)
+{
+	bool any = false;
+
+	for (const struct mount *m = mount_first(); m != NULL; m = m->next) {
+		if (m->shared == NULL || m->retired)
+			continue;
+		if (!stat_uses_mount(m))
+			return false;
+		any = true;
+	}
+	return any;
 }
 
 void

@@ -88,7 +88,8 @@ name_locate(int dir_fd, const char *path, struct name *n)
 bool
 name_locate_change(int dir_fd, const char *path, struct name *n)
 {
-	return name_locate(dir_fd, path, n) && !change_uses_mount(n->mount, n->stx.stx_ino);
+	return !change_stays_on_mount() && name_locate(dir_fd, path, n) &&
+	       !change_uses_mount(n->mount, n->stx.stx_ino);
 }
 
 bool

@@ -165,7 +165,7 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 	struct name n;
 
 	if ((flags & ~(AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH)) != 0 ||
-	    !name_locate(dir_fd, path, &n) || stat_uses_mount(n.mount, n.stx.stx_ino) ||
+	    every_stat_uses_mount() || !name_locate(dir_fd, path, &n) || stat_uses_mount(n.mount) ||
 	    name_cached(&n) || asked_lately(&n) ||
 	    !name_run(&n, X_OK, stat_work, ret_stx, ENOENT, ret))
 		return false;

@@ -88,7 +88,10 @@ void choice_init(void);
 bool names_use_mount(const struct mount *m, uint64_t dir_ino);
 /* The same for a call that changes a name there, and for stat. */
 bool change_uses_mount(const struct mount *m, uint64_t dir_ino);
-bool stat_uses_mount(const struct mount *m, uint64_t dir_ino);
+bool stat_uses_mount(const struct mount *m);
+/* These two spare a call the search for its directory, which costs as much as a cached stat. */
+bool every_stat_uses_mount(void);
+bool change_stays_on_mount(void);
 void choice_file_adopted(void);
 /* True: open() adopts nothing, and passes its descriptor to file_adopt_later(). */
 bool files_begin_on_mount(void);
